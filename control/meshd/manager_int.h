@@ -34,6 +34,7 @@ struct manager {
 	struct peers *peers;
 	struct forward *forward;
 	struct relay *relay;
+	struct tours *tours;         /* while a hand-over is prepared */
 	uint64_t member, relayed_by; /* Raft ids: of this manager; of the leader that relays our streams to nodes */
 	struct map sessions;         /* node id -> struct agent_session, after its hello */
 	struct VEC(struct agent_session *) open; /* all accepted connections except anonymous ones */
@@ -107,6 +108,12 @@ bool members_too_old(const struct manager *mgr, const struct net_peer *peer, con
 int members_frame(struct agent_session *s, uint16_t type, const uint8_t *p, size_t n);
 /* Is this the only member of Raft? */
 bool members_sole(const struct manager *mgr);
+
+/* ---- hand_over_uv.c ---- */
+/* Sends a tour on to its next manager, or notes that it is back. */
+void tours_pass(struct manager *mgr, const struct peer_tour *tour);
+/* Stops waiting for tours. */
+void tours_close(struct manager *mgr);
 
 /* ---- roots.c ---- */
 /* On the leader: puts the next step of a rotation of the root into tx, if there is one. */

@@ -400,6 +400,7 @@ void manager_close(struct manager *mgr, void (*cb)(void *arg), void *arg)
 	mgr->closed = cb;
 	mgr->closed_arg = arg;
 	uv_timer_stop(&mgr->timer);
+	tours_close(mgr);
 	gates_follow(mgr->m);
 	for (size_t i = mgr->open.len; i-- > 0;)
 		if (mgr->open.data[i]->conn)

@@ -174,35 +174,6 @@ void members_left(struct manager *mgr, const char *node)
 	manager_commit_only(mgr, tx);
 }
 
-static void on_handed_over(void *arg, int status, uint64_t index, const struct mesh_err *err)
-{
-	struct manager *mgr = arg;
-	(void)index;
-	mgr->hands_over = false;
-	if (status && status != MESH_E_CLOSED)
-		log_warn("no other manager takes over from this one reason=\"%s\"", mesh_err_text(err, status));
-}
-
-bool manager_hand_over(struct manager *mgr)
-{
-	const struct raft_conf *c = raft_node_members(mgr->raft);
-	if (!mgr->brain)
-		return true;
-	for (unsigned i = 0; i < c->n; i++)
-		if (c->m[i].voter && c->m[i].id != mgr->member && peers_where(mgr->peers, c->m[i].id)) {
-			mgr->hands_over = true;
-			raft_node_transfer(mgr->raft, 0, on_handed_over, mgr);
-			return true;
-		}
-	return false;
-}
-
-bool manager_hands_over(const struct manager *mgr)
-{
-	uint64_t leader = raft_node_leader(mgr->raft);
-	return leader == mgr->member ? mgr->hands_over : !leader;
-}
-
 /* ---- frames of other managers ---- */
 
 void peers_say_hello(struct manager *mgr, struct net_conn *c)
@@ -364,6 +335,8 @@ static int on_peer_frame(struct agent_session *s, const uint8_t *p, size_t n)
 		rc = MESH_E_FORBIDDEN;
 	else if (p[0] == PEER_READ || p[0] == PEER_WRITE)
 		answer(s, msg, p[0] == PEER_READ);
+	else if (p[0] == PEER_TOUR)
+		tours_pass(mgr, msg);
 	else if (p[0] == PEER_RELAY && mgr->brain)
 		relay_from_manager(mgr->relay, s->conn, msg);
 	sch_free(schema, msg);

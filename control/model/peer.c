@@ -36,13 +36,21 @@ FIELDS(peer_relay){
 };
 SCHEMA(peer_relay_schema, peer_relay, peer_relay_fields);
 #undef T
+#define T struct peer_tour
+FIELDS(peer_tour){
+	SF(1, U64, "leader", leader, 0),
+	SF(2, U64, "first", first, 0),
+	SF(3, U64, "second", second, 0),
+};
+static SCHEMA(peer_tour_schema, peer_tour, peer_tour_fields);
+#undef T
 
 const struct schema *peer_schema(unsigned kind)
 {
 	static const struct schema *const schemas[PEER_KIND_MAX] = {
 		[PEER_HELLO] = &peer_hello_schema,  [PEER_WRITE] = &peer_request_schema,
 		[PEER_READ] = &peer_request_schema, [PEER_DONE] = &peer_done_schema,
-		[PEER_RELAY] = &peer_relay_schema,
+		[PEER_RELAY] = &peer_relay_schema,  [PEER_TOUR] = &peer_tour_schema,
 	};
 	return kind < PEER_KIND_MAX ? schemas[kind] : NULL;
 }

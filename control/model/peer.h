@@ -16,6 +16,7 @@ enum peer_kind {
 	PEER_READ,      /* struct peer_request: up to which index must a read see? */
 	PEER_DONE,      /* struct peer_done */
 	PEER_RELAY,     /* struct peer_relay: a frame to or from a node whose session the leader has */
+	PEER_TOUR,      /* struct peer_tour: does one manager reach another? */
 	PEER_KIND_MAX
 };
 struct peer_hello {
@@ -40,6 +41,10 @@ struct peer_relay {
 	node_id node;
 	uint32_t type, stream; /* of the frame; the stream is numbered by the manager that is no leader */
 	struct bytes data;
+};
+/* Goes from the leader to first, on to second, and back to the leader. Raft ids. */
+struct peer_tour {
+	uint64_t leader, first, second;
 };
 extern const struct schema peer_hello_schema, peer_request_schema, peer_done_schema, peer_relay_schema;
 

@@ -569,6 +569,26 @@ static void test_a_leader_that_restarts_is_hardly_missed(void **state)
 	assert_true(restarts.slow * 500 <= restarts.all + 500 && restarts.longest < SEC);
 }
 
+/* All reach the leader, but each other only after it was told to stop. */
+static void test_a_leader_waits_until_the_others_reach_each_other(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 1; seed <= 10; seed++) {
+		cluster_begin(seed);
+		settle(FORM_MAX);
+		int hub = leader()->host;
+		for (int a = 0; a < n_machines; a++)
+			for (int b = 0; b < n_machines; b++)
+				links.cut[a][b] = a != b && a != hub && b != hub;
+		links_changed();
+		later(NULL, 400 * MS, heal, NULL, 0);
+		int64_t ns = missed();
+		CHECK(ns <= MISSED_MAX, "a write took %lld ms", (long long)(ns / MS));
+		CHECK(leader() && leader()->host != hub, "no other manager leads");
+		cluster_end();
+	}
+}
+
 static void test_same_seed_same_trace(void **state)
 {
 	(void)state;
@@ -581,6 +601,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_seeds),
 		cmocka_unit_test(test_a_leader_that_restarts_is_hardly_missed),
+		cmocka_unit_test(test_a_leader_waits_until_the_others_reach_each_other),
 		cmocka_unit_test(test_same_seed_same_trace),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
