@@ -20,7 +20,7 @@ struct step {
 	void *arg;
 	uv_timer_t timeout;
 	bool timed, manager;
-	uint64_t until;            /* leave: end of the wait for another leader, uv_now */
+	uint64_t until;            /* end of the wait for a vote or another leader, uv_now */
 	struct md_cluster cluster; /* init: objects of the first commit */
 	struct md_node node;
 };
@@ -298,17 +298,31 @@ static void join_done(struct meshd *m)
 	step_end(s, 0, m->st.node.s, NULL);
 }
 
-/* A node that joins as a manager has joined when its store is up to date (cluster_managed). */
+/* A node that joins as a manager has joined when its store is up to date and it votes (cluster_managed). */
 void cluster_welcomed(struct meshd *m)
 {
 	if (joining && !joining->manager)
 		join_done(m);
 }
 
+/* The join is not undone when the time is over: the leader may make this manager a voter at any moment. */
+static void on_catching_up(uv_timer_t *t)
+{
+	struct step *s = CONTAINER_OF(t, struct step, timeout);
+	struct meshd *m = s->m;
+	struct mesh_err err = { 0 };
+	if (m->stopping)
+		step_end(TAKE(joining), mesh_fail(&err, MESH_E_CLOSED, "the daemon stops"), NULL, &err);
+	else if (!m->manager || manager_votes(m->manager, manager_member(m->manager)) || uv_now(t->loop) >= s->until)
+		join_done(m);
+}
+
 void cluster_managed(struct meshd *m)
 {
-	if (joining)
-		join_done(m);
+	if (!joining)
+		return;
+	joining->until = uv_now(m->loop) + JOIN_TIMEOUT_MS;
+	uv_timer_start(&joining->timeout, on_catching_up, 0, 10);
 }
 
 static void on_joined(void *arg, int code, const struct ca_joined *j, const struct mesh_err *why)

@@ -22,6 +22,12 @@ bool members_sole(const struct manager *mgr)
 	return c->n == 1 && c->m[0].id == mgr->member && c->m[0].voter;
 }
 
+bool manager_votes(const struct manager *mgr, uint64_t member)
+{
+	const struct raft_member *m = raft_member_get(raft_node_members(mgr->raft), member);
+	return m && m->voter;
+}
+
 static const char *where(void *arg, uint64_t member)
 {
 	struct manager *mgr = arg;

@@ -75,7 +75,7 @@ int cluster_start(struct meshd *m, struct mesh_err *err) MESH_MUST_CHECK;
 void cluster_leads(struct meshd *m);
 /* Called at the first welcome of a session: a worker's join is complete. */
 void cluster_welcomed(struct meshd *m);
-/* Called when this manager's store is up to date: a manager's join is complete. */
+/* Called when this manager's store is up to date: a manager's join is complete as soon as it votes. */
 void cluster_managed(struct meshd *m);
 
 /* ---- certificate_uv.c: this node's certificate ---- */
@@ -120,6 +120,8 @@ uv_loop_t *manager_loop(const struct manager *mgr);
 size_t manager_sessions(const struct manager *mgr);
 uint64_t manager_term(const struct manager *mgr);
 uint64_t manager_member(const struct manager *mgr);
+/* Is this member a voter, by the latest members in the log? */
+bool manager_votes(const struct manager *mgr, uint64_t member);
 /* Calls done once this store holds all that is committed now. False, without a call: a sole manager always does. */
 bool manager_sync(struct manager *mgr, api_done done, void *arg);
 /* On the leader: addresses of a network in use and in total. */

@@ -231,6 +231,19 @@ def test_all_restart_at_once(managers):
     l.wait_nodes(3, k=leader(l))
 
 
+def test_a_manager_that_has_joined_votes(fresh_lab):
+    """The first manager may be lost as soon as the third one's join has ended."""
+    l = fresh_lab(init=False, images=False)
+    l.meshctl(1, "swarm", "init")
+    request = {"ListenAddr": "0.0.0.0:2377", "RemoteAddrs": [l.addr(1)], "JoinToken": l.get(1, "/swarm")["JoinTokens"]["Manager"]}
+    first = l.pid(1)
+    for k in 2, 3:
+        status, said = l.raw(k, "POST", "/swarm/join", request, timeout=60 * SLOW)
+        assert status == 200, said
+    os.kill(first, signal.SIGKILL)
+    wait_for(lambda: leader(l, 3) != 1, 20, "another leader")
+
+
 def test_a_lost_manager_is_replaced(fresh_lab):
     """--managers 3: a worker takes the place of a machine that is gone; back again, that is a worker."""
     l = fresh_lab(nodes=4, managers=3, images=False)

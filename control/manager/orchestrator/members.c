@@ -6,14 +6,6 @@
 
 #define CERT_LIFE_NS (90 * 24 * 3600 * NS_PER_SEC) /* default lifetime of a node's certificate */
 
-static const struct raft_member *member_of(const struct raft_conf *c, uint64_t id)
-{
-	for (unsigned i = 0; i < c->n; i++)
-		if (c->m[i].id == id)
-			return &c->m[i];
-	return NULL;
-}
-
 static const struct md_node *node_of(const struct store *s, uint64_t member)
 {
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
@@ -42,7 +34,7 @@ static void describe(struct store_tx *tx, const struct members_view *v, const st
 		while (e->manager->raft_id < 2)
 			e->manager->raft_id = mesh_rng_next(rng);
 		e->manager->reachability = MD_REACH_UNREACHABLE;
-	} else if (!wanted && n->manager && !member_of(v->conf, n->manager->raft_id)) {
+	} else if (!wanted && n->manager && !raft_member_get(v->conf, n->manager->raft_id)) {
 		e = store_tx_edit(tx, STORE_NODE, n->meta.id);
 		sch_free(&md_manager_status_schema, TAKE(e->manager));
 		e->demoted = members_issued(n, store_tx_now(tx));
@@ -80,7 +72,7 @@ static struct members_change addition(const struct store *s, const struct member
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
 		if (n->spec.role != MD_ROLE_MANAGER || !n->manager || !answers(v, n->manager->raft_id))
 			continue;
-		const struct raft_member *m = member_of(v->conf, n->manager->raft_id);
+		const struct raft_member *m = raft_member_get(v->conf, n->manager->raft_id);
 		if (!m || !m->voter)
 			return (struct members_change){ m ? MEMBERS_PROMOTE : MEMBERS_ADD, n->manager->raft_id };
 	}

@@ -44,6 +44,8 @@ struct raft_conf {
 	unsigned n;
 	struct raft_member m[RAFT_MEMBERS_MAX];
 };
+/* NULL: id is no member. */
+const struct raft_member *raft_member_get(const struct raft_conf *c, uint64_t id);
 /* Format: u8 count, then for each member u64 id, u8 voter. */
 void raft_conf_encode(const struct raft_conf *c, struct buf *out);
 int raft_conf_decode(struct raft_conf *c, const void *p, size_t n) MESH_MUST_CHECK;

@@ -143,7 +143,6 @@ bool raft_quorum_heard(const struct raft *r);
 struct raft_peer *raft_peer_get(struct raft *r, uint64_t id);
 
 /* ---- membership.c ---- */
-const struct raft_member *raft_member_get(const struct raft_conf *c, uint64_t id);
 bool raft_is_voter(const struct raft *r);
 unsigned raft_quorum(const struct raft_conf *c);
 void raft_conf_rescan(struct raft *r); /* after a truncation: reads conf from the last CONFIG entry or the snapshot */
