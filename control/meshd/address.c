@@ -55,30 +55,44 @@ static bool is_unfit(const struct ip_addr *ip)
 	return unfit;
 }
 
-/*
- * The first address of a link that other nodes can use (any link but loopback when name is NULL), IPv4 before IPv6.
- * false: there is none.
- */
-static bool address_of_link(const char *name, char addr[64])
+bool address_on_link(const char *name, bool v4, char addr[64])
 {
 	struct ifaddrs *list;
 	bool found = false;
 	if (getifaddrs(&list))
 		return false;
-	for (int v4 = 1; v4 >= 0 && !found; v4--)
-		for (struct ifaddrs *i = list; i && !found; i = i->ifa_next) {
-			struct ip_addr ip;
-			if (!ip_of(i->ifa_addr, &ip) || ip_addr_is_v4(&ip) != v4 || is_link_local(&ip) ||
-			    (!v4 && is_unfit(&ip)))
-				continue;
-			if (name ? strcmp(i->ifa_name, name) != 0
-			         : (i->ifa_flags & IFF_LOOPBACK) || !(i->ifa_flags & IFF_UP))
-				continue;
-			(void)ip_addr_format(&ip, addr);
-			found = true;
-		}
+	for (struct ifaddrs *i = list; i && !found; i = i->ifa_next) {
+		struct ip_addr ip;
+		if (!ip_of(i->ifa_addr, &ip) || ip_addr_is_v4(&ip) != v4 || is_link_local(&ip) ||
+		    (!v4 && is_unfit(&ip)))
+			continue;
+		if (name ? strcmp(i->ifa_name, name) != 0 : (i->ifa_flags & IFF_LOOPBACK) || !(i->ifa_flags & IFF_UP))
+			continue;
+		(void)ip_addr_format(&ip, addr);
+		found = true;
+	}
 	freeifaddrs(list);
 	return found;
+}
+
+/* IPv4 before IPv6. */
+static bool address_of_link(const char *name, char addr[64])
+{
+	return address_on_link(name, true, addr) || address_on_link(name, false, addr);
+}
+
+char *address_link_dup(const char *addr)
+{
+	struct ifaddrs *list;
+	struct ip_addr wanted, ip;
+	char *name = NULL;
+	if (ip_addr_parse(addr, &wanted, NULL) || getifaddrs(&list))
+		return NULL;
+	for (struct ifaddrs *i = list; i && !name; i = i->ifa_next)
+		if (ip_of(i->ifa_addr, &ip) && memcmp(&ip, &wanted, sizeof(ip)) == 0)
+			name = xstrdup(i->ifa_name);
+	freeifaddrs(list);
+	return name;
 }
 
 /*
@@ -119,6 +133,19 @@ static bool is_local(const struct ip_addr *ip)
 	CLEAN_CLOSE int fd = socket(v4 ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	return fd >= 0 &&
 	       bind(fd, v4 ? (struct sockaddr *)&sin : (struct sockaddr *)&sin6, v4 ? sizeof(sin) : sizeof(sin6)) == 0;
+}
+
+bool address_is_local(const char *addr)
+{
+	struct ip_addr ip;
+	return !ip_addr_parse(addr, &ip, NULL) && is_local(&ip);
+}
+
+bool address_is_usable(const char *addr)
+{
+	struct ip_addr ip;
+	return !ip_addr_parse(addr, &ip, NULL) && !address_is_any(addr) && !is_loopback(&ip) &&
+	       strncmp(addr, "169.254.", 8) != 0;
 }
 
 bool address_is_any(const char *addr)
@@ -168,7 +195,7 @@ int address_resolve(const char *text, uint16_t def, bool local, char addr[64], u
 			err, MESH_E_INVALID,
 			"'%s' is neither an IP address nor an interface of this machine, nor in its /etc/hosts", host);
 	}
-	if (local && !address_is_any(addr) && (ip_addr_parse(addr, &ip, NULL) || !is_local(&ip)))
+	if (local && !address_is_any(addr) && !address_is_local(addr))
 		return mesh_fail(err, MESH_E_INVALID, "address '%s' is not one of this machine's", addr);
 	return 0;
 }

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/meshd/disaster.h"
+#include "control/meshd/move.h"
 #include "control/manager/orchestrator/brain.h"
 
 #define ALREADY                                                                                                        \
@@ -115,6 +116,7 @@ int cluster_addresses(struct meshd *m, const char *advertise, const char *listen
 		str_set(&m->st.data_path_addr, addr);
 	}
 	str_set(&m->st.announced, text);
+	(void)move_note(&m->st); /* the caller saves the state */
 	struct wire_manager *self = LIST_ADD(&m->st.managers);
 	self->node = m->st.node;
 	self->addr = xstrdup(text);
@@ -513,5 +515,7 @@ int cluster_resume(struct meshd *m, struct mesh_err *err)
 		rc = net_identity_load(dir, &m->identity, err);
 	if (!rc && (!m->st.announced || !*m->st.announced))
 		announce_as_before(&m->st);
+	if (!rc)
+		(void)move_choose(m); /* nothing uses the addresses yet */
 	return rc ? rc : cluster_start(m, err);
 }

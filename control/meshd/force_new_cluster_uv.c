@@ -8,6 +8,7 @@
 #include "control/manager/orchestrator/recovery.h"
 #include "control/meshd/disaster.h"
 #include "control/meshd/manager_int.h"
+#include "control/meshd/move.h"
 
 #define TICK_MS 50
 #define NO_LEADER_MS 3000 /* a majority has a new leader within one second */
@@ -143,9 +144,8 @@ static void on_tick(uv_timer_t *t)
 /* Where this node is found from now on. */
 static int move(struct meshd *m, const char *advertise, struct mesh_err *err)
 {
-	char addr[64], text[80];
-	const char *colon = strrchr(m->st.announced, ':');
-	uint16_t port = colon ? (uint16_t)atoi(colon + 1) : MESH_PORT;
+	char addr[64];
+	uint16_t port = move_port_of(m->st.announced);
 	int rc = address_resolve(advertise, port, true, addr, &port, err);
 	if (!rc && address_is_any(addr))
 		return mesh_fail(err, MESH_E_INVALID,
@@ -154,24 +154,7 @@ static int move(struct meshd *m, const char *advertise, struct mesh_err *err)
 	if (!rc && strchr(addr, ':') && m->st.listen_addr[0] != '[')
 		rc = mesh_fail(err, MESH_E_INVALID, "'%s' is IPv6, and this node listens on %s only", addr,
 		               m->st.listen_addr);
-	if (rc)
-		return mesh_wrap(err, rc, "advertise address");
-	(void)net_addr_format(addr, port, text, sizeof(text));
-	if (streq(text, m->st.announced))
-		return 0;
-	str_set(&m->st.advertise_addr, addr);
-	str_set(&m->st.announced, text);
-	for (size_t i = 0; i < m->st.managers.n; i++)
-		if (ID_EQ(m->st.managers.v[i].node, m->st.node))
-			str_set(&m->st.managers.v[i].addr, text);
-	rc = state_save(m->opt->state, &m->st, err);
-	if (rc)
-		return rc;
-	network_start(m->network);
-	session_again(m->session);
-	m->manager->members_at = 0;
-	manager_kick(m->manager);
-	return 0;
+	return rc ? mesh_wrap(err, rc, "advertise address") : move_to(m, addr, port, err);
 }
 
 void force_new_cluster(struct meshd *m, const struct api_init_request *r, api_done done, void *arg)

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/meshd/meshd.h"
+#include "control/meshd/move.h"
 #include "control/meshd/scrape.h"
 #include "control/meshd/systemd.h"
 
@@ -23,6 +24,7 @@ static uv_signal_t on_term, on_int, on_pwr;
 static uv_timer_t stop_limit;
 static const char *ending; /* name of the part being closed */
 static struct scrape *scrape;
+static struct move *move;
 
 /* ---- callbacks of the agent ---- */
 
@@ -226,6 +228,7 @@ static void stop(struct meshd *m)
 	ending = "api";
 	uv_timer_start(&stop_limit, on_stop_limit, STOP_MAX_MS, 0);
 	scrape_close(TAKE(scrape));
+	move_close(TAKE(move));
 	gates_close(m);
 	api_close(TAKE(m->api), stop_session, m);
 }
@@ -319,6 +322,8 @@ static int start(struct meshd *m, struct mesh_err *err)
 		rc = scrape_open(m->loop, o->metrics_addr, &scrape_ops_, m, &scrape, err);
 	if (!rc)
 		rc = gates_open(m, err);
+	if (!rc)
+		move = move_open(m);
 	return rc;
 }
 

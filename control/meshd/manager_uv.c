@@ -334,6 +334,24 @@ int manager_open(struct meshd *m, bool bootstrap, struct manager **out, struct m
 	return 0;
 }
 
+void manager_moved(struct manager *mgr, const struct mesh_err *why)
+{
+	struct meshd *m = mgr->m;
+	struct mesh_err err = { 0 };
+	if (mgr->listener)
+		net_listener_close(TAKE(mgr->listener), NULL, NULL);
+	int rc = net_listen(m->loop, m->identity, m->st.listen_addr, agents_accept, mgr, &mgr->listener, &err);
+	if (rc)
+		log_error("other nodes cannot reach this manager; restart meshd reason=\"%s\"",
+		          mesh_err_text(&err, rc));
+	for (size_t i = mgr->open.len; i-- > 0;)
+		if (mgr->open.data[i]->conn)
+			net_give_up(mgr->open.data[i]->conn, why);
+	peers_again(mgr->peers, why);
+	mgr->members_at = 0;
+	manager_kick(mgr);
+}
+
 static void on_timer_closed(uv_handle_t *h)
 {
 	struct manager *mgr = CONTAINER_OF(h, struct manager, timer);

@@ -106,6 +106,8 @@ void role_sync(struct meshd *m);
 /* ---- manager_uv.c: the manager role ---- */
 int manager_open(struct meshd *m, bool bootstrap, struct manager **out, struct mesh_err *err) MESH_MUST_CHECK;
 void manager_close(struct manager *mgr, void (*cb)(void *arg), void *arg);
+/* This node has another address: listens there, and drops all connections. */
+void manager_moved(struct manager *mgr, const struct mesh_err *why);
 struct store *manager_store(struct manager *mgr);
 bool manager_leads(const struct manager *mgr);
 uint64_t manager_leader(const struct manager *mgr); /* the leader's Raft id; 0: not known */
@@ -175,6 +177,8 @@ bool session_welcomed(const struct session *s);
 const char *session_addr(const struct session *s);
 /* Closes the connection; the session reconnects. */
 void session_again(struct session *s);
+/* One end has another address: drops the connection at once. to (nullable) is the manager to try next. */
+void session_move(struct session *s, const node_id *to, const struct mesh_err *why);
 /* Node id of the connected manager, or NULL. */
 const char *session_manager(const struct session *s);
 /* Sends a request (enum wire_run_op) to the manager. MESH_E_NO_LEADER at once when none is connected. */
@@ -205,6 +209,8 @@ void loads_prom(const struct loads *l, struct buf *out);
 struct share *share_new(struct meshd *m);
 /* Listens for other nodes. Call it when this node is in a swarm; further calls do nothing. */
 void share_start(struct share *s);
+/* Listens at the address that this node has now. */
+void share_moved(struct share *s);
 /* Follows which nodes are in the swarm, and where. */
 void share_nodes(struct share *s, const struct dp_delta *d);
 /* Answers a manager's question whether this node has an image. out borrows. */
@@ -357,6 +363,14 @@ int purge(struct meshd *m, struct mesh_err *err) MESH_MUST_CHECK;
  */
 int address_resolve(const char *text, uint16_t def, bool local, char addr[64], uint16_t *port,
                     struct mesh_err *err) MESH_MUST_CHECK;
+/* Does this machine have the address now? */
+bool address_is_local(const char *addr);
+/* False for 0.0.0.0, loopback, and the addresses that a machine gives itself while DHCP does not answer. */
+bool address_is_usable(const char *addr);
+/* The first IPv4 or IPv6 address of a link that other nodes can use; name NULL: of any link but loopback. */
+bool address_on_link(const char *name, bool v4, char addr[64]);
+/* The name of the link that has the address, or NULL. */
+char *address_link_dup(const char *addr);
 /* "0.0.0.0" or "::" */
 bool address_is_any(const char *addr);
 /* The source address of the default route, else the first address of a link that is up. */

@@ -25,6 +25,8 @@ void peers_close(struct peers *ps, void (*cb)(void *arg), void *arg);
 void peers_follow(struct peers *ps);
 /* Another manager said hello: connects to the address it gave. */
 void peers_found(struct peers *ps, const char *node, const struct peer_hello *h);
+/* Drops all connections; they are opened again. */
+void peers_again(struct peers *ps, const struct mesh_err *why);
 /* Another manager's Raft was heard. After a silence, their link may have healed: connects at once if it did not answer. */
 void peers_heard(struct peers *ps, uint64_t member);
 /* host:port of a connected member, or NULL. */

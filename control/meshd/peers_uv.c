@@ -15,7 +15,8 @@
 struct peer {
 	struct peers *all;
 	node_id node;
-	char *addr;
+	char *addr;      /* from the store, which may be behind */
+	char *said;      /* the address in its last hello, NULL before */
 	uint64_t member; /* Raft id from its hello, 0 before */
 	uint32_t level;
 	struct net_conn *conn;
@@ -53,7 +54,13 @@ static void drop(struct peer *p)
 		if (ps->v.data[i] == p)
 			vec_remove(&ps->v, i);
 	free(p->addr);
+	free(p->said);
 	free(p);
+}
+
+static const char *addr_of(const struct peer *p)
+{
+	return p->said && *p->said ? p->said : p->addr;
 }
 
 static void set_answers(struct peer *p, bool answers)
@@ -94,6 +101,7 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 	} else if (bytes[0] == PEER_HELLO) {
 		p->member = ((struct peer_hello *)msg)->member;
 		p->level = ((struct peer_hello *)msg)->level;
+		str_set(&p->said, ((struct peer_hello *)msg)->addr);
 		p->failed = 0;
 		p->known = true;
 		set_answers(p, true);
@@ -149,12 +157,14 @@ static void try_connect(struct peer *p)
 	char host[64];
 	uint16_t port;
 	p->began = uv_now(m->loop);
-	int rc = address_resolve(p->addr, MESH_PORT, false, host, &port, &err);
+	/* The store's address has its turn too: if both managers have moved, no hello arrives. */
+	const char *addr = p->failed % 3 == 2 ? p->addr : addr_of(p);
+	int rc = address_resolve(addr, MESH_PORT, false, host, &port, &err);
 	if (!rc)
 		rc = net_connect(m->loop, m->identity, host, port, ID_EMPTY(p->node) ? NET_EXPECT_MANAGER : p->node.s,
 		                 &conn_ops, p, &p->conn, &err);
 	if (rc) {
-		log_debug("cannot reach another manager addr=%s reason=\"%s\"", p->addr, mesh_err_text(&err, rc));
+		log_debug("cannot reach another manager addr=%s reason=\"%s\"", addr, mesh_err_text(&err, rc));
 		p->next_try = p->began + RETRY_MAX_MS;
 		return;
 	}
@@ -223,7 +233,7 @@ static struct peer *want(struct peers *ps, const char *node, const char *addr)
 	if (p && addr && *addr && !streq(p->addr, addr)) {
 		str_set(&p->addr, addr);
 		p->next_try = 0;
-		if (p->conn && !p->answers)
+		if (p->conn && !p->answers && !p->said)
 			net_close(p->conn, NULL);
 	}
 	if (p || !addr || !*addr)
@@ -278,11 +288,24 @@ static void connect_now(struct peer *p)
 
 void peers_found(struct peers *ps, const char *node, const struct peer_hello *h)
 {
-	struct peer *p = want(ps, node, h->addr);
-	if (!p)
+	struct peer *p = of_node(ps, node);
+	if (!p && !(p = want(ps, node, h->addr)))
 		return;
+	bool moved = h->addr && !streq(addr_of(p), h->addr);
+	str_set(&p->said, h->addr);
 	p->member = h->member;
+	if (moved)
+		p->failed = 0;
+	if (moved && p->conn)
+		give_up(p);
 	connect_now(p);
+}
+
+void peers_again(struct peers *ps, const struct mesh_err *why)
+{
+	for (size_t i = 0; i < ps->v.len; i++)
+		if (ps->v.data[i]->conn)
+			net_give_up(ps->v.data[i]->conn, why);
 }
 
 void peers_heard(struct peers *ps, uint64_t member)
@@ -302,7 +325,7 @@ void peers_heard(struct peers *ps, uint64_t member)
 const char *peers_where(const struct peers *ps, uint64_t member)
 {
 	const struct peer *p = of_member(ps, member);
-	return p ? p->addr : NULL;
+	return p ? addr_of(p) : NULL;
 }
 
 unsigned peers_level(const struct peers *ps, uint64_t member)

@@ -69,7 +69,10 @@ static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 {
 	struct wire_call call = { .what = (char *)(uintptr_t)SEEK_MANAGERS };
 	struct buf b = { 0 };
-	(void)arg, (void)peer;
+	const struct seek *s = arg;
+	(void)peer;
+	if (s->calls && s->m->st.announced)
+		call.args = (struct str_list){ .v = &s->m->st.announced, .n = 1 };
 	sch_encode(&wire_call_schema, &call, &b);
 	(void)net_send(c, NET_CALL, 1, b.data, b.len);
 	buf_fini(&b);
@@ -81,7 +84,7 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 	struct wire_welcome w = { 0 };
 	struct mesh_err err = { 0 };
 	(void)stream;
-	if (type == NET_DATA && !sch_decode(&wire_welcome_schema, &w, p, n) &&
+	if (type == NET_DATA && !s->calls && !sch_decode(&wire_welcome_schema, &w, p, n) &&
 	    state_take_managers(&s->m->st, w.managers.v, w.managers.n, false)) {
 		log_info("another node knows other managers node=%s", net_peer_of(c)->node.s);
 		if (state_save(s->m->opt->state, &s->m->st, &err))
@@ -102,19 +105,32 @@ static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
 
 static const struct net_conn_ops ops = { on_open, on_frame, NULL, on_close };
 
-void seek_ask(struct seek *s, struct meshd *m)
+static bool dial(struct seek *s, struct meshd *m, const char *node, const char *addr)
 {
-	const struct node_state *st = &m->st;
 	struct mesh_err err = { 0 };
 	s->m = m;
 	if (s->conn && uv_now(m->loop) - s->began > ANSWER_MS)
 		net_give_up(s->conn, (mesh_fail(&err, MESH_E_TIMEOUT, "no answer"), &err));
-	if (s->conn || !st->nodes.n)
-		return;
-	const struct wire_manager *to = &st->nodes.v[s->next++ % st->nodes.n];
+	if (s->conn)
+		return false;
 	s->began = uv_now(m->loop);
-	if (net_connect(m->loop, m->identity, to->addr, MESH_NODE_PORT, to->node.s, &ops, s, &s->conn, &err))
-		log_debug("cannot ask another node for the managers addr=%s reason=\"%s\"", to->addr, err.msg);
+	if (net_connect(m->loop, m->identity, addr, MESH_NODE_PORT, node, &ops, s, &s->conn, &err))
+		log_debug("cannot ask another node for the managers addr=%s reason=\"%s\"", addr, err.msg);
+	return true;
+}
+
+void seek_ask(struct seek *s, struct meshd *m)
+{
+	if (!m->st.nodes.n)
+		return;
+	const struct wire_manager *to = &m->st.nodes.v[s->next % m->st.nodes.n];
+	s->next += dial(s, m, to->node.s, to->addr);
+}
+
+bool seek_call(struct seek *s, struct meshd *m, const char *node, const char *addr)
+{
+	s->calls = true;
+	return dial(s, m, node, addr);
 }
 
 bool seek_close(struct seek *s, void (*closed)(void *arg), void *arg)
@@ -124,6 +140,18 @@ bool seek_close(struct seek *s, void (*closed)(void *arg), void *arg)
 	if (s->conn)
 		net_close(s->conn, NULL);
 	return s->conn != NULL;
+}
+
+void seek_called(struct meshd *m, const struct net_peer *by, const struct str_list *args)
+{
+	struct mesh_err why = { 0 };
+	if (args->n != 1 || !by->manager || !m->session || !state_knows_manager(&m->st, &by->node))
+		return;
+	const struct wire_manager now = { .node = by->node, .addr = args->v[0] };
+	if (!state_take_managers(&m->st, &now, 1, false))
+		return;
+	(void)mesh_fail(&why, MESH_E_CLOSED, "the leader is at %s now", now.addr);
+	session_move(m->session, &by->node, &why);
 }
 
 void seek_answer(const struct meshd *m, struct net_conn *c)

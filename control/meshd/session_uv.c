@@ -509,6 +509,14 @@ void session_again(struct session *s)
 		net_close(s->conn, NULL);
 }
 
+void session_move(struct session *s, const node_id *to, const struct mesh_err *why)
+{
+	if (to)
+		s->leader = *to;
+	if (s->conn)
+		net_give_up(s->conn, why);
+}
+
 struct session *session_open(struct meshd *m)
 {
 	struct session *s = XNEW(struct session);

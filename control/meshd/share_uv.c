@@ -225,6 +225,7 @@ static void on_serving_frame(void *arg, struct net_conn *c, uint16_t type, uint3
 	(void)stream;
 	int rc = type == NET_CALL && !v->files ? sch_decode(&wire_call_schema, &call, p, n) : MESH_E_PROTOCOL;
 	if (!rc && streq(call.what, SEEK_MANAGERS)) {
+		seek_called(v->s->m, net_peer_of(c), &call.args);
 		seek_answer(v->s->m, c);
 		sch_clear(&wire_call_schema, &call);
 		return;
@@ -273,7 +274,10 @@ static const struct net_conn_ops serving_ops = { on_serving_open, on_serving_fra
 static int on_accept(void *arg, const struct net_peer *peer, const struct net_conn_ops **ops, void **conn_arg)
 {
 	struct share *s = arg;
-	if (s->stopping || peer->anonymous || !map_has(&s->nodes, peer->node.s))
+	/* Before its first session a daemon knows only the managers. */
+	bool known = s->nodes.count ? map_has(&s->nodes, peer->node.s)
+	                            : peer->manager && state_knows_manager(&s->m->st, &peer->node);
+	if (s->stopping || peer->anonymous || !known)
 		return MESH_E_FORBIDDEN;
 	struct serving *v = XNEW(struct serving);
 	v->s = s;
@@ -296,6 +300,14 @@ void share_start(struct share *s)
 	s->refused = rc != 0;
 	if (rc)
 		log_warn("other nodes cannot fetch images from this one reason=\"%s\"", mesh_err_text(&err, rc));
+}
+
+void share_moved(struct share *s)
+{
+	if (s->listener)
+		net_listener_close(TAKE(s->listener), NULL, NULL);
+	s->refused = false;
+	share_start(s);
 }
 
 void share_describe(const struct share *s, const char *image, struct wire_has *out)

@@ -36,6 +36,11 @@ static const struct sch_field node_state_fields[] = {
 	SF(10, U64, "member", member, 0),
 	SF(11, STR, "announced", announced, 0),
 	SF_LIST(12, "nodes", nodes, &manager_schema, 0),
+	SF(13, STR, "advertise_home", advertise_home.addr, 0),
+	SF(14, STR, "advertise_link", advertise_home.link, 0),
+	SF(15, STR, "data_path_home", data_path_home.addr, 0),
+	SF(16, STR, "data_path_link", data_path_home.link, 0),
+	SF(17, BOOL, "moved", moved, 0),
 };
 SCHEMA(node_state_schema, node_state, node_state_fields);
 #undef T
@@ -139,6 +144,14 @@ bool state_take_managers(struct node_state *st, const struct wire_manager *v, si
 		news = true;
 	}
 	return news;
+}
+
+bool state_knows_manager(const struct node_state *st, const node_id *node)
+{
+	for (size_t i = 0; i < st->managers.n; i++)
+		if (ID_EQ(st->managers.v[i].node, *node))
+			return true;
+	return false;
 }
 
 int state_load(const char *dir, struct node_state *out, struct mesh_err *err)

@@ -10,6 +10,10 @@
 
 #include "control/model/wire.h"
 
+/* An address as it was given or chosen at first, and the link that had it (move.h). NULL: not known. */
+struct node_home {
+	char *addr, *link;
+};
 struct node_state {
 	node_id node;
 	cluster_id cluster;
@@ -21,6 +25,8 @@ struct node_state {
 	uint64_t member;                        /* Raft id of a manager; 0 means 1, the first manager */
 	char *announced;                        /* address:port where other managers reach this one */
 	SCH_LIST(struct wire_manager) nodes;    /* some others, with their addresses (seek.h) */
+	struct node_home advertise_home, data_path_home;
+	bool moved; /* announced has changed, and some nodes may not know */
 };
 extern const struct schema node_state_schema;
 
@@ -35,6 +41,8 @@ int state_mark(const char *dir, unsigned level, struct mesh_err *err);
  * Notes who the managers are: these only, or also these. An empty list says nothing. False: nothing new.
  */
 bool state_take_managers(struct node_state *st, const struct wire_manager *v, size_t n, bool only);
+/* Is the node among the managers, at any address? */
+bool state_knows_manager(const struct node_state *st, const node_id *node);
 /* MESH_E_NOT_FOUND outside a swarm. out must be zeroed. */
 int state_load(const char *dir, struct node_state *out, struct mesh_err *err) MESH_MUST_CHECK;
 int state_save(const char *dir, const struct node_state *st, struct mesh_err *err) MESH_MUST_CHECK;

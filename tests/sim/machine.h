@@ -11,6 +11,7 @@
 #include "control/manager/orchestrator/members.h"
 #include "control/manager/raft/raft_node.h"
 #include "control/meshd/manager_int.h"
+#include "control/meshd/move.h"
 #include "control/meshd/peers.h"
 #include "control/meshd/seek.h"
 #include "tests/sim/disk.h"
@@ -286,6 +287,13 @@ void network_start(struct network *n)
 void network_describe(struct network *n, struct md_node_description *d)
 {
 	(void)n, (void)d;
+}
+
+/* Machines keep their addresses. */
+bool move_choose(struct meshd *m)
+{
+	(void)m;
+	return false;
 }
 
 /* ---- what nodes ask each other: no images, only who the managers are ---- */
