@@ -72,6 +72,11 @@ static int no_leader(const struct forward *f, struct mesh_err *err)
 		                 "this manager's disk is full, and it knows nothing new until there is room. Other "
 		                 "managers answer: %s",
 		                 full->msg);
+	if (manager_raft(f->mgr) && raft_node_slow(manager_raft(f->mgr)))
+		return mesh_fail(err, MESH_E_NO_LEADER,
+		                 "this manager's disk is slow, and it knows nothing new until its write to %s/raft "
+		                 "ends. Ask another manager",
+		                 manager_daemon(f->mgr)->opt->state);
 	char missing[300] = "";
 	unsigned all = 0, here = 0;
 	STORE_EACH(manager_store(f->mgr), STORE_NODE, struct md_node, n) {

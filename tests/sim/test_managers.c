@@ -589,6 +589,24 @@ static void test_a_leader_waits_until_the_others_reach_each_other(void **state)
 	}
 }
 
+static void test_a_leader_whose_disk_hangs_steps_down(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 1; seed <= 10; seed++) {
+		cluster_begin(seed);
+		settle(FORM_MAX);
+		struct machine *old = leader();
+		disks[old->host].slow = 3600 * SEC;
+		(void)ask(old, TOUCH);
+		run_until(sim.now + 3 * SEC);
+		CHECK(leader() && leader() != old, "no other manager leads");
+		const struct order *read = ask(leader(), READ);
+		run_until(sim.now + MISSED_MAX);
+		CHECK(read->over, "a read has no answer");
+		cluster_end();
+	}
+}
+
 static void test_same_seed_same_trace(void **state)
 {
 	(void)state;
@@ -602,6 +620,7 @@ int main(void)
 		cmocka_unit_test(test_seeds),
 		cmocka_unit_test(test_a_leader_that_restarts_is_hardly_missed),
 		cmocka_unit_test(test_a_leader_waits_until_the_others_reach_each_other),
+		cmocka_unit_test(test_a_leader_whose_disk_hangs_steps_down),
 		cmocka_unit_test(test_same_seed_same_trace),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -80,6 +80,8 @@ uint64_t raft_node_leader(const struct raft_node *n); /* 0 = unknown */
 uint64_t raft_node_term(const struct raft_node *n);
 /* Why the last write failed for want of space, else NULL. The node keeps trying by itself. */
 const struct mesh_err *raft_node_full(const struct raft_node *n);
+/* Has the present write taken seconds? A leader then hands over by itself. */
+bool raft_node_slow(const struct raft_node *n);
 /* Index of the last applied entry. */
 uint64_t raft_node_applied(const struct raft_node *n);
 /* On the leader, time since a member's last message; INT64_MAX for unknown members. */

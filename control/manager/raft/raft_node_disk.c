@@ -65,6 +65,13 @@ void node_step_done(struct raft_node *n, int rc)
 	raft_persisted(n->raft, seq, node_now_ms());
 }
 
+static void write_begin(struct raft_node *n)
+{
+	n->writing = true;
+	n->write_began = node_now_ms();
+	writer_go(n->writer);
+}
+
 void node_write_next(struct raft_node *n)
 {
 	while (!n->writing && !n->step_failed && !n->fatal && !n->closing && n->queue.len) {
@@ -78,17 +85,15 @@ void node_write_next(struct raft_node *n)
 			node_step_done(n, node_step_write(n));
 			return;
 		}
-		n->writing = true;
-		writer_go(n->writer);
+		write_begin(n);
 	}
 }
 
 void node_write_retry(struct raft_node *n)
 {
 	n->step_failed = false;
-	n->writing = true;
 	n->write_err = (struct mesh_err){ 0 };
-	writer_go(n->writer);
+	write_begin(n);
 }
 
 struct step *node_step_last(struct raft_node *n, bool fresh)

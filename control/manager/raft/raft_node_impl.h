@@ -58,6 +58,8 @@ struct raft_node {
 	struct step step;              /* being written, or to be written again */
 	struct writer *writer;
 	bool writing, step_failed, snap_failed;
+	int64_t write_began; /* node_now_ms */
+	bool yields;         /* leadership is being handed over because the disk is slow */
 	int write_rc;
 	struct mesh_err write_err;
 	struct mesh_err full; /* why the last write found no space; code 0: it succeeded */

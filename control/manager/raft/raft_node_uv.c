@@ -9,6 +9,7 @@
 #include "base/mem.h"
 
 #define RETRY_FULL_DISK_MS 500
+#define SLOW_DISK_MS 2000 /* for one write */
 #define LATE_GRACE_MS 10
 #define SNAPSHOT_ENTRIES_DEFAULT 10000
 #define SPARE_BYTES_DEFAULT (32u << 20)
@@ -128,6 +129,27 @@ static void on_kick(uv_idle_t *h)
 	node_call_outcomes(n);
 }
 
+static void on_yielded(void *arg, int status, uint64_t index, const struct mesh_err *err)
+{
+	(void)status, (void)index, (void)err; /* a leader whose disk is still slow tries again */
+	((struct raft_node *)arg)->yields = false;
+}
+
+/*
+ * A leader applies only what is on its own disk, so a disk that hangs would hold up all reads and decisions. If more is
+ * committed than is durable here, the others are a majority with faster disks.
+ */
+static void yield_if_slow(struct raft_node *n)
+{
+	if (n->yields || raft_role_of(n->raft) != RAFT_LEADER || !raft_node_slow(n) ||
+	    raft_commit(n->raft) <= raft_durable(n->raft))
+		return;
+	log_warn("raft: the disk is slow, another manager is to lead dir=%s waited_ms=%lld", n->dir,
+	         (long long)(node_now_ms() - n->write_began));
+	n->yields = true;
+	raft_node_transfer(n, 0, on_yielded, n);
+}
+
 static void on_timer(uv_timer_t *h)
 {
 	struct raft_node *n = h->data;
@@ -146,6 +168,7 @@ static void on_timer(uv_timer_t *h)
 	}
 	n->late = false;
 	raft_tick(n->raft, now);
+	yield_if_slow(n);
 	pump(n);
 }
 
@@ -453,6 +476,11 @@ uint64_t raft_node_leader(const struct raft_node *n)
 const struct mesh_err *raft_node_full(const struct raft_node *n)
 {
 	return n->full.code ? &n->full : NULL;
+}
+
+bool raft_node_slow(const struct raft_node *n)
+{
+	return n->writing && node_now_ms() - n->write_began >= SLOW_DISK_MS;
 }
 
 uint64_t raft_node_term(const struct raft_node *n)
