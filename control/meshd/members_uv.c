@@ -314,6 +314,18 @@ bool members_too_old(const struct manager *mgr, const struct net_peer *peer, con
 	return true;
 }
 
+/* Connections from a manager's former address would stay until a timeout, and delay the stop of this daemon. */
+static void drop_former(const struct agent_session *s)
+{
+	struct mesh_err why = { 0 };
+	(void)mesh_fail(&why, MESH_E_CLOSED, "the manager has another address");
+	for (size_t i = 0; i < s->mgr->open.len; i++) {
+		const struct agent_session *other = s->mgr->open.data[i];
+		if (other != s && other->member && ID_EQ(other->node, s->node))
+			net_give_up(other->conn, &why);
+	}
+}
+
 static int on_peer_frame(struct agent_session *s, const uint8_t *p, size_t n)
 {
 	const struct schema *schema = n ? peer_schema(p[0]) : NULL;
@@ -335,7 +347,8 @@ static int on_peer_frame(struct agent_session *s, const uint8_t *p, size_t n)
 	else if (p[0] == PEER_HELLO) {
 		s->member = h->member;
 		peers_say_hello(mgr, s->conn);
-		peers_found(mgr->peers, s->node.s, h);
+		if (peers_found(mgr->peers, s->node.s, h))
+			drop_former(s);
 		raft_node_found(mgr->raft, h->member);
 	} else if (!s->member || !may_manage(s, s->member))
 		rc = MESH_E_FORBIDDEN;

@@ -23,8 +23,8 @@ struct peers *peers_new(struct manager *mgr);
 void peers_close(struct peers *ps, void (*cb)(void *arg), void *arg);
 /* Connects to the managers in the store, and closes connections to those that are gone. */
 void peers_follow(struct peers *ps);
-/* Another manager said hello: connects to the address it gave. */
-void peers_found(struct peers *ps, const char *node, const struct peer_hello *h);
+/* Another manager said hello: connects to the address it gave. True: it had another one. */
+bool peers_found(struct peers *ps, const char *node, const struct peer_hello *h);
 /* Drops all connections; they are opened again. */
 void peers_again(struct peers *ps, const struct mesh_err *why);
 /* Another manager's Raft was heard. After a silence, their link may have healed: connects at once if it did not answer. */

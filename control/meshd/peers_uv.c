@@ -286,11 +286,11 @@ static void connect_now(struct peer *p)
 		give_up(p);
 }
 
-void peers_found(struct peers *ps, const char *node, const struct peer_hello *h)
+bool peers_found(struct peers *ps, const char *node, const struct peer_hello *h)
 {
 	struct peer *p = of_node(ps, node);
 	if (!p && !(p = want(ps, node, h->addr)))
-		return;
+		return false;
 	bool moved = h->addr && !streq(addr_of(p), h->addr);
 	str_set(&p->said, h->addr);
 	p->member = h->member;
@@ -299,6 +299,7 @@ void peers_found(struct peers *ps, const char *node, const struct peer_hello *h)
 	if (moved && p->conn)
 		give_up(p);
 	connect_now(p);
+	return moved;
 }
 
 void peers_again(struct peers *ps, const struct mesh_err *why)
