@@ -201,7 +201,8 @@ def test_a_locked_swarm(fresh_lab, tmp_path):
         wait_for(lambda k=k: is_worker(l, k), 30, f"n{k} to be a worker")
     l.wait_nodes(4, k=3)
     assert {t["ID"] for t in l.wait_running("web", 4, k=3)} & before, "tasks of nodes that lived"
-    l.meshctl(3, "swarm", "backup", "--passphrase-file", str(word), str(file))
+    l.meshctl(3, "swarm", "backup", "--passphrase-file", "-", str(file), stdin=second + "\n")
+    word.write_text(second)
 
     forget(l, 3)
     restore(l, 3, file)
