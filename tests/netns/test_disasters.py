@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from meshlab import IMAGE, MESHCTL, MESHD, SLOW, SUPPORT, wait_for
-from test_managers import config, leader, others, reachable
+from test_managers import catch_up, config, leader, others, reachable
 from test_trust import KEY, LOCKED, restart, state, unlock_key
 
 
@@ -96,6 +96,7 @@ def test_a_swarm_that_goes_on_alone_gets_managers_again(fresh_lab):
     swarm = l.get(1, "/swarm")
     swarm["Spec"]["Labels"]["mesh.managers.after"] = "3s"
     assert l.raw(1, "POST", f"/swarm/update?version={swarm['Version']['Index']}", swarm["Spec"])[0] == 200
+    catch_up(l, 3)
     l.verb("kill", 1, 2)
     l.meshctl(3, "swarm", "init", "--force-new-cluster")
     wait_for(lambda: reachable(l, 3) == ["n3", "n4", "n5"], 60, "n4 and n5 to be managers")

@@ -1,22 +1,25 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Pods: services whose tasks share node, network and fate."""
+import contextlib
 import os
 import subprocess
 import time
 
 import pytest
 
-from meshlab import IMAGE, ROOT, wait_for
+from meshlab import IMAGE, ROOT, SLOW, wait_for
 
 # What the example's images are here.
 OVERRIDE = f"""
 services:
   web:
     image: {IMAGE}
+    stop_grace_period: 1m
   cache:
     image: {IMAGE}
     command: httpd -f -p 6379 -h /etc
     stop_signal: SIGKILL
+    stop_grace_period: 1m
     deploy:
       restart_policy:
         delay: 500ms
@@ -24,8 +27,29 @@ services:
     image: {IMAGE}
     command: sleep 1000000
     stop_signal: SIGKILL
+    stop_grace_period: 1m
+"""
+# Sends the end of its request after a line of input. The answer takes longer than a task waits that has a successor.
+HALF = """
+import socket, sys
+s = socket.create_connection((sys.argv[1], 8080))
+s.sendall(b"GET /slow?ms=3000 HTTP/1.1\\r\\nHost: x\\r\\nConnection: close\\r\\n")
+print(s.getsockname()[1], flush=True)
+input()
+s.sendall(b"\\r\\n")
+print(s.makefile().read())
 """
 MEMBERS = ["s_web", "s_cache", "s_mail"]
+
+
+@contextlib.contextmanager
+def open_request(lab, k, tasks):
+    """A request through node k that is complete only at the end of the block. One of the tasks must take it, and answer."""
+    client = lab.spawn(0, "python3", "-c", HALF, lab.addr(k), stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    port = client.stdout.readline().strip()
+    wait_for(lambda: any(lab.inside(t, "ss", "-Htn", "state", "established", "sport", "=", ":8000").stdout for t in tasks), what=f"port {port}")
+    yield
+    assert "path=/slow" in client.communicate("\n", timeout=60 * SLOW)[0]
 
 
 def pods(lab):
@@ -51,7 +75,7 @@ def test_pods(lab, tmp_path):
         assert lab.exec(s["s_mail"], "cat", "/spool/one").stdout == "letter\n"
         assert s["s_web"]["Status"]["Timestamp"] >= s["s_cache"]["Status"]["Timestamp"], "web starts after its cache"
     lab.wait_published(8080)
-    ask = lambda k=2: lab.client("curl", "-sm5", f"http://{lab.addr(k)}:8080/").stdout.split()[0]
+    ask = lambda k=2: lab.fields(f"http://{lab.addr(k)}:8080/")["host"]
     wait_for(lambda: len({ask() for _ in range(12)}) == 3, what="answers of all three")
     # A helper that ends is restarted alone, in the same network.
     for s in slots.values():
@@ -65,24 +89,19 @@ def test_pods(lab, tmp_path):
     assert names == [f"{m}.{k}" for k in (1, 2, 3) for m in sorted(MEMBERS)]
     # They leave a node together: a client of one keeps the others there until it has its answer.
     leaving = next(s for s in now.values() if lab.node_number(s["s_web"]) == 3)
+    wait_for(lambda: len({ask(3) for _ in range(12)}) == 3, what="all three to serve again")
     lab.meshctl(1, "service", "update", "-d", "--label-add", "mesh.publish.local=prefer", "s_web")
-    wait_for(lambda: {ask(3) for _ in range(6)} == {ask(3)}, what="n3 to prefer its own task")
-    began = time.time()
-    slow = lab.spawn(0, "curl", "-sSfm30", f"http://{lab.addr(3)}:8080/slow?ms=4000", stdout=subprocess.PIPE)
-    wait_for(lambda: lab.inside(leaving["s_web"], "ss", "-Htn", "state", "established", "sport", "=", ":8000").stdout, what="the request")
-    lab.docker(1, "node", "update", "--availability", "drain", lab.node_id(3))
-    wait_for(lambda: all(lab.node_number(t) != 3 for m in MEMBERS for t in lab.running(m)), 40, "n3 to be empty")
+    wait_for(lambda: {ask(3) for _ in range(20)} == {ask(3)}, what="n3 to prefer its own task")
+    with open_request(lab, 3, [leaving["s_web"]]):
+        lab.docker(1, "node", "update", "--availability", "drain", lab.node_id(3))
+        wait_for(lambda: all(lab.node_number(t) != 3 for m in MEMBERS for t in lab.running(m)), 40, "the pod to be told to leave")
+        served = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() + 3))
     pods(lab)
-    assert "path=/slow" in slow.communicate(timeout=30)[0]
-    served = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(began + 4))
     ended = {m: lab.get(1, f"/tasks/{t['ID']}")["Status"]["Timestamp"] for m, t in leaving.items()}
     assert min(ended.values()) >= served, (served, ended)
     # Nobody follows pods that are scaled to 0: they wait for their last client, too.
-    web = lab.running("s_web")
-    slow = lab.spawn(0, "curl", "-sSfm30", f"http://{lab.addr(1)}:8080/slow?ms=6000", stdout=subprocess.PIPE)
-    wait_for(lambda: any(lab.inside(t, "ss", "-Htn", "state", "established", "sport", "=", ":8000").stdout for t in web), what="the request")
-    lab.meshctl(1, "service", "scale", "-d", *[f"{m}=0" for m in MEMBERS])
-    assert "path=/slow" in slow.communicate(timeout=30)[0]
+    with open_request(lab, 1, lab.running("s_web")):
+        lab.meshctl(1, "service", "scale", "-d", *[f"{m}=0" for m in MEMBERS])
 
 
 @pytest.mark.parametrize("lab", ["mixed"], indirect=True)

@@ -6,9 +6,9 @@ Each client changes labels of configs. A change names the version that it was ma
 versions. check_history tests the clients' history against it: the registers must be linearizable. No request through the mesh may fail.
 """
 import collections
+import http.client
 import os
 import random
-import re
 import signal
 import subprocess
 import threading
@@ -17,7 +17,7 @@ import time
 import pytest
 
 from meshlab import IMAGE, MESHD, SLOW, SUPPORT, wait_for
-from test_managers import leader, reachable
+from test_managers import assert_kept, leader, reachable
 
 SECONDS = float(os.environ.get("SOAK_SECONDS", "0"))
 SEED = int(os.environ.get("SOAK_SEED") or random.randrange(1 << 30))
@@ -109,7 +109,7 @@ class Clients:
                     self.write(client, k, register, seen, f"{client}-{n}")
                 elif not seen:
                     time.sleep(0.05)
-            except OSError:
+            except (OSError, http.client.HTTPException):
                 time.sleep(0.05)
 
     def written(self):
@@ -226,13 +226,11 @@ def test_soak_managers(fresh_lab, tmp_path, count):
             faults.one(fault, leader(l))
         while time.monotonic() < end:
             faults.one(rnd.choice(Faults.ALL), rnd.choice(l.nodes))
+        wait_for(lambda: clients.written() > 50, 20, "a history that is worth checking")
     finally:
         clients.ended = True
     clients.end(l.nodes)
     out = load.stop()
     print(f"{len(clients.ops)} reads and writes, {clients.written()} acknowledged writes, {out['ok']} requests")
-    assert clients.written() > 50
     assert out["ok"] > 50 and not out["failed"], out["failed"][:5]
-    still = {t["ID"] for t in l.wait_running("web", count, k=leader(l))}
-    given_up = set(re.findall(r"its tasks are replaced node=(\w+)", "".join(l.log(k) for k in l.nodes)))
-    assert not [t["ID"] for t in tasks if t["ID"] not in still and t["NodeID"] not in given_up], "a task was replaced without need"
+    assert_kept(l, tasks)

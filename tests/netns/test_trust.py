@@ -5,11 +5,11 @@ import os
 import re
 import shutil
 import subprocess
-import time
 
 import pytest
 
 from meshlab import BUILD, IMAGE, wait_for
+from test_managers import assert_kept, be_patient, catch_up, leader, reachable
 
 KEY = r"SWMKEY-1-[A-Za-z0-9+/]{43}"
 LOCKED = ("Swarm is encrypted and needs to be unlocked before it can be used. "
@@ -18,10 +18,6 @@ LOCKED = ("Swarm is encrypted and needs to be unlocked before it can be used. "
 
 def state(l, k):
     return l.get(k, "/info")["Swarm"]["LocalNodeState"]
-
-
-def reachable(l, via):
-    return sorted(n["Description"]["Hostname"] for n in l.get(via, "/nodes") if n.get("ManagerStatus", {}).get("Reachability") == "reachable")
 
 
 def restart(l, *nodes):
@@ -80,6 +76,7 @@ def test_autolock_of_one(fresh_lab, cli):
 def test_autolock_of_several(fresh_lab, tmp_path):
     """A locked manager's node goes on as a worker; one that was away when the key changed hears of it once it is back."""
     l = fresh_lab(managers=3)
+    be_patient(l)
     out = l.docker(1, "swarm", "update", "--autolock=true").stdout
     first = re.search(KEY, out)[0]
     assert unlock_key(l, 2) == first
@@ -110,6 +107,7 @@ def test_autolock_of_several(fresh_lab, tmp_path):
     l.docker(3, "swarm", "unlock", stdin=first + "\n")
     wait_for(lambda: len(reachable(l, 1)) == 3, 20, "n3 to be back")
     # all at once: nobody manages, everything runs
+    catch_up(l, *l.nodes)
     restart(l, *l.nodes)
     assert [state(l, k) for k in l.nodes] == ["locked"] * 3
     for k in l.nodes:
@@ -122,6 +120,7 @@ def test_autolock_of_several(fresh_lab, tmp_path):
     now = container_pids(l.running("web"))
     assert len(set(now.items()) & set(before.items())) >= 5, "tasks were replaced"
     l.docker(2, "swarm", "update", "--autolock=false")
+    catch_up(l, 1)
     restart(l, 1)
     assert state(l, 1) == "active"
 
@@ -159,9 +158,9 @@ def test_the_root_is_rotated(fresh_lab, cli, tmp_path):
     assert rotating and newer != new and token == fresh
     join = peer(l, tmp_path, 1, "join", token)
     assert join == "joined worker\n"
-    time.sleep(1)
-    assert roots(l)[1], "it waits for n4"
     restart(l, 2)
+    catch_up(l, 2)
+    assert roots(l)[1], "it waits for n4"
     l.verb("start", 4)
     unseen = next(n["ID"] for n in l.get(1, "/nodes") if not n["Description"].get("Hostname"))
     wait_for(lambda: all(newer in n["Description"]["TLSInfo"]["TrustRoot"] for n in l.get(1, "/nodes") if n["ID"] != unseen), 20,
@@ -179,7 +178,6 @@ def test_the_root_is_rotated(fresh_lab, cli, tmp_path):
 def test_an_own_root(fresh_lab, cli, tmp_path):
     l = fresh_lab(nodes=2, images=False)
     if not shutil.which("openssl"):
-        import pytest
         pytest.skip("probed for openssl: not there")
     cert, key = str(tmp_path / "ca.pem"), str(tmp_path / "ca.key")
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "900", "-subj",
@@ -206,25 +204,29 @@ def test_a_worker_does_what_a_worker_needs(fresh_lab, tmp_path):
     tasks = l.create("--name", "web", "--replicas", "3", "-p", "8080:8000", IMAGE, n=3)
     l.wait_published(8080)
     load = l.load(*[f"{l.addr(k)}:8080" for k in l.nodes])
-    lead = next(int(n["Description"]["Hostname"][1:]) for n in l.get(1, "/nodes") if n["ManagerStatus"].get("Leader"))
     l.docker(1, "secret", "create", "theirs", "-", stdin="nobody else's")
     secret = l.get(1, "/secrets")[0]["ID"]
-    assert peer(l, tmp_path, lead, "join", roots(l)[2]) == "joined worker\n"
-    said = peer(l, tmp_path, lead, "status", tasks[0]["ID"])
+    assert peer(l, tmp_path, 1, "join", roots(l)[2]) == "joined worker\n"
+    said = peer(l, tmp_path, leader(l), "status", tasks[0]["ID"])
     assert "which is not its own" in said, said
-    said = peer(l, tmp_path, lead, "secret", secret)
+    said = peer(l, tmp_path, leader(l), "secret", secret)
     assert "only tasks of services have them" in said and "theirs" not in said, said
+    catch_up(l, *l.nodes)
     for what in "raft", "manager":
         for k in l.nodes:
             said = peer(l, tmp_path, k, what)
             assert "has no say among managers" in said, said
-    said = peer(l, tmp_path, lead, "flood")
-    assert "says more than a manager listens to" in said, said
-    assert peer(l, tmp_path, lead, "hold").count("says more") == 1, "for a while it is not heard at all"
-    assert "says more" in l.log(lead)
-    l.wait_nodes(3)
-    assert container_pids(l.running("web")) == container_pids(tasks)
-    assert len(reachable(l, 1)) == 3
+
+    def flood():
+        lead = leader(l)
+        said = peer(l, tmp_path, lead, "flood")
+        assert "says more than a manager listens to" in said, said
+        assert peer(l, tmp_path, lead, "hold").count("says more") == 1, "for a while it is not heard at all"
+        return "says more" in l.log(lead)
+
+    wait_for(flood, 30, "a flood to be refused")
+    assert_kept(l, tasks)
+    wait_for(lambda: len(reachable(l, 1)) == 3, 20, "all to be reachable")
     out = load.stop()
     assert out["ok"] > 50 and not out["failed"], out["failed"][:5]
 
@@ -236,6 +238,7 @@ def test_a_certificate_ends_with_its_node(fresh_lab, tmp_path):
     gone = l.node_id(3)
     l.docker(1, "node", "demote", "n3")
     wait_for(lambda: len(reachable(l, 1)) == 2 and not l.get(3, "/info")["Swarm"]["ControlAvailable"], 20, "n3 to be a worker")
+    catch_up(l, 1, 2)
     for k in 1, 2:
         for what in "raft", "manager":
             said = peer(l, tmp_path / "manager", k, what)
@@ -245,7 +248,7 @@ def test_a_certificate_ends_with_its_node(fresh_lab, tmp_path):
     # a worker, whose session is open
     os.mkdir(tmp_path / "worker")
     peer(l, tmp_path / "worker", 1, "join", roots(l)[2])
-    lead = next(int(n["Description"]["Hostname"][1:]) for n in l.get(1, "/nodes") if n.get("ManagerStatus", {}).get("Leader"))
+    lead = leader(l, 1)
     held = l.spawn(0, os.path.join(BUILD, "tests", "support", "peer"), str(tmp_path / "worker"), f"{l.addr(lead)}:2377", "hold", stdout=subprocess.PIPE)
     assert [held.stdout.readline() for _ in range(2)] == ["open\n", "welcomed\n"]
     node = wait_for(lambda: [n["ID"] for n in l.get(1, "/nodes") if n["Description"].get("Hostname") == "peer"], 10, "the peer to be listed")[0]

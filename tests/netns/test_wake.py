@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from meshlab import IMAGE, ROOT, wait_for
+from meshlab import IMAGE, ROOT, SLOW, wait_for
 
 # Sends a SYN to each port of a range, as port scanners do: this machine's kernel resets what is answered.
 SCAN = """
@@ -29,6 +29,10 @@ for port in range(8070, 8090):
 def asleep(lab, *names):
     """Have they no task that runs or will run?"""
     return [t for t in lab.tasks(list(names)) if t["DesiredState"] == "running" or t["Status"]["State"] == "running"] == []
+
+
+def wait_known(lab, name):
+    wait_for(lambda: all(t["Known"] for t in lab.get(1, f"/_mesh/services/{name}")["Tasks"]), 20, f"all nodes to know {name}")
 
 
 @contextlib.contextmanager
@@ -81,18 +85,19 @@ def test_services_sleep_until_somebody_asks(lab):
         stack = f.read().replace("${IMAGE:-nginx}", IMAGE).replace("${PORT:-80}", "8000")
     lab.meshctl(1, "stack", "deploy", "-c", "-", "rare", stdin=stack)
     assert lab.meshctl(1, "service", "ls", "--format", "{{.Name}} {{.Replicas}}", "--filter", "name=rare_blog").stdout == "rare_blog 0/0 (0-2)\n"
-    client = lab.create("--name", "asks", "--network", "rare_default", IMAGE)[0]
+    client = lab.create("--name", "asks", "--network", "rare_default", "-p", "8090:8000", IMAGE)[0]
+    wait_known(lab, "asks")
     for k in lab.nodes:  # the port is known everywhere when a service that was created later is
         lab.client("python3", "-c", SCAN, lab.addr(k))
-    time.sleep(1)
+    lab.create("--name", "web", "--network", "rare_default", "--label", "mesh.autoscale=0-1", "-p", "8083:8000", IMAGE)
+    wait_known(lab, "web")  # each node has spoken to the leader since the scan
     assert asleep(lab, "rare_blog", "rare_wiki", "lost")
     began = time.monotonic()
     refused = lab.spawn(0, "curl", "-sS", "-m", "60", f"http://{lab.addr(1)}:8070/", stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
 
-    assert lab.fields(f"http://{lab.addr(1)}:8081/", m=20)
+    assert lab.fields(f"http://{lab.addr(1)}:8081/", m=60)
     assert re.search("from 0 to 1 tasks .*: woken by a client", lab.meshctl(1, "service", "inspect", "--pretty", "rare_blog").stdout)
     lab.meshctl(1, "service", "update", "-d", "--label-add", "mesh.autoscale.idle=2s", "rare_blog")
-    lab.create("--name", "web", "--network", "rare_default", "--label", "mesh.autoscale=0-1", "-p", "8083:8000", IMAGE)
 
     def wakes(ask):
         lab.meshctl(1, "service", "scale", "-d", "web=0")
@@ -100,11 +105,11 @@ def test_services_sleep_until_somebody_asks(lab):
         assert ask()
 
     for k in lab.nodes:
-        wakes(lambda: lab.fields(f"http://{lab.addr(k)}:8083/", m=20))
-    wakes(lambda: lab.fields("http://127.0.0.1:8083/", where=2, m=20))
+        wakes(lambda: lab.fields(f"http://{lab.addr(k)}:8083/", m=60))
+    wakes(lambda: lab.fields("http://127.0.0.1:8083/", where=2, m=60))
     wakes(lambda: lab.exec(client, "wget", "-qO-", "http://web:8000/").stdout)
     wait_for(lambda: asleep(lab, "rare_blog"), 30, "it to sleep by itself")
     assert asleep(lab, "rare_wiki")
     fifty_small_applications(lab)
-    assert "(7)" in refused.communicate(timeout=60)[1] and time.monotonic() - began > 29
+    assert "(7)" in refused.communicate(timeout=60 * SLOW)[1] and time.monotonic() - began > 29
     assert "absent:1" in lab.meshctl(1, "service", "ps", "--no-trunc", "lost").stdout

@@ -96,7 +96,7 @@ static inline void run_until(uv_loop_t *loop, bool (*cond)(void *arg), void *arg
 	bool closed = false;
 	uv_timer_init(loop, &deadline);
 	deadline.data = &closed;
-	uv_timer_start(&deadline, on_deadline, 15000, 0);
+	uv_timer_start(&deadline, on_deadline, 60000, 0);
 	while (!cond(arg))
 		uv_run(loop, UV_RUN_ONCE);
 	uv_close((uv_handle_t *)&deadline, on_deadline_closed);

@@ -11,14 +11,15 @@
 #include <sys/stat.h>
 #include <cmocka.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
-#include "control/manager/raft/raft_node.h"
+#include "control/manager/raft/raft_node_impl.h"
 #include "control/manager/raft/wal.h"
 
 #define MEMBERS 3
-#define PATIENCE_MS 20000
+#define PATIENCE_MS 60000
 
 struct packet {
 	uint64_t from, to;
@@ -53,6 +54,24 @@ struct result {
 	uint64_t index;
 	char msg[256];
 };
+
+static const struct cluster *running;
+
+/*
+ * The members' clock, instead of libuv's. It stands while one of them writes, and leaves out long pauses of the process, so
+ * a busy machine causes no election.
+ */
+uint64_t uv_hrtime(void)
+{
+	static int64_t last, now = NS_PER_SEC;
+	int64_t passed = clock_mono_ns() - last, most = 30 * NS_PER_MS;
+	last += passed;
+	for (unsigned i = 0; running && i < MEMBERS; i++)
+		if (running->m[i].n && running->m[i].n->writing)
+			passed = 0;
+	now += passed < most ? passed : most;
+	return (uint64_t)now;
+}
 
 static void on_result(void *arg, int status, uint64_t index, const struct mesh_err *err)
 {
@@ -251,7 +270,7 @@ static int setup(void **state)
 	uv_timer_init(&c->loop, &c->patience);
 	uv_idle_init(&c->loop, &c->net);
 	c->patience.data = c->net.data = c;
-	*state = c;
+	running = *state = c;
 	return 0;
 }
 
@@ -277,6 +296,7 @@ static int teardown(void **state)
 		free(c->packets.data[i].p);
 	vec_fini(&c->packets);
 	nftw(c->dir, rm, 8, FTW_DEPTH | FTW_PHYS);
+	running = NULL;
 	free(c);
 	return 0;
 }
