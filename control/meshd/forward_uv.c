@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Sends this manager's writes and reads to the leader, and again if the leader changes. */
+#include <errno.h>
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -115,6 +116,12 @@ static int no_answer(const struct pending *p, struct mesh_err *err)
 
 /* ---- sending ---- */
 
+/* A leader whose disk is full steps down. The others may have the entry already, so this is no refusal. */
+static bool leads_no_more(int64_t code)
+{
+	return code == MESH_E_NO_LEADER || code == MESH_E_CLOSED || code == -ENOSPC;
+}
+
 /* The member that was asked does not lead. Another one is asked at once, the same one after a while. */
 static void ask_again(struct pending *p)
 {
@@ -135,7 +142,7 @@ static void on_own(void *arg, int status, uint64_t index, const struct mesh_err 
 			free(f);
 		return;
 	}
-	if (status == MESH_E_NO_LEADER || status == MESH_E_CLOSED) {
+	if (leads_no_more(status)) {
 		ask_again(p);
 	} else if (p->read && !status) {
 		finish(p, 0, NULL);
@@ -280,7 +287,7 @@ void forward_done(struct forward *f, const struct peer_done *d)
 		if (!d->code && p->read) {
 			p->index = d->index;
 			check_reads(f);
-		} else if (d->code == MESH_E_NO_LEADER || d->code == MESH_E_CLOSED) {
+		} else if (leads_no_more(d->code)) {
 			ask_again(p);
 		} else if (!p->read && (d->code == MESH_E_OUT_OF_SEQUENCE || d->code == MESH_E_CONFLICT)) {
 			/*

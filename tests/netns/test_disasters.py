@@ -291,13 +291,15 @@ def test_a_managers_disk_is_full_or_broken(fresh_lab, small_disk, tmp_path):
     wrapper = tmp_path / "meshd"
     wrapper.write_text(f'#!/bin/sh\nBAD_DISK={mark} LD_PRELOAD={lib} exec {MESHD} "$@"\n')
     wrapper.chmod(0o755)
-    l = fresh_lab(nodes=3, managers=3, images=False)
+    l = fresh_lab(nodes=3, init=False, images=False)
+    l.meshctl(1, "swarm", "init")
     l.verb("stop", 1)
     raft = small_disk(l, 1)
     l.env["MESHD"] = str(wrapper)
     l.verb("start", 1)
     l.env["MESHD"] = MESHD
-    wait_for(lambda: len(reachable(l, 1)) == 3, 20, "all to be reachable")
+    for k in 2, 3:  # n1 stays the leader
+        l.meshctl(k, "swarm", "join", "--token", l.get(1, "/swarm")["JoinTokens"]["Manager"], l.addr(1))
     block = occupy(raft)
     for i in range(8):
         assert big(l, 2, f"big{i}")[0] == 201
