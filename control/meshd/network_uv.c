@@ -19,6 +19,7 @@ struct network {
 	struct meshd *m;
 	struct dp *dp;            /* opens on its own thread; requests wait in its queue meanwhile */
 	bool open, stop, destroy; /* stop and destroy: a stop was requested before dp was open */
+	bool adopted;             /* the agent has found the tasks of the daemon before */
 	struct dp_config config;
 	char why_not[400]; /* why dp is NULL, for error messages */
 	char driver[DP_DRIVER_TEXT];
@@ -286,7 +287,8 @@ void network_start(struct network *n)
 	}
 	if (m->agent)
 		network_local(n, own_networks(m));
-	if (again)
+	/* Every new data plane has to hear which tasks run, and that there are no others. */
+	if (again || n->adopted)
 		agent_network_reattach(m->agent);
 }
 
@@ -545,6 +547,7 @@ void network_watch_flows(struct network *n, const char *task)
 
 void network_adopted(struct network *n)
 {
+	n->adopted = true;
 	if (n->dp)
 		dp_attach_done(n->dp);
 }
