@@ -7,15 +7,6 @@
 #include "bpf/overlay6.h"
 
 /*
- * Stands for the device that a packet came in by. The two differ, so that no fragment in clear follows one that was
- * encrypted.
- */
-static __always_inline __u32 tunnel_device(const struct __sk_buff *skb, const struct arrival *a)
-{
-	return a->secret ? skb->ifindex : config.vxlan_ifindex;
-}
-
-/*
  * A task's answer on its way through this ingress node to the client. Later fragments have no port to ask about: without
  * the first one they are worth nothing.
  */
@@ -119,8 +110,9 @@ static __always_inline int arrived(struct __sk_buff *skb, const struct arrival *
 	enum special what = special(skb);
 	int rc = -1;
 
-	if (what == SPECIAL_IPV6 && !a->secret && a->vni && a->vni == ingress_vni() && !in_clear(a)) {
+	if (what == SPECIAL_IPV6 && a->vni && a->vni == ingress_vni() && !in_clear(a)) {
 		skb->cb[CB_NODE] = a->node;
+		skb->cb[CB_SECRET] = a->secret;
 		bpf_tail_call(skb, &clients6, CLIENTS6_VXLAN);
 	}
 

@@ -99,19 +99,17 @@ static __always_inline int task6_at(__u32 ifindex, __be32 ip, struct in6_addr *a
 	return 0;
 }
 
-/*
- * To the node of t, which translates. An IPv6 client's packets are not encrypted yet.
- */
+/* To the node of t, which translates. */
 static __always_inline int send_on(struct __sk_buff *skb, const struct packet *p, const struct target *t,
                                    const struct origin *o)
 {
-	int rc = o->secret ? drop(DROP_CLEAR) : address_to(skb, p, t, o);
+	int rc = address_to(skb, p, t, o);
 
 	if (rc != DIALLED)
 		return rc;
 	if (p->first)
-		note_first(skb, p, 0, t->node);
-	return to_node(skb, t->node, ingress_vni());
+		note_first(skb, p, 0, t->node, o->secret);
+	return to_node(skb, t->node, published_vni(o->secret));
 }
 
 static __always_inline int send_flow_on(struct __sk_buff *skb, const struct packet *p, const struct target *t,
@@ -135,7 +133,7 @@ static __always_inline int serve(struct __sk_buff *skb, const struct packet *p, 
 		return drop(DROP_NAT);
 	if (p->first) {
 		(void)set_macs(skb, t->mac, 0);
-		note_first(skb, p, t->ifindex, 0);
+		note_first(skb, p, t->ifindex, 0, false);
 	}
 	return to_task(skb, t->ifindex, t->mac, o->egress);
 }
@@ -166,13 +164,13 @@ static __always_inline struct in6_addr client_of(const struct packet *p, const s
 
 /* Sends a translated answer to the client: from here if node is 0, else through that ingress node. */
 static __always_inline int send_answer(struct __sk_buff *skb, __be32 node, const struct in6_addr *src,
-                                       const struct in6_addr *dst, const __u8 *smac)
+                                       const struct in6_addr *dst, const __u8 *smac, bool secret)
 {
 	if (!node)
 		return to_client6(skb, src, dst);
 	if (set_macs(skb, reply_mac, smac))
 		return drop(DROP_MALFORMED);
-	return to_node(skb, node, ingress_vni());
+	return to_node(skb, node, published_vni(secret));
 }
 
 /* Sends a task's answer on flow f to the client, translated back. */
@@ -181,17 +179,15 @@ static __always_inline int give_back(struct __sk_buff *skb, const struct packet 
 	struct rewrite6 r = { .dst = client_of(p, f), .sport = f->dport, .dport = f->cport, .hops = p->ttl > 1 };
 	__be32 node = f->flags & FLOW_DIRECT ? 0 : f->node;
 
-	if (node && (f->flags & FLOW_ENCRYPTED))
-		return drop(DROP_CLEAR);
 	__builtin_memcpy(&r.src, &f->dst6, sizeof(r.src));
 	if (rewrite_all6(skb, p, &r))
 		return drop(DROP_NAT);
 	if (p->first) {
 		if (node)
 			(void)set_macs(skb, reply_mac, p->smac);
-		note_first(skb, p, 0, node);
+		note_first(skb, p, 0, node, f->flags & FLOW_ENCRYPTED);
 	}
-	return send_answer(skb, node, &r.src, &r.dst, p->smac);
+	return send_answer(skb, node, &r.src, &r.dst, p->smac, f->flags & FLOW_ENCRYPTED);
 }
 
 #endif

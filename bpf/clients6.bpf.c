@@ -82,11 +82,17 @@ int lo6(struct __sk_buff *skb)
 	return trace_pass(skb, on_lo6(skb));
 }
 
+/* What arrived() has left for its tail call. */
+static __always_inline struct arrival arrival_of(const struct __sk_buff *skb)
+{
+	return (struct arrival){ .node = skb->cb[CB_NODE], .vni = ingress_vni(), .secret = skb->cb[CB_SECRET] };
+}
+
 /* From another node: a client's packet to a task here, or an answer to a client of ours. */
 SEC("tc")
 int vxlan6(struct __sk_buff *skb)
 {
-	struct arrival a = { .node = skb->cb[CB_NODE], .vni = ingress_vni() };
+	struct arrival a = arrival_of(skb);
 	struct packet p;
 
 	if (!is_node(a.node))
@@ -95,9 +101,9 @@ int vxlan6(struct __sk_buff *skb)
 		try_error(skb, &p, CLIENTS6_VXLAN_ERROR);
 		return drop(DROP_MALFORMED);
 	}
-	p.in = config.vxlan_ifindex;
+	p.in = tunnel_device(skb, &a);
 	if (is_answer_mac(p.dmac)) {
-		if (!p.fragment && must_be_secret(port_of(p.proto, p.sport)))
+		if (!a.secret && !p.fragment && must_be_secret(port_of(p.proto, p.sport)))
 			return drop(DROP_CLEAR);
 		if (!is_host_addr6(&p.src) && !is_loopback6(&p.src))
 			return drop(DROP_UNKNOWN_SRC);
@@ -205,19 +211,20 @@ int follow6(struct __sk_buff *skb)
 {
 	__u32 ifindex = skb->ifindex;
 	struct abi_iface *i = bpf_map_lookup_elem(&ifaces, &ifindex);
+	struct arrival a = arrival_of(skb);
 	struct packet p;
 
 	if (parse_client6(skb, &p))
 		return TC_ACT_UNSPEC;
-	if (skb->cb[CB_NODE])
-		p.in = config.vxlan_ifindex;
+	if (a.node)
+		p.in = tunnel_device(skb, &a);
 	struct abi_fragment_key k = fragment_key(&p);
 	struct fragment6 *f = bpf_map_lookup_elem(&fragments6, &k);
 	struct ipv6hdr *ip = data_of(skb) + IP_OFF;
 	if (!f && i)
 		return leave(skb, i, NULL);
 	if (!f)
-		return p.in == config.vxlan_ifindex ? drop(DROP_FRAGMENT) : TC_ACT_UNSPEC;
+		return a.node ? drop(DROP_FRAGMENT) : TC_ACT_UNSPEC;
 	if ((void *)(ip + 1) > end_of(skb))
 		return drop(DROP_MALFORMED);
 	event(FRAGMENT);
@@ -233,7 +240,7 @@ int follow6(struct __sk_buff *skb)
 		return to_client6(skb, &f->src, &f->dst);
 	if (set_macs(skb, f->dmac, f->smac))
 		return drop(DROP_MALFORMED);
-	return to_node(skb, f->node, ingress_vni());
+	return to_node(skb, f->node, published_vni(f->secret));
 }
 
 /* ---- ICMPv6 errors ---- */
@@ -261,6 +268,7 @@ int uplink_error6(struct __sk_buff *skb)
 SEC("tc")
 int vxlan_error6(struct __sk_buff *skb)
 {
+	bool secret = skb->cb[CB_SECRET];
 	struct abi_published port;
 	struct abi_endpoint *ep;
 	struct error x = {};
@@ -268,7 +276,7 @@ int vxlan_error6(struct __sk_buff *skb)
 	if (parse_error6(skb, &x.c))
 		return drop(DROP_ICMP);
 	if (is_answer_mac(x.c.dmac)) {
-		if (must_be_secret(port_of(x.c.proto, x.c.sport)))
+		if (!secret && must_be_secret(port_of(x.c.proto, x.c.sport)))
 			return drop(DROP_CLEAR);
 		/* The quoted packet went from the client to an address of this node. */
 		if (!is_host_addr6(&x.c.src) && !is_loopback6(&x.c.src))
@@ -278,7 +286,7 @@ int vxlan_error6(struct __sk_buff *skb)
 	port = port_of(x.c.proto, x.c.dport);
 	if (!is_published(port) || port.kind != PORT_MESH)
 		return drop(DROP_ICMP);
-	if (must_be_secret(port))
+	if (!secret && must_be_secret(port))
 		return drop(DROP_CLEAR);
 	__builtin_memcpy(&x.t.ip, x.c.dmac + 2, 4);
 	__builtin_memcpy(&x.o.node, x.c.smac + 2, 4);
@@ -315,11 +323,9 @@ int task_error6(struct __sk_buff *skb)
 	r.dport = f->dport;
 	r.hops = c.ttl > 1;
 	__be32 node = f->flags & FLOW_DIRECT ? 0 : f->node;
-	if (node && (f->flags & FLOW_ENCRYPTED))
-		return drop(DROP_CLEAR);
 	if (rewrite_error6(skb, &r, true))
 		return drop(DROP_NAT);
-	return send_answer(skb, node, &r.dst, &r.src, c.smac);
+	return send_answer(skb, node, &r.dst, &r.src, c.smac, f->flags & FLOW_ENCRYPTED);
 }
 
 char LICENSE[] SEC("license") = "GPL";

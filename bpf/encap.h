@@ -130,6 +130,18 @@ static __always_inline int tunnel_key(struct __sk_buff *skb, struct arrival *a)
 }
 
 /*
+ * Stands for the device that a packet came in by. The two differ, so that no fragment in clear follows one that was
+ * encrypted.
+ */
+static __always_inline __u32 tunnel_device(const struct __sk_buff *skb, const struct arrival *a)
+{
+	return a->secret ? skb->ifindex : config.vxlan_ifindex;
+}
+
+/* In skb->cb, for a tail call: which node sent the packet (0: none), and whether it was encrypted. */
+enum { CB_NODE, CB_SECRET };
+
+/*
  * May a program decapsulate this packet? A GSO packet keeps SKB_GSO_UDP_TUNNEL. A task's stack ignores that for TCP,
  * but not for UDP, and a device that segments an answer to a client would not ignore it either: those go through the
  * VXLAN device.

@@ -16,7 +16,8 @@ struct fragment6 {
 	__be32 node;
 	__u8 dmac[ETH_ALEN] MAC, smac[ETH_ALEN] MAC;
 	__u8 hops;
-	__u8 pad[3];
+	__u8 secret; /* encrypted on its way to the node */
+	__u8 pad[2];
 };
 LRU_MAP(fragments6, struct abi_fragment_key, struct fragment6, 65536);
 
@@ -33,7 +34,7 @@ static __always_inline struct abi_fragment_key fragment_key(const struct packet 
 }
 
 /* p: as it came in; skb: as it leaves. */
-static __noinline int note_first(struct __sk_buff *skb, const struct packet *p, __u32 ifindex, __be32 node)
+static __noinline int note_first(struct __sk_buff *skb, const struct packet *p, __u32 ifindex, __be32 node, bool secret)
 {
 	struct abi_fragment_key k = fragment_key(p);
 	struct ethhdr *eth = data_of(skb);
@@ -42,6 +43,7 @@ static __noinline int note_first(struct __sk_buff *skb, const struct packet *p, 
 	if ((void *)(ip + 1) > end_of(skb))
 		return -1;
 	struct fragment6 f = { .src = ip->saddr, .dst = ip->daddr, .ifindex = ifindex, .node = node };
+	f.secret = secret;
 	f.hops = p->ttl - ip->hop_limit;
 	copy_mac(f.dmac, eth->h_dest);
 	copy_mac(f.smac, eth->h_source);

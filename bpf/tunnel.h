@@ -215,8 +215,6 @@ static __always_inline bool is_outer(const ctx_t *ctx, const struct iphdr *ip, c
 	return fold16((__u64)w[0] + w[1] + w[2] + w[3] + w[4]) == 0xffff;
 }
 
-enum { CB_NODE }; /* in skb->cb, for a tail call: which node sent the packet, 0 = none */
-
 struct arrival {
 	__be32 node;
 	__u32 vni;

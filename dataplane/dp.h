@@ -212,8 +212,8 @@ void dp_machine_get(const struct dp *d, struct dp_machine *out);
  * Any thread; blocks for some round trips to the kernel.
  */
 struct dp_secret {
-	struct ip_addr node;
-	bool agreed; /* within the last three minutes, after which a session ends */
+	struct ip_addr node; /* its IPv4 address or its name (base/underlay.h) */
+	bool agreed;         /* within the last three minutes, after which a session ends */
 };
 struct dp_secrets VEC(struct dp_secret);
 int dp_secrets_look(const char *name, bool call, struct dp_secrets *out) MESH_MUST_CHECK;

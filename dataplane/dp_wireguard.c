@@ -129,7 +129,7 @@ int dp_secrets_look(const char *name, bool call, struct dp_secrets *out)
 	rc = rc ? rc : wg_read(l, ifindex, &now);
 	for (size_t i = 0; i < now.peers.len && !rc; i++) {
 		const struct wg_peer *p = &now.peers.data[i];
-		struct dp_secret s = { p->addr, clock_wall_ns() - p->agreed < WG_SESSION_NS };
+		struct dp_secret s = { underlay_name(&p->addr), clock_wall_ns() - p->agreed < WG_SESSION_NS };
 		if (call && !s.agreed)
 			rc = wg_call_peer(l, ifindex, p);
 		vec_push(out, s);
@@ -159,8 +159,7 @@ void dp_wireguard_want(const struct desired *s, int which, uint16_t port, struct
 		const struct dp_node *n = e->value;
 		const struct bytes *key = which ? &n->second : &n->wireguard;
 		struct wg_peer p = { .port = port };
-		if (ID_EQ(n->id, s->self) || key->n != WG_KEY || ip_addr_parse(n->addr, &p.addr, NULL) != 0 ||
-		    !ip_addr_is_v4(&p.addr))
+		if (ID_EQ(n->id, s->self) || key->n != WG_KEY || ip_addr_parse(n->addr, &p.addr, NULL) != 0)
 			continue;
 		memcpy(p.key, key->p, WG_KEY);
 		vec_push(out, p);

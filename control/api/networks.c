@@ -384,8 +384,6 @@ static void fill_spec(struct md_network_spec *s, const struct net_create *q)
 /* Of a network that is encrypted. An older manager that leads would give it a VNI that is not. */
 static int check_encrypted(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err)
 {
-	if (spec->ipv6_enabled)
-		return mesh_fail(err, MESH_E_UNSUPPORTED, "network '%s': an encrypted network has no IPv6", spec->name);
 	if (store_level(s) < 3)
 		return mesh_fail(
 			err, MESH_E_UNSUPPORTED,

@@ -15,6 +15,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/underlay.h"
 #include "control/api/firewall.h"
 #include "control/meshd/doctor.h"
 #include "control/meshd/meshd.h"
@@ -38,6 +39,7 @@ struct way {
 	struct doctor *d;
 	size_t peer; /* index in the report */
 	struct sockaddr_storage tunnel;
+	struct ip_addr name; /* of the node in the tunnels (base/underlay.h) */
 	struct mtu_search search;
 	uint64_t token, second;     /* tokens of the probe and of the one after it, 0 = none */
 	int64_t sent_at, second_at; /* second_at: time of the second probe's answer, 0 = none yet */
@@ -82,8 +84,7 @@ static void look_at_secrets(struct doctor *d, bool call)
 		all.len = 0; /* as a node that has nothing to encrypt: why it cannot is in its description */
 	for (size_t i = 0; i < d->ways.len; i++)
 		for (size_t k = 0; k < all.len; k++)
-			if (memcmp(all.data[k].node.b + 12, &((struct sockaddr_in *)&d->ways.data[i]->tunnel)->sin_addr,
-			           4) == 0)
+			if (memcmp(&all.data[k].node, &d->ways.data[i]->name, sizeof(struct ip_addr)) == 0)
 				str_set(&peer_of(d->ways.data[i])->encryption, all.data[k].agreed ? "ok" : "no answer");
 	vec_fini(&all);
 }
@@ -403,6 +404,7 @@ static void add_way(struct doctor *d, const char *arg, bool can_probe)
 	struct way *w = XNEW(struct way);
 	w->d = d;
 	if (sscanf(arg, "peer=%25s %63s %15s %79s", id, addr, driver, manager) != 4 || streq(id, d->m->st.node.s) ||
+	    underlay_parse(addr, &w->name, NULL) ||
 	    !place_of(addr, d->m->st.data_path_port ? d->m->st.data_path_port : MESH_VXLAN_PORT, &w->tunnel)) {
 		free(w);
 		return;

@@ -24,7 +24,7 @@ static void say_how(struct dp *d)
 static void attach_wireguard(struct dp *d)
 {
 	struct mesh_err err = { 0 };
-	const char *why = ebpf_device_reason(d->ebpf);
+	const char *why = ebpf_headers_reason(d->ebpf);
 	const struct dp_secret_link *w = d->wireguard.link;
 	if (!w[0].ifindex)
 		return;

@@ -147,6 +147,8 @@ int ebpf_set_node(struct ebpf *e, const struct ip_addr *addr, const struct ebpf_
                   struct mesh_err *err) MESH_MUST_CHECK;
 void ebpf_del_node(struct ebpf *e, const struct ip_addr *addr);
 
+/* Why the programs cannot write outer headers, which encryption needs (static text); NULL: they can. */
+const char *ebpf_headers_reason(const struct ebpf *e);
 /* Why the VXLAN device encapsulates (static text); NULL: the programs do. */
 const char *ebpf_device_reason(const struct ebpf *e);
 /* true: the VXLAN device encapsulates and decapsulates, so that the stack can apply IPsec. */

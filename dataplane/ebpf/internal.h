@@ -101,7 +101,7 @@ struct attachment {
 struct ebpf {
 	char *pin_dir, *map_dir, *link_dir;
 	bool use_tcx;
-	const char *device_reason; /* why the VXLAN device encapsulates; NULL: the programs do */
+	const char *headers_reason; /* see ebpf_headers_reason() */
 	char xdp_reason[160];
 	uint64_t pass;
 

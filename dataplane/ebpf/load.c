@@ -371,15 +371,13 @@ static int open_maps(struct ebpf *e)
 	} while (0)
 
 /* Loading does not check the flags of helpers: one packet is sent through a program that uses them. */
-static const char *device_reason(struct ebpf *e, const struct ebpf_config *c)
+static const char *headers_reason(struct ebpf *e, const struct ebpf_config *c)
 {
 	uint8_t frame[128] = { [12] = 0x08, [14] = 0x45, [17] = 114, [22] = 64, [23] = IPPROTO_UDP };
 	LIBBPF_OPTS(bpf_test_run_opts, o, .data_in = frame, .data_size_in = sizeof(frame), .repeat = 1);
 
 	if (c->no_own_tunnel || !c->tunnel_port)
 		return "as configured";
-	if (!ip_addr_is_none(&c->underlay6))
-		return "nodes reach each other by IPv6";
 	if (bpf_prog_test_run_opts(programs_fd(e, e->vxlan->progs.probe_tunnel), &o) || o.retval != 0)
 		return "this kernel's bpf_skb_adjust_room does not know tunnelled Ethernet (Linux 5.13)";
 	return NULL;
@@ -400,7 +398,7 @@ int ebpf_load(struct ebpf *e, const struct ebpf_config *c, struct mesh_err *err)
 	rc = open_maps(e);
 	if (rc)
 		return mesh_fail(err, rc, "opening the BPF maps");
-	e->device_reason = device_reason(e, c);
+	e->headers_reason = headers_reason(e, c);
 	ebpf_via_device(e, false);
 	PROG_FD(e, PROG_UPLINK, uplink, from_uplink);
 	PROG_FD(e, PROG_LO, lo, from_lo);
@@ -442,12 +440,17 @@ void ebpf_unload(struct ebpf *e)
 	xdp6_bpf__destroy(e->xdp6);
 }
 
+const char *ebpf_headers_reason(const struct ebpf *e)
+{
+	return e->headers_reason;
+}
+
 const char *ebpf_device_reason(const struct ebpf *e)
 {
-	return e->device_reason;
+	return e->config.underlay6.w[0] ? "nodes reach each other by IPv6" : e->headers_reason;
 }
 
 void ebpf_via_device(struct ebpf *e, bool device)
 {
-	e->runtime->via_device = device || e->device_reason;
+	e->runtime->via_device = device || ebpf_device_reason(e);
 }

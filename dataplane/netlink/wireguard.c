@@ -11,6 +11,7 @@
 #include <sys/random.h>
 
 #include "base/mem.h"
+#include "base/underlay.h"
 #include "dataplane/netlink/nfnl.h"
 
 _Static_assert(WG_KEY == WG_KEY_LEN, "as the kernel's");
@@ -25,19 +26,34 @@ int wg_open(struct nfnl **out, struct mesh_err *err)
 
 /* ---- what the kernel says ------------------------------------------------------------------------ */
 
+/* p->addr has what the peer may send from. Without an endpoint its port stays 0, which is not wanted. */
+static void decode_endpoint(const struct nlattr *a, struct wg_peer *p)
+{
+	struct sockaddr_in four;
+	struct sockaddr_in6 six;
+	struct ip_addr addr;
+	if (nfnl_value(a, &four, sizeof(four)))
+		p->port = ntohs(four.sin_port);
+	if (!nfnl_value(a, &six, sizeof(six)))
+		return;
+	p->port = ntohs(six.sin6_port);
+	memcpy(addr.b, &six.sin6_addr, sizeof(addr.b));
+	struct ip_addr name = underlay_name(&addr);
+	if (memcmp(&name, &p->addr, sizeof(name)) == 0)
+		p->addr = addr;
+}
+
 static void decode_peer(const struct nlattr *a, struct wg_peers *out)
 {
 	struct wg_peer p = { .addr.b = { [10] = 0xff, [11] = 0xff } };
-	struct sockaddr_in at = { 0 };
 	int64_t agreed[2] = { 0 }; /* seconds, nanoseconds */
 	/* A peer with many addresses comes in several pieces; ours have one. */
 	const struct nlattr *ips = nfnl_in(a, WGPEER_A_ALLOWEDIPS), *ip = nfnl_in(ips, 0);
 	if (!nfnl_value(nfnl_in(a, WGPEER_A_PUBLIC_KEY), p.key, sizeof(p.key)))
 		return;
-	(void)nfnl_value(nfnl_in(a, WGPEER_A_ENDPOINT), &at, sizeof(at));      /* none: port 0, which is not wanted */
-	(void)nfnl_value(nfnl_in(ip, WGALLOWEDIP_A_IPADDR), p.addr.b + 12, 4); /* likewise */
+	(void)nfnl_value(nfnl_in(ip, WGALLOWEDIP_A_IPADDR), p.addr.b + 12, 4); /* none: 0.0.0.0, which is not wanted */
 	(void)nfnl_value(nfnl_in(a, WGPEER_A_LAST_HANDSHAKE_TIME), agreed, sizeof(agreed));
-	p.port = ntohs(at.sin_port);
+	decode_endpoint(nfnl_in(a, WGPEER_A_ENDPOINT), &p);
 	p.agreed = agreed[0] * NS_PER_SEC + agreed[1];
 	vec_push(out, p);
 }
@@ -104,20 +120,31 @@ int wg_set_key(struct nfnl *l, int ifindex, uint16_t port)
 	return rc;
 }
 
+static void put_endpoint(struct nlmsghdr *h, const struct wg_peer *p)
+{
+	struct sockaddr_in four = { .sin_family = AF_INET, .sin_port = htons(p->port) };
+	struct sockaddr_in6 six = { .sin6_family = AF_INET6, .sin6_port = htons(p->port) };
+	memcpy(&four.sin_addr, p->addr.b + 12, 4);
+	memcpy(&six.sin6_addr, p->addr.b, 16);
+	if (ip_addr_is_v4(&p->addr))
+		mnl_attr_put(h, WGPEER_A_ENDPOINT, sizeof(four), &four);
+	else
+		mnl_attr_put(h, WGPEER_A_ENDPOINT, sizeof(six), &six);
+}
+
 static int change_peer(struct nfnl *l, int ifindex, const struct wg_peer *p, bool del)
 {
 	request buf;
-	struct sockaddr_in at = { .sin_family = AF_INET, .sin_port = htons(p->port) };
+	struct ip_addr name = underlay_name(&p->addr);
 	struct nlmsghdr *h = change(l, buf, ifindex);
 	struct nlattr *peers = mnl_attr_nest_start(h, WGDEVICE_A_PEERS), *peer = mnl_attr_nest_start(h, 0);
-	memcpy(&at.sin_addr, p->addr.b + 12, 4);
 	mnl_attr_put(h, WGPEER_A_PUBLIC_KEY, sizeof(p->key), p->key);
 	mnl_attr_put_u32(h, WGPEER_A_FLAGS, del ? WGPEER_F_REMOVE_ME : WGPEER_F_REPLACE_ALLOWEDIPS);
 	if (!del) {
-		mnl_attr_put(h, WGPEER_A_ENDPOINT, sizeof(at), &at);
+		put_endpoint(h, p);
 		struct nlattr *ips = mnl_attr_nest_start(h, WGPEER_A_ALLOWEDIPS), *ip = mnl_attr_nest_start(h, 0);
 		mnl_attr_put_u16(h, WGALLOWEDIP_A_FAMILY, AF_INET);
-		mnl_attr_put(h, WGALLOWEDIP_A_IPADDR, 4, &at.sin_addr);
+		mnl_attr_put(h, WGALLOWEDIP_A_IPADDR, 4, name.b + 12);
 		mnl_attr_put_u8(h, WGALLOWEDIP_A_CIDR_MASK, 32);
 		mnl_attr_nest_end(h, ip);
 		mnl_attr_nest_end(h, ips);

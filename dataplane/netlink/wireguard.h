@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   WireGuard devices: their key and their peers. Every peer is a node: it is reached at its underlay address, and
- *         may send from that address alone.
+ *         may send from that address alone, or from its name if that is IPv6 (base/underlay.h).
  * Keys:   the private key is made here, set, and forgotten. Only the kernel has it, and derives the public one.
  * Thread: one at a time. wg_read and wg_set_* block for a round trip to the kernel.
  */
@@ -17,7 +17,7 @@
 
 struct wg_peer {
 	uint8_t key[WG_KEY]; /* its public key */
-	struct ip_addr addr; /* IPv4 */
+	struct ip_addr addr; /* as read: the name alone, if the peer was last heard from another IPv6 address */
 	uint16_t port;
 	int64_t agreed; /* when the two last agreed on a session key, in ns since 1970; 0: never */
 };

@@ -29,10 +29,11 @@ while True:
     ready = select.select([s, sys.stdin], [], [])[0]
     if s in ready:
         f = s.recv(65535)
-        port = int.from_bytes(f[36:38], "big") if f[23] == 17 and f[12:14] == b"\\x08\\x00" else 0
-        wireguard += port == 4790 and f[42] == 4
+        udp = f[34:] if (f[12], f[13], f[23]) == (8, 0, 17) else f[54:] if (f[12], f[20]) == (0x86, 17) else b""
+        port = int.from_bytes(udp[2:4], "big")
+        wireguard += port == 4790 and udp[8] == 4
         seen |= {(w.decode(), "tunnelled" if port == 4789 else "plain") for w in words if w in f}
-        if port == 4789 and f[46] & 0x80:
+        if port == 4789 and udp[12] & 0x80:
             seen.add(("bare", "tunnelled"))
     elif sys.stdin in ready:
         break
@@ -65,7 +66,7 @@ def capture(lab, *words):
 BULK = """
 import socket, sys
 if sys.argv[1] == "send":
-    s = socket.create_server(("", 9000))
+    s = socket.create_server(("", 9000), family=socket.AF_INET6, dualstack_ipv6=True)
     print("ready", flush=True)
     s.accept()[0].sendall(b"bulk-of-words " * 150000)
 else:
@@ -76,10 +77,14 @@ else:
 """
 
 
-def test_encrypted_network(lab):
+@pytest.mark.parametrize("protocol", ["ipv4", "ipv6"])
+def test_encrypted_network(lab, fresh_lab, protocol):
+    """With ipv6, neither the nodes nor the client nor the encrypted network have IPv4."""
     if not all(encryption(lab, k).startswith("WireGuard") for k in lab.nodes):
         pytest.skip(f"probed for WireGuard: {encryption(lab, 1)}")
-    lab.docker(1, "network", "create", "-d", "overlay", "--opt", "encrypted", "safe")
+    only6 = ["--ipv6", "--ipv4=false"] if protocol == "ipv6" else []
+    lab = fresh_lab(ipv6=True) if only6 else lab
+    lab.meshctl(1, "network", "create", "-d", "overlay", "--opt", "encrypted", *only6, "safe")
     lab.docker(1, "network", "create", "-d", "overlay", "open")
     web = lab.create("--name", "web", "--network", "safe", "--replicas", "3", "-p", "8080:8000", IMAGE, n=3, timeout=120)
     bare = lab.create("--name", "bare", "--network", "open", "--replicas", "3", IMAGE, n=3, timeout=120)
@@ -93,7 +98,8 @@ def test_encrypted_network(lab):
 
     reach_all(lambda: lab.exec(web[0], "wget", "-q", "-O", "-", "http://web:8000/between-tasks").stdout)
     reach_all(lambda: lab.exec(bare[0], "wget", "-q", "-O", "-", "http://bare:8000/in-the-open").stdout)
-    reach_all(lambda: lab.curl(f"http://{lab.addr(1)}:8080/to-a-port").stdout)
+    reach_all(lambda: lab.curl(f"http://{lab.at(1)}:8080/to-a-port").stdout)
+    reach_all(lambda: lab.curl(f"http://{lab.at(1)}:8080/to-a-port", 1).stdout)
     at = [a.split("/")[0] for n in web[1]["NetworksAttachments"] if n["Network"]["Spec"]["Name"] == "safe" for a in n["Addresses"]][0]
     server = lab.spawn(None, "nsenter", "-t", str(web[1]["Status"]["ContainerStatus"]["PID"]), "-n", sys.executable, "-c", BULK, "send",
                        stdout=-1)
@@ -103,6 +109,8 @@ def test_encrypted_network(lab):
     # The client's own packets to n1 are plain. What the capture would have seen is shown by the other network.
     assert seen == {("in-the-open", "tunnelled"), ("to-a-port", "plain")}
     assert min(encrypted) > 0
+    reports = lambda: json.loads(lab.meshctl(1, "doctor", "--full", rc=None).stdout)["Reports"]
+    wait_for(lambda: {p["Encryption"] for r in reports() for p in r["Peers"]} == {"ok"}, 60, "doctor to find keys of all pairs")
 
 
 def test_nodes_without_a_task_take_clients_in(lab):
@@ -273,9 +281,8 @@ def test_a_node_that_cannot_encrypt_gets_no_task(lab):
 
 def test_every_network_of_a_swarm(alone):
     alone.meshctl(1, "swarm", "init", "--encrypt", "--advertise-addr", alone.addr(1))
-    alone.docker(1, "network", "create", "-d", "overlay", "shop")
+    alone.docker(1, "network", "create", "-d", "overlay", "--ipv6", "shop")
     option = "com.docker.network.driver.overlay.vxlanid_list"
     for name in ("ingress", "shop"):
         o = wait_for(lambda name=name: (o := alone.get(1, f"/networks/{name}")["Options"]) and option in o and o, 20, f"{name}'s VNI")
         assert "encrypted" in o and int(o[option]) & 0x800000, o
-    assert "has no IPv6" in alone.docker(1, "network", "create", "-d", "overlay", "--ipv6", "six", rc=1).stderr

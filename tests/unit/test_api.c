@@ -450,9 +450,6 @@ static void networks_refused(void **state)
 	               "predefined host network");
 	expect_message(403, "DELETE", "/networks/bridge", NULL, "pre-defined network");
 	expect_message(404, "GET", "/networks/nope", NULL, "network nope not found");
-	expect_message(501, "POST", "/networks/create",
-	               "{\"Name\":\"a\",\"Driver\":\"overlay\",\"EnableIPv6\":true,\"Options\":{\"encrypted\":\"\"}}",
-	               "an encrypted network has no IPv6");
 	expect(201, "POST", "/networks/create",
 	       "{\"Name\":\"a\",\"Driver\":\"overlay\",\"IPAM\":{\"Options\":{\"foo\":\"bar\"},"
 	       "\"Config\":[{\"Subnet\":\"10.77.0.0/24\"}]}}");

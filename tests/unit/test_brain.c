@@ -341,13 +341,13 @@ static void tasks_change_while_it_learns_of_them(void **state)
 	world_close(&w);
 }
 
-/* So that published ports answer on nodes that have no IPv4 address. An encrypted network has no IPv6. */
+/* So that published ports answer on nodes that have no IPv4 address. */
 static void the_first_ingress_network_has_ipv6_where_nodes_do(void **state)
 {
 	static const struct {
 		const char *addr;
 		bool encrypt, ipv6;
-	} rows[] = { { "172.31.0.1", false, false }, { "fd31::b", false, true }, { "fd31::b", true, false } };
+	} rows[] = { { "172.31.0.1", false, false }, { "fd31::b", false, true }, { "fd31::b", true, true } };
 	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct world w = { .s = store_new() };

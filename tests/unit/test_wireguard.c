@@ -171,13 +171,11 @@ static void only_an_encrypted_network_needs_peers(void **state)
 }
 
 /* As the kernel describes a device: the key and port first, the peers in one or several messages. */
-static void a_device_is_read(void **state)
+static void read_device(struct wg_peer p, const void *at, size_t size)
 {
-	(void)state;
 	char buf[2048] __attribute__((aligned(8))) = { 0 };
 	struct nlmsghdr *h = mnl_nlmsg_put_header(buf);
-	struct wg_peer p = peer(7, 12, 4790);
-	struct sockaddr_in at = { .sin_family = AF_INET, .sin_port = htons(4790) };
+	struct ip_addr name = underlay_name(&p.addr);
 	struct wg_device d = { 0 };
 	const int64_t agreed[2] = { 1766260800, 5 };
 	p.agreed = agreed[0] * 1000000000 + agreed[1];
@@ -188,12 +186,12 @@ static void a_device_is_read(void **state)
 		struct nlattr *one = mnl_attr_nest_start(h, 0);
 		mnl_attr_put(h, WGPEER_A_PUBLIC_KEY, WG_KEY, p.key);
 		if (i == 0) {
-			mnl_attr_put(h, WGPEER_A_ENDPOINT, sizeof(at), &at);
+			mnl_attr_put(h, WGPEER_A_ENDPOINT, size, at);
 			mnl_attr_put(h, WGPEER_A_LAST_HANDSHAKE_TIME, sizeof(agreed), agreed);
 			struct nlattr *ips = mnl_attr_nest_start(h, WGPEER_A_ALLOWEDIPS);
 			struct nlattr *ip = mnl_attr_nest_start(h, 0);
 			mnl_attr_put_u16(h, WGALLOWEDIP_A_FAMILY, AF_INET);
-			mnl_attr_put(h, WGALLOWEDIP_A_IPADDR, 4, p.addr.b + 12);
+			mnl_attr_put(h, WGALLOWEDIP_A_IPADDR, 4, name.b + 12);
 			mnl_attr_put_u8(h, WGALLOWEDIP_A_CIDR_MASK, 32);
 			mnl_attr_nest_end(h, ip);
 			mnl_attr_nest_end(h, ips);
@@ -206,7 +204,8 @@ static void a_device_is_read(void **state)
 	assert_int_equal(d.port, 4790);
 	assert_memory_equal(d.key, p.key, WG_KEY);
 	assert_int_equal(d.peers.len, 2);
-	assert_memory_equal(&d.peers.data[0], &p, sizeof(p));
+	assert_memory_equal(&d.peers.data[0], &p, offsetof(struct wg_peer, port) + sizeof(p.port));
+	assert_int_equal(d.peers.data[0].agreed, p.agreed);
 	assert_int_equal(d.peers.data[1].port, 0);
 	for (size_t cut = 0; cut < n; cut++) { /* foreign bytes */
 		struct wg_device x = { 0 };
@@ -215,6 +214,22 @@ static void a_device_is_read(void **state)
 		vec_fini(&x.peers);
 	}
 	vec_fini(&d.peers);
+}
+
+static void a_device_is_read(void **state)
+{
+	(void)state;
+	struct wg_peer p = peer(7, 12, 4790);
+	struct sockaddr_in four = { .sin_family = AF_INET, .sin_port = htons(4790) };
+	struct sockaddr_in6 six = { .sin6_family = AF_INET6, .sin6_port = htons(4790) };
+	read_device(p, &four, sizeof(four));
+	assert_int_equal(ip_addr_parse("fd00::c", &p.addr, NULL), 0);
+	memcpy(&six.sin6_addr, p.addr.b, 16);
+	read_device(p, &six, sizeof(six));
+	/* A peer that was last heard from another address is known by its name. */
+	six.sin6_addr.s6_addr[15]++;
+	p.addr = underlay_name(&p.addr);
+	read_device(p, &six, sizeof(six));
 }
 
 int main(void)

@@ -458,8 +458,7 @@ void brain_bootstrap(struct store_tx *tx, const struct md_cluster *cluster, cons
 	net->spec.ingress = true;
 	if (c->spec.encryption.networks)
 		smap_set(&net->spec.driver.options, "encrypted", "");
-	else
-		net->spec.ipv6_enabled = announces_ipv6(n);
+	net->spec.ipv6_enabled = announces_ipv6(n);
 	struct alloc *a = alloc_new();
 	alloc_cluster_put(a, c);
 	alloc_node_put(a, n);

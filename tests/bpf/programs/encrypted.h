@@ -7,6 +7,7 @@
 
 #define DROPS_AS(reason) TC_ACT_SHOT, 1 + DROP_##reason
 #define SAFE (4100 | ABI_VNI_ENCRYPTED)
+#define SAFE_INGRESS (INGRESS_VNI | ABI_VNI_ENCRYPTED)
 #define S1_MAC "02:42:0a:00:03:0b"
 #define S2_MAC "02:42:0a:00:03:0c"
 
@@ -21,7 +22,7 @@ static const struct pk taken_in = { .smac = FROM_N2,
 	                            .dmac = T1_MAC,
 	                            .src = CLIENT,
 	                            .dst = N2,
-	                            .sport = 6000,
+	                            .sport = 6086,
 	                            .dport = 8086,
 	                            .proto = TCP,
 	                            .tcp = SYN };
@@ -58,6 +59,19 @@ static void expect(const char *what, enum ebpf_prog p, enum dev dev, const struc
 	expect_frame(what, p, dev, mem + 2, build(in, mem + 2), vni, verdict, drop);
 }
 
+/* A packet of a published port that has to leave encrypted. */
+static void expect_sent(const char *what, enum ebpf_prog p, enum dev dev, const struct pk *in)
+{
+	_Alignas(8) uint8_t mem[2 + 256], out[2 + 512];
+	struct row r = { what, p, dev };
+	size_t n = build(in, mem + 2), out_len;
+
+	print_message("  %s\n", what);
+	assert_int_equal(test_run_prog(&r, p, mem + 2, n, out + 2, &out_len, NULL), TC_ACT_REDIRECT);
+	assert_int_equal(out_len, n + OUTER);
+	assert_int_equal(ntohl(*(uint32_t *)(out + 2 + 46)) >> 8, SAFE_INGRESS);
+}
+
 /* A task's ICMP error about a client's packet. */
 static void expect_error(const char *what, enum ebpf_prog p, enum dev dev, const struct pk *error,
                          const struct pk *about, int verdict, int drop)
@@ -85,7 +99,7 @@ static void answers_of_tasks(void)
 	{
 		enum ebpf_prog clear = own_tunnel ? PROG_UPLINK : PROG_VXLAN;
 		enum dev dev = own_tunnel ? UP0 : VX;
-		expect("an answer", PROG_WIREGUARD, UP0, &tcp, INGRESS_VNI | ABI_VNI_ENCRYPTED, TC_ACT_REDIRECT, 0);
+		expect("an answer", PROG_WIREGUARD, UP0, &tcp, SAFE_INGRESS, TC_ACT_REDIRECT, 0);
 		expect("an answer in clear", clear, dev, &tcp, INGRESS_VNI, DROPS_AS(CLEAR));
 		expect("a datagram in clear", clear, dev, &udp, INGRESS_VNI, DROPS_AS(CLEAR));
 		expect("its first fragment", clear, dev, &first, INGRESS_VNI, DROPS_AS(CLEAR));
@@ -93,27 +107,44 @@ static void answers_of_tasks(void)
 		expect("an answer that may be in clear", clear, dev, &bare, INGRESS_VNI, TC_ACT_REDIRECT, 0);
 		expect_error("a refusal that may be", clear, dev, &refusal, &about_bare, TC_ACT_REDIRECT, 0);
 	}
-	set_how(BY_DEVICE);
-	over6 = true;
-	expect("an answer by IPv6", PROG_VXLAN, VX, &tcp, INGRESS_VNI, DROPS_AS(CLEAR));
-	expect_error("a refusal", PROG_VXLAN, VX, &refusal, &about, DROPS_AS(CLEAR));
-	expect("one that may be in clear", PROG_VXLAN, VX, &bare, INGRESS_VNI, TC_ACT_REDIRECT, 0);
-	expect_error("a refusal that may be", PROG_VXLAN, VX, &refusal, &about_bare, TC_ACT_REDIRECT, 0);
-	over6 = false;
 }
 
-static void encrypted(void **state)
+/* Later fragments take the way of the first one, and none in clear follows one that was encrypted. */
+static void secret_fragments(void)
+{
+	struct pk in = taken_in, out = { C(8087), .proto = UDP };
+
+	forget_fragments();
+	in.proto = UDP;
+	in.frag = out.frag = 0x2000;
+	expect("a first fragment comes", PROG_WIREGUARD, UP0, &in, SAFE_INGRESS, TC_ACT_REDIRECT, 0);
+	expect_sent("one goes", PROG_UPLINK, UP0, &out);
+	in.frag = out.frag = 0x10;
+	expect("the next in clear", PROG_VXLAN, VX, &in, INGRESS_VNI, DROPS_AS(FRAGMENT));
+	expect("the next comes", PROG_WIREGUARD, UP0, &in, SAFE_INGRESS, TC_ACT_REDIRECT, 0);
+	expect_sent("the next goes", PROG_UPLINK, UP0, &out);
+}
+
+static void encrypted_network(void)
 {
 	struct ebpf_backend here = { .ip = ip_of("10.0.0.11"), .local = true, .state = DP_SERVING },
 			    there = { .ip = ip_of("10.0.0.12"), .node = ip_of(N2), .state = DP_SERVING };
 	struct ebpf_service s = { .key = 26, .vni = INGRESS_VNI, .backends = &here, .n = 1, .encrypted = true };
 	struct pk dialled = { C(8087), .proto = TCP, .tcp = SYN };
+	struct pk answer = { .smac = T1_MAC,
+		             .src = "10.0.0.11",
+		             .dst = CLIENT,
+		             .sport = 80,
+		             .dport = 6086,
+		             .proto = TCP,
+		             .tcp = SYN | ACK };
 
-	(void)state;
 	set_how(BY_DEVICE); /* this is of no account to encrypted networks */
-	struct ebpf_network n = {
-		.vni = SAFE, .subnet = ip_of("10.0.3.0"), .prefix = 24, .gateway = ip_of("10.0.3.1")
-	};
+	struct ebpf_network n = { .vni = SAFE,
+		                  .subnet = ip_of("10.0.3.0"),
+		                  .prefix = 24,
+		                  .gateway = ip_of("10.0.3.1"),
+		                  .net6 = ip_of(SAFE6) };
 	OK(ebpf_set_network(e, &n, &err));
 	attach(H2, SAFE, "10.0.3.11", 8, false);
 	set_endpoint(SAFE, "10.0.3.11", NULL);
@@ -135,9 +166,11 @@ static void encrypted(void **state)
 	ebpf_via_device(e, false);
 	expect("in clear, opened at the uplink", PROG_UPLINK, UP0, &to_us, SAFE, DROPS_AS(CLEAR));
 	expect("a published port in clear", PROG_UPLINK, UP0, &taken_in, INGRESS_VNI, DROPS_AS(CLEAR));
-	expect("that claims to be encrypted", PROG_UPLINK, UP0, &taken_in, INGRESS_VNI | ABI_VNI_ENCRYPTED,
-	       DROPS_AS(CLEAR));
-	expect("a published port", PROG_WIREGUARD, UP0, &taken_in, INGRESS_VNI | ABI_VNI_ENCRYPTED, TC_ACT_REDIRECT, 0);
+	expect("that claims to be encrypted", PROG_UPLINK, UP0, &taken_in, SAFE_INGRESS, DROPS_AS(CLEAR));
+	expect("a published port", PROG_WIREGUARD, UP0, &taken_in, SAFE_INGRESS, TC_ACT_REDIRECT, 0);
+	expect_sent("its answer", PROG_TASK, H1, &answer);
+	expect_sent("a client of this node", PROG_UPLINK, UP0, &dialled);
+	secret_fragments();
 	expect("something else from the device", PROG_WIREGUARD, UP0, &to_us, 0, DROPS_AS(MALFORMED));
 	answers_of_tasks();
 	ebpf_via_device(e, false);
@@ -158,6 +191,16 @@ static void encrypted(void **state)
 		ebpf_del_endpoint(e, SAFE, &ours[i]);
 	ebpf_del_network(e, SAFE);
 	set_how(BY_XDP); /* as other tests leave it */
+}
+
+static void encrypted(void **state)
+{
+	(void)state;
+	encrypted_network();
+	print_message(" IPv6\n");
+	over6 = true;
+	encrypted_network();
+	over6 = false;
 }
 
 #endif

@@ -27,6 +27,8 @@ static bool over6;
 #define NET6 "fd00:1::"
 #define INGRESS4 "10.0.0."
 #define INGRESS6 "fd00::"
+#define SAFE4 "10.0.3."
+#define SAFE6 "fd00:3::"
 #define OUTSIDE6 "2001:db8::"
 
 enum { TCP = IPPROTO_TCP, UDP = IPPROTO_UDP, ICMP = IPPROTO_ICMP };
@@ -93,6 +95,7 @@ static void addr6(const char *v4, void *to)
 
 	const char *net = !strncmp(v4, NET4, strlen(NET4))           ? NET6
 	                  : !strncmp(v4, INGRESS4, strlen(INGRESS4)) ? INGRESS6
+	                  : !strncmp(v4, SAFE4, strlen(SAFE4))       ? SAFE6
 	                                                             : OUTSIDE6;
 	snprintf(text, sizeof(text), "%s%s", net, strcmp(v4, NET4 "1") ? v4 : "1"); /* the gateway */
 	if (!strcmp(v4, "127.0.0.1"))
