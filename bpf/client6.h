@@ -4,7 +4,8 @@
  *        bpf/lb.h is built for both.
  * Names: see bpf/names6.h. Two clients with the same name and port are like one client that uses its port twice: the
  *        task sees another port of the second.
- * Tasks: see a client's own address and port. For a client at ::1 they see an address that ends with its node's.
+ * Tasks: see a client's own address and port. For a client at ::1, and for a task that calls its own node, they see an
+ *        address that ends with the node's.
  */
 #ifndef BPF_CLIENT6_H
 #define BPF_CLIENT6_H
@@ -81,7 +82,21 @@ static __noinline int rewrite_all6(struct __sk_buff *skb, const struct packet *p
 
 /* ---- to tasks ---- */
 
-/* What stands for a client at ::1 of a node. */
+/* The addresses of tasks that call a published port of their own node, by abi_flow.client6: flows have no room for them. */
+LRU_MAP(callers6, __u64, struct in6_addr, 8192);
+
+/* Called with each packet, so an entry that was evicted comes back. */
+static __noinline int note_caller(const struct packet *p)
+{
+	struct in6_addr src = p->src;
+	__u64 mark = mark_of6(&src);
+
+	if (is_loopback6(&src) || bpf_map_lookup_elem(&callers6, &mark))
+		return 0;
+	return (int)bpf_map_update_elem(&callers6, &mark, &src, BPF_ANY);
+}
+
+/* What stands for a client on a node. */
 static __always_inline struct in6_addr node6(const struct abi_addr *net6, __be32 node)
 {
 	return (struct in6_addr){ .in6_u.u6_addr32 = { net6->w[0], net6->w[1], net6->w[2] ^ NODE6_BIT, node } };
@@ -126,8 +141,11 @@ static __always_inline int serve(struct __sk_buff *skb, const struct packet *p, 
 
 	if (task6_at(t->ifindex, t->ip, &r.dst))
 		return drop(DROP_IPV6);
-	if (o->mac_flags & MAC_MASQ)
+	if (o->mac_flags & MAC_MASQ) {
 		r.src = node6((const void *)&r.dst, k->peer);
+		if (note_caller(p))
+			return drop(DROP_FLOW_FULL);
+	}
 	add_stats(skb, p, t->backend, false, begins);
 	if (rewrite_all6(skb, p, &r))
 		return drop(DROP_NAT);
@@ -155,11 +173,25 @@ static __noinline int to_client6(struct __sk_buff *skb, const struct in6_addr *s
 	return to_route(skb, &fib);
 }
 
-/* The client's own address, when the task sent p to it on flow f. */
-static __always_inline struct in6_addr client_of(const struct packet *p, const struct abi_flow *f)
+/* Does the task that sent p on flow f see a node instead of the client? */
+static __always_inline bool is_masqueraded(const struct packet *p, const struct abi_flow *f)
 {
-	return f->client == NAME_OF_LOOPBACK ? (struct in6_addr){ .in6_u.u6_addr32 = { 0, 0, 0, bpf_htonl(1) } }
-	                                     : p->dst;
+	return f->client != p->daddr;
+}
+
+/* The client's own address, when the task sent p to it on flow f. 0 or -1. */
+static __always_inline int client_of(const struct packet *p, const struct abi_flow *f, struct in6_addr *out)
+{
+	*out = p->dst;
+	if (f->client == NAME_OF_LOOPBACK) {
+		*out = (struct in6_addr){ .in6_u.u6_addr32 = { 0, 0, 0, bpf_htonl(1) } };
+	} else if (is_masqueraded(p, f)) {
+		const struct in6_addr *caller = bpf_map_lookup_elem(&callers6, &f->client6);
+		if (!caller)
+			return -1;
+		*out = *caller;
+	}
+	return 0;
 }
 
 /* Sends a translated answer to the client: from here if node is 0, else through that ingress node. */
@@ -176,11 +208,11 @@ static __always_inline int send_answer(struct __sk_buff *skb, __be32 node, const
 /* Sends a task's answer on flow f to the client, translated back. */
 static __always_inline int give_back(struct __sk_buff *skb, const struct packet *p, const struct abi_flow *f)
 {
-	struct rewrite6 r = { .dst = client_of(p, f), .sport = f->dport, .dport = f->cport, .hops = p->ttl > 1 };
+	struct rewrite6 r = { .sport = f->dport, .dport = f->cport, .hops = p->ttl > 1 };
 	__be32 node = f->flags & FLOW_DIRECT ? 0 : f->node;
 
 	__builtin_memcpy(&r.src, &f->dst6, sizeof(r.src));
-	if (rewrite_all6(skb, p, &r))
+	if (client_of(p, f, &r.dst) || rewrite_all6(skb, p, &r))
 		return drop(DROP_NAT);
 	if (p->first) {
 		if (node)

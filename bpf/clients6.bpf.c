@@ -36,10 +36,10 @@ static __always_inline int parse_or_follow(struct __sk_buff *skb, struct packet 
 	return 0;
 }
 
-/* A client's packet, from a link of the node. */
+/* A client's packet, from a link of the node, or from a task that task6() has checked. */
 static __always_inline int on_uplink6(struct __sk_buff *skb)
 {
-	struct origin o = { .hops = 1 };
+	struct origin o = { .hops = 1, .mac_flags = skb->cb[CB_TASK] == skb->ifindex ? MAC_MASQ : 0 };
 	struct abi_published port;
 	struct packet p;
 
@@ -148,7 +148,7 @@ static __always_inline struct abi_flow *flow_to_client(const struct packet *p, _
 {
 	struct abi_flow *f = flow_of_answer(p, task);
 
-	return f && (f->client == NAME_OF_LOOPBACK || f->client6 == mark_of6(&p->dst)) ? f : 0;
+	return f && (is_masqueraded(p, f) || f->client6 == mark_of6(&p->dst)) ? f : 0;
 }
 
 /* The same for a packet as it comes from a task, whose addresses are renamed to those in the flow's key. */
@@ -162,17 +162,20 @@ static __always_inline struct abi_flow *flow_from_task(const struct abi_iface *i
 	return flow_to_client(p, p->saddr);
 }
 
-/* Tasks reach published ports of the nodes by IPv4 only. */
 static __always_inline bool is_published_here(const struct packet *p)
 {
 	return is_published(port_of(p->proto, p->dport)) && is_host_addr6(&p->dst);
 }
 
-/* Leaves a task's packet to the host. p: for the answer if it has no way out, may be NULL. */
+/* Leaves a task's packet to the host, or to a port that it publishes. p: NULL for a packet without ports. */
 static __always_inline int leave(struct __sk_buff *skb, const struct abi_iface *i, const struct packet *p)
 {
 	int rc = outside6(skb, i);
 
+	if (rc == TC_ACT_OK && p && is_published_here(p)) {
+		skb->cb[CB_TASK] = skb->ifindex;
+		bpf_tail_call(skb, &clients6, CLIENTS6_UPLINK);
+	}
 	if (rc != NO_WAY_OUT)
 		return trace_pass(skb, rc);
 	return p ? say_no_way(skb, p) : drop(DROP_IPV6);
@@ -199,7 +202,7 @@ int task6(struct __sk_buff *skb)
 	if (!f && own && p.proto == IPPROTO_UDP && i->published.w[3])
 		f = flow_to_client(&p, i->published.w[3]);
 	if (!f || f->task != i->task)
-		return is_published_here(&p) ? say_no_way(skb, &p) : leave(skb, i, &p);
+		return leave(skb, i, &p);
 	return answer(skb, &p, f);
 }
 
@@ -317,13 +320,12 @@ int task_error6(struct __sk_buff *skb)
 	f = flow_from_task(i, &c);
 	if (!f || f->task != i->task)
 		return leave(skb, i, NULL);
-	r.src = client_of(&c, f);
 	__builtin_memcpy(&r.dst, &f->dst6, sizeof(r.dst));
 	r.sport = f->cport;
 	r.dport = f->dport;
 	r.hops = c.ttl > 1;
 	__be32 node = f->flags & FLOW_DIRECT ? 0 : f->node;
-	if (rewrite_error6(skb, &r, true))
+	if (client_of(&c, f, &r.src) || rewrite_error6(skb, &r, true))
 		return drop(DROP_NAT);
 	return send_answer(skb, node, &r.dst, &r.src, c.smac, f->flags & FLOW_ENCRYPTED);
 }

@@ -138,8 +138,12 @@ static __always_inline __u32 tunnel_device(const struct __sk_buff *skb, const st
 	return a->secret ? skb->ifindex : config.vxlan_ifindex;
 }
 
-/* In skb->cb, for a tail call: which node sent the packet (0: none), and whether it was encrypted. */
-enum { CB_NODE, CB_SECRET };
+/* In skb->cb, for a tail call. */
+enum {
+	CB_NODE,   /* which node sent the packet; 0: none */
+	CB_SECRET, /* it came encrypted */
+	CB_TASK,   /* the device of the task that sent it; 0: none */
+};
 
 /*
  * May a program decapsulate this packet? A GSO packet keeps SKB_GSO_UDP_TUNNEL. A task's stack ignores that for TCP,

@@ -39,6 +39,7 @@ static __always_inline int from_uplink_path(struct __sk_buff *skb)
 		rc = icmp_take_in(skb);
 		break;
 	case SPECIAL_IPV6:
+		skb->cb[CB_TASK] = 0;
 		bpf_tail_call(skb, &clients6, CLIENTS6_UPLINK);
 		rc = TC_ACT_UNSPEC;
 		break;

@@ -88,7 +88,7 @@ static int pin_maps(struct ebpf *e, struct bpf_object *o)
 		if (bpf_map__is_internal(m) || streq(bpf_map__name(m), "before"))
 			continue;
 		if (bpf_map__type(m) == BPF_MAP_TYPE_LRU_HASH && strncmp(bpf_map__name(m), "syn", 3) != 0 &&
-		    !streq(bpf_map__name(m), "talks"))
+		    !streq(bpf_map__name(m), "talks") && !streq(bpf_map__name(m), "callers6"))
 			rc = bpf_map__set_max_entries(m, e->flows_max);
 		rc = rc ? rc : bpf_map__set_pin_path(m, path);
 		if (rc)

@@ -156,6 +156,13 @@ def test_ipv6_clients(fresh_lab, plane):
         syn = next(e["Event"] for e in trace.stop() if e["Event"]["Flags"] == "SYN")
         assert syn["From"].startswith(f"[{client}]:") and syn["To"] == f"[{at[2]}]:8080" and re.match(r"web\.[12]$", syn["Target"]), syn
 
+    # Tasks are clients, too: of their own node, and of another.
+    overlay(lab, "callers", "--ipv6")
+    for t in lab.create("--name", "caller", "--mode", "global", "--network", "callers", IMAGE, n=3):
+        for k in lab.node_number(t), lab.node_number(t) % 3 + 1:
+            call = f"for i in 1 2 3 4 5 6; do wget -qO- http://[{at[k]}]:8080/ || exit; done"
+            wait_for(lambda: hosts_of(lab.exec(t, "timeout", "9", "sh", "-c", call).stdout) == 2, 10, f"both tasks to answer a task at n{k}")
+
     # "Packet too big" of a router in front of the client reaches the task, through any node.
     mtu = 1400
     for kind, k in itertools.product(("udp", "tcp"), lab.nodes):
