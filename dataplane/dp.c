@@ -354,25 +354,16 @@ static int open_fds(struct dp *d, struct mesh_err *err)
 	return rc ? mesh_fail(err, rc, "event loop") : 0;
 }
 
-static int open_it(struct dp *d, struct mesh_err *err)
-{
-	if (dp_is_underlay6(d) && !d->drv->underlay6)
-		return mesh_fail(err, MESH_E_UNSUPPORTED,
-		                 "the %s driver needs IPv4 between nodes: give --data-path-addr an IPv4 address",
-		                 d->drv->name);
-	return d->drv->open(d, err);
-}
-
 static int open_driver(struct dp *d, struct mesh_err *err)
 {
 	struct mesh_err story = { 0 };
 	int rc = d->cgroup ? make_dirs(d->cgroup, err) : 0;
 	if (rc)
 		return rc;
-	rc = open_it(d, &story);
+	rc = d->drv->open(d, &story);
 	if (rc && d->drv == &dp_driver_ebpf) {
 		rc = choose_again(d, rc, &story);
-		rc = rc ? rc : open_it(d, &story);
+		rc = rc ? rc : d->drv->open(d, &story);
 	}
 	if (rc && err)
 		*err = story;

@@ -109,7 +109,6 @@ struct dp_driver {
 	 */
 	void (*forget)(struct dp *d);
 	bool routes;          /* the host routes what tasks send, also within a network */
-	bool underlay6;       /* its tunnels may use IPv6 */
 	bool rules;           /* it holds tasks to the rules of their services (dataplane/allow.h) */
 	bool pins;            /* its programs and tables are pinned in pin_dir, and work without a daemon */
 	bool sees_handshakes; /* counts how they end and how long they take */

@@ -309,7 +309,6 @@ const struct dp_driver dp_driver_ebpf = {
 	.set = set_item,
 	.del = del_item,
 	.sweep = sweep,
-	.underlay6 = true,
 	.rules = true,
 	.pins = true,
 	.sees_handshakes = true,

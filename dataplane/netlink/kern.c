@@ -502,6 +502,25 @@ int kern_loopback6_by(struct kern *k, int ifindex)
 	return nle == -NLE_EXIST ? 0 : errno_of(nle);
 }
 
+#define WITH_CHECKSUM 1 /* TUNNEL_CSUM of linux/if_tunnel.h, which conflicts with net/if.h */
+
+/* Over IPv6 the outer UDP header has a checksum, as receivers ask for one. */
+static void put_tunnel(struct nl_msg *m, uint32_t vni, const struct ip_addr *from, const struct ip_addr *to)
+{
+	const bool six = !ip_addr_is_v4(to);
+	const int at = six ? 0 : 12;
+	uint64_t id = __builtin_bswap64(vni);
+	if (nla_put_u16(m, RTA_ENCAP_TYPE, six ? LWTUNNEL_ENCAP_IP6 : LWTUNNEL_ENCAP_IP) < 0)
+		abort();
+	/* LWTUNNEL_IP6_ID, _DST and _SRC have the same numbers. */
+	struct nlattr *encap = nla_nest_start(m, RTA_ENCAP);
+	if (!encap || nla_put(m, LWTUNNEL_IP_ID, 8, &id) < 0 || nla_put(m, LWTUNNEL_IP_DST, 16 - at, to->b + at) < 0 ||
+	    nla_put(m, LWTUNNEL_IP_SRC, 16 - at, from->b + at) < 0 ||
+	    (six && nla_put_u16(m, LWTUNNEL_IP6_FLAGS, htons(WITH_CHECKSUM)) < 0))
+		abort();
+	nla_nest_end(m, encap);
+}
+
 int kern_route_tunnel_set(struct kern *k, const struct kern_route *r, uint32_t vni, const struct ip_addr *from,
                           const struct ip_addr *to)
 {
@@ -514,18 +533,12 @@ int kern_route_tunnel_set(struct kern *k, const struct kern_route *r, uint32_t v
 		            .rtm_scope = RT_SCOPE_UNIVERSE,
 		            .rtm_type = RTN_UNICAST,
 		            .rtm_flags = RTNH_F_ONLINK };
-	uint64_t id = __builtin_bswap64(vni);
 	if (!m || nlmsg_append(m, &rt, sizeof(rt), NLMSG_ALIGNTO) < 0 ||
 	    nla_put(m, RTA_DST, (int)(16 - at), r->dst.b + at) < 0 ||
 	    nla_put_u32(m, RTA_OIF, (uint32_t)r->ifindex) < 0 ||
-	    nla_put(m, RTA_GATEWAY, (int)(16 - at), r->via.b + at) < 0 ||
-	    nla_put_u16(m, RTA_ENCAP_TYPE, LWTUNNEL_ENCAP_IP) < 0)
+	    nla_put(m, RTA_GATEWAY, (int)(16 - at), r->via.b + at) < 0)
 		abort();
-	struct nlattr *encap = nla_nest_start(m, RTA_ENCAP);
-	if (!encap || nla_put(m, LWTUNNEL_IP_ID, 8, &id) < 0 || nla_put(m, LWTUNNEL_IP_DST, 4, to->b + 12) < 0 ||
-	    nla_put(m, LWTUNNEL_IP_SRC, 4, from->b + 12) < 0)
-		abort();
-	nla_nest_end(m, encap);
+	put_tunnel(m, vni, from, to);
 	return errno_of(nl_send_sync(k->sk, m)); /* frees m */
 }
 

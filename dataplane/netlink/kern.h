@@ -104,7 +104,7 @@ int kern_route_set(struct kern *k, const struct kern_route *r) MESH_MUST_CHECK;
 int kern_route_del(struct kern *k, const struct kern_route *r) MESH_MUST_CHECK;
 /* Lets packets that come in by the device be for ::1, once they are translated. */
 int kern_loopback6_by(struct kern *k, int ifindex) MESH_MUST_CHECK;
-/* A route through a collect-metadata device: r (its via is used) with the tunnel's id and ends, which have IPv4. */
+/* A route through a collect-metadata device: r (its via is used) with the tunnel's id and ends. */
 int kern_route_tunnel_set(struct kern *k, const struct kern_route *r, uint32_t vni, const struct ip_addr *from,
                           const struct ip_addr *to) MESH_MUST_CHECK;
 int kern_link_mac(struct kern *k, int ifindex, const uint8_t mac[6]) MESH_MUST_CHECK;

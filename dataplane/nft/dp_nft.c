@@ -214,10 +214,10 @@ static bool has_six(const struct dp *d)
 		if (i->kind == ITEM_NETWORK && !ip_addr_is_none(&i->network.net6))
 			return true;
 	}
-	return false;
+	return dp_is_underlay6(d);
 }
 
-/* Opens d->steer6 with the first network that has IPv6. A kernel without IPv6 gets no task there, and serves IPv4 alone. */
+/* Opens d->steer6 once a network or the tunnels have IPv6. A kernel without IPv6 gets no task there, and serves IPv4 alone. */
 static int want_six(struct dp *d, struct mesh_err *err)
 {
 	if (d->steer6 || !has_six(d) || access("/proc/sys/net/ipv6", F_OK) != 0)
@@ -236,6 +236,7 @@ static int commit(struct dp *d, const struct ip_addr *masquerade, size_t n, stru
 		               .hold = dp_hold_device(d, hold),
 		               .vxlan_port = d->vxlan_port,
 		               .self = d->self,
+		               .underlay6 = dp_is_underlay6(d) ? d->underlay : (struct ip_addr){ 0 },
 		               .have = &d->have,
 		               .masquerade = masquerade,
 		               .n_masquerade = n,

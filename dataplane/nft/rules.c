@@ -105,10 +105,19 @@ static void network(struct rules *r, const struct ebpf_network *n)
 	rules_elem(r, "", "pings\n%s", IP(&n->gateway));
 }
 
+/* Where tunnels to the node with this address or name end. */
+static struct ip_addr tunnel_end(const struct rules_in *in, const struct ip_addr *node)
+{
+	struct item like = { .kind = ITEM_NODE, .addr = in->six ? rules_node_alias(node, true) : *node };
+	const struct item *n = ip_addr_is_none(&in->underlay6) ? NULL : plan_table_get(in->have, &like);
+	return n && !ip_addr_is_none(&n->addr6) ? n->addr6 : rules_as_v4(node);
+}
+
 static void node(struct rules *r, const struct rules_in *in, const struct ip_addr *addr)
 {
-	struct ip_addr alias = rules_node_alias(addr, in->six);
-	rules_elem(r, "", "nodes\n%s", IP(addr));
+	struct ip_addr alias = rules_node_alias(addr, in->six), end = tunnel_end(in, addr);
+	if (rules_has(in, &end))
+		rules_elem(r, "", "nodes\n%s", IP(&end));
 	if (memcmp(addr, &in->self, sizeof(*addr)) == 0)
 		return;
 	for (unsigned v = 0; v < MAC_VARIANTS; v++) {
@@ -168,14 +177,14 @@ static void routes(struct rules *r, const struct rules_in *in)
 		struct rules_route x = { .prefix = in->six ? 128 : 32 };
 		if (i->kind == ITEM_ENDPOINT && !i->endpoint.local && rules_has(in, &i->endpoint.ip)) {
 			x.dst = i->endpoint.ip;
-			x.node = i->endpoint.node;
+			x.node = tunnel_end(in, &i->endpoint.node);
 			x.vni = i->endpoint.vni;
 			struct ip_addr v4 = rules_as_v4(&x.dst);
 			dp_mac_of(&v4, x.mac);
 			route(r, &x);
 		} else if (i->kind == ITEM_NODE && ingress && memcmp(&i->addr, &in->self, sizeof(i->addr)) != 0) {
 			x.dst = rules_node_alias(&i->addr, in->six);
-			x.node = rules_as_v4(&i->addr);
+			x.node = tunnel_end(in, &i->addr);
 			x.vni = ingress;
 			memcpy(x.mac, reply_mac, 6);
 			route(r, &x);
@@ -227,6 +236,9 @@ static void build(const struct rules_in *in, struct rules *out)
 		}
 	}
 	map_fini(&used);
+	/* The host's loopback connections that leave the node pass through lo once more, addressed to this. */
+	if (in->six || !ip_addr_is_none(&in->underlay6))
+		rules_elem(out, "", "addrs\n%s", IP(&in->self));
 	if (in->hold)
 		rules_asleep(out, in);
 	ifaces(out, in);
@@ -246,8 +258,6 @@ void rules_build(const struct rules_in *in, struct rules *out)
 	rules_six_items(in->have, &have);
 	six.have = &have;
 	six.self = rules_node_alias(&in->self, true);
-	/* The host's connections to ::1 that leave the node pass through lo once more, addressed to this. */
-	rules_elem(out, "", "addrs\n%s", IP(&six.self));
 	build(&six, out);
 	plan_table_fini(&have);
 }

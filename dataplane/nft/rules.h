@@ -42,7 +42,8 @@ struct rules_in {
 	const char *mark, *vxlan; /* the device's name */
 	const char *hold;         /* device that gets packets to sleeping services; NULL: they are dropped */
 	uint16_t vxlan_port;
-	struct ip_addr self;
+	struct ip_addr self;           /* this node's IPv4 address, or its name (base/underlay.h) */
+	struct ip_addr underlay6;      /* the address that the name stands for, else none */
 	const struct plan_table *have; /* items */
 	const struct rules_iface *ifaces;
 	size_t n_ifaces;

@@ -266,7 +266,8 @@ static const char base[] =
 	"}\n"
 	"chain nodes_only {\n"
 	" type filter hook input priority -1; policy accept;\n"
-	"@4 ip daddr @S udp dport @P ip saddr != @nodes @D(unknown_node)\n"
+	/* The tunnel device listens on all addresses. */
+	" udp dport @P ip saddr != @nodes @D(unknown_node)\n"
 	"}\n"
 	/* Only the first packet of a connection gets to a nat chain. */
 	"chain leave {\n"

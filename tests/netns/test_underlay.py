@@ -5,8 +5,10 @@
 """
 import ipaddress
 import re
+import sys
 
 from meshlab import IMAGE, wait_for
+from test_mesh import drops
 
 
 def six(l, k):
@@ -48,14 +50,22 @@ def test_managers_by_ipv6_and_tasks_by_ipv4(fresh_lab):
     l.wait_nodes(3, k=2)
 
 
+# Sends a VXLAN frame with an empty IPv4 packet.
+TUNNELLED = """
+import socket, sys
+frame = bytes.fromhex("0800000000100000 020000000001 020000000002 0800 45") + bytes(59)
+socket.socket(socket.AF_INET6, socket.SOCK_DGRAM).sendto(frame, (sys.argv[1], 4789))
+"""
+
+
 def hosts(answers):
     return {m for a in answers for m in re.findall(r"host=(\S+)", a)}
 
 
 def test_nodes_without_ipv4(fresh_lab):
     """Tasks of all nodes reach each other by both protocols, clients reach a published port on every node, and a node itself does.
-    The leader dies, and connections go on."""
-    l = fresh_lab(managers=3, ipv6=True)
+    n2 has the nft driver. The leader dies, and connections go on."""
+    l = fresh_lab(managers=3, ipv6=True, plane="n2=nft")
     assert "172.31." not in l.node_exec(1, "ip", "addr").stdout and l.addr(1) == six(l, 1)
     l.meshctl(1, "network", "create", "-d", "overlay", "--ipv6", "--subnet", "fd00:7::/64", "net")
     web = l.create("--name", "web", "--mode", "global", "--network", "net", "-p", "8080:8000", IMAGE, n=3)
@@ -72,8 +82,13 @@ def test_nodes_without_ipv4(fresh_lab):
         url = f"http://{l.at(k)}:8080/"
         wait_for(lambda: len(hosts(l.curl(url).stdout for _ in range(9))) == 3, 20, f"all tasks to answer at n{k}")
         assert f"client=[{six(l, 0)}]:" in l.curl(url).stdout
-        for here in "127.0.0.1", "[::1]":
-            wait_for(lambda: len(hosts(l.curl(f"http://{here}:8080/", k).stdout for _ in range(9))) == 3, 10, f"{here} on n{k}")
+        for here in "127.0.0.1", "[::1]":  # the nft driver prefers its own tasks there
+            wait_for(lambda: len(hosts(l.curl(f"http://{here}:8080/", k).stdout for _ in range(9))) == (1 if k == 2 else 3), 10, f"{here} on n{k}")
+    # A machine that is no node cannot use the tunnels.
+    for k in 1, 2:
+        before = drops(l, k, "unknown_node")
+        l.client(sys.executable, "-c", TUNNELLED, l.addr(k))
+        wait_for(lambda: drops(l, k, "unknown_node") > before, 10, f"n{k} to drop the client's frame")
     found = l.meshctl(1, "doctor", rc=None)
     assert found.returncode == 0 and "ERROR" not in found.stdout, found.stdout
     said = l.driver(1)
@@ -83,8 +98,3 @@ def test_nodes_without_ipv4(fresh_lab):
     wait_for(lambda: l.docker(2, "service", "update", "-d", "-q", "--label-add", "a=b", "web", rc=None).returncode == 0, 20, "another leader")
     l.verb("start", 1)
     l.wait_nodes(3, k=2)
-
-
-def test_the_nft_driver_needs_ipv4(fresh_lab):
-    l = fresh_lab(nodes=1, images=False, ipv6=True, plane="nft")
-    assert "the nft driver needs IPv4 between nodes: give --data-path-addr an IPv4 address" in l.driver(1)
