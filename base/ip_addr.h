@@ -8,11 +8,21 @@
 #include <string.h>
 
 #include "base/err.h"
+#include "base/map.h"
 
 /* An IPv6 address; IPv4 as ::ffff:a.b.c.d. All zero: none. */
 struct ip_addr {
 	uint8_t b[16];
 };
+
+struct ip_addrs VEC(struct ip_addr);
+static inline bool ip_addrs_have(const struct ip_addrs *all, const struct ip_addr *ip)
+{
+	for (size_t i = 0; i < all->len; i++)
+		if (memcmp(&all->data[i], ip, sizeof(*ip)) == 0)
+			return true;
+	return false;
+}
 
 /* MESH_E_INVALID. "10.0.1.5/24" sets *prefix (nullable; 32/128 without one). */
 int ip_addr_parse(const char *text, struct ip_addr *out, unsigned *prefix) MESH_MUST_CHECK;

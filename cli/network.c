@@ -328,6 +328,7 @@ static const struct command sub_create = {
 	.min = 1,
 	.max = 1,
 	.example = "  meshctl network create -d overlay --subnet 10.77.0.0/24 backend\n"
+		   "  meshctl network create -d overlay --ipv6 --subnet 2001:db8:7::/64 --opt mesh.routed=true six\n"
 		   "  meshctl network create -d overlay --opt mesh.default=deny strict   # see mesh.allow.from",
 };
 static const struct command sub_ls = {

@@ -283,7 +283,7 @@ static void release(struct dp *d)
 	vec_fini(&d->host_addrs);
 	vec_fini(&d->uplinks);
 	vec_fini(&d->reserved);
-	vec_fini(&d->masqueraded);
+	nft_tasks_fini(&d->leaving);
 	sch_clear(&dp_stats_schema, &d->stats);
 	kern_close(d->wire.k);
 	if (d->wire.conf6 > 0)
@@ -534,7 +534,6 @@ static void remove_devices(struct dp *d)
 
 void dp_destroy(struct dp *d)
 {
-	struct mesh_err err = { 0 };
 	char path[512];
 	if (!d || dp_opened(d, NULL)) {
 		dp_close(d);
@@ -549,9 +548,7 @@ void dp_destroy(struct dp *d)
 	if (rc)
 		log_warn("cannot give reserved ports back error=%s", mesh_code_text(rc));
 	dp_remove_shared_rule(d);
-	rc = nft_remove(d->nft, &err);
-	if (rc)
-		log_warn("cannot remove our nftables table error=%s", mesh_err_text(&err, rc));
+	dp_outside_remove(d);
 	snprintf(path, sizeof(path), "%s/bpf", d->run_dir);
 	rc = pins_unmount(path);
 	if (rc)

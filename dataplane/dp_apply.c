@@ -6,7 +6,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "dataplane/dp_int.h"
-#include "dataplane/nft/sources.h"
 
 #define RETRY_NS (1 * NS_PER_SEC)
 
@@ -152,92 +151,16 @@ void dp_zones_fini(struct dp *d)
 
 /* ---- netfilter ----------------------------------------------------------------------------------- */
 
-struct ips VEC(struct ip_addr);
-
-static bool ips_have(const struct ip_addr *v, size_t n, const struct ip_addr *ip)
-{
-	for (size_t i = 0; i < n; i++)
-		if (memcmp(&v[i], ip, sizeof(*ip)) == 0)
-			return true;
-	return false;
-}
-
-static void ips_minus(const struct ip_addr *a, size_t na, const struct ip_addr *b, size_t nb, struct ips *out)
-{
-	for (size_t i = 0; i < na; i++)
-		if (!ips_have(b, nb, &a[i]))
-			vec_push(out, a[i]);
-}
-
-static int nft_change(struct dp *d, const struct ips *want, struct mesh_err *err)
-{
-	struct ips add = { 0 }, del = { 0 };
-	int rc = 0;
-	ips_minus(want->data, want->len, d->masqueraded.data, d->masqueraded.len, &add);
-	ips_minus(d->masqueraded.data, d->masqueraded.len, want->data, want->len, &del);
-	if (add.len || del.len)
-		rc = nft_update(d->nft, add.data, add.len, del.data, del.len, err);
-	vec_fini(&add);
-	vec_fini(&del);
-	return rc;
-}
-
-static void want_masquerade(const struct dp *d, struct ips *want)
-{
-	MAP_FOREACH(&d->tasks, e) {
-		const struct dp_task *t = e->value;
-		if (t->way_out < t->nets.n && !t->nets.v[t->way_out].ingress)
-			vec_push(want, t->nets.v[t->way_out].wire.ip);
-		for (size_t i = 0; i < t->nets.n; i++)
-			if (t->nets.v[i].wire.out6)
-				vec_push(want, t->nets.v[i].wire.ip6);
-	}
-}
-
-/* Masquerading must not use published ports: answers to them would be taken for new clients. */
-static int nft_avoid(struct dp *d, const struct source_ranges *sources, struct mesh_err *err)
-{
-	return memcmp(&d->avoided, &d->published, sizeof(d->avoided)) == 0 ? 0 : nft_set_sources(d->nft, sources, err);
-}
-
-static void apply_nft(struct dp *d, struct str_list *problems)
-{
-	struct ips want = { 0 };
-	struct source_ranges sources = { 0 };
-	struct mesh_err err = { 0 };
-	if (d->drv->commit) /* it masquerades itself */
-		return;
-	want_masquerade(d, &want);
-	sources_plan(&d->published, &sources);
-	/* Somebody may have flushed the ruleset: if the table cannot be changed, it is made again. */
-	int rc = d->nft_stands ? nft_change(d, &want, &err) : -ENOENT;
-	if (!rc)
-		rc = nft_avoid(d, &sources, &err);
-	if (rc)
-		rc = nft_apply(d->nft, want.data, want.len, &sources, &err);
-	vec_fini(&sources);
-	d->avoided = d->published;
-	d->nft_stands = !rc;
-	if (rc) {
-		strs_add(problems, mesh_err_text(&err, rc));
-		want.len = 0;
-	}
-	vec_fini(&d->masqueraded);
-	d->masqueraded.data = want.data;
-	d->masqueraded.len = want.len;
-	d->masqueraded.cap = want.cap;
-}
-
 /* For a driver that puts all changes into force in one go. */
 static int commit(struct dp *d, struct str_list *problems)
 {
-	struct ips want = { 0 };
+	struct nft_tasks leaving = { 0 };
 	struct mesh_err err = { 0 };
 	if (!d->drv->commit)
 		return 0;
-	want_masquerade(d, &want);
-	int rc = d->drv->commit(d, want.data, want.len, &err);
-	vec_fini(&want);
+	dp_outside_want(d, &leaving);
+	int rc = d->drv->commit(d, &leaving, &err);
+	nft_tasks_fini(&leaving);
 	d->nft_stands = !rc;
 	if (rc)
 		strs_add(problems, mesh_err_text(&err, rc));
@@ -438,7 +361,7 @@ void dp_pass(struct dp *d)
 	if (!committed && !held)
 		committed = commit(d, &problems);
 	rc = rc ? rc : committed ? committed : peers;
-	apply_nft(d, &problems);
+	dp_outside_pass(d, &problems);
 	apply_reserved(d);
 	check_self(d, &problems);
 	bool sweeps = !d->swept && d->attach_done && d->desired.whole;
@@ -448,7 +371,9 @@ void dp_pass(struct dp *d)
 		log_info("taken over from before tasks=%zu", d->tasks.count);
 	}
 	dp_hold_release(d);
-	d->retry_at = rc || (!d->nft_stands && !held) ? clock_mono_ns() + RETRY_NS : 0;
+	d->retry_at = rc || (!d->nft_stands && !held) || (d->attach_done && !d->proxies_stand)
+	                      ? clock_mono_ns() + RETRY_NS
+	                      : 0;
 	if (!held)
 		report_applied(d, rc, &problems);
 	for (size_t i = 0; i < d->attached.len; i++)

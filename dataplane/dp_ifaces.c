@@ -116,6 +116,7 @@ static int resolve_overlay(struct dp *d, const struct dp_task *t, const struct d
 	out->vni = net->vni;
 	out->internal = net->internal;
 	out->ingress = net->ingress;
+	out->routed = net->routed;
 	out->wire.mtu = dp_task_mtu(d, t, net);
 	return 0;
 }
@@ -159,8 +160,8 @@ static bool leads_out(const struct dp_tnet *n)
 }
 
 /*
- * The way out by IPv6, for a task that has one: the interface where its answers to IPv6 clients leave, else the first
- * with IPv6 that leads out.
+ * The way out by IPv6, for a task that has one: its first routed network, else the interface where its answers to IPv6
+ * clients leave, else the first with IPv6 that leads out.
  */
 static void choose_way_out6(struct dp_task *t)
 {
@@ -171,12 +172,18 @@ static void choose_way_out6(struct dp_task *t)
 		may |= leads_out(n);
 		if (ip_addr_is_none(&n->wire.ip6))
 			continue;
-		if (leads_out(n))
+		if (leads_out(n) && (!out || n->routed || !out->routed))
 			out = n;
 		else if (n->ingress)
 			answers = n;
 	}
-	out = answers ? answers : out;
+	if (answers && out && out->routed) {
+		/* What stands for clients on nodes differs in the prefix's last bit, and is still answered here. */
+		answers->wire.prefix6 = IP_ADDR_NET6_BITS - 1;
+		answers->wire.default6 = false;
+	} else if (answers) {
+		out = answers;
+	}
 	if (may && out)
 		out->wire.out6 = out->wire.default6 = true;
 }

@@ -53,7 +53,7 @@ struct cmd {
 struct dp_tnet {
 	network_id network; /* empty: local */
 	uint32_t vni;
-	bool internal, ingress;
+	bool internal, ingress, routed;
 	struct wire_iface wire;
 };
 
@@ -100,7 +100,7 @@ struct dp_driver {
 	int (*set)(struct dp *d, const struct item *i, struct mesh_err *err);
 	void (*del)(struct dp *d, const struct item *i);
 	/* NULL: set and del take effect at once, and masquerading is left to dataplane/nft/nft.h. */
-	int (*commit)(struct dp *d, const struct ip_addr *masquerade, size_t n, struct mesh_err *err);
+	int (*commit)(struct dp *d, const struct nft_tasks *leaving, struct mesh_err *err);
 	bool (*stands)(struct dp *d); /* with commit: false makes the next one load all */
 	void (*sweep)(struct dp *d);  /* removes what an earlier run left and nothing wants */
 	/*
@@ -224,8 +224,9 @@ struct dp {
 	struct VEC(struct ip_addr) host_addrs;
 	struct VEC(int) uplinks;
 	struct VEC(struct ip_addr) reserved; /* local addresses of tasks from before a restart */
-	struct VEC(struct ip_addr) masqueraded;
-	struct port_set avoided; /* source ports that masquerading does not use */
+	struct nft_tasks leaving;            /* as of the last pass */
+	bool proxies_stand;                  /* the kernel answers neighbour discovery for leaving.routed */
+	struct port_set avoided;             /* source ports that masquerading does not use */
 	struct ip_addr last_local;
 	struct port_set published;      /* open on this node */
 	struct port_set reserved_ports; /* by us, in ip_local_reserved_ports */
@@ -261,6 +262,11 @@ void dp_pass(struct dp *d);
 void dp_zones_fini(struct dp *d);
 /* The task's zones, in the order of its interfaces; at most n. Returns how many. */
 size_t dp_task_zones(struct dp *d, const struct dp_task *t, struct dns_zone **out, size_t n);
+
+/* dp_outside.c: the tasks that have a way out; makes the host give it to them; removes what that has made. */
+void dp_outside_want(const struct dp *d, struct nft_tasks *out);
+void dp_outside_pass(struct dp *d, struct str_list *problems);
+void dp_outside_remove(struct dp *d);
 
 /* dp_state.c: what the node knows without a manager. */
 void dp_state_load(struct dp *d);

@@ -287,6 +287,10 @@ void dp_observe(struct dp *d)
 	update_uplinks(d, &l);
 	update_host_addrs(d, &l);
 	repair_routes(d, &l);
+	if (d->leaving.routed.len) { /* a link that was down has lost its neighbour proxies */
+		d->proxies_stand = false;
+		d->dirty = true;
+	}
 	if (d->drv->rerouted)
 		d->drv->rerouted(d);
 	host_links(&d->wire, &l.links, &l.addrs, &l.routes, &d->host);

@@ -59,6 +59,7 @@ struct dp_network {
 	char *subnet6;  /* "fd00:1::/64"; NULL: no IPv6. Addresses follow from IPv4's (ip_addr_in6) */
 	bool ipv6_only; /* tasks have no IPv4 address there; their IPv6 addresses still follow from one */
 	bool internal;  /* no way out */
+	bool routed;    /* tasks keep their IPv6 addresses outside */
 	bool ingress;   /* carries published ports */
 	uint32_t mtu;   /* 0 = derived from the underlay */
 	bool closed;    /* who has no rules of its own (dataplane/allow.h) may be called by nobody */

@@ -340,7 +340,7 @@ static void warn_create(const struct net_create *q, struct str_list *warnings)
 	for (size_t i = 0; i < q->options.n; i++) {
 		const char *key = q->options.v[i].key;
 		if (streq(key, "encrypted") || streq(key, "com.docker.network.driver.mtu") ||
-		    streq(key, MD_NETWORK_DEFAULT))
+		    streq(key, MD_NETWORK_DEFAULT) || (streq(key, MD_NETWORK_ROUTED) && !is_own(q)))
 			continue;
 		CLEAN_FREE char *w = xasprintf("Options.%.100s: not supported, ignored", key);
 		strs_add(warnings, w);

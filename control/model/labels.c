@@ -440,6 +440,11 @@ int md_policy_parse(const struct str_map *labels, struct md_policy *out, struct 
 	return rc ? rc : check_autoscale(labels, &out->autoscale, err);
 }
 
+bool md_network_routed(const struct md_network_spec *n)
+{
+	return streq(smap_get(&n->driver.options, MD_NETWORK_ROUTED), "true");
+}
+
 bool md_autoscale_of(const struct md_service_spec *s, struct md_autoscale *out)
 {
 	struct md_policy t;

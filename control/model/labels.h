@@ -82,6 +82,9 @@ bool md_names_services(const struct str_map *labels);
 /* Does the network deny by default: may nobody call its tasks unless mesh.allow.from names them? */
 bool md_network_closed(const struct md_network_spec *n);
 #define MD_NETWORK_DEFAULT "mesh.default" /* the option of a network: "allow" or "deny" */
+/* Do its tasks keep their IPv6 addresses outside? */
+bool md_network_routed(const struct md_network_spec *n);
+#define MD_NETWORK_ROUTED "mesh.routed" /* the option of a network: "true" or "false" */
 /* The autoscale part alone, with defaults filled in. False: the service is not autoscaled. */
 bool md_autoscale_of(const struct md_service_spec *s, struct md_autoscale *out);
 

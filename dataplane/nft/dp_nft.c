@@ -227,7 +227,7 @@ static int want_six(struct dp *d, struct mesh_err *err)
 	return rc ? rc : steer_open(d->wire.k, d->name, true, &d->steer6, err);
 }
 
-static int commit(struct dp *d, const struct ip_addr *masquerade, size_t n, struct mesh_err *err)
+static int commit(struct dp *d, const struct nft_tasks *leaving, struct mesh_err *err)
 {
 	struct holders holders = { .d = d };
 	char hold[IFNAMSIZ];
@@ -238,8 +238,7 @@ static int commit(struct dp *d, const struct ip_addr *masquerade, size_t n, stru
 		               .self = d->self,
 		               .underlay6 = dp_is_underlay6(d) ? d->underlay : (struct ip_addr){ 0 },
 		               .have = &d->have,
-		               .masquerade = masquerade,
-		               .n_masquerade = n,
+		               .leaving = *leaving,
 		               .flows_max = d->flows_max,
 		               .is_held = is_held,
 		               .arg = &holders };
@@ -317,18 +316,21 @@ static void stats(struct dp *d, struct dp_stats *out)
 		                      .max = number_at("net/netfilter/nf_conntrack_max") };
 }
 
-/* The address by which clients from outside reach the task that has ip; NULL: it is not here. */
-static const struct ip_addr *answer_of(const struct dp *d, uint32_t vni, const struct ip_addr *ip)
+/* The IPv4 and IPv6 address at which clients from outside reach the task that has ip. False: it is not here. */
+static bool answers_at(const struct dp *d, uint32_t vni, const struct ip_addr *ip, struct ip_addr at[2])
 {
 	MAP_FOREACH(&d->tasks, e) {
 		const struct dp_task *t = e->value;
 		for (size_t i = 0; i < t->nets.n; i++) {
 			const struct dp_tnet *n = &t->nets.v[i];
-			if (n->vni == vni && memcmp(&n->wire.ip, ip, sizeof(*ip)) == 0)
-				return t->way_out < t->nets.n ? &t->nets.v[t->way_out].wire.ip : &n->wire.ip;
+			if (n->vni != vni || memcmp(&n->wire.ip, ip, sizeof(*ip)) != 0)
+				continue;
+			at[0] = answers_by(t, false, &n->wire)->ip;
+			at[1] = answers_by(t, true, &n->wire)->ip6;
+			return true;
 		}
 	}
-	return NULL;
+	return false;
 }
 
 static uint64_t frames(struct nft_count c)
@@ -376,14 +378,12 @@ static bool backend_stats(struct dp *d, uint64_t service, const struct ip_addr *
 		return false;
 	like = (struct item){ .kind = ITEM_NETWORK, .network.vni = svc->svc.vni };
 	const struct item *net = plan_table_get(&d->have, &like);
-	const struct ip_addr *answer = answer_of(d, svc->svc.vni, ip);
 	struct ip_addr at[2] = { *ip, net ? ip_addr_in6(&net->network.net6, ip) : (struct ip_addr){ 0 } };
 	if (net && net->network.ingress) {
-		if (answer) {
-			at[0] = *answer;
+		bool here = answers_at(d, svc->svc.vni, ip, at);
+		if (here)
 			published_stats(d, at, out);
-		}
-		return answer != NULL;
+		return here;
 	}
 	network_stats(d, at, out);
 	return true;

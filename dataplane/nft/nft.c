@@ -28,10 +28,9 @@
 #include "dataplane/nft/foreign.h"
 #include "dataplane/nft/sources.h"
 
-#define SET_NAME "tasks"
-#define SET_ID 1
-#define SOURCES_NAME "sources"
-#define SOURCES_ID 2
+enum set { TASKS = 1, SOURCES, ROUTED }; /* their ids within a transaction */
+static const char *const set_names[] = { [TASKS] = "tasks", [SOURCES] = "sources", [ROUTED] = "routed" };
+
 #define TYPE_IPV4 7 /* how nft(8) prints the set */
 #define TYPE_IPV6 8
 #define TYPE_PORT 13
@@ -81,20 +80,20 @@ static void put_chain(struct batch *b, const char *name, const char *type, uint3
 	mnl_nlmsg_batch_next(b->b);
 }
 
-static struct nftnl_set *set_alloc(struct batch *b, const char *name, uint32_t id)
+static struct nftnl_set *set_alloc(struct batch *b, enum set id)
 {
 	struct nftnl_set *s = nftnl_set_alloc();
 	if (!s)
 		abort();
 	nftnl_set_set_str(s, NFTNL_SET_TABLE, b->mark);
-	nftnl_set_set_str(s, NFTNL_SET_NAME, name);
+	nftnl_set_set_str(s, NFTNL_SET_NAME, set_names[id]);
 	nftnl_set_set_u32(s, NFTNL_SET_ID, id);
 	return s;
 }
 
-static void put_set(struct batch *b)
+static void put_set(struct batch *b, enum set set)
 {
-	struct nftnl_set *s = set_alloc(b, SET_NAME, SET_ID);
+	struct nftnl_set *s = set_alloc(b, set);
 	nftnl_set_set_u32(s, NFTNL_SET_KEY_TYPE, b->six ? TYPE_IPV6 : TYPE_IPV4);
 	nftnl_set_set_u32(s, NFTNL_SET_KEY_LEN, b->six ? 16 : 4);
 	nftnl_set_nlmsg_build_payload(message(b, NFT_MSG_NEWSET, NLM_F_CREATE), s);
@@ -102,9 +101,9 @@ static void put_set(struct batch *b)
 	mnl_nlmsg_batch_next(b->b);
 }
 
-static void put_some_elems(struct batch *b, int type, const struct ip_addr *ips, size_t n)
+static void put_some_elems(struct batch *b, int type, enum set set, const struct ip_addr *ips, size_t n)
 {
-	struct nftnl_set *s = set_alloc(b, SET_NAME, SET_ID);
+	struct nftnl_set *s = set_alloc(b, set);
 	size_t added = 0;
 	for (size_t i = 0; i < n; i++) {
 		struct nftnl_set_elem *e = ip_addr_is_v4(&ips[i]) != b->six ? nftnl_set_elem_alloc() : NULL;
@@ -121,16 +120,22 @@ static void put_some_elems(struct batch *b, int type, const struct ip_addr *ips,
 	nftnl_set_free(s);
 }
 
-static void put_elems(struct batch *b, int type, const struct ip_addr *ips, size_t n)
+static void put_elems(struct batch *b, int type, enum set set, const struct ip_addrs *ips)
 {
-	for (size_t i = 0; i < n; i += ELEMS_PER_MESSAGE)
-		put_some_elems(b, type, ips + i, n - i < ELEMS_PER_MESSAGE ? n - i : ELEMS_PER_MESSAGE);
+	for (size_t i = 0, n = ips->len; i < n; i += ELEMS_PER_MESSAGE)
+		put_some_elems(b, type, set, ips->data + i, n - i < ELEMS_PER_MESSAGE ? n - i : ELEMS_PER_MESSAGE);
+}
+
+static void put_tasks(struct batch *b, int type, const struct nft_tasks *t)
+{
+	put_elems(b, type, TASKS, &t->all);
+	put_elems(b, type, ROUTED, &t->routed);
 }
 
 /* A source port and the range that takes its place. */
 static void put_sources_map(struct batch *b)
 {
-	struct nftnl_set *s = set_alloc(b, SOURCES_NAME, SOURCES_ID);
+	struct nftnl_set *s = set_alloc(b, SOURCES);
 	nftnl_set_set_u32(s, NFTNL_SET_FLAGS, NFT_SET_MAP | NFT_SET_INTERVAL);
 	nftnl_set_set_u32(s, NFTNL_SET_KEY_TYPE, TYPE_PORT);
 	nftnl_set_set_u32(s, NFTNL_SET_KEY_LEN, 2);
@@ -160,7 +165,7 @@ static void add_source(struct nftnl_set *s, unsigned port, const struct source_r
 static void put_sources(struct batch *b, const struct source_ranges *ranges)
 {
 	for (size_t i = 0; i < ranges->len;) {
-		struct nftnl_set *s = set_alloc(b, SOURCES_NAME, SOURCES_ID);
+		struct nftnl_set *s = set_alloc(b, SOURCES);
 		for (size_t n = 0; n < ELEMS_PER_MESSAGE / 2 && i < ranges->len; n++, i++) {
 			const struct source_range *r = &ranges->data[i];
 			add_source(s, r->first, r);
@@ -176,7 +181,7 @@ static void put_sources(struct batch *b, const struct source_ranges *ranges)
 /* Deletes all of its elements. */
 static void flush_sources(struct batch *b)
 {
-	struct nftnl_set *s = set_alloc(b, SOURCES_NAME, SOURCES_ID);
+	struct nftnl_set *s = set_alloc(b, SOURCES);
 	nftnl_set_elems_nlmsg_build_payload(message(b, NFT_MSG_DELSETELEM, 0), s);
 	nftnl_set_free(s);
 	mnl_nlmsg_batch_next(b->b);
@@ -195,8 +200,8 @@ static struct nftnl_expr *expr(struct nftnl_rule *r, const char *name)
 
 enum side { SADDR, DADDR };
 
-/* ip saddr/daddr (not) @tasks */
-static void match_set(const struct batch *b, struct nftnl_rule *r, enum side side, bool negate)
+/* ip saddr/daddr (not) @set */
+static void match_set(const struct batch *b, struct nftnl_rule *r, enum set set, enum side side, bool negate)
 {
 	static const uint32_t offsets[2][2] = { { offsetof(struct iphdr, saddr), offsetof(struct iphdr, daddr) },
 		                                { offsetof(struct ip6_hdr, ip6_src),
@@ -208,8 +213,8 @@ static void match_set(const struct batch *b, struct nftnl_rule *r, enum side sid
 	nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_LEN, b->six ? 16 : 4);
 	e = expr(r, "lookup");
 	nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_SREG, NFT_REG_1);
-	nftnl_expr_set_str(e, NFTNL_EXPR_LOOKUP_SET, SET_NAME);
-	nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_SET_ID, SET_ID);
+	nftnl_expr_set_str(e, NFTNL_EXPR_LOOKUP_SET, set_names[set]);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_SET_ID, set);
 	if (negate)
 		nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_FLAGS, NFT_LOOKUP_F_INV);
 }
@@ -263,8 +268,8 @@ static void match_source(struct nftnl_rule *r, uint8_t protocol)
 	e = expr(r, "lookup");
 	nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_SREG, NFT_REG_1);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_DREG, NFT_REG_2);
-	nftnl_expr_set_str(e, NFTNL_EXPR_LOOKUP_SET, SOURCES_NAME);
-	nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_SET_ID, SOURCES_ID);
+	nftnl_expr_set_str(e, NFTNL_EXPR_LOOKUP_SET, set_names[SOURCES]);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_SET_ID, SOURCES);
 }
 
 /* Register 1 = (the packet's mark & mask) ^ set */
@@ -310,12 +315,22 @@ static void put_rule(struct batch *b, struct nftnl_rule *r)
 	mnl_nlmsg_batch_next(b->b);
 }
 
+/* The set, and ip6 saddr @routed accept */
+static void put_routed(struct batch *b)
+{
+	struct nftnl_rule *r = rule_new(b, "postrouting");
+	put_set(b, ROUTED);
+	match_set(b, r, ROUTED, SADDR, false);
+	verdict(r, NF_ACCEPT);
+	put_rule(b, r);
+}
+
 /* ip saddr @tasks ip daddr != @tasks oifname != "lo" [meta l4proto PROTOCOL] masquerade [to : th sport map @sources] */
 static void put_masquerade(struct batch *b, uint8_t protocol)
 {
 	struct nftnl_rule *r = rule_new(b, "postrouting");
-	match_set(b, r, SADDR, false);
-	match_set(b, r, DADDR, true);
+	match_set(b, r, TASKS, SADDR, false);
+	match_set(b, r, TASKS, DADDR, true);
 	match_oif_not_lo(r);
 	if (protocol)
 		match_source(r, protocol);
@@ -332,7 +347,7 @@ static void put_masquerade(struct batch *b, uint8_t protocol)
 static void put_mark(struct batch *b, enum side side)
 {
 	struct nftnl_rule *r = rule_new(b, "forward");
-	match_set(b, r, side, false);
+	match_set(b, r, TASKS, side, false);
 	load_mark(r, ~DP_FORWARD_MASK, DP_FORWARD_MARK);
 	struct nftnl_expr *e = expr(r, "meta");
 	nftnl_expr_set_u32(e, NFTNL_EXPR_META_KEY, NFT_META_MARK);
@@ -367,8 +382,8 @@ static void put_let(struct batch *b)
 static void put_shield(struct batch *b)
 {
 	struct nftnl_rule *r = rule_new(b, "forward");
-	match_set(b, r, DADDR, false);
-	match_set(b, r, SADDR, true);
+	match_set(b, r, TASKS, DADDR, false);
+	match_set(b, r, TASKS, SADDR, true);
 	match_ct_new(r);
 	(void)expr(r, "counter");
 	verdict(r, NF_DROP);
@@ -444,18 +459,22 @@ void nft_close(struct nft *n)
 
 /* What a transaction is about. */
 struct change {
-	const struct ip_addr *add, *del;
-	size_t n_add, n_del;
+	struct nft_tasks add, del; /* borrowed */
 	const struct source_ranges *sources;
 	uint64_t handle;
 };
 typedef void (*fill_fn)(struct batch *b, const struct change *c);
 
+static size_t addresses(const struct change *c)
+{
+	return c->add.all.len + c->add.routed.len + c->del.all.len + c->del.routed.len;
+}
+
 static int transact(struct nft *n, bool six, fill_fn fill, const struct change *c)
 {
 	static uint32_t seq; /* unique on a socket: tells late answers to a transaction that timed out */
 	/* mnl's batch wants room for one message beyond the limit. */
-	size_t limit = 16384 + (c->n_add + c->n_del + 2 * (c->sources ? c->sources->len : 0)) * 64;
+	size_t limit = 16384 + (addresses(c) + 2 * (c->sources ? c->sources->len : 0)) * 64;
 	CLEAN_FREE char *buf = xcalloc(2, limit);
 	struct batch b = {
 		.mark = n->mark, .tag = n->tag, .b = mnl_nlmsg_batch_start(buf, limit), .seq = seq, .six = six
@@ -486,11 +505,13 @@ static void fill_table(struct batch *b, const struct change *c)
 	put_table(b, NFT_MSG_NEWTABLE);
 	put_table(b, NFT_MSG_DELTABLE);
 	put_table(b, NFT_MSG_NEWTABLE);
-	put_set(b);
+	put_set(b, TASKS);
 	put_sources_map(b);
 	put_chain(b, "postrouting", "nat", NF_INET_POST_ROUTING, PRIO_SRCNAT);
 	put_chain(b, "forward", "filter", NF_INET_FORWARD, PRIO_BEFORE_FILTER);
-	put_elems(b, NFT_MSG_NEWSETELEM, c->add, c->n_add);
+	if (b->six)
+		put_routed(b);
+	put_tasks(b, NFT_MSG_NEWSETELEM, &c->add);
 	put_sources(b, c->sources);
 	put_masquerade(b, IPPROTO_TCP);
 	put_masquerade(b, IPPROTO_UDP);
@@ -523,8 +544,8 @@ static void fill_unlet(struct batch *b, const struct change *c)
 
 static void fill_update(struct batch *b, const struct change *c)
 {
-	put_elems(b, NFT_MSG_DELSETELEM, c->del, c->n_del);
-	put_elems(b, NFT_MSG_NEWSETELEM, c->add, c->n_add);
+	put_tasks(b, NFT_MSG_DELSETELEM, &c->del);
+	put_tasks(b, NFT_MSG_NEWSETELEM, &c->add);
 }
 
 static void fill_remove(struct batch *b, const struct change *c)
@@ -547,20 +568,19 @@ static int run6(struct nft *n, fill_fn fill, const struct change *c, struct mesh
 	return rc ? mesh_fail(err, rc, "nftables table ip6 %s", n->mark) : 0;
 }
 
-static bool has_ipv6(const struct ip_addr *ips, size_t n)
+static bool has_ipv6(const struct nft_tasks *t)
 {
-	for (size_t i = 0; i < n; i++)
-		if (!ip_addr_is_v4(&ips[i]))
+	for (size_t i = 0; i < t->all.len; i++)
+		if (!ip_addr_is_v4(&t->all.data[i]))
 			return true;
 	return false;
 }
 
-int nft_apply(struct nft *n, const struct ip_addr *tasks, size_t count, const struct source_ranges *sources,
-              struct mesh_err *err)
+int nft_apply(struct nft *n, const struct nft_tasks *tasks, const struct source_ranges *sources, struct mesh_err *err)
 {
-	struct change c = { .add = tasks, .n_add = count, .sources = sources };
+	struct change c = { .add = *tasks, .sources = sources };
 	int rc = run(n, fill_table, &c, err);
-	if (rc || !(n->six || has_ipv6(tasks, count)))
+	if (rc || !(n->six || has_ipv6(tasks)))
 		return rc;
 	rc = run6(n, fill_table, &c, err);
 	n->six = !rc;
@@ -589,11 +609,12 @@ int nft_del_shared_rule(struct nft *n, uint64_t handle, struct mesh_err *err)
 	return run(n, fill_unlet, &(struct change){ .handle = handle }, err);
 }
 
-int nft_update(struct nft *n, const struct ip_addr *add, size_t n_add, const struct ip_addr *del, size_t n_del,
-               struct mesh_err *err)
+int nft_update(struct nft *n, const struct nft_tasks *add, const struct nft_tasks *del, struct mesh_err *err)
 {
-	struct change c = { .add = add, .n_add = n_add, .del = del, .n_del = n_del };
-	if (!n->six && has_ipv6(add, n_add)) /* needs a table that nft_apply makes */
+	struct change c = { .add = *add, .del = *del };
+	if (!addresses(&c))
+		return 0;
+	if (!n->six && has_ipv6(add)) /* needs a table that nft_apply makes */
 		return mesh_fail(err, -ENOENT, "nftables table ip6 %s", n->mark);
 	int rc = run(n, fill_update, &c, err);
 	return rc || !n->six ? rc : run6(n, fill_update, &c, err);

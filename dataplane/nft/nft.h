@@ -16,18 +16,29 @@
 struct nft;
 struct source_ranges;
 
+/* Addresses of this node's tasks that have a way out. */
+struct nft_tasks {
+	struct ip_addrs all;
+	struct ip_addrs routed; /* those of them that are not masqueraded; IPv6 */
+};
+static inline void nft_tasks_fini(struct nft_tasks *t)
+{
+	vec_fini(&t->all);
+	vec_fini(&t->routed);
+}
+
 /* Keeps one socket: closing one waits until the kernel has freed what earlier transactions replaced (20 ms). */
 int nft_open(const char *mark, struct nft **out, struct mesh_err *err) MESH_MUST_CHECK;
 /* The table stays. NULL is fine. */
 void nft_close(struct nft *n);
 
-/* Replaces the tables. tasks: addresses of this node's tasks that have a way out. */
-int nft_apply(struct nft *n, const struct ip_addr *tasks, size_t count, const struct source_ranges *sources,
+/* Replaces the tables. */
+int nft_apply(struct nft *n, const struct nft_tasks *tasks, const struct source_ranges *sources,
               struct mesh_err *err) MESH_MUST_CHECK;
 /* Changes only the source ports that masquerading gives. */
 int nft_set_sources(struct nft *n, const struct source_ranges *sources, struct mesh_err *err) MESH_MUST_CHECK;
 /* Changes only the addresses, in a table that nft_apply made. */
-int nft_update(struct nft *n, const struct ip_addr *add, size_t n_add, const struct ip_addr *del, size_t n_del,
+int nft_update(struct nft *n, const struct nft_tasks *add, const struct nft_tasks *del,
                struct mesh_err *err) MESH_MUST_CHECK;
 /* Adds a rule that accepts our mark to the end of the shared chain; removes it. */
 int nft_add_shared_rule(struct nft *n, struct mesh_err *err) MESH_MUST_CHECK;

@@ -133,6 +133,13 @@ static void node(struct rules *r, const struct rules_in *in, const struct ip_add
 	}
 }
 
+static void addresses(struct rules *r, const struct rules_in *in, const char *set, const struct ip_addrs *ips)
+{
+	for (size_t i = 0; i < ips->len; i++)
+		if (rules_has(in, &ips->data[i]))
+			rules_elem(r, "", "%s\n%s", set, IP(&ips->data[i]));
+}
+
 static void ifaces(struct rules *r, const struct rules_in *in)
 {
 	for (size_t i = 0; i < in->n_ifaces; i++) {
@@ -147,9 +154,8 @@ static void ifaces(struct rules *r, const struct rules_in *in)
 		if (net)
 			rules_elem(r, IP(&net->network.gateway), "hairpins\n%s . %s", IP(&f->ip), IP(&f->ip));
 	}
-	for (size_t i = 0; i < in->n_masquerade; i++)
-		if (rules_has(in, &in->masquerade[i]))
-			rules_elem(r, "", "tasks\n%s", IP(&in->masquerade[i]));
+	addresses(r, in, "tasks", &in->leaving.all);
+	addresses(r, in, "routed", &in->leaving.routed);
 }
 
 /* ---- routes -------------------------------------------------------------------------------------- */

@@ -27,6 +27,7 @@
 #define DATAPLANE_NFT_RULES_H
 
 #include "dataplane/netlink/conntrack.h"
+#include "dataplane/nft/nft.h"
 #include "dataplane/nft/read.h"
 #include "dataplane/plan.h"
 
@@ -47,9 +48,8 @@ struct rules_in {
 	const struct plan_table *have; /* items */
 	const struct rules_iface *ifaces;
 	size_t n_ifaces;
-	const struct ip_addr *masquerade; /* tasks with a way out */
-	size_t n_masquerade;
-	uint32_t flows_max; /* size of each map of flows passed on; 0: RULES_FLOWS_MAX */
+	struct nft_tasks leaving; /* borrowed */
+	uint32_t flows_max;       /* size of each map of flows passed on; 0: RULES_FLOWS_MAX */
 	/*
 	 * Has a connected socket of a task here this flow? It keeps its task until that is gone, and is closed then.
 	 * NULL: none has.

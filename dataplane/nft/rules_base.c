@@ -18,6 +18,7 @@ static const struct {
 	{ "set addrs", "type ipv4_addr" },
 	{ "set nodes", "type ipv4_addr" },
 	{ "set tasks", "type ipv4_addr" },
+	{ "set routed", "type ipv4_addr" },
 	{ "set pings", "type ipv4_addr" },
 	{ "set ifaddrs", "type ifname . ipv4_addr . ether_addr" },
 	{ "set direct", "type inet_proto . inet_service" },
@@ -279,6 +280,7 @@ static const char base[] =
 	" oifname \"@M*\" ip saddr 127.0.0.0/8 snat to @S\n"
 	" oifname \"lo\" ip saddr 127.0.0.0/8 ct status dnat snat to @S\n"
 	" oifname { \"@M*\", \"lo\" } return\n"
+	"@6 ip saddr @routed return\n"
 	" ip saddr @tasks masquerade\n"
 	"}\n"
 	"chain answer {\n"

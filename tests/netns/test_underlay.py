@@ -5,10 +5,11 @@
 """
 import ipaddress
 import re
+import subprocess
 import sys
 
 from meshlab import IMAGE, wait_for
-from test_mesh import drops
+from test_mesh import HEAR6, drops, overlay
 
 
 def six(l, k):
@@ -98,3 +99,32 @@ def test_nodes_without_ipv4(fresh_lab):
     wait_for(lambda: l.docker(2, "service", "update", "-d", "-q", "--label-add", "a=b", "web", rc=None).returncode == 0, 20, "another leader")
     l.verb("start", 1)
     l.wait_nodes(3, k=2)
+
+
+def test_routed_network(fresh_lab):
+    """The client is the router, and has the subnet on its link. It sees the tasks' own addresses, on nodes with either driver."""
+    l = fresh_lab(nodes=2, ipv6=True, plane="n2=nft")
+    for args, why in (["mesh.routed=yes"], "true, false"), (["mesh.routed=true"], "add --ipv6"), (["mesh.routed=true", "--ipv6", "--internal"], "no way out"):
+        assert why in l.docker(1, "network", "create", "-d", "overlay", "--opt", *args, "bad", rc=1).stderr
+    overlay(l, "hidden", "--ipv6")
+    overlay(l, "seen", "--ipv6", "--subnet", "fd00:8::/64", "--opt", "mesh.routed=true")
+    l.client("ip", "route", "add", "fd00:8::/64", "dev", "eth0")
+    web = l.create("--name", "web", "--mode", "global", "--network", "hidden", "--network", "seen", "-p", "8080:8000", IMAGE, n=2)
+    proxies = lambda k: re.findall(r"^fd\S+", l.node_exec(k, "ip", "-6", "neigh", "show", "proxy").stdout, re.M)
+    for t in web:
+        k = l.node_number(t)
+        own, = [a.split("/")[0] for n in t["NetworksAttachments"] for a in n["Addresses"] if a.startswith("fd00:8:")]
+        heard = l.spawn(0, sys.executable, "-c", HEAR6, stdout=subprocess.PIPE)
+        assert heard.stdout.readline() == "listening\n"
+        l.exec(t, "sh", "-c", f"nc -w 20 {six(l, 0)} 9000 </dev/null")
+        assert heard.communicate()[0].strip() == own and proxies(k) == [own]
+        # From outside only published ports are open.
+        l.curl(f"http://[{own}]:8000/", rc=28, m=1)
+        for url, where in (f"http://{l.at(k)}:8080/", 0), ("http://[::1]:8080/", k):
+            wait_for(lambda: len(hosts(l.curl(url, where).stdout for _ in range(9))) == (1 if where == 2 else 2), 10, f"answers at {url}")
+    # A daemon removes what its predecessor has set, and nothing of others.
+    l.node_exec(2, "ip", "neigh", "add", "proxy", "fd00:9::1", "dev", "eth0")
+    l.verb("kill", 2)
+    l.meshctl(1, "service", "rm", "web")
+    l.verb("start", 2)
+    wait_for(lambda: (proxies(1), proxies(2)) == ([], ["fd00:9::1"]), 30, "the tasks' entries to go")

@@ -99,6 +99,7 @@ static bool network_object(const struct store *s, const char *id, struct dp_chan
 		o->subnet6 = xstrdup(md_network_subnet6(n));
 	o->ipv6_only = n->spec.ipv4_disabled;
 	o->closed = md_network_closed(&n->spec);
+	o->routed = md_network_routed(&n->spec);
 	o->internal = n->spec.internal;
 	o->ingress = n->spec.ingress;
 	const char *mtu = smap_get(&n->spec.driver.options, "com.docker.network.driver.mtu");

@@ -372,6 +372,21 @@ static void put_new_networks(struct alloc *a, const struct store *s)
 	}
 }
 
+static int check_routed(const struct md_network_spec *spec, struct mesh_err *err)
+{
+	const char *value = smap_get(&spec->driver.options, MD_NETWORK_ROUTED), *why = NULL;
+	if (!value || streq(value, "false"))
+		return 0;
+	if (!md_network_routed(spec))
+		why = "its value is none of true, false";
+	else if (!spec->ipv6_enabled)
+		why = "only IPv6 is routed: add --ipv6";
+	else if (spec->internal || spec->ingress)
+		why = "internal and ingress networks have no way out";
+	return why ? mesh_fail(err, MESH_E_INVALID, "network '%s': option " MD_NETWORK_ROUTED ": %s", spec->name, why)
+	           : 0;
+}
+
 int brain_check_network(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err)
 {
 	const char *by_default = smap_get(&spec->driver.options, MD_NETWORK_DEFAULT);
@@ -380,6 +395,7 @@ int brain_check_network(const struct store *s, const struct md_network_spec *spe
 		                 "network '%s': option " MD_NETWORK_DEFAULT ": '%s' is none of allow, deny", spec->name,
 		                 by_default);
 	int bad = md_network_closed(spec) ? check_rules_level(s, "option " MD_NETWORK_DEFAULT, err) : 0;
+	bad = bad ? bad : check_routed(spec, err);
 	if (bad)
 		return bad;
 	struct alloc *a = alloc_new();

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The tasks' way to the outside. The host masquerades what they send, except IPv6 of routed networks. For such tasks it
+ * answers neighbour discovery on the link between the nodes, so that a router there sends answers to the right node.
+ */
+#include <errno.h>
+
+#include "base/log.h"
+#include "dataplane/dp_int.h"
+#include "dataplane/netlink/proxy.h"
+#include "dataplane/nft/sources.h"
+
+void dp_outside_want(const struct dp *d, struct nft_tasks *out)
+{
+	MAP_FOREACH(&d->tasks, e) {
+		const struct dp_task *t = e->value;
+		if (t->way_out < t->nets.n && !t->nets.v[t->way_out].ingress)
+			vec_push(&out->all, t->nets.v[t->way_out].wire.ip);
+		for (size_t i = 0; i < t->nets.n; i++) {
+			const struct dp_tnet *n = &t->nets.v[i];
+			if (n->wire.out6)
+				vec_push(&out->all, n->wire.ip6);
+			if (n->wire.out6 && n->routed)
+				vec_push(&out->routed, n->wire.ip6);
+		}
+	}
+}
+
+static void minus(const struct ip_addrs *a, const struct ip_addrs *b, struct ip_addrs *out)
+{
+	for (size_t i = 0; i < a->len; i++)
+		if (!ip_addrs_have(b, &a->data[i]))
+			vec_push(out, a->data[i]);
+}
+
+static struct nft_tasks tasks_minus(const struct nft_tasks *a, const struct nft_tasks *b)
+{
+	struct nft_tasks out = { 0 };
+	minus(&a->all, &b->all, &out.all);
+	minus(&a->routed, &b->routed, &out.routed);
+	return out;
+}
+
+/* Leads the table from the last pass to d->leaving, by these differences. */
+static int set_table(struct dp *d, const struct nft_tasks *add, const struct nft_tasks *del, struct mesh_err *err)
+{
+	struct source_ranges sources = { 0 };
+	sources_plan(&d->published, &sources);
+	int rc = d->nft_stands ? nft_update(d->nft, add, del, err) : -ENOENT;
+	/* Masquerading must not use published ports: answers to them would be taken for new clients. */
+	if (!rc && memcmp(&d->avoided, &d->published, sizeof(d->avoided)) != 0)
+		rc = nft_set_sources(d->nft, &sources, err);
+	/* Somebody may have flushed the ruleset: if the table cannot be changed, it is made again. */
+	if (rc)
+		rc = nft_apply(d->nft, &d->leaving, &sources, err);
+	vec_fini(&sources);
+	d->avoided = d->published;
+	d->nft_stands = !rc;
+	return rc;
+}
+
+void dp_outside_pass(struct dp *d, struct str_list *problems)
+{
+	struct nft_tasks want = { 0 };
+	struct mesh_err err = { 0 };
+	dp_outside_want(d, &want);
+	struct nft_tasks add = tasks_minus(&want, &d->leaving), del = tasks_minus(&d->leaving, &want);
+	nft_tasks_fini(&d->leaving);
+	d->leaving = want;
+	int rc = d->drv->commit ? 0 : set_table(d, &add, &del, &err); /* such a driver has a table of its own */
+	if (rc)
+		strs_add(problems, mesh_err_text(&err, rc));
+	d->proxies_stand &= !add.routed.len && !del.routed.len;
+	nft_tasks_fini(&add);
+	nft_tasks_fini(&del);
+	/* After a restart, the entries of tasks that are not attached again yet have to stay. */
+	if (d->proxies_stand || !d->attach_done)
+		return;
+	rc = proxy_set(d->underlay_ifindex, WIRE_PROTOCOL, &d->leaving.routed, &err);
+	d->proxies_stand = !rc;
+	if (rc)
+		strs_add(problems, mesh_err_text(&err, rc));
+}
+
+void dp_outside_remove(struct dp *d)
+{
+	struct mesh_err err = { 0 };
+	int rc = nft_remove(d->nft, &err);
+	if (rc)
+		log_warn("cannot remove our nftables table error=%s", mesh_err_text(&err, rc));
+	rc = proxy_set(0, WIRE_PROTOCOL, &(struct ip_addrs){ 0 }, &err);
+	if (rc)
+		log_warn("cannot remove our neighbour proxies error=%s", mesh_err_text(&err, rc));
+}
