@@ -24,7 +24,10 @@ int dp_accepted(pid_t pid, struct dp_accepted *out)
 		bool accepted = sd_listens(&listening, IPPROTO_TCP, open.data[i].port);
 		out->open += accepted;
 		out->waiting += accepted && open.data[i].asked;
+		out->rtt_ns += accepted ? open.data[i].rtt_us * 1000ULL : 0;
 	}
+	if (out->open)
+		out->rtt_ns /= out->open;
 	vec_fini(&listening);
 	vec_fini(&open);
 	return rc;

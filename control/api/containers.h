@@ -95,6 +95,8 @@ struct proc_load {
 	uint64_t received; /* packets, over the interfaces of its networks */
 };
 int proc_load_read(int pid, struct proc_load *out) MESH_MUST_CHECK;
+/* Packets of handshakes that its listening sockets have dropped so far, mostly because their queue was full. */
+uint64_t proc_listen_drops(int pid);
 void view_stats(struct jw *w, const struct agent_container *c, const struct proc_stats *now,
                 const struct proc_stats *before);
 

@@ -288,10 +288,10 @@ int proc_stats_read(int pid, struct proc_stats *s)
 	return 0;
 }
 
-/* The value of a column in the lines "Tcp: NAME NAME ..." and "Tcp: VALUE VALUE ..." */
-static uint64_t tcp_count(const char *text, const char *name)
+/* The value of a column in the lines "Tcp: NAME NAME ..." and "Tcp: VALUE VALUE ...", for the row "Tcp: ". */
+static uint64_t net_count(const char *text, const char *row, const char *name)
 {
-	const char *names = strstr(text, "\nTcp: "), *values = names ? strstr(names + 1, "\nTcp: ") : NULL;
+	const char *names = strstr(text, row), *values = names ? strstr(names + 1, row) : NULL;
 	size_t n = strlen(name);
 	while (values && (names = strchr(names, ' ')) && (values = strchr(values, ' '))) {
 		names++;
@@ -314,15 +314,21 @@ static uint64_t received(int pid)
 	return sum;
 }
 
+uint64_t proc_listen_drops(int pid)
+{
+	char text[16384];
+	return net_count(slurp(text, sizeof(text), "/proc/%d/net/netstat", pid), "TcpExt: ", "ListenDrops");
+}
+
 int proc_load_read(int pid, struct proc_load *out)
 {
 	char dir[512], text[4096];
 	*out = (struct proc_load){ 0 };
 	if (!*slurp(text, sizeof(text), "/proc/%d/net/snmp", pid))
 		return -ENOENT;
-	out->open = tcp_count(text, "CurrEstab");
-	out->accepted = tcp_count(text, "PassiveOpens");
-	out->dialled = tcp_count(text, "ActiveOpens");
+	out->open = net_count(text, "Tcp: ", "CurrEstab");
+	out->accepted = net_count(text, "Tcp: ", "PassiveOpens");
+	out->dialled = net_count(text, "Tcp: ", "ActiveOpens");
 	out->received = received(pid);
 	if (cgroup_path(pid, "cpuacct", dir, sizeof(dir)))
 		out->cpu_ns = number_in(dir, "cpuacct.usage");

@@ -16,8 +16,10 @@
 
 #define EVERY_MS 1000
 #define COUNT_EVERY (3 * NS_PER_SEC)
-#define NOTABLE 10 /* a change is notable from a tenth of the value */
-#define BUSY 80    /* percent of the CPU that a task may use */
+#define RETRY_NS NS_PER_SEC /* after which TCP repeats a lost packet of a handshake (RFC 6298) */
+#define RTT_MIN_NS 1000     /* stands for round trips that were not seen */
+#define NOTABLE 10          /* a change is notable from a tenth of the value */
+#define BUSY 80             /* percent of the CPU that a task may use */
 
 /* One task: what the kernel has counted so far, and the rates between the last two looks. */
 struct sample {
@@ -35,6 +37,9 @@ struct sample {
 	uint64_t whole;     /* the CPU that the task may use, thousandths; without a limit, one */
 	bool known;         /* there are rates; they are 0 at the first look */
 	uint64_t rate, ended, cpu;
+	bool timed;                   /* the time to connect is wanted, and the following are read */
+	uint64_t drops, drops_before; /* proc_listen_drops() */
+	uint64_t rtt_ns;              /* to its clients, at the last count that found any */
 };
 struct connects { /* of a service's tasks here, as the data plane has counted them */
 	uint64_t opened, ns;
@@ -118,6 +123,8 @@ static bool on_container(void *arg, const struct agent_container *c)
 	struct sample s = { .service = t->service, .pid = c->pid, .own_network = true, .whole = 1000 };
 	if (r && r->limits && r->limits->nano_cpus > 0)
 		s.whole = (uint64_t)r->limits->nano_cpus / 1000000;
+	s.timed = how & DP_MEASURE_CONNECT;
+	s.drops_before = UINT64_MAX;
 	mesh_id_set(s.task.s, t->meta.id);
 	for (size_t i = 0; i < t->spec.networks.n; i++)
 		s.own_network &= !streq(t->spec.networks.v[i].target, "host");
@@ -136,6 +143,9 @@ static bool on_container(void *arg, const struct agent_container *c)
 		s.counted_at = old->counted_at;
 		s.count_ns = old->count_ns;
 		s.heard_at = old->heard_at;
+		s.rtt_ns = old->rtt_ns;
+		if (old->timed)
+			s.drops_before = old->drops;
 	}
 	vec_push(&to->tasks, s);
 	if (!map_has(&to->l->names, t->service.s))
@@ -143,7 +153,7 @@ static bool on_container(void *arg, const struct agent_container *c)
 	return true;
 }
 
-/* ---- the time to connect, from the data plane ---- */
+/* ---- the time to connect ---- */
 
 static void count_connects(struct loads *l, const struct dp_service_stats *s, struct map *sums)
 {
@@ -176,6 +186,28 @@ static void look_at_connects(struct loads *l)
 		free(e->value);
 	map_fini(&l->connects);
 	l->connects = sums;
+}
+
+/*
+ * The mean since the last look; 0: no connection came. The data plane times handshakes at published ports, with the ebpf
+ * driver. Otherwise the tasks' own counters tell it: a round trip, and a retry for each packet that they dropped.
+ */
+static uint64_t time_to_connect(const struct loads *l, const service_id *service)
+{
+	const struct connects *c = map_get(&l->connects, service->s);
+	uint64_t opened = 0, ns = 0;
+	if (c && c->mean_ns)
+		return c->mean_ns;
+	for (size_t i = 0; i < l->tasks.len; i++) {
+		const struct sample *s = &l->tasks.data[i];
+		if (!ID_EQ(s->service, *service) || !s->timed || !s->own_network || !s->at || !s->before_at ||
+		    s->drops < s->drops_before || s->now.accepted < s->before.accepted)
+			continue;
+		uint64_t came = s->now.accepted - s->before.accepted;
+		opened += came;
+		ns += came * (s->rtt_ns ? s->rtt_ns : RTT_MIN_NS) + (s->drops - s->drops_before) * RETRY_NS;
+	}
+	return opened ? ns / opened : ns ? RETRY_NS : 0;
 }
 
 /* ---- reports ---- */
@@ -277,10 +309,8 @@ static void add_up(struct loads *l)
 		load->ended += s->ended;
 		load->waiting += s->waiting;
 	}
-	for (size_t i = 0; i < l->last.services.n; i++) {
-		const struct connects *c = map_get(&l->connects, l->last.services.v[i].service.s);
-		l->last.services.v[i].connect_ns = c ? c->mean_ns : 0;
-	}
+	for (size_t i = 0; i < l->last.services.n; i++)
+		l->last.services.v[i].connect_ns = time_to_connect(l, &l->last.services.v[i].service);
 }
 
 const struct wire_loads *loads_last(const struct loads *l)
@@ -349,7 +379,9 @@ static void look_at_connections(struct sample *s)
 	struct dp_accepted a;
 	if (!busy)
 		s->waiting = 0;
-	if (!s->own_network || !(s->now.dialled || busy))
+	if (s->timed)
+		s->drops = proc_listen_drops(s->pid);
+	if (!s->own_network || !(s->now.dialled || busy || s->timed))
 		return;
 	pause = busy || pause > COUNT_EVERY ? pause : COUNT_EVERY;
 	if (s->now.open && (!s->counted_at || s->at - s->counted_at >= pause) && !dp_accepted(s->pid, &a)) {
@@ -357,6 +389,7 @@ static void look_at_connections(struct sample *s)
 		s->count_ns = thread_cpu_ns() - began;
 		s->own = s->now.dialled && s->now.open > a.open ? s->now.open - a.open : 0;
 		s->waiting = busy ? a.waiting : 0;
+		s->rtt_ns = a.rtt_ns ? a.rtt_ns : s->rtt_ns;
 	}
 	s->now.open -= s->own < s->now.open ? s->own : s->now.open;
 }

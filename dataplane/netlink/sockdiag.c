@@ -37,6 +37,7 @@ static void ip_from(struct ip_addr *out, int family, const __be32 raw[4])
 	memcpy(out->b + 12, raw, 4);
 }
 
+#define MIN_RTT_AT 148  /* tcpi_min_rtt of linux/tcp.h; glibc's struct tcp_info ends before it */
 #define ANSWER_MS 10000 /* who has got nothing for so long sends without waiting for answers, such as a log */
 
 static void push(struct sd_socks *out, uint8_t protocol, const struct nlmsghdr *h)
@@ -64,6 +65,10 @@ static void push(struct sd_socks *out, uint8_t protocol, const struct nlmsghdr *
 		memcpy(&info, RTA_DATA(a), sizeof(info));
 		s.asked = m->idiag_rqueue ||
 		          (info.tcpi_last_data_recv < info.tcpi_last_data_sent && info.tcpi_last_data_sent < ANSWER_MS);
+		if (RTA_PAYLOAD(a) >= MIN_RTT_AT + sizeof(s.rtt_us))
+			memcpy(&s.rtt_us, (const char *)RTA_DATA(a) + MIN_RTT_AT, sizeof(s.rtt_us));
+		if (s.rtt_us == UINT32_MAX)
+			s.rtt_us = 0;
 	}
 	vec_push(out, s);
 }

@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import sys
 
 import pytest
 
@@ -50,3 +51,28 @@ def test_the_number_of_tasks_follows_the_load(lab):
 
     wait_for(lambda: moves()[-1] == ("1", "2", "asked for by hand"), 10, "the last event")
     assert moves()[0][0] == "2" and "open connections" in moves()[0][2]
+
+
+# Begins a hundred connections a second, and lets the server's process run for one of them in twenty. Ends with its input.
+KNOCK = """
+import collections, os, select, signal, socket, sys
+kept, n = collections.deque(maxlen=500), 0
+while not select.select([sys.stdin], [], [], 0.01)[0]:
+    n += 1
+    os.kill(int(sys.argv[2]), signal.SIGSTOP if n % 20 else signal.SIGCONT)
+    kept.append(socket.socket())
+    kept[-1].setblocking(False)
+    kept[-1].connect_ex((sys.argv[1], 8080))
+"""
+
+
+@pytest.mark.parametrize("lab", ["mixed"], indirect=True)
+def test_slow_connections_bring_more_tasks(lab):
+    """On n2, whose nft driver sees no handshakes. The task mostly stands still, so its short queue of connections is full."""
+    task, = lab.create("--name", "web", "--label", "mesh.autoscale=1-2", "--label", "mesh.autoscale.latency=200ms", "-p", "8080:8000",
+                       "--sysctl", "net.core.somaxconn=4", "--constraint", "node.hostname==n2", "--stop-grace-period", "1s", IMAGE)
+    lab.wait_published(8080, 2)
+    lab.spawn(0, sys.executable, "-c", KNOCK, lab.addr(2), str(task["Status"]["ContainerStatus"]["PID"]), stdin=-1)
+    lab.wait_running("web", 2)
+    said = lab.meshctl(1, "service", "inspect", "--pretty", "web").stdout
+    assert float(re.search(r"connections open in (\S+) ms, 200.0 ms wanted", said)[1]) > 200

@@ -612,13 +612,6 @@ static void the_leader_scales(void **state)
 	world_close(&w);
 }
 
-static void have_driver(struct world *w, const char *name, const char *driver)
-{
-	char id[MESH_ID_LEN + 1];
-	mesh_id_set(id, world_node(w, name)->meta.id);
-	WORLD_EDIT(w, STORE_NODE, id, struct md_node, n, str_set(&n->description.data_plane, driver));
-}
-
 static void what_no_node_can_do_is_refused(void **state)
 {
 	struct world w;
@@ -628,13 +621,6 @@ static void what_no_node_can_do_is_refused(void **state)
 	world_open(&w, 1);
 	(void)world_add_node(&w, "n1");
 	assert_int_equal(brain_check_service(w.s, &s.spec, "", &err), 0);
-	have_driver(&w, "n0", "nft: asked for");
-	have_driver(&w, "n1", "nft: asked for");
-	assert_int_equal(brain_check_service(w.s, &s.spec, "", &err), MESH_E_INVALID);
-	assert_string_equal(err.msg,
-	                    "label mesh.autoscale.latency: all nodes have the data plane nft, which does not measure "
-	                    "it: use connections, requests or cpu");
-	have_driver(&w, "n1", "ebpf");
 	s.spec.endpoint = sch_new(&md_endpoint_spec_schema);
 	*LIST_ADD(&s.spec.endpoint->ports) =
 		(struct md_port){ .target = 80, .published = 8080, .mode = MD_PUBLISH_HOST };

@@ -164,7 +164,7 @@ static void by_cpu(const struct autoscale_now *in, const struct autoscale_memory
 static void by_latency(const struct autoscale_now *in, struct autoscale_memory *m, const struct sum *s,
                        unsigned percent, struct need *n)
 {
-	if (!s->connect_ns && s->untimed >= CONNECTS_MIN) { /* nodes with the data plane nft, or no published port */
+	if (!s->connect_ns && s->untimed >= CONNECTS_MIN) { /* nodes of an older release */
 		if (!n->why[0])
 			consider(n, in->target, "no node measures how soon connections open");
 		return;

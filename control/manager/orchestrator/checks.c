@@ -167,19 +167,7 @@ static int check_split(const struct store *s, const struct md_service_spec *spec
 	return rc;
 }
 
-/* Does a node measure the time to connect? Only the driver ebpf does. Nodes that have not said theirs yet may. */
-static bool connects_are_measured(const struct store *s)
-{
-	STORE_EACH(s, STORE_NODE, struct md_node, n) {
-		const char *driver = n->description.data_plane;
-		if (!driver || !*driver || !strncmp(driver, "ebpf", 4))
-			return true;
-	}
-	return false;
-}
-
-static int check_autoscale(const struct store *s, const struct md_service_spec *spec, const struct md_autoscale *a,
-                           struct mesh_err *err)
+static int check_autoscale(const struct md_service_spec *spec, const struct md_autoscale *a, struct mesh_err *err)
 {
 	static const char *const modes[] = { "replicated", "global", "a job", "a job" };
 	enum md_service_mode mode = md_service_mode_of(spec);
@@ -192,10 +180,6 @@ static int check_autoscale(const struct store *s, const struct md_service_spec *
 	if (a->cpu > 100 && r && r->limits && r->limits->nano_cpus)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label mesh.autoscale.cpu: %u%% of the task's limit is never reached", a->cpu);
-	if (a->latency && !connects_are_measured(s))
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label mesh.autoscale.latency: all nodes have the data plane nft, which does not "
-		                 "measure it: use connections, requests or cpu");
 	for (size_t i = 0; !a->min && spec->endpoint && i < spec->endpoint->ports.n; i++)
 		if (host_mode(&spec->endpoint->ports.v[i]))
 			return mesh_fail(err, MESH_E_INVALID,
@@ -305,7 +289,7 @@ static int check_traffic(const struct store *s, const struct md_service_spec *sp
 	if (!rc)
 		rc = check_split(s, spec, &t, err);
 	if (!rc)
-		rc = check_autoscale(s, spec, &t.autoscale, err);
+		rc = check_autoscale(spec, &t.autoscale, err);
 	if (!rc)
 		rc = check_rules(s, spec, self, &t, err);
 	md_policy_fini(&t);
