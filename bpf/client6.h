@@ -13,6 +13,7 @@
 #include "bpf/encap.h"
 #include "bpf/flow.h"
 #include "bpf/fragment6.h"
+#include "bpf/refuse6.h"
 
 /* Parses a TCP or UDP packet, or a later fragment of any. 0 or -1. */
 static __always_inline int parse_client6(struct __sk_buff *skb, struct packet *p)
@@ -127,10 +128,16 @@ static __always_inline int send_on(struct __sk_buff *skb, const struct packet *p
 	return to_node(skb, t->node, published_vni(o->secret));
 }
 
+/* The same, but a client is told if the tunnel cannot take its packet. */
 static __always_inline int send_flow_on(struct __sk_buff *skb, const struct packet *p, const struct target *t,
                                         const struct origin *o)
 {
-	return send_on(skb, p, t, o);
+	__u32 mtu = is_underlay6() && o->hops && !o->secret ? tunnel_mtu() : 0;
+
+	if (!mtu || !too_big(skb, p, mtu))
+		return send_on(skb, p, t, o);
+	event(TOO_BIG);
+	return send_error6(skb, p, ERROR6_TOO_BIG, mtu);
 }
 
 /* Delivers a packet to task t of this node. k: key of its flow. */

@@ -113,36 +113,6 @@ int vxlan6(struct __sk_buff *skb)
 	return from_ingress(skb, &p, &a);
 }
 
-struct no_way {
-	struct icmp4 icmp;
-	struct ipv6hdr about;
-	__u8 data[8];
-};
-_Static_assert(sizeof(struct no_way) == 56, "two headers and eight bytes");
-
-/* Answers "no route", so that the task tries IPv4 at once. */
-static __noinline int say_no_way(struct __sk_buff *skb, const struct packet *p)
-{
-	struct no_way m = { .icmp = { .type = 1 } };
-	struct ipv6hdr ip = { .version = 6,
-		              .payload_len = bpf_htons(sizeof(m)),
-		              .nexthdr = IPPROTO_ICMPV6,
-		              .hop_limit = 64,
-		              .saddr = p->dst,
-		              .daddr = p->src };
-
-	if (bpf_skb_load_bytes(skb, IP_OFF, &m.about, sizeof(m.about) + sizeof(m.data)))
-		return drop(DROP_IPV6);
-	__s64 sum = bpf_csum_diff(0, 0, (void *)&ip.saddr, 32, bpf_htonl(sizeof(m) + IPPROTO_ICMPV6));
-	sum = bpf_csum_diff(0, 0, (void *)&m, sizeof(m), (__u32)sum);
-	m.icmp.check = (__u16)~fold16((__u32)sum);
-	if (bpf_skb_change_tail(skb, IP_OFF + sizeof(ip) + sizeof(m), 0) ||
-	    bpf_skb_store_bytes(skb, IP_OFF, &ip, sizeof(ip), 0) ||
-	    bpf_skb_store_bytes(skb, IP_OFF + sizeof(ip), &m, sizeof(m), 0) || set_macs(skb, p->smac, p->dmac))
-		return drop(DROP_IPV6);
-	return bounce(skb);
-}
-
 /* The flow that p answers. A client with the same name and port as another has a flow of its own. */
 static __always_inline struct abi_flow *flow_to_client(const struct packet *p, __be32 task)
 {
@@ -178,7 +148,8 @@ static __always_inline int leave(struct __sk_buff *skb, const struct abi_iface *
 	}
 	if (rc != NO_WAY_OUT)
 		return trace_pass(skb, rc);
-	return p ? say_no_way(skb, p) : drop(DROP_IPV6);
+	/* So that the task tries IPv4 at once. */
+	return p ? send_error6(skb, p, ERROR6_NO_ROUTE, 0) : drop(DROP_IPV6);
 }
 
 /* A task's packet to an address that is not of its network: an answer to a client, or for the outside. */

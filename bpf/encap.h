@@ -48,12 +48,6 @@ static __attribute__((noinline, unused)) int encapsulate(struct __sk_buff *skb, 
 	return secret ? bpf_redirect(ifindex, 0) : bpf_redirect_neigh(ifindex, &nh, sizeof(nh), 0);
 }
 
-/* Do nodes reach each other by IPv6? Known when the program is loaded, so the other way costs nothing. */
-static __always_inline bool is_underlay6(void)
-{
-	return config.underlay6.w[0];
-}
-
 /* Writes both ends of the tunnel to a node. Of several IPv6 addresses of a link, others know this node by one. */
 static __always_inline int ends_of_tunnel6(struct bpf_tunnel_key *key, __be32 node)
 {

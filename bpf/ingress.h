@@ -32,7 +32,7 @@ static __always_inline int send_on(struct __sk_buff *skb, const struct packet *p
 static __always_inline int send_flow_on(struct __sk_buff *skb, const struct packet *p, const struct target *t,
                                         const struct origin *o)
 {
-	__u32 mtu = (o->hops || o->egress) && p->df ? tunnel_mtu() : 0;
+	__u32 mtu = (o->hops || o->egress) && must_fit(p) ? tunnel_mtu() : 0;
 
 	if (mtu && o->secret)
 		mtu -= ABI_SECRET_OVERHEAD;
@@ -40,7 +40,7 @@ static __always_inline int send_flow_on(struct __sk_buff *skb, const struct pack
 		return send_on(skb, p, t, o);
 	if (!o->egress)
 		return say_too_big(skb, p, mtu);
-	return may_be_cut(skb) ? drop(DROP_MALFORMED) : send_on(skb, p, t, o);
+	return p->df && may_be_cut(skb) ? drop(DROP_MALFORMED) : send_on(skb, p, t, o);
 }
 
 /* Delivers a packet to task t of this node. k: key of its flow. */

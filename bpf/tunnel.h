@@ -184,12 +184,24 @@ static __always_inline __u32 tunnel_mtu(void)
 	return rt ? rt->tunnel_mtu : 0;
 }
 
-/* Only packets with DF are ever too big. Of a GSO packet the size of each segment counts. */
+/* Do nodes reach each other by IPv6? Known when the program is loaded, so the other way costs nothing. */
+static __always_inline bool is_underlay6(void)
+{
+	return config.underlay6.w[0];
+}
+
+/* The kernel fragments tunnelled packets over IPv4 only. */
+static __always_inline bool must_fit(const struct packet *p)
+{
+	return p->df || is_underlay6();
+}
+
+/* Of a GSO packet the size of each segment counts. */
 static __always_inline bool too_big(ctx_t *ctx, const struct packet *p, __u32 mtu)
 {
 	__u32 size = segment_of(ctx);
 
-	if (!p->df || len_of(ctx) <= mtu + ETH_HLEN)
+	if (!must_fit(p) || len_of(ctx) <= mtu + ETH_HLEN)
 		return false;
 	size = size ? size + L4_OFF(p) + (p->proto == IPPROTO_TCP ? 20 : 8) : len_of(ctx);
 	return mtu && size > mtu + ETH_HLEN;

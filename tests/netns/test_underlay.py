@@ -59,6 +59,17 @@ socket.socket(socket.AF_INET6, socket.SOCK_DGRAM).sendto(frame, (sys.argv[1], 47
 """
 
 
+# Sends a datagram of a size, and prints the answer.
+DATAGRAM = """
+import socket, sys
+s = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
+s.settimeout(2)
+s.connect((sys.argv[1], 8081))
+s.send(bytes(int(sys.argv[2])))
+print(s.recv(999).decode())
+"""
+
+
 def hosts(answers):
     return {m for a in answers for m in re.findall(r"host=(\S+)", a)}
 
@@ -85,6 +96,15 @@ def test_nodes_without_ipv4(fresh_lab):
         assert f"client=[{six(l, 0)}]:" in l.curl(url).stdout
         for here in "127.0.0.1", "[::1]":  # the nft driver prefers its own tasks there
             wait_for(lambda: len(hosts(l.curl(f"http://{here}:8080/", k).stdout for _ in range(9))) == (1 if k == 2 else 3), 10, f"{here} on n{k}")
+    # A client learns how large its packets may be, from a whole one and from a fragment.
+    l.create("--name", "far", "--constraint", "node.hostname==n3", "-p", "8081:8000", "-p", "8081:8000/udp", IMAGE)
+    l.wait_published(8081)
+    for k, size in (1, 1400), (1, 4000), (2, 1400):
+        l.client("ip", "-6", "route", "flush", "cache")
+        wait_for(lambda: "host=" in l.client(sys.executable, "-c", DATAGRAM, l.addr(k), str(size)).stdout, 10, f"{size} bytes to pass n{k}")
+        assert " mtu 1430 " in l.client("ip", "route", "get", l.addr(k)).stdout
+    for here in "127.0.0.1", "[::1]":
+        assert "host=" in l.curl(f"http://{here}:8081/", 2).stdout
     # A machine that is no node cannot use the tunnels.
     for k in 1, 2:
         before = drops(l, k, "unknown_node")
