@@ -52,7 +52,8 @@ int brain_check_service(const struct store *s, const struct md_service_spec *spe
                         struct mesh_err *err) MESH_MUST_CHECK;
 /*
  * Are there enough addresses on its networks? MESH_E_EXHAUSTED: not for one task of a new service; a warning: some
- * tasks would have to wait. self: own id, "" for a new service.
+ * tasks would have to wait, or it uses IPv6 and its published ports cannot.
+ * self: own id, "" for a new service.
  */
 int brain_check_room(const struct store *s, const struct md_service_spec *spec, const char *self,
                      struct str_list *warnings, struct mesh_err *err) MESH_MUST_CHECK;

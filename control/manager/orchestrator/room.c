@@ -80,6 +80,25 @@ static int check_room(const struct store *s, const struct md_service_spec *spec,
 	return 0;
 }
 
+/* Translating an IPv6 client to IPv4 would hide it from the task, so its tasks need IPv6 on the ingress network. */
+static void check_ipv6(const struct store *s, const struct md_service_spec *spec, struct str_list *warnings)
+{
+	static const char *const ranges[] = { "mesh.publish.sources", "mesh.publish.addresses" };
+	bool wanted = false, missing = false;
+	for (size_t i = 0; i < ARRAY_SIZE(ranges); i++) {
+		const char *value = smap_get(&spec->labels, ranges[i]);
+		wanted |= value && strchr(value, ':');
+	}
+	STORE_EACH(s, STORE_NETWORK, struct md_network, n) {
+		wanted |= n->spec.ipv6_enabled && on_network(spec, n);
+		missing |= n->spec.ingress && !n->spec.ipv6_enabled && on_network(spec, n);
+	}
+	if (wanted && missing)
+		strs_add(warnings, "published ports answer by IPv4 only, because the ingress network has no IPv6. To "
+		                   "change that, remove it while no service publishes a port, then: meshctl network "
+		                   "create -d overlay --ingress --ipv6 ingress");
+}
+
 int brain_check_room(const struct store *s, const struct md_service_spec *spec, const char *self,
                      struct str_list *warnings, struct mesh_err *err)
 {
@@ -87,6 +106,7 @@ int brain_check_room(const struct store *s, const struct md_service_spec *spec, 
 	STORE_EACH(s, STORE_NETWORK, struct md_network, n)
 		if (!rc && n->ipam.configs.n && on_network(spec, n))
 			rc = check_room(s, spec, self, n, warnings, err);
+	check_ipv6(s, spec, warnings);
 	return rc;
 }
 
