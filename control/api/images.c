@@ -83,9 +83,9 @@ static void write_set(struct jw *w, const char *key, const struct str_list *l)
 	jw_close(w, '}');
 }
 
-static void write_image_config(struct jw *w, const struct image_config *c)
+static void write_image_config(struct jw *w, const char *key, const struct image_config *c)
 {
-	jw_key(w, "Config");
+	jw_key(w, key);
 	jw_open(w, '{');
 	jw_kstr(w, "Hostname", "");
 	jw_kstr(w, "Domainname", "");
@@ -132,7 +132,9 @@ void api_image_inspect(struct req *r)
 	jw_ktime(&w, "Created", i->config.created);
 	jw_kstr(&w, "DockerVersion", "");
 	jw_kstr(&w, "Author", "");
-	write_image_config(&w, &i->config);
+	write_image_config(&w, "Config", &i->config);
+	/* docker-compose 1 needs this to replace a container, whichever version of the API it speaks. */
+	write_image_config(&w, "ContainerConfig", &i->config);
 	jw_kstr(&w, "Architecture", i->config.architecture);
 	jw_kstr(&w, "Os", i->config.os);
 	jw_kint(&w, "Size", i->size_bytes);
