@@ -275,7 +275,7 @@ static void do_health(struct atask *t)
 static void on_end(struct atask *t)
 {
 	volumes_release(t);
-	atask_run_waiters(t, 0);
+	waiters_run(&t->waiters);
 	agent_attaches_end(t);
 	agent_logs_kick(t->a, t);
 	again_ended(t);
@@ -376,6 +376,8 @@ void atask_event(struct atask *t, const struct tk_event *e)
 		on_end(t);
 	if (!--t->events && t->save_due)
 		atask_save(t);
+	if (!t->events && !atask_starting(t))
+		waiters_run(&t->settlers);
 	t->works--;
 	atask_maybe_gone(t);
 }

@@ -44,6 +44,8 @@ struct stop_waiter {
 	void *arg;
 };
 
+struct waiters VEC(struct stop_waiter);
+
 struct agent {
 	uv_loop_t *loop;
 	const struct agent_ops *ops;
@@ -113,7 +115,8 @@ struct atask {
 	unsigned closing_handles;
 	struct health *health;
 	char health_text[16];
-	struct VEC(struct stop_waiter) waiters;
+	struct waiters waiters;  /* for its end */
+	struct waiters settlers; /* until it is no longer atask_starting */
 };
 
 static inline bool atask_local(const struct atask *t)
@@ -209,7 +212,9 @@ const struct image *atask_image(struct atask *t); /* NULL: the image was removed
 void agent_emit(struct atask *t, const char *action, const char *key, const char *value);
 void atask_close_handle(struct atask *t, void *h, bool *on);
 /* Calls those who wait for t's end. */
-void atask_run_waiters(struct atask *t, int code);
+void waiters_run(struct waiters *all);
+/* Is its container being made or started? */
+bool atask_starting(const struct atask *t);
 /*
  * Frees t once it has no open handle and no work, if it was removed or the agent closes. Deletes a removed task's
  * files.

@@ -167,6 +167,15 @@ void agent_await_end(struct agent *a, const char *id, agent_done_fn cb, void *ar
 		cb(arg, 0, NULL);
 }
 
+bool agent_await_start(struct agent *a, const char *id, agent_done_fn cb, void *arg)
+{
+	struct atask *t = agent_task_of(a, id, NULL);
+	if (!t || !atask_starting(t))
+		return false;
+	vec_push(&t->settlers, ((struct stop_waiter){ cb, arg }));
+	return true;
+}
+
 int agent_stop_signal(struct agent *a, const char *id, const char *sig, struct mesh_err *err)
 {
 	struct atask *t = agent_task_of(a, id, err);

@@ -381,7 +381,7 @@ int agent_files_open(struct agent *a, const char *container, const struct agent_
 	struct atask *t = agent_task_of(a, container, err);
 	if (!t)
 		return err->code;
-	if (t->sm.phase < TK_READY)
+	if (t->sm.state < MD_TASK_READY) /* unlike the phase, the state outlives a restart of meshd */
 		return mesh_fail(err, MESH_E_CONFLICT, "container %.12s is still being made", t->rec.container_id);
 	int rc = make_args(t, spec, &args, err);
 	if (rc) {

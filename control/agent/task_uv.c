@@ -19,6 +19,7 @@ void atask_free(struct atask *t)
 	mesh_wipe(t->files.data, t->files.cap);
 	buf_fini(&t->files);
 	vec_fini(&t->waiters);
+	vec_fini(&t->settlers);
 	for (size_t i = 0; i < t->probes.n; i++)
 		free(t->probes.v[i].output);
 	if (t->pidfd >= 0)
@@ -33,8 +34,16 @@ void atask_free(struct atask *t)
 
 bool atask_listed(const struct atask *t, bool all)
 {
-	bool made = t->rec.spawned || (md_task_standalone(&t->rec.task) && t->rec.container_id);
+	bool made = t->rec.spawned || t->queued || (md_task_standalone(&t->rec.task) && t->rec.container_id);
 	return made && !t->rec.removed && !t->forget && (all || tk_running(&t->sm));
+}
+
+bool atask_starting(const struct atask *t)
+{
+	/* After a restart of meshd, other tasks stay new for as long as no manager can be reached. */
+	if (t->sm.phase == TK_NEW)
+		return atask_local(t);
+	return t->sm.phase != TK_READY && t->sm.phase < TK_HEALTH;
 }
 
 struct atask *agent_task_of(struct agent *a, const char *ref, struct mesh_err *err)
@@ -113,12 +122,12 @@ void agent_container_event(struct agent *a, const char *id, const char *action, 
 
 /* ---- end ---- */
 
-void atask_run_waiters(struct atask *t, int code)
+void waiters_run(struct waiters *all)
 {
-	while (t->waiters.len) {
-		struct stop_waiter w = t->waiters.data[0];
-		vec_remove(&t->waiters, 0);
-		w.cb(w.arg, code, NULL);
+	while (all->len) {
+		struct stop_waiter w = all->data[0];
+		vec_remove(all, 0);
+		w.cb(w.arg, 0, NULL);
 	}
 }
 
@@ -174,7 +183,8 @@ void atask_maybe_gone(struct atask *t)
 			volumes_forget(t);
 	}
 	vec_remove_item(&a->spawn_queue, t);
-	atask_run_waiters(t, 0);
+	waiters_run(&t->waiters);
+	waiters_run(&t->settlers);
 	if (t->forget && !a->closing) {
 		if (!t->replaced) {
 			agent_emit(t, "destroy", NULL, NULL);

@@ -54,6 +54,7 @@ enum route_flag {
 	R_TRY = 1
 	        << 4, /* a change that depends on no other object: tried on the store as it is, refused only on a fresh one */
 	R_PRIVATE = 1 << 5, /* a GET that gives secrets or files, or acts: not for people who may only look */
+	R_STARTED = 1 << 6, /* waits while the container of its path is being made or started */
 };
 struct req;
 struct route {

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/loop_time.h"
+#include "control/agent/agent.h"
 #include "control/api/http.h"
 
 /* The first match wins. Where a path matches two patterns of a method, the more special one stands first. */
@@ -88,24 +89,24 @@ static const struct route routes[] = {
 	{ "POST", "/containers/prune", api_container_prune, 0 },
 	{ "GET", "/containers/{}/json", api_container_inspect, 0 },
 	{ "GET", "/containers/{}/logs", api_container_logs, 0 },
-	{ "GET", "/containers/{}/top", api_container_top, 0 },
-	{ "GET", "/containers/{}/stats", api_container_stats, 0 },
-	{ "POST", "/containers/{}/kill", api_container_kill, 0 },
-	{ "POST", "/containers/{}/stop", api_container_stop, 0 },
-	{ "POST", "/containers/{}/start", api_container_start, 0 },
-	{ "POST", "/containers/{}/restart", api_container_restart, 0 },
+	{ "GET", "/containers/{}/top", api_container_top, R_STARTED },
+	{ "GET", "/containers/{}/stats", api_container_stats, R_STARTED },
+	{ "POST", "/containers/{}/kill", api_container_kill, R_STARTED },
+	{ "POST", "/containers/{}/stop", api_container_stop, R_STARTED },
+	{ "POST", "/containers/{}/start", api_container_start, R_STARTED },
+	{ "POST", "/containers/{}/restart", api_container_restart, R_STARTED },
 	{ "POST", "/containers/{}/wait", api_container_wait, 0 },
 	{ "POST", "/containers/{}/attach", api_container_attach, 0 },
 	{ "GET", "/containers/{}/attach/ws", api_container_attach_ws, R_PRIVATE },
-	{ "POST", "/containers/{}/exec", api_exec_create, 0 },
+	{ "POST", "/containers/{}/exec", api_exec_create, R_STARTED },
 	{ "POST", "/containers/{}/resize", api_container_resize, 0 },
-	{ "POST", "/containers/{}/pause", api_container_pause, 0 },
+	{ "POST", "/containers/{}/pause", api_container_pause, R_STARTED },
 	{ "POST", "/containers/{}/unpause", api_container_unpause, 0 },
 	{ "POST", "/containers/{}/rename", api_container_rename, 0 },
-	{ "POST", "/containers/{}/update", api_container_update, 0 },
+	{ "POST", "/containers/{}/update", api_container_update, R_STARTED },
 	{ "GET", "/containers/{}/changes", api_container_changes, 0 },
-	{ "GET", "/containers/{}/export", api_container_export, R_PRIVATE },
-	{ "GET", "/containers/{}/archive", api_container_archive, R_PRIVATE },
+	{ "GET", "/containers/{}/export", api_container_export, R_PRIVATE | R_STARTED },
+	{ "GET", "/containers/{}/archive", api_container_archive, R_PRIVATE | R_STARTED },
 	{ "PUT", "/containers/{}/archive", api_container_archive_put, R_BODY },
 	{ "DELETE", "/containers/{}", api_container_remove, 0 },
 	{ "DELETE", "/containers/{}/{}", api_no_link, 0 },
@@ -254,6 +255,18 @@ static void on_synced(void *arg, int code, const char *text, const struct mesh_e
 	req_unref(r);
 }
 
+static void on_started(void *arg, int code, const struct mesh_err *err)
+{
+	on_synced(arg, code, NULL, err);
+}
+
+/* Clients use a task's container as soon as the task names it, which is before its process runs. */
+static bool await_start(struct req *r)
+{
+	struct agent *agent = r->route->flags & R_STARTED ? api_agent(r->api) : NULL;
+	return agent && agent_await_start(agent, r->arg[0], on_started, r) && req_ref(r);
+}
+
 /* Parameters of the engine that cannot be honoured here: refused when they are given. */
 static bool refuse_parameter(struct req *r)
 {
@@ -288,7 +301,7 @@ void api_dispatch(struct req *r)
 		req_error(r, 413, "request body is larger than %u bytes", API_BODY_MAX);
 		return;
 	}
-	if (refuse_parameter(r) || api_parse_aside(r, api_dispatch))
+	if (refuse_parameter(r) || api_parse_aside(r, api_dispatch) || await_start(r))
 		return;
 	/* Wait until the store holds all writes that any manager has acknowledged. */
 	if (r->route->flags & (R_MANAGER | R_FRESH) && a->ops->sync && !may_try(r)) {

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """A node without a cluster is an engine. Its containers and networks stay when it joins a cluster or leaves it."""
+import contextlib
 import json
 import sys
 
-from meshlab import IMAGE, KEEPALIVE, wait_for
+from meshlab import IMAGE, KEEPALIVE, UnixHTTP, wait_for
 from rawapi import Raw
 
 ASK = "for i in 1 2 3 4 5 6 7 8 9 10; do wget -q -O- {}:8000 && exit 0; done; exit 1"
@@ -294,3 +295,18 @@ def test_names_by_links(alone):
         assert "No such" in lab.docker(1, "inspect", "app/cache", rc=1).stderr
     finally:
         lab.docker(1, "rm", "-f", "app", "store")
+
+
+def test_export_right_after_a_restart(alone):
+    """The request waits in the socket, so it is the first that the new daemon sees."""
+    lab = alone
+    lab.docker(1, "create", "--name", "made", IMAGE)
+    lab.docker(1, "run", "-d", IMAGE)
+    lab.verb("stop", 1)
+    with contextlib.closing(UnixHTTP(lab.sock(1), 120)) as c:
+        try:
+            c.request("GET", "/containers/made/export")
+        finally:
+            lab.verb("start", 1)
+        answer = c.getresponse()
+        assert answer.status == 200 and b"bin/echo-server" in answer.read()

@@ -195,3 +195,16 @@ def test_rebalance_after_a_drain(lab):
     lab.create("--name", "everywhere", "--mode", "global", IMAGE, n=3)
     p = lab.meshctl(1, "service", "rebalance", "everywhere", rc=1)
     assert "only replicated services can be rebalanced" in p.stderr
+
+
+def test_exec_waits_for_a_task_that_starts(lab):
+    """There are more tasks than a node starts at once, so some of them are named while they wait for their turn."""
+    asked = set()
+    lab.meshctl(1, "service", "create", "-d", "--name", "early", "--replicas", "6", "--constraint", "node.hostname==n1", IMAGE)
+    while len(asked) < 6:
+        new = wait_for(lambda: {t["Status"].get("ContainerStatus", {}).get("ContainerID") for t in lab.tasks("early")} - asked - {None},
+                       what="another container", every=0.005)
+        for cid in new:
+            status, answer = lab.raw(1, "POST", f"/containers/{cid}/exec", {"Cmd": ["true"]}, timeout=120)
+            assert status == 201, answer
+        asked |= new
