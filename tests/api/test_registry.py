@@ -8,10 +8,11 @@ import json
 import os
 import shutil
 import subprocess
+import sys
 
 import pytest
 
-from meshlab import IMAGE, IMAGE2, IMAGES, wait_for
+from meshlab import IMAGE, IMAGE2, IMAGES, SUPPORT, wait_for
 
 CONFIG = """version: 0.1
 log: {{level: error}}
@@ -63,6 +64,8 @@ def image_of(lab):
 
 
 def test_credentials_reach_the_nodes_and_tags_move(lab, cli, registry):
+    for password, status in (("pw", 200), ("wrong", 401)):
+        assert lab.raw(1, "POST", "/auth", {"serveraddress": "127.0.0.1:5000", "username": "user", "password": password})[0] == status
     registry(IMAGE)
     deploy(lab, cli, "--resolve-image", "never")
     assert image_of(lab) == NAME
@@ -85,3 +88,23 @@ def test_credentials_reach_the_nodes_and_tags_move(lab, cli, registry):
     now = lab.wait_running("st_web", 3)
     assert not before & {t["ID"] for t in now}
     assert "version=2" in lab.exec(now[0], "wget", "-q", "-O", "-", "http://127.0.0.1:8000/").stdout
+
+
+def test_login_brings_and_takes_an_identity_token(lab, tmp_path):
+    server = lab.spawn(1, sys.executable, os.path.join(SUPPORT, "registry.py"), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    host = "127.0.0.1:" + server.stdout.readline().strip()
+
+    def login(**given):
+        return lab.raw(1, "POST", "/auth", {"serveraddress": host, **given}, timeout=120)
+
+    lab.docker(1, "--config", str(tmp_path), "login", "-u", "alice", "--password-stdin", host, stdin="s3cret")
+    kept = json.loads((tmp_path / "config.json").read_text())["auths"][host]
+    assert kept["identitytoken"] == "tok" and b"s3cret" not in base64.b64decode(kept["auth"])
+    assert login(identitytoken="tok")[0] == 200
+    refused = (401, {"message": f"login at {host} failed: unauthorized: authentication required"})
+    assert login(identitytoken="old") == login(username="alice", password="wrong") == refused
+    assert login(username="alice")[0] == login(identitytoken="tok", serveraddress="a b")[0] == 400
+    server.kill()
+    server.wait()
+    status, answer = login(identitytoken="tok")
+    assert status == 500 and "connection refused" in answer["message"]

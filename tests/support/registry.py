@@ -15,7 +15,7 @@ the repository says what goes wrong there:
     team/down    fails for manifests, with a message
     team/busy    the first request for each document is refused as one too many
 
-Credentials are user "alice" with password "s3cret", or the refresh token "tok"."""
+Credentials are user "alice" with password "s3cret", or the refresh token "tok", which a login with the password brings."""
 import base64
 import gzip
 import hashlib
@@ -31,6 +31,7 @@ import threading
 import urllib.parse
 
 OCI = "application/vnd.oci.image."
+LOGIN = "repository:only/login:pull"  # stands for the scope of a login, which has none
 
 
 def digest(data):
@@ -98,12 +99,15 @@ class Registry(Server):
     def do_GET(self):
         url = urllib.parse.urlparse(self.path)
         if url.path == "/token":
-            self.send_token(urllib.parse.parse_qs(url.query)["scope"][0])
+            query = urllib.parse.parse_qs(url.query)
+            self.send_token(query.get("scope", [LOGIN])[0], {"refresh_token": "tok"} if "offline_token" in query else {})
             return
-        _, _, top, repo, kind, what = url.path.split("/")
+        _, _, top, repo, kind, what = ("/v2/only/login//" if url.path == "/v2/" else url.path).split("/")
         if self.headers.get("Authorization") != f"Bearer {top}/{repo}":
             port = self.server.server_address[1]
             self.refuse(401, "UNAUTHORIZED", WWW_Authenticate=f'Basic realm="no", Bearer realm="http{"s" if TLS else ""}://127.0.0.1:{port}/token",service="test"')
+        elif repo == "login":
+            self.answer(200, {})
         elif repo == "app":
             self.refuse(404, "MANIFEST_UNKNOWN")
         elif repo == "down":
@@ -136,12 +140,12 @@ class Registry(Server):
             layer = LAYER[:100] + bytes(len(LAYER) - 100) if repo == "garbage" else LAYER
             self.wfile.write(layer[begin:begin + len(layer) // 3 + 1] if repo in ("breaks", "garbage") else layer[begin:])
 
-    def send_token(self, scope):
+    def send_token(self, scope, more):
         """A token is the name of the repository that it opens."""
         repo = scope.removeprefix("repository:").removesuffix(":pull")
         login = self.headers.get("Authorization")
         if login == "Basic " + base64.b64encode(b"alice:s3cret").decode() or (not login and repo.startswith("public/")):
-            self.answer(200, {"token": repo})
+            self.answer(200, {"token": repo, **more})
         elif login:
             self.refuse(401, "UNAUTHORIZED")
         else:
@@ -150,7 +154,7 @@ class Registry(Server):
     def do_POST(self):
         form = urllib.parse.parse_qs(self.rfile.read(int(self.headers["Content-Length"])).decode())
         if form.get("grant_type") == ["refresh_token"] and form.get("refresh_token") == ["tok"]:
-            self.answer(200, {"access_token": form["scope"][0].split(":")[1], "expires_in": 300})
+            self.answer(200, {"access_token": form.get("scope", [LOGIN])[0].split(":")[1], "expires_in": 300})
         else:
             self.refuse(401, "UNAUTHORIZED")
 

@@ -157,7 +157,7 @@ void image_base64_decode(const char *text, struct buf *out)
 	}
 }
 
-static void base64_encode(const char *text, struct buf *out)
+void image_base64_encode(const char *text, struct buf *out)
 {
 	static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 	size_t n = strlen(text);
@@ -193,7 +193,7 @@ static json_t *auth_entry(const json_t *given)
 	if (!by_token && (!user || !password))
 		return NULL;
 	char *pair = xasprintf("%s:%s", user && *user ? user : "<token>", password ? password : "");
-	base64_encode(pair, &b);
+	image_base64_encode(pair, &b);
 	mesh_wipe(pair, strlen(pair));
 	free(pair);
 	json_t *entry = json_pack("{s:s}", "auth", buf_str(&b));
@@ -216,7 +216,7 @@ char *image_auth_of(const char *config, const char *ref)
 	char *text = one ? json_dumps(one, JSON_COMPACT) : NULL;
 	wipe(&b);
 	if (text) {
-		base64_encode(text, &out);
+		image_base64_encode(text, &out);
 		mesh_wipe(text, strlen(text));
 	}
 	free(text);

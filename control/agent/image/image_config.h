@@ -18,6 +18,7 @@ struct json_t *image_json_parse(const char *json, size_t n, const char *what, st
 
 /* Appends what text (base64 or base64url) stands for, up to its first invalid character. */
 void image_base64_decode(const char *text, struct buf *out);
+void image_base64_encode(const char *text, struct buf *out);
 
 /*
  * Converts X-Registry-Auth (base64 JSON with username and password, or an identitytoken; NULL for none) to an authfile

@@ -296,8 +296,30 @@ static void start_inspect(struct job *j)
 		run_registry(j, "inspect", (const char *[]){ j->ref, NULL }, NULL, on_inspected);
 }
 
+/* ---- login ---- */
+
+static void on_logged_in(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct job *j = arg;
+	if (code) {
+		registry_failed(j, code, errout);
+		return;
+	}
+	const struct waiter *w = j->waiters.data;
+	w->progress(w->arg, buf_str(out));
+	mesh_wipe(out->data, out->len);
+	job_end(j, 0, NULL, NULL);
+}
+
+static void start_login(struct job *j)
+{
+	if (!job_reach_registry(j))
+		run_registry(j, "login", (const char *[]){ j->ref, NULL }, NULL, on_logged_in);
+}
+
 void job_start(struct job *j)
 {
-	static void (*const starts[])(struct job *) = { start_pull, load_start, start_inspect, make_start, push_start };
+	static void (*const starts[])(struct job *) = { start_pull, load_start, start_inspect,
+		                                        make_start, push_start, start_login };
 	starts[j->kind](j);
 }

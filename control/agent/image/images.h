@@ -221,6 +221,13 @@ struct image_remote {
 typedef void (*images_inspect_cb)(void *arg, int code, const struct image_remote *r, const struct mesh_err *err);
 void images_inspect_remote(struct images *im, const char *ref, const char *auth, images_inspect_cb cb, void *arg);
 
+/*
+ * Tries credentials (the JSON of X-Registry-Auth) at a registry. If it takes them, accepted gets the identity token that
+ * it gave, or "". cb comes last in any case, without an image.
+ */
+void images_login(struct images *im, const char *host, const char *json, images_progress accepted, images_cb cb,
+                  void *arg);
+
 /* "nginx" -> "docker.io/library/nginx:latest"; MESH_E_INVALID names what is wrong ("invalid reference format"). */
 int image_ref_normalize(const char *ref, char out[512], struct mesh_err *err) MESH_MUST_CHECK;
 /*

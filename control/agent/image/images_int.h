@@ -25,7 +25,7 @@ struct waiter {
 
 #define DOCUMENT_MAX (4u << 20) /* bytes of a manifest */
 
-enum job_kind { JOB_PULL, JOB_LOAD, JOB_INSPECT, JOB_MAKE, JOB_PUSH };
+enum job_kind { JOB_PULL, JOB_LOAD, JOB_INSPECT, JOB_MAKE, JOB_PUSH, JOB_LOGIN };
 #ifdef __aarch64__
 #define IMAGE_ARCH "arm64"
 #else

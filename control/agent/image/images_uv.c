@@ -344,6 +344,17 @@ void images_inspect_remote(struct images *im, const char *ref, const char *auth,
 	enqueue(im, j, bad);
 }
 
+void images_login(struct images *im, const char *host, const char *json, images_progress accepted, images_cb cb,
+                  void *arg)
+{
+	struct buf auth = { 0 };
+	struct job *j = job_new(im, JOB_LOGIN, accepted, cb, arg);
+	image_base64_encode(json, &auth);
+	j->auth = buf_take_str(&auth);
+	j->ref = xasprintf("%s/", host);
+	enqueue(im, j, false);
+}
+
 /* ---- open and close ---- */
 
 void images_set_use(struct images *im, images_use_fn use, void *arg)

@@ -93,17 +93,24 @@ static bool token_ok(const char *s)
 	return n > 0 && n <= MAX_TOKEN;
 }
 
-char *challenge_token(const char *json, size_t n)
+static char *token_at(const char *json, size_t n, const char *key)
 {
 	json_t *root = json_loadb(json, n, 0, NULL);
-	char *out = NULL;
-	for (int i = 0; i < 2 && !out; i++) {
-		const char *s = json_string_value(json_object_get(root, i ? "access_token" : "token"));
-		if (s && token_ok(s))
-			out = xstrdup(s);
-	}
+	const char *s = json_string_value(json_object_get(root, key));
+	char *out = s && token_ok(s) ? xstrdup(s) : NULL;
 	json_decref(root);
 	return out;
+}
+
+char *challenge_token(const char *json, size_t n)
+{
+	char *token = token_at(json, n, "token");
+	return token ? token : token_at(json, n, "access_token");
+}
+
+char *challenge_identity(const char *json, size_t n)
+{
+	return token_at(json, n, "refresh_token");
 }
 
 /* {"errors":[{"code":"TOOMANYREQUESTS","message":"..."}]} */

@@ -18,6 +18,8 @@ void challenge_read(const char *value, size_t n, struct challenge *out);
 
 /* Returns the token in a token server's answer; the caller wipes and frees it. NULL: it has none. */
 char *challenge_token(const char *json, size_t n);
+/* The same for the identity token, which a client keeps instead of the password. */
+char *challenge_identity(const char *json, size_t n);
 
 /* Returns what a registry says about an error ("toomanyrequests: ..."); the caller frees it. NULL: nothing. */
 char *challenge_complaint(const char *json, size_t n);

@@ -44,7 +44,7 @@ int client_init(struct client *c, const char *ref, bool insecure, const char *au
 	size_t host = strcspn(ref, "/");
 	const char *repo = ref + host + (ref[host] == '/');
 	size_t n = strcspn(repo, ":@");
-	if (!n || host >= sizeof(c->host) || n >= sizeof(c->repo))
+	if (!host || host >= sizeof(c->host) || n >= sizeof(c->repo))
 		return mesh_fail(err, MESH_E_INVALID, "invalid reference format: '%s'", ref);
 	snprintf(c->host, sizeof(c->host), "%.*s", (int)host, ref);
 	snprintf(c->repo, sizeof(c->repo), "%.*s", (int)n, repo);
@@ -67,11 +67,17 @@ int client_init(struct client *c, const char *ref, bool insecure, const char *au
 	return rc;
 }
 
+static void secret_drop(char **text)
+{
+	if (*text)
+		mesh_wipe(*text, strlen(*text));
+	free(TAKE(*text));
+}
+
 static void drop_token(struct client *c)
 {
-	if (c->token)
-		mesh_wipe(c->token, strlen(c->token));
-	free(TAKE(c->token));
+	secret_drop(&c->token);
+	secret_drop(&c->identity);
 }
 
 void client_fini(struct client *c)
@@ -166,7 +172,8 @@ static void send_login(CURL *h, const struct client *c, enum challenge_scheme sc
 CURL *client_request(struct client *c, struct attempt *a, const char *path)
 {
 	const char *host = streq(c->host, "docker.io") ? "registry-1.docker.io" : c->host;
-	CLEAN_FREE char *url = xasprintf("%s://%s/v2/%s/%s", c->plain ? "http" : "https", host, c->repo, path);
+	CLEAN_FREE char *url =
+		xasprintf("%s://%s/v2/%s%s%s", c->plain ? "http" : "https", host, c->repo, *c->repo ? "/" : "", path);
 	CURL *h = request(c, a, url);
 	send_login(h, c, c->scheme);
 	return h;
@@ -214,6 +221,25 @@ static int refused(struct mesh_err *err)
 	return mesh_fail(err, MESH_E_UNAUTHORIZED, "unauthorized: authentication required");
 }
 
+static void token_query(const struct client *c, const struct challenge *ch, struct buf *query)
+{
+	buf_puts(query, "service=");
+	url_escape(query, ch->service);
+	if (*c->repo) {
+		buf_puts(query, "&scope=");
+		url_escape(query, "repository:");
+		url_escape(query, c->repo);
+		url_escape(query, ":pull");
+	}
+	if (c->login.token) {
+		buf_puts(query, "&client_id=mesh&grant_type=refresh_token&refresh_token=");
+		url_escape(query, c->login.token);
+	} else if (!*c->repo && c->login.user) { /* a login asks for an identity token */
+		buf_puts(query, "&client_id=mesh&offline_token=true&account=");
+		url_escape(query, c->login.user);
+	}
+}
+
 /* Gets an access token from the server that the challenge names, for the credentials or without any. */
 static int fetch_token(struct client *c, const struct challenge *ch, struct mesh_err *err)
 {
@@ -221,16 +247,7 @@ static int fetch_token(struct client *c, const struct challenge *ch, struct mesh
 	struct buf query = { 0 }, answer = { 0 };
 	struct sink sink = { &answer, MAX_ANSWER, false };
 	long status = 0;
-	buf_puts(&query, "service=");
-	url_escape(&query, ch->service);
-	buf_puts(&query, "&scope=");
-	url_escape(&query, "repository:");
-	url_escape(&query, c->repo);
-	url_escape(&query, ":pull");
-	if (c->login.token) {
-		buf_puts(&query, "&client_id=mesh&grant_type=refresh_token&refresh_token=");
-		url_escape(&query, c->login.token);
-	}
+	token_query(c, ch, &query);
 	CLEAN_FREE char *url =
 		c->login.token ? xstrdup(ch->realm)
 			       : xasprintf("%s%c%s", ch->realm, strchr(ch->realm, '?') ? '&' : '?', buf_str(&query));
@@ -246,8 +263,10 @@ static int fetch_token(struct client *c, const struct challenge *ch, struct mesh
 	curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &status);
 	curl_easy_cleanup(h);
 	drop_token(c);
-	if (!rc && status == 200)
+	if (!rc && status == 200) {
 		c->token = challenge_token((char *)answer.data, answer.len);
+		c->identity = challenge_identity((char *)answer.data, answer.len);
+	}
 	if (query.data)
 		mesh_wipe(query.data, query.len);
 	if (answer.data)

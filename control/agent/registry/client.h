@@ -20,13 +20,14 @@
 struct client {
 	CURLM *multi;   /* has the connections */
 	char host[256]; /* as in the image's name */
-	char repo[300];
+	char repo[300]; /* "" for a login */
 	bool insecure;
 	bool plain;   /* insecure, and it does not speak TLS */
 	bool reached; /* it has answered */
 	struct credentials login;
 	enum challenge_scheme scheme; /* of the credentials to send */
 	char *token;                  /* access token */
+	char *identity;               /* the identity token that a login has brought */
 	struct buf ca;
 	char *cert, *key;
 };
@@ -42,7 +43,7 @@ struct attempt {
 	char why[CURL_ERROR_SIZE];
 };
 
-/* ref: a complete name. authfile: NULL: no credentials. */
+/* ref: a complete name, or "HOST/" for a login. authfile: NULL: no credentials. */
 int client_init(struct client *c, const char *ref, bool insecure, const char *authfile,
                 struct mesh_err *err) MESH_MUST_CHECK;
 void client_fini(struct client *c);

@@ -238,14 +238,28 @@ static int inspect(const char *digest, const char *tag, struct mesh_err *err)
 	return rc;
 }
 
+/* ---- login ------------------------------------------------------------------------------------ */
+
+static int login(struct mesh_err *err)
+{
+	struct buf answer = { 0 };
+	int rc = client_get(&client, "", NULL, MAX_DOCUMENT, &answer, NULL, err);
+	buf_fini(&answer);
+	if (!rc && client.identity)
+		fputs(client.identity, stdout);
+	return rc && !*err->msg ? mesh_fail(err, rc, "it is no registry: /v2/ was not found") : rc;
+}
+
 /* ---- command line ----------------------------------------------------------------------------- */
 
 /* Docker's text for what went wrong. */
-static int complain(const char *ref, int code, const struct mesh_err *err)
+static int complain(const char *ref, bool logs_in, int code, const struct mesh_err *err)
 {
 	char name[512], text[900];
 	image_ref_familiar(ref, name);
-	if (code == MESH_E_UNAUTHORIZED)
+	if (logs_in)
+		snprintf(text, sizeof(text), "login at %s failed: %s", client.host, mesh_err_text(err, code));
+	else if (code == MESH_E_UNAUTHORIZED)
 		snprintf(text, sizeof(text), "pull access denied for %s: %s", name, err->msg);
 	else if (code == MESH_E_VERSION)
 		snprintf(text, sizeof(text), "no matching manifest for %s/%s%s%s in the manifest list entries of %s",
@@ -290,8 +304,8 @@ int main(int argc, char **argv)
 {
 	struct mesh_err err = { 0 };
 	struct rlimit files;
-	bool pulls = argc > 1 && streq(argv[1], "pull");
-	if (argc < 2 || (!pulls && !streq(argv[1], "inspect")) || !read_options(argc - 1, argv + 1))
+	bool pulls = argc > 1 && streq(argv[1], "pull"), logs_in = argc > 1 && streq(argv[1], "login");
+	if (argc < 2 || (!pulls && !logs_in && !streq(argv[1], "inspect")) || !read_options(argc - 1, argv + 1))
 		return usage();
 	argv += optind + 1;
 	if (argc - optind - 1 != 1 + pulls)
@@ -310,7 +324,8 @@ int main(int argc, char **argv)
 	dir = argv[1];
 	int rc = client_init(&client, ref, opt.insecure, opt.auth, &err);
 	if (!rc)
-		rc = (pulls ? pull : inspect)(at ? at + 1 : NULL, colon ? colon + 1 : "latest", &err);
+		rc = logs_in ? login(&err)
+		             : (pulls ? pull : inspect)(at ? at + 1 : NULL, colon ? colon + 1 : "latest", &err);
 	client_fini(&client);
-	return rc ? complain(ref, rc, &err) : 0;
+	return rc ? complain(ref, logs_in, rc, &err) : 0;
 }

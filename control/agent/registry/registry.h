@@ -7,6 +7,8 @@
  *               from the digest of REF to the configuration, as the registry sent them. Prints "DIGEST\n".
  *           inspect REF
  *               Prints "DIGEST MEDIATYPE SIZE\n", and for each platform "OS ARCHITECTURE\n".
+ *           login HOST/
+ *               Tries the credentials. Prints the identity token, if the registry gives one.
  *           REF is a complete name, as image_ref_normalize returns it.
  * Options:  -a FILE: authfile with credentials. -i: plain HTTP and unknown certificates are accepted. -k DIR: keeps
  *           unfinished layers there, and continues them. -n FILE: digests of the layers (uncompressed) and images that
