@@ -178,6 +178,8 @@ static void do_prepare(struct atask *t)
 	struct oci_ctx c;
 	struct oci_joined joined = { 0 };
 	const char *rootfs = image_rootfs(im, &err);
+	if (!t->sm.late)
+		ties_put(t); /* /etc/hosts has its addresses on these networks, too */
 	oci_ctx_init(&c, t, im, rootfs ? rootfs : "/nonexistent");
 	CLEAN_FREE char *resolv_conf = oci_read_in_root("/", "/etc/resolv.conf");
 	CLEAN_FREE char *hosts = oci_read_in_root("/", "/etc/hosts");
@@ -235,7 +237,12 @@ void atask_network_attach(struct atask *t)
 	t->rec.wired = true;
 	endpoints_update(t, true);
 	ties_report(t, true);
-	t->a->ops->network_attach(t->a->arg, &t->rec.task, t->shim_pid, SHIM_DNS_UDP_FD, SHIM_DNS_TCP_FD);
+	struct md_task *tied = ties_has(t, NULL) ? sch_dup(&md_task_schema, &t->rec.task) : NULL;
+	if (tied)
+		ties_configs(t, &tied->spec);
+	t->a->ops->network_attach(t->a->arg, tied ? tied : &t->rec.task, t->shim_pid, SHIM_DNS_UDP_FD, SHIM_DNS_TCP_FD);
+	if (tied)
+		sch_free(&md_task_schema, tied);
 }
 
 static void do_signal(struct atask *t)

@@ -234,6 +234,8 @@ bool task_is_tie(const struct md_task *t);
 bool ties_has(const struct atask *t, const char *network);
 /* Adds the networks of its ties to the attachments of t. */
 void ties_put(struct atask *t);
+/* Adds what the user gave for the ties of t (links, MAC addresses) to out->networks. */
+void ties_configs(const struct atask *t, struct md_task_spec *out);
 /* Tells the managers whether t's container can be reached on the networks of its ties. */
 void ties_report(const struct atask *t, bool runs);
 /* Connects a container, whose own networks the managers choose, to a network of this node. */

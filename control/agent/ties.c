@@ -155,6 +155,13 @@ void ties_put(struct atask *t)
 	}
 }
 
+void ties_configs(const struct atask *t, struct md_task_spec *out)
+{
+	const struct md_task *tie;
+	for (size_t i = 0; (tie = agent_tied(t->a, t->rec.container_id, i)); i++)
+		sch_copy(&md_network_config_schema, LIST_ADD(&out->networks), &tie->spec.networks.v[0]);
+}
+
 static bool wired(const struct atask *t)
 {
 	return t->sm.phase >= TK_ATTACH && t->sm.phase < TK_END;
@@ -236,7 +243,8 @@ static struct tie *tie_new(struct agent *a, const struct atask *t, const struct 
 static void complete(struct agent *a, struct atask *t, struct tie *x)
 {
 	save(a, x);
-	ties_put(t);
+	if (!t->sm.late) /* a local container has no attachments before its start */
+		ties_put(t);
 	if (!wired(t))
 		report(t, x, false);
 	rewire(t);
@@ -289,9 +297,8 @@ int agent_tie(struct agent *a, const char *container, const struct md_network_co
 {
 	struct atask *t = agent_task_of(a, container, err);
 	int rc = t ? may_tie(t, err) : err->code;
-	if (!rc && (c->mac || c->links.n))
-		rc = mesh_fail(err, MESH_E_UNSUPPORTED, "%s is not supported on a network of the cluster",
-		               c->mac ? "a MAC address" : "a link");
+	if (!rc && c->mac)
+		rc = mesh_fail(err, MESH_E_UNSUPPORTED, "a MAC address is not supported on a network of the cluster");
 	if (!rc && (is_on(&t->rec.task, c->target) || ties_has(t, c->target)))
 		rc = is_there(t, c->target, err);
 	if (rc)
@@ -300,6 +307,7 @@ int agent_tie(struct agent *a, const char *container, const struct md_network_co
 	x->cb = cb;
 	x->arg = arg;
 	sch_copy(&md_task_schema, want, &x->task);
+	strs_clear(&want->spec.networks.v[0].links); /* they are names for this container alone */
 	return 0;
 }
 
@@ -344,8 +352,9 @@ void agent_tie_failed(struct agent *a, const char *id, int code, const struct me
 	struct tie *x = map_get(&a->ties, id);
 	if (!x)
 		return;
-	answer(x, code, err);
-	drop(a, x);
+	struct tie asked = { .cb = x->cb, .arg = x->arg };
+	drop(a, x); /* first, because the one who asked may remove the container with its ties */
+	answer(&asked, code, err);
 }
 
 static struct tie *find(struct agent *a, const struct atask *t, const char *network)
@@ -423,7 +432,7 @@ static int check_given(const struct atask *t, const struct tie *x, const struct 
 	CLEAN_FREE char *addr = at->addresses.n ? md_addr4(at->addresses.v[0]) : xstrdup("");
 	if (!t)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "the container was removed");
-	if (is_on(&t->rec.task, at->network.s))
+	if (is_on(&t->rec.task, at->network.s) || ties_has(t, at->network.s))
 		return is_there(t, c->target, err);
 	if (c->ipv4 && !streq(c->ipv4, addr))
 		return mesh_fail(err, MESH_E_UNSUPPORTED,

@@ -49,13 +49,16 @@ static void take_mount(void *arg, const struct agent_mount *m)
 	strs_add(&f->volumes, m->target);
 }
 
-static void take_networks(struct facts *f, const struct md_task *t)
+static void take_networks(struct facts *f, struct agent *agent, const struct agent_container *c)
 {
+	const struct md_task *t = c->task, *tie;
 	const struct md_attachment_spec *at = t->spec.attachment;
 	for (size_t i = 0; i < t->attachments.n; i++)
 		strs_add(&f->networks, t->attachments.v[i].network.s);
 	for (size_t i = 0; i < t->spec.networks.n; i++)
 		strs_add(&f->networks, t->spec.networks.v[i].target);
+	for (size_t i = 0; (tie = agent_tied(agent, c->id, i)); i++)
+		strs_add(&f->networks, tie->attachments.v[0].network.s);
 	if (!f->networks.n)
 		strs_add(&f->networks, at && at->no_network ? "none" : "bridge");
 }
@@ -94,7 +97,7 @@ static void facts_take(struct facts *f, struct api *a, const struct agent_contai
 	strs_add(&f->images, c->image_id);
 	strs_add(&f->images, container_image(c));
 	agent_each_mount(api_agent(a), c, take_mount, f);
-	take_networks(f, c->task);
+	take_networks(f, api_agent(a), c);
 	take_ports(f, images_kept(agent_images(api_agent(a)), c->image_id), c->task);
 }
 

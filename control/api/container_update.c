@@ -169,6 +169,11 @@ void api_container_update(struct req *r)
 		               "a service's task has limits of memory, CPUs and processes only");
 	if (!rc)
 		rc = read_policy(&c, json_object_get(body, "RestartPolicy"), &want.again_max, &want.again, &err);
+	if (!rc && at && want.again > 0 && !at->local)
+		rc = mesh_fail(&err, MESH_E_UNSUPPORTED,
+		               "container %s was made on a network of the cluster without a restart policy: make it "
+		               "again with --restart",
+		               c.name);
 	want.more = &more;
 	CLEAN_FREE char *host_config = at ? asked_cpus(at->host_config, body) : NULL;
 	want.host_config = host_config;

@@ -13,6 +13,7 @@
 #include "control/api/containers.h"
 #include "control/api/run_more.h"
 #include "control/api/run_spec.h"
+#include "control/api/run_tie.h"
 #include "control/model/wire.h"
 #include "control/manager/scheduler/constraint.h"
 
@@ -29,6 +30,7 @@ struct errand {
 	task_id task;     /* the task that this request creates or changes */
 	task_id previous; /* the container's previous task, removed once the new one runs */
 	struct md_task want;
+	struct md_task_spec later; /* networks to which the new container must be connected */
 	bool (*look)(
 		struct errand *e,
 		const struct agent_container *c); /* c is NULL: no such container; false: the request is answered */
@@ -42,6 +44,7 @@ static void on_errand_closed(uv_handle_t *h)
 	struct api *a = e->api;
 	req_unref(e->r);
 	sch_clear(&md_task_schema, &e->want);
+	sch_clear(&md_task_spec_schema, &e->later);
 	free(e);
 	api_handle_closed(a);
 }
@@ -147,6 +150,45 @@ static void first_size(struct errand *e, const struct agent_container *c)
 	json_decref(host);
 }
 
+/* A container that exists, while it is connected to networks of the cluster. */
+struct creation {
+	struct req *r;
+	char id[65];
+	task_id task;
+	struct md_task_spec later;
+	size_t tied;
+};
+
+static void answer_created(struct req *r, const char *id)
+{
+	struct jw w = { 0 };
+	jw_open(&w, '{');
+	jw_kstr(&w, "Id", id);
+	jw_key(&w, "Warnings");
+	jw_strs(&w, &r->warnings);
+	jw_close(&w, '}');
+	req_reply_json(r, 201, &w);
+}
+
+static void tie_next(void *arg, int code, const struct mesh_err *err)
+{
+	struct creation *n = arg;
+	bool open = n->r->api && api_agent(n->r->api);
+	if (open && !code && n->tied < n->later.networks.n) {
+		run_tie(n->r, n->id, &n->later.networks.v[n->tied++], tie_next, n);
+		return;
+	}
+	if (open && code && agent_is_local(api_agent(n->r->api), n->task.s))
+		run_forget(n->r->api, n->task.s);
+	if (req_live(n->r) && code)
+		req_fail(n->r, code, err);
+	else if (req_live(n->r))
+		answer_created(n->r, n->id);
+	req_unref(n->r);
+	sch_clear(&md_task_spec_schema, &n->later);
+	free(n);
+}
+
 static bool look_created(struct errand *e, const struct agent_container *c)
 {
 	char gone[256] = "";
@@ -164,13 +206,11 @@ static bool look_created(struct errand *e, const struct agent_container *c)
 		return false;
 	}
 	first_size(e, c);
-	struct jw w = { 0 };
-	jw_open(&w, '{');
-	jw_kstr(&w, "Id", e->id);
-	jw_key(&w, "Warnings");
-	jw_strs(&w, &e->r->warnings);
-	jw_close(&w, '}');
-	req_reply_json(e->r, 201, &w);
+	struct creation *n = XNEW(struct creation);
+	*n = (struct creation){ .r = req_ref(e->r), .task = e->task, .later = e->later };
+	memcpy(n->id, e->id, sizeof(n->id));
+	e->later = (struct md_task_spec){ 0 };
+	tie_next(n, 0, NULL);
 	return false;
 }
 
@@ -308,6 +348,7 @@ void api_container_create(struct req *r)
 	}
 	struct errand *e = errand_new(r, t.spec.attachment->container_id);
 	e->want = t;
+	run_tie_split(r->api, &e->want, &e->later);
 	mesh_id_set(e->task.s, t.meta.id);
 	e->look = look_created;
 	ask(e, WIRE_RUN_CREATE);

@@ -392,9 +392,10 @@ def test_network_connect(things):
     """To a network of the cluster: each flag has an effect or is refused in words."""
     lab = things
     ip = lab.get(1, "/networks/flag-net")["IPAM"]["Config"][0]["Subnet"].rsplit(".", 1)[0] + ".99"
-    effect = {"--alias": ("a", "Aliases", ["a"]), "--driver-opt": ("a=b", "DriverOpts", {"a": "b"}), "--ip": (ip, "IPAddress", ip)}
+    effect = {"--alias": ("a", "Aliases", ["a"]), "--driver-opt": ("a=b", "DriverOpts", {"a": "b"}), "--ip": (ip, "IPAddress", ip),
+              "--link": ("x:y", "Links", ["x:y"])}
     refused = {"--gw-priority": ("3", "a gateway priority is not supported"), "--ip6": ("fd00::4", "a fixed IPv6"),
-               "--link": ("x:y", "a link is not supported"), "--link-local-ip": ("169.254.3.3", "link-local address is not supported")}
+               "--link-local-ip": ("169.254.3.3", "link-local address is not supported")}
     assert flags_of("network", "connect") == set(effect) | set(refused)
     lab.docker(2, "run", "-d", "--name", "stays", IMAGE)
     for flag, (value, text) in refused.items():

@@ -77,10 +77,7 @@ def test_on_an_attachable_network(tidy):
         out = lab.docker(1, "run", "--rm", "--network", "att", IMAGE, "sh", "-c",
                          f"for i in 1 2 3 4 5 6 7 8 9 10; do wget -q -O- {name}:8000 && exit 0; done; exit 1").stdout
         assert "version=1" in out
-    lab.docker(2, "network", "create", "own")
-    p = lab.docker(2, "run", "--network", "own", "--network", "att", IMAGE, rc=125)
-    assert "own is a network of this node, and att is none" in p.stderr
-    lab.docker(2, "network", "rm", "own")
+    assert "make it again with --restart" in lab.docker(2, "update", "--restart", "always", "tool", rc=1).stderr
     lab.docker(1, "service", "rm", "web")
     wait_for(lambda: not lab.tasks(), what="the service's tasks to be gone")
     p = lab.docker(1, "network", "rm", "att", rc=1)
@@ -93,14 +90,48 @@ def networks(lab, k, name):
     return json.loads(lab.docker(k, "inspect", name).stdout)[0]["NetworkSettings"]["Networks"]
 
 
+def reaches(lab, k, who, name):
+    wait_for(lambda: "version=1" in lab.docker(k, "exec", who, "timeout", "2", "wget", "-q", "-O-", f"{name}:8000", rc=None).stdout,
+             what=f"{who} to reach {name}")
+
+
+def test_policies_links_and_addresses_in_the_cluster(tidy):
+    lab = tidy
+    lab.docker(1, "network", "create", "-d", "overlay", "--attachable", "--subnet", "10.213.0.0/24", "wide")
+    lab.docker(1, "network", "create", "own")
+    lab.docker(1, "create", "--name", "far", "--network", "wide", "--network", "own", IMAGE)
+    assert set(networks(lab, 1, "far")) == {"own", "wide"}
+    assert lab.docker(1, "ps", "-a", "--format", "{{.Names}}", "--filter", "network=wide").stdout == "far\n"
+    lab.docker(1, "start", "far")
+    lab.docker(2, "run", "-d", "--name", "kept", "--network", "wide", "--restart", "always", "--ip", "10.213.0.77", "--link", "far:friend",
+               "-p", "9098:8000", "-p", "127.0.0.1:9099:8000", IMAGE)
+
+    def works():
+        reaches(lab, 1, "far", "kept")
+        reaches(lab, 2, "kept", "friend")
+        assert lab.docker(2, "exec", "kept", "sh", "-c", "grep $(hostname) /etc/hosts").stdout.startswith("10.213.0.77\t")
+        assert set(networks(lab, 2, "kept")) == {"wide"}
+        lab.wait_published(9098, 2)
+        wait_for(lambda: lab.fields("http://127.0.0.1:9099/", where=2), what="an answer on the node's own address")
+
+    works()
+    lab.docker(2, "exec", "kept", "kill", "1", rc=None)
+    wait_for(lambda: lab.get(2, "/containers/kept/json")["RestartCount"] == 1, what="its restart")
+    works()
+    # "always" also starts it with the daemon.
+    lab.docker(2, "stop", "-t", "0", "kept")
+    lab.verb("stop", 2)
+    lab.verb("start", 2)
+    works()
+    for more, text in [(["--ip", "10.213.0.77"], "Address already in use"), (["--mac-address", "02:00:00:00:00:01"], "a MAC address is not"),
+                       (["--restart", "always", "--network", "nowhere"], "network nowhere not found")]:
+        assert text in lab.docker(1, "create", "--name", "refused", "--network", "wide", *more, IMAGE, rc=1).stderr
+    assert len(ours(lab, 1)) == 1
+
+
 def test_connects_to_the_cluster_and_the_node(tidy):
     """A running container joins an attachable network of the cluster, and one of the cluster's joins a network of the node."""
     lab = tidy
-
-    def reaches(k, who, name):
-        wait_for(lambda: "version=1" in lab.docker(k, "exec", who, "timeout", "2", "wget", "-q", "-O-", f"{name}:8000", rc=None).stdout,
-                 what=f"{who} to reach {name}")
-
     lab.docker(1, "network", "create", "-d", "overlay", "--attachable", "--subnet", "10.212.0.0/24", "wide")
     lab.docker(2, "network", "create", "own")
     lab.docker(1, "run", "-d", "--name", "far", "--network", "wide", IMAGE)
@@ -121,11 +152,11 @@ def test_connects_to_the_cluster_and_the_node(tidy):
 
     def all_reached():
         for name in ("both", "nick"):
-            reaches(1, "far", name)
-        reaches(2, "both", "far")
-        reaches(2, "both", "visitor")
-        reaches(2, "guest", "both.own")
-        reaches(2, "guest", "far")
+            reaches(lab, 1, "far", name)
+        reaches(lab, 2, "both", "far")
+        reaches(lab, 2, "both", "visitor")
+        reaches(lab, 2, "guest", "both.own")
+        reaches(lab, 2, "guest", "far")
 
     all_reached()
     lab.docker(2, "restart", "-t", "0", "both", "guest")
