@@ -59,7 +59,9 @@ struct agent {
 	char boot_id[40];
 	struct map tasks;    /* id -> struct atask, oldest first */
 	struct map networks; /* id -> struct md_network; this node's own */
-	struct map ties;     /* id -> struct tie (ties.c) */
+	struct map
+		cursors; /* id of such a network -> offset in its range behind the last address given, as a pointer */
+	struct map ties; /* id -> struct tie (ties.c) */
 	struct VEC(struct atask *) spawn_queue;
 	struct VEC(struct agent_log *) logs;
 	struct VEC(struct agent_exec *) execs;

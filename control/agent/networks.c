@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/cidr.h"
+#include "control/model/ipam.h"
 
 #define BRIDGE "bridge"
 #define RECORD_MAX (1u << 20)
@@ -238,14 +239,17 @@ int network_address(struct agent *a, const struct md_network *n, const char *wan
 	} else if (!like || cidr_parse_addr(like, &addr) || !cidr_has(range, addr) || addr == gateway ||
 	           in_use(a, n, addr)) {
 		uint64_t i = 0, size = cidr_size(range);
+		uintptr_t from = (uintptr_t)map_get(&a->cursors, n->meta.id);
 		for (; i < size; i++) {
-			addr = range.base + (uint32_t)i;
+			addr = range.base + (uint32_t)((from + i) % size);
 			if (addr != subnet.base && addr != last && addr != gateway && !in_use(a, n, addr))
 				break;
 		}
 		if (i == size)
 			return mesh_fail(err, MESH_E_EXHAUSTED, "no available IPv4 addresses on network %s (%s)",
 			                 n->spec.name, c->subnet);
+		if (md_ipam_serial(&n->spec, false))
+			map_put(&a->cursors, n->meta.id, (void *)(uintptr_t)(addr - range.base + 1));
 	}
 	snprintf(out, 24, "%s/%u", cidr_format_addr(addr, text), subnet.bits);
 	return 0;
@@ -375,6 +379,7 @@ int agent_network_remove(struct agent *a, const char *ref, struct mesh_err *err)
 	CLEAN_FREE char *path = path_of(a, n->meta.id);
 	if (remove(path))
 		return mesh_fail(err, -errno, "%s", path);
+	map_del(&a->cursors, n->meta.id);
 	struct md_network *gone = map_del(&a->networks, n->meta.id);
 	network_event(a, gone, "destroy", NULL);
 	put_network(a, gone, true);
@@ -429,4 +434,5 @@ void networks_close(struct agent *a)
 	MAP_FOREACH(&a->networks, e)
 		sch_free(&md_network_schema, e->value);
 	map_fini(&a->networks);
+	map_fini(&a->cursors);
 }

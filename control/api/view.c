@@ -8,6 +8,7 @@
 #include "control/api/containers.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/model/labels.h"
+#include "control/model/ipam.h"
 
 /* ---- services --------------------------------------------------------------------------------- */
 
@@ -246,6 +247,17 @@ void view_cluster(struct jw *w, const struct md_cluster *c, bool tokens)
 
 /* ---- networks --------------------------------------------------------------------------------- */
 
+/* Like the engine, a network with options also shows the order of its addresses. */
+static void write_ipam_options(struct jw *w, const struct str_map *options)
+{
+	jw_open(w, '{');
+	if (!smap_get(options, MD_IPAM_SERIAL))
+		jw_kstr(w, MD_IPAM_SERIAL, "true");
+	for (size_t i = 0; i < options->n; i++)
+		jw_kstr(w, options->v[i].key, options->v[i].value);
+	jw_close(w, '}');
+}
+
 static void write_ipam(struct jw *w, const struct md_network *n)
 {
 	const struct md_ipam_options *o = n->ipam.configs.n || !n->spec.ipam ? &n->ipam : n->spec.ipam;
@@ -254,7 +266,7 @@ static void write_ipam(struct jw *w, const struct md_network *n)
 	jw_kstr(w, "Driver", o->driver.name ? o->driver.name : "default");
 	jw_key(w, "Options");
 	if (n->spec.ipam && n->spec.ipam->driver.options.n)
-		jw_map(w, &n->spec.ipam->driver.options);
+		write_ipam_options(w, &n->spec.ipam->driver.options);
 	else
 		jw_null(w);
 	jw_key(w, "Config");

@@ -6,6 +6,8 @@ import pytest
 
 from meshlab import IMAGE, wait_for
 
+SERIAL = "com.docker.network.ipam.serial"
+
 
 @pytest.fixture
 def tidy(lab):
@@ -239,3 +241,13 @@ def test_exec_waits_for_a_task_that_starts(lab):
             status, answer = lab.raw(1, "POST", f"/containers/{cid}/exec", {"Cmd": ["true"]}, timeout=120)
             assert status == 201, answer
         asked |= new
+
+
+@pytest.mark.parametrize("driver, option, again", [("overlay", "odd=1", False), ("overlay", SERIAL + "=false", True),
+                                                   ("bridge", SERIAL + "=true", False)])
+def test_order_of_addresses(lab, driver, option, again):
+    """again: a container gets the address of one that was just removed."""
+    lab.docker(1, "network", "create", "-d", driver, "--attachable", "--ipam-opt", option, "ordered")
+    assert lab.get(1, "/networks/ordered")["IPAM"]["Options"][SERIAL] == ("false" if again else "true")
+    first, second = (lab.docker(1, "run", "--rm", "--network", "ordered", IMAGE, "hostname", "-i").stdout for _ in range(2))
+    assert (first == second) == again

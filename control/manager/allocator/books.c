@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#include "control/model/ipam.h"
+
 struct alloc *alloc_new(void)
 {
 	struct alloc *a = XNEW(struct alloc);
@@ -111,7 +113,9 @@ static bool freed_lately(const struct anet *n, uint32_t addr)
 bool anet_next(struct anet *n, uint32_t *addr)
 {
 	uint32_t size = pool_size(n);
-	for (int any = 0; any < 2; any++)
+	if (n->lowest)
+		n->cursor = 0;
+	for (int any = n->lowest; any < 2; any++)
 		for (uint32_t step = 0; step < size; step++) {
 			uint32_t i = (n->cursor + step) % size;
 			if (n->holders[i] || reserved(n, n->range.base + i) ||
@@ -310,6 +314,7 @@ void alloc_network_put(struct alloc *a, const struct md_network *o)
 		map_put(&a->by_name, n->name, n);
 	}
 	n->vni = o->vni;
+	n->lowest = !md_ipam_serial(&o->spec, true);
 	n->ingress = o->spec.ingress;
 	if (n->ingress)
 		a->ingress = n;

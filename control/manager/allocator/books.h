@@ -24,6 +24,7 @@ struct anet {
 	bool no4;         /* its objects have IPv6 addresses only */
 	uint8_t *holders; /* for each address of range, how many objects hold it */
 	size_t used;      /* addresses with a holder */
+	bool lowest;      /* the lowest free address is given, also one that was just freed */
 	uint32_t cursor;  /* next-fit, index into range */
 	int64_t resumed;  /* creation time of the newest object put while resuming */
 	/*
