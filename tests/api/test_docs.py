@@ -36,7 +36,7 @@ def test_commands_of_the_docs_exist():
         shown = re.findall(r"`((?:meshctl|meshd) [^`]+)`", re.sub(r"^```.*?^```", "", text, flags=re.M | re.S))
         for line in "\n".join(blocks).splitlines():
             shown += [c for c in re.split(r"\s{3,}|#", line) if re.match(r"\s*(meshctl|meshd) ", c)]
-        for command in shown:
+        for command in (part for line in shown for part in re.split(r" \\?\| (?=meshctl )", line)):
             words = command.split(" -- ")[0].replace("[", " ").replace("]", " ").split()
             binary, verbs = (MESHCTL if words[0] == "meshctl" else MESHD), []
             while words[0] == "meshctl" and len(verbs) < 2 and len(words) > len(verbs) + 1 and re.fullmatch("[a-z-]+", words[len(verbs) + 1]) \
