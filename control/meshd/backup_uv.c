@@ -105,7 +105,7 @@ static void on_timer(uv_timer_t *t);
 static void go_on(struct api_backup *b)
 {
 	b->waits = false;
-	(void)uv_timer_start(&b->timer, on_timer, 0, 0);
+	(void)uv_timer_start(&b->timer, on_timer, 1, 0); /* not 0: sockets are read between two pieces */
 }
 
 static void produce(struct api_backup *b)

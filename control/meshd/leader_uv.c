@@ -113,15 +113,8 @@ static void learn(struct manager *mgr)
 	manager_kick(mgr);
 }
 
-static void on_timer(uv_timer_t *t)
+static void decide(struct manager *mgr)
 {
-	struct manager *mgr = CONTAINER_OF(t, struct manager, timer);
-	if (!mgr->brain || mgr->in_flight)
-		return;
-	if (!mgr->knows) {
-		learn(mgr);
-		return;
-	}
 	struct turn_piece piece;
 	turn_begin(&piece, "decide", NULL);
 	struct store_tx *tx = store_tx_new(mgr->store, clock_wall_ns());
@@ -143,6 +136,31 @@ static void on_timer(uv_timer_t *t)
 	turn_end(&piece);
 	flush(mgr);
 	arm(mgr);
+}
+
+/*
+ * After long work the next pass waits for a fifth of that time, since a client's write takes several turns of the loop. With
+ * no wait at all, libuv before 1.45 would run the timer again without reading any socket.
+ */
+static void rest(struct manager *mgr)
+{
+	int64_t busy = turns_busy() < TURN_MAX_NS ? turns_busy() : TURN_MAX_NS;
+	if (busy < BUSY || !uv_is_active((uv_handle_t *)&mgr->timer) || uv_timer_get_due_in(&mgr->timer))
+		return;
+	uv_update_time(mgr->timer.loop);
+	uv_timer_start(&mgr->timer, on_timer, (uint64_t)(busy / BUSY), 0);
+}
+
+static void on_timer(uv_timer_t *t)
+{
+	struct manager *mgr = CONTAINER_OF(t, struct manager, timer);
+	if (!mgr->brain || mgr->in_flight)
+		return;
+	if (mgr->knows)
+		decide(mgr);
+	else
+		learn(mgr);
+	rest(mgr);
 }
 
 /* ---- events of the store ---- */
