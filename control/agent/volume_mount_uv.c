@@ -48,11 +48,14 @@ static void on_mounted(void *arg, int code, struct buf *out, struct buf *errout)
 	/* "mount: MOUNTPOINT: reason", then lines with general advice */
 	char *text = (char *)(uintptr_t)buf_str(errout), *why = strstr(text, "_data: ");
 	text[strcspn(text, "\n")] = '\0';
+	/* When access is denied, mount tries again read-only, and reports only that this failed. */
+	bool denied = why && strstr(why, "cannot mount ") && strstr(why, " read-only.");
 	if (code)
 		(void)mesh_fail(&err, code > 0 ? MESH_E_RUNTIME : code,
 		                "volume %s: cannot mount %s (%s) on this node: %s", m->v.name,
 		                smap_get(&m->v.options, "device"), smap_get(&m->v.options, "type"),
 		                code == 124 ? "no answer within " MOUNT_SECONDS " s"
+		                : denied    ? "permission denied"
 		                : why       ? why + 7
 		                            : text);
 	finish(m, code ? err.code : 0, &err);

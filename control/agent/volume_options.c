@@ -86,6 +86,8 @@ static size_t device_server(const struct str_map *options, const char **at)
 	bool cifs = streq(family(options), "cifs");
 	*at = device + (cifs && strncmp(device, "//", 2) == 0 ? 2 : 0);
 	const char *end = cifs ? strchr(*at, '/') : strstr(*at, ":/");
+	if (!cifs && end && *device == '[' && end[-1] == ']') /* "[fd00::1]:/export" */
+		return (size_t)(end - 1 - ++*at);
 	return end && (!cifs || *at != device) ? (size_t)(end - *at) : 0;
 }
 
@@ -133,6 +135,8 @@ char *volume_fstab(const struct str_map *options, const char *target, const char
 		put_escaped(&b, *o ? o : "defaults", *o ? strlen(o) : 8);
 		if (nfs && !addr && *address)
 			buf_printf(&b, ",addr=%s", address);
+		else if (nfs && !addr && host) /* the device has an address */
+			buf_printf(&b, ",addr=%.*s", (int)host, in_device);
 	}
 	buf_puts(&b, " 0 0\n");
 	char *line = xstrdup(buf_str(&b));

@@ -39,6 +39,8 @@ static void options_become_a_line_of_fstab(void **state)
 		{ "nfs", ":/path/to/dir", "addr=nas.lan,rw,nfsvers=4", "nas.lan", "10.1.2.3",
 		  ":/path/to/dir /v nfs addr=10.1.2.3,rw,nfsvers=4 0 0\n" },
 		{ "nfs4", "nas:/x", "rw", "nas", "10.1.2.3", "nas:/x /v nfs4 rw,addr=10.1.2.3 0 0\n" },
+		{ "nfs", "10.1.2.3:/x", "rw", "", "", "10.1.2.3:/x /v nfs rw,addr=10.1.2.3 0 0\n" },
+		{ "nfs", "[fd00::1]:/x", "rw", "", "", "[fd00::1]:/x /v nfs rw,addr=fd00::1 0 0\n" },
 		{ "nfs", ":/x", "addr=fd00::1", "", "", ":/x /v nfs addr=fd00::1 0 0\n" },
 		{ "cifs", "//box.example/backup", "addr=box.example,username=u,password=p w", "box.example", "10.1.2.3",
 		  "//box.example/backup /v cifs addr=10.1.2.3,username=u,password=p\\040w 0 0\n" },

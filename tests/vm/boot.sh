@@ -37,18 +37,22 @@ if [ ! -e "$vm/kernel/boot" ]; then
 	mv "$vm/kernel.tmp" "$vm/kernel"
 fi
 # Programs that only the guest runs. Installed on this machine, they would start a server.
-if [ ! -e "$vm/more" ]; then
-	rm -rf "$vm/more.tmp"
-	mkdir "$vm/more.tmp"
-	(cd "$vm/more.tmp" && apt-get download -q apparmor nfs-kernel-server nfs-common libnfsidmap1 >/dev/null 2>&1) ||
-		echo "cannot fetch apparmor and nfs-kernel-server"
-	for p in "$vm"/more.tmp/*.deb; do [ ! -e "$p" ] || { dpkg -x "$p" "$vm/more.tmp" && rm "$p"; }; done
-	if [ -e "$vm/more.tmp/sbin" ]; then # /sbin is a link in the guest
-		mv "$vm/more.tmp/sbin"/* "$vm/more.tmp/usr/sbin/"
-		rmdir "$vm/more.tmp/sbin"
-	fi
-	mv "$vm/more.tmp" "$vm/more"
-fi
+unpack() { # FOLDER PACKAGE...
+	to=$1; shift
+	[ "$(cat "$to.list" 2>/dev/null)" != "$*" ] || return 0
+	rm -rf "$to" "$to.list"
+	mkdir -p "$to/usr"
+	(cd "$to" && apt-get download -q "$@" >/dev/null 2>&1) || { echo "cannot fetch $*"; return 0; }
+	for p in "$to"/*.deb; do dpkg -x "$p" "$to" && rm "$p"; done
+	for d in "$to/sbin" "$to/lib"; do # these are links in the guest
+		[ ! -e "$d" ] || { cp -a "$d" "$to/usr/" && rm -r "$d"; }
+	done
+	echo "$*" >"$to.list"
+}
+unpack "$vm/more" apparmor nfs-kernel-server nfs-common libnfsidmap1 rpcbind
+# Samba is too large to be copied into every guest: stock.sh mounts it.
+# shellcheck disable=SC2046 # names of packages
+unpack "$vm/samba" $(apt-get install -s --reinstall --no-install-recommends samba | awk '$1 == "Inst" { print $2 }')
 version=$(ls "$vm/kernel/lib/modules")
 [ -e "$vm/kernel/lib/modules/$version/modules.dep" ] || depmod -b "$vm/kernel" "$version"
 # Unpacks the compressed kernel here, because the emulated CPU is slow.

@@ -3,7 +3,7 @@
 # `make check-vm`: runs stock.sh in one guest and systemd.sh in another or, with VM_TESTS=all, all tests, with a guest for each part.
 #   tests/vm/check.sh BUILD_DIR [SECONDS]    exit status: 0 all passed, or skipped without qemu; 1 otherwise
 #   VM_TESTS   "systemd": only systemd.sh; "all": every mode of the bpf ring and the whole netns ring
-#   VM_ALL     which parts of "all": bpf auto nft netns
+#   VM_ALL     which parts of "all": bpf auto nft volumes netns
 # An interrupted "all" can be continued: parts, and tests of the netns ring, that have passed are not run again until the programs or
 # the tests change. BUILD_DIR/vm/all has the output of each part (PART.log) and a line for each test (netns.record).
 set -eu
@@ -67,7 +67,7 @@ mkdir -p "$all"
 note
 now=$(tested) ok=0 bad=0 skipped=0
 [ "$(head -n 1 "$all/netns.record" 2>/dev/null)" = "# $now" ] || echo "# $now" >"$all/netns.record"
-for part in ${VM_ALL:-bpf auto nft netns}; do
+for part in ${VM_ALL:-bpf auto nft volumes netns}; do
 	log="$all/$part.log"
 	if [ "$(cat "$all/$part.passed" 2>/dev/null)" != "$now" ]; then
 		rm -f "$all/$part.passed"

@@ -1,8 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Runs in the guest, a stock kernel with pure cgroup v2: all BPF programs (packet tables, hand-over, random packets compared with the
-# model, two nodes), a cluster of three with each driver, and the netns ring.
-#   VM_PARTS   some of: tables path auto nft netns
+# model, two nodes), a cluster of three with each driver, volumes on file servers, and the netns ring.
+#   VM_PARTS   some of: tables path auto nft volumes netns
 #   VM_TESTS   of netns: an argument of pytest's -k, or a file (test_mesh.py); "all": the whole ring except tests that check.sh has
 #              recorded as passed, and the slow modes of path, too
 set -u
@@ -40,24 +40,48 @@ confined() {
 	out=$("$M" run --rm mesh-demo:1 cat /proc/self/attr/current)
 	[ "$out" = "docker-default (enforce)" ] || { echo "$out"; return 1; }
 }
-# A server in the namespace of the lab's client, and a volume of it as in Docker's manual.
-nfs_volume() {
-	server=$(address n1) server=${server%.*}.10
-	mkdir -p /srv/nfs /var/lib/nfs
-	mount -t tmpfs nfs /srv/nfs
-	echo served >/srv/nfs/file
+samba() {
+	mkdir -p /etc/samba /var/lib/samba/private /var/cache/samba /var/log/samba /run/samba
+	printf '[global]\nload printers = no\nhost msdfs = no\n[backup]\npath = /srv/files\nread only = no\n' >/etc/samba/smb.conf
+	printf 's3 cret\ns3 cret\n' |
+		unshare -m sh -c "mount -t overlay -o lowerdir=$MESH_BUILD/vm/samba/usr:/usr samba /usr && smbpasswd -s -a root && smbd"
+}
+# The guest itself is the file server nas.test, on a link of its own to n1. It serves /srv/files by NFS and by SMB.
+file_servers() (
+	set -e
+	ip link add nas type veth peer name nas netns mesh-vm-n1
+	ip addr add 10.250.0.1/24 dev nas
+	ip link set nas up
+	ip -n mesh-vm-n1 addr add 10.250.0.2/24 dev nas
+	ip -n mesh-vm-n1 link set nas up
+	echo "10.250.0.1 nas.test $(hostname)" >>/etc/hosts
+	mkdir -p /srv/files /var/lib/nfs /run/rpcbind
+	mount -t tmpfs files /srv/files
+	echo served >/srv/files/file
 	touch /var/lib/nfs/etab /var/lib/nfs/rmtab
-	echo '/srv/nfs *(rw,fsid=0,no_subtree_check,no_root_squash,insecure)' >/etc/exports
-	modprobe -a nfsd nfsv4
-	# shellcheck disable=SC2016 # $t is of the inner shell
-	nsenter --net=/run/netns/mesh-vm-client unshare -m sh -c 'mount -t nfsd nfsd /proc/fs/nfsd
-		for t in lease grace; do echo 10 >/proc/fs/nfsd/nfsv4${t}time; done
-		exportfs -ra && rpc.nfsd -N 3 1 && rpc.mountd -N 2 -N 3' >/run/nfs.log 2>&1 || { cat /run/nfs.log; return 1; }
-	"$M" volume create --driver local --opt type=nfs --opt "o=addr=$server,rw,nfsvers=4" --opt device=:/ shared
-	"$M" run --rm -v shared:/data mesh-demo:1 sh -c 'cp /data/file /data/copy'
-	"$M" volume rm shared
-	nsenter --net=/run/netns/mesh-vm-client unshare -m sh -c 'mount -t nfsd nfsd /proc/fs/nfsd; rpc.nfsd 0'
-	[ "$(cat /srv/nfs/copy)" = served ]
+	echo '/srv/files *(rw,fsid=0,no_subtree_check,no_root_squash,insecure)' >/etc/exports
+	id _rpc || useradd -r _rpc
+	modprobe -a nfsd nfsv3 nfsv4 cifs gcm ccm cmac ctr nls_utf8 # loading them may take longer than a mount is given
+	mount -t nfsd nfsd /proc/fs/nfsd
+	for t in lease grace; do echo 10 >"/proc/fs/nfsd/nfsv4${t}time"; done
+	{ rpcbind && exportfs -ra && rpc.nfsd 1 && rpc.mountd && samba; } >/run/servers.log 2>&1 || { cat /run/servers.log; exit 1; }
+	until_true sh -c 'ss -ltn | grep :445'
+)
+remote_volume() { # NAME TYPE DEVICE OPTIONS WORD: a container reads and writes there, and its mount has the word
+	on n1 volume create --driver local --opt "type=$2" --opt "device=$3" --opt "o=$4" "$1" &&
+		on n1 run --rm -v "$1:/data" mesh-demo:1 sh -c "cp /data/file /data/$1 && grep ' /data .*$5' /proc/mounts" &&
+		on n1 volume rm "$1" && [ "$(cat "/srv/files/$1")" = served ]
+}
+nfs_service() {
+	on n1 service create -d --name nfs --replicas 2 \
+		--mount 'type=volume,source=nfsvolume,target=/app,volume-driver=local,volume-opt=type=nfs,volume-opt=device=:/,"volume-opt=o=addr=nas.test,rw,nfsvers=4,async"' \
+		--hostname 'task{{.Task.Slot}}' mesh-demo:1 sh -c 'cd /app && hostname | xargs touch && exec echo-server' &&
+		until_true ls /srv/files/task1 /srv/files/task2
+}
+wrong_password() {
+	said=$(remote_volume locked cifs //nas.test/backup username=root,password=guessed cifs 2>&1)
+	echo "$said"
+	echo "$said" | grep -v guessed | grep -qi 'volume locked: cannot mount //nas.test/backup.*denied'
 }
 nothing_left() { ! find /sys/fs/cgroup -name 'mesh*' | grep . && ! ip netns list | grep . && ! mount | grep /run/mesh; }
 
@@ -69,11 +93,10 @@ cluster() { # DRIVER WHAT-IT-SAYS
 	check "$1: and logs it once" logged_once
 	if [ "$1" != auto ]; then
 		:
-	elif command -v apparmor_parser >/dev/null && command -v rpc.nfsd >/dev/null; then
+	elif command -v apparmor_parser >/dev/null; then
 		check "$1: containers have AppArmor's profile" confined
-		check "$1: a volume on an NFS server" nfs_volume
 	else
-		skip "$1: AppArmor, NFS" "the packages could not be fetched"
+		skip "$1: AppArmor" "probed for apparmor_parser: its package could not be fetched"
 	fi
 	check "$1: network" "$M" network create -d overlay shop
 	check "$1: back" "$M" service create -d -q --name back --network shop --replicas 3 --limit-memory 64M --limit-cpu 0.5 mesh-demo:1
@@ -96,6 +119,27 @@ cluster() { # DRIVER WHAT-IT-SAYS
 	unset MESH_HOST
 }
 
+# The options are those of Docker's manual, and the forms of fstab.
+volumes() {
+	for p in rpcbind rpc.nfsd "$MESH_BUILD/vm/samba/usr/sbin/smbd"; do
+		command -v "$p" >/dev/null || { skip volumes "probed for $p: its package could not be fetched"; return; }
+	done
+	check "volumes: lab up" "$M" lab up --name vm --nodes 1
+	check "volumes: load" on n1 load -q -i "$MESH_BUILD/images/mesh-demo.tar"
+	check "volumes: servers" file_servers
+	check "volumes: NFSv3" remote_volume three nfs :/srv/files addr=nas.test vers=3
+	check "volumes: NFSv4" remote_volume four nfs :/ addr=nas.test,rw,nfsvers=4,async vers=4
+	check "volumes: NFS, name in the device" remote_volume named nfs4 nas.test:/ rw vers=4
+	check "volumes: NFS, address in the device" remote_volume numbered nfs 10.250.0.1:/srv/files nolock vers=3
+	check "volumes: CIFS" remote_volume smb cifs //nas.test/backup 'addr=nas.test,username=root,password=s3 cret,file_mode=0777,dir_mode=0777' cifs
+	check "volumes: CIFS, name in the device" remote_volume share cifs //nas.test/backup 'username=root,password=s3 cret' cifs
+	check "volumes: CIFS, a wrong password" wrong_password
+	check "volumes: NFS for two tasks of a service" nfs_service
+	check "volumes: lab down" "$M" lab down --name vm
+	check "volumes: the server keeps its files" test -e /srv/files/file
+	check "volumes: nothing is left" nothing_left
+}
+
 # Runs tests with tests/run.py and adds its counts to ours.
 ring() { # WORD of tests, or FILE
 	since=$(now)
@@ -114,7 +158,7 @@ NETNS=$(echo $NETNS)
 
 mountpoint -q /sys/kernel/security || mount -t securityfs s /sys/kernel/security
 echo "kernel $(uname -r), cgroup v2 with $(cat /sys/fs/cgroup/cgroup.controllers)"
-for part in ${VM_PARTS:-tables path auto nft netns}; do
+for part in ${VM_PARTS:-tables path auto nft volumes netns}; do
 	case $part in
 	tables)
 		table "packet tables" "$MESH_BUILD/tests/bpf/test_programs"
@@ -128,6 +172,7 @@ for part in ${VM_PARTS:-tables path auto nft netns}; do
 		;;
 	auto) cluster auto 'ebpf: .*clsact' ;;
 	nft) cluster nft 'nft: as configured' ;;
+	volumes) volumes ;;
 	netns)
 		if [ "$ALL" ]; then ring ''; else ring "${VM_TESTS:-$NETNS}"; fi
 		[ "${VM_TESTS:-}" ] || skip "the rest of the netns ring" "VM_TESTS=all runs it, or a file or word of its tests"
