@@ -130,7 +130,7 @@ static json_int_t size_of(const char *s)
 	return (json_int_t)n << 10 * (unit - units);
 }
 
-/* Reads one option of --tmpfs DIR:size=64m,mode=1770,ro. Options that state the fixed behaviour are accepted. */
+/* Reads one option of --tmpfs DIR:size=64m,mode=1770,ro. */
 static int tmpfs_word(json_t *m, json_t *options, const char *word, struct mesh_err *err)
 {
 	unsigned mode;
@@ -140,7 +140,7 @@ static int tmpfs_word(json_t *m, json_t *options, const char *word, struct mesh_
 		(void)json_object_set_new(options, "Mode", json_integer(mode));
 	else if (streq(word, "ro"))
 		(void)json_object_set_new(m, "ReadOnly", json_true());
-	else if (!streq(word, "rw") && !streq(word, "noexec") && !streq(word, "nosuid") && !streq(word, "nodev"))
+	else if (!streq(word, "rw") && !oci_tmpfs_option(word))
 		return UNSUPPORTED(err, "tmpfs %.100s: option \"%.60s\" is not supported", text(m, "Target"), word);
 	return 0;
 }
@@ -238,6 +238,23 @@ static void put_dns(json_t *spec, const json_t *host)
 	json_decref(dns);
 }
 
+/* Does the option ask for what every container has? */
+static bool is_usual(const char *option)
+{
+	return streq(option, "no-new-privileges=false") || streq(option, "label=disable") ||
+	       streq(option, "apparmor=docker-default");
+}
+
+/* Clients send the text of the profile's file. */
+static json_t *own_seccomp(const char *profile)
+{
+	struct buf b = { 0 };
+	md_base64_encode(&b, profile, strlen(profile));
+	json_t *seccomp = json_pack("{s:s,s:s}", "Mode", "custom", "Profile", buf_str(&b));
+	buf_fini(&b);
+	return seccomp;
+}
+
 static int put_security(json_t *spec, const json_t *host, struct mesh_err *err)
 {
 	AUTO privileges = json_object();
@@ -246,16 +263,20 @@ static int put_security(json_t *spec, const json_t *host, struct mesh_err *err)
 	json_array_foreach(json_object_get(host, "SecurityOpt"), i, v) {
 		const char *s = json_string_value(v);
 		CLEAN_FREE char *o = xstrdup(s ? s : "");
-		char *sep = strchr(o, ':');
+		char *sep = strpbrk(o, ":=");
 		if (sep)
 			*sep = '=';
 		if (streq(o, "no-new-privileges") || streq(o, "no-new-privileges=true"))
 			(void)json_object_set_new(privileges, "NoNewPrivileges", json_true());
 		else if (streq(o, "seccomp=unconfined"))
 			(void)json_object_set_new(privileges, "Seccomp", json_pack("{s:s}", "Mode", "unconfined"));
+		else if (streq(o, "seccomp=builtin"))
+			(void)json_object_set_new(privileges, "Seccomp", json_pack("{s:s}", "Mode", "default"));
+		else if (strncmp(o, "seccomp=", 8) == 0)
+			(void)json_object_set_new(privileges, "Seccomp", own_seccomp(o + 8));
 		else if (streq(o, "apparmor=unconfined"))
 			(void)json_object_set_new(privileges, "AppArmor", json_pack("{s:s}", "Mode", "disabled"));
-		else if (!streq(o, "no-new-privileges=false"))
+		else if (!is_usual(o))
 			return UNSUPPORTED(err, "security option \"%.100s\" is not supported", s ? s : "");
 	}
 	if (json_object_size(privileges))

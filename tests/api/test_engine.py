@@ -310,3 +310,14 @@ def test_export_right_after_a_restart(alone):
             lab.verb("start", 1)
         answer = c.getresponse()
         assert answer.status == 200 and b"bin/echo-server" in answer.read()
+
+
+def test_options_of_tmpfs_and_security(alone, tmp_path):
+    lab = alone
+    out = lab.docker(1, "run", "--rm", "--tmpfs", "/t:exec,uid=7,gid=8,size=1%", "--security-opt", "label:disable", IMAGE, "sh", "-c",
+                     "cp /bin/busybox /t && /t/busybox stat -c %u:%g /t").stdout
+    assert out == "7:8\n"
+    assert 'option "uid=x" is not supported' in lab.docker(1, "run", "--tmpfs", "/t:uid=x", IMAGE, rc=125).stderr
+    profile = tmp_path / "profile.json"
+    profile.write_text(json.dumps({"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO"}]}))
+    assert "not permitted" in lab.docker(1, "run", "--rm", "--security-opt", f"seccomp={profile}", IMAGE, "mkdir", "/d", rc=1).stderr

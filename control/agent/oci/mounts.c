@@ -146,17 +146,50 @@ static int mount_volume(struct mounts *ms, const struct md_mount *m, const char 
 	return 0;
 }
 
+bool oci_tmpfs_option(const char *word)
+{
+	static const char *const flags[] = { "exec",  "noexec",  "suid",       "nosuid",   "dev",
+		                             "nodev", "noatime", "nodiratime", "relatime", "strictatime" };
+	static const char *const numbers[] = { "uid=%*[0-9]%n", "gid=%*[0-9]%n", "nr_inodes=%*[0-9kmg]%n",
+		                               "size=%*[0-9]%%%n" };
+	int end = 0;
+	for (size_t i = 0; i < ARRAY_SIZE(flags); i++)
+		if (streq(word, flags[i]))
+			return true;
+	for (size_t i = 0; i < ARRAY_SIZE(numbers) && !end; i++)
+		(void)sscanf(word, numbers[i], &end);
+	return end && !word[end];
+}
+
+static void tmpfs_asked(const struct md_attachment_spec *at, const char *target, struct str_list *out)
+{
+	json_t *host = at && at->host_config ? json_loads(at->host_config, 0, NULL) : NULL;
+	const char *asked = json_string_value(json_object_get(json_object_get(host, "Tmpfs"), target));
+	CLEAN_FREE char *words = xstrdup(asked ? asked : "");
+	char *save = NULL;
+	for (char *w = strtok_r(words, ",", &save); w; w = strtok_r(NULL, ",", &save))
+		if (oci_tmpfs_option(w))
+			strs_add(out, w);
+	json_decref(host);
+}
+
 static void mount_tmpfs(struct mounts *ms, const struct md_mount *m, const char *target)
 {
-	char options[160];
-	int n = snprintf(options, sizeof(options), "nosuid,nodev,noexec");
-	if (m->read_only)
-		n += snprintf(options + n, sizeof(options) - (size_t)n, ",ro");
+	struct buf options = { 0 };
+	struct str_list asked = { 0 };
+	tmpfs_asked(ms->in->task->spec.attachment, m->target, &asked);
+	buf_printf(&options, "%ssuid,%sdev,%sexec%s", strs_has(&asked, "suid") ? "" : "no",
+	           strs_has(&asked, "dev") ? "" : "no", strs_has(&asked, "exec") ? "" : "no",
+	           m->read_only ? ",ro" : "");
 	if (m->tmpfs && m->tmpfs->size_bytes)
-		n += snprintf(options + n, sizeof(options) - (size_t)n, ",size=%lld", (long long)m->tmpfs->size_bytes);
+		buf_printf(&options, ",size=%lld", (long long)m->tmpfs->size_bytes);
 	if (m->tmpfs && m->tmpfs->mode)
-		snprintf(options + n, sizeof(options) - (size_t)n, ",mode=%o", m->tmpfs->mode);
-	add_mount(ms->list, "tmpfs", "tmpfs", target, options);
+		buf_printf(&options, ",mode=%o", m->tmpfs->mode);
+	for (size_t i = 0; i < asked.n; i++)
+		buf_printf(&options, ",%s", asked.v[i]);
+	strs_clear(&asked);
+	add_mount(ms->list, "tmpfs", "tmpfs", target, buf_str(&options));
+	buf_fini(&options);
 }
 
 static int mount_one(struct mounts *ms, const struct md_mount *m, struct mesh_err *err)

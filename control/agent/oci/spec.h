@@ -134,4 +134,7 @@ bool oci_seccomp_put(uint64_t caps, const char *config);
 int oci_cap_parse(const char *name);
 const char *oci_cap_name(int cap);
 
+/* Is it an option of docker run --tmpfs that goes from HostConfig to the runtime as it is ("exec", "uid=1000")? */
+bool oci_tmpfs_option(const char *word);
+
 #endif
