@@ -188,6 +188,8 @@ void agent_container_event(struct agent *a, const char *id, const char *action, 
 typedef void (*agent_done_fn)(void *arg, int code, const struct mesh_err *err);
 /* sig by name or number. */
 int agent_kill_container(struct agent *a, const char *id, const char *sig, struct mesh_err *err) MESH_MUST_CHECK;
+/* Reads "8000-8010". A local container's port with such a name gets a free one of these at each start. text may be NULL. */
+bool agent_port_range(const char *text, unsigned *first, unsigned *last);
 /* True: the container is being made or started, and cb is called when that has succeeded or failed. */
 bool agent_await_start(struct agent *a, const char *id, agent_done_fn cb, void *arg);
 /* Calls cb when the container has ended; at once if it does not run. */

@@ -73,28 +73,49 @@ static int port_refused(const struct md_task *t, const struct md_port *p, const 
 		*who ? " to " : "", who);
 }
 
-static int check_ports(const struct agent *a, const struct md_task *t, struct mesh_err *err)
+/* The data plane identifies a published port by its number, whatever host address it is on. */
+static bool publishes(const struct md_endpoint_spec *e, const struct md_port *p)
 {
-	char who[96];
-	for (size_t k = 0; k < t->endpoint.ports.n && a->ops->port_taken; k++) {
-		const struct md_port *p = &t->endpoint.ports.v[k];
-		if (p->published && a->ops->port_taken(a->arg, p->protocol, p->published, who))
-			return port_refused(t, p, who, err);
-	}
+	for (size_t i = 0; i < e->ports.n; i++)
+		if (&e->ports.v[i] != p && e->ports.v[i].published == p->published &&
+		    e->ports.v[i].protocol == p->protocol)
+			return true;
+	return false;
+}
+
+/* who: "" if a local container has the port. */
+static bool port_in_use(const struct agent *a, const struct md_task *t, const struct md_port *p, char who[96])
+{
+	if (p->published && a->ops->port_taken && a->ops->port_taken(a->arg, p->protocol, p->published, who))
+		return true;
+	*who = '\0';
 	MAP_FOREACH(&a->tasks, e) {
 		const struct atask *o = e->value;
-		const struct md_endpoint_spec *have = &o->rec.task.endpoint;
-		for (size_t i = 0; local_holds(o) && i < have->ports.n; i++)
-			for (size_t k = 0; k < t->endpoint.ports.n; k++) {
-				const struct md_port *x = &have->ports.v[i], *y = &t->endpoint.ports.v[k];
-				/*
-				 * The data plane identifies a published port by its number, whatever host address it is
-				 * on.
-				 */
-				if (x->published == y->published && x->protocol == y->protocol &&
-				    !streq(e->key, t->meta.id))
-					return port_refused(t, y, "", err);
-			}
+		if (local_holds(o) && !streq(e->key, t->meta.id) && publishes(&o->rec.task.endpoint, p))
+			return true;
+	}
+	return p->name && publishes(&t->endpoint, p);
+}
+
+bool agent_port_range(const char *text, unsigned *first, unsigned *last)
+{
+	char tail;
+	return text && sscanf(text, "%5u-%5u%c", first, last, &tail) == 2 && *first && *first <= *last &&
+	       *last <= 65535;
+}
+
+static int take_ports(const struct agent *a, struct md_task *t, struct mesh_err *err)
+{
+	char who[96];
+	for (size_t k = 0; k < t->endpoint.ports.n; k++) {
+		struct md_port *p = &t->endpoint.ports.v[k];
+		unsigned next, last;
+		bool range = agent_port_range(p->name, &next, &last);
+		while (port_in_use(a, t, p, who)) {
+			if (!range || next > last)
+				return port_refused(t, p, who, err);
+			p->published = next++;
+		}
 	}
 	return 0;
 }
@@ -121,7 +142,7 @@ static int attach_network(struct agent *a, const struct md_network_config *c, co
 static int attach_networks(struct agent *a, struct md_task *t, const struct md_task *before, struct mesh_err *err)
 {
 	struct md_task got = { 0 };
-	int rc = check_ports(a, t, err);
+	int rc = take_ports(a, t, err);
 	for (size_t i = 0; i < t->spec.networks.n && !rc; i++)
 		if (!streq(t->spec.networks.v[i].target, "host"))
 			rc = attach_network(a, &t->spec.networks.v[i], before, &got, err);

@@ -7,6 +7,7 @@
 
 #include "base/ip_addr.h"
 #include "base/mem.h"
+#include "control/agent/agent.h"
 #include "control/agent/oci/spec.h"
 #include "control/api/run_refuse.h"
 #include "control/api/service_spec.h"
@@ -446,14 +447,15 @@ static int networks(struct md_task *t, const json_t *body, const json_t *host, s
 
 static int add_port(struct md_task *t, const char *key, const json_t *binding, struct mesh_err *err)
 {
-	unsigned target = 0, published = 0;
+	unsigned target = 0, published = 0, last;
 	char proto[8] = "tcp", tail = 0;
 	const char *ip = text(binding, "HostIp"), *port = text(binding, "HostPort");
 	int n = sscanf(key, "%5u/%7[a-z]%c", &target, proto, &tail);
 	if (n < 1 || n > 2 || !target || target > 65535 ||
 	    (!streq(proto, "tcp") && !streq(proto, "udp") && !streq(proto, "sctp")))
 		return mesh_fail(err, MESH_E_INVALID, "invalid port specification: \"%.60s\"", key);
-	if (*port && (sscanf(port, "%5u%c", &published, &tail) != 1 || !published || published > 65535))
+	bool range = agent_port_range(port, &published, &last);
+	if (*port && !range && (sscanf(port, "%5u%c", &published, &tail) != 1 || published > 65535))
 		return mesh_fail(err, MESH_E_INVALID, "invalid port specification: \"%.60s\"", port);
 	struct ip_addr addr;
 	if (*ip && (ip_addr_parse(ip, &addr, NULL) || strchr(ip, '/')))
@@ -466,6 +468,7 @@ static int add_port(struct md_task *t, const char *key, const json_t *binding, s
 	p->mode = MD_PUBLISH_HOST;
 	p->target = target;
 	p->published = published;
+	str_set(&p->name, range ? port : NULL);
 	str_set(&p->host_ip, all ? NULL : ip);
 	return 0;
 }
@@ -476,7 +479,8 @@ static int check_host_ports(const struct md_task *t, struct mesh_err *err)
 	for (size_t i = 0; i < t->endpoint.ports.n; i++)
 		for (size_t k = 0; k < i; k++) {
 			const struct md_port *x = &t->endpoint.ports.v[k], *y = &t->endpoint.ports.v[i];
-			if (!y->published || x->published != y->published || x->protocol != y->protocol)
+			if (!y->published || x->name || y->name || x->published != y->published ||
+			    x->protocol != y->protocol)
 				continue;
 			if (x->target != y->target || !x->host_ip != !y->host_ip)
 				return mesh_fail(err, MESH_E_INVALID,
@@ -488,7 +492,7 @@ static int check_host_ports(const struct md_task *t, struct mesh_err *err)
 	return 0;
 }
 
-static int ports(struct md_task *t, const json_t *host, struct mesh_err *err)
+static int ports(struct md_task *t, const json_t *host, struct str_list *warnings, struct mesh_err *err)
 {
 	const char *key;
 	json_t *list, *b;
@@ -505,11 +509,10 @@ static int ports(struct md_task *t, const json_t *host, struct mesh_err *err)
 		rc = check_host_ports(t, err);
 	if (!rc && t->endpoint.ports.n && t->spec.attachment->no_network)
 		rc = mesh_fail(err, MESH_E_INVALID, "conflicting options: port publishing and network none");
-	for (i = 0; i < t->spec.networks.n && !rc; i++)
-		if (t->endpoint.ports.n && streq(t->spec.networks.v[i].target, "host"))
-			rc = mesh_fail(err, MESH_E_INVALID,
-			               "conflicting options: port publishing and the host's network: the container's "
-			               "ports are the host's");
+	if (!rc && t->endpoint.ports.n && md_task_network(t, "host")) {
+		strs_add(warnings, "Published ports are discarded when using host network mode");
+		sch_clear(&md_endpoint_spec_schema, &t->endpoint);
+	}
 	return rc;
 }
 
@@ -633,5 +636,5 @@ int run_spec_read(const json_t *body, struct md_task *out, struct str_list *warn
 		str_set(&out->spec.attachment->privileges->domainname, text(body, "Domainname"));
 	if (!rc)
 		rc = networks(out, body, host, err);
-	return rc ? rc : ports(out, host, err);
+	return rc ? rc : ports(out, host, warnings, err);
 }

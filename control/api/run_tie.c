@@ -51,7 +51,7 @@ static bool must_be_own(struct agent *agent, const struct md_task *t)
 {
 	bool own = t->spec.attachment->again;
 	for (size_t i = 0; i < t->endpoint.ports.n; i++)
-		own = own || t->endpoint.ports.v[i].host_ip;
+		own = own || t->endpoint.ports.v[i].host_ip || t->endpoint.ports.v[i].name;
 	for (size_t i = 0; i < t->spec.networks.n; i++) {
 		const struct md_network_config *c = &t->spec.networks.v[i];
 		own = own || c->ipv4 || c->mac || c->links.n || agent_find_network(agent, c->target);

@@ -12,8 +12,9 @@ const char *run_tie_network(struct api *a, const char *ref);
 void run_tie(struct req *r, const char *container, const struct md_network_config *c, agent_done_fn cb, void *arg);
 
 /*
- * Only a node's own containers have restart policies, links, fixed addresses, ports on one address and networks of the
- * node. If t has any of that, its networks of the cluster are moved to later->networks, for run_tie.
+ * Only a node's own containers have restart policies, links, fixed addresses, ports on one address or of a range,
+ * and networks of the node.
+ * If t has any of that, its networks of the cluster are moved to later->networks, for run_tie.
  */
 void run_tie_split(struct api *a, struct md_task *t, struct md_task_spec *later);
 

@@ -321,3 +321,18 @@ def test_options_of_tmpfs_and_security(alone, tmp_path):
     profile = tmp_path / "profile.json"
     profile.write_text(json.dumps({"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO"}]}))
     assert "not permitted" in lab.docker(1, "run", "--rm", "--security-opt", f"seccomp={profile}", IMAGE, "mkdir", "/d", rc=1).stderr
+
+
+def test_ports_that_the_node_chooses(alone):
+    lab = alone
+    for name in ("one", "two", "three"):
+        lab.docker(1, "create", "--name", name, "-p", "9150-9151:8000", "-p", "0:81", IMAGE)
+    for name, port in (("one", 9150), ("two", 9151)):
+        lab.docker(1, "start", name)
+        assert lab.docker(1, "port", name, "8000").stdout == f"0.0.0.0:{port}\n"
+        lab.wait_published(port, 1)
+    assert int(lab.docker(1, "port", "one", "81").stdout.split(":")[1]) > 49152
+    assert "port is already allocated" in lab.docker(1, "start", "three", rc=1).stderr
+    lab.docker(1, "stop", "-t", "0", "one")
+    lab.docker(1, "start", "three")
+    assert "Published ports are discarded" in lab.docker(1, "run", "--rm", "--network", "host", "-p", "81:80", IMAGE, "true").stderr
