@@ -3,7 +3,7 @@
  * Role:  IPv6 between tasks of a network. An IPv6 address is the network's prefix and then the IPv4 address of the same
  *        task or service, so the tables of IPv4 serve both (docs/decisions/0027-ipv6.md): here struct packet holds the
  *        last 4 bytes of each address.
- * Scope: nothing leaves a network by IPv6. Behind an extension header no ports are looked for.
+ * Scope: bpf/outside6.h has what leaves a network. Behind an extension header no ports are looked for.
  */
 #ifndef BPF_OVERLAY6_H
 #define BPF_OVERLAY6_H
