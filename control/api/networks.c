@@ -11,6 +11,8 @@
 #include "control/api/filters.h"
 #include "control/api/own_networks.h"
 #include "control/api/run_spec.h"
+#include "control/api/run_tie.h"
+#include "control/model/ipam.h"
 #include "control/api/service_spec.h"
 #include "control/api/view.h"
 #include "control/manager/orchestrator/brain.h"
@@ -345,7 +347,8 @@ static void warn_create(const struct net_create *q, struct str_list *warnings)
 		CLEAN_FREE char *w = xasprintf("Options.%.100s: not supported, ignored", key);
 		strs_add(warnings, w);
 	}
-	if (q->ipam && q->ipam->options.n) /* kept and shown */
+	if (q->ipam &&
+	    q->ipam->options.n > !!smap_get(&q->ipam->options, MD_IPAM_SERIAL)) /* others are kept and shown */
 		strs_add(warnings, "IPAM.Options: not supported, ignored");
 }
 
@@ -736,50 +739,6 @@ static void on_tied(void *arg, int code, const struct mesh_err *err)
 	req_unref(arg);
 }
 
-struct tying {
-	struct req *r;
-	task_id id;
-};
-
-/* The managers have answered. If they have made the tie, the agent hears of it, and answers the request. */
-static void on_asked(void *arg, int code, const char *text, const struct mesh_err *err)
-{
-	struct tying *y = arg;
-	struct agent *agent = y->r->api ? api_agent(y->r->api) : NULL;
-	(void)text;
-	if (code && agent) {
-		if (code == MESH_E_CONFLICT)
-			run_forget(y->r->api, y->id.s);
-		agent_tie_failed(agent, y->id.s, code, err);
-	}
-	req_unref(y->r);
-	free(y);
-}
-
-/* A manager knows the network's id; elsewhere the leader looks the name up. */
-static const char *cluster_network(struct req *r)
-{
-	const struct store *s = r->api->ops->store(r->api->arg);
-	const void *n = NULL;
-	return s && store_find(s, STORE_NETWORK, r->arg[0], &n, NULL) == 0 ? ((const struct md_network *)n)->meta.id
-	                                                                   : r->arg[0];
-}
-
-static int connect_cluster(struct req *r, const char *container, const struct md_network_config *c,
-                           struct mesh_err *err)
-{
-	struct md_task want = { 0 };
-	int rc = agent_tie(api_agent(r->api), container, c, &want, on_tied, r, err);
-	if (rc)
-		return rc;
-	struct tying *y = XNEW(struct tying);
-	y->r = req_ref(req_ref(r)); /* on_tied has one, too */
-	mesh_id_set(y->id.s, want.meta.id);
-	r->api->ops->run(r->api->arg, WIRE_RUN_CREATE, &want, on_asked, y);
-	sch_clear(&md_task_schema, &want);
-	return 0;
-}
-
 /* The request's body; the network is one of this node, or else of the cluster. NULL: answered. */
 static json_t *read_connection(struct req *r, bool *own)
 {
@@ -802,17 +761,18 @@ void api_network_connect(struct req *r)
 	if (!body)
 		return;
 	const char *container = text_at(body, "Container");
-	struct md_network_config c = { .target = xstrdup(own ? r->arg[0] : cluster_network(r)) };
+	struct md_network_config c = { .target = xstrdup(own ? r->arg[0] : run_tie_network(r->api, r->arg[0])) };
 	const json_t *ep = json_object_get(body, "EndpointConfig");
 	int rc = read_endpoint(ep, &c, &err);
 	if (!rc && !own && json_integer_value(json_object_get(ep, "GwPriority")))
 		rc = mesh_fail(&err, MESH_E_UNSUPPORTED,
 		               "a gateway priority is not supported: the container's first network leads out");
-	if (!rc)
-		rc = own ? agent_network_connect(api_agent(r->api), container, &c, &err)
-		         : connect_cluster(r, container, &c, &err);
+	if (!rc && own)
+		rc = agent_network_connect(api_agent(r->api), container, &c, &err);
 	if (rc || own)
 		reply_done(r, rc, &err);
+	else
+		run_tie(r, container, &c, on_tied, req_ref(r));
 	sch_clear(&md_network_config_schema, &c);
 	json_decref(body);
 }
@@ -823,7 +783,7 @@ void api_network_disconnect(struct req *r)
 	json_t *body = read_connection(r, &own);
 	if (!body)
 		return;
-	agent_untie(api_agent(r->api), text_at(body, "Container"), own ? r->arg[0] : cluster_network(r), on_tied,
-	            req_ref(r));
+	agent_untie(api_agent(r->api), text_at(body, "Container"), own ? r->arg[0] : run_tie_network(r->api, r->arg[0]),
+	            on_tied, req_ref(r));
 	json_decref(body);
 }

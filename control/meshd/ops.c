@@ -145,33 +145,6 @@ static int run_here(struct meshd *m, unsigned op, const struct md_task *t, struc
 	}
 }
 
-/* Options of a container that the swarm's manager does not support on its networks. */
-static int check_for_cluster(struct agent *a, const struct md_task *t, struct mesh_err *err)
-{
-	const struct md_attachment_spec *at = t->spec.attachment;
-	const char *what = at->again ? "a restart policy" : NULL, *own = NULL, *other = NULL;
-	bool tie = *md_task_network_of(t);
-	for (size_t i = 0; i < t->endpoint.ports.n; i++)
-		what = t->endpoint.ports.v[i].host_ip ? "publishing on one address" : what;
-	for (size_t i = 0; i < t->spec.networks.n; i++) {
-		const struct md_network_config *c = &t->spec.networks.v[i];
-		what = c->ipv4 && !tie ? "a fixed address" : c->mac ? "a MAC address" : c->links.n ? "a link" : what;
-		*(agent_find_network(a, c->target) ? &own : &other) = c->target;
-	}
-	if (own && other)
-		return mesh_fail(
-			err, MESH_E_UNSUPPORTED,
-			"%.200s is a network of this node, and %.200s is none: make the container on the first, then "
-			"connect it to the other (docker network connect)",
-			own, other);
-	if (!what)
-		return 0;
-	return mesh_fail(err, MESH_E_UNSUPPORTED,
-	                 "%s is not supported for a container on a network of the cluster: use a network of driver "
-	                 "bridge, or a service",
-	                 what);
-}
-
 /* Containers on networks of the swarm go through its manager, all others stay on this node. */
 static void op_run(void *arg, unsigned op, const struct md_task *t, api_done done, void *done_arg)
 {
@@ -181,11 +154,8 @@ static void op_run(void *arg, unsigned op, const struct md_task *t, api_done don
 	if (op == WIRE_RUN_CREATE ? agent_can_run(m->agent, t) : agent_is_local(m->agent, t->meta.id)) {
 		rc = run_here(m, op, t, &err);
 	} else if (m->session) {
-		rc = op == WIRE_RUN_CREATE ? check_for_cluster(m->agent, t, &err) : 0;
-		if (!rc) {
-			session_run(m->session, op, t, done, done_arg);
-			return;
-		}
+		session_run(m->session, op, t, done, done_arg);
+		return;
 	} else if (op == WIRE_RUN_CREATE) {
 		rc = agent_run(m->agent, t, &err); /* fails, naming the missing network */
 	} else if (op != WIRE_RUN_REMOVE) {
