@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from meshlab import IMAGE, ROOT, wait_for
+from meshlab import IMAGE, ROOT, SLOW, wait_for
 
 
 @pytest.mark.parametrize("lab", ["mixed"], indirect=True)
@@ -21,7 +21,7 @@ def test_the_number_of_tasks_follows_the_load(lab):
     lab.meshctl(1, "service", "update", "-d", "--label-add", "mesh.autoscale=1-5", "--label-add", "mesh.autoscale.connections=10",
                 "--label-add", "mesh.autoscale.down=3s", "shop_web")
     steady = lab.loadgen(["new:20", "keep:10:2:2000"], [f"{lab.addr(k)}:8080" for k in lab.nodes])
-    load = lab.loadgen(["new:45:1000"], [f"{lab.addr(k)}:8080" for k in lab.nodes])
+    load = lab.loadgen([f"new:{45 * SLOW:.0f}:1000"], [f"{lab.addr(k)}:8080" for k in lab.nodes])  # 45 a second on any machine
     wait_for(lambda: len(lab.running("shop_web")) == 5, 40, "tasks for 45 connections")
     assert lab.meshctl(1, "service", "ls", "--format", "{{.Replicas}}").stdout == "5/5 (1-5)\n"
     assert lab.docker(1, "service", "ls", "--format", "{{.Replicas}}").stdout == "5/5\n"
