@@ -160,7 +160,7 @@ static __always_inline __be32 vip_backend(const struct packet *p, struct abi_vip
 		if (b && b->uid == f->task && keeps(b, p->proto))
 			return f->dst;
 	}
-	if (!f && may_be_older(p))
+	if (!f && may_be_older_connection(p))
 		return (__be32)NOT_KNOWN;
 	s = service_of(vip->service);
 	if (!s)

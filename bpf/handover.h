@@ -31,7 +31,8 @@ static __always_inline bool may_be_older(const struct packet *p)
 }
 
 /*
- * The same for published ports. False for UDP: the new program can begin such a flow again from any of its datagrams.
+ * The same for packets to published ports and service addresses. False for UDP: the new program can begin such a flow again
+ * from any of its datagrams, and one that began in the old maps now might have its answer before it is copied.
  */
 static __always_inline bool may_be_older_connection(const struct packet *p)
 {

@@ -270,6 +270,29 @@ static void every_phase_finds_who_knows(void **state)
 		                           .proto = TCP,
 		                           .tcp = ACK },
 		                         TC_ACT_OK };
+	static const struct row question = {
+		"a datagram to a service",
+		PROG_TASK,
+		H0,
+		{ .smac = O1_MAC, .src = "10.0.1.11", .dst = "10.0.1.2", .sport = 101, .dport = 200, .proto = UDP },
+		TC_ACT_REDIRECT
+	};
+	static const struct row answer = {
+		"its answer comes before the last copy",
+		PROG_VXLAN,
+		VX,
+		{ .smac = O2_MAC,
+		  .dmac = O1_MAC,
+		  .src = "10.0.1.12",
+		  .dst = "10.0.1.11",
+		  .sport = 200,
+		  .dport = 101,
+		  .proto = UDP },
+		TC_ACT_REDIRECT,
+		.vni = VNI,
+		.from = N2,
+		.out = { .src = "10.0.1.2", .dst = "10.0.1.11", .sport = 200, .dport = 101, .proto = UDP }
+	};
 	char pin[128], dir[128];
 	struct ebpf *old = e;
 	uint32_t zero = 0;
@@ -299,7 +322,10 @@ static void every_phase_finds_who_knows(void **state)
 	run_row(&lost);
 	assert_int_equal(flows_of(old), 1);
 	assert_int_equal(flows_of(e), 1);
+	set_how(BY_DEVICE);
+	run_row(&question);
 	e->runtime->phase = PHASE_OWN;
+	run_row(&answer);
 	run_row(&lost);
 	ebpf_close(e);
 	ebpf_remove_dir(dir);
