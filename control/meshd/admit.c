@@ -25,11 +25,7 @@ struct joining {
  */
 static bool votes(const struct manager *mgr, const struct md_node *n)
 {
-	const struct raft_conf *c = raft_node_members(mgr->raft);
-	for (unsigned i = 0; n->manager && i < c->n; i++)
-		if (c->m[i].id == n->manager->raft_id)
-			return c->m[i].voter;
-	return false;
+	return n->manager && manager_votes(mgr, n->manager->raft_id);
 }
 
 static void ca_root_bytes(void *arg, struct bytes *out)

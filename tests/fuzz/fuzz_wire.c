@@ -15,7 +15,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 		                         &peer_request_schema, &peer_done_schema,     &peer_relay_schema };
 	if (!n)
 		return 0;
-	const struct schema *s = p[0] < 64 ? wire_schema(p[0]) : calls[p[0] % ARRAY_SIZE(calls)];
+	const struct schema *s = p[0] < 64     ? wire_schema(p[0])
+	                         : p[0] >= 240 ? peer_schema(p[0] - 240u)
+	                                       : calls[p[0] % ARRAY_SIZE(calls)];
 	if (!s || !s->n)
 		return 0;
 	void *obj = sch_new(s), *again = sch_new(s);
