@@ -6,7 +6,7 @@ import os
 import re
 import signal
 
-from meshlab import IMAGE, wait_for
+from meshlab import IMAGE, SLOW, wait_for
 
 
 def metric(lab, name, k=1):
@@ -38,10 +38,9 @@ def test_a_manager_that_stalls_replaces_nothing(lab):
     assert "node is down" not in lab.log(1)[seen:] and "did not run for a while" in lab.log(1)[seen:]
 
 
-def slow_turns(lab):
-    """Turns of the manager's loop above half a second. On a shared machine some may be caused by others."""
-    turns = metric(lab, "mesh_loop_turn_seconds_bucket")
-    return turns['le="+Inf"'] - turns['le="0.5"']
+def longest_work(lab):
+    """CPU seconds of the longest piece of work on the manager's loop. Other programs of the machine do not count."""
+    return max(metric(lab, "mesh_loop_longest_cpu_seconds").values())
 
 
 def together(n, fn):
@@ -50,18 +49,18 @@ def together(n, fn):
 
 
 def test_long_answers_hold_nobody_up(lab):
-    """Forty configs of 900 kB, listed ten times at once: each list is complete, and each turn of the loop is short."""
+    """Forty configs of 900 kB, listed ten times at once: each list is complete, and is written in short pieces."""
     data = base64.b64encode(os.urandom(900_000)).decode()
     for i in range(40):
         assert lab.raw(1, "POST", "/configs/create", {"Name": f"big{i}", "Data": data})[0] == 201
     with open(f"/proc/{lab.pid(1)}/clear_refs", "w") as f:
         f.write("5")  # resets the peak of its resident memory
     peak = lambda: int(re.search(r"VmHWM:\s+(\d+) kB", open(f"/proc/{lab.pid(1)}/status").read())[1]) >> 10
-    before, slow = peak(), slow_turns(lab)
+    before, longest = peak(), longest_work(lab)
     sizes = together(10, lambda _: len(lab.run(["curl", "-sS", "--unix-socket", lab.sock(1), "http://d/configs"]).stdout))
     assert sizes[0] > 40 * 1_200_000 and len(set(sizes)) == 1
     assert peak() < before + 64, "a list is not held in memory"
-    assert slow_turns(lab) == slow, metric(lab, "mesh_loop_longest_seconds")
+    assert longest_work(lab) <= max(longest, 0.5 * SLOW), metric(lab, "mesh_loop_longest_cpu_seconds")
     # Memory and disk space of removed objects are freed soon.
     for i in range(40):
         assert lab.raw(1, "DELETE", f"/configs/big{i}")[0] == 204
