@@ -14,30 +14,39 @@ struct raft_rules {
 	uint64_t leaders[RULES_TERM_MAX]; /* by term */
 	uint64_t elections;
 	struct VEC(uint64_t) terms; /* of what somebody has applied, by index; 0: not known */
+	struct VEC(uint64_t) since; /* the term of the member that applied it first, by index */
 	char wrong[200];
 };
 
 static void rules_fini(struct raft_rules *r)
 {
 	vec_fini(&r->terms);
+	vec_fini(&r->since);
 }
 
 /* One history: nobody applies an entry of another term at this index. */
-static const char *rules_applied(struct raft_rules *r, uint64_t member, uint64_t index, uint64_t term)
+static const char *rules_applied(struct raft_rules *r, const struct raft *c, uint64_t index, uint64_t term)
 {
-	while (r->terms.len <= index)
+	while (r->terms.len <= index) {
 		vec_push(&r->terms, 0);
-	if (!r->terms.data[index])
+		vec_push(&r->since, 0);
+	}
+	if (!r->terms.data[index]) {
 		r->terms.data[index] = term;
+		r->since.data[index] = raft_term(c);
+	}
 	if (r->terms.data[index] == term)
 		return NULL;
 	snprintf(r->wrong, sizeof(r->wrong), "member %llx applied another entry %llu: of term %llu, it was of %llu",
-	         (unsigned long long)member, (unsigned long long)index, (unsigned long long)term,
+	         (unsigned long long)raft_id(c), (unsigned long long)index, (unsigned long long)term,
 	         (unsigned long long)r->terms.data[index]);
 	return r->wrong;
 }
 
-/* One leader a term, and it holds whatever anybody has applied. */
+/*
+ * One leader a term, and it holds whatever anybody has applied up to that term. A candidate that stood still may count its
+ * votes when later terms have begun; it can commit nothing.
+ */
 static const char *rules_leader(struct raft_rules *r, const struct raft *c)
 {
 	uint64_t term = raft_term(c), id = raft_id(c);
@@ -56,7 +65,8 @@ static const char *rules_leader(struct raft_rules *r, const struct raft *c)
 	r->elections++;
 	for (uint64_t i = 1; i < r->terms.len; i++) {
 		const struct raft_entry *e = raft_entry_at(c, i);
-		if (!r->terms.data[i] || (e ? e->term == r->terms.data[i] : i <= raft_applied(c)))
+		if (!r->terms.data[i] || r->since.data[i] > term ||
+		    (e ? e->term == r->terms.data[i] : i <= raft_applied(c)))
 			continue;
 		snprintf(r->wrong, sizeof(r->wrong), "leader %llx of term %llu lacks entry %llu",
 		         (unsigned long long)id, (unsigned long long)term, (unsigned long long)i);

@@ -194,7 +194,7 @@ static void apply(struct world *w, struct node *n, const struct raft_entry *e)
 		w->history[e->index] = n->chain;
 		w->history_n = e->index;
 	}
-	RULE(w, rules_applied(&w->rules, n->id, e->index, e->term));
+	RULE(w, rules_applied(&w->rules, n->raft, e->index, e->term));
 	CHECK(w, w->history[e->index] == n->chain, "node %llu applied another entry %llu ", (unsigned long long)n->id,
 	      (unsigned long long)e->index);
 }

@@ -153,7 +153,7 @@ static void check_raft(void)
 	while (d->applied < raft_applied(d->core)) {
 		uint64_t term = raft_term_at(d->core, ++d->applied);
 		if (term)
-			RULE(rules_applied(&truth.rules, d->member, d->applied, term));
+			RULE(rules_applied(&truth.rules, d->core, d->applied, term));
 	}
 	RULE(rules_leader(&truth.rules, d->core));
 	for (int i = 0; sim.events % 4096 == 0 && i < n_machines; i++)
