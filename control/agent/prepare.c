@@ -120,12 +120,31 @@ static int make_task_dirs(const struct prep *p, struct mesh_err *err)
 	return 0;
 }
 
+/* Containers write the links in a volume, and the runtime would follow them on the host. */
+static int check_subpath(const char *path, const char *volume, struct mesh_err *err)
+{
+	const char *below = path + strlen(volume);
+	below += strspn(below, "/");
+	CLEAN_CLOSE int top = open(volume, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	struct open_how how = { .flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_BENEATH };
+	CLEAN_CLOSE int fd = -1;
+	do /* EAGAIN: something was renamed or mounted on this machine meanwhile */
+		fd = (int)syscall(SYS_openat2, top, *below ? below : ".", &how, sizeof(how));
+	while (fd < 0 && errno == EAGAIN);
+	if (fd >= 0)
+		return 0;
+	return mesh_fail(err, MESH_E_INVALID, "volume subpath '%s': %s", below,
+	                 errno == EXDEV ? "a link leads out of the volume" : strerror(errno));
+}
+
 void prep_run(struct prep *p)
 {
 	for (size_t i = 0; i < p->volumes.make.n && !p->rc; i++)
 		p->rc = volume_make(p->volumes_dir, &p->volumes.make.v[i], &p->err);
 	if (!p->rc)
 		p->rc = make_task_dirs(p, &p->err);
+	for (size_t i = 0; i < p->out.subpaths.n && !p->rc; i++)
+		p->rc = check_subpath(p->out.subpaths.v[i].key, p->out.subpaths.v[i].value, &p->err);
 	if (!p->rc) {
 		oci_read_only_files(&p->out.json);
 		p->rc = write_files(p, &p->err);

@@ -186,3 +186,11 @@ def test_mounts_made_later(lab, tmp_path):
     finally:
         lab.docker(1, "rm", "-f", "rslave", "rshared", rc=None)
         there("umount", "-R", source)
+
+
+def test_a_subpath_stays_in_its_volume(node, tmp_path):
+    node("run", "--rm", "-v", "parts:/v", IMAGE, "sh", "-c", f"cd /v; mkdir dir; touch dir/file; ln -s dir in; ln -s {tmp_path} out; ln -s .. up")
+    mount = "--mount=src=parts,dst=/v,volume-subpath="
+    assert node("run", "--rm", mount + "in", IMAGE, "ls", "/v").stdout == "file\n"
+    for link in ("out", "up"):
+        assert "a link leads out of the volume" in node("run", "--rm", mount + link, IMAGE, "true", rc=125).stderr

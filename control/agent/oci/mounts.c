@@ -138,6 +138,8 @@ static int mount_volume(struct mounts *ms, const struct md_mount *m, const char 
 	add_mount(ms->list, "bind", path, target, m->read_only ? "rbind,rprivate,ro" : "rbind,rprivate,rw");
 	if (v.must_exist || (m->volume && m->volume->subpath && *m->volume->subpath))
 		strs_add(&ms->out->sources, path);
+	if (!streq(path, v.path))
+		smap_set(&ms->out->subpaths, path, v.path);
 	if (streq(path, v.path) && !(m->volume && m->volume->no_copy)) {
 		struct oci_copy *copy = LIST_ADD(&ms->out->copies);
 		copy->path = xstrdup(v.path);
