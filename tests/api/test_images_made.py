@@ -130,8 +130,8 @@ CMD ["cat", "/made", "/note", "/word"]
     # A second build takes all steps from the cache and gives the same image.
     first = lab.docker(1, "image", "inspect", "-f", "{{.Id}}", "made:built").stdout.strip()
     assert build("-q").stdout.strip() == first
-    (tmp_path / "Dockerfile").write_text(f"FROM {IMAGE}\nRUN exit 7\n")
-    assert "The command '/bin/sh -c exit 7' returned a non-zero code: 7" in build(rc=1).stderr
+    (tmp_path / "Dockerfile").write_text(f"FROM {IMAGE}\nRUN exit 127\n")
+    assert "The command '/bin/sh -c exit 127' returned a non-zero code: 127" in build(rc=1).stderr
 
 
 def test_a_dockerfile_lies_in_its_context(lab, made, tmp_path):

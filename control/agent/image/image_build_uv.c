@@ -58,7 +58,7 @@ static bool ok(struct build *b, int code, struct buf *errout, const char *what)
 		return true;
 	if (b->im->closing)
 		(void)mesh_fail(&err, MESH_E_CLOSED, "meshd is stopping");
-	else if (code == 127 || code == UV_ENOENT)
+	else if ((code == 127 && !run) || code == UV_ENOENT) /* buildah also ends with the status of a step */
 		(void)mesh_fail(&err, MESH_E_UNSUPPORTED,
 		                "building images needs the package buildah on this node: apt install buildah");
 	else if (status && strstr(status, "exit status ")) /* as the engine says it */
