@@ -191,7 +191,7 @@ static void answer(void *arg, const int64_t *bytes)
 	jw_open(&w, '[');
 	for (size_t i = 0; agent && i < ls->ids.n; i++)
 		if (agent_find_container(agent, ls->ids.v[i], &c, NULL) == 0)
-			view_container_summary(&w, ls->r->api, &c, now, bytes ? bytes[i] : -1);
+			view_container_summary(&w, ls->r->api, &c, now, bytes ? bytes[i] : -1, ls->r->minor);
 	jw_close(&w, ']');
 	if (req_live(ls->r))
 		req_reply_json(ls->r, 200, &w);

@@ -131,7 +131,7 @@ static int read_policy(const struct agent_container *c, const json_t *policy, ui
 	if (!md_task_standalone(c->task))
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "the restart policy of a task is its service's");
 	if (c->task->spec.attachment->auto_remove && !streq(name, "no"))
-		return mesh_fail(err, MESH_E_INVALID,
+		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "Restart policy cannot be updated because AutoRemove is enabled for the container");
 	*again = sch_enum_parse(&md_again_names, name);
 	if (*again < 0)

@@ -26,6 +26,22 @@ bool req_container(struct req *r, struct agent_container *out)
 	return false;
 }
 
+static int read_length(const char *text, const char *what, uint16_t *out, struct mesh_err *err)
+{
+	char *end;
+	text = text ? text : "";
+	long long n = strtoll(text, &end, 10);
+	const char *wrong = *end || !*text ? "invalid syntax" : n < 0 || n > UINT16_MAX ? "value out of range" : NULL;
+	*out = (uint16_t)n;
+	return wrong ? mesh_fail(err, MESH_E_INVALID, "invalid resize %s \"%.40s\": %s", what, text, wrong) : 0;
+}
+
+int req_terminal_size(struct req *r, uint16_t *rows, uint16_t *cols, struct mesh_err *err)
+{
+	int rc = read_length(req_query(r, "h"), "height", rows, err);
+	return rc ? rc : read_length(req_query(r, "w"), "width", cols, err);
+}
+
 /* ---- words ------------------------------------------------------------------------------------ */
 
 void human_duration(int64_t ns, char out[48])
@@ -354,7 +370,23 @@ void view_container_sizes(struct jw *w, struct api *a, const struct agent_contai
 
 /* ---- list ------------------------------------------------------------------------------------- */
 
-void view_container_summary(struct jw *w, struct api *a, const struct agent_container *c, int64_t now, int64_t size_rw)
+static void write_host_summary(struct jw *w, const struct md_attachment_spec *at, int minor)
+{
+	json_t *asked = at && at->host_config ? json_loads(at->host_config, 0, NULL) : NULL;
+	const char *mode = json_string_value(json_object_get(asked, "NetworkMode"));
+	jw_key(w, "HostConfig");
+	jw_open(w, '{');
+	jw_kstr(w, "NetworkMode", mode && *mode ? mode : "default");
+	if (at && at->privileges && at->privileges->annotations.n && (!minor || minor >= 46)) {
+		jw_key(w, "Annotations");
+		jw_map(w, &at->privileges->annotations);
+	}
+	jw_close(w, '}');
+	json_decref(asked);
+}
+
+void view_container_summary(struct jw *w, struct api *a, const struct agent_container *c, int64_t now, int64_t size_rw,
+                            int minor)
 {
 	char status[96];
 	struct str_list argv = { 0 };
@@ -381,7 +413,7 @@ void view_container_summary(struct jw *w, struct api *a, const struct agent_cont
 	write_labels(w, c);
 	jw_kstr(w, "State", container_state(c));
 	jw_kstr(w, "Status", status);
-	jw_kraw(w, "HostConfig", "{\"NetworkMode\":\"default\"}");
+	write_host_summary(w, c->task->spec.attachment, minor);
 	jw_key(w, "NetworkSettings");
 	jw_open(w, '{');
 	view_container_networks(w, a, c, 0);

@@ -21,7 +21,7 @@ void container_status(const struct agent_container *c, int64_t now_ns, char out[
 void human_duration(int64_t ns, char out[48]);
 /* The short form of /containers/json. size_rw: bytes of the writable layer, -1 when not asked for. */
 void view_container_summary(struct jw *w, struct api *a, const struct agent_container *c, int64_t now_ns,
-                            int64_t size_rw);
+                            int64_t size_rw, int minor);
 /*
  * host_config.c: HostConfig as the user gave it. False: the container is a service's task, or was made by a release
  * that did not keep it.
@@ -58,6 +58,8 @@ void container_labels(const struct agent_container *c, struct str_map *out);
 
 /* run.c: removes a container run by hand together with its task, and answers the request. */
 void run_remove(struct req *r, const struct agent_container *c);
+/* The parameters h and w of a request to resize. */
+int req_terminal_size(struct req *r, uint16_t *rows, uint16_t *cols, struct mesh_err *err) MESH_MUST_CHECK;
 /* Asks the manager to remove the task; answers no request. */
 void run_forget(struct api *a, const char *task);
 

@@ -59,7 +59,7 @@ static void write_containers(struct jw *w, struct api *a, const struct df *d, co
 	jw_open(w, '[');
 	for (size_t i = 0; i < d->ids.n; i++)
 		if (agent_find_container(api_agent(a), d->ids.v[i], &c, NULL) == 0)
-			view_container_summary(w, a, &c, now, bytes[i]);
+			view_container_summary(w, a, &c, now, bytes[i], 0);
 	jw_close(w, ']');
 }
 

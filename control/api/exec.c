@@ -264,22 +264,18 @@ void api_exec_resize(struct req *r)
 {
 	struct exec *e = req_exec(r);
 	struct mesh_err err = { 0 };
-	int64_t h, w;
+	uint16_t h = 0, w = 0;
 	if (!e)
 		return;
-	int rc = req_number(r, "h", 0, &h, &err);
-	if (!rc)
-		rc = req_number(r, "w", 0, &w, &err);
-	if (!rc && (h < 0 || h > UINT16_MAX || w < 0 || w > UINT16_MAX))
-		rc = mesh_fail(&err, MESH_E_INVALID, "invalid terminal size %lldx%lld", (long long)h, (long long)w);
+	int rc = req_terminal_size(r, &h, &w, &err);
 	if (rc) {
 		req_fail(r, rc, &err);
 		return;
 	}
-	e->spec.rows = (uint16_t)h;
-	e->spec.cols = (uint16_t)w;
+	e->spec.rows = h;
+	e->spec.cols = w;
 	if (e->run)
-		agent_exec_resize(e->run, (uint16_t)h, (uint16_t)w);
+		agent_exec_resize(e->run, h, w);
 	req_reply_empty(r, 200);
 }
 

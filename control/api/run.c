@@ -297,6 +297,9 @@ static int read_task(struct req *r, const json_t *body, struct md_task *t, struc
 		return rc;
 	const char *image = t->spec.container->image, *slash = strrchr(image, '/');
 	const struct image *im = images_find(agent_images(api_agent(r->api)), image);
+	char full[512];
+	if (!im && strspn(image, "0123456789abcdef") != 64 && image_ref_normalize(image, full, NULL))
+		return mesh_fail(err, MESH_E_INVALID, "invalid reference format");
 	if (!im)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "No such image: %s%s", image,
 		                 strchr(slash ? slash : image, ':') ? "" : ":latest");
@@ -555,20 +558,16 @@ void api_container_resize(struct req *r)
 {
 	struct agent_container c;
 	struct mesh_err err = { 0 };
-	int64_t h, w;
+	uint16_t h = 0, w = 0;
 	if (!req_container(r, &c))
 		return;
-	int rc = req_number(r, "h", 0, &h, &err);
-	if (!rc)
-		rc = req_number(r, "w", 0, &w, &err);
-	if (!rc && (h < 0 || h > UINT16_MAX || w < 0 || w > UINT16_MAX))
-		rc = mesh_fail(&err, MESH_E_INVALID, "invalid terminal size %lldx%lld", (long long)h, (long long)w);
+	int rc = req_terminal_size(r, &h, &w, &err);
 	if (!rc && streq(container_state(&c), "exited")) /* one that was not started yet gets the size with its start */
 		rc = mesh_fail(&err, MESH_E_CONFLICT, "container %s is not running", c.id);
 	if (rc) {
 		req_fail(r, rc, &err);
 		return;
 	}
-	agent_resize_container(api_agent(r->api), c.id, (uint16_t)h, (uint16_t)w);
+	agent_resize_container(api_agent(r->api), c.id, h, w);
 	req_reply_empty(r, 200);
 }

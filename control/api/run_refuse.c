@@ -189,6 +189,10 @@ static int words(const json_t *host, struct mesh_err *err)
 	if (json_object_get(json_object_get(host, "Annotations"), ""))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "invalid Annotations: the empty string is not permitted as an annotation key");
+	json_int_t shares = json_integer_value(json_object_get(host, "CpuShares"));
+	if (shares < 0)
+		return mesh_fail(err, MESH_E_INVALID, "invalid CPU shares (%lld): value must be a positive integer",
+		                 shares);
 	if (*isolation && !streq(isolation, "default"))
 		return mesh_fail(err, MESH_E_INVALID, "invalid isolation \"%.60s\" on linux", isolation);
 	return 0;

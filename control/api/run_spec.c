@@ -619,6 +619,8 @@ int run_spec_read(const json_t *body, struct md_task *out, struct str_list *warn
 		return mesh_fail(err, MESH_E_INVALID, "No image specified");
 	rc = out->spec.container->health ? health_check(out->spec.container->health, false, err) : 0;
 	const struct md_container_spec *c = out->spec.container;
+	for (i = c->dir ? strlen(c->dir) : 0; i > 1 && c->dir[i - 1] == '/'; i--)
+		c->dir[i - 1] = '\0';
 	for (i = 0; i < c->mounts.n && !rc; i++)
 		if (c->mounts.v[i].target && !c->mounts.v[i].target[strspn(c->mounts.v[i].target, "/.")])
 			rc = mount_check(&c->mounts.v[i], false, err);

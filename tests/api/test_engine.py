@@ -336,3 +336,20 @@ def test_ports_that_the_node_chooses(alone):
     lab.docker(1, "stop", "-t", "0", "one")
     lab.docker(1, "start", "three")
     assert "Published ports are discarded" in lab.docker(1, "run", "--rm", "--network", "host", "-p", "81:80", IMAGE, "true").stderr
+
+
+def test_small_things_as_the_engine_has_them(alone):
+    lab = alone
+    lab.docker(1, "run", "-d", "--rm", "--name", "one", "--network", "none", "--annotation", "a=b", "-w", "/tmp/", "-u", "7:8", IMAGE)
+    assert lab.docker(1, "exec", "one", "grep", "Groups", "/proc/1/status").stdout.split() == ["Groups:", "8"]
+    assert lab.get(1, "/containers/json")[0]["HostConfig"] == {"NetworkMode": "none", "Annotations": {"a": "b"}}
+    assert lab.get(1, "/containers/one/json")["Config"]["WorkingDir"] == "/tmp"
+    for path, body, status, text in [
+            ("one/resize?w=80", None, 400, 'invalid resize height "": invalid syntax'),
+            ("one/resize?h=1&w=-1", None, 400, 'invalid resize width "-1": value out of range'),
+            ("one/update", {"RestartPolicy": {"Name": "always"}}, 409, "AutoRemove is enabled"),
+            ("create", {"Image": "a:b:c"}, 400, "invalid reference format"),
+            ("create", {"Image": IMAGE, "HostConfig": {"CpuShares": -1}}, 400, "invalid CPU shares")]:
+        got, answer = lab.raw(1, "POST", "/containers/" + path, body)
+        assert got == status and text in answer["message"], answer
+    lab.docker(1, "run", "--rm", "-v", "/dev:/dev:ro", IMAGE, "true")

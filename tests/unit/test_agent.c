@@ -346,7 +346,7 @@ static void test_volume_user_readonly(void **state)
 	struct seen *s = run_to_end(f, t);
 	assert_int_equal(s->last.state, MD_TASK_COMPLETE);
 	expect_log(f, t->meta.id,
-	           "1:seed\n1:uid=1000(bob) gid=1000(bob) groups=44(extra)\n1:readonly\n1:/tmp\n1:tmp\n");
+	           "1:seed\n1:uid=1000(bob) gid=1000(bob) groups=44(extra),1000(bob)\n1:readonly\n1:/tmp\n1:tmp\n");
 	struct agent_volume v;
 	assert_int_equal(agent_volume_get(f->a, "vol1", &v, NULL), 0);
 	assert_string_equal(v.driver, "local");

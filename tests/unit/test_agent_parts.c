@@ -139,13 +139,13 @@ static void test_users(void **state)
 		size_t groups;
 		const char *home;
 	} table[] = {
-		{ NULL, 0, 0, 0, 0, "/root" },
-		{ "", 0, 0, 0, 0, "/root" },
-		{ "bob", 0, 1000, 100, 2, "/home/bob" },
-		{ "1000", 0, 1000, 100, 2, "/home/bob" },
-		{ "bob:audio", 0, 1000, 29, 0, "/home/bob" },
-		{ "5555", 0, 5555, 0, 0, "/" },
-		{ "5555:6666", 0, 5555, 6666, 0, "/" },
+		{ NULL, 0, 0, 0, 1, "/root" },
+		{ "", 0, 0, 0, 1, "/root" },
+		{ "bob", 0, 1000, 100, 3, "/home/bob" },
+		{ "1000", 0, 1000, 100, 3, "/home/bob" },
+		{ "bob:audio", 0, 1000, 29, 1, "/home/bob" },
+		{ "5555", 0, 5555, 0, 1, "/" },
+		{ "5555:6666", 0, 5555, 6666, 1, "/" },
 		{ "nobody", MESH_E_INVALID, 0, 0, 0, NULL },
 		{ "bob:nope", MESH_E_INVALID, 0, 0, 0, NULL },
 		{ "short", MESH_E_INVALID, 0, 0, 0, NULL },

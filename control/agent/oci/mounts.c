@@ -339,10 +339,12 @@ int oci_mounts_make(const struct oci_in *in, struct oci_out *out, json_t **list,
 	mount_files(&ms);
 	json_t *all = json_array();
 	base_mounts(in, all);
-	/* A user's mount at one of the base paths replaces it. */
-	for (size_t i = json_array_size(all); i-- > 0;)
-		if (has_mount(ms.list, json_string_value(json_object_get(json_array_get(all, i), "destination"))))
+	/* A user's mount at one of the base paths replaces it; one at /dev also replaces those below. */
+	for (size_t i = json_array_size(all); i-- > 0;) {
+		const char *at = json_string_value(json_object_get(json_array_get(all, i), "destination"));
+		if (has_mount(ms.list, at) || (strncmp(at, "/dev/", 5) == 0 && has_mount(ms.list, "/dev")))
 			json_array_remove(all, i);
+	}
 	json_array_extend(all, ms.list);
 	json_decref(ms.list);
 	*list = sort_mounts(all);

@@ -286,7 +286,7 @@ static const char *root_propagation(const struct md_container_spec *c)
 }
 
 static const char *const masked[] = {
-	"/proc/acpi",        "/proc/asound",        "/proc/interrupts", "/proc/kcore",
+	"/proc/asound",      "/proc/acpi",          "/proc/interrupts", "/proc/kcore",
 	"/proc/keys",        "/proc/latency_stats", "/proc/timer_list", "/proc/timer_stats",
 	"/proc/sched_debug", "/proc/scsi",          "/sys/firmware",    "/sys/devices/virtual/powercap",
 };

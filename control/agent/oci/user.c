@@ -132,7 +132,10 @@ int oci_user_resolve(const char *user, const struct str_list *extra, const char 
 		rc = find_group(colon + 1, strlen(colon + 1), group, &u->gid, err);
 		if (rc)
 			return rc;
-	} else if (row.n) {
+	}
+	/* Otherwise a setgid program would rid the process of its group, and of what that group is denied. */
+	add_group(u, u->gid);
+	if (!(colon && colon[1]) && row.n) {
 		const char *g = group;
 		uint32_t gid;
 		for (struct row r; next_row(&g, &r);)
