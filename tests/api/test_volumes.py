@@ -192,5 +192,6 @@ def test_a_subpath_stays_in_its_volume(node, tmp_path):
     node("run", "--rm", "-v", "parts:/v", IMAGE, "sh", "-c", f"cd /v; mkdir dir; touch dir/file; ln -s dir in; ln -s {tmp_path} out; ln -s .. up")
     mount = "--mount=src=parts,dst=/v,volume-subpath="
     assert node("run", "--rm", mount + "in", IMAGE, "ls", "/v").stdout == "file\n"
+    assert "volume subpath 'none': No such file" in node("run", "--rm", mount + "none", IMAGE, "true", rc=None).stderr
     for link in ("out", "up"):
         assert "a link leads out of the volume" in node("run", "--rm", mount + link, IMAGE, "true", rc=125).stderr

@@ -136,8 +136,8 @@ static int mount_volume(struct mounts *ms, const struct md_mount *m, const char 
 	if (m->volume && m->volume->subpath && strstr(m->volume->subpath, ".."))
 		return mesh_fail(err, MESH_E_INVALID, "volume subpath '%s' must not contain '..'", m->volume->subpath);
 	add_mount(ms->list, "bind", path, target, m->read_only ? "rbind,rprivate,ro" : "rbind,rprivate,rw");
-	if (v.must_exist || (m->volume && m->volume->subpath && *m->volume->subpath))
-		strs_add(&ms->out->sources, path);
+	if (v.must_exist)
+		strs_add(&ms->out->sources, v.path);
 	if (!streq(path, v.path))
 		smap_set(&ms->out->subpaths, path, v.path);
 	if (streq(path, v.path) && !(m->volume && m->volume->no_copy)) {
