@@ -88,7 +88,7 @@ static const struct route routes[] = {
 	{ "POST", "/containers/create", api_container_create, 0 },
 	{ "POST", "/containers/prune", api_container_prune, 0 },
 	{ "GET", "/containers/{}/json", api_container_inspect, 0 },
-	{ "GET", "/containers/{}/logs", api_container_logs, 0 },
+	{ "GET", "/containers/{}/logs", api_container_logs, R_STARTED },
 	{ "GET", "/containers/{}/top", api_container_top, R_STARTED },
 	{ "GET", "/containers/{}/stats", api_container_stats, R_STARTED },
 	{ "POST", "/containers/{}/kill", api_container_kill, R_STARTED },
