@@ -34,7 +34,7 @@ struct daemon {
 	struct network network;
 	struct machine *mc;
 	struct raft *core; /* of its manager role */
-	uint64_t member, applied;
+	uint64_t applied;
 	int (*apply)(void *arg, uint64_t index, const void *p, size_t n, struct mesh_err *err);
 };
 
@@ -568,7 +568,6 @@ int __wrap_raft_node_open(uv_loop_t *loop, const struct raft_node_config *c, boo
 struct raft *__wrap_raft_new(const struct raft_config *c, const struct raft_saved *saved)
 {
 	struct daemon *d = daemon_of(sim.running);
-	d->member = c->id;
 	d->applied = saved->snap_index;
 	d->core = __real_raft_new(c, saved);
 	return d->core;
