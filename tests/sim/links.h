@@ -114,6 +114,13 @@ static struct mesh_err reason(int code, const char *text)
 	return err;
 }
 
+static void reset(void *arg, uint64_t n)
+{
+	struct mesh_err err = reason(-ECONNRESET, "connection lost: Connection reset by peer");
+	(void)n;
+	end_soon(arg, latency(), &err);
+}
+
 static void patience_ends(void *arg, uint64_t since)
 {
 	struct net_conn *c = arg;
@@ -353,7 +360,6 @@ static void let_through(void *arg, uint64_t n)
 /* After a cut was made or healed, and after a machine came back. */
 static void links_changed(void)
 {
-	struct mesh_err reset = reason(-ECONNRESET, "connection lost: Connection reset by peer");
 	for (size_t i = 0; i < links.all.len; i++) {
 		struct net_conn *c = links.all.data[i];
 		if (c->state >= LINK_CLOSING || !c->other || !path_open(c->p->host, c->other->p->host))
@@ -361,8 +367,8 @@ static void links_changed(void)
 		c->unheard = 0;
 		if (c->held.len)
 			later(c->p, latency(), let_through, c, 0);
-		else if (c->other->p->dead || c->other->state == LINK_ENDED)
-			end_soon(c, latency(), &reset);
+		if (c->other->p->dead || c->other->state == LINK_ENDED)
+			later(c->p, c->held.len ? links.slow + MS : 0, reset, c, 0); /* after what was held */
 	}
 }
 
