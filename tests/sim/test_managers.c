@@ -502,6 +502,7 @@ static int64_t missed(void)
 	for (struct order *first = ask(at, READ); first && !first->over;)
 		run_until(sim.now + MS / 2);
 	int64_t end = sim.now + SEC, restart = sim.now + (int64_t)below(200 * MS), began = sim.now, longest = 0;
+	const struct daemon *stops = old->d;
 	struct order *o = ask(at, TOUCH);
 	while (o) {
 		run_until(sim.now + MS / 2);
@@ -516,7 +517,7 @@ static int64_t missed(void)
 			continue;
 		longest = sim.now - began > longest ? sim.now - began : longest;
 		began = sim.now;
-		o = sim.now < end ? ask(at, TOUCH) : NULL;
+		o = sim.now < end || old->d == stops ? ask(at, TOUCH) : NULL;
 	}
 	return longest;
 }
