@@ -249,5 +249,5 @@ def test_order_of_addresses(lab, driver, option, again):
     """again: a container gets the address of one that was just removed."""
     lab.docker(1, "network", "create", "-d", driver, "--attachable", "--ipam-opt", option, "ordered")
     assert lab.get(1, "/networks/ordered")["IPAM"]["Options"][SERIAL] == ("false" if again else "true")
-    first, second = (lab.docker(1, "run", "--rm", "--network", "ordered", IMAGE, "hostname", "-i").stdout for _ in range(2))
+    first, second = (lab.docker(1, "run", "--rm", "--network", "ordered", "-h", "me", IMAGE, "hostname", "-i").stdout for _ in range(2))
     assert (first == second) == again
