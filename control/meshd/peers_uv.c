@@ -213,7 +213,7 @@ static struct peer *of_node(const struct peers *ps, const char *node)
 static struct peer *of_member(const struct peers *ps, uint64_t member)
 {
 	for (size_t i = 0; i < ps->v.len; i++)
-		if (ps->v.data[i]->member == member && ps->v.data[i]->answers)
+		if (ps->v.data[i]->member == member && ps->v.data[i]->answers && !ps->v.data[i]->unwanted)
 			return ps->v.data[i];
 	return NULL;
 }
