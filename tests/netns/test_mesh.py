@@ -42,6 +42,7 @@ def drops(lab, k, reason):
 
 def label(lab, service, *pairs):
     lab.meshctl(1, "service", "update", "-d", *[x for p in pairs for x in ("--label-add", p)], service)
+    lab.wait_in_force()
 
 
 def containers(tasks):
@@ -305,7 +306,9 @@ def test_sources_and_addresses(lab):
 # ---- splits ----
 
 def split(lab, *args, **kw):
-    return lab.meshctl(1, "service", "split", *args, **kw)
+    p = lab.meshctl(1, "service", "split", *args, **kw)
+    lab.wait_in_force()
+    return p
 
 
 def test_split(lab):

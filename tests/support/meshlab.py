@@ -115,6 +115,7 @@ class Lab:
         self.config = os.path.join("/tmp", f"mesh-test-{name}")
         os.makedirs(self.config, exist_ok=True)
         self.processes = []
+        self.away = set()  # (node, "daemon" or "link") for what is stopped or cut
         self.env = dict(os.environ, DOCKER_CONFIG=self.config, HOME=self.config, **{"MESHD": MESHD, **(env or {})})
         for k in ("DOCKER_HOST", "MESH_HOST", "DOCKER_CONTEXT"):
             self.env.pop(k, None)
@@ -136,6 +137,8 @@ class Lab:
         return [json.loads(line) for line in out.splitlines()]
 
     def verb(self, verb, *nodes):
+        what = {(k, "link" if verb in ("cut", "heal") else "daemon") for k in nodes}
+        self.away = self.away - what if verb in ("start", "heal") else self.away | what
         return self.meshctl(0, "lab", verb, "--name", self.name, *[f"n{k}" for k in nodes], timeout=90)
 
     def down(self):
@@ -295,7 +298,26 @@ class Lab:
             up = [t for t in now if t["Status"]["State"] == "running" and t["DesiredState"] == "running"]
             rest = [t for t in now if t["Status"]["State"] in ("running", "starting", "preparing", "ready") and t not in up]
             return up if len(up) == n and not rest else (n == 0 and not up and not rest and ["none"])
-        return wait_for(settled, timeout, f"{n} running tasks of {service}")
+        up = wait_for(settled, timeout, f"{n} running tasks of {service}")
+        if n and not self.away:
+            self.wait_known(up, k)
+        return up
+
+    def wait_known(self, tasks, k=1):
+        """A task runs before it listens, and listens before all nodes know that. Waits for both, unless the task may not listen soon."""
+        service = tasks[0]["ServiceID"]
+        spec = tasks[0]["Spec"]["ContainerSpec"]
+        ports = {p["TargetPort"] for p in self.get(k, f"/services/{service}")["Endpoint"].get("Ports", [])}
+        soon = ports == {8000} and not spec.get("Args") and not spec.get("Command") and not any(
+            e.startswith(("LISTEN_DELAY_MS=", "PORT=")) for e in spec.get("Env") or [])
+        ids = {t["ID"] for t in tasks}
+        wait_for(lambda: all(t["Known"] for t in self.get(k, f"/_mesh/services/{service}")["Tasks"]
+                             if t["ID"] in ids and t["State"] == t["DesiredState"] == "running" and (soon or t["Traffic"] == "serving")),
+                 20, "all nodes to know the tasks", every=0.02)
+
+    def wait_in_force(self):
+        """Waits until the kernels of all nodes have what the leader, n1, has sent them."""
+        wait_for(lambda: not re.search(rb"^mesh_node_version_behind\S+ [1-9]", self.get(1, "/metrics"), re.M), 20, "the change to be in force")
 
     def create(self, *args, n=1, k=1, cli=None, timeout=40):
         """service create -d --name …: waits for n running tasks. The name must follow --name."""
