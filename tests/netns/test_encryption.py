@@ -84,6 +84,7 @@ def test_encrypted_network(lab, fresh_lab, protocol):
         pytest.skip(f"probed for WireGuard: {encryption(lab, 1)}")
     only6 = ["--ipv6", "--ipv4=false"] if protocol == "ipv6" else []
     lab = fresh_lab(ipv6=True) if only6 else lab
+    assert all(encryption(lab, k).startswith("WireGuard") for k in lab.nodes)  # or the first node with a key gets all tasks
     lab.meshctl(1, "network", "create", "-d", "overlay", "--opt", "encrypted", *only6, "safe")
     lab.docker(1, "network", "create", "-d", "overlay", "open")
     web = lab.create("--name", "web", "--network", "safe", "--replicas", "3", "-p", "8080:8000", IMAGE, n=3, timeout=120)
