@@ -30,8 +30,14 @@ def test_the_number_of_tasks_follows_the_load(lab):
     assert re.search(why, lab.meshctl(1, "service", "ps", "shop_web").stderr)
     errors = lab.docker(1, "service", "ps", "--no-trunc", "--format", "{{.Error}}", "-f", "desired-state=running", "shop_web").stdout.split("\n")
     assert [bool(re.search(" to 5 tasks: [0-9]+ open connections, 10 a task wanted", e)) for e in errors[:5]].count(True) == 1, errors
-    row = json.loads(lab.meshctl(1, "top", "--no-stream", "--interval", "100ms", "--format", "json").stdout.splitlines()[-1])
-    assert row["Kind"] == "autoscale" and row["Tasks"] == "5/5 (1-5)" and int(row["Open"]) > 20, row
+
+    def top():
+        """It shows a single look of each node, and a busy machine may have held the client up just then."""
+        row = json.loads(lab.meshctl(1, "top", "--no-stream", "--interval", f"{100 * SLOW:.0f}ms", "--format", "json").stdout.splitlines()[-1])
+        assert row["Kind"] == "autoscale" and row["Tasks"] == "5/5 (1-5)" and int(row["Open"]) > 20, row
+        return True
+
+    wait_for(top, 10, "top to show the load")
     metrics = lab.get(1, "/metrics").decode()
     assert 'mesh_service_tasks_wanted{service="shop_web"} 5' in metrics and 'mesh_autoscale_open_connections{service="shop_web"}' in metrics
     # A change of something else sends the number back that it was told, and sets nothing by it.
