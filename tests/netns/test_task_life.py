@@ -67,7 +67,7 @@ def test_an_update_waits_for_each_port_that_others_answer_on(lab):
     for a in lab.addresses:
         wait_for(lambda: len({lab.fields(f"http://{a}:8081/")["host"] for _ in range(12)}) == 3, 20, f"all tasks to answer through {a}")
     lab.wait_published(8080)
-    wait_for(lambda: all(t["Known"] for t in lab.get(1, "/_mesh/services/web")["Tasks"]), 20, "all tasks to serve")
+    wait_for(lambda: all(t["Known"] and "Silent" not in t for t in lab.get(1, "/_mesh/services/web")["Tasks"]), 20, "all tasks to serve")
     load = lab.loadgen(["new:80"], [f"{a}:{port}" for a in lab.addresses for port in (8080, 8081)])
     lab.meshctl(1, "service", "update", "-q", "-d", "--force", "web")
     wait_for(lambda: lab.get(1, "/services/web").get("UpdateStatus", {}).get("State") == "completed", 60, "the update")
