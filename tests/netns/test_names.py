@@ -69,7 +69,7 @@ def test_a_task_knows_itself_and_its_machine(lab):
     assert lab.exec(asker, "ping", "-c", "1", "-W", "2", mine[0]).returncode == 0
     assert lookup(lab, asker, "first.example.test")[0] == mine
     run = lambda *a: lab.docker(1, "run", "--rm", *a).stdout.split()
-    own, shown = run(IMAGE, "sh", "-c", "hostname -i; ip -4 -o addr show eth0 | tr / ' ' | awk '{print $4}'")
+    own, shown = run("--hostname", "me", IMAGE, "sh", "-c", "hostname -i; ip -4 -o addr show eth0 | tr / ' ' | awk '{print $4}'")
     assert own == shown
     said = run("--network", "net", "--hostname", "hand", "--add-host", "machine:host-gateway", IMAGE, "sh", "-c",
                "nslookup -type=a hand 127.0.0.11 | grep 'Address: 10'; grep machine /etc/hosts")
