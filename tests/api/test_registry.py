@@ -75,7 +75,8 @@ def test_credentials_reach_the_nodes_and_tags_move(lab, cli, registry):
     lab.wait_running("st_web", 3)
     first = image_of(lab)
     assert first.startswith(NAME + "@sha256:")
-    assert "pw" not in json.dumps(lab.get(1, "/services/st_web"))
+    shown = json.dumps(lab.get(1, "/services/st_web"))
+    assert not [x for x in ('"pw"', "user:pw", "eyJ") if x in shown]  # JSON in base64 begins with the last
     # The image under its loaded name belongs to no registry, so none is asked.
     assert lab.get(1, f"/distribution/{IMAGE}/json")["Descriptor"]["digest"] == lab.get(1, f"/images/{IMAGE}/json")["Id"]
 
