@@ -128,9 +128,10 @@ static int check_subpath(const char *path, const char *volume, struct mesh_err *
 	CLEAN_CLOSE int top = open(volume, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	struct open_how how = { .flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_BENEATH };
 	CLEAN_CLOSE int fd = -1;
+	int tries = 1000;
 	do /* EAGAIN: something was renamed or mounted on this machine meanwhile */
 		fd = (int)syscall(SYS_openat2, top, *below ? below : ".", &how, sizeof(how));
-	while (fd < 0 && errno == EAGAIN);
+	while (fd < 0 && errno == EAGAIN && --tries);
 	if (fd >= 0)
 		return 0;
 	return mesh_fail(err, MESH_E_INVALID, "volume subpath '%s': %s", below,
