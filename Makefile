@@ -84,7 +84,7 @@ $(B)/meshctl: $(call obj,$(CLI_SRC)) $(B)/libbase.a
 	$(Q)$(CC) $(LDFLAGS) -o $@ $(call obj,$(CLI_SRC)) $(B)/libbase.a $(call libs_of,$(PKGS_CLI)) -lm
 
 # Static: twenty of them must weigh nothing, and they outlive the libraries of their time.
-$(B)/mesh-shim: $(SHIM_SRC)
+$(B)/mesh-shim: $(SHIM_SRC) $(wildcard control/agent/shim/*.h)
 	@echo "  LINK  $@"; mkdir -p $(@D)
 	$(Q)$(CC) -std=gnu11 -D_GNU_SOURCE -O2 -g $(WARN) -I. -static -pthread -Wl,--gc-sections -ffunction-sections -o $@ $(SHIM_SRC) -lnettle -lz -lzstd
 

@@ -19,6 +19,7 @@
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "control/agent/shim/subpath.h"
 #include "control/agent/volume_disk.h"
 
 extern char **environ;
@@ -54,7 +55,10 @@ void orphan_clean(const struct agent *a, const char *cg, const char *id)
 /* An empty volume gets the files that the image has at its mount point, as with docker. */
 static int copy_up(const struct prep *p, const struct oci_copy *c, struct mesh_err *err)
 {
-	if (!volume_empty(c->path))
+	CLEAN_CLOSE int part = subpath_open(c->path, c->subpath);
+	CLEAN_FREE char *to = xasprintf("/proc/%d/fd/%d/.", getpid(), part);
+	/* The start of the container says what is wrong with a subpath. */
+	if (part < 0 || access(to, F_OK) || !volume_empty(to))
 		return 0;
 	CLEAN_CLOSE int root = open(p->rootfs, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	struct open_how how = { .flags = O_PATH | O_DIRECTORY | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT };
@@ -63,9 +67,9 @@ static int copy_up(const struct prep *p, const struct oci_copy *c, struct mesh_e
 	if (fd < 0 || fstat(fd, &st))
 		return 0; /* the image has nothing there */
 	CLEAN_FREE char *from = xasprintf("/proc/%d/fd/%d/.", getpid(), fd);
-	if (chown(c->path, st.st_uid, st.st_gid) || chmod(c->path, st.st_mode & 07777))
+	if (chown(to, st.st_uid, st.st_gid) || chmod(to, st.st_mode & 07777))
 		return mesh_fail(err, -errno, "%s (volume-nocopy leaves it as it is)", c->path);
-	int rc = run_quiet((const char *[]){ "cp", "-a", "--", from, c->path, NULL });
+	int rc = run_quiet((const char *[]){ "cp", "-a", "--", from, to, NULL });
 	return rc ? mesh_fail(err, MESH_E_RUNTIME,
 	                      "volume %s: copy from the image failed (cp: %d; volume-nocopy goes without)", c->path, rc)
 	          : 0;
@@ -120,22 +124,16 @@ static int make_task_dirs(const struct prep *p, struct mesh_err *err)
 	return 0;
 }
 
-/* Containers write the links in a volume, and the runtime would follow them on the host. */
-static int check_subpath(const char *path, const char *volume, struct mesh_err *err)
+/* The shim mounts them when the container starts: until then other containers may still make them. */
+static int write_subpaths(const struct prep *p, struct mesh_err *err)
 {
-	const char *below = path + strlen(volume);
-	below += strspn(below, "/");
-	CLEAN_CLOSE int top = open(volume, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	struct open_how how = { .flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_BENEATH };
-	CLEAN_CLOSE int fd = -1;
-	int tries = 1000;
-	do /* EAGAIN: something was renamed or mounted on this machine meanwhile */
-		fd = (int)syscall(SYS_openat2, top, *below ? below : ".", &how, sizeof(how));
-	while (fd < 0 && errno == EAGAIN && --tries);
-	if (fd >= 0)
-		return 0;
-	return mesh_fail(err, MESH_E_INVALID, "volume subpath '%s': %s", below,
-	                 errno == EXDEV ? "a link leads out of the volume" : strerror(errno));
+	struct buf b = { 0 };
+	CLEAN_FREE char *path = xasprintf("%s/" SUBPATH_LIST, p->dir);
+	for (size_t i = 0; i < p->out.subpaths.n; i++)
+		buf_put(&b, p->out.subpaths.v[i], strlen(p->out.subpaths.v[i]) + 1);
+	int rc = b.len ? fs_write(path, b.data, b.len, 0600, FS_CACHED, err) : 0;
+	buf_fini(&b);
+	return rc;
 }
 
 void prep_run(struct prep *p)
@@ -144,8 +142,8 @@ void prep_run(struct prep *p)
 		p->rc = volume_make(p->volumes_dir, &p->volumes.make.v[i], &p->err);
 	if (!p->rc)
 		p->rc = make_task_dirs(p, &p->err);
-	for (size_t i = 0; i < p->out.subpaths.n && !p->rc; i++)
-		p->rc = check_subpath(p->out.subpaths.v[i].key, p->out.subpaths.v[i].value, &p->err);
+	if (!p->rc)
+		p->rc = write_subpaths(p, &p->err);
 	if (!p->rc) {
 		oci_read_only_files(&p->out.json);
 		p->rc = write_files(p, &p->err);

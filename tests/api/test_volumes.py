@@ -195,3 +195,25 @@ def test_a_subpath_stays_in_its_volume(node, tmp_path):
     assert "volume subpath 'none': No such file" in node("run", "--rm", mount + "none", IMAGE, "true", rc=None).stderr
     for link in ("out", "up"):
         assert "a link leads out of the volume" in node("run", "--rm", mount + link, IMAGE, "true", rc=125).stderr
+    assert "relative path within the volume" in node("run", "--rm", mount + "dir/../..", IMAGE, "true", rc=125).stderr
+
+
+def test_a_subpath_is_resolved_when_it_is_used(node, tmp_path):
+    (tmp_path / "of-the-host").touch()
+    change = lambda script: node("run", "--rm", "-v", "parts:/v", IMAGE, "sh", "-c", f"cd /v; {script}")
+    # Compose makes all containers first. One of them may then make the directory for another.
+    node("create", "--name", "late", "--mount=src=parts,dst=/v,volume-subpath=a..b", IMAGE, "ls", "/v")
+    change("mkdir a..b; touch a..b/file")
+    assert node("start", "-a", "late").stdout == "file\n"
+    assert "file" in node("cp", "late:/v/file", "-").stdout
+    change(f"rm -r a..b; ln -s {tmp_path} a..b")
+    assert "a link leads out of the volume" in node("cp", "late:/v/of-the-host", "-", rc=1).stderr
+    assert "a link leads out of the volume" in node("start", "-a", "late", rc=1).stderr
+    change("rm a..b; mkdir a..b; touch a..b/other")
+    assert node("start", "-a", "late").stdout == "other\n"
+    node("rm", "late")
+
+
+def test_an_empty_subpath_gets_the_files_of_the_image(node):
+    node("run", "--rm", "-v", "parts:/v", IMAGE, "mkdir", "/v/empty")
+    assert "root:" in node("run", "--rm", "--mount=src=parts,dst=/etc,volume-subpath=empty", IMAGE, "cat", "/etc/passwd").stdout

@@ -18,6 +18,7 @@
 
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/path.h"
 
 static char dir[64];
 
@@ -166,9 +167,32 @@ static void files_on_overlayfs_are_seen(void **state)
 	assert_int_equal(status, 0);
 }
 
+static void paths_are_cleaned(void **state)
+{
+	(void)state;
+	static const char *const cases[][2] = {
+		{ "", "." },
+		{ "/", "/" },
+		{ "//a//b/", "/a/b" },
+		{ "/a/./b/../c", "/a/c" },
+		{ "/../a", "/a" },
+		{ "a/..", "." },
+		{ "a/../../b", "../b" },
+		{ "../../a/..", "../.." },
+		{ "a..b/...", "a..b/..." },
+		{ "/a/..", "/" },
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		CLEAN_FREE char *clean = path_clean(cases[i][0]);
+		assert_string_equal(clean, cases[i][1]);
+	}
+	assert_true(path_same("data/", "/data") && !path_same("/data", "/data2"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(paths_are_cleaned),
 		cmocka_unit_test_setup_teardown(a_file_is_replaced_whole, make_dir, drop_dir),
 		cmocka_unit_test_setup_teardown(a_file_that_changes_often_is_whole, make_dir, drop_dir),
 		cmocka_unit_test_setup_teardown(a_lock_waits_for_what_a_dead_process_forked, make_dir, drop_dir),

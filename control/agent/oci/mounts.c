@@ -9,7 +9,9 @@
 
 #include "base/map.h"
 #include "base/mem.h"
+#include "base/path.h"
 #include "control/agent/oci/parts.h"
+#include "control/agent/shim/subpath.h"
 
 struct mounts {
 	json_t *list;
@@ -127,24 +129,28 @@ static int mount_volume(struct mounts *ms, const struct md_mount *m, const char 
                         struct mesh_err *err)
 {
 	struct oci_volume v = { 0 };
+	const char *given = m->volume && m->volume->subpath ? m->volume->subpath : "";
+	CLEAN_FREE char *subpath = path_clean(given + strspn(given, "/"));
+	bool whole = streq(subpath, ".");
+	if (streq(subpath, "..") || !strncmp(subpath, "../", 3))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "invalid mount config for type \"volume\": subpath must be a relative path within the "
+		                 "volume: '%.200s'",
+		                 given);
 	int rc = find_volume(ms, m, source, target, &v, err);
 	if (rc)
 		return rc;
-	CLEAN_FREE char *path = m->volume && m->volume->subpath && *m->volume->subpath
-	                                ? xasprintf("%s/%s", v.path, m->volume->subpath)
-	                                : xstrdup(v.path);
-	if (m->volume && m->volume->subpath && strstr(m->volume->subpath, ".."))
-		return mesh_fail(err, MESH_E_INVALID, "volume subpath '%s' must not contain '..'", m->volume->subpath);
+	CLEAN_FREE char *path =
+		whole ? xstrdup(v.path) : xasprintf("%s/" SUBPATH_MOUNT, ms->in->dir, ms->out->subpaths.n / 2);
 	add_mount(ms->list, "bind", path, target, m->read_only ? "rbind,rprivate,ro" : "rbind,rprivate,rw");
 	if (v.must_exist)
 		strs_add(&ms->out->sources, v.path);
-	if (!streq(path, v.path))
-		smap_set(&ms->out->subpaths, path, v.path);
-	if (streq(path, v.path) && !(m->volume && m->volume->no_copy)) {
-		struct oci_copy *copy = LIST_ADD(&ms->out->copies);
-		copy->path = xstrdup(v.path);
-		copy->target = xstrdup(target);
+	if (!whole) {
+		strs_add(&ms->out->subpaths, v.path);
+		strs_add(&ms->out->subpaths, subpath);
 	}
+	if (!(m->volume && m->volume->no_copy))
+		*LIST_ADD(&ms->out->copies) = (struct oci_copy){ xstrdup(v.path), TAKE(subpath), xstrdup(target) };
 	return 0;
 }
 

@@ -348,9 +348,10 @@ void oci_out_fini(struct oci_out *o)
 	free(o->resolv);
 	strs_clear(&o->mkdirs);
 	strs_clear(&o->sources);
-	smap_clear(&o->subpaths);
+	strs_clear(&o->subpaths);
 	for (size_t i = 0; i < o->copies.n; i++) {
 		free(o->copies.v[i].path);
+		free(o->copies.v[i].subpath);
 		free(o->copies.v[i].target);
 	}
 	free(o->copies.v);

@@ -62,17 +62,17 @@ struct oci_in {
 	int (*volume)(void *arg, const struct md_mount *m, struct oci_volume *out, struct mesh_err *err);
 	void *arg;
 };
-struct oci_copy { /* path, if empty, gets the files that the image has at target */
-	char *path, *target;
+struct oci_copy { /* subpath of the volume at path, if empty, gets the files that the image has at target */
+	char *path, *subpath, *target;
 };
 struct oci_out {
 	char *json;
 	char *hostname;
-	char *hosts, *resolv;    /* texts of the files in TASK */
-	struct str_list mkdirs;  /* bind sources to create */
-	struct str_list sources; /* bind sources that must exist */
-	struct str_map subpaths; /* source of a mount -> the volume's directory, which it must not leave by a link */
-	bool learn_seccomp;      /* it has the default profile for caps: see oci_seccomp_learn */
+	char *hosts, *resolv;     /* texts of the files in TASK */
+	struct str_list mkdirs;   /* bind sources to create */
+	struct str_list sources;  /* bind sources that must exist */
+	struct str_list subpaths; /* a volume's directory and a subpath, in turn (shim/subpath.h) */
+	bool learn_seccomp;       /* it has the default profile for caps: see oci_seccomp_learn */
 	uint64_t caps;
 	SCH_LIST(struct oci_copy) copies;
 };

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/shim/files.h"
 #include "control/agent/shim/overlay.h"
+#include "control/agent/shim/subpath.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -65,6 +66,8 @@ static int make(const struct files_request *r, char *why)
 		return fail(why, "a mount namespace");
 	if (chdir(r->dir) || overlay_mount(r->lower, "rootfs", ",upperdir=upper,workdir=work"))
 		return fail(why, "mount the root filesystem");
+	if (r->binds && subpaths_mount(why, TAR_WHY))
+		return EINVAL;
 	/* Sources are the host's, targets the container's: links in there lead nowhere else. */
 	for (int i = 0; i < r->binds; i++)
 		source[i] = open_tree(AT_FDCWD, r->bind[i].source, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE);

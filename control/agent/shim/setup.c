@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/shim/overlay.h"
 #include "control/agent/shim/shim.h"
+#include "control/agent/shim/subpath.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -195,6 +196,8 @@ int setup_all(const struct conf *c, char why[SHIM_LINE_MAX])
 		rc = mount_root(c, why);
 	if (!rc)
 		rc = put_files(c, why);
+	if (!rc)
+		rc = subpaths_mount(why, SHIM_LINE_MAX);
 	if (!rc)
 		rc = share_shm(c, why);
 	if (!rc && c->netns)

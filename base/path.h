@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: paths as text. Pure: links are not followed. */
+#ifndef MESH_BASE_PATH_H
+#define MESH_BASE_PATH_H
+
+#include <stdbool.h>
+
+/* The shortest way to write a path: "/a//b/../c/" is "/a/c", and NULL or "" is ".". The caller frees. */
+char *path_clean(const char *path);
+/* The same for a path in a container, where a relative one begins at "/". */
+char *path_in_root(const char *path);
+/* Are these one path of a container? */
+bool path_same(const char *a, const char *b);
+
+#endif
