@@ -34,6 +34,17 @@ static inline bool ip_addr_is_v4(const struct ip_addr *ip)
 	return memcmp(ip->b, prefix, 12) == 0;
 }
 
+static inline bool ip_addr_is_loopback(const struct ip_addr *ip)
+{
+	static const struct ip_addr one = { .b = { [15] = 1 } };
+	return ip_addr_is_v4(ip) ? ip->b[12] == 127 : memcmp(ip, &one, sizeof(one)) == 0;
+}
+/* False also for a text that is no address. */
+static inline bool ip_text_is_loopback(const char *text)
+{
+	struct ip_addr ip;
+	return !ip_addr_parse(text, &ip, NULL) && ip_addr_is_loopback(&ip);
+}
 /*
  * Networks with IPv6 have a prefix of at most IP_ADDR_NET6_BITS bits. The IPv6 address of a task or service there is the
  * prefix and then its IPv4 address; the gateway's is PREFIX::1. The prefix is held as an address, all zero: no IPv6.

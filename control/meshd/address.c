@@ -12,12 +12,6 @@
 #include "base/mem.h"
 #include "control/meshd/meshd.h"
 
-static bool is_loopback(const struct ip_addr *ip)
-{
-	static const struct ip_addr one = { .b = { [15] = 1 } };
-	return ip_addr_is_v4(ip) ? ip->b[12] == 127 : memcmp(ip, &one, sizeof(one)) == 0;
-}
-
 /* fe80::/10: means nothing without a link, and another link of the same machine may have it too. */
 static bool is_link_local(const struct ip_addr *ip)
 {
@@ -110,7 +104,7 @@ static bool address_in_hosts(const char *name, char addr[64])
 		bool same = false;
 		line[strcspn(line, "#\n")] = '\0';
 		const char *first = strtok_r(line, " \t", &rest);
-		if (!first || ip_addr_parse(first, &ip, NULL) || is_loopback(&ip) || is_link_local(&ip))
+		if (!first || ip_addr_parse(first, &ip, NULL) || ip_addr_is_loopback(&ip) || is_link_local(&ip))
 			continue;
 		for (const char *word; !same && (word = strtok_r(NULL, " \t", &rest));)
 			same = strcasecmp(word, name) == 0;
@@ -144,7 +138,7 @@ bool address_is_local(const char *addr)
 bool address_is_usable(const char *addr)
 {
 	struct ip_addr ip;
-	return !ip_addr_parse(addr, &ip, NULL) && !address_is_any(addr) && !is_loopback(&ip) &&
+	return !ip_addr_parse(addr, &ip, NULL) && !address_is_any(addr) && !ip_addr_is_loopback(&ip) &&
 	       strncmp(addr, "169.254.", 8) != 0;
 }
 

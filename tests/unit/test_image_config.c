@@ -50,6 +50,18 @@ static void references_read_as_docker_reads_them(void **state)
 	assert_string_equal(familiar, "nginx:1");
 }
 
+static void only_the_loopback_needs_no_tls(void **state)
+{
+	(void)state;
+	assert_true(image_ref_on_loopback("localhost/a:1"));
+	assert_true(image_ref_on_loopback("localhost:5000/a:1"));
+	assert_true(image_ref_on_loopback("127.0.0.9:5000/a:1"));
+	assert_false(image_ref_on_loopback("localhost.example.org/a:1"));
+	assert_false(image_ref_on_loopback("127.example.org:5000/a:1"));
+	assert_false(image_ref_on_loopback("127.0.0.1.example.org/a:1"));
+	assert_false(image_ref_on_loopback("example.org/localhost:1"));
+}
+
 static void a_config_is_read_whole(void **state)
 {
 	(void)state;
@@ -238,6 +250,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(references_read_as_docker_reads_them),
+		cmocka_unit_test(only_the_loopback_needs_no_tls),
 		cmocka_unit_test(a_config_is_read_whole),
 		cmocka_unit_test(platforms_are_taken_apart),
 		cmocka_unit_test(lines_of_a_dockerfile_change_a_config),

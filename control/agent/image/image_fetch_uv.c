@@ -74,11 +74,6 @@ int job_make_tmp(struct job *j)
 	return rc;
 }
 
-static bool loopback_host(const char *host, size_t n)
-{
-	return (n >= 9 && strncmp(host, "localhost", 9) == 0) || (n >= 4 && strncmp(host, "127.", 4) == 0);
-}
-
 static bool list_has_host(const char *list, const char *host, size_t n)
 {
 	for (const char *p = list; p && *p;) {
@@ -95,7 +90,8 @@ static bool is_insecure(const char *normalized)
 {
 	size_t n = strcspn(normalized, "/");
 	struct buf b = { 0 };
-	bool yes = loopback_host(normalized, n) || list_has_host(getenv("MESH_INSECURE_REGISTRIES"), normalized, n);
+	bool yes =
+		image_ref_on_loopback(normalized) || list_has_host(getenv("MESH_INSECURE_REGISTRIES"), normalized, n);
 	if (!yes && fs_read(INSECURE_FILE, CHILD_OUT_MAX, &b, NULL) == 0)
 		yes = list_has_host(buf_str(&b), normalized, n);
 	buf_fini(&b);

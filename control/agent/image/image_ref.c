@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "base/ip_addr.h"
 #include "base/mem.h"
 #include "control/agent/image/images.h"
 
@@ -148,4 +149,10 @@ int image_platform_parse(const char *text, char parts[3][32], struct mesh_err *e
 		strcpy(parts[0], "linux");
 	}
 	return 0;
+}
+
+bool image_ref_on_loopback(const char *normalized)
+{
+	CLEAN_FREE char *host = xstrndup(normalized, strcspn(normalized, ":/"));
+	return streq(host, "localhost") || ip_text_is_loopback(host);
 }

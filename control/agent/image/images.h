@@ -235,6 +235,8 @@ int image_ref_normalize(const char *ref, char out[512], struct mesh_err *err) ME
  * means "linux/arm64".
  */
 int image_platform_parse(const char *text, char parts[3][32], struct mesh_err *err) MESH_MUST_CHECK;
+/* Is its registry "localhost" or an address of the loopback? Such a one needs no TLS. */
+bool image_ref_on_loopback(const char *normalized);
 /* "docker.io/library/nginx:latest" -> "nginx:latest". */
 void image_ref_familiar(const char *normalized, char out[512]);
 
