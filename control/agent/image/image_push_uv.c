@@ -60,6 +60,26 @@ static void add_image(struct images *im, const struct leaving *l, const struct s
 	                      json_pack("{s:s,s:O,s:o}", "Config", name, "RepoTags", l->tags, "Layers", layers));
 }
 
+/* With it the archive is an OCI layout too, as the engine's is since version 25. */
+static void add_oci_manifest(const struct leaving *l, struct str_list *args)
+{
+	struct buf blobs = { 0 }, refs = { 0 };
+	char full[512];
+	const json_t *tag;
+	size_t k;
+	buf_printf(&blobs, "blobs/sha256/%s", l->image->id + 7);
+	for (k = 0; k < l->image->config.layers.n; k++)
+		buf_printf(&blobs, " blobs/sha256/%s", l->image->config.layers.v[k] + 7);
+	json_array_foreach(l->tags, k, tag)
+		if (!image_ref_normalize(json_string_value(tag), full, NULL))
+			buf_printf(&refs, "%s%s", refs.len ? " " : "", full);
+	strs_add(args, "manifest");
+	strs_add(args, buf_str(&blobs));
+	strs_add(args, buf_str(&refs));
+	buf_fini(&blobs);
+	buf_fini(&refs);
+}
+
 /* Takes manifest. */
 static void add_manifest(json_t *manifest, struct str_list *args)
 {
@@ -114,8 +134,10 @@ int images_save_args(struct images *im, const struct str_list *refs, const char 
 	strs_add(args, "save");
 	strs_add(args, to);
 	for (size_t i = 0; i < all.len; i++) {
-		if (!rc)
+		if (!rc) {
 			add_image(im, &all.data[i], NULL, manifest, args);
+			add_oci_manifest(&all.data[i], args);
+		}
 		json_decref(all.data[i].tags);
 	}
 	vec_fini(&all);

@@ -13,6 +13,7 @@
 
 #include "control/agent/shim/feed.h"
 #include "control/agent/shim/files.h"
+#include "control/agent/shim/oci_index.h"
 #include "control/agent/shim/pack.h"
 #include "control/agent/shim/put.h"
 #include "control/agent/shim/recipe.h"
@@ -116,6 +117,35 @@ static void member(const char *name, int64_t size)
 	snprintf(e.name, sizeof(e.name), "%s", name);
 	e.size = size;
 	tar_put(&e);
+	oci_index_member(name, size);
+}
+
+static void save_text(const char *name, const char *text)
+{
+	size_t n = strlen(text);
+	member(name, (int64_t)n);
+	tar_data(text, n);
+	tar_pad((int64_t)n);
+}
+
+static int save_manifest(char *blobs, char *refs)
+{
+	char name[sizeof(OCI_BLOBS) + 64], *text = oci_index_add(blobs, refs, name);
+	if (!text)
+		return fail("manifest", "a part of the image is missing");
+	save_text(name, text);
+	free(text);
+	return 0;
+}
+
+static void save_index(void)
+{
+	char *text = oci_index_text();
+	if (!text)
+		return;
+	save_text("index.json", text);
+	save_text("oci-layout", OCI_LAYOUT);
+	free(text);
 }
 
 static int save_file(const char *name, const char *path)
@@ -168,10 +198,10 @@ static int save(int argc, char **argv)
 	}
 	for (int i = 1; i < argc && !rc;) {
 		if (!strcmp(argv[i], "text") && i + 2 < argc) {
-			size_t n = strlen(argv[i + 2]);
-			member(argv[i + 1], (int64_t)n);
-			tar_data(argv[i + 2], n);
-			tar_pad((int64_t)n);
+			save_text(argv[i + 1], argv[i + 2]);
+			i += 3;
+		} else if (!strcmp(argv[i], "manifest") && i + 2 < argc) {
+			rc = save_manifest(argv[i + 1], argv[i + 2]);
 			i += 3;
 		} else if (!strcmp(argv[i], "file") && i + 2 < argc) {
 			rc = save_file(argv[i + 1], argv[i + 2]);
@@ -183,8 +213,10 @@ static int save(int argc, char **argv)
 			rc = fail("mesh-layer", "wrong arguments");
 		}
 	}
-	if (!rc)
+	if (!rc) {
+		save_index();
 		tar_end();
+	}
 	if (packed && pack_end())
 		return fail("zstd", "the archive could not be written");
 	return rc;

@@ -13,7 +13,7 @@
  *           save TO PART...
  *               Writes a docker archive to the file TO. If TO is "-", writes it to standard output, after the same head
  *               as mesh-files (files.h); "-zstd": there, compressed after the head. Each PART is a member: "text NAME
- *               TEXT", "file NAME PATH" or "layer NAME DIR RECIPE HASH".
+ *               TEXT", "file NAME PATH", "layer NAME DIR RECIPE HASH" or "manifest BLOBS REFS" (oci_index.h).
  *           changes DIR FILE [TARGET...]
  *               Writes the upper directory DIR of an overlay to FILE, as the archive of a layer. TARGET: see
  *               files_get_changes.
