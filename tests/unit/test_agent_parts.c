@@ -5,6 +5,9 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
+#include <errno.h>
+#include <jansson.h>
+#include <sched.h>
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -168,6 +171,32 @@ static void test_users(void **state)
 	struct oci_user u;
 	assert_int_equal(oci_user_resolve("eve", NULL, NULL, NULL, &u, &err), MESH_E_INVALID);
 	assert_string_equal(err.msg, "unable to find user eve: no matching entries in passwd file");
+}
+
+/* What the default profile answers to clone with these flags: 0 allowed, an errno, or -1 for its default. */
+static int clone_answer(const json_t *profile, uint64_t flags)
+{
+	const json_t *rule;
+	size_t i;
+	json_array_foreach(json_object_get(profile, "syscalls"), i, rule) {
+		const json_t *arg = json_array_get(json_object_get(rule, "args"), 0);
+		uint64_t mask = (uint64_t)json_integer_value(json_object_get(arg, "value"));
+		if (streq(json_string_value(json_array_get(json_object_get(rule, "names"), 0)), "clone") &&
+		    (flags & mask) == (uint64_t)json_integer_value(json_object_get(arg, "valueTwo")))
+			return (int)json_integer_value(json_object_get(rule, "errnoRet"));
+	}
+	return -1;
+}
+
+static void test_clone_makes_no_namespaces(void **state)
+{
+	(void)state;
+	json_t *profile = oci_seccomp_default(0);
+	assert_non_null(profile);
+	assert_int_equal(clone_answer(profile, CLONE_VM | CLONE_FS), 0);
+	assert_int_equal(clone_answer(profile, CLONE_NEWUSER), EPERM);
+	assert_int_equal(clone_answer(profile, CLONE_VM | CLONE_NEWNET | CLONE_NEWNS), EPERM);
+	json_decref(profile);
 }
 
 static void test_signals(void **state)
@@ -402,6 +431,7 @@ int main(void)
 		cmocka_unit_test(test_template),
 		cmocka_unit_test(test_template_of_a_file),
 		cmocka_unit_test(test_users),
+		cmocka_unit_test(test_clone_makes_no_namespaces),
 		cmocka_unit_test(test_signals),
 		cmocka_unit_test(test_health_counting),
 		cmocka_unit_test(test_health_inherits),

@@ -173,11 +173,13 @@ static void refuse_call(json_t *rules, const char *call, int error)
 		rules, json_pack("{s:[s],s:s,s:i}", "names", call, "action", "SCMP_ACT_ERRNO", "errnoRet", error));
 }
 
-static void allow_if(json_t *rules, const char *call, int arg, uint64_t value, uint64_t second, const char *op)
+/* Returns the rule, borrowed. */
+static json_t *allow_if(json_t *rules, const char *call, int arg, uint64_t value, uint64_t second, const char *op)
 {
 	json_array_append_new(rules, json_pack("{s:[s],s:s,s:[{s:i,s:I,s:I,s:s}]}", "names", call, "action",
 	                                       "SCMP_ACT_ALLOW", "args", "index", arg, "value", (json_int_t)value,
 	                                       "valueTwo", (json_int_t)second, "op", op));
+	return json_array_get(rules, json_array_size(rules) - 1);
 }
 
 static void restrict_as_docker(json_t *oci, uint64_t caps)
@@ -192,7 +194,16 @@ static void restrict_as_docker(json_t *oci, uint64_t caps)
 		 */
 		refuse_call(rules, "clone3", ENOSYS);
 		forget_call(rules, "clone");
-		allow_if(rules, "clone", streq(ARCH_SHORT, "s390x") ? 1 : 0, NEW_NAMESPACES, 0, "SCMP_CMP_MASKED_EQ");
+		int flags = streq(ARCH_SHORT, "s390x") ? 1 : 0;
+		allow_if(rules, "clone", flags, NEW_NAMESPACES, 0, "SCMP_CMP_MASKED_EQ");
+		/* Programs that can do without a namespace look for EPERM. */
+		for (uint64_t bit = 1; bit <= NEW_NAMESPACES; bit <<= 1) {
+			if (!(bit & NEW_NAMESPACES))
+				continue;
+			json_t *rule = allow_if(rules, "clone", flags, bit, bit, "SCMP_CMP_MASKED_EQ");
+			json_object_set_new(rule, "action", json_string("SCMP_ACT_ERRNO"));
+			json_object_set_new(rule, "errnoRet", json_integer(EPERM));
+		}
 	}
 	/* All address families except AF_ALG (the kernel's ciphers) and AF_VSOCK (a virtual machine's host). */
 	forget_call(rules, "socket");
