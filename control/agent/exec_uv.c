@@ -539,11 +539,10 @@ static int spawn(struct agent_exec *e, const char *id, bool want_stdin, struct m
 		args[n++] = "console";
 	}
 	args[n] = id;
+	/* Also without input it gets a pipe: the runtime gives the streams to its user, and /dev/null would be the host's. */
 	int rc = e->tty ? 0 : pipes_open(fds, err);
 	uv_stdio_container_t io[N_STREAM] = { 0 };
 	for (int i = 0; i < N_STREAM && !e->tty; i++) {
-		if (i == IN && !want_stdin)
-			continue;
 		io[i].flags = UV_INHERIT_FD;
 		io[i].data.fd = fds[i][i == IN ? 0 : 1];
 	}
