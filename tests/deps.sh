@@ -9,7 +9,7 @@ build="gcc make clang llvm pkg-config bpftool linux-libc-dev
 run="crun skopeo umoci iproute2 nftables util-linux golang-github-containers-common ca-certificates"
 test="libcmocka-dev libldns-dev libclang-rt-14-dev python3 python3-pytest python3-pytest-xdist python3-docker docker-compose
  docker-registry apache2-utils buildah ethtool openssh-server openssh-client cppcheck clang-format shellcheck pyflakes3
- debhelper lintian patchelf git"
+ debhelper lintian patchelf git procps"
 demo="busybox-static jq curl"
 wanted="$build $run $demo"
 [ "${1:-}" = demo ] || wanted="$wanted $test"

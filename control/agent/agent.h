@@ -252,6 +252,8 @@ const struct md_network *agent_find_network(struct agent *a, const char *ref);
 void agent_network_id(const struct md_network *n, char out[65]);
 /* The id in the Engine API of a container's endpoint on a network, 64 digits. */
 void agent_endpoint_id(const struct md_task *t, const struct md_attachment *at, char out[65]);
+/* The option that names the host's address for ports that are published without one. */
+#define AGENT_NETWORK_HOST_IP "com.docker.network.bridge.host_binding_ipv4"
 /*
  * Chooses a subnet and gateway if spec has none. MESH_E_CONFLICT: the name exists; MESH_E_FORBIDDEN: the subnet
  * overlaps another.
@@ -275,6 +277,8 @@ int agent_network_disconnect(struct agent *a, const char *container, const char 
  */
 int agent_tie(struct agent *a, const char *container, const struct md_network_config *c, struct md_task *want,
               agent_done_fn cb, void *arg, struct mesh_err *err) MESH_MUST_CHECK;
+/* Is it a container that does not run and has this network, and does c ask for nothing more? */
+bool agent_tie_needless(struct agent *a, const char *container, const struct md_network_config *c);
 /* The managers have refused the tie. */
 void agent_tie_failed(struct agent *a, const char *id, int code, const struct mesh_err *err);
 /* Disconnects a container from a network of the cluster or of this node. */
@@ -295,10 +299,11 @@ struct agent_attach_ops {
 	void (*on_taken)(void *arg); /* after agent_attach_write returned false: write again */
 	void (*on_end)(void *arg);   /* once, last; possibly during agent_attach_open */
 };
+/* ATTACH_LOG: the client reads the output from the log, so unfinished lines are written there at once. */
+enum { ATTACH_IN = 1, ATTACH_OUT = 2, ATTACH_ERR = 4, ATTACH_LOG = 8 };
 /* If the container has not started yet, the client is connected when it does. */
-int agent_attach_open(struct agent *a, const char *container, bool in, bool out, bool errs,
-                      const struct agent_attach_ops *ops, void *arg, struct agent_attach **res,
-                      struct mesh_err *err) MESH_MUST_CHECK;
+int agent_attach_open(struct agent *a, const char *container, unsigned wants, const struct agent_attach_ops *ops,
+                      void *arg, struct agent_attach **res, struct mesh_err *err) MESH_MUST_CHECK;
 /* Input; n = 0 ends it. False: the bytes are taken, but wait for on_taken before the next. */
 bool agent_attach_write(struct agent_attach *at, const void *p, size_t n);
 void agent_attach_resume(struct agent_attach *at);
@@ -395,13 +400,18 @@ struct agent_exec_ops {
 	void (*on_taken)(void *arg); /* after agent_exec_write returned false: write again. NULL: writes nothing */
 	void (*on_exit)(void *arg, int exit_code, const struct mesh_err *err); /* once, last, after all output */
 	void (*on_drop)(void *arg); /* nullable; instead of on_exit when the agent closes */
+	void (*on_begun)(
+		void *arg); /* after agent_exec_await: the process exists. Not called if it has ended by then */
 };
+/* Refuses a container that does not run or is paused. */
+int agent_exec_check(struct agent *a, const char *container, struct mesh_err *err) MESH_MUST_CHECK;
 int agent_exec_start(struct agent *a, const char *container, const struct agent_exec_spec *spec,
                      const struct agent_exec_ops *ops, void *arg, struct agent_exec **out,
                      struct mesh_err *err) MESH_MUST_CHECK;
 /* stdin; n = 0 closes it. False: the bytes are taken, but wait for on_taken before the next. */
 bool agent_exec_write(struct agent_exec *e, const void *p, size_t n);
 void agent_exec_resume(struct agent_exec *e);
+void agent_exec_await(struct agent_exec *e);
 void agent_exec_resize(struct agent_exec *e, uint16_t rows, uint16_t cols);
 /* Kills the process and all its descendants; on_exit follows. */
 void agent_exec_kill(struct agent_exec *e);

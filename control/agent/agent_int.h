@@ -212,6 +212,12 @@ bool atask_listed(const struct atask *t, bool all);
 struct atask *agent_task_of(struct agent *a, const char *ref, struct mesh_err *err);
 const struct image *atask_image(struct atask *t); /* NULL: the image was removed */
 void agent_emit(struct atask *t, const char *action, const char *key, const char *value);
+/* The task as the API sees it; c borrows. */
+void atask_container(const struct atask *t, struct agent_container *c);
+/* The events of its volumes and networks when a run begins (on) or ends. */
+void agent_emit_uses(struct atask *t, bool on);
+/* The event of each network that it is tied to. */
+void ties_emit(const struct atask *t, const char *action);
 void atask_close_handle(struct atask *t, void *h, bool *on);
 /* Calls those who wait for t's end. */
 void waiters_run(struct waiters *all);
@@ -277,6 +283,8 @@ void oci_ctx_fini(struct oci_ctx *c);
  * Finds what t uses of other containers and of the host. out must be zeroed; call oci_joined_fini also after an error.
  */
 int joined_find(const struct atask *t, struct oci_joined *out, struct mesh_err *err) MESH_MUST_CHECK;
+/* The same for its links alone. */
+int joined_links(const struct atask *t, struct oci_joined *out, struct mesh_err *err);
 
 /* ---- prepare.c: blocking steps, no loop ---- */
 struct prep {
@@ -345,6 +353,10 @@ void attachment_drop(struct md_task *t, const char *network);
  * networks.
  */
 void local_keep(struct atask *t);
+/* Containers that do not run keep a removed network by its name: a new one of that name takes its place. */
+void local_network_gone(struct agent *a, const struct md_network *n);
+/* Takes a container off a network of its spec. False: it has none of this target. */
+bool local_network_drop(struct atask *t, const char *target);
 /* After a restart of meshd: assigns a local container that was created and has not run. */
 void local_resume(struct atask *t);
 /* Runs an ended local container again, as a new task. */

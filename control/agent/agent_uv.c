@@ -78,6 +78,7 @@ int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent
 	a->host.apparmor = !rc && apparmor_load(a->run_dir);
 	a->host.memory = a->cg.memory;
 	a->host.swap = a->cg.swap;
+	a->host.swappiness = a->cg.memory && a->cg.layout != CGROUP_V2;
 	a->host.cpu = a->cg.cpu;
 	a->host.pids = a->cg.pids;
 	a->host.net_sysctls = strstr(a->runtime, "crun") != NULL; /* runc refuses them with our namespace path */

@@ -2,7 +2,9 @@
 /* Role: assignments: takes tasks with the secrets and configs they need, and the data plane's reports about them. */
 #include "control/agent/agent_int.h"
 
+#include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -182,18 +184,21 @@ void atask_configure(struct atask *t)
 /* The next run of a container takes over its written files and its log. */
 static void take_over(struct atask *t)
 {
-	static const char *const what[] = { "upper", "log", "log.1", "log.2", "log.3", "log.4" };
 	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
 	struct atask *old = at && at->previous ? map_get(&t->a->tasks, at->previous) : NULL;
 	if (!old || old->replaced || old->sm.phase != TK_END || !streq(old->rec.container_id, t->rec.container_id))
 		return;
-	for (size_t i = 0; i < ARRAY_SIZE(what); i++) {
-		CLEAN_FREE char *from = xasprintf("%s/%s", old->dir, what[i]);
-		CLEAN_FREE char *to = xasprintf("%s/%s", t->dir, what[i]);
-		if (rename(from, to) && errno != ENOENT)
+	DIR *d = opendir(old->dir);
+	for (const struct dirent *e; d && (e = readdir(d));) {
+		if (!streq(e->d_name, "upper") && !streq(e->d_name, "log") && strncmp(e->d_name, "log.", 4) != 0)
+			continue;
+		CLEAN_FREE char *to = xasprintf("%s/%s", t->dir, e->d_name);
+		if (renameat(dirfd(d), e->d_name, AT_FDCWD, to))
 			log_warn("a container starts without what it wrote before task=%s file=%s", t->rec.task.meta.id,
-			         what[i]);
+			         e->d_name);
 	}
+	if (d)
+		closedir(d);
 	t->rec.created_at = old->rec.created_at;
 	old->replaced = old->rec.removed = true;
 	atask_save(old);

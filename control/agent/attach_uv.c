@@ -185,8 +185,8 @@ void agent_attaches_drop(struct agent *a)
 		finish(a->attaches.data[i]);
 }
 
-int agent_attach_open(struct agent *a, const char *container, bool in, bool out, bool errs,
-                      const struct agent_attach_ops *ops, void *arg, struct agent_attach **res, struct mesh_err *err)
+int agent_attach_open(struct agent *a, const char *container, unsigned wants, const struct agent_attach_ops *ops,
+                      void *arg, struct agent_attach **res, struct mesh_err *err)
 {
 	struct mesh_err local = { 0 };
 	err = err ? err : &local;
@@ -199,7 +199,7 @@ int agent_attach_open(struct agent *a, const char *container, bool in, bool out,
 	at->a = a;
 	at->ops = ops;
 	at->arg = arg;
-	at->wants = (uint8_t)(in | out << 1 | errs << 2);
+	at->wants = (uint8_t)wants;
 	snprintf(at->container, sizeof(at->container), "%s", t->rec.container_id);
 	a->pending++;
 	vec_push(&a->attaches, at);

@@ -21,7 +21,8 @@ static int running(struct agent *a, const char *ref, const char *what, struct at
 	if (!t)
 		return err->code;
 	if (t->rec.pid <= 0 || !tk_has_shim(&t->sm))
-		return mesh_fail(err, MESH_E_CONFLICT, "cannot join %s of a non running container: %s", what,
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "cannot join %s of a non running container: container %s is not running", what,
 		                 t->rec.container_id);
 	*out = t;
 	return 0;
@@ -35,7 +36,7 @@ static int join_namespace(struct agent *a, const char *mode, const char *what, i
 		return 0;
 	int rc = running(a, mode + 10, what, &t, err);
 	*pid = rc ? 0 : (int)t->rec.pid;
-	return rc;
+	return rc ? mesh_wrap(err, rc, "failed to join %s", what) : 0;
 }
 
 /* A container created with --ipc private or none keeps its namespace to itself. */
@@ -97,10 +98,12 @@ static void link_env(const struct atask *t, const struct atask *to, const char *
 		strs_add(env, line);
 		free(line);
 	}
-	for (size_t i = 0; im && i < im->config.exposed.n; i++) {
+	struct str_list exposed = { 0 };
+	md_exposed_ports(&to->rec.task, im ? &im->config.exposed : NULL, &exposed);
+	for (size_t i = 0; i < exposed.n; i++) {
 		unsigned port = 0;
 		char proto[8] = "tcp", big[8] = "TCP";
-		if (sscanf(im->config.exposed.v[i], "%u/%7[a-z]", &port, proto) < 1)
+		if (sscanf(exposed.v[i], "%u/%7[a-z]", &port, proto) < 1)
 			continue;
 		for (size_t k = 0; k < sizeof(big) && proto[k]; k++)
 			big[k] = (char)(proto[k] - 32);
@@ -119,6 +122,17 @@ static void link_env(const struct atask *t, const struct atask *to, const char *
 			free(line);
 		}
 	}
+	strs_clear(&exposed);
+}
+
+/* A container in the network of another one has that one's address. */
+static const struct atask *network_owner(const struct atask *t)
+{
+	for (int i = 0; i < DEPTH_MAX && *md_task_network_of(&t->rec.task); i++) {
+		const struct atask *next = agent_task_of(t->a, md_task_network_of(&t->rec.task), NULL);
+		t = next ? next : t;
+	}
+	return t;
 }
 
 /* "container:alias", or a name alone. */
@@ -137,15 +151,18 @@ static int link_to(const struct atask *t, const char *network, const char *link,
 		return 0;
 	if (rc)
 		return mesh_fail(err, rc, "Cannot link to a non running container: /%s AS /%s/%s", ref, t->name, alias);
-	const struct md_attachment *at = attachment_on(&to->rec.task, network);
+	const struct md_attachment *at = attachment_on(&network_owner(to)->rec.task, network);
 	if (!at && named)
 		return 0;
 	if (!at)
 		return mesh_fail(err, MESH_E_INVALID, "Cannot link to %s, as it does not belong to the same network",
 		                 to->name);
 	CLEAN_FREE char *addr = xstrndup(at->addresses.v[0], strcspn(at->addresses.v[0], "/"));
-	CLEAN_FREE char *line = xasprintf("%s\t%s %.12s%s%s", addr, alias, to->rec.container_id,
-	                                  streq(alias, to->name) ? "" : " ", streq(alias, to->name) ? "" : to->name);
+	const char *hostname = to->rec.task.spec.container->hostname;
+	bool own = hostname && *hostname;
+	CLEAN_FREE char *line =
+		xasprintf("%s\t%s %.*s%s%s", addr, alias, own ? 255 : 12, own ? hostname : to->rec.container_id,
+	                  streq(alias, to->name) ? "" : " ", streq(alias, to->name) ? "" : to->name);
 	if (!named)
 		strs_add(&out->hosts, line);
 	link_env(t, to, alias, addr, &out->env);
@@ -208,20 +225,33 @@ static int find_devices(const struct md_privilege_spec *p, struct oci_joined *ou
 			return mesh_fail(err, MESH_E_INVALID,
 			                 "error gathering device information while adding custom device \"%s\": %s",
 			                 d->host, errno == ENOENT ? "no such file or directory" : strerror(errno));
+		size_t before = out->devices.n;
 		if (S_ISDIR(st.st_mode))
 			walk(out, d->host, d->container, d->access, 0);
 		else if (S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode))
 			add_device(out, d->container, &st, d->access);
-		else
-			return mesh_fail(err, MESH_E_INVALID, "\"%s\" is not a device node", d->host);
+		if (out->devices.n == before)
+			return mesh_fail(err, MESH_E_INVALID,
+			                 "error gathering device information while adding custom device \"%s\": not a "
+			                 "device node",
+			                 d->host);
 	}
 	return 0;
+}
+
+int joined_links(const struct atask *t, struct oci_joined *out, struct mesh_err *err)
+{
+	const struct md_task_spec *s = &t->rec.task.spec;
+	int rc = 0;
+	for (size_t i = 0; i < s->networks.n; i++)
+		for (size_t k = 0; k < s->networks.v[i].links.n && !rc; k++)
+			rc = link_to(t, s->networks.v[i].target, s->networks.v[i].links.v[k], out, err);
+	return rc;
 }
 
 int joined_find(const struct atask *t, struct oci_joined *out, struct mesh_err *err)
 {
 	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
-	const struct md_task_spec *s = &t->rec.task.spec;
 	int rc = 0;
 	/* A container that is only created is prepared again when it starts. */
 	if (!at || !at->privileges || t->sm.late)
@@ -229,8 +259,5 @@ int joined_find(const struct atask *t, struct oci_joined *out, struct mesh_err *
 	rc = join_namespaces(t->a, at->privileges, out, err);
 	if (!rc)
 		rc = find_devices(at->privileges, out, err);
-	for (size_t i = 0; i < s->networks.n; i++)
-		for (size_t k = 0; k < s->networks.v[i].links.n && !rc; k++)
-			rc = link_to(t, s->networks.v[i].target, s->networks.v[i].links.v[k], out, err);
-	return rc;
+	return rc ? rc : joined_links(t, out, err);
 }

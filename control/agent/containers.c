@@ -6,7 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
-static void fill(const struct atask *t, struct agent_container *c)
+#include "base/path.h"
+
+void atask_container(const struct atask *t, struct agent_container *c)
 {
 	*c = (struct agent_container){
 		.task = &t->rec.task,
@@ -38,7 +40,7 @@ void agent_each_container(struct agent *a, bool all, bool (*fn)(void *arg, const
 		const struct atask *t = e->value;
 		if (!atask_listed(t, all))
 			continue;
-		fill(t, &c);
+		atask_container(t, &c);
 		if (!fn(arg, &c))
 			return;
 	}
@@ -71,7 +73,7 @@ int agent_find_container(struct agent *a, const char *ref, struct agent_containe
 	struct atask *t = agent_task_of(a, ref, err ? err : &local);
 	if (!t)
 		return err ? err->code : local.code;
-	fill(t, out);
+	atask_container(t, out);
 	return 0;
 }
 
@@ -118,7 +120,7 @@ void agent_each_mount(struct agent *a, const struct agent_container *c,
 		struct agent_mount m = { .target = im->config.volumes.v[i] };
 		bool covered = false;
 		for (size_t k = 0; sp && k < sp->mounts.n; k++)
-			covered = covered || streq(sp->mounts.v[k].target, m.target);
+			covered = covered || path_same(sp->mounts.v[k].target, m.target);
 		if (!covered && volumes < c->volumes->n)
 			pass_mount(a, c, &volumes, &m, fn, arg);
 	}

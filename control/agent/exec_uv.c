@@ -21,6 +21,7 @@
 #define DRAIN_MORE_MS 50
 #define INPUT_FULL (256u << 10) /* unread input, above which the writer must wait */
 #define KILL_EVERY_MS 20
+#define BEGUN_EVERY_MS 5
 #define RUNTIME_ERR_MAX 4096
 
 #define T struct agent_exec_spec
@@ -50,7 +51,7 @@ struct agent_exec {
 	bool tty;
 	uint16_t rows, cols;
 	uv_process_t proc;
-	uv_timer_t timer; /* kill again, or drain */
+	uv_timer_t timer; /* look for the process, kill again, or drain */
 	uv_poll_t console;
 	uv_pipe_t stream[N_STREAM]; /* with a terminal OUT also carries input */
 	bool proc_on, timer_on, console_on, stream_on[N_STREAM];
@@ -63,6 +64,7 @@ struct agent_exec {
 	int64_t unread; /* bytes that were in the pipes at the exit and are not read yet */
 	int64_t status;
 	int sig;
+	struct buf early;       /* input that came before the terminal */
 	struct buf runtime_err; /* stderr before the process has started: the runtime's own messages */
 };
 
@@ -74,6 +76,7 @@ static void exec_unhandle(struct agent_exec *e)
 	if (e->console_fd >= 0)
 		close(e->console_fd);
 	buf_fini(&e->runtime_err);
+	buf_fini(&e->early);
 	free(e->dir);
 	free(e->cg);
 	free(e->program);
@@ -259,6 +262,11 @@ static void on_written(uv_write_t *req, int status)
 
 bool agent_exec_write(struct agent_exec *e, const void *p, size_t n)
 {
+	if (e->console_on) {
+		buf_put(&e->early, p, n);
+		e->full = e->early.len > INPUT_FULL;
+		return !e->full;
+	}
 	if (!e->stream_on[e->tty ? OUT : IN] || e->eof)
 		return true;
 	if (!n) {
@@ -338,6 +346,11 @@ static void on_console(uv_poll_t *p, int status, int events)
 	stream_open(e, OUT, fd);
 	if (e->rows && e->cols)
 		agent_exec_resize(e, e->rows, e->cols);
+	bool waits = e->full;
+	if (e->early.len)
+		(void)agent_exec_write(e, e->early.data, e->early.len);
+	e->full |= waits; /* on_written lets the writer go on */
+	buf_fini(&e->early);
 }
 
 static int console_open(struct agent_exec *e, struct mesh_err *err)
@@ -496,18 +509,56 @@ void agent_exec_drop(struct agent_exec *e)
 
 /* ---- start ---- */
 
+static void look_begun(uv_timer_t *timer)
+{
+	struct agent_exec *e = timer->data;
+	if (!agent_exec_pid(e))
+		return;
+	(void)uv_timer_stop(timer);
+	if (e->ops)
+		e->ops->on_begun(e->arg);
+}
+
+void agent_exec_await(struct agent_exec *e)
+{
+	(void)uv_timer_start(&e->timer, look_begun, BEGUN_EVERY_MS, BEGUN_EVERY_MS);
+}
+
 static int write_process(struct agent_exec *e, struct atask *t, const struct agent_exec_spec *spec,
                          struct mesh_err *err)
 {
 	const struct image *im = t->rec.image_id ? images_kept(t->a->images, t->rec.image_id) : NULL;
+	struct oci_joined links = { 0 };
+	struct mesh_err gone = { 0 };
 	struct oci_ctx c;
 	CLEAN_FREE char *root = xasprintf("/proc/%d/root", (int)t->rec.pid);
 	CLEAN_FREE char *json = NULL;
 	CLEAN_FREE char *path = xasprintf("%s/process.json", e->dir);
 	oci_ctx_init(&c, t, im, root);
+	(void)joined_links(t, &links, &gone); /* a container that has ended since gives no variables */
+	c.in.joined = &links;
 	int rc = oci_exec_make(&c.in, spec, &json, err);
+	oci_joined_fini(&links);
 	oci_ctx_fini(&c);
 	return rc ? rc : fs_write(path, json, strlen(json), 0600, FS_CACHED, err);
+}
+
+static struct atask *running_task(struct agent *a, const char *container, struct mesh_err *err)
+{
+	struct atask *t = agent_task_of(a, container, err);
+	if (t && (!tk_running(&t->sm) || !t->rec.pid))
+		(void)mesh_fail(err, MESH_E_CONFLICT, "container %s is not running", t->rec.container_id);
+	else if (t && t->paused)
+		(void)mesh_fail(err, MESH_E_CONFLICT, "Container %.200s is paused, unpause the container before exec",
+		                container);
+	else
+		return t;
+	return NULL;
+}
+
+int agent_exec_check(struct agent *a, const char *container, struct mesh_err *err)
+{
+	return running_task(a, container, err) ? 0 : err->code;
 }
 
 static int pipes_open(int fds[N_STREAM][2], struct mesh_err *err)
@@ -578,11 +629,9 @@ int agent_exec_start(struct agent *a, const char *container, const struct agent_
 {
 	struct mesh_err local = { 0 };
 	err = err ? err : &local;
-	struct atask *t = agent_task_of(a, container, err);
+	struct atask *t = running_task(a, container, err);
 	if (!t)
 		return err->code;
-	if (!tk_running(&t->sm) || !t->rec.pid)
-		return mesh_fail(err, MESH_E_CONFLICT, "container %s is not running", t->rec.container_id);
 	struct agent_exec *e = XNEW(struct agent_exec);
 	e->a = a;
 	e->arg = arg;

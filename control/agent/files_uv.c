@@ -244,12 +244,14 @@ static int add_owner(struct atask *t, struct str_list *args, struct mesh_err *er
 	const char *user = t->rec.task.spec.container->user;
 	struct oci_ctx c;
 	struct oci_user u;
+	user = user && *user ? user : im ? im->config.user : NULL;
+	if (!user || !*user) /* the owners are those of the archive */
+		return 0;
 	const char *rootfs = t->rec.pid > 0 || !im ? "/nonexistent" : image_rootfs(im, err);
 	if (!rootfs)
 		return err->code;
 	CLEAN_FREE char *root = t->rec.pid > 0 ? xasprintf("/proc/%d/root", (int)t->rec.pid) : xstrdup(rootfs);
 	oci_ctx_init(&c, t, im, root);
-	user = user && *user ? user : im ? im->config.user : "";
 	int rc = oci_user_resolve(user, NULL, c.passwd, c.group, &u, err);
 	oci_ctx_fini(&c);
 	if (rc)
@@ -279,6 +281,10 @@ static int make_args(struct atask *t, const struct agent_files_spec *spec, struc
 		strs_add(args, t->dir);
 		strs_add(args, "lower");
 		strs_add(args, im->lower);
+		if (c && c->dir && *c->dir == '/' && !t->rec.started_at) {
+			strs_add(args, "workdir");
+			strs_add(args, c->dir);
+		}
 		if (c && c->read_only) {
 			strs_add(args, "read_only");
 			strs_add(args, "1");

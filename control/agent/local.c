@@ -12,6 +12,15 @@
 
 /* ---- addresses and ports ---- */
 
+/* The first network may name the host's address for ports that are published without one. */
+static void bind_ports(const struct md_network *n, struct md_task *t)
+{
+	const char *ip = smap_get(&n->spec.driver.options, AGENT_NETWORK_HOST_IP);
+	for (size_t i = 0; ip && !streq(ip, "0.0.0.0") && i < t->endpoint.ports.n; i++)
+		if (!t->endpoint.ports.v[i].host_ip)
+			str_set(&t->endpoint.ports.v[i].host_ip, ip);
+}
+
 static int resolve_networks(struct agent *a, struct md_task *t, struct mesh_err *err)
 {
 	struct md_attachment_spec *at = t->spec.attachment;
@@ -25,6 +34,8 @@ static int resolve_networks(struct agent *a, struct md_task *t, struct mesh_err 
 			                 c->target); /* not 404: docker create would take that for a missing image */
 		if (n)
 			str_set(&c->target, n->meta.id);
+		if (n && !i)
+			bind_ports(n, t);
 	}
 	return 0;
 }
@@ -229,7 +240,10 @@ int agent_run_start(struct agent *a, const char *task, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_CONFLICT, "the container has ended");
 	if (t->sm.desired >= MD_TASK_RUNNING)
 		return 0;
-	int rc = attach_networks(a, &t->rec.task, NULL, err);
+	int rc = resolve_networks(a, &t->rec.task, err);
+	if (!rc)
+		rc = attach_networks(a, &t->rec.task, NULL, err);
+	str_set(&t->rec.task.status.err, rc ? mesh_err_text(err, rc) : NULL);
 	if (rc && t->rec.task.spec.attachment->auto_remove)
 		agent_remove(a, task);
 	if (rc)
@@ -342,7 +356,16 @@ int agent_network_connect(struct agent *a, const char *container, const struct m
 	if (!atask_local(t))
 		return ties_add_own(t, n, c, err);
 	struct md_task_spec *s = &t->rec.task.spec;
-	if (md_task_network(&t->rec.task, n->meta.id) || ties_has(t, n->meta.id))
+	struct md_network_config *has =
+		(struct md_network_config *)(uintptr_t)md_task_network(&t->rec.task, n->meta.id);
+	if (has && !local_holds(t)) { /* the new settings count from its next start */
+		sch_clear(&md_network_config_schema, has);
+		sch_copy(&md_network_config_schema, has, c);
+		str_set(&has->target, n->meta.id);
+		atask_save(t);
+		return 0;
+	}
+	if (has || ties_has(t, n->meta.id))
 		return mesh_fail(err, MESH_E_FORBIDDEN, "endpoint with name %s already exists in network %s", t->name,
 		                 n->spec.name);
 	struct md_network_config mine;
@@ -363,6 +386,40 @@ int agent_network_connect(struct agent *a, const char *container, const struct m
 	return 0;
 }
 
+void local_network_gone(struct agent *a, const struct md_network *n)
+{
+	MAP_FOREACH(&a->tasks, e) {
+		struct atask *t = e->value;
+		for (size_t i = 0; atask_local(t) && i < t->rec.task.spec.networks.n; i++) {
+			if (!streq(t->rec.task.spec.networks.v[i].target, n->meta.id))
+				continue;
+			str_set(&t->rec.task.spec.networks.v[i].target, n->spec.name);
+			clear_attachments(&t->rec.task);
+			atask_save(t);
+		}
+	}
+}
+
+bool local_network_drop(struct atask *t, const char *target)
+{
+	struct md_task_spec *s = &t->rec.task.spec;
+	size_t at = 0;
+	while (at < s->networks.n && !streq(s->networks.v[at].target, target))
+		at++;
+	if (at == s->networks.n)
+		return false;
+	if (tk_has_shim(&t->sm))
+		endpoints_update(t, false);
+	attachment_drop(&t->rec.task, target);
+	sch_clear(&md_network_config_schema, &s->networks.v[at]);
+	memmove(&s->networks.v[at], &s->networks.v[at + 1], (--s->networks.n - at) * sizeof(s->networks.v[0]));
+	s->attachment->no_network = !s->networks.n;
+	atask_save(t);
+	if (tk_has_shim(&t->sm))
+		atask_network_attach(t);
+	return true;
+}
+
 int agent_network_disconnect(struct agent *a, const char *container, const char *network, struct mesh_err *err)
 {
 	const struct md_network *n;
@@ -370,23 +427,9 @@ int agent_network_disconnect(struct agent *a, const char *container, const char 
 	int rc = find_both(a, container, network, &t, &n, err);
 	if (rc)
 		return rc;
-	struct md_task *task = &t->rec.task;
-	size_t at = 0;
-	while (at < task->spec.networks.n && !streq(task->spec.networks.v[at].target, n->meta.id))
-		at++;
-	if (at == task->spec.networks.n)
+	if (!local_network_drop(t, n->meta.id))
 		return mesh_fail(err, MESH_E_FORBIDDEN, "container %s is not connected to network %s",
 		                 t->rec.container_id, n->spec.name);
-	if (tk_has_shim(&t->sm))
-		endpoints_update(t, false);
-	sch_clear(&md_network_config_schema, &task->spec.networks.v[at]);
-	memmove(&task->spec.networks.v[at], &task->spec.networks.v[at + 1],
-	        (--task->spec.networks.n - at) * sizeof(task->spec.networks.v[0]));
-	attachment_drop(task, n->meta.id);
-	task->spec.attachment->no_network = !task->spec.networks.n;
-	atask_save(t);
-	if (tk_has_shim(&t->sm))
-		atask_network_attach(t);
 	network_event(a, n, "disconnect", t->rec.container_id);
 	return 0;
 }

@@ -381,6 +381,7 @@ int agent_network_remove(struct agent *a, const char *ref, struct mesh_err *err)
 		return mesh_fail(err, -errno, "%s", path);
 	map_del(&a->cursors, n->meta.id);
 	struct md_network *gone = map_del(&a->networks, n->meta.id);
+	local_network_gone(a, gone);
 	network_event(a, gone, "destroy", NULL);
 	put_network(a, gone, true);
 	sch_free(&md_network_schema, gone);

@@ -173,7 +173,9 @@ void agent_update_container(struct agent *a, const char *id, const struct agent_
 		return;
 	}
 	char *text = NULL;
-	int rc = oci_limits_make(&a->host, &want->limits, &u->more, &text, &err);
+	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
+	const char *asked = u->host_config ? u->host_config : at ? at->host_config : NULL;
+	int rc = oci_limits_make(&a->host, &want->limits, &u->more, asked, &text, &err);
 	if (!rc)
 		rc = fs_write(u->path, text, strlen(text), 0600, FS_CACHED, &err);
 	free(text);

@@ -82,6 +82,8 @@ static void shim_exit(struct atask *t, const char *line)
 	snprintf(exit_text, sizeof(exit_text), "%d", code);
 	if (oom > 0)
 		agent_emit(t, "oom", NULL, NULL);
+	if (start)
+		agent_emit_uses(t, false);
 	agent_emit(t, "die", "exitCode", exit_text);
 	if ((t->sm.phase == TK_STOP || t->sm.phase == TK_KILL) && !t->sm.remove && !t->rec.removed)
 		agent_emit(t, "stop", NULL, NULL);
@@ -112,8 +114,10 @@ static void shim_line(struct atask *t, const char *line)
 		t->rec.pid = pid;
 		t->rec.started_at = start;
 		creation_done(t);
-		if (t->sm.phase != TK_RUN)
+		if (t->sm.phase != TK_RUN) {
+			agent_emit_uses(t, true);
 			agent_emit(t, "start", NULL, NULL);
+		}
 		atask_event(t, &(struct tk_event){ .kind = TK_STARTED });
 	} else if (!strncmp(line, "exit ", 5)) {
 		shim_exit(t, line);

@@ -79,47 +79,6 @@ const struct image *atask_image(struct atask *t)
 	return im || !c || !c->image ? im : images_find(t->a->images, c->image);
 }
 
-/* ---- events ---- */
-
-static void emit(struct atask *t, const char *action, const struct str_map *more)
-{
-	const struct md_container_spec *c = t->rec.task.spec.container;
-	if (!t->a->ops->on_event || !t->rec.container_id)
-		return;
-	struct str_map m = { 0 };
-	for (size_t i = 0; c && i < c->labels.n; i++)
-		smap_set(&m, c->labels.v[i].key, c->labels.v[i].value);
-	if (!md_task_standalone(&t->rec.task)) {
-		smap_set(&m, "com.docker.swarm.node.id", t->rec.node_id ? t->rec.node_id : "");
-		smap_set(&m, "com.docker.swarm.service.id", t->rec.task.service.s);
-		smap_set(&m, "com.docker.swarm.service.name", t->rec.task.service_name ? t->rec.task.service_name : "");
-		smap_set(&m, "com.docker.swarm.task.id", t->rec.task.meta.id);
-		smap_set(&m, "com.docker.swarm.task.name", t->name);
-	}
-	for (size_t i = 0; more && i < more->n; i++)
-		smap_set(&m, more->v[i].key, more->v[i].value);
-	smap_set(&m, "image", c && c->image ? c->image : "");
-	smap_set(&m, "name", t->name);
-	t->a->ops->on_event(t->a->arg, "container", action, t->rec.container_id, &m);
-	smap_clear(&m);
-}
-
-void agent_emit(struct atask *t, const char *action, const char *key, const char *value)
-{
-	struct str_map more = { 0 };
-	if (key)
-		smap_set(&more, key, value);
-	emit(t, action, &more);
-	smap_clear(&more);
-}
-
-void agent_container_event(struct agent *a, const char *id, const char *action, const struct str_map *more)
-{
-	struct atask *t = agent_task_of(a, id, NULL);
-	if (t)
-		emit(t, action, more);
-}
-
 /* ---- end ---- */
 
 void waiters_run(struct waiters *all)

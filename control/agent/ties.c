@@ -209,6 +209,15 @@ static void event(struct agent *a, const struct tie *x, const char *action)
 	smap_clear(&m);
 }
 
+void ties_emit(const struct atask *t, const char *action)
+{
+	MAP_FOREACH(&t->a->ties, e) {
+		struct tie *x = e->value;
+		if (x->task.attachments.n && streq(md_task_network_of(&x->task), t->rec.container_id))
+			event(t->a, x, action);
+	}
+}
+
 /* Attaches the container, if it runs, to its networks as they are now. */
 static void rewire(struct atask *t)
 {
@@ -268,7 +277,17 @@ static int may_tie(const struct atask *t, struct mesh_err *err)
 
 static int is_there(const struct atask *t, const char *network, struct mesh_err *err)
 {
-	return mesh_fail(err, MESH_E_FORBIDDEN, "endpoint with name %s already exists in network %s", t->name, network);
+	return mesh_fail(
+		err, MESH_E_FORBIDDEN,
+		"endpoint with name %s already exists in network %s: the container is already attached to network %s",
+		t->name, network, network);
+}
+
+bool agent_tie_needless(struct agent *a, const char *container, const struct md_network_config *c)
+{
+	const struct atask *t = agent_task_of(a, container, NULL);
+	bool settings = c->aliases.n || c->links.n || c->driver_opts.n || c->ipv4 || c->mac;
+	return t && !settings && !tk_running(&t->sm) && (is_on(&t->rec.task, c->target) || ties_has(t, c->target));
 }
 
 int ties_add_own(struct atask *t, const struct md_network *n, const struct md_network_config *c, struct mesh_err *err)
@@ -378,6 +397,10 @@ void agent_untie(struct agent *a, const char *container, const char *network, ag
 	struct tie *x = rc ? NULL : find(a, t, network);
 	if (!rc && !x)
 		rc = may_tie(t, &err);
+	if (!rc && !x && atask_local(t) && !map_has(&a->networks, network) && local_network_drop(t, network)) {
+		cb(arg, 0, NULL); /* a network that was removed while the container did not run */
+		return;
+	}
 	if (!rc && !x && atask_local(t) && agent_find_network(a, network)) {
 		rc = agent_network_disconnect(a, container, network, &err);
 		cb(arg, rc, &err);

@@ -12,6 +12,8 @@ struct attach {
 	struct agent_log *log;
 	struct agent_attach *live;
 	bool in;
+	struct api *api;
+	char container[65];
 };
 
 static void end(struct attach *at)
@@ -87,7 +89,8 @@ static void on_taken(void *arg)
 static void on_closed(void *arg, bool detached)
 {
 	struct attach *at = arg;
-	(void)detached;
+	if (detached && api_agent(at->api))
+		agent_container_event(api_agent(at->api), at->container, "detach", NULL);
 	if (at->log)
 		agent_log_close(at->log);
 	if (at->live)
@@ -110,9 +113,10 @@ static int open_sources(struct req *r, struct attach *at, const struct agent_con
 	struct agent_log_opts o = { .out = out, .err = errs, .follow = stream, .tail = -1 };
 	if (logs)
 		at->log = agent_log_open(agent, c->task->meta.id, &o, on_line, on_log_end, at);
-	if (!stream || (logs && (over || !at->in)))
+	if (!stream || (logs && over))
 		return 0;
-	return agent_attach_open(agent, c->id, at->in, out && !logs, errs && !logs, &live, at, &at->live, err);
+	unsigned output = logs ? ATTACH_LOG : (out ? ATTACH_OUT : 0) | (errs ? ATTACH_ERR : 0);
+	return agent_attach_open(agent, c->id, output | (at->in ? ATTACH_IN : 0), &live, at, &at->live, err);
 }
 
 static void attach(struct req *r, bool websocket)
@@ -130,6 +134,8 @@ static void attach(struct req *r, bool websocket)
 	if (spec.framed)
 		spec.detach.n = 0;
 	struct attach *at = XNEW(struct attach);
+	at->api = r->api;
+	strcpy(at->container, c.id);
 	at->in = req_flag(r, "stdin") && sp && sp->open_stdin;
 	if (!rc)
 		rc = open_sources(r, at, &c, &err);
@@ -138,6 +144,7 @@ static void attach(struct req *r, bool websocket)
 		on_closed(at, false);
 		return;
 	}
+	agent_container_event(api_agent(r->api), c.id, "attach", NULL);
 	at->client = req_duplex(r, &spec, &ops, at);
 	if (!at->client)
 		on_closed(at, false);

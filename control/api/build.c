@@ -79,11 +79,14 @@ static void on_built(void *arg, int code, const struct image *i, const struct me
 			say_text(b, "%s\n", i->id);
 		else
 			say_text(b, "Successfully built %.12s\n", i->id + 7);
-		for (size_t k = 0; k < b->tags.n && !b->quiet; k++) {
+		for (size_t k = 0; k < b->tags.n; k++) {
 			if (image_ref_normalize(b->tags.v[k], full, NULL))
 				continue;
 			image_ref_familiar(full, name);
-			say_text(b, "Successfully tagged %s\n", name);
+			if (b->r->api)
+				image_event(b->r->api, "tag", i->id, name);
+			if (!b->quiet)
+				say_text(b, "Successfully tagged %s\n", name);
 		}
 	}
 	b->done = true;

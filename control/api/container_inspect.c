@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/api/containers.h"
+#include "control/model/asked.h"
 
 static void list_or_null(struct jw *w, const char *key, const struct str_list *l)
 {
@@ -210,6 +211,25 @@ static const char *either(const char *own, const char *image)
 	return own && *own ? own : image ? image : "";
 }
 
+static void write_asked(struct jw *w, const struct agent_container *c, const struct image_config *im)
+{
+	struct md_asked asked;
+	struct str_list exposed = { 0 };
+	md_asked_of(c->task, &asked);
+	md_exposed_ports(c->task, im ? &im->exposed : NULL, &exposed);
+	jw_kbool(w, "AttachStdin", asked.config.attach_in);
+	jw_kbool(w, "AttachStdout", asked.config.attach_out);
+	jw_kbool(w, "AttachStderr", asked.config.attach_err);
+	if (exposed.n)
+		write_set(w, "ExposedPorts", &exposed);
+	for (size_t i = 0; im && i < im->volumes.n; i++)
+		if (!strs_has(&asked.config.volumes, im->volumes.v[i]))
+			strs_add(&asked.config.volumes, im->volumes.v[i]);
+	write_set(w, "Volumes", &asked.config.volumes);
+	strs_clear(&exposed);
+	sch_clear(&md_asked_schema, &asked);
+}
+
 void view_container_config(struct jw *w, struct api *a, const struct agent_container *c, const struct image_config *im)
 {
 	static const struct md_container_spec none;
@@ -227,11 +247,7 @@ void view_container_config(struct jw *w, struct api *a, const struct agent_conta
 	jw_kstr(w, "Hostname", either(hostname, short_id));
 	jw_kstr(w, "Domainname", at && at->privileges ? at->privileges->domainname : NULL);
 	jw_kstr(w, "User", either(sp->user, im ? im->user : ""));
-	jw_kbool(w, "AttachStdin", false);
-	jw_kbool(w, "AttachStdout", false);
-	jw_kbool(w, "AttachStderr", false);
-	if (im && im->exposed.n)
-		write_set(w, "ExposedPorts", &im->exposed);
+	write_asked(w, c, im);
 	jw_kbool(w, "Tty", sp->tty);
 	jw_kbool(w, "OpenStdin", sp->open_stdin);
 	jw_kbool(w, "StdinOnce", c->task->spec.attachment && c->task->spec.attachment->stdin_once);
@@ -239,7 +255,6 @@ void view_container_config(struct jw *w, struct api *a, const struct agent_conta
 	jw_strs(w, &env);
 	list_or_null(w, "Cmd", sp->args.n || sp->command.n ? &sp->args : im ? &im->cmd : NULL);
 	jw_kstr(w, "Image", container_image(c));
-	write_set(w, "Volumes", im ? &im->volumes : NULL);
 	jw_kstr(w, "WorkingDir", either(sp->dir, im ? im->dir : ""));
 	list_or_null(w, "Entrypoint", reset ? NULL : sp->command.n ? &sp->command : im ? &im->entrypoint : NULL);
 	jw_kraw(w, "OnBuild", "null");
@@ -261,6 +276,8 @@ static void write_network_settings(struct jw *w, struct api *a, const struct age
                                    const struct image_config *im, int minor)
 {
 	char key[64];
+	struct str_list exposed = { 0 };
+	md_exposed_ports(c->task, im ? &im->exposed : NULL, &exposed);
 	snprintf(key, sizeof(key), "/proc/%d/ns/net", c->pid);
 	jw_key(w, "NetworkSettings");
 	jw_open(w, '{');
@@ -268,9 +285,10 @@ static void write_network_settings(struct jw *w, struct api *a, const struct age
 	jw_kstr(w, "SandboxID", c->pid > 0 ? c->id : "");
 	jw_kstr(w, "SandboxKey", c->pid > 0 ? key : "");
 	if (c->pid > 0)
-		view_port_bindings(w, "Ports", &c->task->endpoint, im ? &im->exposed : NULL);
+		view_port_bindings(w, "Ports", &c->task->endpoint, &exposed);
 	else
 		jw_kraw(w, "Ports", "{}");
+	strs_clear(&exposed);
 	/* The first network's address is repeated here for clients that know only one network. */
 	const struct md_attachment *at = c->task->attachments.n && c->pid > 0 ? &c->task->attachments.v[0] : NULL;
 	struct network_name n = { 0 };
@@ -322,7 +340,7 @@ static void answer(void *arg, const int64_t *bytes)
 	jw_kstr(&w, "MountLabel", "");
 	jw_kstr(&w, "ProcessLabel", "");
 	jw_kstr(&w, "AppArmorProfile", agent_apparmor(api_agent(r->api), c.task));
-	jw_kraw(&w, "ExecIDs", "null");
+	view_exec_ids(&w, r->api, &c);
 	write_host_config(&w, api_agent(r->api), &c);
 	jw_kraw(&w, "GraphDriver", "{\"Data\":null,\"Name\":\"overlay2\"}");
 	if (bytes)

@@ -7,6 +7,7 @@
 #include "control/api/containers.h"
 #include "control/api/filters.h"
 #include "control/api/service_spec.h"
+#include "control/model/asked.h"
 
 /* The facts that filters are compared with. */
 struct facts {
@@ -16,6 +17,7 @@ struct facts {
 	const struct str_map *labels_at;
 	int64_t created, exited;
 	bool is_task;
+	bool lineage; /* a filter asks for the ancestors of its image, which take reading files */
 };
 #define FACT(f) offsetof(struct facts, f)
 static const struct filter_def list_filters[] = {
@@ -63,24 +65,34 @@ static void take_networks(struct facts *f, struct agent *agent, const struct age
 		strs_add(&f->networks, at && at->no_network ? "none" : "bridge");
 }
 
+/* A port is published by either number: the engine goes by the host's, its manual by the container's. */
 static void take_ports(struct facts *f, const struct image *im, const struct md_task *t)
 {
 	for (size_t i = 0; i < t->endpoint.ports.n; i++) {
 		const struct md_port *p = &t->endpoint.ports.v[i];
-		CLEAN_FREE char *port =
-			xasprintf("%u/%s", p->target, p->protocol ? md_protocol_names.names[p->protocol] : "tcp");
-		strs_add(&f->exposed, port);
-		if (p->mode == MD_PUBLISH_HOST)
-			strs_add(&f->published, port);
+		const char *protocol = p->protocol ? md_protocol_names.names[p->protocol] : "tcp";
+		CLEAN_FREE char *inside = xasprintf("%u/%s", p->target, protocol);
+		CLEAN_FREE char *outside = xasprintf("%u/%s", p->published ? p->published : p->target, protocol);
+		strs_add(&f->exposed, inside);
+		if (p->mode != MD_PUBLISH_HOST)
+			continue;
+		strs_add(&f->published, inside);
+		strs_add(&f->published, outside);
 	}
-	for (size_t i = 0; im && i < im->config.exposed.n; i++) {
-		const char *port = im->config.exposed.v[i];
-		CLEAN_FREE char *full = xasprintf("%s%s", port, strchr(port, '/') ? "" : "/tcp");
-		strs_add(&f->exposed, full);
-	}
+	md_exposed_ports(t, im ? &im->config.exposed : NULL, &f->exposed);
 }
 
-static void facts_take(struct facts *f, struct api *a, const struct agent_container *c)
+static void take_ancestors(struct facts *f, struct images *images, const char *id)
+{
+	const struct image *const *all, *mine = images_kept(images, id);
+	size_t n = mine && f->lineage ? images_list(images, &all) : 0;
+	strs_add(&f->images, id);
+	for (size_t i = 0; i < n; i++)
+		if (images_descends(images, mine, all[i]))
+			strs_add(&f->images, all[i]->id);
+}
+
+static void facts_take(struct facts *f, struct api *a, const struct agent_container *c, bool lineage)
 {
 	CLEAN_FREE char *slashed = xasprintf("/%s", c->name);
 	bool exited = streq(container_state(c), "exited");
@@ -90,11 +102,12 @@ static void facts_take(struct facts *f, struct api *a, const struct agent_contai
 		             .labels_at = &f->labels,
 		             .created = c->created_at,
 		             .exited = exited ? c->exit_code : INT64_MIN,
+		             .lineage = lineage,
 		             .is_task = !md_task_standalone(c->task) };
 	container_labels(c, &f->labels);
 	strs_add(&f->names, c->name);
 	strs_add(&f->names, slashed);
-	strs_add(&f->images, c->image_id);
+	take_ancestors(f, agent_images(api_agent(a)), c->image_id);
 	strs_add(&f->images, container_image(c));
 	agent_each_mount(api_agent(a), c, take_mount, f);
 	take_networks(f, api_agent(a), c);
@@ -112,7 +125,7 @@ static void facts_clear(struct facts *f)
 static bool matches(struct api *a, const struct filters *f, const struct agent_container *c)
 {
 	struct facts facts;
-	facts_take(&facts, a, c);
+	facts_take(&facts, a, c, filters_get(f, "ancestor"));
 	bool ok = filters_match(f, &facts);
 	facts_clear(&facts);
 	return ok;
@@ -144,6 +157,8 @@ static int resolve_networks(const struct filters *f, struct api *a, struct mesh_
 {
 	struct str_list *l = filters_get(f, "network");
 	const struct store *s = a->ops->store(a->arg);
+	struct api_local_state state;
+	api_local(a, &state);
 	for (size_t i = 0, given = l ? l->n : 0; i < given; i++) {
 		const char *local = local_network_name(l->v[i]);
 		const struct md_network *own = api_agent(a) ? agent_find_network(api_agent(a), l->v[i]) : NULL;
@@ -152,7 +167,7 @@ static int resolve_networks(const struct filters *f, struct api *a, struct mesh_
 			strs_add(l, own->meta.id);
 		if (own || local)
 			str_set(&l->v[i], local ? local : own->meta.id);
-		else if (!s && strlen(l->v[i]) != MESH_ID_LEN)
+		else if (!s && !streq(state.state, "inactive") && strlen(l->v[i]) != MESH_ID_LEN)
 			return mesh_fail(
 				err, MESH_E_INVALID,
 				"invalid filter 'network=%.64s': this node is no manager and knows networks by "

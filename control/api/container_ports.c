@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "control/api/containers.h"
+#include "control/model/asked.h"
 
 static const char *proto(const struct md_port *p)
 {
@@ -55,11 +56,12 @@ static bool is_published(const struct md_port_status *e, int port, const char *t
 void view_container_ports(struct jw *w, const struct agent_container *c, const struct image *im)
 {
 	const struct md_port_status *e = &c->task->status.ports;
+	struct str_list exposed = { 0 };
+	md_exposed_ports(c->task, im ? &im->config.exposed : NULL, &exposed);
 	jw_key(w, "Ports");
 	jw_open(w, '[');
-	for (size_t i = 0; im && c->pid > 0 && i < im->config.exposed.n; i++) {
-		const char *text = im->config.exposed.v[i], *slash = strchr(text, '/'),
-			   *type = slash ? slash + 1 : "tcp";
+	for (size_t i = 0; c->pid > 0 && i < exposed.n; i++) {
+		const char *text = exposed.v[i], *type = strchr(text, '/') + 1;
 		int port = atoi(text);
 		if (is_published(e, port, type))
 			continue;
@@ -78,4 +80,5 @@ void view_container_ports(struct jw *w, const struct agent_container *c, const s
 		jw_close(w, '}');
 	}
 	jw_close(w, ']');
+	strs_clear(&exposed);
 }

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* docker update: limits and the restart policy of a running container. Other members are refused by name. */
 #include "base/mem.h"
+#include "control/api/body.h"
 #include "control/api/containers.h"
+#include "control/api/run_limits.h"
+#include "control/api/run_spec.h"
 
 static void on_updated(void *arg, int code, const struct mesh_err *err)
 {
@@ -18,41 +21,25 @@ static void on_updated(void *arg, int code, const struct mesh_err *err)
 	req_unref(r);
 }
 
-static int64_t number(const json_t *o, const char *key)
+static void take(const json_t *body, const char *key, int64_t *to)
 {
-	return json_integer_value(json_object_get(o, key));
+	*to = body_number(body, key) ? body_number(body, key) : *to;
 }
 
-static int read_limit(const json_t *body, const char *key, int64_t least, int64_t *to, struct mesh_err *err)
-{
-	int64_t v = number(body, key);
-	if (v && (v < least || v > INT64_MAX / 4))
-		return mesh_fail(err, MESH_E_INVALID, "%s: %lld is not possible: at least %lld", key, (long long)v,
-		                 (long long)least);
-	*to = v ? v : *to;
-	return 0;
-}
-
-/* minor: clients before API 1.40 sent 0 processes for "no change". */
-static int read_limits(const json_t *body, int minor, struct md_limit *l, struct mesh_err *err)
+/* host_config: what the container was asked for, with this request. minor: clients before API 1.40 sent 0 processes for "no change". */
+static void read_limits(const json_t *body, const char *host_config, int minor, struct md_limit *l)
 {
 	const json_t *pids = json_object_get(body, "PidsLimit");
-	bool old = minor && minor < 40;
-	int64_t quota = number(body, "CpuQuota"), period = number(body, "CpuPeriod");
-	int rc = read_limit(body, "Memory", 6 << 20, &l->memory_bytes, err);
-	if (!rc)
-		rc = read_limit(body, "NanoCpus", 10000000, &l->nano_cpus, err);
-	if (!rc && json_is_integer(pids) && json_integer_value(pids) <= 0 && !old)
-		l->pids = 0; /* no limit */
-	else if (!rc && !old)
-		rc = read_limit(body, "PidsLimit", 1, &l->pids, err);
-	if (rc)
-		return rc;
-	if (quota > 0 && quota < 1000000000)
-		l->nano_cpus = quota * (1000000000 / (period >= 1000 && period <= 1000000 ? period : 100000));
-	else if (quota < 0)
+	json_t *asked = host_config ? json_loads(host_config, 0, NULL) : NULL;
+	take(body, "Memory", &l->memory_bytes);
+	take(body, "NanoCpus", &l->nano_cpus);
+	if (json_is_integer(pids) && !(minor && minor < 40))
+		l->pids = json_integer_value(pids) > 0 ? json_integer_value(pids) : 0;
+	if (body_number(body, "CpuQuota") < 0)
 		l->nano_cpus = 0; /* no limit */
-	return 0;
+	else if (body_number(asked ? asked : body, "CpuQuota") > 0)
+		l->nano_cpus = run_limits_cpus(asked ? asked : body);
+	json_decref(asked);
 }
 
 /* The request's way to say a limit of CPUs, for inspect: in billionths of a CPU, or as a quota. NULL: none was given. */
@@ -60,9 +47,9 @@ static char *asked_cpus(const char *host_config, const json_t *body)
 {
 	static const char *const keys[] = { "CpuQuota", "CpuPeriod" };
 	json_t *asked = host_config ? json_loads(host_config, 0, NULL) : NULL;
-	bool nano = number(body, "NanoCpus") != 0, given = nano;
+	bool nano = body_number(body, "NanoCpus") != 0, given = nano;
 	for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
-		int64_t v = nano ? 0 : number(body, keys[i]);
+		int64_t v = nano ? 0 : body_number(body, keys[i]);
 		if (v || nano)
 			(void)json_object_set_new(asked, keys[i], json_integer(v));
 		given = given || v;
@@ -77,29 +64,18 @@ static int read_more(const json_t *body, const struct md_limit *l, struct md_pri
 {
 	const char *cpus = json_string_value(json_object_get(body, "CpusetCpus"));
 	const char *mems = json_string_value(json_object_get(body, "CpusetMems"));
-	int64_t swap = number(body, "MemorySwap");
-	int rc = read_limit(body, "CpuShares", 2, &more->cpu_shares, err);
-	if (!rc)
-		rc = read_limit(body, "MemoryReservation", 6 << 20, &more->memory_reservation, err);
-	if (rc)
-		return rc;
+	take(body, "CpuShares", &more->cpu_shares);
+	take(body, "MemoryReservation", &more->memory_reservation);
+	take(body, "MemorySwap", &more->memory_swap);
 	if (cpus && *cpus)
 		more->cpuset_cpus = (char *)(uintptr_t)cpus;
 	if (mems && *mems)
 		more->cpuset_mems = (char *)(uintptr_t)mems;
-	more->memory_swap = swap ? swap : more->memory_swap;
 	if (more->memory_swap > 0 && more->memory_swap < l->memory_bytes)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "Memory limit should be smaller than already set memoryswap limit, update the "
 		                 "memoryswap at the same time");
 	return 0;
-}
-
-static bool is_unset(const json_t *v)
-{
-	return json_is_null(v) || json_is_false(v) || (json_is_integer(v) && !json_integer_value(v)) ||
-	       (json_is_string(v) && !*json_string_value(v)) || (json_is_array(v) && !json_array_size(v)) ||
-	       (json_is_object(v) && !json_object_size(v));
 }
 
 static int refuse_others(json_t *body, struct mesh_err *err)
@@ -110,7 +86,7 @@ static int refuse_others(json_t *body, struct mesh_err *err)
 	const char *key;
 	json_t *v;
 	json_object_foreach(body, key, v) {
-		bool ok = is_unset(v);
+		bool ok = !body_given(v);
 		for (size_t i = 0; i < ARRAY_SIZE(known); i++)
 			ok = ok || streq(key, known[i]);
 		if (!ok)
@@ -124,7 +100,7 @@ static int read_policy(const struct agent_container *c, const json_t *policy, ui
                        struct mesh_err *err)
 {
 	const char *name = json_string_value(json_object_get(policy, "Name"));
-	int64_t n = number(policy, "MaximumRetryCount");
+	int64_t n = body_number(policy, "MaximumRetryCount");
 	*again = -1;
 	if (!name || !*name)
 		return 0;
@@ -136,11 +112,8 @@ static int read_policy(const struct agent_container *c, const json_t *policy, ui
 	*again = sch_enum_parse(&md_again_names, name);
 	if (*again < 0)
 		return mesh_fail(err, MESH_E_INVALID, "invalid restart policy: unknown policy '%.60s'", name);
-	if (n < 0 || n > UINT32_MAX || (n && *again != MD_AGAIN_ON_FAILURE))
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "invalid restart policy: maximum retry count can only be used with 'on-failure'");
 	*max = (uint32_t)n;
-	return 0;
+	return run_retries_check(*again, n, err);
 }
 
 void api_container_update(struct req *r)
@@ -158,11 +131,14 @@ void api_container_update(struct req *r)
 		want.limits = *res->limits;
 	if (at && at->privileges)
 		more = *at->privileges;
+	CLEAN_FREE char *host_config = at ? asked_cpus(at->host_config, body) : NULL;
 	int rc = refuse_others(body, &err);
-	if (!rc)
-		rc = read_limits(body, r->minor, &want.limits, &err);
-	if (!rc)
+	rc = rc ? rc : run_limits_check(body, &err);
+	rc = rc ? rc : run_limits_available(body, &err);
+	if (!rc) {
+		read_limits(body, host_config, r->minor, &want.limits);
 		rc = read_more(body, &want.limits, &more, &err);
+	}
 	if (!rc && !md_task_standalone(c.task) &&
 	    (more.cpu_shares || more.memory_swap || more.memory_reservation || more.cpuset_cpus || more.cpuset_mems))
 		rc = mesh_fail(&err, MESH_E_UNSUPPORTED,
@@ -175,7 +151,6 @@ void api_container_update(struct req *r)
 		               "again with --restart",
 		               c.name);
 	want.more = &more;
-	CLEAN_FREE char *host_config = at ? asked_cpus(at->host_config, body) : NULL;
 	want.host_config = host_config;
 	if (rc)
 		req_fail(r, rc, &err);

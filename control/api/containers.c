@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/path.h"
 #include "control/api/containers.h"
 #include "control/api/logs.h"
 #include "control/api/own_networks.h"
@@ -144,7 +145,8 @@ void container_argv(struct api *a, const struct agent_container *c, struct str_l
 	const struct str_list *entry = sp && sp->command.n ? &sp->command : im ? &im->config.entrypoint : NULL;
 	bool own_cmd = sp && (sp->args.n || sp->command.n);
 	const struct str_list *cmd = own_cmd ? &sp->args : im ? &im->config.cmd : NULL;
-	for (size_t i = 0; entry && i < entry->n; i++)
+	bool reset = sp && sp->command.n == 1 && !*sp->command.v[0];
+	for (size_t i = 0; entry && !reset && i < entry->n; i++)
 		strs_add(out, entry->v[i]);
 	for (size_t i = 0; cmd && i < cmd->n; i++)
 		strs_add(out, cmd->v[i]);
@@ -338,6 +340,8 @@ static void write_mount(void *arg, const struct agent_mount *m)
 	if (m->type == MD_MOUNT_TMPFS && !container_lists_tmpfs(all->c, m->target))
 		return;
 	const struct md_bind_options *b = m->spec ? m->spec->bind : NULL;
+	CLEAN_FREE char *mode = container_mount_mode(all->c, m);
+	CLEAN_FREE char *target = path_clean(m->target);
 	jw_open(w, '{');
 	jw_kstr(w, "Type", md_mount_type_names.names[m->type]);
 	if (m->type == MD_MOUNT_VOLUME) {
@@ -345,8 +349,8 @@ static void write_mount(void *arg, const struct agent_mount *m)
 		jw_kstr(w, "Driver", "local");
 	}
 	jw_kstr(w, "Source", m->source);
-	jw_kstr(w, "Destination", m->target);
-	jw_kstr(w, "Mode", m->read_only ? "ro" : "");
+	jw_kstr(w, "Destination", target);
+	jw_kstr(w, "Mode", mode);
 	jw_kbool(w, "RW", !m->read_only);
 	jw_kstr(w, "Propagation", b && b->propagation ? b->propagation : m->type == MD_MOUNT_BIND ? "rprivate" : "");
 	jw_close(w, '}');
@@ -385,6 +389,15 @@ static void write_host_summary(struct jw *w, const struct md_attachment_spec *at
 	json_decref(asked);
 }
 
+/* The name stands for the image only as long as it leads to it. */
+static const char *listed_image(struct api *a, const struct agent_container *c)
+{
+	const struct image *now = images_find(agent_images(api_agent(a)), container_image(c));
+	bool moved =
+		md_task_standalone(c->task) && c->image_id && *c->image_id && (!now || !streq(now->id, c->image_id));
+	return moved ? c->image_id : container_image(c);
+}
+
 void view_container_summary(struct jw *w, struct api *a, const struct agent_container *c, int64_t now, int64_t size_rw,
                             int minor)
 {
@@ -403,7 +416,7 @@ void view_container_summary(struct jw *w, struct api *a, const struct agent_cont
 	jw_str(w, name);
 	view_link_names(w, a, c);
 	jw_close(w, ']');
-	jw_kstr(w, "Image", container_image(c));
+	jw_kstr(w, "Image", listed_image(a, c));
 	jw_kstr(w, "ImageID", c->image_id);
 	jw_kstr(w, "Command", buf_str(&cmd));
 	jw_kint(w, "Created", c->created_at / NS_PER_SEC);
@@ -425,7 +438,7 @@ void view_container_summary(struct jw *w, struct api *a, const struct agent_cont
 	free(name);
 }
 
-/* ---- output, processes ------------------------------------------------------------------------ */
+/* ---- output ---------------------------------------------------------------------------------- */
 
 void api_container_logs(struct req *r)
 {
@@ -441,20 +454,6 @@ void api_container_logs(struct req *r)
 	}
 	q.tty = c.task->spec.container && c.task->spec.container->tty;
 	logs_of_container(r, &q, &c);
-}
-
-void api_container_top(struct req *r)
-{
-	struct agent_container c;
-	struct jw w = { 0 };
-	if (!req_container(r, &c))
-		return;
-	if (c.pid <= 0) {
-		req_error(r, 409, "Container %s is not running", c.id);
-		return;
-	}
-	view_top(&w, c.pid);
-	req_reply_json(r, 200, &w);
 }
 
 /* ---- stats and wait: look at a container at intervals ---------------------------------------------------- */
@@ -652,6 +651,10 @@ void api_container_kill(struct req *r)
 	const char *sig = req_query(r, "signal");
 	if (!req_container(r, &c))
 		return;
+	if (c.pid <= 0 && c.restarting) { /* it has no process, and now gets none */
+		agent_stop_container(api_agent(r->api), c.id, 0, on_acted, req_ref(r));
+		return;
+	}
 	if (c.pid <= 0) {
 		req_error(r, 409, "Cannot kill container: %.128s: Container %s is not running", r->arg[0], c.id);
 		return;

@@ -29,6 +29,8 @@ void view_container_summary(struct jw *w, struct api *a, const struct agent_cont
 bool view_asked_host_config(struct jw *w, const struct agent_container *c);
 /* As in the engine, the mounts of docker inspect have a tmpfs of --mount, and not those of --tmpfs and --shm-size. */
 bool container_lists_tmpfs(const struct agent_container *c, const char *target);
+/* "Mode" of a mount: the words behind its second colon in docker run -v. The caller frees. */
+char *container_mount_mode(const struct agent_container *c, const struct agent_mount *m);
 /* The command line: from the spec, else from the image. */
 void container_argv(struct api *a, const struct agent_container *c, struct str_list *out);
 /*
@@ -63,6 +65,9 @@ int req_terminal_size(struct req *r, uint16_t *rows, uint16_t *cols, struct mesh
 /* Asks the manager to remove the task; answers no request. */
 void run_forget(struct api *a, const char *task);
 
+/* exec.c: "ExecIDs", the commands that run in the container or are about to. */
+void view_exec_ids(struct jw *w, struct api *a, const struct agent_container *c);
+
 /* links.c: as list elements, "/CONTAINER/ALIAS" */
 void view_link_names(struct jw *w, struct api *a, const struct agent_container *c);
 
@@ -79,13 +84,18 @@ void view_volume_usage(struct jw *w, const struct agent_volume *v, int64_t size,
 bool process_settled(const char *stat);
 bool container_settled(int pid, bool children);
 
-/* The table of "docker top" for all processes in pid's pid namespace. */
-void view_top(struct jw *w, int pid);
+/* Contents of a small file; "" when it cannot be read. */
+const char *proc_text(char *out, size_t n, const char *fmt, ...) MESH_PRINTF(3, 4);
 struct proc_stats {
 	int64_t read_ns;
 	uint64_t cpu_ns, cpu_user_ns, cpu_system_ns, host_cpu_ns;
 	uint64_t memory, memory_max, memory_limit, inactive_file, pids;
 	uint64_t throttled_periods, periods, throttled_ns;
+	struct proc_disk {
+		unsigned major, minor;
+		uint64_t read, written; /* bytes */
+	} disks[16];
+	size_t n_disks;
 };
 /* -ENOENT when the process has ended. */
 int proc_stats_read(int pid, struct proc_stats *out) MESH_MUST_CHECK;

@@ -30,7 +30,7 @@ static bool take_volume(void *arg, const struct agent_volume *v)
 	return true;
 }
 
-static void write_images(struct jw *w, struct api *a)
+static void write_images(struct jw *w, struct api *a, int minor)
 {
 	const struct image *const *all = NULL;
 	struct images *im = api_images(a);
@@ -47,7 +47,7 @@ static void write_images(struct jw *w, struct api *a)
 	jw_open(w, '[');
 	for (size_t i = 0; i < n; i++)
 		view_image_summary(w, all[i], &all[i]->tags, api_image_containers(a, all[i]->id),
-		                   images_shared_bytes(im, all[i]));
+		                   images_shared_bytes(im, all[i]), minor);
 	jw_close(w, ']');
 }
 
@@ -85,7 +85,7 @@ static void on_measured(void *arg, const int64_t *bytes)
 		struct api *a = d->r->api;
 		jw_open(&w, '{');
 		if (d->images)
-			write_images(&w, a);
+			write_images(&w, a, d->r->minor);
 		if (d->containers)
 			write_containers(&w, a, d, bytes);
 		if (d->volumes)

@@ -297,6 +297,9 @@ void api_events(struct req *r)
 	int rc = event_time(r, "since", &since, &err);
 	if (!rc)
 		rc = event_time(r, "until", &until, &err);
+	if (!rc && until && since > until)
+		rc = mesh_fail(&err, MESH_E_INVALID, "`since` time (%.40s) cannot be after `until` time (%.40s)",
+		               req_query(r, "since"), req_query(r, "until"));
 	if (rc) {
 		req_fail(r, rc, &err);
 		return;

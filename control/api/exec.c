@@ -13,12 +13,15 @@ struct exec {
 	struct api *api;
 	struct execs *all; /* NULL: the daemon stops */
 	char id[65], container[65];
+	task_id task; /* the run of the container in which it was created */
 	struct agent_exec_spec spec;
 	char *detach_keys;
 	struct agent_exec *run; /* NULL when it does not run */
 	struct duplex *client;  /* connected to its input and output; NULL: none */
+	struct req *starting;   /* a detached start that is answered once the process exists */
 	struct detach detach;
 	bool started, exited;
+	bool told; /* a client has read its exit code */
 	int exit_code, pid;
 };
 struct execs {
@@ -88,9 +91,37 @@ static void let_go(struct exec *e)
 		exec_free(e);
 }
 
+/* A command that has not run ends with its container's run. The exit code of one that has run outlives the container. */
+static bool is_over(const struct exec *e)
+{
+	struct agent_container c;
+	bool there = api_agent(e->api) && !agent_find_container(api_agent(e->api), e->container, &c, NULL);
+	if (e->started)
+		return e->told && !there;
+	return !there || c.pid <= 0 || !streq(c.task->meta.id, e->task.s);
+}
+
+void view_exec_ids(struct jw *w, struct api *a, const struct agent_container *c)
+{
+	struct str_list ids = { 0 };
+	MAP_FOREACH(&a->execs->by_id, entry) {
+		const struct exec *e = entry->value;
+		if (!e->exited && c->pid > 0 && streq(e->task.s, c->task->meta.id))
+			strs_add(&ids, e->id);
+	}
+	jw_key(w, "ExecIDs");
+	if (ids.n)
+		jw_strs(w, &ids);
+	else
+		jw_null(w);
+	strs_clear(&ids);
+}
+
 static struct exec *req_exec(struct req *r)
 {
 	struct exec *e = map_get(&r->api->execs->by_id, r->arg[0]);
+	if (e && is_over(e))
+		e = NULL;
 	const char *node = e ? NULL : map_get(&r->api->execs->elsewhere, r->arg[0]);
 	if (node)
 		forward_to(r, node, r->path);
@@ -169,6 +200,7 @@ static struct exec *exec_new(struct api *a, struct exec_create *q, const struct 
 	e->all = a->execs;
 	api_new_hex(a, e->id);
 	strcpy(e->container, c->id);
+	mesh_id_set(e->task.s, c->task->meta.id);
 	e->detach_keys = q->keys;
 	q->keys = NULL;
 	char *user = q->user, *dir = q->dir;
@@ -211,7 +243,8 @@ void api_exec_create(struct req *r)
 		req_error(r, 409, "container %s is not running", c.id);
 	} else if (!q.cmd.n || !q.cmd.v[0][0]) {
 		req_error(r, 400, "No exec command specified");
-	} else if ((rc = detach_parse(&detach, q.keys, "escape", &err))) {
+	} else if ((rc = detach_parse(&detach, q.keys, "escape", &err)) ||
+	           (rc = agent_exec_check(api_agent(r->api), r->arg[0], &err))) {
 		req_fail(r, rc, &err);
 	} else {
 		struct exec *e = exec_new(r->api, &q, &c);
@@ -230,6 +263,7 @@ void api_exec_inspect(struct req *r)
 	struct jw w = { 0 };
 	if (!e)
 		return;
+	e->told = e->exited;
 	jw_open(&w, '{');
 	jw_kstr(&w, "ID", e->id);
 	jw_kbool(&w, "Running", e->run != NULL);
@@ -262,16 +296,14 @@ void api_exec_inspect(struct req *r)
 
 void api_exec_resize(struct req *r)
 {
-	struct exec *e = req_exec(r);
 	struct mesh_err err = { 0 };
 	uint16_t h = 0, w = 0;
+	int rc = req_terminal_size(r, &h, &w, &err);
+	if (rc)
+		req_fail(r, rc, &err);
+	struct exec *e = rc ? NULL : req_exec(r);
 	if (!e)
 		return;
-	int rc = req_terminal_size(r, &h, &w, &err);
-	if (rc) {
-		req_fail(r, rc, &err);
-		return;
-	}
 	e->spec.rows = h;
 	e->spec.cols = w;
 	if (e->run)
@@ -295,9 +327,30 @@ static void on_taken(void *arg)
 		duplex_hold(e->client, false);
 }
 
+/* why: the reason for which the process could not begin; NULL: it has. */
+static void answer_start(struct exec *e, const char *why)
+{
+	struct req *r = TAKE(e->starting);
+	if (!r)
+		return;
+	if (req_live(r) && why)
+		req_error(r, 400, "%s", why);
+	else if (req_live(r))
+		req_reply_empty(r, 200);
+	req_unref(r);
+}
+
+static void on_begun(void *arg)
+{
+	struct exec *e = arg;
+	e->pid = agent_exec_pid(e->run);
+	answer_start(e, NULL);
+}
+
 static void on_exit_(void *arg, int exit_code, const struct mesh_err *err)
 {
 	struct exec *e = arg;
+	answer_start(e, err && err->msg[0] ? err->msg : NULL);
 	if (err && err->msg[0] && e->client) {
 		CLEAN_FREE char *text = xasprintf("%s\r\n", err->msg);
 		(void)duplex_write(e->client, 2, text, strlen(text)); /* the last write: room does not matter */
@@ -315,6 +368,7 @@ static void on_exit_(void *arg, int exit_code, const struct mesh_err *err)
 static void on_drop(void *arg)
 {
 	struct exec *e = arg;
+	answer_start(e, "the daemon stops");
 	e->run = NULL;
 	if (e->client)
 		duplex_end(e->client);
@@ -352,22 +406,21 @@ static void on_client_closed(void *arg, bool detached)
 
 static int run(struct req *r, struct exec *e, struct mesh_err *err)
 {
-	static const struct agent_exec_ops ops = {
-		.on_data = on_output, .on_taken = on_taken, .on_exit = on_exit_, .on_drop = on_drop
-	};
+	static const struct agent_exec_ops ops = { .on_data = on_output,
+		                                   .on_taken = on_taken,
+		                                   .on_exit = on_exit_,
+		                                   .on_drop = on_drop,
+		                                   .on_begun = on_begun };
 	struct agent *agent = api_agent(r->api);
 	if (!agent)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "No such container: %s", e->container);
 	struct agent_exec *started = NULL;
-	emit_command(e, "exec_start");
 	int rc = agent_exec_start(agent, e->container, &e->spec, &ops, e, &started, err);
 	if (rc)
 		return rc;
+	emit_command(e, "exec_start");
 	e->started = true;
-	if (!e->exited) {
-		e->run = started;
-		e->pid = agent_exec_pid(started);
-	}
+	e->run = started;
 	return 0;
 }
 
@@ -413,10 +466,9 @@ void api_exec_start(struct req *r)
 	} else if (rc) {
 		req_fail(r, rc, &err);
 	} else if (detach) {
-		req_reply_empty(r, 200);
+		e->starting = req_ref(r);
+		agent_exec_await(e->run);
 	} else {
 		e->client = req_duplex(r, &spec, &ops, e);
-		if (e->exited && e->client)
-			duplex_end(e->client);
 	}
 }

@@ -83,10 +83,9 @@ static bool parse_ports(const char *s, unsigned *from, unsigned *to, char proto[
 	       *from <= *to && *to <= 65535 && isdigit((unsigned char)*s);
 }
 
-static int until(struct filter *f, int64_t now, struct mesh_err *err)
+static int until(struct filter *f, const char *v, int64_t now, struct mesh_err *err)
 {
 	int64_t ago;
-	const char *v = f->values.v[0];
 	if (duration_parse(v, &ago) == 0) {
 		f->at = now - ago;
 		return 0;
@@ -124,8 +123,7 @@ static int check_value(const struct filter *f, const char *v, struct mesh_err *e
 static int check_values(struct filter *f, int64_t now, struct mesh_err *err)
 {
 	enum filter_how how = f->def->how;
-	bool single = how == FILTER_BOOL || how == FILTER_ASKED || how == FILTER_UNTIL || how == FILTER_BEFORE ||
-	              how == FILTER_SINCE;
+	bool single = how == FILTER_BOOL || how == FILTER_ASKED || how == FILTER_BEFORE || how == FILTER_SINCE;
 	if (single && f->values.n > 1)
 		return mesh_fail(err, MESH_E_INVALID, "invalid filter '%s': more than one value", f->def->key);
 	for (size_t i = 0; i < f->values.n; i++) {
@@ -133,8 +131,13 @@ static int check_values(struct filter *f, int64_t now, struct mesh_err *err)
 		if (rc)
 			return rc;
 	}
-	if (how == FILTER_UNTIL && f->values.n)
-		return until(f, now, err);
+	for (size_t i = 0; how == FILTER_UNTIL && i < f->values.n; i++) { /* the earliest counts */
+		int64_t before = i ? f->at : INT64_MAX;
+		int rc = until(f, f->values.v[i], now, err);
+		if (rc)
+			return rc;
+		f->at = before < f->at ? before : f->at;
+	}
 	return how == FILTER_PATTERN || how == FILTER_PATTERNS ? compile(f, err) : 0;
 }
 

@@ -3,6 +3,7 @@
 #include <jansson.h>
 
 #include "base/mem.h"
+#include "base/path.h"
 #include "control/agent/oci/spec.h"
 #include "control/api/containers.h"
 
@@ -145,7 +146,7 @@ bool view_asked_host_config(struct jw *w, const struct agent_container *c)
 	if (v && !json_string_length(json_object_get(v, "Type")))
 		(void)json_object_set_new(v, "Type", json_string("json-file"));
 	json_object_foreach(asked, key, v)
-		if (!json_object_get(all, key))
+		if (!json_object_get(all, key) && !streq(key, MD_ASKED_CONFIG))
 			(void)json_object_set(all, key, v);
 	set_limits(all, c);
 	set_links(all, c->name);
@@ -169,4 +170,23 @@ bool container_lists_tmpfs(const struct agent_container *c, const char *target)
 	}
 	json_decref(asked);
 	return listed;
+}
+
+char *container_mount_mode(const struct agent_container *c, const struct agent_mount *m)
+{
+	struct md_asked asked;
+	char *mode = NULL;
+	md_asked_of(c->task, &asked);
+	for (size_t i = 0; i < asked.binds.n && !mode; i++) { /* "source:target:mode" */
+		char *target = strchr(asked.binds.v[i], ':'), *words = target ? strchr(target + 1, ':') : NULL;
+		if (!words)
+			continue;
+		*words++ = '\0';
+		mode = path_same(target + 1, m->target) ? xstrdup(words) : NULL;
+	}
+	bool anonymous = !m->spec ||
+	                 ((!m->spec->source || !*m->spec->source) && strs_has(&asked.config.volumes, m->spec->target));
+	bool shared = m->type == MD_MOUNT_VOLUME && !anonymous;
+	sch_clear(&md_asked_schema, &asked);
+	return mode ? mode : xstrdup(shared ? "z" : "");
 }

@@ -2,6 +2,7 @@
 #include <ctype.h>
 
 #include "base/mem.h"
+#include "control/api/body.h"
 #include "control/api/images.h"
 
 /* A JSON array is the command itself; any other text is a command line for the shell. */
@@ -136,6 +137,26 @@ static void volumes(json_t *config, const char *rest)
 	json_decref(list);
 }
 
+void image_config_merge(json_t *config, json_t *given)
+{
+	static const char *const replaced[] = { "User",       "Cmd",         "Entrypoint", "WorkingDir",
+		                                "StopSignal", "Healthcheck", "OnBuild" };
+	static const char *const merged[] = { "Labels", "ExposedPorts", "Volumes" };
+	json_t *v;
+	size_t i;
+	if (body_has(given, "Entrypoint")) /* the container's command was that of its own entrypoint */
+		json_object_set_new(config, "Cmd", json_null());
+	for (i = 0; i < ARRAY_SIZE(replaced); i++)
+		if (body_has(given, replaced[i]))
+			json_object_set(config, replaced[i], json_object_get(given, replaced[i]));
+	for (i = 0; i < ARRAY_SIZE(merged); i++)
+		if (body_has(given, merged[i]))
+			json_object_update(member(config, merged[i], false), json_object_get(given, merged[i]));
+	json_array_foreach(json_object_get(given, "Env"), i, v)
+		if (json_is_string(v))
+			set_env(config, json_string_value(v));
+}
+
 int image_config_change(json_t *config, const char *line, struct mesh_err *err)
 {
 	char verb[16] = "";
@@ -157,6 +178,8 @@ int image_config_change(json_t *config, const char *line, struct mesh_err *err)
 		json_object_set_new(config, "WorkingDir", json_string(rest));
 	else if (streq(verb, "STOPSIGNAL"))
 		json_object_set_new(config, "StopSignal", json_string(rest));
+	else if (streq(verb, "ONBUILD"))
+		json_array_append_new(member(config, "OnBuild", true), json_string(rest));
 	else if (streq(verb, "EXPOSE"))
 		ports(config, rest);
 	else if (streq(verb, "VOLUME"))
@@ -166,8 +189,7 @@ int image_config_change(json_t *config, const char *line, struct mesh_err *err)
 	else
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "%s is not a valid change command: it is CMD, ENTRYPOINT, ENV, EXPOSE, LABEL, "
-		                 "STOPSIGNAL, USER, "
-		                 "VOLUME or WORKDIR",
+		                 "ONBUILD, STOPSIGNAL, USER, VOLUME or WORKDIR",
 		                 verb);
 	return 0;
 }

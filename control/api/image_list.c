@@ -51,7 +51,7 @@ static void names_that_fit(const struct filters *f, const struct image *i, const
 	}
 }
 
-static void list_one(struct jw *w, const struct filters *f, const struct image *i, int64_t shared)
+static void list_one(struct jw *w, const struct filters *f, const struct image *i, int64_t shared, int minor)
 {
 	struct str_list tags = { 0 }, digests = { 0 };
 	struct facts facts = facts_of(i);
@@ -59,7 +59,7 @@ static void list_one(struct jw *w, const struct filters *f, const struct image *
 	names_that_fit(f, i, &i->tags, &tags);
 	names_that_fit(f, i, &i->digests, &digests);
 	if (named ? tags.n || digests.n : filters_match(f, &facts))
-		view_image_summary(w, i, named ? &tags : &i->tags, -1, shared);
+		view_image_summary(w, i, named ? &tags : &i->tags, -1, shared, minor);
 	strs_clear(&tags);
 	strs_clear(&digests);
 }
@@ -84,7 +84,7 @@ void api_image_list(struct req *r)
 	size_t n = im ? images_list(im, &all) : 0;
 	jw_open(&w, '[');
 	for (size_t i = 0; i < n; i++)
-		list_one(&w, &f, all[i], req_flag(r, "shared-size") ? images_shared_bytes(im, all[i]) : -1);
+		list_one(&w, &f, all[i], req_flag(r, "shared-size") ? images_shared_bytes(im, all[i]) : -1, r->minor);
 	jw_close(&w, ']');
 	filters_clear(&f);
 	req_reply_json(r, 200, &w);

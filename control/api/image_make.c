@@ -11,12 +11,28 @@
 struct making {
 	struct req *r;
 	char id[65]; /* the container that is paused until the image is made; "": none */
-	bool import;
+	char of[65]; /* the container that is committed; "": the image is imported */
 };
 
 static void on_thawed(void *arg, int code, const struct mesh_err *err)
 {
 	(void)arg, (void)code, (void)err; /* a container that has ended need not go on */
+}
+
+static void emit_made(const struct making *m, const struct image *i)
+{
+	struct api *a = m->r->api;
+	struct str_map more = { 0 };
+	if (*m->of) {
+		smap_set(&more, "comment", i->config.comment ? i->config.comment : "");
+		smap_set(&more, "imageID", i->id);
+		smap_set(&more, "imageRef", i->tags.n ? i->tags.v[0] : "");
+		agent_container_event(api_agent(a), m->of, "commit", &more);
+		smap_clear(&more);
+	}
+	image_event(a, *m->of ? "create" : "import", i->id, i->id);
+	for (size_t k = 0; k < i->tags.n; k++)
+		image_event(a, "tag", i->id, i->tags.v[k]);
 }
 
 static void on_made(void *arg, int code, const struct image *i, const struct mesh_err *err)
@@ -29,10 +45,11 @@ static void on_made(void *arg, int code, const struct image *i, const struct mes
 		if (code) {
 			req_fail(m->r, code, err);
 		} else {
+			emit_made(m, i);
 			jw_open(&w, '{');
-			jw_kstr(&w, m->import ? "status" : "Id", i->id);
+			jw_kstr(&w, *m->of ? "Id" : "status", i->id);
 			jw_close(&w, '}');
-			req_reply_json(m->r, m->import ? 200 : 201, &w);
+			req_reply_json(m->r, *m->of ? 201 : 200, &w);
 		}
 	}
 	req_unref(m->r);
@@ -108,6 +125,11 @@ void api_commit(struct req *r)
 	r->arg[0] = xstrdup(container ? container : "");
 	if (!need_images(r) || !req_container(r, &found))
 		return;
+	json_t *given = NULL; /* clients send null for none */
+	if (r->body.len && req_parse(r, &given, &err)) {
+		req_fail(r, MESH_E_INVALID, &err);
+		return;
+	}
 	const struct image *im = images_kept(api_images(r->api), found.image_id);
 	jw_open(&w, '{');
 	view_container_config(&w, r->api, &found, im ? &im->config : NULL);
@@ -115,6 +137,7 @@ void api_commit(struct req *r)
 	json_t *all = json_loadb((char *)w.b.data, w.b.len, 0, NULL), *config = json_object_get(all, "Config");
 	buf_fini(&w.b);
 	json_object_del(config, "Image");
+	image_config_merge(config, given);
 	struct commit *c = XNEW(struct commit);
 	int rc = apply_changes(r, config, &err);
 	if (!rc)
@@ -130,6 +153,7 @@ void api_commit(struct req *r)
 	}
 	c->m = XNEW(struct making);
 	c->m->r = req_ref(r);
+	memcpy(c->m->of, found.id, sizeof(c->m->of));
 	if (found.pid <= 0 || found.paused || (pause && !req_flag(r, "pause"))) {
 		commit(c, &err);
 		return;
@@ -179,7 +203,6 @@ void api_image_import(struct req *r)
 			                .platform = platform && *platform ? platform : NULL };
 		struct making *m = XNEW(struct making);
 		m->r = req_ref(r);
-		m->import = true;
 		images_make(api_images(r->api), &n, on_made, m);
 	}
 	free(text);
@@ -249,23 +272,63 @@ static void on_end(void *arg, int code, const struct mesh_err *err)
 	saving_free(s);
 }
 
+/* repo: without a tag, as images' tags have it. */
+static void find_tags(struct images *images, const char *repo, struct str_list *out)
+{
+	const struct image *const *all;
+	size_t n = images_list(images, &all), len = strlen(repo);
+	for (size_t i = 0; i < n; i++)
+		for (size_t k = 0; k < all[i]->tags.n; k++) {
+			const char *tag = all[i]->tags.v[k];
+			if (!strncmp(tag, repo, len) && tag[len] == ':' && !strchr(tag + len, '/'))
+				strs_add(out, tag);
+		}
+}
+
+/* A repository without a tag stands for all of its tags. */
+static void add_saved(struct images *images, const char *ref, struct str_list *out)
+{
+	char name[512];
+	size_t before = out->n;
+	image_ref_familiar(ref, name);
+	find_tags(images, name, out);
+	if (out->n == before)
+		strs_add(out, ref);
+}
+
+static void emit_saved(struct api *a, const struct str_list *refs)
+{
+	struct str_list said = { 0 };
+	for (size_t k = 0; k < refs->n; k++) {
+		const struct image *i = images_find(api_images(a), refs->v[k]);
+		if (i && !strs_has(&said, i->id)) {
+			strs_add(&said, i->id);
+			image_event(a, "save", i->id, i->id);
+		}
+	}
+	strs_clear(&said);
+}
+
 void api_image_save(struct req *r)
 {
 	static const struct agent_files_ops ops = { on_head, on_data, NULL, on_end };
-	struct str_list refs = { 0 };
+	struct str_list names = { 0 }, refs = { 0 };
 	struct mesh_err err = { 0 };
-	if (r->arg[0])
-		strs_add(&refs, r->arg[0]);
-	else
-		req_query_all(r, "names", &refs);
-	if (!need_images(r)) {
-		strs_clear(&refs);
+	if (!need_images(r))
 		return;
-	}
+	if (r->arg[0])
+		strs_add(&names, r->arg[0]);
+	else
+		req_query_all(r, "names", &names);
+	for (size_t i = 0; i < names.n; i++)
+		add_saved(api_images(r->api), names.v[i], &refs);
+	strs_clear(&names);
 	struct saving *s = XNEW(struct saving);
 	s->r = req_ref(r);
 	int rc = refs.n ? agent_images_open(api_agent(r->api), &refs, &ops, s, &s->files, &err)
 	                : mesh_fail(&err, MESH_E_INVALID, "names is required");
+	if (!rc)
+		emit_saved(r->api, &refs);
 	strs_clear(&refs);
 	if (rc) {
 		req_fail(r, rc, &err);
@@ -302,19 +365,6 @@ static void on_pushed(void *arg, int code, const struct image *i, const struct m
 	strs_clear(&p->refs);
 	free(p->auth);
 	free(p);
-}
-
-/* repo: without a tag, as images' tags have it. */
-static void find_tags(struct images *images, const char *repo, struct str_list *out)
-{
-	const struct image *const *all;
-	size_t n = images_list(images, &all), len = strlen(repo);
-	for (size_t i = 0; i < n; i++)
-		for (size_t k = 0; k < all[i]->tags.n; k++) {
-			const char *tag = all[i]->tags.v[k];
-			if (!strncmp(tag, repo, len) && tag[len] == ':' && !strchr(tag + len, '/'))
-				strs_add(out, tag);
-		}
 }
 
 /* Without a tag, all names of the repository are pushed (docker push --all-tags). */

@@ -38,8 +38,10 @@ static const struct image *req_image(struct req *r, const char *prefix)
 /* ---- list and inspect ------------------------------------------------------------------------- */
 
 void view_image_summary(struct jw *w, const struct image *i, const struct str_list *tags, int64_t containers,
-                        int64_t shared)
+                        int64_t shared, int minor)
 {
+	/* Before API 1.43 an image without names has these, and clients list it only by them. */
+	bool none = minor && minor < 43 && !i->tags.n && !i->digests.n;
 	jw_open(w, '{');
 	jw_kint(w, "Containers", containers);
 	jw_kint(w, "Created", i->config.created / NS_PER_SEC);
@@ -50,10 +52,15 @@ void view_image_summary(struct jw *w, const struct image *i, const struct str_li
 	else
 		jw_null(w);
 	jw_kstr(w, "ParentId", "");
-	jw_key(w, "RepoDigests");
-	jw_strs(w, &i->digests);
-	jw_key(w, "RepoTags");
-	jw_strs(w, tags);
+	if (none) {
+		jw_kraw(w, "RepoDigests", "[\"<none>@<none>\"]");
+		jw_kraw(w, "RepoTags", "[\"<none>:<none>\"]");
+	} else {
+		jw_key(w, "RepoDigests");
+		jw_strs(w, &i->digests);
+		jw_key(w, "RepoTags");
+		jw_strs(w, tags);
+	}
 	jw_kint(w, "SharedSize", shared);
 	jw_kint(w, "Size", i->size_bytes);
 	jw_kint(w, "VirtualSize", i->size_bytes);
@@ -97,7 +104,7 @@ static void write_image_config(struct jw *w, const char *key, const struct image
 	write_set(w, "Volumes", &c->volumes);
 	jw_kstr(w, "WorkingDir", c->dir);
 	write_list_or_null(w, "Entrypoint", &c->entrypoint);
-	jw_kraw(w, "OnBuild", "null");
+	write_list_or_null(w, "OnBuild", &c->on_build);
 	jw_key(w, "Labels");
 	if (c->labels.n)
 		jw_map(w, &c->labels);
@@ -128,10 +135,10 @@ void api_image_inspect(struct req *r)
 	jw_strs(&w, &i->digests);
 	const char *parent = i->config.parent;
 	jw_kstr(&w, "Parent", parent && images_kept(api_images(r->api), parent) ? parent : "");
-	jw_kstr(&w, "Comment", "");
+	jw_kstr(&w, "Comment", i->config.comment);
 	jw_ktime(&w, "Created", i->config.created);
 	jw_kstr(&w, "DockerVersion", "");
-	jw_kstr(&w, "Author", "");
+	jw_kstr(&w, "Author", i->config.author);
 	write_image_config(&w, "Config", &i->config);
 	/* docker-compose 1 needs this to replace a container, whichever version of the API it speaks. */
 	write_image_config(&w, "ContainerConfig", &i->config);
@@ -183,10 +190,14 @@ void api_image_history(struct req *r)
 
 /* ---- pull and load ------------------------------------------------------------------------------ */
 
-static void image_event(struct api *a, const char *action, const char *id, const char *name)
+void image_event(struct api *a, const char *action, const char *id, const char *name)
 {
+	const struct image *i = api_images(a) ? images_find(api_images(a), id) : NULL;
 	struct str_map attrs = { 0 };
-	smap_set(&attrs, "name", name);
+	char shown[512];
+	for (size_t k = 0; i && k < i->config.labels.n; k++)
+		smap_set(&attrs, i->config.labels.v[k].key, i->config.labels.v[k].value);
+	smap_set(&attrs, "name", streq(action, "tag") ? familiar(name, shown) : name);
 	api_event(a, "local", "image", action, id, &attrs);
 	smap_clear(&attrs);
 }
@@ -300,7 +311,7 @@ void bringing_done(void *arg, int code, const struct image *i, const struct mesh
 		say_error(b, mesh_err_text(err, code));
 	else if (i && !b->push && streq(b->key, "status"))
 		say_pulled(b, i);
-	if (!code && i && req_live(b->r))
+	if (!code && i && b->r->api)
 		image_event(b->r->api,
 		            b->push      ? "push"
 		            : b->name[0] ? "pull"
@@ -385,7 +396,8 @@ void api_image_tag(struct req *r)
 	}
 	if (!need_images(r) || !req_image(r, NULL))
 		return;
-	if (streq(repo, "sha256") || !strncmp(repo, "sha256:", 7)) {
+	char shown[512];
+	if (!strncmp(familiar(repo, shown), "sha256:", 7)) {
 		req_error(r, 400, "refusing to create an ambiguous tag using digest algorithm as name");
 		return;
 	}
@@ -440,6 +452,10 @@ void images_gone_write(struct jw *w, struct api *a, const struct images_gone *g,
 
 void api_image_remove(struct req *r)
 {
+	if (!r->arg[0][strspn(r->arg[0], " \t")]) {
+		req_error(r, 400, "image name cannot be blank");
+		return;
+	}
 	const struct image *i = req_image(r, NULL);
 	struct images_gone gone = { 0 };
 	struct mesh_err err = { 0 };

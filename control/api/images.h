@@ -9,10 +9,12 @@
 struct images *api_images(struct api *a);
 /* Counts the containers of the image with this id, those that have ended included. */
 int64_t api_image_containers(struct api *a, const char *id);
-/* tags: the names to show. containers, shared: -1 when not asked for. */
+/* tags: the names to show. containers, shared: -1 when not asked for. minor: of struct req. */
 void view_image_summary(struct jw *w, const struct image *i, const struct str_list *tags, int64_t containers,
-                        int64_t shared);
+                        int64_t shared, int minor);
 
+/* id: of the image, or the name that it was pulled or pushed by. The event has the image's labels. */
+void image_event(struct api *a, const char *action, const char *id, const char *name);
 /*
  * Writes what was removed as the engine does, and adds an event for each image. id: the image that lost names; NULL:
  * there were several.
@@ -39,5 +41,7 @@ bool need_images(struct req *r);
  * import.
  */
 int image_config_change(json_t *config, const char *line, struct mesh_err *err) MESH_MUST_CHECK;
+/* Applies the members of the Config in the body of a request to commit (nullable). */
+void image_config_merge(json_t *config, json_t *given);
 
 #endif

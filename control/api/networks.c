@@ -7,10 +7,11 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "control/api/body.h"
 #include "control/api/containers.h"
 #include "control/api/filters.h"
 #include "control/api/own_networks.h"
-#include "control/api/run_spec.h"
+#include "control/api/run_networks.h"
 #include "control/api/run_tie.h"
 #include "control/model/ipam.h"
 #include "control/api/service_spec.h"
@@ -309,7 +310,7 @@ static int check_create(const struct net_create *q, struct mesh_err *err)
 	if (!q->name || !*q->name)
 		return mesh_fail(err, MESH_E_INVALID, "network name is required");
 	for (size_t i = 0; i < ARRAY_SIZE(locals); i++)
-		if (streq(q->name, locals[i].name))
+		if (streq(q->name, locals[i].name) || (streq(q->name, "default") && is_own(q)))
 			return mesh_fail(err, MESH_E_FORBIDDEN, "operation is not permitted on predefined %s network",
 			                 q->name);
 	if (!streq(q->driver, "overlay") && !is_own(q))
@@ -329,6 +330,11 @@ static int check_create(const struct net_create *q, struct mesh_err *err)
 	if (is_own(q) && smap_get(&q->options, MD_NETWORK_DEFAULT))
 		return mesh_fail(err, MESH_E_UNSUPPORTED,
 		                 "option " MD_NETWORK_DEFAULT ": only for networks of the cluster (--driver overlay)");
+	const char *bound = smap_get(&q->options, AGENT_NETWORK_HOST_IP);
+	struct ip_addr ip;
+	if (bound && (ip_addr_parse(bound, &ip, NULL) || !ip_addr_is_v4(&ip) || strchr(bound, '/')))
+		return mesh_fail(err, MESH_E_INVALID, "option " AGENT_NETWORK_HOST_IP ": %.60s is no IPv4 address",
+		                 bound);
 	if (q->config_only || (q->config_from && q->config_from->network && *q->config_from->network))
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "config-only networks are not supported");
 	if (q->ipam && q->ipam->driver && !streq(q->ipam->driver, "default") && *q->ipam->driver)
@@ -342,7 +348,7 @@ static void warn_create(const struct net_create *q, struct str_list *warnings)
 	for (size_t i = 0; i < q->options.n; i++) {
 		const char *key = q->options.v[i].key;
 		if (streq(key, "encrypted") || streq(key, "com.docker.network.driver.mtu") ||
-		    streq(key, MD_NETWORK_DEFAULT) || (streq(key, MD_NETWORK_ROUTED) && !is_own(q)))
+		    streq(key, MD_NETWORK_DEFAULT) || streq(key, is_own(q) ? AGENT_NETWORK_HOST_IP : MD_NETWORK_ROUTED))
 			continue;
 		CLEAN_FREE char *w = xasprintf("Options.%.100s: not supported, ignored", key);
 		strs_add(warnings, w);
@@ -695,36 +701,6 @@ void api_network_prune(struct req *r)
 
 /* ---- connecting containers --------------------------------------------------------------- */
 
-static const char *text_at(const json_t *o, const char *key)
-{
-	const char *s = json_string_value(json_object_get(o, key));
-	return s ? s : "";
-}
-
-static void take_texts(struct str_list *out, const json_t *list)
-{
-	json_t *v;
-	size_t i;
-	json_array_foreach(list, i, v)
-		if (json_is_string(v))
-			strs_add(out, json_string_value(v));
-}
-
-/* Reads what the client gives for the endpoint. c is cleared by the caller. */
-static int read_endpoint(const json_t *ep, struct md_network_config *c, struct mesh_err *err)
-{
-	const json_t *ipam = json_object_get(ep, "IPAMConfig"), *v;
-	const char *ip = text_at(ipam, "IPv4Address"), *key;
-	if (*text_at(ipam, "IPv6Address") || json_array_size(json_object_get(ipam, "LinkLocalIPs")))
-		return mesh_fail(err, MESH_E_UNSUPPORTED, "a fixed IPv6 or link-local address is not supported");
-	str_set(&c->ipv4, *ip ? ip : NULL);
-	take_texts(&c->aliases, json_object_get(ep, "Aliases"));
-	take_texts(&c->links, json_object_get(ep, "Links"));
-	json_object_foreach(json_object_get(ep, "DriverOpts"), key, v)
-		smap_set(&c->driver_opts, key, json_is_string(v) ? json_string_value(v) : "");
-	return run_mac_read(text_at(ep, "MacAddress"), &c->mac, err);
-}
-
 static void reply_done(struct req *r, int code, const struct mesh_err *err)
 {
 	if (req_live(r) && code)
@@ -760,21 +736,32 @@ void api_network_connect(struct req *r)
 	json_t *body = read_connection(r, &own);
 	if (!body)
 		return;
-	const char *container = text_at(body, "Container");
+	const char *container = body_text(body, "Container");
 	struct md_network_config c = { .target = xstrdup(own ? r->arg[0] : run_tie_network(r->api, r->arg[0])) };
 	const json_t *ep = json_object_get(body, "EndpointConfig");
-	int rc = read_endpoint(ep, &c, &err);
-	if (!rc && !own && json_integer_value(json_object_get(ep, "GwPriority")))
+	int rc = run_endpoint_read(ep, &c, &err);
+	if (!rc && streq(local_network_name(r->arg[0]), "host"))
+		rc = mesh_fail(
+			&err, MESH_E_FORBIDDEN,
+			"cannot connect container to host network - container must be created in host network mode");
+	if (!rc && !own && body_number(ep, "GwPriority"))
 		rc = mesh_fail(&err, MESH_E_UNSUPPORTED,
 		               "a gateway priority is not supported: the container's first network leads out");
 	if (!rc && own)
 		rc = agent_network_connect(api_agent(r->api), container, &c, &err);
-	if (rc || own)
+	if (rc || own || agent_tie_needless(api_agent(r->api), container, &c))
 		reply_done(r, rc, &err);
 	else
 		run_tie(r, container, &c, on_tied, req_ref(r));
 	sch_clear(&md_network_config_schema, &c);
 	json_decref(body);
+}
+
+static bool has_no_network(struct req *r, const char *container)
+{
+	struct agent_container c;
+	return !agent_find_container(api_agent(r->api), container, &c, NULL) && c.task->spec.attachment &&
+	       c.task->spec.attachment->no_network;
 }
 
 void api_network_disconnect(struct req *r)
@@ -783,7 +770,13 @@ void api_network_disconnect(struct req *r)
 	json_t *body = read_connection(r, &own);
 	if (!body)
 		return;
-	agent_untie(api_agent(r->api), text_at(body, "Container"), own ? r->arg[0] : run_tie_network(r->api, r->arg[0]),
-	            on_tied, req_ref(r));
+	if (streq(local_network_name(r->arg[0]), "host"))
+		req_error(r, 403,
+		          "cannot disconnect container from host network - container was created in host network mode");
+	else if (streq(local_network_name(r->arg[0]), "none") && has_no_network(r, body_text(body, "Container")))
+		req_reply_empty(r, 200);
+	else
+		agent_untie(api_agent(r->api), body_text(body, "Container"),
+		            own ? r->arg[0] : run_tie_network(r->api, r->arg[0]), on_tied, req_ref(r));
 	json_decref(body);
 }

@@ -1,23 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Processes and resource use from /proc and cgroups, versions 1 and 2. */
 #include <ctype.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <pwd.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <sys/stat.h>
-#include <time.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/api/containers.h"
 
-/* Contents of a small file; "" when it cannot be read. */
-static const char *slurp(char *out, size_t n, const char *fmt, ...) MESH_PRINTF(3, 4);
-static const char *slurp(char *out, size_t n, const char *fmt, ...)
+const char *proc_text(char *out, size_t n, const char *fmt, ...)
 {
 	char path[512];
 	va_list ap;
@@ -30,44 +24,7 @@ static const char *slurp(char *out, size_t n, const char *fmt, ...)
 	return out;
 }
 
-/* ---- top -------------------------------------------------------------------------------------- */
-
-struct proc {
-	int pid, ppid, tty;
-	unsigned uid;
-	unsigned long long ticks, start;
-	char comm[64], cmd[1024];
-};
-
-static bool read_proc(int pid, struct proc *p)
-{
-	char text[1024], path[64];
-	struct stat st;
-	char *end;
-	memset(p, 0, sizeof(*p));
-	p->pid = pid;
-	snprintf(path, sizeof(path), "/proc/%d", pid);
-	if (stat(path, &st) || !*slurp(text, sizeof(text), "/proc/%d/stat", pid) || !(end = strrchr(text, ')')))
-		return false;
-	const char *open_paren = strchr(text, '(');
-	snprintf(p->comm, sizeof(p->comm), "%.*s", open_paren ? (int)(end - open_paren - 1) : 0,
-	         open_paren ? open_paren + 1 : "");
-	unsigned long long user = 0, sys = 0;
-	if (sscanf(end + 1, " %*c %d %*d %*d %d %*d %*u %*u %*u %*u %*u %llu %llu %*d %*d %*d %*d %*d %*d %llu",
-	           &p->ppid, &p->tty, &user, &sys, &p->start) != 5)
-		return false;
-	p->ticks = user + sys;
-	p->uid = st.st_uid;
-	snprintf(path, sizeof(path), "/proc/%d/cmdline", pid);
-	CLEAN_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t n = fd >= 0 ? read(fd, p->cmd, sizeof(p->cmd) - 1) : 0;
-	for (ssize_t i = 0; i + 1 < n; i++)
-		if (!p->cmd[i])
-			p->cmd[i] = ' ';
-	if (n <= 0)
-		snprintf(p->cmd, sizeof(p->cmd), "[%s]", p->comm);
-	return true;
-}
+/* ---- start ---- */
 
 #define FORKED_ONLY 0x40 /* PF_FORKNOEXEC: this is still the runtime, before it becomes the container's program */
 #define LOOKED_AT_MAX 32 /* a container may have any number of processes */
@@ -91,77 +48,14 @@ bool container_settled(int pid, bool children)
 	int pids[LOOKED_AT_MAX] = { pid }, n = 1;
 	for (int i = 0; i < n; i++) {
 		char text[1024];
-		if (!process_settled(slurp(text, sizeof(text), "/proc/%d/stat", pids[i])))
+		if (!process_settled(proc_text(text, sizeof(text), "/proc/%d/stat", pids[i])))
 			return false;
-		slurp(text, sizeof(text), "/proc/%d/task/%d/children", pids[i], pids[i]);
+		proc_text(text, sizeof(text), "/proc/%d/task/%d/children", pids[i], pids[i]);
 		for (char *p = text, *end; children && n < LOOKED_AT_MAX && (pid = (int)strtol(p, &end, 10)) > 0;
 		     p = end)
 			pids[n++] = pid;
 	}
 	return true;
-}
-
-static void write_proc(struct jw *w, const struct proc *p, long hz, time_t boot)
-{
-	char text[64];
-	time_t start = boot + (time_t)(p->start / (unsigned long long)hz);
-	struct tm tm;
-	unsigned long long s = p->ticks / (unsigned long long)hz;
-	jw_open(w, '[');
-	snprintf(text, sizeof(text), "%u", p->uid);
-	jw_str(w, p->uid ? text : "root");
-	snprintf(text, sizeof(text), "%d", p->pid);
-	jw_str(w, text);
-	snprintf(text, sizeof(text), "%d", p->ppid);
-	jw_str(w, text);
-	jw_str(w, "0");
-	localtime_r(&start, &tm);
-	strftime(text, sizeof(text), "%H:%M", &tm);
-	jw_str(w, text);
-	if (p->tty)
-		snprintf(text, sizeof(text), "pts/%d", (p->tty & 0xff) | (p->tty >> 12 & 0xfff00));
-	else
-		strcpy(text, "?");
-	jw_str(w, text);
-	snprintf(text, sizeof(text), "%02llu:%02llu:%02llu", s / 3600, s / 60 % 60, s % 60);
-	jw_str(w, text);
-	jw_str(w, p->cmd);
-	jw_close(w, ']');
-}
-
-static bool same_namespace(int pid, const char *ns)
-{
-	char path[64], link[64];
-	snprintf(path, sizeof(path), "/proc/%d/ns/pid", pid);
-	ssize_t n = readlink(path, link, sizeof(link) - 1);
-	link[n > 0 ? n : 0] = 0;
-	return n > 0 && streq(link, ns);
-}
-
-void view_top(struct jw *w, int pid)
-{
-	char path[64], ns[64], text[4096];
-	long hz = sysconf(_SC_CLK_TCK);
-	snprintf(path, sizeof(path), "/proc/%d/ns/pid", pid);
-	ssize_t n = readlink(path, ns, sizeof(ns) - 1);
-	ns[n > 0 ? n : 0] = 0;
-	const char *btime = strstr(slurp(text, sizeof(text), "/proc/stat"), "btime ");
-	time_t boot = btime ? (time_t)strtoll(btime + 6, NULL, 10) : 0;
-	jw_open(w, '{');
-	jw_key(w, "Processes");
-	jw_open(w, '[');
-	DIR *d = opendir("/proc");
-	for (struct dirent *e; d && (e = readdir(d));) {
-		struct proc p;
-		if (isdigit((unsigned char)e->d_name[0]) && same_namespace(atoi(e->d_name), ns) &&
-		    read_proc(atoi(e->d_name), &p))
-			write_proc(w, &p, hz, boot);
-	}
-	if (d)
-		closedir(d);
-	jw_close(w, ']');
-	jw_kraw(w, "Titles", "[\"UID\",\"PID\",\"PPID\",\"C\",\"STIME\",\"TTY\",\"TIME\",\"CMD\"]");
-	jw_close(w, '}');
 }
 
 /* ---- stats ------------------------------------------------------------------------------------ */
@@ -170,8 +64,8 @@ void view_top(struct jw *w, int pid)
 static bool cgroup_path(int pid, const char *controller, char *out, size_t n)
 {
 	char text[4096];
-	for (char *save, *line = strtok_r((char *)slurp(text, sizeof(text), "/proc/%d/cgroup", pid), "\n", &save); line;
-	     line = strtok_r(NULL, "\n", &save)) {
+	for (char *save, *line = strtok_r((char *)proc_text(text, sizeof(text), "/proc/%d/cgroup", pid), "\n", &save);
+	     line; line = strtok_r(NULL, "\n", &save)) {
 		char *names = strchr(line, ':'), *path = names ? strchr(names + 1, ':') : NULL;
 		if (!path)
 			continue;
@@ -197,7 +91,7 @@ static bool cgroup_path(int pid, const char *controller, char *out, size_t n)
 static uint64_t number_in(const char *dir, const char *file)
 {
 	char text[64];
-	slurp(text, sizeof(text), "%s/%s", dir, file);
+	proc_text(text, sizeof(text), "%s/%s", dir, file);
 	return isdigit((unsigned char)text[0]) ? strtoull(text, NULL, 10) : 0;
 }
 
@@ -207,7 +101,7 @@ static uint64_t keyed(const char *dir, const char *file, const char *key)
 	char text[4096], want[64];
 	snprintf(want, sizeof(want), "\n%s ", key);
 	text[0] = '\n';
-	slurp(text + 1, sizeof(text) - 1, "%s/%s", dir, file);
+	proc_text(text + 1, sizeof(text) - 1, "%s/%s", dir, file);
 	const char *at = strstr(text, want);
 	return at ? strtoull(at + strlen(want), NULL, 10) : 0;
 }
@@ -217,8 +111,8 @@ static uint64_t host_cpu_ns(void)
 	char text[512];
 	unsigned long long v[8] = { 0 }, sum = 0;
 	long hz = sysconf(_SC_CLK_TCK);
-	if (sscanf(slurp(text, sizeof(text), "/proc/stat"), "cpu %llu %llu %llu %llu %llu %llu %llu %llu", &v[0], &v[1],
-	           &v[2], &v[3], &v[4], &v[5], &v[6], &v[7]) < 4)
+	if (sscanf(proc_text(text, sizeof(text), "/proc/stat"), "cpu %llu %llu %llu %llu %llu %llu %llu %llu", &v[0],
+	           &v[1], &v[2], &v[3], &v[4], &v[5], &v[6], &v[7]) < 4)
 		return 0;
 	for (int i = 0; i < 8; i++)
 		sum += v[i];
@@ -230,8 +124,29 @@ static uint64_t host_memory(void)
 	return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
+/* Lines are "8:0 rbytes=1 wbytes=2 ..." in version 2; in version 1 "8:0 Read 1", then "8:0 Write 2". */
+static void read_disks(const char *dir, const char *file, struct proc_stats *s)
+{
+	char text[8192], *save;
+	proc_text(text, sizeof(text), "%s/%s", dir, file);
+	for (char *line = strtok_r(text, "\n", &save); line; line = strtok_r(NULL, "\n", &save)) {
+		struct proc_disk d = { 0 };
+		bool first = sscanf(line, "%u:%u rbytes=%" SCNu64 " wbytes=%" SCNu64, &d.major, &d.minor, &d.read,
+		                    &d.written) == 4 ||
+		             sscanf(line, "%u:%u Read %" SCNu64, &d.major, &d.minor, &d.read) == 3;
+		if (first && s->n_disks == ARRAY_SIZE(s->disks))
+			return;
+		if (first)
+			s->disks[s->n_disks++] = d;
+		else if (s->n_disks)
+			(void)sscanf(line, "%*u:%*u Write %" SCNu64, &s->disks[s->n_disks - 1].written);
+	}
+}
+
 static void read_v2(const char *dir, struct proc_stats *s)
 {
+	if (!s->n_disks)
+		read_disks(dir, "io.stat", s);
 	if (!s->cpu_ns) {
 		s->cpu_ns = keyed(dir, "cpu.stat", "usage_usec") * 1000;
 		s->cpu_user_ns = keyed(dir, "cpu.stat", "user_usec") * 1000;
@@ -270,6 +185,8 @@ static void read_v1(int pid, struct proc_stats *s)
 		s->memory_limit = number_in(dir, "memory.limit_in_bytes");
 		s->inactive_file = keyed(dir, "memory.stat", "total_inactive_file");
 	}
+	if (cgroup_path(pid, "blkio", dir, sizeof(dir)))
+		read_disks(dir, "blkio.throttle.io_service_bytes", s);
 	if (cgroup_path(pid, "pids", dir, sizeof(dir)))
 		s->pids = number_in(dir, "pids.current");
 }
@@ -278,7 +195,7 @@ int proc_stats_read(int pid, struct proc_stats *s)
 {
 	char dir[512], text[64];
 	*s = (struct proc_stats){ .read_ns = clock_wall_ns(), .host_cpu_ns = host_cpu_ns() };
-	if (pid <= 0 || !*slurp(text, sizeof(text), "/proc/%d/stat", pid))
+	if (pid <= 0 || !*proc_text(text, sizeof(text), "/proc/%d/stat", pid))
 		return -ENOENT;
 	read_v1(pid, s);
 	if (cgroup_path(pid, "", dir, sizeof(dir)))
@@ -307,7 +224,7 @@ static uint64_t received(int pid)
 	char text[16384], name[32], *save;
 	unsigned long long bytes, packets;
 	uint64_t sum = 0;
-	for (char *line = strtok_r((char *)slurp(text, sizeof(text), "/proc/%d/net/dev", pid), "\n", &save); line;
+	for (char *line = strtok_r((char *)proc_text(text, sizeof(text), "/proc/%d/net/dev", pid), "\n", &save); line;
 	     line = strtok_r(NULL, "\n", &save))
 		if (sscanf(line, " %31[^: ]: %llu %llu", name, &bytes, &packets) == 3 && !streq(name, "lo"))
 			sum += packets;
@@ -317,14 +234,14 @@ static uint64_t received(int pid)
 uint64_t proc_listen_drops(int pid)
 {
 	char text[16384];
-	return net_count(slurp(text, sizeof(text), "/proc/%d/net/netstat", pid), "TcpExt: ", "ListenDrops");
+	return net_count(proc_text(text, sizeof(text), "/proc/%d/net/netstat", pid), "TcpExt: ", "ListenDrops");
 }
 
 int proc_load_read(int pid, struct proc_load *out)
 {
 	char dir[512], text[4096];
 	*out = (struct proc_load){ 0 };
-	if (!*slurp(text, sizeof(text), "/proc/%d/net/snmp", pid))
+	if (!*proc_text(text, sizeof(text), "/proc/%d/net/snmp", pid))
 		return -ENOENT;
 	out->open = net_count(text, "Tcp: ", "CurrEstab");
 	out->accepted = net_count(text, "Tcp: ", "PassiveOpens");
@@ -360,6 +277,26 @@ static void write_cpu(struct jw *w, const char *key, const struct proc_stats *s)
 	jw_close(w, '}');
 }
 
+static void write_disks(struct jw *w, const struct proc_stats *s)
+{
+	jw_key(w, "blkio_stats");
+	jw_open(w, '{');
+	jw_key(w, "io_service_bytes_recursive");
+	jw_open(w, '[');
+	for (size_t i = 0; i < 2 * s->n_disks; i++) {
+		const struct proc_disk *d = &s->disks[i / 2];
+		jw_open(w, '{');
+		jw_kint(w, "major", d->major);
+		jw_kint(w, "minor", d->minor);
+		jw_kstr(w, "op", i % 2 ? "write" : "read");
+		jw_kint(w, "value", (int64_t)(i % 2 ? d->written : d->read));
+		jw_close(w, '}');
+	}
+	jw_close(w, ']');
+	jw_kraw(w, "io_serviced_recursive", "[]");
+	jw_close(w, '}');
+}
+
 static void write_interfaces(struct jw *w, int pid)
 {
 	static const char *const names[] = { "rx_bytes", "rx_packets", "rx_errors", "rx_dropped",
@@ -369,7 +306,7 @@ static void write_interfaces(struct jw *w, int pid)
 	jw_key(w, "networks");
 	jw_open(w, '{');
 	char *save;
-	for (char *line = strtok_r((char *)slurp(text, sizeof(text), "/proc/%d/net/dev", pid), "\n", &save); line;
+	for (char *line = strtok_r((char *)proc_text(text, sizeof(text), "/proc/%d/net/dev", pid), "\n", &save); line;
 	     line = strtok_r(NULL, "\n", &save)) {
 		char name[32];
 		unsigned long long v[12];
@@ -397,7 +334,7 @@ void view_stats(struct jw *w, const struct agent_container *c, const struct proc
 	jw_open(w, '{');
 	jw_kint(w, "current", (int64_t)now->pids);
 	jw_close(w, '}');
-	jw_kraw(w, "blkio_stats", "{\"io_service_bytes_recursive\":[],\"io_serviced_recursive\":[]}");
+	write_disks(w, now);
 	jw_kint(w, "num_procs", 0);
 	jw_kraw(w, "storage_stats", "{}");
 	write_cpu(w, "cpu_stats", now);

@@ -274,7 +274,6 @@ static bool refuse_parameter(struct req *r)
 		api_handler *fn;
 		const char *name;
 	} refused[] = {
-		{ api_container_top, "ps_args" },
 		{ api_container_start, "checkpoint" },
 		{ api_container_remove, "link" },
 	};

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/api/containers.h"
+#include "control/api/run_limits.h"
 #include "control/api/run_more.h"
 #include "control/api/run_spec.h"
 #include "control/api/run_tie.h"
@@ -234,9 +235,12 @@ static void make_name(struct api *a, char out[64])
 	static const char *const right[] = { "alder", "birch", "cedar", "elm",  "fern",  "heath", "iris",  "juniper",
 		                             "larch", "maple", "oak",   "pine", "rowan", "sedge", "thyme", "willow" };
 	struct mesh_rng *rng = a->ops->rng(a->arg);
+	unsigned tries = 0;
 	do {
-		snprintf(out, 64, "%s_%s%u", left[mesh_rng_below(rng, ARRAY_SIZE(left))],
-		         right[mesh_rng_below(rng, ARRAY_SIZE(right))], (unsigned)mesh_rng_below(rng, 1000));
+		int n = snprintf(out, 64, "%s_%s", left[mesh_rng_below(rng, ARRAY_SIZE(left))],
+		                 right[mesh_rng_below(rng, ARRAY_SIZE(right))]);
+		if (tries++ >= 8) /* most names without a number are taken */
+			snprintf(out + n, (size_t)(64 - n), "%u", (unsigned)mesh_rng_below(rng, 100000));
 	} while (agent_name_taken(api_agent(a), out));
 }
 
@@ -295,6 +299,7 @@ static int read_task(struct req *r, const json_t *body, struct md_task *t, struc
 	int rc = run_spec_read(body, t, &r->warnings, err);
 	if (rc)
 		return rc;
+	run_limits_warn(json_object_get(body, "HostConfig"), &r->warnings);
 	const char *image = t->spec.container->image, *slash = strrchr(image, '/');
 	const struct image *im = images_find(agent_images(api_agent(r->api)), image);
 	char full[512];
@@ -359,15 +364,21 @@ void api_container_create(struct req *r)
 
 /* ---- start, restart --------------------------------------------------------------------------- */
 
-/* Docker's client chooses its exit status (127, 126) by these two texts. */
+/* Docker's client chooses its exit status (127, 126) by the engine's words, which are in lower case. */
 static void refuse_start(struct errand *e, const char *why)
 {
-	bool missing = strstr(why, "No such file") || strstr(why, "not found"),
-	     denied = strstr(why, "ermission denied");
-	req_error(e->r, 400, "failed to create task for container: %s%s", *why ? why : "unknown",
-	          missing  ? ": executable file not found in $PATH"
-	          : denied ? ": permission denied"
-	                   : "");
+	static const char *const words[][2] = {
+		{ "executable file", ": executable file not found in $PATH" },
+		{ "No such file", ": no such file or directory" },
+		{ "Not a directory", ": not a directory" },
+		{ "Permission denied", ": permission denied" },
+		{ "open executable", ": permission denied" }, /* the runtime's words for a directory */
+	};
+	const char *more = "";
+	for (size_t i = 0; i < ARRAY_SIZE(words) && !*more; i++)
+		more = strstr(why, words[i][0]) ? words[i][1] : "";
+	req_error(e->r, strstr(why, "failed to join") ? 500 : 400, "failed to create task for container: %s%s",
+	          *why ? why : "unknown", more);
 }
 
 static void answer_started(struct errand *e)
@@ -441,7 +452,9 @@ void api_container_start(struct req *r)
 	struct agent_container c;
 	if (!req_container(r, &c))
 		return;
-	if (c.pid > 0)
+	if (c.paused)
+		req_error(r, 409, "cannot start a paused container, try unpause instead");
+	else if (c.pid > 0)
 		req_reply_empty(r, 304);
 	else if (!md_task_standalone(c.task))
 		req_error(r, 501, "container %.12s belongs to a task that has ended: its service starts another one",
@@ -568,6 +581,13 @@ void api_container_resize(struct req *r)
 		req_fail(r, rc, &err);
 		return;
 	}
+	struct str_map size = { 0 };
+	CLEAN_FREE char *height = xasprintf("%u", h);
+	CLEAN_FREE char *width = xasprintf("%u", w);
+	smap_set(&size, "height", height);
+	smap_set(&size, "width", width);
 	agent_resize_container(api_agent(r->api), c.id, h, w);
+	agent_container_event(api_agent(r->api), c.id, "resize", &size);
+	smap_clear(&size);
 	req_reply_empty(r, 200);
 }

@@ -4,7 +4,8 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "control/agent/oci/spec.h"
+#include "base/path.h"
+#include "control/api/run_limits.h"
 
 /* ---- ports of -P ---- */
 
@@ -37,55 +38,56 @@ static void publish_all(const json_t *body, const struct image *im, struct md_ta
 
 /* ---- volumes ---- */
 
-static struct md_mount *mount_at(struct md_container_spec *c, const char *target)
+/* The place for a mount of another container: it replaces an anonymous volume, or that of an earlier container. */
+static struct md_mount *place_for(struct md_container_spec *c, const char *target)
 {
 	for (size_t i = 0; i < c->mounts.n; i++)
-		if (streq(c->mounts.v[i].target, target))
+		if (path_same(c->mounts.v[i].target, target)) {
+			sch_clear(&md_mount_schema, &c->mounts.v[i]);
 			return &c->mounts.v[i];
-	return NULL;
+		}
+	return LIST_ADD(&c->mounts);
 }
 
-/* An anonymous volume of another container gets its generated name, so that it can be shared. */
-static void name_volume(struct md_mount *m, const char *container)
+struct taking {
+	struct md_container_spec *c;
+	struct str_list own; /* paths at which the request names what to mount */
+	bool read_only;
+};
+
+/* An anonymous volume gets its name, so that it can be shared. The image's files are not copied into it again. */
+static void take_mount(void *arg, const struct agent_mount *m)
 {
-	char name[65];
-	if ((m->type != MD_MOUNT_VOLUME && m->type != MD_MOUNT_UNSET) || (m->source && *m->source))
+	const struct taking *t = arg;
+	CLEAN_FREE char *path = path_clean(m->target);
+	if (m->type == MD_MOUNT_TMPFS || strs_has(&t->own, path))
 		return;
-	oci_anonymous_volume(container, m->target, name);
-	str_set(&m->source, name);
+	struct md_mount *mine = place_for(t->c, path);
+	if (m->spec)
+		sch_copy(&md_mount_schema, mine, m->spec);
+	mine->type = m->type;
+	mine->read_only |= t->read_only;
+	str_set(&mine->target, m->target);
+	str_set(&mine->source, m->type == MD_MOUNT_VOLUME ? m->name : m->source);
+	if (m->type != MD_MOUNT_VOLUME)
+		return;
+	mine->volume = mine->volume ? mine->volume : XNEW(struct md_volume_options);
+	mine->volume->no_copy = true;
 }
 
 /* Mounts everything that another container has, at the same paths. from: "name", "name:ro", "name:rw". */
-static int take_from(struct agent *a, struct md_container_spec *c, const char *from, struct mesh_err *err)
+static int take_from(struct agent *a, struct taking *t, const char *from, struct mesh_err *err)
 {
 	struct agent_container other;
 	CLEAN_FREE char *ref = xstrndup(from, strcspn(from, ":"));
 	const char *mode = strchr(from, ':') ? strchr(from, ':') + 1 : "";
-	int rc = agent_find_container(a, ref, &other, err);
-	if (rc)
-		return rc;
 	if (*mode && !streq(mode, "ro") && !streq(mode, "rw") && !streq(mode, "z") && !streq(mode, "Z"))
-		return mesh_fail(err, MESH_E_INVALID, "invalid mode for volumes-from: %.60s", mode);
-	const struct md_container_spec *theirs = other.task->spec.container;
-	for (size_t i = 0; theirs && i < theirs->mounts.n; i++) {
-		const struct md_mount *m = &theirs->mounts.v[i];
-		if (m->type == MD_MOUNT_TMPFS || mount_at(c, m->target))
-			continue;
-		struct md_mount *mine = LIST_ADD(&c->mounts);
-		sch_copy(&md_mount_schema, mine, m);
-		name_volume(mine, other.id);
-		mine->read_only |= streq(mode, "ro");
-	}
-	const struct image *im = images_find(agent_images(a), other.image_id);
-	for (size_t i = 0; im && i < im->config.volumes.n; i++) {
-		if (mount_at(c, im->config.volumes.v[i]))
-			continue;
-		struct md_mount *mine = LIST_ADD(&c->mounts);
-		*mine = (struct md_mount){ .type = MD_MOUNT_VOLUME, .target = xstrdup(im->config.volumes.v[i]) };
-		name_volume(mine, other.id);
-		mine->read_only = streq(mode, "ro");
-	}
-	return 0;
+		return mesh_fail(err, MESH_E_INVALID, "invalid mode: %.60s", mode);
+	int rc = agent_find_container(a, ref, &other, err);
+	t->read_only = streq(mode, "ro");
+	if (!rc)
+		agent_each_mount(a, &other, take_mount, t);
+	return rc;
 }
 
 /* --volume-driver is that of volumes which the container would create. */
@@ -113,6 +115,10 @@ static int check_links(struct agent *a, const struct md_task_spec *s, struct mes
 			int rc = agent_find_container(a, ref, &other, err);
 			if (rc)
 				return mesh_wrap(err, rc, "could not get container for %.200s", ref);
+			if (md_task_network(other.task, "host"))
+				return mesh_fail(err, MESH_E_INVALID,
+				                 "conflicting options: host type networking can't be used with links. "
+				                 "This would result in undefined behavior");
 		}
 	}
 	return 0;
@@ -121,14 +127,22 @@ static int check_links(struct agent *a, const struct md_task_spec *s, struct mes
 int run_more(struct agent *a, const json_t *body, const struct image *im, struct md_task *t, struct mesh_err *err)
 {
 	struct md_container_spec *c = t->spec.container;
+	struct taking taking = { .c = c };
 	json_t *v;
 	size_t i;
-	int rc = 0;
+	for (i = 0; i < c->mounts.n; i++) {
+		const struct md_mount *m = &c->mounts.v[i];
+		CLEAN_FREE char *path = path_clean(m->target);
+		if (m->type == MD_MOUNT_TMPFS || (m->source && *m->source))
+			strs_add(&taking.own, path);
+	}
 	publish_all(body, im, t);
-	rc = check_driver(body, im, c, err);
+	int rc = check_driver(body, im, c, err);
+	rc = rc ? rc : run_limits_available(json_object_get(body, "HostConfig"), err);
 	rc = rc ? rc : check_links(a, &t->spec, err);
 	json_array_foreach(json_object_get(json_object_get(body, "HostConfig"), "VolumesFrom"), i, v)
 		if (!rc)
-			rc = take_from(a, c, json_is_string(v) ? json_string_value(v) : "", err);
+			rc = take_from(a, &taking, json_is_string(v) ? json_string_value(v) : "", err);
+	strs_clear(&taking.own);
 	return rc;
 }

@@ -6,28 +6,10 @@
 #include "control/api/run_refuse.h"
 
 #include "base/mem.h"
+#include "control/api/body.h"
 #include "control/model/model.h"
 
 #define UNSUPPORTED(err, ...) mesh_fail(err, MESH_E_UNSUPPORTED, __VA_ARGS__)
-
-bool run_given(const json_t *j)
-{
-	if (!j || json_is_null(j) || json_is_false(j))
-		return false;
-	if (json_is_string(j))
-		return json_string_length(j) > 0;
-	if (json_is_array(j))
-		return json_array_size(j) > 0;
-	if (json_is_object(j))
-		return json_object_size(j) > 0;
-	return !json_is_integer(j) || json_integer_value(j) != 0;
-}
-
-static const char *text(const json_t *o, const char *key)
-{
-	const char *s = json_string_value(json_object_get(o, key));
-	return s ? s : "";
-}
 
 /* ---- keys ---- */
 
@@ -105,6 +87,7 @@ static const char *const known_host[] = { "Binds",
 	                                  "CpusetMems",
 	                                  "MemorySwap",
 	                                  "MemoryReservation",
+	                                  "MemorySwappiness",
 	                                  "MaskedPaths",
 	                                  "ReadonlyPaths",
 	                                  "Annotations",
@@ -136,9 +119,7 @@ static int keys(const json_t *o, const char *at, const char *const *known, const
 	const char *key;
 	json_t *v;
 	json_object_foreach((json_t *)o, key, v) {
-		/* docker's client sends -1 when the user gives no value */
-		if (!run_given(v) || is_in(known, key) ||
-		    (streq(key, "MemorySwappiness") && json_integer_value(v) == -1))
+		if (!body_given(v) || is_in(known, key))
 			continue;
 		if (is_in(never, key))
 			return UNSUPPORTED(err, "%s%s is not supported", at, key);
@@ -162,7 +143,7 @@ static int spaces(const json_t *host, struct mesh_err *err)
 		      { "UsernsMode", "user namespace", "host", false },
 		      { "CgroupnsMode", "cgroup namespace", "host", false } };
 	for (size_t i = 0; i < ARRAY_SIZE(modes); i++) {
-		const char *mode = text(host, modes[i].name), *at = *mode ? strstr(modes[i].words, mode) : NULL;
+		const char *mode = body_text(host, modes[i].name), *at = *mode ? strstr(modes[i].words, mode) : NULL;
 		bool word = at && (at == modes[i].words || at[-1] == ' ') && strchr(" ", at[strlen(mode)]);
 		bool other = modes[i].shared && strncmp(mode, "container:", 10) == 0 && mode[10];
 		if (*mode && !streq(mode, "private") && !word && !other)
@@ -173,8 +154,8 @@ static int spaces(const json_t *host, struct mesh_err *err)
 
 static int words(const json_t *host, struct mesh_err *err)
 {
-	const char *restart = text(json_object_get(host, "RestartPolicy"), "Name");
-	const char *runtime = text(host, "Runtime"), *isolation = text(host, "Isolation");
+	const char *restart = body_text(json_object_get(host, "RestartPolicy"), "Name");
+	const char *runtime = body_text(host, "Runtime"), *isolation = body_text(host, "Isolation");
 	if (sch_enum_parse(&md_again_names, restart) < 0 && *restart)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "invalid restart policy: unknown policy '%.40s'; use one of 'no', "
@@ -189,12 +170,52 @@ static int words(const json_t *host, struct mesh_err *err)
 	if (json_object_get(json_object_get(host, "Annotations"), ""))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "invalid Annotations: the empty string is not permitted as an annotation key");
-	json_int_t shares = json_integer_value(json_object_get(host, "CpuShares"));
-	if (shares < 0)
-		return mesh_fail(err, MESH_E_INVALID, "invalid CPU shares (%lld): value must be a positive integer",
-		                 shares);
 	if (*isolation && !streq(isolation, "default"))
 		return mesh_fail(err, MESH_E_INVALID, "invalid isolation \"%.60s\" on linux", isolation);
+	return 0;
+}
+
+/* Members that have no effect in a namespace of another container or of the host. */
+static int conflicts(const json_t *cfg, const json_t *host, struct mesh_err *err)
+{
+	static const struct {
+		const char *mode, *begins, *key, *text;
+	} pairs[] = {
+		{ "NetworkMode", "container:", "Hostname", "hostname and the network mode" },
+		{ "NetworkMode", "container:", "Links",
+		  "container type network can't be used with links. This would result in undefined behavior" },
+		{ "NetworkMode", "container:", "Dns", "dns and the network mode" },
+		{ "NetworkMode", "container:", "ExtraHosts", "custom host-to-IP mapping and the network mode" },
+		{ "NetworkMode", "container:", "PortBindings", "port publishing and the container type network mode" },
+		{ "NetworkMode", "container:", "PublishAllPorts",
+		  "port publishing and the container type network mode" },
+		{ "NetworkMode", "container:", "ExposedPorts", "port exposing and the container type network mode" },
+		{ "NetworkMode", "host", "Links",
+		  "host type networking can't be used with links. This would result in undefined behavior" },
+		{ "UTSMode", "host", "Hostname", "hostname and the UTS mode" },
+	};
+	if (streq(body_text(host, "NetworkMode"), "container"))
+		return mesh_fail(err, MESH_E_INVALID, "invalid container format container:<name|id>");
+	for (size_t i = 0; i < ARRAY_SIZE(pairs); i++) {
+		const char *mode = body_text(host, pairs[i].mode), *begins = pairs[i].begins;
+		bool in = strchr(begins, ':') ? !strncmp(mode, begins, strlen(begins)) : streq(mode, begins);
+		if (in && (body_has(cfg, pairs[i].key) || body_has(host, pairs[i].key)))
+			return mesh_fail(err, MESH_E_INVALID, "conflicting options: %s", pairs[i].text);
+	}
+	return 0;
+}
+
+/* Those of the engine's drivers that write files. A misspelt max-size would let the log take another size. */
+static int log_options(const json_t *log, struct mesh_err *err)
+{
+	static const char *const known[] = { "max-size", "max-file",  "compress", "labels", "labels-regex",
+		                             "env",      "env-regex", "tag",      "mode",   "max-buffer-size",
+		                             NULL };
+	const char *type = *body_text(log, "Type") ? body_text(log, "Type") : "json-file", *key;
+	json_t *v;
+	json_object_foreach(json_object_get(log, "Config"), key, v)
+		if ((streq(type, "json-file") || streq(type, "local")) && !is_in(known, key))
+			return mesh_fail(err, MESH_E_INVALID, "unknown log opt '%.60s' for %s log driver", key, type);
 	return 0;
 }
 
@@ -203,12 +224,9 @@ static int endpoints(const json_t *cfg, struct str_list *warnings, struct mesh_e
 	const char *name;
 	json_t *ep;
 	json_object_foreach(json_object_get(json_object_get(cfg, "NetworkingConfig"), "EndpointsConfig"), name, ep) {
-		const json_t *ipam = json_object_get(ep, "IPAMConfig");
 		CLEAN_FREE char *at = xasprintf("network %.100s: ", name);
-		if (*text(ep, "MacAddress") && (streq(name, "host") || streq(name, "none")))
+		if (*body_text(ep, "MacAddress") && (streq(name, "host") || streq(name, "none")))
 			return mesh_fail(err, MESH_E_INVALID, "conflicting options: mac-address and the network mode");
-		if (*text(ipam, "IPv6Address") || run_given(json_object_get(ipam, "LinkLocalIPs")))
-			return UNSUPPORTED(err, "%sa fixed IPv6 or link-local address is not supported", at);
 		int rc = keys(ep, at, known_endpoint, never_endpoint, warnings, err);
 		if (rc)
 			return rc;
@@ -226,5 +244,9 @@ int run_refuse(const json_t *cfg, struct str_list *warnings, struct mesh_err *er
 		rc = spaces(host, err);
 	if (!rc)
 		rc = words(host, err);
+	if (!rc)
+		rc = conflicts(cfg, host, err);
+	if (!rc)
+		rc = log_options(json_object_get(host, "LogConfig"), err);
 	return rc ? rc : endpoints(cfg, warnings, err);
 }

@@ -11,7 +11,5 @@
 int run_refuse(const json_t *cfg, struct str_list *warnings, struct mesh_err *err) MESH_MUST_CHECK;
 /* Is this member of HostConfig supported? */
 bool run_host_known(const char *key);
-/* Has this member a value: neither null, nor empty, nor zero, nor false? */
-bool run_given(const json_t *j);
 
 #endif

@@ -17,8 +17,8 @@
  */
 int run_spec_read(const json_t *body, struct md_task *out, struct str_list *warnings,
                   struct mesh_err *err) MESH_MUST_CHECK;
-/* *out: the address in its usual form, or NULL for an empty text. */
-int run_mac_read(const char *text, char **out, struct mesh_err *err) MESH_MUST_CHECK;
+/* again: enum md_again; most: the policy's MaximumRetryCount. */
+int run_retries_check(int again, int64_t most, struct mesh_err *err) MESH_MUST_CHECK;
 /* A name must match [a-zA-Z0-9][a-zA-Z0-9_.-]+. */
 int run_name_check(const char *name, struct mesh_err *err) MESH_MUST_CHECK;
 

@@ -74,11 +74,11 @@ static int check_update(const char *what, const struct md_update_config *u, bool
 	return 0;
 }
 
-int mount_check(const struct md_mount *m, bool of_service, struct mesh_err *err)
+static int mount_check(const struct md_mount *m, struct mesh_err *err)
 {
 	const char *type = md_mount_type_names.names[m->type];
 	/* The engine accepts such a service. Here its tasks have the volume below "/". */
-	bool below_root = of_service && m->type == MD_MOUNT_VOLUME && m->target && *m->target;
+	bool below_root = m->type == MD_MOUNT_VOLUME && m->target && *m->target;
 	if (!below_root && (!m->target || m->target[0] != '/'))
 		return INVALID(err, "ContainerSpec: mount target must be an absolute path, got \"%.200s\"",
 		               m->target ? m->target : "");
@@ -155,7 +155,7 @@ static int check_container(const struct md_container_spec *c, struct mesh_err *e
 	if (c->stop_grace_period.set && c->stop_grace_period.v < 0)
 		return INVALID(err, "ContainerSpec: stop-grace-period cannot be negative");
 	for (size_t i = 0; i < c->mounts.n; i++) {
-		int rc = mount_check(&c->mounts.v[i], true, err);
+		int rc = mount_check(&c->mounts.v[i], err);
 		if (rc)
 			return rc;
 		for (size_t k = 0; k < i; k++)

@@ -8,7 +8,6 @@
 /* Fills in the defaults that the engine shows, and checks each field. MESH_E_INVALID, MESH_E_UNSUPPORTED. */
 int service_spec_check(struct md_service_spec *s, struct mesh_err *err) MESH_MUST_CHECK;
 /* With the engine's error texts; of_service: those for a service's spec, else for a container. */
-int mount_check(const struct md_mount *m, bool of_service, struct mesh_err *err) MESH_MUST_CHECK;
 int health_check(const struct md_health *h, bool of_service, struct mesh_err *err) MESH_MUST_CHECK;
 /* Names of services and networks: 63 letters, digits, '-' and '_', beginning and ending with one of the first two. */
 int api_check_name(const char *name, struct mesh_err *err) MESH_MUST_CHECK;

@@ -94,14 +94,15 @@ void api_version(struct req *r)
 }
 
 struct tally {
-	int64_t all, running;
+	int64_t all, running, paused;
 };
 
 static bool count_container(void *arg, const struct agent_container *c)
 {
 	struct tally *t = arg;
 	t->all++;
-	t->running += c->pid > 0;
+	t->running += c->pid > 0 && !c->paused;
+	t->paused += c->paused;
 	return true;
 }
 
@@ -114,8 +115,8 @@ static void write_counts(struct jw *w, struct api *a)
 		agent_each_container(agent, true, count_container, &t);
 	jw_kint(w, "Containers", t.all);
 	jw_kint(w, "ContainersRunning", t.running);
-	jw_kint(w, "ContainersPaused", 0);
-	jw_kint(w, "ContainersStopped", t.all - t.running);
+	jw_kint(w, "ContainersPaused", t.paused);
+	jw_kint(w, "ContainersStopped", t.all - t.running - t.paused);
 	jw_kint(w, "Images", agent ? (int64_t)images_list(agent_images(agent), &images) : 0);
 }
 

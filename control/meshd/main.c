@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/meshd/meshd.h"
@@ -278,8 +279,9 @@ static int start(struct meshd *m, struct mesh_err *err)
 	int rc = state_open(o->state, err);
 	if (rc)
 		return rc;
-	if (mkdir(o->run, 0711) && errno != EEXIST)
-		return mesh_fail(err, -errno, "cannot make directory '%s'", o->run);
+	rc = fs_make_dirs(o->run, 0711, err);
+	if (rc)
+		return rc;
 	char cgroup[PATH_MAX], keep[PATH_MAX], socket_path[PATH_MAX], passed_path[PATH_MAX];
 	snprintf(cgroup, sizeof(cgroup), "/%s", o->name);
 	m->network = network_new(m);

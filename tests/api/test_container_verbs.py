@@ -62,7 +62,7 @@ def test_limits_of_one_that_runs(lab, box):
     assert quota() in ("-1", "max") and (host["NanoCpus"], host["CpuQuota"]) == (0, -1)
     lab.docker(1, "update", "--cpu-period", "50000", "--cpu-quota", "20000", box)
     host = inspect(lab)["HostConfig"]
-    assert quota() == "40000" and (host["NanoCpus"], host["CpuQuota"], host["CpuPeriod"]) == (0, 20000, 50000)
+    assert quota() == "20000" and (host["NanoCpus"], host["CpuQuota"], host["CpuPeriod"]) == (0, 20000, 50000)
     lab.docker(1, "update", "-m", "80m", box)
     assert inspect(lab)["HostConfig"]["Memory"] == 80 << 20
     lab.docker(1, "update", "--cpu-shares", "100", "--cpuset-cpus", "0", "--memory-reservation", "10m", "--memory-swap", "200m", box)

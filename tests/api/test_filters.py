@@ -38,7 +38,7 @@ def test_each_filter_of_ps_has_its_effect(few):
             "volume=data": ["web"], "volume=/data": ["web"], "volume=dat": [], "publish=8000": ["web"], "publish=7000-8000/tcp": ["web"],
             "publish=8000/udp": [], "expose=8000/tcp": ["job", "web-old", "web"], "health=none": ["job", "web-old", "web"],
             "health=healthy": [], "exited=3": ["job"], "status=running": ["web"], "status=paused": [], "label=keep": ["web-old"],
-            "ancestor=" + IMAGE: ["job", "web"], "ancestor=nosuch": [], "network=" + network: ["web"], "network=none": ["job"]}.items():
+            "ancestor=" + IMAGE: ["job", "web-old", "web"], "ancestor=" + IMAGE2: ["web-old"], "ancestor=nosuch": [], "network=" + network: ["web"], "network=none": ["job"]}.items():
         assert ps(lab, f) == want, f
     for f, said in {"status=up": "invalid filter 'status=up'", "before=nosuch": "No such container: nosuch", "colour=red": "invalid filter 'colour'",
                     "publish=x": "invalid filter 'publish=x'", "is-task=maybe": "invalid filter"}.items():
@@ -98,7 +98,6 @@ def test_parameters_have_their_effect_or_are_refused(few):
         assert lab.docker(2, "inspect", "-f", "{{.State.ExitCode}}", "traps").stdout.strip() == code
         lab.docker(2, "rm", "traps")
     assert "Invalid signal: NOPE" in lab.docker(2, "stop", "-s", "NOPE", "web", rc=1).stderr
-    assert "ps_args is not supported" in lab.docker(2, "top", "web", "aux", rc=1).stderr
     assert "link is not supported" in lab.docker(2, "rm", "--link", "web", rc=1).stderr
     assert json.loads(lab.docker(2, "inspect", "-s", "job").stdout)[0]["SizeRw"] == 0
     lab.docker(1, "service", "create", "-d", "--name", "srv", "--network", "mine", "-p", "9095:8000", IMAGE)

@@ -117,10 +117,10 @@ def test_a_new_root_ends_all_certificates(far):
 def test_read_only(far, run):
     guest = user(far, "guest", "--read-only")()
     far.meshctl(1, "config", "create", "conf", "-", stdin="x")
-    for can in (["ps", "-q"], ["node", "ls"], ["service", "ls"], ["logs", "db"], ["inspect", "db"], ["secret", "ls"], ["info"]):
+    for can in (["ps", "-q"], ["node", "ls"], ["service", "ls"], ["logs", "db"], ["inspect", "db"], ["top", "db"], ["secret", "ls"], ["info"]):
         assert run(guest, *can).stdout
     for cannot in (["exec", "db", "id"], ["rm", "-f", "db"], ["cp", "db:/etc/passwd", "-"], ["config", "inspect", "conf"], ["run", IMAGE, "id"],
-                   ["swarm", "join-token", "worker"], ["service", "create", IMAGE]):
+                   ["swarm", "join-token", "worker"], ["service", "create", IMAGE], ["top", "db", "e"]):
         p = run(guest, *cannot, rc=None)
         assert p.returncode and re.search("may only look|may not do that", p.stderr) and not p.stdout.strip("[]\n"), (cannot, p)
     far.meshctl(1, "config", "rm", "conf")

@@ -124,6 +124,7 @@ static void each_filter_has_its_effect(void **state)
 		"{\"exited\":[\"4\"]}",
 		"{\"dangling\":{\"0\":true}}",
 		"{\"until\":[\"101s\"]}",
+		"{\"until\":[\"101s\",\"1s\"]}",
 		"{\"until\":[\"899.999999999\"]}",
 		/* filters_refer was not called */
 		"{\"before\":[\"x\"]}",
@@ -215,7 +216,6 @@ static void nonsense_is_refused(void **state)
 	refuse("{\"dangling\":[\"maybe\"]}", "invalid filter 'dangling=maybe'");
 	refuse("{\"all\":[\"0\",\"1\"]}", "more than one value");
 	refuse("{\"until\":[\"yesterday\"]}", "invalid filter 'until=yesterday'");
-	refuse("{\"until\":[\"1h\",\"2h\"]}", "more than one value");
 	refuse("{\"exited\":[\"none\"]}", "expected a number");
 	refuse("{\"port\":[\"80:90\"]}", "invalid filter 'port=80:90'");
 	refuse("{\"port\":[\"90-80\"]}", "invalid filter");

@@ -38,8 +38,9 @@ static void everything(void **state)
 		&t, &err);
 	assert_int_equal(rc, 0);
 	const struct md_container_spec *c = t.spec.container;
-	assert_int_equal(c->command.n, 2);
-	assert_int_equal(c->args.n, 0);
+	assert_int_equal(c->command.n, 1);
+	assert_string_equal(c->command.v[0], "");
+	assert_int_equal(c->args.n, 2);
 	assert_true(t.spec.attachment->auto_remove && t.spec.attachment->stdin_once);
 	assert_int_equal(c->stop_grace_period.v, 3000000000);
 	assert_int_equal(c->mounts.n, 3);
@@ -66,7 +67,44 @@ static void refusals(void **state)
 		const char *body, *text;
 		int code;
 	} cases[] = {
-		{ "{}", "No image specified", MESH_E_INVALID },
+		{ "{}", "config cannot be empty", MESH_E_INVALID },
+		{ "{\"Cmd\":\"a\"}", "No image specified", MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"Memory\":1000}}", "Minimum memory limit allowed is 6MB",
+		  MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"Memory\":8000000,\"MemorySwap\":7000000}}",
+		  "Minimum memoryswap limit", MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"Memory\":8000000,\"MemoryReservation\":9000000}}",
+		  "less than memory reservation", MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"MemorySwappiness\":101}}", "range is 0-100", MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"CpuPeriod\":500}}", "CPU cfs period", MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"CpuQuota\":9223372036854775807}}", "more than any machine has",
+		  MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"NanoCpus\":1000000000,\"CpuQuota\":5000}}", "cannot both be set",
+		  MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"CpusetCpus\":\"1-,2\"}}", "for cpuset cpus", MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"CpusetMems\":\"0-99999999999\"}}", "for cpuset mems",
+		  MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"OomScoreAdj\":1001}}", "range for oom score adj",
+		  MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"ShmSize\":-1}}", "SHM size", MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"Binds\":[\"/a:/c\",\"/b:/c/\"]}}", "Duplicate mount point",
+		  MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"Binds\":[\"/a:/c:rq\"]}}", "invalid mode: rq", MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"Mounts\":[{\"Type\":\"bind\",\"Target\":\"/c\"}]}}",
+		  "field Source must not be empty", MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"Mounts\":[{\"Type\":\"volume\",\"Target\":\"/"
+		  "c\",\"BindOptions\":{}}]}}",
+		  "field BindOptions must not be specified", MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"NetworkMode\":\"container:x\",\"Dns\":[\"10.0.0.1\"]}}",
+		  "dns and the network mode", MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"NetworkMode\":\"host\",\"Links\":[\"a:b\"]}}", "used with links",
+		  MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"SecurityOpt\":[\"nonsense\"]}}", "invalid --security-opt",
+		  MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"HostConfig\":{\"LogConfig\":{\"Config\":{\"maxsize\":\"1m\"}}}}",
+		  "unknown log opt 'maxsize'", MESH_E_INVALID },
+		{ "{\"Image\":\"i\",\"Hostname\":\"h\",\"HostConfig\":{\"UTSMode\":\"host\"}}",
+		  "hostname and the UTS mode", MESH_E_INVALID },
 		{ "{\"Image\":\"i\",\"HostConfig\":{\"CgroupParent\":\"x\"}}", "CgroupParent", MESH_E_UNSUPPORTED },
 		{ "{\"Image\":\"i\",\"HostConfig\":{\"PidMode\":\"hos\"}}", "invalid PID mode: ", MESH_E_INVALID },
 		{ "{\"Image\":\"i\",\"HostConfig\":{\"PidMode\":\"container:\"}}",

@@ -93,6 +93,10 @@ int image_config_parse(const char *json, size_t n, struct image_config *out, str
 		rc = take_health(c, &out->health);
 	if (!rc)
 		rc = take_strings(json_object_get(root, "rootfs"), "diff_ids", &out->layers);
+	if (!rc)
+		rc = take_strings(c, "OnBuild", &out->on_build);
+	take_string(root, "author", &out->author);
+	take_string(root, "comment", &out->comment);
 	take_string(c, "User", &out->user);
 	take_string(c, "WorkingDir", &out->dir);
 	take_string(c, "StopSignal", &out->stop_signal);
@@ -129,6 +133,9 @@ void image_config_clear(struct image_config *c)
 	free(c->architecture);
 	free(c->os);
 	free(c->parent);
+	free(c->author);
+	free(c->comment);
+	strs_clear(&c->on_build);
 	*c = (struct image_config){ 0 };
 }
 

@@ -47,3 +47,22 @@ void images_history(struct images *im, const struct image *i, struct image_steps
 	}
 	json_decref(root);
 }
+
+bool images_descends(struct images *im, const struct image *i, const struct image *from)
+{
+	struct image_steps mine = { 0 }, theirs = { 0 };
+	bool same = i != from && from->config.layers.n && from->config.layers.n <= i->config.layers.n;
+	for (size_t k = 0; same && k < from->config.layers.n; k++)
+		same = streq(i->config.layers.v[k], from->config.layers.v[k]);
+	if (!same)
+		return false;
+	images_history(im, i, &mine);
+	images_history(im, from, &theirs);
+	same = theirs.n < mine.n;
+	for (size_t k = 0; same && k < theirs.n; k++)
+		same = mine.v[k].created == theirs.v[k].created &&
+		       streq(mine.v[k].created_by ?: "", theirs.v[k].created_by ?: "");
+	image_steps_clear(&mine);
+	image_steps_clear(&theirs);
+	return same;
+}

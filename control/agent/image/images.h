@@ -33,6 +33,8 @@ struct image_config { /* what meshd reads from an image's configuration */
 	struct str_list layers; /* digests of the uncompressed layers, lowest first */
 	struct md_health *health;
 	char *architecture, *os;
+	char *author, *comment;
+	struct str_list on_build;
 	char *parent; /* id of the image that docker commit or build made it from; may be NULL, or not on this node */
 	int64_t created;
 };
@@ -132,6 +134,8 @@ struct image_steps {
 /* Reads the history in the image's configuration, oldest step first. */
 void images_history(struct images *im, const struct image *i, struct image_steps *out);
 void image_steps_clear(struct image_steps *s);
+/* Was i made from the image from? Its layers and its history begin with those of from: a build records no parent. */
+bool images_descends(struct images *im, const struct image *i, const struct image *from);
 /* An image to build from a Dockerfile, with buildah. */
 struct images_build {
 	const char *context;  /* tar archive, plain or compressed; images_build deletes it */

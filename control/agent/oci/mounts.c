@@ -17,6 +17,7 @@ struct mounts {
 	json_t *list;
 	const struct oci_in *in;
 	struct oci_out *out;
+	struct md_asked asked;
 };
 
 static json_t *add_mount(json_t *list, const char *type, const char *source, const char *target, const char *options)
@@ -39,7 +40,7 @@ static bool has_mount(const json_t *list, const char *target)
 	size_t i;
 	json_t *m;
 	json_array_foreach(list, i, m)
-		if (streq(json_string_value(json_object_get(m, "destination")), target))
+		if (path_same(json_string_value(json_object_get(m, "destination")), target))
 			return true;
 	return false;
 }
@@ -169,23 +170,26 @@ bool oci_tmpfs_option(const char *word)
 	return end && !word[end];
 }
 
-static void tmpfs_asked(const struct md_attachment_spec *at, const char *target, struct str_list *out)
+bool oci_writable_cgroups(const char *option)
 {
-	json_t *host = at && at->host_config ? json_loads(at->host_config, 0, NULL) : NULL;
-	const char *asked = json_string_value(json_object_get(json_object_get(host, "Tmpfs"), target));
+	return streq(option, "writable-cgroups") || streq(option, "writable-cgroups=true") ||
+	       streq(option, "writable-cgroups:true");
+}
+
+static void tmpfs_options(const char *asked, struct str_list *out)
+{
 	CLEAN_FREE char *words = xstrdup(asked ? asked : "");
 	char *save = NULL;
 	for (char *w = strtok_r(words, ",", &save); w; w = strtok_r(NULL, ",", &save))
 		if (oci_tmpfs_option(w))
 			strs_add(out, w);
-	json_decref(host);
 }
 
 static void mount_tmpfs(struct mounts *ms, const struct md_mount *m, const char *target)
 {
 	struct buf options = { 0 };
 	struct str_list asked = { 0 };
-	tmpfs_asked(ms->in->task->spec.attachment, m->target, &asked);
+	tmpfs_options(smap_get(&ms->asked.tmpfs, m->target), &asked);
 	buf_printf(&options, "%ssuid,%sdev,%sexec%s", strs_has(&asked, "suid") ? "" : "no",
 	           strs_has(&asked, "dev") ? "" : "no", strs_has(&asked, "exec") ? "" : "no",
 	           m->read_only ? ",ro" : "");
@@ -196,7 +200,7 @@ static void mount_tmpfs(struct mounts *ms, const struct md_mount *m, const char 
 	for (size_t i = 0; i < asked.n; i++)
 		buf_printf(&options, ",%s", asked.v[i]);
 	strs_clear(&asked);
-	add_mount(ms->list, "tmpfs", "tmpfs", target, buf_str(&options));
+	add_mount(ms->list, "tmpfs", streq(target, "/dev/shm") ? "shm" : "tmpfs", target, buf_str(&options));
 	buf_fini(&options);
 }
 
@@ -287,8 +291,9 @@ static json_t *sort_mounts(json_t *list)
 	return out;
 }
 
-static void base_mounts(const struct oci_in *in, json_t *l)
+static void base_mounts(const struct mounts *ms, json_t *l)
 {
+	const struct oci_in *in = ms->in;
 	const struct md_privilege_spec *p = oci_privileges(in);
 	const char *access = p->privileged ? "rw" : "ro";
 	char options[64];
@@ -298,6 +303,8 @@ static void base_mounts(const struct oci_in *in, json_t *l)
 	add_mount(l, "devpts", "devpts", "/dev/pts", "nosuid,noexec,newinstance,ptmxmode=0666,mode=0620,gid=5");
 	snprintf(options, sizeof(options), "nosuid,noexec,nodev,%s", access);
 	add_mount(l, "sysfs", "sysfs", "/sys", options);
+	for (size_t i = 0; i < ms->asked.security.n; i++)
+		access = oci_writable_cgroups(ms->asked.security.v[i]) ? "rw" : access;
 	snprintf(options, sizeof(options), "%s,nosuid,noexec,nodev", access);
 	add_mount(l, "cgroup", "cgroup", "/sys/fs/cgroup", options);
 	bool shared = in->joined && in->joined->ipc_pid;
@@ -315,28 +322,26 @@ static void own_file(struct mounts *ms, const char *name, const char *target)
 	const struct oci_joined *j = ms->in->joined;
 	CLEAN_FREE char *source = xasprintf("%s/%s", j && j->net_dir ? j->net_dir : ms->in->dir, name);
 	if (!has_mount(ms->list, target))
-		add_mount(ms->list, "bind", source, target, "rbind,rprivate,rw");
+		add_mount(ms->list, "bind", source, target,
+		          ms->in->task->spec.container->read_only ? "rbind,rprivate,ro" : "rbind,rprivate,rw");
 }
 
 int oci_mounts_make(const struct oci_in *in, struct oci_out *out, json_t **list, struct mesh_err *err)
 {
 	const struct md_container_spec *c = in->task->spec.container;
-	struct mounts ms = { json_array(), in, out };
+	struct mounts ms = { .list = json_array(), .in = in, .out = out };
 	int rc = 0;
+	md_asked_of(in->task, &ms.asked);
 	for (size_t i = 0; i < c->mounts.n && !rc; i++)
 		rc = mount_one(&ms, &c->mounts.v[i], err);
-	if (rc) {
-		json_decref(ms.list);
-		return rc;
-	}
-	for (size_t i = 0; in->image && i < in->image->volumes.n; i++) {
+	for (size_t i = 0; !rc && in->image && i < in->image->volumes.n; i++) {
 		struct md_mount m = { .type = MD_MOUNT_VOLUME };
 		if (!has_mount(ms.list, in->image->volumes.v[i]) && in->image->volumes.v[i][0] == '/')
 			rc = mount_volume(&ms, &m, "", in->image->volumes.v[i], err);
 	}
 	own_file(&ms, "hostname", "/etc/hostname");
 	own_file(&ms, "hosts", "/etc/hosts");
-	if (!in->host_network || (in->joined && in->joined->net_dir))
+	if (!in->host_network || oci_own_dns(c) || (in->joined && in->joined->net_dir))
 		own_file(&ms, "resolv.conf", "/etc/resolv.conf");
 	else if (!has_mount(ms.list, "/etc/resolv.conf")) /* the host's network has no resolver at 127.0.0.11 */
 		add_mount(ms.list, "bind", "/etc/resolv.conf", "/etc/resolv.conf", "rbind,rprivate,ro");
@@ -344,7 +349,8 @@ int oci_mounts_make(const struct oci_in *in, struct oci_out *out, json_t **list,
 		add_mount(ms.list, "bind", in->shim, "/sbin/docker-init", "bind,rprivate,ro");
 	mount_files(&ms);
 	json_t *all = json_array();
-	base_mounts(in, all);
+	base_mounts(&ms, all);
+	sch_clear(&md_asked_schema, &ms.asked);
 	/* A user's mount at one of the base paths replaces it; one at /dev also replaces those below. */
 	for (size_t i = json_array_size(all); i-- > 0;) {
 		const char *at = json_string_value(json_object_get(json_array_get(all, i), "destination"));

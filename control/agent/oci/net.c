@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/ip_addr.h"
 #include "base/mem.h"
 #include "control/agent/oci/parts.h"
 
@@ -68,14 +69,15 @@ char *oci_hosts_text(const struct oci_in *in, const char *hostname)
 
 /* ---- resolv.conf ---- */
 
-/* The words behind a keyword in a resolv.conf's text; the last line that has it counts (resolv.conf(5)). */
+/* The words behind a keyword in a resolv.conf's text. Except for name servers, the last line counts (resolv.conf(5)). */
 static void words_of(const char *text, const char *keyword, struct str_list *out)
 {
 	size_t k = strlen(keyword);
 	for (const char *line = text ? text : ""; *line; line += *line == '\n') {
 		size_t end = strcspn(line, "\n");
 		if (end > k && !strncmp(line, keyword, k) && strchr(" \t", line[k])) {
-			strs_clear(out);
+			if (!streq(keyword, "nameserver"))
+				strs_clear(out);
 			for (size_t at = k; at < end;) {
 				at += strspn(line + at, " \t\r");
 				size_t n = strcspn(line + at, " \t\r\n");
@@ -100,6 +102,33 @@ static void put_words(struct buf *b, const char *keyword, const struct str_list 
 	buf_puts(b, "\n");
 }
 
+bool oci_own_dns(const struct md_container_spec *c)
+{
+	return c->dns && (c->dns->nameservers.n || c->dns->search.n || c->dns->options.n);
+}
+
+/*
+ * Does the task ask its name servers itself? The host's network has no resolver at 127.0.0.11. A service without networks
+ * has no names to look up there, and needs it only to reach a server on the host's loopback.
+ */
+static bool asks_directly(const struct oci_in *in, const struct str_list *servers)
+{
+	bool direct = servers->n && !md_task_standalone(in->task) && !in->task->attachments.n;
+	for (size_t i = 0; i < servers->n; i++)
+		direct = direct && !ip_text_is_loopback(servers->v[i]);
+	return direct || md_task_network(in->task, "host");
+}
+
+static void put_servers(struct buf *b, const struct oci_in *in, const struct str_list *own)
+{
+	struct str_list machine = { 0 };
+	words_of(in->resolv_conf, "nameserver", &machine);
+	const struct str_list *servers = own->n ? own : &machine;
+	for (size_t i = 0; i < servers->n; i++)
+		buf_printf(b, "nameserver %s\n", servers->v[i]);
+	strs_clear(&machine);
+}
+
 /* The machine's search domains and options, where the task has none of its own. */
 char *oci_resolv_text(const struct oci_in *in)
 {
@@ -107,18 +136,21 @@ char *oci_resolv_text(const struct oci_in *in)
 	const struct md_dns_config *d = in->task->spec.container->dns ? in->task->spec.container->dns : &none;
 	struct str_list search = { 0 }, options = { 0 };
 	struct buf b = { 0 };
-	bool ndots = false;
+	bool direct = asks_directly(in, &d->nameservers), ndots = false;
 	words_of(in->resolv_conf, "search", &search);
 	words_of(in->resolv_conf, "options", &options);
 	put_words(&b, "search", d->search.n ? &d->search : &search);
-	buf_puts(&b, "nameserver 127.0.0.11\n");
+	if (direct)
+		put_servers(&b, in, &d->nameservers);
+	else
+		buf_puts(&b, "nameserver 127.0.0.11\n");
 	if (d->options.n)
 		strs_clear(&options);
 	for (size_t i = 0; i < d->options.n; i++)
 		strs_add(&options, d->options.v[i]);
 	for (size_t i = 0; i < options.n; i++)
 		ndots |= !strncmp(options.v[i], "ndots:", 6);
-	if (!ndots)
+	if (!ndots && !direct)
 		strs_add(&options, "ndots:0");
 	put_words(&b, "options", &options);
 	strs_clear(&search);

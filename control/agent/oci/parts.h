@@ -27,5 +27,7 @@ int oci_mounts_make(const struct oci_in *in, struct oci_out *out, json_t **list,
 /* net.c: texts of /etc/hosts and /etc/resolv.conf; the caller frees. */
 char *oci_hosts_text(const struct oci_in *in, const char *hostname);
 char *oci_resolv_text(const struct oci_in *in);
+/* Was it given name servers, search domains or options? */
+bool oci_own_dns(const struct md_container_spec *c);
 
 #endif

@@ -101,10 +101,11 @@ static void env_put(struct str_list *l, const char *entry)
 		strs_add(l, entry);
 }
 
+/* key: "NAME=". An empty value counts as none. */
 static bool env_has(const struct str_list *l, const char *key)
 {
 	for (size_t i = 0; i < l->n; i++)
-		if (same_key(l->v[i], key))
+		if (same_key(l->v[i], key) && !streq(l->v[i], key))
 			return true;
 	return false;
 }
@@ -136,7 +137,7 @@ static void put_resources(struct str_list *l, const struct md_task *t)
 }
 
 /*
- * The environment of the image, then of the spec (placeholders expanded), then extra; a later value replaces an earlier
+ * The environment of the image, of links, of the spec (placeholders expanded), then extra (nullable); a later value replaces an earlier
  * one. PATH, HOSTNAME, TERM and HOME have defaults.
  */
 static int env_make(const struct oci_in *in, const char *hostname, const char *home, bool tty,
@@ -152,6 +153,8 @@ static int env_make(const struct oci_in *in, const char *hostname, const char *h
 		strs_add(&l, "TERM=xterm");
 	for (size_t i = 0; in->image && i < in->image->env.n; i++)
 		env_put(&l, in->image->env.v[i]);
+	for (size_t i = 0; in->joined && i < in->joined->env.n; i++)
+		env_put(&l, in->joined->env.v[i]);
 	for (size_t i = 0; i < c->env.n && !rc; i++) {
 		char *text = NULL;
 		rc = tmpl_expand_env(in->vars, c->env.v[i], &text, err);
@@ -164,7 +167,7 @@ static int env_make(const struct oci_in *in, const char *hostname, const char *h
 		env_put(&l, extra->v[i]);
 	if (!env_has(&l, "HOME=")) {
 		CLEAN_FREE char *entry = xasprintf("HOME=%s", home);
-		strs_add(&l, entry);
+		env_put(&l, entry);
 	}
 	json_t *a = json_array();
 	for (size_t i = 0; i < l.n; i++)
@@ -292,7 +295,7 @@ int oci_process_make(const struct oci_in *in, const char *hostname, uint64_t cap
 	if (!rc)
 		rc = args_make(in, &args, err);
 	if (!rc)
-		rc = env_make(in, hostname, u.home, c->tty, in->joined ? &in->joined->env : NULL, &env, err);
+		rc = env_make(in, hostname, u.home, c->tty, NULL, &env, err);
 	if (rc) {
 		json_decref(args);
 		return rc;

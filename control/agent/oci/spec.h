@@ -12,12 +12,14 @@
 #include "control/agent/agent.h"
 #include "control/agent/image/images.h"
 #include "control/agent/oci/user.h"
+#include "control/model/asked.h"
 #include "control/model/tmpl.h"
 
 struct oci_host {                     /* what this machine can do */
 	uint64_t caps;                /* meshd's bounding set */
 	int cap_last;                 /* highest capability the kernel knows */
 	bool memory, swap, cpu, pids; /* limits that can be enforced */
+	bool swappiness;              /* only cgroup v1 has it */
 	bool rro;                     /* read-only mounts can be recursive */
 	bool apparmor;                /* the profile docker-default is loaded */
 	bool net_sysctls;             /* the runtime sets net.* in a network namespace given by its path */
@@ -92,9 +94,10 @@ char *oci_full_name(const struct md_task *t, const char *hostname);
 /* The line of /etc/hosts for a container's own name at addr ("172.18.0.4", "10.0.1.5/24"). Caller frees. */
 char *oci_hosts_line(const char *addr, const char *hostname);
 
-/* New limits for a running container, as the runtime's "update" reads them (LinuxResources). Caller frees. */
+/* New limits for a running container, as the runtime's "update" reads them (LinuxResources). host_config: of
+ * md_attachment_spec, nullable. Caller frees. */
 int oci_limits_make(const struct oci_host *h, const struct md_limit *lim, const struct md_privilege_spec *more,
-                    char **json, struct mesh_err *err) MESH_MUST_CHECK;
+                    const char *host_config, char **json, struct mesh_err *err) MESH_MUST_CHECK;
 
 /* The process of an exec as JSON: as the container's own, with the changes in spec. Caller frees. */
 int oci_exec_make(const struct oci_in *in, const struct agent_exec_spec *spec, char **json,
@@ -137,5 +140,7 @@ const char *oci_cap_name(int cap);
 
 /* Is it an option of docker run --tmpfs that goes from HostConfig to the runtime as it is ("exec", "uid=1000")? */
 bool oci_tmpfs_option(const char *word);
+/* Is it the security option that lets a container write to /sys/fs/cgroup? */
+bool oci_writable_cgroups(const char *option);
 
 #endif

@@ -51,6 +51,16 @@ static bool number(const char *s, size_t n, uint32_t *out)
 	return v < UINT32_MAX;
 }
 
+/* An id that is given as a number must fit a signed 32-bit one, as in the engine. */
+static int check_range(const char *s, size_t n, struct mesh_err *err)
+{
+	size_t sign = *s == '-';
+	uint32_t v;
+	if (n <= sign || strspn(s + sign, "0123456789") < n - sign || (number(s, n, &v) && v <= INT32_MAX))
+		return 0;
+	return mesh_fail(err, MESH_E_INVALID, "uids and gids must be in range 0-%d", INT32_MAX);
+}
+
 static bool is(const struct row *r, size_t i, const char *s, size_t n)
 {
 	return i < r->n && r->len[i] == n && !memcmp(r->f[i], s, n);
@@ -122,10 +132,15 @@ int oci_user_resolve(const char *user, const struct str_list *extra, const char 
                      struct oci_user *u, struct mesh_err *err)
 {
 	*u = (struct oci_user){ .home = "/" };
-	user = user && *user ? user : "0";
+	user = user ? user : "";
 	const char *colon = strchr(user, ':');
+	size_t n = strcspn(user, ":");
 	struct row row = { 0 };
-	int rc = find_user(user, colon ? (size_t)(colon - user) : strlen(user), passwd, u, &row, err);
+	int rc = check_range(user, n, err);
+	if (!rc && colon)
+		rc = check_range(colon + 1, strlen(colon + 1), err);
+	if (!rc)
+		rc = find_user(n ? user : "0", n ? n : 1, passwd, u, &row, err);
 	if (rc)
 		return rc;
 	if (colon && colon[1]) {

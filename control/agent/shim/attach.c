@@ -10,7 +10,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-enum { WANT_IN = 1, WANT_OUT = 2, WANT_ERR = 4 };
+enum { WANT_IN = 1, WANT_OUT = 2, WANT_ERR = 4, WANT_LOG = 8 };
 
 struct client {
 	int fd;
@@ -161,6 +161,14 @@ static void give_output(struct client *c)
 		c->off += (size_t)n;
 		c->len -= (size_t)n;
 	}
+}
+
+bool attach_follows_log(void)
+{
+	for (int i = 0; i < N_ATTACH; i++)
+		if (a.c[i].wants & WANT_LOG)
+			return true;
+	return false;
 }
 
 bool attach_waits(void)

@@ -181,6 +181,8 @@ static bool read_args(struct files_request *r, int argc, char **argv)
 			r->dir = value;
 		else if (!strcmp(key, "lower"))
 			r->lower = value;
+		else if (!strcmp(key, "workdir"))
+			r->workdir = value;
 		else if (!strcmp(key, "read_only"))
 			r->read_only = true;
 		else if (!strcmp(key, "keep"))

@@ -25,6 +25,7 @@ struct files_request {
 	const char *verb, *path;
 	int pid;
 	const char *dir, *lower;
+	const char *workdir; /* of a container that does not run: made if it is missing, as its start would */
 	bool read_only, keep, own;
 	uint32_t uid, gid;
 	struct {

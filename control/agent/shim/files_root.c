@@ -73,6 +73,8 @@ static int make(const struct files_request *r, char *why)
 		source[i] = open_tree(AT_FDCWD, r->bind[i].source, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE);
 	int root = open("rootfs", O_PATH | O_DIRECTORY | O_CLOEXEC);
 	int rc = root < 0 ? fail(why, "the container's root") : change_root(root, why);
+	if (!rc && r->workdir)
+		make_target(r->workdir, true);
 	for (int i = 0; i < r->binds && !rc; i++) {
 		struct stat st;
 		const char *target = r->bind[i].target;

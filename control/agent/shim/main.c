@@ -391,6 +391,8 @@ static void wait_events(int timeout_ms)
 	for (int i = 0; i < 2; i++)
 		if (f[2 + i].revents && g.out[i] >= 0)
 			pump(i);
+	if (g.c.log && attach_follows_log())
+		logw_end(&logw, now_ns());
 	if (f[0].revents)
 		reap();
 	if (f[1].revents)

@@ -108,6 +108,8 @@ void attach_polled(const struct pollfd *f);
 /* stream 0 stdout, 1 stderr; n at most LOGW_LINE. Only while attach_waits() is false. */
 void attach_put(int stream, const char *p, size_t n);
 bool attach_waits(void);
+/* Does a client read the output from the log? It needs unfinished lines at once, such as a prompt. */
+bool attach_follows_log(void);
 /* The container has ended: from here on output does not wait for slow clients. */
 void attach_last(void);
 /* Disconnects all clients. */
