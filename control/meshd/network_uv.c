@@ -97,6 +97,9 @@ static void on_opened(struct network *n);
 static void on_report(struct network *n, struct dp_report *r)
 {
 	struct meshd *m = n->m;
+	bool of_task = r->kind == DP_ATTACHED || r->kind == DP_LISTENING || r->kind == DP_FLOWS_ENDED;
+	if (of_task && !m->agent) /* the daemon stops; the next one asks again */
+		return;
 	switch (r->kind) {
 	case DP_OPENED:
 		on_opened(n);
@@ -209,7 +212,7 @@ static void on_opened(struct network *n)
 	}
 	if (stop)
 		stop_dp(n, n->destroy);
-	else if (n->open)
+	else if (n->open && n->m->agent)
 		network_start(n); /* a swarm joined meanwhile may need another address or port */
 	if (n->freed)
 		uv_close((uv_handle_t *)&n->wake, on_freed);
@@ -541,7 +544,7 @@ void network_watch_flows(struct network *n, const char *task)
 {
 	if (n->dp)
 		dp_watch_flows(n->dp, id_of(task));
-	else
+	else if (n->m->agent)
 		agent_flows_ended(n->m->agent, task);
 }
 

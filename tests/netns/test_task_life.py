@@ -4,6 +4,7 @@ import os
 import signal
 import subprocess
 import sys
+import time
 
 from conftest import each_plane
 from meshlab import IMAGE, wait_for
@@ -116,3 +117,17 @@ def test_a_machine_that_shuts_down_is_drained(fresh_lab, tmp_path):
     (tmp_path / "down").unlink()
     lab.verb("start", 2)
     lab.create("--name", "all", "--mode", "global", IMAGE, n=2)  # the node takes tasks again
+
+
+def test_the_daemon_ends_well_while_tasks_are_removed(lab):
+    """The data plane still reports about tasks when the agent has closed. Each round stops the daemon a little later."""
+    for i in range(8):
+        lab.create("--name", f"brief{i}", "--replicas", "4", "-p", f"{8100 + i}:8000", "--constraint", "node.hostname==n2", IMAGE, n=4)
+        pid, before = lab.pid(2), lab.log(2).count("meshd stopped")
+        lab.raw(1, "DELETE", f"/services/brief{i}")
+        time.sleep(0.02 * i)
+        os.kill(pid, signal.SIGINT)
+        wait_for(lambda: not alive(pid), 10, "the daemon to end")
+        assert lab.log(2).count("meshd stopped") == before + 1
+        lab.verb("start", 2)
+        lab.wait_nodes()
