@@ -23,6 +23,7 @@ struct pending_run { /* a request about a container run by hand, sent to the man
 	uint64_t number;
 	api_done done;
 	void *arg;
+	struct wire_run *unsent; /* it came before the first welcome; NULL: the manager has it */
 };
 
 struct pending_find {
@@ -123,6 +124,12 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 		cluster_welcomed(m);
 	}
 	session_describe(s);
+	for (size_t i = 0; i < s->runs.len; i++) {
+		struct wire_run *run = TAKE(s->runs.data[i].unsent);
+		if (run)
+			send_message(s, WIRE_RUN, &wire_run_schema, run);
+		sch_free(&wire_run_schema, run);
+	}
 	role_follow(m, w);
 }
 
@@ -213,11 +220,14 @@ static int on_assign(struct session *s, struct wire_assign *part)
 
 /* ---- containers run by hand ---- */
 
+#define NO_MANAGER "no manager of the swarm can be reached from this node"
+
 static void answered(struct session *s, size_t i, int code, const char *text)
 {
 	struct pending_run a = s->runs.data[i];
 	struct mesh_err err = { 0 };
 	vec_remove(&s->runs, i);
+	sch_free(&wire_run_schema, a.unsent);
 	if (code)
 		(void)mesh_fail(&err, code, "%s", text && *text ? text : mesh_code_text(code));
 	a.done(a.arg, code, NULL, &err);
@@ -235,16 +245,26 @@ static void on_ran(struct session *s, const struct wire_ran *r)
 static void fail_runs(struct session *s)
 {
 	while (s->runs.len)
-		answered(s, 0, MESH_E_CLOSED, "lost the manager of the swarm; see what became of the container");
+		if (s->runs.data[0].unsent)
+			answered(s, 0, MESH_E_NO_LEADER, NO_MANAGER);
+		else
+			answered(s, 0, MESH_E_CLOSED,
+			         "lost the manager of the swarm; see what became of the container");
 }
 
 void session_run(struct session *s, unsigned op, const struct md_task *t, api_done done, void *arg)
 {
 	struct wire_run run = { .number = ++s->run_number, .op = op, .task = *t };
-	struct pending_run a = { run.number, done, arg };
+	struct pending_run a = { run.number, done, arg, NULL };
 	struct mesh_err err = { 0 };
+	/* swarm init answers while the node still connects to its own manager. */
+	if (!s->ever_welcomed && s->conn && s->m->manager && manager_leads(s->m->manager)) {
+		a.unsent = sch_dup(&wire_run_schema, &run);
+		vec_push(&s->runs, a);
+		return;
+	}
 	if (!s->welcomed) {
-		(void)mesh_fail(&err, MESH_E_NO_LEADER, "no manager of the swarm can be reached from this node");
+		(void)mesh_fail(&err, MESH_E_NO_LEADER, NO_MANAGER);
 		done(arg, err.code, NULL, &err);
 		return;
 	}

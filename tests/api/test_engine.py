@@ -353,3 +353,14 @@ def test_small_things_as_the_engine_has_them(alone):
         got, answer = lab.raw(1, "POST", "/containers/" + path, body)
         assert got == status and text in answer["message"], answer
     lab.docker(1, "run", "--rm", "-v", "/dev:/dev:ro", IMAGE, "true")
+
+
+def test_a_container_on_a_network_of_a_swarm_that_was_just_made(alone):
+    """Requests come without a pause, as from a program: the node may still be connecting to its own manager."""
+    for _ in range(3):
+        assert alone.raw(1, "POST", "/swarm/init", {"AdvertiseAddr": alone.addr(1)})[0] == 200
+        assert alone.raw(1, "POST", "/networks/create", {"Name": "wide", "Driver": "overlay", "Attachable": True})[0] == 201
+        status, made = alone.raw(1, "POST", "/containers/create", {"Image": IMAGE, "HostConfig": {"NetworkMode": "wide"}})
+        assert status == 201, made
+        alone.docker(1, "rm", made["Id"])
+        alone.docker(1, "swarm", "leave", "--force")
