@@ -173,7 +173,13 @@ def test_soak(lab):
     chaos = Chaos(lab, rnd)
     lab.meshctl(1, "service", "scale", "-d", "base=4")
     lab.wait_running("base", 4, 60)
-    before = {k: wait_for(lambda: count(lab, k), 20, f"n{k} to be counted") for k in lab.nodes}
+
+    def counted():
+        now = {k: count(lab, k) for k in lab.nodes}
+        assert sum(c["nft tasks"] for c in now.values()) == 4, now
+        return now
+
+    before = wait_for(counted, 20, "all tasks of base to be counted")
     memory = {k: (lab.pid(k), rss_kb(lab.pid(k))) for k in lab.nodes}
     mix = ["new:40", "new:5:200", "keep:30:8:3000", "udp:100"]
     load = lab.loadgen(mix, [f"{lab.addr(k)}:8100" for k in lab.nodes])
