@@ -254,6 +254,7 @@ void agent_network_id(const struct md_network *n, char out[65]);
 void agent_endpoint_id(const struct md_task *t, const struct md_attachment *at, char out[65]);
 /* The option that names the host's address for ports that are published without one. */
 #define AGENT_NETWORK_HOST_IP "com.docker.network.bridge.host_binding_ipv4"
+bool agent_host_ip_valid(const char *text);
 /*
  * Chooses a subnet and gateway if spec has none. MESH_E_CONFLICT: the name exists; MESH_E_FORBIDDEN: the subnet
  * overlaps another.

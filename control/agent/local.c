@@ -12,11 +12,19 @@
 
 /* ---- addresses and ports ---- */
 
+bool agent_host_ip_valid(const char *text)
+{
+	struct ip_addr ip;
+	return !ip_addr_parse(text, &ip, NULL) && ip_addr_is_v4(&ip) && !strchr(text, '/');
+}
+
 /* The first network may name the host's address for ports that are published without one. */
 static void bind_ports(const struct md_network *n, struct md_task *t)
 {
 	const char *ip = smap_get(&n->spec.driver.options, AGENT_NETWORK_HOST_IP);
-	for (size_t i = 0; ip && !streq(ip, "0.0.0.0") && i < t->endpoint.ports.n; i++)
+	if (!ip || !agent_host_ip_valid(ip) || streq(ip, "0.0.0.0")) /* an earlier release stored any text */
+		return;
+	for (size_t i = 0; i < t->endpoint.ports.n; i++)
 		if (!t->endpoint.ports.v[i].host_ip)
 			str_set(&t->endpoint.ports.v[i].host_ip, ip);
 }

@@ -331,8 +331,7 @@ static int check_create(const struct net_create *q, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_UNSUPPORTED,
 		                 "option " MD_NETWORK_DEFAULT ": only for networks of the cluster (--driver overlay)");
 	const char *bound = smap_get(&q->options, AGENT_NETWORK_HOST_IP);
-	struct ip_addr ip;
-	if (bound && (ip_addr_parse(bound, &ip, NULL) || !ip_addr_is_v4(&ip) || strchr(bound, '/')))
+	if (bound && !agent_host_ip_valid(bound))
 		return mesh_fail(err, MESH_E_INVALID, "option " AGENT_NETWORK_HOST_IP ": %.60s is no IPv4 address",
 		                 bound);
 	if (q->config_only || (q->config_from && q->config_from->network && *q->config_from->network))

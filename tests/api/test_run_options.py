@@ -87,7 +87,7 @@ def test_name_servers_on_the_hosts_network(docker):
 def test_users_and_their_homes(docker):
     assert shell(docker, "id -u; id -g", "--user", ":7777") == "0\n7777\n"
     assert shell(docker, "echo $HOME", "-e", "HOME=") == shell(docker, "echo $HOME")
-    assert "must be in range" in docker("run", "--rm", "--user", "2147483648", IMAGE, "true", rc=125).stderr
+    assert "must be in range" in docker("run", "--rm", "--user", "4294967295", IMAGE, "true", rc=125).stderr
 
 
 def test_exit_codes_of_commands_that_cannot_run(docker):
@@ -129,6 +129,7 @@ def test_top_shows_only_its_processes(docker):
 
 
 def test_a_network_names_the_address_of_its_ports(alone, docker):
+    assert "is no IPv4 address" in docker("network", "create", "-o", "com.docker.network.bridge.host_binding_ipv4=::1", "near", rc=1).stderr
     docker("network", "create", "-o", "com.docker.network.bridge.host_binding_ipv4=127.0.0.1", "near")
     docker("run", "-d", "--name", "web", "--network", "near", "-p", "9112:8000", IMAGE)
     wait_for(lambda: "version=1" in alone.curl("http://127.0.0.1:9112/", where=1, rc=None).stdout, what="an answer on the loopback")

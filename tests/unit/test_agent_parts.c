@@ -153,7 +153,8 @@ static void test_users(void **state)
 		{ "bob:nope", MESH_E_INVALID, 0, 0, 0, NULL },
 		{ "short", MESH_E_INVALID, 0, 0, 0, NULL },
 		{ "99999999999", MESH_E_INVALID, 0, 0, 0, NULL },
-		{ "2147483648", MESH_E_INVALID, 0, 0, 0, NULL },
+		{ "2147483648", 0, 2147483648, 0, 1, "/" },
+		{ "4294967295", MESH_E_INVALID, 0, 0, 0, NULL },
 		{ "0:-1", MESH_E_INVALID, 0, 0, 0, NULL },
 	};
 	(void)state;

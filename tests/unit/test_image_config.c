@@ -81,6 +81,10 @@ static void a_config_is_read_whole(void **state)
 		assert_int_not_equal(image_config_parse(json, n, &c, NULL), 0);
 		image_config_clear(&c);
 	}
+	static const char triggers[] = "{\"config\":{\"OnBuild\":[\"RUN a\",1]}}";
+	assert_int_equal(image_config_parse(triggers, sizeof(triggers) - 1, &c, NULL), 0);
+	assert_int_equal(c.on_build.n, 0);
+	image_config_clear(&c);
 	static const char odd[] = "{\"config\":{\"Env\":\"not a list\",\"Cmd\":[1]}}";
 	assert_int_not_equal(image_config_parse(odd, sizeof(odd) - 1, &c, NULL), 0);
 	image_config_clear(&c);

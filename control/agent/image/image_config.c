@@ -93,8 +93,8 @@ int image_config_parse(const char *json, size_t n, struct image_config *out, str
 		rc = take_health(c, &out->health);
 	if (!rc)
 		rc = take_strings(json_object_get(root, "rootfs"), "diff_ids", &out->layers);
-	if (!rc)
-		rc = take_strings(c, "OnBuild", &out->on_build);
+	if (take_strings(c, "OnBuild", &out->on_build)) /* it is only shown: the image runs without it */
+		strs_clear(&out->on_build);
 	take_string(root, "author", &out->author);
 	take_string(root, "comment", &out->comment);
 	take_string(c, "User", &out->user);

@@ -51,14 +51,14 @@ static bool number(const char *s, size_t n, uint32_t *out)
 	return v < UINT32_MAX;
 }
 
-/* An id that is given as a number must fit a signed 32-bit one, as in the engine. */
+/* An id that is given as a number must be one that the kernel has. */
 static int check_range(const char *s, size_t n, struct mesh_err *err)
 {
 	size_t sign = *s == '-';
 	uint32_t v;
-	if (n <= sign || strspn(s + sign, "0123456789") < n - sign || (number(s, n, &v) && v <= INT32_MAX))
+	if (n <= sign || strspn(s + sign, "0123456789") < n - sign || number(s, n, &v))
 		return 0;
-	return mesh_fail(err, MESH_E_INVALID, "uids and gids must be in range 0-%d", INT32_MAX);
+	return mesh_fail(err, MESH_E_INVALID, "uids and gids must be in range 0-%u", UINT32_MAX - 1);
 }
 
 static bool is(const struct row *r, size_t i, const char *s, size_t n)
