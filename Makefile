@@ -9,7 +9,7 @@ PREFIX  ?= /usr/local
 DESTDIR ?=
 CC      := gcc
 CLANG   := clang
-VERSION := $(shell cat VERSION)
+VERSION := $(shell control/meshd/package/version.sh)
 
 comma := ,
 # What may be the first command on a new machine installs packages, then starts a make that sees them: pkg-config is
@@ -27,7 +27,7 @@ WARN := -Wall -Wextra -Werror -Wstrict-prototypes -Wmissing-prototypes -Wshadow 
         -Wwrite-strings -Wvla -Wundef -Wno-missing-field-initializers -Wno-missing-braces -Wno-format-truncation
 CFLAGS ?= -O2 -g
 ALL_CFLAGS := -std=gnu11 -D_GNU_SOURCE -fno-strict-aliasing -fstack-protector-strong $(WARN) $(CFLAGS) \
-        -DMESH_VERSION='"$(VERSION)"' -I. -I$(B)/gen -MMD -MP
+        -I. -I$(B)/gen -MMD -MP
 LDFLAGS ?= -Wl,--as-needed -pthread
 ifneq ($(SAN),)
 ALL_CFLAGS += -fsanitize=$(SAN) -fno-sanitize-recover=all -fno-omit-frame-pointer
@@ -104,6 +104,17 @@ $(B)/obj/%.o: %.c
 	$(Q)$(CC) $(ALL_CFLAGS) -c -o $@ $<
 # Generated skeletons must exist before anything that may include them.
 $(call obj,$(DP_SRC)) $(patsubst %.c,$(B)/obj/%.o,$(TEST_SRC) $(BENCH_SRC) $(TOOL_SRC)): | $(SKELS)
+
+# Only base/version.c knows the version. The file $(B)/version is written when that changes.
+VERSION_FLAGS := -DBUILD_VERSION='"$(VERSION)"' -DBUILD_COMMIT='"$(patsubst g%,%,$(filter g%,$(subst ., ,$(VERSION))))"'
+ifneq ($(VERSION),$(file <$(B)/version))
+.PHONY: $(B)/version
+endif
+$(B)/version:
+	@mkdir -p $(@D); echo $(VERSION) >$@
+$(call obj,base/version.c) build/fuzz/obj/base/version.o: $(B)/version
+$(call obj,base/version.c): ALL_CFLAGS += $(VERSION_FLAGS)
+$(call obj,control/api/http_uv.c): ALL_CFLAGS += -DMESH_VERSION='"$(file <VERSION)"'
 
 # meshctl loads wolfSSL when it needs TLS, by the name of the library that its headers belong to.
 $(B)/gen/wolfssl_soname.h: $(wildcard /usr/include/wolfssl/version.h)
@@ -234,8 +245,9 @@ run-lint:
 FUZZ_SECONDS ?= 60
 FUZZ_BIN := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(FUZZ_SRC))
 FUZZ_FLAGS := -std=gnu11 -D_GNU_SOURCE -g -O1 -fno-omit-frame-pointer -ffunction-sections -fdata-sections -w \
-        -DMESH_VERSION='"$(VERSION)"' $(call cflags_of,libnl-3.0) -I. -I$(B)/gen
+        $(call cflags_of,libnl-3.0) -I. -I$(B)/gen
 FUZZ_LIB := $(patsubst %.c,build/fuzz/obj/%.o,$(BASE_SRC) $(DP_SRC) $(CONTROL_SRC))
+build/fuzz/obj/base/version.o: FUZZ_FLAGS += $(VERSION_FLAGS)
 build/fuzz/obj/%.o: %.c | $(SKELS)
 	@mkdir -p $(@D)
 	$(Q)$(CLANG) $(FUZZ_FLAGS) -fsanitize=fuzzer-no-link,address,undefined -c -o $@ $<

@@ -4,6 +4,8 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/version.h"
+
 /* Escapes a line: roff takes . and ' at its beginning for a request, and prints a plain - as a hyphen. */
 static void put_line(struct buf *out, const char *s, size_t n)
 {
@@ -36,7 +38,7 @@ void roff_begin(struct buf *out, const char *page, int section, const char *summ
 	buf_puts(out, ".TH ");
 	for (const char *p = page; *p; p++)
 		buf_put_u8(out, (uint8_t)toupper((unsigned char)*p));
-	buf_printf(out, " %d \"\" \"mesh %s\"\n", section, MESH_VERSION);
+	buf_printf(out, " %d \"\" \"mesh %s\"\n", section, mesh_version);
 	roff_section(out, "NAME");
 	buf_printf(out, "%s \\- ", page);
 	put_line(out, summary, strlen(summary));

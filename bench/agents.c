@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "control/net/ca.h"
 #include "control/model/wire.h"
 
@@ -143,8 +144,8 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 {
 	struct agent *a = arg;
-	char name[32], addr[32], version[] = MESH_VERSION, arch[] = "x86_64", os[] = "linux";
-	struct wire_hello h = { .meshd_version = version };
+	char name[32], addr[32], arch[] = "x86_64", os[] = "linux";
+	struct wire_hello h = { .meshd_version = (char *)(uintptr_t)mesh_version };
 
 	(void)c, (void)peer;
 	snprintf(name, sizeof(name), "sim-%u", a->number);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/version.h"
 #include "cli/dial.h"
 #include "cli/http.h"
 
@@ -105,8 +106,8 @@ static int send_fd(int sock, int fd, void (*sent)(size_t n))
 
 static void request_head(const struct http_request *req, struct buf *out)
 {
-	buf_printf(out, "%s %s HTTP/1.1\r\nHost: api.mesh.localhost\r\nUser-Agent: meshctl/" MESH_VERSION "\r\n",
-	           req->method, req->path);
+	buf_printf(out, "%s %s HTTP/1.1\r\nHost: api.mesh.localhost\r\nUser-Agent: meshctl/%s\r\n", req->method,
+	           req->path, mesh_version);
 	if (req->headers)
 		buf_puts(out, req->headers);
 	if (req->upgrade)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/version.h"
 #include "cli/api.h"
 #include "cli/command.h"
 #include "cli/commands.h"
@@ -27,7 +28,7 @@ const struct command cmd_root = {
 
 static int print_version(void)
 {
-	printf("meshctl version " MESH_VERSION "\n");
+	printf("meshctl version %s\n", mesh_version);
 	return 0;
 }
 

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/buf.h"
+#include "base/version.h"
 #include "cli/api.h"
 #include "cli/commands.h"
 #include "cli/show.h"
@@ -23,12 +24,12 @@ static int run_version(struct cli *c, struct mesh_err *err)
 	snprintf(api, sizeof(api), "1.%d", c->api_minor);
 	if (*format) {
 		JSON_CLEAN all =
-			json_pack("[{s:{s:s,s:s,s:s,s:s},s:O?}]", "Client", "Version", MESH_VERSION, "ApiVersion", api,
+			json_pack("[{s:{s:s,s:s,s:s,s:s},s:O?}]", "Client", "Version", mesh_version, "ApiVersion", api,
 		                  "Os", "linux", "DefaultAPIVersion", "1.47", "Server", server);
 		int printed = inspect_print(all, format, rc < 0 ? NULL : err);
 		return rc < 0 ? rc : printed;
 	}
-	printf("Client:\n Version:           " MESH_VERSION "\n");
+	printf("Client:\n Version:           %s\n", mesh_version);
 	if (rc < 0)
 		return rc;
 	printf(" API version:       %s\n\nServer:\n Engine:\n  Version:          %s\n  API version:      %s (minimum "
@@ -147,12 +148,13 @@ static int run_info(struct cli *c, struct mesh_err *err)
 		JSON_CLEAN one = json_pack("[O]", info);
 		return inspect_print(one, flag_str(c, "format"), err);
 	}
-	printf("Client:\n Version:    " MESH_VERSION
+	printf("Client:\n Version:    %s"
 	       "\n Debug Mode: %s\n\nServer:\n Containers: %lld\n  Running: %lld\n"
 	       "  Paused: %lld\n  Stopped: %lld\n Images: %lld\n Server Version: %s\n Storage Driver: %s\n",
-	       c->debug ? "true" : "false", (long long)ji(info, "Containers"), (long long)ji(info, "ContainersRunning"),
-	       (long long)ji(info, "ContainersPaused"), (long long)ji(info, "ContainersStopped"),
-	       (long long)ji(info, "Images"), js(info, "ServerVersion"), js(info, "Driver"));
+	       mesh_version, c->debug ? "true" : "false", (long long)ji(info, "Containers"),
+	       (long long)ji(info, "ContainersRunning"), (long long)ji(info, "ContainersPaused"),
+	       (long long)ji(info, "ContainersStopped"), (long long)ji(info, "Images"), js(info, "ServerVersion"),
+	       js(info, "Driver"));
 	json_array_foreach(jo(info, "DriverStatus"), i, v)
 		printf("  %s: %s\n", json_string_value(json_array_get(v, 0)) ?: "",
 		       json_string_value(json_array_get(v, 1)) ?: "");

@@ -9,6 +9,7 @@
 #include <sys/utsname.h>
 
 #include "base/fs.h"
+#include "base/version.h"
 #include "cli/api.h"
 #include "cli/machine/scripts.h"
 
@@ -65,10 +66,11 @@ static void look_beside(struct packages *p)
 	if (n <= 0 || !strrchr(self, '/'))
 		return;
 	*strrchr(self, '/') = 0;
+	CLEAN_FREE char *deb = xasprintf("meshd_%s_", mesh_version);
+	CLEAN_FREE char *tar = xasprintf("mesh-%s-", mesh_version);
 	DIR *d = opendir(self);
 	while (d && (e = readdir(d))) {
-		if (strncmp(e->d_name, "meshd_" MESH_VERSION "_", strlen("meshd_" MESH_VERSION "_")) != 0 &&
-		    strncmp(e->d_name, "mesh-" MESH_VERSION "-", strlen("mesh-" MESH_VERSION "-")) != 0)
+		if (strncmp(e->d_name, deb, strlen(deb)) != 0 && strncmp(e->d_name, tar, strlen(tar)) != 0)
 			continue;
 		CLEAN_FREE char *path = xasprintf("%s/%s", self, e->d_name);
 		strs_add(&p->beside, path);

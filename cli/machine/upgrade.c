@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/version.h"
 #include "cli/api.h"
 #include "cli/machine/commands.h"
 #include "cli/machine/facts.h"
@@ -117,7 +118,7 @@ static int run_upgrade(struct cli *c, struct mesh_err *err)
 	if (!c->nargs != flag_bool(c, "all"))
 		return mesh_fail(err, MESH_E_USAGE, "name machines, or use --all");
 	fleet_init(&f, flag_list(c, "package"), false);
-	f.release = MESH_VERSION;
+	f.release = mesh_version;
 	int rc = packages_check(&f.packages, err);
 	if (!rc)
 		rc = cluster_open(c, &cl, err);

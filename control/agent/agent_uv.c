@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/version.h"
 
 void agent_maybe_closed(struct agent *a);
 
@@ -197,7 +198,7 @@ void agent_describe(struct agent *a, struct md_node_description *out)
 	str_set(&out->platform.os, "linux");
 	out->resources.nano_cpus = sysconf(_SC_NPROCESSORS_ONLN) * 1000000000LL;
 	out->resources.memory_bytes = (int64_t)sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE);
-	str_set(&out->engine.engine_version, MESH_VERSION);
+	str_set(&out->engine.engine_version, mesh_version);
 	for (size_t i = 0; i < ARRAY_SIZE(plugins); i++) {
 		struct md_plugin *p = LIST_ADD(&out->engine.plugins);
 		p->type = xstrdup(plugins[i][0]);

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/prom.h"
+#include "base/version.h"
 #include "control/api/http.h"
 #include "control/api/view.h"
 
@@ -69,7 +70,7 @@ void api_version(struct req *r)
 	jw_open(&w, '[');
 	jw_open(&w, '{');
 	jw_kstr(&w, "Name", "Engine");
-	jw_kstr(&w, "Version", MESH_VERSION);
+	jw_kstr(&w, "Version", mesh_version);
 	jw_key(&w, "Details");
 	jw_open(&w, '{');
 	jw_kstr(&w, "ApiVersion", API_VERSION);
@@ -81,10 +82,10 @@ void api_version(struct req *r)
 	jw_close(&w, '}');
 	jw_close(&w, '}');
 	jw_close(&w, ']');
-	jw_kstr(&w, "Version", MESH_VERSION);
+	jw_kstr(&w, "Version", mesh_version);
 	jw_kstr(&w, "ApiVersion", API_VERSION);
 	jw_kstr(&w, "MinAPIVersion", API_MIN_VERSION);
-	jw_kstr(&w, "GitCommit", "");
+	jw_kstr(&w, "GitCommit", mesh_commit);
 	jw_kstr(&w, "GoVersion", "");
 	jw_kstr(&w, "Os", "linux");
 	jw_kstr(&w, "Arch", go_arch(h->uts.machine));
@@ -242,7 +243,7 @@ void api_info(struct req *r)
 	jw_kstr(&w, "Name", l.hostname);
 	write_labels(&w, l.labels);
 	jw_kbool(&w, "ExperimentalBuild", false);
-	jw_kstr(&w, "ServerVersion", MESH_VERSION);
+	jw_kstr(&w, "ServerVersion", mesh_version);
 	jw_kraw(&w, "Runtimes", "{\"crun\":{\"path\":\"crun\"}}");
 	jw_kstr(&w, "DefaultRuntime", "crun");
 	write_swarm(&w, r->api, &l);
@@ -282,7 +283,7 @@ void api_mesh_node(struct req *r)
 	jw_kstr(&w, "Error", l.error);
 	jw_kbool(&w, "Manager", l.manager);
 	jw_kstr(&w, "DataPlane", l.data_plane);
-	jw_kstr(&w, "Version", MESH_VERSION);
+	jw_kstr(&w, "Version", mesh_version);
 	jw_close(&w, '}');
 	req_reply_json(r, 200, &w);
 }

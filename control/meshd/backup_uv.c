@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "control/meshd/manager_int.h"
 #include "control/net/sealed_file.h"
 
@@ -58,7 +59,7 @@ static void put_about(struct api_backup *b, struct buf *out)
 		                  .term = manager_term(mgr),
 		                  .made_at = clock_wall_ns(),
 		                  .hostname = (char *)(uintptr_t)mgr->m->opt->hostname,
-		                  .meshd_version = (char *)(uintptr_t)MESH_VERSION };
+		                  .meshd_version = (char *)(uintptr_t)mesh_version };
 	sch_encode(&backup_about_schema, &a, &body);
 	buf_put_u32(out, (uint32_t)body.len);
 	buf_put(out, body.data, body.len);

@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/underlay.h"
+#include "base/version.h"
 #include "control/api/firewall.h"
 #include "control/meshd/doctor.h"
 #include "control/meshd/meshd.h"
@@ -379,7 +380,7 @@ static void look_at_self(struct doctor *d, const char *self, const struct sockad
 	struct utsname u = { 0 };
 	(void)uname(&u); /* cannot fail with a valid buffer */
 	r->time = clock_wall_ns();
-	r->version = xstrdup(MESH_VERSION);
+	r->version = xstrdup(mesh_version);
 	r->kernel = xstrdup(u.release);
 	r->driver = xstrdup(network_driver(d->m->network));
 	r->cgroup = xstrdup(access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0 ? "v2" : "hybrid");

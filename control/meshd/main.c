@@ -12,6 +12,7 @@
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "control/meshd/meshd.h"
 #include "control/meshd/move.h"
 #include "control/meshd/scrape.h"
@@ -378,7 +379,7 @@ int main(int argc, char **argv)
 	uv_signal_start(&on_term, on_signal, SIGTERM);
 	uv_signal_start(&on_int, on_signal, SIGINT);
 	uv_signal_start(&on_pwr, on_signal, SIGPWR);
-	log_info("meshd is up version=%s hostname=%s socket=%s", MESH_VERSION, o.hostname, o.socket);
+	log_info("meshd is up version=%s hostname=%s socket=%s", mesh_version, o.hostname, o.socket);
 	systemd_tell("READY=1");
 	uv_run(m->loop, UV_RUN_DEFAULT);
 	log_info("meshd stopped");

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/loop_time.h"
+#include "base/version.h"
 #include "control/meshd/disaster.h"
 #include "control/meshd/manager_int.h"
 #include "control/manager/orchestrator/quorum.h"
@@ -186,7 +187,7 @@ void peers_say_hello(struct manager *mgr, struct net_conn *c)
 {
 	struct peer_hello h = { .member = mgr->member,
 		                .addr = mgr->m->st.announced,
-		                .meshd_version = (char *)(uintptr_t)MESH_VERSION,
+		                .meshd_version = (char *)(uintptr_t)mesh_version,
 		                .level = store_level_known };
 	struct buf b = { 0 };
 	replaced_fill_hello(mgr, &h);

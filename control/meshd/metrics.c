@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/prom.h"
 #include "base/loop_time.h"
+#include "base/version.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/meshd/peers.h"
 
@@ -116,7 +117,7 @@ void metrics_write(struct meshd *m, struct buf *out)
 {
 	struct dp_stats s;
 	prom_family(out, "mesh_build_info", "gauge", "Version of meshd; always 1.");
-	prom_u64(out, "mesh_build_info", 1, "version", MESH_VERSION, PROM_END);
+	prom_u64(out, "mesh_build_info", 1, "version", mesh_version, PROM_END);
 	bool whole = network_stats(m->network, &s);
 	prom_family(out, "mesh_dataplane_up", "gauge", "Does the data plane run?");
 	prom_u64(out, "mesh_dataplane_up", whole, PROM_END);

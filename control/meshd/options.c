@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "control/net/gate.h"
 
 #define CONFIG_MAX (1u << 20)
@@ -230,7 +231,7 @@ static int take_arguments(struct options *o, int argc, char **argv, struct mesh_
 	for (int c, rc; (c = getopt_long(argc, argv, "vh", longs, NULL)) != -1;) {
 		struct buf text = { 0 };
 		if (c == 'v')
-			buf_printf(&text, "meshd version %s\n", MESH_VERSION);
+			buf_printf(&text, "meshd version %s\n", mesh_version);
 		else if (c == 'h')
 			options_help(&text);
 		else if (c == MANUAL)

@@ -2,6 +2,7 @@
 /* A node's answers to a manager's questions (ask_uv.c): statistics, packet events, the doctor, connections. */
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "control/meshd/calls.h"
 #include "control/meshd/doctor.h"
 #include "control/meshd/meshd.h"
@@ -264,7 +265,7 @@ bool serve_call(struct serve *s, uint32_t stream, const struct wire_call *call)
 	}
 	struct mesh_err err = { 0 };
 	int rc = mesh_fail(&err, MESH_E_UNSUPPORTED, "this node's meshd %s does not know \"%.32s\": upgrade it",
-	                   MESH_VERSION, call->what ? call->what : "");
+	                   mesh_version, call->what ? call->what : "");
 	send_end(s, stream, rc, &err);
 	return true;
 }

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "control/manager/store/store.h"
 #include "control/meshd/meshd.h"
 #include "control/meshd/seek.h"
@@ -365,7 +366,7 @@ static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 	sch_free(&md_node_description_schema, s->described);
 	s->described = describe(s);
 	struct wire_hello hello = { .description = *s->described,
-		                    .meshd_version = (char *)(uintptr_t)MESH_VERSION,
+		                    .meshd_version = (char *)(uintptr_t)mesh_version,
 		                    .availability = s->m->st.availability,
 		                    .echo = true };
 	send_message(s, WIRE_HELLO, &wire_hello_schema, &hello);

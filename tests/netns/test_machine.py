@@ -94,6 +94,7 @@ def far(machine):
 def test_from_sshd_to_a_cluster_and_back(far, deb):
     """Checked, interrupted, begun, joined, used, upgraded, removed."""
     add = ["machine", "add", "--package", deb, "root@10.0.0.1", "root@10.0.0.2"]
+    version = far("--version").out.split()[-1]
 
     # It says what it finds, and changes nothing.
     far.node(2, "python3 -c 'import socket; socket.create_server((str(), 7946)).accept()' </dev/null >/dev/null 2>&1 & echo $! >/srv/busy; "
@@ -126,14 +127,14 @@ def test_from_sshd_to_a_cluster_and_back(far, deb):
     assert sorted(nodes) == ["m1", "m2", "m3"] and {n["Status"] for n in nodes.values()} == {"Ready"}
     assert "zone=b" in far.node(1, "meshctl node inspect --pretty m2")
 
-    assert far.node(1, "meshctl machine upgrade --all").splitlines()[-1] == "10.0.0.3: has meshd 0.1.0 already"
+    assert far.node(1, "meshctl machine upgrade --all").splitlines()[-1] == f"10.0.0.3: has meshd {version} already"
 
     # The leader is the last. How to reach m3 is not known here.
     lines = far("machine", "upgrade", "--all").out.splitlines()
-    assert [line for line in lines if "already" in line] == ["root@10.0.0.2: has meshd 0.1.0 already", "root@10.0.0.1: has meshd 0.1.0 already"]
+    assert [line for line in lines if "already" in line] == [f"root@10.0.0.2: has meshd {version} already", f"root@10.0.0.1: has meshd {version} already"]
     assert "m3" in far("machine", "upgrade", "--all", "--force", rc=1).err
     before = far.node(1, "pgrep -x meshd")
-    assert "root@10.0.0.1: runs meshd 0.1.0" in far("machine", "upgrade", "--force", "--package", deb, "m1").out
+    assert f"root@10.0.0.1: runs meshd {version}" in far("machine", "upgrade", "--force", "--package", deb, "m1").out
     assert far.node(1, "pgrep -x meshd") != before
 
     # Removed, with all that it had.

@@ -21,6 +21,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "control/model/peer.h"
 #include "control/model/wire.h"
 #include "control/net/ca.h"
@@ -48,8 +49,8 @@ static void send_message(enum wire_kind kind, const void *obj)
 
 static void send_hello(void)
 {
-	char name[] = "peer", version[] = MESH_VERSION, arch[] = "x86_64", os[] = "linux";
-	struct wire_hello h = { .meshd_version = version };
+	char name[] = "peer", arch[] = "x86_64", os[] = "linux";
+	struct wire_hello h = { .meshd_version = (char *)(uintptr_t)mesh_version };
 	h.description.hostname = name;
 	h.description.platform.architecture = arch;
 	h.description.platform.os = os;

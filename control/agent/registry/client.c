@@ -10,6 +10,7 @@
 #include "base/fs.h"
 #include "base/http.h"
 #include "base/mem.h"
+#include "base/version.h"
 
 #define MAX_ANSWER (1u << 20)
 #define MAX_PAUSE_MS 30000
@@ -127,7 +128,8 @@ static CURL *request(struct client *c, struct attempt *a, const char *url)
 	curl_easy_setopt(h, CURLOPT_ERRORBUFFER, a->why);
 	curl_easy_setopt(h, CURLOPT_HEADERFUNCTION, on_header);
 	curl_easy_setopt(h, CURLOPT_HEADERDATA, a);
-	curl_easy_setopt(h, CURLOPT_USERAGENT, "mesh/" MESH_VERSION);
+	CLEAN_FREE char *agent = xasprintf("mesh/%s", mesh_version); /* curl copies it */
+	curl_easy_setopt(h, CURLOPT_USERAGENT, agent);
 	curl_easy_setopt(h, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, protocols);
 	curl_easy_setopt(h, CURLOPT_REDIR_PROTOCOLS_STR, protocols);
