@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * A manager answers for containers of other nodes: it sends the request to the API of the container's node and passes
- * the reply on as it arrives, raw connections included.
+ * the reply on as it arrives, raw connections included. The request names a read-only user, and that node checks it.
  * Memory: 256 kB each way (pipe_uv.c), and the buffer of the client's connection (hijack_uv.c, stream_uv.c).
  */
+#include <ctype.h>
 #include <stdio.h>
 
 #include "base/http.h"
@@ -12,6 +13,7 @@
 #include "control/api/duplex.h"
 
 #define ID_ANSWER_MAX 4096
+#define MASKED_MAX (4 * API_BODY_MAX)
 
 struct forward {
 	struct req *r; /* NULL once it is answered */
@@ -22,12 +24,13 @@ struct forward {
 	struct str_map headers;
 	struct stream *stream;
 	struct hijack *hijack;
-	bool raw;         /* the node answered 101 */
-	bool framed;      /* the bytes after the 101 come in frames */
-	bool opening;     /* the client's connection is not open yet */
-	struct buf held;  /* raw bytes that wait for the connection, or for the rest of their frame */
-	bool full;        /* the node takes no more of the request's body for now */
-	bool exec;        /* the reply names a new exec */
+	bool raw;     /* the node answered 101 */
+	bool framed;  /* the bytes after the 101 come in frames */
+	bool opening; /* the client's connection is not open yet */
+	struct buf
+		held; /* raw bytes that wait for the connection or for the rest of their frame; or a reply to be masked */
+	bool full;    /* the node takes no more of the request's body for now */
+	bool exec;    /* the reply names a new exec */
 	struct buf reply; /* beginning of the reply, if exec */
 };
 
@@ -176,6 +179,18 @@ static void begin_answer(struct forward *f, const struct buf *body)
 	req_unref(r);
 }
 
+/* A read-only user gets a JSON document only when it is complete, for req_reply to mask. Streams have no credentials. */
+static int answer_masked(struct forward *f, const struct buf *body, struct mesh_err *err)
+{
+	buf_put(&f->held, body->data, body->len);
+	if (f->held.len > MASKED_MAX)
+		return mesh_fail(err, MESH_E_PROTOCOL, "the answer of node %s is larger than %u bytes", f->node,
+		                 MASKED_MAX);
+	if (f->parser.state == HP_DONE)
+		begin_answer(f, &f->held);
+	return 0;
+}
+
 /* POST /containers/X/exec replied {"Id": "..."}: remember that this exec is on that node. */
 static void note_exec(struct forward *f)
 {
@@ -238,7 +253,11 @@ static bool on_data(void *arg, const uint8_t *p, size_t n)
 		return true;
 	}
 	int rc = f->raw ? 0 : http_parser_feed(&f->parser, p, n, &used, &body, &err);
-	if (!rc && f->r && f->parser.state > HP_HEADER)
+	bool answers = !rc && f->r && f->parser.state > HP_HEADER;
+	if (answers && f->r->read_only_user && f->parser.has_length &&
+	    streq(f->parser.content_type, "application/json"))
+		rc = answer_masked(f, &body, &err);
+	else if (answers)
 		begin_answer(f, &body);
 	if (f->raw) {
 		buf_put(&f->held, p + used, n - used);
@@ -279,42 +298,87 @@ struct line {
 	struct buf *out;
 	char before; /* the character before the next parameter: '?', then '&' */
 	bool upgrade;
+	bool malformed; /* a header could be read as another one, or as several */
 };
 
-static enum MHD_Result put_query(void *cls, enum MHD_ValueKind kind, const char *key, const char *value)
+/* Escapes n bytes that may contain NUL, and are followed by one. */
+static void put_escaped(struct buf *out, const char *text, size_t n)
+{
+	url_escape(out, text);
+	for (size_t at = strlen(text); at < n; at += 1 + strlen(text + at + 1)) {
+		buf_puts(out, "%00");
+		url_escape(out, text + at + 1);
+	}
+}
+
+static void put_path(struct buf *out, const char *path)
+{
+	while (*path == '/') {
+		CLEAN_FREE char *segment = xstrndup(path + 1, strcspn(path + 1, "/"));
+		buf_put_u8(out, '/');
+		url_escape(out, segment);
+		path += 1 + strlen(segment);
+	}
+}
+
+static enum MHD_Result put_query(void *cls, enum MHD_ValueKind kind, const char *key, size_t key_len, const char *value,
+                                 size_t value_len)
 {
 	struct line *l = cls;
 	(void)kind;
 	buf_put_u8(l->out, (uint8_t)l->before);
-	url_escape(l->out, key);
+	put_escaped(l->out, key, key_len);
 	if (value) {
 		buf_put_u8(l->out, '=');
-		url_escape(l->out, value);
+		put_escaped(l->out, value, value_len);
 	}
 	l->before = '&';
 	return MHD_YES;
 }
 
+/* The name is a token, and the value has no control character but the tab (RFC 9110, 5.1 and 5.5). */
+static bool is_field(const char *name, const char *value)
+{
+	for (const char *p = name; *p; p++)
+		if (!isalnum((unsigned char)*p) && !strchr("!#$%&'*+-.^_`|~", *p))
+			return false;
+	for (const char *p = value; *p; p++)
+		if (iscntrl((unsigned char)*p) && *p != '\t')
+			return false;
+	return *name;
+}
+
 static enum MHD_Result put_header(void *cls, enum MHD_ValueKind kind, const char *key, const char *value)
 {
-	static const char *const own[] = { "Host",   "Content-Length", "Transfer-Encoding",
-		                           "Expect", "Connection",     "Keep-Alive" };
+	static const char *const own[] = { "Host",       "Content-Length", "Transfer-Encoding", "Expect",
+		                           "Connection", "Keep-Alive",     API_READ_ONLY_HEADER };
 	struct line *l = cls;
 	(void)kind;
 	for (size_t i = 0; i < ARRAY_SIZE(own); i++)
 		if (strcasecmp(key, own[i]) == 0)
 			return MHD_YES;
 	l->upgrade |= strcasecmp(key, "Upgrade") == 0;
+	l->malformed |= !is_field(key, value ? value : "");
 	buf_printf(l->out, "%s: %s\r\n", key, value ? value : "");
 	return MHD_YES;
 }
 
-static void put_request(struct req *r, const char *path, struct buf *out)
+/*
+ * The other node must read exactly the request whose rights were checked here: one of an earlier release checks none.
+ * False: a header is malformed.
+ */
+static bool put_request(struct req *r, const char *path, struct buf *out)
 {
 	struct line l = { .out = out, .before = '?' };
-	buf_printf(out, "%s /v%s%s", r->method, API_VERSION, path);
-	(void)MHD_get_connection_values(r->conn, MHD_GET_ARGUMENT_KIND, put_query, &l);
+	buf_printf(out, "%s /v%s", r->method, API_VERSION);
+	put_path(out, path);
+	(void)MHD_get_connection_values_n(r->conn, MHD_GET_ARGUMENT_KIND, put_query, &l);
 	buf_puts(out, " HTTP/1.1\r\nHost: node\r\n");
+	if (r->read_only_user) {
+		buf_puts(out, API_READ_ONLY_HEADER ": ");
+		url_escape(out, *r->read_only_user ? r->read_only_user : "-");
+		buf_puts(out, "\r\n");
+	}
 	if (r->route->flags & R_BODY)
 		buf_puts(out, "Transfer-Encoding: chunked\r\n");
 	else
@@ -322,6 +386,17 @@ static void put_request(struct req *r, const char *path, struct buf *out)
 	(void)MHD_get_connection_values(r->conn, MHD_HEADER_KIND, put_header, &l);
 	buf_printf(out, "Connection: %s\r\n\r\n", l.upgrade ? "Upgrade" : "close");
 	buf_put(out, r->body.data, r->body.len);
+	return !l.malformed;
+}
+
+/* The id in a path is what its node has reported, and could have slashes. */
+static bool has_route(const struct req *r, const char *path)
+{
+	char *arg[REQ_ARGS] = { NULL };
+	bool known, same = api_route_find(r->method, path, arg, &known) == r->route;
+	for (size_t i = 0; i < REQ_ARGS; i++)
+		free(arg[i]);
+	return same;
 }
 
 /* Sends a piece of the body as a chunk. */
@@ -358,8 +433,17 @@ void forward_to(struct req *r, const char *node, const char *path)
 	static const struct api_pipe_ops ops = { on_data, on_room, on_end };
 	static const struct body_ops body = { body_data, body_end, body_gone };
 	struct api *a = r->api;
-	struct forward *f = XNEW(struct forward);
 	struct buf request = { 0 };
+	if (!has_route(r, path)) {
+		req_error(r, 502, "node %s has reported a malformed id of this container", node);
+		return;
+	}
+	if (!put_request(r, path, &request)) {
+		req_error(r, 400, "a header of the request has a malformed name, or a control character in its value");
+		buf_fini(&request);
+		return;
+	}
+	struct forward *f = XNEW(struct forward);
 	*f = (struct forward){ .api = a, .exec = r->route->fn == api_exec_create };
 	mesh_id_set(f->node, node);
 	http_parser_init(&f->parser, streq(r->method, "HEAD"));
@@ -368,12 +452,12 @@ void forward_to(struct req *r, const char *node, const char *path)
 	if (!f->pipe) {
 		req_error(r, 503, "the container's node %s is not connected to this manager", node);
 		let_go(f);
+		buf_fini(&request);
 		return;
 	}
 	f->r = req_ref(r);
 	if (r->route->flags & R_BODY)
 		req_take_body(r, &body, f);
-	put_request(r, path, &request);
 	(void)a->ops->pipe_write(f->pipe, request.data,
 	                         request.len); /* the pipe takes it all; a body's size is limited */
 	buf_fini(&request);
@@ -409,7 +493,8 @@ bool forward_container(struct req *r)
 	}
 	if (!found)
 		return false;
-	CLEAN_FREE char *there = xasprintf("/containers/%s%s", found->status.container->container_id, path + 12 + n);
+	const char *verb = strchrnul(path + 12, '/');
+	CLEAN_FREE char *there = xasprintf("/containers/%s%s", found->status.container->container_id, verb);
 	forward_to(r, found->node.s, there);
 	return true;
 }

@@ -20,7 +20,9 @@
 #define API_VERSION "1.47"
 #define API_MIN_VERSION "1.24"
 #define API_MIN_MINOR 24
-#define API_BODY_MAX (16u << 20)
+#define API_BODY_MAX (16u << 20) /* except with R_UPLOAD or R_BODY */
+/* Names the read-only user of a relayed request. It only takes rights away, so anybody may send it. */
+#define API_READ_ONLY_HEADER "X-Mesh-Read-Only"
 
 struct events;
 struct execs;
@@ -53,8 +55,8 @@ enum route_flag {
 	R_FRESH = 1 << 3,   /* reads the store if this node has one: waits until it is fresh */
 	R_TRY = 1
 	        << 4, /* a change that depends on no other object: tried on the store as it is, refused only on a fresh one */
-	R_PRIVATE = 1 << 5, /* a GET that gives secrets or files, or acts: not for people who may only look */
-	R_STARTED = 1 << 6, /* waits while the container of its path is being made or started */
+	R_READ_ONLY = 1 << 5, /* open to read-only users: it changes nothing, and gives no secret and no file */
+	R_STARTED = 1 << 6,   /* waits while the container of its path is being made or started */
 };
 struct req;
 struct route {
@@ -84,12 +86,14 @@ struct req {
 	int minor;                       /* 41 for /v1.41; 0 without a version */
 	struct store *store;             /* valid during the handler only */
 	const struct api_client *client; /* NULL: it came through the unix socket */
+	char *read_only_user;            /* who asks, here or at the manager that relays; NULL: it has all rights */
 	struct buf body;
-	json_t *json; /* a large body, parsed before the handler is called; or else the error: */
+	size_t body_bytes; /* received, also if dropped */
+	json_t *json;      /* a large body, parsed before the handler is called; or else the error: */
 	struct mesh_err json_err;
 	const struct body_ops *taker; /* R_BODY: receives the body, until its end */
 	void *taker_arg;
-	bool too_large, head;   /* head: the method is HEAD */
+	bool head;              /* the method is HEAD */
 	struct str_map headers; /* extra headers of the answer */
 	int upload_fd, upload_error;
 	char *upload_path;
@@ -111,13 +115,15 @@ int api_path_split(const char *url, int *minor, const char **path, struct mesh_e
  * with another method.
  */
 const struct route *api_route_find(const char *method, const char *path, char *arg[REQ_ARGS], bool *known);
+/* The rows of the table; NULL after the last. */
+const struct route *api_route_at(size_t i);
 /* api_route finds the route when the request's head is there; api_dispatch calls the handler when the body is. */
 void api_route(struct req *r, const char *method, const char *url);
 void api_dispatch(struct req *r);
 
 /* ---- users.c ---- */
 
-/* True: this client may not do that, and has been told. */
+/* Sets r->read_only_user. True: this client may not do that, and has been told. */
 bool api_refuse_client(struct req *r);
 
 /* ---- parse_uv.c ---- */
@@ -159,7 +165,7 @@ void req_keep(struct req *r, void *data, void (*data_free)(void *));
 
 /* ---- answers ---- */
 
-/* Each takes ownership of the text, body or writer it is given. */
+/* Each takes ownership of the text, body or writer it is given. JSON for a read-only user passes mask_json. */
 void req_reply(struct req *r, unsigned status, const char *type, struct buf *body);
 void req_reply_json(struct req *r, unsigned status, struct jw *w);
 void req_reply_empty(struct req *r, unsigned status);
@@ -267,7 +273,7 @@ char *api_policy_rule(const struct store *s, const json_t *event);
 
 /* ---- forward.c: containers of other nodes, on a manager ---- */
 
-/* Sends r to the API of another node, under path, and answers with the reply. */
+/* Sends r to the API of another node, under path (not escaped), and answers with the reply. */
 void forward_to(struct req *r, const char *node, const char *path);
 /* If r's first argument names a container of another node, that node answers. False: it does not. */
 bool forward_container(struct req *r);

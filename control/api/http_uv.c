@@ -15,10 +15,12 @@
 #include "base/mem.h"
 #include "base/loop_time.h"
 #include "control/api/listen.h"
+#include "control/api/mask.h"
 
 #define MEMORY_PER_CONNECTION                                                                                          \
 	(128u << 10) /* a query of 100 kB fits; the library clears all of it twice for each request */
 #define CONNECTIONS_MAX 4096
+#define TOO_LARGE "request body is larger than %u bytes"
 
 /* ---- request ---------------------------------------------------------------------------------- */
 
@@ -86,6 +88,7 @@ void req_unref(struct req *r)
 	for (int i = 0; i < REQ_ARGS; i++)
 		free(r->arg[i]);
 	free(r->path);
+	free(r->read_only_user);
 	free(r);
 }
 
@@ -254,6 +257,12 @@ void req_answer(struct req *r, unsigned status, struct MHD_Response *response)
 void req_reply(struct req *r, unsigned status, const char *type, struct buf *body)
 {
 	struct MHD_Response *response;
+	struct mesh_err err = { 0 };
+	if (r->read_only_user && body && streq(type, "application/json") && mask_json(body, &err)) {
+		buf_clear(body);
+		buf_printf(body, "{\"message\":\"cannot hide the credentials in this answer: %s\"}\n", err.msg);
+		status = 500;
+	}
 	if (body && body->len) {
 		response = MHD_create_response_from_buffer(body->len, body->data, MHD_RESPMEM_MUST_FREE);
 		*body = (struct buf){ 0 };
@@ -356,10 +365,40 @@ void req_body_more(struct req *r)
 	api_pump_soon(r->api);
 }
 
+/* Archives have any size. The body of every other request is limited, also when it is only read to be dropped. */
+static bool body_is_limited(const struct req *r)
+{
+	return !r->route || !(r->route->flags & (R_UPLOAD | R_BODY));
+}
+
+static bool announces_too_much(struct req *r)
+{
+	const char *length = req_header(r, "Content-Length");
+	return length && body_is_limited(r) && strtoull(length, NULL, 10) > API_BODY_MAX;
+}
+
+/*
+ * A chunked body has passed the limit. The HTTP library takes no answer in the middle of a body, so this one is written
+ * to the socket, and the library closes it.
+ */
+static enum MHD_Result refuse_rest(struct req *r)
+{
+	const union MHD_ConnectionInfo *i = MHD_get_connection_info(r->conn, MHD_CONNECTION_INFO_CONNECTION_FD);
+	CLEAN_FREE char *body = xasprintf("{\"message\":\"" TOO_LARGE "\"}\n", API_BODY_MAX);
+	CLEAN_FREE char *answer = xasprintf("HTTP/1.1 413 Content Too Large\r\nContent-Type: application/json\r\n"
+	                                    "Content-Length: %zu\r\nConnection: close\r\n\r\n%s",
+	                                    strlen(body), body);
+	if (i) /* a client that reads nothing learns it from the closed connection */
+		(void)send(i->connect_fd, answer, strlen(answer), MSG_NOSIGNAL | MSG_DONTWAIT);
+	r->api->requests += !r->answered;
+	r->answered = true;
+	return MHD_NO;
+}
+
 /* Returns how many bytes were taken. */
 static size_t take_body(struct req *r, const char *p, size_t n)
 {
-	if (r->answered || r->too_large)
+	if (r->answered)
 		return n;
 	if (r->route->flags & R_BODY) {
 		return r->taker ? r->taker->data(r->taker_arg, p, n) : n;
@@ -367,8 +406,6 @@ static size_t take_body(struct req *r, const char *p, size_t n)
 		if (!r->upload_path && !r->upload_error)
 			open_upload(r);
 		take_upload(r, p, n);
-	} else if (r->body.len + n > API_BODY_MAX) {
-		r->too_large = true;
 	} else {
 		buf_put(&r->body, p, n);
 	}
@@ -397,8 +434,14 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *conn, const 
 			req_error(r, 503, "the daemon is shutting down");
 		else
 			api_route(r, method, url);
-		return MHD_YES;
+		if (!announces_too_much(r))
+			return MHD_YES;
+		if (!r->answered)
+			req_error(r, 413, TOO_LARGE, API_BODY_MAX);
+		return send_answer(r, conn); /* the library closes the connection after an answer as early as this */
 	}
+	if (body_is_limited(r) && (r->body_bytes += *size) > API_BODY_MAX)
+		return refuse_rest(r);
 	if (!r->dispatched && !r->answered && (!*size || r->route->flags & R_BODY)) {
 		r->dispatched = true;
 		api_dispatch(r);

@@ -5,9 +5,11 @@
  * at most PIECE_MAX, one object and the stream's buffer.
  * The ids are fixed when the request comes; each object is written in its state at the time of writing.
  */
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/loop_time.h"
 #include "control/api/http.h"
+#include "control/api/mask.h"
 
 #define PIECE_MIN (16u << 10) /* a smaller piece is completed, unless that takes longer than: */
 #define PIECE_NS 20000000
@@ -23,6 +25,7 @@ struct list {
 	enum store_kind kind;
 	list_write_fn write;
 	uint64_t how; /* what write is told */
+	bool masked;  /* for a read-only user */
 	unsigned skipped;
 	struct VEC(node_id) ids; /* ids of any kind of object */
 	size_t next;
@@ -60,6 +63,19 @@ static bool turn_is_used_up(struct list *l)
 	return true;
 }
 
+static void write_masked(struct list *l, const struct store *s, const void *obj)
+{
+	struct mesh_err err = { 0 };
+	struct jw one = { 0 };
+	l->write(&one, s, obj, l->how);
+	if (mask_json(&one.b, &err))
+		log_warn("a list for a read-only user lacks an object id=%s reason=\"%s\"",
+		         ((const struct md_meta *)obj)->id, err.msg);
+	else
+		jw_raw(&l->w, buf_str(&one.b));
+	buf_fini(&one.b);
+}
+
 /* Writes objects while there is time and room. True: the list is complete. */
 static bool write_some(struct list *l, const struct store *s)
 {
@@ -68,7 +84,9 @@ static bool write_some(struct list *l, const struct store *s)
 		if (l->w.b.len > PIECE_MAX || (l->next > first && turns_busy() > most))
 			return false;
 		const void *obj = s ? store_get(s, l->kind, l->ids.data[l->next].s) : NULL;
-		if (obj)
+		if (obj && l->masked)
+			write_masked(l, s, obj);
+		else if (obj)
 			l->write(&l->w, s, obj, l->how);
 		l->next++;
 	}
@@ -118,6 +136,7 @@ static void on_stream_closed(void *arg)
 void req_reply_list(struct req *r, struct list *l)
 {
 	static const struct stream_ops ops = { on_drained, on_stream_closed };
+	l->masked = r->read_only_user != NULL;
 	jw_open(&l->w, '[');
 	if (write_some(l, r->store)) {
 		req_reply(r, 200, "application/json", &l->w.b);

@@ -208,8 +208,8 @@ void api_container_top(struct req *r)
 	bool usual = !args || !*args || streq(args, "-ef");
 	struct str_list pids = { 0 };
 	struct agent_container c;
-	if (!usual && r->client && r->client->read_only) { /* ps can show the environment of any process */
-		req_error(r, 403, "user %s may only look, and cannot give arguments to ps", r->client->name);
+	if (!usual && r->read_only_user) { /* ps can show the environment of any process */
+		req_error(r, 403, "user %.64s may only look, and cannot give arguments to ps", r->read_only_user);
 		return;
 	}
 	if (!req_container(r, &c))

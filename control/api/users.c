@@ -22,21 +22,21 @@ bool api_refuse_client(struct req *r)
 {
 	const struct api_client *who = r->client;
 	const char *host = req_header(r, "Host");
-	if (!who)
-		return false;
+	const char *limited = who && who->read_only ? who->name : req_header(r, API_READ_ONLY_HEADER);
+	str_set(&r->read_only_user, limited);
 	/* Without TLS: a page in a browser on this machine could send requests, too. */
-	if (!*who->name && (req_header(r, "Origin") || (host && !names_loopback(host)))) {
+	if (who && !*who->name && (req_header(r, "Origin") || (host && !names_loopback(host)))) {
 		req_error(r, 403,
 		          "without TLS, the API answers neither web pages nor requests to other names than "
 		          "localhost");
 		return true;
 	}
-	if (!who->read_only || (streq(r->route->method, "GET") && !(r->route->flags & R_PRIVATE)))
+	if (!limited || r->route->flags & R_READ_ONLY)
 		return false;
 	req_error(r, 403,
-	          "user %s may only look, and not at secrets or files; more needs a certificate without "
+	          "user %.64s may only look, and not at secrets or files; more needs a certificate without "
 	          "--read-only",
-	          who->name);
+	          limited);
 	return true;
 }
 

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Parts of requests: the path with its version, filters, base64 in headers, and WebSocket frames. */
+/* Parts of requests: the path with its version, filters, base64 in headers, and WebSocket frames; answers to be masked. */
 #include <stdint.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "control/api/filters.h"
+#include "control/api/mask.h"
 #include "control/api/websocket.h"
 
 static void try_path(const char *text)
@@ -78,6 +79,27 @@ static void try_websocket(const uint8_t *p, size_t n)
 	buf_fini(&reply);
 }
 
+/* The text as a document, and in each place that has a syntax of its own. What was JSON stays JSON. */
+static void try_mask(const char *text)
+{
+	struct jw w = { 0 };
+	json_t *j = NULL;
+	buf_puts(&w.b, text);
+	(void)!mask_json(&w.b, NULL);
+	buf_clear(&w.b);
+	jw_open(&w, '{');
+	jw_kstr(&w, "Err", text);
+	jw_key(&w, "Options");
+	jw_open(&w, '{');
+	jw_kstr(&w, "o", text);
+	jw_close(&w, '}');
+	jw_close(&w, '}');
+	if (mask_json(&w.b, NULL) || md_json_parse(w.b.data, w.b.len, &j, NULL))
+		abort();
+	json_decref(j);
+	buf_fini(&w.b);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
@@ -95,6 +117,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 		break;
 	case 1:
 		try_filters(text);
+		try_mask(text);
 		break;
 	default:
 		if (md_base64_decode(text, &b) == 0)

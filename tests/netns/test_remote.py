@@ -126,6 +126,47 @@ def test_read_only(far, run):
     far.meshctl(1, "config", "rm", "conf")
 
 
+def curl(far, name: str, path: str, *args: str) -> str:
+    """The body of the answer, and behind it the status."""
+    d = f"{far.config}/{name}"
+    return far.client("curl", "-s", "-m", "20", "-w", "%{http_code}", "--cacert", f"{d}/ca.pem", "--cert", f"{d}/cert.pem", "--key", f"{d}/key.pem",
+                      *args, f"https://{far.addr(1)}:2376{path}", rc=None).stdout
+
+
+def test_read_only_on_another_node(far):
+    user(far, "guest", "--read-only")
+    web = "/containers/" + far.docker(3, "ps", "-q").stdout.strip()
+    for can in "/json", "/top", "/logs?stdout=1", "/stats?stream=0&one-shot=1", "/changes":
+        assert curl(far, "guest", web + can).endswith("200"), can
+    assert curl(far, "guest", web + "/archive?path=/etc/passwd", "-I").endswith("403")
+    assert curl(far, "guest", web + "/archive%3Fpath=%252Fetc%252Fpasswd%26x=/json").endswith("404")
+    assert '"Titles":["UID"' in curl(far, "guest", web + "/top?ps_args%00=e")
+
+
+def test_read_only_sees_no_password(far):
+    guest = user(far, "guest", "--read-only")()
+    far.docker(1, "volume", "create", "-o", "type=cifs", "-o", "device=//127.0.0.1/x", "-o", "o=username=anna,password=hunter2", "share")
+    far.docker(1, "create", "--name", "user", "--mount", 'dst=/t,volume-nocopy,volume-opt=device=/tmp,"volume-opt=o=bind,pass=hunter2"', IMAGE)
+    for path in "/volumes", "/volumes/share", "/system/df", "/containers/user/json":
+        said = curl(far, "guest", path)
+        assert "=********" in said and "hunter2" not in said, path
+    assert "username=anna" in far.client("docker", "volume", "inspect", "share", env=guest).stdout
+    assert "hunter2" in far.docker(1, "volume", "inspect", "share").stdout
+    far.docker(1, "rm", "-v", "user")
+    far.docker(1, "volume", "rm", "share")
+
+
+def test_a_large_body(far, tmp_path):
+    user(far, "anna")
+    web = "/containers/" + far.docker(3, "ps", "-q").stdout.strip()
+    (tmp_path / "big").write_bytes(bytes(17 << 20))
+    for path in "/services/create", web + "/exec":
+        assert curl(far, "anna", path, "-H", "Content-Length: 5368709120", "-d", "{").endswith("413")
+        assert curl(far, "anna", path, "-H", "Transfer-Encoding: chunked", "--data-binary", f"@{tmp_path}/big").endswith("413")
+    subprocess.run(["tar", "-C", tmp_path, "-cf", tmp_path / "big.tar", "big"], check=True)
+    assert curl(far, "anna", web + "/archive?path=/", "-X", "PUT", "--data-binary", f"@{tmp_path}/big.tar") == "200"
+
+
 def test_a_context(far):
     user(far, "anna")
     d = f"{far.config}/anna"

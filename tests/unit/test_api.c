@@ -537,6 +537,8 @@ static void hostile_requests(void **state)
 	memset(big, ' ', 17u << 20);
 	expect_message(413, "POST", "/services/create", big, "request body is larger");
 	free(big);
+	http_close(&client); /* the daemon has closed it, with the body unread */
+	assert_int_equal(http_open(&client, server.path), 0);
 	char *deep = xcalloc(1, 100001);
 	memset(deep, '[', 100000);
 	expect(400, "POST", "/services/create", deep);
