@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Prints the path of a docker client: the machine's own, else the one of Debian's docker.io package, unpacked (not
+# Prints the path of a docker client: the machine's own, else the one of Debian's package, unpacked (not
 # installed) into BUILD/docker-cli.
 #   tests/docker-cli.sh [--packaged] BUILD
 set -eu
@@ -18,8 +18,9 @@ if [ ! -x "$dir/usr/bin/docker" ]; then
 	trap 'rm -rf "$work"' EXIT
 	chmod 755 "$work" # apt's sandbox user must be able to write here
 	cd "$work"
-	apt-get download -q docker.io >log 2>&1 || { apt-get update -q >>log 2>&1 && apt-get download -q docker.io >>log 2>&1; } ||
-		{ cat log >&2; exit 1; }
+	# Debian 13 has the client in docker-cli, Debian 12 in docker.io.
+	download() { apt-get download -q docker-cli || apt-get download -q docker.io; }
+	{ download || { apt-get update -q && download; }; } >log 2>&1 || { cat log >&2; exit 1; }
 	mkdir root
 	dpkg -x ./*.deb root
 	cd - >/dev/null
