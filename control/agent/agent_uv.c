@@ -55,6 +55,12 @@ static char *absolute(const char *path)
 	return real ? real : xstrdup(path);
 }
 
+static void log_lack(void *arg, const struct oci_lack *l)
+{
+	(void)arg;
+	log_warn("this machine cannot confine containers fully reason=\"%s\" mend=\"%s\"", l->text, l->mend);
+}
+
 int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent_ops *ops, void *arg,
                struct agent **out, struct mesh_err *err)
 {
@@ -76,11 +82,12 @@ int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent
 		rc = make_dirs(a, err);
 	cgroup_probe(&a->cg);
 	oci_host_probe(&a->host);
-	a->host.apparmor = !rc && apparmor_load(a->run_dir);
+	a->host.apparmor = !rc && a->host.apparmor_enabled && apparmor_load(a->run_dir);
 	a->host.memory = a->cg.memory;
 	a->host.swap = a->cg.swap;
 	a->host.swappiness = a->cg.memory && a->cg.layout != CGROUP_V2;
 	a->host.cpu = a->cg.cpu;
+	a->host.cpuset = a->cg.cpuset;
 	a->host.pids = a->cg.pids;
 	a->host.net_sysctls = strstr(a->runtime, "crun") != NULL; /* runc refuses them with our namespace path */
 	mesh_rng_seed_random(&a->rng);
@@ -101,6 +108,7 @@ int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent
 	if (!in_path(a->runtime))
 		log_warn("no container runtime: tasks will fail runtime=%s mend=install the package %s", a->runtime,
 		         a->runtime);
+	oci_host_each_lack(&a->host, log_lack, NULL);
 	if (access(a->shim, X_OK))
 		log_error("the task shim is missing: tasks will fail path=%s", a->shim);
 	volumes_recover(a->volumes_dir);
@@ -171,6 +179,11 @@ void agent_purge(struct agent *a, void (*cb)(void *arg), void *arg)
 struct images *agent_images(struct agent *a)
 {
 	return a->images;
+}
+
+const struct oci_host *agent_host(const struct agent *a)
+{
+	return &a->host;
 }
 
 const char *agent_apparmor(const struct agent *a, const struct md_task *t)

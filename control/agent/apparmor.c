@@ -56,19 +56,10 @@ static bool loaded(void)
 	return found;
 }
 
-static bool enabled(void)
-{
-	FILE *f = fopen("/sys/module/apparmor/parameters/enabled", "re");
-	int c = f ? fgetc(f) : EOF;
-	if (f)
-		fclose(f);
-	return c == 'Y';
-}
-
 bool apparmor_load(const char *run_dir)
 {
-	if (!enabled() || loaded())
-		return enabled();
+	if (loaded())
+		return true;
 	struct mesh_err err = { 0 };
 	CLEAN_FREE char *file = xasprintf("%s/" APPARMOR_PROFILE, run_dir);
 	bool abi = access("/etc/apparmor.d/" ABI, R_OK) == 0;
@@ -79,8 +70,6 @@ bool apparmor_load(const char *run_dir)
 	(void)unlink(file);
 	if (!rc && loaded())
 		return true;
-	log_warn("containers run without an AppArmor profile: it cannot be loaded rc=%d mend=install the package "
-	         "apparmor",
-	         rc);
+	log_warn("the AppArmor profile cannot be loaded rc=%d", rc);
 	return false;
 }

@@ -53,6 +53,7 @@ void cgroup_probe(struct cgroup_host *h)
 		read_text(TOP "/cgroup.controllers", text, sizeof(text));
 		h->memory = h->swap = has_word(text, "memory");
 		h->cpu = has_word(text, "cpu");
+		h->cpuset = has_word(text, "cpuset");
 		h->pids = has_word(text, "pids");
 		return;
 	}
@@ -65,6 +66,7 @@ void cgroup_probe(struct cgroup_host *h)
 	h->memory = !access(TOP "/memory/memory.limit_in_bytes", F_OK);
 	h->swap = !access(TOP "/memory/memory.memsw.limit_in_bytes", F_OK);
 	h->cpu = !access(TOP "/cpu/cpu.cfs_quota_us", F_OK);
+	h->cpuset = !access(TOP "/cpuset/cgroup.procs", F_OK);
 	h->pids = !access(TOP "/pids/cgroup.procs", F_OK);
 }
 

@@ -20,7 +20,7 @@ struct cgroup_host {
 	enum cgroup_layout layout;
 	char unified[64]; /* "/sys/fs/cgroup" or "/sys/fs/cgroup/unified"; "" for v1 alone */
 	bool mask;        /* unified/cgroup.controllers must look empty to crun */
-	bool memory, swap, cpu, pids;
+	bool memory, swap, cpu, cpuset, pids;
 };
 void cgroup_probe(struct cgroup_host *h);
 /* Paths of a cgroup's files: the one with the line "oom_kill N", and cgroup.kill ("" without a v2 hierarchy). */

@@ -56,6 +56,26 @@ char *agent_expand(struct agent *a, const struct agent_container *c, const char 
 	return rc ? xstrdup(text) : out;
 }
 
+/*
+ * Earlier releases dropped the limits that a machine cannot enforce. What they have run here keeps running: a service with
+ * the same limits, and containers run by hand, whose limits the API checks when it makes them.
+ */
+static bool is_accepted(const struct atask *t)
+{
+	static const struct md_privilege_spec none;
+	const struct md_task *task = &t->rec.task;
+	const struct md_resource_requirements *r = task->spec.resources;
+	if (md_task_standalone(task) || !r || !r->limits || !oci_limit_lacking(&t->a->host, r->limits, &none))
+		return true;
+	MAP_FOREACH(&t->a->tasks, e) {
+		const struct task_rec *o = &((const struct atask *)e->value)->rec;
+		if (o->started_at && streq(o->task.service.s, task->service.s) && o->task.spec.resources &&
+		    sch_equal(&md_resource_requirements_schema, o->task.spec.resources, r))
+			return true;
+	}
+	return false;
+}
+
 void oci_ctx_init(struct oci_ctx *c, struct atask *t, const struct image *im, const char *root)
 {
 	const struct md_task *task = &t->rec.task;
@@ -75,6 +95,7 @@ void oci_ctx_init(struct oci_ctx *c, struct atask *t, const struct image *im, co
 		.passwd = c->passwd,
 		.group = c->group,
 		.host_network = t->rec.host_network,
+		.accepted = is_accepted(t),
 		.node_addr = t->rec.node_addr,
 		.engine_socket = engine_socket(t->a),
 		.volume = volume_cb,

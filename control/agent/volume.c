@@ -253,6 +253,11 @@ static int locate(struct agent *a, const struct agent_volume *v, bool there, str
 	const char *device = smap_get(&v->options, "device");
 	enum volume_kind kind = volume_kind_of(&v->options);
 	out->must_exist = kind == VOLUME_BIND;
+	/* A directory is not mounted at the volume's own, so its options go to the container's mount. */
+	out->read_only = kind == VOLUME_BIND && volume_has_flag(&v->options, "ro");
+	out->no_exec = kind == VOLUME_BIND && volume_has_flag(&v->options, "noexec");
+	out->no_suid = kind == VOLUME_BIND && volume_has_flag(&v->options, "nosuid");
+	out->no_dev = kind == VOLUME_BIND && volume_has_flag(&v->options, "nodev");
 	if (kind == VOLUME_BIND)
 		snprintf(out->path, sizeof(out->path), "%s", device ? device : "");
 	else

@@ -53,6 +53,12 @@ enum volume_kind volume_kind_of(const struct str_map *options)
 	return bind ? VOLUME_BIND : VOLUME_MOUNTED;
 }
 
+bool volume_has_flag(const struct str_map *options, const char *flag)
+{
+	size_t n;
+	return word_value(get(options, "o"), flag, &n);
+}
+
 bool volume_is_tmpfs(const struct str_map *options)
 {
 	return streq(get(options, "type"), "tmpfs");
@@ -126,7 +132,9 @@ char *volume_fstab(const struct str_map *options, const char *target, const char
 	}
 	buf_puts(&b, " ");
 	put_escaped(&b, target, strlen(target));
-	buf_printf(&b, " %s ", get(options, "type"));
+	buf_puts(&b, " ");
+	put_escaped(&b, get(options, "type"), strlen(get(options, "type")));
+	buf_puts(&b, " ");
 	if (addr && *address) {
 		put_escaped(&b, o, (size_t)(addr - o));
 		put_escaped(&b, address, strlen(address));

@@ -17,6 +17,8 @@ enum volume_kind {
 /* MESH_E_INVALID: an unknown option, or no device. */
 int volume_options_check(const struct str_map *options, struct mesh_err *err) MESH_MUST_CHECK;
 enum volume_kind volume_kind_of(const struct str_map *options);
+/* Does the option o have this word, "ro"? */
+bool volume_has_flag(const struct str_map *options, const char *flag);
 /* Is its data lost when it is unmounted? */
 bool volume_is_tmpfs(const struct str_map *options);
 bool volume_options_same(const struct str_map *a, const struct str_map *b);

@@ -3,7 +3,10 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "control/agent/oci/spec.h"
+#include "control/api/body.h"
 #include "control/api/images.h"
+#include "control/api/spec_faults.h"
 
 struct building {
 	struct req *r; /* a reference, which keeps the uploaded context */
@@ -124,10 +127,7 @@ static void add_texts(struct req *r, struct str_list *args)
 		const char *key, *flag, *unless;
 	} texts[] = { { "target", "--target", "" },
 		      { "platform", "--platform", "" },
-		      { "shmsize", "--shm-size", "0" },
-		      { "memory", "--memory", "0" },
-		      { "cpusetcpus", "--cpuset-cpus", "" } };
-	struct str_list hosts = { 0 };
+		      { "shmsize", "--shm-size", "0" } };
 	for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
 		const char *v = req_query(r, texts[i].key);
 		if (!v || !*v || streq(v, texts[i].unless))
@@ -135,12 +135,60 @@ static void add_texts(struct req *r, struct str_list *args)
 		strs_add(args, texts[i].flag);
 		strs_add(args, v);
 	}
+}
+
+static int add_hosts(struct req *r, struct str_list *args, struct mesh_err *err)
+{
+	struct str_list hosts = { 0 };
+	int rc = 0;
 	req_query_all(r, "extrahosts", &hosts);
-	for (size_t i = 0; i < hosts.n; i++) {
+	for (size_t i = 0; i < hosts.n && !rc; i++) {
+		rc = spec_refuse_name("extra host", hosts.v[i], err);
 		strs_add(args, "--add-host");
 		strs_add(args, hosts.v[i]);
 	}
 	strs_clear(&hosts);
+	return rc;
+}
+
+/* ulimits: [{"Name": "nofile", "Soft": 100, "Hard": 200}] */
+static int add_ulimits(struct req *r, struct str_list *args, struct mesh_err *err)
+{
+	const char *text = req_query(r, "ulimits");
+	if (!text || !*text || streq(text, "null"))
+		return 0;
+	json_t *all = json_loads(text, 0, NULL), *u;
+	size_t i;
+	int rc = json_is_array(all) ? 0 : mesh_fail(err, MESH_E_INVALID, "ulimits is not a JSON list");
+	json_array_foreach(all, i, u) {
+		CLEAN_FREE char *limit =
+			xasprintf("%s=%lld:%lld", body_text(u, "Name"), (long long)body_number(u, "Soft"),
+		                  (long long)body_number(u, "Hard"));
+		if (!rc && !oci_ulimit_known(body_text(u, "Name")))
+			rc = mesh_fail(err, MESH_E_INVALID, "invalid ulimit type: \"%.40s\"", body_text(u, "Name"));
+		strs_add(args, "--ulimit");
+		strs_add(args, limit);
+	}
+	json_decref(all);
+	return rc;
+}
+
+/* With the isolation "chroot", buildah leaves the steps in the daemon's cgroup and drops these limits. */
+static int refuse_limits(struct req *r, struct mesh_err *err)
+{
+	static const char *const keys[] = { "memory",     "memswap",    "cpushares",    "cpuquota",   "cpuperiod",
+		                            "cpusetcpus", "cpusetmems", "cgroupparent", "securityopt" };
+	for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+		const char *v = req_query(r, keys[i]);
+		bool unset = !v || !*v || streq(v, "-1") || (streq(v, "0") && strncmp(keys[i], "cpuset", 6));
+		if (!unset)
+			return mesh_fail(
+				err, MESH_E_UNSUPPORTED,
+				"the build option %s is not supported: the steps of a build run in no container of "
+				"their own; build without it",
+				keys[i]);
+	}
+	return 0;
 }
 
 /* Steps are taken from the cache, unless the request names images for that and none of them is here. */
@@ -225,6 +273,12 @@ void api_build(struct req *r)
 		rc = add_pairs(r, "buildargs", "--build-arg", &spec.args, &err);
 	if (!rc)
 		rc = add_pairs(r, "labels", "--label", &spec.args, &err);
+	if (!rc)
+		rc = refuse_limits(r, &err);
+	if (!rc)
+		rc = add_ulimits(r, &spec.args, &err);
+	if (!rc)
+		rc = add_hosts(r, &spec.args, &err);
 	if (!rc)
 		rc = take_network(r, &netns, &err);
 	if (rc) {

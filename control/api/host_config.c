@@ -70,7 +70,7 @@ static json_t *texts(const struct str_list *l)
 
 static void set_paths(json_t *all, const struct md_privilege_spec *p)
 {
-	bool own = p && p->own_paths, none = p && p->privileged;
+	bool own = p && p->own_paths, none = p && p->privileged && !own;
 	(void)json_object_set_new(all, "MaskedPaths", none ? json_null() : texts(own ? &p->masked : &oci_masked_paths));
 	(void)json_object_set_new(all, "ReadonlyPaths",
 	                          none ? json_null() : texts(own ? &p->readonly : &oci_readonly_paths));

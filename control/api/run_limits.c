@@ -7,6 +7,7 @@
 #include "base/buf.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "control/agent/oci/spec.h"
 #include "control/api/body.h"
 
 #define MEMORY_MIN (6 << 20)
@@ -33,6 +34,20 @@ static bool set_parse(const char *text, bool has[SET_MAX])
 		memset(has + from, true, to - from + 1);
 	}
 	return true;
+}
+
+/* A limit of another type would count as not given. */
+static int check_types(const json_t *host, struct mesh_err *err)
+{
+	static const char *const numbers[] = { "Memory",   "MemoryReservation", "MemorySwap", "NanoCpus", "CpuPeriod",
+		                               "CpuQuota", "CpuShares",         "PidsLimit",  "ShmSize" };
+	for (size_t i = 0; i < ARRAY_SIZE(numbers); i++)
+		if (body_has(host, numbers[i]) && !json_is_integer(json_object_get(host, numbers[i])))
+			return mesh_fail(err, MESH_E_INVALID, "%s: expected a whole number", numbers[i]);
+	for (size_t i = 0; i < ARRAY_SIZE(sets); i++)
+		if (body_has(host, sets[i].key) && !json_is_string(json_object_get(host, sets[i].key)))
+			return mesh_fail(err, MESH_E_INVALID, "%s: expected a string", sets[i].key);
+	return 0;
 }
 
 static int check_ranges(const json_t *host, struct mesh_err *err)
@@ -69,7 +84,9 @@ int run_limits_check(const json_t *host, struct mesh_err *err)
 	long long memory = body_number(host, "Memory"), swap = body_number(host, "MemorySwap");
 	long long score = body_number(host, "OomScoreAdj"), shares = body_number(host, "CpuShares");
 	bool has[SET_MAX];
-	int rc = check_ranges(host, err);
+	int rc = check_types(host, err);
+	if (!rc)
+		rc = check_ranges(host, err);
 	if (rc)
 		return rc;
 	if (score < -1000 || score > 1000)
@@ -120,6 +137,17 @@ int run_limits_available(const json_t *host, struct mesh_err *err)
 		if (body_has(host, sets[i].key))
 			rc = check_available(&sets[i], body_text(host, sets[i].key), err);
 	return rc;
+}
+
+int run_limits_enforced(const struct agent *a, const json_t *host, struct mesh_err *err)
+{
+	const struct md_limit lim = { .nano_cpus = run_limits_cpus(host),
+		                      .memory_bytes = body_number(host, "Memory"),
+		                      .pids = body_number(host, "PidsLimit") };
+	const struct md_privilege_spec more = { .cpu_shares = body_number(host, "CpuShares"),
+		                                .memory_swap = body_number(host, "MemorySwap"),
+		                                .memory_reservation = body_number(host, "MemoryReservation") };
+	return oci_limits_check(agent_host(a), &lim, &more, err);
 }
 
 void run_limits_warn(const json_t *host, struct str_list *warnings)

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/path.h"
+#include "control/agent/oci/spec.h"
 #include "control/api/run_limits.h"
 
 /* ---- ports of -P ---- */
@@ -124,6 +125,22 @@ static int check_links(struct agent *a, const struct md_task_spec *s, struct mes
 	return 0;
 }
 
+/* A container that asks for the AppArmor profile by name must get it. */
+static int check_apparmor(const struct agent *a, const struct md_task *t, struct mesh_err *err)
+{
+	struct md_asked asked;
+	md_asked_of(t, &asked);
+	bool named = strs_has(&asked.security, "apparmor=" APPARMOR_PROFILE) ||
+	             strs_has(&asked.security, "apparmor:" APPARMOR_PROFILE);
+	const char *profile = agent_apparmor(a, t);
+	sch_clear(&md_asked_schema, &asked);
+	if (!named || streq(profile, APPARMOR_PROFILE))
+		return 0;
+	return mesh_fail(err, MESH_E_UNSUPPORTED, "security option apparmor=" APPARMOR_PROFILE ": %s",
+	                 *profile ? "a privileged or unconfined container has no profile"
+	                          : "this node has no AppArmor, or cannot load the profile");
+}
+
 int run_more(struct agent *a, const json_t *body, const struct image *im, struct md_task *t, struct mesh_err *err)
 {
 	struct md_container_spec *c = t->spec.container;
@@ -139,6 +156,8 @@ int run_more(struct agent *a, const json_t *body, const struct image *im, struct
 	publish_all(body, im, t);
 	int rc = check_driver(body, im, c, err);
 	rc = rc ? rc : run_limits_available(json_object_get(body, "HostConfig"), err);
+	rc = rc ? rc : run_limits_enforced(a, json_object_get(body, "HostConfig"), err);
+	rc = rc ? rc : check_apparmor(a, t, err);
 	rc = rc ? rc : check_links(a, &t->spec, err);
 	json_array_foreach(json_object_get(json_object_get(body, "HostConfig"), "VolumesFrom"), i, v)
 		if (!rc)

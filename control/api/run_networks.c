@@ -2,12 +2,14 @@
 #include "control/api/run_networks.h"
 
 #include <stdio.h>
+#include <strings.h>
 
 #include "base/ip_addr.h"
 #include "base/mem.h"
 #include "control/agent/agent.h"
 #include "control/api/body.h"
 #include "control/api/service_spec.h"
+#include "control/api/spec_faults.h"
 
 /* ---- networks ---- */
 
@@ -43,6 +45,7 @@ int run_endpoint_read(const json_t *ep, struct md_network_config *c, struct mesh
 	json_object_foreach(json_object_get(ep, "DriverOpts"), key, v)
 		smap_set(&c->driver_opts, key, json_is_string(v) ? json_string_value(v) : "");
 	int rc = check_aliases(c->target, ep, err);
+	rc = rc ? rc : spec_refuse_endpoint(c, err);
 	return rc ? rc : read_mac(body_text(ep, "MacAddress"), &c->mac, err);
 }
 
@@ -86,6 +89,10 @@ static int networks(struct md_task *t, const json_t *body, const json_t *host, s
 			return mesh_fail(
 				err, MESH_E_INVALID,
 				"conflicting options: a network shared with another container, and other networks");
+		if (body_has(body, "NetworkDisabled"))
+			return mesh_fail(
+				err, MESH_E_INVALID,
+				"conflicting options: a network shared with another container, and NetworkDisabled");
 		str_set(&t->spec.attachment->privileges->network_of, mode + 10);
 		return 0;
 	}
@@ -127,6 +134,14 @@ static int add_port(struct md_task *t, const char *key, const json_t *binding, s
 	unsigned target = 0, published = 0, last;
 	char proto[8] = "tcp", tail = 0;
 	const char *ip = body_text(binding, "HostIp"), *port = body_text(binding, "HostPort");
+	const char *member;
+	json_t *v;
+	/* A binding whose address is not read would be one on all addresses. */
+	json_object_foreach((json_t *)binding, member, v)
+		if (body_given(v) && !(streq(member, "HostIp") && json_is_string(v)) &&
+		    !strncasecmp(member, "HostIp", 6))
+			return mesh_fail(err, MESH_E_INVALID, "port %.60s: %.60s: the address is a string named HostIp",
+			                 key, member);
 	int n = sscanf(key, "%5u/%7[a-z]%c", &target, proto, &tail);
 	if (n < 1 || n > 2 || (n == 1 && key[strspn(key, "0123456789")]) || !target || target > 65535 ||
 	    (!streq(proto, "tcp") && !streq(proto, "udp") && !streq(proto, "sctp")))

@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "control/api/body.h"
-#include "control/model/model.h"
+#include "control/api/spec_faults.h"
 
 #define UNSUPPORTED(err, ...) mesh_fail(err, MESH_E_UNSUPPORTED, __VA_ARGS__)
 
@@ -123,13 +123,40 @@ static int keys(const json_t *o, const char *at, const char *const *known, const
 			continue;
 		if (is_in(never, key))
 			return UNSUPPORTED(err, "%s%s is not supported", at, key);
-		CLEAN_FREE char *w = xasprintf("%s%.100s is not supported and was ignored", at, key);
+		CLEAN_FREE char *path = xasprintf("%s%.100s", at, key);
+		/* Clients of early APIs also send members of HostConfig beside it. */
+		bool twice =
+			is_in(known_host, key) && json_equal(v, json_object_get(json_object_get(o, "HostConfig"), key));
+		int rc = twice ? 0 : spec_refuse_unknown(path, err);
+		if (rc)
+			return rc;
+		CLEAN_FREE char *w = xasprintf("%s is not supported and was ignored", path);
 		strs_add(warnings, w);
 	}
 	return 0;
 }
 
 /* ---- values ---- */
+
+/* Members that restrict, and are read without a schema: one of another type would count as not given. */
+static int types(const json_t *cfg, const json_t *host, struct mesh_err *err)
+{
+	static const struct {
+		const char *key;
+		json_type type;
+		const char *name;
+	} all[] = { { "HostConfig", JSON_OBJECT, "an object" }, { "NetworkDisabled", JSON_TRUE, "a boolean" },
+		    { "NetworkMode", JSON_STRING, "a string" }, { "IpcMode", JSON_STRING, "a string" },
+		    { "UsernsMode", JSON_STRING, "a string" },  { "MaskedPaths", JSON_ARRAY, "a list" },
+		    { "ReadonlyPaths", JSON_ARRAY, "a list" },  { "Mounts", JSON_ARRAY, "a list" },
+		    { "LogConfig", JSON_OBJECT, "an object" } };
+	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
+		const json_t *v = json_object_get(is_in(known_host, all[i].key) ? host : cfg, all[i].key);
+		if (body_given(v) && json_typeof(v) != all[i].type)
+			return mesh_fail(err, MESH_E_INVALID, "%s: expected %s", all[i].key, all[i].name);
+	}
+	return 0;
+}
 
 /* Checks the namespace modes: a word, or "container:NAME" where another container's can be shared. */
 static int spaces(const json_t *host, struct mesh_err *err)
@@ -149,6 +176,9 @@ static int spaces(const json_t *host, struct mesh_err *err)
 		if (*mode && !streq(mode, "private") && !word && !other)
 			return mesh_fail(err, MESH_E_INVALID, "invalid %s mode: %.60s", modes[i].what, mode);
 	}
+	if (streq(body_text(host, "UsernsMode"), "private"))
+		return UNSUPPORTED(err,
+		                   "user namespace mode private is not supported: containers have the machine's users");
 	return 0;
 }
 
@@ -240,6 +270,8 @@ int run_refuse(const json_t *cfg, struct str_list *warnings, struct mesh_err *er
 	int rc = keys(cfg, "", known_config, never_config, warnings, err);
 	if (!rc)
 		rc = keys(host, "HostConfig.", known_host, never_host, warnings, err);
+	if (!rc)
+		rc = types(cfg, host, err);
 	if (!rc)
 		rc = spaces(host, err);
 	if (!rc)

@@ -14,6 +14,7 @@
 #include "control/api/run_networks.h"
 #include "control/api/run_refuse.h"
 #include "control/api/service_spec.h"
+#include "control/api/spec_faults.h"
 #include "control/model/asked.h"
 #include "control/model/json.h"
 
@@ -197,10 +198,12 @@ static void take_paths(struct str_list *out, const json_t *host, const char *key
 static void system_paths(struct md_privilege_spec *p, const json_t *host)
 {
 	const json_t *masked = json_object_get(host, "MaskedPaths"), *readonly = json_object_get(host, "ReadonlyPaths");
-	p->own_paths = !p->privileged && (json_is_array(masked) || json_is_array(readonly));
+	static const struct str_list none;
+	p->own_paths = p->privileged ? body_given(masked) || body_given(readonly)
+	                             : json_is_array(masked) || json_is_array(readonly);
 	if (p->own_paths) {
-		take_paths(&p->masked, host, "MaskedPaths", &oci_masked_paths);
-		take_paths(&p->readonly, host, "ReadonlyPaths", &oci_readonly_paths);
+		take_paths(&p->masked, host, "MaskedPaths", p->privileged ? &none : &oci_masked_paths);
+		take_paths(&p->readonly, host, "ReadonlyPaths", p->privileged ? &none : &oci_readonly_paths);
 	}
 }
 
@@ -295,6 +298,7 @@ static int task_spec(const json_t *body, struct md_task_spec *out, struct str_li
 	for (size_t i = 0; i < unknown.n; i++) {
 		CLEAN_FREE char *w = xasprintf("%s is not supported and was ignored", unknown.v[i]);
 		strs_add(warnings, w);
+		rc = rc ? rc : spec_refuse_unknown(unknown.v[i], err);
 	}
 	strs_clear(&unknown);
 	return rc;
@@ -334,5 +338,7 @@ int run_spec_read(const json_t *body, struct md_task *out, struct str_list *warn
 		rc = keep_asked(at, body, host, err);
 	if (!rc && body_has(body, "Domainname"))
 		str_set(&at->privileges->domainname, body_text(body, "Domainname"));
-	return rc ? rc : run_networks_read(body, out, warnings, err);
+	if (!rc)
+		rc = run_networks_read(body, out, warnings, err);
+	return rc ? rc : spec_refuse_container(&out->spec, err);
 }

@@ -3,6 +3,7 @@
 #include "control/api/filters.h"
 #include "control/api/http.h"
 #include "control/api/service_spec.h"
+#include "control/api/spec_faults.h"
 #include "control/api/view.h"
 #include "control/manager/orchestrator/brain.h"
 #include "control/manager/orchestrator/scale.h"
@@ -85,12 +86,26 @@ static void pending_free(void *data)
 	free(p);
 }
 
+/* req_decode has named the unknown members in warnings: "PATH: not supported, ignored". */
+static bool refuse_unknown(struct req *r)
+{
+	struct mesh_err err = { 0 };
+	int rc = 0;
+	for (size_t i = 0; i < r->warnings.n && !rc; i++) {
+		CLEAN_FREE char *path = xstrndup(r->warnings.v[i], strcspn(r->warnings.v[i], ":"));
+		rc = spec_refuse_unknown(path, &err);
+	}
+	if (rc)
+		req_fail(r, rc, &err);
+	return rc;
+}
+
 /* Decodes the request's spec into r->data. NULL: it has answered. */
 static struct pending *take_spec(struct req *r)
 {
 	struct pending *p = XNEW(struct pending);
 	req_keep(r, p, pending_free);
-	if (req_decode(r, &md_service_spec_schema, &p->spec))
+	if (req_decode(r, &md_service_spec_schema, &p->spec) || refuse_unknown(r))
 		return NULL;
 	service_spec_warn(&p->spec, &r->warnings);
 	const char *auth = req_header(r, "X-Registry-Auth");
@@ -164,6 +179,8 @@ static int build_create(struct req *r, struct store_tx *tx, struct mesh_err *err
 		return api_rpc_fail(err, MESH_E_CONFLICT, "AlreadyExists",
 		                    "name conflicts with an existing object: service %s already exists", p->spec.name);
 	int rc = check_all(r, &p->spec, NULL, "", err);
+	if (!rc)
+		rc = spec_refuse_service(&p->spec, NULL, err);
 	if (rc)
 		return rc;
 	api_new_id(r->api, p->id);
@@ -288,6 +305,8 @@ static int build_update(struct req *r, struct store_tx *tx, struct mesh_err *err
 	rc = check_all(r, &spec, &old->spec, old->meta.id, err);
 	if (!rc)
 		rc = check_same_kind(old, &spec, err);
+	if (!rc)
+		rc = spec_refuse_service(&spec, &old->spec, err);
 	if (!rc) {
 		struct md_service *sv = store_tx_edit(tx, STORE_SERVICE, old->meta.id);
 		scale_by_hand(sv, &spec, store_tx_now(tx), &r->warnings);

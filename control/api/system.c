@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The daemon itself: ping, version, info, counters; and the inspect calls of /_mesh. */
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/utsname.h>
 
@@ -7,6 +8,7 @@
 #include "base/mem.h"
 #include "base/prom.h"
 #include "base/version.h"
+#include "control/agent/oci/spec.h"
 #include "control/api/http.h"
 #include "control/api/view.h"
 
@@ -186,13 +188,57 @@ static void write_offers(struct jw *w, const struct md_resources *offers)
 	jw_close(w, ']');
 }
 
+static bool forwards(void)
+{
+	char on = 0;
+	CLEAN_CLOSE int fd = open("/proc/sys/net/ipv4/ip_forward", O_RDONLY | O_CLOEXEC);
+	return fd >= 0 && read(fd, &on, 1) == 1 && on != '0';
+}
+
+static void write_limits(struct jw *w, const struct agent *agent)
+{
+	static const struct oci_host none;
+	const struct oci_host *h = agent ? agent_host(agent) : &none;
+	jw_kbool(w, "MemoryLimit", h->memory);
+	jw_kbool(w, "SwapLimit", h->swap);
+	jw_kbool(w, "CpuCfsPeriod", h->cpu);
+	jw_kbool(w, "CpuCfsQuota", h->cpu);
+	jw_kbool(w, "CPUShares", h->cpu);
+	jw_kbool(w, "CPUSet", h->cpuset);
+	jw_kbool(w, "PidsLimit", h->pids);
+	jw_kbool(w, "IPv4Forwarding", forwards());
+	jw_kbool(w, "OomKillDisable", false);
+}
+
+static void add_warning(void *warnings, const struct oci_lack *l)
+{
+	CLEAN_FREE char *text = xasprintf("WARNING: %s: %s", l->text, l->mend);
+	strs_add(warnings, text);
+}
+
+static void write_security(struct jw *w, const struct agent *agent)
+{
+	struct str_list warnings = { 0 };
+	jw_key(w, "SecurityOptions");
+	jw_open(w, '[');
+	if (agent && agent_host(agent)->apparmor)
+		jw_str(w, "name=apparmor");
+	if (!oci_seccomp_check(NULL))
+		jw_str(w, "name=seccomp,profile=default");
+	jw_close(w, ']');
+	if (agent)
+		oci_host_each_lack(agent_host(agent), add_warning, &warnings);
+	jw_key(w, "Warnings");
+	if (warnings.n)
+		jw_strs(w, &warnings);
+	else
+		jw_null(w);
+	strs_clear(&warnings);
+}
+
 static void write_host(struct jw *w)
 {
-	static const char limits[] = "MemoryLimit\0SwapLimit\0CpuCfsPeriod\0CpuCfsQuota\0CPUShares\0CPUSet\0PidsLimit\0"
-				     "IPv4Forwarding\0OomKillDisable\0";
 	const struct host *h = host();
-	for (const char *p = limits; *p; p += strlen(p) + 1)
-		jw_kbool(w, p, strcmp(p, "OomKillDisable") != 0);
 	jw_kbool(w, "Debug", false);
 	jw_ktime(w, "SystemTime", clock_wall_ns());
 	jw_kstr(w, "LoggingDriver", "json-file");
@@ -229,6 +275,7 @@ void api_info(struct req *r)
 	jw_kraw(&w, "Plugins",
 	        "{\"Volume\":[\"local\"],\"Network\":[\"bridge\",\"host\",\"null\",\"overlay\"],\"Authorization\":null,"
 	        "\"Log\":[\"json-file\",\"local\",\"none\"]}");
+	write_limits(&w, api_agent(r->api));
 	write_host(&w);
 	jw_kstr(&w, "IndexServerAddress", "https://index.docker.io/v1/");
 	jw_kraw(&w, "RegistryConfig",
@@ -249,11 +296,7 @@ void api_info(struct req *r)
 	write_swarm(&w, r->api, &l);
 	jw_kbool(&w, "LiveRestoreEnabled", true); /* tasks go on while the daemon is stopped */
 	jw_kstr(&w, "Isolation", "");
-	bool apparmor = api_agent(r->api) && *agent_apparmor(api_agent(r->api), NULL);
-	jw_kraw(&w, "SecurityOptions",
-	        apparmor ? "[\"name=apparmor\",\"name=seccomp,profile=default\"]"
-	                 : "[\"name=seccomp,profile=default\"]");
-	jw_kraw(&w, "Warnings", "null");
+	write_security(&w, api_agent(r->api));
 	jw_close(&w, '}');
 	req_reply_json(r, 200, &w);
 }

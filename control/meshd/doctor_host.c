@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "control/agent/oci/spec.h"
 #include "control/meshd/doctor.h"
 #include "control/meshd/meshd.h"
 
@@ -103,9 +104,16 @@ static void check_pins(struct doctor_report *r, const struct dp_machine *k)
 		    "stop when it restarts");
 }
 
+static void add_lack(void *report, const struct oci_lack *l)
+{
+	add(report, l->fatal ? DOCTOR_ERROR : DOCTOR_WARNING, l->check, l->mend, "%s", l->text);
+}
+
 void checks_run(const struct meshd *m, const json_t *ruleset, struct doctor_report *r)
 {
 	struct dp_machine k;
+	if (m->agent)
+		oci_host_each_lack(agent_host(m->agent), add_lack, r);
 	if (!network_machine(m->network, &k))
 		return;
 	check_forwarding(r, &k);

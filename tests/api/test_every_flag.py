@@ -225,10 +225,7 @@ RUN = {
     "--cidfile": ("CIDFILE", "echo", ""), "--cpus": None, "--attach": None, "--tty": None, "--detach-keys": None,  # see below
     "--no-healthcheck": None, "--disable-content-trust": None, "--use-api-socket": None,
 }
-RUN_WARNED = {"--blkio-weight": "100", "--blkio-weight-device": "/dev/null:100", "--cpu-rt-period": "1000",
-              "--cpu-rt-runtime": "100", "--device-read-bps": "/dev/null:1mb", "--device-read-iops": "/dev/null:1",
-              "--device-write-bps": "/dev/null:1mb", "--device-write-iops": "/dev/null:1",
-              "--oom-kill-disable": None}
+RUN_WARNED = {"--oom-kill-disable": None}
 # Flags that share something of the host or of other containers; each is tested alone.
 RUN_SHARED = {
     "--memory-swappiness": ("5", "cat /sys/fs/cgroup/memory/memory.swappiness 2>/dev/null || echo 5", "5"),
@@ -245,7 +242,9 @@ RUN_SHARED = {
 }
 RUN_REFUSED = {"--cgroup-parent": "x", "--gpus": "all", "--ip6": "fd00::1", "--isolation": "hyperv",
                "--link-local-ip": "169.254.1.1", "--runtime": "kata",
-               "--storage-opt": "size=1g"}
+               "--storage-opt": "size=1g", "--blkio-weight": "100", "--blkio-weight-device": "/dev/null:100", "--cpu-rt-period": "1000",
+               "--cpu-rt-runtime": "100", "--device-read-bps": "/dev/null:1mb", "--device-read-iops": "/dev/null:1",
+               "--device-write-bps": "/dev/null:1mb", "--device-write-iops": "/dev/null:1"}
 # The client itself refuses these: they are for Windows, or the API no longer has them.
 RUN_CLIENT = {"--cpu-count": "1", "--cpu-percent": "1", "--io-maxbandwidth": "1", "--io-maxiops": "1"}
 RUN_OBSOLETE = {"--kernel-memory"}
@@ -297,10 +296,7 @@ def test_run_with_system_paths(things):
 def test_run_warnings(things):
     lab = things
     p = lab.docker(2, "run", "--rm", *argv(RUN_WARNED), "--memory", "64m", "--network", "name=flag-net,driver-opt=a=b,gw-priority=3", IMAGE, "true")
-    for key in ("BlkioWeight", "BlkioWeightDevice", "CpuRealtimePeriod", "CpuRealtimeRuntime",
-                "BlkioDeviceReadBps", "BlkioDeviceReadIOps", "BlkioDeviceWriteBps", "BlkioDeviceWriteIOps",
-                "OomKillDisable"):
-        assert f"WARNING: HostConfig.{key} is not supported and was ignored" in p.stderr, (key, p.stderr)
+    assert "WARNING: HostConfig.OomKillDisable is not supported and was ignored" in p.stderr, p.stderr
     for key in ("DriverOpts", "GwPriority"):
         assert f"network flag-net: {key} is not supported and was ignored" in p.stderr, p.stderr
 

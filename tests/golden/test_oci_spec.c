@@ -532,6 +532,38 @@ static void test_compiled_seccomp(void **state)
 	unlink(config);
 }
 
+/* An earlier release has stored these texts. */
+static void test_no_line_is_added(void **state)
+{
+	struct gold g;
+	struct oci_out out;
+	struct oci_joined joined = { 0 };
+	(void)state;
+	begin(&g);
+	struct md_container_spec *c = g.task->spec.container;
+	str_set(&c->hostname, "{{.Node.Hostname}}");
+	g.vars.node_hostname = "web\n10.6.6.6 bank";
+	g.task->spec.attachment = XNEW(struct md_attachment_spec);
+	g.task->spec.attachment->privileges = XNEW(struct md_privilege_spec);
+	str_set(&g.task->spec.attachment->privileges->domainname, "lan\n10.6.6.6 bank");
+	strs_add(&LIST_ADD(&g.task->attachments)->addresses, "10.0.0.2/24");
+	strs_add(&c->hosts, "10.0.0.3 db\n10.6.6.6 bank");
+	strs_add(&joined.hosts, "10.0.0.4\tlink\r10.6.6.6 bank");
+	c->dns = XNEW(struct md_dns_config);
+	strs_add(&c->dns->search, "lan\nnameserver 10.6.6.6");
+	strs_add(&c->dns->options, "ndots:2\nnameserver 10.6.6.6");
+	g.in.joined = &joined;
+	assert_int_equal(oci_spec_make(&g.in, &out, NULL), 0);
+	assert_string_equal(out.hostname, "web");
+	assert_non_null(strstr(out.hosts, "\n10.0.0.3\tdb\n10.0.0.4\tlink\n10.0.0.2\tweb.lan web\n"));
+	assert_string_equal(out.resolv, "search lan\nnameserver 127.0.0.11\noptions ndots:2\n");
+	assert_null(strstr(out.hosts, "bank"));
+	assert_null(strstr(out.json, "bank"));
+	oci_out_fini(&out);
+	oci_joined_fini(&joined);
+	done(&g);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -539,6 +571,7 @@ int main(void)
 		cmocka_unit_test(test_everything),
 		cmocka_unit_test(test_hosts_and_resolv_conf),
 		cmocka_unit_test(test_domain_and_host_network),
+		cmocka_unit_test(test_no_line_is_added),
 		cmocka_unit_test(test_apparmor),
 		cmocka_unit_test(test_host_network),
 		cmocka_unit_test(test_engine_socket),

@@ -171,7 +171,7 @@ static void refusals(void **state)
 	}
 }
 
-/* A list that is not given keeps the usual paths; --privileged hides nothing in any case. */
+/* A list that is not given keeps the usual paths; --privileged hides only those that are named. */
 static void system_paths(void **state)
 {
 	(void)state;
@@ -183,7 +183,8 @@ static void system_paths(void **state)
 		      { "{\"MaskedPaths\":null}", false, 0, 0 },
 		      { "{\"MaskedPaths\":[],\"ReadonlyPaths\":[]}", true, 0, 0 },
 		      { "{\"MaskedPaths\":[\"/proc/kcore\"]}", true, 1, 5 },
-		      { "{\"MaskedPaths\":[],\"ReadonlyPaths\":[],\"Privileged\":true}", false, 0, 0 } };
+		      { "{\"MaskedPaths\":[],\"ReadonlyPaths\":[],\"Privileged\":true}", false, 0, 0 },
+		      { "{\"MaskedPaths\":[\"/proc/kcore\"],\"Privileged\":true}", true, 1, 0 } };
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct md_task t = { 0 };
 		struct mesh_err err = { 0 };

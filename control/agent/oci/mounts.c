@@ -143,14 +143,17 @@ static int mount_volume(struct mounts *ms, const struct md_mount *m, const char 
 		return rc;
 	CLEAN_FREE char *path =
 		whole ? xstrdup(v.path) : xasprintf("%s/" SUBPATH_MOUNT, ms->in->dir, ms->out->subpaths.n / 2);
-	add_mount(ms->list, "bind", path, target, m->read_only ? "rbind,rprivate,ro" : "rbind,rprivate,rw");
+	CLEAN_FREE char *options =
+		xasprintf("rbind,rprivate,%s%s%s%s", m->read_only || v.read_only ? "ro" : "rw",
+	                  v.no_exec ? ",noexec" : "", v.no_suid ? ",nosuid" : "", v.no_dev ? ",nodev" : "");
+	add_mount(ms->list, "bind", path, target, options);
 	if (v.must_exist)
 		strs_add(&ms->out->sources, v.path);
 	if (!whole) {
 		strs_add(&ms->out->subpaths, v.path);
 		strs_add(&ms->out->subpaths, subpath);
 	}
-	if (!(m->volume && m->volume->no_copy))
+	if (!(m->volume && m->volume->no_copy) && !v.read_only)
 		*LIST_ADD(&ms->out->copies) = (struct oci_copy){ xstrdup(v.path), TAKE(subpath), xstrdup(target) };
 	return 0;
 }

@@ -105,9 +105,18 @@ static uint64_t rlimit_hard(int resource)
 	return getrlimit((__rlimit_resource_t)resource, &r) ? 0 : r.rlim_max;
 }
 
+static bool apparmor_enabled(void)
+{
+	FILE *f = fopen("/sys/module/apparmor/parameters/enabled", "re");
+	int c = f ? fgetc(f) : EOF;
+	if (f)
+		fclose(f);
+	return c == 'Y';
+}
+
 void oci_host_probe(struct oci_host *h)
 {
-	*h = (struct oci_host){ .rlimit_hard = rlimit_hard, .cap_last = -1 };
+	*h = (struct oci_host){ .rlimit_hard = rlimit_hard, .cap_last = -1, .apparmor_enabled = apparmor_enabled() };
 	/* mount_setattr exists since Linux 5.12; without arguments it fails, but not with ENOSYS. */
 	h->rro = syscall(SYS_mount_setattr, -1, NULL, 0, NULL, 0) < 0 && errno != ENOSYS;
 	for (int cap = 0; cap < (int)ARRAY_SIZE(cap_names); cap++) {

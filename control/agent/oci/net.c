@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: a container's /etc/hosts and /etc/resolv.conf, as docker writes them. */
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -7,13 +8,30 @@
 #include "base/mem.h"
 #include "control/agent/oci/parts.h"
 
+/* The API refuses such texts. Those that it accepted earlier, and values of placeholders, are cut. */
+size_t oci_line_length(const char *text)
+{
+	size_t n = 0;
+	while (text[n] == '\t' || !iscntrl((unsigned char)text[n]))
+		n++;
+	return n;
+}
+
+static void put_text(struct buf *b, const char *before, const char *text, const char *after)
+{
+	buf_puts(b, before);
+	buf_put(b, text, oci_line_length(text));
+	buf_puts(b, after);
+}
+
 /* ---- hosts ---- */
 
 char *oci_full_name(const struct md_task *t, const char *hostname)
 {
 	const struct md_attachment_spec *at = t->spec.attachment;
 	const char *domain = at && at->privileges && at->privileges->domainname ? at->privileges->domainname : "";
-	return xasprintf("%s%s%s", hostname, *domain ? "." : "", domain);
+	int n = (int)oci_line_length(domain);
+	return xasprintf("%.*s%s%.*s", (int)oci_line_length(hostname), hostname, n ? "." : "", n, domain);
 }
 
 char *oci_hosts_line(const char *addr, const char *hostname)
@@ -26,8 +44,9 @@ char *oci_hosts_line(const char *addr, const char *hostname)
 }
 
 /* host: "1.2.3.4 name". The address "host-gateway" stands for this node's. */
-static void put_extra(struct buf *b, const struct oci_in *in, const char *host)
+static void put_extra(struct buf *b, const struct oci_in *in, const char *given)
 {
+	CLEAN_FREE char *host = xstrndup(given, oci_line_length(given));
 	size_t n = strcspn(host, " \t");
 	bool machine = n == strlen("host-gateway") && !strncmp(host, "host-gateway", n);
 	if (machine && in->node_addr && *in->node_addr)
@@ -56,7 +75,7 @@ char *oci_hosts_text(const struct oci_in *in, const char *hostname)
 	if (machine)
 		buf_puts(&b, machine);
 	for (size_t i = 0; in->joined && i < in->joined->hosts.n; i++)
-		buf_printf(&b, "%s\n", in->joined->hosts.v[i]);
+		put_text(&b, "", in->joined->hosts.v[i], "\n");
 	if (n > 1 && md_endpoint_has_ingress(&in->task->endpoint))
 		n--;
 	for (size_t i = 0; i < n; i++)
@@ -98,7 +117,7 @@ static void put_words(struct buf *b, const char *keyword, const struct str_list 
 		return;
 	buf_puts(b, keyword);
 	for (size_t i = 0; i < l->n; i++)
-		buf_printf(b, " %s", l->v[i]);
+		put_text(b, " ", l->v[i], "");
 	buf_puts(b, "\n");
 }
 
@@ -125,7 +144,7 @@ static void put_servers(struct buf *b, const struct oci_in *in, const struct str
 	words_of(in->resolv_conf, "nameserver", &machine);
 	const struct str_list *servers = own->n ? own : &machine;
 	for (size_t i = 0; i < servers->n; i++)
-		buf_printf(b, "nameserver %s\n", servers->v[i]);
+		put_text(b, "nameserver ", servers->v[i], "\n");
 	strs_clear(&machine);
 }
 

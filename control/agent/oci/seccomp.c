@@ -259,19 +259,30 @@ bool oci_seccomp_put(uint64_t caps, const char *config)
 	return false;
 }
 
+static json_t *profile;
+
+/* A file that is missing or broken is read again each time, so that installing it needs no restart. */
+int oci_seccomp_check(struct mesh_err *err)
+{
+	json_error_t e;
+	if (profile)
+		return 0;
+	json_t *j = json_load_file(PROFILE, 0, &e);
+	if (!j)
+		return mesh_fail(err, MESH_E_UNSUPPORTED, "the seccomp profile " PROFILE " cannot be read: %s",
+		                 access(PROFILE, R_OK) ? strerror(errno) : e.text);
+	if (!json_is_string(json_object_get(j, "defaultAction")) || !json_array_size(json_object_get(j, "syscalls"))) {
+		json_decref(j);
+		return mesh_fail(err, MESH_E_UNSUPPORTED,
+		                 "the seccomp profile " PROFILE " lacks defaultAction or syscalls");
+	}
+	profile = j;
+	return 0;
+}
+
 json_t *oci_seccomp_default(uint64_t caps)
 {
-	static json_t *profile;
-	static bool looked;
-	if (!looked) {
-		json_error_t e;
-		looked = true;
-		profile = json_load_file(PROFILE, 0, &e);
-		if (!profile)
-			log_warn("no seccomp profile: tasks run without a system call filter file=%s reason=%s",
-			         PROFILE, e.text);
-	}
-	if (!profile)
+	if (oci_seccomp_check(NULL))
 		return NULL;
 	const struct known *k = find_known(caps);
 	if (k)

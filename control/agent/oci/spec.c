@@ -46,6 +46,8 @@ int oci_hostname(const struct oci_in *in, char **out, struct mesh_err *err)
 	const char *own = in->task->spec.container->hostname;
 	bool machine = (!own || !*own) && md_task_network(in->task, "host");
 	int rc = tmpl_expand_str(in->vars, machine ? "{{.Node.Hostname}}" : own, out, err);
+	if (!rc)
+		(*out)[oci_line_length(*out)] = '\0';
 	if (!rc && !**out) {
 		free(*out);
 		*out = xstrndup(in->container_id, 12);
@@ -214,7 +216,8 @@ static json_t *sysctls_json(const struct oci_in *in)
 	/* The runtime has no other word for it. On the host's UTS namespace the name would be the machine's. */
 	const struct md_privilege_spec *p = oci_privileges(in);
 	if (p->domainname && *p->domainname && !streq(p->uts_mode, "host"))
-		json_object_set_new(o, "kernel.domainname", jstr(p->domainname));
+		json_object_set_new(o, "kernel.domainname",
+		                    json_stringn_nocheck(p->domainname, oci_line_length(p->domainname)));
 	json_object_update(o, asked);
 	json_decref(asked);
 	return o;
@@ -236,8 +239,11 @@ static int seccomp_make(const struct oci_in *in, uint64_t caps, json_t **out, st
 		json_decref(profile);
 		return *out ? 0 : MESH_E_INVALID;
 	}
+	struct mesh_err why = { 0 };
+	if (oci_seccomp_check(&why))
+		return mesh_fail(err, why.code, "%s: " SECCOMP_MEND, why.msg);
 	*out = oci_seccomp_default(caps);
-	return 0;
+	return *out ? 0 : mesh_fail(err, MESH_E_UNSUPPORTED, "the default seccomp profile is not usable");
 }
 
 static bool seccomp_is_default(const struct oci_in *in)
@@ -381,7 +387,8 @@ static int refuse_unsupported(const struct oci_in *in, struct mesh_err *err)
 	if (d && d->name && *d->name && strcmp(d->name, "json-file") && strcmp(d->name, "local") &&
 	    strcmp(d->name, "none"))
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "logger: no log driver named '%s' is registered", d->name);
-	return 0;
+	const struct md_resource_requirements *r = in->task->spec.resources;
+	return r && r->limits && !in->accepted ? oci_limits_check(in->host, r->limits, oci_privileges(in), err) : 0;
 }
 
 int oci_spec_make(const struct oci_in *in, struct oci_out *out, struct mesh_err *err)

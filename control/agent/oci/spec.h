@@ -2,7 +2,7 @@
 /*
  * Role:   makes config.json for the OCI runtime from a task's spec, its image and this machine's abilities, with
  *         docker's defaults: 14 capabilities, masked and read-only paths, devices, seccomp profile.
- * Pure:   except for the seccomp profile, which is read once (oci_seccomp_default).
+ * Pure:   except for the seccomp profile, which is read until it is usable (oci_seccomp_check).
  * Owner:  struct oci_out is freed by oci_out_fini.
  * Errors: MESH_E_INVALID, MESH_E_UNSUPPORTED, with docker's text where it has one.
  */
@@ -19,17 +19,34 @@ struct oci_host {                     /* what this machine can do */
 	uint64_t caps;                /* meshd's bounding set */
 	int cap_last;                 /* highest capability the kernel knows */
 	bool memory, swap, cpu, pids; /* limits that can be enforced */
-	bool swappiness;              /* only cgroup v1 has it */
-	bool rro;                     /* read-only mounts can be recursive */
-	bool apparmor;                /* the profile docker-default is loaded */
-	bool net_sysctls;             /* the runtime sets net.* in a network namespace given by its path */
+	bool cpuset;
+	bool swappiness;       /* only cgroup v1 has it */
+	bool rro;              /* read-only mounts can be recursive */
+	bool apparmor_enabled; /* the kernel has AppArmor */
+	bool apparmor;         /* the profile docker-default is loaded */
+	bool net_sysctls;      /* the runtime sets net.* in a network namespace given by its path */
 	uint64_t (*rlimit_hard)(int resource);
 };
 void oci_host_probe(struct oci_host *h);
+const struct oci_host *agent_host(const struct agent *a);
+
+/* Something that this machine lacks to confine containers. */
+struct oci_lack {
+	const char *check; /* "seccomp", "apparmor", "limits" */
+	bool fatal;        /* ordinary containers do not start */
+	const char *text, *mend;
+};
+void oci_host_each_lack(const struct oci_host *h, void (*fn)(void *arg, const struct oci_lack *l), void *arg);
+/* The first of these limits that this machine cannot enforce, "memory"; NULL: none. oci_limits_check refuses it. */
+const char *oci_limit_lacking(const struct oci_host *h, const struct md_limit *lim,
+                              const struct md_privilege_spec *more);
+int oci_limits_check(const struct oci_host *h, const struct md_limit *lim, const struct md_privilege_spec *more,
+                     struct mesh_err *err) MESH_MUST_CHECK;
 
 struct oci_volume { /* where a volume's data is */
 	char path[512];
-	bool must_exist; /* path is a host directory, which is not created */
+	bool must_exist;                          /* path is a host directory, which is not created */
+	bool read_only, no_exec, no_suid, no_dev; /* the volume's own options for that directory */
 };
 struct oci_device { /* of the host */
 	char *path; /* in the container */
@@ -57,6 +74,7 @@ struct oci_in {
 	const char *shim;                /* for spec.init */
 	const char *passwd, *group;      /* texts from the image, may be NULL */
 	bool host_network;               /* uses the host's network namespace, or another container's */
+	bool accepted;                   /* its limits are not refused if this machine cannot enforce them */
 	const struct oci_joined *joined; /* nullable */
 	const char *node_addr;           /* for "host-gateway" in hosts; may be NULL */
 	const char *resolv_conf, *hosts; /* texts of the host's files, may be NULL */
@@ -89,6 +107,10 @@ int oci_spec_make(const struct oci_in *in, struct oci_out *out, struct mesh_err 
 /* System paths that a container cannot see, or not write, unless it chooses them itself. */
 extern const struct str_list oci_masked_paths, oci_readonly_paths;
 
+/* How much of a user's text goes into a line of the container's files: up to a control character other than the tab. */
+size_t oci_line_length(const char *text);
+/* "nofile"; name may be NULL. */
+bool oci_ulimit_known(const char *name);
 /* The host name with the domain that the container was given. Caller frees. */
 char *oci_full_name(const struct md_task *t, const char *hostname);
 /* The line of /etc/hosts for a container's own name at addr ("172.18.0.4", "10.0.1.5/24"). Caller frees. */
@@ -123,9 +145,11 @@ struct json_t; /* jansson: its type is seen by this folder only */
 struct json_t *oci_seccomp_convert(struct json_t *docker, uint64_t caps, struct mesh_err *err);
 /*
  * The default profile for a set of capabilities: the host's, made as strict as docker's. New reference; NULL: the host
- * has none.
+ * has none, and oci_seccomp_check says why.
  */
 struct json_t *oci_seccomp_default(uint64_t caps);
+int oci_seccomp_check(struct mesh_err *err) MESH_MUST_CHECK;
+#define SECCOMP_MEND "install the package that has this file (golang-github-containers-common, containers-common)"
 /*
  * Compiling the default profile takes the runtime longer than the rest of a container's creation, so the first result is
  * kept: path is the file in which crun leaves it. oci_seccomp_put adds it to a config.json; false: there is none yet.
