@@ -3,7 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "control/agent/shim/tar.c"
+#include "control/agent/shim/tar_read.c"
+#include "control/agent/shim/tar_sparse.c"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -20,6 +21,21 @@ static ssize_t give(const char **piece)
 	return (ssize_t)n;
 }
 
+/* Whoever unpacks the file writes each extent without a check of its own. */
+static void check_extents(const struct tar_entry *e)
+{
+	int64_t end = 0, sum = 0;
+	for (size_t i = 0; i < e->extents_len; i++) {
+		const struct tar_extent *x = &e->extents[i];
+		if (x->offset < end || x->size < 0)
+			abort();
+		end = x->offset + x->size;
+		sum += x->size;
+	}
+	if (end > e->size || sum != e->stored)
+		abort();
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static struct tar_entry e;
@@ -34,10 +50,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		if (!memchr(e.name, 0, sizeof(e.name)) || !memchr(e.link, 0, sizeof(e.link)) || e.size < 0 ||
 		    e.caps_len > sizeof(e.caps) || e.xattrs_len > sizeof(e.xattrs))
 			abort();
+		check_extents(&e);
 		int64_t got = 0;
-		for (ssize_t n; (n = tar_read(&piece)) > 0;)
+		for (ssize_t n; (n = tar_read(&piece, 300)) > 0;)
 			got += n;
-		if (got > e.size)
+		if (got > e.stored)
 			abort();
 	}
 	return 0;

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "base/mem.h"
+#include "control/agent/shim/layer.h"
 
 #define MAX_MEMBERS 100000
 #define MAX_TEXT (4 << 20)
@@ -97,9 +98,9 @@ bool box_find(const struct box *b, const char *name, struct box_place *out)
 		return false;
 	}
 	const struct box_member *m = member(b, name);
-	if (!m || m->type != '0')
+	if (!m || (m->type != '0' && m->type != 'S'))
 		return false;
-	*out = (struct box_place){ xstrdup(b->path), m->offset, m->size };
+	*out = (struct box_place){ xasprintf("%s%s", b->path, m->type == 'S' ? LAYER_SPARSE : ""), m->offset, m->size };
 	return true;
 }
 

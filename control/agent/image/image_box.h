@@ -8,7 +8,7 @@
 
 struct box_member {
 	char *name, *link; /* link: the member that a link leads to */
-	char type;         /* as in tar: '0' file, '1' hard link, '2' symbolic link */
+	char type;         /* as in tar: '0' file, '1' hard link, '2' symbolic link, 'S' sparse file */
 	int64_t offset, size;
 };
 struct box {

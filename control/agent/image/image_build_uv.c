@@ -96,7 +96,8 @@ static void buildah(struct build *b, const char *verb, const char *const *more, 
 	const char *netns = streq(verb, "build") ? b->netns : NULL;
 	const char *enter = !netns   ? ""
 	                    : *netns ? "nsenter --net="
-	                             : "unshare --net sh -c 'ip link set lo up; exec \"$@\"' sh";
+	                             : "unshare --net sh -c 'ip link set lo up || echo \"RUN steps have no "
+	                               "loopback without the program ip: apt install iproute2\" >&2; exec \"$@\"' sh";
 	CLEAN_FREE char *script = xasprintf("command -v buildah >/dev/null || exit 127; exec %s%s buildah \"$@\" >&2",
 	                                    enter, netns ? netns : "");
 	const char *const begin[] = {
@@ -346,6 +347,18 @@ static void on_unpacked(void *arg, int code, struct buf *out, struct buf *errout
 	next_base(b);
 }
 
+static void on_probed(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct build *b = arg;
+	CLEAN_FREE char *to = xasprintf("%s/context", b->tmp);
+	const char *argv[] = { "mesh-layer", "extract", b->context, to, NULL };
+	(void)out;
+	if (code || b->im->closing)
+		(void)unlink(b->context);
+	if (ok(b, code, errout, ""))
+		child_run_as(b->im->loop, b->im->shim, argv, NULL, on_unpacked, b);
+}
+
 void images_build(struct images *im, const struct images_build *spec, images_progress progress, images_cb cb, void *arg)
 {
 	struct build *b = XNEW(struct build);
@@ -362,10 +375,9 @@ void images_build(struct images *im, const struct images_build *spec, images_pro
 		strs_add(&b->tags, spec->tags.v[i]);
 	b->tmp = xasprintf("%s/.tmp-build-%u", im->dir, ++im->discards);
 	CLEAN_FREE char *to = xasprintf("%s/context", b->tmp), *store = xasprintf("%s/.build", im->dir);
-	(void)!fs_make_dirs(to, 0700, NULL); /* if it fails, tar reports the error */
+	(void)!fs_make_dirs(to, 0700, NULL); /* if it fails, mesh-layer reports the error */
 	(void)!fs_make_dirs(store, 0700, NULL);
 	/* Without buildah nothing is worth pulling. */
-	static const char script[] = "command -v buildah >/dev/null || exit 127; exec tar -C \"$1\" -xf \"$2\"";
-	const char *argv[] = { "sh", "-c", script, "sh", to, b->context, NULL };
-	child_run(im->loop, argv, NULL, on_unpacked, b);
+	const char *argv[] = { "sh", "-c", "command -v buildah >/dev/null || exit 127", NULL };
+	child_run(im->loop, argv, NULL, on_probed, b);
 }

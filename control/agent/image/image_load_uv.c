@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/fs.h"
+#include "control/agent/shim/compression.h"
 
 static void refused(struct job *j, int code, const struct mesh_err *err)
 {
@@ -102,7 +103,8 @@ static void on_listed(void *arg, int code, struct buf *out, struct buf *errout)
 	bool docker = !rc && box_find(&j->box, "manifest.json", &at);
 	if (!rc && !docker && !box_find(&j->box, "index.json", &at))
 		rc = mesh_fail(&err, MESH_E_INVALID,
-		               "it is neither a docker archive (manifest.json) nor an OCI archive (index.json)");
+		               "it is neither a docker archive (manifest.json) nor an OCI archive (index.json)%s%s",
+		               code ? "; " : "", code ? child_complaint(errout) : "");
 	free(at.path);
 	if (docker)
 		rc = box_read(&j->box, "manifest.json", &b, &err);
@@ -128,11 +130,6 @@ static void on_decompressed(void *arg, int code, struct buf *out, struct buf *er
 {
 	struct job *j = arg;
 	(void)out;
-	if (code == 127) {
-		job_fail(j, MESH_E_RUNTIME, "the archive is compressed by %s, which is not installed on this node",
-		         j->tool);
-		return;
-	}
 	if (!job_step_ok(j, code, errout))
 		return;
 	if (j->origin == IMAGES_UPLOAD)
@@ -140,26 +137,11 @@ static void on_decompressed(void *arg, int code, struct buf *out, struct buf *er
 	load_list(j);
 }
 
-/* Returns the program that decompresses the file, known by its first bytes. NULL: the file is not compressed. */
-static const char *decompressor(const char *path)
+static bool is_compressed(const char *path)
 {
-	static const struct {
-		const char *magic;
-		size_t n;
-		const char *tool;
-	} known[] = { { "\x1f\x8b", 2, "gzip" },
-		      { "BZh", 3, "bzip2" },
-		      { "\xfd"
-		        "7zXZ",
-		        5, "xz" },
-		      { "\x28\xb5\x2f\xfd", 4, "zstd" } };
-	char head[8] = "";
+	char head[COMPRESSION_HEAD] = "";
 	CLEAN_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t n = fd < 0 ? -1 : read(fd, head, sizeof(head));
-	for (size_t i = 0; i < ARRAY_SIZE(known); i++)
-		if (n >= (ssize_t)known[i].n && memcmp(head, known[i].magic, known[i].n) == 0)
-			return known[i].tool;
-	return NULL;
+	return fd >= 0 && read(fd, head, sizeof(head)) > 0 && compression_of(head) != COMPRESSION_NONE;
 }
 
 void load_start(struct job *j)
@@ -172,10 +154,9 @@ void load_start(struct job *j)
 	if (job_make_tmp(j))
 		return;
 	CLEAN_FREE char *in = xasprintf("%s/in", j->tmp);
-	j->tool = S_ISDIR(st.st_mode) ? NULL : decompressor(j->path);
-	if (j->tool) {
-		const char *argv[] = { "sh", "-c", "exec \"$0\" -dc <\"$1\" >\"$2\"", j->tool, j->path, in, NULL };
-		job_run(j, argv, on_decompressed);
+	if (!S_ISDIR(st.st_mode) && is_compressed(j->path)) {
+		const char *argv[] = { "mesh-layer", "decompress", j->path, in, NULL };
+		child_run_as(j->im->loop, j->im->shim, argv, NULL, on_decompressed, j);
 		return;
 	}
 	/*

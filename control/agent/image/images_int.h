@@ -69,8 +69,7 @@ struct job {
 	bool always;   /* of a pull: the registry decides, even if the image is here */
 	enum job_from { FROM_REGISTRY, FROM_ASKED, FROM_NODE } from; /* of a pull. FROM_ASKED: other nodes are asked */
 	struct images_fetch fetch;
-	char *vouched;    /* FROM_NODE: id that the image must have; NULL: the digest in ref decides */
-	const char *tool; /* program that decompresses the archive; NULL: it is not compressed */
+	char *vouched; /* FROM_NODE: id that the image must have; NULL: the digest in ref decides */
 	struct box box;
 	struct image_parts_list parts; /* images to add; at: index of the current one */
 	size_t at;

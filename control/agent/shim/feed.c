@@ -12,6 +12,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include <zlib.h>
+#include <zstd.h>
+
+#include "control/agent/shim/compression.h"
 
 enum reader { TO_CALLER, TO_HASH, READERS };
 
@@ -28,7 +31,7 @@ static struct {
 static struct {
 	int fd, lock; /* lock: 0: the file does not grow */
 	int64_t left; /* -1: to the end of the file */
-	bool gzip;
+	enum compression compression;
 	pid_t tool;
 	pthread_t reads, hashes;
 	struct sha256_ctx sha;
@@ -189,16 +192,79 @@ static const char *gunzip(void)
 	}
 }
 
+#define TEXT(x) #x
+#define TEXT_OF(x) TEXT(x)
+
+/*
+ * A file may have several frames, which are one stream; libzstd passes over skippable ones. A frame may name a window
+ * of any size, because only the part that its data fills takes memory.
+ */
+static const char *unzstd_with(ZSTD_DStream *z)
+{
+	static char buf[128 << 10];
+	const size_t limit = (size_t)(FEED_WINDOW_MB + 1) << 20; /* the decoder has buffers besides the window */
+	ZSTD_inBuffer in = { buf, 0, 0 };
+	ZSTD_outBuffer out = { slot_free(), FEED_PIECE, 0 };
+	size_t inside = 0; /* not 0: a frame is incomplete */
+	uint64_t of_frame = 0;
+	for (bool flushed = true;;) {
+		if (in.pos == in.size && flushed) {
+			ssize_t n = take(buf, sizeof(buf));
+			if (n < 0)
+				return strerror(errno);
+			if (!n)
+				break;
+			in = (ZSTD_inBuffer){ buf, (size_t)n, 0 };
+		}
+		size_t before = out.pos;
+		inside = ZSTD_decompressStream(z, &out, &in);
+		if (ZSTD_isError(inside))
+			return ZSTD_getErrorName(inside);
+		of_frame = inside ? of_frame + out.pos - before : 0;
+		if (of_frame > limit && ZSTD_sizeof_DStream(z) > limit)
+			return "its zstd window is larger than " TEXT_OF(
+				FEED_WINDOW_MB) " MB: compress it with a smaller one";
+		flushed = !inside || out.pos < out.size;
+		if (out.pos == out.size) {
+			slot_full(out.pos);
+			out = (ZSTD_outBuffer){ slot_free(), FEED_PIECE, 0 };
+		}
+	}
+	if (out.pos)
+		slot_full(out.pos);
+	return inside ? "unexpected EOF" : NULL;
+}
+
+static const char *unzstd(void)
+{
+	ZSTD_DStream *z = ZSTD_createDStream();
+	if (!z)
+		return "out of memory";
+	/* If this fails, the library's smaller limit holds. */
+	(void)ZSTD_DCtx_setParameter(z, ZSTD_d_windowLogMax, ZSTD_dParam_getBounds(ZSTD_d_windowLogMax).upperBound);
+	const char *why = unzstd_with(z);
+	ZSTD_freeDStream(z);
+	return why;
+}
+
+static const char *tool_missing(void)
+{
+	return from.compression == COMPRESSION_XZ
+	               ? "it is compressed by xz, which is not installed on this node: apt install xz-utils"
+	               : "it is compressed by bzip2, which is not installed on this node: apt install bzip2";
+}
+
 static void *read_all(void *arg)
 {
 	int status = 0;
 	(void)arg;
-	const char *why = from.gzip ? gunzip() : copy();
+	const char *why = from.compression == COMPRESSION_GZIP   ? gunzip()
+	                  : from.compression == COMPRESSION_ZSTD ? unzstd()
+	                                                         : copy();
 	if (from.tool) {
 		close(from.fd);
 		if (waitpid(from.tool, &status, 0) > 0 && status && !why)
-			why = status == 127 << 8 ? "the program that decompresses it is not installed on this node"
-			                         : "invalid compressed data";
+			why = status == 127 << 8 ? tool_missing() : "invalid compressed data";
 	}
 	end(why);
 	return NULL;
@@ -225,6 +291,8 @@ static int run_tool(const char *name, char *why)
 	pid_t filler = fork();
 	if (filler == 0) {
 		close(raw[0]);
+		close(plain[0]);
+		close(plain[1]);
 		for (ssize_t n; (n = take(buf, sizeof(buf))) > 0;)
 			for (ssize_t done = 0, put; done < n; done += put)
 				if ((put = write(raw[1], buf + done, (size_t)(n - done))) <= 0)
@@ -251,12 +319,7 @@ static int run_tool(const char *name, char *why)
 
 int feed_start(int fd, int64_t offset, int64_t size, char why[FEED_WHY])
 {
-	static const struct {
-		const char *magic;
-		size_t n;
-		const char *tool;
-	} known[] = { { "\x28\xb5\x2f\xfd", 4, "zstd" }, { "\xfd\x37zXZ", 5, "xz" }, { "BZh", 3, "bzip2" } };
-	char head[8] = "";
+	char head[COMPRESSION_HEAD] = "";
 	ssize_t n;
 	do
 		n = pread(fd, head, sizeof(head), offset);
@@ -264,10 +327,9 @@ int feed_start(int fd, int64_t offset, int64_t size, char why[FEED_WHY])
 	int rc = n < 0 || lseek(fd, offset, SEEK_SET) < 0 ? errno : 0;
 	from.fd = fd;
 	from.left = size;
-	from.gzip = n > 2 && !memcmp(head, "\x1f\x8b", 2);
-	for (size_t i = 0; !rc && i < sizeof(known) / sizeof(*known); i++)
-		if (n >= (ssize_t)known[i].n && !memcmp(head, known[i].magic, known[i].n))
-			rc = run_tool(known[i].tool, why);
+	from.compression = compression_of(head);
+	if (!rc && (from.compression == COMPRESSION_XZ || from.compression == COMPRESSION_BZIP2))
+		rc = run_tool(from.compression == COMPRESSION_XZ ? "xz" : "bzip2", why);
 	sha256_init(&from.sha);
 	if (!rc)
 		rc = pthread_create(&from.reads, NULL, read_all, NULL);

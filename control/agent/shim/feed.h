@@ -4,6 +4,7 @@
  *          same time.
  * Threads: one reads and decompresses, one hashes, and the caller is the third. A process can have one feed.
  * Bounds:  holds at most FEED_SLOTS pieces of FEED_PIECE bytes. Reading waits for the slower of caller and hash.
+ *          zstd keeps as much of its output as the data asks for (its window), but at most FEED_WINDOW_MB.
  */
 #ifndef CONTROL_AGENT_SHIM_FEED_H
 #define CONTROL_AGENT_SHIM_FEED_H
@@ -13,6 +14,7 @@
 
 #define FEED_SLOTS 16
 #define FEED_PIECE (256 << 10)
+#define FEED_WINDOW_MB 512
 #define FEED_WHY 256
 
 /*
@@ -20,8 +22,8 @@
  */
 void feed_grows(const char *lock);
 /*
- * Starts to read size bytes of fd at offset; size -1: to the end of the file. gzip is decompressed in this process;
- * zstd, xz and bzip2 by the programs of these names. Call it before chroot, which would hide those programs. 0, or an
+ * Starts to read size bytes of fd at offset; size -1: to the end of the file. gzip and zstd are decompressed in this
+ * process, xz and bzip2 by the programs of these names. Call it before chroot, which would hide those programs. 0, or an
  * errno with why.
  */
 int feed_start(int fd, int64_t offset, int64_t size, char why[FEED_WHY]);

@@ -30,11 +30,63 @@ static int enter(const char *dir)
 	return chdir(dir) || chroot(".") ? fail(dir, strerror(errno)) : 0;
 }
 
-/* ---- unpack ----------------------------------------------------------------------------------- */
+/* ---- unpack, extract, decompress ---------------------------------------------------------------- */
+
+/* Unpacks the archive that the feed gives to dir. what: its name in messages. */
+static int put_feed(const char *what, const char *dir, struct put_rules *rules, tar_frame_fn frame, char hash[65])
+{
+	char why[TAR_WHY] = "", broke[FEED_WHY] = "";
+	if (enter(dir))
+		return 1;
+	umask(0);
+	tar_from(feed_next, frame);
+	int rc = put_archive(rules, why);
+	if (rc && rc != EINVAL)
+		return fail(what, why);
+	/* If the archive ends too early, the cause may be an error of the file, which feed_end returns. */
+	if (!rc || strstr(why, "EOF")) {
+		tar_drain();
+		if (feed_end(hash, broke))
+			return fail(what, broke);
+	}
+	return rc ? fail(what, why) : 0;
+}
+
+static int feed_file(const char *path)
+{
+	char why[FEED_WHY] = "";
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return fail(path, strerror(errno));
+	return feed_start(fd, 0, -1, why) ? fail("archive", why) : 0;
+}
+
+static int extract(char **argv)
+{
+	char hash[65];
+	return feed_file(argv[0]) || put_feed("archive", argv[1], &(struct put_rules){ 0 }, NULL, hash);
+}
+
+static int decompress(char **argv)
+{
+	char why[FEED_WHY], hash[65];
+	const char *p;
+	if (feed_file(argv[0]))
+		return 1;
+	FILE *to = fopen(argv[1], "we");
+	if (!to)
+		return fail(argv[1], strerror(errno));
+	for (ssize_t n; (n = feed_next(&p)) > 0;)
+		if (fwrite(p, (size_t)n, 1, to) != 1)
+			break;
+	if (ferror(to) | fclose(to))
+		return fail(argv[1], strerror(errno));
+	return feed_end(hash, why) ? fail("archive", strstr(why, "EOF") ? "unexpected end of file" : why) : 0;
+}
 
 static int unpack(char **argv)
 {
-	char why[TAR_WHY] = "", broke[FEED_WHY] = "", hash[65];
+	char broke[FEED_WHY] = "", hash[65];
 	struct put_rules rules = { .layer = true, .stored = recipe_data, .whole = share_file };
 	const char *recipe = argv[4];
 	int fd = open(argv[0], O_RDONLY | O_CLOEXEC);
@@ -49,20 +101,8 @@ static int unpack(char **argv)
 	if (rc)
 		return fail(recipe, strerror(rc));
 	share_open(argv[3]);
-	if (enter(argv[3]))
+	if (put_feed("layer", argv[3], &rules, recipe_frame, hash))
 		return 1;
-	umask(0);
-	tar_from(feed_next, recipe_frame);
-	rc = put_archive(&rules, why);
-	if (rc && rc != EINVAL)
-		return fail("layer", why);
-	if (!rc)
-		tar_drain();
-	/* If the archive ends too early, the cause may be an error of the file, which feed_end returns. */
-	if ((!rc || strstr(why, "EOF")) && feed_end(hash, broke))
-		return fail("layer", broke);
-	if (rc)
-		return fail("layer", why);
 	if (strcmp(argv[5], "-") && strcmp(hash, argv[5]))
 		return fail("layer", "its content is not what the image's configuration says (diff_ids)");
 	to = dup(to);
@@ -236,16 +276,41 @@ static int changes(char **argv)
 
 /* ---- list ------------------------------------------------------------------------------------- */
 
+#define BLOCK_SIZE 512
+#define EXPANDED_MAX (64LL << 30) /* holes cost the sender nothing, but they are read and hashed here */
+
 static int list_fd;
 static int64_t list_at;
 
 static ssize_t headers(const char **piece)
 {
-	static char buf[512];
+	static char buf[BLOCK_SIZE];
 	ssize_t n = pread(list_fd, buf, sizeof(buf), list_at);
 	*piece = buf;
 	list_at += n > 0 ? n : 0;
 	return n;
+}
+
+/* Writes a sparse member to the end of the file ARCHIVE LAYER_SPARSE. Returns its offset there, or -1 with why. */
+static int64_t expand(const char *archive, const struct tar_entry *e, char why[TAR_WHY])
+{
+	static int64_t end;
+	char path[PATH_MAX];
+	int64_t at = end;
+	if (e->size > EXPANDED_MAX - at) {
+		snprintf(why, TAR_WHY, "its sparse members have more than %lld GB", EXPANDED_MAX >> 30);
+		return -1;
+	}
+	snprintf(path, sizeof(path), "%s" LAYER_SPARSE, archive);
+	int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | (at ? 0 : O_TRUNC), 0600);
+	if (fd < 0) {
+		snprintf(why, TAR_WHY, "%s", strerror(errno));
+		return -1;
+	}
+	int rc = put_extents(e, fd, at, why);
+	close(fd);
+	end += e->size;
+	return rc ? -1 : at;
 }
 
 static int list(char **argv)
@@ -258,9 +323,14 @@ static int list(char **argv)
 		return fail(argv[0], strerror(errno));
 	tar_from(headers, NULL);
 	while ((next = tar_next(&e, why)) > 0) {
-		printf("%c %lld %lld%c%s%c%s%c", e.type, (long long)list_at, (long long)e.size, 0, e.name, 0, e.link,
-		       0);
-		list_at += tar_skip();
+		int64_t end = list_at + (e.stored + BLOCK_SIZE - 1) / BLOCK_SIZE * BLOCK_SIZE;
+		int64_t at = e.sparse ? expand(argv[0], &e, why) : list_at;
+		if (at < 0)
+			break;
+		printf("%c %lld %lld%c%s%c%s%c", e.sparse ? 'S' : e.type, (long long)at, (long long)e.size, 0, e.name,
+		       0, e.link, 0);
+		tar_skip();
+		list_at = end;
 	}
 	return next ? fail("archive", why) : 0;
 }
@@ -269,6 +339,10 @@ int layer_main(int argc, char **argv)
 {
 	if ((argc == 8 || argc == 9) && !strcmp(argv[1], "unpack"))
 		return unpack(argv + 2);
+	if (argc == 4 && !strcmp(argv[1], "extract"))
+		return extract(argv + 2);
+	if (argc == 4 && !strcmp(argv[1], "decompress"))
+		return decompress(argv + 2);
 	if (argc == 5 && !strcmp(argv[1], "tar"))
 		return archive(argv + 2);
 	if (argc > 2 && !strcmp(argv[1], "save"))

@@ -8,6 +8,10 @@
  *               (recipe.h). SIZE -1: to the end of FILE. HASH: SHA-256 of the uncompressed archive, "-" if unknown.
  *               Prints "BYTES HASH\n"; BYTES is the size of all files. LOCK: a file that another process keeps
  *               locked as long as FILE may still grow.
+ *           extract FILE DIR
+ *               Unpacks an archive that is no layer, compressed or not, to the directory DIR.
+ *           decompress FILE TO
+ *               Writes FILE to the file TO, without its compression.
  *           tar DIR RECIPE HASH
  *               Writes the layer's archive to standard output.
  *           save TO PART...
@@ -18,12 +22,15 @@
  *               Writes the upper directory DIR of an overlay to FILE, as the archive of a layer. TARGET: see
  *               files_get_changes.
  *           list FILE
- *               Prints "TYPE OFFSET SIZE\0NAME\0LINK\0" for each member of an uncompressed archive.
+ *               Prints "TYPE OFFSET SIZE\0NAME\0LINK\0" for each member of an uncompressed archive. A sparse
+ *               member has the TYPE 'S'; it is written to the file FILE LAYER_SPARSE, and OFFSET is its place there.
  * Errors:   a line on standard error, and exit status 1. An archive that could not be completed lacks the closing
  *           zeros.
  */
 #ifndef CONTROL_AGENT_SHIM_LAYER_H
 #define CONTROL_AGENT_SHIM_LAYER_H
+
+#define LAYER_SPARSE ".sparse"
 
 int layer_main(int argc, char **argv);
 

@@ -111,20 +111,30 @@ static int make_room(struct put_rules *r, const struct tar_entry *e, const char 
 	return *merge || !nftw(path, remove_one, 32, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) ? 0 : fail(why, path);
 }
 
-static int put_data(const struct tar_entry *e, int fd, const char *path, char *why)
+static int put_extent(const struct tar_entry *e, struct tar_extent x, int fd, int64_t base, char *why)
 {
 	const char *p;
-	for (ssize_t n; (n = tar_read(&p)) != 0;) {
-		if (n < 0)
+	while (x.size) {
+		ssize_t n = tar_read(&p, x.size);
+		if (n <= 0)
 			return refuse(why, EINVAL, e->name, "is cut off: unexpected EOF");
-		for (ssize_t put; n > 0; p += put, n -= put) {
-			put = write(fd, p, (size_t)n);
+		x.size -= n;
+		for (ssize_t put; n > 0; p += put, n -= put, x.offset += put) {
+			put = pwrite(fd, p, (size_t)n, base + x.offset);
 			if (put < 0 && errno != EINTR)
-				return fail(why, path);
+				return fail(why, e->name);
 			put = put < 0 ? 0 : put;
 		}
 	}
 	return 0;
+}
+
+int put_extents(const struct tar_entry *e, int fd, int64_t base, char why[TAR_WHY])
+{
+	int rc = e->sparse && ftruncate(fd, base + e->size) ? fail(why, e->name) : 0;
+	for (size_t i = 0; i < e->extents_len && !rc; i++)
+		rc = put_extent(e, e->extents[i], fd, base, why);
+	return rc;
 }
 
 static int put_file(struct put_rules *r, const struct tar_entry *e, const char *path, char *why)
@@ -132,10 +142,11 @@ static int put_file(struct put_rules *r, const struct tar_entry *e, const char *
 	int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
 	if (fd < 0)
 		return fail(why, path);
-	if (r->stored && e->size)
-		r->stored(path, e->size);
-	r->bytes += e->size;
-	int rc = put_data(e, fd, path, why);
+	for (size_t i = 0; r->stored && i < e->extents_len; i++)
+		if (e->extents[i].size)
+			r->stored(path, e->extents[i].offset, e->extents[i].size);
+	int rc = put_extents(e, fd, 0, why);
+	r->bytes += rc ? 0 : e->stored;
 	if (close(fd) && !rc)
 		rc = fail(why, path);
 	return rc;
@@ -163,7 +174,7 @@ static int make(struct put_rules *r, const struct tar_entry *e, const char *path
 	case '6':
 		return mkfifo(path, 0600) ? fail(why, path) : 0;
 	default:
-		return refuse(why, EINVAL, e->name, "is of a kind that is not supported");
+		return EINVAL; /* put_one has refused it */
 	}
 }
 
@@ -190,7 +201,15 @@ static void set_time(const char *path, struct timespec mtime)
 	(void)utimensat(AT_FDCWD, path, t, AT_SYMLINK_NOFOLLOW); /* a wrong time is no reason to fail */
 }
 
-static int set_xattrs(const struct tar_entry *e, const char *path)
+/* Outside of layers only attributes "user.*" are set. The kernel has them for files and directories alone. */
+static bool keeps_xattr(const struct put_rules *r, const struct tar_entry *e, const char *name)
+{
+	if (!strncmp(name, "user.", 5))
+		return e->type == '0' || e->type == '5';
+	return r->layer && strncmp(name, "trusted.overlay.", 16);
+}
+
+static int set_xattrs(const struct put_rules *r, const struct tar_entry *e, const char *path)
 {
 	for (size_t at = 0; at < e->xattrs_len;) {
 		const char *name = (const char *)e->xattrs + at;
@@ -198,8 +217,7 @@ static int set_xattrs(const struct tar_entry *e, const char *path)
 		at += strlen(name) + 1;
 		memcpy(&n, e->xattrs + at, sizeof(n));
 		at += sizeof(n);
-		if (strncmp(name, "trusted.overlay.", 16) && lsetxattr(path, name, e->xattrs + at, n, 0) &&
-		    errno != ENOTSUP)
+		if (keeps_xattr(r, e, name) && lsetxattr(path, name, e->xattrs + at, n, 0) && errno != ENOTSUP)
 			return -1;
 		at += n;
 	}
@@ -218,7 +236,7 @@ static int dress(const struct put_rules *r, const struct tar_entry *e, const cha
 		return fail(why, path);
 	if (e->caps_len && setxattr(path, "security.capability", e->caps, e->caps_len, 0))
 		return fail(why, path);
-	if (r->layer && set_xattrs(e, path))
+	if (set_xattrs(r, e, path))
 		return fail(why, path);
 	if (e->type == '5')
 		note_dir(path, mtime);
@@ -265,6 +283,8 @@ static int put_one(struct put_rules *r, const struct tar_entry *e, char *why)
 	bool merge;
 	if (!clean(e->name, path))
 		return refuse(why, EINVAL, e->name, "is outside of the place to copy to");
+	if (e->type < '0' || e->type > '6')
+		return refuse(why, EINVAL, e->name, "is of a kind that is not supported");
 	if (!*path)
 		return r->layer ? dress(r, e, ".", why) : 0; /* the entry is the working directory */
 	int rc = make_parents(r, path, why);
@@ -280,7 +300,7 @@ static int put_one(struct put_rules *r, const struct tar_entry *e, char *why)
 		rc = opaque(path, why);
 	if (!rc)
 		rc = dress(r, e, path, why);
-	if (!rc && r->whole && e->type == '0')
+	if (!rc && r->whole && e->type == '0' && !e->sparse)
 		r->whole(path, e->size);
 	return rc;
 }

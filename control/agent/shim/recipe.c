@@ -60,11 +60,13 @@ void recipe_frame(const void *p, size_t n)
 	}
 }
 
-void recipe_data(const char *path, int64_t size)
+void recipe_data(const char *path, int64_t offset, int64_t size)
 {
 	uint32_t n = (uint32_t)strlen(path);
 	put_frame();
-	put("d", 1);
+	put(offset ? "e" : "d", 1);
+	if (offset)
+		put(&offset, sizeof(offset));
 	put(&size, sizeof(size));
 	put(&n, sizeof(n));
 	put(path, n);
@@ -85,6 +87,7 @@ static struct {
 	gzFile from;
 	char piece[PIECE];
 	int64_t left; /* bytes left of the current record */
+	int64_t at;   /* where they are in the file */
 	int fd;       /* the file that has the record's bytes; -1: they are in the recipe */
 	char path[PATH_MAX];
 } in = { .fd = -1 };
@@ -125,8 +128,11 @@ static int next_record(bool *data, char *why)
 		in.left = n;
 		return 1;
 	}
-	if (kind != 'd' || !get(&in.left, sizeof(in.left)) || in.left < 0 || !get(&n, sizeof(n)) ||
-	    n >= sizeof(in.path) || !get(in.path, n))
+	in.at = 0;
+	if (kind == 'e' ? !get(&in.at, sizeof(in.at)) || in.at < 0 : kind != 'd')
+		return broken(why);
+	if (!get(&in.left, sizeof(in.left)) || in.left < 0 || !get(&n, sizeof(n)) || n >= sizeof(in.path) ||
+	    !get(in.path, n))
 		return broken(why);
 	in.path[n] = 0;
 	*data = true;
@@ -175,10 +181,11 @@ ssize_t recipe_read(const char **piece, char why[RECIPE_WHY])
 			return rc ? -1 : 0;
 	}
 	size_t want = in.left < PIECE ? (size_t)in.left : PIECE;
-	ssize_t n = in.fd < 0 ? gzread(in.from, in.piece, (unsigned)want) : read(in.fd, in.piece, want);
+	ssize_t n = in.fd < 0 ? gzread(in.from, in.piece, (unsigned)want) : pread(in.fd, in.piece, want, in.at);
 	if (n <= 0)
 		return broken(why);
 	in.left -= n;
+	in.at += n;
 	*piece = in.piece;
 	return n;
 }

@@ -4,8 +4,9 @@
  *         files, and for that data the paths of the unpacked files. With both, the archive can be written again byte
  *         for byte. So a node stores a layer once and can still send it with its original digest.
  * Format: a gzip stream of "mesh-layer 1\n" and records. 'f' LENGTH BYTES: bytes of the archive. 'd' SIZE LENGTH PATH:
- *         the data of a file, SIZE bytes; PATH is relative to the layer's directory. LENGTH has 32 bits, SIZE 64,
- *         little endian.
+ *         the data of a file, SIZE bytes; PATH is relative to the layer's directory. 'e' OFFSET SIZE LENGTH
+ *         PATH: the same from OFFSET on, for the extents of a sparse file. LENGTH has 32 bits, OFFSET and SIZE 64, little
+ *         endian.
  */
 #ifndef CONTROL_AGENT_SHIM_RECIPE_H
 #define CONTROL_AGENT_SHIM_RECIPE_H
@@ -20,8 +21,8 @@
 int recipe_begin(int fd);
 /* Adds bytes of the archive that are not the data of a file. */
 void recipe_frame(const void *p, size_t n);
-/* Adds the data of a file, by its path. */
-void recipe_data(const char *path, int64_t size);
+/* Adds a part of a file, by its path. */
+void recipe_data(const char *path, int64_t offset, int64_t size);
 int recipe_end(void);
 
 /* ---- reading ---- */

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   reads a tar archive from standard input or a source of the caller's (tar_from), and writes one to standard
- *         output. Writes ustar, with PAX records for values that do not fit; also reads GNU's long names.
- * Bounds: an extended header has at most TAR_PAX_MAX bytes, a name less than PATH_MAX. Data is passed on in pieces.
+ *         output. Writes ustar, with PAX records for values that do not fit; also reads GNU's long names and sparse
+ *         files.
+ * Bounds: an extended header has at most TAR_PAX_MAX bytes, a name less than PATH_MAX, a file at most
+ *         TAR_EXTENTS_MAX extents. Data is passed on in pieces.
  * Errors: reading returns -1 with why. A failed write ends the process.
  */
 #ifndef CONTROL_AGENT_SHIM_TAR_H
@@ -15,10 +17,14 @@
 #include <sys/types.h>
 
 #define TAR_PAX_MAX (1u << 20)
+#define TAR_EXTENTS_MAX (1u << 20)
 #define TAR_CAPS_MAX 64
 #define TAR_XATTRS_MAX 16384
 #define TAR_WHY 256
 
+struct tar_extent { /* a part of a file whose bytes are in the archive */
+	int64_t offset, size;
+};
 struct tar_entry {
 	char name[PATH_MAX], link[PATH_MAX];
 	/*
@@ -28,6 +34,14 @@ struct tar_entry {
 	uint32_t mode, uid, gid, major, minor;
 	int64_t size, mtime; /* seconds */
 	uint32_t mtime_nsec;
+	/*
+	 * Only when reading: the archive has stored bytes of data, which fill the extents in their order. The rest of a
+	 * sparse file is holes; any other file is one extent. The extents are valid until the next entry is read.
+	 */
+	bool sparse;
+	int64_t stored;
+	const struct tar_extent *extents;
+	size_t extents_len;
 	uint8_t caps[TAR_CAPS_MAX]; /* the extended attribute security.capability */
 	size_t caps_len;
 	size_t xattrs_len;
@@ -47,12 +61,12 @@ void tar_flush(void);
 /* 1: e is the next entry. 0: the end. -1: why. */
 int tar_next(struct tar_entry *e, char why[TAR_WHY]);
 /*
- * Returns the size of the next piece of the entry's data, which is valid until the next call. 0: the data ends. -1: the
- * archive is cut off.
+ * Returns the size of the next piece of the entry's data, at most max, which is valid until the next call. 0: the data
+ * ends. -1: the archive is cut off.
  */
-ssize_t tar_read(const char **piece);
-/* Skips the entry's data without reading it. Returns the size of data and padding, which the source must skip too. */
-int64_t tar_skip(void);
+ssize_t tar_read(const char **piece, int64_t max);
+/* Skips the rest of the entry's data without reading it. The source must go on with the next header. */
+void tar_skip(void);
 /* Reads the rest of the input after the end of the archive, so that the program that writes it does not fail. */
 void tar_drain(void);
 /* Returns the size of the next piece of the input, which is valid until the next call. 0: the end. */
