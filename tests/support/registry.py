@@ -10,6 +10,10 @@ the repository says what goes wrong there:
     team/breaks  each answer with a layer ends after a third of the layer
     team/rest    a layer is only sent from its middle on
     team/moved   layers are on another host, which must not see credentials
+    team/guest   all is in another registry, which wants an anonymous token and must not see credentials
+    team/locked  the same, but that registry wants a password
+    team/relay   the token server redirects to another port, which must not see credentials
+    team/plain   the token server has plain HTTP, also if the registry has TLS
     team/wrong   a byte of the layer is another one
     team/garbage only the first third of a layer is sent, and it cannot be decompressed
     team/down    fails for manifests, with a message
@@ -87,17 +91,32 @@ class Server(http.server.BaseHTTPRequestHandler):
         pass
 
 
+def address(server):
+    return "http://%s:%d" % server.server_address
+
+
 class Elsewhere(Server):
     def do_GET(self):
-        if "Authorization" in self.headers:
+        url = urllib.parse.urlparse(self.path)
+        login, what = self.headers.get("Authorization"), url.path.split("/")[-1]
+        if login not in (None, "Bearer far/away"):
             self.refuse(400, "CREDENTIALS_LEAKED")
+        elif what == "token":
+            self.answer(200, {"token": urllib.parse.parse_qs(url.query)["scope"][0].split(":")[1]})
+        elif "/locked/" in url.path:
+            self.refuse(401, "UNAUTHORIZED", WWW_Authenticate='Basic realm="far"')
+        elif "/guest/" in url.path and not login:
+            self.refuse(401, "UNAUTHORIZED", WWW_Authenticate=f'Bearer realm="{address(elsewhere)}/token",scope="repository:far/away:pull"')
         else:
-            self.answer(200, LAYER)
+            self.answer(200, DOCUMENTS.get(FIRST if what == "1" else what, LAYER))
 
 
 class Registry(Server):
     def do_GET(self):
         url = urllib.parse.urlparse(self.path)
+        if url.path == "/token" and "relay" in url.query:
+            self.answer(307, b"", Location=address(next_door) + self.path)
+            return
         if url.path == "/token":
             query = urllib.parse.parse_qs(url.query)
             self.send_token(query.get("scope", [LOGIN])[0], {"refresh_token": "tok"} if "offline_token" in query else {})
@@ -105,7 +124,10 @@ class Registry(Server):
         _, _, top, repo, kind, what = ("/v2/only/login//" if url.path == "/v2/" else url.path).split("/")
         if self.headers.get("Authorization") != f"Bearer {top}/{repo}":
             port = self.server.server_address[1]
-            self.refuse(401, "UNAUTHORIZED", WWW_Authenticate=f'Basic realm="no", Bearer realm="http{"s" if TLS else ""}://127.0.0.1:{port}/token",service="test"')
+            tokens = address(next_door) if repo == "plain" else f'http{"s" if TLS else ""}://127.0.0.1:{port}'
+            self.refuse(401, "UNAUTHORIZED", WWW_Authenticate=f'Basic realm="no", Bearer realm="{tokens}/token",service="test"')
+        elif repo in ("guest", "locked"):
+            self.answer(307, b"", Location=address(next_door) + self.path)
         elif repo == "login":
             self.answer(200, {})
         elif repo == "app":
@@ -160,7 +182,9 @@ class Registry(Server):
 
 
 elsewhere = http.server.ThreadingHTTPServer(("127.0.0.2", 0), Elsewhere)
-threading.Thread(target=elsewhere.serve_forever, daemon=True).start()
+next_door = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Elsewhere)  # the registry's host, with another port
+for other in elsewhere, next_door:
+    threading.Thread(target=other.serve_forever, daemon=True).start()
 server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Registry)
 if TLS:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

@@ -125,6 +125,10 @@ static void images_arrive_whole_or_not_at_all(void **state)
 		{ "team/breaks", ALICE, 0, ": Retrying\n" },
 		{ "team/busy", ALICE, 0, ": Retrying\n" },
 		{ "team/moved", ALICE, 0, ": Download complete\n" },
+		{ "team/guest", ALICE, 0, ": Download complete\n" },
+		{ "team/guest", TOKEN, 0, ": Download complete\n" },
+		{ "team/locked", ALICE, MESH_E_UNAUTHORIZED, "it does not get the registry's credentials" },
+		{ "team/relay", ALICE, 0, ": Download complete\n" },
 		{ "team/wrong", ALICE, MESH_E_CORRUPT, "does not match its digest" },
 		{ "team/garbage", ALICE, MESH_E_RUNTIME, "cannot unpack: " },
 		{ "team/down", ALICE, MESH_E_NOT_FOUND, "HTTP status 418: tea is ready)" },
@@ -199,9 +203,12 @@ static void an_unknown_certificate_is_refused(void **state)
 		"pid=$!; while [ ! -s port ] && kill -0 $pid; do sleep 0.1; done; r=127.0.0.1:$(cat port); "
 		"ask() { $1/mesh-registry inspect $2 $r/public/image:1 2>&1; }; ask $BUILD >unknown; ask $BUILD -i "
 		">any; "
+		/* That token server refuses requests that have credentials. */
+		"echo '{\"auths\":{\"r\":{\"auth\":\"YWxpY2U6czNjcmV0\"}}}' >auth; "
+		"$BUILD/mesh-registry inspect -i -a auth $r/team/plain:1 >plain 2>&1; "
 		"mount -t tmpfs none /etc/containers && mkdir -p /etc/containers/certs.d/$r && "
 		"cp cert /etc/containers/certs.d/$r/ca.crt; ask $BUILD >known; kill $pid; "
-		"grep -q 'error.*certificate' unknown && grep -q ^sha256: any && cmp any known";
+		"grep -q 'error.*certificate' unknown && grep -q ^sha256: any && cmp any known && cmp any plain";
 	struct fixture *f = *state;
 	char path[128];
 	snprintf(path, sizeof(path), "%s/tls.sh", f->dir);
@@ -211,7 +218,7 @@ static void an_unknown_certificate_is_refused(void **state)
 	fclose(out);
 	if (shell("mkdir -p /etc/containers; export TOP=$PWD; cd %s && BUILD=%s unshare -m sh tls.sh", f->dir,
 	          f->build))
-		fail_msg("%d", shell("cd %s; head unknown any known >&2", f->dir));
+		fail_msg("%d", shell("cd %s; head unknown any known plain >&2", f->dir));
 }
 
 int main(void)

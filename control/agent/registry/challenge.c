@@ -10,6 +10,10 @@
 
 #define MAX_TOKEN 65536
 
+static const struct go_field *const answer_type =
+	GO_OF(GO_STRUCT, GO_FIELDS({ "token" }, { "access_token" }, { "refresh_token" },
+                                   { "errors", GO_LIST, GO_OF(GO_STRUCT, GO_FIELDS({ "message" })) }));
+
 struct text {
 	const char *p, *end;
 };
@@ -47,28 +51,36 @@ static bool value(struct text *t, char *out, size_t size)
 	return good;
 }
 
+/* A challenge whose realm or service cannot be read is of no use. */
+static void parameter(struct text *t, const char *name, struct challenge *c)
+{
+	char junk[1];
+	bool good = true;
+	if (!strcasecmp(name, "realm"))
+		good = value(t, c->realm, sizeof(c->realm));
+	else if (!strcasecmp(name, "service"))
+		good = value(t, c->service, sizeof(c->service));
+	else if (!strcasecmp(name, "scope"))
+		(void)value(t, c->scope, sizeof(c->scope));
+	else
+		(void)value(t, junk, sizeof(junk));
+	if (!good)
+		c->scheme = CHALLENGE_NONE;
+}
+
 void challenge_read(const char *header, size_t n, struct challenge *out)
 {
 	struct text t = { header, header + n };
 	struct challenge one = { 0 };
-	char name[32], junk[1024];
+	char name[32];
 	while (t.p < t.end) {
 		skip(&t, ", \t");
 		size_t len = word(&t, name, sizeof(name));
 		skip(&t, " \t");
 		if (t.p < t.end && *t.p == '=') { /* a parameter of the current challenge */
-			bool realm = !strcasecmp(name, "realm"), service = !strcasecmp(name, "service");
 			t.p++;
 			skip(&t, " \t");
-			if (!value(&t,
-			           realm     ? one.realm
-			           : service ? one.service
-			                     : junk,
-			           realm     ? sizeof(one.realm)
-			           : service ? sizeof(one.service)
-			                     : sizeof(junk)) &&
-			    (realm || service))
-				one.scheme = CHALLENGE_NONE;
+			parameter(&t, name, &one);
 		} else if (len) { /* the next challenge */
 			if (one.scheme > out->scheme)
 				*out = one;
@@ -95,7 +107,7 @@ static bool token_ok(const char *s)
 
 static char *token_at(const char *json, size_t n, const char *key)
 {
-	json_t *root = json_loadb(json, n, 0, NULL);
+	json_t *root = gojson_tree(json, n, answer_type);
 	const char *s = json_string_value(json_object_get(root, key));
 	char *out = s && token_ok(s) ? xstrdup(s) : NULL;
 	json_decref(root);
@@ -116,7 +128,7 @@ char *challenge_identity(const char *json, size_t n)
 /* {"errors":[{"code":"TOOMANYREQUESTS","message":"..."}]} */
 char *challenge_complaint(const char *json, size_t n)
 {
-	json_t *root = json_loadb(json, n, 0, NULL);
+	json_t *root = gojson_tree(json, n, answer_type);
 	const char *text =
 		json_string_value(json_object_get(json_array_get(json_object_get(root, "errors"), 0), "message"));
 	char *out = text && *text ? xstrndup(text, 300) : NULL;

@@ -11,7 +11,7 @@
 enum challenge_scheme { CHALLENGE_NONE, CHALLENGE_BASIC, CHALLENGE_BEARER };
 struct challenge {
 	enum challenge_scheme scheme;
-	char realm[1024], service[256];
+	char realm[1024], service[256], scope[512];
 };
 /* Reads one value of WWW-Authenticate, which may have several challenges. out keeps the best one of all calls. */
 void challenge_read(const char *value, size_t n, struct challenge *out);

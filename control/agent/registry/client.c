@@ -14,6 +14,7 @@
 
 #define MAX_ANSWER (1u << 20)
 #define MAX_PAUSE_MS 30000
+#define MAX_GUESTS 3
 #define CONNECT_S 30L
 #define STALLED_S 30L
 
@@ -81,6 +82,13 @@ static void drop_token(struct client *c)
 	secret_drop(&c->identity);
 }
 
+void attempt_fini(struct attempt *a)
+{
+	secret_drop(&a->elsewhere); /* the URL may be a signed one */
+	secret_drop(&a->guest_token);
+	a->guests = 0;
+}
+
 void client_fini(struct client *c)
 {
 	curl_multi_cleanup(c->multi);
@@ -98,7 +106,10 @@ static size_t on_header(char *line, size_t one, size_t n, void *arg)
 	static const char ask[] = "www-authenticate:", later[] = "retry-after:";
 	struct attempt *a = arg;
 	(void)one;
-	if (n > sizeof(ask) && !strncasecmp(line, ask, sizeof(ask) - 1)) {
+	if (n > 5 && !strncmp(line, "HTTP/", 5)) { /* the next answer in a chain of redirects */
+		a->client->reached = true;
+		a->challenge = (struct challenge){ 0 };
+	} else if (n > sizeof(ask) && !strncasecmp(line, ask, sizeof(ask) - 1)) {
 		challenge_read(line + sizeof(ask) - 1, n - sizeof(ask) + 1, &a->challenge);
 	} else if (n > sizeof(later) && !strncasecmp(line, later, sizeof(later) - 1)) {
 		long s = atol(line + sizeof(later) - 1); /* libcurl ends the line with a NUL */
@@ -129,6 +140,7 @@ static CURL *request(struct client *c, struct attempt *a, const char *url)
 	curl_easy_setopt(h, CURLOPT_HEADERFUNCTION, on_header);
 	curl_easy_setopt(h, CURLOPT_HEADERDATA, a);
 	CLEAN_FREE char *agent = xasprintf("mesh/%s", mesh_version); /* curl copies it */
+	curl_easy_setopt(h, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
 	curl_easy_setopt(h, CURLOPT_USERAGENT, agent);
 	curl_easy_setopt(h, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, protocols);
@@ -158,26 +170,67 @@ static CURL *request(struct client *c, struct attempt *a, const char *url)
 	return h;
 }
 
-/* libcurl sends credentials only to the host of url, not to those that it redirects to. */
-static void send_login(CURL *h, const struct client *c, enum challenge_scheme scheme)
+/* libcurl sends credentials only to the scheme, host and port of the request's URL, not to others that it is redirected to. */
+static void send_password(CURL *h, const struct credentials *login)
 {
-	if (scheme == CHALLENGE_BASIC && c->login.user) {
-		curl_easy_setopt(h, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC);
-		curl_easy_setopt(h, CURLOPT_USERNAME, c->login.user);
-		curl_easy_setopt(h, CURLOPT_PASSWORD, c->login.password);
-	} else if (scheme == CHALLENGE_BEARER && c->token) {
-		curl_easy_setopt(h, CURLOPT_HTTPAUTH, (long)CURLAUTH_BEARER);
-		curl_easy_setopt(h, CURLOPT_XOAUTH2_BEARER, c->token);
-	}
+	if (!login->user)
+		return;
+	curl_easy_setopt(h, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC);
+	curl_easy_setopt(h, CURLOPT_USERNAME, login->user);
+	curl_easy_setopt(h, CURLOPT_PASSWORD, login->password);
+}
+
+static void send_token(CURL *h, const char *token)
+{
+	if (!token)
+		return;
+	curl_easy_setopt(h, CURLOPT_HTTPAUTH, (long)CURLAUTH_BEARER);
+	curl_easy_setopt(h, CURLOPT_XOAUTH2_BEARER, token);
+}
+
+static char *url_of(const struct client *c, const char *path)
+{
+	const char *host = streq(c->host, "docker.io") ? "registry-1.docker.io" : c->host;
+	return xasprintf("%s://%s/v2/%s%s%s", c->plain ? "http" : "https", host, c->repo, *c->repo ? "/" : "", path);
+}
+
+/* Returns "scheme://host:port"; the caller frees. NULL: url is none. */
+static char *origin_of(const char *url)
+{
+	char *scheme = NULL, *host = NULL, *port = NULL, *origin = NULL;
+	CURLU *u = curl_url();
+	if (u && url && !curl_url_set(u, CURLUPART_URL, url, 0) && !curl_url_get(u, CURLUPART_SCHEME, &scheme, 0) &&
+	    !curl_url_get(u, CURLUPART_HOST, &host, 0) && !curl_url_get(u, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT))
+		origin = xasprintf("%s://%s:%s", scheme, host, port);
+	curl_free(scheme);
+	curl_free(host);
+	curl_free(port);
+	curl_url_cleanup(u);
+	return origin;
+}
+
+static bool same_origin(const char *a, const char *b)
+{
+	CLEAN_FREE char *x = origin_of(a), *y = origin_of(b);
+	return x && y && !strcasecmp(x, y);
+}
+
+static bool is_registry(const struct client *c, const char *url)
+{
+	CLEAN_FREE char *own = url_of(c, "");
+	return same_origin(own, url);
 }
 
 CURL *client_request(struct client *c, struct attempt *a, const char *path)
 {
-	const char *host = streq(c->host, "docker.io") ? "registry-1.docker.io" : c->host;
-	CLEAN_FREE char *url =
-		xasprintf("%s://%s/v2/%s%s%s", c->plain ? "http" : "https", host, c->repo, *c->repo ? "/" : "", path);
-	CURL *h = request(c, a, url);
-	send_login(h, c, c->scheme);
+	CLEAN_FREE char *url = url_of(c, path);
+	CURL *h = request(c, a, a->elsewhere ? a->elsewhere : url);
+	if (a->elsewhere)
+		send_token(h, a->guest_token);
+	else if (c->scheme == CHALLENGE_BEARER)
+		send_token(h, c->token);
+	else if (c->scheme == CHALLENGE_BASIC)
+		send_password(h, &c->login);
 	return h;
 }
 
@@ -218,56 +271,66 @@ static CURLcode perform(struct client *c, CURL *h)
 
 /* ---- access ----------------------------------------------------------------------------------- */
 
-static int refused(struct mesh_err *err)
+static int refused(const struct client *c, struct mesh_err *err)
 {
-	return mesh_fail(err, MESH_E_UNAUTHORIZED, "unauthorized: authentication required");
+	return mesh_fail(err, MESH_E_UNAUTHORIZED, "unauthorized: authentication required%s",
+	                 c->withheld
+	                         ? " (the registry speaks TLS, but names a token server with plain HTTP, which gets no "
+	                           "credentials: let it name an https URL)"
+	                         : "");
 }
 
-static void token_query(const struct client *c, const struct challenge *ch, struct buf *query)
+struct token_request {
+	const struct challenge *challenge;
+	const struct credentials *login;
+	const char *scope;      /* "": a login */
+	char *token, *identity; /* out; the caller wipes and frees them */
+};
+static const struct credentials anonymous;
+
+static void token_query(const struct token_request *t, struct buf *query)
 {
 	buf_puts(query, "service=");
-	url_escape(query, ch->service);
-	if (*c->repo) {
+	url_escape(query, t->challenge->service);
+	if (*t->scope) {
 		buf_puts(query, "&scope=");
-		url_escape(query, "repository:");
-		url_escape(query, c->repo);
-		url_escape(query, ":pull");
+		url_escape(query, t->scope);
 	}
-	if (c->login.token) {
+	if (t->login->token) {
 		buf_puts(query, "&client_id=mesh&grant_type=refresh_token&refresh_token=");
-		url_escape(query, c->login.token);
-	} else if (!*c->repo && c->login.user) { /* a login asks for an identity token */
+		url_escape(query, t->login->token);
+	} else if (!*t->scope && t->login->user) { /* a login asks for an identity token */
 		buf_puts(query, "&client_id=mesh&offline_token=true&account=");
-		url_escape(query, c->login.user);
+		url_escape(query, t->login->user);
 	}
 }
 
-/* Gets an access token from the server that the challenge names, for the credentials or without any. */
-static int fetch_token(struct client *c, const struct challenge *ch, struct mesh_err *err)
+/* Gets an access token from the server that the challenge names. */
+static int fetch_token(struct client *c, struct token_request *t, struct mesh_err *err)
 {
+	const char *realm = t->challenge->realm;
 	struct attempt a = { 0 };
 	struct buf query = { 0 }, answer = { 0 };
 	struct sink sink = { &answer, MAX_ANSWER, false };
 	long status = 0;
-	token_query(c, ch, &query);
-	CLEAN_FREE char *url =
-		c->login.token ? xstrdup(ch->realm)
-			       : xasprintf("%s%c%s", ch->realm, strchr(ch->realm, '?') ? '&' : '?', buf_str(&query));
+	token_query(t, &query);
+	CLEAN_FREE char *url = t->login->token
+	                               ? xstrdup(realm)
+	                               : xasprintf("%s%c%s", realm, strchr(realm, '?') ? '&' : '?', buf_str(&query));
 	CURL *h = request(c, &a, url);
-	if (c->login.token) {
+	if (t->login->token) {
 		curl_easy_setopt(h, CURLOPT_FOLLOWLOCATION, 0L); /* the body has a secret */
 		curl_easy_setopt(h, CURLOPT_COPYPOSTFIELDS, buf_str(&query));
 	} else {
-		send_login(h, c, CHALLENGE_BASIC);
+		send_password(h, t->login);
 	}
 	sink_set(h, &sink);
 	CURLcode rc = curl_easy_perform(h); /* on a connection of its own: layers may be on their way */
 	curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &status);
 	curl_easy_cleanup(h);
-	drop_token(c);
 	if (!rc && status == 200) {
-		c->token = challenge_token((char *)answer.data, answer.len);
-		c->identity = challenge_identity((char *)answer.data, answer.len);
+		t->token = challenge_token((char *)answer.data, answer.len);
+		t->identity = challenge_identity((char *)answer.data, answer.len);
 	}
 	if (query.data)
 		mesh_wipe(query.data, query.len);
@@ -275,23 +338,63 @@ static int fetch_token(struct client *c, const struct challenge *ch, struct mesh
 		mesh_wipe(answer.data, answer.len);
 	buf_fini(&query);
 	buf_fini(&answer);
-	if (c->token)
+	if (t->token)
 		return 0;
 	if (rc || status >= 500 || status == 200)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "the token server of registry %s: %s", c->host,
 		                 rc              ? *a.why ? a.why : curl_easy_strerror(rc)
 		                              : status == 200 ? "its answer has no token"
 		                                 : "it fails");
-	return refused(err);
+	return refused(c, err);
+}
+
+static char *scope_of(const struct client *c)
+{
+	return *c->repo ? xasprintf("repository:%s:pull", c->repo) : xstrdup("");
 }
 
 static int log_in(struct client *c, const struct challenge *ch, struct mesh_err *err)
 {
 	bool tried = c->scheme == CHALLENGE_BASIC;
 	c->scheme = ch->scheme;
-	if (ch->scheme == CHALLENGE_BEARER)
-		return fetch_token(c, ch, err);
-	return ch->scheme == CHALLENGE_BASIC && c->login.user && !tried ? 0 : refused(err);
+	if (ch->scheme != CHALLENGE_BEARER)
+		return ch->scheme == CHALLENGE_BASIC && c->login.user && !tried ? 0 : refused(c, err);
+	c->withheld = (c->login.user || c->login.token) && !c->plain && strncasecmp(ch->realm, "https://", 8);
+	if (c->withheld && !*c->repo) /* a login without credentials would prove nothing */
+		return refused(c, err);
+	CLEAN_FREE char *scope = scope_of(c);
+	struct token_request t = { ch, c->withheld ? &anonymous : &c->login, scope };
+	int rc = fetch_token(c, &t, err);
+	drop_token(c);
+	c->token = t.token;
+	c->identity = t.identity;
+	return rc;
+}
+
+/* url, where a redirect has led to, refuses the request. 1: it may take an anonymous token, which the attempt has now. */
+static int enter_as_guest(struct attempt *a, const char *url, long status, struct mesh_err *err)
+{
+	struct client *c = a->client;
+	CLEAN_FREE char *origin = origin_of(url),
+			*scope = *a->challenge.scope ? xstrdup(a->challenge.scope) : scope_of(c);
+	struct token_request t = { &a->challenge, &anonymous, scope };
+	bool may = status == 401 && a->challenge.scheme == CHALLENGE_BEARER && *c->repo && a->guests++ < MAX_GUESTS &&
+	           !same_origin(a->elsewhere, url);
+	int rc = may ? fetch_token(c, &t, err) : MESH_E_UNAUTHORIZED;
+	secret_drop(&t.identity);
+	if (rc == MESH_E_UNAUTHORIZED)
+		return mesh_fail(
+			err, rc,
+			"unauthorized: authentication required by %s, to which registry %s redirects; it does not get "
+			"the registry's credentials",
+			origin ? origin : "a server", c->host);
+	if (rc)
+		return rc;
+	secret_drop(&a->elsewhere);
+	secret_drop(&a->guest_token);
+	a->elsewhere = xstrdup(url);
+	a->guest_token = t.token;
+	return 1;
 }
 
 /* ---- what follows ----------------------------------------------------------------------------- */
@@ -301,6 +404,7 @@ static int again(struct attempt *a)
 	a->after_ms = a->failed ? 250LL << (a->failed < 7 ? a->failed : 7) : 100;
 	a->after_ms = a->after_ms > a->retry_after_ms ? a->after_ms : a->retry_after_ms;
 	a->failed++;
+	attempt_fini(a); /* the registry may lead to another place next time */
 	return 1;
 }
 
@@ -329,7 +433,6 @@ int client_judge(struct attempt *a, CURL *h, CURLcode rc, struct mesh_err *err)
 	long status = 0;
 	a->after_ms = 0;
 	curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &status);
-	c->reached = c->reached || status;
 	if (rc && c->insecure && !c->plain && !c->reached) {
 		c->plain = true;
 		return 1;
@@ -340,13 +443,18 @@ int client_judge(struct attempt *a, CURL *h, CURLcode rc, struct mesh_err *err)
 		return c->reached && a->failed < CLIENT_TRIES ? again(a) : unreachable(a, h, rc, err);
 	if (status / 100 == 2)
 		return 0;
+	const char *url = NULL;
+	curl_easy_getinfo(h, CURLINFO_EFFECTIVE_URL, &url);
+	if ((status == 401 || status == 403) && !is_registry(c, url))
+		return enter_as_guest(a, url, status, err);
 	if (status == 401 && !a->logged_in) {
+		attempt_fini(a);
 		a->logged_in = true; /* a token may also have run out */
 		int no = log_in(c, &a->challenge, err);
 		return no ? no : 1;
 	}
 	if (status == 401 || status == 403)
-		return refused(err);
+		return refused(c, err);
 	if ((status == 429 || status >= 500) && a->failed < CLIENT_TRIES)
 		return again(a);
 	return status == 404 ? MESH_E_NOT_FOUND
@@ -392,6 +500,7 @@ int client_get(struct client *c, const char *path, const char *accept, size_t ma
 			snprintf(type, 96, "%.*s", is ? (int)strcspn(is, "; ") : 0, is ? is : "");
 		curl_easy_cleanup(h);
 	} while (rc == 1);
+	attempt_fini(&a);
 	curl_slist_free_all(headers);
 	return rc;
 }

@@ -2,7 +2,9 @@
 /*
  * Role:   requests to one repository of a registry: where it is, certificates, credentials, and whether a request that
  *         failed is worth another try.
- * Owner:  struct client; client_fini wipes its secrets.
+ * Access: credentials and access tokens go to the registry's own scheme, host and port, and to the token server that an
+ *         answer from there names. Other servers that a redirect leads to get at most an anonymous token of their own.
+ * Owner:  struct client and struct attempt; client_fini and attempt_fini wipe their secrets.
  * Blocks: all functions but client_request.
  */
 #ifndef CONTROL_AGENT_REGISTRY_CLIENT_H
@@ -22,8 +24,9 @@ struct client {
 	char host[256]; /* as in the image's name */
 	char repo[300]; /* "" for a login */
 	bool insecure;
-	bool plain;   /* insecure, and it does not speak TLS */
-	bool reached; /* it has answered */
+	bool plain;    /* insecure, and it does not speak TLS */
+	bool reached;  /* it has answered */
+	bool withheld; /* it speaks TLS, but its token server does not: that got no credentials */
 	struct credentials login;
 	enum challenge_scheme scheme; /* of the credentials to send */
 	char *token;                  /* access token */
@@ -41,7 +44,11 @@ struct attempt {
 	int64_t after_ms; /* pause before the next try */
 	int64_t retry_after_ms;
 	char why[CURL_ERROR_SIZE];
+	/* A redirect has led to another server that wants a token: the next try goes there at once. NULL: it has not. */
+	char *elsewhere, *guest_token;
+	int guests; /* such servers since the last try at the registry */
 };
+void attempt_fini(struct attempt *a);
 
 /* ref: a complete name, or "HOST/" for a login. authfile: NULL: no credentials. */
 int client_init(struct client *c, const char *ref, bool insecure, const char *authfile,

@@ -116,6 +116,7 @@ static void layer_close(struct download *l)
 		curl_easy_cleanup(l->running);
 	if (l->fd >= 0)
 		close(l->fd);
+	attempt_fini(&l->attempt);
 	free(l->path);
 	free(l->kept);
 }
