@@ -1,18 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* docker login: the credentials are tried at the registry. They are not kept here. */
 #include "base/mem.h"
+#include "control/agent/image/image_config.h"
+#include "control/api/body.h"
 #include "control/api/http.h"
 #include "control/api/images.h"
-
-/* "https://index.docker.io/v1/" is what the client calls Docker Hub. */
-static char *server_name(const char *address)
-{
-	if (!address || !*address || strstr(address, "index.docker.io"))
-		return xstrdup("docker.io");
-	const char *p = strstr(address, "://");
-	p = p ? p + 3 : address;
-	return xstrndup(p, strcspn(p, "/"));
-}
 
 static void on_accepted(void *arg, const char *token)
 {
@@ -45,10 +37,10 @@ void api_auth(struct req *r)
 {
 	static const char host_chars[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]";
 	struct images *im = api_images(r->api);
-	json_t *body = req_json(r);
+	json_t *body = body_read(r, image_auth_fields);
 	if (!body)
 		return;
-	CLEAN_FREE char *host = server_name(json_string_value(json_object_get(body, "serveraddress")));
+	CLEAN_FREE char *host = image_auth_host(json_string_value(json_object_get(body, "serveraddress")));
 	if (!has(body, "identitytoken") && !(has(body, "username") && has(body, "password")))
 		req_error(r, 400, "username and password are required, or an identity token");
 	else if (strchr("-.", *host) || host[strspn(host, host_chars)] || strlen(host) > 255)

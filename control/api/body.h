@@ -5,7 +5,13 @@
 
 #include <jansson.h>
 
+#include "base/gojson_read.h"
 #include "base/schema.h"
+
+struct req;
+extern const struct go_field body_container[], body_commit[], body_update[], body_connect[], body_exec[], body_unlock[];
+/* As req_json, with the keys spelled as in fields. NULL: it has answered, also for a value of a wrong type. */
+json_t *body_read(struct req *r, const struct go_field *fields);
 
 /* Is it something else than null, false, 0 or empty? */
 bool body_given(const json_t *value);

@@ -120,7 +120,7 @@ void api_container_update(struct req *r)
 {
 	struct agent_container c;
 	struct mesh_err err = { 0 };
-	json_t *body = req_container(r, &c) ? req_json(r) : NULL;
+	json_t *body = req_container(r, &c) ? body_read(r, body_update) : NULL;
 	if (!body)
 		return;
 	const struct md_resource_requirements *res = c.task->spec.resources;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "control/api/body.h"
 #include "control/api/containers.h"
 #include "control/api/duplex.h"
 
@@ -231,7 +232,7 @@ void api_exec_create(struct req *r)
 	uint16_t rows = 0, cols = 0;
 	if (!req_container(r, &c))
 		return;
-	json_t *j = req_json(r);
+	json_t *j = body_read(r, body_exec);
 	if (!j)
 		return;
 	take_console(j, &rows, &cols);
@@ -441,7 +442,7 @@ void api_exec_start(struct req *r)
 	static const struct duplex_ops ops = { on_input, on_drained, on_client_closed };
 	struct exec *e = req_exec(r);
 	struct mesh_err err = { 0 };
-	json_t *j = e ? req_json(r) : NULL;
+	json_t *j = e ? body_read(r, body_exec) : NULL;
 	if (!j)
 		return;
 	bool detach = json_is_true(json_object_get(j, "Detach"));

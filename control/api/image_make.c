@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "control/api/body.h"
 #include "control/api/containers.h"
 #include "control/api/images.h"
 
@@ -125,9 +126,10 @@ void api_commit(struct req *r)
 	r->arg[0] = xstrdup(container ? container : "");
 	if (!need_images(r) || !req_container(r, &found))
 		return;
-	json_t *given = NULL; /* clients send null for none */
-	if (r->body.len && req_parse(r, &given, &err)) {
-		req_fail(r, MESH_E_INVALID, &err);
+	JSON_CLEAN given = NULL; /* clients send null for none */
+	if (r->body.len &&
+	    gojson_read((char *)r->body.data, r->body.len, GO_OF(GO_STRUCT, body_commit), &given, &err)) {
+		req_fail(r, mesh_wrap(&err, MESH_E_INVALID, "invalid JSON"), &err);
 		return;
 	}
 	const struct image *im = images_kept(api_images(r->api), found.image_id);

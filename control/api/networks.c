@@ -725,7 +725,7 @@ static json_t *read_connection(struct req *r, bool *own)
 		return NULL;
 	}
 	*own = !streq(state.state, "active") || agent_find_network(agent, r->arg[0]);
-	return req_json(r);
+	return body_read(r, body_connect);
 }
 
 void api_network_connect(struct req *r)

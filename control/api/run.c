@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "control/api/body.h"
 #include "control/api/containers.h"
 #include "control/api/run_limits.h"
 #include "control/api/run_more.h"
@@ -343,7 +344,7 @@ void api_container_create(struct req *r)
 {
 	struct md_task t = { 0 };
 	struct mesh_err err = { 0 };
-	json_t *body = can_run(r) ? req_json(r) : NULL;
+	json_t *body = can_run(r) ? body_read(r, body_container) : NULL;
 	if (!body)
 		return;
 	share_ipc(r, body);

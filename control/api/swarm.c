@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "control/api/body.h"
 #include "control/api/http.h"
 #include "control/api/view.h"
 #include "control/manager/orchestrator/quorum.h"
@@ -256,7 +257,7 @@ void api_swarm_unlock(struct req *r)
 {
 	struct api *a = r->api;
 	struct api_local_state l;
-	json_t *j = req_json(r);
+	json_t *j = body_read(r, body_unlock);
 	if (!j)
 		return;
 	const char *key = json_string_value(json_object_get(j, "UnlockKey"));

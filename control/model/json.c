@@ -561,7 +561,11 @@ static int read_list(const struct reader *r, const struct path *at, const struct
 		return wrong_kind(r, at, "a list", j);
 	/* Allocate once: growing one by one would be quadratic for long lists. */
 	size_t n = json_array_size(j);
-	if (!n || l->n)
+	for (size_t i = 0; i < l->n; i++) /* the key came before, in another spelling */
+		sch_clear(f->sub, l->v + i * f->sub->size);
+	free(TAKE(l->v));
+	l->n = 0;
+	if (!n)
 		return 0;
 	l->v = xcalloc(n, f->sub->size);
 	for (size_t i = 0; i < n; i++) {

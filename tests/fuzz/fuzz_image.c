@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "control/agent/image/images_int.h"
+#include "control/api/body.h"
 #include "control/api/images.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
@@ -47,6 +48,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 	json_t *config = json_object();
 	(void)!image_config_parse((const char *)data, n, &c, &err);
 	image_config_clear(&c);
+	json_decref(gojson_tree((const char *)data, n, GO_OF(GO_STRUCT, body_container)));
 	manifests((const char *)data, n);
 	members((const char *)data, n);
 	image_build_bases(text, &(struct str_list){ 0 }, &bases);

@@ -6,10 +6,31 @@
 
 #include "base/buf.h"
 #include "base/clock.h"
+#include "base/fs.h"
 #include "base/mem.h"
 
 #define MAX_JSON (4u << 20)
 #define MAX_STRINGS 4096
+
+/* clang-format off */
+static const struct go_field run_fields[] = {
+	{ "User", GO_STRING }, { "Entrypoint", GO_WORDS }, { "Cmd", GO_WORDS }, { "Env", GO_STRINGS },
+	{ "WorkingDir", GO_STRING }, { "StopSignal", GO_STRING }, { "OnBuild" },
+	{ "ExposedPorts", GO_MAP }, { "Volumes", GO_MAP }, { "Labels", GO_MAP },
+	{ "Healthcheck", GO_STRUCT, GO_FIELDS({ "Test", GO_STRINGS }, { "Interval", GO_INT }, { "Timeout", GO_INT },
+	                                      { "StartPeriod", GO_INT }, { "StartInterval", GO_INT }, { "Retries", GO_INT }) },
+	{ NULL },
+};
+static const struct go_field step_fields[] = { { "created" }, { "created_by" }, { "comment" }, { "empty_layer" }, { NULL } };
+static const struct go_field *const config_type = GO_OF(GO_STRUCT, GO_FIELDS(
+	{ "architecture" }, { "os" }, { "variant" }, { "author" }, { "comment" }, { "created" }, { "parent" },
+	{ "container" }, { "container_config" }, { "config", GO_STRUCT, run_fields },
+	{ "rootfs", GO_STRUCT, GO_FIELDS({ "diff_ids", GO_STRINGS }) },
+	{ "history", GO_LIST, GO_OF(GO_STRUCT, step_fields) }));
+const struct go_field image_auth_fields[] = {
+	{ "username" }, { "password" }, { "identitytoken" }, { "registrytoken" }, { "serveraddress" }, { NULL },
+};
+/* clang-format on */
 
 static void take_string(json_t *o, const char *key, char **dst)
 {
@@ -58,41 +79,42 @@ static int take_health(json_t *config, struct md_health **dst)
 	return take_strings(h, "Test", &(*dst)->test);
 }
 
-json_t *image_json_parse(const char *json, size_t n, const char *what, struct mesh_err *err)
+json_t *image_json_parse(const char *json, size_t n, const struct go_field *type, const char *what,
+                         struct mesh_err *err)
 {
-	json_error_t e;
+	json_t *root;
 	if (n > MAX_JSON) {
 		mesh_fail(err, MESH_E_INVALID, "%s: %zu bytes is too much", what, n);
 		return NULL;
 	}
-	json_t *root = json_loadb(json, n, JSON_REJECT_DUPLICATES, &e);
-	if (!root)
-		mesh_fail(err, MESH_E_INVALID, "%s: line %d: %s", what, e.line, e.text);
+	if (!gojson_read(json, n, type, &root, err))
+		return root;
+	(void)mesh_wrap(err, MESH_E_INVALID, "%s", what);
+	json_decref(root);
+	return NULL;
+}
+
+json_t *image_config_tree(const char *path)
+{
+	struct buf b = { 0 };
+	json_t *root = fs_read(path, MAX_JSON, &b, NULL) ? NULL : gojson_tree((char *)b.data, b.len, config_type);
+	buf_fini(&b);
 	return root;
 }
 
-int image_config_parse(const char *json, size_t n, struct image_config *out, struct mesh_err *err)
+/* Takes all that can be read, also after an error. */
+static int take_config(json_t *root, struct image_config *out)
 {
-	json_t *root = image_json_parse(json, n, "image config", err), *labels, *v;
+	json_t *c = json_object_get(root, "config"), *labels, *v;
 	const char *k;
-	if (!root)
-		return MESH_E_INVALID;
-	json_t *c = json_object_get(root, "config");
-	int rc = json_is_object(root) && (!c || json_is_object(c) || json_is_null(c)) ? 0 : MESH_E_INVALID;
-	if (!rc)
-		rc = take_strings(c, "Entrypoint", &out->entrypoint);
-	if (!rc)
-		rc = take_strings(c, "Cmd", &out->cmd);
-	if (!rc)
-		rc = take_strings(c, "Env", &out->env);
-	if (!rc)
-		rc = take_keys(c, "ExposedPorts", &out->exposed);
-	if (!rc)
-		rc = take_keys(c, "Volumes", &out->volumes);
-	if (!rc)
-		rc = take_health(c, &out->health);
-	if (!rc)
-		rc = take_strings(json_object_get(root, "rootfs"), "diff_ids", &out->layers);
+	bool bad = !json_is_object(root);
+	bad |= take_strings(c, "Entrypoint", &out->entrypoint) != 0;
+	bad |= take_strings(c, "Cmd", &out->cmd) != 0;
+	bad |= take_strings(c, "Env", &out->env) != 0;
+	bad |= take_keys(c, "ExposedPorts", &out->exposed) != 0;
+	bad |= take_keys(c, "Volumes", &out->volumes) != 0;
+	bad |= take_health(c, &out->health) != 0;
+	bad |= take_strings(json_object_get(root, "rootfs"), "diff_ids", &out->layers) != 0;
 	if (take_strings(c, "OnBuild", &out->on_build)) /* it is only shown: the image runs without it */
 		strs_clear(&out->on_build);
 	take_string(root, "author", &out->author);
@@ -108,13 +130,31 @@ int image_config_parse(const char *json, size_t n, struct image_config *out, str
 		out->created = 0;
 	labels = json_object_get(c, "Labels");
 	if (json_object_size(labels) > MAX_STRINGS)
-		rc = MESH_E_INVALID;
-	if (!rc)
-		json_object_foreach(labels, k, v)
-			if (json_is_string(v))
-				smap_set(&out->labels, k, json_string_value(v));
-	json_decref(root);
-	return rc ? mesh_fail(err, rc, "image config: not an image configuration") : 0;
+		return MESH_E_INVALID;
+	json_object_foreach(labels, k, v)
+		if (json_is_string(v))
+			smap_set(&out->labels, k, json_string_value(v));
+	return bad ? MESH_E_INVALID : 0;
+}
+
+int image_config_parse(const char *json, size_t n, struct image_config *out, struct mesh_err *err)
+{
+	JSON_CLEAN root = image_json_parse(json, n, config_type, "image config", err);
+	if (!root)
+		return MESH_E_INVALID;
+	return take_config(root, out) ? mesh_fail(err, MESH_E_INVALID, "image config: not an image configuration") : 0;
+}
+
+int image_config_load(const char *path, struct image_config *out, struct mesh_err *err)
+{
+	JSON_CLEAN root = image_config_tree(path);
+	if (!json_is_object(root))
+		return mesh_fail(err, MESH_E_INVALID, "'%s' is missing, or no image configuration", path);
+	(void)take_config(root, out); /* an earlier release has accepted the image */
+	const json_t *user = json_object_get(json_object_get(root, "config"), "User");
+	if (user && !json_is_null(user) && !json_is_string(user))
+		out->user = json_dumps(user, JSON_COMPACT | JSON_ENCODE_ANY);
+	return 0;
 }
 
 void image_config_clear(struct image_config *c)
@@ -231,11 +271,40 @@ char *image_auth_of(const char *config, const char *ref)
 	return text ? buf_take_str(&out) : NULL;
 }
 
+char *image_auth_host(const char *address)
+{
+	static const char *const hub[] = { "", "index.docker.io", "registry-1.docker.io", "registry.hub.docker.com" };
+	const char *p = address ? address : "", *scheme = strstr(p, "://");
+	p = scheme ? scheme + 3 : p;
+	char *host = xstrndup(p, strcspn(p, "/"));
+	for (size_t i = 0; i < ARRAY_SIZE(hub); i++)
+		if (!strcasecmp(host, hub[i]))
+			str_set(&host, "docker.io");
+	return host;
+}
+
+static char *without_default_port(char *host)
+{
+	char *colon = strrchr(host, ':');
+	if (streq(colon, ":443"))
+		*colon = '\0';
+	return host;
+}
+
+/* A service keeps its credentials when an update names an image of another registry. */
+static bool is_for(const json_t *given, const char *registry)
+{
+	const char *address = json_string_value(json_object_get(given, "serveraddress"));
+	CLEAN_FREE char *theirs = without_default_port(image_auth_host(address));
+	CLEAN_FREE char *ours = without_default_port(image_auth_host(registry));
+	return !address || !*address || !strcasecmp(theirs, ours);
+}
+
 int image_auth_file(const char *host, const char *header, char **out, struct mesh_err *err)
 {
 	struct buf b = { 0 };
 	image_base64_decode(header ? header : "", &b);
-	json_t *given = json_loadb((char *)b.data, b.len, 0, NULL), *root = json_object();
+	json_t *given = gojson_tree((char *)b.data, b.len, GO_OF(GO_STRUCT, image_auth_fields)), *root = json_object();
 	const char *registry = json_string_value(json_object_get(given, "registrytoken"));
 	wipe(&b);
 	int rc =
@@ -244,7 +313,7 @@ int image_auth_file(const char *host, const char *header, char **out, struct mes
 			: mesh_fail(err, MESH_E_UNSUPPORTED,
 	                            "registrytoken in X-Registry-Auth is not supported: send username and password, or "
 	                            "an identitytoken");
-	json_t *entry = rc ? NULL : auth_entry(given);
+	json_t *entry = rc || !is_for(given, host) ? NULL : auth_entry(given);
 	if (entry)
 		(void)json_object_set_new(root, "auths", json_pack("{s:o}", host, entry));
 	*out = json_dumps(root, JSON_COMPACT);

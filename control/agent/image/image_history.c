@@ -25,7 +25,7 @@ static int64_t bytes_of(const struct images *im, const struct image *i, size_t l
 void images_history(struct images *im, const struct image *i, struct image_steps *out)
 {
 	CLEAN_FREE char *dir = image_dir(im, i->id), *path = xasprintf("%s/config.json", dir);
-	json_t *root = json_load_file(path, 0, NULL), *step;
+	json_t *root = image_config_tree(path), *step;
 	json_t *history = json_object_get(root, "history");
 	size_t k, layer = 0, n = json_array_size(history);
 	n = n > MAX_STEPS ? MAX_STEPS : n;

@@ -17,7 +17,7 @@ static void finish(struct job *j, struct layer *l);
 static json_t *config_of(const struct images *im, const char *id)
 {
 	CLEAN_FREE char *dir = image_dir(im, id), *path = xasprintf("%s/config.json", dir);
-	return json_load_file(path, 0, NULL);
+	return image_config_tree(path);
 }
 
 /* Checks that the parent's layers are on this node, and keeps them there while the job runs. */
@@ -164,6 +164,7 @@ static json_t *make_config(const struct job *j, const struct layer *l)
 static void finish(struct job *j, struct layer *l)
 {
 	struct mesh_err err = { 0 };
+	struct image_config checked = { 0 };
 	json_t *root = make_config(j, l);
 	char *text = json_dumps(root, JSON_COMPACT);
 	struct brought b = { .dir = xasprintf("%s/img-0", j->tmp) };
@@ -174,6 +175,9 @@ static void finish(struct job *j, struct layer *l)
 		strs_add(&b.tags, j->ref);
 	vec_push(&j->brought, b);
 	int rc = mkdir(b.dir, 0700) ? mesh_fail(&err, -errno, "cannot make '%s'", b.dir) : 0;
+	if (!rc)
+		rc = image_config_parse(text, strlen(text), &checked, &err);
+	image_config_clear(&checked);
 	if (!rc)
 		rc = fs_write(config, text, strlen(text), 0600, FS_CACHED, &err);
 	free(text);

@@ -11,6 +11,25 @@
 #define MAX_IMAGES 256
 #define MAX_LAYERS 1024
 
+/* clang-format off */
+static const struct go_field descriptor_fields[] = {
+	{ "mediaType" }, { "digest" }, { "size" }, { "annotations", GO_MAP },
+	{ "platform", GO_STRUCT, GO_FIELDS({ "os" }, { "architecture" }, { "variant" }) },
+	{ NULL },
+};
+static const struct go_field *const document_type = GO_OF(GO_STRUCT, GO_FIELDS(
+	{ "schemaVersion" }, { "config", GO_STRUCT, descriptor_fields },
+	{ "layers", GO_LIST, GO_OF(GO_STRUCT, descriptor_fields) },
+	{ "manifests", GO_LIST, GO_OF(GO_STRUCT, descriptor_fields) }));
+static const struct go_field *const archive_type = GO_OF(GO_LIST, GO_OF(GO_STRUCT, GO_FIELDS(
+	{ "Config" }, { "RepoTags" }, { "Layers" })));
+/* clang-format on */
+
+json_t *image_document_tree(const char *json, size_t n)
+{
+	return gojson_tree(json, n, document_type);
+}
+
 void image_digest(const void *p, size_t n, char out[72])
 {
 	uint8_t sum[SHA256_DIGEST_SIZE];
@@ -70,7 +89,7 @@ static int add_strings(json_t *list, struct str_list *out)
 /* [{"Config": "x.json", "RepoTags": ["a:1"], "Layers": ["y/layer.tar"]}] */
 int image_manifest_docker(const char *json, size_t n, struct image_parts_list *out, struct mesh_err *err)
 {
-	json_t *root = image_json_parse(json, n, "manifest.json", err), *image;
+	json_t *root = image_json_parse(json, n, archive_type, "manifest.json", err), *image;
 	size_t i;
 	if (!root)
 		return MESH_E_INVALID;
@@ -117,7 +136,7 @@ static void read_pointer(const json_t *m, struct image_pointer *p)
 
 int image_index_read(const char *json, size_t n, struct image_index *out, struct mesh_err *err)
 {
-	json_t *root = image_json_parse(json, n, "index.json", err), *m;
+	json_t *root = image_json_parse(json, n, document_type, "index.json", err), *m;
 	size_t i;
 	if (!root)
 		return MESH_E_INVALID;
@@ -166,7 +185,7 @@ const struct image_pointer *image_index_pick(const struct image_index *x, const 
 
 int image_document_read(const char *json, size_t n, bool *index, struct mesh_err *err)
 {
-	json_t *root = image_json_parse(json, n, "manifest", err);
+	json_t *root = image_json_parse(json, n, document_type, "manifest", err);
 	if (!root)
 		return MESH_E_INVALID;
 	bool image = json_object_get(root, "config") && json_object_get(root, "layers");
@@ -182,7 +201,7 @@ int image_document_read(const char *json, size_t n, bool *index, struct mesh_err
 
 int image_manifest_oci(const char *json, size_t n, struct image_parts *out, struct mesh_err *err)
 {
-	json_t *root = image_json_parse(json, n, "manifest", err), *layer;
+	json_t *root = image_json_parse(json, n, document_type, "manifest", err), *layer;
 	size_t i;
 	if (!root)
 		return MESH_E_INVALID;

@@ -54,5 +54,7 @@ int image_document_read(const char *json, size_t n, bool *index, struct mesh_err
 
 /* Reads an OCI manifest, which describes one image. out must be zeroed; the caller clears it, also after an error. */
 int image_manifest_oci(const char *json, size_t n, struct image_parts *out, struct mesh_err *err) MESH_MUST_CHECK;
+/* The JSON of a manifest or an index, with its keys in their usual spelling. NULL: it is no JSON. */
+struct json_t *image_document_tree(const char *json, size_t n);
 
 #endif

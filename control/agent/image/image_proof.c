@@ -22,7 +22,7 @@ static json_t *read_document(const char *dir, const char *digest)
 	if (!fs_read(path, DOCUMENT_MAX, &b, NULL)) {
 		image_digest(b.data, b.len, is);
 		if (streq(is, digest))
-			doc = json_loadb((char *)b.data, b.len, 0, NULL);
+			doc = image_document_tree((char *)b.data, b.len);
 	}
 	buf_fini(&b);
 	return doc;

@@ -117,15 +117,11 @@ struct image *image_open(struct images *im, const char *id, struct mesh_err *err
 	CLEAN_FREE char *dir = image_dir(im, id);
 	CLEAN_FREE char *config = xasprintf("%s/config.json", dir);
 	struct image *img = XNEW(struct image);
-	struct buf b = { 0 };
 	img->view = -1;
 	snprintf(img->id, sizeof(img->id), "%s", id);
-	int rc = fs_read(config, CHILD_OUT_MAX, &b, NULL);
-	if (!rc)
-		rc = image_config_parse((char *)b.data, b.len, &img->config, err);
+	int rc = image_config_load(config, &img->config, err);
 	if (!rc && whole_rootfs(img, dir))
 		rc = image_lower(im, img);
-	buf_fini(&b);
 	if (rc) {
 		image_free(img);
 		return NULL;
