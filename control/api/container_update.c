@@ -33,7 +33,7 @@ static void read_limits(const json_t *body, const char *host_config, int minor, 
 	json_t *asked = host_config ? json_loads(host_config, 0, NULL) : NULL;
 	take(body, "Memory", &l->memory_bytes);
 	take(body, "NanoCpus", &l->nano_cpus);
-	if (json_is_integer(pids) && !(minor && minor < 40))
+	if (json_is_integer(pids) && (json_integer_value(pids) > 0 || !(minor && minor < 40)))
 		l->pids = json_integer_value(pids) > 0 ? json_integer_value(pids) : 0;
 	if (body_number(body, "CpuQuota") < 0)
 		l->nano_cpus = 0; /* no limit */
@@ -135,6 +135,7 @@ void api_container_update(struct req *r)
 	int rc = refuse_others(body, &err);
 	rc = rc ? rc : run_limits_check(body, &err);
 	rc = rc ? rc : run_limits_available(body, &err);
+	rc = rc ? rc : run_limits_enforced(api_agent(r->api), body, &err);
 	if (!rc) {
 		read_limits(body, host_config, r->minor, &want.limits);
 		rc = read_more(body, &want.limits, &more, &err);

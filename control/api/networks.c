@@ -15,6 +15,7 @@
 #include "control/api/run_tie.h"
 #include "control/model/ipam.h"
 #include "control/api/service_spec.h"
+#include "control/api/spec_faults.h"
 #include "control/api/view.h"
 #include "control/manager/orchestrator/brain.h"
 #include "control/model/labels.h"
@@ -338,7 +339,7 @@ static int check_create(const struct net_create *q, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "config-only networks are not supported");
 	if (q->ipam && q->ipam->driver && !streq(q->ipam->driver, "default") && *q->ipam->driver)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "IPAM driver \"%.64s\" is not supported", q->ipam->driver);
-	return 0;
+	return spec_refuse_network(&q->options, is_own(q), err);
 }
 
 /* The engine passes options on to its drivers. Options that ours ignores are named in a warning. */

@@ -52,6 +52,7 @@ def test_a_limit_without_its_controller(fresh_lab: Any, tmp_path: pathlib.Path) 
     assert lab.get(1, "/info")["PidsLimit"] is False
     assert "cannot limit processes" in lab.meshctl(1, "doctor", rc=None).stdout
     assert "cannot limit processes" in lab.docker(1, "create", "--pids-limit", "50", IMAGE, rc=1).stderr
+    assert "cannot limit processes" in lab.docker(1, "update", "--pids-limit", "40", "kept", rc=1).stderr
     lab.docker(1, "service", "create", "-d", "--name", "new", *limit)
     wait_for(lambda: "cannot limit processes" in json.dumps(lab.tasks("new")))
     lab.docker(1, "start", "-a", "kept")

@@ -121,12 +121,31 @@ static void a_stored_service_keeps_its_faults(void **state)
 	sch_clear(&md_service_spec_schema, &spec);
 }
 
+#define BRIDGE "'com.docker.network.bridge."
+
+static void networks(void **state)
+{
+	static const char *const refused[] = { BRIDGE "enable_icc':'false'", BRIDGE "enable_ip_masquerade':'0'",
+		                               BRIDGE "gateway_mode_ipv4':'isolated'",
+		                               BRIDGE "host_binding_ipv4':'127.0.0.1'", "'mesh.defualt':'deny'" };
+	static const char begin[] = "{'Name':'n','Driver':'overlay','Options':{";
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(refused); i++) {
+		CLEAN_FREE char *text = json_of(begin, refused[i], "}}");
+		expect_message(400, "POST", "/networks/create", text, "option ");
+	}
+	CLEAN_FREE char *usual =
+		json_of(begin, BRIDGE "enable_icc':'True'," BRIDGE "host_binding_ipv4':'0.0.0.0'", "}}");
+	expect(201, "POST", "/networks/create", usual);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(containers),
 		SWARM(services),
 		cmocka_unit_test(a_stored_service_keeps_its_faults),
+		SWARM(networks),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
