@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/terminal.h"
 #include "cli/api.h"
 #include "cli/commands.h"
 #include "cli/exec.h"
@@ -142,8 +143,7 @@ static void put_stream(void *arg, int stream, const uint8_t *p, size_t n)
 	FILE *out = stream == 2 ? stderr : stdout;
 
 	(void)arg;
-	fwrite(p, 1, n, out);
-	fflush(out);
+	terminal_raw(out, p, n);
 }
 
 static int run_logs(struct cli *c, struct mesh_err *err)
@@ -337,10 +337,11 @@ static int run_top(struct cli *c, struct mesh_err *err)
 	int rc = api_get(c, &top, err, "/containers/%s/top%s%s", arg, *ps_args ? "?ps_args=" : "", ps_args);
 	if (rc < 0)
 		return rc;
-	json_array_foreach(jo(top, "Titles"), k, v)
+	JSON_CLEAN shown = json_escaped(top, false);
+	json_array_foreach(jo(shown, "Titles"), k, v)
 		buf_printf(&cells, "%s%s", k ? "\t" : "", json_string_value(v));
 	buf_puts(&cells, "\n");
-	json_array_foreach(jo(top, "Processes"), i, row) {
+	json_array_foreach(jo(shown, "Processes"), i, row) {
 		json_array_foreach(row, k, v)
 			buf_printf(&cells, "%s%s", k ? "\t" : "", json_string_value(v) ?: "");
 		buf_puts(&cells, "\n");
@@ -458,7 +459,7 @@ static int stats_once(struct cli *c, bool clear, struct mesh_err *err)
 	if (rc < 0)
 		return rc;
 	if (clear)
-		printf("\033[H\033[2J");
+		terminal_control(stdout, "\033[H\033[2J");
 	rc = list_print(&stats_view, rows, flag_str(c, "format"), false, err);
 	fflush(stdout);
 	return rc;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/terminal.h"
 #include "cli/api.h"
 #include "cli/commands.h"
 #include "cli/format.h"
@@ -45,11 +46,13 @@ static int run_doctor(struct cli *c, struct mesh_err *err)
 	const json_t *all = jo(answer, "Findings");
 	if (flag_bool(c, "full")) {
 		CLEAN_FREE char *text = json_line(answer);
-		puts(text);
+		terminal_data(text, strlen(text));
+		putchar('\n');
 	} else if (*format) {
 		rc = list_print(&view, all, format, false, err);
 	} else {
-		print_findings(all);
+		JSON_CLEAN shown = json_escaped(all, false);
+		print_findings(shown);
 	}
 	return rc < 0 ? rc : jb(answer, "Well") ? 0 : 1;
 }

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/gotmpl.h"
 #include "base/mem.h"
+#include "base/terminal.h"
 #include "cli/api.h"
 #include "cli/format.h"
 #include "cli/table.h"
@@ -23,10 +26,53 @@ static char *unescape(const char *text)
 	return buf_take_str(&b);
 }
 
+static json_t *escaped_text(const char *text, size_t n, bool layout)
+{
+	struct buf b = { 0 };
+
+	terminal_escape(&b, text, n, layout);
+	return gotmpl_take(&b);
+}
+
+json_t *json_escaped(const json_t *v, bool layout)
+{
+	json_t *out, *item;
+	const char *key;
+	size_t i;
+
+	if (json_is_string(v))
+		return escaped_text(json_string_value(v), json_string_length(v), layout);
+	if (!json_is_array(v) && !json_is_object(v))
+		return json_incref((json_t *)v);
+	out = json_is_array(v) ? json_array() : json_object();
+	json_array_foreach((json_t *)v, i, item)
+		json_array_append_new(out, json_escaped(item, layout));
+	json_object_foreach((json_t *)v, key, item) {
+		JSON_CLEAN name = escaped_text(key, strlen(key), false);
+		/* A certificate is shown in its lines. */
+		json_object_set_new(out, json_string_value(name),
+		                    json_escaped(item, layout || !strcmp(key, "TrustRoot")));
+	}
+	return out;
+}
+
+int template_show(const char *text, const json_t *value, bool strict, struct buf *out, struct mesh_err *err)
+{
+	JSON_CLEAN shown = isatty(STDOUT_FILENO) ? json_escaped(value, true) : json_incref((json_t *)value);
+
+	return template_run(text, shown, strict, out, err);
+}
+
+/* For the result of a template whose values are escaped. The template's own escape codes are the user's. */
 static void flush_out(struct buf *b)
 {
-	if (b->len)
-		fwrite(b->data, 1, b->len, stdout);
+	terminal_raw(stdout, b->data, b->len);
+	buf_fini(b);
+}
+
+static void flush_json(struct buf *b)
+{
+	terminal_data(b->data, b->len);
 	buf_fini(b);
 }
 
@@ -49,7 +95,8 @@ static int print_table(const struct list_view *view, const json_t *rows, const c
 	json_array_foreach((json_t *)rows, i, row) {
 		if (rc < 0)
 			break;
-		rc = template_run(line, row, true, &cells, err);
+		JSON_CLEAN shown = json_escaped(row, false);
+		rc = template_run(line, shown, true, &cells, err);
 		buf_puts(&cells, "\n");
 	}
 	if (rc >= 0)
@@ -71,7 +118,7 @@ static void print_json_row(const struct list_view *view, const json_t *row)
 	}
 	json_put(&b, fields, 0, true, true);
 	buf_puts(&b, "\n");
-	flush_out(&b);
+	flush_json(&b);
 }
 
 int list_print(const struct list_view *view, const json_t *rows, const char *format, bool quiet, struct mesh_err *err)
@@ -97,7 +144,7 @@ int list_print(const struct list_view *view, const json_t *rows, const char *for
 		return print_table(view, rows, format + 6, err);
 	CLEAN_FREE char *line = unescape(format);
 	json_array_foreach((json_t *)rows, i, row) {
-		rc = template_run(line, row, true, &out, err);
+		rc = template_show(line, row, true, &out, err);
 		if (rc < 0)
 			break;
 		buf_puts(&out, "\n");
@@ -121,12 +168,15 @@ int inspect_print(const json_t *items, const char *format, struct mesh_err *err)
 			if (!strcmp(format, "json"))
 				json_put(&out, item, 0, false, true);
 			else
-				rc = template_run(format, item, true, &out, err);
+				rc = template_show(format, item, true, &out, err);
 			if (rc < 0)
 				break;
 			buf_puts(&out, "\n");
 		}
 	}
-	flush_out(&out);
+	if (!*format || !strcmp(format, "json"))
+		flush_json(&out);
+	else
+		flush_out(&out);
 	return rc;
 }

@@ -18,6 +18,15 @@
 int template_run(const char *text, const json_t *value, bool strict, struct buf *out,
                  struct mesh_err *err) MESH_MUST_CHECK;
 
+/* The same for printing with terminal_raw: if stdout is a terminal, the value's texts are escaped. */
+int template_show(const char *text, const json_t *value, bool strict, struct buf *out,
+                  struct mesh_err *err) MESH_MUST_CHECK;
+/*
+ * A copy whose keys and texts went through terminal_escape. Without layout, no value can begin a line or a column of a
+ * view.
+ */
+json_t *json_escaped(const json_t *v, bool layout);
+
 struct column {
 	const char *field, *header;
 };

@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "base/fs.h"
+#include "base/terminal.h"
 #include "cli/api.h"
 #include "cli/commands.h"
 #include "cli/image.h"
@@ -150,13 +151,16 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 }
 
 /* Prints one message of a pull or load. Without a terminal each gets its own line. */
-static int stream_message(const json_t *m, bool quiet, struct mesh_err *err)
+static int stream_message(const json_t *m, bool quiet, bool build, struct mesh_err *err)
 {
 	if (*js(m, "error"))
 		return mesh_fail(err, MESH_E_RUNTIME, "%s", js(m, "error"));
 	if (quiet)
 		return 0;
-	if (*js(m, "stream")) {
+	if (*js(m, "stream") && build) {
+		terminal_raw(stdout, js(m, "stream"),
+		             strlen(js(m, "stream"))); /* the output of the build's containers */
+	} else if (*js(m, "stream")) {
 		fputs(js(m, "stream"), stdout);
 	} else if (*js(m, "status") && !jo(m, "progressDetail.total")) {
 		if (*js(m, "id"))
@@ -170,6 +174,7 @@ static int stream_message(const json_t *m, bool quiet, struct mesh_err *err)
 int image_messages(struct cli *c, struct http_request *req, bool quiet, struct mesh_err *err)
 {
 	struct buf body = { 0 };
+	bool build = !strncmp(req->path, "/build", 6);
 	int rc = api_stream(c, req, err), more = 1;
 
 	while (!rc && more > 0) {
@@ -182,7 +187,7 @@ int image_messages(struct cli *c, struct http_request *req, bool quiet, struct m
 			                    : NULL;
 			if (!m)
 				break;
-			rc = stream_message(m, quiet, err);
+			rc = stream_message(m, quiet, build, err);
 			json_decref(m);
 			buf_consume(&body, (size_t)je.position);
 		}

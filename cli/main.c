@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/version.h"
+#include "base/terminal.h"
 #include "cli/api.h"
 #include "cli/command.h"
 #include "cli/commands.h"
@@ -66,6 +67,7 @@ int main(int argc, char **argv)
 	int rc;
 
 	signal(SIGPIPE, SIG_DFL);
+	terminal_guard();
 	if (argc == 2 && (!strcmp(argv[1], "--version") || !strcmp(argv[1], "-v"))) {
 		free(c.host);
 		return print_version();

@@ -5,8 +5,26 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/terminal.h"
 
 #define BAR_WIDTH 50
+
+/* Replaces the line that is up lines above the cursor; 0: prints a new one. */
+static void print_line(size_t up, const char *id, const char *text)
+{
+	CLEAN_FREE char *line = xasprintf("%s: %s", id, text);
+	struct buf b = { 0 };
+
+	if (up)
+		buf_printf(&b, "\033[%zuA\033[2K\r", up);
+	terminal_escape(&b, line, strlen(line), false);
+	if (up)
+		buf_printf(&b, "\r\033[%zuB", up);
+	else
+		buf_puts(&b, "\n");
+	terminal_raw(stdout, b.data, b.len);
+	buf_fini(&b);
+}
 
 void screen_line(struct screen *s, const char *id, const char *text)
 {
@@ -27,12 +45,7 @@ void screen_line(struct screen *s, const char *id, const char *text)
 	}
 	free(s->lines.data[at].text);
 	s->lines.data[at].text = xstrdup(text);
-	if (s->tty) {
-		size_t up = s->lines.len - at;
-		printf("\033[%zuA\033[2K\r%s: %s\r\033[%zuB", up, id, text, up);
-	} else {
-		printf("%s: %s\n", id, text);
-	}
+	print_line(s->tty ? s->lines.len - at : 0, id, text);
 	fflush(stdout);
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/buf.h"
+#include "base/terminal.h"
 #include "cli/api.h"
 #include "cli/commands.h"
 #include "cli/show.h"
@@ -147,7 +148,7 @@ static int config_pretty(struct cli *c, json_t *o, struct mesh_err *err)
 	printf("ID:\t\t\t%s\nName:\t\t\t%s\n", js(o, "ID"), js(o, "Spec.Name"));
 	print_labels(jo(o, "Spec.Labels"));
 	printf("Created at:            \t%s\nUpdated at:            \t%s\nData:\n", created, updated);
-	fwrite(data, 1, n, stdout);
+	terminal_data(data, n);
 	printf("\n");
 	return 0;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/buf.h"
+#include "base/terminal.h"
 #include "cli/api.h"
 #include "cli/service.h"
 #include "cli/show.h"
@@ -31,7 +32,8 @@ static const json_t *lookup(struct logs *l, json_t **list, const char *path, con
 		if (attempt || api_get(&l->side, &fresh, NULL, "%s", path) < 0)
 			break;
 		json_decref(*list);
-		*list = fresh;
+		*list = json_escaped(fresh, false);
+		json_decref(fresh);
 	}
 	return NULL;
 }
@@ -77,6 +79,14 @@ static void print_source(struct logs *l, FILE *out, const char *task_id, const c
 	fprintf(out, "@%s%*s    | ", node ? js(node, "Description.Hostname") : node_id, pad > 0 ? pad : 0, "");
 }
 
+/* The container's own output stays as it is. */
+static void print_message(FILE *out, const char *text)
+{
+	CLEAN_FREE char *line = xasprintf("%s\n", text);
+
+	terminal_raw(out, line, strlen(line));
+}
+
 /* Prints a line of the form "[time ]details message\n". */
 static void log_line_out(struct logs *l, int stream, char *line)
 {
@@ -92,7 +102,7 @@ static void log_line_out(struct logs *l, int stream, char *line)
 	if (l->raw) {
 		if (time)
 			fprintf(out, "%s ", time);
-		fprintf(out, "%s\n", at);
+		print_message(out, at);
 		return;
 	}
 	char *details = at;
@@ -107,7 +117,7 @@ static void log_line_out(struct logs *l, int stream, char *line)
 	print_source(l, out, task, node, service);
 	if (l->details)
 		fprintf(out, "%s ", details);
-	fprintf(out, "%s\n", at);
+	print_message(out, at);
 }
 
 static void on_log(void *arg, int stream, const uint8_t *p, size_t n)

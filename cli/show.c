@@ -356,7 +356,8 @@ int inspect_each(struct cli *c, const char *path, const char *query,
 			json_array_append_new(found, one);
 	}
 	if (pretty) {
-		json_array_foreach(found, k, o)
+		JSON_CLEAN shown = json_escaped(found, false);
+		json_array_foreach(shown, k, o)
 			if (!rc)
 				rc = pretty(c, o, err);
 	} else {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Reads and merges compose files; stack config prints the result. */
+#include "base/terminal.h"
 #include "cli/stack_files.h"
 
 #include <errno.h>
@@ -134,7 +135,7 @@ static int run_config(struct cli *c, struct mesh_err *err)
 	if (!rc) {
 		stack_print_warnings(&in.compose);
 		compose_emit(&in.compose, &out);
-		fwrite(out.data, 1, out.len, stdout);
+		terminal_data(out.data, out.len);
 	}
 	buf_fini(&out);
 	stack_files_fini(&in);

@@ -224,7 +224,8 @@ static int one_event(struct cli *c, const json_t *e, struct mesh_err *err)
 		JSON_CLEAN one = json_pack("[O]", e);
 		rc = inspect_print(one, format, err);
 	} else {
-		print_event(e);
+		JSON_CLEAN shown = json_escaped(e, false);
+		print_event(shown);
 	}
 	fflush(stdout);
 	return rc;

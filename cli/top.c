@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/terminal.h"
 #include "cli/api.h"
 #include "cli/format.h"
 #include "cli/units.h"
@@ -381,7 +382,7 @@ int top_traffic(struct cli *c, struct mesh_err *err)
 		if (!api_get(c, &services, NULL, "/services?status=true"))
 			top_add_scaled(rows, services, after);
 		if (!once && isatty(STDOUT_FILENO))
-			fputs("\033[H\033[2J", stdout);
+			terminal_control(stdout, "\033[H\033[2J");
 		rc = print_rows(rows, flag_str(c, "format"), err);
 		say_silent(after);
 		fflush(stdout);

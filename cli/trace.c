@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/terminal.h"
 #include "cli/api.h"
 #include "cli/commands.h"
 #include "cli/format.h"
@@ -89,21 +90,23 @@ static void put_event(struct buf *b, const json_t *line)
 static int print_line(struct cli *c, const json_t *line, struct mesh_err *err)
 {
 	const char *format = flag_str(c, "format");
+	JSON_CLEAN shown = json_escaped(line, false);
 	struct buf b = { 0 };
 	int rc = 0;
 	if (!strcmp(format, "json")) {
 		CLEAN_FREE char *text = json_line(line);
-		buf_printf(&b, "%s\n", text);
+		terminal_data(text, strlen(text));
+		buf_puts(&b, "\n");
 	} else if (*format && strcmp(format, "table") != 0) {
-		rc = template_run(format, line, false, &b, err);
+		rc = template_show(format, line, false, &b, err);
 		buf_puts(&b, "\n");
 	} else if (is_lost(line)) {
-		put_lost(&b, line);
+		put_lost(&b, shown);
 	} else {
-		put_event(&b, line);
+		put_event(&b, shown);
 	}
 	if (!rc)
-		fwrite(b.data, 1, b.len, stdout);
+		terminal_raw(stdout, b.data, b.len);
 	fflush(stdout);
 	buf_fini(&b);
 	return rc;
