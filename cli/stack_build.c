@@ -14,6 +14,7 @@
 
 #include "base/buf.h"
 #include "base/fs.h"
+#include "base/text.h"
 #include "cli/image.h"
 #include "cli/service.h"
 #include "cli/stack.h"
@@ -153,6 +154,8 @@ static int context_open(struct context *x, const json_t *build, struct mesh_err 
 	CLEAN_FREE char *list = xasprintf("%s/.dockerignore", x->dir);
 	int rc = fs_read(list, 1 << 20, &ignored, err);
 	rc = rc == -ENOENT ? 0 : rc;
+	if (!rc)
+		rc = text_plain_bytes(&ignored, list, err);
 	if (!rc)
 		rc = find_file(x, build, &ignored, err);
 	if (!rc)

@@ -288,6 +288,8 @@ static void read_secret(const char *prompt, char *out, int size)
 		(void)tcsetattr(0, TCSAFLUSH, &was);
 		printf("\n");
 	}
+	size_t lead = strspn(out, " \t\xef\xbb\xbf"); /* blanks and a byte order mark; a key is ASCII */
+	memmove(out, out + lead, strlen(out + lead) + 1);
 	out[strcspn(out, " \t\r\n")] = 0;
 }
 

@@ -12,6 +12,8 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/terminal.h"
+#include "base/text.h"
 #include "cli/api.h"
 #include "cli/show.h"
 #include "cli/units.h"
@@ -41,42 +43,69 @@ static int ask(const char *question, char out[PASSPHRASE_MAX], struct mesh_err *
 	return *out ? 0 : mesh_fail(err, MESH_E_INVALID, "the passphrase is empty");
 }
 
-static int read_file(const char *path, char out[PASSPHRASE_MAX], struct mesh_err *err)
+static void first_line(const uint8_t *p, size_t n, char out[PASSPHRASE_MAX])
+{
+	n = n < PASSPHRASE_MAX ? n : PASSPHRASE_MAX - 1;
+	memcpy(out, p ? p : (const uint8_t *)"", n);
+	out[n] = 0;
+	out[strcspn(out, "\r\n")] = 0;
+}
+
+/* out is what one would type. verbatim has the file's bytes, with a byte order mark or in UTF-16. */
+static int read_file(const char *path, char out[PASSPHRASE_MAX], char verbatim[PASSPHRASE_MAX], struct mesh_err *err)
 {
 	struct bytes b = { 0 };
+	struct buf text = { 0 };
 	int rc = read_input(path, PASSPHRASE_MAX - 1, &b, err);
 
 	if (rc)
 		return rc;
-	memcpy(out, b.p ? b.p : (uint8_t *)"", b.n);
-	out[b.n] = 0;
-	out[strcspn(out, "\r\n")] = 0;
+	first_line(b.p, b.n, verbatim);
+	buf_put(&text, b.p, b.n);
+	if (text_plain_bytes(&text, path, NULL) == 0)
+		first_line(text.data, text.len, out);
+	else
+		first_line(b.p, b.n, out); /* random bytes are no text, but a passphrase */
 	if (b.p)
 		mesh_wipe(b.p, b.n);
+	if (text.data)
+		mesh_wipe(text.data, text.cap);
 	free(b.p);
+	buf_fini(&text);
 	return *out ? 0
 	            : mesh_fail(err, MESH_E_INVALID, "%s: its first line is empty, and that is the passphrase", path);
 }
 
-/* The request's header with it; the caller wipes and frees. twice: what is typed wrong would be found too late. */
-static int passphrase(struct cli *c, bool twice, char **header, struct mesh_err *err)
+static char *header_of(const char *text)
 {
-	char text[PASSPHRASE_MAX], again[PASSPHRASE_MAX];
-	int rc = flag_given(c, "passphrase-file") ? read_file(flag_str(c, "passphrase-file"), text, err)
+	CLEAN_FREE char *coded = base64(text, strlen(text), true);
+	char *header = xasprintf("X-Mesh-Passphrase: %s\r\n", coded);
+
+	mesh_wipe(coded, strlen(coded));
+	return header;
+}
+
+/*
+ * The request's header with it; the caller wipes and frees. earlier gets the header that version 0.1.0 made of the same
+ * file, if that is another. earlier NULL: the passphrase is new, and a terminal is asked twice.
+ */
+static int passphrase(struct cli *c, char **header, char **earlier, struct mesh_err *err)
+{
+	char text[PASSPHRASE_MAX], again[PASSPHRASE_MAX], verbatim[PASSPHRASE_MAX] = "";
+	int rc = flag_given(c, "passphrase-file") ? read_file(flag_str(c, "passphrase-file"), text, verbatim, err)
 	                                          : ask("Passphrase of the backup: ", text, err);
 
-	if (!rc && twice && !flag_given(c, "passphrase-file")) {
+	if (!rc && !earlier && !flag_given(c, "passphrase-file")) {
 		rc = ask("Once more: ", again, err);
 		if (!rc && strcmp(text, again))
 			rc = mesh_fail(err, MESH_E_INVALID, "the two passphrases differ");
 		mesh_wipe(again, sizeof(again));
 	}
-	if (!rc) {
-		char *coded = base64(text, strlen(text), true);
-		*header = xasprintf("X-Mesh-Passphrase: %s\r\n", coded);
-		mesh_wipe(coded, strlen(coded));
-		free(coded);
-	}
+	if (!rc)
+		*header = header_of(text);
+	if (!rc && earlier && *verbatim && strcmp(verbatim, text))
+		*earlier = header_of(verbatim);
+	mesh_wipe(verbatim, sizeof(verbatim));
 	mesh_wipe(text, sizeof(text));
 	return rc;
 }
@@ -100,7 +129,8 @@ static void show(const char *verb, size_t bytes, bool last)
 		return;
 	shown = now;
 	format_size((double)bytes, 4, size, sizeof(size));
-	fprintf(stderr, "\r%s %s%s", verb, size, last ? "\n" : "   ");
+	terminal_control(stderr, "\r");
+	fprintf(stderr, "%s %s%s", verb, size, last ? "\n" : "   ");
 }
 
 static void on_sent(size_t bytes)
@@ -153,7 +183,7 @@ static int run_backup(struct cli *c, struct mesh_err *err)
 
 	if (out && isatty(1))
 		return mesh_fail(err, MESH_E_INVALID, "a backup is not for a terminal: redirect it, or name a file");
-	int rc = passphrase(c, true, &header, err);
+	int rc = passphrase(c, &header, NULL, err);
 	if (rc)
 		return rc;
 	/* A file of that name is always a whole backup. */
@@ -170,8 +200,8 @@ static int run_backup(struct cli *c, struct mesh_err *err)
 	if (!rc) {
 		char size[32];
 		format_size((double)total, 4, size, sizeof(size));
-		fprintf(stderr, "%sSwarm saved to %s (%s).\n", isatty(2) ? "\r" : "", out ? "standard output" : path,
-		        size);
+		terminal_control(stderr, isatty(2) ? "\r" : "");
+		fprintf(stderr, "Swarm saved to %s (%s).\n", out ? "standard output" : path, size);
 	}
 	return rc;
 }
@@ -203,11 +233,11 @@ static int run_restore(struct cli *c, struct mesh_err *err)
 	CLEAN_FREE char *url = xasprintf("/_mesh/swarm/restore?advertiseAddr=%s&listenAddr=%s&dataPathAddr=%s",
 	                                 advertise, listen, data);
 	JSON_CLEAN answer = NULL;
-	char *header = NULL;
+	char *header = NULL, *earlier = NULL;
 
 	if (in < 0)
 		return mesh_fail(err, -errno, "open %s", path);
-	int rc = passphrase(c, false, &header, err);
+	int rc = passphrase(c, &header, &earlier, err);
 	if (rc)
 		return rc;
 	struct http_request req = { .method = "POST",
@@ -216,7 +246,19 @@ static int run_restore(struct cli *c, struct mesh_err *err)
 		                    .headers = header,
 		                    .body_fd = in,
 		                    .sent = on_sent };
+	struct http_request second = req;
+	off_t start = lseek(in, 0, SEEK_CUR);
 	rc = api_call(c, &req, &answer, err);
+	if (rc && earlier && start < 0) {
+		rc = mesh_wrap(err, rc,
+		               "if version 0.1.0 made the backup with this passphrase file, give the backup as a file, "
+		               "not through a pipe");
+	} else if (rc && earlier && lseek(in, start, SEEK_SET) == start) {
+		second.headers = earlier;
+		http_free(TAKE(c->http));
+		rc = api_call(c, &second, &answer, NULL) ? rc : 0;
+	}
+	drop(earlier);
 	drop(header);
 	if (!rc)
 		print_next(c, js(answer, "NodeID"));

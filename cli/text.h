@@ -1,19 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   converts text files of any editor or shell to UTF-8 with \n line ends, and reads env files. Pure.
- * Errors: MESH_E_INVALID with the file's name and the line. A wrong encoding without a byte order mark is an error; it
- *         is not guessed.
+ * Role:   reads env files. Pure.
+ * Errors: MESH_E_INVALID with the file's name and the line.
  */
 #ifndef MESH_CLI_TEXT_H
 #define MESH_CLI_TEXT_H
 
 #include "base/buf.h"
 #include "base/schema.h"
+#include "base/text.h"
 
 #define ENV_FILE_MAX (1u << 20) /* bytes */
-
-/* Removes a byte order mark, converts UTF-16, and turns \r\n and \r into \n. name: the file's, for errors. */
-int text_plain(struct buf *text, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
 
 /*
  * Calls put for each line of an env file; value is NULL for a name alone. Lines that docker compose would read

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/meshd/options.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <getopt.h>
 #include <limits.h>
@@ -13,6 +14,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "control/meshd/config_file.h"
 #include "control/net/gate.h"
 
 #define CONFIG_MAX (1u << 20)
@@ -281,47 +283,87 @@ static int take_environment(struct options *o, struct mesh_err *err)
 	return 0;
 }
 
-static char *trim(char *s)
+struct config {
+	struct options *o;
+	char *verbatim_state; /* the value of state with its quotes and comment */
+};
+
+static int take_line(void *arg, const struct config_line *line, struct mesh_err *err)
 {
-	s += strspn(s, " \t\r");
-	size_t n = strlen(s);
-	while (n && strchr(" \t\r", s[n - 1]))
-		s[--n] = 0;
-	return s;
+	struct config *c = arg;
+	for (size_t i = 1; i < OPTION_ROWS; i++) {
+		if (!streq(option_rows[i].name, line->name))
+			continue;
+		bool counts = c->o->from[i] == NOBODY || c->o->from[i] == CONFIG;
+		if (counts && streq(line->name, "state")) {
+			if (!*line->value)
+				return mesh_fail(err, MESH_E_USAGE,
+				                 "state has no value: name a directory, or remove the line");
+			str_set(&c->verbatim_state, line->verbatim);
+		}
+		return take(c->o, i, CONFIG, line->value, err);
+	}
+	return mesh_fail(err, MESH_E_USAGE, "there is no option '%s' (see meshd --help)", line->name);
 }
 
-static int take_line(struct options *o, char *line, struct mesh_err *err)
+/* Does a state directory hold more than a start leaves in it? */
+static bool has_data(const char *dir)
 {
-	line = trim(line);
-	if (!*line || *line == '#')
+	static const char *const parts[] = { "swarm", "volumes", "tasks" };
+	bool found = false;
+	for (size_t i = 0; i < ARRAY_SIZE(parts) && !found; i++) {
+		CLEAN_FREE char *path = xasprintf("%s/%s", dir, parts[i]);
+		DIR *d = opendir(path);
+		found = !d && access(path, F_OK) == 0;
+		for (const struct dirent *e; d && !found && (e = readdir(d));)
+			found = e->d_name[0] != '.';
+		if (d)
+			closedir(d);
+	}
+	return found;
+}
+
+/*
+ * Version 0.1.0 took quotes and a comment as part of the value, so a node that has run with such a line has its data
+ * under that name: below the working directory, which is / under systemd, if it begins with a quote.
+ */
+static int keep_verbatim_state(struct options *o, const char *verbatim, const char *path, struct mesh_err *err)
+{
+	static char dir[PATH_MAX];
+	if (!verbatim || streq(verbatim, o->state))
 		return 0;
-	char *value = strchr(line, '=');
-	if (!value)
-		return mesh_fail(err, MESH_E_USAGE, "'%s': must be NAME = VALUE", line);
-	*value++ = 0;
-	line = trim(line);
-	for (size_t i = 1; i < OPTION_ROWS; i++)
-		if (streq(option_rows[i].name, line))
-			return take(o, i, CONFIG, trim(value), err);
-	return mesh_fail(err, MESH_E_USAGE, "there is no option '%s' (see meshd --help)", line);
+	snprintf(dir, sizeof(dir), "%s", verbatim);
+	if (!has_data(dir) && *verbatim != '/')
+		snprintf(dir, sizeof(dir), "/%s", verbatim);
+	if (!has_data(dir))
+		return 0;
+	if (has_data(o->state))
+		return mesh_fail(
+			err, MESH_E_USAGE,
+			"%s: state is '%s', but an earlier version read this line as '%s', and both hold a node's "
+			"data: move away the one that is not wanted",
+			path, o->state, dir);
+	log_warn("the state stays where an earlier version put it, which took quotes and comments as part of the name "
+	         "used='%s' configured='%s' mend=drain the node, stop meshd, and move the first to the second",
+	         dir, o->state);
+	o->state = dir;
+	return 0;
 }
 
 static int take_config(struct options *o, struct mesh_err *err)
 {
 	static struct buf text; /* options borrow from it */
 	const char *path = o->from[0] ? o->config : CONFIG_FILE;
+	struct config c = { .o = o };
 	buf_clear(&text);
 	int rc = *path ? fs_read(path, CONFIG_MAX, &text, err) : 0;
 	if (rc)
 		return rc == -ENOENT && !o->from[0] ? 0 : rc;
-	char *rest = (char *)(uintptr_t)buf_str(&text);
-	unsigned number = 1;
-	for (char *line; (line = strsep(&rest, "\n")); number++) {
-		rc = take_line(o, line, err);
-		if (rc)
-			return mesh_wrap(err, rc, "%s, line %u", path, number);
-	}
-	return 0;
+	rc = config_file_parse(&text, path, take_line, &c, err);
+	if (!rc)
+		rc = keep_verbatim_state(o, c.verbatim_state, path, err);
+	free(c.verbatim_state);
+	return rc;
 }
 
 int options_parse(struct options *o, int argc, char **argv, struct mesh_err *err)

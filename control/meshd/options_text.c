@@ -97,7 +97,9 @@ void options_manual(struct buf *out)
 	          "A variable of an option that may be repeated holds all its values, with commas between them. An "
 	          "empty variable counts as none; with an empty MESHD_CONFIG no file is read.");
 	roff_section(out, "FILES");
-	roff_item(out, CONFIG_FILE, "options, one a line. Lines that begin with # are comments.");
+	roff_item(out, CONFIG_FILE,
+	          "options, one a line: NAME = VALUE. A # at the start of a line or behind a space begins a comment. A "
+	          "value may stand in single or double quotes, which keep spaces and # as they are.");
 	roff_section(out, "SEE ALSO");
 	roff_text(out, "meshctl(1)");
 }

@@ -78,6 +78,99 @@ static void mistakes_say_where(void **state)
 	unsetenv("MESHD_LOG_LEVEL");
 }
 
+static void quotes_and_comments_are_no_part_of_a_value(void **state)
+{
+	static const char *const rows[][2] = {
+		{ "hostname = \"n 1\"\n", "n 1" },
+		{ "hostname='n1'", "n1" },
+		{ "hostname = n1 # mine\n", "n1" },
+		{ "hostname\t=\tn1\t#it's mine\r\n", "n1" },
+		{ "hostname = \" n # 1\"# a \"b\"\n", " n # 1" },
+		{ "hostname = 'say \"1\"'\n", "say \"1\"" },
+		{ "hostname = n#1\n", "n#1" },
+		{ "hostname = o'brien\n", "o'brien" },
+		{ "hostname = k=\"a # b\" # c\n", "k=a # b" },
+		{ "hostname = k=\"a\"b # c\n", "k=\"a\"b" },
+		{ "hostname = k=#fff\n", "k=#fff" },
+		{ "hostname = # none\n", "" },
+		{ "\xef\xbb\xbfhostname = n1\n", "n1" },
+		{ "# one file\n\xef\xbb\xbfhostname\xc2\xa0=\xc2\xa0n1\xc2\xa0\n", "n1" },
+		{ "# K\xf6ln, in Latin-1\rhostname = n1\r", "n1" },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		if (parse(rows[i][0], NULL, NULL))
+			fail_msg("%s: %s", rows[i][0], err.msg);
+		assert_string_equal(o.hostname, rows[i][1]);
+	}
+}
+
+static void utf16_is_read_and_nul_refused(void **state)
+{
+	static const char wide[] = "\xff\xfen\0a\0m\0e\0=\0\xe4\0\r\0\n", cut[] = "xdp = on\n\0\0\0";
+	char *argv[] = { (char *)(uintptr_t) "meshd", (char *)(uintptr_t) "--config", path, NULL };
+	(void)state;
+	forget();
+	assert_int_equal(fs_write(path, wide, sizeof(wide), 0600, FS_CACHED, &err), 0);
+	assert_int_equal(options_parse(&o, 3, argv, &err), 0);
+	assert_string_equal(o.name, "\xc3\xa4");
+	assert_int_equal(fs_write(path, cut, sizeof(cut) - 1, 0600, FS_CACHED, &err), 0);
+	assert_int_equal(options_parse(&o, 3, argv, &err), MESH_E_INVALID);
+	assert_non_null(strstr(err.msg, ":2: a NUL character"));
+}
+
+static void doubtful_values_are_refused(void **state)
+{
+	static const char *const rows[][2] = {
+		{ "state = \"/srv/mesh\n", "line 1: \"/srv/mesh: the quote is not closed" },
+		{ "\nstate = '/srv/mesh\" # x\n", "line 2: '/srv/mesh\" # x: the quote is not closed" },
+		{ "state = \"/srv\"/mesh\n", "only a # comment may follow" },
+		{ "state = \xe2\x80\x9c/srv/mesh\xe2\x80\x9d\n", "these quotes are typographic" },
+		{ "state = # /srv/mesh\n", "state has no value" },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		assert_int_equal(parse(rows[i][0], NULL, NULL), MESH_E_USAGE);
+		if (!strstr(err.msg, rows[i][1]))
+			fail_msg("%s", err.msg);
+	}
+}
+
+static void put_file(const char *dir, const char *name)
+{
+	CLEAN_FREE char *file = xasprintf("%s/%s", dir, name);
+	assert_int_equal(fs_make_dirs(dir, 0700, &err), 0);
+	assert_int_equal(fs_write(file, "x", 1, 0600, FS_CACHED, &err), 0);
+}
+
+/* Version 0.1.0 kept the state under the name with its quotes or its comment. */
+static void a_node_keeps_the_state_that_it_ran_with(void **state)
+{
+	static const char *const around[][2] = { { "\"", "\"" }, { "", "  # the big disk" } };
+	char top[] = "/tmp/test_options.XXXXXX";
+	CLEAN_FREE char *was = getcwd(NULL, 0);
+	(void)state;
+	assert_int_equal(chdir(mkdtemp(top)), 0);
+	for (size_t i = 0; i < ARRAY_SIZE(around); i++) {
+		CLEAN_FREE char *meant = xasprintf("%s/%zu", top, i);
+		CLEAN_FREE char *odd = xasprintf("%s%s%s", around[i][0], meant, around[i][1]);
+		CLEAN_FREE char *line = xasprintf("state = %s \r\n", odd);
+		put_file(odd, "format"); /* an empty node */
+		assert_int_equal(parse(line, NULL, NULL), 0);
+		assert_string_equal(o.state, meant);
+		put_file(odd, "swarm");
+		assert_int_equal(parse(line, NULL, NULL), 0);
+		assert_string_equal(o.state, odd);
+		assert_int_equal(parse(line, "--state", "/other"), 0);
+		assert_string_equal(o.state, "/other");
+		put_file(meant, "swarm");
+		assert_int_equal(parse(line, NULL, NULL), MESH_E_USAGE);
+		assert_non_null(strstr(err.msg, "both hold a node's data"));
+	}
+	assert_int_equal(chdir(was), 0);
+	fs_remove_tree(top);
+}
+
 static void a_named_file_must_be_there(void **state)
 {
 	char *argv[] = { (char *)(uintptr_t) "meshd", (char *)(uintptr_t) "--config=/nonexistent/x", NULL };
@@ -128,6 +221,10 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_first_source_counts),
 		cmocka_unit_test(mistakes_say_where),
+		cmocka_unit_test(quotes_and_comments_are_no_part_of_a_value),
+		cmocka_unit_test(utf16_is_read_and_nul_refused),
+		cmocka_unit_test(doubtful_values_are_refused),
+		cmocka_unit_test(a_node_keeps_the_state_that_it_ran_with),
 		cmocka_unit_test(a_named_file_must_be_there),
 		cmocka_unit_test(the_example_is_a_configuration),
 	};

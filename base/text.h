@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   converts text files of any editor or shell to UTF-8 with \n line ends. Pure.
+ * Errors: MESH_E_INVALID with the file's name and the line. A wrong encoding without a byte order mark is an error; it
+ *         is not guessed.
+ */
+#ifndef MESH_BASE_TEXT_H
+#define MESH_BASE_TEXT_H
+
+#include "base/buf.h"
+#include "base/err.h"
+
+/* Removes a byte order mark, converts UTF-16, and turns \r\n and \r into \n. name: the file's, for errors. */
+int text_plain(struct buf *text, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+/* The same for files that may hold any bytes but NUL, such as paths: what is not UTF-8 stays as it is. */
+int text_plain_bytes(struct buf *text, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+
+#endif
