@@ -31,16 +31,20 @@ static int bindings(struct cli *c, json_t **out, struct mesh_err *err)
 
 	*out = b;
 	for (i = 0; i < l->n && !rc; i++)
-		rc = spec_publish(l->v[i], ports, err);
+		rc = spec_publish(l->v[i], true, ports, err);
 	json_array_foreach(ports, i, p) {
 		const char *proto = js(p, "Protocol");
 		CLEAN_FREE char *key = xasprintf("%lld/%s", (long long)ji(p, "TargetPort"), *proto ? proto : "tcp");
-		char port[24] = "";
-		if (ji(p, "PublishedPort"))
+		char port[48] = "";
+		if (ji(p, "LastPort"))
+			snprintf(port, sizeof(port), "%lld-%lld", (long long)ji(p, "PublishedPort"),
+			         (long long)ji(p, "LastPort"));
+		else if (ji(p, "PublishedPort"))
 			snprintf(port, sizeof(port), "%lld", (long long)ji(p, "PublishedPort"));
 		if (!json_object_get(b, key))
 			json_object_set_new(b, key, json_array());
-		json_array_append_new(json_object_get(b, key), json_pack("{s:s,s:s}", "HostIp", "", "HostPort", port));
+		json_array_append_new(json_object_get(b, key),
+		                      json_pack("{s:s,s:s}", "HostIp", js(p, "HostIP"), "HostPort", port));
 	}
 	return rc;
 }

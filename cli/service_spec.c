@@ -282,9 +282,12 @@ int spec_set_credential(struct cli *c, json_t *spec, struct mesh_err *err)
 	if (!flag_given(c, "credential-spec") || !*flag_str(c, "credential-spec"))
 		return 0;
 	int rc = spec_credential(flag_str(c, "credential-spec"), &cred, err);
-	if (!rc)
-		jset(spec, CSPEC "Privileges", json_pack("{s:o,s:b}", "CredentialSpec", cred, "NoNewPrivileges", 0));
-	return rc;
+	if (rc < 0)
+		return rc;
+	if (!jo(spec, CSPEC "Privileges"))
+		jset(spec, CSPEC "Privileges.NoNewPrivileges", json_false());
+	jset(spec, CSPEC "Privileges.CredentialSpec", cred);
+	return 0;
 }
 
 static void set_log_driver(struct cli *c, json_t *spec)

@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "base/buf.h"
+#include "cli/ports.h"
 #include "cli/spec.h"
 #include "cli/units.h"
 
@@ -85,14 +86,14 @@ static int create_ports(struct cli *c, json_t *spec, struct mesh_err *err)
 	JSON_CLEAN ports = json_array();
 
 	for (size_t i = 0; i < l->n; i++) {
-		int rc = spec_publish(l->v[i], ports, err);
+		int rc = spec_publish(l->v[i], false, ports, err);
 		if (rc < 0)
 			return rc;
 	}
 	jset(spec, "EndpointSpec.Mode", json_string(flag_str(c, "endpoint-mode")));
 	if (l->n)
 		jset(spec, "EndpointSpec.Ports", json_incref(ports));
-	return 0;
+	return ports_bind(ports, jo(spec, "Labels"), err);
 }
 
 int service_spec_create(struct cli *c, json_t **out, struct mesh_err *err)

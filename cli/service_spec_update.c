@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "base/buf.h"
+#include "cli/ports.h"
 #include "cli/spec.h"
 #include "cli/units.h"
 
@@ -120,20 +121,63 @@ static int update_objects(struct cli *c, json_t *spec, const char *path, const c
 	return 0;
 }
 
-/* For --publish-rm [published:]target[/protocol], only target and protocol count, as in docker. */
-static bool port_matches(const json_t *p, const char *rm)
+/* Only target and protocol count, as in docker, and the mode if the text names one. */
+static int remove_ports(json_t *ports, const char *text, struct mesh_err *err)
 {
-	const char *colon = strrchr(rm, ':');
-	const char *target = colon ? colon + 1 : rm;
-	const char *slash = strchr(target, '/');
+	JSON_CLEAN named = json_array();
+	json_t *rm;
+	size_t k;
+	int rc = spec_publish(text, true, named, err);
 
-	return ji(p, "TargetPort") == atoi(target) && !strcmp(js(p, "Protocol"), slash ? slash + 1 : "tcp");
+	json_array_foreach(named, k, rm)
+		for (size_t i = json_array_size(ports); i-- > 0;) {
+			const json_t *p = json_array_get(ports, i);
+			bool mode = !strcasestr(text, "mode=") || !strcmp(js(p, "PublishMode"), js(rm, "PublishMode"));
+			if (mode && ji(p, "TargetPort") == ji(rm, "TargetPort") &&
+			    !strcmp(js(p, "Protocol"), js(rm, "Protocol")))
+				json_array_remove(ports, i);
+		}
+	return rc;
 }
 
-static bool same_port(const json_t *a, const json_t *b)
+static bool has_port(const json_t *ports, const json_t *port)
 {
-	return ji(a, "PublishedPort") == ji(b, "PublishedPort") && ji(a, "TargetPort") == ji(b, "TargetPort") &&
-	       !strcmp(js(a, "Protocol"), js(b, "Protocol")) && !strcmp(js(a, "PublishMode"), js(b, "PublishMode"));
+	json_t *p;
+	size_t i;
+
+	json_array_foreach((json_t *)ports, i, p)
+		if (ports_same(p, port))
+			return true;
+	return false;
+}
+
+/* The addresses of new ports become those of the service, unless that changes a port that the command does not name. */
+static int bind_new_ports(struct cli *c, json_t *spec, json_t *fresh, struct mesh_err *err)
+{
+	JSON_CLEAN asked = json_object();
+	JSON_CLEAN added = spec_labels(flag_list(c, "label-add"));
+	JSON_CLEAN trial = json_deep_copy(fresh);
+	const json_t *other = NULL;
+	json_t *p;
+	size_t i;
+	int rc = ports_bind(trial, asked, err);
+
+	if (rc < 0 || !json_object_size(asked))
+		return rc < 0 ? rc : ports_bind(fresh, asked, err);
+	json_array_foreach(jo(spec, "EndpointSpec.Ports"), i, p)
+		if (strcmp(js(p, "PublishMode"), "host") && !has_port(fresh, p))
+			other = p;
+	if (!jo(spec, "Labels"))
+		jset(spec, "Labels", json_object());
+	if (other && !json_object_get(jo(spec, "Labels"), PORTS_LABEL))
+		return mesh_fail(
+			err, MESH_E_INVALID,
+			"all ports of a service open on the same addresses, and port %lld is open on every address: "
+			"name it with the same address in another --publish-add, or remove it",
+			(long long)ji(other, "TargetPort"));
+	if (!other && !json_object_get(added, PORTS_LABEL))
+		json_object_del(jo(spec, "Labels"), PORTS_LABEL);
+	return ports_bind(fresh, jo(spec, "Labels"), err);
 }
 
 static int update_ports(struct cli *c, json_t *spec, struct mesh_err *err)
@@ -142,27 +186,22 @@ static int update_ports(struct cli *c, json_t *spec, struct mesh_err *err)
 	JSON_CLEAN fresh = json_array();
 	json_t *p;
 	size_t i;
+	int rc = 0;
 
 	if (!adds->n && !rms->n)
 		return 0;
-	for (i = 0; i < adds->n; i++) {
-		int rc = spec_publish(adds->v[i], fresh, err);
-		if (rc < 0)
-			return rc;
-	}
 	json_t *ports = array_at(spec, "EndpointSpec.Ports");
-	for (size_t k = 0; k < rms->n; k++)
-		for (i = json_array_size(ports); i-- > 0;)
-			if (port_matches(json_array_get(ports, i), rms->v[k]))
-				json_array_remove(ports, i);
-	for (size_t k = 0; k < json_array_size(fresh); k++) {
-		json_t *new = json_array_get(fresh, k);
-		bool have = false;
-		json_array_foreach(ports, i, p)
-			have |= same_port(p, new);
-		if (!have)
-			json_array_append(ports, new);
-	}
+	for (i = 0; !rc && i < adds->n; i++)
+		rc = spec_publish(adds->v[i], false, fresh, err);
+	for (i = 0; !rc && i < rms->n; i++)
+		rc = remove_ports(ports, rms->v[i], err);
+	if (!rc)
+		rc = bind_new_ports(c, spec, fresh, err);
+	if (rc < 0)
+		return rc;
+	json_array_foreach(fresh, i, p)
+		if (!has_port(ports, p))
+			json_array_append(ports, p);
 	spec_sort(ports, "PublishedPort");
 	drop_if_empty(spec, "EndpointSpec.Ports");
 	return 0;

@@ -129,7 +129,7 @@ static bool one_of(const char *v, const char *const *list)
 	return false;
 }
 
-static int bind_recursive(json_t *m, const char *v, struct mesh_err *err)
+int spec_bind_recursive(json_t *m, const char *v, struct mesh_err *err)
 {
 	if (!strcmp(v, "enabled"))
 		return 0;
@@ -157,6 +157,7 @@ static int mount_field(json_t *m, const char *key, const char *v, const char *fi
 
 	if (!strcmp(key, "readonly") || !strcmp(key, "ro")) {
 		int rc = field_bool(v, key, &b, err);
+		json_object_del(m, "ReadOnly");
 		if (!rc && b)
 			json_object_set_new(m, "ReadOnly", json_true());
 		return rc;
@@ -183,7 +184,7 @@ static int mount_field(json_t *m, const char *key, const char *v, const char *fi
 	} else if (!strcmp(key, "bind-propagation")) {
 		jset(m, "BindOptions.Propagation", json_string(v));
 	} else if (!strcmp(key, "bind-recursive")) {
-		return bind_recursive(m, v, err);
+		return spec_bind_recursive(m, v, err);
 	} else if (!strcmp(key, "volume-label")) {
 		add_pair(m, "VolumeOptions.Labels", v);
 	} else if (!strcmp(key, "volume-driver")) {
@@ -357,8 +358,10 @@ static int add_range(json_t *ports, const char *proto, const unsigned *target, c
 			                 "Invalid ranges specified for container and host Ports: %u-%u and "
 			                 "%u-%u",
 			                 target[0], target[1], published[0], published[1]);
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "a range of published ports needs a range of target ports of its size");
+		add_port(ports, proto, target[0], published[0], mode, ip);
+		json_object_set_new(json_array_get(ports, json_array_size(ports) - 1), "LastPort",
+		                    json_integer(published[1]));
+		return 0;
 	}
 	for (unsigned i = 0; i <= n; i++)
 		add_port(ports, proto, target[0] + i, published ? published[0] + i : 0, mode, ip);
@@ -424,10 +427,13 @@ static int publish_short(const char *text, json_t *ports, struct mesh_err *err)
 	return add_range(ports, proto, target, host && *host ? published : NULL, "ingress", ip, err);
 }
 
-int spec_publish(const char *text, json_t *ports, struct mesh_err *err)
+int spec_publish(const char *text, bool choice, json_t *ports, struct mesh_err *err)
 {
 	int rc = strchr(text, '=') ? publish_long(text, ports, err) : publish_short(text, ports, err);
 
+	if (!rc && !choice && jo(json_array_get(ports, json_array_size(ports) - 1), "LastPort"))
+		rc = mesh_fail(err, MESH_E_INVALID,
+		               "a range of published ports needs a range of target ports of its size");
 	return rc < 0 ? mesh_wrap(err, rc, "invalid argument \"%s\" for \"-p, --publish\" flag", text) : 0;
 }
 

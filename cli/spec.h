@@ -17,8 +17,13 @@ int csv_split(const char *text, struct str_list *out, struct mesh_err *err) MESH
 int shell_split(const char *text, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
 
 int spec_mount(const char *text, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
-/* Appends one object per port of a range. */
-int spec_publish(const char *text, json_t *ports, struct mesh_err *err) MESH_MUST_CHECK;
+/* Sets the BindOptions of a mount for "enabled", "disabled", "writable" or "readonly". */
+int spec_bind_recursive(json_t *mount, const char *v, struct mesh_err *err) MESH_MUST_CHECK;
+/*
+ * Appends one PortConfig per port of a range. An address is in its member "HostIP", which the API does not have: see
+ * ports_bind. choice: "8000-8010:80", any free port of a range, is valid; its end is in the member "LastPort".
+ */
+int spec_publish(const char *text, bool choice, json_t *ports, struct mesh_err *err) MESH_MUST_CHECK;
 /* kind: "Secret" or "Config". Returns {"File":…, "<kind>Name":…}; the caller adds the id. */
 int spec_file_ref(const char *text, const char *kind, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Returns {"Target": name, "Aliases":…, "DriverOpts":…}; the name is replaced by an id later. */

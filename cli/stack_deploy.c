@@ -74,21 +74,36 @@ static bool has_ipv4(const json_t *network)
 	return !jo(network, "EnableIPv4") || jb(network, "EnableIPv4");
 }
 
-/* A network cannot be changed, so warn when the file differs from the existing one. */
-static void compare_network(const json_t *want, const json_t *have)
+static bool is_encrypted(const json_t *network)
+{
+	return jo(network, "Options.encrypted") && strcmp(js(network, "Options.encrypted"), "false");
+}
+
+/* A network cannot be changed. A restriction that the existing one lacks is an error, another difference a warning. */
+static int compare_network(const json_t *want, const json_t *have, struct mesh_err *err)
 {
 	static const char *const flags[] = { "Internal", "Attachable", "EnableIPv6" };
 	const char *subnet = js(json_array_get(jo(want, "IPAM.Config"), 0), "Subnet");
 	bool same = !strcmp(js(want, "Driver"), js(have, "Driver")) &&
 	            (!*subnet || !strcmp(subnet, js(json_array_get(jo(have, "IPAM.Config"), 0), "Subnet"))) &&
 	            has_ipv4(want) == has_ipv4(have);
+	const char *lacks = jb(want, "Internal") && !jb(have, "Internal") ? "internal"
+	                    : is_encrypted(want) && !is_encrypted(have)   ? "encrypted"
+	                                                                  : NULL;
 
+	if (lacks)
+		return mesh_fail(
+			err, MESH_E_CONFLICT,
+			"network %s exists and is not %s, and a network cannot be changed: give it another name in "
+			"the file, or remove the stack first",
+			js(want, "Name"), lacks);
 	for (size_t i = 0; i < ARRAY_SIZE(flags); i++)
 		same = same && jb(want, flags[i]) == jb(have, flags[i]);
 	if (!same)
 		fprintf(stderr,
 		        "warning: network %s exists with other settings, which stay as they are until it is removed\n",
 		        js(want, "Name"));
+	return 0;
 }
 
 /* Adds the place in the file to an error of the daemon: "stack.yml:12: services.web: ...". */
@@ -113,7 +128,7 @@ static int deploy_networks(struct deploy *d, struct mesh_err *err)
 		if (rc < 0 || jb(n, "external"))
 			continue;
 		if (old) {
-			compare_network(body, old);
+			rc = placed(d, "networks", n, compare_network(body, old, err), err);
 			continue;
 		}
 		printf("Creating network %s\n", js(n, "name"));

@@ -11,7 +11,7 @@
 
 /* ---- env files ----------------------------------------------------------------------------------- */
 
-static const char *file_path(struct check *ck, const char *path)
+const char *file_path(struct check *ck, const char *path)
 {
 	const struct compose_opts *o = ck->c->opts;
 

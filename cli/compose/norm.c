@@ -347,7 +347,8 @@ static struct cv *member(struct check *ck, struct cv *m, const char *name)
 	return sub;
 }
 
-static void volume_option(struct check *ck, struct cv *m, const char *opt, size_t n)
+/* False: there is no such option. */
+static bool volume_option(struct check *ck, struct cv *m, const char *opt, size_t n)
 {
 	static const char *const propagations[] = { "rprivate", "private", "rshared", "shared", "rslave", "slave" };
 	static const char *const consistencies[] = { "cached", "consistent", "delegated" };
@@ -363,6 +364,9 @@ static void volume_option(struct check *ck, struct cv *m, const char *opt, size_
 	for (size_t i = 0; i < ARRAY_SIZE(consistencies); i++)
 		if (!strcmp(o, consistencies[i]))
 			cv_set(ck->a, m, "consistency", cv_str(ck->a, o, m));
+	return !n ||
+	       word_matches("ro rw nocopy z Z rprivate private rshared shared rslave slave cached consistent delegated",
+	                    o);
 }
 
 /* Relative paths start at the first stack file's directory. */
@@ -422,7 +426,10 @@ static int volume_short(struct check *ck, struct cv **v, const struct cv_path *a
 		cv_set(ck->a, m, "source", cv_str(ck->a, source, *v));
 	cv_set(ck->a, m, "target", cv_str(ck->a, target, *v));
 	for (const char *o = n > 2 ? part[2] : ""; *o; o += strcspn(o, ",") + (o[strcspn(o, ",")] == ','))
-		volume_option(ck, m, o, strcspn(o, ","));
+		if (!volume_option(ck, m, o, strcspn(o, ",")))
+			return cv_fail(*v, err,
+			               "%.200s: %.100s has an unknown option: a mount that is read-only ends with :ro",
+			               cv_path_str(ck->a, at), spec);
 	*v = m;
 	return 0;
 }

@@ -94,7 +94,7 @@ static json_t *plan_networks(struct plan *p)
 	return list;
 }
 
-static char *encoded(const struct buf *data)
+char *plan_base64(const struct buf *data)
 {
 	static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 	char *text = xcalloc(data->len / 3 + 1, 4 + 1), *out = text;
@@ -156,7 +156,7 @@ static int object_body(struct plan *p, const char *kind, const char *key, const 
 	}
 	rc = contents(p, kind, key, v, &data, err);
 	if (!rc) {
-		CLEAN_FREE char *text = encoded(&data);
+		CLEAN_FREE char *text = plan_base64(&data);
 		json_object_set_new(body, "Data", json_string(text));
 		mesh_wipe(text, strlen(text));
 	}

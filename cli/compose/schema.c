@@ -120,7 +120,7 @@ static const struct key mount_bind_keys[] = {
 	{ "propagation", SH_STR, .words = "rprivate private rshared shared rslave slave" },
 	{ "create_host_path", SH_BOOL },
 	{ "selinux", SH_STR, K_IGNORED },
-	{ "recursive", SH_STR, K_IGNORED },
+	{ "recursive", SH_STR, .words = "enabled disabled writable readonly" },
 	END,
 };
 static const struct key mount_volume_keys[] = {
@@ -165,17 +165,18 @@ static const struct key build_keys[] = {
 	{ "sbom", SH_ANY, K_IGNORED },
 	{ "secrets", SH_ANY, K_IGNORED },
 	{ "ssh", SH_ANY, K_IGNORED },
-	{ "ulimits", SH_ANY, K_IGNORED },
+	{ "ulimits", SH_ANY, K_RESTRICTS, .note = "remove it; a build has the limits of its node" },
 	END,
 };
 
+#define USE_LIMITS "use deploy.resources.limits"
 #define USE_DEPLOY "Set resource limits using deploy.resources"
 static const struct key service_keys[] = {
 	{ "build", SH_OBJ, K_NULL, build_keys, norm_build },
 	{ "cap_add", SH_STRS },
 	{ "cap_drop", SH_STRS },
 	{ "cgroupns_mode", SH_STR, K_IGNORED },
-	{ "cgroup_parent", SH_STR, K_IGNORED },
+	{ "cgroup_parent", SH_STR, K_RESTRICTS, .note = USE_LIMITS },
 	{ "command", SH_STRS, K_REPLACE, .norm = norm_command },
 	{ "configs", SH_LIST, K_BY_SOURCE, file_ref_keys, norm_refs },
 	{ "container_name", SH_STR, K_DEPRECATED, .note = "Setting the container name is not supported." },
@@ -201,13 +202,17 @@ static const struct key service_keys[] = {
 	{ "healthcheck", SH_OBJ, K_NULL, healthcheck_keys },
 	{ "image", SH_STR },
 	{ "init", SH_BOOL },
-	{ "ipc", SH_STR, K_IGNORED },
+	{ "ipc", SH_STR, K_RESTRICTS, .note = "remove it, or make /dev/shm small with shm_size",
+	  .harmless = "host private shareable service:* container:*" },
 	{ "isolation", SH_STR },
 	{ "labels", SH_DICT },
 	{ "links", SH_STRS, K_IGNORED },
 	{ "logging", SH_OBJ, K_NULL, logging_keys },
 	{ "mac_address", SH_STR, K_IGNORED },
-	{ "network_mode", SH_STR, K_IGNORED },
+	{ "network_mode", SH_STR, K_RESTRICTS,
+	  .note = "use a network with internal: true to cut it off, or a pod (the label mesh.pod) to share the network "
+	          "of another service",
+	  .harmless = "host bridge default" },
 	{ "networks", SH_MAP, K_NULL, service_network_keys, norm_networks },
 	{ "oom_score_adj", SH_INT },
 	{ "pid", SH_STR, K_IGNORED | K_NULL },
@@ -229,7 +234,8 @@ static const struct key service_keys[] = {
 	{ "tty", SH_BOOL },
 	{ "ulimits", SH_MAP, 0, ulimit_keys, norm_ulimits },
 	{ "user", SH_STR },
-	{ "userns_mode", SH_STR, K_IGNORED },
+	{ "userns_mode", SH_STR, K_RESTRICTS, .note = "remove it, and name a user other than root with the key user",
+	  .harmless = "host" },
 	{ "volumes", SH_LIST, K_BY_TARGET, mount_keys, norm_volumes },
 	{ "working_dir", SH_STR },
 	/* additions of the compose specification that are supported */
@@ -239,26 +245,31 @@ static const struct key service_keys[] = {
 	/* additions that are not supported */
 	{ "annotations", SH_ANY, K_IGNORED },
 	{ "attach", SH_ANY, K_IGNORED },
-	{ "blkio_config", SH_ANY, K_IGNORED },
+	{ "blkio_config", SH_ANY, K_RESTRICTS, .note = "remove it; the use of disks cannot be limited" },
 	{ "cgroup", SH_ANY, K_IGNORED },
-	{ "cpu_count", SH_ANY, K_IGNORED },
-	{ "cpu_percent", SH_ANY, K_IGNORED },
+	{ "cpu_count", SH_ANY, K_RESTRICTS, .note = USE_LIMITS, .harmless = "0" },
+	{ "cpu_percent", SH_ANY, K_RESTRICTS, .note = USE_LIMITS, .harmless = "0" },
 	{ "cpu_period", SH_ANY, K_IGNORED },
 	{ "cpu_rt_period", SH_ANY, K_IGNORED },
-	{ "cpu_rt_runtime", SH_ANY, K_IGNORED },
+	{ "cpu_rt_runtime", SH_ANY, K_RESTRICTS, .note = USE_LIMITS, .harmless = "0" },
 	{ "develop", SH_ANY, K_IGNORED },
 	{ "device_cgroup_rules", SH_ANY, K_IGNORED },
 	{ "gpus", SH_ANY, K_IGNORED },
 	{ "label_file", SH_ANY, K_IGNORED },
-	{ "mem_swappiness", SH_ANY, K_IGNORED },
+	{ "mem_swappiness", SH_ANY, K_RESTRICTS, .note = "remove it, and set vm.swappiness on the nodes",
+	  .harmless = "-1" },
 	{ "models", SH_ANY, K_IGNORED },
 	{ "oom_kill_disable", SH_ANY, K_IGNORED },
 	{ "post_start", SH_ANY, K_IGNORED },
 	{ "pre_stop", SH_ANY, K_IGNORED },
 	{ "provider", SH_ANY, K_IGNORED },
-	{ "pull_policy", SH_ANY, K_IGNORED, .note = "nodes pull what they do not have" },
-	{ "runtime", SH_ANY, K_IGNORED },
-	{ "storage_opt", SH_ANY, K_IGNORED },
+	{ "pull_policy", SH_ANY, K_RESTRICTS,
+	  .note = "nodes pull what they do not have; name an image by its digest to get no other",
+	  .harmless = "always missing if_not_present build refresh daily weekly every_*" },
+	{ "runtime", SH_ANY, K_RESTRICTS,
+	  .note = "remove it, and place the service on nodes whose meshd has that runtime (meshd --runtime)",
+	  .harmless = "runc crun nvidia io.containerd.runc.*" },
+	{ "storage_opt", SH_ANY, K_RESTRICTS, .note = "remove it, and use read_only with a tmpfs of limited size" },
 	{ "use_api_socket", SH_ANY, K_IGNORED },
 	{ "uts", SH_ANY, K_IGNORED },
 	/* keys that docker refuses */
@@ -343,6 +354,30 @@ const struct key *key_find(const struct key *table, const char *name)
 		if (!strcmp(table->name, name))
 			return table;
 	return NULL;
+}
+
+bool word_matches(const char *words, const char *text)
+{
+	for (const char *p = words; p && *p; p += strspn(p, " ")) {
+		size_t n = strcspn(p, " ");
+		if (p[n - 1] == '*' ? !strncmp(p, text, n - 1) : strlen(text) == n && !strncmp(p, text, n))
+			return true;
+		p += n;
+	}
+	return false;
+}
+
+/* Like privileged: false. */
+static bool asks_nothing(const struct cv *v)
+{
+	return v->kind == CV_NULL || (v->kind == CV_BOOL && !v->i) || (v->kind >= CV_LIST && !v->n);
+}
+
+bool key_restricts(const struct key *k, const struct cv *v)
+{
+	if (!(k->flags & K_RESTRICTS) || asks_nothing(v))
+		return false;
+	return v->kind >= CV_LIST || (*cv_text(v) && !word_matches(k->harmless, cv_text(v)));
 }
 
 void warn_at(struct check *ck, const struct cv *v, const char *fmt, ...)
@@ -638,11 +673,12 @@ static int check_many(struct check *ck, const struct key *k, struct cv *v, const
 
 static void say_ignored(struct check *ck, const struct key *k, const struct cv *v, const struct cv_path *at)
 {
-	/* Values like privileged: false need no warning. */
-	if (v->kind == CV_NULL || (v->kind == CV_BOOL && !v->i) || (v->kind >= CV_LIST && !v->n))
+	const char *note = k->flags & K_RESTRICTS ? NULL : k->note;
+
+	if (asks_nothing(v) || key_restricts(k, v))
 		return;
 	warn_at(ck, v, "%.250s is %s, ignored%s%s", cv_path_str(ck->a, at),
-	        k->flags & K_DEPRECATED ? "deprecated" : "not supported", k->note ? ": " : "", k->note ? k->note : "");
+	        k->flags & K_DEPRECATED ? "deprecated" : "not supported", note ? ": " : "", note ? note : "");
 }
 
 static int check_shape(struct check *ck, const struct key *k, struct cv **v, const struct cv_path *at,
@@ -701,7 +737,7 @@ static int check_key(struct check *ck, const struct key *k, struct cv **v, const
 		rc = k->norm(ck, v, at, err);
 	if (!rc)
 		rc = check_shape(ck, k, v, at, err);
-	if (!rc && (k->flags & (K_IGNORED | K_DEPRECATED)))
+	if (!rc && (k->flags & (K_IGNORED | K_DEPRECATED | K_RESTRICTS)))
 		say_ignored(ck, k, *v, at);
 	return rc;
 }

@@ -36,6 +36,7 @@ enum key_flag {
 	K_BY_SOURCE = 32, /* lists are merged by the item's source or target */
 	K_BY_TARGET = 64,
 	K_BY_PORT = 128,
+	K_RESTRICTS = 256, /* an error when the service is deployed; its harmless values are ignored with a warning */
 };
 
 struct check;
@@ -48,6 +49,7 @@ struct key {
 	int (*norm)(struct check *ck, struct cv **v, const struct cv_path *at, struct mesh_err *err);
 	const char *words; /* allowed values, separated by spaces */
 	const char *note;
+	const char *harmless; /* with K_RESTRICTS: the values that restrict nothing, as for word_matches */
 };
 
 struct check {
@@ -57,6 +59,12 @@ struct check {
 
 extern const struct key compose_root[];
 const struct key *key_find(const struct key *table, const char *name);
+/* Does the value ask for a restriction that cannot be honoured? */
+bool key_restricts(const struct key *k, const struct cv *v);
+/* Is the text one of the words, which are separated by spaces? A word that ends with * matches by its beginning. */
+bool word_matches(const char *words, const char *text);
+/* load.c: relative paths start at the first stack file's directory. */
+const char *file_path(struct check *ck, const char *path);
 /* Checks the tree of one file and brings it into the canonical form, in place. */
 int schema_check(struct check *ck, struct cv *root, struct mesh_err *err) MESH_MUST_CHECK;
 /* Returns the error "file:line: path must be a <what>". */
@@ -95,12 +103,16 @@ int service_body(struct plan *p, const char *name, const struct cv *s, json_t **
 const char *build_image(struct plan *p, const char *service, const struct cv *s);
 /* What there is to build for a service with a section build. */
 json_t *build_plan(struct plan *p, const char *service, const struct cv *s);
-/* addresses.c: adds the label with the addresses for published ports, if the file names any. */
-void service_addresses(struct plan *p, const char *name, const struct cv *s, json_t *labels);
+/* restrictions.c: fails if the service has a restriction that its spec cannot carry. */
+int service_refusals(struct plan *p, const char *name, const struct cv *s, struct mesh_err *err) MESH_MUST_CHECK;
+/* Adds security_opt to the API's Privileges. */
+int service_security(struct plan *p, const char *name, const struct cv *s, json_t *privileges,
+                     struct mesh_err *err) MESH_MUST_CHECK;
 int service_mounts(struct plan *p, const char *name, const struct cv *s, json_t **out,
                    struct mesh_err *err) MESH_MUST_CHECK;
 /* The labels of the file and {"com.docker.stack.namespace": stack}. */
 json_t *plan_labels(const struct plan *p, const struct cv *labels);
+char *plan_base64(const struct buf *data);
 json_t *json_dict(const struct cv *dict);
 json_t *json_list(const struct cv *list);
 int64_t duration_of(const struct cv *v);

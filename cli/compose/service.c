@@ -7,6 +7,7 @@
 #include "base/map.h"
 #include "cli/api.h"
 #include "cli/compose/schema.h"
+#include "cli/ports.h"
 #include "cli/spec.h"
 #include "cli/units.h"
 
@@ -300,29 +301,6 @@ static void put_ulimits(struct ctx *x)
 	json_object_set_new(x->container, "Ulimits", out);
 }
 
-/* "no-new-privileges", "seccomp:unconfined" …: sets the fields that the API has, and warns about the rest. */
-static void put_security(struct ctx *x, json_t *privileges)
-{
-	struct check ck = { x->p->c, &x->p->c->arena };
-	const struct cv *opts = cv_get(x->s, "security_opt");
-
-	CV_EACH(opts, it) {
-		char o[64];
-		snprintf(o, sizeof(o), "%s", it->v->s);
-		for (char *p = o; *p; p++)
-			*p = *p == '=' ? ':' : *p;
-		if (!strcmp(o, "no-new-privileges") || !strcmp(o, "no-new-privileges:true"))
-			json_object_set_new(privileges, "NoNewPrivileges", json_true());
-		else if (!strcmp(o, "seccomp:unconfined"))
-			jset(privileges, "Seccomp.Mode", json_string("unconfined"));
-		else if (!strcmp(o, "apparmor:unconfined"))
-			jset(privileges, "AppArmor.Mode", json_string("disabled"));
-		else if (strcmp(o, "no-new-privileges:false"))
-			warn_at(&ck, it->v, "services.%s.security_opt: \"%.60s\" is not supported, ignored", x->name,
-			        it->v->s);
-	}
-}
-
 static int put_privileges(struct ctx *x)
 {
 	const struct cv *cs = cv_get(x->s, "credential_spec");
@@ -330,9 +308,9 @@ static int put_privileges(struct ctx *x)
 	int given = 0;
 
 	json_object_set_new(x->container, "Privileges", privileges);
-	put_security(x, privileges);
-	if (!cv_is(cs, CV_MAP))
-		return 0;
+	int rc = service_security(x->p, x->name, x->s, privileges, x->err);
+	if (rc < 0 || !cv_is(cs, CV_MAP))
+		return rc;
 	const char *config = cv_at(cs, "config"), *file = cv_at(cs, "file"), *registry = cv_at(cs, "registry");
 	given = !!*config + !!*file + !!*registry;
 	if (given > 1)
@@ -651,6 +629,7 @@ static int cmp_port(const void *a, const void *b)
 static int put_endpoint(struct ctx *x)
 {
 	char mode[16];
+	struct mesh_err why = { 0 };
 	json_t *out = json_object(), *ports = json_array();
 	int rc = 0;
 
@@ -671,8 +650,11 @@ static int put_endpoint(struct ctx *x)
 		if (*cv_at(it->v, "name"))
 			json_object_set_new(one, "Name", json_string(cv_at(it->v, "name")));
 		json_object_set_new(one, "PublishMode", json_string(cv_at(it->v, "mode")));
+		json_object_set_new(one, "HostIP", json_string(cv_at(it->v, "host_ip")));
 		json_array_append_new(ports, one);
 	}
+	if (!rc && ports_bind(ports, jo(x->spec, "Labels"), &why) < 0)
+		rc = SERVICE_FAIL(x, cv_get(x->s, "ports"), "%s", why.msg);
 	sort_array(ports, cmp_port);
 	if (json_array_size(ports))
 		json_object_set(out, "Ports", ports);
@@ -740,14 +722,15 @@ int service_body(struct plan *p, const char *name, const struct cv *s, json_t **
 	*out = x.spec;
 	json_object_set_new(x.spec, "Name", json_string(scoped));
 	json_object_set_new(labels, STACK_IMAGE_LABEL, json_string(build_image(p, name, s)));
-	service_addresses(p, name, s, labels);
 	put_pod_order(p, s, labels);
 	json_object_set_new(x.spec, "Labels", labels);
 	json_object_set_new(x.spec, "TaskTemplate", task);
 	x.container = json_object();
 	json_object_set_new(task, "ContainerSpec", x.container);
 	json_object_set_new(x.container, "Image", json_string(build_image(p, name, s)));
-	rc = put_container(&x);
+	rc = service_refusals(p, name, s, err);
+	if (!rc)
+		rc = put_container(&x);
 	put_resources(&x, task);
 	put_logging(&x, task);
 	if (!rc)

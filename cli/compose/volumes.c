@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "cli/api.h"
 #include "cli/compose/schema.h"
+#include "cli/spec.h"
 #include "cli/units.h"
 
 struct mnt {
@@ -44,6 +45,8 @@ static int volume_mount(struct mnt *m, const struct cv *v, json_t *out)
 	const struct cv *options = cv_get(v, "volume"), *volumes = cv_get(m->p->c->root, "volumes"), *known = NULL;
 	bool found = false;
 
+	if (!*source && *cv_at(options, "subpath"))
+		return MOUNT_FAIL(m, v, "subpath needs a volume with a name: add source");
 	if (!*source)
 		return 0;
 	CV_EACH(volumes, it)
@@ -76,6 +79,7 @@ static int volume_mount(struct mnt *m, const struct cv *v, json_t *out)
 static int bind_mount(struct mnt *m, const struct cv *v, json_t *out)
 {
 	const struct cv *create = cv_get(cv_get(v, "bind"), "create_host_path");
+	const char *recursive = cv_at(cv_get(v, "bind"), "recursive");
 
 	if (!*cv_at(v, "source"))
 		return MOUNT_FAIL(m, v, "invalid bind source, source cannot be empty");
@@ -84,7 +88,7 @@ static int bind_mount(struct mnt *m, const struct cv *v, json_t *out)
 		jset(out, "BindOptions.Propagation", json_string(cv_at(cv_get(v, "bind"), "propagation")));
 	if (cv_true(create))
 		jset(out, "BindOptions.CreateMountpoint", json_true());
-	return 0;
+	return *recursive ? spec_bind_recursive(out, recursive, m->err) : 0;
 }
 
 static int tmpfs_mount(struct mnt *m, const struct cv *v, json_t *out)
@@ -121,7 +125,7 @@ static int one_mount(struct mnt *m, const struct cv *v, json_t *list)
 	return MOUNT_FAIL(m, v, "volume type \"%s\" is not supported: it must be volume, bind or tmpfs", type);
 }
 
-/* Parses "/run:size=64m,mode=1777". Warns about options that the API does not have. */
+/* Parses "/run:size=64m,mode=1777". Every tmpfs is noexec, nosuid and nodev. */
 static int short_tmpfs(struct mnt *m, const struct cv *v, json_t *list)
 {
 	struct check ck = { m->p->c, &m->p->c->arena };
@@ -145,7 +149,14 @@ static int short_tmpfs(struct mnt *m, const struct cv *v, json_t *list)
 			jset(out, "TmpfsOptions.Mode", json_integer(mode));
 		} else if (!strcmp(opt, "ro")) {
 			json_object_set_new(out, "ReadOnly", json_true());
-		} else if (strcmp(opt, "rw")) {
+		} else if (!word_matches("rw noexec nosuid nodev", opt)) {
+			if (!word_matches(
+				    "exec suid dev uid gid defaults atime noatime nodiratime relatime strictatime",
+				    opt))
+				return MOUNT_FAIL(m, v,
+				                  "the tmpfs option \"%.*s\" is not supported, and may restrict the "
+				                  "service: remove it, or use size=BYTES, mode or ro",
+				                  (int)strcspn(o, ","), o);
 			warn_at(&ck, v, "services.%s.tmpfs: option \"%.40s\" is not supported, ignored", m->service,
 			        opt);
 		}

@@ -6,6 +6,7 @@
 #include "cli/api.c"
 #include "cli/http.c"
 #include "tests/support/no_daemon.h"
+#include "cli/ports.c"
 #include "cli/spec.c"
 #include "cli/text.c"
 #include "cli/units.c"
@@ -40,7 +41,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		assert(out);
 	json_decref(out);
 	JSON_CLEAN ports = json_array();
-	(void)(spec_publish(in, ports, NULL) < 0);
+	JSON_CLEAN labels = json_object();
+	json_t *p;
+	size_t i;
+	/* An address ends in the label, or the port is refused. */
+	if (spec_publish(in, data[0] & 8, ports, NULL) == 0 && json_array_size(ports) < 100) {
+		const char *ip = js(json_array_get(ports, 0), "HostIP");
+		bool limited = ip[strspn(ip, "0.:[]")] != 0;
+		if (ports_bind(ports, labels, NULL) == 0) {
+			assert(limited == (json_object_get(labels, PORTS_LABEL) != NULL));
+			json_array_foreach(ports, i, p)
+				assert(!jo(p, "HostIP"));
+		}
+	}
 	if (spec_host(in, &host, NULL) == 0)
 		assert(strchr(host, ' '));
 	free(host);

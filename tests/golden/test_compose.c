@@ -294,6 +294,12 @@ static void beyond(void **state)
 	golden("beyond");
 }
 
+static void restrictions(void **state)
+{
+	(void)state;
+	golden("restrictions");
+}
+
 static void errors(void **state)
 {
 	(void)state;
@@ -436,9 +442,9 @@ static void hostile(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(keys),    cmocka_unit_test(language), cmocka_unit_test(merging),
-		cmocka_unit_test(beyond),  cmocka_unit_test(errors),   cmocka_unit_test(seeds),
-		cmocka_unit_test(hostile),
+		cmocka_unit_test(keys),    cmocka_unit_test(language),     cmocka_unit_test(merging),
+		cmocka_unit_test(beyond),  cmocka_unit_test(errors),       cmocka_unit_test(seeds),
+		cmocka_unit_test(hostile), cmocka_unit_test(restrictions),
 	};
 	int rc = cmocka_run_group_tests(tests, NULL, NULL);
 

@@ -6,6 +6,7 @@
 #include "cli/api.c"
 #include "cli/http.c"
 #include "tests/support/no_daemon.h"
+#include "cli/ports.c"
 #include "cli/spec.c"
 #include "cli/units.c"
 
@@ -20,7 +21,7 @@
 #include "cli/compose/merge.c"
 #include "cli/compose/load.c"
 #include "cli/compose/volumes.c"
-#include "cli/compose/addresses.c"
+#include "cli/compose/restrictions.c"
 #include "cli/compose/service.c"
 #include "cli/compose/build.c"
 #include "cli/compose/plan.c"
