@@ -114,7 +114,7 @@ static void on_record(void *arg, const char *node, const char *json, size_t n)
 		sch_clear(&doctor_report_schema, &r);
 		return;
 	}
-	if (!r.version) {
+	if (!r.version || !*r.version) {
 		int64_t trip = clock_mono_ns() - v->asked_mono;
 		d->offset_ns = r.time - (v->asked_wall + trip / 2);
 		d->error_ns = trip / 2;

@@ -382,8 +382,8 @@ void doctor_judge(const struct doctor_node *nodes, size_t n, uint32_t port, stru
 		size_t before = out->list.n;
 		if (nodes[i].error) {
 			add(&j, DOCTOR_ERROR, "node", &nodes[i],
-			    "see that meshd runs there and reaches a manager (its log)", "did not answer: %s",
-			    nodes[i].error);
+			    "see that meshd runs there and reaches a manager (its log), and that its clock is right",
+			    "did not answer: %s", nodes[i].error);
 			continue;
 		}
 		itself(&j, &nodes[i]);
