@@ -229,6 +229,7 @@ void agent_assign(struct agent *a, const struct md_task *task, const struct agen
 	struct atask *t = map_get(&a->tasks, task->meta.id);
 	if (!mesh_id_valid(task->meta.id) || a->closing || ties_assign(a, task))
 		return;
+	bool forgotten = !t && task->status.state >= MD_TASK_STARTING && !md_task_standalone(task);
 	if (!t)
 		t = atask_new(a, task->meta.id);
 	if (t->forget)
@@ -240,8 +241,12 @@ void agent_assign(struct agent *a, const struct md_task *task, const struct agen
 		t->rec.task.drained |= task->drained;
 	}
 	t->save_due = true;
-	atask_event(t,
-	            &(struct tk_event){ .kind = TK_ASSIGN, .desired = task->desired_state, .drained = task->drained });
+	atask_event(t, &(struct tk_event){
+			       .kind = TK_ASSIGN,
+			       .desired = task->desired_state,
+			       .drained = task->drained,
+			       .text = forgotten ? "outcome unknown: it may have run, and its node has no record of it"
+	                                         : NULL });
 }
 
 void agent_remove(struct agent *a, const char *task)

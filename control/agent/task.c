@@ -132,6 +132,9 @@ static void on_assign(struct tk *t, const struct tk_event *e, struct tk_actions 
 	t->drained |= e->drained;
 	if (t->desired > MD_TASK_RUNNING) {
 		want_end(t, out);
+	} else if (t->phase == TK_NEW && e->text) { /* why it must not be started */
+		status(t, out, MD_TASK_ORPHANED, "orphaned", "%s", e->text);
+		end(t, out);
 	} else if (t->phase == TK_NEW) {
 		t->phase = TK_IMAGE;
 		status(t, out, MD_TASK_ACCEPTED, "accepted", "%s", "");

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which slots a service has, in each of the four modes. */
+#include "control/manager/orchestrator/recovery.h"
 #include "control/manager/orchestrator/slots.h"
 #include "control/model/pod.h"
 
@@ -252,6 +253,22 @@ static bool slot_complete(const struct slot *s)
 	return s->last && s->last->t->status.state == MD_TASK_COMPLETE;
 }
 
+/* Is it unknown how the slot's task ended? Then the job does not repeat it. */
+static bool slot_unknown(struct look *l, struct slot *s)
+{
+	struct view *v = s->last;
+	if (!v)
+		return false;
+	if (md_task_wanted(v->t) && streq(v->t->status.message, ALONE_UNREPORTED) && v->node &&
+	    v->node->status.state == MD_NODE_DOWN) {
+		struct md_task *e = brain_edit_task(l->b, v->t->meta.id);
+		alone_orphan(e, l->b->now);
+		v->t = e;
+		view_set_desired(l, v, MD_TASK_SHUTDOWN);
+	}
+	return v->t->status.state == MD_TASK_ORPHANED;
+}
+
 /* These two say whether the run still goes on. */
 static bool replicated_job(struct look *l)
 {
@@ -261,11 +278,16 @@ static bool replicated_job(struct look *l)
 	                                          : 1;
 	uint64_t at_once = j->max_concurrent.set && j->max_concurrent.v ? j->max_concurrent.v : total;
 	uint64_t taken = 0, active = 0;
+	bool unknown = false; /* so are the completions that would have followed */
 	for (size_t i = 0; i < l->slots.len; i++) {
 		struct slot *s = &l->slots.data[i];
 		if (!s->live)
 			continue;
 		taken++;
+		if (slot_unknown(l, s)) {
+			unknown = true;
+			continue;
+		}
 		if (slot_complete(s)) {
 			leave_node(l, s); /* stops other tasks of the slot */
 			continue;
@@ -273,7 +295,7 @@ static bool replicated_job(struct look *l)
 		slot_decide(l, s); /* restarts it, or replaces it if its node is gone */
 		active += !s->finished;
 	}
-	uint64_t room = at_once > active ? at_once - active : 0, left = total > taken ? total - taken : 0;
+	uint64_t room = at_once > active ? at_once - active : 0, left = total > taken && !unknown ? total - taken : 0;
 	scale_up(l, (size_t)(room < left ? room : left));
 	return active || (room && left);
 }
@@ -283,7 +305,7 @@ static bool global_job(struct look *l)
 	bool active = false;
 	for (size_t i = 0; i < l->slots.len; i++) {
 		struct slot *s = &l->slots.data[i];
-		if (slot_complete(s)) {
+		if (slot_complete(s) || slot_unknown(l, s)) {
 			leave_node(l, s);
 		} else if (s->live) {
 			decide_node(l, s);

@@ -11,12 +11,50 @@ static void set_role(struct store_tx *tx, struct md_node *n, int role)
 	store_tx_touch_version(tx, n);
 }
 
+void alone_orphan(struct md_task *t, int64_t now)
+{
+	t->status.state = MD_TASK_ORPHANED;
+	t->status.timestamp = now;
+	str_set(&t->status.message, "orphaned");
+	str_set(&t->status.err,
+	        "outcome unknown: it may have run after the state was saved from which the swarm went on");
+}
+
+static void doubt_task(struct store_tx *tx, const struct md_task *t)
+{
+	if (!md_task_wanted(t) || ID_EMPTY(t->service) || (!t->job_iteration && t->status.state >= MD_TASK_STARTING))
+		return;
+	struct md_task *e = store_tx_edit(tx, STORE_TASK, t->meta.id);
+	if (!e->job_iteration) {
+		e->desired_state = MD_TASK_SHUTDOWN; /* a new task replaces it */
+	} else if (e->status.state < MD_TASK_ASSIGNED) {
+		alone_orphan(e, store_tx_now(tx));
+	} else {
+		if (e->status.state < MD_TASK_STARTING)
+			e->status.state = MD_TASK_STARTING; /* a node starts no such task that it does not have */
+		str_set(&e->status.message, ALONE_UNREPORTED);
+	}
+}
+
+static void doubt_runs(struct store_tx *tx)
+{
+	STORE_EACH(store_tx_base(tx), STORE_TASK, struct md_task, t)
+		doubt_task(tx, t);
+	/* Times that have passed may have had their runs: without its schedule, a job counts from now. */
+	STORE_EACH(store_tx_base(tx), STORE_SERVICE, struct md_service, s)
+		if (s->job_status && s->job_status->schedule) {
+			struct md_service *e = store_tx_edit(tx, STORE_SERVICE, s->meta.id);
+			str_set(&e->job_status->schedule, NULL);
+		}
+}
+
 void alone_begin(struct store_tx *tx, const struct alone *a, struct mesh_rng *rng)
 {
 	struct md_cluster *c = store_tx_edit(tx, STORE_CLUSTER, store_cluster(store_tx_base(tx))->meta.id);
 	cluster_id era;
 	mesh_id_make(rng, era.s);
 	strs_add(&c->eras, era.s);
+	doubt_runs(tx);
 	STORE_EACH(store_tx_base(tx), STORE_NODE, struct md_node, n) {
 		bool self = streq(n->meta.id, a->node);
 		if (!self && n->spec.role != MD_ROLE_MANAGER && !n->manager)

@@ -15,7 +15,14 @@ struct alone {
 	uint64_t member;  /* of Raft */
 	const char *addr; /* host:port where the others find it */
 };
-/* Makes a->node the only manager and all others workers, and begins a new era. */
+/* The message of a job's task until its node says what became of it. */
+#define ALONE_UNREPORTED "waiting for its node to say what became of it"
+/* Ends a job's task that may have run. The job does not try again. */
+void alone_orphan(struct md_task *t, int64_t now);
+/*
+ * Makes a->node the only manager and all others workers, and begins a new era. Tasks may have run since this copy was
+ * made, so none of them is started on a node that does not have it already.
+ */
 void alone_begin(struct store_tx *tx, const struct alone *a, struct mesh_rng *rng);
 /* Gives all managers but this node the role worker, and turns the replacement of managers off (mesh.managers). */
 void alone_demote(struct store_tx *tx, const char *node);
