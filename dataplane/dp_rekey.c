@@ -233,6 +233,12 @@ void dp_rekey(struct dp *d)
 	struct dp_wireguard *w = &d->wireguard;
 	struct rekey_peers peers = { 0 };
 	int64_t now = now_s();
+	/* After the clock was set back, the age of the key is not known, so it is due. */
+	if (w->rekey.made > now + AGAIN_S || w->rekey.since > now + AGAIN_S) {
+		w->rekey.made = now - 2 * w->lifetime_s;
+		w->rekey.since = now;
+		w->renewed = w->again_s = 0;
+	}
 	if (!w->link[0].ifindex || !w->heard || now < w->again_s)
 		return;
 	bool due = rekey_due(&w->rekey, w->lifetime_s, hash64(d->desired.self.s, strlen(d->desired.self.s)), now);

@@ -237,8 +237,28 @@ static uint64_t cpu_limit(const struct md_service_spec *s)
 	return r && r->limits && r->limits->nano_cpus > 0 ? (uint64_t)r->limits->nano_cpus / 1000000 : 0;
 }
 
+/*
+ * Times from a clock that was ahead would keep a service asleep, awake or at its floor until then. The last choice counts
+ * as a second old, so that a client who has just called wakes the service.
+ */
+static const struct md_service *in_time(struct brain *b, struct bservice *m, const struct md_service *svc)
+{
+	int64_t soon = b->now + NS_PER_SEC;
+	if (m->called > soon)
+		m->called = 0;
+	if (svc->scale->since <= soon && svc->scale->floor_until <= soon + SCALE_HELD)
+		return svc;
+	struct md_service *e = brain_edit_service(b, m->id);
+	if (e->scale->since > soon)
+		e->scale->since = b->now - NS_PER_SEC;
+	if (e->scale->floor_until > soon + SCALE_HELD)
+		e->scale->floor_until = b->now + SCALE_HELD;
+	return e;
+}
+
 static int64_t decide(struct brain *b, struct bservice *m, const struct md_service *svc)
 {
+	svc = in_time(b, m, svc);
 	struct autoscale_now in = { .target = svc->scale->target,
 		                    .since = svc->scale->since,
 		                    .cpu_limit = cpu_limit(&svc->spec),

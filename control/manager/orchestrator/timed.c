@@ -9,7 +9,10 @@
 
 #define NO_ZONE_RETRY (60 * NS_PER_SEC)
 /* If the clock is set back by more than this, it was wrong before, and the time counted with it is too. */
-#define CLOCK_WRONG (24 * 3600 * NS_PER_SEC)
+#define CLOCK_WRONG (3 * 3600 * NS_PER_SEC)
+/* The same for a job of every hour, which would miss its runs until the clock has caught up. */
+#define CLOCK_WRONG_HOURLY (300 * NS_PER_SEC)
+#define EVERY_HOUR 0xffffff
 
 /* NEVER: the time zone cannot be read. */
 static int64_t next_time(const struct look *l, const struct md_cron *c)
@@ -44,7 +47,8 @@ void timed_decide(struct look *l, const struct md_cron *c, bool busy)
 	const struct md_job_status *j = l->svc->job_status;
 	CLEAN_FREE char *schedule = schedule_text(l, c);
 	int64_t now = l->b->now;
-	bool fresh = !streq(j->schedule, schedule) || j->counted - CLOCK_WRONG > now;
+	int64_t wrong = c->at.hours == EVERY_HOUR ? CLOCK_WRONG_HOURLY : CLOCK_WRONG;
+	bool fresh = !streq(j->schedule, schedule) || j->counted - wrong > now;
 	bool due = !fresh && now >= j->next_execution;
 	bool ended = !busy && j->clock == MD_JOB_RUNS; /* nodes that come later wait for the next run */
 	if (due && busy && c->overlap == MD_OVERLAP_QUEUE)
