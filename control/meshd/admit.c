@@ -16,7 +16,8 @@ struct joining {
 	struct bytes csr;
 	node_id node;
 	char addr[64];
-	bool worker; /* it renews a worker's certificate */
+	struct net_peer old; /* the certificate that is renewed; zeroed for a join */
+	bool worker;         /* it renews a worker's certificate */
 };
 
 /*
@@ -51,9 +52,12 @@ static void sign(struct joining *j, int code, const struct mesh_err *why)
 	if (!code) {
 		mesh_id_set(what.cluster.s, c->meta.id);
 		what.manager = n->spec.role == MD_ROLE_MANAGER && !(j->worker && votes(j->mgr, n));
-		int64_t now = what.manager ? members_issued(n, clock_wall_ns()) : clock_wall_ns();
+		int64_t now = clock_wall_ns();
+		/* After a demotion by a clock that was far ahead, a certificate from then would not have begun. */
+		if (what.manager && members_issued(n, now) < now + CA_EARLY_NS)
+			now = members_issued(n, now);
 		what.not_before = now - CA_EARLY_NS;
-		what.not_after = now + c->spec.ca.node_cert_expiry;
+		what.not_after = ca_not_after(&j->old, now, c->spec.ca.node_cert_expiry);
 		code = ca_issue(&c->root_cert, &c->root_key, &j->csr, &what, &cert, &err);
 	}
 	ca_join_answer(j->pending, code, &what, &cert, &err);
@@ -136,6 +140,7 @@ static void ca_decide(void *arg, const struct ca_join_request *r, struct ca_join
 	if (!r->token) {
 		/* First catch up with the leader: the node may have been removed or demoted. */
 		j->node = r->peer->node;
+		j->old = *r->peer;
 		j->worker = !r->peer->manager;
 		if (!manager_sync(mgr, on_known, j))
 			sign(j, 0, NULL);

@@ -10,11 +10,12 @@
 #include "base/mem.h"
 #include "base/loop_time.h"
 #include "control/meshd/trust.h"
+#include "control/meshd/twins.h"
 
-static void session_host(const struct net_conn *c, char out[64])
+void agents_host(const struct agent_session *s, char out[64])
 {
 	uint16_t port;
-	if (net_addr_parse(net_peer_of(c)->addr, 0, out, 64, &port, NULL))
+	if (net_addr_parse(net_peer_of(s->conn)->addr, 0, out, 64, &port, NULL))
 		snprintf(out, 64, "?");
 }
 
@@ -24,6 +25,7 @@ static void fill_welcome(struct manager *mgr, struct wire_welcome *w)
 	const struct node_state *st = &mgr->m->st;
 	w->heartbeat_ns = disp_beat_ns(manager_heartbeat_ns(mgr));
 	w->data_path_port = c ? c->data_path_port : MESH_VXLAN_PORT;
+	w->cert_life_ns = c ? c->spec.ca.node_cert_expiry : 0;
 	w->finds = w->loads = true;
 	if (c)
 		bytes_set(&w->roots, c->root_cert.p, c->root_cert.n);
@@ -105,7 +107,7 @@ static void first_availability(struct agent_session *s, int availability)
 	manager_commit_only(s->mgr, tx);
 }
 
-static void on_hello(struct agent_session *s, struct wire_hello *h)
+void agents_admit(struct agent_session *s, const struct wire_hello *h)
 {
 	struct manager *mgr = s->mgr;
 	struct agent_session *old = map_put(&mgr->sessions, s->node.s, s);
@@ -119,10 +121,11 @@ static void on_hello(struct agent_session *s, struct wire_hello *h)
 	}
 	s->hello = true;
 	char host[64];
-	session_host(s->conn, host);
+	agents_host(s, host);
 	first_availability(s, h->availability);
 	send_welcome(s);
 	disp_connect(mgr->disp, s->node.s, host, &h->description, turns_now());
+	manager_kick(mgr);
 	log_info("node connected node=%s hostname=%s addr=%s version=%s", s->node.s,
 	         h->description.hostname ? h->description.hostname : "?", host,
 	         h->meshd_version ? h->meshd_version : "?");
@@ -162,11 +165,12 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 		rc = trust_status(s, &msg.status, err);
 	if (!rc) {
 		/* Before the message is handled: a beat after WIRE_LEAVE would keep the node alive. */
-		disp_beat(mgr->disp, s->node.s, now);
+		if (s->hello)
+			disp_beat(mgr->disp, s->node.s, now);
 		switch ((enum wire_kind)p[0]) {
 		case WIRE_HELLO:
 			s->echo = msg.hello.echo;
-			on_hello(s, &msg.hello);
+			twins_hello(s, &msg.hello);
 			break;
 		case WIRE_HEARTBEAT:
 			if (s->echo)
@@ -251,8 +255,10 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 		return;
 	}
 	turn_begin(&piece, "hear a node", NULL);
-	if (is_stream(type) && (relay_from_node(s->mgr->relay, s->node.s, type, stream, p, n) ||
-	                        manager_node_frame(s->mgr, s->node.s, type, stream, p, n)))
+	if (type == NET_END && twins_answered(s, stream))
+		;
+	else if (is_stream(type) && (relay_from_node(s->mgr->relay, s->node.s, type, stream, p, n) ||
+	                             manager_node_frame(s->mgr, s->node.s, type, stream, p, n)))
 		;
 	else if ((rc = trust_hear(s, type, p, n, &err)))
 		;
@@ -278,6 +284,7 @@ static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err 
 {
 	struct agent_session *s = arg;
 	struct manager *mgr = s->mgr;
+	twins_closed(s);
 	if (s->member)
 		relay_manager_gone(mgr->relay, c);
 	if (s->hello) {

@@ -8,11 +8,11 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/meshd/meshd.h"
+#include "control/meshd/manager_int.h"
 
-#define LOOK_NS (24 * 3600 * NS_PER_SEC) /* the wall clock may be set meanwhile */
-#define RETRY_NS (60 * NS_PER_SEC)
-/* Retries are faster during a rotation of the root, because it waits for this node. */
+#define LOOK_NS NS_PER_SEC /* the wall clock may be set meanwhile */
+#define RETRY_MS 60000
+/* Retries are faster during a rotation of the root, which waits for this node, and without a session. */
 #define ROOT_RETRY_NS (2 * NS_PER_SEC)
 /* Nodes renew at a random time within this, so that a manager does not get all requests at once. */
 #define ROOT_SPREAD_MS 500
@@ -22,6 +22,14 @@ static bool of_first_root(const struct meshd *m)
 {
 	struct bytes first = ca_root_at(net_identity_root(m->identity), 0), by = net_identity_issuer(m->identity);
 	return bytes_equal(&first, &by);
+}
+
+/* Is this node's certificate valid by its clock? */
+static bool in_time(const struct meshd *m)
+{
+	const struct net_peer *self = net_identity_self(m->identity);
+	int64_t now = clock_wall_ns();
+	return self->not_before <= now && now < self->not_after;
 }
 
 /* ---- renewing with a manager ---- */
@@ -34,6 +42,8 @@ static void arm_renewal(struct meshd *m, int64_t after_ns)
 	uv_timer_start(&m->renew, on_renew, ms, 0);
 }
 
+static bool is_due(const struct meshd *m, int64_t now);
+
 static void on_renewed(void *arg, int code, const struct ca_joined *j, const struct mesh_err *why)
 {
 	struct meshd *m = arg;
@@ -42,9 +52,12 @@ static void on_renewed(void *arg, int code, const struct ca_joined *j, const str
 		net_identity_free(j->identity);
 	if (!m->in_swarm || m->stopping)
 		return;
+	/* If the clocks differ, a new certificate may be as unfit as the old one. */
+	bool unfit = code || !in_time(m) || is_due(m, clock_wall_ns());
+	m->renew_after = unfit ? uv_now(m->loop) + RETRY_MS : 0;
 	if (code) {
 		log_warn("cannot renew the certificate, trying again reason=\"%s\"", mesh_err_text(why, code));
-		arm_renewal(m, of_first_root(m) ? RETRY_NS : ROOT_RETRY_NS);
+		arm_renewal(m, ROOT_RETRY_NS);
 		return;
 	}
 	int rc = lock_save_identity(m, &err);
@@ -58,17 +71,33 @@ static void on_renewed(void *arg, int code, const struct ca_joined *j, const str
 	certificate_follow(m, &m->roots); /* a manager that is behind may have answered with old roots */
 }
 
-static int64_t renew_in(const struct meshd *m)
+/* A certificate that was made to last over a wrong clock is replaced as soon as one of the usual life would be. */
+static bool is_due(const struct meshd *m, int64_t now)
 {
-	const struct net_peer *self = m->in_swarm && m->identity ? net_identity_self(m->identity) : NULL;
-	return self ? ca_renew_at(self->not_before, self->not_after) - clock_wall_ns() : LOOK_NS;
+	const struct net_peer *self = net_identity_self(m->identity);
+	int64_t usual = self->not_before + CA_EARLY_NS + m->cert_life_ns;
+	return now >=
+	       ca_renew_at(self->not_before, m->cert_life_ns > 0 && usual < self->not_after ? usual : self->not_after);
+}
+
+/* An early certificate keeps a node without a session out, so that node does not wait between attempts. */
+static bool wants_renewal(const struct meshd *m)
+{
+	int64_t now = clock_wall_ns();
+	bool early = now < net_identity_self(m->identity)->not_before;
+	if (!of_first_root(m) || (early && !(m->session && session_welcomed(m->session))))
+		return true;
+	return (early || is_due(m, now)) && uv_now(m->loop) >= m->renew_after;
 }
 
 static void on_renew(uv_timer_t *t)
 {
 	struct meshd *m = t->data;
 	const char *from = m->session ? session_addr(m->session) : NULL;
-	if (!m->in_swarm || m->locked || !m->st.managers.n || (renew_in(m) > 0 && of_first_root(m)))
+	struct manager *mgr = m->manager;
+	if (mgr && mgr->synced && !in_time(m) && certificate_follow_store(m, store_cluster(mgr->store)))
+		lock_follow(mgr, true);
+	if (!m->in_swarm || !m->identity || m->locked || m->twin || !m->st.managers.n || !wants_renewal(m))
 		certificate_watch(m);
 	else
 		ca_renew(m->loop, m->identity, from ? from : m->st.managers.v[0].addr, on_renewed, m);
@@ -76,8 +105,9 @@ static void on_renew(uv_timer_t *t)
 
 void certificate_watch(struct meshd *m)
 {
-	int64_t ns = renew_in(m);
-	arm_renewal(m, ns < LOOK_NS ? ns : LOOK_NS);
+	if (m->identity)
+		net_identity_renew_early(m->identity);
+	arm_renewal(m, LOOK_NS);
 }
 
 void certificate_unwatch(struct meshd *m)
@@ -112,12 +142,13 @@ int certificate_issue(struct meshd *m, const struct md_cluster *c, bool manager,
 {
 	struct bytes csr = { 0 };
 	int64_t now = clock_wall_ns();
+	const struct net_peer *old = m->identity ? net_identity_self(m->identity) : NULL;
 	struct ca_issue what = { .cluster = m->st.cluster,
 		                 .node = m->st.node,
 		                 .manager = manager,
 		                 .addr = m->st.advertise_addr,
 		                 .not_before = now - CA_EARLY_NS,
-		                 .not_after = now + c->spec.ca.node_cert_expiry };
+		                 .not_after = ca_not_after(old, now, c->spec.ca.node_cert_expiry) };
 	int rc = ca_csr_make(key, &csr, err);
 	if (!rc)
 		rc = ca_issue(&c->root_cert, &c->root_key, &csr, &what, cert, err);
@@ -133,7 +164,8 @@ bool certificate_follow_store(struct meshd *m, const struct md_cluster *c)
 		return false;
 	struct bytes first = ca_root_at(&c->root_cert, 0), by = net_identity_issuer(m->identity);
 	bool expired = net_identity_self(m->identity)->not_after <= clock_wall_ns();
-	bool another = expired || !bytes_equal(&first, &by) || !net_identity_self(m->identity)->manager;
+	bool early = !expired && !in_time(m);
+	bool another = expired || early || !bytes_equal(&first, &by) || !net_identity_self(m->identity)->manager;
 	if (!another && bytes_equal(&c->root_cert, net_identity_root(m->identity)))
 		return false;
 	int rc = another ? certificate_issue(m, c, true, &key, &cert, &err) : 0;
@@ -144,6 +176,8 @@ bool certificate_follow_store(struct meshd *m, const struct md_cluster *c)
 		log_error("this manager has no certificate of the swarm's root reason=\"%s\"", mesh_err_text(&err, rc));
 	else if (expired)
 		log_warn("this manager's certificate had expired; it has a new one");
+	else if (early)
+		log_warn("this manager's certificate had not begun, so a clock is or was wrong; it has a new one");
 	else if (another)
 		log_info("certificate renewed");
 	if (m->session)

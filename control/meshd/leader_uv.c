@@ -237,6 +237,7 @@ void leader_set(struct manager *mgr, bool leads)
 		manager_set_synced(mgr);
 		mgr->members_at = 0;
 		mgr->silent.len = 0;
+		mgr->m->leads_since = uv_now(mgr->m->loop);
 		log_info("this node leads the swarm");
 		manager_kick(mgr);
 		if (mgr->m->manager) /* NULL while manager_open runs; cluster_init checks afterwards */

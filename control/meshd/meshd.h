@@ -21,6 +21,14 @@ struct network;
 struct share;
 struct loads;
 struct gate;
+struct claim;
+
+/* A clone that this leader has refused (twins.h). */
+struct twin {
+	node_id node;
+	char addr[64], holder[64]; /* of the clone, and of the machine that is the node */
+	uint64_t seen;             /* uv_now */
+};
 
 struct meshd {
 	uv_loop_t *loop;
@@ -47,8 +55,14 @@ struct meshd {
 		uint64_t member;
 	} role_said; /* the leader's last word on it */
 	bool leaving;
-	bool was_manager;          /* a worker that still has a manager's certificate */
-	uv_timer_t renew;          /* of the certificate; certificate_uv.c */
+	bool was_manager;     /* a worker that still has a manager's certificate */
+	uv_timer_t renew;     /* of the certificate; certificate_uv.c */
+	uint64_t renew_after; /* no attempt before; uv_now */
+	int64_t cert_life_ns; /* from the leader's last welcome */
+	bool twin;            /* this machine was refused as a clone */
+	struct twin twins[8];
+	struct claim *claims;      /* twins_uv.c */
+	uint64_t leads_since;      /* uv_now */
 	struct bytes roots;        /* the roots in the leader's last welcome */
 	struct shutdown *shutdown; /* while tasks move away before the machine stops; else NULL */
 	struct gate **gates;       /* of the API for other machines; NULL at the end */
@@ -173,6 +187,8 @@ void session_called(struct session *s, const char *service);
 /* Sends the node's description if it changed. */
 void session_describe(struct session *s);
 bool session_welcomed(const struct session *s);
+/* Has the manager been heard within the last two heartbeats? */
+bool session_alive(const struct session *s);
 /* host:port of the manager it is connected to or tries. */
 const char *session_addr(const struct session *s);
 /* Closes the connection; the session reconnects. */

@@ -147,6 +147,9 @@ void seek_called(struct meshd *m, const struct net_peer *by, const struct str_li
 	struct mesh_err why = { 0 };
 	if (args->n != 1 || !by->manager || !m->session || !state_knows_manager(&m->st, &by->node))
 		return;
+	/* The caller is a clone if the manager still answers where it was. One that has moved calls again. */
+	if (session_alive(m->session) && streq(session_manager(m->session), by->node.s))
+		return;
 	const struct wire_manager now = { .node = by->node, .addr = args->v[0] };
 	if (!state_take_managers(&m->st, &now, 1, false))
 		return;

@@ -19,6 +19,7 @@
 #define SEEK_AFTER 6         /* attempts; then other nodes are asked who the managers are */
 #define OPEN_MS 1500         /* with several managers: time for one to answer before the next is tried */
 #define SILENT_BEATS 4
+#define RETRY_TWIN_MS 2000 /* a clone goes on calling, so that each leader can name it */
 
 struct pending_run { /* a request about a container run by hand, sent to the manager */
 	uint64_t number;
@@ -98,9 +99,31 @@ static void take_managers(struct session *s, const struct wire_welcome *w, bool 
 		log_warn("cannot save the addresses of the managers reason=\"%s\"", err.msg);
 }
 
+static void on_twin_manager_closed(void *arg)
+{
+	struct meshd *m = arg;
+	m->role_changes = false;
+}
+
+/* Another machine is this node. Raft must not have two members with one id, so a manager's role ends. */
+static void be_twin(struct meshd *m)
+{
+	m->twin = true;
+	if (!m->manager || m->role_changes || m->leaving)
+		return;
+	m->role_changes = true;
+	manager_close(TAKE(m->manager), on_twin_manager_closed, m);
+}
+
 static void on_welcome(struct session *s, const struct wire_welcome *w)
 {
 	struct meshd *m = s->m;
+	if (w->twin) {
+		be_twin(m);
+		s->welcomed = true; /* for the empty assignment */
+		return;
+	}
+	m->cert_life_ns = w->cert_life_ns;
 	take_managers(s, w, true);
 	certificate_follow(m, &w->roots);
 	s->welcomed = true;
@@ -368,7 +391,8 @@ static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 	struct wire_hello hello = { .description = *s->described,
 		                    .meshd_version = (char *)(uintptr_t)mesh_version,
 		                    .availability = s->m->st.availability,
-		                    .echo = true };
+		                    .echo = true,
+		                    .twin = s->m->twin };
 	send_message(s, WIRE_HELLO, &wire_hello_schema, &hello);
 }
 
@@ -382,7 +406,9 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 	} else if (type == NET_CALL) {
 		struct wire_call call = { 0 };
 		rc = sch_decode(&wire_call_schema, &call, p, n);
-		if (!rc && streq(call.what, "api"))
+		if (!rc && streq(call.what, WIRE_PING))
+			(void)net_send(c, NET_END, stream, NULL, 0);
+		else if (!rc && streq(call.what, "api"))
 			pipes_call(s->pipes, stream);
 		else if (!rc && !serve_call(s->serve, stream, &call))
 			logserve_call(s->logs, stream, &call);
@@ -421,12 +447,21 @@ static void schedule_retry(struct session *s)
 	uint64_t most = s->m->st.managers.n > 1 ? RETRY_SEVERAL_MS : RETRY_MAX_MS;
 	if (ms > most)
 		ms = most;
+	if (s->m->twin)
+		ms = RETRY_TWIN_MS;
 	if (!ID_EMPTY(s->leader))
 		ms = 1; /* go to the named leader at once */
 	ms += mesh_rng_below(&s->m->rng, ms / 4 + 1);
 	if (++s->attempt > SEEK_AFTER)
 		seek_ask(&s->seek, s->m);
 	uv_timer_start(&s->retry, on_timer, ms, 0);
+}
+
+/* The time in a refusal of a certificate changes with each attempt. */
+static bool same_reason(const char *a, const char *b)
+{
+	const char *time = strstr(a, "(the clock here says");
+	return time ? strncmp(a, b, (size_t)(time - a)) == 0 : streq(a, b);
 }
 
 static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err *err)
@@ -453,7 +488,16 @@ static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err 
 	/* Log the loss of a session, the first failed attempt, and later ones only when their reason changes. */
 	char why[sizeof(s->m->error)];
 	snprintf(why, sizeof(why), "%s", mesh_err_text(err, MESH_E_CLOSED));
-	if (s->welcomed || s->attempt == 0 || !streq(s->m->error, why))
+	if (s->m->twin) {
+		if (s->welcomed)
+			log_error("this machine is a clone, and has ended the node's tasks reason=\"%s\"", why);
+		if (s->welcomed || (err && err->code == MESH_E_CONFLICT))
+			snprintf(s->m->error, sizeof(s->m->error), "%s", why);
+		s->welcomed = false;
+		schedule_retry(s);
+		return;
+	}
+	if (s->welcomed || s->attempt == 0 || !same_reason(why, s->m->error))
 		log_warn("lost the manager; tasks and traffic stay as they are, trying again reason=\"%s\"", why);
 	snprintf(s->m->error, sizeof(s->m->error), "%s", s->welcomed ? "" : why);
 	s->welcomed = false;
@@ -544,6 +588,7 @@ struct session *session_open(struct meshd *m)
 	m->loads = loads_open(m);
 	uv_timer_t *const timers[] = { &s->retry, &s->beat };
 	s->m = m;
+	m->twin = false;
 	for (size_t i = 0; i < ARRAY_SIZE(timers); i++) {
 		uv_timer_init(m->loop, timers[i]);
 		timers[i]->data = s;
@@ -655,6 +700,11 @@ bool session_load(struct session *s, const struct wire_loads *l)
 bool session_welcomed(const struct session *s)
 {
 	return s->welcomed;
+}
+
+bool session_alive(const struct session *s)
+{
+	return s->welcomed && uv_now(s->m->loop) - s->heard <= 2 * s->beat_ms;
 }
 
 const char *session_manager(const struct session *s)

@@ -35,6 +35,7 @@ struct wire_hello {
 	char *meshd_version;
 	int availability; /* enum md_availability requested at join; ignored later */
 	bool echo;        /* answer each heartbeat with one */
+	bool twin;        /* this daemon was refused as a clone */
 };
 
 struct wire_task_status {
@@ -58,12 +59,14 @@ struct wire_welcome {
 	int64_t heartbeat_ns; /* send a heartbeat this often */
 	uint32_t data_path_port;
 	SCH_LIST(struct wire_manager) managers;
-	node_id leader;     /* with WIRE_ELSEWHERE; empty: unknown */
-	uint32_t role;      /* enum wire_role that this node should have */
-	uint64_t member;    /* Raft id, for a manager */
-	struct bytes roots; /* root certificates to trust, DER; the first one issues certificates */
-	bool finds;         /* this manager answers WIRE_FIND */
-	bool loads;         /* this manager wants WIRE_LOAD */
+	node_id leader;       /* with WIRE_ELSEWHERE; empty: unknown */
+	uint32_t role;        /* enum wire_role that this node should have */
+	uint64_t member;      /* Raft id, for a manager */
+	struct bytes roots;   /* root certificates to trust, DER; the first one issues certificates */
+	bool finds;           /* this manager answers WIRE_FIND */
+	bool loads;           /* this manager wants WIRE_LOAD */
+	int64_t cert_life_ns; /* of new certificates; 0: not said */
+	bool twin; /* another machine is this node: an empty assignment follows, then the end of the connection */
 };
 
 /* A task with its secrets and configs. */
@@ -80,6 +83,8 @@ struct wire_assign {
 	struct str_list removed; /* task ids */
 	struct dp_delta net;     /* its version and snapshot fields are not used */
 };
+
+#define WIRE_PING "ping" /* wire_call.what; answered by NET_END at once, also by releases that do not know it */
 
 /* Opens a stream from manager to agent. */
 struct wire_call {

@@ -51,6 +51,14 @@ static inline int64_t ca_renew_at(int64_t not_before, int64_t not_after)
 	int64_t issued = not_before + CA_EARLY_NS;
 	return issued + (not_after - issued) / 2;
 }
+/*
+ * The end of a certificate that replaces one which has not begun. The issuer's clock may be the wrong one, so the new
+ * certificate does not end before the old one.
+ */
+static inline int64_t ca_not_after(const struct net_peer *old, int64_t now, int64_t life)
+{
+	return old && now < old->not_before && old->not_after > now + life ? old->not_after : now + life;
+}
 struct ca_issue {
 	cluster_id cluster;
 	node_id node;
@@ -76,6 +84,9 @@ int net_identity_pinned(const struct bytes *root_cert, struct net_identity **out
 int net_identity_replace(struct net_identity *id, const struct bytes *root_cert, const struct bytes *cert,
                          const struct bytes *key, struct mesh_err *err) MESH_MUST_CHECK;
 const struct net_peer *net_identity_self(const struct net_identity *id);
+/* From now on listeners accept a certificate that has not begun, for its renewal only. */
+void net_identity_renew_early(struct net_identity *id);
+bool net_identity_renews_early(const struct net_identity *id);
 /* Changes the trusted roots and keeps the certificate, which must be from one of them. */
 int net_identity_trust(struct net_identity *id, const struct bytes *roots, struct mesh_err *err) MESH_MUST_CHECK;
 /* Copies certificate, key and roots of another identity into id. */

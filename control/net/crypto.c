@@ -163,6 +163,7 @@ void crypto_trim(void)
 /* ---- trust ------------------------------------------------------------------------------------- */
 
 struct x509_trust {
+	WOLFSSL_CTX *ctx; /* owns cm; only a context can load a root whatever its dates are */
 	WOLFSSL_CERT_MANAGER *cm;
 };
 
@@ -170,14 +171,15 @@ int x509_trust_new(const struct bytes *root, struct x509_trust **out, struct mes
 {
 	crypto_init();
 	struct x509_trust *t = XNEW(struct x509_trust);
-	t->cm = wolfSSL_CertManagerNew();
+	t->ctx = wolfSSL_CTX_new(wolfTLSv1_3_client_method());
+	t->cm = t->ctx ? wolfSSL_CTX_GetCertManager(t->ctx) : NULL;
 	int rc = t->cm && root->n ? 0 : mesh_fail(err, MESH_E_TLS, "no root certificate");
 	for (size_t off = 0; !rc && off < root->n;) {
 		struct x509_info info;
 		size_t n = x509_first(root->p + off, root->n - off);
 		rc = x509_parse(root->p + off, n, &info, err);
-		if (!rc && wolfSSL_CertManagerLoadCABuffer(t->cm, root->p + off, (long)n, WOLFSSL_FILETYPE_ASN1) !=
-		                   WOLFSSL_SUCCESS)
+		if (!rc && wolfSSL_CTX_load_verify_buffer_ex(t->ctx, root->p + off, (long)n, WOLFSSL_FILETYPE_ASN1, 0,
+		                                             WOLFSSL_LOAD_FLAG_DATE_ERR_OKAY) != WOLFSSL_SUCCESS)
 			rc = mesh_fail(err, MESH_E_TLS, "root certificate is not one of a certificate authority");
 		off += n;
 	}
@@ -193,8 +195,8 @@ void x509_trust_free(struct x509_trust *t)
 {
 	if (!t)
 		return;
-	if (t->cm)
-		wolfSSL_CertManagerFree(t->cm);
+	if (t->ctx)
+		wolfSSL_CTX_free(t->ctx);
 	free(t);
 }
 

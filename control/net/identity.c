@@ -8,6 +8,7 @@
 
 struct net_identity {
 	unsigned refs, generation;
+	bool renews_early;
 	struct bytes root, cert, key;
 	struct net_peer self;
 	struct x509_trust *trust; /* NULL: accepts any certificate */
@@ -122,7 +123,9 @@ void net_identity_free(struct net_identity *id)
 int net_identity_replace(struct net_identity *id, const struct bytes *root_cert, const struct bytes *cert,
                          const struct bytes *key, struct mesh_err *err)
 {
-	struct net_identity fresh = { .refs = id->refs, .generation = id->generation + 1 };
+	struct net_identity fresh = { .refs = id->refs,
+		                      .generation = id->generation + 1,
+		                      .renews_early = id->renews_early };
 	int rc = identity_fill(&fresh, root_cert, cert, key, err);
 	if (rc) {
 		identity_clear(&fresh);
@@ -164,6 +167,16 @@ struct bytes net_identity_issuer(const struct net_identity *id)
 const struct net_peer *net_identity_self(const struct net_identity *id)
 {
 	return &id->self;
+}
+
+void net_identity_renew_early(struct net_identity *id)
+{
+	id->renews_early = true;
+}
+
+bool net_identity_renews_early(const struct net_identity *id)
+{
+	return id->renews_early;
 }
 
 const struct bytes *net_identity_root(const struct net_identity *id)

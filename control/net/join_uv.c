@@ -128,6 +128,22 @@ static int take_root(struct join *j, const uint8_t *p, size_t n)
 	return 0;
 }
 
+/* A manager whose clock is far behind signs certificates that end sooner than the one that this node has. */
+static int check_dates(struct join *j, const struct bytes *cert)
+{
+	struct x509_info info;
+	char end[CLOCK_TEXT_MAX], here[CLOCK_TEXT_MAX];
+	int64_t now = clock_wall_ns();
+	int rc = x509_parse(cert->p, cert->n, &info, &j->err);
+	if (rc || now < ca_renew_at(info.not_before, info.not_after) ||
+	    info.not_after >= (j->token ? now : net_identity_self(j->id)->not_after))
+		return rc;
+	return mesh_fail(&j->err, MESH_E_TLS,
+	                 "the manager's new certificate for this node ends at %s (the clock here says %s); set the "
+	                 "clock that is wrong",
+	                 clock_format(info.not_after, end), clock_format(now / NS_PER_SEC * NS_PER_SEC, here));
+}
+
 static int take_cert(struct join *j, const uint8_t *p, size_t n)
 {
 	struct ca_cert_msg m;
@@ -135,6 +151,10 @@ static int take_cert(struct join *j, const uint8_t *p, size_t n)
 	int rc = ca_cert_msg_decode(&m, p, n, &j->err);
 	if (rc)
 		return rc;
+	if ((rc = check_dates(j, &m.cert))) {
+		sch_clear(&ca_cert_msg_schema, &m);
+		return rc;
+	}
 	if (!j->token) {
 		if (!ID_EQ(m.node, net_identity_self(j->id)->node))
 			rc = mesh_fail(&j->err, MESH_E_PROTOCOL, "the renewed certificate is for node %s", m.node.s);

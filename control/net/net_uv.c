@@ -15,6 +15,7 @@
 #include "control/net/conn_uv.h"
 #include "control/net/frame.h"
 #include "control/net/tls.h"
+#include "control/net/x509.h"
 
 #define CONNECT_MS 10000
 #define DRAIN_MS 5000
@@ -75,6 +76,7 @@ struct net_conn {
 	char target[280]; /* address as given, for messages */
 	struct net_peer peer;
 	struct mesh_err err;
+	char *early;                   /* why the peer may only renew its certificate; NULL: it is valid */
 	struct net_listener *listener; /* until accepted */
 	const struct conn_owner_ops *owner;
 	unsigned dead_ms; /* net_patience; 0: the default */
@@ -97,6 +99,7 @@ static const char *peer_name(const struct net_conn *c)
 
 static void conn_free(struct net_conn *c)
 {
+	free(TAKE(c->early));
 	tls_fini(&c->tls);
 	frame_rd_fini(&c->frames);
 	frame_wr_fini(&c->plain);
@@ -386,6 +389,20 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 	flush(c);
 }
 
+/* A certificate that has not begun comes from a manager whose clock was ahead. Its node needs another one. */
+static int check_peer(struct net_conn *c, const struct bytes *der, struct mesh_err *e)
+{
+	struct x509_info info;
+	int64_t now = clock_wall_ns();
+	int rc = net_identity_check(c->id, der->p, der->n, now, &c->peer, e);
+	if (!rc || !c->server || !net_identity_renews_early(c->id) || x509_parse(der->p, der->n, &info, NULL) ||
+	    info.not_before <= now || net_identity_check(c->id, der->p, der->n, info.not_before, &c->peer, NULL))
+		return rc;
+	c->early = xstrdup(e->msg);
+	*e = (struct mesh_err){ 0 };
+	return 0;
+}
+
 static void verify(struct net_conn *c)
 {
 	struct bytes der = { 0 };
@@ -395,7 +412,7 @@ static void verify(struct net_conn *c)
 	c->trusted_in = net_identity_generation(c->id);
 	tls_peer_cert(&c->tls, &der);
 	if (der.n)
-		rc = net_identity_check(c->id, der.p, der.n, clock_wall_ns(), &c->peer, &e);
+		rc = check_peer(c, &der, &e);
 	else if (c->server)
 		c->peer.anonymous = true;
 	else
@@ -484,6 +501,8 @@ static void got_frame(struct net_conn *c, const struct frame *f)
 		got_hello(c, f);
 	else if (c->state == CONN_HELLO || f->type == NET_HELLO)
 		(void)mesh_fail(&e, MESH_E_PROTOCOL, "frame of type %u out of place", f->type);
+	else if (c->early && f->type != NET_RENEW_CSR)
+		(void)mesh_fail(&e, MESH_E_TLS, "%s", c->early);
 	else if (c->peer.anonymous && !may_join_only(f))
 		(void)mesh_fail(&e, MESH_E_UNAUTHORIZED,
 		                "without a certificate only joining is allowed (frame type %u)", f->type);

@@ -113,6 +113,8 @@ int people_find(const struct md_cluster *c, const void *cert, size_t n, int64_t 
 		const struct md_person *p = &c->people.v[i];
 		if (p->key.n != info.spki.n || memcmp(p->key.p, info.spki.p, info.spki.n) != 0)
 			continue;
+		if (p->old_root && !c->root_rotation_in_progress && now_ns < p->expires_at)
+			break; /* the rotation ended by a clock that was ahead */
 		if (now_ns >= p->expires_at)
 			return mesh_fail(err, MESH_E_FORBIDDEN, "the certificate of user %s expired at %s", p->name,
 			                 clock_format(p->expires_at, when));

@@ -8,6 +8,7 @@
 
 #define CERT_DER_MAX 4096
 #define ROOT_YEARS 20
+#define SURELY_PAST_NS (1735689600 * NS_PER_SEC) /* 2025-01-01 */
 #define SECONDS_PER_YEAR 31557600LL
 
 static int fill_root(Cert *c, struct crypto_key *k, int64_t now_ns, struct mesh_err *err)
@@ -20,8 +21,10 @@ static int fill_root(Cert *c, struct crypto_key *k, int64_t now_ns, struct mesh_
 	c->pathLen = 0;
 	c->pathLenSet = 1;
 	snprintf(c->subject.commonName, sizeof(c->subject.commonName), "swarm-ca");
-	/* Valid since an hour ago, so that nodes whose clock is slow can join. */
-	crypto_set_dates(c, now_ns - 3600 * NS_PER_SEC, now_ns + ROOT_YEARS * SECONDS_PER_YEAR * NS_PER_SEC);
+	/* The dates include the true time also if this clock is wrong: users' clients check them. */
+	int64_t from = now_ns < SURELY_PAST_NS ? now_ns : SURELY_PAST_NS;
+	int64_t to = now_ns > SURELY_PAST_NS ? now_ns : SURELY_PAST_NS;
+	crypto_set_dates(c, from - CA_EARLY_NS, to + ROOT_YEARS * SECONDS_PER_YEAR * NS_PER_SEC);
 	rc = wc_SetSubjectKeyIdFromPublicKey_ex(c, ECC_TYPE, &k->ecc);
 	if (!rc)
 		rc = wc_SetKeyUsage(c, "keyCertSign,cRLSign");
