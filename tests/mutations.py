@@ -79,6 +79,12 @@ MUTATIONS = [
     ("manager: a forwarded read does not wait for its index",
      "if (p->read && p->index && raft_node_applied(manager_raft(f->mgr)) >= p->index)",
      "if (p->read && p->index)"),
+    ("update: the old task stops before its successor is prepared",
+     "bool prepared = t->status.state >= MD_TASK_READY ||",
+     "bool prepared = t->status.state >= MD_TASK_NEW ||"),
+    ("update: it is completed while a slot has failed",
+     "if (s->live && !s->finished && !slot_done(l, s))",
+     "if (s->live && !s->finished && !s->failed && !slot_done(l, s))"),
 ]
 
 

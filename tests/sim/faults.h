@@ -28,6 +28,12 @@ static bool is_bad(const struct md_task *t)
 	return !strncmp(t->spec.container->image, "bad", 3);
 }
 
+/* No node can get the image. */
+static bool is_missing(const struct md_task *t)
+{
+	return !strncmp(t->spec.container->image, "missing", 7);
+}
+
 static bool is_job(const struct md_task *t)
 {
 	return t->job_iteration != NULL;
@@ -49,7 +55,7 @@ static void work(struct sim *s, const char *id)
 		return;
 	}
 	if (state < MD_TASK_READY) {
-		if (unlucky(s, 3))
+		if (unlucky(s, 3) || is_missing(t))
 			report(s, id, MD_TASK_REJECTED, 0);
 		else
 			report(s, id, rnd(s, 2) ? MD_TASK_READY : state + 1, 0);
@@ -237,6 +243,8 @@ static void share(struct sim *s, struct store_tx *tx)
 		int state = t->status.state, to = state < MD_TASK_READY ? MD_TASK_READY : state;
 		if (t->desired_state > MD_TASK_RUNNING)
 			to = MD_TASK_SHUTDOWN;
+		else if (is_missing(t))
+			to = MD_TASK_REJECTED;
 		else if (s->faults && rnd(s, 10) == 0)
 			to = MD_TASK_FAILED;
 		else if (t->desired_state == MD_TASK_RUNNING && state == MD_TASK_READY)

@@ -93,6 +93,50 @@ static void check_placed(struct sim *s, const struct md_task *old, const struct 
 	      n->description.hostname);
 }
 
+static const char *wanted_image(const struct sim *s, const struct md_task *t)
+{
+	const struct md_service *v = store_get(s->w.s, STORE_SERVICE, t->service.s);
+	return v ? v->spec.task.container->image : NULL;
+}
+
+static bool rolls_back(const struct sim *s, const struct md_task *t)
+{
+	const struct md_service *v = store_get(s->w.s, STORE_SERVICE, t->service.s);
+	return v && v->update_status && v->update_status->state == MD_UPDATE_ROLLBACK_STARTED;
+}
+
+/* When an update becomes completed, every slot that the service wants runs the new spec. */
+static void check_completed(struct sim *s, const struct md_service *old, const struct md_service *v)
+{
+	if (!old || !v || !v->update_status || v->update_status->state != MD_UPDATE_COMPLETED ||
+	    (old->update_status && old->update_status->state == MD_UPDATE_COMPLETED) || s->faults)
+		return;
+	struct store_list l = store_tasks_of_service(s->w.s, v->meta.id);
+	size_t run = 0;
+	for (size_t i = 0; i < l.n; i++) {
+		const struct md_task *t = l.v[i];
+		run += t->known && streq(t->spec.container->image, v->spec.task.container->image);
+	}
+	check(s, run >= md_service_replicas(&v->spec), "%s is completed, and %zu tasks have run its spec", v->spec.name,
+	      run);
+}
+
+/* While an update is the only change, a slot's only serving task is stopped only for a prepared successor. */
+static void check_stopped(struct sim *s, const struct md_task *t)
+{
+	struct store_list l = store_tasks_of_service(s->w.s, t->service.s);
+	for (size_t i = 0; i < l.n; i++) {
+		const struct md_task *o = l.v[i];
+		bool prepared = o->status.state >= MD_TASK_READY && o->status.state != MD_TASK_REJECTED;
+		bool follows = o->meta.created_at >= t->meta.created_at && prepared;
+		if (o != t && o->slot == t->slot && (follows || (o->known && md_task_wanted(o))))
+			return;
+	}
+	for (size_t i = 0; i < s->n_promises; i++)
+		check(s, !s->promises[i].on || !streq(s->promises[i].id, t->service.s) || !t->known,
+		      "task %s is stopped before its successor is prepared", t->meta.id);
+}
+
 static int64_t delay(struct sim *s)
 {
 	return (int64_t)(1 + rnd(s, rnd(s, 10) ? 200 : 3000)) * MS;
@@ -109,8 +153,14 @@ static void on_change(void *arg, const struct store_event *ev)
 		if (t)
 			check(s, task_check(ev->old, t, &err) == 0, "%s", err.msg);
 		check_placed(s, ev->old, t);
+		const struct md_task *old = ev->old;
+		if (old && t && md_task_wanted(old) && t->desired_state > MD_TASK_RUNNING && !md_task_ended(t) &&
+		    !streq(t->spec.container->image, wanted_image(s, t)) && !rolls_back(s, t))
+			check_stopped(s, t);
 		if (t && t->status.state >= MD_TASK_ASSIGNED && !md_task_ended(t) && !is_cut(s, t->node.s))
 			at(s, s->w.now + delay(s), EV_TASK, t->meta.id);
+	} else if (ev->object == STORE_SERVICE) {
+		check_completed(s, ev->old, ev->new);
 	} else if (ev->object == STORE_NODE) {
 		map_put(&s->moved, ((const struct md_meta *)(ev->new ? ev->new : ev->old))->id,
 		        (void *)(uintptr_t)s->w.index);
@@ -118,6 +168,15 @@ static void on_change(void *arg, const struct store_event *ev)
 }
 
 /* ---- invariants for the whole state ---- */
+
+static bool has_successor(const struct store_list *tasks, size_t i)
+{
+	const struct md_task *t = tasks->v[i];
+	while (++i < tasks->n)
+		if (((const struct md_task *)tasks->v[i])->slot == t->slot && md_task_wanted(tasks->v[i]))
+			return true;
+	return false;
+}
 
 static void check_promises(struct sim *s)
 {
@@ -135,7 +194,7 @@ static void check_promises(struct sim *s)
 			bool up = t->status.state == MD_TASK_RUNNING && t->status.traffic >= MD_TRAFFIC_SERVING;
 			wanted++;
 			serving += up;
-			busy += !up;
+			busy += !up && !has_successor(&l, j);
 		}
 		/* Stop-first: a task starts only after its predecessor has ended. */
 		for (size_t j = 0; j < l.n && p->stop_first; j++)
@@ -163,7 +222,9 @@ static void check_nodes(struct sim *s)
 		size_t host_port = 0;
 		for (size_t i = 0; i < l.n; i++) {
 			const struct md_task *t = l.v[i];
-			if (md_task_ended(t) || t->status.state < MD_TASK_ASSIGNED)
+			/* A task that only waits may have the room of its predecessor. */
+			bool starts = t->desired_state == MD_TASK_RUNNING || t->status.state > MD_TASK_READY;
+			if (md_task_ended(t) || t->status.state < MD_TASK_ASSIGNED || !starts)
 				continue;
 			const struct md_resources *r = t->spec.resources ? t->spec.resources->reservations : NULL;
 			memory += r ? r->memory_bytes : 0;

@@ -220,11 +220,9 @@ static void promise(struct sim *s, const char *name)
 		p = n;
 	bool first = v->spec.update->order == MD_ORDER_START_FIRST;
 	struct promise *out = &s->promises[s->n_promises++];
-	*out = (struct promise){ .on = true,
-		                 .stop_first = !first,
-		                 .serving_min = first ? n : n - p,
-		                 .busy_max = p,
-		                 .wanted_max = first ? n + p : n };
+	*out = (struct promise){
+		.on = true, .stop_first = !first, .serving_min = first ? n : n - p, .busy_max = p, .wanted_max = n + p
+	};
 	mesh_id_set(out->id, v->meta.id);
 }
 
@@ -304,6 +302,43 @@ static void bad_update(uint64_t seed, bool trace)
 	sim_close(&s);
 }
 
+static void missing_image(struct md_service_spec *spec)
+{
+	str_set(&spec->task.container->image, "missing:1");
+}
+
+/* An update to an image that does not exist stops no task and never completes, whatever its failure action. */
+static void missing_update(uint64_t seed, bool trace)
+{
+	static const int ends[] = { [MD_FAILURE_PAUSE] = MD_UPDATE_PAUSED,
+		                    [MD_FAILURE_CONTINUE] = MD_UPDATE_UPDATING,
+		                    [MD_FAILURE_ROLLBACK] = MD_UPDATE_ROLLBACK_COMPLETED };
+	struct sim s;
+	int action = MD_FAILURE_PAUSE + (int)(seed % 3);
+	sim_open(&s, seed, 3 + seed % 7);
+	s.trace = trace;
+	one_service(&s, action);
+	world_update(&s.w, "web", missing_image);
+	promise(&s, "web");
+	size_t n = md_service_replicas(&world_service(&s.w, "web")->spec);
+	s.promises[0].serving_min = n;
+	if (action == MD_FAILURE_CONTINUE) { /* every slot tries again and again */
+		s.promises[0].busy_max = n;
+		s.promises[0].wanted_max = 2 * n;
+	}
+	for (int i = 0; i < 4; i++) {
+		run_until(&s, s.w.now + 10 * SEC);
+		if (rnd(&s, 3) == 0)
+			new_leader(&s);
+	}
+	expect_state(&s, "web", ends[action]);
+	s.promises[0].on = false;
+	world_update(&s.w, "web", new_image);
+	converge(&s);
+	expect_state(&s, "web", MD_UPDATE_COMPLETED);
+	sim_close(&s);
+}
+
 /* A second update starts during the first. */
 static void two_updates(uint64_t seed, bool trace)
 {
@@ -348,6 +383,12 @@ static void test_bad_updates(void **state)
 	over_seeds(bad_update);
 }
 
+static void test_missing_images(void **state)
+{
+	(void)state;
+	over_seeds(missing_update);
+}
+
 static void test_second_updates(void **state)
 {
 	(void)state;
@@ -363,9 +404,8 @@ static void test_updates(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_updates),
-		cmocka_unit_test(test_bad_updates),
-		cmocka_unit_test(test_second_updates),
+		cmocka_unit_test(test_updates),        cmocka_unit_test(test_bad_updates),
+		cmocka_unit_test(test_missing_images), cmocka_unit_test(test_second_updates),
 		cmocka_unit_test(test_faults),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

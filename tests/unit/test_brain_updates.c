@@ -31,9 +31,11 @@ static void rolling_update(void **state)
 	world_settle(&w);
 	assert_int_equal(update_state(&w, "web"), MD_UPDATE_UPDATING);
 	assert_string_equal(world_service(&w, "web")->update_status->message, "update in progress");
-	/* Two tasks are updated at once; the other three go on. */
-	assert_running(&w, "web", "bb:1", 3);
+	/* Two tasks get a successor at once, and run until that is prepared. */
+	assert_int_equal(store_count(w.s, STORE_TASK), 7);
+	assert_running(&w, "web", "bb:1", 5);
 	world_run(&w);
+	assert_running(&w, "web", "bb:1", 3);
 	assert_running(&w, "web", "bb:2", 2);
 	world_run_for(&w, 2 * NS_PER_SEC);
 	assert_running(&w, "web", "bb:2", 2);
@@ -229,6 +231,7 @@ static void stop_first_waits_for_the_old_one(void **state)
 	const struct md_task *t = newest(&w, "web");
 	assert_int_equal(t->desired_state, MD_TASK_READY);
 	world_status(&w, t->meta.id, MD_TASK_READY, 0);
+	world_settle(&w);
 	/* The old task drains. Its successor is ready and waits. */
 	w.now += 30 * NS_PER_SEC;
 	world_settle(&w);
@@ -241,10 +244,238 @@ static void stop_first_waits_for_the_old_one(void **state)
 	mesh_id_set(old, newest(&w, "web")->meta.id);
 	world_update(&w, "web", image3);
 	world_settle(&w);
+	/* The time for that counts from the order to stop, however long the pull took. */
+	w.now += 100 * NS_PER_SEC;
+	world_status(&w, newest(&w, "web")->meta.id, MD_TASK_READY, 0);
+	world_settle(&w);
 	assert_int_equal(newest(&w, "web")->desired_state, MD_TASK_READY);
 	w.now += 100 * NS_PER_SEC;
 	world_settle(&w);
 	assert_int_equal(newest(&w, "web")->desired_state, MD_TASK_RUNNING);
+	world_close(&w);
+}
+
+/* ---- successors that fail or find no room ---- */
+
+/* Runs for a time in which nodes reject every task with the image bb:2. */
+static void run_rejecting(struct world *w, int seconds)
+{
+	for (int64_t end = w->now + seconds * NS_PER_SEC; w->now < end; w->now += NS_PER_SEC / 10) {
+		world_settle(w);
+		for (size_t i = 0; i < store_count(w->s, STORE_TASK); i++) {
+			const struct md_task *t = store_all(w->s, STORE_TASK).v[i];
+			if (t->status.state == MD_TASK_ASSIGNED && streq(t->spec.container->image, "bb:2"))
+				world_status(w, t->meta.id, MD_TASK_REJECTED, 0);
+		}
+	}
+}
+
+static void three_run(struct world *w, void (*set)(struct md_service_spec *))
+{
+	three_nodes(w);
+	world_add_service(w, "web", 3, set);
+	world_run_for(w, NS_PER_SEC);
+}
+
+static void a_missing_image_costs_no_task(void **state)
+{
+	void (*const kinds[])(struct md_service_spec *) = { NULL, start_first, rolls_back };
+	const int ends[] = { MD_UPDATE_PAUSED, MD_UPDATE_PAUSED, MD_UPDATE_ROLLBACK_COMPLETED };
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
+		struct world w;
+		three_run(&w, kinds[i]);
+		world_update(&w, "web", image2);
+		run_rejecting(&w, 30);
+		assert_int_equal(update_state(&w, "web"), ends[i]);
+		assert_running(&w, "web", "bb:1", 3);
+		assert_int_equal(store_count(w.s, STORE_TASK), 4);
+		world_close(&w);
+	}
+}
+
+static void goes_on(struct md_service_spec *s)
+{
+	md_service_spec_defaults(s);
+	s->update->failure_action = MD_FAILURE_CONTINUE;
+}
+
+static void an_image_that_comes_late_replaces_one_task_at_a_time(void **state)
+{
+	struct world w;
+	(void)state;
+	three_run(&w, goes_on);
+	world_update(&w, "web", image2);
+	run_rejecting(&w, 30);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_UPDATING);
+	assert_running(&w, "web", "bb:1", 3);
+	for (int i = 0; i < 300; i++, w.now += NS_PER_SEC / 10) {
+		world_settle(&w);
+		assert_in_range(world_running(&w, "web", NULL), 2, 3);
+		if (i >= 100 || i % 50 == 49) /* at first the nodes report together */
+			world_obey(&w);
+	}
+	assert_running(&w, "web", "bb:2", 3);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_COMPLETED);
+	world_close(&w);
+}
+
+static void goes_on_without_restarts(struct md_service_spec *s)
+{
+	goes_on(s);
+	s->task.restart->condition = MD_RESTART_NONE;
+}
+
+static void an_update_that_cannot_complete_is_paused_and_can_be_resumed(void **state)
+{
+	struct world w;
+	(void)state;
+	three_run(&w, goes_on_without_restarts);
+	world_update(&w, "web", image2);
+	run_rejecting(&w, 30);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_PAUSED);
+	assert_running(&w, "web", "bb:1", 3);
+	assert_int_equal(store_count(w.s, STORE_TASK), 6);
+	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "web")->meta.id, struct md_service, s, {
+		free(s->update_status->message);
+		free(TAKE(s->update_status));
+	});
+	world_run_for(&w, 60 * NS_PER_SEC);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_COMPLETED);
+	assert_running(&w, "web", "bb:2", 3);
+	world_close(&w);
+}
+
+static void a_pause_withdraws_successors_that_still_pull(void **state)
+{
+	struct world w;
+	(void)state;
+	three_run(&w, by_two);
+	world_update(&w, "web", image2);
+	world_settle(&w);
+	world_status(&w, task_of(&w, "web", 3)->meta.id, MD_TASK_REJECTED, 0);
+	world_run_for(&w, 30 * NS_PER_SEC);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_PAUSED);
+	assert_running(&w, "web", "bb:1", 3);
+	assert_int_equal(task_of(&w, "web", 4)->status.state, MD_TASK_SHUTDOWN);
+	world_close(&w);
+}
+
+static void host_port(struct md_service_spec *s)
+{
+	s->endpoint = sch_new(&md_endpoint_spec_schema);
+	*LIST_ADD(&s->endpoint->ports) = (struct md_port){ .target = 80, .published = 80, .mode = MD_PUBLISH_HOST };
+}
+
+static void global_host_port(struct md_service_spec *s)
+{
+	host_port(s);
+	s->mode.global = XNEW(struct md_empty);
+}
+
+static void most_memory(struct md_service_spec *s)
+{
+	md_service_spec_defaults(s);
+	s->task.resources->reservations->memory_bytes = 6LL << 30;
+	s->update->parallelism = 0;
+}
+
+static void one_a_node(struct md_service_spec *s)
+{
+	md_service_spec_defaults(s);
+	s->task.placement->max_replicas = 1;
+	s->update->parallelism = 2;
+}
+
+static void a_successor_takes_the_room_of_its_predecessor(void **state)
+{
+	void (*const kinds[])(struct md_service_spec *) = { host_port, global_host_port, most_memory, one_a_node };
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
+		struct world w;
+		three_run(&w, kinds[i]);
+		world_update(&w, "web", image2);
+		world_settle(&w);
+		const struct md_task *t = task_of(&w, "web", 3);
+		assert_int_equal(t->status.state, MD_TASK_ASSIGNED);
+		assert_running(&w, "web", "bb:1", 3);
+		for (size_t k = 0; k < 3 && t->slot; k++)
+			assert_int_equal(ID_EQ(task_of(&w, "web", k)->node, t->node),
+			                 task_of(&w, "web", k)->slot == t->slot);
+		world_run_for(&w, 60 * NS_PER_SEC);
+		assert_running(&w, "web", "bb:2", 3);
+		assert_int_equal(update_state(&w, "web"), MD_UPDATE_COMPLETED);
+		world_close(&w);
+	}
+}
+
+static void all_at_once(struct md_service_spec *s)
+{
+	md_service_spec_defaults(s);
+	s->update->parallelism = 0;
+}
+
+static void successors_are_spread_as_if_the_old_tasks_were_gone(void **state)
+{
+	struct world w;
+	(void)state;
+	world_open(&w, 1);
+	world_add_service(&w, "web", 3, all_at_once);
+	world_run_for(&w, NS_PER_SEC);
+	world_add_node(&w, "n1");
+	world_add_node(&w, "n2");
+	world_update(&w, "web", image2);
+	world_run_for(&w, 60 * NS_PER_SEC);
+	assert_int_equal(on_node(&w, "n0"), 1);
+	assert_int_equal(on_node(&w, "n1"), 1);
+	world_close(&w);
+}
+
+static void nowhere(struct md_service_spec *s)
+{
+	strs_add(&s->task.placement->constraints, "node.hostname==n7");
+}
+
+static void a_successor_without_a_node_costs_no_task(void **state)
+{
+	struct world w;
+	(void)state;
+	three_run(&w, NULL);
+	world_update(&w, "web", nowhere);
+	world_run_for(&w, 600 * NS_PER_SEC);
+	assert_running(&w, "web", "bb:1", 3);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_UPDATING);
+	assert_non_null(strstr(newest(&w, "web")->status.err, "no suitable node"));
+	world_close(&w);
+}
+
+static void on_small(struct md_service_spec *s)
+{
+	LIST_ADD(&s->task.networks)->target = xstrdup("small");
+}
+
+static void on_a_full_network_the_old_task_gives_its_address_up(void **state)
+{
+	struct world w;
+	char id[MESH_ID_LEN + 1];
+	size_t used, total;
+	(void)state;
+	three_nodes(&w);
+	mesh_id_make(&w.rng, id);
+	struct store_tx *tx = store_tx_new(w.s, w.now);
+	struct md_network *n = store_tx_create(tx, STORE_NETWORK, id);
+	n->spec.name = xstrdup("small");
+	n->spec.ipam = sch_new(&md_ipam_options_schema);
+	LIST_ADD(&n->spec.ipam->configs)->subnet = xstrdup("10.9.0.0/29");
+	assert_int_equal(world_commit(&w, tx), 0);
+	world_add_service(&w, "web", 4, on_small);
+	world_run_for(&w, NS_PER_SEC);
+	assert_true(brain_network_usage(w.b, id, &used, &total));
+	assert_int_equal(used, total);
+	world_update(&w, "web", image2);
+	world_run_for(&w, 120 * NS_PER_SEC);
+	assert_running(&w, "web", "bb:2", 4);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_COMPLETED);
 	world_close(&w);
 }
 
@@ -259,6 +490,14 @@ int main(void)
 		cmocka_unit_test(new_leader_finishes_the_update),
 		cmocka_unit_test(another_version_of_the_same_spec_replaces_nothing),
 		cmocka_unit_test(stop_first_waits_for_the_old_one),
+		cmocka_unit_test(a_missing_image_costs_no_task),
+		cmocka_unit_test(an_image_that_comes_late_replaces_one_task_at_a_time),
+		cmocka_unit_test(an_update_that_cannot_complete_is_paused_and_can_be_resumed),
+		cmocka_unit_test(a_pause_withdraws_successors_that_still_pull),
+		cmocka_unit_test(a_successor_takes_the_room_of_its_predecessor),
+		cmocka_unit_test(successors_are_spread_as_if_the_old_tasks_were_gone),
+		cmocka_unit_test(a_successor_without_a_node_costs_no_task),
+		cmocka_unit_test(on_a_full_network_the_old_task_gives_its_address_up),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

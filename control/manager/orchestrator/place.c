@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Gives new tasks addresses, then nodes; all tasks of one spec together. */
-#include "control/manager/orchestrator/brain_impl.h"
+#include "control/manager/orchestrator/slots.h"
 #include "control/model/pod.h"
 
 #define TRIES 5000 /* tasks that one step tries to place, so that it ends soon; the rest waits for the next one */
@@ -149,6 +149,89 @@ static void place_group(struct brain *b, const struct pick *v, size_t n)
 	sched_batch_free(batch);
 }
 
+/* ---- successors of tasks that still run ---- */
+
+/* Notes the slot of a task that waits to run. */
+static void note_waiting(struct map *slots, const struct md_task *t)
+{
+	char key[SLOT_KEY_MAX];
+	if (t && t->desired_state < MD_TASK_RUNNING && !md_task_ended(t))
+		ids_add(slots, slot_key(t->slot, t->node.s, key));
+}
+
+/* The outdated tasks of v's service that stop before their successors start, by slot. The tasks are borrowed. */
+static void find_predecessors(struct brain *b, const struct pick *v, size_t n, struct map *out)
+{
+	struct map waiting = { 0 };
+	char key[SLOT_KEY_MAX];
+	const struct md_service *svc = store_tx_get(b->tx, STORE_SERVICE, v[0].t->service.s);
+	if (!svc || update_starts_first(svc))
+		return;
+	for (size_t i = 0; i < n; i++)
+		note_waiting(&waiting, v[i].t);
+	struct store_list all = waiting.count ? store_tasks_of_service(b->s, svc->meta.id) : (struct store_list){ 0 };
+	for (size_t i = 0; i < all.n; i++)
+		note_waiting(&waiting, all.v[i]);
+	for (size_t i = 0; i < all.n; i++) {
+		const struct md_task *t = store_tx_get(b->tx, STORE_TASK, ((const struct md_meta *)all.v[i])->id);
+		if (t && task_started(t) && map_has(&waiting, slot_key(t->slot, t->node.s, key)) &&
+		    !brain_task_current(b, svc, t))
+			map_put(out, key, (void *)t);
+	}
+	map_fini(&waiting);
+}
+
+static bool limited_per_node(const struct md_task *t)
+{
+	return t->spec.placement && t->spec.placement->max_replicas;
+}
+
+/* Can a node be too full for the task? */
+static bool needs_room(const struct md_task *t)
+{
+	const struct md_resources *r = t->spec.resources ? t->spec.resources->reservations : NULL;
+	bool host_port = false;
+	for (size_t i = 0; i < t->endpoint.ports.n; i++)
+		host_port |= t->endpoint.ports.v[i].mode == MD_PUBLISH_HOST;
+	return host_port || limited_per_node(t) || (r && (r->nano_cpus || r->memory_bytes || r->generic.n));
+}
+
+/* Records old as if it were stopping, so that like is spread as after the update. A limit for each node still counts it. */
+static void put_leaving(struct brain *b, const struct md_task *old, const struct md_task *like)
+{
+	struct md_task leaving = *old;
+	if (!limited_per_node(like))
+		leaving.desired_state = MD_TASK_SHUTDOWN;
+	sched_task_put(b->sched, &leaving);
+}
+
+/* Places tasks of one spec. A successor may take the room of its own predecessor, since the two never run together. */
+static void place_spec(struct brain *b, const struct pick *v, size_t n)
+{
+	struct map olds = { 0 };
+	char key[SLOT_KEY_MAX];
+	const struct md_task *like = v[0].t;
+	find_predecessors(b, v, n, &olds);
+	MAP_FOREACH(&olds, e)
+		put_leaving(b, e->value, like);
+	if (!olds.count || !needs_room(like))
+		place_group(b, v, n);
+	else
+		for (size_t i = 0; i < n; i++) {
+			const struct md_task *old = map_get(&olds, slot_key(v[i].t->slot, v[i].t->node.s, key));
+			if (old)
+				sched_task_del(b->sched, old->meta.id);
+			place_group(b, v + i, 1);
+			if (old)
+				put_leaving(b, old, like);
+		}
+	MAP_FOREACH(&olds, e)
+		sched_task_put(b->sched, e->value);
+	map_fini(&olds);
+}
+
+/* ---- a step ---- */
+
 /* Adds the first tasks of the set to v, at most max. */
 static void collect(struct brain *b, struct map *from, size_t max, struct pick *v, size_t *n)
 {
@@ -190,7 +273,7 @@ void brain_place(struct brain *b)
 	for (size_t i = 0, j; i < n && b->budget > 0; i = j) {
 		for (j = i + 1; j < n && same_group(v[i].t, v[j].t); j++)
 			;
-		place_group(b, v + i, j - i);
+		place_spec(b, v + i, j - i);
 	}
 	bool pods = b->pods.count > 0;
 	map_fini(&b->pods);

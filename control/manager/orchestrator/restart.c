@@ -1,22 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The restart policy: condition, delay, attempts within a window. */
-#include <stdio.h>
-
 #include "control/manager/orchestrator/slots.h"
 
 bool ended_by_itself(const struct md_task *t)
 {
 	int s = t->status.state;
 	return s == MD_TASK_COMPLETE || s == MD_TASK_FAILED || s == MD_TASK_REJECTED;
-}
-
-static const char *slot_key(const struct slot *s, char out[48])
-{
-	if (s->num)
-		snprintf(out, 48, "%llu", (unsigned long long)s->num);
-	else
-		snprintf(out, 48, "%s", s->node);
-	return out;
 }
 
 static uint64_t run_of(const struct md_version *iteration)
@@ -26,9 +15,9 @@ static uint64_t run_of(const struct md_version *iteration)
 
 static struct bslot *bslot_of(struct look *l, const struct slot *s)
 {
-	char key[48];
+	char key[SLOT_KEY_MAX];
 	uint64_t run = l->svc->job_status ? l->svc->job_status->iteration.index : 0;
-	struct bslot *m = map_get(&l->m->slots, slot_key(s, key));
+	struct bslot *m = map_get(&l->m->slots, slot_key(s->num, s->node, key));
 	if (!m) {
 		m = XNEW(struct bslot);
 		m->version = l->svc->spec_version.index;
@@ -100,31 +89,39 @@ static int64_t patience(const struct md_task *t)
 	return OLD_TASK_PATIENCE + 2 * grace;
 }
 
-int64_t release_time(const struct look *l, const struct slot *s, const struct view *v)
+int64_t restart_time(const struct look *l, const struct slot *s, const struct view *v)
 {
 	/* Created before the clock was set back: how long it has waited is unknown, so it waits no longer. */
-	bool ahead = v->t->meta.created_at > l->b->now;
-	int64_t at = ahead ? l->b->now : v->t->meta.created_at;
+	if (v->t->meta.created_at > l->b->now)
+		return l->b->now;
 	const struct md_task *before = NULL;
 	for (const struct view *o = s->v; o < v; o++)
 		if (!o->deleted && o->t->desired_state < MD_TASK_REMOVE)
 			before = o->t;
 	const struct md_node *n = before ? sched_node(l->b->sched, before->node.s) : NULL;
-	if (!ahead && before && ended_by_itself(before) && before->spec_version.index == v->t->spec_version.index &&
-	    !(n && md_node_available(n) == MD_AVAIL_DRAIN))
-		at += delay_of(before);
+	bool restarts = before && ended_by_itself(before) && before->spec_version.index == v->t->spec_version.index &&
+	                !(n && md_node_available(n) == MD_AVAIL_DRAIN);
+	return v->t->meta.created_at + (restarts ? delay_of(before) : 0);
+}
+
+int64_t release_time(const struct look *l, const struct slot *s, const struct view *v)
+{
+	int64_t at = restart_time(l, s, v);
 	for (const struct view *o = s->v; o < v; o++) {
 		const struct md_task *t = o->t;
 		if (o->deleted || md_task_ended(t) || t->desired_state <= MD_TASK_RUNNING ||
 		    t->desired_state >= MD_TASK_REMOVE || t->status.state < MD_TASK_ASSIGNED)
 			continue;
-		n = sched_node(l->b->sched, t->node.s);
+		const struct md_node *n = sched_node(l->b->sched, t->node.s);
 		if (!n || n->status.state == MD_NODE_DOWN)
 			continue;
-		/* A step follows when the old task ends; this limit is for one that does not. */
-		if (ahead)
+		/*
+		 * A step follows when the old task ends; this limit is for one that does not. It counts from the task's
+		 * last change, because the order to stop may come long after the successor was created.
+		 */
+		if (t->meta.updated_at > l->b->now)
 			return NEVER;
-		int64_t until = v->t->meta.created_at + patience(t);
+		int64_t until = t->meta.updated_at + patience(t);
 		at = until > at ? until : at;
 	}
 	return at;

@@ -1,6 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/slots.h"
 
+#include <stdio.h>
+
+const char *slot_key(uint64_t num, const char *node, char out[SLOT_KEY_MAX])
+{
+	if (num)
+		snprintf(out, SLOT_KEY_MAX, "%llu", (unsigned long long)num);
+	else
+		snprintf(out, SLOT_KEY_MAX, "%s", node);
+	return out;
+}
+
 void wake_at(struct look *l, int64_t when)
 {
 	if (when < l->wake)
@@ -18,6 +29,11 @@ bool task_up(const struct md_service *svc, const struct md_task *t)
 		return false;
 	(void)svc;
 	return t->status.traffic >= MD_TRAFFIC_SERVING ? t->known : !t->endpoint.ports.n;
+}
+
+bool task_started(const struct md_task *t)
+{
+	return t->desired_state == MD_TASK_RUNNING && t->status.state >= MD_TASK_STARTING && !md_task_ended(t);
 }
 
 /* ---- the tasks of a service, sorted into slots ---- */
@@ -87,6 +103,7 @@ void view_set_desired(struct look *l, struct view *v, int desired)
 	struct md_task *t = brain_edit_task(l->b, v->t->meta.id);
 	v->t = t;
 	t->desired_state = desired;
+	t->meta.updated_at = l->b->now; /* release_time reads it in this step already */
 	sched_task_put(l->b->sched, t);
 	if (desired > MD_TASK_RUNNING) {
 		map_del(&l->b->fresh, t->meta.id);
@@ -124,18 +141,18 @@ static bool over(const struct view *v)
 static void retire_dead(struct look *l, struct slot *s, struct view *v)
 {
 	const struct md_task *t = v->t;
+	update_saw_end(l, t);
 	/*
 	 * A task that waits for its restart delay may end before it should run, for example without its image. It is
-	 * replaced only when the delay is over.
+	 * replaced only when the delay is over, or the spec has changed.
 	 */
-	if (t->desired_state < MD_TASK_RUNNING) {
-		int64_t at = release_time(l, s, v);
-		if (at > l->b->now && at != NEVER) {
+	if (t->desired_state < MD_TASK_RUNNING && brain_task_current(l->b, l->svc, t)) {
+		int64_t at = restart_time(l, s, v);
+		if (at > l->b->now) {
 			wake_at(l, at);
 			return;
 		}
 	}
-	update_saw_end(l, t);
 	view_set_desired(l, v,
 	                 t->status.state == MD_TASK_COMPLETE && l->mode >= MD_MODE_REPLICATED_JOB ? MD_TASK_COMPLETE
 	                                                                                          : MD_TASK_SHUTDOWN);
@@ -229,14 +246,15 @@ static struct view *elder(const struct look *l, const struct slot *s)
 	return s->outdated ? s->outdated : stays;
 }
 
+/* With stop-first: the old task that keeps running until its successor is prepared, or NULL. */
+static struct view *predecessor(const struct slot *s)
+{
+	return s->outdated && task_started(s->outdated->t) ? s->outdated : NULL;
+}
+
 static bool start_first(const struct look *l, const struct slot *s)
 {
-	if (s->moving)
-		return true;
-
-	const struct md_update_config *c = l->config ? l->config : l->svc->spec.update;
-	bool job = l->mode == MD_MODE_REPLICATED_JOB || l->mode == MD_MODE_GLOBAL_JOB;
-	return !job && c && c->order == MD_ORDER_START_FIRST;
+	return s->moving || update_starts_first(l->svc);
 }
 
 /* The slot has no wanted task. */
@@ -247,7 +265,7 @@ static void decide_empty(struct look *l, struct slot *s)
 		return; /* ended before it should run; see retire_dead */
 	if (last && ended_by_itself(last) && brain_task_current(l->b, l->svc, last)) {
 		if (!restart_allowed(l, s)) {
-			s->finished = true;
+			s->finished = s->given_up = true;
 			return;
 		}
 		slot_create(l, s, MD_TASK_READY, last);
@@ -257,39 +275,95 @@ static void decide_empty(struct look *l, struct slot *s)
 }
 
 /*
- * Replaces the slot's task. first: the old one stays until the new one is up. If an earlier successor has failed, the
- * restart policy decides about the next.
+ * Gives the slot's task a successor. first: the old one stays until the new one is up; otherwise an outdated one stays
+ * until the new one is prepared. If an earlier successor has failed, the restart policy decides about the next.
  */
 static void replace(struct look *l, struct slot *s, bool first)
 {
-	const struct md_task *last = s->last ? s->last->t : NULL;
-	bool again = last && last->desired_state > MD_TASK_RUNNING && ended_by_itself(last) &&
-	             brain_task_current(l->b, l->svc, last);
-	if (first) {
-		retire_others(l, s, elder(l, s), NULL);
-		if (last && md_task_ended(last) && last->desired_state <= MD_TASK_RUNNING)
-			return;
-		if (again && !restart_allowed(l, s))
-			return;
-		slot_create(l, s, again ? MD_TASK_READY : MD_TASK_RUNNING, again ? last : NULL);
+	struct view *stays = first ? elder(l, s) : predecessor(s);
+	retire_others(l, s, stays, NULL);
+	if (!first && !stays) {
+		slot_create(l, s, still_stopping(l, s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
 		return;
 	}
-	retire_others(l, s, NULL, NULL);
-	slot_create(l, s, still_stopping(l, s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
+	const struct md_task *last = s->last ? s->last->t : NULL;
+	if (last && md_task_ended(last) && last->desired_state <= MD_TASK_RUNNING)
+		return; /* ended before it should run; see retire_dead */
+	/* An update that is resumed gets a new attempt, whatever the restart policy says. */
+	bool again =
+		last && ended_by_itself(last) && brain_task_current(l->b, l->svc, last) && (s->failed || !l->updating);
+	if (again && !restart_allowed(l, s)) {
+		s->finished = s->given_up = true;
+		return;
+	}
+	slot_create(l, s, again || !first ? MD_TASK_READY : MD_TASK_RUNNING, again ? last : NULL);
+}
+
+/* Does the successor wait for an address that only the end of the old task can free? */
+static bool needs_its_address(const struct look *l, const struct md_task *successor, const struct md_task *old)
+{
+	if (successor->status.state >= MD_TASK_PENDING || l->m->alloc_error || alloc_task_room(l->b->alloc, successor))
+		return false;
+	for (size_t i = 0; i < old->attachments.n; i++) {
+		size_t used, total;
+		if (brain_network_usage(l->b, old->attachments.v[i].network.s, &used, &total) && used >= total)
+			return true;
+	}
+	return false;
+}
+
+/* With stop-first the old task stops when the successor's node has the image and has checked the mounts. */
+static void hand_over(struct look *l, struct slot *s, struct view *old)
+{
+	const struct md_task *t = s->good->t;
+	if (l->paused) {
+		retire_others(l, s, old, NULL);
+		return;
+	}
+	int64_t at = restart_time(l, s, s->good);
+	if (at > l->b->now)
+		wake_at(l, at);
+	bool prepared = t->status.state >= MD_TASK_READY || needs_its_address(l, t, old->t);
+	bool serves = task_up(l->svc, old->t);
+	bool stops = prepared && at <= l->b->now && (!serves || l->allowed_stops > 0);
+	l->allowed_stops -= stops && serves;
+	retire_others(l, s, s->good, stops ? NULL : old);
 }
 
 static void decide_good(struct look *l, struct slot *s)
 {
 	const struct md_task *t = s->good->t;
-	if (t->desired_state < MD_TASK_RUNNING) {
-		int64_t at = release_time(l, s, s->good);
-		if (at > l->b->now)
-			wake_at(l, at);
-		else if (pod_may_start(l->b, l->svc, s)) /* if not, a step follows when the others run */
-			view_set_desired(l, s->good, MD_TASK_RUNNING);
+	bool first = start_first(l, s), waits = t->desired_state < MD_TASK_RUNNING;
+	if (waits && !first && predecessor(s)) {
+		hand_over(l, s, predecessor(s));
+		return;
 	}
-	bool alone = task_up(l->svc, t) || !start_first(l, s);
-	retire_others(l, s, s->good, alone ? NULL : elder(l, s));
+	retire_others(l, s, s->good, task_up(l->svc, t) || !first ? NULL : elder(l, s));
+	if (!waits)
+		return;
+	int64_t at = release_time(l, s, s->good);
+	if (at > l->b->now)
+		wake_at(l, at);
+	else if (pod_may_start(l->b, l->svc, s)) /* if not, a step follows when the others run */
+		view_set_desired(l, s->good, MD_TASK_RUNNING);
+}
+
+static void decide_outdated(struct look *l, struct slot *s)
+{
+	/* A task that should not run yet serves nobody, so the update's limit does not apply. */
+	bool idle = s->outdated->t->desired_state < MD_TASK_RUNNING;
+	/* The update has tolerated a failure here and gone on, so further attempts do not count for its limit. */
+	bool again = l->updating && s->failed;
+	long *allowed = task_up(l->svc, s->outdated->t) ? &l->allowed : &l->allowed_vacant;
+	if (!idle && !again && *allowed <= 0) {
+		/* If an earlier update left several tasks, one is enough. */
+		retire_others(l, s, elder(l, s), NULL);
+		return;
+	}
+	*allowed -= !again;
+	if (s->stranded && s->down)
+		view_set_desired(l, s->stranded, MD_TASK_SHUTDOWN);
+	replace(l, s, start_first(l, s));
 }
 
 void slot_decide(struct look *l, struct slot *s)
@@ -298,26 +372,14 @@ void slot_decide(struct look *l, struct slot *s)
 		brain_dirty(l->b, l->m->id);
 		return;
 	}
-	if (s->good) {
+	if (s->good)
 		decide_good(l, s);
-	} else if (s->outdated) {
-		/* A task that should not run yet serves nobody, so the update's limit does not apply. */
-		bool idle = s->outdated->t->desired_state < MD_TASK_RUNNING;
-		long *allowed = task_up(l->svc, s->outdated->t) ? &l->allowed : &l->allowed_vacant;
-		if (!idle && *allowed <= 0) {
-			/* If an earlier update left several tasks, one is enough. */
-			retire_others(l, s, elder(l, s), NULL);
-			return;
-		}
-		--*allowed;
-		if (s->stranded && s->down)
-			view_set_desired(l, s->stranded, MD_TASK_SHUTDOWN);
-		replace(l, s, start_first(l, s));
-	} else if (s->stranded) {
+	else if (s->outdated)
+		decide_outdated(l, s);
+	else if (s->stranded)
 		replace(l, s, start_first(l, s) && !s->down);
-	} else {
+	else
 		decide_empty(l, s);
-	}
 }
 
 /* ---- history ---- */

@@ -4,12 +4,12 @@
  *       global ones), and each slot is decided on its own. Private to control/manager/orchestrator.
  *
  * A decision depends only on the slot's tasks, not on what created them:
- *   dead task (ended, still wanted)       -> its desired state becomes SHUTDOWN; the restart policy decides about
- *   another good task (current spec, usable node) -> once it is up, all others of the slot are stopped
- *   only outdated tasks                   -> replaced when the update's limit allows it
+ *   dead task (ended, still wanted)       -> gets the desired state SHUTDOWN; the restart policy decides what follows
+ *   good task (current spec, usable node) -> the others are stopped once it is prepared, with start-first once it is up
+ *   only outdated tasks                   -> get a successor when the update's limit allows it
  *   only tasks on unusable nodes          -> replaced now
- * A replacement that must wait (restart delay, old task still stopping) is created with the desired state READY, so
- * that its image is pulled, and gets RUNNING when its time has come.
+ * A task that must wait (restart delay, old task still there) is created with the desired state READY. Its node pulls
+ * the image and checks the mounts; then it is prepared. It gets RUNNING when its time has come.
  */
 #ifndef CONTROL_MANAGER_ORCHESTRATOR_SLOTS_H
 #define CONTROL_MANAGER_ORCHESTRATOR_SLOTS_H
@@ -37,6 +37,7 @@ struct slot {
 	bool down;             /* the node of stranded is down or removed */
 	bool moving;           /* stranded is being moved by a rebalance and stays until its successor is up */
 	bool finished;         /* needs no task: the restart policy ends it, or its node takes none */
+	bool given_up;         /* finished by the restart policy */
 	bool failed;           /* a task of this update ended by itself here */
 };
 
@@ -50,14 +51,18 @@ struct look {
 	struct sched_matcher *match; /* matches nodes against the service's placement */
 	bool one_version;            /* all tasks carry the service's spec version */
 	/* the current update: */
-	bool updating, rolling_back;
+	bool updating, rolling_back, paused;
 	const struct md_update_config *config;
 	long allowed;        /* how many serving slots may be replaced now */
 	long allowed_vacant; /* the same for slots where no task serves */
+	long allowed_stops;  /* how many serving tasks may be stopped for a successor that is not up */
 	int64_t wake;
 };
 
 /* ---- slots.c ---- */
+#define SLOT_KEY_MAX 48
+/* A key for maps of slots: the number, or for a global service the node. Returns out. */
+const char *slot_key(uint64_t num, const char *node, char out[SLOT_KEY_MAX]);
 void look_open(struct look *l, struct brain *b, struct bservice *m, const struct md_service *svc, const char *id);
 void look_close(struct look *l);
 /* Stops dead tasks, deletes those without a use, and fills in the fields of each slot. */
@@ -66,6 +71,8 @@ void slots_sort_out(struct look *l);
 void slot_decide(struct look *l, struct slot *s);
 void view_set_desired(struct look *l, struct view *v, int desired);
 bool task_up(const struct md_service *svc, const struct md_task *t);
+/* Should it run, and has its node begun to start it? */
+bool task_started(const struct md_task *t);
 bool node_keeps_tasks(const struct md_node *n);
 /* Does an earlier task of the slot, which must stop, still run? */
 bool still_stopping(const struct look *l, const struct slot *s);
@@ -80,17 +87,21 @@ bool ended_by_itself(const struct md_task *t);
 /* May the slot's last task, which ended by itself, be restarted? */
 bool restart_allowed(struct look *l, const struct slot *s);
 void restart_note(struct look *l, const struct slot *s, const struct md_task *replaced);
+/* When the restart delay of a task with the desired state READY is over. */
+int64_t restart_time(const struct look *l, const struct slot *s, const struct view *v);
 /* When a task with the desired state READY may run; NEVER: not before an event. */
 int64_t release_time(const struct look *l, const struct slot *s, const struct view *v);
 
 /* ---- updater.c ---- */
+/* Does a new task of the service run beside the one that it replaces? */
+bool update_starts_first(const struct md_service *s);
 /* Reads the state of the update, and starts one if tasks are outdated. */
 void update_before(struct look *l);
 /* Called for a wanted task that has ended: a failure may pause the update or roll it back. */
 void update_saw_end(struct look *l, const struct md_task *t);
 /* Counts how many slots may be replaced now; after slots_sort_out. */
 void update_count(struct look *l);
-/* Completes the update if all slots are done. */
+/* Completes the update if all slots run the new spec. Pauses it if the rest never will. */
 void update_after(struct look *l);
 
 /* ---- pods.c ---- */

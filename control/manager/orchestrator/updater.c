@@ -14,6 +14,17 @@ static int state_of(const struct md_service *s)
 	return s->update_status ? s->update_status->state : MD_UPDATE_NONE;
 }
 
+static bool rolls_back(int state)
+{
+	return state == MD_UPDATE_ROLLBACK_STARTED || state == MD_UPDATE_ROLLBACK_PAUSED;
+}
+
+bool update_starts_first(const struct md_service *s)
+{
+	const struct md_update_config *c = rolls_back(state_of(s)) ? s->spec.rollback : s->spec.update;
+	return md_service_mode_of(&s->spec) < MD_MODE_REPLICATED_JOB && c && c->order == MD_ORDER_START_FIRST;
+}
+
 static struct md_update_status *edit_status(struct look *l, int state, const char *message)
 {
 	struct md_service *s = brain_edit_service(l->b, l->svc->meta.id);
@@ -57,6 +68,7 @@ static void pause_update(struct look *l, const char *task)
 	edit_status(l, l->rolling_back ? MD_UPDATE_ROLLBACK_PAUSED : MD_UPDATE_PAUSED, text);
 	l->m->paused_version = l->svc->spec_version.index;
 	l->updating = false;
+	l->paused = true;
 	l->allowed = 0;
 }
 
@@ -132,7 +144,7 @@ static void read_state(struct look *l)
 	if ((state == MD_UPDATE_PAUSED || state == MD_UPDATE_ROLLBACK_PAUSED) && m->paused_version &&
 	    m->paused_version != version)
 		state = MD_UPDATE_NONE;
-	l->rolling_back = state == MD_UPDATE_ROLLBACK_STARTED || state == MD_UPDATE_ROLLBACK_PAUSED;
+	l->rolling_back = rolls_back(state);
 	l->updating = state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED;
 	const struct md_update_config *c = l->rolling_back ? l->svc->spec.rollback : l->svc->spec.update;
 	l->config = c ? c : &defaults;
@@ -150,7 +162,7 @@ static void read_state(struct look *l)
 		edit_status(l, state, l->svc->update_status->message)->started_at = l->b->now;
 }
 
-/* Number of slots with only outdated tasks. Called before any task is stopped. */
+/* Number of slots with an outdated task. Called before any task is stopped. */
 static size_t outdated_slots(const struct look *l)
 {
 	size_t n = 0;
@@ -158,18 +170,12 @@ static size_t outdated_slots(const struct look *l)
 		return 0;
 	for (size_t i = 0; i < l->slots.len; i++) {
 		const struct slot *s = &l->slots.data[i];
-		bool good = false, old = false;
+		bool old = false;
 		if (l->mode == MD_MODE_GLOBAL && !node_takes(l, sched_node(l->b->sched, s->node)))
 			continue; /* no replacement can run there */
-		for (size_t j = 0; j < s->n; j++) {
-			const struct md_task *t = s->v[j].t;
-			if (!md_task_wanted(t))
-				continue;
-			bool current = brain_task_current(l->b, l->svc, t);
-			good = good || current;
-			old = old || !current;
-		}
-		n += old && !good;
+		for (size_t j = 0; j < s->n && !old; j++)
+			old = md_task_wanted(s->v[j].t) && !brain_task_current(l->b, l->svc, s->v[j].t);
+		n += old;
 	}
 	return n;
 }
@@ -196,7 +202,8 @@ static void start_update(struct look *l, size_t outdated)
 void update_before(struct look *l)
 {
 	read_state(l);
-	if (paused(l))
+	l->paused = paused(l);
+	if (l->paused)
 		return;
 	if (!l->updating) {
 		size_t outdated = outdated_slots(l);
@@ -211,16 +218,38 @@ void update_before(struct look *l)
 
 /* ---- how many slots may be replaced ---- */
 
-/* Has the slot's new task yet to be up for the update's delay? */
+static bool of_this_update(const struct look *l, const struct md_task *t)
+{
+	return t->meta.created_at >= started_at(l);
+}
+
+/* The newest task of this update that ended by itself in the slot, or NULL. ran: only one that was not rejected. */
+static const struct md_task *failure_in(const struct look *l, const struct slot *s, bool ran)
+{
+	for (size_t i = s->n; i-- > 0;) {
+		const struct md_task *t = s->v[i].t;
+		if (!s->v[i].deleted && of_this_update(l, t) && ended_by_itself(t) &&
+		    !(ran && t->status.state == MD_TASK_REJECTED) && brain_task_current(l->b, l->svc, t))
+			return t;
+	}
+	return NULL;
+}
+
+/* Has the slot a task with the new spec that the update waits for, until it has been up for the update's delay? */
 static bool occupies(struct look *l, struct slot *s)
 {
-	if (!s->good || s->good->t->meta.created_at < started_at(l))
+	if (!s->good)
 		return false;
 	const struct md_task *t = s->good->t;
 	if (!task_up(l->svc, t)) {
-		/* After a failure the restart policy takes over, and the slot no longer counts. */
-		return !s->failed;
+		/* A task that waited for a node before the update began may wait for ever. */
+		if (!of_this_update(l, t) && !s->outdated && t->status.state < MD_TASK_ASSIGNED)
+			return false;
+		/* After a failure the restart policy takes over. A task that is prepared has overcome a rejection. */
+		return !s->failed || (t->status.state >= MD_TASK_READY && !failure_in(l, s, true));
 	}
+	if (!of_this_update(l, t))
+		return false;
 	int64_t up = (int64_t)(intptr_t)map_get(&l->m->up, t->meta.id);
 	if (!up) {
 		up = l->b->now | 1;
@@ -229,17 +258,6 @@ static bool occupies(struct look *l, struct slot *s)
 	if (up + l->config->delay > l->b->now) {
 		wake_at(l, up + l->config->delay);
 		return true;
-	}
-	return false;
-}
-
-static bool had_failure(const struct look *l, const struct slot *s)
-{
-	for (size_t i = 0; i < s->n; i++) {
-		const struct md_task *t = s->v[i].t;
-		if (!s->v[i].deleted && t->meta.created_at >= started_at(l) && ended_by_itself(t) &&
-		    brain_task_current(l->b, l->svc, t))
-			return true;
 	}
 	return false;
 }
@@ -262,45 +280,56 @@ static bool vacant(const struct look *l, const struct slot *s)
 void update_count(struct look *l)
 {
 	l->allowed = l->allowed_vacant = 0;
+	l->allowed_stops = (long)l->slots.len;
 	if (!l->updating)
 		return;
-	long busy = 0, free = 0;
+	long busy = 0, waiting = 0, free = 0;
 	for (size_t i = 0; i < l->slots.len; i++) {
 		struct slot *s = &l->slots.data[i];
-		s->failed = had_failure(l, s);
-		busy += occupies(l, s);
+		s->failed = failure_in(l, s, false) != NULL;
+		bool occupied = occupies(l, s);
+		busy += occupied;
+		waiting += occupied && s->outdated && task_up(l->svc, s->outdated->t);
 		free += vacant(l, s);
 	}
 	long limit = l->config->parallelism ? (long)l->config->parallelism : (long)l->slots.len + busy + free;
 	l->allowed_vacant = limit - busy;
 	l->allowed = limit - busy - free; /* vacant slots go first */
+	l->allowed_stops = limit - (busy - waiting);
 }
 
 /* ---- completion ---- */
+
+/* Does the slot run the new spec, and has its task been watched for the monitor period? */
+static bool slot_done(struct look *l, const struct slot *s)
+{
+	if (!s->good || !task_up(l->svc, s->good->t))
+		return false;
+	if (!of_this_update(l, s->good->t) || (l->config->failure_action == MD_FAILURE_CONTINUE && !s->failed))
+		return true;
+	int64_t until = (int64_t)(intptr_t)map_get(&l->m->up, s->good->t->meta.id) + monitor_of(l->config);
+	if (until > l->b->now)
+		wake_at(l, until);
+	return until <= l->b->now;
+}
 
 void update_after(struct look *l)
 {
 	if (!l->updating)
 		return;
-	const struct md_update_config *c = l->config;
+	const struct md_task *given_up = NULL;
 	for (size_t i = 0; i < l->slots.len; i++) {
-		struct slot *s = &l->slots.data[i];
-		if (s->finished)
-			continue;
-		if (!s->good && s->outdated)
+		const struct slot *s = &l->slots.data[i];
+		if (s->live && !s->finished && !slot_done(l, s))
 			return;
-		/* Its new task was created in this step, or will be. */
-		if (!s->good && s->live && !s->failed)
-			return;
-		if (!s->good || s->good->t->meta.created_at < started_at(l))
-			continue;
-		int64_t up = (int64_t)(intptr_t)map_get(&l->m->up, s->good->t->meta.id);
-		if (!up && !s->failed)
-			return;
-		if (up && c->failure_action != MD_FAILURE_CONTINUE && up + monitor_of(c) > l->b->now) {
-			wake_at(l, up + monitor_of(c));
-			return;
-		}
+		/* The restart policy has ended the slot. A task that exited with 0 has run the new spec. */
+		const struct md_task *t = s->given_up ? failure_in(l, s, false) : NULL;
+		if (t && (t->status.state != MD_TASK_COMPLETE || s->outdated))
+			given_up = t;
+	}
+	if (given_up) {
+		pause_update(l, given_up->meta.id);
+		return;
 	}
 	struct md_update_status *u =
 		edit_status(l, l->rolling_back ? MD_UPDATE_ROLLBACK_COMPLETED : MD_UPDATE_COMPLETED,
