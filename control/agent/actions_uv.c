@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "control/agent/shim/shim.h"
+#include "control/model/pod.h"
 
 /* ---- timer ---- */
 
@@ -209,6 +210,9 @@ static void do_prepare(struct atask *t)
 	pw->p.cg = xstrdup(t->cg);
 	pw->p.host = &t->a->cg;
 	pw->p.volumes_dir = xstrdup(t->a->volumes_dir);
+	/* A task that starts at once fails by itself. In a pod, the tasks that start earlier may still make a subpath. */
+	pw->p.check_kinds = !md_task_standalone(&t->rec.task) && t->sm.desired < MD_TASK_RUNNING;
+	pw->p.check_subpaths = pw->p.check_kinds && !smap_get(&t->rec.task.service_labels, MD_LABEL_POD_AFTER);
 	pw->w.a = t->a;
 	pw->w.run = prep_work_run;
 	pw->w.done = prep_work_done;

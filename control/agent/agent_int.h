@@ -292,6 +292,7 @@ struct prep {
 	const struct cgroup_host *host;
 	struct volume_needs volumes;
 	struct oci_out out;
+	bool check_kinds, check_subpaths; /* see mount_check.h */
 	int rc;
 	struct mesh_err err;
 };

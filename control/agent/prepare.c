@@ -7,18 +7,18 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "control/agent/mount_check.h"
+#include "control/agent/oci/user.h"
 #include "control/agent/shim/subpath.h"
 #include "control/agent/volume_disk.h"
 
@@ -60,9 +60,7 @@ static int copy_up(const struct prep *p, const struct oci_copy *c, struct mesh_e
 	/* The start of the container says what is wrong with a subpath. */
 	if (part < 0 || access(to, F_OK) || !volume_empty(to))
 		return 0;
-	CLEAN_CLOSE int root = open(p->rootfs, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	struct open_how how = { .flags = O_PATH | O_DIRECTORY | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT };
-	CLEAN_CLOSE int fd = root < 0 ? -1 : (int)syscall(SYS_openat2, root, c->target, &how, sizeof(how));
+	CLEAN_CLOSE int fd = oci_open_in_root(p->rootfs, c->target, O_PATH | O_DIRECTORY);
 	struct stat st;
 	if (fd < 0 || fstat(fd, &st))
 		return 0; /* the image has nothing there */
@@ -150,6 +148,10 @@ void prep_run(struct prep *p)
 	}
 	for (size_t i = 0; i < p->out.copies.n && !p->rc; i++)
 		p->rc = copy_up(p, &p->out.copies.v[i], &p->err);
+	if (!p->rc && p->check_kinds)
+		p->rc = mount_check_kinds(p->out.json, p->dir, p->rootfs, &p->err);
+	if (!p->rc && p->check_subpaths)
+		p->rc = mount_check_subpaths(&p->out.subpaths, &p->err);
 	/* Kill processes of an earlier run that are still in the cgroup. */
 	int one;
 	if (!p->rc && cgroup_pids(p->host, p->cg, &one, 1) && cgroup_kill_wait(p->host, p->cg, 10000))

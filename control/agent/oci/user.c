@@ -167,13 +167,16 @@ int oci_user_resolve(const char *user, const struct str_list *extra, const char 
 	return 0;
 }
 
-char *oci_read_in_root(const char *root, const char *path)
+int oci_open_in_root(const char *root, const char *path, unsigned flags)
 {
 	CLEAN_CLOSE int dir = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	if (dir < 0)
-		return NULL;
-	struct open_how how = { .flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK, .resolve = RESOLVE_IN_ROOT };
-	CLEAN_CLOSE int fd = (int)syscall(SYS_openat2, dir, path, &how, sizeof(how));
+	struct open_how how = { .flags = flags | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT };
+	return dir < 0 ? -1 : (int)syscall(SYS_openat2, dir, path, &how, sizeof(how));
+}
+
+char *oci_read_in_root(const char *root, const char *path)
+{
+	CLEAN_CLOSE int fd = oci_open_in_root(root, path, O_RDONLY | O_NONBLOCK);
 	struct stat st;
 	if (fd < 0 || fstat(fd, &st) || !S_ISREG(st.st_mode) || st.st_size > (1 << 20))
 		return NULL;

@@ -2,7 +2,7 @@
 /*
  * Role:   the user and groups a container runs as: "user", "uid", "user:group", "uid:gid", looked up in the image's own
  *         /etc/passwd and /etc/group (untrusted text, may be NULL), as docker does.
- * Pure:   except oci_read_in_root.
+ * Pure:   except oci_open_in_root and oci_read_in_root.
  * Errors: MESH_E_INVALID "unable to find user x: no matching entries in passwd file".
  */
 #ifndef CONTROL_AGENT_OCI_USER_H
@@ -23,5 +23,7 @@ int oci_user_resolve(const char *user, const struct str_list *extra_groups, cons
                      struct oci_user *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* path below dir as a process chrooted there would see it, at most 1 MiB; NULL when absent. Caller frees. */
 char *oci_read_in_root(const char *root, const char *path);
+/* Opens a path as a container with this root would see it. A descriptor, or -1. */
+int oci_open_in_root(const char *root, const char *path, unsigned flags);
 
 #endif

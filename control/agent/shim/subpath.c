@@ -41,14 +41,8 @@ int subpaths_mount(char *why, size_t cap)
 		int fd = subpath_open(volume, path);
 		snprintf(point, sizeof(point), SUBPATH_MOUNT, n);
 		rc = fd < 0 ? -1 : mount_at(fd, point);
-		if (rc && errno == EXDEV)
-			snprintf(why, cap,
-			         "volume subpath '%.100s': a link leads out of the volume (path concatenation escapes "
-			         "the "
-			         "base directory)",
-			         path);
-		else if (rc)
-			snprintf(why, cap, "cannot access path of volume subpath '%.100s': %s", path, strerror(errno));
+		if (rc)
+			subpath_why(path, why, cap);
 		if (fd >= 0)
 			close(fd);
 	}

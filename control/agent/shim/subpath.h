@@ -12,6 +12,8 @@
 #include <fcntl.h>
 #include <linux/openat2.h>
 #include <stddef.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -32,6 +34,18 @@ static inline int subpath_open(const char *volume, const char *path)
 	close(top);
 	errno = code;
 	return fd;
+}
+
+/* Says from errno why a subpath could not be opened or mounted. */
+static inline void subpath_why(const char *path, char *why, size_t cap)
+{
+	if (errno == EXDEV)
+		snprintf(why, cap,
+		         "volume subpath '%.100s': a link leads out of the volume (path concatenation escapes the base "
+		         "directory)",
+		         path);
+	else
+		snprintf(why, cap, "cannot access path of volume subpath '%.100s': %s", path, strerror(errno));
 }
 
 /* The caller has a mount namespace of its own, and TASK as its working directory. 0, or -1 with why. */
