@@ -55,6 +55,7 @@ struct watch {
 	json_t *service, *tasks, *nodes;
 	struct map slots; /* slot number as text -> line number */
 	bool initialized, done, rollback, bars;
+	bool new_spec;      /* the user has asked for a new spec, so a rollback is a failure */
 	int64_t idle_since; /* of a job that is not complete: since when no task of it runs or will, mono_ns; 0: one does */
 	char failure[160]; /* of a job's newest failed task */
 };
@@ -356,6 +357,31 @@ static int fetch_rest(struct watch *w, struct mesh_err *err)
 
 enum verdict { GO_ON, OVER };
 
+/* Fails with what became of the update, and with the error of the service's newest task that failed. */
+static int update_failed(struct watch *w, const char *what, const char *message, struct mesh_err *err)
+{
+	JSON_CLEAN f = json_pack("{s:{s:b}}", "service", js(w->service, "ID"), 1);
+	CLEAN_FREE char *text = json_line(f);
+	CLEAN_FREE char *escaped = url_dup(text);
+	JSON_CLEAN tasks = NULL;
+	json_t *t, *newest = NULL;
+	int64_t newest_at = 0, at;
+	size_t i;
+
+	if (api_get(w->c, &tasks, NULL, "/tasks?filters=%s", escaped) >= 0)
+		json_array_foreach(tasks, i, t)
+			if (terminal(js(t, "Status.State")) && *js(t, "Status.Err") &&
+			    !parse_time(js(t, "CreatedAt"), &at) && at >= newest_at) {
+				newest = t;
+				newest_at = at;
+			}
+	const char *name = js(w->service, "Spec.Name");
+	if (!newest)
+		return mesh_fail(err, MESH_E_RUNTIME, "%s: %s (see `meshctl service ps %s`)", what, message, name);
+	return mesh_fail(err, MESH_E_RUNTIME, "%s: %s: %s (see `meshctl service ps %s`)", what, message,
+	                 js(newest, "Status.Err"), name);
+}
+
 /* Handles the state of the service's update. */
 static int look_at_update(struct watch *w, bool converged, enum verdict *v, char *last, size_t cap,
                           struct mesh_err *err)
@@ -369,13 +395,13 @@ static int look_at_update(struct watch *w, bool converged, enum verdict *v, char
 		if (!converged)
 			*v = OVER;
 	} else if (!strcmp(state, "paused")) {
-		return mesh_fail(err, MESH_E_RUNTIME, "service update paused: %s", message);
+		return update_failed(w, "service update paused", message, err);
 	} else if (!strcmp(state, "rollback_started")) {
 		if (!w->rollback && *message)
 			screen_line(&w->screen, "rollback", message);
 		w->rollback = true;
 	} else if (!strcmp(state, "rollback_paused")) {
-		return mesh_fail(err, MESH_E_RUNTIME, "service rollback paused: %s", message);
+		return update_failed(w, "service rollback paused", message, err);
 	} else if (!strcmp(state, "rollback_completed")) {
 		if (!converged)
 			snprintf(last, cap, "%s", message);
@@ -421,11 +447,16 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 			if (rc < 0 || v == OVER)
 				return rc;
 			int64_t monitor = ji(w->service, "Spec.UpdateConfig.Monitor");
-			if (converged && mono_ns() - converged_at >= (monitor ? monitor : 5 * NS_PER_S)) {
+			/* The leader watches a new task from when it serves, so it may still roll the update back. */
+			bool decided = !w->new_spec || strcmp(js(w->service, "UpdateStatus.State"), "updating");
+			if (converged && decided && mono_ns() - converged_at >= (monitor ? monitor : 5 * NS_PER_S)) {
 				snprintf(text, sizeof(text), "Service %s converged", w->name);
 				screen_line(&w->screen, "verify", text);
 				if (*last)
 					screen_line(&w->screen, "rollback", last);
+				if (w->rollback && w->new_spec)
+					return update_failed(w, "service update rolled back", "a new task has failed",
+					                     err);
 				return 0;
 			}
 			rc = fetch_rest(w, err);
@@ -474,9 +505,9 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 	}
 }
 
-int progress_service(struct cli *c, const char *name, bool quiet, struct mesh_err *err)
+static int watch_service(struct cli *c, const char *name, bool quiet, bool new_spec, struct mesh_err *err)
 {
-	struct watch w = { .c = c, .name = name, .bars = wide_enough() };
+	struct watch w = { .c = c, .name = name, .bars = wide_enough(), .new_spec = new_spec };
 	struct sigaction act = { .sa_handler = on_interrupt }, old;
 
 	w.screen.tty = isatty(1);
@@ -491,4 +522,14 @@ int progress_service(struct cli *c, const char *name, bool quiet, struct mesh_er
 	json_decref(w.tasks);
 	json_decref(w.nodes);
 	return rc;
+}
+
+int progress_service(struct cli *c, const char *name, bool quiet, struct mesh_err *err)
+{
+	return watch_service(c, name, quiet, false, err);
+}
+
+int progress_update(struct cli *c, const char *name, bool quiet, struct mesh_err *err)
+{
+	return watch_service(c, name, quiet, true, err);
 }

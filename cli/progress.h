@@ -6,9 +6,11 @@
 #include "cli/command.h"
 
 /*
- * Returns 0 when the service has converged, or an error when its update was paused or rolled back. After Ctrl-C the
- * update goes on in the background.
+ * Returns 0 when the service has converged, or an error when its update was paused. After Ctrl-C the update goes on in
+ * the background.
  */
 int progress_service(struct cli *c, const char *name, bool quiet, struct mesh_err *err) MESH_MUST_CHECK;
+/* The same after a new spec was sent: an update that is rolled back is an error, too. */
+int progress_update(struct cli *c, const char *name, bool quiet, struct mesh_err *err) MESH_MUST_CHECK;
 
 #endif

@@ -544,6 +544,8 @@ static int update_service(struct deploy *d, const char *name, json_t *spec, cons
 	if (!headers && up_to_date(spec, old)) {
 		printf("Service %s is up to date (id: %s)\n", name, js(old, "ID"));
 		fflush(stdout);
+		if (!strcmp(js(old, "UpdateStatus.State"), "updating")) /* an earlier deployment may still fail */
+			strs_add(&d->touched, js(old, "ID"));
 		return 0;
 	}
 	printf("Updating service %s (id: %s)\n", name, js(old, "ID"));
@@ -643,7 +645,7 @@ static int wait_converged(struct deploy *d, struct mesh_err *err)
 	int rc = 0;
 
 	for (size_t i = 0; i < d->touched.n && !rc; i++)
-		rc = progress_service(d->c, d->touched.v[i], flag_bool(d->c, "quiet"), err);
+		rc = progress_update(d->c, d->touched.v[i], flag_bool(d->c, "quiet"), err);
 	return rc;
 }
 

@@ -28,6 +28,25 @@ def test_pause_resume_and_what_is_touched(lab):
     assert all(t["Spec"]["ContainerSpec"]["Args"] == ["/bin/echo-server"] for t in lab.wait_running("p", 3))
 
 
+def test_a_mistake_in_an_update_costs_no_task(lab, tmp_path):
+    """The default order, stop-first, with a host-mode port on every node: a successor has no room beside its predecessor."""
+    lab.docker(1, "service", "create", "-q", "--name", "m", "--mode", "global", "-p", "mode=host,published=8099,target=8000",
+               "--update-monitor", "100ms", "--update-failure-action", "rollback", IMAGE)
+    before = {t["ID"] for t in lab.wait_running("m", 3)}
+    for mistake, said in (("--image=127.0.0.1:1/app:typo", "127.0.0.1:1/app:typo"),
+                          (f"--mount-add=type=bind,src={tmp_path}/none,dst=/x", "bind source path does not exist"),
+                          (f"--mount-add=type=bind,src={tmp_path},dst=/etc/passwd", "the image has a file at /etc/passwd"),
+                          ("--mount-add=src=parts,dst=/x,volume-subpath=none", "volume subpath 'none': No such file")):
+        p = lab.meshctl(1, "service", "update", "-q", "--no-resolve-image", mistake, "m", rc=1)
+        assert "service update rolled back" in p.stderr and said in p.stderr
+        assert state(lab, "m") == "rollback_completed"
+        assert {t["ID"] for t in lab.running("m")} == before
+    lab.meshctl(1, "service", "update", "-q", "--update-parallelism", "0", f"--mount-add=type=bind,src={tmp_path},dst=/tmp", "m")
+    assert state(lab, "m") == "completed"
+    assert not before & {t["ID"] for t in lab.wait_running("m", 3)}
+    lab.wait_published(8099)
+
+
 def test_only_changed_tasks_are_touched(lab):
     lab.docker(1, "service", "create", "-q", "--name", "k", "--replicas", "2", "--update-monitor", "100ms", IMAGE)
     before = {t["ID"] for t in lab.wait_running("k", 2)}
