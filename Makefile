@@ -19,7 +19,7 @@ ifneq ($(SAN),)
 B := build/san-$(subst $(comma),-,$(SAN))
 endif
 PKGS_CONTROL := libuv wolfssl nettle libmicrohttpd jansson libzstd
-PKGS_DP      := libnl-3.0 libnl-route-3.0 libmnl libnftnl libnftables libbpf
+PKGS_DP      := libnl-3.0 libnl-route-3.0 libmnl libnftnl libbpf
 PKGS_REGISTRY := libcurl nettle jansson
 PKGS_CLI     := jansson yaml-0.1 smartcols
 

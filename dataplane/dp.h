@@ -188,9 +188,6 @@ void dp_watch_flows(struct dp *d, task_id task);
 void dp_watch(struct dp *d, unsigned watcher, struct dp_filter *f);
 void dp_unwatch(struct dp *d, unsigned watcher);
 
-/* The nftables ruleset of this network namespace as JSON, without the elements of sets. Blocks some milliseconds. */
-int dp_ruleset_json(struct buf *out, struct mesh_err *err) MESH_MUST_CHECK;
-
 /*
  * Settings of this machine, other than its nftables rules, that can stop published ports or tasks. Blocks some
  * milliseconds.

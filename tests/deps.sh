@@ -4,7 +4,7 @@
 #   tests/deps.sh [demo]      demo: without packages that only tests need
 set -eu
 build="gcc git make clang llvm pkg-config bpftool linux-libc-dev
- libuv1-dev libnl-3-dev libnl-route-3-dev libmnl-dev libnftnl-dev libnftables-dev libbpf-dev libelf-dev zlib1g-dev libzstd-dev
+ libuv1-dev libnl-3-dev libnl-route-3-dev libmnl-dev libnftnl-dev libbpf-dev libelf-dev zlib1g-dev libzstd-dev
  libwolfssl-dev nettle-dev libcurl4-openssl-dev libmicrohttpd-dev libjansson-dev libyaml-dev libsmartcols-dev"
 run="crun skopeo umoci iproute2 nftables util-linux golang-github-containers-common ca-certificates"
 test="libcmocka-dev libldns-dev libclang-rt-dev python3 python3-pytest python3-pytest-xdist python3-docker docker-compose

@@ -28,7 +28,8 @@ MAY = {
 OWNER = {
     r"uv\.h": r"control/(.*_uv\.[ch]|meshd/|api/|agent/|net/|manager/raft/raft_node\.h)|dataplane/dns/.*_uv\.[ch]",
     r"netlink/.*": r"dataplane/netlink/",
-    r"libmnl/.*|libnftnl/.*|nftables/.*": r"dataplane/(netlink|nft)/",
+    r"libmnl/.*|libnftnl/.*": r"dataplane/(netlink|nft)/",
+    r"nftables/.*": r"(?!)",  # nobody: docs/decisions/0033-own-rules-by-libnftnl.md
     r"bpf/(libbpf|bpf|btf)\.h": r"dataplane/ebpf/",
     r"wolfssl/.*": r"control/net/|cli/tls\.c",
     r"nettle/.*|z(lib|std)\.h": r"control/agent/(image|shim|registry)/",

@@ -10,6 +10,9 @@ struct child {
 	uv_process_t process;
 	uv_pipe_t out, err;
 	uv_timer_t failed; /* reports a start that failed from the loop */
+	uv_timer_t deadline;
+	struct child_limits limits; /* all zero: none */
+	int killed;                 /* the code that says why we killed it */
 	struct buf outbuf, errbuf;
 	size_t line_from; /* start of the incomplete last line */
 	int handles, code;
@@ -40,13 +43,29 @@ static void delist(struct child *c)
 static void on_closed(uv_handle_t *h)
 {
 	struct child *c = h->data;
-	if (--c->handles)
+	if (--c->handles == 1 && c->limits.timeout_ms)
+		uv_close((uv_handle_t *)&c->deadline, on_closed); /* the last handle */
+	if (c->handles)
 		return;
 	delist(c);
-	c->done(c->arg, c->code, &c->outbuf, &c->errbuf);
+	c->done(c->arg, c->killed ? c->killed : c->code, &c->outbuf, &c->errbuf);
 	buf_fini(&c->outbuf);
 	buf_fini(&c->errbuf);
 	free(c);
+}
+
+static void kill_for(struct child *c, int why)
+{
+	uv_handle_t *pipes[] = { (uv_handle_t *)&c->out, (uv_handle_t *)&c->err };
+	if (c->killed || c->code < 0)
+		return;
+	c->killed = why;
+	if (uv_is_active((uv_handle_t *)&c->process))
+		(void)uv_process_kill(&c->process, SIGKILL); /* it may have ended just now */
+	/* A process that the child has started may keep the pipes open. */
+	for (size_t i = 0; i < ARRAY_SIZE(pipes); i++)
+		if (!uv_is_closing(pipes[i]))
+			uv_close(pipes[i], on_closed);
 }
 
 static void on_alloc(uv_handle_t *h, size_t hint, uv_buf_t *b)
@@ -55,7 +74,7 @@ static void on_alloc(uv_handle_t *h, size_t hint, uv_buf_t *b)
 	struct buf *to = h == (uv_handle_t *)&c->out ? &c->outbuf : &c->errbuf;
 	(void)hint;
 	/* Output beyond CHILD_OUT_MAX is read and dropped, so that the child does not block. */
-	if (to->len >= CHILD_OUT_MAX)
+	if (to->len >= CHILD_OUT_MAX && !(to == &c->outbuf && c->limits.out_bytes))
 		to->len = CHILD_OUT_MAX / 2;
 	b->base = (char *)buf_reserve(to, 4096);
 	b->len = 4096;
@@ -83,6 +102,8 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 	}
 	if (s == (uv_stream_t *)&c->out) {
 		c->outbuf.len += (size_t)n;
+		if (c->limits.out_bytes && c->outbuf.len > c->limits.out_bytes)
+			kill_for(c, UV_EFBIG);
 		return;
 	}
 	c->errbuf.len += (size_t)n;
@@ -128,13 +149,8 @@ static char **tool_env(void)
 	return env;
 }
 
-void child_run(uv_loop_t *loop, const char *const *argv, child_line line, child_done done, void *arg)
-{
-	child_run_as(loop, argv[0], argv, line, done, arg);
-}
-
-void child_run_as(uv_loop_t *loop, const char *file, const char *const *argv, child_line line, child_done done,
-                  void *arg)
+static struct child *start(uv_loop_t *loop, const char *file, const char *const *argv, child_line line, child_done done,
+                           void *arg)
 {
 	struct child *c = XNEW(struct child);
 	uv_stdio_container_t stdio[3];
@@ -163,10 +179,46 @@ void child_run_as(uv_loop_t *loop, const char *file, const char *const *argv, ch
 		c->failed.data = c;
 		uv_timer_init(loop, &c->failed);
 		uv_timer_start(&c->failed, on_start_failed, 0, 0);
-		return;
+		return c;
 	}
 	uv_read_start((uv_stream_t *)&c->out, on_alloc, on_read);
 	uv_read_start((uv_stream_t *)&c->err, on_alloc, on_read);
+	return c;
+}
+
+void child_run(uv_loop_t *loop, const char *const *argv, child_line line, child_done done, void *arg)
+{
+	start(loop, argv[0], argv, line, done, arg);
+}
+
+void child_run_as(uv_loop_t *loop, const char *file, const char *const *argv, child_line line, child_done done,
+                  void *arg)
+{
+	start(loop, file, argv, line, done, arg);
+}
+
+static void on_deadline(uv_timer_t *t)
+{
+	kill_for(t->data, UV_ETIMEDOUT);
+}
+
+struct child *child_run_limited(uv_loop_t *loop, const char *const *argv, struct child_limits limits, child_done done,
+                                void *arg)
+{
+	struct child *c = start(loop, argv[0], argv, NULL, done, arg);
+	c->limits = limits;
+	if (limits.timeout_ms) {
+		c->handles++;
+		c->deadline.data = c;
+		uv_timer_init(loop, &c->deadline);
+		uv_timer_start(&c->deadline, on_deadline, limits.timeout_ms, 0);
+	}
+	return c;
+}
+
+void child_cancel(struct child *c)
+{
+	kill_for(c, UV_ECANCELED);
 }
 
 void child_kill_all(const uv_loop_t *loop)

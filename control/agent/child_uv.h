@@ -25,6 +25,20 @@ void child_run(uv_loop_t *loop, const char *const *argv, child_line line, child_
 void child_run_as(uv_loop_t *loop, const char *file, const char *const *argv, child_line line, child_done done,
                   void *arg);
 
+struct child;
+struct child_limits {
+	uint64_t timeout_ms;
+	size_t out_bytes;
+};
+/*
+ * Like child_run, but kills a child that exceeds a limit; code is then UV_ETIMEDOUT or UV_EFBIG. The result is valid
+ * until done is called.
+ */
+struct child *child_run_limited(uv_loop_t *loop, const char *const *argv, struct child_limits limits, child_done done,
+                                void *arg);
+/* Kills the child and stops reading its output. done still comes. */
+void child_cancel(struct child *c);
+
 /* Kills every child that child_run started on loop; their done still comes. */
 void child_kill_all(const uv_loop_t *loop);
 

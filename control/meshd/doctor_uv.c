@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "base/underlay.h"
 #include "base/version.h"
+#include "control/agent/child_uv.h"
 #include "control/api/firewall.h"
 #include "control/meshd/doctor.h"
 #include "control/meshd/meshd.h"
@@ -34,6 +35,8 @@
 #define DEADLINE_NS (15 * NS_PER_SEC)
 #define AGREE_NS (8 * NS_PER_SEC) /* WireGuard asks again after five seconds */
 #define AGREE_TICKS 10            /* between two looks at what it has reached */
+#define RULESET_S 10              /* for nft to list the rules; less than DEADLINE_NS */
+#define RULESET_MIB 32
 
 /* Checks of the path to one other node. */
 struct way {
@@ -56,6 +59,8 @@ struct doctor {
 	struct doctor_report report;
 	struct VEC(struct way *) ways;
 	uv_timer_t timer;
+	struct child *nft; /* while it lists the ruleset */
+	char *self;        /* this node's address in the tunnels */
 	int fd, watcher;
 	unsigned ticks;
 	int64_t began;
@@ -92,16 +97,21 @@ static void look_at_secrets(struct doctor *d, bool call)
 
 /* ---- end ----------------------------------------------------------------------------------------- */
 
-static void on_closed(uv_handle_t *h)
+static void release(struct doctor *d)
 {
-	struct doctor *d = h->type == UV_TIMER ? h->data : ((struct dial *)h->data)->w->d;
 	if (--d->handles)
 		return;
 	for (size_t i = 0; i < d->ways.len; i++)
 		free(d->ways.data[i]);
 	vec_fini(&d->ways);
 	sch_clear(&doctor_report_schema, &d->report);
+	free(d->self);
 	free(d);
+}
+
+static void on_closed(uv_handle_t *h)
+{
+	release(h->type == UV_TIMER ? h->data : ((struct dial *)h->data)->w->d);
 }
 
 static void close_dial(struct dial *t)
@@ -115,6 +125,8 @@ static void stop(struct doctor *d)
 	if (d->over)
 		return;
 	d->over = true;
+	if (d->nft)
+		child_cancel(d->nft);
 	if (d->watcher >= 0)
 		network_unwatch(d->m->network, d->watcher);
 	if (d->fd >= 0)
@@ -272,7 +284,7 @@ static void on_tick(uv_timer_t *t)
 	}
 	if (silent && ++d->ticks % AGREE_TICKS == 0)
 		look_at_secrets(d, false);
-	if (is_busy(d, now) && now - d->began < DEADLINE_NS)
+	if (d->nft || (is_busy(d, now) && now - d->began < DEADLINE_NS))
 		return;
 	for (size_t i = 0; i < d->ways.len; i++)
 		finish_way(d->ways.data[i]);
@@ -339,15 +351,11 @@ static void add_rule(struct doctor *d, const json_t *ruleset, const struct fw_pa
 	*r = (struct doctor_rule){ xstrdup(what), xstrdup(f.where), xstrdup(f.text), f.maybe };
 }
 
-static void find_rules(struct doctor *d, const char *self)
+/* j: NULL if the ruleset is not known. */
+static void find_rules(struct doctor *d, const json_t *j)
 {
 	unsigned port = d->m->st.data_path_port ? d->m->st.data_path_port : MESH_VXLAN_PORT;
-	struct buf text = { 0 };
-	json_t *j = NULL;
-	/* Without a ruleset only the paths are tested. */
-	if (dp_ruleset_json(&text, NULL) || md_json_parse(text.data, text.len, &j, NULL))
-		j = NULL;
-	buf_fini(&text);
+	const char *self = d->self;
 	for (size_t i = 0; j && i < d->ways.len; i++) {
 		const struct sockaddr_storage *to = &d->ways.data[i]->tunnel;
 		char peer[INET6_ADDRSTRLEN];
@@ -371,7 +379,57 @@ static void find_rules(struct doctor *d, const char *self)
 		}
 	}
 	checks_run(d->m, j, &d->report);
+}
+
+/* Why nft gave no ruleset. The caller frees the text. */
+static char *nft_failure(int code, struct buf *errout)
+{
+	if (code == UV_ENOENT)
+		return xstrdup("the program nft is not installed");
+	if (code == UV_ETIMEDOUT)
+		return xasprintf("nft did not list them within %d s", RULESET_S);
+	if (code == UV_EFBIG)
+		return xasprintf("nft lists more than %d MiB of them", RULESET_MIB);
+	if (code > 128)
+		return xasprintf("nft crashed (%s)", strsignal(code - 128));
+	return code ? xasprintf("nft failed: %.200s", child_complaint(errout)) : xstrdup("what nft printed is no JSON");
+}
+
+static void report_no_ruleset(struct doctor *d, int code, struct buf *errout)
+{
+	CLEAN_FREE char *why = nft_failure(code, errout);
+	*LIST_ADD(&d->report.problems) = (struct doctor_problem){
+		DOCTOR_WARNING, xstrdup("firewall"),
+		xasprintf("its firewall rules were not checked, only the paths to other nodes: %s", why),
+		xstrdup(code == UV_ENOENT ? "install the package nftables"
+		        : code > 128 ? "upgrade nftables: older versions crash on sets that newer ones have written"
+		                     : "see what 'nft list ruleset' says there")
+	};
+}
+
+static void on_ruleset(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct doctor *d = arg;
+	json_t *j = NULL;
+	d->nft = NULL;
+	if (!d->over) {
+		if (code || md_json_parse(out->data, out->len, &j, NULL)) {
+			j = NULL;
+			report_no_ruleset(d, code, errout);
+		}
+		find_rules(d, j);
+	}
 	json_decref(j);
+	release(d);
+}
+
+/* The machine's own nft reads the rules of other programs, because any version may crash on those of a later one. */
+static void list_ruleset(struct doctor *d)
+{
+	static const char *const argv[] = { "nft", "--json", "--terse", "--handle", "list", "ruleset", NULL };
+	d->handles++;
+	d->nft = child_run_limited(d->m->loop, argv, (struct child_limits){ RULESET_S * 1000, RULESET_MIB << 20 },
+	                           on_ruleset, d);
 }
 
 static void look_at_self(struct doctor *d, const char *self, const struct sockaddr_storage *addr)
@@ -388,7 +446,8 @@ static void look_at_self(struct doctor *d, const char *self, const struct sockad
 		str_set(&r->listen, d->m->st.listen_addr);
 	find_device(r, addr);
 	find_leftovers(d);
-	find_rules(d, self);
+	d->self = xstrdup(self);
+	list_ruleset(d);
 }
 
 /* ---- start --------------------------------------------------------------------------------------- */

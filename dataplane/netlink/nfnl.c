@@ -88,9 +88,14 @@ struct nlmsghdr *nfnl_request(struct nfnl *l, void *buf, int subsystem, int type
 	return h;
 }
 
+void nfnl_family(struct nlmsghdr *request, int family)
+{
+	((struct nfgenmsg *)mnl_nlmsg_get_payload(request))->nfgen_family = (uint8_t)family;
+}
+
 void nfnl_six(struct nlmsghdr *request)
 {
-	((struct nfgenmsg *)mnl_nlmsg_get_payload(request))->nfgen_family = AF_INET6;
+	nfnl_family(request, AF_INET6);
 }
 
 struct nlmsghdr *genl_request(struct nfnl *l, void *buf, uint8_t cmd, int flags)
@@ -111,6 +116,30 @@ int nfnl_talk(struct nfnl *l, const struct nlmsghdr *h, nfnl_fn fn, void *arg)
 		rc = n > 0 ? nfnl_decode(l->buf, (size_t)n, &a) : n ? -errno : MESH_E_CLOSED;
 	}
 	return !rc && a.torn ? -EINTR : rc;
+}
+
+uint32_t nfnl_take_seqs(struct nfnl *l, uint32_t n)
+{
+	l->seq += n;
+	return l->seq - n + 1;
+}
+
+int nfnl_send(struct nfnl *l, const void *p, size_t n, void (*fn)(void *arg, const void *p, size_t n), void *arg)
+{
+	int fd = mnl_socket_get_fd(l->nl), room = (int)n + ANSWER_MAX, on = 1;
+	/* The default size is enough for small transactions only. If it stays, sendto reports that. */
+	if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &room, sizeof(room)) < 0)
+		(void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &room, sizeof(room));
+	/* An error then does not quote its message, which may be larger than l->buf. */
+	if (setsockopt(fd, SOL_NETLINK, NETLINK_CAP_ACK, &on, sizeof(on)) < 0 || mnl_socket_sendto(l->nl, p, n) < 0)
+		return -errno;
+	for (;;) {
+		ssize_t got = recv(fd, l->buf, ANSWER_MAX, MSG_DONTWAIT);
+		if (got > 0)
+			fn(arg, l->buf, (size_t)got);
+		else if (!got || (errno != ENOBUFS && errno != EINTR)) /* ENOBUFS: only the first errors had room */
+			return !got || errno == EAGAIN ? 0 : -errno;
+	}
 }
 
 int nfnl_decode(const void *p, size_t n, struct nfnl_answer *a)

@@ -24,8 +24,9 @@ void nfnl_close(struct nfnl *l);
 #define NFNL_REQUEST_MAX 512
 /* Begins a request of IPv4 in buf, NFNL_REQUEST_MAX bytes, aligned as netlink is. */
 struct nlmsghdr *nfnl_request(struct nfnl *l, void *buf, int subsystem, int type, int flags);
-/* Makes it one of IPv6. */
+/* Makes it one of IPv6, or of a family NFPROTO_*. */
 void nfnl_six(struct nlmsghdr *request);
+void nfnl_family(struct nlmsghdr *request, int family);
 /* The same for generic netlink. genl_open: MESH_E_NOT_FOUND when the kernel has no such family. */
 int genl_open(const char *family, struct nfnl **out, struct mesh_err *err) MESH_MUST_CHECK;
 struct nlmsghdr *genl_request(struct nfnl *l, void *buf, uint8_t cmd, int flags);
@@ -33,6 +34,12 @@ struct nlmsghdr *genl_request(struct nfnl *l, void *buf, uint8_t cmd, int flags)
 typedef void (*nfnl_fn)(void *arg, int type, const void *p, size_t n);
 /* Sends h and reads the whole answer. -EINTR: objects changed while they were listed. */
 int nfnl_talk(struct nfnl *l, const struct nlmsghdr *h, nfnl_fn fn, void *arg) MESH_MUST_CHECK;
+
+/* Reserves n sequence numbers for nfnl_send, and returns the first. */
+uint32_t nfnl_take_seqs(struct nfnl *l, uint32_t n);
+/* Sends n bytes of messages in one datagram. fn gets each datagram that the kernel has answered when that returns. */
+int nfnl_send(struct nfnl *l, const void *p, size_t n, void (*fn)(void *arg, const void *p, size_t n),
+              void *arg) MESH_MUST_CHECK;
 
 /* What answers seq. */
 struct nfnl_answer {

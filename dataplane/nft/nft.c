@@ -14,9 +14,7 @@
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netfilter/xt_comment.h>
-#include <libmnl/libmnl.h>
 #include <libnftnl/chain.h>
-#include <libnftnl/common.h>
 #include <libnftnl/expr.h>
 #include <libnftnl/rule.h>
 #include <libnftnl/set.h>
@@ -24,7 +22,7 @@
 
 #include "base/mem.h"
 #include "dataplane/dp.h"
-#include "dataplane/netlink/nfnl.h"
+#include "dataplane/nft/batch.h"
 #include "dataplane/nft/foreign.h"
 #include "dataplane/nft/sources.h"
 
@@ -40,20 +38,18 @@ static const char *const set_names[] = { [TASKS] = "tasks", [SOURCES] = "sources
 #define PRIO_BEFORE_FILTER (-1)
 
 /* One transaction being written. */
-struct batch {
-	struct mnl_nlmsg_batch *b;
+struct writer {
+	struct batch batch;
 	const char *mark, *tag;
-	uint32_t seq;
 	bool six; /* for table ip6 */
 };
 
-static struct nlmsghdr *message(struct batch *b, int type, int flags)
+static struct nlmsghdr *message(struct writer *b, int type, int flags)
 {
-	return nftnl_nlmsg_build_hdr(mnl_nlmsg_batch_current(b->b), (uint16_t)type,
-	                             b->six ? NFPROTO_IPV6 : NFPROTO_IPV4, (uint16_t)(flags | NLM_F_ACK), ++b->seq);
+	return batch_add(&b->batch, b->six ? NFPROTO_IPV6 : NFPROTO_IPV4, type, flags);
 }
 
-static void put_table(struct batch *b, int type)
+static void put_table(struct writer *b, int type)
 {
 	struct nftnl_table *t = nftnl_table_alloc();
 	if (!t)
@@ -61,10 +57,9 @@ static void put_table(struct batch *b, int type)
 	nftnl_table_set_str(t, NFTNL_TABLE_NAME, b->mark);
 	nftnl_table_nlmsg_build_payload(message(b, type, type == NFT_MSG_NEWTABLE ? NLM_F_CREATE : 0), t);
 	nftnl_table_free(t);
-	mnl_nlmsg_batch_next(b->b);
 }
 
-static void put_chain(struct batch *b, const char *name, const char *type, uint32_t hook, int32_t prio)
+static void put_chain(struct writer *b, const char *name, const char *type, uint32_t hook, int32_t prio)
 {
 	struct nftnl_chain *c = nftnl_chain_alloc();
 	if (!c)
@@ -77,10 +72,9 @@ static void put_chain(struct batch *b, const char *name, const char *type, uint3
 	nftnl_chain_set_u32(c, NFTNL_CHAIN_POLICY, NF_ACCEPT);
 	nftnl_chain_nlmsg_build_payload(message(b, NFT_MSG_NEWCHAIN, NLM_F_CREATE), c);
 	nftnl_chain_free(c);
-	mnl_nlmsg_batch_next(b->b);
 }
 
-static struct nftnl_set *set_alloc(struct batch *b, enum set id)
+static struct nftnl_set *set_alloc(struct writer *b, enum set id)
 {
 	struct nftnl_set *s = nftnl_set_alloc();
 	if (!s)
@@ -91,17 +85,16 @@ static struct nftnl_set *set_alloc(struct batch *b, enum set id)
 	return s;
 }
 
-static void put_set(struct batch *b, enum set set)
+static void put_set(struct writer *b, enum set set)
 {
 	struct nftnl_set *s = set_alloc(b, set);
 	nftnl_set_set_u32(s, NFTNL_SET_KEY_TYPE, b->six ? TYPE_IPV6 : TYPE_IPV4);
 	nftnl_set_set_u32(s, NFTNL_SET_KEY_LEN, b->six ? 16 : 4);
 	nftnl_set_nlmsg_build_payload(message(b, NFT_MSG_NEWSET, NLM_F_CREATE), s);
 	nftnl_set_free(s);
-	mnl_nlmsg_batch_next(b->b);
 }
 
-static void put_some_elems(struct batch *b, int type, enum set set, const struct ip_addr *ips, size_t n)
+static void put_some_elems(struct writer *b, int type, enum set set, const struct ip_addr *ips, size_t n)
 {
 	struct nftnl_set *s = set_alloc(b, set);
 	size_t added = 0;
@@ -113,27 +106,25 @@ static void put_some_elems(struct batch *b, int type, enum set set, const struct
 		nftnl_set_elem_add(s, e);
 		added++;
 	}
-	if (added) {
+	if (added)
 		nftnl_set_elems_nlmsg_build_payload(message(b, type, type == NFT_MSG_NEWSETELEM ? NLM_F_CREATE : 0), s);
-		mnl_nlmsg_batch_next(b->b);
-	}
 	nftnl_set_free(s);
 }
 
-static void put_elems(struct batch *b, int type, enum set set, const struct ip_addrs *ips)
+static void put_elems(struct writer *b, int type, enum set set, const struct ip_addrs *ips)
 {
 	for (size_t i = 0, n = ips->len; i < n; i += ELEMS_PER_MESSAGE)
 		put_some_elems(b, type, set, ips->data + i, n - i < ELEMS_PER_MESSAGE ? n - i : ELEMS_PER_MESSAGE);
 }
 
-static void put_tasks(struct batch *b, int type, const struct nft_tasks *t)
+static void put_tasks(struct writer *b, int type, const struct nft_tasks *t)
 {
 	put_elems(b, type, TASKS, &t->all);
 	put_elems(b, type, ROUTED, &t->routed);
 }
 
 /* A source port and the range that takes its place. */
-static void put_sources_map(struct batch *b)
+static void put_sources_map(struct writer *b)
 {
 	struct nftnl_set *s = set_alloc(b, SOURCES);
 	nftnl_set_set_u32(s, NFTNL_SET_FLAGS, NFT_SET_MAP | NFT_SET_INTERVAL);
@@ -143,7 +134,6 @@ static void put_sources_map(struct batch *b)
 	nftnl_set_set_u32(s, NFTNL_SET_DATA_LEN, 8);
 	nftnl_set_nlmsg_build_payload(message(b, NFT_MSG_NEWSET, NLM_F_CREATE), s);
 	nftnl_set_free(s);
-	mnl_nlmsg_batch_next(b->b);
 }
 
 static void add_source(struct nftnl_set *s, unsigned port, const struct source_range *r)
@@ -162,7 +152,7 @@ static void add_source(struct nftnl_set *s, unsigned port, const struct source_r
 	nftnl_set_elem_add(s, e);
 }
 
-static void put_sources(struct batch *b, const struct source_ranges *ranges)
+static void put_sources(struct writer *b, const struct source_ranges *ranges)
 {
 	for (size_t i = 0; i < ranges->len;) {
 		struct nftnl_set *s = set_alloc(b, SOURCES);
@@ -174,17 +164,15 @@ static void put_sources(struct batch *b, const struct source_ranges *ranges)
 		}
 		nftnl_set_elems_nlmsg_build_payload(message(b, NFT_MSG_NEWSETELEM, NLM_F_CREATE), s);
 		nftnl_set_free(s);
-		mnl_nlmsg_batch_next(b->b);
 	}
 }
 
 /* Deletes all of its elements. */
-static void flush_sources(struct batch *b)
+static void flush_sources(struct writer *b)
 {
 	struct nftnl_set *s = set_alloc(b, SOURCES);
 	nftnl_set_elems_nlmsg_build_payload(message(b, NFT_MSG_DELSETELEM, 0), s);
 	nftnl_set_free(s);
-	mnl_nlmsg_batch_next(b->b);
 }
 
 /* ---- expressions --------------------------------------------------------------------------------- */
@@ -201,7 +189,7 @@ static struct nftnl_expr *expr(struct nftnl_rule *r, const char *name)
 enum side { SADDR, DADDR };
 
 /* ip saddr/daddr (not) @set */
-static void match_set(const struct batch *b, struct nftnl_rule *r, enum set set, enum side side, bool negate)
+static void match_set(const struct writer *b, struct nftnl_rule *r, enum set set, enum side side, bool negate)
 {
 	static const uint32_t offsets[2][2] = { { offsetof(struct iphdr, saddr), offsetof(struct iphdr, daddr) },
 		                                { offsetof(struct ip6_hdr, ip6_src),
@@ -303,20 +291,19 @@ static struct nftnl_rule *rule_of(const char *table, const char *chain)
 	return r;
 }
 
-static struct nftnl_rule *rule_new(struct batch *b, const char *chain)
+static struct nftnl_rule *rule_new(struct writer *b, const char *chain)
 {
 	return rule_of(b->mark, chain);
 }
 
-static void put_rule(struct batch *b, struct nftnl_rule *r)
+static void put_rule(struct writer *b, struct nftnl_rule *r)
 {
 	nftnl_rule_nlmsg_build_payload(message(b, NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND), r);
 	nftnl_rule_free(r);
-	mnl_nlmsg_batch_next(b->b);
 }
 
 /* The set, and ip6 saddr @routed accept */
-static void put_routed(struct batch *b)
+static void put_routed(struct writer *b)
 {
 	struct nftnl_rule *r = rule_new(b, "postrouting");
 	put_set(b, ROUTED);
@@ -326,7 +313,7 @@ static void put_routed(struct batch *b)
 }
 
 /* ip saddr @tasks ip daddr != @tasks oifname != "lo" [meta l4proto PROTOCOL] masquerade [to : th sport map @sources] */
-static void put_masquerade(struct batch *b, uint8_t protocol)
+static void put_masquerade(struct writer *b, uint8_t protocol)
 {
 	struct nftnl_rule *r = rule_new(b, "postrouting");
 	match_set(b, r, TASKS, SADDR, false);
@@ -344,7 +331,7 @@ static void put_masquerade(struct batch *b, uint8_t protocol)
 }
 
 /* ip saddr (or daddr) @tasks meta mark set meta mark & ~DP_FORWARD_MASK | DP_FORWARD_MARK */
-static void put_mark(struct batch *b, enum side side)
+static void put_mark(struct writer *b, enum side side)
 {
 	struct nftnl_rule *r = rule_new(b, "forward");
 	match_set(b, r, TASKS, side, false);
@@ -358,7 +345,7 @@ static void put_mark(struct batch *b, enum side side)
 /*
  * -m mark --mark DP_FORWARD_MARK/DP_FORWARD_MASK -m comment --comment TAG -j ACCEPT: in a form that iptables can read.
  */
-static void put_let(struct batch *b)
+static void put_let(struct writer *b)
 {
 	struct nftnl_rule *r = rule_of(SHARED_TABLE, SHARED_CHAIN);
 	uint32_t mark = DP_FORWARD_MARK;
@@ -379,7 +366,7 @@ static void put_let(struct batch *b)
 }
 
 /* ip daddr @tasks ip saddr != @tasks ct state != established,related counter drop */
-static void put_shield(struct batch *b)
+static void put_shield(struct writer *b)
 {
 	struct nftnl_rule *r = rule_new(b, "forward");
 	match_set(b, r, TASKS, DADDR, false);
@@ -392,54 +379,18 @@ static void put_shield(struct batch *b)
 
 /* ---- the transaction ----------------------------------------------------------------------------- */
 
-int nft_acks_decode(const void *p, size_t n, uint32_t first, uint32_t last)
-{
-	int left = (int)n;
-	for (const struct nlmsghdr *h = p; nfnl_ok(h, left); h = mnl_nlmsg_next(h, &left)) {
-		if (h->nlmsg_type != NLMSG_ERROR || h->nlmsg_len < NLMSG_LENGTH(sizeof(int)) || h->nlmsg_seq <= first ||
-		    h->nlmsg_seq > last + 1)
-			continue;
-		int code = ((const struct nlmsgerr *)mnl_nlmsg_get_payload(h))->error;
-		if (code)
-			return code > 0 ? MESH_E_PROTOCOL : code;
-		if (h->nlmsg_seq == last)
-			return 0;
-	}
-	return 1;
-}
-
-/* Reads acknowledgements until that of the last message, or the first error. */
-static int read_acks(struct mnl_socket *nl, uint32_t first, uint32_t last)
-{
-	char buf[16384] __attribute__((aligned(8)));
-	int rc = 1;
-	while (rc == 1) {
-		ssize_t n = mnl_socket_recvfrom(nl, buf, sizeof(buf));
-		if (n <= 0)
-			return n == 0 ? MESH_E_CLOSED : errno == EAGAIN ? -ETIMEDOUT : -errno;
-		rc = nft_acks_decode(buf, (size_t)n, first, last);
-	}
-	return rc;
-}
-
 struct nft {
 	char *mark, *tag;
-	struct mnl_socket *nl;
+	struct nfnl *nl;
 	bool six; /* table ip6 stands */
 };
 
 int nft_open(const char *mark, struct nft **out, struct mesh_err *err)
 {
-	struct mnl_socket *nl = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
-	struct timeval tv = { .tv_sec = 5 };
-	if (!nl)
-		return mesh_fail(err, -errno, "nftables socket");
-	if (mnl_socket_bind(nl, 0, MNL_SOCKET_AUTOPID) < 0 ||
-	    setsockopt(mnl_socket_get_fd(nl), SOL_SOCKET, SO_RCVTIMEO, &tv, sizeof(tv)) < 0) {
-		int code = -errno;
-		mnl_socket_close(nl);
-		return mesh_fail(err, code, "nftables socket");
-	}
+	struct nfnl *nl;
+	int rc = nfnl_open(&nl, err);
+	if (rc)
+		return rc;
 	*out = XNEW(struct nft);
 	(*out)->mark = xstrdup(mark);
 	(*out)->tag = xasprintf("%s: tasks of meshd", mark);
@@ -451,7 +402,7 @@ void nft_close(struct nft *n)
 {
 	if (!n)
 		return;
-	mnl_socket_close(n->nl);
+	nfnl_close(n->nl);
 	free(n->mark);
 	free(n->tag);
 	free(n);
@@ -463,7 +414,7 @@ struct change {
 	const struct source_ranges *sources;
 	uint64_t handle;
 };
-typedef void (*fill_fn)(struct batch *b, const struct change *c);
+typedef void (*fill_fn)(struct writer *b, const struct change *c);
 
 static size_t addresses(const struct change *c)
 {
@@ -472,34 +423,14 @@ static size_t addresses(const struct change *c)
 
 static int transact(struct nft *n, bool six, fill_fn fill, const struct change *c)
 {
-	static uint32_t seq; /* unique on a socket: tells late answers to a transaction that timed out */
-	/* mnl's batch wants room for one message beyond the limit. */
-	size_t limit = 16384 + (addresses(c) + 2 * (c->sources ? c->sources->len : 0)) * 64;
-	CLEAN_FREE char *buf = xcalloc(2, limit);
-	struct batch b = {
-		.mark = n->mark, .tag = n->tag, .b = mnl_nlmsg_batch_start(buf, limit), .seq = seq, .six = six
-	};
-	if (!b.b)
-		return -ENOMEM;
-	nftnl_batch_begin(mnl_nlmsg_batch_current(b.b), ++b.seq);
-	mnl_nlmsg_batch_next(b.b);
-	fill(&b, c);
-	uint32_t first = seq, last = b.seq;
-	nftnl_batch_end(mnl_nlmsg_batch_current(b.b), ++b.seq);
-	mnl_nlmsg_batch_next(b.b);
-	seq = b.seq;
-	int rc = 0, room = (int)mnl_nlmsg_batch_size(b.b) + (1 << 16);
-	/* The default size is enough for few tasks only. */
-	(void)setsockopt(mnl_socket_get_fd(n->nl), SOL_SOCKET, SO_SNDBUFFORCE, &room, sizeof(room));
-	if (mnl_socket_sendto(n->nl, mnl_nlmsg_batch_head(b.b), mnl_nlmsg_batch_size(b.b)) < 0)
-		rc = -errno;
-	if (!rc && last > first + 1)
-		rc = read_acks(n->nl, first, last);
-	mnl_nlmsg_batch_stop(b.b);
+	struct writer w = { .mark = n->mark, .tag = n->tag, .six = six };
+	fill(&w, c);
+	int rc = batch_commit(&w.batch, n->nl, NULL);
+	batch_fini(&w.batch);
 	return rc;
 }
 
-static void fill_table(struct batch *b, const struct change *c)
+static void fill_table(struct writer *b, const struct change *c)
 {
 	/* Deleting what may not exist fails, so it is made to exist first. */
 	put_table(b, NFT_MSG_NEWTABLE);
@@ -521,34 +452,33 @@ static void fill_table(struct batch *b, const struct change *c)
 	put_mark(b, DADDR);
 }
 
-static void fill_sources(struct batch *b, const struct change *c)
+static void fill_sources(struct writer *b, const struct change *c)
 {
 	flush_sources(b);
 	put_sources(b, c->sources);
 }
 
-static void fill_let(struct batch *b, const struct change *c)
+static void fill_let(struct writer *b, const struct change *c)
 {
 	(void)c;
 	put_let(b);
 }
 
-static void fill_unlet(struct batch *b, const struct change *c)
+static void fill_unlet(struct writer *b, const struct change *c)
 {
 	struct nftnl_rule *r = rule_of(SHARED_TABLE, SHARED_CHAIN);
 	nftnl_rule_set_u64(r, NFTNL_RULE_HANDLE, c->handle);
 	nftnl_rule_nlmsg_build_payload(message(b, NFT_MSG_DELRULE, 0), r);
 	nftnl_rule_free(r);
-	mnl_nlmsg_batch_next(b->b);
 }
 
-static void fill_update(struct batch *b, const struct change *c)
+static void fill_update(struct writer *b, const struct change *c)
 {
 	put_tasks(b, NFT_MSG_DELSETELEM, &c->del);
 	put_tasks(b, NFT_MSG_NEWSETELEM, &c->add);
 }
 
-static void fill_remove(struct batch *b, const struct change *c)
+static void fill_remove(struct writer *b, const struct change *c)
 {
 	(void)c;
 	put_table(b, NFT_MSG_NEWTABLE);

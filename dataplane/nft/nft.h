@@ -48,10 +48,4 @@ const char *nft_tag(const struct nft *n);
 /* A table that is not there is fine. */
 int nft_remove(struct nft *n, struct mesh_err *err) MESH_MUST_CHECK;
 
-/*
- * Reads one datagram of the kernel's answers to the messages after first, up to last. 1: more answers are to come. 0:
- * the kernel took all messages. Otherwise the error of one. Pure; the datagram is not trusted.
- */
-int nft_acks_decode(const void *p, size_t n, uint32_t first, uint32_t last) MESH_MUST_CHECK;
-
 #endif

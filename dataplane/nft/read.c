@@ -25,6 +25,7 @@ void nft_found_fini(struct nft_found *f)
 	map_fini(&f->rules);
 	map_fini(&f->counters);
 	map_fini(&f->elems);
+	map_fini(&f->devices);
 }
 
 static uint64_t u64_of(const struct nlattr *a)
@@ -45,8 +46,11 @@ static struct nft_count *count_of(const struct nlattr *a)
 static void take_chain(const void *p, size_t n, struct nft_found *out)
 {
 	const char *name = nfnl_text(nfnl_find(p, n, NFTA_CHAIN_NAME));
+	const char *device = nfnl_text(nfnl_in(nfnl_find(p, n, NFTA_CHAIN_HOOK), NFTA_HOOK_DEV));
 	if (name)
 		map_put(&out->chains, name, out);
+	if (device)
+		map_put(&out->devices, device, out);
 }
 
 static void take_rule(const void *p, size_t n, struct nft_found *out)
@@ -84,7 +88,7 @@ static void take_elem(const char *set, const struct nlattr *e, struct nft_found 
 	free(map_put(&out->elems, name, count_of(nfnl_in(expr, NFTA_EXPR_DATA))));
 }
 
-static void take_elems(const void *p, size_t n, struct nft_found *out)
+static void take_elems(const void *p, size_t n, const struct nft_reading *r)
 {
 	const char *set = nfnl_text(nfnl_find(p, n, NFTA_SET_ELEM_LIST_SET));
 	const struct nlattr *list = nfnl_find(p, n, NFTA_SET_ELEM_LIST_ELEMENTS);
@@ -93,7 +97,10 @@ static void take_elems(const void *p, size_t n, struct nft_found *out)
 	const struct nlattr *a = mnl_attr_get_payload(list);
 	for (int left = mnl_attr_get_payload_len(list); mnl_attr_ok(a, left);
 	     left -= (int)MNL_ALIGN(a->nla_len), a = mnl_attr_next(a))
-		take_elem(set, a, out);
+		if (r->listed)
+			listed_take(r->listed, a);
+		else
+			take_elem(set, a, r->out);
 }
 
 void nft_found_take(void *arg, int type, const void *p, size_t n)
@@ -109,26 +116,31 @@ void nft_found_take(void *arg, int type, const void *p, size_t n)
 	else if (type == NFT_MSG_NEWOBJ)
 		take_counter(p, n, r->out);
 	else if (type == NFT_MSG_NEWSETELEM)
-		take_elems(p, n, r->out);
+		take_elems(p, n, r);
 }
 
 /* ---- dumps --------------------------------------------------------------------------------------- */
 
-static int dump(struct nfnl *l, bool six, int type, const char *table, const char *set, struct nft_found *out)
+static int dump_family(struct nfnl *l, int family, int type, const char *set, struct nft_reading *r)
 {
 	char buf[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));
-	struct nft_reading r = { table, out };
 	int rc = -EINTR;
 	for (int i = 0; i < TRIES && rc == -EINTR; i++) {
 		struct nlmsghdr *h = nfnl_request(l, buf, NFNL_SUBSYS_NFTABLES, type, NLM_F_DUMP);
-		if (six)
-			nfnl_six(h);
-		mnl_attr_put_strz(h, 1, table);
+		nfnl_family(h, family);
+		mnl_attr_put_strz(h, 1, r->table);
 		if (set)
 			mnl_attr_put_strz(h, NFTA_SET_ELEM_LIST_SET, set);
-		rc = nfnl_talk(l, h, nft_found_take, &r);
+		if (r->listed)
+			listed_fini(r->listed);
+		rc = nfnl_talk(l, h, nft_found_take, r);
 	}
 	return rc == -ENOENT ? 0 : rc;
+}
+
+static int dump(struct nfnl *l, bool six, int type, const char *table, const char *set, struct nft_found *out)
+{
+	return dump_family(l, six ? NFPROTO_IPV6 : NFPROTO_IPV4, type, set, &(struct nft_reading){ table, out });
 }
 
 int nft_read_chains(struct nfnl *l, bool six, const char *table, struct nft_found *out)
@@ -149,4 +161,25 @@ int nft_read_counters(struct nfnl *l, bool six, const char *table, struct nft_fo
 int nft_read_elems(struct nfnl *l, bool six, const char *table, const char *set, struct nft_found *out)
 {
 	return dump(l, six, NFT_MSG_GETSETELEM, table, set, out);
+}
+
+int nft_read_netdev(struct nfnl *l, const char *table, struct nft_found *out)
+{
+	struct nft_reading r = { table, out };
+	int rc = dump_family(l, NFPROTO_NETDEV, NFT_MSG_GETCHAIN, NULL, &r);
+	return rc ? rc : dump_family(l, NFPROTO_NETDEV, NFT_MSG_GETRULE, NULL, &r);
+}
+
+int nft_read_listed(struct nfnl *l, bool six, const char *table, const char *set, const struct set_type *type,
+                    struct map *elems)
+{
+	struct nft_found other = { 0 };
+	struct listed listed = { .type = type };
+	int rc = dump_family(l, six ? NFPROTO_IPV6 : NFPROTO_IPV4, NFT_MSG_GETSETELEM, set,
+	                     &(struct nft_reading){ table, &other, &listed });
+	if (!rc && !listed_format(&listed, set, elems))
+		rc = MESH_E_PROTOCOL;
+	listed_fini(&listed);
+	nft_found_fini(&other);
+	return rc;
 }

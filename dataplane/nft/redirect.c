@@ -14,30 +14,25 @@
 #include <stdio.h>
 #include <sys/socket.h>
 
-#include <libmnl/libmnl.h>
 #include <libnftnl/chain.h>
-#include <libnftnl/common.h>
 #include <libnftnl/expr.h>
 #include <libnftnl/rule.h>
 #include <libnftnl/table.h>
 
 #include "base/mem.h"
-#include "dataplane/nft/nft.h"
+#include "dataplane/nft/batch.h"
 
 #define CHAIN "lo"
-#define BATCH_BYTES 8192
 
 /* One transaction being written. */
 struct writer {
-	struct mnl_nlmsg_batch *b;
+	struct batch batch;
 	char table[32];
-	uint32_t seq;
 };
 
 static struct nlmsghdr *message(struct writer *w, int type, int flags)
 {
-	return nftnl_nlmsg_build_hdr(mnl_nlmsg_batch_current(w->b), (uint16_t)type, NFPROTO_NETDEV,
-	                             (uint16_t)(flags | NLM_F_ACK), ++w->seq);
+	return batch_add(&w->batch, NFPROTO_NETDEV, type, flags);
 }
 
 static void put_table(struct writer *w)
@@ -48,7 +43,6 @@ static void put_table(struct writer *w)
 	nftnl_table_set_str(t, NFTNL_TABLE_NAME, w->table);
 	nftnl_table_nlmsg_build_payload(message(w, NFT_MSG_NEWTABLE, NLM_F_CREATE | NLM_F_EXCL), t);
 	nftnl_table_free(t);
-	mnl_nlmsg_batch_next(w->b);
 }
 
 static void put_chain(struct writer *w)
@@ -65,7 +59,6 @@ static void put_chain(struct writer *w)
 	nftnl_chain_set_str(c, NFTNL_CHAIN_DEV, "lo");
 	nftnl_chain_nlmsg_build_payload(message(w, NFT_MSG_NEWCHAIN, NLM_F_CREATE), c);
 	nftnl_chain_free(c);
-	mnl_nlmsg_batch_next(w->b);
 }
 
 /* ---- rules --------------------------------------------------------------------------------------- */
@@ -139,51 +132,27 @@ static void put_rule(struct writer *w, uint8_t proto, bool source, const struct 
 	           htons(to));
 	nftnl_rule_nlmsg_build_payload(message(w, NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND), r);
 	nftnl_rule_free(r);
-	mnl_nlmsg_batch_next(w->b);
 }
 
 /* ---- the transaction ----------------------------------------------------------------------------- */
 
-static int transact(struct mnl_socket *nl, struct writer *w)
-{
-	char answer[8192] __attribute__((aligned(8)));
-	int rc = mnl_socket_sendto(nl, mnl_nlmsg_batch_head(w->b), mnl_nlmsg_batch_size(w->b)) < 0 ? -errno : 1;
-	while (rc == 1) {
-		ssize_t n = mnl_socket_recvfrom(nl, answer, sizeof(answer));
-		rc = n > 0 ? nft_acks_decode(answer, (size_t)n, 0, w->seq - 1) : n ? -errno : MESH_E_CLOSED;
-	}
-	return rc;
-}
-
 int nft_redirect(const char *mark, const struct ip_addr *addr, uint16_t port, uint16_t to, struct mesh_err *err)
 {
 	static const uint8_t protos[] = { IPPROTO_UDP, IPPROTO_TCP };
-	struct timeval tv = { .tv_sec = 5 };
-	struct mnl_socket *nl = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
-	if (!nl)
-		return mesh_fail(err, -errno, "nftables socket");
-	CLEAN_FREE char *buf = xcalloc(2, BATCH_BYTES); /* mnl's batch wants room for one message beyond the limit */
-	struct writer w = { .b = mnl_nlmsg_batch_start(buf, BATCH_BYTES) };
-	int rc = w.b ? 0 : -ENOMEM;
-	if (!rc && (mnl_socket_bind(nl, 0, MNL_SOCKET_AUTOPID) < 0 ||
-	            setsockopt(mnl_socket_get_fd(nl), SOL_SOCKET, SO_RCVTIMEO, &tv, sizeof(tv)) < 0))
-		rc = -errno;
-	if (!rc) {
-		snprintf(w.table, sizeof(w.table), "%.20s_dns", mark);
-		nftnl_batch_begin(mnl_nlmsg_batch_current(w.b), ++w.seq);
-		mnl_nlmsg_batch_next(w.b);
-		put_table(&w);
-		put_chain(&w);
-		for (size_t i = 0; i < ARRAY_SIZE(protos); i++) {
-			put_rule(&w, protos[i], false, addr, port, to);
-			put_rule(&w, protos[i], true, addr, to, port);
-		}
-		nftnl_batch_end(mnl_nlmsg_batch_current(w.b), ++w.seq);
-		mnl_nlmsg_batch_next(w.b);
-		rc = transact(nl, &w);
+	struct writer w = { 0 };
+	struct nfnl *nl;
+	int rc = nfnl_open(&nl, err);
+	if (rc)
+		return rc;
+	snprintf(w.table, sizeof(w.table), "%.20s_dns", mark);
+	put_table(&w);
+	put_chain(&w);
+	for (size_t i = 0; i < ARRAY_SIZE(protos); i++) {
+		put_rule(&w, protos[i], false, addr, port, to);
+		put_rule(&w, protos[i], true, addr, to, port);
 	}
-	if (w.b)
-		mnl_nlmsg_batch_stop(w.b);
-	mnl_socket_close(nl);
+	rc = batch_commit(&w.batch, nl, NULL);
+	batch_fini(&w.batch);
+	nfnl_close(nl);
 	return rc && rc != -EEXIST ? mesh_fail(err, rc, "nftables table netdev %.20s_dns", mark) : 0;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:    the nft driver's decisions, pure: turns what should be in force into chains, elements of sets and routes,
- *          and those into the text of nftables transactions.
+ *          and those into the text of nftables transactions (compile.h).
  * Layout:  tables "ip <mark>_lb" and "netdev <mark>_lb", and "ip6 <mark>_lb" and "netdev <mark>_lb6" (rules_six.c) with
  *          the same content for IPv6, once a network has that. Sets and chains with hooks never change. What does are
  *          elements, counters, and the chains of a service ("v_": its virtual address, "p_": its published ports, "o_":
@@ -119,8 +119,6 @@ extern const char *const rules_counting[RULES_COUNTING_MAX]; /* their names */
 void rules_load_text(const struct rules_in *in, const struct rules *r, struct buf *out);
 /* Replaces everything but the counters and stored flows of an earlier run, whose tables are in found. */
 void rules_adopt_text(const struct rules_in *in, const struct rules *r, const struct nft_found *found, struct buf *out);
-/* Parses the output of "nft list set" or "list map" into elems, as in struct rules. */
-void rules_take_listed(const char *set, const char *text, struct map *elems);
 /*
  * Sets and maps whose elements come from rules_build and have no counters, "set NAME" or "map NAME"; NULL past the
  * last.
@@ -132,8 +130,8 @@ const char *rules_listed(size_t i);
  */
 bool rules_left(const struct rules_in *in, const struct rules *r, const struct nft_found *found,
                 const struct map *listed, struct rules *out);
-/* Is the netdev table, as nft lists it, what it should be? */
-bool rules_frames_stand(const struct rules_in *in, const char *text);
+/* Is the netdev table what it should be? */
+bool rules_frames_stand(const struct rules_in *in, const struct nft_found *netdev);
 void rules_frames_text(const struct rules_in *in, struct buf *out);
 /*
  * Two transactions lead from a to b in a table ("ip mesh_lb"), each empty when there is nothing to do. The first adds new chains and counters,

@@ -145,53 +145,9 @@ static size_t lines(const char *text)
 	return n;
 }
 
-static bool is_space(char c)
-{
-	return c && strchr(" \t\n", c);
-}
-
-static char *trim(char *text)
-{
-	text += strspn(text, " \t\n");
-	for (char *end = text + strlen(text); end > text && is_space(end[-1]);)
-		*--end = '\0';
-	return text;
-}
-
-/* The colon before the value: the first with a space on either side. NULL: there is none. */
-static char *lone_colon(char *text)
-{
-	char *colon = strchr(text, ':');
-	while (colon && (colon == text || !is_space(colon[-1]) || !is_space(colon[1])))
-		colon = strchr(colon + 1, ':');
-	return colon;
-}
-
-void rules_take_listed(const char *set, const char *text, struct map *elems)
-{
-	const char *p = strstr(text, "elements = {");
-	if (!p)
-		return;
-	p += strlen("elements = {");
-	size_t left = strcspn(p, "}");
-	while (left) {
-		size_t n = strcspn(p, ",}");
-		CLEAN_FREE char *one = xstrndup(p, n);
-		p += n + (n < left);
-		left -= n + (n < left);
-		char *colon = lone_colon(one);
-		if (colon)
-			*colon = '\0';
-		const char *name = trim(one), *data = colon ? trim(colon + 1) : "";
-		CLEAN_FREE char *key = xasprintf("%s\n%s", set, name);
-		if (*name)
-			free(map_put(elems, key, xstrdup(data)));
-	}
-}
-
 /* ---- all of it ----------------------------------------------------------------------------------- */
 
-/* One command for the whole set: nft checks intervals against each other. */
+/* One command for the whole set. */
 static void load_set(struct buf *out, const char *table, const char *set, const struct map *elems)
 {
 	size_t n = strlen(set);
@@ -211,7 +167,10 @@ static void load_set(struct buf *out, const char *table, const char *set, const 
 		buf_puts(out, " }\n");
 }
 
-/* What frames of the tunnel device need before the stack sees them. */
+/*
+ * What frames of the tunnel device need before the stack sees them. A daemon that starts only counts these rules, so
+ * a release that changes one has to change their number or the part that never changes.
+ */
 static const char *const frames[2][2] = {
 	/* They carry a task's MAC and not the device's: the stack would take them for another host's. */
 	{ "meta pkttype set host" },
@@ -257,13 +216,10 @@ bool rules_left(const struct rules_in *in, const struct rules *r, const struct n
 	return true;
 }
 
-bool rules_frames_stand(const struct rules_in *in, const char *text)
+bool rules_frames_stand(const struct rules_in *in, const struct nft_found *netdev)
 {
-	CLEAN_FREE char *device = xasprintf("device \"%s\" ", in->vxlan);
-	bool stands = strstr(text, device);
-	for (size_t i = 0; i < 2 && frames[in->six][i]; i++)
-		stands &= strstr(text, frames[in->six][i]) != NULL;
-	return stands;
+	size_t n = frames[in->six][1] ? 2 : 1;
+	return map_has(&netdev->devices, in->vxlan) && rules_found_in(netdev, "frames") == n;
 }
 
 void rules_frames_text(const struct rules_in *in, struct buf *out)

@@ -2,18 +2,19 @@
 #include "dataplane/nft/steer.h"
 
 #include <errno.h>
-#include <nftables/libnftables.h>
+#include <net/if.h>
 #include <stdio.h>
 
 #include "base/log.h"
 #include "dataplane/netlink/marked.h"
 #include "dataplane/netlink/netns.h"
+#include "dataplane/nft/compile.h"
 #include "dataplane/nft/rules_int.h"
 #include "dataplane/wire.h"
 
 struct steer {
 	struct kern *k;
-	struct nft_ctx *ctx;
+	struct compiler compiler;
 	struct nfnl *nfnl;
 	bool six;
 	char *mark, *name;        /* name: of the tables */
@@ -23,15 +24,9 @@ struct steer {
 	struct nft_found counted; /* as of the last steer_count */
 };
 
-/* err gets the first line of the library's error. */
 static int run(struct steer *l, const char *text, struct mesh_err *err)
 {
-	if (nft_run_cmd_from_buffer(l->ctx, text) == 0) {
-		(void)nft_ctx_get_error_buffer(l->ctx); /* empties it */
-		return 0;
-	}
-	const char *said = nft_ctx_get_error_buffer(l->ctx);
-	return mesh_fail(err, -EIO, "nftables: %.*s", (int)strcspn(said ? said : "", "\n"), said ? said : "");
+	return compile_run(&l->compiler, l->nfnl, text, err);
 }
 
 int steer_open(struct kern *k, const char *mark, bool six, struct steer **out, struct mesh_err *err)
@@ -41,16 +36,12 @@ int steer_open(struct kern *k, const char *mark, bool six, struct steer **out, s
 	l->mark = xstrdup(mark);
 	l->name = xasprintf("%s_lb", mark);
 	l->six = six;
+	l->compiler.ifindex = if_nametoindex;
 	l->table = rules_table(mark, six);
 	int rc = nfnl_open(&l->nfnl, err);
 	if (rc) {
 		steer_close(l);
 		return rc;
-	}
-	l->ctx = nft_ctx_new(NFT_CTX_DEFAULT);
-	if (!l->ctx || nft_ctx_buffer_error(l->ctx) || nft_ctx_buffer_output(l->ctx)) {
-		steer_close(l);
-		return mesh_fail(err, -ENOMEM, "libnftables");
 	}
 	*out = l;
 	return 0;
@@ -60,8 +51,7 @@ void steer_close(struct steer *l)
 {
 	if (!l)
 		return;
-	if (l->ctx)
-		nft_ctx_free(l->ctx);
+	compiler_fini(&l->compiler);
 	nfnl_close(l->nfnl);
 	nft_found_fini(&l->counted);
 	rules_fini(&l->now);
@@ -167,14 +157,20 @@ static int read_all(struct steer *l, struct nft_found *out)
 	return rc;
 }
 
-/* What nft prints for a command; "" when it cannot. Good until the next. */
-static const char *printed(struct steer *l, const char *command)
+/* Reads the elements of all sets of rules_listed. */
+static int read_listed(struct steer *l, const struct rules_in *in, struct map *out)
 {
-	struct mesh_err err = { 0 };
-	if (run(l, command, &err))
-		return "";
-	const char *text = nft_ctx_get_output_buffer(l->ctx);
-	return text ? text : "";
+	struct buf base = { 0 };
+	struct compiled unsent = { 0 };
+	const char *set;
+	/* The compiler learns the types of the sets from their declarations. */
+	rules_base_text(in, &base);
+	int rc = compile(&l->compiler, buf_str(&base), &unsent, NULL);
+	for (size_t i = 0; !rc && (set = rules_listed(i)); i++)
+		rc = nft_read_listed(l->nfnl, l->six, l->name, set + 4, map_get(&l->compiler.sets, set + 4), out);
+	compiled_fini(&unsent);
+	buf_fini(&base);
+	return rc;
 }
 
 /* Changes from to want; packets meanwhile see one or the other (rules.h). */
@@ -196,9 +192,11 @@ static int change(struct steer *l, const struct rules *from, struct rules *want,
 static int frames(struct steer *l, const struct rules_in *in, struct mesh_err *err)
 {
 	struct buf text = { 0 };
-	CLEAN_FREE char *list = xasprintf("list table netdev %s%s\n", l->name, l->six ? "6" : "");
-	if (!rules_frames_stand(in, printed(l, list)))
+	struct nft_found found = { 0 };
+	CLEAN_FREE char *table = xasprintf("%s%s", l->name, l->six ? "6" : "");
+	if (nft_read_netdev(l->nfnl, table, &found) || !rules_frames_stand(in, &found))
 		rules_frames_text(in, &text);
+	nft_found_fini(&found);
 	int rc = text.len ? run(l, buf_str(&text), err) : 0;
 	buf_fini(&text);
 	return rc;
@@ -213,12 +211,7 @@ static bool change_left(struct steer *l, const struct rules_in *in, struct rules
 	struct map listed = { 0 };
 	struct rules left = { 0 };
 	struct mesh_err err = { 0 };
-	const char *set;
-	for (size_t i = 0; (set = rules_listed(i)); i++) {
-		CLEAN_FREE char *list = xasprintf("list %.3s %s %s\n", set, l->table.s, set + 4);
-		rules_take_listed(set + 4, printed(l, list), &listed);
-	}
-	bool ok = rules_left(in, want, found, &listed, &left);
+	bool ok = read_listed(l, in, &listed) == 0 && rules_left(in, want, found, &listed, &left);
 	if (ok) {
 		ok = frames(l, in, &err) == 0 && change(l, &left, want, &err) == 0;
 		if (!ok)

@@ -1,44 +1,73 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Output of nft for a set. */
+/*
+ * The elements that the kernel lists for a set, and the text of a transaction. A first byte below the number of sets
+ * selects one, and the rest are its elements; any other input is text.
+ */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "dataplane/nft/compile.h"
 #include "dataplane/nft/rules.h"
 
-static void take(const char *text, struct rules *out)
+static const char declared[] = "table ip t {\n"
+			       "set a { type ipv4_addr; flags interval; }\n"
+			       "set b { type ipv6_addr . ipv6_addr; flags interval; }\n"
+			       "set c { type ifname . ipv4_addr . ether_addr; }\n"
+			       "map d { type inet_proto . inet_service : verdict; }\n"
+			       "map e { type mark : ipv4_addr . inet_service; }\n"
+			       "}\n";
+
+static unsigned any_device(const char *name)
 {
-	rules_take_listed("here", text, &out->elems);
-	MAP_FOREACH(&out->elems, e)
-		if (strncmp(e->key, "here\n", 5) != 0 || !e->key[5] || strpbrk(e->key, ",}") || !e->value)
-			abort();
+	return *name != '\0';
 }
 
-/* Prints the elements again; they must be the same. */
-static void print(const struct rules *r, struct buf *out)
+static bool compiles(struct compiler *c, const char *text)
 {
-	buf_puts(out, "elements = {");
-	MAP_FOREACH(&r->elems, e)
-		buf_printf(out, "%s%s%s,", e->key + 5, *(char *)e->value ? " : " : "", (char *)e->value);
-	buf_puts(out, "}");
+	struct compiled out = { 0 };
+	struct mesh_err err = { 0 };
+	int rc = compile(c, text, &out, &err);
+	if (out.lines.len != out.batch.n || (rc && !*err.msg))
+		abort();
+	compiled_fini(&out);
+	return !rc;
+}
+
+/* What is taken for an element of ours can be written again. */
+static void elements(struct compiler *c, const char *set, const void *p, size_t n)
+{
+	struct listed l = { .type = map_get(&c->sets, set) };
+	struct rules none = { 0 }, found = { 0 };
+	struct buf text = { 0 };
+	const struct nlattr *a = p;
+	for (int left = (int)n; mnl_attr_ok(a, left); left -= (int)MNL_ALIGN(a->nla_len), a = mnl_attr_next(a))
+		listed_take(&l, a);
+	(void)listed_format(&l, set, &found.elems);
+	rules_change_text("ip t", &none, &found, &text);
+	if (!compiles(c, buf_str(&text)))
+		abort();
+	buf_fini(&text);
+	rules_fini(&found);
+	listed_fini(&l);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
-	struct rules one = { 0 }, two = { 0 };
-	struct buf text = { 0 };
-	CLEAN_FREE char *copy = xstrndup((const char *)p, n);
-	take(copy, &one);
-	print(&one, &text);
-	take(buf_str(&text), &two);
-	buf_clear(&text);
-	rules_change_text("mesh", &one, &two, &text);
-	if (text.len || one.elems.count != two.elems.count)
+	struct compiler c = { any_device };
+	if (!n || n > 65536)
+		return 0;
+	if (!compiles(&c, declared))
 		abort();
-	buf_fini(&text);
-	rules_fini(&one);
-	rules_fini(&two);
+	bool text = p[0] >= c.sets.count;
+	/* The copy is aligned. */
+	CLEAN_FREE void *copy = text ? xstrndup((const char *)p, n) : xmemdup(p + 1, n - 1);
+	if (text)
+		(void)compiles(&c, copy);
+	else
+		elements(&c, (char[]){ (char)('a' + p[0]), '\0' }, copy, n - 1);
+	compiler_fini(&c);
 	return 0;
 }

@@ -12,8 +12,8 @@
 #include "dataplane/netlink/legacy.h"
 #include "dataplane/netlink/fib.h"
 #include "dataplane/netlink/wireguard.h"
+#include "dataplane/nft/batch.h"
 #include "dataplane/nft/foreign.h"
-#include "dataplane/nft/nft.h"
 #include "dataplane/nft/read.h"
 
 #define SEQ 7
@@ -60,7 +60,9 @@ static void acks(const uint8_t *p, size_t n)
 	struct wg_device d = { 0 };
 	wg_decode(p, n, &d);
 	vec_fini(&d.peers);
-	if (nft_acks_decode(p, n, SEQ - 1, SEQ) > 1)
+	struct batch_answers a = { .first = SEQ - 1, .last = SEQ };
+	batch_answers_take(&a, p, n);
+	if (a.code > 0 || a.refused > 1)
 		abort();
 }
 

@@ -493,30 +493,6 @@ static void test_adoption(void **state)
 	plan_table_fini(&t);
 }
 
-static void test_listed(void **state)
-{
-	(void)state;
-	static const char map[] =
-		"table ip mesh_lb {\n\tmap here {\n\t\ttype mark : ipv4_addr\n"
-		"\t\telements = { 0x6d000005 . tcp . 80 : 10.0.1.5 . 80, 0x6d000006 . udp . 53 : 10.0.1.6 . 53,\n"
-		"\t\t\t     0x6d000007 . tcp . 81 : goto p_1 }\n\t}\n}\n";
-	static const char *const odd[] = { "", "elements = {", "elements = { }", "elements = { ,,, }",
-		                           "elements = { , : , }" };
-	struct map m = { 0 };
-	rules_take_listed("here", map, &m);
-	rules_take_listed("macs", "elements = { 02:42:0a:00:00:05 . tcp . 80 }", &m);
-	assert_int_equal(m.count, 4);
-	assert_string_equal(map_get(&m, "here\n0x6d000005 . tcp . 80"), "10.0.1.5 . 80");
-	assert_string_equal(map_get(&m, "here\n0x6d000006 . udp . 53"), "10.0.1.6 . 53");
-	assert_string_equal(map_get(&m, "here\n0x6d000007 . tcp . 81"), "goto p_1");
-	assert_string_equal(map_get(&m, "macs\n02:42:0a:00:00:05 . tcp . 80"), "");
-	for (size_t i = 0; i < ARRAY_SIZE(odd); i++)
-		rules_take_listed("odd", odd[i], &m);
-	MAP_FOREACH(&m, e)
-		free(e->value);
-	map_fini(&m);
-}
-
 /* The kernel's contents if it had the rules r. */
 static struct nft_found found_of(const struct rules *r)
 {
@@ -611,7 +587,6 @@ int main(void)
 		cmocka_unit_test(test_datagrams_that_rest_move),
 		cmocka_unit_test(test_affinity),
 		cmocka_unit_test(test_adoption),
-		cmocka_unit_test(test_listed),
 		cmocka_unit_test(test_what_is_left_stays),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The rules of other programs are read outside the daemon's process."""
+import json
+import os
+import shutil
+import subprocess
+from pathlib import Path
+from typing import Any
+
+from meshlab import MESHD
+
+
+def test_the_daemon_has_no_libnftables() -> None:
+    libraries = subprocess.run(["ldd", MESHD], capture_output=True, text=True, check=True).stdout
+    assert "libnftnl" in libraries and "libnftables" not in libraries
+
+
+def test_doctor_says_why_it_has_no_rules(fresh_lab: Any, tmp_path: Path) -> None:
+    nft = tmp_path / "nft"
+    real = f'exec {shutil.which("nft")} "$@"'
+    nft.write_text(f"#!/bin/sh\n{real}\n")
+    nft.chmod(0o755)
+    lab = fresh_lab(nodes=1, images=False, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"})
+    for script, why in [("ulimit -c 0; kill -SEGV $$", "nft crashed"), ("exec cat /dev/zero", "more than 32 MiB"),
+                        ("echo no memory >&2; exit 1", "nft failed: no memory"), ("echo {", "no JSON"), (real, "")]:
+        nft.write_text(f'#!/bin/sh\n[ "$1" = --json ] || {real}\n{script}\n')
+        found = [json.loads(line) for line in lab.meshctl(1, "doctor", "--format", "json").stdout.splitlines()]
+        said = [(f["Severity"], why in f["Text"]) for f in found if f["Check"] == "firewall"]
+        assert said == ([("warning", True)] if why else []), found
