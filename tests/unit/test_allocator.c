@@ -691,6 +691,47 @@ static void test_asked_address(void **state)
 	alloc_free(a);
 }
 
+/* A task that still stops keeps its address. A new leader (round 1) has never seen the network that was removed. */
+static void test_network_made_again(void **state)
+{
+	(void)state;
+	for (int round = 0; round < 2; round++) {
+		struct alloc *a = fresh();
+		struct md_network *old = new_network("old", "blue", "10.9.0.0/29");
+		struct md_network *again = new_network("again", "blue", "10.9.0.0/29");
+		struct md_task *stops = new_task("stops", "old"), *starts = new_task("starts", "again");
+		must(alloc_network(a, old, err));
+		alloc_network_put(a, old);
+		must(alloc_task(a, stops, err));
+		alloc_task_put(a, stops);
+		alloc_network_del(a, "old");
+		if (round) {
+			alloc_free(a);
+			a = fresh();
+			alloc_task_put(a, stops);
+		}
+		must(alloc_network(a, again, err));
+		alloc_network_put(a, again);
+		for (int i = 0; i < 4; i++) { /* the subnet has room for five */
+			struct md_task *other = new_task((char[]){ (char)('a' + i), '\0' }, "again");
+			must(alloc_task(a, other, err));
+			alloc_task_put(a, other);
+			sch_free(&md_task_schema, other);
+		}
+		assert_int_equal(alloc_task(a, starts, NULL), MESH_E_EXHAUSTED);
+		uint64_t changes = alloc_changes(a);
+		alloc_task_del(a, "stops");
+		assert_true(alloc_changes(a) > changes);
+		must(alloc_task(a, starts, err));
+		assert_string_equal(starts->attachments.v[0].addresses.v[0], stops->attachments.v[0].addresses.v[0]);
+		sch_free(&md_task_schema, stops);
+		sch_free(&md_task_schema, starts);
+		sch_free(&md_network_schema, old);
+		sch_free(&md_network_schema, again);
+		alloc_free(a);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -707,6 +748,7 @@ int main(void)
 		cmocka_unit_test(test_ports),
 		cmocka_unit_test(test_asked_address),
 		cmocka_unit_test(test_cidr),
+		cmocka_unit_test(test_network_made_again),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,6 +18,7 @@ struct alloc *alloc_new(void)
 static void holder_free(struct aholder *h)
 {
 	vec_fini(&h->places);
+	vec_fini(&h->left);
 	vec_fini(&h->ports);
 	free(h->name);
 	free(h);
@@ -52,6 +53,9 @@ void alloc_free(struct alloc *a)
 		node_free(e->value);
 	MAP_FOREACH(&a->ports, e)
 		free(e->value);
+	MAP_FOREACH(&a->left, e)
+		free(e->value);
+	map_fini(&a->left);
 	map_fini(&a->nets);
 	map_fini(&a->by_name);
 	map_fini(&a->services);
@@ -60,6 +64,40 @@ void alloc_free(struct alloc *a)
 	map_fini(&a->ports);
 	vec_fini(&a->pools);
 	free(a);
+}
+
+/* ---- addresses of networks that were removed ---- */
+
+static const char *left_key(uint32_t addr, char out[16])
+{
+	snprintf(out, 16, "%x", addr);
+	return out;
+}
+
+static bool is_left(const struct anet *n, uint32_t addr)
+{
+	char key[16];
+	return n->left->count && map_has(n->left, left_key(addr, key));
+}
+
+static void left_take(struct alloc *a, struct aholder *h, uint32_t addr)
+{
+	char key[16];
+	size_t *tasks = map_get(&a->left, left_key(addr, key));
+	if (!tasks)
+		map_put(&a->left, key, tasks = XNEW(size_t));
+	++*tasks;
+	vec_push(&h->left, addr);
+}
+
+static void left_release(struct alloc *a, uint32_t addr)
+{
+	char key[16];
+	size_t *tasks = map_get(&a->left, left_key(addr, key));
+	if (--*tasks)
+		return;
+	free(map_del(&a->left, key));
+	a->changes++;
 }
 
 /* ---- addresses of a network ---- */
@@ -98,7 +136,7 @@ bool anet_held(const struct anet *n, uint32_t addr)
 	uint32_t size = pool_size(n);
 	if (addr < n->range.base || addr - n->range.base >= size || reserved(n, addr))
 		return true;
-	return n->holders[addr - n->range.base];
+	return n->holders[addr - n->range.base] || is_left(n, addr);
 }
 
 static bool freed_lately(const struct anet *n, uint32_t addr)
@@ -118,7 +156,7 @@ bool anet_next(struct anet *n, uint32_t *addr)
 	for (int any = n->lowest; any < 2; any++)
 		for (uint32_t step = 0; step < size; step++) {
 			uint32_t i = (n->cursor + step) % size;
-			if (n->holders[i] || reserved(n, n->range.base + i) ||
+			if (n->holders[i] || reserved(n, n->range.base + i) || is_left(n, n->range.base + i) ||
 			    (!any && freed_lately(n, n->range.base + i)))
 				continue;
 			n->cursor = (i + 1) % size;
@@ -192,6 +230,9 @@ void holder_release(struct alloc *a, struct aholder *h)
 		place_release(h->places.data[i]);
 	for (size_t i = 0; i < h->ports.len; i++)
 		free(map_del(&a->ports, port_text(h->ports.data[i], text)));
+	for (size_t i = 0; i < h->left.len; i++)
+		left_release(a, h->left.data[i]);
+	h->left.len = 0;
 	h->places.len = 0;
 	h->ports.len = 0;
 }
@@ -310,6 +351,7 @@ void alloc_network_put(struct alloc *a, const struct md_network *o)
 		mesh_id_set(n->id, o->meta.id);
 		n->name = xstrdup(o->spec.name ? o->spec.name : o->meta.id);
 		n->changes = &a->changes;
+		n->left = &a->left;
 		map_put(&a->nets, n->id, n);
 		map_put(&a->by_name, n->name, n);
 	}
@@ -325,13 +367,17 @@ void alloc_network_put(struct alloc *a, const struct md_network *o)
 		a->vni_cursor = n->vni % DP_VNI_ENCRYPTED + 1;
 }
 
-static void forget_net(struct map *holders, const struct anet *n)
+static void forget_net(struct alloc *a, struct map *holders, const struct anet *n)
 {
 	MAP_FOREACH(holders, e) {
 		struct aholder *h = e->value;
-		for (size_t i = h->places.len; i-- > 0;)
-			if (h->places.data[i].net == n)
-				vec_remove(&h->places, i);
+		for (size_t i = h->places.len; i-- > 0;) {
+			if (h->places.data[i].net != n)
+				continue;
+			if (holders == &a->tasks)
+				left_take(a, h, h->places.data[i].addr);
+			vec_remove(&h->places, i);
+		}
 	}
 }
 
@@ -345,8 +391,8 @@ void alloc_network_del(struct alloc *a, const char *id)
 	if (a->ingress == n)
 		a->ingress = NULL;
 	if (n->users) { /* some objects still refer to it */
-		forget_net(&a->services, n);
-		forget_net(&a->tasks, n);
+		forget_net(a, &a->services, n);
+		forget_net(a, &a->tasks, n);
 	}
 	net_free(n);
 }
@@ -402,13 +448,24 @@ void alloc_service_del(struct alloc *a, const char *id)
 	holder_del(a, &a->services, id);
 }
 
+static void take_left(struct alloc *a, struct aholder *h, const char *text)
+{
+	uint32_t addr;
+	CLEAN_FREE char *v4 = text ? md_addr4(text) : NULL;
+	if (v4 && !cidr_parse_addr(v4, &addr))
+		left_take(a, h, addr);
+}
+
 static void take_attachments(struct alloc *a, struct aholder *h, const struct md_task *t)
 {
 	for (size_t i = 0; i < t->attachments.n; i++) {
 		const struct md_attachment *at = &t->attachments.v[i];
 		struct anet *n = map_get(&a->nets, at->network.s);
 		for (size_t j = 0; j < at->addresses.n; j++)
-			take_text(a, h, n, at->addresses.v[j], t->meta.created_at);
+			if (h && !n)
+				take_left(a, h, at->addresses.v[j]);
+			else
+				take_text(a, h, n, at->addresses.v[j], t->meta.created_at);
 	}
 }
 

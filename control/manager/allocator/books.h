@@ -33,8 +33,9 @@ struct anet {
 	 */
 	uint32_t freed[FREED_MAX];
 	uint32_t n_freed;
-	size_t users;      /* number of addresses that objects hold */
-	uint64_t *changes; /* struct alloc.changes */
+	size_t users;           /* number of addresses that objects hold */
+	uint64_t *changes;      /* struct alloc.changes */
+	const struct map *left; /* struct alloc.left */
 };
 struct aplace {
 	struct anet *net;
@@ -43,6 +44,7 @@ struct aplace {
 /* What a service or task holds. */
 struct aholder {
 	struct VEC(struct aplace) places;
+	struct VEC(uint32_t) left;  /* a task's addresses on networks that were removed */
 	struct VEC(uint32_t) ports; /* protocol << 16 | published */
 	char *name;                 /* name of a service */
 };
@@ -63,6 +65,11 @@ struct alloc {
 	struct map tasks;    /* id -> struct aholder */
 	struct map nodes;    /* id -> struct anode */
 	struct map ports;    /* "protocol/port" -> service id */
+	/*
+	 * Address -> size_t, how many tasks have it on a network that was removed while they stop. No other network
+	 * gives it out meanwhile: that may have the same subnet and VNI, and nodes know a task by these.
+	 */
+	struct map left;
 	struct anet *ingress;
 	struct VEC(struct cidr) pools;
 	unsigned subnet_bits;
