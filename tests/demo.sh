@@ -49,6 +49,10 @@ sed -n '/^services/,$p' "$here/demo/shop.yml" | sed 's/^/   /'
 run "$ctl" stack deploy --detach=false -c "$here/demo/shop.yml" shop
 run "$ctl" service ls
 run "$ctl" service ps shop_front
+for node in n1 n2 n3; do
+	refused=$("$ctl" node inspect --pretty "$node" | sed -n 's/.*(\(the verifier refuses .*\)); cannot .*/\1/p')
+	[ -z "$refused" ] || fail "$node has fallen back to the nft driver, a fault of this build of meshd: ${refused%)*}"
+done
 
 step "4. Every node's address answers, and the task sees who really asked"
 say "From a client outside the cluster ($("$ctl" lab client --name "$lab" -- hostname -I 2>/dev/null | cut -d" " -f1)); any node passes the connection on without hiding the client's address."

@@ -214,7 +214,11 @@ static void itself(struct judge *j, const struct doctor_node *d)
 		add(j, DOCTOR_WARNING, "version", d, "upgrade the older one; versions mix while you do",
 		    "meshd %s, the manager runs %s", r->version, j->v[0].report.version);
 	clock_of(j, d);
-	if (r->driver && strncmp(r->driver, "nft", 3) == 0)
+	if (r->driver && strncmp(r->driver, "nft", 3) == 0 && strstr(r->driver, "(the verifier refuses "))
+		add(j, DOCTOR_ERROR, "driver", d,
+		    "this is a fault of this build of meshd: install another build, and report the verifier's line",
+		    "our eBPF programs were refused, so the fallback driver runs: %s", r->driver);
+	else if (r->driver && strncmp(r->driver, "nft", 3) == 0)
 		add(j, DOCTOR_WARNING, "driver", d, mend_of_nft(r->driver),
 		    "the fallback driver runs, on kernel %s: %s", r->kernel, r->driver);
 	else if (!r->driver || !*r->driver)

@@ -26,12 +26,38 @@
 /* libbpf's first warning of a load that fails, for the error: the others follow from it. One thread loads. */
 static _Thread_local char first_warning[200];
 
+/*
+ * text: libbpf's warning "prog 'NAME': -- BEGIN PROG LOAD LOG --" with the verifier's log. The verifier gives its reason
+ * in one or two lines after the last instruction, which begins with its number, and before its statistics.
+ */
+static void note_refusal(char *text)
+{
+	const char *name = strchr(strsep(&text, "\n"), '\''), *reason[2] = { "", "" };
+	for (const char *line;
+	     (line = strsep(&text, "\n")) && strncmp(line, "processed ", 10) != 0 && strncmp(line, "-- END", 6) != 0;) {
+		bool is_code = (*line >= '0' && *line <= '9') || *line == ';';
+		reason[0] = is_code ? "" : reason[1];
+		reason[1] = is_code ? "" : line;
+	}
+	if (name && *reason[1])
+		snprintf(first_warning, sizeof(first_warning), "the verifier refuses %.*s: %s%s%s",
+		         (int)strcspn(name + 1, "'"), name + 1, reason[0], *reason[0] ? "; " : "", reason[1]);
+}
+
 static int on_libbpf_print(enum libbpf_print_level level, const char *fmt, va_list args)
 {
 	char line[512];
 
 	if (level > LIBBPF_WARN)
 		return 0;
+	if (strstr(fmt, "BEGIN PROG LOAD LOG")) {
+		char *log;
+		if (vasprintf(&log, fmt, args) >= 0) {
+			note_refusal(log);
+			free(log);
+		}
+		return 0;
+	}
 	vsnprintf(line, sizeof(line), fmt, args);
 	line[strcspn(line, "\n")] = '\0';
 	/* clsact is there already, which is fine. */
