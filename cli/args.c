@@ -134,6 +134,13 @@ static int flag_store(struct cli *c, const struct flag *f, struct flag_value *va
 	if (value_check(f, text, &why) < 0)
 		return usage_fail(c, err, "invalid argument \"%s\" for \"%s\" flag: %s", text, typed, why.msg);
 	val->set = true;
+	/* As in docker, a list of addresses or subnets may also be one value with commas. */
+	bool commas = f->type == F_LIST && f->arg && strcmp(f->name, "compose-file") &&
+	              (!strcmp(f->arg, "strings") || !strcmp(f->arg, "ipNetSlice"));
+	for (const char *comma; commas && (comma = strchr(text, ',')); text = comma + 1) {
+		CLEAN_FREE char *part = xstrndup(text, (size_t)(comma - text));
+		strs_add(&val->text, part);
+	}
 	strs_add(&val->text, text);
 	return 0;
 }

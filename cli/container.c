@@ -205,8 +205,10 @@ static char *stop_query(struct cli *c)
 {
 	struct buf b = { 0 };
 
-	if (flag_given(c, "signal"))
-		buf_printf(&b, "?signal=%s", flag_str(c, "signal"));
+	if (flag_given(c, "signal")) {
+		buf_puts(&b, "?signal=");
+		url_escape(&b, flag_str(c, "signal"));
+	}
 	if (flag_given(c, "timeout"))
 		buf_printf(&b, "%st=%lld", b.len ? "&" : "?", (long long)flag_int(c, "timeout"));
 	return buf_take_str(&b);
@@ -228,7 +230,7 @@ static int restart_one(struct cli *c, const char *name, struct mesh_err *err)
 
 static int kill_one(struct cli *c, const char *name, struct mesh_err *err)
 {
-	CLEAN_FREE char *query = flag_given(c, "signal") ? xasprintf("?signal=%s", flag_str(c, "signal")) : xstrdup("");
+	CLEAN_FREE char *query = stop_query(c);
 
 	return post_echo(c, name, "kill", query, err);
 }
@@ -297,7 +299,7 @@ static int run_inspect(struct cli *c, struct mesh_err *err)
 			struct mesh_err why = { 0 };
 			snprintf(path, sizeof(path), "%.*s%s%s", (int)(strchr(kinds[k].path, '%') - kinds[k].path),
 			         kinds[k].path, arg, strchr(kinds[k].path, '%') + 2);
-			int rc = api_get(c, &o, &why, "%s", path);
+			int rc = api_get(c, &o, &why, "%s%s", path, !k && flag_bool(c, "size") ? "?size=1" : "");
 			known = !rc;
 			if (known)
 				json_array_append_new(found, o);

@@ -81,6 +81,41 @@ static int host_config(struct cli *c, json_t *host, struct mesh_err *err)
 	return rc;
 }
 
+/* Gives ports, capabilities, hosts and volumes the form in which docker's client sends them. */
+static void spell_as_docker(json_t *body, json_t *host)
+{
+	static const char *const caps[] = { "CapAdd", "CapDrop" };
+	json_t *exposed = json_object(), *volumes = json_object(), *binds = json_array(), *v;
+	const char *key;
+	size_t i;
+
+	json_object_foreach(jo(host, "PortBindings"), key, v)
+		json_object_set_new(exposed, key, json_object());
+	for (size_t k = 0; k < ARRAY_SIZE(caps); k++)
+		json_array_foreach(jo(host, caps[k]), i, v) {
+			CLEAN_FREE char *cap = spec_capability(json_string_value(v));
+			json_string_set(v, cap);
+		}
+	json_array_foreach(jo(host, "ExtraHosts"), i, v) {
+		CLEAN_FREE char *pair = xstrdup(json_string_value(v));
+		if (strchr(pair, '='))
+			*strchr(pair, '=') = ':';
+		json_string_set(v, pair);
+	}
+	json_array_foreach(jo(host, "Binds"), i, v) {
+		const char *text = json_string_value(v), *rest = strchr(text, ':');
+		CLEAN_FREE char *source = xstrndup(text, strcspn(text, ":"));
+		CLEAN_FREE char *path = spec_host_path(source);
+		if (rest)
+			json_array_append_new(binds, json_sprintf("%s%s", path, rest));
+		else
+			json_object_set_new(volumes, text, json_object());
+	}
+	json_object_set_new(body, "ExposedPorts", exposed);
+	json_object_set_new(body, "Volumes", volumes);
+	json_object_set_new(host, "Binds", binds);
+}
+
 static int body_of(struct cli *c, json_t **out, struct mesh_err *err)
 {
 	const struct str_list *networks = flag_list(c, "network");
@@ -100,13 +135,17 @@ static int body_of(struct cli *c, json_t **out, struct mesh_err *err)
 		flag_bool(c, "tty"), "OpenStdin", input, "StdinOnce", input && !detach, "AttachStdin", input && !detach,
 		"AttachStdout", !detach, "AttachStderr", !detach, "Env", env ? env : json_array(), "Cmd", cmd, "Labels",
 		spec_labels(flag_list(c, "label")), "HostConfig", host, "NetworkingConfig", "EndpointsConfig", eps);
-	if (*flag_str(c, "entrypoint"))
+	if (flag_given(c, "entrypoint"))
 		jset(*out, "Entrypoint", json_pack("[s]", flag_str(c, "entrypoint")));
 	if (*flag_str(c, "stop-signal"))
 		jset(*out, "StopSignal", json_string(flag_str(c, "stop-signal")));
 	if (flag_given(c, "stop-timeout"))
 		jset(*out, "StopTimeout", json_integer(flag_int(c, "stop-timeout")));
-	return rc ? rc : host_config(c, host, err);
+	if (!rc)
+		rc = host_config(c, host, err);
+	if (!rc)
+		spell_as_docker(*out, host);
+	return rc;
 }
 
 static int pull(struct cli *c, struct mesh_err *err)

@@ -52,7 +52,10 @@ static void update_strings(struct cli *c, json_t *spec, const char *path, const 
 			json_array_remove(list, i);
 	}
 	for (size_t k = 0; k < adds->n; k++) {
-		const char *s = adds->v[k];
+		/* A variable without a value takes the one of this environment, as in "service create". */
+		const char *here = sep == '=' && !strchr(adds->v[k], '=') ? getenv(adds->v[k]) : NULL;
+		CLEAN_FREE char *s =
+			here && json_text_ok(here) ? xasprintf("%s=%s", adds->v[k], here) : xstrdup(adds->v[k]);
 		size_t n = sep ? strcspn(s, (char[]){ sep, 0 }) : strlen(s);
 		bool done = false;
 		json_array_foreach(list, i, item) {

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include "base/buf.h"
 #include "base/fs.h"
@@ -148,6 +149,17 @@ int spec_bind_recursive(json_t *m, const char *v, struct mesh_err *err)
 	return 0;
 }
 
+char *spec_host_path(const char *path)
+{
+	bool relative =
+		!strcmp(path, ".") || !strcmp(path, "..") || !strncmp(path, "./", 2) || !strncmp(path, "../", 3);
+	CLEAN_FREE char *here = relative ? getcwd(NULL, 0) : NULL;
+
+	if (!here || !json_text_ok(here))
+		return xstrdup(path);
+	return path[1] ? xasprintf("%s/%s", here, path[1] == '/' ? path + 2 : path) : TAKE(here);
+}
+
 /* v is NULL when the field has no "=". */
 static int mount_field(json_t *m, const char *key, const char *v, const char *field, struct mesh_err *err)
 {
@@ -176,7 +188,8 @@ static int mount_field(json_t *m, const char *key, const char *v, const char *fi
 			*p = (char)tolower((unsigned char)*p);
 		json_object_set_new(m, "Type", json_string(low));
 	} else if (!strcmp(key, "source") || !strcmp(key, "src")) {
-		json_object_set_new(m, "Source", json_string(v));
+		CLEAN_FREE char *source = spec_host_path(v);
+		json_object_set_new(m, "Source", json_string(source));
 	} else if (!strcmp(key, "target") || !strcmp(key, "dst") || !strcmp(key, "destination")) {
 		json_object_set_new(m, "Target", json_string(v));
 	} else if (!strcmp(key, "consistency")) {

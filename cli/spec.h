@@ -16,6 +16,8 @@ int csv_split(const char *text, struct str_list *out, struct mesh_err *err) MESH
 /* Splits --entrypoint and --args into words, like a shell. */
 int shell_split(const char *text, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
 
+/* Makes a path that begins with a dot absolute. The caller frees it. */
+char *spec_host_path(const char *path);
 int spec_mount(const char *text, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Sets the BindOptions of a mount for "enabled", "disabled", "writable" or "readonly". */
 int spec_bind_recursive(json_t *mount, const char *v, struct mesh_err *err) MESH_MUST_CHECK;
