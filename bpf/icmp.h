@@ -22,6 +22,12 @@ struct error {
 #ifdef MESH_IPV6
 #include "bpf/error6.h"
 #else
+/*
+ * The verifier needs a check of bounds for each pointer with a variable offset. clang 19 removes a check that follows
+ * from another one, unless it does not know how the pointer was computed.
+ */
+#define hide_origin(pointer) asm volatile("" : "+r"(pointer))
+
 static __always_inline __u32 quote_off(const struct packet *p)
 {
 	return L4_OFF(p) + sizeof(struct icmp4);
@@ -43,6 +49,7 @@ static __always_inline bool parse_quote(struct __sk_buff *skb, const struct pack
 	struct icmp4 *icmp = data + L4_OFF(p);
 	__be16 *ports = (void *)(ip + 1);
 
+	hide_origin(icmp);
 	if ((void *)(ports + 4) > end || (void *)(icmp + 1) > end)
 		return false;
 	if (icmp->type != ICMP_UNREACHABLE && icmp->type != ICMP_TIME_EXCEEDED && icmp->type != ICMP_PARAMETER)
@@ -71,6 +78,7 @@ static __always_inline int rewrite_quote(struct __sk_buff *skb, const struct pac
 	__be16 *ports = (void *)(ip + 1);
 	__u64 sum;
 
+	hide_origin(icmp);
 	if ((void *)(ports + 4) > end || (void *)(icmp + 1) > end)
 		return -1;
 	sum = (__u64)(__u16)~ip->check + (__u32)~c->daddr + n->daddr + (__u32)~c->saddr + n->saddr;

@@ -52,6 +52,24 @@ static int pin_bss(const struct ebpf *e, struct bpf_object *o, uint64_t made_of)
 	return 0;
 }
 
+/*
+ * Makes the skeleton's "bss" the memory of the map. libbpf 1.5 does that only for a map that it has created: with a
+ * pinned one, writes would go to a private copy. libbpf unmaps the place when the object is closed.
+ */
+static int map_bss(const struct bpf_object_skeleton *s)
+{
+	for (int i = 0; i < s->map_cnt; i++) {
+		/* The size of an entry depends on the bpftool that made the skeleton. */
+		const struct bpf_map_skeleton *entry = (const void *)((const char *)s->maps + i * s->map_skel_sz);
+		const struct bpf_map *m = *entry->map;
+		if (is_bss(m) && entry->mmaped &&
+		    mmap(*entry->mmaped, bpf_map__value_size(m), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_FIXED,
+		         bpf_map__fd(m), 0) == MAP_FAILED)
+			return -errno;
+	}
+	return 0;
+}
+
 /* ---- are they whole, and do they run on our maps? ---- */
 
 static uint32_t map_id(int fd, char name[BPF_OBJ_NAME_LEN])
@@ -185,6 +203,7 @@ int programs_load(struct ebpf *e, struct bpf_object_skeleton *s, const struct ab
 			bpf_program__set_autoload(p, false);
 	}
 	rc = rc ? rc : bpf_object__load_skeleton(s);
+	rc = rc ? rc : map_bss(s);
 	if (rc) /* their names belong to the object, which is freed */
 		drop_kept(e, first);
 	/* Without pins everything works, but the next start takes longer. */

@@ -4,6 +4,7 @@
 #define TESTS_BPF_KEPT_H
 
 #include <dirent.h>
+#include <glob.h>
 
 #include "tests/bpf/programs/node.h"
 
@@ -52,6 +53,32 @@ static unsigned pins(const char *dir, const char *end, bool remove)
 	return n;
 }
 
+/* The switch for tracing, as the programs read it. */
+static uint32_t trace_switch(const char *dir)
+{
+	CLEAN_FREE char *pattern = xasprintf("%s/*_from_uplink_bpf_bss", dir);
+	uint32_t zero = 0, on;
+	glob_t found;
+
+	assert_int_equal(glob(pattern, 0, NULL, &found), 0);
+	CLEAN_CLOSE int fd = bpf_obj_get(found.gl_pathv[0]);
+	globfree(&found);
+	assert_int_equal(bpf_map_lookup_elem(fd, &zero, &on), 0);
+	return on;
+}
+
+static void watch_with_kept_programs(const struct ebpf_config *c, const char *dir)
+{
+	struct ebpf *x;
+
+	OK(ebpf_open(c, &x, &err));
+	OK(ebpf_watch(x, 0, &(struct dp_filter){ 0 }, &err));
+	assert_int_equal(trace_switch(dir), 1);
+	ebpf_unwatch(x, 0);
+	assert_int_equal(trace_switch(dir), 0);
+	ebpf_close(x);
+}
+
 static void programs_outlive_the_daemon(void **state)
 {
 	CLEAN_FREE char *pin = xasprintf("%s/kept", bpffs);
@@ -61,6 +88,7 @@ static void programs_outlive_the_daemon(void **state)
 	(void)state;
 	struct loaded first = start_and_end(&c), again = start_and_end(&c);
 	assert_memory_equal(&first, &again, sizeof(first));
+	watch_with_kept_programs(&c, maps);
 
 	/* With another configuration all programs are replaced. */
 	c.udp_csum = !c.udp_csum;
