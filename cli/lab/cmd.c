@@ -313,21 +313,37 @@ static int lab_up(struct cli *c, struct mesh_err *err)
 	return rc;
 }
 
-static int lab_down(struct cli *c, struct mesh_err *err)
+static int remove_lab(const char *name, struct mesh_err *err)
 {
-	const char *name = flag_str(c, "name");
-	int rc = need_root(err);
-
-	if (rc < 0)
-		return rc;
 	if (!lab_name_valid(name))
 		return mesh_fail(err, MESH_E_INVALID, "'%s' cannot name a lab", name);
 	CLEAN_CLOSE int lock = lab_lock(err);
 	if (lock < 0)
 		return lock;
-	rc = lab_sweep(name, err);
+	int rc = lab_sweep(name, err);
 	if (!rc)
 		step("lab '%s' is gone", name);
+	return rc;
+}
+
+static int lab_down(struct cli *c, struct mesh_err *err)
+{
+	struct str_list names = { 0 };
+	int rc = need_root(err);
+
+	if (rc < 0)
+		return rc;
+	if (!flag_bool(c, "all"))
+		return remove_lab(flag_str(c, "name"), err);
+	if (flag_given(c, "name"))
+		return mesh_fail(err, MESH_E_USAGE, "use --name or --all, not both");
+	lab_names(&names);
+	lab_names_on_disk(&names);
+	for (size_t i = 0; i < names.n; i++) { /* one that fails does not keep the others */
+		int failed = remove_lab(names.v[i], rc ? NULL : err);
+		rc = rc ? rc : failed;
+	}
+	strs_clear(&names);
 	return rc;
 }
 
@@ -540,6 +556,7 @@ static const struct flag up_flags[] = {
 	{ "quiet", 'q', F_BOOL, NULL, NULL, "Print no progress" },
 };
 static const struct flag name_flags[] = { NAME_FLAG };
+static const struct flag down_flags[] = { { "all", 0, F_BOOL, NULL, NULL, "All labs of this machine" }, NAME_FLAG };
 static const struct flag demo_flags[] = { { "name", 0, F_STR, "string", "demo", "Name of the lab", "lab" } };
 static const struct flag ls_flags[] = {
 	{ "name", 0, F_STR, "string", NULL, "Only this lab", "lab" },
@@ -575,7 +592,7 @@ static const struct command sub_demo = {
 static const struct command sub_down = {
 	.name = "down",
 	.summary = "Remove a lab completely",
-	FLAGS(name_flags),
+	FLAGS(down_flags),
 	.run = lab_down,
 	.local = true,
 	.example = "  meshctl lab down --name test",

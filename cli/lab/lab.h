@@ -52,6 +52,8 @@ int lab_load(const char *name, struct lab *l, struct mesh_err *err) MESH_MUST_CH
 int lab_save(const struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
 /* The names of all labs. */
 void lab_names(struct str_list *out);
+/* Adds the labs of which only the disk has something, as after a reboot. */
+void lab_names_on_disk(struct str_list *out);
 /* Taken while a lab is created or removed, so that two never choose the same subnet. Released when the fd closes. */
 int lab_lock(struct mesh_err *err) MESH_MUST_CHECK;
 /* Finds a third octet that no lab and no route of the host uses. */

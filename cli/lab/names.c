@@ -174,6 +174,19 @@ void lab_names(struct str_list *out)
 		closedir(d);
 }
 
+void lab_names_on_disk(struct str_list *out)
+{
+	DIR *d = opendir(LAB_STATE);
+
+	for (struct dirent *e; d && (e = readdir(d));) {
+		CLEAN_FREE char *log = xasprintf(LAB_STATE "/%s/n1/meshd.log", e->d_name);
+		if (lab_name_valid(e->d_name) && !strs_has(out, e->d_name) && access(log, F_OK) == 0)
+			strs_add(out, e->d_name);
+	}
+	if (d)
+		closedir(d);
+}
+
 int lab_mkdirs(const char *path, struct mesh_err *err)
 {
 	CLEAN_FREE char *p = xstrdup(path);

@@ -18,8 +18,9 @@ nothing_left() {
 		fail "files are left"
 	[ "$(ls /srv)" = "begin
 meshd.log" ] || fail "$(ls /srv)"
+	[ "$(ls /run/netns)" = client ] || fail "a lab is left"
 	! getent group mesh || fail "a group is left"
-	! find /sys/fs/cgroup -name "$name" | grep . || fail "cgroups are left"
+	! find /sys/fs/cgroup -name "*$name*" | grep . || fail "cgroups are left"
 	! pgrep -a 'mesh|echo' || fail "processes are left"
 	[ "$(ip -br link | sed 's/[@ ].*//' | xargs)" = "lo eth0" ] || fail "devices are left: $(ip -br link)"
 	[ -z "$(nft list tables)" ] || fail "rules are left"
@@ -46,7 +47,7 @@ man -w meshd meshctl meshctl-service >/dev/null
 # shellcheck disable=SC2016 # for bash
 bash -c '. /usr/share/bash-completion/completions/meshctl; COMP_WORDS=(meshctl serv); COMP_CWORD=1; _meshctl; [ "$COMPREPLY" = service ]' || fail "bash's completion"
 runuser -u daemon meshctl lab demo 2>&1 | grep "needs root" || fail "the demo is not installed"
-systemd-analyze verify /lib/systemd/system/meshd.service /lib/systemd/system/meshd.socket
+! command -v systemd-analyze || systemd-analyze verify /lib/systemd/system/meshd.service /lib/systemd/system/meshd.socket
 
 step "use"
 start meshd
@@ -63,6 +64,7 @@ load=$!
 exec 3>/srv/end
 until_true grep "first answer" /srv/load
 dpkg -i "$deb"
+[ -e /lib/systemd/system/meshd.service ] || fail "the upgrade removed the unit"
 stop
 echo "more 50" >&3 # requests begin while no daemon runs
 until_true seen 1
@@ -93,6 +95,7 @@ else
 fi
 
 step "remove"
+meshctl lab up --name "$name" --nodes 1 --data-plane nft >/dev/null
 stop
 dpkg -r meshd
 ! command -v meshd || fail "the daemon is still there"
@@ -121,6 +124,7 @@ until_true serves
 /run/unpacked/install.sh >/dev/null
 grep -q "$name" /etc/mesh/meshd.conf || fail "an upgrade replaced the configuration"
 stop
+meshctl lab up --name "$name" --nodes 1 --data-plane nft >/dev/null
 step "archive: uninstall"
 sh /usr/local/libexec/mesh/install.sh --uninstall --purge
 rm -r /run/unpacked

@@ -17,6 +17,7 @@ uninstall() {
 	[ -e "$list" ] || { echo "nothing is installed below $PREFIX" >&2; exit 1; }
 	! systemd || systemctl disable --now meshd.socket meshd.service 2>/dev/null || true
 	if [ "${1:-}" = --purge ]; then
+		"$PREFIX/bin/meshctl" lab down --all
 		"$PREFIX/bin/meshd" --purge
 		rm -f "$conf"
 		! getent group mesh >/dev/null || groupdel mesh
