@@ -9,6 +9,7 @@ import argparse
 import glob
 import os
 import re
+import shutil
 import subprocess
 import sys
 import threading
@@ -68,11 +69,27 @@ def run_c(path, tally, timeout):
         print("\n".join("      " + l for l in out.splitlines()[-60:]), flush=True)
 
 
+def run_other_compilers(a, tally):
+    """Runs the tests that have the programs of another clang (tests/bpf/compilers.mk)."""
+    for clang in "clang-14", "clang-19":
+        found, usual = shutil.which(clang), shutil.which("clang")
+        for path in (os.path.abspath(os.path.join(a.build, clang, test)) for test in ("test_programs", "test_handover")):
+            if a.word not in path or (found and usual and os.path.samefile(found, usual)):
+                continue
+            if found:
+                run_c(path, tally, 300)
+            else:
+                tally.add(0, 0, 1)
+                tally.skips.append(f"{os.path.relpath(path, ROOT)}: probed for {clang}: not installed")
+
+
 def run_lane(rings, a, tally):
     for ring in rings:
         for src in sorted(glob.glob(os.path.join(ROOT, "tests", ring, "test_*.c"))):
             if a.word in src:
                 run_c(os.path.abspath(os.path.join(a.build, os.path.relpath(src, ROOT)[:-2])), tally, 300)
+        if ring == "bpf":
+            run_other_compilers(a, tally)
 
 
 def run_pytest(rings, a, tally):

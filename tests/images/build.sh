@@ -2,14 +2,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Makes the demo images mesh-demo:1 and mesh-demo:2 (busybox and the echo server) as one docker archive.
 #   tests/images/build.sh OUTPUT.tar
+# For another architecture: CROSS is its name in Debian, TOOL_PREFIX that of its gcc, EMULATOR runs its programs.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 out=$1
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$(dirname "$out")"
-gcc -std=gnu11 -D_GNU_SOURCE -O2 -Wall -static -o "$work/echo" "$here/echo.c" 2>"$work/log" || { cat "$work/log" >&2; exit 1; }
-strip "$work/echo"
+"${TOOL_PREFIX:-}gcc" -std=gnu11 -D_GNU_SOURCE -O2 -Wall -static -o "$work/echo" "$here/echo.c" 2>"$work/log" || { cat "$work/log" >&2; exit 1; }
+"${TOOL_PREFIX:-}strip" "$work/echo"
 cd "$work"
 umoci init --layout l
 umoci new --image l:1
@@ -18,7 +19,7 @@ root=b/rootfs
 mkdir -p $root/bin $root/etc $root/tmp $root/root $root/var/www
 chmod 1777 $root/tmp
 cp "$(command -v busybox)" $root/bin/busybox
-for a in $(busybox --list); do [ "$a" = busybox ] || ln -sf busybox "$root/bin/$a"; done
+for a in $(${EMULATOR:-} $root/bin/busybox --list); do [ "$a" = busybox ] || ln -sf busybox "$root/bin/$a"; done
 cp echo $root/bin/echo-server
 printf 'root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n' >$root/etc/passwd
 printf 'root:x:0:\nnobody:x:65534:\n' >$root/etc/group
@@ -28,7 +29,7 @@ for v in 1 2; do
 	[ $v = 1 ] || umoci tag --image l:1 $v
 	umoci config --image l:$v --created 2024-01-01T00:00:00Z --config.cmd /bin/echo-server --config.exposedports 8000/tcp \
 		--config.env PATH=/bin --config.env VERSION=$v --config.workingdir / \
-		--history.created 2024-01-01T00:00:00Z
+		--history.created 2024-01-01T00:00:00Z ${CROSS:+--architecture "$CROSS"}
 done
 # skopeo cannot add an image to an archive, so both images are merged here from their own archives.
 for v in 1 2; do

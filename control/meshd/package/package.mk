@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Installing on this machine, the Debian package, and the archive for other distributions.
 PACKAGE   := control/meshd/package
+include $(PACKAGE)/cross.mk tests/bpf/compilers.mk
 UNITS     ?= $(PREFIX)/lib/systemd/system
 ZSH       ?= $(PREFIX)/share/zsh/site-functions
 FIREWALLD ?= /etc/firewalld/services
@@ -8,8 +9,11 @@ FIREWALLD ?= /etc/firewalld/services
 MAINTAINER = $(or $(DEBFULLNAME),mesh) <$(or $(DEBEMAIL),meshd@localhost)>
 
 man: all ## manual pages, from the tables that --help prints, into build/man/
-	$(Q)mkdir -p $(B)/man && $(B)/meshctl __man $(B)/man && $(B)/meshd --manual-page >$(B)/man/meshd.8
+	$(Q)mkdir -p $(B)/man && $(EMULATOR) $(B)/meshctl __man $(B)/man && $(EMULATOR) $(B)/meshd --manual-page >$(B)/man/meshd.8
 
+# What `meshctl machine` compares with a machine before it sends a package (cli/machine/describe.sh).
+built_for = echo "release $(VERSION)"; echo "arch $(MACHINE)"; getconf GNU_LIBC_VERSION | sed 's/^glibc/libc/'; \
+	  [ ! -r /etc/os-release ] || (. /etc/os-release; echo "distribution $$ID $$VERSION_ID")
 # Only copies files, below DESTDIR.
 install-files: man images
 	$(Q)d=$(DESTDIR)$(PREFIX); \
@@ -18,13 +22,14 @@ install-files: man images
 	install -Dm 644 -t $$d/share/man/man1 $(B)/man/*.1; \
 	install -Dm 644 -t $$d/share/man/man8 $(B)/man/*.8; \
 	install -d $$d/share/bash-completion/completions $$d/share/fish/vendor_completions.d $(DESTDIR)$(ZSH) $(DESTDIR)$(UNITS) $(DESTDIR)/etc/mesh; \
-	$(B)/meshctl completion bash >$$d/share/bash-completion/completions/meshctl; \
-	$(B)/meshctl completion fish >$$d/share/fish/vendor_completions.d/meshctl.fish; \
-	$(B)/meshctl completion zsh >$(DESTDIR)$(ZSH)/_meshctl; \
-	$(B)/meshd --config-example >$(DESTDIR)/etc/mesh/meshd.conf; \
+	$(EMULATOR) $(B)/meshctl completion bash >$$d/share/bash-completion/completions/meshctl; \
+	$(EMULATOR) $(B)/meshctl completion fish >$$d/share/fish/vendor_completions.d/meshctl.fish; \
+	$(EMULATOR) $(B)/meshctl completion zsh >$(DESTDIR)$(ZSH)/_meshctl; \
+	$(EMULATOR) $(B)/meshd --config-example >$(DESTDIR)/etc/mesh/meshd.conf; \
 	sed 's,@BIN@,$(PREFIX)/bin,' $(PACKAGE)/meshd.service >$(DESTDIR)$(UNITS)/meshd.service; \
 	install -m 644 $(PACKAGE)/meshd.socket $(DESTDIR)$(UNITS); \
 	install -Dm 755 -t $$d/share/mesh tests/demo.sh; \
+	{ $(built_for); } >$$d/share/mesh/built-for; \
 	install -Dm 644 -t $$d/share/mesh/demo tests/demo/shop.yml; \
 	gzip -9nc $(B)/images/mesh-demo.tar >$$d/share/mesh/mesh-demo.tar.gz; \
 	install -Dm 644 $(PACKAGE)/ufw $(DESTDIR)/etc/ufw/applications.d/mesh; \
@@ -42,36 +47,72 @@ run-install:
 uninstall: ## remove what make install has installed; containers and data stay (PURGE=1: remove these, too)
 	$(Q)PREFIX=$(PREFIX) $(PACKAGE)/install.sh --uninstall $(if $(PURGE),--purge)
 
-# The archive brings the libraries, but not the C library: it runs where that is as new as here.
-TARBALL := mesh-$(VERSION)-$(shell uname -m)
-tarball: ## build/mesh-VERSION-ARCH.tar.gz with install.sh, for other distributions
-	$(Q)tests/deps.sh demo
+# With ARCH=arm64 or DEBIAN=13, a target is made in a root of its own unless this machine is such a one.
+THIS_ARCH   := $(subst x86_64,amd64,$(subst aarch64,arm64,$(shell uname -m)))
+THIS_DEBIAN := $(shell . /etc/os-release 2>/dev/null && [ "$$ID" = debian ] && echo "$$VERSION_ID")
+ARCH        := $(THIS_ARCH)
+DEBIAN      := $(THIS_DEBIAN)
+ELSEWHERE   := $(filter-out $(THIS_DEBIAN)-$(THIS_ARCH),$(DEBIAN)-$(ARCH))
+ROOTS       ?= build/distros
+roots_need = $(call install_missing,debootstrap debian-archive-keyring iproute2 python3)
+in_root = $(roots_need) && /usr/bin/python3 -B tests/distros/build.py --cache $(ROOTS) --debian $(or $(DEBIAN),12) --arch $(1) $(2)
+
+.PHONY: check-arm64 check-distros check-emulated run-check-emulated
+check-distros: ## every command of the README on fresh Debian 12 and 13 (DEBIAN=13: one; CHECK=unit or none narrows its make check)
+	$(Q)$(roots_need)
+	$(Q)/usr/bin/python3 -B tests/distros/check.py --cache $(ROOTS) --check='$(CHECK)' $(if $(filter command line,$(origin DEBIAN)),--debian $(DEBIAN))
+check-arm64: ## the unit ring built for arm64, under qemu-user
+	$(Q)$(call in_root,arm64,check-emulated)
+check-emulated:
+	$(Q)$(if $(CROSS),$(build_deps),tests/deps.sh)
+	$(THEN) run-check-emulated
+run-check-emulated: all images $(filter $(B)/tests/unit/%,$(TESTS))
+	$(Q)$(if $(EMULATOR),tests/distros/emulate.sh $(EMULATOR) $(B))
+	$(Q)$(if $(EMULATOR),MESH_EMULATED=1) /usr/bin/python3 tests/run.py --build $(B)$(if $(EMULATOR),/emulated) $(CHECK) unit
+
+ifneq ($(ELSEWHERE),)
+deb tarball:
+	$(Q)$(call in_root,$(ARCH),$@)
+else
+deb: ## a Debian package, build/meshd_VERSION_ARCH.deb (ARCH=arm64, DEBIAN=13: for other machines)
+	$(Q)$(build_deps)
+	$(Q)$(call install_missing,build-essential debhelper lintian)
+	$(THEN) run-deb
+tarball: ## build/mesh-VERSION-ARCH.tar.gz with install.sh, for other distributions (ARCH, DEBIAN as for deb)
+	$(Q)$(build_deps)
 	$(Q)$(call install_missing,patchelf)
 	$(THEN) run-tarball
+endif
+
+# The archive brings the libraries, but not the C library: it runs where that is as new as here.
+TARBALL := mesh-$(VERSION)-$(MACHINE)
+LDD := $(if $(EMULATOR),$(EMULATOR) $(wildcard /usr/lib/$(MULTIARCH)/ld-linux*) --list,ldd)
 run-tarball: man
-	$(Q)rm -rf build/tarball
+	$(Q)rm -rf build/tarball build/mesh-*.tar.gz
 	$(THEN) install-files DESTDIR=$(CURDIR)/build/tarball/$(TARBALL)/root PREFIX=/usr/local
 	$(Q)cd build/tarball/$(TARBALL) && cp $(CURDIR)/$(PACKAGE)/install.sh $(CURDIR)/LICENSE . && cd root/usr/local && mkdir -p lib/mesh && \
-	  ldd bin/* libexec/mesh/mesh-registry | awk '$$2 == "=>" && $$1 !~ /^lib(c|m)\.so/ { print $$3 }' | sort -u | xargs cp -L -t lib/mesh && \
-	  strip bin/* libexec/mesh/* && patchelf --force-rpath --set-rpath '$$ORIGIN/../lib/mesh' bin/* && \
+	  for f in bin/* libexec/mesh/mesh-registry; do $(LDD) $$f; done | awk '$$2 == "=>" && $$1 !~ /^lib(c|m)\.so|ld-linux/ { print $$3 }' | sort -u | xargs cp -L -t lib/mesh && \
+	  $(TOOL_PREFIX)strip bin/* libexec/mesh/* && patchelf --force-rpath --set-rpath '$$ORIGIN/../lib/mesh' bin/* && \
 	  patchelf --force-rpath --set-rpath '$$ORIGIN/../../lib/mesh' libexec/mesh/mesh-registry
 	$(Q)tar -C build/tarball --owner=0 --group=0 -czf build/$(TARBALL).tar.gz $(TARBALL) && ls build/$(TARBALL).tar.gz
 
 DEB := build/deb/meshd-$(VERSION)
-deb: ## a Debian package, build/meshd_VERSION_ARCH.deb
-	$(Q)tests/deps.sh demo
-	$(Q)$(call install_missing,debhelper lintian)
-	$(THEN) run-deb
 run-deb: man
 	$(Q)rm -rf build/deb; mkdir -p $(DEB); cp -r $(PACKAGE)/debian $(DEB)
 	$(Q)sed -i 's|@MAINTAINER@|$(MAINTAINER)|; s|@BUSYBOX@|'"$$(dpkg-query -W -f '$${source:Package} (= $${source:Version})' busybox-static)"'|' $(DEB)/debian/control
-	$(Q)printf 'meshd (%s) unstable; urgency=medium\n\n  * Release %s.\n\n -- %s  %s\n' $(VERSION) $(VERSION) '$(MAINTAINER)' \
-	  "$$(date -R -r VERSION)" >$(DEB)/debian/changelog
-	$(Q)cd $(DEB) && MESH_SOURCE=$(CURDIR) MESH_BUILD=$(abspath $(B)) dpkg-buildpackage -b -us -uc >../log 2>&1 || { tail -n 30 ../log; exit 1; }
+	$(Q)printf 'meshd (%s) unstable; urgency=medium\n\n  * Release %s.\n\n -- %s  %s\n' $(VERSION) $(file <VERSION) '$(MAINTAINER)' \
+	  "$$(date -R -r $(B)/version)" >$(DEB)/debian/changelog
+	$(Q)cd $(DEB) && MESH_SOURCE=$(CURDIR) MESH_BUILD=$(abspath $(B)) dpkg-buildpackage $(if $(CROSS),-a $(CROSS)) -b -us -uc >../log 2>&1 || { tail -n 30 ../log; exit 1; }
 	$(Q)rm -f build/meshd_*.deb; mv build/deb/meshd_$(VERSION)_*.deb build/ && ls build/meshd_$(VERSION)_*.deb
 	$(Q)lintian --allow-root --fail-on error,warning build/meshd_$(VERSION)_*.deb
-# What the tests upgrade: the release before, with a stored state of a lower level and maps of another layout.
+# What the tests upgrade: the release before, with a stored state of a lower level, maps of another layout, and units below /lib.
 run-deb-before: run-deb $(B)/before/packaged
 	$(Q)rm -rf build/deb/before && dpkg-deb -R build/meshd_$(VERSION)_*.deb build/deb/before
 	$(Q)sed -i 's/^Version: .*/&~before/' build/deb/before/DEBIAN/control && install $(B)/before/packaged build/deb/before/usr/bin/meshd
+	$(Q)cd build/deb/before && if [ -d usr/lib/systemd ]; then mkdir lib && mv usr/lib/systemd lib/ && sed -i 's, usr/lib/systemd, lib/systemd,' DEBIAN/md5sums; fi
 	$(Q)dpkg-deb --root-owner-group -Zgzip -z1 -b build/deb/before build/deb/before.deb >/dev/null
+
+.PHONY: typecheck
+run-lint: typecheck
+typecheck:
+	$(Q)/usr/bin/python3 tests/typecheck.py

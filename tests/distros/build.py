@@ -1,0 +1,44 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Runs make for another release of Debian or another architecture, in a root that is kept for the next time. So the packages of this
+machine stay as they are. Packages and archives go to build/debianRELEASE-ARCH/."""
+import argparse
+import os
+import subprocess
+import sys
+
+from machines import RELEASES, SOURCE, Failed, Machine, copy_out, site
+
+MADE = {"deb": "meshd_*.deb", "tarball": "mesh-*.tar.gz"}
+
+
+def main() -> None:
+    ap = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    ap.add_argument("--cache", required=True, help="the directory for roots and downloads")
+    ap.add_argument("--debian", required=True, choices=list(RELEASES))
+    ap.add_argument("--arch", required=True, choices=["amd64", "arm64"])
+    ap.add_argument("target")
+    a = ap.parse_args()
+    name = f"debian{a.debian}-{a.arch}"
+    env = {"MAKEFLAGS": f"-j{os.cpu_count()}", **{k: os.environ[k] for k in ("DEBFULLNAME", "DEBEMAIL", "CHECK", "CFLAGS") if k in os.environ}}
+    with site(a.cache) as s:
+        root = s.cache / name
+        if not root.exists():
+            s.install(a.debian, root)
+        s.copy_source(root / "src")
+        m = Machine(s, root, "builder", 9)
+        m.ask("dpkg --configure -a; command -v make || { apt-get update; apt-get install -y make; }")
+        cross = "" if m.ask("dpkg --print-architecture").strip() == a.arch else a.arch
+        if subprocess.run(m.argv(f"cd /src; make CROSS={cross} {a.target}", env), stdin=subprocess.DEVNULL).returncode:
+            raise Failed(f"make {a.target} failed in {root}/src")
+        if a.target in MADE:
+            for old in (SOURCE / "build" / name).glob(MADE[a.target]):
+                old.unlink()
+            copy_out(list((root / "src/build").glob(MADE[a.target])), SOURCE / "build" / name)
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except Failed as e:
+        sys.exit(str(e))
