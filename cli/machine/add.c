@@ -8,7 +8,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/version.h"
 #include "cli/api.h"
 #include "cli/machine/commands.h"
 #include "cli/machine/facts.h"
@@ -162,7 +161,8 @@ static void print_plan(const struct machine *m, const struct machine *begins)
 		printf("  -> nothing is left to do\n");
 	else
 		printf("  -> %s%s%s%s\n", m->work & WORK_INSTALL ? "install meshd " : "keep the installed meshd",
-		       m->work & WORK_INSTALL ? mesh_version : "", m->work & WORK_FIREWALL ? ", open the firewall" : "",
+		       m->work & WORK_INSTALL ? m->fleet->release : "",
+		       m->work & WORK_FIREWALL ? ", open the firewall" : "",
 		       !(m->work & WORK_JOIN) ? ""
 		       : m == begins          ? ", begin a new cluster with it"
 		       : m->manager           ? ", join as a manager"
@@ -436,9 +436,8 @@ static int run_add(struct cli *c, struct mesh_err *err)
 	if (*format && strcmp(format, "json"))
 		return mesh_fail(err, MESH_E_USAGE, "--format '%s': must be json", format);
 	fleet_init(&f, flag_list(c, "package"), false);
-	f.release = mesh_version;
 	f.address = flag_str(c, "advertise-addr");
-	int rc = packages_check(&f.packages, err);
+	int rc = packages_check(&f.packages, &f.release, err);
 	if (!rc)
 		rc = add_targets(c, &f, err);
 	if (!rc && !flag_bool(c, "init"))

@@ -14,7 +14,8 @@ echo "host $(uname -n)"
 echo "arch $(uname -m)"
 echo "kernel $(uname -r)"
 # shellcheck disable=SC1091 # the file of that machine
-[ ! -r /etc/os-release ] || (. /etc/os-release && echo "os ${PRETTY_NAME:-}")
+[ ! -r /etc/os-release ] || (. /etc/os-release && echo "os ${PRETTY_NAME:-}" && echo "distribution ${ID:-} ${VERSION_ID:-}")
+getconf GNU_LIBC_VERSION 2>/dev/null | sed 's/^glibc/libc/'
 ! have dpkg || echo "deb $(dpkg --print-architecture)"
 [ ! -e /sys/kernel/btf/vmlinux ] || echo "btf yes"
 if [ -e /sys/fs/cgroup/cgroup.controllers ]; then echo "cgroup 2"; elif [ -d /sys/fs/cgroup/unified ]; then echo "cgroup hybrid"; else echo "cgroup 1"; fi

@@ -1,17 +1,20 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/machine/package.h"
 
-#include <dirent.h>
 #include <errno.h>
+#include <glob.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/utsname.h>
 
 #include "base/fs.h"
 #include "base/version.h"
 #include "cli/api.h"
+#include "cli/machine/facts.h"
+#include "cli/machine/remote.h"
 #include "cli/machine/scripts.h"
+
+#define DESCRIPTION_MAX 4096
 
 static bool ends(const char *name, const char *with)
 {
@@ -34,12 +37,9 @@ static bool is_for(const char *name, char before, const char *end, const char *a
 	return *arch && ends(name, end) && (!from || ends(name, wanted));
 }
 
-static const char *archive(const struct str_list *names, const json_t *facts)
+static bool is_archive_for(const char *name, const json_t *facts)
 {
-	for (size_t i = 0; i < names->n; i++)
-		if (is_for(names->v[i], '-', ".tar.gz", js(facts, "arch")))
-			return names->v[i];
-	return NULL;
+	return is_for(name, '-', ".tar.gz", js(facts, "arch"));
 }
 
 const char *package_pick(const struct str_list *names, const json_t *facts)
@@ -47,36 +47,113 @@ const char *package_pick(const struct str_list *names, const json_t *facts)
 	for (size_t i = 0; i < names->n; i++)
 		if (is_for(names->v[i], '_', ".deb", js(facts, "deb")))
 			return names->v[i];
-	return archive(names, facts);
+	for (size_t i = 0; i < names->n; i++)
+		if (is_archive_for(names->v[i], facts))
+			return names->v[i];
+	return NULL;
+}
+
+/* "12" of "debian 12"; "" for another distribution, and for Debian's testing. */
+static const char *debian_release(const json_t *facts)
+{
+	const char *text = js(facts, "distribution");
+
+	return strncmp(text, "debian ", 7) ? "" : text + 7;
+}
+
+static bool differ(const char *a, const char *b)
+{
+	return *a && *b && !streq(a, b);
+}
+
+int package_fits(const char *name, const json_t *built_for, const json_t *facts, struct mesh_err *err)
+{
+	const char *base = strrchr(name, '/') ? strrchr(name, '/') + 1 : name;
+	bool deb = package_is_deb(name);
+	const char *arch = deb ? "deb" : "arch";
+
+	if (deb && !*js(facts, "deb"))
+		return mesh_fail(err, MESH_E_INVALID, "%s needs dpkg", base);
+	if (differ(js(built_for, arch), js(facts, arch)))
+		return mesh_fail(err, MESH_E_INVALID, "%s is for %s", base, js(built_for, arch));
+	if (deb && differ(debian_release(built_for), debian_release(facts)))
+		return mesh_fail(err, MESH_E_INVALID, "%s is for Debian %s and does not install on %s", base,
+		                 debian_release(built_for), debian_release(facts));
+	if (!deb && *js(facts, "libc") && strverscmp(js(built_for, "libc"), js(facts, "libc")) > 0)
+		return mesh_fail(err, MESH_E_INVALID, "%s needs glibc %s, not %s", base, js(built_for, "libc"),
+		                 js(facts, "libc"));
+	return 0;
+}
+
+static const json_t *describe(struct packages *p, const char *name)
+{
+	struct buf script = { 0 }, said = { 0 };
+	json_t *facts = json_object_get(p->built_for, name);
+	char part[512];
+
+	if (facts)
+		return facts;
+	shell_set(&script, "file", name);
+	buf_puts(&script, script_describe);
+	FILE *f = popen(buf_str(&script), "re");
+	for (size_t n; f && said.len < DESCRIPTION_MAX && (n = fread(part, 1, sizeof(part), f));)
+		buf_put(&said, part, n);
+	if (f)
+		pclose(f);
+	if (facts_parse(buf_str(&said), said.len, &facts, NULL))
+		facts = json_object();
+	if (!p->built_for)
+		p->built_for = json_object();
+	json_object_set_new_nocheck(p->built_for, name, facts);
+	buf_fini(&script);
+	buf_fini(&said);
+	return facts;
 }
 
 const char *package_archive(const struct packages *p, const json_t *facts)
 {
-	return archive(p->named->n ? p->named : &p->beside, facts);
+	const struct str_list *names = p->named->n ? p->named : &p->beside;
+
+	for (size_t i = 0; i < names->n; i++)
+		if (is_archive_for(names->v[i], facts) &&
+		    !package_fits(names->v[i], json_object_get(p->built_for, names->v[i]), facts, NULL))
+			return names->v[i];
+	return NULL;
 }
 
-/* Files of this release in the directory of this program: that is where `make deb` and `make tarball` put them. */
+/* As package_pick, among the files that fit. why gets the reason of the first one that does not. */
+static const char *pick_fitting(struct packages *p, const struct str_list *names, const json_t *facts,
+                                struct mesh_err *why)
+{
+	CLEAN_FREE char **v = xcalloc(names->n + 1, sizeof(*v));
+	struct str_list fitting = { v, 0 };
+
+	for (size_t i = 0; i < names->n; i++)
+		if (!package_fits(names->v[i], describe(p, names->v[i]), facts, *why->msg ? NULL : why))
+			v[fitting.n++] = names->v[i];
+	return package_pick(&fitting, facts);
+}
+
+/* Files of this build where `make deb` and `make tarball` put them: beside this program, and in debian13-arm64/ and the like. */
 static void look_beside(struct packages *p)
 {
 	char self[PATH_MAX];
 	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
-	const struct dirent *e;
+	glob_t found = { 0 };
 
 	self[n > 0 ? n : 0] = 0;
 	if (n <= 0 || !strrchr(self, '/'))
 		return;
 	*strrchr(self, '/') = 0;
-	CLEAN_FREE char *deb = xasprintf("meshd_%s_", mesh_version);
-	CLEAN_FREE char *tar = xasprintf("mesh-%s-", mesh_version);
-	DIR *d = opendir(self);
-	while (d && (e = readdir(d))) {
-		if (strncmp(e->d_name, deb, strlen(deb)) != 0 && strncmp(e->d_name, tar, strlen(tar)) != 0)
-			continue;
-		CLEAN_FREE char *path = xasprintf("%s/%s", self, e->d_name);
-		strs_add(&p->beside, path);
-	}
-	if (d)
-		closedir(d);
+	struct buf pattern = { 0 };
+	for (const char *c = self; *c; c++)
+		buf_printf(&pattern, "%s%c", strchr("*?[{},\\", *c) ? "\\" : "", *c);
+	buf_printf(&pattern, "/{,debian*/}{meshd_%s_*.deb,mesh-%s-*.tar.gz}", mesh_version, mesh_version);
+	if (!glob(buf_str(&pattern), GLOB_BRACE, NULL, &found))
+		for (size_t i = 0; i < found.gl_pathc; i++)
+			strs_add(&p->beside, found.gl_pathv[i]);
+	globfree(&found);
+	buf_fini(&pattern);
 }
 
 static void pack_own(struct packages *p)
@@ -97,17 +174,25 @@ static void pack_own(struct packages *p)
 		p->own = xstrdup(line);
 }
 
-/* The files of this machine run where the processor and the kind of package are the same. */
-static bool own_suits(const struct packages *p, const json_t *facts)
+/* The files that are installed here, if they are of this program's build and fit. */
+static const char *pick_own(struct packages *p, const json_t *facts, struct mesh_err *why)
 {
-	struct utsname u;
-
-	return p->own && !uname(&u) && !strcmp(u.machine, js(facts, "arch")) &&
-	       (*js(facts, "deb") || !package_is_deb(p->own));
+	if (!p->packed)
+		pack_own(p);
+	p->packed = true;
+	if (!p->own)
+		return NULL;
+	const char *release = js(describe(p, p->own), "release");
+	if (streq(release, mesh_version))
+		return package_fits(p->own, describe(p, p->own), facts, *why->msg ? NULL : why) ? NULL : p->own;
+	(void)mesh_fail(*why->msg ? NULL : why, MESH_E_VERSION, "the meshd that is installed here is another build");
+	return NULL;
 }
 
-int packages_check(const struct packages *p, struct mesh_err *err)
+int packages_check(struct packages *p, const char **release, struct mesh_err *err)
 {
+	const char *named = "";
+
 	for (size_t i = 0; i < p->named->n; i++) {
 		const char *name = p->named->v[i];
 		if (!ends(name, ".deb") && !ends(name, ".tar.gz"))
@@ -115,32 +200,46 @@ int packages_check(const struct packages *p, struct mesh_err *err)
 			                 name);
 		if (access(name, R_OK))
 			return mesh_fail(err, -errno, "--package %s", name);
+		const char *its = js(describe(p, name), "release");
+		if (differ(its, named))
+			return mesh_fail(err, MESH_E_USAGE,
+			                 "--package: these are of two builds, %s and %s: name those of one", named,
+			                 its);
+		named = *its ? its : named;
 	}
+	*release = *named ? named : mesh_version;
 	return 0;
+}
+
+/* An archive of Debian 12 also runs on later releases and on most other distributions. */
+static char *how_to_make(const json_t *facts)
+{
+	const char *release = debian_release(facts), *machine = js(facts, "arch");
+	const char *arch = streq(machine, "aarch64") ? "arm64" : streq(machine, "x86_64") ? "amd64" : NULL;
+
+	if (!arch)
+		return xstrdup("meshd runs on x86_64 and aarch64 only");
+	if (streq(release, "12") || streq(release, "13"))
+		return xasprintf("make one with `make deb DEBIAN=%s ARCH=%s` and name it with --package", release,
+		                 arch);
+	return xasprintf("make an archive with `make tarball DEBIAN=12 ARCH=%s` and name it with --package", arch);
 }
 
 int package_find(struct packages *p, const json_t *facts, const char **out, struct mesh_err *err)
 {
-	if (p->named->n) {
-		*out = package_pick(p->named, facts);
-		return *out ? 0
-		            : mesh_fail(err, MESH_E_INVALID, "no --package is for %s, %s: it needs %s", js(facts, "os"),
-		                        js(facts, "arch"),
-		                        *js(facts, "deb") ? "meshd_*.deb or mesh-*.tar.gz" : "mesh-*.tar.gz");
-	}
-	if (!p->packed)
+	struct mesh_err why = { 0 };
+
+	if (!p->named->n && !p->beside.n)
 		look_beside(p);
-	*out = package_pick(&p->beside, facts);
-	if (!*out && !p->packed)
-		pack_own(p);
-	p->packed = true;
-	if (!*out && own_suits(p, facts))
-		*out = p->own;
-	return *out ? 0
-	            : mesh_fail(err, MESH_E_NOT_FOUND,
-	                        "there is no package for %s, %s: make one (`make deb`, or `make tarball` for other "
-	                        "distributions) and name it with --package",
-	                        js(facts, "os"), js(facts, "arch"));
+	*out = pick_fitting(p, p->named->n ? p->named : &p->beside, facts, &why);
+	if (!*out && !p->named->n)
+		*out = pick_own(p, facts, &why);
+	if (*out)
+		return 0;
+	CLEAN_FREE char *mend = how_to_make(facts);
+	return mesh_fail(err, p->named->n ? MESH_E_INVALID : MESH_E_NOT_FOUND, "%s for %s, %s%s%s; %s",
+	                 p->named->n ? "no --package is" : "there is no package", js(facts, "os"), js(facts, "arch"),
+	                 *why.msg ? ": " : "", why.msg, mend);
 }
 
 void packages_fini(struct packages *p)
@@ -149,5 +248,6 @@ void packages_fini(struct packages *p)
 		fs_remove_tree(p->dir);
 	free(p->dir);
 	free(p->own);
+	json_decref(p->built_for);
 	strs_clear(&p->beside);
 }

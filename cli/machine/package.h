@@ -13,15 +13,18 @@ struct packages {
 	struct str_list beside;
 	char *dir, *own; /* where the installed files were packed, and the package */
 	bool packed;
+	json_t *built_for; /* by the name of each file, what describe.sh says of it */
 };
-/* Can the named ones be read? */
-int packages_check(const struct packages *p, struct mesh_err *err) MESH_MUST_CHECK;
+/* Reads the named ones. *release is the build that machines get: theirs, else that of this program. Borrowed from p. */
+int packages_check(struct packages *p, const char **release, struct mesh_err *err) MESH_MUST_CHECK;
+/* Does a file that was built for this run on a machine with these facts? What is not known fits. Pure. */
+int package_fits(const char *name, const json_t *built_for, const json_t *facts, struct mesh_err *err) MESH_MUST_CHECK;
 /* The name that suits a machine with these facts: a .deb for Debian, else an archive. NULL: none. Pure. */
 const char *package_pick(const struct str_list *names, const json_t *facts);
 /* The archive for this machine, which brings its own libraries. NULL: none. */
 const char *package_archive(const struct packages *p, const json_t *facts);
 bool package_is_deb(const char *name);
-/* *out is borrowed from p. */
+/* *out is borrowed from p. The error says why no file fits, and how to make one. */
 int package_find(struct packages *p, const json_t *facts, const char **out, struct mesh_err *err) MESH_MUST_CHECK;
 void packages_fini(struct packages *p);
 

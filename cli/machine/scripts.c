@@ -9,3 +9,4 @@ SCRIPT(script_check, "check.sh");
 SCRIPT(script_install, "install.sh");
 SCRIPT(script_remove, "remove.sh");
 SCRIPT(script_pack, "pack.sh");
+SCRIPT(script_describe, "describe.sh");

@@ -4,7 +4,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/version.h"
 #include "cli/api.h"
 #include "cli/machine/commands.h"
 #include "cli/machine/facts.h"
@@ -87,22 +86,40 @@ static int await_upgraded(struct machine *m, struct cluster *cl, struct mesh_err
 	                 m->fleet->release, *last.msg ? ": " : "", last.msg);
 }
 
+/* Below 0: the machine has an earlier build than it shall get. */
+static int compare_builds(const struct machine *m)
+{
+	return strverscmp(js(m->facts, "release"), m->fleet->release);
+}
+
+/* Finds all packages first: a missing one would leave the cluster with two builds. */
+static int find_packages(struct fleet *f, bool force, struct mesh_err *err)
+{
+	int rc = 0;
+
+	for (size_t i = 0; i < f->all.len; i++) {
+		struct machine *m = &f->all.data[i];
+		if ((force || compare_builds(m) < 0) && package_find(&f->packages, m->facts, &m->package, &m->why)) {
+			machine_say(m, "failed: %s", m->why.msg);
+			rc = MESH_E_NOT_FOUND;
+		}
+	}
+	return rc ? mesh_fail(err, rc, "nothing was upgraded, because not all of these machines have a package") : 0;
+}
+
 static int upgrade_one(struct machine *m, struct cluster *cl, bool force, struct mesh_err *err)
 {
-	int by = strverscmp(js(m->facts, "release"), m->fleet->release);
+	int by = compare_builds(m);
 
 	if (!force && by == 0) {
 		machine_say(m, "has meshd %s already", m->fleet->release);
 		return 0;
 	}
 	if (!force && by > 0)
-		return mesh_fail(err, MESH_E_VERSION,
-		                 "it has meshd %s, which is newer than this meshctl (--force installs %s)",
+		return mesh_fail(err, MESH_E_VERSION, "it has meshd %s, which is newer than %s (--force installs that)",
 		                 js(m->facts, "release"), m->fleet->release);
-	int rc = package_find(&m->fleet->packages, m->facts, &m->package, err);
 	m->work = WORK_INSTALL;
-	if (!rc)
-		rc = machine_install(m, err);
+	int rc = machine_install(m, err);
 	if (!rc)
 		rc = await_upgraded(m, cl, err);
 	if (!rc)
@@ -118,8 +135,7 @@ static int run_upgrade(struct cli *c, struct mesh_err *err)
 	if (!c->nargs != flag_bool(c, "all"))
 		return mesh_fail(err, MESH_E_USAGE, "name machines, or use --all");
 	fleet_init(&f, flag_list(c, "package"), false);
-	f.release = mesh_version;
-	int rc = packages_check(&f.packages, err);
+	int rc = packages_check(&f.packages, &f.release, err);
 	if (!rc)
 		rc = cluster_open(c, &cl, err);
 	if (!rc && !cl.c)
@@ -131,6 +147,8 @@ static int run_upgrade(struct cli *c, struct mesh_err *err)
 		fleet_each(&f, machine_check);
 	if (!rc && fleet_failed(&f))
 		rc = mesh_fail(err, MESH_E_RUNTIME, "nothing was upgraded, because not all of these machines answer");
+	if (!rc)
+		rc = find_packages(&f, flag_bool(c, "force"), err);
 	for (size_t i = 0; !rc && i < f.all.len; i++) {
 		struct machine *m = &f.all.data[i];
 		rc = upgrade_one(m, &cl, flag_bool(c, "force"), err);
@@ -147,13 +165,13 @@ static int run_upgrade(struct cli *c, struct mesh_err *err)
 
 static const struct flag flags[] = {
 	{ "all", 'a', F_BOOL, NULL, NULL, "All machines of the cluster" },
-	{ "force", 'f', F_BOOL, NULL, NULL, "Also those that have this release or a newer one" },
+	{ "force", 'f', F_BOOL, NULL, NULL, "Also those that have this build or a newer one" },
 	{ "package", 0, F_LIST, "FILE", NULL, "The package to install: meshd_*.deb or mesh-*.tar.gz" },
 };
 const struct command cmd_machine_upgrade = {
 	.name = "upgrade",
 	.usage = "NAME [NAME...] | --all",
-	.summary = "Install the release of this meshctl on machines, one after the other",
+	.summary = "Install the build of this meshctl, or --package, on machines, one after the other",
 	.more = "Workers are first, then managers, then the leader. The next one follows when the cluster\n"
 		"counts on the last one again. Tasks and their traffic go on. It stops at the first failure.",
 	.example = "  meshctl machine upgrade --all\n"

@@ -105,6 +105,12 @@ def test_from_sshd_to_a_cluster_and_back(far, deb):
     assert far.node(1, "command -v meshd", rc=1)
     far.node(2, "kill $(cat /srv/busy)")
 
+    # The package of one release of Debian is not for another.
+    far.node(3, "cp /etc/os-release /srv/; sed -i 's/^VERSION_ID=.*/VERSION_ID=99/' /etc/os-release")
+    p = far("machine", "add", "--dry-run", "--package", deb, "root@10.0.0.3", rc=1)
+    assert re.search(r"ERROR +package .* does not install on 99; make an archive", p.out)
+    far.node(3, "cp /srv/os-release /etc/")
+
     # What was interrupted goes on.
     p = far.start(*add, "--yes")
     while "installing" not in p.stdout.readline():

@@ -14,7 +14,7 @@
 #include "cli/units.c"
 #include "tests/support/no_daemon.h"
 
-const char script_check[] = "", script_install[] = "", script_remove[] = "", script_pack[] = "";
+const char script_check[] = "", script_install[] = "", script_remove[] = "", script_pack[] = "", script_describe[] = "";
 
 #define FINE                                                                                                           \
 	"begin 1000.5\nhost n1\narch x86_64\nkernel 6.1.0-28-amd64\nos Debian GNU/Linux 12 (bookworm)\ndeb amd64\n"    \
@@ -212,11 +212,47 @@ static void packages(void **state)
 	assert_null(package_pick(&l2, debian));
 }
 
+static void packages_for_other_machines(void **state)
+{
+	static const struct {
+		const char *name, *built_on, *libc, *arch, *runs_on, *its_libc, *why;
+	} rows[] = {
+		{ "/b/m.deb", "debian 12", "2.36", "amd64", "debian 12", "2.36", "" },
+		{ "/b/m.deb", "debian 12", "2.36", "amd64", "debian 13", "2.41",
+		  "m.deb is for Debian 12 and does not install on 13" },
+		{ "m.deb", "debian 13", "2.41", "amd64", "debian 12", "2.36",
+		  "m.deb is for Debian 13 and does not install on 12" },
+		{ "m.deb", "debian 12", "2.36", "arm64", "debian 12", "2.36", "m.deb is for arm64" },
+		{ "m.deb", "debian 12", "2.36", "amd64", "ubuntu 24.04", "2.39", "" }, /* apt decides */
+		{ "m.deb", "", "", "amd64", "debian 13", "2.41", "" },
+		{ "m.tar.gz", "debian 12", "2.36", "x86_64", "debian 13", "2.41", "" },
+		{ "m.tar.gz", "debian 13", "2.41", "x86_64", "debian 12", "2.36",
+		  "m.tar.gz needs glibc 2.41, not 2.36" },
+		{ "m.tar.gz", "debian 12", "2.36", "aarch64", "debian 12", "2.36", "m.tar.gz is for aarch64" },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		struct mesh_err err = { 0 };
+		JSON_CLEAN built = json_pack("{s:s,s:s,s:s}", "distribution", rows[i].built_on, "libc", rows[i].libc,
+		                             package_is_deb(rows[i].name) ? "deb" : "arch", rows[i].arch);
+		JSON_CLEAN machine = json_pack("{s:s,s:s,s:s,s:s}", "distribution", rows[i].runs_on, "libc",
+		                               rows[i].its_libc, "deb", "amd64", "arch", "x86_64");
+		assert_int_equal(package_fits(rows[i].name, built, machine, &err), *rows[i].why ? MESH_E_INVALID : 0);
+		assert_string_equal(err.msg, rows[i].why);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(answers), cmocka_unit_test(findings), cmocka_unit_test(addresses),
-		cmocka_unit_test(targets), cmocka_unit_test(settings), cmocka_unit_test(packages),
+		cmocka_unit_test(answers),
+		cmocka_unit_test(findings),
+		cmocka_unit_test(addresses),
+		cmocka_unit_test(targets),
+		cmocka_unit_test(settings),
+		cmocka_unit_test(packages),
+		cmocka_unit_test(packages_for_other_machines),
 	};
 	return cmocka_run_group_tests_name("cli_machine", tests, NULL, NULL);
 }
