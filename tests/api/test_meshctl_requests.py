@@ -6,18 +6,14 @@ status must be the same. The daemon answers from a table and records the request
              ├──► unix socket ──► Fake (records method, path, body) ──► compared one by one
     meshctl ─┘
 """
-import copy
-import http.server
 import json
 import os
 import re
 import shutil
-import socketserver
-import subprocess
-import threading
-import urllib.parse
 
 import pytest
+
+from recording_daemon import normal, query_normal, serving
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 MESHCTL = os.environ.get("MESHCTL") or os.path.join(os.environ.get("MESH_BUILD") or os.path.join(ROOT, "build"), "meshctl")
@@ -25,285 +21,17 @@ DOCKER = shutil.which("docker")
 pytestmark = pytest.mark.skipif(not DOCKER or not os.path.exists(MESHCTL),
                                 reason="needs the docker CLI and a built meshctl (probed: which docker, %s)" % MESHCTL)
 
-T = "2026-11-20T12:00:00.123456789Z"
-SPEC = {
-    "Name": "web", "Labels": {"tier": "front"},
-    "TaskTemplate": {
-        "ContainerSpec": {
-            "Image": "bb:1", "Labels": {"cl": "1"}, "Args": ["run"], "Env": ["A=1", "B=two"], "Init": False,
-            "Mounts": [{"Type": "volume", "Source": "v1", "Target": "/data"}],
-            "Hosts": ["10.0.0.1 db", "10.0.0.2 db"], "Groups": ["g1"],
-            "Secrets": [{"File": {"Name": "sec1", "UID": "0", "GID": "0", "Mode": 292},
-                         "SecretID": "sid1", "SecretName": "sec1"}],
-            "Configs": [{"File": {"Name": "/c", "UID": "0", "GID": "0", "Mode": 292},
-                         "ConfigID": "cid1", "ConfigName": "cfg1"}],
-            "DNSConfig": {"Nameservers": ["1.1.1.1"], "Options": ["ndots:1"]},
-            "Sysctls": {"net.core.somaxconn": "1024"}, "CapabilityAdd": ["CAP_NET_RAW"],
-            "CapabilityDrop": ["CAP_CHOWN"], "Ulimits": [{"Name": "nofile", "Hard": 100, "Soft": 50}],
-            "Healthcheck": {"Test": ["CMD-SHELL", "true"], "Interval": 1000000000}, "Isolation": "default"},
-        "Resources": {"Limits": {"NanoCPUs": 500000000, "MemoryBytes": 67108864}, "Reservations": {
-            "GenericResources": [{"DiscreteResourceSpec": {"Kind": "gpu", "Value": 1}}]}},
-        "RestartPolicy": {"Condition": "any", "Delay": 1000000000, "MaxAttempts": 2},
-        "Placement": {"Constraints": ["node.role==worker"],
-                      "Preferences": [{"Spread": {"SpreadDescriptor": "node.labels.zone"}}]},
-        "Networks": [{"Target": "netid10"}], "ForceUpdate": 3, "Runtime": "container"},
-    "Mode": {"Replicated": {"Replicas": 3}},
-    "UpdateConfig": {"Parallelism": 2, "FailureAction": "pause", "Monitor": 5000000000, "MaxFailureRatio": 0,
-                     "Order": "stop-first"},
-    "EndpointSpec": {"Mode": "vip", "Ports": [
-        {"Protocol": "tcp", "TargetPort": 80, "PublishedPort": 8080, "PublishMode": "ingress"}]},
-}
-SERVICE = {"ID": "svcid1aaaaaaaaaaaaaaaaaaa", "Version": {"Index": 42}, "CreatedAt": T, "UpdatedAt": T, "Spec": SPEC,
-           "PreviousSpec": SPEC, "Endpoint": {"Spec": SPEC["EndpointSpec"], "Ports": SPEC["EndpointSpec"]["Ports"]},
-           "ServiceStatus": {"RunningTasks": 2, "DesiredTasks": 3, "CompletedTasks": 0}}
-JOB = {"ID": "jobid1aaaaaaaaaaaaaaaaaaa", "Version": {"Index": 7}, "CreatedAt": T, "UpdatedAt": T,
-       "Spec": {"Name": "job", "Labels": {}, "TaskTemplate": {"ContainerSpec": {"Image": "bb:1"}, "ForceUpdate": 0},
-                "Mode": {"ReplicatedJob": {"MaxConcurrent": 2, "TotalCompletions": 5}}},
-       "ServiceStatus": {"RunningTasks": 0, "DesiredTasks": 2, "CompletedTasks": 5}, "Endpoint": {"Spec": {}}}
-GLOBAL = {"ID": "gloid1aaaaaaaaaaaaaaaaaaa", "Version": {"Index": 8}, "CreatedAt": T, "UpdatedAt": T,
-          "Spec": {"Name": "glob", "Labels": {}, "TaskTemplate": {"ContainerSpec": {"Image": "bb:1@sha256:" + "a" * 64},
-                                                                  "ForceUpdate": 0}, "Mode": {"Global": {}},
-                   "EndpointSpec": {"Mode": "vip"}},
-          "ServiceStatus": {"RunningTasks": 1, "DesiredTasks": 1, "CompletedTasks": 0},
-          "Endpoint": {"Spec": {"Mode": "vip"}, "Ports": [
-              {"Protocol": "tcp", "TargetPort": 90 + i, "PublishedPort": 9000 + i, "PublishMode": "ingress"}
-              for i in range(3)]}}
-NODE = {"ID": "nodeid1aaaaaaaaaaaaaaaaaa", "Version": {"Index": 11}, "CreatedAt": T, "UpdatedAt": T,
-        "Spec": {"Labels": {"disk": "ssd"}, "Role": "manager", "Availability": "active"},
-        "Description": {"Hostname": "n1", "Platform": {"Architecture": "x86_64", "OS": "linux"},
-                        "Resources": {"NanoCPUs": 2000000000, "MemoryBytes": 25276514304},
-                        "Engine": {"EngineVersion": "1.0", "Plugins": [{"Type": "Network", "Name": "overlay"},
-                                                                       {"Type": "Network", "Name": "host"},
-                                                                       {"Type": "Volume", "Name": "local"}]},
-                        "TLSInfo": {"TrustRoot": "PEM\n", "CertIssuerSubject": "QQ==", "CertIssuerPublicKey": "Qg=="}},
-        "Status": {"State": "ready", "Addr": "10.0.0.1"},
-        "ManagerStatus": {"Leader": True, "Reachability": "reachable", "Addr": "10.0.0.1:2377"}}
-NODE2 = copy.deepcopy(NODE)
-NODE2.update(ID="nodeid2aaaaaaaaaaaaaaaaaa", Status={"State": "down", "Addr": "10.0.0.2", "Message": "gone"})
-NODE2["Spec"] = {"Role": "worker", "Availability": "drain"}
-NODE2["Description"]["Hostname"] = "n2"
-del NODE2["ManagerStatus"]
-SWARM = {"ID": "clusterid", "Version": {"Index": 10}, "CreatedAt": T, "UpdatedAt": T,
-         "Spec": {"Name": "default", "Labels": {}, "Orchestration": {"TaskHistoryRetentionLimit": 5},
-                  "Raft": {"SnapshotInterval": 10000, "KeepOldSnapshots": 0, "LogEntriesForSlowFollowers": 500,
-                           "ElectionTick": 10, "HeartbeatTick": 1},
-                  "Dispatcher": {"HeartbeatPeriod": 5000000000}, "CAConfig": {"NodeCertExpiry": 7776000000000000},
-                  "TaskDefaults": {}, "EncryptionConfig": {"AutoLockManagers": False}},
-         "TLSInfo": {"TrustRoot": "-----BEGIN CERTIFICATE-----\nAA\n-----END CERTIFICATE-----\n"},
-         "RootRotationInProgress": False, "JoinTokens": {"Worker": "SWMTKN-1-w", "Manager": "SWMTKN-1-m"}}
-INFO = {"ID": "x", "Name": "n1", "Swarm": {"NodeID": NODE["ID"], "NodeAddr": "10.0.0.1", "LocalNodeState": "active",
-                                           "ControlAvailable": True, "Error": "", "RemoteManagers": []}}
-
-
-def task(n, slot, state, desired, **status):
-    return {"ID": "task%dxaaaaaaaaaaaaaaaaaaa" % n, "Version": {"Index": n}, "CreatedAt": "2026-11-20T12:00:0%d.1Z" % n,
-            "UpdatedAt": T, "Spec": {"ContainerSpec": {"Image": "bb:%d@sha256:%s" % (n % 3, "b" * 64)}},
-            "ServiceID": SERVICE["ID"], "Slot": slot, "NodeID": (NODE if n % 2 else NODE2)["ID"],
-            "Status": dict({"Timestamp": "2025-01-01T00:00:00Z", "State": state}, **status), "DesiredState": desired}
-
-
-TASKS = [task(1, 1, "failed", "shutdown", Err="task: non-zero exit (137): something rather long to be cut"),
-         task(2, 1, "running", "running"), task(3, 2, "running", "running"), task(4, 10, "pending", "running"),
-         task(5, 3, "running", "running",
-              PortStatus={"Ports": [{"Protocol": "tcp", "TargetPort": 80, "PublishedPort": 8081, "PublishMode": "host"}]})]
-SECRET = {"ID": "sid1aaaaaaaaaaaaaaaaaaaaa", "Version": {"Index": 1}, "CreatedAt": "2025-01-01T00:00:00Z",
-          "UpdatedAt": "2025-01-01T00:00:00Z", "Spec": {"Name": "sec1", "Labels": {"a": "b"}}}
-SECRET2 = {**SECRET, "ID": "sid2aaaaaaaaaaaaaaaaaaaaa", "Spec": {"Name": "sec2", "Labels": {}}}
-CONFIG = {**SECRET, "ID": "cid1aaaaaaaaaaaaaaaaaaaaa", "Spec": {"Name": "cfg1", "Labels": {}, "Data": "az12"}}
-CONFIG2 = {**CONFIG, "ID": "cid2aaaaaaaaaaaaaaaaaaaaa", "Spec": {"Name": "cfg2", "Labels": {}, "Data": "az12"}}
-
-
-def network(name, driver="overlay", scope="swarm"):
-    return {"Name": name, "Id": name.replace("net", "netid"), "Created": T, "Scope": scope, "Driver": driver,
-            "EnableIPv6": False, "IPAM": {"Driver": "default", "Config": [{"Subnet": "10.0.2.0/24"}]}, "Internal": False,
-            "Attachable": False, "Ingress": False, "Options": {}, "Labels": {"k": "v"}}
-
-
-NETWORKS = [network("net10"), network("net2"), network("bridge", "bridge", "local")]
-CONTAINER = {"Id": "c" * 64, "Names": ["/web.1.x"], "Image": "bb:1", "ImageID": "sha256:" + "d" * 64, "Command": "httpd -f -p 80 -h /www",
-             "Created": 1700000000, "Ports": [], "Labels": {"a": "b"}, "State": "running", "Status": "Up 4 seconds",
-             "NetworkSettings": {"Networks": {"net1": {}}}, "Mounts": []}
-IMAGE = {"Id": "sha256:" + "d" * 64, "RepoTags": ["localhost:5000/x/y:2"], "RepoDigests": ["bb@sha256:" + "e" * 64],
-         "Created": 1700000000, "Size": 1984321, "SharedSize": -1, "Containers": -1}
-EVENT = {"Type": "service", "Action": "create", "Actor": {"ID": "abc", "Attributes": {"name": "ev", "a": "1"}},
-         "scope": "swarm", "time": 1795180248, "timeNano": 1795180248942865795}
-
-
-def find(items, name, *keys):
-    for o in items:
-        names = [o.get("ID"), o.get("Id"), o.get("Name"), o.get("Spec", {}).get("Name"),
-                 o.get("Description", {}).get("Hostname")]
-        if name in names or any(n and n.startswith(name) and len(name) > 5 for n in names[:2]):
-            return o
-    return None
-
-
-def frame(stream, text):
-    return bytes([stream, 0, 0, 0]) + len(text).to_bytes(4, "big") + text
-
-
-def answer(method, path, query):
-    """Returns (status, JSON value or bytes)."""
-    def one(kind, items, name):
-        o = find(items, name)
-        return (200, o) if o else (404, {"message": "%s %s not found" % (kind, name)})
-
-    lists = {"services": [SERVICE, GLOBAL, JOB], "nodes": [NODE, NODE2], "tasks": TASKS, "secrets": [SECRET, SECRET2],
-             "configs": [CONFIG, CONFIG2], "networks": NETWORKS}
-    parts = path.strip("/").split("/")
-    if method == "DELETE":
-        if parts[0] == "containers":
-            return 204, b""
-        if parts[0] == "images":
-            return 200, [{"Untagged": "bb:1"}, {"Deleted": "sha256:1"}]
-        status, o = one(parts[0][:-1], lists[parts[0]], parts[1])
-        return (204 if parts[0] in ("secrets", "configs", "networks") else 200, b"") if o and status == 200 else (status, o)
-    if method == "POST":
-        if path.endswith("/create") or parts[0] == "containers" and parts[-1] == "exec":
-            return 201, {"ID": "newid", "Id": "newid", "Warnings": None, "Warning": "", "Name": "vol"}
-        if path == "/swarm/init":
-            return 200, NODE["ID"]
-        if path == "/networks/prune":
-            return 200, {"NetworksDeleted": ["net2"]}
-        if path.endswith("/update") and parts[0] == "services":
-            return 200, {"Warnings": None}
-        if path.endswith(("/stop", "/kill", "/restart")):
-            return 204, b""
-        return 200, b""
-    if path == "/info":
-        return 200, INFO
-    if path == "/swarm":
-        return 200, SWARM
-    if path == "/swarm/unlockkey":
-        return 200, {"UnlockKey": ""}
-    if parts[0] == "distribution":
-        if "pin" in path:
-            return 200, {"Descriptor": {"mediaType": "application/vnd.oci.image.manifest.v1+json", "digest": "sha256:" + "f" * 64,
-                                        "size": 1}, "Platforms": [{"architecture": "amd64", "os": "linux"}]}
-        return 500, {"message": "no registry"}
-    if path == "/containers/json":
-        return 200, [CONTAINER]
-    if path == "/images/json":
-        return 200, [IMAGE]
-    if path == "/events":
-        return 200, json.dumps(EVENT).encode() + b"\n"
-    if path == "/volumes":
-        return 200, {"Volumes": [{"Name": "v1", "Driver": "local", "Mountpoint": "/m", "Labels": None, "Scope": "local",
-                                  "Options": None, "CreatedAt": T}], "Warnings": None}
-    if parts[-1] == "logs":
-        d = "com.docker.swarm.node.id=%s,com.docker.swarm.service.id=%s,com.docker.swarm.task.id=%s " % (
-            NODE["ID"], SERVICE["ID"], TASKS[1]["ID"]) if parts[0] == "services" else ""
-        ts = T + " " if query.get("timestamps") else ""
-        return 200, frame(1, (ts + d + "one\n").encode()) + frame(2, (ts + d + "two\n").encode())
-    if parts[0] == "containers" and parts[-1] == "json":
-        return 200, {"Id": "c" * 64, "Name": "/web", "Config": {"Tty": False}, "State": {"Running": True}}
-    if parts[-1] == "top":
-        return 200, {"Titles": ["UID", "PID", "CMD"], "Processes": [["root", "1", "httpd -f"]]}
-    if path == "/services" and "filters" in query:
-        f = json.loads(query["filters"][0])
-        wanted = list(f.get("id", {})) + list(f.get("name", {}))
-        if wanted:
-            return 200, [s for s in (find(lists["services"], w) for w in wanted) if s]
-    if len(parts) == 1 and parts[0] in lists:
-        return 200, lists[parts[0]]
-    if len(parts) == 2 and parts[0] in lists:
-        return one(parts[0][:-1], lists[parts[0]], parts[1])
-    return 404, {"message": "no such thing: %s %s" % (method, path)}
-
-
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
-    def address_string(self):
-        return "client"
-
-    def log_message(self, *args):
-        pass
-
-    def reply(self, status, body):
-        data = body if isinstance(body, bytes) else json.dumps(body).encode()
-        self.send_response(status)
-        self.send_header("Api-Version", self.server.api_version)
-        self.send_header("Ostype", "linux")
-        self.send_header("Content-Type", "application/json")
-        if status != 204:
-            self.send_header("Content-Length", str(len(data)))
-        self.end_headers()
-        if self.command != "HEAD" and status != 204:
-            self.wfile.write(data)
-
-    def handle_any(self):
-        if self.headers.get("Transfer-Encoding") == "chunked":
-            raw = b""
-            while True:
-                n = int(self.rfile.readline().split(b";")[0], 16)
-                raw += self.rfile.read(n)
-                self.rfile.readline()
-                if not n:
-                    break
-        else:
-            raw = self.rfile.read(int(self.headers.get("Content-Length") or 0))
-        url = urllib.parse.urlsplit(self.path)
-        path = re.sub(r"^/v1\.\d+", "", url.path)
-        if path == "/_ping":
-            return self.reply(200, b"OK" if self.command == "GET" else b"")
-        query = urllib.parse.parse_qs(url.query)
-        try:
-            body = json.loads(raw) if raw else None
-        except ValueError:
-            body = raw
-        self.server.requests.append((self.command, path, query, body))
-        try:
-            self.reply(*answer(self.command, path, query))
-        except BrokenPipeError:
-            pass  # the client needs no more of the answer
-
-    do_GET = do_POST = do_DELETE = do_HEAD = handle_any
-
-
-class Fake(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
-    daemon_threads = True
-    api_version = "1.47"
-
 
 @pytest.fixture(scope="module")
 def daemon(tmp_path_factory):
-    path = str(tmp_path_factory.mktemp("fake") / "d.sock")
-    server = Fake(path, Handler)
-    server.requests = []
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    server.host = "unix://" + path
-    server.dir = os.path.dirname(path)
-    yield server
-    server.shutdown()
-    server.server_close()
+    with serving(str(tmp_path_factory.mktemp("fake"))) as server:
+        yield server
 
 
 def run(daemon, argv, stdin=None):
-    daemon.requests = []
-    env = {"PATH": os.environ["PATH"], "DOCKER_HOST": daemon.host, "DOCKER_CONFIG": daemon.dir, "FROM_HERE": "yes",
-           "HOME": daemon.dir, "TZ": "UTC", "ASAN_OPTIONS": "detect_leaks=0"}
-    p = subprocess.run(argv, input=stdin, capture_output=True, text=True, env=env, timeout=30, cwd=daemon.dir)
+    p, requests = daemon.run(argv, stdin or "")
     # docker opens several connections, so GETs come in any order; compare the other requests
-    changing = [r for r in daemon.requests if r[0] != "GET"]
-    return p, changing
-
-
-def normal(value, key=None):
-    """Removes differences without a meaning for the API: null or absent, the order of labels, true or 1 in queries."""
-    if isinstance(value, dict):
-        return {k: normal(v, k) for k, v in value.items() if v is not None}
-    if isinstance(value, list):
-        items = [normal(v) for v in value]
-        # docker keeps these in maps, so their order varies
-        unordered = ("Env", "Secrets", "Configs", "Ports", "GenericResources", "Config")
-        return sorted(items, key=lambda i: json.dumps(i, sort_keys=True)) if key in unordered else items
-    return value
-
-
-def query_normal(query):
-    same = {"false": "0", "true": "1"}
-    return {k: [same.get(x, x) for x in v] for k, v in query.items() if v not in (["0"], ["false"], [""])}
+    return p, [r[:4] for r in requests if r.method != "GET"]
 
 
 CREATE = "service create -d "
