@@ -124,11 +124,10 @@ $(call obj,cli/tls.c): $(B)/gen/wolfssl_soname.h
 $(call obj,cli/machine/scripts.c): $(wildcard cli/machine/*.sh)
 
 # ---- BPF -----------------------------------------------------------------------------------------
-ARCH := $(shell uname -m | sed 's/x86_64/x86/;s/aarch64/arm64/')
 MULTIARCH := $(shell $(CC) -print-multiarch 2>/dev/null)
 $(B)/bpf/%.bpf.o: bpf/%.bpf.c $(wildcard bpf/*.h)
 	@echo "  BPF   $<"; mkdir -p $(@D)
-	$(Q)$(CLANG) -O2 -g -target bpf -mcpu=v3 -D__TARGET_ARCH_$(ARCH) -I. -I/usr/include/$(MULTIARCH) -Wall -Werror -c -o $@ $<
+	$(Q)$(CLANG) -O2 -g -target bpf -mcpu=v3 -I. -I/usr/include/$(MULTIARCH) -Wall -Werror -c -o $@ $<
 # "gen object" leaves out what only a debugger reads: half of the bytes.
 skeleton = bpftool gen object $(3).o $(1) && bpftool gen skeleton $(3).o name $(subst -,_,$(2))_bpf > $(3).tmp && mv $(3).tmp $(3)
 $(B)/gen/%.skel.h: $(B)/bpf/%.bpf.o
@@ -142,7 +141,7 @@ $(N)/bpf/abi.h: bpf/abi.h tests/support/next_abi.sed
 	$(Q)sed -f tests/support/next_abi.sed $< > $@
 $(N)/bpf/%.bpf.o: bpf/%.bpf.c $(wildcard bpf/*.h) $(N)/bpf/abi.h
 	@echo "  BPF   $@"; mkdir -p $(@D)
-	$(Q)$(CLANG) -O2 -g -target bpf -mcpu=v3 -D__TARGET_ARCH_$(ARCH) -I$(N) -I. -I/usr/include/$(MULTIARCH) -Wall -Werror -c -o $@ $<
+	$(Q)$(CLANG) -O2 -g -target bpf -mcpu=v3 -I$(N) -I. -I/usr/include/$(MULTIARCH) -Wall -Werror -c -o $@ $<
 $(N)/gen/%.skel.h: $(N)/bpf/%.bpf.o
 	@mkdir -p $(@D)
 	$(Q)$(call skeleton,$<,$*,$@)
@@ -228,12 +227,13 @@ includes: ## check that includes only point where docs/architecture.md says they
 	$(Q)/usr/bin/python3 tests/includes.py && /usr/bin/python3 tests/tags.py && /usr/bin/python3 tests/layouts.py && /usr/bin/python3 tests/mutations.py --check
 golden-update: all tests ## rewrite the golden files from what the code says now
 	$(Q)GOLDEN_UPDATE=1 /usr/bin/python3 tests/run.py --build $(B) golden
-lint: deps ## formatting, cppcheck, shellcheck, pyflakes, include arrows: on all code, tests too
+lint: deps ## formatting, cppcheck, shellcheck, pyflakes, mypy, include arrows: on all code, tests too
 	$(THEN) run-lint
 run-lint:
 	$(Q)/usr/bin/python3 tests/includes.py && /usr/bin/python3 tests/tags.py && /usr/bin/python3 tests/layouts.py
 	$(Q)shellcheck $(shell git ls-files '*.sh' .ci/run)
 	$(Q)pyflakes3 $(shell git ls-files '*.py')
+	$(Q)/usr/bin/python3 tests/typecheck.py
 	$(Q)clang-format --dry-run -Werror $(shell git ls-files '*.c' '*.h')
 	@# internalAstError: cppcheck 2.10 loses its way in loop macros and compound literals, not in the code.
 	@# varFuncNullUB: NULL is a pointer here. bench/path: its die() does not return, which cppcheck does not see.
@@ -290,7 +290,7 @@ bench-wake: deps ## the first byte of a service that sleeps, beside systemd's so
 run-bench-wake: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/wake.py
 
-include bench/bench.mk
+include bench/bench.mk tests/bpf/compilers.mk
 
 # ---- the rest ------------------------------------------------------------------------------------
 deps: ## install the Debian packages that are missing

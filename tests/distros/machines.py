@@ -168,9 +168,12 @@ class Machine:
 
     def stop(self) -> None:
         """The end of process 1 ends all others."""
-        if self.process.poll() is None:
-            os.kill(self.init or self.process.pid, signal.SIGKILL)
+        ended = os.pidfd_open(self.init) if self.init and self.process.poll() is None else None
+        self.process.kill()  # unshare passes it on to process 1
         self.process.wait()
+        if ended is not None:
+            select.select([ended], [], [])
+            os.close(ended)
         self.site.machines.remove(self)
 
     def argv(self, command: str, env: dict[str, str]) -> list[str]:

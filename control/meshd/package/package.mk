@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Installing on this machine, the Debian package, and the archive for other distributions.
 PACKAGE   := control/meshd/package
-include $(PACKAGE)/cross.mk tests/bpf/compilers.mk
+include $(PACKAGE)/cross.mk
 UNITS     ?= $(PREFIX)/lib/systemd/system
 ZSH       ?= $(PREFIX)/share/zsh/site-functions
 FIREWALLD ?= /etc/firewalld/services
@@ -111,8 +111,3 @@ run-deb-before: run-deb $(B)/before/packaged
 	$(Q)sed -i 's/^Version: .*/&~before/' build/deb/before/DEBIAN/control && install $(B)/before/packaged build/deb/before/usr/bin/meshd
 	$(Q)cd build/deb/before && if [ -d usr/lib/systemd ]; then mkdir lib && mv usr/lib/systemd lib/ && sed -i 's, usr/lib/systemd, lib/systemd,' DEBIAN/md5sums; fi
 	$(Q)dpkg-deb --root-owner-group -Zgzip -z1 -b build/deb/before build/deb/before.deb >/dev/null
-
-.PHONY: typecheck
-run-lint: typecheck
-typecheck:
-	$(Q)/usr/bin/python3 tests/typecheck.py
