@@ -241,7 +241,7 @@ def observe(daemon: Fake, program: str, line: list[str]) -> Seen:
     changes = [(r.method, r.path, sorted(parameters(r.query)), body_of(r), (r.credentials or {}).get("password"))
                for r in requests if r not in reads and not r.path.endswith("/wait")]
     asked = {(r.path.split("/")[1], key, value) for r in reads for key, value in parameters(r.query)}
-    return Seen(p.returncode == 0, sorted(changes, key=lambda c: c[:2]), asked, p.stdout.replace("docker swarm", "meshctl swarm"), p.stderr)
+    return Seen(p.returncode == 0, sorted(changes, key=lambda c: tuple(c[:2])), asked, p.stdout.replace("docker swarm", "meshctl swarm"), p.stderr)
 
 
 def differences(ours: Any, theirs: Any, at: str = "") -> list[str]:

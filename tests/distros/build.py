@@ -7,7 +7,7 @@ import os
 import subprocess
 import sys
 
-from machines import RELEASES, SOURCE, Failed, Machine, copy_out, site
+from machines import RELEASES, SOURCE, Failed, Machine, copy_out, run, site
 
 MADE = {"deb": "meshd_*.deb", "tarball": "mesh-*.tar.gz"}
 
@@ -25,12 +25,20 @@ def main() -> None:
         root = s.cache / name
         if not root.exists():
             s.install(a.debian, root)
+        # A file that was edited during the last build is older than the object that was made of its earlier text.
+        built, copied = root / "built", root / "copied"
+        copied.touch()
+        if not built.exists():
+            built.touch()
         s.copy_source(root / "src")
+        version = subprocess.check_output(["control/meshd/package/version.sh"], cwd=root / "src", text=True).strip()
+        run("find", root / "src", "-path", root / "src/build", "-prune", "-o", "-type", "f", "-newer", built, "-exec", "touch", "{}", "+")
         m = Machine(s, root, "builder", 9)
         m.ask("dpkg --configure -a; command -v make || { apt-get update; apt-get install -y make; }")
         cross = "" if m.ask("dpkg --print-architecture").strip() == a.arch else a.arch
-        if subprocess.run(m.argv(f"cd /src; make CROSS={cross} {a.target}", env), stdin=subprocess.DEVNULL).returncode:
+        if subprocess.run(m.argv(f"cd /src; make CROSS={cross} VERSION={version} {a.target}", env), stdin=subprocess.DEVNULL).returncode:
             raise Failed(f"make {a.target} failed in {root}/src")
+        copied.replace(built)
         if a.target in MADE:
             for old in (SOURCE / "build" / name).glob(MADE[a.target]):
                 old.unlink()

@@ -274,6 +274,8 @@ static const char *why_not(void)
 {
 	if (geteuid())
 		return "root";
+	if (getenv("MESH_EMULATED"))
+		return "a kernel that runs this architecture's containers, not qemu-user";
 	if (access("/usr/bin/crun", X_OK))
 		return "crun";
 	if (access("/bin/busybox", X_OK) && access("/usr/bin/busybox", X_OK))

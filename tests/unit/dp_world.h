@@ -464,7 +464,7 @@ static inline int teardown(void **state)
 static inline void test_skipped(void **state)
 {
 	(void)state;
-	print_message("needs root and a kernel with the features of the ebpf driver\n");
+	print_message("needs root and a kernel with the features of the ebpf driver; qemu-user has no bpf()\n");
 	skip();
 }
 
@@ -474,7 +474,7 @@ static inline int run_with_drivers(const struct CMUnitTest *tests, size_t n)
 	const struct CMUnitTest skipped[] = { cmocka_unit_test(test_skipped) };
 	static const char *const drivers[] = { "ebpf", "nft" };
 	int failed = 0;
-	if (geteuid() != 0)
+	if (geteuid() != 0 || getenv("MESH_EMULATED"))
 		return cmocka_run_group_tests(skipped, NULL, NULL);
 	for (size_t i = 0; i < 2; i++) {
 		w.driver = drivers[i];
