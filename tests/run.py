@@ -51,7 +51,7 @@ def run_c(path, tally, timeout):
         out, rc = (e.stdout or b"").decode(errors="replace"), "timeout"
     ok = bad = skip = 0
     for line in out.splitlines():
-        if re.match(r"ok \d+.*# *SKIP", line, re.I):
+        if re.match(r"(not )?ok \d+.*# *SKIP", line, re.I):  # cmocka 1.1.5 says "not ok"
             skip += 1
             tally.skips.append(f"{name}: {line}")
         elif re.match(r"ok \d+", line):
