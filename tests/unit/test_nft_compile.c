@@ -137,6 +137,10 @@ static int leave(void **state)
 static void enter(void)
 {
 	leave(NULL);
+	if (getenv("MESH_EMULATED")) {
+		print_message("needs netfilter's netlink, which qemu-user lacks\n");
+		skip();
+	}
 	if (unshare(CLONE_NEWNET) < 0)
 		skip(); /* needs root */
 	compiler = (struct compiler){ if_nametoindex };

@@ -64,8 +64,10 @@ static void test_the_next_daemon_finds_its_pins(void **state)
 {
 	char dir[] = "/tmp/mesh-pins-XXXXXX";
 	(void)state;
-	if (geteuid())
+	if (geteuid() || getenv("MESH_EMULATED")) {
+		print_message("needs root and bpf(), which qemu-user lacks\n");
 		skip();
+	}
 	assert_non_null(mkdtemp(dir));
 	pid_t pid = fork();
 	if (!pid) {
