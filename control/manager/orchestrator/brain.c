@@ -20,7 +20,7 @@ static void on_task(struct brain *b, const struct md_task *old, const struct md_
 	else
 		brain_drop_task(b, any->meta.id);
 	if (t && failed(t) && (!old || !failed(old)) && !ID_EMPTY(t->node))
-		sched_failed(b->sched, t->service.s, t->node.s, t->status.timestamp);
+		sched_failed(b->sched, t->service.s, t->node.s, brain_task_ended_at(t));
 	if (t && md_task_standalone(t) && md_task_ended(t) && t->spec.attachment->auto_remove)
 		ids_add(&b->loose, t->meta.id);
 	if (t && md_pod_name(&t->service_labels) && t->status.state == MD_TASK_RUNNING &&

@@ -133,6 +133,10 @@ struct md_task *brain_new_task(struct brain *b, const struct md_service *svc, ui
 /* Does the task match the service's spec? If not, an update replaces it. */
 bool brain_task_current(const struct brain *b, const struct md_service *svc, const struct md_task *t);
 
+/* ---- restart.c ---- */
+/* When an ended task ended, by the leader's clock. Its node's word counts only if it lies within the task's life. */
+int64_t brain_task_ended_at(const struct md_task *t);
+
 /* ---- updater.c ---- */
 /* Forgets an update's progress after a refused step; the next step reads it from the tasks, like a new leader. */
 void brain_forget_update(struct bservice *m);

@@ -8,6 +8,12 @@ bool ended_by_itself(const struct md_task *t)
 	return s == MD_TASK_COMPLETE || s == MD_TASK_FAILED || s == MD_TASK_REJECTED;
 }
 
+int64_t brain_task_ended_at(const struct md_task *t)
+{
+	int64_t said = t->status.timestamp;
+	return said >= t->meta.created_at && said <= t->meta.updated_at ? said : t->meta.updated_at;
+}
+
 static uint64_t run_of(const struct md_version *iteration)
 {
 	return iteration ? iteration->index : 0;
@@ -69,10 +75,11 @@ bool restart_allowed(struct look *l, const struct slot *s)
 	if (!p || !p->max_attempts.set || !p->max_attempts.v)
 		return true;
 	const struct bslot *m = bslot_of(l, s);
-	int64_t since = p->window.set && p->window.v > 0 ? t->status.timestamp - p->window.v : INT64_MIN;
+	int64_t window = p->window.set && p->window.v > 0 ? p->window.v : INT64_MAX, ended = brain_task_ended_at(t);
 	uint64_t count = 0;
+	/* A restart long after the task's end was timed by a clock that was ahead. */
 	for (size_t i = 0; i < m->restarts.len; i++)
-		count += m->restarts.data[i].when > since;
+		count += llabs(ended - m->restarts.data[i].when) < window;
 	return count < p->max_attempts.v;
 }
 
@@ -119,8 +126,6 @@ int64_t release_time(const struct look *l, const struct slot *s, const struct vi
 		 * A step follows when the old task ends; this limit is for one that does not. It counts from the task's
 		 * last change, because the order to stop may come long after the successor was created.
 		 */
-		if (t->meta.updated_at > l->b->now)
-			return NEVER;
 		int64_t until = t->meta.updated_at + patience(t);
 		at = until > at ? until : at;
 	}

@@ -192,7 +192,7 @@ static void count_tasks(const struct brain *b, const char *id, struct autoscale_
 		in->serving += task_up(NULL, t);
 		placed += t->status.state >= MD_TASK_ASSIGNED;
 		if (t->status.state < MD_TASK_ASSIGNED && t->status.err && *t->status.err &&
-		    b->now - t->meta.created_at > WAITS_IN_VAIN) {
+		    llabs(b->now - t->meta.created_at) > WAITS_IN_VAIN) {
 			waiting++;
 			in->full = t->status.err;
 		}

@@ -189,6 +189,12 @@ static void slot_sort_out(struct look *l, struct slot *s)
 		struct view *v = &s->v[i];
 		if (v->t->desired_state <= MD_TASK_RUNNING && md_task_ended(v->t))
 			retire_dead(l, s, v);
+		/* After the clock was set back, the wait for a task that stops begins again (release_time). */
+		if (v->t->desired_state > MD_TASK_RUNNING && !over(v) && v->t->meta.updated_at > l->b->now) {
+			struct md_task *e = brain_edit_task(l->b, v->t->meta.id);
+			e->meta.updated_at = l->b->now;
+			v->t = e;
+		}
 		/* Tasks of removed nodes, and tasks to be removed, are not kept as history. */
 		bool lost = v->t->status.state >= MD_TASK_ASSIGNED && !md_task_ended(v->t) && over(v);
 		bool unborn = v->t->status.state < MD_TASK_ASSIGNED && over(v);

@@ -160,6 +160,9 @@ static void read_state(struct look *l)
 	}
 	if (state == MD_UPDATE_ROLLBACK_STARTED && !l->svc->update_status->started_at)
 		edit_status(l, state, l->svc->update_status->message)->started_at = l->b->now;
+	/* After the clock was set back, the update's next tasks would seem older than the update. */
+	if (l->updating && started_at(l) > l->b->now)
+		edit_status(l, state, l->svc->update_status->message)->started_at = l->b->now;
 }
 
 /* Number of slots with an outdated task. Called before any task is stopped. */
@@ -228,8 +231,10 @@ static const struct md_task *failure_in(const struct look *l, const struct slot 
 {
 	for (size_t i = s->n; i-- > 0;) {
 		const struct md_task *t = s->v[i].t;
+		if (!brain_task_current(l->b, l->svc, t))
+			break; /* the tasks before it are older than the update, whatever their times say */
 		if (!s->v[i].deleted && of_this_update(l, t) && ended_by_itself(t) &&
-		    !(ran && t->status.state == MD_TASK_REJECTED) && brain_task_current(l->b, l->svc, t))
+		    !(ran && t->status.state == MD_TASK_REJECTED))
 			return t;
 	}
 	return NULL;
@@ -286,7 +291,9 @@ void update_count(struct look *l)
 	long busy = 0, waiting = 0, free = 0;
 	for (size_t i = 0; i < l->slots.len; i++) {
 		struct slot *s = &l->slots.data[i];
-		s->failed = failure_in(l, s, false) != NULL;
+		const struct md_task *failure = failure_in(l, s, false);
+		/* A failure from before the clock was set back may be of an earlier update. */
+		s->failed = failure && failure->meta.updated_at <= l->b->now;
 		bool occupied = occupies(l, s);
 		busy += occupied;
 		waiting += occupied && s->outdated && task_up(l->svc, s->outdated->t);

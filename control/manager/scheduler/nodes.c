@@ -249,7 +249,7 @@ void sched_failed(struct sched *s, const char *service, const char *node, int64_
 		struct sfail *f = &v->failures.data[i];
 		if (f->node != index)
 			continue;
-		if (when - f->since > FAILURE_WINDOW)
+		if (llabs(when - f->since) > FAILURE_WINDOW)
 			*f = (struct sfail){ .node = index, .since = when };
 		f->count++;
 		return;
@@ -260,7 +260,8 @@ void sched_failed(struct sched *s, const char *service, const char *node, int64_
 
 bool sched_fail_counts(const struct sfail *f, int64_t now)
 {
-	return f->count >= SCHED_MAX_FAILURES && now - f->since <= FAILURE_WINDOW;
+	/* Failures far in the future were timed by a clock that was ahead. */
+	return f->count >= SCHED_MAX_FAILURES && llabs(now - f->since) <= FAILURE_WINDOW;
 }
 
 uint32_t sched_penalty(const struct sservice *svc, uint32_t node, int64_t now)
