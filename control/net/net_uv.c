@@ -19,6 +19,7 @@
 
 #define CONNECT_MS 10000
 #define DRAIN_MS 5000
+#define CLOCKS_AGREE_S 3600
 #define ANONYMOUS_MS 30000
 /*
  * Handshakes come in bursts, for instance when a manager restarts. After this time without one, their cached tables are
@@ -389,14 +390,21 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 	flush(c);
 }
 
+static bool between_managers(const struct net_conn *c)
+{
+	return c->peer.manager && net_identity_self(c->id)->manager;
+}
+
 /* A certificate that has not begun comes from a manager whose clock was ahead. Its node needs another one. */
 static int check_peer(struct net_conn *c, const struct bytes *der, struct mesh_err *e)
 {
 	struct x509_info info;
 	int64_t now = clock_wall_ns();
 	int rc = net_identity_check(c->id, der->p, der->n, now, &c->peer, e);
-	if (!rc || !c->server || !net_identity_renews_early(c->id) || x509_parse(der->p, der->n, &info, NULL) ||
+	if (!rc || !net_identity_renews_early(c->id) || x509_parse(der->p, der->n, &info, NULL) ||
 	    info.not_before <= now || net_identity_check(c->id, der->p, der->n, info.not_before, &c->peer, NULL))
+		return rc;
+	if (!c->server && !between_managers(c))
 		return rc;
 	c->early = xstrdup(e->msg);
 	*e = (struct mesh_err){ 0 };
@@ -434,8 +442,13 @@ static void verify(struct net_conn *c)
 		return;
 	}
 	frame_rd_init(&c->frames, c->peer.anonymous ? ANONYMOUS_FRAME_MAX : NET_FRAME_MAX);
-	uint8_t hello[4] = { HELLO_MIN, 0, HELLO_MAX, 0 };
-	frame_wr_put(&c->plain, FRAME_URGENT, NET_HELLO, 0, hello, sizeof(hello));
+	struct buf hello = { 0 };
+	buf_put_u16(&hello, HELLO_MIN);
+	buf_put_u16(&hello, HELLO_MAX);
+	if (between_managers(c))
+		buf_put_u64(&hello, (uint64_t)(clock_wall_ns() / NS_PER_SEC));
+	frame_wr_put(&c->plain, FRAME_URGENT, NET_HELLO, 0, hello.data, hello.len);
+	buf_fini(&hello);
 }
 
 static void got_error(struct net_conn *c, const struct frame *f)
@@ -448,16 +461,28 @@ static void got_error(struct net_conn *c, const struct frame *f)
 	lost(c, &out);
 }
 
+/* Does the rest of a hello hold a time that is about the one here? Earlier releases send none. */
+static bool clocks_agree(struct rd r)
+{
+	uint64_t there = rd_u64(&r), here = (uint64_t)(clock_wall_ns() / NS_PER_SEC);
+	return !r.bad && (there > here ? there - here : here - there) <= CLOCKS_AGREE_S;
+}
+
 static void got_hello(struct net_conn *c, const struct frame *f)
 {
 	struct rd r = rd_of(f->p, f->n);
 	struct mesh_err e = { 0 };
 	unsigned min = rd_u16(&r), max = rd_u16(&r);
+	/* Managers need each other to get new certificates. If both clocks agree, the wrong one was the signer's. */
+	if (c->early && between_managers(c) && clocks_agree(r))
+		free(TAKE(c->early));
 	if (r.bad || min > max)
 		(void)mesh_fail(&e, MESH_E_PROTOCOL, "malformed hello");
 	else if (min > HELLO_MAX || max < HELLO_MIN)
 		(void)mesh_fail(&e, MESH_E_VERSION, "protocol versions %u to %u, this node speaks %d to %d", min, max,
 		                HELLO_MIN, HELLO_MAX);
+	else if (c->early && !c->server)
+		(void)mesh_fail(&e, MESH_E_TLS, "%s", c->early);
 	if (e.code) {
 		refuse(c, &e);
 		return;

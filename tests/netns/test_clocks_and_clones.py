@@ -63,6 +63,25 @@ def test_a_worker_with_a_certificate_from_the_future(fresh_lab: Labs, tmp_path: 
     wait_connected(lab, since, 2)
 
 
+def test_three_managers_that_were_all_ahead(fresh_lab: Labs, tmp_path: Path) -> None:
+    lab = fresh_lab(nodes=3, managers=3, images=False)
+    nodes = (1, 2, 3)
+
+    def restart_all(offset: str, said: str) -> None:
+        for k in nodes:
+            lab.verb("stop", k)
+        since = {k: len(lab.log(k)) for k in nodes}
+        for k in nodes:
+            restart(lab, k, tmp_path, offset)
+        wait_for(lambda: all(said in lab.log(k)[since[k]:] for k in nodes), 20, f"all to say '{said}'")
+
+    restart_all("+100d", "meshd is up")
+    restart_all("+60d", "certificate renewed")
+    restart_all("", "it has a new one")
+    for k in nodes:
+        wait_for(lambda: [n["Status"]["State"] for n in lab.get(k, "/nodes")] == ["ready"] * 3, 20, "all to be ready")
+
+
 def test_a_clone_is_refused_and_may_leave(fresh_lab: Labs) -> None:
     lab = fresh_lab(nodes=3, images=False)
     lab.meshctl(3, "swarm", "leave")
