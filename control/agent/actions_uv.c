@@ -70,45 +70,6 @@ static void report_status(struct atask *t, const struct tk_action *act)
 
 /* ---- actions ---- */
 
-static void use_image(struct atask *t, const struct image *im)
-{
-	const struct md_container_spec *c = t->rec.task.spec.container;
-	struct md_health h;
-	str_set(&t->rec.image_id, im->id);
-	t->sm.has_health = t->rec.health = oci_health(c->health, im->config.health, &h);
-	atask_event(t, &(struct tk_event){ .kind = TK_IMAGE_OK });
-}
-
-static void on_pulled(void *arg, int code, const struct image *image, const struct mesh_err *err)
-{
-	struct atask *t = arg;
-	if (!code && image)
-		use_image(t, image);
-	else
-		atask_event(t, &(struct tk_event){
-				       .kind = TK_IMAGE_FAILED, .code = code, .text = mesh_err_text(err, code) });
-	t->works--;
-	atask_maybe_gone(t);
-}
-
-static void do_pull(struct atask *t)
-{
-	const struct md_container_spec *c = t->rec.task.spec.container;
-	struct tk_event failed = { .kind = TK_IMAGE_FAILED };
-	if (!c || !c->image || !*c->image) {
-		failed.text = "the task has no container spec";
-		atask_event(t, &failed);
-		return;
-	}
-	const struct image *im = images_find(t->a->images, c->image);
-	if (im) {
-		use_image(t, im);
-		return;
-	}
-	t->works++;
-	images_pull(t->a->images, c->image, NULL, c->pull_auth, false, NULL, on_pulled, t);
-}
-
 struct prep_work {
 	struct agent_work w;
 	struct atask *t;
@@ -317,7 +278,7 @@ static void act_on(struct atask *t, const struct tk_action *act)
 		report_status(t, act);
 		break;
 	case TK_A_PULL:
-		do_pull(t);
+		task_image_get(t);
 		break;
 	case TK_A_PREPARE:
 		do_prepare(t);
@@ -364,6 +325,7 @@ static void act_on(struct atask *t, const struct tk_action *act)
 		break;
 	case TK_A_FORGET:
 		remember_exit(t);
+		task_image_remember(t);
 		t->forget = true;
 		set_timer(t, 0);
 		atask_close_handle(t, &t->timer, &t->timer_on);

@@ -73,6 +73,7 @@ struct agent {
 		char why[256];
 	} gone[32];
 	unsigned n_gone;
+	struct map resumed; /* keys of task_image_remember, oldest first; no values */
 	int creating;
 	uint64_t exec_seq;
 	unsigned pending, forgetting;
@@ -336,6 +337,12 @@ void shim_kill(struct atask *t);
  * container.
  */
 void shim_gone(struct atask *t);
+
+/* ---- task_image_uv.c ---- */
+/* Finds or pulls the task's image. The event TK_IMAGE_OK or TK_IMAGE_FAILED follows, possibly before it returns. */
+void task_image_get(struct atask *t);
+/* t is being deleted: notes it if the next task of its slot is only a restart or a wake. */
+void task_image_remember(const struct atask *t);
 
 /* ---- actions_uv.c ---- */
 /* Steps the task's state machine and performs its actions. */

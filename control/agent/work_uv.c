@@ -14,6 +14,7 @@ static void images_gone(void *arg)
 void agent_free(struct agent *a)
 {
 	map_fini(&a->tasks);
+	map_fini(&a->resumed);
 	ties_close(a);
 	networks_close(a);
 	vec_fini(&a->spawn_queue);

@@ -547,19 +547,6 @@ static void answer_local(struct req *r, const struct image *here)
 	on_remote(req_ref(r), 0, &remote, NULL);
 }
 
-/* Was the image pulled from the registry that its name refers to? Its digests name the repositories it came from. */
-static bool of_its_registry(const struct image *i, const char *normal)
-{
-	char repo[512];
-	image_ref_familiar(normal, repo);
-	char *slash = strrchr(repo, '/'), *colon = strchr(slash ? slash : repo, ':');
-	size_t n = colon ? (size_t)(colon - repo) : strlen(repo);
-	for (size_t k = 0; k < i->digests.n; k++)
-		if (strncmp(i->digests.v[k], repo, n) == 0 && i->digests.v[k][n] == '@')
-			return true;
-	return false;
-}
-
 void api_distribution_inspect(struct req *r)
 {
 	char normal[512];
@@ -576,7 +563,7 @@ void api_distribution_inspect(struct req *r)
 	 * An image that was loaded from a file is not in a registry. Its id pins it on every node
 	 * (docs/decisions/0005).
 	 */
-	if (here && !of_its_registry(here, normal) && !strchr(r->arg[0], '@'))
+	if (here && !image_registry_digest(here, normal) && !strchr(r->arg[0], '@'))
 		answer_local(r, here);
 	else
 		images_inspect_remote(api_images(r->api), r->arg[0], req_header(r, "X-Registry-Auth"), on_asked,

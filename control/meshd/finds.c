@@ -7,18 +7,20 @@
  * A name without a digest can mean another image on each node. Only a manager's word counts then: a worker could name
  * an image of its own, and other nodes would run it.
  */
-static const char *vouched_id(const struct find_holder *h, size_t n)
+static const struct find_holder *voucher(const struct find_holder *h, size_t n)
 {
 	for (size_t i = 0; i < n; i++)
 		if (*h[i].id && h[i].manager)
-			return h[i].id;
+			return &h[i];
 	return NULL;
 }
 
 void finds_choose(const struct find_holder *h, size_t n, bool pinned, const node_id *asker, size_t from,
                   struct wire_found *out)
 {
-	const char *id = pinned ? NULL : vouched_id(h, n);
+	const struct find_holder *manager = pinned ? NULL : voucher(h, n);
+	const char *id = manager ? manager->id : NULL;
+	out->digest = (char *)(uintptr_t)(manager && *manager->digest ? manager->digest : NULL);
 	out->id = (char *)(uintptr_t)id;
 	for (size_t i = 0; i < n; i++) {
 		const struct find_holder *one = &h[(from + i) % n];

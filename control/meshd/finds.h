@@ -14,13 +14,14 @@
 
 struct find_holder {
 	node_id node;
-	char id[72]; /* the image's; "": the node is pulling it */
+	char id[72];     /* the image's; "": the node is pulling it */
+	char digest[72]; /* the image's in the repository of its name; "": it did not come from there */
 	bool manager;
 };
 /*
  * Adds nodes that have the image to out->nodes, beginning with holder number from (a random one, so that askers
- * differ). Sets out->wait if a node is pulling the image, and out->id, which is borrowed. pinned: the image's name has
- * a digest.
+ * differ). Sets out->wait if a node is pulling the image, and out->id and out->digest, which are borrowed. pinned: the
+ * image's name has a digest.
  */
 void finds_choose(const struct find_holder *h, size_t n, bool pinned, const node_id *asker, size_t from,
                   struct wire_found *out);

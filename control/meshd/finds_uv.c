@@ -74,6 +74,7 @@ static void on_record(void *arg, const char *node, const char *record, size_t le
 	int rc = sch_decode(&wire_has_schema, &has, (const uint8_t *)record, len);
 	mesh_id_set(h.node.s, node);
 	snprintf(h.id, sizeof(h.id), "%s", has.id ? has.id : "");
+	snprintf(h.digest, sizeof(h.digest), "%s", has.digest ? has.digest : "");
 	h.manager = n && n->manager;
 	if (!rc && (*h.id || has.pulling))
 		vec_push(&f->holders, h);

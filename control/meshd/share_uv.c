@@ -314,6 +314,7 @@ void share_describe(const struct share *s, const char *image, struct wire_has *o
 {
 	struct images *im = agent_images(s->m->agent);
 	out->id = (char *)(uintptr_t)(s->listener ? images_shareable(im, image) : NULL);
+	out->digest = (char *)(uintptr_t)(out->id ? image_registry_digest(images_find(im, image), image) : NULL);
 	out->pulling = !out->id && images_pulling(im, image);
 }
 
@@ -402,6 +403,7 @@ static void on_found(void *arg, const struct wire_found *found)
 	/* The managers may have another image under that name by now. */
 	bool same = !found->id || streq(found->id, x->id) || drop_bytes(x);
 	str_set(&x->id, found->id);
+	snprintf(x->f->digest, sizeof(x->f->digest), "%s", found->digest ? found->digest : "");
 	x->at = 0;
 	x->busy = x->bytes > 0;
 	if (!same)

@@ -109,15 +109,13 @@ SCHEMA(wire_find_schema, wire_find, wire_find_fields);
 #undef T
 #define T struct wire_found
 FIELDS(wire_found){
-	SF(1, U64, "number", number, 0),
-	SF(2, STRS, "nodes", nodes, 0),
-	SF(3, STR, "id", id, 0),
-	SF(4, BOOL, "wait", wait, 0),
+	SF(1, U64, "number", number, 0), SF(2, STRS, "nodes", nodes, 0),  SF(3, STR, "id", id, 0),
+	SF(4, BOOL, "wait", wait, 0),    SF(5, STR, "digest", digest, 0),
 };
 SCHEMA(wire_found_schema, wire_found, wire_found_fields);
 #undef T
 #define T struct wire_has
-FIELDS(wire_has){ SF(1, STR, "id", id, 0), SF(2, BOOL, "pulling", pulling, 0) };
+FIELDS(wire_has){ SF(1, STR, "id", id, 0), SF(2, BOOL, "pulling", pulling, 0), SF(3, STR, "digest", digest, 0) };
 SCHEMA(wire_has_schema, wire_has, wire_has_fields);
 #undef T
 #define T struct wire_load

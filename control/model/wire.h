@@ -135,12 +135,14 @@ struct wire_found {
 	struct str_list nodes; /* ids of nodes that have it */
 	char *id;              /* of the image, if the name has no digest that tells which it is; a manager has it */
 	bool wait;             /* another node is about to have it: ask again */
+	char *digest; /* with id: the image's in the repository of its name; NULL: it did not come from there */
 };
 
 /* Answer of a node to the leader's call "image", whose first argument is the name. */
 struct wire_has {
 	char *id;     /* NULL: the node cannot give the image to others */
 	bool pulling; /* from the registry */
+	char *digest; /* as in wire_found */
 };
 
 /* What the tasks of an autoscaled service on a node have to do: sums, of rates in thousandths. */

@@ -172,6 +172,39 @@ static void an_image_that_is_here_is_not_fetched(void **state)
 		fail_msg("%s", f->err.msg);
 }
 
+/* This registry wants a token, and does not know HEAD. */
+static void a_refresh_follows_the_registry(void **state)
+{
+	static const struct {
+		const char *auth;
+		int code;
+	} cases[] = { { NULL, MESH_E_UNAUTHORIZED }, { ALICE, 0 }, { TOKEN, 0 } };
+	struct fixture *f = *state;
+	char ref[64];
+	snprintf(ref, sizeof(ref), "127.0.0.1:%d/team/image:1", f->port);
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		f->done = false;
+		images_refresh(f->im, ref, cases[i].auth, on_done, f);
+		while (!f->done)
+			uv_run(&f->loop, UV_RUN_ONCE);
+		assert_int_equal(f->code, cases[i].code);
+	}
+	const struct image *image = images_find(f->im, ref);
+	assert_non_null(image);
+	assert_true(image_tag_may_move(image, ref));
+	assert_int_equal(images_tag(f->im, ref, "mine:1", NULL), 0);
+	assert_false(image_tag_may_move(image, "mine:1"));
+	assert_false(image_tag_may_move(image, image->digests.v[0]));
+	assert_false(image_tag_may_move(image, image->id));
+	/* The store closes while a question is open. */
+	f->done = false;
+	images_refresh(f->im, ref, ALICE, on_done, f);
+	images_cancel(f->im);
+	while (!f->done)
+		uv_run(&f->loop, UV_RUN_ONCE);
+	assert_int_equal(f->code, MESH_E_CLOSED);
+}
+
 /* The program itself, as its output shows which documents it keeps. */
 static void documents_stay_as_they_were_sent(void **state)
 {
@@ -227,7 +260,7 @@ int main(void)
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 		T(images_arrive_whole_or_not_at_all),    T(a_daemon_that_stops_does_not_wait),
 		T(an_image_that_is_here_is_not_fetched), T(an_unknown_certificate_is_refused),
-		T(documents_stay_as_they_were_sent),
+		T(documents_stay_as_they_were_sent),     T(a_refresh_follows_the_registry),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -292,6 +292,24 @@ static void start_inspect(struct job *j)
 		run_registry(j, "inspect", (const char *[]){ j->ref, NULL }, NULL, on_inspected);
 }
 
+static void on_digest(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct job *j = arg;
+	struct image_remote r = { 0 };
+	if (code || j->im->closing || sscanf(buf_str(out), "%71s", r.digest) != 1) {
+		registry_failed(j, code, errout);
+		return;
+	}
+	j->inspect_cb(j->inspect_arg, 0, &r, NULL);
+	job_end(j, 0, NULL, NULL);
+}
+
+static void start_digest(struct job *j)
+{
+	if (!job_reach_registry(j))
+		run_registry(j, "digest", (const char *[]){ j->ref, NULL }, NULL, on_digest);
+}
+
 /* ---- login ---- */
 
 static void on_logged_in(void *arg, int code, struct buf *out, struct buf *errout)
@@ -315,7 +333,7 @@ static void start_login(struct job *j)
 
 void job_start(struct job *j)
 {
-	static void (*const starts[])(struct job *) = { start_pull, load_start, start_inspect,
-		                                        make_start, push_start, start_login };
+	static void (*const starts[])(struct job *) = { start_pull, load_start,  start_inspect, make_start,
+		                                        push_start, start_login, start_digest };
 	starts[j->kind](j);
 }

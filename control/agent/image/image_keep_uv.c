@@ -144,6 +144,7 @@ static struct image *keep(struct job *j, const struct brought *b, struct mesh_er
 	}
 	if (!img)
 		return NULL;
+	img->from_node = j->from == FROM_NODE;
 	if (j->kind == JOB_PULL && !b->dir)
 		add_documents(j, img);
 	for (size_t i = 0; i < b->tags.n; i++)

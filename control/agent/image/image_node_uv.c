@@ -155,9 +155,11 @@ int node_verify(struct job *j, struct mesh_err *err)
 	bool right = digest ? image_proof(docs, digest + 1, j->id) : j->vouched && streq(j->vouched, j->id);
 	if (!right)
 		return mesh_fail(err, MESH_E_CORRUPT, "it is image %.19s, which was not asked for", j->id);
-	if (!digest || streq(digest + 1, j->id)) {
+	if (!digest) {
+		str_set(&j->digest, *j->fetch.digest ? j->fetch.digest : NULL);
+	} else if (streq(digest + 1, j->id)) {
 		/* No registry knows it by this digest. The node that has it loaded it under its name. */
-		if (digest && free_name(j->im, j->ref, name))
+		if (free_name(j->im, j->ref, name))
 			strs_add(&j->parts.v[j->at].tags, name);
 	} else {
 		str_set(&j->digest, digest + 1);

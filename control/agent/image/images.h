@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:    this node's images: pulls them from registries (with skopeo), loads them from docker archives, OCI archives
+ * Role:    this node's images: pulls them from registries, loads them from docker archives, OCI archives
  *          and OCI layouts, makes, saves, pushes and removes them. Images that have a layer in common share its files.
  * Files:   dir/<config digest>/config.json: the image's configuration, unchanged.
  *          dir/layers/NUMBER: the files of one layer.
@@ -43,7 +43,8 @@ struct image {
 	struct str_list tags;    /* "nginx:latest" */
 	struct str_list digests; /* "nginx@sha256:..." manifest digest in its registry */
 	int64_t size_bytes;
-	bool removed; /* images_find does not find it; its files stay until no container uses it */
+	bool removed;   /* images_find does not find it; its files stay until no container uses it */
+	bool from_node; /* the last pull got it from another node; not stored */
 	struct image_config config;
 	char *lower;  /* its layers' directories, for overlay_mount (shim/overlay.h) */
 	char *rootfs; /* what image_rootfs returns; NULL: not mounted yet */
@@ -98,6 +99,19 @@ typedef void (*images_progress)(void *arg, const char *line);
  */
 void images_pull(struct images *im, const char *ref, const char *platform, const char *auth, bool policy_always,
                  images_progress progress, images_cb cb, void *arg);
+/*
+ * The digest that i has in the repository of ref, borrowed. NULL: it was neither pulled from there nor pushed there, as
+ * an image that was loaded or built.
+ */
+const char *image_registry_digest(const struct image *i, const char *ref);
+/* Is ref a tag of i, which came from the repository of that tag? Then the registry may have another image by now. */
+bool image_tag_may_move(const struct image *i, const char *ref);
+/*
+ * Asks the registry which image the tag ref names now, pulls that if it is not here, and moves the tag. The question
+ * waits for no other job and has a short limit; concurrent calls with the same credentials share it. cb may be NULL,
+ * and may be called before this returns.
+ */
+void images_refresh(struct images *im, const char *ref, const char *auth, images_cb cb, void *arg);
 /*
  * path: a docker archive or OCI archive, plain or compressed by gzip, bzip2, xz or zstd, or a directory with an OCI
  * layout. Adds all its images or none.
@@ -170,6 +184,7 @@ struct images_fetch {
 	const char *ref;
 	struct str_list have;
 	int fd;
+	char digest[72]; /* set it with an id: the image's in the repository of ref, as a manager knows it; "": none */
 	void (*progress)(struct images_fetch *f, const char *node);
 	void (*done)(struct images_fetch *f, int code, const char *id, const struct mesh_err *err);
 };

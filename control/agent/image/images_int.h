@@ -25,7 +25,7 @@ struct waiter {
 
 #define DOCUMENT_MAX (4u << 20) /* bytes of a manifest */
 
-enum job_kind { JOB_PULL, JOB_LOAD, JOB_INSPECT, JOB_MAKE, JOB_PUSH, JOB_LOGIN };
+enum job_kind { JOB_PULL, JOB_LOAD, JOB_INSPECT, JOB_MAKE, JOB_PUSH, JOB_LOGIN, JOB_DIGEST };
 #ifdef __aarch64__
 #define IMAGE_ARCH "arm64"
 #else
@@ -100,6 +100,7 @@ struct images {
 	struct VEC(struct job *) running;
 	uv_timer_t soon; /* ends the jobs in ready and starts those in waiting, from the loop */
 	struct VEC(struct job *) ready;
+	struct VEC(struct refresh *) asking; /* calls of images_refresh that wait for a digest */
 	images_use_fn use;
 	void *use_arg;
 	images_fetch_fn source; /* NULL: there are no other nodes */
@@ -134,6 +135,8 @@ void image_move_tag(struct images *im, struct image *to, const char *name);
 void image_put(struct images *im, struct image *img);
 
 /* ---- images_uv.c ---- */
+/* Starts a job at once that asks for the digest of ref, a complete name. cb may be called before this returns. */
+void job_ask_digest(struct images *im, const char *ref, const char *auth, images_inspect_cb cb, void *arg);
 /* Forgets what the job has read and unpacked so far. */
 void job_reset(struct job *j);
 void job_end(struct job *j, int code, const struct image *image, const struct mesh_err *err);

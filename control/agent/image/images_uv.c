@@ -177,7 +177,7 @@ void job_fail(struct job *j, int code, const char *fmt, ...)
 		j->why = err;
 		return;
 	}
-	if (j->kind == JOB_INSPECT && j->inspect_cb)
+	if (j->inspect_cb)
 		j->inspect_cb(j->inspect_arg, code, NULL, &err);
 	job_end(j, code, NULL, &err);
 }
@@ -217,9 +217,18 @@ static void on_soon(uv_timer_t *t)
 	maybe_closed(im);
 }
 
+/* Questions for a digest do not count: they bypass the queue. */
+static bool has_room(const struct images *im)
+{
+	size_t n = 0;
+	for (size_t i = 0; i < im->running.len; i++)
+		n += im->running.data[i]->kind != JOB_DIGEST;
+	return n < MAX_PULLS;
+}
+
 static void start_more(struct images *im)
 {
-	while (!im->closing && im->running.len < MAX_PULLS && im->waiting.len) {
+	while (!im->closing && has_room(im) && im->waiting.len) {
 		struct job *j = im->waiting.data[0];
 		vec_remove(&im->waiting, 0);
 		vec_push(&im->running, j);
@@ -344,6 +353,20 @@ void images_inspect_remote(struct images *im, const char *ref, const char *auth,
 	enqueue(im, j, bad);
 }
 
+void job_ask_digest(struct images *im, const char *ref, const char *auth, images_inspect_cb cb, void *arg)
+{
+	struct job *j = job_new(im, JOB_DIGEST, NULL, NULL, NULL);
+	j->inspect_cb = cb;
+	j->inspect_arg = arg;
+	str_set(&j->ref, ref);
+	str_set(&j->auth, auth);
+	vec_push(&im->running, j);
+	if (im->closing)
+		job_fail(j, MESH_E_CLOSED, "meshd is stopping");
+	else
+		job_start(j);
+}
+
 void images_login(struct images *im, const char *host, const char *json, images_progress accepted, images_cb cb,
                   void *arg)
 {
@@ -374,6 +397,7 @@ static void store_free(struct images *im)
 	vec_fini(&im->waiting);
 	vec_fini(&im->running);
 	vec_fini(&im->ready);
+	vec_fini(&im->asking);
 	free(im->dir);
 	free(im->shim);
 	free(im);

@@ -504,3 +504,38 @@ int client_get(struct client *c, const char *path, const char *accept, size_t ma
 	curl_slist_free_all(headers);
 	return rc;
 }
+
+static void read_digest(CURL *h, char digest[72])
+{
+	struct curl_header *said;
+	if (curl_easy_header(h, "Docker-Content-Digest", 0, CURLH_HEADER, -1, &said))
+		return;
+	const char *v = said->value;
+	if (!strncmp(v, "sha256:", 7) && strspn(v + 7, "0123456789abcdef") == 64 && !v[71])
+		memcpy(digest, v, 72);
+}
+
+int client_head(struct client *c, const char *path, const char *accept, char digest[72], struct mesh_err *err)
+{
+	struct attempt a = { 0 };
+	struct curl_slist *headers = curl_slist_append(NULL, accept);
+	int rc;
+	*digest = '\0';
+	do {
+		long status = 0;
+		pause_ms(a.after_ms);
+		CURL *h = client_request(c, &a, path);
+		curl_easy_setopt(h, CURLOPT_HTTPHEADER, headers);
+		curl_easy_setopt(h, CURLOPT_NOBODY, 1L);
+		CURLcode code = perform(c, h);
+		curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &status);
+		bool no_head = status == 405 || status == 501;
+		rc = no_head ? 0 : client_judge(&a, h, code, err);
+		if (!rc && !no_head)
+			read_digest(h, digest);
+		curl_easy_cleanup(h);
+	} while (rc == 1);
+	attempt_fini(&a);
+	curl_slist_free_all(headers);
+	return rc;
+}

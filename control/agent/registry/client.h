@@ -66,5 +66,8 @@ int client_judge(struct attempt *a, CURL *curl, CURLcode rc, struct mesh_err *er
 /* Gets a document of at most max bytes. accept: media types, or NULL. type: its media type, or NULL. */
 int client_get(struct client *c, const char *path, const char *accept, size_t max, struct buf *out, char type[96],
                struct mesh_err *err) MESH_MUST_CHECK;
+/* Asks for the digest of a document with HEAD. digest is "" if the registry does not tell it that way. */
+int client_head(struct client *c, const char *path, const char *accept, char digest[72],
+                struct mesh_err *err) MESH_MUST_CHECK;
 
 #endif

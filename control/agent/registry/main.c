@@ -238,6 +238,36 @@ static int inspect(const char *digest, const char *tag, struct mesh_err *err)
 	return rc;
 }
 
+/* ---- digest ----------------------------------------------------------------------------------- */
+
+static char too_late[400];
+
+static void on_alarm(int sig)
+{
+	(void)sig;
+	(void)!write(STDERR_FILENO, too_late, strlen(too_late)); /* the exit status tells the failure, too */
+	_exit(1);
+}
+
+/* The alarm bounds all steps together: name lookup, token, redirects and further tries. */
+static int print_digest(const char *digest, const char *tag, struct mesh_err *err)
+{
+	struct buf manifest = { 0 };
+	char hex[72];
+	CLEAN_FREE char *path = xasprintf("manifests/%s", digest ? digest : tag);
+	snprintf(too_late, sizeof(too_late), REGISTRY_ERROR " %d registry %s gave no digest within %d s\n",
+	         MESH_E_TIMEOUT, client.host, REGISTRY_DIGEST_S);
+	signal(SIGALRM, on_alarm);
+	alarm(REGISTRY_DIGEST_S);
+	int rc = client_head(&client, path, ACCEPT, hex, err);
+	if (!rc && !*hex)
+		rc = get("manifests", digest, tag, &manifest, hex, NULL, err);
+	if (!rc)
+		printf("%s\n", hex);
+	buf_fini(&manifest);
+	return rc;
+}
+
 /* ---- login ------------------------------------------------------------------------------------ */
 
 static int login(struct mesh_err *err)
@@ -305,7 +335,9 @@ int main(int argc, char **argv)
 	struct mesh_err err = { 0 };
 	struct rlimit files;
 	bool pulls = argc > 1 && streq(argv[1], "pull"), logs_in = argc > 1 && streq(argv[1], "login");
-	if (argc < 2 || (!pulls && !logs_in && !streq(argv[1], "inspect")) || !read_options(argc - 1, argv + 1))
+	bool asks = argc > 1 && streq(argv[1], "digest");
+	if (argc < 2 || (!pulls && !logs_in && !asks && !streq(argv[1], "inspect")) ||
+	    !read_options(argc - 1, argv + 1))
 		return usage();
 	argv += optind + 1;
 	if (argc - optind - 1 != 1 + pulls)
@@ -322,10 +354,10 @@ int main(int argc, char **argv)
 	const char *ref = argv[0], *at = strchr(ref, '@'),
 		   *colon = strchr(strrchr(ref, '/') ? strrchr(ref, '/') : ref, ':');
 	dir = argv[1];
+	int (*fetch)(const char *, const char *, struct mesh_err *) = pulls ? pull : asks ? print_digest : inspect;
 	int rc = client_init(&client, ref, opt.insecure, opt.auth, &err);
 	if (!rc)
-		rc = logs_in ? login(&err)
-		             : (pulls ? pull : inspect)(at ? at + 1 : NULL, colon ? colon + 1 : "latest", &err);
+		rc = logs_in ? login(&err) : fetch(at ? at + 1 : NULL, colon ? colon + 1 : "latest", &err);
 	client_fini(&client);
 	return rc ? complain(ref, logs_in, rc, &err) : 0;
 }

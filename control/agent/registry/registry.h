@@ -7,6 +7,8 @@
  *               from the digest of REF to the configuration, as the registry sent them. Prints "DIGEST\n".
  *           inspect REF
  *               Prints "DIGEST MEDIATYPE SIZE\n", and for each platform "OS ARCHITECTURE\n".
+ *           digest REF
+ *               Prints "DIGEST\n", or fails after REGISTRY_DIGEST_S seconds.
  *           login HOST/
  *               Tries the credentials. Prints the identity token, if the registry gives one.
  *           REF is a complete name, as image_ref_normalize returns it.
@@ -23,5 +25,6 @@
 #define REGISTRY_READY "ready"
 #define REGISTRY_ERROR "error"
 #define REGISTRY_LOCK "lock"
+#define REGISTRY_DIGEST_S 5
 
 #endif
