@@ -296,7 +296,8 @@ static void await_ready(struct fleet *f, struct cluster *cl, const struct str_li
 			if (!rc && n && !strcmp(js(n, "Status.State"), "ready")) {
 				m->rc = set_labels(cl, m, labels, &m->why);
 				m->rc = m->rc ? m->rc : 1;
-				machine_say(m, m->rc < 0 ? "failed: %s" : "ready%s", m->rc < 0 ? m->why.msg : "");
+				if (m->rc < 0)
+					machine_say(m, "failed: %s", m->why.msg);
 			} else if (now_ns() > end) {
 				m->rc = mesh_fail(&m->why, MESH_E_TIMEOUT, "the cluster does not see it as ready%s%s",
 				                  rc ? ": " : "", rc ? err.msg : "");
@@ -305,6 +306,15 @@ static void await_ready(struct fleet *f, struct cluster *cl, const struct str_li
 			left += m->rc == 0;
 		}
 	} while (left && !nanosleep(&pause, NULL));
+}
+
+static int finish(struct machine *m, struct mesh_err *err)
+{
+	int rc = machine_await_driver(m, err);
+
+	if (!rc)
+		machine_say(m, "ready");
+	return rc;
 }
 
 static void fail_all(struct fleet *f, const char *why)
@@ -422,9 +432,11 @@ static int work(struct cli *c, struct fleet *f, struct cluster *cl, bool json, s
 	f->screen = (struct screen){ .tty = f->screen.tty, .quiet = json };
 	fleet_each(f, install);
 	int rc = make_members(f, cl, begins, err);
-	if (!rc && cl->c)
-		await_ready(f, cl, flag_list(c, "label"));
-	return rc;
+	if (rc || !cl->c)
+		return rc;
+	await_ready(f, cl, flag_list(c, "label"));
+	fleet_each(f, finish);
+	return 0;
 }
 
 static int run_add(struct cli *c, struct mesh_err *err)

@@ -371,6 +371,24 @@ bool facts_judge(const json_t *facts, const struct wanted *w, json_t *findings)
 	return ok;
 }
 
+/* dataplane/dp_choose.c writes "nft: eBPF does not start (REASON); cannot ...". */
+int facts_judge_driver(const char *driver, struct mesh_err *err)
+{
+	const char *why = strchr(driver, '(');
+
+	if (!strncmp(driver, "none: ", 6))
+		return mesh_fail(err, MESH_E_RUNTIME,
+		                 "it is a node, but has no data plane: %s. See `journalctl -u meshd` there",
+		                 driver + 6);
+	if (!why || !strstr(why++, "the verifier refuses "))
+		return 0;
+	const char *end = strstr(why, "); cannot ");
+	return mesh_fail(err, MESH_E_RUNTIME,
+	                 "it is a node, but has fallen back to the nft driver: %.*s. This is a fault of this build of "
+	                 "meshd: install another with `meshctl machine upgrade`, and report the verifier's line",
+	                 (int)(end ? (size_t)(end - why) : strlen(why)), why);
+}
+
 unsigned facts_work(const json_t *facts, const struct wanted *w)
 {
 	char firewall[FACT_WORD], open[FACT_WORD], state[FACT_WORD];

@@ -6,11 +6,14 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 
 #include "cli/api.h"
 #include "cli/machine/facts.h"
 #include "cli/machine/scripts.h"
 #include "cli/units.h"
+
+#define DRIVER_NS (120 * NS_PER_S)
 
 void fleet_init(struct fleet *f, const struct str_list *packages, bool quiet)
 {
@@ -177,4 +180,25 @@ int machine_install(struct machine *m, struct mesh_err *err)
 	machine_say(m, "installing meshd %s from the archive, because the package needs other libraries",
 	            m->fleet->release);
 	return install(m, archive, err);
+}
+
+int machine_await_driver(struct machine *m, struct mesh_err *err)
+{
+	const struct timespec pause = { .tv_nsec = 200000000 };
+	struct cli there = { 0 };
+	int rc = remote_api(&m->at, &there, err);
+
+	for (int64_t end = now_ns() + DRIVER_NS; !rc; nanosleep(&pause, NULL)) {
+		JSON_CLEAN node = NULL;
+		rc = api_get(&there, &node, err, "/_mesh/node");
+		if (!rc && *js(node, "DataPlane")) {
+			rc = facts_judge_driver(js(node, "DataPlane"), err);
+			break;
+		}
+		if (!rc && now_ns() > end)
+			rc = mesh_fail(err, MESH_E_TIMEOUT,
+			               "its data plane does not start: see `journalctl -u meshd` there");
+	}
+	remote_api_fini(&there);
+	return rc;
 }

@@ -107,14 +107,25 @@ static int find_packages(struct fleet *f, bool force, struct mesh_err *err)
 	return rc ? mesh_fail(err, rc, "nothing was upgraded, because not all of these machines have a package") : 0;
 }
 
+/* A second run must not take a build that has failed on this machine to the next ones. */
+static int keep_build(struct machine *m, struct cluster *cl, struct mesh_err *err)
+{
+	JSON_CLEAN node = NULL;
+	int rc = api_get(cl->c, &node, err, "/_mesh/nodes/%s", m->node);
+
+	if (!rc)
+		rc = facts_judge_driver(js(node, "DataPlane"), err);
+	if (!rc)
+		machine_say(m, "has meshd %s already", m->fleet->release);
+	return rc;
+}
+
 static int upgrade_one(struct machine *m, struct cluster *cl, bool force, struct mesh_err *err)
 {
 	int by = compare_builds(m);
 
-	if (!force && by == 0) {
-		machine_say(m, "has meshd %s already", m->fleet->release);
-		return 0;
-	}
+	if (!force && by == 0)
+		return keep_build(m, cl, err);
 	if (!force && by > 0)
 		return mesh_fail(err, MESH_E_VERSION, "it has meshd %s, which is newer than %s (--force installs that)",
 		                 js(m->facts, "release"), m->fleet->release);
@@ -122,6 +133,8 @@ static int upgrade_one(struct machine *m, struct cluster *cl, bool force, struct
 	int rc = machine_install(m, err);
 	if (!rc)
 		rc = await_upgraded(m, cl, err);
+	if (!rc)
+		rc = machine_await_driver(m, err);
 	if (!rc)
 		machine_say(m, "runs meshd %s", m->fleet->release);
 	return rc;
@@ -154,7 +167,7 @@ static int run_upgrade(struct cli *c, struct mesh_err *err)
 		rc = upgrade_one(m, &cl, flag_bool(c, "force"), err);
 		if (rc) {
 			machine_say(m, "failed: %s", err->msg);
-			rc = mesh_fail(err, rc, "%s was not upgraded. The machines after it were left as they are",
+			rc = mesh_fail(err, rc, "the upgrade of %s failed. The machines after it were left as they are",
 			               m->at.target);
 		}
 	}

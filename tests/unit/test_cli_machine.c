@@ -243,16 +243,32 @@ static void packages_for_other_machines(void **state)
 	}
 }
 
+static void drivers(void **state)
+{
+	static const char *const rows[][2] = {
+		{ "ebpf: kernel 6.1.0 has all it needs", NULL },
+		{ "nft: as configured; cannot show packets", NULL },
+		{ "nft: no eBPF (the kernel has no bpf()); cannot show packets", NULL },
+		{ "nft: eBPF does not start (load (the verifier refuses from_task: R5 !read_ok): denied); cannot trace",
+		  "nft driver: load (the verifier refuses from_task: R5 !read_ok): denied. This" },
+		{ "none: no VXLAN", "no data plane: no VXLAN. See" },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		struct mesh_err err = { 0 };
+		assert_int_equal(facts_judge_driver(rows[i][0], &err), rows[i][1] ? MESH_E_RUNTIME : 0);
+		assert_non_null(strstr(err.msg, rows[i][1] ? rows[i][1] : ""));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(answers),
-		cmocka_unit_test(findings),
-		cmocka_unit_test(addresses),
-		cmocka_unit_test(targets),
-		cmocka_unit_test(settings),
-		cmocka_unit_test(packages),
-		cmocka_unit_test(packages_for_other_machines),
+		cmocka_unit_test(answers),   cmocka_unit_test(findings),
+		cmocka_unit_test(addresses), cmocka_unit_test(drivers),
+		cmocka_unit_test(targets),   cmocka_unit_test(settings),
+		cmocka_unit_test(packages),  cmocka_unit_test(packages_for_other_machines),
 	};
 	return cmocka_run_group_tests_name("cli_machine", tests, NULL, NULL);
 }
