@@ -152,7 +152,7 @@ def test_build_as_the_engine_does(lab, made, tmp_path):
     if lab.node_exec(1, "which", "buildah", rc=None).returncode:
         pytest.skip("probed for buildah: not installed")
     (tmp_path / "Dockerfile").write_text(f"FROM {IMAGE}\nRUN ping -c 1 127.0.0.1 && grep -o '[a-z0-9]*:' /proc/net/dev | sort >/links\nCOPY . /c\n")
-    (tmp_path / ".dockerignore").write_text("out\n Dockerfile\n.dockerignore\n! out/in \n")
+    (tmp_path / ".dockerignore").write_text("out\n Dockerfile\n.dockerignore\n! out/in \n", encoding="utf-8-sig")
     (tmp_path / "out").mkdir()
     for name in "in", "not":
         (tmp_path / "out" / name).write_text("")

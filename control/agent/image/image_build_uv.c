@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "base/fs.h"
+#include "base/text.h"
 #include "control/agent/image/images_int.h"
 
 struct build {
@@ -150,8 +151,8 @@ static void on_built(void *arg, int code, struct buf *out, struct buf *errout)
 }
 
 /*
- * Writes a copy of the context's .dockerignore without the blanks that docker ignores: at both ends of a line, and
- * after its "!". NULL: there is none.
+ * Writes a copy of the context's .dockerignore without what docker ignores: a byte order mark, and blanks at both ends
+ * of a line and after its "!". NULL: there is none, or it is no text.
  */
 static char *ignore_file(const struct build *b)
 {
@@ -160,6 +161,8 @@ static char *ignore_file(const struct build *b)
 	struct buf in = { 0 }, out = { 0 };
 	struct stat st;
 	int rc = lstat(from, &st) || !S_ISREG(st.st_mode) ? -ENOENT : fs_read(from, 1 << 20, &in, NULL);
+	if (!rc)
+		rc = text_plain_bytes(&in, from, NULL);
 	for (char *l = rc ? NULL : strtok_r((char *)(uintptr_t)buf_str(&in), "\r\n", &save); l;
 	     l = strtok_r(NULL, "\r\n", &save)) {
 		bool not = l[strspn(l, " \t")] == '!';
