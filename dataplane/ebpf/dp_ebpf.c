@@ -183,6 +183,10 @@ static void rerouted(struct dp *d)
 
 static int set_vip(struct dp *d, const struct item *i, struct mesh_err *err)
 {
+	const struct item *was = plan_table_get(&d->have, i);
+	/* The address may have been that of a network with another IPv6 subnet. */
+	if (was && !ip_addr_is_none(&was->addr6) && memcmp(&was->addr6, &i->addr6, sizeof(i->addr6)) != 0)
+		ebpf_del_vip(d->ebpf, &was->addr6);
 	int rc = ebpf_set_vip(d->ebpf, &i->addr, i->service, err);
 	return rc || ip_addr_is_none(&i->addr6) ? rc : ebpf_set_vip(d->ebpf, &i->addr6, i->service, err);
 }

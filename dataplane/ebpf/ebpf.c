@@ -217,6 +217,15 @@ void ebpf_detach_task(struct ebpf *e, unsigned ifindex)
 
 /* ---- addresses and networks ---- */
 
+/* Deletes the entry unless another network has taken the subnet over: a pass sets before it deletes. */
+static void release_subnet(struct ebpf *e, struct abi_subnet_key k, uint32_t vni)
+{
+	const void *owner = table_get(&e->subnets, &k);
+
+	if (owner && memcmp(owner, &vni, sizeof(vni)) == 0)
+		table_del(&e->subnets, &k);
+}
+
 int ebpf_set_network(struct ebpf *e, const struct ebpf_network *n, struct mesh_err *err)
 {
 	struct abi_subnet_key k = subnet_key(n), old;
@@ -227,7 +236,9 @@ int ebpf_set_network(struct ebpf *e, const struct ebpf_network *n, struct mesh_e
 	if (was) {
 		old = subnet_key(was);
 		if (memcmp(&old, &k, sizeof(k)) != 0)
-			table_del(&e->subnets, &old);
+			release_subnet(e, old, n->vni);
+		if (!ip_addr_is_none(&was->net6) && memcmp(&was->net6, &n->net6, sizeof(n->net6)) != 0)
+			release_subnet(e, subnet6_key(was), n->vni);
 	}
 	rc = table_set(&e->subnets, &k, &n->vni, e->pass, "subnets", err);
 	if (!rc && !ip_addr_is_none(&n->net6)) {
@@ -247,15 +258,12 @@ int ebpf_set_network(struct ebpf *e, const struct ebpf_network *n, struct mesh_e
 void ebpf_del_network(struct ebpf *e, uint32_t vni)
 {
 	struct ebpf_network *n = network_of(e, vni);
-	struct abi_subnet_key k;
 
 	if (!n)
 		return;
-	k = subnet_key(n);
-	table_del(&e->subnets, &k);
-	k = subnet6_key(n);
+	release_subnet(e, subnet_key(n), vni);
 	if (!ip_addr_is_none(&n->net6))
-		table_del(&e->subnets, &k);
+		release_subnet(e, subnet6_key(n), vni);
 	network_forget(e, vni);
 }
 

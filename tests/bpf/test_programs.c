@@ -123,6 +123,7 @@ int main(void)
 		cmocka_unit_test(datagrams_leave_who_drains),
 		cmocka_unit_test(datagrams_by_another_table),
 		cmocka_unit_test(many_networks),
+		cmocka_unit_test(a_subnet_taken_over_stays_isolated),
 		cmocka_unit_test(restart_sweeps),
 		cmocka_unit_test(programs_outlive_the_daemon),
 		cmocka_unit_test(every_drop_reason_was_hit),

@@ -82,4 +82,25 @@ static void many_networks(void **state)
 	}
 }
 
+/* A pass sets the new network before it deletes the old one with the same subnet. Other networks stay shut out. */
+static void a_subnet_taken_over_stays_isolated(void **state)
+{
+	char src[16], smac[24];
+
+	(void)state;
+	ebpf_detach_task(e, devs[H2]);
+	set_network(FIRST_VNI, "10.50.0.0", "10.50.0.1", false);
+	set_network(FIRST_VNI + 1, "10.50.1.0", "10.50.1.1", false);
+	set_network(FIRST_VNI + 2, "10.50.1.0", "10.50.1.1", false);
+	ebpf_del_network(e, FIRST_VNI + 1);
+	attach(H2, FIRST_VNI, "10.50.0.250", 20, false);
+	struct row other = sent(0, "10.50.1.2", src, smac);
+	other.verdict = TC_ACT_SHOT;
+	other.drop = 1 + DROP_ISOLATED;
+	run_row(&other);
+	ebpf_detach_task(e, devs[H2]);
+	ebpf_del_network(e, FIRST_VNI);
+	ebpf_del_network(e, FIRST_VNI + 2);
+}
+
 #endif
