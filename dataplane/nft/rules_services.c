@@ -300,9 +300,14 @@ void rules_published(struct rules *r, const struct rules_in *in, const struct it
 	char name[32];
 	serving(in, svc, &c);
 	backend_rules(r, in, svc);
-	/* This host may always connect to 127.0.0.1. */
-	range_rule(&body, in, svc, true, "", "return");
+	/*
+	 * A connection to 127.0.0.1 whose task is elsewhere comes again through lo, with this node's address: its own
+	 * was checked before. The first rule also holds for packets that conntrack does not know.
+	 */
+	range_rule(&body, in, svc, true, "iifname != \"lo\" ", "return");
+	range_rule(&body, in, svc, true, "ct original ip daddr != 127.0.0.0/8 ", "return");
 	range_rule(&lo, in, svc, true, "", "return");
+	/* This host may always connect to 127.0.0.1. */
 	range_rule(&body, in, svc, false, "ct original ip saddr != 127.0.0.0/8 ", "counter name \"drop_source\" drop");
 	buf_puts(&body, "jump recall\n");
 	if (!c.len) {

@@ -190,7 +190,8 @@ static void test_ranges(void **state)
 		vec_push(&svc->ranges, r[i]);
 	struct rules out = build(&t, &in);
 	const char *published = behind(&out, "p_0000000000000007"), *lo = behind(&out, "o_0000000000000007");
-	static const char want[] = "ip daddr != { 192.0.2.1/32 } return\n"
+	static const char want[] = "iifname != \"lo\" ip daddr != { 192.0.2.1/32 } return\n"
+				   "ct original ip daddr != 127.0.0.0/8 ip daddr != { 192.0.2.1/32 } return\n"
 				   "ct original ip saddr != 127.0.0.0/8 ip saddr != { 198.51.100.0/24, 10.9.0.0/16 } "
 				   "counter name \"drop_source\" drop\njump recall\n";
 	assert_int_equal(strncmp(published, want, sizeof(want) - 1), 0);
@@ -203,8 +204,8 @@ static void test_ranges(void **state)
 	((struct item *)(uintptr_t)plan_table_get(&t, &like))->network.net6 = ip("fd00:7::");
 	in.six = true;
 	rules_build(&in, &out);
-	static const char want6[] =
-		"return\nct original ip6 saddr != ::1 counter name \"drop_source\" drop\njump recall\n";
+	static const char want6[] = "iifname != \"lo\" return\nct original ip6 daddr != ::1 return\n"
+				    "ct original ip6 saddr != ::1 counter name \"drop_source\" drop\njump recall\n";
 	assert_int_equal(strncmp(behind(&out, "p_0000000000000007"), want6, sizeof(want6) - 1), 0);
 	assert_int_equal(strncmp(behind(&out, "o_0000000000000007"), "return\n", 7), 0);
 	rules_fini(&out);
