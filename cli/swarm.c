@@ -145,6 +145,8 @@ static int run_init(struct cli *c, struct mesh_err *err)
 		json_array_append_new(jo(body, "DefaultAddrPool"), json_string(pools->v[i]));
 	if (!flag_given(c, "availability"))
 		jset(body, "Availability", json_string(""));
+	if (flag_bool(c, "accept-data-loss"))
+		jset(body, "AcceptDataLoss", json_true());
 	json_t *spec = jo(body, "Spec");
 	jset(spec, "EncryptionConfig.AutoLockManagers", json_boolean(flag_bool(c, "autolock")));
 	if (flag_bool(c, "encrypt"))
@@ -319,6 +321,8 @@ static int run_unlock(struct cli *c, struct mesh_err *err)
 	}
 
 static const struct flag init_flags[] = {
+	{ "accept-data-loss", 0, F_BOOL, NULL, NULL,
+	  "With --force-new-cluster: go on although this manager has lost some of its log" },
 	{ "advertise-addr", 0, F_STR, NULL, NULL, "Advertised address (format: \"<ip|interface>[:port]\")" },
 	{ "autolock", 0, F_BOOL, NULL, NULL,
 	  "Enable manager autolocking (requiring an unlock key to start a stopped manager)" },

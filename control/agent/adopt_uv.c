@@ -134,6 +134,18 @@ static int by_created(const void *pa, const void *pb)
 	return x->rec.created_at < y->rec.created_at ? -1 : x->rec.created_at > y->rec.created_at;
 }
 
+/* Without its record a container cannot be run or shown, but what it has written may be all that its user has. */
+static void keep_written(const struct atask *t, const char *name)
+{
+	CLEAN_FREE char *upper = xasprintf("%s/upper", t->dir);
+	CLEAN_FREE char *dir = xasprintf("%s/forgotten", t->a->state_dir);
+	CLEAN_FREE char *to = xasprintf("%s/container-%s", dir, name);
+	if (rmdir(upper) && !fs_make_dirs(dir, 0700, NULL) && !rename(upper, to))
+		log_error("a container's record is damaged; the container is removed, and the files that it has "
+		          "written are kept path=%s",
+		          to);
+}
+
 static void scan_tasks(struct agent *a)
 {
 	uv_fs_t req;
@@ -152,6 +164,7 @@ static void scan_tasks(struct agent *a)
 		}
 		log_warn("removing what is no task directory path=%s", t->dir);
 		(void)!cgroup_kill_wait(&a->cg, t->cg, 2000);
+		keep_written(t, e.name);
 		fs_remove_tree(t->dir);
 		atask_free(t);
 	}

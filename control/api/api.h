@@ -26,7 +26,8 @@ struct api_init_request {
 	uint32_t data_path_port, subnet_size;
 	struct str_list default_addr_pool;
 	bool force_new_cluster, autolock;
-	int availability; /* enum md_availability */
+	bool accept_data_loss; /* force_new_cluster also on a manager that has lost some of its log */
+	int availability;      /* enum md_availability */
 	struct md_cluster_spec spec;
 };
 struct api_join_request {

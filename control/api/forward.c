@@ -9,6 +9,7 @@
 
 #include "base/http.h"
 #include "base/mem.h"
+#include "base/unsure.h"
 #include "control/api/containers.h"
 #include "control/api/duplex.h"
 
@@ -206,8 +207,11 @@ static void fail(struct forward *f, int code, const struct mesh_err *err)
 {
 	if (f->r) {
 		struct req *r = take_request(f);
+		struct mesh_err unsure;
+		(void)mesh_fail_unsure(&unsure, code,
+		                       mesh_err_text(err, code)); /* the other node may have the request */
 		if (req_live(r))
-			req_fail(r, code, err);
+			req_fail(r, code, mesh_method_changes(r->method) ? &unsure : err);
 		req_unref(r);
 	} else if (f->raw && f->hijack) {
 		CLEAN_FREE char *text = xasprintf("%s\r\n", mesh_err_text(err, code));

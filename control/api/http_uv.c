@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/unsure.h"
 #include "base/loop_time.h"
 #include "control/api/listen.h"
 #include "control/api/mask.h"
@@ -595,9 +596,12 @@ static void on_own_closed(uv_handle_t *h)
 /* Answers or breaks off everything that waits: the HTTP library must have no suspended connection when it stops. */
 static void finish_requests(struct api *a)
 {
+	static const char why[] = "the daemon is shutting down";
+	struct mesh_err unsure;
+	(void)mesh_fail_unsure(&unsure, MESH_E_CLOSED, why);
 	for (struct req *r = a->reqs; r; r = r->next)
 		if (!r->answered && r->dispatched)
-			req_error(r, 503, "the daemon is shutting down");
+			req_error(r, 503, "%s", mesh_method_changes(r->method) ? unsure.msg : why);
 	streams_fail(a);
 }
 

@@ -8,6 +8,7 @@
 #include "control/api/http.h"
 #include "control/api/view.h"
 #include "control/manager/orchestrator/quorum.h"
+#include "control/manager/orchestrator/tuning.h"
 
 #define T struct api_init_request
 static const struct sch_field init_fields[] = {
@@ -21,6 +22,7 @@ static const struct sch_field init_fields[] = {
 	SF(8, BOOL, "AutoLockManagers", autolock, 0),
 	SF_ENUM(9, "Availability", availability, &md_availability_names, 0),
 	SF_OBJ(10, "Spec", spec, &md_cluster_spec_schema, 0),
+	SF(11, BOOL, "AcceptDataLoss", accept_data_loss, 0),
 };
 static SCHEMA(init_schema, api_init_request, init_fields);
 #undef T
@@ -125,7 +127,7 @@ static int check_spec(const struct md_cluster_spec *s, const struct md_cluster_s
 		return mesh_fail(
 			err, MESH_E_UNSUPPORTED,
 			"TaskDefaults.LogDriver: a default log driver is not supported, give it to each service");
-	return 0;
+	return tuning_check(s, now, err);
 }
 
 void api_swarm_init(struct req *r)

@@ -5,7 +5,10 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/unsure.h"
 #include "control/meshd/disaster.h"
+#include "control/meshd/lost_log.h"
+#include "control/meshd/mend.h"
 #include "control/meshd/move.h"
 #include "control/manager/orchestrator/brain.h"
 
@@ -314,7 +317,7 @@ static void on_catching_up(uv_timer_t *t)
 	struct meshd *m = s->m;
 	struct mesh_err err = { 0 };
 	if (m->stopping)
-		step_end(TAKE(joining), mesh_fail(&err, MESH_E_CLOSED, "the daemon stops"), NULL, &err);
+		step_end(TAKE(joining), mesh_fail_unsure(&err, MESH_E_CLOSED, "the daemon stops"), NULL, &err);
 	else if (!m->manager || manager_votes(m->manager, manager_member(m->manager)) || uv_now(t->loop) >= s->until)
 		join_done(m);
 }
@@ -489,7 +492,7 @@ static void announce_as_before(struct node_state *st)
 
 int cluster_start(struct meshd *m, struct mesh_err *err)
 {
-	int rc = m->st.manager ? manager_open(m, false, &m->manager, err) : 0;
+	int rc = m->st.manager ? lost_log_open(m, err) : 0;
 	if (rc == MESH_E_LOCKED)
 		lock_found(m);
 	else if (rc)
@@ -513,9 +516,10 @@ int cluster_resume(struct meshd *m, struct mesh_err *err)
 	snprintf(dir, sizeof(dir), "%s/identity", m->opt->state);
 	if (!rc)
 		rc = net_identity_load(dir, &m->identity, err);
-	if (!rc && (!m->st.announced || !*m->st.announced))
+	if (rc)
+		return mend_way_out(m->opt->state, rc, err);
+	if (!m->st.announced || !*m->st.announced)
 		announce_as_before(&m->st);
-	if (!rc)
-		(void)move_choose(m); /* nothing uses the addresses yet */
-	return rc ? rc : cluster_start(m, err);
+	(void)move_choose(m); /* nothing uses the addresses yet */
+	return cluster_start(m, err);
 }

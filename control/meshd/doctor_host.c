@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "control/agent/oci/spec.h"
 #include "control/meshd/doctor.h"
-#include "control/meshd/meshd.h"
+#include "control/meshd/lost_log.h"
 
 #define FIGHT 3             /* ip_forward turned off this often: another program keeps doing it */
 #define PORTS_LEFT_MIN 4096 /* ephemeral ports the host itself needs */
@@ -112,6 +112,11 @@ static void add_lack(void *report, const struct oci_lack *l)
 void checks_run(const struct meshd *m, const json_t *ruleset, struct doctor_report *r)
 {
 	struct dp_machine k;
+	if (lost_log_uncertified(m))
+		add(r, DOCTOR_ERROR, "log", LOST_LOG_CERTIFY, LOST_LOG_UNCERTIFIED);
+	if (lost_log(m->manager))
+		add(r, DOCTOR_ERROR, "log", lost_log_advice(m->manager),
+		    "this manager's log is gone or shorter than what it has acknowledged, so it does not vote");
 	if (m->agent)
 		oci_host_each_lack(agent_host(m->agent), add_lack, r);
 	if (!network_machine(m->network, &k))

@@ -6,7 +6,9 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/manager/orchestrator/recovery.h"
+#include "base/unsure.h"
 #include "control/meshd/disaster.h"
+#include "control/meshd/lost_log.h"
 #include "control/meshd/manager_int.h"
 #include "control/meshd/move.h"
 
@@ -99,6 +101,8 @@ static void on_role_closed(void *arg)
 
 static void refound(struct force *f)
 {
+	if (lost_log(f->m->manager))
+		log_error("the swarm goes on from a log that is not whole: acknowledged changes may be lost");
 	log_warn("no majority of the managers answers: the swarm goes on from what this one knows");
 	uv_timer_stop(&f->tick);
 	f->led = uv_now(f->m->loop) + LIMIT_MS; /* once */
@@ -123,17 +127,22 @@ static void on_tick(uv_timer_t *t)
 	struct mesh_err err = { 0 };
 	uint64_t now = uv_now(t->loop);
 	if (m->stopping || !m->manager) {
-		finish(f, mesh_fail(&err, MESH_E_CLOSED, "this node is no manager any more"), &err);
+		finish(f, mesh_fail_unsure(&err, MESH_E_CLOSED, "this node is no manager any more"), &err);
 		return;
 	}
 	bool led = raft_node_leader(manager_raft(m->manager));
 	if (led && now > f->led)
 		f->led = now;
-	if (alone(f))
+	if (led && lost_log(m->manager))
+		finish(f,
+		       mesh_fail(&err, MESH_E_CONFLICT,
+		                 "--force-new-cluster: this manager has lost some of its log, and another one leads: "
+		                 "run it there"),
+		       &err);
+	else if (alone(f))
 		finish(f, 0, NULL);
 	else if (now > f->until)
-		finish(f,
-		       mesh_fail(&err, MESH_E_TIMEOUT, "the other managers do not go; see \"node ls\" and try again"),
+		finish(f, mesh_fail_unsure(&err, MESH_E_TIMEOUT, "the other managers do not go; see \"node ls\""),
 		       &err);
 	else if (now > f->led + NO_LEADER_MS)
 		refound(f);
@@ -170,6 +179,14 @@ void force_new_cluster(struct meshd *m, const struct api_init_request *r, api_do
 			"a manager that is left, or restore a backup (meshctl swarm restore)");
 	else if (m->busy || m->role_changes || m->leaving)
 		rc = mesh_fail(&err, MESH_E_CONFLICT, "another swarm operation is under way on this node; try again");
+	else if (lost_log(m->manager) && !r->accept_data_loss)
+		rc = mesh_fail(
+			&err, MESH_E_CONFLICT,
+			"--force-new-cluster: this manager's log (%s/raft) is gone or shorter than what it has "
+			"acknowledged, so changes would be lost. Run it on a manager whose log is whole. If there "
+			"is none, restore a backup, or go on from what is left here: meshctl swarm init "
+			"--force-new-cluster --accept-data-loss",
+			m->opt->state);
 	else if (r->advertise_addr && *r->advertise_addr)
 		rc = move(m, r->advertise_addr, &err);
 	if (rc) {

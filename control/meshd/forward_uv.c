@@ -4,6 +4,8 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/unsure.h"
+#include "control/meshd/lost_log.h"
 #include "control/meshd/peers.h"
 #include "control/manager/raft/raft.h"
 
@@ -21,7 +23,7 @@ struct pending {
 	uint64_t until, again; /* deadline, next attempt: uv_now */
 	uint64_t index;        /* of a read: done once this log index is applied here; 0: unknown */
 	bool own;              /* a callback of the local Raft node is outstanding */
-	bool sent;             /* a leader may have committed it */
+	unsigned sent;         /* so often; a leader may have committed it */
 	bool over;
 	api_done done;
 	void *arg;
@@ -62,12 +64,36 @@ static void finish(struct pending *p, int code, const struct mesh_err *err)
 	release(p);
 }
 
+/* Ends p for a reason that says nothing about its outcome. */
+static void give_up(struct pending *p, int code, const struct mesh_err *why)
+{
+	struct mesh_err err = *why;
+	if (!p->read && p->sent)
+		(void)mesh_fail_unsure(&err, code, mesh_err_text(why, code));
+	finish(p, code, &err);
+}
+
+/*
+ * Ends p with the outcome of one of its copies. If that one was refused, another may still be applied, unless an object that
+ * they change has changed since.
+ */
+static void conclude(struct pending *p, int code, const struct mesh_err *err)
+{
+	static const struct mesh_err none;
+	if (code && code != MESH_E_OUT_OF_SEQUENCE && p->sent > 1)
+		give_up(p, code, err ? err : &none);
+	else
+		finish(p, code, err);
+}
+
 /* ---- no leader ---- */
 
 /* Names the managers that do not answer, or this manager's disk when that is the reason. */
 static int no_leader(const struct forward *f, struct mesh_err *err)
 {
 	const struct mesh_err *full = manager_raft(f->mgr) ? raft_node_full(manager_raft(f->mgr)) : NULL;
+	if (lost_log(f->mgr))
+		return lost_log_explain(f->mgr, err);
 	if (full)
 		return mesh_fail(err, MESH_E_NO_LEADER,
 		                 "this manager's disk is full, and it knows nothing new until there is room. Other "
@@ -90,9 +116,12 @@ static int no_leader(const struct forward *f, struct mesh_err *err)
 			continue;
 		}
 		size_t used = strlen(missing);
-		snprintf(missing + used, sizeof(missing) - used, "%s%s (%s)", used ? ", " : "",
+		snprintf(missing + used, sizeof(missing) - used, "%s%s (%s%s)", used ? ", " : "",
 		         n->description.hostname ? n->description.hostname : n->meta.id,
-		         n->manager->addr ? n->manager->addr : "?");
+		         n->manager->addr ? n->manager->addr : "?",
+		         peers_log_lost(manager_peers(f->mgr), n->manager->raft_id)
+		                 ? ", which has lost its log and cannot vote"
+		                 : "");
 	}
 	return mesh_fail(
 		err, MESH_E_NO_LEADER,
@@ -105,21 +134,12 @@ static int no_leader(const struct forward *f, struct mesh_err *err)
 					    : "");
 }
 
-static int no_answer(const struct pending *p, struct mesh_err *err)
-{
-	int code = no_leader(p->f, err);
-	if (p->read || !p->sent)
-		return code;
-	struct mesh_err why = *err;
-	return mesh_fail(err, code, "%s. This change may still take effect: look before you repeat it", why.msg);
-}
-
 /* ---- sending ---- */
 
-/* A leader whose disk is full steps down. The others may have the entry already, so this is no refusal. */
+/* A leader whose disk is full steps down, one whose disk fails stops. The others may have the entry already, so this is no refusal. */
 static bool leads_no_more(int64_t code)
 {
-	return code == MESH_E_NO_LEADER || code == MESH_E_CLOSED || code == -ENOSPC;
+	return code == MESH_E_NO_LEADER || code == MESH_E_CLOSED || code == -ENOSPC || code == -EIO;
 }
 
 /* The member that was asked does not lead. Another one is asked at once, the same one after a while. */
@@ -147,7 +167,7 @@ static void on_own(void *arg, int status, uint64_t index, const struct mesh_err 
 	} else if (p->read && !status) {
 		finish(p, 0, NULL);
 	} else if (status || !p->read) {
-		finish(p, status, err);
+		conclude(p, status, err);
 	}
 	(void)index;
 }
@@ -161,7 +181,7 @@ static void ask(struct pending *p)
 		return;
 	if (leader == self) {
 		p->asked = self;
-		p->sent = true;
+		p->sent++;
 		p->own = true;
 		f->own++;
 		if (p->read)
@@ -173,7 +193,7 @@ static void ask(struct pending *p)
 	struct peer_request r = { .number = p->number, .command = { p->cmd.data, p->cmd.len } };
 	if (peers_send(manager_peers(f->mgr), leader, p->read ? PEER_READ : PEER_WRITE, &r)) {
 		p->asked = leader;
-		p->sent = true;
+		p->sent++;
 	}
 }
 
@@ -209,7 +229,7 @@ static void on_tick(uv_timer_t *t)
 	for (size_t i = f->v.len; i-- > 0;) {
 		struct mesh_err err = { 0 };
 		if (i < f->v.len && now(f) >= f->v.data[i]->until)
-			finish(f->v.data[i], no_answer(f->v.data[i], &err), &err);
+			give_up(f->v.data[i], no_leader(f, &err), &err);
 	}
 	forward_kick(f);
 }
@@ -255,7 +275,7 @@ void forward_applied(struct forward *f, const void *cmd, size_t n, int rc, const
 		struct pending *p = f->v.data[i];
 		if (p->read || p->cmd.len != n || memcmp(p->cmd.data, cmd, n) != 0)
 			continue;
-		finish(p, rc, err);
+		conclude(p, rc, err);
 		break;
 	}
 	check_reads(f);
@@ -270,10 +290,8 @@ void forward_restored(struct forward *f)
 		struct mesh_err err = { 0 };
 		if (i >= f->v.len || f->v.data[i]->read || !f->v.data[i]->sent)
 			continue;
-		int code = mesh_fail(&err, MESH_E_TIMEOUT,
-		                     "this manager was cut off; it cannot say whether the change was made: look before "
-		                     "you repeat it");
-		finish(f->v.data[i], code, &err);
+		give_up(f->v.data[i], mesh_fail(&err, MESH_E_TIMEOUT, "this manager was cut off from the others"),
+		        &err);
 	}
 }
 
@@ -298,7 +316,7 @@ void forward_done(struct forward *f, const struct peer_done *d)
 		} else if (d->code) {
 			int code = wire_code(d->code);
 			(void)mesh_fail(&err, code, "%s", d->text ? d->text : "");
-			finish(p, code, &err);
+			conclude(p, code, &err);
 		}
 		return;
 	}
@@ -329,6 +347,6 @@ void forward_close(struct forward *f)
 	struct mesh_err err = { 0 };
 	int code = mesh_fail(&err, MESH_E_CLOSED, "this node is no manager any more");
 	while (f->v.len)
-		finish(f->v.data[f->v.len - 1], code, &err);
+		give_up(f->v.data[f->v.len - 1], code, &err);
 	uv_close((uv_handle_t *)&f->timer, on_closed);
 }

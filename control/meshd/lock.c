@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "control/meshd/lost_log.h"
 #include "control/meshd/manager_int.h"
 #include "control/model/json.h"
 #include "control/net/seal.h"
@@ -36,11 +37,7 @@ int lock_open_key(struct meshd *m, const char *keys, const char *log, struct sea
 	if (rc != -ENOENT)
 		return rc;
 	if (raft_node_sealed(log))
-		return mesh_fail(
-			err, rc,
-			"%s/data.key, which '%s' is sealed with: put it back from a backup of the state directory, or "
-			"leave the swarm (swarm leave --force) and join again",
-			keys, log);
+		return mesh_fail(err, rc, "%s/data.key, which '%s' is sealed with", keys, log);
 	return seal_key_make(keys, out, err);
 }
 
@@ -127,7 +124,7 @@ void lock_open(struct meshd *m, const char *text, api_done done, void *arg)
 	if (!rc)
 		rc = parse(text, &m->unlock, &err);
 	if (!rc)
-		rc = manager_open(m, false, &m->manager, &err);
+		rc = lost_log_open(m, &err);
 	if (rc)
 		bytes_set(&m->unlock, NULL, 0);
 	if (rc == MESH_E_UNAUTHORIZED)
@@ -135,7 +132,8 @@ void lock_open(struct meshd *m, const char *text, api_done done, void *arg)
 	if (!rc) {
 		m->locked = false;
 		log_info("this manager is unlocked");
-		role_sync(m);
 	}
+	if (!rc && m->manager)
+		role_sync(m);
 	done(arg, rc, NULL, &err);
 }

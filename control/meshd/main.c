@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "control/meshd/mend.h"
 #include "control/meshd/meshd.h"
 #include "control/meshd/move.h"
 #include "control/meshd/scrape.h"
@@ -278,6 +279,8 @@ static int start(struct meshd *m, struct mesh_err *err)
 		return mesh_fail(err, -EPERM,
 		                 "meshd needs root: it makes network namespaces, BPF programs and cgroups");
 	int rc = state_open(o->state, err);
+	if (!rc)
+		rc = mend_files(o->state, err);
 	if (rc)
 		return rc;
 	rc = fs_make_dirs(o->run, 0711, err);
@@ -360,6 +363,12 @@ int main(int argc, char **argv)
 	m->loop = uv_default_loop();
 	turns_watch(m->loop);
 	mesh_rng_seed_random(&m->rng);
+	if (o.forget_cluster) {
+		rc = mend_forget_cluster(o.state, &err);
+		if (rc)
+			log_error("cannot forget the cluster reason=\"%s\"", mesh_err_text(&err, rc));
+		return rc ? 1 : 0;
+	}
 	if (o.purge) {
 		rc = purge(m, &err);
 		if (rc)

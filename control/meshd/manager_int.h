@@ -15,6 +15,7 @@ struct agent_session {
 	bool full;       /* the send queue is full, until on_drain */
 	bool removed;    /* the node is not in the store; only a PEER_HELLO is read from it */
 	uint64_t member; /* Raft id when the other end is a manager that said hello, else 0 */
+	bool log_lost;   /* so its hello said */
 };
 
 struct silent_member {
@@ -55,6 +56,7 @@ struct manager {
 	bool member_changes;                     /* a change of Raft's members is under way */
 	bool hands_over;                         /* leadership is on its way to another manager */
 	struct VEC(struct silent_member) silent; /* managers that do not answer this leader */
+	struct raft_tuning tuning;               /* as the swarm's spec says */
 	unsigned level;                          /* that state_mark wrote */
 	bool synced; /* the store was up to date once: events from now on are new and go to the API */
 	void (*closed)(void *arg);
@@ -106,7 +108,7 @@ bool members_too_old(const struct manager *mgr, const struct net_peer *peer, con
                      struct mesh_err *err);
 /* Handles a frame of another manager. Nonzero: close the connection. */
 int members_frame(struct agent_session *s, uint16_t type, const uint8_t *p, size_t n);
-/* Is this the only member of Raft? */
+/* Is this the only member of Raft, and can it lead? */
 bool members_sole(const struct manager *mgr);
 
 /* ---- hand_over_uv.c ---- */

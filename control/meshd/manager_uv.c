@@ -7,10 +7,10 @@
 #include "base/mem.h"
 #include "base/loop_time.h"
 #include "control/net/seal.h"
+#include "control/manager/orchestrator/tuning.h"
 #include "control/meshd/backup.h"
+#include "control/meshd/lost_log.h"
 #include "control/meshd/trust.h"
-
-#define ELECTION_MS 500
 
 struct store *manager_store(struct manager *mgr)
 {
@@ -98,8 +98,7 @@ uv_loop_t *manager_loop(const struct manager *mgr)
 int64_t manager_heartbeat_ns(const struct manager *mgr)
 {
 	const struct md_cluster *c = store_cluster(mgr->store);
-	int64_t p = c ? c->spec.dispatcher.heartbeat_period : 0;
-	return p > 0 ? p : 5 * NS_PER_SEC;
+	return tuning_heartbeat_ns(c ? &c->spec : NULL);
 }
 
 /* ---- store and log ---- */
@@ -127,11 +126,21 @@ static void mark_level(struct manager *mgr)
 		log_error("earlier versions of meshd may damage the state directory reason=\"%s\"", err.msg);
 }
 
+static void tune(struct manager *mgr)
+{
+	const struct md_cluster *c = store_cluster(mgr->store);
+	mgr->tuning = tuning_raft(c ? &c->spec : NULL);
+	if (mgr->raft)
+		raft_node_tune(mgr->raft, &mgr->tuning);
+}
+
 static void on_store(void *arg, const struct store_event *ev)
 {
 	struct manager *mgr = arg;
-	if (ev->object == STORE_CLUSTER)
+	if (ev->object == STORE_CLUSTER) {
 		mark_level(mgr);
+		tune(mgr);
+	}
 	if (ev->object == STORE_NODE && mgr->peers)
 		peers_follow(mgr->peers);
 	if (ev->object == STORE_NODE)
@@ -301,9 +310,8 @@ int manager_open(struct meshd *m, bool bootstrap, struct manager **out, struct m
 		.dir = dir,
 		.id = mgr->member,
 		.cluster = hash64(m->st.cluster.s, strlen(m->st.cluster.s)),
-		.election_ms = ELECTION_MS,
-		.heartbeat_ms = 50,
-		.snapshot_entries = 10000,
+		.had_log = m->st.manager,
+		.tuning = tuning_raft(NULL),
 		.apply = on_apply,
 		.size = on_size,
 		.picture = on_picture,
@@ -328,6 +336,12 @@ int manager_open(struct meshd *m, bool bootstrap, struct manager **out, struct m
 		*out = NULL;
 		manager_close(mgr, NULL, NULL);
 		return rc;
+	}
+	tune(mgr);
+	if (lost_log(mgr)) {
+		struct mesh_err lost = { 0 };
+		(void)lost_log_explain(mgr, &lost);
+		log_error("%s", lost.msg);
 	}
 	peers_follow(mgr->peers);
 	*out = mgr;

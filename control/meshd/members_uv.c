@@ -8,19 +8,20 @@
 #include "base/loop_time.h"
 #include "base/version.h"
 #include "control/meshd/disaster.h"
+#include "control/meshd/lost_log.h"
 #include "control/meshd/manager_int.h"
 #include "control/manager/orchestrator/quorum.h"
 
 #define RETRY_NS NS_PER_SEC
 #define SILENT_MS 2000 /* a member silent for longer counts as unreachable */
-#define HEARD_MS 200   /* members answer every 50 ms */
+#define HEARD_BEATS 4  /* members answer every heartbeat */
 
 /* ---- changes of members ---- */
 
 bool members_sole(const struct manager *mgr)
 {
 	const struct raft_conf *c = raft_node_members(mgr->raft);
-	return c->n == 1 && c->m[0].id == mgr->member && c->m[0].voter;
+	return c->n == 1 && c->m[0].id == mgr->member && c->m[0].voter && !lost_log(mgr);
 }
 
 bool manager_votes(const struct manager *mgr, uint64_t member)
@@ -29,19 +30,25 @@ bool manager_votes(const struct manager *mgr, uint64_t member)
 	return m && m->voter;
 }
 
+static int64_t heard_ms(const struct manager *mgr)
+{
+	return HEARD_BEATS * (int64_t)mgr->tuning.heartbeat_ms;
+}
+
 static const char *where(void *arg, uint64_t member)
 {
 	struct manager *mgr = arg;
 	int64_t silence = raft_node_silence_ms(mgr->raft, member);
 	if (member == mgr->member)
 		return mgr->m->st.announced;
-	return silence > SILENT_MS && silence != INT64_MAX ? NULL : peers_where(mgr->peers, member);
+	bool silent = silence > SILENT_MS && silence > heard_ms(mgr) && silence != INT64_MAX;
+	return silent || raft_node_log_lost(mgr->raft, member) ? NULL : peers_where(mgr->peers, member);
 }
 
 static bool heard(void *arg, uint64_t member)
 {
 	struct manager *mgr = arg;
-	return member == mgr->member || raft_node_silence_ms(mgr->raft, member) <= HEARD_MS;
+	return member == mgr->member || raft_node_silence_ms(mgr->raft, member) <= heard_ms(mgr);
 }
 
 static bool connected(void *arg, const char *node)
@@ -135,10 +142,24 @@ int members_all_know(const struct manager *mgr, struct store_tx *tx, struct mesh
 		*who ? who : "none is left, try again");
 }
 
+/* A manager says that it has lost its log, or Raft has found that it lacks what it confirmed. */
+static void renew_lost(struct manager *mgr, struct store_tx *tx)
+{
+	STORE_EACH(mgr->store, STORE_NODE, struct md_node, n) {
+		uint64_t id = n->manager && n->spec.role == MD_ROLE_MANAGER ? n->manager->raft_id : 0;
+		if (!id || (!peers_log_lost(mgr->peers, id) && !raft_node_log_lost(mgr->raft, id)))
+			continue;
+		log_warn("a manager has lost some of its log, and joins as a new member node=%s member=%llx",
+		         n->meta.id, (unsigned long long)id);
+		members_renew(tx, n, &mgr->m->rng);
+	}
+}
+
 void members_look(struct manager *mgr, struct store_tx *tx)
 {
 	struct members_view v = { raft_node_members(mgr->raft), mgr->member, where, heard, connected, mgr };
 	struct members_change c = members_step(tx, &v, &mgr->m->rng);
+	renew_lost(mgr, tx);
 	bool few = c.op == MEMBERS_KEEP && !mgr->member_changes && heal(mgr, tx, &v);
 	if (c.op == MEMBERS_KEEP && !mgr->member_changes)
 		raise_level(mgr, tx, v.conf);
@@ -188,7 +209,8 @@ void peers_say_hello(struct manager *mgr, struct net_conn *c)
 	struct peer_hello h = { .member = mgr->member,
 		                .addr = mgr->m->st.announced,
 		                .meshd_version = (char *)(uintptr_t)mesh_version,
-		                .level = store_level_known };
+		                .level = store_level_known,
+		                .log_lost = lost_log(mgr) };
 	struct buf b = { 0 };
 	replaced_fill_hello(mgr, &h);
 	peer_encode(PEER_HELLO, &h, &b);
@@ -347,6 +369,9 @@ static int on_peer_frame(struct agent_session *s, const uint8_t *p, size_t n)
 		net_close(s->conn, &err);
 	else if (p[0] == PEER_HELLO) {
 		s->member = h->member;
+		s->log_lost = h->log_lost;
+		mgr->members_at = 0;
+		manager_kick(mgr);
 		peers_say_hello(mgr, s->conn);
 		if (peers_found(mgr->peers, s->node.s, h))
 			drop_former(s);
@@ -369,6 +394,8 @@ int members_frame(struct agent_session *s, uint16_t type, const uint8_t *p, size
 		return on_peer_frame(s, p, n);
 	if (!s->member || !may_manage(s, s->member))
 		return MESH_E_FORBIDDEN;
+	if (s->log_lost)
+		return 0; /* it follows only leaders of earlier releases, which give it no new id by themselves */
 	if (s->mgr->peers)
 		peers_heard(s->mgr->peers, s->member);
 	raft_node_receive(s->mgr->raft, s->member, p, n);

@@ -2,6 +2,7 @@
 /* What the API needs from the daemon (struct api_ops). */
 #include "base/mem.h"
 #include "control/meshd/backup.h"
+#include "control/meshd/lost_log.h"
 
 static struct store *op_store(void *arg)
 {
@@ -28,6 +29,11 @@ static void op_local(void *arg, struct api_local_state *out)
 		out->state = "error";
 	if (m->locked)
 		out->error = API_LOCKED;
+	if (lost_log(m->manager)) {
+		static struct mesh_err lost; /* out borrows its text */
+		(void)lost_log_explain(m->manager, &lost);
+		out->error = lost.msg;
+	}
 	if (m->manager)
 		out->leader = manager_leader(m->manager);
 	for (size_t i = 0; m->in_swarm && i < m->st.managers.n && i < ARRAY_SIZE(out->managers.v); i++) {

@@ -218,8 +218,8 @@ static int take(struct options *o, size_t row, enum source s, const char *text, 
 
 static int take_arguments(struct options *o, int argc, char **argv, struct mesh_err *err)
 {
-	enum { FIRST_ROW = 256, MANUAL = 1000, EXAMPLE, PURGE };
-	struct option longs[OPTION_ROWS + 6] = { 0 };
+	enum { FIRST_ROW = 256, MANUAL = 1000, EXAMPLE, PURGE, FORGET };
+	struct option longs[OPTION_ROWS + 7] = { 0 };
 	size_t n = 0;
 	for (; n < OPTION_ROWS; n++)
 		longs[n] = (struct option){ option_rows[n].name, required_argument, NULL, FIRST_ROW + (int)n };
@@ -227,6 +227,7 @@ static int take_arguments(struct options *o, int argc, char **argv, struct mesh_
 	longs[n++] = (struct option){ "help", no_argument, NULL, 'h' };
 	longs[n++] = (struct option){ "manual-page", no_argument, NULL, MANUAL };
 	longs[n++] = (struct option){ "purge", no_argument, NULL, PURGE };
+	longs[n++] = (struct option){ "forget-cluster", no_argument, NULL, FORGET };
 	longs[n++] = (struct option){ "config-example", no_argument, NULL, EXAMPLE };
 	opterr = 0;
 	optind = 1;
@@ -245,8 +246,8 @@ static int take_arguments(struct options *o, int argc, char **argv, struct mesh_
 			buf_fini(&text);
 			return 1;
 		}
-		if (c == PURGE) {
-			o->purge = true;
+		if (c == PURGE || c == FORGET) {
+			*(c == PURGE ? &o->purge : &o->forget_cluster) = true;
 			continue;
 		}
 		if (c < FIRST_ROW)

@@ -37,6 +37,7 @@ struct options {
 	struct str_list api;        /* where people on other machines reach the API */
 	struct str_list api_names;  /* names of this machine for their clients */
 	bool purge;                 /* do not start: remove everything of this node */
+	bool forget_cluster;        /* do not start: move the cluster's files aside */
 	struct str_map labels;      /* engine.labels */
 	struct md_resources offers; /* generic resources of this machine */
 	uint8_t from[OPTION_ROWS];  /* which source gave each option */

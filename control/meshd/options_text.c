@@ -18,6 +18,7 @@ static const char sources[] = "Each option can also be a line of " CONFIG_FILE "
 			      "before the file.";
 
 #define EXAMPLE_HELP "print a configuration file with all options"
+#define FORGET_HELP "move the cluster's files aside; volumes, images and containers stay"
 #define PURGE_HELP "end this node's containers, and remove its data, volumes too"
 
 #define HELP_COLUMN 34
@@ -69,6 +70,7 @@ void options_help(struct buf *out)
 		put_wrapped(out, help, indent, HELP_WIDTH);
 	}
 	buf_puts(out, "      --config-example            " EXAMPLE_HELP "\n"
+	              "      --forget-cluster            " FORGET_HELP "\n"
 	              "      --purge                     " PURGE_HELP "\n"
 	              "  -v, --version                   print the version\n"
 	              "  -h, --help                      print this\n\n");
@@ -91,6 +93,7 @@ void options_manual(struct buf *out)
 		roff_item(out, term, help);
 	}
 	roff_item(out, "--config-example", EXAMPLE_HELP);
+	roff_item(out, "--forget-cluster", FORGET_HELP);
 	roff_item(out, "--purge", PURGE_HELP);
 	roff_section(out, "ENVIRONMENT");
 	roff_text(out,

@@ -29,8 +29,10 @@ bool peers_found(struct peers *ps, const char *node, const struct peer_hello *h)
 void peers_again(struct peers *ps, const struct mesh_err *why);
 /* Another manager's Raft was heard. After a silence, their link may have healed: connects at once if it did not answer. */
 void peers_heard(struct peers *ps, uint64_t member);
-/* host:port of a connected member, or NULL. */
+/* host:port of a connected member; NULL for others, and for one that has lost its log. */
 const char *peers_where(const struct peers *ps, uint64_t member);
+/* Did the member's last hello say so? */
+bool peers_log_lost(const struct peers *ps, uint64_t member);
 /* What a connected member understands (store_level_known); 0 when it is not connected. */
 unsigned peers_level(const struct peers *ps, uint64_t member);
 /* False when the member is not connected. */

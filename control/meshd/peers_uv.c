@@ -19,6 +19,7 @@ struct peer {
 	char *said;      /* the address in its last hello, NULL before */
 	uint64_t member; /* Raft id from its hello, 0 before */
 	uint32_t level;
+	bool log_lost;
 	struct net_conn *conn;
 	bool answers, unwanted, full;
 	bool known;               /* it has answered before */
@@ -101,6 +102,7 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 	} else if (bytes[0] == PEER_HELLO) {
 		p->member = ((struct peer_hello *)msg)->member;
 		p->level = ((struct peer_hello *)msg)->level;
+		p->log_lost = ((struct peer_hello *)msg)->log_lost;
 		str_set(&p->said, ((struct peer_hello *)msg)->addr);
 		p->failed = 0;
 		p->known = true;
@@ -294,6 +296,7 @@ bool peers_found(struct peers *ps, const char *node, const struct peer_hello *h)
 	bool moved = h->addr && !streq(addr_of(p), h->addr);
 	str_set(&p->said, h->addr);
 	p->member = h->member;
+	p->log_lost = h->log_lost;
 	if (moved)
 		p->failed = 0;
 	if (moved && p->conn)
@@ -326,7 +329,15 @@ void peers_heard(struct peers *ps, uint64_t member)
 const char *peers_where(const struct peers *ps, uint64_t member)
 {
 	const struct peer *p = of_member(ps, member);
-	return p ? addr_of(p) : NULL;
+	return p && !p->log_lost ? addr_of(p) : NULL;
+}
+
+bool peers_log_lost(const struct peers *ps, uint64_t member)
+{
+	for (size_t i = 0; i < ps->v.len; i++)
+		if (ps->v.data[i]->member == member && ps->v.data[i]->log_lost)
+			return true;
+	return false;
 }
 
 unsigned peers_level(const struct peers *ps, uint64_t member)
@@ -350,7 +361,7 @@ bool peers_send(struct peers *ps, uint64_t member, enum peer_kind kind, const vo
 void peers_send_raft(struct peers *ps, uint64_t member, const void *bytes, size_t n)
 {
 	struct peer *p = of_member(ps, member);
-	if (p && !p->full)
+	if (p && !p->full && !p->log_lost)
 		p->full = !net_send(p->conn, NET_RAFT, 0, bytes, n);
 }
 

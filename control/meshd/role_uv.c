@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "control/meshd/lost_log.h"
 #include "control/meshd/peers.h"
 
 static void follow(struct meshd *m);
@@ -20,6 +21,14 @@ static void save(struct meshd *m)
 
 /* ---- manager ---- */
 
+static void on_renewed(void *arg, int code, const char *text, const struct mesh_err *err)
+{
+	struct meshd *m = arg;
+	(void)text, (void)err;
+	if (code && !m->stopping && lost_log(m->manager))
+		role_sync(m);
+}
+
 static void on_synced(void *arg, int code, const char *text, const struct mesh_err *err)
 {
 	struct meshd *m = arg;
@@ -29,6 +38,10 @@ static void on_synced(void *arg, int code, const char *text, const struct mesh_e
 	if (code) {
 		log_warn("this manager is not up to date yet reason=\"%s\"", mesh_err_text(err, code));
 		role_sync(m);
+		return;
+	}
+	if (lost_log(m->manager)) {
+		lost_log_renew(m->manager, on_renewed, m);
 		return;
 	}
 	manager_set_synced(m->manager);
@@ -44,14 +57,13 @@ static void open_role(struct meshd *m)
 {
 	struct mesh_err err = { 0 };
 	m->role_changes = false;
-	m->st.manager = true;
 	int rc = manager_open(m, false, &m->manager, &err);
 	if (rc) {
-		m->st.manager = false;
 		snprintf(m->error, sizeof(m->error), "cannot become a manager: %s", mesh_err_text(&err, rc));
 		log_error("cannot become a manager reason=\"%s\"", mesh_err_text(&err, rc));
 		return;
 	}
+	m->st.manager = true;
 	save(m);
 	log_info("this node is a manager now member=%llx", (unsigned long long)m->st.member);
 	role_sync(m);
@@ -148,13 +160,14 @@ static void follow(struct meshd *m)
 {
 	if (m->role_changes || m->leaving || m->role_said.role == WIRE_ROLE_UNSAID)
 		return;
-	if (m->locked &&
+	bool waits = m->locked || lost_log_uncertified(m); /* for its operator */
+	if (waits &&
 	    (m->role_said.role != WIRE_ROLE_MANAGER || m->role_said.member != (m->st.member ? m->st.member : 1))) {
-		/* The locked log is of a former member of Raft and not needed any more. */
+		/* The log, locked or put aside, is of a former member of Raft and not needed any more. */
 		m->locked = false;
 		m->role_changes = true;
 		on_manager_closed(m);
-	} else if (m->locked) {
+	} else if (waits) {
 		return;
 	} else if (m->role_said.role == WIRE_ROLE_MANAGER && !m->manager) {
 		become_manager(m, m->role_said.member);

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/unsure.h"
 #include "base/version.h"
 #include "control/manager/store/store.h"
 #include "control/meshd/meshd.h"
@@ -268,12 +269,13 @@ static void on_ran(struct session *s, const struct wire_ran *r)
 
 static void fail_runs(struct session *s)
 {
+	struct mesh_err lost;
+	(void)mesh_fail_unsure(&lost, MESH_E_CLOSED, "lost the manager of the swarm");
 	while (s->runs.len)
 		if (s->runs.data[0].unsent)
 			answered(s, 0, MESH_E_NO_LEADER, NO_MANAGER);
 		else
-			answered(s, 0, MESH_E_CLOSED,
-			         "lost the manager of the swarm; see what became of the container");
+			answered(s, 0, lost.code, lost.msg);
 }
 
 void session_run(struct session *s, unsigned op, const struct md_task *t, api_done done, void *arg)

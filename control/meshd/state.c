@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "base/fs.h"
+#include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "control/manager/store/store.h"
@@ -94,6 +95,27 @@ int state_mark(const char *dir, unsigned level, struct mesh_err *err)
 	return write_file(dir, "format", text, (size_t)n, err);
 }
 
+/* A manager writes its level again when it has read its log, and stops if it does not know that level. */
+static int check_format(const char *dir, const char *text, struct mesh_err *err)
+{
+	unsigned level = 0;
+	if (strlen(text) <= strcspn(FORMAT, "%") && strncmp(text, FORMAT, strlen(text)) == 0) {
+		log_warn("a file is empty or cut short, and is written again file=%s/format", dir);
+		return state_mark(dir, 1, err);
+	}
+	if (sscanf(text, FORMAT, &level) != 1 || !level)
+		return mesh_fail(err, MESH_E_CORRUPT,
+		                 "'%s/format' is damaged, or this is no state directory of meshd (--state). If it is "
+		                 "one, run \"rm %s/format\" and start meshd again; nothing is lost",
+		                 dir, dir);
+	if (level > store_level_known)
+		return mesh_fail(err, MESH_E_VERSION,
+		                 "the state directory '%s' has format 'meshd state %u', this meshd reads up to 'meshd "
+		                 "state %u' and would lose some of it: run the version that wrote it, or a newer one",
+		                 dir, level, store_level_known);
+	return 0;
+}
+
 int state_open(const char *dir, struct mesh_err *err)
 {
 	int rc = fs_make_dirs(dir, 0700, err);
@@ -103,16 +125,11 @@ int state_open(const char *dir, struct mesh_err *err)
 	if (rc)
 		return rc;
 	struct buf b = { 0 };
-	unsigned level = 0;
 	rc = read_file(dir, "format", &b, err);
 	if (rc == MESH_E_NOT_FOUND)
 		rc = state_mark(dir, 1, err);
-	else if (!rc && (sscanf(buf_str(&b), FORMAT, &level) != 1 || !level || level > store_level_known))
-		rc = mesh_fail(err, MESH_E_VERSION,
-		               "the state directory '%s' has format '%.40s', this meshd reads up to 'meshd state %u' "
-		               "and would lose some of it: run the version that wrote it, or a newer one",
-		               dir, b.len ? (b.data[strcspn(buf_str(&b), "\n")] = 0, (char *)b.data) : "",
-		               store_level_known);
+	else if (!rc)
+		rc = check_format(dir, buf_str(&b), err);
 	buf_fini(&b);
 	return rc;
 }
@@ -154,19 +171,20 @@ bool state_knows_manager(const struct node_state *st, const node_id *node)
 	return false;
 }
 
+int state_decode(const void *p, size_t n, struct node_state *out)
+{
+	struct rd r = rd_of(p, n);
+	uint32_t magic = rd_u32(&r), sum = rd_u32(&r);
+	bool bad = r.bad || magic != MAGIC || sum != hash32(r.p, rd_left(&r));
+	return bad || sch_decode(&node_state_schema, out, r.p, rd_left(&r)) ? MESH_E_CORRUPT : 0;
+}
+
 int state_load(const char *dir, struct node_state *out, struct mesh_err *err)
 {
 	struct buf b = { 0 };
 	int rc = read_file(dir, "swarm", &b, err);
-	if (!rc) {
-		struct rd r = rd_of(b.data, b.len);
-		uint32_t magic = rd_u32(&r), sum = rd_u32(&r);
-		if (r.bad || magic != MAGIC || sum != hash32(r.p, rd_left(&r)) ||
-		    sch_decode(&node_state_schema, out, r.p, rd_left(&r)))
-			rc = mesh_fail(err, MESH_E_CORRUPT,
-			               "'%s/swarm' is damaged; restore it, or remove the directory and join again",
-			               dir);
-	}
+	if (!rc && state_decode(b.data, b.len, out))
+		rc = mesh_fail(err, MESH_E_CORRUPT, "'%s/swarm' is damaged", dir);
 	buf_fini(&b);
 	return rc;
 }
@@ -179,6 +197,11 @@ int state_save(const char *dir, const struct node_state *st, struct mesh_err *er
 	buf_put_u32(&file, hash32(body.data, body.len));
 	buf_put(&file, body.data, body.len);
 	int rc = write_file(dir, "swarm", file.data, file.len, err);
+	/* An old copy would be worse than none. The next start makes it again (mend.h). */
+	if (!rc && write_file(dir, STATE_SWARM_COPY, file.data, file.len, NULL)) {
+		CLEAN_FREE char *copy = xasprintf("%s/" STATE_SWARM_COPY, dir);
+		(void)unlink(copy);
+	}
 	buf_fini(&body);
 	buf_fini(&file);
 	return rc;
@@ -192,16 +215,18 @@ static void forget(const char *dir, const char *const *names)
 	}
 }
 
+const char *const state_cluster_files[] = { STATE_SWARM_COPY, "swarm",     "identity",     "dataplane.state",
+	                                    "raft",           "raft.mark", "raft.damaged", NULL };
+
 void state_forget(const char *dir)
 {
-	static const char *const names[] = { "swarm", "identity", "dataplane.state", "raft", NULL };
-	forget(dir, names);
+	forget(dir, state_cluster_files);
 	(void)state_mark(dir, 1, NULL); /* it only keeps earlier versions away */
 }
 
 void state_forget_manager(const char *dir)
 {
-	static const char *const names[] = { "raft", "identity/data.key", NULL };
+	static const char *const names[] = { "raft", "identity/data.key", "raft.damaged", NULL };
 	forget(dir, names);
 	(void)state_mark(dir, 1, NULL);
 }

@@ -2,13 +2,18 @@
 /*
  * Role:  what a node keeps on disk besides the Raft log, images and tasks.
  * Files: STATE/format ("meshd state N", the store's level), STATE/lock (held while running), STATE/swarm (struct node_state),
- *        STATE/identity/ (certificates), STATE/raft/ (managers); STATE/dataplane.state belongs to the data plane.
+ *        STATE/identity/ (certificates), STATE/raft/ and STATE/raft.mark (managers); STATE/dataplane.state belongs to the data plane.
  *        Written to a temporary name, synced, renamed.
  */
 #ifndef CONTROL_MESHD_STATE_H
 #define CONTROL_MESHD_STATE_H
 
 #include "control/model/wire.h"
+
+/* It is in identity/, so that an earlier version which leaves the swarm removes it too. */
+#define STATE_SWARM_COPY "identity/swarm.copy"
+/* All files of the swarm; NULL ends it. In this order they can be removed, and that be interrupted. */
+extern const char *const state_cluster_files[];
 
 /* An address as it was given or chosen at first, and the link that had it (move.h). NULL: not known. */
 struct node_home {
@@ -45,10 +50,12 @@ bool state_take_managers(struct node_state *st, const struct wire_manager *v, si
 bool state_knows_manager(const struct node_state *st, const node_id *node);
 /* MESH_E_NOT_FOUND outside a swarm. out must be zeroed. */
 int state_load(const char *dir, struct node_state *out, struct mesh_err *err) MESH_MUST_CHECK;
+/* The bytes of the file; MESH_E_CORRUPT. out must be zeroed. */
+int state_decode(const void *p, size_t n, struct node_state *out) MESH_MUST_CHECK;
 int state_save(const char *dir, const struct node_state *st, struct mesh_err *err) MESH_MUST_CHECK;
-/* Removes all files of the swarm: swarm, identity, dataplane.state, raft. */
+/* Removes state_cluster_files. */
 void state_forget(const char *dir);
-/* Removes a manager's log and its key. */
+/* Removes a manager's log and its key. The mark stays: it knows the ids that this node has had. */
 void state_forget_manager(const char *dir);
 
 #endif

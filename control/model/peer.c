@@ -11,6 +11,7 @@ FIELDS(peer_hello){
 	SF(4, STRS, "eras", eras, 0),
 	SF(5, BOOL, "knows_eras", knows_eras, 0),
 	SF(6, U32, "level", level, 0),
+	SF(7, BOOL, "log_lost", log_lost, 0),
 };
 SCHEMA(peer_hello_schema, peer_hello, peer_hello_fields);
 #undef T

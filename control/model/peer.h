@@ -26,6 +26,7 @@ struct peer_hello {
 	struct str_list eras; /* of the swarm (struct md_cluster) */
 	bool knows_eras;      /* false: its store is empty still, or its version has none */
 	uint32_t level;       /* store_level_known; 0 is 1 */
+	bool log_lost;        /* member must not count any more, and needs a new id */
 };
 struct peer_request {
 	uint64_t number;

@@ -96,6 +96,8 @@ int net_identity_save(const struct net_identity *id, const char *dir, struct mes
 	net_identity_encode(id, &all);
 	int rc = write_file(dir, "node.key", &(struct buf){ .data = all.p, .len = all.n }, err);
 	if (!rc)
+		rc = write_file(dir, "node.key.copy", &(struct buf){ .data = all.p, .len = all.n }, err);
+	if (!rc)
 		rc = write_file(dir, "node.crt", &cert_pem, err);
 	if (!rc)
 		rc = write_file(dir, "root.crt", &root_pem, err);

@@ -16,9 +16,6 @@
 #define KEY_BYTES CHACHA20_POLY1305_AEAD_KEYSIZE
 #define TAG_BYTES CHACHA20_POLY1305_AEAD_AUTHTAG_SIZE
 #define FILE_MAX_BYTES (256u << 10)
-#define WAY_OUT                                                                                                        \
-	"put back the one that was there, restore the state directory from a backup, or leave the swarm "              \
-	"(swarm leave --force) and join again"
 
 static_assert(SEAL_BYTES == SEAL_NONCE_BYTES + TAG_BYTES, "a box is nonce, bytes, tag");
 
@@ -117,7 +114,7 @@ static int unwrap(const char *path, const struct bytes *unlock, struct seal_key 
 {
 	const struct seal_key with = { .key = *unlock };
 	if (k->key.n != KEY_BYTES + SEAL_BYTES)
-		return mesh_fail(err, MESH_E_CORRUPT, "%s: not a data key: " WAY_OUT, path);
+		return mesh_fail(err, MESH_E_CORRUPT, "%s: not a data key", path);
 	if (!unlock->n)
 		return mesh_fail(err, MESH_E_LOCKED, "%s: the data key is locked with the swarm's unlock key", path);
 	if (unlock->n != SEAL_UNLOCK_BYTES || !open_box(&with, k, "", &k->key))
@@ -132,7 +129,7 @@ static int decode(const char *path, const struct buf *b, const struct bytes *unl
 	if (b->len < sizeof(magic) || memcmp(b->data, magic, sizeof(magic)) != 0 ||
 	    sch_decode(&seal_key_schema, k, b->data + sizeof(magic), b->len - sizeof(magic)) ||
 	    k->id.n != SEAL_ID_BYTES)
-		return mesh_fail(err, MESH_E_CORRUPT, "%s: not a data key: " WAY_OUT, path);
+		return mesh_fail(err, MESH_E_CORRUPT, "%s: not a data key", path);
 	if (k->wrap >= WRAP_MAX)
 		return mesh_fail(err, MESH_E_VERSION,
 		                 "%s: the key is locked in a way (%u) that this version cannot open: use the meshd "
@@ -140,7 +137,7 @@ static int decode(const char *path, const struct buf *b, const struct bytes *unl
 		                 path, k->wrap);
 	int rc = k->wrap == WRAP_UNLOCK ? unwrap(path, unlock, k, err) : 0;
 	if (!rc && (k->key.n != KEY_BYTES || (k->kept.n && !open_box(k, k, beside, &k->kept))))
-		rc = mesh_fail(err, MESH_E_CORRUPT, "%s: not a data key: " WAY_OUT, path);
+		rc = mesh_fail(err, MESH_E_CORRUPT, "%s: not a data key", path);
 	return rc;
 }
 

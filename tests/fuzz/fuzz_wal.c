@@ -2,9 +2,10 @@
 /*
  * Log segments and snapshot files. The first byte selects: a segment unchanged; a sealed one after correcting its
  * checksums and seals, so that the code behind these checks is reached; an unsealed one after correcting its checksums;
- * or a snapshot.
+ * or a snapshot. Each input is also read as a mark.
  */
 #include "base/mem.h"
+#include "control/manager/raft/mark.h"
 #include "control/manager/raft/wal_impl.h"
 #include "tests/support/wal_clear.h"
 
@@ -112,10 +113,23 @@ static void snapshot(const uint8_t *p, size_t n)
 	(void)rc;
 }
 
+/* As it is, and written over the end of a mark. */
+static void mark(const uint8_t *p, size_t n)
+{
+	struct buf b = { 0 };
+	(void)raft_mark_decode(p, n);
+	raft_mark_encode(&(struct raft_mark){ .cluster = 42, .member = 7 }, &b);
+	b.len = n < b.len ? b.len - n : 8;
+	buf_put(&b, p, n);
+	(void)raft_mark_decode(b.data, b.len);
+	buf_fini(&b);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
 	if (!n)
 		return 0;
+	mark(p, n);
 	if (p[0] % 3 == 0) {
 		segment(p + 1, n - 1, p[0] & 1);
 	} else if (p[0] % 3 == 1) {

@@ -6,6 +6,7 @@
 #ifndef TESTS_SIM_DISK_H
 #define TESTS_SIM_DISK_H
 
+#include "control/manager/raft/mark.h"
 #include "control/manager/raft/wal_impl.h"
 #include "control/manager/raft/writer_uv.h"
 #include "tests/sim/loop.h"
@@ -14,6 +15,7 @@ struct disk {
 	uint64_t term, vote, base; /* base: what the entries come after */
 	struct VEC(struct raft_entry *) log;
 	struct wal_snapshot snap;
+	uint32_t batch;
 	bool used;
 	int64_t slow; /* at most so long does a write take */
 };
@@ -21,7 +23,11 @@ struct wal {
 	struct disk *disk;
 	struct process *p;
 };
-static struct disk disks[12]; /* by host */
+static struct disk disks[12];  /* by host */
+static struct disk copies[12]; /* of them, from some time ago */
+static struct {
+	struct raft_mark cached, synced;
+} marks[12];
 
 /* ---- what is on it ---- */
 
@@ -98,6 +104,8 @@ int wal_open(const char *dir, uint64_t cluster, const struct seal_key *key, stru
 	*w = (struct wal){ d, sim.running };
 	*c = (struct wal_content){ .term = d->term, .vote = d->vote, .empty = !d->used };
 	d->used = true;
+	if (d->snap.term > c->term)
+		c->term = d->term = d->snap.term;
 	if (d->snap.index)
 		snapshot_copy(&c->snap, &d->snap);
 	/* The log goes on after the snapshot, or is older than it. */
@@ -106,6 +114,7 @@ int wal_open(const char *dir, uint64_t cluster, const struct seal_key *key, stru
 	if (s > d->base && !fits) {
 		disk_cut(d, 0);
 		d->base = s;
+		d->batch += d->batch != 0; /* the reset */
 	}
 	disk_drop(d, s);
 	for (size_t i = 0; i < d->log.len; i++)
@@ -120,9 +129,16 @@ void wal_close(struct wal *w)
 	free(w);
 }
 
+struct wal_end wal_end(const struct wal *w)
+{
+	const struct disk *d = w->disk;
+	return (struct wal_end){ d->batch, d->base + d->log.len, d->term, d->vote };
+}
+
 int wal_write(struct wal *w, struct wal_batch *b, struct mesh_err *err)
 {
 	(void)err;
+	w->disk->batch += !w->p->dead;
 	for (size_t at = 0; !w->p->dead && at < b->b.len;) {
 		const uint8_t *r = b->b.data + at;
 		write_record(w->disk, r);
@@ -170,6 +186,49 @@ int64_t wal_sync_ns(const struct wal *w)
 {
 	(void)w;
 	return 0;
+}
+
+/* ---- mark.h ---- */
+
+struct raft_mark raft_mark_read(const char *dir)
+{
+	(void)dir;
+	return marks[sim.running->host].cached;
+}
+
+int raft_mark_write(const char *dir, int *fd, const struct raft_mark *m, bool sync, struct mesh_err *err)
+{
+	int host = sim.running->host;
+	(void)dir, (void)err;
+	if (sim.running->dead)
+		return 0;
+	marks[host].cached = *m;
+	if (sync || *fd == -1)
+		marks[host].synced = *m;
+	*fd = -2; /* written before, and nothing to close */
+	return 0;
+}
+
+/* ---- losses, while the daemon is down ---- */
+
+static void disk_copy(struct disk *to, const struct disk *d)
+{
+	disk_forget(to);
+	*to = (struct disk){ d->term, d->vote, d->base, .batch = d->batch, .used = d->used, .slow = to->slow };
+	for (size_t i = 0; i < d->log.len; i++)
+		vec_push(&to->log, raft_entry_ref(d->log.data[i]));
+	snapshot_copy(&to->snap, &d->snap);
+}
+
+/* The newest batches go: some entries, and perhaps the term and the vote. */
+static void disk_shorten(struct disk *d)
+{
+	disk_cut(d, d->base + d->log.len + 1 - below(d->log.len < 30 ? d->log.len + 1 : 30));
+	if (chance(50)) {
+		d->term = d->log.len ? d->log.data[d->log.len - 1]->term : 0;
+		d->vote = 0;
+	}
+	d->batch -= 1 + (uint32_t)below(d->batch < 5 ? d->batch : 5);
 }
 
 /* ---- writer_uv.h ---- */

@@ -11,6 +11,7 @@
 #include "control/manager/orchestrator/members.h"
 #include "control/manager/raft/raft_node.h"
 #include "control/meshd/manager_int.h"
+#include "control/meshd/mend.h"
 #include "control/meshd/move.h"
 #include "control/meshd/peers.h"
 #include "control/meshd/seek.h"
@@ -378,8 +379,16 @@ int state_mark(const char *dir, unsigned level, struct mesh_err *err)
 void state_forget_manager(const char *dir)
 {
 	(void)dir;
-	if (!sim.running->dead)
-		disk_forget(&disks[sim.running->host]);
+	if (sim.running->dead)
+		return;
+	disk_forget(&disks[sim.running->host]);
+	disk_forget(&copies[sim.running->host]);
+}
+
+bool mend_has_log_or_key(const char *dir)
+{
+	(void)dir;
+	return true;
 }
 
 int seal_key_load(const char *dir, const struct bytes *unlock, struct seal_key **out, struct mesh_err *err)
@@ -547,21 +556,17 @@ void __real_raft_free(struct raft *r);
 void __wrap_raft_free(struct raft *r);
 __attribute__((noreturn)) void __wrap__exit(int code);
 
-static uint64_t snapshot_entries;
-
 static int apply_seen(void *arg, uint64_t index, const void *p, size_t n, struct mesh_err *err)
 {
 	return on_applied(daemon_of(sim.running), arg, index, p, n, err);
 }
 
-/* Snapshots come often enough for a short run. */
 int __wrap_raft_node_open(uv_loop_t *loop, const struct raft_node_config *c, bool bootstrap, struct raft_node **out,
                           struct mesh_err *err)
 {
 	struct raft_node_config own = *c;
 	daemon_of(sim.running)->apply = c->apply;
 	own.apply = apply_seen;
-	own.snapshot_entries = snapshot_entries;
 	return __real_raft_node_open(loop, &own, bootstrap, out, err);
 }
 
@@ -654,8 +659,10 @@ static void machine_off(struct machine *mc, bool power)
 		if (power && b->runs)
 			box_soon(b, TK_EXIT);
 	}
-	if (power)
+	if (power) {
 		map_fini(&mc->routes);
+		marks[mc->host].cached = marks[mc->host].synced;
+	}
 	d->m.stopping = true;
 	struct session *s = TAKE(d->m.session);
 	struct manager *mgr = TAKE(d->m.manager);

@@ -25,6 +25,7 @@ static struct {
 	uint64_t known;     /* newest revision of the register that an answer has shown */
 	unsigned services;
 	size_t reads, writes, refused;
+	bool keep_roles; /* a demotion could leave those with a whole log without a majority */
 } orders;
 enum outcome { UNKNOWN, TAKEN, REFUSED };
 
@@ -52,7 +53,7 @@ static void on_written(void *arg, int code, const char *text, const struct mesh_
 	o->over = true;
 	if (o->d->p.dead)
 		return;
-	bool refused = code == MESH_E_OUT_OF_SEQUENCE || code == MESH_E_CONFLICT;
+	bool refused = code && !strstr(mesh_err_text(err, code), "may still take effect");
 	tell("order %u: %s", o->number, code ? mesh_err_text(err, code) : "done");
 	if (!code)
 		answered(o);
@@ -140,7 +141,7 @@ static void write_order(struct order *o, struct store_tx *tx)
 		update(tx, service, o->number);
 	} else if (o->kind == REMOVE && store_count(s, STORE_SERVICE) > 2) {
 		store_tx_delete(tx, STORE_SERVICE, ((const struct md_meta *)service)->id);
-	} else if (o->kind == ROLE) {
+	} else if (o->kind == ROLE && !orders.keep_roles) {
 		change_role(tx, node);
 	} else if (o->kind == AVAILABILITY) {
 		struct md_node *n = store_tx_edit(tx, STORE_NODE, ((const struct md_meta *)node)->id);

@@ -2,7 +2,7 @@
 /*
  * Whole managers in virtual time: 3 to 7 of them and some workers run the daemon's own code over a simulated network, disk,
  * agent and data plane. The network splits, also one way, and loses and doubles Raft's messages; daemons are killed and stopped,
- * machines lose power and what was not durable, disks are slow, clocks jump, managers come and go. Everything follows from
+ * machines lose power and what was not durable, logs are emptied, shortened and put back from older copies, disks are slow, clocks jump, managers come and go. Everything follows from
  * the seed. truth.h and orders.h say what must hold all the time; when the faults end, all must be as ordered.
  *
  *   MESH_SIM_SEED=n  runs one seed, with its trace      MESH_SIM_SEEDS=n  runs that many
@@ -14,6 +14,7 @@
 #include <cmocka.h>
 
 #include "control/manager/orchestrator/brain.h"
+#include "control/meshd/lost_log.h"
 #include "tests/sim/orders.h"
 
 #define FORM_MAX (60 * SEC)
@@ -22,6 +23,7 @@
 #define SEEDS_DEFAULT 400
 
 static bool calm, over;
+static uint64_t snapshot_entries, losses;
 
 /* ---- the faults ---- */
 
@@ -66,6 +68,65 @@ static void crash(struct machine *mc)
 	tell("%s %s", mc->name, power ? "loses its power" : "is killed");
 	machine_off(mc, power);
 	later(NULL, 100 * MS + (int64_t)below(chance(70) ? 2 * SEC : 9 * SEC), power_on, mc, 0);
+}
+
+/* Are there three voters or more, each with its whole log, and is no change of them under way? */
+static bool all_logs_whole(void)
+{
+	unsigned managers = 0;
+	for (size_t i = 0; i < orders.all.len; i++)
+		if (orders.all.data[i]->kind == ROLE && !orders.all.data[i]->over && !orders.keep_roles)
+			return false;
+	STORE_EACH(truth.s, STORE_NODE, struct md_node, n)
+		managers += n->spec.role == MD_ROLE_MANAGER;
+	for (int i = 0; i < n_machines; i++) {
+		const struct md_node *n = store_get(truth.s, STORE_NODE, machines[i].id.peer.node.s);
+		const struct daemon *d = machines[i].d;
+		if (n->spec.role != MD_ROLE_MANAGER)
+			continue;
+		if (!d || !d->m.manager || !d->core || lost_log(d->m.manager) || !n->manager ||
+		    n->manager->raft_id != raft_id(d->core) || !manager_votes(d->m.manager, raft_id(d->core)) ||
+		    raft_conf_latest(d->core)->n != managers || raft_conf_applied(d->core)->n != managers)
+			return false;
+	}
+	return managers >= 3;
+}
+
+enum loss { EMPTIED, SHORTENED, OLDER_COPY, LOSS_MAX };
+
+static void lose_log(struct machine *mc, enum loss how)
+{
+	static const char *const names[] = { "emptied", "shortened", "replaced by an older copy" };
+	struct disk *d = &disks[mc->host];
+	tell("%s is killed, and its log is %s", mc->name, names[how]);
+	/* After a power cut the mark is old, and notices only a log that is gone. */
+	machine_off(mc, how == EMPTIED && chance(30));
+	if (how == EMPTIED)
+		disk_forget(d);
+	else if (how == SHORTENED)
+		disk_shorten(d);
+	else
+		disk_copy(d, &copies[mc->host]);
+	losses++;
+}
+
+static void on_loss(void *arg, uint64_t n)
+{
+	struct machine *mc = &machines[below((uint64_t)n_machines)];
+	(void)arg, (void)n;
+	if (calm)
+		return;
+	later(NULL, (int64_t)below(2 * SEC), on_loss, NULL, 0);
+	if (!all_logs_whole())
+		return;
+	orders.keep_roles = mc->d && mc->d->m.manager && mc->d->core &&
+	                    manager_votes(mc->d->m.manager, raft_id(mc->d->core)) && chance(60);
+	if (!orders.keep_roles) {
+		disk_copy(&copies[mc->host], &disks[mc->host]);
+		return;
+	}
+	lose_log(mc, (enum loss)below(LOSS_MAX));
+	later(NULL, 100 * MS + (int64_t)below(2 * SEC), power_on, mc, 0);
 }
 
 static void fault(void)
@@ -156,6 +217,8 @@ static void put_first_objects(struct daemon *d, struct store_tx *tx, uint64_t ma
 	struct md_node first = { .spec.role = MD_ROLE_MANAGER, .status.state = MD_NODE_READY };
 	char id[MESH_ID_LEN + 1];
 	mesh_id_set(cluster.meta.id, d->m.st.cluster.s);
+	cluster.spec.raft.snapshot_interval = snapshot_entries; /* often enough for a short run */
+	cluster.spec.raft.log_entries_for_slow_followers = snapshot_entries / 4;
 	if (sim.seed % 4 == 1) { /* lost managers are replaced by themselves */
 		smap_set(&cluster.spec.labels, "mesh.managers", "3");
 		smap_set(&cluster.spec.labels, "mesh.managers.after", "3s");
@@ -265,7 +328,9 @@ static void cluster_end(void)
 		map_fini(&machines[i].routes);
 		sch_clear(&node_state_schema, &machines[i].st);
 		disk_forget(&disks[i]);
+		disk_forget(&copies[i]);
 	}
+	memset(marks, 0, sizeof(marks));
 	links_end();
 	truth_end();
 	orders_end();
@@ -283,6 +348,8 @@ static const char *odd_machine(const struct machine *mc)
 		return "is not what it is to be";
 	if (!mc->d->m.manager)
 		return NULL;
+	if (lost_log(mc->d->m.manager))
+		return "has lost its log and is no new member";
 	const struct raft_conf *c = raft_node_members(manager_raft(mc->d->m.manager));
 	size_t managers = 0;
 	STORE_EACH(truth.s, STORE_NODE, struct md_node, m)
@@ -412,6 +479,8 @@ static uint64_t run(uint64_t seed)
 	flaky = true;
 	later(NULL, 0, on_order, NULL, 0);
 	later(NULL, 5 * SEC, on_fault, NULL, 0);
+	if (seed % 3 != 2)
+		later(NULL, 3 * SEC, on_loss, NULL, 0);
 	run_until(sim.now + 5 * SEC + FAULTS);
 	calm = true;
 	flaky = false;
@@ -451,7 +520,7 @@ static void test_seeds(void **state)
 	              (unsigned long long)sum.reads, (unsigned long long)sum.writes, (unsigned long long)sum.refused,
 	              (unsigned long long)sum.drained);
 	/* The faults must bite, or the rules prove nothing. */
-	assert_true(sum.elections > 3 * seeds && sum.writes > 10 * seeds && sum.drained > seeds);
+	assert_true(sum.elections > 3 * seeds && sum.writes > 10 * seeds && sum.drained > seeds && losses > seeds / 2);
 }
 
 /* ---- a leader that restarts ---- */
@@ -608,6 +677,133 @@ static void test_a_leader_whose_disk_hangs_steps_down(void **state)
 	}
 }
 
+/* ---- lost logs ---- */
+
+static struct machine *follower(const struct machine *but)
+{
+	for (int i = 0;; i++)
+		if (machines[i].d && machines[i].d->m.manager && &machines[i] != leader() && &machines[i] != but)
+			return &machines[i];
+}
+
+static void write_through(struct machine *mc)
+{
+	size_t before = orders.writes;
+	for (const struct order *o = ask(mc, WRITE); !o->over;)
+		run_until(sim.now + MS);
+	CHECK(orders.writes > before, "a write has failed");
+}
+
+/* Of three managers one has missed a write, one loses it, and the third comes back last. */
+static void test_a_lost_log_elects_nobody(void **state)
+{
+	(void)state;
+	for (uint64_t i = 0; i < 4 * LOSS_MAX; i++) {
+		cluster_begin(30 * i + 2);
+		settle(FORM_MAX);
+		struct machine *has = leader(), *behind = follower(NULL), *loses = follower(behind);
+		machine_off(behind, false);
+		disk_copy(&copies[loses->host], &disks[loses->host]);
+		write_through(has);
+		machine_off(has, false);
+		lose_log(loses, (enum loss)(i % LOSS_MAX));
+		machine_on(behind);
+		for (int starts = 0; starts < 2; starts++) {
+			if (loses->d)
+				machine_off(loses, true);
+			machine_on(loses);
+			run_until(sim.now + 5 * SEC);
+			CHECK(!leader(), "%s leads without a majority", leader()->name);
+		}
+		machine_on(has);
+		settle(CALM_MAX);
+		machine_off(has, false);
+		run_until(sim.now + 3 * SEC);
+		write_through(loses);
+		check_register();
+		cluster_end();
+	}
+}
+
+/* The mark goes back with the log, so only the leader knows what the manager has acknowledged. */
+static void test_a_manager_that_was_set_back_catches_up(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 1; seed <= 10; seed++) {
+		cluster_begin(seed);
+		settle(FORM_MAX);
+		struct machine *mc = follower(NULL);
+		struct raft_mark old = marks[mc->host].cached;
+		disk_copy(&copies[mc->host], &disks[mc->host]);
+		write_through(mc);
+		run_until(sim.now + SEC);
+		lose_log(mc, OLDER_COPY);
+		marks[mc->host].cached = old;
+		machine_on(mc);
+		settle(CALM_MAX);
+		CHECK(mc->st.member != old.member, "%s is the same member as before", mc->name);
+		check_stores();
+		cluster_end();
+	}
+}
+
+/* ---- the swarm's spec ---- */
+
+static void on_set(void *arg, int code, const char *text, const struct mesh_err *err)
+{
+	(void)arg, (void)text;
+	CHECK(!code, "%s", mesh_err_text(err, code));
+}
+
+static void set_ticks(int64_t election, int64_t heartbeat)
+{
+	struct daemon *d = leader()->d;
+	sim.running = &d->p;
+	struct store_tx *tx = store_tx_new(manager_store(d->m.manager), clock_wall_ns());
+	struct md_cluster *c = store_tx_edit(tx, STORE_CLUSTER, d->m.st.cluster.s);
+	c->spec.raft.election_tick = election;
+	c->spec.raft.heartbeat_tick = heartbeat;
+	manager_commit(d->m.manager, tx, on_set, NULL);
+	run_until(sim.now + SEC);
+}
+
+/* For how long the others wait for a leader that stands still. It has kept its place until then. */
+static int64_t patience(void)
+{
+	struct machine *old = leader();
+	uint64_t term = raft_term(old->d->core);
+	run_until(sim.now + 20 * SEC);
+	CHECK(whole() && raft_term(old->d->core) == term, "the managers are not at rest");
+	int64_t began = sim.now;
+	process_stop(&old->d->p, 20 * SEC);
+	while (raft_term(follower(old)->d->core) == term && sim.now < began + 20 * SEC)
+		run_until(sim.now + 10 * MS);
+	int64_t waited = sim.now - began;
+	run_until(began + 21 * SEC);
+	settle(CALM_MAX);
+	return waited;
+}
+
+static void test_ticks_have_their_effect(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 1; seed <= 4; seed++) {
+		cluster_begin(seed);
+		settle(FORM_MAX);
+		set_ticks(200, 60); /* 10 s and 3 s */
+		assert_in_range(patience(), 7 * SEC, 16 * SEC);
+		for (int i = 0; i < n_machines; i++)
+			machine_off(&machines[i], false);
+		for (int i = 0; i < n_machines; i++)
+			machine_on(&machines[i]);
+		settle(CALM_MAX);
+		assert_in_range(patience(), 7 * SEC, 16 * SEC);
+		set_ticks(1, 100); /* as an earlier release has stored them */
+		assert_in_range(patience(), 400 * MS, 2 * SEC);
+		cluster_end();
+	}
+}
+
 static void test_same_seed_same_trace(void **state)
 {
 	(void)state;
@@ -622,6 +818,9 @@ int main(void)
 		cmocka_unit_test(test_a_leader_that_restarts_is_hardly_missed),
 		cmocka_unit_test(test_a_leader_waits_until_the_others_reach_each_other),
 		cmocka_unit_test(test_a_leader_whose_disk_hangs_steps_down),
+		cmocka_unit_test(test_a_lost_log_elects_nobody),
+		cmocka_unit_test(test_a_manager_that_was_set_back_catches_up),
+		cmocka_unit_test(test_ticks_have_their_effect),
 		cmocka_unit_test(test_same_seed_same_trace),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * A cluster of Raft state machines in virtual time. Messages are lost, repeated, delayed and reordered, the network
- * splits, members crash and lose data that was not on disk, members are added and removed. Everything follows from the
+ * splits, members crash and lose data that was not on disk, logs are emptied and shortened, members are added and removed. Everything follows from the
  * seed. After each millisecond the invariants are checked: one leader per term, matching logs, leaders with all
  * committed entries, one history.
  *
@@ -16,12 +16,14 @@
 
 #include "base/map.h"
 #include "base/mem.h"
+#include "control/manager/raft/mark.h"
 #include "tests/sim/raft_rules.h"
 
 #define NODES 5
 #define FAULTS_MS 6000
 #define CALM_MS 8000
 #define INDEX_MAX 65536
+#define LOSS_SEEDS 1000000 /* logs are lost in the seeds above this; elections are rarer there */
 
 /* ---- the simulated cluster ---- */
 
@@ -40,13 +42,16 @@ struct snap {
 };
 struct entries VEC(struct raft_entry *);
 struct node {
-	uint64_t id;
+	uint64_t id;       /* its place plus 1, and NODES more for each log that it has lost */
+	uint64_t former;   /* its id before, while that may be a member */
 	struct raft *raft; /* NULL: down */
 	int64_t up_at;     /* when it comes back */
 	/* On disk. */
 	uint64_t term, vote, base; /* base: the index before the first entry */
 	struct entries log;
 	struct snap snap;
+	uint32_t batch;
+	struct raft_mark mark;
 	/* Being written to disk. */
 	struct VEC(struct write) writes;
 	struct snap taking;
@@ -77,7 +82,7 @@ struct world {
 	unsigned crashes;          /* each node crashes once in so many ms on average, new leaders more often */
 	struct raft_rules rules;
 	uint64_t *history; /* at each index a hash of all that was applied up to there */
-	uint64_t history_n, reads_ok, restores, changes;
+	uint64_t history_n, reads_ok, restores, changes, losses;
 };
 
 #define CHECK(w, cond, ...)                                                                                            \
@@ -106,6 +111,22 @@ static unsigned below(struct world *w, unsigned n)
 }
 
 /* ---- a node ---- */
+
+static struct node *node_of(struct world *w, uint64_t id)
+{
+	return &w->node[(id - 1) % NODES];
+}
+
+static struct wal_end end_of(const struct node *n)
+{
+	return (struct wal_end){ n->batch, n->base + n->log.len, n->term, n->vote };
+}
+
+static bool has_lost(const struct node *n)
+{
+	struct wal_end end = end_of(n);
+	return raft_mark_lost(&n->mark, 7, n->id, &end, false);
+}
 
 static void write_free(struct write *x)
 {
@@ -146,10 +167,13 @@ static void make_durable(struct world *w, struct node *n, struct write *x)
 
 static void make_durable_upto(struct world *w, struct node *n, size_t count)
 {
+	n->mark.lost = has_lost(n);
 	for (size_t i = 0; i < count; i++) {
 		make_durable(w, n, &n->writes.data[i]);
 		write_free(&n->writes.data[i]);
+		n->batch++;
 	}
+	n->mark.end = end_of(n);
 	if (count)
 		memmove(n->writes.data, n->writes.data + count, (n->writes.len - count) * sizeof(*n->writes.data));
 	n->writes.len -= count;
@@ -294,7 +318,9 @@ static void boot(struct world *w, struct node *n)
 		                    .snap_term = n->snap.term,
 		                    .snap_conf = n->snap.conf,
 		                    .entries = n->log.data,
-		                    .n_entries = n->log.len };
+		                    .n_entries = n->log.len,
+		                    .lost = has_lost(n) };
+	raft_mark_take(&n->mark, 7, n->id);
 	n->applied = n->chain = 0;
 	if (s)
 		restore(w, n, &n->snap.data, s);
@@ -321,6 +347,66 @@ static void crash(struct world *w, struct node *n)
 	n->raft = NULL;
 	n->up_at = w->now + 20 + below(w, 600);
 }
+
+/* ---- lost logs ---- */
+
+static void empty_disk(struct node *n)
+{
+	log_cut(n, 0);
+	snap_fini(&n->snap);
+	n->term = n->vote = n->base = n->batch = 0;
+}
+
+/* The newest batches go: some entries, and perhaps the term and the vote. */
+static void shorten_log(struct world *w, struct node *n)
+{
+	log_cut(n, n->base + n->log.len + 1 - below(w, n->log.len < 30 ? (unsigned)n->log.len + 1 : 30));
+	if (chance(w, 50)) {
+		uint64_t term = n->log.len ? n->log.data[n->log.len - 1]->term : 0;
+		n->term = term > n->snap.term ? term : n->snap.term;
+		n->vote = 0;
+	}
+	n->batch--;
+}
+
+/* More than half of the members keep their disks. */
+static void lose_log(struct world *w, struct node *n)
+{
+	unsigned hit = 1;
+	for (unsigned i = 0; i < w->n; i++)
+		hit += w->node[i].former || has_lost(&w->node[i]);
+	if (w->members_change || 2 * hit >= w->n || n->former || !n->batch || has_lost(n))
+		return;
+	if (chance(w, 40))
+		empty_disk(n);
+	else
+		shorten_log(w, n);
+	w->losses++;
+}
+
+/* As the managers do: a node that has lost its log gets a new id, which is added before the former one is removed. */
+static void replace(struct world *w, struct node *lead, struct node *n)
+{
+	if (has_lost(n) && chance(w, 1) && chance(w, 20)) {
+		if (n->raft)
+			crash(w, n);
+		empty_disk(n);
+		n->former = n->id;
+		n->id += NODES;
+	}
+	if (!n->former || !raft_ready(lead->raft))
+		return;
+	const struct raft_conf *c = raft_conf_applied(lead->raft);
+	const struct raft_member *m = raft_member_get(c, n->id);
+	enum raft_change what = !m ? RAFT_ADD : !m->voter ? RAFT_PROMOTE : RAFT_REMOVE;
+	if (what == RAFT_REMOVE && !raft_member_get(c, n->former))
+		n->former = 0;
+	else if (chance(w, 10))
+		(void)!raft_change(lead->raft, what, what == RAFT_REMOVE ? n->former : n->id, ++w->next_ctx, NULL);
+	drain(w, lead);
+}
+
+/* ---- the disk ---- */
 
 static void disk_turn(struct world *w, struct node *n)
 {
@@ -388,8 +474,8 @@ static void deliver(struct world *w)
 		}
 		struct packet got = *p;
 		w->net.data[i] = w->net.data[--w->net.len];
-		struct node *to = &w->node[got.to - 1];
-		if (to->raft && (!w->faults || to->group == w->node[got.from - 1].group)) {
+		struct node *to = node_of(w, got.to);
+		if (to->raft && (!w->faults || to->group == node_of(w, got.from)->group)) {
 			struct raft_msg m;
 			uint64_t cluster;
 			CHECK(w, raft_msg_decode(&m, &cluster, got.b.data, got.b.len) == 0 && cluster == 7,
@@ -427,6 +513,8 @@ static void clients(struct world *w)
 	struct node *n = some_leader(w);
 	if (!n)
 		return;
+	for (unsigned i = 0; i < w->n; i++)
+		replace(w, n, &w->node[i]);
 	if (chance(w, 15))
 		for (unsigned k = 1 + below(w, 3); k; k--)
 			(void)propose(w, n);
@@ -461,8 +549,11 @@ static void mishaps(struct world *w)
 	for (unsigned i = 0; i < w->n; i++) {
 		struct node *n = &w->node[i];
 		bool fresh = n->raft && raft_role_of(n->raft) != RAFT_FOLLOWER && !raft_ready(n->raft);
-		if (n->raft && below(w, fresh ? w->crashes / 20 : w->crashes) == 0)
+		if (n->raft && below(w, fresh ? w->crashes / 20 : w->crashes) == 0) {
 			crash(w, n);
+			if (w->seed > LOSS_SEEDS && chance(w, 30))
+				lose_log(w, n);
+		}
 		if (n->raft && w->n == 1 && below(w, 200) == 0 && raft_disk_full(n->raft)) {
 			for (size_t k = 0; k < n->writes.len; k++)
 				write_free(&n->writes.data[k]);
@@ -515,7 +606,10 @@ static bool agreed(struct world *w, uint64_t at_least)
 		return false;
 	const struct raft_conf *c = raft_conf_latest(lead->raft);
 	for (unsigned i = 0; i < c->n; i++)
-		if (w->node[c->m[i].id - 1].applied < at_least)
+		if (node_of(w, c->m[i].id)->applied < at_least)
+			return false;
+	for (unsigned i = 0; i < w->n; i++)
+		if (w->node[i].former || has_lost(&w->node[i]))
 			return false;
 	return true;
 }
@@ -546,7 +640,7 @@ static void world_init(struct world *w, unsigned seed)
 		n->disk_ms = (int)below(w, 6);
 		if (i >= w->founders)
 			continue;
-		n->term = 1;
+		n->term = n->batch = 1;
 		vec_push(&n->log, raft_entry_new(1, 1, RAFT_CONFIG, b.data, b.len));
 	}
 	buf_fini(&b);
@@ -622,6 +716,20 @@ static void test_seeds(void **state)
 	}
 }
 
+static void test_seeds_with_lost_logs(void **state)
+{
+	(void)state;
+	unsigned seeds = env("MESH_SIM_SEED", 0) ? 0 : env("MESH_SIM_SEEDS", 200) / 2;
+	uint64_t losses = 0;
+	for (unsigned s = 0; s < seeds; s++) {
+		struct world w;
+		run(&w, LOSS_SEEDS + s / 4 * 8 + s % 4 + 1); /* the shapes of three and five members that stay */
+		losses += w.losses;
+		world_fini(&w);
+	}
+	assert_true(seeds < 20 || losses > seeds);
+}
+
 static void test_same_seed_same_history(void **state)
 {
 	(void)state;
@@ -639,6 +747,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_seeds),
+		cmocka_unit_test(test_seeds_with_lost_logs),
 		cmocka_unit_test(test_same_seed_same_history),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

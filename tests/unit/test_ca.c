@@ -304,8 +304,8 @@ static void test_identity(void **state)
 
 static void remove_dir(const char *dir)
 {
-	const char *const names[] = { "node.key", "node.crt", "root.crt" };
-	for (size_t i = 0; i < 3; i++) {
+	const char *const names[] = { "node.key", "node.crt", "root.crt", "node.key.copy" };
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
 		char *path = xasprintf("%s/%s", dir, names[i]);
 		unlink(path);
 		free(path);

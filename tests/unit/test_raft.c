@@ -13,7 +13,7 @@
 #define HEARTBEAT 10
 
 /* Creates member 1 of so many voters. terms: the terms of its log's entries; the first entry names the members. */
-static struct raft *member(unsigned voters, const uint64_t *terms, size_t n, uint64_t term)
+static struct raft *member_with(unsigned voters, const uint64_t *terms, size_t n, uint64_t term, bool lost)
 {
 	struct raft_conf conf = { .n = voters };
 	for (unsigned i = 0; i < voters; i++)
@@ -25,7 +25,7 @@ static struct raft *member(unsigned voters, const uint64_t *terms, size_t n, uin
 		e[i] = i ? raft_entry_new(i + 1, terms[i], RAFT_COMMAND, "x", 1)
 		         : raft_entry_new(1, terms[0], RAFT_CONFIG, b.data, b.len);
 	struct raft_config c = { .id = 1, .election_ms = ELECTION, .heartbeat_ms = HEARTBEAT, .seed = 1 };
-	struct raft_saved s = { .term = term, .entries = e, .n_entries = n };
+	struct raft_saved s = { .term = term, .entries = e, .n_entries = n, .lost = lost };
 	struct raft *r = raft_new(&c, &s);
 	for (size_t i = 0; i < n; i++)
 		raft_entry_unref(e[i]);
@@ -34,10 +34,15 @@ static struct raft *member(unsigned voters, const uint64_t *terms, size_t n, uin
 	return r;
 }
 
+static struct raft *member(unsigned voters, const uint64_t *terms, size_t n, uint64_t term)
+{
+	return member_with(voters, terms, n, term, false);
+}
+
 /* Effects since the last call: number by type, last disk write, messages by type. */
 struct out {
 	unsigned fx[RAFT_FX_LOST + 1], msg[RAFT_MSG_MAX];
-	uint64_t seq, append_last, reply_index, term;
+	uint64_t seq, append_last, reply_index, term, round;
 	bool reply_ok;
 };
 
@@ -52,6 +57,7 @@ static struct out drain(struct raft *r)
 		if (fx.msg) {
 			o.msg[fx.msg->type]++;
 			o.term = fx.msg->term;
+			o.round = fx.msg->round;
 			o.reply_ok = fx.msg->ok;
 			o.reply_index = fx.msg->index;
 			if (fx.msg->n_entries)
@@ -734,6 +740,76 @@ static void test_full_disk_forgets_what_nobody_saw(void **state)
 	raft_free(r);
 }
 
+static void test_a_lost_log_has_no_vote(void **state)
+{
+	(void)state;
+	for (unsigned voters = 1; voters <= 3; voters += 2) {
+		struct raft *r = member_with(voters, (uint64_t[]){ 1 }, 1, 1, true);
+		raft_tick(r, raft_due(r));
+		give(r, (struct raft_msg){ .type = RAFT_MSG_TIMEOUT_NOW, .from = 2, .term = 1 }, 1000);
+		for (enum raft_msg_type t = RAFT_MSG_PREVOTE; t <= RAFT_MSG_VOTE; t += 2)
+			give(r, (struct raft_msg){ .type = t, .from = 2, .term = 2, .index = 9, .log_term = 1 }, 1000);
+		struct out o = drain(r);
+		assert_int_equal(o.fx[RAFT_FX_SEND] + o.fx[RAFT_FX_SAVE], 0);
+		assert_int_equal(raft_role_of(r), RAFT_FOLLOWER);
+		raft_free(r);
+	}
+}
+
+/* The leader may be of a term that the member has forgotten to be over. */
+static void test_a_lost_log_confirms_nothing_new(void **state)
+{
+	(void)state;
+	struct raft *r = member_with(3, (uint64_t[]){ 1, 1, 1 }, 3, 1, true);
+	give(r,
+	     (struct raft_msg){ .type = RAFT_MSG_APPEND,
+	                        .from = 2,
+	                        .term = 1,
+	                        .index = 3,
+	                        .log_term = 1,
+	                        .commit = 2,
+	                        .round = 7 },
+	     1);
+	struct out o = drain(r);
+	assert_true(o.reply_ok);
+	assert_int_equal(o.reply_index, 2);
+	assert_int_equal(o.round, 1);
+	assert_int_equal(raft_applied(r), 2);
+	raft_free(r);
+}
+
+static void test_a_lost_log_ends_a_leader_that_insists(void **state)
+{
+	(void)state;
+	for (int lost = 0; lost < 2; lost++) {
+		struct raft *r = member_with(3, (uint64_t[]){ 1 }, 1, 1, lost);
+		for (int i = 0; i < 30; i++)
+			give(r,
+			     (struct raft_msg){
+				     .type = RAFT_MSG_APPEND, .from = 2, .term = 1, .index = 5, .log_term = 1 },
+			     i);
+		assert_int_equal(raft_term(r), 1 + lost);
+		raft_free(r);
+	}
+}
+
+static void test_a_leader_tells_a_loss_from_a_late_refusal(void **state)
+{
+	(void)state;
+	struct raft *r = member(5, (uint64_t[]){ 1 }, 1, 1);
+	int64_t now = elect(r, 1);
+	struct raft_msg refusal = { .type = RAFT_MSG_APPEND_REPLY, .from = 2, .term = 2, .index = 2, .round = 1 };
+	acks(r, 2, 2, now);
+	raft_tick(r, now + HEARTBEAT);
+	give(r, refusal, now + HEARTBEAT);
+	assert_false(raft_log_lost(r, 2));
+	refusal.round = 2;
+	give(r, refusal, now + HEARTBEAT);
+	assert_true(raft_log_lost(r, 2));
+	assert_false(raft_log_lost(r, 3));
+	raft_free(r);
+}
+
 static void test_message_round_trip(void **state)
 {
 	(void)state;
@@ -814,6 +890,10 @@ int main(void)
 		cmocka_unit_test(test_overtaken_write_proves_nothing),
 		cmocka_unit_test(test_last_voter_stays),
 		cmocka_unit_test(test_full_disk_forgets_what_nobody_saw),
+		cmocka_unit_test(test_a_lost_log_has_no_vote),
+		cmocka_unit_test(test_a_lost_log_confirms_nothing_new),
+		cmocka_unit_test(test_a_lost_log_ends_a_leader_that_insists),
+		cmocka_unit_test(test_a_leader_tells_a_loss_from_a_late_refusal),
 		cmocka_unit_test(test_message_round_trip),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -7,11 +7,13 @@
 #include <dirent.h>
 #include <errno.h>
 #include <ftw.h>
+#include <glob.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <cmocka.h>
 
 #include "base/clock.h"
+#include "base/fs.h"
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
@@ -45,6 +47,7 @@ struct cluster {
 	bool timed_out;
 	char dir[64];
 	uint64_t snapshot_entries;
+	bool had_log;
 	struct member m[MEMBERS];
 	struct VEC(struct packet) packets;
 };
@@ -191,9 +194,11 @@ static int try_start(struct cluster *c, unsigned i, bool bootstrap, struct mesh_
 		                        .key = key,
 		                        .id = m->id,
 		                        .cluster = 42,
-		                        .election_ms = 300,
-		                        .heartbeat_ms = 30,
-		                        .snapshot_entries = c->snapshot_entries,
+		                        .had_log = c->had_log,
+		                        .tuning.election_ms = 300,
+		                        .tuning.heartbeat_ms = 30,
+		                        .tuning.snapshot_entries = c->snapshot_entries,
+		                        .tuning.keep_entries = c->snapshot_entries / 4,
 		                        .apply = apply,
 		                        .spare_bytes = 100000,
 		                        .size = size_of,
@@ -385,6 +390,9 @@ static void test_closing_answers_everybody(void **state)
 		assert_true(r[i].called);
 	assert_int_equal(r[1].status, MESH_E_CLOSED);
 	assert_int_equal(r[2].status, MESH_E_CLOSED);
+	/* The first was in the log, the second was not. */
+	assert_true(!r[0].status || strstr(r[0].msg, "may still take effect"));
+	assert_null(strstr(r[1].msg, "may still take effect"));
 }
 
 static void test_snapshot_and_restart(void **state)
@@ -400,6 +408,131 @@ static void test_snapshot_and_restart(void **state)
 	assert_int_equal(c->m[0].restores, 1);
 	assert_int_equal(c->m[0].text.len, len);
 	assert_int_equal(propose(c, 0, "x"), 0);
+}
+
+/* The last of the member's files that match, or NULL; *count: how many do. The caller frees it. */
+static char *newest(const struct member *m, const char *pattern, size_t *count)
+{
+	CLEAN_FREE char *all = xasprintf("%s/%s", m->dir, pattern);
+	glob_t g = { 0 };
+	*count = glob(all, 0, NULL, &g) ? 0 : g.gl_pathc;
+	char *path = *count ? xstrdup(g.gl_pathv[*count - 1]) : NULL;
+	globfree(&g);
+	return path;
+}
+
+static void test_tuning_while_it_runs(void **state)
+{
+	struct cluster *c = *state;
+	start(c, 0, true);
+	struct raft_node *n = c->m[0].n;
+	struct raft_tuning t = n->c.tuning;
+	size_t count;
+	for (unsigned i = 0; i < 100; i++)
+		assert_int_equal(propose(c, 0, "a state so large that ten more entries are not worth a snapshot"), 0);
+	t.snapshot_entries = 10;
+	t.snapshot_exact = true;
+	t.keep_entries = 3;
+	t.keep_snapshots = 2;
+	raft_node_tune(n, &t);
+	WAIT(c, n->snap.index && !n->snapping);
+	uint64_t first = n->snap.index;
+	for (unsigned i = 0; i < 40; i++) {
+		assert_int_equal(propose(c, 0, "x"), 0);
+		WAIT(c, !n->snapping);
+	}
+	assert_int_equal(n->snap.index, first + 40);
+	assert_non_null(raft_entry_at(n->raft, first + 38));
+	assert_null(raft_entry_at(n->raft, first + 37));
+	stop(c, 0);
+	start(c, 0, false);
+	free(newest(&c->m[0], "snap-*.snap", &count));
+	assert_int_equal(count, 3);
+}
+
+static bool opens_lost(struct cluster *c)
+{
+	start(c, 0, false);
+	bool lost = raft_node_log_lost(c->m[0].n, 1);
+	assert_int_equal(raft_node_leader(c->m[0].n), !lost);
+	stop(c, 0);
+	return lost;
+}
+
+static void put_file(const char *path, const void *p, size_t n)
+{
+	assert_int_equal(fs_write(path, p, n, 0600, FS_CACHED, NULL), 0);
+}
+
+/* Records are multiples of 8 bytes, so this also cuts between any two of them. */
+static void test_a_log_cut_anywhere_is_noticed(void **state)
+{
+	struct cluster *c = *state;
+	struct buf whole = { 0 };
+	size_t count;
+	start(c, 0, true);
+	assert_int_equal(propose(c, 0, "a"), 0);
+	assert_int_equal(propose(c, 0, "b"), 0);
+	stop(c, 0);
+	CLEAN_FREE char *path = newest(&c->m[0], "wal-*.log", &count);
+	assert_int_equal(fs_read(path, SIZE_MAX, &whole, NULL), 0);
+	while (!whole.data[whole.len - 1])
+		whole.len--;
+	for (size_t n = 0; n < whole.len; n += 8) {
+		put_file(path, whole.data, n);
+		assert_true(opens_lost(c));
+	}
+	fs_remove_tree(c->m[0].dir);
+	assert_true(opens_lost(c));
+	/* Nothing was written meanwhile, so the whole log can be put back. */
+	memset(buf_reserve(&whole, 64), 0, 64);
+	put_file(path, whole.data, whole.len + 64);
+	assert_false(opens_lost(c));
+	buf_fini(&whole);
+}
+
+static void test_a_snapshot_without_a_log_is_a_loss(void **state)
+{
+	struct cluster *c = *state;
+	size_t count;
+	c->snapshot_entries = 5;
+	start(c, 0, true);
+	for (unsigned i = 0; i < 10; i++)
+		assert_int_equal(propose(c, 0, "0123456789"), 0);
+	stop(c, 0);
+	CLEAN_FREE char *path = newest(&c->m[0], "wal-*.log", &count);
+	assert_int_equal(unlink(path), 0);
+	assert_true(opens_lost(c));
+	raft_mark_remove(c->m[0].dir);
+	assert_true(opens_lost(c));
+}
+
+/* Earlier versions write none. */
+static void test_without_a_mark(void **state)
+{
+	struct cluster *c = *state;
+	start(c, 0, true);
+	stop(c, 0);
+	c->had_log = true;
+	raft_mark_remove(c->m[0].dir);
+	assert_false(opens_lost(c));
+	raft_mark_remove(c->m[0].dir);
+	fs_remove_tree(c->m[0].dir);
+	assert_true(opens_lost(c));
+	assert_true(opens_lost(c));
+}
+
+/* A former leader may still name the id that this node had before. */
+static void test_a_former_id_has_lost_its_log(void **state)
+{
+	struct raft_mark m = { 0 };
+	const struct wal_end none = { 0 };
+	(void)state;
+	for (uint64_t id = 1; id <= 3; id++)
+		raft_mark_take(&m, 42, id);
+	assert_true(raft_mark_lost(&m, 42, 1, &none, false));
+	assert_false(raft_mark_lost(&m, 42, 4, &none, false));
+	assert_false(raft_mark_lost(&m, 43, 1, &none, false));
 }
 
 enum { POOL = 8 }; /* more than libuv's pool has threads */
@@ -692,6 +825,35 @@ static void test_foreign_messages_are_dropped(void **state)
 	buf_fini(&b);
 }
 
+/* What it takes from a leader makes its log as long as its mark, and says nothing about its votes. */
+static void test_a_loss_outlasts_writes_and_restarts(void **state)
+{
+	struct cluster *c = *state;
+	start(c, 0, true);
+	stop(c, 0);
+	fs_remove_tree(c->m[0].dir);
+	start(c, 0, false);
+	for (uint64_t term = 5; term < 15; term++) {
+		struct buf b = { 0 };
+		struct raft_entry *e = raft_entry_new(term - 4, term, RAFT_NOOP, NULL, 0);
+		struct raft_msg m = { .type = RAFT_MSG_APPEND,
+			              .from = 2,
+			              .to = 1,
+			              .term = term,
+			              .index = term - 5,
+			              .log_term = term > 5 ? term - 1 : 0,
+			              .entries = &e,
+			              .n_entries = 1 };
+		raft_msg_encode(&m, 42, &b);
+		raft_node_receive(c->m[0].n, 2, b.data, b.len);
+		WAIT(c, raft_durable(c->m[0].n->raft) == e->index);
+		raft_entry_unref(e);
+		buf_fini(&b);
+	}
+	stop(c, 0);
+	assert_true(opens_lost(c));
+}
+
 #define T(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 int main(void)
 {
@@ -701,6 +863,12 @@ int main(void)
 		T(test_many_at_once_keep_their_order),
 		T(test_closing_answers_everybody),
 		T(test_snapshot_and_restart),
+		T(test_tuning_while_it_runs),
+		T(test_a_log_cut_anywhere_is_noticed),
+		T(test_a_snapshot_without_a_log_is_a_loss),
+		T(test_without_a_mark),
+		T(test_a_former_id_has_lost_its_log),
+		T(test_a_loss_outlasts_writes_and_restarts),
 		T(test_large_entries_cut_the_log),
 		T(test_a_busy_pool_holds_no_write),
 		T(test_full_disk),

@@ -220,8 +220,8 @@ static void own_root(void **state)
 	assert_true(bytes_equal(&cert, &new.cert));
 	assert_true(bytes_equal(&key, &new.key));
 	free(right);
-	const char *const names[] = { "node.key", "node.crt", "root.crt" };
-	for (size_t i = 0; i < 3; i++) {
+	const char *const names[] = { "node.key", "node.crt", "root.crt", "node.key.copy" };
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
 		free(path);
 		path = xasprintf("%s/%s", dir, names[i]);
 		unlink(path);

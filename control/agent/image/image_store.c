@@ -11,6 +11,9 @@
 #include "base/fs.h"
 #include "base/log.h"
 
+/* The index is all that names layers and images, so it has a copy. Sweeps of all releases leave a name with a dot. */
+#define INDEX_COPY ".index"
+
 struct record { /* an image in the index on disk */
 	char *id;
 	struct str_list tags, digests; /* as shown: "nginx:latest", "nginx@sha256:..." */
@@ -91,6 +94,9 @@ int image_index_save(struct images *im, struct mesh_err *err)
 		*r = (struct layer_record){ xstrdup(l->hash), xstrdup(l->blob), l->number, l->bytes, l->blob_bytes };
 	}
 	sch_encode(&index_schema, &f, &b);
+	CLEAN_FREE char *copy = xasprintf("%s/" INDEX_COPY, im->dir);
+	if (fs_write(copy, b.data, b.len, 0600, FS_SYNC, NULL))
+		(void)unlink(copy); /* the next start makes it again */
 	snprintf(path, sizeof(path), "%s/index", im->dir);
 	int rc = fs_write(path, b.data, b.len, 0600, FS_SYNC, err);
 	buf_fini(&b);
@@ -129,20 +135,52 @@ struct image *image_open(struct images *im, const char *id, struct mesh_err *err
 	return img;
 }
 
+static bool read_index(const char *path, struct buf *b)
+{
+	struct index_file f = { 0 };
+	bool whole = !fs_read(path, CHILD_OUT_MAX, b, NULL) && !sch_decode(&index_schema, &f, b->data, b->len);
+	sch_clear(&index_schema, &f);
+	return whole;
+}
+
+/* An index that is cut between two records can be decoded. It is then the beginning of its copy. */
+static void mend_index(const struct images *im, const char *path)
+{
+	CLEAN_FREE char *copy_path = xasprintf("%s/" INDEX_COPY, im->dir);
+	struct buf index = { 0 }, copy = { 0 };
+	struct mesh_err err = { 0 };
+	bool has_index = read_index(path, &index), has_copy = read_index(copy_path, &copy);
+	bool begins = has_copy && index.len <= copy.len && (!index.len || !memcmp(index.data, copy.data, index.len));
+	int rc = 0;
+	if (has_copy && copy.len && (!has_index || (begins && index.len < copy.len))) {
+		log_warn("a file is damaged or missing, and is restored from its copy file=%s", path);
+		rc = fs_write(path, copy.data, copy.len, 0600, FS_SYNC, &err);
+	} else if (has_index && !begins) {
+		rc = fs_write(copy_path, index.data, index.len, 0600, FS_SYNC, &err);
+	}
+	if (rc)
+		log_warn("a file and its copy differ reason=\"%s\"", mesh_err_text(&err, rc));
+	buf_fini(&index);
+	buf_fini(&copy);
+}
+
 int image_index_load(struct images *im, struct mesh_err *err)
 {
 	struct index_file f = { 0 };
 	struct buf b = { 0 };
 	char path[PATH_MAX];
 	snprintf(path, sizeof(path), "%s/index", im->dir);
+	mend_index(im, path);
 	int rc = fs_read(path, CHILD_OUT_MAX, &b, NULL);
 	if (rc == -ENOENT)
 		rc = 0;
 	else if (rc)
 		rc = mesh_fail(err, rc, "cannot read '%s'", path);
 	else if (sch_decode(&index_schema, &f, b.data, b.len))
-		rc = mesh_fail(err, MESH_E_CORRUPT, "'%s' is damaged; remove '%s' and load the images again", path,
-		               im->dir);
+		rc = mesh_fail(err, MESH_E_CORRUPT,
+		               "'%s' and its copy are damaged. Put it back from a backup; or remove it, which removes "
+		               "all images, and load them again",
+		               path);
 	for (size_t i = 0; !rc && i < f.layers.n; i++) {
 		struct layer_record *r = &f.layers.v[i];
 		struct layer *l = layer_add(im, r->hash ? r->hash : "");

@@ -19,21 +19,25 @@ static bool answers(const struct members_view *v, uint64_t member)
 	return v->where(v->arg, member) != NULL;
 }
 
+void members_renew(struct store_tx *tx, const struct md_node *n, struct mesh_rng *rng)
+{
+	struct md_node *e = store_tx_edit(tx, STORE_NODE, n->meta.id);
+	if (!e->manager)
+		e->manager = XNEW(struct md_manager_status);
+	do
+		e->manager->raft_id = mesh_rng_next(rng);
+	while (e->manager->raft_id < 2);
+	e->manager->leader = false;
+	e->manager->reachability = MD_REACH_UNREACHABLE;
+}
+
 /* Updates the manager status of a node that is to become, is or was a manager. */
 static void describe(struct store_tx *tx, const struct members_view *v, const struct md_node *n, struct mesh_rng *rng)
 {
 	bool wanted = n->spec.role == MD_ROLE_MANAGER;
 	struct md_node *e;
 	if (wanted && !n->manager) {
-		e = store_tx_edit(tx, STORE_NODE, n->meta.id);
-		e->manager = XNEW(struct md_manager_status);
-		/*
-		 * A new id for each promotion: a member that lost its log has forgotten its votes and must not count as
-		 * the old one.
-		 */
-		while (e->manager->raft_id < 2)
-			e->manager->raft_id = mesh_rng_next(rng);
-		e->manager->reachability = MD_REACH_UNREACHABLE;
+		members_renew(tx, n, rng);
 	} else if (!wanted && n->manager && !raft_member_get(v->conf, n->manager->raft_id)) {
 		e = store_tx_edit(tx, STORE_NODE, n->meta.id);
 		sch_free(&md_manager_status_schema, TAKE(e->manager));

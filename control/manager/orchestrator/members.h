@@ -34,6 +34,11 @@ struct members_view {
 	void *arg;
 };
 struct members_change members_step(struct store_tx *tx, const struct members_view *v, struct mesh_rng *rng);
+/*
+ * Gives the node a new id in Raft. The next steps add that member and remove the former one. Each promotion gets a new id, and so
+ * does a manager that has lost its log: it has forgotten its votes and must not count as the old member.
+ */
+void members_renew(struct store_tx *tx, const struct md_node *n, struct mesh_rng *rng);
 
 /*
  * Did the node get this manager certificate, issued at that time (ns), before it was demoted or removed? Needed without a leader: then

@@ -147,6 +147,8 @@ static void tally(struct raft *r)
  */
 static bool may_campaign(const struct raft *r)
 {
+	if (r->lost)
+		return false;
 	if (raft_is_voter(r))
 		return true;
 	struct raft_conf c;

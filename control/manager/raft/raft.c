@@ -20,6 +20,7 @@ struct raft *raft_new(const struct raft_config *c, const struct raft_saved *s)
 	mesh_rng_seed(&r->rng, c->seed);
 	r->term = s->term;
 	r->vote = s->vote;
+	r->lost = s->lost;
 	r->base = r->snap_index = r->commit = r->applied = s->snap_index;
 	r->base_term = r->snap_term = s->snap_term;
 	r->snap_conf = r->applied_conf = s->snap_conf;
@@ -95,6 +96,19 @@ void raft_tick(struct raft *r, int64_t now)
 	raft_flush(r);
 }
 
+void raft_set_times(struct raft *r, int64_t election_ms, int64_t heartbeat_ms, int64_t now)
+{
+	if (r->election_ms == election_ms && r->heartbeat_ms == heartbeat_ms)
+		return;
+	r->now = now;
+	r->election_ms = election_ms;
+	r->heartbeat_ms = heartbeat_ms;
+	/* The others were heard at the former pace, so the leader asks them before it counts them. */
+	r->heartbeat_due = now;
+	r->quorum_due = now + election_ms;
+	raft_election_reset(r);
+}
+
 int64_t raft_due(const struct raft *r)
 {
 	if (r->role != RAFT_LEADER)
@@ -156,7 +170,12 @@ static void on_timeout_now(struct raft *r)
 void raft_receive(struct raft *r, const struct raft_msg *m, int64_t now)
 {
 	r->now = now;
-	if (m->to != r->id || m->from == r->id || !check_term(r, m))
+	if (m->to != r->id || m->from == r->id)
+		return;
+	/* It may have voted in this term, or acknowledged entries that the candidate lacks. */
+	if (r->lost && (m->type == RAFT_MSG_PREVOTE || m->type == RAFT_MSG_VOTE))
+		return;
+	if (!check_term(r, m))
 		return;
 	switch (m->type) {
 	case RAFT_MSG_PREVOTE:

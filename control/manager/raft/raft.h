@@ -7,6 +7,8 @@
  *          write is durable, so the shell may send every message at once.
  * Safety:  a leader counts replicas only for entries of its own term (the paper's Figure 8). Entries are applied
  *          when they are committed and durable here. A candidate's own vote counts when it is durable.
+ * Lost:    a member that has forgotten entries or votes takes part in no majority again under its id. It may follow the log
+ *          (docs/decisions/0035).
  * Extras:  pre-vote, check-quorum, followers' lease, learners, one membership change at a time, leadership transfer,
  *          read index, snapshots in chunks.
  * Thread:  one. Units: milliseconds of any monotonic clock; indexes and terms start at 1, 0 is none.
@@ -127,6 +129,14 @@ struct raft_config {
 	uint64_t seed;
 	int64_t now;
 };
+/* What may change while a member runs; the shell (raft_node.h) carries it out. */
+struct raft_tuning {
+	unsigned election_ms, heartbeat_ms;
+	uint64_t snapshot_entries; /* a snapshot is taken after this many applied entries */
+	bool snapshot_exact;       /* false: only once they take a quarter of the size of the state machine */
+	uint64_t keep_entries;     /* stay in memory after a snapshot, for slow followers */
+	unsigned keep_snapshots;   /* older ones that stay on disk */
+};
 /* What was on disk. entries follow the snapshot without a gap; references are taken. */
 struct raft_saved {
 	uint64_t term, vote;
@@ -134,6 +144,7 @@ struct raft_saved {
 	struct raft_conf snap_conf;
 	struct raft_entry **entries;
 	size_t n_entries;
+	bool lost; /* it is less than this member has acknowledged */
 };
 /* A sole voter campaigns here already. */
 struct raft *raft_new(const struct raft_config *c, const struct raft_saved *saved);
@@ -142,6 +153,8 @@ void raft_free(struct raft *r);
 /* ---- events ---- */
 
 void raft_tick(struct raft *r, int64_t now);
+/* Changes the times of struct raft_config. */
+void raft_set_times(struct raft *r, int64_t election_ms, int64_t heartbeat_ms, int64_t now);
 /* The connection to a member ended. A follower of it asks for votes soon; others refuse while they hear the leader. */
 void raft_lost(struct raft *r, uint64_t id, int64_t now);
 /* A member connected to this one. A leader asks at once what it lacks; without a leader, votes are asked for soon. */
@@ -208,6 +221,8 @@ const struct raft_conf *raft_conf_applied(const struct raft *r);
 int64_t raft_silence_ms(const struct raft *r, uint64_t id);
 /* Leader: how many entries a member, itself too, has not said to be durable; 0 for strangers and on others. */
 uint64_t raft_behind(const struct raft *r, uint64_t id);
+/* Has this member lost some of its log? Of others only a leader knows it, when they lack what they acknowledged to it. */
+bool raft_log_lost(const struct raft *r, uint64_t id);
 /* Is a reachable follower receiving a snapshot? */
 bool raft_sends_snapshot(const struct raft *r);
 

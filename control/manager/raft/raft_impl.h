@@ -19,6 +19,8 @@ struct raft_peer {
 	enum raft_peer_state state;
 	bool paused; /* probe, snapshot: waits for an answer */
 	uint64_t match, next;
+	uint64_t match_round;                 /* the round in which match last rose */
+	bool lost;                            /* it lacks entries up to match: it is neither heard nor sent to */
 	uint64_t inflight[PEER_INFLIGHT_MAX]; /* ring: last index of each unanswered message */
 	unsigned inflight_at, inflight_n;
 	uint64_t snap_index, snap_offset;
@@ -54,6 +56,11 @@ struct raft {
 	size_t log_bytes;                    /* size of all payloads */
 	uint64_t snap_index, snap_term;      /* the newest snapshot; not before base */
 	struct raft_conf snap_conf;
+
+	/* A member that has lost some of its log. */
+	bool lost;
+	uint64_t refused_index; /* of the last append that it refused */
+	unsigned refused_times; /* in a row */
 
 	/* Progress of writes. */
 	uint64_t write_seq, durable_seq, durable;

@@ -14,6 +14,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/prom.h"
+#include "control/manager/raft/raft.h"
 
 struct raft_node;
 struct seal_key;
@@ -23,12 +24,9 @@ struct raft_node_config {
 	uint64_t id;                /* Raft id of this member; not 0 */
 	uint64_t cluster;           /* must match the log in dir and the peers' messages */
 	const struct seal_key *key; /* seals all files (wal.h); must outlive the node */
-	unsigned election_ms, heartbeat_ms;
-	/*
-	 * A snapshot is taken after this many applied entries, if they take a quarter of the size of the state machine; or
-	 * when log and last snapshot together exceed twice that size plus spare_bytes (0: 32 MiB).
-	 */
-	uint64_t snapshot_entries;
+	bool had_log;               /* this id has been a member before, so an empty dir means that its log is lost */
+	struct raft_tuning tuning;
+	/* A snapshot is also taken when log and last snapshot exceed twice the state machine plus this (0: 32 MiB). */
 	size_t spare_bytes;
 	/* Applies one committed entry; its return value and err reach the proposer's callback. */
 	int (*apply)(void *arg, uint64_t index, const void *p, size_t n, struct mesh_err *err);
@@ -52,13 +50,14 @@ struct raft_node_config {
 	void *arg;
 };
 
-/* status: 0 or the result of apply; MESH_E_NO_LEADER, MESH_E_CLOSED, -EIO: not applied, or unknown. */
+/* status: 0 or the result of apply; MESH_E_NO_LEADER, MESH_E_CLOSED, -EIO, -ENOSPC: not applied, or err says that it may be. */
 typedef void (*raft_propose_cb)(void *arg, int status, uint64_t index, const struct mesh_err *err);
 
 /*
  * Opens dir and restores the state machine from snapshot and log. bootstrap: dir must be empty; this node becomes the
- * only voter. Errors name the file, the offset and a remedy. An incomplete last record was never acknowledged and is
- * cut off; other damage is MESH_E_CORRUPT, another layout MESH_E_VERSION, a lock held by another process -EBUSY.
+ * only voter. Errors name the file and the offset. An incomplete last record was never acknowledged and is
+ * cut off; other damage is MESH_E_CORRUPT, another layout MESH_E_VERSION, a lock held by another process -EBUSY. A log that
+ * is gone or short opens, and raft_node_log_lost says so.
  */
 int raft_node_open(uv_loop_t *loop, const struct raft_node_config *c, bool bootstrap, struct raft_node **out,
                    struct mesh_err *err) MESH_MUST_CHECK;
@@ -66,6 +65,9 @@ int raft_node_open(uv_loop_t *loop, const struct raft_node_config *c, bool boots
 bool raft_node_sealed(const char *dir);
 /* Calls cb (may be NULL) once n is freed. */
 void raft_node_close(struct raft_node *n, void (*cb)(void *arg), void *arg);
+
+/* Also from within apply and restore. */
+void raft_node_tune(struct raft_node *n, const struct raft_tuning *t);
 
 /* Copies the bytes. Calls cb exactly once, later. */
 void raft_node_propose(struct raft_node *n, const void *p, size_t len, raft_propose_cb cb, void *arg);
@@ -78,6 +80,8 @@ void raft_node_found(struct raft_node *n, uint64_t member);
 bool raft_node_leads(const struct raft_node *n);
 uint64_t raft_node_leader(const struct raft_node *n); /* 0 = unknown */
 uint64_t raft_node_term(const struct raft_node *n);
+/* Has this member, or on the leader another one, lost some of what it acknowledged? Such an id never votes again. */
+bool raft_node_log_lost(const struct raft_node *n, uint64_t member);
 /* Why the last write failed for want of space, else NULL. The node keeps trying by itself. */
 const struct mesh_err *raft_node_full(const struct raft_node *n);
 /* Has the present write taken seconds? A leader then hands over by itself. */
@@ -94,7 +98,6 @@ struct raft_node_times {
 };
 const struct raft_node_times *raft_node_times(const struct raft_node *n);
 /* The latest members in the log. */
-struct raft_conf;
 const struct raft_conf *raft_node_members(const struct raft_node *n);
 /* One change at a time, else MESH_E_CONFLICT. A member starts as a learner and is promoted to vote. */
 void raft_node_add(struct raft_node *n, uint64_t id, raft_propose_cb cb, void *arg);

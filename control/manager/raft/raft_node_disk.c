@@ -7,6 +7,47 @@
 #include "base/log.h"
 #include "base/mem.h"
 
+#define SENDING_ENTRIES 30000 /* by so many a snapshot may be late while the last one is being sent */
+
+/* ---- the mark ---- */
+
+void node_mark_open(struct raft_node *n, bool bootstrap)
+{
+	struct wal_end end = wal_end(n->wal);
+	n->mark = bootstrap ? (struct raft_mark){ 0 } : raft_mark_read(n->dir);
+	n->lost = !bootstrap && raft_mark_lost(&n->mark, n->c.cluster, n->c.id, &end, n->c.had_log);
+	/* A power cut must not take back the mark that has shown the loss. */
+	struct mesh_err err = { 0 };
+	if (n->lost && n->mark.member && raft_mark_write(n->dir, &n->mark_fd, &n->mark, true, &err))
+		log_warn("raft: a power cut may hide the loss of the log error=%s", err.msg);
+	raft_mark_take(&n->mark, n->c.cluster, n->c.id);
+}
+
+void node_mark_end(struct raft_node *n)
+{
+	struct mesh_err err = { 0 };
+	if (n->lost)
+		return;
+	/* The first batch is synced, so that even after a power cut an empty log is not taken for a new one. */
+	bool first = !n->mark.end.batch;
+	n->mark.end = wal_end(n->wal);
+	if (raft_mark_write(n->dir, &n->mark_fd, &n->mark, first, &err))
+		log_warn("raft: a loss of the log's newest entries would not be noticed error=%s", err.msg);
+}
+
+/* Until the first write the mark stays as it is, so the operator can still put the whole log back. */
+static int mark_lost(struct raft_node *n)
+{
+	if (!n->lost || n->mark.lost)
+		return 0;
+	n->mark.lost = true;
+	int rc = raft_mark_write(n->dir, &n->mark_fd, &n->mark, true, &n->write_err);
+	n->mark.lost = !rc;
+	return rc;
+}
+
+/* ---- writes of the log ---- */
+
 void node_step_fini(struct step *s)
 {
 	if (s->install)
@@ -20,11 +61,13 @@ int node_step_write(struct raft_node *n)
 {
 	if (n->step_compact)
 		wal_compact(n->wal, n->step_compact);
-	int rc = 0;
-	if (n->step.install)
+	int rc = mark_lost(n);
+	if (!rc && n->step.install)
 		rc = wal_snapshot_write(n->wal, n->step.install, &n->write_err);
 	if (!rc && !wal_batch_empty(&n->step.batch))
 		rc = wal_write(n->wal, &n->step.batch, &n->write_err);
+	if (!rc)
+		node_mark_end(n);
 	/* Before the snapshot is durable the log is all that this member has. */
 	if (!rc && n->step.install)
 		wal_compact(n->wal, n->step.install->index);
@@ -36,8 +79,9 @@ static void on_disk_full(struct raft_node *n)
 	if (!n->full.code)
 		log_error("raft: no space left on disk dir=%s error=%s", n->dir, n->write_err.msg);
 	n->full = n->write_err;
-	node_fail_waiting(n, -ENOSPC, n->write_err.msg);
-	if (!raft_disk_full(n->raft)) {
+	bool dropped = raft_disk_full(n->raft);
+	node_fail_waiting(n, -ENOSPC, n->write_err.msg, dropped);
+	if (!dropped) {
 		n->step_failed = true;
 		return;
 	}
@@ -126,7 +170,7 @@ static bool too_large(const struct raft_node *n)
 static bool worth_it(const struct raft_node *n)
 {
 	return raft_applied(n->raft) >= n->snap_due &&
-	       raft_log_bytes(n->raft) >= n->kept_bytes + n->c.size(n->c.arg) / 4;
+	       (n->c.tuning.snapshot_exact || raft_log_bytes(n->raft) >= n->kept_bytes + n->c.size(n->c.arg) / 4);
 }
 
 bool node_snapshot_begin(struct raft_node *n)
@@ -135,12 +179,13 @@ bool node_snapshot_begin(struct raft_node *n)
 	if ((!worth_it(n) && !too_large(n)) || n->snapping || n->opening || installs(n))
 		return false;
 	/* A new snapshot would restart a follower's transfer of the last one; wait for it, within limits. */
-	if (raft_sends_snapshot(n->raft) && applied < n->snap_due + 3 * n->c.snapshot_entries)
+	if (raft_sends_snapshot(n->raft) && applied < n->snap_due + SENDING_ENTRIES)
 		return false;
 	n->snapping = true;
-	n->snap_due = applied + n->c.snapshot_entries;
+	n->snap_due = applied + n->c.tuning.snapshot_entries;
 	n->snap = (struct wal_snapshot){ .index = applied,
 		                         .term = raft_term_at(n->raft, applied),
+		                         .keep_old = n->c.tuning.keep_snapshots,
 		                         .conf = *raft_conf_applied(n->raft) };
 	n->snap_err = (struct mesh_err){ 0 };
 	n->picture = n->c.picture(n->c.arg);
@@ -161,12 +206,12 @@ void node_snapshot_done(struct raft_node *n)
 	if (n->snap_failed) {
 		log_error("raft: snapshot not written, tried again later index=%llu error=%s",
 		          (unsigned long long)n->snap.index, n->snap_err.msg);
-		n->snap_due = raft_applied(n->raft) + n->c.snapshot_entries / 4 + 1;
+		n->snap_due = raft_applied(n->raft) + n->c.tuning.snapshot_entries / 4 + 1;
 		return;
 	}
 	n->snap_bytes = bytes;
 	log_debug("raft: snapshot index=%llu", (unsigned long long)n->snap.index);
-	raft_compacted(n->raft, n->snap.index, n->c.snapshot_entries / 4, n->c.spare_bytes / 4);
+	raft_compacted(n->raft, n->snap.index, n->c.tuning.keep_entries, n->c.spare_bytes / 4);
 	n->kept_bytes = raft_log_bytes(n->raft);
 	n->compact_to = n->snap.index;
 	(void)node_step_last(n, false); /* wal_compact runs with the next step, even an empty one */

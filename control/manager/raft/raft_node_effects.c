@@ -37,11 +37,11 @@ static void fx_install(struct raft_node *n, struct raft_fx *fx)
 	n->applied = fx->index;
 	struct step *s = node_step_last(n, true);
 	s->install = XNEW(struct wal_snapshot);
-	*s->install = (struct wal_snapshot){ fx->index, fx->term, fx->conf, fx->data };
+	*s->install = (struct wal_snapshot){ fx->index, fx->term, fx->conf, fx->data, n->c.tuning.keep_snapshots };
 	fx->data = (struct buf){ 0 };
 	wal_batch_reset(&s->batch, fx->index, fx->term);
 	s->seq = fx->seq;
-	n->snap_due = fx->index + n->c.snapshot_entries;
+	n->snap_due = fx->index + n->c.tuning.snapshot_entries;
 	n->snap_bytes = s->install->data.len;
 	log_info("raft: took over a snapshot from the leader index=%llu bytes=%zu", (unsigned long long)fx->index,
 	         s->install->data.len);
@@ -122,7 +122,7 @@ void node_carry_out(struct raft_node *n, struct raft_fx *fx)
 		fx_done(n, fx);
 		break;
 	case RAFT_FX_LOST:
-		node_fail_waiting(n, MESH_E_NO_LEADER, "this node lost the leadership; the outcome is not known");
+		node_fail_waiting(n, MESH_E_NO_LEADER, "this node lost the leadership", false);
 		node_set_leads(n, false);
 		break;
 	}

@@ -4,6 +4,7 @@
 #define CONTROL_MANAGER_RAFT_RAFT_NODE_IMPL_H
 
 #include "base/map.h"
+#include "control/manager/raft/mark.h"
 #include "control/manager/raft/raft.h"
 #include "control/manager/raft/raft_node.h"
 #include "control/manager/raft/wal.h"
@@ -49,6 +50,9 @@ struct raft_node {
 	char *dir;
 	struct raft *raft;
 	struct wal *wal;
+	struct raft_mark mark; /* as on disk; the writer's while it writes */
+	int mark_fd;
+	bool lost;
 
 	uv_timer_t timer, retry;
 	uv_idle_t kick; /* runs once in the next turn of the loop */
@@ -109,8 +113,8 @@ void node_later(struct raft_node *n, raft_propose_cb cb, void *arg, int status, 
 void node_call_outcomes(struct raft_node *n);
 /* Copies why as it is; mesh_fail would append the text of -errno codes again. */
 struct mesh_err node_err(int status, const char *why);
-/* Fails proposals that are in the log. */
-void node_fail_waiting(struct raft_node *n, int status, const char *why);
+/* Fails proposals that are in the log. dropped: no log has them any more, so their outcome is known. */
+void node_fail_waiting(struct raft_node *n, int status, const char *why, bool dropped);
 /* Fails all proposals and operations. */
 void node_fail_all(struct raft_node *n, int status, const char *why);
 /* Calls on_leader if this node begins or ceases to lead. */
@@ -119,6 +123,10 @@ void node_set_leads(struct raft_node *n, bool leads);
 void node_die(struct raft_node *n, const struct mesh_err *err);
 
 /* ---- raft_node_disk.c: writes of the log, and snapshots ---- */
+/* After wal_open: finds out whether the log is whole. */
+void node_mark_open(struct raft_node *n, bool bootstrap);
+/* Moves the mark to the end of a whole log. */
+void node_mark_end(struct raft_node *n);
 void node_step_fini(struct step *s);
 /* The last step that is not being written; fresh: a new one. */
 struct step *node_step_last(struct raft_node *n, bool fresh);

@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/unsure.h"
 
 void node_later(struct raft_node *n, raft_propose_cb cb, void *arg, int status, uint64_t index,
                 const struct mesh_err *err)
@@ -24,9 +25,11 @@ struct mesh_err node_err(int status, const char *why)
 	return err;
 }
 
-void node_fail_waiting(struct raft_node *n, int status, const char *why)
+void node_fail_waiting(struct raft_node *n, int status, const char *why, bool dropped)
 {
 	struct mesh_err err = node_err(status, why);
+	if (!dropped)
+		(void)mesh_fail_unsure(&err, status, why);
 	for (size_t i = n->waiting_head; i < n->waiting.len; i++)
 		node_later(n, n->waiting.data[i].cb, n->waiting.data[i].arg, status, n->waiting.data[i].index, &err);
 	n->waiting.len = n->waiting_head = 0;
@@ -35,7 +38,7 @@ void node_fail_waiting(struct raft_node *n, int status, const char *why)
 void node_fail_all(struct raft_node *n, int status, const char *why)
 {
 	struct mesh_err err = node_err(status, why);
-	node_fail_waiting(n, status, why);
+	node_fail_waiting(n, status, why, false);
 	for (size_t i = 0; i < n->incoming.len; i++) {
 		node_later(n, n->incoming.data[i].cb, n->incoming.data[i].arg, status, 0, &err);
 		free(n->incoming.data[i].p);

@@ -11,7 +11,6 @@
 #define RETRY_FULL_DISK_MS 500
 #define SLOW_DISK_MS 2000 /* for one write */
 #define LATE_GRACE_MS 10
-#define SNAPSHOT_ENTRIES_DEFAULT 10000
 #define SPARE_BYTES_DEFAULT (32u << 20)
 
 static void on_kick(uv_idle_t *h);
@@ -161,7 +160,7 @@ static void on_timer(uv_timer_t *h)
 	}
 	int64_t now = node_now_ms();
 	/* After a delay, timers run before the waiting messages are read. Read those first. */
-	if (!n->late && now - raft_due(n->raft) > (int64_t)n->c.election_ms / 4) {
+	if (!n->late && now - raft_due(n->raft) > (int64_t)n->c.tuning.election_ms / 4) {
 		n->late = true;
 		uv_timer_start(&n->timer, on_timer, LATE_GRACE_MS, 0);
 		return;
@@ -232,10 +231,11 @@ bool raft_node_sealed(const char *dir)
 
 static int check_config(const struct raft_node_config *c, struct mesh_err *err)
 {
-	if (!c->id || !c->key || !c->apply || !c->picture || !c->restore || !c->heartbeat_ms ||
-	    c->election_ms < c->heartbeat_ms * 2)
+	if (!c->id || !c->key || !c->apply || !c->picture || !c->restore || !c->tuning.heartbeat_ms ||
+	    c->tuning.election_ms < c->tuning.heartbeat_ms * 2 || !c->tuning.snapshot_entries)
 		return mesh_fail(err, MESH_E_INVALID,
-		                 "raft: an id, a key, callbacks and an election time of two heartbeats are needed");
+		                 "raft: an id, a key, callbacks, a snapshot interval and an election time of two "
+		                 "heartbeats are needed");
 	return 0;
 }
 
@@ -267,6 +267,10 @@ static int load(struct raft_node *n, bool bootstrap, struct mesh_err *err)
 		rc = mesh_fail(err, MESH_E_CONFLICT, "%s: already holds the state of a cluster", n->dir);
 	else if (bootstrap)
 		rc = write_bootstrap(n, &w, err);
+	if (!rc) {
+		node_mark_open(n, bootstrap);
+		node_mark_end(n);
+	}
 	if (!rc && w.snap.index) {
 		rc = n->c.restore(n->c.arg, w.snap.data.data, w.snap.data.len, err);
 		if (rc)
@@ -275,8 +279,8 @@ static int load(struct raft_node *n, bool bootstrap, struct mesh_err *err)
 	}
 	if (!rc) {
 		struct raft_config c = { .id = n->c.id,
-			                 .election_ms = n->c.election_ms,
-			                 .heartbeat_ms = n->c.heartbeat_ms,
+			                 .election_ms = n->c.tuning.election_ms,
+			                 .heartbeat_ms = n->c.tuning.heartbeat_ms,
 			                 .seed = uv_hrtime() ^ n->c.id,
 			                 .now = node_now_ms() };
 		struct raft_saved s = { .term = w.term,
@@ -285,9 +289,10 @@ static int load(struct raft_node *n, bool bootstrap, struct mesh_err *err)
 			                .snap_term = w.snap.term,
 			                .snap_conf = w.snap.conf,
 			                .entries = w.entries.data,
-			                .n_entries = w.entries.len };
+			                .n_entries = w.entries.len,
+			                .lost = n->lost };
 		n->raft = raft_new(&c, &s);
-		n->snap_due = w.snap.index + n->c.snapshot_entries;
+		n->snap_due = w.snap.index + n->c.tuning.snapshot_entries;
 		n->snap_bytes = w.snap.data.len;
 		n->applied = w.snap.index;
 	}
@@ -301,6 +306,8 @@ static void node_free(struct raft_node *n)
 	if (n->spare_made)
 		wal_spare_take(n->wal, n->spare);
 	wal_close(n->wal);
+	if (n->mark_fd >= 0)
+		close(n->mark_fd);
 	node_step_fini(&n->step);
 	for (size_t i = 0; i < n->queue.len; i++)
 		node_step_fini(&n->queue.data[i]);
@@ -343,8 +350,7 @@ int raft_node_open(uv_loop_t *loop, const struct raft_node_config *c, bool boots
 	struct raft_node *n = XNEW(struct raft_node);
 	n->loop = loop;
 	n->c = *c;
-	if (!n->c.snapshot_entries)
-		n->c.snapshot_entries = SNAPSHOT_ENTRIES_DEFAULT;
+	n->mark_fd = -1;
 	if (!n->c.spare_bytes)
 		n->c.spare_bytes = SPARE_BYTES_DEFAULT;
 	n->dir = xstrdup(c->dir);
@@ -416,6 +422,16 @@ void raft_node_close(struct raft_node *n, void (*cb)(void *arg), void *arg)
 
 /* ---- calls from outside ---- */
 
+void raft_node_tune(struct raft_node *n, const struct raft_tuning *t)
+{
+	/* snap_due counts from the last snapshot. */
+	uint64_t before = n->c.tuning.snapshot_entries, last = n->snap_due > before ? n->snap_due - before : 0;
+	n->snap_due = last + t->snapshot_entries;
+	n->c.tuning = *t;
+	raft_set_times(n->raft, t->election_ms, t->heartbeat_ms, node_now_ms());
+	kick(n);
+}
+
 void raft_node_propose(struct raft_node *n, const void *p, size_t len, raft_propose_cb cb, void *arg)
 {
 	struct proposal prop = { .p = xrealloc(NULL, len + 1), .n = len, .came = uv_hrtime(), .cb = cb, .arg = arg };
@@ -471,6 +487,11 @@ bool raft_node_leads(const struct raft_node *n)
 uint64_t raft_node_leader(const struct raft_node *n)
 {
 	return n->fatal ? 0 : raft_leader(n->raft);
+}
+
+bool raft_node_log_lost(const struct raft_node *n, uint64_t member)
+{
+	return raft_log_lost(n->raft, member);
 }
 
 const struct mesh_err *raft_node_full(const struct raft_node *n)

@@ -5,6 +5,7 @@
 
 #define BATCH_BYTES (512u << 10)
 #define BATCH_ENTRIES 256
+#define REFUSALS_MAX 10 /* of one append, by a member that has lost its log */
 
 /* ---- leader: peers ---- */
 
@@ -33,6 +34,14 @@ uint64_t raft_behind(const struct raft *r, uint64_t id)
 		if (r->peers[i].id == id)
 			return last - r->peers[i].match;
 	return id == r->id ? last - r->durable : 0;
+}
+
+bool raft_log_lost(const struct raft *r, uint64_t id)
+{
+	for (unsigned i = 0; r->role == RAFT_LEADER && i < r->n_peers; i++)
+		if (r->peers[i].id == id)
+			return r->peers[i].lost;
+	return id == r->id && r->lost;
 }
 
 /* Updates peers from conf; members that stay keep their progress. */
@@ -168,6 +177,8 @@ void raft_flush(struct raft *r)
 		raft_heartbeat(r);
 	for (unsigned i = 0; i < r->n_peers; i++) {
 		struct raft_peer *p = &r->peers[i];
+		if (p->lost)
+			continue;
 		if (p->state == PEER_REPLICATE)
 			send_stream(r, p);
 		else if (!p->paused && p->state == PEER_PROBE)
@@ -180,6 +191,8 @@ void raft_flush(struct raft *r)
 /* Heartbeat to one peer. Repeats a probe or chunk that was not answered. */
 static void beat(struct raft *r, struct raft_peer *p)
 {
+	if (p->lost)
+		return;
 	switch (p->state) {
 	case PEER_REPLICATE:
 		if (p->next > r->base)
@@ -350,7 +363,7 @@ bool raft_sends_snapshot(const struct raft *r)
 static struct raft_peer *answered(struct raft *r, const struct raft_msg *m)
 {
 	struct raft_peer *p = r->role == RAFT_LEADER ? raft_peer_get(r, m->from) : NULL;
-	if (!p)
+	if (!p || p->lost)
 		return NULL;
 	if (p->hung_up || !p->round || r->now - p->heard_at >= r->election_ms)
 		p->since = r->now;
@@ -365,6 +378,13 @@ static void on_refusal(struct raft *r, struct raft_peer *p, const struct raft_ms
 {
 	if (m->hint >= m->index && m->index)
 		return;
+	/* The append of a later round was sent after the peer had confirmed that entry, so this is no late refusal. */
+	if (m->index && m->index <= p->match && m->round > p->match_round) {
+		p->lost = true;
+		p->match = 0;
+		peer_become(p, PEER_PROBE, 1);
+		return;
+	}
 	if (p->state == PEER_SNAPSHOT)
 		return;
 	if (p->state == PEER_REPLICATE) {
@@ -389,8 +409,10 @@ void raft_on_append_reply(struct raft *r, const struct raft_msg *m)
 	if (!m->ok) {
 		on_refusal(r, p, m);
 	} else {
-		if (m->index > p->match)
+		if (m->index > p->match) {
 			p->match = m->index;
+			p->match_round = r->round;
+		}
 		inflight_free(p, p->match);
 		if (p->state == PEER_PROBE || (p->state == PEER_SNAPSHOT && p->match >= r->base))
 			peer_become(p, PEER_REPLICATE, p->match + 1);
@@ -435,6 +457,32 @@ static void accept_leader(struct raft *r, const struct raft_msg *m)
 	raft_election_reset(r);
 }
 
+/*
+ * The leader may be one whose term this member knew to be over. So a member that has lost its log confirms only entries that
+ * the leader has committed, and only the first round, on which no read depends.
+ */
+static void confirm_nothing_new(const struct raft_msg *m, struct raft_msg *reply)
+{
+	uint64_t committed = m->type == RAFT_MSG_APPEND ? m->commit : m->index;
+	if (reply->ok && reply->index > committed)
+		reply->index = committed;
+	reply->round = 1;
+}
+
+/*
+ * A leader never goes back behind what a member has confirmed to it, and repeats its append. A later term in the next answer
+ * ends its leadership; the next leader asks where this log ends.
+ */
+static void count_refusal(struct raft *r, const struct raft_msg *m)
+{
+	r->refused_times = m->index == r->refused_index ? r->refused_times + 1 : 1;
+	r->refused_index = m->index;
+	if (r->refused_times < REFUSALS_MAX)
+		return;
+	r->refused_times = 0;
+	raft_become_follower(r, r->term + 1, 0);
+}
+
 static void reply_append(struct raft *r, const struct raft_msg *m, bool ok, uint64_t index, uint64_t hint)
 {
 	struct raft_msg *reply = raft_msg_new(r, RAFT_MSG_APPEND_REPLY, m->from);
@@ -446,6 +494,8 @@ static void reply_append(struct raft *r, const struct raft_msg *m, bool ok, uint
 	bool beat = ok && !m->n_entries && m->type == RAFT_MSG_APPEND;
 	if (beat && reply->index > r->durable)
 		reply->index = r->durable;
+	if (r->lost)
+		confirm_nothing_new(m, reply);
 	raft_send(r, reply, beat);
 }
 
@@ -486,8 +536,11 @@ void raft_on_append(struct raft *r, const struct raft_msg *m)
 	}
 	if (m->index > raft_last_index(r) || raft_term_at(r, m->index) != m->log_term) {
 		reply_append(r, m, false, m->index, hint_of(r, m->index));
+		if (r->lost)
+			count_refusal(r, m);
 		return;
 	}
+	r->refused_times = 0;
 	for (size_t i = 0; i < m->n_entries; i++) {
 		struct raft_entry *e = m->entries[i];
 		if (e->index <= raft_last_index(r)) {
@@ -512,6 +565,8 @@ static void reply_chunk(struct raft *r, const struct raft_msg *m, bool ok)
 	reply->index = m->index;
 	reply->offset = r->in_data.len;
 	reply->round = m->round;
+	if (r->lost)
+		confirm_nothing_new(m, reply);
 	raft_send(r, reply, false);
 }
 

@@ -2,10 +2,11 @@
 #include "control/manager/raft/seed.h"
 
 #include "base/mem.h"
-#include "control/manager/raft/wal.h"
+#include "control/manager/raft/mark.h"
 
 struct raft_seed {
 	struct wal *wal;
+	char *dir;
 	uint64_t index, term; /* of the last entry; the latest the log knows */
 };
 
@@ -35,6 +36,7 @@ int raft_seed_open(const struct raft_seed_config *c, struct raft_seed **out, str
 	}
 	s->index = w.entries.len ? w.entries.data[w.entries.len - 1]->index : w.snap.index;
 	s->term = w.term;
+	s->dir = xstrdup(c->dir);
 	rc = replay(c, &w, err);
 	wal_content_fini(&w);
 	if (rc) {
@@ -66,6 +68,8 @@ int raft_seed_write(struct raft_seed *s, uint64_t member, uint64_t index, uint64
 		wal_batch_state(&batch, snap.term, 0);
 		rc = wal_write(s->wal, &batch, err);
 	}
+	if (!rc)
+		raft_mark_remove(s->dir);
 	wal_batch_fini(&batch);
 	buf_fini(&snap.data);
 	return rc;
@@ -74,5 +78,6 @@ int raft_seed_write(struct raft_seed *s, uint64_t member, uint64_t index, uint64
 void raft_seed_close(struct raft_seed *s)
 {
 	wal_close(s->wal);
+	free(s->dir);
 	free(s);
 }

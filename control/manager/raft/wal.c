@@ -37,6 +37,7 @@ struct wal {
 	bool clear;          /* some file is not sealed yet */
 	bool reset_missing;  /* the snapshot replaced the log, and no record says so yet */
 	uint64_t term, vote; /* the last ones written */
+	uint64_t last;       /* index of the last entry */
 	int64_t sync_ns;     /* of the last batch */
 	int spare;           /* the next segment; 0: none was asked for; negative: it cannot be made now */
 };
@@ -210,8 +211,6 @@ static int load_snapshot(struct wal *w, struct wal_content *c, struct mesh_err *
 	if (!rc && wal_file_version(b.data, b.len) == WAL_CLEAR_VERSION)
 		w->clear = true;
 	buf_fini(&b);
-	for (size_t i = 0; !rc && i + 1 < n.len; i++)
-		(void)unlinkat(w->dir_fd, snap_name(n.data[i], name), 0); /* it only takes space */
 	vec_fini(&n);
 	return rc;
 }
@@ -283,8 +282,7 @@ static int join_snapshot(struct wal *w, struct wal_content *c, struct mesh_err *
 	uint64_t s = c->snap.index, last = c->base + c->entries.len;
 	if (c->base_known && c->base > s)
 		return mesh_fail(err, MESH_E_CORRUPT,
-		                 "%s: the log begins after entry %" PRIu64 ", the newest snapshot ends at %" PRIu64
-		                 ": restore the directory from a backup, or remove it and let this node join again",
+		                 "%s: the log begins after entry %" PRIu64 ", the newest snapshot ends at %" PRIu64,
 		                 w->dir, c->base, s);
 	/* A snapshot that replaced the log: the crash came before the reset that follows it was written. */
 	bool other = s > c->base && s <= last && c->entries.data[s - c->base - 1]->term != c->snap.term;
@@ -307,14 +305,13 @@ static int load(struct wal *w, struct wal_content *c, struct mesh_err *err)
 		rc = mesh_fail(err, -errno, "%s", w->dir);
 	for (size_t i = 0; !rc && i < n.len; i++)
 		rc = load_segment(w, n.data[i], i + 1 == n.len, c, err);
-	if (!rc && !w->segments.len && c->snap.index)
-		rc = mesh_fail(err, MESH_E_CORRUPT, "%s: a snapshot without a log", w->dir);
 	c->empty = !w->segments.len && !c->snap.index;
 	vec_fini(&n);
 	if (!rc)
 		rc = join_snapshot(w, c, err);
 	w->term = c->term;
 	w->vote = c->vote;
+	w->last = c->snap.index + c->entries.len;
 	return rc;
 }
 
@@ -421,6 +418,11 @@ void wal_close(struct wal *w)
 	free(w);
 }
 
+struct wal_end wal_end(const struct wal *w)
+{
+	return (struct wal_end){ w->batch, w->last, w->term, w->vote };
+}
+
 /* ---- writing ---- */
 
 bool wal_spare_wanted(const struct wal *w)
@@ -503,8 +505,8 @@ static int roll(struct wal *w, struct mesh_err *err)
 	return 0;
 }
 
-/* Remembers term and vote of the last state record. */
-static void note_state(struct wal *w, const struct buf *b)
+/* Remembers where the log ends after these records. */
+static void note_end(struct wal *w, const struct buf *b)
 {
 	struct rd r = rd_of(b->data, b->len);
 	while (rd_left(&r) >= WAL_RECORD_BYTES) {
@@ -517,6 +519,8 @@ static void note_state(struct wal *w, const struct buf *b)
 		if (kind == WAL_STATE) {
 			w->term = term;
 			w->vote = index;
+		} else {
+			w->last = index;
 		}
 	}
 }
@@ -569,7 +573,7 @@ int wal_write(struct wal *w, struct wal_batch *b, struct mesh_err *err)
 		w->off += whole.len;
 		w->batch++;
 		w->sync_ns = clock_mono_ns() - begun;
-		note_state(w, &clear);
+		note_end(w, &clear);
 	}
 	buf_fini(&clear);
 	buf_fini(&whole);
@@ -646,7 +650,7 @@ int wal_snapshot_write(struct wal *w, const struct wal_snapshot *s, struct mesh_
 		return rc;
 	struct numbers n = { 0 };
 	(void)list(w->dir, "snap-", ".snap", &n); /* they only take space */
-	for (size_t i = 0; i < n.len && n.data[i] < s->index; i++)
+	for (size_t i = 0; i + s->keep_old < n.len && n.data[i + s->keep_old] < s->index; i++)
 		(void)unlinkat(w->dir_fd, snap_name(n.data[i], name), 0);
 	vec_fini(&n);
 	return 0;

@@ -13,7 +13,7 @@
  *          (control/net/seal.h, docs/decisions/0016). Files of layout 1 are not sealed and name no key; wal_open
  *          replaces them by sealed ones.
  * Blocks:  every function. One thread at a time, except that a snapshot and a batch may be written at once.
- * Errors:  name the file, the offset and a remedy.
+ * Errors:  name the file and the offset.
  */
 #ifndef CONTROL_MANAGER_RAFT_WAL_H
 #define CONTROL_MANAGER_RAFT_WAL_H
@@ -40,6 +40,7 @@ struct wal_snapshot {
 	uint64_t index, term;
 	struct raft_conf conf;
 	struct buf data;
+	unsigned keep_old; /* for writing: so many older snapshots stay */
 };
 /* What the directory held. Entries follow the snapshot without a gap. */
 struct wal_content {
@@ -63,6 +64,14 @@ bool wal_sealed(const char *dir);
 int wal_open(const char *dir, uint64_t cluster, const struct seal_key *key, struct wal **out,
              struct wal_content *content, struct mesh_err *err) MESH_MUST_CHECK;
 void wal_close(struct wal *w);
+/* Where a log ends. */
+struct wal_end {
+	uint32_t batch; /* number of the last one; 0: none */
+	uint64_t last;  /* index of the last entry, or of the snapshot */
+	uint64_t term, vote;
+};
+/* Of what is durable. Not during wal_write. */
+struct wal_end wal_end(const struct wal *w);
 
 /* ---- batches: filled on any thread, written at once ---- */
 
@@ -92,7 +101,7 @@ int wal_spare_make(const struct wal *w) MESH_MUST_CHECK;
 void wal_spare_take(struct wal *w, int made);
 /* How long the last wal_write waited for the disk. */
 int64_t wal_sync_ns(const struct wal *w);
-/* Returns 0 once the snapshot is durable, and removes older ones. After an error nothing of it remains. */
+/* Returns 0 once the snapshot is durable, and removes older ones but keep_old. After an error nothing of it remains. */
 int wal_snapshot_write(struct wal *w, const struct wal_snapshot *s, struct mesh_err *err) MESH_MUST_CHECK;
 /* Removes segments whose entries are all at or before index. Not during wal_write. */
 void wal_compact(struct wal *w, uint64_t index);

@@ -7,8 +7,6 @@
 #include "control/manager/raft/crc32c.h"
 #include "control/manager/raft/wal_impl.h"
 
-#define WAY_OUT "restore the directory from a backup, or remove it and let this node join again"
-
 enum { REC_END = 1 << 0 }; /* the last record of its batch */
 
 static const uint8_t segment_magic[8] = "MSHWAL\0";
@@ -222,7 +220,7 @@ static bool later_records(const uint8_t *p, size_t n, size_t off, uint32_t seed,
 
 int wal_damaged(struct mesh_err *err, const char *name, size_t off, const char *what)
 {
-	return mesh_fail(err, MESH_E_CORRUPT, "%s: damaged at offset %zu (%s): " WAY_OUT, name, off, what);
+	return mesh_fail(err, MESH_E_CORRUPT, "%s: damaged at offset %zu (%s)", name, off, what);
 }
 
 int wal_other_version(struct mesh_err *err, const struct wal_file *f, uint32_t version)
@@ -241,25 +239,21 @@ static const char *id_text(const uint8_t *id, char out[2 * SEAL_ID_BYTES + 1])
 int wal_other_key(struct mesh_err *err, const struct wal_file *f, const uint8_t *id)
 {
 	char theirs[2 * SEAL_ID_BYTES + 1], ours[2 * SEAL_ID_BYTES + 1];
-	return mesh_fail(
-		err, MESH_E_CORRUPT,
-		"%s: sealed with data key %s, but identity/data.key is %s: put back the key file that belongs to "
-		"it, or " WAY_OUT,
-		f->name, id_text(id, theirs), id_text(seal_key_id(f->key), ours));
+	return mesh_fail(err, MESH_E_CORRUPT, "%s: sealed with data key %s, but identity/data.key is %s", f->name,
+	                 id_text(id, theirs), id_text(seal_key_id(f->key), ours));
 }
 
 int wal_does_not_open(struct mesh_err *err, const struct wal_file *f, size_t off)
 {
-	return mesh_fail(
-		err, MESH_E_CORRUPT,
-		"%s: what is at offset %zu was sealed elsewhere or altered since, or identity/data.key was: " WAY_OUT,
-		f->name, off);
+	return mesh_fail(err, MESH_E_CORRUPT,
+	                 "%s: what is at offset %zu was sealed elsewhere or altered since, or identity/data.key was",
+	                 f->name, off);
 }
 
 int wal_in_clear(struct mesh_err *err, const struct wal_file *f)
 {
-	return mesh_fail(err, MESH_E_CORRUPT,
-	                 "%s: in clear, but all of this node's was sealed: it came from elsewhere: " WAY_OUT, f->name);
+	return mesh_fail(err, MESH_E_CORRUPT, "%s: in clear, but all of this node's was sealed: it came from elsewhere",
+	                 f->name);
 }
 
 static int check_header(const struct wal_file *f, uint32_t version, size_t size, struct mesh_err *err)

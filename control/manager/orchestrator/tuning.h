@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: what the numbers in the swarm's spec mean for Raft and the dispatcher, and which of them are refused. Pure.
+ */
+#ifndef CONTROL_MANAGER_ORCHESTRATOR_TUNING_H
+#define CONTROL_MANAGER_ORCHESTRATOR_TUNING_H
+
+#include "control/manager/raft/raft.h"
+#include "control/model/model.h"
+
+/*
+ * MESH_E_INVALID for numbers that would break the cluster; 0 in want means the default. What now (NULL: a new swarm) has
+ * already passes, because clients send back the spec that they have read.
+ */
+int tuning_check(const struct md_cluster_spec *want, const struct md_cluster_spec *now,
+                 struct mesh_err *err) MESH_MUST_CHECK;
+/* Earlier releases stored any number. Those that tuning_check refuses count as the default. spec may be NULL. */
+struct raft_tuning tuning_raft(const struct md_cluster_spec *spec);
+int64_t tuning_heartbeat_ns(const struct md_cluster_spec *spec);
+
+#endif
