@@ -196,7 +196,7 @@ static void join_next(void)
 	a->number = next_join++;
 	uv_timer_init(&loop, &a->beat);
 	a->beat.data = a;
-	ca_join(&loop, address, token, "", on_joined, a);
+	ca_join(&loop, address, token, &(struct ca_found_at){ 0 }, on_joined, a);
 }
 
 /* ---- commands ---- */

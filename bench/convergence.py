@@ -17,7 +17,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import BUILD, Lab, machine, table, until, write_json  # noqa: E402
+from lab import BUILD, SLOW, Lab, machine, table, until, write_json  # noqa: E402
 
 ROUNDS = int(os.environ.get("ROUNDS", "30"))
 NODES = int(os.environ.get("NODES", "200"))
@@ -44,7 +44,7 @@ class Lines:
         return len(self.lines)
 
     def find(self, match, start=0, timeout=60):
-        end = time.monotonic() + timeout
+        end = time.monotonic() + timeout * SLOW
         with self.more:
             while True:
                 for words in self.lines[start:]:
@@ -116,20 +116,23 @@ def percentiles(v):
     return [f"{statistics.median(v):.1f}", f"{v[min(len(v) - 1, int(len(v) * 0.99))]:.1f}"]
 
 
-def listening_ns(pid, port=8000):
-    """Waits until a socket in the process's network namespace listens on the port, and returns the time."""
-    want = f":{port:04X}"
-    while True:
-        with open(f"/proc/{pid}/net/tcp") as f:
-            if any(l[1].endswith(want) and l[3] == "0A" for l in map(str.split, f)):
-                return time.monotonic_ns()
-        time.sleep(0.0002)
+def listening_ns(pid, before, port=8000):
+    """Waits until a socket in the process's network namespace listens on the port. Returns the last time at which none did;
+    before is such a time."""
+    want, looks = f":{port:04X}", [before]
+
+    def listens():
+        looks.append(time.monotonic_ns())
+        with open(f"/proc/{pid}/net/tcp6") as f:  # the demo server has one socket for both families
+            return any(l[1].endswith(want) and l[3] == "0A" for l in map(str.split, f))
+    until(listens, 60, f"process {pid} to listen", 0.0002)
+    return looks[-2]
 
 
-def last_of(watch, at, nodes=3):
-    """Time at which the last node switched its table: takes each node's first switch after at."""
-    seen = [watch.find(lambda w, n=n: w[0] == "node" and int(w[1]) == n, at) for n in range(nodes)]
-    return max(int(w[3]) for w in seen)
+def ms_until_last(watch, t0, nodes=3):
+    """Milliseconds from t0 until each node has switched its table."""
+    seen = [watch.find(lambda w, n=n: w[0] == "node" and int(w[1]) == n and int(w[3]) > t0) for n in range(nodes)]
+    return (max(int(w[3]) for w in seen) - t0) / 1e6
 
 
 def pin_of(node):
@@ -145,7 +148,7 @@ def quiet(watch, seconds=0.3):
     while True:
         time.sleep(seconds)
         if watch.mark() == at:
-            return at
+            return
         at = watch.mark()
 
 
@@ -163,20 +166,20 @@ def in_lab():
         try:
             watch.find(lambda w: w[0] == "ready")
             for _ in range(ROUNDS):
-                at = quiet(watch)
+                quiet(watch)
                 old = {t["ID"]: t for t in tasks(mgr)}
                 victim = next(iter(old.values()))
                 t0 = time.monotonic_ns()
                 os.kill(victim["Status"]["ContainerStatus"]["PID"], 9)
-                out["dies"].append((last_of(watch, at) - t0) / 1e6)
-                at = watch.mark()
+                out["dies"].append(ms_until_last(watch, t0))
                 new = until(lambda: [t for t in tasks(mgr) if t["ID"] not in old and t["Status"].get("ContainerStatus", {}).get("PID")], 30, "start")
-                t0 = listening_ns(new[0]["Status"]["ContainerStatus"]["PID"])
-                out["starts"].append((last_of(watch, at) - t0) / 1e6)
+                t0 = listening_ns(new[0]["Status"]["ContainerStatus"]["PID"], t0)
+                out["starts"].append(ms_until_last(watch, t0))
             for i in range(ROUNDS):
-                at, t0 = quiet(watch), time.monotonic_ns()
+                quiet(watch)
+                t0 = time.monotonic_ns()
                 scale(mgr, 3 + i % 2)
-                (out["drains"] if i % 2 == 0 else []).append((last_of(watch, at) - t0) / 1e6)
+                (out["drains"] if i % 2 == 0 else []).append(ms_until_last(watch, t0))
         finally:
             watch.close()
     return out

@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A lab for benchmarks: starts it, talks to its API sockets, and always removes it."""
+"""A lab for benchmarks: starts it, talks to its API sockets, and always removes it.
+
+RESULTS is the directory for the JSON (the build's). MESH_BENCH_LAB names the lab. MESH_TEST_SLOW multiplies every limit of waiting."""
 import http.client
 import json
 import os
+import shutil
 import socket
 import subprocess
 import time
@@ -10,11 +13,13 @@ import time
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BUILD = os.environ.get("MESH_BUILD", os.path.join(ROOT, "build"))
 CTL = os.path.join(BUILD, "meshctl")
+RESULTS = os.environ.get("RESULTS", BUILD)
+SLOW = float(os.environ.get("MESH_TEST_SLOW", "1"))
 
 
 class UnixConnection(http.client.HTTPConnection):
     def __init__(self, path):
-        super().__init__("localhost", timeout=120)
+        super().__init__("localhost", timeout=120 * SLOW)
         self.path = path
 
     def connect(self):
@@ -60,14 +65,19 @@ class Node:
 
 class Lab:
     def __init__(self, name, nodes=3, plane="auto", managers=1):
-        self.name, self.count, self.plane, self.managers = f"{name}{os.getpid()}", nodes, plane, managers
+        self.name = os.environ.get("MESH_BENCH_LAB", f"{name}{os.getpid()}")
+        self.count, self.plane, self.managers = nodes, plane, managers
 
     def __enter__(self):
         ctl("lab", "up", "--name", self.name, "--nodes", str(self.count), "--managers", str(self.managers),
             "--data-plane", self.plane)
-        self.nodes = [Node(json.loads(l)) for l in ctl("lab", "ls", "--name", self.name, "--format", "json").splitlines()]
-        for n in self.nodes:
-            n.load(os.path.join(BUILD, "images", "mesh-demo.tar"))
+        try:
+            self.nodes = [Node(json.loads(l)) for l in ctl("lab", "ls", "--name", self.name, "--format", "json").splitlines()]
+            for n in self.nodes:
+                n.load(os.path.join(BUILD, "images", "mesh-demo.tar"))
+        except BaseException:
+            self.__exit__()
+            raise
         return self
 
     def __exit__(self, *_):
@@ -84,14 +94,23 @@ def ctl(*argv):
     return p.stdout
 
 
+def installed(*programs):
+    """Are the programs of a peer here? Says so if they are not."""
+    missing = [p for p in programs if not shutil.which(p)]
+    if missing:
+        print(f"{programs[0]} is left out: {', '.join(missing)} not installed", flush=True)
+    return not missing
+
+
 def until(cond, timeout, what, poll=0.002):
+    timeout *= SLOW
     end = time.monotonic() + timeout
     while True:
         v = cond()
         if v:
             return v
         if time.monotonic() > end:
-            raise RuntimeError(f"waited {timeout} s for {what}")
+            raise RuntimeError(f"waited {timeout:g} s for {what}")
         time.sleep(poll)
 
 
@@ -111,7 +130,7 @@ def table(rows, header):
 
 
 def write_json(name, data):
-    path = os.path.join(BUILD, f"{name}.json")
+    path = os.path.join(RESULTS, f"{name}.json")
     with open(path, "w") as f:
         json.dump(data, f, indent=1)
     print(f"\nwritten to {os.path.relpath(path, os.getcwd())}")

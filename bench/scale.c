@@ -546,6 +546,8 @@ static void measure(struct row *r, bool peers)
 
 	need(!unshare(CLONE_NEWNS | CLONE_NEWNET) && !mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), "namespaces");
 	need(!mount("tmpfs", w.dir, "tmpfs", 0, NULL), "tmpfs");
+	CLEAN_FREE char *run = xasprintf("%s/run", w.dir), *pins = xasprintf("%s/bpf", run);
+	need(!mkdir(run, 0700) && !mkdir(pins, 0700) && !mount("bpf", pins, "bpf", 0, NULL), "bpffs");
 	measure_ours(n, &r->ours);
 	if (!peers)
 		return;
@@ -567,7 +569,7 @@ static void measure_apart(struct row *r, bool peers)
 {
 	int status;
 
-	fflush(stdout);
+	fflush(NULL); /* the child's exit() would write what is buffered once more */
 	pid_t pid = fork();
 	need(pid >= 0, "fork");
 	if (!pid) {
@@ -655,10 +657,8 @@ int main(int argc, char **argv)
 		machine_json(json, &m);
 		fprintf(json, ",\n  \"sizes\": [");
 	}
-	for (size_t i = 0; i < ARRAY_SIZE(sizes); i++) {
-		if (only && sizes[i] != only)
-			continue;
-		*r = (struct row){ .services = sizes[i] };
+	for (size_t i = 0; i < (only ? 1 : ARRAY_SIZE(sizes)); i++) {
+		*r = (struct row){ .services = only ? only : sizes[i] };
 		measure_apart(r, peers);
 		print_row(r);
 		if (json)

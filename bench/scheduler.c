@@ -168,7 +168,7 @@ static double one_by_one(struct bench *w, size_t n)
 		const struct md_task *t;
 		do
 			t = l.v[mesh_rng_below(&w->rng, l.n)];
-		while (!md_task_wanted(t));
+		while (t->desired_state != MD_TASK_RUNNING); /* a successor waits for its restart delay */
 		struct store_tx *tx = store_tx_new(w->s, w->now);
 		struct md_task *e = store_tx_edit(tx, STORE_TASK, t->meta.id);
 		e->status.state = MD_TASK_FAILED;
@@ -265,7 +265,11 @@ static struct row measure(size_t nodes, size_t tasks)
 	t0 = cpu_s();
 	r.moved = lose_nodes(&w, nodes / 10);
 	r.moved_s = cpu_s() - t0;
-	r.single = one_by_one(&w, 1000);
+	r.single = one_by_one(&w, r.tasks < 2000 ? r.tasks / 2 : 1000);
+	if (placed(&w) != r.tasks) {
+		fprintf(stderr, "bench-scheduler: %zu of %zu tasks are placed at the end\n", placed(&w), r.tasks);
+		exit(1);
+	}
 	r.command = w.largest;
 	brain_free(w.b);
 	store_free(w.s);
