@@ -1,6 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Benchmarks of the data plane and what only they need.
 
+# bench-X installs the peers; run-bench-X leaves out those that are missing. tests/netns/test_benchmarks.py runs each for a moment.
+# RESULTS is the directory for the JSON, ARGS has options for a benchmark that is written in C.
+RESULTS ?= $(B)
+.PHONY: benchmarks
+benchmarks: $(BENCHES) $(B)/bench/packet $(B)/bench/path
+run-check run-check-vm: benchmarks
+
 $(B)/bpf/wrap.bpf.o $(B)/bpf/peer.bpf.o: $(B)/bpf/%.bpf.o: bench/bpf/%.bpf.c $(wildcard bench/bpf/*.h)
 	@echo "  BPF   $<"; mkdir -p $(@D)
 	$(Q)$(CLANG) -O2 -g -target bpf -mcpu=v3 -I. -I/usr/include/$(MULTIARCH) -Wall -Werror -c -o $@ $<
@@ -18,7 +25,7 @@ $(B)/bench/packet: $(PACKET_OBJ) $(LIBS)
 bench-packet: deps ## what a packet costs in each BPF program, beside a balancer of Katran's structure in the same run
 	$(THEN) run-bench-packet
 run-bench-packet: $(B)/bench/packet
-	$(Q)$(B)/bench/packet -o $(B)/bench-packet.json
+	$(Q)$(B)/bench/packet -o $(RESULTS)/bench-packet.json $(ARGS)
 
 PATH_OBJ := $(call obj,$(wildcard bench/path/*.c))
 $(PATH_OBJ): | $(SKELS)
@@ -26,12 +33,12 @@ $(B)/bench/path: $(PATH_OBJ) $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $(PATH_OBJ) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
 .PHONY: bench-path bench-peers
-bench-path: deps ## CPU an operation: mesh, VIP, overlay beside routing, nft, iptables, HAProxy, VXLAN, Swarm's chain
+bench-path: deps bench-peers ## CPU an operation: mesh, VIP, overlay beside routing, nft, iptables, HAProxy, VXLAN, Swarm's chain
 	$(THEN) run-bench-path
-run-bench-path: bench-peers $(B)/bench/path
-	$(Q)$(B)/bench/path -o $(B)/bench-path.json
+run-bench-path: $(B)/bench/path
+	$(Q)$(B)/bench/path -o $(RESULTS)/bench-path.json $(ARGS)
 # Only what benchmarks compare with; nothing of meshd needs it.
-bench-peers:
+bench-peers: deps
 	$(Q)$(call install_missing,haproxy dnsmasq-base unbound nsd knot dnsperf iptables ipvsadm wireguard-tools)
 
 # VM_ROUNDS=1, the default, is the cheap one: the clock has no noise, rounds agree to a percent. VM_WORD="..." picks.
@@ -45,19 +52,19 @@ run-bench-vm: $(B)/bench/path
 bench-maglev: deps ## balance and disruption of the tables, beside the paper's and rendezvous hashing
 	$(THEN) run-bench-maglev
 run-bench-maglev: $(B)/bench/maglev
-	$(Q)$(B)/bench/maglev -o $(B)/bench-maglev.json
+	$(Q)$(B)/bench/maglev -o $(RESULTS)/bench-maglev.json $(ARGS)
 
 .PHONY: bench-dns
-bench-dns: deps ## the resolver of tasks beside dnsmasq, unbound, NSD and Knot
+bench-dns: deps bench-peers ## the resolver of tasks beside dnsmasq, unbound, NSD and Knot
 	$(THEN) run-bench-dns
-run-bench-dns: bench-peers $(B)/bench/dns
-	$(Q)$(B)/bench/dns -o $(B)/bench-dns.json
+run-bench-dns: $(B)/bench/dns
+	$(Q)$(B)/bench/dns -o $(RESULTS)/bench-dns.json $(ARGS)
 
 .PHONY: bench-scale
-bench-scale: deps ## programming services from nothing and one change, beside nft and iptables
+bench-scale: deps bench-peers ## programming services from nothing and one change, beside nft and iptables
 	$(THEN) run-bench-scale
-run-bench-scale: bench-peers $(B)/bench/scale
-	$(Q)$(B)/bench/scale -o $(B)/bench-scale.json
+run-bench-scale: $(B)/bench/scale
+	$(Q)$(B)/bench/scale -o $(RESULTS)/bench-scale.json $(ARGS)
 
 .PHONY: bench-convergence
 bench-convergence: deps ## a task dies, starts, drains: until the last of 3 nodes, of 200 simulated ones, has it in force
@@ -68,14 +75,14 @@ run-bench-convergence: all images $(B)/bench/agents $(B)/bench/inforce
 # WORD="writes failover snapshots" picks; LONG=1 kills the leader thirty times instead of five.
 .PHONY: bench-store
 bench-store: deps ## writes to the cluster's store beside etcd, and how long none succeeds when the leader goes
+	$(Q)$(call install_missing,etcd-server)
 	$(THEN) run-bench-store
 run-bench-store: all images $(B)/bench/writes
-	$(Q)$(call install_missing,etcd-server)
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/store.py $(WORD)
 
 .PHONY: bench-images
 bench-images: deps ## load, pull, start and disk of an image beside podman, warm and cold (ROUNDS=5)
+	$(Q)$(call install_missing,podman runc)
 	$(THEN) run-bench-images
 run-bench-images: all images
-	$(Q)$(call install_missing,podman runc)
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/images.py

@@ -280,7 +280,7 @@ static double now_us(void)
 static int connected(const char *addr)
 {
 	struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = htons(53) };
-	struct timeval limit = { .tv_sec = 3 };
+	struct timeval limit = { .tv_sec = 10 };
 	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
 	inet_pton(AF_INET, addr, &to.sin_addr);
@@ -376,7 +376,7 @@ static bool answers(const struct server *s)
 	uint8_t m[512];
 	bool ok = false;
 
-	for (int i = 0; i < 60 && !ok; i++) {
+	for (double end = now_us() + 30e6; !ok && now_us() < end;) {
 		int fd = connected(s->addr);
 		size_t n = question(m, 1, SERVICE, 1);
 		if (send(fd, m, n, 0) > 0)

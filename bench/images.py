@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""An image of 180 MB and one that differs from it in a small layer, with podman as the peer: load, pull, pull after the change, start on a node
+"""An image of MB (180) MB and one that differs from it in a small layer, with podman as the peer: load, pull, pull after the change, start on a node
 that has nothing; time, bytes over the network, disk. Archive and registry are the same. Rounds alternate between warm and cold: in a cold one no
 file of the archive, the registry or the stores is in memory. A node of ours gets the image from another node, podman from the registry."""
 import hashlib
@@ -16,10 +16,10 @@ import tempfile
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import CTL, Lab, machine, table, until, write_json  # noqa: E402
+from lab import CTL, Lab, installed, machine, table, until, write_json  # noqa: E402
 
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
-BASE = 180_000_000
+BASE = int(os.environ.get("MB", "180")) * 1_000_000
 REGISTRY = "127.0.0.1:5000"
 CONFIG = """version: 0.1
 log: {{level: error}}
@@ -98,6 +98,7 @@ class Podman:
     """With a store of its own. runc, because podman's crun refuses machines with both versions of cgroups."""
     def __init__(self, work):
         self.root, self.run = f"{work}/podman", f"{work}/run"
+        self.installed = installed("podman", "runc")
 
     def __call__(self, *argv):
         return ["podman", "--root", self.root, "--runroot", self.run, "--storage-driver", "overlay", "--cgroup-manager", "cgroupfs",
@@ -108,6 +109,8 @@ class Podman:
         return self("run", "-d", "-q", "--tls-verify=false", "--network", "none", "--ulimit", "nofile=1024:1024", "--ulimit", "nproc=1024:1024", image)
 
     def clear(self):
+        if not self.installed:
+            return
         subprocess.run(self("rm", "-a", "-f", "-t", "0"), capture_output=True)
         subprocess.run(["umount", f"{self.root}/overlay"], capture_output=True)
         shutil.rmtree(self.root, ignore_errors=True)
@@ -128,6 +131,7 @@ def main():
         inside = lambda *argv: [CTL, "lab", "exec", "--name", lab.name, "n1", "--", *argv]
         registry = subprocess.Popen(inside("docker-registry", "serve", f"{work}/registry.yml"), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         node, podman = lab.nodes[0], Podman(work)
+        sides = ("ours", "podman") if podman.installed else ("ours",)
         env, there = (dict(os.environ, MESH_HOST=f"unix://{n.socket}") for n in lab.nodes)
         ours = lambda *argv: [CTL, *argv]
         images = [os.path.join("/var/lib/mesh", lab.name, n.name, "images") for n in lab.nodes]
@@ -136,6 +140,8 @@ def main():
             subprocess.run(argv, env=env, check=True, stdout=subprocess.DEVNULL)
 
         def timed(what, who, argv, then=lambda: None, where=node):
+            if who not in sides:
+                return
             if cold:
                 evict(work, *images)
             bytes_before, start = received(where.pid()), time.monotonic()
@@ -171,20 +177,20 @@ def main():
                 for what, v in (PULL, 1), (CHANGED, 2):
                     timed(what, "ours", ours("pull", "-q", f"{REGISTRY}/app:{v}"))
                     timed(what, "podman", inside(*podman("pull", "-q", "--tls-verify=false", f"{REGISTRY}/app:{v}")))
-                size = disk(images[0]) - empty, disk(podman.root)
+                size = [disk(images[0]) - empty] + ([disk(podman.root)] if podman.installed else [])
                 run(ours("rmi", f"{REGISTRY}/app:1", f"{REGISTRY}/app:2"))
                 podman.clear()
         finally:
             registry.kill()
             podman.clear()
     m = machine()
-    rows = []
+    rows, absent = [], [] if podman.installed else ["-"]
     for key in sorted(took, reverse=True):
         t, b = took[key], moved[key]
-        ratio = statistics.median(x / y for x, y in zip(t["ours"], t["podman"]))
-        rows.append([key, *(f"{statistics.median(t[who]):.2f} s" for who in ("ours", "podman")), f"{ratio:.2f}",
-                     *(f"{statistics.median(b[who]):.1f} MB" for who in ("ours", "podman"))])
-    rows.append(["disk of both images", *(f"{x:.0f} MB" for x in size), f"{size[0] / size[1]:.2f}", "", ""])
+        ratio = f"{statistics.median(x / y for x, y in zip(t['ours'], t['podman'])):.2f}" if podman.installed else "-"
+        rows.append([key, *(f"{statistics.median(t[who]):.2f} s" for who in sides), *absent, ratio,
+                     *(f"{statistics.median(b[who]):.1f} MB" for who in sides), *absent])
+    rows.append(["disk of both images", *(f"{x:.0f} MB" for x in size), *absent, f"{size[0] / size[1]:.2f}" if podman.installed else "-", "", ""])
     print(f"an image of {BASE // 1_000_000} MB, {ROUNDS} rounds; {m['cpu']}, {m['cores']} cores, kernel {m['kernel']}, load {m['load']:.1f}\n")
     table(rows, ["", "meshd", "podman", "ratio", "meshd received", "podman received"])
     write_json("bench-images", {"machine": m, "seconds": took, "received_mb": moved, "disk_mb": size})

@@ -4,7 +4,7 @@
  * default size (16381), and rendezvous hashing with our size. "for nothing" is the percentage of slots that changed
  * their backend although it stayed; the best possible value is 0.
  *
- *   bench/maglev [-o file.json]
+ *   bench/maglev [-o file.json] [-n most backends]
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -191,15 +191,22 @@ int main(int argc, char **argv)
 {
 	static const size_t sizes[] = { 3, 10, 30, 40, 100, 300, 1000 };
 	FILE *json = NULL;
+	size_t most = SIZE_MAX;
 	bool first = true;
 
-	if (getopt(argc, argv, "o:") == 'o')
-		json = fopen(optarg, "we");
+	for (int o; (o = getopt(argc, argv, "o:n:")) != -1;) {
+		if (o == 'o')
+			json = fopen(optarg, "we");
+		else if (o == 'n' && atoi(optarg) >= (int)sizes[0])
+			most = (size_t)atoi(optarg);
+		else
+			return 2;
+	}
 	if (json)
 		fprintf(json, "[");
 	printf("percent; w: weights 1 to 5\n%-14s %5s  %6s %8s %8s %8s %8s %8s\n", "scheme", "N", "slots", "max/avg-1",
 	       "1 gone", "1 % gone", "10% gone", "build ms");
-	for (size_t i = 0; i < ARRAY_SIZE(sizes); i++)
+	for (size_t i = 0; i < ARRAY_SIZE(sizes) && sizes[i] <= most; i++)
 		for (size_t s = 0; s < ARRAY_SIZE(schemes); s++) {
 			row(&schemes[s], sizes[i], false, json, first);
 			first = false;

@@ -10,8 +10,10 @@ An outage is the latest answer to one writer at another manager while the leader
 
   store.py [writes] [failover] [snapshots] [crowded]      the first three by default; LONG=1: 30 outages of each kind, about a quarter of an hour for all
 
-"crowded" is failover without etcd, while the store has TASKS tasks (100000).
+"crowded" is failover without etcd, while the store has TASKS tasks (100000). A run of writes takes MS (1500) milliseconds.
+SNAPSHOT_INTERVAL sets the cluster's --snapshot-interval for "snapshots". Without etcd on this machine its columns stay empty.
 """
+import contextlib
 import glob
 import http.client
 import json
@@ -25,13 +27,14 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import BUILD, Lab, UnixConnection, ctl, machine, table, until, write_json  # noqa: E402
+from lab import BUILD, Lab, UnixConnection, ctl, installed, machine, table, until, write_json  # noqa: E402
 
 LONG = bool(os.environ.get("LONG"))
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
 OUTAGES = int(os.environ.get("OUTAGES", "30" if LONG else "5"))
 MS = int(os.environ.get("MS", "1500"))
 TASKS = int(os.environ.get("TASKS", "100000"))
+SNAPSHOT_INTERVAL = int(os.environ.get("SNAPSHOT_INTERVAL", "0"))
 BYTES = 255
 OUTSTANDING = (1, 16, 64)
 ETCD_OUTAGES = 3
@@ -182,7 +185,7 @@ def writes(lab, etcd):
     plan = [(n, f) for f in (False, True) for n in OUTSTANDING]
     for i in range(ROUNDS + 1):
         for n, follower in plan:
-            ours, peer = measure(meshd, n, follower), measure(etcd, n, follower)
+            ours, peer = measure(meshd, n, follower), etcd and measure(etcd, n, follower)
             if i:  # the first round is warm-up
                 rows.setdefault(f"{n} outstanding, through {'a follower' if follower else 'the leader'}", []).append((ours, peer))
         service = measure(meshd, 64, True, "service")
@@ -300,8 +303,12 @@ def fill(lab):
 def snapshots(lab, leader):
     """One writer beside 64 others, whose writes bring snapshots, with many tasks in the store."""
     files, seen, runs = f"/var/lib/mesh/{lab.name}/{leader.name}/raft/snap-*.snap", set(), []
+    if SNAPSHOT_INTERVAL:
+        swarm = leader.call("GET", "/swarm")
+        swarm["Spec"]["Raft"]["SnapshotInterval"] = SNAPSHOT_INTERVAL
+        leader.call("POST", f"/swarm/update?version={swarm['Version']['Index']}", swarm["Spec"])
     for _ in range(20):
-        many, one = Writes("config", leader.socket, 64, 3000, 2000), Writes("config", leader.socket, 1, 3000)
+        many, one = Writes("config", leader.socket, 64, 2 * MS, 2000), Writes("config", leader.socket, 1, 2 * MS)
         while many.p.poll() is None:
             seen.update(os.path.basename(f) for f in glob.glob(files))
             time.sleep(0.05)
@@ -317,7 +324,7 @@ def main():
     figures, loads = {}, [os.getloadavg()[0]]
     with Lab("store", managers=3) as lab:
         if {"writes", "failover"} & set(parts):
-            with Etcd(lab) as etcd:
+            with Etcd(lab) if installed("etcd") else contextlib.nullcontext() as etcd:
                 if "writes" in parts:
                     figures["writes"] = writes(lab, etcd)
                 if "failover" in parts:

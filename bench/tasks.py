@@ -3,7 +3,8 @@
 """Times of a task: from a request until it runs, is replaced or moved; and the memory of the daemons.
 
 The engine's figures were measured earlier with dockerd 20.10 on the same kind of machine (2 vCPU, kernel 6.18), with
-three daemons in three network namespaces. They are not part of this run. Medians of ROUNDS rounds.
+three daemons in three network namespaces. They are not part of this run. Medians of ROUNDS (5) rounds;
+CREATIONS (2000) services are created at the end.
 """
 import os
 import statistics
@@ -15,6 +16,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from lab import Lab, ctl, machine, table, until, write_json  # noqa: E402
 
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
+CREATIONS = int(os.environ.get("CREATIONS", "2000"))
 
 
 def spec(name, replicas, network=None, delay=5_000_000_000):
@@ -78,7 +80,7 @@ def cut_to_replaced(mgr, lab, rounds):
     return statistics.median(out)
 
 
-def creations_per_second(lab, n=2000, workers=8):
+def creations_per_second(lab, n=CREATIONS, workers=8):
     """Creates detached services of 0 replicas over several connections, one request at a time on each."""
     code = """
 import json, sys, time
@@ -148,7 +150,7 @@ def main():
         row("20 tasks running, overlay", create_to_running(mgr, 20, "bench", ROUNDS), "s", 5.85, "5.0-6.7 s", 0.8)
         row("killed to replaced, delay 0", kill_to_replaced(mgr, lab, ROUNDS), "s", 1.1, "1.1 s", 0.2)
         remove(mgr, "k")
-        row("link cut to replaced", cut_to_replaced(mgr, lab, max(2, ROUNDS // 2)), "s", 13.5, "12-15 s", 5)
+        row("link cut to replaced", cut_to_replaced(mgr, lab, min(ROUNDS, max(2, ROUNDS // 2))), "s", 13.5, "12-15 s", 5)
         worker = lab.nodes[1]
         wid = next(n["ID"] for n in mgr.call("GET", "/nodes") if n["Description"]["Hostname"] == worker.name)
         s = spec("w20", 20, "bench")
@@ -158,7 +160,7 @@ def main():
         shim_pids = shims(worker)
         total = rss_mb(worker.pid()) + sum(pss_mb(p) for p in shim_pids)
         if len(shim_pids) != 20:
-            print(f"  ({len(shim_pids)} shims found, 20 expected)")
+            raise RuntimeError(f"{len(shim_pids)} shims found, 20 expected")
         row("worker with 20 tasks, daemon RSS + shims Pss", total, "MB", 424, "424 MB", "< 30")
         remove(mgr, "w20")
         row("service creations through the API", creations_per_second(lab), "/s", 840, "840 /s", 840, better="more")

@@ -327,6 +327,8 @@ def main():
         print(f"\n{m['cpu']}, {m['cores']} cores, kernel {m['kernel']}, load {m['load']:.1f}, data plane {PLANE}\n")
         table(rows, ["task", "phase", "s", "outside: failed", "p50/p99/max ms", "VIP: failed", "p50/p99/max ms", "engine 20.10"])
         write_json("bench-update", {"machine": m, "plane": PLANE, "outside": OUTSIDE, "inside": INSIDE, "figures": figures})
+    if len(figures) < len(rows):
+        sys.exit(f"bench-update: {len(rows) - len(figures)} phases did not end")
 
 
 if __name__ == "__main__":

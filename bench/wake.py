@@ -8,7 +8,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import CTL, Lab, machine, table, until, write_json  # noqa: E402
+from lab import CTL, Lab, installed, machine, table, until, write_json  # noqa: E402
 
 ROUNDS = int(os.environ.get("ROUNDS", "50"))
 ANSWER = r'read x; printf "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\n\r\nok"'
@@ -46,7 +46,7 @@ def by_systemd(lab):
 
 
 def main():
-    figures = {}
+    figures, peer = {}, installed("systemd-socket-activate")
     for plane in ("ebpf", "nft"):
         with Lab("bw", nodes=2, plane=plane) as lab:
             mgr = lab.nodes[0]
@@ -55,7 +55,8 @@ def main():
             for _ in range(ROUNDS):
                 put_to_sleep(mgr)
                 figures.setdefault(f"meshd, {plane}", []).append(first_byte(lab, 8080))
-                figures.setdefault("systemd, no container", []).append(by_systemd(lab))
+                if peer:
+                    figures.setdefault("systemd, no container", []).append(by_systemd(lab))
     m = machine()
     print(f"{m['cpu']}, {m['cores']} cores, kernel {m['kernel']}, load {m['load']:.1f}\n")
     at = lambda v, q: f"{sorted(v)[min(len(v) - 1, int(len(v) * q))] * 1000:.0f} ms"

@@ -69,10 +69,10 @@ static void one_crr(const struct ends *e)
 	close(s);
 }
 
-static void bulk(int c, int s)
+static void bulk(int c, int s, int mb)
 {
 	static char data[128 << 10];
-	size_t sent = 0, got = 0, all = (size_t)BULK_MB << 20;
+	size_t sent = 0, got = 0, all = (size_t)mb << 20;
 
 	fcntl(c, F_SETFL, O_NONBLOCK);
 	fcntl(s, F_SETFL, O_NONBLOCK);
@@ -92,19 +92,26 @@ int by_value(const void *a, const void *b)
 	return x < y ? -1 : x > y;
 }
 
-static const int counts[] = { CRR_N, RR_N, BULK_MB, UDP_N };
+int load_percent = 100;
+
+static int count_of(enum op op)
+{
+	static const int counts[] = { CRR_N, RR_N, BULK_MB, UDP_N };
+
+	return (counts[op] * load_percent + 99) / 100;
+}
 
 static struct figure measure(const struct ends *e, enum op op)
 {
 	static double took[RR_N + UDP_N];
-	int n = counts[op], c = -1, s = -1;
+	int n = count_of(op), c = -1, s = -1;
 	char x[64] = "x";
 
 	if (op == RR || op == BULK)
 		open_pair(e, &c, &s);
 	double w0 = now_of(CLOCK_MONOTONIC), c0 = now_of(CLOCK_PROCESS_CPUTIME_ID), last = w0;
 	if (op == BULK)
-		bulk(c, s);
+		bulk(c, s, n);
 	for (int i = 0; op != BULK && i < n; i++) {
 		if (op == CRR)
 			one_crr(e);
@@ -142,7 +149,7 @@ void load_host(const struct bed *b, const struct ends *e, struct figure f[OP_MAX
 		if (op == UDP && b->no_udp)
 			continue;
 		f[op] = measure(e, op);
-		f[op].cpu_us += (helper_cpu(b->helper) - h) / counts[op];
+		f[op].cpu_us += (helper_cpu(b->helper) - h) / count_of(op);
 	}
 }
 

@@ -9,7 +9,8 @@
  *   two nodes  client 172.31.9.100 ── n1 172.31.8.11 ── 172.31.8.12 n2 ── task;  direct return: n2 ── client
  *   overlay    task ── n1 172.31.8.11 ── 172.31.8.12 n2 ── task
  *
- *   bench/path [-g] [-r rounds] [-o file.json] [-p part of a path's name] [-d] [-c control]
+ *   bench/path [-g] [-r rounds] [-l percent] [-o file.json] [-p part of a path's name] [-d] [-c control]
+ *     -l   a host's rounds have this share of their operations
  *     -p   paths that have it, and what they are compared with
  *     -d   tunnels through the VXLAN device
  *     -c   a control fifo of perf record: profiling starts when everything is set up
@@ -130,9 +131,11 @@ int main(int argc, char **argv)
 	struct rlimit files;
 	cpu_set_t one;
 
-	while ((o = getopt(argc, argv, "dgr:o:p:c:")) != -1) {
+	while ((o = getopt(argc, argv, "dgr:l:o:p:c:")) != -1) {
 		if (o == 'r')
 			rounds = atoi(optarg);
+		else if (o == 'l')
+			load_percent = atoi(optarg);
 		else if (o == 'o')
 			out = optarg;
 		else if (o == 'p')
@@ -146,7 +149,7 @@ int main(int argc, char **argv)
 		else
 			return 2;
 	}
-	if (rounds < 1 || rounds > ROUNDS_MAX)
+	if (rounds < 1 || rounds > ROUNDS_MAX || load_percent < 1 || load_percent > 100)
 		return 2;
 	home = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
 	need(!unshare(CLONE_NEWNS) && !mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), "mount namespace");

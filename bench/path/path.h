@@ -124,6 +124,7 @@ struct ends {
 	socklen_t to_len;
 };
 void run_round(struct bed *b, int round); /* round < 0: warm-up */
+extern int load_percent;                  /* of the operations in a host's round */
 void load_host(const struct bed *b, const struct ends *e, struct figure f[OP_MAX]);
 void load_guest(const struct bed *b, const struct ends *e, struct figure f[OP_MAX]);
 

@@ -99,7 +99,7 @@ void haproxy(struct bed *b)
 	char path[96], pids[112], dir[64];
 
 	if (access("/usr/sbin/haproxy", X_OK)) {
-		printf("no haproxy here: make bench-peers installs it\n");
+		printf("haproxy is not installed: make bench-peers\n");
 		b->absent = true;
 		return;
 	}

@@ -1,0 +1,193 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Every benchmark of the Makefile runs for a moment, by its own recipe, and has measured something. No time is compared with a limit.
+
+A target bench-X needs a function here: @short("X", the variables that make it short). The function gets the JSON and the output.
+"""
+import glob
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+from pathlib import Path
+from typing import Any, Callable, Iterable
+
+import pytest
+from meshlab import BUILD, MESHCTL, PATIENCE, ROOT, SLOW
+
+Check = Callable[[Any, str], None]
+SHORT: dict[str, tuple[dict[str, object], Check]] = {}
+LAB = f"t{os.getpid()}z"  # the next run removes it after a killed one
+
+
+def short(name: str, **variables: object) -> Callable[[Check], Check]:
+    def register(check: Check) -> Check:
+        SHORT[name] = variables, check
+        return check
+    return register
+
+
+def targets() -> list[str]:
+    """The X of every bench-X that make knows. bench-peers only installs packages."""
+    known = subprocess.run(["make", "-pn", "help"], cwd=ROOT, env=environment(), capture_output=True, text=True, check=True).stdout
+    return sorted(set(re.findall(r"^bench-([\w-]+):", known, re.M)) - {"peers"})
+
+
+def environment() -> dict[str, str]:
+    """Leaves out the variables of the make that started the tests: benchmarks read such plain names as LONG and WORD."""
+    return {"PATH": os.environ["PATH"], "PYTHONDONTWRITEBYTECODE": "1", "MESH_BENCH_LAB": LAB, "MESH_TEST_SLOW": str(SLOW * PATIENCE),
+            **{k: v for k, v in os.environ.items() if k == "HOME" or k.startswith("MESHD_")}}
+
+
+def run(*argv: str) -> str:
+    with subprocess.Popen(argv, cwd=ROOT, env=environment(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True, start_new_session=True) as p:
+        try:
+            out = p.communicate(timeout=200 * SLOW * PATIENCE)[0]
+        except BaseException:
+            os.killpg(p.pid, signal.SIGKILL)
+            raise
+        finally:
+            subprocess.run([MESHCTL, "lab", "down", "--name", LAB], capture_output=True)
+    print(out)
+    assert p.returncode == 0, out[-3000:]
+    return out
+
+
+def positive(rows: Iterable[Any], *keys: str) -> None:
+    rows = list(rows)
+    assert rows
+    for row in rows:
+        assert all(row[key] > 0 for key in keys), row
+
+
+def measured_or_left_out(program: str, measured: object, out: str) -> None:
+    assert measured if shutil.which(program) else not measured and re.search(rf"{program} .*not installed", out)
+
+
+@short("scheduler", ARGS="100 300")
+def scheduler(r: Any, out: str) -> None:
+    assert [row["tasks"] for row in r] == [300]
+    positive(r, "placed_per_s", "moved", "single_per_s", "command_bytes")
+
+
+@short("maglev", ARGS="-n 10")
+def maglev(r: Any, out: str) -> None:
+    assert {row["n"] for row in r} == {3, 10, 40} and len({row["scheme"] for row in r}) == 4
+    positive(r, "slots")
+    assert any(row["one_leaves"] > 0 for row in r)
+
+
+@short("packet", ARGS="-r 1 -n 20000 -c flow")
+def packet(r: Any, out: str) -> None:
+    wrapper, *cases = r["cases"]
+    # A case's figure is a difference, which a disturbance can make negative.
+    assert wrapper["ns"] > 0 and len(cases) > 20 and any(c["ns"] > 0 for c in cases) and any(c["of_peer"] for c in cases)
+
+
+@short("path", ARGS="-r 1 -l 2")
+def path(r: Any, out: str) -> None:
+    names = [p["path"] for p in r["paths"]]
+    for part in "mesh, 10000 services", "return=direct", "nft driver, overlay", "IPv6: task to VIP", "iptables DNAT", "Swarm-like":
+        assert any(part in name for name in names), part
+    for op in "connection", "request", "MB":
+        positive((p[op] for p in r["paths"]), "cpu_us", "per_s")
+    positive((p["datagram"] for p in r["paths"] if p["ours"]), "cpu_us", "per_s")
+    measured_or_left_out("haproxy", any("HAProxy" in name for name in names), out)
+
+
+@short("dns", ARGS="-r 1")
+def dns(r: Any, out: str) -> None:
+    assert len([row for row in r if row["server"] == "meshd"]) == 4
+    positive((row for row in r if "question" in row), "qps", "cpu_us")
+    positive((row for row in r if "outstanding" in row), "answered")
+    measured_or_left_out("dnsmasq", any(row["server"] == "dnsmasq" for row in r), out)
+
+
+@short("scale", ARGS="-n 20")
+def scale(r: Any, out: str) -> None:
+    (row,) = r["sizes"]
+    assert row["services"] == 20
+    positive([row["meshd"]], "change_bytes", "maps_mb")
+    positive((row[who] for who in ("meshd", "nft_map", "nft_chains", "iptables")), "ms", "change_ms")
+
+
+@short("tasks", ROUNDS=1, CREATIONS=16)
+def tasks(r: Any, out: str) -> None:
+    assert len(r["figures"]) == 8
+    positive(r["figures"].values(), "meshd")
+
+
+@short("update", WORD="exit 'start-first, delay 0'")
+def update(r: Any, out: str) -> None:
+    (phase,) = r["figures"]
+    for where in "outside", "inside":
+        positive(phase["runs"][where]["classes"], "sent", "ok")
+
+
+@short("replace", TASKS=6)
+def replace(r: Any, out: str) -> None:
+    positive([r["figures"]], "up", "replaced", "gone", "first task of a service beside")
+
+
+@short("autoscale", CLIENTS=100, RATE=1, SECONDS=4, DOWN="1s")
+def autoscale(r: Any, out: str) -> None:
+    assert r["figures"]["sent"] > r["figures"]["failed"] and r["up"] and r["down_changes"]
+
+
+@short("wake", ROUNDS=1)
+def wake(r: Any, out: str) -> None:
+    assert all(len(r["seconds"][f"meshd, {plane}"]) == 1 for plane in ("ebpf", "nft"))
+    assert all(min(v) > 0 for v in r["seconds"].values())
+    measured_or_left_out("systemd-socket-activate", r["seconds"].get("systemd, no container"), out)
+
+
+@short("convergence", ROUNDS=1, NODES=8)
+def convergence(r: Any, out: str) -> None:
+    assert [{what: len(v) for what, v in where.items()} for where in r["ms"].values()] == [{"dies": 1, "starts": 1, "drains": 1}] * 2
+    assert all(min(v) > 0 for where in r["ms"].values() for v in where.values())
+
+
+@short("store", ROUNDS=1, MS=100, OUTAGES=1, TASKS=100, SNAPSHOT_INTERVAL=50)
+def store(r: Any, out: str) -> None:
+    writes, failover, snapshots = (r["figures"][part] for part in ("writes", "failover", "snapshots"))
+    assert len(writes) == 7
+    positive((one for row in writes.values() for one in row["meshd"] + row["etcd"]), "writes")
+    assert [len(event["meshd"]) for event in failover.values()] == [1] * 5
+    positive([snapshots], "snapshots")
+    positive(snapshots["one_writer"], "writes")
+    measured_or_left_out("etcd", any(row["etcd"] for row in writes.values()), out)
+
+
+@short("images", ROUNDS=1, MB=1)
+def images(r: Any, out: str) -> None:
+    assert len(r["seconds"]) == 8 and r["disk_mb"][0] > 1
+    assert all(row["ours"][0] > 1 for what, row in r["received_mb"].items() if not what.endswith("load"))
+    if shutil.which("runc") or not shutil.which("podman"):
+        measured_or_left_out("podman", "podman" in r["seconds"]["warm: load"], out)
+
+
+@pytest.mark.usefixtures("machine")
+@pytest.mark.parametrize("name", targets())
+def test_a_benchmark_measures_something(name: str, tmp_path: Path) -> None:
+    if name == "vm":
+        pytest.skip("bench-vm needs a qemu guest, which takes minutes: only its load runs here")
+    assert name in SHORT, f"bench-{name} has no short run: add one to {__file__}"
+    variables, check = SHORT[name]
+    # make must not replace programs that other tests are running.
+    built = [f"--assume-old={target}" for target in ("all", "images", *glob.glob(f"{BUILD}/bench/*"))]
+    out = run("make", "-s", *built, f"run-bench-{name}", f"B={BUILD}", f"RESULTS={tmp_path}", *(f"{k}={v}" for k, v in variables.items()))
+    check(json.loads((tmp_path / f"bench-{name}.json").read_text()), out)
+
+
+@pytest.mark.usefixtures("machine")
+def test_the_load_of_bench_vm_runs_without_its_guest(tmp_path: Path) -> None:
+    run(f"{BUILD}/bench/path", "-g", "-r", "1", "-p", "task on the node dialled", "-o", f"{tmp_path}/vm.json")
+    paths = json.loads((tmp_path / "vm.json").read_text())["paths"]
+    assert {p["ours"] for p in paths} == {True, False}
+    positive((p[op] for p in paths for op in ("connection", "request")), "k_instructions")
+
+
+def test_every_short_run_has_its_target() -> None:
+    assert set(SHORT) <= set(targets())
