@@ -39,7 +39,7 @@ run-bench-path: $(B)/bench/path
 	$(Q)$(B)/bench/path -o $(RESULTS)/bench-path.json $(ARGS)
 # Only what benchmarks compare with; nothing of meshd needs it.
 bench-peers: deps
-	$(Q)$(call install_missing,haproxy dnsmasq-base unbound nsd knot dnsperf iptables ipvsadm wireguard-tools)
+	$(Q)$(call install_missing,haproxy dnsmasq-base unbound nsd knot dnsperf ipvsadm wireguard-tools)
 
 # VM_ROUNDS=1, the default, is the cheap one: the clock has no noise, rounds agree to a percent. VM_WORD="..." picks.
 .PHONY: bench-vm
