@@ -397,6 +397,19 @@ static void a_former_managers_certificate_is_known(void **state)
 	members_remove_node(tx, store_get(store, STORE_NODE, "w"));
 	apply(tx);
 	assert_false(members_past(store, "w", 0)); /* it never was one */
+	/* A clock that is far ahead does not make the cluster forget it, unless many have followed. */
+	for (int i = 0; i < 65; i++) {
+		char id[8];
+		snprintf(id, sizeof(id), "p%d", i);
+		assert_true(members_past(store, "b", 2));
+		tx = store_tx_new(store, 1);
+		((struct md_node *)store_tx_create(tx, STORE_NODE, id))->demoted = 1;
+		apply(tx);
+		tx = store_tx_new(store, INT64_MAX);
+		members_remove_node(tx, store_get(store, STORE_NODE, id));
+		apply(tx);
+	}
+	assert_false(members_past(store, "b", 2));
 }
 
 int main(void)

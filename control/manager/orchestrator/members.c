@@ -141,6 +141,9 @@ bool members_past(const struct store *s, const char *node, int64_t issued)
 	return false;
 }
 
+/* The last former managers are remembered whatever the clock says, because it may be wrong. */
+#define PAST_KEPT 64
+
 void members_remove_node(struct store_tx *tx, const struct md_node *n)
 {
 	const struct md_cluster *now = store_cluster(store_tx_base(tx));
@@ -150,7 +153,7 @@ void members_remove_node(struct store_tx *tx, const struct md_node *n)
 	struct md_cluster *c = store_tx_edit(tx, STORE_CLUSTER, now->meta.id);
 	size_t kept = 0;
 	for (size_t i = 0; i < c->past_managers.n; i++)
-		if (c->past_managers.v[i].until > store_tx_now(tx))
+		if (c->past_managers.v[i].until > store_tx_now(tx) || i + PAST_KEPT >= c->past_managers.n)
 			c->past_managers.v[kept++] = c->past_managers.v[i];
 	c->past_managers.n = kept;
 	int64_t life = c->spec.ca.node_cert_expiry > CERT_LIFE_NS ? c->spec.ca.node_cert_expiry : CERT_LIFE_NS;
