@@ -349,6 +349,14 @@ static void drop_former(const struct agent_session *s)
 	}
 }
 
+/* Raft must not hear two machines as one member. A manager that has moved calls again. */
+static void refuse_second(struct agent_session *s)
+{
+	struct mesh_err err = { 0 };
+	(void)mesh_fail(&err, MESH_E_CONFLICT, "manager %s still answers at another address", s->node.s);
+	net_close(s->conn, &err);
+}
+
 static int on_peer_frame(struct agent_session *s, const uint8_t *p, size_t n)
 {
 	const struct schema *schema = n ? peer_schema(p[0]) : NULL;
@@ -367,6 +375,8 @@ static int on_peer_frame(struct agent_session *s, const uint8_t *p, size_t n)
 		rc = MESH_E_FORBIDDEN;
 	else if (p[0] == PEER_HELLO && members_too_old(mgr, net_peer_of(s->conn), h, &err))
 		net_close(s->conn, &err);
+	else if (p[0] == PEER_HELLO && peers_elsewhere(mgr->peers, s->node.s, h))
+		refuse_second(s);
 	else if (p[0] == PEER_HELLO) {
 		s->member = h->member;
 		s->log_lost = h->log_lost;

@@ -23,6 +23,11 @@ struct peers *peers_new(struct manager *mgr);
 void peers_close(struct peers *ps, void (*cb)(void *arg), void *arg);
 /* Connects to the managers in the store, and closes connections to those that are gone. */
 void peers_follow(struct peers *ps);
+/*
+ * Is the hello from another address than the one where that manager answers? Then it may be a clone's. The connection
+ * there is tried, and ends within two seconds if the manager has moved.
+ */
+bool peers_elsewhere(struct peers *ps, const char *node, const struct peer_hello *h);
 /* Another manager said hello: connects to the address it gave. True: it had another one. */
 bool peers_found(struct peers *ps, const char *node, const struct peer_hello *h);
 /* Drops all connections; they are opened again. */

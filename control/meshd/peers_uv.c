@@ -288,6 +288,15 @@ static void connect_now(struct peer *p)
 		give_up(p);
 }
 
+bool peers_elsewhere(struct peers *ps, const char *node, const struct peer_hello *h)
+{
+	struct peer *p = of_node(ps, node);
+	if (!p || !p->answers || !h->addr || streq(addr_of(p), h->addr))
+		return false;
+	peers_say_hello(ps->mgr, p->conn); /* the answer has its present address */
+	return true;
+}
+
 bool peers_found(struct peers *ps, const char *node, const struct peer_hello *h)
 {
 	struct peer *p = of_node(ps, node);

@@ -44,6 +44,7 @@ struct session {
 	bool welcomed, ever_welcomed, closing;
 	unsigned attempt;
 	node_id leader;                      /* named by a manager that does not lead */
+	char original[280];                  /* where that leader is, if it is this node and not this machine */
 	char *addr;                          /* address of the manager it tries or is connected to */
 	uint64_t heard, beat_ms;             /* time of the last message, and the heartbeat period; uv_now */
 	struct map statuses;                 /* task id -> struct md_task_status, the agent's latest */
@@ -98,6 +99,20 @@ static void take_managers(struct session *s, const struct wire_welcome *w, bool 
 	}
 	if (news && state_save(m->opt->state, &m->st, &err))
 		log_warn("cannot save the addresses of the managers reason=\"%s\"", err.msg);
+}
+
+/* A manager that is told that it leads, at another address, may be the leader's clone. Only the leader can tell. */
+static void take_leader(struct session *s, const struct wire_welcome *w)
+{
+	const struct meshd *m = s->m;
+	s->leader = w->leader;
+	if (!ID_EQ(w->leader, m->st.node) || (m->manager && manager_leads(m->manager)))
+		return;
+	for (size_t i = 0; i < w->managers.n; i++) {
+		const struct wire_manager *x = &w->managers.v[i];
+		if (ID_EQ(x->node, w->leader) && x->addr && !streq(x->addr, m->st.announced))
+			snprintf(s->original, sizeof(s->original), "%s", x->addr);
+	}
 }
 
 static void on_twin_manager_closed(void *arg)
@@ -350,7 +365,7 @@ static int on_message(struct session *s, const uint8_t *p, size_t n)
 		on_welcome(s, &msg.welcome);
 	else if (!rc && p[0] == WIRE_ELSEWHERE) {
 		take_managers(s, &msg.welcome, false);
-		s->leader = msg.welcome.leader;
+		take_leader(s, &msg.welcome);
 	} else if (!rc && p[0] == WIRE_RAN)
 		on_ran(s, &msg.ran);
 	else if (!rc && p[0] == WIRE_FOUND)
@@ -532,8 +547,11 @@ static void try_connect(struct session *s)
 		if (ID_EQ(st->managers.v[i].node, s->leader))
 			to = &st->managers.v[i];
 	s->leader = (node_id){ 0 };
-	str_set(&s->addr, to->addr);
-	int rc = manager_address(st, to, host, &port, &err);
+	bool original = s->original[0] && ID_EQ(to->node, st->node);
+	str_set(&s->addr, original ? s->original : to->addr);
+	s->original[0] = '\0';
+	int rc = original ? address_resolve(s->addr, MESH_PORT, false, host, &port, &err)
+	                  : manager_address(st, to, host, &port, &err);
 	if (!rc)
 		rc = net_connect(s->m->loop, s->m->identity, host, port,
 		                 ID_EMPTY(to->node) ? NET_EXPECT_MANAGER : to->node.s, &conn_ops, s, &s->conn, &err);

@@ -108,3 +108,16 @@ def test_a_restored_job_does_not_run_again(fresh_lab: Labs, tmp_path: Path) -> N
     wait_for(lambda: lab.tasks("job")[0]["DesiredState"] == "shutdown", 20, "the task to be given up")
     assert [(t["ID"], t["Status"]["State"]) for t in lab.tasks("job")] == [(task["ID"], "orphaned")]
     assert "outcome unknown" in lab.tasks("job")[0]["Status"]["Err"]
+
+
+def test_a_clone_of_a_manager_stops_managing(fresh_lab: Labs) -> None:
+    lab = fresh_lab(nodes=4, managers=3, images=False)
+    lab.meshctl(4, "swarm", "leave")
+    lab.verb("stop", 4)
+    subprocess.run(["cp", "-a", *(f"{lab.state(2)}/{name}" for name in ("swarm", "identity", "raft")), lab.state(4)], check=True)
+    lab.verb("start", 4)
+    wait_for(lambda: f"its clone at {lab.addr(4)} is refused" in error(lab, 4), 20, "n4 to say that it is a clone")
+    assert not lab.get(4, "/info")["Swarm"]["ControlAvailable"]
+    lab.meshctl(4, "swarm", "leave", "--force")
+    original = {"Reachability": "reachable", "Addr": f"{lab.addr(2)}:2377"}
+    wait_for(lambda: any(original.items() <= n.get("ManagerStatus", {}).items() for n in lab.get(2, "/nodes")), 20, "n2 to manage")
