@@ -20,7 +20,7 @@ import time
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 # Cheapest first; the first that fails has seen the bug.
 TESTS = ["unit/test_raft", "unit/test_wal", "unit/test_wal_sealed", "unit/test_raft_node", "unit/test_store", "unit/test_members", "unit/test_dispatcher",
-         "unit/test_allocator", "sim/test_raft", "sim/test_managers", "sim/test_brain"]
+         "unit/test_allocator", "unit/test_brain_clocks", "sim/test_raft", "sim/test_managers", "sim/test_brain"]
 SEEDS = "60"
 
 MUTATIONS = [
@@ -100,6 +100,21 @@ MUTATIONS = [
     ("update: it is completed while a slot has failed",
      "if (s->live && !s->finished && !slot_done(l, s))",
      "if (s->live && !s->finished && !s->failed && !slot_done(l, s))"),
+    ("clock: a task waits for a time from a clock that was ahead",
+     "if (v->t->meta.created_at > l->b->now)\n\t\treturn l->b->now;",
+     "if (v->t->meta.created_at > l->b->now)\n\t\treturn v->t->meta.created_at;"),
+    ("clock: an update keeps a start from a clock that was ahead",
+     "if (l->updating && started_at(l) > l->b->now)",
+     "if (l->updating && started_at(l) < 0)"),
+    ("clone: the later machine takes the node's session",
+     "} else if (holder) {\n\t\tclaim_begin(s, holder, h);",
+     "} else if (holder && h->twin) {\n\t\tclaim_begin(s, holder, h);"),
+    ("clone: it keeps its copies of the tasks",
+     "send_message(s, WIRE_ASSIGN, &(struct wire_assign){ .snapshot = true });",
+     ""),
+    ("clone: managers follow the clone of a manager",
+     "if (!p || !p->answers || !h->addr || streq(addr_of(p), h->addr))",
+     "if (!p || p->answers || !p->conn || !p->full || !h->addr)"),
 ]
 
 

@@ -57,6 +57,7 @@ static struct machine {
 	struct node_state st;
 	struct net_identity id;
 	int64_t skew;
+	bool clone;        /* it has the identity of another machine */
 	struct map boxes;  /* task id -> struct box */
 	struct map routes; /* endpoint -> enum dp_backend_state + 1 */
 } machines[HOSTS_MAX];

@@ -2,7 +2,7 @@
 /*
  * Whole managers in virtual time: 3 to 7 of them and some workers run the daemon's own code over a simulated network, disk,
  * agent and data plane. The network splits, also one way, and loses and doubles Raft's messages; daemons are killed and stopped,
- * machines lose power and what was not durable, logs are emptied, shortened and put back from older copies, disks are slow, clocks jump, managers come and go. Everything follows from
+ * machines lose power and what was not durable, logs are emptied, shortened and put back from older copies, disks are slow, clocks jump and are wrong by months, machines are cloned, managers come and go. Everything follows from
  * the seed. truth.h and orders.h say what must hold all the time; when the faults end, all must be as ordered.
  *
  *   MESH_SIM_SEED=n  runs one seed, with its trace      MESH_SIM_SEEDS=n  runs that many
@@ -21,9 +21,10 @@
 #define FAULTS (25 * SEC)
 #define CALM_MAX (150 * SEC)
 #define SEEDS_DEFAULT 400
+#define FAR (100 * 24 * 3600 * SEC) /* a wrong clock */
 
 static bool calm, over;
-static uint64_t snapshot_entries, losses;
+static uint64_t snapshot_entries, losses, clones;
 
 /* ---- the faults ---- */
 
@@ -129,6 +130,69 @@ static void on_loss(void *arg, uint64_t n)
 	later(NULL, 100 * MS + (int64_t)below(2 * SEC), power_on, mc, 0);
 }
 
+static void clock_right(void *arg, uint64_t n)
+{
+	struct machine *mc = arg;
+	(void)n;
+	mc->skew = 0;
+	tell("the clock of %s is right", mc->name);
+}
+
+static struct machine *leader(void)
+{
+	for (int i = 0; i < n_machines; i++)
+		if (machines[i].d && machines[i].d->m.manager && manager_leads(machines[i].d->m.manager))
+			return &machines[i];
+	return NULL;
+}
+
+static void clock_wrong(struct machine *mc)
+{
+	mc->skew = chance(60) ? FAR : -FAR;
+	tell("the clock of %s is far %s", mc->name, mc->skew > 0 ? "ahead" : "behind");
+	later(NULL, (int64_t)below(15 * SEC), clock_right, mc, 0);
+}
+
+/* A copy of a running machine starts at another address. It is the one after the cluster's machines. */
+static struct machine *clone_start(const struct machine *of)
+{
+	struct machine *mc = &machines[n_machines];
+	*mc = (struct machine){ .host = n_machines, .id = of->id, .clone = true };
+	snprintf(mc->name, sizeof(mc->name), "clone");
+	snprintf(mc->addr, sizeof(mc->addr), "10.0.0.%u", (unsigned char)(mc->host + 1));
+	snprintf(mc->id.peer.addr, sizeof(mc->id.peer.addr), "10.0.0.%u:40000", (unsigned char)(mc->host + 1));
+	sch_copy(&node_state_schema, &mc->st, &of->st);
+	str_set(&mc->st.advertise_addr, mc->addr);
+	free(mc->st.announced);
+	mc->st.announced = xasprintf("%s:2377", mc->addr);
+	disk_copy(&disks[mc->host], &disks[of->host]);
+	disks[mc->host].slow = 2 * MS;
+	marks[mc->host] = marks[of->host];
+	links.id[mc->host] = &mc->id;
+	MAP_FOREACH(&of->boxes, e) {
+		const struct box *b = e->value;
+		if (!b->runs || b->status.state != MD_TASK_RUNNING || b->sm.desired != MD_TASK_RUNNING)
+			continue;
+		struct box *copy = keep(XNEW(struct box));
+		*copy = (struct box){ .mc = mc, .sm = b->sm, .runs = true };
+		mesh_id_set(copy->id, b->id);
+		(void)map_put(&mc->boxes, copy->id, copy);
+	}
+	tell("%s is cloned with %zu tasks", of->name, mc->boxes.count);
+	clones += mc->boxes.count > 0;
+	machine_on(mc);
+	return mc;
+}
+
+/* Only a node that is connected is told from its clone. */
+static void on_clone(void *arg, uint64_t n)
+{
+	struct machine *of = &machines[n_machines - 1], *leads = leader();
+	(void)arg, (void)n;
+	if (leads && !of->st.manager && map_has(&leads->d->m.manager->sessions, of->id.peer.node.s))
+		(void)clone_start(of);
+}
+
 static void fault(void)
 {
 	struct machine *mc = &machines[below((uint64_t)n_machines)];
@@ -155,6 +219,10 @@ static void fault(void)
 		tell("a write of %s takes up to %lld ms", mc->name, (long long)(disks[mc->host].slow / MS));
 		break;
 	case 7:
+		if (chance(60)) {
+			clock_wrong(leader() && chance(60) ? leader() : mc);
+			break;
+		}
 		mc->skew += (int64_t)below(3600 * SEC) - 1800 * SEC;
 		tell("the clock of %s jumps", mc->name);
 		break;
@@ -312,6 +380,7 @@ static void cluster_begin(uint64_t seed)
 static void cluster_end(void)
 {
 	over = calm = true;
+	n_machines += machines[n_machines].clone;
 	for (int i = 0; i < n_machines; i++) {
 		MAP_FOREACH(&machines[i].boxes, e)
 			((struct box *)e->value)->gone = true;
@@ -335,6 +404,7 @@ static void cluster_end(void)
 	truth_end();
 	orders_end();
 	sim_end();
+	memset(machines, 0, sizeof(machines));
 }
 
 /* ---- as ordered? ---- */
@@ -387,6 +457,12 @@ static const char *odd(void)
 	const char *what = orders_open() ? "has no answer" : NULL;
 	if (what)
 		return "an order has no answer";
+	const struct machine *clone = &machines[n_machines];
+	if (clone->clone && (!clone->d->m.twin || clone->d->m.manager))
+		return "the clone is not refused";
+	MAP_FOREACH(&clone->boxes, e)
+		if (((const struct box *)e->value)->runs)
+			return "a task runs on its node and on the clone";
 	for (int i = 0; i < n_machines; i++) {
 		what = odd_machine(&machines[i]);
 		snprintf(text, sizeof(text), "%s %s", machines[i].name, what ? what : "");
@@ -479,6 +555,8 @@ static uint64_t run(uint64_t seed)
 	flaky = true;
 	later(NULL, 0, on_order, NULL, 0);
 	later(NULL, 5 * SEC, on_fault, NULL, 0);
+	if (seed % 3 == 2)
+		later(NULL, 3 * SEC, on_clone, NULL, 0);
 	if (seed % 3 != 2)
 		later(NULL, 3 * SEC, on_loss, NULL, 0);
 	run_until(sim.now + 5 * SEC + FAULTS);
@@ -487,8 +565,11 @@ static uint64_t run(uint64_t seed)
 	links.loss = links.twice = 0;
 	links.slow = 4 * MS;
 	tell("the faults end");
-	for (int i = 0; i < n_machines; i++)
+	for (int i = 0; i < n_machines; i++) {
 		disks[i].slow = 2 * MS;
+		if (llabs(machines[i].skew) > FAR / 2)
+			clock_right(&machines[i], 0);
+	}
 	heal(NULL, 0);
 	settle(CALM_MAX);
 	check_stores();
@@ -521,20 +602,13 @@ static void test_seeds(void **state)
 	              (unsigned long long)sum.drained);
 	/* The faults must bite, or the rules prove nothing. */
 	assert_true(sum.elections > 3 * seeds && sum.writes > 10 * seeds && sum.drained > seeds && losses > seeds / 2);
+	assert_true(clones >= seeds / 30);
 }
 
 /* ---- a leader that restarts ---- */
 
 #define RESTART_SEEDS 60
 #define MISSED_MAX (100 * MS)
-
-static struct machine *leader(void)
-{
-	for (int i = 0; i < n_machines; i++)
-		if (machines[i].d && machines[i].d->m.manager && manager_leads(machines[i].d->m.manager))
-			return &machines[i];
-	return NULL;
-}
 
 /* Everybody is there, as "node ls" has it. */
 static bool whole(void)
@@ -747,6 +821,33 @@ static void test_a_manager_that_was_set_back_catches_up(void **state)
 	}
 }
 
+/* ---- clones ---- */
+
+/* The clone never counts for Raft, so the original is the same member afterwards and there is no election. */
+static void test_a_clone_of_a_manager_disturbs_nobody(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 1; seed <= 12; seed++) {
+		cluster_begin(seed);
+		settle(FORM_MAX);
+		run_until(sim.now + 2 * SEC);
+		struct machine *leads = leader(), *of = seed % 2 ? follower(NULL) : leads;
+		uint64_t member = of->st.member, term = raft_term(leads->d->core);
+		(void)clone_start(of);
+		for (int64_t end = sim.now + 500 * MS; sim.now < end;) {
+			write_through(of);
+			const struct md_node *n = store_get(truth.s, STORE_NODE, of->id.peer.node.s);
+			CHECK(streq(n->manager->addr, of->st.announced), "%s is listed at its clone's address",
+			      of->name);
+		}
+		settle(FORM_MAX);
+		CHECK(of->st.member == member && raft_term(leads->d->core) == term, "the clone has disturbed Raft");
+		check_stores();
+		check_register();
+		cluster_end();
+	}
+}
+
 /* ---- the swarm's spec ---- */
 
 static void on_set(void *arg, int code, const char *text, const struct mesh_err *err)
@@ -820,6 +921,7 @@ int main(void)
 		cmocka_unit_test(test_a_leader_whose_disk_hangs_steps_down),
 		cmocka_unit_test(test_a_lost_log_elects_nobody),
 		cmocka_unit_test(test_a_manager_that_was_set_back_catches_up),
+		cmocka_unit_test(test_a_clone_of_a_manager_disturbs_nobody),
 		cmocka_unit_test(test_ticks_have_their_effect),
 		cmocka_unit_test(test_same_seed_same_trace),
 	};

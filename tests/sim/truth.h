@@ -86,6 +86,7 @@ static void on_started(struct box *b)
 {
 	const struct md_task *t = store_get(truth.s, STORE_TASK, b->id);
 	CHECK(map_has(&truth.born, b->id), "task %s is started and was never committed", b->id);
+	CHECK(!b->mc->clone, "task %s is started on a clone", b->id);
 	CHECK(!map_put(&truth.started, b->id, b), "task %s is started twice", b->id);
 	CHECK(!t || streq(t->node.s, b->mc->id.peer.node.s), "task %s is started on %s and belongs to node %s", b->id,
 	      b->mc->name, t->node.s);
@@ -95,6 +96,8 @@ static void on_stops(struct box *b)
 {
 	const struct md_task *t = store_get(truth.s, STORE_TASK, b->id);
 	uintptr_t behind = (uintptr_t)map_get(&truth.behind, b->id);
+	if (b->mc->clone)
+		return;
 	for (int i = 0; t && !md_task_ended(t) && b->sm.ordered && i < n_machines; i++)
 		CHECK(behind >> i & 1 || !sends_to(&machines[i], b->id), "task %s stops while %s sends traffic to it",
 		      b->id, machines[i].name);
@@ -103,8 +106,8 @@ static void on_stops(struct box *b)
 static void on_removal(struct box *b)
 {
 	const struct md_task *t = store_get(truth.s, STORE_TASK, b->id);
-	CHECK(!t || !md_task_wanted(t) || !tk_has_shim(&b->sm), "%s is told to forget task %s, which is to run there",
-	      b->mc->name, b->id);
+	CHECK(b->mc->clone || !t || !md_task_wanted(t) || !tk_has_shim(&b->sm),
+	      "%s is told to forget task %s, which is to run there", b->mc->name, b->id);
 }
 
 /* ---- what is committed ---- */
