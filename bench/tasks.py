@@ -157,10 +157,8 @@ def main():
         s["TaskTemplate"]["Placement"] = {"Constraints": [f"node.id=={wid}"]}
         mgr.call("POST", "/services/create", s)
         until(lambda: len(running(mgr, "w20")) == 20, 60, "running")
-        shim_pids = shims(worker)
+        shim_pids = until(lambda: len(found := shims(worker)) == 20 and found, 60, "20 shims", 0.1)
         total = rss_mb(worker.pid()) + sum(pss_mb(p) for p in shim_pids)
-        if len(shim_pids) != 20:
-            raise RuntimeError(f"{len(shim_pids)} shims found, 20 expected")
         row("worker with 20 tasks, daemon RSS + shims Pss", total, "MB", 424, "424 MB", "< 30")
         remove(mgr, "w20")
         row("service creations through the API", creations_per_second(lab), "/s", 840, "840 /s", 840, better="more")
