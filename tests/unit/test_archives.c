@@ -43,9 +43,18 @@ static void for_each_writer(const char *script)
 	}
 }
 
+static void need_setns(void)
+{
+	if (getenv("MESH_EMULATED")) {
+		print_message("needs setns() to a mount namespace, which qemu-user's own thread prevents\n");
+		skip();
+	}
+}
+
 static void sparse_files_are_copied_in(void **state)
 {
 	(void)state;
+	need_setns();
 	for_each_writer("./mesh-files put $PWD/out pid $$ <a.tar && " SAME_WITH_HOLES);
 }
 
@@ -84,6 +93,7 @@ static void the_members_of_an_image_archive_may_be_sparse(void **state)
 static void attributes_and_old_times_are_copied_in(void **state)
 {
 	(void)state;
+	need_setns();
 	run("attributes", f,
 	    "rm -rf out; mkdir out && touch -d @-1000 old && python3 -c 'import os; os.setxattr(\"old\", \"user.a\", "
 	    "b\"b\")' && "
