@@ -97,7 +97,9 @@ static void max_failure_ratio(void **state)
 	struct world w;
 	(void)state;
 	update_with_failures(&w, 3);
-	assert_int_equal(update_state(&w), MD_UPDATE_COMPLETED);
+	/* The update reaches every slot. It pauses at the end, because the failed tasks are not restarted. */
+	assert_int_equal(update_state(&w), MD_UPDATE_PAUSED);
+	assert_int_equal(world_running(&w, "web", "bb:1"), 0);
 	assert_int_equal(world_running(&w, "web", "bb:2"), 7);
 	world_close(&w);
 	update_with_failures(&w, 4);
@@ -133,7 +135,8 @@ static void failures_may_be_ignored(void **state)
 	world_run_for(&w, NS_PER_SEC);
 	world_update(&w, "web", image2);
 	fail_all_of_image2(&w);
-	assert_int_equal(update_state(&w), MD_UPDATE_COMPLETED);
+	/* The update has replaced every task, but it is not complete while none runs. */
+	assert_int_equal(update_state(&w), MD_UPDATE_PAUSED);
 	assert_int_equal(world_running(&w, "web", NULL), 0);
 	world_close(&w);
 }
