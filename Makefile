@@ -114,7 +114,6 @@ $(B)/version:
 	@mkdir -p $(@D); echo $(VERSION) >$@
 $(call obj,base/version.c) build/fuzz/obj/base/version.o: $(B)/version
 $(call obj,base/version.c): ALL_CFLAGS += $(VERSION_FLAGS)
-$(call obj,control/api/http_uv.c): ALL_CFLAGS += -DMESH_VERSION='"$(file <VERSION)"'
 
 # meshctl loads wolfSSL when it needs TLS, by the name of the library that its headers belong to.
 $(B)/gen/wolfssl_soname.h: $(wildcard /usr/include/wolfssl/version.h)

@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "base/unsure.h"
 #include "base/loop_time.h"
+#include "base/version.h"
 #include "control/api/listen.h"
 #include "control/api/mask.h"
 
@@ -228,8 +229,10 @@ void api_response_headers(struct MHD_Response *response, const char *type)
 		{ "Builder-Version", "1" }, /* the classic one */
 		{ "Docker-Experimental", "false" },
 		{ "Ostype", "linux" },
-		{ "Server", "meshd/" MESH_VERSION " (linux)" },
 	};
+	char server[96];
+	snprintf(server, sizeof(server), "meshd/%s (linux)", mesh_version);
+	(void)MHD_add_response_header(response, "Server", server);
 	if (type)
 		(void)MHD_add_response_header(response, "Content-Type", type);
 	for (size_t i = 0; i < ARRAY_SIZE(fixed); i++)
