@@ -108,7 +108,7 @@ MUTATIONS = [
      "if (l->updating && started_at(l) < 0)"),
     ("clone: the later machine takes the node's session",
      "} else if (holder) {\n\t\tclaim_begin(s, holder, h);",
-     "} else if (holder && h->twin) {\n\t\tclaim_begin(s, holder, h);"),
+     "} else if (holder && h->clone) {\n\t\tclaim_begin(s, holder, h);"),
     ("clone: it keeps its copies of the tasks",
      "send_message(s, WIRE_ASSIGN, &(struct wire_assign){ .snapshot = true });",
      ""),

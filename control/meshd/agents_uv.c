@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "base/loop_time.h"
 #include "control/meshd/trust.h"
-#include "control/meshd/twins.h"
+#include "control/meshd/clones.h"
 
 void agents_host(const struct agent_session *s, char out[64])
 {
@@ -170,7 +170,7 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 		switch ((enum wire_kind)p[0]) {
 		case WIRE_HELLO:
 			s->echo = msg.hello.echo;
-			twins_hello(s, &msg.hello);
+			clones_hello(s, &msg.hello);
 			break;
 		case WIRE_HEARTBEAT:
 			if (s->echo)
@@ -255,7 +255,7 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 		return;
 	}
 	turn_begin(&piece, "hear a node", NULL);
-	if (type == NET_END && twins_answered(s, stream))
+	if (type == NET_END && clones_answered(s, stream))
 		;
 	else if (is_stream(type) && (relay_from_node(s->mgr->relay, s->node.s, type, stream, p, n) ||
 	                             manager_node_frame(s->mgr, s->node.s, type, stream, p, n)))
@@ -284,7 +284,7 @@ static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err 
 {
 	struct agent_session *s = arg;
 	struct manager *mgr = s->mgr;
-	twins_closed(s);
+	clones_closed(s);
 	if (s->member)
 		relay_manager_gone(mgr->relay, c);
 	if (s->hello) {

@@ -97,7 +97,7 @@ static void on_renew(uv_timer_t *t)
 	struct manager *mgr = m->manager;
 	if (mgr && mgr->synced && !in_time(m) && certificate_follow_store(m, store_cluster(mgr->store)))
 		lock_follow(mgr, true);
-	if (!m->in_swarm || !m->identity || m->locked || m->twin || !m->st.managers.n || !wants_renewal(m))
+	if (!m->in_swarm || !m->identity || m->locked || m->clone || !m->st.managers.n || !wants_renewal(m))
 		certificate_watch(m);
 	else
 		ca_renew(m->loop, m->identity, from ? from : m->st.managers.v[0].addr, on_renewed, m);

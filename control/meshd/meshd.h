@@ -23,8 +23,8 @@ struct loads;
 struct gate;
 struct claim;
 
-/* A clone that this leader has refused (twins.h). */
-struct twin {
+/* A clone that this leader has refused (clones.h). */
+struct clone {
 	node_id node;
 	char addr[64], holder[64]; /* of the clone, and of the machine that is the node */
 	uint64_t seen;             /* uv_now */
@@ -59,9 +59,9 @@ struct meshd {
 	uv_timer_t renew;     /* of the certificate; certificate_uv.c */
 	uint64_t renew_after; /* no attempt before; uv_now */
 	int64_t cert_life_ns; /* from the leader's last welcome */
-	bool twin;            /* this machine was refused as a clone */
-	struct twin twins[8];
-	struct claim *claims;      /* twins_uv.c */
+	bool clone;           /* this machine was refused as a clone */
+	struct clone clones[8];
+	struct claim *claims;      /* clones_uv.c */
 	uint64_t leads_since;      /* uv_now */
 	struct bytes roots;        /* the roots in the leader's last welcome */
 	struct shutdown *shutdown; /* while tasks move away before the machine stops; else NULL */

@@ -5,7 +5,7 @@
 #include "base/version.h"
 #include "control/meshd/calls.h"
 #include "control/meshd/doctor.h"
-#include "control/meshd/twins.h"
+#include "control/meshd/clones.h"
 #include "control/meshd/streams.h"
 #include "control/model/json.h"
 
@@ -192,7 +192,7 @@ static void on_checked(void *arg, const struct doctor_report *r)
 	struct served *d = arg;
 	d->doctor = NULL;
 	struct doctor_report *all = sch_dup(&doctor_report_schema, r);
-	twins_report(d->s->m, all);
+	clones_report(d->s->m, all);
 	send_report(d->s, d->stream, all);
 	sch_free(&doctor_report_schema, all);
 	served_end(d);

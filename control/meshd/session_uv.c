@@ -20,7 +20,7 @@
 #define SEEK_AFTER 6         /* attempts; then other nodes are asked who the managers are */
 #define OPEN_MS 1500         /* with several managers: time for one to answer before the next is tried */
 #define SILENT_BEATS 4
-#define RETRY_TWIN_MS 2000 /* a clone goes on calling, so that each leader can name it */
+#define RETRY_CLONE_MS 2000 /* a clone goes on calling, so that each leader can name it */
 
 struct pending_run { /* a request about a container run by hand, sent to the manager */
 	uint64_t number;
@@ -115,27 +115,27 @@ static void take_leader(struct session *s, const struct wire_welcome *w)
 	}
 }
 
-static void on_twin_manager_closed(void *arg)
+static void on_clone_manager_closed(void *arg)
 {
 	struct meshd *m = arg;
 	m->role_changes = false;
 }
 
 /* Another machine is this node. Raft must not have two members with one id, so a manager's role ends. */
-static void be_twin(struct meshd *m)
+static void be_clone(struct meshd *m)
 {
-	m->twin = true;
+	m->clone = true;
 	if (!m->manager || m->role_changes || m->leaving)
 		return;
 	m->role_changes = true;
-	manager_close(TAKE(m->manager), on_twin_manager_closed, m);
+	manager_close(TAKE(m->manager), on_clone_manager_closed, m);
 }
 
 static void on_welcome(struct session *s, const struct wire_welcome *w)
 {
 	struct meshd *m = s->m;
-	if (w->twin) {
-		be_twin(m);
+	if (w->clone) {
+		be_clone(m);
 		s->welcomed = true; /* for the empty assignment */
 		return;
 	}
@@ -409,7 +409,7 @@ static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 		                    .meshd_version = (char *)(uintptr_t)mesh_version,
 		                    .availability = s->m->st.availability,
 		                    .echo = true,
-		                    .twin = s->m->twin };
+		                    .clone = s->m->clone };
 	send_message(s, WIRE_HELLO, &wire_hello_schema, &hello);
 }
 
@@ -464,8 +464,8 @@ static void schedule_retry(struct session *s)
 	uint64_t most = s->m->st.managers.n > 1 ? RETRY_SEVERAL_MS : RETRY_MAX_MS;
 	if (ms > most)
 		ms = most;
-	if (s->m->twin)
-		ms = RETRY_TWIN_MS;
+	if (s->m->clone)
+		ms = RETRY_CLONE_MS;
 	if (!ID_EMPTY(s->leader))
 		ms = 1; /* go to the named leader at once */
 	ms += mesh_rng_below(&s->m->rng, ms / 4 + 1);
@@ -505,7 +505,7 @@ static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err 
 	/* Log the loss of a session, the first failed attempt, and later ones only when their reason changes. */
 	char why[sizeof(s->m->error)];
 	snprintf(why, sizeof(why), "%s", mesh_err_text(err, MESH_E_CLOSED));
-	if (s->m->twin) {
+	if (s->m->clone) {
 		if (s->welcomed)
 			log_error("this machine is a clone, and has ended the node's tasks reason=\"%s\"", why);
 		if (s->welcomed || (err && err->code == MESH_E_CONFLICT))
@@ -608,7 +608,7 @@ struct session *session_open(struct meshd *m)
 	m->loads = loads_open(m);
 	uv_timer_t *const timers[] = { &s->retry, &s->beat };
 	s->m = m;
-	m->twin = false;
+	m->clone = false;
 	for (size_t i = 0; i < ARRAY_SIZE(timers); i++) {
 		uv_timer_init(m->loop, timers[i]);
 		timers[i]->data = s;

@@ -9,7 +9,7 @@ FIELDS(wire_hello){
 	SF(2, STR, "meshd_version", meshd_version, 0),
 	SF_ENUM(3, "availability", availability, &md_availability_names, 0),
 	SF(4, BOOL, "echo", echo, 0),
-	SF(5, BOOL, "twin", twin, 0),
+	SF(5, BOOL, "clone", clone, 0),
 };
 SCHEMA(wire_hello_schema, wire_hello, wire_hello_fields);
 #undef T
@@ -47,7 +47,7 @@ FIELDS(wire_welcome){
 	SF(8, BOOL, "finds", finds, 0),
 	SF(9, BOOL, "loads", loads, 0),
 	SF(10, I64, "cert_life_ns", cert_life_ns, 0),
-	SF(11, BOOL, "twin", twin, 0),
+	SF(11, BOOL, "clone", clone, 0),
 };
 SCHEMA(wire_welcome_schema, wire_welcome, wire_welcome_fields);
 #undef T

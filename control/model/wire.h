@@ -35,7 +35,7 @@ struct wire_hello {
 	char *meshd_version;
 	int availability; /* enum md_availability requested at join; ignored later */
 	bool echo;        /* answer each heartbeat with one */
-	bool twin;        /* this daemon was refused as a clone */
+	bool clone;       /* this daemon was refused as a clone */
 };
 
 struct wire_task_status {
@@ -66,7 +66,7 @@ struct wire_welcome {
 	bool finds;           /* this manager answers WIRE_FIND */
 	bool loads;           /* this manager wants WIRE_LOAD */
 	int64_t cert_life_ns; /* of new certificates; 0: not said */
-	bool twin; /* another machine is this node: an empty assignment follows, then the end of the connection */
+	bool clone; /* another machine is this node: an empty assignment follows, then the end of the connection */
 };
 
 /* A task with its secrets and configs. */

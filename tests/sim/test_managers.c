@@ -458,7 +458,7 @@ static const char *odd(void)
 	if (what)
 		return "an order has no answer";
 	const struct machine *clone = &machines[n_machines];
-	if (clone->clone && (!clone->d->m.twin || clone->d->m.manager))
+	if (clone->clone && (!clone->d->m.clone || clone->d->m.manager))
 		return "the clone is not refused";
 	MAP_FOREACH(&clone->boxes, e)
 		if (((const struct box *)e->value)->runs)

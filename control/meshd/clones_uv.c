@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "base/loop_time.h"
 #include "base/mem.h"
-#include "control/meshd/twins.h"
+#include "control/meshd/clones.h"
 
 #define LOOK_MS 50
 #define ANSWER_NS NS_PER_SEC /* a session that is silent for so long after a ping is half open */
@@ -33,30 +33,30 @@ static void send_message(struct agent_session *s, enum wire_kind kind, const voi
 
 /* ---- clones that were refused ---- */
 
-static bool recent(const struct meshd *m, const struct twin *t)
+static bool recent(const struct meshd *m, const struct clone *t)
 {
 	return !ID_EMPTY(t->node) && uv_now(m->loop) - t->seen < REMEMBER_MS;
 }
 
-static struct twin *twin_of(const struct agent_session *s, const char *addr)
+static struct clone *clone_of(const struct agent_session *s, const char *addr)
 {
 	struct meshd *m = s->mgr->m;
-	for (size_t i = 0; i < ARRAY_SIZE(m->twins); i++)
-		if (recent(m, &m->twins[i]) && ID_EQ(m->twins[i].node, s->node) && streq(m->twins[i].addr, addr))
-			return &m->twins[i];
+	for (size_t i = 0; i < ARRAY_SIZE(m->clones); i++)
+		if (recent(m, &m->clones[i]) && ID_EQ(m->clones[i].node, s->node) && streq(m->clones[i].addr, addr))
+			return &m->clones[i];
 	return NULL;
 }
 
-static struct twin *oldest(struct meshd *m)
+static struct clone *oldest(struct meshd *m)
 {
-	struct twin *t = m->twins;
-	for (size_t i = 1; i < ARRAY_SIZE(m->twins); i++)
-		if (m->twins[i].seen < t->seen)
-			t = &m->twins[i];
+	struct clone *t = m->clones;
+	for (size_t i = 1; i < ARRAY_SIZE(m->clones); i++)
+		if (m->clones[i].seen < t->seen)
+			t = &m->clones[i];
 	return t;
 }
 
-static char *twin_text(const struct twin *t)
+static char *clone_text(const struct clone *t)
 {
 	return xasprintf("two machines are node %s: the one at %s keeps its place, its clone at %s is refused",
 	                 t->node.s, t->holder, t->addr);
@@ -69,28 +69,29 @@ static void refuse(struct agent_session *s, const struct wire_hello *h, const ch
 	struct mesh_err err = { 0 };
 	char addr[64];
 	agents_host(s, addr);
-	struct twin *known = twin_of(s, addr), *t = known ? known : oldest(m);
-	*t = (struct twin){ .node = s->node, .seen = uv_now(m->loop) };
+	struct clone *known = clone_of(s, addr), *t = known ? known : oldest(m);
+	*t = (struct clone){ .node = s->node, .seen = uv_now(m->loop) };
 	snprintf(t->addr, sizeof(t->addr), "%s", addr);
 	snprintf(t->holder, sizeof(t->holder), "%s", holder ? holder : "?");
-	CLEAN_FREE char *text = twin_text(t);
+	CLEAN_FREE char *text = clone_text(t);
 	(void)mesh_fail(&err, MESH_E_CONFLICT, "%s; " WAY_OUT, text);
 	if (!known)
 		log_error("refused a node reason=\"%s\"", err.msg);
-	if (!h->twin) {
-		struct wire_welcome w = { .heartbeat_ns = disp_beat_ns(manager_heartbeat_ns(s->mgr)), .twin = true };
+	if (!h->clone) {
+		struct wire_welcome w = { .heartbeat_ns = disp_beat_ns(manager_heartbeat_ns(s->mgr)), .clone = true };
 		send_message(s, WIRE_WELCOME, &w);
 		send_message(s, WIRE_ASSIGN, &(struct wire_assign){ .snapshot = true });
 	}
 	net_close(s->conn, &err);
 }
 
-void twins_report(const struct meshd *m, struct doctor_report *r)
+void clones_report(const struct meshd *m, struct doctor_report *r)
 {
-	for (size_t i = 0; i < ARRAY_SIZE(m->twins); i++)
-		if (recent(m, &m->twins[i]))
-			*LIST_ADD(&r->problems) = (struct doctor_problem){ DOCTOR_ERROR, xstrdup("clone"),
-				                                           twin_text(&m->twins[i]), xstrdup(WAY_OUT) };
+	for (size_t i = 0; i < ARRAY_SIZE(m->clones); i++)
+		if (recent(m, &m->clones[i]))
+			*LIST_ADD(&r->problems) =
+				(struct doctor_problem){ DOCTOR_ERROR, xstrdup("clone"), clone_text(&m->clones[i]),
+				                         xstrdup(WAY_OUT) };
 }
 
 /* ---- a second connection of a node ---- */
@@ -150,7 +151,7 @@ static void claim_begin(struct agent_session *s, struct agent_session *holder, c
 	(void)uv_timer_start(&c->timer, on_look, LOOK_MS, LOOK_MS);
 }
 
-bool twins_answered(struct agent_session *s, uint32_t stream)
+bool clones_answered(struct agent_session *s, uint32_t stream)
 {
 	for (struct claim *c = s->mgr->m->claims; c; c = c->next)
 		if (c->ping == stream && (c->s == s || c->holder == s)) {
@@ -160,7 +161,7 @@ bool twins_answered(struct agent_session *s, uint32_t stream)
 	return false;
 }
 
-void twins_closed(struct agent_session *s)
+void clones_closed(struct agent_session *s)
 {
 	for (struct claim *c = s->mgr->m->claims; c; c = c->next)
 		if (c->s == s)
@@ -178,10 +179,10 @@ static bool must_wait(const struct agent_session *s, const struct md_node *n)
 	agents_host(s, addr);
 	if (n->status.state != MD_NODE_READY || streq(addr, n->status.addr) || ID_EQ(s->node, m->st.node))
 		return false;
-	return twin_of(s, addr) || led_ns < disp_config_of(manager_heartbeat_ns(s->mgr)).down_ns;
+	return clone_of(s, addr) || led_ns < disp_config_of(manager_heartbeat_ns(s->mgr)).down_ns;
 }
 
-void twins_hello(struct agent_session *s, const struct wire_hello *h)
+void clones_hello(struct agent_session *s, const struct wire_hello *h)
 {
 	struct agent_session *holder = map_get(&s->mgr->sessions, s->node.s);
 	const struct md_node *n = store_get(s->mgr->store, STORE_NODE, s->node.s);
@@ -189,7 +190,7 @@ void twins_hello(struct agent_session *s, const struct wire_hello *h)
 	for (const struct claim *c = s->mgr->m->claims; c; c = c->next)
 		if (c->s == s)
 			return; /* a second hello */
-	if (n && h->twin) {
+	if (n && h->clone) {
 		refuse(s, h, n->status.addr);
 	} else if (holder) {
 		claim_begin(s, holder, h);
