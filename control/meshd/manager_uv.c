@@ -98,7 +98,8 @@ uv_loop_t *manager_loop(const struct manager *mgr)
 int64_t manager_heartbeat_ns(const struct manager *mgr)
 {
 	const struct md_cluster *c = store_cluster(mgr->store);
-	return tuning_heartbeat_ns(c ? &c->spec : NULL);
+	int64_t p = c ? c->spec.dispatcher.heartbeat_period : 0;
+	return p > 0 ? p : 5 * NS_PER_SEC;
 }
 
 /* ---- store and log ---- */

@@ -19,7 +19,6 @@ static void assert_usual(const struct md_cluster_spec *s)
 	assert_false(t.snapshot_exact);
 	assert_int_equal(t.keep_entries, 2500);
 	assert_int_equal(t.keep_snapshots, 0);
-	assert_int_equal(tuning_heartbeat_ns(s), 5 * NS_PER_SEC);
 }
 
 static void test_defaults(void **state)
@@ -35,7 +34,7 @@ static void test_defaults(void **state)
 
 static void test_chosen_numbers(void **state)
 {
-	struct md_cluster_spec s = { .raft = { 50, { true, 2 }, 7, 30, 3 }, .dispatcher = { NS_PER_SEC } };
+	struct md_cluster_spec s = { .raft = { 50, { true, 2 }, 7, 30, 3 } };
 	struct raft_tuning t = tuning_raft(&s);
 	(void)state;
 	assert_int_equal(tuning_check(&s, NULL, NULL), 0);
@@ -45,7 +44,6 @@ static void test_chosen_numbers(void **state)
 	assert_true(t.snapshot_exact);
 	assert_int_equal(t.keep_entries, 7);
 	assert_int_equal(t.keep_snapshots, 2);
-	assert_int_equal(tuning_heartbeat_ns(&s), NS_PER_SEC);
 	s.raft.snapshot_interval = UINT64_MAX;
 	assert_true(tuning_raft(&s).snapshot_entries < UINT64_MAX / 4);
 }
@@ -61,8 +59,6 @@ static void test_numbers_that_would_break_the_cluster(void **state)
 		{ .raft.heartbeat_tick = -1 },
 		{ .raft = { .election_tick = 20, .heartbeat_tick = INT64_MAX } },
 		{ .raft.keep_old_snapshots = { true, UINT64_MAX } },
-		{ .dispatcher.heartbeat_period = NS_PER_MS },
-		{ .dispatcher.heartbeat_period = INT64_MAX },
 	};
 	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/tuning.h"
 
-#include "base/clock.h"
-
 #define TICK_MS 50
 #define ELECTION_TICKS 10
 #define HEARTBEAT_TICKS 1
@@ -12,9 +10,6 @@
 #define SLOW_ENTRIES 500
 #define ENTRIES_MAX (UINT64_C(1) << 40) /* more is never reached, and sums of indexes stay small */
 #define OLD_SNAPSHOTS_MAX 1000
-#define PERIOD_NS (5 * NS_PER_SEC)
-#define PERIOD_MIN_NS (500 * NS_PER_MS) /* a node is down after 0.7 periods */
-#define PERIOD_MAX_NS (365 * 24 * 3600 * NS_PER_SEC)
 
 struct ticks {
 	int64_t election, heartbeat;
@@ -31,18 +26,12 @@ static bool ticks_work(struct ticks t)
 	return t.heartbeat > 0 && t.election <= ELECTION_TICKS_MAX && t.heartbeat <= t.election / HEARTBEATS_MIN;
 }
 
-static bool period_works(int64_t ns)
-{
-	return ns >= PERIOD_MIN_NS && ns <= PERIOD_MAX_NS;
-}
-
 int tuning_check(const struct md_cluster_spec *want, const struct md_cluster_spec *now, struct mesh_err *err)
 {
 	static const struct md_cluster_spec none;
 	now = now ? now : &none;
 	struct ticks t = ticks_of(&want->raft), had = ticks_of(&now->raft);
 	uint64_t old = want->raft.keep_old_snapshots.v;
-	int64_t period = want->dispatcher.heartbeat_period;
 	if (!ticks_work(t) && (t.election != had.election || t.heartbeat != had.heartbeat))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "Raft.ElectionTick %lld, Raft.HeartbeatTick %lld: HeartbeatTick must be at least 1, "
@@ -54,10 +43,6 @@ int tuning_check(const struct md_cluster_spec *want, const struct md_cluster_spe
 		                 "Raft.KeepOldSnapshots (--max-snapshots): at most %d; each takes as much disk space "
 		                 "as the swarm's objects",
 		                 OLD_SNAPSHOTS_MAX);
-	if (period && !period_works(period) && period != now->dispatcher.heartbeat_period)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "Dispatcher.HeartbeatPeriod (--dispatcher-heartbeat): must be 500ms to a year; with "
-		                 "less, nodes that run count as down");
 	return 0;
 }
 
@@ -77,9 +62,4 @@ struct raft_tuning tuning_raft(const struct md_cluster_spec *spec)
 		                     .snapshot_exact = every != SNAPSHOT_ENTRIES,
 		                     .keep_entries = slow,
 		                     .keep_snapshots = old <= OLD_SNAPSHOTS_MAX ? (unsigned)old : 0 };
-}
-
-int64_t tuning_heartbeat_ns(const struct md_cluster_spec *spec)
-{
-	return spec && period_works(spec->dispatcher.heartbeat_period) ? spec->dispatcher.heartbeat_period : PERIOD_NS;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: what the numbers in the swarm's spec mean for Raft and the dispatcher, and which of them are refused. Pure.
+ * Role: what the numbers in the swarm's spec mean for Raft, and which of them are refused. Pure.
  */
 #ifndef CONTROL_MANAGER_ORCHESTRATOR_TUNING_H
 #define CONTROL_MANAGER_ORCHESTRATOR_TUNING_H
@@ -16,6 +16,5 @@ int tuning_check(const struct md_cluster_spec *want, const struct md_cluster_spe
                  struct mesh_err *err) MESH_MUST_CHECK;
 /* Earlier releases stored any number. Those that tuning_check refuses count as the default. spec may be NULL. */
 struct raft_tuning tuning_raft(const struct md_cluster_spec *spec);
-int64_t tuning_heartbeat_ns(const struct md_cluster_spec *spec);
 
 #endif
