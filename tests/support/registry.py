@@ -5,7 +5,7 @@ A registry with access tokens and one image, on a free port of 127.0.0.1 that it
 the repository says what goes wrong there:
 
     team/app     has no images
-    team/image   an index, which leads to another one and that to the image for linux/amd64
+    team/image   an index, which leads to another one and that to the image for linux/amd64 and linux/arm64
     public/image the same, also without credentials
     team/breaks  each answer with a layer ends after a third of the layer
     team/rest    a layer is only sent from its middle on
@@ -61,7 +61,7 @@ def make_image():
                            "layers": [described(layer, OCI + "layer.v1.tar+gzip")]}, indent=5).encode()
     inner = json.dumps({"schemaVersion": 2, "mediaType": OCI + "index.v1+json", "manifests": [
         described(b"x", OCI + "manifest.v1+json", platform={"os": "linux", "architecture": "riscv64"}),
-        described(manifest, OCI + "manifest.v1+json", platform={"os": "linux", "architecture": "amd64"})]}, indent=3).encode()
+        *(described(manifest, OCI + "manifest.v1+json", platform={"os": "linux", "architecture": a}) for a in ("amd64", "arm64"))]}, indent=3).encode()
     outer = json.dumps({"schemaVersion": 2, "mediaType": OCI + "index.v1+json", "manifests": [described(inner, OCI + "index.v1+json")]}).encode()
     return {digest(d): d for d in (config, manifest, inner, outer)}, digest(outer), layer
 

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 
 #include "base/fs.h"
 #include "control/agent/image/image_packed.h"
@@ -238,6 +239,10 @@ static void equal_files_of_two_layers_take_space_once(void **state)
 {
 	struct fixture *f = *state;
 	char path[128], cmd[1024];
+	if (getenv("MESH_EMULATED") && syscall(SYS_openat2, -1, "", NULL, 0) < 0 && errno == ENOSYS) {
+		print_message("needs openat2(), which this qemu-user lacks\n");
+		skip();
+	}
 	run("archives", f, two_builds);
 	for (int v = 1; v <= 2; v++) {
 		snprintf(path, sizeof(path), "%s/share%d.tar", f->dir, v);

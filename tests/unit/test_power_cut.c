@@ -78,6 +78,10 @@ static int teardown(void **state)
 static struct power_disk *disk(void **state)
 {
 	struct power_disk *d = *state;
+	if (getenv("MESH_EMULATED")) {
+		print_message("needs the ioctl that shuts down an ext4, which qemu-user lacks\n");
+		skip();
+	}
 	if (!d->mnt[0])
 		skip(); /* needs a loop device and mkfs.ext4 */
 	return d;

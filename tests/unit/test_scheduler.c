@@ -310,8 +310,9 @@ static void against_the_twin(uint64_t seed)
 
 static void test_twin(void **state)
 {
+	const uint64_t seeds = getenv("MESH_EMULATED") ? 10 : 200; /* qemu-user takes minutes for 200 */
 	(void)state;
-	for (uint64_t seed = 1; seed <= 200; seed++)
+	for (uint64_t seed = 1; seed <= seeds; seed++)
 		against_the_twin(seed);
 }
 
