@@ -289,8 +289,14 @@ static int remove_tree(const char *path, struct mesh_err *err)
 {
 	if (access(path, F_OK) < 0)
 		return 0;
-	/* FTW_MOUNT: do not delete inside a file system that could not be unmounted. */
-	int rc = nftw(path, remove_visit, 32, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+	/* FTW_MOUNT cannot tell this: on overlayfs, files have another device number than their directory. */
+	struct str_list mounts = { 0 };
+	list_mounts(path, &mounts);
+	size_t mounted = mounts.n;
+	strs_clear(&mounts);
+	if (mounted)
+		return mesh_fail(err, -EBUSY, "removing %s: a file system is still mounted in it", path);
+	int rc = nftw(path, remove_visit, 32, FTW_DEPTH | FTW_PHYS);
 	if (rc > 0)
 		return mesh_fail(err, -rc, "removing %s", path);
 	return rc < 0 && errno != ENOENT ? mesh_fail(err, -errno, "removing %s", path) : 0;
