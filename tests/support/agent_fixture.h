@@ -89,6 +89,17 @@ const struct image *images_kept(struct images *im, const char *id)
 	return images_find(im, id);
 }
 
+/* No image of this store comes from a registry, so none may be refreshed. */
+bool image_tag_may_move(const struct image *i, const char *ref)
+{
+	(void)i, (void)ref;
+	return false;
+}
+void images_refresh(struct images *im, const char *ref, const char *auth, images_cb cb, void *arg)
+{
+	(void)im, (void)auth, (void)cb, (void)arg;
+	fail_msg("the registry was asked for %s", ref);
+}
 void images_set_use(struct images *im, images_use_fn use, void *arg)
 {
 	(void)im, (void)use, (void)arg;
