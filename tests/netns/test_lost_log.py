@@ -18,7 +18,7 @@ def names(lab: Any, k: int) -> set[str]:
 
 
 def newest_segment(lab: Any, k: int) -> str:
-    return max(glob.glob(lab.state(k) + "/raft/wal-*.log"))
+    return str(max(glob.glob(lab.state(k) + "/raft/wal-*.log")))
 
 
 def test_one_of_three_joins_again(fresh_lab: Any) -> None:
