@@ -22,7 +22,12 @@ cd "$root"
 mount -t proc proc proc
 mount -t sysfs sysfs sys
 mount -t tmpfs -o mode=755 run run
-if [ "$init" = systemd ] || [ "$unified" = /sys/fs/cgroup ]; then
+version2=$([ "$init" != systemd ] || echo yes)
+# With version 2, the crun of Debian 12 raises its limit of locked memory. Where the host forbids that, it gets the host's hierarchies.
+if grep -qx 'VERSION_ID="12"' etc/os-release && ! prlimit --memlock=unlimited true 2>/dev/null; then
+	version2=""
+fi
+if [ "$version2" ] || [ "$unified" = /sys/fs/cgroup ]; then
 	mount --bind "$unified/$cgroup" sys/fs/cgroup
 else
 	mount -t tmpfs -o mode=755 cgroups sys/fs/cgroup
