@@ -136,7 +136,8 @@ static bool parse_address(struct value_type t, char *word, struct value *out)
 static bool parse_mac(const char *word, uint8_t *m)
 {
 	int end = 0;
-	return sscanf(word, "%2hhx:%2hhx:%2hhx:%2hhx:%2hhx:%2hhx%n", m, m + 1, m + 2, m + 3, m + 4, m + 5, &end) == 6 &&
+	return sscanf(word, "%2hhx:%2hhx:%2hhx:%2hhx:%2hhx:%2hhx%n", &m[0], &m[1], &m[2], &m[3], &m[4], &m[5], &end) ==
+	               6 &&
 	       !word[end];
 }
 

@@ -79,7 +79,7 @@ bool sparse_record(const char *key, const char *value, size_t n)
 
 static bool read_lines(int64_t *stored)
 {
-	char block[BLOCK], line[24];
+	char block[BLOCK] = "", line[24];
 	size_t len = 0;
 	map.numbers = 0;
 	map.count = -1;
