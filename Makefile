@@ -35,22 +35,25 @@ LDFLAGS    += -fsanitize=$(SAN)
 endif
 
 # ---- what is built -------------------------------------------------------------------------------
-BASE_SRC    := $(wildcard base/*.c)
-DP_SRC      := $(wildcard dataplane/*.c dataplane/*/*.c)
-CONTROL_SRC := $(filter-out control/meshd/main.c control/agent/shim/% control/agent/registry/%,$(wildcard control/*/*.c control/*/*/*.c)) \
-        control/agent/shim/overlay.c control/agent/shim/crun.c control/agent/registry/challenge.c
-REGISTRY_SRC := $(filter-out %/challenge.c,$(wildcard control/agent/registry/*.c))
-SHIM_SRC    := $(wildcard control/agent/shim/*.c)
-CLI_SRC     := $(wildcard cli/*.c cli/*/*.c)
+under = $(sort $(shell find $(1) -name '$(2)'))
+BASE_SRC    := $(call under,base,*.c)
+DP_SRC      := $(call under,dataplane,*.c)
+CONTROL_SRC := $(filter-out control/meshd/main.c control/helpers/%,$(call under,control,*.c)) \
+        control/helpers/mount/overlay.c control/helpers/shim/crun.c control/helpers/registry/challenge.c
+REGISTRY_SRC := $(filter-out %/challenge.c,$(wildcard control/helpers/registry/*.c))
+SHIM_SRC    := $(filter-out control/helpers/registry/%,$(call under,control/helpers,*.c))
+CLI_SRC     := $(call under,cli,*.c)
 BPF_SRC     := $(wildcard bpf/*.bpf.c)
-TEST_SRC    := $(wildcard tests/unit/test_*.c tests/golden/test_*.c tests/sim/test_*.c tests/bpf/test_*.c tests/fuzz/test_*.c)
+TEST_SRC    := $(call under,tests,test_*.c)
 FUZZ_SRC    := $(wildcard tests/fuzz/fuzz_*.c)
 BENCH_SRC   := $(wildcard bench/*.c)
 TOOL_SRC    := tests/support/peer.c
 
 obj = $(patsubst %.c,$(B)/obj/%.o,$(1))
 SKELS := $(patsubst bpf/%.bpf.c,$(B)/gen/%.skel.h,$(BPF_SRC))
-TESTS := $(patsubst %.c,$(B)/%,$(TEST_SRC))
+# The program of a test is $(B)/tests/RING/NAME, in whichever folder of the ring its source is.
+program = $(B)/tests/$(word 2,$(subst /, ,$(1)))/$(basename $(notdir $(1)))
+TESTS := $(foreach s,$(TEST_SRC),$(call program,$(s)))
 BENCHES := $(patsubst bench/%.c,$(B)/bench/%,$(BENCH_SRC))
 TOOLS := $(patsubst %.c,$(B)/%,$(TOOL_SRC))
 LIBS  := $(B)/libcontrol.a $(B)/libdataplane.a $(B)/libbase.a
@@ -84,7 +87,7 @@ $(B)/meshctl: $(call obj,$(CLI_SRC)) $(B)/libbase.a
 	$(Q)$(CC) $(LDFLAGS) -o $@ $(call obj,$(CLI_SRC)) $(B)/libbase.a $(call libs_of,$(PKGS_CLI)) -lm
 
 # Static: twenty of them must weigh nothing, and they outlive the libraries of their time.
-$(B)/mesh-shim: $(SHIM_SRC) $(wildcard control/agent/shim/*.h)
+$(B)/mesh-shim: $(SHIM_SRC) $(call under,control/helpers,*.h)
 	@echo "  LINK  $@"; mkdir -p $(@D)
 	$(Q)$(CC) -std=gnu11 -D_GNU_SOURCE -O2 -g $(WARN) -I. -static -pthread -Wl,--gc-sections -ffunction-sections -o $@ $(SHIM_SRC) -lnettle -lz -lzstd
 
@@ -119,7 +122,7 @@ $(call obj,base/version.c): ALL_CFLAGS += $(VERSION_FLAGS)
 $(B)/gen/wolfssl_soname.h: $(wildcard /usr/include/wolfssl/version.h)
 	@mkdir -p $(@D)
 	$(Q)readelf -d $$($(CC) -print-file-name=libwolfssl.so) | sed -n 's/.*SONAME.*\[\(.*\)\]/#define WOLFSSL_SONAME "\1"/p' > $@
-$(call obj,cli/tls.c): $(B)/gen/wolfssl_soname.h
+$(call obj,cli/core/tls.c): $(B)/gen/wolfssl_soname.h
 $(call obj,cli/machine/scripts.c): $(wildcard cli/machine/*.sh)
 
 # ---- BPF -----------------------------------------------------------------------------------------
@@ -176,9 +179,10 @@ $(B)/images/mesh-demo.tar: tests/images/build.sh tests/images/echo.c
 	$(Q)tests/images/build.sh $(abspath $@)
 
 # ---- tests ---------------------------------------------------------------------------------------
-$(TESTS): $(B)/%: $(B)/obj/%.o $(LIBS)
+$(foreach s,$(TEST_SRC),$(eval $(call program,$(s)): $(call obj,$(s))))
+$(TESTS): $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $< -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL) -lcmocka -lldns -lyaml
+	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL) -lcmocka -lldns -lyaml
 $(BENCHES) $(TOOLS): $(B)/%: $(B)/obj/%.o $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $< -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)

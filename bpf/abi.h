@@ -347,7 +347,7 @@ _Static_assert(sizeof(struct abi_node) == 16, "node");
 
 /*
  * "underlay6": HASH, abi_addr -> abi_addr, where nodes reach each other by IPv6: the name of each node to its address, and
- * the address to the name. A name is an IPv4 address that nobody has (base/underlay.h). All other tables, and the
+ * the address to the name. A name is an IPv4 address that nobody has (base/net/underlay.h). All other tables, and the
  * frames between nodes, have names.
  */
 

@@ -3,7 +3,7 @@
 #ifndef MESH_CLI_COMMANDS_H
 #define MESH_CLI_COMMANDS_H
 
-#include "cli/command.h"
+#include "cli/core/command.h"
 
 extern const struct command cmd_lab, cmd_service, cmd_node, cmd_swarm, cmd_network, cmd_secret, cmd_config,
 	cmd_container, cmd_image, cmd_machine, cmd_policy, cmd_stack, cmd_system, cmd_user, cmd_volume;

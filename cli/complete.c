@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/buf.h"
-#include "cli/api.h"
-#include "cli/command.h"
+#include "cli/core/api.h"
+#include "cli/core/command.h"
 
 static void offer(const char *word, const char *prefix, const char *text)
 {

@@ -6,8 +6,8 @@
 
 #include "base/version.h"
 #include "base/terminal.h"
-#include "cli/api.h"
-#include "cli/command.h"
+#include "cli/core/api.h"
+#include "cli/core/command.h"
 #include "cli/commands.h"
 
 static const struct command *const roots[] = {

@@ -5,7 +5,7 @@
 
 #include "base/fs.h"
 #include "base/roff.h"
-#include "cli/command.h"
+#include "cli/core/command.h"
 
 static void put_flags(struct buf *out, const struct flag *flags, size_t n)
 {

@@ -210,7 +210,7 @@ void dp_machine_get(const struct dp *d, struct dp_machine *out);
  * Any thread; blocks for some round trips to the kernel.
  */
 struct dp_secret {
-	struct ip_addr node; /* its IPv4 address or its name (base/underlay.h) */
+	struct ip_addr node; /* its IPv4 address or its name (base/net/underlay.h) */
 	bool agreed;         /* within the last three minutes, after which a session ends */
 };
 struct dp_secrets VEC(struct dp_secret);

@@ -18,8 +18,8 @@
 #include "dataplane/rekey.h"
 #include "dataplane/nft/steer.h"
 #include "dataplane/nft/nft.h"
-#include "dataplane/substitutes.h"
-#include "dataplane/plan.h"
+#include "dataplane/state/substitutes.h"
+#include "dataplane/plan/plan.h"
 #include "dataplane/reserve.h"
 #include "dataplane/wire.h"
 
@@ -109,7 +109,7 @@ struct dp_driver {
 	 */
 	void (*forget)(struct dp *d);
 	bool routes;          /* the host routes what tasks send, also within a network */
-	bool rules;           /* it holds tasks to the rules of their services (dataplane/allow.h) */
+	bool rules;           /* it holds tasks to the rules of their services (dataplane/state/allow.h) */
 	bool pins;            /* its programs and tables are pinned in pin_dir, and work without a daemon */
 	bool sees_handshakes; /* counts how they end and how long they take */
 	/* Drops, events, tables. Called before backend_stats and refused. */

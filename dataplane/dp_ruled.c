@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Open TCP connections of the tasks here that a change of rules forbids (dataplane/allow.h). */
+/* Open TCP connections of the tasks here that a change of rules forbids (dataplane/state/allow.h). */
 #include <netinet/in.h>
 #include <stdio.h>
 
-#include "dataplane/allow.h"
+#include "dataplane/state/allow.h"
 #include "dataplane/dp_int.h"
 
 static const struct dp_service *service_on(const struct dp *d, const service_id *s, const network_id *n)

@@ -18,7 +18,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/ip_addr.h"
+#include "base/net/ip_addr.h"
 #include "base/map.h"
 
 #define HOLD_MAX 1024

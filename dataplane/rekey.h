@@ -13,7 +13,7 @@
 #include <stdint.h>
 
 #include "base/map.h"
-#include "dataplane/state.h"
+#include "dataplane/state/state.h"
 
 /* A turn, and a step in it. At rest: the last turn that is over. */
 struct rekey_at {

@@ -9,7 +9,7 @@
 #define DATAPLANE_STATS_H
 
 #include "base/buf.h"
-#include "dataplane/state.h"
+#include "dataplane/state/state.h"
 
 /* Of one backend, on this node. As struct abi_stats, bpf/abi.h. */
 struct dp_counters {

@@ -8,7 +8,7 @@
 
 #include "base/buf.h"
 #include "base/map.h"
-#include "dataplane/state.h"
+#include "dataplane/state/state.h"
 
 #define DP_WATCHERS_MAX 16
 #define DP_NOTES_MAX 32

@@ -16,32 +16,36 @@ MAY = {
     "base": ["base/"],
     "bpf": ["bpf/"],
     "dataplane": ["base/", "dataplane/", "bpf/abi.h"],
-    "control/model": ["base/", "control/model/", "dataplane/state.h"],
+    "control/model": ["base/", "control/model/", "dataplane/state/state.h"],
     "control/net": ["base/", "control/model/", "control/net/"],
-    "control/manager": ["base/", "control/model/", "control/net/", "control/manager/", "dataplane/state.h", "dataplane/allow.h"],
-    "control/agent": ["base/", "control/model/", "control/agent/", "dataplane/dp.h"],
-    "control/api": ["base/", "control/model/", "control/manager/", "control/agent/", "control/api/", "dataplane/dp.h"],
-    "control/meshd": ["base/", "control/", "dataplane/dp.h", "dataplane/state.h"],
+    "control/manager": ["base/", "control/model/", "control/net/", "control/manager/", "dataplane/state/state.h", "dataplane/state/allow.h"],
+    "control/helpers": ["base/", "control/helpers/", "control/image/"],
+    "control/process": ["base/", "control/process/"],
+    "control/image": ["base/", "control/model/", "control/helpers/", "control/process/", "control/image/"],
+    "control/doctor": ["base/", "control/model/", "control/manager/", "control/doctor/", "dataplane/dp.h"],
+    "control/agent": ["base/", "control/model/", "control/helpers/", "control/process/", "control/image/", "control/agent/", "dataplane/dp.h"],
+    "control/api": ["base/", "control/model/", "control/manager/", "control/process/", "control/image/", "control/doctor/", "control/agent/", "control/api/", "dataplane/dp.h"],
+    "control/meshd": ["base/", "control/", "dataplane/dp.h", "dataplane/state/state.h"],
     "cli": ["base/", "cli/"],
 }
 # A library's headers may only be included by its owners.
 OWNER = {
-    r"uv\.h": r"control/(.*_uv\.[ch]|meshd/|api/|agent/|net/|manager/raft/raft_node\.h)|dataplane/dns/.*_uv\.[ch]",
+    r"uv\.h": r"control/(.*_uv\.[ch]|meshd/|api/|agent/|image/|net/|manager/raft/raft_node\.h)|dataplane/dns/.*_uv\.[ch]",
     r"netlink/.*": r"dataplane/netlink/",
     r"libmnl/.*|libnftnl/.*": r"dataplane/(netlink|nft)/",
     r"nftables/.*": r"(?!)",  # nobody: docs/decisions/0033-own-rules-by-libnftnl.md
     r"bpf/(libbpf|bpf|btf)\.h": r"dataplane/ebpf/",
-    r"wolfssl/.*": r"control/net/|cli/tls\.c",
-    r"nettle/.*|z(lib|std)\.h": r"control/agent/(image|shim|registry)/",
-    r"curl/.*": r"control/agent/registry/",
+    r"wolfssl/.*": r"control/net/|cli/core/tls\.c",
+    r"nettle/.*|z(lib|std)\.h": r"control/(image|helpers)/",
+    r"curl/.*": r"control/helpers/registry/",
     r"microhttpd\.h": r"control/api/",
-    r"jansson\.h": r"control/(api|agent)/|control/model/(json\.[ch]|tmpl\.c)|cli/|base/go",
+    r"jansson\.h": r"control/(api|agent|image|helpers|doctor)/|control/model/(json\.[ch]|tmpl\.c)|cli/|base/go",
     r"yaml\.h": r"cli/",
     r"libsmartcols.*": r"cli/",
 }
 # Pure folders must not include headers for I/O, time or randomness.
 PURE = ["base/schema", "control/model/model", "control/manager/store/", "control/manager/allocator/", "control/manager/scheduler/",
-        "control/manager/orchestrator/", "control/manager/dispatcher/", "control/manager/raft/raft.", "dataplane/state"]
+        "control/manager/orchestrator/", "control/manager/dispatcher/", "control/manager/raft/raft.", "dataplane/state/"]
 IMPURE = r"uv\.h|sys/socket\.h|time\.h|sys/random\.h|jansson\.h|unistd\.h|sys/epoll\.h"
 
 

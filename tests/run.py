@@ -85,9 +85,9 @@ def run_other_compilers(a, tally):
 
 def run_lane(rings, a, tally):
     for ring in rings:
-        for src in sorted(glob.glob(os.path.join(ROOT, "tests", ring, "test_*.c"))):
+        for src in sorted(glob.glob(os.path.join(ROOT, "tests", ring, "**", "test_*.c"), recursive=True)):
             if a.word in src:
-                run_c(os.path.abspath(os.path.join(a.build, os.path.relpath(src, ROOT)[:-2])), tally, 300)
+                run_c(os.path.abspath(os.path.join(a.build, "tests", ring, os.path.basename(src)[:-2])), tally, 300)
         if ring == "bpf":
             run_other_compilers(a, tally)
 

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "cli/api.h"
+#include "cli/core/api.h"
 #include "cli/compose/schema.h"
-#include "cli/units.h"
+#include "cli/core/units.h"
 
 int norm_build(struct check *ck, struct cv **v, const struct cv_path *at, struct mesh_err *err)
 {

@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "cli/compose/schema.h"
-#include "cli/units.h"
+#include "cli/core/units.h"
 
 static void emit_value(struct buf *out, const struct key *k, const struct cv *v, int depth, bool in_list);
 

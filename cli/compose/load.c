@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "cli/compose/schema.h"
-#include "cli/text.h"
+#include "cli/core/text.h"
 
 /* ---- env files ----------------------------------------------------------------------------------- */
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "cli/compose/schema.h"
-#include "cli/spec.h"
+#include "cli/core/spec.h"
 
 #define MAX_RANGE 1024 /* ports in one entry */
 #define MAX_PORTS 4096 /* ports of one service */

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/map.h"
-#include "cli/api.h"
+#include "cli/core/api.h"
 #include "cli/compose/schema.h"
 
 #define FILE_MAX (1u << 20)

@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/api.h"
+#include "cli/core/api.h"
 #include "cli/compose/schema.h"
-#include "cli/text.h"
-#include "cli/units.h"
+#include "cli/core/text.h"
+#include "cli/core/units.h"
 
 #define PROFILE_MAX (1u << 20)
 

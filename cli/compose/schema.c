@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "cli/units.h"
+#include "cli/core/units.h"
 
 /* ---- the keys, in the order docker prints them ------------------------------------------------------ */
 

@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "base/map.h"
-#include "cli/api.h"
+#include "cli/core/api.h"
 #include "cli/compose/schema.h"
-#include "cli/ports.h"
-#include "cli/spec.h"
-#include "cli/units.h"
+#include "cli/service/ports.h"
+#include "cli/core/spec.h"
+#include "cli/core/units.h"
 
 struct ctx {
 	struct plan *p;

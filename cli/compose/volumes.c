@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "cli/api.h"
+#include "cli/core/api.h"
 #include "cli/compose/schema.h"
-#include "cli/spec.h"
-#include "cli/units.h"
+#include "cli/core/spec.h"
+#include "cli/core/units.h"
 
 struct mnt {
 	struct plan *p;

@@ -10,11 +10,11 @@
 #include <unistd.h>
 
 #include "base/buf.h"
-#include "cli/api.h"
-#include "cli/command.h"
-#include "cli/format.h"
+#include "cli/core/api.h"
+#include "cli/core/command.h"
+#include "cli/core/format.h"
 #include "cli/lab/lab.h"
-#include "cli/units.h"
+#include "cli/core/units.h"
 
 #define READY_TIMEOUT_S 90
 

@@ -14,7 +14,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
-#include "cli/http.h"
+#include "cli/core/http.h"
 #include "cli/lab/lab.h"
 
 static void pid_path(const struct lab *l, int node, char *out)

@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/ip_addr.h"
+#include "base/net/ip_addr.h"
 #include "base/mem.h"
 #include "cli/lab/lab.h"
 

@@ -19,7 +19,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "cli/lab/lab.h"
-#include "cli/units.h"
+#include "cli/core/units.h"
 
 #define STOP_WAIT_S 5
 #define CGROOT "/sys/fs/cgroup"

@@ -8,12 +8,12 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli/api.h"
+#include "cli/core/api.h"
 #include "cli/machine/commands.h"
 #include "cli/machine/facts.h"
 #include "cli/machine/fleet.h"
-#include "cli/show.h"
-#include "cli/units.h"
+#include "cli/core/show.h"
+#include "cli/core/units.h"
 
 #define READY_NS (120 * NS_PER_S)
 

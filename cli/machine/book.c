@@ -8,7 +8,7 @@
 
 #include "base/fs.h"
 #include "base/map.h"
-#include "cli/api.h"
+#include "cli/core/api.h"
 
 #define BOOK_MAX (4u << 20)
 

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/api.h"
-#include "cli/units.h"
+#include "cli/core/api.h"
+#include "cli/core/units.h"
 
 #define LOCAL "unix:///run/mesh/mesh.sock"
 

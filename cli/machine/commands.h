@@ -3,7 +3,7 @@
 #ifndef MESH_CLI_MACHINE_COMMANDS_H
 #define MESH_CLI_MACHINE_COMMANDS_H
 
-#include "cli/command.h"
+#include "cli/core/command.h"
 
 extern const struct command cmd_machine_add, cmd_machine_rm, cmd_machine_upgrade;
 

@@ -7,12 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/cidr.h"
+#include "base/net/cidr.h"
 #include "base/mem.h"
-#include "cli/api.h"
-#include "cli/units.h"
+#include "cli/core/api.h"
+#include "cli/core/units.h"
 
-/* As in control/api/doctor_judge.c. */
+/* As in control/doctor/findings.c. */
 #define CLOCK_WARN_NS (NS_PER_S / 2)
 #define CLOCK_BAD_NS (5 * NS_PER_S)
 #define DISK_MIN_KB (300 << 10)

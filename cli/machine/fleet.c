@@ -8,10 +8,10 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#include "cli/api.h"
+#include "cli/core/api.h"
 #include "cli/machine/facts.h"
 #include "cli/machine/scripts.h"
-#include "cli/units.h"
+#include "cli/core/units.h"
 
 #define DRIVER_NS (120 * NS_PER_S)
 

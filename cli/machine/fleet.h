@@ -11,7 +11,7 @@
 
 #include "cli/machine/cluster.h"
 #include "cli/machine/package.h"
-#include "cli/screen.h"
+#include "cli/core/screen.h"
 
 struct fleet;
 struct machine {

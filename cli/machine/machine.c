@@ -4,12 +4,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/api.h"
+#include "cli/core/api.h"
 #include "cli/commands.h"
-#include "cli/format.h"
+#include "cli/core/format.h"
 #include "cli/machine/cluster.h"
 #include "cli/machine/commands.h"
-#include "cli/show.h"
+#include "cli/core/show.h"
 
 /* ---- ls ------------------------------------------------------------------------------------------ */
 

@@ -9,7 +9,7 @@
 
 #include "base/fs.h"
 #include "base/version.h"
-#include "cli/api.h"
+#include "cli/core/api.h"
 #include "cli/machine/facts.h"
 #include "cli/machine/remote.h"
 #include "cli/machine/scripts.h"

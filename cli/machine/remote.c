@@ -12,8 +12,8 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
-#include "cli/api.h"
-#include "cli/ssh.h"
+#include "cli/core/api.h"
+#include "cli/core/ssh.h"
 
 #define OUTPUT_MAX (1u << 20)
 

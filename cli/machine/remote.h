@@ -13,7 +13,7 @@
 
 #include "base/buf.h"
 #include "base/schema.h"
-#include "cli/command.h"
+#include "cli/core/command.h"
 
 struct remote {
 	char *target;            /* "[user@]host" */

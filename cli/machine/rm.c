@@ -4,12 +4,12 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli/api.h"
+#include "cli/core/api.h"
 #include "cli/machine/commands.h"
 #include "cli/machine/fleet.h"
 #include "cli/machine/scripts.h"
-#include "cli/show.h"
-#include "cli/units.h"
+#include "cli/core/show.h"
+#include "cli/core/units.h"
 
 #define DRAIN_NS (120 * NS_PER_S)
 static const struct timespec pause_ = { .tv_nsec = 300000000 };

@@ -4,11 +4,11 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli/api.h"
+#include "cli/core/api.h"
 #include "cli/machine/commands.h"
 #include "cli/machine/facts.h"
 #include "cli/machine/fleet.h"
-#include "cli/units.h"
+#include "cli/core/units.h"
 
 #define READY_NS (120 * NS_PER_S)
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "control/agent/shim/shim.h"
+#include "control/helpers/shim/shim.h"
 #include "control/model/pod.h"
 
 /* ---- timer ---- */

@@ -20,7 +20,7 @@
 #include <uv.h>
 
 #include "base/buf.h"
-#include "control/agent/image/images.h"
+#include "control/image/images.h"
 #include "control/agent/changes.h"
 #include "control/agent/engine_socket.h"
 #include "control/model/model.h"

@@ -13,7 +13,7 @@
 #include "base/map.h"
 #include "control/agent/agent.h"
 #include "control/agent/cgroup.h"
-#include "control/agent/image/images.h"
+#include "control/image/images.h"
 #include "control/agent/oci/spec.h"
 #include "control/agent/task.h"
 

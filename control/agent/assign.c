@@ -11,7 +11,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "control/agent/shim/shim.h"
+#include "control/helpers/shim/shim.h"
 
 static void make_ids(struct atask *t)
 {

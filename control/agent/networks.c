@@ -10,7 +10,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/cidr.h"
+#include "base/net/cidr.h"
 #include "control/model/ipam.h"
 
 #define BRIDGE "bridge"

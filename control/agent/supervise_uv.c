@@ -19,7 +19,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "control/agent/log_file.h"
-#include "control/agent/shim/shim.h"
+#include "control/helpers/shim/shim.h"
 #include "dataplane/dp.h"
 
 void shim_order(struct atask *t, const char *fmt, ...)

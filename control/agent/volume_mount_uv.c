@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "control/agent/child_uv.h"
+#include "control/process/child_uv.h"
 #include "control/agent/volume_disk.h"
 #include "control/agent/volume_options.h"
 

@@ -14,7 +14,7 @@
 #include <uv.h>
 
 #include "control/agent/agent.h"
-#include "control/agent/image/images.h"
+#include "control/image/images.h"
 #include "control/manager/store/store.h"
 
 struct api;

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "base/loop_time.h"
 #include "control/agent/agent.h"
-#include "control/api/http.h"
+#include "control/api/http/http.h"
 
 /* The first match wins. Where a path matches two patterns of a method, the more special one stands first. */
 static const struct route routes[] = {

@@ -4,9 +4,9 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "control/meshd/manager_int.h"
-#include "control/net/gate.h"
-#include "control/net/people.h"
+#include "control/meshd/manager/manager_int.h"
+#include "control/net/users/gate.h"
+#include "control/net/users/people.h"
 
 /* A manager that has just started may not know yet who was removed meanwhile. */
 static const struct md_cluster *cluster(void *arg)

@@ -3,7 +3,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/loop_time.h"
-#include "control/meshd/meshd.h"
+#include "control/meshd/node/meshd.h"
 
 #define WORTH_SAYING (NS_PER_SEC)
 

@@ -13,9 +13,9 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/version.h"
-#include "control/meshd/mend.h"
-#include "control/meshd/meshd.h"
-#include "control/meshd/move.h"
+#include "control/meshd/node/mend.h"
+#include "control/meshd/node/meshd.h"
+#include "control/meshd/cluster/move.h"
 #include "control/meshd/scrape.h"
 #include "control/meshd/systemd.h"
 

@@ -5,7 +5,7 @@
 #include "base/loop_time.h"
 #include "base/version.h"
 #include "control/manager/dispatcher/dispatcher.h"
-#include "control/meshd/peers.h"
+#include "control/meshd/manager/peers.h"
 
 static void tasks(struct buf *b, const struct store *s)
 {

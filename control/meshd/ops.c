@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What the API needs from the daemon (struct api_ops). */
 #include "base/mem.h"
-#include "control/meshd/backup.h"
-#include "control/meshd/lost_log.h"
+#include "control/meshd/manager/backup.h"
+#include "control/meshd/manager/lost_log.h"
 
 static struct store *op_store(void *arg)
 {

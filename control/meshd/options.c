@@ -15,7 +15,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "control/meshd/config_file.h"
-#include "control/net/gate.h"
+#include "control/net/users/gate.h"
 
 #define CONFIG_MAX (1u << 20)
 

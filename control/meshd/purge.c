@@ -18,7 +18,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/agent/cgroup.h"
-#include "control/meshd/meshd.h"
+#include "control/meshd/node/meshd.h"
 
 #define KILL_MS 10000
 #define SHIM_WAIT_S 10

@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/meshd/meshd.h"
+#include "control/meshd/node/meshd.h"
 
 #define ASK "exec timeout -s KILL 2 systemctl is-system-running 2>/dev/null"
 #define ASK_MS 2000

@@ -7,7 +7,7 @@
 #ifndef CONTROL_MODEL_CRON_H
 #define CONTROL_MODEL_CRON_H
 
-#include "base/cron.h"
+#include "base/calendar/cron.h"
 #include "control/model/model.h"
 
 #define MD_LABEL_CRON "mesh.cron"

@@ -2,7 +2,7 @@
 /* Role: what follows from objects: the functions at the end of model.h. Pure. */
 #include <netinet/in.h>
 
-#include "base/ip_addr.h"
+#include "base/net/ip_addr.h"
 #include "base/mem.h"
 #include "control/model/model.h"
 

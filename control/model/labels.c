@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "control/model/cron.h"
 #include "control/model/pod.h"
-#include "dataplane/state.h"
+#include "dataplane/state/state.h"
 
 #define AFFINITY_MAX_S (30 * 24 * 3600)
 #define LIST_MAX 64

@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "base/gotmpl.h"
+#include "base/go/gotmpl.h"
 #include "base/mem.h"
 
 /* Takes value. any_case: also adds it with the key in lower case. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   expands placeholders in a task's host name, environment, mounts and aliases, and in secrets and configs with
- *         the template driver "golang". They are Go templates (base/gotmpl.h) with .Service.ID .Name .Labels, .Node.ID
+ *         the template driver "golang". They are Go templates (base/go/gotmpl.h) with .Service.ID .Name .Labels, .Node.ID
  *         .Hostname .Platform.OS .Platform.Architecture, .Task.ID .Name .Slot, and the function join SEP TEXT...; in
  *         secrets and configs also env "NAME", secret "TARGET", config "TARGET".
  * Pure:   no state.

@@ -9,7 +9,7 @@
 #define CONTROL_MODEL_WIRE_H
 
 #include "control/model/model.h"
-#include "dataplane/state.h"
+#include "dataplane/state/state.h"
 
 enum wire_kind {
 	/* agent -> manager */

@@ -5,7 +5,7 @@
 #ifndef DATAPLANE_DNS_UPSTREAM_H
 #define DATAPLANE_DNS_UPSTREAM_H
 
-#include "dataplane/state.h"
+#include "dataplane/state/state.h"
 
 #define DNS_UPSTREAMS_MAX 3 /* as the C library */
 

@@ -12,7 +12,7 @@
 #define DATAPLANE_DNS_ZONE_H
 
 #include "base/map.h"
-#include "dataplane/state.h"
+#include "dataplane/state/state.h"
 
 struct dns_zone;
 

@@ -8,7 +8,7 @@
 
 #include "base/map.h"
 #include "dataplane/netlink/nfnl.h"
-#include "dataplane/state.h"
+#include "dataplane/state/state.h"
 
 #define CT_UNKNOWN UINT32_MAX
 struct ct_flow {

@@ -8,7 +8,7 @@
 #define DATAPLANE_NETLINK_FIB_H
 
 #include "base/err.h"
-#include "dataplane/state.h"
+#include "dataplane/state/state.h"
 
 struct fib;
 

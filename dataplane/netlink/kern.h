@@ -13,7 +13,7 @@
 #include <sys/types.h>
 
 #include "base/map.h"
-#include "dataplane/state.h"
+#include "dataplane/state/state.h"
 
 struct kern;
 

@@ -7,7 +7,7 @@
 #ifndef DATAPLANE_NETLINK_PROXY_H
 #define DATAPLANE_NETLINK_PROXY_H
 
-#include "base/ip_addr.h"
+#include "base/net/ip_addr.h"
 
 /* Afterwards these, on this link, are all entries that are marked with protocol. */
 int proxy_set(int ifindex, uint8_t protocol, const struct ip_addrs *want, struct mesh_err *err) MESH_MUST_CHECK;

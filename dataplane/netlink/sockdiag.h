@@ -10,7 +10,7 @@
 #include <sys/types.h>
 
 #include "base/map.h"
-#include "dataplane/state.h"
+#include "dataplane/state/state.h"
 
 struct sd_sock {
 	uint8_t protocol; /* IPPROTO_TCP, IPPROTO_UDP */

@@ -10,7 +10,7 @@
 
 #include <stdbool.h>
 
-#include "base/ip_addr.h"
+#include "base/net/ip_addr.h"
 
 /* Sets used[i] if there is a device ethI. */
 void source_names(int ns, bool *used, unsigned n);

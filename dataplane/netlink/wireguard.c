@@ -11,7 +11,7 @@
 #include <sys/random.h>
 
 #include "base/mem.h"
-#include "base/underlay.h"
+#include "base/net/underlay.h"
 #include "dataplane/netlink/nfnl.h"
 
 _Static_assert(WG_KEY == WG_KEY_LEN, "as the kernel's");

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   WireGuard devices: their key and their peers. Every peer is a node: it is reached at its underlay address, and
- *         may send from that address alone, or from its name if that is IPv6 (base/underlay.h).
+ *         may send from that address alone, or from its name if that is IPv6 (base/net/underlay.h).
  * Keys:   the private key is made here, set, and forgotten. Only the kernel has it, and derives the public one.
  * Thread: one at a time. wg_read and wg_set_* block for a round trip to the kernel.
  */

@@ -11,7 +11,7 @@
 #ifndef DATAPLANE_NFT_NFT_H
 #define DATAPLANE_NFT_NFT_H
 
-#include "dataplane/state.h"
+#include "dataplane/state/state.h"
 
 struct nft;
 struct source_ranges;

@@ -10,7 +10,7 @@
 #ifndef DATAPLANE_NFT_REDIRECT_H
 #define DATAPLANE_NFT_REDIRECT_H
 
-#include "dataplane/state.h"
+#include "dataplane/state/state.h"
 
 /* TCP and UDP to addr:port go to addr:to, and what answers from there seems to come from port. IPv4. */
 int nft_redirect(const char *mark, const struct ip_addr *addr, uint16_t port, uint16_t to,

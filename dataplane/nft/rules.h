@@ -29,7 +29,7 @@
 #include "dataplane/netlink/conntrack.h"
 #include "dataplane/nft/nft.h"
 #include "dataplane/nft/read.h"
-#include "dataplane/plan.h"
+#include "dataplane/plan/plan.h"
 
 struct rules_iface {
 	const char *host_name;
@@ -43,7 +43,7 @@ struct rules_in {
 	const char *mark, *vxlan; /* the device's name */
 	const char *hold;         /* device that gets packets to sleeping services; NULL: they are dropped */
 	uint16_t vxlan_port;
-	struct ip_addr self;           /* this node's IPv4 address, or its name (base/underlay.h) */
+	struct ip_addr self;           /* this node's IPv4 address, or its name (base/net/underlay.h) */
 	struct ip_addr underlay6;      /* the address that the name stands for, else none */
 	const struct plan_table *have; /* items */
 	const struct rules_iface *ifaces;

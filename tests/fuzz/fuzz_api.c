@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "control/api/filters.h"
-#include "control/api/mask.h"
-#include "control/api/websocket.h"
+#include "control/api/common/filters.h"
+#include "control/api/access/mask.h"
+#include "control/api/http/websocket.h"
 
 static void try_path(const char *text)
 {

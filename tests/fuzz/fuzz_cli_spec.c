@@ -3,13 +3,13 @@
 #include <assert.h>
 #include <stdint.h>
 
-#include "cli/api.c"
-#include "cli/http.c"
+#include "cli/core/api.c"
+#include "cli/core/http.c"
 #include "tests/support/no_daemon.h"
-#include "cli/ports.c"
-#include "cli/spec.c"
-#include "cli/text.c"
-#include "cli/units.c"
+#include "cli/service/ports.c"
+#include "cli/core/spec.c"
+#include "cli/core/text.c"
+#include "cli/core/units.c"
 
 typedef int (*parse_fn)(const char *, json_t **, struct mesh_err *);
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "control/api/firewall.h"
+#include "control/doctor/firewall.h"
 #include "control/meshd/scrape.h"
 #include "dataplane/ebpf/ebpf.h"
 

@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/http.h"
+#include "base/net/http.h"
 
 static int feed_all(struct http_parser *p, const uint8_t *data, size_t size, size_t cut, struct buf *body)
 {

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "control/agent/image/images_int.h"
-#include "control/api/body.h"
-#include "control/api/images.h"
+#include "control/image/images_int.h"
+#include "control/api/common/body.h"
+#include "control/api/images/images.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

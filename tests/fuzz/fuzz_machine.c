@@ -3,10 +3,10 @@
 #include <assert.h>
 #include <stdint.h>
 
-#include "cli/api.c"
-#include "cli/http.c"
+#include "cli/core/api.c"
+#include "cli/core/http.c"
 #include "cli/machine/facts.c"
-#include "cli/units.c"
+#include "cli/core/units.c"
 #include "tests/support/no_daemon.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* User input that the orchestrator reads: constraints, subnets, service and network specs. */
-#include "base/cidr.h"
+#include "base/net/cidr.h"
 #include "control/manager/orchestrator/brain.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);

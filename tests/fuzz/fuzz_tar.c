@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "control/agent/shim/tar_read.c"
-#include "control/agent/shim/tar_sparse.c"
+#include "control/helpers/tar/tar_read.c"
+#include "control/helpers/tar/tar_sparse.c"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,7 +3,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "base/cron.h"
+#include "base/calendar/cron.h"
 #include "base/mem.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);

@@ -12,7 +12,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "control/api/view.h"
+#include "control/api/swarm/view.h"
 #include "control/model/json.h"
 
 #define DIR_NAME "tests/golden/api_json"

@@ -14,7 +14,7 @@
 #include <cmocka.h>
 
 #include "control/manager/orchestrator/brain.h"
-#include "control/meshd/lost_log.h"
+#include "control/meshd/manager/lost_log.h"
 #include "tests/sim/orders.h"
 
 #define FORM_MAX (60 * SEC)
@@ -354,7 +354,9 @@ static void machine_make(int i, const char *cluster)
 	mc->id.peer = (struct net_peer){
 		.cluster = st->cluster, .node = st->node, .manager = i == 0, .not_after = INT64_MAX
 	};
-	snprintf(mc->id.peer.addr, sizeof(mc->id.peer.addr), "%s:40000", mc->addr);
+	char addr[sizeof(mc->id.peer.addr)];
+	snprintf(addr, sizeof(addr), "%s:40000", mc->addr);
+	memcpy(mc->id.peer.addr, addr, sizeof(addr));
 	links.id[i] = &mc->id;
 	links.on[i] = true;
 	disks[i].slow = 2 * MS;

@@ -3,14 +3,14 @@
 #ifndef TESTS_SUPPORT_COMPOSE_H
 #define TESTS_SUPPORT_COMPOSE_H
 
-#include "cli/api.c"
-#include "cli/http.c"
+#include "cli/core/api.c"
+#include "cli/core/http.c"
 #include "tests/support/no_daemon.h"
-#include "cli/ports.c"
-#include "cli/spec.c"
-#include "cli/units.c"
+#include "cli/service/ports.c"
+#include "cli/core/spec.c"
+#include "cli/core/units.c"
 
-#include "cli/text.c"
+#include "cli/core/text.c"
 
 #include "cli/compose/mistakes.c"
 #include "cli/compose/value.c"

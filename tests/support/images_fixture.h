@@ -19,7 +19,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "control/agent/image/images.h"
+#include "control/image/images.h"
 #include "tests/support/shell.h"
 
 struct fixture {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* For tests that include cli/http.c and connect to no daemon. */
-#include "cli/dial.h"
+/* For tests that include cli/core/http.c and connect to no daemon. */
+#include "cli/core/dial.h"
 
 int dial(const char *host, struct mesh_err *err)
 {

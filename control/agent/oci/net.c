@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/ip_addr.h"
+#include "base/net/ip_addr.h"
 #include "base/mem.h"
 #include "control/agent/oci/parts.h"
 

@@ -10,7 +10,7 @@
 #define CONTROL_AGENT_OCI_SPEC_H
 
 #include "control/agent/agent.h"
-#include "control/agent/image/images.h"
+#include "control/image/images.h"
 #include "control/agent/oci/user.h"
 #include "control/model/asked.h"
 #include "control/model/tmpl.h"

@@ -12,9 +12,9 @@
 #ifndef CONTROL_MANAGER_ALLOCATOR_ALLOCATOR_H
 #define CONTROL_MANAGER_ALLOCATOR_ALLOCATOR_H
 
-#include "base/cidr.h"
+#include "base/net/cidr.h"
 #include "control/model/model.h"
-#include "dataplane/state.h"
+#include "dataplane/state/state.h"
 
 #define ALLOC_VNI_FIRST 4096u
 #define ALLOC_VNI_LAST (DP_VNI_ENCRYPTED - 1) /* each encrypted network has one of these plus DP_VNI_ENCRYPTED */

@@ -3,7 +3,7 @@
 #ifndef CONTROL_MANAGER_ALLOCATOR_BOOKS_H
 #define CONTROL_MANAGER_ALLOCATOR_BOOKS_H
 
-#include "base/ip_addr.h"
+#include "base/net/ip_addr.h"
 #include "base/map.h"
 #include "control/manager/allocator/allocator.h"
 
@@ -19,7 +19,7 @@ struct anet {
 	struct cidr subnet; /* bits 0: none yet */
 	struct cidr range;  /* where addresses are allocated: the subnet or its ip_range */
 	uint32_t gateway;
-	struct ip_addr net6; /* prefix of its IPv6 addresses (base/ip_addr.h), or none */
+	struct ip_addr net6; /* prefix of its IPv6 addresses (base/net/ip_addr.h), or none */
 	unsigned bits6;
 	bool no4;         /* its objects have IPv6 addresses only */
 	uint8_t *holders; /* for each address of range, how many objects hold it */

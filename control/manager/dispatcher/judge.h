@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:  says whether one end may begin a connection with the other, and which rule decides. It asks the function by
- *        which the nodes decide (dataplane/allow.h), about the objects that the nodes get (world.h).
+ *        which the nodes decide (dataplane/state/allow.h), about the objects that the nodes get (world.h).
  * Owner: texts belong to the caller.
  * Pure.
  */
@@ -9,7 +9,7 @@
 #define CONTROL_MANAGER_DISPATCHER_JUDGE_H
 
 #include "control/manager/store/store.h"
-#include "dataplane/allow.h"
+#include "dataplane/state/allow.h"
 
 /* A service, a container run by hand (no service), or somebody outside the cluster's networks. */
 struct judge_end {

@@ -7,7 +7,7 @@
 #define CONTROL_MANAGER_DISPATCHER_WORLD_H
 
 #include "control/manager/store/store.h"
-#include "dataplane/state.h"
+#include "dataplane/state/state.h"
 
 #define WORLD_KEY_MAX (2 + MESH_ID_LEN + 1 + MESH_ID_LEN + 1)
 
@@ -29,7 +29,7 @@ bool world_object(const struct store *s, const char *key, enum world_node node_s
 bool world_task_holds_networks(const struct md_task *t);
 
 /*
- * The rules of a service (dataplane/allow.h). world_put_allow() adds those that follow from one part of a label of svc to
+ * The rules of a service (dataplane/state/allow.h). world_put_allow() adds those that follow from one part of a label of svc to
  * o; a service that does not exist gives none.
  */
 struct md_allow;

@@ -10,7 +10,7 @@
 #ifndef CONTROL_MANAGER_ORCHESTRATOR_BRAIN_H
 #define CONTROL_MANAGER_ORCHESTRATOR_BRAIN_H
 
-#include "base/zone.h"
+#include "base/calendar/zone.h"
 #include "control/manager/store/store.h"
 #include "control/model/wire.h"
 

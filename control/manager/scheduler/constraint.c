@@ -5,7 +5,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
-#include "dataplane/state.h"
+#include "dataplane/state/state.h"
 
 static const struct {
 	const char *word;

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   calls the daemon's API with JSON in both directions. Errors of the daemon are worded as docker words them.
+ * Owner:  returned values are new references of the caller (JSON_CLEAN).
+ * Errors: "Error response from daemon: <message>", with the code that belongs to the HTTP status.
+ */
+#ifndef MESH_CLI_API_H
+#define MESH_CLI_API_H
+
+#include <jansson.h>
+#include <stdio.h>
+
+#include "base/go/gojson.h"
+#include "cli/core/command.h"
+#include "cli/core/http.h"
+
+/* path is a printf format without the version prefix. Escape user input in it with url_escape. */
+int api_get(struct cli *c, json_t **out, struct mesh_err *err, const char *path, ...) MESH_MUST_CHECK MESH_PRINTF(4, 5);
+/* body and out may be NULL. An empty answer gives JSON null. */
+int api_post(struct cli *c, json_t *body, json_t **out, struct mesh_err *err, const char *path, ...) MESH_MUST_CHECK
+	MESH_PRINTF(5, 6);
+int api_delete(struct cli *c, json_t **out, struct mesh_err *err, const char *path, ...) MESH_MUST_CHECK
+	MESH_PRINTF(4, 5);
+/* For requests that need another method, extra headers or the answer's status. */
+int api_call(struct cli *c, struct http_request *req, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+/* Starts a request whose answer is then read with http_read(c->http, ...). An error status is returned as an error. */
+int api_stream(struct cli *c, struct http_request *req, struct mesh_err *err) MESH_MUST_CHECK;
+/* Connects and agrees on an API version. The first call does it if this was not called before. */
+int api_ping(struct cli *c, struct mesh_err *err) MESH_MUST_CHECK;
+/* The agreed version as path prefix: "/v1.44". */
+const char *api_prefix(const struct cli *c);
+
+/* Turns --filter key=value… into the escaped query parameter "filters=..."; "" without filters. */
+char *api_filters(const struct str_list *filters, struct mesh_err *err);
+/* {"key":{"value":true}}, escaped for use after "filters=". */
+char *api_filter1(const char *key, const char *value);
+/* Escaped copy. */
+char *url_dup(const char *text);
+
+/* Read a member of foreign JSON. Return "", 0 or NULL when it is absent or has another type. */
+const char *js(const json_t *o, const char *path); /* "Spec.Name" */
+int64_t ji(const json_t *o, const char *path);
+double jf(const json_t *o, const char *path);
+bool jb(const json_t *o, const char *path);
+json_t *jo(const json_t *o, const char *path);
+/* Creates missing objects on the path: jset(spec, "TaskTemplate.ContainerSpec.Image", value). Takes over value. */
+void jset(json_t *o, const char *path, json_t *value);
+void jdel(json_t *o, const char *path);
+
+/* Is the text UTF-8, as JSON requires? */
+bool json_text_ok(const char *text);
+char *json_line(const json_t *v);
+
+#endif

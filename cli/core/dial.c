@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cli/core/dial.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "cli/core/ssh.h"
+#include "cli/core/tls.h"
+
+static int connect_unix(const char *path, struct mesh_err *err)
+{
+	struct sockaddr_un sa = { .sun_family = AF_UNIX };
+	CLEAN_CLOSE int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	if (strlen(path) >= sizeof(sa.sun_path))
+		return mesh_fail(err, MESH_E_INVALID, "socket path '%s' is too long", path);
+	strcpy(sa.sun_path, path);
+	if (fd < 0)
+		return mesh_fail(err, -errno, "socket");
+	if (connect(fd, (struct sockaddr *)&sa, sizeof(sa)) < 0)
+		return mesh_fail(err, -errno, "Cannot connect to the mesh daemon at unix://%s. Is meshd running?",
+		                 path);
+	return TAKE_FD(fd);
+}
+
+static int connect_tcp(const char *addr, struct mesh_err *err)
+{
+	struct addrinfo hints = { .ai_socktype = SOCK_STREAM }, *list = NULL;
+	CLEAN_FREE char *copy = xstrdup(addr);
+	char *slash = strchr(copy, '/');
+	int fd = -1, saved = EINVAL;
+
+	if (slash)
+		*slash = 0;
+	char *colon = strrchr(copy, ':');
+	if (!colon)
+		return mesh_fail(err, MESH_E_INVALID, "'tcp://%s' has no port", addr);
+	*colon = 0;
+	char *name = copy;
+	if (*name == '[' && colon > name && colon[-1] == ']') {
+		name++;
+		colon[-1] = 0;
+	}
+	int rc = getaddrinfo(name, colon + 1, &hints, &list);
+	if (rc)
+		return mesh_fail(err, MESH_E_NOT_FOUND, "'%s': %s", addr, gai_strerror(rc));
+	for (struct addrinfo *a = list; a && fd < 0; a = a->ai_next) {
+		fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+		if (fd >= 0 && connect(fd, a->ai_addr, a->ai_addrlen) < 0) {
+			saved = errno;
+			close(fd);
+			fd = -1;
+		}
+	}
+	freeaddrinfo(list);
+	if (fd < 0)
+		return mesh_fail(err, -saved, "Cannot connect to the mesh daemon at tcp://%s. Is meshd running?", addr);
+	return tls_wanted() ? tls_connect(fd, name, err) : fd;
+}
+
+int dial(const char *host, struct mesh_err *err)
+{
+	if (!strncmp(host, "unix://", 7))
+		return connect_unix(host + 7, err);
+	if (!strncmp(host, "tcp://", 6))
+		return connect_tcp(host + 6, err);
+	if (!strncmp(host, "ssh://", 6))
+		return ssh_connect(host, err);
+	if (host[0] == '/')
+		return connect_unix(host, err);
+	return mesh_fail(err, MESH_E_INVALID,
+	                 "unable to parse host '%s': use unix:///path, tcp://host:port or ssh://[user@]host", host);
+}
+
+int dial_lost(const char *host, bool begun, int rc, struct mesh_err *err)
+{
+	if (*tls_reason())
+		return mesh_fail(err, MESH_E_TLS, "The daemon at %s refused this client: %s", host, tls_reason());
+	if (!strncmp(host, "ssh://", 6) && !begun)
+		return mesh_fail(err, MESH_E_CLOSED,
+		                 "No answer from the mesh daemon at %s. Is meshctl installed there, and may this user "
+		                 "use the daemon's socket?",
+		                 host);
+	if (!strncmp(host, "tcp://", 6) && !tls_wanted() && !begun)
+		return mesh_fail(err, MESH_E_CLOSED,
+		                 "The daemon at %s closed the connection. If it wants TLS, set DOCKER_TLS_VERIFY=1 and "
+		                 "DOCKER_CERT_PATH (meshctl user add)",
+		                 host);
+	return rc;
+}

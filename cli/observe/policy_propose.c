@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/core/api.h"
+#include "cli/observe/policy.h"
+#include "cli/core/show.h"
+
+/* A peer that used more ports than this gets a rule for all: its ports are chosen anew each time. */
+#define PORTS_MAX 4
+
+struct proposal {
+	const json_t *service, *calls;
+	const char *name;
+	bool to;
+};
+
+static const char *label_of(bool to)
+{
+	return to ? "mesh.allow.to" : "mesh.allow.from";
+}
+
+static const char *label(const json_t *service, const char *key)
+{
+	return json_string_value(json_object_get(jo(service, "Spec.Labels"), key));
+}
+
+/* Why the service can have no rules; NULL: it can. */
+static const char *unruled(const json_t *service)
+{
+	if (label(service, "mesh.pod"))
+		return "it is in a pod, whose tasks use each other's addresses";
+	return json_array_size(jo(service, "Spec.TaskTemplate.Networks")) ? NULL : "it is on no network of the cluster";
+}
+
+static void add_peer(json_t *peers, const char *who, int64_t port)
+{
+	json_t *ports = json_object_get(peers, who), *p;
+	size_t i;
+	if (!ports) {
+		ports = json_array();
+		json_object_set_new(peers, who, ports);
+	}
+	json_array_foreach(ports, i, p)
+		if (json_integer_value(p) == port)
+			return;
+	json_array_append_new(ports, json_integer(port));
+}
+
+/* Name -> ports. Clients of published ports are peers, too, seen or not: the label would close the ports. */
+static json_t *peers_of(const struct proposal *p)
+{
+	json_t *peers = json_object();
+	const json_t *c;
+	size_t i;
+	json_array_foreach(p->calls, i, c)
+		if (!strcmp(js(c, p->to ? "From" : "To"), p->name))
+			add_peer(peers, js(c, p->to ? "To" : "From"), ji(c, "Port"));
+	json_array_foreach(jo(p->service, "Endpoint.Ports"), i, c)
+		if (!p->to)
+			add_peer(peers, "outside", ji(c, "TargetPort"));
+	return peers;
+}
+
+static int by_text(const void *a, const void *b)
+{
+	return natural_cmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* An address is that of a container run by hand, which no rule can name. */
+static bool is_address(const char *who)
+{
+	return strpbrk(who, ".:") != NULL;
+}
+
+static void put_comments(const struct proposal *p, json_t *peers, struct buf *out)
+{
+	const char *who;
+	json_t *ports;
+	json_object_foreach(peers, who, ports)
+		if (is_address(who))
+			buf_printf(out, "# %s %s the container at %s, which was run by hand: no rule can name it\n",
+			           p->name, p->to ? "calls" : "is called by", who);
+}
+
+static void put_value(json_t *peers, struct buf *out)
+{
+	struct str_list parts = { 0 };
+	const char *who;
+	json_t *ports, *port;
+	size_t i;
+	json_object_foreach(peers, who, ports) {
+		if (is_address(who))
+			continue;
+		if (json_array_size(ports) > PORTS_MAX)
+			strs_add(&parts, who);
+		json_array_foreach(ports, i, port) {
+			CLEAN_FREE char *part = xasprintf("%s:%lld", who, (long long)json_integer_value(port));
+			if (json_array_size(ports) <= PORTS_MAX)
+				strs_add(&parts, part);
+		}
+	}
+	if (parts.n > 1)
+		qsort(parts.v, parts.n, sizeof(*parts.v), by_text);
+	for (i = 0; i < parts.n; i++)
+		buf_printf(out, "%s%s", i ? "," : "", parts.v[i]);
+	if (!parts.n)
+		buf_puts(out, "none");
+	strs_clear(&parts);
+}
+
+/* A service that nobody called in so short a time gets a proposal only if it was asked for. */
+static void propose(const struct proposal *p, bool asked, struct buf *out)
+{
+	JSON_CLEAN peers = peers_of(p);
+	const char *has = label(p->service, label_of(p->to)), *why = unruled(p->service);
+	if (has && asked)
+		buf_printf(out, "# %s has %s=%s, which let this through\n", p->name, label_of(p->to), has);
+	else if (why && asked)
+		buf_printf(out, "# %s can have no rules: %s\n", p->name, why);
+	if (has || why || (!json_object_size(peers) && !asked))
+		return;
+	put_comments(p, peers, out);
+	buf_printf(out, "meshctl service update --label-add %s=", label_of(p->to));
+	put_value(peers, out);
+	buf_printf(out, " %s\n", p->name);
+}
+
+void policy_propose(const json_t *services, const json_t *calls, const struct str_list *named, bool to, struct buf *out)
+{
+	const json_t *s;
+	size_t i;
+	json_array_foreach(services, i, s) {
+		struct proposal p = { s, calls, js(s, "Spec.Name"), false };
+		if (named->n && !strs_has(named, p.name))
+			continue;
+		propose(&p, named->n, out);
+		p.to = true;
+		if (to)
+			propose(&p, named->n, out);
+	}
+}

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "cli/core/api.h"
+#include "cli/observe/policy.h"
+#include "cli/core/show.h"
+
+/* Nodes remember closed connections for a minute. */
+#define EVERY_NS (5 * NS_PER_SEC)
+
+/* What was seen so far: each call and each node's error once. */
+struct seen {
+	json_t *calls, *errors;
+};
+
+static void add_new(json_t *list, const json_t *more)
+{
+	json_t *m, *old;
+	size_t i, k;
+	json_array_foreach((json_t *)more, i, m) {
+		bool known = false;
+		json_array_foreach(list, k, old)
+			known = known || json_equal(old, m);
+		if (!known)
+			json_array_append(list, m);
+	}
+}
+
+static int look(struct cli *c, struct seen *s, struct mesh_err *err)
+{
+	JSON_CLEAN answer = NULL;
+	int rc = api_get(c, &answer, err, "/_mesh/policy/seen");
+	if (rc < 0)
+		return rc;
+	add_new(s->calls, jo(answer, "Calls"));
+	add_new(s->errors, jo(answer, "Errors"));
+	return 0;
+}
+
+static int watch(struct cli *c, struct seen *s, struct mesh_err *err)
+{
+	int64_t end = clock_mono_ns() + flag_int(c, "for");
+	int rc = look(c, s, err);
+	for (int64_t left; !rc && (left = end - clock_mono_ns()) > 0;) {
+		usleep((useconds_t)((left < EVERY_NS ? left : EVERY_NS) / 1000));
+		rc = look(c, s, err);
+	}
+	return rc;
+}
+
+/* The full names of the services that the arguments mean. */
+static int find_named(struct cli *c, struct str_list *named, struct mesh_err *err)
+{
+	int rc = 0;
+	for (int i = 0; i < c->nargs && !rc; i++) {
+		JSON_CLEAN s = NULL;
+		CLEAN_FREE char *arg = url_dup(c->args[i]);
+		rc = api_get(c, &s, err, "/services/%s", arg);
+		if (!rc)
+			strs_add(named, js(s, "Spec.Name"));
+	}
+	return rc;
+}
+
+static int run_record(struct cli *c, struct mesh_err *err)
+{
+	struct str_list named = { 0 };
+	JSON_CLEAN calls = json_array();
+	JSON_CLEAN errors = json_array();
+	JSON_CLEAN services = NULL;
+	struct seen s = { calls, errors };
+	struct buf out = { 0 };
+	const json_t *e;
+	size_t i;
+	int rc = find_named(c, &named, err);
+	if (!rc)
+		rc = watch(c, &s, err);
+	if (!rc)
+		rc = api_get(c, &services, err, "/services");
+	if (!rc) {
+		sort_rows(services, "Spec.Name");
+		policy_propose(services, calls, &named, flag_bool(c, "to"), &out);
+		json_array_foreach(errors, i, e)
+			fprintf(stderr, "node %s: %s\n", js(e, "Node"), js(e, "Error"));
+		if (!out.len)
+			fprintf(stderr, "no connection was seen for which a rule is missing\n");
+		printf("%s", buf_str(&out));
+	}
+	buf_fini(&out);
+	strs_clear(&named);
+	return rc;
+}
+
+static const struct flag record_flags[] = {
+	{ "for", 0, F_DURATION, NULL, "30s", "How long to look" },
+	{ "to", 0, F_BOOL, NULL, NULL, "Also propose mesh.allow.to: whom the services may call" },
+};
+const struct command policy_record_command = {
+	.name = "record",
+	.usage = "[SERVICE...]",
+	.summary = "Propose rules for the connections that there are",
+	.more = "Looks at the connections of all tasks, open ones and those of the last minute, and prints the\n"
+		"commands that allow these and nothing else. Nothing is changed until you run them.\n"
+		"\n"
+		"Read them first: who connects once a day is missing, and so is who sends datagrams without\n"
+		"connecting its socket. Published ports stay open to everybody: put ranges in place of\n"
+		"'outside' to close them. Services that have the label already are left out, and without\n"
+		"SERVICE also those that nobody called.",
+	FLAGS(record_flags),
+	.run = run_record,
+	.max = -1,
+	.comp = "service",
+	.example = "  meshctl policy record --for 10m > rules.sh\n  meshctl policy record --for 0s db",
+};

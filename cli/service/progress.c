@@ -1,0 +1,535 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/map.h"
+#include "cli/core/api.h"
+#include "cli/service/progress.h"
+#include "cli/core/screen.h"
+#include "cli/core/show.h"
+#include "cli/core/units.h"
+
+#define BARS_MAX 20
+#define POLL_MS 200
+/* A request may fail while the managers elect a leader. It is repeated for this long. */
+#define PATIENCE_NS (20 * NS_PER_S)
+/* A failed task that may start again has a successor within milliseconds. */
+#define GIVEN_UP_NS (3 * NS_PER_S)
+
+static bool wide_enough(void)
+{
+	struct winsize ws;
+
+	return ioctl(1, TIOCGWINSZ, &ws) < 0 || !ws.ws_col || ws.ws_col >= 80;
+}
+
+/* ---- states -------------------------------------------------------------------------------------- */
+
+static int state_number(const char *state)
+{
+	static const char *const states[] = { "",         "new",       "allocated", "pending",  "assigned",
+		                              "accepted", "preparing", "ready",     "starting", "running",
+		                              "complete", "shutdown",  "failed",    "rejected" };
+
+	for (size_t i = 1; i < ARRAY_SIZE(states); i++)
+		if (!strcmp(states[i], state))
+			return (int)i;
+	return 0;
+}
+#define RUNNING 9
+
+static bool terminal(const char *state)
+{
+	return state_number(state) > RUNNING;
+}
+
+struct watch {
+	struct cli *c;
+	struct screen screen;
+	const char *name;
+	json_t *service, *tasks, *nodes;
+	struct map slots; /* slot number as text -> line number */
+	bool initialized, done, rollback, bars;
+	bool new_spec;      /* the user has asked for a new spec, so a rollback is a failure */
+	int64_t idle_since; /* of a job that is not complete: since when no task of it runs or will, mono_ns; 0: one does */
+	char failure[160]; /* of a job's newest failed task */
+};
+
+static int64_t mono_ns(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_MONOTONIC, &ts);
+	return (int64_t)ts.tv_sec * NS_PER_S + ts.tv_nsec;
+}
+
+static bool node_active(const struct watch *w, const char *id)
+{
+	json_t *n;
+	size_t i;
+
+	json_array_foreach(w->nodes, i, n)
+		if (!strcmp(js(n, "ID"), id))
+			return strcmp(js(n, "Status.State"), "down") != 0;
+	return false;
+}
+
+static void overall(struct watch *w, int64_t running, int64_t want)
+{
+	char text[128];
+
+	snprintf(text, sizeof(text), "%s%lld out of %lld tasks", w->rollback ? "rolling back update: " : "",
+	         (long long)running, (long long)want);
+	screen_line(&w->screen, "overall progress", text);
+}
+
+/* An error in one line of at most 75 bytes. */
+static void short_error(const char *error, char out[160])
+{
+	size_t n = strlen(error);
+
+	snprintf(out, 160, "%.*s%s", n > 75 ? 74 : (int)n, error, n > 75 ? "\xe2\x80\xa6" : "");
+	for (char *p = out; *p; p++)
+		if (*p == '\n')
+			*p = ' ';
+}
+
+static void task_line(struct watch *w, const json_t *task, const char *id)
+{
+	char text[160], action[16];
+	const char *error = js(task, "Status.Err"), *state = js(task, "Status.State");
+
+	if (w->done)
+		return;
+	if (*error) {
+		short_error(error, text);
+		screen_line(&w->screen, id, text);
+	} else if (w->screen.tty && !terminal(js(task, "DesiredState")) && !terminal(state)) {
+		snprintf(action, sizeof(action), "%-9s", state);
+		if (w->bars)
+			screen_bar(text, sizeof(text), action, state_number(state), RUNNING);
+		else
+			snprintf(text, sizeof(text), "%s", action);
+		screen_line(&w->screen, id, text);
+	}
+}
+
+/* Of the tasks in a slot (or on a node), the one with the lowest desired state is shown, then the lowest state. */
+static bool stands_before(const json_t *old, const json_t *new)
+{
+	int od = state_number(js(old, "DesiredState")), nd = state_number(js(new, "DesiredState"));
+
+	if (od != nd)
+		return od < nd;
+	return state_number(js(old, "Status.State")) <= state_number(js(new, "Status.State"));
+}
+
+/* by: "Slot" or "NodeID". The map borrows its values. */
+static void pick_tasks(const struct watch *w, const char *by, struct map *out)
+{
+	json_t *t;
+	size_t i;
+
+	json_array_foreach(w->tasks, i, t) {
+		char key[64];
+		const char *node = js(t, "NodeID");
+		if (!state_number(js(t, "DesiredState")) || !state_number(js(t, "Status.State")))
+			continue;
+		if (!strcmp(by, "Slot"))
+			snprintf(key, sizeof(key), "%lld", (long long)ji(t, "Slot"));
+		else
+			snprintf(key, sizeof(key), "%s", node);
+		json_t *old = map_get(out, key);
+		if ((old && stands_before(old, t)) || (*node && !node_active(w, node)))
+			continue;
+		map_put(out, key, t);
+	}
+}
+
+static bool is_running(const json_t *t)
+{
+	return !terminal(js(t, "DesiredState")) && !strcmp(js(t, "Status.State"), "running");
+}
+
+static int64_t count_and_draw(struct watch *w, struct map *by, int64_t want, bool slots)
+{
+	int64_t running = 0;
+	char id[64];
+
+	/* A task may fail after the service had converged: show its line again. */
+	MAP_FOREACH(by, e)
+		if (w->done && strcmp(js(e->value, "Status.State"), "running"))
+			w->done = false;
+	MAP_FOREACH(by, e) {
+		running += is_running(e->value);
+		if (want > BARS_MAX || !*e->key)
+			continue;
+		if (slots) {
+			uintptr_t n = (uintptr_t)map_get(&w->slots, e->key);
+			if (!n) {
+				n = w->slots.count + 1;
+				map_put(&w->slots, e->key, (void *)n);
+			}
+			if ((int64_t)n > want)
+				continue;
+			snprintf(id, sizeof(id), "%d/%lld", (int)n, (long long)want);
+		} else {
+			snprintf(id, sizeof(id), "%.12s", e->key);
+		}
+		task_line(w, e->value, id);
+	}
+	return running;
+}
+
+static bool update_replicated(struct watch *w)
+{
+	json_t *r = jo(w->service, "Spec.Mode.Replicated.Replicas");
+	int64_t want = r ? json_integer_value(r) : 1;
+	struct map by = { 0 };
+	char id[48];
+
+	if (!w->initialized) {
+		overall(w, 0, want);
+		for (int64_t i = 1; i <= want && want <= BARS_MAX; i++) {
+			snprintf(id, sizeof(id), "%lld/%lld", (long long)i, (long long)want);
+			screen_line(&w->screen, id, " ");
+		}
+		w->initialized = true;
+	}
+	pick_tasks(w, "Slot", &by);
+	int64_t running = count_and_draw(w, &by, want, true);
+	map_fini(&by);
+	if (!w->done)
+		overall(w, running, want);
+	w->done |= running == want;
+	return running == want;
+}
+
+static bool update_global(struct watch *w)
+{
+	struct map by = { 0 };
+
+	pick_tasks(w, "NodeID", &by);
+	int64_t want = (int64_t)by.count;
+	if (!w->initialized) {
+		if (!want) {
+			map_fini(&by);
+			screen_line(&w->screen, "overall progress", "waiting for new tasks");
+			return false;
+		}
+		overall(w, 0, want);
+		w->initialized = true;
+	}
+	int64_t running = count_and_draw(w, &by, want, false);
+	map_fini(&by);
+	if (!w->done)
+		overall(w, running, want);
+	w->done |= running == want;
+	return running == want;
+}
+
+/* Does the task belong to the present run of the job? */
+static bool of_iteration(const struct watch *w, const json_t *t)
+{
+	return ji(t, "JobIteration.Index") == ji(w->service, "JobStatus.JobIteration.Index");
+}
+
+struct job_count {
+	int64_t complete, active;
+	int64_t failed; /* nodes on which tasks of the run have only failed */
+};
+
+static struct job_count count_job(struct watch *w)
+{
+	struct job_count n = { 0 };
+	struct map good = { 0 }, bad = { 0 };
+	const char *newest = "";
+	json_t *t;
+	size_t i;
+
+	json_array_foreach(w->tasks, i, t) {
+		const char *state = js(t, "Status.State");
+		bool complete = !strcmp(state, "complete"),
+		     failed = !strcmp(state, "failed") || !strcmp(state, "rejected");
+		if (!of_iteration(w, t))
+			continue;
+		n.complete += complete;
+		n.active += !terminal(state);
+		if (complete || failed || !terminal(state))
+			map_put(failed ? &bad : &good, js(t, "NodeID"), t);
+		if (failed && strcmp(js(t, "CreatedAt"), newest) > 0) {
+			newest = js(t, "CreatedAt");
+			short_error(js(t, "Status.Err"), w->failure);
+		}
+	}
+	MAP_FOREACH(&bad, e)
+		n.failed += !map_has(&good, e->key);
+	map_fini(&good);
+	map_fini(&bad);
+	return n;
+}
+
+static bool update_job(struct watch *w)
+{
+	bool global = jo(w->service, "Spec.Mode.GlobalJob") != NULL;
+	int64_t want = ji(w->service, "Spec.Mode.ReplicatedJob.TotalCompletions");
+	int64_t at_once = ji(w->service, "Spec.Mode.ReplicatedJob.MaxConcurrent");
+	struct job_count n = count_job(w);
+	char text[160], action[64];
+
+	if (global)
+		want = n.complete + n.active + n.failed;
+	else if (!jo(w->service, "Spec.Mode.ReplicatedJob.TotalCompletions"))
+		want = 1;
+	if (global && !want) {
+		screen_line(&w->screen, "job progress", "waiting for tasks");
+		return false;
+	}
+	snprintf(action, sizeof(action), "%lld out of %lld complete", (long long)n.complete, (long long)want);
+	if (w->screen.tty && w->bars)
+		screen_bar(text, sizeof(text), action, n.complete, want);
+	else
+		snprintf(text, sizeof(text), "%s", action);
+	screen_line(&w->screen, "job progress", text);
+	if (!global) {
+		int64_t left = want - n.complete;
+		snprintf(text, sizeof(text), "%lld out of %lld tasks", (long long)n.active,
+		         (long long)(at_once && at_once < left ? at_once : left));
+		screen_line(&w->screen, "active tasks", text);
+	}
+	if (*w->failure)
+		screen_line(&w->screen, "last failure", w->failure);
+	if (n.active || n.complete >= want || !*w->failure)
+		w->idle_since = 0;
+	else if (!w->idle_since)
+		w->idle_since = mono_ns();
+	return n.complete >= want;
+}
+
+/* A job with mesh.cron that this request has not started: there is nothing to wait for but its time. */
+static bool waits_for_its_time(const struct watch *w)
+{
+	int64_t run, asked;
+
+	if (!jo(w->service, "JobStatus") || !json_object_get(jo(w->service, "Spec.Labels"), "mesh.cron"))
+		return false;
+	return parse_time(js(w->service, "JobStatus.LastExecution"), &run) < 0 ||
+	       (!parse_time(js(w->service, "UpdatedAt"), &asked) && run < asked);
+}
+
+/* ---- the loop ------------------------------------------------------------------------------------ */
+
+static int fetch(struct watch *w, const char *what, json_t **slot, struct mesh_err *err)
+{
+	json_t *fresh;
+	int rc = api_get(w->c, &fresh, err, "%s", what);
+
+	if (rc < 0)
+		return rc;
+	json_decref(*slot);
+	*slot = fresh;
+	return 0;
+}
+
+static int fetch_service(struct watch *w, struct mesh_err *err)
+{
+	CLEAN_FREE char *name = url_dup(w->name);
+	CLEAN_FREE char *path = xasprintf("/services/%s?insertDefaults=false", name);
+
+	return fetch(w, path, &w->service, err);
+}
+
+static int fetch_rest(struct watch *w, struct mesh_err *err)
+{
+	JSON_CLEAN f = json_pack("{s:{s:b},s:{s:b}}", "_up-to-date", "true", 1, "service", js(w->service, "ID"), 1);
+	CLEAN_FREE char *text = json_line(f);
+	CLEAN_FREE char *escaped = url_dup(text);
+	CLEAN_FREE char *path = xasprintf("/tasks?filters=%s", escaped);
+	int rc = fetch(w, path, &w->tasks, err);
+
+	return rc < 0 ? rc : fetch(w, "/nodes", &w->nodes, err);
+}
+
+enum verdict { GO_ON, OVER };
+
+/* Fails with what became of the update, and with the error of the service's newest task that failed. */
+static int update_failed(struct watch *w, const char *what, const char *message, struct mesh_err *err)
+{
+	JSON_CLEAN f = json_pack("{s:{s:b}}", "service", js(w->service, "ID"), 1);
+	CLEAN_FREE char *text = json_line(f);
+	CLEAN_FREE char *escaped = url_dup(text);
+	JSON_CLEAN tasks = NULL;
+	json_t *t, *newest = NULL;
+	int64_t newest_at = 0, at;
+	size_t i;
+
+	if (api_get(w->c, &tasks, NULL, "/tasks?filters=%s", escaped) >= 0)
+		json_array_foreach(tasks, i, t)
+			if (terminal(js(t, "Status.State")) && *js(t, "Status.Err") &&
+			    !parse_time(js(t, "CreatedAt"), &at) && at >= newest_at) {
+				newest = t;
+				newest_at = at;
+			}
+	const char *name = js(w->service, "Spec.Name");
+	if (!newest)
+		return mesh_fail(err, MESH_E_RUNTIME, "%s: %s (see `meshctl service ps %s`)", what, message, name);
+	return mesh_fail(err, MESH_E_RUNTIME, "%s: %s: %s (see `meshctl service ps %s`)", what, message,
+	                 js(newest, "Status.Err"), name);
+}
+
+/* Handles the state of the service's update. */
+static int look_at_update(struct watch *w, bool converged, enum verdict *v, char *last, size_t cap,
+                          struct mesh_err *err)
+{
+	const char *state = js(w->service, "UpdateStatus.State"), *message = js(w->service, "UpdateStatus.Message");
+
+	*v = GO_ON;
+	if (!strcmp(state, "updating")) {
+		w->rollback = false;
+	} else if (!strcmp(state, "completed")) {
+		if (!converged)
+			*v = OVER;
+	} else if (!strcmp(state, "paused")) {
+		return update_failed(w, "service update paused", message, err);
+	} else if (!strcmp(state, "rollback_started")) {
+		if (!w->rollback && *message)
+			screen_line(&w->screen, "rollback", message);
+		w->rollback = true;
+	} else if (!strcmp(state, "rollback_paused")) {
+		return update_failed(w, "service rollback paused", message, err);
+	} else if (!strcmp(state, "rollback_completed")) {
+		if (!converged)
+			snprintf(last, cap, "%s", message);
+		w->rollback = true;
+	}
+	return 0;
+}
+
+static volatile sig_atomic_t interrupted;
+static void on_interrupt(int sig)
+{
+	(void)sig;
+	interrupted = 1;
+}
+
+static bool update(struct watch *w, bool *job)
+{
+	*job = jo(w->service, "Spec.Mode.ReplicatedJob") || jo(w->service, "Spec.Mode.GlobalJob");
+	if (*job)
+		return update_job(w);
+	return jo(w->service, "Spec.Mode.Global") ? update_global(w) : update_replicated(w);
+}
+
+static int watch_loop(struct watch *w, struct mesh_err *err)
+{
+	const struct timespec pause = { .tv_nsec = POLL_MS * 1000000 };
+	int64_t converged_at = 0, failing_since = 0;
+	bool converged = false, job;
+	char last[256] = "", text[128];
+	enum verdict v;
+
+	for (;; nanosleep(&pause, NULL)) {
+		if (interrupted) {
+			if (!converged && !w->screen.quiet)
+				printf("Operation continuing in background.\nUse `meshctl service ps %s` to check "
+				       "progress.\n",
+				       w->name);
+			return 0;
+		}
+		int rc = fetch_service(w, err);
+		if (!rc) {
+			rc = look_at_update(w, converged, &v, last, sizeof(last), err);
+			if (rc < 0 || v == OVER)
+				return rc;
+			int64_t monitor = ji(w->service, "Spec.UpdateConfig.Monitor");
+			/* The leader watches a new task from when it serves, so it may still roll the update back. */
+			bool decided = !w->new_spec || strcmp(js(w->service, "UpdateStatus.State"), "updating");
+			if (converged && decided && mono_ns() - converged_at >= (monitor ? monitor : 5 * NS_PER_S)) {
+				snprintf(text, sizeof(text), "Service %s converged", w->name);
+				screen_line(&w->screen, "verify", text);
+				if (*last)
+					screen_line(&w->screen, "rollback", last);
+				if (w->rollback && w->new_spec)
+					return update_failed(w, "service update rolled back", "a new task has failed",
+					                     err);
+				return 0;
+			}
+			rc = fetch_rest(w, err);
+		}
+		if (rc < 0) {
+			int64_t now = mono_ns();
+			failing_since = failing_since ? failing_since : now;
+			if (rc == MESH_E_NOT_FOUND || now - failing_since > PATIENCE_NS)
+				return rc;
+			continue;
+		}
+		failing_since = 0;
+		if (waits_for_its_time(w)) {
+			CLEAN_FREE char *next = local_time_of(js(w->service, "JobStatus.NextExecution"));
+			if (!*next)
+				continue; /* the leader has not counted it yet */
+			if (!w->screen.quiet)
+				printf("next run: %s\n", next);
+			return 0;
+		}
+		converged = update(w, &job);
+		if (converged && job) {
+			if (!w->screen.quiet)
+				printf("job complete\n");
+			return 0;
+		}
+		if (w->idle_since && mono_ns() - w->idle_since > GIVEN_UP_NS)
+			return mesh_fail(err, MESH_E_RUNTIME,
+			                 "the job has failed, and its tasks do not start again: %s", w->failure);
+		if (converged) {
+			converged_at = converged_at ? converged_at : mono_ns();
+			int64_t monitor = ji(w->service, "Spec.UpdateConfig.Monitor");
+			int64_t wait = (monitor ? monitor : 5 * NS_PER_S) - (mono_ns() - converged_at);
+			if (wait >= 0) {
+				/* as in docker, the countdown of 5 seconds begins with 5 */
+				int64_t s = (wait - 1) / NS_PER_S + 1;
+				snprintf(text, sizeof(text), "Waiting %lld seconds to verify that tasks are stable...",
+				         (long long)s);
+				screen_line(&w->screen, "verify", text);
+			}
+		} else {
+			if (converged_at)
+				screen_line(&w->screen, "verify", "Detected task failure");
+			converged_at = 0;
+		}
+	}
+}
+
+static int watch_service(struct cli *c, const char *name, bool quiet, bool new_spec, struct mesh_err *err)
+{
+	struct watch w = { .c = c, .name = name, .bars = wide_enough(), .new_spec = new_spec };
+	struct sigaction act = { .sa_handler = on_interrupt }, old;
+
+	w.screen.tty = isatty(1);
+	w.screen.quiet = quiet;
+	interrupted = 0;
+	sigaction(SIGINT, &act, &old);
+	int rc = watch_loop(&w, err);
+	sigaction(SIGINT, &old, NULL);
+	screen_free(&w.screen);
+	map_fini(&w.slots);
+	json_decref(w.service);
+	json_decref(w.tasks);
+	json_decref(w.nodes);
+	return rc;
+}
+
+int progress_service(struct cli *c, const char *name, bool quiet, struct mesh_err *err)
+{
+	return watch_service(c, name, quiet, false, err);
+}
+
+int progress_update(struct cli *c, const char *name, bool quiet, struct mesh_err *err)
+{
+	return watch_service(c, name, quiet, true, err);
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   creating and changing services; shared by service*.c.
+ * Owner:  results are new references or heap strings of the caller.
+ */
+#ifndef MESH_CLI_SERVICE_H
+#define MESH_CLI_SERVICE_H
+
+#include <jansson.h>
+
+#include "cli/core/command.h"
+
+extern const struct command service_create_command, service_inspect_command, service_logs_command,
+	service_rebalance_command, service_split_command, service_update_command;
+
+/* Why an autoscaled service has as many tasks as it has, as a sentence; NULL: it is not autoscaled. Caller frees. */
+char *service_scale_text(const json_t *service);
+/* Prints the parts of a service's split, one a line; nothing without a split. */
+void service_split_print(struct cli *c, const json_t *service);
+
+/* Turns the flags of "service create" into a ServiceSpec that has names where the API wants ids. Pure. */
+int service_spec_create(struct cli *c, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+/* Applies the flags of "service update" to a spec from the daemon. Asks the daemon for the ids of new names. */
+int service_spec_update(struct cli *c, json_t *spec, struct mesh_err *err) MESH_MUST_CHECK;
+/* Replaces the names of networks, secrets and configs by ids from the daemon. */
+int service_references(struct cli *c, json_t *spec, struct mesh_err *err) MESH_MUST_CHECK;
+/* *headers: "X-Registry-Auth: …\r\n" with --with-registry-auth, else NULL. */
+int service_credentials(struct cli *c, const char *image, char **headers, struct mesh_err *err) MESH_MUST_CHECK;
+/* Adds the image's digest to its name; false when neither the registry nor the daemon knows it. */
+bool service_pin_image(struct cli *c, json_t *spec, const char *headers);
+/* Adds ":latest" to an image without a tag; returns true. */
+bool service_tag_image(json_t *spec);
+int service_rollback(struct cli *c, const char *name, const char *query, bool detach, bool quiet,
+                     struct mesh_err *err) MESH_MUST_CHECK;
+/* Returns the image's name, with ":latest" if it has no tag. */
+char *image_with_tag(const char *image);
+/* The value of X-Registry-Auth for an image, from ~/.docker/config.json; NULL when there is none. */
+char *registry_auth(const char *image);
+/* The value of X-Registry-Config: the credentials of all registries in that file. */
+char *registry_config(void);
+
+#endif

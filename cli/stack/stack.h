@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: shared by the stack commands. */
+#ifndef MESH_CLI_STACK_H
+#define MESH_CLI_STACK_H
+
+#include <jansson.h>
+
+#include "cli/core/command.h"
+
+extern const struct command stack_deploy_command, stack_config_command;
+
+int stack_name_check(const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+/* All objects of a kind ("services", "secrets", "configs", "networks") that belong to a stack. */
+int stack_objects(struct cli *c, const char *kind, const char *stack, json_t **out,
+                  struct mesh_err *err) MESH_MUST_CHECK;
+/* Removes the given objects and prints a line for each. Prints errors; returns their number. */
+int stack_remove(struct cli *c, const char *kind, const char *noun, json_t *objects);
+/* Do two service specs ask for the same? Ignores empty values and defaults that daemons fill in. */
+bool stack_same_spec(const json_t *a, const json_t *b);
+/*
+ * With --build, builds the images of the plan's services that have a section build. Without it, warns about these
+ * sections, and refuses services that have no image else.
+ */
+int stack_build(struct cli *c, json_t *plan, struct mesh_err *err) MESH_MUST_CHECK;
+void pause_ms(int ms);
+int64_t mono_ms(void);
+
+#endif

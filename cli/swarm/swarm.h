@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: what the files of "meshctl swarm" share. */
+#ifndef MESH_CLI_SWARM_H
+#define MESH_CLI_SWARM_H
+
+#include <jansson.h>
+
+#include "cli/core/command.h"
+
+extern const struct command swarm_ca;
+
+/* Sends the spec in swarm, an answer of GET /swarm, as an update. rotate: "worker", "manager", "key" or "". */
+int swarm_update(struct cli *c, json_t *swarm, const char *rotate, struct mesh_err *err) MESH_MUST_CHECK;
+
+#endif

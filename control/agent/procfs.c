@@ -1,0 +1,359 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Processes and resource use from /proc and cgroups, versions 1 and 2. */
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "control/api/engine/containers.h"
+
+const char *proc_text(char *out, size_t n, const char *fmt, ...)
+{
+	char path[512];
+	va_list ap;
+	va_start(ap, fmt);
+	vsnprintf(path, sizeof(path), fmt, ap);
+	va_end(ap);
+	CLEAN_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t got = fd >= 0 ? read(fd, out, n - 1) : -1;
+	out[got > 0 ? got : 0] = 0;
+	return out;
+}
+
+/* ---- start ---- */
+
+#define FORKED_ONLY 0x40 /* PF_FORKNOEXEC: this is still the runtime, before it becomes the container's program */
+#define LOOKED_AT_MAX 32 /* a container may have any number of processes */
+
+bool process_settled(const char *stat)
+{
+	const char *end = strrchr(stat, ')');
+	char state = 0;
+	unsigned flags = 0;
+	unsigned long long user = 0, sys = 0;
+	if (!end ||
+	    sscanf(end + 1, " %c %*d %*d %*d %*d %*d %u %*u %*u %*u %*u %llu %llu", &state, &flags, &user, &sys) != 4)
+		return true;
+	bool busy = state == 'R' || state == 'D';
+	return !(flags & FORKED_ONLY) && (!busy || user + sys > 2);
+}
+
+/* Also processes that it has started: the first one may be a shell that prepares things and waits for them. */
+bool container_settled(int pid, bool children)
+{
+	int pids[LOOKED_AT_MAX] = { pid }, n = 1;
+	for (int i = 0; i < n; i++) {
+		char text[1024];
+		if (!process_settled(proc_text(text, sizeof(text), "/proc/%d/stat", pids[i])))
+			return false;
+		proc_text(text, sizeof(text), "/proc/%d/task/%d/children", pids[i], pids[i]);
+		for (char *p = text, *end; children && n < LOOKED_AT_MAX && (pid = (int)strtol(p, &end, 10)) > 0;
+		     p = end)
+			pids[n++] = pid;
+	}
+	return true;
+}
+
+/* ---- stats ------------------------------------------------------------------------------------ */
+
+/* The directory of a controller's cgroup. controller: "" for version 2. */
+static bool cgroup_path(int pid, const char *controller, char *out, size_t n)
+{
+	char text[4096];
+	for (char *save, *line = strtok_r((char *)proc_text(text, sizeof(text), "/proc/%d/cgroup", pid), "\n", &save);
+	     line; line = strtok_r(NULL, "\n", &save)) {
+		char *names = strchr(line, ':'), *path = names ? strchr(names + 1, ':') : NULL;
+		if (!path)
+			continue;
+		*path++ = 0;
+		names++;
+		char list[160];
+		snprintf(list, sizeof(list), ",%.150s,", names);
+		char want[32];
+		snprintf(want, sizeof(want), ",%s,", controller);
+		if (!*controller && !*names) {
+			bool hybrid = access("/sys/fs/cgroup/unified", F_OK) == 0;
+			snprintf(out, n, "/sys/fs/cgroup%s%.380s", hybrid ? "/unified" : "", path);
+			return true;
+		}
+		if (*controller && strstr(list, want)) {
+			snprintf(out, n, "/sys/fs/cgroup/%s%.380s", controller, path);
+			return true;
+		}
+	}
+	return false;
+}
+
+static uint64_t number_in(const char *dir, const char *file)
+{
+	char text[64];
+	proc_text(text, sizeof(text), "%s/%s", dir, file);
+	return isdigit((unsigned char)text[0]) ? strtoull(text, NULL, 10) : 0;
+}
+
+/* Finds the value of a key in lines of "key value". */
+static uint64_t keyed(const char *dir, const char *file, const char *key)
+{
+	char text[4096], want[64];
+	snprintf(want, sizeof(want), "\n%s ", key);
+	text[0] = '\n';
+	proc_text(text + 1, sizeof(text) - 1, "%s/%s", dir, file);
+	const char *at = strstr(text, want);
+	return at ? strtoull(at + strlen(want), NULL, 10) : 0;
+}
+
+static uint64_t host_cpu_ns(void)
+{
+	char text[512];
+	unsigned long long v[8] = { 0 }, sum = 0;
+	long hz = sysconf(_SC_CLK_TCK);
+	if (sscanf(proc_text(text, sizeof(text), "/proc/stat"), "cpu %llu %llu %llu %llu %llu %llu %llu %llu", &v[0],
+	           &v[1], &v[2], &v[3], &v[4], &v[5], &v[6], &v[7]) < 4)
+		return 0;
+	for (int i = 0; i < 8; i++)
+		sum += v[i];
+	return sum * (uint64_t)(NS_PER_SEC / hz);
+}
+
+static uint64_t host_memory(void)
+{
+	return (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
+/* Lines are "8:0 rbytes=1 wbytes=2 ..." in version 2; in version 1 "8:0 Read 1", then "8:0 Write 2". */
+static void read_disks(const char *dir, const char *file, struct proc_stats *s)
+{
+	char text[8192], *save;
+	proc_text(text, sizeof(text), "%s/%s", dir, file);
+	for (char *line = strtok_r(text, "\n", &save); line; line = strtok_r(NULL, "\n", &save)) {
+		struct proc_disk d = { 0 };
+		bool first = sscanf(line, "%u:%u rbytes=%" SCNu64 " wbytes=%" SCNu64, &d.major, &d.minor, &d.read,
+		                    &d.written) == 4 ||
+		             sscanf(line, "%u:%u Read %" SCNu64, &d.major, &d.minor, &d.read) == 3;
+		if (first && s->n_disks == ARRAY_SIZE(s->disks))
+			return;
+		if (first)
+			s->disks[s->n_disks++] = d;
+		else if (s->n_disks)
+			(void)sscanf(line, "%*u:%*u Write %" SCNu64, &s->disks[s->n_disks - 1].written);
+	}
+}
+
+static void read_v2(const char *dir, struct proc_stats *s)
+{
+	if (!s->n_disks)
+		read_disks(dir, "io.stat", s);
+	if (!s->cpu_ns) {
+		s->cpu_ns = keyed(dir, "cpu.stat", "usage_usec") * 1000;
+		s->cpu_user_ns = keyed(dir, "cpu.stat", "user_usec") * 1000;
+		s->cpu_system_ns = keyed(dir, "cpu.stat", "system_usec") * 1000;
+		s->periods = keyed(dir, "cpu.stat", "nr_periods");
+		s->throttled_periods = keyed(dir, "cpu.stat", "nr_throttled");
+		s->throttled_ns = keyed(dir, "cpu.stat", "throttled_usec") * 1000;
+	}
+	if (!s->memory) {
+		s->memory = number_in(dir, "memory.current");
+		s->memory_max = number_in(dir, "memory.peak");
+		s->memory_limit = number_in(dir, "memory.max");
+		s->inactive_file = keyed(dir, "memory.stat", "inactive_file");
+	}
+	if (!s->pids)
+		s->pids = number_in(dir, "pids.current");
+}
+
+static void read_v1(int pid, struct proc_stats *s)
+{
+	char dir[512];
+	long hz = sysconf(_SC_CLK_TCK);
+	if (cgroup_path(pid, "cpuacct", dir, sizeof(dir))) {
+		s->cpu_ns = number_in(dir, "cpuacct.usage");
+		s->cpu_user_ns = keyed(dir, "cpuacct.stat", "user") * (uint64_t)(NS_PER_SEC / hz);
+		s->cpu_system_ns = keyed(dir, "cpuacct.stat", "system") * (uint64_t)(NS_PER_SEC / hz);
+	}
+	if (cgroup_path(pid, "cpu", dir, sizeof(dir))) {
+		s->periods = keyed(dir, "cpu.stat", "nr_periods");
+		s->throttled_periods = keyed(dir, "cpu.stat", "nr_throttled");
+		s->throttled_ns = keyed(dir, "cpu.stat", "throttled_time");
+	}
+	if (cgroup_path(pid, "memory", dir, sizeof(dir))) {
+		s->memory = number_in(dir, "memory.usage_in_bytes");
+		s->memory_max = number_in(dir, "memory.max_usage_in_bytes");
+		s->memory_limit = number_in(dir, "memory.limit_in_bytes");
+		s->inactive_file = keyed(dir, "memory.stat", "total_inactive_file");
+	}
+	if (cgroup_path(pid, "blkio", dir, sizeof(dir)))
+		read_disks(dir, "blkio.throttle.io_service_bytes", s);
+	if (cgroup_path(pid, "pids", dir, sizeof(dir)))
+		s->pids = number_in(dir, "pids.current");
+}
+
+int proc_stats_read(int pid, struct proc_stats *s)
+{
+	char dir[512], text[64];
+	*s = (struct proc_stats){ .read_ns = clock_wall_ns(), .host_cpu_ns = host_cpu_ns() };
+	if (pid <= 0 || !*proc_text(text, sizeof(text), "/proc/%d/stat", pid))
+		return -ENOENT;
+	read_v1(pid, s);
+	if (cgroup_path(pid, "", dir, sizeof(dir)))
+		read_v2(dir, s);
+	if (!s->memory_limit || s->memory_limit > host_memory())
+		s->memory_limit = host_memory();
+	return 0;
+}
+
+/* The value of a column in the lines "Tcp: NAME NAME ..." and "Tcp: VALUE VALUE ...", for the row "Tcp: ". */
+static uint64_t net_count(const char *text, const char *row, const char *name)
+{
+	const char *names = strstr(text, row), *values = names ? strstr(names + 1, row) : NULL;
+	size_t n = strlen(name);
+	while (values && (names = strchr(names, ' ')) && (values = strchr(values, ' '))) {
+		names++;
+		values++;
+		if (!strncmp(names, name, n) && (names[n] == ' ' || names[n] == '\n'))
+			return strtoull(values, NULL, 10);
+	}
+	return 0;
+}
+
+static uint64_t received(int pid)
+{
+	char text[16384], name[32], *save;
+	unsigned long long bytes, packets;
+	uint64_t sum = 0;
+	for (char *line = strtok_r((char *)proc_text(text, sizeof(text), "/proc/%d/net/dev", pid), "\n", &save); line;
+	     line = strtok_r(NULL, "\n", &save))
+		if (sscanf(line, " %31[^: ]: %llu %llu", name, &bytes, &packets) == 3 && !streq(name, "lo"))
+			sum += packets;
+	return sum;
+}
+
+uint64_t proc_listen_drops(int pid)
+{
+	char text[16384];
+	return net_count(proc_text(text, sizeof(text), "/proc/%d/net/netstat", pid), "TcpExt: ", "ListenDrops");
+}
+
+int proc_load_read(int pid, struct proc_load *out)
+{
+	char dir[512], text[4096];
+	*out = (struct proc_load){ 0 };
+	if (!*proc_text(text, sizeof(text), "/proc/%d/net/snmp", pid))
+		return -ENOENT;
+	out->open = net_count(text, "Tcp: ", "CurrEstab");
+	out->accepted = net_count(text, "Tcp: ", "PassiveOpens");
+	out->dialled = net_count(text, "Tcp: ", "ActiveOpens");
+	out->received = received(pid);
+	if (cgroup_path(pid, "cpuacct", dir, sizeof(dir)))
+		out->cpu_ns = number_in(dir, "cpuacct.usage");
+	else if (cgroup_path(pid, "", dir, sizeof(dir)))
+		out->cpu_ns = keyed(dir, "cpu.stat", "usage_usec") * 1000;
+	return 0;
+}
+
+static void write_cpu(struct jw *w, const char *key, const struct proc_stats *s)
+{
+	jw_key(w, key);
+	jw_open(w, '{');
+	jw_key(w, "cpu_usage");
+	jw_open(w, '{');
+	jw_kint(w, "total_usage", (int64_t)s->cpu_ns);
+	jw_kint(w, "usage_in_kernelmode", (int64_t)s->cpu_system_ns);
+	jw_kint(w, "usage_in_usermode", (int64_t)s->cpu_user_ns);
+	jw_close(w, '}');
+	if (s->read_ns) {
+		jw_kint(w, "system_cpu_usage", (int64_t)s->host_cpu_ns);
+		jw_kint(w, "online_cpus", sysconf(_SC_NPROCESSORS_ONLN));
+	}
+	jw_key(w, "throttling_data");
+	jw_open(w, '{');
+	jw_kint(w, "periods", (int64_t)s->periods);
+	jw_kint(w, "throttled_periods", (int64_t)s->throttled_periods);
+	jw_kint(w, "throttled_time", (int64_t)s->throttled_ns);
+	jw_close(w, '}');
+	jw_close(w, '}');
+}
+
+static void write_disks(struct jw *w, const struct proc_stats *s)
+{
+	jw_key(w, "blkio_stats");
+	jw_open(w, '{');
+	jw_key(w, "io_service_bytes_recursive");
+	jw_open(w, '[');
+	for (size_t i = 0; i < 2 * s->n_disks; i++) {
+		const struct proc_disk *d = &s->disks[i / 2];
+		jw_open(w, '{');
+		jw_kint(w, "major", d->major);
+		jw_kint(w, "minor", d->minor);
+		jw_kstr(w, "op", i % 2 ? "write" : "read");
+		jw_kint(w, "value", (int64_t)(i % 2 ? d->written : d->read));
+		jw_close(w, '}');
+	}
+	jw_close(w, ']');
+	jw_kraw(w, "io_serviced_recursive", "[]");
+	jw_close(w, '}');
+}
+
+static void write_interfaces(struct jw *w, int pid)
+{
+	static const char *const names[] = { "rx_bytes", "rx_packets", "rx_errors", "rx_dropped",
+		                             "tx_bytes", "tx_packets", "tx_errors", "tx_dropped" };
+	static const int column[] = { 0, 1, 2, 3, 8, 9, 10, 11 };
+	char text[16384];
+	jw_key(w, "networks");
+	jw_open(w, '{');
+	char *save;
+	for (char *line = strtok_r((char *)proc_text(text, sizeof(text), "/proc/%d/net/dev", pid), "\n", &save); line;
+	     line = strtok_r(NULL, "\n", &save)) {
+		char name[32];
+		unsigned long long v[12];
+		if (sscanf(line, " %31[^: ]: %llu %llu %llu %llu %llu %llu %llu %llu %llu %llu %llu %llu", name, &v[0],
+		           &v[1], &v[2], &v[3], &v[4], &v[5], &v[6], &v[7], &v[8], &v[9], &v[10], &v[11]) != 13 ||
+		    streq(name, "lo"))
+			continue;
+		jw_key(w, name);
+		jw_open(w, '{');
+		for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+			jw_kint(w, names[i], (int64_t)v[column[i]]);
+		jw_close(w, '}');
+	}
+	jw_close(w, '}');
+}
+
+void view_stats(struct jw *w, const struct agent_container *c, const struct proc_stats *now,
+                const struct proc_stats *before)
+{
+	char *name = xasprintf("/%s", c->name);
+	jw_open(w, '{');
+	jw_ktime(w, "read", now->read_ns);
+	jw_ktime(w, "preread", before->read_ns);
+	jw_key(w, "pids_stats");
+	jw_open(w, '{');
+	jw_kint(w, "current", (int64_t)now->pids);
+	jw_close(w, '}');
+	write_disks(w, now);
+	jw_kint(w, "num_procs", 0);
+	jw_kraw(w, "storage_stats", "{}");
+	write_cpu(w, "cpu_stats", now);
+	write_cpu(w, "precpu_stats", before);
+	jw_key(w, "memory_stats");
+	jw_open(w, '{');
+	jw_kint(w, "usage", (int64_t)now->memory);
+	jw_kint(w, "max_usage", (int64_t)now->memory_max);
+	jw_key(w, "stats");
+	jw_open(w, '{');
+	/* Both names are given: clients read the one of their cgroup version. */
+	jw_kint(w, "inactive_file", (int64_t)now->inactive_file);
+	jw_kint(w, "total_inactive_file", (int64_t)now->inactive_file);
+	jw_close(w, '}');
+	jw_kint(w, "limit", (int64_t)now->memory_limit);
+	jw_close(w, '}');
+	jw_kstr(w, "name", name);
+	jw_kstr(w, "id", c->id);
+	write_interfaces(w, c->pid);
+	jw_close(w, '}');
+	free(name);
+}

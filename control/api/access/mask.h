@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: hides credentials in the JSON answers that read-only users get: options of volumes, log drivers and networks,
+ *       and passwords in addresses that error texts repeat. It reads finished answers, so it also works on those of
+ *       nodes that run an earlier release.
+ * Pure: no state.
+ */
+#ifndef CONTROL_API_ACCESS_MASK_H
+#define CONTROL_API_ACCESS_MASK_H
+
+#include "base/buf.h"
+#include "base/err.h"
+
+#define MASK "********"
+
+/* Changes the document in place, and only if it has something to hide. MESH_E_INVALID: it is no JSON. */
+int mask_json(struct buf *json, struct mesh_err *err) MESH_MUST_CHECK;
+
+#endif

@@ -1,0 +1,452 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * /events: a history in memory, and its listeners. The history holds the newest HISTORY_BYTES of events since the
+ * daemon started, some 20 000. A listener is a position in it, so a slow one needs no memory of its own. When a
+ * listener asks for events that are dropped already, it gets an event of type daemon, action "forgotten".
+ */
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "base/loop_time.h"
+#include "control/api/common/filters.h"
+#include "control/api/http/http.h"
+
+#define HISTORY_MAX 65536 /* a power of two */
+#define HISTORY_BYTES (8u << 20)
+#define TURN_SHARE_NS 5000000 /* a loop turn that has run this long reads no more of the history */
+
+struct event {
+	int64_t time_ns;
+	size_t bytes;
+	char *scope, *type, *action, *id;
+	struct str_map attrs;
+};
+struct listener {
+	struct events *events;
+	struct listener *next, *prev;
+	struct stream *stream; /* NULL once closed */
+	struct filters filters;
+	uint64_t at; /* number of the next event to look at */
+	int64_t since, until;
+	bool last, ended; /* last: end when the history is read; ended: the stream has been ended */
+	uv_timer_t timer;
+	uv_idle_t more;
+	unsigned handles;
+};
+/* Events are numbered from 0; those from first up to next are kept. */
+struct events {
+	struct api *api;
+	struct event **ring;
+	uint64_t first, next;
+	size_t bytes;
+	int64_t forgotten_ns; /* time of the newest event that was dropped */
+	struct listener *listeners;
+};
+
+struct events *events_new(struct api *a)
+{
+	struct events *e = XNEW(struct events);
+	e->api = a;
+	e->ring = xcalloc(HISTORY_MAX, sizeof(struct event *));
+	return e;
+}
+
+static struct event **slot_of(const struct events *e, uint64_t number)
+{
+	return &e->ring[number % HISTORY_MAX];
+}
+
+static void event_free(struct event *ev)
+{
+	free(ev->scope);
+	free(ev->type);
+	free(ev->action);
+	free(ev->id);
+	smap_clear(&ev->attrs);
+	free(ev);
+}
+
+static void forget_first(struct events *e)
+{
+	struct event *ev = *slot_of(e, e->first++);
+	e->bytes -= ev->bytes;
+	e->forgotten_ns = ev->time_ns;
+	event_free(ev);
+}
+
+void events_free(struct events *e)
+{
+	while (e->first < e->next)
+		forget_first(e);
+	free(e->ring);
+	free(e);
+}
+
+static void event_write(struct buf *out, const struct event *ev)
+{
+	struct jw w = { .b = *out };
+	const char *image = smap_get(&ev->attrs, "image");
+	jw_open(&w, '{');
+	/* Some clients still read the old members. */
+	if (streq(ev->type, "container") || streq(ev->type, "image")) {
+		jw_kstr(&w, "status", ev->action);
+		jw_kstr(&w, "id", ev->id);
+		if (image)
+			jw_kstr(&w, "from", image);
+	}
+	jw_kstr(&w, "Type", ev->type);
+	jw_kstr(&w, "Action", ev->action);
+	jw_key(&w, "Actor");
+	jw_open(&w, '{');
+	jw_kstr(&w, "ID", ev->id);
+	jw_key(&w, "Attributes");
+	jw_map(&w, &ev->attrs);
+	jw_close(&w, '}');
+	jw_kstr(&w, "scope", ev->scope);
+	jw_kint(&w, "time", ev->time_ns / NS_PER_SEC);
+	jw_kint(&w, "timeNano", ev->time_ns);
+	jw_close(&w, '}');
+	buf_put_u8(&w.b, '\n');
+	*out = w.b;
+}
+
+/* The facts that filters are compared with. of[i] holds the names of the event's object, in the list of its kind. */
+struct facts {
+	const char *type, *scope, *id;
+	struct str_list actions, images;
+	struct str_list of[8];
+	const struct str_map *labels;
+};
+#define FACT(f) offsetof(struct facts, f)
+static const char *const objects[] = { "config", "container", "network", "node", "secret", "service", "volume", NULL };
+static const struct filter_def event_filters[] = {
+	{ "config", FILTER_STARTS, FACT(of[0]), NULL },
+	{ "container", FILTER_STARTS, FACT(of[1]), NULL },
+	{ "network", FILTER_STARTS, FACT(of[2]), NULL },
+	{ "node", FILTER_STARTS, FACT(of[3]), NULL },
+	{ "secret", FILTER_STARTS, FACT(of[4]), NULL },
+	{ "service", FILTER_STARTS, FACT(of[5]), NULL },
+	{ "volume", FILTER_STARTS, FACT(of[6]), NULL },
+	{ "daemon", FILTER_STARTS, FACT(of[7]), NULL }, /* no events have these two types */
+	{ "plugin", FILTER_STARTS, FACT(of[7]), NULL },
+	{ "event", FILTER_ANY, FACT(actions), NULL },
+	{ "id", FILTER_PREFIX, FACT(id), NULL },
+	{ "image", FILTER_GLOB, FACT(images), NULL },
+	{ "label", FILTER_LABELS, FACT(labels), NULL },
+	{ "scope", FILTER_EXACT, FACT(scope), " local swarm " },
+	{ "type", FILTER_EXACT, FACT(type), NULL },
+	{ NULL, 0, 0, NULL },
+};
+
+static bool matches(const struct filters *f, const struct event *ev)
+{
+	const char *name = smap_get(&ev->attrs, "name"), *image = smap_get(&ev->attrs, "image");
+	struct facts facts = { .type = ev->type, .scope = ev->scope, .id = ev->id, .labels = &ev->attrs };
+	/* The filter "health_status" also matches "health_status: healthy". */
+	CLEAN_FREE char *action = xstrndup(ev->action, strcspn(ev->action, ":"));
+	char *actions[] = { ev->action, action }, *names[] = { ev->id, (char *)(uintptr_t)name };
+	char *image_of = image ? (char *)(uintptr_t)image : ev->id;
+	facts.actions = (struct str_list){ .v = actions, .n = 2 };
+	facts.images = (struct str_list){ .v = &image_of, .n = 1 };
+	for (size_t i = 0; objects[i]; i++)
+		if (streq(ev->type, objects[i]))
+			facts.of[i] = (struct str_list){ .v = names, .n = name ? 2 : 1 };
+	return filters_match(f, &facts);
+}
+
+/* Returns false when the reader must drain first. */
+static bool give(struct listener *l, const struct event *ev)
+{
+	struct buf out = { 0 };
+	event_write(&out, ev);
+	bool room = stream_write(l->stream, out.data, out.len);
+	buf_fini(&out);
+	return room;
+}
+
+/* Tells a listener that events it asked for are dropped already. */
+static void say_forgotten(struct listener *l)
+{
+	const struct events *e = l->events;
+	char time[CLOCK_TEXT_MAX];
+	struct event ev = { .time_ns = e->forgotten_ns,
+		            .scope = (char[]){ "local" },
+		            .type = (char[]){ "daemon" },
+		            .action = (char[]){ "forgotten" },
+		            .id = (char[]){ "events" } };
+	smap_set(&ev.attrs, "reason", "events up to this time are not kept any more");
+	smap_set(&ev.attrs, "until", clock_format(e->forgotten_ns, time));
+	(void)give(l, &ev);
+	smap_clear(&ev.attrs);
+}
+
+static void on_more(uv_idle_t *h);
+
+/* Sends a listener the events after its position, until the stream is full or the loop turn has run long enough. */
+static void advance(struct listener *l)
+{
+	struct events *e = l->events;
+	bool room = true;
+	while (l->stream && !l->ended && room && l->at < e->next) {
+		if (turns_busy() > TURN_SHARE_NS) {
+			(void)uv_idle_start(&l->more, on_more);
+			return;
+		}
+		if (l->at < e->first) {
+			say_forgotten(l);
+			l->at = e->first;
+		}
+		const struct event *ev = *slot_of(e, l->at++);
+		if (ev->time_ns >= l->since && (!l->until || ev->time_ns <= l->until) && matches(&l->filters, ev))
+			room = give(l, ev);
+	}
+	(void)uv_idle_stop(&l->more);
+	if (l->stream && l->last && !l->ended && l->at == e->next) {
+		l->ended = true;
+		stream_end(l->stream);
+	}
+}
+
+static void on_more(uv_idle_t *h)
+{
+	struct turn_piece piece;
+	turn_begin(&piece, "GET", "/events");
+	advance(CONTAINER_OF(h, struct listener, more));
+	turn_end(&piece);
+}
+
+static void on_drained(void *arg)
+{
+	advance(arg);
+}
+
+void api_event(struct api *a, const char *scope, const char *type, const char *action, const char *id,
+               const struct str_map *attrs)
+{
+	struct events *e = a->events;
+	struct event *ev = XNEW(struct event);
+	*ev = (struct event){ .time_ns = clock_wall_ns(),
+		              .scope = xstrdup(scope),
+		              .type = xstrdup(type),
+		              .action = xstrdup(action),
+		              .id = xstrdup(id) };
+	ev->bytes = sizeof(*ev) + strlen(scope) + strlen(type) + strlen(action) + strlen(ev->id);
+	for (size_t i = 0; attrs && i < attrs->n; i++)
+		smap_set(&ev->attrs, attrs->v[i].key, attrs->v[i].value);
+	for (size_t i = 0; i < ev->attrs.n; i++)
+		ev->bytes += sizeof(struct str_pair) + strlen(ev->attrs.v[i].key) + strlen(ev->attrs.v[i].value);
+	while (e->next - e->first == HISTORY_MAX || (e->bytes + ev->bytes > HISTORY_BYTES && e->first < e->next))
+		forget_first(e);
+	*slot_of(e, e->next++) = ev;
+	e->bytes += ev->bytes;
+	for (struct listener *l = e->listeners; l; l = l->next)
+		advance(l);
+}
+
+/* ---- listening -------------------------------------------------------------------------------- */
+
+static void on_handle_closed(uv_handle_t *h)
+{
+	struct listener *l = h->data;
+	struct api *a = l->events->api;
+	if (--l->handles == 0) {
+		if (l->prev)
+			l->prev->next = l->next;
+		else
+			l->events->listeners = l->next;
+		if (l->next)
+			l->next->prev = l->prev;
+		filters_clear(&l->filters);
+		free(l);
+	}
+	api_handle_closed(a);
+}
+
+static void on_stream_closed(void *arg)
+{
+	struct listener *l = arg;
+	l->stream = NULL;
+	uv_close((uv_handle_t *)&l->timer, on_handle_closed);
+	uv_close((uv_handle_t *)&l->more, on_handle_closed);
+}
+
+static void on_until(uv_timer_t *t)
+{
+	struct listener *l = CONTAINER_OF(t, struct listener, timer);
+	l->last = true;
+	advance(l);
+}
+
+static int event_time(struct req *r, const char *key, int64_t *out, struct mesh_err *err)
+{
+	const char *v = req_query(r, key);
+	*out = 0;
+	if (!v || !*v)
+		return 0;
+	return clock_parse(v, out) ? mesh_fail(err, MESH_E_INVALID, "invalid value for \"%s\": %.64s", key, v) : 0;
+}
+
+void api_events(struct req *r)
+{
+	static const struct stream_ops ops = { on_drained, on_stream_closed };
+	struct api *a = r->api;
+	struct mesh_err err = { 0 };
+	struct filters f = { 0 };
+	int64_t since, until, now = clock_wall_ns();
+	int rc = event_time(r, "since", &since, &err);
+	if (!rc)
+		rc = event_time(r, "until", &until, &err);
+	if (!rc && until && since > until)
+		rc = mesh_fail(&err, MESH_E_INVALID, "`since` time (%.40s) cannot be after `until` time (%.40s)",
+		               req_query(r, "since"), req_query(r, "until"));
+	if (rc) {
+		req_fail(r, rc, &err);
+		return;
+	}
+	if (req_filters(r, event_filters, &f))
+		return;
+	struct events *e = a->events;
+	struct listener *l = XNEW(struct listener);
+	*l = (struct listener){ .events = e, .filters = f, .next = e->listeners, .since = since, .until = until };
+	if (l->next)
+		l->next->prev = l;
+	e->listeners = l;
+	l->handles = 2;
+	(void)uv_timer_init(a->loop, &l->timer); /* neither can fail */
+	(void)uv_idle_init(a->loop, &l->more);
+	l->timer.data = l->more.data = l;
+	api_handle_opened(a);
+	api_handle_opened(a);
+	l->stream = req_stream(r, 200, "application/json", &ops, l);
+	l->at = since || until ? e->first : e->next;
+	if (l->at == e->first && e->first && since <= e->forgotten_ns)
+		say_forgotten(l);
+	l->last = until && until <= now;
+	if (until > now)
+		(void)uv_timer_start(&l->timer, on_until, (uint64_t)((until - now) / NS_PER_MS + 1), 0);
+	advance(l);
+}
+
+/* ---- changes in the store ---------------------------------------------------------------- */
+
+static void note_change(struct str_map *attrs, const char *what, const char *old, const char *new)
+{
+	char key[64];
+	if (streq(old, new))
+		return;
+	snprintf(key, sizeof(key), "%s.new", what);
+	smap_set(attrs, key, new ? new : "");
+	if (!old || !*old)
+		return;
+	snprintf(key, sizeof(key), "%s.old", what);
+	smap_set(attrs, key, old);
+}
+
+static const char *image_of(const struct md_service *s)
+{
+	return s->spec.task.container ? s->spec.task.container->image : NULL;
+}
+
+static void service_changes(struct str_map *attrs, const struct md_service *old, const struct md_service *new)
+{
+	char a[24], b[24];
+	snprintf(a, sizeof(a), "%llu", (unsigned long long)md_service_wanted(old));
+	snprintf(b, sizeof(b), "%llu", (unsigned long long)md_service_wanted(new));
+	note_change(attrs, "replicas", a, b);
+	if (!streq(a, b) && new->scale)
+		smap_set(attrs, "reason", new->scale->why ? new->scale->why : "");
+	note_change(attrs, "image", image_of(old), image_of(new));
+	int x = old->update_status ? old->update_status->state : 0,
+	    y = new->update_status ? new->update_status->state : 0;
+	note_change(attrs, "updatestate", md_update_state_names.names[x], md_update_state_names.names[y]);
+}
+
+static void node_changes(struct str_map *attrs, const struct md_node *old, const struct md_node *new)
+{
+	note_change(attrs, "state", md_node_state_names.names[old->status.state],
+	            md_node_state_names.names[new->status.state]);
+	note_change(attrs, "availability", md_availability_names.names[old->spec.availability],
+	            md_availability_names.names[new->spec.availability]);
+	note_change(attrs, "role", md_node_role_names.names[old->spec.role], md_node_role_names.names[new->spec.role]);
+	/* The role of a node that managers promote or demote by themselves changes with a message. */
+	if (old->spec.role != new->spec.role &&new->status.message && !streq(old->status.message, new->status.message))
+		smap_set(attrs, "reason", new->status.message);
+	const struct md_manager_status *was = old->manager, *is = new->manager;
+	if (!was || !is)
+		return;
+	note_change(attrs, "leader", was->leader ? "true" : "false", is->leader ? "true" : "false");
+	note_change(attrs, "reachability", md_reachability_names.names[was->reachability],
+	            md_reachability_names.names[is->reachability]);
+}
+
+/* nearly_full: almost all addresses of a network are in use. */
+static void on_filling(struct api *a, const struct md_network *old, const struct md_network *n)
+{
+	if (!n || !n->filling || (old && old->filling))
+		return;
+	struct str_map attrs = { 0 };
+	smap_set(&attrs, "name", n->spec.name);
+	smap_set(&attrs, "reason", n->filling);
+	api_event(a, "swarm", "network", "nearly_full", n->meta.id, &attrs);
+	smap_clear(&attrs);
+}
+
+static const char *name_of(enum store_kind k, const void *o)
+{
+	switch (k) {
+	case STORE_NODE:
+		return ((const struct md_node *)o)->description.hostname;
+	case STORE_SERVICE:
+		return ((const struct md_service *)o)->spec.name;
+	case STORE_NETWORK:
+		return ((const struct md_network *)o)->spec.name;
+	case STORE_SECRET:
+		return ((const struct md_secret *)o)->spec.name;
+	case STORE_CONFIG:
+		return ((const struct md_config *)o)->spec.name;
+	default:
+		return NULL;
+	}
+}
+
+/* A task has a new reason to wait. Several tasks of a service that begin to wait for the same reason give one event. */
+static void on_waiting(struct api *a, const struct md_task *old, const struct md_task *t)
+{
+	const struct events *e = a->events;
+	const struct event *last = e->next > e->first ? *slot_of(e, e->next - 1) : NULL;
+	const char *why = t && t->status.state == MD_TASK_PENDING ? t->status.err : NULL;
+	if (!why || !*why || ID_EMPTY(t->service) || (old && streq(old->status.err, why)))
+		return;
+	if (last && streq(last->action, "waiting") && streq(last->id, t->service.s) &&
+	    streq(smap_get(&last->attrs, "reason"), why))
+		return;
+	struct str_map attrs = { 0 };
+	smap_set(&attrs, "name", t->service_name);
+	smap_set(&attrs, "reason", why);
+	smap_set(&attrs, "task", t->meta.id);
+	api_event(a, "swarm", "service", "waiting", t->service.s, &attrs);
+	smap_clear(&attrs);
+}
+
+void api_on_store_event(void *api, const struct store_event *ev)
+{
+	static const char *const actions[] = { "create", "update", "remove" };
+	const struct md_meta *o = ev->new ? ev->new : ev->old, *was = ev->old;
+	if (ev->object == STORE_TASK)
+		on_waiting(api, ev->old, ev->new);
+	if (ev->object == STORE_NETWORK)
+		on_filling(api, ev->old, ev->new);
+	if (ev->object == STORE_CLUSTER || ev->object == STORE_TASK)
+		return;
+	struct str_map attrs = { 0 };
+	smap_set(&attrs, "name", name_of(ev->object, o));
+	if (ev->kind == STORE_UPDATED && ev->object == STORE_SERVICE)
+		service_changes(&attrs, ev->old, ev->new);
+	if (ev->kind == STORE_UPDATED && ev->object == STORE_NODE)
+		node_changes(&attrs, ev->old, ev->new);
+	/* Changes made by the allocator and by heartbeats are no events. */
+	if (ev->kind != STORE_UPDATED || attrs.n > 1 || was->version.index != o->version.index)
+		api_event(api, "swarm", store_kind_name(ev->object), actions[ev->kind], o->id, &attrs);
+	smap_clear(&attrs);
+}

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: this node's containers as JSON; shared by the container calls, exec and disk use. */
+#ifndef CONTROL_API_ENGINE_CONTAINERS_H
+#define CONTROL_API_ENGINE_CONTAINERS_H
+
+#include "control/api/http/http.h"
+#include "control/api/engine/own_networks.h"
+
+/*
+ * Finds this node's container by the request's first argument. False: the request is answered, with 404 or by the
+ * container's node (forward.c).
+ */
+bool req_container(struct req *r, struct agent_container *out);
+/* "created", "running" or "exited". */
+const char *container_state(const struct agent_container *c);
+/* The image's name as the user gave it; "" when there is none. */
+const char *container_image(const struct agent_container *c);
+/* "Up 5 seconds (healthy)", "Exited (0) 9 minutes ago", "Created". Pure. */
+void container_status(const struct agent_container *c, int64_t now_ns, char out[96]);
+/* In docker's words: "Less than a second", "About a minute", "3 hours". Pure. */
+void human_duration(int64_t ns, char out[48]);
+/* The short form of /containers/json. size_rw: bytes of the writable layer, -1 when not asked for. */
+void view_container_summary(struct jw *w, struct api *a, const struct agent_container *c, int64_t now_ns,
+                            int64_t size_rw, int minor);
+/*
+ * host_config.c: HostConfig as the user gave it. False: the container is a service's task, or was made by a release
+ * that did not keep it.
+ */
+bool view_asked_host_config(struct jw *w, const struct agent_container *c);
+/* As in the engine, the mounts of docker inspect have a tmpfs of --mount, and not those of --tmpfs and --shm-size. */
+bool container_lists_tmpfs(const struct agent_container *c, const char *target);
+/* "Mode" of a mount: the words behind its second colon in docker run -v. The caller frees. */
+char *container_mount_mode(const struct agent_container *c, const struct agent_mount *m);
+/* The command line: from the spec, else from the image. */
+void container_argv(struct api *a, const struct agent_container *c, struct str_list *out);
+/*
+ * These write members into the open object: "Labels" (image may be NULL), "Networks", "Mounts", sizes, "IPAddress" and
+ * the like.
+ */
+void view_container_labels(struct jw *w, const struct agent_container *c, const struct str_map *image);
+/* "Config": its own and, where that says nothing, its image's (may be NULL). */
+void view_container_config(struct jw *w, struct api *a, const struct agent_container *c, const struct image_config *im);
+/* minor: the client's API version (struct req). */
+void view_container_networks(struct jw *w, struct api *a, const struct agent_container *c, int minor);
+/* "Ports" of a list: those that are published, and others that the image names. One that does not run has none. */
+void view_container_ports(struct jw *w, const struct agent_container *c, const struct image *im);
+/*
+ * {"80/tcp":[{"HostIp":"0.0.0.0","HostPort":"8080"}]} for the ports published on this node. exposed ports that are not
+ * published get null.
+ */
+void view_port_bindings(struct jw *w, const char *key, const struct md_endpoint_spec *e,
+                        const struct str_list *exposed);
+void view_container_mounts(struct jw *w, struct api *a, const struct agent_container *c);
+void view_container_sizes(struct jw *w, struct api *a, const struct agent_container *c, int64_t rw);
+/* at: NULL when it has no addresses; c: what the user asked for, may be NULL. */
+void view_addresses(struct jw *w, const struct network_name *network, const struct md_attachment *at,
+                    const struct md_network_config *c);
+/* The container's own labels and those named com.docker.swarm.*. */
+void container_labels(const struct agent_container *c, struct str_map *out);
+
+/* run.c: removes a container run by hand together with its task, and answers the request. */
+void run_remove(struct req *r, const struct agent_container *c);
+/* The parameters h and w of a request to resize. */
+int req_terminal_size(struct req *r, uint16_t *rows, uint16_t *cols, struct mesh_err *err) MESH_MUST_CHECK;
+/* Asks the manager to remove the task; answers no request. */
+void run_forget(struct api *a, const char *task);
+
+/* exec.c: "ExecIDs", the commands that run in the container or are about to. */
+void view_exec_ids(struct jw *w, struct api *a, const struct agent_container *c);
+
+/* links.c: as list elements, "/CONTAINER/ALIAS" */
+void view_link_names(struct jw *w, struct api *a, const struct agent_container *c);
+
+/* volumes.c */
+void view_volume(struct jw *w, const struct agent_volume *v);
+/* The same with UsageData. size: -1 when the volume's data is not on this disk. */
+void view_volume_usage(struct jw *w, const struct agent_volume *v, int64_t size, int64_t users);
+
+/* ---- procfs.c: processes and resource use, as the kernel reports them ---- */
+/*
+ * A new process has waited for something, computed for 20 ms, or ended: it has set up its signal handlers and sockets,
+ * and what a client does next finds them. stat: contents of /proc/PID/stat. children: so have those that it started.
+ */
+bool process_settled(const char *stat);
+bool container_settled(int pid, bool children);
+
+/* Contents of a small file; "" when it cannot be read. */
+const char *proc_text(char *out, size_t n, const char *fmt, ...) MESH_PRINTF(3, 4);
+struct proc_stats {
+	int64_t read_ns;
+	uint64_t cpu_ns, cpu_user_ns, cpu_system_ns, host_cpu_ns;
+	uint64_t memory, memory_max, memory_limit, inactive_file, pids;
+	uint64_t throttled_periods, periods, throttled_ns;
+	struct proc_disk {
+		unsigned major, minor;
+		uint64_t read, written; /* bytes */
+	} disks[16];
+	size_t n_disks;
+};
+/* -ENOENT when the process has ended. */
+int proc_stats_read(int pid, struct proc_stats *out) MESH_MUST_CHECK;
+/* Of a task, since its start. */
+struct proc_load {
+	/* TCP connections of its network namespace: open now; accepted, and opened by the task, so far */
+	uint64_t open, accepted, dialled;
+	uint64_t cpu_ns;
+	uint64_t received; /* packets, over the interfaces of its networks */
+};
+int proc_load_read(int pid, struct proc_load *out) MESH_MUST_CHECK;
+/* Packets of handshakes that its listening sockets have dropped so far, mostly because their queue was full. */
+uint64_t proc_listen_drops(int pid);
+void view_stats(struct jw *w, const struct agent_container *c, const struct proc_stats *now,
+                const struct proc_stats *before);
+
+#endif

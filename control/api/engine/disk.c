@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* docker system df, and the prune of build caches, which always are empty here. */
+#include "base/clock.h"
+#include "base/mem.h"
+#include "control/api/engine/containers.h"
+#include "control/api/common/filters.h"
+#include "control/api/images/images.h"
+
+struct df {
+	struct req *r;
+	bool images, containers, volumes, cache; /* which sections the request asks for */
+	struct str_list dirs;                    /* directories to measure: of containers, then of volumes */
+	struct str_list ids, names;
+};
+
+static bool take_container(void *arg, const struct agent_container *c)
+{
+	struct df *d = arg;
+	CLEAN_FREE char *upper = agent_container_upper(c);
+	strs_add(&d->ids, c->id);
+	strs_add(&d->dirs, upper);
+	return true;
+}
+
+static bool take_volume(void *arg, const struct agent_volume *v)
+{
+	struct df *d = arg;
+	strs_add(&d->names, v->name);
+	strs_add(&d->dirs, smap_get(&v->options, "device") ? "" : v->mountpoint);
+	return true;
+}
+
+static void write_images(struct jw *w, struct api *a, int minor)
+{
+	const struct image *const *all = NULL;
+	struct images *im = api_images(a);
+	size_t n = im ? images_list(im, &all) : 0;
+	const struct image **used = xcalloc(n + 1, sizeof(*used));
+	size_t n_used = 0;
+	for (size_t i = 0; i < n; i++)
+		if (api_image_containers(a, all[i]->id) > 0)
+			used[n_used++] = all[i];
+	jw_kint(w, "LayersSize", im ? images_bytes(im, all, n) : 0);
+	jw_kint(w, "LayersInUse", im ? images_bytes(im, used, n_used) : 0); /* for meshctl */
+	free(used);
+	jw_key(w, "Images");
+	jw_open(w, '[');
+	for (size_t i = 0; i < n; i++)
+		view_image_summary(w, all[i], &all[i]->tags, api_image_containers(a, all[i]->id),
+		                   images_shared_bytes(im, all[i]), minor);
+	jw_close(w, ']');
+}
+
+static void write_containers(struct jw *w, struct api *a, const struct df *d, const int64_t *bytes)
+{
+	struct agent_container c;
+	int64_t now = clock_wall_ns();
+	jw_key(w, "Containers");
+	jw_open(w, '[');
+	for (size_t i = 0; i < d->ids.n; i++)
+		if (agent_find_container(api_agent(a), d->ids.v[i], &c, NULL) == 0)
+			view_container_summary(w, a, &c, now, bytes[i], 0);
+	jw_close(w, ']');
+}
+
+static void write_volumes(struct jw *w, struct api *a, const struct df *d, const int64_t *bytes)
+{
+	struct agent_volume v;
+	jw_key(w, "Volumes");
+	jw_open(w, '[');
+	for (size_t i = 0; i < d->names.n; i++) {
+		if (agent_volume_get(api_agent(a), d->names.v[i], &v, NULL))
+			continue;
+		view_volume_usage(w, &v, bytes[i], agent_volume_in_use(api_agent(a), v.name));
+		sch_clear(&agent_volume_schema, &v);
+	}
+	jw_close(w, ']');
+}
+
+static void on_measured(void *arg, const int64_t *bytes)
+{
+	struct df *d = arg;
+	struct jw w = { 0 };
+	if (req_live(d->r)) {
+		struct api *a = d->r->api;
+		jw_open(&w, '{');
+		if (d->images)
+			write_images(&w, a, d->r->minor);
+		if (d->containers)
+			write_containers(&w, a, d, bytes);
+		if (d->volumes)
+			write_volumes(&w, a, d, bytes + d->ids.n);
+		if (d->cache)
+			jw_kraw(&w, "BuildCache", "[]");
+		jw_close(&w, '}');
+		req_reply_json(d->r, 200, &w);
+	}
+	req_unref(d->r);
+	strs_clear(&d->dirs);
+	strs_clear(&d->ids);
+	strs_clear(&d->names);
+	free(d);
+}
+
+/* ?type= can be repeated. Without it all sections are answered. */
+static bool kinds(struct req *r, struct df *d)
+{
+	struct str_list types = { 0 };
+	const char *odd = NULL;
+	req_query_all(r, "type", &types);
+	d->images = d->containers = d->volumes = d->cache = !types.n;
+	for (size_t i = 0; i < types.n; i++) {
+		const char *t = types.v[i];
+		bool *one = streq(t, "image")         ? &d->images
+		            : streq(t, "container")   ? &d->containers
+		            : streq(t, "volume")      ? &d->volumes
+		            : streq(t, "build-cache") ? &d->cache
+		                                      : NULL;
+		if (one)
+			*one = true;
+		else
+			odd = t;
+	}
+	if (odd)
+		req_error(r, 400, "unknown object type: %.60s", odd);
+	strs_clear(&types);
+	return !odd;
+}
+
+void api_df(struct req *r)
+{
+	struct df asked = { 0 };
+	struct agent *agent = api_agent(r->api);
+	if (!kinds(r, &asked))
+		return;
+	struct df *d = XNEW(struct df);
+	*d = asked;
+	d->r = req_ref(r);
+	if (agent && d->containers)
+		agent_each_container(agent, true, take_container, d);
+	if (agent && d->volumes)
+		agent_each_volume(agent, take_volume, d);
+	if (agent)
+		agent_measure(agent, &d->dirs, on_measured, d);
+	else
+		on_measured(d, (const int64_t[]){ 0 });
+}
+
+/* docker system prune calls it, too. Images are not built here, so it never removes anything. */
+void api_build_prune(struct req *r)
+{
+	static const struct filter_def filters[] = {
+		{ "description", FILTER_EXACT, 0, NULL }, { "id", FILTER_EXACT, 0, NULL },
+		{ "immutable", FILTER_EXACT, 0, NULL },   { "inuse", FILTER_EXACT, 0, NULL },
+		{ "label", FILTER_EXACT, 0, NULL },       { "label!", FILTER_EXACT, 0, NULL },
+		{ "mutable", FILTER_EXACT, 0, NULL },     { "parent", FILTER_EXACT, 0, NULL },
+		{ "private", FILTER_EXACT, 0, NULL },     { "shared", FILTER_EXACT, 0, NULL },
+		{ "type", FILTER_EXACT, 0, NULL },        { "until", FILTER_EXACT, 0, NULL },
+		{ "unused-for", FILTER_EXACT, 0, NULL },  { NULL, 0, 0, NULL },
+	};
+	struct filters f = { 0 };
+	struct jw w = { 0 };
+	if (req_filters(r, filters, &f))
+		return;
+	filters_clear(&f);
+	jw_open(&w, '{');
+	jw_kraw(&w, "CachesDeleted", "null");
+	jw_kint(&w, "SpaceReclaimed", 0);
+	jw_close(&w, '}');
+	req_reply_json(r, 200, &w);
+}

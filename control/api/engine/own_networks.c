@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/api/engine/own_networks.h"
+
+#include <stdio.h>
+
+#include "base/mem.h"
+
+struct on {
+	struct jw *w;
+	const struct md_network *n;
+	bool used;
+};
+
+static bool write_container(void *arg, const struct agent_container *c)
+{
+	struct on *on = arg;
+	char id[65];
+	for (size_t i = 0; c->pid > 0 && i < c->task->attachments.n; i++) {
+		const struct md_attachment *at = &c->task->attachments.v[i];
+		struct ip_addr ip;
+		const struct md_network_config *given = md_task_network(c->task, at->network.s);
+		uint8_t mac[6] = { 0 };
+		char text[18];
+		if (!streq(at->network.s, on->n->meta.id) || !at->addresses.n)
+			continue;
+		if (ip_addr_parse(at->addresses.v[0], &ip, NULL) == 0)
+			dp_mac_of(&ip, mac);
+		dp_mac_format(mac, text);
+		jw_key(on->w, c->id);
+		jw_open(on->w, '{');
+		jw_kstr(on->w, "Name", c->name);
+		agent_endpoint_id(c->task, at, id);
+		jw_kstr(on->w, "EndpointID", id);
+		jw_kstr(on->w, "MacAddress", given && given->mac ? given->mac : text);
+		jw_kstr(on->w, "IPv4Address", at->addresses.v[0]);
+		jw_kstr(on->w, "IPv6Address", "");
+		jw_close(on->w, '}');
+	}
+	return true;
+}
+
+void view_own_network(struct jw *w, struct agent *a, const struct md_network *n, bool containers)
+{
+	const struct md_network_spec *sp = &n->spec;
+	struct on on = { .w = w, .n = n };
+	char id[65];
+	agent_network_id(n, id);
+	jw_open(w, '{');
+	jw_kstr(w, "Name", sp->name);
+	jw_kstr(w, "Id", id);
+	jw_ktime(w, "Created", n->meta.created_at);
+	jw_kstr(w, "Scope", "local");
+	jw_kstr(w, "Driver", "bridge");
+	jw_kbool(w, "EnableIPv4", true);
+	jw_kbool(w, "EnableIPv6", false);
+	jw_key(w, "IPAM");
+	jw_open(w, '{');
+	jw_kstr(w, "Driver", "default");
+	jw_key(w, "Options");
+	if (sp->ipam && sp->ipam->driver.options.n)
+		jw_map(w, &sp->ipam->driver.options);
+	else
+		jw_null(w);
+	jw_key(w, "Config");
+	jw_open(w, '[');
+	for (size_t i = 0; i < n->ipam.configs.n; i++)
+		md_json_write(w, &md_ipam_config_schema, &n->ipam.configs.v[i]);
+	jw_close(w, ']');
+	jw_close(w, '}');
+	jw_kbool(w, "Internal", sp->internal);
+	jw_kbool(w, "Attachable", sp->attachable);
+	jw_kbool(w, "Ingress", false);
+	jw_kraw(w, "ConfigFrom", "{\"Network\":\"\"}");
+	jw_kbool(w, "ConfigOnly", false);
+	jw_key(w, "Containers");
+	jw_open(w, '{');
+	if (containers)
+		agent_each_container(a, false, write_container, &on);
+	jw_close(w, '}');
+	jw_key(w, "Options");
+	jw_map(w, &sp->driver.options);
+	jw_key(w, "Labels");
+	jw_map(w, &sp->labels);
+	jw_close(w, '}');
+}
+
+static bool look_used(void *arg, const struct agent_container *c)
+{
+	struct on *on = arg;
+	for (size_t i = 0; i < c->task->spec.networks.n; i++)
+		on->used = on->used || streq(c->task->spec.networks.v[i].target, on->n->meta.id);
+	for (size_t i = 0; i < c->task->attachments.n; i++)
+		on->used = on->used || streq(c->task->attachments.v[i].network.s, on->n->meta.id);
+	return !on->used;
+}
+
+bool own_network_used(struct agent *a, const struct md_network *n)
+{
+	struct on on = { .n = n };
+	agent_each_container(a, true, look_used, &on);
+	return on.used;
+}
+
+bool network_name_of(struct api *a, const char *id, struct network_name *out)
+{
+	struct agent *agent = api_agent(a);
+	struct store *s = a->ops->store(a->arg);
+	const struct md_network *own = agent && *id ? agent_find_network(agent, id) : NULL;
+	const struct md_network *n = own ? own : s ? store_get(s, STORE_NETWORK, id) : NULL;
+	out->name = n ? n->spec.name : id;
+	out->gateway =
+		own && own->ipam.configs.n && own->ipam.configs.v[0].gateway ? own->ipam.configs.v[0].gateway : "";
+	if (own)
+		agent_network_id(own, out->id);
+	else
+		snprintf(out->id, sizeof(out->id), "%s", id);
+	return n != NULL;
+}

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: limits of memory and CPUs in a HostConfig, as docker run and docker update give them. 0 is "not given". */
+#ifndef CONTROL_API_ENGINE_RUN_LIMITS_H
+#define CONTROL_API_ENGINE_RUN_LIMITS_H
+
+#include <jansson.h>
+#include <stdint.h>
+
+#include "base/schema.h"
+
+/* Refuses what the kernel would, with the engine's texts. Pure. */
+int run_limits_check(const json_t *host, struct mesh_err *err) MESH_MUST_CHECK;
+/* Refuses sets of CPUs and memory nodes that this machine does not have. */
+int run_limits_available(const json_t *host, struct mesh_err *err) MESH_MUST_CHECK;
+/* Refuses limits for which this machine's cgroups have no controller. */
+struct agent;
+int run_limits_enforced(const struct agent *a, const json_t *host, struct mesh_err *err) MESH_MUST_CHECK;
+/* Names the hints that this machine's kernel does not take. */
+void run_limits_warn(const json_t *host, struct str_list *warnings);
+/* The limit in billionths of a CPU, which is given as such or as a quota; 0: none. host has been checked. */
+int64_t run_limits_cpus(const json_t *host);
+
+#endif

@@ -1,0 +1,262 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Named volumes of this node. */
+
+#include "base/mem.h"
+#include "control/api/engine/containers.h"
+#include "control/api/common/filters.h"
+#include "control/api/http/http.h"
+
+static void write_map_or_null(struct jw *w, const char *key, const struct str_map *m)
+{
+	jw_key(w, key);
+	if (m->n)
+		jw_map(w, m);
+	else
+		jw_null(w);
+}
+
+static void write_fields(struct jw *w, const struct agent_volume *v)
+{
+	jw_ktime(w, "CreatedAt", v->created_at - v->created_at % 1000000000);
+	jw_kstr(w, "Driver", v->driver && *v->driver ? v->driver : "local");
+	write_map_or_null(w, "Labels", &v->labels);
+	jw_kstr(w, "Mountpoint", v->mountpoint);
+	jw_kstr(w, "Name", v->name);
+	write_map_or_null(w, "Options", &v->options);
+	jw_kstr(w, "Scope", "local");
+}
+
+void view_volume(struct jw *w, const struct agent_volume *v)
+{
+	jw_open(w, '{');
+	write_fields(w, v);
+	jw_close(w, '}');
+}
+
+void view_volume_usage(struct jw *w, const struct agent_volume *v, int64_t size, int64_t users)
+{
+	jw_open(w, '{');
+	write_fields(w, v);
+	jw_key(w, "UsageData");
+	jw_open(w, '{');
+	jw_kint(w, "Size", size);
+	jw_kint(w, "RefCount", users);
+	jw_close(w, '}');
+	jw_close(w, '}');
+}
+
+struct listing {
+	struct agent *agent;
+	struct jw w;
+	struct filters f;
+};
+
+/* The facts that filters are compared with. */
+struct facts {
+	const char *name, *driver;
+	const struct str_map *labels;
+	bool dangling;
+};
+#define FACT(f) offsetof(struct facts, f)
+static const struct filter_def list_filters[] = {
+	{ "dangling", FILTER_BOOL, FACT(dangling), NULL },
+	{ "driver", FILTER_EXACT, FACT(driver), NULL },
+	{ "label", FILTER_LABELS, FACT(labels), NULL },
+	{ "name", FILTER_PATTERN, FACT(name), NULL },
+	{ NULL, 0, 0, NULL },
+};
+static const struct filter_def prune_filters[] = {
+	{ "all", FILTER_ASKED, 0, NULL },
+	{ "label", FILTER_LABELS, FACT(labels), NULL },
+	{ "label!", FILTER_NO_LABELS, FACT(labels), NULL },
+	{ NULL, 0, 0, NULL },
+};
+
+static bool volume_matches(const struct listing *l, const struct agent_volume *v)
+{
+	struct facts facts = { v->name, "local", &v->labels, !agent_volume_in_use(l->agent, v->name) };
+	return filters_match(&l->f, &facts);
+}
+
+static bool list_one(void *arg, const struct agent_volume *v)
+{
+	struct listing *l = arg;
+	if (volume_matches(l, v))
+		view_volume(&l->w, v);
+	return true;
+}
+
+void api_volume_list(struct req *r)
+{
+	struct listing l = { .agent = api_agent(r->api) };
+	if (req_filters(r, list_filters, &l.f))
+		return;
+	jw_open(&l.w, '{');
+	jw_key(&l.w, "Volumes");
+	jw_open(&l.w, '[');
+	if (l.agent)
+		agent_each_volume(l.agent, list_one, &l);
+	jw_close(&l.w, ']');
+	jw_kraw(&l.w, "Warnings", "null");
+	jw_close(&l.w, '}');
+	filters_clear(&l.f);
+	req_reply_json(r, 200, &l.w);
+}
+
+void api_volume_inspect(struct req *r)
+{
+	struct agent *agent = api_agent(r->api);
+	struct agent_volume v = { 0 };
+	struct mesh_err err = { 0 };
+	int rc = agent ? agent_volume_get(agent, r->arg[0], &v, &err) : MESH_E_NOT_FOUND;
+	if (rc == MESH_E_NOT_FOUND) {
+		req_error(r, 404, "get %.300s: no such volume", r->arg[0]);
+	} else if (rc) {
+		req_fail(r, rc, &err);
+	} else {
+		struct jw w = { 0 };
+		view_volume(&w, &v);
+		req_reply_json(r, 200, &w);
+	}
+	sch_clear(&agent_volume_schema, &v);
+}
+
+struct cluster_volume {
+	char *group;
+};
+struct volume_create {
+	char *name, *driver;
+	struct str_map options, labels;
+	struct cluster_volume *cluster; /* cluster volumes are refused */
+};
+#define T struct cluster_volume
+static const struct sch_field cluster_fields[] = { SF(1, STR, "Group", group, 0) };
+static SCHEMA(cluster_schema, cluster_volume, cluster_fields);
+#undef T
+#define T struct volume_create
+static const struct sch_field create_fields[] = {
+	SF(1, STR, "Name", name, 0),
+	SF(2, STR, "Driver", driver, 0),
+	SF(3, MAP, "DriverOpts", options, 0),
+	SF(4, MAP, "Labels", labels, 0),
+	SF_PTR(5, "ClusterVolumeSpec", cluster, &cluster_schema, 0),
+};
+static SCHEMA(create_schema, volume_create, create_fields);
+#undef T
+
+static void on_created(void *arg, int code, const struct agent_volume *v, const struct mesh_err *err)
+{
+	struct req *r = arg;
+	struct jw w = { 0 };
+	if (req_live(r) && code) {
+		req_fail(r, code, err);
+	} else if (req_live(r)) {
+		view_volume(&w, v);
+		req_reply_json(r, 201, &w);
+	}
+	req_unref(r);
+}
+
+void api_volume_create(struct req *r)
+{
+	struct agent *agent = api_agent(r->api);
+	struct volume_create q = { 0 };
+	if (req_decode(r, &create_schema, &q)) {
+		sch_clear(&create_schema, &q);
+		return;
+	}
+	const struct agent_volume spec = {
+		.name = q.name, .driver = q.driver, .labels = q.labels, .options = q.options
+	};
+	if (!agent)
+		req_error(r, 501, "this node runs no containers and has no volumes");
+	else if (q.cluster)
+		req_error(
+			r, 501,
+			"volume %.200s: cluster volumes (--type, --scope, --sharing and the like ask for one) are not "
+			"supported: a volume belongs to one node and to the driver local",
+			q.name ? q.name : "");
+	else
+		agent_volume_create(agent, &spec, on_created, req_ref(r));
+	sch_clear(&create_schema, &q);
+}
+
+void api_volume_remove(struct req *r)
+{
+	struct agent *agent = api_agent(r->api);
+	struct mesh_err err = { 0 };
+	int rc = agent ? agent_volume_remove(agent, r->arg[0], req_flag(r, "force"), &err) : MESH_E_NOT_FOUND;
+	if (rc == MESH_E_NOT_FOUND)
+		req_error(r, 404, "get %.300s: no such volume", r->arg[0]);
+	else if (rc)
+		req_fail(r, rc, &err);
+	else
+		req_reply_empty(r, 204);
+}
+
+#define ANONYMOUS "com.docker.volume.anonymous"
+
+struct pruning {
+	struct req *r;
+	struct listing l;
+	struct str_list names, dirs;
+	bool all; /* for old clients, whose prune includes named volumes */
+};
+
+/* Prune removes anonymous volumes; named ones only with all=1. As the engine since 23.0. */
+static bool take_unused(void *arg, const struct agent_volume *v)
+{
+	struct pruning *p = arg;
+	bool elsewhere = smap_get(&v->options, "device") != NULL;
+	if (agent_volume_in_use(p->l.agent, v->name) || !volume_matches(&p->l, v) ||
+	    (!p->all && !smap_get(&v->labels, ANONYMOUS)))
+		return true;
+	strs_add(&p->names, v->name);
+	strs_add(&p->dirs, elsewhere ? "" : v->mountpoint);
+	return true;
+}
+
+static void on_measured(void *arg, const int64_t *bytes)
+{
+	struct pruning *p = arg;
+	struct agent *agent = req_live(p->r) ? api_agent(p->r->api) : NULL;
+	struct jw w = { 0 };
+	int64_t freed = 0;
+	jw_open(&w, '{');
+	jw_key(&w, "VolumesDeleted");
+	jw_open(&w, '[');
+	for (size_t i = 0; agent && i < p->names.n; i++) {
+		if (agent_volume_remove(agent, p->names.v[i], false, NULL)) /* a task uses it by now */
+			continue;
+		jw_str(&w, p->names.v[i]);
+		freed += bytes && bytes[i] > 0 ? bytes[i] : 0;
+	}
+	jw_close(&w, ']');
+	jw_kint(&w, "SpaceReclaimed", freed);
+	jw_close(&w, '}');
+	if (req_live(p->r))
+		req_reply_json(p->r, 200, &w);
+	else
+		buf_fini(&w.b);
+	req_unref(p->r);
+	strs_clear(&p->names);
+	strs_clear(&p->dirs);
+	free(p);
+}
+
+void api_volume_prune(struct req *r)
+{
+	struct listing l = { .agent = api_agent(r->api) };
+	if (req_filters(r, prune_filters, &l.f))
+		return;
+	struct pruning *p = XNEW(struct pruning);
+	*p = (struct pruning){ .r = req_ref(r), .l = l };
+	p->all = (r->minor && r->minor < 42) || filters_bool(&l.f, "all", false);
+	if (l.agent)
+		agent_each_volume(l.agent, take_unused, p);
+	filters_clear(&p->l.f);
+	if (l.agent)
+		agent_measure(l.agent, &p->dirs, on_measured, p);
+	else
+		on_measured(p, NULL);
+}

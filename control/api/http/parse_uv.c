@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Parses bodies as JSON. That takes 15 ms a megabyte, so a large body is parsed on libuv's thread pool before its
+ * handler runs.
+ */
+#include "base/mem.h"
+#include "control/api/http/http.h"
+
+#define PARSED_HERE_MAX (64u << 10)
+
+struct aside {
+	uv_work_t work;
+	struct api *api;
+	struct req *r;
+	void (*then)(struct req *r);
+};
+
+static void parse(struct req *r)
+{
+	if (md_json_parse(r->body.data, r->body.len, &r->json, &r->json_err))
+		r->json = NULL;
+}
+
+static void on_thread(uv_work_t *w)
+{
+	parse(CONTAINER_OF(w, struct aside, work)->r);
+}
+
+static void after(uv_work_t *w, int status)
+{
+	struct aside *s = CONTAINER_OF(w, struct aside, work);
+	struct api *a = s->api;
+	(void)status; /* never cancelled */
+	if (req_live(s->r))
+		s->then(s->r);
+	req_unref(s->r);
+	free(s);
+	api_handle_closed(a);
+}
+
+bool api_parse_aside(struct req *r, void (*then)(struct req *r))
+{
+	if (r->body.len <= PARSED_HERE_MAX || r->json || r->json_err.code)
+		return false;
+	struct aside *s = XNEW(struct aside);
+	*s = (struct aside){ .api = r->api, .r = req_ref(r), .then = then };
+	api_handle_opened(r->api);
+	(void)uv_queue_work(r->api->loop, &s->work, on_thread, after); /* fails only without a callback */
+	return true;
+}
+
+int req_parse(struct req *r, json_t **out, struct mesh_err *err)
+{
+	if (!r->json && !r->json_err.code)
+		parse(r);
+	*out = r->json;
+	if (!r->json && err)
+		*err = r->json_err;
+	return r->json ? 0 : r->json_err.code;
+}

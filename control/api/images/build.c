@@ -1,0 +1,307 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* docker build with the classic builder: converts the request to arguments of buildah. */
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "control/agent/oci/spec.h"
+#include "control/api/common/body.h"
+#include "control/api/images/images.h"
+#include "control/manager/admission/spec_faults.h"
+
+struct building {
+	struct req *r; /* a reference, which keeps the uploaded context */
+	struct stream *stream;
+	bool began, done, quiet;
+	struct str_list tags;
+};
+
+static void building_free(struct building *b)
+{
+	if (!b->done || b->stream)
+		return;
+	strs_clear(&b->tags);
+	req_unref(b->r);
+	free(b);
+}
+
+static void on_closed(void *arg)
+{
+	struct building *b = arg;
+	b->stream = NULL;
+	building_free(b);
+}
+
+static void say(struct building *b, json_t *o)
+{
+	static const struct stream_ops ops = { .closed = on_closed };
+	char *text = json_dumps(o, JSON_COMPACT);
+	json_decref(o);
+	if (!b->began && req_live(b->r)) {
+		b->began = true;
+		b->stream = req_stream(b->r, 200, "application/json", &ops, b);
+	}
+	/* A build has few lines: no need to wait for a slow client. */
+	if (b->stream && text) {
+		(void)stream_write(b->stream, text, strlen(text));
+		(void)stream_write(b->stream, "\r\n", 2);
+	}
+	free(text);
+}
+
+static void say_text(struct building *b, const char *fmt, ...) MESH_PRINTF(2, 3);
+static void say_text(struct building *b, const char *fmt, ...)
+{
+	char text[2100];
+	va_list ap;
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	say(b, json_pack("{s:s}", "stream", text));
+}
+
+static void on_line(void *arg, const char *line)
+{
+	struct building *b = arg;
+	if (!b->quiet)
+		say_text(b, "%s\n", line);
+}
+
+static void on_built(void *arg, int code, const struct image *i, const struct mesh_err *err)
+{
+	struct building *b = arg;
+	char full[512], name[512];
+	if (code) {
+		const char *why = mesh_err_text(err, code);
+		if (!b->began && req_live(b->r))
+			req_fail(b->r, code, err);
+		else
+			say(b, json_pack("{s:{s:s},s:s}", "errorDetail", "message", why, "error", why));
+	} else {
+		say(b, json_pack("{s:{s:s}}", "aux", "ID", i->id));
+		if (b->quiet)
+			say_text(b, "%s\n", i->id);
+		else
+			say_text(b, "Successfully built %.12s\n", i->id + 7);
+		for (size_t k = 0; k < b->tags.n; k++) {
+			if (image_ref_normalize(b->tags.v[k], full, NULL))
+				continue;
+			image_ref_familiar(full, name);
+			if (b->r->api)
+				image_event(b->r->api, "tag", i->id, name);
+			if (!b->quiet)
+				say_text(b, "Successfully tagged %s\n", name);
+		}
+	}
+	b->done = true;
+	if (b->stream)
+		stream_end(b->stream);
+	else
+		building_free(b);
+}
+
+/*
+ * Appends "--flag KEY=VALUE" for each member of a JSON object in the query. If the value is null, appends "--flag KEY",
+ * and buildah takes the value from its environment.
+ */
+static int add_pairs(struct req *r, const char *key, const char *flag, struct str_list *args, struct mesh_err *err)
+{
+	const char *text = req_query(r, key), *name;
+	json_t *o = text && *text ? json_loads(text, 0, NULL) : NULL, *v;
+	if (text && *text && !streq(text, "null") && !json_is_object(o)) {
+		json_decref(o);
+		return mesh_fail(err, MESH_E_INVALID, "%s is not a JSON object", key);
+	}
+	json_object_foreach(o, name, v) {
+		CLEAN_FREE char *pair =
+			json_is_string(v) ? xasprintf("%s=%s", name, json_string_value(v)) : xstrdup(name);
+		strs_add(args, flag);
+		strs_add(args, pair);
+	}
+	json_decref(o);
+	return 0;
+}
+
+static void add_texts(struct req *r, struct str_list *args)
+{
+	static const struct {
+		const char *key, *flag, *unless;
+	} texts[] = { { "target", "--target", "" },
+		      { "platform", "--platform", "" },
+		      { "shmsize", "--shm-size", "0" } };
+	for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+		const char *v = req_query(r, texts[i].key);
+		if (!v || !*v || streq(v, texts[i].unless))
+			continue;
+		strs_add(args, texts[i].flag);
+		strs_add(args, v);
+	}
+}
+
+static int add_hosts(struct req *r, struct str_list *args, struct mesh_err *err)
+{
+	struct str_list hosts = { 0 };
+	int rc = 0;
+	req_query_all(r, "extrahosts", &hosts);
+	for (size_t i = 0; i < hosts.n && !rc; i++) {
+		rc = spec_refuse_name("extra host", hosts.v[i], err);
+		strs_add(args, "--add-host");
+		strs_add(args, hosts.v[i]);
+	}
+	strs_clear(&hosts);
+	return rc;
+}
+
+/* ulimits: [{"Name": "nofile", "Soft": 100, "Hard": 200}] */
+static int add_ulimits(struct req *r, struct str_list *args, struct mesh_err *err)
+{
+	const char *text = req_query(r, "ulimits");
+	if (!text || !*text || streq(text, "null"))
+		return 0;
+	json_t *all = json_loads(text, 0, NULL), *u;
+	size_t i;
+	int rc = json_is_array(all) ? 0 : mesh_fail(err, MESH_E_INVALID, "ulimits is not a JSON list");
+	json_array_foreach(all, i, u) {
+		CLEAN_FREE char *limit =
+			xasprintf("%s=%lld:%lld", body_text(u, "Name"), (long long)body_number(u, "Soft"),
+		                  (long long)body_number(u, "Hard"));
+		if (!rc && !oci_ulimit_known(body_text(u, "Name")))
+			rc = mesh_fail(err, MESH_E_INVALID, "invalid ulimit type: \"%.40s\"", body_text(u, "Name"));
+		strs_add(args, "--ulimit");
+		strs_add(args, limit);
+	}
+	json_decref(all);
+	return rc;
+}
+
+/* With the isolation "chroot", buildah leaves the steps in the daemon's cgroup and drops these limits. */
+static int refuse_limits(struct req *r, struct mesh_err *err)
+{
+	static const char *const keys[] = { "memory",     "memswap",    "cpushares",    "cpuquota",   "cpuperiod",
+		                            "cpusetcpus", "cpusetmems", "cgroupparent", "securityopt" };
+	for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+		const char *v = req_query(r, keys[i]);
+		bool unset = !v || !*v || streq(v, "-1") || (streq(v, "0") && strncmp(keys[i], "cpuset", 6));
+		if (!unset)
+			return mesh_fail(
+				err, MESH_E_UNSUPPORTED,
+				"the build option %s is not supported: the steps of a build run in no container of "
+				"their own; build without it",
+				keys[i]);
+	}
+	return 0;
+}
+
+/* Steps are taken from the cache, unless the request names images for that and none of them is here. */
+static bool may_cache(struct req *r)
+{
+	const char *text = req_query(r, "cachefrom");
+	json_t *from = text && *text ? json_loads(text, 0, NULL) : NULL, *v;
+	bool here = !json_array_size(from);
+	size_t i;
+	json_array_foreach(from, i, v)
+		here = here || (json_is_string(v) && images_find(api_images(r->api), json_string_value(v)));
+	json_decref(from);
+	return here && !req_flag(r, "nocache");
+}
+
+/* The network of the RUN steps. *netns: as in struct images_build; the caller frees it. */
+static int take_network(struct req *r, char **netns, struct mesh_err *err)
+{
+	const char *mode = req_query(r, "networkmode");
+	struct agent_container c;
+	if (!mode || !*mode || streq(mode, "default") || streq(mode, "host") || streq(mode, "bridge"))
+		return 0;
+	if (streq(mode, "none")) {
+		*netns = xstrdup("");
+		return 0;
+	}
+	if (strncmp(mode, "container:", 10))
+		return mesh_fail(err, MESH_E_UNSUPPORTED,
+		                 "network %.100s: a build has the network host, none or container:NAME", mode);
+	int rc = agent_find_container(api_agent(r->api), mode + 10, &c, err);
+	if (!rc && c.pid <= 0)
+		rc = mesh_fail(err, MESH_E_CONFLICT, "cannot join network of a non running container: %s", c.id);
+	if (!rc)
+		*netns = xasprintf("/proc/%d/ns/net", c.pid);
+	return rc;
+}
+
+static void add_switches(struct req *r, struct str_list *args)
+{
+	strs_add(args, "--layers"); /* one for each step, as docker build makes them */
+	if (!may_cache(r))
+		strs_add(args, "--no-cache");
+	strs_add(args, "--pull=false"); /* images_build pulls what is missing */
+	strs_add(args, "--identity-label=false");
+	if (req_flag(r, "squash"))
+		strs_add(args, "--squash");
+	if (req_flag(r, "forcerm"))
+		strs_add(args, "--force-rm");
+}
+
+static int check(struct req *r, const struct str_list *tags, struct mesh_err *err)
+{
+	const char *remote = req_query(r, "remote");
+	char normal[512];
+	int rc = 0;
+	if (streq(req_query(r, "version"), "2"))
+		return mesh_fail(err, MESH_E_UNSUPPORTED,
+		                 "BuildKit is not supported: DOCKER_BUILDKIT=0 docker build uses the classic builder");
+	if (remote && *remote)
+		return mesh_fail(err, MESH_E_UNSUPPORTED,
+		                 "building from an address is not supported: fetch it and build the directory");
+	if (r->upload_error)
+		return mesh_fail(err, -r->upload_error, "cannot keep the context");
+	if (!r->upload_path)
+		return mesh_fail(err, MESH_E_INVALID, "the request has no context");
+	for (size_t i = 0; i < tags->n && !rc; i++)
+		rc = image_ref_normalize(tags->v[i], normal, err);
+	return rc;
+}
+
+void api_build(struct req *r)
+{
+	struct images_build spec = { 0 };
+	struct mesh_err err = { 0 };
+	const char *file = req_query(r, "dockerfile");
+	CLEAN_FREE char *netns = NULL;
+	if (!need_images(r))
+		return;
+	req_query_all(r, "t", &spec.tags);
+	int rc = check(r, &spec.tags, &err);
+	if (!rc)
+		rc = add_pairs(r, "buildargs", "--build-arg", &spec.args, &err);
+	if (!rc)
+		rc = add_pairs(r, "labels", "--label", &spec.args, &err);
+	if (!rc)
+		rc = refuse_limits(r, &err);
+	if (!rc)
+		rc = add_ulimits(r, &spec.args, &err);
+	if (!rc)
+		rc = add_hosts(r, &spec.args, &err);
+	if (!rc)
+		rc = take_network(r, &netns, &err);
+	if (rc) {
+		req_fail(r, rc, &err);
+	} else {
+		struct building *b = XNEW(struct building);
+		b->r = req_ref(r);
+		b->quiet = req_flag(r, "q");
+		for (size_t i = 0; i < spec.tags.n; i++)
+			strs_add(&b->tags, spec.tags.v[i]);
+		add_texts(r, &spec.args);
+		if (netns && *netns) { /* the resolver of the cluster's tasks and of containers */
+			strs_add(&spec.args, "--dns");
+			strs_add(&spec.args, "127.0.0.11");
+		}
+		spec.netns = netns;
+		spec.auth = req_header(r, "X-Registry-Config");
+		spec.pull = req_flag(r, "pull");
+		add_switches(r, &spec.args);
+		spec.context = r->upload_path;
+		spec.file = file && *file ? file : "Dockerfile";
+		images_build(api_images(r->api), &spec, on_line, on_built, b);
+	}
+	strs_clear(&spec.args);
+	strs_clear(&spec.tags);
+}

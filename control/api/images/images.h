@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: what the handlers of image requests share. */
+#ifndef CONTROL_API_IMAGES_IMAGES_H
+#define CONTROL_API_IMAGES_IMAGES_H
+
+#include "control/api/http/http.h"
+
+/* NULL when this node has no image store. */
+struct images *api_images(struct api *a);
+/* Counts the containers of the image with this id, those that have ended included. */
+int64_t api_image_containers(struct api *a, const char *id);
+/* tags: the names to show. containers, shared: -1 when not asked for. minor: of struct req. */
+void view_image_summary(struct jw *w, const struct image *i, const struct str_list *tags, int64_t containers,
+                        int64_t shared, int minor);
+
+/* id: of the image, or the name that it was pulled or pushed by. The event has the image's labels. */
+void image_event(struct api *a, const char *action, const char *id, const char *name);
+/*
+ * Writes what was removed as the engine does, and adds an event for each image. id: the image that lost names; NULL:
+ * there were several.
+ */
+void images_gone_write(struct jw *w, struct api *a, const struct images_gone *g, const char *id);
+
+/*
+ * The answer to a pull, push or load. Its stream begins with the first line of progress, so an earlier failure is
+ * answered with an HTTP error.
+ */
+struct bringing;
+/*
+ * key: the JSON key of progress lines, "status" or "stream". name: of the image; NULL for a load. push: it is a push,
+ * not a pull.
+ */
+struct bringing *bringing_new(struct req *r, const char *key, const char *name, bool push);
+void bringing_progress(void *arg, const char *line);
+void bringing_done(void *arg, int code, const struct image *i, const struct mesh_err *err);
+/* False: this node has no image store, and r was answered with that error. */
+bool need_images(struct req *r);
+
+/*
+ * Applies a line of a Dockerfile (CMD, ENV, ...) to an image's "config", for the option -c of docker commit and docker
+ * import.
+ */
+int image_config_change(json_t *config, const char *line, struct mesh_err *err) MESH_MUST_CHECK;
+/* Applies the members of the Config in the body of a request to commit (nullable). */
+void image_config_merge(json_t *config, json_t *given);
+
+#endif

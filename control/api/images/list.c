@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Filters of the image list and of prune. */
+#include "base/clock.h"
+#include "base/mem.h"
+#include "control/api/common/filters.h"
+#include "control/api/images/images.h"
+
+/* The facts that filters are compared with. */
+struct facts {
+	struct str_list names; /* tags and digests */
+	const struct str_map *labels;
+	int64_t created;
+	bool dangling;
+};
+#define FACT(f) offsetof(struct facts, f)
+static const struct filter_def list_filters[] = {
+	{ "before", FILTER_BEFORE, FACT(created), NULL }, { "dangling", FILTER_BOOL, FACT(dangling), NULL },
+	{ "label", FILTER_LABELS, FACT(labels), NULL },   { "label!", FILTER_NO_LABELS, FACT(labels), NULL },
+	{ "reference", FILTER_GLOB, FACT(names), NULL },  { "since", FILTER_SINCE, FACT(created), NULL },
+	{ "until", FILTER_UNTIL, FACT(created), NULL },   { NULL, 0, 0, NULL },
+};
+static const struct filter_def prune_filters[] = {
+	{ "dangling", FILTER_ASKED, 0, NULL },
+	{ "label", FILTER_LABELS, FACT(labels), NULL },
+	{ "label!", FILTER_NO_LABELS, FACT(labels), NULL },
+	{ "until", FILTER_UNTIL, FACT(created), NULL },
+	{ NULL, 0, 0, NULL },
+};
+
+static struct facts facts_of(const struct image *i)
+{
+	return (struct facts){ .labels = &i->config.labels, .created = i->config.created, .dangling = !i->tags.n };
+}
+
+static int when_made(void *arg, const char *value, int64_t *at, struct mesh_err *err)
+{
+	const struct image *i = arg ? images_find(arg, value) : NULL;
+	*at = i ? i->config.created : 0;
+	return i ? 0 : mesh_fail(err, MESH_E_NOT_FOUND, "No such image: %.300s", value);
+}
+
+/* With a filter on names, an image is listed with its matching names only. */
+static void names_that_fit(const struct filters *f, const struct image *i, const struct str_list *names,
+                           struct str_list *out)
+{
+	struct facts facts = facts_of(i);
+	for (size_t k = 0; k < names->n; k++) {
+		facts.names = (struct str_list){ .v = &names->v[k], .n = 1 };
+		if (filters_match(f, &facts))
+			strs_add(out, names->v[k]);
+	}
+}
+
+static void list_one(struct jw *w, const struct filters *f, const struct image *i, int64_t shared, int minor)
+{
+	struct str_list tags = { 0 }, digests = { 0 };
+	struct facts facts = facts_of(i);
+	bool named = filters_get(f, "reference") != NULL;
+	names_that_fit(f, i, &i->tags, &tags);
+	names_that_fit(f, i, &i->digests, &digests);
+	if (named ? tags.n || digests.n : filters_match(f, &facts))
+		view_image_summary(w, i, named ? &tags : &i->tags, -1, shared, minor);
+	strs_clear(&tags);
+	strs_clear(&digests);
+}
+
+void api_image_list(struct req *r)
+{
+	struct images *im = api_images(r->api);
+	const struct image *const *all = NULL;
+	struct filters f = { 0 };
+	struct mesh_err err = { 0 };
+	struct jw w = { 0 };
+	if (req_filters(r, list_filters, &f))
+		return;
+	int rc = filters_refer(&f, "before", when_made, im, &err);
+	if (!rc)
+		rc = filters_refer(&f, "since", when_made, im, &err);
+	if (rc) {
+		filters_clear(&f);
+		req_fail(r, rc, &err);
+		return;
+	}
+	size_t n = im ? images_list(im, &all) : 0;
+	jw_open(&w, '[');
+	for (size_t i = 0; i < n; i++)
+		list_one(&w, &f, all[i], req_flag(r, "shared-size") ? images_shared_bytes(im, all[i]) : -1, r->minor);
+	jw_close(&w, ']');
+	filters_clear(&f);
+	req_reply_json(r, 200, &w);
+}
+
+/* ---- prune ------------------------------------------------------------------------------------ */
+
+void api_image_prune(struct req *r)
+{
+	struct images *im = api_images(r->api);
+	const struct image *const *all = NULL;
+	struct images_gone gone = { 0 };
+	struct str_list ids = { 0 };
+	struct filters f = { 0 };
+	struct mesh_err err = { 0 };
+	struct jw w = { 0 };
+	if (req_filters(r, prune_filters, &f))
+		return;
+	bool only_dangling = filters_bool(&f, "dangling", true);
+	size_t n = im ? images_list(im, &all) : 0;
+	for (size_t i = 0; i < n; i++) {
+		struct facts facts = facts_of(all[i]);
+		if ((!only_dangling || facts.dangling) && filters_match(&f, &facts))
+			strs_add(&ids, all[i]->id);
+	}
+	/* An image in use is refused and stays. */
+	for (size_t i = 0; i < ids.n; i++)
+		(void)images_remove_unused(im, ids.v[i], &gone);
+	int rc = gone.deleted.n ? images_settle(im, &err) : 0;
+	if (rc) {
+		req_fail(r, rc, &err);
+	} else {
+		jw_open(&w, '{');
+		jw_key(&w, "ImagesDeleted");
+		images_gone_write(&w, r->api, &gone, NULL);
+		jw_kint(&w, "SpaceReclaimed", gone.bytes);
+		jw_close(&w, '}');
+		req_reply_json(r, 200, &w);
+	}
+	images_gone_clear(&gone);
+	strs_clear(&ids);
+	filters_clear(&f);
+}

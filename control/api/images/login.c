@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* docker login: the credentials are tried at the registry. They are not kept here. */
+#include "base/mem.h"
+#include "control/image/config.h"
+#include "control/api/common/body.h"
+#include "control/api/http/http.h"
+#include "control/api/images/images.h"
+
+static void on_accepted(void *arg, const char *token)
+{
+	struct req *r = arg;
+	struct jw w = { 0 };
+	if (!req_live(r))
+		return;
+	jw_open(&w, '{');
+	jw_kstr(&w, "IdentityToken", token);
+	jw_kstr(&w, "Status", "Login Succeeded");
+	jw_close(&w, '}');
+	req_reply_json(r, 200, &w);
+}
+
+static void on_ended(void *arg, int code, const struct image *none, const struct mesh_err *err)
+{
+	struct req *r = arg;
+	(void)none;
+	if (code && req_live(r)) /* after a 401, docker's client asks for another password */
+		req_error(r, code == MESH_E_UNAUTHORIZED ? 401 : 500, "%s", mesh_err_text(err, code));
+	req_unref(r);
+}
+
+static bool has(const json_t *body, const char *key)
+{
+	return json_string_length(json_object_get(body, key)) > 0;
+}
+
+void api_auth(struct req *r)
+{
+	static const char host_chars[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]";
+	struct images *im = api_images(r->api);
+	json_t *body = body_read(r, image_auth_fields);
+	if (!body)
+		return;
+	CLEAN_FREE char *host = image_auth_host(json_string_value(json_object_get(body, "serveraddress")));
+	if (!has(body, "identitytoken") && !(has(body, "username") && has(body, "password")))
+		req_error(r, 400, "username and password are required, or an identity token");
+	else if (strchr("-.", *host) || host[strspn(host, host_chars)] || strlen(host) > 255)
+		req_error(r, 400, "invalid registry address: \"%.200s\"", host);
+	else if (!im)
+		req_error(r, 501, "this daemon has no images");
+	else
+		images_login(im, host, buf_str(&r->body), on_accepted, on_ended, req_ref(r));
+	json_decref(body);
+}

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* /_mesh/policy: who may begin a connection with whom. */
+#include "base/mem.h"
+#include "control/api/http/http.h"
+#include "control/manager/dispatcher/judge.h"
+#include "control/manager/dispatcher/judge_row.h"
+
+static void write_strs(struct jw *w, const char *key, const struct str_list *l)
+{
+	jw_key(w, key);
+	jw_strs(w, l);
+}
+
+static void write_row(struct jw *w, const struct store *s, const void *service, uint64_t how)
+{
+	const struct md_service *svc = service;
+	struct judge_row r;
+	(void)how;
+	judge_row(s, svc, &r);
+	jw_open(w, '{');
+	jw_kstr(w, "ID", svc->meta.id);
+	jw_kstr(w, "Name", svc->spec.name);
+	jw_kbool(w, "Ruled", r.ruled);
+	write_strs(w, "CalledBy", &r.callers);
+	write_strs(w, "Calls", &r.called);
+	write_strs(w, "WithoutEffect", &r.idle);
+	jw_close(w, '}');
+	judge_row_fini(&r);
+}
+
+void api_mesh_policy(struct req *r)
+{
+	struct list *l = list_new(STORE_SERVICE, write_row, 0);
+	STORE_EACH(r->store, STORE_SERVICE, struct md_service, svc)
+		list_add(l, svc);
+	req_reply_list(r, l);
+}
+
+static int read_ends(struct req *r, struct judge_end *from, struct judge_end *to, uint32_t *port, struct mesh_err *err)
+{
+	const char *a = req_query(r, "from"), *b = req_query(r, "to");
+	uint32_t ignored = 0;
+	if (!a || !b)
+		return mesh_fail(err, MESH_E_INVALID, "needs the parameters from and to");
+	int rc = judge_end_parse(r->store, a, from, &ignored, err);
+	if (!rc && ignored)
+		rc = mesh_fail(err, MESH_E_INVALID, "%.80s: only the called end has a port", a);
+	if (!rc)
+		rc = judge_end_parse(r->store, b, to, port, err);
+	if (!rc && !ip_addr_is_none(&from->outside) && !ip_addr_is_none(&to->outside))
+		rc = mesh_fail(err, MESH_E_INVALID, "%.80s and %.80s are both outside: one must be a service or a task",
+		               a, b);
+	return rc;
+}
+
+void api_mesh_policy_test(struct req *r)
+{
+	struct mesh_err err = { 0 };
+	struct judge_end from, to;
+	struct judge_verdicts v = { 0 };
+	uint32_t port = 0;
+	bool allowed = false;
+	struct jw w = { 0 };
+	int rc = read_ends(r, &from, &to, &port, &err);
+	if (rc) {
+		req_fail(r, rc, &err);
+		return;
+	}
+	judge(r->store, &from, &to, port, &v);
+	for (size_t i = 0; i < v.on.n; i++)
+		allowed |= v.on.v[i].allowed;
+	jw_open(&w, '{');
+	jw_kbool(&w, "Allowed", allowed);
+	jw_key(&w, "Verdicts");
+	jw_open(&w, '[');
+	for (size_t i = 0; i < v.on.n; i++) {
+		jw_open(&w, '{');
+		jw_kbool(&w, "Allowed", v.on.v[i].allowed);
+		jw_kstr(&w, "Network", v.on.v[i].network);
+		jw_kstr(&w, "Rule", v.on.v[i].rule);
+		jw_close(&w, '}');
+	}
+	jw_close(&w, ']');
+	jw_close(&w, '}');
+	judge_fini(&v);
+	req_reply_json(r, 200, &w);
+}
+
+/* ---- drops ---------------------------------------------------------------------------------------- */
+
+static const char *text_of(const json_t *event, const char *key)
+{
+	const char *text = json_string_value(json_object_get(event, key));
+	return text ? text : "";
+}
+
+/* name: "shop_db" or "shop_db.1". Names of services have no dot. */
+static const struct md_service *service_of(const struct store *s, const char *name)
+{
+	CLEAN_FREE char *service = xstrndup(name, strcspn(name, "."));
+	return store_by_name(s, STORE_SERVICE, service);
+}
+
+/* place: "172.31.0.11:8080" */
+static const struct md_service *publisher(const struct store *s, const char *place)
+{
+	const char *colon = strrchr(place, ':');
+	unsigned long port = colon ? strtoul(colon + 1, NULL, 10) : 0;
+	STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
+		for (size_t i = 0; port && i < svc->endpoint.ports.n; i++)
+			if (svc->endpoint.ports.v[i].published == port)
+				return svc;
+	return NULL;
+}
+
+/* Clients of published ports call a node. */
+static const struct md_service *called_service(const struct store *s, const json_t *event)
+{
+	const char *target = text_of(event, "Target"), *to = text_of(event, "ToName");
+	if (*target)
+		return service_of(s, target);
+	return !*to || store_by_name(s, STORE_NODE, to) ? publisher(s, text_of(event, "To")) : service_of(s, to);
+}
+
+char *api_policy_rule(const struct store *s, const json_t *event)
+{
+	static const char *const reasons[] = {
+		[ALLOW_NO_FROM] = "allow_from", [ALLOW_NO_TO] = "allow_to", [ALLOW_NO_DEFAULT] = "default_deny"
+	};
+	enum allow why = ARRAY_SIZE(reasons) - 1;
+	while (why != ALLOW_YES && !streq(reasons[why], text_of(event, "Reason")))
+		why--;
+	if (why == ALLOW_YES)
+		return NULL;
+	const struct md_service *own =
+		why == ALLOW_NO_TO ? service_of(s, text_of(event, "FromName")) : called_service(s, event);
+	return judge_rule(s, why, own, store_by_name(s, STORE_NETWORK, text_of(event, "Network")));
+}

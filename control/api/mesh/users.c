@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* People who may use the API from other machines, and what each client may do. */
+#include <ctype.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "control/api/http/http.h"
+
+/* ---- what a client may do ---- */
+
+/* "localhost:2375", "127.0.0.1", "[::1]:2375", "docker.localhost" */
+static bool names_loopback(const char *host)
+{
+	size_t n = strcspn(host, ":");
+	if (*host == '[')
+		return strncmp(host, "[::1]", 5) == 0;
+	return (n >= 9 && strncasecmp(host + n - 9, "localhost", 9) == 0 && (n == 9 || host[n - 10] == '.')) ||
+	       (strncmp(host, "127.", 4) == 0 && strspn(host, "0123456789.") == n);
+}
+
+bool api_refuse_client(struct req *r)
+{
+	const struct api_client *who = r->client;
+	const char *host = req_header(r, "Host");
+	const char *limited = who && who->read_only ? who->name : req_header(r, API_READ_ONLY_HEADER);
+	str_set(&r->read_only_user, limited);
+	/* Without TLS: a page in a browser on this machine could send requests, too. */
+	if (who && !*who->name && (req_header(r, "Origin") || (host && !names_loopback(host)))) {
+		req_error(r, 403,
+		          "without TLS, the API answers neither web pages nor requests to other names than "
+		          "localhost");
+		return true;
+	}
+	if (!limited || r->route->flags & R_READ_ONLY)
+		return false;
+	req_error(r, 403,
+	          "user %.64s may only look, and not at secrets or files; more needs a certificate without "
+	          "--read-only",
+	          limited);
+	return true;
+}
+
+/* ---- people ---- */
+
+void api_mesh_user_list(struct req *r)
+{
+	const struct md_cluster *c = store_cluster(r->store);
+	struct jw w = { 0 };
+	jw_open(&w, '[');
+	for (size_t i = 0; i < c->people.n; i++)
+		md_json_write(&w, &md_person_schema, &c->people.v[i]);
+	jw_close(&w, ']');
+	req_reply_json(r, 200, &w);
+}
+
+#define T struct api_user_request
+static const struct sch_field request_fields[] = {
+	SF(1, BYTES, "PublicKey", key, 0),
+	SF(2, BOOL, "ReadOnly", read_only, 0),
+	SF(3, I64, "Expiry", valid_ns, 0),
+};
+#undef T
+static const SCHEMA(request_schema, api_user_request, request_fields);
+
+struct adding {
+	struct api_user_request request;
+	struct api_user_made made;
+	bool replaces; /* an earlier certificate of the same name */
+};
+
+static void made_clear(struct api_user_made *m)
+{
+	free(m->cert);
+	free(m->ca);
+	free(m->host);
+	*m = (struct api_user_made){ 0 };
+}
+
+static void adding_free(void *data)
+{
+	struct adding *a = data;
+	sch_clear(&request_schema, &a->request);
+	made_clear(&a->made);
+	free(a);
+}
+
+static struct md_cluster *edit(struct req *r, struct store_tx *tx)
+{
+	return store_tx_edit(tx, STORE_CLUSTER, store_cluster(r->store)->meta.id);
+}
+
+static int add(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	struct adding *a = r->data;
+	const struct md_cluster *now = store_cluster(r->store);
+	made_clear(&a->made);
+	a->replaces = false;
+	for (size_t i = 0; i < now->people.n; i++)
+		a->replaces |= streq(now->people.v[i].name, r->arg[0]);
+	return r->api->ops->user_add(r->api->arg, edit(r, tx), r->arg[0], &a->request, &a->made, err);
+}
+
+static void added(struct req *r)
+{
+	const struct adding *a = r->data;
+	struct jw w = { 0 };
+	char when[CLOCK_TEXT_MAX];
+	jw_open(&w, '{');
+	jw_kstr(&w, "Certificate", a->made.cert);
+	jw_kstr(&w, "CA", a->made.ca);
+	jw_kstr(&w, "ExpiresAt", clock_format(a->made.expires_at, when));
+	jw_kstr(&w, "Host", a->made.host);
+	jw_kbool(&w, "Replaces", a->replaces);
+	jw_close(&w, '}');
+	req_reply_json(r, 201, &w);
+}
+
+void api_mesh_user_add(struct req *r)
+{
+	struct adding *a = XNEW(struct adding);
+	req_keep(r, a, adding_free);
+	if (!req_decode(r, &request_schema, &a->request))
+		req_change(r, add, added);
+}
+
+static int drop(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	return r->api->ops->user_remove(r->api->arg, edit(r, tx), r->arg[0])
+	               ? 0
+	               : mesh_fail(err, MESH_E_NOT_FOUND, "no such user: %s", r->arg[0]);
+}
+
+static void dropped(struct req *r)
+{
+	req_reply_empty(r, 204);
+}
+
+void api_mesh_user_remove(struct req *r)
+{
+	req_change(r, drop, dropped);
+}

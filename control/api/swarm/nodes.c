@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "base/mem.h"
+#include "control/api/common/filters.h"
+#include "control/api/http/http.h"
+#include "control/manager/orchestrator/members.h"
+
+/* The facts that filters are compared with. */
+struct facts {
+	const char *id, *name, *role, *membership;
+	const struct str_map *engine_labels, *labels;
+};
+#define FACT(f) offsetof(struct facts, f)
+static const struct filter_def node_filters[] = {
+	{ "id", FILTER_PREFIX, FACT(id), NULL },
+	{ "label", FILTER_LABELS, FACT(engine_labels), NULL },
+	{ "membership", FILTER_EXACT, FACT(membership), " accepted pending " },
+	{ "name", FILTER_PREFIX, FACT(name), NULL },
+	{ "node.label", FILTER_LABELS, FACT(labels), NULL },
+	{ "role", FILTER_EXACT, FACT(role), " manager worker " },
+	{ NULL, 0, 0, NULL },
+};
+
+/*
+ * leader: the Raft id of the manager that leads, 0: not known. A new leader answers before it has written into the
+ * store that it leads.
+ */
+static void write_node(struct jw *w, const struct store *s, const void *obj, uint64_t leader)
+{
+	(void)s;
+	struct md_node n = *(const struct md_node *)obj;
+	struct md_manager_status status;
+	if (n.manager && leader) {
+		status = *n.manager;
+		status.leader = status.raft_id == leader;
+		n.manager = &status;
+	}
+	md_json_write(w, &md_node_schema, &n);
+}
+
+void api_node_list(struct req *r)
+{
+	struct filters f = { 0 };
+	if (req_filters(r, node_filters, &f))
+		return;
+	struct api_local_state local;
+	api_local(r->api, &local);
+	struct list *l = list_new(STORE_NODE, write_node, local.leader);
+	STORE_EACH(r->store, STORE_NODE, struct md_node, n) {
+		struct facts facts = {
+			n->meta.id, n->description.hostname,       md_node_role_names.names[n->spec.role],
+			"accepted", &n->description.engine.labels, &n->spec.labels
+		};
+		if (filters_match(&f, &facts))
+			list_add(l, n);
+	}
+	filters_clear(&f);
+	req_reply_list(r, l);
+}
+
+void api_node_inspect(struct req *r)
+{
+	struct mesh_err err = { 0 };
+	const void *n;
+	struct jw w = { 0 };
+	int rc = api_find(r, STORE_NODE, &n, &err);
+	if (rc) {
+		req_fail(r, rc, &err);
+		return;
+	}
+	struct api_local_state local;
+	api_local(r->api, &local);
+	write_node(&w, r->store, n, local.leader);
+	req_reply_json(r, 200, &w);
+}
+
+static void free_spec(void *spec)
+{
+	sch_free(&md_node_spec_schema, spec);
+}
+
+static int build_update(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	const struct md_node_spec *spec = r->data;
+	const void *found;
+	int rc = api_find(r, STORE_NODE, &found, err);
+	if (rc)
+		return rc;
+	const struct md_node *old = found;
+	rc = api_check_version(r, &old->meta, err);
+	if (rc)
+		return rc;
+	struct mesh_err why = { 0 };
+	if (old->spec.role == MD_ROLE_MANAGER && spec->role == MD_ROLE_WORKER && members_may_go(r->store, old, &why))
+		return api_rpc_fail(err, why.code, "FailedPrecondition", "%s", why.msg);
+	if (old->spec.role == MD_ROLE_WORKER && spec->role == MD_ROLE_MANAGER && members_may_come(r->store, old, &why))
+		return api_rpc_fail(err, MESH_E_INVALID, "FailedPrecondition", "%s", why.msg);
+	struct md_node *n = store_tx_edit(tx, STORE_NODE, old->meta.id);
+	sch_clear(&md_node_spec_schema, &n->spec);
+	sch_copy(&md_node_spec_schema, &n->spec, spec);
+	store_tx_touch_version(tx, n);
+	return 0;
+}
+
+static void reply_ok(struct req *r)
+{
+	req_reply_empty(r, 200);
+}
+
+void api_node_update(struct req *r)
+{
+	struct md_node_spec *spec = sch_new(&md_node_spec_schema);
+	req_keep(r, spec, free_spec);
+	if (!req_decode(r, &md_node_spec_schema, spec))
+		req_change(r, build_update, reply_ok);
+}
+
+static int build_remove(struct req *r, struct store_tx *tx, struct mesh_err *err)
+{
+	const void *found;
+	int rc = api_find(r, STORE_NODE, &found, err);
+	if (rc)
+		return rc;
+	const struct md_node *n = found;
+	if (n->manager)
+		return api_rpc_fail(err, MESH_E_IN_USE, "FailedPrecondition",
+		                    "node %s is a cluster manager and is a member of the raft cluster. It must be "
+		                    "demoted to worker before removal",
+		                    n->meta.id);
+	if (n->status.state == MD_NODE_READY && !req_flag(r, "force"))
+		return api_rpc_fail(err, MESH_E_IN_USE, "FailedPrecondition",
+		                    "node %s is not down and can't be removed", n->meta.id);
+	members_remove_node(tx, n);
+	return 0;
+}
+
+void api_node_remove(struct req *r)
+{
+	req_change(r, build_remove, reply_ok);
+}

@@ -1,0 +1,403 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "control/doctor/findings.h"
+
+#define CLOCK_WARN_NS (500 * NS_PER_MS)
+#define CLOCK_BAD_NS (5 * NS_PER_SEC)
+
+#define T struct doctor_peer
+static const struct sch_field peer_fields[] = {
+	SF(1, ID, "NodeID", node, SCH_ALWAYS),           SF(2, STR, "Control", control, SCH_ALWAYS),
+	SF(3, STR, "Tunnel", tunnel, SCH_ALWAYS),        SF(4, U32, "SizeMax", size_max, SCH_ALWAYS),
+	SF(5, U32, "SizeTried", size_tried, SCH_ALWAYS), SF(6, U64, "RTTNanoseconds", rtt_ns, SCH_ALWAYS),
+	SF(7, STR, "Images", images, SCH_ALWAYS),        SF(8, STR, "Encryption", encryption, SCH_ALWAYS),
+};
+static SCHEMA(doctor_peer_schema, doctor_peer, peer_fields);
+#undef T
+#define T struct doctor_rule
+static const struct sch_field rule_fields[] = {
+	SF(1, STR, "What", what, SCH_ALWAYS),
+	SF(2, STR, "Where", where, SCH_ALWAYS),
+	SF(3, STR, "Text", text, SCH_ALWAYS),
+	SF(4, BOOL, "Maybe", maybe, SCH_ALWAYS),
+};
+static SCHEMA(doctor_rule_schema, doctor_rule, rule_fields);
+#undef T
+static const char *const severity_text[] = { "ok", "info", "warning", "error" };
+static const struct sch_enum severity_names = { severity_text, DOCTOR_SEVERITY_MAX };
+#define T struct doctor_problem
+static const struct sch_field problem_fields[] = {
+	SF_ENUM(1, "Severity", severity, &severity_names, SCH_ALWAYS),
+	SF(2, STR, "Check", check, SCH_ALWAYS),
+	SF(3, STR, "Text", text, SCH_ALWAYS),
+	SF(4, STR, "Mend", mend, SCH_ALWAYS),
+};
+static SCHEMA(doctor_problem_schema, doctor_problem, problem_fields);
+#undef T
+#define T struct doctor_report
+static const struct sch_field report_fields[] = {
+	SF(1, TIME, "Time", time, SCH_ALWAYS),
+	SF(2, STR, "Version", version, SCH_ALWAYS),
+	SF(3, STR, "Kernel", kernel, SCH_ALWAYS),
+	SF(4, STR, "Driver", driver, SCH_ALWAYS),
+	SF(5, STR, "Cgroup", cgroup, SCH_ALWAYS),
+	SF(6, STR, "Device", device, SCH_ALWAYS),
+	SF(7, U32, "MTU", mtu, SCH_ALWAYS),
+	SF(8, STRS, "Leftovers", leftovers, SCH_ALWAYS),
+	SF_LIST(9, "Peers", peers, &doctor_peer_schema, SCH_ALWAYS),
+	SF_LIST(10, "Rules", rules, &doctor_rule_schema, SCH_ALWAYS),
+	SF(11, STR, "Listen", listen, 0),
+	SF_LIST(12, "Problems", problems, &doctor_problem_schema, SCH_ALWAYS),
+};
+SCHEMA(doctor_report_schema, doctor_report, report_fields);
+#undef T
+#define T struct doctor_finding
+static const struct sch_field finding_fields[] = {
+	SF_ENUM(1, "Severity", severity, &severity_names, SCH_ALWAYS),
+	SF(2, STR, "Check", check, SCH_ALWAYS),
+	SF(3, STR, "Node", node, SCH_ALWAYS),
+	SF(4, STR, "Peer", peer, SCH_ALWAYS),
+	SF(5, STR, "Text", text, SCH_ALWAYS),
+	SF(6, STR, "Mend", mend, SCH_ALWAYS),
+};
+static SCHEMA(doctor_finding_schema, doctor_finding, finding_fields);
+#undef T
+#define T struct doctor_findings
+static const struct sch_field findings_fields[] = {
+	SF_LIST(1, "Findings", list, &doctor_finding_schema, SCH_ALWAYS),
+};
+SCHEMA(doctor_findings_schema, doctor_findings, findings_fields);
+#undef T
+
+struct judge {
+	const struct doctor_node *v;
+	size_t n;
+	uint32_t port;
+	struct doctor_findings *out;
+};
+
+/* Adds a finding. Its text comes from fmt; mend may be NULL. */
+static struct doctor_finding *add(struct judge *j, int severity, const char *check, const struct doctor_node *node,
+                                  const char *mend, const char *fmt, ...) MESH_PRINTF(6, 7);
+static struct doctor_finding *add(struct judge *j, int severity, const char *check, const struct doctor_node *node,
+                                  const char *mend, const char *fmt, ...)
+{
+	struct doctor_finding *f = LIST_ADD(&j->out->list);
+	char text[1024];
+	va_list ap;
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	*f = (struct doctor_finding){ .severity = severity,
+		                      .check = xstrdup(check),
+		                      .node = xstrdup(node->hostname),
+		                      .text = xstrdup(text),
+		                      .mend = xstrdup(mend ? mend : "") };
+	return f;
+}
+
+/* ---- one node ------------------------------------------------------------------------------------ */
+
+static void clock_of(struct judge *j, const struct doctor_node *d)
+{
+	int64_t off = d->offset_ns < 0 ? -d->offset_ns : d->offset_ns;
+	const char *way = d->offset_ns < 0 ? "behind" : "ahead of";
+	/* The measured offset may be wrong by error_ns: report only what is beyond that. */
+	if (off - d->error_ns <= CLOCK_WARN_NS)
+		return;
+	add(j, off - d->error_ns > CLOCK_BAD_NS ? DOCTOR_ERROR : DOCTOR_WARNING, "clock", d,
+	    "let chrony, systemd-timesyncd or ntpd set the clock: certificates and the order of logs depend on it",
+	    "its clock is %.1f s %s the manager's", (double)off / 1e9, way);
+}
+
+/* The advice follows from the reason in the driver's text (dataplane/dp_choose.c). */
+static const char *mend_of_nft(const char *driver)
+{
+	static const char *const all[][2] = {
+		{ "nft: as configured", "if it is not meant to: meshd --data-plane auto" },
+		{ "nft: eBPF does not start",
+		  "the kernel refuses the programs: see that no security module or lockdown "
+		  "forbids bpf() to meshd, else try another kernel; meshd tries "
+		  "again when it is restarted" },
+		{ "nft: no eBPF (eBPF needs CAP", "start meshd as root, or with these capabilities" },
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
+		if (strncmp(driver, all[i][0], strlen(all[i][0])) == 0)
+			return all[i][1];
+	return "a kernel that has it (Debian 12's 6.1 does)";
+}
+
+/*
+ * The kernel sends traffic for these addresses into the cluster's network, so machines that really have them cannot be
+ * reached.
+ */
+static void subnets_of(struct judge *j, const struct doctor_node *d)
+{
+	for (size_t i = 0; i < d->overlaps.n; i++) {
+		const struct doctor_overlap *o = &d->overlaps.v[i];
+		char mend[400];
+		if (o->ingress)
+			snprintf(mend, sizeof(mend),
+			         "give the ingress network another range: remove the services that publish ports, then "
+			         "docker network rm %s; docker network create -d overlay --ingress %s (it chooses a "
+			         "free "
+			         "range), and deploy them again",
+			         o->network, o->network);
+		else
+			snprintf(mend, sizeof(mend),
+			         "remove the network and create it again, without --subnet or with one that no machine "
+			         "has");
+		add(j, DOCTOR_ERROR, "subnet", d, mend, "its own %s overlaps %s of network '%s': %s", o->range,
+		    o->subnet, o->network,
+		    o->ingress ? "published ports do not answer there"
+		               : "tasks and machines there do not reach each other");
+	}
+}
+
+static bool is_reached(const struct judge *j, const node_id *id)
+{
+	for (size_t i = 0; i < j->n; i++)
+		for (size_t k = 0; k < j->v[i].report.peers.n; k++) {
+			const struct doctor_peer *p = &j->v[i].report.peers.v[k];
+			if (ID_EQ(p->node, *id) && p->control && streq(p->control, "ok"))
+				return true;
+		}
+	return false;
+}
+
+/* Nodes connect to the port that a manager announces. Nodes that are connected already may have used another one. */
+static void announced_port(struct judge *j, const struct doctor_node *d)
+{
+	const char *listens = d->report.listen ? strrchr(d->report.listen, ':') : NULL;
+	const char *announces = d->announced ? strrchr(d->announced, ':') : NULL;
+	char mend[300];
+	if (!listens || !announces || streq(listens, announces))
+		return;
+	snprintf(mend, sizeof(mend),
+	         "forward port %s there to %s, or make the cluster anew: docker swarm init --listen-addr %s "
+	         "--advertise-addr %.*s%s",
+	         announces + 1, listens + 1, d->report.listen, (int)(announces - d->announced), d->announced, listens);
+	add(j, is_reached(j, &d->id) ? DOCTOR_WARNING : DOCTOR_ERROR, "control", d, mend,
+	    "it announces %s to the others, but listens on port %s: they reach it only where something forwards",
+	    d->announced, listens + 1);
+}
+
+/* All nodes wait for the same one, so one of them is reported. */
+static const struct doctor_node *first_waiting(const struct judge *j)
+{
+	size_t i = 0;
+	while (i < j->n && !j->v[i].keys_wait)
+		i++;
+	return i < j->n ? &j->v[i] : NULL;
+}
+
+static void renewal(struct judge *j, const struct doctor_node *d)
+{
+	char mend[240];
+	snprintf(mend, sizeof(mend),
+	         "let all nodes run the same release, start daemons that are stopped, remove nodes that are gone, and "
+	         "open "
+	         "UDP port %u between all nodes",
+	         j->port + 4);
+	add(j, DOCTOR_WARNING, "encrypt", d, mend,
+	    "the keys of encrypted networks are old, and new ones wait for a node");
+}
+
+static void itself(struct judge *j, const struct doctor_node *d)
+{
+	const struct doctor_report *r = &d->report;
+	if (!streq(r->version, j->v[0].report.version) && j->v[0].report.version)
+		add(j, DOCTOR_WARNING, "version", d, "upgrade the older one; versions mix while you do",
+		    "meshd %s, the manager runs %s", r->version, j->v[0].report.version);
+	clock_of(j, d);
+	if (r->driver && strncmp(r->driver, "nft", 3) == 0 && strstr(r->driver, "(the verifier refuses "))
+		add(j, DOCTOR_ERROR, "driver", d,
+		    "this is a fault of this build of meshd: install another build, and report the verifier's line",
+		    "our eBPF programs were refused, so the fallback driver runs: %s", r->driver);
+	else if (r->driver && strncmp(r->driver, "nft", 3) == 0)
+		add(j, DOCTOR_WARNING, "driver", d, mend_of_nft(r->driver),
+		    "the fallback driver runs, on kernel %s: %s", r->kernel, r->driver);
+	else if (!r->driver || !*r->driver)
+		add(j, DOCTOR_WARNING, "driver", d,
+		    "ask again in some seconds; if it stays, see the log of meshd there", "its data plane is starting");
+	else if (strncmp(r->driver, "ebpf", 4) != 0)
+		add(j, DOCTOR_ERROR, "driver", d, "see the log of meshd there", "no data plane: %s", r->driver);
+	for (size_t i = 0; i < r->leftovers.n; i++)
+		add(j, DOCTOR_WARNING, "leftover", d, NULL, "%s", r->leftovers.v[i]);
+	for (size_t i = 0; i < r->problems.n; i++)
+		add(j, r->problems.v[i].severity, r->problems.v[i].check, d, r->problems.v[i].mend, "%s",
+		    r->problems.v[i].text);
+	for (size_t i = 0; i < d->shadowed.n; i++)
+		add(j, DOCTOR_WARNING, "port", d, "stop that process, or publish another port",
+		    "published port %s: this node's own addresses do not take it", d->shadowed.v[i]);
+	for (size_t i = 0; i < d->silent.n; i++)
+		add(j, DOCTOR_WARNING, "port", d,
+		    "let the program listen there, on all addresses; or do not publish the port",
+		    "published port of %s", d->silent.v[i]);
+	if (d->clear_why)
+		add(j, DOCTOR_WARNING, "encrypt", d,
+		    "a kernel with WireGuard, and the eBPF driver; until then tasks of encrypted networks run "
+		    "elsewhere",
+		    "it cannot encrypt: %s", d->clear_why);
+	if (d->keys_wait && first_waiting(j) == d)
+		renewal(j, d);
+	subnets_of(j, d);
+	announced_port(j, d);
+}
+
+/* ---- pairs of nodes ----------------------------------------------------------------------------------- */
+
+static const struct doctor_node *node_of(const struct judge *j, const node_id *id)
+{
+	for (size_t i = 0; i < j->n; i++)
+		if (ID_EQ(j->v[i].id, *id))
+			return &j->v[i];
+	return NULL;
+}
+
+/* Adds the firewall rules on d that drop this traffic. */
+static void blame(struct buf *b, const struct doctor_node *d, const char *what)
+{
+	size_t len = strlen(what);
+	for (size_t i = 0; i < d->report.rules.n; i++) {
+		const struct doctor_rule *r = &d->report.rules.v[i];
+		if (strncmp(r->what, what, len) == 0 && (r->what[len] == ' ' || r->what[len] == '\0'))
+			buf_printf(b, "; on %s %s %s: %s (%s)", d->hostname, r->where,
+			           r->maybe ? "may drop it" : "drops it", r->text, r->what);
+	}
+}
+
+static void control_way(struct judge *j, const struct doctor_node *d, const struct doctor_node *to,
+                        const struct doctor_peer *p)
+{
+	struct buf b = { 0 };
+	if (!p->control || !*p->control || streq(p->control, "ok"))
+		return;
+	blame(&b, d, "TCP");
+	blame(&b, to, "TCP");
+	struct doctor_finding *f =
+		add(j, DOCTOR_ERROR, "control", d, "open the port (2377/tcp unless chosen otherwise) between all nodes",
+	            "cannot reach the manager's control port: %s%s", p->control, buf_str(&b));
+	str_set(&f->peer, to->hostname);
+	buf_fini(&b);
+}
+
+static void images_way(struct judge *j, const struct doctor_node *d, const struct doctor_node *to,
+                       const struct doctor_peer *p)
+{
+	bool cut = streq(p->tunnel, "no answer") || (p->control && *p->control && !streq(p->control, "ok"));
+	if (!p->images || !*p->images || streq(p->images, "ok") || cut)
+		return; /* cut: reported as such */
+	struct doctor_finding *f = add(j, DOCTOR_WARNING, "images", d, "open port 7946/tcp between all nodes",
+	                               "cannot fetch images from the other node, only from registries: %s", p->images);
+	str_set(&f->peer, to->hostname);
+}
+
+static const struct doctor_peer *way_back(const struct doctor_node *d, const struct doctor_node *to)
+{
+	for (size_t i = 0; i < to->report.peers.n; i++)
+		if (ID_EQ(to->report.peers.v[i].node, d->id))
+			return &to->report.peers.v[i];
+	return NULL;
+}
+
+/* effect: what does not work. */
+static void closed_port(struct judge *j, const char *check, const struct doctor_node *d, const struct doctor_node *to,
+                        uint32_t port, const char *effect)
+{
+	struct buf b = { 0 };
+	char mend[160], what[32];
+	snprintf(what, sizeof(what), "UDP port %u", port);
+	blame(&b, d, what);
+	blame(&b, to, what);
+	snprintf(mend, sizeof(mend), "let UDP port %u pass between the two, both ways%s", port,
+	         b.len ? "" : "; no rule that drops it was found on either: look at what is between them");
+	struct doctor_finding *f = add(j, DOCTOR_ERROR, check, d, mend,
+	                               "no packet to UDP port %u gets there and back: %s%s", port, effect, buf_str(&b));
+	str_set(&f->peer, to->hostname);
+	buf_fini(&b);
+}
+
+/* A probe needs both directions, so a lost one does not tell which direction fails: report a pair once. */
+static void tunnel_way(struct judge *j, const struct doctor_node *d, const struct doctor_node *to)
+{
+	const struct doctor_peer *back = way_back(d, to);
+	if (back && !back->size_max && streq(back->tunnel, "no answer") && d > to)
+		return;
+	closed_port(j, "tunnel", d, to, j->port, "tasks of the two cannot talk");
+}
+
+/* Only a pair of which both have something to encrypt for the other can agree on a key. */
+static void secret_way(struct judge *j, const struct doctor_node *d, const struct doctor_node *to,
+                       const struct doctor_peer *p)
+{
+	const struct doctor_peer *back = way_back(d, to);
+	if (d < to && back && streq(p->encryption, "no answer") && streq(back->encryption, "no answer"))
+		closed_port(j, "encrypt", d, to, j->port + 1, "their tasks on encrypted networks cannot talk");
+}
+
+static void mtu_way(struct judge *j, const struct doctor_node *d, const struct doctor_node *to,
+                    const struct doctor_peer *p)
+{
+	char mend[200];
+	if (p->size_max >= p->size_tried)
+		return;
+	snprintf(mend, sizeof(mend),
+	         "ip link set dev %s mtu %u on %s (networks follow), or let the link between them carry %u",
+	         d->report.device && *d->report.device ? d->report.device : "DEV", p->size_max, d->hostname,
+	         p->size_tried);
+	struct doctor_finding *f =
+		add(j, DOCTOR_ERROR, "mtu", d, mend,
+	            "a black hole: its link says %u bytes, but packets of more than %u do not arrive, "
+	            "and nobody says so",
+	            p->size_tried, p->size_max);
+	str_set(&f->peer, to->hostname);
+}
+
+static void ways(struct judge *j, const struct doctor_node *d)
+{
+	for (size_t i = 0; i < d->report.peers.n; i++) {
+		const struct doctor_peer *p = &d->report.peers.v[i];
+		const struct doctor_node *to = node_of(j, &p->node);
+		if (!to || to->down)
+			continue;
+		control_way(j, d, to, p);
+		images_way(j, d, to, p);
+		secret_way(j, d, to, p);
+		if (streq(p->tunnel, "no answer"))
+			tunnel_way(j, d, to);
+		else if (streq(p->tunnel, "ok"))
+			mtu_way(j, d, to, p);
+		else if (p->tunnel && *p->tunnel) {
+			struct doctor_finding *f = add(j, DOCTOR_INFO, "tunnel", d, NULL, "%s", p->tunnel);
+			str_set(&f->peer, to->hostname);
+		}
+	}
+}
+
+void doctor_judge(const struct doctor_node *nodes, size_t n, uint32_t port, struct doctor_findings *out)
+{
+	struct judge j = { nodes, n, port, out };
+	for (size_t i = 0; i < n; i++) {
+		size_t before = out->list.n;
+		if (nodes[i].error) {
+			add(&j, DOCTOR_ERROR, "node", &nodes[i],
+			    "see that meshd runs there and reaches a manager (its log), and that its clock is right",
+			    "did not answer: %s", nodes[i].error);
+			continue;
+		}
+		itself(&j, &nodes[i]);
+		ways(&j, &nodes[i]);
+		if (out->list.n == before)
+			add(&j, DOCTOR_OK, "node", &nodes[i], NULL,
+			    "meshd %s, kernel %s, %s, cgroup %s, %s mtu %u; ways to %zu other nodes",
+			    nodes[i].report.version, nodes[i].report.kernel, nodes[i].report.driver,
+			    nodes[i].report.cgroup,
+			    nodes[i].report.device && *nodes[i].report.device ? nodes[i].report.device : "underlay",
+			    nodes[i].report.mtu, nodes[i].report.peers.n);
+	}
+}

@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   "meshctl doctor": each node's report about itself and its connections to the others, and what a manager
+ *         concludes from all reports. doctor_judge is pure: reports in, findings out.
+ * Owner:  the schemas' objects own everything in them (sch_clear).
+ */
+#ifndef CONTROL_DOCTOR_FINDINGS_H
+#define CONTROL_DOCTOR_FINDINGS_H
+
+#include "control/model/model.h"
+
+/* The connection from a node to another one. */
+struct doctor_peer {
+	node_id node;
+	char *control;       /* TCP to its control port: "" not tried, "ok", or the error */
+	char *images;        /* the same for the port on which it gives images to other nodes */
+	char *tunnel;        /* probes to its tunnel port: "ok", "no answer", or why none was sent */
+	uint32_t size_max;   /* largest IPv4 packet that arrived; 0: none */
+	uint32_t size_tried; /* MTU of our own link */
+	uint64_t rtt_ns;     /* the shortest of all probes */
+	char *encryption;    /* "ok", "no answer", or "" if this node has nothing to encrypt for it */
+};
+/* A firewall rule of the node that would drop our traffic. */
+struct doctor_rule {
+	char *what;  /* "UDP port 4789 in" */
+	char *where; /* "table inet filter, chain input" */
+	char *text;  /* "udp dport 4789 drop", "policy drop" */
+	bool maybe;  /* the rule also has conditions that this check cannot evaluate */
+};
+enum doctor_severity { DOCTOR_OK, DOCTOR_INFO, DOCTOR_WARNING, DOCTOR_ERROR, DOCTOR_SEVERITY_MAX };
+/* A problem that a node finds with itself (control/meshd/worker/doctor_host.c). */
+struct doctor_problem {
+	int severity;              /* enum doctor_severity */
+	char *check, *text, *mend; /* as in struct doctor_finding */
+};
+struct doctor_report {
+	int64_t time; /* ns since 1970, when the node received the question */
+	char *version, *kernel, *driver, *cgroup;
+	char *device; /* the link that carries the data path */
+	uint32_t mtu;
+	struct str_list leftovers;
+	SCH_LIST(struct doctor_peer) peers;
+	SCH_LIST(struct doctor_rule) rules;
+	char *listen; /* managers: the address the control port listens on, "0.0.0.0:2377" */
+	SCH_LIST(struct doctor_problem) problems;
+};
+extern const struct schema doctor_report_schema;
+
+/* A link or route of the node whose addresses overlap with a network of the cluster. */
+struct doctor_overlap {
+	char *range; /* "10.0.0.0/24" */
+	char *network, *subnet;
+	bool ingress;
+};
+
+/* What a manager knows about one node, its report included. */
+struct doctor_node {
+	node_id id;
+	const char *hostname;
+	bool manager, down;
+	const char *error; /* why there is no report; NULL: there is one */
+	int64_t offset_ns; /* the node's clock minus the manager's */
+	int64_t error_ns;  /* largest error of offset_ns: half of the round trip */
+	struct doctor_report report;
+	struct str_list shadowed; /* published ports that another program has: "8080/tcp of service web, by nginx" */
+	struct str_list silent; /* ports of its tasks without a listener: "service logs: nothing listens on 1514/tcp" */
+	const char *clear_why;  /* why it cannot encrypt, if there are encrypted networks; else NULL */
+	bool keys_wait;         /* it has been ready for new keys for minutes, but others are not */
+	const char *announced;  /* managers: the address that other nodes connect to, "10.0.0.1:2377" */
+	SCH_LIST(struct doctor_overlap) overlaps;
+};
+
+struct doctor_finding {
+	int severity;
+	char *check; /* "tunnel", "mtu", ... */
+	char *node, *peer;
+	char *text, *mend;
+};
+struct doctor_findings {
+	SCH_LIST(struct doctor_finding) list;
+};
+extern const struct schema doctor_findings_schema;
+
+/* nodes[0] is the manager that asks; versions are compared with its own. port: the tunnel's UDP port. */
+void doctor_judge(const struct doctor_node *nodes, size_t n, uint32_t port, struct doctor_findings *out);
+
+#endif

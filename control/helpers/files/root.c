@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/helpers/files/files.h"
+#include "control/helpers/mount/overlay.h"
+#include "control/helpers/mount/subpath.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <unistd.h>
+
+static int fail(char *why, const char *what)
+{
+	int code = errno;
+	snprintf(why, TAR_WHY, "%.150s: %s", what, strerror(code));
+	return code ? code : EIO;
+}
+
+static int change_root(int fd, char *why)
+{
+	return fchdir(fd) || chroot(".") || chdir("/") ? fail(why, "the container's root") : 0;
+}
+
+static int join(const struct files_request *r, char *why)
+{
+	char path[64];
+	snprintf(path, sizeof(path), "/proc/%d/root", r->pid);
+	int root = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	snprintf(path, sizeof(path), "/proc/%d/ns/mnt", r->pid);
+	int ns = open(path, O_RDONLY | O_CLOEXEC);
+	if (root < 0 || ns < 0 || setns(ns, CLONE_NEWNS))
+		return fail(why, "the container's mounts");
+	return change_root(root, why);
+}
+
+/* Changes to the root file system without the mounts on it. */
+static int bare(char *why)
+{
+	int fd = open_tree(AT_FDCWD, "/", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+	return fd < 0 ? fail(why, "the container's root") : change_root(fd, why);
+}
+
+/* Creates a mount point. The runtime does so only when the container starts. */
+static void make_target(const char *target, bool directory)
+{
+	char path[PATH_MAX];
+	snprintf(path, sizeof(path), "%s", target);
+	for (char *p = path + 1; (p = strchr(p, '/')); p++) {
+		*p = 0;
+		(void)mkdir(path, 0755); /* move_mount reports the error */
+		*p = '/';
+	}
+	if (directory)
+		(void)mkdir(path, 0755);
+	else
+		close(open(path, O_CREAT | O_WRONLY | O_CLOEXEC | O_NOFOLLOW, 0644));
+}
+
+/* A mount namespace of this process, which goes with it. */
+static int make(const struct files_request *r, char *why)
+{
+	int source[FILES_BINDS_MAX];
+	if (unshare(CLONE_NEWNS) || mount(NULL, "/", NULL, MS_SLAVE | MS_REC, NULL))
+		return fail(why, "a mount namespace");
+	if (chdir(r->dir) || overlay_mount(r->lower, "rootfs", ",upperdir=upper,workdir=work"))
+		return fail(why, "mount the root filesystem");
+	if (r->binds && subpaths_mount(why, TAR_WHY))
+		return EINVAL;
+	/* Sources are the host's, targets the container's: links in there lead nowhere else. */
+	for (int i = 0; i < r->binds; i++)
+		source[i] = open_tree(AT_FDCWD, r->bind[i].source, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE);
+	int root = open("rootfs", O_PATH | O_DIRECTORY | O_CLOEXEC);
+	int rc = root < 0 ? fail(why, "the container's root") : change_root(root, why);
+	if (!rc && r->workdir)
+		make_target(r->workdir, true);
+	for (int i = 0; i < r->binds && !rc; i++) {
+		struct stat st;
+		const char *target = r->bind[i].target;
+		if (source[i] < 0)
+			continue; /* missing: a secret of an ended container, or a host directory that was deleted */
+		make_target(target, !fstat(source[i], &st) && S_ISDIR(st.st_mode));
+		if (move_mount(source[i], "", AT_FDCWD, target, MOVE_MOUNT_F_EMPTY_PATH) ||
+		    (r->bind[i].read_only && mount(NULL, target, NULL, MS_REMOUNT | MS_BIND | MS_RDONLY, NULL)))
+			rc = fail(why, target);
+	}
+	if (!rc && r->read_only && mount(NULL, "/", NULL, MS_REMOUNT | MS_BIND | MS_RDONLY, NULL))
+		rc = fail(why, "the container's root");
+	return rc;
+}
+
+int files_enter(const struct files_request *r, char why[TAR_WHY])
+{
+	int rc = r->pid > 0 ? join(r, why) : make(r, why);
+	return !rc && !strcmp(r->verb, "export") ? bare(why) : rc;
+}

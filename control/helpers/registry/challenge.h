@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: reads what has to do with access to a registry: WWW-Authenticate, tokens, authfiles. Pure; bounded. */
+#ifndef CONTROL_HELPERS_REGISTRY_CHALLENGE_H
+#define CONTROL_HELPERS_REGISTRY_CHALLENGE_H
+
+#include <stddef.h>
+
+#include "base/err.h"
+
+/* Ordered: of several, the last one is used. */
+enum challenge_scheme { CHALLENGE_NONE, CHALLENGE_BASIC, CHALLENGE_BEARER };
+struct challenge {
+	enum challenge_scheme scheme;
+	char realm[1024], service[256], scope[512];
+};
+/* Reads one value of WWW-Authenticate, which may have several challenges. out keeps the best one of all calls. */
+void challenge_read(const char *value, size_t n, struct challenge *out);
+
+/* Returns the token in a token server's answer; the caller wipes and frees it. NULL: it has none. */
+char *challenge_token(const char *json, size_t n);
+/* The same for the identity token, which a client keeps instead of the password. */
+char *challenge_identity(const char *json, size_t n);
+
+/* Returns what a registry says about an error ("toomanyrequests: ..."); the caller frees it. NULL: nothing. */
+char *challenge_complaint(const char *json, size_t n);
+
+struct credentials { /* NULL: none */
+	char *user, *password;
+	char *token; /* identity token; it is exchanged for an access token */
+};
+/* Reads the only entry of an authfile as image_auth_file writes it. */
+int credentials_read(const char *json, size_t n, struct credentials *out, struct mesh_err *err) MESH_MUST_CHECK;
+void credentials_wipe(struct credentials *c);
+
+#endif

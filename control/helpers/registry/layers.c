@@ -1,0 +1,304 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/helpers/registry/layers.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <nettle/sha2.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include "base/clock.h"
+#include "base/fs.h"
+#include "base/mem.h"
+#include "control/helpers/registry/registry.h"
+
+#define AT_ONCE 3
+#define KEEP_S (24 * 3600)
+#define SAY_MS 2000
+
+struct download {
+	const struct fetch *want;
+	char *path, *kept; /* kept: second name of the file, in the directory for unfinished layers; NULL: none */
+	int fd;
+	struct sha256_ctx sha;
+	int64_t have, skip; /* bytes written; bytes of this answer that are here already */
+	bool done, judged;  /* judged: the answer's status was looked at */
+	int error;          /* of a write */
+	CURL *running;
+	struct attempt attempt;
+	int64_t next_ms, said_ms, said_percent;
+};
+
+static int64_t now_ms(void)
+{
+	return clock_mono_ns() / 1000000;
+}
+
+static void say(struct download *l, const char *text)
+{
+	fprintf(stderr, "%.12s: %s\n", l->want->hex, text);
+}
+
+/* At most every two seconds, and only when the number has changed. */
+static void say_progress(struct download *l, int64_t now)
+{
+	int64_t percent = l->want->size ? l->have * 100 / l->want->size : 0;
+	if (now - l->said_ms < SAY_MS || percent == l->said_percent || percent >= 100)
+		return;
+	l->said_ms = now;
+	l->said_percent = percent;
+	fprintf(stderr, "%.12s: Downloading %lld%% of %.1f MB\n", l->want->hex, (long long)percent,
+	        (double)l->want->size / 1e6);
+}
+
+/* ---- unfinished layers ------------------------------------------------------------------------ */
+
+static void remove_old(const char *keep)
+{
+	DIR *d = opendir(keep);
+	for (struct dirent *e; d && (e = readdir(d));) {
+		struct stat st;
+		if (e->d_name[0] != '.' && !fstatat(dirfd(d), e->d_name, &st, 0) && time(NULL) - st.st_mtime > KEEP_S)
+			(void)unlinkat(dirfd(d), e->d_name, 0); /* another pull may have removed it */
+	}
+	if (d)
+		closedir(d);
+}
+
+static int64_t started_s(void) /* the machine */
+{
+	struct timespec up;
+	clock_gettime(CLOCK_BOOTTIME, &up);
+	return time(NULL) - up.tv_sec;
+}
+
+/* Opens the file that an earlier pull may have left. False: another pull is using it. */
+static bool take_kept(struct download *l)
+{
+	static uint8_t piece[256 << 10];
+	struct stat st, named;
+	CLEAN_CLOSE int fd = open(l->kept, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) || fstat(fd, &st) || stat(l->kept, &named) ||
+	    st.st_ino != named.st_ino)
+		return false;
+	/* A power cut may have left holes in the file. */
+	if ((st.st_size >= l->want->size || st.st_mtime <= started_s()) && ftruncate(fd, 0))
+		return false;
+	if (link(l->kept, l->path))
+		return false;
+	for (ssize_t n; (n = read(fd, piece, sizeof(piece))) > 0; l->have += n)
+		sha256_update(&l->sha, (size_t)n, piece);
+	l->fd = TAKE_FD(fd);
+	return true;
+}
+
+static int layer_open(struct download *l, const char *dir, const char *keep, struct mesh_err *err)
+{
+	l->path = xasprintf("%s/blobs/sha256/%s", dir, l->want->hex);
+	l->kept = keep ? xasprintf("%s/%s", keep, l->want->hex) : NULL;
+	l->said_ms = now_ms();
+	sha256_init(&l->sha);
+	say(l, "Pulling fs layer");
+	if (keep && take_kept(l))
+		return 0;
+	free(TAKE(l->kept));
+	l->fd = open(l->path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	return l->fd < 0 ? mesh_fail(err, -errno, "cannot write '%s'", l->path) : 0;
+}
+
+static void layer_close(struct download *l)
+{
+	if (l->running)
+		curl_easy_cleanup(l->running);
+	if (l->fd >= 0)
+		close(l->fd);
+	attempt_fini(&l->attempt);
+	free(l->path);
+	free(l->kept);
+}
+
+/* ---- one layer -------------------------------------------------------------------------------- */
+
+static int write_all(struct download *l, const char *p, size_t n)
+{
+	for (ssize_t put; n; p += put, n -= (size_t)put) {
+		put = write(l->fd, p, n);
+		if (put < 0 && errno != EINTR)
+			return -errno;
+		put = put < 0 ? 0 : put;
+	}
+	return 0;
+}
+
+/* A server that knows no ranges sends the layer from its beginning: what is here already is skipped. */
+static size_t on_data(char *p, size_t one, size_t n, void *arg)
+{
+	struct download *l = arg;
+	long status = 0;
+	size_t all = n;
+	(void)one;
+	if (!l->judged) {
+		curl_easy_getinfo(l->running, CURLINFO_RESPONSE_CODE, &status);
+		l->judged = true;
+		l->skip = status == 200 ? l->have : status == 206 ? 0 : INT64_MAX;
+	}
+	size_t old = (int64_t)n < l->skip ? n : (size_t)l->skip;
+	l->skip -= l->skip == INT64_MAX ? 0 : (int64_t)old;
+	p += old;
+	n -= old;
+	if (!n)
+		return all;
+	l->error = (int64_t)n > l->want->size - l->have ? -EMSGSIZE : write_all(l, p, n);
+	if (l->error)
+		return 0;
+	sha256_update(&l->sha, n, (const uint8_t *)p);
+	l->have += (int64_t)n;
+	l->attempt.failed = 0;
+	l->attempt.logged_in = false;
+	return all;
+}
+
+static void layer_start(struct client *c, struct download *l)
+{
+	CLEAN_FREE char *path = xasprintf("blobs/sha256:%s", l->want->hex),
+			*range = xasprintf("%lld-", (long long)l->have);
+	l->running = client_request(c, &l->attempt, path);
+	l->judged = false;
+	curl_easy_setopt(l->running, CURLOPT_WRITEFUNCTION, on_data);
+	curl_easy_setopt(l->running, CURLOPT_WRITEDATA, l);
+	curl_easy_setopt(l->running, CURLOPT_BUFFERSIZE, 512L << 10);
+	if (l->have)
+		curl_easy_setopt(l->running, CURLOPT_RANGE, range);
+	curl_multi_add_handle(c->multi, l->running);
+}
+
+/* All bytes are here. A layer that is not what its digest says is not kept. */
+static int layer_check(const struct client *c, struct download *l, struct mesh_err *err)
+{
+	uint8_t sum[SHA256_DIGEST_SIZE];
+	char hex[65];
+	sha256_digest(&l->sha, sizeof(sum), sum);
+	for (size_t i = 0; i < sizeof(sum); i++)
+		sprintf(hex + 2 * i, "%02x", sum[i]);
+	if (l->kept)
+		(void)unlink(l->kept);
+	l->done = true;
+	if (!streq(hex, l->want->hex))
+		return mesh_fail(err, MESH_E_CORRUPT, "registry %s: layer %.12s does not match its digest", c->host,
+		                 l->want->hex);
+	say(l, "Download complete");
+	return 0;
+}
+
+static int layer_failed(const struct client *c, struct download *l, struct mesh_err *err)
+{
+	if (l->kept)
+		(void)unlink(l->kept);
+	return l->error == -EMSGSIZE
+	               ? mesh_fail(err, MESH_E_CORRUPT, "registry %s: layer %.12s is larger than its manifest says",
+	                           c->host, l->want->hex)
+	               : mesh_fail(err, l->error, "cannot write '%s'", l->path);
+}
+
+static int layer_ended(struct client *c, struct download *l, CURLcode code, struct mesh_err *err)
+{
+	/* An answer that ends early without an error of the connection is continued like one with an error. */
+	long status = 0;
+	curl_easy_getinfo(l->running, CURLINFO_RESPONSE_CODE, &status);
+	if (!code && status / 100 == 2 && l->have < l->want->size)
+		code = CURLE_PARTIAL_FILE;
+	int rc = l->error ? layer_failed(c, l, err) : client_judge(&l->attempt, l->running, code, err);
+	curl_multi_remove_handle(c->multi, l->running);
+	curl_easy_cleanup(TAKE(l->running));
+	l->next_ms = now_ms() + l->attempt.after_ms;
+	if (rc == 1 && l->attempt.after_ms)
+		say(l, "Retrying");
+	if (rc == MESH_E_NOT_FOUND && !(err && *err->msg))
+		return mesh_fail(err, rc, "registry %s: it lacks layer %.12s", c->host, l->want->hex);
+	return rc < 0 ? rc : rc ? 0 : layer_check(c, l, err);
+}
+
+/* ---- all -------------------------------------------------------------------------------------- */
+
+/* Returns for how long to wait at most. */
+static int start_some(struct client *c, struct download *v, size_t n)
+{
+	int64_t now = now_ms(), wait = 1000;
+	int running = 0;
+	for (size_t i = 0; i < n; i++)
+		running += v[i].running != NULL;
+	for (size_t i = 0; i < n && running < AT_ONCE; i++) {
+		if (v[i].done || v[i].running)
+			continue;
+		running++; /* one that pauses keeps its place */
+		if (v[i].next_ms <= now)
+			layer_start(c, &v[i]);
+		else if (v[i].next_ms - now < wait)
+			wait = v[i].next_ms - now;
+	}
+	for (size_t i = 0; i < n; i++)
+		if (v[i].running)
+			say_progress(&v[i], now);
+	return (int)wait;
+}
+
+static struct download *of(struct download *v, size_t n, const CURL *h)
+{
+	for (size_t i = 0; i < n; i++)
+		if (v[i].running == h)
+			return &v[i];
+	return NULL;
+}
+
+/* lock: a file whose absence ends the downloads. */
+static int run(struct client *c, const char *lock, struct download *v, size_t n, struct mesh_err *err)
+{
+	for (size_t left = n; left;) {
+		int running, more, wait = start_some(c, v, n);
+		if (access(lock, F_OK))
+			return mesh_fail(err, MESH_E_CLOSED, "it is not wanted any more");
+		if (curl_multi_perform(c->multi, &running))
+			abort(); /* out of memory */
+		for (const CURLMsg *m; (m = curl_multi_info_read(c->multi, &more));) {
+			struct download *l = of(v, n, m->easy_handle);
+			int rc = layer_ended(c, l, m->data.result, err);
+			if (rc)
+				return rc;
+			left -= l->done;
+			wait = 0;
+		}
+		if (wait)
+			curl_multi_poll(c->multi, NULL, 0, wait, NULL);
+	}
+	return 0;
+}
+
+int layers_fetch(struct client *c, const char *dir, const char *keep, const struct fetch *v, size_t n,
+                 void (*begun)(void), struct mesh_err *err)
+{
+	struct download *all = xcalloc(n + 1, sizeof(*all));
+	CLEAN_FREE char *lock = xasprintf("%s/" REGISTRY_LOCK, dir);
+	int rc = 0;
+	if (keep && fs_make_dirs(keep, 0700, NULL))
+		keep = NULL;
+	if (keep)
+		remove_old(keep);
+	for (size_t i = 0; i < n; i++)
+		all[i].fd = -1;
+	for (size_t i = 0; i < n && !rc; i++) {
+		all[i].want = &v[i];
+		rc = layer_open(&all[i], dir, keep, err);
+	}
+	if (!rc) {
+		begun();
+		rc = run(c, lock, all, n, err);
+	}
+	for (size_t i = 0; i < n; i++)
+		layer_close(&all[i]);
+	free(all);
+	return rc;
+}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: downloads layers, three at a time. Each is continued where it broke off, and compared with its size and digest.
+ *       An unfinished layer stays in a directory for the next pull.
+ */
+#ifndef CONTROL_HELPERS_REGISTRY_LAYERS_H
+#define CONTROL_HELPERS_REGISTRY_LAYERS_H
+
+#include "control/helpers/registry/client.h"
+
+struct fetch {
+	char hex[65]; /* digest */
+	int64_t size;
+};
+/*
+ * Writes the layers to DIR/blobs/sha256. keep: directory for unfinished ones; NULL: none. begun is called when all have
+ * a file there, which then only grows.
+ */
+int layers_fetch(struct client *c, const char *dir, const char *keep, const struct fetch *v, size_t n,
+                 void (*begun)(void), struct mesh_err *err) MESH_MUST_CHECK;
+
+#endif

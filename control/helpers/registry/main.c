@@ -1,0 +1,363 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Follows the documents from a name to the image's configuration, then fetches the layers that the node lacks. */
+#include "control/helpers/registry/registry.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+
+#include "base/fs.h"
+#include "base/mem.h"
+#include "control/image/config.h"
+#include "control/image/manifest.h"
+#include "control/helpers/registry/layers.h"
+
+#define MAX_DOCUMENT (4u << 20)
+#define MAX_INDEXES 4
+#define ACCEPT                                                                                                         \
+	"Accept: application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, " \
+	"application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.v2+json"
+
+static struct {
+	const char *auth, *keep, *have;
+	char want[3][32];
+	bool insecure;
+} opt;
+
+static const char *dir;
+static struct client client;
+
+/* ---- documents -------------------------------------------------------------------------------- */
+
+/* Gets a manifest, an index or a configuration. digest: what it must have; NULL: any. Writes its digest to hex. */
+static int get(const char *kind, const char *digest, const char *tag, struct buf *out, char hex[72], char type[96],
+               struct mesh_err *err)
+{
+	CLEAN_FREE char *path = xasprintf("%s/%s", kind, digest ? digest : tag);
+	int rc = client_get(&client, path, streq(kind, "manifests") ? ACCEPT : NULL, MAX_DOCUMENT, out, type, err);
+	if (rc)
+		return rc;
+	image_digest(out->data, out->len, hex);
+	if (digest && !streq(digest, hex))
+		return mesh_fail(err, MESH_E_CORRUPT, "registry %s: %.19s does not match its digest", client.host,
+		                 digest);
+	return 0;
+}
+
+static int put(const char *folder, const char *name, const void *p, size_t n, struct mesh_err *err)
+{
+	CLEAN_FREE char *path = xasprintf("%s/%s%s", dir, folder, name);
+	return fs_write(path, p, n, 0600, FS_CACHED, err);
+}
+
+/* Member "blobs/sha256/HEX" -> "sha256:HEX". */
+static char *digest_of(const char *member)
+{
+	return xasprintf("sha256:%s", strrchr(member, '/') + 1);
+}
+
+/*
+ * Follows the indexes to the manifest of the platform asked for. Keeps every document, and prints the digest of the
+ * first.
+ */
+static int find_manifest(const char *digest, const char *tag, struct buf *out, char hex[72], struct mesh_err *err)
+{
+	CLEAN_FREE char *next = xstrdup(digest);
+	bool index = true;
+	int rc = 0;
+	for (int depth = 0; !rc && index; depth++) {
+		struct image_index x = { 0 };
+		if (depth > MAX_INDEXES)
+			return mesh_fail(err, MESH_E_INVALID, "its indexes lead nowhere");
+		rc = get("manifests", next, tag, out, hex, NULL, err);
+		if (!rc)
+			rc = put("manifests/", hex + 7, out->data, out->len, err);
+		if (!rc)
+			rc = image_document_read((char *)out->data, out->len, &index, err);
+		if (!rc && !depth)
+			printf("%s\n", hex);
+		if (!rc && index)
+			rc = image_index_read((char *)out->data, out->len, &x, err);
+		const struct image_pointer *p = !rc && index ? image_index_pick(&x, opt.want, err) : NULL;
+		if (!rc && index && !p)
+			rc = MESH_E_VERSION; /* complain() has the text for it */
+		free(next);
+		next = p ? digest_of(p->member) : NULL;
+		image_index_clear(&x);
+	}
+	return rc;
+}
+
+/* ---- pull ------------------------------------------------------------------------------------- */
+
+static void read_have(struct str_list *out)
+{
+	struct buf b = { 0 };
+	char *save = NULL;
+	if (opt.have && !fs_read(opt.have, 64u << 20, &b, NULL))
+		for (char *s = strtok_r((char *)(uintptr_t)buf_str(&b), "\n", &save); s;
+		     s = strtok_r(NULL, "\n", &save))
+			strs_add(out, s);
+	buf_fini(&b);
+}
+
+/* The layers of an image that the node lacks, each once. */
+static int missing(const struct image_parts *p, const struct image_config *c, const char *id, struct fetch *out,
+                   size_t *n, struct mesh_err *err)
+{
+	struct str_list have = { 0 };
+	if (c->layers.n != p->layers.n)
+		return mesh_fail(err, MESH_E_INVALID, "the image's configuration has %zu layers, its manifest %zu",
+		                 c->layers.n, p->layers.n);
+	read_have(&have);
+	bool whole = strs_has(&have, id);
+	for (size_t i = 0; i < p->layers.n && !whole; i++) {
+		const char *hex = strrchr(p->layers.v[i], '/') + 1;
+		bool known = false;
+		for (size_t k = 0; k < *n; k++)
+			known |= streq(out[k].hex, hex);
+		if (!known && strs_has(&have, c->layers.v[i])) {
+			fprintf(stderr, "%.12s: Already exists\n", hex);
+		} else if (!known) {
+			snprintf(out[*n].hex, sizeof(out->hex), "%s", hex);
+			out[(*n)++].size = p->sizes[i];
+		}
+	}
+	strs_clear(&have);
+	return 0;
+}
+
+static void on_begun(void)
+{
+	fprintf(stderr, REGISTRY_READY "\n");
+}
+
+/* The layout's index names only the image found, so that whoever reads it needs not choose again. */
+static int write_index(const char *hex, const struct buf *manifest, struct mesh_err *err)
+{
+	CLEAN_FREE char *text =
+		xasprintf("{\"schemaVersion\":2,\"manifests\":[{\"mediaType\":\"application/vnd.oci.image."
+	                  "manifest.v1+json\",\"digest\":\"%s\",\"size\":%zu}]}",
+	                  hex, manifest->len);
+	int rc = put("blobs/sha256/", hex + 7, manifest->data, manifest->len, err);
+	return rc ? rc : put("", "index.json", text, strlen(text), err);
+}
+
+static int fetch_image(const struct image_parts *p, struct mesh_err *err)
+{
+	struct image_config c = { 0 };
+	struct buf config = { 0 };
+	struct fetch *v = xcalloc(p->layers.n + 1, sizeof(*v));
+	char id[72];
+	size_t n = 0;
+	CLEAN_FREE char *digest = digest_of(p->config);
+	int rc = get("blobs", digest, NULL, &config, id, NULL, err);
+	if (!rc)
+		rc = put("blobs/sha256/", id + 7, config.data, config.len, err);
+	if (!rc)
+		rc = image_config_parse((char *)config.data, config.len, &c, err);
+	if (!rc)
+		rc = missing(p, &c, id, v, &n, err);
+	if (!rc && n)
+		rc = layers_fetch(&client, dir, opt.keep, v, n, on_begun, err);
+	image_config_clear(&c);
+	buf_fini(&config);
+	free(v);
+	return rc;
+}
+
+static int pull(const char *digest, const char *tag, struct mesh_err *err)
+{
+	struct image_parts parts = { 0 };
+	struct buf manifest = { 0 };
+	char hex[72];
+	CLEAN_FREE char *blobs = xasprintf("%s/blobs/sha256", dir), *documents = xasprintf("%s/manifests", dir),
+			*lock = xasprintf("%s/" REGISTRY_LOCK, dir);
+	int rc = fs_make_dirs(blobs, 0700, err);
+	if (!rc)
+		rc = fs_make_dirs(documents, 0700, err);
+	int fd = open(lock, O_RDWR | O_CREAT | O_CLOEXEC, 0600); /* open, and locked, until this process ends */
+	if (!rc && (fd < 0 || flock(fd, LOCK_EX)))
+		rc = mesh_fail(err, -errno, "cannot lock '%s'", lock);
+	if (!rc)
+		rc = find_manifest(digest, tag, &manifest, hex, err);
+	if (!rc)
+		rc = image_manifest_oci((char *)manifest.data, manifest.len, &parts, err);
+	if (!rc)
+		rc = write_index(hex, &manifest, err);
+	if (!rc)
+		rc = fetch_image(&parts, err);
+	image_parts_clear(&parts);
+	buf_fini(&manifest);
+	return rc;
+}
+
+/* ---- inspect ---------------------------------------------------------------------------------- */
+
+static int image_platform(const struct buf *manifest, struct mesh_err *err)
+{
+	struct image_parts parts = { 0 };
+	struct image_config c = { 0 };
+	struct buf config = { 0 };
+	char id[72];
+	int rc = image_manifest_oci((char *)manifest->data, manifest->len, &parts, err);
+	CLEAN_FREE char *digest = rc ? NULL : digest_of(parts.config);
+	if (!rc)
+		rc = get("blobs", digest, NULL, &config, id, NULL, err);
+	if (!rc)
+		rc = image_config_parse((char *)config.data, config.len, &c, err);
+	if (!rc && c.os && c.architecture)
+		printf("%s %s\n", c.os, c.architecture);
+	image_config_clear(&c);
+	image_parts_clear(&parts);
+	buf_fini(&config);
+	return rc;
+}
+
+static int inspect(const char *digest, const char *tag, struct mesh_err *err)
+{
+	struct image_index x = { 0 };
+	struct buf b = { 0 };
+	char hex[72], type[96];
+	bool index;
+	int rc = get("manifests", digest, tag, &b, hex, type, err);
+	if (!rc)
+		rc = image_document_read((char *)b.data, b.len, &index, err);
+	if (!rc)
+		printf("%s %s %zu\n", hex, *type ? type : "application/octet-stream", b.len);
+	if (!rc)
+		rc = index ? image_index_read((char *)b.data, b.len, &x, err) : image_platform(&b, err);
+	for (size_t i = 0; i < x.n && !rc; i++)
+		if (x.v[i].os && x.v[i].architecture && !streq(x.v[i].os, "unknown"))
+			printf("%s %s\n", x.v[i].os, x.v[i].architecture);
+	image_index_clear(&x);
+	buf_fini(&b);
+	return rc;
+}
+
+/* ---- digest ----------------------------------------------------------------------------------- */
+
+static char too_late[400];
+
+static void on_alarm(int sig)
+{
+	(void)sig;
+	(void)!write(STDERR_FILENO, too_late, strlen(too_late)); /* the exit status tells the failure, too */
+	_exit(1);
+}
+
+/* The alarm bounds all steps together: name lookup, token, redirects and further tries. */
+static int print_digest(const char *digest, const char *tag, struct mesh_err *err)
+{
+	struct buf manifest = { 0 };
+	char hex[72];
+	CLEAN_FREE char *path = xasprintf("manifests/%s", digest ? digest : tag);
+	snprintf(too_late, sizeof(too_late), REGISTRY_ERROR " %d registry %s gave no digest within %d s\n",
+	         MESH_E_TIMEOUT, client.host, REGISTRY_DIGEST_S);
+	signal(SIGALRM, on_alarm);
+	alarm(REGISTRY_DIGEST_S);
+	int rc = client_head(&client, path, ACCEPT, hex, err);
+	if (!rc && !*hex)
+		rc = get("manifests", digest, tag, &manifest, hex, NULL, err);
+	if (!rc)
+		printf("%s\n", hex);
+	buf_fini(&manifest);
+	return rc;
+}
+
+/* ---- login ------------------------------------------------------------------------------------ */
+
+static int login(struct mesh_err *err)
+{
+	struct buf answer = { 0 };
+	int rc = client_get(&client, "", NULL, MAX_DOCUMENT, &answer, NULL, err);
+	buf_fini(&answer);
+	if (!rc && client.identity)
+		fputs(client.identity, stdout);
+	return rc && !*err->msg ? mesh_fail(err, rc, "it is no registry: /v2/ was not found") : rc;
+}
+
+/* ---- command line ----------------------------------------------------------------------------- */
+
+/* Docker's text for what went wrong. */
+static int complain(const char *ref, bool logs_in, int code, const struct mesh_err *err)
+{
+	char name[512], text[900];
+	image_ref_familiar(ref, name);
+	if (logs_in)
+		snprintf(text, sizeof(text), "login at %s failed: %s", client.host, mesh_err_text(err, code));
+	else if (code == MESH_E_UNAUTHORIZED)
+		snprintf(text, sizeof(text), "pull access denied for %s: %s", name, err->msg);
+	else if (code == MESH_E_VERSION)
+		snprintf(text, sizeof(text), "no matching manifest for %s/%s%s%s in the manifest list entries of %s",
+		         opt.want[0], opt.want[1], *opt.want[2] ? "/" : "", opt.want[2], name);
+	else if (code == MESH_E_NOT_FOUND && !*err->msg)
+		snprintf(text, sizeof(text), "No such image: %s", name);
+	else if (code == MESH_E_NOT_FOUND)
+		snprintf(text, sizeof(text), "No such image: %s (%s)", name, err->msg);
+	else
+		snprintf(text, sizeof(text), "%s", mesh_err_text(err, code));
+	fprintf(stderr, REGISTRY_ERROR " %d %s\n", code == MESH_E_VERSION ? MESH_E_NOT_FOUND : code, text);
+	return 1;
+}
+
+static int usage(void)
+{
+	fprintf(stderr, REGISTRY_ERROR " %d mesh-registry is started by meshd\n", MESH_E_USAGE);
+	return 1;
+}
+
+static bool read_options(int argc, char **argv)
+{
+	for (int c; (c = getopt(argc, argv, "a:ik:n:o:m:v:")) > 0;) {
+		const char *platform = strchr("omv", c);
+		if (c == 'a')
+			opt.auth = optarg;
+		else if (c == 'i')
+			opt.insecure = true;
+		else if (c == 'k')
+			opt.keep = optarg;
+		else if (c == 'n')
+			opt.have = optarg;
+		else if (platform)
+			snprintf(opt.want[platform - "omv"], sizeof(opt.want[0]), "%s", optarg);
+		else
+			return false;
+	}
+	return true;
+}
+
+int main(int argc, char **argv)
+{
+	struct mesh_err err = { 0 };
+	struct rlimit files;
+	bool pulls = argc > 1 && streq(argv[1], "pull"), logs_in = argc > 1 && streq(argv[1], "login");
+	bool asks = argc > 1 && streq(argv[1], "digest");
+	if (argc < 2 || (!pulls && !logs_in && !asks && !streq(argv[1], "inspect")) ||
+	    !read_options(argc - 1, argv + 1))
+		return usage();
+	argv += optind + 1;
+	if (argc - optind - 1 != 1 + pulls)
+		return usage();
+	(void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* meshd deletes DIR when it starts again */
+	/* One descriptor for each layer. If the limit stays, an image with very many fails. */
+	if (!getrlimit(RLIMIT_NOFILE, &files)) {
+		files.rlim_cur = files.rlim_max;
+		(void)setrlimit(RLIMIT_NOFILE, &files);
+	}
+	/* libcurl reads only the name in small letters; other tools read both. */
+	if (getenv("HTTP_PROXY"))
+		(void)setenv("http_proxy", getenv("HTTP_PROXY"), 0);
+	const char *ref = argv[0], *at = strchr(ref, '@'),
+		   *colon = strchr(strrchr(ref, '/') ? strrchr(ref, '/') : ref, ':');
+	dir = argv[1];
+	int (*fetch)(const char *, const char *, struct mesh_err *) = pulls ? pull : asks ? print_digest : inspect;
+	int rc = client_init(&client, ref, opt.insecure, opt.auth, &err);
+	if (!rc)
+		rc = logs_in ? login(&err) : fetch(at ? at + 1 : NULL, colon ? colon + 1 : "latest", &err);
+	client_fini(&client);
+	return rc ? complain(ref, logs_in, rc, &err) : 0;
+}

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:     mesh-registry, the program that fetches images from registries (OCI distribution, Docker Registry V2). It
+ *           runs as a child of meshd, so that no bytes of a registry are parsed in the daemon.
+ * Commands: pull REF DIR
+ *               Writes an OCI layout to DIR, without the layers that the node has. DIR/manifests/HEX are all documents
+ *               from the digest of REF to the configuration, as the registry sent them. Prints "DIGEST\n".
+ *           inspect REF
+ *               Prints "DIGEST MEDIATYPE SIZE\n", and for each platform "OS ARCHITECTURE\n".
+ *           digest REF
+ *               Prints "DIGEST\n", or fails after REGISTRY_DIGEST_S seconds.
+ *           login HOST/
+ *               Tries the credentials. Prints the identity token, if the registry gives one.
+ *           REF is a complete name, as image_ref_normalize returns it.
+ * Options:  -a FILE: authfile with credentials. -i: plain HTTP and unknown certificates are accepted. -k DIR: keeps
+ *           unfinished layers there, and continues them. -n FILE: digests of the layers (uncompressed) and images that
+ *           the node has, one a line. -o, -m, -v: operating system, architecture and variant of the image.
+ * Output:   Progress on standard error, a line each. The line REGISTRY_READY says that all layers to fetch have a file
+ *           in DIR, which grows as long as DIR/REGISTRY_LOCK is locked. Without that file the program ends.
+ * Errors:   exit status 1, and last "REGISTRY_ERROR CODE TEXT", with a code of base/err.h.
+ */
+#ifndef CONTROL_HELPERS_REGISTRY_REGISTRY_H
+#define CONTROL_HELPERS_REGISTRY_REGISTRY_H
+
+#define REGISTRY_READY "ready"
+#define REGISTRY_ERROR "error"
+#define REGISTRY_LOCK "lock"
+#define REGISTRY_DIGEST_S 5
+
+#endif

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   mesh-shim, one small process per task: owns its namespaces, overlay mount, stdio and exit code, so that the
+ *         task outlives meshd. Static, libc only; no allocation after start.
+ * Input:  fd 3 a connected stream socket to meshd, fd 4 a memfd with the configuration (conf_read). Secrets are never
+ *         written to disk.
+ * Lines:  the shim sends "created PID", "running PID NS", "exit CODE OOM START_NS END_NS TEXT"; meshd sends "go", "sig
+ *         N", "abort", "resize ROWS COLS". A restarted meshd connects to TASK/sock and first gets the last line again.
+ *         If no meshd is connected, TASK/exit still has the exit line.
+ * Attach: a client of TASK/attach sends one byte (1 input, 2 stdout, 4 stderr). From then on it gets the output in
+ *         docker's stream format (a terminal's raw), and can send input. While a client does not read, nothing is read
+ *         from the container, which then blocks in its writes.
+ * Exit:   the exit line is sent, then written to TASK/exit (temporary file, fsync, rename). TASK/lock is held until the
+ *         runtime's state is deleted and the shim exits.
+ */
+#ifndef CONTROL_HELPERS_SHIM_SHIM_H
+#define CONTROL_HELPERS_SHIM_SHIM_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#define SHIM_SOCK_FD 3
+#define SHIM_CONF_FD 4
+#define SHIM_NET_FD 5 /* the network namespace of the task's pod, if it has one already */
+#define SHIM_DNS_UDP_FD 100
+#define SHIM_DNS_TCP_FD 101
+#define SHIM_LINE_MAX 512
+#define SHIM_SHARES 256
+
+struct conf {
+	const char *dir;                /* TASK; made the working directory, and the bundle */
+	const char *id;                 /* container id */
+	const char *runtime;            /* crun */
+	const char *root;               /* its --root */
+	const char *lower;              /* image's files (overlay.h) */
+	const char *mask;               /* file to cover with an empty one while the runtime looks, "" = none */
+	const char *oom;                /* file with the line "oom_kill N" */
+	const char *kill;               /* cgroup.kill of the task, "" = none */
+	const char *cgroups;            /* the task's directory in each hierarchy, with ':' between them */
+	const char *share[SHIM_SHARES]; /* directories of the host in which the task's mounts appear on the host too */
+	int shares;                     /* as many as there are: more than SHIM_SHARES are refused */
+	bool netns, dns, tty, stdin_open, stdin_once, log;
+	bool pod, join; /* other tasks share its network namespace; it joins that at SHIM_NET_FD */
+	long log_max;
+	int log_files;
+	int dns_port;         /* of the resolver's sockets */
+	int shm_pid;          /* of the container whose /dev/shm it shares, 0 = none */
+	const uint8_t *files; /* rest of the configuration: each a struct shim_file and its bytes */
+	size_t files_len;
+};
+/* In the configuration, after the keys; len bytes follow. */
+struct shim_file {
+	uint32_t uid, gid, mode, len;
+	char name[16];
+};
+
+/* ---- conf.c ---- */
+int conf_read(int fd, struct conf *c);
+
+/* ---- setup.c: namespaces and mounts; 0 or -1 with why ---- */
+int setup_all(const struct conf *c, char why[SHIM_LINE_MAX]);
+
+/* ---- runtime.c: the OCI runtime; what is simple is done here instead, since each of its starts costs 10 ms ---- */
+/* Runs it to its end. Its exit status, 127 when there is no such program. */
+int runtime_run(const struct conf *c, const char *const *args, const int stdio[3]);
+/* Lets the process of the created container begin. 0, or the runtime's exit status. */
+int runtime_start(const struct conf *c);
+/* Removes the container's cgroups and the runtime's state. ended: its first process is gone; if not, kills it. */
+void runtime_delete(const struct conf *c, bool ended);
+
+/* ---- logw.c: the task's log, rotated ---- */
+#define LOGW_LINE 16384
+#define LOGW_PATH "log"
+#define LOGW_CUT "log.cut" /* exists once lines have been dropped */
+struct logw {
+	int fd;
+	long size, max;
+	int files;
+	struct {
+		char buf[LOGW_LINE];
+		size_t len;
+	} part[2];
+	char out[2 * LOGW_LINE + 256];
+	size_t out_len;
+};
+/* In the working directory. max 0: never rotated. */
+void logw_open(struct logw *w, long max, int files);
+/* stream 0 stdout, 1 stderr. Buffers; logw_flush writes. */
+void logw_put(struct logw *w, int stream, const char *p, size_t n, int64_t now_ns);
+void logw_flush(struct logw *w);
+/* Also writes unfinished lines. */
+void logw_end(struct logw *w, int64_t now_ns);
+
+/* ---- attach.c: clients of the container's stdio ---- */
+#define N_ATTACH 8
+#define ATTACH_PATIENCE 10 /* seconds to wait for a client's first byte */
+struct pollfd;
+/*
+ * The socket is in the working directory. in: write end of the container's input, or the terminal; -1: none. Takes in.
+ */
+int attach_open(bool tty);
+void attach_input(int in, bool once);
+/* Fills at most 2 + N_ATTACH entries; attach_polled gets them back in the same order. */
+int attach_poll(struct pollfd *f);
+void attach_polled(const struct pollfd *f);
+/* stream 0 stdout, 1 stderr; n at most LOGW_LINE. Only while attach_waits() is false. */
+void attach_put(int stream, const char *p, size_t n);
+bool attach_waits(void);
+/* Does a client read the output from the log? It needs unfinished lines at once, such as a prompt. */
+bool attach_follows_log(void);
+/* The container has ended: from here on output does not wait for slow clients. */
+void attach_last(void);
+/* Disconnects all clients. */
+void attach_close(void);
+
+/* ---- init.c: PID 1 of a container that asked for one ---- */
+int init_main(char **argv);
+
+/*
+ * ---- keep.c: run as "mesh-socket CONTROL_PATH", one per node: the API's socket while meshd restarts ----
+ * It holds the listening socket, so that clients wait for the next meshd instead of failing. meshd connects to the
+ * control socket and gets 'S' with the listening socket (SCM_RIGHTS). It counts as running until it closes that
+ * connection; meanwhile another connection is closed at once. 'Q' from meshd ends this process. Builds of different
+ * versions talk to each other here.
+ * After KEEP_PATIENCE_MS without a meshd, each request is answered with 503.
+ */
+#define KEEP_API_FD 3
+#define KEEP_CONTROL_FD 4
+#define KEEP_PATIENCE_MS 20000
+int keep_main(const char *control_path);
+
+#endif

@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/helpers/shim/shim.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <sys/un.h>
+#include <time.h>
+#include <unistd.h>
+
+#define LOOK_MS 60000
+
+static int64_t now_ms(void)
+{
+	struct timespec t;
+	clock_gettime(CLOCK_MONOTONIC, &t);
+	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
+}
+
+/* Sends 'S' with the API's listening socket. */
+static bool hand_over(int to)
+{
+	char byte = 'S', ctl[CMSG_SPACE(sizeof(int))] = { 0 };
+	const int api = KEEP_API_FD;
+	struct iovec iov = { &byte, 1 };
+	struct msghdr m = { .msg_iov = &iov, .msg_iovlen = 1, .msg_control = ctl, .msg_controllen = sizeof(ctl) };
+	struct cmsghdr *h = CMSG_FIRSTHDR(&m);
+	*h = (struct cmsghdr){ .cmsg_len = CMSG_LEN(sizeof(int)), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS };
+	memcpy(CMSG_DATA(h), &api, sizeof(api));
+	return sendmsg(to, &m, MSG_NOSIGNAL | MSG_DONTWAIT) == 1;
+}
+
+/* Answers one client with 503. */
+static void refuse_one(void)
+{
+	static const char words[] =
+		"{\"message\":\"Cannot connect to the mesh daemon: meshd does not run on this node\"}\n";
+	char text[8192], answer[512];
+	const struct timeval patience = { .tv_sec = 1 };
+	size_t len = 0;
+	int fd = accept4(KEEP_API_FD, NULL, NULL, SOCK_CLOEXEC);
+	if (fd < 0)
+		return;
+	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
+	setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
+	do {
+		ssize_t n = recv(fd, text + len, sizeof(text) - 1 - len, 0);
+		if (n <= 0)
+			break;
+		len += (size_t)n;
+		text[len] = 0;
+	} while (!strstr(text, "\r\n\r\n") && len < sizeof(text) - 1);
+	int n = snprintf(answer, sizeof(answer),
+	                 "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\n"
+	                 "Connection: close\r\nContent-Length: %zu\r\n\r\n%s",
+	                 sizeof(words) - 1, strncmp(text, "HEAD ", 5) || !len ? words : "");
+	if (len)
+		(void)send(fd, answer, (size_t)n, MSG_NOSIGNAL);
+	close(fd);
+}
+
+/* Accepts a meshd, unless the current one is still connected. Returns the connection of the current one. */
+static int welcome(int daemon)
+{
+	char byte;
+	int fd = accept4(KEEP_CONTROL_FD, NULL, NULL, SOCK_CLOEXEC);
+	if (fd < 0)
+		return daemon;
+	bool lives = daemon >= 0 && recv(daemon, &byte, 1, MSG_DONTWAIT) != 0;
+	if (lives || !hand_over(fd)) {
+		close(fd);
+		return daemon;
+	}
+	if (daemon >= 0)
+		close(daemon);
+	return fd;
+}
+
+int keep_main(const char *control_path)
+{
+	int daemon = -1;
+	int64_t gone = now_ms();
+	signal(SIGPIPE, SIG_IGN);
+	signal(SIGHUP, SIG_IGN);
+	prctl(PR_SET_NAME, "mesh-socket");
+	for (;;) {
+		int64_t left = daemon >= 0 ? -1 : gone + KEEP_PATIENCE_MS - now_ms();
+		struct pollfd f[] = { { KEEP_CONTROL_FD, POLLIN, 0 },
+			              { daemon, POLLIN, 0 },
+			              { daemon < 0 && left <= 0 ? KEEP_API_FD : -1, POLLIN, 0 } };
+		int n = poll(f, 3, daemon >= 0 ? -1 : left > 0 ? (int)left : LOOK_MS);
+		if (!n && left <= 0 && access(control_path, F_OK))
+			return 0; /* the node's run directory was removed: no meshd will come */
+		char byte = 0;
+		if (n > 0 && f[1].revents && recv(daemon, &byte, 1, MSG_DONTWAIT) <= 0) {
+			close(daemon);
+			daemon = -1;
+			gone = now_ms();
+		}
+		if (byte == 'Q')
+			return 0;
+		if (n > 0 && f[0].revents)
+			daemon = welcome(daemon);
+		else if (n > 0 && f[2].revents)
+			refuse_one();
+	}
+}

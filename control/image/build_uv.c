@@ -1,0 +1,386 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Builds images from Dockerfiles with buildah, which keeps a store and a cache of its own in dir/.build. Images of this
+ * node that the Dockerfile names are copied there first, and pulled before if this node lacks them. The result is loaded
+ * like any docker archive.
+ */
+#include <ctype.h>
+#include <errno.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "base/fs.h"
+#include "base/text.h"
+#include "control/image/images_int.h"
+
+struct build {
+	struct images *im;
+	struct str_list args, tags, bases; /* arguments of buildah; names of the image; images to copy to buildah */
+	char *context, *file, *tmp, *netns, *auth;
+	bool always, pulled; /* pull each image, also one that is here; the last of bases was */
+	images_progress progress;
+	images_cb cb;
+	void *arg;
+};
+
+static void next_base(struct build *b);
+
+static void build_free(struct build *b)
+{
+	struct images *im = b->im;
+	image_discard(im, b->tmp);
+	strs_clear(&b->args);
+	strs_clear(&b->tags);
+	strs_clear(&b->bases);
+	free(b->context);
+	free(b->file);
+	free(b->tmp);
+	free(b->netns);
+	if (b->auth)
+		mesh_wipe(b->auth, strlen(b->auth));
+	free(b->auth);
+	free(b);
+	im->builds--;
+}
+
+static void build_end(struct build *b, int code, const struct image *i, const struct mesh_err *err)
+{
+	b->cb(b->arg, code, i, err);
+	build_free(b);
+}
+
+/* Checks the exit of a child. False: it failed, and the build has ended. */
+static bool ok(struct build *b, int code, struct buf *errout, const char *what)
+{
+	const char *text = code ? child_complaint(errout) : "";
+	const char *run = strstr(text, "at STEP \"RUN "), *status = run ? strstr(run, "\": ") : NULL;
+	struct mesh_err err = { 0 };
+	if (!code && !b->im->closing)
+		return true;
+	if (b->im->closing)
+		(void)mesh_fail(&err, MESH_E_CLOSED, "meshd is stopping");
+	else if ((code == 127 && !run) || code == UV_ENOENT) /* buildah also ends with the status of a step */
+		(void)mesh_fail(&err, MESH_E_UNSUPPORTED,
+		                "building images needs the package buildah on this node: apt install buildah");
+	else if (status && strstr(status, "exit status ")) /* as the engine says it */
+		(void)mesh_fail(&err, MESH_E_INVALID, "The command '/bin/sh -c %.*s' returned a non-zero code: %d",
+		                (int)(status - run) - 13, run + 13, atoi(strstr(status, "exit status ") + 12));
+	else
+		(void)mesh_fail(&err, MESH_E_INVALID, "%s%s", what, text);
+	build_end(b, err.code, NULL, &err);
+	return false;
+}
+
+static void say(void *arg, const char *line)
+{
+	struct build *b = arg;
+	int step, steps, at = 0;
+	char text[2000];
+	/* With several stages, a line is "[1/2] STEP 1/3: FROM ...". */
+	const char *of_stage = *line == '[' ? strstr(line, "] STEP ") : NULL;
+	line = of_stage ? of_stage + 2 : line;
+	if (sscanf(line, "STEP %d/%d: %n", &step, &steps, &at) == 2 && at)
+		snprintf(text, sizeof(text), "Step %d/%d : %s", step, steps, line + at); /* docker's format */
+	else
+		snprintf(text, sizeof(text), "%s", strncmp(line, "--> Using cache", 15) ? line : " ---> Using cache");
+	if (b->progress)
+		b->progress(b->arg, text);
+}
+
+/* Runs buildah VERB. Its output goes to standard error too, whose lines are passed to line as they arrive. */
+static void buildah(struct build *b, const char *verb, const char *const *more, size_t n, child_line line,
+                    child_done done)
+{
+	CLEAN_FREE char *root = xasprintf("%s/.build/root", b->im->dir), *run = xasprintf("%s/.build/run", b->im->dir);
+	const char **argv = xcalloc(n + 16, sizeof(*argv));
+	/* Its isolation "chroot" leaves RUN steps in buildah's own network namespace. */
+	const char *netns = streq(verb, "build") ? b->netns : NULL;
+	const char *enter = !netns   ? ""
+	                    : *netns ? "nsenter --net="
+	                             : "unshare --net sh -c 'ip link set lo up || echo \"RUN steps have no "
+	                               "loopback without the program ip: apt install iproute2\" >&2; exec \"$@\"' sh";
+	CLEAN_FREE char *script = xasprintf("command -v buildah >/dev/null || exit 127; exec %s%s buildah \"$@\" >&2",
+	                                    enter, netns ? netns : "");
+	const char *const begin[] = {
+		"sh", "-c", script, "sh", "--root", root, "--runroot", run, "--storage-driver", "overlay", verb
+	};
+	memcpy(argv, begin, sizeof(begin));
+	memcpy(argv + ARRAY_SIZE(begin), more, n * sizeof(*more));
+	child_run(b->im->loop, argv, line, done, b);
+	free(argv);
+}
+
+/* ---- 4. load the result ---- */
+
+static void on_loaded(void *arg, int code, const struct image *i, const struct mesh_err *err)
+{
+	struct build *b = arg;
+	char name[512];
+	for (size_t k = 0; !code && i && k < b->tags.n; k++)
+		if (image_name(b->tags.v[k], name) == 0)
+			image_move_tag(b->im, (struct image *)(uintptr_t)i, name);
+	if (!code && image_index_save(b->im, NULL))
+		code = -EIO;
+	build_end(b, code, i, err);
+}
+
+static void on_pushed(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct build *b = arg;
+	(void)out;
+	if (!ok(b, code, errout, ""))
+		return;
+	CLEAN_FREE char *archive = xasprintf("%s/out.tar", b->tmp);
+	images_load(b->im, archive, IMAGES_UPLOAD, NULL, on_loaded, b);
+}
+
+/* ---- 3. run buildah build ---- */
+
+static void on_built(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct build *b = arg;
+	struct buf id = { 0 };
+	CLEAN_FREE char *file = xasprintf("%s/id", b->tmp), *to = xasprintf("docker-archive:%s/out.tar", b->tmp);
+	(void)out;
+	if (!ok(b, code, errout, ""))
+		return;
+	(void)!fs_read(file, 100, &id, NULL); /* if it fails, buildah reports that the id is missing */
+	const char *more[] = { buf_str(&id), to };
+	buildah(b, "push", more, ARRAY_SIZE(more), NULL, on_pushed);
+	buf_fini(&id);
+}
+
+/*
+ * Writes a copy of the context's .dockerignore without what docker ignores: a byte order mark, and blanks at both ends
+ * of a line and after its "!". NULL: there is none, or it is no text.
+ */
+static char *ignore_file(const struct build *b)
+{
+	CLEAN_FREE char *from = xasprintf("%s/context/.dockerignore", b->tmp);
+	char *to = xasprintf("%s/ignore", b->tmp), *save = NULL;
+	struct buf in = { 0 }, out = { 0 };
+	struct stat st;
+	int rc = lstat(from, &st) || !S_ISREG(st.st_mode) ? -ENOENT : fs_read(from, 1 << 20, &in, NULL);
+	if (!rc)
+		rc = text_plain_bytes(&in, from, NULL);
+	for (char *l = rc ? NULL : strtok_r((char *)(uintptr_t)buf_str(&in), "\r\n", &save); l;
+	     l = strtok_r(NULL, "\r\n", &save)) {
+		bool not = l[strspn(l, " \t")] == '!';
+		l += strspn(l, " \t!");
+		size_t n = strlen(l);
+		while (n && isspace((unsigned char)l[n - 1]))
+			n--;
+		buf_printf(&out, "%s%.*s\n", not ? "!" : "", (int)n, l);
+	}
+	if (!rc)
+		rc = fs_write(to, buf_str(&out), out.len, 0600, FS_CACHED, NULL);
+	buf_fini(&in);
+	buf_fini(&out);
+	if (rc)
+		free(TAKE(to));
+	return to;
+}
+
+static void build(struct build *b)
+{
+	CLEAN_FREE char *context = xasprintf("%s/context", b->tmp), *file = xasprintf("%s/%s", context, b->file),
+			*id = xasprintf("%s/id", b->tmp);
+	CLEAN_FREE char *ignore = ignore_file(b);
+	/* The capabilities of docker's containers that buildah does not give by itself. */
+	const char *const last[] = { "--isolation",
+		                     "chroot",
+		                     "--format",
+		                     "docker",
+		                     "--cap-add",
+		                     "CAP_AUDIT_WRITE,CAP_MKNOD,CAP_NET_RAW",
+		                     "--iidfile",
+		                     id,
+		                     "-f",
+		                     file,
+		                     ignore ? "--ignorefile" : context,
+		                     ignore,
+		                     context };
+	for (size_t i = 0; i < ARRAY_SIZE(last) - (ignore ? 0 : 2); i++)
+		strs_add(&b->args, last[i]);
+	buildah(b, "build", (const char *const *)b->args.v, b->args.n, say, on_built);
+}
+
+/* ---- 2. copy images that the Dockerfile names ---- */
+
+/* Path of the file with the id of the image that buildah's store has under this name. */
+static char *marker(const struct build *b, const char *name)
+{
+	char digest[72];
+	image_digest(name, strlen(name), digest);
+	return xasprintf("%s/.build/%s", b->im->dir, digest + 7);
+}
+
+static bool has(const struct build *b, const char *name, const struct image *i)
+{
+	CLEAN_FREE char *path = marker(b, name);
+	struct buf id = { 0 };
+	bool yes = fs_read(path, 100, &id, NULL) == 0 && streq(buf_str(&id), i->id);
+	buf_fini(&id);
+	return yes;
+}
+
+static void base_done(struct build *b)
+{
+	free(b->bases.v[--b->bases.n]);
+	b->pulled = false;
+}
+
+static void on_copied(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct build *b = arg;
+	const struct image *i = images_find(b->im, b->bases.v[b->bases.n - 1]);
+	(void)out;
+	if (!ok(b, code, errout, ""))
+		return;
+	CLEAN_FREE char *path = marker(b, b->bases.v[b->bases.n - 1]);
+	/* If the write fails, the next build copies the image again. */
+	if (i)
+		(void)!fs_write(path, i->id, strlen(i->id), 0600, FS_CACHED, NULL);
+	base_done(b);
+	next_base(b);
+}
+
+static void on_saved(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct build *b = arg;
+	(void)out;
+	if (!ok(b, code, errout, ""))
+		return;
+	CLEAN_FREE char *from = xasprintf("docker-archive:%s/base.tar", b->tmp);
+	const char *more[] = { from };
+	buildah(b, "pull", more, 1, NULL, on_copied);
+}
+
+/* Returns the value of an argument for buildah, or NULL. */
+static const char *option(const struct build *b, const char *name)
+{
+	for (size_t i = 0; i + 1 < b->args.n; i++)
+		if (streq(b->args.v[i], name))
+			return b->args.v[i + 1];
+	return NULL;
+}
+
+static void on_base(void *arg, int code, const struct image *i, const struct mesh_err *err)
+{
+	struct build *b = arg;
+	(void)i;
+	/* A build that ends at one of the stages may not need the images of later ones. */
+	if (code && (b->im->closing || !option(b, "--target")))
+		build_end(b, code, NULL, err);
+	else
+		next_base(b);
+}
+
+static void on_pulling(void *arg, const char *line)
+{
+	struct build *b = arg;
+	if (b->progress)
+		b->progress(b->arg, line);
+}
+
+static void pull_base(struct build *b, const char *ref)
+{
+	char *auth = image_auth_of(b->auth, ref);
+	b->pulled = true;
+	images_pull(b->im, ref, option(b, "--platform"), auth, b->always, on_pulling, on_base, b);
+	if (auth)
+		mesh_wipe(auth, strlen(auth));
+	free(auth);
+}
+
+static void next_base(struct build *b)
+{
+	for (; b->bases.n; base_done(b)) {
+		const struct image *i = images_find(b->im, b->bases.v[b->bases.n - 1]);
+		CLEAN_FREE char *to = xasprintf("%s/base.tar", b->tmp);
+		struct str_list args = { 0 }, ref = { &b->bases.v[b->bases.n - 1], 1 };
+		if ((!i || b->always) && !b->pulled) {
+			pull_base(b, b->bases.v[b->bases.n - 1]);
+			return;
+		}
+		if (!i || has(b, b->bases.v[b->bases.n - 1], i))
+			continue;
+		int rc = images_save_args(b->im, &ref, to, &args, NULL);
+		if (!rc) {
+			const char **argv = xcalloc(args.n + 1, sizeof(*argv));
+			memcpy(argv, args.v, args.n * sizeof(*argv));
+			child_run_as(b->im->loop, b->im->shim, argv, NULL, on_saved, b);
+			free(argv);
+		}
+		strs_clear(&args);
+		if (!rc)
+			return;
+	}
+	build(b);
+}
+
+/* ---- 1. unpack the context ---- */
+
+static void on_unpacked(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct build *b = arg;
+	struct buf text = { 0 };
+	CLEAN_FREE char *path = xasprintf("%s/context/%s", b->tmp, b->file);
+	(void)out;
+	(void)unlink(b->context);
+	if (!ok(b, code, errout, "the context cannot be read: "))
+		return;
+	/* A link in the context may lead out of it. */
+	CLEAN_FREE char *context = xasprintf("%s/context", b->tmp), *root = realpath(context, NULL),
+			*real = realpath(path, NULL);
+	size_t n = root ? strlen(root) : 0;
+	struct mesh_err err = { 0 };
+	int rc = 0;
+	if (real && root && (strncmp(real, root, n) || real[n] != '/'))
+		rc = mesh_fail(&err, MESH_E_INVALID, "forbidden path outside the build context: %s", b->file);
+	else if (!real || fs_read(real, 1 << 20, &text, NULL))
+		rc = mesh_fail(&err, MESH_E_INVALID, "Cannot locate specified Dockerfile: %s", b->file);
+	if (rc) {
+		buf_fini(&text);
+		build_end(b, rc, NULL, &err);
+		return;
+	}
+	image_build_bases(buf_str(&text), &b->args, &b->bases);
+	buf_fini(&text);
+	next_base(b);
+}
+
+static void on_probed(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct build *b = arg;
+	CLEAN_FREE char *to = xasprintf("%s/context", b->tmp);
+	const char *argv[] = { "mesh-layer", "extract", b->context, to, NULL };
+	(void)out;
+	if (code || b->im->closing)
+		(void)unlink(b->context);
+	if (ok(b, code, errout, ""))
+		child_run_as(b->im->loop, b->im->shim, argv, NULL, on_unpacked, b);
+}
+
+void images_build(struct images *im, const struct images_build *spec, images_progress progress, images_cb cb, void *arg)
+{
+	struct build *b = XNEW(struct build);
+	*b = (struct build){ .im = im, .progress = progress, .cb = cb, .arg = arg };
+	im->builds++;
+	b->context = xstrdup(spec->context);
+	b->file = xstrdup(spec->file);
+	b->netns = spec->netns ? xstrdup(spec->netns) : NULL;
+	b->auth = spec->auth ? xstrdup(spec->auth) : NULL;
+	b->always = spec->pull;
+	for (size_t i = 0; i < spec->args.n; i++)
+		strs_add(&b->args, spec->args.v[i]);
+	for (size_t i = 0; i < spec->tags.n; i++)
+		strs_add(&b->tags, spec->tags.v[i]);
+	b->tmp = xasprintf("%s/.tmp-build-%u", im->dir, ++im->discards);
+	CLEAN_FREE char *to = xasprintf("%s/context", b->tmp), *store = xasprintf("%s/.build", im->dir);
+	(void)!fs_make_dirs(to, 0700, NULL); /* if it fails, mesh-layer reports the error */
+	(void)!fs_make_dirs(store, 0700, NULL);
+	/* Without buildah nothing is worth pulling. */
+	const char *argv[] = { "sh", "-c", "command -v buildah >/dev/null || exit 127", NULL };
+	child_run(im->loop, argv, NULL, on_probed, b);
+}

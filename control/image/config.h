@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: reads an image's configuration (OCI image spec, Docker image spec v1.2) from JSON. The input is untrusted; its
+ *       size is limited.
+ */
+#ifndef CONTROL_IMAGE_CONFIG_H
+#define CONTROL_IMAGE_CONFIG_H
+
+#include "base/go/gojson_read.h"
+#include "control/image/images.h"
+
+/* out must be zeroed. The caller clears it with image_config_clear, also after an error. */
+int image_config_parse(const char *json, size_t n, struct image_config *out, struct mesh_err *err) MESH_MUST_CHECK;
+/*
+ * The same for the file of a stored image. Values of a wrong type are left out, because an earlier release may have
+ * accepted them. Such a User is taken as its JSON text: a number is that user, and anything else names none.
+ */
+int image_config_load(const char *path, struct image_config *out, struct mesh_err *err) MESH_MUST_CHECK;
+/* The JSON of a stored image's configuration, with its keys in their usual spelling. NULL: it cannot be read. */
+json_t *image_config_tree(const char *path);
+void image_config_clear(struct image_config *c);
+
+/* Parses untrusted JSON of at most 4 MiB. what: its name in error messages. NULL: err says what is wrong. */
+json_t *image_json_parse(const char *json, size_t n, const struct go_field *type, const char *what,
+                         struct mesh_err *err);
+
+/* Appends what text (base64 or base64url) stands for, up to its first invalid character. */
+void image_base64_decode(const char *text, struct buf *out);
+void image_base64_encode(const char *text, struct buf *out);
+
+/* The fields of X-Registry-Auth. */
+extern const struct go_field image_auth_fields[];
+/* The registry that a serveraddress means, as in the names of images: "docker.io" for NULL too. The caller frees. */
+char *image_auth_host(const char *address);
+
+/*
+ * Converts X-Registry-Auth (base64 JSON with username and password, or an identitytoken; NULL for none) to an authfile
+ * for one registry, as skopeo reads it. Credentials whose serveraddress is another registry are left out. The caller wipes and frees *out.
+ */
+int image_auth_file(const char *host, const char *header, char **out, struct mesh_err *err) MESH_MUST_CHECK;
+
+/*
+ * Returns the credentials for the registry of an image, as X-Registry-Auth, from X-Registry-Config (base64 JSON with those of several
+ * registries). NULL: there are none. The caller wipes and frees them.
+ */
+char *image_auth_of(const char *config, const char *ref);
+
+#endif

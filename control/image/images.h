@@ -1,0 +1,262 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:    this node's images: pulls them from registries, loads them from docker archives, OCI archives
+ *          and OCI layouts, makes, saves, pushes and removes them. Images that have a layer in common share its files.
+ * Files:   dir/<config digest>/config.json: the image's configuration, unchanged.
+ *          dir/layers/NUMBER: the files of one layer.
+ *          dir/layers/NUMBER.recipe: what else is needed to write the layer's archive again (shim/recipe.h).
+ *          dir/index: the names of images and the numbers of layers.
+ *          Files are synced before the index names them. images_open deletes what a crash left.
+ *          dir/<config digest>/manifests/<digest>: the documents of its registry that lead from a name's digest to the
+ *          configuration. They prove to another node that it got the image it asked for.
+ * Upgrade: an earlier release unpacked all layers of an image into dir/<config digest>/rootfs. Such images stay as they
+ *          are.
+ * Names:   as in Docker: "nginx" means docker.io/library/nginx:latest, and is shown as "nginx:latest".
+ * Loop:    libuv. Slow work runs in child processes or on the thread pool; callbacks run on the loop's thread.
+ */
+#ifndef CONTROL_IMAGE_IMAGES_H
+#define CONTROL_IMAGE_IMAGES_H
+
+#include <uv.h>
+
+#include "base/schema.h"
+#include "control/model/model.h"
+
+struct images;
+
+struct image_config { /* what meshd reads from an image's configuration */
+	struct str_list entrypoint, cmd, env;
+	char *user, *dir, *stop_signal;
+	struct str_list exposed; /* "8000/tcp" */
+	struct str_list volumes;
+	struct str_map labels;
+	struct str_list layers; /* digests of the uncompressed layers, lowest first */
+	struct md_health *health;
+	char *architecture, *os;
+	char *author, *comment;
+	struct str_list on_build;
+	char *parent; /* id of the image that docker commit or build made it from; may be NULL, or not on this node */
+	int64_t created;
+};
+struct image {
+	char id[72];             /* "sha256:<hex>": digest of the raw image config, as docker shows it */
+	struct str_list tags;    /* "nginx:latest" */
+	struct str_list digests; /* "nginx@sha256:..." manifest digest in its registry */
+	int64_t size_bytes;
+	bool removed;   /* images_find does not find it; its files stay until no container uses it */
+	bool from_node; /* the last pull got it from another node; not stored */
+	struct image_config config;
+	char *lower;  /* its layers' directories, for overlay_mount (shim/overlay.h) */
+	char *rootfs; /* what image_rootfs returns; NULL: not mounted yet */
+	int view;     /* descriptor of the mount at rootfs; -1: none */
+};
+/*
+ * Returns a directory that shows the files of all layers as one tree. It is mounted at the first call and valid as long
+ * as i. NULL: it cannot be mounted, and err says why.
+ */
+const char *image_rootfs(const struct image *i, struct mesh_err *err);
+
+/* shim: path of the program mesh-shim, which unpacks layers. */
+int images_open(uv_loop_t *loop, const char *dir, const char *shim, struct images **out,
+                struct mesh_err *err) MESH_MUST_CHECK;
+/*
+ * Kills all child processes of the loop. Pulls, loads and other requests fail with MESH_E_CLOSED, and no new one
+ * starts. images_close does this too.
+ */
+void images_cancel(struct images *im);
+void images_close(struct images *im, void (*cb)(void *arg), void *arg);
+
+/*
+ * Tells the store which containers use the image id: none, only ended ones, or a running one. container: the id of one
+ * of them.
+ */
+enum image_use { IMAGE_UNUSED, IMAGE_OF_ENDED, IMAGE_RUNS };
+typedef enum image_use (*images_use_fn)(void *arg, const char *id, char container[65]);
+void images_set_use(struct images *im, images_use_fn use, void *arg);
+
+/*
+ * ref: name, name@digest, id, or unique prefix of an id. NULL: not found. The image is borrowed until the store
+ * changes.
+ */
+const struct image *images_find(struct images *im, const char *ref);
+/* id: complete. Also finds a removed image that still has its files. */
+const struct image *images_kept(struct images *im, const char *id);
+/* Returns the number of images in *out, newest first; borrowed. */
+size_t images_list(struct images *im, const struct image *const **out);
+/* Size of the files of these images, where layers that several have count once. */
+int64_t images_bytes(const struct images *im, const struct image *const *v, size_t n);
+/* Size of those layers of i that other images have, too. */
+int64_t images_shared_bytes(const struct images *im, const struct image *i);
+
+typedef void (*images_cb)(void *arg, int code, const struct image *image, const struct mesh_err *err);
+/* Progress as text for the user ("Loading layer 3/5"); may be NULL. */
+typedef void (*images_progress)(void *arg, const char *line);
+/*
+ * Pulls ref. policy_always false: if the image is here, succeeds without asking the registry.
+ * platform: as image_platform_parse takes it, or NULL for this machine's. auth: X-Registry-Auth (base64 JSON) or NULL.
+ * Errors have docker's text: "No such image: nosuch:9", "unauthorized: authentication required", ...
+ * Concurrent calls for one ref and platform share one pull.
+ */
+void images_pull(struct images *im, const char *ref, const char *platform, const char *auth, bool policy_always,
+                 images_progress progress, images_cb cb, void *arg);
+/*
+ * The digest that i has in the repository of ref, borrowed. NULL: it was neither pulled from there nor pushed there, as
+ * an image that was loaded or built.
+ */
+const char *image_registry_digest(const struct image *i, const char *ref);
+/* Is ref a tag of i, which came from the repository of that tag? Then the registry may have another image by now. */
+bool image_tag_may_move(const struct image *i, const char *ref);
+/*
+ * Asks the registry which image the tag ref names now, pulls that if it is not here, and moves the tag. The question
+ * waits for no other job and has a short limit; concurrent calls with the same credentials share it. cb may be NULL,
+ * and may be called before this returns.
+ */
+void images_refresh(struct images *im, const char *ref, const char *auth, images_cb cb, void *arg);
+/*
+ * path: a docker archive or OCI archive, plain or compressed by gzip, bzip2, xz or zstd, or a directory with an OCI
+ * layout. Adds all its images or none.
+ */
+enum images_origin {
+	IMAGES_FILE,   /* path stays, and messages may show it */
+	IMAGES_UPLOAD, /* a temporary file, which is deleted once read; messages do not show its name */
+	IMAGES_LENT,   /* a descriptor in /proc, which stays open until cb is called; messages do not show its name */
+};
+void images_load(struct images *im, const char *path, enum images_origin origin, images_progress progress, images_cb cb,
+                 void *arg);
+
+/* An image to make on this node: the layers of its parent and one more. */
+struct images_new {
+	const char *parent;     /* name or id; NULL: the new layer is the only one */
+	const char *upper;      /* upper directory of an overlay, whose changes become the new layer */
+	struct str_list mounts; /* targets of the mounts over it: empty files there are no changes */
+	const char *archive;    /* if upper is NULL: tar archive of the new layer, plain or compressed */
+	const char *config;     /* JSON: the object "config" of the new image's configuration */
+	const char *author, *comment, *created_by;
+	const char *name;     /* NULL: the image gets no name */
+	const char *platform; /* as image_platform_parse takes it; NULL: the parent's, or this machine's */
+};
+void images_make(struct images *im, const struct images_new *n, images_cb cb, void *arg);
+/* A step in the history of an image. bytes: size of the layer that it made; 0: it made none. */
+struct image_step {
+	int64_t created, bytes;
+	char *created_by, *comment;
+};
+struct image_steps {
+	struct image_step *v;
+	size_t n;
+};
+/* Reads the history in the image's configuration, oldest step first. */
+void images_history(struct images *im, const struct image *i, struct image_steps *out);
+void image_steps_clear(struct image_steps *s);
+/* Was i made from the image from? Its layers and its history begin with those of from: a build records no parent. */
+bool images_descends(struct images *im, const struct image *i, const struct image *from);
+/* An image to build from a Dockerfile, with buildah. */
+struct images_build {
+	const char *context;  /* tar archive, plain or compressed; images_build deletes it */
+	const char *file;     /* path of the Dockerfile in context */
+	struct str_list args; /* further arguments of buildah build */
+	struct str_list tags;
+	const char *
+		netns; /* network namespace of its RUN steps, a path; NULL: the machine's; "": one with loopback only */
+	const char *auth; /* X-Registry-Config: credentials of registries; may be NULL */
+	bool pull;        /* ask the registry also for images that are here */
+};
+void images_build(struct images *im, const struct images_build *spec, images_progress progress, images_cb cb,
+                  void *arg);
+/* Pushes an image to the registry that its name refers to. */
+void images_push(struct images *im, const char *ref, const char *auth, images_progress progress, images_cb cb,
+                 void *arg);
+/*
+ * Appends to args the command "mesh-layer save" (shim/layer.h) that writes the images refs as a docker archive. to: a
+ * file, or "-" for standard output.
+ */
+int images_save_args(struct images *im, const struct str_list *refs, const char *to, struct str_list *args,
+                     struct mesh_err *err) MESH_MUST_CHECK;
+
+/* ---- images of other nodes ---- */
+
+/*
+ * A request to fetch an image from another node, if one has it. Write an archive of it to the empty file fd, without the
+ * layers in have; then call done, but not from inside fetch. code 0: the archive is complete. id: the image's, if the swarm
+ * vouches for it; NULL: the digest in ref decides. Call progress with the name of each node that is tried.
+ */
+struct images_fetch {
+	const char *ref;
+	struct str_list have;
+	int fd;
+	char digest[72]; /* set it with an id: the image's in the repository of ref, as a manager knows it; "": none */
+	void (*progress)(struct images_fetch *f, const char *node);
+	void (*done)(struct images_fetch *f, int code, const char *id, const struct mesh_err *err);
+};
+typedef void (*images_fetch_fn)(void *arg, struct images_fetch *f);
+/* Images that a task needs are fetched so; if that fails, and for all other pulls, from the registry. */
+void images_set_source(struct images *im, images_fetch_fn fetch, void *arg);
+/* Id of the image that another node may get for ref, borrowed. NULL: none, or nothing would prove that it is ref. */
+const char *images_shareable(struct images *im, const char *ref);
+/* Is ref being pulled from its registry? */
+bool images_pulling(const struct images *im, const char *ref);
+/* What another node wants of an image. */
+struct images_share {
+	const char *ref;
+	struct str_list have; /* layers that it has */
+	bool packed;          /* compressed (image_packed.h) */
+};
+/*
+ * As images_save_args to standard output, but without names and without the layers in have. All nodes give the same
+ * bytes, before they are compressed.
+ */
+int images_share_args(struct images *im, const struct images_share *want, struct str_list *args,
+                      struct mesh_err *err) MESH_MUST_CHECK;
+
+/*
+ * Removes a name of an image, and the image with its last name. If ref is an id, removes the image with all names.
+ * MESH_E_CONFLICT: containers use the image, or ref is the id of an image with several names. With force, only a
+ * running container keeps the image. Call images_settle afterwards.
+ */
+struct images_gone {
+	struct str_list untagged, deleted; /* names that were removed; ids of images that were */
+	int64_t bytes;
+};
+int images_remove(struct images *im, const char *ref, bool force, struct images_gone *out,
+                  struct mesh_err *err) MESH_MUST_CHECK;
+/* Removes an image with all its names, unless a container uses it (false). */
+bool images_remove_unused(struct images *im, const char *id, struct images_gone *out);
+/* Deletes the files of removed images that no container uses, and writes the index. */
+int images_settle(struct images *im, struct mesh_err *err) MESH_MUST_CHECK;
+/* Call it when a container was deleted: its image may be a removed one, whose files can go now. */
+void images_release(struct images *im);
+void images_gone_clear(struct images_gone *g);
+int images_tag(struct images *im, const char *ref, const char *new_ref, struct mesh_err *err) MESH_MUST_CHECK;
+/* What a registry has under a name. Asking for it pulls nothing. */
+struct image_remote {
+	char digest[72];
+	char media_type[96];
+	int64_t size;
+	struct {
+		struct md_platform *v;
+		size_t n;
+	} platforms;
+};
+typedef void (*images_inspect_cb)(void *arg, int code, const struct image_remote *r, const struct mesh_err *err);
+void images_inspect_remote(struct images *im, const char *ref, const char *auth, images_inspect_cb cb, void *arg);
+
+/*
+ * Tries credentials (the JSON of X-Registry-Auth) at a registry. If it takes them, accepted gets the identity token that
+ * it gave, or "". cb comes last in any case, without an image.
+ */
+void images_login(struct images *im, const char *host, const char *json, images_progress accepted, images_cb cb,
+                  void *arg);
+
+/* "nginx" -> "docker.io/library/nginx:latest"; MESH_E_INVALID names what is wrong ("invalid reference format"). */
+int image_ref_normalize(const char *ref, char out[512], struct mesh_err *err) MESH_MUST_CHECK;
+/*
+ * Splits "linux/arm64/v8" into operating system, architecture and variant. Parts that text lacks are "", but "arm64"
+ * means "linux/arm64".
+ */
+int image_platform_parse(const char *text, char parts[3][32], struct mesh_err *err) MESH_MUST_CHECK;
+/* Is its registry "localhost" or an address of the loopback? Such a one needs no TLS. */
+bool image_ref_on_loopback(const char *normalized);
+/* "docker.io/library/nginx:latest" -> "nginx:latest". */
+void image_ref_familiar(const char *normalized, char out[512]);
+
+#endif

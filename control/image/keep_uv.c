@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:  adds the images of a job to the store.
+ * Order: files are synced, then directories are renamed, then the index is written. So after a power failure an image
+ *        is either complete or absent.
+ */
+#include "control/image/images_int.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/fs.h"
+
+#define MAX_FSYNC 32
+
+struct sync_work {
+	struct image_work w;
+	struct job *j;
+	struct str_list paths;       /* what must be on disk */
+	struct VEC(unsigned) layers; /* numbers of the layers among that */
+	int rc;
+};
+
+/*
+ * Syncs the files below path; if left is not NULL, only begins to write them. 1: they are more than *left, or others
+ * than files, directories and symbolic links. Negative: an error.
+ */
+static int sync_tree(const char *path, int *left)
+{
+	struct stat st;
+	if (lstat(path, &st) || (left && --*left < 0))
+		return 1;
+	if (S_ISLNK(st.st_mode)) /* it is in its directory */
+		return 0;
+	if (!S_ISDIR(st.st_mode) && !S_ISREG(st.st_mode))
+		return 1;
+	CLEAN_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	DIR *d = S_ISDIR(st.st_mode) ? opendir(path) : NULL;
+	int rc = fd < 0 ? -errno : 0;
+	for (struct dirent *e; !rc && d && (e = readdir(d));) {
+		CLEAN_FREE char *below = xasprintf("%s/%s", path, e->d_name);
+		rc = streq(e->d_name, ".") || streq(e->d_name, "..") ? 0 : sync_tree(below, left);
+	}
+	if (d)
+		closedir(d);
+	if (rc)
+		return rc;
+	if (left) /* so that the disk writes all files at the same time */
+		return S_ISREG(st.st_mode) && sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE) ? 1 : 0;
+	return fsync(fd) ? -errno : 0;
+}
+
+/*
+ * Few files are synced each for itself. For many, one syncfs is faster, but it also waits for all that other programs
+ * have written.
+ */
+static void sync_run(struct image_work *w)
+{
+	struct sync_work *s = CONTAINER_OF(w, struct sync_work, w);
+	int left = MAX_FSYNC, rc = 0;
+	for (size_t i = 0; i < s->paths.n && !rc; i++)
+		rc = sync_tree(s->paths.v[i], &left);
+	for (size_t i = 0; i < s->paths.n && !rc; i++)
+		rc = sync_tree(s->paths.v[i], NULL);
+	CLEAN_FREE char *layers = xasprintf("%s/layers", w->im->dir);
+	CLEAN_CLOSE int fd = open(layers, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (rc >= 0)
+		s->rc = fd < 0 || (rc ? syncfs(fd) : fsync(fd)) ? -errno : 0;
+	else
+		s->rc = rc;
+}
+
+void image_add_digest(struct image *img, const char *ref, const char *digest)
+{
+	char repo[512];
+	image_ref_familiar(ref, repo);
+	repo[strcspn(repo, "@")] = '\0';
+	char *slash = strrchr(repo, '/'), *colon = strrchr(repo, ':');
+	if (colon && (!slash || colon > slash))
+		*colon = '\0';
+	CLEAN_FREE char *full = xasprintf("%s@%s", repo, digest);
+	if (!strs_has(&img->digests, full))
+		strs_add(&img->digests, full);
+}
+
+static struct image *keep_files(struct images *im, const struct brought *b, struct mesh_err *err)
+{
+	CLEAN_FREE char *final = image_dir(im, b->id);
+	if (rename(b->dir, final)) {
+		(void)mesh_fail(err, -errno, "cannot keep the image in '%s'", final);
+		return NULL;
+	}
+	struct image *img = image_open(im, b->id, err);
+	if (!img) {
+		image_discard(im, final);
+		return NULL;
+	}
+	img->size_bytes = image_layers_bytes(im, img);
+	image_put(im, img);
+	return img;
+}
+
+/*
+ * A pull may bring an image that is here already, under another digest. Its documents join those of the image, so that
+ * other nodes can get it by this digest too. If one cannot be kept, they ask the registry.
+ */
+static void add_documents(const struct job *j, const struct image *img)
+{
+	CLEAN_FREE char *from = job_documents(j), *dir = image_dir(j->im, img->id),
+			*to = xasprintf("%s/manifests", dir);
+	DIR *d = opendir(from);
+	if (d)
+		(void)mkdir(to, 0700);
+	for (struct dirent *e; d && (e = readdir(d));) {
+		CLEAN_FREE char *path = xasprintf("%s/%s", from, e->d_name), *new = xasprintf("%s/%s", to, e->d_name);
+		struct buf b = { 0 };
+		if (e->d_name[0] != '.' && access(new, F_OK) && !fs_read(path, DOCUMENT_MAX, &b, NULL))
+			(void)!fs_write(new, b.data, b.len, 0600, FS_SYNC, NULL);
+		buf_fini(&b);
+	}
+	if (d)
+		closedir(d);
+}
+
+static struct image *keep(struct job *j, const struct brought *b, struct mesh_err *err)
+{
+	struct images *im = j->im;
+	struct image *img = (struct image *)(uintptr_t)images_kept(im, b->id);
+	char name[512];
+	if (!img) {
+		img = b->dir ? keep_files(im, b, err) : NULL;
+		if (!img && !b->dir)
+			(void)mesh_fail(err, MESH_E_CONFLICT, "the image was removed meanwhile");
+	} else if (img->removed) {
+		img->removed = false;
+		for (size_t i = 0; i < im->all.len; i++)
+			if (im->all.data[i] == img)
+				vec_remove(&im->all, i);
+		image_put(im, img);
+	}
+	if (!img)
+		return NULL;
+	img->from_node = j->from == FROM_NODE;
+	if (j->kind == JOB_PULL && !b->dir)
+		add_documents(j, img);
+	for (size_t i = 0; i < b->tags.n; i++)
+		if (image_name(b->tags.v[i], name) == 0 && !strchr(name, '@'))
+			image_move_tag(im, img, name);
+	if (j->digest)
+		image_add_digest(img, j->ref, j->digest);
+	return img;
+}
+
+static void say_kept(struct job *j, const struct brought *b)
+{
+	char familiar[512];
+	if (j->kind == JOB_PULL) {
+		job_say(j, "Digest: %s", j->digest ? j->digest : "");
+		return;
+	}
+	if (!b->tags.n)
+		job_say(j, "Loaded image ID: %s", b->id);
+	for (size_t i = 0; i < b->tags.n; i++) {
+		image_ref_familiar(b->tags.v[i], familiar);
+		job_say(j, "Loaded image: %s", familiar);
+	}
+}
+
+static void on_synced(struct image_work *w)
+{
+	struct sync_work *s = CONTAINER_OF(w, struct sync_work, w);
+	struct job *j = s->j;
+	struct mesh_err err = { 0 };
+	int rc = s->rc;
+	for (size_t i = 0; i < s->layers.len && !rc; i++)
+		for (size_t k = 0; k < w->im->layers.len; k++)
+			if (w->im->layers.data[k]->number == s->layers.data[i])
+				w->im->layers.data[k]->synced = true;
+	vec_fini(&s->layers);
+	strs_clear(&s->paths);
+	free(s);
+	if (rc) {
+		job_fail(j, rc, "cannot write the image to '%s': %s", j->im->dir, strerror(-rc));
+		return;
+	}
+	for (size_t i = 0; i < j->brought.len && !rc; i++) {
+		j->last = keep(j, &j->brought.data[i], &err);
+		rc = j->last ? 0 : err.code ? err.code : MESH_E_INVALID;
+	}
+	int saved = image_index_save(j->im, rc ? NULL : &err);
+	if (rc || saved) {
+		job_fail(j, rc ? rc : saved, "%s", mesh_err_text(&err, rc ? rc : saved));
+		return;
+	}
+	for (size_t i = 0; i < j->brought.len; i++)
+		say_kept(j, &j->brought.data[i]);
+	job_end(j, 0, j->last, NULL);
+}
+
+void job_keep(struct job *j)
+{
+	/* An archive is deleted once read: otherwise syncfs would still write it to disk. */
+	CLEAN_FREE char *archive = j->tmp && !j->box.layout ? xasprintf("%s/in", j->tmp) : NULL;
+	if (archive)
+		(void)unlink(archive);
+	struct sync_work *s = XNEW(struct sync_work);
+	*s = (struct sync_work){ .w = { .run = sync_run, .done = on_synced }, .j = j };
+	for (size_t i = 0; i < j->brought.len; i++)
+		if (j->brought.data[i].dir)
+			strs_add(&s->paths, j->brought.data[i].dir);
+	/* Also those that another job has unpacked: this one's images may have them too. */
+	for (size_t i = 0; i < j->im->layers.len; i++) {
+		const struct layer *l = j->im->layers.data[i];
+		if (!l->ready || l->synced)
+			continue;
+		CLEAN_FREE char *dir = layer_path(j->im, l, ""), *recipe = layer_path(j->im, l, ".recipe");
+		strs_add(&s->paths, dir);
+		strs_add(&s->paths, recipe);
+		vec_push(&s->layers, l->number);
+	}
+	image_work_start(j->im, &s->w);
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   refuses what a node could not honour in the spec of a container or a service: a restriction that it would
+ *         drop, or a name that would add lines to /etc/hosts or /etc/resolv.conf. Earlier releases accepted these, so a
+ *         stored service keeps those that it has.
+ * Pure:   no state.
+ * Errors: MESH_E_INVALID; MESH_E_UNSUPPORTED for an unknown member.
+ */
+#ifndef CONTROL_MANAGER_ADMISSION_SPEC_FAULTS_H
+#define CONTROL_MANAGER_ADMISSION_SPEC_FAULTS_H
+
+#include "control/model/model.h"
+
+int spec_refuse_container(const struct md_task_spec *t, struct mesh_err *err) MESH_MUST_CHECK;
+/* old: the stored spec; NULL for a new service. */
+int spec_refuse_service(const struct md_service_spec *s, const struct md_service_spec *old,
+                        struct mesh_err *err) MESH_MUST_CHECK;
+int spec_refuse_endpoint(const struct md_network_config *c, struct mesh_err *err) MESH_MUST_CHECK;
+/* A name for a line of a container's files. what: "hostname". */
+int spec_refuse_name(const char *what, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+/* Driver options of a new network. own: it is one of this node. */
+int spec_refuse_network(const struct str_map *options, bool own, struct mesh_err *err) MESH_MUST_CHECK;
+/* A member of a request that meshd does not know is refused if it restricts something. path: "HostConfig.CpuCount". */
+int spec_refuse_unknown(const char *path, struct mesh_err *err) MESH_MUST_CHECK;
+
+#endif

@@ -1,0 +1,525 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Joining, leaving and making a swarm, resuming it after a restart, and renewing the node's certificate. */
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/unsure.h"
+#include "control/meshd/cluster/disaster.h"
+#include "control/meshd/manager/lost_log.h"
+#include "control/meshd/node/mend.h"
+#include "control/meshd/cluster/move.h"
+#include "control/manager/orchestrator/brain.h"
+
+#define ALREADY                                                                                                        \
+	"This node is already part of a swarm. Use \"docker swarm leave\" to leave this swarm and join another one."
+#define JOIN_TIMEOUT_MS 20000
+#define HAND_OVER_MS 5000
+
+/* An init, join or leave; one at a time. */
+struct step {
+	struct meshd *m;
+	api_done done;
+	void *arg;
+	uv_timer_t timeout;
+	bool timed, manager;
+	uint64_t until;            /* end of the wait for a vote or another leader, uv_now */
+	struct md_cluster cluster; /* init: objects of the first commit */
+	struct md_node node;
+};
+static struct step *joining;      /* a join that waits for the manager's first welcome */
+static struct step *initializing; /* an init that waits until this node leads */
+
+static struct step *step_new(struct meshd *m, api_done done, void *arg)
+{
+	struct step *s = XNEW(struct step);
+	*s = (struct step){ .m = m, .done = done, .arg = arg };
+	m->busy = true;
+	return s;
+}
+
+static void step_free(uv_handle_t *h)
+{
+	free(CONTAINER_OF(h, struct step, timeout));
+}
+
+static void step_end(struct step *s, int code, const char *text, const struct mesh_err *err)
+{
+	s->m->busy = false;
+	sch_clear(&md_cluster_schema, &s->cluster);
+	sch_clear(&md_node_schema, &s->node);
+	s->done(s->arg, code, text, err);
+	if (s->timed)
+		uv_close((uv_handle_t *)&s->timeout, step_free);
+	else
+		free(s);
+}
+
+static int refuse_if_in_swarm(struct meshd *m, struct mesh_err *err)
+{
+	if (m->in_swarm)
+		return mesh_fail(err, MESH_E_NOT_MANAGER, ALREADY);
+	if (m->busy)
+		return mesh_fail(err, MESH_E_CONFLICT, "another swarm operation is under way on this node; try again");
+	return 0;
+}
+
+void cluster_undo(struct meshd *m)
+{
+	m->in_swarm = m->locked = false;
+	state_forget(m->opt->state);
+	if (m->identity)
+		net_identity_free(TAKE(m->identity));
+	sch_clear(&node_state_schema, &m->st);
+	bytes_set(&m->roots, NULL, 0);
+	bytes_set(&m->unlock, NULL, 0);
+}
+
+/* Resolves an address that is announced to other nodes, so 0.0.0.0 and :: are refused. */
+static int resolve_announced(const char *what, const char *text, uint16_t def, char addr[64], uint16_t *port,
+                             struct mesh_err *err)
+{
+	int rc = address_resolve(text, def, true, addr, port, err);
+	if (!rc && address_is_any(addr))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "%s must be a non-zero IP address or network interface (with optional port number)",
+		                 what);
+	return rc ? mesh_wrap(err, rc, "%s", what) : 0;
+}
+
+int cluster_addresses(struct meshd *m, const char *advertise, const char *listen, const char *data_path,
+                      struct mesh_err *err)
+{
+	char addr[64], text[80];
+	uint16_t port = MESH_PORT, bound;
+	int rc = address_resolve(listen && *listen ? listen : "0.0.0.0", MESH_PORT, true, addr, &port, err);
+	if (rc)
+		return mesh_wrap(err, rc, "listen address");
+	bound = port;
+	str_set(&m->st.listen_addr, net_addr_format(addr, port, text, sizeof(text)));
+	if (!advertise || !*advertise)
+		advertise = m->opt->advertise_addr;
+	/* Without a port of its own the advertised address has the port this node listens on. */
+	if (advertise)
+		rc = resolve_announced("advertise address", advertise, port, addr, &port, err);
+	else if (address_is_any(addr))
+		rc = address_default(addr, err);
+	if (rc)
+		return rc;
+	str_set(&m->st.advertise_addr, addr);
+	/* 0.0.0.0 is every client's default. For a node that others find by IPv6 it means all addresses, not all of IPv4. */
+	if (strchr(addr, ':') && strncmp(m->st.listen_addr, "0.0.0.0:", 8) == 0)
+		str_set(&m->st.listen_addr, net_addr_format("::", bound, text, sizeof(text)));
+	(void)net_addr_format(addr, port, text, sizeof(text));
+	if (data_path && *data_path) {
+		rc = resolve_announced("data path address", data_path, 0, addr, NULL, err);
+		if (rc)
+			return rc;
+		str_set(&m->st.data_path_addr, addr);
+	}
+	str_set(&m->st.announced, text);
+	(void)move_note(&m->st); /* the caller saves the state */
+	struct wire_manager *self = LIST_ADD(&m->st.managers);
+	self->node = m->st.node;
+	self->addr = xstrdup(text);
+	return 0;
+}
+
+/* ---- init ---- */
+
+static int make_identity(struct meshd *m, struct md_cluster *c, struct mesh_err *err)
+{
+	struct bytes key = { 0 }, cert = { 0 };
+	char dir[512];
+	snprintf(dir, sizeof(dir), "%s/identity", m->opt->state);
+	int rc = ca_root_make(clock_wall_ns(), &c->root_cert, &c->root_key, err);
+	if (!rc)
+		rc = certificate_issue(m, c, true, &key, &cert, err);
+	if (!rc)
+		rc = net_identity_new(&c->root_cert, &cert, &key, &m->identity, err);
+	if (!rc)
+		rc = net_identity_save(m->identity, dir, err);
+	if (!rc) {
+		update_token(&c->root_cert, &c->tokens.worker);
+		update_token(&c->root_cert, &c->tokens.manager);
+		rc = roots_show(c, &c->root_cert);
+	}
+	bytes_set(&key, NULL, 0);
+	bytes_set(&cert, NULL, 0);
+	return rc;
+}
+
+static void fill_cluster(struct meshd *m, const struct api_init_request *r, struct md_cluster *c)
+{
+	mesh_id_set(c->meta.id, m->st.cluster.s);
+	sch_copy(&md_cluster_spec_schema, &c->spec, &r->spec);
+	md_cluster_spec_defaults(&c->spec);
+	update_unlock_key(c, true);
+	c->subnet_size = r->subnet_size ? r->subnet_size : 24;
+	c->level = store_level_known;
+	c->data_path_port = r->data_path_port ? r->data_path_port : MESH_VXLAN_PORT;
+	for (size_t i = 0; i < r->default_addr_pool.n; i++)
+		strs_add(&c->default_addr_pool, r->default_addr_pool.v[i]);
+}
+
+static void fill_first_node(struct meshd *m, const struct api_init_request *r, struct md_node *n)
+{
+	mesh_id_set(n->meta.id, m->st.node.s);
+	n->spec.role = MD_ROLE_MANAGER;
+	n->spec.availability = r->availability;
+	n->status.state = MD_NODE_READY;
+	str_set(&n->status.addr, m->st.advertise_addr);
+	agent_describe(m->agent, &n->description);
+	options_describe(m->opt, &n->description);
+	network_describe(m->network, &n->description);
+	n->manager = XNEW(struct md_manager_status);
+	n->manager->leader = true;
+	n->manager->reachability = MD_REACH_REACHABLE;
+	n->manager->raft_id = 1;
+	str_set(&n->manager->addr, m->st.managers.v[0].addr);
+}
+
+static void on_init_abandoned(void *arg)
+{
+	struct step *s = arg;
+	struct mesh_err err = { 0 };
+	cluster_undo(s->m);
+	int rc = mesh_fail(&err, MESH_E_CLOSED, "the first commit of the new swarm failed; nothing was kept");
+	step_end(s, rc, NULL, &err);
+}
+
+static void on_bootstrapped(void *arg, int code, const char *text, const struct mesh_err *err)
+{
+	struct step *s = arg;
+	struct meshd *m = s->m;
+	(void)text;
+	if (code) {
+		log_error("cannot make the swarm reason=\"%s\"", mesh_err_text(err, code));
+		manager_close(TAKE(m->manager), on_init_abandoned, s);
+		return;
+	}
+	log_info("swarm initialized cluster=%s node=%s", m->st.cluster.s, m->st.node.s);
+	network_start(m->network);
+	m->session = session_open(m);
+	share_start(m->share);
+	certificate_watch(m);
+	step_end(s, 0, m->st.node.s, NULL);
+}
+
+void cluster_leads(struct meshd *m)
+{
+	struct step *s = TAKE(initializing);
+	if (!s)
+		return;
+	struct store_tx *tx = store_tx_new(manager_store(m->manager), clock_wall_ns());
+	brain_bootstrap(tx, &s->cluster, &s->node, &m->rng);
+	manager_commit(m->manager, tx, on_bootstrapped, s);
+}
+
+static int prepare_init(struct meshd *m, const struct api_init_request *r, struct step *s, struct mesh_err *err)
+{
+	mesh_id_make(&m->rng, m->st.node.s);
+	mesh_id_make(&m->rng, m->st.cluster.s);
+	m->st.manager = true;
+	int rc = cluster_addresses(m, r->advertise_addr, r->listen_addr, r->data_path_addr, err);
+	if (rc)
+		return rc;
+	fill_cluster(m, r, &s->cluster);
+	m->st.data_path_port = s->cluster.data_path_port;
+	fill_first_node(m, r, &s->node);
+	rc = make_identity(m, &s->cluster, err);
+	if (!rc)
+		rc = state_save(m->opt->state, &m->st, err);
+	return rc;
+}
+
+void cluster_init(struct meshd *m, const struct api_init_request *r, api_done done, void *arg)
+{
+	struct mesh_err err = { 0 };
+	int rc = 0;
+	if (r->force_new_cluster && m->in_swarm) {
+		force_new_cluster(m, r, done, arg);
+		return;
+	}
+	rc = refuse_if_in_swarm(m, &err);
+	if (rc) {
+		done(arg, rc, NULL, &err);
+		return;
+	}
+	struct step *s = step_new(m, done, arg);
+	rc = prepare_init(m, r, s, &err);
+	if (!rc) {
+		m->in_swarm = true;
+		initializing = s;
+		rc = manager_open(m, true, &m->manager, &err);
+	}
+	if (rc) {
+		initializing = NULL;
+		cluster_undo(m);
+		step_end(s, rc, NULL, &err);
+		return;
+	}
+	if (manager_leads(m->manager))
+		cluster_leads(m);
+}
+
+/* ---- join ---- */
+
+static void on_join_undone(void *arg)
+{
+	struct step *s = arg;
+	struct mesh_err err = { 0 };
+	int rc = mesh_fail(&err, MESH_E_TIMEOUT, "%s",
+	                   s->m->error[0] ? s->m->error : "the manager accepted this node but did not open a session");
+	s->m->error[0] = '\0';
+	log_warn("could not join the swarm reason=\"%s\"", mesh_err_text(&err, rc));
+	cluster_undo(s->m);
+	step_end(s, rc, NULL, &err);
+}
+
+static void on_join_session_closed(void *arg)
+{
+	struct step *s = arg;
+	if (s->m->manager)
+		manager_close(TAKE(s->m->manager), on_join_undone, s);
+	else
+		on_join_undone(s);
+}
+
+static void on_join_timeout(uv_timer_t *t)
+{
+	struct step *s = CONTAINER_OF(t, struct step, timeout);
+	joining = NULL;
+	session_close(TAKE(s->m->session), false, on_join_session_closed, s);
+}
+
+static void join_done(struct meshd *m)
+{
+	struct step *s = TAKE(joining);
+	log_info("joined the swarm cluster=%s node=%s", m->st.cluster.s, m->st.node.s);
+	share_start(m->share);
+	certificate_watch(m);
+	step_end(s, 0, m->st.node.s, NULL);
+}
+
+/* A node that joins as a manager has joined when its store is up to date and it votes (cluster_managed). */
+void cluster_welcomed(struct meshd *m)
+{
+	if (joining && !joining->manager)
+		join_done(m);
+}
+
+/* The join is not undone when the time is over: the leader may make this manager a voter at any moment. */
+static void on_catching_up(uv_timer_t *t)
+{
+	struct step *s = CONTAINER_OF(t, struct step, timeout);
+	struct meshd *m = s->m;
+	struct mesh_err err = { 0 };
+	if (m->stopping)
+		step_end(TAKE(joining), mesh_fail_unsure(&err, MESH_E_CLOSED, "the daemon stops"), NULL, &err);
+	else if (!m->manager || manager_votes(m->manager, manager_member(m->manager)) || uv_now(t->loop) >= s->until)
+		join_done(m);
+}
+
+void cluster_managed(struct meshd *m)
+{
+	if (!joining)
+		return;
+	joining->until = uv_now(m->loop) + JOIN_TIMEOUT_MS;
+	uv_timer_start(&joining->timeout, on_catching_up, 0, 10);
+}
+
+static void on_joined(void *arg, int code, const struct ca_joined *j, const struct mesh_err *why)
+{
+	struct step *s = arg;
+	struct meshd *m = s->m;
+	struct mesh_err err = { 0 };
+	char dir[512];
+	if (code) {
+		log_warn("could not join the swarm reason=\"%s\"", mesh_err_text(why, code));
+		cluster_undo(m);
+		step_end(s, code, NULL, why);
+		return;
+	}
+	snprintf(dir, sizeof(dir), "%s/identity", m->opt->state);
+	m->st.node = j->node;
+	m->st.cluster = j->cluster;
+	s->manager = j->manager;
+	m->identity = j->identity;
+	int rc = net_identity_save(m->identity, dir, &err);
+	if (!rc)
+		rc = state_save(m->opt->state, &m->st, &err);
+	if (rc) {
+		cluster_undo(m);
+		step_end(s, rc, NULL, &err);
+		return;
+	}
+	m->in_swarm = true;
+	joining = s;
+	s->timed = true;
+	uv_timer_init(m->loop, &s->timeout);
+	uv_timer_start(&s->timeout, on_join_timeout, JOIN_TIMEOUT_MS, 0);
+	m->session = session_open(m);
+}
+
+void cluster_join(struct meshd *m, const struct api_join_request *r, api_done done, void *arg)
+{
+	struct mesh_err err = { 0 };
+	char host[64], to[80];
+	uint16_t port;
+	int rc = refuse_if_in_swarm(m, &err);
+	if (!rc && !r->remote_addrs.n)
+		rc = mesh_fail(&err, MESH_E_INVALID, "at least one RemoteAddr is required to join");
+	if (!rc)
+		rc = ca_token_check_form(r->token ? r->token : "", &err);
+	if (!rc)
+		rc = address_resolve(r->remote_addrs.v[0], MESH_PORT, false, host, &port, &err);
+	if (!rc)
+		rc = cluster_addresses(m, r->advertise_addr, r->listen_addr, r->data_path_addr, &err);
+	if (rc) {
+		if (!m->in_swarm)
+			sch_clear(&node_state_schema, &m->st);
+		done(arg, rc, NULL, &err);
+		return;
+	}
+	(void)net_addr_format(host, port, to, sizeof(to));
+	m->st.managers.v[0].node = (node_id){ 0 };
+	str_set(&m->st.managers.v[0].addr, to);
+	m->st.availability = r->availability;
+	const struct ca_found_at at = { .advertise = m->st.advertise_addr,
+		                        .data_path =
+		                                m->st.data_path_addr ? m->st.data_path_addr : m->st.advertise_addr };
+	ca_join(m->loop, to, r->token, &at, on_joined, step_new(m, done, arg));
+}
+
+/* ---- leave ---- */
+
+static void on_purged(void *arg)
+{
+	struct step *s = arg;
+	struct meshd *m = s->m;
+	cluster_undo(m);
+	network_alone(m->network);
+	m->error[0] = '\0';
+	m->leaving = false;
+	log_info("left the swarm");
+	step_end(s, 0, NULL, NULL);
+}
+
+static void on_manager_closed(void *arg)
+{
+	struct step *s = arg;
+	agent_purge(s->m->agent, on_purged, s);
+}
+
+static void on_share_stopped(void *arg)
+{
+	struct step *s = arg;
+	if (s->m->manager)
+		manager_close(TAKE(s->m->manager), on_manager_closed, s);
+	else
+		on_manager_closed(s);
+}
+
+static void on_session_closed(void *arg)
+{
+	struct step *s = arg;
+	share_stop(s->m->share, on_share_stopped, s);
+}
+
+static void leave_session(struct step *s)
+{
+	if (s->m->session)
+		session_close(TAKE(s->m->session), true, on_session_closed, s);
+	else
+		on_session_closed(s);
+}
+
+static void on_handing_over(uv_timer_t *t)
+{
+	struct step *s = CONTAINER_OF(t, struct step, timeout);
+	bool there = !manager_leads(s->m->manager) && s->m->session && session_welcomed(s->m->session);
+	if (!there && uv_now(t->loop) < s->until)
+		return;
+	uv_timer_stop(t);
+	leave_session(s);
+}
+
+void cluster_leave(struct meshd *m, bool force, api_done done, void *arg)
+{
+	struct mesh_err err = { 0 };
+	int rc = 0;
+	if (!m->in_swarm)
+		rc = mesh_fail(&err, MESH_E_NOT_MANAGER, "This node is not part of a swarm");
+	else if (m->busy)
+		rc = mesh_fail(&err, MESH_E_CONFLICT, "another swarm operation is under way on this node; try again");
+	else if (m->manager && !force)
+		rc = mesh_fail(&err, MESH_E_NOT_MANAGER,
+		               "You are attempting to leave the swarm on a node that is participating as a manager. "
+		               "Removing the last manager erases all current state of the swarm. Use `--force` to "
+		               "ignore this message. ");
+	if (rc) {
+		done(arg, rc, NULL, &err);
+		return;
+	}
+	struct step *s = step_new(m, done, arg);
+	m->leaving = true;
+	if (!m->manager || !manager_leads(m->manager) || !manager_hand_over(m->manager)) {
+		leave_session(s);
+		return;
+	}
+	/* Another manager takes over first; the new leader then receives this node's WIRE_LEAVE. */
+	s->timed = true;
+	s->until = uv_now(m->loop) + HAND_OVER_MS;
+	uv_timer_init(m->loop, &s->timeout);
+	uv_timer_start(&s->timeout, on_handing_over, 20, 20);
+}
+
+/* ---- after a restart ---- */
+
+/* Older releases stored this node's announced address only in the list of managers. */
+static void announce_as_before(struct node_state *st)
+{
+	for (size_t i = 0; i < st->managers.n; i++)
+		if (ID_EQ(st->managers.v[i].node, st->node))
+			str_set(&st->announced, st->managers.v[i].addr);
+	if (!st->announced || !*st->announced) {
+		char text[80];
+		str_set(&st->announced, net_addr_format(st->advertise_addr, MESH_PORT, text, sizeof(text)));
+	}
+}
+
+int cluster_start(struct meshd *m, struct mesh_err *err)
+{
+	int rc = m->st.manager ? lost_log_open(m, err) : 0;
+	if (rc == MESH_E_LOCKED)
+		lock_found(m);
+	else if (rc)
+		return rc;
+	if (m->manager)
+		role_sync(m);
+	m->in_swarm = true;
+	network_start(m->network);
+	m->session = session_open(m);
+	if (m->share) /* not yet when the daemon starts */
+		share_start(m->share);
+	return 0;
+}
+
+int cluster_resume(struct meshd *m, struct mesh_err *err)
+{
+	char dir[512];
+	int rc = state_load(m->opt->state, &m->st, err);
+	if (rc == MESH_E_NOT_FOUND)
+		return 0;
+	snprintf(dir, sizeof(dir), "%s/identity", m->opt->state);
+	if (!rc)
+		rc = net_identity_load(dir, &m->identity, err);
+	if (rc)
+		return mend_way_out(m->opt->state, rc, err);
+	if (!m->st.announced || !*m->st.announced)
+		announce_as_before(&m->st);
+	(void)move_choose(m); /* nothing uses the addresses yet */
+	return cluster_start(m, err);
+}

@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* "swarm init --force-new-cluster": the swarm goes on with this manager alone. */
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "control/manager/orchestrator/recovery.h"
+#include "base/unsure.h"
+#include "control/meshd/cluster/disaster.h"
+#include "control/meshd/manager/lost_log.h"
+#include "control/meshd/manager/manager_int.h"
+#include "control/meshd/cluster/move.h"
+
+#define TICK_MS 50
+#define NO_LEADER_MS 3000 /* a majority has a new leader within one second */
+#define LIMIT_MS 60000
+
+struct force {
+	struct meshd *m;
+	api_done done;
+	void *arg;
+	uv_timer_t tick;
+	uint64_t led, until;   /* when a leader was last known; uv_now */
+	bool demoted, waits;   /* the others are to become workers; the answer is still to come */
+	bool refounded;        /* the log begins anew with this manager alone */
+	bool over, timer_gone; /* freed when nothing is to come */
+};
+
+static void release(struct force *f)
+{
+	if (f->timer_gone && !f->waits)
+		free(f);
+}
+
+static void on_timer_closed(uv_handle_t *h)
+{
+	struct force *f = CONTAINER_OF((uv_timer_t *)h, struct force, tick);
+	f->timer_gone = true;
+	release(f);
+}
+
+static void finish(struct force *f, int code, const struct mesh_err *err)
+{
+	struct meshd *m = f->m;
+	f->over = true;
+	m->busy = false;
+	if (code)
+		log_error("this node is not the only manager reason=\"%s\"", mesh_err_text(err, code));
+	else
+		log_info("this node is the only manager now cluster=%s", m->st.cluster.s);
+	f->done(f->arg, code, code ? NULL : m->st.node.s, err);
+	uv_close((uv_handle_t *)&f->tick, on_timer_closed);
+}
+
+/* ---- with a majority ---- */
+
+static void on_demoted(void *arg, int code, const char *text, const struct mesh_err *err)
+{
+	struct force *f = arg;
+	(void)text, (void)err;
+	f->waits = false;
+	f->demoted = !code;
+	if (f->over)
+		release(f);
+}
+
+static void demote(struct force *f, struct manager *mgr)
+{
+	struct store_tx *tx = store_tx_new(manager_store(mgr), clock_wall_ns());
+	alone_demote(tx, f->m->st.node.s);
+	f->waits = true;
+	manager_commit(mgr, tx, on_demoted, f);
+}
+
+/* ---- without one ---- */
+
+static void on_role_closed(void *arg)
+{
+	struct force *f = arg;
+	struct meshd *m = f->m;
+	struct mesh_err err = { 0 }, again = { 0 };
+	m->role_changes = false;
+	if (m->stopping) {
+		finish(f, mesh_fail(&err, MESH_E_CLOSED, "the daemon stops"), &err);
+		return;
+	}
+	int rc = refound_from_log(m, &err);
+	int opened = manager_open(m, false, &m->manager, &again);
+	if (opened) {
+		snprintf(m->error, sizeof(m->error), "the manager does not start: %s", mesh_err_text(&again, opened));
+		finish(f, rc ? rc : opened, rc ? &err : &again);
+	} else if (rc) {
+		role_sync(m);
+		finish(f, rc, &err);
+	} else {
+		f->refounded = true;
+		uv_timer_again(&f->tick);
+	}
+}
+
+static void refound(struct force *f)
+{
+	if (lost_log(f->m->manager))
+		log_error("the swarm goes on from a log that is not whole: acknowledged changes may be lost");
+	log_warn("no majority of the managers answers: the swarm goes on from what this one knows");
+	uv_timer_stop(&f->tick);
+	f->led = uv_now(f->m->loop) + LIMIT_MS; /* once */
+	f->m->role_changes = true;
+	manager_close(TAKE(f->m->manager), on_role_closed, f);
+}
+
+/* ---- */
+
+static bool alone(const struct force *f)
+{
+	struct manager *mgr = f->m->manager;
+	/* Where the swarm is to have several managers, others may be on their way already. */
+	return manager_leads(mgr) &&
+	       (f->refounded || (members_sole(mgr) && alone_is(manager_store(mgr), f->m->st.node.s)));
+}
+
+static void on_tick(uv_timer_t *t)
+{
+	struct force *f = CONTAINER_OF(t, struct force, tick);
+	struct meshd *m = f->m;
+	struct mesh_err err = { 0 };
+	uint64_t now = uv_now(t->loop);
+	if (m->stopping || !m->manager) {
+		finish(f, mesh_fail_unsure(&err, MESH_E_CLOSED, "this node is no manager any more"), &err);
+		return;
+	}
+	bool led = raft_node_leader(manager_raft(m->manager));
+	if (led && now > f->led)
+		f->led = now;
+	if (led && lost_log(m->manager))
+		finish(f,
+		       mesh_fail(&err, MESH_E_CONFLICT,
+		                 "--force-new-cluster: this manager has lost some of its log, and another one leads: "
+		                 "run it there"),
+		       &err);
+	else if (alone(f))
+		finish(f, 0, NULL);
+	else if (now > f->until)
+		finish(f, mesh_fail_unsure(&err, MESH_E_TIMEOUT, "the other managers do not go; see \"node ls\""),
+		       &err);
+	else if (now > f->led + NO_LEADER_MS)
+		refound(f);
+	else if (led && !f->refounded && !f->demoted && !f->waits) /* in the new log, the others are workers already */
+		demote(f, m->manager);
+}
+
+/* Where this node is found from now on. */
+static int move(struct meshd *m, const char *advertise, struct mesh_err *err)
+{
+	char addr[64];
+	uint16_t port = move_port_of(m->st.announced);
+	int rc = address_resolve(advertise, port, true, addr, &port, err);
+	if (!rc && address_is_any(addr))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "advertise address must be a non-zero IP address or network interface (with "
+		                 "optional port number)");
+	if (!rc && strchr(addr, ':') && m->st.listen_addr[0] != '[')
+		rc = mesh_fail(err, MESH_E_INVALID, "'%s' is IPv6, and this node listens on %s only", addr,
+		               m->st.listen_addr);
+	return rc ? mesh_wrap(err, rc, "advertise address") : move_to(m, addr, port, err);
+}
+
+void force_new_cluster(struct meshd *m, const struct api_init_request *r, api_done done, void *arg)
+{
+	struct mesh_err err = { 0 };
+	int rc = 0;
+	if (m->locked)
+		rc = mesh_fail(&err, MESH_E_LOCKED, "%s", API_LOCKED);
+	else if (!m->manager)
+		rc = mesh_fail(
+			&err, MESH_E_NOT_MANAGER,
+			"--force-new-cluster: this node is a worker and does not hold the swarm's state. Run it on "
+			"a manager that is left, or restore a backup (meshctl swarm restore)");
+	else if (m->busy || m->role_changes || m->leaving)
+		rc = mesh_fail(&err, MESH_E_CONFLICT, "another swarm operation is under way on this node; try again");
+	else if (lost_log(m->manager) && !r->accept_data_loss)
+		rc = mesh_fail(
+			&err, MESH_E_CONFLICT,
+			"--force-new-cluster: this manager's log (%s/raft) is gone or shorter than what it has "
+			"acknowledged, so changes would be lost. Run it on a manager whose log is whole. If there "
+			"is none, restore a backup, or go on from what is left here: meshctl swarm init "
+			"--force-new-cluster --accept-data-loss",
+			m->opt->state);
+	else if (r->advertise_addr && *r->advertise_addr)
+		rc = move(m, r->advertise_addr, &err);
+	if (rc) {
+		done(arg, rc, NULL, &err);
+		return;
+	}
+	struct force *f = XNEW(struct force);
+	*f = (struct force){ .m = m, .done = done, .arg = arg, .led = uv_now(m->loop) };
+	f->until = f->led + LIMIT_MS;
+	m->busy = true;
+	(void)uv_timer_init(m->loop, &f->tick); /* cannot fail */
+	(void)uv_timer_start(&f->tick, on_tick, 0, TICK_MS);
+}

@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Tells nodes which others have an image. The leader asks all nodes, once for all who want the same image at a time.
+ * If none has it, the first who asked gets it from the registry, and the others wait for that node.
+ */
+#include "base/log.h"
+#include "base/mem.h"
+#include "control/meshd/manager/finds.h"
+#include "control/meshd/manager/peers.h"
+
+#define ANSWERS_MS 1000 /* nodes that answer later do not count */
+
+struct asker {
+	node_id node;
+	uint64_t number;
+};
+struct find {
+	struct manager *mgr;
+	char *image;
+	struct api_ask *ask;
+	uv_timer_t limit;
+	struct VEC(struct asker) askers;
+	struct VEC(struct find_holder) holders;
+};
+
+static void on_closed(uv_handle_t *h)
+{
+	struct find *f = h->data;
+	vec_fini(&f->askers);
+	vec_fini(&f->holders);
+	free(f->image);
+	free(f);
+}
+
+static void find_free(struct find *f)
+{
+	if (f->ask)
+		ask_close(TAKE(f->ask));
+	map_del(manager_finds(f->mgr), f->image);
+	uv_close((uv_handle_t *)&f->limit, on_closed);
+}
+
+static void tell(struct find *f, const struct asker *to, bool first)
+{
+	struct wire_found found = { .number = to->number, .wait = !first };
+	bool pinned = strchr(f->image, '@') != NULL;
+	struct buf b = { 0 };
+	finds_choose(f->holders.data, f->holders.len, pinned, &to->node,
+	             f->holders.len ? mesh_rng_below(&manager_daemon(f->mgr)->rng, f->holders.len) : 0, &found);
+	wire_encode(WIRE_FOUND, &wire_found_schema, &found, &b);
+	(void)manager_send(f->mgr, to->node.s, NET_SESSION, 0, &b);
+	buf_fini(&b);
+	strs_clear(&found.nodes);
+}
+
+static void answer(struct find *f)
+{
+	for (size_t i = 0; i < f->askers.len; i++)
+		tell(f, &f->askers.data[i], i == 0);
+	find_free(f);
+}
+
+static void on_limit(uv_timer_t *t)
+{
+	answer(t->data);
+}
+
+static void on_record(void *arg, const char *node, const char *record, size_t len)
+{
+	struct find *f = arg;
+	struct wire_has has = { 0 };
+	struct find_holder h = { 0 };
+	const struct md_node *n = store_get(manager_store(f->mgr), STORE_NODE, node);
+	int rc = sch_decode(&wire_has_schema, &has, (const uint8_t *)record, len);
+	mesh_id_set(h.node.s, node);
+	snprintf(h.id, sizeof(h.id), "%s", has.id ? has.id : "");
+	snprintf(h.digest, sizeof(h.digest), "%s", has.digest ? has.digest : "");
+	h.manager = n && n->manager;
+	if (!rc && (*h.id || has.pulling))
+		vec_push(&f->holders, h);
+	sch_clear(&wire_has_schema, &has);
+}
+
+static void on_node_end(void *arg, const char *node, int code, const struct mesh_err *err)
+{
+	(void)arg;
+	(void)node;
+	(void)code; /* a node that does not answer, or an older one, has nothing to offer */
+	(void)err;
+}
+
+static void on_end(void *arg)
+{
+	struct find *f = arg;
+	f->ask = NULL;
+	answer(f);
+}
+
+void finds_ask(struct manager *mgr, const char *node, const struct wire_find *w)
+{
+	static const struct api_ask_ops ops = { on_record, on_node_end, on_end };
+	struct asker a = { .number = w->number };
+	const char *image = w->image ? w->image : "";
+	struct find *f = map_get(manager_finds(mgr), image);
+	mesh_id_set(a.node.s, node);
+	if (!f) {
+		struct str_list args = { 0 };
+		f = XNEW(struct find);
+		*f = (struct find){ .mgr = mgr, .image = xstrdup(image) };
+		map_put(manager_finds(mgr), image, f);
+		(void)uv_timer_init(manager_loop(mgr), &f->limit); /* cannot fail */
+		f->limit.data = f;
+		uv_timer_start(&f->limit, on_limit, ANSWERS_MS, 0);
+		strs_add(&args, image);
+		f->ask = ask_open(mgr, "image", &args, &ops, f);
+		strs_clear(&args);
+	}
+	vec_push(&f->askers, a);
+}
+
+void finds_close(struct manager *mgr)
+{
+	while (manager_finds(mgr)->count)
+		MAP_FOREACH(manager_finds(mgr), e) {
+			find_free(e->value);
+			break;
+		}
+	map_fini(manager_finds(mgr));
+}

@@ -1,0 +1,352 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Sends this manager's writes and reads to the leader, and again if the leader changes. */
+#include <errno.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "base/unsure.h"
+#include "control/meshd/manager/lost_log.h"
+#include "control/meshd/manager/peers.h"
+#include "control/manager/raft/raft.h"
+
+#define TICK_MS 20
+#define PATIENCE_MS 8000 /* until a request fails without a leader; an election takes less than a second */
+#define APPLIED 16384    /* commands that are known to have been applied */
+
+struct pending {
+	struct forward *f;
+	uint64_t number;
+	bool read;
+	struct buf cmd;        /* the command, of a write */
+	uint64_t asked;        /* member it was sent to, 0: none */
+	uint64_t refused;      /* the last member that said it does not lead */
+	uint64_t until, again; /* deadline, next attempt: uv_now */
+	uint64_t index;        /* of a read: done once this log index is applied here; 0: unknown */
+	bool own;              /* a callback of the local Raft node is outstanding */
+	unsigned sent;         /* so often; a leader may have committed it */
+	bool over;
+	api_done done;
+	void *arg;
+};
+struct forward {
+	struct manager *mgr;
+	struct VEC(struct pending *) v;
+	uint64_t number;
+	size_t own; /* outstanding callbacks of Raft */
+	uv_timer_t timer;
+	bool closed;
+	uint64_t applied[APPLIED]; /* hashes, each at its lowest bits */
+};
+
+static uint64_t now(const struct forward *f)
+{
+	return uv_now(f->timer.loop);
+}
+
+static void release(struct pending *p)
+{
+	if (p->own)
+		return; /* on_own frees it */
+	buf_fini(&p->cmd);
+	free(p);
+}
+
+static void finish(struct pending *p, int code, const struct mesh_err *err)
+{
+	struct forward *f = p->f;
+	for (size_t i = f->v.len; i-- > 0;)
+		if (f->v.data[i] == p)
+			vec_remove(&f->v, i);
+	if (!f->v.len && !f->closed)
+		uv_timer_stop(&f->timer);
+	p->over = true;
+	p->done(p->arg, code, NULL, err);
+	release(p);
+}
+
+/* Ends p for a reason that says nothing about its outcome. */
+static void give_up(struct pending *p, int code, const struct mesh_err *why)
+{
+	struct mesh_err err = *why;
+	if (!p->read && p->sent)
+		(void)mesh_fail_unsure(&err, code, mesh_err_text(why, code));
+	finish(p, code, &err);
+}
+
+/*
+ * Ends p with the outcome of one of its copies. If that one was refused, another may still be applied, unless an object that
+ * they change has changed since.
+ */
+static void conclude(struct pending *p, int code, const struct mesh_err *err)
+{
+	static const struct mesh_err none;
+	if (code && code != MESH_E_OUT_OF_SEQUENCE && p->sent > 1)
+		give_up(p, code, err ? err : &none);
+	else
+		finish(p, code, err);
+}
+
+/* ---- no leader ---- */
+
+/* Names the managers that do not answer, or this manager's disk when that is the reason. */
+static int no_leader(const struct forward *f, struct mesh_err *err)
+{
+	const struct mesh_err *full = manager_raft(f->mgr) ? raft_node_full(manager_raft(f->mgr)) : NULL;
+	if (lost_log(f->mgr))
+		return lost_log_explain(f->mgr, err);
+	if (full)
+		return mesh_fail(err, MESH_E_NO_LEADER,
+		                 "this manager's disk is full, and it knows nothing new until there is room. Other "
+		                 "managers answer: %s",
+		                 full->msg);
+	if (manager_raft(f->mgr) && raft_node_slow(manager_raft(f->mgr)))
+		return mesh_fail(err, MESH_E_NO_LEADER,
+		                 "this manager's disk is slow, and it knows nothing new until its write to %s/raft "
+		                 "ends. Ask another manager",
+		                 manager_daemon(f->mgr)->opt->state);
+	char missing[300] = "";
+	unsigned all = 0, here = 0;
+	STORE_EACH(manager_store(f->mgr), STORE_NODE, struct md_node, n) {
+		if (!n->manager)
+			continue;
+		all++;
+		if (n->manager->raft_id == manager_member(f->mgr) ||
+		    peers_where(manager_peers(f->mgr), n->manager->raft_id)) {
+			here++;
+			continue;
+		}
+		size_t used = strlen(missing);
+		snprintf(missing + used, sizeof(missing) - used, "%s%s (%s%s)", used ? ", " : "",
+		         n->description.hostname ? n->description.hostname : n->meta.id,
+		         n->manager->addr ? n->manager->addr : "?",
+		         peers_log_lost(manager_peers(f->mgr), n->manager->raft_id)
+		                 ? ", which has lost its log and cannot vote"
+		                 : "");
+	}
+	return mesh_fail(
+		err, MESH_E_NO_LEADER,
+		"rpc error: code = Unknown desc = The swarm does not have a leader. It's possible that too few "
+		"managers are online. Make sure more than half of the managers are online. %u of %u managers "
+		"answer%s%s%s",
+		here, all, *missing ? "; these do not: " : "", missing,
+		*missing && here <= all / 2 ? ". Start them again, or go on without them if they are lost for good "
+					      "(swarm init --force-new-cluster)"
+					    : "");
+}
+
+/* ---- sending ---- */
+
+/* A leader whose disk is full steps down, one whose disk fails stops. The others may have the entry already, so this is no refusal. */
+static bool leads_no_more(int64_t code)
+{
+	return code == MESH_E_NO_LEADER || code == MESH_E_CLOSED || code == -ENOSPC || code == -EIO;
+}
+
+/* The member that was asked does not lead. Another one is asked at once, the same one after a while. */
+static void ask_again(struct pending *p)
+{
+	p->refused = p->asked;
+	p->asked = 0;
+	p->again = now(p->f) + TICK_MS;
+}
+
+static void on_own(void *arg, int status, uint64_t index, const struct mesh_err *err)
+{
+	struct pending *p = arg;
+	struct forward *f = p->f;
+	p->own = false;
+	f->own--;
+	if (p->over) {
+		release(p); /* after forward_close the last callback frees f */
+		if (f->closed && !f->own)
+			free(f);
+		return;
+	}
+	if (leads_no_more(status)) {
+		ask_again(p);
+	} else if (p->read && !status) {
+		finish(p, 0, NULL);
+	} else if (status || !p->read) {
+		conclude(p, status, err);
+	}
+	(void)index;
+}
+
+static void ask(struct pending *p)
+{
+	struct forward *f = p->f;
+	struct raft_node *raft = manager_raft(f->mgr);
+	uint64_t leader = raft ? raft_node_leader(raft) : 0, self = manager_member(f->mgr);
+	if (!leader || p->own || p->asked == leader || (leader == p->refused && now(f) < p->again))
+		return;
+	if (leader == self) {
+		p->asked = self;
+		p->sent++;
+		p->own = true;
+		f->own++;
+		if (p->read)
+			raft_node_read(raft, on_own, p);
+		else
+			raft_node_propose(raft, p->cmd.data, p->cmd.len, on_own, p);
+		return;
+	}
+	struct peer_request r = { .number = p->number, .command = { p->cmd.data, p->cmd.len } };
+	if (peers_send(manager_peers(f->mgr), leader, p->read ? PEER_READ : PEER_WRITE, &r)) {
+		p->asked = leader;
+		p->sent++;
+	}
+}
+
+/* A read is done once its log index is applied here. */
+static void check_reads(struct forward *f)
+{
+	for (size_t i = f->v.len; i-- > 0;) {
+		if (i >= f->v.len)
+			continue; /* a callback removed several */
+		struct pending *p = f->v.data[i];
+		if (p->read && p->index && raft_node_applied(manager_raft(f->mgr)) >= p->index)
+			finish(p, 0, NULL);
+	}
+}
+
+void forward_kick(struct forward *f)
+{
+	for (size_t i = 0; i < f->v.len; i++)
+		ask(f->v.data[i]);
+	check_reads(f);
+}
+
+void forward_lost(struct forward *f, uint64_t member)
+{
+	for (size_t i = 0; i < f->v.len; i++)
+		if (f->v.data[i]->asked == member)
+			f->v.data[i]->asked = 0;
+}
+
+static void on_tick(uv_timer_t *t)
+{
+	struct forward *f = t->data;
+	for (size_t i = f->v.len; i-- > 0;) {
+		struct mesh_err err = { 0 };
+		if (i < f->v.len && now(f) >= f->v.data[i]->until)
+			give_up(f->v.data[i], no_leader(f, &err), &err);
+	}
+	forward_kick(f);
+}
+
+static struct pending *begin(struct forward *f, api_done done, void *arg)
+{
+	struct pending *p = XNEW(struct pending);
+	*p = (struct pending){ .f = f, .number = ++f->number, .until = now(f) + PATIENCE_MS, .done = done, .arg = arg };
+	if (!f->v.len)
+		(void)uv_timer_start(&f->timer, on_tick, TICK_MS, TICK_MS);
+	vec_push(&f->v, p);
+	return p;
+}
+
+void forward_write(struct forward *f, struct buf *cmd, api_done done, void *arg)
+{
+	struct pending *p = begin(f, done, arg);
+	p->cmd = *cmd;
+	*cmd = (struct buf){ 0 };
+	ask(p);
+}
+
+void forward_read(struct forward *f, api_done done, void *arg)
+{
+	struct pending *p = begin(f, done, arg);
+	p->read = true;
+	ask(p);
+}
+
+/* ---- answers ---- */
+
+bool forward_knows(const struct forward *f, const void *cmd, size_t n)
+{
+	uint64_t hash = hash64(cmd, n);
+	return f->applied[hash % APPLIED] == hash;
+}
+
+void forward_applied(struct forward *f, const void *cmd, size_t n, int rc, const struct mesh_err *err)
+{
+	uint64_t hash = hash64(cmd, n);
+	f->applied[hash % APPLIED] = hash;
+	for (size_t i = 0; i < f->v.len; i++) {
+		struct pending *p = f->v.data[i];
+		if (p->read || p->cmd.len != n || memcmp(p->cmd.data, cmd, n) != 0)
+			continue;
+		conclude(p, rc, err);
+		break;
+	}
+	check_reads(f);
+}
+
+/*
+ * This store became a snapshot, which may hold what waits here. Sent again, that would be refused although it took effect.
+ */
+void forward_restored(struct forward *f)
+{
+	for (size_t i = f->v.len; i-- > 0;) {
+		struct mesh_err err = { 0 };
+		if (i >= f->v.len || f->v.data[i]->read || !f->v.data[i]->sent)
+			continue;
+		give_up(f->v.data[i], mesh_fail(&err, MESH_E_TIMEOUT, "this manager was cut off from the others"),
+		        &err);
+	}
+}
+
+void forward_done(struct forward *f, const struct peer_done *d)
+{
+	for (size_t i = 0; i < f->v.len; i++) {
+		struct pending *p = f->v.data[i];
+		struct mesh_err err = { 0 };
+		if (p->number != d->number)
+			continue;
+		if (!d->code && p->read) {
+			p->index = d->index;
+			check_reads(f);
+		} else if (leads_no_more(d->code)) {
+			ask_again(p);
+		} else if (!p->read && (d->code == MESH_E_OUT_OF_SEQUENCE || d->code == MESH_E_CONFLICT)) {
+			/*
+			 * Refused when it was applied. This manager applies the same log: it finds whether the command was in
+			 * there before, sent to an earlier leader, and took effect.
+			 */
+			return;
+		} else if (d->code) {
+			int code = wire_code(d->code);
+			(void)mesh_fail(&err, code, "%s", d->text ? d->text : "");
+			conclude(p, code, &err);
+		}
+		return;
+	}
+}
+
+/* ---- life ---- */
+
+struct forward *forward_new(struct manager *mgr)
+{
+	struct forward *f = XNEW(struct forward);
+	f->mgr = mgr;
+	(void)uv_timer_init(manager_loop(mgr), &f->timer); /* cannot fail */
+	f->timer.data = f;
+	return f;
+}
+
+static void on_closed(uv_handle_t *h)
+{
+	struct forward *f = h->data;
+	vec_fini(&f->v);
+	f->closed = true;
+	if (!f->own)
+		free(f);
+}
+
+void forward_close(struct forward *f)
+{
+	struct mesh_err err = { 0 };
+	int code = mesh_fail(&err, MESH_E_CLOSED, "this node is no manager any more");
+	while (f->v.len)
+		give_up(f->v.data[f->v.len - 1], code, &err);
+	uv_close((uv_handle_t *)&f->timer, on_closed);
+}

@@ -1,0 +1,253 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * What only the leader does. It works in passes: the dispatcher and the brain put what changed or came due into one
+ * transaction, Raft commits it, and each node is sent the changes it needs. Before the first pass, both learn of all tasks, in
+ * pieces: clients' writes and heartbeats go on meanwhile.
+ */
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/loop_time.h"
+#include "control/meshd/manager/manager_int.h"
+
+#define RETRY_MS 200
+#define PIECE 500            /* tasks */
+#define BUSY (5 * NS_PER_MS) /* in one turn of the loop, with what can go on in the next one */
+#define CLOCK_LOOK (30 * NS_PER_SEC)
+
+static void on_timer(uv_timer_t *t);
+
+/* ---- passes ---- */
+
+void manager_kick(struct manager *mgr)
+{
+	if (mgr->brain && !mgr->closing)
+		uv_timer_start(&mgr->timer, on_timer, 0, 0);
+}
+
+/* Starts the timer for the next deadline, or at once when there is work. */
+static void arm(struct manager *mgr)
+{
+	if (mgr->in_flight || mgr->closing)
+		return;
+	if (!mgr->knows || mgr->tells || disp_pending(mgr->disp) || brain_pending(mgr->brain)) {
+		manager_kick(mgr);
+		return;
+	}
+	int64_t wait = INT64_MAX;
+	if (mgr->disp_at != INT64_MAX)
+		wait = mgr->disp_at - turns_now();
+	if (mgr->members_at != INT64_MAX && mgr->members_at - turns_now() < wait)
+		wait = mgr->members_at - turns_now();
+	if (mgr->brain_at != INT64_MAX && mgr->brain_at - clock_wall_ns() < wait)
+		wait = mgr->brain_at - clock_wall_ns();
+	/* The timer does not see that the wall clock is set. */
+	if (mgr->brain_at != INT64_MAX && wait > CLOCK_LOOK)
+		wait = CLOCK_LOOK;
+	if (wait == INT64_MAX)
+		uv_timer_stop(&mgr->timer);
+	else
+		uv_timer_start(&mgr->timer, on_timer, wait <= 0 ? 0 : (uint64_t)(wait / NS_PER_MS) + 1, 0);
+}
+
+void manager_wake_at(struct manager *mgr, int64_t at)
+{
+	if (!mgr->brain || at >= mgr->brain_at)
+		return;
+	mgr->brain_at = at;
+	arm(mgr);
+}
+
+static void flush(struct manager *mgr)
+{
+	node_id node;
+	struct wire_assign a;
+	struct turn_piece piece;
+	turn_begin(&piece, "tell nodes", NULL);
+	while ((mgr->tells = disp_next(mgr->disp, &node, &a))) {
+		struct buf b = { 0 };
+		wire_encode(WIRE_ASSIGN, &wire_assign_schema, &a, &b);
+		(void)manager_send(mgr, node.s, NET_SESSION, 0, &b);
+		buf_fini(&b);
+		sch_clear(&wire_assign_schema, &a);
+		if (turns_busy() > BUSY)
+			break;
+	}
+	turn_end(&piece);
+}
+
+static void on_committed(void *arg, int status, uint64_t index, const struct mesh_err *err)
+{
+	struct manager *mgr = arg;
+	(void)index;
+	mgr->in_flight = false;
+	if (!mgr->disp)
+		return;
+	disp_settled(mgr->disp, status == 0);
+	if (status == 0) {
+		flush(mgr);
+		arm(mgr);
+		return;
+	}
+	brain_retry(mgr->brain);
+	if (status == MESH_E_OUT_OF_SEQUENCE || status == MESH_E_CONFLICT) {
+		manager_kick(mgr);
+		return;
+	}
+	log_error("cannot write to the log; trying again reason=\"%s\"", mesh_err_text(err, status));
+	if (!mgr->closing)
+		uv_timer_start(&mgr->timer, on_timer, RETRY_MS, 0);
+}
+
+static void learn(struct manager *mgr)
+{
+	struct turn_piece piece;
+	turn_begin(&piece, "learn", NULL);
+	bool all;
+	do {
+		all = brain_learn(mgr->brain, PIECE);
+		all = disp_learn(mgr->disp, PIECE) && all;
+	} while (!all && turns_busy() < BUSY);
+	mgr->knows = all;
+	turn_end(&piece);
+	manager_kick(mgr);
+}
+
+static void decide(struct manager *mgr)
+{
+	struct turn_piece piece;
+	turn_begin(&piece, "decide", NULL);
+	struct store_tx *tx = store_tx_new(mgr->store, clock_wall_ns());
+	mgr->disp_at = disp_step(mgr->disp, tx, turns_now());
+	mgr->brain_at = brain_step(mgr->brain, tx);
+	if (mgr->members_at <= turns_now())
+		members_look(mgr, tx);
+	roots_look(mgr, tx);
+	if (store_tx_changes(tx)) {
+		struct buf cmd = { 0 };
+		store_tx_encode(tx, &cmd);
+		mgr->in_flight = true;
+		raft_node_propose(mgr->raft, cmd.data, cmd.len, on_committed, mgr);
+		buf_fini(&cmd);
+	} else {
+		disp_settled(mgr->disp, true);
+	}
+	store_tx_free(tx);
+	turn_end(&piece);
+	flush(mgr);
+	arm(mgr);
+}
+
+/*
+ * After long work the next pass waits for a fifth of that time, since a client's write takes several turns of the loop. With
+ * no wait at all, libuv before 1.45 would run the timer again without reading any socket.
+ */
+static void rest(struct manager *mgr)
+{
+	int64_t busy = turns_busy() < TURN_MAX_NS ? turns_busy() : TURN_MAX_NS;
+	if (busy < BUSY || !uv_is_active((uv_handle_t *)&mgr->timer) || uv_timer_get_due_in(&mgr->timer))
+		return;
+	uv_update_time(mgr->timer.loop);
+	uv_timer_start(&mgr->timer, on_timer, (uint64_t)(busy / BUSY), 0);
+}
+
+static void on_timer(uv_timer_t *t)
+{
+	struct manager *mgr = CONTAINER_OF(t, struct manager, timer);
+	if (!mgr->brain || mgr->in_flight)
+		return;
+	if (mgr->knows)
+		decide(mgr);
+	else
+		learn(mgr);
+	rest(mgr);
+}
+
+/* ---- events of the store ---- */
+
+/* Agents learn a new heartbeat period at the moment the dispatcher's timeouts change to it. */
+static void on_cluster(struct manager *mgr, const struct md_cluster *was, const struct md_cluster *is)
+{
+	mgr->members_at = 0;
+	if (!was || !is)
+		return;
+	if (!bytes_equal(&was->root_cert, &is->root_cert))
+		manager_welcome_all(mgr);
+	if (was->spec.dispatcher.heartbeat_period == is->spec.dispatcher.heartbeat_period)
+		return;
+	struct disp_config c = disp_config_of(manager_heartbeat_ns(mgr));
+	disp_configure(mgr->disp, &c, turns_now());
+	manager_welcome_all(mgr);
+}
+
+/* Reacts to changes of the cluster, nodes and tasks, and logs nodes that go down or come back. */
+static void on_store(void *arg, const struct store_event *ev)
+{
+	static const struct md_manager_status none;
+	struct manager *mgr = arg;
+	const struct md_node *was = ev->old, *is = ev->new;
+	if (ev->object == STORE_CLUSTER)
+		on_cluster(mgr, ev->old, ev->new);
+	if (ev->object == STORE_TASK && ev->new)
+		runs_on_task(mgr, ev->new);
+	const struct md_network *net = ev->new, *net_was = ev->old;
+	if (ev->object == STORE_NETWORK && net && net->filling && !(net_was && net_was->filling))
+		log_warn("a network is nearly full network=%s reason=\"%s\"", net->spec.name, net->filling);
+	if (ev->object != STORE_NODE)
+		return;
+	mgr->members_at = 0;
+	if (!was || !is ||
+	    !sch_equal(&md_manager_status_schema, was->manager ? was->manager : &none,
+	               is->manager ? is->manager : &none))
+		manager_welcome_all(mgr);
+	if (!was || !is || was->status.state == is->status.state)
+		return;
+	const char *hostname = is->description.hostname ? is->description.hostname : "?";
+	if (is->status.state == MD_NODE_DOWN)
+		log_warn("node is down; its tasks are replaced node=%s hostname=%s", is->meta.id, hostname);
+	else if (was->status.state == MD_NODE_DOWN)
+		log_info("node is back node=%s hostname=%s", is->meta.id, hostname);
+}
+
+bool manager_network_usage(const struct manager *mgr, const char *id, size_t *used, size_t *total)
+{
+	return mgr->brain && brain_network_usage(mgr->brain, id, used, total);
+}
+
+/* ---- beginning and end of leadership ---- */
+
+static int load_zone(const char *name, struct zone **out, struct mesh_err *err)
+{
+	struct mesh_err why = { 0 };
+	int rc = zone_load(name, out, &why);
+	if (rc)
+		log_error("jobs with this time zone do not run reason=\"%s\"", why.msg);
+	return rc ? mesh_fail(err, rc, "%s", why.msg) : 0;
+}
+
+void leader_set(struct manager *mgr, bool leads)
+{
+	if (leads && !mgr->brain) {
+		struct disp_config c = disp_config_of(manager_heartbeat_ns(mgr));
+		mgr->disp = disp_new(mgr->store, &c, turns_now());
+		mgr->brain = brain_new(mgr->store, &mgr->m->rng);
+		brain_zones(mgr->brain, load_zone);
+		mgr->knows = mgr->tells = false;
+		store_watch(mgr->store, on_store, mgr);
+		manager_set_synced(mgr);
+		mgr->members_at = 0;
+		mgr->silent.len = 0;
+		mgr->m->leads_since = uv_now(mgr->m->loop);
+		log_info("this node leads the swarm");
+		manager_kick(mgr);
+		if (mgr->m->manager) /* NULL while manager_open runs; cluster_init checks afterwards */
+			cluster_leads(mgr->m);
+	} else if (!leads && mgr->brain) {
+		store_unwatch(mgr->store, on_store, mgr);
+		brain_free(TAKE(mgr->brain));
+		disp_free(TAKE(mgr->disp));
+		log_warn("this node does not lead the swarm any more");
+		agents_send_elsewhere(mgr);
+		role_leads_no_more(mgr->m);
+	}
+}

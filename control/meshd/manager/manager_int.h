@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: state of the manager role, shared by the files that implement it. */
+#ifndef CONTROL_MESHD_MANAGER_MANAGER_INT_H
+#define CONTROL_MESHD_MANAGER_MANAGER_INT_H
+
+#include "control/manager/dispatcher/dispatcher.h"
+#include "control/meshd/manager/peers.h"
+#include "control/manager/orchestrator/brain.h"
+
+struct agent_session {
+	struct manager *mgr;
+	struct net_conn *conn;
+	node_id node;
+	bool hello, echo;
+	bool full;       /* the send queue is full, until on_drain */
+	bool removed;    /* the node is not in the store; only a PEER_HELLO is read from it */
+	uint64_t member; /* Raft id when the other end is a manager that said hello, else 0 */
+	bool log_lost;   /* so its hello said */
+};
+
+struct silent_member {
+	uint64_t member;
+	int64_t since; /* turns_now */
+};
+
+struct manager {
+	struct meshd *m;
+	struct store *store;
+	struct raft_node *raft;
+	struct seal_key *key; /* seals the log */
+	struct brain *brain;  /* while leading */
+	struct disp *disp;    /* while leading */
+	struct net_listener *listener;
+	struct ca_server *ca;
+	struct peers *peers;
+	struct forward *forward;
+	struct relay *relay;
+	struct tours *tours;         /* while a hand-over is prepared */
+	uint64_t member, relayed_by; /* Raft ids: of this manager; of the leader that relays our streams to nodes */
+	struct map sessions;         /* node id -> struct agent_session, after its hello */
+	struct VEC(struct agent_session *) open; /* all accepted connections except anonymous ones */
+	struct map streams;                      /* logs_uv.c */
+	struct map asks;                         /* ask_uv.c */
+	struct map pipes;                        /* pipe_uv.c */
+	struct map runs;                         /* run_requests.c: task id -> struct run_request */
+	struct map finds;                        /* finds_uv.c: name of an image -> struct find */
+	struct VEC(struct api_backup *) backups; /* backup_uv.c */
+	struct map rations;                      /* trust.c: node id -> struct ration */
+	uint32_t next_stream;
+	uv_timer_t timer;
+	bool in_flight, closing;
+	bool knows;                              /* brain and disp know all tasks */
+	bool tells;                              /* there are more messages for nodes */
+	int64_t disp_at, brain_at;               /* next deadlines: turns_now, wall clock */
+	int64_t members_at;                      /* next call of members_look: turns_now */
+	bool member_changes;                     /* a change of Raft's members is under way */
+	bool hands_over;                         /* leadership is on its way to another manager */
+	struct VEC(struct silent_member) silent; /* managers that do not answer this leader */
+	struct raft_tuning tuning;               /* as the swarm's spec says */
+	unsigned level;                          /* that state_mark wrote */
+	bool synced; /* the store was up to date once: events from now on are new and go to the API */
+	void (*closed)(void *arg);
+	void *closed_arg;
+};
+
+/* ---- manager_uv.c ---- */
+/* The cluster's heartbeat period. */
+int64_t manager_heartbeat_ns(const struct manager *mgr);
+/* Commits tx, which it takes, without an answer. */
+void manager_commit_only(struct manager *mgr, struct store_tx *tx);
+/* While closing: frees mgr if none of its parts is open any more. */
+void manager_gone(struct manager *mgr);
+
+/* ---- leader_uv.c ---- */
+/* This manager begins or ceases to lead. */
+void leader_set(struct manager *mgr, bool leads);
+/* Runs the leader's next pass soon. */
+void manager_kick(struct manager *mgr);
+/* Runs it at this time at the latest; wall clock. */
+void manager_wake_at(struct manager *mgr, int64_t at);
+
+/* ---- agents_uv.c ---- */
+/* For net_listen. */
+int agents_accept(void *arg, const struct net_peer *peer, const struct net_conn_ops **ops, void **conn_arg);
+/* Sends every node its role, the managers' addresses and the heartbeat period. */
+void manager_welcome_all(struct manager *mgr);
+/* This manager leads no more: names the new leader to all agents and closes their sessions. */
+void agents_send_elsewhere(struct manager *mgr);
+
+/* ---- streams.c ---- */
+/* A frame of a node on a stream. False: this manager has not opened that stream to the node. */
+bool manager_node_frame(struct manager *mgr, const char *node, uint16_t type, uint32_t stream, const uint8_t *p,
+                        size_t n);
+/* Ends all streams to the node. */
+void manager_node_gone(struct manager *mgr, const char *node);
+
+/* ---- members_uv.c ---- */
+/* Is the store up to date about nodes? It may be behind without a leader, or before this leader is ready. */
+bool members_known(const struct manager *mgr);
+/* A node left the swarm: if it was a manager, its role becomes worker. */
+void members_left(struct manager *mgr, const char *node);
+/* On the leader: updates the managers' status in tx, and starts the next change of Raft's members. */
+void members_look(struct manager *mgr, struct store_tx *tx);
+/* MESH_E_VERSION: tx has something that a manager does not understand yet, and err names it. */
+int members_all_know(const struct manager *mgr, struct store_tx *tx, struct mesh_err *err) MESH_MUST_CHECK;
+/* A manager below the cluster's level would lose some of the state, so it must not become a member. err says so. */
+bool members_too_old(const struct manager *mgr, const struct net_peer *peer, const struct peer_hello *h,
+                     struct mesh_err *err);
+/* Handles a frame of another manager. Nonzero: close the connection. */
+int members_frame(struct agent_session *s, uint16_t type, const uint8_t *p, size_t n);
+/* Is this the only member of Raft, and can it lead? */
+bool members_sole(const struct manager *mgr);
+
+/* ---- hand_over_uv.c ---- */
+/* Sends a tour on to its next manager, or notes that it is back. */
+void tours_pass(struct manager *mgr, const struct peer_tour *tour);
+/* Stops waiting for tours. */
+void tours_close(struct manager *mgr);
+
+/* ---- roots.c ---- */
+/* On the leader: puts the next step of a rotation of the root into tx, if there is one. */
+void roots_look(struct manager *mgr, struct store_tx *tx);
+
+/* ---- lock.c ---- */
+/* Loads the key that encrypts the log, or creates it if there is no log. MESH_E_LOCKED: the unlock key is needed. */
+int lock_open_key(struct meshd *m, const char *keys, const char *log, struct seal_key **out,
+                  struct mesh_err *err) MESH_MUST_CHECK;
+/* Writes data.key and node.key again if autolock or the unlock key changed, or if changed says that the identity did. */
+void lock_follow(struct manager *mgr, bool changed);
+
+/* ---- admit.c: joining nodes and renewed certificates ---- */
+extern const struct ca_server_ops admit_ops;
+
+#endif

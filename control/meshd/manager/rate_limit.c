@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/meshd/manager/rate_limit.h"
+
+#include "base/clock.h"
+
+#define MESSAGE_NS (NS_PER_SEC / RATION_MESSAGES_S)
+#define MESSAGES_NS ((int64_t)RATION_MESSAGES * MESSAGE_NS)
+#define BYTES_NS ((int64_t)(RATION_BYTES / RATION_BYTES_S) * NS_PER_SEC)
+
+static bool take(int64_t *until, int64_t cost, int64_t most, int64_t now)
+{
+	if (*until < now)
+		*until = now;
+	if (*until + cost > now + most)
+		return false;
+	*until += cost;
+	return true;
+}
+
+bool ration_take(struct ration *r, unsigned weight, size_t bytes, int64_t now)
+{
+	int64_t cost = (int64_t)bytes * (NS_PER_SEC / 1000) / (RATION_BYTES_S / 1000);
+	return take(&r->messages, (int64_t)weight * MESSAGE_NS, MESSAGES_NS, now) &&
+	       take(&r->bytes, cost, BYTES_NS, now);
+}
+
+int64_t ration_wait(const struct ration *r, int64_t now)
+{
+	int64_t messages = r->messages - now - MESSAGES_NS / 2, bytes = r->bytes - now - BYTES_NS / 2;
+	int64_t wait = messages > bytes ? messages : bytes;
+	return wait > 0 ? wait : 0;
+}

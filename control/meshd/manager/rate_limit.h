@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:  limits the messages and bytes that a manager takes from one node. A burst is allowed, because a node with thousands of tasks
+ *        reports them all when it starts. Pure.
+ * Units: times in ns, of a monotonic clock.
+ */
+#ifndef CONTROL_MESHD_MANAGER_RATE_LIMIT_H
+#define CONTROL_MESHD_MANAGER_RATE_LIMIT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define RATION_MESSAGES 10000 /* at once */
+#define RATION_MESSAGES_S 1000
+#define RATION_BYTES (64u << 20)
+#define RATION_BYTES_S (4u << 20)
+
+/* Starts zeroed. */
+struct ration {
+	int64_t messages, bytes; /* when the allowance is full again, ns */
+};
+/* weight: how many messages this one counts as. False: the limit is reached. */
+bool ration_take(struct ration *r, unsigned weight, size_t bytes, int64_t now);
+/* Time until half of the allowance is available; 0: it is now. */
+int64_t ration_wait(const struct ration *r, int64_t now);
+
+#endif

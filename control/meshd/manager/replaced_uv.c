@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* A manager that was away while the swarm went on without it, from another one's copy. */
+#include "base/log.h"
+#include "base/mem.h"
+#include "control/manager/orchestrator/recovery.h"
+#include "control/meshd/cluster/disaster.h"
+
+struct replaced {
+	struct meshd *m;
+	struct wire_manager by;
+	uv_timer_t soon; /* not from within a callback of the role that ends */
+};
+
+static void on_timer_closed(uv_handle_t *h)
+{
+	struct replaced *r = CONTAINER_OF((uv_timer_t *)h, struct replaced, soon);
+	free(r->by.addr);
+	free(r);
+}
+
+static void on_soon(uv_timer_t *t)
+{
+	struct replaced *r = CONTAINER_OF(t, struct replaced, soon);
+	if (!r->m->stopping)
+		role_replaced(r->m, &r->by);
+	uv_close((uv_handle_t *)t, on_timer_closed);
+}
+
+void replaced_fill_hello(const struct manager *mgr, struct peer_hello *h)
+{
+	const struct md_cluster *c = store_cluster(manager_store((struct manager *)(uintptr_t)mgr));
+	h->knows_eras = c;
+	if (c)
+		h->eras = c->eras;
+}
+
+bool replaced_by(struct manager *mgr, const struct net_peer *peer, const struct peer_hello *h)
+{
+	const struct md_cluster *c = store_cluster(manager_store(mgr));
+	enum era era = c && h->knows_eras ? era_compare(&c->eras, &h->eras) : ERA_SAME;
+	if (era == ERA_SAME)
+		return false;
+	/* It tries again every second. */
+	static node_id logged;
+	bool again = ID_EQ(logged, peer->node);
+	logged = peer->node;
+	if (era == ERA_APART && !again)
+		log_error("this swarm went on from two managers, each without the other: on one of them, and on its "
+		          "nodes, run \"swarm leave --force\" and join again other=%s addr=%s",
+		          peer->node.s, h->addr ? h->addr : peer->addr);
+	if (era == ERA_FORMER && !again)
+		log_info("a manager that the swarm went on without is back; it is a worker now node=%s addr=%s",
+		         peer->node.s, peer->addr);
+	if (era != ERA_LATER)
+		return true;
+	struct replaced *r = XNEW(struct replaced);
+	*r = (struct replaced){ .m = manager_daemon(mgr), .by = { .node = peer->node } };
+	r->by.addr = xstrdup(h->addr ? h->addr : peer->addr);
+	(void)uv_timer_init(r->m->loop, &r->soon); /* cannot fail */
+	(void)uv_timer_start(&r->soon, on_soon, 0, 0);
+	return true;
+}

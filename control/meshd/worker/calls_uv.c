@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/meshd/worker/calls.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "control/meshd/node/meshd.h"
+
+/* More would be a long answer, and no rules that a person reads. */
+#define CALLS_MAX 20000
+
+struct subnet {
+	struct ip_addr net;
+	unsigned bits;
+};
+struct calls {
+	uv_work_t work;
+	calls_done done; /* NULL: cancelled */
+	void *arg;
+	struct VEC(int) pids;
+	struct VEC(struct subnet) subnets;
+	struct dp_calls found;
+	bool more;
+};
+
+static bool add_pid(void *arg, const struct agent_container *c)
+{
+	struct calls *l = arg;
+	if (c->pid)
+		vec_push(&l->pids, c->pid);
+	return true;
+}
+
+/* An address outside becomes none: all clients of a published port are one. */
+static void place(const struct calls *c, struct ip_addr *ip)
+{
+	for (size_t i = 0; i < c->subnets.len; i++)
+		if (ip_addr_same_prefix(&c->subnets.data[i].net, ip, c->subnets.data[i].bits))
+			return;
+	*ip = (struct ip_addr){ 0 };
+}
+
+static int by_value(const void *a, const void *b)
+{
+	return memcmp(a, b, sizeof(struct dp_call));
+}
+
+/* Of the calls from number "from" on, keeps each once, and none of which both ends are outside, as on the loopback device. */
+static void keep_distinct(struct dp_calls *l, size_t from)
+{
+	size_t n = from;
+	if (l->len > from + 1)
+		qsort(l->data + from, l->len - from, sizeof(*l->data), by_value);
+	for (size_t i = from; i < l->len; i++) {
+		const struct dp_call *c = &l->data[i];
+		bool inside = !ip_addr_is_none(&c->from) || !ip_addr_is_none(&c->to);
+		if (inside && (n == from || by_value(&l->data[n - 1], c) != 0))
+			l->data[n++] = *c;
+	}
+	l->len = n;
+}
+
+static void on_work(uv_work_t *w)
+{
+	struct calls *c = CONTAINER_OF(w, struct calls, work);
+	for (size_t i = 0; i < c->pids.len && !c->more; i++) {
+		size_t before = c->found.len;
+		(void)!dp_calls(c->pids.data[i], &c->found); /* a task that has just ended has none */
+		for (size_t k = before; k < c->found.len; k++) {
+			place(c, &c->found.data[k].from);
+			place(c, &c->found.data[k].to);
+		}
+		keep_distinct(&c->found, before);
+		c->more = c->found.len > CALLS_MAX;
+	}
+}
+
+static void write_end(struct jw *w, const char *key, const struct ip_addr *ip)
+{
+	char text[IP_ADDR_TEXT_MAX];
+	jw_kstr(w, key, ip_addr_is_none(ip) ? "" : ip_addr_format(ip, text));
+}
+
+static void on_worked(uv_work_t *work, int status)
+{
+	struct calls *c = CONTAINER_OF(work, struct calls, work);
+	struct jw w = { 0 };
+	(void)status;
+	jw_open(&w, '{');
+	jw_key(&w, "Calls");
+	jw_open(&w, '[');
+	for (size_t i = 0; c->done && i < c->found.len && i < CALLS_MAX; i++) {
+		jw_open(&w, '{');
+		write_end(&w, "From", &c->found.data[i].from);
+		write_end(&w, "To", &c->found.data[i].to);
+		jw_kint(&w, "Port", c->found.data[i].port);
+		jw_close(&w, '}');
+	}
+	jw_close(&w, ']');
+	jw_kbool(&w, "More", c->more);
+	jw_close(&w, '}');
+	if (c->done)
+		c->done(c->arg, &w);
+	else
+		buf_fini(&w.b);
+	vec_fini(&c->pids);
+	vec_fini(&c->subnets);
+	vec_fini(&c->found);
+	free(c);
+}
+
+struct calls *calls_run(struct meshd *m, const struct str_list *subnets, calls_done done, void *arg)
+{
+	struct calls *c = XNEW(struct calls);
+	*c = (struct calls){ .done = done, .arg = arg };
+	for (size_t i = 0; i < subnets->n; i++) {
+		struct subnet s;
+		if (ip_addr_parse(subnets->v[i], &s.net, &s.bits))
+			continue;
+		s.bits += ip_addr_is_v4(&s.net) ? 96 : 0;
+		vec_push(&c->subnets, s);
+	}
+	if (m->agent)
+		agent_each_container(m->agent, false, add_pid, c);
+	(void)uv_queue_work(m->loop, &c->work, on_work, on_worked); /* fails on NULL only */
+	return c;
+}
+
+void calls_cancel(struct calls *c)
+{
+	c->done = NULL;
+}

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* "meshctl doctor" on one node: settings of the host and other programs that block tasks or published ports. */
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "control/agent/oci/spec.h"
+#include "control/meshd/worker/doctor.h"
+#include "control/meshd/manager/lost_log.h"
+
+#define FIGHT 3             /* ip_forward turned off this often: another program keeps doing it */
+#define PORTS_LEFT_MIN 4096 /* ephemeral ports the host itself needs */
+
+static void add(struct doctor_report *r, int severity, const char *check, const char *mend, const char *fmt, ...)
+	MESH_PRINTF(5, 6);
+static void add(struct doctor_report *r, int severity, const char *check, const char *mend, const char *fmt, ...)
+{
+	char text[512];
+	va_list ap;
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	*LIST_ADD(&r->problems) = (struct doctor_problem){ severity, xstrdup(check), xstrdup(text), xstrdup(mend) };
+}
+
+static void check_forwarding(struct doctor_report *r, const struct dp_machine *k)
+{
+	static const char mend[] = "find what sets it (grep -r ip_forward /etc/sysctl.conf /etc/sysctl.d "
+				   "/usr/lib/sysctl.d) and let it be 1";
+	if (!k->forwarding)
+		add(r, DOCTOR_ERROR, "forwarding", mend,
+		    "net.ipv4.ip_forward is off and meshd cannot turn it on: published ports and the tasks' way out "
+		    "are dead");
+	else if (k->forwarding_lost >= FIGHT)
+		add(r, DOCTOR_WARNING, "forwarding", mend,
+		    "net.ipv4.ip_forward was turned off %u times since meshd began, and turned on again: each time "
+		    "published ports were dead for a moment",
+		    k->forwarding_lost);
+}
+
+static void check_ports(struct doctor_report *r, const struct dp_machine *k)
+{
+	if (!k->ports || k->ports - k->ports_reserved >= PORTS_LEFT_MIN)
+		return;
+	add(r, k->ports == k->ports_reserved ? DOCTOR_ERROR : DOCTOR_WARNING, "source_ports",
+	    "publish ports outside of net.ipv4.ip_local_port_range, or widen that range",
+	    "of %u ports for the machine's own connections %u are published or reserved: connections fail when the "
+	    "rest is "
+	    "in use",
+	    k->ports, k->ports_reserved);
+}
+
+/* The fix depends on whose table drops the packets. */
+static void mend_forward(const char *where, const char *mark, char *out, size_t n)
+{
+	if (strncmp(where, "table ip filter,", 16) == 0)
+		snprintf(out, n, "iptables -I FORWARD -m mark --mark 0x%x/0x%x -j ACCEPT", DP_FORWARD_MARK,
+		         DP_FORWARD_MASK);
+	else if (strstr(where, " firewalld,"))
+		snprintf(out, n, "firewall-cmd --permanent --zone=trusted --add-interface=%s+ && firewall-cmd --reload",
+		         mark);
+	else
+		snprintf(out, n, "let pass there what has this mark: meta mark & 0x%x == 0x%x accept", DP_FORWARD_MASK,
+		         DP_FORWARD_MARK);
+}
+
+static void check_way_out(struct doctor_report *r, const json_t *ruleset, const char *mark)
+{
+	CLEAN_FREE char *task = xasprintf("%s0000000", mark); /* named like a task's interface */
+	/* Addresses reserved for documentation: hardly any rule names them. */
+	const struct fw_packet ways[] = {
+		{ "forward", "tcp", 443, "198.51.100.1", "192.0.2.1", task, r->device, DP_FORWARD_MARK },
+		{ "forward", "udp", 53, "198.51.100.1", "192.0.2.1", task, r->device, DP_FORWARD_MARK },
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(ways); i++) {
+		struct fw_finding f = { 0 };
+		char mend[200];
+		if (!firewall_drops(ruleset, &ways[i], mark, &f))
+			continue;
+		mend_forward(f.where, mark, mend, sizeof(mend));
+		add(r, f.maybe ? DOCTOR_WARNING : DOCTOR_ERROR, "way_out", mend,
+		    "tasks %s no way out (tried: %s port %u): on it %s %s: %s", f.maybe ? "may have" : "have",
+		    ways[i].protocol, ways[i].dport, f.where, f.maybe ? "may drop it" : "drops it", f.text);
+		return;
+	}
+}
+
+static void check_legacy(struct doctor_report *r, const struct dp_machine *k)
+{
+	char mend[160];
+	snprintf(mend, sizeof(mend), "iptables-legacy -A FORWARD -m mark --mark 0x%x/0x%x -j ACCEPT", DP_FORWARD_MARK,
+	         DP_FORWARD_MASK);
+	if (k->legacy_drops)
+		add(r, DOCTOR_ERROR, "way_out", mend,
+		    "tasks have no way out: the chain FORWARD of iptables-legacy drops what no rule lets through");
+}
+
+static void check_pins(struct doctor_report *r, const struct dp_machine *k)
+{
+	if (k->pins_end)
+		add(r, DOCTOR_ERROR, "pins",
+		    "start meshd without PrivateTmp= and the like, or mount a bpffs there before",
+		    "the BPF filesystem in the daemon's run directory is in a mount namespace of its own: published "
+		    "ports "
+		    "stop when it restarts");
+}
+
+static void add_lack(void *report, const struct oci_lack *l)
+{
+	add(report, l->fatal ? DOCTOR_ERROR : DOCTOR_WARNING, l->check, l->mend, "%s", l->text);
+}
+
+void checks_run(const struct meshd *m, const json_t *ruleset, struct doctor_report *r)
+{
+	struct dp_machine k;
+	if (lost_log_uncertified(m))
+		add(r, DOCTOR_ERROR, "log", LOST_LOG_CERTIFY, LOST_LOG_UNCERTIFIED);
+	if (lost_log(m->manager))
+		add(r, DOCTOR_ERROR, "log", lost_log_advice(m->manager),
+		    "this manager's log is gone or shorter than what it has acknowledged, so it does not vote");
+	if (m->agent)
+		oci_host_each_lack(agent_host(m->agent), add_lack, r);
+	if (!network_machine(m->network, &k))
+		return;
+	check_forwarding(r, &k);
+	check_ports(r, &k);
+	check_legacy(r, &k);
+	check_pins(r, &k);
+	if (ruleset)
+		check_way_out(r, ruleset, NETWORK_MARK);
+}

@@ -1,0 +1,522 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * "meshctl doctor" on one node: checks this host, connects to managers' control ports, and finds the largest packet
+ * that passes the tunnel port to each node, whose program answers probes (dataplane/probe.c).
+ */
+#include <errno.h>
+#include <dirent.h>
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <sys/ioctl.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "base/net/underlay.h"
+#include "base/version.h"
+#include "control/process/child_uv.h"
+#include "control/doctor/firewall.h"
+#include "control/meshd/worker/doctor.h"
+#include "control/meshd/node/meshd.h"
+#include "control/doctor/mtu.h"
+#include "control/model/json.h"
+
+#define TICK_MS 25
+/*
+ * A probe of an untested size is followed by one of a size that passed. If only the second is answered, the first
+ * counts as lost, however slow both machines are. If neither is, the timeout doubles with each try.
+ */
+#define AFTER_NS (100 * NS_PER_MS)
+#define SILENT_NS (200 * NS_PER_MS)
+#define CONNECT_NS (3 * NS_PER_SEC)
+#define DEADLINE_NS (15 * NS_PER_SEC)
+#define AGREE_NS (8 * NS_PER_SEC) /* WireGuard asks again after five seconds */
+#define AGREE_TICKS 10            /* between two looks at what it has reached */
+#define RULESET_S 10              /* for nft to list the rules; less than DEADLINE_NS */
+#define RULESET_MIB 32
+
+/* Checks of the path to one other node. */
+struct way {
+	struct doctor *d;
+	size_t peer; /* index in the report */
+	struct sockaddr_storage tunnel;
+	struct ip_addr name; /* of the node in the tunnels (base/net/underlay.h) */
+	struct mtu_search search;
+	uint64_t token, second;     /* tokens of the probe and of the one after it, 0 = none */
+	int64_t sent_at, second_at; /* second_at: time of the second probe's answer, 0 = none yet */
+	struct dial {
+		struct way *w; /* NULL: not tried */
+		bool connecting;
+		uv_tcp_t tcp;
+		uv_connect_t connect;
+	} control, images; /* to the node's ports for managers and for images */
+};
+struct doctor {
+	struct meshd *m;
+	struct doctor_report report;
+	struct VEC(struct way *) ways;
+	uv_timer_t timer;
+	struct child *nft; /* while it lists the ruleset */
+	char *self;        /* this node's address in the tunnels */
+	int fd, watcher;
+	unsigned ticks;
+	int64_t began;
+	int handles;
+	bool over;
+	doctor_done done;
+	void *arg;
+};
+
+static struct doctor_peer *peer_of(const struct way *w)
+{
+	return &w->d->report.peers.v[w->peer];
+}
+
+/* ---- encryption ---------------------------------------------------------------------------------- */
+
+static bool is_silent(const struct doctor_peer *p)
+{
+	return p->encryption && streq(p->encryption, "no answer");
+}
+
+/* With whom has the WireGuard device agreed on a key? call: it has to try. */
+static void look_at_secrets(struct doctor *d, bool call)
+{
+	struct dp_secrets all = { 0 };
+	if (dp_secrets_look(NETWORK_MARK, call, &all))
+		all.len = 0; /* as a node that has nothing to encrypt: why it cannot is in its description */
+	for (size_t i = 0; i < d->ways.len; i++)
+		for (size_t k = 0; k < all.len; k++)
+			if (memcmp(&all.data[k].node, &d->ways.data[i]->name, sizeof(struct ip_addr)) == 0)
+				str_set(&peer_of(d->ways.data[i])->encryption, all.data[k].agreed ? "ok" : "no answer");
+	vec_fini(&all);
+}
+
+/* ---- end ----------------------------------------------------------------------------------------- */
+
+static void release(struct doctor *d)
+{
+	if (--d->handles)
+		return;
+	for (size_t i = 0; i < d->ways.len; i++)
+		free(d->ways.data[i]);
+	vec_fini(&d->ways);
+	sch_clear(&doctor_report_schema, &d->report);
+	free(d->self);
+	free(d);
+}
+
+static void on_closed(uv_handle_t *h)
+{
+	release(h->type == UV_TIMER ? h->data : ((struct dial *)h->data)->w->d);
+}
+
+static void close_dial(struct dial *t)
+{
+	if (t->w && !uv_is_closing((uv_handle_t *)&t->tcp))
+		uv_close((uv_handle_t *)&t->tcp, on_closed);
+}
+
+static void stop(struct doctor *d)
+{
+	if (d->over)
+		return;
+	d->over = true;
+	if (d->nft)
+		child_cancel(d->nft);
+	if (d->watcher >= 0)
+		network_unwatch(d->m->network, d->watcher);
+	if (d->fd >= 0)
+		close(d->fd);
+	uv_close((uv_handle_t *)&d->timer, on_closed);
+	for (size_t i = 0; i < d->ways.len; i++) {
+		close_dial(&d->ways.data[i]->control);
+		close_dial(&d->ways.data[i]->images);
+	}
+}
+
+void doctor_cancel(struct doctor *d)
+{
+	stop(d);
+}
+
+static bool is_busy(const struct doctor *d, int64_t now)
+{
+	for (size_t i = 0; i < d->ways.len; i++)
+		if (d->ways.data[i]->control.connecting || d->ways.data[i]->images.connecting ||
+		    mtu_next(&d->ways.data[i]->search) ||
+		    (now - d->began < AGREE_NS && is_silent(peer_of(d->ways.data[i]))))
+			return true;
+	return false;
+}
+
+static void finish_way(struct way *w)
+{
+	struct doctor_peer *p = peer_of(w);
+	if (!w->search.most)
+		return;
+	/* After the deadline only sizes with a result are reported. */
+	p->size_tried = w->search.done || !w->search.passed ? w->search.most : w->search.passed;
+	p->size_max = w->search.passed;
+	str_set(&p->tunnel, p->size_max ? "ok" : "no answer");
+}
+
+/* ---- the tunnel ---------------------------------------------------------------------------------- */
+
+static void result(struct way *w, bool passed)
+{
+	w->token = w->second = 0;
+	w->second_at = 0;
+	mtu_result(&w->search, passed);
+}
+
+/*
+ * Returns the probe's token, 0 if the packet exceeds the MTU of the link or route. Other errors (EPERM from a firewall)
+ * count as no answer.
+ */
+static uint64_t put_probe(struct way *w, unsigned size)
+{
+	uint64_t token = mesh_rng_next(&w->d->m->rng) | 1;
+	struct buf b = { 0 };
+	dp_probe_put(&b, size, w->tunnel.ss_family == AF_INET6, token);
+	ssize_t n = sendto(w->d->fd, b.data, b.len, 0, (struct sockaddr *)&w->tunnel, sizeof(w->tunnel));
+	buf_fini(&b);
+	return n < 0 && errno == EMSGSIZE ? 0 : token;
+}
+
+static void send_probe(struct way *w)
+{
+	w->sent_at = clock_mono_ns();
+	w->token = put_probe(w, mtu_next(&w->search));
+	if (!w->token)
+		result(w, false);
+	else if (w->search.passed)
+		w->second = put_probe(w, w->search.least);
+}
+
+static bool is_lost(const struct way *w, int64_t now)
+{
+	int64_t patience = (w->second ? 5 * SILENT_NS : SILENT_NS) << w->search.tries;
+	return w->second_at ? now - w->second_at > AFTER_NS : now - w->sent_at > patience;
+}
+
+static void on_event(void *arg, const struct dp_event *e, const struct mesh_err *err)
+{
+	struct doctor *d = arg;
+	for (size_t i = 0; !err && i < d->ways.len; i++) {
+		struct way *w = d->ways.data[i];
+		if (!w->token || !streq(e->verdict, "probe"))
+			continue;
+		if (w->second == e->token && !w->second_at)
+			w->second_at = clock_mono_ns();
+		if (w->token != e->token)
+			continue;
+		uint64_t rtt = e->mono_ns > (uint64_t)w->sent_at ? e->mono_ns - (uint64_t)w->sent_at : 0;
+		struct doctor_peer *p = peer_of(w);
+		p->rtt_ns = p->rtt_ns && p->rtt_ns < rtt ? p->rtt_ns : rtt;
+		result(w, true);
+	}
+}
+
+/* Writes text and port to out; false if text is no IP address. */
+static bool place_of(const char *text, unsigned port, struct sockaddr_storage *out)
+{
+	*out = (struct sockaddr_storage){ 0 };
+	return !uv_ip4_addr(text, (int)port, (struct sockaddr_in *)out) ||
+	       !uv_ip6_addr(text, (int)port, (struct sockaddr_in6 *)out);
+}
+
+/* ---- TCP ports ----------------------------------------------------------------------------------- */
+
+static void on_connect(uv_connect_t *c, int status)
+{
+	struct dial *t = c->data;
+	if (!t || !t->connecting)
+		return;
+	struct doctor_peer *p = peer_of(t->w);
+	t->connecting = false;
+	str_set(t == &t->w->control ? &p->control : &p->images, status == 0 ? "ok" : uv_strerror(status));
+	close_dial(t);
+}
+
+static void try_port(struct way *w, struct dial *t, const char *addr, uint16_t usual)
+{
+	struct sockaddr_storage sa;
+	char host[256];
+	uint16_t port;
+	if (net_addr_parse(addr, usual, host, sizeof(host), &port, NULL) || !place_of(host, port, &sa))
+		return;                            /* a name: skip the check */
+	(void)uv_tcp_init(w->d->m->loop, &t->tcp); /* cannot fail */
+	t->tcp.data = t->connect.data = t;
+	t->w = w;
+	t->connecting = true;
+	w->d->handles++;
+	int rc = uv_tcp_connect(&t->connect, &t->tcp, (struct sockaddr *)&sa, on_connect);
+	if (rc)
+		on_connect(&t->connect, rc);
+}
+
+/* ---- timer --------------------------------------------------------------------------------------- */
+
+static void tick_way(struct way *w, int64_t now)
+{
+	if (now - w->d->began > CONNECT_NS) {
+		on_connect(&w->control.connect, UV_ETIMEDOUT);
+		on_connect(&w->images.connect, UV_ETIMEDOUT);
+	}
+	if (w->token && is_lost(w, now))
+		result(w, false);
+	if (!w->token && mtu_next(&w->search))
+		send_probe(w);
+}
+
+static void on_tick(uv_timer_t *t)
+{
+	struct doctor *d = t->data;
+	int64_t now = clock_mono_ns();
+	bool silent = false;
+	for (size_t i = 0; i < d->ways.len; i++) {
+		tick_way(d->ways.data[i], now);
+		silent |= is_silent(peer_of(d->ways.data[i]));
+	}
+	if (silent && ++d->ticks % AGREE_TICKS == 0)
+		look_at_secrets(d, false);
+	if (d->nft || (is_busy(d, now) && now - d->began < DEADLINE_NS))
+		return;
+	for (size_t i = 0; i < d->ways.len; i++)
+		finish_way(d->ways.data[i]);
+	d->done(d->arg, &d->report);
+	stop(d);
+}
+
+/* ---- this host ----------------------------------------------------------------------------------- */
+
+static bool has_address(const struct sockaddr *link, const struct sockaddr_storage *want)
+{
+	if (!link || link->sa_family != want->ss_family)
+		return false;
+	return link->sa_family == AF_INET
+	               ? memcmp(&((const struct sockaddr_in *)(const void *)link)->sin_addr,
+	                        &((const struct sockaddr_in *)want)->sin_addr, 4) == 0
+	               : link->sa_family == AF_INET6 &&
+	                         memcmp(&((const struct sockaddr_in6 *)(const void *)link)->sin6_addr,
+	                                &((const struct sockaddr_in6 *)want)->sin6_addr, 16) == 0;
+}
+
+static void find_device(struct doctor_report *r, const struct sockaddr_storage *want)
+{
+	struct ifaddrs *all = NULL;
+	struct ifreq q = { 0 };
+	if (getifaddrs(&all))
+		return;
+	for (struct ifaddrs *a = all; a; a = a->ifa_next)
+		if (has_address(a->ifa_addr, want))
+			str_set(&r->device, a->ifa_name);
+	freeifaddrs(all);
+	CLEAN_CLOSE int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	snprintf(q.ifr_name, sizeof(q.ifr_name), "%s", r->device ? r->device : "");
+	if (fd >= 0 && ioctl(fd, SIOCGIFMTU, &q) == 0)
+		r->mtu = (uint32_t)q.ifr_mtu;
+}
+
+static void find_leftovers(struct doctor *d)
+{
+	CLEAN_FREE char *dir = xasprintf("%s/bpf", d->m->opt->run);
+	DIR *p = opendir(dir);
+	unsigned maps = 0;
+	for (struct dirent *e; p && (e = readdir(p));)
+		maps += strncmp(e->d_name, "maps", 4) == 0 && e->d_name[4] >= '0' && e->d_name[4] <= '9';
+	if (p)
+		closedir(p);
+	if (maps > 1) {
+		CLEAN_FREE char *text =
+			xasprintf("%u sets of BPF maps in %s, one is in use: the rest is of other builds", maps, dir);
+		strs_add(&d->report.leftovers, text);
+	}
+}
+
+static void add_rule(struct doctor *d, const json_t *ruleset, const struct fw_packet *p, const char *way)
+{
+	struct fw_finding f = { 0 };
+	CLEAN_FREE char *what = xasprintf("%s port %u %s", streq(p->protocol, "udp") ? "UDP" : "TCP", p->dport, way);
+	if (!firewall_drops(ruleset, p, NETWORK_MARK, &f))
+		return;
+	for (size_t i = 0; i < d->report.rules.n; i++)
+		if (streq(d->report.rules.v[i].what, what) && streq(d->report.rules.v[i].text, f.text))
+			return; /* reported for another peer already */
+	struct doctor_rule *r = LIST_ADD(&d->report.rules);
+	*r = (struct doctor_rule){ xstrdup(what), xstrdup(f.where), xstrdup(f.text), f.maybe };
+}
+
+/* j: NULL if the ruleset is not known. */
+static void find_rules(struct doctor *d, const json_t *j)
+{
+	unsigned port = d->m->st.data_path_port ? d->m->st.data_path_port : MESH_VXLAN_PORT;
+	const char *self = d->self;
+	for (size_t i = 0; j && i < d->ways.len; i++) {
+		const struct sockaddr_storage *to = &d->ways.data[i]->tunnel;
+		char peer[INET6_ADDRSTRLEN];
+		if (to->ss_family == AF_INET6)
+			uv_ip6_name((const struct sockaddr_in6 *)to, peer, sizeof(peer));
+		else
+			uv_ip4_name((const struct sockaddr_in *)to, peer, sizeof(peer));
+		const struct fw_packet in[] = { { "input", "udp", port, peer, self },
+			                        { "prerouting", "udp", port, peer, self },
+			                        { "ingress", "udp", port, peer, self },
+			                        { "input", "udp", port + 1, peer, self },
+			                        { "input", "tcp", MESH_PORT, peer, self } };
+		const struct fw_packet out[] = { { "output", "udp", port, self, peer },
+			                         { "postrouting", "udp", port, self, peer },
+			                         { "egress", "udp", port, self, peer },
+			                         { "output", "udp", port + 1, self, peer },
+			                         { "output", "tcp", MESH_PORT, self, peer } };
+		for (size_t k = 0; k < ARRAY_SIZE(in); k++) {
+			add_rule(d, j, &in[k], "in");
+			add_rule(d, j, &out[k], "out");
+		}
+	}
+	checks_run(d->m, j, &d->report);
+}
+
+/* Why nft gave no ruleset. The caller frees the text. */
+static char *nft_failure(int code, struct buf *errout)
+{
+	if (code == UV_ENOENT)
+		return xstrdup("the program nft is not installed");
+	if (code == UV_ETIMEDOUT)
+		return xasprintf("nft did not list them within %d s", RULESET_S);
+	if (code == UV_EFBIG)
+		return xasprintf("nft lists more than %d MiB of them", RULESET_MIB);
+	if (code > 128)
+		return xasprintf("nft crashed (%s)", strsignal(code - 128));
+	return code ? xasprintf("nft failed: %.200s", child_complaint(errout)) : xstrdup("what nft printed is no JSON");
+}
+
+static void report_no_ruleset(struct doctor *d, int code, struct buf *errout)
+{
+	CLEAN_FREE char *why = nft_failure(code, errout);
+	*LIST_ADD(&d->report.problems) = (struct doctor_problem){
+		DOCTOR_WARNING, xstrdup("firewall"),
+		xasprintf("its firewall rules were not checked, only the paths to other nodes: %s", why),
+		xstrdup(code == UV_ENOENT ? "install the package nftables"
+		        : code > 128 ? "upgrade nftables: older versions crash on sets that newer ones have written"
+		                     : "see what 'nft list ruleset' says there")
+	};
+}
+
+static void on_ruleset(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct doctor *d = arg;
+	json_t *j = NULL;
+	d->nft = NULL;
+	if (!d->over) {
+		if (code || md_json_parse(out->data, out->len, &j, NULL)) {
+			j = NULL;
+			report_no_ruleset(d, code, errout);
+		}
+		find_rules(d, j);
+	}
+	json_decref(j);
+	release(d);
+}
+
+/* The machine's own nft reads the rules of other programs, because any version may crash on those of a later one. */
+static void list_ruleset(struct doctor *d)
+{
+	static const char *const argv[] = { "nft", "--json", "--terse", "--handle", "list", "ruleset", NULL };
+	d->handles++;
+	d->nft = child_run_limited(d->m->loop, argv, (struct child_limits){ RULESET_S * 1000, RULESET_MIB << 20 },
+	                           on_ruleset, d);
+}
+
+static void look_at_self(struct doctor *d, const char *self, const struct sockaddr_storage *addr)
+{
+	struct doctor_report *r = &d->report;
+	struct utsname u = { 0 };
+	(void)uname(&u); /* cannot fail with a valid buffer */
+	r->time = clock_wall_ns();
+	r->version = xstrdup(mesh_version);
+	r->kernel = xstrdup(u.release);
+	r->driver = xstrdup(network_driver(d->m->network));
+	r->cgroup = xstrdup(access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0 ? "v2" : "hybrid");
+	if (d->m->manager)
+		str_set(&r->listen, d->m->st.listen_addr);
+	find_device(r, addr);
+	find_leftovers(d);
+	d->self = xstrdup(self);
+	list_ruleset(d);
+}
+
+/* ---- start --------------------------------------------------------------------------------------- */
+
+static bool talks_to(const struct meshd *m, const char *node)
+{
+	const char *manager = m->session ? session_manager(m->session) : NULL;
+	return manager && streq(manager, node);
+}
+
+static void add_way(struct doctor *d, const char *arg, bool can_probe)
+{
+	char id[MESH_ID_LEN + 1], addr[64], driver[16], manager[80];
+	struct way *w = XNEW(struct way);
+	w->d = d;
+	if (sscanf(arg, "peer=%25s %63s %15s %79s", id, addr, driver, manager) != 4 || streq(id, d->m->st.node.s) ||
+	    underlay_parse(addr, &w->name, NULL) ||
+	    !place_of(addr, d->m->st.data_path_port ? d->m->st.data_path_port : MESH_VXLAN_PORT, &w->tunnel)) {
+		free(w);
+		return;
+	}
+	struct doctor_peer *p = LIST_ADD(&d->report.peers);
+	mesh_id_set(p->node.s, id);
+	w->peer = d->report.peers.n - 1;
+	vec_push(&d->ways, w);
+	w->search.done = true;
+	if (!can_probe || !streq(driver, "ebpf"))
+		str_set(&p->tunnel, "the tunnel was not tried: both nodes must run the ebpf driver to answer probes");
+	else
+		w->search.done = false;
+	if (talks_to(d->m, id))
+		str_set(&p->control, "ok"); /* the request itself came over this connection */
+	else if (!streq(manager, "-"))
+		try_port(w, &w->control, manager, MESH_PORT);
+	try_port(w, &w->images, addr, MESH_NODE_PORT);
+}
+
+static int open_probes(struct doctor *d, const struct sockaddr_storage *self)
+{
+	struct dp_filter none = { 0 };
+	bool v6 = self->ss_family == AF_INET6;
+	int probe = v6 ? IPV6_PMTUDISC_PROBE : IP_PMTUDISC_PROBE;
+	d->watcher = network_watch(d->m->network, &none, on_event, d, NULL);
+	d->fd = socket(self->ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	return d->watcher < 0 || d->fd < 0 ||
+	       setsockopt(d->fd, v6 ? IPPROTO_IPV6 : IPPROTO_IP, v6 ? IPV6_MTU_DISCOVER : IP_MTU_DISCOVER, &probe,
+	                  sizeof(probe)) ||
+	       bind(d->fd, (const struct sockaddr *)self, sizeof(*self));
+}
+
+struct doctor *doctor_run(struct meshd *m, const struct str_list *args, doctor_done done, void *arg)
+{
+	struct doctor *d = XNEW(struct doctor);
+	const char *self = m->st.data_path_addr && *m->st.data_path_addr ? m->st.data_path_addr : m->st.advertise_addr;
+	struct sockaddr_storage sa;
+	*d = (struct doctor){ .m = m, .fd = -1, .watcher = -1, .began = clock_mono_ns(), .done = done, .arg = arg };
+	d->handles = 1;
+	(void)uv_timer_init(m->loop, &d->timer); /* cannot fail */
+	d->timer.data = d;
+	bool can_probe = place_of(self ? self : "", 0, &sa) && strncmp(network_driver(m->network), "ebpf", 4) == 0 &&
+	                 open_probes(d, &sa) == 0;
+	for (size_t i = 0; i < args->n; i++)
+		add_way(d, args->v[i], can_probe);
+	look_at_self(d, self ? self : "", &sa);
+	look_at_secrets(d, true);
+	for (size_t i = 0; i < d->ways.len; i++)
+		if (!d->ways.data[i]->search.done)
+			mtu_begin(&d->ways.data[i]->search, DP_PROBE_MIN,
+			          d->report.mtu > DP_PROBE_MAX ? DP_PROBE_MAX : d->report.mtu);
+	(void)uv_timer_start(&d->timer, on_tick, TICK_MS, TICK_MS);
+	return d;
+}

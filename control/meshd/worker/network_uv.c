@@ -1,0 +1,614 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The data plane's shell on the main loop: opens it, forwards requests to its thread, and passes its reports on. */
+#include <ctype.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "control/meshd/node/meshd.h"
+#include "control/model/pod.h"
+
+#define CGROUP2_MAGIC 0x63677270
+#define NOT_YET "it starts with the first container, or when the node joins a swarm"
+
+struct network {
+	struct meshd *m;
+	struct dp *dp;            /* opens on its own thread; requests wait in its queue meanwhile */
+	bool open, stop, destroy; /* stop and destroy: a stop was requested before dp was open */
+	bool adopted;             /* the agent has found the tasks of the daemon before */
+	struct dp_config config;
+	char why_not[400]; /* why dp is NULL, for error messages */
+	char driver[DP_DRIVER_TEXT];
+	char run_dir[PATH_MAX], cgroup[PATH_MAX], underlay[64];
+	struct dp_host *host; /* from the latest DP_HOST report */
+	struct map published; /* "SERVICE NETWORK" -> struct dp_service that publishes ports, from the manager */
+	struct network_watcher {
+		network_event_fn fn; /* NULL: the entry is free */
+		void *arg;
+	} watchers[DP_WATCHERS_MAX];
+	uv_async_t wake;
+	uv_mutex_t lock;
+	struct VEC(struct dp_report) reports; /* under lock */
+	void (*freed)(void *arg);
+	void *freed_arg;
+};
+
+static void on_dp_thread(void *arg, struct dp_report *r)
+{
+	struct network *n = arg;
+	uv_mutex_lock(&n->lock);
+	vec_push(&n->reports, *r);
+	uv_mutex_unlock(&n->lock);
+	uv_async_send(&n->wake);
+}
+
+static void on_host(struct network *n, struct dp_host *host)
+{
+	if (n->host)
+		dp_host_free(n->host);
+	n->host = host;
+	if (n->m->session)
+		session_describe(n->m->session);
+}
+
+static void on_events(struct network *n, struct dp_report *r)
+{
+	struct mesh_err err = { 0 };
+	if (r->code && r->version < DP_WATCHERS_MAX && n->watchers[r->version].fn) {
+		struct network_watcher w = n->watchers[r->version];
+		(void)mesh_fail(&err, r->code, "%s", r->text);
+		w.fn(w.arg, NULL, &err);
+	}
+	for (size_t i = 0; r->events && i < r->events->list.n; i++)
+		for (unsigned k = 0; k < DP_WATCHERS_MAX; k++)
+			if (n->watchers[k].fn && r->events->list.v[i].watchers & 1u << k)
+				n->watchers[k].fn(n->watchers[k].arg, &r->events->list.v[i], NULL);
+	sch_free(&dp_events_schema, r->events);
+}
+
+int network_watch(struct network *n, struct dp_filter *f, network_event_fn fn, void *arg, struct mesh_err *err)
+{
+	for (unsigned k = 0; n->open && k < DP_WATCHERS_MAX; k++) {
+		if (n->watchers[k].fn)
+			continue;
+		n->watchers[k] = (struct network_watcher){ fn, arg };
+		dp_watch(n->dp, k, f);
+		return (int)k;
+	}
+	dp_filter_fini(f);
+	return n->open ? mesh_fail(err, MESH_E_EXHAUSTED, "%d traces run on this node already: stop one",
+	                           DP_WATCHERS_MAX)
+	               : mesh_fail(err, MESH_E_UNSUPPORTED, "no data plane runs here: %s", n->why_not);
+}
+
+void network_unwatch(struct network *n, int watcher)
+{
+	n->watchers[watcher] = (struct network_watcher){ 0 };
+	if (n->dp)
+		dp_unwatch(n->dp, (unsigned)watcher);
+}
+
+static void on_opened(struct network *n);
+
+static void on_report(struct network *n, struct dp_report *r)
+{
+	struct meshd *m = n->m;
+	bool of_task = r->kind == DP_ATTACHED || r->kind == DP_LISTENING || r->kind == DP_FLOWS_ENDED;
+	if (of_task && !m->agent) /* the daemon stops; the next one asks again */
+		return;
+	switch (r->kind) {
+	case DP_OPENED:
+		on_opened(n);
+		break;
+	case DP_APPLIED:
+		if (r->code)
+			log_warn("a change of the network state is not whole in the kernel yet reason=\"%s\"", r->text);
+		if (m->session)
+			session_applied(m->session, r->version);
+		break;
+	case DP_ATTACHED:
+		agent_network_attached(m->agent, r->task.s, r->code, r->text);
+		break;
+	case DP_LISTENING:
+		agent_listening(m->agent, r->task.s, r->serves, r->late, r->text);
+		break;
+	case DP_FLOWS_ENDED:
+		agent_flows_ended(m->agent, r->task.s);
+		break;
+	case DP_CALLED:
+		if (m->session)
+			session_called(m->session, r->service.s);
+		break;
+	case DP_HOST:
+		on_host(n, r->host);
+		break;
+	case DP_DEGRADED:
+		if (r->text[0])
+			log_warn("network is degraded reason=\"%s\"", r->text);
+		else if (m->error[0])
+			log_info("network is whole again");
+		snprintf(m->error, sizeof(m->error), "%s", r->text);
+		break;
+	case DP_EVENTS:
+		on_events(n, r);
+		break;
+	case DP_DETACHED:
+		break;
+	}
+}
+
+static void report_fini(struct dp_report *r)
+{
+	dp_host_free(r->host);
+	sch_free(&dp_events_schema, r->events);
+}
+
+static void on_wake(uv_async_t *a)
+{
+	struct network *n = CONTAINER_OF(a, struct network, wake);
+	uv_mutex_lock(&n->lock);
+	struct dp_report *todo = n->reports.data;
+	size_t count = n->reports.len;
+	n->reports.data = NULL;
+	n->reports.len = n->reports.cap = 0;
+	uv_mutex_unlock(&n->lock);
+	for (size_t i = 0; i < count; i++) {
+		/* Once n is to be freed, only this report is waited for. */
+		if (n->freed && todo[i].kind != DP_OPENED)
+			report_fini(&todo[i]);
+		else
+			on_report(n, &todo[i]);
+	}
+	free(todo);
+}
+
+struct network *network_new(struct meshd *m)
+{
+	struct network *n = XNEW(struct network);
+	n->m = m;
+	snprintf(n->why_not, sizeof(n->why_not), NOT_YET);
+	uv_mutex_init(&n->lock);
+	uv_async_init(m->loop, &n->wake, on_wake);
+	return n;
+}
+
+/* The cgroup v2 directory of all tasks: in the pure v2 hierarchy, or in the v2 part of a hybrid one. */
+static void find_cgroup(struct network *n)
+{
+	struct statfs fs;
+	const char *top = statfs("/sys/fs/cgroup", &fs) == 0 && fs.f_type == CGROUP2_MAGIC ? "/sys/fs/cgroup"
+	                                                                                   : "/sys/fs/cgroup/unified";
+	snprintf(n->cgroup, sizeof(n->cgroup), "%s/%s", top, n->m->opt->name);
+}
+
+static void on_freed(uv_handle_t *h);
+static void stop_dp(struct network *n, bool destroy);
+
+static void not_opened(struct network *n, const char *why)
+{
+	snprintf(n->why_not, sizeof(n->why_not), "%s", why);
+	snprintf(n->driver, sizeof(n->driver), "none: %.140s", n->why_not);
+	snprintf(n->m->error, sizeof(n->m->error), "data plane: %.400s", n->why_not);
+	log_error("no data plane: tasks get no network reason=\"%s\"", n->why_not);
+}
+
+static void on_opened(struct network *n)
+{
+	struct mesh_err err = { 0 };
+	int rc = dp_opened(n->dp, &err);
+	bool stop = n->stop;
+	n->open = !rc;
+	n->stop = false;
+	if (rc) {
+		not_opened(n, mesh_err_text(&err, rc));
+		dp_close(TAKE(n->dp)); /* refuses what it was asked */
+	} else {
+		snprintf(n->driver, sizeof(n->driver), "%s", dp_driver_text(n->dp));
+		log_info("data plane is up driver=\"%s\" vxlan_port=%u", n->driver, n->config.vxlan_port);
+	}
+	if (stop)
+		stop_dp(n, n->destroy);
+	else if (n->open && n->m->agent)
+		network_start(n); /* a swarm joined meanwhile may need another address or port */
+	if (n->freed)
+		uv_close((uv_handle_t *)&n->wake, on_freed);
+	else if (n->m->session)
+		session_describe(n->m->session);
+}
+
+/*
+ * The underlay address of tunnels; outside a swarm, the one a new swarm would use. There are no tunnels yet, so a machine
+ * without IPv4 uses the loopback address, with which every driver works.
+ */
+static void find_underlay(const struct meshd *m, char out[64])
+{
+	struct mesh_err err = { 0 };
+	const char *addr = m->st.data_path_addr && *m->st.data_path_addr ? m->st.data_path_addr : m->st.advertise_addr;
+	if (addr)
+		snprintf(out, 64, "%s", addr);
+	else if (address_default(out, &err) || strchr(out, ':'))
+		snprintf(out, 64, "127.0.0.1");
+}
+
+/* This node's own networks. Outside a swarm they are the whole state, hence a snapshot. */
+static struct dp_delta *own_networks(const struct meshd *m)
+{
+	struct dp_delta *d = XNEW(struct dp_delta);
+	d->snapshot = !m->in_swarm;
+	agent_networks_put(m->agent, d);
+	return d;
+}
+
+static void configure(struct network *n, uint16_t port)
+{
+	const struct options *o = n->m->opt;
+	n->config = (struct dp_config){
+		.name = NETWORK_MARK,
+		.state_dir = o->state,
+		.run_dir = n->run_dir,
+		.cgroup = n->cgroup,
+		.data_path_addr = n->underlay,
+		.vxlan_port = port,
+		.driver = o->data_plane,
+		.key_lifetime_s = o->key_lifetime_s,
+		.xdp = o->xdp,
+		.flows_max = o->flows,
+		.local_subnet = "172.18.0.0/16",
+		.report = on_dp_thread,
+		.arg = n,
+	};
+}
+
+void network_start(struct network *n)
+{
+	struct meshd *m = n->m;
+	struct mesh_err err = { 0 };
+	char underlay[64] = "";
+	uint16_t port = (uint16_t)(m->st.data_path_port ? m->st.data_path_port : MESH_VXLAN_PORT);
+	n->stop = false;
+	if (n->dp && !n->open)
+		return;
+	find_underlay(m, underlay);
+	if (n->dp && streq(underlay, n->underlay) && port == n->config.vxlan_port)
+		return;
+	bool again = n->dp != NULL;
+	if (again)
+		dp_close(TAKE(n->dp));
+	find_cgroup(n);
+	snprintf(n->run_dir, sizeof(n->run_dir), "%s", m->opt->run);
+	memcpy(n->underlay, underlay, sizeof(underlay));
+	configure(n, port);
+	n->open = false;
+	int rc = dp_open(&n->config, &n->dp, &err);
+	if (rc) {
+		not_opened(n, mesh_err_text(&err, rc));
+		return;
+	}
+	if (m->agent)
+		network_local(n, own_networks(m));
+	/* Every new data plane has to hear which tasks run, and that there are no others. */
+	if (again || n->adopted)
+		agent_network_reattach(m->agent);
+}
+
+/* Goes on with this node's own networks alone. */
+static void go_alone(struct network *n)
+{
+	network_start(n);
+	network_local(n, own_networks(n->m));
+}
+
+void network_alone(struct network *n)
+{
+	if (agent_runs(n->m->agent))
+		go_alone(n);
+	else
+		stop_dp(n, true);
+}
+
+static void forget_published(struct network *n)
+{
+	MAP_FOREACH(&n->published, e)
+		sch_free(&dp_service_schema, e->value);
+	map_fini(&n->published);
+	n->published = (struct map){ 0 };
+}
+
+/* destroy: remove everything of the data plane from the kernel. */
+static void stop_dp(struct network *n, bool destroy)
+{
+	if (!n->dp)
+		return;
+	if (!n->open) { /* closing it now would wait until it is open */
+		n->stop = true;
+		n->destroy = destroy;
+		return;
+	}
+	if (destroy)
+		dp_destroy(n->dp);
+	else
+		dp_close(n->dp);
+	n->dp = NULL;
+	n->open = false;
+	forget_published(n);
+	dp_host_free(TAKE(n->host)); /* network_describe reads it again */
+	n->driver[0] = '\0';
+	snprintf(n->why_not, sizeof(n->why_not), NOT_YET);
+}
+
+static void on_nothing(void *arg, struct dp_report *r)
+{
+	(void)arg;
+	report_fini(r);
+}
+
+int network_purge(struct meshd *m, struct mesh_err *err)
+{
+	struct network n = { .m = m };
+	struct dp *dp = NULL;
+	CLEAN_FREE char *pins = xasprintf("%s/bpf", m->opt->run);
+	if (access(pins, F_OK))
+		return 0; /* no data plane ran since the machine's start */
+	snprintf(n.run_dir, sizeof(n.run_dir), "%s", m->opt->run);
+	find_underlay(m, n.underlay);
+	find_cgroup(&n);
+	configure(&n, MESH_VXLAN_PORT);
+	n.config.report = on_nothing;
+	int rc = dp_open(&n.config, &dp, err);
+	if (!rc)
+		rc = dp_opened(dp, err);
+	if (rc)
+		dp_close(dp);
+	else
+		dp_destroy(dp);
+	(void)rmdir(n.cgroup); /* made by the data plane */
+	return rc;
+}
+
+static void on_freed(uv_handle_t *h)
+{
+	struct network *n = CONTAINER_OF(h, struct network, wake);
+	void (*cb)(void *) = n->freed;
+	void *arg = n->freed_arg;
+	for (size_t i = 0; i < n->reports.len; i++)
+		report_fini(&n->reports.data[i]);
+	vec_fini(&n->reports);
+	if (n->host)
+		dp_host_free(n->host);
+	forget_published(n);
+	uv_mutex_destroy(&n->lock);
+	free(n);
+	if (cb)
+		cb(arg);
+}
+
+void network_free(struct network *n, void (*cb)(void *arg), void *arg)
+{
+	stop_dp(n, false);
+	n->freed = cb;
+	n->freed_arg = arg;
+	if (!n->dp)
+		uv_close((uv_handle_t *)&n->wake, on_freed);
+}
+
+void network_local(struct network *n, struct dp_delta *delta)
+{
+	if (n->dp)
+		dp_submit(n->dp, delta);
+	else
+		dp_delta_free(delta); /* network_start submits all own networks */
+}
+
+static void submit(struct network *n, struct dp_delta *delta)
+{
+	if (n->dp) {
+		dp_submit(n->dp, delta);
+		return;
+	}
+	/* Without a data plane no packet reaches a task from here, so the version is acknowledged at once. */
+	uint64_t version = delta->version;
+	dp_delta_free(delta);
+	if (n->m->session)
+		session_applied(n->m->session, version);
+}
+
+/* Remembers which services publish ports on every node; containers run by hand may not use those ports. */
+static void note_published(struct network *n, const struct dp_delta *d)
+{
+	if (d->snapshot)
+		forget_published(n);
+	for (size_t i = 0; i < d->changes.n; i++) {
+		const struct dp_change *c = &d->changes.v[i];
+		if (c->kind != DP_SERVICE || !c->service)
+			continue;
+		CLEAN_FREE char *key = xasprintf("%s %s", c->service->id.s, c->service->network.s);
+		sch_free(&dp_service_schema, map_del(&n->published, key));
+		if (!c->del && c->service->ports.n)
+			map_put(&n->published, key, sch_dup(&dp_service_schema, c->service));
+	}
+}
+
+bool network_port_taken(const struct network *n, int protocol, uint32_t port, char who[96])
+{
+	int proto = md_ip_protocol(protocol);
+	MAP_FOREACH(&n->published, e) {
+		const struct dp_service *s = e->value;
+		for (size_t i = 0; i < s->ports.n; i++)
+			if (s->ports.v[i].published == port && s->ports.v[i].protocol == proto) {
+				snprintf(who, 96, "service '%.64s'", s->name ? s->name : "");
+				return true;
+			}
+	}
+	for (size_t i = 0; n->open && n->host && i < n->host->ports.len; i++) {
+		const struct dp_host_port *p = &n->host->ports.data[i];
+		if (p->port == port && p->protocol == proto) {
+			snprintf(who, 96, "%s of the host", p->process[0] ? p->process : "a process");
+			return true;
+		}
+	}
+	return false;
+}
+
+void network_submit(struct network *n, struct dp_delta *delta)
+{
+	note_published(n, delta);
+	agent_ties_filter(n->m->agent, delta);
+	if (delta->snapshot)
+		agent_networks_put(n->m->agent, delta);
+	submit(n, delta);
+}
+
+/* "container:alias", as the user gave it. DNS names are compared in lower case. */
+static void add_link(struct str_map *links, const char *link)
+{
+	CLEAN_FREE char *text = xstrdup(link + (*link == '/'));
+	for (char *c = text; *c; c++)
+		*c = (char)tolower((unsigned char)*c);
+	char *alias = strchr(text, ':');
+	if (!alias)
+		return;
+	*alias++ = '\0';
+	smap_set(links, alias + (*alias == '/'), text);
+}
+
+void network_attach(struct network *n, const struct md_task *t, int pid, int udp_fd, int tcp_fd)
+{
+	if (!n->dp)
+		network_start(n);
+	else if (n->stop) /* it was to end when open: the node has left its swarm. The task needs it. */
+		go_alone(n);
+	if (!n->dp) {
+		agent_network_attached(n->m->agent, t->meta.id, MESH_E_UNSUPPORTED, n->why_not);
+		return;
+	}
+	struct dp_attach *a = XNEW(struct dp_attach);
+	mesh_id_set(a->task.s, t->meta.id);
+	a->pid = pid;
+	a->dns_udp_fd = udp_fd;
+	a->dns_tcp_fd = tcp_fd;
+	for (size_t i = 0; i < t->attachments.n; i++) {
+		if (!t->attachments.v[i].addresses.n)
+			continue;
+		struct dp_attach_net *net = LIST_ADD(&a->nets);
+		net->network = t->attachments.v[i].network;
+		net->addr = md_addr4(t->attachments.v[i].addresses.v[0]);
+		const struct md_network_config *c = md_task_network(t, net->network.s);
+		if (c && c->mac)
+			(void)dp_mac_parse(c->mac, net->mac); /* checked when it was given */
+	}
+	/* A task without networks is attached to the node's local network, which has a route out. */
+	if (!t->spec.networks.n && !(t->spec.attachment && t->spec.attachment->no_network))
+		(void)LIST_ADD(&a->nets);
+	for (size_t i = 0; i < t->endpoint.ports.n; i++) {
+		const struct md_port *p = &t->endpoint.ports.v[i];
+		if (p->mode != MD_PUBLISH_HOST || p->host_ip) /* with host_ip: a service that the agent makes */
+			continue;
+		struct dp_host_publish *h = LIST_ADD(&a->host_ports);
+		*h = (struct dp_host_publish){ md_ip_protocol(p->protocol), p->published ? p->published : p->target,
+			                       p->target };
+	}
+	a->shared = md_pod_name(&t->service_labels) != NULL;
+	const struct md_container_spec *c = t->spec.container;
+	for (size_t i = 0; c && c->dns && i < c->dns->nameservers.n; i++)
+		strs_add(&a->nameservers, c->dns->nameservers.v[i]);
+	for (size_t i = 0; i < t->spec.networks.n; i++)
+		for (size_t k = 0; k < t->spec.networks.v[i].links.n; k++)
+			add_link(&a->links, t->spec.networks.v[i].links.v[k]);
+	dp_attach_task(n->dp, a);
+}
+
+static task_id id_of(const char *task)
+{
+	task_id id;
+	mesh_id_set(id.s, task);
+	return id;
+}
+
+void network_detach(struct network *n, const char *task)
+{
+	if (n->dp)
+		dp_detach_task(n->dp, id_of(task));
+}
+
+void network_watch_listen(struct network *n, const char *task, const struct dp_port *ports, size_t count)
+{
+	if (n->dp)
+		dp_watch_listen(n->dp, id_of(task), ports, count);
+}
+
+void network_watch_flows(struct network *n, const char *task)
+{
+	if (n->dp)
+		dp_watch_flows(n->dp, id_of(task));
+	else if (n->m->agent)
+		agent_flows_ended(n->m->agent, task);
+}
+
+void network_adopted(struct network *n)
+{
+	n->adopted = true;
+	if (n->dp)
+		dp_attach_done(n->dp);
+}
+
+const char *network_driver(const struct network *n)
+{
+	return n->driver;
+}
+
+bool network_machine(const struct network *n, struct dp_machine *out)
+{
+	if (n->open)
+		dp_machine_get(n->dp, out);
+	return n->open;
+}
+
+static int model_protocol(int ip_proto)
+{
+	return ip_proto == IPPROTO_UDP ? MD_PROTO_UDP : ip_proto == IPPROTO_SCTP ? MD_PROTO_SCTP : MD_PROTO_TCP;
+}
+
+void network_describe(struct network *n, struct md_node_description *d)
+{
+	static const uint8_t no_key[sizeof(n->host->keys.first)];
+	struct mesh_err err = { 0 };
+	str_set(&d->data_plane, n->driver);
+	/* At init the data plane is not open yet, but the ingress subnet must avoid this host's subnets. */
+	int rc = n->host ? 0 : dp_host_look(NETWORK_MARK, &n->host, &err);
+	if (rc) {
+		log_warn("this node is described without its subnets reason=\"%s\"", mesh_err_text(&err, rc));
+		return;
+	}
+	const struct dp_keys *k = &n->host->keys;
+	bool encrypts = memcmp(k->first, no_key, sizeof(no_key)) != 0;
+	bytes_set(&d->wireguard, k->first, encrypts ? sizeof(no_key) : 0);
+	bytes_set(&d->second_key, k->second, memcmp(k->second, no_key, sizeof(no_key)) ? sizeof(no_key) : 0);
+	d->key_turn = k->turn;
+	d->key_step = encrypts ? k->step + 1 : 0;
+	d->key_made = k->made;
+	d->key_since = k->since;
+	str_set(&d->clear_why, n->host->clear_why);
+	for (size_t i = 0; i < n->host->addrs.n; i++)
+		strs_add(&d->host_addrs, n->host->addrs.v[i]);
+	for (size_t i = 0; i < n->host->subnets.n; i++)
+		strs_add(&d->underlay, n->host->subnets.v[i]);
+	for (size_t i = 0; i < n->host->ports.len; i++) {
+		const struct dp_host_port *p = &n->host->ports.data[i];
+		struct md_host_port *out = LIST_ADD(&d->host_ports);
+		*out = (struct md_host_port){ .port = p->port,
+			                      .protocol = model_protocol(p->protocol),
+			                      .process = p->process[0] ? xstrdup(p->process) : NULL };
+	}
+}
+
+bool network_stats(struct network *n, struct dp_stats *out)
+{
+	*out = (struct dp_stats){ 0 };
+	if (n->open)
+		dp_stats_get(n->dp, out);
+	return n->open;
+}

@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * A node that was away while all managers it knew were replaced asks other nodes who the managers are now, at the port where nodes
+ * fetch images from each other (share_uv.c).
+ */
+#include "base/log.h"
+#include "base/mem.h"
+#include "control/meshd/node/meshd.h"
+#include "control/meshd/worker/seek.h"
+
+#define ANSWER_MS 2000
+#define NODES_MAX 16 /* that are remembered to be asked */
+
+/* ---- whom to ask ---- */
+
+static void forget(struct node_state *st, size_t i)
+{
+	free(st->nodes.v[i].addr);
+	memmove(&st->nodes.v[i], &st->nodes.v[i + 1], (--st->nodes.n - i) * sizeof(*st->nodes.v));
+}
+
+/* Returns whether anything is new. */
+static bool note(struct node_state *st, const struct dp_node *n, bool gone)
+{
+	size_t i = 0;
+	while (i < st->nodes.n && !ID_EQ(st->nodes.v[i].node, n->id))
+		i++;
+	if (i < st->nodes.n && !gone && streq(st->nodes.v[i].addr, n->addr))
+		return false;
+	if (i < st->nodes.n)
+		forget(st, i);
+	else if (gone || i == NODES_MAX || ID_EQ(n->id, st->node))
+		return false;
+	if (gone)
+		return true;
+	struct wire_manager *x = LIST_ADD(&st->nodes);
+	x->node = n->id;
+	x->addr = xstrdup(n->addr);
+	return true;
+}
+
+static bool has(const struct dp_delta *d, const node_id *node)
+{
+	for (size_t i = 0; i < d->changes.n; i++)
+		if (d->changes.v[i].kind == DP_NODE && !d->changes.v[i].del && ID_EQ(d->changes.v[i].node->id, *node))
+			return true;
+	return false;
+}
+
+void seek_follow(struct meshd *m, const struct dp_delta *d)
+{
+	struct mesh_err err = { 0 };
+	bool news = false;
+	for (size_t i = m->st.nodes.n; i-- > 0 && d->snapshot;)
+		if (!has(d, &m->st.nodes.v[i].node)) {
+			forget(&m->st, i);
+			news = true;
+		}
+	for (size_t i = 0; i < d->changes.n; i++)
+		if (d->changes.v[i].kind == DP_NODE && note(&m->st, d->changes.v[i].node, d->changes.v[i].del))
+			news = true;
+	if (news && state_save(m->opt->state, &m->st, &err))
+		log_warn("cannot save the addresses of other nodes reason=\"%s\"", err.msg);
+}
+
+/* ---- asking ---- */
+
+static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
+{
+	struct wire_call call = { .what = (char *)(uintptr_t)SEEK_MANAGERS };
+	struct buf b = { 0 };
+	const struct seek *s = arg;
+	(void)peer;
+	if (s->calls && s->m->st.announced)
+		call.args = (struct str_list){ .v = &s->m->st.announced, .n = 1 };
+	sch_encode(&wire_call_schema, &call, &b);
+	(void)net_send(c, NET_CALL, 1, b.data, b.len);
+	buf_fini(&b);
+}
+
+static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
+{
+	struct seek *s = arg;
+	struct wire_welcome w = { 0 };
+	struct mesh_err err = { 0 };
+	(void)stream;
+	if (type == NET_DATA && !s->calls && !sch_decode(&wire_welcome_schema, &w, p, n) &&
+	    state_take_managers(&s->m->st, w.managers.v, w.managers.n, false)) {
+		log_info("another node knows other managers node=%s", net_peer_of(c)->node.s);
+		if (state_save(s->m->opt->state, &s->m->st, &err))
+			log_warn("cannot save the addresses of the managers reason=\"%s\"", err.msg);
+	}
+	sch_clear(&wire_welcome_schema, &w);
+	net_close(c, NULL);
+}
+
+static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
+{
+	struct seek *s = arg;
+	(void)c, (void)err;
+	s->conn = NULL;
+	if (s->closed)
+		s->closed(s->arg);
+}
+
+static const struct net_conn_ops ops = { on_open, on_frame, NULL, on_close };
+
+static bool dial(struct seek *s, struct meshd *m, const char *node, const char *addr)
+{
+	struct mesh_err err = { 0 };
+	s->m = m;
+	if (s->conn && uv_now(m->loop) - s->began > ANSWER_MS)
+		net_give_up(s->conn, (mesh_fail(&err, MESH_E_TIMEOUT, "no answer"), &err));
+	if (s->conn)
+		return false;
+	s->began = uv_now(m->loop);
+	if (net_connect(m->loop, m->identity, addr, MESH_NODE_PORT, node, &ops, s, &s->conn, &err))
+		log_debug("cannot ask another node for the managers addr=%s reason=\"%s\"", addr, err.msg);
+	return true;
+}
+
+void seek_ask(struct seek *s, struct meshd *m)
+{
+	if (!m->st.nodes.n)
+		return;
+	const struct wire_manager *to = &m->st.nodes.v[s->next % m->st.nodes.n];
+	s->next += dial(s, m, to->node.s, to->addr);
+}
+
+bool seek_call(struct seek *s, struct meshd *m, const char *node, const char *addr)
+{
+	s->calls = true;
+	return dial(s, m, node, addr);
+}
+
+bool seek_close(struct seek *s, void (*closed)(void *arg), void *arg)
+{
+	s->closed = closed;
+	s->arg = arg;
+	if (s->conn)
+		net_close(s->conn, NULL);
+	return s->conn != NULL;
+}
+
+void seek_called(struct meshd *m, const struct net_peer *by, const struct str_list *args)
+{
+	struct mesh_err why = { 0 };
+	if (args->n != 1 || !by->manager || !m->session || !state_knows_manager(&m->st, &by->node))
+		return;
+	/* The caller is a clone if the manager still answers where it was. One that has moved calls again. */
+	if (session_alive(m->session) && streq(session_manager(m->session), by->node.s))
+		return;
+	const struct wire_manager now = { .node = by->node, .addr = args->v[0] };
+	if (!state_take_managers(&m->st, &now, 1, false))
+		return;
+	(void)mesh_fail(&why, MESH_E_CLOSED, "the leader is at %s now", now.addr);
+	session_move(m->session, &by->node, &why);
+}
+
+void seek_answer(const struct meshd *m, struct net_conn *c)
+{
+	struct wire_welcome w = { 0 };
+	struct buf b = { 0 };
+	for (size_t i = 0; i < m->st.managers.n; i++)
+		*LIST_ADD(&w.managers) = m->st.managers.v[i]; /* borrowed */
+	sch_encode(&wire_welcome_schema, &w, &b);
+	(void)net_send(c, NET_DATA, 1, b.data, b.len);
+	buf_fini(&b);
+	free(w.managers.v);
+}

@@ -1,0 +1,733 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The agent's session with a manager, reconnected whenever it ends. Assignments go to the data plane and the agent;
+ * their reports go back. Without a manager tasks and traffic stay as they are.
+ */
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/unsure.h"
+#include "base/version.h"
+#include "control/manager/store/store.h"
+#include "control/meshd/node/meshd.h"
+#include "control/meshd/worker/seek.h"
+
+#define RETRY_MIN_MS 100
+#define RETRY_MAX_MS 2000
+#define RETRY_SEVERAL_MS 400 /* instead of RETRY_MAX_MS, when there are other managers to try */
+#define SEEK_AFTER 6         /* attempts; then other nodes are asked who the managers are */
+#define OPEN_MS 1500         /* with several managers: time for one to answer before the next is tried */
+#define SILENT_BEATS 4
+#define RETRY_CLONE_MS 2000 /* a clone goes on calling, so that each leader can name it */
+
+struct pending_run { /* a request about a container run by hand, sent to the manager */
+	uint64_t number;
+	api_done done;
+	void *arg;
+	struct wire_run *unsent; /* it came before the first welcome; NULL: the manager has it */
+};
+
+struct pending_find {
+	uint64_t number;
+	session_found found;
+	void *arg;
+};
+
+struct session {
+	struct meshd *m;
+	struct net_conn *conn;
+	struct logserve *logs; /* calls for logs, on this connection */
+	struct pipes *pipes;   /* streams to this node's API */
+	struct serve *serve;   /* other calls: stats, packets, doctor */
+	bool welcomed, ever_welcomed, closing;
+	unsigned attempt;
+	node_id leader;                      /* named by a manager that does not lead */
+	char original[280];                  /* where that leader is, if it is this node and not this machine */
+	char *addr;                          /* address of the manager it tries or is connected to */
+	uint64_t heard, beat_ms;             /* time of the last message, and the heartbeat period; uv_now */
+	struct map statuses;                 /* task id -> struct md_task_status, the agent's latest */
+	struct wire_assign pending;          /* assignment whose last part has not arrived */
+	struct VEC(struct pending_run) runs; /* requests without an answer yet */
+	uint64_t run_number;
+	struct VEC(struct pending_find) finds; /* the same for images on other nodes */
+	bool may_find;                         /* the manager answers WIRE_FIND */
+	bool wants_loads;                      /* the manager wants WIRE_LOAD */
+	struct md_node_description *described;
+	struct seek seek;
+	bool seeks; /* closing: until seek is closed */
+	uv_timer_t retry, beat;
+	int handles;
+	void (*closed)(void *arg);
+	void *closed_arg;
+};
+
+static void on_timer(uv_timer_t *t);
+
+static void send_message(struct session *s, enum wire_kind kind, const struct schema *schema, const void *obj)
+{
+	if (!s->conn)
+		return;
+	struct buf b = { 0 };
+	wire_encode(kind, schema, obj, &b);
+	(void)net_send(s->conn, NET_SESSION, 0, b.data, b.len);
+	buf_fini(&b);
+}
+
+/* Does the change hold an object of its kind? */
+static bool change_whole(const struct dp_change *c)
+{
+	return (c->kind == DP_NODE && c->node) || (c->kind == DP_NETWORK && c->network) ||
+	       (c->kind == DP_SERVICE && c->service) || (c->kind == DP_ENDPOINT && c->endpoint);
+}
+
+/* ---- messages of the manager ---- */
+
+/*
+ * leads: the leader says who the managers are. Others may be behind: one that has just started knows those of its last snapshot.
+ * So they add to what this node knows.
+ */
+static void take_managers(struct session *s, const struct wire_welcome *w, bool leads)
+{
+	struct meshd *m = s->m;
+	struct mesh_err err = { 0 };
+	bool news = state_take_managers(&m->st, w->managers.v, w->managers.n, leads);
+	if (w->data_path_port) {
+		news = news || m->st.data_path_port != w->data_path_port;
+		m->st.data_path_port = w->data_path_port;
+	}
+	if (news && state_save(m->opt->state, &m->st, &err))
+		log_warn("cannot save the addresses of the managers reason=\"%s\"", err.msg);
+}
+
+/* A manager that is told that it leads, at another address, may be the leader's clone. Only the leader can tell. */
+static void take_leader(struct session *s, const struct wire_welcome *w)
+{
+	const struct meshd *m = s->m;
+	s->leader = w->leader;
+	if (!ID_EQ(w->leader, m->st.node) || (m->manager && manager_leads(m->manager)))
+		return;
+	for (size_t i = 0; i < w->managers.n; i++) {
+		const struct wire_manager *x = &w->managers.v[i];
+		if (ID_EQ(x->node, w->leader) && x->addr && !streq(x->addr, m->st.announced))
+			snprintf(s->original, sizeof(s->original), "%s", x->addr);
+	}
+}
+
+static void on_clone_manager_closed(void *arg)
+{
+	struct meshd *m = arg;
+	m->role_changes = false;
+}
+
+/* Another machine is this node. Raft must not have two members with one id, so a manager's role ends. */
+static void be_clone(struct meshd *m)
+{
+	m->clone = true;
+	if (!m->manager || m->role_changes || m->leaving)
+		return;
+	m->role_changes = true;
+	manager_close(TAKE(m->manager), on_clone_manager_closed, m);
+}
+
+static void on_welcome(struct session *s, const struct wire_welcome *w)
+{
+	struct meshd *m = s->m;
+	if (w->clone) {
+		be_clone(m);
+		s->welcomed = true; /* for the empty assignment */
+		return;
+	}
+	m->cert_life_ns = w->cert_life_ns;
+	take_managers(s, w, true);
+	certificate_follow(m, &w->roots);
+	s->welcomed = true;
+	s->may_find = w->finds;
+	s->wants_loads = w->loads;
+	m->error[0] = '\0'; /* why there was no session */
+	s->attempt = 0;
+	s->beat_ms = (uint64_t)(w->heartbeat_ns / NS_PER_MS);
+	uv_timer_start(&s->beat, on_timer, s->beat_ms, s->beat_ms);
+	network_start(m->network);
+	struct wire_status all = { 0 };
+	MAP_FOREACH(&s->statuses, e) {
+		struct wire_task_status *t = LIST_ADD(&all.tasks);
+		mesh_id_set(t->task.s, e->key);
+		sch_copy(&md_task_status_schema, &t->status, e->value);
+	}
+	if (all.tasks.n)
+		send_message(s, WIRE_STATUS, &wire_status_schema, &all);
+	sch_clear(&wire_status_schema, &all);
+	if (!s->ever_welcomed) {
+		s->ever_welcomed = true;
+		cluster_welcomed(m);
+	}
+	session_describe(s);
+	for (size_t i = 0; i < s->runs.len; i++) {
+		struct wire_run *run = TAKE(s->runs.data[i].unsent);
+		if (run)
+			send_message(s, WIRE_RUN, &wire_run_schema, run);
+		sch_free(&wire_run_schema, run);
+	}
+	role_follow(m, w);
+}
+
+static void apply_tasks(struct session *s, struct wire_assign *a)
+{
+	struct agent *agent = s->m->agent;
+	for (size_t i = 0; i < a->tasks.n; i++) {
+		const struct wire_task *w = &a->tasks.v[i];
+		const struct md_secret **secrets = xcalloc(w->secrets.n, sizeof(*secrets));
+		const struct md_config **configs = xcalloc(w->configs.n, sizeof(*configs));
+		for (size_t k = 0; k < w->secrets.n; k++)
+			secrets[k] = &w->secrets.v[k];
+		for (size_t k = 0; k < w->configs.n; k++)
+			configs[k] = &w->configs.v[k];
+		struct agent_deps deps = { .secrets = secrets,
+			                   .n_secrets = w->secrets.n,
+			                   .configs = configs,
+			                   .n_configs = w->configs.n,
+			                   .node_id = s->m->st.node.s,
+			                   .node_hostname = s->m->opt->hostname,
+			                   .node_addr = s->m->st.advertise_addr };
+		for (size_t k = 0; k < w->task.spec.networks.n; k++)
+			deps.host_network |= streq(w->task.spec.networks.v[k].target, "host");
+		agent_assign(agent, &w->task, &deps);
+		free(secrets);
+		free(configs);
+	}
+	for (size_t i = 0; i < a->removed.n; i++) {
+		agent_remove(agent, a->removed.v[i]);
+		sch_free(&md_task_status_schema, map_del(&s->statuses, a->removed.v[i]));
+	}
+	if (!a->snapshot)
+		return;
+	const char **only = xcalloc(a->tasks.n, sizeof(*only));
+	for (size_t i = 0; i < a->tasks.n; i++)
+		only[i] = a->tasks.v[i].task.meta.id;
+	agent_assign_only(agent, only, a->tasks.n);
+	free(only);
+}
+
+static void finish_assign(struct session *s)
+{
+	struct wire_assign a = s->pending;
+	s->pending = (struct wire_assign){ 0 };
+	if (s->m->loads)
+		loads_follow(s->m->loads, &a);
+	struct dp_delta *d = XNEW(struct dp_delta);
+	*d = a.net;
+	a.net = (struct dp_delta){ 0 };
+	d->version = a.version;
+	d->snapshot = a.snapshot;
+	d->self = s->m->st.node;
+	share_nodes(s->m->share, d);
+	seek_follow(s->m, d);
+	/* Networks before tasks: tasks attach to them. */
+	network_submit(s->m->network, d);
+	apply_tasks(s, &a);
+	sch_clear(&wire_assign_schema, &a);
+}
+
+/* Moves all elements without copying what they point to. */
+#define MOVE_LIST(to, from)                                                                                            \
+	do {                                                                                                           \
+		for (size_t i_ = 0; i_ < (from)->n; i_++)                                                              \
+			*LIST_ADD(to) = (from)->v[i_];                                                                 \
+		free((from)->v);                                                                                       \
+		(from)->v = NULL;                                                                                      \
+		(from)->n = 0;                                                                                         \
+	} while (0)
+
+static int on_assign(struct session *s, struct wire_assign *part)
+{
+	for (size_t i = 0; i < part->net.changes.n; i++)
+		if (!change_whole(&part->net.changes.v[i]))
+			return MESH_E_PROTOCOL;
+	if (part->snapshot)
+		sch_clear(&wire_assign_schema, &s->pending);
+	s->pending.snapshot |= part->snapshot;
+	s->pending.version = part->version;
+	MOVE_LIST(&s->pending.tasks, &part->tasks);
+	MOVE_LIST(&s->pending.net.changes, &part->net.changes);
+	for (size_t i = 0; i < part->removed.n; i++)
+		strs_add(&s->pending.removed, part->removed.v[i]);
+	if (!part->more)
+		finish_assign(s);
+	return 0;
+}
+
+/* ---- containers run by hand ---- */
+
+#define NO_MANAGER "no manager of the swarm can be reached from this node"
+
+static void answered(struct session *s, size_t i, int code, const char *text)
+{
+	struct pending_run a = s->runs.data[i];
+	struct mesh_err err = { 0 };
+	vec_remove(&s->runs, i);
+	sch_free(&wire_run_schema, a.unsent);
+	if (code)
+		(void)mesh_fail(&err, code, "%s", text && *text ? text : mesh_code_text(code));
+	a.done(a.arg, code, NULL, &err);
+}
+
+static void on_ran(struct session *s, const struct wire_ran *r)
+{
+	for (size_t i = 0; i < s->runs.len; i++)
+		if (s->runs.data[i].number == r->number) {
+			answered(s, i, wire_code(r->code), r->text);
+			return;
+		}
+}
+
+static void fail_runs(struct session *s)
+{
+	struct mesh_err lost;
+	(void)mesh_fail_unsure(&lost, MESH_E_CLOSED, "lost the manager of the swarm");
+	while (s->runs.len)
+		if (s->runs.data[0].unsent)
+			answered(s, 0, MESH_E_NO_LEADER, NO_MANAGER);
+		else
+			answered(s, 0, lost.code, lost.msg);
+}
+
+void session_run(struct session *s, unsigned op, const struct md_task *t, api_done done, void *arg)
+{
+	struct wire_run run = { .number = ++s->run_number, .op = op, .task = *t };
+	struct pending_run a = { run.number, done, arg, NULL };
+	struct mesh_err err = { 0 };
+	/* swarm init answers while the node still connects to its own manager. */
+	if (!s->ever_welcomed && s->conn && s->m->manager && manager_leads(s->m->manager)) {
+		a.unsent = sch_dup(&wire_run_schema, &run);
+		vec_push(&s->runs, a);
+		return;
+	}
+	if (!s->welcomed) {
+		(void)mesh_fail(&err, MESH_E_NO_LEADER, NO_MANAGER);
+		done(arg, err.code, NULL, &err);
+		return;
+	}
+	vec_push(&s->runs, a);
+	send_message(s, WIRE_RUN, &wire_run_schema, &run);
+}
+
+/* ---- images on other nodes ---- */
+
+static void on_found(struct session *s, const struct wire_found *f)
+{
+	for (size_t i = 0; i < s->finds.len; i++) {
+		struct pending_find a = s->finds.data[i];
+		if (a.number != f->number)
+			continue;
+		vec_remove(&s->finds, i);
+		a.found(a.arg, f);
+		return;
+	}
+}
+
+static void fail_finds(struct session *s)
+{
+	while (s->finds.len) {
+		struct wire_found none = { .number = s->finds.data[0].number };
+		on_found(s, &none);
+	}
+}
+
+bool session_find(struct session *s, const char *image, session_found found, void *arg)
+{
+	if (!s->welcomed || !s->may_find)
+		return false;
+	struct wire_find f = { ++s->run_number, (char *)(uintptr_t)image };
+	vec_push(&s->finds, ((struct pending_find){ f.number, found, arg }));
+	send_message(s, WIRE_FIND, &wire_find_schema, &f);
+	return true;
+}
+
+static int on_message(struct session *s, const uint8_t *p, size_t n)
+{
+	union {
+		struct wire_welcome welcome;
+		struct wire_assign assign;
+		struct wire_ran ran;
+		struct wire_found found;
+	} msg = { 0 };
+	s->heard = uv_now(s->m->loop);
+	if (n && p[0] == WIRE_HEARTBEAT)
+		return 0;
+	bool first = n && (p[0] == WIRE_WELCOME || p[0] == WIRE_ELSEWHERE);
+	if (!first && (!n || (p[0] != WIRE_ASSIGN && p[0] != WIRE_RAN && p[0] != WIRE_FOUND) || !s->welcomed))
+		return MESH_E_PROTOCOL;
+	const struct schema *schema = wire_schema(p[0]);
+	int rc = sch_decode(schema, &msg, p + 1, n - 1);
+	if (!rc && p[0] == WIRE_WELCOME)
+		on_welcome(s, &msg.welcome);
+	else if (!rc && p[0] == WIRE_ELSEWHERE) {
+		take_managers(s, &msg.welcome, false);
+		take_leader(s, &msg.welcome);
+	} else if (!rc && p[0] == WIRE_RAN)
+		on_ran(s, &msg.ran);
+	else if (!rc && p[0] == WIRE_FOUND)
+		on_found(s, &msg.found);
+	else if (!rc)
+		rc = on_assign(s, &msg.assign);
+	sch_clear(schema, &msg);
+	return rc;
+}
+
+/* ---- the connection ---- */
+
+static struct md_node_description *describe(struct session *s)
+{
+	struct md_node_description *d = sch_new(&md_node_description_schema);
+	struct meshd *m = s->m;
+	agent_describe(m->agent, d);
+	options_describe(m->opt, d);
+	str_set(&d->data_path_addr,
+	        m->st.data_path_addr && *m->st.data_path_addr ? m->st.data_path_addr : m->st.advertise_addr);
+	d->leaving = m->machine_leaves;
+	d->level = store_level_known;
+	network_describe(m->network, d);
+	struct bytes issuer = net_identity_issuer(m->identity);
+	d->tls.trust_root = ca_pem_of(net_identity_root(m->identity));
+	if (ca_tls_info(&issuer, &d->tls.issuer_subject, &d->tls.issuer_public_key))
+		log_debug("no issuer in the root certificate");
+	return d;
+}
+
+static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
+{
+	struct session *s = arg;
+	(void)peer;
+	s->logs = logserve_new(s->m->agent, c);
+	s->pipes = pipes_new(s->m->loop, c, s->m->opt->socket);
+	s->serve = serve_new(s->m, c);
+	sch_free(&md_node_description_schema, s->described);
+	s->described = describe(s);
+	struct wire_hello hello = { .description = *s->described,
+		                    .meshd_version = (char *)(uintptr_t)mesh_version,
+		                    .availability = s->m->st.availability,
+		                    .echo = true,
+		                    .clone = s->m->clone };
+	send_message(s, WIRE_HELLO, &wire_hello_schema, &hello);
+}
+
+static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
+{
+	struct session *s = arg;
+	struct mesh_err err = { 0 };
+	int rc = 0;
+	if (type == NET_SESSION) {
+		rc = on_message(s, p, n);
+	} else if (type == NET_CALL) {
+		struct wire_call call = { 0 };
+		rc = sch_decode(&wire_call_schema, &call, p, n);
+		if (!rc && streq(call.what, WIRE_PING))
+			(void)net_send(c, NET_END, stream, NULL, 0);
+		else if (!rc && streq(call.what, "api"))
+			pipes_call(s->pipes, stream);
+		else if (!rc && !serve_call(s->serve, stream, &call))
+			logserve_call(s->logs, stream, &call);
+		sch_clear(&wire_call_schema, &call);
+	} else if (type == NET_DATA || type == NET_WINDOW || type == NET_END) {
+		pipes_frame(s->pipes, type, stream, p, n);
+	}
+	if (type == NET_WINDOW || type == NET_END) {
+		if (type == NET_END)
+			serve_end(s->serve, stream);
+		logserve_frame(s->logs, type, stream, p, n);
+	}
+	if (rc) {
+		mesh_fail(&err, rc, "manager sent a message this meshd cannot read (type %u)", type);
+		net_close(c, &err);
+	}
+}
+
+static void on_drain(void *arg, struct net_conn *c)
+{
+	struct session *s = arg;
+	(void)c;
+	if (s->logs)
+		logserve_drain(s->logs);
+	if (s->serve)
+		serve_drain(s->serve);
+	if (s->pipes)
+		pipes_resume(s->pipes);
+}
+
+static void session_gone(struct session *s);
+
+static void schedule_retry(struct session *s)
+{
+	uint64_t ms = RETRY_MIN_MS << (s->attempt < 5 ? s->attempt : 5);
+	uint64_t most = s->m->st.managers.n > 1 ? RETRY_SEVERAL_MS : RETRY_MAX_MS;
+	if (ms > most)
+		ms = most;
+	if (s->m->clone)
+		ms = RETRY_CLONE_MS;
+	if (!ID_EMPTY(s->leader))
+		ms = 1; /* go to the named leader at once */
+	ms += mesh_rng_below(&s->m->rng, ms / 4 + 1);
+	if (++s->attempt > SEEK_AFTER)
+		seek_ask(&s->seek, s->m);
+	uv_timer_start(&s->retry, on_timer, ms, 0);
+}
+
+/* The time in a refusal of a certificate changes with each attempt. */
+static bool same_reason(const char *a, const char *b)
+{
+	const char *time = strstr(a, "(the clock here says");
+	return time ? strncmp(a, b, (size_t)(time - a)) == 0 : streq(a, b);
+}
+
+static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err *err)
+{
+	struct session *s = arg;
+	(void)c;
+	if (s->logs)
+		logserve_free(s->logs);
+	s->logs = NULL;
+	if (s->pipes)
+		pipes_free(TAKE(s->pipes));
+	if (s->serve)
+		serve_free(TAKE(s->serve));
+	s->conn = NULL;
+	uv_timer_stop(&s->beat);
+	sch_clear(&wire_assign_schema, &s->pending);
+	s->may_find = false;
+	fail_runs(s);
+	fail_finds(s);
+	if (s->closing) {
+		session_gone(s);
+		return;
+	}
+	/* Log the loss of a session, the first failed attempt, and later ones only when their reason changes. */
+	char why[sizeof(s->m->error)];
+	snprintf(why, sizeof(why), "%s", mesh_err_text(err, MESH_E_CLOSED));
+	if (s->m->clone) {
+		if (s->welcomed)
+			log_error("this machine is a clone, and has ended the node's tasks reason=\"%s\"", why);
+		if (s->welcomed || (err && err->code == MESH_E_CONFLICT))
+			snprintf(s->m->error, sizeof(s->m->error), "%s", why);
+		s->welcomed = false;
+		schedule_retry(s);
+		return;
+	}
+	if (s->welcomed || s->attempt == 0 || !same_reason(why, s->m->error))
+		log_warn("lost the manager; tasks and traffic stay as they are, trying again reason=\"%s\"", why);
+	snprintf(s->m->error, sizeof(s->m->error), "%s", s->welcomed ? "" : why);
+	s->welcomed = false;
+	schedule_retry(s);
+}
+
+static const struct net_conn_ops conn_ops = { on_open, on_frame, on_drain, on_conn_closed };
+
+/* Address of a manager: as announced, except this node's own, which is reached where it listens. */
+static int manager_address(const struct node_state *st, const struct wire_manager *to, char host[64], uint16_t *port,
+                           struct mesh_err *err)
+{
+	bool own = st->manager && ID_EQ(to->node, st->node) && st->listen_addr;
+	int rc = address_resolve(own ? st->listen_addr : to->addr, MESH_PORT, false, host, port, err);
+	if (!rc && own && address_is_any(host))
+		snprintf(host, 64, "%s", st->advertise_addr);
+	return rc;
+}
+
+static void try_connect(struct session *s)
+{
+	struct node_state *st = &s->m->st;
+	struct mesh_err err = { 0 };
+	char host[64];
+	uint16_t port;
+	if (!st->managers.n || s->conn)
+		return;
+	const struct wire_manager *to = &st->managers.v[s->attempt % st->managers.n];
+	for (size_t i = 0; i < st->managers.n && !ID_EMPTY(s->leader); i++)
+		if (ID_EQ(st->managers.v[i].node, s->leader))
+			to = &st->managers.v[i];
+	s->leader = (node_id){ 0 };
+	bool original = s->original[0] && ID_EQ(to->node, st->node);
+	str_set(&s->addr, original ? s->original : to->addr);
+	s->original[0] = '\0';
+	int rc = original ? address_resolve(s->addr, MESH_PORT, false, host, &port, &err)
+	                  : manager_address(st, to, host, &port, &err);
+	if (!rc)
+		rc = net_connect(s->m->loop, s->m->identity, host, port,
+		                 ID_EMPTY(to->node) ? NET_EXPECT_MANAGER : to->node.s, &conn_ops, s, &s->conn, &err);
+	if (rc) {
+		log_warn("cannot reach the manager addr=%s reason=\"%s\"", to->addr, mesh_err_text(&err, rc));
+		schedule_retry(s);
+	} else if (st->managers.n > 1) {
+		uv_timer_start(&s->retry, on_timer, OPEN_MS, 0);
+	}
+}
+
+static void give_up(struct session *s, const char *why)
+{
+	struct mesh_err err = { 0 };
+	(void)mesh_fail(&err, MESH_E_TIMEOUT, "%s", why);
+	net_give_up(s->conn, &err);
+}
+
+static void on_timer(uv_timer_t *t)
+{
+	struct session *s = t->data;
+	if (t == &s->retry && !s->conn)
+		try_connect(s);
+	else if (t == &s->retry && !s->welcomed)
+		give_up(s, "no answer; there are other managers");
+	else if (t == &s->beat && s->m->st.managers.n > 1 && uv_now(t->loop) - s->heard > SILENT_BEATS * s->beat_ms)
+		give_up(s, "the manager is silent; there are others");
+	else if (t == &s->beat)
+		send_message(s, WIRE_HEARTBEAT, wire_schema(WIRE_HEARTBEAT), NULL);
+}
+
+const char *session_addr(const struct session *s)
+{
+	return s->addr;
+}
+
+void session_again(struct session *s)
+{
+	if (s && s->conn)
+		net_close(s->conn, NULL);
+}
+
+void session_move(struct session *s, const node_id *to, const struct mesh_err *why)
+{
+	if (to)
+		s->leader = *to;
+	if (s->conn)
+		net_give_up(s->conn, why);
+}
+
+struct session *session_open(struct meshd *m)
+{
+	struct session *s = XNEW(struct session);
+	m->loads = loads_open(m);
+	uv_timer_t *const timers[] = { &s->retry, &s->beat };
+	s->m = m;
+	m->clone = false;
+	for (size_t i = 0; i < ARRAY_SIZE(timers); i++) {
+		uv_timer_init(m->loop, timers[i]);
+		timers[i]->data = s;
+		s->handles++;
+	}
+	uv_timer_start(&s->retry, on_timer, 0, 0);
+	return s;
+}
+
+static void on_timer_closed(uv_handle_t *h)
+{
+	struct session *s = h->data;
+	s->handles--;
+	session_gone(s);
+}
+
+/* Frees the session once the connection and both timers are closed. */
+static void session_gone(struct session *s)
+{
+	if (s->conn || s->handles || s->seeks)
+		return;
+	void (*cb)(void *) = s->closed;
+	void *arg = s->closed_arg;
+	MAP_FOREACH(&s->statuses, e)
+		sch_free(&md_task_status_schema, e->value);
+	map_fini(&s->statuses);
+	fail_runs(s);
+	vec_fini(&s->runs);
+	vec_fini(&s->finds);
+	sch_clear(&wire_assign_schema, &s->pending);
+	free(s->addr);
+	sch_free(&md_node_description_schema, s->described);
+	free(s);
+	if (cb)
+		cb(arg);
+}
+
+static void on_seek_closed(void *arg)
+{
+	struct session *s = arg;
+	s->seeks = false;
+	session_gone(s);
+}
+
+void session_close(struct session *s, bool say_leave, void (*cb)(void *arg), void *arg)
+{
+	s->closing = true;
+	loads_close(TAKE(s->m->loads));
+	s->closed = cb;
+	s->closed_arg = arg;
+	s->seeks = seek_close(&s->seek, on_seek_closed, s);
+	uv_close((uv_handle_t *)&s->retry, on_timer_closed);
+	uv_close((uv_handle_t *)&s->beat, on_timer_closed);
+	if (!s->conn)
+		return;
+	if (say_leave && s->welcomed)
+		send_message(s, WIRE_LEAVE, wire_schema(WIRE_LEAVE), NULL);
+	net_close(s->conn, NULL);
+}
+
+void session_status(struct session *s, const char *task, const struct md_task_status *st)
+{
+	sch_free(&md_task_status_schema, map_put(&s->statuses, task, sch_dup(&md_task_status_schema, st)));
+	if (!s->welcomed)
+		return;
+	struct wire_status one = { 0 };
+	struct wire_task_status *t = LIST_ADD(&one.tasks);
+	mesh_id_set(t->task.s, task);
+	sch_copy(&md_task_status_schema, &t->status, st);
+	send_message(s, WIRE_STATUS, &wire_status_schema, &one);
+	sch_clear(&wire_status_schema, &one);
+}
+
+void session_called(struct session *s, const char *service)
+{
+	struct wire_status st = { 0 };
+	strs_add(&st.called, service);
+	if (s->welcomed)
+		send_message(s, WIRE_STATUS, &wire_status_schema, &st);
+	sch_clear(&wire_status_schema, &st);
+}
+
+void session_applied(struct session *s, uint64_t version)
+{
+	struct wire_ack ack = { version };
+	if (s->welcomed && version)
+		send_message(s, WIRE_ACK, &wire_ack_schema, &ack);
+}
+
+void session_describe(struct session *s)
+{
+	if (!s->welcomed)
+		return;
+	struct md_node_description *d = describe(s);
+	if (!s->described || !sch_equal(&md_node_description_schema, d, s->described))
+		send_message(s, WIRE_DESCRIBE, &md_node_description_schema, d);
+	sch_free(&md_node_description_schema, s->described);
+	s->described = d;
+}
+
+bool session_load(struct session *s, const struct wire_loads *l)
+{
+	if (!s->welcomed || !s->wants_loads)
+		return false;
+	send_message(s, WIRE_LOAD, &wire_loads_schema, l);
+	return true;
+}
+
+bool session_welcomed(const struct session *s)
+{
+	return s->welcomed;
+}
+
+bool session_alive(const struct session *s)
+{
+	return s->welcomed && uv_now(s->m->loop) - s->heard <= 2 * s->beat_ms;
+}
+
+const char *session_manager(const struct session *s)
+{
+	return s->conn && s->welcomed ? net_peer_of(s->conn)->node.s : NULL;
+}

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/net/users/gate_tls.h"
+
+#include "base/clock.h"
+#include "base/map.h"
+#include "control/net/issue.h"
+
+/* A certificate is used for half of its life. */
+#define LIFE_NS (48 * 3600 * NS_PER_SEC)
+
+struct gate_key {
+	WOLFSSL_CTX *ctx;
+	struct bytes root; /* that signed it */
+	int64_t made_at;
+};
+struct gate_keys {
+	const struct str_list *names;
+	struct map by_addr; /* struct gate_key */
+};
+
+struct gate_keys *gate_keys_new(const struct str_list *names)
+{
+	struct gate_keys *k = XNEW(struct gate_keys);
+	k->names = names;
+	return k;
+}
+
+static void key_free(struct gate_key *k)
+{
+	if (!k)
+		return;
+	if (k->ctx)
+		wolfSSL_CTX_free(k->ctx);
+	bytes_set(&k->root, NULL, 0);
+	free(k);
+}
+
+void gate_keys_free(struct gate_keys *k)
+{
+	if (!k)
+		return;
+	MAP_FOREACH(&k->by_addr, e)
+		key_free(e->value);
+	map_fini(&k->by_addr);
+	free(k);
+}
+
+/* The library calls this for every certificate, since it knows no authority. */
+static int on_verify(int ok, WOLFSSL_X509_STORE_CTX *store)
+{
+	const struct gate_check *check = store->userCtx;
+	(void)ok;
+	return store->totalCerts > 0 && check->fn(check->arg, store->certs[0].buffer, store->certs[0].length);
+}
+
+static int make_cert(const struct gate_keys *k, const struct md_cluster *c, const char *addr, int64_t now_ns,
+                     struct bytes *key, struct bytes *cert, struct mesh_err *err)
+{
+	struct crypto_key own;
+	struct issue what = { .cluster = c->meta.id,
+		              .role = "mesh-api",
+		              .name = "mesh-api",
+		              .usage = "serverAuth",
+		              .not_before = now_ns - CA_EARLY_NS,
+		              .not_after = now_ns + LIFE_NS };
+	static const char *const local[] = { "localhost", "127.0.0.1", "::1" };
+	strs_add(&what.names, addr);
+	for (size_t i = 0; i < ARRAY_SIZE(local); i++)
+		strs_add(&what.names, local[i]);
+	for (size_t i = 0; i < k->names->n; i++)
+		strs_add(&what.names, k->names->v[i]);
+	int rc = crypto_key_make(&own, err);
+	if (!rc)
+		rc = issue_sign(&c->root_cert, &c->root_key, &own.ecc, &what, cert, err);
+	if (!rc)
+		rc = crypto_key_save(&own, key, err);
+	crypto_key_fini(&own);
+	crypto_trim();
+	strs_clear(&what.names);
+	return rc;
+}
+
+static int make_key(const struct gate_keys *k, const struct md_cluster *c, const char *addr, int64_t now_ns,
+                    struct gate_key *out, struct mesh_err *err)
+{
+	struct bytes key = { 0 }, cert = { 0 };
+	int rc = make_cert(k, c, addr, now_ns, &key, &cert, err);
+	out->made_at = now_ns;
+	bytes_set(&out->root, c->root_cert.p, c->root_cert.n);
+	if (!rc) {
+		out->ctx = wolfSSL_CTX_new(wolfTLSv1_3_server_method());
+		if (!out->ctx || !tls_ctx_set(out->ctx, &cert, &key))
+			rc = mesh_fail(err, MESH_E_TLS, "TLS cannot use the API's certificate");
+	}
+	if (!rc) {
+		(void)wolfSSL_CTX_no_ticket_TLSv13(out->ctx); /* fails only for other versions */
+		wolfSSL_CTX_set_verify(out->ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, on_verify);
+	}
+	bytes_set(&key, NULL, 0);
+	bytes_set(&cert, NULL, 0);
+	return rc;
+}
+
+int gate_tls_init(struct gate_keys *k, const struct md_cluster *c, const char *addr, int64_t now_ns,
+                  struct gate_check *check, struct tls *t, struct mesh_err *err)
+{
+	struct gate_key *key = map_get(&k->by_addr, addr);
+	if (!key || now_ns < key->made_at || now_ns > key->made_at + LIFE_NS / 2 ||
+	    !bytes_equal(&key->root, &c->root_cert)) {
+		key = XNEW(struct gate_key);
+		int rc = make_key(k, c, addr, now_ns, key, err);
+		if (rc) {
+			key_free(key);
+			return rc;
+		}
+		key_free(map_put(&k->by_addr, addr, key));
+	}
+	int rc = tls_init_ctx(t, key->ctx, err);
+	if (!rc)
+		wolfSSL_SetCertCbCtx(t->ssl, check);
+	return rc;
+}

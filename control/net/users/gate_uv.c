@@ -1,0 +1,519 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/net/users/gate.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <sys/socket.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/map.h"
+#include "control/net/users/gate_tls.h"
+#include "control/net/net.h"
+#include "control/net/users/people.h"
+
+#define WAITING_MAX 256 /* clients whose certificate is not checked yet */
+#define HANDSHAKE_MS 10000
+#define SETTLE_MS 2000 /* without a handshake; then what makes them faster is freed */
+/* How long the client may take to close after the last byte. Closing first could reset what it has not read yet. */
+#define LINGER_MS 5000
+#define FULL_BYTES (256u << 10)
+#define READ_BYTES (64u << 10)
+#define RECORD_BYTES (16u << 10)
+#define KEEPALIVE_S 30
+
+/* One connection: outside is the client, inside the HTTP server. */
+struct visit {
+	struct gate *gate;
+	uv_tcp_t outside;
+	uv_pipe_t inside;
+	uv_timer_t timer;
+	uv_shutdown_t no_more_in, no_more_out;
+	unsigned handles;
+	struct tls tls;
+	struct gate_check check;
+	struct bytes cert; /* of the person */
+	bool read_only;
+	bool entered;  /* the HTTP server has it */
+	bool no_input; /* the client sends no more */
+	bool ending;   /* all that the client gets is written or queued */
+	bool closing;
+	char from[64]; /* address of the client */
+};
+struct gate {
+	uv_tcp_t tcp;
+	uv_timer_t settle;
+	unsigned handles;
+	bool plain, closing;
+	struct gate_keys *keys;
+	const struct gate_ops *ops;
+	void *arg;
+	struct VEC(struct visit *) visits;
+};
+struct out {
+	uv_write_t req;
+	struct visit *v;
+	uint8_t data[];
+};
+
+/* ---- closing ---- */
+
+static void on_handle_closed(uv_handle_t *h)
+{
+	struct visit *v = h->data;
+	if (--v->handles)
+		return;
+	if (v->tls.ssl)
+		tls_fini(&v->tls);
+	bytes_set(&v->cert, NULL, 0);
+	free(v);
+}
+
+static void visit_close(struct visit *v)
+{
+	if (v->closing)
+		return;
+	v->closing = true;
+	vec_remove_item(&v->gate->visits, v);
+	uv_close((uv_handle_t *)&v->outside, on_handle_closed);
+	uv_close((uv_handle_t *)&v->timer, on_handle_closed);
+	if (v->entered)
+		uv_close((uv_handle_t *)&v->inside, on_handle_closed);
+}
+
+static void on_timer(uv_timer_t *t)
+{
+	visit_close(t->data);
+}
+
+/* ---- passing bytes on ---- */
+
+static void on_outside_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b);
+static void on_inside_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b);
+
+static void give_room(uv_handle_t *h, size_t hint, uv_buf_t *out)
+{
+	static char room[READ_BYTES]; /* one for all: each read is consumed before the next */
+	(void)h, (void)hint;
+	*out = uv_buf_init(room, sizeof(room));
+}
+
+static uv_stream_t *outside(struct visit *v)
+{
+	return (uv_stream_t *)&v->outside;
+}
+
+static uv_stream_t *inside(struct visit *v)
+{
+	return (uv_stream_t *)&v->inside;
+}
+
+/* Without TLS, a client that has ended its input may still read. With TLS, it says so before it closes. */
+static bool input_is_over(const struct visit *v)
+{
+	return v->gate->plain && v->no_input;
+}
+
+/* Reads from one side only while the other takes what was read. When all is sent, reading shows that the client closes. */
+static void read_on(struct visit *v)
+{
+	if (v->closing)
+		return;
+	if (v->entered && !v->ending && uv_stream_get_write_queue_size(outside(v)) <= FULL_BYTES)
+		(void)uv_read_start(inside(v), give_room, on_inside_read); /* or it reads already */
+	else if (v->entered)
+		(void)uv_read_stop(inside(v));
+	if (!input_is_over(v) && (!v->entered || v->ending || uv_stream_get_write_queue_size(inside(v)) <= FULL_BYTES))
+		(void)uv_read_start(outside(v), give_room, on_outside_read);
+	else
+		(void)uv_read_stop(outside(v));
+}
+
+static void on_written(uv_write_t *req, int status)
+{
+	struct out *o = CONTAINER_OF(req, struct out, req);
+	struct visit *v = o->v;
+	bool to_client = req->handle == outside(v);
+	free(o);
+	if (v->closing)
+		return;
+	/* When the HTTP server reads no more, its answer may still be on the way. */
+	if (status && to_client)
+		visit_close(v);
+	else
+		read_on(v);
+}
+
+static void pass(struct visit *v, uv_stream_t *to, const void *p, size_t n)
+{
+	uv_buf_t b = uv_buf_init((char *)(uintptr_t)p, (unsigned)n);
+	int sent = n ? uv_try_write(to, &b, 1) : 0;
+	size_t done = sent > 0 ? (size_t)sent : 0;
+	if (done == n)
+		return;
+	struct out *o = xcalloc(1, sizeof(*o) + n - done);
+	memcpy(o->data, (const uint8_t *)p + done, n - done);
+	o->v = v;
+	b = uv_buf_init((char *)o->data, (unsigned)(n - done));
+	if (uv_write(&o->req, to, &b, 1, on_written))
+		free(o); /* the other end is gone, which reading from it says */
+}
+
+static void flush(struct visit *v)
+{
+	pass(v, outside(v), v->tls.out.data, v->tls.out.len);
+	if (v->tls.out.cap > RECORD_BYTES)
+		buf_fini(&v->tls.out);
+	else
+		buf_clear(&v->tls.out);
+}
+
+static void on_no_more_out(uv_shutdown_t *r, int status)
+{
+	struct visit *v = CONTAINER_OF(r, struct visit, no_more_out);
+	(void)status;
+	if (!v->closing && input_is_over(v))
+		visit_close(v);
+}
+
+/* Sends what is queued, then waits until the client closes. */
+static void end(struct visit *v)
+{
+	if (v->ending || v->closing)
+		return;
+	v->ending = true;
+	if (v->tls.ssl)
+		flush(v);
+	(void)uv_timer_start(&v->timer, on_timer, LINGER_MS, 0);
+	if (uv_shutdown(&v->no_more_out, outside(v), on_no_more_out))
+		visit_close(v);
+	read_on(v);
+}
+
+static void on_inside_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
+{
+	struct visit *v = s->data;
+	struct mesh_err err = { 0 };
+	if (n < 0) {
+		if (v->tls.ssl)
+			tls_shutdown(&v->tls);
+		end(v);
+	} else if (n && !v->tls.ssl) {
+		pass(v, outside(v), b->base, (size_t)n);
+		read_on(v);
+	} else if (n && tls_write(&v->tls, (const uint8_t *)b->base, (size_t)n, &err)) {
+		visit_close(v);
+	} else if (n) {
+		flush(v);
+		read_on(v);
+	}
+}
+
+static void on_no_more_in(uv_shutdown_t *r, int status)
+{
+	(void)r, (void)status; /* the HTTP server has closed already */
+}
+
+static void input_ended(struct visit *v)
+{
+	v->no_input = true;
+	if (uv_shutdown(&v->no_more_in, inside(v), on_no_more_in))
+		end(v);
+}
+
+/* ---- letting people in ---- */
+
+static bool is_person(void *arg, const void *cert, size_t n)
+{
+	struct visit *v = arg;
+	const struct md_cluster *c = v->gate->ops->cluster(v->gate->arg);
+	const struct md_person *who;
+	struct mesh_err err = { 0 };
+	int rc = c ? people_find(c, cert, n, clock_wall_ns(), &who, &err) : MESH_E_NOT_MANAGER;
+	if (rc)
+		log_info("refused a client of the API from=%s reason=\"%s\"", v->from, mesh_err_text(&err, rc));
+	return !rc;
+}
+
+static int enter(struct visit *v, const struct md_person *who)
+{
+	int fd[2];
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fd))
+		return -errno;
+	int rc = uv_pipe_open(&v->inside, fd[0]);
+	if (rc) {
+		close(fd[0]);
+		close(fd[1]);
+		return rc;
+	}
+	v->gate->ops->enter(v->gate->arg, fd[1], who);
+	return 0;
+}
+
+static void let_in(struct visit *v, const struct md_person *who)
+{
+	(void)uv_pipe_init(v->outside.loop, &v->inside, 0); /* cannot fail */
+	v->inside.data = v;
+	v->handles++;
+	v->entered = true;
+	int rc = enter(v, who);
+	if (rc) {
+		log_warn("a client of the API cannot be served from=%s reason=\"%s\"", v->from, uv_strerror(rc));
+		visit_close(v);
+		return;
+	}
+	int64_t left_ms = who ? (who->expires_at - clock_wall_ns()) / NS_PER_MS : 0;
+	(void)uv_timer_stop(&v->timer);
+	if (who)
+		(void)uv_timer_start(&v->timer, on_timer, left_ms > 0 ? (uint64_t)left_ms : 0, 0);
+	read_on(v);
+}
+
+static void on_settle(uv_timer_t *t)
+{
+	(void)t;
+	tls_settle();
+}
+
+/* True: the client is let in. */
+static bool handshake(struct visit *v)
+{
+	struct mesh_err err = { 0 };
+	const struct md_person *who = NULL;
+	(void)uv_timer_start(&v->gate->settle, on_settle, SETTLE_MS, 0);
+	int rc = tls_handshake(&v->tls, &err);
+	if (!rc) {
+		flush(v);
+		return false;
+	}
+	if (rc > 0) {
+		tls_peer_cert(&v->tls, &v->cert);
+		const struct md_cluster *c = v->gate->ops->cluster(v->gate->arg);
+		rc = c ? people_find(c, v->cert.p, v->cert.n, clock_wall_ns(), &who, &err) : MESH_E_NOT_MANAGER;
+	}
+	if (rc) {
+		log_debug("TLS with a client of the API failed from=%s reason=\"%s\"", v->from,
+		          mesh_err_text(&err, rc));
+		end(v);
+		return false;
+	}
+	flush(v);
+	v->read_only = who->read_only;
+	let_in(v, who);
+	return !v->closing;
+}
+
+static void decrypt(struct visit *v)
+{
+	static uint8_t text[RECORD_BYTES];
+	struct mesh_err err = { 0 };
+	int n;
+	while ((n = tls_read(&v->tls, text, sizeof(text), &err)) > 0)
+		pass(v, inside(v), text, (size_t)n);
+	if (n == MESH_E_CLOSED)
+		input_ended(v);
+	else if (n < 0)
+		visit_close(v);
+	if (v->closing)
+		return;
+	flush(v);
+	read_on(v);
+}
+
+static void on_outside_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
+{
+	struct visit *v = s->data;
+	if (n == UV_EOF && v->gate->plain && !v->ending) {
+		input_ended(v);
+		read_on(v);
+	} else if (n < 0) {
+		visit_close(v);
+	} else if (!n || v->ending || v->no_input) {
+		return; /* nothing more is expected: this read only waits for the end */
+	} else if (v->gate->plain) {
+		pass(v, inside(v), b->base, (size_t)n);
+		read_on(v);
+	} else {
+		buf_put(&v->tls.in, b->base, (size_t)n);
+		if (v->entered || handshake(v))
+			decrypt(v);
+	}
+}
+
+/* ---- listening ---- */
+
+void gate_addr_text(const struct sockaddr_storage *ss, char out[64])
+{
+	const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)ss;
+	*out = 0;
+	if (ss->ss_family == AF_INET)
+		(void)uv_ip4_name((const struct sockaddr_in *)ss, out, 64);
+	else if (IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr))
+		(void)inet_ntop(AF_INET, &in6->sin6_addr.s6_addr[12], out, 64);
+	else
+		(void)uv_ip6_name(in6, out, 64);
+}
+
+static int begin_tls(struct visit *v)
+{
+	struct mesh_err err = { 0 };
+	struct sockaddr_storage ss = { 0 };
+	int len = sizeof(ss);
+	char at[64];
+	const struct md_cluster *c = v->gate->ops->cluster(v->gate->arg);
+	if (!c)
+		return MESH_E_NOT_MANAGER;
+	int rc = uv_tcp_getsockname(&v->outside, (struct sockaddr *)&ss, &len);
+	if (rc)
+		return rc;
+	gate_addr_text(&ss, at);
+	v->check = (struct gate_check){ is_person, v };
+	rc = gate_tls_init(v->gate->keys, c, at, clock_wall_ns(), &v->check, &v->tls, &err);
+	if (rc)
+		log_warn("the API has no certificate for its address address=%s reason=\"%s\"", at,
+		         mesh_err_text(&err, rc));
+	return rc;
+}
+
+static int begin(struct visit *v, uv_stream_t *listener)
+{
+	struct sockaddr_storage ss = { 0 };
+	int len = sizeof(ss);
+	int rc = uv_accept(listener, outside(v));
+	if (rc)
+		return rc;
+	if (!uv_tcp_getpeername(&v->outside, (struct sockaddr *)&ss, &len))
+		gate_addr_text(&ss, v->from);
+	(void)uv_tcp_nodelay(&v->outside, 1);
+	(void)uv_tcp_keepalive(&v->outside, 1, KEEPALIVE_S); /* finds clients that vanished */
+	return v->gate->plain ? 0 : begin_tls(v);
+}
+
+/* Strangers who only connect cannot keep others out: the one that has waited longest goes. */
+static void make_room(struct gate *g)
+{
+	struct visit *first = NULL;
+	size_t waiting = 0;
+	for (size_t i = 0; i < g->visits.len; i++) {
+		if (g->visits.data[i]->entered)
+			continue;
+		first = first ? first : g->visits.data[i];
+		waiting++;
+	}
+	if (waiting > WAITING_MAX)
+		visit_close(first);
+}
+
+static void on_connection(uv_stream_t *h, int status)
+{
+	struct gate *g = h->data;
+	if (status || g->closing)
+		return;
+	struct visit *v = XNEW(struct visit);
+	*v = (struct visit){ .gate = g, .handles = 2 };
+	(void)uv_tcp_init(h->loop, &v->outside); /* cannot fail, nor can the next */
+	(void)uv_timer_init(h->loop, &v->timer);
+	v->outside.data = v->timer.data = v;
+	vec_push(&g->visits, v);
+	if (begin(v, h)) {
+		visit_close(v);
+	} else if (g->plain) {
+		let_in(v, NULL);
+	} else {
+		(void)uv_timer_start(&v->timer, on_timer, HANDSHAKE_MS, 0);
+		read_on(v);
+		make_room(g);
+	}
+}
+
+static bool is_loopback(const struct sockaddr_storage *ss)
+{
+	if (ss->ss_family == AF_INET)
+		return ntohl(((const struct sockaddr_in *)ss)->sin_addr.s_addr) >> 24 == 127;
+	return IN6_IS_ADDR_LOOPBACK(&((const struct sockaddr_in6 *)ss)->sin6_addr);
+}
+
+int gate_parse(const char *url, bool *plain, struct sockaddr_storage *out, struct mesh_err *err)
+{
+	char host[256];
+	uint16_t port;
+	const char *at = strstr(url, "://");
+	*plain = strncmp(url, "http://", 7) == 0;
+	*out = (struct sockaddr_storage){ 0 };
+	if ((!*plain && strncmp(url, "tcp://", 6) != 0) ||
+	    net_addr_parse(at + 3, *plain ? 2375 : 2376, host, sizeof(host), &port, NULL) ||
+	    (uv_ip4_addr(host, port, (struct sockaddr_in *)out) && uv_ip6_addr(host, port, (struct sockaddr_in6 *)out)))
+		return mesh_fail(err, MESH_E_USAGE,
+		                 "--api '%s': must be tcp://ADDR:PORT, with an address of this machine or 0.0.0.0",
+		                 url);
+	if (*plain && !is_loopback(out))
+		return mesh_fail(
+			err, MESH_E_USAGE,
+			"--api '%s': without TLS anybody could use this machine as root, so that is possible on "
+			"127.0.0.1 only; use tcp://%s:%u and give people certificates (meshctl user add)",
+			url, host, port == 2375 ? 2376 : port);
+	return 0;
+}
+
+static void on_gate_closed(uv_handle_t *h)
+{
+	struct gate *g = h->data;
+	if (--g->handles)
+		return;
+	gate_keys_free(g->keys);
+	vec_fini(&g->visits);
+	free(g);
+}
+
+int gate_open(uv_loop_t *loop, const char *url, const struct str_list *names, const struct gate_ops *ops, void *arg,
+              struct gate **out, struct mesh_err *err)
+{
+	struct sockaddr_storage at;
+	bool plain;
+	int rc = gate_parse(url, &plain, &at, err);
+	if (rc)
+		return rc;
+	struct gate *g = XNEW(struct gate);
+	*g = (struct gate){ .plain = plain, .ops = ops, .arg = arg, .keys = gate_keys_new(names) };
+	(void)uv_tcp_init(loop, &g->tcp); /* cannot fail, nor can the next */
+	(void)uv_timer_init(loop, &g->settle);
+	g->tcp.data = g->settle.data = g;
+	g->handles = 2;
+	rc = uv_tcp_bind(&g->tcp, (struct sockaddr *)&at, 0);
+	if (!rc)
+		rc = uv_listen((uv_stream_t *)&g->tcp, 128, on_connection);
+	if (rc) {
+		gate_close(g);
+		return mesh_fail(err, rc, "--api %s", url);
+	}
+	*out = g;
+	return 0;
+}
+
+void gate_check_all(struct gate *g)
+{
+	const struct md_cluster *c = g->ops->cluster(g->arg);
+	const struct md_person *who;
+	for (size_t i = g->plain ? 0 : g->visits.len; i-- > 0;) {
+		struct visit *v = g->visits.data[i];
+		if (!v->entered)
+			continue;
+		if (!c || people_find(c, v->cert.p, v->cert.n, clock_wall_ns(), &who, NULL) ||
+		    who->read_only != v->read_only)
+			visit_close(v);
+	}
+}
+
+void gate_close(struct gate *g)
+{
+	if (!g)
+		return;
+	g->closing = true;
+	while (g->visits.len)
+		visit_close(g->visits.data[g->visits.len - 1]);
+	uv_close((uv_handle_t *)&g->tcp, on_gate_closed);
+	uv_close((uv_handle_t *)&g->settle, on_gate_closed);
+	tls_settle();
+}

@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/net/users/people.h"
+
+#include <ctype.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "control/net/ca.h"
+#include "control/net/issue.h"
+#include "control/net/x509.h"
+
+#define PEOPLE_MAX 1000
+#define VALID_MIN_NS NS_PER_SEC
+#define VALID_MAX_NS (10 * 366 * 24 * 3600 * NS_PER_SEC)
+
+static int check_request(const struct person_request *r, struct mesh_err *err)
+{
+	size_t n = strlen(r->name);
+	bool ok = n && n <= PERSON_NAME_MAX && isalnum((unsigned char)*r->name);
+	for (const char *p = r->name; ok && *p; p++)
+		ok = isalnum((unsigned char)*p) || strchr("._-@+", *p);
+	if (!ok)
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "'%.80s' is no name for a user: 1 to %d letters, digits and . _ - @ +, a letter or "
+		                 "digit first",
+		                 r->name, PERSON_NAME_MAX);
+	if (r->valid_ns && (r->valid_ns < VALID_MIN_NS || r->valid_ns > VALID_MAX_NS))
+		return mesh_fail(err, MESH_E_INVALID, "a certificate must be valid for 1 second to 10 years");
+	return 0;
+}
+
+static struct md_person *person_named(const struct md_cluster *c, const char *name)
+{
+	for (size_t i = 0; i < c->people.n; i++)
+		if (streq(c->people.v[i].name, name))
+			return &c->people.v[i];
+	return NULL;
+}
+
+static int sign(const struct md_cluster *c, const struct md_person *p, int64_t now_ns, struct bytes *cert,
+                struct mesh_err *err)
+{
+	ecc_key pub;
+	struct issue what = { .cluster = c->meta.id,
+		              .role = "mesh-person",
+		              .name = p->name,
+		              .usage = "clientAuth",
+		              .not_before = now_ns - CA_EARLY_NS,
+		              .not_after = p->expires_at };
+	crypto_init();
+	int rc = wc_ecc_init(&pub);
+	if (rc)
+		return crypto_fail(err, rc, "public key");
+	if (crypto_public_load(&pub, p->key.p, p->key.n, NULL))
+		rc = mesh_fail(err, MESH_E_INVALID, "the public key is not one of the curve P-256");
+	else
+		rc = issue_sign(&c->root_cert, &c->root_key, &pub, &what, cert, err);
+	wc_ecc_free(&pub);
+	crypto_trim();
+	return rc;
+}
+
+int people_add(struct md_cluster *c, const struct person_request *r, int64_t now_ns, struct bytes *cert,
+               int64_t *expires_at, struct mesh_err *err)
+{
+	int rc = check_request(r, err);
+	if (rc)
+		return rc;
+	struct md_person *p = person_named(c, r->name);
+	if (!p && c->people.n >= PEOPLE_MAX)
+		return mesh_fail(err, MESH_E_EXHAUSTED, "there are %d users already", PEOPLE_MAX);
+	if (!p) {
+		p = LIST_ADD(&c->people);
+		p->created_at = now_ns;
+		str_set(&p->name, r->name);
+	}
+	p->read_only = r->read_only;
+	p->old_root = false;
+	p->expires_at = (now_ns + (r->valid_ns ? r->valid_ns : PERSON_DEFAULT_NS)) / NS_PER_SEC * NS_PER_SEC;
+	*expires_at = p->expires_at;
+	bytes_set(&p->key, r->key->p, r->key->n);
+	rc = sign(c, p, now_ns, cert, err);
+	struct x509_info info;
+	if (!rc)
+		rc = x509_parse(cert->p, cert->n, &info, err);
+	if (!rc) /* as the certificate has it: the request may have encoded it in another way */
+		bytes_set(&p->key, info.spki.p, info.spki.n);
+	return rc;
+}
+
+bool people_remove(struct md_cluster *c, const char *name)
+{
+	struct md_person *p = person_named(c, name);
+	if (!p)
+		return false;
+	sch_clear(&md_person_schema, p);
+	memmove(p, p + 1, (size_t)(c->people.v + c->people.n - (p + 1)) * sizeof(*p));
+	c->people.n--;
+	return true;
+}
+
+int people_find(const struct md_cluster *c, const void *cert, size_t n, int64_t now_ns, const struct md_person **out,
+                struct mesh_err *err)
+{
+	struct x509_info info;
+	char when[CLOCK_TEXT_MAX];
+	if (!n)
+		return mesh_fail(err, MESH_E_FORBIDDEN, "no certificate");
+	int rc = x509_parse(cert, n, &info, err);
+	if (rc)
+		return rc;
+	for (size_t i = 0; i < c->people.n; i++) {
+		const struct md_person *p = &c->people.v[i];
+		if (p->key.n != info.spki.n || memcmp(p->key.p, info.spki.p, info.spki.n) != 0)
+			continue;
+		if (p->old_root && !c->root_rotation_in_progress && now_ns < p->expires_at)
+			break; /* the rotation ended by a clock that was ahead */
+		if (now_ns >= p->expires_at)
+			return mesh_fail(err, MESH_E_FORBIDDEN, "the certificate of user %s expired at %s", p->name,
+			                 clock_format(p->expires_at, when));
+		*out = p;
+		return 0;
+	}
+	if (streq(info.ou, "mesh-person"))
+		return mesh_fail(err, MESH_E_FORBIDDEN, "the certificate of user %s is not valid any more", info.cn);
+	return mesh_fail(err, MESH_E_FORBIDDEN, "the certificate is not one of a user (meshctl user add)");
+}

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   the newest desired state: objects by key, kept current by deltas. Pure.
+ * Owner:  the objects in the maps. desired_apply moves them out of the delta.
+ * Entries: of the driver's tables, each with the objects it is made from, so that a change is planned from the entries
+ *         it touches and not from everything. Keys are text:
+ *           "e NETWORK ADDRESS"   endpoints at an address
+ *           "s SERVICE/NETWORK"   endpoints of a service on a network (and that service, in services)
+ *           "v ADDRESS"           services with that virtual address
+ *           "p PROTOCOL PORT"     services that publish it; numbers as in dp_port
+ *           "t SERVICE/NETWORK"   services whose split names it; no entry, but theirs depend on it
+ */
+#ifndef DATAPLANE_STATE_DESIRED_H
+#define DATAPLANE_STATE_DESIRED_H
+
+#include "base/hset.h"
+#include "base/map.h"
+#include "dataplane/state/state.h"
+
+struct desired_entry {
+	size_t n;
+	const void *by[]; /* oldest first; borrowed from the maps below */
+};
+
+struct desired {
+	uint64_t version;
+	node_id self;
+	bool whole;            /* a snapshot has come */
+	struct map nodes;      /* node id -> struct dp_node */
+	struct map networks;   /* network id -> struct dp_network */
+	struct map services;   /* "service/network" -> struct dp_service */
+	struct map endpoints;  /* "task/network" -> struct dp_endpoint */
+	struct map by_network; /* network id -> struct desired_net */
+	struct map entries;    /* key -> struct desired_entry; none is empty */
+	struct map dirty;      /* keys of entries to plan again; the caller clears it */
+	bool all_dirty;        /* a node or network changed, on which any entry may depend; the caller clears it */
+	bool secret_dirty;     /* an encrypted service came or went, or a node has another key; the caller clears it */
+	struct map dirty_nets; /* ids of networks whose names may have changed; the caller clears it */
+};
+
+/* What is on a network; in no order. */
+struct desired_net {
+	struct hset services;  /* of struct dp_service, by id */
+	struct hset endpoints; /* of struct dp_endpoint, by task */
+};
+
+#define DESIRED_KEY_MAX (2 * (MESH_ID_LEN + 1) + 64)
+
+/* Does e run on this node? */
+static inline bool desired_is_here(const struct desired *d, const struct dp_endpoint *e)
+{
+	return ID_EMPTY(e->node) || ID_EQ(e->node, d->self);
+}
+void desired_fini(struct desired *d);
+/* NULL: no object belongs to it. */
+const struct desired_entry *desired_entry(const struct desired *d, const char *key);
+/* Marks an entry dirty because something outside the desired state changed. */
+void desired_touch_endpoint(struct desired *d, const network_id *n, const struct ip_addr *ip);
+void desired_touch_port(struct desired *d, int protocol, uint32_t published);
+/* Marks the entries of the task's endpoint on n dirty, if it has one. */
+void desired_touch_task(struct desired *d, const task_id *task, const network_id *n);
+/* Takes delta. A change without its object is ignored. */
+void desired_apply(struct desired *d, struct dp_delta *delta);
+/* The whole state as one snapshot, to be freed with dp_delta_free: what the node knows while it has no manager. */
+struct dp_delta *desired_snapshot(const struct desired *d);
+
+#endif

@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:    what a node must be able to route to, as plain objects. The manager sends these as one snapshot
+ *          and then numbered deltas (docs/architecture.md); the data plane makes the kernel match them.
+ * Owner:   a struct dp_delta owns its objects; dp_delta_free frees all. dp_submit takes it.
+ * Scope:   a node gets the objects of the networks its own tasks are on, and of the ingress network.
+ *          The backends of a service on a network are the endpoints there that name the service, or those of the
+ *          services its split names.
+ * Order:   ip_addr holds network byte order; ports are host order here and network order in BPF maps.
+ */
+#ifndef DATAPLANE_STATE_STATE_H
+#define DATAPLANE_STATE_STATE_H
+
+#include "base/id.h"
+#include "base/net/ip_addr.h"
+#include "base/schema.h"
+
+enum dp_backend_state {
+	DP_STARTING, /* has its address and name, gets no clients yet */
+	DP_SERVING,
+	DP_DRAINING, /* keeps old flows only; not in DNS */
+	DP_BACKEND_STATE_MAX
+};
+extern const struct sch_enum dp_backend_state_names; /* "starting", "serving", "draining" */
+
+/* How far a node is with a new WireGuard key (rekey.h). */
+enum rekey_step {
+	REKEY_REST,  /* there is one device */
+	REKEY_READY, /* there are two, and packets are sent by the first */
+	REKEY_AWAY,  /* packets are sent by the second */
+	REKEY_DONE,  /* the first has its new key */
+	REKEY_BACK,  /* packets are sent by the first again */
+	REKEY_STEP_MAX
+};
+
+/* A machine of the cluster: where tunnelled packets for its tasks go. */
+struct dp_node {
+	node_id id;
+	char *hostname;
+	char *addr;             /* underlay address text */
+	struct bytes wireguard; /* public key of the device that encrypts; empty: the node cannot */
+	struct bytes second;    /* of the second one, while keys are renewed (rekey.h) */
+	uint32_t turn, step;    /* of that; step: one more, and 0 for a release that cannot */
+};
+
+/* The part of VNIs that networks have whose packets are encrypted between nodes. */
+#define DP_VNI_ENCRYPTED 0x800000u
+static inline bool dp_is_encrypted(uint32_t vni)
+{
+	return vni / DP_VNI_ENCRYPTED == 1;
+}
+
+struct dp_network {
+	network_id id;
+	char *name;
+	uint32_t vni;   /* 24 bits; above them: the node's own, never tunnelled */
+	char *subnet;   /* "10.0.1.0/24" */
+	char *gateway;  /* "10.0.1.1": our address on every node */
+	char *subnet6;  /* "fd00:1::/64"; NULL: no IPv6. Addresses follow from IPv4's (ip_addr_in6) */
+	bool ipv6_only; /* tasks have no IPv4 address there; their IPv6 addresses still follow from one */
+	bool internal;  /* no way out */
+	bool routed;    /* tasks keep their IPv6 addresses outside */
+	bool ingress;   /* carries published ports */
+	uint32_t mtu;   /* 0 = derived from the underlay */
+	bool closed;    /* who has no rules of its own (dataplane/state/allow.h) may be called by nobody */
+};
+
+/* A task's place on a network. Key: task + network. */
+struct dp_endpoint {
+	task_id task;
+	network_id network;
+	service_id service;    /* empty for standalone containers */
+	node_id node;          /* empty: this node */
+	char *addr;            /* "10.0.1.5", no prefix */
+	int state;             /* enum dp_backend_state */
+	uint32_t weight;       /* 0 = 1 */
+	struct str_list names; /* names of this task alone: "web.1.<id>", container id, its own aliases */
+	bool runs;             /* its process has been started, healthy or not */
+	char *silent;          /* published ports that nothing in it listens on (dataplane/state/substitutes.h) */
+	char *hostname;        /* the container's; a name on the network unless a service has it. May be NULL */
+};
+
+extern const struct sch_enum dp_protocol_names; /* "tcp" at IPPROTO_TCP, ... */
+struct dp_port {
+	int protocol; /* IPPROTO_TCP, IPPROTO_UDP, IPPROTO_SCTP */
+	uint32_t published, target;
+};
+
+/* May a published port's traffic leave the node it came in at? */
+enum dp_local { DP_LOCAL_OFF, DP_LOCAL_PREFER, DP_LOCAL_REQUIRE, DP_LOCAL_MAX };
+extern const struct sch_enum dp_local_names; /* "off", "prefer", "require" */
+
+/* Bits. */
+enum dp_measure {
+	DP_MEASURE_LOAD = 1,    /* connections and CPU */
+	DP_MEASURE_CONNECT = 2, /* time to connect */
+	DP_MEASURE_QUIET = 4,   /* time since the last packet came */
+};
+
+struct dp_share {
+	service_id service;
+	uint32_t weight; /* of all its tasks together; 0: old flows only */
+};
+
+/* How a service without tasks is woken: by whom packets from outside must come. */
+enum dp_wake {
+	DP_WAKE_OFF,       /* it does not sleep: packets that find no task are refused */
+	DP_WAKE_HANDSHAKE, /* a client that has proved that it is there */
+	DP_WAKE_SYN,       /* anybody */
+	DP_WAKE_LOOKUP,    /* as HANDSHAKE, and tasks that ask for its name */
+	DP_WAKE_MAX
+};
+extern const struct sch_enum dp_wake_names; /* "off", "handshake", "syn", "lookup" */
+
+/* With whom a service's tasks may begin a connection (dataplane/state/allow.h). */
+struct dp_rule {
+	bool to;            /* whom they may call; else who may call them */
+	service_id service; /* or: */
+	char *range;        /* CIDR text of addresses outside the cluster's networks, "::/0": all */
+	uint32_t port;      /* of the called task; 0: all */
+};
+/* Bits: which rules decide. Without any of that kind, nobody is let through. */
+enum dp_ruled {
+	DP_RULED_FROM = 1,
+	DP_RULED_TO = 2,
+	DP_RULED_CLOSED = 4, /* as if the network were closed */
+};
+
+/* A service on one network. Key: service + network. */
+struct dp_service {
+	service_id id;
+	network_id network;
+	char *name;
+	struct str_list aliases;        /* resolve like the name */
+	char *vip;                      /* "10.0.1.2"; empty for dnsrr: names give the backends */
+	SCH_LIST(struct dp_port) ports; /* routing mesh; only on the ingress network */
+	bool direct_return;
+	uint32_t affinity_s;                /* client affinity timeout, 0 = none */
+	int local;                          /* enum dp_local */
+	struct str_list sources, addresses; /* CIDR texts: clients, and addresses they may connect to; none = all */
+	SCH_LIST(struct dp_share) split;    /* the services whose tasks serve it; none = its own alone */
+	int wake;                           /* enum dp_wake */
+	bool stopped;                       /* it was scaled to 0: nobody follows its tasks */
+	bool encrypted;                     /* its published ports are encrypted between nodes */
+	uint32_t measured;                  /* enum dp_measure: what the manager wants to know of its tasks */
+	uint32_t ruled;                     /* enum dp_ruled */
+	SCH_LIST(struct dp_rule) rules;
+};
+
+enum dp_kind { DP_NODE, DP_NETWORK, DP_SERVICE, DP_ENDPOINT, DP_KIND_MAX };
+
+/* One change. For a removal only the key fields of the object are set. */
+struct dp_change {
+	int kind; /* enum dp_kind */
+	bool del;
+	struct dp_node *node; /* the one that kind names, others NULL */
+	struct dp_network *network;
+	struct dp_service *service;
+	struct dp_endpoint *endpoint;
+};
+
+struct dp_delta {
+	uint64_t version; /* of the state after this; acknowledged with the same number; 0: the node's own change */
+	bool snapshot;    /* the whole state: everything else is removed */
+	node_id self;     /* which dp_node is this machine */
+	SCH_LIST(struct dp_change) changes;
+};
+
+extern const struct schema dp_node_schema, dp_network_schema, dp_service_schema, dp_endpoint_schema, dp_change_schema,
+	dp_delta_schema;
+
+static inline void dp_delta_free(struct dp_delta *d)
+{
+	sch_free(&dp_delta_schema, d);
+}
+
+/* 02:42 and the four address bytes, so that a frame's MAC names its task (v6: a hash). */
+void dp_mac_of(const struct ip_addr *ip, uint8_t mac[6]);
+/* The one that was given, or when that is all zero the one that follows from the address. */
+void dp_mac_given(const uint8_t given[6], const struct ip_addr *ip, uint8_t mac[6]);
+/* The MAC address that a container asked for. False: no address of a single interface, "02:42:ac:11:00:0a". */
+bool dp_mac_parse(const char *text, uint8_t mac[6]);
+void dp_mac_format(const uint8_t mac[6], char out[18]);
+
+#endif

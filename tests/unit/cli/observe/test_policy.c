@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* "meshctl policy record": the rules that it proposes for what was seen. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+#include <cmocka.h>
+
+#include "cli/core/api.c"
+#include "cli/core/args.c"
+#include "cli/core/help.c"
+#include "cli/core/http.c"
+#include "tests/support/no_daemon.h"
+#include "cli/core/units.c"
+#include "cli/observe/policy_propose.c"
+
+const struct command cmd_root = { .name = "meshctl" };
+
+/* Of cli/core/show.c, which needs the rest of the program. */
+int natural_cmp(const char *a, const char *b)
+{
+	return strcmp(a, b);
+}
+
+static const char services[] =
+	"[{'Spec':{'Name':'db','TaskTemplate':{'Networks':[{}]}}},"
+	"{'Spec':{'Name':'web','TaskTemplate':{'Networks':[{}]}},'Endpoint':{'Ports':[{'TargetPort':80}]}},"
+	"{'Spec':{'Name':'idle','TaskTemplate':{'Networks':[{}]}}},"
+	"{'Spec':{'Name':'kept','Labels':{'mesh.allow.from':'web'},'TaskTemplate':{'Networks':[{}]}}},"
+	"{'Spec':{'Name':'side','Labels':{'mesh.pod':'p'},'TaskTemplate':{'Networks':[{}]}}},"
+	"{'Spec':{'Name':'alone'}}]";
+static const char calls[] = "[{'From':'web','To':'db','Port':5432},{'From':'job','To':'db','Port':5432},"
+			    "{'From':'job','To':'db','Port':1},{'From':'ftp','To':'db','Port':1},"
+			    "{'From':'ftp','To':'db','Port':2},{'From':'ftp','To':'db','Port':3},"
+			    "{'From':'ftp','To':'db','Port':4},{'From':'ftp','To':'db','Port':5},"
+			    "{'From':'10.0.1.9','To':'db','Port':5432},{'From':'outside','To':'web','Port':80},"
+			    "{'From':'web','To':'outside','Port':443},{'From':'web','To':'kept','Port':1},"
+			    "{'From':'web','To':'side','Port':1},{'From':'web','To':'alone','Port':1}]";
+
+static json_t *json_of(const char *text)
+{
+	CLEAN_FREE char *copy = xstrdup(text);
+	for (char *p = copy; *p; p++)
+		*p = *p == '\'' ? '"' : *p;
+	json_t *j = json_loads(copy, 0, NULL);
+	assert_non_null(j);
+	return j;
+}
+
+static void expect(const char *name, bool to, const char *want)
+{
+	JSON_CLEAN s = json_of(services);
+	JSON_CLEAN c = json_of(calls);
+	struct str_list named = { 0 };
+	struct buf out = { 0 };
+	if (name)
+		strs_add(&named, name);
+	policy_propose(s, c, &named, to, &out);
+	assert_string_equal(buf_str(&out), want);
+	buf_fini(&out);
+	strs_clear(&named);
+}
+
+#define UPDATE "meshctl service update --label-add mesh.allow."
+
+static void what_was_seen_is_allowed(void **state)
+{
+	(void)state;
+	expect(NULL, false,
+	       "# db is called by the container at 10.0.1.9, which was run by hand: no rule can name it\n" UPDATE
+	       "from=ftp,job:1,job:5432,web:5432 db\n" UPDATE "from=outside:80 web\n");
+	expect("web", true, UPDATE "from=outside:80 web\n" UPDATE "to=alone:1,db:5432,kept:1,outside:443,side:1 web\n");
+	expect("idle", false, UPDATE "from=none idle\n");
+	expect("kept", false, "# kept has mesh.allow.from=web, which let this through\n");
+	expect("side", false, "# side can have no rules: it is in a pod, whose tasks use each other's addresses\n");
+	expect("alone", false, "# alone can have no rules: it is on no network of the cluster\n");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = { cmocka_unit_test(what_was_seen_is_allowed) };
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

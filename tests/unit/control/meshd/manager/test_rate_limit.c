@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <cmocka.h>
+
+#include "base/clock.h"
+#include "control/meshd/manager/rate_limit.h"
+
+static unsigned taken(struct ration *r, unsigned weight, size_t bytes, int64_t now)
+{
+	unsigned n = 0;
+	while (n < 100000 && ration_take(r, weight, bytes, now))
+		n++;
+	return n;
+}
+
+static void many_at_once_then_fewer(void **state)
+{
+	struct ration r = { 0 };
+	int64_t now = 5 * NS_PER_SEC;
+	(void)state;
+	assert_int_equal(taken(&r, 1, 0, now), RATION_MESSAGES);
+	assert_int_equal(taken(&r, 1, 0, now), 0);
+	assert_int_equal(taken(&r, 1, 0, now + NS_PER_SEC), RATION_MESSAGES_S);
+	assert_int_equal(taken(&r, 10, 0, now + 2 * NS_PER_SEC), RATION_MESSAGES_S / 10);
+	assert_true(ration_wait(&r, now + 2 * NS_PER_SEC) > 4 * NS_PER_SEC);
+	assert_int_equal(ration_wait(&r, now + 8 * NS_PER_SEC), 0);
+	assert_int_equal(taken(&r, 1, 0, now + 3600 * NS_PER_SEC), RATION_MESSAGES);
+}
+
+static void bytes_count_too(void **state)
+{
+	struct ration r = { 0 };
+	(void)state;
+	unsigned n = taken(&r, 1, 16u << 20, 0);
+	assert_true(n == 3 || n == 4);
+	assert_int_equal(taken(&r, 0, 16u << 20, 0), 0);
+	assert_true(taken(&r, 1, 100, 0) < 100000);
+	assert_int_equal(taken(&r, 0, 16u << 20, 4 * NS_PER_SEC + NS_PER_SEC / 5), 1);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(many_at_once_then_fewer),
+		cmocka_unit_test(bytes_count_too),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,285 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The gate with a server that echoes: bytes, ends and refusals, with a client on a thread of its own. */
+#include "tests/unit/control/net/net_fixture.h"
+
+#include <arpa/inet.h>
+#include <pthread.h>
+#include <signal.h>
+#include <sys/socket.h>
+#include <wolfssl/options.h>
+#include <wolfssl/ssl.h>
+
+#include "control/net/users/gate.h"
+#include "control/net/users/people.h"
+#include "control/net/tls.h"
+#include "control/net/x509.h"
+
+#define BYTES (3u << 20)
+
+static uv_loop_t loop;
+static struct cluster root;
+static struct md_cluster blue;
+static struct bytes key, cert;
+static struct gate *gate;
+static unsigned entered, left;
+static uint16_t port; /* another one for each process: tests may run beside each other */
+
+/* ---- the server: sends everything back ---- */
+
+static void on_alloc(uv_handle_t *h, size_t n, uv_buf_t *out)
+{
+	(void)h;
+	*out = uv_buf_init(xcalloc(1, n), (unsigned)n);
+}
+
+static void on_gone(uv_handle_t *h)
+{
+	left++;
+	free(h);
+}
+
+static void on_end(uv_shutdown_t *s, int status)
+{
+	(void)status;
+	uv_close((uv_handle_t *)s->handle, on_gone);
+	free(s);
+}
+
+static void on_sent(uv_write_t *w, int status)
+{
+	(void)status;
+	free(w->data);
+	free(w);
+}
+
+static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
+{
+	if (n <= 0)
+		free(b->base);
+	if (n < 0) {
+		uv_read_stop(s);
+		if (uv_shutdown(XNEW(uv_shutdown_t), s, on_end))
+			fail_msg("shutdown");
+	} else if (n > 0) {
+		uv_write_t *w = XNEW(uv_write_t);
+		uv_buf_t out = uv_buf_init(b->base, (unsigned)n);
+		w->data = b->base;
+		assert_int_equal(uv_write(w, s, &out, 1, on_sent), 0);
+	}
+}
+
+static const struct md_cluster *the_cluster(void *arg)
+{
+	(void)arg;
+	return &blue;
+}
+
+static void enter(void *arg, int fd, const struct md_person *who)
+{
+	uv_pipe_t *p = XNEW(uv_pipe_t);
+	(void)arg;
+	assert_string_equal(who->name, "anna");
+	entered++;
+	uv_pipe_init(&loop, p, 0);
+	assert_int_equal(uv_pipe_open(p, fd), 0);
+	assert_int_equal(uv_read_start((uv_stream_t *)p, on_alloc, on_read), 0);
+}
+
+static const struct gate_ops ops = { the_cluster, enter };
+
+/* ---- the client ---- */
+
+struct client {
+	pthread_t thread;
+	bool no_cert, junk, vanish, wait; /* wait: sends a byte, then reads until the end */
+	size_t got;
+	bool same, done;
+};
+
+static int dial_gate(void)
+{
+	struct sockaddr_in sa = { .sin_family = AF_INET,
+		                  .sin_port = htons(port),
+		                  .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	if (connect(fd, (struct sockaddr *)&sa, sizeof(sa)))
+		abort();
+	return fd;
+}
+
+static void talk(struct client *c, WOLFSSL *ssl)
+{
+	static uint8_t data[BYTES], back[64 << 10];
+	size_t size = c->wait ? 1 : BYTES;
+	int n;
+	for (size_t i = 0; i < size; i++)
+		data[i] = (uint8_t)(i * 2654435761u >> 13);
+	c->same = true;
+	for (size_t off = 0; off < size;
+	     off += 32 << 10) /* what comes back waits in the kernel's and the gate's buffers */
+		if (wolfSSL_write(ssl, data + off, (int)(size - off < 32 << 10 ? size - off : 32 << 10)) <= 0)
+			return;
+	if (c->vanish)
+		return;
+	if (!c->wait)
+		(void)wolfSSL_shutdown(ssl);
+	while ((n = wolfSSL_read(ssl, back, sizeof(back))) > 0) {
+		c->same &= c->got + (size_t)n <= size && !memcmp(back, data + c->got, (size_t)n);
+		c->got += (size_t)n;
+	}
+}
+
+static void *run_client(void *arg)
+{
+	struct client *c = arg;
+	int fd = dial_gate();
+	struct bytes none = { 0 };
+	if (c->junk) {
+		(void)!write(fd, "GET / HTTP/1.1\r\n\r\n", 18);
+	} else {
+		WOLFSSL_CTX *ctx = wolfSSL_CTX_new(wolfTLSv1_3_client_method());
+		wolfSSL_CTX_set_verify(ctx, WOLFSSL_VERIFY_NONE, NULL);
+		if (!tls_ctx_set(ctx, c->no_cert ? &none : &cert, &key))
+			abort();
+		WOLFSSL *ssl = wolfSSL_new(ctx);
+		wolfSSL_set_fd(ssl, fd);
+		if (wolfSSL_connect(ssl) == WOLFSSL_SUCCESS)
+			talk(c, ssl);
+		wolfSSL_free(ssl);
+		wolfSSL_CTX_free(ctx);
+	}
+	close(fd);
+	tls_settle(); /* the library caches for each thread */
+	__atomic_store_n(&c->done, true, __ATOMIC_RELEASE);
+	return NULL;
+}
+
+static void on_tick(uv_timer_t *t)
+{
+	(void)t; /* wakes the loop, so that run_until looks at its condition */
+}
+
+static bool is_done(void *arg)
+{
+	return __atomic_load_n(&((struct client *)arg)->done, __ATOMIC_ACQUIRE) && entered == left;
+}
+
+static void finish(struct client *c)
+{
+	run_until(&loop, is_done, c);
+	pthread_join(c->thread, NULL);
+}
+
+static void run(struct client *c)
+{
+	assert_int_equal(pthread_create(&c->thread, NULL, run_client, c), 0);
+}
+
+/* ---- the tests ---- */
+
+static void add_anna(void)
+{
+	struct bytes csr = { 0 }, other = { 0 };
+	struct ca_issue what = issue_for(&root, true);
+	struct x509_info info;
+	int64_t until;
+	assert_int_equal(ca_csr_make(&key, &csr, NULL), 0);
+	assert_int_equal(ca_issue(&root.cert, &root.key, &csr, &what, &other, NULL), 0);
+	assert_int_equal(x509_parse(other.p, other.n, &info, NULL), 0);
+	struct bytes spki = { (uint8_t *)(uintptr_t)info.spki.p, info.spki.n };
+	struct person_request r = { .name = "anna", .key = &spki };
+	assert_int_equal(people_add(&blue, &r, clock_wall_ns(), &cert, &until, NULL), 0);
+	bytes_set(&csr, NULL, 0);
+	bytes_set(&other, NULL, 0);
+}
+
+static void bytes_and_their_end_arrive(void **state)
+{
+	struct client c = { 0 };
+	(void)state;
+	run(&c);
+	finish(&c);
+	assert_true(c.same);
+	assert_int_equal(c.got, BYTES);
+}
+
+static void strangers_reach_no_server(void **state)
+{
+	struct client no_cert = { .no_cert = true }, junk = { .junk = true };
+	unsigned before = entered;
+	(void)state;
+	run(&no_cert);
+	finish(&no_cert);
+	run(&junk);
+	finish(&junk);
+	assert_int_equal(no_cert.got, 0);
+	assert_int_equal(entered, before);
+}
+
+static void who_vanishes_is_gone(void **state)
+{
+	struct client c = { .vanish = true };
+	(void)state;
+	run(&c);
+	finish(&c);
+}
+
+static bool has_entered(void *arg)
+{
+	return entered > *(unsigned *)arg;
+}
+
+static void removal_ends_connections(void **state)
+{
+	struct client c = { .wait = true };
+	unsigned before = entered;
+	(void)state;
+	run(&c);
+	run_until(&loop, has_entered, &before);
+	assert_true(people_remove(&blue, "anna"));
+	gate_check_all(gate);
+	finish(&c);
+	struct client again = { 0 };
+	before = entered;
+	run(&again);
+	finish(&again);
+	assert_int_equal(entered, before);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(bytes_and_their_end_arrive),
+		cmocka_unit_test(strangers_reach_no_server),
+		cmocka_unit_test(who_vanishes_is_gone),
+		cmocka_unit_test(removal_ends_connections),
+	};
+	struct str_list names = { 0 };
+	struct mesh_err err = { 0 };
+	uv_timer_t tick;
+	signal(SIGPIPE, SIG_IGN);
+	cluster_make(&root, 1);
+	mesh_id_set(blue.meta.id, root.id.s);
+	bytes_set(&blue.root_cert, root.cert.p, root.cert.n);
+	bytes_set(&blue.root_key, root.key.p, root.key.n);
+	add_anna();
+	uv_loop_init(&loop);
+	uv_timer_init(&loop, &tick);
+	uv_timer_start(&tick, on_tick, 10, 10);
+	port = (uint16_t)(20000 + getpid() % 10000);
+	CLEAN_FREE char *url = xasprintf("tcp://127.0.0.1:%u", port);
+	if (gate_open(&loop, url, &names, &ops, NULL, &gate, &err)) {
+		print_error("%s\n", err.msg);
+		return 1;
+	}
+	int rc = cmocka_run_group_tests_name("gate", tests, NULL, NULL);
+	gate_close(gate);
+	uv_close((uv_handle_t *)&tick, NULL);
+	uv_run(&loop, UV_RUN_DEFAULT);
+	rc |= uv_loop_close(&loop);
+	sch_clear(&md_cluster_schema, &blue);
+	bytes_set(&key, NULL, 0);
+	bytes_set(&cert, NULL, 0);
+	cluster_fini(&root);
+	return rc;
+}
