@@ -3,6 +3,7 @@
 #ifndef CONTROL_API_ENGINE_CONTAINERS_H
 #define CONTROL_API_ENGINE_CONTAINERS_H
 
+#include "control/agent/procfs.h"
 #include "control/api/http/http.h"
 #include "control/api/engine/own_networks.h"
 
@@ -76,39 +77,7 @@ void view_volume(struct jw *w, const struct agent_volume *v);
 /* The same with UsageData. size: -1 when the volume's data is not on this disk. */
 void view_volume_usage(struct jw *w, const struct agent_volume *v, int64_t size, int64_t users);
 
-/* ---- procfs.c: processes and resource use, as the kernel reports them ---- */
-/*
- * A new process has waited for something, computed for 20 ms, or ended: it has set up its signal handlers and sockets,
- * and what a client does next finds them. stat: contents of /proc/PID/stat. children: so have those that it started.
- */
-bool process_settled(const char *stat);
-bool container_settled(int pid, bool children);
-
-/* Contents of a small file; "" when it cannot be read. */
-const char *proc_text(char *out, size_t n, const char *fmt, ...) MESH_PRINTF(3, 4);
-struct proc_stats {
-	int64_t read_ns;
-	uint64_t cpu_ns, cpu_user_ns, cpu_system_ns, host_cpu_ns;
-	uint64_t memory, memory_max, memory_limit, inactive_file, pids;
-	uint64_t throttled_periods, periods, throttled_ns;
-	struct proc_disk {
-		unsigned major, minor;
-		uint64_t read, written; /* bytes */
-	} disks[16];
-	size_t n_disks;
-};
-/* -ENOENT when the process has ended. */
-int proc_stats_read(int pid, struct proc_stats *out) MESH_MUST_CHECK;
-/* Of a task, since its start. */
-struct proc_load {
-	/* TCP connections of its network namespace: open now; accepted, and opened by the task, so far */
-	uint64_t open, accepted, dialled;
-	uint64_t cpu_ns;
-	uint64_t received; /* packets, over the interfaces of its networks */
-};
-int proc_load_read(int pid, struct proc_load *out) MESH_MUST_CHECK;
-/* Packets of handshakes that its listening sockets have dropped so far, mostly because their queue was full. */
-uint64_t proc_listen_drops(int pid);
+/* stats.c */
 void view_stats(struct jw *w, const struct agent_container *c, const struct proc_stats *now,
                 const struct proc_stats *before);
 

@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The JSON of docker stats. */
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "control/api/engine/containers.h"
+
+static void write_cpu(struct jw *w, const char *key, const struct proc_stats *s)
+{
+	jw_key(w, key);
+	jw_open(w, '{');
+	jw_key(w, "cpu_usage");
+	jw_open(w, '{');
+	jw_kint(w, "total_usage", (int64_t)s->cpu_ns);
+	jw_kint(w, "usage_in_kernelmode", (int64_t)s->cpu_system_ns);
+	jw_kint(w, "usage_in_usermode", (int64_t)s->cpu_user_ns);
+	jw_close(w, '}');
+	if (s->read_ns) {
+		jw_kint(w, "system_cpu_usage", (int64_t)s->host_cpu_ns);
+		jw_kint(w, "online_cpus", sysconf(_SC_NPROCESSORS_ONLN));
+	}
+	jw_key(w, "throttling_data");
+	jw_open(w, '{');
+	jw_kint(w, "periods", (int64_t)s->periods);
+	jw_kint(w, "throttled_periods", (int64_t)s->throttled_periods);
+	jw_kint(w, "throttled_time", (int64_t)s->throttled_ns);
+	jw_close(w, '}');
+	jw_close(w, '}');
+}
+
+static void write_disks(struct jw *w, const struct proc_stats *s)
+{
+	jw_key(w, "blkio_stats");
+	jw_open(w, '{');
+	jw_key(w, "io_service_bytes_recursive");
+	jw_open(w, '[');
+	for (size_t i = 0; i < 2 * s->n_disks; i++) {
+		const struct proc_disk *d = &s->disks[i / 2];
+		jw_open(w, '{');
+		jw_kint(w, "major", d->major);
+		jw_kint(w, "minor", d->minor);
+		jw_kstr(w, "op", i % 2 ? "write" : "read");
+		jw_kint(w, "value", (int64_t)(i % 2 ? d->written : d->read));
+		jw_close(w, '}');
+	}
+	jw_close(w, ']');
+	jw_kraw(w, "io_serviced_recursive", "[]");
+	jw_close(w, '}');
+}
+
+static void write_interfaces(struct jw *w, int pid)
+{
+	static const char *const names[] = { "rx_bytes", "rx_packets", "rx_errors", "rx_dropped",
+		                             "tx_bytes", "tx_packets", "tx_errors", "tx_dropped" };
+	static const int column[] = { 0, 1, 2, 3, 8, 9, 10, 11 };
+	char text[16384];
+	jw_key(w, "networks");
+	jw_open(w, '{');
+	char *save;
+	for (char *line = strtok_r((char *)proc_text(text, sizeof(text), "/proc/%d/net/dev", pid), "\n", &save); line;
+	     line = strtok_r(NULL, "\n", &save)) {
+		char name[32];
+		unsigned long long v[12];
+		if (sscanf(line, " %31[^: ]: %llu %llu %llu %llu %llu %llu %llu %llu %llu %llu %llu %llu", name, &v[0],
+		           &v[1], &v[2], &v[3], &v[4], &v[5], &v[6], &v[7], &v[8], &v[9], &v[10], &v[11]) != 13 ||
+		    streq(name, "lo"))
+			continue;
+		jw_key(w, name);
+		jw_open(w, '{');
+		for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+			jw_kint(w, names[i], (int64_t)v[column[i]]);
+		jw_close(w, '}');
+	}
+	jw_close(w, '}');
+}
+
+void view_stats(struct jw *w, const struct agent_container *c, const struct proc_stats *now,
+                const struct proc_stats *before)
+{
+	char *name = xasprintf("/%s", c->name);
+	jw_open(w, '{');
+	jw_ktime(w, "read", now->read_ns);
+	jw_ktime(w, "preread", before->read_ns);
+	jw_key(w, "pids_stats");
+	jw_open(w, '{');
+	jw_kint(w, "current", (int64_t)now->pids);
+	jw_close(w, '}');
+	write_disks(w, now);
+	jw_kint(w, "num_procs", 0);
+	jw_kraw(w, "storage_stats", "{}");
+	write_cpu(w, "cpu_stats", now);
+	write_cpu(w, "precpu_stats", before);
+	jw_key(w, "memory_stats");
+	jw_open(w, '{');
+	jw_kint(w, "usage", (int64_t)now->memory);
+	jw_kint(w, "max_usage", (int64_t)now->memory_max);
+	jw_key(w, "stats");
+	jw_open(w, '{');
+	/* Both names are given: clients read the one of their cgroup version. */
+	jw_kint(w, "inactive_file", (int64_t)now->inactive_file);
+	jw_kint(w, "total_inactive_file", (int64_t)now->inactive_file);
+	jw_close(w, '}');
+	jw_kint(w, "limit", (int64_t)now->memory_limit);
+	jw_close(w, '}');
+	jw_kstr(w, "name", name);
+	jw_kstr(w, "id", c->id);
+	write_interfaces(w, c->pid);
+	jw_close(w, '}');
+	free(name);
+}
