@@ -195,7 +195,8 @@ check: deps ## install what is missing, build, run every test ring
 	$(THEN) run-check
 run-check: all tests images $(B)/bench/loadgen $(N)/meshd $(B)/before/meshd
 	$(THEN) includes
-	$(Q)/usr/bin/python3 tests/bpf_stack.py $(B)/bpf/*.bpf.o $(N)/bpf/*.bpf.o
+	@# Only the tests load the other layout, so it meets Linux 6.1 only with the clang of Debian 12.
+	$(Q)/usr/bin/python3 tests/bpf_stack.py $(B)/bpf/*.bpf.o $(if $(filter 14.%,$(shell $(CLANG) -dumpversion)),$(N)/bpf/*.bpf.o)
 	$(Q)/usr/bin/python3 tests/run.py --build $(B) $(CHECK)
 # Every ring but api; of netns what goes through most of the daemon. A report of any process that a test began is a failure.
 SAN_TESTS ?= test_metrics or test_trace or test_doctor or test_scale_in or test_exit_codes or test_images
