@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Reports each turn of the loop to base/loop_time.h; a timer makes sure that there are some. */
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/loop_time.h"
-#include "control/meshd/node/meshd.h"
+#include "control/meshd/loop_time.h"
 
 #define WORTH_SAYING (NS_PER_SEC)
 

@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Metrics in Prometheus' text format: of the data plane and, on a manager, of the cluster. */
+#include "base/loop_time.h"
 #include "base/mem.h"
 #include "base/prom.h"
-#include "base/loop_time.h"
 #include "base/version.h"
 #include "control/manager/dispatcher/dispatcher.h"
+#include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/peers.h"
+#include "control/meshd/metrics.h"
+#include "control/meshd/worker/load.h"
+#include "control/meshd/worker/network.h"
+#include "control/meshd/worker/session.h"
 
 static void tasks(struct buf *b, const struct store *s)
 {

@@ -1,8 +1,20 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What the API needs from the daemon (struct api_ops). */
 #include "base/mem.h"
+#include "control/meshd/cluster/cluster.h"
+#include "control/meshd/cluster/lock.h"
+#include "control/meshd/cluster/restore.h"
+#include "control/meshd/cluster/tls_listeners.h"
+#include "control/meshd/manager/ask.h"
 #include "control/meshd/manager/backup.h"
+#include "control/meshd/manager/logs.h"
 #include "control/meshd/manager/lost_log.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/pipe.h"
+#include "control/meshd/manager/update.h"
+#include "control/meshd/metrics.h"
+#include "control/meshd/ops.h"
+#include "control/meshd/worker/network.h"
+#include "control/meshd/worker/session.h"
 
 static struct store *op_store(void *arg)
 {

@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * `meshd --purge`: ends this node's containers and removes its data and what it has in the kernel. It removes by name:
- * the directories may hold other things too, labs for example.
- */
+/* It removes by name: the directories may hold other things too, labs for example. */
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -18,7 +15,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/agent/cgroup.h"
-#include "control/meshd/node/meshd.h"
+#include "control/meshd/purge.h"
+#include "control/meshd/worker/network.h"
 
 #define KILL_MS 10000
 #define SHIM_WAIT_S 10

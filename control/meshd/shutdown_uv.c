@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * What happens before the daemon stops. When only the daemon stops, tasks stay. When the machine shuts down (systemd's
- * state is "stopping", or SIGPWR came), managers first move this node's tasks elsewhere, for at most LEAVE_MS. A manager
- * that leads hands leadership over before it stops.
+ * When only the daemon stops, tasks stay. When the machine shuts down (systemd's state is "stopping", or SIGPWR
+ * came), managers first move this node's tasks elsewhere, for at most LEAVE_MS. A manager that leads hands
+ * leadership over before it stops.
  */
 #include <stdio.h>
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/meshd/node/meshd.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/shutdown.h"
+#include "control/meshd/worker/session.h"
 
 #define ASK "exec timeout -s KILL 2 systemctl is-system-running 2>/dev/null"
 #define ASK_MS 2000

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "control/meshd/config_file.h"
+#include "control/meshd/config/config_file.h"
 
 static int is_same(void *value, const struct config_line *line, struct mesh_err *err)
 {

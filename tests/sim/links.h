@@ -9,7 +9,7 @@
 
 #include <errno.h>
 
-#include "control/meshd/node/meshd.h"
+#include "control/meshd/worker/share.h"
 #include "control/net/ca.h"
 #include "tests/sim/loop.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * This node's certificate. It is renewed when half of its life is over, and when another root signs. Workers learn the
+ * The certificate is renewed when half of its life is over, and when another root signs. Workers learn the
  * trusted roots from the leader's welcome, managers from the store.
  */
 #include <stdio.h>
@@ -8,7 +8,10 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "control/meshd/cluster/certificate.h"
+#include "control/meshd/cluster/lock.h"
 #include "control/meshd/manager/manager_int.h"
+#include "control/meshd/worker/session.h"
 
 #define LOOK_NS NS_PER_SEC /* the wall clock may be set meanwhile */
 #define RETRY_MS 60000

@@ -1,16 +1,26 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Joining, leaving and making a swarm, resuming it after a restart, and renewing the node's certificate. */
 #include <stdio.h>
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/unsure.h"
-#include "control/meshd/cluster/disaster.h"
-#include "control/meshd/manager/lost_log.h"
-#include "control/meshd/node/mend.h"
-#include "control/meshd/cluster/move.h"
 #include "control/manager/orchestrator/brain.h"
+#include "control/meshd/cluster/certificate.h"
+#include "control/meshd/cluster/cluster.h"
+#include "control/meshd/cluster/force_new_cluster.h"
+#include "control/meshd/cluster/lock.h"
+#include "control/meshd/cluster/move.h"
+#include "control/meshd/cluster/role.h"
+#include "control/meshd/manager/lost_log.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/roots.h"
+#include "control/meshd/manager/update.h"
+#include "control/meshd/node/address.h"
+#include "control/meshd/node/mend.h"
+#include "control/meshd/worker/network.h"
+#include "control/meshd/worker/session.h"
+#include "control/meshd/worker/share.h"
 
 #define ALREADY                                                                                                        \
 	"This node is already part of a swarm. Use \"docker swarm leave\" to leave this swarm and join another one."

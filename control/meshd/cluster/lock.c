@@ -9,6 +9,9 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "control/meshd/cluster/certificate.h"
+#include "control/meshd/cluster/lock.h"
+#include "control/meshd/cluster/role.h"
 #include "control/meshd/manager/lost_log.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/model/json.h"

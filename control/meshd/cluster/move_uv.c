@@ -7,9 +7,14 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/meshd/manager/manager_int.h"
 #include "control/meshd/cluster/move.h"
-#include "control/meshd/worker/seek.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/manager_int.h"
+#include "control/meshd/node/address.h"
+#include "control/meshd/worker/discover.h"
+#include "control/meshd/worker/network.h"
+#include "control/meshd/worker/session.h"
+#include "control/meshd/worker/share.h"
 
 #define LOOK_MS 1000
 #define CALLS 16 /* at once; nodes that were not called yet ask those that were */

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Which managers live? A connection of mutual TLS to each that opens is answer enough. */
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "control/meshd/cluster/disaster.h"
+#include "control/meshd/cluster/probe.h"
+#include "control/meshd/node/address.h"
 
 #define PATIENCE_MS 3000
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A swarm from a backup, on a node that is in none. Nothing changes before the whole file was read and found right. The new manager
- * takes the place of the one that was at its address, if there was one: other nodes then find it as they found that.
+ * Nothing changes before the whole file was read and found right. The new manager takes the place of the one that
+ * was at its address, if there was one: other nodes then find it as they found that.
  */
 #include <stdio.h>
 
@@ -11,8 +11,12 @@
 #include "base/mem.h"
 #include "control/manager/orchestrator/recovery.h"
 #include "control/manager/raft/seed.h"
+#include "control/meshd/cluster/certificate.h"
+#include "control/meshd/cluster/cluster.h"
+#include "control/meshd/cluster/probe.h"
+#include "control/meshd/cluster/restore.h"
 #include "control/meshd/manager/backup.h"
-#include "control/meshd/cluster/disaster.h"
+#include "control/meshd/worker/network.h"
 #include "control/net/sealed_file.h"
 
 struct api_restore {

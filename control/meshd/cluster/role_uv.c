@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Turns this node into a manager or back into a worker, as the leader decides. */
 #include <stdio.h>
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "control/meshd/cluster/cluster.h"
+#include "control/meshd/cluster/lock.h"
+#include "control/meshd/cluster/role.h"
 #include "control/meshd/manager/lost_log.h"
+#include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/peers.h"
+#include "control/meshd/worker/session.h"
 
 static void follow(struct meshd *m);
 

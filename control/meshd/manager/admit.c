@@ -8,6 +8,7 @@
 #include "base/net/underlay.h"
 #include "control/manager/orchestrator/members.h"
 #include "control/manager/raft/raft.h"
+#include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 
 struct joining {

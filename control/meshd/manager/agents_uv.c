@@ -7,10 +7,15 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "base/loop_time.h"
-#include "control/meshd/manager/trust.h"
+#include "base/mem.h"
 #include "control/meshd/manager/clones.h"
+#include "control/meshd/manager/finds.h"
+#include "control/meshd/manager/manager_int.h"
+#include "control/meshd/manager/peers.h"
+#include "control/meshd/manager/pipe.h"
+#include "control/meshd/manager/run_requests.h"
+#include "control/meshd/manager/trust.h"
 
 void agents_host(const struct agent_session *s, char out[64])
 {

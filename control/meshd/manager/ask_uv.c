@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * A manager asks all nodes the same question; each answers with JSON records and an end. serve_uv.c is the nodes' side.
- */
+/* serve_uv.c is the nodes' side. */
 #include "base/mem.h"
-#include "control/meshd/node/meshd.h"
+#include "control/meshd/manager/ask.h"
+#include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/streams.h"
 
 struct ask_part {

@@ -28,10 +28,4 @@ void backup_close(struct api_backup *b);
 /* The manager role ends. */
 void backups_manager_gone(struct manager *mgr);
 
-struct api_restore *restore_open(struct meshd *m, const struct api_restore_request *r,
-                                 const struct api_restore_ops *ops, void *arg);
-size_t restore_data(struct api_restore *r, const void *p, size_t n);
-void restore_end(struct api_restore *r);
-void restore_close(struct api_restore *r);
-
 #endif

@@ -4,12 +4,13 @@
  * takes nothing for long is given up.
  */
 #include "control/meshd/manager/backup.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/manager_int.h"
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/version.h"
-#include "control/meshd/manager/manager_int.h"
 #include "control/net/sealed_file.h"
 
 #define PIECES_BYTES (2 * SEALED_PIECE_BYTES) /* encoded in one go */

@@ -6,6 +6,8 @@
 #include "base/loop_time.h"
 #include "base/mem.h"
 #include "control/meshd/manager/clones.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/manager_int.h"
 
 #define LOOK_MS 50
 #define ANSWER_NS NS_PER_SEC /* a session that is silent for so long after a ping is half open */

@@ -26,4 +26,10 @@ struct find_holder {
 void finds_choose(const struct find_holder *h, size_t n, bool pinned, const node_id *asker, size_t from,
                   struct wire_found *out);
 
+struct manager;
+/* ---- finds_uv.c: on the leader ---- */
+void finds_ask(struct manager *mgr, const char *node, const struct wire_find *f);
+/* Drops all questions; called when the manager role closes. */
+void finds_close(struct manager *mgr);
+
 #endif

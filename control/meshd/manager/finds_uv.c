@@ -5,7 +5,9 @@
  */
 #include "base/log.h"
 #include "base/mem.h"
+#include "control/meshd/manager/ask.h"
 #include "control/meshd/manager/finds.h"
+#include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/peers.h"
 
 #define ANSWERS_MS 1000 /* nodes that answer later do not count */

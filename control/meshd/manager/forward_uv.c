@@ -5,9 +5,10 @@
 
 #include "base/mem.h"
 #include "base/unsure.h"
-#include "control/meshd/manager/lost_log.h"
-#include "control/meshd/manager/peers.h"
 #include "control/manager/raft/raft.h"
+#include "control/meshd/manager/lost_log.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/peers.h"
 
 #define TICK_MS 20
 #define PATIENCE_MS 8000 /* until a request fails without a leader; an election takes less than a second */

@@ -7,7 +7,9 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/manager/raft/raft.h"
+#include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
+#include "control/meshd/manager/peers.h"
 
 #define AGAIN_MS 20
 #define TOURS_MS 1000 /* at most: a manager may be down, or of a version that ignores tours */

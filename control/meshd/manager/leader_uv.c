@@ -6,9 +6,14 @@
  */
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "base/loop_time.h"
+#include "base/mem.h"
+#include "control/meshd/cluster/cluster.h"
+#include "control/meshd/cluster/role.h"
+#include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
+#include "control/meshd/manager/roots.h"
+#include "control/meshd/manager/run_requests.h"
 
 #define RETRY_MS 200
 #define PIECE 500            /* tasks */

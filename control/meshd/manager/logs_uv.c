@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Logs of tasks on any node. The manager opens one stream to each node that has some of the tasks. A node sends lines
- * only within the stream's credit, so a slow reader delays nobody else.
- * If a node fails, the reader is told which one: in the final error, or in a line of its own when it follows the log.
+ * The manager opens one stream to each node that has some of the tasks. A node sends lines only within the stream's
+ * credit, so a slow reader delays nobody else. If a node fails, the reader is told which one: in the final error, or
+ * in a line of its own when it follows the log.
  */
 #include <stdio.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "control/meshd/node/meshd.h"
+#include "control/meshd/manager/logs.h"
+#include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/streams.h"
 
 /* ---- manager's side ---- */

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/meshd/manager/lost_log.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/manager_int.h"
+#include "control/meshd/node/mend.h"
 
 #include <errno.h>
 
@@ -7,8 +10,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/manager/orchestrator/members.h"
-#include "control/meshd/manager/manager_int.h"
-#include "control/meshd/node/mend.h"
 
 static bool knows_others(const struct node_state *st)
 {

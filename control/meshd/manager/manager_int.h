@@ -117,17 +117,6 @@ void tours_pass(struct manager *mgr, const struct peer_tour *tour);
 /* Stops waiting for tours. */
 void tours_close(struct manager *mgr);
 
-/* ---- roots.c ---- */
-/* On the leader: puts the next step of a rotation of the root into tx, if there is one. */
-void roots_look(struct manager *mgr, struct store_tx *tx);
-
-/* ---- lock.c ---- */
-/* Loads the key that encrypts the log, or creates it if there is no log. MESH_E_LOCKED: the unlock key is needed. */
-int lock_open_key(struct meshd *m, const char *keys, const char *log, struct seal_key **out,
-                  struct mesh_err *err) MESH_MUST_CHECK;
-/* Writes data.key and node.key again if autolock or the unlock key changed, or if changed says that the identity did. */
-void lock_follow(struct manager *mgr, bool changed);
-
 /* ---- admit.c: joining nodes and renewed certificates ---- */
 extern const struct ca_server_ops admit_ops;
 

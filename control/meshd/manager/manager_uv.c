@@ -1,16 +1,26 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The manager role: opens and closes its parts, applies the Raft log to the store, and commits transactions. */
 #include <stdio.h>
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "base/loop_time.h"
-#include "control/net/seal.h"
+#include "base/mem.h"
 #include "control/manager/orchestrator/tuning.h"
+#include "control/meshd/cluster/certificate.h"
+#include "control/meshd/cluster/lock.h"
+#include "control/meshd/cluster/tls_listeners.h"
+#include "control/meshd/manager/ask.h"
 #include "control/meshd/manager/backup.h"
+#include "control/meshd/manager/finds.h"
+#include "control/meshd/manager/logs.h"
 #include "control/meshd/manager/lost_log.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/manager_int.h"
+#include "control/meshd/manager/peers.h"
+#include "control/meshd/manager/pipe.h"
+#include "control/meshd/manager/run_requests.h"
 #include "control/meshd/manager/trust.h"
+#include "control/net/seal.h"
 
 struct store *manager_store(struct manager *mgr)
 {

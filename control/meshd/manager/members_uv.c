@@ -4,13 +4,15 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "base/loop_time.h"
+#include "base/mem.h"
 #include "base/version.h"
-#include "control/meshd/cluster/disaster.h"
-#include "control/meshd/manager/lost_log.h"
-#include "control/meshd/manager/manager_int.h"
 #include "control/manager/orchestrator/quorum.h"
+#include "control/meshd/manager/lost_log.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/manager_int.h"
+#include "control/meshd/manager/peers.h"
+#include "control/meshd/manager/replaced.h"
 
 #define RETRY_NS NS_PER_SEC
 #define SILENT_MS 2000 /* a member silent for longer counts as unreachable */

@@ -2,8 +2,11 @@
 /* Connections from this manager to all others. */
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/meshd/cluster/disaster.h"
+#include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
+#include "control/meshd/manager/peers.h"
+#include "control/meshd/manager/replaced.h"
+#include "control/meshd/node/address.h"
 
 #define TICK_MS 100
 #define OPEN_MS 1000 /* to connect and get a hello, before the next attempt */

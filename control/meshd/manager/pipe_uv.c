@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Byte streams from a manager to another node's own API, over that node's session. They carry clients' requests about
- * containers elsewhere. NET_DATA goes both ways, an empty frame is the end of one direction; NET_END closes both.
- * Flow control: each direction has at most STREAM_CREDIT bytes in flight that the other end has not consumed
- * (NET_WINDOW), and pauses while the session's send queue is full. So a slow stream delays no other.
+ * They carry clients' requests about containers elsewhere. NET_DATA goes both ways, an empty frame is the end of one
+ * direction; NET_END closes both. Flow control: each direction has at most STREAM_CREDIT bytes in flight that the
+ * other end has not consumed (NET_WINDOW), and pauses while the session's send queue is full. So a slow stream
+ * delays no other.
  */
 #include "base/mem.h"
-#include "control/meshd/node/meshd.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/pipe.h"
 #include "control/meshd/manager/streams.h"
 
 #define CHUNK (32 * 1024)

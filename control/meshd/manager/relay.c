@@ -4,6 +4,7 @@
  * leader, which gives each a stream number of its own. It forwards credit unchanged, so the reader sets the pace.
  */
 #include "base/mem.h"
+#include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/manager/streams.h"
 

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* A manager that was away while the swarm went on without it, from another one's copy. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/manager/orchestrator/recovery.h"
-#include "control/meshd/cluster/disaster.h"
+#include "control/meshd/cluster/role.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/peers.h"
+#include "control/meshd/manager/replaced.h"
 
 struct replaced {
 	struct meshd *m;

@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Rotation of the root certificate: changes the cluster object; orchestrator/roots.h decides when. */
 #include <stdio.h>
 
 #include "base/clock.h"
@@ -7,6 +6,8 @@
 #include "base/mem.h"
 #include "control/manager/orchestrator/roots.h"
 #include "control/meshd/manager/manager_int.h"
+#include "control/meshd/manager/roots.h"
+#include "control/meshd/manager/update.h"
 
 #define ROOTS_MAX 4
 

@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * Containers run by hand on networks of the swarm: a node asks the manager to create, start or remove such a task on
- * that node. brain_run decides; this file commits the result, retries when objects changed meanwhile, and answers.
- */
+/* brain_run decides; this file commits the result, retries when objects changed meanwhile, and answers. */
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/model/wire.h"
-#include "control/meshd/node/meshd.h"
 #include "control/manager/orchestrator/brain.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/run_requests.h"
+#include "control/model/wire.h"
 
 #define TRIES 32
 

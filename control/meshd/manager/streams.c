@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Streams between managers and nodes: logs_uv.c, ask_uv.c and pipe_uv.c open them over a node's session. */
+#include "control/meshd/manager/ask.h"
+#include "control/meshd/manager/logs.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/manager_int.h"
+#include "control/meshd/manager/peers.h"
+#include "control/meshd/manager/pipe.h"
 #include "control/meshd/manager/streams.h"
 
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "control/meshd/manager/manager_int.h"
 
 static const char *key_of(uint32_t stream, char out[16])
 {

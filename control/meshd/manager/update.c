@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Changes the cluster object for POST /swarm/update. */
 #include "base/clock.h"
 #include "base/mem.h"
+#include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
+#include "control/meshd/manager/roots.h"
+#include "control/meshd/manager/update.h"
 #include "control/net/seal.h"
 
 void update_token(const struct bytes *root, char **token)

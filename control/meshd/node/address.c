@@ -8,8 +8,9 @@
 #include <stdio.h>
 #include <sys/socket.h>
 
-#include "base/net/ip_addr.h"
 #include "base/mem.h"
+#include "base/net/ip_addr.h"
+#include "control/meshd/node/address.h"
 #include "control/meshd/node/meshd.h"
 
 /* fe80::/10: means nothing without a link, and another link of the same machine may have it too. */

@@ -4,8 +4,9 @@
 
 #include "base/mem.h"
 #include "control/agent/oci/spec.h"
-#include "control/meshd/worker/doctor.h"
 #include "control/meshd/manager/lost_log.h"
+#include "control/meshd/worker/doctor.h"
+#include "control/meshd/worker/network.h"
 
 #define FIGHT 3             /* ip_forward turned off this often: another program keeps doing it */
 #define PORTS_LEFT_MIN 4096 /* ephemeral ports the host itself needs */

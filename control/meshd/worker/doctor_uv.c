@@ -17,12 +17,14 @@
 #include "base/mem.h"
 #include "base/net/underlay.h"
 #include "base/version.h"
-#include "control/process/child_uv.h"
 #include "control/doctor/firewall.h"
-#include "control/meshd/worker/doctor.h"
-#include "control/meshd/node/meshd.h"
 #include "control/doctor/mtu.h"
+#include "control/meshd/worker/doctor.h"
+#include "control/meshd/worker/network.h"
+#include "control/meshd/worker/session.h"
+#include "control/meshd/worker/share.h"
 #include "control/model/json.h"
+#include "control/process/child_uv.h"
 
 #define TICK_MS 25
 /*

@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * What this node's tasks of autoscaled services have to do: measured once a second, and reported to the manager when it
- * has changed notably. A node without such tasks does nothing.
- */
+/* A node without such tasks does nothing. */
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
@@ -11,7 +8,9 @@
 #include "base/mem.h"
 #include "base/prom.h"
 #include "control/api/engine/containers.h"
-#include "control/meshd/node/meshd.h"
+#include "control/meshd/worker/load.h"
+#include "control/meshd/worker/network.h"
+#include "control/meshd/worker/session.h"
 #include "control/model/labels.h"
 
 #define EVERY_MS 1000

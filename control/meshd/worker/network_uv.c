@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The data plane's shell on the main loop: opens it, forwards requests to its thread, and passes its reports on. */
 #include <ctype.h>
 #include <limits.h>
 #include <stdio.h>
@@ -9,7 +8,9 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/meshd/node/meshd.h"
+#include "control/meshd/node/address.h"
+#include "control/meshd/worker/network.h"
+#include "control/meshd/worker/session.h"
 #include "control/model/pod.h"
 
 #define CGROUP2_MAGIC 0x63677270

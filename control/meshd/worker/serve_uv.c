@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* A node's answers to a manager's questions (ask_uv.c): statistics, packet events, the doctor, connections. */
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/version.h"
-#include "control/meshd/worker/calls.h"
-#include "control/meshd/worker/doctor.h"
 #include "control/meshd/manager/clones.h"
 #include "control/meshd/manager/streams.h"
+#include "control/meshd/worker/calls.h"
+#include "control/meshd/worker/doctor.h"
+#include "control/meshd/worker/load.h"
+#include "control/meshd/worker/network.h"
+#include "control/meshd/worker/serve.h"
+#include "control/meshd/worker/share.h"
 #include "control/model/json.h"
 
 struct served {

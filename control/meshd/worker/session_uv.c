@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The agent's session with a manager, reconnected whenever it ends. Assignments go to the data plane and the agent;
- * their reports go back. Without a manager tasks and traffic stay as they are.
+ * Assignments go to the data plane and the agent; their reports go back. Without a manager tasks and traffic stay as
+ * they are.
  */
 #include <stdio.h>
 
@@ -11,8 +11,19 @@
 #include "base/unsure.h"
 #include "base/version.h"
 #include "control/manager/store/store.h"
-#include "control/meshd/node/meshd.h"
-#include "control/meshd/worker/seek.h"
+#include "control/meshd/cluster/certificate.h"
+#include "control/meshd/cluster/cluster.h"
+#include "control/meshd/cluster/role.h"
+#include "control/meshd/manager/logs.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/pipe.h"
+#include "control/meshd/node/address.h"
+#include "control/meshd/worker/discover.h"
+#include "control/meshd/worker/load.h"
+#include "control/meshd/worker/network.h"
+#include "control/meshd/worker/serve.h"
+#include "control/meshd/worker/session.h"
+#include "control/meshd/worker/share.h"
 
 #define RETRY_MIN_MS 100
 #define RETRY_MAX_MS 2000

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Nodes fetch images from each other, over a connection of their own with the certificates of the swarm. The manager
- * says who has an image (finds_uv.c). The node that has it sends an archive with the layers that the other lacks.
+ * The manager says who has an image (finds_uv.c). The node that has it sends an archive with the layers that the
+ * other lacks.
  *
  *   asker -> holder   NET_CALL "image", with the image and the layers that the asker has
  *   holder -> asker   NET_DATA: the archive, in stream PACKED compressed if the asker allows that; NET_END
@@ -22,9 +22,10 @@
 #include "base/sha256.h"
 #include "control/image/packed.h"
 #include "control/meshd/manager/finds.h"
-#include "control/meshd/node/meshd.h"
-#include "control/meshd/worker/seek.h"
 #include "control/meshd/manager/streams.h"
+#include "control/meshd/worker/discover.h"
+#include "control/meshd/worker/session.h"
+#include "control/meshd/worker/share.h"
 
 #define OPEN_MS 3000
 #define AGAIN_MS 300

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Rotation of the cluster's root: what is trusted and who signs at each step, and whom the steps wait for. */
+#include "control/meshd/manager/roots.h"
 #include "tests/unit/control/net/net_fixture.h"
 
 #include "control/manager/orchestrator/roots.h"
-#include "control/meshd/node/meshd.h"
 #include "control/model/json.h"
 
 #define YEAR (366LL * 24 * HOUR)

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "control/meshd/node/address.h"
 #include "control/meshd/node/meshd.h"
 
 static void test_forms(void **state)

@@ -3,8 +3,8 @@
  * Role: meshd's options: from the command line, else from the environment, else from the configuration file. Strings are
  *       borrowed from these; lists live as long as the process.
  */
-#ifndef CONTROL_MESHD_OPTIONS_H
-#define CONTROL_MESHD_OPTIONS_H
+#ifndef CONTROL_MESHD_CONFIG_OPTIONS_H
+#define CONTROL_MESHD_CONFIG_OPTIONS_H
 
 #include <stdbool.h>
 #include <stdint.h>

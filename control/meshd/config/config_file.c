@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/meshd/config_file.h"
+#include "control/meshd/config/config_file.h"
 
 #include <string.h>
 

@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "base/roff.h"
-#include "control/meshd/options.h"
+#include "control/meshd/config/options.h"
 
 static const char about[] = "The daemon of one node of a mesh cluster. It serves the Docker Engine API on a unix "
 			    "socket; `meshctl` or `docker -H "

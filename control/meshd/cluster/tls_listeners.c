@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The API for people on other machines (--api): opens its gates, and says who may pass. */
 #include <stdio.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "control/meshd/cluster/tls_listeners.h"
 #include "control/meshd/manager/manager_int.h"
+#include "control/meshd/node/address.h"
 #include "control/net/users/gate.h"
 #include "control/net/users/people.h"
 

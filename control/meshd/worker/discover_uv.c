@@ -5,8 +5,9 @@
  */
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/meshd/node/meshd.h"
-#include "control/meshd/worker/seek.h"
+#include "control/meshd/worker/discover.h"
+#include "control/meshd/worker/session.h"
+#include "control/meshd/worker/share.h"
 
 #define ANSWER_MS 2000
 #define NODES_MAX 16 /* that are remembered to be asked */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/meshd/options.h"
+#include "control/meshd/config/options.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -14,7 +14,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "base/version.h"
-#include "control/meshd/config_file.h"
+#include "control/meshd/config/config_file.h"
 #include "control/net/users/gate.h"
 
 #define CONFIG_MAX (1u << 20)

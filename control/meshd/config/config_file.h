@@ -3,8 +3,8 @@
  * Role:   the syntax of meshd.conf: lines NAME = VALUE, quotes and comments. Pure.
  * Errors: MESH_E_USAGE or MESH_E_INVALID, with the file and the line.
  */
-#ifndef CONTROL_MESHD_CONFIG_FILE_H
-#define CONTROL_MESHD_CONFIG_FILE_H
+#ifndef CONTROL_MESHD_CONFIG_CONFIG_FILE_H
+#define CONTROL_MESHD_CONFIG_CONFIG_FILE_H
 
 #include "base/buf.h"
 #include "base/err.h"

@@ -12,7 +12,7 @@
 
 #include "base/fs.h"
 #include "base/mem.h"
-#include "control/meshd/options.h"
+#include "control/meshd/config/options.h"
 
 static char path[] = "/tmp/test_options.XXXXXX";
 static struct options o;

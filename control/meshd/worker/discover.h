@@ -3,8 +3,8 @@
  * Role:  finds the managers again when none that this node knows answers: any other node can name them.
  * Owner: the session has one and struct move several, zeroed; it may go once seek_close returned false or has called back.
  */
-#ifndef CONTROL_MESHD_WORKER_SEEK_H
-#define CONTROL_MESHD_WORKER_SEEK_H
+#ifndef CONTROL_MESHD_WORKER_DISCOVER_H
+#define CONTROL_MESHD_WORKER_DISCOVER_H
 
 #include "control/net/net.h"
 #include "dataplane/state/state.h"

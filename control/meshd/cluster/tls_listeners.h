@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the API for users on other machines (--api): opens its listeners, and adds and removes users. */
+#ifndef CONTROL_MESHD_CLUSTER_TLS_LISTENERS_H
+#define CONTROL_MESHD_CLUSTER_TLS_LISTENERS_H
+
+#include "control/meshd/node/meshd.h"
+
+int gates_open(struct meshd *m, struct mesh_err *err) MESH_MUST_CHECK;
+/* The cluster, or this node's role in it, has changed. */
+void gates_follow(struct meshd *m);
+void gates_close(struct meshd *m);
+int gates_user_add(void *arg, struct md_cluster *c, const char *name, const struct api_user_request *r,
+                   struct api_user_made *out, struct mesh_err *err) MESH_MUST_CHECK;
+bool gates_user_remove(void *arg, struct md_cluster *c, const char *name);
+
+#endif

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: opens and closes the parts of a manager, applies the Raft log to the store, and commits transactions. */
+#ifndef CONTROL_MESHD_MANAGER_MANAGER_H
+#define CONTROL_MESHD_MANAGER_MANAGER_H
+
+#include "control/meshd/node/meshd.h"
+
+int manager_open(struct meshd *m, bool bootstrap, struct manager **out, struct mesh_err *err) MESH_MUST_CHECK;
+void manager_close(struct manager *mgr, void (*cb)(void *arg), void *arg);
+/* This node has another address: listens there, and drops all connections. */
+void manager_moved(struct manager *mgr, const struct mesh_err *why);
+struct store *manager_store(struct manager *mgr);
+bool manager_leads(const struct manager *mgr);
+uint64_t manager_leader(const struct manager *mgr); /* the leader's Raft id; 0: not known */
+/* Takes tx. */
+void manager_commit(struct manager *mgr, struct store_tx *tx, api_done done, void *arg);
+/* Sends a frame to a node's agent, if need be through the leader; false when the node or leader is not connected. */
+bool manager_send(struct manager *mgr, const char *node, uint16_t type, uint32_t stream, const struct buf *b);
+/* The send queue to the node is full: streams pause until pipes_drain. */
+bool manager_full(struct manager *mgr, const char *node);
+uint32_t manager_new_stream(struct manager *mgr);
+uv_loop_t *manager_loop(const struct manager *mgr);
+size_t manager_sessions(const struct manager *mgr);
+uint64_t manager_term(const struct manager *mgr);
+uint64_t manager_member(const struct manager *mgr);
+/* Is this member a voter, by the latest members in the log? */
+bool manager_votes(const struct manager *mgr, uint64_t member);
+/* Calls done once this store holds all that is committed now. False, without a call: a sole manager always does. */
+bool manager_sync(struct manager *mgr, api_done done, void *arg);
+/* On the leader: addresses of a network in use and in total. */
+bool manager_network_usage(const struct manager *mgr, const char *id, size_t *used, size_t *total);
+void manager_set_synced(struct manager *mgr);
+/* Transfers leadership to another manager; false when none is connected. True at once when this one does not lead. */
+bool manager_hand_over(struct manager *mgr);
+/* Until another manager is known to lead, or nobody has taken over. */
+bool manager_hands_over(const struct manager *mgr);
+/* On the leader, for every node: the last version sent to it and the last it acknowledged. */
+void manager_each_session(const struct manager *mgr,
+                          void (*fn)(void *arg, const char *node, bool connected, uint64_t sent, uint64_t acked),
+                          void *arg);
+struct map *manager_finds(struct manager *mgr);
+struct map *manager_runs(struct manager *mgr);
+struct map *manager_streams(struct manager *mgr);
+struct map *manager_asks(struct manager *mgr);
+struct map *manager_pipes(struct manager *mgr);
+
+#endif

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: rotation of the root certificate: changes the cluster object; orchestrator/roots.h decides when. */
+#ifndef CONTROL_MESHD_MANAGER_ROOTS_H
+#define CONTROL_MESHD_MANAGER_ROOTS_H
+
+#include "control/meshd/node/meshd.h"
+
+/* Sets the root that the API reports in TLSInfo. */
+int roots_show(struct md_cluster *c, const struct bytes *root) MESH_MUST_CHECK;
+/* Starts a rotation to this root. Copies cert and key. MESH_E_CONFLICT: too many former rotations are unfinished. */
+int roots_begin(struct md_cluster *c, const struct bytes *cert, const struct bytes *key,
+                struct mesh_err *err) MESH_MUST_CHECK;
+/* On the leader: puts the next step of a rotation of the root into tx, if there is one. */
+void roots_look(struct manager *mgr, struct store_tx *tx);
+
+#endif

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: this machine's addresses and links. */
+#ifndef CONTROL_MESHD_NODE_ADDRESS_H
+#define CONTROL_MESHD_NODE_ADDRESS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/err.h"
+
+/*
+ * "eth0", "10.0.0.1", "10.0.0.1:2377" or "[fd00::1]:2377" to address and port (def without one). local: must be this
+ * machine's.
+ */
+int address_resolve(const char *text, uint16_t def, bool local, char addr[64], uint16_t *port,
+                    struct mesh_err *err) MESH_MUST_CHECK;
+/* Does this machine have the address now? */
+bool address_is_local(const char *addr);
+/* False for 0.0.0.0, loopback, and the addresses that a machine gives itself while DHCP does not answer. */
+bool address_is_usable(const char *addr);
+/* The first IPv4 or IPv6 address of a link that other nodes can use; name NULL: of any link but loopback. */
+bool address_on_link(const char *name, bool v4, char addr[64]);
+/* The name of the link that has the address, or NULL. */
+char *address_link_dup(const char *addr);
+/* "0.0.0.0" or "::" */
+bool address_is_any(const char *addr);
+/* The source address of the default route, else the first address of a link that is up. */
+int address_default(char addr[64], struct mesh_err *err) MESH_MUST_CHECK;
+
+#endif

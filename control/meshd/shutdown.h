@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: what happens before the daemon stops. */
+#ifndef CONTROL_MESHD_SHUTDOWN_H
+#define CONTROL_MESHD_SHUTDOWN_H
+
+#include "control/meshd/node/meshd.h"
+
+/* If the machine shuts down, moves tasks away; then calls then, once. certain: it does; else systemd is asked. */
+void shutdown_begin(struct meshd *m, bool certain, void (*then)(struct meshd *m));
+/* Ends the wait; only while m->shutdown is set. */
+void shutdown_hurry(struct meshd *m);
+
+#endif

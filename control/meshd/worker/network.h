@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the data plane's shell on the main loop: opens it, forwards requests to its thread, and passes its reports on. */
+#ifndef CONTROL_MESHD_WORKER_NETWORK_H
+#define CONTROL_MESHD_WORKER_NETWORK_H
+
+#include "control/meshd/node/meshd.h"
+
+struct network *network_new(struct meshd *m);
+/*
+ * Opens the data plane: in a swarm, or when the first container run by hand needs it. If the node's data path address
+ * or port has changed, closes and reopens it; traffic goes on as over a restart of the daemon. A failure is logged and
+ * shown in /info; tasks then fail to attach.
+ */
+void network_start(struct network *n);
+/* After leaving a swarm: keeps only the node's own networks, or nothing when no container uses them. */
+void network_alone(struct network *n);
+void network_free(struct network *n, void (*cb)(void *arg), void *arg);
+/* Without a network: removes what an earlier daemon's has in the kernel. Blocks. */
+int network_purge(struct meshd *m, struct mesh_err *err) MESH_MUST_CHECK;
+/* Changes from the manager. Takes delta. */
+void network_submit(struct network *n, struct dp_delta *delta);
+/* Changes of this node's own networks. Takes delta. */
+void network_local(struct network *n, struct dp_delta *delta);
+void network_attach(struct network *n, const struct md_task *t, int pid, int udp_fd, int tcp_fd);
+void network_detach(struct network *n, const char *task);
+void network_watch_listen(struct network *n, const char *task, const struct dp_port *ports, size_t count);
+void network_watch_flows(struct network *n, const char *task);
+void network_adopted(struct network *n);
+#define NETWORK_MARK "mesh" /* prefix of our devices, tables and chains */
+const char *network_driver(const struct network *n);
+/* Is the port published by a service, or open in a process of the host? Writes which into who. */
+bool network_port_taken(const struct network *n, int protocol, uint32_t port, char who[96]);
+/* False: the data plane is not open. */
+bool network_machine(const struct network *n, struct dp_machine *out);
+/* Adds the host's addresses, subnets and listening ports, and the driver. */
+void network_describe(struct network *n, struct md_node_description *d);
+/* An event that matches the watcher's filter. With err set, e is NULL and no more events come. */
+typedef void (*network_event_fn)(void *arg, const struct dp_event *e, const struct mesh_err *err);
+/* Returns the watcher's number, for network_unwatch. Takes what f holds. fn is called from the loop. */
+int network_watch(struct network *n, struct dp_filter *f, network_event_fn fn, void *arg,
+                  struct mesh_err *err) MESH_MUST_CHECK;
+void network_unwatch(struct network *n, int watcher);
+/* False without a data plane. Clear out either way. */
+bool network_stats(struct network *n, struct dp_stats *out);
+
+#endif

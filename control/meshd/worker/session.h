@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the agent's session with a manager, reconnected whenever it ends. */
+#ifndef CONTROL_MESHD_WORKER_SESSION_H
+#define CONTROL_MESHD_WORKER_SESSION_H
+
+#include "control/meshd/node/meshd.h"
+
+struct session *session_open(struct meshd *m);
+/* say_leave: sends WIRE_LEAVE, so that the manager marks the node as left. */
+void session_close(struct session *s, bool say_leave, void (*cb)(void *arg), void *arg);
+void session_status(struct session *s, const char *task, const struct md_task_status *st);
+void session_applied(struct session *s, uint64_t version);
+/* A sleeping service has clients here: the leader starts a task. */
+void session_called(struct session *s, const char *service);
+/* Sends the node's description if it changed. */
+void session_describe(struct session *s);
+bool session_welcomed(const struct session *s);
+/* Has the manager been heard within the last two heartbeats? */
+bool session_alive(const struct session *s);
+/* host:port of the manager it is connected to or tries. */
+const char *session_addr(const struct session *s);
+/* Closes the connection; the session reconnects. */
+void session_again(struct session *s);
+/* One end has another address: drops the connection at once. to (nullable) is the manager to try next. */
+void session_move(struct session *s, const node_id *to, const struct mesh_err *why);
+/* Node id of the connected manager, or NULL. */
+const char *session_manager(const struct session *s);
+/* Sends a request (enum wire_run_op) to the manager. MESH_E_NO_LEADER at once when none is connected. */
+void session_run(struct session *s, unsigned op, const struct md_task *t, api_done done, void *arg);
+
+/*
+ * Asks the manager which nodes have an image. False: no manager that knows this question is connected. found is called
+ * once, with no nodes if the connection ends.
+ */
+typedef void (*session_found)(void *arg, const struct wire_found *f);
+bool session_find(struct session *s, const char *image, session_found found, void *arg);
+
+/* Reports what tasks of autoscaled services have to do. False: no manager that wants it is connected. */
+bool session_load(struct session *s, const struct wire_loads *l);
+
+#endif

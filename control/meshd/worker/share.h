@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: nodes fetch images from each other, over a connection of their own with the certificates of the swarm. */
+#ifndef CONTROL_MESHD_WORKER_SHARE_H
+#define CONTROL_MESHD_WORKER_SHARE_H
+
+#include "control/meshd/node/meshd.h"
+
+#define MESH_NODE_PORT 7946 /* Docker's nodes talk to each other on it, so firewalls for a swarm have it open */
+struct share *share_new(struct meshd *m);
+/* Listens for other nodes. Call it when this node is in a swarm; further calls do nothing. */
+void share_start(struct share *s);
+/* Listens at the address that this node has now. */
+void share_moved(struct share *s);
+/* Follows which nodes are in the swarm, and where. */
+void share_nodes(struct share *s, const struct dp_delta *d);
+/* Answers a manager's question whether this node has an image. out borrows. */
+void share_describe(const struct share *s, const char *image, struct wire_has *out);
+/* Ends all transfers and the listener, before this node's identity goes. Then share_start is possible again. */
+void share_stop(struct share *s, void (*cb)(void *arg), void *arg);
+/* After share_stop. */
+void share_free(struct share *s);
+
+#endif
