@@ -38,9 +38,8 @@ endif
 under = $(sort $(shell find $(1) -name '$(2)'))
 BASE_SRC    := $(call under,base,*.c)
 DP_SRC      := $(call under,dataplane,*.c)
-CONTROL_SRC := $(filter-out control/meshd/main.c control/helpers/%,$(call under,control,*.c)) \
-        control/helpers/mount/overlay.c control/helpers/shim/crun.c control/helpers/registry/challenge.c
-REGISTRY_SRC := $(filter-out %/challenge.c,$(wildcard control/helpers/registry/*.c))
+CONTROL_SRC := $(filter-out control/meshd/main.c control/helpers/%,$(call under,control,*.c)) $(wildcard control/helpers/shared/*.c)
+REGISTRY_SRC := $(wildcard control/helpers/registry/*.c)
 SHIM_SRC    := $(filter-out control/helpers/registry/%,$(call under,control/helpers,*.c))
 CLI_SRC     := $(call under,cli,*.c)
 BPF_SRC     := $(wildcard bpf/*.bpf.c)

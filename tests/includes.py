@@ -19,9 +19,11 @@ MAY = {
     "control/model": ["base/", "control/model/", "dataplane/state/state.h"],
     "control/net": ["base/", "control/model/", "control/net/"],
     "control/manager": ["base/", "control/model/", "control/net/", "control/manager/", "dataplane/state/state.h", "dataplane/state/allow.h"],
-    "control/helpers": ["base/", "control/helpers/", "control/image/"],
+    "control/distribution": ["base/", "control/model/", "control/distribution/"],
+    "control/helpers": ["control/helpers/"],  # what the static mesh-shim has
+    "control/helpers/registry": ["base/", "control/distribution/", "control/helpers/registry/"],
     "control/process": ["base/", "control/process/"],
-    "control/image": ["base/", "control/model/", "control/helpers/", "control/process/", "control/image/"],
+    "control/image": ["base/", "control/model/", "control/distribution/", "control/helpers/", "control/process/", "control/image/"],
     "control/doctor": ["base/", "control/model/", "control/manager/", "control/doctor/", "dataplane/dp.h"],
     "control/agent": ["base/", "control/model/", "control/helpers/", "control/process/", "control/image/", "control/agent/", "dataplane/dp.h"],
     "control/api": ["base/", "control/model/", "control/manager/", "control/process/", "control/image/", "control/doctor/", "control/agent/", "control/api/", "dataplane/dp.h"],
@@ -36,10 +38,10 @@ OWNER = {
     r"nftables/.*": r"(?!)",  # nobody: docs/decisions/0033-own-rules-by-libnftnl.md
     r"bpf/(libbpf|bpf|btf)\.h": r"dataplane/ebpf/",
     r"wolfssl/.*": r"control/net/|cli/core/tls\.c",
-    r"nettle/.*|z(lib|std)\.h": r"control/(image|helpers)/",
+    r"nettle/.*|z(lib|std)\.h": r"control/(image|helpers|distribution)/",
     r"curl/.*": r"control/helpers/registry/",
     r"microhttpd\.h": r"control/api/",
-    r"jansson\.h": r"control/(api|agent|image|helpers|doctor)/|control/model/(json\.[ch]|tmpl\.c)|cli/|base/go",
+    r"jansson\.h": r"control/(api|agent|image|distribution|doctor)/|control/model/(json\.[ch]|tmpl\.c)|cli/|base/go",
     r"yaml\.h": r"cli/",
     r"libsmartcols.*": r"cli/",
 }

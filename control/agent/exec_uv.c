@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "control/helpers/shim/crun.h"
+#include "control/helpers/shared/crun.h"
 
 #define DRAIN_MS 1000 /* after the exit: wait for the end of output that another process holds open */
 #define DRAIN_MORE_MS 50

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: copies files into and out of containers. The program mesh-files (shim/files.h) works inside the container's
+ * Role: copies files into and out of containers. The program mesh-files (helpers/files/files.h) works inside the container's
  *       file system; this file starts it and passes its data on.
  */
 #include "control/agent/agent_int.h"

@@ -4,7 +4,7 @@
  *          and OCI layouts, makes, saves, pushes and removes them. Images that have a layer in common share its files.
  * Files:   dir/<config digest>/config.json: the image's configuration, unchanged.
  *          dir/layers/NUMBER: the files of one layer.
- *          dir/layers/NUMBER.recipe: what else is needed to write the layer's archive again (shim/recipe.h).
+ *          dir/layers/NUMBER.recipe: what else is needed to write the layer's archive again (layer/recipe.h).
  *          dir/index: the names of images and the numbers of layers.
  *          Files are synced before the index names them. images_open deletes what a crash left.
  *          dir/<config digest>/manifests/<digest>: the documents of its registry that lead from a name's digest to the
@@ -20,24 +20,11 @@
 #include <uv.h>
 
 #include "base/schema.h"
-#include "control/model/model.h"
+#include "control/distribution/config.h"
+#include "control/distribution/ref.h"
 
 struct images;
 
-struct image_config { /* what meshd reads from an image's configuration */
-	struct str_list entrypoint, cmd, env;
-	char *user, *dir, *stop_signal;
-	struct str_list exposed; /* "8000/tcp" */
-	struct str_list volumes;
-	struct str_map labels;
-	struct str_list layers; /* digests of the uncompressed layers, lowest first */
-	struct md_health *health;
-	char *architecture, *os;
-	char *author, *comment;
-	struct str_list on_build;
-	char *parent; /* id of the image that docker commit or build made it from; may be NULL, or not on this node */
-	int64_t created;
-};
 struct image {
 	char id[72];             /* "sha256:<hex>": digest of the raw image config, as docker shows it */
 	struct str_list tags;    /* "nginx:latest" */
@@ -46,7 +33,7 @@ struct image {
 	bool removed;   /* images_find does not find it; its files stay until no container uses it */
 	bool from_node; /* the last pull got it from another node; not stored */
 	struct image_config config;
-	char *lower;  /* its layers' directories, for overlay_mount (shim/overlay.h) */
+	char *lower;  /* its layers' directories, for overlay_mount (shared/overlay.h) */
 	char *rootfs; /* what image_rootfs returns; NULL: not mounted yet */
 	int view;     /* descriptor of the mount at rootfs; -1: none */
 };
@@ -167,7 +154,7 @@ void images_build(struct images *im, const struct images_build *spec, images_pro
 void images_push(struct images *im, const char *ref, const char *auth, images_progress progress, images_cb cb,
                  void *arg);
 /*
- * Appends to args the command "mesh-layer save" (shim/layer.h) that writes the images refs as a docker archive. to: a
+ * Appends to args the command "mesh-layer save" (helpers/layer/layer.h) that writes the images refs as a docker archive. to: a
  * file, or "-" for standard output.
  */
 int images_save_args(struct images *im, const struct str_list *refs, const char *to, struct str_list *args,
@@ -199,7 +186,7 @@ bool images_pulling(const struct images *im, const char *ref);
 struct images_share {
 	const char *ref;
 	struct str_list have; /* layers that it has */
-	bool packed;          /* compressed (image_packed.h) */
+	bool packed;          /* compressed (packed.h) */
 };
 /*
  * As images_save_args to standard output, but without names and without the layers in have. All nodes give the same
@@ -246,17 +233,5 @@ void images_inspect_remote(struct images *im, const char *ref, const char *auth,
  */
 void images_login(struct images *im, const char *host, const char *json, images_progress accepted, images_cb cb,
                   void *arg);
-
-/* "nginx" -> "docker.io/library/nginx:latest"; MESH_E_INVALID names what is wrong ("invalid reference format"). */
-int image_ref_normalize(const char *ref, char out[512], struct mesh_err *err) MESH_MUST_CHECK;
-/*
- * Splits "linux/arm64/v8" into operating system, architecture and variant. Parts that text lacks are "", but "arm64"
- * means "linux/arm64".
- */
-int image_platform_parse(const char *text, char parts[3][32], struct mesh_err *err) MESH_MUST_CHECK;
-/* Is its registry "localhost" or an address of the loopback? Such a one needs no TLS. */
-bool image_ref_on_loopback(const char *normalized);
-/* "docker.io/library/nginx:latest" -> "nginx:latest". */
-void image_ref_familiar(const char *normalized, char out[512]);
 
 #endif

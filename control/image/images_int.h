@@ -12,9 +12,9 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "control/process/child_uv.h"
-#include "control/image/box.h"
-#include "control/image/config.h"
-#include "control/image/manifest.h"
+#include "control/image/archive.h"
+#include "control/distribution/config.h"
+#include "control/distribution/manifest.h"
 #include "control/image/images.h"
 
 struct waiter {
@@ -70,7 +70,7 @@ struct job {
 	enum job_from { FROM_REGISTRY, FROM_ASKED, FROM_NODE } from; /* of a pull. FROM_ASKED: other nodes are asked */
 	struct images_fetch fetch;
 	char *vouched; /* FROM_NODE: id that the image must have; NULL: the digest in ref decides */
-	struct box box;
+	struct archive box;
 	struct image_parts_list parts; /* images to add; at: index of the current one */
 	size_t at;
 	char id[72];
@@ -214,12 +214,12 @@ int node_verify(struct job *j, struct mesh_err *err) MESH_MUST_CHECK;
 /* Another node's archive was of no use: goes on with the registry. */
 void node_failed(struct job *j, const char *why);
 
-/* ---- image_proof.c ---- */
+/* ---- image_verify.c ---- */
 /*
  * Do the documents in dir lead from the digest of a manifest or index to the image id? Each is named by its SHA-256,
  * which is checked. An id leads to itself.
  */
-bool image_proof(const char *dir, const char *digest, const char *id);
+bool image_verify(const char *dir, const char *digest, const char *id);
 
 /* ---- image_load_uv.c: archives and layouts ---- */
 /* Reads which images the archive j->tmp/in has, and adds them. */

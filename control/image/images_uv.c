@@ -92,7 +92,7 @@ void job_reset(struct job *j)
 		free(j->needs.data[i].member);
 	}
 	vec_fini(&j->needs);
-	box_clear(&j->box);
+	archive_clear(&j->box);
 	image_parts_list_clear(&j->parts);
 	buf_fini(&j->config);
 	str_set(&j->digest, NULL);

@@ -41,7 +41,7 @@ static int read_manifest(struct job *j, const struct image_pointer *p, int depth
 	memcpy(want, j->want, sizeof(want));
 	if (!want[1][0])
 		snprintf(want[1], sizeof(want[1]), IMAGE_ARCH);
-	int rc = box_read(&j->box, p->member, &b, err);
+	int rc = archive_read(&j->box, p->member, &b, err);
 	if (!rc && !p->index) {
 		rc = image_manifest_oci((char *)b.data, b.len, out, err);
 	} else if (!rc) {
@@ -61,7 +61,7 @@ static int read_index(struct job *j, struct mesh_err *err)
 {
 	struct image_index x = { 0 };
 	struct buf b = { 0 };
-	int rc = box_read(&j->box, "index.json", &b, err);
+	int rc = archive_read(&j->box, "index.json", &b, err);
 	if (!rc)
 		rc = image_index_read((char *)b.data, b.len, &x, err);
 	j->parts.v = xcalloc(x.n + 1, sizeof(*j->parts.v));
@@ -94,20 +94,20 @@ static void on_listed(void *arg, int code, struct buf *out, struct buf *errout)
 	struct job *j = arg;
 	struct mesh_err err = { 0 };
 	struct buf b = { 0 };
-	struct box_place at = { 0 };
+	struct archive_place at = { 0 };
 	if (code < 0 || j->im->closing) {
 		(void)job_step_ok(j, code, errout);
 		return;
 	}
-	int rc = box_read_list(&j->box, (char *)out->data, out->len, &err);
-	bool docker = !rc && box_find(&j->box, "manifest.json", &at);
-	if (!rc && !docker && !box_find(&j->box, "index.json", &at))
+	int rc = archive_read_list(&j->box, (char *)out->data, out->len, &err);
+	bool docker = !rc && archive_find(&j->box, "manifest.json", &at);
+	if (!rc && !docker && !archive_find(&j->box, "index.json", &at))
 		rc = mesh_fail(&err, MESH_E_INVALID,
 		               "it is neither a docker archive (manifest.json) nor an OCI archive (index.json)%s%s",
 		               code ? "; " : "", code ? child_complaint(errout) : "");
 	free(at.path);
 	if (docker)
-		rc = box_read(&j->box, "manifest.json", &b, &err);
+		rc = archive_read(&j->box, "manifest.json", &b, &err);
 	if (docker && !rc)
 		rc = image_manifest_docker((char *)b.data, b.len, &j->parts, &err);
 	if (!rc && j->from == FROM_NODE)

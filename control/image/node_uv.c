@@ -34,7 +34,7 @@ const char *images_shareable(struct images *im, const char *ref)
 	if (!whole)
 		return NULL;
 	CLEAN_FREE char *dir = image_dir(im, i->id), *docs = xasprintf("%s/manifests", dir);
-	return !digest || image_proof(docs, digest + 1, i->id) ? i->id : NULL;
+	return !digest || image_verify(docs, digest + 1, i->id) ? i->id : NULL;
 }
 
 bool images_pulling(const struct images *im, const char *ref)
@@ -102,7 +102,7 @@ bool node_start(struct job *j)
 	return true;
 }
 
-/* Writes the members manifests/... of the archive to j->tmp, for image_proof. */
+/* Writes the members manifests/... of the archive to j->tmp, for image_verify. */
 static int take_documents(struct job *j, struct mesh_err *err)
 {
 	CLEAN_FREE char *dir = xasprintf("%s/manifests", j->tmp);
@@ -116,7 +116,7 @@ static int take_documents(struct job *j, struct mesh_err *err)
 		if (mkdir(dir, 0700) && errno != EEXIST)
 			rc = mesh_fail(err, -errno, "cannot make '%s'", dir);
 		if (!rc)
-			rc = box_read(&j->box, name, &b, err);
+			rc = archive_read(&j->box, name, &b, err);
 		if (!rc)
 			rc = fs_write(path, b.data, b.len, 0600, FS_CACHED, err);
 		buf_fini(&b);
@@ -152,7 +152,7 @@ int node_verify(struct job *j, struct mesh_err *err)
 	const char *digest = strchr(j->ref, '@');
 	CLEAN_FREE char *docs = xasprintf("%s/manifests", j->tmp);
 	char name[512];
-	bool right = digest ? image_proof(docs, digest + 1, j->id) : j->vouched && streq(j->vouched, j->id);
+	bool right = digest ? image_verify(docs, digest + 1, j->id) : j->vouched && streq(j->vouched, j->id);
 	if (!right)
 		return mesh_fail(err, MESH_E_CORRUPT, "it is image %.19s, which was not asked for", j->id);
 	if (!digest) {

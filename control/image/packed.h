@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   decompresses an archive that another node sends (shim/pack.h), piece by piece.
+ * Role:   decompresses an archive that another node sends (helpers/layer/pack.h), piece by piece.
  * Bounds: 8 MB of memory for each archive; other nodes need less than 1 MB.
  */
 #ifndef CONTROL_IMAGE_PACKED_H

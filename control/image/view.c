@@ -14,7 +14,7 @@
 
 #include "base/mem.h"
 #include "control/image/images.h"
-#include "control/helpers/mount/overlay.h"
+#include "control/helpers/shared/overlay.h"
 
 struct view {
 	const char *lower;

@@ -30,13 +30,13 @@ static void manifests(const char *text, size_t n)
 
 static void members(const char *text, size_t n)
 {
-	struct box b = { .path = xstrdup("/nonexistent") };
-	struct box_place at = { 0 };
+	struct archive b = { .path = xstrdup("/nonexistent") };
+	struct archive_place at = { 0 };
 	struct mesh_err err = { 0 };
-	if (!box_read_list(&b, text, n, &err) && b.n && box_find(&b, b.v[0].name, &at) && !at.path)
+	if (!archive_read_list(&b, text, n, &err) && b.n && archive_find(&b, b.v[0].name, &at) && !at.path)
 		abort();
 	free(at.path);
-	box_clear(&b);
+	archive_clear(&b);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "control/image/manifest.h"
-#include "control/helpers/registry/challenge.h"
+#include "control/distribution/manifest.h"
+#include "control/distribution/challenge.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

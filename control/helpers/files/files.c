@@ -8,6 +8,9 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "control/helpers/tar/get.h"
+#include "control/helpers/tar/put.h"
+
 static void say(int code, const struct stat *st, const char *name, const char *text)
 {
 	static const struct stat none;
@@ -128,7 +131,7 @@ static int look(const struct files_request *r, bool get)
 		follow(path, target);
 	say(0, &st, name, target);
 	if (get) {
-		files_get(path, !strcmp(name, "/") ? "" : name);
+		get_files(path, !strcmp(name, "/") ? "" : name);
 		tar_end();
 	}
 	return 0;
@@ -137,7 +140,7 @@ static int look(const struct files_request *r, bool get)
 static int export(void)
 {
 	say(0, NULL, "", "");
-	files_get("/", NULL);
+	get_files("/", NULL);
 	tar_end();
 	return 0;
 }

@@ -17,7 +17,7 @@
 
 #include <sys/stat.h>
 
-#include "control/helpers/layer/put.h"
+#include "control/helpers/tar/tar.h"
 
 #define FILES_BINDS_MAX 256
 
@@ -37,20 +37,8 @@ struct files_request {
 
 int files_main(int argc, char **argv);
 
-/* ---- files_root.c ---- */
+/* ---- root.c ---- */
 /* Makes the container's root directory this process's. 0, or an errno with why. */
 int files_enter(const struct files_request *r, char why[TAR_WHY]);
-
-/* ---- files_get.c ---- */
-/*
- * Writes path, and all below a directory, as entries whose names begin with name. NULL: only what is below, with
- * relative names.
- */
-void files_get(const char *path, const char *name);
-/*
- * The root is the upper directory of an overlay: what is in it, with what it hides as a layer's archive says it (put.h).
- * mounts: targets of mounts, ends with NULL. The empty files that the runtime made for them are left out.
- */
-void files_get_changes(char *const *mounts);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/helpers/files/files.h"
-#include "control/helpers/mount/overlay.h"
+#include "control/helpers/shared/overlay.h"
 #include "control/helpers/mount/subpath.h"
 
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/helpers/shim/shim.h"
+#include "control/helpers/init/init.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -9,7 +9,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* Reaps all processes, forwards every signal to its one child, and exits with the child's status. */
 int init_main(char **argv)
 {
 	if (*argv && !strcmp(*argv, "--"))

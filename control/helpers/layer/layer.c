@@ -12,12 +12,12 @@
 #include <unistd.h>
 
 #include "control/helpers/layer/feed.h"
-#include "control/helpers/files/files.h"
 #include "control/helpers/layer/oci_index.h"
 #include "control/helpers/layer/pack.h"
-#include "control/helpers/layer/put.h"
 #include "control/helpers/layer/recipe.h"
 #include "control/helpers/layer/share.h"
+#include "control/helpers/tar/get.h"
+#include "control/helpers/tar/put.h"
 
 static int fail(const char *what, const char *why)
 {
@@ -269,7 +269,7 @@ static int changes(char **argv)
 		return fail(argv[1], strerror(errno));
 	if (enter(argv[0]))
 		return 1;
-	files_get_changes(argv + 2);
+	get_changes(argv + 2);
 	tar_end();
 	return 0;
 }

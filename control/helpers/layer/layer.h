@@ -20,7 +20,7 @@
  *               TEXT", "file NAME PATH", "layer NAME DIR RECIPE HASH" or "manifest BLOBS REFS" (oci_index.h).
  *           changes DIR FILE [TARGET...]
  *               Writes the upper directory DIR of an overlay to FILE, as the archive of a layer. TARGET: see
- *               files_get_changes.
+ *               get_changes.
  *           list FILE
  *               Prints "TYPE OFFSET SIZE\0NAME\0LINK\0" for each member of an uncompressed archive. A sparse
  *               member has the TYPE 'S'; it is written to the file FILE LAYER_SPARSE, and OFFSET is its place there.

@@ -15,7 +15,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
-#include "control/helpers/registry/challenge.h"
+#include "control/distribution/challenge.h"
 
 #define CLIENT_TRIES 6
 

@@ -2,6 +2,7 @@
 /* Follows the documents from a name to the image's configuration, then fetches the layers that the node lacks. */
 #include "control/helpers/registry/registry.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -11,8 +12,9 @@
 
 #include "base/fs.h"
 #include "base/mem.h"
-#include "control/image/config.h"
-#include "control/image/manifest.h"
+#include "control/distribution/config.h"
+#include "control/distribution/manifest.h"
+#include "control/distribution/ref.h"
 #include "control/helpers/registry/layers.h"
 
 #define MAX_DOCUMENT (4u << 20)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   mesh-shim, one small process per task: owns its namespaces, overlay mount, stdio and exit code, so that the
- *         task outlives meshd. Static, libc only; no allocation after start.
+ *         task outlives meshd. It uses only libc and allocates nothing after its start. The binary has other
+ *         helpers too (../main.c).
  * Input:  fd 3 a connected stream socket to meshd, fd 4 a memfd with the configuration (conf_read). Secrets are never
  *         written to disk.
  * Lines:  the shim sends "created PID", "running PID NS", "exit CODE OOM START_NS END_NS TEXT"; meshd sends "go", "sig
@@ -55,6 +56,8 @@ struct shim_file {
 	uint32_t uid, gid, mode, len;
 	char name[16];
 };
+
+int shim_main(void);
 
 /* ---- conf.c ---- */
 int conf_read(int fd, struct conf *c);
@@ -114,21 +117,5 @@ bool attach_follows_log(void);
 void attach_last(void);
 /* Disconnects all clients. */
 void attach_close(void);
-
-/* ---- init.c: PID 1 of a container that asked for one ---- */
-int init_main(char **argv);
-
-/*
- * ---- keep.c: run as "mesh-socket CONTROL_PATH", one per node: the API's socket while meshd restarts ----
- * It holds the listening socket, so that clients wait for the next meshd instead of failing. meshd connects to the
- * control socket and gets 'S' with the listening socket (SCM_RIGHTS). It counts as running until it closes that
- * connection; meanwhile another connection is closed at once. 'Q' from meshd ends this process. Builds of different
- * versions talk to each other here.
- * After KEEP_PATIENCE_MS without a meshd, each request is answered with 503.
- */
-#define KEEP_API_FD 3
-#define KEEP_CONTROL_FD 4
-#define KEEP_PATIENCE_MS 20000
-int keep_main(const char *control_path);
 
 #endif

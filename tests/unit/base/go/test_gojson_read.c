@@ -4,7 +4,7 @@
 
 #include "base/fs.h"
 #include "control/image/images_int.h"
-#include "control/helpers/registry/challenge.h"
+#include "control/distribution/challenge.h"
 #include "control/api/common/body.h"
 
 /* The tests write ' for ". The caller frees. */

@@ -8,8 +8,6 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "control/image/config.h"
-#include "control/image/images.h"
 #include "control/image/images_int.h"
 #include "control/api/images/images.h"
 

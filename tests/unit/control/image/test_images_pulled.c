@@ -99,12 +99,12 @@ static void an_image_of_another_node_is_the_one_asked_for(void **state)
 	FILE *t = fopen(path, "r");
 	assert_non_null(fgets(top, sizeof(top), t));
 	fclose(t);
-	assert_true(image_proof(docs, top, id));
-	assert_true(image_proof(docs, id, id));
+	assert_true(image_verify(docs, top, id));
+	assert_true(image_verify(docs, id, id));
 	snprintf(name, sizeof(name), "sha256:%064d", 7);
-	assert_false(image_proof(docs, top, name));
-	assert_false(image_proof(docs, name, id)); /* a document that is not what its name says */
-	assert_false(image_proof(docs, "sha256:../../etc/passwd", id));
+	assert_false(image_verify(docs, top, name));
+	assert_false(image_verify(docs, name, id)); /* a document that is not what its name says */
+	assert_false(image_verify(docs, "sha256:../../etc/passwd", id));
 	uv_close((uv_handle_t *)&n.timer, on_node_closed);
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/image/box.h"
+#include "control/image/archive.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,7 +13,7 @@
 #define MAX_TEXT (4 << 20)
 #define MAX_LINKS 8
 
-void box_clear(struct box *b)
+void archive_clear(struct archive *b)
 {
 	for (size_t i = 0; i < b->n; i++) {
 		free(b->v[i].name);
@@ -21,7 +21,7 @@ void box_clear(struct box *b)
 	}
 	free(b->v);
 	free(b->path);
-	*b = (struct box){ 0 };
+	*b = (struct archive){ 0 };
 }
 
 /* Strips "./" at the beginning and "/" at the end. */
@@ -48,13 +48,13 @@ static char *beside(const char *name, const char *link)
 	return dir ? xasprintf("%.*s/%s", (int)dir, name, link) : plain(link);
 }
 
-int box_read_list(struct box *b, const char *list, size_t n, struct mesh_err *err)
+int archive_read_list(struct archive *b, const char *list, size_t n, struct mesh_err *err)
 {
 	for (const char *p = list, *end = list + n; p < end;) {
 		const char *name = memchr(p, 0, (size_t)(end - p));
 		const char *link = name ? memchr(name + 1, 0, (size_t)(end - name - 1)) : NULL;
 		const char *next = link ? memchr(link + 1, 0, (size_t)(end - link - 1)) : NULL;
-		struct box_member m = { 0 };
+		struct archive_member m = { 0 };
 		long long offset, size;
 		if (!next || b->n == MAX_MEMBERS || sscanf(p, "%c %lld %lld", &m.type, &offset, &size) != 3)
 			return mesh_fail(err, MESH_E_INVALID, "the archive has too many members");
@@ -70,10 +70,10 @@ int box_read_list(struct box *b, const char *list, size_t n, struct mesh_err *er
 	return 0;
 }
 
-static const struct box_member *member(const struct box *b, const char *name)
+static const struct archive_member *member(const struct archive *b, const char *name)
 {
 	for (int links = 0; links < MAX_LINKS; links++) {
-		const struct box_member *m = NULL;
+		const struct archive_member *m = NULL;
 		for (size_t i = b->n; i-- > 0 && !m;) /* of members with the same name, the last counts */
 			if (streq(b->v[i].name, name))
 				m = &b->v[i];
@@ -84,30 +84,31 @@ static const struct box_member *member(const struct box *b, const char *name)
 	return NULL;
 }
 
-bool box_find(const struct box *b, const char *name, struct box_place *out)
+bool archive_find(const struct archive *b, const char *name, struct archive_place *out)
 {
-	*out = (struct box_place){ 0 };
+	*out = (struct archive_place){ 0 };
 	if (b->layout) {
 		struct stat st;
 		char *path = xasprintf("%s/%s", b->path, name);
 		if (!strstr(name, "..") && !stat(path, &st) && S_ISREG(st.st_mode)) {
-			*out = (struct box_place){ path, 0, st.st_size };
+			*out = (struct archive_place){ path, 0, st.st_size };
 			return true;
 		}
 		free(path);
 		return false;
 	}
-	const struct box_member *m = member(b, name);
+	const struct archive_member *m = member(b, name);
 	if (!m || (m->type != '0' && m->type != 'S'))
 		return false;
-	*out = (struct box_place){ xasprintf("%s%s", b->path, m->type == 'S' ? LAYER_SPARSE : ""), m->offset, m->size };
+	*out = (struct archive_place){ xasprintf("%s%s", b->path, m->type == 'S' ? LAYER_SPARSE : ""), m->offset,
+		                       m->size };
 	return true;
 }
 
-int box_read(const struct box *b, const char *name, struct buf *out, struct mesh_err *err)
+int archive_read(const struct archive *b, const char *name, struct buf *out, struct mesh_err *err)
 {
-	struct box_place at;
-	if (!box_find(b, name, &at))
+	struct archive_place at;
+	if (!archive_find(b, name, &at))
 		return mesh_fail(err, MESH_E_INVALID, "the archive has no '%s'", name);
 	CLEAN_FREE char *path = at.path;
 	CLEAN_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);

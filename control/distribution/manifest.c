@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/image/manifest.h"
+#include "control/distribution/manifest.h"
 
 #include <jansson.h>
 #include <nettle/sha2.h>
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "control/image/config.h"
+#include "control/distribution/config.h"
 
 #define MAX_IMAGES 256
 #define MAX_LAYERS 1024

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: image names as docker reads them (distribution reference grammar): [domain/]path[:tag][@digest]. */
+#include "control/distribution/ref.h"
+
 #include <ctype.h>
 #include <stdio.h>
 
 #include "base/net/ip_addr.h"
 #include "base/mem.h"
-#include "control/image/images.h"
 
 #define HUB "docker.io"
 

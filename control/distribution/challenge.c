@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/helpers/registry/challenge.h"
+#include "control/distribution/challenge.h"
 
 #include <ctype.h>
 #include <jansson.h>
 #include <string.h>
 
 #include "base/mem.h"
-#include "control/image/config.h"
+#include "control/distribution/config.h"
 
 #define MAX_TOKEN 65536
 

@@ -42,7 +42,7 @@ static bool leads(const char *dir, const char *digest, const char *id, int depth
 	return found;
 }
 
-bool image_proof(const char *dir, const char *digest, const char *id)
+bool image_verify(const char *dir, const char *digest, const char *id)
 {
 	return streq(digest, id) || leads(dir, digest, id, 0);
 }

@@ -3,11 +3,26 @@
  * Role: reads an image's configuration (OCI image spec, Docker image spec v1.2) from JSON. The input is untrusted; its
  *       size is limited.
  */
-#ifndef CONTROL_IMAGE_CONFIG_H
-#define CONTROL_IMAGE_CONFIG_H
+#ifndef CONTROL_DISTRIBUTION_CONFIG_H
+#define CONTROL_DISTRIBUTION_CONFIG_H
 
 #include "base/go/gojson_read.h"
-#include "control/image/images.h"
+#include "control/model/model.h"
+
+struct image_config { /* what meshd reads from an image's configuration */
+	struct str_list entrypoint, cmd, env;
+	char *user, *dir, *stop_signal;
+	struct str_list exposed; /* "8000/tcp" */
+	struct str_list volumes;
+	struct str_map labels;
+	struct str_list layers; /* digests of the uncompressed layers, lowest first */
+	struct md_health *health;
+	char *architecture, *os;
+	char *author, *comment;
+	struct str_list on_build;
+	char *parent; /* id of the image that docker commit or build made it from; may be NULL, or not on this node */
+	int64_t created;
+};
 
 /* out must be zeroed. The caller clears it with image_config_clear, also after an error. */
 int image_config_parse(const char *json, size_t n, struct image_config *out, struct mesh_err *err) MESH_MUST_CHECK;

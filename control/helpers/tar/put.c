@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/helpers/layer/put.h"
+#include "control/helpers/tar/put.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,4 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/helpers/files/files.h"
-#include "control/helpers/layer/layer.h"
 #include "control/helpers/shim/shim.h"
 
 #include <errno.h>
@@ -453,18 +451,8 @@ static void begin(void)
 		logw_open(&logw, g.c.log_max, g.c.log_files);
 }
 
-int main(int argc, char **argv)
+int shim_main(void)
 {
-	const char *base = strrchr(argv[0], '/');
-	base = base ? base + 1 : argv[0];
-	if (argc > 1 && !strcmp(base, "docker-init"))
-		return init_main(argv + 1);
-	if (!strcmp(base, "mesh-files"))
-		return files_main(argc, argv);
-	if (!strcmp(base, "mesh-layer"))
-		return layer_main(argc, argv);
-	if (argc == 2 && !strcmp(base, "mesh-socket"))
-		return keep_main(argv[1]);
 	begin();
 	create();
 	while (g.phase != EXITED)

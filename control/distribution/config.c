@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/image/config.h"
+#include "control/distribution/config.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/fs.h"
 #include "base/mem.h"
+#include "control/distribution/ref.h"
 
 #define MAX_JSON (4u << 20)
 #define MAX_STRINGS 4096

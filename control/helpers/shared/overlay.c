@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/helpers/mount/overlay.h"
+#include "control/helpers/shared/overlay.h"
 
 #include <errno.h>
 #include <stdio.h>

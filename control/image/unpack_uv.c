@@ -117,8 +117,8 @@ static void on_unpacked(void *arg, int code, struct buf *out, struct buf *errout
 static void unpack(struct job *j, const struct need *n)
 {
 	struct images *im = j->im;
-	struct box_place at;
-	if (!box_find(&j->box, n->member, &at)) {
+	struct archive_place at;
+	if (!archive_find(&j->box, n->member, &at)) {
 		j->failed = mesh_fail(&j->why, MESH_E_INVALID, "cannot load the archive: it has no '%s'", n->member);
 		return;
 	}
@@ -221,7 +221,7 @@ static int bring_one(struct job *j, struct mesh_err *err)
 {
 	struct image_config c = { 0 };
 	struct buf b = { 0 };
-	int rc = j->config.len ? 0 : box_read(&j->box, j->parts.v[j->at].config, &b, err);
+	int rc = j->config.len ? 0 : archive_read(&j->box, j->parts.v[j->at].config, &b, err);
 	const struct buf *json = j->config.len ? &j->config : &b;
 	if (!rc)
 		rc = job_config(j, json, &c, err);

@@ -3,8 +3,8 @@
  * Role: a cheaper start of crun. It protects its file from the container: unless that is on a read-only mount, it mounts
  *       it so and executes itself again, which costs as much as the rest of its work.
  */
-#ifndef CONTROL_HELPERS_SHIM_CRUN_H
-#define CONTROL_HELPERS_SHIM_CRUN_H
+#ifndef CONTROL_HELPERS_SHARED_CRUN_H
+#define CONTROL_HELPERS_SHARED_CRUN_H
 
 /*
  * Opens the program, found as execvp would, on a read-only mount that no namespace has. link: the path to execute while

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/helpers/shim/crun.h"
+#include "control/helpers/shared/crun.h"
 
 #include <fcntl.h>
 #include <stdbool.h>

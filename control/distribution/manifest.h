@@ -3,8 +3,8 @@
  * Role: reads from manifests and indexes which members of an archive make up its images. The input is untrusted; its
  *       size is limited.
  */
-#ifndef CONTROL_IMAGE_MANIFEST_H
-#define CONTROL_IMAGE_MANIFEST_H
+#ifndef CONTROL_DISTRIBUTION_MANIFEST_H
+#define CONTROL_DISTRIBUTION_MANIFEST_H
 
 #include "base/schema.h"
 

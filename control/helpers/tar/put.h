@@ -6,8 +6,8 @@
  *         that they have in its directory. overlayfs marks the same with a character device 0/0 and with the attribute
  *         trusted.overlay.opaque, so these are created instead.
  */
-#ifndef CONTROL_HELPERS_LAYER_PUT_H
-#define CONTROL_HELPERS_LAYER_PUT_H
+#ifndef CONTROL_HELPERS_TAR_PUT_H
+#define CONTROL_HELPERS_TAR_PUT_H
 
 #include "control/helpers/tar/tar.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/helpers/files/files.h"
+#include "control/helpers/tar/get.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -8,10 +8,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
+
+#include "control/helpers/tar/tar.h"
 
 /*
  * Of a file with several hard links, the first name is written with the data, later ones as links to it. Beyond this
@@ -184,7 +187,7 @@ static bool made_up(void)
 	}
 }
 
-static char *const *mounted; /* see files_get_changes */
+static char *const *mounted; /* see get_changes */
 
 static bool only_for_mount(const struct stat *st)
 {
@@ -244,14 +247,14 @@ static void walk(char *name, bool top, bool relative)
 	free(list);
 }
 
-void files_get_changes(char *const *mounts)
+void get_changes(char *const *mounts)
 {
 	upper = true;
 	mounted = mounts;
-	files_get("/", NULL);
+	get_files("/", NULL);
 }
 
-void files_get(const char *from, const char *as)
+void get_files(const char *from, const char *as)
 {
 	static char name[PATH_MAX];
 	size_t n = strlen(from);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: reads what has to do with access to a registry: WWW-Authenticate, tokens, authfiles. Pure; bounded. */
-#ifndef CONTROL_HELPERS_REGISTRY_CHALLENGE_H
-#define CONTROL_HELPERS_REGISTRY_CHALLENGE_H
+#ifndef CONTROL_DISTRIBUTION_CHALLENGE_H
+#define CONTROL_DISTRIBUTION_CHALLENGE_H
 
 #include <stddef.h>
 

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: image names as docker reads them, [domain/]path[:tag][@digest], and platforms. Pure. */
+#ifndef CONTROL_DISTRIBUTION_REF_H
+#define CONTROL_DISTRIBUTION_REF_H
+
+#include <stdbool.h>
+
+#include "base/err.h"
+
+/* "nginx" -> "docker.io/library/nginx:latest"; MESH_E_INVALID names what is wrong ("invalid reference format"). */
+int image_ref_normalize(const char *ref, char out[512], struct mesh_err *err) MESH_MUST_CHECK;
+/*
+ * Splits "linux/arm64/v8" into operating system, architecture and variant. Parts that text lacks are "", but "arm64"
+ * means "linux/arm64".
+ */
+int image_platform_parse(const char *text, char parts[3][32], struct mesh_err *err) MESH_MUST_CHECK;
+/* Is its registry "localhost" or an address of the loopback? Such a one needs no TLS. */
+bool image_ref_on_loopback(const char *normalized);
+/* "docker.io/library/nginx:latest" -> "nginx:latest". */
+void image_ref_familiar(const char *normalized, char out[512]);
+
+#endif

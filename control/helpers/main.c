@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The static binary mesh-shim is five programs, chosen by argv[0]. mesh-registry is a binary of its own. */
+#include <string.h>
+
+#include "control/helpers/files/files.h"
+#include "control/helpers/init/init.h"
+#include "control/helpers/layer/layer.h"
+#include "control/helpers/shim/shim.h"
+#include "control/helpers/socket/keep.h"
+
+int main(int argc, char **argv)
+{
+	const char *base = strrchr(argv[0], '/');
+	base = base ? base + 1 : argv[0];
+	if (argc > 1 && !strcmp(base, "docker-init"))
+		return init_main(argv + 1);
+	if (!strcmp(base, "mesh-files"))
+		return files_main(argc, argv);
+	if (!strcmp(base, "mesh-layer"))
+		return layer_main(argc, argv);
+	if (argc == 2 && !strcmp(base, "mesh-socket"))
+		return keep_main(argv[1]);
+	return shim_main();
+}
