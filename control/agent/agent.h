@@ -208,7 +208,7 @@ struct agent_update {
 	const struct md_privilege_spec *more;
 	int again; /* enum md_again; < 0: the policy stays */
 	uint32_t again_max;
-	const char *host_config; /* replaces the JSON that inspect shows; NULL: it stays; borrowed */
+	int64_t cpu_quota, cpu_period; /* of md_host_config */
 };
 /* Changes a container's limits, at once and for later starts, and its restart policy. */
 void agent_update_container(struct agent *a, const char *id, const struct agent_update *want, agent_done_fn cb,

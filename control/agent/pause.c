@@ -163,7 +163,8 @@ void agent_update_container(struct agent *a, const char *id, const struct agent_
 		set_more(&u->more, want->more);
 	u->path = xasprintf("%s/limits.json", t->dir);
 	u->cg = xstrdup(t->cg);
-	str_set(&u->host_config, want->host_config);
+	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
+	u->host_config = md_host_config_with_cpu(at ? at->host_config : NULL, want->cpu_quota, want->cpu_period);
 	t->works++;
 	u->w.a = a;
 	if (!tk_running(&t->sm)) { /* the limits apply from its next start */
@@ -173,9 +174,8 @@ void agent_update_container(struct agent *a, const char *id, const struct agent_
 		return;
 	}
 	char *text = NULL;
-	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
-	const char *asked = u->host_config ? u->host_config : at ? at->host_config : NULL;
-	int rc = oci_limits_make(&a->host, &want->limits, &u->more, asked, &text, &err);
+	CLEAN_HOST_CONFIG struct md_host_config hc = md_host_config_parse(u->host_config);
+	int rc = oci_limits_make(&a->host, &want->limits, &u->more, &hc, &text, &err);
 	if (!rc)
 		rc = fs_write(u->path, text, strlen(text), 0600, FS_CACHED, &err);
 	free(text);

@@ -374,7 +374,7 @@ struct md_attachment_spec {
 	int again;          /* enum md_again */
 	uint32_t again_max; /* MD_AGAIN_ON_FAILURE: restarts in a row, 0 = any number */
 	struct md_privilege_spec *privileges;
-	char *host_config; /* JSON of the create request, for inspect */
+	char *host_config; /* JSON; read it with md_host_config_of (host_config.h) */
 };
 struct md_task_spec {
 	struct md_container_spec *container;

@@ -17,7 +17,7 @@ struct mounts {
 	json_t *list;
 	const struct oci_in *in;
 	struct oci_out *out;
-	struct md_asked asked;
+	struct md_host_config hc;
 };
 
 static json_t *add_mount(json_t *list, const char *type, const char *source, const char *target, const char *options)
@@ -192,7 +192,7 @@ static void mount_tmpfs(struct mounts *ms, const struct md_mount *m, const char 
 {
 	struct buf options = { 0 };
 	struct str_list asked = { 0 };
-	tmpfs_options(smap_get(&ms->asked.tmpfs, m->target), &asked);
+	tmpfs_options(smap_get(&ms->hc.tmpfs, m->target), &asked);
 	buf_printf(&options, "%ssuid,%sdev,%sexec%s", strs_has(&asked, "suid") ? "" : "no",
 	           strs_has(&asked, "dev") ? "" : "no", strs_has(&asked, "exec") ? "" : "no",
 	           m->read_only ? ",ro" : "");
@@ -306,8 +306,8 @@ static void base_mounts(const struct mounts *ms, json_t *l)
 	add_mount(l, "devpts", "devpts", "/dev/pts", "nosuid,noexec,newinstance,ptmxmode=0666,mode=0620,gid=5");
 	snprintf(options, sizeof(options), "nosuid,noexec,nodev,%s", access);
 	add_mount(l, "sysfs", "sysfs", "/sys", options);
-	for (size_t i = 0; i < ms->asked.security.n; i++)
-		access = oci_writable_cgroups(ms->asked.security.v[i]) ? "rw" : access;
+	for (size_t i = 0; i < ms->hc.security.n; i++)
+		access = oci_writable_cgroups(ms->hc.security.v[i]) ? "rw" : access;
 	snprintf(options, sizeof(options), "%s,nosuid,noexec,nodev", access);
 	add_mount(l, "cgroup", "cgroup", "/sys/fs/cgroup", options);
 	bool shared = in->joined && in->joined->ipc_pid;
@@ -334,7 +334,7 @@ int oci_mounts_make(const struct oci_in *in, struct oci_out *out, json_t **list,
 	const struct md_container_spec *c = in->task->spec.container;
 	struct mounts ms = { .list = json_array(), .in = in, .out = out };
 	int rc = 0;
-	md_asked_of(in->task, &ms.asked);
+	ms.hc = md_host_config_of(in->task);
 	for (size_t i = 0; i < c->mounts.n && !rc; i++)
 		rc = mount_one(&ms, &c->mounts.v[i], err);
 	for (size_t i = 0; !rc && in->image && i < in->image->volumes.n; i++) {
@@ -353,7 +353,7 @@ int oci_mounts_make(const struct oci_in *in, struct oci_out *out, json_t **list,
 	mount_files(&ms);
 	json_t *all = json_array();
 	base_mounts(&ms, all);
-	sch_clear(&md_asked_schema, &ms.asked);
+	md_host_config_fini(&ms.hc);
 	/* A user's mount at one of the base paths replaces it; one at /dev also replaces those below. */
 	for (size_t i = json_array_size(all); i-- > 0;) {
 		const char *at = json_string_value(json_object_get(json_array_get(all, i), "destination"));

@@ -138,12 +138,10 @@ static void set_object(json_t *o, const char *key, json_t *value)
 
 /* Limits that docker update can change too. more has those that only containers run by hand have. */
 static void put_limits(json_t *o, const struct oci_host *h, const struct md_limit *lim,
-                       const struct md_privilege_spec *more, const char *host_config)
+                       const struct md_privilege_spec *more, const struct md_host_config *hc)
 {
 	json_t *memory = json_object(), *cpu = json_object();
-	struct md_asked asked;
-	md_asked_parse(host_config, &asked);
-	json_int_t period = asked.cpu_period >= 1000 && asked.cpu_period <= 1000000 ? asked.cpu_period : 100000;
+	json_int_t period = hc->cpu_period >= 1000 && hc->cpu_period <= 1000000 ? hc->cpu_period : 100000;
 	if (lim->memory_bytes && h->memory)
 		json_object_set_new(memory, "limit", json_integer(lim->memory_bytes));
 	if ((lim->memory_bytes || more->memory_swap) && h->memory && h->swap)
@@ -152,15 +150,14 @@ static void put_limits(json_t *o, const struct oci_host *h, const struct md_limi
 			json_integer(more->memory_swap ? more->memory_swap : memory_and_swap(lim->memory_bytes)));
 	if (more->memory_reservation && h->memory)
 		json_object_set_new(memory, "reservation", json_integer(more->memory_reservation));
-	if (asked.swappiness.set && asked.swappiness.v >= 0 && h->swappiness)
-		json_object_set_new(memory, "swappiness", json_integer(asked.swappiness.v));
+	if (hc->swappiness.set && hc->swappiness.v >= 0 && h->swappiness)
+		json_object_set_new(memory, "swappiness", json_integer(hc->swappiness.v));
 	if (lim->nano_cpus && h->cpu) {
 		json_int_t quota = (json_int_t)((double)lim->nano_cpus * (double)period / 1e9 + 0.5);
 		json_object_set_new(cpu, "quota", json_integer(quota < 1000 ? 1000 : quota));
 	}
-	if ((lim->nano_cpus || asked.cpu_period) && h->cpu)
+	if ((lim->nano_cpus || hc->cpu_period) && h->cpu)
 		json_object_set_new(cpu, "period", json_integer(period));
-	sch_clear(&md_asked_schema, &asked);
 	if (more->cpu_shares > 0 && h->cpu)
 		json_object_set_new(cpu, "shares", json_integer(more->cpu_shares));
 	if (more->cpuset_cpus && *more->cpuset_cpus)
@@ -185,16 +182,16 @@ static json_t *resources_json(const struct oci_in *in)
 	struct md_privilege_spec more = *oci_privileges(in);
 	if (!more.memory_reservation && r && r->reservations)
 		more.memory_reservation = r->reservations->memory_bytes;
-	const struct md_attachment_spec *at = in->task->spec.attachment;
-	put_limits(o, in->host, r && r->limits ? r->limits : &none, &more, at ? at->host_config : NULL);
+	CLEAN_HOST_CONFIG struct md_host_config hc = md_host_config_of(in->task);
+	put_limits(o, in->host, r && r->limits ? r->limits : &none, &more, &hc);
 	return o;
 }
 
 int oci_limits_make(const struct oci_host *h, const struct md_limit *lim, const struct md_privilege_spec *more,
-                    const char *host_config, char **json, struct mesh_err *err)
+                    const struct md_host_config *hc, char **json, struct mesh_err *err)
 {
 	json_t *o = json_object();
-	put_limits(o, h, lim, more, host_config);
+	put_limits(o, h, lim, more, hc);
 	return oci_dump(o, json, err);
 }
 

@@ -12,7 +12,7 @@
 #include "control/agent/agent.h"
 #include "control/image/images.h"
 #include "control/agent/oci/user.h"
-#include "control/model/asked.h"
+#include "control/model/host_config.h"
 #include "control/model/tmpl.h"
 
 struct oci_host {                     /* what this machine can do */
@@ -116,10 +116,9 @@ char *oci_full_name(const struct md_task *t, const char *hostname);
 /* The line of /etc/hosts for a container's own name at addr ("172.18.0.4", "10.0.1.5/24"). Caller frees. */
 char *oci_hosts_line(const char *addr, const char *hostname);
 
-/* New limits for a running container, as the runtime's "update" reads them (LinuxResources). host_config: of
- * md_attachment_spec, nullable. Caller frees. */
+/* New limits for a running container, as the runtime's "update" reads them (LinuxResources). Caller frees. */
 int oci_limits_make(const struct oci_host *h, const struct md_limit *lim, const struct md_privilege_spec *more,
-                    const char *host_config, char **json, struct mesh_err *err) MESH_MUST_CHECK;
+                    const struct md_host_config *hc, char **json, struct mesh_err *err) MESH_MUST_CHECK;
 
 /* The process of an exec as JSON: as the container's own, with the changes in spec. Caller frees. */
 int oci_exec_make(const struct oci_in *in, const struct agent_exec_spec *spec, char **json,

@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/api/engine/containers.h"
-#include "control/model/asked.h"
+#include "control/model/host_config.h"
 
 static void list_or_null(struct jw *w, const char *key, const struct str_list *l)
 {
@@ -213,21 +213,19 @@ static const char *either(const char *own, const char *image)
 
 static void write_asked(struct jw *w, const struct agent_container *c, const struct image_config *im)
 {
-	struct md_asked asked;
+	CLEAN_HOST_CONFIG struct md_host_config hc = md_host_config_of(c->task);
 	struct str_list exposed = { 0 };
-	md_asked_of(c->task, &asked);
 	md_exposed_ports(c->task, im ? &im->exposed : NULL, &exposed);
-	jw_kbool(w, "AttachStdin", asked.config.attach_in);
-	jw_kbool(w, "AttachStdout", asked.config.attach_out);
-	jw_kbool(w, "AttachStderr", asked.config.attach_err);
+	jw_kbool(w, "AttachStdin", hc.config.attach_in);
+	jw_kbool(w, "AttachStdout", hc.config.attach_out);
+	jw_kbool(w, "AttachStderr", hc.config.attach_err);
 	if (exposed.n)
 		write_set(w, "ExposedPorts", &exposed);
 	for (size_t i = 0; im && i < im->volumes.n; i++)
-		if (!strs_has(&asked.config.volumes, im->volumes.v[i]))
-			strs_add(&asked.config.volumes, im->volumes.v[i]);
-	write_set(w, "Volumes", &asked.config.volumes);
+		if (!strs_has(&hc.config.volumes, im->volumes.v[i]))
+			strs_add(&hc.config.volumes, im->volumes.v[i]);
+	write_set(w, "Volumes", &hc.config.volumes);
 	strs_clear(&exposed);
-	sch_clear(&md_asked_schema, &asked);
 }
 
 void view_container_config(struct jw *w, struct api *a, const struct agent_container *c, const struct image_config *im)

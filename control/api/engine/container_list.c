@@ -7,7 +7,7 @@
 #include "control/api/engine/containers.h"
 #include "control/api/common/filters.h"
 #include "control/manager/admission/service_spec.h"
-#include "control/model/asked.h"
+#include "control/model/host_config.h"
 
 /* The facts that filters are compared with. */
 struct facts {

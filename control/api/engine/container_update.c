@@ -5,6 +5,7 @@
 #include "control/api/engine/containers.h"
 #include "control/api/engine/run_limits.h"
 #include "control/api/engine/run_spec.h"
+#include "control/model/host_config.h"
 
 static void on_updated(void *arg, int code, const struct mesh_err *err)
 {
@@ -26,37 +27,30 @@ static void take(const json_t *body, const char *key, int64_t *to)
 	*to = body_number(body, key) ? body_number(body, key) : *to;
 }
 
-/* host_config: what the container was asked for, with this request. minor: clients before API 1.40 sent 0 processes for "no change". */
-static void read_limits(const json_t *body, const char *host_config, int minor, struct md_limit *l)
+/* A request gives the limit of CPUs in billionths of a CPU, or as quota and period; the first clears the others. */
+static void read_cpus(const json_t *body, const struct md_task *t, struct agent_update *want)
+{
+	CLEAN_HOST_CONFIG struct md_host_config hc = md_host_config_of(t);
+	take(body, "NanoCpus", &want->limits.nano_cpus);
+	if (body_has(body, "NanoCpus"))
+		return;
+	want->cpu_quota = hc.cpu_quota;
+	want->cpu_period = hc.cpu_period;
+	take(body, "CpuQuota", &want->cpu_quota);
+	take(body, "CpuPeriod", &want->cpu_period);
+	if (want->cpu_quota > 0 && (body_has(body, "CpuQuota") || body_has(body, "CpuPeriod")))
+		want->limits.nano_cpus = run_limits_nano_cpus(want->cpu_quota, want->cpu_period);
+}
+
+/* minor: clients before API 1.40 sent 0 processes for "no change". */
+static void read_limits(const json_t *body, int minor, struct md_limit *l)
 {
 	const json_t *pids = json_object_get(body, "PidsLimit");
-	json_t *asked = host_config ? json_loads(host_config, 0, NULL) : NULL;
 	take(body, "Memory", &l->memory_bytes);
-	take(body, "NanoCpus", &l->nano_cpus);
 	if (json_is_integer(pids) && (json_integer_value(pids) > 0 || !(minor && minor < 40)))
 		l->pids = json_integer_value(pids) > 0 ? json_integer_value(pids) : 0;
 	if (body_number(body, "CpuQuota") < 0)
 		l->nano_cpus = 0; /* no limit */
-	else if (body_number(asked ? asked : body, "CpuQuota") > 0)
-		l->nano_cpus = run_limits_cpus(asked ? asked : body);
-	json_decref(asked);
-}
-
-/* The request's way to say a limit of CPUs, for inspect: in billionths of a CPU, or as a quota. NULL: none was given. */
-static char *asked_cpus(const char *host_config, const json_t *body)
-{
-	static const char *const keys[] = { "CpuQuota", "CpuPeriod" };
-	json_t *asked = host_config ? json_loads(host_config, 0, NULL) : NULL;
-	bool nano = body_number(body, "NanoCpus") != 0, given = nano;
-	for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
-		int64_t v = nano ? 0 : body_number(body, keys[i]);
-		if (v || nano)
-			(void)json_object_set_new(asked, keys[i], json_integer(v));
-		given = given || v;
-	}
-	char *text = asked && given ? json_dumps(asked, JSON_COMPACT) : NULL;
-	json_decref(asked);
-	return text;
 }
 
 /* Limits that only containers run by hand have. more holds the present ones, and borrows strings of body. */
@@ -131,13 +125,13 @@ void api_container_update(struct req *r)
 		want.limits = *res->limits;
 	if (at && at->privileges)
 		more = *at->privileges;
-	CLEAN_FREE char *host_config = at ? asked_cpus(at->host_config, body) : NULL;
 	int rc = refuse_others(body, &err);
 	rc = rc ? rc : run_limits_check(body, &err);
 	rc = rc ? rc : run_limits_available(body, &err);
 	rc = rc ? rc : run_limits_enforced(api_agent(r->api), body, &err);
 	if (!rc) {
-		read_limits(body, host_config, r->minor, &want.limits);
+		read_cpus(body, c.task, &want);
+		read_limits(body, r->minor, &want.limits);
 		rc = read_more(body, &want.limits, &more, &err);
 	}
 	if (!rc && !md_task_standalone(c.task) &&
@@ -152,7 +146,6 @@ void api_container_update(struct req *r)
 		               "again with --restart",
 		               c.name);
 	want.more = &more;
-	want.host_config = host_config;
 	if (rc)
 		req_fail(r, rc, &err);
 	else

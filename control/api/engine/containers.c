@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/path.h"
 #include "control/api/engine/containers.h"
+#include "control/model/host_config.h"
 #include "control/api/common/logs.h"
 #include "control/api/engine/own_networks.h"
 
@@ -374,19 +375,18 @@ void view_container_sizes(struct jw *w, struct api *a, const struct agent_contai
 
 /* ---- list ------------------------------------------------------------------------------------- */
 
-static void write_host_summary(struct jw *w, const struct md_attachment_spec *at, int minor)
+static void write_host_summary(struct jw *w, const struct md_task *t, int minor)
 {
-	json_t *asked = at && at->host_config ? json_loads(at->host_config, 0, NULL) : NULL;
-	const char *mode = json_string_value(json_object_get(asked, "NetworkMode"));
+	const struct md_attachment_spec *at = t->spec.attachment;
+	CLEAN_HOST_CONFIG struct md_host_config hc = md_host_config_of(t);
 	jw_key(w, "HostConfig");
 	jw_open(w, '{');
-	jw_kstr(w, "NetworkMode", mode && *mode ? mode : "default");
+	jw_kstr(w, "NetworkMode", streq(hc.network_mode, "") ? "default" : hc.network_mode);
 	if (at && at->privileges && at->privileges->annotations.n && (!minor || minor >= 46)) {
 		jw_key(w, "Annotations");
 		jw_map(w, &at->privileges->annotations);
 	}
 	jw_close(w, '}');
-	json_decref(asked);
 }
 
 /* The name stands for the image only as long as it leads to it. */
@@ -426,7 +426,7 @@ void view_container_summary(struct jw *w, struct api *a, const struct agent_cont
 	write_labels(w, c);
 	jw_kstr(w, "State", container_state(c));
 	jw_kstr(w, "Status", status);
-	write_host_summary(w, c->task->spec.attachment, minor);
+	write_host_summary(w, c->task, minor);
 	jw_key(w, "NetworkSettings");
 	jw_open(w, '{');
 	view_container_networks(w, a, c, 0);

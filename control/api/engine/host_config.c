@@ -146,7 +146,7 @@ bool view_asked_host_config(struct jw *w, const struct agent_container *c)
 	if (v && !json_string_length(json_object_get(v, "Type")))
 		(void)json_object_set_new(v, "Type", json_string("json-file"));
 	json_object_foreach(asked, key, v)
-		if (!json_object_get(all, key) && !streq(key, MD_ASKED_CONFIG))
+		if (!json_object_get(all, key) && !streq(key, MD_RUN_CONFIG))
 			(void)json_object_set(all, key, v);
 	set_limits(all, c);
 	set_links(all, c->name);
@@ -160,33 +160,23 @@ bool view_asked_host_config(struct jw *w, const struct agent_container *c)
 
 bool container_lists_tmpfs(const struct agent_container *c, const char *target)
 {
-	const struct md_attachment_spec *at = c->task->spec.attachment;
-	json_t *asked = at && at->host_config ? json_loads(at->host_config, 0, NULL) : NULL, *m;
-	bool listed = !asked;
-	size_t i;
-	json_array_foreach(json_object_get(asked, "Mounts"), i, m) {
-		const char *s = json_string_value(json_object_get(m, "Target"));
-		listed = listed || (s && streq(s, target));
-	}
-	json_decref(asked);
-	return listed;
+	CLEAN_HOST_CONFIG struct md_host_config hc = md_host_config_of(c->task);
+	return !hc.stored || strs_has(&hc.mount_targets, target);
 }
 
 char *container_mount_mode(const struct agent_container *c, const struct agent_mount *m)
 {
-	struct md_asked asked;
+	CLEAN_HOST_CONFIG struct md_host_config hc = md_host_config_of(c->task);
 	char *mode = NULL;
-	md_asked_of(c->task, &asked);
-	for (size_t i = 0; i < asked.binds.n && !mode; i++) { /* "source:target:mode" */
-		char *target = strchr(asked.binds.v[i], ':'), *words = target ? strchr(target + 1, ':') : NULL;
+	for (size_t i = 0; i < hc.binds.n && !mode; i++) { /* "source:target:mode" */
+		char *target = strchr(hc.binds.v[i], ':'), *words = target ? strchr(target + 1, ':') : NULL;
 		if (!words)
 			continue;
 		*words++ = '\0';
 		mode = path_same(target + 1, m->target) ? xstrdup(words) : NULL;
 	}
 	bool anonymous = !m->spec ||
-	                 ((!m->spec->source || !*m->spec->source) && strs_has(&asked.config.volumes, m->spec->target));
+	                 ((!m->spec->source || !*m->spec->source) && strs_has(&hc.config.volumes, m->spec->target));
 	bool shared = m->type == MD_MOUNT_VOLUME && !anonymous;
-	sch_clear(&md_asked_schema, &asked);
 	return mode ? mode : xstrdup(shared ? "z" : "");
 }

@@ -16,6 +16,7 @@
 #include "control/api/engine/run_more.h"
 #include "control/api/engine/run_spec.h"
 #include "control/api/engine/run_tie.h"
+#include "control/model/host_config.h"
 #include "control/model/wire.h"
 #include "control/manager/scheduler/constraint.h"
 
@@ -143,13 +144,9 @@ static bool can_run(struct req *r)
 /* The terminal has the client's size before the process asks for it. */
 static void first_size(struct errand *e, const struct agent_container *c)
 {
-	const struct md_attachment_spec *at = c->task->spec.attachment;
-	json_t *host = at && at->host_config ? json_loads(at->host_config, 0, NULL) : NULL;
-	const json_t *size = json_object_get(host, "ConsoleSize"); /* [height, width] */
-	json_int_t h = json_integer_value(json_array_get(size, 0)), w = json_integer_value(json_array_get(size, 1));
-	if (h > 0 && w > 0 && h <= UINT16_MAX && w <= UINT16_MAX)
-		agent_resize_container(api_agent(e->api), c->id, (uint16_t)h, (uint16_t)w);
-	json_decref(host);
+	CLEAN_HOST_CONFIG struct md_host_config hc = md_host_config_of(c->task);
+	if (hc.rows)
+		agent_resize_container(api_agent(e->api), c->id, hc.rows, hc.cols);
 }
 
 /* A container that exists, while it is connected to networks of the cluster. */

@@ -158,8 +158,13 @@ void run_limits_warn(const json_t *host, struct str_list *warnings)
 		         "HostConfig.MemorySwappiness is not supported and was ignored: only cgroup v1 has it");
 }
 
+int64_t run_limits_nano_cpus(int64_t quota, int64_t period)
+{
+	return quota * 1000000000 / (period ? period : 100000);
+}
+
 int64_t run_limits_cpus(const json_t *host)
 {
-	int64_t quota = body_number(host, "CpuQuota"), period = body_number(host, "CpuPeriod");
-	return quota > 0 ? quota * 1000000000 / (period ? period : 100000) : body_number(host, "NanoCpus");
+	int64_t quota = body_number(host, "CpuQuota");
+	return quota > 0 ? run_limits_nano_cpus(quota, body_number(host, "CpuPeriod")) : body_number(host, "NanoCpus");
 }

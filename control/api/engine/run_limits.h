@@ -19,5 +19,6 @@ int run_limits_enforced(const struct agent *a, const json_t *host, struct mesh_e
 void run_limits_warn(const json_t *host, struct str_list *warnings);
 /* The limit in billionths of a CPU, which is given as such or as a quota; 0: none. host has been checked. */
 int64_t run_limits_cpus(const json_t *host);
+int64_t run_limits_nano_cpus(int64_t quota, int64_t period); /* period 0: the default */
 
 #endif

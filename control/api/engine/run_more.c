@@ -128,12 +128,10 @@ static int check_links(struct agent *a, const struct md_task_spec *s, struct mes
 /* A container that asks for the AppArmor profile by name must get it. */
 static int check_apparmor(const struct agent *a, const struct md_task *t, struct mesh_err *err)
 {
-	struct md_asked asked;
-	md_asked_of(t, &asked);
-	bool named = strs_has(&asked.security, "apparmor=" APPARMOR_PROFILE) ||
-	             strs_has(&asked.security, "apparmor:" APPARMOR_PROFILE);
+	CLEAN_HOST_CONFIG struct md_host_config hc = md_host_config_of(t);
+	bool named = strs_has(&hc.security, "apparmor=" APPARMOR_PROFILE) ||
+	             strs_has(&hc.security, "apparmor:" APPARMOR_PROFILE);
 	const char *profile = agent_apparmor(a, t);
-	sch_clear(&md_asked_schema, &asked);
 	if (!named || streq(profile, APPARMOR_PROFILE))
 		return 0;
 	return mesh_fail(err, MESH_E_UNSUPPORTED, "security option apparmor=" APPARMOR_PROFILE ": %s",

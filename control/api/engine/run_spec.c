@@ -15,7 +15,7 @@
 #include "control/api/engine/run_refuse.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
-#include "control/model/asked.h"
+#include "control/model/host_config.h"
 #include "control/model/json.h"
 
 #define AUTO __attribute__((cleanup(json_drop))) json_t *
@@ -219,7 +219,7 @@ int run_retries_check(int again, int64_t most, struct mesh_err *err)
 /* The members of HostConfig that take effect, and those of the request that the task has no field for. */
 static int keep_asked(struct md_attachment_spec *at, const json_t *cfg, const json_t *host, struct mesh_err *err)
 {
-	struct md_asked asked = { .config = { .attach_in = body_has(cfg, "AttachStdin"),
+	CLEAN_HOST_CONFIG struct md_host_config hc = { .config = { .attach_in = body_has(cfg, "AttachStdin"),
 		                              .attach_out = body_has(cfg, "AttachStdout"),
 		                              .attach_err = body_has(cfg, "AttachStderr") } };
 	struct jw w = { 0 };
@@ -231,14 +231,13 @@ static int keep_asked(struct md_attachment_spec *at, const json_t *cfg, const js
 			(void)json_object_set(kept, key, v);
 	if (body_number(kept, "MemorySwappiness") == -1) /* docker's client sends it when the user gives no value */
 		(void)json_object_del(kept, "MemorySwappiness");
-	int rc = md_json_read(&md_asked_schema, &asked, kept, "HostConfig", NULL, err);
-	body_texts(cfg, "ExposedPorts", &asked.config.exposed);
-	body_texts(cfg, "Volumes", &asked.config.volumes);
-	md_json_write(&w, &md_asked_config_schema, &asked.config);
-	(void)json_object_set_new(kept, MD_ASKED_CONFIG, json_loads(buf_str(&w.b), 0, NULL));
+	int rc = md_json_read(&md_host_config_schema, &hc, kept, "HostConfig", NULL, err);
+	body_texts(cfg, "ExposedPorts", &hc.config.exposed);
+	body_texts(cfg, "Volumes", &hc.config.volumes);
+	md_json_write(&w, &md_run_config_schema, &hc.config);
+	(void)json_object_set_new(kept, MD_RUN_CONFIG, json_loads(buf_str(&w.b), 0, NULL));
 	at->host_config = json_dumps(kept, JSON_COMPACT);
 	buf_fini(&w.b);
-	sch_clear(&md_asked_schema, &asked);
 	return rc;
 }
 
