@@ -1,0 +1,65 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Checks that the calls between folders form no circle. It reads the symbols of the built objects, so no header can hide a call.
+
+  tests/calls.py OBJ_DIR PROGRAM...     PROGRAM: the sources of one program, as one argument
+
+A name is looked up within its program, because two programs may define the same one. A subfolder counts as a folder of its own.
+"""
+import subprocess
+import sys
+from collections import defaultdict
+from pathlib import Path
+
+Calls = dict[tuple[str, str], set[str]]  # (calling folder, called folder) -> "file: symbol"
+
+
+def add_calls(objects: Path, sources: list[str], calls: Calls) -> None:
+    source_of = {str(Path(s).with_suffix(".o")): Path(s) for s in sources}
+    defined, used = {}, []
+    for line in subprocess.check_output(["nm", "--extern-only", "--portability", "--print-file-name", *source_of], cwd=objects, text=True).splitlines():
+        name, symbol, kind = line.split()[:3]
+        if kind == "U":
+            used.append((source_of[name[:-1]], symbol))
+        else:
+            defined[symbol] = source_of[name[:-1]].parent
+    for source, symbol in used:
+        if defined.get(symbol, source.parent) != source.parent:
+            calls[str(source.parent), str(defined[symbol])].add(f"{source.name}: {symbol}")
+
+
+def shortest_circle(calls: Calls) -> list[tuple[str, str]]:
+    """The steps of a shortest circle; empty if there is none."""
+    paths = [[step] for step in sorted(calls)]
+    seen = set(calls)
+    for path in paths:
+        start, end = path[0][0], path[-1][1]
+        if (end, start) in calls:
+            return path + [(end, start)]
+        for step in sorted(calls):
+            if step[0] == end and (start, step[1]) not in seen:
+                seen.add((start, step[1]))
+                paths.append(path + [step])
+    return []
+
+
+def main() -> int:
+    calls: Calls = defaultdict(set)
+    for program in sys.argv[2:]:
+        add_calls(Path(sys.argv[1]), program.split(), calls)
+    circles = 0
+    while circle := sorted(shortest_circle(calls), key=lambda step: len(calls[step])):
+        circles += 1
+        print("a circle of calls, with its thinnest step first:")
+        for step in circle:
+            names = sorted(calls[step])
+            shown = names if step == circle[0] else names[:3]
+            print(f"  {step[0]} -> {step[1]}: {', '.join(shown)}" + (f" and {len(names) - len(shown)} more" if shown != names else ""))
+        del calls[circle[0]]
+    if not circles:
+        print(f"calls between folders: ok ({len(calls)} arrows)")
+    return 1 if circles else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,27 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""tests/calls.py on three small objects, of which each calls the next."""
+import subprocess
+import sys
+from pathlib import Path
+
+SOURCES = {"a/x.c": ("x", "y"), "a/sub/y.c": ("y", "z"), "b/z.c": ("z", "x")}
+
+
+def check(top: Path, *programs: str) -> subprocess.CompletedProcess[str]:
+    for name, (caller, called) in SOURCES.items():
+        source = top / name
+        source.parent.mkdir(parents=True, exist_ok=True)
+        source.write_text(f"void {called}(void); void {caller}(void) {{ {called}(); }}\n")
+        subprocess.run(["gcc", "-c", source, "-o", source.with_suffix(".o")], check=True)
+    return subprocess.run([sys.executable, Path(__file__).with_name("calls.py"), top, *programs], capture_output=True, text=True)
+
+
+def test_a_circle_fails_and_its_calls_are_named(tmp_path: Path) -> None:
+    r = check(tmp_path, "a/x.c a/sub/y.c b/z.c")
+    assert r.returncode == 1
+    assert sorted(r.stdout.splitlines()[1:]) == ["  a -> a/sub: x.c: y", "  a/sub -> b: y.c: z", "  b -> a: z.c: x"]
+
+
+def test_a_name_in_another_program_is_not_called(tmp_path: Path) -> None:
+    r = check(tmp_path, "a/x.c a/sub/y.c", "a/sub/y.c b/z.c")
+    assert (r.returncode, r.stdout) == (0, "calls between folders: ok (2 arrows)\n")
