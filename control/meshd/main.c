@@ -372,6 +372,7 @@ int main(int argc, char **argv)
 	signal(SIGPIPE, SIG_IGN);
 	umask(0022);
 	m->opt = &o;
+	cluster_set_callbacks(m);
 	m->loop = uv_default_loop();
 	turns_watch(m->loop);
 	mesh_rng_seed_random(&m->rng);

@@ -615,6 +615,7 @@ static void daemon_start(struct machine *mc, void (*begin)(struct daemon *d))
 	d->opt.socket = "";
 	d->m.loop = &d->p.loop;
 	d->m.opt = &d->opt;
+	cluster_set_callbacks(&d->m);
 	d->m.agent = &d->agent;
 	d->m.network = &d->network;
 	mesh_rng_seed(&d->m.rng, mesh_rng_next(&sim.rng));

@@ -5,6 +5,8 @@
 
 #include "control/meshd/node/meshd.h"
 
+/* Call it before all others (callbacks.c). */
+void cluster_set_callbacks(struct meshd *m);
 int cluster_resume(struct meshd *m, struct mesh_err *err) MESH_MUST_CHECK;
 void cluster_init(struct meshd *m, const struct api_init_request *r, api_done done, void *arg);
 void cluster_join(struct meshd *m, const struct api_join_request *r, api_done done, void *arg);

@@ -8,8 +8,6 @@
 #include "base/log.h"
 #include "base/loop_time.h"
 #include "base/mem.h"
-#include "control/meshd/cluster/cluster.h"
-#include "control/meshd/cluster/role.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/roots.h"
@@ -246,13 +244,13 @@ void leader_set(struct manager *mgr, bool leads)
 		log_info("this node leads the swarm");
 		manager_kick(mgr);
 		if (mgr->m->manager) /* NULL while manager_open runs; cluster_init checks afterwards */
-			cluster_leads(mgr->m);
+			mgr->m->manager_ops->on_leads(mgr->m);
 	} else if (!leads && mgr->brain) {
 		store_unwatch(mgr->store, on_store, mgr);
 		brain_free(TAKE(mgr->brain));
 		disp_free(TAKE(mgr->disp));
 		log_warn("this node does not lead the swarm any more");
 		agents_send_elsewhere(mgr);
-		role_leads_no_more(mgr->m);
+		mgr->m->manager_ops->on_leads_no_more(mgr->m);
 	}
 }

@@ -5,6 +5,21 @@
 
 #include "control/meshd/node/meshd.h"
 
+struct seal_key;
+/* What a manager needs from the daemon. */
+struct manager_ops {
+	/* Loads or creates the key that encrypts the log. */
+	int (*open_key)(struct meshd *m, const char *keys, const char *log, struct seal_key **out,
+	                struct mesh_err *err);
+	/* The cluster object has changed, and the store is up to date. */
+	void (*on_cluster)(struct meshd *m, struct manager *mgr);
+	void (*on_leads)(struct meshd *m);
+	void (*on_leads_no_more)(struct meshd *m);
+	/* The swarm went on without this manager, from the copy of manager `by`. */
+	void (*on_replaced)(struct meshd *m, const struct wire_manager *by);
+	void (*on_closing)(struct meshd *m);
+};
+
 int manager_open(struct meshd *m, bool bootstrap, struct manager **out, struct mesh_err *err) MESH_MUST_CHECK;
 void manager_close(struct manager *mgr, void (*cb)(void *arg), void *arg);
 /* This node has another address: listens there, and drops all connections. */

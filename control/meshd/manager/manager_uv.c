@@ -6,9 +6,6 @@
 #include "base/loop_time.h"
 #include "base/mem.h"
 #include "control/manager/orchestrator/tuning.h"
-#include "control/meshd/cluster/certificate.h"
-#include "control/meshd/cluster/lock.h"
-#include "control/meshd/cluster/tls_listeners.h"
 #include "control/meshd/manager/ask.h"
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/manager/finds.h"
@@ -114,17 +111,6 @@ int64_t manager_heartbeat_ns(const struct manager *mgr)
 
 /* ---- store and log ---- */
 
-/*
- * Updates this manager's certificate and key files when the cluster object changes. Called only once the store is up to date: older
- * entries of the log would bring back a former key.
- */
-static void follow_cluster(struct manager *mgr)
-{
-	bool changed = certificate_follow_store(mgr->m, store_cluster(mgr->store));
-	lock_follow(mgr, changed);
-	gates_follow(mgr->m);
-}
-
 /* Earlier versions of meshd refuse this node's directory before anything is in it that they would lose. */
 static void mark_level(struct manager *mgr)
 {
@@ -157,7 +143,7 @@ static void on_store(void *arg, const struct store_event *ev)
 	if (ev->object == STORE_NODE)
 		trust_on_node(mgr, ev->old, ev->new);
 	if (ev->object == STORE_CLUSTER && mgr->synced)
-		follow_cluster(mgr);
+		mgr->m->manager_ops->on_cluster(mgr->m, mgr);
 	if (mgr->synced && mgr->m->api)
 		api_on_store_event(mgr->m->api, ev);
 }
@@ -289,7 +275,7 @@ void manager_commit_only(struct manager *mgr, struct store_tx *tx)
 void manager_set_synced(struct manager *mgr)
 {
 	mgr->synced = true;
-	follow_cluster(mgr);
+	mgr->m->manager_ops->on_cluster(mgr->m, mgr);
 }
 
 bool manager_sync(struct manager *mgr, api_done done, void *arg)
@@ -335,7 +321,7 @@ int manager_open(struct meshd *m, bool bootstrap, struct manager **out, struct m
 		.arg = mgr,
 	};
 	mgr->ca = ca_server_new(&admit_ops, mgr);
-	int rc = lock_open_key(m, keys, dir, &mgr->key, err);
+	int rc = m->manager_ops->open_key(m, keys, dir, &mgr->key, err);
 	c.key = mgr->key;
 	if (!rc)
 		rc = raft_node_open(m->loop, &c, bootstrap, &mgr->raft, err);
@@ -444,7 +430,7 @@ void manager_close(struct manager *mgr, void (*cb)(void *arg), void *arg)
 	mgr->closed_arg = arg;
 	uv_timer_stop(&mgr->timer);
 	tours_close(mgr);
-	gates_follow(mgr->m);
+	mgr->m->manager_ops->on_closing(mgr->m);
 	for (size_t i = mgr->open.len; i-- > 0;)
 		if (mgr->open.data[i]->conn)
 			net_close(mgr->open.data[i]->conn, NULL);

@@ -2,7 +2,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/manager/orchestrator/recovery.h"
-#include "control/meshd/cluster/role.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/manager/replaced.h"
@@ -24,7 +23,7 @@ static void on_soon(uv_timer_t *t)
 {
 	struct replaced *r = CONTAINER_OF(t, struct replaced, soon);
 	if (!r->m->stopping)
-		role_replaced(r->m, &r->by);
+		r->m->manager_ops->on_replaced(r->m, &r->by);
 	uv_close((uv_handle_t *)t, on_timer_closed);
 }
 

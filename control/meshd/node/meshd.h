@@ -33,6 +33,8 @@ struct clone {
 struct meshd {
 	uv_loop_t *loop;
 	const struct options *opt;
+	const struct manager_ops *manager_ops;
+	const struct session_ops *session_ops;
 	struct mesh_rng rng;
 	struct api *api;
 	struct agent *agent;

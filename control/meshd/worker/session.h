@@ -5,6 +5,13 @@
 
 #include "control/meshd/node/meshd.h"
 
+/* What a session tells the daemon when a manager welcomes it, in this order. */
+struct session_ops {
+	void (*on_roots)(struct meshd *m, const struct bytes *roots);
+	void (*on_first_welcome)(struct meshd *m);
+	void (*on_role)(struct meshd *m, const struct wire_welcome *w);
+};
+
 struct session *session_open(struct meshd *m);
 /* say_leave: sends WIRE_LEAVE, so that the manager marks the node as left. */
 void session_close(struct session *s, bool say_leave, void (*cb)(void *arg), void *arg);

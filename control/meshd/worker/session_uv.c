@@ -11,9 +11,6 @@
 #include "base/unsure.h"
 #include "base/version.h"
 #include "control/manager/store/store.h"
-#include "control/meshd/cluster/certificate.h"
-#include "control/meshd/cluster/cluster.h"
-#include "control/meshd/cluster/role.h"
 #include "control/meshd/manager/logs.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/pipe.h"
@@ -152,7 +149,7 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 	}
 	m->cert_life_ns = w->cert_life_ns;
 	take_managers(s, w, true);
-	certificate_follow(m, &w->roots);
+	m->session_ops->on_roots(m, &w->roots);
 	s->welcomed = true;
 	s->may_find = w->finds;
 	s->wants_loads = w->loads;
@@ -172,7 +169,7 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 	sch_clear(&wire_status_schema, &all);
 	if (!s->ever_welcomed) {
 		s->ever_welcomed = true;
-		cluster_welcomed(m);
+		m->session_ops->on_first_welcome(m);
 	}
 	session_describe(s);
 	for (size_t i = 0; i < s->runs.len; i++) {
@@ -181,7 +178,7 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 			send_message(s, WIRE_RUN, &wire_run_schema, run);
 		sch_free(&wire_run_schema, run);
 	}
-	role_follow(m, w);
+	m->session_ops->on_role(m, w);
 }
 
 static void apply_tasks(struct session *s, struct wire_assign *a)
