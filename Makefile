@@ -226,7 +226,10 @@ check-vm: deps vm-deps ## on Debian's stock kernel in qemu: 15 minutes; VM_TESTS
 	$(THEN) run-check-vm
 run-check-vm: all tests images $(B)/bench/loadgen $(N)/meshd $(B)/before/meshd run-deb-before
 	$(Q)tests/vm/check.sh $(B) $(VM_SECONDS)
-includes: ## check that includes only point where docs/architecture.md says they may
+MESHD_SRC := control/meshd/main.c $(CONTROL_SRC) $(DP_SRC) $(BASE_SRC)
+includes: $(call obj,$(MESHD_SRC) $(CLI_SRC) $(SHIM_SRC) $(REGISTRY_SRC)) ## check that includes and calls only point where docs/architecture.md says they may
+	$(Q)/usr/bin/python3 -B -m pytest -qq --noconftest -p no:cacheprovider tests/test_calls.py
+	$(Q)/usr/bin/python3 tests/calls.py $(B)/obj '$(MESHD_SRC)' '$(CLI_SRC) $(BASE_SRC)' '$(SHIM_SRC)' '$(REGISTRY_SRC) $(CONTROL_SRC) $(BASE_SRC)'
 	$(Q)/usr/bin/python3 tests/includes.py && /usr/bin/python3 tests/tags.py && /usr/bin/python3 tests/layouts.py && /usr/bin/python3 tests/mutations.py --check
 golden-update: all tests ## rewrite the golden files from what the code says now
 	$(Q)GOLDEN_UPDATE=1 /usr/bin/python3 tests/run.py --build $(B) golden

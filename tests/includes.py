@@ -4,12 +4,21 @@
 
   cli -> HTTP API     control -> dataplane -> bpf/abi.h     everyone -> base
   in control/:  model <- net <- manager     agent <- api <- meshd
+
+tests/calls.py checks the calls between all folders, by the built objects.
 """
 import os
 import re
 import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+
+
+def meshd(*folders: str) -> list[str]:
+    """All that is below the daemon, and these of its folders."""
+    below = [f"control/{d}/" for d in os.listdir(os.path.join(ROOT, "control")) if d != "meshd"]
+    return ["base/", "dataplane/dp.h", "dataplane/state/state.h", *below, *(f"control/meshd/{f}" for f in folders)]
+
 
 # Folder -> prefixes that its files may include. The longest matching folder counts.
 MAY = {
@@ -27,7 +36,13 @@ MAY = {
     "control/doctor": ["base/", "control/model/", "control/manager/", "control/doctor/", "dataplane/dp.h"],
     "control/agent": ["base/", "control/model/", "control/helpers/", "control/process/", "control/image/", "control/agent/", "dataplane/dp.h"],
     "control/api": ["base/", "control/model/", "control/manager/", "control/process/", "control/image/", "control/doctor/", "control/agent/", "control/api/", "dataplane/dp.h"],
-    "control/meshd": ["base/", "control/", "dataplane/dp.h", "dataplane/state/state.h"],
+    "control/meshd/config": meshd("config/"),
+    "control/meshd/node": meshd("config/", "node/"),
+    "control/meshd/stream": meshd("config/", "node/", "stream/"),
+    "control/meshd/manager": meshd("config/", "node/", "stream/", "manager/"),
+    "control/meshd/worker": meshd("config/", "node/", "stream/", "manager/", "worker/"),
+    "control/meshd/cluster": meshd("config/", "node/", "stream/", "manager/", "worker/", "cluster/"),
+    "control/meshd": meshd(""),
     "cli": ["base/", "cli/"],
 }
 # A library's headers may only be included by its owners.
