@@ -32,7 +32,8 @@ SCHEMA(md_host_config_schema, md_host_config, host_fields);
 static void read_unchecked(struct md_host_config *h, const json_t *j)
 {
 	const json_t *size = json_object_get(j, "ConsoleSize"), *mount;
-	json_int_t rows = json_integer_value(json_array_get(size, 0)), cols = json_integer_value(json_array_get(size, 1));
+	json_int_t rows = json_integer_value(json_array_get(size, 0)),
+		   cols = json_integer_value(json_array_get(size, 1));
 	size_t i;
 	if (rows > 0 && cols > 0 && rows <= UINT16_MAX && cols <= UINT16_MAX) {
 		h->rows = (uint16_t)rows;

@@ -175,8 +175,8 @@ char *container_mount_mode(const struct agent_container *c, const struct agent_m
 		*words++ = '\0';
 		mode = path_same(target + 1, m->target) ? xstrdup(words) : NULL;
 	}
-	bool anonymous = !m->spec ||
-	                 ((!m->spec->source || !*m->spec->source) && strs_has(&hc.config.volumes, m->spec->target));
+	bool anonymous =
+		!m->spec || ((!m->spec->source || !*m->spec->source) && strs_has(&hc.config.volumes, m->spec->target));
 	bool shared = m->type == MD_MOUNT_VOLUME && !anonymous;
 	return mode ? mode : xstrdup(shared ? "z" : "");
 }

@@ -220,8 +220,8 @@ int run_retries_check(int again, int64_t most, struct mesh_err *err)
 static int keep_asked(struct md_attachment_spec *at, const json_t *cfg, const json_t *host, struct mesh_err *err)
 {
 	CLEAN_HOST_CONFIG struct md_host_config hc = { .config = { .attach_in = body_has(cfg, "AttachStdin"),
-		                              .attach_out = body_has(cfg, "AttachStdout"),
-		                              .attach_err = body_has(cfg, "AttachStderr") } };
+		                                                   .attach_out = body_has(cfg, "AttachStdout"),
+		                                                   .attach_err = body_has(cfg, "AttachStderr") } };
 	struct jw w = { 0 };
 	AUTO kept = json_object();
 	const char *key;
