@@ -19,7 +19,7 @@ def test_a_port_on_loopback_is_closed_to_others(lab: Any) -> None:
         for port in 8000, 5432:
             wait_for(lambda: lab.fields(f"http://127.0.0.1:{port}/", where=k), what=f"port {port} on the loopback of n{k}")
             for other in 0, k, 3:
-                assert lab.curl(f"http://{lab.addr(k)}:{port}/", where=other, rc=None, m=1).returncode != 0, (k, port, other)
+                assert lab.dial(lab.addr(k), port, other) != "open", (k, port, other)
 
 
 def test_escape_codes_do_not_reach_the_terminal(lab: Any) -> None:

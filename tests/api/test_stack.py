@@ -386,7 +386,7 @@ def test_a_host_address_opens_the_port_there_only(lab, stack):
     lab.wait_running("st_s", 1)
     assert services(lab)["st_s"]["Spec"]["Labels"]["mesh.publish.addresses"] == "127.0.0.1"
     wait_for(lambda: lab.curl("http://127.0.0.1:8099/", where=1, rc=None).returncode == 0, what="the port on n1's loopback")
-    assert lab.curl(f"http://{lab.addr(1)}:8099/", rc=None, m=2).returncode != 0
+    assert lab.dial(lab.addr(1), 8099) != "open"
 
 
 # ---- files from real projects ----------------------------------------------------------------------------

@@ -34,12 +34,6 @@ def ask(lab, url, n, where=0):
     return collections.Counter(re.findall(r"host=(\S+)", out))
 
 
-def drops(lab, k, reason):
-    """0 as long as the data plane opens."""
-    m = re.search(rf'mesh_dropped_packets_total{{reason="{reason}"}} (\d+)', lab.raw(k, "GET", "/metrics")[1].decode())
-    return int(m.group(1)) if m else 0
-
-
 def label(lab, service, *pairs):
     lab.meshctl(1, "service", "update", "-d", *[x for p in pairs for x in ("--label-add", p)], service)
     lab.wait_in_force()
@@ -107,9 +101,9 @@ def test_ipv6(lab):
 
     # A router advertisement of a task reaches nobody: neither other tasks nor the node.
     k = lab.node_number(near)
-    before = drops(lab, k, "ipv6_nd")
+    before = lab.drops(k, "ipv6_nd")
     lab.inside(near, sys.executable, "-c", ADVERTISE, own[0])
-    wait_for(lambda: drops(lab, k, "ipv6_nd") > before, 10, "the advertisement to be dropped")
+    wait_for(lambda: lab.drops(k, "ipv6_nd") > before, 10, "the advertisement to be dropped")
     for said in [lab.exec(t, "ip", "-6", "route") for t in web] + [lab.node_exec(k, "ip", "-6", "route")]:
         assert "fd00:bad" not in said.stdout
 
@@ -180,7 +174,7 @@ def test_ipv6_clients(fresh_lab, plane):
     # Ranges of either protocol say who may connect, and at which addresses.
     code = lambda k: lab.curl(f"http://[{at[k]}]:8080/", rc=None, m=1, args=["-g"]).returncode
     label(lab, "web", "mesh.publish.sources=2001:db8::/32,192.0.2.0/24")
-    wait_for(lambda: code(1) == 28, 10, "the client to be kept out")
+    wait_for(lambda: lab.dial(at[1], 8080) == "dropped", 10, "the client to be kept out")
     label(lab, "web", f"mesh.publish.sources=2001:db8::/32,{client}/120")
     wait_for(lambda: code(1) == 0, 10, "the client to be let in")
     label(lab, "web", f"mesh.publish.addresses={at[2]}")
@@ -245,8 +239,9 @@ def test_direct_return(lab):
     assert lab.fields(f"http://{lab.addr(1)}:8080/")["client"].split(":")[0] == lab.client_addr
     answers_by = lambda: set(lab.client(sys.executable, "-c", HEARD_FROM, lab.addr(1)).stdout.split())  # MAC addresses
     direct = answers_by()
+    assert direct
     label(lab, "web", "mesh.publish.return=tunnel")
-    wait_for(lambda: not answers_by() & direct, 10, "answers through the node dialled")
+    wait_for(lambda: (now := answers_by()) and not now & direct, 10, "answers through the node dialled")
 
 
 @each_plane
@@ -260,7 +255,7 @@ def test_local(lab):
         assert set(ask(lab, f"http://{lab.addr(k)}:8080/", 15)) == {by_node[k]}
     assert len(ask(lab, f"http://{lab.addr(3)}:8080/", 40)) == 2
     label(lab, "web", "mesh.publish.local=require")
-    wait_for(lambda: lab.curl(f"http://{lab.addr(3)}:8080/", rc=None, m=1).returncode == 28, 15, "n3 to answer nothing")
+    wait_for(lambda: lab.dial(lab.addr(3), 8080) == "dropped", 15, "n3 to answer nothing")
     for k in (1, 2):
         assert set(ask(lab, f"http://{lab.addr(k)}:8080/", 15)) == {by_node[k]}
     label(lab, "web", "mesh.publish.local=off")
@@ -292,9 +287,9 @@ def test_affinity(lab):
 @each_plane
 def test_sources_and_addresses(lab):
     lab.create("--name", "web", "-p", "8080:8000", *on_node(2), "--label", "mesh.publish.sources=203.0.113.0/24", IMAGE)
-    before = drops(lab, 1, "source")
-    assert lab.curl(f"http://{lab.addr(1)}:8080/", rc=None, m=1).returncode == 28
-    assert drops(lab, 1, "source") > before
+    before = lab.drops(1, "source")
+    assert lab.dial(lab.addr(1), 8080) == "dropped"
+    assert lab.drops(1, "source") > before
     assert lab.fields("http://127.0.0.1:8080/", where=1)["version"] == "1"
     label(lab, "web", f"mesh.publish.sources=203.0.113.0/24,{lab.client_addr}")
     wait_for(lambda: lab.curl(f"http://{lab.addr(1)}:8080/", rc=None, m=1).returncode == 0, 10, "the client to be let in")
@@ -707,12 +702,12 @@ def test_nobody_crosses(lab):
     inside = lambda *a: lab.inside(me, *a)
     for how, dst, k, reason in (("address", addr(friend), 1, "spoof"), ("mac", addr(friend), 1, "spoof"), ("network", addr(victim), 1, "isolated"),
                                 ("vni", addr(friend), 1, "tunnel_port")):
-        before = drops(lab, k, reason)
+        before = lab.drops(k, reason)
         send(inside, how, dst)
-        wait_for(lambda: drops(lab, k, reason) > before, 5, f"{how} to be dropped as {reason}")
-    before = drops(lab, 2, "unknown_node")
+        wait_for(lambda: lab.drops(k, reason) > before, 5, f"{how} to be dropped as {reason}")
+    before = lab.drops(2, "unknown_node")
     send(lab.client, "stranger", "0.0.0.0")
-    wait_for(lambda: drops(lab, 2, "unknown_node") > before, 5, "a stranger's tunnel to be dropped")
+    wait_for(lambda: lab.drops(2, "unknown_node") > before, 5, "a stranger's tunnel to be dropped")
     send(inside, "honest", addr(friend))
     assert "crossed" in hearing[0].stdout.readline()
     for p in hearing:

@@ -113,9 +113,10 @@ def test_networks_are_isolated(lab):
     overlay(lab, "n-b")
     a = lab.create("--name", "a", "--replicas", "3", "--network", "n-a", IMAGE, n=3)
     b = sleeper(lab, "--network", "n-b", n=3)
-    for asker in b[:1]:
-        for target in [address(t, "n-a") for t in a] + [vip(lab, "a", "n-a")]:
-            assert fetch(lab, asker, f"http://{target}:8000/", rc=None, seconds=1).returncode in (1, 143)
+    for target in [address(t, "n-a") for t in a] + [vip(lab, "a", "n-a")]:
+        wait_for(lambda: lab.dial(target, 8000, a[0]) == "open", 10, f"{target} to answer on its own network")
+        assert lab.dial(target, 8000, b[0]) != "open"
+    assert fetch(lab, b[0], f"http://{vip(lab, 'a', 'n-a')}:8000/", rc=None, seconds=2).returncode in (1, 143)  # by the socket hook
     lab.exec(b[0], "ping", "-c", "1", "-W", "1", address(a[0], "n-a"), rc=1)
 
 
@@ -226,7 +227,7 @@ def test_host_mode(lab):
         ports = t["Status"]["PortStatus"]["Ports"]
         assert {(p["PublishedPort"], p["Protocol"], p["PublishMode"]) for p in ports} == {(8090, "tcp", "host"), (8091, "udp", "host")}
     rest = next(k for k in lab.nodes if k not in by_node)
-    assert lab.curl(f"http://{lab.addr(rest)}:8090/", rc=None, m=2).returncode in (7, 28)
+    assert lab.dial(lab.addr(rest), 8090) != "open"
 
 
 def test_port_without_a_number_gets_one(lab):
@@ -440,7 +441,7 @@ def test_labels(lab):
         wait_for(lambda: len(seen_at(lab, a, 25)) == 3, 10, f"{a} to reach all, answered directly")
     label(lab, "mesh.publish.return=tunnel", "mesh.publish.sources=203.0.113.0/24")
     for a in lab.addresses:
-        wait_for(lambda: lab.curl(f"http://{a}:8080/", rc=None, m=1).returncode == 28, 10, f"{a} to drop the client")
+        wait_for(lambda: lab.dial(a, 8080) == "dropped", 10, f"{a} to drop the client")
     label(lab, f"mesh.publish.sources=203.0.113.0/24,{lab.client_addr}", f"mesh.publish.addresses={lab.addr(1)}")
     wait_for(lambda: seen_at(lab, lab.addr(1)), 10, "n1 to let the client in")
     wait_for(lambda: lab.curl(f"http://{lab.addr(2)}:8080/", rc=None, m=1).returncode == 7, 10, "n2's address to refuse")

@@ -8,6 +8,7 @@ import json
 import re
 import subprocess
 import sys
+from typing import Any
 
 from meshlab import IMAGE, MESHCTL, wait_for
 
@@ -41,8 +42,10 @@ def reaches(lab, task, to, m=1):
     return lab.inside(task, "curl", "-gsS", "-m", str(m), f"http://{to}/", rc=None).returncode == 0
 
 
-def drops(lab, k, reason):
-    return int(re.search(rf'mesh_dropped_packets_total{{reason="{reason}"}} (\d+)', lab.raw(k, "GET", "/metrics")[1].decode()).group(1))
+def kept_out(lab: Any, caller: Any, host: str, port: int, k: int, reason: str) -> bool:
+    """The connection is not answered, and node k counts a drop for that reason meanwhile."""
+    before = lab.drops(k, reason)
+    return bool(lab.dial(host, port, caller) == "dropped" and lab.drops(k, reason) > before)
 
 
 def label(lab, service, *pairs):
@@ -58,13 +61,12 @@ def test_who_may_connect(lab):
     six = next(a.split("/")[0] for n in db["NetworksAttachments"] for a in n["Addresses"] if a.startswith("fd00:78:"))
     wait_for(lambda: reaches(lab, web, f"{at}:8000"), 10, "web to reach db")
     assert reaches(lab, web, f"[{six}]:8000", 4)
-    before = drops(lab, 2, "allow_from")
-    assert not reaches(lab, other, f"{at}:8000") and not reaches(lab, other, f"[{six}]:8000")
-    service = f"{vip(lab, 'db', '10.78.')}:8000"
-    assert reaches(lab, web, service, 4)
-    assert not reaches(lab, other, service) and drops(lab, 2, "allow_from") > before
+    service = vip(lab, "db", "10.78.")
+    assert reaches(lab, web, f"{service}:8000", 4)
+    for host in at, six, service:
+        assert kept_out(lab, other, host, 8000, 2, "allow_from"), host
     # Clients outside are nobody that the rule names.
-    assert lab.curl(f"http://{lab.addr(1)}:8080/", rc=None, m=1).returncode != 0
+    assert kept_out(lab, 0, lab.addr(1), 8080, 2, "allow_from")
 
     # A change: connections that it forbids end, and who is named now gets in.
     held = lab.spawn(None, "nsenter", "-t", str(web["Status"]["ContainerStatus"]["PID"]), "-n", sys.executable, "-c", HOLD, at, stdout=-1)
@@ -72,14 +74,16 @@ def test_who_may_connect(lab):
     label(lab, "db", "mesh.allow.from=other,outside")
     assert "ended" in held.stdout.readline()
     wait_for(lambda: reaches(lab, other, f"{at}:8000"), 10, "other to reach db")
-    assert not reaches(lab, web, f"{at}:8000")
+    assert kept_out(lab, web, at, 8000, 2, "allow_from")
     lab.wait_published(8080, 1, 2)
 
     # Whom a service may call: its own node sees to it.
+    lab.spawn(0, sys.executable, "-c", "import signal, socket; s = socket.create_server(('', 9000)); signal.pause()")
+    wait_for(lambda: lab.dial(lab.client_addr, 9000, other) == "open", 10, "other to reach a server outside")
     label(lab, "other", "mesh.allow.to=web")
-    wait_for(lambda: not reaches(lab, other, f"{at}:8000"), 10, "other to be kept from db")
-    assert reaches(lab, other, f"{address(web)}:8000", 4) and drops(lab, 1, "allow_to") > 0
-    assert not reaches(lab, other, f"{lab.client_addr}:1") and lab.exec(web, "true").returncode == 0
+    wait_for(lambda: kept_out(lab, other, at, 8000, 1, "allow_to"), 10, "other to be kept from db")
+    assert reaches(lab, other, f"{address(web)}:8000", 4)
+    assert kept_out(lab, other, lab.client_addr, 9000, 1, "allow_to") and lab.dial(lab.client_addr, 9000, web) == "open"
     lab.meshctl(1, "service", "update", "-d", "--label-rm", "mesh.allow.to", "other")
     wait_for(lambda: reaches(lab, other, f"{at}:8000"), 10, "other to reach db again")
 
@@ -89,7 +93,7 @@ def test_a_network_that_denies(lab):
     web, = lab.create("--name", "web", "--network", "shut", *on(1))
     db, = lab.create("--name", "db", "--network", "shut", *on(2))
     at = f"{address(db, 'shut')}:8000"
-    assert not reaches(lab, web, at) and drops(lab, 2, "default_deny") > 0
+    assert kept_out(lab, web, address(db, "shut"), 8000, 2, "default_deny")
     label(lab, "db", "mesh.allow.from=web")
     wait_for(lambda: reaches(lab, web, at), 10, "web to reach db")
     for bad, why in (("mesh.allow.from=api.example.com", "Names outside the cluster cannot be given"), ("mesh.allow.to=10.0.0.0/8:x", "a port of")):
@@ -137,7 +141,7 @@ def test_policy_says_what_the_nodes_do(lab):
                 if e["To"] == to:
                     assert e["Rule"] == want
                     break
-        assert lab.curl(f"http://{lab.addr(1)}:8080/", rc=None, m=1).returncode != 0
+        assert lab.dial(lab.addr(1), 8080) == "dropped"
         assert lab.meshctl(1, "policy", "test", lab.client_addr, "db:8000", rc=1).stdout == "no: mesh.allow.from=web:8000,wbe of db\n"
         while (e := json.loads(trace.stdout.readline())["Event"])["To"] != f"{lab.addr(1)}:8080":
             pass
@@ -163,6 +167,6 @@ def test_recorded_rules_allow_what_was_seen(lab):
     line = lab.meshctl(1, "policy", "record", "--for", "1s", "db").stdout
     assert line == "meshctl service update --label-add mesh.allow.from=web:8000 db\n"
     lab.meshctl(1, *line.split()[1:])
-    wait_for(lambda: not reaches(lab, other, f"{at}:8000"), 10, "other to be kept from db")
+    wait_for(lambda: kept_out(lab, other, at, 8000, 2, "allow_from"), 10, "other to be kept from db")
     assert reaches(lab, web, f"{at}:8000", 4) and held.poll() is None
     assert "# db has mesh.allow.from=web:8000" in lab.meshctl(1, "policy", "record", "--for", "0s", "db").stdout

@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 from meshlab import IMAGE, wait_for
-from test_mesh import HEAR6, drops, overlay
+from test_mesh import HEAR6, overlay
 
 
 def six(l, k):
@@ -107,9 +107,9 @@ def test_nodes_without_ipv4(fresh_lab):
         assert "host=" in l.curl(f"http://{here}:8081/", 2).stdout
     # A machine that is no node cannot use the tunnels.
     for k in 1, 2:
-        before = drops(l, k, "unknown_node")
+        before = l.drops(k, "unknown_node")
         l.client(sys.executable, "-c", TUNNELLED, l.addr(k))
-        wait_for(lambda: drops(l, k, "unknown_node") > before, 10, f"n{k} to drop the client's frame")
+        wait_for(lambda: l.drops(k, "unknown_node") > before, 10, f"n{k} to drop the client's frame")
     found = l.meshctl(1, "doctor", rc=None)
     assert found.returncode == 0 and "ERROR" not in found.stdout, found.stdout
     said = l.driver(1)
@@ -139,7 +139,7 @@ def test_routed_network(fresh_lab):
         l.exec(t, "sh", "-c", f"nc -w 20 {six(l, 0)} 9000 </dev/null")
         assert heard.communicate()[0].strip() == own and proxies(k) == [own]
         # From outside only published ports are open.
-        l.curl(f"http://[{own}]:8000/", rc=28, m=1)
+        assert l.dial(own, 8000) == "dropped" and l.dial(own, 8000, t) == "open"
         for url, where in (f"http://{l.at(k)}:8080/", 0), ("http://[::1]:8080/", k):
             wait_for(lambda: len(hosts(l.curl(url, where).stdout for _ in range(9))) == (1 if where == 2 else 2), 10, f"answers at {url}")
     # A daemon removes what its predecessor has set, and nothing of others.

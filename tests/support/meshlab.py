@@ -243,6 +243,17 @@ class Lab:
         slower = [":".join([kind, str(max(1, round(int(rate) / SLOW))), *more]) for kind, rate, *more in (c.split(":") for c in classes)]
         return self.begin_load([path, *slower, *targets], prefix)
 
+    def dial(self, host: str, port: int, where: int | dict = 0) -> str:
+        """What becomes of a SYN (nshttp.handshake) from the client (0), node k, or a task's network namespace. It is sent twice."""
+        netns = (f"/proc/{where['Status']['ContainerStatus']['PID']}/ns/net" if isinstance(where, dict) else
+                 f"mesh-{self.name}-" + (f"n{where}" if where else "client"))
+        return nshttp.handshake(netns, host, port, 1.2 * SLOW)
+
+    def drops(self, k: int, reason: str) -> int:
+        """0 as long as the data plane opens."""
+        m = re.search(rf'mesh_dropped_packets_total{{reason="{reason}"}} (\d+)', self.raw(k, "GET", "/metrics")[1].decode())
+        return int(m.group(1)) if m else 0
+
     def curl(self, url, where=0, rc=0, m=5, args=()):
         """From the client (0) or node k. Without args no curl process is started, but the result is the same."""
         if args:

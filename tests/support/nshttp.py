@@ -21,10 +21,10 @@ def enter(fd):
 
 
 def socket_in(netns, family=socket.AF_INET):
-    """A TCP socket in the network namespace `netns` (its name). The thread returns to its own namespace."""
+    """A TCP socket in the network namespace `netns` (its name or path). The thread returns to its own namespace."""
     home, there = os.open("/proc/thread-self/ns/net", os.O_RDONLY), -1
     try:
-        there = os.open(f"/run/netns/{netns}", os.O_RDONLY)
+        there = os.open(os.path.join("/run/netns", netns), os.O_RDONLY)
         enter(there)
         try:
             return socket.socket(family, socket.SOCK_STREAM)
@@ -34,6 +34,19 @@ def socket_in(netns, family=socket.AF_INET):
         for fd in (home, there):
             if fd >= 0:
                 os.close(fd)
+
+
+def handshake(netns: str, host: str, port: int, seconds: float) -> str:
+    """Returns "open", "refused" or "dropped". Kernels answer a SYN, so a slow server does not look like a closed port."""
+    with socket_in(netns, socket.AF_INET6 if ":" in host else socket.AF_INET) as s:
+        s.settimeout(seconds)
+        try:
+            s.connect((host, port))
+        except TimeoutError:
+            return "dropped"
+        except ConnectionRefusedError:
+            return "refused"
+        return "open"
 
 
 class Connection(http.client.HTTPConnection):
