@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* It removes by name: the directories may hold other things too, labs for example. */
+/* Files are removed by name: the directories may hold other things too, labs for example. */
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Nothing changes before the whole file was read and found right. The new manager takes the place of the one that
+ * Nothing changes before the whole backup was read and verified. The new manager takes the place of the one that
  * was at its address, if there was one: other nodes then find it as they found that.
  */
 #include <stdio.h>
