@@ -4,15 +4,15 @@
 #include "control/meshd/cluster/lock.h"
 #include "control/meshd/cluster/restore.h"
 #include "control/meshd/cluster/tls_listeners.h"
-#include "control/meshd/manager/ask.h"
 #include "control/meshd/manager/backup.h"
-#include "control/meshd/manager/logs.h"
 #include "control/meshd/manager/lost_log.h"
 #include "control/meshd/manager/manager.h"
-#include "control/meshd/manager/pipe.h"
 #include "control/meshd/manager/update.h"
 #include "control/meshd/metrics.h"
 #include "control/meshd/ops.h"
+#include "control/meshd/stream/ask.h"
+#include "control/meshd/stream/logs.h"
+#include "control/meshd/stream/pipe.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
 
@@ -125,7 +125,8 @@ static void op_unlock(void *arg, const char *key, api_done done, void *done_arg)
 static struct api_logs *op_logs_open(void *arg, const char *const *tasks, size_t n, const struct agent_log_opts *o,
                                      const struct api_logs_ops *ops, void *ops_arg)
 {
-	return logs_open(((struct meshd *)arg)->manager, tasks, n, o, ops, ops_arg);
+	struct meshd *m = arg;
+	return logs_open(m->loop, manager_mux(m->manager), manager_store(m->manager), tasks, n, o, ops, ops_arg);
 }
 
 static int op_check_published(void *arg, const struct md_port *p, struct mesh_err *err)
@@ -208,13 +209,14 @@ static void op_find_image(void *arg, const char *name, api_done done, void *done
 static struct api_ask *op_ask_open(void *arg, const char *what, const struct str_list *args,
                                    const struct api_ask_ops *ops, void *ops_arg)
 {
-	return ask_open(((struct meshd *)arg)->manager, what, args, ops, ops_arg);
+	struct meshd *m = arg;
+	return ask_open(m->loop, manager_mux(m->manager), manager_store(m->manager), what, args, ops, ops_arg);
 }
 
 static struct api_pipe *op_pipe_open(void *arg, const char *node, const struct api_pipe_ops *ops, void *ops_arg)
 {
 	struct meshd *m = arg;
-	return m->manager ? pipe_open(m->manager, node, ops, ops_arg) : NULL;
+	return m->manager ? pipe_open(manager_mux(m->manager), node, ops, ops_arg) : NULL;
 }
 
 static struct api_backup *op_backup_open(void *arg, const char *passphrase, const struct api_backup_ops *ops,

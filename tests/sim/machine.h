@@ -14,15 +14,12 @@
 #include "control/meshd/cluster/cluster.h"
 #include "control/meshd/cluster/lock.h"
 #include "control/meshd/cluster/move.h"
-#include "control/meshd/manager/logs.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/peers.h"
-#include "control/meshd/manager/pipe.h"
 #include "control/meshd/node/mend.h"
 #include "control/meshd/worker/discover.h"
 #include "control/meshd/worker/network.h"
-#include "control/meshd/worker/serve.h"
 #include "control/meshd/worker/session.h"
 #include "control/meshd/worker/share.h"
 #include "tests/sim/disk.h"
@@ -534,25 +531,6 @@ void ca_renew(uv_loop_t *loop, struct net_identity *id, const char *addr, ca_joi
 	*r = (struct renewal){ .id = id, .cb = cb, .arg = arg };
 	snprintf(r->addr, sizeof(r->addr), "%s", addr ? addr : "");
 	later(process_of(loop), 5 * MS + latency(), renewed, r, 0);
-}
-
-/* Streams of logs, exec and questions are not simulated. */
-struct logserve *logserve_new(struct agent *a, struct net_conn *c)
-{
-	(void)a, (void)c;
-	return NULL;
-}
-
-struct pipes *pipes_new(uv_loop_t *loop, struct net_conn *c, const char *api_path)
-{
-	(void)loop, (void)c, (void)api_path;
-	return NULL;
-}
-
-struct serve *serve_new(struct meshd *m, struct net_conn *c)
-{
-	(void)m, (void)c;
-	return NULL;
 }
 
 /* ---- between the daemon and its Raft: --wrap (Makefile) ---- */

@@ -11,9 +11,9 @@
 #include "base/mem.h"
 #include "control/meshd/manager/clones.h"
 #include "control/meshd/manager/finds.h"
+#include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/peers.h"
-#include "control/meshd/manager/pipe.h"
 #include "control/meshd/manager/run_requests.h"
 #include "control/meshd/manager/trust.h"
 
@@ -22,6 +22,26 @@ void agents_host(const struct agent_session *s, char out[64])
 	uint16_t port;
 	if (net_addr_parse(net_peer_of(s->conn)->addr, 0, out, 64, &port, NULL))
 		snprintf(out, 64, "?");
+}
+
+enum mux_sent agents_send(void *arg, const char *node, uint16_t type, uint32_t id, const void *p, size_t n)
+{
+	struct manager *mgr = arg;
+	struct agent_session *s = map_get(&mgr->sessions, node);
+	if (s)
+		return net_send(s->conn, type, id, p, n) ? MUX_SENT : MUX_FULL;
+	if (mgr->brain || !mgr->raft)
+		return MUX_UNREACHABLE;
+	/* Only the leader has sessions with nodes; it relays the frame. */
+	struct peer_relay f = { .type = type, .stream = id, .data = { (uint8_t *)(uintptr_t)p, n } };
+	mesh_id_set(f.node.s, node);
+	mgr->relayed_by = raft_node_leader(mgr->raft);
+	return peers_send(mgr->peers, mgr->relayed_by, PEER_RELAY, &f) ? MUX_SENT : MUX_UNREACHABLE;
+}
+
+bool manager_send(struct manager *mgr, const char *node, uint16_t type, uint32_t stream, const struct buf *b)
+{
+	return agents_send(mgr, node, type, stream, b->data, b->len) != MUX_UNREACHABLE;
 }
 
 static void fill_welcome(struct manager *mgr, struct wire_welcome *w)
@@ -83,8 +103,7 @@ static void send_elsewhere(struct agent_session *s)
 	if (s->hello) {
 		s->hello = false;
 		map_del(&s->mgr->sessions, s->node.s);
-		manager_node_gone(s->mgr, s->node.s);
-		relay_node_gone(s->mgr->relay, s->node.s);
+		mux_lost(s->mgr->mux, s->node.s);
 		runs_node_gone(s->mgr, s->node.s);
 	}
 	net_close(s->conn, NULL);
@@ -120,8 +139,7 @@ void agents_admit(struct agent_session *s, const struct wire_hello *h)
 		struct mesh_err err = { 0 };
 		mesh_fail(&err, MESH_E_CONFLICT, "a newer session of node %s took over", s->node.s);
 		old->hello = false;
-		manager_node_gone(mgr, s->node.s);
-		relay_node_gone(mgr->relay, s->node.s);
+		mux_lost(mgr->mux, s->node.s);
 		net_close(old->conn, &err);
 	}
 	s->hello = true;
@@ -244,11 +262,6 @@ static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 	}
 }
 
-static bool is_stream(uint16_t type)
-{
-	return type == NET_DATA || type == NET_END || type == NET_WINDOW;
-}
-
 static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
 {
 	struct agent_session *s = arg;
@@ -262,8 +275,7 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 	turn_begin(&piece, "hear a node", NULL);
 	if (type == NET_END && clones_answered(s, stream))
 		;
-	else if (is_stream(type) && (relay_from_node(s->mgr->relay, s->node.s, type, stream, p, n) ||
-	                             manager_node_frame(s->mgr, s->node.s, type, stream, p, n)))
+	else if (mux_frame(s->mgr->mux, s->node.s, type, stream, p, n))
 		;
 	else if ((rc = trust_hear(s, type, p, n, &err)))
 		;
@@ -291,12 +303,11 @@ static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err 
 	struct manager *mgr = s->mgr;
 	clones_closed(s);
 	if (s->member)
-		relay_manager_gone(mgr->relay, c);
+		relay_manager_gone(&mgr->relay, c);
 	if (s->hello) {
 		if (map_get(&mgr->sessions, s->node.s) == s)
 			map_del(&mgr->sessions, s->node.s);
-		manager_node_gone(mgr, s->node.s);
-		relay_node_gone(mgr->relay, s->node.s);
+		mux_lost(mgr->mux, s->node.s);
 		runs_node_gone(mgr, s->node.s);
 		/* A connection that was closed or reset comes from a running machine; a timeout does not. */
 		bool alive = !err || err->code != -ETIMEDOUT;
@@ -318,9 +329,8 @@ static void on_drain(void *arg, struct net_conn *c)
 {
 	struct agent_session *s = arg;
 	(void)c;
-	s->full = false;
 	if (s->hello)
-		pipes_drain(s->mgr, s->node.s);
+		mux_drain(s->mgr->mux, s->node.s);
 }
 
 static const struct net_conn_ops session_ops = { on_open, on_frame, on_drain, on_conn_closed };

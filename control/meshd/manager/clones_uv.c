@@ -140,7 +140,7 @@ static void claim_begin(struct agent_session *s, struct agent_session *holder, c
 	struct claim *c = XNEW(struct claim);
 	struct buf b = { 0 };
 	*c = (struct claim){
-		.next = m->claims, .s = s, .holder = holder, .ping = manager_new_stream(s->mgr), .began = turns_now()
+		.next = m->claims, .s = s, .holder = holder, .ping = mux_next_id(s->mgr->mux), .began = turns_now()
 	};
 	m->claims = c;
 	sch_copy(&wire_hello_schema, &c->hello, h);

@@ -5,10 +5,10 @@
  */
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/meshd/manager/ask.h"
 #include "control/meshd/manager/finds.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/peers.h"
+#include "control/meshd/stream/ask.h"
 
 #define ANSWERS_MS 1000 /* nodes that answer later do not count */
 
@@ -114,7 +114,7 @@ void finds_ask(struct manager *mgr, const char *node, const struct wire_find *w)
 		f->limit.data = f;
 		uv_timer_start(&f->limit, on_limit, ANSWERS_MS, 0);
 		strs_add(&args, image);
-		f->ask = ask_open(mgr, "image", &args, &ops, f);
+		f->ask = ask_open(manager_loop(mgr), manager_mux(mgr), manager_store(mgr), "image", &args, &ops, f);
 		strs_clear(&args);
 	}
 	vec_push(&f->askers, a);

@@ -31,9 +31,8 @@ uint64_t manager_leader(const struct manager *mgr); /* the leader's Raft id; 0: 
 void manager_commit(struct manager *mgr, struct store_tx *tx, api_done done, void *arg);
 /* Sends a frame to a node's agent, if need be through the leader; false when the node or leader is not connected. */
 bool manager_send(struct manager *mgr, const char *node, uint16_t type, uint32_t stream, const struct buf *b);
-/* The send queue to the node is full: streams pause until pipes_drain. */
-bool manager_full(struct manager *mgr, const char *node);
-uint32_t manager_new_stream(struct manager *mgr);
+/* Its streams to nodes. */
+struct mux *manager_mux(struct manager *mgr);
 uv_loop_t *manager_loop(const struct manager *mgr);
 size_t manager_sessions(const struct manager *mgr);
 uint64_t manager_term(const struct manager *mgr);
@@ -55,8 +54,5 @@ void manager_each_session(const struct manager *mgr,
                           void *arg);
 struct map *manager_finds(struct manager *mgr);
 struct map *manager_runs(struct manager *mgr);
-struct map *manager_streams(struct manager *mgr);
-struct map *manager_asks(struct manager *mgr);
-struct map *manager_pipes(struct manager *mgr);
 
 #endif

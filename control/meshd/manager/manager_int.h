@@ -6,13 +6,13 @@
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/meshd/manager/peers.h"
 #include "control/manager/orchestrator/brain.h"
+#include "control/meshd/stream/relay.h"
 
 struct agent_session {
 	struct manager *mgr;
 	struct net_conn *conn;
 	node_id node;
 	bool hello, echo;
-	bool full;       /* the send queue is full, until on_drain */
 	bool removed;    /* the node is not in the store; only a PEER_HELLO is read from it */
 	uint64_t member; /* Raft id when the other end is a manager that said hello, else 0 */
 	bool log_lost;   /* so its hello said */
@@ -34,19 +34,16 @@ struct manager {
 	struct ca_server *ca;
 	struct peers *peers;
 	struct forward *forward;
-	struct relay *relay;
+	struct mux *mux;
+	struct relay relay;
 	struct tours *tours;         /* while a hand-over is prepared */
 	uint64_t member, relayed_by; /* Raft ids: of this manager; of the leader that relays our streams to nodes */
 	struct map sessions;         /* node id -> struct agent_session, after its hello */
 	struct VEC(struct agent_session *) open; /* all accepted connections except anonymous ones */
-	struct map streams;                      /* logs_uv.c */
-	struct map asks;                         /* ask_uv.c */
-	struct map pipes;                        /* pipe_uv.c */
 	struct map runs;                         /* run_requests.c: task id -> struct run_request */
 	struct map finds;                        /* finds_uv.c: name of an image -> struct find */
 	struct VEC(struct api_backup *) backups; /* backup_uv.c */
 	struct map rations;                      /* trust.c: node id -> struct ration */
-	uint32_t next_stream;
 	uv_timer_t timer;
 	bool in_flight, closing;
 	bool knows;                              /* brain and disp know all tasks */
@@ -82,17 +79,12 @@ void manager_wake_at(struct manager *mgr, int64_t at);
 /* ---- agents_uv.c ---- */
 /* For net_listen. */
 int agents_accept(void *arg, const struct net_peer *peer, const struct net_conn_ops **ops, void **conn_arg);
+/* For mux_new: sends a frame over the node's session, or through the leader. arg is the manager. */
+enum mux_sent agents_send(void *arg, const char *node, uint16_t type, uint32_t id, const void *p, size_t n);
 /* Sends every node its role, the managers' addresses and the heartbeat period. */
 void manager_welcome_all(struct manager *mgr);
 /* This manager leads no more: names the new leader to all agents and closes their sessions. */
 void agents_send_elsewhere(struct manager *mgr);
-
-/* ---- streams.c ---- */
-/* A frame of a node on a stream. False: this manager has not opened that stream to the node. */
-bool manager_node_frame(struct manager *mgr, const char *node, uint16_t type, uint32_t stream, const uint8_t *p,
-                        size_t n);
-/* Ends all streams to the node. */
-void manager_node_gone(struct manager *mgr, const char *node);
 
 /* ---- members_uv.c ---- */
 /* Is the store up to date about nodes? It may be behind without a leader, or before this leader is ready. */

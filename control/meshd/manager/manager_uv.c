@@ -6,15 +6,12 @@
 #include "base/loop_time.h"
 #include "base/mem.h"
 #include "control/manager/orchestrator/tuning.h"
-#include "control/meshd/manager/ask.h"
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/manager/finds.h"
-#include "control/meshd/manager/logs.h"
 #include "control/meshd/manager/lost_log.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/peers.h"
-#include "control/meshd/manager/pipe.h"
 #include "control/meshd/manager/run_requests.h"
 #include "control/meshd/manager/trust.h"
 #include "control/net/seal.h"
@@ -72,19 +69,9 @@ uint64_t manager_member(const struct manager *mgr)
 	return mgr->member;
 }
 
-struct map *manager_streams(struct manager *mgr)
+struct mux *manager_mux(struct manager *mgr)
 {
-	return &mgr->streams;
-}
-
-struct map *manager_asks(struct manager *mgr)
-{
-	return &mgr->asks;
-}
-
-struct map *manager_pipes(struct manager *mgr)
-{
-	return &mgr->pipes;
+	return mgr->mux;
 }
 
 struct map *manager_finds(struct manager *mgr)
@@ -300,7 +287,7 @@ int manager_open(struct meshd *m, bool bootstrap, struct manager **out, struct m
 	mgr->member = m->st.member ? m->st.member : 1;
 	store_watch(mgr->store, on_store, mgr);
 	uv_timer_init(m->loop, &mgr->timer);
-	mgr->relay = relay_new(mgr);
+	mgr->mux = mgr->relay.mux = mux_new(agents_send, mgr);
 	mgr->forward = forward_new(mgr);
 	mgr->peers = peers_new(mgr);
 	struct raft_node_config c = {
@@ -369,22 +356,17 @@ static void on_timer_closed(uv_handle_t *h)
 	void (*cb)(void *) = mgr->closed;
 	void *arg = mgr->closed_arg;
 	finds_close(mgr);
-	logs_manager_gone(mgr);
-	asks_manager_gone(mgr);
-	pipes_node_gone(mgr, NULL);
+	mux_free(mgr->mux, "this node is no manager any more");
 	backups_manager_gone(mgr);
 	brain_free(mgr->brain);
 	disp_free(mgr->disp);
 	ca_server_free(mgr->ca);
 	store_free(mgr->store);
 	seal_key_free(mgr->key);
-	relay_free(mgr->relay);
+	relay_fini(&mgr->relay);
 	vec_fini(&mgr->open);
 	vec_fini(&mgr->silent);
 	map_fini(&mgr->sessions);
-	map_fini(&mgr->streams);
-	map_fini(&mgr->asks);
-	map_fini(&mgr->pipes);
 	runs_node_gone(mgr, NULL);
 	map_fini(&mgr->runs);
 	trust_fini(mgr);

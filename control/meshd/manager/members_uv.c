@@ -233,8 +233,7 @@ void manager_on_peer(struct manager *mgr, uint64_t member, bool answers)
 	if (answers || mgr->brain || member != mgr->relayed_by)
 		return;
 	/* This node's streams to agents were relayed by that leader and ended with it. */
-	STORE_EACH(mgr->store, STORE_NODE, struct md_node, n)
-		manager_node_gone(mgr, n->meta.id);
+	mux_lost(mgr->mux, NULL);
 }
 
 void manager_on_peer_message(struct manager *mgr, struct net_conn *c, unsigned kind, const void *msg)
@@ -243,8 +242,8 @@ void manager_on_peer_message(struct manager *mgr, struct net_conn *c, unsigned k
 	(void)c;
 	if (kind == PEER_DONE && mgr->forward)
 		forward_done(mgr->forward, msg);
-	else if (kind == PEER_RELAY && (r->type == NET_DATA || r->type == NET_END || r->type == NET_WINDOW))
-		manager_node_frame(mgr, r->node.s, (uint16_t)r->type, r->stream, r->data.p, r->data.n);
+	else if (kind == PEER_RELAY)
+		(void)mux_frame(mgr->mux, r->node.s, (uint16_t)r->type, r->stream, r->data.p, r->data.n);
 }
 
 /* A read or write that another manager sent to this one. */
@@ -395,7 +394,7 @@ static int on_peer_frame(struct agent_session *s, const uint8_t *p, size_t n)
 	else if (p[0] == PEER_TOUR)
 		tours_pass(mgr, msg);
 	else if (p[0] == PEER_RELAY && mgr->brain)
-		relay_from_manager(mgr->relay, s->conn, msg);
+		relay_from_manager(&mgr->relay, s->conn, msg);
 	sch_free(schema, msg);
 	return rc;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   what managers do for each other: connections (peers_uv.c), writes and reads through the leader
- *         (forward_uv.c), and frames between a manager and nodes, which are connected to the leader only (relay.c).
+ *         (forward_uv.c), and frames between a manager and nodes, which are connected to the leader only (stream/relay.h).
  * Owner:  struct manager owns one of each; all end with it.
  */
 #ifndef CONTROL_MESHD_MANAGER_PEERS_H
@@ -70,18 +70,6 @@ bool forward_knows(const struct forward *f, const void *cmd, size_t n);
 void forward_done(struct forward *f, const struct peer_done *d);
 /* The store was replaced by a snapshot. */
 void forward_restored(struct forward *f);
-
-/* ---- relay.c ---- */
-
-/* On the leader: passes frames between other managers and nodes. */
-struct relay;
-struct relay *relay_new(struct manager *mgr);
-void relay_free(struct relay *r);
-void relay_from_manager(struct relay *r, struct net_conn *from, const struct peer_relay *f);
-/* False: not a relayed stream of this node. */
-bool relay_from_node(struct relay *r, const char *node, uint32_t type, uint32_t stream, const uint8_t *p, size_t n);
-void relay_node_gone(struct relay *r, const char *node);
-void relay_manager_gone(struct relay *r, const struct net_conn *from);
 
 /* ---- manager_uv.c and members_uv.c, for these ---- */
 struct meshd *manager_daemon(struct manager *mgr);

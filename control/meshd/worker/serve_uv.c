@@ -3,7 +3,8 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "control/meshd/manager/clones.h"
-#include "control/meshd/manager/streams.h"
+#include "control/meshd/stream/logs.h"
+#include "control/meshd/stream/pipe.h"
 #include "control/meshd/worker/calls.h"
 #include "control/meshd/worker/doctor.h"
 #include "control/meshd/worker/load.h"
@@ -12,64 +13,30 @@
 #include "control/meshd/worker/share.h"
 #include "control/model/json.h"
 
+/* The answer to a question (stream/ask.h). */
 struct served {
-	struct serve *s;
-	uint32_t stream;
-	int watcher;           /* -1: none */
+	struct meshd *m;
+	struct mux_stream *stream;
+	int watcher;           /* negative: none */
 	struct doctor *doctor; /* NULL: none */
 	struct calls *calls;   /* NULL: none */
-	uint64_t lost;         /* events dropped while the connection was full */
-};
-struct serve {
-	struct meshd *m;
-	struct net_conn *conn;
-	struct map calls; /* stream -> struct served, calls without an end yet */
-	bool full;        /* the send queue is full, until serve_drain */
+	bool full;             /* the connection's send queue is full */
+	uint64_t lost;         /* events dropped meanwhile */
 };
 
-static void send_record(struct serve *s, uint32_t stream, struct jw *w)
+static void send_record(struct served *d, struct jw *w)
 {
-	s->full = !net_send(s->conn, NET_DATA, stream, w->b.data, w->b.len);
+	d->full = !mux_send(d->stream, w->b.data, w->b.len, 0);
 	buf_fini(&w->b);
 }
 
-static void send_end(struct serve *s, uint32_t stream, int code, const struct mesh_err *err)
+static void on_end(void *arg, int code, const struct mesh_err *err)
 {
-	struct buf b = { 0 };
-	stream_end_encode(code, code ? mesh_err_text(err, code) : NULL, &b);
-	(void)net_send(s->conn, NET_END, stream, b.data, b.len);
-	buf_fini(&b);
-}
-
-static void serve_stats(struct serve *s, uint32_t stream)
-{
-	struct mesh_err err = { 0 };
-	struct dp_stats st;
-	struct jw w = { 0 };
-	int rc =
-		network_stats(s->m->network, &st) ? 0 : mesh_fail(&err, MESH_E_UNSUPPORTED, "no data plane runs there");
-	if (!rc) {
-		jw_open(&w, '{');
-		md_json_members(&w, &dp_stats_schema, &st, 0, dp_stats_schema.n);
-		jw_key(&w, "Loads");
-		jw_open(&w, '[');
-		for (size_t i = 0; s->m->loads && i < loads_last(s->m->loads)->services.n; i++)
-			md_json_write(&w, &wire_load_schema, &loads_last(s->m->loads)->services.v[i]);
-		jw_close(&w, ']');
-		jw_close(&w, '}');
-		send_record(s, stream, &w);
-	}
-	sch_clear(&dp_stats_schema, &st);
-	send_end(s, stream, rc, &err);
-}
-
-/* ---- packet events ---- */
-
-static void served_free(struct served *d)
-{
-	stream_del(&d->s->calls, d->stream);
+	struct served *d = arg;
+	(void)code;
+	(void)err;
 	if (d->watcher >= 0)
-		network_unwatch(d->s->m->network, d->watcher);
+		network_unwatch(d->m->network, d->watcher);
 	if (d->doctor)
 		doctor_cancel(d->doctor);
 	if (d->calls)
@@ -77,43 +44,77 @@ static void served_free(struct served *d)
 	free(d);
 }
 
+static void served_end(struct served *d, int code, const struct mesh_err *err)
+{
+	mux_close(d->stream, code, err);
+	on_end(d, code, err);
+}
+
+static void serve_stats(struct served *d)
+{
+	struct mesh_err err = { 0 };
+	struct dp_stats st;
+	struct jw w = { 0 };
+	int rc =
+		network_stats(d->m->network, &st) ? 0 : mesh_fail(&err, MESH_E_UNSUPPORTED, "no data plane runs there");
+	if (!rc) {
+		jw_open(&w, '{');
+		md_json_members(&w, &dp_stats_schema, &st, 0, dp_stats_schema.n);
+		jw_key(&w, "Loads");
+		jw_open(&w, '[');
+		for (size_t i = 0; d->m->loads && i < loads_last(d->m->loads)->services.n; i++)
+			md_json_write(&w, &wire_load_schema, &loads_last(d->m->loads)->services.v[i]);
+		jw_close(&w, ']');
+		jw_close(&w, '}');
+		send_record(d, &w);
+	}
+	sch_clear(&dp_stats_schema, &st);
+	served_end(d, rc, &err);
+}
+
+static void serve_image(struct served *d, const struct str_list *args)
+{
+	struct wire_has has;
+	struct jw w = { 0 };
+	share_describe(d->m->share, args->n ? args->v[0] : "", &has);
+	sch_encode(&wire_has_schema, &has, &w.b);
+	send_record(d, &w);
+	served_end(d, 0, NULL);
+}
+
+/* ---- packet events ---- */
+
 static void on_event(void *arg, const struct dp_event *e, const struct mesh_err *err)
 {
 	struct served *d = arg;
 	struct jw w = { 0 };
 	if (err) {
-		send_end(d->s, d->stream, err->code, err);
-		served_free(d);
+		served_end(d, err->code, err);
 		return;
 	}
 	if (streq(e->verdict, "probe"))
 		return; /* answers to the doctor's probes */
-	if (d->s->full) {
+	if (d->full) {
 		d->lost += e->lost ? e->lost : 1;
 		return;
 	}
 	md_json_write(&w, &dp_event_schema, e);
-	send_record(d->s, d->stream, &w);
+	send_record(d, &w);
 }
 
-static void tell_lost(struct served *d)
+static void tell_lost(void *arg)
 {
+	struct served *d = arg;
 	struct dp_event e = { 0 };
 	struct jw w = { 0 };
-	if (!d->lost || d->s->full)
+	d->full = false;
+	if (!d->lost)
 		return;
 	dp_event_set_lost(&e, d->lost, "connection", "the node's connection to the manager was full");
 	d->lost = 0;
 	md_json_write(&w, &dp_event_schema, &e);
-	send_record(d->s, d->stream, &w);
+	send_record(d, &w);
 	sch_clear(&dp_event_schema, &e);
-}
-
-void serve_drain(struct serve *s)
-{
-	s->full = false;
-	MAP_FOREACH(&s->calls, e)
-		tell_lost(e->value);
 }
 
 /* "from=10.0.0.1:80", "to=...", "protocol=tcp", "drops", "packets" */
@@ -139,55 +140,32 @@ static int read_filter(const struct str_list *args, struct dp_filter *f, struct 
 	return 0;
 }
 
-static void serve_events(struct serve *s, uint32_t stream, const struct str_list *args)
+static void serve_events(struct served *d, const struct str_list *args)
 {
 	struct mesh_err err = { 0 };
 	struct dp_filter f = { 0 };
 	struct jw w = { 0 };
 	int rc = read_filter(args, &f, &err);
-	if (rc) {
+	if (rc)
 		dp_filter_fini(&f);
-		send_end(s, stream, rc, &err);
+	else
+		rc = d->watcher = network_watch(d->m->network, &f, on_event, d, &err);
+	if (rc < 0) {
+		served_end(d, rc, &err);
 		return;
 	}
-	struct served *d = XNEW(struct served);
-	*d = (struct served){ .s = s, .stream = stream };
-	d->watcher = network_watch(s->m->network, &f, on_event, d, &err);
-	if (d->watcher < 0) {
-		send_end(s, stream, d->watcher, &err);
-		free(d);
-		return;
-	}
-	stream_put(&s->calls, stream, d);
 	/* An empty record says that the watcher is active. */
 	jw_raw(&w, "{}");
-	send_record(s, stream, &w);
-}
-
-/* ---- work that ends by itself ---- */
-
-static struct served *served_new(struct serve *s, uint32_t stream)
-{
-	struct served *d = XNEW(struct served);
-	*d = (struct served){ .s = s, .stream = stream, .watcher = -1 };
-	stream_put(&s->calls, stream, d);
-	return d;
-}
-
-/* Everything was sent. */
-static void served_end(struct served *d)
-{
-	send_end(d->s, d->stream, 0, NULL);
-	served_free(d);
+	send_record(d, &w);
 }
 
 /* ---- the doctor ---- */
 
-static void send_report(struct serve *s, uint32_t stream, const struct doctor_report *r)
+static void send_report(struct served *d, const struct doctor_report *r)
 {
 	struct jw w = { 0 };
 	md_json_write(&w, &doctor_report_schema, r);
-	send_record(s, stream, &w);
+	send_record(d, &w);
 }
 
 static void on_checked(void *arg, const struct doctor_report *r)
@@ -195,19 +173,18 @@ static void on_checked(void *arg, const struct doctor_report *r)
 	struct served *d = arg;
 	d->doctor = NULL;
 	struct doctor_report *all = sch_dup(&doctor_report_schema, r);
-	clones_report(d->s->m, all);
-	send_report(d->s, d->stream, all);
+	clones_report(d->m, all);
+	send_report(d, all);
 	sch_free(&doctor_report_schema, all);
-	served_end(d);
+	served_end(d, 0, NULL);
 }
 
 /* Sends the time at once, before the slow checks: the manager compares clocks. */
-static void serve_check(struct serve *s, uint32_t stream, const struct str_list *args)
+static void serve_check(struct served *d, const struct str_list *args)
 {
-	struct served *d = served_new(s, stream);
 	struct doctor_report now = { .time = clock_wall_ns() };
-	send_report(s, stream, &now);
-	d->doctor = doctor_run(s->m, args, on_checked, d);
+	send_report(d, &now);
+	d->doctor = doctor_run(d->m, args, on_checked, d);
 }
 
 /* ---- connections ---- */
@@ -216,73 +193,42 @@ static void on_calls(void *arg, struct jw *w)
 {
 	struct served *d = arg;
 	d->calls = NULL;
-	send_record(d->s, d->stream, w);
-	served_end(d);
+	send_record(d, w);
+	served_end(d, 0, NULL);
 }
 
-static void serve_calls(struct serve *s, uint32_t stream, const struct str_list *args)
+static void serve_question(struct meshd *m, struct mux *t, uint32_t id, const struct wire_call *call)
 {
-	struct served *d = served_new(s, stream);
-	d->calls = calls_run(s->m, args, on_calls, d);
+	static const struct mux_ops ops = { .on_room = tell_lost, .on_end = on_end };
+	struct mesh_err err = { 0 };
+	struct served *d = XNEW(struct served);
+	*d = (struct served){ .m = m, .stream = mux_accept(t, id, &ops, d), .watcher = -1 };
+	if (streq(call->what, WIRE_PING))
+		served_end(d, 0, NULL);
+	else if (streq(call->what, "stats"))
+		serve_stats(d);
+	else if (streq(call->what, "image"))
+		serve_image(d, &call->args);
+	else if (streq(call->what, "seen"))
+		serve_events(d, &call->args);
+	else if (streq(call->what, "check"))
+		serve_check(d, &call->args);
+	else if (streq(call->what, "calls"))
+		d->calls = calls_run(m, &call->args, on_calls, d);
+	else
+		served_end(d,
+		           mesh_fail(&err, MESH_E_UNSUPPORTED,
+		                     "this node's meshd %s does not know \"%.32s\": upgrade it", mesh_version,
+		                     call->what ? call->what : ""),
+		           &err);
 }
 
-void serve_end(struct serve *s, uint32_t stream)
-{
-	struct served *d = stream_get(&s->calls, stream);
-	if (d)
-		served_free(d);
-}
-
-struct serve *serve_new(struct meshd *m, struct net_conn *c)
-{
-	struct serve *s = XNEW(struct serve);
-	*s = (struct serve){ .m = m, .conn = c };
-	return s;
-}
-
-bool serve_call(struct serve *s, uint32_t stream, const struct wire_call *call)
+void serve_call(struct meshd *m, struct mux *t, uint32_t id, const struct wire_call *call)
 {
 	if (streq(call->what, "logs"))
-		return false;
-	if (streq(call->what, "stats")) {
-		serve_stats(s, stream);
-		return true;
-	}
-	if (streq(call->what, "image")) {
-		struct wire_has has;
-		struct jw w = { 0 };
-		share_describe(s->m->share, call->args.n ? call->args.v[0] : "", &has);
-		sch_encode(&wire_has_schema, &has, &w.b);
-		send_record(s, stream, &w);
-		send_end(s, stream, 0, NULL);
-		return true;
-	}
-	if (streq(call->what, "seen")) {
-		serve_events(s, stream, &call->args);
-		return true;
-	}
-	if (streq(call->what, "check")) {
-		serve_check(s, stream, &call->args);
-		return true;
-	}
-	if (streq(call->what, "calls")) {
-		serve_calls(s, stream, &call->args);
-		return true;
-	}
-	struct mesh_err err = { 0 };
-	int rc = mesh_fail(&err, MESH_E_UNSUPPORTED, "this node's meshd %s does not know \"%.32s\": upgrade it",
-	                   mesh_version, call->what ? call->what : "");
-	send_end(s, stream, rc, &err);
-	return true;
-}
-
-void serve_free(struct serve *s)
-{
-	while (s->calls.count)
-		MAP_FOREACH(&s->calls, e) {
-			served_free(e->value);
-			break;
-		}
-	map_fini(&s->calls);
-	free(s);
+		logs_serve(t, id, m->agent, call);
+	else if (streq(call->what, "api"))
+		pipe_serve(t, id, m->loop, m->opt->socket);
+	else
+		serve_question(m, t, id, call);
 }

@@ -11,9 +11,7 @@
 #include "base/unsure.h"
 #include "base/version.h"
 #include "control/manager/store/store.h"
-#include "control/meshd/manager/logs.h"
 #include "control/meshd/manager/manager.h"
-#include "control/meshd/manager/pipe.h"
 #include "control/meshd/node/address.h"
 #include "control/meshd/worker/discover.h"
 #include "control/meshd/worker/load.h"
@@ -46,9 +44,7 @@ struct pending_find {
 struct session {
 	struct meshd *m;
 	struct net_conn *conn;
-	struct logserve *logs; /* calls for logs, on this connection */
-	struct pipes *pipes;   /* streams to this node's API */
-	struct serve *serve;   /* other calls: stats, packets, doctor */
+	struct mux *mux; /* the streams of conn, once it is open */
 	bool welcomed, ever_welcomed, closing;
 	unsigned attempt;
 	node_id leader;                      /* named by a manager that does not lead */
@@ -404,13 +400,17 @@ static struct md_node_description *describe(struct session *s)
 	return d;
 }
 
+static enum mux_sent send_frame(void *conn, const char *node, uint16_t type, uint32_t id, const void *p, size_t n)
+{
+	(void)node;
+	return net_send(conn, type, id, p, n) ? MUX_SENT : MUX_FULL;
+}
+
 static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 {
 	struct session *s = arg;
 	(void)peer;
-	s->logs = logserve_new(s->m->agent, c);
-	s->pipes = pipes_new(s->m->loop, c, s->m->opt->socket);
-	s->serve = serve_new(s->m, c);
+	s->mux = mux_new(send_frame, c);
 	sch_free(&md_node_description_schema, s->described);
 	s->described = describe(s);
 	struct wire_hello hello = { .description = *s->described,
@@ -431,20 +431,11 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 	} else if (type == NET_CALL) {
 		struct wire_call call = { 0 };
 		rc = sch_decode(&wire_call_schema, &call, p, n);
-		if (!rc && streq(call.what, WIRE_PING))
-			(void)net_send(c, NET_END, stream, NULL, 0);
-		else if (!rc && streq(call.what, "api"))
-			pipes_call(s->pipes, stream);
-		else if (!rc && !serve_call(s->serve, stream, &call))
-			logserve_call(s->logs, stream, &call);
+		if (!rc)
+			serve_call(s->m, s->mux, stream, &call);
 		sch_clear(&wire_call_schema, &call);
-	} else if (type == NET_DATA || type == NET_WINDOW || type == NET_END) {
-		pipes_frame(s->pipes, type, stream, p, n);
-	}
-	if (type == NET_WINDOW || type == NET_END) {
-		if (type == NET_END)
-			serve_end(s->serve, stream);
-		logserve_frame(s->logs, type, stream, p, n);
+	} else {
+		(void)mux_frame(s->mux, "", type, stream, p, n);
 	}
 	if (rc) {
 		mesh_fail(&err, rc, "manager sent a message this meshd cannot read (type %u)", type);
@@ -456,12 +447,8 @@ static void on_drain(void *arg, struct net_conn *c)
 {
 	struct session *s = arg;
 	(void)c;
-	if (s->logs)
-		logserve_drain(s->logs);
-	if (s->serve)
-		serve_drain(s->serve);
-	if (s->pipes)
-		pipes_resume(s->pipes);
+	if (s->mux)
+		mux_drain(s->mux, NULL);
 }
 
 static void session_gone(struct session *s);
@@ -493,13 +480,8 @@ static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err 
 {
 	struct session *s = arg;
 	(void)c;
-	if (s->logs)
-		logserve_free(s->logs);
-	s->logs = NULL;
-	if (s->pipes)
-		pipes_free(TAKE(s->pipes));
-	if (s->serve)
-		serve_free(TAKE(s->serve));
+	if (s->mux)
+		mux_free(TAKE(s->mux), NULL);
 	s->conn = NULL;
 	uv_timer_stop(&s->beat);
 	sch_clear(&wire_assign_schema, &s->pending);

@@ -22,7 +22,7 @@
 #include "base/sha256.h"
 #include "control/image/packed.h"
 #include "control/meshd/manager/finds.h"
-#include "control/meshd/manager/streams.h"
+#include "control/meshd/stream/mux.h"
 #include "control/meshd/worker/discover.h"
 #include "control/meshd/worker/session.h"
 #include "control/meshd/worker/share.h"
@@ -135,7 +135,7 @@ void share_nodes(struct share *s, const struct dp_delta *d)
 static void serving_end(struct serving *v, int code, const struct mesh_err *err)
 {
 	struct buf b = { 0 };
-	stream_end_encode(code, code ? mesh_err_text(err, code) : NULL, &b);
+	mux_end_encode(code, err, &b);
 	(void)net_send(v->conn, NET_END, 1, b.data, b.len);
 	buf_fini(&b);
 }
