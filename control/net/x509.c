@@ -10,6 +10,7 @@
 
 enum { DER_UTC_TIME = 0x17, DER_GENERAL_TIME = 0x18, DER_SEQUENCE = 0x30, DER_SET = 0x31, DER_OID = 0x06 };
 #define DER_INTEGER 0x02
+#define DER_BITS 0x03
 #define DER_VERSION 0xa0
 
 struct tlv {
@@ -169,7 +170,7 @@ static bool parse_tbs(struct x509_span tbs, struct x509_info *out)
 int x509_parse(const void *der, size_t n, struct x509_info *out, struct mesh_err *err)
 {
 	struct rd r = rd_of(der, n);
-	struct tlv cert, tbs;
+	struct tlv cert, tbs, algorithm, signature;
 	*out = (struct x509_info){ 0 };
 	if (n > X509_MAX_BYTES)
 		return mesh_fail(err, MESH_E_CORRUPT, "certificate of %zu bytes is above the limit of %d", n,
@@ -177,7 +178,9 @@ int x509_parse(const void *der, size_t n, struct x509_info *out, struct mesh_err
 	if (!n || !der_expect(&r, DER_SEQUENCE, &cert) || rd_left(&r))
 		return mesh_fail(err, MESH_E_CORRUPT, "not a DER certificate");
 	struct rd in = rd_in(cert.body);
-	if (!der_expect(&in, DER_SEQUENCE, &tbs) || !parse_tbs(tbs.body, out))
+	/* wolfSSL 5.7 does not check the length of the algorithm, which the signature does not cover. */
+	if (!der_expect(&in, DER_SEQUENCE, &tbs) || !der_expect(&in, DER_SEQUENCE, &algorithm) ||
+	    !der_expect(&in, DER_BITS, &signature) || rd_left(&in) || !parse_tbs(tbs.body, out))
 		return mesh_fail(err, MESH_E_CORRUPT, "certificate is malformed");
 	return 0;
 }

@@ -172,7 +172,7 @@ static void test_every_flipped_bit(void **state)
 	struct net_peer peer;
 	assert_int_equal(x509_trust_new(&blue.cert, &t, NULL), 0);
 	issue(&blue, &what, &key, &cert);
-	for (size_t i = 0; i < cert.n; i += 3) {
+	for (size_t i = 0; i < cert.n; i += i + 100 < cert.n ? 3 : 1) {
 		cert.p[i] ^= 0x10;
 		if (!x509_check_node(t, cert.p, cert.n, blue.id.s, clock_wall_ns(), &peer, NULL))
 			fail_msg("accepted with byte %zu changed", i);
