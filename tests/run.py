@@ -20,6 +20,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 C_RINGS = ["unit", "golden", "sim", "bpf", "fuzz"]
 PURE = ["golden", "sim", "fuzz"]  # need only a processor, so they run beside the others
 PY_RINGS = ["netns", "api"]
+HUNG_S = 900  # a C test that takes longer hangs, also on a busy or emulated machine
 
 
 class Tally:
@@ -35,7 +36,7 @@ class Tally:
             self.skipped += skipped
 
 
-def run_c(path, tally, timeout):
+def run_c(path, tally):
     """Runs a cmocka program and counts the results in its TAP output. A crash or a timeout is a failure."""
     name = os.path.relpath(path, ROOT)
     if not os.path.exists(path):
@@ -45,7 +46,7 @@ def run_c(path, tally, timeout):
     env = dict(os.environ, CMOCKA_MESSAGE_OUTPUT="TAP")
     start = time.monotonic()
     try:
-        p = subprocess.run([path], env=env, cwd=ROOT, timeout=timeout, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        p = subprocess.run([path], env=env, cwd=ROOT, timeout=HUNG_S, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         out, rc = p.stdout.decode(errors="replace"), p.returncode
     except subprocess.TimeoutExpired as e:
         out, rc = (e.stdout or b"").decode(errors="replace"), "timeout"
@@ -77,7 +78,7 @@ def run_other_compilers(a, tally):
             if a.word not in path or (found and usual and os.path.samefile(found, usual)):
                 continue
             if found:
-                run_c(path, tally, 300)
+                run_c(path, tally)
             else:
                 tally.add(0, 0, 1)
                 tally.skips.append(f"{os.path.relpath(path, ROOT)}: probed for {clang}: not installed")
@@ -87,7 +88,7 @@ def run_lane(rings, a, tally):
     for ring in rings:
         for src in sorted(glob.glob(os.path.join(ROOT, "tests", ring, "**", "test_*.c"), recursive=True)):
             if a.word in src:
-                run_c(os.path.abspath(os.path.join(a.build, "tests", ring, os.path.basename(src)[:-2])), tally, 300)
+                run_c(os.path.abspath(os.path.join(a.build, "tests", ring, os.path.basename(src)[:-2])), tally)
         if ring == "bpf":
             run_other_compilers(a, tally)
 

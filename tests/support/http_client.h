@@ -3,6 +3,7 @@
 #ifndef TESTS_SUPPORT_HTTP_CLIENT_H
 #define TESTS_SUPPORT_HTTP_CLIENT_H
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -47,7 +48,8 @@ HTTP_UNUSED static void http_close(struct http *h)
 HTTP_UNUSED static bool http_more(struct http *h)
 {
 	uint8_t *to = buf_reserve(&h->in, 65536);
-	ssize_t n = recv(h->fd, to, 65536, 0);
+	/* libuv 1.45 and later use io_uring, and the end of a ring interrupts the thread that made it. */
+	ssize_t n = TEMP_FAILURE_RETRY(recv(h->fd, to, 65536, 0));
 	if (n <= 0)
 		return false;
 	h->in.len += (size_t)n;
