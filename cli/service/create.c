@@ -318,7 +318,7 @@ static int run_update(struct cli *c, struct mesh_err *err)
 }
 
 #define LABEL_HELP                                                                                                     \
-	"Labels control a service's traffic (--label; deploy.labels in stack files). The entry node is\n"              \
+	"These labels control a service (--label; deploy.labels in stack files). The entry node is\n"                  \
 	"the one whose address the client uses.\n"                                                                     \
 	"  mesh.publish.return=tunnel|direct       answers go back through the entry node, or straight to\n"           \
 	"                                          the client (the network must allow that)\n"                         \
@@ -332,10 +332,21 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.allow.from=WHO[:PORT][,...]        who may connect to the tasks: SERVICE, @STACK, CIDR, outside\n"     \
 	"  mesh.allow.to=WHO[:PORT][,...]          with whom the tasks may connect\n"                                  \
 	"  mesh.strategy=spread|binpack|random     how nodes are chosen for tasks\n"                                   \
-	"  mesh.autoscale=MIN-MAX                  as many tasks as are needed. What one task should have:\n"          \
-	"    .connections=N .requests=N            open TCP connections; new ones a second\n"                          \
-	"    .cpu=PERCENT .latency=20ms            of its limit or of one CPU; time to connect\n"                      \
-	"    .up=2s .down=2m                       how long more, or fewer, must have been needed"
+	"  mesh.autoscale=MIN-MAX                  the number of tasks follows the load; MIN 0: none while idle\n"     \
+	"  mesh.autoscale.connections=N            target for a task: open TCP connections\n"                          \
+	"  mesh.autoscale.requests=N               target: new TCP connections a second\n"                             \
+	"  mesh.autoscale.cpu=PERCENT              target: CPU, of its limit or of one CPU\n"                          \
+	"  mesh.autoscale.latency=20ms             target: time to connect\n"                                          \
+	"  mesh.autoscale.up=2s                    delay before tasks are added\n"                                     \
+	"  mesh.autoscale.down=2m                  delay before tasks are removed\n"                                   \
+	"  mesh.autoscale.idle=10m                 time without traffic until the last task stops\n"                   \
+	"  mesh.autoscale.wake=HOW                 what starts a task again: handshake, syn, lookup\n"                 \
+	"  mesh.cron=SCHEDULE                      when a job runs: \"30 3 * * *\", @daily\n"                          \
+	"  mesh.cron.zone=UTC                      the time zone of the schedule\n"                                    \
+	"  mesh.cron.overlap=skip|queue|replace    what happens if the previous run has not ended\n"                   \
+	"  mesh.cron.now=false|true                also run the job when it is created or changed\n"                   \
+	"  mesh.pod=NAME                           tasks of these services share a node and localhost\n"               \
+	"  mesh.pod.after=SERVICE[,...]            services of the pod whose tasks start first"
 
 const struct command service_create_command = {
 	.name = "create",

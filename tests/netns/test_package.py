@@ -3,8 +3,10 @@
 With systemd: tests/vm/systemd.sh."""
 import glob
 import os
+import re
 import shutil
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -35,6 +37,16 @@ def firewalls():
     if os.path.exists(f"{path}/lock"):
         os.unlink(f"{path}/lock")
     return path
+
+
+def test_the_package_has_the_manual(deb: str, tmp_path: Path) -> None:
+    """With the generated reference, and with every file that its pages link to."""
+    run("dpkg-deb", "-x", deb, tmp_path)
+    doc = tmp_path / "usr/share/doc/meshd"
+    pages = {p: p.read_text(encoding="utf-8") for p in doc.rglob("*.md")}
+    assert {doc / f"{name}.md" for name in ("tutorial", "from-swarm", "security")} <= set(pages)
+    assert "## meshctl service create" in pages[doc / "reference.md"]
+    assert not [(p.name, to) for p, text in pages.items() for to in re.findall(r"\]\((?!https?:)([^)#]+)", text) if not (p.parent / to).exists()]
 
 
 def test_install_upgrade_remove_purge(built, firewalls):

@@ -8,8 +8,9 @@ FIREWALLD ?= /etc/firewalld/services
 # Who made the package: name and address as in DEBFULLNAME and DEBEMAIL.
 MAINTAINER = $(or $(DEBFULLNAME),mesh) <$(or $(DEBEMAIL),meshd@localhost)>
 
-man: all ## manual pages, from the tables that --help prints, into build/man/
+man: all ## manual pages and reference.md, from the tables that --help prints, into build/man/
 	$(Q)mkdir -p $(B)/man && $(EMULATOR) $(B)/meshctl __man $(B)/man && $(EMULATOR) $(B)/meshd --manual-page >$(B)/man/meshd.8
+	$(Q)$(PACKAGE)/reference.sh $(B) >$(B)/man/reference.md
 
 # What `meshctl machine` compares with a machine before it sends a package (cli/machine/describe.sh).
 built_for = echo "release $(VERSION)"; echo "arch $(MACHINE)"; getconf GNU_LIBC_VERSION | sed 's/^glibc/libc/'; \
@@ -21,6 +22,8 @@ install-files: man images
 	install -Dm 755 -t $$d/libexec/mesh $(B)/mesh-shim $(B)/mesh-registry; \
 	install -Dm 644 -t $$d/share/man/man1 $(B)/man/*.1; \
 	install -Dm 644 -t $$d/share/man/man8 $(B)/man/*.8; \
+	install -Dm 644 -t $$d/share/doc/meshd docs/*.md docs/*.json $(B)/man/reference.md; \
+	for more in decisions examples; do install -Dm 644 -t $$d/share/doc/meshd/$$more docs/$$more/*; done; \
 	install -d $$d/share/bash-completion/completions $$d/share/fish/vendor_completions.d $(DESTDIR)$(ZSH) $(DESTDIR)$(UNITS) $(DESTDIR)/etc/mesh; \
 	$(EMULATOR) $(B)/meshctl completion bash >$$d/share/bash-completion/completions/meshctl; \
 	$(EMULATOR) $(B)/meshctl completion fish >$$d/share/fish/vendor_completions.d/meshctl.fish; \
