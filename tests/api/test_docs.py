@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Compares the pages and tests/features.md with the programs: tests, commands, flags and manual pages exist."""
+"""Compares the pages and tests/features.md with the programs: the tests, commands, flags, labels, files and links that they name exist."""
 import glob
 import os
 import re
 import subprocess
+from pathlib import Path
 
-from meshlab import MESHCTL, MESHD, ROOT
+from meshlab import BUILD, MESHCTL, MESHD, ROOT
+
+PAGES = {p: p.read_text(encoding="utf-8") for p in [Path(ROOT, "README.md"), *Path(ROOT, "docs").rglob("*.md")]}
 
 
 def test_tests_that_are_named_exist():
@@ -29,10 +32,9 @@ def helps(argv):
 def test_commands_of_the_docs_exist():
     """Each command in a page exists, and each of its flags is in its help text."""
     wrong, seen = [], 0
-    for page in ("README.md", "docs/guide.md", "docs/operations.md", "docs/stacks.md", "docs/engine.md", "docs/seeing.md", "docs/architecture.md",
-                 "docs/api.md", "docs/machines.md", "docs/labels.md", "docs/autoscaling.md", "docs/sleeping.md", "docs/jobs.md", "docs/pods.md", "docs/rules.md"):
+    for page in ["README.md", *glob.glob("docs/*.md", root_dir=ROOT)]:
         text = open(os.path.join(ROOT, page), encoding="utf-8").read()
-        blocks = re.findall(r"^```\n(.*?)^```", text, re.M | re.S)
+        blocks = [b for kind, b in re.findall(r"^```(\w*)\n(.*?)^```", text, re.M | re.S) if not kind]
         shown = re.findall(r"`((?:meshctl|meshd) [^`]+)`", re.sub(r"^```.*?^```", "", text, flags=re.M | re.S))
         for line in "\n".join(blocks).splitlines():
             shown += [c for c in re.split(r"\s{3,}|#", line) if re.match(r"\s*(meshctl|meshd) ", c)]
@@ -78,3 +80,44 @@ def test_manual_pages_say_what_help_says(tmp_path):
         verbs = re.findall(r"^  ([a-z]+)  ", helps([MESHCTL, group]), re.M)
         missing = [(v, f) for v in verbs for f in flags(helps([MESHCTL, group, v])) if f not in pages[f"meshctl-{group}.1"]]
         assert verbs and not missing
+
+
+def test_links_lead_to_pages_and_headings() -> None:
+    def anchors(page: Path) -> set[str]:
+        return {re.sub(r"[^\w -]", "", h.lower()).replace(" ", "-") for h in re.findall(r"^#+ (.*)", page.read_text(encoding="utf-8"), re.M)}
+
+    links = [(page, page.parent / file if file else page, anchor) for page, text in PAGES.items()
+             for file, anchor in re.findall(r"\]\((?!https?:)([^)#]*)#?([^)]*)\)", text)]
+    wrong = [f"{page.name}: {to.name}#{anchor}" for page, to, anchor in links if not to.exists() or anchor and anchor not in anchors(to)]
+    assert len(links) > 100 and not wrong
+
+
+def test_source_files_that_are_named_exist() -> None:
+    """A path that begins with a top folder is complete. Any other name of a C or Python file is the end of a path."""
+    tops = ("base", "bench", "bpf", "cli", "control", "dataplane", "tests")
+    there = [f"/{p.relative_to(ROOT)}" for top in tops for p in Path(ROOT, top).rglob("*")]
+    named = {(page.name, word) for page, text in PAGES.items() for word in re.findall(r"`([\w./-]+)`", text)}
+    whole = {(page, word) for page, word in named if word.startswith(tuple(f"{top}/" for top in tops))}
+    ends = {(page, word) for page, word in named - whole if word.endswith((".c", ".h", ".py"))}
+    assert len(whole) > 50 and not [n for n in whole if not Path(ROOT, n[1]).exists()]
+    assert len(ends) > 5 and not [n for n in ends if not any(path.endswith(f"/{n[1]}") for path in there)]
+
+
+def test_the_reference_and_the_pages_have_every_label() -> None:
+    """The daemon's table of labels is the standard. The reference also reaches the last level of commands."""
+    model = "".join(p.read_text(encoding="utf-8") for p in Path(ROOT, "control", "model").glob("*.[ch]"))
+    names = dict(re.findall(r'#define (MD_LABEL_\w+) ("[^"]*")', model))
+    labels = [names.get(row, row).strip('"') for row in re.findall(r'^\t\{ ("mesh\.[a-z.]+"|MD_LABEL_\w+), on_\w+ \}', model, re.M)]
+    reference = subprocess.run([f"{ROOT}/control/meshd/package/reference.sh", BUILD], check=True, capture_output=True, text=True).stdout
+    assert len(labels) > 20 and set(re.findall(r"^  (mesh\.[a-z.]+)=", reference, re.M)) == set(labels)
+    assert not [label for label in labels if not any(re.search(rf"`{re.escape(label)}[`=]", text) for text in PAGES.values())]
+    for argv in [MESHD], [MESHCTL, "run"], [MESHCTL, "service", "create"], [MESHCTL, "lab", "up"]:
+        assert helps(argv).strip() in reference, argv
+
+
+def test_the_figures_of_the_readme_are_those_of_the_performance_page() -> None:
+    rows = re.findall(r"^\| [^|]+ \| (\d[^|]*) \| (\d[^,|]*),", PAGES[Path(ROOT, "README.md")], re.M)
+    measured = PAGES[Path(ROOT, "docs", "performance.md")].splitlines()
+    for ours, peer in rows:
+        assert any(f"| {ours.removesuffix(' ms')} " in line and peer in line for line in measured), (ours, peer)
+    assert len(rows) == 5
