@@ -4,8 +4,14 @@
 
 #include "base/mem.h"
 #include "base/loop_time.h"
-#include "control/agent/agent.h"
-#include "control/api/http/http.h"
+#include "control/api/access/mask.h"
+#include "control/api/api.h"
+#include "control/api/engine/handlers.h"
+#include "control/api/images/handlers.h"
+#include "control/api/mesh/handlers.h"
+#include "control/api/router.h"
+#include "control/api/swarm/handlers.h"
+#include "control/api/system/handlers.h"
 
 /* The first match wins. Where a path matches two patterns of a method, the more special one stands first. */
 static const struct route routes[] = {
@@ -207,7 +213,7 @@ const struct route *api_route_find(const char *method, const char *path, char *a
 	return NULL;
 }
 
-void api_route(struct req *r, const char *method, const char *url)
+static void route(struct req *r, const char *method, const char *url)
 {
 	struct mesh_err err = { 0 };
 	const char *path;
@@ -298,10 +304,10 @@ static bool may_try(const struct req *r)
 	return s && store_cluster(s);
 }
 
-void api_dispatch(struct req *r)
+static void dispatch_when_ready(struct req *r)
 {
 	struct api *a = r->api;
-	if (refuse_parameter(r) || api_parse_aside(r, api_dispatch) || await_start(r))
+	if (refuse_parameter(r) || api_parse_aside(r, dispatch_when_ready) || await_start(r))
 		return;
 	/* Wait until the store holds all writes that any manager has acknowledged. */
 	if (r->route->flags & (R_MANAGER | R_FRESH) && a->ops->sync && !may_try(r)) {
@@ -310,4 +316,27 @@ void api_dispatch(struct req *r)
 		req_unref(r);
 	}
 	dispatch(r);
+}
+
+static void release(struct api *a)
+{
+	events_free(a->events);
+	execs_free(a->execs);
+}
+
+int api_open(uv_loop_t *loop, const struct api_socket *at, const struct api_ops *ops, void *arg, struct api **out,
+             struct mesh_err *err)
+{
+	static const struct http_hooks hooks = { route, dispatch_when_ready, api_route_find, mask_json, release };
+	struct api *a = XNEW(struct api);
+	*a = (struct api){ .loop = loop, .hooks = &hooks, .ops = ops, .arg = arg, .execs = execs_new() };
+	a->events = events_new(a);
+	int rc = api_server_open(a, at, err);
+	if (rc) {
+		release(a);
+		free(a);
+		return rc;
+	}
+	*out = a;
+	return 0;
 }

@@ -7,6 +7,7 @@
 #include "control/api/common/filters.h"
 #include "control/api/access/mask.h"
 #include "control/api/http/websocket.h"
+#include "control/api/router.h"
 
 static void try_path(const char *text)
 {

@@ -4,7 +4,7 @@
  * spelling. A field has no type here if a schema reads its value later.
  */
 #include "control/api/common/body.h"
-#include "control/api/http/http.h"
+#include "control/api/common/handler.h"
 
 /* clang-format off */
 #define RESOURCES \

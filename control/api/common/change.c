@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "control/api/http/http.h"
+#include "control/api/common/handler.h"
 
 /* The orchestrator may change the same object between our read and the commit. The change is then built again. */
 #define CHANGE_TRIES 32

@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "base/loop_time.h"
 #include "control/api/common/filters.h"
-#include "control/api/http/http.h"
+#include "control/api/common/handler.h"
 
 #define HISTORY_MAX 65536 /* a power of two */
 #define HISTORY_BYTES (8u << 20)

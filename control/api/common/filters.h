@@ -10,7 +10,7 @@
 #define CONTROL_API_COMMON_FILTERS_H
 
 #include "base/schema.h"
-#include "control/api/http/http.h"
+#include "control/api/common/handler.h"
 
 enum filter_how {                  /* the fact's type, and when a value matches; one matching value is enough */
 	          FILTER_EXACT,    /* const char *: equal to the value; NULL counts as "" */

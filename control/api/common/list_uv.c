@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/loop_time.h"
-#include "control/api/http/http.h"
+#include "control/api/common/handler.h"
 #include "control/api/access/mask.h"
 
 #define PIECE_MIN (16u << 10) /* a smaller piece is completed, unless that takes longer than: */

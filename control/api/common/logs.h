@@ -7,7 +7,7 @@
 #ifndef CONTROL_API_COMMON_LOGS_H
 #define CONTROL_API_COMMON_LOGS_H
 
-#include "control/api/http/http.h"
+#include "control/api/common/handler.h"
 
 struct log_request {
 	struct agent_log_opts opts;

@@ -735,11 +735,3 @@ void api_container_unpause(struct req *r)
 {
 	pause_it(r, false);
 }
-
-void api_container_unsupported(struct req *r)
-{
-	const char *what = strrchr(r->path, '/');
-	struct agent_container c;
-	if (req_container(r, &c))
-		req_error(r, 501, "%.64s is not supported for containers of services", what ? what + 1 : "this");
-}

@@ -4,7 +4,7 @@
 #define CONTROL_API_ENGINE_CONTAINERS_H
 
 #include "control/agent/procfs.h"
-#include "control/api/http/http.h"
+#include "control/api/engine/handlers.h"
 #include "control/api/engine/own_networks.h"
 
 /*

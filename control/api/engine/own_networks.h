@@ -3,7 +3,7 @@
 #ifndef CONTROL_API_ENGINE_OWN_NETWORKS_H
 #define CONTROL_API_ENGINE_OWN_NETWORKS_H
 
-#include "control/api/http/http.h"
+#include "control/api/engine/handlers.h"
 
 /* As in /networks. containers: also lists the containers that run on it. */
 void view_own_network(struct jw *w, struct agent *a, const struct md_network *n, bool containers);

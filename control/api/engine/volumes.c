@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "control/api/engine/containers.h"
 #include "control/api/common/filters.h"
-#include "control/api/http/http.h"
+#include "control/api/engine/handlers.h"
 
 static void write_map_or_null(struct jw *w, const char *key, const struct str_map *m)
 {

@@ -17,7 +17,6 @@
 #include "base/loop_time.h"
 #include "base/version.h"
 #include "control/api/http/listen.h"
-#include "control/api/access/mask.h"
 
 #define MEMORY_PER_CONNECTION                                                                                          \
 	(128u << 10) /* a query of 100 kB fits; the library clears all of it twice for each request */
@@ -262,7 +261,8 @@ void req_reply(struct req *r, unsigned status, const char *type, struct buf *bod
 {
 	struct MHD_Response *response;
 	struct mesh_err err = { 0 };
-	if (r->read_only_user && body && streq(type, "application/json") && mask_json(body, &err)) {
+	if (req_live(r) && r->read_only_user && body && streq(type, "application/json") &&
+	    r->api->hooks->mask(body, &err)) {
 		buf_clear(body);
 		buf_printf(body, "{\"message\":\"cannot hide the credentials in this answer: %s\"}\n", err.msg);
 		status = 500;
@@ -437,7 +437,7 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *conn, const 
 		if (a->closing)
 			req_error(r, 503, "the daemon is shutting down");
 		else
-			api_route(r, method, url);
+			a->hooks->route(r, method, url);
 		if (!announces_too_much(r))
 			return MHD_YES;
 		if (!r->answered)
@@ -448,7 +448,7 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *conn, const 
 		return refuse_rest(r);
 	if (!r->dispatched && !r->answered && (!*size || r->route->flags & R_BODY)) {
 		r->dispatched = true;
-		api_dispatch(r);
+		a->hooks->dispatch(r);
 	}
 	if (*size) {
 		*size -= take_body(r, data, *size);
@@ -547,28 +547,19 @@ static int start_daemon(struct api *a, int fd, struct mesh_err *err)
 	return 0;
 }
 
-int api_open(uv_loop_t *loop, const struct api_socket *at, const struct api_ops *ops, void *arg, struct api **out,
-             struct mesh_err *err)
+int api_server_open(struct api *a, const struct api_socket *at, struct mesh_err *err)
 {
-	struct api *a = XNEW(struct api);
-	*a = (struct api){ .loop = loop, .ops = ops, .arg = arg };
 	int fd = listener_open(a, at, &a->listener, err);
-	if (fd < 0) {
-		free(a);
+	if (fd < 0)
 		return fd;
-	}
 	int rc = start_daemon(a, fd, err);
 	if (rc) {
 		close(fd);
 		listener_free(a->listener);
-		free(a);
 		return rc;
 	}
 	listener_watch(a->listener);
-	a->events = events_new(a);
-	a->execs = execs_new();
 	pump(a);
-	*out = a;
 	return 0;
 }
 
@@ -581,8 +572,7 @@ void api_handle_closed(struct api *a)
 {
 	if (--a->handles || !a->closing)
 		return;
-	events_free(a->events);
-	execs_free(a->execs);
+	a->hooks->release(a);
 	listener_free(a->listener);
 	void (*cb)(void *) = a->closed;
 	void *arg = a->closed_arg;

@@ -3,7 +3,7 @@
 #ifndef CONTROL_API_IMAGES_IMAGES_H
 #define CONTROL_API_IMAGES_IMAGES_H
 
-#include "control/api/http/http.h"
+#include "control/api/images/handlers.h"
 
 /* NULL when this node has no image store. */
 struct images *api_images(struct api *a);

@@ -2,7 +2,7 @@
 /* docker login: the credentials are tried at the registry. They are not kept here. */
 #include "base/mem.h"
 #include "control/api/common/body.h"
-#include "control/api/http/http.h"
+#include "control/api/images/handlers.h"
 #include "control/api/images/images.h"
 
 static void on_accepted(void *arg, const char *token)

@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/manager/allocator/allocator.h"
-#include "control/api/http/http.h"
+#include "control/api/mesh/handlers.h"
 #include "dataplane/dp.h"
 
 #define DOCTOR_MS 20000

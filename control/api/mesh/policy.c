@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* /_mesh/policy: who may begin a connection with whom. */
 #include "base/mem.h"
-#include "control/api/http/http.h"
+#include "control/api/mesh/handlers.h"
 #include "control/manager/dispatcher/judge.h"
 #include "control/manager/dispatcher/judge_row.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* /_mesh/policy/seen: which services are connected with which, from the sockets of all tasks. */
 #include "base/mem.h"
-#include "control/api/http/http.h"
+#include "control/api/mesh/handlers.h"
 
 /* Who has which IPv4 address of the cluster's networks. */
 struct owners {

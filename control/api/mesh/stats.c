@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Asks all nodes the same and puts their answers into one document, as for /_mesh/stats. */
 #include "base/mem.h"
-#include "control/api/http/http.h"
+#include "control/api/mesh/handlers.h"
 
 /* A node that needs longer is listed with an error. */
 #define COLLECT_MS 2000

@@ -9,7 +9,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "control/api/http/http.h"
+#include "control/api/mesh/handlers.h"
 
 /* How long events are held back for older ones of slower nodes. */
 #define MERGE_MS 200

@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "control/api/common/filters.h"
-#include "control/api/http/http.h"
+#include "control/api/swarm/handlers.h"
 #include "control/model/tmpl.h"
 
 #define SECRET_MAX (500u << 10)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/mem.h"
 #include "control/api/common/filters.h"
-#include "control/api/http/http.h"
+#include "control/api/swarm/handlers.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
 #include "control/api/swarm/view.h"

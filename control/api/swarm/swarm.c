@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/api/common/body.h"
-#include "control/api/http/http.h"
+#include "control/api/swarm/handlers.h"
 #include "control/api/swarm/view.h"
 #include "control/manager/orchestrator/quorum.h"
 #include "control/manager/orchestrator/tuning.h"

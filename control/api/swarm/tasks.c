@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/mem.h"
 #include "control/api/common/filters.h"
-#include "control/api/http/http.h"
+#include "control/api/swarm/handlers.h"
 #include "control/api/swarm/view.h"
 
 static bool up_to_date(const struct store *s, const struct md_task *t)

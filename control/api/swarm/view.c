@@ -5,7 +5,6 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "control/api/engine/containers.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/model/labels.h"
 #include "control/model/ipam.h"

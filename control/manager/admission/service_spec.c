@@ -6,7 +6,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "control/api/http/http.h"
+#include "control/api/common/handler.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/model/tmpl.h"
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What a read-only user gets, here and from another node; and how much of a body the API reads. */
-#include "control/api/http/http.h"
+#include "control/api/access/access.h"
 #include "control/api/access/mask.h"
+#include "control/api/router.h"
 #include "tests/support/api_asks.h"
 
 #define GUEST API_READ_ONLY_HEADER ": guest\r\n"

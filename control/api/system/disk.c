@@ -5,6 +5,7 @@
 #include "control/api/engine/containers.h"
 #include "control/api/common/filters.h"
 #include "control/api/images/images.h"
+#include "control/api/system/handlers.h"
 
 struct df {
 	struct req *r;

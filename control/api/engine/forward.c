@@ -397,7 +397,7 @@ static bool put_request(struct req *r, const char *path, struct buf *out)
 static bool has_route(const struct req *r, const char *path)
 {
 	char *arg[REQ_ARGS] = { NULL };
-	bool known, same = api_route_find(r->method, path, arg, &known) == r->route;
+	bool known, same = r->api->hooks->find(r->method, path, arg, &known) == r->route;
 	for (size_t i = 0; i < REQ_ARGS; i++)
 		free(arg[i]);
 	return same;

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the history of events, and the clients of /events. */
+#ifndef CONTROL_API_COMMON_EVENTS_H
+#define CONTROL_API_COMMON_EVENTS_H
+
+#include "control/manager/store/store.h"
+
+struct api;
+struct events *events_new(struct api *a);
+void events_free(struct events *e);
+/* Adds an event to /events. attrs is borrowed. scope: "swarm" or "local". */
+void api_event(struct api *a, const char *scope, const char *type, const char *action, const char *id,
+               const struct str_map *attrs);
+/* Adds an event for a change in the store. A store_watch_fn; api is the struct api. */
+void api_on_store_event(void *api, const struct store_event *ev);
+
+#endif

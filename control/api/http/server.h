@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the API's HTTP server as the daemon sees it: its socket, connections from elsewhere, its end. */
+#ifndef CONTROL_API_HTTP_SERVER_H
+#define CONTROL_API_HTTP_SERVER_H
+
+#include <stdbool.h>
+
+struct api;
+
+struct api_socket {
+	const char *path; /* mode 0660; a socket without a listener is replaced */
+	/* keep: where the process listens that holds the socket while no daemon runs; shim: its program. NULL: none. */
+	const char *keep, *shim;
+	int passed; /* a listening socket that systemd holds; it needs no such process. 0: none */
+};
+/* Ends the process that listens at keep, if no daemon runs. */
+void api_socket_release(const char *keep);
+/* Who sends requests over a connection that did not come through the unix socket. */
+struct api_client {
+	char name[65];  /* of a person with a certificate; "" for anybody on this machine */
+	bool read_only; /* may only look (docs/api.md) */
+};
+/* Serves a connection: fd is a stream socket, and the API's from now on. */
+void api_serve(struct api *a, int fd, const struct api_client *who);
+/* Answers open requests with 503 and closes the API. Calls cb once; a is freed then. */
+void api_close(struct api *a, void (*cb)(void *arg), void *arg);
+
+#endif

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the routes under /_mesh/, which Docker does not have (docs/api.md). */
+#ifndef CONTROL_API_MESH_HANDLERS_H
+#define CONTROL_API_MESH_HANDLERS_H
+
+#include "control/api/common/handler.h"
+
+api_handler api_mesh_stats, api_mesh_trace, api_mesh_doctor, api_mesh_policy, api_mesh_policy_test,
+	api_mesh_policy_seen, api_mesh_node, api_mesh_node_inspect, api_mesh_service_inspect, api_mesh_backup,
+	api_mesh_restore, api_mesh_user_list, api_mesh_user_add, api_mesh_user_remove;
+
+/* ---- stats.c: one question to all nodes ---- */
+
+/* Writes the whole answer. records: node id -> its JSON text; errors: node id -> why it has none. */
+typedef void (*api_collected)(struct jw *w, const struct store *s, const struct map *records, const struct map *errors);
+/* Asks all nodes (control/meshd/worker/serve_uv.c) and answers the request within two seconds. */
+void api_collect(struct req *r, const char *what, const struct str_list *args, api_collected write);
+/* Why the node has no record; NULL: it has one. */
+const char *api_collect_error(const struct map *records, const struct map *errors, const char *node);
+
+/* ---- policy.c ---- */
+
+/* The rule that dropped the packet of an event of /_mesh/trace; NULL: none did. The caller frees it. */
+char *api_policy_rule(const struct store *s, const json_t *event);
+
+#endif

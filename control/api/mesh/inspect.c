@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What the Engine API does not show of nodes and services. */
+#include "base/mem.h"
+#include "base/version.h"
+#include "control/api/mesh/handlers.h"
+#include "control/api/swarm/view.h"
+
+void api_mesh_node(struct req *r)
+{
+	struct api_local_state l;
+	struct jw w = { 0 };
+	api_local(r->api, &l);
+	jw_open(&w, '{');
+	jw_kstr(&w, "NodeID", l.node_id);
+	jw_kstr(&w, "Hostname", l.hostname);
+	jw_kstr(&w, "NodeAddr", l.node_addr);
+	jw_kstr(&w, "State", l.state);
+	jw_kstr(&w, "Error", l.error);
+	jw_kbool(&w, "Manager", l.manager);
+	jw_kstr(&w, "DataPlane", l.data_plane);
+	jw_kstr(&w, "Version", mesh_version);
+	jw_close(&w, '}');
+	req_reply_json(r, 200, &w);
+}
+
+void api_mesh_node_inspect(struct req *r)
+{
+	struct mesh_err err = { 0 };
+	const void *found;
+	int rc = api_find(r, STORE_NODE, &found, &err);
+	if (rc) {
+		req_fail(r, rc, &err);
+		return;
+	}
+	const struct md_node *n = found;
+	const struct md_node_description *d = &n->description;
+	struct jw w = { 0 };
+	jw_open(&w, '{');
+	jw_kstr(&w, "ID", n->meta.id);
+	jw_kstr(&w, "Hostname", d->hostname);
+	jw_kstr(&w, "DataPlane", d->data_plane);
+	jw_kstr(&w, "DataPathAddr", d->data_path_addr);
+	jw_key(&w, "WireGuard");
+	jw_base64(&w, d->wireguard.p, d->wireguard.n);
+	jw_kstr(&w, "NoEncryption", d->clear_why);
+	jw_ktime(&w, "KeyCreatedAt", d->key_made);
+	jw_kbool(&w, "KeyRenewing", d->key_step > 1);
+	jw_key(&w, "HostAddrs");
+	jw_strs(&w, &d->host_addrs);
+	jw_key(&w, "Underlay");
+	jw_strs(&w, &d->underlay);
+	jw_key(&w, "HostPorts");
+	jw_open(&w, '[');
+	for (size_t i = 0; i < d->host_ports.n; i++)
+		md_json_write(&w, &md_host_port_schema, &d->host_ports.v[i]);
+	jw_close(&w, ']');
+	jw_close(&w, '}');
+	req_reply_json(r, 200, &w);
+}
+
+static void write_task_traffic(struct jw *w, const struct md_task *t)
+{
+	int traffic = t->status.traffic;
+	jw_open(w, '{');
+	jw_kstr(w, "ID", t->meta.id);
+	jw_kstr(w, "NodeID", t->node.s);
+	jw_kint(w, "Slot", (int64_t)t->slot);
+	jw_kstr(w, "State", md_task_state_names.names[t->status.state]);
+	jw_kstr(w, "DesiredState", md_task_state_names.names[t->desired_state]);
+	jw_kstr(w, "Traffic", traffic == MD_TRAFFIC_NONE ? "none" : md_traffic_names.names[traffic]);
+	jw_kbool(w, "Known", t->known);
+	if (t->status.silent)
+		jw_kstr(w, "Silent", t->status.silent);
+	jw_kbool(w, "Drained", t->drained);
+	jw_kint(w, "SpecVersion", (int64_t)t->spec_version.index);
+	jw_close(w, '}');
+}
+
+void api_mesh_service_inspect(struct req *r)
+{
+	struct mesh_err err = { 0 };
+	const void *found;
+	int rc = api_find(r, STORE_SERVICE, &found, &err);
+	if (rc) {
+		req_fail(r, rc, &err);
+		return;
+	}
+	const struct md_service *sv = found;
+	struct store_list l = store_tasks_of_service(r->store, sv->meta.id);
+	struct jw w = { 0 };
+	jw_open(&w, '{');
+	jw_kstr(&w, "ID", sv->meta.id);
+	jw_kstr(&w, "Name", sv->spec.name);
+	jw_kint(&w, "SpecVersion", (int64_t)sv->spec_version.index);
+	/* Tasks that may still be moved, and tasks that are moving. */
+	int64_t left = (int64_t)sv->rebalance;
+	for (size_t i = 0; i < l.n; i++)
+		left += md_task_wanted(l.v[i]) && ((const struct md_task *)l.v[i])->moving;
+	jw_kint(&w, "Rebalance", left);
+	jw_key(&w, "Tasks");
+	jw_open(&w, '[');
+	for (size_t i = 0; i < l.n; i++)
+		write_task_traffic(&w, l.v[i]);
+	jw_close(&w, ']');
+	jw_close(&w, '}');
+	req_reply_json(r, 200, &w);
+}
