@@ -311,7 +311,7 @@ static void on_question(void *arg, struct net_conn *c, uint16_t type, uint32_t s
 {
 	struct daemon *d = arg;
 	(void)type, (void)stream, (void)p, (void)n;
-	seek_answer(&d->m, c);
+	discover_answer(&d->m, c);
 }
 
 static void on_asker(void *arg, struct net_conn *c, const struct net_peer *peer)

@@ -22,7 +22,7 @@
 struct move {
 	struct meshd *m;
 	uv_timer_t timer;
-	struct seek calls[CALLS];
+	struct discovery calls[CALLS];
 	size_t called;    /* nodes without a session that have had their turn */
 	unsigned closing; /* the timer and calls that have not ended */
 };
@@ -141,7 +141,8 @@ static void call_nodes(struct move *mv, const struct manager *mgr)
 	STORE_EACH(mgr->store, STORE_NODE, struct md_node, n) {
 		if (map_has(&mgr->sessions, n->meta.id) || !n->description.data_path_addr || missing++ < mv->called)
 			continue;
-		while (call < CALLS && !seek_call(&mv->calls[call], mv->m, n->meta.id, n->description.data_path_addr))
+		while (call < CALLS &&
+		       !discover_call(&mv->calls[call], mv->m, n->meta.id, n->description.data_path_addr))
 			call++;
 		if (call == CALLS)
 			return;
@@ -189,6 +190,6 @@ void move_close(struct move *mv)
 {
 	mv->closing = 1;
 	for (size_t i = 0; i < CALLS; i++)
-		mv->closing += seek_close(&mv->calls[i], on_part_closed, mv);
+		mv->closing += discover_close(&mv->calls[i], on_part_closed, mv);
 	uv_close((uv_handle_t *)&mv->timer, on_timer_closed);
 }

@@ -43,7 +43,7 @@ struct manager {
 	struct map runs;                         /* run_requests.c: task id -> struct run_request */
 	struct map finds;                        /* finds_uv.c: name of an image -> struct find */
 	struct VEC(struct api_backup *) backups; /* backup_uv.c */
-	struct map rations;                      /* trust.c: node id -> struct ration */
+	struct map rate_limits;                  /* trust.c: node id -> struct rate_limit */
 	uv_timer_t timer;
 	bool in_flight, closing;
 	bool knows;                              /* brain and disp know all tasks */

@@ -11,18 +11,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define RATION_MESSAGES 10000 /* at once */
-#define RATION_MESSAGES_S 1000
-#define RATION_BYTES (64u << 20)
-#define RATION_BYTES_S (4u << 20)
+#define RATE_LIMIT_MESSAGES 10000 /* at once */
+#define RATE_LIMIT_MESSAGES_S 1000
+#define RATE_LIMIT_BYTES (64u << 20)
+#define RATE_LIMIT_BYTES_S (4u << 20)
 
 /* Starts zeroed. */
-struct ration {
+struct rate_limit {
 	int64_t messages, bytes; /* when the allowance is full again, ns */
 };
 /* weight: how many messages this one counts as. False: the limit is reached. */
-bool ration_take(struct ration *r, unsigned weight, size_t bytes, int64_t now);
+bool rate_limit_take(struct rate_limit *r, unsigned weight, size_t bytes, int64_t now);
 /* Time until half of the allowance is available; 0: it is now. */
-int64_t ration_wait(const struct ration *r, int64_t now);
+int64_t rate_limit_wait(const struct rate_limit *r, int64_t now);
 
 #endif

@@ -12,12 +12,12 @@
 #define TEXT_MAX (64u << 10)
 #define RENEWAL_WEIGHT 100 /* signing takes that much longer */
 
-static struct ration *ration_of(struct agent_session *s)
+static struct rate_limit *rate_limit_of(struct agent_session *s)
 {
-	struct ration *r = map_get(&s->mgr->rations, s->node.s);
+	struct rate_limit *r = map_get(&s->mgr->rate_limits, s->node.s);
 	if (!r) {
-		r = XNEW(struct ration);
-		map_put(&s->mgr->rations, s->node.s, r);
+		r = XNEW(struct rate_limit);
+		map_put(&s->mgr->rate_limits, s->node.s, r);
 	}
 	return r;
 }
@@ -32,7 +32,7 @@ static int too_much(const struct agent_session *s, struct mesh_err *err)
 {
 	return mesh_fail(err, MESH_E_EXHAUSTED,
 	                 "node %s says more than a manager listens to (%d messages at once, %d a second)", s->node.s,
-	                 RATION_MESSAGES, RATION_MESSAGES_S);
+	                 RATE_LIMIT_MESSAGES, RATE_LIMIT_MESSAGES_S);
 }
 
 int trust_open(struct agent_session *s, struct mesh_err *err)
@@ -44,7 +44,7 @@ int trust_open(struct agent_session *s, struct mesh_err *err)
 	if (others >= CONNECTIONS_MAX)
 		return mesh_fail(err, MESH_E_EXHAUSTED, "node %s has %zu connections to this manager already",
 		                 s->node.s, others);
-	return ration_wait(ration_of(s), turns_now()) ? too_much(s, err) : 0;
+	return rate_limit_wait(rate_limit_of(s), turns_now()) ? too_much(s, err) : 0;
 }
 
 int trust_hear(struct agent_session *s, uint16_t type, const uint8_t *p, size_t n, struct mesh_err *err)
@@ -60,7 +60,7 @@ int trust_hear(struct agent_session *s, uint16_t type, const uint8_t *p, size_t 
 		                           s->node.s);
 	if (type == NET_SESSION && n && p[0] == WIRE_RUN)
 		weight = 10; /* it creates an object in the store */
-	return ration_take(ration_of(s), weight, n, turns_now()) ? 0 : too_much(s, err);
+	return rate_limit_take(rate_limit_of(s), weight, n, turns_now()) ? 0 : too_much(s, err);
 }
 
 int trust_status(const struct agent_session *s, const struct wire_status *st, struct mesh_err *err)
@@ -95,12 +95,12 @@ void trust_on_node(struct manager *mgr, const struct md_node *was, const struct 
 		net_close(s->conn, &err);
 	}
 	if (!is)
-		free(map_del(&mgr->rations, was->meta.id));
+		free(map_del(&mgr->rate_limits, was->meta.id));
 }
 
 void trust_fini(struct manager *mgr)
 {
-	MAP_FOREACH(&mgr->rations, e)
+	MAP_FOREACH(&mgr->rate_limits, e)
 		free(e->value);
-	map_fini(&mgr->rations);
+	map_fini(&mgr->rate_limits);
 }

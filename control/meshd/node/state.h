@@ -29,7 +29,7 @@ struct node_state {
 	int availability;                       /* requested at join */
 	uint64_t member;                        /* Raft id of a manager; 0 means 1, the first manager */
 	char *announced;                        /* address:port where other managers reach this one */
-	SCH_LIST(struct wire_manager) nodes;    /* some others, with their addresses (seek.h) */
+	SCH_LIST(struct wire_manager) nodes;    /* some others, with their addresses (discover.h) */
 	struct node_home advertise_home, data_path_home;
 	bool moved; /* announced has changed, and some nodes may not know */
 };

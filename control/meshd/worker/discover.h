@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:  finds the managers again when none that this node knows answers: any other node can name them.
- * Owner: the session has one and struct move several, zeroed; it may go once seek_close returned false or has called back.
+ * Owner: the session has one and struct move several, zeroed; it may go once discover_close returned false or has called back.
  */
 #ifndef CONTROL_MESHD_WORKER_DISCOVER_H
 #define CONTROL_MESHD_WORKER_DISCOVER_H
@@ -9,10 +9,10 @@
 #include "control/net/net.h"
 #include "dataplane/state/state.h"
 
-#define SEEK_MANAGERS "managers" /* wire_call.what; answered by a wire_welcome that has only managers */
+#define DISCOVER_MANAGERS "managers" /* wire_call.what; answered by a wire_welcome that has only managers */
 
 struct meshd;
-struct seek {
+struct discovery {
 	struct meshd *m;
 	struct net_conn *conn;
 	size_t next;
@@ -22,16 +22,16 @@ struct seek {
 	void *arg;
 };
 /* Asks the next node, unless one has still time to answer. What it says is in m->st.managers later. */
-void seek_ask(struct seek *s, struct meshd *m);
+void discover_ask(struct discovery *s, struct meshd *m);
 /* Tells a node where this leader is. False: the last node has still time to answer. */
-bool seek_call(struct seek *s, struct meshd *m, const char *node, const char *addr);
-/* The other end of seek_call: args of the wire_call. Only a manager that this node knows is followed. */
-void seek_called(struct meshd *m, const struct net_peer *by, const struct str_list *args);
+bool discover_call(struct discovery *s, struct meshd *m, const char *node, const char *addr);
+/* The other end of discover_call: args of the wire_call. Only a manager that this node knows is followed. */
+void discover_called(struct meshd *m, const struct net_peer *by, const struct str_list *args);
 /* False: there is nothing to wait for, and closed is not called. */
-bool seek_close(struct seek *s, void (*closed)(void *arg), void *arg);
+bool discover_close(struct discovery *s, void (*closed)(void *arg), void *arg);
 /* Remembers other nodes for later. */
-void seek_follow(struct meshd *m, const struct dp_delta *d);
+void discover_follow(struct meshd *m, const struct dp_delta *d);
 /* Tells another node. */
-void seek_answer(const struct meshd *m, struct net_conn *c);
+void discover_answer(const struct meshd *m, struct net_conn *c);
 
 #endif

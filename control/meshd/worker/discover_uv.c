@@ -48,7 +48,7 @@ static bool has(const struct dp_delta *d, const node_id *node)
 	return false;
 }
 
-void seek_follow(struct meshd *m, const struct dp_delta *d)
+void discover_follow(struct meshd *m, const struct dp_delta *d)
 {
 	struct mesh_err err = { 0 };
 	bool news = false;
@@ -68,9 +68,9 @@ void seek_follow(struct meshd *m, const struct dp_delta *d)
 
 static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 {
-	struct wire_call call = { .what = (char *)(uintptr_t)SEEK_MANAGERS };
+	struct wire_call call = { .what = (char *)(uintptr_t)DISCOVER_MANAGERS };
 	struct buf b = { 0 };
-	const struct seek *s = arg;
+	const struct discovery *s = arg;
 	(void)peer;
 	if (s->calls && s->m->st.announced)
 		call.args = (struct str_list){ .v = &s->m->st.announced, .n = 1 };
@@ -81,7 +81,7 @@ static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 
 static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
 {
-	struct seek *s = arg;
+	struct discovery *s = arg;
 	struct wire_welcome w = { 0 };
 	struct mesh_err err = { 0 };
 	(void)stream;
@@ -97,7 +97,7 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 
 static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
 {
-	struct seek *s = arg;
+	struct discovery *s = arg;
 	(void)c, (void)err;
 	s->conn = NULL;
 	if (s->closed)
@@ -106,7 +106,7 @@ static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
 
 static const struct net_conn_ops ops = { on_open, on_frame, NULL, on_close };
 
-static bool dial(struct seek *s, struct meshd *m, const char *node, const char *addr)
+static bool dial(struct discovery *s, struct meshd *m, const char *node, const char *addr)
 {
 	struct mesh_err err = { 0 };
 	s->m = m;
@@ -120,7 +120,7 @@ static bool dial(struct seek *s, struct meshd *m, const char *node, const char *
 	return true;
 }
 
-void seek_ask(struct seek *s, struct meshd *m)
+void discover_ask(struct discovery *s, struct meshd *m)
 {
 	if (!m->st.nodes.n)
 		return;
@@ -128,13 +128,13 @@ void seek_ask(struct seek *s, struct meshd *m)
 	s->next += dial(s, m, to->node.s, to->addr);
 }
 
-bool seek_call(struct seek *s, struct meshd *m, const char *node, const char *addr)
+bool discover_call(struct discovery *s, struct meshd *m, const char *node, const char *addr)
 {
 	s->calls = true;
 	return dial(s, m, node, addr);
 }
 
-bool seek_close(struct seek *s, void (*closed)(void *arg), void *arg)
+bool discover_close(struct discovery *s, void (*closed)(void *arg), void *arg)
 {
 	s->closed = closed;
 	s->arg = arg;
@@ -143,7 +143,7 @@ bool seek_close(struct seek *s, void (*closed)(void *arg), void *arg)
 	return s->conn != NULL;
 }
 
-void seek_called(struct meshd *m, const struct net_peer *by, const struct str_list *args)
+void discover_called(struct meshd *m, const struct net_peer *by, const struct str_list *args)
 {
 	struct mesh_err why = { 0 };
 	if (args->n != 1 || !by->manager || !m->session || !state_knows_manager(&m->st, &by->node))
@@ -158,7 +158,7 @@ void seek_called(struct meshd *m, const struct net_peer *by, const struct str_li
 	session_move(m->session, &by->node, &why);
 }
 
-void seek_answer(const struct meshd *m, struct net_conn *c)
+void discover_answer(const struct meshd *m, struct net_conn *c)
 {
 	struct wire_welcome w = { 0 };
 	struct buf b = { 0 };

@@ -23,7 +23,7 @@
 #define RETRY_MIN_MS 100
 #define RETRY_MAX_MS 2000
 #define RETRY_SEVERAL_MS 400 /* instead of RETRY_MAX_MS, when there are other managers to try */
-#define SEEK_AFTER 6         /* attempts; then other nodes are asked who the managers are */
+#define DISCOVER_AFTER 6     /* attempts; then other nodes are asked who the managers are */
 #define OPEN_MS 1500         /* with several managers: time for one to answer before the next is tried */
 #define SILENT_BEATS 4
 #define RETRY_CLONE_MS 2000 /* a clone goes on calling, so that each leader can name it */
@@ -59,8 +59,8 @@ struct session {
 	bool may_find;                         /* the manager answers WIRE_FIND */
 	bool wants_loads;                      /* the manager wants WIRE_LOAD */
 	struct md_node_description *described;
-	struct seek seek;
-	bool seeks; /* closing: until seek is closed */
+	struct discovery discovery;
+	bool discovers; /* closing: until discovery is closed */
 	uv_timer_t retry, beat;
 	int handles;
 	void (*closed)(void *arg);
@@ -227,7 +227,7 @@ static void finish_assign(struct session *s)
 	d->snapshot = a.snapshot;
 	d->self = s->m->st.node;
 	share_nodes(s->m->share, d);
-	seek_follow(s->m, d);
+	discover_follow(s->m, d);
 	/* Networks before tasks: tasks attach to them. */
 	network_submit(s->m->network, d);
 	apply_tasks(s, &a);
@@ -464,8 +464,8 @@ static void schedule_retry(struct session *s)
 	if (!ID_EMPTY(s->leader))
 		ms = 1; /* go to the named leader at once */
 	ms += mesh_rng_below(&s->m->rng, ms / 4 + 1);
-	if (++s->attempt > SEEK_AFTER)
-		seek_ask(&s->seek, s->m);
+	if (++s->attempt > DISCOVER_AFTER)
+		discover_ask(&s->discovery, s->m);
 	uv_timer_start(&s->retry, on_timer, ms, 0);
 }
 
@@ -618,7 +618,7 @@ static void on_timer_closed(uv_handle_t *h)
 /* Frees the session once the connection and both timers are closed. */
 static void session_gone(struct session *s)
 {
-	if (s->conn || s->handles || s->seeks)
+	if (s->conn || s->handles || s->discovers)
 		return;
 	void (*cb)(void *) = s->closed;
 	void *arg = s->closed_arg;
@@ -636,10 +636,10 @@ static void session_gone(struct session *s)
 		cb(arg);
 }
 
-static void on_seek_closed(void *arg)
+static void on_discovery_closed(void *arg)
 {
 	struct session *s = arg;
-	s->seeks = false;
+	s->discovers = false;
 	session_gone(s);
 }
 
@@ -649,7 +649,7 @@ void session_close(struct session *s, bool say_leave, void (*cb)(void *arg), voi
 	loads_close(TAKE(s->m->loads));
 	s->closed = cb;
 	s->closed_arg = arg;
-	s->seeks = seek_close(&s->seek, on_seek_closed, s);
+	s->discovers = discover_close(&s->discovery, on_discovery_closed, s);
 	uv_close((uv_handle_t *)&s->retry, on_timer_closed);
 	uv_close((uv_handle_t *)&s->beat, on_timer_closed);
 	if (!s->conn)

@@ -6,7 +6,7 @@
  *   asker -> holder   NET_CALL "image", with the image and the layers that the asker has
  *   holder -> asker   NET_DATA: the archive, in stream PACKED compressed if the asker allows that; NET_END
  *
- * At the same port, nodes that have lost the managers ask who they are (seek.h).
+ * At the same port, nodes that have lost the managers ask who they are (discover.h).
  *
  * The archive of an image is the same on all nodes. So after a broken connection any of them can send the rest:
  *
@@ -225,9 +225,9 @@ static void on_serving_frame(void *arg, struct net_conn *c, uint16_t type, uint3
 	struct mesh_err err = { 0 };
 	(void)stream;
 	int rc = type == NET_CALL && !v->files ? sch_decode(&wire_call_schema, &call, p, n) : MESH_E_PROTOCOL;
-	if (!rc && streq(call.what, SEEK_MANAGERS)) {
-		seek_called(v->s->m, net_peer_of(c), &call.args);
-		seek_answer(v->s->m, c);
+	if (!rc && streq(call.what, DISCOVER_MANAGERS)) {
+		discover_called(v->s->m, net_peer_of(c), &call.args);
+		discover_answer(v->s->m, c);
 		sch_clear(&wire_call_schema, &call);
 		return;
 	}

@@ -7,31 +7,31 @@
 #include "base/clock.h"
 #include "control/meshd/manager/rate_limit.h"
 
-static unsigned taken(struct ration *r, unsigned weight, size_t bytes, int64_t now)
+static unsigned taken(struct rate_limit *r, unsigned weight, size_t bytes, int64_t now)
 {
 	unsigned n = 0;
-	while (n < 100000 && ration_take(r, weight, bytes, now))
+	while (n < 100000 && rate_limit_take(r, weight, bytes, now))
 		n++;
 	return n;
 }
 
 static void many_at_once_then_fewer(void **state)
 {
-	struct ration r = { 0 };
+	struct rate_limit r = { 0 };
 	int64_t now = 5 * NS_PER_SEC;
 	(void)state;
-	assert_int_equal(taken(&r, 1, 0, now), RATION_MESSAGES);
+	assert_int_equal(taken(&r, 1, 0, now), RATE_LIMIT_MESSAGES);
 	assert_int_equal(taken(&r, 1, 0, now), 0);
-	assert_int_equal(taken(&r, 1, 0, now + NS_PER_SEC), RATION_MESSAGES_S);
-	assert_int_equal(taken(&r, 10, 0, now + 2 * NS_PER_SEC), RATION_MESSAGES_S / 10);
-	assert_true(ration_wait(&r, now + 2 * NS_PER_SEC) > 4 * NS_PER_SEC);
-	assert_int_equal(ration_wait(&r, now + 8 * NS_PER_SEC), 0);
-	assert_int_equal(taken(&r, 1, 0, now + 3600 * NS_PER_SEC), RATION_MESSAGES);
+	assert_int_equal(taken(&r, 1, 0, now + NS_PER_SEC), RATE_LIMIT_MESSAGES_S);
+	assert_int_equal(taken(&r, 10, 0, now + 2 * NS_PER_SEC), RATE_LIMIT_MESSAGES_S / 10);
+	assert_true(rate_limit_wait(&r, now + 2 * NS_PER_SEC) > 4 * NS_PER_SEC);
+	assert_int_equal(rate_limit_wait(&r, now + 8 * NS_PER_SEC), 0);
+	assert_int_equal(taken(&r, 1, 0, now + 3600 * NS_PER_SEC), RATE_LIMIT_MESSAGES);
 }
 
 static void bytes_count_too(void **state)
 {
-	struct ration r = { 0 };
+	struct rate_limit r = { 0 };
 	(void)state;
 	unsigned n = taken(&r, 1, 16u << 20, 0);
 	assert_true(n == 3 || n == 4);
