@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* User input that the orchestrator reads: constraints, subnets, service and network specs. */
 #include "base/net/cidr.h"
+#include "control/manager/admission/checks.h"
 #include "control/manager/orchestrator/brain.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
@@ -12,7 +13,7 @@ static void as_text(const uint8_t *data, size_t n, struct store *s)
 	struct mesh_err err;
 	struct cidr c;
 	char out[CIDR_TEXT_MAX];
-	(void)!brain_check_constraints(&l, &err);
+	(void)!admission_check_constraints(&l, &err);
 	if (!cidr_parse(text, &c)) {
 		struct cidr again;
 		if (cidr_parse(cidr_format(c, out), &again) || again.base != c.base || again.bits != c.bits)
@@ -21,7 +22,7 @@ static void as_text(const uint8_t *data, size_t n, struct store *s)
 	struct md_network_spec net = { .name = text };
 	net.ipam = sch_new(&md_ipam_options_schema);
 	LIST_ADD(&net.ipam->configs)->subnet = xstrdup(text);
-	(void)!brain_check_network(s, &net, &err);
+	(void)!admission_check_network(s, &net, &err);
 	sch_free(&md_ipam_options_schema, net.ipam);
 }
 
@@ -31,10 +32,10 @@ static void as_specs(const uint8_t *data, size_t n, struct store *s)
 	struct md_network_spec net = { 0 };
 	struct mesh_err err;
 	if (!sch_decode(&md_service_spec_schema, &spec, data, n))
-		(void)!brain_check_service(s, &spec, "", &err);
+		(void)!admission_check_service(s, &spec, "", &err);
 	sch_clear(&md_service_spec_schema, &spec);
 	if (!sch_decode(&md_network_spec_schema, &net, data, n))
-		(void)!brain_check_network(s, &net, &err);
+		(void)!admission_check_network(s, &net, &err);
 	sch_clear(&md_network_spec_schema, &net);
 }
 

@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "control/manager/admission/checks.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/model/pod.h"
 #include "tests/support/brain_world.h"
@@ -247,7 +248,7 @@ static void refused(const struct world *w, const char *says)
 	s.name = xstrdup("new");
 	s.task.container = sch_new(&md_container_spec_schema);
 	member(&s);
-	int rc = brain_check_service(w->s, &s, "", &err);
+	int rc = admission_check_service(w->s, &s, "", &err);
 	if (!says ? rc != 0 : rc != MESH_E_INVALID || !strstr(err.msg, says))
 		fail_msg("%d '%s', not '%s'", rc, err.msg, says ? says : "");
 	sch_clear(&md_service_spec_schema, &s);

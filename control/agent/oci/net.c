@@ -1,26 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: a container's /etc/hosts and /etc/resolv.conf, as docker writes them. */
-#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/net/ip_addr.h"
 #include "base/mem.h"
 #include "control/agent/oci/parts.h"
-
-/* The API refuses such texts. Those that it accepted earlier, and values of placeholders, are cut. */
-size_t oci_line_length(const char *text)
-{
-	size_t n = 0;
-	while (text[n] == '\t' || !iscntrl((unsigned char)text[n]))
-		n++;
-	return n;
-}
+#include "control/model/container_values.h"
 
 static void put_text(struct buf *b, const char *before, const char *text, const char *after)
 {
 	buf_puts(b, before);
-	buf_put(b, text, oci_line_length(text));
+	buf_put(b, text, md_line_length(text));
 	buf_puts(b, after);
 }
 
@@ -30,8 +21,8 @@ char *oci_full_name(const struct md_task *t, const char *hostname)
 {
 	const struct md_attachment_spec *at = t->spec.attachment;
 	const char *domain = at && at->privileges && at->privileges->domainname ? at->privileges->domainname : "";
-	int n = (int)oci_line_length(domain);
-	return xasprintf("%.*s%s%.*s", (int)oci_line_length(hostname), hostname, n ? "." : "", n, domain);
+	int n = (int)md_line_length(domain);
+	return xasprintf("%.*s%s%.*s", (int)md_line_length(hostname), hostname, n ? "." : "", n, domain);
 }
 
 char *oci_hosts_line(const char *addr, const char *hostname)
@@ -46,7 +37,7 @@ char *oci_hosts_line(const char *addr, const char *hostname)
 /* host: "1.2.3.4 name". The address "host-gateway" stands for this node's. */
 static void put_extra(struct buf *b, const struct oci_in *in, const char *given)
 {
-	CLEAN_FREE char *host = xstrndup(given, oci_line_length(given));
+	CLEAN_FREE char *host = xstrndup(given, md_line_length(given));
 	size_t n = strcspn(host, " \t");
 	bool machine = n == strlen("host-gateway") && !strncmp(host, "host-gateway", n);
 	if (machine && in->node_addr && *in->node_addr)

@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/resource.h>
 
 #include "base/mem.h"
 #include "control/agent/oci/parts.h"
+#include "control/model/container_values.h"
 
 #define DEFAULT_PATH "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -208,51 +208,29 @@ static int args_make(const struct oci_in *in, json_t **out, struct mesh_err *err
 	return 0;
 }
 
-static const struct {
-	const char *name;
-	int resource;
-} rlimits[] = {
-	{ "CORE", RLIMIT_CORE },         { "CPU", RLIMIT_CPU },
-	{ "DATA", RLIMIT_DATA },         { "FSIZE", RLIMIT_FSIZE },
-	{ "LOCKS", RLIMIT_LOCKS },       { "MEMLOCK", RLIMIT_MEMLOCK },
-	{ "MSGQUEUE", RLIMIT_MSGQUEUE }, { "NICE", RLIMIT_NICE },
-	{ "NOFILE", RLIMIT_NOFILE },     { "NPROC", RLIMIT_NPROC },
-	{ "RSS", RLIMIT_RSS },           { "RTPRIO", RLIMIT_RTPRIO },
-	{ "RTTIME", RLIMIT_RTTIME },     { "SIGPENDING", RLIMIT_SIGPENDING },
-	{ "STACK", RLIMIT_STACK },
-};
-
-bool oci_ulimit_known(const char *name)
-{
-	for (size_t i = 0; name && i < ARRAY_SIZE(rlimits); i++)
-		if (!strcasecmp(name, rlimits[i].name))
-			return true;
-	return false;
-}
-
 static json_t *rlimits_json(const struct oci_in *in)
 {
 	const struct md_container_spec *c = in->task->spec.container;
 	bool may_raise = in->host->caps >> oci_cap_parse("SYS_RESOURCE") & 1;
 	json_t *a = json_array();
-	for (size_t i = 0; i < c->ulimits.n; i++)
-		for (size_t k = 0; k < ARRAY_SIZE(rlimits); k++) {
-			const struct md_ulimit *u = &c->ulimits.v[i];
-			if (!u->name || strcasecmp(u->name, rlimits[k].name))
-				continue;
-			uint64_t hard = u->hard < 0 ? UINT64_MAX : (uint64_t)u->hard, top = UINT64_MAX;
-			uint64_t soft = u->soft < 0 ? UINT64_MAX : (uint64_t)u->soft;
-			if (!may_raise)
-				top = in->host->rlimit_hard(rlimits[k].resource);
-			hard = hard < top ? hard : top;
-			soft = soft < hard ? soft : hard;
-			char name[32];
-			snprintf(name, sizeof(name), "RLIMIT_%s", rlimits[k].name);
-			/* jansson has only signed 64-bit integers: the largest one stands for "unlimited". */
-			json_int_t h = hard > INT64_MAX ? INT64_MAX : (json_int_t)hard;
-			json_int_t s = soft > INT64_MAX ? INT64_MAX : (json_int_t)soft;
-			json_array_append_new(a, json_pack("{s:s,s:I,s:I}", "type", name, "hard", h, "soft", s));
-		}
+	for (size_t i = 0; i < c->ulimits.n; i++) {
+		const struct md_ulimit *u = &c->ulimits.v[i];
+		const struct md_rlimit *known = md_rlimit_find(u->name);
+		if (!known)
+			continue;
+		uint64_t hard = u->hard < 0 ? UINT64_MAX : (uint64_t)u->hard, top = UINT64_MAX;
+		uint64_t soft = u->soft < 0 ? UINT64_MAX : (uint64_t)u->soft;
+		if (!may_raise)
+			top = in->host->rlimit_hard(known->resource);
+		hard = hard < top ? hard : top;
+		soft = soft < hard ? soft : hard;
+		char name[32];
+		snprintf(name, sizeof(name), "RLIMIT_%s", known->name);
+		/* jansson has only signed 64-bit integers: the largest one stands for "unlimited". */
+		json_int_t h = hard > INT64_MAX ? INT64_MAX : (json_int_t)hard;
+		json_int_t s = soft > INT64_MAX ? INT64_MAX : (json_int_t)soft;
+		json_array_append_new(a, json_pack("{s:s,s:I,s:I}", "type", name, "hard", h, "soft", s));
+	}
 	return a;
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "control/agent/oci/parts.h"
+#include "control/model/container_values.h"
 
 /* ---- json ---- */
 
@@ -47,7 +48,7 @@ int oci_hostname(const struct oci_in *in, char **out, struct mesh_err *err)
 	bool machine = (!own || !*own) && md_task_network(in->task, "host");
 	int rc = tmpl_expand_str(in->vars, machine ? "{{.Node.Hostname}}" : own, out, err);
 	if (!rc)
-		(*out)[oci_line_length(*out)] = '\0';
+		(*out)[md_line_length(*out)] = '\0';
 	if (!rc && !**out) {
 		free(*out);
 		*out = xstrndup(in->container_id, 12);
@@ -214,7 +215,7 @@ static json_t *sysctls_json(const struct oci_in *in)
 	const struct md_privilege_spec *p = oci_privileges(in);
 	if (p->domainname && *p->domainname && !streq(p->uts_mode, "host"))
 		json_object_set_new(o, "kernel.domainname",
-		                    json_stringn_nocheck(p->domainname, oci_line_length(p->domainname)));
+		                    json_stringn_nocheck(p->domainname, md_line_length(p->domainname)));
 	json_object_update(o, asked);
 	json_decref(asked);
 	return o;

@@ -107,10 +107,6 @@ int oci_spec_make(const struct oci_in *in, struct oci_out *out, struct mesh_err 
 /* System paths that a container cannot see, or not write, unless it chooses them itself. */
 extern const struct str_list oci_masked_paths, oci_readonly_paths;
 
-/* How much of a user's text goes into a line of the container's files: up to a control character other than the tab. */
-size_t oci_line_length(const char *text);
-/* "nofile"; name may be NULL. */
-bool oci_ulimit_known(const char *name);
 /* The host name with the domain that the container was given. Caller frees. */
 char *oci_full_name(const struct md_task *t, const char *hostname);
 /* The line of /etc/hosts for a container's own name at addr ("172.18.0.4", "10.0.1.5/24"). Caller frees. */

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Changes to the store, and helpers of all handlers. */
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "base/clock.h"
@@ -106,16 +105,6 @@ void req_change(struct req *r, change_fn build, void (*finish)(struct req *r))
 	struct change *c = XNEW(struct change);
 	*c = (struct change){ .r = req_ref(r), .build = build, .finish = finish, .sure = !(r->route->flags & R_TRY) };
 	change_go(c);
-}
-
-int api_rpc_fail(struct mesh_err *err, int code, const char *grpc, const char *fmt, ...)
-{
-	char text[600];
-	va_list ap;
-	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	va_end(ap);
-	return mesh_fail(err, code, "rpc error: code = %s desc = %s", grpc, text);
 }
 
 int api_check_version(struct req *r, const struct md_meta *meta, struct mesh_err *err)

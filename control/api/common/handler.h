@@ -6,6 +6,7 @@
 #include "control/api/access/access.h"
 #include "control/api/common/events.h"
 #include "control/api/common/ops.h"
+#include "control/manager/admission/rpc_error.h"
 
 enum {
 	R_MANAGER = R_READ_ONLY << 1, /* 503 unless this node is a manager; r->store is set */
@@ -22,8 +23,6 @@ api_handler api_events, api_service_logs, api_task_logs;
 /* Puts changes into tx. Called again when another change came first. Nonzero: the request fails with this error. */
 typedef int (*change_fn)(struct req *r, struct store_tx *tx, struct mesh_err *err);
 void req_change(struct req *r, change_fn build, void (*finish)(struct req *r));
-/* Words an error as the engine does: "rpc error: code = <grpc> desc = ...". Returns code. */
-int api_rpc_fail(struct mesh_err *err, int code, const char *grpc, const char *fmt, ...) MESH_PRINTF(4, 5);
 /* Compares ?version=N with the object's version. */
 int api_check_version(struct req *r, const struct md_meta *meta, struct mesh_err *err) MESH_MUST_CHECK;
 /* Finds the object that the request's first argument names. */

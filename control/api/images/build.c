@@ -7,6 +7,7 @@
 #include "control/api/common/body.h"
 #include "control/api/images/images.h"
 #include "control/manager/admission/spec_faults.h"
+#include "control/model/container_values.h"
 
 struct building {
 	struct req *r; /* a reference, which keeps the uploaded context */
@@ -164,7 +165,7 @@ static int add_ulimits(struct req *r, struct str_list *args, struct mesh_err *er
 		CLEAN_FREE char *limit =
 			xasprintf("%s=%lld:%lld", body_text(u, "Name"), (long long)body_number(u, "Soft"),
 		                  (long long)body_number(u, "Hard"));
-		if (!rc && !oci_ulimit_known(body_text(u, "Name")))
+		if (!rc && !md_rlimit_find(body_text(u, "Name")))
 			rc = mesh_fail(err, MESH_E_INVALID, "invalid ulimit type: \"%.40s\"", body_text(u, "Name"));
 		strs_add(args, "--ulimit");
 		strs_add(args, limit);

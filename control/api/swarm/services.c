@@ -2,13 +2,11 @@
 #include "base/mem.h"
 #include "control/api/common/filters.h"
 #include "control/api/swarm/handlers.h"
+#include "control/manager/admission/admission.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
 #include "control/api/swarm/view.h"
 #include "control/manager/orchestrator/brain.h"
-#include "control/manager/orchestrator/scale.h"
-#include "control/model/cron.h"
-#include "control/model/pod.h"
 
 /* ---- reading ---------------------------------------------------------------------------------- */
 
@@ -76,7 +74,6 @@ void api_service_inspect(struct req *r)
 struct pending {
 	struct md_service_spec spec;
 	char id[MESH_ID_LEN + 1];
-	bool unnamed;
 };
 
 static void pending_free(void *data)
@@ -114,83 +111,16 @@ static struct pending *take_spec(struct req *r)
 	return p;
 }
 
-/* Has this machine the time zone of mesh.cron? */
-static int check_zone(const struct md_service_spec *spec, struct mesh_err *err)
+static struct admission admission_of(struct req *r, struct store_tx *tx)
 {
-	struct md_cron c;
-	struct zone *z = NULL;
-	int rc = md_cron_parse(&spec->labels, &c, err);
-	if (!rc && c.timed && zone_load(c.zone, &z, err))
-		rc = mesh_wrap(err, MESH_E_INVALID, "label " MD_LABEL_CRON);
-	zone_free(z);
-	return rc;
-}
-
-/* Checks the spec against the present store. self: the service's id, "" for a new one. */
-static int check_all(struct req *r, struct md_service_spec *spec, const struct md_service_spec *old, const char *self,
-                     struct mesh_err *err)
-{
-	struct api *a = r->api;
-	int rc = service_spec_check(spec, err);
-	if (!rc)
-		rc = service_spec_resolve(r->store, spec, err);
-	if (!rc && spec->task.placement)
-		rc = brain_check_constraints(&spec->task.placement->constraints, err);
-	if (!rc)
-		rc = brain_check_service(r->store, spec, self, err);
-	if (!rc)
-		rc = brain_check_room(r->store, spec, self, &r->warnings, err);
-	if (!rc)
-		rc = check_zone(spec, err);
-	for (size_t i = 0; !rc && spec->endpoint && i < spec->endpoint->ports.n; i++) {
-		const struct md_port *p = &spec->endpoint->ports.v[i];
-		/* A port that the service publishes already is in use by the service itself. */
-		if (p->published && p->mode != MD_PUBLISH_HOST && a->ops->check_published &&
-		    !service_spec_publishes(old, p))
-			rc = a->ops->check_published(a->arg, p, err);
-	}
-	return rc;
-}
-
-static bool is_job(const struct md_service *sv)
-{
-	enum md_service_mode mode = md_service_mode_of(&sv->spec);
-	return mode == MD_MODE_REPLICATED_JOB || mode == MD_MODE_GLOBAL_JOB;
-}
-
-/* A job's spec has changed: it runs again. One with mesh.cron does so at its time, or at once with --force. */
-static void changed_job(struct md_service *sv, const struct md_service_spec *old, int64_t now)
-{
-	bool timed = smap_get(&sv->spec.labels, MD_LABEL_CRON) && smap_get(&old->labels, MD_LABEL_CRON);
-	struct md_service_spec relabelled = *old;
-	relabelled.labels = sv->spec.labels;
-	if (!is_job(sv) || (timed && sch_equal(&md_service_spec_schema, &sv->spec, &relabelled)))
-		return;
-	md_job_renew(sv, sv->job_status ? sv->job_status->iteration.index + 1 : 0, now,
-	             sv->spec.task.force_update != old->task.force_update);
+	return (struct admission){ r->store, tx, &r->warnings, zone_load, r->api->ops->check_published, r->api->arg };
 }
 
 static int build_create(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	struct pending *p = r->data;
-	if (p->unnamed)
-		service_spec_name(&p->spec, r->store, r->api->ops->rng(r->api->arg));
-	if (p->spec.name && store_by_name(r->store, STORE_SERVICE, p->spec.name))
-		return api_rpc_fail(err, MESH_E_CONFLICT, "AlreadyExists",
-		                    "name conflicts with an existing object: service %s already exists", p->spec.name);
-	int rc = check_all(r, &p->spec, NULL, "", err);
-	if (!rc)
-		rc = spec_refuse_service(&p->spec, NULL, err);
-	if (rc)
-		return rc;
-	api_new_id(r->api, p->id);
-	struct md_service *sv = store_tx_create(tx, STORE_SERVICE, p->id);
-	sch_copy(&md_service_spec_schema, &sv->spec, &p->spec);
-	sv->spec_version.index = 1;
-	scale_follow(sv, store_tx_now(tx));
-	if (is_job(sv))
-		md_job_renew(sv, 0, store_tx_now(tx), false);
-	return 0;
+	struct admission a = admission_of(r, tx);
+	return admission_create_service(&a, &p->spec, r->api->ops->rng(r->api->arg), p->id, err);
 }
 
 static void reply_created(struct req *r)
@@ -200,86 +130,11 @@ static void reply_created(struct req *r)
 
 void api_service_create(struct req *r)
 {
-	struct pending *p = take_spec(r);
-	if (!p)
-		return;
-	p->unnamed = !p->spec.name || !*p->spec.name;
-	req_change(r, build_create, reply_created);
+	if (take_spec(r))
+		req_change(r, build_create, reply_created);
 }
 
 /* ---- updating --------------------------------------------------------------------------------- */
-
-/* Registry credentials that the request omits stay as they were. */
-static void keep_auth(struct req *r, struct md_service_spec *spec, const struct md_service *old)
-{
-	const struct md_service_spec *from = &old->spec;
-	if (streq(req_query(r, "registryAuthFrom"), "previous-spec") && old->previous_spec)
-		from = old->previous_spec;
-	if (spec->task.container && !spec->task.container->pull_auth && from->task.container)
-		str_set(&spec->task.container->pull_auth, from->task.container->pull_auth);
-}
-
-static bool update_runs(const struct md_service *sv)
-{
-	int state = sv->update_status ? sv->update_status->state : MD_UPDATE_NONE;
-	return state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED;
-}
-
-/* The store's index only grows, so no version is used twice, not even after a rollback. */
-static uint64_t next_spec_version(const struct store *s, const struct md_service *sv)
-{
-	uint64_t next = store_index(s) + 1;
-	return next > sv->spec_version.index ? next : sv->spec_version.index + 1;
-}
-
-/* Keeps the present spec for a rollback, before it is overwritten. */
-static void keep_previous(struct md_service *sv)
-{
-	sch_free(&md_service_spec_schema, sv->previous_spec);
-	sv->previous_spec = xmemdup(&sv->spec, sizeof(sv->spec));
-	if (!sv->previous_spec_version)
-		sv->previous_spec_version = XNEW(struct md_version);
-	*sv->previous_spec_version = sv->spec_version;
-}
-
-/*
- * An identical spec (a stack deployed twice) starts no new run of a job and does not become the previous spec. It
- * resumes a paused update.
- */
-static void write_spec(const struct store *s, struct md_service *sv, const struct md_service_spec *spec, int64_t now)
-{
-	bool changed = !md_template_equal(&sv->spec, spec);
-	if (!sch_equal(&md_service_spec_schema, &sv->spec, spec)) {
-		keep_previous(sv);
-		sch_copy(&md_service_spec_schema, &sv->spec, spec);
-		/* A task joins a pod, or leaves it, only as a new one. */
-		if (!streq(md_pod_name(&sv->previous_spec->labels), md_pod_name(&sv->spec.labels))) {
-			sv->spec.task.force_update++;
-			changed = true;
-		}
-		changed_job(sv, sv->previous_spec, now);
-	}
-	if (changed)
-		sv->spec_version.index = next_spec_version(s, sv);
-	/*
-	 * The client's progress display ends at "completed", so an old status is removed. Scaling does not touch a
-	 * running update.
-	 */
-	if (sv->update_status && (changed || !update_runs(sv))) {
-		free(sv->update_status->message);
-		free(sv->update_status);
-		sv->update_status = NULL;
-	}
-}
-
-static int check_same_kind(const struct md_service *old, const struct md_service_spec *spec, struct mesh_err *err)
-{
-	if (!streq(old->spec.name, spec->name))
-		return api_rpc_fail(err, MESH_E_UNSUPPORTED, "Unimplemented", "renaming services is not supported");
-	if (md_service_mode_of(&old->spec) != md_service_mode_of(spec))
-		return api_rpc_fail(err, MESH_E_UNSUPPORTED, "Unimplemented", "service mode change is not allowed");
-	return 0;
-}
 
 static int find_versioned(struct req *r, const struct md_service **out, struct mesh_err *err)
 {
@@ -293,50 +148,18 @@ static int build_update(struct req *r, struct store_tx *tx, struct mesh_err *err
 {
 	const struct pending *p = r->data;
 	const struct md_service *old;
+	struct admission a = admission_of(r, tx);
+	bool previous_auth = streq(req_query(r, "registryAuthFrom"), "previous-spec");
 	int rc = find_versioned(r, &old, err);
-	if (rc)
-		return rc;
-	/* Each try needs its own copy: keep_auth and check_all fill in values from the store. */
-	struct md_service_spec spec;
-	sch_copy(&md_service_spec_schema, &spec, &p->spec);
-	if (!spec.name || !*spec.name)
-		str_set(&spec.name, old->spec.name);
-	keep_auth(r, &spec, old);
-	rc = check_all(r, &spec, &old->spec, old->meta.id, err);
-	if (!rc)
-		rc = check_same_kind(old, &spec, err);
-	if (!rc)
-		rc = spec_refuse_service(&spec, &old->spec, err);
-	if (!rc) {
-		struct md_service *sv = store_tx_edit(tx, STORE_SERVICE, old->meta.id);
-		scale_by_hand(sv, &spec, store_tx_now(tx), &r->warnings);
-		write_spec(r->store, sv, &spec, store_tx_now(tx));
-		scale_follow(sv, store_tx_now(tx));
-		store_tx_touch_version(tx, sv);
-	}
-	sch_clear(&md_service_spec_schema, &spec);
-	return rc;
+	return rc ? rc : admission_update_service(&a, old, &p->spec, previous_auth, err);
 }
 
 static int build_rollback(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	const struct md_service *old;
+	struct admission a = admission_of(r, tx);
 	int rc = find_versioned(r, &old, err);
-	if (rc)
-		return rc;
-	if (!old->previous_spec)
-		return api_rpc_fail(err, MESH_E_IN_USE, "FailedPrecondition",
-		                    "service %s does not have a previous spec", old->meta.id);
-	struct md_service *sv = store_tx_edit(tx, STORE_SERVICE, old->meta.id);
-	rc = brain_rollback(sv, err);
-	/* The previous spec may name objects that are gone, or ports that another service has by now. */
-	if (!rc)
-		rc = check_all(r, &sv->spec, &old->spec, old->meta.id, err);
-	if (rc)
-		return rc;
-	changed_job(sv, &old->spec, store_tx_now(tx));
-	store_tx_touch_version(tx, sv);
-	return 0;
+	return rc ? rc : admission_rollback_service(&a, old, err);
 }
 
 static void reply_updated(struct req *r)

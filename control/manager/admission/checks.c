@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Checks before the API accepts a spec, and the first objects of a new cluster. */
-#include <stdio.h>
+#include "control/manager/admission/checks.h"
 
+#include "base/mem.h"
+#include "base/net/ip_addr.h"
 #include "control/manager/allocator/allocator.h"
+#include "control/manager/scheduler/constraint.h"
+#include "control/manager/scheduler/scheduler.h"
 #include "control/model/cron.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
-#include "control/manager/orchestrator/brain.h"
-#include "control/manager/orchestrator/brain_impl.h"
-#include "control/manager/scheduler/constraint.h"
 
-int brain_check_constraints(const struct str_list *constraints, struct mesh_err *err)
+int admission_check_constraints(const struct str_list *constraints, struct mesh_err *err)
 {
 	struct constraints c;
 	int rc = constraints_parse(constraints, &c, err);
@@ -122,7 +122,7 @@ static int check_task(const struct md_task_spec *t, struct mesh_err *err)
 	const struct md_placement *p = t->placement;
 	if (!p)
 		return 0;
-	return brain_check_constraints(&p->constraints, err);
+	return admission_check_constraints(&p->constraints, err);
 }
 
 /* A service that gets a share of another one's traffic must be on the networks where it arrives. */
@@ -313,8 +313,8 @@ static int check_host_ports(const struct store *s, const struct md_service_spec 
 	return 0;
 }
 
-int brain_check_service(const struct store *s, const struct md_service_spec *spec, const char *self,
-                        struct mesh_err *err)
+int admission_check_service(const struct store *s, const struct md_service_spec *spec, const char *self,
+                            struct mesh_err *err)
 {
 	const struct md_endpoint_spec *e = spec->endpoint;
 	int rc = check_task(&spec->task, err);
@@ -327,7 +327,7 @@ int brain_check_service(const struct store *s, const struct md_service_spec *spe
 	if (!rc)
 		rc = check_cron(spec, err);
 	if (!rc)
-		rc = pod_check(s, spec, self, err);
+		rc = admission_check_pod(s, spec, self, err);
 	if (rc || !e || !e->ports.n)
 		return rc;
 	rc = check_own_ports(e, err);
@@ -371,7 +371,7 @@ static int check_routed(const struct md_network_spec *spec, struct mesh_err *err
 	           : 0;
 }
 
-int brain_check_network(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err)
+int admission_check_network(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err)
 {
 	const char *by_default = smap_get(&spec->driver.options, MD_NETWORK_DEFAULT);
 	if (by_default && !streq(by_default, "deny") && !streq(by_default, "allow"))
@@ -391,78 +391,4 @@ int brain_check_network(const struct store *s, const struct md_network_spec *spe
 	int rc = alloc_check_network(a, spec, err);
 	alloc_free(a);
 	return rc;
-}
-
-int brain_rollback(struct md_service *s, struct mesh_err *err)
-{
-	if (!s->previous_spec)
-		return mesh_fail(err, MESH_E_INVALID, "service %s does not have a previous spec",
-		                 s->spec.name ? s->spec.name : s->meta.id);
-	struct md_service_spec now = s->spec;
-	s->spec = *s->previous_spec;
-	*s->previous_spec = now;
-	struct md_version version = s->spec_version;
-	if (!s->previous_spec_version) {
-		s->previous_spec_version = XNEW(struct md_version);
-		s->previous_spec_version->index = version.index + 1;
-	}
-	s->spec_version = *s->previous_spec_version;
-	*s->previous_spec_version = version;
-	if (!s->update_status)
-		s->update_status = XNEW(struct md_update_status);
-	/* started_at 0: the updater sets it when it starts. */
-	s->update_status->state = MD_UPDATE_ROLLBACK_STARTED;
-	s->update_status->started_at = s->update_status->completed_at = 0;
-	str_set(&s->update_status->message, "manually requested rollback");
-	return 0;
-}
-
-/* Creates an object with the contents of from, except its id, versions and times. */
-static void *create(struct store_tx *tx, enum store_kind kind, const char *id, const void *from)
-{
-	struct md_meta *o = store_tx_create(tx, kind, id), meta = *o;
-	if (from)
-		sch_copy(store_kind_schema(kind), o, from);
-	*o = meta;
-	return o;
-}
-
-/* Published ports then answer on the IPv6 addresses of the nodes, which may have no others. */
-static bool announces_ipv6(const struct md_node *n)
-{
-	struct ip_addr addr;
-	return n->status.addr && !ip_addr_parse(n->status.addr, &addr, NULL) && !ip_addr_is_v4(&addr);
-}
-
-void brain_bootstrap(struct store_tx *tx, const struct md_cluster *cluster, const struct md_node *first,
-                     struct mesh_rng *rng)
-{
-	char id[MESH_ID_LEN + 1];
-	mesh_id_make(rng, id);
-	struct md_cluster *c = create(tx, STORE_CLUSTER, cluster->meta.id[0] ? cluster->meta.id : id, cluster);
-	md_cluster_spec_defaults(&c->spec);
-	if (!c->default_addr_pool.n)
-		strs_add(&c->default_addr_pool, "10.0.0.0/8");
-	if (!c->subnet_size)
-		c->subnet_size = 24;
-	if (!c->data_path_port)
-		c->data_path_port = 4789;
-	mesh_id_make(rng, id);
-	struct md_node *n = create(tx, STORE_NODE, first->meta.id[0] ? first->meta.id : id, first);
-
-	mesh_id_make(rng, id);
-	struct md_network *net = create(tx, STORE_NETWORK, id, NULL);
-	net->spec.name = xstrdup("ingress");
-	net->spec.driver.name = xstrdup("overlay");
-	net->spec.scope = xstrdup("swarm");
-	net->spec.ingress = true;
-	if (c->spec.encryption.networks)
-		smap_set(&net->spec.driver.options, "encrypted", "");
-	net->spec.ipv6_enabled = announces_ipv6(n);
-	struct alloc *a = alloc_new();
-	alloc_cluster_put(a, c);
-	alloc_node_put(a, n);
-	/* If the pool has no room, the network has no subnet yet, and the brain tries again when nodes change. */
-	(void)!alloc_network(a, net, NULL);
-	alloc_free(a);
 }

@@ -3,11 +3,14 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "control/api/common/handler.h"
+#include "control/distribution/ref.h"
+#include "control/manager/admission/rpc_error.h"
 #include "control/manager/scheduler/constraint.h"
+#include "control/model/builtin_networks.h"
 #include "control/model/tmpl.h"
 
 #define MIN_NANO_CPUS 1000000
@@ -15,7 +18,7 @@
 
 #define INVALID(err, ...) api_rpc_fail(err, MESH_E_INVALID, "InvalidArgument", __VA_ARGS__)
 
-int api_check_name(const char *name, struct mesh_err *err)
+int admission_check_name(const char *name, struct mesh_err *err)
 {
 	size_t n = name ? strlen(name) : 0;
 	if (!n)
@@ -271,7 +274,7 @@ static int check_templates(const struct md_service_spec *s, struct mesh_err *err
 
 int service_spec_check(struct md_service_spec *s, struct mesh_err *err)
 {
-	int rc = api_check_name(s->name, err);
+	int rc = admission_check_name(s->name, err);
 	if (rc)
 		return rc;
 	if (s->task.attachment || (s->task.runtime && *s->task.runtime && !streq(s->task.runtime, "container")))
@@ -335,7 +338,7 @@ static int resolve_network(const struct store *s, struct md_network_config *c, s
 {
 	const void *found;
 	const char *name = c->target ? c->target : "";
-	const char *local = local_network_name(name);
+	const char *local = md_builtin_network(name);
 	if (local && streq(local, "none"))
 		return mesh_fail(err, MESH_E_UNSUPPORTED,
 		                 "network none: a service without any network is not supported");
@@ -439,14 +442,4 @@ void service_spec_name(struct md_service_spec *spec, const struct store *s, stru
 		if (!taken)
 			return;
 	}
-}
-
-bool service_spec_publishes(const struct md_service_spec *old, const struct md_port *p)
-{
-	for (size_t i = 0; old && old->endpoint && i < old->endpoint->ports.n; i++) {
-		const struct md_port *q = &old->endpoint->ports.v[i];
-		if (q->mode != MD_PUBLISH_HOST && q->published == p->published && q->protocol == p->protocol)
-			return true;
-	}
-	return false;
 }

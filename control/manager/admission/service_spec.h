@@ -3,23 +3,24 @@
 #ifndef CONTROL_MANAGER_ADMISSION_SERVICE_SPEC_H
 #define CONTROL_MANAGER_ADMISSION_SERVICE_SPEC_H
 
-#include "control/manager/store/store.h"
+#include "control/manager/admission/checks.h"
 
 /* Fills in the defaults that the engine shows, and checks each field. MESH_E_INVALID, MESH_E_UNSUPPORTED. */
 int service_spec_check(struct md_service_spec *s, struct mesh_err *err) MESH_MUST_CHECK;
 /* With the engine's error texts; of_service: those for a service's spec, else for a container. */
 int health_check(const struct md_health *h, bool of_service, struct mesh_err *err) MESH_MUST_CHECK;
 /* Names of services and networks: 63 letters, digits, '-' and '_', beginning and ending with one of the first two. */
-int api_check_name(const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+int admission_check_name(const char *name, struct mesh_err *err) MESH_MUST_CHECK;
 /* Adds a warning for each field that the engine supports and that is ignored here. */
 void service_spec_warn(const struct md_service_spec *s, struct str_list *warnings);
 /* Replaces network names by ids and moves all networks to the task's spec; checks that secrets and configs exist. */
 int service_spec_resolve(const struct store *s, struct md_service_spec *spec, struct mesh_err *err) MESH_MUST_CHECK;
 /* Chooses a name that no service has, like "brave_heron". */
 void service_spec_name(struct md_service_spec *spec, const struct store *s, struct mesh_rng *rng);
-/* Does old (may be NULL) publish this port through the routing mesh? */
-bool service_spec_publishes(const struct md_service_spec *old, const struct md_port *p);
-/* networks.c: "host", "bridge" or "none" when ref is one of these names or its id, else NULL. */
+
+/* Other names that control/api/engine uses. */
 const char *local_network_name(const char *ref);
+#define api_check_name admission_check_name
+#define brain_check_network admission_check_network
 
 #endif

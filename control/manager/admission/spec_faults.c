@@ -7,8 +7,9 @@
 #include <strings.h>
 
 #include "base/mem.h"
-#include "control/agent/oci/spec.h"
+#include "control/model/container_values.h"
 #include "control/model/labels.h"
+#include "control/model/tmpl.h"
 
 /* ---- lists of faults ---- */
 
@@ -45,7 +46,7 @@ static bool given(const char *s)
 
 static void check_name(struct str_list *faults, const char *what, const char *name)
 {
-	size_t n = name ? oci_line_length(name) : 0;
+	size_t n = name ? md_line_length(name) : 0;
 	if (name && name[n])
 		add(faults, "invalid %s: a line break or another control character (0x%02x) follows \"%.*s\"", what,
 		    (unsigned char)name[n], n < 100 ? (int)n : 100, name);
@@ -147,7 +148,7 @@ static void check_task(struct str_list *faults, const struct md_task_spec *t)
 	if (c->privileges)
 		check_privileges(faults, c->privileges);
 	for (size_t i = 0; i < c->ulimits.n; i++)
-		if (!oci_ulimit_known(c->ulimits.v[i].name))
+		if (!md_rlimit_find(c->ulimits.v[i].name))
 			add(faults, "invalid ulimit type: \"%.40s\"", c->ulimits.v[i].name ? c->ulimits.v[i].name : "");
 	for (size_t i = 0; i < c->mounts.n; i++)
 		check_mount(faults, &c->mounts.v[i]);
@@ -203,6 +204,7 @@ int spec_refuse_name(const char *what, const char *name, struct mesh_err *err)
 
 #define BRIDGE "com.docker.network.bridge."
 #define TRUE_WORDS " 1 t true "
+#define HOST_IP BRIDGE "host_binding_ipv4"
 #define RULES "a network of the cluster has " MD_NETWORK_DEFAULT "=deny"
 
 int spec_refuse_network(const struct str_map *options, bool own, struct mesh_err *err)
@@ -215,12 +217,12 @@ int spec_refuse_network(const struct str_map *options, bool own, struct mesh_err
 		{ BRIDGE "inhibit_ipv4", " 0 f false ", "--internal makes a network without a way out" },
 		{ BRIDGE "gateway_mode_ipv4", " nat nat-unprotected ", "--internal makes a network without a way out" },
 		{ BRIDGE "gateway_mode_ipv6", " nat nat-unprotected ", "--internal makes a network without a way out" },
-		{ AGENT_NETWORK_HOST_IP, " 0.0.0.0 ", "only networks of driver bridge have it" },
+		{ HOST_IP, " 0.0.0.0 ", "only networks of driver bridge have it" },
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
 		const char *value = smap_get(options, all[i].key);
 		CLEAN_FREE char *word = xasprintf(" %s ", value ? value : "");
-		if (value && !strcasestr(all[i].open, word) && !(own && streq(all[i].key, AGENT_NETWORK_HOST_IP)))
+		if (value && !strcasestr(all[i].open, word) && !(own && streq(all[i].key, HOST_IP)))
 			return mesh_fail(err, MESH_E_INVALID, "option %s=%.40s is not supported: %s", all[i].key, value,
 			                 all[i].instead);
 	}

@@ -42,28 +42,8 @@ bool brain_network_usage(const struct brain *b, const char *id, size_t *used, si
 /* The last step's transaction was refused: the next one decides about its objects again. */
 void brain_retry(struct brain *b);
 
-/* ---- checks before the API accepts a spec ---- */
+/* ---- changes that requests make ---- */
 
-/*
- * Ports in use by another service, invalid combinations of port and endpoint mode, ... self: own id, "" for a new
- * service.
- */
-int brain_check_service(const struct store *s, const struct md_service_spec *spec, const char *self,
-                        struct mesh_err *err) MESH_MUST_CHECK;
-/*
- * Are there enough addresses on its networks? MESH_E_EXHAUSTED: not for one task of a new service; a warning: some
- * tasks would have to wait, or it uses IPv6 and its published ports cannot.
- * self: own id, "" for a new service.
- */
-int brain_check_room(const struct store *s, const struct md_service_spec *spec, const char *self,
-                     struct str_list *warnings, struct mesh_err *err) MESH_MUST_CHECK;
-/* Names a malformed subnet, or the network or node whose addresses it overlaps. */
-int brain_check_network(const struct store *s, const struct md_network_spec *spec,
-                        struct mesh_err *err) MESH_MUST_CHECK;
-/* MESH_E_INVALID names the constraint that cannot be parsed. */
-int brain_check_constraints(const struct str_list *constraints, struct mesh_err *err) MESH_MUST_CHECK;
-/* Rolls a service back: exchanges spec and previous_spec. MESH_E_INVALID without a previous one. */
-int brain_rollback(struct md_service *service, struct mesh_err *err) MESH_MUST_CHECK;
 /* Starts moving tasks until nodes have equally many. MESH_E_INVALID: not a replicated service with strategy spread. */
 int brain_rebalance(struct md_service *service, struct mesh_err *err) MESH_MUST_CHECK;
 /*

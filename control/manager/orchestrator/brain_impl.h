@@ -162,8 +162,6 @@ bool pod_place(struct brain *b, struct md_task *t, char why[SCHED_TEXT_MAX]);
 int pod_order(const struct brain *b, const struct md_task *x, const struct md_task *y);
 /* A task of a pod runs now: others may have waited for it. */
 void pod_started(struct brain *b, const struct md_task *t);
-int pod_check(const struct store *s, const struct md_service_spec *spec, const char *self,
-              struct mesh_err *err) MESH_MUST_CHECK;
 
 /* ---- place.c ---- */
 void brain_place(struct brain *b);

@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "control/manager/admission/admission.h"
 #include "tests/support/brain_world.h"
 
 /* Finds the task that should run and has this image (NULL: any); NULL when there is none. */
@@ -165,8 +166,7 @@ static void a_rollback_that_fails_pauses(void **state)
 	world_update(&w, "web", image3);
 	world_run_for(&w, 60 * NS_PER_SEC);
 	assert_int_equal(world_running(&w, "web", "bb:3"), 3);
-	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "web")->meta.id, struct md_service, s,
-	           assert_int_equal(brain_rollback(s, NULL), 0));
+	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "web")->meta.id, struct md_service, s, admission_swap_specs(s));
 	world_run_for(&w, NS_PER_SEC / 10);
 	fail_all_of_image2(&w);
 	assert_int_equal(update_state(&w), MD_UPDATE_ROLLBACK_PAUSED);

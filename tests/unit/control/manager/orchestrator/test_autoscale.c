@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "control/manager/admission/checks.h"
 #include "control/manager/orchestrator/autoscale.h"
 #include "control/manager/orchestrator/scale.h"
 #include "tests/support/brain_world.h"
@@ -620,16 +621,16 @@ static void what_no_node_can_do_is_refused(void **state)
 	(void)state;
 	world_open(&w, 1);
 	(void)world_add_node(&w, "n1");
-	assert_int_equal(brain_check_service(w.s, &s.spec, "", &err), 0);
+	assert_int_equal(admission_check_service(w.s, &s.spec, "", &err), 0);
 	s.spec.endpoint = sch_new(&md_endpoint_spec_schema);
 	*LIST_ADD(&s.spec.endpoint->ports) =
 		(struct md_port){ .target = 80, .published = 8080, .mode = MD_PUBLISH_HOST };
-	assert_int_equal(brain_check_service(w.s, &s.spec, "", &err), MESH_E_INVALID);
+	assert_int_equal(admission_check_service(w.s, &s.spec, "", &err), MESH_E_INVALID);
 	assert_string_equal(err.msg,
 	                    "label mesh.autoscale: port 8080 is published in host mode, whose packets cannot wake a "
 	                    "service: publish it in ingress mode, or keep at least 1 task");
 	smap_set(&s.spec.labels, "mesh.autoscale", "1-5");
-	assert_int_equal(brain_check_service(w.s, &s.spec, "", &err), 0);
+	assert_int_equal(admission_check_service(w.s, &s.spec, "", &err), 0);
 	sch_clear(&md_service_schema, &s);
 	world_close(&w);
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The orchestrator: what cannot be placed, has no address or asks for too much, and what users are told. */
+#include "control/manager/admission/checks.h"
 #include "tests/support/brain_services.h"
 
 static void wants_ssd(struct md_service_spec *s)
@@ -162,23 +163,23 @@ static void a_full_network_is_said_at_once(void **state)
 	on_tiny_network(&spec);
 	md_service_spec_defaults(&spec);
 	spec.mode.replicated->replicas = (struct opt_u64){ true, 4 };
-	assert_int_equal(brain_check_room(w.s, &spec, "", &warnings, &err), 0);
+	assert_int_equal(admission_check_addresses(w.s, &spec, "", &warnings, &err), 0);
 	assert_int_equal(warnings.n, 0);
 	spec.mode.replicated->replicas.v = 6;
 	for (int i = 0; i < 2; i++) /* building the change again must not repeat the warning */
-		assert_int_equal(brain_check_room(w.s, &spec, "", &warnings, &err), 0);
+		assert_int_equal(admission_check_addresses(w.s, &spec, "", &warnings, &err), 0);
 	assert_int_equal(warnings.n, 1);
 	assert_string_equal(warnings.v[0],
 	                    "network 'tiny' has 5 addresses left in 10.9.0.0/29, this service asks for 7: "
 	                    "some of its tasks will wait for one");
 	world_add_service(&w, "web", 3, on_tiny_network);
-	assert_int_equal(brain_check_room(w.s, &spec, "", &warnings, &err), MESH_E_EXHAUSTED);
+	assert_int_equal(admission_check_addresses(w.s, &spec, "", &warnings, &err), MESH_E_EXHAUSTED);
 	assert_non_null(strstr(err.msg,
 	                       "network 'tiny' has no address left for this service: 10.9.0.0/29 has 5, and the 1 "
 	                       "services on it ask for 4"));
 	/* An existing service may ask for more; it gets a warning. */
 	strs_clear(&warnings);
-	assert_int_equal(brain_check_room(w.s, &spec, world_service(&w, "web")->meta.id, &warnings, &err), 0);
+	assert_int_equal(admission_check_addresses(w.s, &spec, world_service(&w, "web")->meta.id, &warnings, &err), 0);
 	assert_int_equal(warnings.n, 1);
 	strs_clear(&warnings);
 	sch_clear(&md_service_spec_schema, &spec);
@@ -228,7 +229,7 @@ static void traffic_labels(void **state)
 		struct md_service_spec s = { 0 };
 		struct mesh_err err = { 0 };
 		smap_set(&s.labels, rows[i].label, rows[i].value);
-		int rc = brain_check_service(w.s, &s, "", &err);
+		int rc = admission_check_service(w.s, &s, "", &err);
 		assert_int_equal(rc, rows[i].error ? MESH_E_INVALID : 0);
 		if (rows[i].error && strncmp(err.msg, rows[i].error, strlen(rows[i].error)) != 0)
 			fail_msg("%s=%s: %s", rows[i].label, rows[i].value, err.msg);
@@ -259,11 +260,11 @@ static void rules_need_somebody_who_enforces_them(void **state)
 
 	smap_set(&s.labels, "mesh.allow.from", "web");
 	LIST_ADD(&s.task.networks)->target = xstrdup("host");
-	assert_int_equal(brain_check_service(w.s, &s, "", &err), MESH_E_INVALID);
+	assert_int_equal(admission_check_service(w.s, &s, "", &err), MESH_E_INVALID);
 	assert_non_null(strstr(err.msg, "only for services on networks of the cluster"));
 	str_set(&s.task.networks.v[0].target, id);
 	smap_set(&s.labels, "mesh.pod", "p");
-	assert_int_equal(brain_check_service(w.s, &s, "", &err), MESH_E_INVALID);
+	assert_int_equal(admission_check_service(w.s, &s, "", &err), MESH_E_INVALID);
 	assert_non_null(strstr(err.msg, "not for the tasks of a pod"));
 	sch_clear(&md_service_spec_schema, &s);
 
@@ -304,20 +305,20 @@ static void split_needs_the_same_networks(void **state)
 	world_run(&w);
 	s.name = xstrdup("web");
 	smap_set(&s.labels, "mesh.split", "web=9,canary=1");
-	assert_int_equal(brain_check_service(w.s, &s, "", &err), 0);
+	assert_int_equal(admission_check_service(w.s, &s, "", &err), 0);
 	publish(&s);
-	assert_int_equal(brain_check_service(w.s, &s, "", &err), MESH_E_INVALID);
+	assert_int_equal(admission_check_service(w.s, &s, "", &err), MESH_E_INVALID);
 	assert_non_null(strstr(err.msg, "the tasks of 'canary' are not on the ingress network"));
 	for (size_t i = 0; i < s.endpoint->ports.n; i++)
 		s.endpoint->ports.v[i].mode = MD_PUBLISH_HOST;
-	assert_int_equal(brain_check_service(w.s, &s, "", &err), 0);
+	assert_int_equal(admission_check_service(w.s, &s, "", &err), 0);
 	smap_set(&s.labels, "mesh.publish.sources", "192.0.2.0/24");
-	assert_int_equal(brain_check_service(w.s, &s, "", &err), MESH_E_INVALID);
+	assert_int_equal(admission_check_service(w.s, &s, "", &err), MESH_E_INVALID);
 	assert_non_null(strstr(err.msg, "is published in host mode, which it does not limit"));
 	smap_clear(&s.labels);
 	smap_set(&s.labels, "mesh.split", "web=9,canary=1");
 	LIST_ADD(&s.task.networks)->target = xstrdup("nowhere");
-	assert_int_equal(brain_check_service(w.s, &s, "", &err), MESH_E_INVALID);
+	assert_int_equal(admission_check_service(w.s, &s, "", &err), MESH_E_INVALID);
 	assert_non_null(strstr(err.msg, "service 'canary' is not on network 'nowhere'"));
 	sch_clear(&md_service_spec_schema, &s);
 	world_close(&w);
@@ -338,10 +339,10 @@ static void host_ports_need_ipv4(void **state)
 	assert_int_equal(world_commit(&w, tx), 0);
 	publish(&s);
 	LIST_ADD(&s.task.networks)->target = xstrdup(id);
-	assert_int_equal(brain_check_service(w.s, &s, "", &err), 0);
+	assert_int_equal(admission_check_service(w.s, &s, "", &err), 0);
 	for (size_t i = 0; i < s.endpoint->ports.n; i++)
 		s.endpoint->ports.v[i].mode = MD_PUBLISH_HOST;
-	assert_int_equal(brain_check_service(w.s, &s, "", &err), MESH_E_INVALID);
+	assert_int_equal(admission_check_service(w.s, &s, "", &err), MESH_E_INVALID);
 	assert_non_null(strstr(err.msg, "host mode needs a network with IPv4; publish it in ingress mode"));
 	sch_clear(&md_service_spec_schema, &s);
 	world_close(&w);
@@ -395,7 +396,7 @@ static void a_port_has_one_owner(void **state)
 	struct md_service_spec s = { 0 };
 	publish(&s);
 	s.endpoint->ports.v[0].published = 9000;
-	assert_int_equal(brain_check_service(w.s, &s, world_service(&w, "web")->meta.id, &err), MESH_E_INVALID);
+	assert_int_equal(admission_check_service(w.s, &s, world_service(&w, "web")->meta.id, &err), MESH_E_INVALID);
 	assert_string_equal(err.msg, "port '9000' is already in use by container 'byhand' as a host-published port");
 	sch_clear(&md_service_spec_schema, &s);
 	world_close(&w);
@@ -411,37 +412,37 @@ static void checks(void **state)
 	world_run(&w);
 	struct md_service_spec s = { 0 };
 	publish(&s);
-	assert_int_equal(brain_check_service(w.s, &s, "", &err), MESH_E_INVALID);
+	assert_int_equal(admission_check_service(w.s, &s, "", &err), MESH_E_INVALID);
 	assert_non_null(strstr(err.msg, "port '8081' is already in use by service 'web'"));
-	assert_int_equal(brain_check_service(w.s, &s, world_service(&w, "web")->meta.id, &err), 0);
+	assert_int_equal(admission_check_service(w.s, &s, world_service(&w, "web")->meta.id, &err), 0);
 	s.endpoint->mode = MD_ENDPOINT_DNSRR;
-	assert_int_equal(brain_check_service(w.s, &s, world_service(&w, "web")->meta.id, &err), MESH_E_INVALID);
+	assert_int_equal(admission_check_service(w.s, &s, world_service(&w, "web")->meta.id, &err), MESH_E_INVALID);
 	s.endpoint->mode = MD_ENDPOINT_VIP;
 	smap_set(&s.labels, "mesh.strategy", "best");
-	assert_int_equal(brain_check_service(w.s, &s, world_service(&w, "web")->meta.id, &err), MESH_E_INVALID);
+	assert_int_equal(admission_check_service(w.s, &s, world_service(&w, "web")->meta.id, &err), MESH_E_INVALID);
 	sch_clear(&md_service_spec_schema, &s);
 	struct md_network_spec n = { 0 };
 	n.name = xstrdup("x");
 	n.ipam = sch_new(&md_ipam_options_schema);
 	LIST_ADD(&n.ipam->configs)->subnet = xstrdup("10.0.9.0/24"); /* the example in docker's manual */
-	assert_int_equal(brain_check_network(w.s, &n, &err), 0);
+	assert_int_equal(admission_check_network(w.s, &n, &err), 0);
 	str_set(&n.ipam->configs.v[0].subnet, "10.255.250.0/24");
-	assert_int_equal(brain_check_network(w.s, &n, &err), MESH_E_CONFLICT);
+	assert_int_equal(admission_check_network(w.s, &n, &err), MESH_E_CONFLICT);
 	assert_string_equal(err.msg,
 	                    "network 'x': subnet 10.255.250.0/24 overlaps 10.255.240.0/20 of network 'ingress'");
 	/* Of two that are created one right after the other, the first has no subnet yet. */
 	str_set(&n.ipam->configs.v[0].subnet, "10.88.0.128/25");
-	assert_int_equal(brain_check_network(w.s, &n, &err), 0);
+	assert_int_equal(admission_check_network(w.s, &n, &err), 0);
 	struct store_tx *tx = store_tx_new(w.s, w.now);
 	struct md_network *first = store_tx_create(tx, STORE_NETWORK, "first");
 	first->spec.name = xstrdup("first");
 	first->spec.ipam = sch_new(&md_ipam_options_schema);
 	LIST_ADD(&first->spec.ipam->configs)->subnet = xstrdup("10.88.0.0/24");
 	assert_int_equal(world_commit(&w, tx), 0);
-	assert_int_equal(brain_check_network(w.s, &n, &err), MESH_E_CONFLICT);
+	assert_int_equal(admission_check_network(w.s, &n, &err), MESH_E_CONFLICT);
 	assert_string_equal(err.msg, "network 'x': subnet 10.88.0.128/25 overlaps 10.88.0.0/24 of network 'first'");
 	str_set(&n.ipam->configs.v[0].subnet, "10.300.3.0/24");
-	assert_int_equal(brain_check_network(w.s, &n, &err), MESH_E_INVALID);
+	assert_int_equal(admission_check_network(w.s, &n, &err), MESH_E_INVALID);
 	sch_clear(&md_network_spec_schema, &n);
 	world_close(&w);
 }

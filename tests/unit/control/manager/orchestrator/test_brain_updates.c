@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The orchestrator: updates of services, and the way back. */
+#include "control/manager/admission/admission.h"
 #include "tests/support/brain_services.h"
 
 static int update_state(const struct world *w, const char *service)
@@ -145,13 +146,12 @@ static void manual_rollback(void **state)
 	three_nodes(&w);
 	world_add_service(&w, "web", 3, NULL);
 	world_run_for(&w, NS_PER_SEC);
-	struct md_service fresh = { 0 };
-	assert_int_equal(brain_rollback(&fresh, &err), MESH_E_INVALID);
+	struct admission a = { .store = w.s };
+	assert_int_equal(admission_rollback_service(&a, world_service(&w, "web"), &err), MESH_E_IN_USE);
 	world_update(&w, "web", image2);
 	world_run_for(&w, 60 * NS_PER_SEC);
 	assert_running(&w, "web", "bb:2", 3);
-	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "web")->meta.id, struct md_service, s,
-	           assert_int_equal(brain_rollback(s, &err), 0));
+	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "web")->meta.id, struct md_service, s, admission_swap_specs(s));
 	world_run(&w);
 	assert_string_equal(world_service(&w, "web")->update_status->message, "manually requested rollback");
 	world_run_for(&w, 60 * NS_PER_SEC);

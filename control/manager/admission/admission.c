@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/manager/admission/admission.h"
+
+#include "base/mem.h"
+#include "control/manager/admission/checks.h"
+#include "control/manager/admission/rpc_error.h"
+#include "control/manager/admission/service_spec.h"
+#include "control/manager/admission/spec_faults.h"
+#include "control/manager/orchestrator/scale.h"
+#include "control/model/cron.h"
+#include "control/model/pod.h"
+
+/* Has this machine the time zone of mesh.cron? */
+static int check_zone(const struct admission *a, const struct md_service_spec *spec, struct mesh_err *err)
+{
+	struct md_cron c;
+	struct zone *z = NULL;
+	int rc = md_cron_parse(&spec->labels, &c, err);
+	if (!rc && c.timed && a->load_zone(c.zone, &z, err))
+		rc = mesh_wrap(err, MESH_E_INVALID, "label " MD_LABEL_CRON);
+	zone_free(z);
+	return rc;
+}
+
+/* Does old (may be NULL) publish this port through the routing mesh? */
+static bool publishes(const struct md_service_spec *old, const struct md_port *p)
+{
+	for (size_t i = 0; old && old->endpoint && i < old->endpoint->ports.n; i++) {
+		const struct md_port *q = &old->endpoint->ports.v[i];
+		if (q->mode != MD_PUBLISH_HOST && q->published == p->published && q->protocol == p->protocol)
+			return true;
+	}
+	return false;
+}
+
+/* Checks the spec against the present store. old: NULL for a new service. */
+static int check_all(const struct admission *a, struct md_service_spec *spec, const struct md_service *old,
+                     struct mesh_err *err)
+{
+	const char *self = old ? old->meta.id : "";
+	int rc = service_spec_check(spec, err);
+	if (!rc)
+		rc = service_spec_resolve(a->store, spec, err);
+	if (!rc && spec->task.placement)
+		rc = admission_check_constraints(&spec->task.placement->constraints, err);
+	if (!rc)
+		rc = admission_check_service(a->store, spec, self, err);
+	if (!rc)
+		rc = admission_check_addresses(a->store, spec, self, a->warnings, err);
+	if (!rc)
+		rc = check_zone(a, spec, err);
+	for (size_t i = 0; !rc && spec->endpoint && i < spec->endpoint->ports.n; i++) {
+		const struct md_port *p = &spec->endpoint->ports.v[i];
+		/* A port that the service publishes already is in use by the service itself. */
+		if (p->published && p->mode != MD_PUBLISH_HOST && a->check_published &&
+		    !publishes(old ? &old->spec : NULL, p))
+			rc = a->check_published(a->arg, p, err);
+	}
+	return rc;
+}
+
+static bool is_job(const struct md_service *sv)
+{
+	enum md_service_mode mode = md_service_mode_of(&sv->spec);
+	return mode == MD_MODE_REPLICATED_JOB || mode == MD_MODE_GLOBAL_JOB;
+}
+
+/* A job's spec has changed: it runs again. One with mesh.cron does so at its time, or at once with --force. */
+static void changed_job(struct md_service *sv, const struct md_service_spec *old, int64_t now)
+{
+	bool timed = smap_get(&sv->spec.labels, MD_LABEL_CRON) && smap_get(&old->labels, MD_LABEL_CRON);
+	struct md_service_spec relabelled = *old;
+	relabelled.labels = sv->spec.labels;
+	if (!is_job(sv) || (timed && sch_equal(&md_service_spec_schema, &sv->spec, &relabelled)))
+		return;
+	md_job_renew(sv, sv->job_status ? sv->job_status->iteration.index + 1 : 0, now,
+	             sv->spec.task.force_update != old->task.force_update);
+}
+
+static int check_new(const struct admission *a, struct md_service_spec *spec, struct mesh_err *err)
+{
+	if (store_by_name(a->store, STORE_SERVICE, spec->name))
+		return api_rpc_fail(err, MESH_E_CONFLICT, "AlreadyExists",
+		                    "name conflicts with an existing object: service %s already exists", spec->name);
+	int rc = check_all(a, spec, NULL, err);
+	return rc ? rc : spec_refuse_service(spec, NULL, err);
+}
+
+int admission_create_service(const struct admission *a, const struct md_service_spec *given, struct mesh_rng *rng,
+                             char id[MESH_ID_LEN + 1], struct mesh_err *err)
+{
+	struct md_service_spec spec;
+	sch_copy(&md_service_spec_schema, &spec, given);
+	if (!spec.name || !*spec.name)
+		service_spec_name(&spec, a->store, rng);
+	int rc = check_new(a, &spec, err);
+	if (rc) {
+		sch_clear(&md_service_spec_schema, &spec);
+		return rc;
+	}
+	mesh_id_make(rng, id);
+	struct md_service *sv = store_tx_create(a->tx, STORE_SERVICE, id);
+	sv->spec = spec;
+	sv->spec_version.index = 1;
+	scale_follow(sv, store_tx_now(a->tx));
+	if (is_job(sv))
+		md_job_renew(sv, 0, store_tx_now(a->tx), false);
+	return 0;
+}
+
+/* Registry credentials that the request omits stay as they were. */
+static void keep_auth(struct md_service_spec *spec, const struct md_service *old, bool previous)
+{
+	const struct md_service_spec *from = &old->spec;
+	if (previous && old->previous_spec)
+		from = old->previous_spec;
+	if (spec->task.container && !spec->task.container->pull_auth && from->task.container)
+		str_set(&spec->task.container->pull_auth, from->task.container->pull_auth);
+}
+
+static bool update_runs(const struct md_service *sv)
+{
+	int state = sv->update_status ? sv->update_status->state : MD_UPDATE_NONE;
+	return state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED;
+}
+
+/* The store's index only grows, so no version is used twice, not even after a rollback. */
+static uint64_t next_spec_version(const struct store *s, const struct md_service *sv)
+{
+	uint64_t next = store_index(s) + 1;
+	return next > sv->spec_version.index ? next : sv->spec_version.index + 1;
+}
+
+/* Keeps the present spec for a rollback, before it is overwritten. */
+static void keep_previous(struct md_service *sv)
+{
+	sch_free(&md_service_spec_schema, sv->previous_spec);
+	sv->previous_spec = xmemdup(&sv->spec, sizeof(sv->spec));
+	if (!sv->previous_spec_version)
+		sv->previous_spec_version = XNEW(struct md_version);
+	*sv->previous_spec_version = sv->spec_version;
+}
+
+/*
+ * An identical spec (a stack deployed twice) starts no new run of a job and does not become the previous spec. It
+ * resumes a paused update.
+ */
+static void write_spec(const struct store *s, struct md_service *sv, const struct md_service_spec *spec, int64_t now)
+{
+	bool changed = !md_template_equal(&sv->spec, spec);
+	if (!sch_equal(&md_service_spec_schema, &sv->spec, spec)) {
+		keep_previous(sv);
+		sch_copy(&md_service_spec_schema, &sv->spec, spec);
+		/* A task joins a pod, or leaves it, only as a new one. */
+		if (!streq(md_pod_name(&sv->previous_spec->labels), md_pod_name(&sv->spec.labels))) {
+			sv->spec.task.force_update++;
+			changed = true;
+		}
+		changed_job(sv, sv->previous_spec, now);
+	}
+	if (changed)
+		sv->spec_version.index = next_spec_version(s, sv);
+	/*
+	 * The client's progress display ends at "completed", so an old status is removed. Scaling does not touch a
+	 * running update.
+	 */
+	if (sv->update_status && (changed || !update_runs(sv))) {
+		free(sv->update_status->message);
+		free(sv->update_status);
+		sv->update_status = NULL;
+	}
+}
+
+static int check_same_kind(const struct md_service *old, const struct md_service_spec *spec, struct mesh_err *err)
+{
+	if (!streq(old->spec.name, spec->name))
+		return api_rpc_fail(err, MESH_E_UNSUPPORTED, "Unimplemented", "renaming services is not supported");
+	if (md_service_mode_of(&old->spec) != md_service_mode_of(spec))
+		return api_rpc_fail(err, MESH_E_UNSUPPORTED, "Unimplemented", "service mode change is not allowed");
+	return 0;
+}
+
+int admission_update_service(const struct admission *a, const struct md_service *old,
+                             const struct md_service_spec *given, bool previous_auth, struct mesh_err *err)
+{
+	struct md_service_spec spec;
+	sch_copy(&md_service_spec_schema, &spec, given);
+	if (!spec.name || !*spec.name)
+		str_set(&spec.name, old->spec.name);
+	keep_auth(&spec, old, previous_auth);
+	int rc = check_all(a, &spec, old, err);
+	if (!rc)
+		rc = check_same_kind(old, &spec, err);
+	if (!rc)
+		rc = spec_refuse_service(&spec, &old->spec, err);
+	if (!rc) {
+		struct md_service *sv = store_tx_edit(a->tx, STORE_SERVICE, old->meta.id);
+		scale_by_hand(sv, &spec, store_tx_now(a->tx), a->warnings);
+		write_spec(a->store, sv, &spec, store_tx_now(a->tx));
+		scale_follow(sv, store_tx_now(a->tx));
+		store_tx_touch_version(a->tx, sv);
+	}
+	sch_clear(&md_service_spec_schema, &spec);
+	return rc;
+}
+
+void admission_swap_specs(struct md_service *s)
+{
+	struct md_service_spec now = s->spec;
+	s->spec = *s->previous_spec;
+	*s->previous_spec = now;
+	struct md_version version = s->spec_version;
+	if (!s->previous_spec_version) {
+		s->previous_spec_version = XNEW(struct md_version);
+		s->previous_spec_version->index = version.index + 1;
+	}
+	s->spec_version = *s->previous_spec_version;
+	*s->previous_spec_version = version;
+	if (!s->update_status)
+		s->update_status = XNEW(struct md_update_status);
+	/* started_at 0: the updater sets it when it starts. */
+	s->update_status->state = MD_UPDATE_ROLLBACK_STARTED;
+	s->update_status->started_at = s->update_status->completed_at = 0;
+	str_set(&s->update_status->message, "manually requested rollback");
+}
+
+int admission_rollback_service(const struct admission *a, const struct md_service *old, struct mesh_err *err)
+{
+	if (!old->previous_spec)
+		return api_rpc_fail(err, MESH_E_IN_USE, "FailedPrecondition",
+		                    "service %s does not have a previous spec", old->meta.id);
+	struct md_service *sv = store_tx_edit(a->tx, STORE_SERVICE, old->meta.id);
+	admission_swap_specs(sv);
+	/* The previous spec may name objects that are gone, or ports that another service has by now. */
+	int rc = check_all(a, &sv->spec, old, err);
+	if (rc)
+		return rc;
+	changed_job(sv, &old->spec, store_tx_now(a->tx));
+	store_tx_touch_version(a->tx, sv);
+	return 0;
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   decides whether a service is created or changed as a request asks, and what follows from it: versions, the
+ *         previous spec, a job's next run, the number of tasks. The API's handlers only translate.
+ * Pure:   (store, request) -> changes in a transaction. What depends on the machine comes through struct admission.
+ * Errors: have the engine's texts. After one, the caller drops the transaction.
+ */
+#ifndef CONTROL_MANAGER_ADMISSION_ADMISSION_H
+#define CONTROL_MANAGER_ADMISSION_ADMISSION_H
+
+#include "base/calendar/zone.h"
+#include "control/manager/store/store.h"
+
+struct admission {
+	const struct store *store;
+	struct store_tx *tx;
+	struct str_list *warnings;
+	int (*load_zone)(const char *name, struct zone **out, struct mesh_err *err);
+	/* Is the port free on every node? NULL: nodes are not asked. */
+	int (*check_published)(void *arg, const struct md_port *p, struct mesh_err *err);
+	void *arg;
+};
+
+/* A spec without a name gets a random one. id: of the new service. */
+int admission_create_service(const struct admission *a, const struct md_service_spec *spec, struct mesh_rng *rng,
+                             char id[MESH_ID_LEN + 1], struct mesh_err *err) MESH_MUST_CHECK;
+/* previous_auth: registry credentials that spec omits are those of the previous spec, not of the present one. */
+int admission_update_service(const struct admission *a, const struct md_service *old,
+                             const struct md_service_spec *spec, bool previous_auth,
+                             struct mesh_err *err) MESH_MUST_CHECK;
+int admission_rollback_service(const struct admission *a, const struct md_service *old,
+                               struct mesh_err *err) MESH_MUST_CHECK;
+/* The part of a rollback that checks nothing: exchanges spec and previous_spec, which must exist. */
+void admission_swap_specs(struct md_service *s);
+
+#endif

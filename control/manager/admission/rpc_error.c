@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/manager/admission/rpc_error.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+int api_rpc_fail(struct mesh_err *err, int code, const char *grpc, const char *fmt, ...)
+{
+	char text[600];
+	va_list ap;
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	return mesh_fail(err, code, "rpc error: code = %s desc = %s", grpc, text);
+}

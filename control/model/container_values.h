@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: values in the spec of a container that the manager checks and the agent uses. Pure. */
+#ifndef CONTROL_MODEL_CONTAINER_VALUES_H
+#define CONTROL_MODEL_CONTAINER_VALUES_H
+
+#include <stddef.h>
+
+/*
+ * How much of a user's text goes into a line of the container's files: up to a control character other than the tab.
+ * The API refuses longer texts. Those that it accepted earlier, and values of placeholders, are cut.
+ */
+size_t md_line_length(const char *text);
+
+struct md_rlimit {
+	const char *name; /* "NOFILE" */
+	int resource;
+};
+/* name: of a ulimit, "nofile"; may be NULL. NULL: there is none of that name. */
+const struct md_rlimit *md_rlimit_find(const char *name);
+
+#endif
