@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/clock.h"
 
-#include <math.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+
+#include "base/mem.h"
 
 static int64_t read_clock(clockid_t id)
 {
@@ -138,13 +139,14 @@ const char *duration_format(int64_t ns, char out[CLOCK_TEXT_MAX])
 	return out;
 }
 
-int duration_parse(const char *s, int64_t *out)
+int duration_parse(const char *text, int64_t *out, struct mesh_err *err)
 {
 	static const struct {
 		const char *name;
 		double ns;
 	} units[] = { { "ns", 1 },  { "us", 1e3 }, { "\xc2\xb5s", 1e3 }, { "ms", 1e6 },
 		      { "s", 1e9 }, { "m", 60e9 }, { "h", 3600e9 } };
+	const char *s = text;
 	double total = 0;
 	bool negative = *s == '-';
 	if (*s == '-' || *s == '+')
@@ -153,25 +155,51 @@ int duration_parse(const char *s, int64_t *out)
 		*out = 0;
 		return 0;
 	}
-	if (!*s)
-		return MESH_E_INVALID;
-	while (*s) {
-		if (!((*s >= '0' && *s <= '9') || *s == '.'))
-			return MESH_E_INVALID;
+	do {
 		char *end;
 		double v = strtod(s, &end);
+		if (end == s || !strchr("0123456789.", *s))
+			return mesh_fail(err, MESH_E_INVALID, "invalid duration \"%s\"", text);
 		size_t len = strcspn(end, "0123456789.");
 		size_t i = 0;
-		while (i < sizeof(units) / sizeof(units[0]) &&
-		       (strlen(units[i].name) != len || strncmp(units[i].name, end, len)))
+		while (i < ARRAY_SIZE(units) && (strlen(units[i].name) != len || strncmp(units[i].name, end, len)))
 			i++;
-		if (end == s || i == sizeof(units) / sizeof(units[0]) || !isfinite(v))
-			return MESH_E_INVALID;
+		if (i == ARRAY_SIZE(units))
+			return mesh_fail(err, MESH_E_INVALID, "%s unit in duration \"%s\"",
+			                 *end ? "unknown" : "missing", text);
 		total += v * units[i].ns;
 		s = end + len;
-	}
+	} while (*s);
 	if (total > 9.2e18)
-		return MESH_E_INVALID;
+		return mesh_fail(err, MESH_E_INVALID, "duration \"%s\" is too large", text);
 	*out = (int64_t)(total + 0.5) * (negative ? -1 : 1);
 	return 0;
+}
+
+const char *duration_format_human(int64_t ns, char out[CLOCK_TEXT_MAX])
+{
+	int64_t s = ns / NS_PER_SEC, m = s / 60, h = (m + 30) / 60;
+	if (s < 1)
+		strcpy(out, "Less than a second");
+	else if (s == 1)
+		strcpy(out, "1 second");
+	else if (s < 60)
+		snprintf(out, CLOCK_TEXT_MAX, "%lld seconds", (long long)s);
+	else if (m == 1)
+		strcpy(out, "About a minute");
+	else if (m < 60)
+		snprintf(out, CLOCK_TEXT_MAX, "%lld minutes", (long long)m);
+	else if (h == 1)
+		strcpy(out, "About an hour");
+	else if (h < 48)
+		snprintf(out, CLOCK_TEXT_MAX, "%lld hours", (long long)h);
+	else if (h < 24 * 7 * 2)
+		snprintf(out, CLOCK_TEXT_MAX, "%lld days", (long long)(h / 24));
+	else if (h < 24 * 30 * 2)
+		snprintf(out, CLOCK_TEXT_MAX, "%lld weeks", (long long)(h / 24 / 7));
+	else if (h < 24 * 365 * 2)
+		snprintf(out, CLOCK_TEXT_MAX, "%lld months", (long long)(h / 24 / 30));
+	else
+		snprintf(out, CLOCK_TEXT_MAX, "%lld years", (long long)(h / 24 / 365));
+	return out;
 }

@@ -26,6 +26,8 @@ int clock_parse(const char *s, int64_t *out) MESH_MUST_CHECK;
 /* "1h2m3.5s"; "0s" for zero. */
 const char *duration_format(int64_t ns, char out[CLOCK_TEXT_MAX]);
 /* Accepts what Go's time.ParseDuration does. "0" needs no unit. */
-int duration_parse(const char *s, int64_t *out) MESH_MUST_CHECK;
+int duration_parse(const char *text, int64_t *out, struct mesh_err *err) MESH_MUST_CHECK;
+/* Like docker's units.HumanDuration: "About a minute", "3 hours". */
+const char *duration_format_human(int64_t ns, char out[CLOCK_TEXT_MAX]);
 
 #endif

@@ -11,23 +11,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/io.h"
 #include "base/mem.h"
 
 #define CHUNK 65536
-
-static int write_all(int fd, const uint8_t *p, size_t n)
-{
-	while (n) {
-		ssize_t w = write(fd, p, n);
-		if (w < 0 && errno == EINTR)
-			continue;
-		if (w <= 0)
-			return w ? -errno : -ENOSPC;
-		p += w;
-		n -= (size_t)w;
-	}
-	return 0;
-}
 
 /* Syncs the directory of path, so that the file's name is on disk too. */
 static int sync_dir_of(const char *path)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: SHA-256, for digests that are only displayed. Security relies on wolfSSL's (control/net). */
+/* Role: SHA-256 of bytes in memory, in the form in which images and certificates are named. */
 #ifndef MESH_BASE_SHA256_H
 #define MESH_BASE_SHA256_H
 

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/io.h"
 #include "base/utf8.h"
 
 static uint32_t code_point(const uint8_t *s, size_t len)
@@ -55,18 +56,6 @@ static struct guard {
 	struct buf held; /* the end of the last write, if the next one may complete it */
 } guards[] = { { STDOUT_FILENO }, { STDERR_FILENO } };
 
-static bool write_all(int fd, const uint8_t *p, size_t n)
-{
-	while (n) {
-		ssize_t w = write(fd, p, n);
-		if (w < 0 && errno != EINTR)
-			return false;
-		p += w > 0 ? w : 0;
-		n -= w > 0 ? (size_t)w : 0;
-	}
-	return true;
-}
-
 /* The number of bytes at the end that begin a character or a line end. stdio cuts its writes anywhere. */
 static size_t unfinished(const uint8_t *p, size_t n)
 {
@@ -86,7 +75,7 @@ static bool release(struct guard *g, size_t n)
 		return true;
 	terminal_escape(&out, g->held.data, n, true);
 	buf_consume(&g->held, n);
-	bool ok = write_all(g->fd, out.data, out.len);
+	bool ok = !write_all(g->fd, out.data, out.len);
 	buf_fini(&out);
 	return ok;
 }
@@ -136,7 +125,7 @@ void terminal_raw(FILE *f, const void *p, size_t n)
 		return;
 	}
 	drain(g);
-	(void)write_all(g->fd, p, n); /* a reader that has gone ends the program with SIGPIPE */
+	(void)!write_all(g->fd, p, n); /* a reader that has gone ends the program with SIGPIPE */
 }
 
 void terminal_control(FILE *f, const char *codes)

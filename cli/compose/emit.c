@@ -109,8 +109,8 @@ static void emit_scalar(struct buf *out, const struct key *k, const struct cv *v
 
 	if (v->kind == CV_NULL) {
 		buf_puts(out, "null");
-	} else if (k && k->shape == SH_DURATION && parse_duration(v->s, &n, NULL) == 0) {
-		format_duration(n, text, sizeof(text));
+	} else if (k && k->shape == SH_DURATION && duration_parse(v->s, &n, NULL) == 0) {
+		duration_format(n, text);
 		emit_text(out, text);
 	} else if (k && k->shape == SH_SIZE && parse_bytes(v->s, &n, NULL) == 0) {
 		buf_printf(out, "\"%lld\"", (long long)n);

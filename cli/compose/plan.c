@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/map.h"
 #include "cli/core/api.h"
 #include "cli/compose/schema.h"
@@ -94,21 +95,6 @@ static json_t *plan_networks(struct plan *p)
 	return list;
 }
 
-char *plan_base64(const struct buf *data)
-{
-	static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-	char *text = xcalloc(data->len / 3 + 1, 4 + 1), *out = text;
-
-	for (size_t i = 0; i < data->len; i += 3) {
-		size_t n = data->len - i < 3 ? data->len - i : 3;
-		uint32_t v = (uint32_t)data->data[i] << 16 | (n > 1 ? (uint32_t)data->data[i + 1] << 8 : 0) |
-		             (n > 2 ? data->data[i + 2] : 0u);
-		for (size_t k = 0; k < 4; k++)
-			*out++ = k > n ? '=' : digits[v >> (18 - 6 * k) & 63];
-	}
-	return text;
-}
-
 static int contents(struct plan *p, const char *kind, const char *key, const struct cv *v, struct buf *data,
                     struct mesh_err *err)
 {
@@ -156,7 +142,7 @@ static int object_body(struct plan *p, const char *kind, const char *key, const 
 	}
 	rc = contents(p, kind, key, v, &data, err);
 	if (!rc) {
-		CLEAN_FREE char *text = plan_base64(&data);
+		CLEAN_FREE char *text = base64_dup(data.data, data.len, false);
 		json_object_set_new(body, "Data", json_string(text));
 		mesh_wipe(text, strlen(text));
 	}

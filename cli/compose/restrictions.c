@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "cli/core/api.h"
 #include "cli/compose/schema.h"
 #include "cli/core/text.h"
@@ -73,7 +74,7 @@ static int own_seccomp(struct plan *p, const struct cv *v, const char *file, jso
 	buf_clear(&text);
 	if (!rc) {
 		json_put(&text, profile, 0, false, false);
-		CLEAN_FREE char *coded = plan_base64(&text);
+		CLEAN_FREE char *coded = base64_dup(text.data, text.len, false);
 		jset(privileges, "Seccomp", json_pack("{s:s,s:s}", "Mode", "custom", "Profile", coded));
 	}
 	buf_fini(&text);

@@ -514,7 +514,7 @@ static int check_amount(struct check *ck, struct cv *v, const struct cv_path *at
 	if (rc < 0)
 		return rc;
 	if (shape == SH_DURATION) {
-		rc = parse_duration(v->s, &n, &why);
+		rc = duration_parse(v->s, &n, &why);
 		return rc < 0 ? cv_fail(v, err, "%.250s Does not match format 'duration'", cv_path_str(ck->a, at)) : 0;
 	}
 	rc = shape == SH_SIZE ? parse_bytes(v->s, &n, &why) : parse_nano_cpus(v->s, &n, &why);

@@ -112,7 +112,6 @@ int service_mounts(struct plan *p, const char *name, const struct cv *s, json_t 
                    struct mesh_err *err) MESH_MUST_CHECK;
 /* The labels of the file and {"com.docker.stack.namespace": stack}. */
 json_t *plan_labels(const struct plan *p, const struct cv *labels);
-char *plan_base64(const struct buf *data);
 json_t *json_dict(const struct cv *dict);
 json_t *json_list(const struct cv *list);
 int64_t duration_of(const struct cv *v);

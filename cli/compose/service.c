@@ -48,7 +48,7 @@ int64_t duration_of(const struct cv *v)
 {
 	int64_t ns = 0;
 
-	return v && parse_duration(cv_text(v), &ns, NULL) == 0 ? ns : 0;
+	return v && duration_parse(cv_text(v), &ns, NULL) == 0 ? ns : 0;
 }
 
 static int64_t bytes_of(const struct cv *v)

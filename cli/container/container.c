@@ -91,7 +91,7 @@ static json_t *ps_row(const json_t *o, bool no_trunc)
 	struct tm tm;
 	time_t t = (time_t)at;
 
-	format_human_duration(now_ns() - at * NS_PER_S, since, sizeof(since));
+	duration_format_human(clock_wall_ns() - at * NS_PER_SEC, since);
 	localtime_r(&t, &tm);
 	strftime(created, sizeof(created), "%Y-%m-%d %H:%M:%S %z %Z", &tm);
 	format_size((double)ji(o, "SizeRw"), 3, size, sizeof(size));

@@ -8,7 +8,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/base64.h"
 #include "base/buf.h"
+#include "base/io.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/core/show.h"
@@ -62,10 +64,10 @@ static json_t *path_stat(const struct str_map *headers)
 	for (size_t i = 0; i < headers->n; i++)
 		if (!strcasecmp(headers->v[i].key, "X-Docker-Container-Path-Stat"))
 			said = headers->v[i].value;
-	uint8_t *text = xcalloc(1, strlen(said) + 1);
-	(void)base64_decode(said, text);
-	json_t *st = json_loads((char *)text, 0, NULL);
-	free(text);
+	struct buf text = { 0 };
+	base64_decode_lenient(said, &text);
+	json_t *st = json_loads(buf_str(&text), 0, NULL);
+	buf_fini(&text);
 	return st;
 }
 
@@ -175,15 +177,9 @@ static int pour(struct cli *c, int fd, struct mesh_err *err)
 	struct buf b = { 0 };
 	int rc;
 	while ((rc = http_read(c->http, &b, err)) > 0) {
-		for (size_t done = 0; done < b.len;) {
-			ssize_t n = write(fd, b.data + done, b.len - done);
-			if (n < 0 && errno == EINTR)
-				continue;
-			if (n < 0) {
-				buf_fini(&b);
-				return mesh_fail(err, -errno, "writing");
-			}
-			done += (size_t)n;
+		if ((rc = write_all(fd, b.data, b.len))) {
+			buf_fini(&b);
+			return mesh_fail(err, rc, "writing");
 		}
 		buf_clear(&b);
 	}

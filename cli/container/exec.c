@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/io.h"
 #include "cli/core/api.h"
 #include "cli/container/exec.h"
 #include "cli/core/show.h"
@@ -36,22 +37,6 @@ static void terminal_make_raw(void)
 	cfmakeraw(&t);
 	terminal_raw = tcsetattr(0, TCSADRAIN, &t) == 0;
 	atexit(terminal_restore);
-}
-
-static int write_all(int fd, const void *p, size_t n)
-{
-	const char *at = p;
-
-	while (n) {
-		ssize_t w = write(fd, at, n);
-		if (w < 0 && errno == EINTR)
-			continue;
-		if (w < 0)
-			return -errno;
-		at += w;
-		n -= (size_t)w;
-	}
-	return 0;
 }
 
 static void to_stdio(void *arg, int stream, const uint8_t *p, size_t n)

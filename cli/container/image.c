@@ -79,7 +79,7 @@ static void add_row(json_t *rows, const json_t *img, const char *ref, bool no_tr
 	struct tm tm;
 
 	split_tag(ref, &repo, &tag);
-	format_human_duration(now_ns() - (int64_t)t * NS_PER_S, since, sizeof(since));
+	duration_format_human(clock_wall_ns() - (int64_t)t * NS_PER_SEC, since);
 	localtime_r(&t, &tm);
 	strftime(created, sizeof(created), "%Y-%m-%d %H:%M:%S %z %Z", &tm);
 	format_size((double)ji(img, "Size"), 3, size, sizeof(size));

@@ -116,7 +116,7 @@ static int value_check(const struct flag *f, const char *text, struct mesh_err *
 		(void)d;
 		return end == text || *end ? mesh_fail(err, MESH_E_INVALID, "not a number") : 0;
 	case F_DURATION:
-		return parse_duration(text, &v, err);
+		return duration_parse(text, &v, err);
 	case F_BYTES:
 		return parse_bytes(text, &v, err);
 	case F_CPUS:
@@ -386,7 +386,7 @@ int64_t flag_int(const struct cli *c, const char *name)
 		return 0;
 	/* Given values were checked by value_check, and the defaults in our tables are valid. */
 	if (f->type == F_DURATION)
-		(void)(parse_duration(text, &v, NULL) < 0);
+		(void)(duration_parse(text, &v, NULL) < 0);
 	else if (f->type == F_BYTES)
 		(void)(parse_bytes(text, &v, NULL) < 0);
 	else if (f->type == F_CPUS)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/buf.h"
 #include "cli/core/api.h"
 #include "cli/service/service.h"
@@ -33,10 +34,12 @@ static json_t *credentials(const char *host, const json_t *entry)
 {
 	const char *auth = js(entry, "auth");
 	json_t *out = json_pack("{s:s}", "serveraddress", host);
-	uint8_t plain[1024];
 
-	if (*auth && strlen(auth) < sizeof(plain)) {
-		size_t n = base64_decode(auth, plain);
+	if (*auth) {
+		struct buf decoded = { 0 };
+		base64_decode_lenient(auth, &decoded);
+		CLEAN_FREE uint8_t *plain = decoded.data;
+		size_t n = decoded.len;
 		uint8_t *colon = memchr(plain, ':', n);
 		if (!colon) {
 			json_decref(out);
@@ -44,7 +47,7 @@ static json_t *credentials(const char *host, const json_t *entry)
 		}
 		json_object_set_new(out, "username", json_stringn((char *)plain, (size_t)(colon - plain)));
 		json_object_set_new(out, "password", json_stringn((char *)colon + 1, n - (size_t)(colon - plain) - 1));
-		mesh_wipe(plain, sizeof(plain));
+		mesh_wipe(plain, n);
 	}
 	if (*js(entry, "identitytoken"))
 		json_object_set_new(out, "identitytoken", json_string(js(entry, "identitytoken")));
@@ -54,7 +57,7 @@ static json_t *credentials(const char *host, const json_t *entry)
 static char *encode(const json_t *o)
 {
 	CLEAN_FREE char *text = json_line(o);
-	char *encoded = base64(text, strlen(text), true);
+	char *encoded = base64_dup(text, strlen(text), true);
 
 	mesh_wipe(text, strlen(text));
 	return encoded;

@@ -29,7 +29,7 @@ char *age_of(const char *time)
 
 	if (parse_time(time, &ns) < 0)
 		return xstrdup("");
-	format_human_duration(now_ns() - ns, text, sizeof(text));
+	duration_format_human(clock_wall_ns() - ns, text);
 	return xstrdup(text);
 }
 
@@ -41,7 +41,7 @@ char *local_time_of(const char *time)
 
 	if (parse_time(time, &ns) < 0)
 		return xstrdup("");
-	time_t s = (time_t)(ns / NS_PER_S);
+	time_t s = (time_t)(ns / NS_PER_SEC);
 	strftime(text, sizeof(text), "%Y-%m-%d %H:%M %Z", localtime_r(&s, &tm));
 	return xstrdup(text);
 }
@@ -405,45 +405,6 @@ int read_input(const char *path, size_t max, struct bytes *out, struct mesh_err 
 	return rc;
 }
 
-char *base64(const void *p, size_t n, bool url)
-{
-	const char *abc = url ? "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-	                      : "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-	const uint8_t *b = p;
-	char *out = xcalloc((n + 2) / 3 * 4 + 1, 1), *at = out;
-
-	for (size_t i = 0; i < n; i += 3) {
-		uint32_t v =
-			(uint32_t)b[i] << 16 | (i + 1 < n ? (uint32_t)b[i + 1] << 8 : 0) | (i + 2 < n ? b[i + 2] : 0);
-		*at++ = abc[v >> 18];
-		*at++ = abc[v >> 12 & 63];
-		*at++ = i + 1 < n ? abc[v >> 6 & 63] : '=';
-		*at++ = i + 2 < n ? abc[v & 63] : '=';
-	}
-	return out;
-}
-
-size_t base64_decode(const char *in, uint8_t *out)
-{
-	static const char abc[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-	uint32_t v = 0;
-	size_t n = 0;
-	int bits = 0;
-
-	for (; *in && *in != '='; in++) {
-		const char *at = strchr(abc, *in == '-' ? '+' : *in == '_' ? '/' : *in);
-		if (!at)
-			continue;
-		v = v << 6 | (uint32_t)(at - abc);
-		bits += 6;
-		if (bits >= 8) {
-			bits -= 8;
-			out[n++] = (uint8_t)(v >> bits);
-		}
-	}
-	return n;
-}
-
 int since_param(const char *text, char *out, size_t cap, struct mesh_err *err)
 {
 	int64_t ns;
@@ -455,15 +416,15 @@ int since_param(const char *text, char *out, size_t cap, struct mesh_err *err)
 		return 0;
 	}
 	(void)seconds;
-	if (parse_duration(text, &ns, NULL) == 0) {
-		ns = now_ns() - ns;
+	if (duration_parse(text, &ns, NULL) == 0) {
+		ns = clock_wall_ns() - ns;
 	} else if (parse_time(text, &ns) < 0) {
 		/* A date alone means its midnight. */
 		CLEAN_FREE char *day = xasprintf("%sT00:00:00Z", text);
 		if (parse_time(day, &ns) < 0)
 			return mesh_fail(err, MESH_E_INVALID, "'%s' is neither a time nor a duration", text);
 	}
-	snprintf(out, cap, "%lld.%09lld", (long long)(ns / NS_PER_S), (long long)(ns % NS_PER_S));
+	snprintf(out, cap, "%lld.%09lld", (long long)(ns / NS_PER_SEC), (long long)(ns % NS_PER_SEC));
 	return 0;
 }
 

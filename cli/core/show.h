@@ -44,9 +44,6 @@ int inspect_each(struct cli *c, const char *path, const char *query,
 bool confirm(const char *question);
 /* Reads a whole file, or standard input for "-". At most max bytes. */
 int read_input(const char *path, size_t max, struct bytes *out, struct mesh_err *err) MESH_MUST_CHECK;
-char *base64(const void *p, size_t n, bool url);
-/* Accepts both alphabets. out must have room for strlen(in) bytes. Returns the number of bytes. */
-size_t base64_decode(const char *in, uint8_t *out);
 
 /* Turns a time, or a duration before now, into the daemon's form "1795180248.000000000". */
 int since_param(const char *text, char *out, size_t cap, struct mesh_err *err) MESH_MUST_CHECK;

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/io.h"
 #include "base/mem.h"
 #include "cli/commands.h"
 #include "cli/core/dial.h"
@@ -105,11 +106,8 @@ static void copy(int from, int to)
 	ssize_t n;
 
 	while ((n = read(from, chunk, sizeof(chunk))) > 0 || (n < 0 && errno == EINTR))
-		for (ssize_t off = 0, w; off<n; off += w> 0 ? w : 0) {
-			w = write(to, chunk + off, (size_t)(n - off));
-			if (w < 0 && errno != EINTR)
-				return;
-		}
+		if (n > 0 && write_all(to, chunk, (size_t)n))
+			return;
 }
 
 static void *copy_input(void *arg)

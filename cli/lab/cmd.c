@@ -111,7 +111,7 @@ static int count_ready(struct cli *s, int *ready, int *managers, struct mesh_err
 static int wait_ready(const struct lab *l, struct mesh_err *err)
 {
 	const struct timespec pause = { .tv_nsec = 50 * 1000000 };
-	int64_t deadline = now_ns() + READY_TIMEOUT_S * NS_PER_S;
+	int64_t deadline = clock_wall_ns() + READY_TIMEOUT_S * NS_PER_SEC;
 	struct cli s = session(l, 1);
 	int ready = 0, managers = 0, rc;
 
@@ -119,7 +119,7 @@ static int wait_ready(const struct lab *l, struct mesh_err *err)
 		rc = count_ready(&s, &ready, &managers, err);
 		if (!rc && ready == l->nodes && managers == l->managers)
 			break;
-		if (now_ns() > deadline) {
+		if (clock_wall_ns() > deadline) {
 			if (!rc)
 				rc = mesh_fail(err, MESH_E_TIMEOUT,
 				               "%d of %d nodes are ready, %d of %d managers reachable", ready, l->nodes,

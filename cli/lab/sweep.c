@@ -353,7 +353,7 @@ static void first_error(int *rc, struct mesh_err *err, int now, const struct mes
 static void stop_daemons(const struct lab *l)
 {
 	struct pollfd fds[LAB_NODES_MAX];
-	int64_t deadline = now_ns() + STOP_WAIT_S * NS_PER_S;
+	int64_t deadline = clock_wall_ns() + STOP_WAIT_S * NS_PER_SEC;
 	size_t n = 0;
 
 	for (int k = 1; k <= LAB_NODES_MAX; k++) {
@@ -367,7 +367,7 @@ static void stop_daemons(const struct lab *l)
 		fds[n++] = (struct pollfd){ .fd = fd, .events = POLLIN };
 	}
 	for (size_t i = 0; i < n; i++) {
-		int64_t left = (deadline - now_ns()) / 1000000;
+		int64_t left = (deadline - clock_wall_ns()) / 1000000;
 		(void)poll(&fds[i], 1, left > 0 ? (int)left : 0);
 		close(fds[i].fd);
 	}

@@ -15,7 +15,7 @@
 #include "cli/core/show.h"
 #include "cli/core/units.h"
 
-#define READY_NS (120 * NS_PER_S)
+#define READY_NS (120 * NS_PER_SEC)
 
 /* ---- what was asked for -------------------------------------------------------------------------- */
 
@@ -195,11 +195,11 @@ static int await_node(struct cli *there, json_t **info, struct mesh_err *err)
 {
 	const struct timespec pause = { .tv_nsec = 200000000 };
 
-	for (int64_t end = now_ns() + READY_NS;; nanosleep(&pause, NULL)) {
+	for (int64_t end = clock_wall_ns() + READY_NS;; nanosleep(&pause, NULL)) {
 		int rc = api_get(there, info, err, "/info");
 		if (rc)
 			return rc;
-		if (strcmp(js(*info, "Swarm.LocalNodeState"), "pending") || now_ns() > end)
+		if (strcmp(js(*info, "Swarm.LocalNodeState"), "pending") || clock_wall_ns() > end)
 			return 0;
 		json_decref(TAKE(*info));
 	}
@@ -278,7 +278,7 @@ static int set_labels(struct cluster *cl, const struct machine *m, const struct 
 static void await_ready(struct fleet *f, struct cluster *cl, const struct str_list *labels)
 {
 	const struct timespec pause = { .tv_nsec = 300000000 };
-	int64_t end = now_ns() + READY_NS;
+	int64_t end = clock_wall_ns() + READY_NS;
 	struct mesh_err err = { 0 };
 	size_t left;
 
@@ -298,7 +298,7 @@ static void await_ready(struct fleet *f, struct cluster *cl, const struct str_li
 				m->rc = m->rc ? m->rc : 1;
 				if (m->rc < 0)
 					machine_say(m, "failed: %s", m->why.msg);
-			} else if (now_ns() > end) {
+			} else if (clock_wall_ns() > end) {
 				m->rc = mesh_fail(&m->why, MESH_E_TIMEOUT, "the cluster does not see it as ready%s%s",
 				                  rc ? ": " : "", rc ? err.msg : "");
 				machine_say(m, "failed: %s", m->why.msg);

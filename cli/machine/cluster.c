@@ -52,11 +52,11 @@ int cluster_refresh(struct cluster *cl, struct mesh_err *err)
 	JSON_CLEAN nodes = NULL;
 	JSON_CLEAN info = NULL;
 	JSON_CLEAN networks = NULL;
-	int64_t t0 = now_ns(), time;
+	int64_t t0 = clock_wall_ns(), time;
 	int rc = api_get(cl->c, &info, err, "/info");
 
 	if (!rc && !parse_time(js(info, "SystemTime"), &time))
-		clock_between(t0, now_ns(), time, time, &cl->ahead, &cl->error);
+		clock_between(t0, clock_wall_ns(), time, time, &cl->ahead, &cl->error);
 	if (!rc)
 		rc = api_get(cl->c, &nodes, err, "/nodes");
 	if (!rc)

@@ -13,8 +13,8 @@
 #include "cli/core/units.h"
 
 /* As in control/doctor/findings.c. */
-#define CLOCK_WARN_NS (NS_PER_S / 2)
-#define CLOCK_BAD_NS (5 * NS_PER_S)
+#define CLOCK_WARN_NS (NS_PER_SEC / 2)
+#define CLOCK_BAD_NS (5 * NS_PER_SEC)
 #define DISK_MIN_KB (300 << 10)
 #define DISK_LOW_KB (3 << 20)
 #define PORTS "2377/tcp, 7946/tcp, 4789/udp, 4790/udp and 4793/udp"
@@ -82,14 +82,14 @@ int64_t facts_time(const json_t *facts, const char *name)
 	char *end;
 	int64_t s = strtoll(text, &end, 10), ns = 0;
 
-	if (s <= 0 || s > INT64_MAX / NS_PER_S - 1)
+	if (s <= 0 || s > INT64_MAX / NS_PER_SEC - 1)
 		return 0;
 	if (*end == '.') {
-		int64_t unit = NS_PER_S / 10;
+		int64_t unit = NS_PER_SEC / 10;
 		for (end++; isdigit((unsigned char)*end) && unit; end++, unit /= 10)
 			ns += (*end - '0') * unit;
 	}
-	return s * NS_PER_S + ns;
+	return s * NS_PER_SEC + ns;
 }
 
 const char *facts_word(const char *fact, int k, char out[FACT_WORD])

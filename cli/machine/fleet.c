@@ -13,7 +13,7 @@
 #include "cli/machine/scripts.h"
 #include "cli/core/units.h"
 
-#define DRIVER_NS (120 * NS_PER_S)
+#define DRIVER_NS (120 * NS_PER_SEC)
 
 void fleet_init(struct fleet *f, const struct str_list *packages, bool quiet)
 {
@@ -123,9 +123,9 @@ int machine_check(struct machine *m, struct mesh_err *err)
 	shell_set(&settings, "managers", buf_str(&list));
 	struct remote_run run = { .settings = buf_str(&settings), .script = script_check };
 	machine_say(m, "checking");
-	int64_t t0 = now_ns();
+	int64_t t0 = clock_wall_ns();
 	int rc = remote_run(&m->at, &run, err);
-	int64_t t1 = now_ns();
+	int64_t t1 = clock_wall_ns();
 	if (!rc)
 		rc = facts_parse(buf_str(&run.out), run.out.len, &m->facts, err);
 	if (!rc)
@@ -188,14 +188,14 @@ int machine_await_driver(struct machine *m, struct mesh_err *err)
 	struct cli there = { 0 };
 	int rc = remote_api(&m->at, &there, err);
 
-	for (int64_t end = now_ns() + DRIVER_NS; !rc; nanosleep(&pause, NULL)) {
+	for (int64_t end = clock_wall_ns() + DRIVER_NS; !rc; nanosleep(&pause, NULL)) {
 		JSON_CLEAN node = NULL;
 		rc = api_get(&there, &node, err, "/_mesh/node");
 		if (!rc && *js(node, "DataPlane")) {
 			rc = facts_judge_driver(js(node, "DataPlane"), err);
 			break;
 		}
-		if (!rc && now_ns() > end)
+		if (!rc && clock_wall_ns() > end)
 			rc = mesh_fail(err, MESH_E_TIMEOUT,
 			               "its data plane does not start: see `journalctl -u meshd` there");
 	}

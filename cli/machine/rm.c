@@ -11,7 +11,7 @@
 #include "cli/core/show.h"
 #include "cli/core/units.h"
 
-#define DRAIN_NS (120 * NS_PER_S)
+#define DRAIN_NS (120 * NS_PER_SEC)
 static const struct timespec pause_ = { .tv_nsec = 300000000 };
 
 struct removal {
@@ -84,16 +84,16 @@ static int count_tasks(struct cluster *cl, const char *node, size_t *out, struct
 
 static int drain(struct removal *r, struct mesh_err *err)
 {
-	int64_t end = now_ns() + DRAIN_NS;
+	int64_t end = clock_wall_ns() + DRAIN_NS;
 	size_t left;
 	int rc = set_node(r->cl, r->m->node, "Availability", "drain", err);
 
 	while (!rc && !(rc = count_tasks(r->cl, r->m->node, &left, err)) && left) {
 		machine_say(r->m, "%zu task%s moving to other machines", left, left == 1 ? " is" : "s are");
-		if (now_ns() > end && !r->force)
+		if (clock_wall_ns() > end && !r->force)
 			return mesh_fail(err, MESH_E_TIMEOUT, "%zu task%s still there: --force ends %s", left,
 			                 left == 1 ? " is" : "s are", left == 1 ? "it" : "them");
-		if (now_ns() > end)
+		if (clock_wall_ns() > end)
 			return 0;
 		nanosleep(&pause_, NULL);
 	}
@@ -102,7 +102,7 @@ static int drain(struct removal *r, struct mesh_err *err)
 
 static int demote(struct removal *r, struct mesh_err *err)
 {
-	int64_t end = now_ns() + DRAIN_NS;
+	int64_t end = clock_wall_ns() + DRAIN_NS;
 	int rc = set_node(r->cl, r->m->node, "Role", "worker", err);
 
 	for (; !rc; nanosleep(&pause_, NULL)) {
@@ -110,7 +110,7 @@ static int demote(struct removal *r, struct mesh_err *err)
 		const json_t *n = cluster_node(r->cl, r->m->node);
 		if (!rc && (!n || !jo(n, "ManagerStatus")))
 			return 0;
-		if (!rc && now_ns() > end)
+		if (!rc && clock_wall_ns() > end)
 			return mesh_fail(err, MESH_E_TIMEOUT, "it is still a manager");
 	}
 	return rc;

@@ -10,7 +10,7 @@
 #include "cli/machine/fleet.h"
 #include "cli/core/units.h"
 
-#define READY_NS (120 * NS_PER_S)
+#define READY_NS (120 * NS_PER_SEC)
 
 static bool wanted(const struct cli *c, const json_t *book, const json_t *node)
 {
@@ -74,7 +74,7 @@ static int await_upgraded(struct machine *m, struct cluster *cl, struct mesh_err
 	const struct timespec pause = { .tv_nsec = 300000000 };
 	struct mesh_err last = { 0 };
 
-	for (int64_t end = now_ns() + READY_NS; now_ns() < end; nanosleep(&pause, NULL)) {
+	for (int64_t end = clock_wall_ns() + READY_NS; clock_wall_ns() < end; nanosleep(&pause, NULL)) {
 		if (!is_back(m, &last) || cluster_refresh(cl, &last))
 			continue;
 		const json_t *n = cluster_node(cl, m->node);

@@ -367,11 +367,11 @@ int top_traffic(struct cli *c, struct mesh_err *err)
 	int64_t ns = flag_int(c, "interval");
 	bool once = flag_bool(c, "no-stream");
 	JSON_CLEAN before = NULL;
-	if (ns < NS_PER_S / 10)
+	if (ns < NS_PER_SEC / 10)
 		return mesh_fail(err, MESH_E_USAGE, "--interval: at least 100ms");
 	int rc = api_get(c, &before, err, "/_mesh/stats");
 	while (rc >= 0) {
-		const struct timespec t = { ns / NS_PER_S, ns % NS_PER_S };
+		const struct timespec t = { ns / NS_PER_SEC, ns % NS_PER_SEC };
 		json_t *after = NULL;
 		nanosleep(&t, NULL);
 		rc = api_get(c, &after, err, "/_mesh/stats");

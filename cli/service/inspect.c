@@ -15,12 +15,12 @@ static void print_update_config(const json_t *u, const char *title, const char *
 		return;
 	printf("%s:\n Parallelism:\t%lld\n", title, (long long)ji(u, "Parallelism"));
 	if (ji(u, "Delay")) {
-		format_duration(ji(u, "Delay"), text, sizeof(text));
+		duration_format(ji(u, "Delay"), text);
 		printf(" Delay:\t\t%s\n", text);
 	}
 	printf(" On failure:\t%s\n", js(u, "FailureAction"));
 	if (ji(u, "Monitor")) {
-		format_duration(ji(u, "Monitor"), text, sizeof(text));
+		duration_format(ji(u, "Monitor"), text);
 		printf(" Monitoring Period: %s\n", text);
 	}
 	printf(" Max failure ratio: %g\n %s order:%*s%s\n", jf(u, "MaxFailureRatio"), order, *order == 'U' ? 6 : 4, "",
@@ -199,11 +199,11 @@ static void print_health(const json_t *h)
 
 	if (!h)
 		return;
-	format_duration(ji(h, "Interval"), text, sizeof(text));
+	duration_format(ji(h, "Interval"), text);
 	printf(" Healthcheck:\n  Interval = %s\n  Retries = %lld\n", text, (long long)ji(h, "Retries"));
-	format_duration(ji(h, "StartPeriod"), text, sizeof(text));
+	duration_format(ji(h, "StartPeriod"), text);
 	printf("  StartPeriod =\t%s\n", text);
-	format_duration(ji(h, "Timeout"), text, sizeof(text));
+	duration_format(ji(h, "Timeout"), text);
 	printf("  Timeout =\t%s\n", text);
 	if (json_array_size(jo(h, "Test")))
 		printf("  Tests:\n");

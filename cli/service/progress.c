@@ -17,9 +17,9 @@
 #define BARS_MAX 20
 #define POLL_MS 200
 /* A request may fail while the managers elect a leader. It is repeated for this long. */
-#define PATIENCE_NS (20 * NS_PER_S)
+#define PATIENCE_NS (20 * NS_PER_SEC)
 /* A failed task that may start again has a successor within milliseconds. */
-#define GIVEN_UP_NS (3 * NS_PER_S)
+#define GIVEN_UP_NS (3 * NS_PER_SEC)
 
 static bool wide_enough(void)
 {
@@ -65,7 +65,7 @@ static int64_t mono_ns(void)
 	struct timespec ts;
 
 	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (int64_t)ts.tv_sec * NS_PER_S + ts.tv_nsec;
+	return (int64_t)ts.tv_sec * NS_PER_SEC + ts.tv_nsec;
 }
 
 static bool node_active(const struct watch *w, const char *id)
@@ -449,7 +449,7 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 			int64_t monitor = ji(w->service, "Spec.UpdateConfig.Monitor");
 			/* The leader watches a new task from when it serves, so it may still roll the update back. */
 			bool decided = !w->new_spec || strcmp(js(w->service, "UpdateStatus.State"), "updating");
-			if (converged && decided && mono_ns() - converged_at >= (monitor ? monitor : 5 * NS_PER_S)) {
+			if (converged && decided && mono_ns() - converged_at >= (monitor ? monitor : 5 * NS_PER_SEC)) {
 				snprintf(text, sizeof(text), "Service %s converged", w->name);
 				screen_line(&w->screen, "verify", text);
 				if (*last)
@@ -489,10 +489,10 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 		if (converged) {
 			converged_at = converged_at ? converged_at : mono_ns();
 			int64_t monitor = ji(w->service, "Spec.UpdateConfig.Monitor");
-			int64_t wait = (monitor ? monitor : 5 * NS_PER_S) - (mono_ns() - converged_at);
+			int64_t wait = (monitor ? monitor : 5 * NS_PER_SEC) - (mono_ns() - converged_at);
 			if (wait >= 0) {
 				/* as in docker, the countdown of 5 seconds begins with 5 */
-				int64_t s = (wait - 1) / NS_PER_S + 1;
+				int64_t s = (wait - 1) / NS_PER_SEC + 1;
 				snprintf(text, sizeof(text), "Waiting %lld seconds to verify that tasks are stable...",
 				         (long long)s);
 				screen_line(&w->screen, "verify", text);

@@ -176,8 +176,8 @@ static void set_restart(struct cli *c, json_t *spec)
 		return;
 	if (!jo(spec, TASK "RestartPolicy"))
 		jset(spec, TASK "RestartPolicy",
-		     json_pack("{s:s,s:I,s:i}", "Condition", "any", "Delay", (json_int_t)(5 * NS_PER_S), "MaxAttempts",
-		               0));
+		     json_pack("{s:s,s:I,s:i}", "Condition", "any", "Delay", (json_int_t)(5 * NS_PER_SEC),
+		               "MaxAttempts", 0));
 	spec_set_str(c, "restart-condition", spec, TASK "RestartPolicy.Condition");
 	spec_set_int(c, "restart-delay", spec, TASK "RestartPolicy.Delay");
 	spec_set_int(c, "restart-max-attempts", spec, TASK "RestartPolicy.MaxAttempts");
@@ -201,7 +201,7 @@ static void set_update(struct cli *c, json_t *spec, const char *prefix, const ch
 	json_t *u = json_object_get(spec, object);
 	if (!u) {
 		u = json_pack("{s:i,s:s,s:I,s:i,s:s}", "Parallelism", 1, "FailureAction", "pause", "Monitor",
-		              (json_int_t)(5 * NS_PER_S), "MaxFailureRatio", 0, "Order", "stop-first");
+		              (json_int_t)(5 * NS_PER_SEC), "MaxFailureRatio", 0, "Order", "stop-first");
 		json_object_set_new(spec, object, u);
 	}
 	snprintf(flag, sizeof(flag), "%s-parallelism", prefix);

@@ -11,7 +11,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/base64.h"
 #include "base/buf.h"
+#include "base/io.h"
 #include "base/terminal.h"
 #include "base/text.h"
 #include "cli/core/api.h"
@@ -78,7 +80,7 @@ static int read_file(const char *path, char out[PASSPHRASE_MAX], char verbatim[P
 
 static char *header_of(const char *text)
 {
-	CLEAN_FREE char *coded = base64(text, strlen(text), true);
+	CLEAN_FREE char *coded = base64_dup(text, strlen(text), true);
 	char *header = xasprintf("X-Mesh-Passphrase: %s\r\n", coded);
 
 	mesh_wipe(coded, strlen(coded));
@@ -123,9 +125,9 @@ static void show(const char *verb, size_t bytes, bool last)
 {
 	static int64_t shown;
 	char size[32];
-	int64_t now = now_ns();
+	int64_t now = clock_wall_ns();
 
-	if (!isatty(2) || (!last && now - shown < NS_PER_S / 5))
+	if (!isatty(2) || (!last && now - shown < NS_PER_SEC / 5))
 		return;
 	shown = now;
 	format_size((double)bytes, 4, size, sizeof(size));
@@ -139,18 +141,6 @@ static void on_sent(size_t bytes)
 }
 
 /* ---- backup ---- */
-
-static int write_all(int fd, const uint8_t *p, size_t n)
-{
-	while (n) {
-		ssize_t w = write(fd, p, n);
-		if (w < 0 && errno != EINTR)
-			return -errno;
-		p += w > 0 ? w : 0;
-		n -= w > 0 ? (size_t)w : 0;
-	}
-	return 0;
-}
 
 /* The daemon's answer to fd, as it comes. */
 static int save(struct cli *c, const char *header, int fd, const char *name, size_t *total, struct mesh_err *err)

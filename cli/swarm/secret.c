@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/buf.h"
 #include "base/terminal.h"
 #include "cli/core/api.h"
@@ -32,7 +33,7 @@ static int create(struct cli *c, const char *path, size_t max, struct mesh_err *
 		int rc = read_input(c->args[1], max, &data, err);
 		if (rc < 0)
 			return mesh_wrap(err, rc, "error reading content from \"%s\"", c->args[1]);
-		CLEAN_FREE char *text = base64(data.p, data.n, false);
+		CLEAN_FREE char *text = base64_dup(data.p, data.n, false);
 		json_object_set_new(body, "Data", json_string(text));
 		mesh_wipe(text, strlen(text));
 		if (data.p)
@@ -139,8 +140,7 @@ static int secret_pretty(struct cli *c, json_t *o, struct mesh_err *err)
 static int config_pretty(struct cli *c, json_t *o, struct mesh_err *err)
 {
 	char created[64], updated[64];
-	CLEAN_FREE uint8_t *data = xcalloc(strlen(js(o, "Spec.Data")) + 1, 1);
-	size_t n = base64_decode(js(o, "Spec.Data"), data);
+	struct buf data = { 0 };
 
 	(void)c;
 	(void)err;
@@ -148,7 +148,9 @@ static int config_pretty(struct cli *c, json_t *o, struct mesh_err *err)
 	printf("ID:\t\t\t%s\nName:\t\t\t%s\n", js(o, "ID"), js(o, "Spec.Name"));
 	print_labels(jo(o, "Spec.Labels"));
 	printf("Created at:            \t%s\nUpdated at:            \t%s\nData:\n", created, updated);
-	terminal_data(data, n);
+	base64_decode_lenient(js(o, "Spec.Data"), &data);
+	terminal_data(data.data, data.len);
+	buf_fini(&data);
 	printf("\n");
 	return 0;
 }

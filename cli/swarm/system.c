@@ -68,7 +68,7 @@ static void duration_words(const char *title, int64_t ns)
 {
 	char text[64];
 
-	format_human_duration(ns, text, sizeof(text));
+	duration_format_human(ns, text);
 	printf("%s%s\n", title, text);
 }
 
@@ -189,7 +189,7 @@ static int cmp_key(const void *a, const void *b)
 static void print_event(const json_t *e)
 {
 	int64_t ns = ji(e, "timeNano");
-	time_t s = (time_t)(ns ? ns / NS_PER_S : ji(e, "time"));
+	time_t s = (time_t)(ns ? ns / NS_PER_SEC : ji(e, "time"));
 	json_t *attributes = jo(e, "Actor.Attributes"), *v;
 	size_t n = json_object_size(attributes), i = 0;
 	const char **keys = xcalloc(n + 1, sizeof(*keys)), *key;
@@ -199,7 +199,7 @@ static void print_event(const json_t *e)
 	localtime_r(&s, &tm);
 	strftime(day, sizeof(day), "%Y-%m-%dT%H:%M:%S", &tm);
 	strftime(zone, sizeof(zone), "%z", &tm);
-	printf("%s.%09lld", day, (long long)(ns % NS_PER_S));
+	printf("%s.%09lld", day, (long long)(ns % NS_PER_SEC));
 	if (strcmp(zone, "+0000"))
 		printf("%.3s:%s", zone, zone + 3);
 	else

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "base/base64.h"
 #include "base/fs.h"
 #include "cli/core/api.h"
 #include "cli/commands.h"
@@ -42,7 +43,7 @@ static void print_use(const char *name, const char *dir, const json_t *answer)
 static int add(struct cli *c, const char *dir, const struct buf *key, const struct bytes *public_key,
                struct mesh_err *err)
 {
-	CLEAN_FREE char *text = base64(public_key->p, public_key->n, false);
+	CLEAN_FREE char *text = base64_dup(public_key->p, public_key->n, false);
 	CLEAN_FREE char *name = url_dup(c->args[0]);
 	JSON_CLEAN body = json_pack("{s:s,s:b,s:I}", "PublicKey", text, "ReadOnly", flag_bool(c, "read-only"), "Expiry",
 	                            (json_int_t)flag_int(c, "expiry"));

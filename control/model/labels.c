@@ -51,7 +51,7 @@ static int on_affinity(const char *label, const char *value, struct md_policy *t
 static int on_timeout(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
 {
 	int64_t ns;
-	if (duration_parse(value, &ns) || ns < INT64_C(1000000000) || ns / INT64_C(1000000000) > AFFINITY_MAX_S)
+	if (duration_parse(value, &ns, NULL) || ns < INT64_C(1000000000) || ns / INT64_C(1000000000) > AFFINITY_MAX_S)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label %s: '%s' is not a duration of 1s to 720h, such as 3h or 90s", label, value);
 	t->affinity_s = (uint32_t)(ns / INT64_C(1000000000));
@@ -289,7 +289,7 @@ static int on_cpu(const char *label, const char *value, struct md_policy *t, str
 static int span_into(int64_t *out, int64_t min, const char *label, const char *value, struct mesh_err *err)
 {
 	char from[CLOCK_TEXT_MAX];
-	if (!duration_parse(value, out) && *out >= min && *out <= 30 * 24 * 3600 * NS_PER_SEC)
+	if (!duration_parse(value, out, NULL) && *out >= min && *out <= 30 * 24 * 3600 * NS_PER_SEC)
 		return 0;
 	return mesh_fail(err, MESH_E_INVALID, "label %s: '%s' is not a duration of %s to 720h, such as 90s", label,
 	                 value, duration_format(min, from));

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "base/io.h"
 #include "base/mem.h"
 #include "control/net/crypto.h"
 #include "control/net/identity.h"
@@ -14,19 +15,6 @@
 
 /* ---- writing ----------------------------------------------------------------------------------- */
 
-static int write_all(int fd, const struct buf *b)
-{
-	for (size_t off = 0; off < b->len;) {
-		ssize_t n = write(fd, b->data + off, b->len - off);
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n <= 0)
-			return n ? -errno : -EIO;
-		off += (size_t)n;
-	}
-	return fsync(fd) ? -errno : 0;
-}
-
 static int write_file(const char *dir, const char *name, const struct buf *b, struct mesh_err *err)
 {
 	CLEAN_FREE char *path = xasprintf("%s/%s", dir, name);
@@ -34,7 +22,9 @@ static int write_file(const char *dir, const char *name, const struct buf *b, st
 	int fd = open(tmp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0)
 		return mesh_fail(err, -errno, "%s", tmp);
-	int rc = fchmod(fd, 0600) ? -errno : write_all(fd, b);
+	int rc = fchmod(fd, 0600) ? -errno : write_all(fd, b->data, b->len);
+	if (!rc && fsync(fd))
+		rc = -errno;
 	if (close(fd) && !rc)
 		rc = -errno;
 	if (!rc && rename(tmp, path))

@@ -58,10 +58,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		assert(strchr(host, ' '));
 	free(host);
 	/* A printed duration reads back as the same value. */
-	if (parse_duration(in, &v, NULL) == 0) {
+	if (duration_parse(in, &v, NULL) == 0) {
 		int64_t again;
-		format_duration(v, text, sizeof(text));
-		int rc = parse_duration(text, &again, NULL);
+		duration_format(v, text);
+		int rc = duration_parse(text, &again, NULL);
 		assert(rc == 0);
 		assert(llabs(again - v) <= llabs(v) / 1000000000 + 1);
 	}

@@ -86,7 +86,7 @@ static bool parse_ports(const char *s, unsigned *from, unsigned *to, char proto[
 static int until(struct filter *f, const char *v, int64_t now, struct mesh_err *err)
 {
 	int64_t ago;
-	if (duration_parse(v, &ago) == 0) {
+	if (duration_parse(v, &ago, NULL) == 0) {
 		f->at = now - ago;
 		return 0;
 	}

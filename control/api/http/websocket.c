@@ -1,72 +1,25 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/api/http/websocket.h"
 
+#include <nettle/sha1.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "control/model/json.h"
+#include "base/base64.h"
 
 /* ---- the handshake's key: base64(SHA-1(key + a constant)) ---- */
-
-static uint32_t rol(uint32_t x, int by)
-{
-	return x << by | x >> (32 - by);
-}
-
-static void sha1_block(uint32_t h[5], const uint8_t p[64])
-{
-	uint32_t w[80], a = h[0], b = h[1], c = h[2], d = h[3], e = h[4];
-	for (int i = 0; i < 16; i++)
-		w[i] = (uint32_t)p[4 * i] << 24 | (uint32_t)p[4 * i + 1] << 16 | (uint32_t)p[4 * i + 2] << 8 |
-		       p[4 * i + 3];
-	for (int i = 16; i < 80; i++)
-		w[i] = rol(w[i - 3] ^ w[i - 8] ^ w[i - 14] ^ w[i - 16], 1);
-	for (int i = 0; i < 80; i++) {
-		uint32_t f = i < 20   ? ((b & c) | (~b & d)) + 0x5a827999
-		             : i < 40 ? (b ^ c ^ d) + 0x6ed9eba1
-		             : i < 60 ? ((b & c) | (b & d) | (c & d)) + 0x8f1bbcdc
-		                      : (b ^ c ^ d) + 0xca62c1d6;
-		uint32_t t = rol(a, 5) + f + e + w[i];
-		e = d;
-		d = c;
-		c = rol(b, 30);
-		b = a;
-		a = t;
-	}
-	h[0] += a;
-	h[1] += b;
-	h[2] += c;
-	h[3] += d;
-	h[4] += e;
-}
-
-/* SHA-1 of a text of at most 119 bytes: two blocks. */
-static void sha1_short(const char *text, size_t n, uint8_t out[20])
-{
-	uint32_t h[5] = { 0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476, 0xc3d2e1f0 };
-	uint8_t block[128] = { 0 };
-	size_t blocks = n + 9 > 64 ? 2 : 1;
-	memcpy(block, text, n);
-	block[n] = 0x80;
-	block[blocks * 64 - 2] = (uint8_t)(n * 8 >> 8);
-	block[blocks * 64 - 1] = (uint8_t)(n * 8);
-	for (size_t i = 0; i < blocks; i++)
-		sha1_block(h, block + 64 * i);
-	for (int i = 0; i < 20; i++)
-		out[i] = (uint8_t)(h[i / 4] >> (24 - i % 4 * 8));
-}
 
 void ws_accept(const char *key, char out[29])
 {
 	static const char constant[] = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
-	char text[64 + sizeof(constant)];
-	uint8_t sum[20];
+	struct sha1_ctx sha;
+	uint8_t sum[SHA1_DIGEST_SIZE];
 	struct buf b = { 0 };
-	size_t n = strnlen(key, 64);
-	memcpy(text, key, n);
-	memcpy(text + n, constant, sizeof(constant) - 1);
-	sha1_short(text, n + sizeof(constant) - 1, sum);
-	md_base64_encode(&b, sum, sizeof(sum));
+	sha1_init(&sha);
+	sha1_update(&sha, strnlen(key, 64), (const uint8_t *)key);
+	sha1_update(&sha, strlen(constant), (const uint8_t *)constant);
+	sha1_digest(&sha, sizeof(sum), sum);
+	base64_encode(&b, sum, sizeof(sum));
 	snprintf(out, 29, "%s", buf_str(&b));
 	buf_fini(&b);
 }

@@ -86,7 +86,7 @@ static int64_t least_cert_expiry(void)
 {
 	const char *text = getenv("MESH_CERT_EXPIRY_MIN");
 	int64_t ns;
-	return text && !duration_parse(text, &ns) ? ns : 3600 * NS_PER_SEC;
+	return text && !duration_parse(text, &ns, NULL) ? ns : 3600 * NS_PER_SEC;
 }
 
 /* Refuses settings of the engine that have no effect here. now: the present spec, NULL at init. */

@@ -14,6 +14,7 @@
 #include <zlib.h>
 #include <zstd.h>
 
+#include "base/io.h"
 #include "control/helpers/layer/compression.h"
 
 enum reader { TO_CALLER, TO_HASH, READERS };
@@ -294,9 +295,8 @@ static int run_tool(const char *name, char *why)
 		close(plain[0]);
 		close(plain[1]);
 		for (ssize_t n; (n = take(buf, sizeof(buf))) > 0;)
-			for (ssize_t done = 0, put; done < n; done += put)
-				if ((put = write(raw[1], buf + done, (size_t)(n - done))) <= 0)
-					_exit(1);
+			if (write_all(raw[1], buf, (size_t)n))
+				_exit(1);
 		_exit(0);
 	}
 	from.tool = fork();

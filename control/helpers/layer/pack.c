@@ -8,23 +8,11 @@
 #include <unistd.h>
 #include <zstd.h>
 
+#include "base/io.h"
+
 #define LEVEL 2 /* the fastest that is as small as the gzip of registries */
 
 static pid_t packer;
-
-static bool put(const char *p, size_t n)
-{
-	while (n) {
-		ssize_t done = write(1, p, n);
-		if (done < 0 && errno != EINTR)
-			return false;
-		if (done > 0) {
-			p += done;
-			n -= (size_t)done;
-		}
-	}
-	return true;
-}
 
 /* Returns the exit status. */
 static int pack(int from)
@@ -45,7 +33,7 @@ static int pack(int from)
 		do {
 			ZSTD_outBuffer out = { packed, sizeof(packed), 0 };
 			left = ZSTD_compressStream2(z, &out, &in, n ? ZSTD_e_continue : ZSTD_e_end);
-			if (ZSTD_isError(left) || !put(packed, out.pos))
+			if (ZSTD_isError(left) || write_all(1, packed, out.pos))
 				return 1;
 		} while (n ? in.pos < in.size : left > 0);
 	} while (n);

@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "base/fs.h"
+#include "base/io.h"
 #include "base/mem.h"
 #include "control/helpers/registry/registry.h"
 
@@ -123,17 +124,6 @@ static void layer_close(struct download *l)
 
 /* ---- one layer -------------------------------------------------------------------------------- */
 
-static int write_all(struct download *l, const char *p, size_t n)
-{
-	for (ssize_t put; n; p += put, n -= (size_t)put) {
-		put = write(l->fd, p, n);
-		if (put < 0 && errno != EINTR)
-			return -errno;
-		put = put < 0 ? 0 : put;
-	}
-	return 0;
-}
-
 /* A server that knows no ranges sends the layer from its beginning: what is here already is skipped. */
 static size_t on_data(char *p, size_t one, size_t n, void *arg)
 {
@@ -152,7 +142,7 @@ static size_t on_data(char *p, size_t one, size_t n, void *arg)
 	n -= old;
 	if (!n)
 		return all;
-	l->error = (int64_t)n > l->want->size - l->have ? -EMSGSIZE : write_all(l, p, n);
+	l->error = (int64_t)n > l->want->size - l->have ? -EMSGSIZE : write_all(l->fd, p, n);
 	if (l->error)
 		return 0;
 	sha256_update(&l->sha, n, (const uint8_t *)p);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "base/io.h"
 #include "control/helpers/shared/overlay.h"
 #include "control/helpers/shim/shim.h"
 #include "control/helpers/mount/subpath.h"
@@ -80,16 +81,7 @@ static int put_file(const struct shim_file *f, const uint8_t *p)
 	int fd = open(path, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0)
 		return -1;
-	int rc = 0;
-	for (uint32_t done = 0; done < f->len && !rc;) {
-		ssize_t n = write(fd, p + done, f->len - done);
-		if (n <= 0)
-			rc = -1;
-		else
-			done += (uint32_t)n;
-	}
-	if (!rc)
-		rc = fchown(fd, f->uid, f->gid) || fchmod(fd, f->mode & 07777) ? -1 : 0;
+	int rc = write_all(fd, p, f->len) || fchown(fd, f->uid, f->gid) || fchmod(fd, f->mode & 07777) ? -1 : 0;
 	close(fd);
 	return rc;
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Writes tar archives. */
+#include "base/io.h"
 #include "control/helpers/tar/tar_int.h"
 
 #include <errno.h>
@@ -15,14 +16,8 @@ static struct {
 
 void tar_flush(void)
 {
-	for (size_t done = 0; done < out.len;) {
-		ssize_t n = write(1, out.buf + done, out.len - done);
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n <= 0)
-			_exit(1);
-		done += (size_t)n;
-	}
+	if (write_all(1, out.buf, out.len))
+		_exit(1);
 	out.len = 0;
 }
 

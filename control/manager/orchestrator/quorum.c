@@ -23,7 +23,7 @@ int quorum_want(const struct str_map *labels, struct quorum_want *out, struct me
 	if (n && !streq(n, "off") && !streq(n, "3") && !streq(n, "5") && !streq(n, "7"))
 		return mesh_fail(err, MESH_E_INVALID, "label mesh.managers: '%s' is none of 3, 5, 7, off", n);
 	out->managers = n && !streq(n, "off") ? (unsigned)(*n - '0') : 0;
-	if (after && (duration_parse(after, &out->after_ns) || out->after_ns < AFTER_MIN_NS))
+	if (after && (duration_parse(after, &out->after_ns, NULL) || out->after_ns < AFTER_MIN_NS))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label mesh.managers.after: '%s' is no duration of 2s or more, such as 1m", after);
 	return 0;

@@ -62,7 +62,7 @@ static bool no_space(int rc)
 
 /* ---- files ---- */
 
-static int write_all(int fd, const uint8_t *p, size_t n, size_t off)
+static int write_at(int fd, const uint8_t *p, size_t n, size_t off)
 {
 	while (n) {
 		size_t want = n;
@@ -473,7 +473,7 @@ static int create_segment(struct wal *w, uint64_t number, int *fd, struct wal_se
 	if (*fd < 0)
 		return mesh_fail(err, -errno, "%s/%s", w->dir, name);
 	wal_header_encode(s, w->cluster, (uint32_t)number, w->batch);
-	int rc = write_all(*fd, s->header, sizeof(s->header), 0);
+	int rc = write_at(*fd, s->header, sizeof(s->header), 0);
 	if (!rc && fdatasync(*fd))
 		rc = -errno;
 	if (!rc && fsync(w->dir_fd))
@@ -555,7 +555,7 @@ int wal_write(struct wal *w, struct wal_batch *b, struct mesh_err *err)
 	}
 	buf_put(&clear, b->b.data, b->b.len);
 	wal_batch_seal(&w->sealer, clear.data, clear.len, last, w->batch + 1, w->off, &whole);
-	int rc = write_all(w->fd, whole.data, whole.len, w->off);
+	int rc = write_at(w->fd, whole.data, whole.len, w->off);
 	int64_t begun = clock_mono_ns();
 	if (rc) {
 		rc = undo(w, rc, err);
@@ -621,7 +621,7 @@ static int write_tmp(const struct wal *w, const char *tmp, const struct buf *b)
 	int rc = 0;
 	for (size_t off = 0, n; !rc && off < b->len; off += n) {
 		n = b->len - off < SYNC_BYTES ? b->len - off : SYNC_BYTES;
-		rc = write_all(fd, b->data + off, n, off);
+		rc = write_at(fd, b->data + off, n, off);
 		if (!rc && sync_file_range(fd, (off_t)off, (off_t)n, now))
 			rc = -errno;
 	}

@@ -131,7 +131,7 @@ static int take_flows(struct options *o, const char *text, struct mesh_err *err)
 static int take_lifetime(struct options *o, const char *text, struct mesh_err *err)
 {
 	int64_t ns;
-	if (duration_parse(text, &ns) || ns < 0 || (ns && ns < NS_PER_SEC))
+	if (duration_parse(text, &ns, NULL) || ns < 0 || (ns && ns < NS_PER_SEC))
 		return mesh_fail(err, MESH_E_USAGE, "--key-lifetime '%s': must be a time such as 720h, or 0", text);
 	o->key_lifetime_s = ns / NS_PER_SEC;
 	return 0;

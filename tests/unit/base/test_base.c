@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <cmocka.h>
 
+#include "base/base64.h"
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/err.h"
@@ -126,18 +127,41 @@ static void durations_are_gos(void **state)
 		{ "-5s", -5 * NS_PER_SEC, "-5s" },
 		{ "2160h0m0s", 7776000LL * NS_PER_SEC, "2160h0m0s" },
 		{ "100ns", 100, "100ns" },
+		{ "1.5us", 1500, "1.5\xc2\xb5s" },
+		{ ".5s", 500 * NS_PER_MS, "500ms" },
+		{ "-1.5h", -5400 * NS_PER_SEC, "-1h30m0s" },
 	};
-	static const char *const bad[] = { "", "5", "s", "5x", "1.s.2", "9999999999h", "5 s" };
+	static const char *const bad[] = { "",    "5",   "s",   "5x", "1.s.2", "9999999999h",
+		                           "5 s", "1m5", "5ss", "-",  "nan",   "1e3" };
 	char out[CLOCK_TEXT_MAX];
 	for (size_t i = 0; i < ARRAY_SIZE(good); i++) {
 		int64_t ns;
-		assert_int_equal(duration_parse(good[i].text, &ns), 0);
+		assert_int_equal(duration_parse(good[i].text, &ns, NULL), 0);
 		assert_int_equal(ns, good[i].ns);
 		assert_string_equal(duration_format(ns, out), good[i].canonical);
 	}
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
 		int64_t ns;
-		assert_int_equal(duration_parse(bad[i], &ns), MESH_E_INVALID);
+		assert_int_equal(duration_parse(bad[i], &ns, NULL), MESH_E_INVALID);
+	}
+}
+
+static void ages_are_rounded_as_docker_rounds_them(void **state)
+{
+	static const struct {
+		int64_t s;
+		const char *text;
+	} cases[] = { { 0, "Less than a second" }, { 1, "1 second" },          { 59, "59 seconds" },
+		      { 60, "About a minute" },    { 119, "About a minute" },  { 120, "2 minutes" },
+		      { 3599, "59 minutes" },      { 3600, "About an hour" },  { 5399, "About an hour" },
+		      { 5400, "2 hours" },         { 47 * 3600, "47 hours" },  { 48 * 3600, "2 days" },
+		      { 14 * 86400, "2 weeks" },   { 60 * 86400, "2 months" }, { 800 * 86400, "2 years" } };
+	char out[64];
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		duration_format_human(cases[i].s * NS_PER_SEC, out);
+		assert_string_equal(out, cases[i].text);
 	}
 }
 
@@ -235,6 +259,38 @@ static void digests_are_those_of_the_standard(void **state)
 	}
 }
 
+static void base64_both_ways(void **state)
+{
+	static const char *const cases[][2] = { { "", "" },        { "f", "Zg==" },   { "fo", "Zm8=" },
+		                                { "foo", "Zm9v" }, { "k=v", "az12" }, { "\xfb\xff", "+/8=" } };
+	static const char *const wrong[] = { "a", "ab", "abc", "ab=c", "ab==c", "a===", "ab\n=", "ab-_", "====" };
+	struct bytes back;
+	struct buf b = { 0 };
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		size_t n = strlen(cases[i][0]);
+		CLEAN_FREE char *text = base64_dup(cases[i][0], n, false);
+		assert_string_equal(text, cases[i][1]);
+		assert_int_equal(base64_decode(text, &back), 0);
+		assert_int_equal(back.n, n);
+		assert_memory_equal(back.p, cases[i][0], n);
+		free(back.p);
+	}
+	for (size_t i = 0; i < ARRAY_SIZE(wrong); i++) {
+		assert_int_equal(base64_decode(wrong[i], &back), MESH_E_INVALID);
+		assert_null(back.p);
+	}
+	CLEAN_FREE char *url = base64_dup("\0\0\0\xfb\xff", 5, true);
+	assert_string_equal(url, "AAAA-_8=");
+	assert_int_equal(base64url_decode("AAAA-_8", &back), 0);
+	assert_int_equal(back.n, 5);
+	assert_memory_equal(back.p, "\0\0\0\xfb\xff", 5);
+	free(back.p);
+	base64_decode_lenient("Zm\r\n9v-_8!Zm9v", &b);
+	assert_string_equal(buf_str(&b), "foo\xfb\xff");
+	buf_fini(&b);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -243,6 +299,8 @@ int main(void)
 		cmocka_unit_test(a_map_keeps_what_it_is_told),
 		cmocka_unit_test(a_set_finds_what_is_in_it),
 		cmocka_unit_test(durations_are_gos),
+		cmocka_unit_test(ages_are_rounded_as_docker_rounds_them),
+		cmocka_unit_test(base64_both_ways),
 		cmocka_unit_test(times_are_rfc3339),
 		cmocka_unit_test(ids_look_like_the_engines),
 		cmocka_unit_test(reading_past_the_end_is_noticed_once),

@@ -80,7 +80,7 @@ static void flags_in_all_their_forms(void **state)
 	assert_int_equal(flag_list(&p.c, "env")->n, 3);
 	assert_string_equal(flag_list(&p.c, "env")->v[2], "3");
 	assert_int_equal(flag_int(&p.c, "count"), 7);
-	assert_int_equal(flag_int(&p.c, "delay"), 60 * NS_PER_S);
+	assert_int_equal(flag_int(&p.c, "delay"), 60 * NS_PER_SEC);
 	assert_int_equal(flag_int(&p.c, "memory"), 1024);
 	assert_int_equal(flag_int(&p.c, "cpu"), 500000000);
 	assert_true(flag_float(&p.c, "ratio") == 0.25);

@@ -111,26 +111,6 @@ static void frames_survive_any_cut(void **state)
 	assert_int_not_equal(frames_feed(&f, (const uint8_t *)"GARBAGE!", 8, on_frame, &s, NULL), 0);
 }
 
-static void base64_both_ways(void **state)
-{
-	static const char *const cases[][2] = { { "", "" },        { "f", "Zg==" },   { "fo", "Zm8=" },
-		                                { "foo", "Zm9v" }, { "k=v", "az12" }, { "\xfb\xff", "+/8=" } };
-	uint8_t out[16];
-
-	(void)state;
-	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-		size_t n = strlen(cases[i][0]);
-		CLEAN_FREE char *text = base64(cases[i][0], n, false);
-		assert_string_equal(text, cases[i][1]);
-		assert_int_equal(base64_decode(text, out), n);
-		assert_memory_equal(out, cases[i][0], n);
-	}
-	CLEAN_FREE char *url = base64("\xfb\xff", 2, true);
-	assert_string_equal(url, "-_8=");
-	assert_int_equal(base64_decode(url, out), 2);
-	assert_memory_equal(out, "\xfb\xff", 2);
-}
-
 static void short_texts(void **state)
 {
 	static const struct {
@@ -160,7 +140,6 @@ int main(void)
 		cmocka_unit_test(names_sort_as_people_count),
 		cmocka_unit_test(ports_of_a_row_become_a_range),
 		cmocka_unit_test(frames_survive_any_cut),
-		cmocka_unit_test(base64_both_ways),
 		cmocka_unit_test(short_texts),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -89,9 +89,9 @@ static void findings(void **state)
 			    keeps = { .release = "1.2", .keep_firewall = true },
 			    named = { .release = "1.2", .names = names };
 	static const struct wanted clocks[] = {
-		{ .release = "1.2", .offset = 2 * NS_PER_S, .error = NS_PER_S * 2 },
-		{ .release = "1.2", .offset = -2 * NS_PER_S, .error = NS_PER_S },
-		{ .release = "1.2", .offset = 20 * NS_PER_S, .error = NS_PER_S },
+		{ .release = "1.2", .offset = 2 * NS_PER_SEC, .error = NS_PER_SEC * 2 },
+		{ .release = "1.2", .offset = -2 * NS_PER_SEC, .error = NS_PER_SEC },
+		{ .release = "1.2", .offset = 20 * NS_PER_SEC, .error = NS_PER_SEC },
 	};
 	const struct {
 		const char *more;
