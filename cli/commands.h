@@ -12,6 +12,10 @@ extern const struct command cmd_completion, cmd_cp, cmd_doctor, cmd_drops, cmd_e
 	cmd_inspect, cmd_kill, cmd_load, cmd_logs, cmd_ps, cmd_pull, cmd_restart, cmd_rm, cmd_rmi, cmd_run, cmd_stats,
 	cmd_stop, cmd_tag, cmd_top, cmd_trace, cmd_version, cmd_wait;
 
+/* Writes meshctl.1 and a page for each group of commands to dir. */
+int man_pages(const struct command *root, const char *dir, struct mesh_err *err) MESH_MUST_CHECK;
+int complete_words(struct cli *c, int argc, char **argv);
+
 #define CLI_COMMANDS                                                                                                   \
 	&cmd_config, &cmd_container, &cmd_image, &cmd_lab, &cmd_machine, &cmd_network, &cmd_node, &cmd_policy,         \
 		&cmd_secret, &cmd_service, &cmd_stack, &cmd_swarm, &cmd_system, &cmd_user, &cmd_volume,                \

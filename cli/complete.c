@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/buf.h"
+#include "cli/commands.h"
 #include "cli/core/api.h"
 #include "cli/core/command.h"
 
@@ -107,11 +108,11 @@ static void offer_flags(const struct command *cmd, const char *prefix)
 /* argv: the words after "meshctl". The last one is still being typed. */
 int complete_words(struct cli *c, int argc, char **argv)
 {
-	const struct command *cmd = &cmd_root;
+	const struct command *cmd = c->root;
 	const char *last = argc ? argv[argc - 1] : "";
 	const struct flag *want = NULL;
 
-	c->cmd = &cmd_root;
+	c->cmd = c->root;
 	for (int i = 0; i + 1 < argc; i++) {
 		if (want) {
 			if (want == &global_flags[0]) {
@@ -148,7 +149,7 @@ int complete_words(struct cli *c, int argc, char **argv)
 	return 0;
 }
 
-const char *complete_script(const char *shell)
+static const char *complete_script(const char *shell)
 {
 	if (!strcmp(shell, "bash"))
 		return "# bash completion for meshctl\n"
@@ -178,3 +179,25 @@ const char *complete_script(const char *shell)
 		       "complete -c meshctl -f -a '(__meshctl_complete)'\n";
 	return NULL;
 }
+
+static int run_completion(struct cli *c, struct mesh_err *err)
+{
+	const char *script = complete_script(c->args[0]);
+
+	if (!script)
+		return mesh_fail(err, MESH_E_INVALID, "no completion for '%s': bash, zsh or fish", c->args[0]);
+	fputs(script, stdout);
+	return 0;
+}
+
+const struct command cmd_completion = {
+	.name = "completion",
+	.usage = "bash|zsh|fish",
+	.summary = "Print a completion script for a shell",
+	.run = run_completion,
+	.min = 1,
+	.max = 1,
+	.comp = "bash zsh fish",
+	.local = true,
+	.example = "  meshctl completion bash > /etc/bash_completion.d/meshctl",
+};

@@ -15,7 +15,7 @@ static const struct command *const roots[] = {
 	NULL,
 };
 
-const struct command cmd_root = {
+static const struct command cmd_root = {
 	.name = "meshctl",
 	.summary = "Run containers on several machines as on one",
 	.more = "Talks to meshd, or to any Docker Engine in Swarm mode, at -H, $MESH_HOST, $DOCKER_HOST\n"
@@ -63,7 +63,7 @@ static int run(struct cli *c, int argc, char **argv, struct mesh_err *err)
 int main(int argc, char **argv)
 {
 	struct mesh_err err = { 0 };
-	struct cli c = { .host = xstrdup(default_host()) };
+	struct cli c = { .root = &cmd_root, .host = xstrdup(default_host()) };
 	int rc;
 
 	signal(SIGPIPE, SIG_DFL);
@@ -75,7 +75,7 @@ int main(int argc, char **argv)
 	if (argc >= 2 && !strcmp(argv[1], "__complete"))
 		rc = complete_words(&c, argc - 2, argv + 2);
 	else if (argc == 3 && !strcmp(argv[1], "__man"))
-		rc = man_pages(argv[2], &err);
+		rc = man_pages(&cmd_root, argv[2], &err);
 	else
 		rc = run(&c, argc, argv, &err);
 	fflush(stdout);

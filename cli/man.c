@@ -5,6 +5,7 @@
 
 #include "base/fs.h"
 #include "base/roff.h"
+#include "cli/commands.h"
 #include "cli/core/command.h"
 
 static void put_flags(struct buf *out, const struct flag *flags, size_t n)
@@ -72,33 +73,33 @@ static int group_page(const char *dir, const struct command *c, struct mesh_err 
 	return save(&page, dir, name, err);
 }
 
-int man_pages(const char *dir, struct mesh_err *err)
+int man_pages(const struct command *root, const char *dir, struct mesh_err *err)
 {
 	struct buf page = { 0 };
 	int rc = 0;
 
-	roff_begin(&page, "meshctl", 1, cmd_root.summary);
+	roff_begin(&page, "meshctl", 1, root->summary);
 	roff_section(&page, "SYNOPSIS");
 	roff_lines(&page, "meshctl [GLOBAL OPTIONS] COMMAND");
 	roff_section(&page, "DESCRIPTION");
-	roff_text(&page, cmd_root.more);
+	roff_text(&page, root->more);
 	roff_section(&page, "OPTIONS");
 	put_flags(&page, global_flags, global_nflags);
 	roff_section(&page, "GROUPS OF COMMANDS");
-	for (const struct command *const *s = cmd_root.subs; *s && !rc; s++) {
+	for (const struct command *const *s = root->subs; *s && !rc; s++) {
 		if ((*s)->hidden || !(*s)->subs)
 			continue;
 		CLEAN_FREE char *name = xasprintf("meshctl-%s(1)", (*s)->name);
 		roff_item(&page, name, (*s)->summary);
 		rc = group_page(dir, *s, err);
 	}
-	for (const struct command *const *s = cmd_root.subs; *s; s++) {
+	for (const struct command *const *s = root->subs; *s; s++) {
 		CLEAN_FREE char *path = xasprintf("meshctl %s", (*s)->name);
 		if (!(*s)->hidden && !(*s)->subs)
 			put_command(&page, *s, path);
 	}
 	roff_section(&page, "EXAMPLES");
-	roff_lines(&page, cmd_root.example);
+	roff_lines(&page, root->example);
 	roff_section(&page, "SEE ALSO");
 	roff_text(&page, "meshd(8)");
 	return rc < 0 ? (buf_fini(&page), rc) : save(&page, dir, "meshctl", err);

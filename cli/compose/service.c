@@ -7,7 +7,7 @@
 #include "base/map.h"
 #include "cli/core/api.h"
 #include "cli/compose/schema.h"
-#include "cli/service/ports.h"
+#include "cli/core/ports.h"
 #include "cli/core/spec.h"
 #include "cli/core/units.h"
 

@@ -14,7 +14,7 @@
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/container/image.h"
-#include "cli/service/service.h"
+#include "cli/core/registry.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
 

@@ -280,8 +280,8 @@ int args_parse(struct cli *c, int argc, char **argv, bool *help, struct mesh_err
 	bool only_args = false;
 
 	*help = false;
-	c->cmd = &cmd_root;
-	snprintf(c->path, sizeof(c->path), "%s", cmd_root.name);
+	c->cmd = c->root;
+	snprintf(c->path, sizeof(c->path), "%s", c->root->name);
 	c->args = xcalloc((size_t)argc + 1, sizeof(*c->args));
 	c->vals = xcalloc(c->cmd->nflags + 1, sizeof(*c->vals));
 	for (; cur.i < argc; cur.i++) {

@@ -66,6 +66,7 @@ struct flag_value {
 
 struct http;
 struct cli {
+	const struct command *root; /* the program itself, with the commands of the first level */
 	const struct command *cmd;
 	char path[96];           /* "meshctl service create" */
 	struct flag_value *vals; /* parallel to cmd->flags */
@@ -77,12 +78,11 @@ struct cli {
 	bool debug;
 };
 
-extern const struct command cmd_root;
 extern const struct flag global_flags[];
 extern const size_t global_nflags;
 
 /*
- * Finds the command in argv and parses its flags. *help: --help was given. An error's message ends with the command
+ * Finds the command in argv, below c->root, and parses its flags. *help: --help was given. An error's message ends with the command
  * that shows the help.
  */
 int args_parse(struct cli *c, int argc, char **argv, bool *help, struct mesh_err *err) MESH_MUST_CHECK;
@@ -100,13 +100,9 @@ bool flag_known(const struct cli *c, const char *name);
 
 /* The flag as the help shows it: "-f, --follow", "--tail string". The caller frees it. */
 char *flag_term(const struct flag *f);
-/* Writes meshctl.1 and a page for each group of commands to dir. */
-int man_pages(const char *dir, struct mesh_err *err) MESH_MUST_CHECK;
 void help_print(const struct command *cmd, const char *path);
 /* The name most similar to a mistyped word, or NULL. */
 const char *suggest(const char *word, const char *const *names, size_t n);
-int complete_words(struct cli *c, int argc, char **argv);
-const char *complete_script(const char *shell);
 const struct command *command_find(const struct command *in, const char *name);
 
 #endif

@@ -84,7 +84,7 @@ void help_print(const struct command *cmd, const char *path)
 		print_subs(cmd);
 	if (cmd->nflags)
 		print_flags(cmd->flags, cmd->nflags, "Options");
-	if (cmd == &cmd_root)
+	if (!strchr(path, ' '))
 		print_flags(global_flags, global_nflags, "Global options");
 	if (cmd->example)
 		printf("\nExample:\n%s\n", cmd->example);

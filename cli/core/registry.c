@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Credentials for registries, from the file of docker login and skopeo login. */
+#include "cli/core/registry.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +8,6 @@
 #include "base/base64.h"
 #include "base/buf.h"
 #include "cli/core/api.h"
-#include "cli/service/service.h"
 #include "cli/core/show.h"
 
 /* The registry in an image name; Docker Hub when there is none. */
@@ -86,4 +86,12 @@ char *registry_config(void)
 			json_object_set_new(all, host, one);
 	}
 	return encode(all);
+}
+
+char *image_with_tag(const char *image)
+{
+	const char *slash = strrchr(image, '/');
+	const char *last = slash ? slash : image;
+
+	return strchr(last, ':') || strchr(image, '@') ? xstrdup(image) : xasprintf("%s:latest", image);
 }

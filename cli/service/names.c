@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Replaces names in a ServiceSpec by ids and pins images to digests; finds registry credentials. */
+#include "cli/core/registry.h"
 #include "cli/service/spec.h"
 
 #include <ctype.h>
@@ -101,14 +102,6 @@ int service_credentials(struct cli *c, const char *image, char **headers, struct
 	CLEAN_FREE char *auth = registry_auth(image);
 	*headers = xasprintf("X-Registry-Auth: %s\r\n", auth ? auth : "e30=");
 	return 0;
-}
-
-char *image_with_tag(const char *image)
-{
-	const char *slash = strrchr(image, '/');
-	const char *last = slash ? slash : image;
-
-	return strchr(last, ':') || strchr(image, '@') ? xstrdup(image) : xasprintf("%s:latest", image);
 }
 
 bool service_tag_image(json_t *spec)

@@ -32,11 +32,5 @@ bool service_pin_image(struct cli *c, json_t *spec, const char *headers);
 bool service_tag_image(json_t *spec);
 int service_rollback(struct cli *c, const char *name, const char *query, bool detach, bool quiet,
                      struct mesh_err *err) MESH_MUST_CHECK;
-/* Returns the image's name, with ":latest" if it has no tag. */
-char *image_with_tag(const char *image);
-/* The value of X-Registry-Auth for an image, from ~/.docker/config.json; NULL when there is none. */
-char *registry_auth(const char *image);
-/* The value of X-Registry-Config: the credentials of all registries in that file. */
-char *registry_config(void);
 
 #endif

@@ -9,7 +9,7 @@
 #include <strings.h>
 
 #include "base/buf.h"
-#include "cli/service/ports.h"
+#include "cli/core/ports.h"
 #include "cli/core/spec.h"
 #include "cli/core/units.h"
 

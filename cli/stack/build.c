@@ -16,7 +16,7 @@
 #include "base/fs.h"
 #include "base/text.h"
 #include "cli/container/image.h"
-#include "cli/service/service.h"
+#include "cli/core/registry.h"
 #include "cli/stack/stack.h"
 #include "cli/core/tar.h"
 

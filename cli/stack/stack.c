@@ -123,7 +123,9 @@ static int run_ps(struct cli *c, struct mesh_err *err)
 /* Runs another meshctl command in this process. */
 static int run_as(struct cli *c, int argc, const char **argv, struct mesh_err *err)
 {
-	struct cli other = { .host = xstrdup(c->host), .http = c->http, .api_minor = c->api_minor, .debug = c->debug };
+	struct cli other = {
+		.root = c->root, .host = xstrdup(c->host), .http = c->http, .api_minor = c->api_minor, .debug = c->debug
+	};
 	bool help;
 	int rc = args_parse(&other, argc, (char **)argv, &help, err);
 

@@ -399,18 +399,6 @@ static int volume_inspect(struct cli *c, struct mesh_err *err)
 	return inspect_each(c, "/volumes", "", NULL, err);
 }
 
-/* ---- completion ---------------------------------------------------------------------------------- */
-
-static int run_completion(struct cli *c, struct mesh_err *err)
-{
-	const char *script = complete_script(c->args[0]);
-
-	if (!script)
-		return mesh_fail(err, MESH_E_INVALID, "no completion for '%s': bash, zsh or fish", c->args[0]);
-	fputs(script, stdout);
-	return 0;
-}
-
 static int volume_prune(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN answer = NULL;
@@ -496,17 +484,6 @@ const struct command cmd_events = {
 	FLAGS(events_flags),
 	.run = run_events,
 	.example = "  meshctl events --since 10m --filter type=service",
-};
-const struct command cmd_completion = {
-	.name = "completion",
-	.usage = "bash|zsh|fish",
-	.summary = "Print a completion script for a shell",
-	.run = run_completion,
-	.min = 1,
-	.max = 1,
-	.comp = "bash zsh fish",
-	.local = true,
-	.example = "  meshctl completion bash > /etc/bash_completion.d/meshctl",
 };
 static const struct command sub_df = {
 	.name = "df",

@@ -5,6 +5,7 @@
 #include <unistd.h>
 #include <zstd.h>
 
+#include "base/io.h"
 #include "base/mem.h"
 
 #define WINDOW_LOG_MAX 23
@@ -31,20 +32,6 @@ void image_packed_free(struct image_packed *p)
 	free(p);
 }
 
-int image_write(int fd, const uint8_t *data, size_t n)
-{
-	while (n) {
-		ssize_t put = write(fd, data, n);
-		if (put < 0 && errno != EINTR)
-			return -errno;
-		if (put > 0) {
-			data += put;
-			n -= (size_t)put;
-		}
-	}
-	return 0;
-}
-
 int image_packed_write(struct image_packed *p, int fd, const uint8_t *data, size_t n, int64_t *size)
 {
 	ZSTD_inBuffer in = { data, n, 0 };
@@ -56,7 +43,7 @@ int image_packed_write(struct image_packed *p, int fd, const uint8_t *data, size
 		out.pos = 0;
 		if (ZSTD_isError(ZSTD_decompressStream(p->z, &out, &in)))
 			return MESH_E_CORRUPT;
-		int rc = image_write(fd, p->out, out.pos);
+		int rc = write_all(fd, p->out, out.pos);
 		if (rc)
 			return rc;
 		*size += (int64_t)out.pos;

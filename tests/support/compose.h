@@ -6,7 +6,7 @@
 #include "cli/core/api.c"
 #include "cli/core/http.c"
 #include "tests/support/no_daemon.h"
-#include "cli/service/ports.c"
+#include "cli/core/ports.c"
 #include "cli/core/spec.c"
 #include "cli/core/units.c"
 

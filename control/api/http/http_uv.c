@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 
 #include "base/clock.h"
+#include "base/io.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/unsure.h"
@@ -343,15 +344,8 @@ static void open_upload(struct req *r)
 
 static void take_upload(struct req *r, const char *p, size_t n)
 {
-	while (n && !r->upload_error) {
-		ssize_t put = write(r->upload_fd, p, n);
-		if (put < 0 && errno != EINTR)
-			r->upload_error = errno;
-		if (put <= 0)
-			continue;
-		p += put;
-		n -= (size_t)put;
-	}
+	if (!r->upload_error)
+		r->upload_error = -write_all(r->upload_fd, p, n);
 }
 
 void req_take_body(struct req *r, const struct body_ops *ops, void *arg)

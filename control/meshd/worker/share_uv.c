@@ -17,6 +17,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/io.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/sha256.h"
@@ -475,7 +476,7 @@ static int take_data(struct fetch *x, bool packed, const uint8_t *p, size_t n)
 	if (packed)
 		return x->packed ? image_packed_write(x->packed, x->f->fd, p, n, &x->bytes) : MESH_E_PROTOCOL;
 	x->bytes += (int64_t)n;
-	return image_write(x->f->fd, p, n);
+	return write_all(x->f->fd, p, n);
 }
 
 static void fetched(struct fetch *x)

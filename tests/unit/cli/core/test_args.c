@@ -31,7 +31,7 @@ static const struct command *const thing_subs[] = { &make, &run_in, &two, NULL }
 static const struct command thing = { .name = "thing", .subs = thing_subs };
 static const struct command view = { .name = "view", .subs = thing_subs, .bare = &make };
 static const struct command *const root_subs[] = { &thing, &view, NULL };
-const struct command cmd_root = { .name = "meshctl", .subs = root_subs };
+static const struct command root = { .name = "meshctl", .subs = root_subs };
 
 struct parsed {
 	struct cli c;
@@ -45,7 +45,7 @@ static struct parsed parse(const char *line)
 {
 	static char copy[512];
 	static char *argv[32];
-	struct parsed p = { 0 };
+	struct parsed p = { .c.root = &root };
 	int argc = 0;
 	char *save = NULL;
 

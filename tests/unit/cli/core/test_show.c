@@ -18,8 +18,6 @@
 #include "cli/core/show.c"
 #include "cli/observe/trace.c"
 
-const struct command cmd_root = { .name = "meshctl" };
-
 static void tables_are_set_as_docker_sets_them(void **state)
 {
 	struct buf out = { 0 };

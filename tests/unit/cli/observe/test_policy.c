@@ -15,8 +15,6 @@
 #include "cli/core/units.c"
 #include "cli/observe/policy_propose.c"
 
-const struct command cmd_root = { .name = "meshctl" };
-
 /* Of cli/core/show.c, which needs the rest of the program. */
 int natural_cmp(const char *a, const char *b)
 {

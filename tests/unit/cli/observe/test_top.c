@@ -41,8 +41,6 @@ static json_t *answer(int second, int conns_n1, int conns_n2, int refused, int s
 	return j;
 }
 
-const struct command cmd_root = { .name = "meshctl" };
-
 static void rates(void **state)
 {
 	JSON_CLEAN before = answer(10, 100, 7, 1, 5);

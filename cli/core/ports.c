@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "cli/service/ports.h"
+#include "cli/core/ports.h"
 
 #include <arpa/inet.h>
 #include <string.h>
