@@ -20,8 +20,8 @@ B := build/san-$(subst $(comma),-,$(SAN))
 endif
 PKGS_CONTROL := libuv wolfssl nettle libmicrohttpd jansson libzstd
 PKGS_DP      := libnl-3.0 libnl-route-3.0 libmnl libnftnl libbpf
-PKGS_REGISTRY := libcurl nettle jansson
 PKGS_CLI     := jansson nettle yaml-0.1 smartcols
+PKGS_REGISTRY := libcurl nettle jansson zlib
 
 WARN := -Wall -Wextra -Werror -Wstrict-prototypes -Wmissing-prototypes -Wshadow -Wpointer-arith \
         -Wwrite-strings -Wvla -Wundef -Wno-missing-field-initializers -Wno-missing-braces -Wno-format-truncation

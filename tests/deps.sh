@@ -6,7 +6,7 @@ set -eu
 build="gcc git make clang llvm pkg-config bpftool linux-libc-dev
  libuv1-dev libnl-3-dev libnl-route-3-dev libmnl-dev libnftnl-dev libbpf-dev libelf-dev zlib1g-dev libzstd-dev
  libwolfssl-dev nettle-dev libcurl4-openssl-dev libmicrohttpd-dev libjansson-dev libyaml-dev libsmartcols-dev"
-run="crun skopeo umoci iproute2 nftables util-linux mount xz-utils bzip2 golang-github-containers-common ca-certificates"
+run="crun iproute2 nftables util-linux mount xz-utils bzip2 golang-github-containers-common ca-certificates"
 test="libcmocka-dev libldns-dev libclang-rt-dev python3 python3-pytest python3-pytest-xdist python3-docker docker-compose
  docker-registry apache2-utils buildah ethtool openssh-server openssh-client cppcheck clang-format shellcheck pyflakes3
  debhelper lintian build-essential patchelf procps mypy libfaketime libarchive-tools zstd iptables"
@@ -16,7 +16,7 @@ case $(. /etc/os-release 2>/dev/null && echo "${VERSION_CODENAME:-}") in
 bookworm) test="$test clang-14 clang-19" ;;
 trixie) test="$test clang-19" ;;
 esac
-demo="busybox-static jq curl"
+demo="busybox-static jq curl skopeo umoci"
 wanted="$build $run $demo"
 [ "${1:-}" = demo ] || wanted="$wanted $test"
 missing="" count=0

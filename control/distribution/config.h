@@ -50,7 +50,7 @@ char *image_auth_host(const char *address);
 
 /*
  * Converts X-Registry-Auth (base64 JSON with username and password, or an identitytoken; NULL for none) to an authfile
- * for one registry, as skopeo reads it. Credentials whose serveraddress is another registry are left out. The caller wipes and frees *out.
+ * for one registry. Credentials whose serveraddress is another registry are left out. The caller wipes and frees *out.
  */
 int image_auth_file(const char *host, const char *header, char **out, struct mesh_err *err) MESH_MUST_CHECK;
 

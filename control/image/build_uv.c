@@ -306,12 +306,8 @@ static void next_base(struct build *b)
 		if (!i || has(b, b->bases.v[b->bases.n - 1], i))
 			continue;
 		int rc = images_save_args(b->im, &ref, to, &args, NULL);
-		if (!rc) {
-			const char **argv = xcalloc(args.n + 1, sizeof(*argv));
-			memcpy(argv, args.v, args.n * sizeof(*argv));
-			child_run_as(b->im->loop, b->im->shim, argv, NULL, on_saved, b);
-			free(argv);
-		}
+		if (!rc)
+			image_run(b->im, b->im->shim, &args, NULL, on_saved, b);
 		strs_clear(&args);
 		if (!rc)
 			return;

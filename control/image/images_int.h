@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: state and functions that the files of the image store share.
- * Jobs: pulls, loads, pushes, inspections at a registry and images_make run as jobs, which images_uv.c queues. Pulls
- *       and loads put the images to add into job.parts; image_bring_uv.c unpacks the layers that this node lacks, and
- *       image_keep_uv.c adds the images to the store.
+ * Jobs: slow work waits in the queue of images_uv.c. Each kind of job has a struct of its own that begins with struct
+ *       job. Pulls and loads share unpack.h; keep_uv.c adds the images of a job to the store.
  * Life: job_end and job_fail call the callbacks of a job, then free it.
  */
 #ifndef CONTROL_IMAGE_IMAGES_INT_H
@@ -11,11 +10,9 @@
 
 #include "base/map.h"
 #include "base/mem.h"
-#include "control/process/child_uv.h"
-#include "control/image/archive.h"
-#include "control/distribution/config.h"
 #include "control/distribution/manifest.h"
 #include "control/image/images.h"
+#include "control/process/child_uv.h"
 
 struct waiter {
 	images_cb cb;
@@ -24,8 +21,8 @@ struct waiter {
 };
 
 #define DOCUMENT_MAX (4u << 20) /* bytes of a manifest */
+#define NO_SPACE "no space left on the device of '%s'; nothing was kept"
 
-enum job_kind { JOB_PULL, JOB_LOAD, JOB_INSPECT, JOB_MAKE, JOB_PUSH, JOB_LOGIN, JOB_DIGEST };
 #ifdef __aarch64__
 #define IMAGE_ARCH "arm64"
 #else
@@ -41,53 +38,34 @@ struct layer {
 	char *blob; /* digest of the compressed archive in a registry; NULL: unknown */
 	int64_t blob_bytes;
 };
-struct brought { /* an image whose layers are unpacked; job_keep adds it to the store */
+struct new_image { /* an image whose layers are unpacked */
 	char id[72];
 	char *dir;            /* directory with its config.json; NULL: the store or this job has the image already */
 	struct str_list tags; /* names as the archive or the request has them */
 };
-struct need { /* a layer of the image that the job is adding */
-	char *hash, *member;
-	int64_t size; /* of the member, in a manifest; -1: unknown */
-	bool done;
-};
+
 struct job {
 	struct images *im;
-	enum job_kind kind;
-	char *ref;        /* name of the image; NULL: none */
-	char *platform;   /* NULL: this machine's */
-	char want[3][32]; /* platform's operating system, architecture and variant; "": any */
-	char *auth;       /* header X-Registry-Auth; after job_reach_registry, path of an authfile */
-	char *path;       /* of a load: the file or directory */
-	enum images_origin origin;
-	char *tmp; /* temporary directory */
-	char *src; /* of a push: the image in the registry, as an argument of skopeo */
-	char *digest;
-	struct buf config; /* of a pull: the image's configuration */
-	bool insecure;
-	bool fetching; /* mesh-registry is running: job_fail only records the error, and the job does not end */
-	bool always;   /* of a pull: the registry decides, even if the image is here */
-	enum job_from { FROM_REGISTRY, FROM_ASKED, FROM_NODE } from; /* of a pull. FROM_ASKED: other nodes are asked */
-	struct images_fetch fetch;
-	char *vouched; /* FROM_NODE: id that the image must have; NULL: the digest in ref decides */
-	struct archive box;
-	struct image_parts_list parts; /* images to add; at: index of the current one */
-	size_t at;
-	char id[72];
-	struct VEC(struct need) needs;
+	const struct job_type *type;
+	void (*start)(struct job *j);
+	char *ref;            /* name of the image; NULL: none */
+	char *auth;           /* X-Registry-Auth for the registry of ref; NULL: none */
+	char *tmp;            /* temporary directory */
 	struct str_list hold; /* digests of layers that layers_trim must not remove while the job runs */
-	unsigned unpacking;   /* child processes that unpack layers */
-	int failed;           /* error code, 0: none. The job fails with it once unpacking is 0 */
-	struct mesh_err why;
-	/* of images_make: copies of the fields of struct images_new */
-	char *parent, *upper, *archive, *new_config, *author, *comment, *created_by;
-	struct str_list mounts;
-	struct layer *making;
-	struct VEC(struct brought) brought;
 	struct VEC(struct waiter) waiters;
-	images_inspect_cb inspect_cb;
-	void *inspect_arg;
-	struct image *last;
+};
+/* Each function may be NULL. */
+struct job_type {
+	size_t size;    /* of the job's own struct */
+	bool uncounted; /* it takes no place among the jobs that run at the same time */
+	void (*fini)(struct job *j);
+	/* Sees an error before the waiters do, and may change it. True: the job goes on. */
+	bool (*failing)(struct job *j, struct mesh_err *err);
+	/* Called when a job has unpacked a layer, or has failed to. */
+	void (*resume)(struct job *j);
+	/* job_keep calls stored for each image before it writes the index, and announce afterwards. */
+	void (*stored)(struct job *j, const struct new_image *n, struct image *img);
+	void (*announce)(struct job *j, const struct new_image *n);
 };
 
 struct images {
@@ -98,7 +76,7 @@ struct images {
 	struct VEC(struct image *) all; /* newest first */
 	struct VEC(struct job *) waiting;
 	struct VEC(struct job *) running;
-	uv_timer_t soon; /* ends the jobs in ready and starts those in waiting, from the loop */
+	uv_timer_t soon; /* starts the jobs in ready, and those in waiting that have a place, from the loop */
 	struct VEC(struct job *) ready;
 	struct VEC(struct refresh *) asking; /* calls of images_refresh that wait for a digest */
 	images_use_fn use;
@@ -115,7 +93,7 @@ struct images {
 	void *closed_arg;
 };
 
-/* ---- image_store.c ---- */
+/* ---- store.c ---- */
 /* Path of an image's directory; the caller frees. */
 char *image_dir(const struct images *im, const char *id);
 /* Reads an image from its directory. NULL: its configuration or a layer is missing. */
@@ -135,10 +113,14 @@ void image_move_tag(struct images *im, struct image *to, const char *name);
 void image_put(struct images *im, struct image *img);
 
 /* ---- images_uv.c ---- */
-/* Starts a job at once that asks for the digest of ref, a complete name. cb may be called before this returns. */
-void job_ask_digest(struct images *im, const char *ref, const char *auth, images_inspect_cb cb, void *arg);
-/* Forgets what the job has read and unpacked so far. */
-void job_reset(struct job *j);
+/* Returns the job's own struct, zeroed but for struct job. */
+void *job_new(struct images *im, const struct job_type *type, images_progress progress, images_cb cb, void *arg);
+/* Calls start from the loop, when the job has a place among those that run. */
+void job_queue(struct job *j, void (*start)(struct job *j));
+/* The same for a job at the registry of ref. It gets the complete name, or fails soon if ref is invalid. */
+void job_queue_remote(struct job *j, const char *ref, const char *auth, void (*start)(struct job *j));
+/* Calls start from the loop, without waiting for a place. */
+void job_soon(struct job *j, void (*start)(struct job *j));
 void job_end(struct job *j, int code, const struct image *image, const struct mesh_err *err);
 void job_fail(struct job *j, int code, const char *fmt, ...) MESH_PRINTF(3, 4);
 void job_say(struct job *j, const char *fmt, ...) MESH_PRINTF(2, 3); /* sends a line of progress to all waiters */
@@ -152,13 +134,15 @@ struct image_work {
 };
 void image_work_start(struct images *im, struct image_work *w);
 
-void job_run(struct job *j, const char *const *argv, child_done done);
-/* Checks the exit of a child. False: it failed, and the job has ended. */
-bool job_step_ok(struct job *j, int code, struct buf *errout);
-/* Creates the directory j->tmp. Nonzero: it cannot, and the job has ended. */
+/* Like child_run_as, with the arguments in a list. */
+void image_run(struct images *im, const char *program, const struct str_list *args, child_line line, child_done done,
+               void *arg);
+/* Checks the exit of mesh-layer. False: it failed, and the job has too, with a message that begins with what. */
+bool job_step_ok(struct job *j, int code, struct buf *errout, const char *what);
+/* Creates a new directory j->tmp. Nonzero: it cannot, and the job has failed. */
 int job_make_tmp(struct job *j) MESH_MUST_CHECK;
 
-/* ---- image_layers.c ---- */
+/* ---- layers.c ---- */
 /* hash: digest of the uncompressed layer. NULL: not found. The layer may still be unpacking (ready). */
 struct layer *layer_find(const struct images *im, const char *hash);
 struct layer *layer_add(struct images *im, const char *hash);
@@ -173,63 +157,38 @@ void layers_sweep(struct images *im);
 /* Sets img->lower from the layers in img->config. -ENOENT: this node lacks one of them. */
 int image_lower(const struct images *im, struct image *img);
 int64_t image_layers_bytes(const struct images *im, const struct image *img);
+/* Fails for an image that lacks its layers. hold gets their digests; may be NULL. */
+int image_need_layers(const struct images *im, const struct image *img, struct str_list *hold,
+                      struct mesh_err *err) MESH_MUST_CHECK;
+/* Appends the digests of all layers that are completely unpacked. */
+void layers_ready(const struct images *im, struct str_list *out);
 
-/* ---- image_bring_uv.c ---- */
-/* Unpacks the missing layers of the images in j->parts, one image after the other, then calls job_keep. */
-void job_bring(struct job *j);
-/* Continues when mesh-registry has ended. */
-void job_bring_rest(struct job *j);
+/* ---- registry_uv.c ---- */
 /*
- * Parses the configuration of the job's current image, checks its platform and sets j->id. The caller clears out, also
- * after an error.
+ * Runs "mesh-registry VERB MORE..." with the job's credentials; j->tmp must exist. The lines of its progress go
+ * to line, which may be NULL. The callbacks get j. Nonzero: it was not started, and the job has failed.
  */
-int job_config(struct job *j, const struct buf *json, struct image_config *out, struct mesh_err *err) MESH_MUST_CHECK;
-/* Is the image j->id in the store, or did this job unpack it already? */
-bool job_has_image(const struct job *j);
-/* Directory with the manifests that came with the job's image; the caller frees. */
-char *job_documents(const struct job *j);
+int registry_run(struct job *j, const char *verb, const struct str_list *more, child_line line, child_done done);
+/* A child_line that passes progress on to the job's waiters. */
+void registry_say(void *job, const char *line);
+/* Fails the job with the code and text of the program's last line. */
+void registry_failed(struct job *j, int code, struct buf *errout);
+/* Starts a job at once that asks for the digest of ref, a complete name. cb may be called before this returns. */
+void registry_ask_digest(struct images *im, const char *ref, const char *auth, images_inspect_cb cb, void *arg);
 
-/* ---- image_fetch_uv.c: from a registry ---- */
-void job_start(struct job *j);
-
-/*
- * Sets what skopeo and mesh-registry need to reach the registry of j->ref: j->tmp, j->auth, j->insecure and j->src.
- * Nonzero: the job has failed.
- */
-int job_reach_registry(struct job *j) MESH_MUST_CHECK;
-
-/* ---- image_make_uv.c, image_push_uv.c, image_build_uv.c ---- */
+/* ---- dockerfile.c ---- */
 /* Appends the images that a Dockerfile names after FROM and COPY --from=. args: buildah's, whose --build-arg are known. */
 void image_build_bases(const char *dockerfile, const struct str_list *args, struct str_list *out);
-void make_start(struct job *j);
-void push_start(struct job *j);
 
-/* ---- image_node_uv.c: from another node ---- */
-/* Begins to fetch the image of a pull from other nodes. False: it must come from the registry. */
-bool node_start(struct job *j);
-/* The archive of another node was listed: names its image as the pull does. */
-int node_listed(struct job *j, struct mesh_err *err) MESH_MUST_CHECK;
-/* Is the image j->id the one that was asked for? */
-int node_verify(struct job *j, struct mesh_err *err) MESH_MUST_CHECK;
-/* Another node's archive was of no use: goes on with the registry. */
-void node_failed(struct job *j, const char *why);
-
-/* ---- image_verify.c ---- */
+/* ---- verify.c ---- */
 /*
  * Do the documents in dir lead from the digest of a manifest or index to the image id? Each is named by its SHA-256,
  * which is checked. An id leads to itself.
  */
 bool image_verify(const char *dir, const char *digest, const char *id);
 
-/* ---- image_load_uv.c: archives and layouts ---- */
-/* Reads which images the archive j->tmp/in has, and adds them. */
-void load_list(struct job *j);
-void load_start(struct job *j);
-/* Sets j->parts from the index of the OCI layout or archive j->box. False: the job has failed. */
-bool load_index(struct job *j);
-
-/* ---- image_keep_uv.c ---- */
-/* Adds the images in j->brought to the store and ends the job. */
-void job_keep(struct job *j);
+/* ---- keep_uv.c ---- */
+/* Adds n images to the store and ends the job. v is borrowed until then. */
+void job_keep(struct job *j, const struct new_image *v, size_t n);
 
 #endif

@@ -10,7 +10,7 @@
 #include "base/fs.h"
 #include "base/log.h"
 
-#define MAX_PULLS 2
+#define MAX_JOBS 2
 
 /* ---- jobs ---- */
 
@@ -77,51 +77,26 @@ void image_discard(struct images *im, const char *dir)
 	image_work_start(im, &d->w);
 }
 
-void job_reset(struct job *j)
+void image_run(struct images *im, const char *program, const struct str_list *args, child_line line, child_done done,
+               void *arg)
 {
-	if (j->tmp)
-		image_discard(j->im, j->tmp);
-	str_set(&j->tmp, NULL);
-	for (size_t i = 0; i < j->brought.len; i++) {
-		free(j->brought.data[i].dir);
-		strs_clear(&j->brought.data[i].tags);
-	}
-	vec_fini(&j->brought);
-	for (size_t i = 0; i < j->needs.len; i++) {
-		free(j->needs.data[i].hash);
-		free(j->needs.data[i].member);
-	}
-	vec_fini(&j->needs);
-	archive_clear(&j->box);
-	image_parts_list_clear(&j->parts);
-	buf_fini(&j->config);
-	str_set(&j->digest, NULL);
-	j->at = 0;
-	j->failed = 0;
-	j->why = (struct mesh_err){ 0 };
+	CLEAN_FREE const char **argv = xcalloc(args->n + 1, sizeof(*argv));
+	memcpy(argv, args->v, args->n * sizeof(*argv));
+	child_run_as(im->loop, program, argv, line, done, arg);
 }
 
 static void job_free(struct job *j)
 {
-	if (j->making)
-		layer_remove(j->im, j->making);
-	job_reset(j);
-	strs_clear(&j->hold);
-	free(j->parent);
-	free(j->upper);
-	strs_clear(&j->mounts);
-	free(j->archive);
-	free(j->new_config);
-	free(j->author);
-	free(j->comment);
-	free(j->created_by);
-	free(j->platform);
-	free(j->ref);
+	if (j->type->fini)
+		j->type->fini(j);
+	if (j->tmp)
+		image_discard(j->im, j->tmp);
+	if (j->auth)
+		mesh_wipe(j->auth, strlen(j->auth));
 	free(j->auth);
-	free(j->path);
-	free(j->src);
-	free(j->vouched);
-	strs_clear(&j->fetch.have);
+	free(j->tmp);
+	free(j->ref);
+	strs_clear(&j->hold);
 	vec_fini(&j->waiters);
 	free(j);
 }
@@ -144,42 +119,15 @@ void job_end(struct job *j, int code, const struct image *image, const struct me
 	maybe_closed(im);
 }
 
-/* Replaces paths of temporary files in a message by "the archive". */
-static void hide_paths(const struct job *j, char *text)
-{
-	static const char shown[] = "the archive";
-	const char *const paths[] = { j->origin != IMAGES_FILE ? j->path : NULL, j->tmp };
-	for (size_t i = 0; j->kind == JOB_LOAD && i < ARRAY_SIZE(paths); i++) {
-		size_t n = paths[i] ? strlen(paths[i]) : 0;
-		for (char *at = text; n > sizeof(shown) && (at = strstr(at, paths[i]));) {
-			size_t path = n + strcspn(at + n, " :\"'\n"); /* including the path below it */
-			memcpy(at, shown, sizeof(shown) - 1);
-			memmove(at + sizeof(shown) - 1, at + path, strlen(at + path) + 1);
-		}
-	}
-}
-
 void job_fail(struct job *j, int code, const char *fmt, ...)
 {
-	struct mesh_err err = { 0 };
+	struct mesh_err err = { .code = code };
 	va_list ap;
 	va_start(ap, fmt);
 	vsnprintf(err.msg, sizeof(err.msg), fmt, ap);
 	va_end(ap);
-	if (j->from == FROM_NODE && !j->im->closing && code != -ENOSPC) {
-		node_failed(j, err.msg);
-		return;
-	}
-	hide_paths(j, err.msg);
-	err.code = code;
-	if (j->fetching) {
-		j->failed = code;
-		j->why = err;
-		return;
-	}
-	if (j->inspect_cb)
-		j->inspect_cb(j->inspect_arg, code, NULL, &err);
-	job_end(j, code, NULL, &err);
+	if (!j->type->failing || !j->type->failing(j, &err))
+		job_end(j, code, NULL, &err);
 }
 
 void job_say(struct job *j, const char *fmt, ...)
@@ -189,10 +137,39 @@ void job_say(struct job *j, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(line, sizeof(line), fmt, ap);
 	va_end(ap);
-	hide_paths(j, line);
 	for (size_t i = 0; i < j->waiters.len; i++)
 		if (j->waiters.data[i].progress)
 			j->waiters.data[i].progress(j->waiters.data[i].arg, line);
+}
+
+bool job_step_ok(struct job *j, int code, struct buf *errout, const char *what)
+{
+	if (!code && !j->im->closing)
+		return true;
+	const char *text = child_complaint(errout);
+	if (j->im->closing)
+		job_fail(j, MESH_E_CLOSED, "meshd is stopping");
+	else if (code < 0)
+		job_fail(j, MESH_E_RUNTIME, "%s", text);
+	else if (strcasestr(text, "no space left on device"))
+		job_fail(j, -ENOSPC, NO_SPACE, j->im->dir);
+	else
+		job_fail(j, MESH_E_INVALID, "%s: %s", what, *text ? text : "not an image archive");
+	return false;
+}
+
+int job_make_tmp(struct job *j)
+{
+	if (j->tmp)
+		image_discard(j->im, j->tmp);
+	free(j->tmp);
+	j->tmp = xasprintf("%s/.tmp-XXXXXX", j->im->dir);
+	if (mkdtemp(j->tmp))
+		return 0;
+	int rc = -errno;
+	free(TAKE(j->tmp));
+	job_fail(j, rc, "cannot make a directory in '%s': %s", j->im->dir, strerror(-rc));
+	return rc;
 }
 
 /* ---- queue ---- */
@@ -204,26 +181,18 @@ static void on_soon(uv_timer_t *t)
 		struct job *j = im->ready.data[0];
 		vec_remove(&im->ready, 0);
 		vec_push(&im->running, j);
-		/* The image may have been removed since the call of images_pull. */
-		const struct image *here = j->last ? images_find(im, j->ref) : NULL;
-		if (here)
-			job_end(j, 0, here, NULL);
-		else if (j->last)
-			job_fail(j, MESH_E_NOT_FOUND, "No such image: %s", j->ref);
-		else
-			job_fail(j, MESH_E_INVALID, "invalid reference format: '%s'", j->ref ? j->ref : "");
+		j->start(j);
 	}
 	start_more(im);
 	maybe_closed(im);
 }
 
-/* Questions for a digest do not count: they bypass the queue. */
 static bool has_room(const struct images *im)
 {
 	size_t n = 0;
 	for (size_t i = 0; i < im->running.len; i++)
-		n += im->running.data[i]->kind != JOB_DIGEST;
-	return n < MAX_PULLS;
+		n += !im->running.data[i]->type->uncounted;
+	return n < MAX_JOBS;
 }
 
 static void start_more(struct images *im)
@@ -232,150 +201,48 @@ static void start_more(struct images *im)
 		struct job *j = im->waiting.data[0];
 		vec_remove(&im->waiting, 0);
 		vec_push(&im->running, j);
-		if (!node_start(j))
-			job_start(j);
+		j->start(j);
 	}
 }
 
-static struct job *job_new(struct images *im, enum job_kind kind, images_progress progress, images_cb cb, void *arg)
+void *job_new(struct images *im, const struct job_type *type, images_progress progress, images_cb cb, void *arg)
 {
-	struct job *j = XNEW(struct job);
-	struct waiter w = { cb, progress, arg };
+	struct job *j = xcalloc(1, type->size);
 	j->im = im;
-	j->kind = kind;
-	vec_push(&j->waiters, w);
+	j->type = type;
+	vec_push(&j->waiters, ((struct waiter){ cb, progress, arg }));
 	return j;
 }
 
-static void enqueue(struct images *im, struct job *j, bool ready)
+void job_queue(struct job *j, void (*start)(struct job *j))
 {
-	if (ready)
-		vec_push(&im->ready, j);
+	j->start = start;
+	vec_push(&j->im->waiting, j);
+	uv_timer_start(&j->im->soon, on_soon, 0, 0);
+}
+
+void job_soon(struct job *j, void (*start)(struct job *j))
+{
+	j->start = start;
+	vec_push(&j->im->ready, j);
+	uv_timer_start(&j->im->soon, on_soon, 0, 0);
+}
+
+static void refuse_ref(struct job *j)
+{
+	job_fail(j, MESH_E_INVALID, "invalid reference format: '%s'", j->ref ? j->ref : "");
+}
+
+void job_queue_remote(struct job *j, const char *ref, const char *auth, void (*start)(struct job *j))
+{
+	char name[512];
+	bool invalid = image_ref_normalize(ref, name, NULL);
+	j->ref = xstrdup(invalid ? ref : name);
+	j->auth = xstrdup(auth);
+	if (invalid)
+		job_soon(j, refuse_ref);
 	else
-		vec_push(&im->waiting, j);
-	uv_timer_start(&im->soon, on_soon, 0, 0);
-}
-
-static bool is_pull(const struct job *j, const char *ref, const char *platform)
-{
-	return j->kind == JOB_PULL && streq(j->ref, ref) &&
-	       streq(j->platform ? j->platform : "", platform ? platform : "");
-}
-
-static struct job *same_pull(struct images *im, const char *ref, const char *platform)
-{
-	for (size_t i = 0; i < im->running.len; i++)
-		if (is_pull(im->running.data[i], ref, platform))
-			return im->running.data[i];
-	for (size_t i = 0; i < im->waiting.len; i++)
-		if (is_pull(im->waiting.data[i], ref, platform))
-			return im->waiting.data[i];
-	return NULL;
-}
-
-void images_pull(struct images *im, const char *ref, const char *platform, const char *auth, bool policy_always,
-                 images_progress progress, images_cb cb, void *arg)
-{
-	char name[512];
-	struct job *j;
-	const struct image *here = policy_always ? NULL : images_find(im, ref);
-	if (here || image_ref_normalize(ref, name, NULL)) {
-		j = job_new(im, JOB_PULL, progress, cb, arg);
-		str_set(&j->ref, ref);
-		j->last = (struct image *)(uintptr_t)here;
-		enqueue(im, j, true);
-		return;
-	}
-	platform = platform && *platform ? platform : NULL;
-	j = same_pull(im, name, platform);
-	if (j) {
-		struct waiter w = { cb, progress, arg };
-		vec_push(&j->waiters, w);
-		return;
-	}
-	j = job_new(im, JOB_PULL, progress, cb, arg);
-	str_set(&j->ref, name);
-	str_set(&j->platform, platform);
-	if (platform && image_platform_parse(platform, j->want, NULL))
-		str_set(&j->platform, NULL); /* callers have checked it */
-	str_set(&j->auth, auth);
-	j->always = policy_always;
-	enqueue(im, j, false);
-}
-
-void images_load(struct images *im, const char *path, enum images_origin origin, images_progress progress, images_cb cb,
-                 void *arg)
-{
-	struct job *j = job_new(im, JOB_LOAD, progress, cb, arg);
-	str_set(&j->path, path);
-	j->origin = origin;
-	enqueue(im, j, false);
-}
-
-void images_make(struct images *im, const struct images_new *n, images_cb cb, void *arg)
-{
-	struct job *j = job_new(im, JOB_MAKE, NULL, cb, arg);
-	str_set(&j->parent, n->parent);
-	str_set(&j->upper, n->upper);
-	for (size_t i = 0; i < n->mounts.n; i++)
-		strs_add(&j->mounts, n->mounts.v[i]);
-	str_set(&j->archive, n->archive);
-	str_set(&j->new_config, n->config);
-	str_set(&j->author, n->author);
-	str_set(&j->comment, n->comment);
-	str_set(&j->created_by, n->created_by);
-	str_set(&j->ref, n->name);
-	if (n->platform && !image_platform_parse(n->platform, j->want, NULL)) /* callers have checked it */
-		str_set(&j->platform, n->platform);
-	enqueue(im, j, false);
-}
-
-void images_push(struct images *im, const char *ref, const char *auth, images_progress progress, images_cb cb,
-                 void *arg)
-{
-	char name[512];
-	struct job *j = job_new(im, JOB_PUSH, progress, cb, arg);
-	bool bad = image_ref_normalize(ref, name, NULL) != 0;
-	str_set(&j->ref, bad ? ref : name);
-	str_set(&j->auth, auth);
-	enqueue(im, j, bad);
-}
-
-void images_inspect_remote(struct images *im, const char *ref, const char *auth, images_inspect_cb cb, void *arg)
-{
-	char name[512];
-	struct job *j = job_new(im, JOB_INSPECT, NULL, NULL, NULL);
-	j->inspect_cb = cb;
-	j->inspect_arg = arg;
-	bool bad = image_ref_normalize(ref, name, NULL) != 0;
-	str_set(&j->ref, bad ? ref : name);
-	str_set(&j->auth, auth);
-	enqueue(im, j, bad);
-}
-
-void job_ask_digest(struct images *im, const char *ref, const char *auth, images_inspect_cb cb, void *arg)
-{
-	struct job *j = job_new(im, JOB_DIGEST, NULL, NULL, NULL);
-	j->inspect_cb = cb;
-	j->inspect_arg = arg;
-	str_set(&j->ref, ref);
-	str_set(&j->auth, auth);
-	vec_push(&im->running, j);
-	if (im->closing)
-		job_fail(j, MESH_E_CLOSED, "meshd is stopping");
-	else
-		job_start(j);
-}
-
-void images_login(struct images *im, const char *host, const char *json, images_progress accepted, images_cb cb,
-                  void *arg)
-{
-	struct buf auth = { 0 };
-	struct job *j = job_new(im, JOB_LOGIN, accepted, cb, arg);
-	image_base64_encode(json, &auth);
-	j->auth = buf_take_str(&auth);
-	j->ref = xasprintf("%s/", host);
-	enqueue(im, j, false);
+		job_queue(j, start);
 }
 
 /* ---- open and close ---- */

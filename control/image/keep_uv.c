@@ -20,6 +20,8 @@
 struct sync_work {
 	struct image_work w;
 	struct job *j;
+	const struct new_image *images;
+	size_t n;
 	struct str_list paths;       /* what must be on disk */
 	struct VEC(unsigned) layers; /* numbers of the layers among that */
 	int rc;
@@ -87,7 +89,7 @@ void image_add_digest(struct image *img, const char *ref, const char *digest)
 		strs_add(&img->digests, full);
 }
 
-static struct image *keep_files(struct images *im, const struct brought *b, struct mesh_err *err)
+static struct image *keep_files(struct images *im, const struct new_image *b, struct mesh_err *err)
 {
 	CLEAN_FREE char *final = image_dir(im, b->id);
 	if (rename(b->dir, final)) {
@@ -104,29 +106,7 @@ static struct image *keep_files(struct images *im, const struct brought *b, stru
 	return img;
 }
 
-/*
- * A pull may bring an image that is here already, under another digest. Its documents join those of the image, so that
- * other nodes can get it by this digest too. If one cannot be kept, they ask the registry.
- */
-static void add_documents(const struct job *j, const struct image *img)
-{
-	CLEAN_FREE char *from = job_documents(j), *dir = image_dir(j->im, img->id),
-			*to = xasprintf("%s/manifests", dir);
-	DIR *d = opendir(from);
-	if (d)
-		(void)mkdir(to, 0700);
-	for (struct dirent *e; d && (e = readdir(d));) {
-		CLEAN_FREE char *path = xasprintf("%s/%s", from, e->d_name), *new = xasprintf("%s/%s", to, e->d_name);
-		struct buf b = { 0 };
-		if (e->d_name[0] != '.' && access(new, F_OK) && !fs_read(path, DOCUMENT_MAX, &b, NULL))
-			(void)!fs_write(new, b.data, b.len, 0600, FS_SYNC, NULL);
-		buf_fini(&b);
-	}
-	if (d)
-		closedir(d);
-}
-
-static struct image *keep(struct job *j, const struct brought *b, struct mesh_err *err)
+static struct image *keep(struct job *j, const struct new_image *b, struct mesh_err *err)
 {
 	struct images *im = j->im;
 	struct image *img = (struct image *)(uintptr_t)images_kept(im, b->id);
@@ -144,36 +124,22 @@ static struct image *keep(struct job *j, const struct brought *b, struct mesh_er
 	}
 	if (!img)
 		return NULL;
-	img->from_node = j->from == FROM_NODE;
-	if (j->kind == JOB_PULL && !b->dir)
-		add_documents(j, img);
+	img->from_node = false;
 	for (size_t i = 0; i < b->tags.n; i++)
 		if (image_name(b->tags.v[i], name) == 0 && !strchr(name, '@'))
 			image_move_tag(im, img, name);
-	if (j->digest)
-		image_add_digest(img, j->ref, j->digest);
+	if (j->type->stored)
+		j->type->stored(j, b, img);
 	return img;
-}
-
-static void say_kept(struct job *j, const struct brought *b)
-{
-	char familiar[512];
-	if (j->kind == JOB_PULL) {
-		job_say(j, "Digest: %s", j->digest ? j->digest : "");
-		return;
-	}
-	if (!b->tags.n)
-		job_say(j, "Loaded image ID: %s", b->id);
-	for (size_t i = 0; i < b->tags.n; i++) {
-		image_ref_familiar(b->tags.v[i], familiar);
-		job_say(j, "Loaded image: %s", familiar);
-	}
 }
 
 static void on_synced(struct image_work *w)
 {
 	struct sync_work *s = CONTAINER_OF(w, struct sync_work, w);
 	struct job *j = s->j;
+	const struct new_image *v = s->images;
+	const struct image *last = NULL;
+	size_t n = s->n;
 	struct mesh_err err = { 0 };
 	int rc = s->rc;
 	for (size_t i = 0; i < s->layers.len && !rc; i++)
@@ -187,31 +153,30 @@ static void on_synced(struct image_work *w)
 		job_fail(j, rc, "cannot write the image to '%s': %s", j->im->dir, strerror(-rc));
 		return;
 	}
-	for (size_t i = 0; i < j->brought.len && !rc; i++) {
-		j->last = keep(j, &j->brought.data[i], &err);
-		rc = j->last ? 0 : err.code ? err.code : MESH_E_INVALID;
+	for (size_t i = 0; i < n && !rc; i++) {
+		last = keep(j, &v[i], &err);
+		rc = last ? 0 : err.code ? err.code : MESH_E_INVALID;
 	}
 	int saved = image_index_save(j->im, rc ? NULL : &err);
 	if (rc || saved) {
 		job_fail(j, rc ? rc : saved, "%s", mesh_err_text(&err, rc ? rc : saved));
 		return;
 	}
-	for (size_t i = 0; i < j->brought.len; i++)
-		say_kept(j, &j->brought.data[i]);
-	job_end(j, 0, j->last, NULL);
+	for (size_t i = 0; i < n && j->type->announce; i++)
+		j->type->announce(j, &v[i]);
+	job_end(j, 0, last, NULL);
 }
 
-void job_keep(struct job *j)
+void job_keep(struct job *j, const struct new_image *v, size_t n)
 {
 	/* An archive is deleted once read: otherwise syncfs would still write it to disk. */
-	CLEAN_FREE char *archive = j->tmp && !j->box.layout ? xasprintf("%s/in", j->tmp) : NULL;
-	if (archive)
-		(void)unlink(archive);
+	CLEAN_FREE char *archive = xasprintf("%s/in", j->tmp);
+	(void)unlink(archive); /* a pull from a registry has none */
 	struct sync_work *s = XNEW(struct sync_work);
-	*s = (struct sync_work){ .w = { .run = sync_run, .done = on_synced }, .j = j };
-	for (size_t i = 0; i < j->brought.len; i++)
-		if (j->brought.data[i].dir)
-			strs_add(&s->paths, j->brought.data[i].dir);
+	*s = (struct sync_work){ .w = { .run = sync_run, .done = on_synced }, .j = j, .images = v, .n = n };
+	for (size_t i = 0; i < n; i++)
+		if (v[i].dir)
+			strs_add(&s->paths, v[i].dir);
 	/* Also those that another job has unpacked: this one's images may have them too. */
 	for (size_t i = 0; i < j->im->layers.len; i++) {
 		const struct layer *l = j->im->layers.data[i];

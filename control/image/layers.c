@@ -165,3 +165,26 @@ void layers_sweep(struct images *im)
 	if (d)
 		closedir(d);
 }
+
+int image_need_layers(const struct images *im, const struct image *img, struct str_list *hold, struct mesh_err *err)
+{
+	for (size_t i = 0; i < img->config.layers.n; i++) {
+		const struct layer *l = layer_find(im, img->config.layers.v[i]);
+		if (!l || !l->ready)
+			return mesh_fail(
+				err, MESH_E_CONFLICT,
+				"image %.19s was unpacked by an earlier release, without its layers: remove it and "
+				"load or pull it again",
+				img->id);
+		if (hold)
+			strs_add(hold, l->hash);
+	}
+	return 0;
+}
+
+void layers_ready(const struct images *im, struct str_list *out)
+{
+	for (size_t i = 0; i < im->layers.len; i++)
+		if (im->layers.data[i]->ready)
+			strs_add(out, im->layers.data[i]->hash);
+}

@@ -12,7 +12,17 @@
 #include "base/clock.h"
 #include "base/fs.h"
 
-static void finish(struct job *j, struct layer *l);
+struct make {
+	struct job job;
+	/* copies of the fields of struct images_new */
+	char *parent, *upper, *archive, *config, *author, *comment, *created_by;
+	struct str_list mounts;
+	char platform[3][32];    /* operating system, architecture and variant; all "": none was asked for */
+	struct layer *unpacking; /* the new layer, as long as its digest is unknown */
+	struct new_image image;
+};
+
+static void finish(struct make *m, struct layer *l);
 
 static json_t *config_of(const struct images *im, const char *id)
 {
@@ -21,42 +31,32 @@ static json_t *config_of(const struct images *im, const char *id)
 }
 
 /* Checks that the parent's layers are on this node, and keeps them there while the job runs. */
-static int take_parent(struct job *j, struct mesh_err *err)
+static int take_parent(struct make *m, struct mesh_err *err)
 {
-	const struct image *p = j->parent ? images_find(j->im, j->parent) : NULL;
-	if (!j->parent)
+	if (!m->parent)
 		return 0;
+	const struct image *p = images_find(m->job.im, m->parent);
 	if (!p)
-		return mesh_fail(err, MESH_E_NOT_FOUND, "No such image: %s", j->parent);
-	for (size_t i = 0; i < p->config.layers.n; i++) {
-		const struct layer *l = layer_find(j->im, p->config.layers.v[i]);
-		if (!l || !l->ready)
-			return mesh_fail(
-				err, MESH_E_CONFLICT,
-				"image %.19s was unpacked by an earlier release, without its layers: remove it and "
-				"load or pull it again",
-				p->id);
-		strs_add(&j->hold, p->config.layers.v[i]);
-	}
-	str_set(&j->parent, p->id);
-	return 0;
+		return mesh_fail(err, MESH_E_NOT_FOUND, "No such image: %s", m->parent);
+	str_set(&m->parent, p->id);
+	return image_need_layers(m->job.im, p, &m->job.hold, err);
 }
 
 static void on_unpacked(void *arg, int code, struct buf *out, struct buf *errout)
 {
-	struct job *j = arg;
-	struct layer *l = j->making, *same;
+	struct make *m = arg;
+	struct job *j = &m->job;
 	long long bytes;
 	char hash[65] = "";
-	if (!job_step_ok(j, code, errout) || sscanf(buf_str(out), "%lld %64[0-9a-f]", &bytes, hash) != 2) {
-		if (!code)
-			job_fail(j, MESH_E_RUNTIME, "the layer was not made");
+	if (!job_step_ok(j, code, errout, "cannot read the new layer"))
+		return;
+	if (sscanf(buf_str(out), "%lld %64[0-9a-f]", &bytes, hash) != 2) {
+		job_fail(j, MESH_E_RUNTIME, "the layer was not made");
 		return;
 	}
 	CLEAN_FREE char *name = xasprintf("sha256:%s", hash);
-	same = layer_find(j->im, name);
+	struct layer *l = TAKE(m->unpacking), *same = layer_find(j->im, name);
 	strs_add(&j->hold, name);
-	j->making = NULL;
 	if (same && same->ready) {
 		layer_remove(j->im, l);
 		l = same;
@@ -65,50 +65,82 @@ static void on_unpacked(void *arg, int code, struct buf *out, struct buf *errout
 		l->bytes = bytes;
 		l->ready = true;
 	}
-	finish(j, l);
+	finish(m, l);
 }
 
-static void unpack(struct job *j, const char *archive)
+static void unpack(struct make *m, const char *archive)
 {
-	struct images *im = j->im;
-	j->making = layer_add(im, "");
-	CLEAN_FREE char *dir = layer_path(im, j->making, ""), *recipe = layer_path(im, j->making, ".recipe");
+	struct images *im = m->job.im;
+	m->unpacking = layer_add(im, "");
+	CLEAN_FREE char *dir = layer_path(im, m->unpacking, ""), *recipe = layer_path(im, m->unpacking, ".recipe");
 	const char *argv[] = { "mesh-layer", "unpack", archive, "0", "-1", dir, recipe, "-", NULL };
 	(void)mkdir(dir, 0755); /* if it fails, the child reports the error */
-	child_run_as(im->loop, im->shim, argv, NULL, on_unpacked, j);
+	child_run_as(im->loop, im->shim, argv, NULL, on_unpacked, m);
 }
 
 static void on_packed(void *arg, int code, struct buf *out, struct buf *errout)
 {
-	struct job *j = arg;
+	struct make *m = arg;
+	CLEAN_FREE char *in = xasprintf("%s/in", m->job.tmp);
 	(void)out;
-	if (!job_step_ok(j, code, errout))
-		return;
-	CLEAN_FREE char *in = xasprintf("%s/in", j->tmp);
-	unpack(j, in);
+	if (job_step_ok(&m->job, code, errout, "cannot read the new layer"))
+		unpack(m, in);
 }
 
-void make_start(struct job *j)
+static void start(struct job *j)
 {
+	struct make *m = CONTAINER_OF(j, struct make, job);
 	struct mesh_err err = { 0 };
-	int rc = take_parent(j, &err);
-	if (rc) {
+	int rc = take_parent(m, &err);
+	if (rc)
 		job_fail(j, rc, "%s", err.msg);
+	if (rc || job_make_tmp(j))
 		return;
-	}
-	if (job_make_tmp(j))
-		return;
-	if (!j->upper) {
-		unpack(j, j->archive);
+	if (!m->upper) {
+		unpack(m, m->archive);
 		return;
 	}
 	CLEAN_FREE char *in = xasprintf("%s/in", j->tmp);
-	const char **argv = xcalloc(j->mounts.n + 5, sizeof(*argv));
-	memcpy(argv, (const char *[]){ "mesh-layer", "changes", j->upper, in }, 4 * sizeof(*argv));
-	for (size_t i = 0; i < j->mounts.n; i++)
-		argv[4 + i] = j->mounts.v[i];
-	child_run_as(j->im->loop, j->im->shim, argv, NULL, on_packed, j);
-	free(argv);
+	CLEAN_FREE const char **argv = xcalloc(m->mounts.n + 5, sizeof(*argv));
+	memcpy(argv, (const char *[]){ "mesh-layer", "changes", m->upper, in }, 4 * sizeof(*argv));
+	for (size_t i = 0; i < m->mounts.n; i++)
+		argv[4 + i] = m->mounts.v[i];
+	child_run_as(j->im->loop, j->im->shim, argv, NULL, on_packed, m);
+}
+
+static void fini(struct job *j)
+{
+	struct make *m = CONTAINER_OF(j, struct make, job);
+	char *texts[] = {
+		m->parent, m->upper, m->archive, m->config, m->author, m->comment, m->created_by, m->image.dir
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
+		free(texts[i]);
+	strs_clear(&m->mounts);
+	strs_clear(&m->image.tags);
+	if (m->unpacking)
+		layer_remove(j->im, m->unpacking);
+}
+
+static const struct job_type make_type = { sizeof(struct make), .fini = fini };
+
+void images_make(struct images *im, const struct images_new *n, images_cb cb, void *arg)
+{
+	struct make *m = job_new(im, &make_type, NULL, cb, arg);
+	m->parent = xstrdup(n->parent);
+	m->upper = xstrdup(n->upper);
+	m->archive = xstrdup(n->archive);
+	m->config = xstrdup(n->config ? n->config : "{}");
+	m->author = xstrdup(n->author);
+	m->comment = xstrdup(n->comment);
+	m->created_by = xstrdup(n->created_by);
+	for (size_t i = 0; i < n->mounts.n; i++)
+		strs_add(&m->mounts, n->mounts.v[i]);
+	if (n->name)
+		strs_add(&m->image.tags, n->name);
+	if (n->platform)
+		(void)!image_platform_parse(n->platform, m->platform, NULL); /* callers have checked it */
+	job_queue(&m->job, start);
 }
 
 /* ---- the new image's configuration ---- */
@@ -129,30 +161,30 @@ static void set_text(json_t *o, const char *key, const char *value)
 		json_object_del(o, key);
 }
 
-static json_t *make_config(const struct job *j, const struct layer *l)
+static json_t *make_config(const struct make *m, const struct layer *l)
 {
-	json_t *root = j->parent ? config_of(j->im, j->parent) : NULL, *config, *rootfs, *step = json_object();
+	json_t *root = m->parent ? config_of(m->job.im, m->parent) : NULL, *config, *rootfs, *step = json_object();
 	char now[CLOCK_TEXT_MAX];
 	clock_format(clock_wall_ns(), now);
 	if (!root)
 		root = json_pack("{s:s,s:s}", "architecture", IMAGE_ARCH, "os", "linux");
-	if (j->platform) {
-		set_text(root, "os", j->want[0]);
-		set_text(root, "architecture", j->want[1][0] ? j->want[1] : IMAGE_ARCH);
-		set_text(root, "variant", j->want[2]);
+	if (*m->platform[0]) {
+		set_text(root, "os", m->platform[0]);
+		set_text(root, "architecture", m->platform[1][0] ? m->platform[1] : IMAGE_ARCH);
+		set_text(root, "variant", m->platform[2]);
 	}
-	config = json_loads(j->new_config ? j->new_config : "{}", 0, NULL);
+	config = json_loads(m->config, 0, NULL);
 	json_object_set_new(root, "config", config ? config : json_object());
 	json_object_del(root, "container_config");
 	json_object_del(root, "container");
-	set_text(root, "author", j->author);
-	set_text(root, "comment", j->comment);
+	set_text(root, "author", m->author);
+	set_text(root, "comment", m->comment);
 	set_text(root, "created", now);
-	set_text(root, "parent", j->parent);
+	set_text(root, "parent", m->parent);
 	set_text(step, "created", now);
-	set_text(step, "created_by", j->created_by);
-	set_text(step, "author", j->author);
-	set_text(step, "comment", j->comment);
+	set_text(step, "created_by", m->created_by);
+	set_text(step, "author", m->author);
+	set_text(step, "comment", m->comment);
 	json_array_append_new(array_of(root, "history"), step);
 	rootfs = json_object_get(root, "rootfs");
 	if (!rootfs)
@@ -161,20 +193,17 @@ static json_t *make_config(const struct job *j, const struct layer *l)
 	return root;
 }
 
-static void finish(struct job *j, struct layer *l)
+static void finish(struct make *m, struct layer *l)
 {
 	struct mesh_err err = { 0 };
 	struct image_config checked = { 0 };
-	json_t *root = make_config(j, l);
+	json_t *root = make_config(m, l);
 	char *text = json_dumps(root, JSON_COMPACT);
-	struct brought b = { .dir = xasprintf("%s/img-0", j->tmp) };
-	CLEAN_FREE char *config = xasprintf("%s/config.json", b.dir);
+	m->image.dir = xasprintf("%s/img-0", m->job.tmp);
+	CLEAN_FREE char *config = xasprintf("%s/config.json", m->image.dir);
 	json_decref(root);
-	image_digest(text, strlen(text), b.id);
-	if (j->ref)
-		strs_add(&b.tags, j->ref);
-	vec_push(&j->brought, b);
-	int rc = mkdir(b.dir, 0700) ? mesh_fail(&err, -errno, "cannot make '%s'", b.dir) : 0;
+	image_digest(text, strlen(text), m->image.id);
+	int rc = mkdir(m->image.dir, 0700) ? mesh_fail(&err, -errno, "cannot make '%s'", m->image.dir) : 0;
 	if (!rc)
 		rc = image_config_parse(text, strlen(text), &checked, &err);
 	image_config_clear(&checked);
@@ -182,7 +211,7 @@ static void finish(struct job *j, struct layer *l)
 		rc = fs_write(config, text, strlen(text), 0600, FS_CACHED, &err);
 	free(text);
 	if (rc)
-		job_fail(j, rc, "%s", err.msg);
+		job_fail(&m->job, rc, "%s", err.msg);
 	else
-		job_keep(j);
+		job_keep(&m->job, &m->image, 1);
 }

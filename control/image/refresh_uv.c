@@ -100,5 +100,5 @@ void images_refresh(struct images *im, const char *ref, const char *auth, images
 	strcpy(r->ref, name);
 	str_set(&r->auth, auth);
 	vec_push(&im->asking, r);
-	job_ask_digest(im, name, auth, on_digest, r);
+	registry_ask_digest(im, name, auth, on_digest, r);
 }

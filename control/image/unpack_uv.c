@@ -3,7 +3,7 @@
  * Writes the configuration of each image of a job, and unpacks the layers that this node lacks, at most two at a time.
  * If another job is unpacking a layer already, the job waits for that.
  */
-#include "control/image/images_int.h"
+#include "control/image/unpack.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -14,184 +14,184 @@
 
 #define MAX_UNPACKING 2
 
-struct unpack {
-	struct job *j;
+struct child_layer { /* a layer that a child process unpacks */
+	struct unpack *u;
 	struct layer *layer;
 	char *blob; /* digest of the compressed layer in its registry; NULL: unknown */
 	int64_t blob_bytes;
 };
 
-static void step(struct job *j);
-
-bool job_has_image(const struct job *j)
+/* Is the current image in the store, or did this job unpack it already? */
+static bool has_image(const struct unpack *u)
 {
-	for (size_t i = 0; i < j->brought.len; i++)
-		if (streq(j->brought.data[i].id, j->id))
+	for (size_t i = 0; i < u->new_images.len; i++)
+		if (streq(u->new_images.data[i].id, u->id))
 			return true;
-	return images_kept(j->im, j->id) != NULL;
+	return images_kept(u->job.im, u->id) != NULL;
 }
 
-char *job_documents(const struct job *j)
+/* Temporary directory of the current image; the caller frees. */
+static char *made_in(const struct unpack *u)
 {
-	return xasprintf("%s/manifests", j->box.layout ? j->box.path : j->tmp);
+	return xasprintf("%s/img-%zu", u->job.tmp, u->new_images.len);
 }
 
-/* Temporary directory of the job's current image; the caller frees. */
-static char *made_in(const struct job *j)
+static void needs_clear(struct unpack *u)
 {
-	return xasprintf("%s/img-%zu", j->tmp, j->brought.len);
-}
-
-static void on_whole(struct job *j, bool made)
-{
-	struct image_parts *p = &j->parts.v[j->at++];
-	struct brought b = { .dir = made ? made_in(j) : NULL, .tags = p->tags };
-	p->tags = (struct str_list){ 0 };
-	memcpy(b.id, j->id, sizeof(b.id));
-	vec_push(&j->brought, b);
-	for (size_t i = 0; i < j->needs.len; i++) {
-		free(j->needs.data[i].hash);
-		free(j->needs.data[i].member);
+	for (size_t i = 0; i < u->needs.len; i++) {
+		free(u->needs.data[i].hash);
+		free(u->needs.data[i].member);
 	}
-	j->needs.len = 0;
+	vec_fini(&u->needs);
+}
+
+void unpack_clear(struct unpack *u)
+{
+	for (size_t i = 0; i < u->new_images.len; i++) {
+		free(u->new_images.data[i].dir);
+		strs_clear(&u->new_images.data[i].tags);
+	}
+	vec_fini(&u->new_images);
+	needs_clear(u);
+	archive_clear(&u->archive);
+	image_parts_list_clear(&u->parts);
+	free(TAKE(u->repository));
+	free(TAKE(u->documents));
+	u->why = (struct mesh_err){ 0 };
+}
+
+static void on_whole(struct unpack *u, bool made)
+{
+	struct image_parts *p = &u->parts.v[u->new_images.len];
+	struct new_image n = { .dir = made ? made_in(u) : NULL, .tags = p->tags };
+	p->tags = (struct str_list){ 0 };
+	memcpy(n.id, u->id, sizeof(n.id));
+	vec_push(&u->new_images, n);
+	needs_clear(u);
 }
 
 /* ---- layers ---- */
 
 /* Continues all running jobs: each may be waiting for the layer that was just unpacked. */
-static void step_all(struct images *im)
+static void resume_all(struct images *im)
 {
 	for (size_t i = 0; i < im->running.len;) {
 		struct job *j = im->running.data[i];
-		step(j);
+		if (j->type->resume)
+			j->type->resume(j);
 		i += i < im->running.len && im->running.data[i] == j; /* otherwise j has ended */
 	}
 }
 
-static void unpack_failed(struct job *j, int code, struct buf *errout)
+static void child_failed(struct unpack *u, int code, struct buf *errout)
 {
 	const char *text = child_complaint(errout);
-	if (j->failed)
+	if (u->why.code)
 		return;
 	if (strcasestr(text, "no space left on device"))
-		j->failed = mesh_fail(&j->why, -ENOSPC, "no space left on the device of '%s'; nothing was kept",
-		                      j->im->dir);
+		(void)mesh_fail(&u->why, -ENOSPC, NO_SPACE, u->job.im->dir);
 	else if (code < 0)
-		j->failed = mesh_fail(&j->why, MESH_E_RUNTIME, "%s", text);
+		(void)mesh_fail(&u->why, MESH_E_RUNTIME, "%s", text);
+	else if (u->pulls)
+		(void)mesh_fail(&u->why, MESH_E_RUNTIME, "cannot unpack: %s", text);
 	else
-		j->failed = mesh_fail(&j->why, j->kind == JOB_LOAD ? MESH_E_INVALID : MESH_E_RUNTIME, "%s%s",
-		                      j->kind == JOB_LOAD ? "cannot load the archive: " : "cannot unpack: ", text);
+		(void)mesh_fail(&u->why, MESH_E_INVALID, "cannot load the archive: %s", text);
 }
 
 /* Deletes the compressed layer now: otherwise syncfs would still write it to disk. */
-static void pull_complete(struct job *j, const char *hex)
+static void pull_complete(struct unpack *u, const char *hex)
 {
-	CLEAN_FREE char *path = xasprintf("%s/blobs/sha256/%s", j->box.path, hex);
+	CLEAN_FREE char *path = xasprintf("%s/blobs/sha256/%s", u->archive.path, hex);
 	(void)unlink(path); /* or later, with the job's directory */
-	job_say(j, "%.12s: Pull complete", hex);
+	job_say(&u->job, "%.12s: Pull complete", hex);
 }
 
 static void on_unpacked(void *arg, int code, struct buf *out, struct buf *errout)
 {
-	struct unpack *u = arg;
-	struct job *j = u->j;
-	struct images *im = j->im;
-	struct layer *l = u->layer;
-	j->unpacking--;
+	struct child_layer *c = arg;
+	struct images *im = c->u->job.im;
+	struct layer *l = c->layer;
+	c->u->children--;
 	if (code) {
 		layer_remove(im, l);
-		unpack_failed(j, code, errout);
-		free(u->blob);
+		child_failed(c->u, code, errout);
+		free(c->blob);
 	} else {
-		if (u->blob)
-			pull_complete(j, u->blob + 7);
+		if (c->blob)
+			pull_complete(c->u, c->blob + 7);
 		l->ready = true;
 		l->bytes = atoll(buf_str(out));
-		l->blob = u->blob;
-		l->blob_bytes = u->blob_bytes;
+		l->blob = c->blob;
+		l->blob_bytes = c->blob_bytes;
 	}
-	free(u);
-	step_all(im);
+	free(c);
+	resume_all(im);
 }
 
-static void unpack(struct job *j, const struct need *n)
+static void unpack_layer(struct unpack *u, const struct need *n)
 {
-	struct images *im = j->im;
+	struct images *im = u->job.im;
 	struct archive_place at;
-	if (!archive_find(&j->box, n->member, &at)) {
-		j->failed = mesh_fail(&j->why, MESH_E_INVALID, "cannot load the archive: it has no '%s'", n->member);
+	if (!archive_find(&u->archive, n->member, &at)) {
+		(void)mesh_fail(&u->why, MESH_E_INVALID, "cannot load the archive: it has no '%s'", n->member);
 		return;
 	}
-	struct unpack *u = XNEW(struct unpack);
-	u->j = j;
-	u->layer = layer_add(im, n->hash);
+	struct child_layer *c = XNEW(struct child_layer);
+	int64_t bytes = u->downloading ? n->size : at.size;
+	c->u = u;
+	c->layer = layer_add(im, n->hash);
 	const char *hex = strrchr(n->member, '/');
-	if (j->kind == JOB_PULL && j->from == FROM_REGISTRY && hex) {
-		u->blob = xasprintf("sha256:%s", hex + 1);
-		u->blob_bytes = j->fetching ? n->size : at.size;
+	if (u->pulls && u->archive.layout && hex) { /* other nodes send no layouts */
+		c->blob = xasprintf("sha256:%s", hex + 1);
+		c->blob_bytes = bytes;
 	}
-	CLEAN_FREE char *path = at.path, *dir = layer_path(im, u->layer, ""),
-			*offset = xasprintf("%lld", (long long)at.offset),
-			*size = xasprintf("%lld", (long long)(j->fetching ? n->size : at.size)),
-			*recipe = layer_path(im, u->layer, ".recipe"),
-			*lock = j->fetching ? xasprintf("%s/" REGISTRY_LOCK, j->box.path) : NULL;
+	CLEAN_FREE char *path = at.path, *dir = layer_path(im, c->layer, ""),
+			*offset = xasprintf("%lld", (long long)at.offset), *size = xasprintf("%lld", (long long)bytes),
+			*recipe = layer_path(im, c->layer, ".recipe"),
+			*lock = u->downloading ? xasprintf("%s/" REGISTRY_LOCK, u->archive.path) : NULL;
 	const char *argv[] = { "mesh-layer", "unpack", path, offset, size, dir, recipe, n->hash + 7, lock, NULL };
-	j->unpacking++;
+	u->children++;
 	(void)mkdir(dir, 0755); /* if it fails, the child reports the error */
-	child_run_as(im->loop, im->shim, argv, NULL, on_unpacked, u);
+	child_run_as(im->loop, im->shim, argv, NULL, on_unpacked, c);
 }
 
-static void step(struct job *j)
+void unpack_resume(struct job *j)
 {
+	struct unpack *u = CONTAINER_OF(j, struct unpack, job);
 	bool all = true;
-	if (!j->needs.len)
+	if (!u->needs.len)
 		return;
-	if (j->im->closing && !j->failed)
-		j->failed = mesh_fail(&j->why, MESH_E_CLOSED, "meshd is stopping");
-	for (size_t i = 0; i < j->needs.len && !j->failed; i++) {
-		struct need *n = &j->needs.data[i];
+	if (j->im->closing && !u->why.code)
+		(void)mesh_fail(&u->why, MESH_E_CLOSED, "meshd is stopping");
+	for (size_t i = 0; i < u->needs.len && !u->why.code; i++) {
+		struct need *n = &u->needs.data[i];
 		const struct layer *l = n->done ? NULL : layer_find(j->im, n->hash);
 		n->done = n->done || (l && l->ready);
 		all = all && n->done;
-		if (!n->done && !l && j->unpacking < MAX_UNPACKING)
-			unpack(j, n);
+		if (!n->done && !l && u->children < MAX_UNPACKING)
+			unpack_layer(u, n);
 	}
-	if (j->failed && j->fetching) {
-		CLEAN_FREE char *lock = xasprintf("%s/" REGISTRY_LOCK, j->box.path);
+	if (u->why.code && u->downloading) {
+		CLEAN_FREE char *lock = xasprintf("%s/" REGISTRY_LOCK, u->archive.path);
 		(void)unlink(lock); /* ends mesh-registry; repeated calls find it gone */
 	}
-	if (j->unpacking || j->fetching)
+	if (u->children || u->downloading)
 		return;
-	if (j->failed) {
-		job_fail(j, j->failed, "%s", j->why.msg);
+	if (u->why.code) {
+		job_fail(j, u->why.code, "%s", u->why.msg);
 	} else if (all) {
-		on_whole(j, true);
-		job_bring(j);
+		on_whole(u, true);
+		unpack_images(u);
 	}
 }
 
 /* ---- one image ---- */
 
-int job_config(struct job *j, const struct buf *json, struct image_config *out, struct mesh_err *err)
+static int begin(struct unpack *u, const struct buf *json, const struct image_config *c, struct mesh_err *err)
 {
-	int rc = image_config_parse((char *)json->data, json->len, out, err);
-	/* If a name has no manifest list, a registry returns its image whatever platform is asked for. */
-	if (!rc && j->platform &&
-	    ((j->want[0][0] && !streq(out->os, j->want[0])) ||
-	     (j->want[1][0] && !streq(out->architecture, j->want[1]))))
-		rc = mesh_fail(
-			err, MESH_E_NOT_FOUND,
-			"image with reference %s was found but does not match the specified platform: wanted %s, "
-			"actual: %s/%s",
-			j->ref, j->platform, out->os ? out->os : "", out->architecture ? out->architecture : "");
-	image_digest(json->data, json->len, j->id);
-	return rc;
-}
-
-static int begin(struct job *j, const struct buf *json, const struct image_config *c, struct mesh_err *err)
-{
-	const struct image_parts *p = &j->parts.v[j->at];
-	CLEAN_FREE char *img = made_in(j), *config = xasprintf("%s/config.json", img);
+	const struct image_parts *p = &u->parts.v[u->new_images.len];
+	CLEAN_FREE char *img = made_in(u), *config = xasprintf("%s/config.json", img),
+			*kept = xasprintf("%s/manifests", img);
 	if (c->layers.n != p->layers.n)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "cannot load the archive: an image's configuration has %zu layers, its manifest %zu",
@@ -201,66 +201,63 @@ static int begin(struct job *j, const struct buf *json, const struct image_confi
 			return mesh_fail(err, MESH_E_INVALID, "cannot load the archive: a layer has no sha256 digest");
 		struct need n = { xstrdup(c->layers.v[i]), xstrdup(p->layers.v[i]), p->sizes ? p->sizes[i] : -1,
 			          false };
-		vec_push(&j->needs, n);
-		strs_add(&j->hold, n.hash);
+		vec_push(&u->needs, n);
+		strs_add(&u->job.hold, n.hash);
 	}
 	if (mkdir(img, 0700))
 		return mesh_fail(err, -errno, "cannot make '%s'", img);
 	/* Images that no registry knows have no manifests. */
-	CLEAN_FREE char *got = job_documents(j), *kept = xasprintf("%s/manifests", img);
-	if (j->kind == JOB_PULL && rename(got, kept) && errno != ENOENT)
+	if (u->documents && rename(u->documents, kept) && errno != ENOENT)
 		return mesh_fail(err, -errno, "cannot keep '%s'", kept);
 	return fs_write(config, json->data, json->len, 0600, FS_CACHED, err);
 }
 
-/*
- * Begins to add the image j->parts.v[j->at]. 1: it is complete. 0: step must unpack its layers first. Negative: an
- * error.
- */
-static int bring_one(struct job *j, struct mesh_err *err)
+/* Begins to add the current image. 1: it is complete. 0: its layers must be unpacked first. Negative: an error. */
+static int add_image(struct unpack *u, struct mesh_err *err)
 {
 	struct image_config c = { 0 };
-	struct buf b = { 0 };
-	int rc = j->config.len ? 0 : archive_read(&j->box, j->parts.v[j->at].config, &b, err);
-	const struct buf *json = j->config.len ? &j->config : &b;
+	struct buf json = { 0 };
+	int rc = archive_read(&u->archive, u->parts.v[u->new_images.len].config, &json, err);
 	if (!rc)
-		rc = job_config(j, json, &c, err);
-	if (!rc && j->from == FROM_NODE)
-		rc = node_verify(j, err);
-	bool here = !rc && job_has_image(j);
+		rc = image_config_parse((char *)json.data, json.len, &c, err);
+	if (!rc)
+		image_digest(json.data, json.len, u->id);
+	if (!rc && u->check_image)
+		rc = u->check_image(u, &c, err);
+	bool here = !rc && has_image(u);
 	if (!rc && !here)
-		rc = begin(j, json, &c, err);
+		rc = begin(u, &json, &c, err);
 	if (!rc && (here || !c.layers.n)) {
-		on_whole(j, !here);
+		on_whole(u, !here);
 		rc = 1;
 	}
 	image_config_clear(&c);
-	buf_fini(&b);
+	buf_fini(&json);
 	return rc;
 }
 
-void job_bring(struct job *j)
+void unpack_images(struct unpack *u)
 {
 	struct mesh_err err = { 0 };
 	int rc = 1;
-	while (rc == 1 && j->at < j->parts.n)
-		rc = bring_one(j, &err);
-	if (rc == 1 && j->fetching)
+	while (rc == 1 && u->new_images.len < u->parts.n)
+		rc = add_image(u, &err);
+	if (rc == 1 && u->downloading)
 		return; /* the image came here in another way meanwhile */
 	if (rc == 1)
-		job_keep(j);
+		job_keep(&u->job, u->new_images.data, u->new_images.len);
 	else if (rc)
-		job_fail(j, rc, "%s", mesh_err_text(&err, rc));
+		job_fail(&u->job, rc, "%s", mesh_err_text(&err, rc));
 	else
-		step(j);
+		unpack_resume(&u->job);
 }
 
-void job_bring_rest(struct job *j)
+void unpack_rest(struct unpack *u)
 {
-	if (j->needs.len)
-		step(j);
-	else if (j->failed)
-		job_fail(j, j->failed, "%s", j->why.msg);
+	if (u->needs.len)
+		unpack_resume(&u->job);
+	else if (u->why.code)
+		job_fail(&u->job, u->why.code, "%s", u->why.msg);
 	else
-		job_bring(j);
+		unpack_images(u);
 }

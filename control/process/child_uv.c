@@ -127,8 +127,8 @@ static void on_start_failed(uv_timer_t *t)
 }
 
 /*
- * The environment without the home directory of the user who runs meshd: skopeo 1.9 reads credentials there even with
- * --authfile. If HOME were unset, it would look the directory up.
+ * The environment without the home directory of the user who runs meshd: buildah would use the credentials
+ * there. If HOME were unset, it would look the directory up.
  */
 static char **tool_env(void)
 {

@@ -43,7 +43,7 @@ void child_cancel(struct child *c);
 void child_kill_all(const uv_loop_t *loop);
 
 /*
- * The reason in a tool's output: the text of "level=fatal msg=..." (skopeo), otherwise the last line. Never NULL;
+ * The reason in a tool's output: the text of "level=fatal msg=..." (buildah), otherwise the last line. Never NULL;
  * changes errout.
  */
 const char *child_complaint(struct buf *errout);

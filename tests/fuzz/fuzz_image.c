@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "control/image/images_int.h"
+#include "control/image/unpack.h"
 #include "control/api/common/body.h"
 #include "control/api/images/images.h"
 

@@ -19,6 +19,20 @@ the repository says what goes wrong there:
     team/down    fails for manifests, with a message
     team/busy    the first request for each document is refused as one too many
 
+Repositories below store/ take pushes, and give back what they have. They refuse a blob that they have already.
+
+    store/image   the Location of an upload is relative
+    store/moved   it is on another host, which must not see credentials
+    store/port    it is on another port, which must not see credentials
+    store/basic   as store/moved, but the registry wants the password instead of a token
+    store/detour  the upload is redirected to another host, which must not see credentials
+    store/guest   the other host wants an anonymous token
+    store/locked  the other host wants a password
+    store/expires all tokens expire during the first upload of each blob
+    store/breaks  the connection breaks during the first upload of each blob
+    store/oci     takes only OCI manifests
+    store/nowhere names no Location
+
 Credentials are user "alice" with password "s3cret", or the refresh token "tok", which a login with the password brings."""
 import base64
 import gzip
@@ -68,6 +82,9 @@ def make_image():
 
 DOCUMENTS, FIRST, LAYER = make_image()
 ASKED = set()
+STORED: dict[tuple[str, str], bytes] = {}  # by repository, and digest or tag
+EXPIRED: list[str] = []  # tokens; the next one has their number in its name
+PASSWORD = "Basic " + base64.b64encode(b"alice:s3cret").decode()
 TLS = sys.argv[1:]
 
 
@@ -82,10 +99,24 @@ class Server(http.server.BaseHTTPRequestHandler):
         for name, value in {"Content-Type": "application/json", "Content-Length": str(len(data)), **headers}.items():
             self.send_header(name.replace("_", "-"), value)
         self.end_headers()
-        self.wfile.write(data)
+        self.wfile.write(data if self.command != "HEAD" else b"")
 
     def refuse(self, status, code, **headers):
         self.answer(status, {"errors": [{"code": code, "message": code.lower().replace("_", " ")}]}, **headers)
+
+    def body(self) -> bytes:
+        if "Expect" in self.headers:  # otherwise the client waits for a second
+            self.wfile.write(b"HTTP/1.1 100 Continue\r\n\r\n")
+        return self.rfile.read(int(self.headers.get("Content-Length", 0)))
+
+    def store_blob(self, data: bytes) -> None:
+        query = urllib.parse.parse_qs(urllib.parse.urlparse(self.path).query)
+        key = query["state"][0], digest(data)
+        if query["digest"] != [digest(data)] or key in STORED:
+            self.refuse(400, "BLOB_UPLOAD_INVALID")
+        else:
+            STORED[key] = data
+            self.answer(201, b"")
 
     def log_message(self, *_):
         pass
@@ -98,7 +129,7 @@ def address(server):
 class Elsewhere(Server):
     def do_GET(self):
         url = urllib.parse.urlparse(self.path)
-        login, what = self.headers.get("Authorization"), url.path.split("/")[-1]
+        login, what, data = self.headers.get("Authorization"), url.path.split("/")[-1], self.body()
         if login not in (None, "Bearer far/away"):
             self.refuse(400, "CREDENTIALS_LEAKED")
         elif what == "token":
@@ -107,13 +138,72 @@ class Elsewhere(Server):
             self.refuse(401, "UNAUTHORIZED", WWW_Authenticate='Basic realm="far"')
         elif "/guest/" in url.path and not login:
             self.refuse(401, "UNAUTHORIZED", WWW_Authenticate=f'Bearer realm="{address(elsewhere)}/token",scope="repository:far/away:pull"')
+        elif self.command == "PUT":
+            self.store_blob(data)
         else:
             self.answer(200, DOCUMENTS.get(FIRST if what == "1" else what, LAYER))
 
+    do_PUT = do_GET
 
-class Registry(Server):
+
+class Store(Server):
+    def serve_store(self) -> None:
+        repo, kind, what = urllib.parse.urlparse(self.path).path.split("/")[3:6]
+        data = self.body()
+        first = self.command == "PUT" and kind == "blobs" and repo + digest(data) not in ASKED
+        if first:
+            ASKED.add(repo + digest(data))
+        if first and repo == "expires":
+            EXPIRED.append(self.headers["Authorization"])
+        tokens = [f"Bearer store/{repo}{scope}{len(EXPIRED)}" for scope in [":pull,push", ""][:2 if self.command == "GET" else 1]]
+        if self.headers.get("Authorization") not in ([PASSWORD] if repo == "basic" else tokens):
+            scheme = "Basic" if repo == "basic" else "Bearer"
+            self.refuse(401, "UNAUTHORIZED", WWW_Authenticate=f'{scheme} realm="{address(server)}/token"')
+        elif self.command == "POST":
+            host = address(next_door) if repo == "port" else address(elsewhere) if repo in ("moved", "basic", "guest", "locked") else ""
+            self.answer(202, b"", **{} if repo == "nowhere" else {"Location": f"{host}{self.path}1?state={repo}"})
+        elif self.command != "PUT":
+            self.send_stored(STORED.get((repo, what)))
+        elif kind == "manifests":
+            self.store_manifest(repo, what, data)
+        elif repo == "detour":
+            self.answer(307, b"", Location=address(elsewhere) + self.path)
+        elif not (first and repo == "breaks"):
+            self.store_blob(data)
+
+    def send_stored(self, data: bytes | None) -> None:
+        if data is None:
+            self.refuse(404, "BLOB_UNKNOWN")
+        elif self.headers.get("Range") == "bytes=0-1":
+            self.answer(206, data[:2])
+        else:
+            self.answer(200, data)
+
+    def store_manifest(self, repo: str, tag: str, data: bytes) -> None:
+        manifest = json.loads(data)
+        if self.headers["Content-Type"] != manifest["mediaType"] or (repo == "oci") != manifest["mediaType"].startswith(OCI):
+            self.refuse(415, "MANIFEST_INVALID")
+        elif any(len(STORED.get((repo, b["digest"]), b"")) != b["size"] for b in (manifest["config"], *manifest["layers"])):
+            self.refuse(400, "MANIFEST_BLOB_UNKNOWN")
+        else:
+            STORED[repo, tag] = data
+            self.answer(201, b"")
+
+
+class Registry(Store):
+    def do_HEAD(self) -> None:
+        if self.path.startswith("/v2/store/"):
+            self.serve_store()
+        else:
+            self.send_error(501)
+
+    do_PUT = do_HEAD
+
     def do_GET(self):
         url = urllib.parse.urlparse(self.path)
+        if url.path.startswith("/v2/store/"):
+            self.serve_store()
+            return
         if url.path == "/token" and "relay" in url.query:
             self.answer(307, b"", Location=address(next_door) + self.path)
             return
@@ -166,15 +256,18 @@ class Registry(Server):
         """A token is the name of the repository that it opens."""
         repo = scope.removeprefix("repository:").removesuffix(":pull")
         login = self.headers.get("Authorization")
-        if login == "Basic " + base64.b64encode(b"alice:s3cret").decode() or (not login and repo.startswith("public/")):
-            self.answer(200, {"token": repo, **more})
+        if login == PASSWORD or (not login and repo.startswith("public/")):
+            self.answer(200, {"token": repo + (str(len(EXPIRED)) if repo.startswith("store/") else ""), **more})
         elif login:
             self.refuse(401, "UNAUTHORIZED")
         else:
             self.answer(200, {"token": "nothing"})
 
     def do_POST(self):
-        form = urllib.parse.parse_qs(self.rfile.read(int(self.headers["Content-Length"])).decode())
+        if self.path.startswith("/v2/store/"):
+            self.serve_store()
+            return
+        form = urllib.parse.parse_qs(self.body().decode())
         if form.get("grant_type") == ["refresh_token"] and form.get("refresh_token") == ["tok"]:
             self.answer(200, {"access_token": form.get("scope", [LOGIN])[0].split(":")[1], "expires_in": 300})
         else:

@@ -17,10 +17,11 @@
 #define MAX_GUESTS 3
 #define CONNECT_S 30L
 #define STALLED_S 30L
+#define STORING_S 300L /* a registry answers an upload when it has checked and stored all of it */
 
 /* ---- where it is ------------------------------------------------------------------------------ */
 
-/* Certificates for one registry, where docker and skopeo look for them: *.crt, and a client's *.cert with its *.key. */
+/* Certificates for one registry, where docker and podman look for them: *.crt, and a client's *.cert with its *.key. */
 static void read_certificates(struct client *c, const char *top)
 {
 	char path[PATH_MAX];
@@ -221,17 +222,23 @@ static bool is_registry(const struct client *c, const char *url)
 	return same_origin(own, url);
 }
 
-CURL *client_request(struct client *c, struct attempt *a, const char *path)
+/* The registry's credentials go only with a request to its own origin. */
+static CURL *request_with_access(struct client *c, struct attempt *a, const char *url)
 {
-	CLEAN_FREE char *url = url_of(c, path);
 	CURL *h = request(c, a, a->elsewhere ? a->elsewhere : url);
 	if (a->elsewhere)
 		send_token(h, a->guest_token);
-	else if (c->scheme == CHALLENGE_BEARER)
+	else if (c->scheme == CHALLENGE_BEARER && is_registry(c, url))
 		send_token(h, c->token);
-	else if (c->scheme == CHALLENGE_BASIC)
+	else if (c->scheme == CHALLENGE_BASIC && is_registry(c, url))
 		send_password(h, &c->login);
 	return h;
+}
+
+CURL *client_request(struct client *c, struct attempt *a, const char *path)
+{
+	CLEAN_FREE char *url = url_of(c, path);
+	return request_with_access(c, a, url);
 }
 
 struct sink {
@@ -350,7 +357,7 @@ static int fetch_token(struct client *c, struct token_request *t, struct mesh_er
 
 static char *scope_of(const struct client *c)
 {
-	return *c->repo ? xasprintf("repository:%s:pull", c->repo) : xstrdup("");
+	return *c->repo ? xasprintf("repository:%s:pull%s", c->repo, c->pushes ? ",push" : "") : xstrdup("");
 }
 
 static int log_in(struct client *c, const struct challenge *ch, struct mesh_err *err)
@@ -475,67 +482,163 @@ static void add_complaint(const struct buf *answer, struct mesh_err *err)
 		snprintf(err->msg + n, sizeof(err->msg) - n, ": %s", said);
 }
 
-int client_get(struct client *c, const char *path, const char *accept, size_t max, struct buf *out, char type[96],
-               struct mesh_err *err)
+/* ---- requests that wait for their answer ------------------------------------------------------ */
+
+struct exchange {
+	const char *method;
+	const char *header; /* may be NULL */
+	const void *body;   /* NULL: none */
+	size_t size;
+	struct buf *answer; /* NULL: it is not wanted */
+	size_t max;
+	/* of the answer */
+	long status;
+	char type[96], digest[72];
+	CURLU *location; /* NULL: it is not wanted */
+};
+
+static const char *header_of(CURL *h, const char *name)
 {
-	struct attempt a = { 0 };
-	struct curl_slist *headers = accept ? curl_slist_append(NULL, accept) : NULL;
-	int rc;
-	do {
-		struct sink sink = { out, max, false };
-		const char *is = NULL;
-		buf_clear(out);
-		pause_ms(a.after_ms);
-		CURL *h = client_request(c, &a, path);
-		curl_easy_setopt(h, CURLOPT_HTTPHEADER, headers);
-		sink_set(h, &sink);
-		CURLcode code = perform(c, h);
-		rc = sink.full ? mesh_fail(err, MESH_E_INVALID, "registry %s: its answer is larger than %zu bytes",
-		                           c->host, max)
-		               : client_judge(&a, h, code, err);
-		if (rc == MESH_E_NOT_FOUND && !code && err && *err->msg)
-			add_complaint(out, err);
-		curl_easy_getinfo(h, CURLINFO_CONTENT_TYPE, &is);
-		if (type)
-			snprintf(type, 96, "%.*s", is ? (int)strcspn(is, "; ") : 0, is ? is : "");
-		curl_easy_cleanup(h);
-	} while (rc == 1);
-	attempt_fini(&a);
+	struct curl_header *said;
+	return curl_easy_header(h, name, 0, CURLH_HEADER, -1, &said) ? "" : said->value;
+}
+
+static void read_headers(CURL *h, struct exchange *x)
+{
+	const char *type = header_of(h, "Content-Type"), *url = NULL;
+	snprintf(x->type, sizeof(x->type), "%.*s", (int)strcspn(type, "; "), type);
+	const char *v = header_of(h, "Docker-Content-Digest");
+	if (!strncmp(v, "sha256:", 7) && strspn(v + 7, "0123456789abcdef") == 64 && !v[71])
+		memcpy(x->digest, v, 72);
+	/* Location may be relative to the URL that has answered. If it is missing or invalid, x->location is empty. */
+	const char *location = header_of(h, "Location");
+	curl_easy_getinfo(h, CURLINFO_EFFECTIVE_URL, &url);
+	if (x->location && (!*location || curl_url_set(x->location, CURLUPART_URL, url, 0) ||
+	                    curl_url_set(x->location, CURLUPART_URL, location, 0)))
+		curl_url_set(x->location, CURLUPART_URL, NULL, 0);
+}
+
+static void set_body(CURL *h, const struct exchange *x)
+{
+	curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)x->size);
+	curl_easy_setopt(h, CURLOPT_POSTFIELDS, x->body);
+	curl_easy_setopt(h, CURLOPT_CUSTOMREQUEST, x->method);
+	curl_easy_setopt(h, CURLOPT_POSTREDIR, (long)CURL_REDIR_POST_ALL);
+	curl_easy_setopt(h, CURLOPT_LOW_SPEED_TIME, x->size ? STORING_S : STALLED_S);
+}
+
+/* Makes one try, and returns as client_judge does. */
+static int try_once(struct client *c, struct attempt *a, const char *url, struct exchange *x, struct mesh_err *err)
+{
+	struct curl_slist *headers = x->header ? curl_slist_append(NULL, x->header) : NULL;
+	struct buf unwanted = { 0 };
+	struct sink sink = { x->answer ? x->answer : &unwanted, x->answer ? x->max : MAX_ANSWER, false };
+	bool head = streq(x->method, "HEAD");
+	buf_clear(sink.to);
+	CURL *h = request_with_access(c, a, url);
+	curl_easy_setopt(h, CURLOPT_HTTPHEADER, headers);
+	curl_easy_setopt(h, CURLOPT_NOBODY, (long)head);
+	if (x->body)
+		set_body(h, x);
+	sink_set(h, &sink);
+	CURLcode code = perform(c, h);
+	curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &x->status);
+	int rc = 0;
+	if (sink.full)
+		rc = mesh_fail(err, MESH_E_INVALID, "registry %s: its answer is larger than %zu bytes", c->host,
+		               sink.max);
+	else if (x->body && x->status == 404)
+		rc = mesh_fail(err, MESH_E_NOT_FOUND, "registry %s: HTTP status 404", c->host);
+	else if (!head || (x->status != 405 && x->status != 501)) /* not every registry knows HEAD */
+		rc = client_judge(a, h, code, err);
+	if (rc == MESH_E_NOT_FOUND && !code && err && *err->msg)
+		add_complaint(sink.to, err);
+	if (!rc && x->status / 100 == 2)
+		read_headers(h, x);
+	curl_easy_cleanup(h);
 	curl_slist_free_all(headers);
+	buf_fini(&unwanted);
 	return rc;
 }
 
-static void read_digest(CURL *h, char digest[72])
+static int exchange(struct client *c, const char *path, struct exchange *x, struct mesh_err *err)
 {
-	struct curl_header *said;
-	if (curl_easy_header(h, "Docker-Content-Digest", 0, CURLH_HEADER, -1, &said))
-		return;
-	const char *v = said->value;
-	if (!strncmp(v, "sha256:", 7) && strspn(v + 7, "0123456789abcdef") == 64 && !v[71])
-		memcpy(digest, v, 72);
+	struct attempt a = { 0 };
+	int rc;
+	do {
+		CLEAN_FREE char *url = url_of(c, path); /* a try may change the scheme */
+		pause_ms(a.after_ms);
+		rc = try_once(c, &a, url, x, err);
+	} while (rc == 1);
+	attempt_fini(&a);
+	return rc;
+}
+
+int client_get(struct client *c, const char *path, const char *header, size_t max, struct buf *out, char type[96],
+               struct mesh_err *err)
+{
+	struct exchange x = { "GET", header, .answer = out, .max = max };
+	int rc = exchange(c, path, &x, err);
+	if (type)
+		strcpy(type, x.type);
+	return rc;
 }
 
 int client_head(struct client *c, const char *path, const char *accept, char digest[72], struct mesh_err *err)
 {
+	struct exchange x = { "HEAD", accept };
+	int rc = exchange(c, path, &x, err);
+	strcpy(digest, x.digest);
+	return rc;
+}
+
+/* ---- uploads ---------------------------------------------------------------------------------- */
+
+#define OCTETS "Content-Type: application/octet-stream"
+
+/* Begins an upload. url: where to put the blob, which may be on another host; NULL: the repository has the blob. */
+static int begin_upload(struct client *c, const char *digest, char **url, struct mesh_err *err)
+{
+	CLEAN_FREE char *path = xasprintf("blobs/%s", digest), *query = xasprintf("digest=%s", digest);
+	struct exchange head = { "HEAD" };
+	char *whole = NULL;
+	int rc = exchange(c, path, &head, err);
+	if (rc ? head.status != 404 : head.status == 200)
+		return rc;
+	struct exchange post = { "POST", OCTETS, "", .location = curl_url() };
+	rc = exchange(c, "blobs/uploads/", &post, err);
+	if (!rc && (curl_url_set(post.location, CURLUPART_QUERY, query, CURLU_APPENDQUERY | CURLU_URLENCODE) ||
+	            curl_url_get(post.location, CURLUPART_URL, &whole, 0)))
+		rc = mesh_fail(err, MESH_E_NOT_FOUND, "registry %s: it names no location for an upload", c->host);
+	*url = xstrdup(whole);
+	curl_free(whole);
+	curl_url_cleanup(post.location);
+	return rc;
+}
+
+/* Each try is a new upload: the registry may have kept a part of the last one, or all of it. */
+int client_put_blob(struct client *c, const char *digest, const void *data, size_t n, struct mesh_err *err)
+{
+	struct exchange put = { "PUT", OCTETS, data, n };
 	struct attempt a = { 0 };
-	struct curl_slist *headers = curl_slist_append(NULL, accept);
 	int rc;
-	*digest = '\0';
 	do {
-		long status = 0;
+		char *url = xstrdup(a.elsewhere);
 		pause_ms(a.after_ms);
-		CURL *h = client_request(c, &a, path);
-		curl_easy_setopt(h, CURLOPT_HTTPHEADER, headers);
-		curl_easy_setopt(h, CURLOPT_NOBODY, 1L);
-		CURLcode code = perform(c, h);
-		curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &status);
-		bool no_head = status == 405 || status == 501;
-		rc = no_head ? 0 : client_judge(&a, h, code, err);
-		if (!rc && !no_head)
-			read_digest(h, digest);
-		curl_easy_cleanup(h);
+		rc = url ? 0 : begin_upload(c, digest, &url, err);
+		if (url)
+			rc = try_once(c, &a, url, &put, err);
+		secret_drop(&url); /* it may be a signed one */
 	} while (rc == 1);
 	attempt_fini(&a);
-	curl_slist_free_all(headers);
 	return rc;
+}
+
+int client_put_manifest(struct client *c, const char *reference, const char *type, const struct buf *manifest,
+                        struct mesh_err *err)
+{
+	CLEAN_FREE char *path = xasprintf("manifests/%s", reference), *header = xasprintf("Content-Type: %s", type);
+	struct exchange put = { "PUT", header, manifest->data, manifest->len };
+	int rc = exchange(c, path, &put, err);
+	return put.status == 400 || put.status == 415 ? MESH_E_UNSUPPORTED : rc;
 }

@@ -3,7 +3,8 @@
  * Role:   requests to one repository of a registry: where it is, certificates, credentials, and whether a request that
  *         failed is worth another try.
  * Access: credentials and access tokens go to the registry's own scheme, host and port, and to the token server that an
- *         answer from there names. Other servers that a redirect leads to get at most an anonymous token of their own.
+ *         answer from there names. Other servers, where a redirect or the Location of an upload leads, get at most an
+ *         anonymous token of their own.
  * Owner:  struct client and struct attempt; client_fini and attempt_fini wipe their secrets.
  * Blocks: all functions but client_request.
  */
@@ -24,6 +25,7 @@ struct client {
 	char host[256]; /* as in the image's name */
 	char repo[300]; /* "" for a login */
 	bool insecure;
+	bool pushes;   /* tokens are asked for with the scope pull,push */
 	bool plain;    /* insecure, and it does not speak TLS */
 	bool reached;  /* it has answered */
 	bool withheld; /* it speaks TLS, but its token server does not: that got no credentials */
@@ -63,11 +65,17 @@ CURL *client_request(struct client *c, struct attempt *a, const char *path);
  */
 int client_judge(struct attempt *a, CURL *curl, CURLcode rc, struct mesh_err *err) MESH_MUST_CHECK;
 
-/* Gets a document of at most max bytes. accept: media types, or NULL. type: its media type, or NULL. */
-int client_get(struct client *c, const char *path, const char *accept, size_t max, struct buf *out, char type[96],
+/* Gets a document of at most max bytes. header: a line such as "Accept: ...", or NULL. type: its media type, or NULL. */
+int client_get(struct client *c, const char *path, const char *header, size_t max, struct buf *out, char type[96],
                struct mesh_err *err) MESH_MUST_CHECK;
 /* Asks for the digest of a document with HEAD. digest is "" if the registry does not tell it that way. */
 int client_head(struct client *c, const char *path, const char *accept, char digest[72],
                 struct mesh_err *err) MESH_MUST_CHECK;
+/* Uploads a blob, unless the repository has it. */
+int client_put_blob(struct client *c, const char *digest, const void *data, size_t n,
+                    struct mesh_err *err) MESH_MUST_CHECK;
+/* reference: a tag or a digest. MESH_E_UNSUPPORTED: the registry may take the manifest in another format. */
+int client_put_manifest(struct client *c, const char *reference, const char *type, const struct buf *manifest,
+                        struct mesh_err *err) MESH_MUST_CHECK;
 
 #endif

@@ -16,6 +16,7 @@
 #include "control/distribution/manifest.h"
 #include "control/distribution/ref.h"
 #include "control/helpers/registry/layers.h"
+#include "control/helpers/registry/push.h"
 
 #define MAX_DOCUMENT (4u << 20)
 #define MAX_INDEXES 4
@@ -29,7 +30,8 @@ static struct {
 	bool insecure;
 } opt;
 
-static const char *dir;
+static char *const *args; /* those after REF */
+static const char *dir;   /* of a pull */
 static struct client client;
 
 /* ---- documents -------------------------------------------------------------------------------- */
@@ -270,11 +272,20 @@ static int print_digest(const char *digest, const char *tag, struct mesh_err *er
 	return rc;
 }
 
+/* ---- push ------------------------------------------------------------------------------------- */
+
+static int push(const char *digest, const char *tag, struct mesh_err *err)
+{
+	return push_image(&client, digest ? digest : tag, args, err);
+}
+
 /* ---- login ------------------------------------------------------------------------------------ */
 
-static int login(struct mesh_err *err)
+static int login(const char *digest, const char *tag, struct mesh_err *err)
 {
 	struct buf answer = { 0 };
+	(void)digest;
+	(void)tag;
 	int rc = client_get(&client, "", NULL, MAX_DOCUMENT, &answer, NULL, err);
 	buf_fini(&answer);
 	if (!rc && client.identity)
@@ -332,19 +343,28 @@ static bool read_options(int argc, char **argv)
 	return true;
 }
 
+static const struct command {
+	const char *name;
+	int min_args; /* after REF */
+	int (*run)(const char *digest, const char *tag, struct mesh_err *err);
+} commands[] = {
+	{ "pull", 1, pull },           { "push", 3, push },   { "inspect", 0, inspect },
+	{ "digest", 0, print_digest }, { "login", 0, login },
+};
+
 int main(int argc, char **argv)
 {
 	struct mesh_err err = { 0 };
 	struct rlimit files;
-	bool pulls = argc > 1 && streq(argv[1], "pull"), logs_in = argc > 1 && streq(argv[1], "login");
-	bool asks = argc > 1 && streq(argv[1], "digest");
-	if (argc < 2 || (!pulls && !logs_in && !asks && !streq(argv[1], "inspect")) ||
-	    !read_options(argc - 1, argv + 1))
+	const struct command *command = NULL;
+	for (size_t i = 0; argc > 1 && i < ARRAY_SIZE(commands); i++)
+		if (streq(argv[1], commands[i].name))
+			command = &commands[i];
+	if (!command || !read_options(argc - 1, argv + 1) || argc - optind - 2 < command->min_args)
 		return usage();
 	argv += optind + 1;
-	if (argc - optind - 1 != 1 + pulls)
-		return usage();
 	(void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* meshd deletes DIR when it starts again */
+	signal(SIGPIPE, SIG_IGN);               /* a server may close the connection during an upload */
 	/* One descriptor for each layer. If the limit stays, an image with very many fails. */
 	if (!getrlimit(RLIMIT_NOFILE, &files)) {
 		files.rlim_cur = files.rlim_max;
@@ -356,10 +376,10 @@ int main(int argc, char **argv)
 	const char *ref = argv[0], *at = strchr(ref, '@'),
 		   *colon = strchr(strrchr(ref, '/') ? strrchr(ref, '/') : ref, ':');
 	dir = argv[1];
-	int (*fetch)(const char *, const char *, struct mesh_err *) = pulls ? pull : asks ? print_digest : inspect;
+	args = argv + 1;
 	int rc = client_init(&client, ref, opt.insecure, opt.auth, &err);
 	if (!rc)
-		rc = logs_in ? login(&err) : fetch(at ? at + 1 : NULL, colon ? colon + 1 : "latest", &err);
+		rc = command->run(at ? at + 1 : NULL, colon ? colon + 1 : "latest", &err);
 	client_fini(&client);
-	return rc ? complain(ref, logs_in, rc, &err) : 0;
+	return rc ? complain(ref, command->run == login, rc, &err) : 0;
 }

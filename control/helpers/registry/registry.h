@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:     mesh-registry, the program that fetches images from registries (OCI distribution, Docker Registry V2). It
+ * Role:     mesh-registry, the program that pulls and pushes images (OCI distribution, Docker Registry V2). It
  *           runs as a child of meshd, so that no bytes of a registry are parsed in the daemon.
  * Commands: pull REF DIR
  *               Writes an OCI layout to DIR, without the layers that the node has. DIR/manifests/HEX are all documents
  *               from the digest of REF to the configuration, as the registry sent them. Prints "DIGEST\n".
+ *           push REF FILE SHIM CONFIG [DIR RECIPE HASH BLOB SIZE]...
+ *               Pushes the configuration in the file CONFIG, and layers as "mesh-layer tar" of the binary SHIM writes
+ *               them. Each is compressed to FILE, unless the repository has BLOB, its digest when compressed ("":
+ *               unknown). Prints "DIGEST SIZE\n" for each layer, then for the manifest.
  *           inspect REF
  *               Prints "DIGEST MEDIATYPE SIZE\n", and for each platform "OS ARCHITECTURE\n".
  *           digest REF

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Pulls from a registry where things go wrong (tests/support/registry.py). */
+/* Pulls from and pushes to a registry where things go wrong (tests/support/registry.py). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -147,6 +147,74 @@ static void images_arrive_whole_or_not_at_all(void **state)
 	assert_int_equal(shell("test \"$(ls %s/images/layers)\" = 0", f->dir), 0);
 }
 
+/* Pushes the image that a pull of team/image has left. */
+static void push(struct fixture *f, const char *repo, const char *auth)
+{
+	const struct image *const *all;
+	char ref[64];
+	snprintf(ref, sizeof(ref), "127.0.0.1:%d/%s:1", f->port, repo);
+	assert_int_equal(images_list(f->im, &all), 1);
+	assert_int_equal(images_tag(f->im, all[0]->id, ref, NULL), 0);
+	f->done = false;
+	buf_clear(&f->said);
+	images_push(f->im, ref, auth, on_line, on_done, f);
+	while (!f->done)
+		uv_run(&f->loop, UV_RUN_ONCE);
+}
+
+static void a_push_shows_credentials_only_to_the_registry(void **state)
+{
+	static const struct {
+		const char *repo, *auth;
+		const char *error; /* NULL: it succeeds */
+	} cases[] = {
+		{ "store/image", NULL, "unauthorized: authentication required" },
+		{ "store/image", ALICE },
+		{ "store/moved", ALICE },
+		{ "store/port", ALICE },
+		{ "store/basic", ALICE },
+		{ "store/detour", ALICE },
+		{ "store/guest", ALICE },
+		{ "store/locked", ALICE, "it does not get the registry's credentials" },
+		{ "store/expires", ALICE },
+		{ "store/breaks", ALICE },
+		{ "store/oci", ALICE },
+		{ "store/nowhere", ALICE, "it names no location for an upload" },
+	};
+	struct fixture *f = *state;
+	pull(f, "team/image", ALICE);
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		push(f, cases[i].repo, cases[i].auth);
+		if (cases[i].error ? !strstr(f->err.msg, cases[i].error) : f->code != 0)
+			fail_msg("%zu: %s: %d %s", i, cases[i].repo, f->code, f->err.msg);
+		if (cases[i].error)
+			continue;
+		/* The pull checks the layer against the configuration, and finds the digest that the push has told. */
+		const char *line = strstr(buf_str(&f->said), ": Pushed\n1: digest: ");
+		assert_non_null(line);
+		CLEAN_FREE char *digest = xstrndup(strstr(line, "sha256:"), 71);
+		forget(f);
+		pull(f, cases[i].repo, ALICE);
+		assert_int_equal(f->code, 0);
+		assert_non_null(strstr(buf_str(&f->said), digest));
+	}
+}
+
+/* The registry refuses an upload of a blob that it has. */
+static void a_push_sends_only_what_is_missing(void **state)
+{
+	struct fixture *f = *state;
+	pull(f, "team/image", ALICE);
+	push(f, "store/image", ALICE);
+	assert_int_equal(f->code, 0);
+	/* Changed files cannot be pushed, but a layer that the repository has is not read. */
+	assert_int_equal(shell("echo x | dd conv=notrunc status=none of=%s/images/layers/1/file", f->dir), 0);
+	push(f, "store/image", ALICE);
+	assert_int_equal(f->code, 0);
+	push(f, "store/moved", ALICE);
+	assert_non_null(strstr(f->err.msg, "layer: its files are not what they were"));
+}
+
 static void a_daemon_that_stops_does_not_wait(void **state)
 {
 	struct fixture *f = *state;
@@ -260,6 +328,7 @@ int main(void)
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 		T(images_arrive_whole_or_not_at_all),    T(a_daemon_that_stops_does_not_wait),
 		T(an_image_that_is_here_is_not_fetched), T(an_unknown_certificate_is_refused),
+		T(a_push_sends_only_what_is_missing),    T(a_push_shows_credentials_only_to_the_registry),
 		T(documents_stay_as_they_were_sent),     T(a_refresh_follows_the_registry),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

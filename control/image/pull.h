@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: a pull, which gets its image from another node (node_uv.c) or from the registry (pull_uv.c). */
+#ifndef CONTROL_IMAGE_PULL_H
+#define CONTROL_IMAGE_PULL_H
+
+#include "control/image/unpack.h"
+
+struct pull {
+	struct unpack unpack;
+	char *platform;                                     /* NULL: this machine's */
+	char *digest;                                       /* of the image in its registry; NULL: unknown */
+	enum { FROM_REGISTRY, FROM_ASKED, FROM_NODE } from; /* FROM_ASKED: other nodes are being asked */
+	struct images_fetch fetch;
+	char *vouched; /* FROM_NODE: id that the image must have; NULL: the digest in its name decides */
+};
+
+static inline struct pull *pull_of(struct job *j)
+{
+	return CONTAINER_OF(j, struct pull, unpack.job);
+}
+
+/* Forgets what another node has sent, and asks the registry. */
+void pull_from_registry(struct job *j);
+/* Asks other nodes, and then the registry if they fail. */
+void pull_from_node(struct job *j);
+/* For check_list and check_image, when another node has sent the archive. */
+int node_check_list(struct pull *p, struct mesh_err *err) MESH_MUST_CHECK;
+int node_check_image(struct pull *p, struct mesh_err *err) MESH_MUST_CHECK;
+
+#endif

@@ -1,0 +1,242 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Pulls an image with mesh-registry. Layers are unpacked while they arrive. All files are in a temporary directory, which
+ * images_open deletes after a crash.
+ */
+#include "control/image/pull.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "base/fs.h"
+#include "base/log.h"
+#include "control/helpers/registry/registry.h"
+
+/* ---- from the registry ---- */
+
+/* Begins to unpack what the program has found. */
+static void open_layout(struct unpack *u)
+{
+	CLEAN_FREE char *dir = xasprintf("%s/layout", u->job.tmp);
+	u->documents = xasprintf("%s/manifests", dir);
+	strs_clear(&u->job.hold); /* the image's own layers are held from here on */
+	unpack_layout(u, dir);
+}
+
+static void on_line(void *job, const char *line)
+{
+	if (streq(line, REGISTRY_READY))
+		open_layout(&pull_of(job)->unpack);
+	else
+		registry_say(job, line);
+}
+
+static void on_pulled(void *job, int code, struct buf *out, struct buf *errout)
+{
+	struct pull *p = pull_of(job);
+	struct unpack *u = &p->unpack;
+	p->digest = xstrndup(buf_str(out), strcspn(buf_str(out), "\n"));
+	if (code) /* only recorded, because layers may be being unpacked */
+		registry_failed(job, code, errout);
+	u->downloading = false;
+	if (u->archive.layout || u->why.code)
+		unpack_rest(u);
+	else
+		open_layout(u);
+}
+
+/* Writes which images and layers need not be fetched. The job holds the layers until it knows which its image has. */
+static int write_have(struct job *j, const char *path)
+{
+	struct mesh_err err = { 0 };
+	struct buf b = { 0 };
+	strs_clear(&j->hold);
+	layers_ready(j->im, &j->hold);
+	for (size_t i = 0; i < j->im->all.len; i++)
+		buf_printf(&b, "%s\n", j->im->all.data[i]->id);
+	for (size_t i = 0; i < j->hold.n; i++)
+		buf_printf(&b, "%s\n", j->hold.v[i]);
+	int rc = fs_write(path, b.data, b.len, 0600, FS_CACHED, &err);
+	buf_fini(&b);
+	if (rc)
+		job_fail(j, rc, "%s", err.msg);
+	return rc;
+}
+
+void pull_from_registry(struct job *j)
+{
+	struct pull *p = pull_of(j);
+	struct unpack *u = &p->unpack;
+	p->from = FROM_REGISTRY;
+	free(TAKE(p->digest));
+	unpack_clear(u);
+	if (job_make_tmp(j))
+		return;
+	CLEAN_FREE char *have = xasprintf("%s/have", j->tmp), *layout = xasprintf("%s/layout", j->tmp),
+			*keep = xasprintf("%s/.partial", j->im->dir);
+	const char *os = *u->want[0] ? u->want[0] : "linux", *arch = *u->want[1] ? u->want[1] : IMAGE_ARCH;
+	const char *more[] = { "-k", keep, "-n", have, "-o", os, "-m", arch, "-v", u->want[2], j->ref, layout };
+	const struct str_list args = { (char **)(uintptr_t)more, ARRAY_SIZE(more) };
+	if (write_have(j, have) || registry_run(j, "pull", &args, on_line, on_pulled))
+		return;
+	u->downloading = true;
+	const char *path = strchr(j->ref, '/') + 1; /* after the registry's name */
+	size_t n = strcspn(path, "@:");
+	job_say(j, "%s: Pulling from %.*s", path[n] ? path + n + 1 : "", (int)n, path);
+}
+
+/* ---- from anywhere ---- */
+
+static int check_list(struct unpack *u, struct mesh_err *err)
+{
+	struct pull *p = pull_of(&u->job);
+	if (u->parts.n != 1)
+		return mesh_fail(err, MESH_E_INVALID, "it has %zu images instead of one", u->parts.n);
+	strs_clear(&u->parts.v[0].tags);
+	strs_add(&u->parts.v[0].tags, u->job.ref);
+	return p->from == FROM_NODE ? node_check_list(p, err) : 0;
+}
+
+static int check_image(struct unpack *u, const struct image_config *c, struct mesh_err *err)
+{
+	struct pull *p = pull_of(&u->job);
+	/* If a name has no manifest list, a registry returns its image whatever platform is asked for. */
+	if ((*u->want[0] && !streq(c->os, u->want[0])) || (*u->want[1] && !streq(c->architecture, u->want[1])))
+		return mesh_fail(
+			err, MESH_E_NOT_FOUND,
+			"image with reference %s was found but does not match the specified platform: wanted %s, "
+			"actual: %s/%s",
+			u->job.ref, p->platform, c->os ? c->os : "", c->architecture ? c->architecture : "");
+	return p->from == FROM_NODE ? node_check_image(p, err) : 0;
+}
+
+static bool failing(struct job *j, struct mesh_err *err)
+{
+	struct pull *p = pull_of(j);
+	struct unpack *u = &p->unpack;
+	if (p->from == FROM_NODE && !j->im->closing && err->code != -ENOSPC) {
+		log_warn("another node's image is of no use, asking the registry image=%s reason=\"%s\"", j->ref,
+		         err->msg);
+		pull_from_registry(j);
+		return true;
+	}
+	/* mesh-registry ends with MESH_E_CLOSED when a layer could not be unpacked: that error stays. */
+	if (u->downloading && (!u->why.code || err->code != MESH_E_CLOSED || j->im->closing))
+		u->why = *err;
+	return u->downloading;
+}
+
+/*
+ * A pull may find an image that is here already, under another digest. Its documents join those of the image, so that
+ * other nodes can get it by this digest too. If one cannot be kept, they ask the registry.
+ */
+static void add_documents(const struct images *im, const char *from, const struct image *img)
+{
+	CLEAN_FREE char *dir = image_dir(im, img->id), *to = xasprintf("%s/manifests", dir);
+	DIR *d = opendir(from);
+	if (d)
+		(void)mkdir(to, 0700);
+	for (struct dirent *e; d && (e = readdir(d));) {
+		CLEAN_FREE char *path = xasprintf("%s/%s", from, e->d_name), *new = xasprintf("%s/%s", to, e->d_name);
+		struct buf b = { 0 };
+		if (e->d_name[0] != '.' && access(new, F_OK) && !fs_read(path, DOCUMENT_MAX, &b, NULL))
+			(void)!fs_write(new, b.data, b.len, 0600, FS_SYNC, NULL);
+		buf_fini(&b);
+	}
+	if (d)
+		closedir(d);
+}
+
+static void stored(struct job *j, const struct new_image *n, struct image *img)
+{
+	const struct pull *p = pull_of(j);
+	img->from_node = p->from == FROM_NODE;
+	if (!n->dir)
+		add_documents(j->im, p->unpack.documents, img);
+	if (p->digest)
+		image_add_digest(img, j->ref, p->digest);
+}
+
+static void announce(struct job *j, const struct new_image *n)
+{
+	(void)n;
+	job_say(j, "Digest: %s", pull_of(j)->digest ? pull_of(j)->digest : "");
+}
+
+static void fini(struct job *j)
+{
+	struct pull *p = pull_of(j);
+	unpack_clear(&p->unpack);
+	strs_clear(&p->fetch.have);
+	free(p->platform);
+	free(p->digest);
+	free(p->vouched);
+}
+
+static const struct job_type pull_type = {
+	sizeof(struct pull),     .fini = fini,     .failing = failing,
+	.resume = unpack_resume, .stored = stored, .announce = announce,
+};
+static const struct job_type find_type = { sizeof(struct job) };
+
+/* The image may have been removed since the call of images_pull. */
+static void find(struct job *j)
+{
+	const struct image *here = images_find(j->im, j->ref);
+	if (here)
+		job_end(j, 0, here, NULL);
+	else
+		job_fail(j, MESH_E_NOT_FOUND, "No such image: %s", j->ref);
+}
+
+static struct job *same_pull(struct job *const *v, size_t n, const char *name, const char *platform)
+{
+	for (size_t i = 0; i < n; i++)
+		if (v[i]->type == &pull_type && streq(v[i]->ref, name) && streq(pull_of(v[i])->platform, platform))
+			return v[i];
+	return NULL;
+}
+
+void images_pull(struct images *im, const char *ref, const char *platform, const char *auth, bool policy_always,
+                 images_progress progress, images_cb cb, void *arg)
+{
+	char name[512];
+	struct job *j = NULL;
+	if (!policy_always && images_find(im, ref)) {
+		j = job_new(im, &find_type, progress, cb, arg);
+		j->ref = xstrdup(ref);
+		job_soon(j, find);
+		return;
+	}
+	if (!image_ref_normalize(ref, name, NULL)) {
+		j = same_pull(im->running.data, im->running.len, name, platform);
+		j = j ? j : same_pull(im->waiting.data, im->waiting.len, name, platform);
+	}
+	if (j) {
+		vec_push(&j->waiters, ((struct waiter){ cb, progress, arg }));
+		return;
+	}
+	struct pull *p = job_new(im, &pull_type, progress, cb, arg);
+	p->unpack.pulls = true;
+	p->unpack.check_list = check_list;
+	p->unpack.check_image = check_image;
+	if (platform && *platform &&
+	    !image_platform_parse(platform, p->unpack.want, NULL)) /* callers have checked it */
+		p->platform = xstrdup(platform);
+	job_queue_remote(&p->unpack.job, ref, auth, policy_always || p->platform ? pull_from_registry : pull_from_node);
+}
+
+bool images_pulling(const struct images *im, const char *ref)
+{
+	char name[512];
+	if (image_ref_normalize(ref, name, NULL))
+		return false;
+	for (size_t i = 0; i < im->running.len; i++) {
+		struct job *j = im->running.data[i];
+		if (j->type == &pull_type && pull_of(j)->from == FROM_REGISTRY && streq(j->ref, name))
+			return true;
+	}
+	return false;
+}

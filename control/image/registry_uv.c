@@ -1,0 +1,223 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Runs mesh-registry (control/helpers/registry/registry.h) for jobs; and the jobs that only ask a registry. */
+#include "control/image/images_int.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <stdio.h>
+
+#include "base/fs.h"
+#include "control/helpers/registry/registry.h"
+
+#define INSECURE_FILE "/etc/mesh/insecure-registries"
+
+static bool list_has_host(const char *list, const char *host, size_t n)
+{
+	for (const char *p = list; p && *p;) {
+		p += strspn(p, ", \t\r\n");
+		size_t len = strcspn(p, ", \t\r\n");
+		if (len == n && strncmp(p, host, n) == 0)
+			return true;
+		p += len;
+	}
+	return false;
+}
+
+static bool is_insecure(const char *normalized)
+{
+	size_t n = strcspn(normalized, "/");
+	struct buf b = { 0 };
+	bool yes =
+		image_ref_on_loopback(normalized) || list_has_host(getenv("MESH_INSECURE_REGISTRIES"), normalized, n);
+	if (!yes && fs_read(INSECURE_FILE, CHILD_OUT_MAX, &b, NULL) == 0)
+		yes = list_has_host(buf_str(&b), normalized, n);
+	buf_fini(&b);
+	return yes;
+}
+
+/* Writes X-Registry-Auth as an authfile for one registry. */
+static int write_auth(const struct job *j, const char *path, struct mesh_err *err)
+{
+	CLEAN_FREE char *host = xstrndup(j->ref, strcspn(j->ref, "/")), *json = NULL;
+	int rc = image_auth_file(host, j->auth, &json, err);
+	if (!rc)
+		rc = fs_write(path, json, strlen(json), 0600, FS_CACHED, err);
+	if (json)
+		mesh_wipe(json, strlen(json));
+	return rc;
+}
+
+int registry_run(struct job *j, const char *verb, const struct str_list *more, child_line line, child_done done)
+{
+	CLEAN_FREE char *shim = xstrdup(j->im->shim), *program = xasprintf("%s/mesh-registry", dirname(shim)),
+			*auth = xasprintf("%s/auth.json", j->tmp);
+	const char *const first[] = { "mesh-registry", verb, "-a", auth };
+	struct str_list args = { 0 };
+	struct mesh_err err = { 0 };
+	int rc = write_auth(j, auth, &err);
+	if (rc) {
+		job_fail(j, rc, "%s", err.msg);
+		return rc;
+	}
+	for (size_t i = 0; i < ARRAY_SIZE(first); i++)
+		strs_add(&args, first[i]);
+	if (is_insecure(j->ref))
+		strs_add(&args, "-i");
+	for (size_t i = 0; i < more->n; i++)
+		strs_add(&args, more->v[i]);
+	image_run(j->im, program, &args, line, done, j);
+	strs_clear(&args);
+	return 0;
+}
+
+void registry_say(void *job, const char *line)
+{
+	if (strncmp(line, REGISTRY_ERROR " ", sizeof(REGISTRY_ERROR)))
+		job_say(job, "%s", line);
+}
+
+void registry_failed(struct job *j, int code, struct buf *errout)
+{
+	char *text = (char *)(uintptr_t)child_complaint(errout), *end = text;
+	long said = strncmp(text, REGISTRY_ERROR " ", sizeof(REGISTRY_ERROR))
+	                    ? 0
+	                    : strtol(text + sizeof(REGISTRY_ERROR), &end, 10);
+	if (j->im->closing)
+		job_fail(j, MESH_E_CLOSED, "meshd is stopping");
+	else if (said == -ENOSPC)
+		job_fail(j, -ENOSPC, NO_SPACE, j->im->dir);
+	else if (said < 0)
+		job_fail(j, (int)said, "%s", end + strspn(end, " "));
+	else
+		job_fail(j, MESH_E_RUNTIME, "mesh-registry failed with status %d: %s", code, text);
+}
+
+static void ask(struct job *j, const char *verb, child_done done)
+{
+	if (!job_make_tmp(j))
+		(void)registry_run(j, verb, &(struct str_list){ &j->ref, 1 }, NULL, done); /* it fails the job itself */
+}
+
+/* ---- inspect, digest ---- */
+
+struct inspect {
+	struct job job;
+	images_inspect_cb cb;
+	void *arg;
+};
+
+static bool inspect_failing(struct job *j, struct mesh_err *err)
+{
+	struct inspect *q = CONTAINER_OF(j, struct inspect, job);
+	q->cb(q->arg, err->code, NULL, err);
+	return false;
+}
+
+static const struct job_type inspect_type = { sizeof(struct inspect), .failing = inspect_failing };
+static const struct job_type digest_type = { sizeof(struct inspect), .uncounted = true, .failing = inspect_failing };
+
+static struct job *inspect_new(struct images *im, const struct job_type *type, images_inspect_cb cb, void *arg)
+{
+	struct inspect *q = job_new(im, type, NULL, NULL, NULL);
+	q->cb = cb;
+	q->arg = arg;
+	return &q->job;
+}
+
+static void inspect_end(struct job *j, const struct image_remote *r)
+{
+	struct inspect *q = CONTAINER_OF(j, struct inspect, job);
+	q->cb(q->arg, 0, r, NULL);
+	job_end(j, 0, NULL, NULL);
+}
+
+/* text: "DIGEST MEDIATYPE SIZE", then for each platform "OS ARCHITECTURE". */
+static void on_inspected(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct job *j = arg;
+	struct image_remote r = { 0 };
+	struct VEC(struct md_platform) platforms = { 0 };
+	char *save = NULL, *line = strtok_r((char *)(uintptr_t)buf_str(out), "\n", &save);
+	long long size = 0;
+	if (code || !line || sscanf(line, "%71s %95s %lld", r.digest, r.media_type, &size) != 3) {
+		registry_failed(j, code, errout);
+		return;
+	}
+	while ((line = strtok_r(NULL, "\n", &save))) {
+		char *arch = strchr(line, ' ');
+		if (!arch)
+			continue;
+		*arch++ = '\0';
+		vec_push(&platforms, ((struct md_platform){ arch, line }));
+	}
+	r.size = size;
+	r.platforms.v = platforms.data;
+	r.platforms.n = platforms.len;
+	inspect_end(j, &r);
+	vec_fini(&platforms);
+}
+
+static void start_inspect(struct job *j)
+{
+	ask(j, "inspect", on_inspected);
+}
+
+void images_inspect_remote(struct images *im, const char *ref, const char *auth, images_inspect_cb cb, void *arg)
+{
+	job_queue_remote(inspect_new(im, &inspect_type, cb, arg), ref, auth, start_inspect);
+}
+
+static void on_digest(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct job *j = arg;
+	struct image_remote r = { 0 };
+	if (code || j->im->closing || sscanf(buf_str(out), "%71s", r.digest) != 1)
+		registry_failed(j, code, errout);
+	else
+		inspect_end(j, &r);
+}
+
+void registry_ask_digest(struct images *im, const char *ref, const char *auth, images_inspect_cb cb, void *arg)
+{
+	struct job *j = inspect_new(im, &digest_type, cb, arg);
+	j->ref = xstrdup(ref);
+	j->auth = xstrdup(auth);
+	vec_push(&im->running, j);
+	if (im->closing)
+		job_fail(j, MESH_E_CLOSED, "meshd is stopping");
+	else
+		ask(j, "digest", on_digest);
+}
+
+/* ---- login ---- */
+
+static const struct job_type login_type = { sizeof(struct job) };
+
+static void on_logged_in(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct job *j = arg;
+	if (code) {
+		registry_failed(j, code, errout);
+		return;
+	}
+	const struct waiter *w = j->waiters.data;
+	w->progress(w->arg, buf_str(out));
+	mesh_wipe(out->data, out->len);
+	job_end(j, 0, NULL, NULL);
+}
+
+static void start_login(struct job *j)
+{
+	ask(j, "login", on_logged_in);
+}
+
+void images_login(struct images *im, const char *host, const char *json, images_progress accepted, images_cb cb,
+                  void *arg)
+{
+	struct buf auth = { 0 };
+	struct job *j = job_new(im, &login_type, accepted, cb, arg);
+	image_base64_encode(json, &auth);
+	j->auth = buf_take_str(&auth);
+	j->ref = xasprintf("%s/", host);
+	job_queue(j, start_login);
+}
