@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "base/path.h"
 #include "control/agent/oci/user.h"
-#include "control/helpers/mount/subpath.h"
+#include "control/helpers/shared/subpath.h"
 
 static const char *text_of(const json_t *mount, const char *key)
 {

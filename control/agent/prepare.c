@@ -19,7 +19,7 @@
 #include "base/mem.h"
 #include "control/agent/mount_check.h"
 #include "control/agent/oci/user.h"
-#include "control/helpers/mount/subpath.h"
+#include "control/helpers/shared/subpath.h"
 #include "control/agent/volume_disk.h"
 
 extern char **environ;

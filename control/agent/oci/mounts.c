@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "base/path.h"
 #include "control/agent/oci/parts.h"
-#include "control/helpers/mount/subpath.h"
+#include "control/helpers/shared/subpath.h"
 
 struct mounts {
 	json_t *list;

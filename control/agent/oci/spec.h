@@ -91,7 +91,7 @@ struct oci_out {
 	char *hosts, *resolv;     /* texts of the files in TASK */
 	struct str_list mkdirs;   /* bind sources to create */
 	struct str_list sources;  /* bind sources that must exist */
-	struct str_list subpaths; /* a volume's directory and a subpath, in turn (shim/subpath.h) */
+	struct str_list subpaths; /* a volume's directory and a subpath, in turn (shared/subpath.h) */
 	bool learn_seccomp;       /* it has the default profile for caps: see oci_seccomp_learn */
 	uint64_t caps;
 	SCH_LIST(struct oci_copy) copies;

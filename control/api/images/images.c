@@ -202,7 +202,7 @@ void image_event(struct api *a, const char *action, const char *id, const char *
 	smap_clear(&attrs);
 }
 
-struct bringing {
+struct image_reply {
 	struct req *r;         /* a reference, which keeps the uploaded file */
 	struct stream *stream; /* NULL before the first line and after the client has gone */
 	bool began, done, quiet, push;
@@ -211,7 +211,7 @@ struct bringing {
 	char before[72]; /* id of the image that had the name before */
 };
 
-static void bringing_end(struct bringing *b)
+static void image_reply_end(struct image_reply *b)
 {
 	if (!b->done || b->stream)
 		return;
@@ -221,12 +221,12 @@ static void bringing_end(struct bringing *b)
 
 static void on_stream_closed(void *arg)
 {
-	struct bringing *b = arg;
+	struct image_reply *b = arg;
 	b->stream = NULL;
-	bringing_end(b);
+	image_reply_end(b);
 }
 
-static void say(struct bringing *b, struct jw *w)
+static void say(struct image_reply *b, struct jw *w)
 {
 	static const struct stream_ops ops = { .closed = on_stream_closed };
 	if (!b->began && req_live(b->r)) {
@@ -239,7 +239,7 @@ static void say(struct bringing *b, struct jw *w)
 	buf_fini(&w->b);
 }
 
-static void say_line(struct bringing *b, const char *text, const char *end)
+static void say_line(struct image_reply *b, const char *text, const char *end)
 {
 	struct jw w = { 0 };
 	char *line = xasprintf("%s%s", text, end);
@@ -251,7 +251,7 @@ static void say_line(struct bringing *b, const char *text, const char *end)
 }
 
 /* SDKs read a pushed image's digest from here. line: "TAG: digest: DIGEST size: BYTES" */
-static void say_pushed(struct bringing *b, const char *line)
+static void say_pushed(struct image_reply *b, const char *line)
 {
 	char tag[129], digest[80];
 	long long size = 0;
@@ -270,9 +270,9 @@ static void say_pushed(struct bringing *b, const char *line)
 	say(b, &w);
 }
 
-void bringing_progress(void *arg, const char *line)
+void image_reply_progress(void *arg, const char *line)
 {
-	struct bringing *b = arg;
+	struct image_reply *b = arg;
 	if (b->quiet && strncmp(line, "Loaded image", 12) != 0)
 		return;
 	say_line(b, line, streq(b->key, "stream") ? "\n" : "");
@@ -280,7 +280,7 @@ void bringing_progress(void *arg, const char *line)
 		say_pushed(b, line);
 }
 
-static void say_error(struct bringing *b, const char *text)
+static void say_error(struct image_reply *b, const char *text)
 {
 	struct jw w = { 0 };
 	jw_open(&w, '{');
@@ -293,7 +293,7 @@ static void say_error(struct bringing *b, const char *text)
 	say(b, &w);
 }
 
-static void say_pulled(struct bringing *b, const struct image *i)
+static void say_pulled(struct image_reply *b, const struct image *i)
 {
 	char text[600];
 	snprintf(text, sizeof(text), "Status: %s for %s",
@@ -301,9 +301,9 @@ static void say_pulled(struct bringing *b, const struct image *i)
 	say_line(b, text, "");
 }
 
-void bringing_done(void *arg, int code, const struct image *i, const struct mesh_err *err)
+void image_reply_done(void *arg, int code, const struct image *i, const struct mesh_err *err)
 {
-	struct bringing *b = arg;
+	struct image_reply *b = arg;
 	/* Clients of docker load read errors from the stream only. */
 	if (code && !b->began && req_live(b->r) && !streq(b->key, "stream"))
 		req_fail(b->r, code, err);
@@ -321,13 +321,13 @@ void bringing_done(void *arg, int code, const struct image *i, const struct mesh
 	if (b->stream)
 		stream_end(b->stream);
 	else
-		bringing_end(b);
+		image_reply_end(b);
 }
 
-struct bringing *bringing_new(struct req *r, const char *key, const char *name, bool push)
+struct image_reply *image_reply_new(struct req *r, const char *key, const char *name, bool push)
 {
-	struct bringing *b = XNEW(struct bringing);
-	*b = (struct bringing){ .r = req_ref(r), .key = key, .quiet = req_flag(r, "quiet"), .push = push };
+	struct image_reply *b = XNEW(struct image_reply);
+	*b = (struct image_reply){ .r = req_ref(r), .key = key, .quiet = req_flag(r, "quiet"), .push = push };
 	snprintf(b->name, sizeof(b->name), "%s", name ? name : "");
 	return b;
 }
@@ -365,10 +365,10 @@ void api_image_create(struct req *r)
 	} else if (need_images(r)) {
 		char name[512];
 		image_ref_familiar(normal, name);
-		struct bringing *b = bringing_new(r, "status", name, false);
+		struct image_reply *b = image_reply_new(r, "status", name, false);
 		const struct image *here = images_find(api_images(r->api), ref);
 		snprintf(b->before, sizeof(b->before), "%s", here ? here->id : "");
-		images_pull(api_images(r->api), ref, platform, auth, true, bringing_progress, bringing_done, b);
+		images_pull(api_images(r->api), ref, platform, auth, true, image_reply_progress, image_reply_done, b);
 	}
 	free(ref);
 }
@@ -380,8 +380,8 @@ void api_image_load(struct req *r)
 	else if (!r->upload_path)
 		req_error(r, 400, "the request has no archive");
 	else if (need_images(r))
-		images_load(api_images(r->api), r->upload_path, IMAGES_UPLOAD, bringing_progress, bringing_done,
-		            bringing_new(r, "stream", NULL, false));
+		images_load(api_images(r->api), r->upload_path, IMAGES_UPLOAD, image_reply_progress, image_reply_done,
+		            image_reply_new(r, "stream", NULL, false));
 }
 
 /* ---- names and removal ------------------------------------------------------------------------ */

@@ -25,14 +25,14 @@ void images_gone_write(struct jw *w, struct api *a, const struct images_gone *g,
  * The answer to a pull, push or load. Its stream begins with the first line of progress, so an earlier failure is
  * answered with an HTTP error.
  */
-struct bringing;
+struct image_reply;
 /*
  * key: the JSON key of progress lines, "status" or "stream". name: of the image; NULL for a load. push: it is a push,
  * not a pull.
  */
-struct bringing *bringing_new(struct req *r, const char *key, const char *name, bool push);
-void bringing_progress(void *arg, const char *line);
-void bringing_done(void *arg, int code, const struct image *i, const struct mesh_err *err);
+struct image_reply *image_reply_new(struct req *r, const char *key, const char *name, bool push);
+void image_reply_progress(void *arg, const char *line);
+void image_reply_done(void *arg, int code, const struct image *i, const struct mesh_err *err);
 /* False: this node has no image store, and r was answered with that error. */
 bool need_images(struct req *r);
 

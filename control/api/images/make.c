@@ -343,7 +343,7 @@ void api_image_save(struct req *r)
 /* The names of a repository, one after the other. */
 struct pushing {
 	struct images *images;
-	struct bringing *b;
+	struct image_reply *b;
 	struct str_list refs;
 	size_t at;
 	char *auth;
@@ -353,7 +353,7 @@ static void on_push_line(void *arg, const char *line)
 {
 	struct pushing *p = arg;
 	if (!p->at || strncmp(line, "The push refers", 15) != 0) /* the repository is named once */
-		bringing_progress(p->b, line);
+		image_reply_progress(p->b, line);
 }
 
 static void on_pushed(void *arg, int code, const struct image *i, const struct mesh_err *err)
@@ -363,7 +363,7 @@ static void on_pushed(void *arg, int code, const struct image *i, const struct m
 		images_push(p->images, p->refs.v[p->at], p->auth, on_push_line, on_pushed, p);
 		return;
 	}
-	bringing_done(p->b, code, i, err);
+	image_reply_done(p->b, code, i, err);
 	strs_clear(&p->refs);
 	free(p->auth);
 	free(p);
@@ -389,7 +389,7 @@ void api_image_push(struct req *r)
 	}
 	struct pushing *p = XNEW(struct pushing);
 	*p = (struct pushing){ .images = api_images(r->api),
-		               .b = bringing_new(r, "status", refs.v[0], true),
+		               .b = image_reply_new(r, "status", refs.v[0], true),
 		               .refs = refs,
 		               .auth = auth ? xstrdup(auth) : NULL };
 	images_push(p->images, refs.v[0], p->auth, on_push_line, on_pushed, p);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/helpers/files/files.h"
 #include "control/helpers/shared/overlay.h"
-#include "control/helpers/mount/subpath.h"
+#include "control/helpers/shared/subpath.h"
 
 #include <errno.h>
 #include <fcntl.h>

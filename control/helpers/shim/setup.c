@@ -2,7 +2,7 @@
 #include "base/io.h"
 #include "control/helpers/shared/overlay.h"
 #include "control/helpers/shim/shim.h"
-#include "control/helpers/mount/subpath.h"
+#include "control/helpers/shared/subpath.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -5,8 +5,8 @@
  *         was opened is mounted.
  * Files:  TASK/subpaths has "VOLUME\0SUBPATH\0" for each. The nth is mounted at TASK/subpath-N, which config.json names.
  */
-#ifndef CONTROL_HELPERS_MOUNT_SUBPATH_H
-#define CONTROL_HELPERS_MOUNT_SUBPATH_H
+#ifndef CONTROL_HELPERS_SHARED_SUBPATH_H
+#define CONTROL_HELPERS_SHARED_SUBPATH_H
 
 #include <errno.h>
 #include <fcntl.h>

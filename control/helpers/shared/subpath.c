@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/helpers/mount/subpath.h"
+#include "control/helpers/shared/subpath.h"
 
 #include <limits.h>
 #include <stdbool.h>
