@@ -5,6 +5,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/mem.h"
 #include "control/distribution/config.h"
 
@@ -151,7 +152,7 @@ int credentials_read(const char *json, size_t n, struct credentials *out, struct
 	const char *token = json_string_value(json_object_get(entry, "identitytoken"));
 	if (pair) {
 		struct buf b = { 0 };
-		image_base64_decode(pair, &b);
+		base64_decode_lenient(pair, &b);
 		const char *text = buf_str(&b), *colon = strchr(text, ':');
 		if (colon) {
 			out->user = xstrndup(text, (size_t)(colon - text));

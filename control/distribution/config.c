@@ -4,6 +4,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#include "base/base64.h"
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/fs.h"
@@ -180,46 +181,6 @@ void image_config_clear(struct image_config *c)
 	*c = (struct image_config){ 0 };
 }
 
-static int base64_value(char c)
-{
-	static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-	c = c == '-' ? '+' : c == '_' ? '/' : c; /* clients send base64 or base64url */
-	const char *at = c ? strchr(digits, c) : NULL;
-	return at ? (int)(at - digits) : -1;
-}
-
-void image_base64_decode(const char *text, struct buf *out)
-{
-	uint32_t bits = 0;
-	int have = 0;
-	for (; *text && *text != '='; text++) {
-		int v = base64_value(*text);
-		if (v < 0)
-			return;
-		bits = bits << 6 | (uint32_t)v;
-		have += 6;
-		if (have >= 8) {
-			have -= 8;
-			buf_put_u8(out, (uint8_t)(bits >> have));
-		}
-	}
-}
-
-void image_base64_encode(const char *text, struct buf *out)
-{
-	static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-	size_t n = strlen(text);
-	for (size_t i = 0; i < n; i += 3) {
-		uint32_t v = (uint32_t)(uint8_t)text[i] << 16;
-		v |= i + 1 < n ? (uint32_t)(uint8_t)text[i + 1] << 8 : 0;
-		v |= i + 2 < n ? (uint8_t)text[i + 2] : 0;
-		buf_put_u8(out, (uint8_t)digits[v >> 18]);
-		buf_put_u8(out, (uint8_t)digits[v >> 12 & 63]);
-		buf_put_u8(out, (uint8_t)(i + 1 < n ? digits[v >> 6 & 63] : '='));
-		buf_put_u8(out, (uint8_t)(i + 2 < n ? digits[v & 63] : '='));
-	}
-}
-
 static void wipe(struct buf *b)
 {
 	if (b->data)
@@ -241,7 +202,7 @@ static json_t *auth_entry(const json_t *given)
 	if (!by_token && (!user || !password))
 		return NULL;
 	char *pair = xasprintf("%s:%s", user && *user ? user : "<token>", password ? password : "");
-	image_base64_encode(pair, &b);
+	base64_encode(&b, pair, strlen(pair));
 	mesh_wipe(pair, strlen(pair));
 	free(pair);
 	json_t *entry = json_pack("{s:s}", "auth", buf_str(&b));
@@ -258,13 +219,13 @@ char *image_auth_of(const char *config, const char *ref)
 	if (!config || image_ref_normalize(ref, full, NULL))
 		return NULL;
 	snprintf(host, sizeof(host), "%.*s", (int)strcspn(full, "/"), full);
-	image_base64_decode(config, &b);
+	base64_decode_lenient(config, &b);
 	json_t *all = json_loadb((char *)b.data, b.len, 0, NULL);
 	json_t *one = json_object_get(all, streq(host, "docker.io") ? "https://index.docker.io/v1/" : host);
 	char *text = one ? json_dumps(one, JSON_COMPACT) : NULL;
 	wipe(&b);
 	if (text) {
-		image_base64_encode(text, &out);
+		base64_encode(&out, text, strlen(text));
 		mesh_wipe(text, strlen(text));
 	}
 	free(text);
@@ -304,7 +265,7 @@ static bool is_for(const json_t *given, const char *registry)
 int image_auth_file(const char *host, const char *header, char **out, struct mesh_err *err)
 {
 	struct buf b = { 0 };
-	image_base64_decode(header ? header : "", &b);
+	base64_decode_lenient(header ? header : "", &b);
 	json_t *given = gojson_tree((char *)b.data, b.len, GO_OF(GO_STRUCT, image_auth_fields)), *root = json_object();
 	const char *registry = json_string_value(json_object_get(given, "registrytoken"));
 	wipe(&b);

@@ -39,10 +39,6 @@ void image_config_clear(struct image_config *c);
 json_t *image_json_parse(const char *json, size_t n, const struct go_field *type, const char *what,
                          struct mesh_err *err);
 
-/* Appends what text (base64 or base64url) stands for, up to its first invalid character. */
-void image_base64_decode(const char *text, struct buf *out);
-void image_base64_encode(const char *text, struct buf *out);
-
 /* The fields of X-Registry-Auth. */
 extern const struct go_field image_auth_fields[];
 /* The registry that a serveraddress means, as in the names of images: "docker.io" for NULL too. The caller frees. */

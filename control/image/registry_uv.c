@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Runs mesh-registry (control/helpers/registry/registry.h) for jobs; and the jobs that only ask a registry. */
+#include "base/base64.h"
 #include "control/image/images_int.h"
 
 #include <errno.h>
@@ -216,7 +217,7 @@ void images_login(struct images *im, const char *host, const char *json, images_
 {
 	struct buf auth = { 0 };
 	struct job *j = job_new(im, &login_type, accepted, cb, arg);
-	image_base64_encode(json, &auth);
+	base64_encode(&auth, json, strlen(json));
 	j->auth = buf_take_str(&auth);
 	j->ref = xasprintf("%s/", host);
 	job_queue(j, start_login);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Keys in other spellings, keys that come twice, and values of wrong types: in general, and in what meshd reads so. */
+#include "base/base64.h"
 #include "tests/support/images_fixture.h"
 
 #include "base/fs.h"
@@ -123,7 +124,7 @@ static void credentials_are_for_their_serveraddress(void **state)
 			xasprintf("{\"IdentityToken\":\"tok\",\"ServerAddress\":\"%s\"}", cases[i].address);
 		CLEAN_FREE char *file = NULL;
 		struct buf header = { 0 };
-		image_base64_encode(given, &header);
+		base64_encode(&header, given, strlen(given));
 		assert_int_equal(image_auth_file(cases[i].registry, buf_str(&header), &file, NULL), 0);
 		if ((strstr(file, "\"tok\"") != NULL) != cases[i].sent)
 			fail_msg("%s at %s: %s", cases[i].address, cases[i].registry, file);
