@@ -19,23 +19,6 @@ bool engine_socket_parse(const char *text, enum engine_socket_mode *out)
 	return false;
 }
 
-/* Equal except for repeated slashes: compose files that also serve Windows write "//var/run/docker.sock". */
-static bool same_path(const char *a, const char *b)
-{
-	for (; *a; a++, b++) {
-		while (a[0] == '/' && a[1] == '/')
-			a++;
-		if (*a != *b)
-			return false;
-	}
-	return !*b;
-}
-
-bool engine_socket_named(const char *path)
-{
-	return same_path(path, "/var/run/docker.sock") || same_path(path, "/run/docker.sock");
-}
-
 bool engine_socket_foreign(const char *at, const char *own)
 {
 	char to[PATH_MAX];

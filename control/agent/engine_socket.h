@@ -16,8 +16,6 @@ enum engine_socket_mode {
 };
 /* "auto", "tasks" or "off"; false: none of them. */
 bool engine_socket_parse(const char *text, enum engine_socket_mode *out);
-/* Is path the engine's socket, in any spelling? Pure. */
-bool engine_socket_named(const char *path);
 /* at: the engine's path on this host. Is anything there but a link to own? */
 bool engine_socket_foreign(const char *at, const char *own);
 /* Creates the link at -> own. 0: it exists now; 1: something else is there; or -errno. */

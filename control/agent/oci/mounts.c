@@ -55,6 +55,23 @@ static const char *access_of(const struct mounts *ms, const struct md_mount *m)
 	return all || (ms->in->host->rro && !(b && (b->read_only_non_recursive || b->non_recursive))) ? "rro" : "ro";
 }
 
+/* Equal except for repeated slashes: compose files that also serve Windows write "//var/run/docker.sock". */
+static bool same_path(const char *a, const char *b)
+{
+	for (; *a; a++, b++) {
+		while (a[0] == '/' && a[1] == '/')
+			a++;
+		if (*a != *b)
+			return false;
+	}
+	return !*b;
+}
+
+static bool is_engine_socket(const char *path)
+{
+	return same_path(path, "/var/run/docker.sock") || same_path(path, "/run/docker.sock");
+}
+
 static int mount_bind(struct mounts *ms, const struct md_mount *m, const char *source, const char *target,
                       struct mesh_err *err)
 {
@@ -63,7 +80,7 @@ static int mount_bind(struct mounts *ms, const struct md_mount *m, const char *s
 	char options[128];
 	if (b && b->non_recursive && *prop == 'r') /* crun takes "rprivate" for a recursive bind */
 		prop++;
-	if (ms->in->engine_socket && engine_socket_named(source))
+	if (ms->in->engine_socket && is_engine_socket(source))
 		source = ms->in->engine_socket;
 	if (source[0] != '/')
 		return mesh_fail(
