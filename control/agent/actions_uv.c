@@ -64,7 +64,7 @@ static void report_status(struct atask *t, const struct tk_action *act)
 	if (tk_running(&t->sm))
 		host_ports(t, s);
 	t->save_due = true;
-	if (!atask_local(t)) /* managers do not know local containers */
+	if (!atask_standalone(t)) /* managers do not know standalone containers */
 		t->a->ops->on_status(t->a->arg, t->rec.task.meta.id, s);
 }
 
@@ -140,8 +140,6 @@ static void do_prepare(struct atask *t)
 	struct oci_ctx c;
 	struct oci_joined joined = { 0 };
 	const char *rootfs = image_rootfs(im, &err);
-	if (!t->sm.late)
-		ties_put(t); /* /etc/hosts has its addresses on these networks, too */
 	oci_ctx_init(&c, t, im, rootfs ? rootfs : "/nonexistent");
 	CLEAN_FREE char *resolv_conf = oci_read_in_root("/", "/etc/resolv.conf");
 	CLEAN_FREE char *hosts = oci_read_in_root("/", "/etc/hosts");
@@ -194,20 +192,16 @@ static bool no_wiring(const struct atask *t)
 
 void atask_network_attach(struct atask *t)
 {
-	ties_put(t);
 	if (no_wiring(t)) {
 		atask_event(t, &(struct tk_event){ .kind = TK_ATTACHED });
 		return;
 	}
 	t->rec.wired = true;
-	endpoints_update(t, true);
-	ties_report(t, true);
-	struct md_task *tied = ties_has(t, NULL) ? sch_dup(&md_task_schema, &t->rec.task) : NULL;
-	if (tied)
-		ties_configs(t, &tied->spec);
-	t->a->ops->network_attach(t->a->arg, tied ? tied : &t->rec.task, t->shim_pid, SHIM_DNS_UDP_FD, SHIM_DNS_TCP_FD);
-	if (tied)
-		sch_free(&md_task_schema, tied);
+	struct md_task *copy = atask_standalone(t) ? sch_dup(&md_task_schema, &t->rec.task) : NULL;
+	if (copy)
+		t->a->standalone->on_attach(t, copy);
+	t->a->ops->network_attach(t->a->arg, copy ? copy : &t->rec.task, t->shim_pid, SHIM_DNS_UDP_FD, SHIM_DNS_TCP_FD);
+	sch_free(&md_task_schema, copy);
 }
 
 static void do_signal(struct atask *t)
@@ -247,10 +241,11 @@ static void do_health(struct atask *t)
 static void on_end(struct atask *t)
 {
 	volumes_release(t);
-	waiters_run(&t->waiters);
+	waiters_run(&t->waiters, NULL);
 	agent_attaches_end(t);
 	agent_logs_kick(t->a, t);
-	again_ended(t);
+	if (atask_standalone(t))
+		t->a->standalone->on_end(t);
 }
 
 /* Keeps the exit code for agent_gone_exit: a client may ask for it only after the container was removed or runs again. */
@@ -262,11 +257,6 @@ static void remember_exit(struct atask *t)
 	unsigned at = a->n_gone++ % ARRAY_SIZE(a->gone);
 	snprintf(a->gone[at].id, sizeof(a->gone[at].id), "%s", t->rec.container_id);
 	a->gone[at].code = (int)t->rec.exit_code;
-	bool ran = t->rec.started_at && t->rec.exit_code >= 0;
-	snprintf(a->gone[at].why, sizeof(a->gone[at].why), "%s",
-	         ran                      ? ""
-	         : t->rec.task.status.err ? t->rec.task.status.err
-	                                  : "it was removed");
 }
 
 static void act_on(struct atask *t, const struct tk_action *act)
@@ -293,8 +283,8 @@ static void act_on(struct atask *t, const struct tk_action *act)
 		if (no_wiring(t))
 			break;
 		a->ops->network_detach(a->arg, id);
-		endpoints_update(t, false);
-		ties_report(t, false);
+		if (atask_standalone(t))
+			a->standalone->on_detach(t);
 		break;
 	case TK_A_GO:
 		shim_order(t, "go\n");
@@ -350,7 +340,7 @@ void atask_event(struct atask *t, const struct tk_event *e)
 	if (!--t->events && t->save_due)
 		atask_save(t);
 	if (!t->events && !atask_starting(t))
-		waiters_run(&t->settlers);
+		waiters_run(&t->settlers, NULL);
 	t->works--;
 	atask_maybe_gone(t);
 }

@@ -7,6 +7,9 @@
 #include <sys/socket.h>
 
 #include "base/log.h"
+#include "control/agent/standalone/containers.h"
+#include "control/agent/standalone/endpoints.h"
+#include "control/agent/standalone/restart_uv.h"
 
 static int sock_peer(int fd)
 {
@@ -61,14 +64,15 @@ static void adopt_one(struct atask *t)
 	const struct md_task_status *s = &t->rec.task.status;
 	if (!t->adopted)
 		return; /* newly assigned after the restart */
-	if (s->state > 0 && !atask_local(t))
+	if (s->state > 0 && !atask_standalone(t))
 		a->ops->on_status(a->arg, t->rec.task.meta.id, s);
-	if (atask_local(t) && t->rec.removed) { /* removed or replaced by its next run, before its files were deleted */
-		agent_remove(a, t->rec.task.meta.id);
+	if (atask_standalone(t) &&
+	    t->rec.removed) { /* removed or replaced by its next run, before its files were deleted */
+		standalone_remove(t, NULL, NULL);
 		return;
 	}
-	if (atask_local(t) && t->sm.phase == TK_NEW)
-		local_resume(t);
+	if (atask_standalone(t) && t->sm.phase == TK_NEW)
+		standalone_resume(t);
 	if (!tk_has_shim(&t->sm))
 		return;
 	if (!t->sock_on) {

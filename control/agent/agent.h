@@ -10,9 +10,8 @@
  *             TASK/lock, and reports the exits that happened meanwhile.
  * States:     a task moves ASSIGNED -> ACCEPTED -> PREPARING -> READY -> (desired RUNNING) STARTING -> RUNNING ->
  *             COMPLETE | FAILED | SHUTDOWN | REJECTED. Each state is reported once, in this order.
- * Standalone: a container run by hand (docker run). Made on a network of the cluster, it is a task that the managers know.
- *             Otherwise it is a local container: managers do not know it or its networks, and it keeps running when the
- *             node joins or leaves a cluster.
+ * Standalone: a container of docker run (standalone/). It belongs to its node: managers know only the addresses that it
+ *             leases, and it keeps running when the node joins or leaves a cluster.
  */
 #ifndef CONTROL_AGENT_AGENT_H
 #define CONTROL_AGENT_AGENT_H
@@ -23,10 +22,11 @@
 #include "control/image/images.h"
 #include "control/agent/changes.h"
 #include "control/agent/engine_socket.h"
-#include "control/model/model.h"
+#include "control/model/wire.h"
 #include "dataplane/dp.h"
 
 struct agent;
+typedef void (*agent_done_fn)(void *arg, int code, const struct mesh_err *err);
 
 struct agent_config {
 	const char *state_dir; /* persistent */
@@ -71,16 +71,14 @@ struct agent_ops {
 	 */
 	void (*network)(void *arg, struct dp_delta *d);
 	/*
-	 * Nullable. Is a port of this machine in use by something other than a local container: a published port of a
+	 * Nullable. Is a port of this machine in use by something other than a container: a published port of a
 	 * service, or a program that listens? who: its name.
 	 */
 	bool (*port_taken)(void *arg, int protocol, uint32_t port, char who[96]);
 	/* Nullable. The address by which this node's own containers reach the machine: "host-gateway". */
 	void (*address)(void *arg, char addr[64]);
-	/* Nullable. The managers must forget a tie (agent_tie), or call it as its container is called now. */
-	void (*untie)(void *arg, const char *id, void (*cb)(void *arg, int code, const struct mesh_err *err),
-	              void *cb_arg);
-	void (*tie_renamed)(void *arg, const struct md_task *tie);
+	/* Sends a request about an address lease to the managers. Copies t. Calls cb once, possibly before it returns. */
+	void (*lease)(void *arg, enum wire_run_op op, const struct md_task *t, agent_done_fn cb, void *cb_arg);
 };
 
 int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent_ops *ops, void *arg,
@@ -113,7 +111,7 @@ struct agent_deps {
 void agent_assign(struct agent *a, const struct md_task *t, const struct agent_deps *deps);
 /* Kills the task if it runs, and deletes its files, mounts and log. */
 void agent_remove(struct agent *a, const char *task);
-/* Removes all tasks of the cluster but these n. Local containers stay. */
+/* Removes all tasks of the cluster but these n. Standalone containers stay. */
 void agent_assign_only(struct agent *a, const char *const *tasks, size_t n);
 
 /*
@@ -185,11 +183,8 @@ int agent_find_container(struct agent *a, const char *ref, struct agent_containe
                          struct mesh_err *err) MESH_MUST_CHECK;
 /* Reports an event of the container; more: attributes besides those that all its events have. */
 void agent_container_event(struct agent *a, const char *id, const char *action, const struct str_map *more);
-typedef void (*agent_done_fn)(void *arg, int code, const struct mesh_err *err);
 /* sig by name or number. */
 int agent_kill_container(struct agent *a, const char *id, const char *sig, struct mesh_err *err) MESH_MUST_CHECK;
-/* Reads "8000-8010". A local container's port with such a name gets a free one of these at each start. text may be NULL. */
-bool agent_port_range(const char *text, unsigned *first, unsigned *last);
 /* True: the container is being made or started, and cb is called when that has succeeded or failed. */
 bool agent_await_start(struct agent *a, const char *id, agent_done_fn cb, void *arg);
 /* Calls cb when the container has ended; at once if it does not run. */
@@ -215,81 +210,8 @@ void agent_update_container(struct agent *a, const char *id, const struct agent_
                             void *arg);
 
 void agent_resize_container(struct agent *a, const char *id, uint16_t rows, uint16_t cols);
-/*
- * Exit code of a recently removed container. why (nullable): the reason why it did not start, "" if it did. False:
- * unknown.
- */
-bool agent_gone_exit(const struct agent *a, const char *id, int *code, char why[256]);
-/* Does one of the containers that agent_each_container lists have this name? */
-bool agent_name_taken(struct agent *a, const char *name);
-int agent_rename_container(struct agent *a, const char *id, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
-
-/* ---- local containers ------------------------------------------------------------------------- */
-
-/* Is the task a local container? */
-bool agent_is_local(const struct agent *a, const char *task);
-/* Does any of them run? */
-bool agent_runs(const struct agent *a);
-/* Can t be a local container: are all its networks this node's own? */
-bool agent_can_run(struct agent *a, const struct md_task *t);
-/*
- * Creates a local container; desired_state RUNNING starts it too, READY does not. spec.attachment->previous: the task
- * of the same container's last run. MESH_E_INVALID: unknown network or container; MESH_E_FORBIDDEN: address in use;
- * MESH_E_RUNTIME: port in use.
- */
-int agent_run(struct agent *a, const struct md_task *t, struct mesh_err *err) MESH_MUST_CHECK;
-/* Starts a container that was created and never started. */
-int agent_run_start(struct agent *a, const char *task, struct mesh_err *err) MESH_MUST_CHECK;
-
-/* ---- networks of this node: "bridge", which always exists, and those created by users ---- */
-
-/* First VNI of this node's own networks. VXLAN's VNIs have 24 bits, so no packet from another node can match one. */
-#define AGENT_VNI_FIRST 0x1000000u
-void agent_each_network(struct agent *a, bool (*fn)(void *arg, const struct md_network *n), void *arg);
-/* ref: name, id, or unique prefix of an id (4 digits or more). NULL: not found. */
-const struct md_network *agent_find_network(struct agent *a, const char *ref);
-/* The id in the Engine API: 64 digits, of which n->meta.id is the beginning. */
-void agent_network_id(const struct md_network *n, char out[65]);
-/* The id in the Engine API of a container's endpoint on a network, 64 digits. */
-void agent_endpoint_id(const struct md_task *t, const struct md_attachment *at, char out[65]);
-/* The option that names the host's address for ports that are published without one. */
-#define AGENT_NETWORK_HOST_IP "com.docker.network.bridge.host_binding_ipv4"
-bool agent_host_ip_valid(const char *text);
-/*
- * Chooses a subnet and gateway if spec has none. MESH_E_CONFLICT: the name exists; MESH_E_FORBIDDEN: the subnet
- * overlaps another.
- */
-int agent_network_create(struct agent *a, const struct md_network_spec *spec, const struct md_network **out,
-                         struct mesh_err *err) MESH_MUST_CHECK;
-/* MESH_E_FORBIDDEN: a running container is on it, or it is "bridge". */
-int agent_network_remove(struct agent *a, const char *ref, struct mesh_err *err) MESH_MUST_CHECK;
-/*
- * Connects a standalone container to one more network of this node (c->target), or disconnects a local one. If it does
- * not run, this applies from its next start. MESH_E_FORBIDDEN: it is connected already, or is not.
- */
-int agent_network_connect(struct agent *a, const char *container, const struct md_network_config *c,
-                          struct mesh_err *err) MESH_MUST_CHECK;
-int agent_network_disconnect(struct agent *a, const char *container, const char *network,
-                             struct mesh_err *err) MESH_MUST_CHECK;
-/*
- * Connects a standalone container to a network of the cluster. want, which is cleared by the caller, is a task without a
- * process that the managers must create, so that they give it an address: a tie. cb is called when the container is
- * connected, or after agent_tie_failed; not if this returns an error.
- */
-int agent_tie(struct agent *a, const char *container, const struct md_network_config *c, struct md_task *want,
-              agent_done_fn cb, void *arg, struct mesh_err *err) MESH_MUST_CHECK;
-/* Is it a container that does not run and has this network, and does c ask for nothing more? */
-bool agent_tie_needless(struct agent *a, const char *container, const struct md_network_config *c);
-/* The managers have refused the tie. */
-void agent_tie_failed(struct agent *a, const char *id, int code, const struct mesh_err *err);
-/* Disconnects a container from a network of the cluster or of this node. */
-void agent_untie(struct agent *a, const char *container, const char *network, agent_done_fn cb, void *arg);
-/* The nth tie of a container (its whole id), with one network and one attachment; NULL: it has no more. */
-const struct md_task *agent_tied(struct agent *a, const char *container, size_t nth);
-/* Removes the endpoints of this node's ties from what the managers send: they are the containers' own here. */
-void agent_ties_filter(struct agent *a, struct dp_delta *d);
-/* Appends this node's networks and their endpoints to a snapshot. The data plane deletes whatever a snapshot lacks. */
-void agent_networks_put(struct agent *a, struct dp_delta *d);
+/* Exit code of a recently removed container. False: unknown. */
+bool agent_gone_exit(const struct agent *a, const char *id, int *code);
 
 /* ---- attach: a container's stdin, stdout and stderr ---- */
 
@@ -445,8 +367,6 @@ bool agent_volume_in_use(struct agent *a, const char *name);
  * always are.
  */
 void agent_drop_volumes(struct agent *a, const char *container, bool drop);
-/* Nothing of a removed container is left: its volumes can be removed. container: its full id. */
-bool agent_forgot(const struct agent *a, const char *container);
 
 /* Disk usage of directories; -1 for the name "". Calls cb once, later; bytes is borrowed. */
 typedef void (*agent_bytes_fn)(void *arg, const int64_t *bytes);

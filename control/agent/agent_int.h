@@ -27,7 +27,7 @@ struct task_rec {
 	int64_t exit_code, pid;
 	bool oom, spawned, ended, removed, host_network, health;
 	struct str_list volumes; /* names: those of the spec's mounts, then the image's */
-	/* Local containers only: */
+	/* Standalone containers only: */
 	bool stopped;      /* by a user */
 	bool again;        /* its restart policy runs it again */
 	bool wired;        /* has been attached: detach it even if it has no network by then */
@@ -37,19 +37,30 @@ extern const struct schema task_rec_schema;
 
 struct atask;
 struct health;
+struct lease;
 struct volume_mount;
 
-struct stop_waiter {
+struct waiter {
 	agent_done_fn cb;
 	void *arg;
 };
 
-struct waiters VEC(struct stop_waiter);
+struct waiters VEC(struct waiter);
+
+/* The calls from a task to control/agent/standalone, which is above this folder. Only standalone containers make them. */
+struct standalone_hooks {
+	/* copy: t's task, for the data plane. It gets the settings of the networks that t has leases on. */
+	void (*on_attach)(struct atask *t, struct md_task *copy);
+	void (*on_detach)(struct atask *t);
+	void (*emit_networks)(struct atask *t, const char *action);
+	void (*on_end)(struct atask *t);
+};
 
 struct agent {
 	uv_loop_t *loop;
 	const struct agent_ops *ops;
 	void *arg;
+	const struct standalone_hooks *standalone;
 	char *state_dir, *run_dir, *shim, *runtime, *cgroup, *tasks_dir, *volumes_dir, *crun_root, *api_socket;
 	enum engine_socket_mode engine_socket;
 	struct images *images;
@@ -59,9 +70,9 @@ struct agent {
 	char boot_id[40];
 	struct map tasks;    /* id -> struct atask, oldest first */
 	struct map networks; /* id -> struct md_network; this node's own */
-	struct map
-		cursors; /* id of such a network -> offset in its range behind the last address given, as a pointer */
-	struct map ties; /* id -> struct tie (ties.c) */
+	/* Id of such a network -> the offset in its range behind the last address given, as a pointer. */
+	struct map cursors;
+	struct VEC(struct lease *) leases; /* oldest first */
 	struct VEC(struct atask *) spawn_queue;
 	struct VEC(struct agent_log *) logs;
 	struct VEC(struct agent_exec *) execs;
@@ -70,7 +81,6 @@ struct agent {
 	struct { /* the last removed containers, for clients that ask for their exit code afterwards */
 		char id[65];
 		int code;
-		char why[256];
 	} gone[32];
 	unsigned n_gone;
 	struct map resumed; /* keys of task_image_remember, oldest first; no values */
@@ -120,23 +130,23 @@ struct atask {
 	char health_text[16];
 	struct waiters waiters;  /* for its end */
 	struct waiters settlers; /* until it is no longer atask_starting */
+	struct waiters removers; /* until it is deleted */
 };
 
-static inline bool atask_local(const struct atask *t)
+static inline bool atask_standalone(const struct atask *t)
 {
-	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
-	return at && at->local;
+	return md_task_standalone(&t->rec.task);
 }
-/* Is t a local container that occupies addresses and ports on its networks? It does until it has ended. */
-static inline bool local_holds(const struct atask *t)
+/* Was it told to start, and has it not ended? */
+static inline bool atask_active(const struct atask *t)
 {
-	return atask_local(t) && !t->forget && !t->replaced && t->sm.phase != TK_END && t->rec.task.attachments.n;
+	return t->rec.task.desired_state >= MD_TASK_RUNNING && t->sm.phase != TK_END;
 }
-
-/*
- * The files, lower ones first: each calls only those before it. The exceptions report to the state machine what has
- * happened (atask_event), and to the restart policy that a task has ended (again_ended).
- */
+/* Is t a standalone container that occupies its addresses and ports? */
+static inline bool atask_holds(const struct atask *t)
+{
+	return atask_standalone(t) && atask_active(t);
+}
 
 /* ---- task_dir.c ---- */
 /* The first KB of dir/file; NULL: missing or empty. Caller frees. */
@@ -150,22 +160,6 @@ int shim_dial(const char *task_dir, const char *name);
 void atask_save(struct atask *t);
 /* Reads TASK/task. False: missing or damaged. */
 bool atask_load(struct atask *t);
-
-/* ---- networks.c ---- */
-int networks_open(struct agent *a, struct mesh_err *err) MESH_MUST_CHECK;
-/* Calls load_one for each id that names a file in STATE/kind/, which is made if it is missing. */
-int records_load(struct agent *a, const char *kind, void (*load_one)(struct agent *a, const char *id),
-                 struct mesh_err *err) MESH_MUST_CHECK;
-void networks_close(struct agent *a);
-void network_object(const struct md_network *n, struct dp_network *out);
-/* Emits an event. container_id (nullable): the container that was connected or disconnected. */
-void network_event(struct agent *a, const struct md_network *n, const char *action, const char *container_id);
-/*
- * An unused address of n, as "172.17.0.2/16". want (nullable): this one or an error; like (nullable): preferred if
- * unused.
- */
-int network_address(struct agent *a, const struct md_network *n, const char *want, const char *like, char out[24],
-                    struct mesh_err *err) MESH_MUST_CHECK;
 
 /* ---- work_uv.c ---- */
 struct agent_work {
@@ -217,11 +211,9 @@ void agent_emit(struct atask *t, const char *action, const char *key, const char
 void atask_container(const struct atask *t, struct agent_container *c);
 /* The events of its volumes and networks when a run begins (on) or ends. */
 void agent_emit_uses(struct atask *t, bool on);
-/* The event of each network that it is tied to. */
-void ties_emit(const struct atask *t, const char *action);
 void atask_close_handle(struct atask *t, void *h, bool *on);
-/* Calls those who wait for t's end. */
-void waiters_run(struct waiters *all);
+/* Calls and forgets those who wait. err: NULL for success. */
+void waiters_run(struct waiters *all, const struct mesh_err *err);
 /* Is its container being made or started? */
 bool atask_starting(const struct atask *t);
 /*
@@ -229,41 +221,8 @@ bool atask_starting(const struct atask *t);
  * files.
  */
 void atask_maybe_gone(struct atask *t);
-/* Ends agent_purge once only local containers are left. */
+/* Ends agent_purge once only standalone containers are left. */
 void agent_check_purged(struct agent *a);
-
-/* ---- ties.c: networks that a container was connected to later ---- */
-int ties_open(struct agent *a, struct mesh_err *err) MESH_MUST_CHECK;
-/* Answers those who wait for a tie: the agent closes. */
-void ties_cancel(struct agent *a);
-void ties_close(struct agent *a);
-/* Is t the form of a tie? */
-bool task_is_tie(const struct md_task *t);
-/* Has t's container a tie to the network, or to any (NULL)? */
-bool ties_has(const struct atask *t, const char *network);
-/* Adds the networks of its ties to the attachments of t. */
-void ties_put(struct atask *t);
-/* Adds what the user gave for the ties of t (links, MAC addresses) to out->networks. */
-void ties_configs(const struct atask *t, struct md_task_spec *out);
-/* Tells the managers whether t's container can be reached on the networks of its ties. */
-void ties_report(const struct atask *t, bool runs);
-/* Connects a container, whose own networks the managers choose, to a network of this node. */
-int ties_add_own(struct atask *t, const struct md_network *n, const struct md_network_config *c,
-                 struct mesh_err *err) MESH_MUST_CHECK;
-/* The container was removed, or has a new name. */
-void ties_forget(struct agent *a, const char *container);
-void ties_rename(struct agent *a, const char *container, const char *name);
-/* What the managers assign or remove; false: it is no tie. */
-bool ties_assign(struct agent *a, const struct md_task *task);
-bool ties_remove(struct agent *a, const char *id);
-/* Removes those of the cluster that are not in keep. */
-void ties_keep_only(struct agent *a, const struct map *keep);
-/* Has a tie this address of the network, "172.17.0.2", or any (NULL)? */
-bool ties_hold(const struct agent *a, const char *network, const char *addr);
-
-/* ---- endpoints.c ---- */
-/* Adds a local container's endpoints and those of ties, with their DNS names, to the data plane, or removes them. */
-void endpoints_update(struct atask *t, bool present);
 
 /* ---- oci_ctx.c ---- */
 /* The input of oci/spec.h for t; borrows from t and im. */
@@ -350,35 +309,10 @@ void atask_event(struct atask *t, const struct tk_event *e);
 void atask_network_attach(struct atask *t);
 
 /* ---- assign.c ---- */
+/* As agent_assign, also for a standalone container. */
+void atask_assign(struct agent *a, const struct md_task *task, const struct agent_deps *deps);
 /* Sets the container's name and the state machine's parameters from rec.task. */
 void atask_configure(struct atask *t);
-
-/* ---- local.c ---- */
-/* Removes the attachment of t to the network. */
-void attachment_drop(struct md_task *t, const char *network);
-/*
- * The node leaves the cluster: turns a standalone task into a local container, on "bridge" instead of the cluster's
- * networks.
- */
-void local_keep(struct atask *t);
-/* Containers that do not run keep a removed network by its name: a new one of that name takes its place. */
-void local_network_gone(struct agent *a, const struct md_network *n);
-/* Takes a container off a network of its spec. False: it has none of this target. */
-bool local_network_drop(struct atask *t, const char *target);
-/* After a restart of meshd: assigns a local container that was created and has not run. */
-void local_resume(struct atask *t);
-/* Runs an ended local container again, as a new task. */
-int local_run_again(struct atask *t, bool by_policy, struct mesh_err *err) MESH_MUST_CHECK;
-
-/* ---- restart_local_uv.c: restart policies ---- */
-/* t has ended: schedules its next run if its policy has one, or removes t (auto_remove). */
-void again_ended(struct atask *t);
-/* After a restart of meshd: schedules containers that had ended before and are to run again. */
-void again_resume(struct agent *a);
-/* A user stops t: no restart policy runs it again until it is started by hand or, with "always", meshd restarts. */
-void again_cancel(struct atask *t);
-void again_open(struct agent *a);
-void again_close(struct agent *a);
 
 /* ---- containers.c ---- */
 /* An images_use_fn; arg is the agent. */

@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: opening and closing the agent, and leaving a cluster. */
+/* Role: opens and closes the agent, takes the managers' assignments, and leaves a cluster. */
 #include "control/agent/agent_int.h"
+#include "control/agent/standalone/connect.h"
+#include "control/agent/standalone/hooks.h"
+#include "control/agent/standalone/leases.h"
+#include "control/agent/standalone/networks.h"
+#include "control/agent/standalone/restart_uv.h"
+#include "control/agent/standalone/upgrade.h"
 #include "control/agent/volume_disk.h"
 
 #include <sys/utsname.h>
@@ -9,9 +15,7 @@
 #include "base/log.h"
 #include "base/version.h"
 
-void agent_maybe_closed(struct agent *a);
-
-/* ---- open, close, purge ---- */
+/* ---- open, close ---- */
 
 static bool in_path(const char *prog)
 {
@@ -68,6 +72,7 @@ int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent
 	a->loop = loop;
 	a->ops = ops;
 	a->arg = arg;
+	a->standalone = &standalone_hooks;
 	a->runtime = xstrdup(c->runtime ? c->runtime : "crun");
 	a->cgroup = xstrdup(c->cgroup);
 	a->shim = absolute(c->shim_path);
@@ -97,11 +102,13 @@ int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent
 	if (!rc)
 		rc = networks_open(a, err);
 	if (!rc)
-		rc = ties_open(a, err);
+		rc = leases_open(a, err);
 	CLEAN_FREE char *images_dir = xasprintf("%s/images", a->state_dir);
 	if (!rc)
 		rc = images_open(loop, images_dir, a->shim, &a->images, err);
 	if (rc) {
+		leases_close(a);
+		networks_close(a);
 		agent_free(a);
 		return mesh_wrap(err, rc, "agent");
 	}
@@ -114,6 +121,7 @@ int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent
 	volumes_recover(a->volumes_dir);
 	again_open(a);
 	agent_adopt(a);
+	standalone_upgrade(a);
 	volumes_sweep_soon(a);
 	images_set_use(a->images, agent_image_use, a);
 	images_release(a->images);
@@ -133,7 +141,8 @@ void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 	while (a->execs.len)
 		agent_exec_drop(a->execs.data[0]);
 	agent_attaches_drop(a);
-	ties_cancel(a);
+	leases_close(a);
+	networks_close(a);
 	struct str_list ids = { 0 };
 	MAP_FOREACH(&a->tasks, e)
 		strs_add(&ids, e->key);
@@ -151,6 +160,41 @@ void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 	agent_unpend(a);
 }
 
+/* ---- assignments: a standalone task of the managers is an address lease, whatever its form ---- */
+
+void agent_assign(struct agent *a, const struct md_task *t, const struct agent_deps *deps)
+{
+	if (md_task_standalone(t))
+		leases_on_assigned(a, t);
+	else
+		atask_assign(a, t, deps);
+}
+
+void agent_remove(struct agent *a, const char *task)
+{
+	struct atask *t = map_get(&a->tasks, task);
+	if (t && !atask_standalone(t))
+		atask_event(t, &(struct tk_event){ .kind = TK_REMOVE });
+	else
+		leases_on_removed(a, task);
+}
+
+void agent_assign_only(struct agent *a, const char *const *tasks, size_t n)
+{
+	struct map keep = { 0 };
+	struct str_list gone = { 0 };
+	for (size_t i = 0; i < n; i++)
+		map_put(&keep, tasks[i], &keep);
+	MAP_FOREACH(&a->tasks, e)
+		if (!map_has(&keep, e->key) && !atask_standalone(e->value))
+			strs_add(&gone, e->key);
+	for (size_t i = 0; i < gone.n; i++)
+		agent_remove(a, gone.v[i]);
+	leases_on_snapshot(a, &keep);
+	strs_clear(&gone);
+	map_fini(&keep);
+}
+
 static void nothing_run(struct agent_work *w)
 {
 	(void)w;
@@ -166,9 +210,9 @@ void agent_purge(struct agent *a, void (*cb)(void *arg), void *arg)
 {
 	a->purge_cb = cb;
 	a->purge_arg = arg;
-	ties_keep_only(a, &(struct map){ 0 }); /* before containers move to other networks */
 	MAP_FOREACH(&a->tasks, e)
-		local_keep(e->value);
+		if (atask_standalone(e->value) && atask_listed(e->value, true))
+			standalone_leave(e->value);
 	agent_assign_only(a, NULL, 0);
 	struct agent_work *w = XNEW(struct agent_work); /* so that cb is not called before this returns */
 	w->run = nothing_run;
@@ -217,10 +261,10 @@ void agent_describe(struct agent *a, struct md_node_description *out)
 		p->type = xstrdup(plugins[i][0]);
 		p->name = xstrdup(plugins[i][1]);
 	}
-	/* Ports of local containers: managers must not publish a service on them. */
+	/* Ports of standalone containers: managers must not publish a service on them. */
 	MAP_FOREACH(&a->tasks, e) {
 		const struct atask *t = e->value;
-		bool holds = local_holds(t) && !t->rec.ended; /* "die" is reported before its phase ends */
+		bool holds = atask_holds(t) && !t->rec.ended; /* "die" is reported before its phase ends */
 		for (size_t i = 0; holds && i < t->rec.task.endpoint.ports.n; i++) {
 			const struct md_port *p = &t->rec.task.endpoint.ports.v[i];
 			struct md_host_port *h = LIST_ADD(&out->host_ports);

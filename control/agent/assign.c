@@ -175,8 +175,8 @@ void atask_configure(struct atask *t)
 	int64_t grace = c && c->stop_grace_period.set ? c->stop_grace_period.v : 10 * NS_PER_SEC;
 	t->sm.grace_ms = grace / NS_PER_MS;
 	t->sm.has_ports = t->rec.task.endpoint.ports.n > 0;
-	t->sm.by_hand = md_task_standalone(&t->rec.task);
-	t->sm.late = atask_local(t) && t->rec.task.desired_state < MD_TASK_RUNNING;
+	t->sm.standalone = atask_standalone(t);
+	t->sm.late = atask_standalone(t) && t->rec.task.desired_state < MD_TASK_RUNNING;
 	free(t->name);
 	t->name = md_task_container_name(&t->rec.task);
 }
@@ -224,12 +224,12 @@ static void take_new(struct atask *t, const struct md_task *task, const struct a
 	take_over(t);
 }
 
-void agent_assign(struct agent *a, const struct md_task *task, const struct agent_deps *deps)
+void atask_assign(struct agent *a, const struct md_task *task, const struct agent_deps *deps)
 {
 	struct atask *t = map_get(&a->tasks, task->meta.id);
-	if (!mesh_id_valid(task->meta.id) || a->closing || ties_assign(a, task))
+	if (!mesh_id_valid(task->meta.id) || a->closing)
 		return;
-	bool forgotten = !t && task->status.state >= MD_TASK_STARTING && !md_task_standalone(task);
+	bool forgotten = !t && task->status.state >= MD_TASK_STARTING;
 	if (!t)
 		t = atask_new(a, task->meta.id);
 	if (t->forget)
@@ -247,31 +247,6 @@ void agent_assign(struct agent *a, const struct md_task *task, const struct agen
 			       .drained = task->drained,
 			       .text = forgotten ? "outcome unknown: it may have run, and its node has no record of it"
 	                                         : NULL });
-}
-
-void agent_remove(struct agent *a, const char *task)
-{
-	struct atask *t = map_get(&a->tasks, task);
-	if (t)
-		atask_event(t, &(struct tk_event){ .kind = TK_REMOVE });
-	else
-		(void)ties_remove(a, task);
-}
-
-void agent_assign_only(struct agent *a, const char *const *tasks, size_t n)
-{
-	struct map keep = { 0 };
-	struct str_list gone = { 0 };
-	for (size_t i = 0; i < n; i++)
-		map_put(&keep, tasks[i], &keep);
-	MAP_FOREACH(&a->tasks, e)
-		if (!map_has(&keep, e->key) && !atask_local(e->value))
-			strs_add(&gone, e->key);
-	for (size_t i = 0; i < gone.n; i++)
-		agent_remove(a, gone.v[i]);
-	ties_keep_only(a, &keep);
-	strs_clear(&gone);
-	map_fini(&keep);
 }
 
 /*

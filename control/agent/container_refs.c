@@ -73,14 +73,6 @@ static int join_namespaces(struct agent *a, const struct md_privilege_spec *p, s
 
 /* ---- links ---- */
 
-static const struct md_attachment *attachment_on(const struct md_task *t, const char *network)
-{
-	for (size_t i = 0; i < t->attachments.n; i++)
-		if (streq(t->attachments.v[i].network.s, network) && t->attachments.v[i].addresses.n)
-			return &t->attachments.v[i];
-	return NULL;
-}
-
 /* The environment variables of a link, as docker sets them: DB_PORT_5432_TCP_ADDR=... */
 static void link_env(const struct atask *t, const struct atask *to, const char *alias, const char *addr,
                      struct str_list *env)
@@ -151,7 +143,7 @@ static int link_to(const struct atask *t, const char *network, const char *link,
 		return 0;
 	if (rc)
 		return mesh_fail(err, rc, "Cannot link to a non running container: /%s AS /%s/%s", ref, t->name, alias);
-	const struct md_attachment *at = attachment_on(&network_owner(to)->rec.task, network);
+	const struct md_attachment *at = md_task_attachment(&network_owner(to)->rec.task, network);
 	if (!at && named)
 		return 0;
 	if (!at)

@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "base/path.h"
+#include "control/agent/standalone/containers.h"
+#include "control/agent/standalone/restart_uv.h"
 
 void atask_container(const struct atask *t, struct agent_container *c)
 {
@@ -156,7 +158,7 @@ int agent_kill_container(struct agent *a, const char *id, const char *sig, struc
 
 static void wait_end(struct atask *t, agent_done_fn cb, void *arg)
 {
-	struct stop_waiter w = { cb, arg };
+	struct waiter w = { cb, arg };
 	vec_push(&t->waiters, w);
 }
 
@@ -174,7 +176,7 @@ bool agent_await_start(struct agent *a, const char *id, agent_done_fn cb, void *
 	struct atask *t = agent_task_of(a, id, NULL);
 	if (!t || !atask_starting(t))
 		return false;
-	vec_push(&t->settlers, ((struct stop_waiter){ cb, arg }));
+	vec_push(&t->settlers, ((struct waiter){ cb, arg }));
 	return true;
 }
 
@@ -213,6 +215,10 @@ void agent_rm_container(struct agent *a, const char *id, bool force, agent_done_
 		cb(arg, err.code, &err);
 		return;
 	}
+	if (atask_standalone(t) && (force || !tk_running(&t->sm))) {
+		standalone_remove(t, cb, arg);
+		return;
+	}
 	if (!tk_has_shim(&t->sm)) {
 		t->rec.removed = true;
 		atask_save(t);
@@ -244,55 +250,16 @@ void agent_resize_container(struct agent *a, const char *id, uint16_t rows, uint
 		shim_order(t, "resize %u %u\n", rows, cols);
 }
 
-bool agent_gone_exit(const struct agent *a, const char *id, int *code, char why[256])
+bool agent_gone_exit(const struct agent *a, const char *id, int *code)
 {
 	for (unsigned n = 1; n <= ARRAY_SIZE(a->gone); n++) { /* the latest first */
 		size_t i = (a->n_gone - n) % ARRAY_SIZE(a->gone);
 		if (strcmp(a->gone[i].id, id) != 0)
 			continue;
 		*code = a->gone[i].code;
-		if (why)
-			memcpy(why, a->gone[i].why, 256);
 		return true;
 	}
 	return false;
-}
-
-bool agent_name_taken(struct agent *a, const char *name)
-{
-	MAP_FOREACH(&a->tasks, e) {
-		const struct atask *t = e->value;
-		if (atask_listed(t, true) && streq(t->name, name))
-			return true;
-	}
-	return false;
-}
-
-bool agent_forgot(const struct agent *a, const char *container)
-{
-	MAP_FOREACH(&a->tasks, e) {
-		const struct atask *t = e->value;
-		if (t->rec.container_id && streq(t->rec.container_id, container))
-			return false;
-	}
-	return true;
-}
-
-int agent_rename_container(struct agent *a, const char *id, const char *name, struct mesh_err *err)
-{
-	struct mesh_err local = { 0 };
-	struct atask *t = agent_task_of(a, id, err ? err : &local);
-	if (!t)
-		return err ? err->code : local.code;
-	if (!md_task_standalone(&t->rec.task))
-		return mesh_fail(err, MESH_E_UNSUPPORTED, "the name of a service's container is its task's");
-	CLEAN_FREE char *old = xasprintf("/%s", t->name);
-	str_set(&t->rec.task.spec.attachment->name, name);
-	str_set(&t->name, name);
-	atask_save(t);
-	ties_rename(a, t->rec.container_id, name);
-	agent_emit(t, "rename", "oldName", old);
-	return 0;
 }
 
 struct changes_work {

@@ -69,17 +69,11 @@ static void emit_mount(void *arg, const struct agent_mount *m)
 
 void agent_emit_uses(struct atask *t, bool on)
 {
-	const struct md_task *task = &t->rec.task;
-	const char *action = on ? "connect" : "disconnect";
 	struct agent_container c;
 	if (!t->a->ops->on_event || !t->rec.container_id)
 		return;
-	for (size_t i = 0; i < task->spec.networks.n; i++) {
-		const struct md_network *n = map_get(&t->a->networks, task->spec.networks.v[i].target);
-		if (n)
-			network_event(t->a, n, action, t->rec.container_id);
-	}
-	ties_emit(t, action);
+	if (atask_standalone(t))
+		t->a->standalone->emit_networks(t, on ? "connect" : "disconnect");
 	atask_container(t, &c);
 	agent_each_mount(t->a, &c, emit_mount, &(struct use){ t, on });
 }

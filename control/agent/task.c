@@ -6,11 +6,6 @@
 
 #include "base/mem.h"
 
-const char *const tk_phase_names[TK_PHASE_MAX] = {
-	"new",    "image", "prepare", "ready", "create", "attach", "start",
-	"health", "run",   "flows",   "stop",  "kill",   "end",
-};
-
 static struct tk_action *act(struct tk_actions *out, enum tk_action_kind kind)
 {
 	struct tk_action *a = &out->v[out->n++];

@@ -31,7 +31,6 @@ enum tk_phase {
 	TK_END,
 	TK_PHASE_MAX
 };
-extern const char *const tk_phase_names[TK_PHASE_MAX];
 
 enum tk_event_kind {
 	TK_ASSIGN, /* desired, drained */
@@ -103,8 +102,8 @@ struct tk {
 	bool drained;
 	/* parameters, set before TK_READY */
 	bool has_health, has_ports;
-	bool by_hand; /* a standalone container: its health is shown, but does not stop it or hold back traffic */
-	bool late;    /* created before it has addresses: prepared again when it starts */
+	bool standalone; /* its health is shown, but does not stop it or hold back traffic */
+	bool late;       /* created before it has addresses: prepared again when it starts */
 	int64_t grace_ms;
 	/* history */
 	bool ordered;   /* the manager asked for the stop */
@@ -121,12 +120,17 @@ void tk_step(struct tk *t, const struct tk_event *e, struct tk_actions *out);
 /* Does the health check decide whether the task keeps running and gets traffic? */
 static inline bool tk_gated(const struct tk *t)
 {
-	return t->has_health && !t->by_hand;
+	return t->has_health && !t->standalone;
 }
 /* Is there, or may there be, a shim? */
 static inline bool tk_has_shim(const struct tk *t)
 {
 	return t->phase >= TK_CREATE && t->phase < TK_END;
+}
+/* Is its network attached, or being attached? */
+static inline bool tk_wired(const struct tk *t)
+{
+	return t->phase >= TK_ATTACH && t->phase < TK_END;
 }
 /* Has its process been started? */
 static inline bool tk_running(const struct tk *t)

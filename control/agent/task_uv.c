@@ -18,8 +18,6 @@ void atask_free(struct atask *t)
 	sch_clear(&task_rec_schema, &t->rec);
 	mesh_wipe(t->files.data, t->files.cap);
 	buf_fini(&t->files);
-	vec_fini(&t->waiters);
-	vec_fini(&t->settlers);
 	for (size_t i = 0; i < t->probes.n; i++)
 		free(t->probes.v[i].output);
 	if (t->pidfd >= 0)
@@ -42,7 +40,7 @@ bool atask_starting(const struct atask *t)
 {
 	/* After a restart of meshd, other tasks stay new for as long as no manager can be reached. */
 	if (t->sm.phase == TK_NEW)
-		return atask_local(t);
+		return atask_standalone(t);
 	return t->sm.phase != TK_READY && t->sm.phase < TK_HEALTH;
 }
 
@@ -81,13 +79,13 @@ const struct image *atask_image(struct atask *t)
 
 /* ---- end ---- */
 
-void waiters_run(struct waiters *all)
+void waiters_run(struct waiters *all, const struct mesh_err *err)
 {
-	while (all->len) {
-		struct stop_waiter w = all->data[0];
-		vec_remove(all, 0);
-		w.cb(w.arg, 0, NULL);
-	}
+	struct waiters now = *all; /* a callback may wait again */
+	*all = (struct waiters){ 0 };
+	for (size_t i = 0; i < now.len; i++)
+		now.data[i].cb(now.data[i].arg, err ? err->code : 0, err);
+	vec_fini(&now);
 }
 
 struct forget_work {
@@ -108,7 +106,7 @@ void agent_check_purged(struct agent *a)
 	if (!a->purge_cb || a->forgetting)
 		return;
 	MAP_FOREACH(&a->tasks, e) {
-		if (!atask_local(e->value))
+		if (!atask_standalone(e->value))
 			return;
 		alone = true;
 	}
@@ -142,14 +140,12 @@ void atask_maybe_gone(struct atask *t)
 			volumes_forget(t);
 	}
 	vec_remove_item(&a->spawn_queue, t);
-	waiters_run(&t->waiters);
-	waiters_run(&t->settlers);
+	const struct mesh_err *why = a->closing ? &(struct mesh_err){ MESH_E_CLOSED, "the daemon stops" } : NULL;
+	waiters_run(&t->waiters, why);
+	waiters_run(&t->settlers, why);
 	if (t->forget && !a->closing) {
-		if (!t->replaced) {
+		if (!t->replaced)
 			agent_emit(t, "destroy", NULL, NULL);
-			if (t->rec.container_id)
-				ties_forget(a, t->rec.container_id);
-		}
 		struct forget_work *f = XNEW(struct forget_work);
 		f->dir = xstrdup(t->dir);
 		f->cg = xstrdup(t->cg);
@@ -158,6 +154,7 @@ void atask_maybe_gone(struct atask *t)
 		a->forgetting++;
 		agent_work_start(a, &f->w);
 	}
+	waiters_run(&t->removers, why);
 	atask_free(t);
 	agent_maybe_closed(a);
 }

@@ -15,8 +15,6 @@ void agent_free(struct agent *a)
 {
 	map_fini(&a->tasks);
 	map_fini(&a->resumed);
-	ties_close(a);
-	networks_close(a);
 	vec_fini(&a->spawn_queue);
 	vec_fini(&a->logs);
 	vec_fini(&a->execs);

@@ -55,7 +55,7 @@ static void agent_event(void *arg, const char *type, const char *action, const c
 	struct meshd *m = arg;
 	if (m->api)
 		api_event(m->api, "local", type, action, id, attrs);
-	/* Published ports of containers run by hand are part of the node's description. */
+	/* Published ports of standalone containers are part of the node's description. */
 	if (m->session && streq(type, "container") &&
 	    (streq(action, "start") || streq(action, "die") || streq(action, "destroy")))
 		session_describe(m->session);
@@ -108,57 +108,21 @@ static void agent_address(void *arg, char addr[64])
 		log_warn("this machine has no address for its containers reason=\"%s\"", err.msg);
 }
 
-struct untying {
-	void (*cb)(void *arg, int code, const struct mesh_err *err);
-	void *arg;
-};
-
-/* An error does not matter: the managers assign the tie again, and are asked again to forget it. */
-static void on_untied(void *arg, int code, const char *text, const struct mesh_err *err)
-{
-	struct untying *u = arg;
-	(void)code;
-	(void)text;
-	(void)err;
-	u->cb(u->arg, 0, NULL);
-	free(u);
-}
-
-static void agent_untie_(void *arg, const char *id, void (*cb)(void *arg, int code, const struct mesh_err *err),
-                         void *cb_arg)
+static void agent_lease(void *arg, enum wire_run_op op, const struct md_task *t, agent_done_fn cb, void *cb_arg)
 {
 	struct meshd *m = arg;
-	struct md_task t = { 0 };
-	if (!m->session) {
-		cb(cb_arg, 0, NULL);
-		return;
-	}
-	struct untying *u = XNEW(struct untying);
-	*u = (struct untying){ cb, cb_arg };
-	mesh_id_set(t.meta.id, id);
-	session_run(m->session, WIRE_RUN_REMOVE, &t, on_untied, u);
-}
-
-static void on_renamed(void *arg, int code, const char *text, const struct mesh_err *err)
-{
-	(void)arg;
-	(void)text;
-	if (code)
-		log_warn("a container keeps its former name on a network of the cluster reason=\"%s\"",
-		         mesh_err_text(err, code));
-}
-
-static void agent_tie_renamed(void *arg, const struct md_task *tie)
-{
-	struct meshd *m = arg;
+	struct mesh_err err = { 0 };
+	const char *network = t->spec.networks.n ? t->spec.networks.v[0].target : "";
 	if (m->session)
-		session_run(m->session, WIRE_RUN_RENAME, tie, on_renamed, NULL);
+		session_run(m->session, op, t, cb, cb_arg);
+	else
+		cb(cb_arg, mesh_fail(&err, MESH_E_NOT_FOUND, "network %.200s not found", network), &err);
 }
 
 static const struct agent_ops agent_ops_ = { agent_status,         agent_event,        agent_network_attach,
 	                                     agent_network_detach, agent_watch_listen, agent_watch_flows,
 	                                     agent_adopted,        agent_network,      agent_port_taken,
-	                                     agent_address,        agent_untie_,       agent_tie_renamed };
+	                                     agent_address,        agent_lease };
 
 static void scrape_metrics(void *arg, struct buf *out)
 {

@@ -148,41 +148,6 @@ static int op_check_published(void *arg, const struct md_port *p, struct mesh_er
 	return 0;
 }
 
-/* For a container on this node's own networks. */
-static int run_here(struct meshd *m, unsigned op, const struct md_task *t, struct mesh_err *err)
-{
-	switch (op) {
-	case WIRE_RUN_CREATE:
-		return agent_run(m->agent, t, err);
-	case WIRE_RUN_START:
-		return agent_run_start(m->agent, t->meta.id, err);
-	case WIRE_RUN_REMOVE:
-		agent_remove(m->agent, t->meta.id);
-		return 0;
-	default: /* WIRE_RUN_RENAME: the caller renames it */
-		return 0;
-	}
-}
-
-/* Containers on networks of the swarm go through its manager, all others stay on this node. */
-static void op_run(void *arg, unsigned op, const struct md_task *t, api_done done, void *done_arg)
-{
-	struct meshd *m = arg;
-	struct mesh_err err = { 0 };
-	int rc = 0;
-	if (op == WIRE_RUN_CREATE ? agent_can_run(m->agent, t) : agent_is_local(m->agent, t->meta.id)) {
-		rc = run_here(m, op, t, &err);
-	} else if (m->session) {
-		session_run(m->session, op, t, done, done_arg);
-		return;
-	} else if (op == WIRE_RUN_CREATE) {
-		rc = agent_run(m->agent, t, &err); /* fails, naming the missing network */
-	} else if (op != WIRE_RUN_REMOVE) {
-		rc = mesh_fail(&err, MESH_E_NOT_FOUND, "the container was removed");
-	}
-	done(done_arg, rc, NULL, &err);
-}
-
 struct image_question {
 	api_done done;
 	void *arg;
@@ -260,7 +225,6 @@ const struct api_ops meshd_api_ops = {
 	.find_image = op_find_image,
 	.ask_open = op_ask_open,
 	.ask_close = ask_close,
-	.run = op_run,
 	.backup_open = op_backup_open,
 	.backup_resume = backup_resume,
 	.backup_close = backup_close,

@@ -93,6 +93,14 @@ const struct md_network_config *md_task_network(const struct md_task *t, const c
 	return NULL;
 }
 
+const struct md_attachment *md_task_attachment(const struct md_task *t, const char *network)
+{
+	for (size_t i = 0; i < t->attachments.n; i++)
+		if (streq(t->attachments.v[i].network.s, network))
+			return &t->attachments.v[i];
+	return NULL;
+}
+
 char *md_task_container_name(const struct md_task *t)
 {
 	const char *service = t->service_name ? t->service_name : t->service.s;

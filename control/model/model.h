@@ -340,7 +340,7 @@ struct md_network_config { /* how a service or task attaches to a network */
 	struct str_map driver_opts;
 	char *ipv4;            /* internal: the requested address; standalone containers only */
 	struct str_list links; /* internal: "container:alias" */
-	char *mac;             /* internal: the requested MAC address; local containers only */
+	char *mac;             /* internal: the requested MAC address; standalone containers only */
 };
 struct md_device { /* a device of the host in a container */
 	char *host, *container, *access;
@@ -361,16 +361,16 @@ struct md_privilege_spec {
 };
 enum md_again { MD_AGAIN_NO, MD_AGAIN_ON_FAILURE, MD_AGAIN_ALWAYS, MD_AGAIN_UNLESS_STOPPED, MD_AGAIN_MAX };
 extern const struct sch_enum md_again_names; /* "no", "on-failure", "always", "unless-stopped" */
-/* A standalone container (docker run): a task without a service, on the node that was asked for it. */
+/* A task without a service: a standalone container (docker run), or an address lease (agent/standalone/leases.h). */
 struct md_attachment_spec {
 	char *container_id;
 	char *name;       /* internal, unique on its node; shown as the container's name */
-	bool auto_remove; /* internal: the task is deleted when it has ended */
+	bool auto_remove; /* internal: it is deleted when it has ended; of a lease: it is an initial one */
 	bool stdin_once;  /* internal: its input ends when the first client's does */
 	bool no_network;  /* internal: it has loopback only */
 	char *previous;   /* internal: the task of the same container's last run, whose files it takes over */
 	/* internal: */
-	bool local;         /* known to its node only: on no network of a cluster (control/agent/agent.h) */
+	bool local;         /* its node manages it; false in what earlier releases left to the managers */
 	int again;          /* enum md_again */
 	uint32_t again_max; /* MD_AGAIN_ON_FAILURE: restarts in a row, 0 = any number */
 	struct md_privilege_spec *privileges;
@@ -412,7 +412,7 @@ struct md_port {
 	int protocol; /* enum md_protocol */
 	uint32_t target, published;
 	int mode;      /* enum md_publish_mode */
-	char *host_ip; /* internal: the host address on which it is published; local containers only */
+	char *host_ip; /* internal: the host address on which it is published; standalone containers only */
 };
 struct md_endpoint_spec {
 	int mode; /* enum md_endpoint_mode */
@@ -678,10 +678,12 @@ char *md_addr4(const char *addr);
 /* Are its packets encrypted between nodes? The engine's option, which has no value there. */
 bool md_network_encrypted(const struct md_network_spec *s);
 
-/* The id of the container whose network a standalone one shares, or that a tie is of (agent/ties.c); "": none. */
+/* The id of the container whose network a standalone one shares, or that an address lease is for; "": none. */
 const char *md_task_network_of(const struct md_task *t);
 /* How the task was told to attach to a network, by the network's id; NULL: it was not. */
 const struct md_network_config *md_task_network(const struct md_task *t, const char *network);
+/* Its attachment to a network, by the network's id; NULL: it has none. */
+const struct md_attachment *md_task_attachment(const struct md_task *t, const char *network);
 /* Has the task ended (COMPLETE or later)? */
 static inline bool md_task_ended(const struct md_task *t)
 {

@@ -19,7 +19,7 @@ enum wire_kind {
 	WIRE_STATUS,    /* struct wire_status */
 	WIRE_ACK,       /* struct wire_ack */
 	WIRE_LEAVE,     /* empty: the node leaves the swarm */
-	WIRE_RUN,       /* struct wire_run: a standalone container of this node */
+	WIRE_RUN,       /* struct wire_run: an address lease of this node */
 	WIRE_FIND,      /* struct wire_find; only to a manager whose welcome has finds */
 	WIRE_LOAD,      /* struct wire_loads; only to a manager whose welcome has loads */
 	/* manager -> agent */
@@ -110,8 +110,9 @@ struct wire_end {
 };
 
 /*
- * What a node asks of the store for a container that was run on it. The manager answers each with a WIRE_RAN of
- * the same number: CREATE once the task has its addresses and its node has been confirmed.
+ * What a node asks of the store for an address lease. The manager answers each with a WIRE_RAN of the same number:
+ * CREATE once the task has its addresses and its node has been confirmed. Nodes of earlier releases also ask for whole
+ * containers, and only they send START.
  */
 enum wire_run_op { WIRE_RUN_CREATE, WIRE_RUN_START, WIRE_RUN_RENAME, WIRE_RUN_REMOVE, WIRE_RUN_MAX };
 struct wire_run {

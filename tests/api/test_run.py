@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Containers run by hand: docker run and meshctl run, on the manager (n1) and on a worker (n2)."""
+"""Standalone containers: docker run and meshctl run, on the manager (n1) and on a worker (n2)."""
 import json
 
 import pytest
@@ -79,13 +79,37 @@ def test_on_an_attachable_network(tidy):
         out = lab.docker(1, "run", "--rm", "--network", "att", IMAGE, "sh", "-c",
                          f"for i in 1 2 3 4 5 6 7 8 9 10; do wget -q -O- {name}:8000 && exit 0; done; exit 1").stdout
         assert "version=1" in out
-    assert "make it again with --restart" in lab.docker(2, "update", "--restart", "always", "tool", rc=1).stderr
+    # The other containers of its node know it by a new name, too.
+    lab.docker(2, "rename", "tool", "spade")
+    reaches(lab, 2, "spade", "spade")
+    lab.docker(2, "rename", "spade", "tool")
+    lab.docker(2, "update", "--restart", "always", "tool")
+    lab.docker(2, "exec", "tool", "kill", "1", rc=None)
+    wait_for(lambda: lab.get(2, "/containers/tool/json")["RestartCount"] == 1, what="its restart")
+    reaches(lab, 2, "tool", "web")
+    lab.docker(2, "network", "disconnect", "att", "tool")
+    assert lab.docker(2, "exec", "tool", "ls", "/sys/class/net").stdout.split() == ["lo"]
+    lab.docker(2, "network", "connect", "att", "tool")
     lab.docker(1, "service", "rm", "web")
     wait_for(lambda: not lab.tasks(), what="the service's tasks to be gone")
     p = lab.docker(1, "network", "rm", "att", rc=1)
     assert "has active endpoints" in p.stderr
     lab.docker(2, "rm", "-f", "tool")
+    lab.docker(1, "network", "rm", "att")
+
+
+def test_a_stopped_container_has_no_address_of_the_cluster(tidy):
+    lab = tidy
+    lab.docker(1, "network", "create", "-d", "overlay", "--attachable", "att")
+    lab.docker(2, "run", "--name", "once", "--network", "att", IMAGE, "true")
+    assert set(networks(lab, 2, "once")) == {"att"}
     wait_for(lambda: lab.docker(1, "network", "rm", "att", rc=None).returncode == 0, what="the network to go")
+    assert "network att not found" in lab.docker(2, "start", "once", rc=1).stderr
+    lab.docker(1, "network", "create", "-d", "overlay", "--attachable", "att")
+    lab.docker(2, "start", "-a", "once")
+    lab.docker(2, "rm", "once")
+    lab.docker(2, "run", "--rm", "--network", "att", IMAGE, "true")
+    lab.docker(1, "network", "rm", "att")
 
 
 def networks(lab, k, name):

@@ -25,6 +25,7 @@
 #include "base/clock.h"
 #include "base/map.h"
 #include "control/agent/agent_int.h"
+#include "control/agent/standalone/containers.h"
 
 #define PATIENCE_MS 30000
 
@@ -158,6 +159,9 @@ struct fix {
 	uv_timer_t patience;
 	int64_t until;
 	struct str_list events;
+	struct md_task *lease_asked; /* the last request for an address lease */
+	struct str_list leases_removed;
+	int lease_code; /* the managers' answer */
 };
 
 static inline struct seen *seen_of(struct fix *f, const char *task)
@@ -225,6 +229,18 @@ static inline void on_adopted(void *arg)
 	((struct fix *)arg)->adopted = true;
 }
 
+static inline void on_lease(void *arg, enum wire_run_op op, const struct md_task *t, agent_done_fn cb, void *cb_arg)
+{
+	struct fix *f = arg;
+	if (op == WIRE_RUN_CREATE) {
+		sch_free(&md_task_schema, f->lease_asked);
+		f->lease_asked = sch_dup(&md_task_schema, t);
+	} else if (op == WIRE_RUN_REMOVE) {
+		strs_add(&f->leases_removed, t->meta.id);
+	}
+	cb(cb_arg, f->lease_code, &(struct mesh_err){ .code = f->lease_code });
+}
+
 static const struct agent_ops ops = {
 	.on_status = on_status,
 	.on_event = on_event,
@@ -233,6 +249,7 @@ static const struct agent_ops ops = {
 	.watch_listen = on_watch_listen,
 	.watch_flows = on_watch_flows,
 	.adopted = on_adopted,
+	.lease = on_lease,
 };
 
 /*
@@ -338,14 +355,14 @@ static inline int setup(void **state)
 	return 0;
 }
 
-/* Also containers run by hand, which a purge leaves running. */
+/* Also standalone containers, which a purge leaves running. */
 static inline void remove_all(struct fix *f)
 {
 	struct str_list ids = { 0 };
 	MAP_FOREACH(&f->a->tasks, e)
 		strs_add(&ids, e->key);
 	for (size_t i = 0; i < ids.n; i++)
-		agent_remove(f->a, ids.v[i]);
+		atask_event(map_get(&f->a->tasks, ids.v[i]), &(struct tk_event){ .kind = TK_REMOVE });
 	strs_clear(&ids);
 	UNTIL(f, !f->a->tasks.count && !f->a->forgetting);
 }
@@ -385,6 +402,8 @@ static inline int teardown(void **state)
 	}
 	map_fini(&f->seen);
 	strs_clear(&f->events);
+	strs_clear(&f->leases_removed);
+	sch_free(&md_task_schema, f->lease_asked);
 	strs_clear(&bb.config.env);
 	strs_clear(&bb.config.cmd);
 	free(bb.rootfs);
@@ -440,6 +459,40 @@ static inline struct seen *assign(struct fix *f, const struct md_task *t)
 {
 	agent_assign(f->a, t, &no_deps);
 	return seen_of(f, t->meta.id);
+}
+
+/* For on_done's result. */
+#define PENDING 1
+#define AWAIT_OK(f, rc)                                                                                                \
+	do {                                                                                                           \
+		UNTIL(f, (rc) != PENDING);                                                                             \
+		assert_int_equal(rc, 0);                                                                               \
+		(rc) = PENDING;                                                                                        \
+	} while (0)
+
+static inline void on_done(void *arg, int code, const struct mesh_err *err)
+{
+	(void)err;
+	*(int *)arg = code;
+}
+
+static inline struct md_task *standalone_new(struct fix *f, const char *name, const char *script)
+{
+	struct md_task *t = task_new(f, script);
+	t->service.s[0] = '\0';
+	t->spec.attachment = XNEW(struct md_attachment_spec);
+	t->spec.attachment->name = xstrdup(name);
+	t->spec.attachment->container_id = xasprintf("%064llx", (unsigned long long)mesh_rng_next(&f->rng));
+	return t;
+}
+
+static inline void standalone_run(struct fix *f, const struct md_task *t)
+{
+	int rc = PENDING;
+	standalone_create(f->a, t, on_done, &rc);
+	AWAIT_OK(f, rc);
+	standalone_start(f->a, t->spec.attachment->container_id, on_done, &rc);
+	AWAIT_OK(f, rc);
 }
 
 static inline struct seen *run_to_end(struct fix *f, const struct md_task *t)

@@ -163,11 +163,6 @@ struct api_ops {
 	/* Prometheus text for /metrics. */
 	void (*metrics)(void *arg, struct buf *out);
 	/*
-	 * Asks the manager to change a container run by hand on this node (enum wire_run_op). NULL: this node can run
-	 * none.
-	 */
-	void (*run)(void *arg, unsigned op, const struct md_task *t, api_done done, void *done_arg);
-	/*
 	 * Asks all nodes of the store; what: "stats", "seen" (packets) or "check" (control/model/wire.h). On managers
 	 * only. NULL: not supported. No callback comes from within ask_open, and none after ask_close.
 	 */

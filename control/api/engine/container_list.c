@@ -4,6 +4,8 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "control/agent/standalone/leases.h"
+#include "control/agent/standalone/networks.h"
 #include "control/api/engine/containers.h"
 #include "control/api/common/filters.h"
 #include "control/manager/admission/service_spec.h"
@@ -53,14 +55,14 @@ static void take_mount(void *arg, const struct agent_mount *m)
 
 static void take_networks(struct facts *f, struct agent *agent, const struct agent_container *c)
 {
-	const struct md_task *t = c->task, *tie;
+	const struct md_task *t = c->task, *lease;
 	const struct md_attachment_spec *at = t->spec.attachment;
 	for (size_t i = 0; i < t->attachments.n; i++)
 		strs_add(&f->networks, t->attachments.v[i].network.s);
 	for (size_t i = 0; i < t->spec.networks.n; i++)
 		strs_add(&f->networks, t->spec.networks.v[i].target);
-	for (size_t i = 0; (tie = agent_tied(agent, c->id, i)); i++)
-		strs_add(&f->networks, tie->attachments.v[0].network.s);
+	for (size_t i = 0; (lease = lease_nth(agent, c->id, i)); i++)
+		strs_add(&f->networks, lease->attachments.v[0].network.s);
 	if (!f->networks.n)
 		strs_add(&f->networks, at && at->no_network ? "none" : "bridge");
 }
@@ -303,7 +305,7 @@ static void prune_next(void *arg, int code, const struct mesh_err *err)
 	struct pruning *p = arg;
 	struct agent_container c;
 	(void)err;
-	/* The manager may have removed the container already: it counts as deleted. */
+	/* The container may have been removed meanwhile: it counts as deleted. */
 	if (p->at && (!code || code == MESH_E_NOT_FOUND)) {
 		strs_add(&p->done, p->ids.v[p->at - 1]);
 		p->freed += p->bytes[p->at - 1];
@@ -313,8 +315,6 @@ static void prune_next(void *arg, int code, const struct mesh_err *err)
 		const char *id = p->ids.v[p->at++];
 		if (agent_find_container(agent, id, &c, NULL))
 			continue;
-		if (md_task_standalone(c.task) && p->r->api->ops->run)
-			run_forget(p->r->api, c.task->meta.id);
 		/* A container that was never started has a shim that waits for the start: force ends it. */
 		agent_rm_container(agent, id, !c.finished_at, prune_next, p);
 		return;

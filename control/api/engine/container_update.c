@@ -53,7 +53,7 @@ static void read_limits(const json_t *body, int minor, struct md_limit *l)
 		l->nano_cpus = 0; /* no limit */
 }
 
-/* Limits that only containers run by hand have. more holds the present ones, and borrows strings of body. */
+/* Limits that only standalone containers have. more holds the present ones, and borrows strings of body. */
 static int read_more(const json_t *body, const struct md_limit *l, struct md_privilege_spec *more, struct mesh_err *err)
 {
 	const char *cpus = json_string_value(json_object_get(body, "CpusetCpus"));
@@ -140,11 +140,6 @@ void api_container_update(struct req *r)
 		               "a service's task has limits of memory, CPUs and processes only");
 	if (!rc)
 		rc = read_policy(&c, json_object_get(body, "RestartPolicy"), &want.again_max, &want.again, &err);
-	if (!rc && at && want.again > 0 && !at->local)
-		rc = mesh_fail(&err, MESH_E_UNSUPPORTED,
-		               "container %s was made on a network of the cluster without a restart policy: make it "
-		               "again with --restart",
-		               c.name);
 	want.more = &more;
 	if (rc)
 		req_fail(r, rc, &err);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* This node's containers: tasks of services and containers run by hand. */
+/* This node's containers: tasks of services and standalone containers. */
 #include <ctype.h>
 #include <stdio.h>
 #include <strings.h>
@@ -8,6 +8,8 @@
 #include "base/mem.h"
 #include "base/path.h"
 #include "control/api/engine/containers.h"
+#include "control/agent/standalone/leases.h"
+#include "control/agent/standalone/networks.h"
 #include "control/model/host_config.h"
 #include "control/api/common/logs.h"
 #include "control/api/engine/own_networks.h"
@@ -261,35 +263,22 @@ static void write_endpoint(struct jw *w, const struct agent_container *of, const
 	jw_close(w, '}');
 }
 
-/* The nth tie of c (agent_tie); network: the one to this network. NULL: there is none. */
-static const struct md_task *tie_to(struct api *a, const struct agent_container *c, const char *network)
-{
-	const struct md_task *t;
-	for (size_t i = 0; (t = agent_tied(api_agent(a), c->id, i)); i++)
-		if (streq(t->attachments.v[0].network.s, network))
-			return t;
-	return NULL;
-}
-
 /* Workers do not know the names of the cluster's networks: there it has the name by which it was connected. */
-static void name_network(struct api *a, const char *id, const struct md_task *tie, struct network_name *n)
+static void name_network(struct api *a, const char *id, const struct md_task *lease, struct network_name *n)
 {
-	if (!network_name_of(a, id, n) && tie)
-		n->name = tie->spec.networks.v[0].target;
+	if (!network_name_of(a, id, n) && lease)
+		n->name = lease->spec.networks.v[0].target;
 }
 
 /* Networks that it was connected to while it did not run. */
-static size_t view_ties_to_come(struct jw *w, struct api *a, const struct agent_container *c, int minor)
+static size_t view_leases_to_come(struct jw *w, struct api *a, const struct agent_container *c, int minor)
 {
 	const struct md_task *t;
 	struct network_name n = { 0 };
 	size_t i;
-	for (i = 0; (t = agent_tied(api_agent(a), c->id, i)); i++) {
+	for (i = 0; (t = lease_nth(api_agent(a), c->id, i)); i++) {
 		const char *id = t->attachments.v[0].network.s;
-		bool shown = false;
-		for (size_t k = 0; k < c->task->attachments.n; k++)
-			shown = shown || streq(c->task->attachments.v[k].network.s, id);
-		if (shown)
+		if (md_task_attachment(c->task, id))
 			continue;
 		name_network(a, id, t, &n);
 		jw_key(w, n.name);
@@ -306,11 +295,11 @@ void view_container_networks(struct jw *w, struct api *a, const struct agent_con
 	jw_open(w, '{');
 	for (size_t i = 0; i < t->attachments.n; i++) {
 		const struct md_attachment *at = &t->attachments.v[i];
-		const struct md_task *tie = tie_to(a, c, at->network.s);
+		const struct md_task *lease = lease_task(lease_find(api_agent(a), c->id, at->network.s));
 		const struct md_network_config *own =
-			tie ? &tie->spec.networks.v[0] : md_task_network(t, at->network.s);
+			lease ? &lease->spec.networks.v[0] : md_task_network(t, at->network.s);
 		const struct md_network_config given = { .aliases = at->aliases };
-		name_network(a, at->network.s, tie, &n);
+		name_network(a, at->network.s, lease, &n);
 		jw_key(w, n.name);
 		write_endpoint(w, c, &n, c->pid > 0 ? at : NULL, own ? own : &given, minor);
 	}
@@ -320,7 +309,7 @@ void view_container_networks(struct jw *w, struct api *a, const struct agent_con
 		jw_key(w, n.name);
 		write_endpoint(w, c, &n, NULL, &t->spec.networks.v[i], minor);
 	}
-	if (!view_ties_to_come(w, a, c, minor) && !t->attachments.n && !t->spec.networks.n) {
+	if (!view_leases_to_come(w, a, c, minor) && !t->attachments.n && !t->spec.networks.n) {
 		n = (struct network_name){ .name = t->spec.attachment && t->spec.attachment->no_network ? "none"
 			                                                                                : "bridge" };
 		jw_key(w, n.name);
@@ -594,7 +583,7 @@ static bool look_wait(struct looker *l, const struct agent_container *c)
 	if (c && !again)
 		code = c->exit_code;
 	else if (api_agent(l->api))
-		(void)agent_gone_exit(api_agent(l->api), l->id, &code, NULL);
+		(void)agent_gone_exit(api_agent(l->api), l->id, &code);
 	jw_open(&w, '{');
 	jw_kint(&w, "StatusCode", code);
 	jw_close(&w, '}');
@@ -713,8 +702,6 @@ void api_container_remove(struct req *r)
 			"cannot remove container \"/%s\": container is running: stop the container before removing or "
 			"force remove",
 			c.name);
-	else if (md_task_standalone(c.task))
-		run_remove(r, &c);
 	else
 		agent_rm_container(api_agent(r->api), c.id, force, on_acted, req_ref(r));
 }

@@ -59,12 +59,8 @@ void view_addresses(struct jw *w, const struct network_name *network, const stru
 /* The container's own labels and those named com.docker.swarm.*. */
 void container_labels(const struct agent_container *c, struct str_map *out);
 
-/* run.c: removes a container run by hand together with its task, and answers the request. */
-void run_remove(struct req *r, const struct agent_container *c);
 /* The parameters h and w of a request to resize. */
 int req_terminal_size(struct req *r, uint16_t *rows, uint16_t *cols, struct mesh_err *err) MESH_MUST_CHECK;
-/* Asks the manager to remove the task; answers no request. */
-void run_forget(struct api *a, const char *task);
 
 /* exec.c: "ExecIDs", the commands that run in the container or are about to. */
 void view_exec_ids(struct jw *w, struct api *a, const struct agent_container *c);

@@ -7,12 +7,14 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "control/agent/standalone/addresses.h"
+#include "control/agent/standalone/connect.h"
+#include "control/agent/standalone/networks.h"
 #include "control/api/common/body.h"
 #include "control/api/engine/containers.h"
 #include "control/api/common/filters.h"
 #include "control/api/engine/own_networks.h"
 #include "control/api/engine/run_networks.h"
-#include "control/api/engine/run_tie.h"
 #include "control/model/ipam.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
@@ -558,7 +560,7 @@ static bool network_used(const struct store *s, const char *id, char service[MES
 	return false;
 }
 
-/* A container run by hand that is on the network and has not ended. */
+/* An address lease on the network, or a container that a node of an earlier release runs there. */
 static const struct md_task *network_container(const struct store *s, const char *id)
 {
 	STORE_EACH(s, STORE_TASK, struct md_task, t)
@@ -701,58 +703,55 @@ void api_network_prune(struct req *r)
 
 /* ---- connecting containers --------------------------------------------------------------- */
 
-static void reply_done(struct req *r, int code, const struct mesh_err *err)
+static void on_connection(void *arg, int code, const struct mesh_err *err)
 {
+	struct req *r = arg;
 	if (req_live(r) && code)
 		req_fail(r, code, err);
 	else if (req_live(r))
 		req_reply_empty(r, 200);
+	req_unref(r);
 }
 
-static void on_tied(void *arg, int code, const struct mesh_err *err)
+/* NULL: the request is answered. */
+static json_t *read_connection(struct req *r)
 {
-	reply_done(arg, code, err);
-	req_unref(arg);
+	if (api_agent(r->api))
+		return body_read(r, body_connect);
+	req_error(r, 501, "this daemon runs no containers");
+	return NULL;
 }
 
-/* The request's body; the network is one of this node, or else of the cluster. NULL: answered. */
-static json_t *read_connection(struct req *r, bool *own)
+/* The request's network. A manager gives the id of one of the cluster; a worker leaves that to the leader. */
+static const char *network_ref(struct req *r)
 {
-	struct api_local_state state;
-	struct agent *agent = api_agent(r->api);
-	api_local(r->api, &state);
-	if (!agent) {
-		req_error(r, 501, "this daemon runs no containers");
-		return NULL;
-	}
-	*own = !streq(state.state, "active") || agent_find_network(agent, r->arg[0]);
-	return body_read(r, body_connect);
+	const struct store *s = r->api->ops->store(r->api->arg);
+	const void *n;
+	if (!s || agent_find_network(api_agent(r->api), r->arg[0]) || store_find(s, STORE_NETWORK, r->arg[0], &n, NULL))
+		return r->arg[0];
+	return ((const struct md_network *)n)->meta.id;
 }
 
 void api_network_connect(struct req *r)
 {
 	struct mesh_err err = { 0 };
-	bool own;
-	json_t *body = read_connection(r, &own);
+	json_t *body = read_connection(r);
 	if (!body)
 		return;
-	const char *container = body_text(body, "Container");
-	struct md_network_config c = { .target = xstrdup(own ? r->arg[0] : run_tie_network(r->api, r->arg[0])) };
+	struct md_network_config c = { .target = xstrdup(network_ref(r)) };
 	const json_t *ep = json_object_get(body, "EndpointConfig");
 	int rc = run_endpoint_read(ep, &c, &err);
 	if (!rc && streq(local_network_name(r->arg[0]), "host"))
 		rc = mesh_fail(
 			&err, MESH_E_FORBIDDEN,
 			"cannot connect container to host network - container must be created in host network mode");
-	if (!rc && !own && body_number(ep, "GwPriority"))
+	if (!rc && body_number(ep, "GwPriority") && !agent_find_network(api_agent(r->api), c.target))
 		rc = mesh_fail(&err, MESH_E_UNSUPPORTED,
 		               "a gateway priority is not supported: the container's first network leads out");
-	if (!rc && own)
-		rc = agent_network_connect(api_agent(r->api), container, &c, &err);
-	if (rc || own || agent_tie_needless(api_agent(r->api), container, &c))
-		reply_done(r, rc, &err);
+	if (rc)
+		req_fail(r, rc, &err);
 	else
-		run_tie(r, container, &c, on_tied, req_ref(r));
+		standalone_connect(api_agent(r->api), body_text(body, "Container"), &c, on_connection, req_ref(r));
 	sch_clear(&md_network_config_schema, &c);
 	json_decref(body);
 }
@@ -766,8 +765,7 @@ static bool has_no_network(struct req *r, const char *container)
 
 void api_network_disconnect(struct req *r)
 {
-	bool own;
-	json_t *body = read_connection(r, &own);
+	json_t *body = read_connection(r);
 	if (!body)
 		return;
 	if (streq(local_network_name(r->arg[0]), "host"))
@@ -776,7 +774,7 @@ void api_network_disconnect(struct req *r)
 	else if (streq(local_network_name(r->arg[0]), "none") && has_no_network(r, body_text(body, "Container")))
 		req_reply_empty(r, 200);
 	else
-		agent_untie(api_agent(r->api), body_text(body, "Container"),
-		            own ? r->arg[0] : run_tie_network(r->api, r->arg[0]), on_tied, req_ref(r));
+		standalone_disconnect(api_agent(r->api), body_text(body, "Container"), network_ref(r), on_connection,
+		                      req_ref(r));
 	json_decref(body);
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "control/agent/standalone/networks.h"
 
 struct on {
 	struct jw *w;

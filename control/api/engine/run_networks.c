@@ -6,7 +6,7 @@
 
 #include "base/net/ip_addr.h"
 #include "base/mem.h"
-#include "control/agent/agent.h"
+#include "control/agent/standalone/addresses.h"
 #include "control/api/common/body.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"

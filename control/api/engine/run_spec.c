@@ -241,8 +241,8 @@ static int keep_asked(struct md_attachment_spec *at, const json_t *cfg, const js
 	return rc;
 }
 
-/* Settings that only containers run by hand can have. */
-static int by_hand(struct md_attachment_spec *at, const json_t *host, struct mesh_err *err)
+/* Settings that only standalone containers can have. */
+static int read_standalone(struct md_attachment_spec *at, const json_t *host, struct mesh_err *err)
 {
 	const json_t *restart = json_object_get(host, "RestartPolicy");
 	json_int_t most = body_number(restart, "MaximumRetryCount");
@@ -332,7 +332,7 @@ int run_spec_read(const json_t *body, struct md_task *out, struct str_list *warn
 	struct md_attachment_spec *at = out->spec.attachment = XNEW(struct md_attachment_spec);
 	at->auto_remove = json_is_true(json_object_get(host, "AutoRemove"));
 	at->stdin_once = json_is_true(json_object_get(body, "StdinOnce"));
-	rc = by_hand(at, host, err);
+	rc = read_standalone(at, host, err);
 	if (!rc)
 		rc = keep_asked(at, body, host, err);
 	if (!rc && body_has(body, "Domainname"))

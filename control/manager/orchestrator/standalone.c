@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Containers run by hand on networks of the swarm: tasks without a service, which only their node may change. */
+/*
+ * Tasks without a service, which only their node may change: the address leases of standalone containers, and whole
+ * containers of nodes with an earlier release.
+ */
 #include "control/manager/orchestrator/brain.h"
 #include "control/manager/orchestrator/brain_impl.h"
 #include "control/model/labels.h"

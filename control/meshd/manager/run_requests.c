@@ -90,9 +90,9 @@ void runs_on_task(struct manager *mgr, const struct md_task *t)
 		return;
 	}
 	const char *more = t->status.message ? strstr(t->status.message, ": ") : NULL;
-	bool tie = *md_task_network_of(t); /* no container, but another network for one */
-	CLEAN_FREE char *why = xasprintf("%s%s%s", tie ? "" : "cannot run the container on this node: ", t->status.err,
-	                                 more ? more : "");
+	bool lease = *md_task_network_of(t); /* otherwise a container of an earlier release's node */
+	CLEAN_FREE char *why = xasprintf(
+		"%s%s%s", lease ? "" : "cannot run the container on this node: ", t->status.err, more ? more : "");
 	/* The task stays in the store until the node asks for its removal. */
 	answer(q, MESH_E_CONFLICT, why);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: containers run by hand on networks of the swarm: a node asks the manager to create, start or remove such a task
- *       on that node.
+ * Role: the nodes' requests about address leases (enum wire_run_op). brain_run decides; this commits the result, tries
+ *       again when objects have changed meanwhile, and answers.
  */
 #ifndef CONTROL_MESHD_MANAGER_RUN_REQUESTS_H
 #define CONTROL_MESHD_MANAGER_RUN_REQUESTS_H

@@ -8,6 +8,9 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "control/agent/standalone/containers.h"
+#include "control/agent/standalone/endpoints.h"
+#include "control/agent/standalone/leases.h"
 #include "control/meshd/node/address.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
@@ -305,7 +308,7 @@ static void go_alone(struct network *n)
 
 void network_alone(struct network *n)
 {
-	if (agent_runs(n->m->agent))
+	if (standalone_any_runs(n->m->agent))
 		go_alone(n);
 	else
 		stop_dp(n, true);
@@ -417,7 +420,7 @@ static void submit(struct network *n, struct dp_delta *delta)
 		session_applied(n->m->session, version);
 }
 
-/* Remembers which services publish ports on every node; containers run by hand may not use those ports. */
+/* Remembers which services publish ports on every node; standalone containers may not use those ports. */
 static void note_published(struct network *n, const struct dp_delta *d)
 {
 	if (d->snapshot)
@@ -457,7 +460,7 @@ bool network_port_taken(const struct network *n, int protocol, uint32_t port, ch
 void network_submit(struct network *n, struct dp_delta *delta)
 {
 	note_published(n, delta);
-	agent_ties_filter(n->m->agent, delta);
+	leases_filter(n->m->agent, delta);
 	if (delta->snapshot)
 		agent_networks_put(n->m->agent, delta);
 	submit(n, delta);

@@ -33,7 +33,7 @@ void session_move(struct session *s, const node_id *to, const struct mesh_err *w
 /* Node id of the connected manager, or NULL. */
 const char *session_manager(const struct session *s);
 /* Sends a request (enum wire_run_op) to the manager. MESH_E_NO_LEADER at once when none is connected. */
-void session_run(struct session *s, unsigned op, const struct md_task *t, api_done done, void *arg);
+void session_run(struct session *s, unsigned op, const struct md_task *t, agent_done_fn done, void *arg);
 
 /*
  * Asks the manager which nodes have an image. False: no manager that knows this question is connected. found is called

@@ -28,9 +28,9 @@
 #define SILENT_BEATS 4
 #define RETRY_CLONE_MS 2000 /* a clone goes on calling, so that each leader can name it */
 
-struct pending_run { /* a request about a container run by hand, sent to the manager */
+struct pending_run { /* a request about an address lease, sent to the manager */
 	uint64_t number;
-	api_done done;
+	agent_done_fn done;
 	void *arg;
 	struct wire_run *unsent; /* it came before the first welcome; NULL: the manager has it */
 };
@@ -262,7 +262,7 @@ static int on_assign(struct session *s, struct wire_assign *part)
 	return 0;
 }
 
-/* ---- containers run by hand ---- */
+/* ---- address leases ---- */
 
 #define NO_MANAGER "no manager of the swarm can be reached from this node"
 
@@ -274,7 +274,7 @@ static void answered(struct session *s, size_t i, int code, const char *text)
 	sch_free(&wire_run_schema, a.unsent);
 	if (code)
 		(void)mesh_fail(&err, code, "%s", text && *text ? text : mesh_code_text(code));
-	a.done(a.arg, code, NULL, &err);
+	a.done(a.arg, code, &err);
 }
 
 static void on_ran(struct session *s, const struct wire_ran *r)
@@ -297,7 +297,7 @@ static void fail_runs(struct session *s)
 			answered(s, 0, lost.code, lost.msg);
 }
 
-void session_run(struct session *s, unsigned op, const struct md_task *t, api_done done, void *arg)
+void session_run(struct session *s, unsigned op, const struct md_task *t, agent_done_fn done, void *arg)
 {
 	struct wire_run run = { .number = ++s->run_number, .op = op, .task = *t };
 	struct pending_run a = { run.number, done, arg, NULL };
@@ -310,7 +310,7 @@ void session_run(struct session *s, unsigned op, const struct md_task *t, api_do
 	}
 	if (!s->welcomed) {
 		(void)mesh_fail(&err, MESH_E_NO_LEADER, NO_MANAGER);
-		done(arg, err.code, NULL, &err);
+		done(arg, err.code, &err);
 		return;
 	}
 	vec_push(&s->runs, a);

@@ -141,25 +141,21 @@ static void test_close_during_health_check(void **state)
 	}
 }
 
-/* A container run by hand is marked unhealthy, but goes on. */
-static void test_unhealthy_by_hand_runs_on(void **state)
+/* A standalone container is marked unhealthy, but goes on. */
+static void test_unhealthy_standalone_runs_on(void **state)
 {
 	NEED(f);
 	struct agent_container c;
-	struct md_task *t = task_new(f, "sleep 100");
-	t->service.s[0] = '\0';
-	t->spec.attachment = XNEW(struct md_attachment_spec);
+	struct md_task *t = standalone_new(f, "ill", "sleep 100");
 	t->spec.container->health = health_of("test -e /ok");
-	struct seen *s = assign(f, t);
-	UNTIL(f, s->last.state == MD_TASK_RUNNING);
+	standalone_run(f, t);
 	UNTIL(f, !agent_find_container(f->a, t->meta.id, &c, NULL) && streq(c.health, "unhealthy"));
 	static struct execd x; /* static: the process may end after a failed test has returned */
 	exec_start(f, t, &x, false, false, ARGV("touch", "/ok"));
 	UNTIL(f, !agent_find_container(f->a, t->meta.id, &c, NULL) && streq(c.health, "healthy"));
-	assert_int_equal(s->last.state, MD_TASK_RUNNING);
+	assert_int_equal(c.state, MD_TASK_RUNNING);
 	UNTIL(f, x.done);
 	exec_fini(&x);
-	agent_remove(f->a, t->meta.id);
 	task_free(t);
 }
 
@@ -171,7 +167,7 @@ int main(void)
 		TEST(test_health_gates_running),
 		TEST(test_hung_health_check_is_killed),
 		TEST(test_close_during_health_check),
-		TEST(test_unhealthy_by_hand_runs_on),
+		TEST(test_unhealthy_standalone_runs_on),
 	};
 	return RUN_TESTS(tests);
 }

@@ -164,12 +164,6 @@ static int count(struct fix *f, bool all)
 	return n;
 }
 
-static void on_done(void *arg, int code, const struct mesh_err *err)
-{
-	(void)err;
-	*(int *)arg = code ? code : 1;
-}
-
 static void test_containers(void **state)
 {
 	NEED(f);
@@ -190,18 +184,17 @@ static void test_containers(void **state)
 	int rc = 0;
 	agent_rm_container(f->a, prefix, false, on_done, &rc);
 	assert_int_equal(rc, MESH_E_CONFLICT);
-	rc = 0;
+	rc = PENDING;
 	agent_stop_container(f->a, prefix, 0, on_done, &rc);
-	UNTIL(f, rc);
-	assert_int_equal(rc, 1);
+	AWAIT_OK(f, rc);
 	assert_int_equal(s->last.state, MD_TASK_FAILED);
 	assert_string_equal(s->last.err, "task: non-zero exit (137)");
 	assert_int_equal(count(f, false), 0);
 	assert_int_equal(count(f, true), 1);
 	assert_int_equal(agent_kill_container(f->a, prefix, "9", &err), MESH_E_CONFLICT);
-	rc = 0;
+	rc = PENDING;
 	agent_rm_container(f->a, prefix, false, on_done, &rc);
-	assert_int_equal(rc, 1);
+	assert_int_equal(rc, 0);
 	assert_int_equal(count(f, true), 0);
 	task_free(t);
 }
@@ -220,40 +213,22 @@ static void test_remove_leaves_nothing(void **state)
 	task_free(t);
 }
 
-static struct md_task *by_hand_new(struct fix *f, const char *name)
-{
-	struct md_task *t = task_new(f, "sleep 100");
-	t->service.s[0] = '\0';
-	t->spec.attachment = XNEW(struct md_attachment_spec);
-	t->spec.attachment->name = xstrdup(name);
-	return t;
-}
-
-static void on_removed(void *arg, int code, const struct mesh_err *err)
-{
-	(void)err;
-	assert_int_equal(code, 0);
-	*(bool *)arg = true;
-}
-
-/* Leaving the cluster ends its tasks and containers that are being removed. Other containers run by hand go on. */
-static void test_purge_keeps_what_runs_by_hand(void **state)
+/* Leaving the cluster ends its tasks and containers that are being removed. Other standalone containers go on. */
+static void test_purge_keeps_standalone_containers(void **state)
 {
 	NEED(f);
-	struct md_task *ts[] = { by_hand_new(f, "stays"), by_hand_new(f, "goes"), by_hand_new(f, "forced"),
+	struct md_task *ts[] = { standalone_new(f, "stays", "sleep 100"), standalone_new(f, "forced", "sleep 100"),
 		                 task_new(f, "sleep 100") };
-	bool forced = false;
-	for (size_t i = 0; i < ARRAY_SIZE(ts); i++) {
-		struct seen *s = assign(f, ts[i]);
-		UNTIL(f, s->last.state == MD_TASK_RUNNING);
-	}
-	agent_remove(f->a, ts[1]->meta.id);
-	agent_rm_container(f->a, "forced", true, on_removed, &forced);
+	int rc = PENDING;
+	standalone_run(f, ts[0]);
+	standalone_run(f, ts[1]);
+	struct seen *s = assign(f, ts[2]);
+	UNTIL(f, s->last.state == MD_TASK_RUNNING);
+	agent_rm_container(f->a, "forced", true, on_done, &rc);
 	purge(f);
-	assert_true(forced);
+	AWAIT_OK(f, rc);
 	assert_int_equal(pids_in(f, ts[0]), 1);
 	assert_int_equal(f->a->tasks.count, 1);
-	assert_true(agent_is_local(f->a, ts[0]->meta.id));
 	for (size_t i = 0; i < ARRAY_SIZE(ts); i++)
 		task_free(ts[i]);
 }
@@ -320,7 +295,7 @@ int main(void)
 		TEST(test_killed_shim),
 		TEST(test_containers),
 		TEST(test_remove_leaves_nothing),
-		TEST(test_purge_keeps_what_runs_by_hand),
+		TEST(test_purge_keeps_standalone_containers),
 		TEST(test_many),
 		TEST(test_log_rotation_and_pause),
 	};

@@ -174,17 +174,17 @@ static void test_moves(void **state)
 	}
 }
 
-/* A failed health check of a container run by hand is shown, but does not delay or end it. */
-static void test_by_hand(void **state)
+/* A failed health check of a standalone container is shown, but does not delay or end it. */
+static void test_standalone(void **state)
 {
 	(void)state;
-	struct tk t = { .has_health = true, .by_hand = true, .grace_ms = 5000 };
+	struct tk t = { .has_health = true, .standalone = true, .grace_ms = 5000 };
 	play(&t, UP, "timer:0 status:running/serving health");
 	play(&t, "healthy", "");
 	play(&t, "unhealthy", "");
 	play(&t, "unhealthy exit7", "health_stop detach status:failed(task: non-zero exit (7)) timer:0");
 	t = (struct tk){ .phase = TK_RUN, .state = MD_TASK_RUNNING, .traffic = MD_TRAFFIC_SERVING, .has_health = true };
-	t.by_hand = true;
+	t.standalone = true;
 	play(&t, "started", "timer:0 health");
 }
 
@@ -242,7 +242,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_moves),
-		cmocka_unit_test(test_by_hand),
+		cmocka_unit_test(test_standalone),
 		cmocka_unit_test(test_adopted),
 		cmocka_unit_test(test_random_walks),
 	};

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "control/agent/restart_local.h"
+#include "control/agent/standalone/restart.h"
 #include "control/api/engine/run_spec.h"
 
 static int read_text(const char *text, struct md_task *t, struct mesh_err *err)

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: the endpoints of local containers, and their services for published ports, as the data plane wants them. */
-#include "control/agent/agent_int.h"
+#include "control/agent/standalone/endpoints.h"
 
 #include <stdio.h>
+
+#include "control/agent/agent_int.h"
+#include "control/agent/standalone/networks.h"
 
 /* Id of the data plane's service for the ports that t publishes on these host addresses. */
 static service_id service_on(const struct atask *t, const char *addresses)
@@ -99,7 +101,7 @@ static bool takes_ports(const struct atask *t, const struct md_attachment *at)
 static void put_endpoint(const struct atask *t, const struct md_attachment *at, bool present, struct dp_delta *d)
 {
 	const struct md_network *n = map_get(&t->a->networks, at->network.s);
-	if (!at->addresses.n || (!n && !ties_has(t, at->network.s)))
+	if (!at->addresses.n)
 		return;
 	service_id service = { 0 };
 	if (takes_ports(t, at))
@@ -128,12 +130,33 @@ static void put_endpoint(const struct atask *t, const struct md_attachment *at, 
 
 void endpoints_update(struct atask *t, bool present)
 {
-	if (!(atask_local(t) || ties_has(t, NULL)) || !t->rec.task.attachments.n || !t->a->ops->network)
+	if (!t->rec.task.attachments.n || !t->a->ops->network)
 		return;
 	struct dp_delta *d = XNEW(struct dp_delta);
 	for (size_t i = 0; i < t->rec.task.attachments.n; i++)
 		put_endpoint(t, &t->rec.task.attachments.v[i], present, d);
 	t->a->ops->network(t->a->arg, d);
+}
+
+void endpoints_rewire(struct atask *t)
+{
+	atask_save(t);
+	if (tk_wired(&t->sm))
+		atask_network_attach(t);
+}
+
+void endpoint_remove(struct atask *t, const char *network)
+{
+	struct md_task *task = &t->rec.task;
+	const struct md_attachment *at = md_task_attachment(task, network);
+	if (at && tk_wired(&t->sm))
+		endpoints_update(t, false);
+	if (at) {
+		size_t i = (size_t)(at - task->attachments.v);
+		sch_clear(&md_attachment_schema, &task->attachments.v[i]);
+		memmove(&task->attachments.v[i], at + 1, (--task->attachments.n - i) * sizeof(*at));
+	}
+	endpoints_rewire(t);
 }
 
 void agent_networks_put(struct agent *a, struct dp_delta *d)
@@ -146,8 +169,7 @@ void agent_networks_put(struct agent *a, struct dp_delta *d)
 	}
 	MAP_FOREACH(&a->tasks, e) {
 		const struct atask *t = e->value;
-		bool here = local_holds(t) || (tk_has_shim(&t->sm) && ties_has(t, NULL));
-		for (size_t i = 0; here && t->sm.attached && i < t->rec.task.attachments.n; i++)
+		for (size_t i = 0; atask_holds(t) && t->sm.attached && i < t->rec.task.attachments.n; i++)
 			put_endpoint(t, &t->rec.task.attachments.v[i], true, d);
 	}
 }

@@ -1,58 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * Role: this node's own networks, each an encoded md_network in STATE/networks/<id>. An address is in use while its
- *       container runs.
- */
-#include "control/agent/agent_int.h"
+#include "control/agent/standalone/networks.h"
 
-#include <dirent.h>
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "base/log.h"
 #include "base/net/cidr.h"
-#include "control/model/ipam.h"
+#include "control/agent/agent_int.h"
+#include "control/agent/standalone/addresses.h"
+#include "control/agent/standalone/stored.h"
 
 #define BRIDGE "bridge"
-#define RECORD_MAX (1u << 20)
-
-/* ---- on disk ---- */
-
-static char *path_of(const struct agent *a, const char *id)
-{
-	return xasprintf("%s/networks/%s", a->state_dir, id);
-}
-
-static int save(struct agent *a, const struct md_network *n, struct mesh_err *err)
-{
-	struct buf b = { 0 };
-	CLEAN_FREE char *path = path_of(a, n->meta.id);
-	sch_encode(&md_network_schema, n, &b);
-	int rc = fs_write(path, b.data, b.len, 0600, FS_SYNC, err);
-	buf_fini(&b);
-	return rc;
-}
-
-static void load(struct agent *a, const char *id)
-{
-	struct buf b = { 0 };
-	struct mesh_err err = { 0 };
-	CLEAN_FREE char *path = path_of(a, id);
-	struct md_network *n = sch_new(&md_network_schema);
-	int rc = fs_read(path, RECORD_MAX, &b, &err);
-	if (!rc)
-		rc = sch_decode(&md_network_schema, n, b.data, b.len);
-	if (!rc && (!streq(n->meta.id, id) || !n->spec.name || !n->ipam.configs.n || n->vni < AGENT_VNI_FIRST))
-		rc = MESH_E_CORRUPT;
-	if (!rc)
-		map_put(&a->networks, id, n);
-	else
-		log_error("a network of this node cannot be read; containers on it do not start path=%s reason=%s",
-		          path, mesh_err_text(&err, rc));
-	if (rc)
-		sch_free(&md_network_schema, n);
-	buf_fini(&b);
-}
+#define FOLDER "networks"
 
 /* ---- lookup ---- */
 
@@ -193,68 +151,6 @@ static int read_ipam(const struct agent *a, const struct md_network_spec *spec, 
 	return 0;
 }
 
-/* ---- addresses ---- */
-
-static bool in_use(const struct agent *a, const struct md_network *n, uint32_t addr)
-{
-	const struct str_map *reserved = &n->ipam.configs.v[0].reserved;
-	char text[CIDR_TEXT_MAX];
-	uint32_t x;
-	for (size_t i = 0; i < reserved->n; i++)
-		if (!cidr_parse_addr(reserved->v[i].value, &x) && x == addr)
-			return true;
-	if (ties_hold(a, n->meta.id, cidr_format_addr(addr, text)))
-		return true;
-	MAP_FOREACH(&a->tasks, e) {
-		const struct atask *t = e->value;
-		if (!local_holds(t))
-			continue;
-		for (size_t i = 0; i < t->rec.task.attachments.n; i++) {
-			const struct md_attachment *at = &t->rec.task.attachments.v[i];
-			if (streq(at->network.s, n->meta.id) && at->addresses.n &&
-			    !cidr_parse_addr(at->addresses.v[0], &x) && x == addr)
-				return true;
-		}
-	}
-	return false;
-}
-
-int network_address(struct agent *a, const struct md_network *n, const char *want, const char *like, char out[24],
-                    struct mesh_err *err)
-{
-	const struct md_ipam_config *c = n->ipam.configs.v;
-	struct cidr subnet, range;
-	char text[CIDR_TEXT_MAX];
-	uint32_t gateway = 0, addr = 0;
-	if (cidr_parse(c->subnet, &subnet) || cidr_parse_addr(c->gateway, &gateway) ||
-	    cidr_parse(c->ip_range ? c->ip_range : c->subnet, &range))
-		return mesh_fail(err, MESH_E_CORRUPT, "network %s has no subnet", n->spec.name);
-	uint32_t last = subnet.base + (uint32_t)(cidr_size(subnet) - 1);
-	if (want && *want) {
-		if (cidr_parse_addr(want, &addr) || !cidr_has(subnet, addr) || addr == subnet.base || addr == last)
-			return mesh_fail(err, MESH_E_INVALID, "invalid address %.60s: it is not of the subnet %s", want,
-			                 c->subnet);
-		if (addr == gateway || in_use(a, n, addr))
-			return mesh_fail(err, MESH_E_FORBIDDEN, "Address already in use");
-	} else if (!like || cidr_parse_addr(like, &addr) || !cidr_has(range, addr) || addr == gateway ||
-	           in_use(a, n, addr)) {
-		uint64_t i = 0, size = cidr_size(range);
-		uintptr_t from = (uintptr_t)map_get(&a->cursors, n->meta.id);
-		for (; i < size; i++) {
-			addr = range.base + (uint32_t)((from + i) % size);
-			if (addr != subnet.base && addr != last && addr != gateway && !in_use(a, n, addr))
-				break;
-		}
-		if (i == size)
-			return mesh_fail(err, MESH_E_EXHAUSTED, "no available IPv4 addresses on network %s (%s)",
-			                 n->spec.name, c->subnet);
-		if (md_ipam_serial(&n->spec, false))
-			map_put(&a->cursors, n->meta.id, (void *)(uintptr_t)(addr - range.base + 1));
-	}
-	snprintf(out, 24, "%s/%u", cidr_format_addr(addr, text), subnet.bits);
-	return 0;
-}
-
 /* ---- create and remove ---- */
 
 static uint32_t free_vni(const struct agent *a)
@@ -331,7 +227,7 @@ static int make(struct agent *a, const struct md_network_spec *spec, struct md_n
 	str_set(&n->ipam.driver.name, "default");
 	int rc = read_ipam(a, spec, n, err);
 	if (!rc)
-		rc = save(a, n, err);
+		rc = stored_write(a, FOLDER, n->meta.id, &md_network_schema, n, err);
 	if (rc) {
 		sch_free(&md_network_schema, n);
 		return rc;
@@ -357,6 +253,21 @@ int agent_network_create(struct agent *a, const struct md_network_spec *spec, co
 	return 0;
 }
 
+/* Stopped containers keep a removed network by its name, so that a new one of that name takes its place. */
+static void refer_by_name(struct agent *a, const struct md_network *n)
+{
+	MAP_FOREACH(&a->tasks, e) {
+		struct atask *t = e->value;
+		for (size_t i = 0; i < t->rec.task.spec.networks.n; i++) {
+			if (!streq(t->rec.task.spec.networks.v[i].target, n->meta.id))
+				continue;
+			str_set(&t->rec.task.spec.networks.v[i].target, n->spec.name);
+			addresses_clear(&t->rec.task);
+			atask_save(t);
+		}
+	}
+}
+
 int agent_network_remove(struct agent *a, const char *ref, struct mesh_err *err)
 {
 	const struct md_network *n = agent_find_network(a, ref);
@@ -366,22 +277,18 @@ int agent_network_remove(struct agent *a, const char *ref, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_FORBIDDEN, "%s is a pre-defined network and cannot be removed", BRIDGE);
 	MAP_FOREACH(&a->tasks, e) {
 		const struct atask *t = e->value;
-		for (size_t i = 0; local_holds(t) && i < t->rec.task.attachments.n; i++)
-			if (streq(t->rec.task.attachments.v[i].network.s, n->meta.id))
-				return mesh_fail(err, MESH_E_FORBIDDEN,
-				                 "error while removing network: network %s has active endpoints "
-				                 "(name:\"%s\" id:\"%.12s\")",
-				                 n->spec.name, t->name, t->rec.container_id);
+		if (atask_holds(t) && md_task_attachment(&t->rec.task, n->meta.id))
+			return mesh_fail(err, MESH_E_FORBIDDEN,
+			                 "error while removing network: network %s has active endpoints "
+			                 "(name:\"%s\" id:\"%.12s\")",
+			                 n->spec.name, t->name, t->rec.container_id);
 	}
-	if (ties_hold(a, n->meta.id, NULL))
-		return mesh_fail(err, MESH_E_FORBIDDEN, "error while removing network: network %s has active endpoints",
-		                 n->spec.name);
-	CLEAN_FREE char *path = path_of(a, n->meta.id);
+	CLEAN_FREE char *path = stored_path(a, FOLDER, n->meta.id);
 	if (remove(path))
 		return mesh_fail(err, -errno, "%s", path);
 	map_del(&a->cursors, n->meta.id);
 	struct md_network *gone = map_del(&a->networks, n->meta.id);
-	local_network_gone(a, gone);
+	refer_by_name(a, gone);
 	network_event(a, gone, "destroy", NULL);
 	put_network(a, gone, true);
 	sch_free(&md_network_schema, gone);
@@ -390,18 +297,13 @@ int agent_network_remove(struct agent *a, const char *ref, struct mesh_err *err)
 
 /* ---- open and close ---- */
 
-int records_load(struct agent *a, const char *kind, void (*load_one)(struct agent *a, const char *id),
-                 struct mesh_err *err)
+static bool load(struct agent *a, const char *id, void *object)
 {
-	CLEAN_FREE char *dir = xasprintf("%s/%s", a->state_dir, kind);
-	int rc = fs_make_dirs(dir, 0700, err);
-	DIR *d = rc ? NULL : opendir(dir);
-	for (struct dirent *e; d && (e = readdir(d));)
-		if (mesh_id_valid(e->d_name))
-			load_one(a, e->d_name);
-	if (d)
-		closedir(d);
-	return rc;
+	struct md_network *n = object;
+	bool whole = streq(n->meta.id, id) && n->spec.name && n->ipam.configs.n && n->vni >= AGENT_VNI_FIRST;
+	if (whole)
+		map_put(&a->networks, id, n);
+	return whole;
 }
 
 static int by_vni(const void *pa, const void *pb)
@@ -412,7 +314,7 @@ static int by_vni(const void *pa, const void *pb)
 
 int networks_open(struct agent *a, struct mesh_err *err)
 {
-	int rc = records_load(a, "networks", load, err);
+	int rc = stored_load(a, FOLDER, &md_network_schema, load, err);
 	/* Sort by VNI, which is the order of creation. */
 	struct VEC(struct md_network *) all = { 0 };
 	MAP_FOREACH(&a->networks, e)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: restart policies of local containers: does an ended one run again, and after which delay? Pure. */
-#ifndef CONTROL_AGENT_RESTART_LOCAL_H
-#define CONTROL_AGENT_RESTART_LOCAL_H
+/* Role: restart policies of standalone containers: does an ended one run again, and after which delay? Pure. */
+#ifndef CONTROL_AGENT_STANDALONE_RESTART_H
+#define CONTROL_AGENT_STANDALONE_RESTART_H
 
 #include "control/model/model.h"
 

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: runs local containers again as their restart policies say (restart_local.h). One timer for all. */
-#include "control/agent/agent_int.h"
+#include "control/agent/standalone/restart_uv.h"
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "control/agent/restart_local.h"
+#include "control/agent/agent_int.h"
+#include "control/agent/standalone/containers.h"
+#include "control/agent/standalone/leases.h"
+#include "control/agent/standalone/restart.h"
 
 static void on_timer(uv_timer_t *timer);
 
@@ -60,9 +62,12 @@ static void on_timer(uv_timer_t *timer)
 	for (size_t i = 0; i < due.n; i++) {
 		struct atask *t = map_get(&a->tasks, due.v[i]);
 		struct mesh_err err = { 0 };
-		int rc = t ? local_run_again(t, true, &err) : 0;
+		int rc = t ? standalone_restart(t, &err) : 0;
 		if (!rc)
 			continue;
+		struct lease *x = lease_missing(a, t->rec.container_id);
+		if (x)
+			lease_request(x, NULL, NULL); /* for the next attempt */
 		log_warn("a container cannot be run again, trying later name=%s reason=\"%s\"", t->name,
 		         mesh_err_text(&err, rc));
 		int64_t ms = t->again_ms ? t->again_ms * 2LL : AGAIN_FIRST_MS;
@@ -74,21 +79,19 @@ static void on_timer(uv_timer_t *timer)
 
 void again_ended(struct atask *t)
 {
-	if (!atask_local(t) || t->forget || t->replaced || t->sm.remove)
-		return;
 	struct again_exit e = exit_of(t);
-	int64_t ms = again_after(t->rec.task.spec.attachment, &e);
+	int64_t ms = t->sm.remove ? -1 : again_after(t->rec.task.spec.attachment, &e);
 	if (ms >= 0)
 		wait_for(t, ms);
-	else if (t->rec.task.spec.attachment->auto_remove)
-		agent_remove(t->a, t->rec.task.meta.id);
+	else
+		standalone_finish(t);
 }
 
 void again_resume(struct agent *a)
 {
 	MAP_FOREACH(&a->tasks, e) {
 		struct atask *t = e->value;
-		if (!atask_local(t) || t->sm.phase != TK_END || t->forget || t->rec.removed)
+		if (!atask_standalone(t) || t->sm.phase != TK_END || t->forget || t->rec.removed)
 			continue;
 		struct again_exit x = exit_of(t);
 		if (t->rec.again || again_at_start(t->rec.task.spec.attachment, &x))
@@ -98,7 +101,7 @@ void again_resume(struct agent *a)
 
 void again_cancel(struct atask *t)
 {
-	if (!atask_local(t))
+	if (!atask_standalone(t))
 		return;
 	t->rec.stopped = true;
 	t->rec.again = false;

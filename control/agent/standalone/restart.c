@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/agent/restart_local.h"
+#include "control/agent/standalone/restart.h"
 
 int64_t again_after(const struct md_attachment_spec *s, const struct again_exit *e)
 {

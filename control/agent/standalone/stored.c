@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/agent/standalone/stored.h"
+
+#include <dirent.h>
+
+#include "base/log.h"
+#include "control/agent/agent_int.h"
+
+#define OBJECT_MAX (1u << 20)
+
+char *stored_path(const struct agent *a, const char *folder, const char *id)
+{
+	return xasprintf("%s/%s/%s", a->state_dir, folder, id);
+}
+
+int stored_write(const struct agent *a, const char *folder, const char *id, const struct schema *s, const void *object,
+                 struct mesh_err *err)
+{
+	struct buf b = { 0 };
+	CLEAN_FREE char *path = stored_path(a, folder, id);
+	sch_encode(s, object, &b);
+	int rc = fs_write(path, b.data, b.len, 0600, FS_SYNC, err);
+	buf_fini(&b);
+	return rc;
+}
+
+int stored_load(struct agent *a, const char *folder, const struct schema *s,
+                bool (*take)(struct agent *a, const char *id, void *object), struct mesh_err *err)
+{
+	CLEAN_FREE char *dir = stored_path(a, folder, "");
+	int rc = fs_make_dirs(dir, 0700, err);
+	DIR *d = rc ? NULL : opendir(dir);
+	for (struct dirent *e; d && (e = readdir(d));) {
+		if (!mesh_id_valid(e->d_name))
+			continue;
+		struct buf b = { 0 };
+		struct mesh_err why = { 0 };
+		CLEAN_FREE char *path = stored_path(a, folder, e->d_name);
+		void *object = sch_new(s);
+		if (fs_read(path, OBJECT_MAX, &b, &why) || sch_decode(s, object, b.data, b.len) ||
+		    !take(a, e->d_name, object)) {
+			log_error(
+				"a file cannot be read, so containers lack one of their networks path=%s reason=\"%s\"",
+				path, mesh_err_text(&why, MESH_E_CORRUPT));
+			sch_free(s, object);
+		}
+		buf_fini(&b);
+	}
+	if (d)
+		closedir(d);
+	return rc;
+}

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: folders of the state directory that have one encoded object in each file. The file's name is the object's id. */
+#ifndef CONTROL_AGENT_STANDALONE_STORED_H
+#define CONTROL_AGENT_STANDALONE_STORED_H
+
+#include "control/agent/agent.h"
+
+char *stored_path(const struct agent *a, const char *folder, const char *id);
+int stored_write(const struct agent *a, const char *folder, const char *id, const struct schema *s, const void *object,
+                 struct mesh_err *err) MESH_MUST_CHECK;
+/* Makes the folder if it is missing. take owns each object for which it returns true; the others are logged as damaged. */
+int stored_load(struct agent *a, const char *folder, const struct schema *s,
+                bool (*take)(struct agent *a, const char *id, void *object), struct mesh_err *err) MESH_MUST_CHECK;
+
+#endif
