@@ -20,7 +20,7 @@ B := build/san-$(subst $(comma),-,$(SAN))
 endif
 PKGS_CONTROL := libuv wolfssl nettle libmicrohttpd jansson libzstd
 PKGS_DP      := libnl-3.0 libnl-route-3.0 libmnl libnftnl libbpf
-PKGS_CLI     := jansson nettle yaml-0.1 smartcols
+PKGS_CLI     := jansson yaml-0.1 smartcols
 PKGS_REGISTRY := libcurl nettle jansson zlib
 
 WARN := -Wall -Wextra -Werror -Wstrict-prototypes -Wmissing-prototypes -Wshadow -Wpointer-arith \
@@ -81,9 +81,10 @@ $(B)/meshd: $(call obj,control/meshd/main.c) $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $< -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
 
+# Static nettle: one command needs a digest, and loading the library would add a seventh to every start.
 $(B)/meshctl: $(call obj,$(CLI_SRC)) $(B)/libbase.a
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $(call obj,$(CLI_SRC)) $(B)/libbase.a $(call libs_of,$(PKGS_CLI)) -lm
+	$(Q)$(CC) $(LDFLAGS) -o $@ $(call obj,$(CLI_SRC)) $(B)/libbase.a -l:libnettle.a $(call libs_of,$(PKGS_CLI)) -lm
 
 # Static: twenty of them must weigh nothing, and they outlive the libraries of their time.
 $(B)/mesh-shim: $(SHIM_SRC) $(call under,control/helpers,*.h)
