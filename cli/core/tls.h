@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   TLS for connections to daemons on other machines, and keys for the certificates of people. The only file of
+ * Role:   TLS for connections to daemons on other machines, and keys for the certificates of users. The only file of
  *         cli/ that uses wolfSSL.
  * Files:  ca.pem, cert.pem and key.pem in one directory, as docker's client has them.
  * Thread: a thread of its own carries the bytes of each connection, until the process ends.

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Certificates for people who use the cluster from other machines. */
+/* Certificates for users of the cluster on other machines. */
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>

@@ -208,7 +208,7 @@ static void stop(struct meshd *m)
 	uv_timer_start(&stop_limit, on_stop_limit, STOP_MAX_MS, 0);
 	scrape_close(TAKE(scrape));
 	move_close(TAKE(move));
-	gates_close(m);
+	tls_listeners_close(m);
 	api_close(TAKE(m->api), stop_session, m);
 }
 
@@ -303,7 +303,7 @@ static int start(struct meshd *m, struct mesh_err *err)
 	if (!rc && o->metrics_addr)
 		rc = scrape_open(m->loop, o->metrics_addr, &scrape_ops_, m, &scrape, err);
 	if (!rc)
-		rc = gates_open(m, err);
+		rc = tls_listeners_open(m, err);
 	if (!rc)
 		move = move_open(m);
 	return rc;

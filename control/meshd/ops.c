@@ -232,6 +232,6 @@ const struct api_ops meshd_api_ops = {
 	.restore_data = restore_data,
 	.restore_end = restore_end,
 	.restore_close = restore_close,
-	.user_add = gates_user_add,
-	.user_remove = gates_user_remove,
+	.user_add = tls_listeners_user_add,
+	.user_remove = tls_listeners_user_remove,
 };

@@ -779,8 +779,8 @@ DONE(md_join_tokens);
 FIELDS(md_past_manager){ SF(1, ID, "node", node, 0), SF(2, I64, "until", until, 0) };
 LOCAL_SCHEMA(md_past_manager);
 #undef T
-#define T struct md_person
-FIELDS(md_person){
+#define T struct md_user
+FIELDS(md_user){
 	SF(1, STR, "Name", name, SCH_ALWAYS),
 	SF(2, BOOL, "ReadOnly", read_only, SCH_ALWAYS),
 	SF(3, TIME, "CreatedAt", created_at, SCH_ALWAYS),
@@ -788,7 +788,7 @@ FIELDS(md_person){
 	SF(5, BYTES, "key", key, SCH_INTERNAL),
 	SF(6, BOOL, "OldRoot", old_root, SCH_SINCE(3)),
 };
-DONE(md_person);
+DONE(md_user);
 #undef T
 #define T struct md_cluster
 FIELDS(md_cluster){
@@ -804,11 +804,11 @@ FIELDS(md_cluster){
 	SF(9, BYTES, "root_cert", root_cert, SCH_INTERNAL),
 	SF(10, BYTES, "root_key", root_key, SCH_INTERNAL),
 	SF(11, BYTES, "unlock_key", unlock_key, SCH_INTERNAL),
-	SF(12, STRS, "eras", eras, SCH_INTERNAL),
+	SF(12, STRS, "eras", epochs, SCH_INTERNAL),
 	SF_LIST(13, "past_managers", past_managers, &md_past_manager_schema, SCH_INTERNAL),
 	SF(14, BYTES, "next_root_key", next_root_key, SCH_INTERNAL | SCH_SINCE(2)),
 	SF(15, U32, "level", level, SCH_INTERNAL),
-	SF_LIST(16, "people", people, &md_person_schema, SCH_INTERNAL | SCH_SINCE(2)),
+	SF_LIST(16, "people", users, &md_user_schema, SCH_INTERNAL | SCH_SINCE(2)),
 };
 DONE(md_cluster);
 #undef T

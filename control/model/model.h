@@ -589,7 +589,7 @@ struct md_past_manager { /* a removed node that may still have a valid manager c
 	node_id node;
 	int64_t until;
 };
-struct md_person { /* somebody who may use the API from other machines */
+struct md_user { /* somebody who may use the API from other machines */
 	char *name;
 	bool read_only;
 	int64_t created_at, expires_at;
@@ -613,11 +613,11 @@ struct md_cluster {
 	struct bytes root_key;  /* of the first root; DER, SEC1 */
 	struct bytes unlock_key;
 	struct str_list
-		eras; /* one more each time the swarm went on from one manager's copy: forced, or from a backup */
+		epochs; /* one more each time the swarm went on from one manager's copy: forced, or from a backup */
 	struct bytes next_root_key; /* of the last root, until it starts to sign */
 	SCH_LIST(struct md_past_manager) past_managers;
 	uint32_t level; /* store_level() in control/manager/store/store.h; 0 is 1 */
-	SCH_LIST(struct md_person) people;
+	SCH_LIST(struct md_user) users;
 };
 
 /* ---- schemas ---------------------------------------------------------------------------------- */
@@ -630,7 +630,7 @@ extern const struct schema md_meta_schema, md_driver_schema, md_generic_schema, 
 	md_secret_schema, md_secret_spec_schema, md_config_schema, md_config_spec_schema, md_cluster_schema,
 	md_cluster_spec_schema, md_tls_info_schema, md_host_port_schema, md_mount_schema, md_health_schema,
 	md_update_config_schema, md_restart_policy_schema, md_placement_schema, md_resource_requirements_schema,
-	md_network_config_schema, md_join_tokens_schema, md_person_schema, md_scale_schema;
+	md_network_config_schema, md_join_tokens_schema, md_user_schema, md_scale_schema;
 
 /* ---- helpers ---------------------------------------------------------------------------------- */
 

@@ -8,8 +8,8 @@ FIELDS(peer_hello){
 	SF(1, U64, "member", member, 0),
 	SF(2, STR, "addr", addr, 0),
 	SF(3, STR, "meshd_version", meshd_version, 0),
-	SF(4, STRS, "eras", eras, 0),
-	SF(5, BOOL, "knows_eras", knows_eras, 0),
+	SF(4, STRS, "eras", epochs, 0),
+	SF(5, BOOL, "knows_eras", knows_epochs, 0),
 	SF(6, U32, "level", level, 0),
 	SF(7, BOOL, "log_lost", log_lost, 0),
 };

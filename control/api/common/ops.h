@@ -110,7 +110,7 @@ struct api_restore_ops {
 	void (*on_done)(void *arg, int code, const char *node, const struct mesh_err *err);
 };
 
-/* A certificate for a person, see api_ops.user_add. */
+/* A certificate for a user, see api_ops.user_add. */
 struct api_user_request {
 	struct bytes key; /* public key, SubjectPublicKeyInfo */
 	bool read_only;
@@ -193,7 +193,7 @@ struct api_ops {
 	void (*restore_close)(struct api_restore *r);
 	/* The key as docker prints it ("SWMKEY-1-..."). May be NULL: not supported. */
 	void (*swarm_unlock)(void *arg, const char *key, api_done done, void *done_arg);
-	/* Enters a person in c and signs a certificate. */
+	/* Enters a user in c and signs a certificate. */
 	int (*user_add)(void *arg, struct md_cluster *c, const char *name, const struct api_user_request *r,
 	                struct api_user_made *out, struct mesh_err *err);
 	/* False: there is nobody of that name. */

@@ -9,8 +9,8 @@ void api_mesh_user_list(struct req *r)
 	const struct md_cluster *c = store_cluster(r->store);
 	struct jw w = { 0 };
 	jw_open(&w, '[');
-	for (size_t i = 0; i < c->people.n; i++)
-		md_json_write(&w, &md_person_schema, &c->people.v[i]);
+	for (size_t i = 0; i < c->users.n; i++)
+		md_json_write(&w, &md_user_schema, &c->users.v[i]);
 	jw_close(&w, ']');
 	req_reply_json(r, 200, &w);
 }
@@ -57,8 +57,8 @@ static int add(struct req *r, struct store_tx *tx, struct mesh_err *err)
 	const struct md_cluster *now = store_cluster(r->store);
 	made_clear(&a->made);
 	a->replaces = false;
-	for (size_t i = 0; i < now->people.n; i++)
-		a->replaces |= streq(now->people.v[i].name, r->arg[0]);
+	for (size_t i = 0; i < now->users.n; i++)
+		a->replaces |= streq(now->users.v[i].name, r->arg[0]);
 	return r->api->ops->user_add(r->api->arg, edit(r, tx), r->arg[0], &a->request, &a->made, err);
 }
 

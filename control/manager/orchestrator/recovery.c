@@ -51,9 +51,9 @@ static void doubt_runs(struct store_tx *tx)
 void alone_begin(struct store_tx *tx, const struct alone *a, struct mesh_rng *rng)
 {
 	struct md_cluster *c = store_tx_edit(tx, STORE_CLUSTER, store_cluster(store_tx_base(tx))->meta.id);
-	cluster_id era;
-	mesh_id_make(rng, era.s);
-	strs_add(&c->eras, era.s);
+	cluster_id epoch;
+	mesh_id_make(rng, epoch.s);
+	strs_add(&c->epochs, epoch.s);
 	doubt_runs(tx);
 	STORE_EACH(store_tx_base(tx), STORE_NODE, struct md_node, n) {
 		bool self = streq(n->meta.id, a->node);
@@ -94,11 +94,11 @@ bool alone_is(const struct store *s, const char *node)
 	return true;
 }
 
-enum era era_compare(const struct str_list *ours, const struct str_list *theirs)
+enum epoch epoch_compare(const struct str_list *ours, const struct str_list *theirs)
 {
 	size_t both = ours->n < theirs->n ? ours->n : theirs->n;
 	for (size_t i = 0; i < both; i++)
 		if (!streq(ours->v[i], theirs->v[i]))
-			return ERA_APART;
-	return ours->n > theirs->n ? ERA_FORMER : ours->n < theirs->n ? ERA_LATER : ERA_SAME;
+			return EPOCH_APART;
+	return ours->n > theirs->n ? EPOCH_FORMER : ours->n < theirs->n ? EPOCH_LATER : EPOCH_SAME;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: a swarm that goes on from one manager's copy of it: after the others were lost, or from a backup.
- * Eras: each time, the swarm gets one more era. A manager of a former era that comes back is told so and becomes a worker.
+ * Epochs: each time, the swarm gets one more epoch. A manager of a former epoch that comes back is told so and becomes a worker.
  * Pure.
  */
 #ifndef CONTROL_MANAGER_ORCHESTRATOR_RECOVERY_H
@@ -20,7 +20,7 @@ struct alone {
 /* Ends a job's task that may have run. The job does not try again. */
 void alone_orphan(struct md_task *t, int64_t now);
 /*
- * Makes a->node the only manager and all others workers, and begins a new era. Tasks may have run since this copy was
+ * Makes a->node the only manager and all others workers, and begins a new epoch. Tasks may have run since this copy was
  * made, so none of them is started on a node that does not have it already.
  */
 void alone_begin(struct store_tx *tx, const struct alone *a, struct mesh_rng *rng);
@@ -29,12 +29,12 @@ void alone_demote(struct store_tx *tx, const char *node);
 /* Does the store know of no other manager? */
 bool alone_is(const struct store *s, const char *node);
 
-enum era {
-	ERA_SAME,
-	ERA_FORMER, /* theirs came before ours */
-	ERA_LATER,  /* theirs came after ours */
-	ERA_APART,  /* both went on from the same one */
+enum epoch {
+	EPOCH_SAME,
+	EPOCH_FORMER, /* theirs came before ours */
+	EPOCH_LATER,  /* theirs came after ours */
+	EPOCH_APART,  /* both went on from the same one */
 };
-enum era era_compare(const struct str_list *ours, const struct str_list *theirs);
+enum epoch epoch_compare(const struct str_list *ours, const struct str_list *theirs);
 
 #endif

@@ -13,7 +13,7 @@ static void on_cluster(struct meshd *m, struct manager *mgr)
 {
 	bool changed = certificate_follow_store(m, store_cluster(manager_store(mgr)));
 	lock_follow(mgr, changed);
-	gates_follow(m);
+	tls_listeners_follow(m);
 }
 
 static const struct manager_ops manager_ops = {
@@ -22,7 +22,7 @@ static const struct manager_ops manager_ops = {
 	.on_leads = cluster_leads,
 	.on_leads_no_more = role_leads_no_more,
 	.on_replaced = role_replaced,
-	.on_closing = gates_follow,
+	.on_closing = tls_listeners_follow,
 };
 
 static const struct session_ops session_ops = {

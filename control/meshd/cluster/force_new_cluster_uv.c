@@ -29,7 +29,7 @@ static int on_apply(void *arg, uint64_t index, const void *p, size_t n, struct m
 }
 
 /* The change has the index of the next leader's first entry, which is never a command. */
-static int begin_era(struct meshd *m, struct store *s, uint64_t index, struct mesh_err *err)
+static int begin_epoch(struct meshd *m, struct store *s, uint64_t index, struct mesh_err *err)
 {
 	struct alone a = { m->st.node.s, m->st.member ? m->st.member : 1, m->st.announced };
 	struct store_tx *tx = store_tx_new(s, clock_wall_ns());
@@ -46,7 +46,7 @@ static int begin_era(struct meshd *m, struct store *s, uint64_t index, struct me
 static int write_log(struct meshd *m, struct raft_seed *seed, struct store *s, struct mesh_err *err)
 {
 	struct buf data = { 0 };
-	int rc = begin_era(m, s, raft_seed_index(seed) + 1, err);
+	int rc = begin_epoch(m, s, raft_seed_index(seed) + 1, err);
 	if (rc)
 		return rc;
 	store_snapshot_encode(s, &data);
@@ -54,7 +54,7 @@ static int write_log(struct meshd *m, struct raft_seed *seed, struct store *s, s
 }
 
 /* Rewrites this manager's log so that it is the only member. The manager role must be closed. On error the log is unchanged. */
-static int refound_from_log(struct meshd *m, struct mesh_err *err)
+static int force_new_log(struct meshd *m, struct mesh_err *err)
 {
 	CLEAN_FREE char *keys = xasprintf("%s/identity", m->opt->state);
 	CLEAN_FREE char *dir = xasprintf("%s/raft", m->opt->state);
@@ -95,7 +95,7 @@ struct force {
 	uv_timer_t tick;
 	uint64_t led, until;   /* when a leader was last known; uv_now */
 	bool demoted, waits;   /* the others are to become workers; the answer is still to come */
-	bool refounded;        /* the log begins anew with this manager alone */
+	bool new_log;          /* the log begins anew with this manager alone */
 	bool over, timer_gone; /* freed when nothing is to come */
 };
 
@@ -157,7 +157,7 @@ static void on_role_closed(void *arg)
 		finish(f, mesh_fail(&err, MESH_E_CLOSED, "the daemon stops"), &err);
 		return;
 	}
-	int rc = refound_from_log(m, &err);
+	int rc = force_new_log(m, &err);
 	int opened = manager_open(m, false, &m->manager, &again);
 	if (opened) {
 		snprintf(m->error, sizeof(m->error), "the manager does not start: %s", mesh_err_text(&again, opened));
@@ -166,12 +166,12 @@ static void on_role_closed(void *arg)
 		role_sync(m);
 		finish(f, rc, &err);
 	} else {
-		f->refounded = true;
+		f->new_log = true;
 		uv_timer_again(&f->tick);
 	}
 }
 
-static void refound(struct force *f)
+static void restart_alone(struct force *f)
 {
 	if (lost_log(f->m->manager))
 		log_error("the swarm goes on from a log that is not whole: acknowledged changes may be lost");
@@ -189,7 +189,7 @@ static bool alone(const struct force *f)
 	struct manager *mgr = f->m->manager;
 	/* Where the swarm is to have several managers, others may be on their way already. */
 	return manager_leads(mgr) &&
-	       (f->refounded || (members_sole(mgr) && alone_is(manager_store(mgr), f->m->st.node.s)));
+	       (f->new_log || (members_sole(mgr) && alone_is(manager_store(mgr), f->m->st.node.s)));
 }
 
 static void on_tick(uv_timer_t *t)
@@ -217,8 +217,8 @@ static void on_tick(uv_timer_t *t)
 		finish(f, mesh_fail_unsure(&err, MESH_E_TIMEOUT, "the other managers do not go; see \"node ls\""),
 		       &err);
 	else if (now > f->led + NO_LEADER_MS)
-		refound(f);
-	else if (led && !f->refounded && !f->demoted && !f->waits) /* in the new log, the others are workers already */
+		restart_alone(f);
+	else if (led && !f->new_log && !f->demoted && !f->waits) /* in the new log, the others are workers already */
 		demote(f, m->manager);
 }
 

@@ -6,8 +6,8 @@
 #include "control/meshd/cluster/tls_listeners.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/node/address.h"
-#include "control/net/users/gate.h"
-#include "control/net/users/people.h"
+#include "control/net/users/tls_listener.h"
+#include "control/net/users/users.h"
 
 /* A manager that has just started may not know yet who was removed meanwhile. */
 static const struct md_cluster *cluster(void *arg)
@@ -16,7 +16,7 @@ static const struct md_cluster *cluster(void *arg)
 	return m->manager && m->manager->synced ? store_cluster(m->manager->store) : NULL;
 }
 
-static void enter(void *arg, int fd, const struct md_person *who)
+static void enter(void *arg, int fd, const struct md_user *who)
 {
 	struct meshd *m = arg;
 	struct api_client client = { .read_only = who && who->read_only };
@@ -25,32 +25,32 @@ static void enter(void *arg, int fd, const struct md_person *who)
 	api_serve(m->api, fd, &client);
 }
 
-static const struct gate_ops ops = { cluster, enter };
+static const struct tls_listener_ops ops = { cluster, enter };
 
-int gates_open(struct meshd *m, struct mesh_err *err)
+int tls_listeners_open(struct meshd *m, struct mesh_err *err)
 {
 	const struct options *o = m->opt;
 	int rc = 0;
 	strs_add(&m->api_names, o->hostname);
 	for (size_t i = 0; i < o->api_names.n; i++)
 		strs_add(&m->api_names, o->api_names.v[i]);
-	m->gates = xcalloc(o->api.n + 1, sizeof(struct gate *));
+	m->listeners = xcalloc(o->api.n + 1, sizeof(struct tls_listener *));
 	for (size_t i = 0; i < o->api.n && !rc; i++)
-		rc = gate_open(m->loop, o->api.v[i], &m->api_names, &ops, m, &m->gates[i], err);
+		rc = tls_listener_open(m->loop, o->api.v[i], &m->api_names, &ops, m, &m->listeners[i], err);
 	return rc;
 }
 
-void gates_follow(struct meshd *m)
+void tls_listeners_follow(struct meshd *m)
 {
-	for (struct gate **g = m->gates; g && *g; g++)
-		gate_check_all(*g);
+	for (struct tls_listener **l = m->listeners; l && *l; l++)
+		tls_listener_check_all(*l);
 }
 
-void gates_close(struct meshd *m)
+void tls_listeners_close(struct meshd *m)
 {
-	for (struct gate **g = m->gates; g && *g; g++)
-		gate_close(*g);
-	free(TAKE(m->gates));
+	for (struct tls_listener **l = m->listeners; l && *l; l++)
+		tls_listener_close(*l);
+	free(TAKE(m->listeners));
 	strs_clear(&m->api_names);
 }
 
@@ -61,11 +61,11 @@ static char *host_of(const struct meshd *m)
 		struct sockaddr_storage ss;
 		char addr[64];
 		bool plain;
-		if (gate_parse(m->opt->api.v[i], &plain, &ss, NULL) || plain)
+		if (tls_listener_parse(m->opt->api.v[i], &plain, &ss, NULL) || plain)
 			continue;
 		unsigned port = ntohs(ss.ss_family == AF_INET ? ((struct sockaddr_in *)&ss)->sin_port
 		                                              : ((struct sockaddr_in6 *)&ss)->sin6_port);
-		gate_addr_text(&ss, addr);
+		tls_listener_addr_text(&ss, addr);
 		const char *name = m->opt->api_names.n    ? m->opt->api_names.v[0]
 		                   : address_is_any(addr) ? m->st.advertise_addr
 		                                          : addr;
@@ -75,23 +75,23 @@ static char *host_of(const struct meshd *m)
 	return xstrdup("");
 }
 
-int gates_user_add(void *arg, struct md_cluster *c, const char *name, const struct api_user_request *r,
-                   struct api_user_made *out, struct mesh_err *err)
+int tls_listeners_user_add(void *arg, struct md_cluster *c, const char *name, const struct api_user_request *r,
+                           struct api_user_made *out, struct mesh_err *err)
 {
 	struct bytes cert = { 0 };
-	const struct person_request q = {
+	const struct user_request q = {
 		.name = name, .read_only = r->read_only, .valid_ns = r->valid_ns, .key = &r->key
 	};
 	int64_t expires_at;
-	int rc = people_add(c, &q, clock_wall_ns(), &cert, &expires_at, err);
+	int rc = users_add(c, &q, clock_wall_ns(), &cert, &expires_at, err);
 	if (!rc)
 		*out = (struct api_user_made){ ca_pem_of(&cert), ca_pem_of(&c->root_cert), host_of(arg), expires_at };
 	bytes_set(&cert, NULL, 0);
 	return rc;
 }
 
-bool gates_user_remove(void *arg, struct md_cluster *c, const char *name)
+bool tls_listeners_user_remove(void *arg, struct md_cluster *c, const char *name)
 {
 	(void)arg;
-	return people_remove(c, name);
+	return users_remove(c, name);
 }

@@ -5,12 +5,12 @@
 
 #include "control/meshd/node/meshd.h"
 
-int gates_open(struct meshd *m, struct mesh_err *err) MESH_MUST_CHECK;
+int tls_listeners_open(struct meshd *m, struct mesh_err *err) MESH_MUST_CHECK;
 /* The cluster, or this node's role in it, has changed. */
-void gates_follow(struct meshd *m);
-void gates_close(struct meshd *m);
-int gates_user_add(void *arg, struct md_cluster *c, const char *name, const struct api_user_request *r,
-                   struct api_user_made *out, struct mesh_err *err) MESH_MUST_CHECK;
-bool gates_user_remove(void *arg, struct md_cluster *c, const char *name);
+void tls_listeners_follow(struct meshd *m);
+void tls_listeners_close(struct meshd *m);
+int tls_listeners_user_add(void *arg, struct md_cluster *c, const char *name, const struct api_user_request *r,
+                           struct api_user_made *out, struct mesh_err *err) MESH_MUST_CHECK;
+bool tls_listeners_user_remove(void *arg, struct md_cluster *c, const char *name);
 
 #endif

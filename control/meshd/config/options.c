@@ -15,7 +15,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "control/meshd/config/config_file.h"
-#include "control/net/users/gate.h"
+#include "control/net/users/tls_listener.h"
 
 #define CONFIG_MAX (1u << 20)
 
@@ -149,7 +149,7 @@ static int take_api(struct options *o, const char *text, struct mesh_err *err)
 	struct sockaddr_storage at;
 	bool plain;
 	strs_add(&o->api, text);
-	return gate_parse(text, &plain, &at, err);
+	return tls_listener_parse(text, &plain, &at, err);
 }
 
 static int take_api_name(struct options *o, const char *text, struct mesh_err *err)

@@ -34,7 +34,7 @@ struct options {
 	const char *shim;
 	const char *metrics_addr; /* NULL: off */
 	enum log_level log_level;
-	struct str_list api;        /* where people on other machines reach the API */
+	struct str_list api;        /* where users on other machines reach the API */
 	struct str_list api_names;  /* names of this machine for their clients */
 	bool purge;                 /* do not start: remove everything of this node */
 	bool forget_cluster;        /* do not start: move the cluster's files aside */

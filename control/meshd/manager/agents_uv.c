@@ -253,7 +253,7 @@ static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 	s->node = peer->node;
 	struct mesh_err err = { 0 };
 	s->removed = members_known(s->mgr) && !store_get(s->mgr->store, STORE_NODE, peer->node.s);
-	/* A former manager says first of which era it is, and may have to learn of a later one. */
+	/* A former manager says first of which epoch it is, and may have to learn of a later one. */
 	if (s->removed && !peer->manager) {
 		refuse_removed(s);
 	} else if (trust_open(s, &err)) {

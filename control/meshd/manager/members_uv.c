@@ -313,7 +313,7 @@ static bool may_manage(const struct agent_session *s, uint64_t member)
 }
 
 /* Sends this manager's hello before closing, so that the other manager also sees that the clusters differ. */
-static void refuse_other_era(struct agent_session *s)
+static void refuse_other_epoch(struct agent_session *s)
 {
 	struct mesh_err err = { 0 };
 	(void)mesh_fail(&err, MESH_E_FORBIDDEN,
@@ -371,7 +371,7 @@ static int on_peer_frame(struct agent_session *s, const uint8_t *p, size_t n)
 	if (rc)
 		;
 	else if (p[0] == PEER_HELLO && replaced_by(mgr, net_peer_of(s->conn), h))
-		refuse_other_era(s);
+		refuse_other_epoch(s);
 	else if (p[0] == PEER_HELLO && !may_manage(s, h->member))
 		rc = MESH_E_FORBIDDEN;
 	else if (p[0] == PEER_HELLO && members_too_old(mgr, net_peer_of(s->conn), h, &err))

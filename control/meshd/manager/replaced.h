@@ -6,10 +6,10 @@
 #include "control/meshd/node/meshd.h"
 #include "control/model/peer.h"
 
-/* Puts the eras that this manager knows into its first message. Borrowed. */
+/* Puts the epochs that this manager knows into its first message. Borrowed. */
 void replaced_fill_hello(const struct manager *mgr, struct peer_hello *h);
 /*
- * Another manager said hello. True: it is of another era of the swarm and not one of our managers. When ours is the former one, this
+ * Another manager said hello. True: it is of another epoch of the swarm and not one of our managers. When ours is the former one, this
  * node becomes a worker of the other's swarm, soon.
  */
 bool replaced_by(struct manager *mgr, const struct net_peer *peer, const struct peer_hello *h);

@@ -30,29 +30,29 @@ static void on_soon(uv_timer_t *t)
 void replaced_fill_hello(const struct manager *mgr, struct peer_hello *h)
 {
 	const struct md_cluster *c = store_cluster(manager_store((struct manager *)(uintptr_t)mgr));
-	h->knows_eras = c;
+	h->knows_epochs = c;
 	if (c)
-		h->eras = c->eras;
+		h->epochs = c->epochs;
 }
 
 bool replaced_by(struct manager *mgr, const struct net_peer *peer, const struct peer_hello *h)
 {
 	const struct md_cluster *c = store_cluster(manager_store(mgr));
-	enum era era = c && h->knows_eras ? era_compare(&c->eras, &h->eras) : ERA_SAME;
-	if (era == ERA_SAME)
+	enum epoch epoch = c && h->knows_epochs ? epoch_compare(&c->epochs, &h->epochs) : EPOCH_SAME;
+	if (epoch == EPOCH_SAME)
 		return false;
 	/* It tries again every second. */
 	static node_id logged;
 	bool again = ID_EQ(logged, peer->node);
 	logged = peer->node;
-	if (era == ERA_APART && !again)
+	if (epoch == EPOCH_APART && !again)
 		log_error("this swarm went on from two managers, each without the other: on one of them, and on its "
 		          "nodes, run \"swarm leave --force\" and join again other=%s addr=%s",
 		          peer->node.s, h->addr ? h->addr : peer->addr);
-	if (era == ERA_FORMER && !again)
+	if (epoch == EPOCH_FORMER && !again)
 		log_info("a manager that the swarm went on without is back; it is a worker now node=%s addr=%s",
 		         peer->node.s, peer->addr);
-	if (era != ERA_LATER)
+	if (epoch != EPOCH_LATER)
 		return true;
 	struct replaced *r = XNEW(struct replaced);
 	*r = (struct replaced){ .m = manager_daemon(mgr), .by = { .node = peer->node } };

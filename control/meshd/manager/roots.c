@@ -75,11 +75,11 @@ static void switch_root(struct md_cluster *c)
 	buf_fini(&list);
 }
 
-/* The certificates that the old root has signed for people, and their copies of that root, are of no use any more. */
-static void end_people(struct md_cluster *c, int64_t now_ns)
+/* The certificates that the old root has signed for users, and their copies of that root, are of no use any more. */
+static void end_users(struct md_cluster *c, int64_t now_ns)
 {
-	for (size_t i = 0; i < c->people.n; i++) {
-		struct md_person *p = &c->people.v[i];
+	for (size_t i = 0; i < c->users.n; i++) {
+		struct md_user *p = &c->users.v[i];
 		if (p->old_root && p->expires_at > now_ns)
 			p->expires_at = now_ns;
 	}
@@ -98,13 +98,13 @@ void roots_look(struct manager *mgr, struct store_tx *tx)
 	if (step == ROOTS_SWITCH) {
 		log_info("all nodes trust the swarm's new root: it signs their certificates from now on");
 		switch_root(c);
-		for (size_t i = 0; i < c->people.n && store_level(mgr->store) >= 3; i++)
-			c->people.v[i].old_root = true;
+		for (size_t i = 0; i < c->users.n && store_level(mgr->store) >= 3; i++)
+			c->users.v[i].old_root = true;
 		return;
 	}
 	struct bytes first = ca_root_at(&now->root_cert, 0);
 	log_info("all nodes have certificates of the new root: the old one is not trusted any more");
 	bytes_set(&c->root_cert, first.p, first.n);
 	c->root_rotation_in_progress = false;
-	end_people(c, clock_wall_ns());
+	end_users(c, clock_wall_ns());
 }

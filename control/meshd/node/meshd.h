@@ -20,7 +20,7 @@ struct session;
 struct network;
 struct share;
 struct loads;
-struct gate;
+struct tls_listener;
 struct claim;
 
 /* A clone that this leader has refused (clones.h). */
@@ -63,13 +63,13 @@ struct meshd {
 	int64_t cert_life_ns; /* from the leader's last welcome */
 	bool clone;           /* this machine was refused as a clone */
 	struct clone clones[8];
-	struct claim *claims;      /* clones_uv.c */
-	uint64_t leads_since;      /* uv_now */
-	struct bytes roots;        /* the roots in the leader's last welcome */
-	struct shutdown *shutdown; /* while tasks move away before the machine stops; else NULL */
-	struct gate **gates;       /* of the API for other machines; NULL at the end */
-	struct str_list api_names; /* of this machine in their certificates */
-	bool machine_leaves;       /* the machine shuts down: managers place this node's tasks elsewhere */
+	struct claim *claims;            /* clones_uv.c */
+	uint64_t leads_since;            /* uv_now */
+	struct bytes roots;              /* the roots in the leader's last welcome */
+	struct shutdown *shutdown;       /* while tasks move away before the machine stops; else NULL */
+	struct tls_listener **listeners; /* of the API for other machines; NULL at the end */
+	struct str_list api_names;       /* of this machine in their certificates */
+	bool machine_leaves;             /* the machine shuts down: managers place this node's tasks elsewhere */
 };
 
 #define MESH_PORT 2377

@@ -66,7 +66,7 @@ static void the_others_become_workers(void **state)
 			assert_null(n->manager);
 		}
 	assert_int_equal(((const struct md_node *)store_get(s, STORE_NODE, "d"))->meta.rev, before);
-	assert_int_equal(store_cluster(s)->eras.n, 1);
+	assert_int_equal(store_cluster(s)->epochs.n, 1);
 	store_free(s);
 }
 
@@ -87,17 +87,17 @@ static void demoting_changes_roles_only(void **state)
 	store_free(s);
 }
 
-static void eras_are_compared(void **state)
+static void epochs_are_compared(void **state)
 {
 	char texts[] = "x\0y\0z", *xs[] = { texts }, *ys[] = { texts, texts + 2 }, *zs[] = { texts, texts + 4 };
 	struct str_list none = { 0 }, x = { xs, 1 }, xy = { ys, 2 }, xz = { zs, 2 };
 	(void)state;
-	assert_int_equal(era_compare(&none, &none), ERA_SAME);
-	assert_int_equal(era_compare(&xy, &xy), ERA_SAME);
-	assert_int_equal(era_compare(&none, &x), ERA_LATER);
-	assert_int_equal(era_compare(&xy, &x), ERA_FORMER);
-	assert_int_equal(era_compare(&xy, &none), ERA_FORMER);
-	assert_int_equal(era_compare(&xy, &xz), ERA_APART);
+	assert_int_equal(epoch_compare(&none, &none), EPOCH_SAME);
+	assert_int_equal(epoch_compare(&xy, &xy), EPOCH_SAME);
+	assert_int_equal(epoch_compare(&none, &x), EPOCH_LATER);
+	assert_int_equal(epoch_compare(&xy, &x), EPOCH_FORMER);
+	assert_int_equal(epoch_compare(&xy, &none), EPOCH_FORMER);
+	assert_int_equal(epoch_compare(&xy, &xz), EPOCH_APART);
 }
 
 /* ---- the log ---- */
@@ -256,7 +256,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_others_become_workers),
 		cmocka_unit_test(demoting_changes_roles_only),
-		cmocka_unit_test(eras_are_compared),
+		cmocka_unit_test(epochs_are_compared),
 		cmocka_unit_test_setup_teardown(a_log_begins_anew, begin, end),
 		cmocka_unit_test_setup_teardown(a_crash_leaves_a_log_that_goes_on, begin, end),
 		cmocka_unit_test_setup_teardown(an_empty_directory_gets_a_log, begin, end),

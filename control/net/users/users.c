@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/net/users/people.h"
+#include "control/net/users/users.h"
 
 #include <ctype.h>
 
@@ -9,35 +9,35 @@
 #include "control/net/issue.h"
 #include "control/net/x509.h"
 
-#define PEOPLE_MAX 1000
+#define USERS_MAX 1000
 #define VALID_MIN_NS NS_PER_SEC
 #define VALID_MAX_NS (10 * 366 * 24 * 3600 * NS_PER_SEC)
 
-static int check_request(const struct person_request *r, struct mesh_err *err)
+static int check_request(const struct user_request *r, struct mesh_err *err)
 {
 	size_t n = strlen(r->name);
-	bool ok = n && n <= PERSON_NAME_MAX && isalnum((unsigned char)*r->name);
+	bool ok = n && n <= USER_NAME_MAX && isalnum((unsigned char)*r->name);
 	for (const char *p = r->name; ok && *p; p++)
 		ok = isalnum((unsigned char)*p) || strchr("._-@+", *p);
 	if (!ok)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "'%.80s' is no name for a user: 1 to %d letters, digits and . _ - @ +, a letter or "
 		                 "digit first",
-		                 r->name, PERSON_NAME_MAX);
+		                 r->name, USER_NAME_MAX);
 	if (r->valid_ns && (r->valid_ns < VALID_MIN_NS || r->valid_ns > VALID_MAX_NS))
 		return mesh_fail(err, MESH_E_INVALID, "a certificate must be valid for 1 second to 10 years");
 	return 0;
 }
 
-static struct md_person *person_named(const struct md_cluster *c, const char *name)
+static struct md_user *user_named(const struct md_cluster *c, const char *name)
 {
-	for (size_t i = 0; i < c->people.n; i++)
-		if (streq(c->people.v[i].name, name))
-			return &c->people.v[i];
+	for (size_t i = 0; i < c->users.n; i++)
+		if (streq(c->users.v[i].name, name))
+			return &c->users.v[i];
 	return NULL;
 }
 
-static int sign(const struct md_cluster *c, const struct md_person *p, int64_t now_ns, struct bytes *cert,
+static int sign(const struct md_cluster *c, const struct md_user *p, int64_t now_ns, struct bytes *cert,
                 struct mesh_err *err)
 {
 	ecc_key pub;
@@ -60,23 +60,23 @@ static int sign(const struct md_cluster *c, const struct md_person *p, int64_t n
 	return rc;
 }
 
-int people_add(struct md_cluster *c, const struct person_request *r, int64_t now_ns, struct bytes *cert,
-               int64_t *expires_at, struct mesh_err *err)
+int users_add(struct md_cluster *c, const struct user_request *r, int64_t now_ns, struct bytes *cert,
+              int64_t *expires_at, struct mesh_err *err)
 {
 	int rc = check_request(r, err);
 	if (rc)
 		return rc;
-	struct md_person *p = person_named(c, r->name);
-	if (!p && c->people.n >= PEOPLE_MAX)
-		return mesh_fail(err, MESH_E_EXHAUSTED, "there are %d users already", PEOPLE_MAX);
+	struct md_user *p = user_named(c, r->name);
+	if (!p && c->users.n >= USERS_MAX)
+		return mesh_fail(err, MESH_E_EXHAUSTED, "there are %d users already", USERS_MAX);
 	if (!p) {
-		p = LIST_ADD(&c->people);
+		p = LIST_ADD(&c->users);
 		p->created_at = now_ns;
 		str_set(&p->name, r->name);
 	}
 	p->read_only = r->read_only;
 	p->old_root = false;
-	p->expires_at = (now_ns + (r->valid_ns ? r->valid_ns : PERSON_DEFAULT_NS)) / NS_PER_SEC * NS_PER_SEC;
+	p->expires_at = (now_ns + (r->valid_ns ? r->valid_ns : USER_DEFAULT_NS)) / NS_PER_SEC * NS_PER_SEC;
 	*expires_at = p->expires_at;
 	bytes_set(&p->key, r->key->p, r->key->n);
 	rc = sign(c, p, now_ns, cert, err);
@@ -88,19 +88,19 @@ int people_add(struct md_cluster *c, const struct person_request *r, int64_t now
 	return rc;
 }
 
-bool people_remove(struct md_cluster *c, const char *name)
+bool users_remove(struct md_cluster *c, const char *name)
 {
-	struct md_person *p = person_named(c, name);
+	struct md_user *p = user_named(c, name);
 	if (!p)
 		return false;
-	sch_clear(&md_person_schema, p);
-	memmove(p, p + 1, (size_t)(c->people.v + c->people.n - (p + 1)) * sizeof(*p));
-	c->people.n--;
+	sch_clear(&md_user_schema, p);
+	memmove(p, p + 1, (size_t)(c->users.v + c->users.n - (p + 1)) * sizeof(*p));
+	c->users.n--;
 	return true;
 }
 
-int people_find(const struct md_cluster *c, const void *cert, size_t n, int64_t now_ns, const struct md_person **out,
-                struct mesh_err *err)
+int users_find(const struct md_cluster *c, const void *cert, size_t n, int64_t now_ns, const struct md_user **out,
+               struct mesh_err *err)
 {
 	struct x509_info info;
 	char when[CLOCK_TEXT_MAX];
@@ -109,8 +109,8 @@ int people_find(const struct md_cluster *c, const void *cert, size_t n, int64_t 
 	int rc = x509_parse(cert, n, &info, err);
 	if (rc)
 		return rc;
-	for (size_t i = 0; i < c->people.n; i++) {
-		const struct md_person *p = &c->people.v[i];
+	for (size_t i = 0; i < c->users.n; i++) {
+		const struct md_user *p = &c->users.v[i];
 		if (p->key.n != info.spki.n || memcmp(p->key.p, info.spki.p, info.spki.n) != 0)
 			continue;
 		if (p->old_root && !c->root_rotation_in_progress && now_ns < p->expires_at)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The gate with a server that echoes: bytes, ends and refusals, with a client on a thread of its own. */
+/* The listener with a server that echoes: bytes, ends and refusals, with a client on a thread of its own. */
 #include "tests/unit/control/net/net_fixture.h"
 
 #include <arpa/inet.h>
@@ -9,8 +9,8 @@
 #include <wolfssl/options.h>
 #include <wolfssl/ssl.h>
 
-#include "control/net/users/gate.h"
-#include "control/net/users/people.h"
+#include "control/net/users/tls_listener.h"
+#include "control/net/users/users.h"
 #include "control/net/tls.h"
 #include "control/net/x509.h"
 
@@ -20,7 +20,7 @@ static uv_loop_t loop;
 static struct cluster root;
 static struct md_cluster blue;
 static struct bytes key, cert;
-static struct gate *gate;
+static struct tls_listener *listener;
 static unsigned entered, left;
 static uint16_t port; /* another one for each process: tests may run beside each other */
 
@@ -74,7 +74,7 @@ static const struct md_cluster *the_cluster(void *arg)
 	return &blue;
 }
 
-static void enter(void *arg, int fd, const struct md_person *who)
+static void enter(void *arg, int fd, const struct md_user *who)
 {
 	uv_pipe_t *p = XNEW(uv_pipe_t);
 	(void)arg;
@@ -85,7 +85,7 @@ static void enter(void *arg, int fd, const struct md_person *who)
 	assert_int_equal(uv_read_start((uv_stream_t *)p, on_alloc, on_read), 0);
 }
 
-static const struct gate_ops ops = { the_cluster, enter };
+static const struct tls_listener_ops ops = { the_cluster, enter };
 
 /* ---- the client ---- */
 
@@ -96,7 +96,7 @@ struct client {
 	bool same, done;
 };
 
-static int dial_gate(void)
+static int dial_listener(void)
 {
 	struct sockaddr_in sa = { .sin_family = AF_INET,
 		                  .sin_port = htons(port),
@@ -116,7 +116,7 @@ static void talk(struct client *c, WOLFSSL *ssl)
 		data[i] = (uint8_t)(i * 2654435761u >> 13);
 	c->same = true;
 	for (size_t off = 0; off < size;
-	     off += 32 << 10) /* what comes back waits in the kernel's and the gate's buffers */
+	     off += 32 << 10) /* what comes back waits in the kernel's and the listener's buffers */
 		if (wolfSSL_write(ssl, data + off, (int)(size - off < 32 << 10 ? size - off : 32 << 10)) <= 0)
 			return;
 	if (c->vanish)
@@ -132,7 +132,7 @@ static void talk(struct client *c, WOLFSSL *ssl)
 static void *run_client(void *arg)
 {
 	struct client *c = arg;
-	int fd = dial_gate();
+	int fd = dial_listener();
 	struct bytes none = { 0 };
 	if (c->junk) {
 		(void)!write(fd, "GET / HTTP/1.1\r\n\r\n", 18);
@@ -187,8 +187,8 @@ static void add_anna(void)
 	assert_int_equal(ca_issue(&root.cert, &root.key, &csr, &what, &other, NULL), 0);
 	assert_int_equal(x509_parse(other.p, other.n, &info, NULL), 0);
 	struct bytes spki = { (uint8_t *)(uintptr_t)info.spki.p, info.spki.n };
-	struct person_request r = { .name = "anna", .key = &spki };
-	assert_int_equal(people_add(&blue, &r, clock_wall_ns(), &cert, &until, NULL), 0);
+	struct user_request r = { .name = "anna", .key = &spki };
+	assert_int_equal(users_add(&blue, &r, clock_wall_ns(), &cert, &until, NULL), 0);
 	bytes_set(&csr, NULL, 0);
 	bytes_set(&other, NULL, 0);
 }
@@ -236,8 +236,8 @@ static void removal_ends_connections(void **state)
 	(void)state;
 	run(&c);
 	run_until(&loop, has_entered, &before);
-	assert_true(people_remove(&blue, "anna"));
-	gate_check_all(gate);
+	assert_true(users_remove(&blue, "anna"));
+	tls_listener_check_all(listener);
 	finish(&c);
 	struct client again = { 0 };
 	before = entered;
@@ -268,12 +268,12 @@ int main(void)
 	uv_timer_start(&tick, on_tick, 10, 10);
 	port = (uint16_t)(20000 + getpid() % 10000);
 	CLEAN_FREE char *url = xasprintf("tcp://127.0.0.1:%u", port);
-	if (gate_open(&loop, url, &names, &ops, NULL, &gate, &err)) {
+	if (tls_listener_open(&loop, url, &names, &ops, NULL, &listener, &err)) {
 		print_error("%s\n", err.msg);
 		return 1;
 	}
-	int rc = cmocka_run_group_tests_name("gate", tests, NULL, NULL);
-	gate_close(gate);
+	int rc = cmocka_run_group_tests_name("tls_listener", tests, NULL, NULL);
+	tls_listener_close(listener);
 	uv_close((uv_handle_t *)&tick, NULL);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	rc |= uv_loop_close(&loop);

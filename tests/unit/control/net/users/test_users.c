@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Certificates of people: who is let in, and that nodes and people do not pass for each other. */
+/* Certificates of users: who is let in, and that nodes and users do not pass for each other. */
 #include "tests/unit/control/net/net_fixture.h"
 
-#include "control/net/users/gate.h"
-#include "control/net/users/people.h"
+#include "control/net/users/tls_listener.h"
+#include "control/net/users/users.h"
 #include "control/net/x509.h"
 
 static struct cluster root;
@@ -55,23 +55,23 @@ static struct bytes add(const char *name, const struct bytes *key, bool read_onl
 {
 	struct bytes cert = { 0 };
 	struct mesh_err err = { 0 };
-	struct person_request r = { .name = name, .key = key, .read_only = read_only };
+	struct user_request r = { .name = name, .key = key, .read_only = read_only };
 	int64_t until;
-	if (people_add(&blue, &r, now, &cert, &until, &err))
+	if (users_add(&blue, &r, now, &cert, &until, &err))
 		fail_msg("%s: %s", name, err.msg);
 	assert_true(until > now + 89 * 24 * HOUR && until <= now + 90 * 24 * HOUR);
 	return cert;
 }
 
-static int find(const struct bytes *cert, int64_t at, const struct md_person **who, struct mesh_err *err)
+static int find(const struct bytes *cert, int64_t at, const struct md_user **who, struct mesh_err *err)
 {
 	*err = (struct mesh_err){ 0 };
-	return people_find(&blue, cert->p, cert->n, at, who, err);
+	return users_find(&blue, cert->p, cert->n, at, who, err);
 }
 
-static void a_person_has_one_certificate(void **state)
+static void a_user_has_one_certificate(void **state)
 {
-	const struct md_person *who;
+	const struct md_user *who;
 	struct mesh_err err;
 	struct bytes old = add("anna", &key_a, false), guest = add("guest", &key_b, true);
 	(void)state;
@@ -83,7 +83,7 @@ static void a_person_has_one_certificate(void **state)
 	assert_true(who->read_only);
 
 	struct bytes cert = { 0 }, key_c = public_key(&cert), fresh = add("anna", &key_c, false);
-	assert_int_equal(blue.people.n, 2);
+	assert_int_equal(blue.users.n, 2);
 	assert_int_equal(find(&fresh, now, &who, &err), 0);
 	assert_int_equal(find(&old, now, &who, &err), MESH_E_FORBIDDEN);
 	assert_string_equal(err.msg, "the certificate of user anna is not valid any more");
@@ -91,23 +91,23 @@ static void a_person_has_one_certificate(void **state)
 	assert_int_equal(find(&fresh, now + 91 * 24 * HOUR, &who, &err), MESH_E_FORBIDDEN);
 	assert_non_null(strstr(err.msg, "expired at"));
 
-	assert_true(people_remove(&blue, "anna"));
-	assert_false(people_remove(&blue, "anna"));
+	assert_true(users_remove(&blue, "anna"));
+	assert_false(users_remove(&blue, "anna"));
 	assert_int_equal(find(&fresh, now, &who, &err), MESH_E_FORBIDDEN);
 	assert_int_equal(find(&guest, now, &who, &err), 0);
-	assert_true(people_remove(&blue, "guest"));
+	assert_true(users_remove(&blue, "guest"));
 	struct bytes *all[] = { &old, &guest, &cert, &key_c, &fresh };
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
 		bytes_set(all[i], NULL, 0);
 }
 
-static void nodes_and_people_are_not_mixed_up(void **state)
+static void nodes_and_users_are_not_mixed_up(void **state)
 {
-	const struct md_person *who;
+	const struct md_user *who;
 	struct mesh_err err = { 0 };
 	struct net_peer peer;
 	struct x509_trust *trust;
-	struct bytes node = { 0 }, key = public_key(&node), person = add("anna", &key_a, false), none = { 0 };
+	struct bytes node = { 0 }, key = public_key(&node), user = add("anna", &key_a, false), none = { 0 };
 	(void)state;
 	assert_int_equal(find(&node, now, &who, &err), MESH_E_FORBIDDEN);
 	assert_string_equal(err.msg, "the certificate is not one of a user (meshctl user add)");
@@ -115,13 +115,13 @@ static void nodes_and_people_are_not_mixed_up(void **state)
 
 	assert_int_equal(x509_trust_new(&root.cert, &trust, &err), 0);
 	assert_int_equal(x509_check_node(trust, node.p, node.n, root.id.s, now, &peer, &err), 0);
-	assert_int_equal(x509_check_node(trust, person.p, person.n, root.id.s, now, &peer, &err), MESH_E_TLS);
+	assert_int_equal(x509_check_node(trust, user.p, user.n, root.id.s, now, &peer, &err), MESH_E_TLS);
 	assert_string_equal(err.msg, "certificate carries no role of a node (OU 'mesh-person')");
 	x509_trust_free(trust);
-	assert_true(people_remove(&blue, "anna"));
+	assert_true(users_remove(&blue, "anna"));
 	bytes_set(&node, NULL, 0);
 	bytes_set(&key, NULL, 0);
-	bytes_set(&person, NULL, 0);
+	bytes_set(&user, NULL, 0);
 }
 
 static void what_is_refused(void **state)
@@ -131,7 +131,7 @@ static void what_is_refused(void **state)
 	int64_t until;
 	memset(long_name, 'a', sizeof(long_name));
 	long_name[65] = 0;
-	const struct person_request bad[] = {
+	const struct user_request bad[] = {
 		{ .name = "", .key = &key_a },
 		{ .name = "a b", .key = &key_a },
 		{ .name = "-a", .key = &key_a },
@@ -148,7 +148,7 @@ static void what_is_refused(void **state)
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
 		struct md_cluster copy;
 		sch_copy(&md_cluster_schema, &copy, &blue);
-		assert_int_equal(people_add(&copy, &bad[i], now, &cert, &until, NULL), MESH_E_INVALID);
+		assert_int_equal(users_add(&copy, &bad[i], now, &cert, &until, NULL), MESH_E_INVALID);
 		sch_clear(&md_cluster_schema, &copy);
 	}
 	bytes_set(&cert, NULL, 0);
@@ -179,7 +179,7 @@ static void where_it_listens(void **state)
 		struct sockaddr_storage ss;
 		struct mesh_err err = { 0 };
 		bool plain;
-		int rc = gate_parse(t[i].url, &plain, &ss, &err);
+		int rc = tls_listener_parse(t[i].url, &plain, &ss, &err);
 		if (!rc != !t[i].error || (rc && !strstr(err.msg, t[i].error)))
 			fail_msg("%s: %d %s", t[i].url, rc, err.msg);
 		assert_int_equal(plain, t[i].plain);
@@ -189,10 +189,10 @@ static void where_it_listens(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_person_has_one_certificate),
-		cmocka_unit_test(nodes_and_people_are_not_mixed_up),
+		cmocka_unit_test(a_user_has_one_certificate),
+		cmocka_unit_test(nodes_and_users_are_not_mixed_up),
 		cmocka_unit_test(what_is_refused),
 		cmocka_unit_test(where_it_listens),
 	};
-	return cmocka_run_group_tests_name("people", tests, setup, teardown);
+	return cmocka_run_group_tests_name("users", tests, setup, teardown);
 }

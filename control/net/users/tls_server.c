@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/net/users/gate_tls.h"
+#include "control/net/users/tls_server.h"
 
 #include "base/clock.h"
 #include "base/map.h"
@@ -8,24 +8,24 @@
 /* A certificate is used for half of its life. */
 #define LIFE_NS (48 * 3600 * NS_PER_SEC)
 
-struct gate_key {
+struct tls_server_key {
 	WOLFSSL_CTX *ctx;
 	struct bytes root; /* that signed it */
 	int64_t made_at;
 };
-struct gate_keys {
+struct tls_server_keys {
 	const struct str_list *names;
-	struct map by_addr; /* struct gate_key */
+	struct map by_addr; /* struct tls_server_key */
 };
 
-struct gate_keys *gate_keys_new(const struct str_list *names)
+struct tls_server_keys *tls_server_keys_new(const struct str_list *names)
 {
-	struct gate_keys *k = XNEW(struct gate_keys);
+	struct tls_server_keys *k = XNEW(struct tls_server_keys);
 	k->names = names;
 	return k;
 }
 
-static void key_free(struct gate_key *k)
+static void key_free(struct tls_server_key *k)
 {
 	if (!k)
 		return;
@@ -35,7 +35,7 @@ static void key_free(struct gate_key *k)
 	free(k);
 }
 
-void gate_keys_free(struct gate_keys *k)
+void tls_server_keys_free(struct tls_server_keys *k)
 {
 	if (!k)
 		return;
@@ -48,12 +48,12 @@ void gate_keys_free(struct gate_keys *k)
 /* The library calls this for every certificate, since it knows no authority. */
 static int on_verify(int ok, WOLFSSL_X509_STORE_CTX *store)
 {
-	const struct gate_check *check = store->userCtx;
+	const struct tls_client_check *check = store->userCtx;
 	(void)ok;
 	return store->totalCerts > 0 && check->fn(check->arg, store->certs[0].buffer, store->certs[0].length);
 }
 
-static int make_cert(const struct gate_keys *k, const struct md_cluster *c, const char *addr, int64_t now_ns,
+static int make_cert(const struct tls_server_keys *k, const struct md_cluster *c, const char *addr, int64_t now_ns,
                      struct bytes *key, struct bytes *cert, struct mesh_err *err)
 {
 	struct crypto_key own;
@@ -80,8 +80,8 @@ static int make_cert(const struct gate_keys *k, const struct md_cluster *c, cons
 	return rc;
 }
 
-static int make_key(const struct gate_keys *k, const struct md_cluster *c, const char *addr, int64_t now_ns,
-                    struct gate_key *out, struct mesh_err *err)
+static int make_key(const struct tls_server_keys *k, const struct md_cluster *c, const char *addr, int64_t now_ns,
+                    struct tls_server_key *out, struct mesh_err *err)
 {
 	struct bytes key = { 0 }, cert = { 0 };
 	int rc = make_cert(k, c, addr, now_ns, &key, &cert, err);
@@ -101,13 +101,13 @@ static int make_key(const struct gate_keys *k, const struct md_cluster *c, const
 	return rc;
 }
 
-int gate_tls_init(struct gate_keys *k, const struct md_cluster *c, const char *addr, int64_t now_ns,
-                  struct gate_check *check, struct tls *t, struct mesh_err *err)
+int tls_server_init(struct tls_server_keys *k, const struct md_cluster *c, const char *addr, int64_t now_ns,
+                    struct tls_client_check *check, struct tls *t, struct mesh_err *err)
 {
-	struct gate_key *key = map_get(&k->by_addr, addr);
+	struct tls_server_key *key = map_get(&k->by_addr, addr);
 	if (!key || now_ns < key->made_at || now_ns > key->made_at + LIFE_NS / 2 ||
 	    !bytes_equal(&key->root, &c->root_cert)) {
-		key = XNEW(struct gate_key);
+		key = XNEW(struct tls_server_key);
 		int rc = make_key(k, c, addr, now_ns, key, err);
 		if (rc) {
 			key_free(key);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/net/users/gate.h"
+#include "control/net/users/tls_listener.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -10,9 +10,9 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/map.h"
-#include "control/net/users/gate_tls.h"
+#include "control/net/users/tls_server.h"
 #include "control/net/net.h"
-#include "control/net/users/people.h"
+#include "control/net/users/users.h"
 
 #define WAITING_MAX 256 /* clients whose certificate is not checked yet */
 #define HANDSHAKE_MS 10000
@@ -26,15 +26,15 @@
 
 /* One connection: outside is the client, inside the HTTP server. */
 struct visit {
-	struct gate *gate;
+	struct tls_listener *listener;
 	uv_tcp_t outside;
 	uv_pipe_t inside;
 	uv_timer_t timer;
 	uv_shutdown_t no_more_in, no_more_out;
 	unsigned handles;
 	struct tls tls;
-	struct gate_check check;
-	struct bytes cert; /* of the person */
+	struct tls_client_check check;
+	struct bytes cert; /* of the user */
 	bool read_only;
 	bool entered;  /* the HTTP server has it */
 	bool no_input; /* the client sends no more */
@@ -42,13 +42,13 @@ struct visit {
 	bool closing;
 	char from[64]; /* address of the client */
 };
-struct gate {
+struct tls_listener {
 	uv_tcp_t tcp;
 	uv_timer_t settle;
 	unsigned handles;
 	bool plain, closing;
-	struct gate_keys *keys;
-	const struct gate_ops *ops;
+	struct tls_server_keys *keys;
+	const struct tls_listener_ops *ops;
 	void *arg;
 	struct VEC(struct visit *) visits;
 };
@@ -76,7 +76,7 @@ static void visit_close(struct visit *v)
 	if (v->closing)
 		return;
 	v->closing = true;
-	vec_remove_item(&v->gate->visits, v);
+	vec_remove_item(&v->listener->visits, v);
 	uv_close((uv_handle_t *)&v->outside, on_handle_closed);
 	uv_close((uv_handle_t *)&v->timer, on_handle_closed);
 	if (v->entered)
@@ -113,7 +113,7 @@ static uv_stream_t *inside(struct visit *v)
 /* Without TLS, a client that has ended its input may still read. With TLS, it says so before it closes. */
 static bool input_is_over(const struct visit *v)
 {
-	return v->gate->plain && v->no_input;
+	return v->listener->plain && v->no_input;
 }
 
 /* Reads from one side only while the other takes what was read. When all is sent, reading shows that the client closes. */
@@ -223,21 +223,21 @@ static void input_ended(struct visit *v)
 		end(v);
 }
 
-/* ---- letting people in ---- */
+/* ---- letting users in ---- */
 
-static bool is_person(void *arg, const void *cert, size_t n)
+static bool is_user(void *arg, const void *cert, size_t n)
 {
 	struct visit *v = arg;
-	const struct md_cluster *c = v->gate->ops->cluster(v->gate->arg);
-	const struct md_person *who;
+	const struct md_cluster *c = v->listener->ops->cluster(v->listener->arg);
+	const struct md_user *who;
 	struct mesh_err err = { 0 };
-	int rc = c ? people_find(c, cert, n, clock_wall_ns(), &who, &err) : MESH_E_NOT_MANAGER;
+	int rc = c ? users_find(c, cert, n, clock_wall_ns(), &who, &err) : MESH_E_NOT_MANAGER;
 	if (rc)
 		log_info("refused a client of the API from=%s reason=\"%s\"", v->from, mesh_err_text(&err, rc));
 	return !rc;
 }
 
-static int enter(struct visit *v, const struct md_person *who)
+static int enter(struct visit *v, const struct md_user *who)
 {
 	int fd[2];
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fd))
@@ -248,11 +248,11 @@ static int enter(struct visit *v, const struct md_person *who)
 		close(fd[1]);
 		return rc;
 	}
-	v->gate->ops->enter(v->gate->arg, fd[1], who);
+	v->listener->ops->enter(v->listener->arg, fd[1], who);
 	return 0;
 }
 
-static void let_in(struct visit *v, const struct md_person *who)
+static void let_in(struct visit *v, const struct md_user *who)
 {
 	(void)uv_pipe_init(v->outside.loop, &v->inside, 0); /* cannot fail */
 	v->inside.data = v;
@@ -281,8 +281,8 @@ static void on_settle(uv_timer_t *t)
 static bool handshake(struct visit *v)
 {
 	struct mesh_err err = { 0 };
-	const struct md_person *who = NULL;
-	(void)uv_timer_start(&v->gate->settle, on_settle, SETTLE_MS, 0);
+	const struct md_user *who = NULL;
+	(void)uv_timer_start(&v->listener->settle, on_settle, SETTLE_MS, 0);
 	int rc = tls_handshake(&v->tls, &err);
 	if (!rc) {
 		flush(v);
@@ -290,8 +290,8 @@ static bool handshake(struct visit *v)
 	}
 	if (rc > 0) {
 		tls_peer_cert(&v->tls, &v->cert);
-		const struct md_cluster *c = v->gate->ops->cluster(v->gate->arg);
-		rc = c ? people_find(c, v->cert.p, v->cert.n, clock_wall_ns(), &who, &err) : MESH_E_NOT_MANAGER;
+		const struct md_cluster *c = v->listener->ops->cluster(v->listener->arg);
+		rc = c ? users_find(c, v->cert.p, v->cert.n, clock_wall_ns(), &who, &err) : MESH_E_NOT_MANAGER;
 	}
 	if (rc) {
 		log_debug("TLS with a client of the API failed from=%s reason=\"%s\"", v->from,
@@ -325,14 +325,14 @@ static void decrypt(struct visit *v)
 static void on_outside_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 {
 	struct visit *v = s->data;
-	if (n == UV_EOF && v->gate->plain && !v->ending) {
+	if (n == UV_EOF && v->listener->plain && !v->ending) {
 		input_ended(v);
 		read_on(v);
 	} else if (n < 0) {
 		visit_close(v);
 	} else if (!n || v->ending || v->no_input) {
 		return; /* nothing more is expected: this read only waits for the end */
-	} else if (v->gate->plain) {
+	} else if (v->listener->plain) {
 		pass(v, inside(v), b->base, (size_t)n);
 		read_on(v);
 	} else {
@@ -344,7 +344,7 @@ static void on_outside_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 
 /* ---- listening ---- */
 
-void gate_addr_text(const struct sockaddr_storage *ss, char out[64])
+void tls_listener_addr_text(const struct sockaddr_storage *ss, char out[64])
 {
 	const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)ss;
 	*out = 0;
@@ -362,15 +362,15 @@ static int begin_tls(struct visit *v)
 	struct sockaddr_storage ss = { 0 };
 	int len = sizeof(ss);
 	char at[64];
-	const struct md_cluster *c = v->gate->ops->cluster(v->gate->arg);
+	const struct md_cluster *c = v->listener->ops->cluster(v->listener->arg);
 	if (!c)
 		return MESH_E_NOT_MANAGER;
 	int rc = uv_tcp_getsockname(&v->outside, (struct sockaddr *)&ss, &len);
 	if (rc)
 		return rc;
-	gate_addr_text(&ss, at);
-	v->check = (struct gate_check){ is_person, v };
-	rc = gate_tls_init(v->gate->keys, c, at, clock_wall_ns(), &v->check, &v->tls, &err);
+	tls_listener_addr_text(&ss, at);
+	v->check = (struct tls_client_check){ is_user, v };
+	rc = tls_server_init(v->listener->keys, c, at, clock_wall_ns(), &v->check, &v->tls, &err);
 	if (rc)
 		log_warn("the API has no certificate for its address address=%s reason=\"%s\"", at,
 		         mesh_err_text(&err, rc));
@@ -385,21 +385,21 @@ static int begin(struct visit *v, uv_stream_t *listener)
 	if (rc)
 		return rc;
 	if (!uv_tcp_getpeername(&v->outside, (struct sockaddr *)&ss, &len))
-		gate_addr_text(&ss, v->from);
+		tls_listener_addr_text(&ss, v->from);
 	(void)uv_tcp_nodelay(&v->outside, 1);
 	(void)uv_tcp_keepalive(&v->outside, 1, KEEPALIVE_S); /* finds clients that vanished */
-	return v->gate->plain ? 0 : begin_tls(v);
+	return v->listener->plain ? 0 : begin_tls(v);
 }
 
 /* Strangers who only connect cannot keep others out: the one that has waited longest goes. */
-static void make_room(struct gate *g)
+static void make_room(struct tls_listener *l)
 {
 	struct visit *first = NULL;
 	size_t waiting = 0;
-	for (size_t i = 0; i < g->visits.len; i++) {
-		if (g->visits.data[i]->entered)
+	for (size_t i = 0; i < l->visits.len; i++) {
+		if (l->visits.data[i]->entered)
 			continue;
-		first = first ? first : g->visits.data[i];
+		first = first ? first : l->visits.data[i];
 		waiting++;
 	}
 	if (waiting > WAITING_MAX)
@@ -408,23 +408,23 @@ static void make_room(struct gate *g)
 
 static void on_connection(uv_stream_t *h, int status)
 {
-	struct gate *g = h->data;
-	if (status || g->closing)
+	struct tls_listener *l = h->data;
+	if (status || l->closing)
 		return;
 	struct visit *v = XNEW(struct visit);
-	*v = (struct visit){ .gate = g, .handles = 2 };
+	*v = (struct visit){ .listener = l, .handles = 2 };
 	(void)uv_tcp_init(h->loop, &v->outside); /* cannot fail, nor can the next */
 	(void)uv_timer_init(h->loop, &v->timer);
 	v->outside.data = v->timer.data = v;
-	vec_push(&g->visits, v);
+	vec_push(&l->visits, v);
 	if (begin(v, h)) {
 		visit_close(v);
-	} else if (g->plain) {
+	} else if (l->plain) {
 		let_in(v, NULL);
 	} else {
 		(void)uv_timer_start(&v->timer, on_timer, HANDSHAKE_MS, 0);
 		read_on(v);
-		make_room(g);
+		make_room(l);
 	}
 }
 
@@ -435,7 +435,7 @@ static bool is_loopback(const struct sockaddr_storage *ss)
 	return IN6_IS_ADDR_LOOPBACK(&((const struct sockaddr_in6 *)ss)->sin6_addr);
 }
 
-int gate_parse(const char *url, bool *plain, struct sockaddr_storage *out, struct mesh_err *err)
+int tls_listener_parse(const char *url, bool *plain, struct sockaddr_storage *out, struct mesh_err *err)
 {
 	char host[256];
 	uint16_t port;
@@ -457,63 +457,63 @@ int gate_parse(const char *url, bool *plain, struct sockaddr_storage *out, struc
 	return 0;
 }
 
-static void on_gate_closed(uv_handle_t *h)
+static void on_listener_closed(uv_handle_t *h)
 {
-	struct gate *g = h->data;
-	if (--g->handles)
+	struct tls_listener *l = h->data;
+	if (--l->handles)
 		return;
-	gate_keys_free(g->keys);
-	vec_fini(&g->visits);
-	free(g);
+	tls_server_keys_free(l->keys);
+	vec_fini(&l->visits);
+	free(l);
 }
 
-int gate_open(uv_loop_t *loop, const char *url, const struct str_list *names, const struct gate_ops *ops, void *arg,
-              struct gate **out, struct mesh_err *err)
+int tls_listener_open(uv_loop_t *loop, const char *url, const struct str_list *names,
+                      const struct tls_listener_ops *ops, void *arg, struct tls_listener **out, struct mesh_err *err)
 {
 	struct sockaddr_storage at;
 	bool plain;
-	int rc = gate_parse(url, &plain, &at, err);
+	int rc = tls_listener_parse(url, &plain, &at, err);
 	if (rc)
 		return rc;
-	struct gate *g = XNEW(struct gate);
-	*g = (struct gate){ .plain = plain, .ops = ops, .arg = arg, .keys = gate_keys_new(names) };
-	(void)uv_tcp_init(loop, &g->tcp); /* cannot fail, nor can the next */
-	(void)uv_timer_init(loop, &g->settle);
-	g->tcp.data = g->settle.data = g;
-	g->handles = 2;
-	rc = uv_tcp_bind(&g->tcp, (struct sockaddr *)&at, 0);
+	struct tls_listener *l = XNEW(struct tls_listener);
+	*l = (struct tls_listener){ .plain = plain, .ops = ops, .arg = arg, .keys = tls_server_keys_new(names) };
+	(void)uv_tcp_init(loop, &l->tcp); /* cannot fail, nor can the next */
+	(void)uv_timer_init(loop, &l->settle);
+	l->tcp.data = l->settle.data = l;
+	l->handles = 2;
+	rc = uv_tcp_bind(&l->tcp, (struct sockaddr *)&at, 0);
 	if (!rc)
-		rc = uv_listen((uv_stream_t *)&g->tcp, 128, on_connection);
+		rc = uv_listen((uv_stream_t *)&l->tcp, 128, on_connection);
 	if (rc) {
-		gate_close(g);
+		tls_listener_close(l);
 		return mesh_fail(err, rc, "--api %s", url);
 	}
-	*out = g;
+	*out = l;
 	return 0;
 }
 
-void gate_check_all(struct gate *g)
+void tls_listener_check_all(struct tls_listener *l)
 {
-	const struct md_cluster *c = g->ops->cluster(g->arg);
-	const struct md_person *who;
-	for (size_t i = g->plain ? 0 : g->visits.len; i-- > 0;) {
-		struct visit *v = g->visits.data[i];
+	const struct md_cluster *c = l->ops->cluster(l->arg);
+	const struct md_user *who;
+	for (size_t i = l->plain ? 0 : l->visits.len; i-- > 0;) {
+		struct visit *v = l->visits.data[i];
 		if (!v->entered)
 			continue;
-		if (!c || people_find(c, v->cert.p, v->cert.n, clock_wall_ns(), &who, NULL) ||
+		if (!c || users_find(c, v->cert.p, v->cert.n, clock_wall_ns(), &who, NULL) ||
 		    who->read_only != v->read_only)
 			visit_close(v);
 	}
 }
 
-void gate_close(struct gate *g)
+void tls_listener_close(struct tls_listener *l)
 {
-	if (!g)
+	if (!l)
 		return;
-	g->closing = true;
-	while (g->visits.len)
-		visit_close(g->visits.data[g->visits.len - 1]);
-	uv_close((uv_handle_t *)&g->tcp, on_gate_closed);
-	uv_close((uv_handle_t *)&g->settle, on_gate_closed);
+	l->closing = true;
+	while (l->visits.len)
+		visit_close(l->visits.data[l->visits.len - 1]);
+	uv_close((uv_handle_t *)&l->tcp, on_listener_closed);
+	uv_close((uv_handle_t *)&l->settle, on_listener_closed);
 	tls_settle();
 }

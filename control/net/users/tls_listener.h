@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:    listens for users of the API on other machines. It ends their TLS and passes the plain
+ *          bytes on through a socket pair, whose other end it gives to the HTTP server.
+ * Trust:   a client without the certificate of a user gets a TLS alert, before any byte of HTTP is read. Without a
+ *          cluster (on workers) every connection is closed. A listener without TLS listens on loopback only.
+ * Ends:    when the client has said that it sends no more, the server reads the end of its input, and still answers.
+ *          When the client has closed, the server's end hangs up.
+ * Memory:  256 KB of unsent data in each direction; then the other side has to wait.
+ * Loop:    all callbacks run on the loop's thread.
+ */
+#ifndef CONTROL_NET_USERS_TLS_LISTENER_H
+#define CONTROL_NET_USERS_TLS_LISTENER_H
+
+#include <uv.h>
+
+#include "base/err.h"
+#include "control/model/model.h"
+
+struct tls_listener;
+struct tls_listener_ops {
+	/* The cluster as it is now, borrowed for the call; NULL: nobody is let in. */
+	const struct md_cluster *(*cluster)(void *arg);
+	/* fd is the receiver's now. who: borrowed; NULL without TLS. */
+	void (*enter)(void *arg, int fd, const struct md_user *who);
+};
+/* "tcp://ADDR[:PORT]" (2376), or "http://ADDR[:PORT]" (2375) without TLS, which must be on loopback. MESH_E_USAGE. */
+int tls_listener_parse(const char *url, bool *plain, struct sockaddr_storage *out,
+                       struct mesh_err *err) MESH_MUST_CHECK;
+/* The address without its port; IPv4 within IPv6 as IPv4. */
+void tls_listener_addr_text(const struct sockaddr_storage *ss, char out[64]);
+/* names: of this machine, besides the address that a client connects to; borrowed. */
+int tls_listener_open(uv_loop_t *loop, const char *url, const struct str_list *names,
+                      const struct tls_listener_ops *ops, void *arg, struct tls_listener **out,
+                      struct mesh_err *err) MESH_MUST_CHECK;
+/* The cluster has changed: closes the connections of users who are not in it any more. */
+void tls_listener_check_all(struct tls_listener *l);
+/* NULL is allowed. The memory is freed by the loop. */
+void tls_listener_close(struct tls_listener *l);
+
+#endif
