@@ -14,7 +14,7 @@ test="libcmocka-dev libldns-dev libclang-rt-dev python3 python3-pytest python3-p
 # shellcheck disable=SC1091 # the file of this machine
 case $(. /etc/os-release 2>/dev/null && echo "${VERSION_CODENAME:-}") in
 bookworm) test="$test clang-14 clang-19" ;;
-trixie) test="$test clang-19" ;;
+trixie) test="$test clang-19 netavark" ;; # its buildah only recommends netavark, but does not start without it
 esac
 demo="busybox-static jq curl skopeo umoci"
 wanted="$build $run $demo"
