@@ -100,7 +100,7 @@ void standalone_disconnect(struct agent *a, const char *container, const char *n
 		cb(arg, err.code, &err);
 	else if (!x)
 		cb(arg, disconnect_on_node(t, agent_find_network(a, network), network, &err), &err);
-	else if (lease_task(x)->spec.attachment->previous && atask_active(t))
+	else if (lease_is_shared(x))
 		cb(arg,
 		   mesh_fail(&err, MESH_E_UNSUPPORTED,
 		             "container %s has its networks of the cluster from an earlier release: stop it first",

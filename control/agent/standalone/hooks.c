@@ -10,7 +10,7 @@ static void on_attach(struct atask *t, struct md_task *copy)
 {
 	const struct md_task *lease;
 	endpoints_update(t, true);
-	leases_report(t, true);
+	leases_serve(t);
 	for (size_t i = 0; (lease = lease_nth(t->a, t->rec.container_id, i)); i++)
 		sch_copy(&md_network_config_schema, LIST_ADD(&copy->spec.networks), lease->spec.networks.v);
 }
@@ -18,7 +18,7 @@ static void on_attach(struct atask *t, struct md_task *copy)
 static void on_detach(struct atask *t)
 {
 	endpoints_update(t, false);
-	leases_report(t, false);
+	leases_detach(t);
 }
 
 static void emit_networks(struct atask *t, const char *action)

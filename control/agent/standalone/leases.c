@@ -44,11 +44,11 @@ static bool is_initial(const struct lease *x)
 	return x->task->spec.attachment->auto_remove;
 }
 
-/* The id of its task at the managers. Only leases that upgrade.c made share one. */
+/* The id of its task at the managers. A lease that upgrade.c made has its container's task, perhaps with others. */
 static const char *remote_id(const struct lease *x)
 {
-	const char *shared = x->task->spec.attachment->previous;
-	return shared ? shared : x->task->meta.id;
+	const char *converted = x->task->spec.attachment->previous;
+	return converted ? converted : x->task->meta.id;
 }
 
 /* ---- the table ---- */
@@ -245,12 +245,12 @@ static void report(const struct lease *x, bool runs)
 	x->a->ops->on_status(x->a->arg, remote_id(x), s);
 }
 
-void leases_report(const struct atask *t, bool runs)
+void leases_serve(const struct atask *t)
 {
 	size_t i = 0;
 	for (const struct lease *x; (x = next_of(t->a, t->rec.container_id, &i));)
 		if (is_granted(x))
-			report(x, runs);
+			report(x, true);
 }
 
 static void emit(const struct lease *x, const char *action)
@@ -346,8 +346,31 @@ static void send_removal(struct agent *a, const char *id, struct removals *r)
 
 static void revoke_address(struct lease *x)
 {
-	if (is_granted(x))
-		strs_clear(&x->task->attachments.v[0].addresses);
+	strs_clear(&x->task->attachments.v[0].addresses);
+	lease_save(x);
+}
+
+static void give_back(struct lease *x, struct removals *r)
+{
+	revoke_address(x);
+	send_removal(x->a, remote_id(x), r);
+}
+
+void leases_detach(const struct atask *t)
+{
+	size_t i = 0;
+	for (struct lease *x; (x = next_of(t->a, t->rec.container_id, &i));) {
+		/* After going back, an earlier release would run a converted lease's task as a second container. */
+		if (is_granted(x) && x->task->spec.attachment->previous)
+			give_back(x, NULL);
+		else if (is_granted(x))
+			report(x, false);
+	}
+}
+
+bool lease_is_shared(const struct lease *x)
+{
+	return is_granted(x) && !streq(remote_id(x), x->task->meta.id);
 }
 
 void lease_end(struct lease *x, agent_done_fn cb, void *arg)
@@ -370,9 +393,7 @@ void leases_return(struct agent *a, const char *container, bool removed, agent_d
 			lease_delete(x);
 			i = 0;
 		} else if (is_granted(x) && is_initial(x) && !config_of(x)->ipv4) {
-			revoke_address(x);
-			lease_save(x);
-			send_removal(a, remote_id(x), r);
+			give_back(x, r);
 		}
 	}
 	on_removal(r, 0, NULL);
@@ -496,7 +517,6 @@ static void lost(struct lease *x)
 		return;
 	}
 	revoke_address(x);
-	lease_save(x);
 	detach(x);
 }
 

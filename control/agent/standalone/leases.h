@@ -31,8 +31,9 @@ struct lease *lease_missing(const struct agent *a, const char *container);
 /* Appends their attachments to t. Fails if one is not granted. */
 int leases_attach(const struct agent *a, const char *container, struct md_task *t,
                   struct mesh_err *err) MESH_MUST_CHECK;
-/* Tells the managers whether t can be reached at their addresses. */
-void leases_report(const struct atask *t, bool runs);
+/* These tell the managers that t can be reached at their addresses, and that it cannot any more. */
+void leases_serve(const struct atask *t);
+void leases_detach(const struct atask *t);
 /* Emits an event of each of their networks. */
 void leases_emit(const struct atask *t, const char *action);
 /* The container has another name. */
@@ -49,6 +50,8 @@ void leases_from_spec(struct agent *a, struct md_task *t);
 void lease_request(struct lease *x, agent_done_fn cb, void *arg);
 /* The error for a second lease of a container on one network. */
 int lease_refuse_second(const char *name, const char *network, struct mesh_err *err);
+/* Does x share its task at the managers with other leases? Then it must not end alone. */
+bool lease_is_shared(const struct lease *x);
 /* Takes the container off x's network and frees x. cb (nullable) follows the managers' answer. */
 void lease_end(struct lease *x, agent_done_fn cb, void *arg);
 /*

@@ -6,7 +6,7 @@
 #include "control/agent/standalone/leases.h"
 
 /*
- * A container that runs keeps its addresses: its task at the managers becomes the task of its leases. Any other gets
+ * A container that runs keeps its addresses until it stops: its task at the managers becomes the task of its leases. Any other gets
  * addresses when it next starts, and its task is removed when the managers assign it (leases_on_assigned).
  */
 static void fill_lease(struct lease *x, const struct atask *t, bool runs, bool shared)
@@ -19,9 +19,9 @@ static void fill_lease(struct lease *x, const struct atask *t, bool runs, bool s
 		sch_copy(&md_attachment_schema, at, has);
 	else
 		mesh_id_set(at->network.s, network);
-	if (has && shared)
+	if (has)
 		str_set(&lease->spec.attachment->previous, t->rec.task.meta.id);
-	else if (has)
+	if (has && !shared)
 		mesh_id_set(lease->meta.id, t->rec.task.meta.id);
 	lease_save(x);
 }
