@@ -58,7 +58,7 @@ char *agent_expand(struct agent *a, const struct agent_container *c, const char 
 
 /*
  * Earlier releases dropped the limits that a machine cannot enforce. What they have run here keeps running: a service with
- * the same limits, and containers run by hand, whose limits the API checks when it makes them.
+ * the same limits, and standalone containers, whose limits the API checks when it makes them.
  */
 static bool is_accepted(const struct atask *t)
 {

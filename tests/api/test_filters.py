@@ -54,7 +54,7 @@ def test_prune_spares_what_its_filters_spare(few):
     assert "invalid filter 'name'" in lab.docker(2, *prune, "name=job", rc=1).stderr
     lab.docker(2, *prune, "label!=keep")
     assert ps(lab) == ["web-old", "web"]
-    # A network with a container run by hand is in use.
+    # A network with a standalone container is in use.
     assert "mine" not in lab.docker(1, "network", "prune", "-f").stdout
     assert "mine" not in lab.docker(1, "network", "ls", "--filter", "dangling=true", "--format", "{{.Name}}").stdout
     lab.docker(2, "rm", "-f", "web")

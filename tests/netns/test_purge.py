@@ -8,7 +8,7 @@ from meshlab import IMAGE, MESHD
 
 
 def test_purge_leaves_nothing(fresh_lab):
-    """A manager with a service, a volume, and containers run by hand, one of them paused. What is not the node's stays."""
+    """A manager with a service, a volume, and standalone containers, one of them paused. What is not the node's stays."""
     l = fresh_lab(nodes=1)
     run, state, mark = f"/run/mesh/{l.name}/n1", f"/var/lib/mesh/{l.name}/n1", f"mesh-{l.name}-n1"
     daemon = [MESHD, "--name", mark, "--state", state, "--run", run, "--socket", l.sock(1), "--purge"]

@@ -137,7 +137,7 @@ static void set_object(json_t *o, const char *key, json_t *value)
 	json_decref(value);
 }
 
-/* Limits that docker update can change too. more has those that only containers run by hand have. */
+/* Limits that docker update can change too. more has those that only standalone containers have. */
 static void put_limits(json_t *o, const struct oci_host *h, const struct md_limit *lim,
                        const struct md_privilege_spec *more, const struct md_host_config *hc)
 {

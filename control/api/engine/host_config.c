@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* HostConfig of a container run by hand: what the user gave, and the engine's defaults for the rest. */
+/* HostConfig of a standalone container: what the user gave, and the engine's defaults for the rest. */
 #include <jansson.h>
 
 #include "base/mem.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: the mounts of a container run by hand, from the four members of the request that name them. Pure. */
+/* Role: the mounts of a standalone container, from the four members of the request that name them. Pure. */
 #ifndef CONTROL_API_ENGINE_RUN_MOUNTS_H
 #define CONTROL_API_ENGINE_RUN_MOUNTS_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: the networks and published ports of a container run by hand, from the request. Pure. */
+/* Role: the networks and published ports of a standalone container, from the request. Pure. */
 #ifndef CONTROL_API_ENGINE_RUN_NETWORKS_H
 #define CONTROL_API_ENGINE_RUN_NETWORKS_H
 

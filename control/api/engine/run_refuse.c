@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Refuses members that containers run by hand cannot have, and names ignored ones in a warning, so that no member is
+ * Refuses members that standalone containers cannot have, and names ignored ones in a warning, so that no member is
  * dropped silently.
  */
 #include "control/api/engine/run_refuse.h"

@@ -6,9 +6,9 @@
 /* Who has which IPv4 address of the cluster's networks. */
 struct owners {
 	const struct store *s;
-	struct map by_addr; /* -> struct md_service, borrowed, or by_hand */
+	struct map by_addr; /* -> struct md_service, borrowed, or standalone */
 };
-static const struct md_service by_hand; /* stands for a container that no rule can name */
+static const struct md_service standalone; /* stands for a container that no rule can name */
 
 static void own(struct owners *o, const char *addr, const struct md_service *svc)
 {
@@ -22,7 +22,7 @@ static void find_owners(struct owners *o)
 	for (int live = 0; live <= 1; live++)
 		STORE_EACH(o->s, STORE_TASK, struct md_task, t) {
 			const struct md_service *svc =
-				ID_EMPTY(t->service) ? &by_hand : store_get(o->s, STORE_SERVICE, t->service.s);
+				ID_EMPTY(t->service) ? &standalone : store_get(o->s, STORE_SERVICE, t->service.s);
 			for (size_t i = 0; svc && md_task_ended(t) == !live && i < t->attachments.n; i++)
 				if (t->attachments.v[i].addresses.n)
 					own(o, t->attachments.v[i].addresses.v[0], svc);
@@ -51,7 +51,7 @@ static const struct md_service *owner(const struct owners *o, const char *text)
 static const char *name_at(const struct owners *o, const char *addr)
 {
 	const struct md_service *svc = *addr ? owner(o, addr) : NULL;
-	return !*addr ? "outside" : svc == &by_hand ? addr : svc ? svc->spec.name : NULL;
+	return !*addr ? "outside" : svc == &standalone ? addr : svc ? svc->spec.name : NULL;
 }
 
 static const char *text_of(const json_t *o, const char *key)

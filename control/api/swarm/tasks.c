@@ -31,7 +31,7 @@ static const struct filter_def task_filters[] = {
 
 static bool task_matches(const struct filters *f, const struct store *s, const struct md_task *t)
 {
-	/* Containers run by hand are listed by docker ps on their node. */
+	/* Standalone containers are listed by docker ps on their node. */
 	if (md_task_standalone(t))
 		return false;
 	/*

@@ -118,7 +118,7 @@ static bool is_device_rule(const char *rule)
 	       (streq(minor, "*") || !strchr(minor, '*'));
 }
 
-static void check_by_hand(struct str_list *faults, const struct md_privilege_spec *p)
+static void check_standalone(struct str_list *faults, const struct md_privilege_spec *p)
 {
 	check_name(faults, "domain name", p->domainname);
 	for (size_t i = 0; i < p->devices.n; i++)
@@ -155,7 +155,7 @@ static void check_task(struct str_list *faults, const struct md_task_spec *t)
 	if (t->log_driver)
 		check_log(faults, t->log_driver);
 	if (t->attachment && t->attachment->privileges)
-		check_by_hand(faults, t->attachment->privileges);
+		check_standalone(faults, t->attachment->privileges);
 }
 
 /* A placeholder can bring a line break into the host name, from a label of the service. */

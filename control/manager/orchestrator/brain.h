@@ -47,7 +47,7 @@ void brain_retry(struct brain *b);
 /* Starts moving tasks until nodes have equally many. MESH_E_INVALID: not a replicated service with strategy spread. */
 int brain_rebalance(struct md_service *service, struct mesh_err *err) MESH_MUST_CHECK;
 /*
- * A node's request about a container run by hand there, a task without a service.
+ * A node's request about one of its tasks without a service (enum wire_run_op).
  * want: for CREATE the whole task (desired state READY or RUNNING, networks by name), for RENAME id and name, else the
  * id. MESH_E_FORBIDDEN: the network is not attachable, or the task is not the node's.
  */

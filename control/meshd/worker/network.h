@@ -7,7 +7,7 @@
 
 struct network *network_new(struct meshd *m);
 /*
- * Opens the data plane: in a swarm, or when the first container run by hand needs it. If the node's data path address
+ * Opens the data plane: in a swarm, or when the first standalone container needs it. If the node's data path address
  * or port has changed, closes and reopens it; traffic goes on as over a restart of the daemon. A failure is logged and
  * shown in /info; tasks then fail to attach.
  */

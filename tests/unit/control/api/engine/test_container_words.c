@@ -81,7 +81,7 @@ static void details_have_the_chosen_variables(void **state)
 	                    "LEVEL=info,team=a%20b,com.docker.swarm.node.id=n,com.docker.swarm.service.id=s,"
 	                    "com.docker.swarm.task.id=t hi\n");
 	buf_fini(&out);
-	l.task = ""; /* a container run by hand */
+	l.task = ""; /* a standalone container */
 	log_line_format(&out, &q, &l);
 	assert_string_equal(buf_str(&out), "LEVEL=info,team=a%20b hi\n");
 	buf_fini(&out);

@@ -348,7 +348,7 @@ static void host_ports_need_ipv4(void **state)
 	world_close(&w);
 }
 
-/* A container run by hand and a service cannot both have a port, and neither can have one that the node listens on. */
+/* A standalone container and a service cannot both have a port, and neither can have one that the node listens on. */
 static void a_port_has_one_owner(void **state)
 {
 	struct world w;
