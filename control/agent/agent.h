@@ -3,7 +3,7 @@
  * Role:       runs this node's containers: image, root filesystem, shim, runtime, network, log, exit code. agent_assign
  *             and agent_remove set which tasks should run; ops.on_status reports their states. The caller talks to the
  *             managers.
- * Loop:       libuv. Slow work (skopeo, crun, mounts) runs in child processes or on the thread pool.
+ * Loop:       libuv. Slow work (pulls, crun, mounts) runs in child processes or on the thread pool.
  * Files:      state_dir/tasks/<id>/, called TASK in comments: task (encoded struct task_rec), config.json, log, exit,
  *             lock, pid. Beside it state_dir/images/ and state_dir/volumes/.
  * Restart:    containers keep running while meshd is down. agent_open takes over each task whose shim still holds
