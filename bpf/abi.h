@@ -187,10 +187,10 @@ struct abi_who {
 };
 
 /* What decides who may connect with a task of this node. None: everybody. */
-enum abi_ruled {
-	RULED_FROM = 1,  /* "rules" has who may call it */
-	RULED_TO = 2,    /* and whom it may call */
-	RULED_CLOSED = 4 /* it has no such rules, and its network denies by default */
+enum abi_policy {
+	POLICY_FROM = 1,  /* "rules" has who may call it */
+	POLICY_TO = 2,    /* and whom it may call */
+	POLICY_CLOSED = 4 /* it has no such rules, and its network denies by default */
 };
 
 /* "ifaces": HASH, host-end ifindex -> the task interface behind it. */
@@ -208,7 +208,7 @@ struct abi_iface {
 	__u32 backend; /* index in "backends", 0 = in no service */
 	__u8 mac[6], host_mac[6];
 	struct abi_who who;
-	__u32 ruled; /* enum abi_ruled */
+	__u32 ruled; /* enum abi_policy */
 };
 _Static_assert(sizeof(struct abi_iface) == 136, "iface");
 
@@ -227,7 +227,7 @@ struct abi_endpoint {
 	__u32 task;           /* as in abi_iface, 0 for tasks of other nodes */
 	__u8 mac[6];
 	__u8 flags;
-	__u8 ruled; /* enum abi_ruled, for tasks of this node */
+	__u8 ruled; /* enum abi_policy, for tasks of this node */
 	struct abi_who who;
 };
 _Static_assert(sizeof(struct abi_endpoint) == 44, "endpoint");

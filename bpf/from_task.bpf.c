@@ -124,7 +124,7 @@ static __always_inline int to_peer(struct __sk_buff *skb, struct packet *p, cons
 	if (!ep)
 		return drop(DROP_UNKNOWN_DST);
 	if (i->ruled) {
-		int why = judge(skb, p, &i->who, &ep->who, i->ruled | JUDGE_OUT);
+		int why = policy_check(skb, p, &i->who, &ep->who, i->ruled | CHECK_OUT);
 		if (why)
 			return drop(why);
 	}
@@ -287,7 +287,7 @@ static __always_inline int to_outside(struct __sk_buff *skb, struct packet *p, c
 		return drop(DROP_ISOLATED);
 	if (p->proto == IPPROTO_UDP && !p->fragment && config.tunnel_port && p->dport == config.tunnel_port)
 		return drop(DROP_TUNNEL_PORT);
-	if ((i->ruled & RULED_TO) && !may_leave(skb, p, i))
+	if ((i->ruled & POLICY_TO) && !may_leave(skb, p, i))
 		return drop(DROP_ALLOW_TO);
 	if (has_ports(p) && !p->fragment && is_host_addr(p->daddr)) {
 		port = port_of(p->proto, p->dport);
@@ -418,7 +418,7 @@ static __always_inline int to_peer6(struct __sk_buff *skb, struct packet *p, con
 	if (!ep)
 		return drop(DROP_UNKNOWN_DST);
 	if (i->ruled) {
-		int why = judge(skb, p, &i->who, &ep->who, i->ruled | JUDGE_OUT | JUDGE_IPV6);
+		int why = policy_check(skb, p, &i->who, &ep->who, i->ruled | CHECK_OUT | CHECK_IPV6);
 		if (why)
 			return drop(why);
 	}

@@ -3,7 +3,7 @@
 #ifndef BPF_INGRESS_H
 #define BPF_INGRESS_H
 
-#include "bpf/allow.h"
+#include "bpf/policy.h"
 #include "bpf/encap.h"
 #include "bpf/flow.h"
 

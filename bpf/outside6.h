@@ -3,7 +3,7 @@
 #ifndef BPF_OUTSIDE6_H
 #define BPF_OUTSIDE6_H
 
-#include "bpf/allow.h"
+#include "bpf/policy.h"
 #include "bpf/extension6.h"
 
 /* Returned instead of a verdict: nothing leaves here. */
@@ -63,7 +63,7 @@ static __noinline int outside6(struct __sk_buff *skb, const struct abi_iface *i)
 	__builtin_memcpy(&net.net, &ip->daddr, sizeof(net.net));
 	if (bpf_map_lookup_elem(&subnets, &net))
 		return drop(DROP_ISOLATED);
-	if ((i->ruled & RULED_TO) && !may_leave6(skb, i))
+	if ((i->ruled & POLICY_TO) && !may_leave6(skb, i))
 		return drop(DROP_ALLOW_TO);
 	return is_for_tunnels(skb) ? drop(DROP_TUNNEL_PORT) : TC_ACT_OK;
 }

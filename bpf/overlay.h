@@ -34,7 +34,7 @@ static __always_inline int to_endpoint(struct __sk_buff *skb, struct packet *p, 
 	if (!ifindex)
 		return drop(DROP_NOT_LOCAL);
 	if (ep->ruled) {
-		int why = judge(skb, p, &ep->who, who, ep->ruled);
+		int why = policy_check(skb, p, &ep->who, who, ep->ruled);
 		if (why)
 			return drop(why);
 	}

@@ -105,7 +105,7 @@ static __always_inline int to_endpoint6(struct __sk_buff *skb, const struct pack
 	if (!ifindex)
 		return drop(DROP_NOT_LOCAL);
 	if (ep->ruled) {
-		int why = judge(skb, p, &ep->who, who, ep->ruled | JUDGE_IPV6);
+		int why = policy_check(skb, p, &ep->who, who, ep->ruled | CHECK_IPV6);
 		if (why)
 			return drop(why);
 	}

@@ -288,8 +288,8 @@ static void find_stuck(struct dp *d, const struct plan_ops *ops, bool swept)
 		last = vni ? vni : last;
 	}
 	for (size_t i = 0; i < ops->len; i++)
-		if (!ops->data[i].del && ops->data[i].item->kind == ITEM_RULES) /* a removed item is freed by now */
-			dp_find_ruled(d, ops->data[i].item->rules.own);
+		if (!ops->data[i].del && ops->data[i].item->kind == ITEM_POLICY) /* a removed item is freed by now */
+			dp_policy_changed(d, ops->data[i].item->policy.own);
 	if (lost && d->drv->forget)
 		d->drv->forget(d);
 }

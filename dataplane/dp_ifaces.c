@@ -66,14 +66,14 @@ static int local_addr(struct dp *d, struct ip_addr *out, struct mesh_err *err)
 }
 
 /* Is it limited with whom the task may connect there? */
-static bool is_ruled(const struct dp *d, const task_id *task, const struct dp_network *net)
+static bool has_policy(const struct dp *d, const task_id *task, const struct dp_network *net)
 {
 	char key[2 * (MESH_ID_LEN + 1)];
 	snprintf(key, sizeof(key), "%s/%s", task->s, net->id.s);
 	const struct dp_endpoint *e = map_get(&d->desired.endpoints, key);
 	snprintf(key, sizeof(key), "%s/%s", e ? e->service.s : "", net->id.s);
 	const struct dp_service *s = map_get(&d->desired.services, key);
-	return net->closed || (s && s->ruled);
+	return net->closed || (s && s->policy);
 }
 
 static int resolve_overlay(struct dp *d, const struct dp_task *t, const struct dp_attach_net *n, struct dp_tnet *out,
@@ -108,7 +108,7 @@ static int resolve_overlay(struct dp *d, const struct dp_task *t, const struct d
 	if (dp_is_encrypted(net->vni) && !d->wireguard.link[0].ifindex)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "network '%s' is encrypted, which this node cannot do: %s",
 		                 net->name ? net->name : "", d->host.clear_why);
-	if (!d->drv->rules && is_ruled(d, &t->id, net))
+	if (!d->drv->policy && has_policy(d, &t->id, net))
 		return mesh_fail(err, MESH_E_UNSUPPORTED,
 		                 "network '%s': the %s driver of this node does not hold tasks to the rules of "
 		                 "mesh.allow.* and mesh.default",

@@ -71,8 +71,8 @@ struct dp_task {
 	int64_t watched_at, heard_at, flows_at; /* first watch, answer of a port, watch of flows */
 	bool serves, late;                      /* as last reported, with said */
 	char said[SILENT_MAX];
-	bool maybe_stuck; /* dp_stuck.c has to look at its sockets */
-	bool judge;       /* also whether rules forbid them */
+	bool maybe_stuck;  /* dp_stuck.c has to look at its sockets */
+	bool check_policy; /* also whether its policy forbids them */
 };
 
 /* An attach that waits for its network to come with a delta. */
@@ -109,7 +109,7 @@ struct dp_driver {
 	 */
 	void (*forget)(struct dp *d);
 	bool routes;          /* the host routes what tasks send, also within a network */
-	bool rules;           /* it holds tasks to the rules of their services (dataplane/state/allow.h) */
+	bool policy;          /* it enforces the policies of services (dataplane/state/policy.h) */
 	bool pins;            /* its programs and tables are pinned in pin_dir, and work without a daemon */
 	bool sees_handshakes; /* counts how they end and how long they take */
 	/* Drops, events, tables. Called before backend_stats and refused. */
@@ -313,10 +313,10 @@ void dp_walked(struct dp *d, int64_t began);
 void dp_find_stuck(struct dp *d, uint32_t vni);
 bool dp_close_stuck(struct dp *d);
 /*
- * dp_ruled.c. dp_find_ruled(): the rules of this service on a network (plan_service_key) changed: marks its tasks here.
+ * dp_policy.c. dp_policy_changed(): the policy of this service on a network (plan_service_key) changed: marks its tasks here.
  * dp_forbids(): may this connection not begin any more? listening: the task's sockets that do.
  */
-void dp_find_ruled(struct dp *d, uint64_t own);
+void dp_policy_changed(struct dp *d, uint64_t own);
 bool dp_forbids(const struct dp *d, const struct dp_task *t, const struct sd_sock *s, const struct sd_socks *listening);
 /* The networks of this node, and whether ip is an address of one of them that no task and no service has. */
 struct dp_nets VEC(const struct ebpf_network *);

@@ -74,19 +74,19 @@ static void close_one(struct dp *d, const struct dp_task *t, const struct sd_soc
 	}
 }
 
-static void close_of_task(struct dp *d, const struct dp_task *t, bool judge)
+static void close_of_task(struct dp *d, const struct dp_task *t, bool check_policy)
 {
 	struct sd_socks socks = { 0 }, listening = { 0 };
 	int64_t began = clock_mono_ns();
 	struct sd_inuse n = sd_inuse(t->pid);
 	/* One UDP socket is the resolver's. */
 	int rc = n.udp == 1 ? 0 : sd_dump(t->sd, IPPROTO_UDP, 1u << TCP_ESTABLISHED, &socks);
-	if (!rc && (judge || sd_connected(t->sd, n.tcp))) {
+	if (!rc && (check_policy || sd_connected(t->sd, n.tcp))) {
 		/* What rules forbid must not open after this either. */
-		rc = sd_dump(t->sd, IPPROTO_TCP, WAITING_STATES | (judge ? 1u << TCP_SYN_RECV : 0), &socks);
+		rc = sd_dump(t->sd, IPPROTO_TCP, WAITING_STATES | (check_policy ? 1u << TCP_SYN_RECV : 0), &socks);
 		dp_walked(d, began);
 	}
-	if (!rc && judge)
+	if (!rc && check_policy)
 		rc = sd_listening(t->sd, &listening);
 	if (rc)
 		log_debug("sock_diag task=%s error=%s", t->id.s, mesh_code_text(rc));
@@ -96,7 +96,7 @@ static void close_of_task(struct dp *d, const struct dp_task *t, bool judge)
 		/* A connection that was never answered may be redirected to another task. */
 		if (in && !(d->drv->detour && d->drv->detour(d, t, in, s, s->state == TCP_SYN_SENT)))
 			close_one(d, t, s, "its peer is gone");
-		else if (judge && !in && dp_forbids(d, t, s, &listening))
+		else if (check_policy && !in && dp_forbids(d, t, s, &listening))
 			close_one(d, t, s, "rules forbid it");
 	}
 	vec_fini(&listening);
@@ -208,10 +208,10 @@ bool dp_close_stuck(struct dp *d)
 			continue;
 		if (!dp_may_walk(d))
 			return true;
-		bool judge = t->judge;
-		t->maybe_stuck = t->judge = false;
+		bool check_policy = t->check_policy;
+		t->maybe_stuck = t->check_policy = false;
 		if (t->sd >= 0 && !d->no_destroy)
-			close_of_task(d, t, judge);
+			close_of_task(d, t, check_policy);
 	}
 	d->maybe_stuck = false;
 	/* While tasks end one after another, a tenth of the thread's time goes into this. */

@@ -26,7 +26,7 @@ static const char *label(const json_t *service, const char *key)
 }
 
 /* Why the service can have no rules; NULL: it can. */
-static const char *unruled(const json_t *service)
+static const char *why_no_policy(const json_t *service)
 {
 	if (label(service, "mesh.pod"))
 		return "it is in a pod, whose tasks use each other's addresses";
@@ -113,7 +113,7 @@ static void put_value(json_t *peers, struct buf *out)
 static void propose(const struct proposal *p, bool asked, struct buf *out)
 {
 	JSON_CLEAN peers = peers_of(p);
-	const char *has = label(p->service, label_of(p->to)), *why = unruled(p->service);
+	const char *has = label(p->service, label_of(p->to)), *why = why_no_policy(p->service);
 	if (has && asked)
 		buf_printf(out, "# %s has %s=%s, which let this through\n", p->name, label_of(p->to), has);
 	else if (why && asked)

@@ -73,7 +73,7 @@ static const struct sch_field findings_fields[] = {
 SCHEMA(doctor_findings_schema, doctor_findings, findings_fields);
 #undef T
 
-struct judge {
+struct survey {
 	const struct doctor_node *v;
 	size_t n;
 	uint32_t port;
@@ -81,12 +81,12 @@ struct judge {
 };
 
 /* Adds a finding. Its text comes from fmt; mend may be NULL. */
-static struct doctor_finding *add(struct judge *j, int severity, const char *check, const struct doctor_node *node,
+static struct doctor_finding *add(struct survey *sv, int severity, const char *check, const struct doctor_node *node,
                                   const char *mend, const char *fmt, ...) MESH_PRINTF(6, 7);
-static struct doctor_finding *add(struct judge *j, int severity, const char *check, const struct doctor_node *node,
+static struct doctor_finding *add(struct survey *sv, int severity, const char *check, const struct doctor_node *node,
                                   const char *mend, const char *fmt, ...)
 {
-	struct doctor_finding *f = LIST_ADD(&j->out->list);
+	struct doctor_finding *f = LIST_ADD(&sv->out->list);
 	char text[1024];
 	va_list ap;
 	va_start(ap, fmt);
@@ -102,14 +102,14 @@ static struct doctor_finding *add(struct judge *j, int severity, const char *che
 
 /* ---- one node ------------------------------------------------------------------------------------ */
 
-static void clock_of(struct judge *j, const struct doctor_node *d)
+static void clock_of(struct survey *sv, const struct doctor_node *d)
 {
 	int64_t off = d->offset_ns < 0 ? -d->offset_ns : d->offset_ns;
 	const char *way = d->offset_ns < 0 ? "behind" : "ahead of";
 	/* The measured offset may be wrong by error_ns: report only what is beyond that. */
 	if (off - d->error_ns <= CLOCK_WARN_NS)
 		return;
-	add(j, off - d->error_ns > CLOCK_BAD_NS ? DOCTOR_ERROR : DOCTOR_WARNING, "clock", d,
+	add(sv, off - d->error_ns > CLOCK_BAD_NS ? DOCTOR_ERROR : DOCTOR_WARNING, "clock", d,
 	    "let chrony, systemd-timesyncd or ntpd set the clock: certificates and the order of logs depend on it",
 	    "its clock is %.1f s %s the manager's", (double)off / 1e9, way);
 }
@@ -135,7 +135,7 @@ static const char *mend_of_nft(const char *driver)
  * The kernel sends traffic for these addresses into the cluster's network, so machines that really have them cannot be
  * reached.
  */
-static void subnets_of(struct judge *j, const struct doctor_node *d)
+static void subnets_of(struct survey *sv, const struct doctor_node *d)
 {
 	for (size_t i = 0; i < d->overlaps.n; i++) {
 		const struct doctor_overlap *o = &d->overlaps.v[i];
@@ -151,18 +151,18 @@ static void subnets_of(struct judge *j, const struct doctor_node *d)
 			snprintf(mend, sizeof(mend),
 			         "remove the network and create it again, without --subnet or with one that no machine "
 			         "has");
-		add(j, DOCTOR_ERROR, "subnet", d, mend, "its own %s overlaps %s of network '%s': %s", o->range,
+		add(sv, DOCTOR_ERROR, "subnet", d, mend, "its own %s overlaps %s of network '%s': %s", o->range,
 		    o->subnet, o->network,
 		    o->ingress ? "published ports do not answer there"
 		               : "tasks and machines there do not reach each other");
 	}
 }
 
-static bool is_reached(const struct judge *j, const node_id *id)
+static bool is_reached(const struct survey *sv, const node_id *id)
 {
-	for (size_t i = 0; i < j->n; i++)
-		for (size_t k = 0; k < j->v[i].report.peers.n; k++) {
-			const struct doctor_peer *p = &j->v[i].report.peers.v[k];
+	for (size_t i = 0; i < sv->n; i++)
+		for (size_t k = 0; k < sv->v[i].report.peers.n; k++) {
+			const struct doctor_peer *p = &sv->v[i].report.peers.v[k];
 			if (ID_EQ(p->node, *id) && p->control && streq(p->control, "ok"))
 				return true;
 		}
@@ -170,7 +170,7 @@ static bool is_reached(const struct judge *j, const node_id *id)
 }
 
 /* Nodes connect to the port that a manager announces. Nodes that are connected already may have used another one. */
-static void announced_port(struct judge *j, const struct doctor_node *d)
+static void announced_port(struct survey *sv, const struct doctor_node *d)
 {
 	const char *listens = d->report.listen ? strrchr(d->report.listen, ':') : NULL;
 	const char *announces = d->announced ? strrchr(d->announced, ':') : NULL;
@@ -181,81 +181,81 @@ static void announced_port(struct judge *j, const struct doctor_node *d)
 	         "forward port %s there to %s, or make the cluster anew: docker swarm init --listen-addr %s "
 	         "--advertise-addr %.*s%s",
 	         announces + 1, listens + 1, d->report.listen, (int)(announces - d->announced), d->announced, listens);
-	add(j, is_reached(j, &d->id) ? DOCTOR_WARNING : DOCTOR_ERROR, "control", d, mend,
+	add(sv, is_reached(sv, &d->id) ? DOCTOR_WARNING : DOCTOR_ERROR, "control", d, mend,
 	    "it announces %s to the others, but listens on port %s: they reach it only where something forwards",
 	    d->announced, listens + 1);
 }
 
 /* All nodes wait for the same one, so one of them is reported. */
-static const struct doctor_node *first_waiting(const struct judge *j)
+static const struct doctor_node *first_waiting(const struct survey *sv)
 {
 	size_t i = 0;
-	while (i < j->n && !j->v[i].keys_wait)
+	while (i < sv->n && !sv->v[i].keys_wait)
 		i++;
-	return i < j->n ? &j->v[i] : NULL;
+	return i < sv->n ? &sv->v[i] : NULL;
 }
 
-static void renewal(struct judge *j, const struct doctor_node *d)
+static void renewal(struct survey *sv, const struct doctor_node *d)
 {
 	char mend[240];
 	snprintf(mend, sizeof(mend),
 	         "let all nodes run the same release, start daemons that are stopped, remove nodes that are gone, and "
 	         "open "
 	         "UDP port %u between all nodes",
-	         j->port + 4);
-	add(j, DOCTOR_WARNING, "encrypt", d, mend,
+	         sv->port + 4);
+	add(sv, DOCTOR_WARNING, "encrypt", d, mend,
 	    "the keys of encrypted networks are old, and new ones wait for a node");
 }
 
-static void itself(struct judge *j, const struct doctor_node *d)
+static void itself(struct survey *sv, const struct doctor_node *d)
 {
 	const struct doctor_report *r = &d->report;
-	if (!streq(r->version, j->v[0].report.version) && j->v[0].report.version)
-		add(j, DOCTOR_WARNING, "version", d, "upgrade the older one; versions mix while you do",
-		    "meshd %s, the manager runs %s", r->version, j->v[0].report.version);
-	clock_of(j, d);
+	if (!streq(r->version, sv->v[0].report.version) && sv->v[0].report.version)
+		add(sv, DOCTOR_WARNING, "version", d, "upgrade the older one; versions mix while you do",
+		    "meshd %s, the manager runs %s", r->version, sv->v[0].report.version);
+	clock_of(sv, d);
 	if (r->driver && strncmp(r->driver, "nft", 3) == 0 && strstr(r->driver, "(the verifier refuses "))
-		add(j, DOCTOR_ERROR, "driver", d,
+		add(sv, DOCTOR_ERROR, "driver", d,
 		    "this is a fault of this build of meshd: install another build, and report the verifier's line",
 		    "our eBPF programs were refused, so the fallback driver runs: %s", r->driver);
 	else if (r->driver && strncmp(r->driver, "nft", 3) == 0)
-		add(j, DOCTOR_WARNING, "driver", d, mend_of_nft(r->driver),
+		add(sv, DOCTOR_WARNING, "driver", d, mend_of_nft(r->driver),
 		    "the fallback driver runs, on kernel %s: %s", r->kernel, r->driver);
 	else if (!r->driver || !*r->driver)
-		add(j, DOCTOR_WARNING, "driver", d,
+		add(sv, DOCTOR_WARNING, "driver", d,
 		    "ask again in some seconds; if it stays, see the log of meshd there", "its data plane is starting");
 	else if (strncmp(r->driver, "ebpf", 4) != 0)
-		add(j, DOCTOR_ERROR, "driver", d, "see the log of meshd there", "no data plane: %s", r->driver);
+		add(sv, DOCTOR_ERROR, "driver", d, "see the log of meshd there", "no data plane: %s", r->driver);
 	for (size_t i = 0; i < r->leftovers.n; i++)
-		add(j, DOCTOR_WARNING, "leftover", d, NULL, "%s", r->leftovers.v[i]);
+		add(sv, DOCTOR_WARNING, "leftover", d, NULL, "%s", r->leftovers.v[i]);
 	for (size_t i = 0; i < r->problems.n; i++)
-		add(j, r->problems.v[i].severity, r->problems.v[i].check, d, r->problems.v[i].mend, "%s",
+		add(sv, r->problems.v[i].severity, r->problems.v[i].check, d, r->problems.v[i].mend, "%s",
 		    r->problems.v[i].text);
 	for (size_t i = 0; i < d->shadowed.n; i++)
-		add(j, DOCTOR_WARNING, "port", d, "stop that process, or publish another port",
+		add(sv, DOCTOR_WARNING, "port", d, "stop that process, or publish another port",
 		    "published port %s: this node's own addresses do not take it", d->shadowed.v[i]);
 	for (size_t i = 0; i < d->silent.n; i++)
-		add(j, DOCTOR_WARNING, "port", d,
+		add(sv, DOCTOR_WARNING, "port", d,
 		    "let the program listen there, on all addresses; or do not publish the port",
 		    "published port of %s", d->silent.v[i]);
 	if (d->clear_why)
-		add(j, DOCTOR_WARNING, "encrypt", d,
+		add(sv, DOCTOR_WARNING, "encrypt", d,
 		    "a kernel with WireGuard, and the eBPF driver; until then tasks of encrypted networks run "
 		    "elsewhere",
 		    "it cannot encrypt: %s", d->clear_why);
-	if (d->keys_wait && first_waiting(j) == d)
-		renewal(j, d);
-	subnets_of(j, d);
-	announced_port(j, d);
+	if (d->keys_wait && first_waiting(sv) == d)
+		renewal(sv, d);
+	subnets_of(sv, d);
+	announced_port(sv, d);
 }
 
 /* ---- pairs of nodes ----------------------------------------------------------------------------------- */
 
-static const struct doctor_node *node_of(const struct judge *j, const node_id *id)
+static const struct doctor_node *node_of(const struct survey *sv, const node_id *id)
 {
-	for (size_t i = 0; i < j->n; i++)
-		if (ID_EQ(j->v[i].id, *id))
-			return &j->v[i];
+	for (size_t i = 0; i < sv->n; i++)
+		if (ID_EQ(sv->v[i].id, *id))
+			return &sv->v[i];
 	return NULL;
 }
 
@@ -271,7 +271,7 @@ static void blame(struct buf *b, const struct doctor_node *d, const char *what)
 	}
 }
 
-static void control_way(struct judge *j, const struct doctor_node *d, const struct doctor_node *to,
+static void control_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to,
                         const struct doctor_peer *p)
 {
 	struct buf b = { 0 };
@@ -279,20 +279,20 @@ static void control_way(struct judge *j, const struct doctor_node *d, const stru
 		return;
 	blame(&b, d, "TCP");
 	blame(&b, to, "TCP");
-	struct doctor_finding *f =
-		add(j, DOCTOR_ERROR, "control", d, "open the port (2377/tcp unless chosen otherwise) between all nodes",
-	            "cannot reach the manager's control port: %s%s", p->control, buf_str(&b));
+	struct doctor_finding *f = add(sv, DOCTOR_ERROR, "control", d,
+	                               "open the port (2377/tcp unless chosen otherwise) between all nodes",
+	                               "cannot reach the manager's control port: %s%s", p->control, buf_str(&b));
 	str_set(&f->peer, to->hostname);
 	buf_fini(&b);
 }
 
-static void images_way(struct judge *j, const struct doctor_node *d, const struct doctor_node *to,
+static void images_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to,
                        const struct doctor_peer *p)
 {
 	bool cut = streq(p->tunnel, "no answer") || (p->control && *p->control && !streq(p->control, "ok"));
 	if (!p->images || !*p->images || streq(p->images, "ok") || cut)
 		return; /* cut: reported as such */
-	struct doctor_finding *f = add(j, DOCTOR_WARNING, "images", d, "open port 7946/tcp between all nodes",
+	struct doctor_finding *f = add(sv, DOCTOR_WARNING, "images", d, "open port 7946/tcp between all nodes",
 	                               "cannot fetch images from the other node, only from registries: %s", p->images);
 	str_set(&f->peer, to->hostname);
 }
@@ -306,7 +306,7 @@ static const struct doctor_peer *way_back(const struct doctor_node *d, const str
 }
 
 /* effect: what does not work. */
-static void closed_port(struct judge *j, const char *check, const struct doctor_node *d, const struct doctor_node *to,
+static void closed_port(struct survey *sv, const char *check, const struct doctor_node *d, const struct doctor_node *to,
                         uint32_t port, const char *effect)
 {
 	struct buf b = { 0 };
@@ -316,31 +316,31 @@ static void closed_port(struct judge *j, const char *check, const struct doctor_
 	blame(&b, to, what);
 	snprintf(mend, sizeof(mend), "let UDP port %u pass between the two, both ways%s", port,
 	         b.len ? "" : "; no rule that drops it was found on either: look at what is between them");
-	struct doctor_finding *f = add(j, DOCTOR_ERROR, check, d, mend,
+	struct doctor_finding *f = add(sv, DOCTOR_ERROR, check, d, mend,
 	                               "no packet to UDP port %u gets there and back: %s%s", port, effect, buf_str(&b));
 	str_set(&f->peer, to->hostname);
 	buf_fini(&b);
 }
 
 /* A probe needs both directions, so a lost one does not tell which direction fails: report a pair once. */
-static void tunnel_way(struct judge *j, const struct doctor_node *d, const struct doctor_node *to)
+static void tunnel_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to)
 {
 	const struct doctor_peer *back = way_back(d, to);
 	if (back && !back->size_max && streq(back->tunnel, "no answer") && d > to)
 		return;
-	closed_port(j, "tunnel", d, to, j->port, "tasks of the two cannot talk");
+	closed_port(sv, "tunnel", d, to, sv->port, "tasks of the two cannot talk");
 }
 
 /* Only a pair of which both have something to encrypt for the other can agree on a key. */
-static void secret_way(struct judge *j, const struct doctor_node *d, const struct doctor_node *to,
+static void secret_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to,
                        const struct doctor_peer *p)
 {
 	const struct doctor_peer *back = way_back(d, to);
 	if (d < to && back && streq(p->encryption, "no answer") && streq(back->encryption, "no answer"))
-		closed_port(j, "encrypt", d, to, j->port + 1, "their tasks on encrypted networks cannot talk");
+		closed_port(sv, "encrypt", d, to, sv->port + 1, "their tasks on encrypted networks cannot talk");
 }
 
-static void mtu_way(struct judge *j, const struct doctor_node *d, const struct doctor_node *to,
+static void mtu_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to,
                     const struct doctor_peer *p)
 {
 	char mend[200];
@@ -351,49 +351,49 @@ static void mtu_way(struct judge *j, const struct doctor_node *d, const struct d
 	         d->report.device && *d->report.device ? d->report.device : "DEV", p->size_max, d->hostname,
 	         p->size_tried);
 	struct doctor_finding *f =
-		add(j, DOCTOR_ERROR, "mtu", d, mend,
+		add(sv, DOCTOR_ERROR, "mtu", d, mend,
 	            "a black hole: its link says %u bytes, but packets of more than %u do not arrive, "
 	            "and nobody says so",
 	            p->size_tried, p->size_max);
 	str_set(&f->peer, to->hostname);
 }
 
-static void ways(struct judge *j, const struct doctor_node *d)
+static void ways(struct survey *sv, const struct doctor_node *d)
 {
 	for (size_t i = 0; i < d->report.peers.n; i++) {
 		const struct doctor_peer *p = &d->report.peers.v[i];
-		const struct doctor_node *to = node_of(j, &p->node);
+		const struct doctor_node *to = node_of(sv, &p->node);
 		if (!to || to->down)
 			continue;
-		control_way(j, d, to, p);
-		images_way(j, d, to, p);
-		secret_way(j, d, to, p);
+		control_way(sv, d, to, p);
+		images_way(sv, d, to, p);
+		secret_way(sv, d, to, p);
 		if (streq(p->tunnel, "no answer"))
-			tunnel_way(j, d, to);
+			tunnel_way(sv, d, to);
 		else if (streq(p->tunnel, "ok"))
-			mtu_way(j, d, to, p);
+			mtu_way(sv, d, to, p);
 		else if (p->tunnel && *p->tunnel) {
-			struct doctor_finding *f = add(j, DOCTOR_INFO, "tunnel", d, NULL, "%s", p->tunnel);
+			struct doctor_finding *f = add(sv, DOCTOR_INFO, "tunnel", d, NULL, "%s", p->tunnel);
 			str_set(&f->peer, to->hostname);
 		}
 	}
 }
 
-void doctor_judge(const struct doctor_node *nodes, size_t n, uint32_t port, struct doctor_findings *out)
+void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struct doctor_findings *out)
 {
-	struct judge j = { nodes, n, port, out };
+	struct survey sv = { nodes, n, port, out };
 	for (size_t i = 0; i < n; i++) {
 		size_t before = out->list.n;
 		if (nodes[i].error) {
-			add(&j, DOCTOR_ERROR, "node", &nodes[i],
+			add(&sv, DOCTOR_ERROR, "node", &nodes[i],
 			    "see that meshd runs there and reaches a manager (its log), and that its clock is right",
 			    "did not answer: %s", nodes[i].error);
 			continue;
 		}
-		itself(&j, &nodes[i]);
-		ways(&j, &nodes[i]);
+		itself(&sv, &nodes[i]);
+		ways(&sv, &nodes[i]);
 		if (out->list.n == before)
-			add(&j, DOCTOR_OK, "node", &nodes[i], NULL,
+			add(&sv, DOCTOR_OK, "node", &nodes[i], NULL,
 			    "meshd %s, kernel %s, %s, cgroup %s, %s mtu %u; ways to %zu other nodes",
 			    nodes[i].report.version, nodes[i].report.kernel, nodes[i].report.driver,
 			    nodes[i].report.cgroup,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   "meshctl doctor": each node's report about itself and its connections to the others, and what a manager
- *         concludes from all reports. doctor_judge is pure: reports in, findings out.
+ *         concludes from all reports. doctor_find is pure: reports in, findings out.
  * Owner:  the schemas' objects own everything in them (sch_clear).
  */
 #ifndef CONTROL_DOCTOR_FINDINGS_H
@@ -82,6 +82,6 @@ struct doctor_findings {
 extern const struct schema doctor_findings_schema;
 
 /* nodes[0] is the manager that asks; versions are compared with its own. port: the tunnel's UDP port. */
-void doctor_judge(const struct doctor_node *nodes, size_t n, uint32_t port, struct doctor_findings *out);
+void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struct doctor_findings *out);
 
 #endif

@@ -200,8 +200,8 @@ static int set_item(struct dp *d, const struct item *i, struct mesh_err *err)
 		return set_node(d, i, err);
 	case ITEM_NETWORK:
 		return ebpf_set_network(d->ebpf, &i->network, err);
-	case ITEM_RULES:
-		return ebpf_set_rules(d->ebpf, &i->rules, err);
+	case ITEM_POLICY:
+		return ebpf_set_policy(d->ebpf, &i->policy, err);
 	case ITEM_ENDPOINT:
 		return ebpf_set_endpoint(d->ebpf, &i->endpoint, err);
 	case ITEM_SERVICE:
@@ -227,8 +227,8 @@ static void del_item(struct dp *d, const struct item *i)
 	case ITEM_NETWORK:
 		ebpf_del_network(d->ebpf, i->network.vni);
 		break;
-	case ITEM_RULES:
-		ebpf_del_rules(d->ebpf, i->rules.own);
+	case ITEM_POLICY:
+		ebpf_del_policy(d->ebpf, i->policy.own);
 		break;
 	case ITEM_ENDPOINT:
 		ebpf_del_endpoint(d->ebpf, i->endpoint.vni, &i->endpoint.ip);
@@ -313,7 +313,7 @@ const struct dp_driver dp_driver_ebpf = {
 	.set = set_item,
 	.del = del_item,
 	.sweep = sweep,
-	.rules = true,
+	.policy = true,
 	.pins = true,
 	.sees_handshakes = true,
 	.backend_stats = backend_stats,

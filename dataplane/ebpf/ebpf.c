@@ -110,7 +110,7 @@ void ebpf_sweep(struct ebpf *e)
 	lb_sweep(e);
 	table_sweep(&e->ranges, e->pass, NULL, NULL);
 	endpoints_sweep(e);
-	ruled_sweep(e);
+	policy_sweep(e);
 	table_sweep(&e->ifaces, e->pass, NULL, NULL);
 	table_sweep(&e->subnets, e->pass, on_subnet_gone, e);
 	places_sweep(e);

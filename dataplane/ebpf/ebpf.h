@@ -178,7 +178,7 @@ void ebpf_del_endpoint(struct ebpf *e, uint32_t vni, const struct ip_addr *ip);
 
 /*
  * With whom the tasks of a service on one network may begin a connection; those that run here are held to it. Set them
- * before the endpoints. Connections that are open stay, exchanges of datagrams are judged anew.
+ * before the endpoints. Connections that are open stay, exchanges of datagrams are checked anew.
  */
 struct ebpf_rule {
 	bool to;            /* whom they may call; else who may call them */
@@ -187,15 +187,15 @@ struct ebpf_rule {
 	unsigned prefix;
 	uint16_t port; /* of the called task; 0: all */
 };
-struct ebpf_rules {
+struct ebpf_policy {
 	uint64_t own;              /* as ebpf_service.key */
 	bool from, to;             /* rules of this kind decide; without any, they let nobody through */
 	bool closed;               /* without from: no task may call them */
 	const struct ebpf_rule *v; /* borrowed */
 	size_t n;
 };
-int ebpf_set_rules(struct ebpf *e, const struct ebpf_rules *r, struct mesh_err *err) MESH_MUST_CHECK;
-void ebpf_del_rules(struct ebpf *e, uint64_t own);
+int ebpf_set_policy(struct ebpf *e, const struct ebpf_policy *r, struct mesh_err *err) MESH_MUST_CHECK;
+void ebpf_del_policy(struct ebpf *e, uint64_t own);
 
 /* A service on one network. key: nonzero, the caller's, stable over restarts: a 64-bit hash of the ids. */
 struct ebpf_backend {

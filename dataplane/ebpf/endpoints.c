@@ -49,7 +49,7 @@ static int endpoint_write(struct ebpf *e, const struct abi_endpoint_key *k, stru
 	ep->backend = lb_backend_index(e, k->vni, &k->ip);
 	ep->ifindex = ep->task = 0;
 	if (ep->who.w[0] || ep->who.w[1])
-		ep->ruled = ep->node.w[3] ? 0 : ruled_flags(e, ep, known);
+		ep->ruled = ep->node.w[3] ? 0 : policy_flags(e, ep, known);
 	if (!ep->node.w[3])
 		ep->ifindex = iface_of(e, k->vni, &k->ip, &iface);
 	if (iface) {
@@ -85,7 +85,7 @@ int ebpf_set_endpoint(struct ebpf *e, const struct ebpf_endpoint *w, struct mesh
 {
 	struct abi_addr ip = ebpf_addr(&w->ip);
 	struct abi_endpoint_key k = endpoint_key(w->vni, &ip);
-	struct abi_endpoint ep = { .who = who_of(w->who), .ruled = w->closed && w->local ? RULED_CLOSED : 0 };
+	struct abi_endpoint ep = { .who = who_of(w->who), .ruled = w->closed && w->local ? POLICY_CLOSED : 0 };
 
 	if (!w->local)
 		ep.node = ebpf_addr(&w->node);

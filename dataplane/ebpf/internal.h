@@ -51,10 +51,10 @@ struct index_pool {
 	uint32_t next;
 };
 
-/* What is in force of a service's rules. */
-struct ruled {
+/* What is in force of a service's policy. */
+struct policy {
 	uint64_t own;
-	uint8_t flags; /* enum abi_ruled */
+	uint8_t flags; /* enum abi_policy */
 	struct VEC(struct abi_rule_key) keys;
 };
 
@@ -137,8 +137,8 @@ struct ebpf {
 	struct map_view published_view, services_view;
 	struct segments backends, stats, slots;
 
-	struct hset ruled;    /* of struct ruled, by own */
-	bool ruled_whole;     /* who is not in it has no rules; before that, tasks keep those of the last process */
+	struct hset policies; /* of struct policy, by own */
+	bool policies_whole;  /* who is not in it has no rules; before that, tasks keep those of the last process */
 	struct hset by_key;   /* of struct service */
 	struct hset by_place; /* of struct member: the first at each address */
 	struct index_pool free_services, free_backends, free_segments;
@@ -265,15 +265,15 @@ void endpoints_sweep(struct ebpf *e);
 /* 0 when no interface has this address; else *out is the interface. */
 uint32_t iface_of(const struct ebpf *e, uint32_t vni, const struct abi_addr *ip, const struct abi_iface **out);
 
-/* ruled.c */
+/* policy.c */
 static inline struct abi_who who_of(uint64_t service)
 {
 	return (struct abi_who){ .w = { (uint32_t)service, (uint32_t)(service >> 32) } };
 }
 /* Of a task here at an endpoint that was known, nullable, and is to be ep. */
-uint8_t ruled_flags(const struct ebpf *e, const struct abi_endpoint *ep, const struct abi_endpoint *known);
-void ruled_sweep(struct ebpf *e);
-void ruled_fini(struct ebpf *e);
+uint8_t policy_flags(const struct ebpf *e, const struct abi_endpoint *ep, const struct abi_endpoint *known);
+void policy_sweep(struct ebpf *e);
+void policy_fini(struct ebpf *e);
 
 /* lb_tables.c */
 uint64_t lb_now_ns(void);

@@ -304,7 +304,7 @@ static int open_tables(struct ebpf *e)
 		{ &e->underlay6, e->task->maps.underlay6 },
 	};
 
-	e->ruled = HSET(struct ruled, own);
+	e->policies = HSET(struct policy, own);
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
 		int rc = table_open(all[i].t, bpf_map__fd(all[i].m), bpf_map__key_size(all[i].m),
 		                    bpf_map__value_size(all[i].m), bpf_map__max_entries(all[i].m));
@@ -444,7 +444,7 @@ void ebpf_unload(struct ebpf *e)
 
 	for (size_t i = 0; i < ARRAY_SIZE(tables); i++)
 		table_fini(tables[i]);
-	ruled_fini(e);
+	policy_fini(e);
 	if (e->task) {
 		unmap_memory(e->task->maps.runtime, e->runtime);
 		unmap_memory(e->task->maps.node_cache, e->node_cache);

@@ -155,7 +155,7 @@ static int set_item(struct dp *d, const struct item *i, struct mesh_err *err)
 	(void)d;
 	if (i->kind == ITEM_ENDPOINT && !ip_addr_is_v4(&i->endpoint.ip))
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "the nft driver knows IPv4 only");
-	if (i->kind == ITEM_RULES)
+	if (i->kind == ITEM_POLICY)
 		return mesh_fail(err, MESH_E_UNSUPPORTED,
 		                 "the nft driver of this node does not hold tasks to mesh.allow.* and mesh.default");
 	return 0;

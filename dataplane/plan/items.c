@@ -20,7 +20,7 @@ void item_free(struct item *i)
 		vec_fini(&i->backends);
 		vec_fini(&i->ranges);
 	}
-	if (i && i->kind == ITEM_RULES)
+	if (i && i->kind == ITEM_POLICY)
 		vec_fini(&i->rule);
 	free(i);
 }
@@ -28,10 +28,10 @@ void item_free(struct item *i)
 struct item *item_dup(const struct item *i)
 {
 	struct item *out = xmemdup(i, sizeof(*i));
-	if (i->kind == ITEM_RULES) {
+	if (i->kind == ITEM_POLICY) {
 		out->rule.data = i->rule.len ? xmemdup(i->rule.data, i->rule.len * sizeof(*i->rule.data)) : NULL;
 		out->rule.cap = i->rule.len;
-		out->rules.v = out->rule.data;
+		out->policy.v = out->rule.data;
 	}
 	if (i->kind != ITEM_SERVICE)
 		return out;
@@ -81,8 +81,8 @@ static bool service_equal(const struct item *a, const struct item *b)
 
 static bool rules_equal(const struct item *a, const struct item *b)
 {
-	if (a->rules.own != b->rules.own || a->rules.from != b->rules.from || a->rules.to != b->rules.to ||
-	    a->rules.closed != b->rules.closed || a->rule.len != b->rule.len)
+	if (a->policy.own != b->policy.own || a->policy.from != b->policy.from || a->policy.to != b->policy.to ||
+	    a->policy.closed != b->policy.closed || a->rule.len != b->rule.len)
 		return false;
 	for (size_t i = 0; i < a->rule.len; i++) {
 		const struct ebpf_rule *x = &a->rule.data[i], *y = &b->rule.data[i];
@@ -114,7 +114,7 @@ bool item_equal(const struct item *a, const struct item *b)
 	case ITEM_ENDPOINT:
 		return ea->vni == eb->vni && ip_eq(&ea->ip, &eb->ip) && ip_eq(&ea->node, &eb->node) &&
 		       ea->local == eb->local && ea->who == eb->who && ea->closed == eb->closed;
-	case ITEM_RULES:
+	case ITEM_POLICY:
 		return rules_equal(a, b);
 	case ITEM_SERVICE:
 		return a->svc.key == b->svc.key && service_equal(a, b);
@@ -151,8 +151,8 @@ const char *item_format(const struct item *i, char out[96])
 	case ITEM_SERVICE:
 		snprintf(out, 96, "service %016llx", (unsigned long long)i->svc.key);
 		break;
-	case ITEM_RULES:
-		snprintf(out, 96, "rules of service %016llx", (unsigned long long)i->rules.own);
+	case ITEM_POLICY:
+		snprintf(out, 96, "rules of service %016llx", (unsigned long long)i->policy.own);
 		break;
 	case ITEM_VIP:
 		snprintf(out, 96, "virtual address %s", ip_addr_format(&i->addr, ip));
@@ -179,8 +179,8 @@ const char *plan_key(const struct item *i, char out[PLAN_KEY_MAX])
 	case ITEM_SERVICE:
 		snprintf(out, PLAN_KEY_MAX, "%d %016llx", i->kind, (unsigned long long)i->svc.key);
 		break;
-	case ITEM_RULES:
-		snprintf(out, PLAN_KEY_MAX, "%d %016llx", i->kind, (unsigned long long)i->rules.own);
+	case ITEM_POLICY:
+		snprintf(out, PLAN_KEY_MAX, "%d %016llx", i->kind, (unsigned long long)i->policy.own);
 		break;
 	case ITEM_PORT:
 		snprintf(out, PLAN_KEY_MAX, "%d %u %u", i->kind, i->port.proto, i->port.published);

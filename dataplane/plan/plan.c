@@ -124,13 +124,13 @@ static void want_service(struct plan_run *w)
 	const struct dp_service *s = map_get(&w->in->desired->services, w->key + 2);
 	const struct dp_network *net = s ? map_get(&w->in->desired->networks, s->network.s) : NULL;
 	struct item like = { .kind = ITEM_SERVICE, .svc.key = plan_text_key(w->key + 2) };
-	struct item rules = { .kind = ITEM_RULES, .rules.own = like.svc.key };
+	struct item policy = { .kind = ITEM_POLICY, .policy.own = like.svc.key };
 	examine(w, &like);
-	examine(w, &rules);
+	examine(w, &policy);
 	if (!net || !plan_vni(w->in, net))
 		return;
 	(void)want(w, plan_service_item(w, w->in, s, net->vni));
-	struct item *r = plan_rules_item(w, s, net);
+	struct item *r = plan_policy_item(w, s, net);
 	if (r)
 		(void)want(w, r);
 }

@@ -18,7 +18,7 @@ enum item_kind {
 	ITEM_HOST_ADDR,
 	ITEM_NODE,
 	ITEM_NETWORK,
-	ITEM_RULES, /* of a service with tasks here */
+	ITEM_POLICY, /* of a service with tasks here */
 	ITEM_ENDPOINT,
 	ITEM_SERVICE,
 	ITEM_VIP,
@@ -41,7 +41,7 @@ struct item {
 			struct VEC(struct ebpf_range) ranges;
 		};
 		struct {
-			struct ebpf_rules rules; /* .v points to rule.data */
+			struct ebpf_policy policy; /* .v points to rule.data */
 			struct VEC(struct ebpf_rule) rule;
 		};
 	};
@@ -141,7 +141,7 @@ struct plan_run {
  */
 struct item *plan_service_item(struct plan_run *w, const struct plan_in *in, const struct dp_service *s, uint32_t vni);
 /* With whom its tasks may begin a connection; NULL: with everybody, or none of them runs here. */
-struct item *plan_rules_item(struct plan_run *w, const struct dp_service *s, const struct dp_network *net);
+struct item *plan_policy_item(struct plan_run *w, const struct dp_service *s, const struct dp_network *net);
 /* Where an endpoint is. False: packets cannot be sent there. */
 struct plan_place {
 	const struct dp_network *net;

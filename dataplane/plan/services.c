@@ -190,11 +190,11 @@ static bool runs_here(const struct plan_in *in, const struct dp_service *s)
 	return false;
 }
 
-struct item *plan_rules_item(struct plan_run *w, const struct dp_service *s, const struct dp_network *net)
+struct item *plan_policy_item(struct plan_run *w, const struct dp_service *s, const struct dp_network *net)
 {
-	if ((!s->ruled && !net->closed) || !runs_here(w->in, s))
+	if ((!s->policy && !net->closed) || !runs_here(w->in, s))
 		return NULL;
-	struct item *it = item_new(ITEM_RULES);
+	struct item *it = item_new(ITEM_POLICY);
 	for (size_t i = 0; i < s->rules.n; i++) {
 		const struct dp_rule *from = &s->rules.v[i];
 		struct ebpf_rule r = { .to = from->to, .port = (uint16_t)from->port };
@@ -207,11 +207,11 @@ struct item *plan_rules_item(struct plan_run *w, const struct dp_service *s, con
 		}
 		vec_push(&it->rule, r);
 	}
-	it->rules = (struct ebpf_rules){ .own = plan_service_key(&s->id, &s->network),
-		                         .from = s->ruled & DP_RULED_FROM,
-		                         .to = s->ruled & DP_RULED_TO,
-		                         .closed = net->closed || (s->ruled & DP_RULED_CLOSED),
-		                         .v = it->rule.data,
-		                         .n = it->rule.len };
+	it->policy = (struct ebpf_policy){ .own = plan_service_key(&s->id, &s->network),
+		                           .from = s->policy & DP_POLICY_FROM,
+		                           .to = s->policy & DP_POLICY_TO,
+		                           .closed = net->closed || (s->policy & DP_POLICY_CLOSED),
+		                           .v = it->rule.data,
+		                           .n = it->rule.len };
 	return it;
 }

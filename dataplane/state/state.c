@@ -101,7 +101,7 @@ static const struct sch_field service_fields[] = {
 	SF_ENUM(13, "wake", wake, &dp_wake_names, 0),
 	SF(14, U32, "measured", measured, 0),
 	SF(15, BOOL, "encrypted", encrypted, 0),
-	SF(16, U32, "ruled", ruled, 0),
+	SF(16, U32, "ruled", policy, 0),
 	SF_LIST(17, "rules", rules, &dp_rule_schema, 0),
 	SF(18, BOOL, "stopped", stopped, 0),
 };

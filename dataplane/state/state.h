@@ -62,7 +62,7 @@ struct dp_network {
 	bool routed;    /* tasks keep their IPv6 addresses outside */
 	bool ingress;   /* carries published ports */
 	uint32_t mtu;   /* 0 = derived from the underlay */
-	bool closed;    /* who has no rules of its own (dataplane/state/allow.h) may be called by nobody */
+	bool closed;    /* who has no rules of its own (dataplane/state/policy.h) may be called by nobody */
 };
 
 /* A task's place on a network. Key: task + network. */
@@ -112,7 +112,7 @@ enum dp_wake {
 };
 extern const struct sch_enum dp_wake_names; /* "off", "handshake", "syn", "lookup" */
 
-/* With whom a service's tasks may begin a connection (dataplane/state/allow.h). */
+/* With whom a service's tasks may begin a connection (dataplane/state/policy.h). */
 struct dp_rule {
 	bool to;            /* whom they may call; else who may call them */
 	service_id service; /* or: */
@@ -120,10 +120,10 @@ struct dp_rule {
 	uint32_t port;      /* of the called task; 0: all */
 };
 /* Bits: which rules decide. Without any of that kind, nobody is let through. */
-enum dp_ruled {
-	DP_RULED_FROM = 1,
-	DP_RULED_TO = 2,
-	DP_RULED_CLOSED = 4, /* as if the network were closed */
+enum dp_policy {
+	DP_POLICY_FROM = 1,
+	DP_POLICY_TO = 2,
+	DP_POLICY_CLOSED = 4, /* as if the network were closed */
 };
 
 /* A service on one network. Key: service + network. */
@@ -143,7 +143,7 @@ struct dp_service {
 	bool stopped;                       /* it was scaled to 0: nobody follows its tasks */
 	bool encrypted;                     /* its published ports are encrypted between nodes */
 	uint32_t measured;                  /* enum dp_measure: what the manager wants to know of its tasks */
-	uint32_t ruled;                     /* enum dp_ruled */
+	uint32_t policy;                    /* enum dp_policy */
 	SCH_LIST(struct dp_rule) rules;
 };
 

@@ -372,11 +372,11 @@ static void rules_hold_until_the_new_daemon_knows_them(void **state)
 				allowed = { "the rules are gone", PROG_VXLAN, VX,        CALL,
 		                            TC_ACT_REDIRECT,      .vni = VNI, .from = N2 };
 	struct ebpf_endpoint mine = { .vni = VNI, .ip = ip_of("10.0.1.11"), .local = true, .who = 50 };
-	struct ebpf_rules nobody = { .own = 50, .from = true };
+	struct ebpf_policy nobody = { .own = 50, .from = true };
 
 	(void)state;
 	OK(ebpf_set_endpoint(e, &mine, &err));
-	OK(ebpf_set_rules(e, &nobody, &err));
+	OK(ebpf_set_policy(e, &nobody, &err));
 	run_row(&denied);
 	reopen_as_other_layout(NULL);
 	set_nodes();

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* /_mesh/doctor: asks every node to check itself and its connections to the others, and judges all reports. */
+/* /_mesh/doctor: asks every node to check itself and its connections to the others, and makes findings of all reports. */
 #include "control/doctor/findings.h"
 
 #include <stdio.h>
@@ -69,7 +69,7 @@ static void finish(struct visit *v)
 	uv_close((uv_handle_t *)&v->timer, on_timer_closed);
 	if (!req_live(v->r))
 		return;
-	doctor_judge(v->nodes.data, v->nodes.len, v->port, &all);
+	doctor_find(v->nodes.data, v->nodes.len, v->port, &all);
 	for (size_t i = 0; i < all.list.n; i++)
 		well &= all.list.v[i].severity < DOCTOR_ERROR;
 	jw_open(&w, '{');

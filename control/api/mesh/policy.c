@@ -2,8 +2,8 @@
 /* /_mesh/policy: who may begin a connection with whom. */
 #include "base/mem.h"
 #include "control/api/mesh/handlers.h"
-#include "control/manager/dispatcher/judge.h"
-#include "control/manager/dispatcher/judge_row.h"
+#include "control/manager/dispatcher/policy.h"
+#include "control/manager/dispatcher/policy_row.h"
 
 static void write_strs(struct jw *w, const char *key, const struct str_list *l)
 {
@@ -14,18 +14,18 @@ static void write_strs(struct jw *w, const char *key, const struct str_list *l)
 static void write_row(struct jw *w, const struct store *s, const void *service, uint64_t how)
 {
 	const struct md_service *svc = service;
-	struct judge_row r;
+	struct policy_row r;
 	(void)how;
-	judge_row(s, svc, &r);
+	policy_row(s, svc, &r);
 	jw_open(w, '{');
 	jw_kstr(w, "ID", svc->meta.id);
 	jw_kstr(w, "Name", svc->spec.name);
-	jw_kbool(w, "Ruled", r.ruled);
+	jw_kbool(w, "Ruled", r.has_policy);
 	write_strs(w, "CalledBy", &r.callers);
 	write_strs(w, "Calls", &r.called);
 	write_strs(w, "WithoutEffect", &r.idle);
 	jw_close(w, '}');
-	judge_row_fini(&r);
+	policy_row_fini(&r);
 }
 
 void api_mesh_policy(struct req *r)
@@ -36,17 +36,18 @@ void api_mesh_policy(struct req *r)
 	req_reply_list(r, l);
 }
 
-static int read_ends(struct req *r, struct judge_end *from, struct judge_end *to, uint32_t *port, struct mesh_err *err)
+static int read_ends(struct req *r, struct policy_end *from, struct policy_end *to, uint32_t *port,
+                     struct mesh_err *err)
 {
 	const char *a = req_query(r, "from"), *b = req_query(r, "to");
 	uint32_t ignored = 0;
 	if (!a || !b)
 		return mesh_fail(err, MESH_E_INVALID, "needs the parameters from and to");
-	int rc = judge_end_parse(r->store, a, from, &ignored, err);
+	int rc = policy_end_parse(r->store, a, from, &ignored, err);
 	if (!rc && ignored)
 		rc = mesh_fail(err, MESH_E_INVALID, "%.80s: only the called end has a port", a);
 	if (!rc)
-		rc = judge_end_parse(r->store, b, to, port, err);
+		rc = policy_end_parse(r->store, b, to, port, err);
 	if (!rc && !ip_addr_is_none(&from->outside) && !ip_addr_is_none(&to->outside))
 		rc = mesh_fail(err, MESH_E_INVALID, "%.80s and %.80s are both outside: one must be a service or a task",
 		               a, b);
@@ -56,8 +57,8 @@ static int read_ends(struct req *r, struct judge_end *from, struct judge_end *to
 void api_mesh_policy_test(struct req *r)
 {
 	struct mesh_err err = { 0 };
-	struct judge_end from, to;
-	struct judge_verdicts v = { 0 };
+	struct policy_end from, to;
+	struct policy_verdicts v = { 0 };
 	uint32_t port = 0;
 	bool allowed = false;
 	struct jw w = { 0 };
@@ -66,7 +67,7 @@ void api_mesh_policy_test(struct req *r)
 		req_fail(r, rc, &err);
 		return;
 	}
-	judge(r->store, &from, &to, port, &v);
+	policy_check(r->store, &from, &to, port, &v);
 	for (size_t i = 0; i < v.on.n; i++)
 		allowed |= v.on.v[i].allowed;
 	jw_open(&w, '{');
@@ -82,7 +83,7 @@ void api_mesh_policy_test(struct req *r)
 	}
 	jw_close(&w, ']');
 	jw_close(&w, '}');
-	judge_fini(&v);
+	policy_verdicts_fini(&v);
 	req_reply_json(r, 200, &w);
 }
 
@@ -125,14 +126,14 @@ static const struct md_service *called_service(const struct store *s, const json
 char *api_policy_rule(const struct store *s, const json_t *event)
 {
 	static const char *const reasons[] = {
-		[ALLOW_NO_FROM] = "allow_from", [ALLOW_NO_TO] = "allow_to", [ALLOW_NO_DEFAULT] = "default_deny"
+		[DP_DENY_FROM] = "allow_from", [DP_DENY_TO] = "allow_to", [DP_DENY_DEFAULT] = "default_deny"
 	};
-	enum allow why = ARRAY_SIZE(reasons) - 1;
-	while (why != ALLOW_YES && !streq(reasons[why], text_of(event, "Reason")))
+	enum dp_verdict why = ARRAY_SIZE(reasons) - 1;
+	while (why != DP_ALLOW && !streq(reasons[why], text_of(event, "Reason")))
 		why--;
-	if (why == ALLOW_YES)
+	if (why == DP_ALLOW)
 		return NULL;
 	const struct md_service *own =
-		why == ALLOW_NO_TO ? service_of(s, text_of(event, "FromName")) : called_service(s, event);
-	return judge_rule(s, why, own, store_by_name(s, STORE_NETWORK, text_of(event, "Network")));
+		why == DP_DENY_TO ? service_of(s, text_of(event, "FromName")) : called_service(s, event);
+	return policy_denying_rule(s, why, own, store_by_name(s, STORE_NETWORK, text_of(event, "Network")));
 }

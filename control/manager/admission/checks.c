@@ -241,15 +241,15 @@ static int check_holders(const struct store *s, const char *self, struct mesh_er
 	return 0;
 }
 
-static int check_rules_level(const struct store *s, const char *what, struct mesh_err *err)
+static int check_policy_level(const struct store *s, const char *what, struct mesh_err *err)
 {
 	return store_level(s) < 3 ? mesh_fail(err, MESH_E_INVALID,
 	                                      "%s: needs a version of meshd that not all managers run yet", what)
 	                          : 0;
 }
 
-static int check_rules(const struct store *s, const struct md_service_spec *spec, const char *self,
-                       const struct md_policy *t, struct mesh_err *err)
+static int check_policy(const struct store *s, const struct md_service_spec *spec, const char *self,
+                        const struct md_policy *t, struct mesh_err *err)
 {
 	const char *label = smap_get(&spec->labels, MD_LABEL_ALLOW_FROM) ? MD_LABEL_ALLOW_FROM : MD_LABEL_ALLOW_TO;
 	if (!md_is_ruled(&spec->labels))
@@ -267,7 +267,7 @@ static int check_rules(const struct store *s, const struct md_service_spec *spec
 		                 "label %s: not for the tasks of a pod (" MD_LABEL_POD
 		                 "): they use each other's addresses",
 		                 label);
-	int rc = check_rules_level(s, label, err);
+	int rc = check_policy_level(s, label, err);
 	for (size_t i = 0; i < t->from.part.n && !rc; i++)
 		rc = check_range(s, MD_LABEL_ALLOW_FROM, &t->from.part.v[i], err);
 	for (size_t i = 0; i < t->to.part.n && !rc; i++)
@@ -291,7 +291,7 @@ static int check_traffic(const struct store *s, const struct md_service_spec *sp
 	if (!rc)
 		rc = check_autoscale(spec, &t.autoscale, err);
 	if (!rc)
-		rc = check_rules(s, spec, self, &t, err);
+		rc = check_policy(s, spec, self, &t, err);
 	md_policy_fini(&t);
 	return rc;
 }
@@ -378,7 +378,7 @@ int admission_check_network(const struct store *s, const struct md_network_spec 
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "network '%s': option " MD_NETWORK_DEFAULT ": '%s' is none of allow, deny", spec->name,
 		                 by_default);
-	int bad = md_network_closed(spec) ? check_rules_level(s, "option " MD_NETWORK_DEFAULT, err) : 0;
+	int bad = md_network_closed(spec) ? check_policy_level(s, "option " MD_NETWORK_DEFAULT, err) : 0;
 	bad = bad ? bad : check_routed(spec, err);
 	if (bad)
 		return bad;

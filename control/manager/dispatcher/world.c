@@ -181,7 +181,7 @@ static const struct md_service *allowed_service(const struct store *s, const str
 }
 
 /* The tasks of a pod use each other's addresses, so who names one of its services names them all. */
-void world_put_allow(const struct store *s, const struct md_service *svc, bool to, const struct md_allow *a,
+void world_put_rules(const struct store *s, const struct md_service *svc, bool to, const struct md_allow *a,
                      struct dp_service *o)
 {
 	const struct md_service *named = a->service ? allowed_service(s, svc, a->service) : NULL;
@@ -196,25 +196,25 @@ void world_put_allow(const struct store *s, const struct md_service *svc, bool t
 			put_rule(o, to, a, other->meta.id);
 }
 
-uint32_t world_ruled(const struct str_map *labels)
+uint32_t world_policy_flags(const struct str_map *labels)
 {
-	return (smap_get(labels, MD_LABEL_ALLOW_FROM) ? DP_RULED_FROM : 0u) |
-	       (smap_get(labels, MD_LABEL_ALLOW_TO) ? DP_RULED_TO : 0u);
+	return (smap_get(labels, MD_LABEL_ALLOW_FROM) ? DP_POLICY_FROM : 0u) |
+	       (smap_get(labels, MD_LABEL_ALLOW_TO) ? DP_POLICY_TO : 0u);
 }
 
 static void put_rules(const struct store *s, const struct md_service *svc, const struct md_policy *t,
                       struct dp_service *o)
 {
 	for (size_t i = 0; i < t->from.part.n; i++)
-		world_put_allow(s, svc, false, &t->from.part.v[i], o);
+		world_put_rules(s, svc, false, &t->from.part.v[i], o);
 	for (size_t i = 0; i < t->to.part.n; i++)
-		world_put_allow(s, svc, true, &t->to.part.v[i], o);
+		world_put_rules(s, svc, true, &t->to.part.v[i], o);
 }
 
 static void put_traffic(const struct store *s, const struct md_service *svc, bool publishes, struct dp_service *o)
 {
 	struct md_policy t;
-	o->ruled = world_ruled(&svc->spec.labels);
+	o->policy = world_policy_flags(&svc->spec.labels);
 	/* The API refuses invalid labels, but an older manager may have accepted them. */
 	if (md_policy_parse(&svc->spec.labels, &t, NULL) == 0) {
 		o->affinity_s = t.affinity_s;
@@ -326,7 +326,7 @@ static bool service_object(const struct store *s, const char *id, const char *ne
 	o->encrypted = publishes && (o->encrypted || any_network(s, svc, md_network_encrypted));
 	/* Tasks that publish ports also meet on the ingress network: there they are as closed as on their own. */
 	if (net->spec.ingress && any_network(s, svc, md_network_closed))
-		o->ruled |= DP_RULED_CLOSED;
+		o->policy |= DP_POLICY_CLOSED;
 	out->kind = DP_SERVICE;
 	out->service = o;
 	return true;

@@ -29,12 +29,12 @@ bool world_object(const struct store *s, const char *key, enum world_node node_s
 bool world_task_holds_networks(const struct md_task *t);
 
 /*
- * The rules of a service (dataplane/state/allow.h). world_put_allow() adds those that follow from one part of a label of svc to
+ * The policy of a service (dataplane/state/policy.h). world_put_rules() adds those that follow from one part of a label of svc to
  * o; a service that does not exist gives none.
  */
 struct md_allow;
-uint32_t world_ruled(const struct str_map *labels); /* enum dp_ruled */
-void world_put_allow(const struct store *s, const struct md_service *svc, bool to, const struct md_allow *a,
+uint32_t world_policy_flags(const struct str_map *labels); /* enum dp_policy */
+void world_put_rules(const struct store *s, const struct md_service *svc, bool to, const struct md_allow *a,
                      struct dp_service *o);
 
 #endif

@@ -12,10 +12,10 @@ bool sched_holds_rules(const struct md_node *node)
 	return d->level >= 3 && d->data_plane && strncmp(d->data_plane, "ebpf", 4) == 0;
 }
 
-static bool has_rules(const struct sched *s, const struct md_task *t)
+static bool has_policy(const struct sched *s, const struct md_task *t)
 {
 	for (size_t i = 0; i < t->spec.networks.n; i++)
-		if (t->spec.networks.v[i].target && map_has(&s->ruled, t->spec.networks.v[i].target))
+		if (t->spec.networks.v[i].target && map_has(&s->policy_networks, t->spec.networks.v[i].target))
 			return true;
 	return md_is_ruled(&t->service_labels);
 }
@@ -45,7 +45,7 @@ void ask_init(struct ask *a, struct sched *s, const struct md_task *like)
 		           .max_replicas = p ? p->max_replicas : 0,
 		           .rare = like->endpoint.ports.n || (r && r->generic.n),
 		           .secret = needs_encryption(s, like),
-		           .fit = fit_ref(s, p, has_rules(s, like)),
+		           .fit = fit_ref(s, p, has_policy(s, like)),
 		           .service = sched_service(s, like->service.s) };
 }
 
@@ -78,8 +78,8 @@ enum sched_filter ask_static(const struct ask *a, const struct snode *n)
 		return SCHED_CONSTRAINT;
 	if (!platform_ok(a->fit->placement, n->node))
 		return SCHED_PLATFORM;
-	if (a->fit->ruled && !sched_holds_rules(n->node))
-		return SCHED_RULES;
+	if (a->fit->needs_policy && !sched_holds_rules(n->node))
+		return SCHED_POLICY;
 	return SCHED_OK;
 }
 
@@ -258,7 +258,7 @@ static void phrase(enum sched_filter f, size_t n, char out[96])
 		[SCHED_CONSTRAINT] = "scheduling constraints not satisfied on",
 		[SCHED_PLATFORM] = "unsupported platform on",
 		[SCHED_HOST_PORT] = "host-mode port already in use on",
-		[SCHED_RULES] = "mesh.allow.* and mesh.default not enforced on",
+		[SCHED_POLICY] = "mesh.allow.* and mesh.default not enforced on",
 	};
 	const char *s = n == 1 ? "" : "s";
 	if (f == SCHED_NOT_READY)

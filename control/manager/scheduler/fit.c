@@ -40,7 +40,7 @@ static uint32_t leaf_for(struct fit *f, const struct md_node *node)
 {
 	uint32_t at = 0;
 	if (!node || constraints_unmet(&f->constraints, node) >= 0 || !platform_ok(f->placement, node) ||
-	    (f->ruled && !sched_holds_rules(node)))
+	    (f->needs_policy && !sched_holds_rules(node)))
 		return NO_BRANCH;
 	for (size_t level = 0; level < f->depth; level++) {
 		const char *value = node_attribute(node, f->words[level]);
@@ -75,9 +75,9 @@ void fits_node_changed(struct sched *s, uint32_t index)
 }
 
 /* Identifies a placement by all that decides which nodes match; max_replicas does not. */
-static void key_of(const struct md_placement *p, bool ruled, struct buf *out)
+static void key_of(const struct md_placement *p, bool needs_policy, struct buf *out)
 {
-	if (ruled)
+	if (needs_policy)
 		buf_printf(out, "r\n");
 	for (size_t i = 0; p && i < p->constraints.n; i++)
 		buf_printf(out, "c%s\n", p->constraints.v[i]);
@@ -104,10 +104,10 @@ static void fit_free(struct fit *f)
 	free(f);
 }
 
-static struct fit *fit_new(struct sched *s, const struct md_placement *p, bool ruled)
+static struct fit *fit_new(struct sched *s, const struct md_placement *p, bool needs_policy)
 {
 	struct fit *f = XNEW(struct fit);
-	f->ruled = ruled;
+	f->needs_policy = needs_policy;
 	f->placement = p ? sch_dup(&md_placement_schema, p) : sch_new(&md_placement_schema);
 	p = f->placement;
 	/* The API refuses invalid constraints. Any that an older manager accepted must match no node. */
@@ -140,16 +140,16 @@ static void forget_unused(struct sched *s)
 	}
 }
 
-struct fit *fit_ref(struct sched *s, const struct md_placement *p, bool ruled)
+struct fit *fit_ref(struct sched *s, const struct md_placement *p, bool needs_policy)
 {
 	struct buf text = { 0 };
-	key_of(p, ruled, &text);
+	key_of(p, needs_policy, &text);
 	CLEAN_FREE char *key = buf_take_str(&text);
 	struct fit *f = map_get(&s->fits, key);
 	if (!f) {
 		if (s->fits.count >= FITS_MAX)
 			forget_unused(s);
-		f = fit_new(s, p, ruled);
+		f = fit_new(s, p, needs_policy);
 		map_put(&s->fits, key, f);
 	}
 	f->refs++;

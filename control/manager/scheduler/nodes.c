@@ -110,7 +110,7 @@ void sched_free(struct sched *s)
 	fits_free(s);
 	vec_fini(&s->nodes);
 	map_fini(&s->node_index);
-	map_fini(&s->ruled);
+	map_fini(&s->policy_networks);
 	map_fini(&s->services);
 	map_fini(&s->tasks);
 	free(s);
@@ -175,12 +175,12 @@ void sched_node_put(struct sched *s, const struct md_node *node)
 	fits_node_changed(s, slot);
 }
 
-void sched_network_put(struct sched *s, const char *id, bool ruled)
+void sched_network_put(struct sched *s, const char *id, bool needs_policy)
 {
-	if (ruled)
-		map_put(&s->ruled, id, s);
+	if (needs_policy)
+		map_put(&s->policy_networks, id, s);
 	else
-		map_del(&s->ruled, id);
+		map_del(&s->policy_networks, id);
 }
 
 void sched_node_del(struct sched *s, const char *id)

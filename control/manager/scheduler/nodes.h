@@ -63,7 +63,7 @@ struct sched {
 	struct map fits;                  /* placement as text -> struct fit */
 	struct map node_index;            /* id -> index + 1 */
 	struct map services;              /* id -> struct sservice */
-	struct map ruled;                 /* ids of networks whose tasks have rules */
+	struct map policy_networks;       /* ids of networks that deny by default */
 	struct map tasks;                 /* id -> struct stask */
 	sched_publisher_fn publisher;     /* may be NULL */
 	void *publisher_arg;
@@ -87,7 +87,7 @@ struct branch {
 	struct bits nodes; /* leaves only */
 };
 struct fit {
-	bool ruled; /* only nodes that hold tasks to rules */
+	bool needs_policy; /* only nodes that enforce policies */
 	struct md_placement *placement;
 	struct constraints constraints;
 	const char **words; /* the label of each preference, borrowed from placement */
@@ -96,7 +96,7 @@ struct fit {
 	struct VEC(uint32_t) leaf;          /* node index -> branch; NO_BRANCH: the node does not match */
 	uint32_t refs;
 };
-struct fit *fit_ref(struct sched *s, const struct md_placement *p, bool ruled);
+struct fit *fit_ref(struct sched *s, const struct md_placement *p, bool needs_policy);
 void fit_unref(struct fit *f);
 uint32_t fit_leaf(const struct fit *f, uint32_t index);
 void fits_node_changed(struct sched *s, uint32_t index);

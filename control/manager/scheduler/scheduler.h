@@ -42,11 +42,11 @@ size_t sched_node_slots(const struct sched *s);
 const struct md_node *sched_node_at(const struct sched *s, size_t i);
 
 /*
- * Does the node hold tasks to rules (mesh.allow.*, mesh.default)? Not with the nft driver, nor before it runs. Tasks with
- * rules go to no other node. sched_network_put: whether all tasks of a network have rules.
+ * Does the node enforce policies (mesh.allow.*, mesh.default)? Not with the nft driver, nor before it runs. Tasks with
+ * a policy go to no other node. sched_network_put: whether all tasks of a network have one.
  */
 bool sched_holds_rules(const struct md_node *node);
-void sched_network_put(struct sched *s, const char *id, bool ruled);
+void sched_network_put(struct sched *s, const char *id, bool needs_policy);
 
 void sched_task_put(struct sched *s, const struct md_task *t);
 void sched_task_del(struct sched *s, const char *id);
@@ -65,7 +65,7 @@ enum sched_filter {
 	SCHED_HOST_PORT,
 	SCHED_ENCRYPTION,
 	SCHED_MAX_REPLICAS,
-	SCHED_RULES,
+	SCHED_POLICY,
 	SCHED_FILTER_MAX
 };
 

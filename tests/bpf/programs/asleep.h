@@ -3,7 +3,7 @@
 #ifndef TESTS_BPF_ASLEEP_H
 #define TESTS_BPF_ASLEEP_H
 
-#include "tests/bpf/programs/policy.h"
+#include "tests/bpf/programs/traffic.h"
 
 #define FOR_DAEMON(name, program, device, ...)                                                                         \
 	{                                                                                                              \

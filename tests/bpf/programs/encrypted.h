@@ -175,15 +175,15 @@ static void encrypted_network(void)
 	answers_of_tasks();
 	ebpf_via_device(e, false);
 	struct ebpf_endpoint ours_is = { .vni = SAFE, .ip = ip_of("10.0.3.11"), .local = true, .who = 70 };
-	struct ebpf_rules nobody = { .own = 70, .from = true, .to = true };
+	struct ebpf_policy nobody = { .own = 70, .from = true, .to = true };
 	struct pk call = to_us, calls = to_n2;
 	call.tcp = calls.tcp = SYN;
 	OK(ebpf_set_endpoint(e, &ours_is, &err));
 	expect("who may call is asked", PROG_WIREGUARD, UP0, &call, SAFE, TC_ACT_REDIRECT, 0);
-	OK(ebpf_set_rules(e, &nobody, &err));
+	OK(ebpf_set_policy(e, &nobody, &err));
 	expect("nobody may", PROG_WIREGUARD, UP0, &call, SAFE, DROPS_AS(ALLOW_FROM));
 	expect("nor be called", PROG_TASK, H2, &calls, SAFE, DROPS_AS(ALLOW_TO));
-	ebpf_del_rules(e, 70);
+	ebpf_del_policy(e, 70);
 	ebpf_set_wireguard(e, 0);
 	ebpf_detach_task(e, devs[H2]);
 	struct ip_addr ours[] = { ip_of("10.0.3.11"), ip_of("10.0.3.12") };

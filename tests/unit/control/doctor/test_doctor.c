@@ -67,11 +67,11 @@ static int teardown(void **state)
 }
 
 /* Findings above "ok", as lines "severity check node peer". all gets their texts. */
-static char *judged(char **all)
+static char *found(char **all)
 {
 	struct doctor_findings f = { 0 };
 	struct buf b = { 0 }, text = { 0 };
-	doctor_judge(nodes, ARRAY_SIZE(nodes), 4789, &f);
+	doctor_find(nodes, ARRAY_SIZE(nodes), 4789, &f);
 	for (size_t i = 0; i < f.list.n; i++) {
 		const struct doctor_finding *x = &f.list.v[i];
 		static const char *const names[] = { "ok", "info", "warning", "error" };
@@ -88,7 +88,7 @@ static char *judged(char **all)
 
 #define EXPECT(want)                                                                                                   \
 	do {                                                                                                           \
-		CLEAN_FREE char *got_ = judged(NULL);                                                                  \
+		CLEAN_FREE char *got_ = found(NULL);                                                                  \
 		assert_string_equal(got_, want);                                                                       \
 	} while (0)
 
@@ -110,7 +110,7 @@ static void clocks(void **state)
 	EXPECT("");
 	nodes[1].offset_ns = 3600 * NS_PER_SEC;
 	CLEAN_FREE char *all = NULL;
-	CLEAN_FREE char *got = judged(&all);
+	CLEAN_FREE char *got = found(&all);
 	assert_string_equal(got, "error clock n2 -\n");
 	assert_non_null(strstr(all, "its clock is 3600.0 s ahead of the manager's"));
 }
@@ -135,7 +135,7 @@ static void silent_ports(void **state)
 	(void)state;
 	strs_add(&nodes[1].silent, "service logs: nothing listens on 1514/tcp");
 	CLEAN_FREE char *text = NULL;
-	CLEAN_FREE char *got = judged(&text);
+	CLEAN_FREE char *got = found(&text);
 	assert_string_equal(got, "warning port n2 -\n");
 	assert_non_null(strstr(text, "published port of service logs: nothing listens on 1514/tcp"));
 }
@@ -153,7 +153,7 @@ static void mends_of_nft(void **state)
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
 		CLEAN_FREE char *text = NULL;
 		str_set(&nodes[1].report.driver, all[i][0]);
-		CLEAN_FREE char *got = judged(&text);
+		CLEAN_FREE char *got = found(&text);
 		assert_string_equal(got, "warning driver n2 -\n");
 		assert_non_null(strstr(text, all[i][1]));
 	}
@@ -178,7 +178,7 @@ static void firewalls(void **state)
 	*r = (struct doctor_rule){ xstrdup("UDP port 4789 in"), xstrdup("table inet filter, chain input"),
 		                   xstrdup("udp dport 4789 drop"), false };
 	CLEAN_FREE char *all = NULL;
-	CLEAN_FREE char *got = judged(&all);
+	CLEAN_FREE char *got = found(&all);
 	assert_string_equal(got, "error tunnel n1 n2\nerror tunnel n3 n2\n");
 	assert_non_null(strstr(all, "on n2 table inet filter, chain input drops it: udp dport 4789 drop"));
 	assert_null(strstr(all, "no rule that drops it was found"));
@@ -208,7 +208,7 @@ static void keys(void **state)
 		                   xstrdup("policy drop"), false };
 	*other = (struct doctor_rule){ xstrdup("UDP port 4789 in"), xstrdup("chain x"), xstrdup("drop"), false };
 	CLEAN_FREE char *all = NULL;
-	CLEAN_FREE char *got = judged(&all);
+	CLEAN_FREE char *got = found(&all);
 	assert_string_equal(got, "error encrypt n1 n2\n");
 	assert_non_null(strstr(all, "no packet to UDP port 4790 gets there and back"));
 	assert_non_null(strstr(all, "on n2 table inet filter, chain input drops it: policy drop"));
@@ -225,7 +225,7 @@ static void black_hole(void **state)
 	CLEAN_FREE char *all = NULL;
 	(void)state;
 	way(0, 2)->size_max = 1404;
-	CLEAN_FREE char *got = judged(&all);
+	CLEAN_FREE char *got = found(&all);
 	assert_string_equal(got, "error mtu n1 n3\n");
 	assert_non_null(strstr(all, "says 1500 bytes, but packets of more than 1404 do not arrive"));
 	assert_non_null(strstr(all, "ip link set dev eth0 mtu 1404 on n1"));
@@ -239,7 +239,7 @@ static void own_problems(void **state)
 	*LIST_ADD(&nodes[1].report.problems) =
 		(struct doctor_problem){ DOCTOR_ERROR, xstrdup("way_out"), xstrdup("tasks have no way out"),
 		                         xstrdup("let them") };
-	CLEAN_FREE char *got = judged(&all);
+	CLEAN_FREE char *got = found(&all);
 	assert_string_equal(got, "error way_out n2 -\n");
 	assert_non_null(strstr(all, "tasks have no way out | let them"));
 }
@@ -252,7 +252,7 @@ static void covered_subnets(void **state)
 	(void)state;
 	nodes[1].overlaps.v = o;
 	nodes[1].overlaps.n = ARRAY_SIZE(o);
-	CLEAN_FREE char *got = judged(&all);
+	CLEAN_FREE char *got = found(&all);
 	assert_string_equal(got, "error subnet n2 -\nerror subnet n2 -\n");
 	assert_non_null(strstr(all, "its own 10.0.0.0/24 overlaps 10.0.0.0/20 of network 'ingress': published ports do "
 	                            "not answer there"));
@@ -270,7 +270,7 @@ static void announced_ports(void **state)
 	EXPECT("warning control n1 -\n"); /* a warning only, because a node is connected */
 	str_set(&way(1, 0)->control, "");
 	str_set(&way(2, 0)->control, "");
-	CLEAN_FREE char *got = judged(&all);
+	CLEAN_FREE char *got = found(&all);
 	assert_string_equal(got, "error control n1 -\n");
 	assert_non_null(strstr(all, "it announces 10.0.0.1:2377 to the others, but listens on port 4000"));
 	assert_non_null(strstr(all, "--listen-addr 0.0.0.0:4000 --advertise-addr 10.0.0.1:4000"));
@@ -447,14 +447,14 @@ static void forwarded(void **state)
 
 int main(void)
 {
-#define JUDGE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define FINDS(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 	const struct CMUnitTest tests[] = {
-		JUDGE(all_is_well),          JUDGE(clocks),
-		JUDGE(versions_and_drivers), JUDGE(silent_ports),
-		JUDGE(mends_of_nft),         JUDGE(firewalls),
-		JUDGE(black_hole),           JUDGE(keys),
-		JUDGE(own_problems),         JUDGE(covered_subnets),
-		JUDGE(announced_ports),      cmocka_unit_test(sizes),
+		FINDS(all_is_well),          FINDS(clocks),
+		FINDS(versions_and_drivers), FINDS(silent_ports),
+		FINDS(mends_of_nft),         FINDS(firewalls),
+		FINDS(black_hole),           FINDS(keys),
+		FINDS(own_problems),         FINDS(covered_subnets),
+		FINDS(announced_ports),      cmocka_unit_test(sizes),
 		cmocka_unit_test(rulesets),  cmocka_unit_test(ruleset6),
 		cmocka_unit_test(forwarded),
 	};

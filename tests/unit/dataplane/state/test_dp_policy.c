@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "base/id.h"
-#include "dataplane/state/allow.h"
+#include "dataplane/state/policy.h"
 #include "dataplane/plan/plan.h"
 
 #define SERVICES 4
@@ -35,9 +35,9 @@ static struct dp_service *service(const char *id)
 	return s;
 }
 
-static struct allow_end outside(const char *addr)
+static struct dp_policy_end outside(const char *addr)
 {
-	struct allow_end end = { 0 };
+	struct dp_policy_end end = { 0 };
 	assert_int_equal(ip_addr_parse(addr, &end.addr, NULL), 0);
 	return end;
 }
@@ -45,36 +45,36 @@ static struct allow_end outside(const char *addr)
 static void both_services_decide(void **state)
 {
 	struct dp_service *db = service("db"), *web = service("web");
-	struct allow_end to = { .service = db }, from = { .service = web }, nobody = { 0 };
+	struct dp_policy_end to = { .service = db }, from = { .service = web }, nobody = { 0 };
 	(void)state;
-	assert_int_equal(allow_called(&to, &from, 5432, false), ALLOW_YES);
-	assert_int_equal(allow_called(&to, &from, 5432, true), ALLOW_NO_DEFAULT);
-	assert_int_equal(allow_called(&nobody, &from, 5432, true), ALLOW_NO_DEFAULT);
-	db->ruled = DP_RULED_FROM;
-	assert_int_equal(allow_called(&to, &from, 5432, false), ALLOW_NO_FROM);
+	assert_int_equal(dp_policy_inbound(&to, &from, 5432, false), DP_ALLOW);
+	assert_int_equal(dp_policy_inbound(&to, &from, 5432, true), DP_DENY_DEFAULT);
+	assert_int_equal(dp_policy_inbound(&nobody, &from, 5432, true), DP_DENY_DEFAULT);
+	db->policy = DP_POLICY_FROM;
+	assert_int_equal(dp_policy_inbound(&to, &from, 5432, false), DP_DENY_FROM);
 	rule(db, false, "web", NULL, 5432);
 	rule(db, false, NULL, "192.0.2.0/24", 0);
-	assert_int_equal(allow_called(&to, &from, 5432, true), ALLOW_YES);
-	assert_int_equal(allow_called(&to, &from, 80, false), ALLOW_NO_FROM);
-	assert_int_equal(allow_called(&to, &nobody, 5432, false), ALLOW_NO_FROM);
-	struct allow_end client = outside("192.0.2.7"), stranger = outside("198.51.100.7"),
-			 six = outside("2001:db8::1");
-	assert_int_equal(allow_called(&to, &client, 80, false), ALLOW_YES);
-	assert_int_equal(allow_called(&to, &stranger, 80, false), ALLOW_NO_FROM);
-	assert_int_equal(allow_calls(&to, &stranger, 80), ALLOW_YES);
-	web->ruled = DP_RULED_TO;
-	assert_int_equal(allow_calls(&from, &to, 5432), ALLOW_NO_TO);
+	assert_int_equal(dp_policy_inbound(&to, &from, 5432, true), DP_ALLOW);
+	assert_int_equal(dp_policy_inbound(&to, &from, 80, false), DP_DENY_FROM);
+	assert_int_equal(dp_policy_inbound(&to, &nobody, 5432, false), DP_DENY_FROM);
+	struct dp_policy_end client = outside("192.0.2.7"), stranger = outside("198.51.100.7"),
+			     six = outside("2001:db8::1");
+	assert_int_equal(dp_policy_inbound(&to, &client, 80, false), DP_ALLOW);
+	assert_int_equal(dp_policy_inbound(&to, &stranger, 80, false), DP_DENY_FROM);
+	assert_int_equal(dp_policy_outbound(&to, &stranger, 80), DP_ALLOW);
+	web->policy = DP_POLICY_TO;
+	assert_int_equal(dp_policy_outbound(&from, &to, 5432), DP_DENY_TO);
 	rule(web, true, NULL, "::/0", 443);
-	assert_int_equal(allow_calls(&from, &stranger, 443), ALLOW_YES);
-	assert_int_equal(allow_calls(&from, &six, 443), ALLOW_YES);
-	assert_int_equal(allow_calls(&from, &six, 80), ALLOW_NO_TO);
-	assert_int_equal(allow_calls(&from, &to, 443), ALLOW_NO_TO);
+	assert_int_equal(dp_policy_outbound(&from, &stranger, 443), DP_ALLOW);
+	assert_int_equal(dp_policy_outbound(&from, &six, 443), DP_ALLOW);
+	assert_int_equal(dp_policy_outbound(&from, &six, 80), DP_DENY_TO);
+	assert_int_equal(dp_policy_outbound(&from, &to, 443), DP_DENY_TO);
 	sch_free(&dp_service_schema, db);
 	sch_free(&dp_service_schema, web);
 }
 
-/* bpf/allow.h: an entry for the port or for all. */
-static bool in_table(const struct ebpf_rules *r, bool to, uint64_t who, uint16_t port)
+/* bpf/policy.h: an entry for the port or for all. */
+static bool in_table(const struct ebpf_policy *r, bool to, uint64_t who, uint16_t port)
 {
 	for (size_t i = 0; i < r->n; i++)
 		if (r->v[i].to == to && r->v[i].who == who && (!r->v[i].port || r->v[i].port == port))
@@ -108,11 +108,11 @@ static void the_table_says_the_same(void **state)
 		for (int i = 0; i < SERVICES; i++) {
 			snprintf(id, sizeof(id), "s%d", i);
 			all[i] = service(id);
-			all[i]->ruled = (uint32_t)mesh_rng_below(&rng, 4);
+			all[i]->policy = (uint32_t)mesh_rng_below(&rng, 4);
 			for (uint64_t n = mesh_rng_below(&rng, 4); n; n--) {
 				bool to = mesh_rng_below(&rng, 2);
 				snprintf(id, sizeof(id), "s%d", (int)mesh_rng_below(&rng, SERVICES));
-				if (all[i]->ruled & (to ? DP_RULED_TO : DP_RULED_FROM))
+				if (all[i]->policy & (to ? DP_POLICY_TO : DP_POLICY_FROM))
 					rule(all[i], to, id, NULL, (uint32_t)mesh_rng_below(&rng, 3));
 			}
 			c = LIST_ADD(&d->changes);
@@ -132,16 +132,16 @@ static void the_table_says_the_same(void **state)
 		for (int i = 0; i < SERVICES * SERVICES * 3; i++) {
 			const struct dp_service *own = all[i % SERVICES], *peer = all[i / SERVICES % SERVICES];
 			uint16_t port = (uint16_t)(i / SERVICES / SERVICES);
-			struct allow_end a = { .service = own }, b = { .service = peer };
-			struct item like = { .kind = ITEM_RULES,
-				             .rules.own = plan_service_key(&own->id, &own->network) };
+			struct dp_policy_end a = { .service = own }, b = { .service = peer };
+			struct item like = { .kind = ITEM_POLICY,
+				             .policy.own = plan_service_key(&own->id, &own->network) };
 			const struct item *it = plan_table_get(&plan.want, &like);
-			struct ebpf_rules none = { 0 };
-			const struct ebpf_rules *r = it ? &it->rules : &none;
+			struct ebpf_policy none = { 0 };
+			const struct ebpf_policy *r = it ? &it->policy : &none;
 			uint64_t who = plan_service_key(&peer->id, &peer->network);
-			assert_int_equal(allow_called(&a, &b, port, closed) == ALLOW_YES,
+			assert_int_equal(dp_policy_inbound(&a, &b, port, closed) == DP_ALLOW,
 			                 !(r->from || r->closed) || in_table(r, false, who, port));
-			assert_int_equal(allow_calls(&a, &b, port) == ALLOW_YES,
+			assert_int_equal(dp_policy_outbound(&a, &b, port) == DP_ALLOW,
 			                 !r->to || in_table(r, true, who, port));
 		}
 		plan_fini(&plan);

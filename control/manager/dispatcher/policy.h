@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:  says whether one end may begin a connection with the other, and which rule decides. It asks the function by
- *        which the nodes decide (dataplane/state/allow.h), about the objects that the nodes get (world.h).
+ *        which the nodes decide (dataplane/state/policy.h), about the objects that the nodes get (world.h).
  * Owner: texts belong to the caller.
  * Pure.
  */
-#ifndef CONTROL_MANAGER_DISPATCHER_JUDGE_H
-#define CONTROL_MANAGER_DISPATCHER_JUDGE_H
+#ifndef CONTROL_MANAGER_DISPATCHER_POLICY_H
+#define CONTROL_MANAGER_DISPATCHER_POLICY_H
 
 #include "control/manager/store/store.h"
-#include "dataplane/state/allow.h"
+#include "dataplane/state/policy.h"
 
 /* A service, a container run by hand (no service), or somebody outside the cluster's networks. */
-struct judge_end {
+struct policy_end {
 	const struct md_service *service;
 	struct ip_addr outside;           /* none: a task */
 	unsigned free_bits;               /* of a range: how many of the last bits of outside may be any */
@@ -20,32 +20,33 @@ struct judge_end {
 	bool task;                        /* the address is a task's own, which no mesh.split divides */
 };
 
-struct judge_verdict {
+struct policy_verdict {
 	bool allowed;
 	char *network; /* its name; NULL: it is about none */
 	char *rule;    /* what decides: "mesh.allow.from=web of shop_db"; NULL if allowed and brief */
 };
 /* One for each network that both are on. Without one, the first says why there is no way. */
-struct judge_verdicts {
+struct policy_verdicts {
 	bool brief; /* the caller sets it if it needs no rule of a yes, which takes longest to find */
-	SCH_LIST(struct judge_verdict) on;
+	SCH_LIST(struct policy_verdict) on;
 };
 
 /*
  * Reads "db", "db:5432", an address of either protocol, "outside", each with or without :PORT. *port stays as it is
  * without one. MESH_E_INVALID, MESH_E_NOT_FOUND.
  */
-int judge_end_parse(const struct store *s, const char *word, struct judge_end *out, uint32_t *port,
-                    struct mesh_err *err) MESH_MUST_CHECK;
+int policy_end_parse(const struct store *s, const char *word, struct policy_end *out, uint32_t *port,
+                     struct mesh_err *err) MESH_MUST_CHECK;
 /* port: of the called task; 0: a ping, which needs a rule for all ports. One end at least is a task. */
-void judge(const struct store *s, const struct judge_end *from, const struct judge_end *to, uint32_t port,
-           struct judge_verdicts *out);
-void judge_fini(struct judge_verdicts *v);
+void policy_check(const struct store *s, const struct policy_end *from, const struct policy_end *to, uint32_t port,
+                  struct policy_verdicts *out);
+void policy_verdicts_fini(struct policy_verdicts *v);
 
 /*
- * The rule behind a drop: own is the service that was called, or for ALLOW_NO_TO the calling one; net is where. own
+ * The rule behind a drop: own is the service that was called, or for DP_DENY_TO the calling one; net is where. own
  * and net may be NULL. NULL: there is no such rule any more.
  */
-char *judge_rule(const struct store *s, enum allow why, const struct md_service *own, const struct md_network *net);
+char *policy_denying_rule(const struct store *s, enum dp_verdict why, const struct md_service *own,
+                          const struct md_network *net);
 
 #endif

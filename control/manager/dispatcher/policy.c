@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/manager/dispatcher/judge.h"
+#include "control/manager/dispatcher/policy.h"
 
 #include <stdlib.h>
 
@@ -34,7 +34,7 @@ static bool is_at(const char *addr, const struct ip_addr *ip)
 	return v4 && !ip_addr_parse(v4, &a, NULL) && !memcmp(&a, ip, sizeof(a));
 }
 
-static bool find_vip(const struct store *s, const struct ip_addr *ip, struct judge_end *end)
+static bool find_vip(const struct store *s, const struct ip_addr *ip, struct policy_end *end)
 {
 	STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
 		for (size_t i = 0; i < svc->endpoint.vips.n; i++)
@@ -46,7 +46,7 @@ static bool find_vip(const struct store *s, const struct ip_addr *ip, struct jud
 	return false;
 }
 
-static bool find_task(const struct store *s, const struct ip_addr *ip, struct judge_end *end)
+static bool find_task(const struct store *s, const struct ip_addr *ip, struct policy_end *end)
 {
 	STORE_EACH(s, STORE_TASK, struct md_task, t)
 		for (size_t i = 0; i < t->attachments.n; i++) {
@@ -61,7 +61,7 @@ static bool find_task(const struct store *s, const struct ip_addr *ip, struct ju
 	return false;
 }
 
-static int end_at(const struct store *s, const char *text, const struct ip_addr *ip, struct judge_end *end,
+static int end_at(const struct store *s, const char *text, const struct ip_addr *ip, struct policy_end *end,
                   struct mesh_err *err)
 {
 	struct ip_addr v4;
@@ -100,13 +100,13 @@ static int cut_port(char *text, uint32_t *port, struct mesh_err *err)
 	return 0;
 }
 
-int judge_end_parse(const struct store *s, const char *word, struct judge_end *out, uint32_t *port,
-                    struct mesh_err *err)
+int policy_end_parse(const struct store *s, const char *word, struct policy_end *out, uint32_t *port,
+                     struct mesh_err *err)
 {
 	CLEAN_FREE char *text = xstrdup(word);
 	struct ip_addr ip;
 	const void *found = NULL;
-	*out = (struct judge_end){ 0 };
+	*out = (struct policy_end){ 0 };
 	int rc = cut_port(text, port, err);
 	if (rc)
 		return rc;
@@ -153,16 +153,17 @@ static const struct md_network *closed_network(const struct store *s, const stru
 	return NULL;
 }
 
-char *judge_rule(const struct store *s, enum allow why, const struct md_service *own, const struct md_network *net)
+char *policy_denying_rule(const struct store *s, enum dp_verdict why, const struct md_service *own,
+                          const struct md_network *net)
 {
-	if (why == ALLOW_NO_FROM || why == ALLOW_NO_TO)
-		return label_text(own, why == ALLOW_NO_TO);
-	const struct md_network *closed = why == ALLOW_NO_DEFAULT ? closed_network(s, own, net) : NULL;
+	if (why == DP_DENY_FROM || why == DP_DENY_TO)
+		return label_text(own, why == DP_DENY_TO);
+	const struct md_network *closed = why == DP_DENY_DEFAULT ? closed_network(s, own, net) : NULL;
 	return closed ? xasprintf(MD_NETWORK_DEFAULT "=deny of network %s", closed->spec.name) : NULL;
 }
 
 /* The part of the label that lets peer through: "mesh.allow.from=web:5432 of db". NULL: there is no such label. */
-static char *part_text(const struct store *s, const struct md_service *own, bool to, const struct allow_end *peer,
+static char *part_text(const struct store *s, const struct md_service *own, bool to, const struct dp_policy_end *peer,
                        uint16_t port)
 {
 	struct md_policy p;
@@ -173,9 +174,9 @@ static char *part_text(const struct store *s, const struct md_service *own, bool
 	const struct md_allows *all = to ? &p.to : &p.from;
 	for (size_t i = 0; i < all->part.n && !out; i++) {
 		struct dp_service *o = sch_new(&dp_service_schema);
-		world_put_allow(s, own, to, &all->part.v[i], o);
+		world_put_rules(s, own, to, &all->part.v[i], o);
 		for (size_t k = 0; k < o->rules.n && !out; k++)
-			if (allow_matches(&o->rules.v[k], to, peer, port))
+			if (dp_rule_matches(&o->rules.v[k], to, peer, port))
 				out = xasprintf("%s=%s of %s", label_of(to), all->part.v[i].text, name_of(own));
 		sch_free(&dp_service_schema, o);
 	}
@@ -187,15 +188,15 @@ static char *part_text(const struct store *s, const struct md_service *own, bool
 
 struct question {
 	const struct store *s;
-	const struct judge_end *from, *to;
+	const struct policy_end *from, *to;
 	uint16_t port;
-	struct judge_verdicts *out;
+	struct policy_verdicts *out;
 };
 
 static void put(struct question *q, bool allowed, const struct md_network *net, char *rule)
 {
-	struct judge_verdict *v = LIST_ADD(&q->out->on);
-	*v = (struct judge_verdict){ allowed, net ? xstrdup(net->spec.name) : NULL, rule };
+	struct policy_verdict *v = LIST_ADD(&q->out->on);
+	*v = (struct policy_verdict){ allowed, net ? xstrdup(net->spec.name) : NULL, rule };
 }
 
 /* As the nodes get it. NULL: the service is not there. */
@@ -210,8 +211,8 @@ static struct dp_service *object_of(const struct store *s, const struct md_servi
 }
 
 /* What decides when both ends agree. */
-static char *consent_text(const struct question *q, const struct md_service *called, const struct allow_end *a,
-                          const struct allow_end *b)
+static char *consent_text(const struct question *q, const struct md_service *called, const struct dp_policy_end *a,
+                          const struct dp_policy_end *b)
 {
 	CLEAN_FREE char *to = part_text(q->s, q->from->service, true, b, q->port);
 	CLEAN_FREE char *from = part_text(q->s, called, false, a, q->port);
@@ -221,26 +222,26 @@ static char *consent_text(const struct question *q, const struct md_service *cal
 }
 
 /* called: the service whose task gets the connection; NULL: a container run by hand. */
-static bool judge_pair(struct question *q, const struct md_service *called, const struct md_network *net, char **rule)
+static bool check_pair(struct question *q, const struct md_service *called, const struct md_network *net, char **rule)
 {
 	struct dp_service *caller = object_of(q->s, q->from->service, net), *own = object_of(q->s, called, net);
-	struct allow_end a = { caller, q->from->outside }, b = { own, q->to->outside };
-	enum allow why = caller ? allow_calls(&a, &b, q->port) : ALLOW_YES;
+	struct dp_policy_end a = { caller, q->from->outside }, b = { own, q->to->outside };
+	enum dp_verdict why = caller ? dp_policy_outbound(&a, &b, q->port) : DP_ALLOW;
 	const struct md_service *by = q->from->service;
-	if (why == ALLOW_YES && ip_addr_is_none(&b.addr)) {
-		why = allow_called(&b, &a, q->port, net && md_network_closed(&net->spec));
+	if (why == DP_ALLOW && ip_addr_is_none(&b.addr)) {
+		why = dp_policy_inbound(&b, &a, q->port, net && md_network_closed(&net->spec));
 		by = called;
 	}
-	*rule = why != ALLOW_YES ? judge_rule(q->s, why, by, net)
-	        : q->out->brief  ? NULL
-	                         : consent_text(q, called, &a, &b);
+	*rule = why != DP_ALLOW ? policy_denying_rule(q->s, why, by, net)
+	        : q->out->brief ? NULL
+	                        : consent_text(q, called, &a, &b);
 	sch_free(&dp_service_schema, caller);
 	sch_free(&dp_service_schema, own);
-	return why == ALLOW_YES;
+	return why == DP_ALLOW;
 }
 
 /* A connection with a service that mesh.split divides is with one of several: the first that refuses decides. */
-static void judge_on(struct question *q, const struct md_network *net)
+static void check_on(struct question *q, const struct md_network *net)
 {
 	const struct md_service *svc = q->to->service;
 	bool divided = svc && !q->to->task && smap_get(&svc->spec.labels, MD_LABEL_SPLIT);
@@ -251,15 +252,15 @@ static void judge_on(struct question *q, const struct md_network *net)
 	for (size_t i = 0; i < shares && allowed; i++) {
 		const struct md_service *one = store_get(q->s, STORE_SERVICE, called->split.v[i].service.s);
 		free(rule);
-		allowed = judge_pair(q, one, net, &rule);
+		allowed = check_pair(q, one, net, &rule);
 	}
 	if (!shares)
-		allowed = judge_pair(q, svc, net, &rule);
+		allowed = check_pair(q, svc, net, &rule);
 	put(q, allowed, net, rule);
 	sch_free(&dp_service_schema, called);
 }
 
-static bool is_there(const struct judge_end *end, const struct md_network *net)
+static bool is_there(const struct policy_end *end, const struct md_network *net)
 {
 	const struct md_service *svc = end->service;
 	bool there = end->network == net;
@@ -271,18 +272,18 @@ static bool is_there(const struct judge_end *end, const struct md_network *net)
 }
 
 /* Tasks that publish ports also meet on the ingress network, where nobody finds them by name. */
-static void judge_tasks(struct question *q)
+static void check_tasks(struct question *q)
 {
 	for (int ingress = 0; ingress <= 1 && !q->out->on.n; ingress++)
 		STORE_EACH(q->s, STORE_NETWORK, struct md_network, n)
 			if (n->spec.ingress == (bool)ingress && is_there(q->from, n) && is_there(q->to, n))
-				judge_on(q, n);
+				check_on(q, n);
 	if (!q->out->on.n)
 		put(q, false, NULL, xstrdup("no common network"));
 }
 
 /* Any network of the service will do: its rules are the same on all. NULL: it is on none of the cluster. */
-static const struct md_network *any_network(const struct store *s, const struct judge_end *end, bool way_out)
+static const struct md_network *any_network(const struct store *s, const struct policy_end *end, bool way_out)
 {
 	if (end->network && !way_out)
 		return end->network;
@@ -302,7 +303,7 @@ static const struct md_port *published(const struct md_service *svc, uint32_t po
 }
 
 /* Does mesh.publish.sources let the client through, or one of the range? */
-static bool in_sources(const struct md_service *svc, const struct judge_end *client)
+static bool in_sources(const struct md_service *svc, const struct policy_end *client)
 {
 	struct md_policy p;
 	struct ip_addr range;
@@ -315,7 +316,7 @@ static bool in_sources(const struct md_service *svc, const struct judge_end *cli
 	return in;
 }
 
-static void judge_client(struct question *q)
+static void check_client(struct question *q)
 {
 	const struct md_service *svc = q->to->service;
 	const struct md_port *p = published(svc, q->port);
@@ -341,7 +342,7 @@ static void judge_client(struct question *q)
 		              name_of(svc)));
 		return;
 	}
-	bool allowed = judge_pair(q, svc, any_network(q->s, q->to, false), &rule);
+	bool allowed = check_pair(q, svc, any_network(q->s, q->to, false), &rule);
 	put(q, allowed, NULL, rule);
 }
 
@@ -363,24 +364,24 @@ static const struct md_service *publisher_at(const struct store *s, const struct
 }
 
 /* A task that calls a published port counts with its node's address. False: the service refuses it. */
-static bool judge_as_node(struct question *q, const struct md_service *svc, const struct md_port *p,
+static bool check_as_node(struct question *q, const struct md_service *svc, const struct md_port *p,
                           const struct ip_addr *node)
 {
-	const struct judge_end client = { .outside = *node }, called = { .service = svc };
-	struct judge_verdicts v = { 0 };
+	const struct policy_end client = { .outside = *node }, called = { .service = svc };
+	struct policy_verdicts v = { 0 };
 	char text[IP_ADDR_TEXT_MAX];
-	judge_client(&(struct question){ q->s, &client, &called, (uint16_t)p->target, &v });
+	check_client(&(struct question){ q->s, &client, &called, (uint16_t)p->target, &v });
 	bool allowed = v.on.v[0].allowed;
 	if (!allowed)
 		put(q, false, NULL,
 		    xasprintf("%s (tasks call published ports with their node's address, %s)", v.on.v[0].rule,
 		              ip_addr_format(node, text)));
-	judge_fini(&v);
+	policy_verdicts_fini(&v);
 	return allowed;
 }
 
 /* The first node of the caller's tasks that is refused decides. Without tasks, it is asked about the called node. */
-static bool judge_published(struct question *q, const struct md_service *svc, const struct md_port *p)
+static bool check_published(struct question *q, const struct md_service *svc, const struct md_port *p)
 {
 	struct store_list l = { 0 };
 	struct ip_addr node;
@@ -393,12 +394,12 @@ static bool judge_published(struct question *q, const struct md_service *svc, co
 		if (!n || ip_addr_parse(n->status.addr, &node, NULL))
 			continue;
 		any = true;
-		allowed = judge_as_node(q, svc, p, &node);
+		allowed = check_as_node(q, svc, p, &node);
 	}
-	return any ? allowed : judge_as_node(q, svc, p, &q->to->outside);
+	return any ? allowed : check_as_node(q, svc, p, &q->to->outside);
 }
 
-static void judge_way_out(struct question *q)
+static void check_way_out(struct question *q)
 {
 	const struct md_network *net = any_network(q->s, q->from, true);
 	char *rule = NULL;
@@ -408,32 +409,32 @@ static void judge_way_out(struct question *q)
 		              q->from->service ? name_of(q->from->service) : "the caller"));
 		return;
 	}
-	bool allowed = judge_pair(q, NULL, net, &rule);
+	bool allowed = check_pair(q, NULL, net, &rule);
 	const struct md_port *p = NULL;
 	const struct md_service *svc = allowed ? publisher_at(q->s, &q->to->outside, q->port, &p) : NULL;
-	if (!svc || judge_published(q, svc, p))
+	if (!svc || check_published(q, svc, p))
 		put(q, allowed, NULL, TAKE(rule));
 	free(rule);
 }
 
-void judge(const struct store *s, const struct judge_end *from, const struct judge_end *to, uint32_t port,
-           struct judge_verdicts *out)
+void policy_check(const struct store *s, const struct policy_end *from, const struct policy_end *to, uint32_t port,
+                  struct policy_verdicts *out)
 {
 	struct question q = { s, from, to, (uint16_t)port, out };
 	if (!ip_addr_is_none(&from->outside))
-		judge_client(&q);
+		check_client(&q);
 	else if (!ip_addr_is_none(&to->outside))
-		judge_way_out(&q);
+		check_way_out(&q);
 	else
-		judge_tasks(&q);
+		check_tasks(&q);
 }
 
-void judge_fini(struct judge_verdicts *v)
+void policy_verdicts_fini(struct policy_verdicts *v)
 {
 	for (size_t i = 0; i < v->on.n; i++) {
 		free(v->on.v[i].network);
 		free(v->on.v[i].rule);
 	}
 	free(v->on.v);
-	*v = (struct judge_verdicts){ 0 };
+	*v = (struct policy_verdicts){ 0 };
 }

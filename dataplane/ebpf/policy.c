@@ -9,14 +9,14 @@ static uint64_t key_of(const struct abi_who *who)
 	return who->w[0] | (uint64_t)who->w[1] << 32;
 }
 
-uint8_t ruled_flags(const struct ebpf *e, const struct abi_endpoint *ep, const struct abi_endpoint *known)
+uint8_t policy_flags(const struct ebpf *e, const struct abi_endpoint *ep, const struct abi_endpoint *known)
 {
 	uint64_t own = key_of(&ep->who);
-	const struct ruled *r = hset_get(&e->ruled, &own);
+	const struct policy *r = hset_get(&e->policies, &own);
 
 	if (r)
 		return r->flags;
-	return !e->ruled_whole && known && key_of(&known->who) == own ? known->ruled : 0;
+	return !e->policies_whole && known && key_of(&known->who) == own ? known->ruled : 0;
 }
 
 static struct abi_rule_key rule_key(uint64_t own, const struct ebpf_rule *r)
@@ -51,8 +51,8 @@ static void put_flags(struct ebpf *e, uint64_t own, struct places *mine)
 		endpoint_refresh(e, mine->data[i].vni, &mine->data[i].ip);
 }
 
-/* Lets all exchanges of datagrams be judged anew. */
-static void judge_again(struct ebpf *e, struct places *mine)
+/* Lets all exchanges of datagrams be checked anew. */
+static void check_again(struct ebpf *e, struct places *mine)
 {
 	if (!++e->runtime->rules)
 		e->runtime->rules = 1;
@@ -61,7 +61,7 @@ static void judge_again(struct ebpf *e, struct places *mine)
 	vec_fini(mine);
 }
 
-static bool is_in(const struct abi_rule_key *k, const struct ebpf_rules *w)
+static bool is_in(const struct abi_rule_key *k, const struct ebpf_policy *w)
 {
 	for (size_t i = 0; i < w->n; i++) {
 		struct abi_rule_key other = rule_key(w->own, &w->v[i]);
@@ -71,7 +71,7 @@ static bool is_in(const struct abi_rule_key *k, const struct ebpf_rules *w)
 	return false;
 }
 
-static void drop_others(struct ebpf *e, struct ruled *r, const struct ebpf_rules *keep)
+static void drop_others(struct ebpf *e, struct policy *r, const struct ebpf_policy *keep)
 {
 	for (size_t i = r->keys.len; i-- > 0;) {
 		if (is_in(&r->keys.data[i], keep))
@@ -81,7 +81,7 @@ static void drop_others(struct ebpf *e, struct ruled *r, const struct ebpf_rules
 	}
 }
 
-static int put_rule(struct ebpf *e, struct ruled *r, const struct ebpf_rule *w, struct mesh_err *err)
+static int put_rule(struct ebpf *e, struct policy *r, const struct ebpf_rule *w, struct mesh_err *err)
 {
 	struct abi_rule_key k = rule_key(r->own, w);
 	uint32_t one = 1;
@@ -99,30 +99,30 @@ static int put_rule(struct ebpf *e, struct ruled *r, const struct ebpf_rule *w, 
  * New entries first, then the flags, then old entries go: nobody who may connect is kept out meanwhile. Flags are set
  * even if an entry cannot be: better nobody than everybody.
  */
-int ebpf_set_rules(struct ebpf *e, const struct ebpf_rules *w, struct mesh_err *err)
+int ebpf_set_policy(struct ebpf *e, const struct ebpf_policy *w, struct mesh_err *err)
 {
-	struct ruled *r = hset_get(&e->ruled, &w->own);
+	struct policy *r = hset_get(&e->policies, &w->own);
 	struct places mine = {};
 	int rc = 0;
 
 	if (!r) {
-		r = XNEW(struct ruled);
+		r = XNEW(struct policy);
 		r->own = w->own;
-		(void)hset_put(&e->ruled, r);
+		(void)hset_put(&e->policies, r);
 	}
 	for (size_t i = 0; i < w->n && !rc; i++)
 		rc = put_rule(e, r, &w->v[i], err);
-	r->flags = (w->from ? RULED_FROM : w->closed ? RULED_CLOSED : 0) | (w->to ? RULED_TO : 0);
+	r->flags = (w->from ? POLICY_FROM : w->closed ? POLICY_CLOSED : 0) | (w->to ? POLICY_TO : 0);
 	put_flags(e, w->own, &mine);
 	drop_others(e, r, w);
-	judge_again(e, &mine);
+	check_again(e, &mine);
 	return rc;
 }
 
-void ebpf_del_rules(struct ebpf *e, uint64_t own)
+void ebpf_del_policy(struct ebpf *e, uint64_t own)
 {
-	struct ebpf_rules none = { .own = own };
-	struct ruled *r = hset_get(&e->ruled, &own);
+	struct ebpf_policy none = { .own = own };
+	struct policy *r = hset_get(&e->policies, &own);
 	struct places mine = {};
 
 	if (!r)
@@ -130,18 +130,18 @@ void ebpf_del_rules(struct ebpf *e, uint64_t own)
 	r->flags = 0;
 	put_flags(e, own, &mine);
 	drop_others(e, r, &none);
-	judge_again(e, &mine);
-	(void)hset_del(&e->ruled, &own);
+	check_again(e, &mine);
+	(void)hset_del(&e->policies, &own);
 	vec_fini(&r->keys);
 	free(r);
 }
 
 /* Tasks whose rules are gone since the last process lose them. */
-void ruled_sweep(struct ebpf *e)
+void policy_sweep(struct ebpf *e)
 {
 	struct places all = {};
 
-	e->ruled_whole = true;
+	e->policies_whole = true;
 	HSET_FOREACH(&e->ifaces.entries, struct table_entry, en) {
 		const struct abi_iface *i = (const void *)en->value;
 		if (i->ruled)
@@ -153,11 +153,11 @@ void ruled_sweep(struct ebpf *e)
 	table_sweep(&e->rules, e->pass, NULL, NULL);
 }
 
-void ruled_fini(struct ebpf *e)
+void policy_fini(struct ebpf *e)
 {
-	HSET_FOREACH(&e->ruled, struct ruled, r) {
+	HSET_FOREACH(&e->policies, struct policy, r) {
 		vec_fini(&r->keys);
 		free(r);
 	}
-	hset_fini(&e->ruled);
+	hset_fini(&e->policies);
 }

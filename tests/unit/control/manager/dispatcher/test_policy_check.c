@@ -2,8 +2,8 @@
 /* "meshctl policy": who may begin a connection with whom, and the rule that decides. */
 #include "tests/support/brain_services.h"
 
-#include "control/manager/dispatcher/judge.h"
-#include "control/manager/dispatcher/judge_row.h"
+#include "control/manager/dispatcher/policy.h"
+#include "control/manager/dispatcher/policy_row.h"
 
 static void add_network(struct world *w, const char *name, const char *subnet, const char *option, bool internal)
 {
@@ -80,18 +80,18 @@ static void shop(struct world *w)
 /* "yes on net: ...; no on shut: ..." */
 static char *answer(const struct world *w, const char *from, const char *to)
 {
-	struct judge_end a, b;
-	struct judge_verdicts v = { 0 };
+	struct policy_end a, b;
+	struct policy_verdicts v = { 0 };
 	struct mesh_err err = { 0 };
 	struct buf out = { 0 };
 	uint32_t port = 0, none = 0;
-	if (judge_end_parse(w->s, from, &a, &none, &err) || judge_end_parse(w->s, to, &b, &port, &err))
+	if (policy_end_parse(w->s, from, &a, &none, &err) || policy_end_parse(w->s, to, &b, &port, &err))
 		return xstrdup(err.msg);
-	judge(w->s, &a, &b, port, &v);
+	policy_check(w->s, &a, &b, port, &v);
 	for (size_t i = 0; i < v.on.n; i++)
 		buf_printf(&out, "%s%s%s%s: %s", i ? "; " : "", v.on.v[i].allowed ? "yes" : "no",
 		           v.on.v[i].network ? " on " : "", v.on.v[i].network ? v.on.v[i].network : "", v.on.v[i].rule);
-	judge_fini(&v);
+	policy_verdicts_fini(&v);
 	return buf_take_str(&out);
 }
 
@@ -165,11 +165,11 @@ static void addresses_name_services(void **state)
 	world_close(&w);
 }
 
-static char *joined(const struct judge_row *r)
+static char *joined(const struct policy_row *r)
 {
 	const struct str_list *const lists[] = { &r->callers, &r->called, &r->idle };
 	struct buf b = { 0 };
-	buf_puts(&b, r->ruled ? "ruled" : "free");
+	buf_puts(&b, r->has_policy ? "policy" : "free");
 	for (size_t k = 0; k < ARRAY_SIZE(lists); k++) {
 		buf_puts(&b, " |");
 		for (size_t i = 0; i < lists[k]->n; i++)
@@ -183,33 +183,33 @@ static void a_row_names_who_gets_through(void **state)
 	static const struct {
 		const char *service, *want;
 	} rows[] = {
-		{ "shop_db", "ruled | web:5432 192.0.2.0/24 | everybody |" },
-		{ "shop_web", "ruled | everybody | db:5432 outside:443 |" },
+		{ "shop_db", "policy | web:5432 192.0.2.0/24 | everybody |" },
+		{ "shop_web", "policy | everybody | db:5432 outside:443 |" },
 		{ "mix", "free | everybody | everybody |" },
 		{ "kept", "free | everybody | everybody |" },
-		{ "cache", "ruled | nobody | everybody |" },
-		{ "other", "ruled | all on net | everybody |" },
-		{ "closed", "ruled | nobody | everybody |" },
+		{ "cache", "policy | nobody | everybody |" },
+		{ "other", "policy | all on net | everybody |" },
+		{ "closed", "policy | nobody | everybody |" },
 		/* Whom it names, but who would not get through, is told apart. */
-		{ "watched", "ruled | nobody | shop_web | "
+		{ "watched", "policy | nobody | shop_web | "
 		             "@monitoring (mesh.allow.to=shop_web:9187 of prom) "
 		             "shop_web (mesh.allow.to=db,outside:443 of shop_web) "
 		             "prom (mesh.allow.to=shop_web:9187 of prom) gone (no such service) @gone (no such stack) "
 		             "cache (no common network) 10.0.0.0/8 (watched publishes no port) "
 		             "none_such (no such service)" },
 		{ "clients",
-		  "ruled | outside | everybody | 203.0.113.0/24 (mesh.publish.sources=192.0.2.7 of clients)" },
+		  "policy | outside | everybody | 203.0.113.0/24 (mesh.publish.sources=192.0.2.7 of clients)" },
 	};
 	struct world w;
 	(void)state;
 	shop(&w);
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
-		struct judge_row r;
-		judge_row(w.s, world_service(&w, rows[i].service), &r);
+		struct policy_row r;
+		policy_row(w.s, world_service(&w, rows[i].service), &r);
 		CLEAN_FREE char *got = joined(&r);
 		if (!streq(got, rows[i].want))
 			fail_msg("%s\nwant %s\ngot  %s", rows[i].service, rows[i].want, got);
-		judge_row_fini(&r);
+		policy_row_fini(&r);
 	}
 	world_close(&w);
 }

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: rules: who may begin a connection with a task of this node, and with whom the task may. So both nodes of a
- *       connection ask: that of the called task about mesh.allow.from, that of the calling one about mesh.allow.to.
- * Cost: what has no rules has .ruled zero, and nothing else is read. Else a TCP connection is looked up once, at its
- *       SYN, and twice if only a rule for its port may let it in.
+ * Role: the network policy: who may begin a connection with a task of this node, and with whom the task may. So both
+ *       nodes of a connection ask: that of the called task about mesh.allow.from, that of the calling one about
+ *       mesh.allow.to.
+ * Cost: a task without a policy has .ruled zero, and nothing else is read. Else a TCP connection is looked up once, at
+ *       its SYN, and twice if only a rule for its port may let it in.
  */
-#ifndef BPF_ALLOW_H
-#define BPF_ALLOW_H
+#ifndef BPF_POLICY_H
+#define BPF_POLICY_H
 
 #include "bpf/dial.h"
 
@@ -32,20 +33,20 @@ static __attribute__((noinline, unused)) bool is_named(const struct abi_who *own
 	return has_rule(own, kind, port, *net);
 }
 
-/* Beside enum abi_ruled: what the functions below have to know of a packet that passes the task of own. */
-enum judge {
-	JUDGE_OUT = 0x100, /* it leaves the task */
-	JUDGE_IPV6 = 0x200,
-	JUDGE_ANSWER = 0x400 /* the receiver began */
+/* Beside enum abi_policy: what the functions below have to know of a packet that passes the task of own. */
+enum policy_check {
+	CHECK_OUT = 0x100, /* it leaves the task */
+	CHECK_IPV6 = 0x200,
+	CHECK_ANSWER = 0x400 /* the receiver began */
 };
 
 /* May the packet's sender begin to talk to this port of the receiver? */
 static __attribute__((noinline, unused)) bool may_begin(const struct abi_who *own, const struct abi_who *peer,
                                                         __u32 how, __be16 port)
 {
-	bool out = how & JUDGE_OUT;
+	bool out = how & CHECK_OUT;
 
-	if (!(how & (out ? RULED_TO : RULED_FROM | RULED_CLOSED)))
+	if (!(how & (out ? POLICY_TO : POLICY_FROM | POLICY_CLOSED)))
 		return true;
 	return has_rule(own, out ? RULE_TO_WHO : RULE_FROM_WHO, port,
 	                (struct abi_addr){ .w = { peer->w[0], peer->w[1] } });
@@ -58,7 +59,7 @@ static __always_inline bool is_same(const struct abi_who *a, const struct abi_wh
 
 static __always_inline struct abi_flow_key talk_key(const struct packet *p, __u32 how)
 {
-	bool out = how & JUDGE_OUT;
+	bool out = how & CHECK_OUT;
 
 	return (struct abi_flow_key){
 		.task = out ? p->saddr : p->daddr,
@@ -66,7 +67,7 @@ static __always_inline struct abi_flow_key talk_key(const struct packet *p, __u3
 		.tport = out ? p->sport : p->dport,
 		.pport = out ? p->dport : p->sport,
 		.proto = p->proto,
-		.v6 = (how & JUDGE_IPV6) != 0,
+		.v6 = (how & CHECK_IPV6) != 0,
 	};
 }
 
@@ -91,7 +92,7 @@ static __attribute__((noinline, unused)) int talk_of(const struct packet *p, con
 	if (!t || !rt || !is_same(&t->own, own) || !is_same(&t->peer, peer) || now - t->seen > TALK_S)
 		return TALK_NEW;
 	if (t->rules != rt->rules)
-		return t->out == !(how & JUDGE_OUT) ? TALK_ANSWER : TALK_NEW;
+		return t->out == !(how & CHECK_OUT) ? TALK_ANSWER : TALK_NEW;
 	if (t->seen != now)
 		t->seen = now;
 	return TALK_ALLOWED;
@@ -107,7 +108,7 @@ static __attribute__((noinline, unused)) bool remember_talk(const struct packet 
 	if (!rt)
 		return false;
 	v.rules = rt->rules;
-	v.out = !(how & JUDGE_OUT) == !!(how & JUDGE_ANSWER);
+	v.out = !(how & CHECK_OUT) == !!(how & CHECK_ANSWER);
 	return insert(&talks, TABLE_TALKS, &k, &v) == 0;
 }
 
@@ -118,8 +119,8 @@ static __always_inline bool may_talk(const struct packet *p, const struct abi_wh
 
 	if (t == TALK_ALLOWED)
 		return true;
-	if (t == TALK_ANSWER && may_begin(own, peer, how ^ JUDGE_OUT, p->sport))
-		how |= JUDGE_ANSWER;
+	if (t == TALK_ANSWER && may_begin(own, peer, how ^ CHECK_OUT, p->sport))
+		how |= CHECK_ANSWER;
 	else if (!may_begin(own, peer, how, p->dport))
 		return false;
 	return remember_talk(p, own, peer, how);
@@ -151,8 +152,9 @@ static __always_inline bool is_question(struct __sk_buff *skb, const struct pack
  * May this packet pass the task of own, whose peer is a task of its network? 0, or the reason to drop it. Later
  * fragments may: they are worth nothing without the first.
  */
-static __attribute__((noinline, unused)) int judge(struct __sk_buff *skb, const struct packet *p,
-                                                   const struct abi_who *own, const struct abi_who *peer, __u32 how)
+static __attribute__((noinline, unused)) int policy_check(struct __sk_buff *skb, const struct packet *p,
+                                                          const struct abi_who *own, const struct abi_who *peer,
+                                                          __u32 how)
 {
 	bool ok;
 
@@ -160,15 +162,15 @@ static __attribute__((noinline, unused)) int judge(struct __sk_buff *skb, const 
 		return 0;
 	if (p->proto == IPPROTO_TCP)
 		ok = !may_be_syn(p) || may_begin(own, peer, how, p->dport);
-	else if ((how & JUDGE_IPV6) && is_extension(p->proto))
+	else if ((how & CHECK_IPV6) && is_extension(p->proto))
 		ok = may_begin(own, peer, how, 0);
-	else if (p->proto == (how & JUDGE_IPV6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP))
+	else if (p->proto == (how & CHECK_IPV6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP))
 		ok = !is_question(skb, p) || may_begin(own, peer, how, 0);
 	else
 		ok = may_talk(p, own, peer, how);
 	if (ok)
 		return 0;
-	return how & JUDGE_OUT ? DROP_ALLOW_TO : how & RULED_FROM ? DROP_ALLOW_FROM : DROP_DEFAULT_DENY;
+	return how & CHECK_OUT ? DROP_ALLOW_TO : how & POLICY_FROM ? DROP_ALLOW_FROM : DROP_DEFAULT_DENY;
 }
 
 /* May the task send this packet, which answers no client, to an address outside its networks? */
@@ -198,7 +200,7 @@ static __attribute__((noinline, unused)) bool takes_client(const struct packet *
 	if (!rt || !rt->rules)
 		return true;
 	i = bpf_map_lookup_elem(&ifaces, &ifindex);
-	if (!i || !(i->ruled & RULED_FROM))
+	if (!i || !(i->ruled & POLICY_FROM))
 		return true;
 	if (o->mac_flags & MAC_MASQ)
 		client = addr4(o->node ? o->node : config.self.w[3]);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/manager/dispatcher/judge_row.h"
+#include "control/manager/dispatcher/policy_row.h"
 
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "control/manager/dispatcher/judge.h"
+#include "control/manager/dispatcher/policy.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/model/labels.h"
 
@@ -17,17 +17,17 @@ struct side {
 };
 
 /* Why not is set to the reason of a refusal. */
-static bool connects(const struct side *x, const struct judge_end *peer, uint32_t port, char **why_not)
+static bool connects(const struct side *x, const struct policy_end *peer, uint32_t port, char **why_not)
 {
-	const struct judge_end own = { .service = x->svc };
-	struct judge_verdicts v = { .brief = true };
+	const struct policy_end own = { .service = x->svc };
+	struct policy_verdicts v = { .brief = true };
 	bool yes = false;
-	judge(x->s, x->to ? &own : peer, x->to ? peer : &own, port, &v);
+	policy_check(x->s, x->to ? &own : peer, x->to ? peer : &own, port, &v);
 	for (size_t i = 0; i < v.on.n; i++)
 		yes |= v.on.v[i].allowed;
 	if (!yes)
 		str_set(why_not, v.on.v[0].rule);
-	judge_fini(&v);
+	policy_verdicts_fini(&v);
 	return yes;
 }
 
@@ -38,7 +38,7 @@ static void name(const struct side *x, const char *text)
 }
 
 /* The peer's own label may consent to some ports only: names it with these. */
-static bool connects_by_port(const struct side *x, const struct judge_end *peer, const char *text)
+static bool connects_by_port(const struct side *x, const struct policy_end *peer, const char *text)
 {
 	struct md_policy p;
 	char *why_not = NULL;
@@ -60,10 +60,10 @@ static bool connects_by_port(const struct side *x, const struct judge_end *peer,
 	return any;
 }
 
-static bool peer_of(const struct store *s, const struct dp_rule *r, struct judge_end *out)
+static bool peer_of(const struct store *s, const struct dp_rule *r, struct policy_end *out)
 {
 	unsigned bits;
-	*out = (struct judge_end){ .service = store_get(s, STORE_SERVICE, r->service.s) };
+	*out = (struct policy_end){ .service = store_get(s, STORE_SERVICE, r->service.s) };
 	if (out->service || ip_addr_parse(r->range, &out->outside, &bits))
 		return out->service;
 	out->free_bits = (ip_addr_is_v4(&out->outside) ? 32 : 128) - bits;
@@ -75,10 +75,10 @@ static bool peer_of(const struct store *s, const struct dp_rule *r, struct judge
 static void put_part(const struct side *x, const struct md_allow *a)
 {
 	struct dp_service *o = sch_new(&dp_service_schema);
-	struct judge_end peer;
+	struct policy_end peer;
 	CLEAN_FREE char *why_not = xstrdup(a->stack ? "no such stack" : "no such service");
 	bool yes = false;
-	world_put_allow(x->s, x->svc, x->to, a, o);
+	world_put_rules(x->s, x->svc, x->to, a, o);
 	for (size_t i = 0; i < o->rules.n && !yes; i++)
 		yes = peer_of(x->s, &o->rules.v[i], &peer) && connects(x, &peer, a->port, &why_not);
 	if (yes)
@@ -113,12 +113,12 @@ static void put_default_callers(const struct side *x)
 		name(x, "outside");
 }
 
-void judge_row(const struct store *s, const struct md_service *svc, struct judge_row *out)
+void policy_row(const struct store *s, const struct md_service *svc, struct policy_row *out)
 {
 	struct side from = { s, svc, false, &out->callers, &out->idle },
 		    to = { s, svc, true, &out->called, &out->idle };
 	struct md_policy p;
-	*out = (struct judge_row){ .ruled = md_is_ruled(&svc->spec.labels) };
+	*out = (struct policy_row){ .has_policy = md_is_ruled(&svc->spec.labels) };
 	(void)!md_policy_parse(&svc->spec.labels, &p, NULL);
 	for (size_t i = 0; i < p.from.part.n; i++)
 		put_part(&from, &p.from.part.v[i]);
@@ -128,7 +128,7 @@ void judge_row(const struct store *s, const struct md_service *svc, struct judge
 		put_default_callers(&from);
 	if (!smap_get(&svc->spec.labels, MD_LABEL_ALLOW_TO))
 		name(&to, "everybody");
-	out->ruled |= !out->callers.n || !streq(out->callers.v[0], "everybody");
+	out->has_policy |= !out->callers.n || !streq(out->callers.v[0], "everybody");
 	if (!out->callers.n)
 		name(&from, "nobody");
 	if (!out->called.n)
@@ -136,7 +136,7 @@ void judge_row(const struct store *s, const struct md_service *svc, struct judge
 	md_policy_fini(&p);
 }
 
-void judge_row_fini(struct judge_row *r)
+void policy_row_fini(struct policy_row *r)
 {
 	strs_clear(&r->callers);
 	strs_clear(&r->called);

@@ -1,20 +1,20 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:  a service's row in "meshctl policy": who may begin a connection with its tasks, and with whom they may.
- * Owner: judge_row_fini frees the texts.
+ * Owner: policy_row_fini frees the texts.
  * Pure.
  */
-#ifndef CONTROL_MANAGER_DISPATCHER_JUDGE_ROW_H
-#define CONTROL_MANAGER_DISPATCHER_JUDGE_ROW_H
+#ifndef CONTROL_MANAGER_DISPATCHER_POLICY_ROW_H
+#define CONTROL_MANAGER_DISPATCHER_POLICY_ROW_H
 
 #include "control/manager/store/store.h"
 
-struct judge_row {
-	bool ruled;                      /* it has a rule, or is on a network that denies by default */
+struct policy_row {
+	bool has_policy;                 /* it has a rule, or is on a network that denies by default */
 	struct str_list callers, called; /* "web:5432", "@monitoring", "everybody", "nobody" */
 	struct str_list idle;            /* parts of its labels that let nobody through, each with the reason */
 };
-void judge_row(const struct store *s, const struct md_service *svc, struct judge_row *out);
-void judge_row_fini(struct judge_row *r);
+void policy_row(const struct store *s, const struct md_service *svc, struct policy_row *out);
+void policy_row_fini(struct policy_row *r);
 
 #endif

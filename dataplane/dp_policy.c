@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Open TCP connections of the tasks here that a change of rules forbids (dataplane/state/allow.h). */
+/* Open TCP connections of the tasks here that a change of policy forbids (dataplane/state/policy.h). */
 #include <netinet/in.h>
 #include <stdio.h>
 
-#include "dataplane/state/allow.h"
+#include "dataplane/state/policy.h"
 #include "dataplane/dp_int.h"
 
 static const struct dp_service *service_on(const struct dp *d, const service_id *s, const network_id *n)
@@ -20,16 +20,16 @@ static const struct dp_endpoint *endpoint_on(const struct dp *d, const task_id *
 	return map_get(&d->desired.endpoints, key);
 }
 
-void dp_find_ruled(struct dp *d, uint64_t own)
+void dp_policy_changed(struct dp *d, uint64_t own)
 {
 	MAP_FOREACH(&d->tasks, en) {
 		struct dp_task *t = en->value;
 		for (size_t i = 0; i < t->nets.n; i++) {
 			const struct dp_endpoint *e = endpoint_on(d, &t->id, &t->nets.v[i].network);
-			t->judge |= e && plan_service_key(&e->service, &e->network) == own;
+			t->check_policy |= e && plan_service_key(&e->service, &e->network) == own;
 		}
-		t->maybe_stuck |= t->judge;
-		d->maybe_stuck |= t->judge;
+		t->maybe_stuck |= t->check_policy;
+		d->maybe_stuck |= t->check_policy;
 	}
 }
 
@@ -43,18 +43,18 @@ static struct ip_addr plain(const struct dp_network *net, const struct ip_addr *
 }
 
 /* Who has an address: a task or a service of the network, or somebody outside. */
-static struct allow_end end_at(const struct dp *d, const struct dp_network *net, const struct ip_addr *ip)
+static struct dp_policy_end end_at(const struct dp *d, const struct dp_network *net, const struct ip_addr *ip)
 {
 	char key[DESIRED_KEY_MAX], text[IP_ADDR_TEXT_MAX];
 	struct ip_addr at = plain(net, ip);
 	snprintf(key, sizeof(key), "e %s %s", net->id.s, ip_addr_format(&at, text));
 	const struct desired_entry *e = desired_entry(&d->desired, key);
 	if (e)
-		return (struct allow_end){ .service = service_on(d, &((const struct dp_endpoint *)e->by[0])->service,
-			                                         &net->id) };
+		return (struct dp_policy_end){ .service = service_on(
+						       d, &((const struct dp_endpoint *)e->by[0])->service, &net->id) };
 	snprintf(key, sizeof(key), "v %s", text);
 	e = desired_entry(&d->desired, key);
-	return e ? (struct allow_end){ .service = e->by[0] } : (struct allow_end){ .addr = *ip };
+	return e ? (struct dp_policy_end){ .service = e->by[0] } : (struct dp_policy_end){ .addr = *ip };
 }
 
 bool dp_forbids(const struct dp *d, const struct dp_task *t, const struct sd_sock *s, const struct sd_socks *listening)
@@ -67,11 +67,11 @@ bool dp_forbids(const struct dp *d, const struct dp_task *t, const struct sd_soc
 		const struct dp_endpoint *me = endpoint_on(d, &t->id, &net->id);
 		if (!me || memcmp(&at, &t->nets.v[i].wire.ip, sizeof(at)) != 0)
 			continue;
-		struct allow_end own = { .service = service_on(d, &me->service, &net->id) },
-				 peer = end_at(d, net, &s->peer);
+		struct dp_policy_end own = { .service = service_on(d, &me->service, &net->id) },
+				     peer = end_at(d, net, &s->peer);
 		return sd_listens(listening, IPPROTO_TCP, s->port)
-		               ? allow_called(&own, &peer, s->port, net->closed) != ALLOW_YES
-		               : allow_calls(&own, &peer, s->peer_port) != ALLOW_YES;
+		               ? dp_policy_inbound(&own, &peer, s->port, net->closed) != DP_ALLOW
+		               : dp_policy_outbound(&own, &peer, s->peer_port) != DP_ALLOW;
 	}
 	return false;
 }
