@@ -20,6 +20,10 @@ def meshd(*folders: str) -> list[str]:
     return ["base/", "dataplane/dp.h", "dataplane/state/state.h", *below, *(f"control/meshd/{f}" for f in folders)]
 
 
+# Each folder of control/api may include those before it; "" is the router.
+API = ["http/", "access/", "common/", "swarm/", "mesh/", "engine/", "images/", "system/", ""]
+BELOW_API = ["base/", "control/model/", "control/manager/", "control/process/", "control/image/", "control/doctor/", "control/agent/", "dataplane/dp.h"]
+
 # Folder -> prefixes that its files may include. The longest matching folder counts.
 MAY = {
     "base": ["base/"],
@@ -27,7 +31,8 @@ MAY = {
     "dataplane": ["base/", "dataplane/", "bpf/abi.h"],
     "control/model": ["base/", "control/model/", "dataplane/state/state.h"],
     "control/net": ["base/", "control/model/", "control/net/"],
-    "control/manager": ["base/", "control/model/", "control/net/", "control/manager/", "dataplane/state/state.h", "dataplane/state/allow.h"],
+    "control/manager": ["base/", "control/model/", "control/net/", "control/manager/", "dataplane/state/state.h", "dataplane/state/policy.h"],
+    "control/manager/admission": ["base/", "control/model/", "control/manager/", "control/distribution/ref.h"],
     "control/distribution": ["base/", "control/model/", "control/distribution/"],
     "control/helpers": ["control/helpers/"],  # what the static mesh-shim has
     "control/helpers/registry": ["base/", "control/distribution/", "control/helpers/registry/"],
@@ -35,7 +40,7 @@ MAY = {
     "control/image": ["base/", "control/model/", "control/distribution/", "control/helpers/", "control/process/", "control/image/"],
     "control/doctor": ["base/", "control/model/", "control/manager/", "control/doctor/", "dataplane/dp.h"],
     "control/agent": ["base/", "control/model/", "control/helpers/", "control/process/", "control/image/", "control/agent/", "dataplane/dp.h"],
-    "control/api": ["base/", "control/model/", "control/manager/", "control/process/", "control/image/", "control/doctor/", "control/agent/", "control/api/", "dataplane/dp.h"],
+    **{f"control/api/{folder}".rstrip("/"): [*BELOW_API, *(f"control/api/{f}" for f in API[:i + 1])] for i, folder in enumerate(API)},
     "control/meshd/config": meshd("config/"),
     "control/meshd/node": meshd("config/", "node/"),
     "control/meshd/stream": meshd("config/", "node/", "stream/"),
@@ -62,7 +67,7 @@ OWNER = {
     r"libsmartcols.*": r"cli/",
 }
 # Pure folders must not include headers for I/O, time or randomness.
-PURE = ["base/schema", "control/model/model", "control/manager/store/", "control/manager/allocator/", "control/manager/scheduler/",
+PURE = ["base/schema", "control/model/model", "control/manager/store/", "control/manager/admission/", "control/manager/allocator/", "control/manager/scheduler/",
         "control/manager/orchestrator/", "control/manager/dispatcher/", "control/manager/raft/raft.", "dataplane/state/"]
 IMPURE = r"uv\.h|sys/socket\.h|time\.h|sys/random\.h|jansson\.h|unistd\.h|sys/epoll\.h"
 

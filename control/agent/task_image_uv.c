@@ -23,9 +23,9 @@ static const char *key_of(const struct md_task *t, char out[KEY_MAX])
 
 static bool may_sleep(const struct md_task *t)
 {
-	struct md_policy p = { 0 };
-	bool yes = !md_policy_parse(&t->service_labels, &p, NULL) && p.autoscale.max && !p.autoscale.min;
-	md_policy_fini(&p);
+	struct md_labels p = { 0 };
+	bool yes = !md_labels_parse(&t->service_labels, &p, NULL) && p.autoscale.max && !p.autoscale.min;
+	md_labels_fini(&p);
 	return yes;
 }
 

@@ -13,14 +13,14 @@
 #define AFFINITY_MAX_S (30 * 24 * 3600)
 #define LIST_MAX 64
 
-typedef int (*label_fn)(const char *label, const char *value, struct md_policy *t, struct mesh_err *err);
+typedef int (*label_fn)(const char *label, const char *value, struct md_labels *t, struct mesh_err *err);
 
 static int none_of(const char *label, const char *value, const char *allowed, struct mesh_err *err)
 {
 	return mesh_fail(err, MESH_E_INVALID, "label %s: '%s' is none of %s", label, value, allowed);
 }
 
-static int on_strategy(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_strategy(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	(void)t;
 	if (streq(value, "spread") || streq(value, "binpack") || streq(value, "random"))
@@ -28,19 +28,19 @@ static int on_strategy(const char *label, const char *value, struct md_policy *t
 	return none_of(label, value, "spread, binpack, random", err);
 }
 
-static int on_return(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_return(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	t->direct = streq(value, "direct");
 	return t->direct || streq(value, "tunnel") ? 0 : none_of(label, value, "tunnel, direct", err);
 }
 
-static int on_local(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_local(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	t->local = streq(value, "prefer") ? MD_LOCAL_PREFER : streq(value, "require") ? MD_LOCAL_REQUIRE : MD_LOCAL_OFF;
 	return t->local || streq(value, "off") ? 0 : none_of(label, value, "prefer, require, off", err);
 }
 
-static int on_affinity(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_affinity(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	bool client = streq(value, "client");
 	if (client && !t->affinity_s)
@@ -48,7 +48,7 @@ static int on_affinity(const char *label, const char *value, struct md_policy *t
 	return client || streq(value, "none") ? 0 : none_of(label, value, "client, none", err);
 }
 
-static int on_timeout(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_timeout(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	int64_t ns;
 	if (duration_parse(value, &ns, NULL) || ns < INT64_C(1000000000) || ns / INT64_C(1000000000) > AFFINITY_MAX_S)
@@ -59,7 +59,7 @@ static int on_timeout(const char *label, const char *value, struct md_policy *t,
 }
 
 /* Calls fn for each part of "a,b c", of which there are at most LIST_MAX. */
-static int each_part(const char *label, const char *value, struct md_policy *t, label_fn fn, struct mesh_err *err)
+static int each_part(const char *label, const char *value, struct md_labels *t, label_fn fn, struct mesh_err *err)
 {
 	int rc = 0, n = 0;
 	for (const char *p = value + strspn(value, ", "); *p && !rc; p += strspn(p, ", ")) {
@@ -87,25 +87,25 @@ static int range_into(struct str_list *l, const char *label, const char *part, s
 	return 0;
 }
 
-static int on_source(const char *label, const char *part, struct md_policy *t, struct mesh_err *err)
+static int on_source(const char *label, const char *part, struct md_labels *t, struct mesh_err *err)
 {
 	return range_into(&t->sources, label, part, err);
 }
-static int on_sources(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_sources(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	return each_part(label, value, t, on_source, err);
 }
 
-static int on_address(const char *label, const char *part, struct md_policy *t, struct mesh_err *err)
+static int on_address(const char *label, const char *part, struct md_labels *t, struct mesh_err *err)
 {
 	return range_into(&t->addresses, label, part, err);
 }
-static int on_addresses(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_addresses(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	return each_part(label, value, t, on_address, err);
 }
 
-static int on_share(const char *label, const char *part, struct md_policy *t, struct mesh_err *err)
+static int on_share(const char *label, const char *part, struct md_labels *t, struct mesh_err *err)
 {
 	const char *eq = strchr(part, '=');
 	char *end = NULL;
@@ -122,7 +122,7 @@ static int on_share(const char *label, const char *part, struct md_policy *t, st
 	s->weight = (uint32_t)weight;
 	return 0;
 }
-static int on_split(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_split(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	uint32_t total = 0;
 	int rc = each_part(label, value, t, on_share, err);
@@ -163,7 +163,7 @@ static bool cut_port(char *text, uint32_t *port)
 	return end && !*end && v && v <= 65535;
 }
 
-static int allow_into(struct md_allows *list, const char *label, const char *part, struct mesh_err *err)
+static int add_rule(struct md_policy_rules *list, const char *label, const char *part, struct mesh_err *err)
 {
 	CLEAN_FREE char *who = xstrdup(part);
 	struct ip_addr ip;
@@ -183,8 +183,8 @@ static int allow_into(struct md_allows *list, const char *label, const char *par
 			"label %s: '%s' is none of SERVICE, @STACK, a range such as 192.0.2.0/24, 'outside', each "
 			"with :PORT or without",
 			label, part);
-	struct md_allow *a = LIST_ADD(&list->part);
-	*a = (struct md_allow){ .port = port, .text = xstrdup(part) };
+	struct md_policy_rule *a = LIST_ADD(&list->part);
+	*a = (struct md_policy_rule){ .port = port, .text = xstrdup(part) };
 	if (range || outside)
 		a->range = xstrdup(outside ? "::/0" : who);
 	else if (*who == '@')
@@ -194,32 +194,32 @@ static int allow_into(struct md_allows *list, const char *label, const char *par
 	return 0;
 }
 
-static int on_from(const char *label, const char *part, struct md_policy *t, struct mesh_err *err)
+static int on_from(const char *label, const char *part, struct md_labels *t, struct mesh_err *err)
 {
-	return allow_into(&t->from, label, part, err);
+	return add_rule(&t->from, label, part, err);
 }
-static int on_allow_from(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_allow_from(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	return streq(value, "none") ? 0 : each_part(label, value, t, on_from, err);
 }
 
-static int on_to(const char *label, const char *part, struct md_policy *t, struct mesh_err *err)
+static int on_to(const char *label, const char *part, struct md_labels *t, struct mesh_err *err)
 {
-	return allow_into(&t->to, label, part, err);
+	return add_rule(&t->to, label, part, err);
 }
-static int on_allow_to(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_allow_to(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	return streq(value, "none") ? 0 : each_part(label, value, t, on_to, err);
 }
 
-bool md_is_ruled(const struct str_map *labels)
+bool md_has_policy(const struct str_map *labels)
 {
 	return smap_get(labels, MD_LABEL_ALLOW_FROM) || smap_get(labels, MD_LABEL_ALLOW_TO);
 }
 
 bool md_names_services(const struct str_map *labels)
 {
-	return smap_get(labels, MD_LABEL_SPLIT) || md_is_ruled(labels);
+	return smap_get(labels, MD_LABEL_SPLIT) || md_has_policy(labels);
 }
 
 bool md_network_closed(const struct md_network_spec *n)
@@ -227,7 +227,7 @@ bool md_network_closed(const struct md_network_spec *n)
 	return streq(smap_get(&n->driver.options, MD_NETWORK_DEFAULT), "deny");
 }
 
-static void allows_clear(struct md_allows *l)
+static void rules_clear(struct md_policy_rules *l)
 {
 	for (size_t i = 0; i < l->part.n; i++) {
 		free(l->part.v[i].service);
@@ -251,7 +251,7 @@ static const char *number(const char *p, const char *ends, uint32_t max, uint32_
 	return end;
 }
 
-static int on_autoscale(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_autoscale(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	struct md_autoscale *a = &t->autoscale;
 	const char *p = number(value, "-", MD_SCALE_MAX, &a->min);
@@ -268,16 +268,16 @@ static int count_into(uint32_t *out, const char *label, const char *value, struc
 		return 0;
 	return mesh_fail(err, MESH_E_INVALID, "label %s: '%s' is not a whole number of 1 to 10000000", label, value);
 }
-static int on_connections(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_connections(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	return count_into(&t->autoscale.connections, label, value, err);
 }
-static int on_requests(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_requests(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	return count_into(&t->autoscale.requests, label, value, err);
 }
 
-static int on_cpu(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_cpu(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	const char *end = number(value, "%", 10000, &t->autoscale.cpu);
 	if (end && t->autoscale.cpu && (!*end || !end[1]))
@@ -294,23 +294,23 @@ static int span_into(int64_t *out, int64_t min, const char *label, const char *v
 	return mesh_fail(err, MESH_E_INVALID, "label %s: '%s' is not a duration of %s to 720h, such as 90s", label,
 	                 value, duration_format(min, from));
 }
-static int on_latency(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_latency(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	return span_into(&t->autoscale.latency, NS_PER_MS, label, value, err);
 }
-static int on_up(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_up(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	return span_into(&t->autoscale.up, NS_PER_SEC, label, value, err);
 }
-static int on_down(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_down(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	return span_into(&t->autoscale.down, NS_PER_SEC, label, value, err);
 }
-static int on_idle(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_idle(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	return span_into(&t->autoscale.idle, NS_PER_SEC, label, value, err);
 }
-static int on_wake(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_wake(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	static const char *const values[] = { "handshake", "syn", "lookup" };
 	for (int i = 0; i < (int)ARRAY_SIZE(values); i++)
@@ -321,7 +321,7 @@ static int on_wake(const char *label, const char *value, struct md_policy *t, st
 	return none_of(label, value, "handshake, syn, lookup", err);
 }
 
-static int on_pod(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_pod(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
 	(void)t;
@@ -332,15 +332,15 @@ static int on_pod(const char *label, const char *value, struct md_policy *t, str
 	                 label, value);
 }
 
-/* pod_check says more about them. */
-static int on_after(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+/* admission_check_pod says more about them. */
+static int on_after(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	(void)t;
 	return *value ? 0 : mesh_fail(err, MESH_E_INVALID, "label %s: empty: remove it instead", label);
 }
 
 /* md_cron_parse checks these labels together. */
-static int on_cron(const char *label, const char *value, struct md_policy *t, struct mesh_err *err)
+static int on_cron(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	(void)label, (void)value, (void)t, (void)err;
 	return 0;
@@ -424,10 +424,10 @@ static int refuse_unknown(const struct str_map *labels, struct mesh_err *err)
 	return 0;
 }
 
-int md_policy_parse(const struct str_map *labels, struct md_policy *out, struct mesh_err *err)
+int md_labels_parse(const struct str_map *labels, struct md_labels *out, struct mesh_err *err)
 {
 	int rc = refuse_unknown(labels, err);
-	*out = (struct md_policy){ 0 };
+	*out = (struct md_labels){ 0 };
 	for (size_t i = 0; i < ARRAY_SIZE(known) && !rc; i++) {
 		const char *value = smap_get(labels, known[i].label);
 		if (value)
@@ -447,24 +447,24 @@ bool md_network_routed(const struct md_network_spec *n)
 
 bool md_autoscale_of(const struct md_service_spec *s, struct md_autoscale *out)
 {
-	struct md_policy t;
+	struct md_labels t;
 	*out = (struct md_autoscale){ 0 };
 	if (md_service_mode_of(s) != MD_MODE_REPLICATED || !smap_get(&s->labels, MD_LABEL_AUTOSCALE))
 		return false;
-	if (!md_policy_parse(&s->labels, &t, NULL))
+	if (!md_labels_parse(&s->labels, &t, NULL))
 		*out = t.autoscale;
-	md_policy_fini(&t);
+	md_labels_fini(&t);
 	return out->max > 0;
 }
 
-void md_policy_fini(struct md_policy *t)
+void md_labels_fini(struct md_labels *t)
 {
 	strs_clear(&t->sources);
 	strs_clear(&t->addresses);
 	for (size_t i = 0; i < t->split.n; i++)
 		free(t->split.v[i].service);
 	free(t->split.v);
-	allows_clear(&t->from);
-	allows_clear(&t->to);
-	*t = (struct md_policy){ 0 };
+	rules_clear(&t->from);
+	rules_clear(&t->to);
+	*t = (struct md_labels){ 0 };
 }

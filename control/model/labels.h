@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   a service's traffic policy. The Engine API has no fields for it, so it is given in mesh.* labels; one table
- *         has every label and its values.
- * Owner:  md_policy_fini frees what md_policy_parse filled, also after a failure.
+ * Role:   a service's mesh.* labels: settings that the Engine API has no fields for. One table has every label and its
+ *         values.
+ * Owner:  md_labels_fini frees what md_labels_parse filled, also after a failure.
  * Pure:   no state.
  * Errors: MESH_E_INVALID; err names the label, the value and what is allowed.
  */
@@ -36,14 +36,14 @@ struct md_share {
 	uint32_t weight;
 };
 /* One part of mesh.allow.from or mesh.allow.to. Only one of the first three is set. */
-struct md_allow {
+struct md_policy_rule {
 	char *service, *stack; /* names */
 	char *range;           /* of addresses outside the cluster's networks; "::/0": all */
 	uint32_t port;         /* of the called task; 0: all */
 	char *text;            /* as it was given */
 };
-struct md_allows {
-	SCH_LIST(struct md_allow) part;
+struct md_policy_rules {
+	SCH_LIST(struct md_policy_rule) part;
 };
 enum md_wake { MD_WAKE_HANDSHAKE, MD_WAKE_SYN, MD_WAKE_LOOKUP };
 /*
@@ -60,7 +60,7 @@ struct md_autoscale {
 	int64_t idle;         /* without a connection for so long, the last task goes, ns */
 	int wake;             /* enum md_wake: what proves that a client is there */
 };
-struct md_policy {
+struct md_labels {
 	bool direct;         /* replies go straight to the client, not through the node it connected to */
 	int local;           /* enum md_local: may connections to a published port go to other nodes? */
 	uint32_t affinity_s; /* how long a client keeps its task, in s; 0 = no affinity */
@@ -68,15 +68,15 @@ struct md_policy {
 		addresses; /* CIDRs: allowed clients, and node addresses on which ports are published; none = all */
 	SCH_LIST(struct md_share) split; /* none: all connections go to the service's own tasks */
 	struct md_autoscale autoscale;
-	struct md_allows from,
+	struct md_policy_rules from,
 		to; /* who may connect to the tasks, and to whom they may; they decide if the label is there */
 };
 
 /* Checks every mesh.* label; unknown ones are refused. */
-int md_policy_parse(const struct str_map *labels, struct md_policy *out, struct mesh_err *err) MESH_MUST_CHECK;
-void md_policy_fini(struct md_policy *t);
+int md_labels_parse(const struct str_map *labels, struct md_labels *out, struct mesh_err *err) MESH_MUST_CHECK;
+void md_labels_fini(struct md_labels *t);
 /* Do the labels limit with whom the tasks may connect? */
-bool md_is_ruled(const struct str_map *labels);
+bool md_has_policy(const struct str_map *labels);
 /* Do they name other services, by mesh.split or mesh.allow.*? */
 bool md_names_services(const struct str_map *labels);
 /* Does the network deny by default: may nobody call its tasks unless mesh.allow.from names them? */

@@ -152,7 +152,7 @@ static int check_share(const struct md_service_spec *spec, const struct md_servi
 	return 0;
 }
 
-static int check_split(const struct store *s, const struct md_service_spec *spec, const struct md_policy *t,
+static int check_split(const struct store *s, const struct md_service_spec *spec, const struct md_labels *t,
                        struct mesh_err *err)
 {
 	int rc = 0;
@@ -205,7 +205,7 @@ static int check_cron(const struct md_service_spec *spec, struct mesh_err *err)
 }
 
 /* Ranges are for clients and servers outside: a task is known by its service, as its address is used again. */
-static int check_range(const struct store *s, const char *label, const struct md_allow *a, struct mesh_err *err)
+static int check_range(const struct store *s, const char *label, const struct md_policy_rule *a, struct mesh_err *err)
 {
 	struct ip_addr range, subnet;
 	unsigned prefix, bits;
@@ -249,10 +249,10 @@ static int check_policy_level(const struct store *s, const char *what, struct me
 }
 
 static int check_policy(const struct store *s, const struct md_service_spec *spec, const char *self,
-                        const struct md_policy *t, struct mesh_err *err)
+                        const struct md_labels *t, struct mesh_err *err)
 {
 	const char *label = smap_get(&spec->labels, MD_LABEL_ALLOW_FROM) ? MD_LABEL_ALLOW_FROM : MD_LABEL_ALLOW_TO;
-	if (!md_is_ruled(&spec->labels))
+	if (!md_has_policy(&spec->labels))
 		return 0;
 	bool ours = spec->task.networks.n;
 	for (size_t i = 0; i < spec->task.networks.n; i++)
@@ -278,8 +278,8 @@ static int check_policy(const struct store *s, const struct md_service_spec *spe
 static int check_traffic(const struct store *s, const struct md_service_spec *spec, const char *self,
                          struct mesh_err *err)
 {
-	struct md_policy t;
-	int rc = md_policy_parse(&spec->labels, &t, err);
+	struct md_labels t;
+	int rc = md_labels_parse(&spec->labels, &t, err);
 	for (size_t i = 0; spec->endpoint && i < spec->endpoint->ports.n && !rc; i++)
 		if (host_mode(&spec->endpoint->ports.v[i]) && (t.sources.n || t.addresses.n))
 			rc = mesh_fail(
@@ -292,7 +292,7 @@ static int check_traffic(const struct store *s, const struct md_service_spec *sp
 		rc = check_autoscale(spec, &t.autoscale, err);
 	if (!rc)
 		rc = check_policy(s, spec, self, &t, err);
-	md_policy_fini(&t);
+	md_labels_fini(&t);
 	return rc;
 }
 

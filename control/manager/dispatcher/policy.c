@@ -166,12 +166,12 @@ char *policy_denying_rule(const struct store *s, enum dp_verdict why, const stru
 static char *part_text(const struct store *s, const struct md_service *own, bool to, const struct dp_policy_end *peer,
                        uint16_t port)
 {
-	struct md_policy p;
+	struct md_labels p;
 	char *out = NULL;
 	if (!own || !smap_get(&own->spec.labels, label_of(to)))
 		return NULL;
-	(void)!md_policy_parse(&own->spec.labels, &p, NULL);
-	const struct md_allows *all = to ? &p.to : &p.from;
+	(void)!md_labels_parse(&own->spec.labels, &p, NULL);
+	const struct md_policy_rules *all = to ? &p.to : &p.from;
 	for (size_t i = 0; i < all->part.n && !out; i++) {
 		struct dp_service *o = sch_new(&dp_service_schema);
 		world_put_rules(s, own, to, &all->part.v[i], o);
@@ -180,7 +180,7 @@ static char *part_text(const struct store *s, const struct md_service *own, bool
 				out = xasprintf("%s=%s of %s", label_of(to), all->part.v[i].text, name_of(own));
 		sch_free(&dp_service_schema, o);
 	}
-	md_policy_fini(&p);
+	md_labels_fini(&p);
 	return out;
 }
 
@@ -305,14 +305,14 @@ static const struct md_port *published(const struct md_service *svc, uint32_t po
 /* Does mesh.publish.sources let the client through, or one of the range? */
 static bool in_sources(const struct md_service *svc, const struct policy_end *client)
 {
-	struct md_policy p;
+	struct md_labels p;
 	struct ip_addr range;
 	unsigned bits, known = 128 - client->free_bits;
-	bool in = md_policy_parse(&svc->spec.labels, &p, NULL) || !p.sources.n;
+	bool in = md_labels_parse(&svc->spec.labels, &p, NULL) || !p.sources.n;
 	for (size_t i = 0; !in && i < p.sources.n; i++)
 		in = !ip_addr_parse(p.sources.v[i], &range, &bits) &&
 		     ip_addr_same_prefix(&range, &client->outside, 96 + bits < known ? 96 + bits : known);
-	md_policy_fini(&p);
+	md_labels_fini(&p);
 	return in;
 }
 

@@ -40,13 +40,13 @@ static void name(const struct side *x, const char *text)
 /* The peer's own label may consent to some ports only: names it with these. */
 static bool connects_by_port(const struct side *x, const struct policy_end *peer, const char *text)
 {
-	struct md_policy p;
+	struct md_labels p;
 	char *why_not = NULL;
 	bool any = false;
 	if (!peer->service)
 		return false;
-	(void)!md_policy_parse(&peer->service->spec.labels, &p, NULL);
-	const struct md_allows *theirs = x->to ? &p.from : &p.to;
+	(void)!md_labels_parse(&peer->service->spec.labels, &p, NULL);
+	const struct md_policy_rules *theirs = x->to ? &p.from : &p.to;
 	for (size_t i = 0; i < theirs->part.n; i++) {
 		uint32_t port = theirs->part.v[i].port;
 		if (!port || !connects(x, peer, port, &why_not))
@@ -56,7 +56,7 @@ static bool connects_by_port(const struct side *x, const struct policy_end *peer
 		any = true;
 	}
 	free(why_not);
-	md_policy_fini(&p);
+	md_labels_fini(&p);
 	return any;
 }
 
@@ -72,7 +72,7 @@ static bool peer_of(const struct store *s, const struct dp_rule *r, struct polic
 	return true;
 }
 
-static void put_part(const struct side *x, const struct md_allow *a)
+static void put_part(const struct side *x, const struct md_policy_rule *a)
 {
 	struct dp_service *o = sch_new(&dp_service_schema);
 	struct policy_end peer;
@@ -117,9 +117,9 @@ void policy_row(const struct store *s, const struct md_service *svc, struct poli
 {
 	struct side from = { s, svc, false, &out->callers, &out->idle },
 		    to = { s, svc, true, &out->called, &out->idle };
-	struct md_policy p;
-	*out = (struct policy_row){ .has_policy = md_is_ruled(&svc->spec.labels) };
-	(void)!md_policy_parse(&svc->spec.labels, &p, NULL);
+	struct md_labels p;
+	*out = (struct policy_row){ .has_policy = md_has_policy(&svc->spec.labels) };
+	(void)!md_labels_parse(&svc->spec.labels, &p, NULL);
 	for (size_t i = 0; i < p.from.part.n; i++)
 		put_part(&from, &p.from.part.v[i]);
 	for (size_t i = 0; i < p.to.part.n; i++)
@@ -133,7 +133,7 @@ void policy_row(const struct store *s, const struct md_service *svc, struct poli
 		name(&from, "nobody");
 	if (!out->called.n)
 		name(&to, "nobody");
-	md_policy_fini(&p);
+	md_labels_fini(&p);
 }
 
 void policy_row_fini(struct policy_row *r)

@@ -131,7 +131,7 @@ static bool any_network(const struct store *s, const struct md_service *svc,
 }
 
 /* Missing services get no share; if all are missing, the service serves itself. */
-static void put_split(const struct store *s, const struct md_service *svc, const struct md_policy *t,
+static void put_split(const struct store *s, const struct md_service *svc, const struct md_labels *t,
                       struct dp_service *o)
 {
 	uint32_t total = 0;
@@ -161,7 +161,7 @@ static void put_sleep(const struct md_service *svc, struct dp_service *o)
 	o->measured |= DP_MEASURE_QUIET;
 }
 
-static void put_rule(struct dp_service *o, bool to, const struct md_allow *a, const char *service)
+static void put_rule(struct dp_service *o, bool to, const struct md_policy_rule *a, const char *service)
 {
 	struct dp_rule *r = LIST_ADD(&o->rules);
 	*r = (struct dp_rule){ .to = to, .port = a->port };
@@ -181,7 +181,7 @@ static const struct md_service *allowed_service(const struct store *s, const str
 }
 
 /* The tasks of a pod use each other's addresses, so who names one of its services names them all. */
-void world_put_rules(const struct store *s, const struct md_service *svc, bool to, const struct md_allow *a,
+void world_put_rules(const struct store *s, const struct md_service *svc, bool to, const struct md_policy_rule *a,
                      struct dp_service *o)
 {
 	const struct md_service *named = a->service ? allowed_service(s, svc, a->service) : NULL;
@@ -202,7 +202,7 @@ uint32_t world_policy_flags(const struct str_map *labels)
 	       (smap_get(labels, MD_LABEL_ALLOW_TO) ? DP_POLICY_TO : 0u);
 }
 
-static void put_rules(const struct store *s, const struct md_service *svc, const struct md_policy *t,
+static void put_rules(const struct store *s, const struct md_service *svc, const struct md_labels *t,
                       struct dp_service *o)
 {
 	for (size_t i = 0; i < t->from.part.n; i++)
@@ -213,10 +213,10 @@ static void put_rules(const struct store *s, const struct md_service *svc, const
 
 static void put_traffic(const struct store *s, const struct md_service *svc, bool publishes, struct dp_service *o)
 {
-	struct md_policy t;
+	struct md_labels t;
 	o->policy = world_policy_flags(&svc->spec.labels);
 	/* The API refuses invalid labels, but an older manager may have accepted them. */
-	if (md_policy_parse(&svc->spec.labels, &t, NULL) == 0) {
+	if (md_labels_parse(&svc->spec.labels, &t, NULL) == 0) {
 		o->affinity_s = t.affinity_s;
 		o->measured =
 			(t.autoscale.max ? DP_MEASURE_LOAD : 0u) | (t.autoscale.latency ? DP_MEASURE_CONNECT : 0u);
@@ -231,7 +231,7 @@ static void put_traffic(const struct store *s, const struct md_service *svc, boo
 		o->addresses = t.addresses;
 		t.sources = t.addresses = (struct str_list){ 0 };
 	}
-	md_policy_fini(&t);
+	md_labels_fini(&t);
 }
 
 /* An alias without placeholders of a task or node names the whole service. Caller frees; NULL: it has some. */

@@ -32,9 +32,9 @@ bool world_task_holds_networks(const struct md_task *t);
  * The policy of a service (dataplane/state/policy.h). world_put_rules() adds those that follow from one part of a label of svc to
  * o; a service that does not exist gives none.
  */
-struct md_allow;
+struct md_policy_rule;
 uint32_t world_policy_flags(const struct str_map *labels); /* enum dp_policy */
-void world_put_rules(const struct store *s, const struct md_service *svc, bool to, const struct md_allow *a,
+void world_put_rules(const struct store *s, const struct md_service *svc, bool to, const struct md_policy_rule *a,
                      struct dp_service *o);
 
 #endif

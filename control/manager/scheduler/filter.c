@@ -17,7 +17,7 @@ static bool has_policy(const struct sched *s, const struct md_task *t)
 	for (size_t i = 0; i < t->spec.networks.n; i++)
 		if (t->spec.networks.v[i].target && map_has(&s->policy_networks, t->spec.networks.v[i].target))
 			return true;
-	return md_is_ruled(&t->service_labels);
+	return md_has_policy(&t->service_labels);
 }
 
 void sched_encrypted_by(struct sched *s, sched_encrypted_fn is, void *arg)

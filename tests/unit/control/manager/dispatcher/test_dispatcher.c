@@ -605,7 +605,7 @@ static void a_rule_names_the_own_stack_and_whole_pods(void **state)
 	commit(w, tx);
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct dp_service *o = sch_new(&dp_service_schema);
-		const struct md_allow a = { .service = (char *)rows[i].service, .stack = (char *)rows[i].stack };
+		const struct md_policy_rule a = { .service = (char *)rows[i].service, .stack = (char *)rows[i].stack };
 		world_put_rules(w->store, store_get(w->store, STORE_SERVICE, id_of('s', rows[i].by)), false, &a, o);
 		assert_int_equal(o->rules.n, strlen(rows[i].names));
 		for (size_t k = 0; k < o->rules.n; k++)

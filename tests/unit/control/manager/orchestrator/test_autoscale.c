@@ -59,13 +59,13 @@ static void labels(void **state)
 	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct md_service s = service(1, rows[i].labels);
-		struct md_policy t;
+		struct md_labels t;
 		struct mesh_err err = { 0 };
-		int rc = md_policy_parse(&s.spec.labels, &t, &err);
+		int rc = md_labels_parse(&s.spec.labels, &t, &err);
 		assert_int_equal(rc, rows[i].error ? MESH_E_INVALID : 0);
 		if (rows[i].error && strncmp(err.msg, rows[i].error, strlen(rows[i].error)) != 0)
 			fail_msg("%s: %s", rows[i].labels, err.msg);
-		md_policy_fini(&t);
+		md_labels_fini(&t);
 		sch_clear(&md_service_schema, &s);
 	}
 }
