@@ -8,7 +8,7 @@
 #include "control/agent/standalone/networks.h"
 #include "control/api/engine/containers.h"
 #include "control/api/common/filters.h"
-#include "control/manager/admission/service_spec.h"
+#include "control/model/builtin_networks.h"
 #include "control/model/host_config.h"
 
 /* The facts that filters are compared with. */
@@ -162,7 +162,7 @@ static int resolve_networks(const struct filters *f, struct api *a, struct mesh_
 	struct api_local_state state;
 	api_local(a, &state);
 	for (size_t i = 0, given = l ? l->n : 0; i < given; i++) {
-		const char *local = local_network_name(l->v[i]);
+		const char *local = md_builtin_network(l->v[i]);
 		const struct md_network *own = api_agent(a) ? agent_find_network(api_agent(a), l->v[i]) : NULL;
 		const void *n = NULL;
 		if (own)

@@ -15,7 +15,9 @@
 #include "control/api/common/filters.h"
 #include "control/api/engine/own_networks.h"
 #include "control/api/engine/run_networks.h"
+#include "control/model/builtin_networks.h"
 #include "control/model/ipam.h"
+#include "control/manager/admission/checks.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
 #include "control/api/swarm/view.h"
@@ -29,31 +31,10 @@ static const struct local_network {
 	const char *name, *driver;
 } locals[] = { { "bridge", "bridge" }, { "host", "host" }, { "none", "null" } };
 
-/* A fixed id of 64 digits, the same on all nodes, so that a service can refer to "host" by it. */
-static void local_id(const char *name, char out[65])
-{
-	char seed[32];
-	for (int i = 0; i < 4; i++) {
-		snprintf(seed, sizeof(seed), "mesh/%s/%d", name, i);
-		snprintf(out + 16 * i, 17, "%016llx", (unsigned long long)hash64(seed, strlen(seed)));
-	}
-}
-
-const char *local_network_name(const char *ref)
-{
-	char id[65];
-	for (size_t i = 0; i < ARRAY_SIZE(locals); i++) {
-		local_id(locals[i].name, id);
-		if (streq(ref, locals[i].name) || streq(ref, id))
-			return locals[i].name;
-	}
-	return NULL;
-}
-
 static void write_local(struct jw *w, const struct local_network *n, const char *scope)
 {
 	char id[65];
-	local_id(n->name, id);
+	md_builtin_network_id(n->name, id);
 	jw_open(w, '{');
 	jw_kstr(w, "Name", n->name);
 	jw_kstr(w, "Id", id);
@@ -77,7 +58,7 @@ static const struct local_network *find_local(const char *ref, bool prefix)
 {
 	char id[65];
 	for (size_t i = 0; i < ARRAY_SIZE(locals); i++) {
-		local_id(locals[i].name, id);
+		md_builtin_network_id(locals[i].name, id);
 		bool same = streq(ref, locals[i].name) || streq(ref, id);
 		if (same || (prefix && strlen(ref) >= 4 && strncmp(ref, id, strlen(ref)) == 0))
 			return &locals[i];
@@ -187,7 +168,7 @@ void api_network_list(struct req *r)
 		agent_each_network(own.agent, list_own, &own);
 	for (size_t i = own.agent != NULL; i < ARRAY_SIZE(locals); i++) {
 		char id[65];
-		local_id(locals[i].name, id);
+		md_builtin_network_id(locals[i].name, id);
 		struct facts facts = { id, locals[i].name, locals[i].driver, "local", "builtin", &no_labels, false, 0 };
 		if (filters_match(&f, &facts))
 			write_local(&w, &locals[i], "local");
@@ -319,7 +300,7 @@ static int check_create(const struct net_create *q, struct mesh_err *err)
 	if (!streq(q->driver, "overlay") && !is_own(q))
 		return mesh_fail(err, MESH_E_NOT_FOUND,
 		                 "could not find plugin %.64s in v1 plugin registry: plugin not found", q->driver);
-	int rc = is_own(q) ? 0 : api_check_name(q->name, err);
+	int rc = is_own(q) ? 0 : admission_check_name(q->name, err);
 	if (rc)
 		return rc;
 	if (streq(q->scope, is_own(q) ? "swarm" : "local"))
@@ -420,7 +401,7 @@ static int build_create(struct req *r, struct store_tx *tx, struct mesh_err *err
 		smap_set(&spec.driver.options, "encrypted", "");
 	int rc = md_network_encrypted(&spec) ? check_encrypted(r->store, &spec, err) : 0;
 	if (!rc)
-		rc = brain_check_network(r->store, &spec, err);
+		rc = admission_check_network(r->store, &spec, err);
 	if (rc) {
 		sch_clear(&md_network_spec_schema, &spec);
 		return rc;
@@ -741,7 +722,7 @@ void api_network_connect(struct req *r)
 	struct md_network_config c = { .target = xstrdup(network_ref(r)) };
 	const json_t *ep = json_object_get(body, "EndpointConfig");
 	int rc = run_endpoint_read(ep, &c, &err);
-	if (!rc && streq(local_network_name(r->arg[0]), "host"))
+	if (!rc && streq(md_builtin_network(r->arg[0]), "host"))
 		rc = mesh_fail(
 			&err, MESH_E_FORBIDDEN,
 			"cannot connect container to host network - container must be created in host network mode");
@@ -768,10 +749,10 @@ void api_network_disconnect(struct req *r)
 	json_t *body = read_connection(r);
 	if (!body)
 		return;
-	if (streq(local_network_name(r->arg[0]), "host"))
+	if (streq(md_builtin_network(r->arg[0]), "host"))
 		req_error(r, 403,
 		          "cannot disconnect container from host network - container was created in host network mode");
-	else if (streq(local_network_name(r->arg[0]), "none") && has_no_network(r, body_text(body, "Container")))
+	else if (streq(md_builtin_network(r->arg[0]), "none") && has_no_network(r, body_text(body, "Container")))
 		req_reply_empty(r, 200);
 	else
 		standalone_disconnect(api_agent(r->api), body_text(body, "Container"), network_ref(r), on_connection,

@@ -8,8 +8,8 @@
 #include "base/mem.h"
 #include "control/agent/standalone/addresses.h"
 #include "control/api/common/body.h"
-#include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
+#include "control/model/builtin_networks.h"
 
 /* ---- networks ---- */
 
@@ -27,7 +27,7 @@ static int read_mac(const char *text, char **out, struct mesh_err *err)
 
 static int check_aliases(const char *network, const json_t *ep, struct mesh_err *err)
 {
-	if (body_has(ep, "Aliases") && (local_network_name(network) || streq(network, "default")))
+	if (body_has(ep, "Aliases") && (md_builtin_network(network) || streq(network, "default")))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "network-scoped alias is supported only for containers in user defined networks");
 	return 0;
@@ -83,7 +83,7 @@ static int networks(struct md_task *t, const json_t *body, const json_t *host, s
 {
 	const char *mode = body_text(host, "NetworkMode"), *key;
 	json_t *eps = json_object_get(json_object_get(body, "NetworkingConfig"), "EndpointsConfig"), *v;
-	const char *local = local_network_name(*mode && !streq(mode, "default") ? mode : "bridge");
+	const char *local = md_builtin_network(*mode && !streq(mode, "default") ? mode : "bridge");
 	if (strncmp(mode, "container:", 10) == 0) {
 		if (body_given(eps))
 			return mesh_fail(
@@ -109,10 +109,10 @@ static int networks(struct md_task *t, const json_t *body, const json_t *host, s
 		rc = rc ? rc : check_aliases(key, v, err);
 		if (rc)
 			return rc;
-		bool bridge = streq(key, "default") || streq(local_network_name(key), "bridge");
+		bool bridge = streq(key, "default") || streq(md_builtin_network(key), "bridge");
 		if (bridge && !t->spec.networks.n && !t->spec.attachment->no_network && local && streq(local, "bridge"))
 			rc = add_network(t, "bridge", v, err);
-		else if (!bridge && !local_network_name(key))
+		else if (!bridge && !md_builtin_network(key))
 			rc = add_network(t, key, v, err);
 	}
 	rc = rc ? rc : container_mac(t, body_text(body, "MacAddress"), err);

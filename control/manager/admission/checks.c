@@ -230,7 +230,7 @@ static int check_holders(const struct store *s, const char *self, struct mesh_er
 	STORE_EACH(s, STORE_TASK, struct md_task, t) {
 		const struct md_node *n =
 			streq(t->service.s, self) && *self ? store_get(s, STORE_NODE, t->node.s) : NULL;
-		if (n && md_task_wanted(t) && !sched_holds_rules(n))
+		if (n && md_task_wanted(t) && !sched_enforces_policy(n))
 			return mesh_fail(
 				err, MESH_E_CONFLICT,
 				"mesh.allow.*: a task runs on node '%s', which does not enforce rules (%.60s): move "

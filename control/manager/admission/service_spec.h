@@ -3,7 +3,7 @@
 #ifndef CONTROL_MANAGER_ADMISSION_SERVICE_SPEC_H
 #define CONTROL_MANAGER_ADMISSION_SERVICE_SPEC_H
 
-#include "control/manager/admission/checks.h"
+#include "control/manager/store/store.h"
 
 /* Fills in the defaults that the engine shows, and checks each field. MESH_E_INVALID, MESH_E_UNSUPPORTED. */
 int service_spec_check(struct md_service_spec *s, struct mesh_err *err) MESH_MUST_CHECK;
@@ -17,10 +17,5 @@ void service_spec_warn(const struct md_service_spec *s, struct str_list *warning
 int service_spec_resolve(const struct store *s, struct md_service_spec *spec, struct mesh_err *err) MESH_MUST_CHECK;
 /* Chooses a name that no service has, like "brave_heron". */
 void service_spec_name(struct md_service_spec *spec, const struct store *s, struct mesh_rng *rng);
-
-/* Other names that control/api/engine uses. */
-const char *local_network_name(const char *ref);
-#define api_check_name admission_check_name
-#define brain_check_network admission_check_network
 
 #endif

@@ -26,7 +26,7 @@ static int check_network(const struct store *s, const char *node, struct md_netw
 			"%.200s not manually attachable",
 			name, name);
 	const struct md_node *on = store_get(s, STORE_NODE, node);
-	if (md_network_closed(&n->spec) && !(on && sched_holds_rules(on)))
+	if (md_network_closed(&n->spec) && !(on && sched_enforces_policy(on)))
 		return mesh_fail(err, MESH_E_UNSUPPORTED,
 		                 "network %.200s has " MD_NETWORK_DEFAULT "=deny, which this node does not enforce",
 		                 name);

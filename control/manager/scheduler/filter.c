@@ -6,7 +6,7 @@
 #include "control/manager/scheduler/nodes.h"
 #include "control/model/labels.h"
 
-bool sched_holds_rules(const struct md_node *node)
+bool sched_enforces_policy(const struct md_node *node)
 {
 	const struct md_node_description *d = &node->description;
 	return d->level >= 3 && d->data_plane && strncmp(d->data_plane, "ebpf", 4) == 0;
@@ -78,7 +78,7 @@ enum sched_filter ask_static(const struct ask *a, const struct snode *n)
 		return SCHED_CONSTRAINT;
 	if (!platform_ok(a->fit->placement, n->node))
 		return SCHED_PLATFORM;
-	if (a->fit->needs_policy && !sched_holds_rules(n->node))
+	if (a->fit->needs_policy && !sched_enforces_policy(n->node))
 		return SCHED_POLICY;
 	return SCHED_OK;
 }

@@ -40,7 +40,7 @@ static uint32_t leaf_for(struct fit *f, const struct md_node *node)
 {
 	uint32_t at = 0;
 	if (!node || constraints_unmet(&f->constraints, node) >= 0 || !platform_ok(f->placement, node) ||
-	    (f->needs_policy && !sched_holds_rules(node)))
+	    (f->needs_policy && !sched_enforces_policy(node)))
 		return NO_BRANCH;
 	for (size_t level = 0; level < f->depth; level++) {
 		const char *value = node_attribute(node, f->words[level]);

@@ -45,7 +45,7 @@ const struct md_node *sched_node_at(const struct sched *s, size_t i);
  * Does the node enforce policies (mesh.allow.*, mesh.default)? Not with the nft driver, nor before it runs. Tasks with
  * a policy go to no other node. sched_network_put: whether all tasks of a network have one.
  */
-bool sched_holds_rules(const struct md_node *node);
+bool sched_enforces_policy(const struct md_node *node);
 void sched_network_put(struct sched *s, const char *id, bool needs_policy);
 
 void sched_task_put(struct sched *s, const struct md_task *t);
