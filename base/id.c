@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/id.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
+
+#include "base/mem.h"
 
 static uint64_t rotl(uint64_t x, int k)
 {
@@ -75,4 +78,20 @@ void mesh_id_set(char dst[MESH_ID_LEN + 1], const char *src)
 	memset(dst, 0, MESH_ID_LEN + 1);
 	if (src)
 		memcpy(dst, src, strnlen(src, MESH_ID_LEN));
+}
+
+void mesh_name_make(struct mesh_rng *r, unsigned attempt, char out[MESH_NAME_MAX])
+{
+	static const char *const left[] = { "brave", "bright", "calm",  "clever", "eager", "gentle", "happy", "keen",
+		                            "kind",  "lively", "lucid", "merry",  "quick", "quiet",  "sharp", "steady",
+		                            "sunny", "swift",  "vivid", "warm",   "wise",  "witty",  "bold",  "fair" };
+	static const char *const right[] = { "badger",  "beaver", "crane", "dolphin", "falcon", "finch",
+		                             "fox",     "gecko",  "hare",  "heron",   "ibex",   "jay",
+		                             "kestrel", "lark",   "lynx",  "marten",  "otter",  "owl",
+		                             "raven",   "robin",  "seal",  "stork",   "swan",   "wren" };
+	const char *a = left[mesh_rng_below(r, ARRAY_SIZE(left))];
+	const char *b = right[mesh_rng_below(r, ARRAY_SIZE(right))];
+	int n = snprintf(out, MESH_NAME_MAX, "%s_%s", a, b);
+	if (attempt >= 8)
+		snprintf(out + n, (size_t)(MESH_NAME_MAX - n), "%u", (unsigned)mesh_rng_below(r, 1000000));
 }

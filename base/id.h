@@ -45,6 +45,9 @@ uint64_t mesh_rng_below(struct mesh_rng *r, uint64_t n);
 void mesh_id_make(struct mesh_rng *r, char out[MESH_ID_LEN + 1]);
 /* n random base-36 digits and a NUL. */
 void mesh_base36_make(struct mesh_rng *r, char *out, size_t n);
+/* Writes a name like "calm_otter". attempt counts the names that were taken; after eight, a number is added. */
+#define MESH_NAME_MAX 32
+void mesh_name_make(struct mesh_rng *r, unsigned attempt, char out[MESH_NAME_MAX]);
 /* Is it exactly 25 characters of [0-9a-z]? */
 bool mesh_id_valid(const char *s);
 /* Copies at most MESH_ID_LEN characters and fills the rest of dst with zeros. */

@@ -2,7 +2,6 @@
 #include "control/distribution/manifest.h"
 
 #include <jansson.h>
-#include <nettle/sha2.h>
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -28,18 +27,6 @@ static const struct go_field *const archive_type = GO_OF(GO_LIST, GO_OF(GO_STRUC
 json_t *image_document_tree(const char *json, size_t n)
 {
 	return gojson_tree(json, n, document_type);
-}
-
-void image_digest(const void *p, size_t n, char out[72])
-{
-	uint8_t sum[SHA256_DIGEST_SIZE];
-	struct sha256_ctx sha;
-	sha256_init(&sha);
-	sha256_update(&sha, n, p);
-	sha256_digest(&sha, sizeof(sum), sum);
-	strcpy(out, "sha256:");
-	for (size_t i = 0; i < sizeof(sum); i++)
-		sprintf(out + 7 + 2 * i, "%02x", sum[i]);
 }
 
 void image_parts_clear(struct image_parts *p)

@@ -8,9 +8,6 @@
 
 #include "base/schema.h"
 
-/* Writes the SHA-256 of p as "sha256:...". */
-void image_digest(const void *p, size_t n, char out[72]);
-
 struct image_parts {
 	char *config;           /* name of the member with the configuration */
 	struct str_list layers; /* names of the members with the layers, lowest first */

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "base/fs.h"
+#include "base/sha256.h"
 #include "base/text.h"
 #include "control/image/images_int.h"
 
@@ -211,7 +212,7 @@ static void build(struct build *b)
 static char *marker(const struct build *b, const char *name)
 {
 	char digest[72];
-	image_digest(name, strlen(name), digest);
+	sha256_text(name, strlen(name), digest);
 	return xasprintf("%s/.build/%s", b->im->dir, digest + 7);
 }
 

@@ -2,6 +2,7 @@
 /*
  * Makes an image from the layers of its parent and a new one, or from the new one alone (docker commit, docker import).
  */
+#include "base/sha256.h"
 #include "control/image/images_int.h"
 
 #include <errno.h>
@@ -202,7 +203,7 @@ static void finish(struct make *m, struct layer *l)
 	m->image.dir = xasprintf("%s/img-0", m->job.tmp);
 	CLEAN_FREE char *config = xasprintf("%s/config.json", m->image.dir);
 	json_decref(root);
-	image_digest(text, strlen(text), m->image.id);
+	sha256_text(text, strlen(text), m->image.id);
 	int rc = mkdir(m->image.dir, 0700) ? mesh_fail(&err, -errno, "cannot make '%s'", m->image.dir) : 0;
 	if (!rc)
 		rc = image_config_parse(text, strlen(text), &checked, &err);

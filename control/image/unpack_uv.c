@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "base/fs.h"
+#include "base/sha256.h"
 #include "control/helpers/registry/registry.h"
 
 #define MAX_UNPACKING 2
@@ -221,7 +222,7 @@ static int add_image(struct unpack *u, struct mesh_err *err)
 	if (!rc)
 		rc = image_config_parse((char *)json.data, json.len, &c, err);
 	if (!rc)
-		image_digest(json.data, json.len, u->id);
+		sha256_text(json.data, json.len, u->id);
 	if (!rc && u->check_image)
 		rc = u->check_image(u, &c, err);
 	bool here = !rc && has_image(u);

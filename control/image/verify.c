@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/fs.h"
+#include "base/sha256.h"
 #include "control/image/images_int.h"
 
 #define DEPTH_MAX 4
@@ -20,7 +21,7 @@ static json_t *read_document(const char *dir, const char *digest)
 		return NULL;
 	CLEAN_FREE char *path = xasprintf("%s/%s", dir, digest + 7);
 	if (!fs_read(path, DOCUMENT_MAX, &b, NULL)) {
-		image_digest(b.data, b.len, is);
+		sha256_text(b.data, b.len, is);
 		if (streq(is, digest))
 			doc = image_document_tree((char *)b.data, b.len);
 	}

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "base/base64.h"
 #include "base/clock.h"
 #include "base/id.h"
 #include "base/mem.h"
@@ -143,7 +144,7 @@ void jw_base64(struct jw *w, const void *p, size_t n)
 {
 	separate(w);
 	buf_put_u8(&w->b, '"');
-	md_base64_encode(&w->b, p, n);
+	base64_encode(&w->b, p, n);
 	buf_put_u8(&w->b, '"');
 	w->comma = true;
 }
@@ -510,7 +511,7 @@ static int read_text(const struct reader *r, const struct path *at, const struct
 		return 0;
 	case SCH_BYTES:
 		bytes_set(p, NULL, 0);
-		return md_base64_decode(text, p) ? fail(r, at, "not base64") : 0;
+		return base64_decode(text, p) ? fail(r, at, "not base64") : 0;
 	default:
 		str_set(p, text);
 		return 0;
@@ -738,83 +739,4 @@ int md_json_decode(const struct schema *s, void *obj, const void *p, size_t n, s
 	rc = md_json_read(s, obj, j, "", unknown, err);
 	json_decref(j);
 	return rc;
-}
-
-/* ---- base64 ----------------------------------------------------------------------------------- */
-
-static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-void md_base64_encode(struct buf *out, const void *p, size_t n)
-{
-	const uint8_t *s = p;
-	char *to = (char *)buf_reserve(out, (n + 2) / 3 * 4);
-	out->len += (n + 2) / 3 * 4;
-	for (size_t i = 0; i < n; i += 3, to += 4) {
-		uint32_t v =
-			(uint32_t)s[i] << 16 | (i + 1 < n ? (uint32_t)s[i + 1] << 8 : 0) | (i + 2 < n ? s[i + 2] : 0);
-		to[0] = alphabet[v >> 18];
-		to[1] = alphabet[v >> 12 & 63];
-		to[2] = i + 1 < n ? alphabet[v >> 6 & 63] : '=';
-		to[3] = i + 2 < n ? alphabet[v & 63] : '=';
-	}
-}
-
-#define NOT64 0xff
-
-/* The value of each character, NOT64 for invalid ones. */
-static void fill_digits(bool url, uint8_t digit[256])
-{
-	memset(digit, NOT64, 256);
-	for (uint8_t i = 0; i < 64; i++)
-		digit[(uint8_t)alphabet[i]] = i;
-	if (url) {
-		digit['-'] = 62;
-		digit['_'] = 63;
-	}
-}
-
-static int decode64(const char *text, bool url, struct bytes *out)
-{
-	size_t n = strlen(text), padded = n;
-	while (n && text[n - 1] == '=' && padded - n < 2)
-		n--;
-	*out = (struct bytes){ 0 };
-	if (n % 4 == 1 || (padded % 4 && (!url || padded != n)))
-		return MESH_E_INVALID;
-	if (!n)
-		return 0;
-	uint8_t digit[256], bad = 0;
-	fill_digits(url, digit);
-	uint8_t *p = xcalloc(1, n / 4 * 3 + 3);
-	const uint8_t *s = (const uint8_t *)text;
-	size_t len = n / 4 * 3 + (n % 4 ? n % 4 - 1 : 0);
-	uint8_t *to = p;
-	for (size_t i = 0; i < n; i += 4, to += 3) {
-		/*
-		 * The last group may be incomplete: missing characters count as zeros, and their bytes are beyond len.
-		 */
-		uint8_t d[4] = { digit[s[i]], digit[s[i + 1]], i + 2 < n ? digit[s[i + 2]] : 0,
-			         i + 3 < n ? digit[s[i + 3]] : 0 };
-		bad |= d[0] | d[1] | d[2] | d[3];
-		to[0] = (uint8_t)(d[0] << 2 | d[1] >> 4);
-		to[1] = (uint8_t)(d[1] << 4 | d[2] >> 2);
-		to[2] = (uint8_t)(d[2] << 6 | d[3]);
-	}
-	if (bad & 0x80) {
-		mesh_wipe(p, len);
-		free(p);
-		return MESH_E_INVALID;
-	}
-	*out = (struct bytes){ p, len };
-	return 0;
-}
-
-int md_base64_decode(const char *text, struct bytes *out)
-{
-	return decode64(text, false, out);
-}
-
-int md_base64url_decode(const char *text, struct bytes *out)
-{
-	return decode64(text, true, out);
 }

@@ -68,10 +68,4 @@ int md_json_read(const struct schema *s, void *obj, const json_t *j, const char 
 int md_json_decode(const struct schema *s, void *obj, const void *p, size_t n, struct str_list *unknown,
                    struct mesh_err *err) MESH_MUST_CHECK;
 
-/* Standard base64 with padding. MESH_E_INVALID. */
-int md_base64_decode(const char *text, struct bytes *out) MESH_MUST_CHECK;
-/* With RFC 4648's alphabet for URLs, padding optional (X-Registry-Auth). */
-int md_base64url_decode(const char *text, struct bytes *out) MESH_MUST_CHECK;
-void md_base64_encode(struct buf *out, const void *p, size_t n);
-
 #endif

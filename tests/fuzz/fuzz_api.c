@@ -3,6 +3,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
+#include "base/base64.h"
 #include "base/mem.h"
 #include "control/api/common/filters.h"
 #include "control/api/access/mask.h"
@@ -121,9 +122,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 		try_mask(text);
 		break;
 	default:
-		if (md_base64_decode(text, &b) == 0)
+		if (base64_decode(text, &b) == 0)
 			bytes_set(&b, NULL, 0);
-		if (md_base64url_decode(text, &b) == 0)
+		if (base64url_decode(text, &b) == 0)
 			bytes_set(&b, NULL, 0);
 	}
 	free(text);

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/base64.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/agent/oci/parts.h"
@@ -241,7 +242,7 @@ void oci_seccomp_learn(uint64_t caps, const char *path)
 	/* crun takes a compiled filter from this annotation instead of the profile; runc ignores it. */
 	struct buf text = { 0 };
 	buf_printf(&text, ",\"annotations\":{\"run.oci.seccomp_bpf_data\":\"");
-	md_base64_encode(&text, filter, (size_t)n);
+	base64_encode(&text, filter, (size_t)n);
 	buf_printf(&text, "\"}}");
 	k->compiled = buf_take_str(&text);
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "base/base64.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/api/engine/containers.h"
@@ -57,7 +58,7 @@ static void set_stat(struct req *r, const struct agent_files_head *h)
 	jw_ktime(&w, "mtime", h->mtime);
 	jw_kstr(&w, "linkTarget", h->target);
 	jw_close(&w, '}');
-	md_base64_encode(&text, w.b.data, w.b.len);
+	base64_encode(&text, w.b.data, w.b.len);
 	smap_set(&r->headers, "X-Docker-Container-Path-Stat", buf_str(&text));
 	buf_fini(&text);
 	buf_fini(&w.b);

@@ -48,33 +48,6 @@ int req_terminal_size(struct req *r, uint16_t *rows, uint16_t *cols, struct mesh
 
 /* ---- words ------------------------------------------------------------------------------------ */
 
-void human_duration(int64_t ns, char out[48])
-{
-	int64_t s = ns / NS_PER_SEC, m = s / 60, h = (m + 30) / 60;
-	if (s < 1)
-		strcpy(out, "Less than a second");
-	else if (s == 1)
-		strcpy(out, "1 second");
-	else if (s < 60)
-		snprintf(out, 48, "%lld seconds", (long long)s);
-	else if (m == 1)
-		strcpy(out, "About a minute");
-	else if (m < 60)
-		snprintf(out, 48, "%lld minutes", (long long)m);
-	else if (h == 1)
-		strcpy(out, "About an hour");
-	else if (h < 48)
-		snprintf(out, 48, "%lld hours", (long long)h);
-	else if (h < 24 * 7 * 2)
-		snprintf(out, 48, "%lld days", (long long)(h / 24));
-	else if (h < 24 * 30 * 2)
-		snprintf(out, 48, "%lld weeks", (long long)(h / 24 / 7));
-	else if (h < 24 * 365 * 2)
-		snprintf(out, 48, "%lld months", (long long)(h / 24 / 30));
-	else
-		snprintf(out, 48, "%lld years", (long long)(h / 24 / 365));
-}
-
 const char *container_state(const struct agent_container *c)
 {
 	return c->paused                                      ? "paused"
@@ -89,10 +62,10 @@ void container_status(const struct agent_container *c, int64_t now, char out[96]
 	char span[48];
 	const char *state = container_state(c);
 	if (streq(state, "paused")) {
-		human_duration(now - c->started_at, span);
+		duration_format_human(now - c->started_at, span);
 		snprintf(out, 96, "Up %s (Paused)", span);
 	} else if (streq(state, "running")) {
-		human_duration(now - c->started_at, span);
+		duration_format_human(now - c->started_at, span);
 		bool health = c->health && *c->health;
 		snprintf(out, 96, "Up %s%s%s%s", span, health ? " (" : "",
 		         !health                        ? ""
@@ -102,7 +75,7 @@ void container_status(const struct agent_container *c, int64_t now, char out[96]
 	} else if (!streq(state, "created")) {
 		/* A run that has just begun, or never did, has not ended. */
 		int64_t ended = c->finished_at ? c->finished_at : c->restarting ? now : c->created_at;
-		human_duration(now - ended, span);
+		duration_format_human(now - ended, span);
 		snprintf(out, 96, "%s (%d) %s ago", c->restarting ? "Restarting" : "Exited", c->exit_code, span);
 	} else {
 		strcpy(out, "Created");

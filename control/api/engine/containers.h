@@ -18,8 +18,6 @@ const char *container_state(const struct agent_container *c);
 const char *container_image(const struct agent_container *c);
 /* "Up 5 seconds (healthy)", "Exited (0) 9 minutes ago", "Created". Pure. */
 void container_status(const struct agent_container *c, int64_t now_ns, char out[96]);
-/* In docker's words: "Less than a second", "About a minute", "3 hours". Pure. */
-void human_duration(int64_t ns, char out[48]);
 /* The short form of /containers/json. size_rw: bytes of the writable layer, -1 when not asked for. */
 void view_container_summary(struct jw *w, struct api *a, const struct agent_container *c, int64_t now_ns,
                             int64_t size_rw, int minor);

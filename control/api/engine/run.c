@@ -54,18 +54,10 @@ static void on_created(void *arg, int code, const struct mesh_err *err)
 
 static void make_name(struct api *a, char out[64])
 {
-	static const char *const left[] = { "amber", "brisk", "coral", "dusty", "early", "frosty", "golden", "hazel",
-		                            "ivory", "jolly", "kind",  "lunar", "misty", "noble",  "opal",   "proud" };
-	static const char *const right[] = { "alder", "birch", "cedar", "elm",  "fern",  "heath", "iris",  "juniper",
-		                             "larch", "maple", "oak",   "pine", "rowan", "sedge", "thyme", "willow" };
-	struct mesh_rng *rng = a->ops->rng(a->arg);
-	unsigned tries = 0;
-	do {
-		int n = snprintf(out, 64, "%s_%s", left[mesh_rng_below(rng, ARRAY_SIZE(left))],
-		                 right[mesh_rng_below(rng, ARRAY_SIZE(right))]);
-		if (tries++ >= 8) /* most names without a number are taken */
-			snprintf(out + n, (size_t)(64 - n), "%u", (unsigned)mesh_rng_below(rng, 100000));
-	} while (standalone_check_name(api_agent(a), out, NULL));
+	unsigned attempt = 0;
+	do
+		mesh_name_make(a->ops->rng(a->arg), attempt++, out);
+	while (standalone_check_name(api_agent(a), out, NULL));
 }
 
 struct used {

@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "base/base64.h"
 #include "base/mem.h"
 #include "control/agent/agent.h"
 #include "control/agent/oci/spec.h"
@@ -92,7 +93,7 @@ static bool is_usual(const char *option)
 static json_t *own_seccomp(const char *profile)
 {
 	struct buf b = { 0 };
-	md_base64_encode(&b, profile, strlen(profile));
+	base64_encode(&b, profile, strlen(profile));
 	json_t *seccomp = json_pack("{s:s,s:s}", "Mode", "custom", "Profile", buf_str(&b));
 	buf_fini(&b);
 	return seccomp;

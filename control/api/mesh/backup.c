@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The swarm to a file and back: GET /_mesh/swarm/backup, POST /_mesh/swarm/restore. The passphrase is in a header, in base64. */
+#include "base/base64.h"
 #include "base/mem.h"
 #include "control/api/mesh/handlers.h"
 
@@ -10,7 +11,7 @@ static char *take_passphrase(struct req *r)
 {
 	const char *text = req_header(r, PASSPHRASE);
 	struct bytes b = { 0 };
-	if (!text || md_base64url_decode(text, &b) || !b.n || memchr(b.p, 0, b.n)) {
+	if (!text || base64url_decode(text, &b) || !b.n || memchr(b.p, 0, b.n)) {
 		bytes_set(&b, NULL, 0);
 		req_error(r, 400, "a passphrase is required, in the header " PASSPHRASE " in base64");
 		return NULL;

@@ -2,6 +2,7 @@
 /* The cluster: init, join, leave, update, unlock keys. */
 #include <stdio.h>
 
+#include "base/base64.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/api/common/body.h"
@@ -246,7 +247,7 @@ void api_swarm_unlockkey(struct req *r)
 	struct buf key = { 0 };
 	if (c->spec.encryption.autolock && c->unlock_key.n) {
 		buf_puts(&key, "SWMKEY-1-");
-		md_base64_encode(&key, c->unlock_key.p, c->unlock_key.n);
+		base64_encode(&key, c->unlock_key.p, c->unlock_key.n);
 		while (key.len && key.data[key.len - 1] == '=')
 			key.len--;
 	}

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Follows the documents from a name to the image's configuration, then fetches the layers that the node lacks. */
+#include "base/sha256.h"
 #include "control/helpers/registry/registry.h"
 
 #include <errno.h>
@@ -44,7 +45,7 @@ static int get(const char *kind, const char *digest, const char *tag, struct buf
 	int rc = client_get(&client, path, streq(kind, "manifests") ? ACCEPT : NULL, MAX_DOCUMENT, out, type, err);
 	if (rc)
 		return rc;
-	image_digest(out->data, out->len, hex);
+	sha256_text(out->data, out->len, hex);
 	if (digest && !streq(digest, hex))
 		return mesh_fail(err, MESH_E_CORRUPT, "registry %s: %.19s does not match its digest", client.host,
 		                 digest);

@@ -10,6 +10,7 @@
 
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/sha256.h"
 #include "control/distribution/manifest.h"
 
 #define MAX_CONFIG (4u << 20)
@@ -75,7 +76,7 @@ static int compress_layer(const char *shim, char *const *layer, const char *path
 
 static int put_blob(struct client *c, const void *data, size_t n, struct blob *out, struct mesh_err *err)
 {
-	image_digest(data, n, out->digest);
+	sha256_text(data, n, out->digest);
 	out->size = n;
 	return client_put_blob(c, out->digest, data, n, err);
 }
@@ -142,7 +143,7 @@ static int put_manifest(struct client *c, const char *reference, const struct bl
 		write_manifest(&manifest, &formats[i], blobs, n);
 		rc = client_put_manifest(c, reference, formats[i].manifest, &manifest, err);
 	}
-	image_digest(manifest.data, manifest.len, digest);
+	sha256_text(manifest.data, manifest.len, digest);
 	printf("%s %zu\n", digest, manifest.len);
 	buf_fini(&manifest);
 	return rc == MESH_E_UNSUPPORTED ? MESH_E_NOT_FOUND : rc;

@@ -423,23 +423,10 @@ int service_spec_resolve(const struct store *s, struct md_service_spec *spec, st
 
 void service_spec_name(struct md_service_spec *spec, const struct store *s, struct mesh_rng *rng)
 {
-	static const char *const left[] = { "brave", "bright", "calm",  "clever", "eager", "gentle", "happy", "keen",
-		                            "kind",  "lively", "lucid", "merry",  "quick", "quiet",  "sharp", "steady",
-		                            "sunny", "swift",  "vivid", "warm",   "wise",  "witty",  "bold",  "fair" };
-	static const char *const right[] = { "badger",  "beaver", "crane", "dolphin", "falcon", "finch",
-		                             "fox",     "gecko",  "hare",  "heron",   "ibex",   "jay",
-		                             "kestrel", "lark",   "lynx",  "marten",  "otter",  "owl",
-		                             "raven",   "robin",  "seal",  "stork",   "swan",   "wren" };
-	for (unsigned i = 0;; i++) {
-		const char *a = left[mesh_rng_below(rng, ARRAY_SIZE(left))];
-		const char *b = right[mesh_rng_below(rng, ARRAY_SIZE(right))];
-		char *name = i < 8 ? xasprintf("%s_%s", a, b)
-		                   : xasprintf("%s_%s%u", a, b, (unsigned)mesh_rng_below(rng, 1000000));
-		bool taken = store_by_name(s, STORE_SERVICE, name) != NULL;
-		if (!taken)
-			str_set(&spec->name, name);
-		free(name);
-		if (!taken)
-			return;
-	}
+	char name[MESH_NAME_MAX];
+	unsigned attempt = 0;
+	do
+		mesh_name_make(rng, attempt++, name);
+	while (store_by_name(s, STORE_SERVICE, name));
+	str_set(&spec->name, name);
 }

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "base/base64.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/meshd/cluster/certificate.h"
@@ -112,7 +113,7 @@ static int parse(const char *text, struct bytes *key, struct mesh_err *err)
 	size_t n = strlen(PREFIX);
 	/* The text has no base64 padding. */
 	CLEAN_FREE char *padded = strncmp(text, PREFIX, n) ? NULL : xasprintf("%s=", text + n);
-	int rc = padded ? md_base64_decode(padded, key) : MESH_E_INVALID;
+	int rc = padded ? base64_decode(padded, key) : MESH_E_INVALID;
 	if (padded)
 		mesh_wipe(padded, strlen(padded));
 	return rc ? mesh_fail(err, MESH_E_INVALID, "invalid key string") : 0;

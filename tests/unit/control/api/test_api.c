@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The API from a client's side, over a cluster in memory. */
+#include "base/base64.h"
 #include "tests/support/api_asks.h"
 
 static void ping_and_versions(void **state)
@@ -393,7 +394,7 @@ static void sizes_and_names(void **state)
 			memset(data, 'x', size);
 			buf_clear(&b);
 			buf_printf(&b, "{\"Name\":\"n%zu\",\"Data\":\"", size);
-			md_base64_encode(&b, data, size);
+			base64_encode(&b, data, size);
 			buf_puts(&b, "\"}");
 			free(data);
 			snprintf(path, sizeof(path), "/%ss/create", kinds[k].kind);

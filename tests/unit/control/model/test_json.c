@@ -138,41 +138,13 @@ static void numbers(void **state)
 	buf_fini(&w.b);
 }
 
-static void base64(void **state)
-{
-	static const char *const wrong[] = { "a", "ab", "abc", "ab=c", "ab==c", "a===", "ab\n=", "ab-_", "====" };
-	static const char plain[] = "\x00\x01\xfe\xff mesh";
-	(void)state;
-	for (size_t n = 0; n < sizeof(plain); n++) {
-		struct buf text = { 0 };
-		struct bytes back = { 0 };
-		md_base64_encode(&text, plain, n);
-		assert_int_equal(md_base64_decode(buf_str(&text), &back), 0);
-		assert_int_equal(back.n, n);
-		if (n)
-			assert_memory_equal(back.p, plain, n);
-		bytes_set(&back, NULL, 0);
-		buf_fini(&text);
-	}
-	for (size_t i = 0; i < ARRAY_SIZE(wrong); i++) {
-		struct bytes b;
-		assert_int_equal(md_base64_decode(wrong[i], &b), MESH_E_INVALID);
-		assert_null(b.p);
-	}
-	struct bytes url = { 0 };
-	assert_int_equal(md_base64url_decode("-_8", &url), 0);
-	assert_int_equal(url.n, 2);
-	assert_memory_equal(url.p, "\xfb\xff", 2);
-	bytes_set(&url, NULL, 0);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(errors_name_the_path),       cmocka_unit_test(unknown_is_collected),
 		cmocka_unit_test(keys_match_as_in_go),        cmocka_unit_test(read_only_and_secret),
 		cmocka_unit_test(optional_is_not_zero),       cmocka_unit_test(numbers),
-		cmocka_unit_test(text_is_escaped_and_mended), cmocka_unit_test(base64),
+		cmocka_unit_test(text_is_escaped_and_mended),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Rotation of the cluster's root: what is trusted and who signs at each step, and whom the steps wait for. */
+#include "base/base64.h"
 #include "control/meshd/manager/roots.h"
 #include "tests/unit/control/net/net_fixture.h"
 
@@ -167,7 +168,7 @@ static void every_node_is_waited_for(void **state)
 static char *pem_of_key(const struct bytes *key)
 {
 	struct buf text = { 0 }, out = { 0 };
-	md_base64_encode(&text, key->p, key->n);
+	base64_encode(&text, key->p, key->n);
 	buf_puts(&out, "-----BEGIN EC PRIVATE KEY-----\n");
 	for (size_t i = 0; i < text.len; i += 64) {
 		buf_put(&out, text.data + i, text.len - i < 64 ? text.len - i : 64);
