@@ -376,6 +376,9 @@ void ebpf_detach_all(struct ebpf *e);
 bool ebpf_swap_hooks(struct ebpf *h);
 void ebpf_remove_dir(const char *dir);
 
+/* stats.c: the words of ABI_DROPS and ABI_EVENTS, by number. */
+extern const char *const ebpf_drop_ids[], *const ebpf_drop_texts[], *const ebpf_event_ids[];
+
 /* instance.c. Where maps are pinned: named by ABI_LAYOUT and the size of the flow tables. The caller frees. */
 char *ebpf_map_dir(const struct ebpf_config *c);
 /* As ebpf_open, with the maps in map_dir and without socket hooks; handover: with those programs. */

@@ -5,17 +5,17 @@
 
 #include "dataplane/ebpf/internal.h"
 
-static const char *const drop_ids[] = {
+const char *const ebpf_drop_ids[] = {
 #define X(name, id, text) id,
 	ABI_DROPS(X)
 #undef X
 };
-static const char *const drop_texts[] = {
+const char *const ebpf_drop_texts[] = {
 #define X(name, id, text) text,
 	ABI_DROPS(X)
 #undef X
 };
-static const char *const event_ids[] = {
+const char *const ebpf_event_ids[] = {
 #define X(name, id, text) id,
 	ABI_EVENTS(X)
 #undef X
@@ -76,8 +76,8 @@ bool ebpf_drop(struct ebpf *e, unsigned i, const char **id, const char **text, u
 {
 	if (i >= DROP_MAX)
 		return false;
-	*id = drop_ids[i];
-	*text = drop_texts[i];
+	*id = ebpf_drop_ids[i];
+	*text = ebpf_drop_texts[i];
 	*packets = counters_sum(e->drops_fd, i);
 	return true;
 }
@@ -122,10 +122,10 @@ void ebpf_stats(struct ebpf *e, struct dp_stats *out)
 		     { "nodes", &e->nodes } };
 
 	for (uint32_t i = 0; i < DROP_MAX; i++)
-		add_count(&out->drops, drop_ids[i], drop_texts[i], counters_sum(e->drops_fd, i));
+		add_count(&out->drops, ebpf_drop_ids[i], ebpf_drop_texts[i], counters_sum(e->drops_fd, i));
 	struct abi_events events = counters_events(e);
 	for (uint32_t i = 0; i < EVENT_MAX; i++)
-		add_count(&out->events, event_ids[i], event_texts[i], events.n[i]);
+		add_count(&out->events, ebpf_event_ids[i], event_texts[i], events.n[i]);
 	add_backends_used(e, out);
 	for (size_t i = 0; i < ARRAY_SIZE(ours); i++)
 		add_table(out, ours[i].name, ours[i].t->entries.count, ours[i].t->max);

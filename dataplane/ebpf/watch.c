@@ -24,21 +24,6 @@ static const char *const verdict_ids[] = {
 	ABI_VERDICTS(X)
 #undef X
 };
-static const char *const drop_ids[] = {
-#define X(name, id, text) id,
-	ABI_DROPS(X)
-#undef X
-};
-static const char *const drop_texts[] = {
-#define X(name, id, text) text,
-	ABI_DROPS(X)
-#undef X
-};
-static const char *const event_ids[] = {
-#define X(name, id, text) id,
-	ABI_EVENTS(X)
-#undef X
-};
 
 /* ---- one event ---- */
 
@@ -82,8 +67,8 @@ int ebpf_packet_decode(const void *p, size_t n, struct dp_packet *out)
 		.watchers = s.watchers,
 		.hook = hook_ids[s.hook],
 		.verdict = verdict_ids[s.verdict],
-		.reason = dropped ? drop_ids[s.reason] : "",
-		.text = dropped ? drop_texts[s.reason] : "",
+		.reason = dropped ? ebpf_drop_ids[s.reason] : "",
+		.text = dropped ? ebpf_drop_texts[s.reason] : "",
 		.from = place(s.saddr, s.sport),
 		.to = place(s.daddr, s.dport),
 		.new_from = place(s.new_saddr, s.new_sport),
@@ -107,7 +92,7 @@ int ebpf_packet_decode(const void *p, size_t n, struct dp_packet *out)
 	}
 	for (unsigned i = 0; i < EVENT_MAX; i++)
 		if (s.notes & 1u << i)
-			out->notes[out->n_notes++] = event_ids[i];
+			out->notes[out->n_notes++] = ebpf_event_ids[i];
 	return 0;
 }
 _Static_assert(EVENT_MAX <= DP_NOTES_MAX, "room for every note");

@@ -102,8 +102,7 @@ static void reopen_as_other_layout(const char *lacks)
 	}
 #define TASK_ANSWER                                                                                                    \
 	{                                                                                                              \
-		.smac = T1_MAC, .src = "10.0.0.11", .dst = CLIENT, .sport = 80, .dport = 5000, .proto = TCP,           \
-		.tcp = ACK                                                                                             \
+		T1_TO(CLIENT), .sport = 80, .dport = 5000, .proto = TCP, .tcp = ACK                                    \
 	}
 #define AT_TASK                                                                                                        \
 	{                                                                                                              \
@@ -138,14 +137,7 @@ static void everything_is_there_after(void **state)
 		{ "the service answers with its own address",
 		  PROG_VXLAN,
 		  VX,
-		  { .smac = O2_MAC,
-		    .dmac = O1_MAC,
-		    .src = "10.0.1.12",
-		    .dst = "10.0.1.11",
-		    .sport = 200,
-		    .dport = 100,
-		    .proto = TCP,
-		    .tcp = ACK },
+		  { O2_TO_O1, .sport = 200, .dport = 100, .proto = TCP, .tcp = ACK },
 		  TC_ACT_REDIRECT,
 		  .vni = VNI,
 		  .from = N2,
@@ -262,13 +254,7 @@ static void every_phase_finds_who_knows(void **state)
 	static const struct row lost = { "nobody knows it",
 		                         PROG_TASK,
 		                         H1,
-		                         { .smac = T1_MAC,
-		                           .src = "10.0.0.11",
-		                           .dst = CLIENT,
-		                           .sport = 80,
-		                           .dport = 4999,
-		                           .proto = TCP,
-		                           .tcp = ACK },
+		                         { T1_TO(CLIENT), .sport = 80, .dport = 4999, .proto = TCP, .tcp = ACK },
 		                         TC_ACT_OK };
 	static const struct row question = {
 		"a datagram to a service",
@@ -281,13 +267,7 @@ static void every_phase_finds_who_knows(void **state)
 		"its answer comes before the last copy",
 		PROG_VXLAN,
 		VX,
-		{ .smac = O2_MAC,
-		  .dmac = O1_MAC,
-		  .src = "10.0.1.12",
-		  .dst = "10.0.1.11",
-		  .sport = 200,
-		  .dport = 101,
-		  .proto = UDP },
+		{ O2_TO_O1, .sport = 200, .dport = 101, .proto = UDP },
 		TC_ACT_REDIRECT,
 		.vni = VNI,
 		.from = N2,

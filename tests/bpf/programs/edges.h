@@ -7,7 +7,7 @@
 #include "tests/bpf/programs/task.h"
 
 #define NOWHERE "203.0.113.9"
-#define FROM_INGRESS(p) .smac = FROM_N2, .dmac = T1_MAC, .src = CLIENT, .dst = N2, .sport = 5000, .dport = p
+#define FROM_INGRESS(p) VIA_N2(CLIENT), .sport = 5000, .dport = p
 
 static void edges(void **state)
 {
@@ -64,13 +64,7 @@ static void edges(void **state)
 		{ "its answer",
 		  PROG_TASK,
 		  H1,
-		  { .smac = T1_MAC,
-		    .src = "10.0.0.11",
-		    .dst = NOWHERE,
-		    .sport = 80,
-		    .dport = 1,
-		    .proto = TCP,
-		    .tcp = SYN | ACK },
+		  { T1_TO(NOWHERE), .sport = 80, .dport = 1, .proto = TCP, .tcp = SYN | ACK },
 		  DROPS(NO_ROUTE) },
 		{ "its answer, from elsewhere",
 		  PROG_VXLAN,
@@ -162,20 +156,18 @@ static void uses_a_port_again(uint8_t proto, enum abi_flow_state taken, uint8_t 
 		           { C(8081), .proto = proto, .tcp = begins },
 		           TC_ACT_REDIRECT,
 		           .out = { .dst = "10.0.0.11", .dport = 80, .proto = proto, .tcp = begins, .ttl = 63 } };
-	struct row answer = {
-		"its answer is its own, not that of the old one",
-		PROG_TASK,
-		H1,
-		{ .smac = T1_MAC, .src = "10.0.0.11", .dst = CLIENT, .sport = 80, .proto = proto, .tcp = answered },
-		TC_ACT_REDIRECT,
-		.out = { .src = N1,
-		         .dst = CLIENT,
-		         .sport = 8081,
-		         .dport = 5000,
-		         .proto = proto,
-		         .tcp = answered,
-		         .ttl = 63 }
-	};
+	struct row answer = { "its answer is its own, not that of the old one",
+		              PROG_TASK,
+		              H1,
+		              { T1_TO(CLIENT), .sport = 80, .proto = proto, .tcp = answered },
+		              TC_ACT_REDIRECT,
+		              .out = { .src = N1,
+		                       .dst = CLIENT,
+		                       .sport = 8081,
+		                       .dport = 5000,
+		                       .proto = proto,
+		                       .tcp = answered,
+		                       .ttl = 63 } };
 	struct ip_addr t1 = ip_of("10.0.0.11");
 
 	ebpf_flow_purge(e, &t1);

@@ -38,6 +38,9 @@ static const char *const dev_names[] = { "up0", "h0", "h1", "h2", "vx", "lo" };
 #define REPLY_MAC "02:50:00:00:00:01"
 #define FROM_N1 "02:4c:ac:1f:09:0b"
 #define FROM_N2 "02:4c:ac:1f:09:0c"
+#define O2_TO_O1 .smac = O2_MAC, .dmac = O1_MAC, .src = "10.0.1.12", .dst = "10.0.1.11"
+#define VIA_N2(client) .smac = FROM_N2, .dmac = T1_MAC, .src = client, .dst = N2
+#define T1_TO(client) .smac = T1_MAC, .src = "10.0.0.11", .dst = client
 #define C(p) .src = CLIENT, .dst = N1, .sport = 5000, .dport = p
 
 static unsigned devs[DEV_MAX];

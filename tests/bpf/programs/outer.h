@@ -8,9 +8,7 @@
 
 #include "tests/bpf/programs/node.h"
 
-static const struct pk neighbour = {
-	.smac = O2_MAC, .dmac = O1_MAC, .src = "10.0.1.12", .dst = "10.0.1.11", .sport = 1, .dport = 2, .proto = UDP
-};
+static const struct pk neighbour = { O2_TO_O1, .sport = 1, .dport = 2, .proto = UDP };
 
 /* Changes bytes of a valid packet. at counts from the frame's start; 14 IP, 34 UDP, 42 VXLAN, 50 the inner frame. */
 struct mutation {

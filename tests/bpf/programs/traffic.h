@@ -211,12 +211,7 @@ static unsigned passed_on(unsigned first)
 			         .dev = VX,
 			         .vni = INGRESS_VNI,
 			         .from = N2,
-			         .in = { .smac = FROM_N2,
-			                 .dmac = T1_MAC,
-			                 .src = CLIENT,
-			                 .dst = N2,
-			                 .sport = (uint16_t)(40000 + f),
-			                 .dport = 8098,
+			         .in = { VIA_N2(CLIENT), .sport = (uint16_t)(40000 + f), .dport = 8098,
 			                 .proto = UDP } };
 		size_t len = build(&r.in, in_mem + 2), out_len;
 		uint64_t chances = counters_events(e).n[EVENT_SECOND_CHANCE];
