@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: packets to a service that sleeps go to the daemon. It holds them until a task serves, and then sends them again
- *       from where they came (dataplane/hold.h).
+ *       from where they came (dataplane/plan/hold.h).
  */
 #ifndef BPF_HOLD_H
 #define BPF_HOLD_H

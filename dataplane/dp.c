@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "dataplane/dp_int.h"
-#include "dataplane/state/local.h"
+#include "dataplane/plan/local.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/pins.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Packets to sleeping services: reads them from a veth pair that the driver sends them into, and sends them again once a
- * task serves. dataplane/hold.h decides.
+ * task serves. dataplane/plan/hold.h decides.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -17,7 +17,7 @@
 #include "base/log.h"
 #include "bpf/abi.h"
 #include "dataplane/dp_int.h"
-#include "dataplane/hold.h"
+#include "dataplane/plan/hold.h"
 #include "dataplane/netlink/netns.h"
 
 #define READ_MAX 256 /* packets, before the thread does other things */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   what the parts of the data plane's thread share. Private to dataplane/dp*.c and the drivers.
+ * Role:   what the parts of the data plane's thread share. Private to dataplane/dp*.c.
  * Thread: everything here belongs to the data plane's thread, but for the queue and the last statistics (lock).
  */
 #ifndef DATAPLANE_DP_INT_H
@@ -334,7 +334,7 @@ void dp_close_socket(struct dp *d, struct dp_socks *s, const struct ct_flow *f);
 void dp_socks_fini(struct dp_socks *s);
 
 /*
- * dp_hold.c: clients of sleeping services (dataplane/hold.h). dp_hold_want() makes the device that the driver sends
+ * dp_hold.c: clients of sleeping services (dataplane/plan/hold.h). dp_hold_want() makes the device that the driver sends
  * their packets to; its name is dp_hold_device().
  */
 void dp_hold_want(struct dp *d);

@@ -59,7 +59,7 @@ OWNER = {
     r"nftables/.*": r"(?!)",  # nobody: docs/decisions/0033-own-rules-by-libnftnl.md
     r"bpf/(libbpf|bpf|btf)\.h": r"dataplane/ebpf/",
     r"wolfssl/.*": r"control/net/|cli/core/tls\.c",
-    r"nettle/.*": r"base/sha256\.c|control/(distribution/|helpers/|api/http/websocket\.c)",
+    r"nettle/.*": r"base/sha256\.c|control/(helpers/|api/http/websocket\.c)",
     r"z(lib|std)\.h": r"control/(image|helpers|distribution)/",
     r"curl/.*": r"control/helpers/registry/",
     r"microhttpd\.h": r"control/api/",

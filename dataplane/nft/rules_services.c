@@ -3,7 +3,7 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "dataplane/hold.h"
+#include "dataplane/plan/hold.h"
 #include "dataplane/nft/rules_int.h"
 
 #define SLOTS 128

@@ -3,7 +3,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "dataplane/hold.h"
+#include "dataplane/plan/hold.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 

@@ -3,7 +3,7 @@
  * Role:  when the last task of a service goes, and when one comes back. For services whose label mesh.autoscale begins
  *        with 0.
  * Rules: a service sleeps once none of its tasks has heard from anybody for `idle`; never while a report is missing.
- *        A node that has clients for it calls it (dataplane/hold.h).
+ *        A node that has clients for it calls it (dataplane/plan/hold.h).
  * Pure:  no state.
  */
 #ifndef CONTROL_MANAGER_ORCHESTRATOR_SLEEP_H

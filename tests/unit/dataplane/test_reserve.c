@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "dataplane/state/local.h"
+#include "dataplane/plan/local.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nft/sources.h"
 #include "dataplane/reserve.h"

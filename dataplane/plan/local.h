@@ -3,8 +3,8 @@
  * Role: chooses the subnet for tasks on no network. dockerd and others use the same private ranges: a subnet in which
  *       another program has a route is not taken. Pure.
  */
-#ifndef DATAPLANE_STATE_LOCAL_H
-#define DATAPLANE_STATE_LOCAL_H
+#ifndef DATAPLANE_PLAN_LOCAL_H
+#define DATAPLANE_PLAN_LOCAL_H
 
 #include "dataplane/ebpf/ebpf.h"
 #include "dataplane/netlink/kern.h"

@@ -11,8 +11,8 @@
  *          SYN-ACK: then a SYN that is repeated after its usual time counts, too. A second datagram counts likewise.
  * Bounds:  HOLD_MAX packets, of them HOLD_SERVICE_MAX for one service; HOLD_NS each.
  */
-#ifndef DATAPLANE_HOLD_H
-#define DATAPLANE_HOLD_H
+#ifndef DATAPLANE_PLAN_HOLD_H
+#define DATAPLANE_PLAN_HOLD_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/hold.h"
+#include "dataplane/plan/hold.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "base/clock.h"
-#include "dataplane/hold.h"
+#include "dataplane/plan/hold.h"
 
 enum { SYN = 2, RST = 4, ACK = 16 };
 #define WEB 7

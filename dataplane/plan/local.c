@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "dataplane/state/local.h"
+#include "dataplane/plan/local.h"
 
 #include <arpa/inet.h>
 
