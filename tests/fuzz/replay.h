@@ -4,10 +4,11 @@
 #define TESTS_FUZZ_REPLAY_H
 
 #include <dirent.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "tests/support/test.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 
@@ -58,6 +59,28 @@ static inline size_t replay_corpus(const char *dir, unsigned mutations)
 	}
 	closedir(d);
 	return files;
+}
+
+struct replay {
+	const char *dir;
+	unsigned mutations;
+	size_t min_files;
+};
+
+static inline void replay_test(void **state)
+{
+	const struct replay *r = *state;
+	assert_true(replay_corpus(r->dir, r->mutations) >= r->min_files);
+}
+
+/* Runs the one test of a target: dir has at least min_files files, and the target survives them and their mutations. */
+static inline int replay_main(const char *dir, unsigned mutations, size_t min_files)
+{
+	struct replay r = { dir, mutations, min_files };
+	const struct CMUnitTest tests[] = {
+		{ .name = "corpus_is_survived", .test_func = replay_test, .initial_state = &r },
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
 }
 
 #endif

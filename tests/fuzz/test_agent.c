@@ -1,14 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <dirent.h>
 #include <stdio.h>
 
 #include "base/id.h"
+#include "tests/support/test.h"
 #include "tests/fuzz/fuzz_agent.c"
 
 #define CORPUS "tests/fuzz/corpus/agent"

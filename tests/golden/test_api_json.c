@@ -3,10 +3,6 @@
  * Answers recorded from the real engine are read into our objects and written again: the text must be the same, with
  * its names, order and omissions. All fields that the real client sends must be known.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
 #include <dirent.h>
 #include <stdio.h>
 
@@ -14,6 +10,7 @@
 #include "base/mem.h"
 #include "control/api/swarm/view.h"
 #include "control/model/json.h"
+#include "tests/support/test.h"
 
 #define DIR_NAME "tests/golden/api_json"
 

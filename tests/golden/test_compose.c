@@ -12,15 +12,12 @@
  * = value", "- path"). For a title that begins with "config:" the merged file is printed instead. GOLDEN_UPDATE=1
  * writes new results. compose/seeds/ has whole files of real projects.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
 #include <errno.h>
 #include <stdio.h>
 #include <time.h>
 
 #include "tests/support/compose.h"
+#include "tests/support/test.h"
 
 #define DIR_NAME "tests/golden/compose"
 

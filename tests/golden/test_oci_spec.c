@@ -1,11 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Compares config.json with golden files, one for each case. GOLDEN_UPDATE=1 writes new ones. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +9,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/agent/oci/spec.h"
+#include "tests/support/test.h"
 
 #define DIR "tests/golden/oci"
 

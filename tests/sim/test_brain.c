@@ -6,13 +6,8 @@
  *
  * MESH_SIM_SEEDS: the number of seeds (default 300). MESH_SIM_SEED: only this one, with a trace on stderr.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "tests/sim/faults.h"
+#include "tests/support/test.h"
 
 /* ---- services and checks ---- */
 

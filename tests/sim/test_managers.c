@@ -7,14 +7,9 @@
  *
  *   MESH_SIM_SEED=n  runs one seed, with its trace      MESH_SIM_SEEDS=n  runs that many
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "tests/sim/cluster_faults.h"
 #include "tests/sim/settle.h"
+#include "tests/support/test.h"
 
 #define FORM_MAX (60 * SEC)
 #define FAULTS (25 * SEC)

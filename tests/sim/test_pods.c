@@ -1,15 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Pods: the n-th tasks of their services stay on one node, through lost and drained nodes, updates and new leaders. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "control/manager/admission/checks.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/model/pod.h"
 #include "tests/support/brain_world.h"
+#include "tests/support/test.h"
 
 #define GB (1LL << 30)
 

@@ -7,17 +7,13 @@
  *
  *   MESH_SIM_SEED=n  runs one seed      MESH_SIM_SEEDS=n  runs that many
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
-#include <cmocka.h>
 
 #include "base/map.h"
 #include "base/mem.h"
 #include "control/manager/raft/mark.h"
 #include "tests/sim/raft_rules.h"
+#include "tests/support/test.h"
 
 #define NODES 5
 #define FAULTS_MS 6000

@@ -3,14 +3,9 @@
  * Jobs that run by the clock, in virtual time: each time makes one run, over changes of the leader, refused
  * transactions, clocks that are set, and hours without any manager.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "control/model/cron.h"
 #include "tests/support/brain_world.h"
+#include "tests/support/test.h"
 
 #define MINUTE (60 * NS_PER_SEC)
 #define HOUR (60 * MINUTE)

@@ -3,15 +3,11 @@
 #ifndef TESTS_SUPPORT_API_ASKS_H
 #define TESTS_SUPPORT_API_ASKS_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
-
 #include "base/clock.h"
 #include "control/model/json.h"
 #include "tests/support/api_server.h"
 #include "tests/support/http_client.h"
+#include "tests/support/test.h"
 
 static struct server server;
 static struct http client;

@@ -3,14 +3,9 @@
 #ifndef TESTS_SUPPORT_BPF_CALLS_H
 #define TESTS_SUPPORT_BPF_CALLS_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "base/err.h"
 #include "dataplane/ebpf/ebpf.h"
+#include "tests/support/test.h"
 
 static inline struct ip_addr ip_of(const char *text)
 {

@@ -3,14 +3,10 @@
 #ifndef TESTS_SUPPORT_BRAIN_SERVICES_H
 #define TESTS_SUPPORT_BRAIN_SERVICES_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <time.h>
-#include <cmocka.h>
 
 #include "tests/support/brain_world.h"
+#include "tests/support/test.h"
 
 #define assert_running(w, name, image, n)                                                                              \
 	do {                                                                                                           \

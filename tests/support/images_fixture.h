@@ -3,12 +3,7 @@
 #ifndef TESTS_SUPPORT_IMAGES_FIXTURE_H
 #define TESTS_SUPPORT_IMAGES_FIXTURE_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
-#include <cmocka.h>
 
 #include <arpa/inet.h>
 #include <libgen.h>
@@ -21,6 +16,7 @@
 #include "base/mem.h"
 #include "control/image/images.h"
 #include "tests/support/shell.h"
+#include "tests/support/test.h"
 
 struct fixture {
 	uv_loop_t loop;

@@ -3,22 +3,18 @@
 #ifndef TESTS_SUPPORT_WAL_FILES_H
 #define TESTS_SUPPORT_WAL_FILES_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
 #include <stdio.h>
 #include <sys/stat.h>
-#include <cmocka.h>
 
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/manager/raft/crc32c.h"
 #include "control/manager/raft/wal_impl.h"
+#include "tests/support/test.h"
 #include "tests/support/wal_clear.h"
 
 #define WAL_UNUSED __attribute__((unused))

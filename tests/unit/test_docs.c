@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /* docs/seeing.md lists every drop reason with the number, name and text that the programs use, and with advice. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "base/mem.h"
 #include "bpf/abi.h"
+#include "tests/support/test.h"
 
 static const char *const drops[][2] = {
 #define X(name, id, text) { id, text },

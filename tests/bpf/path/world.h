@@ -21,19 +21,17 @@
 #include <poll.h>
 #include <pthread.h>
 #include <sched.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <cmocka.h>
 
 #include "base/mem.h"
 #include "bpf/abi.h"
 #include "dataplane/ebpf/ebpf.h"
 #include "tests/support/bpf_calls.h"
+#include "tests/support/test.h"
 
 /* Traffic goes over IPv6, between the same tasks, nodes and clients. */
 static bool over6;

@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
-#include <cmocka.h>
 
 #include "base/base64.h"
 #include "base/buf.h"
@@ -16,6 +11,7 @@
 #include "base/map.h"
 #include "base/sha256.h"
 #include "base/loop_time.h"
+#include "tests/support/test.h"
 
 static void an_error_tells_its_story_from_the_outside_in(void **state)
 {

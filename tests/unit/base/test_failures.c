@@ -1,13 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Failing tasks of a service: restart attempts within a window, and the failure ratio of updates. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "control/manager/admission/admission.h"
 #include "tests/support/brain_world.h"
+#include "tests/support/test.h"
 
 /* Finds the task that should run and has this image (NULL: any); NULL when there is none. */
 static const struct md_task *running(const struct world *w, const char *image)

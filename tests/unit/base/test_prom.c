@@ -1,16 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Prometheus text: the writer, a node's statistics, and the checker that tests both. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "base/mem.h"
 #include "base/prom.h"
 #include "control/meshd/scrape.h"
 #include "dataplane/stats.h"
 #include "tests/support/prom_check.h"
+#include "tests/support/test.h"
 
 #define OK_TEXT(t) assert_null(prom_wrong(t))
 

@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "base/mem.h"
 #include "control/model/model.h"
+#include "tests/support/test.h"
 
 /* A service with fields of all types. */
 static struct md_service *sample(void)

@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What steers a terminal is escaped, wherever stdio cuts the text. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -11,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/terminal.h"
+#include "tests/support/test.h"
 
 static void escapes(void **state)
 {

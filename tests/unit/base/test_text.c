@@ -3,13 +3,10 @@
  * Stack and env files as editors, shells and web pages save them: they are read like the clean file, or refused with
  * the cause and the line.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
 #include <string.h>
 
 #include "tests/support/compose.h"
+#include "tests/support/test.h"
 
 /* "A=é\nB=2\n" in several encodings. */
 static const struct {

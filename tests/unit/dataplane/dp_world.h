@@ -17,10 +17,7 @@
 #include <netinet/in.h>
 #include <pthread.h>
 #include <sched.h>
-#include <setjmp.h>
 #include <signal.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
@@ -31,8 +28,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include <cmocka.h>
-
 #include "base/clock.h"
 #include "base/map.h"
 #include "dataplane/dns/dns.h"
@@ -41,6 +36,7 @@
 #include "dataplane/netlink/kern.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nft/nft.h"
+#include "tests/support/test.h"
 
 #define MARK "mtst"
 #define NODE "192.168.77.1"

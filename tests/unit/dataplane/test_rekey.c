@@ -3,17 +3,13 @@
  * New WireGuard keys: which step follows which, and whole clusters in virtual time. Nodes hear of each other late, their
  * daemons stop and crash, machines reboot and links fail. Between nodes that reached each other, no packet may be lost.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/id.h"
 #include "base/mem.h"
 #include "dataplane/rekey.h"
+#include "tests/support/test.h"
 
 #define NODES 5
 #define SESSION 180

@@ -1,15 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which peers the WireGuard device has, and how it gets there. tests/netns/test_encryption.py uses a real one. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 #include <libmnl/libmnl.h>
 #include <linux/wireguard.h>
 #include <netinet/in.h>
 
 #include "dataplane/dp_int.h"
+#include "tests/support/test.h"
 
 static struct wg_peer peer(uint8_t key, uint8_t addr, uint16_t port)
 {

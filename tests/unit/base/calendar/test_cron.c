@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Time zones and cron expressions: what is refused, and (expression, zone, time) -> next time. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
 #include <stdio.h>
 #include <time.h>
 
@@ -11,6 +7,7 @@
 #include "base/calendar/cron.h"
 #include "base/id.h"
 #include "base/mem.h"
+#include "tests/support/test.h"
 
 #define BERLIN "CET-1CEST,M3.5.0,M10.5.0/3"
 #define NEW_YORK "EST5EDT,M3.2.0,M11.1.0"

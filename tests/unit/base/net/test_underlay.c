@@ -1,14 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Names of nodes that are reached by IPv6: all releases derive the same, and neighbours never share one. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 
-#include <cmocka.h>
-
 #include "base/net/underlay.h"
+#include "tests/support/test.h"
 
 static const char *name_of(const char *text)
 {

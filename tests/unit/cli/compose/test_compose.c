@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Parts of the compose reader. Whole files are tested in tests/golden/test_compose.c. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
 #include <math.h>
 
 #include "tests/support/compose.h"
+#include "tests/support/test.h"
 
 static void arena_keeps_what_it_gave(void **state)
 {

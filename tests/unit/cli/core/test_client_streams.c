@@ -1,16 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Input on raw connections: detach keys and WebSocket frames. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "base/mem.h"
 #include "control/api/http/detach.h"
 #include "control/api/http/websocket.h"
+#include "tests/support/test.h"
 
 static void test_detach_keys(void **state)
 {

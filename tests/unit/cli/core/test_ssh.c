@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What ssh is started with for -H ssh://. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
-
 #include "base/buf.h"
+#include "tests/support/test.h"
 #include "cli/core/ssh.c"
 #include "tests/support/no_daemon.h"
 

@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
-
+#include "tests/support/test.h"
 #include "cli/core/api.c"
 #include "cli/core/http.c"
 #include "tests/support/no_daemon.h"

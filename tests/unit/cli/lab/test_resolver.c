@@ -1,13 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The lab's DNS server: it knows the lab's machines and no other names. Random bytes get a valid answer or none. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "base/id.h"
+#include "tests/support/test.h"
 #include "cli/lab/names.c"
 #include "cli/lab/resolver.c"
 

@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What meshctl machine makes of a machine's answer, of a target, and of files. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
-
+#include "tests/support/test.h"
 #include "cli/core/api.c"
 #include "cli/core/http.c"
 #include "cli/machine/facts.c"

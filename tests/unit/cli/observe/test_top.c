@@ -1,12 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* "meshctl top": turns two answers of the daemon into rows of rates. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
+#include "tests/support/test.h"
 #include "cli/core/api.c"
 #include "cli/core/args.c"
 #include "cli/core/help.c"

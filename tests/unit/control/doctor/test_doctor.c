@@ -1,17 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* "meshctl doctor": findings from reports, the sizes of its probes, and whether a ruleset drops a packet. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/doctor/findings.h"
 #include "control/doctor/firewall.h"
 #include "control/doctor/mtu.h"
+#include "tests/support/test.h"
 
 /* ---- findings ---- */
 

@@ -1,15 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Texts about images: references, platforms, configurations, lines of a Dockerfile, credentials. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
-#include <cmocka.h>
 
 #include "base/mem.h"
 #include "control/image/images_int.h"
 #include "control/api/images/images.h"
+#include "tests/support/test.h"
 
 static void references_read_as_docker_reads_them(void **state)
 {

@@ -3,16 +3,14 @@
 #include <arpa/inet.h>
 #include <dlfcn.h>
 #include <errno.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
-#include <cmocka.h>
 
 #include "base/mem.h"
 #include "control/meshd/scrape.h"
+#include "tests/support/test.h"
 
 /* ---- replaces a function of libuv: so many calls fail ---- */
 

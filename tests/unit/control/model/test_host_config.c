@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
-
 #include "base/mem.h"
 #include "control/model/host_config.h"
+#include "tests/support/test.h"
 
 static void stored_text_becomes_fields(void **state)
 {

@@ -1,12 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
-
 #include "base/mem.h"
 #include "control/model/json.h"
 #include "control/model/model.h"
+#include "tests/support/test.h"
 
 static void bad(const struct schema *s, const char *text, const char *want)
 {

@@ -6,20 +6,15 @@
 #ifndef TESTS_UNIT_CONTROL_NET_NET_FIXTURE_H
 #define TESTS_UNIT_CONTROL_NET_NET_FIXTURE_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <uv.h>
-
-#include <cmocka.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/net/ca.h"
 #include "control/net/identity.h"
+#include "tests/support/test.h"
 
 #define HOUR (3600 * NS_PER_SEC)
 

@@ -1,15 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <string.h>
-
-#include <cmocka.h>
 
 #include "base/mem.h"
 #include "control/net/frame.h"
 #include "control/net/net.h"
+#include "tests/support/test.h"
 
 static void feed(struct frame_rd *r, const uint8_t *p, size_t n)
 {

@@ -1,16 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
-#include <cmocka.h>
 
 #include "base/fs.h"
 #include "base/mem.h"
 #include "control/net/seal.h"
+#include "tests/support/test.h"
 
 static int setup(void **state)
 {

@@ -1,12 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A file that is read is the one that was written, or one sentence says why not. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
-
 #include "base/mem.h"
 #include "control/net/sealed_file.h"
+#include "tests/support/test.h"
 
 static uint8_t *content;
 #define CONTENT_BYTES (3 * SEALED_PIECE_BYTES + 100)

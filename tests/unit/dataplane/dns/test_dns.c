@@ -1,16 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The resolver's pure parts: messages (compared with ldns), zones, cache, lists of nameservers. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
 
-#include <cmocka.h>
 #include <ldns/ldns.h>
 
 #include "dataplane/dns/cache.h"
 #include "dataplane/dns/dns.h"
 #include "dataplane/dns/upstream.h"
+#include "tests/support/test.h"
 
 /* ---- helpers ------------------------------------------------------------------------------------- */
 

@@ -1,15 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /* Maglev tables: balance, weights, determinism, and few changes. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdbool.h>
-#include <stdint.h>
 #include <stdio.h>
-#include <cmocka.h>
 
 #include "base/id.h"
 #include "base/mem.h"
 #include "dataplane/ebpf/maglev.h"
+#include "tests/support/test.h"
 
 #define MAX 1000
 #define SLOTS (1u << MAGLEV_BITS_MAX)

@@ -5,16 +5,12 @@
 #include <net/if.h>
 #include <netinet/in.h>
 #include <sched.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <sys/resource.h>
 
-#include <cmocka.h>
-
 #include "dataplane/nft/compile.h"
 #include "dataplane/nft/rules.h"
+#include "tests/support/test.h"
 
 static struct ip_addr ip(const char *text)
 {

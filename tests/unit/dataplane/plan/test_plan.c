@@ -1,14 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Desired state and plan: the driver's contents, the order of changes, and convergence of plans. */
 #include <netinet/in.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
 
-#include <cmocka.h>
-
 #include "dataplane/plan/plan.h"
+#include "tests/support/test.h"
 
 static struct ip_addr ip(const char *text)
 {

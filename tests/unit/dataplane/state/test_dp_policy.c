@@ -3,16 +3,12 @@
  * Who may begin a connection with whom. The plan's table of rules, read as the BPF programs do, must agree with the
  * decision for random rules.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdio.h>
-
-#include <cmocka.h>
 
 #include "base/id.h"
 #include "dataplane/state/policy.h"
 #include "dataplane/plan/plan.h"
+#include "tests/support/test.h"
 
 #define SERVICES 4
 

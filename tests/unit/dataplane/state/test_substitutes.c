@@ -1,15 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* How the other tasks of a service matter for one that starts or stops. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <netinet/in.h>
 
 #include "base/mem.h"
 #include "dataplane/state/substitutes.h"
+#include "tests/support/test.h"
 
 static void test_silent_text(void **state)
 {

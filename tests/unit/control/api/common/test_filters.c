@@ -1,12 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
-
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/api/common/filters.h"
+#include "tests/support/test.h"
 
 /* An object with facts of all types, and a table with all ways to match. */
 struct facts {

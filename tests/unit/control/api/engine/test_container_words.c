@@ -1,15 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The states of containers, in the words of docker ps. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "base/clock.h"
 #include "control/api/engine/containers.h"
 #include "control/api/common/logs.h"
+#include "tests/support/test.h"
 
 static void test_status(void **state)
 {

@@ -1,16 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Turning the body of docker run into a task. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "control/agent/standalone/restart.h"
 #include "control/api/engine/run_spec.h"
+#include "tests/support/test.h"
 
 static int read_text(const char *text, struct md_task *t, struct mesh_err *err)
 {

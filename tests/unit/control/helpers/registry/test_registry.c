@@ -1,11 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Pulls from and pushes to a registry where things go wrong (tests/support/registry.py). */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
-#include <cmocka.h>
 
 #include <libgen.h>
 #include <signal.h>
@@ -14,6 +9,7 @@
 #include "base/mem.h"
 #include "control/image/images.h"
 #include "tests/support/shell.h"
+#include "tests/support/test.h"
 
 #define ALICE "eyJ1c2VybmFtZSI6ImFsaWNlIiwicGFzc3dvcmQiOiJzM2NyZXQifQ==" /* with the right password */
 #define TOKEN "eyJpZGVudGl0eXRva2VuIjoidG9rIn0="                         /* {"identitytoken":"tok"} */

@@ -3,16 +3,12 @@
  * Compares the allocator with a naive twin (a list of owners) over random lives of tasks and services with changing
  * leaders; and tests its rules: pools, overlaps, kept ports, error texts when something runs out.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
-#include <cmocka.h>
 
 #include "base/map.h"
 #include "base/net/ip_addr.h"
 #include "control/manager/allocator/allocator.h"
+#include "tests/support/test.h"
 
 static struct md_network *new_network(const char *id, const char *name, const char *subnet)
 {

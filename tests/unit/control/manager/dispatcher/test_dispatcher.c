@@ -1,10 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
-#include <cmocka.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
@@ -12,6 +7,7 @@
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/model/labels.h"
+#include "tests/support/test.h"
 
 /* Three nodes n1..n3, an overlay "blue", an ingress network, and a service with one task on n1. */
 struct world {

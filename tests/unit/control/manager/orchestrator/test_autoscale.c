@@ -1,11 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Autoscaled services: their labels, and the stored number of tasks. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -13,6 +7,7 @@
 #include "control/manager/orchestrator/autoscale.h"
 #include "control/manager/orchestrator/scale.h"
 #include "tests/support/brain_world.h"
+#include "tests/support/test.h"
 
 /* A service with these labels: "label=value label=value". */
 static struct md_service service(uint64_t replicas, const char *labels)

@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The managers of the cluster: from roles in the store to members of Raft, step by step. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
 #include <stdio.h>
 
 #include "base/mem.h"
 #include "control/manager/orchestrator/quorum.h"
+#include "tests/support/test.h"
 
 static struct store *store;
 static struct raft_conf conf;

@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A swarm that goes on from one manager's copy: what the store says then, and the log it begins with. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
 #include <ftw.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -13,6 +9,7 @@
 #include "control/manager/orchestrator/recovery.h"
 #include "control/manager/raft/seed.h"
 #include "control/manager/raft/wal.h"
+#include "tests/support/test.h"
 
 static struct mesh_rng rng;
 

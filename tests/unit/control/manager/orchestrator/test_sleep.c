@@ -1,15 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* When a service goes to sleep, and what wakes it. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
-#include <cmocka.h>
 
 #include "control/manager/orchestrator/scale.h"
 #include "control/manager/orchestrator/sleep.h"
 #include "tests/support/brain_world.h"
+#include "tests/support/test.h"
 
 #define S NS_PER_SEC
 

@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Task states: which changes the manager and the node may make. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "control/manager/orchestrator/task_moves.h"
+#include "tests/support/test.h"
 
 static void test_only_forward(void **state)
 {

@@ -1,14 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The numbers of the swarm's spec: what they mean, and which are refused. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/manager/orchestrator/tuning.h"
+#include "tests/support/test.h"
 
 static void assert_usual(const struct md_cluster_spec *s)
 {

@@ -1,13 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The Raft state machine, one rule at a time. tests/sim/test_raft.c simulates clusters. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include "base/mem.h"
 #include "control/manager/raft/raft.h"
+#include "tests/support/test.h"
 
 #define ELECTION 100
 #define HEARTBEAT 10

@@ -1,16 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Up to three members in one process, with a real loop and real files, and a transport that can be cut. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <dirent.h>
 #include <errno.h>
 #include <ftw.h>
 #include <glob.h>
 #include <stdio.h>
 #include <sys/stat.h>
-#include <cmocka.h>
 
 #include "base/clock.h"
 #include "base/fs.h"
@@ -19,6 +14,7 @@
 #include "base/mem.h"
 #include "control/manager/raft/raft_node_impl.h"
 #include "control/manager/raft/wal.h"
+#include "tests/support/test.h"
 
 #define MEMBERS 3
 #define PATIENCE_MS 60000

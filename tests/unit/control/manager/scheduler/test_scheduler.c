@@ -3,17 +3,13 @@
  * Compares the scheduler with a naive twin that recounts everything for each placement, over random clusters; and tests
  * the rules: constraints, resources, host ports, replicas per node, preferences, strategies, failures, error texts.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <stdio.h>
-#include <cmocka.h>
 
 #include "base/clock.h"
 #include "base/map.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/manager/scheduler/scheduler.h"
+#include "tests/support/test.h"
 
 #define GIB (1LL << 30)
 

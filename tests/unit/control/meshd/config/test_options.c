@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Where an option of meshd may stand, and which place counts. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +9,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "control/meshd/config/options.h"
+#include "tests/support/test.h"
 
 static char path[] = "/tmp/test_options.XXXXXX";
 static struct options o;

@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which nodes an image comes from, and how it spreads over many. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
 #include <stdio.h>
 
 #include "base/id.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "control/meshd/manager/finds.h"
+#include "tests/support/test.h"
 
 #define ID_ONE "sha256:1"
 #define ID_TWO "sha256:2"

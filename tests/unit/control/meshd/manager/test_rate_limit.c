@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
-
 #include "base/clock.h"
 #include "control/meshd/manager/rate_limit.h"
+#include "tests/support/test.h"
 
 static unsigned taken(struct rate_limit *r, unsigned weight, size_t bytes, int64_t now)
 {

@@ -1,13 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Credit and endings of streams, between the table of a manager and that of the node "a". */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
-
 #include "base/map.h"
 #include "control/meshd/stream/mux.h"
 #include "control/net/net.h"
+#include "tests/support/test.h"
 
 struct frame {
 	uint16_t type;
