@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/loop_time.h"
 #include "tests/sim/queue.h"
+#include "tests/support/test.h"
 
 #define MS NS_PER_MS
 #define SEC NS_PER_SEC

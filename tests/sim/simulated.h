@@ -10,6 +10,7 @@
 #include "tests/sim/holdings.h"
 #include "tests/sim/queue.h"
 #include "tests/support/brain_world.h"
+#include "tests/support/test.h"
 
 #define MS NS_PER_MS
 #define SEC NS_PER_SEC
