@@ -1,15 +1,21 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: after a restart of meshd: takes over the tasks that still run, and reports exits that were missed. */
-#include "control/agent/agent_int.h"
+#include "control/agent/adopt.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 
 #include "base/log.h"
+#include "control/agent/core/record.h"
+#include "control/agent/core/task_dir.h"
+#include "control/agent/core/work.h"
 #include "control/agent/standalone/containers.h"
 #include "control/agent/standalone/endpoints.h"
 #include "control/agent/standalone/restart_uv.h"
+#include "control/agent/task/actions.h"
+#include "control/agent/task/assign.h"
+#include "control/agent/task/supervise.h"
+#include "control/agent/task/table.h"
 
 static int sock_peer(int fd)
 {

@@ -21,7 +21,7 @@
 #include "base/buf.h"
 #include "control/image/images.h"
 #include "control/agent/changes.h"
-#include "control/agent/engine_socket.h"
+#include "control/agent/oci/engine_socket.h"
 #include "control/model/wire.h"
 #include "dataplane/dp.h"
 

@@ -1,19 +1,29 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: opens and closes the agent, takes the managers' assignments, and leaves a cluster. */
-#include "control/agent/agent_int.h"
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "base/version.h"
+#include "control/agent/adopt.h"
+#include "control/agent/apparmor.h"
+#include "control/agent/containers.h"
+#include "control/agent/core/task_dir.h"
+#include "control/agent/core/work.h"
 #include "control/agent/standalone/connect.h"
 #include "control/agent/standalone/hooks.h"
 #include "control/agent/standalone/leases.h"
 #include "control/agent/standalone/networks.h"
 #include "control/agent/standalone/restart_uv.h"
 #include "control/agent/standalone/upgrade.h"
-#include "control/agent/volume_disk.h"
-
-#include <sys/utsname.h>
-#include <unistd.h>
-
-#include "base/log.h"
-#include "base/version.h"
+#include "control/agent/task/actions.h"
+#include "control/agent/task/assign.h"
+#include "control/agent/task/attach.h"
+#include "control/agent/task/exec.h"
+#include "control/agent/task/health_uv.h"
+#include "control/agent/task/table.h"
+#include "control/agent/volume/volume.h"
+#include "control/agent/volume/volume_disk.h"
 
 /* ---- open, close ---- */
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * Role: loads the AppArmor profile of containers where the kernel has AppArmor, as docker's engine does when it starts.
- */
+#include "control/agent/apparmor.h"
+
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -9,7 +8,7 @@
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/agent/agent_int.h"
+#include "control/agent/task/prepare.h"
 
 #define ABI "abi/3.0"
 

@@ -3,14 +3,16 @@
  * Role: copies files into and out of containers. The program mesh-files (helpers/files/files.h) works inside the container's
  *       file system; this file starts it and passes its data on.
  */
-#include "control/agent/agent_int.h"
-
 #include <errno.h>
 #include <jansson.h>
 #include <signal.h>
 #include <stdio.h>
 
 #include "base/log.h"
+#include "control/agent/core/work.h"
+#include "control/agent/task/events.h"
+#include "control/agent/task/oci_ctx.h"
+#include "control/agent/task/table.h"
 
 #define HEAD_MAX (3 * 4096)
 #define QUEUE_FULL (256u << 10)

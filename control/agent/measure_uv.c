@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: disk usage of directories, counted on the thread pool: they may have millions of files. */
-#include "control/agent/agent_int.h"
+#include "control/agent/core/work.h"
 
 struct measuring {
 	struct agent_work w;

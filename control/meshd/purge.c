@@ -14,7 +14,7 @@
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/agent/cgroup.h"
+#include "control/agent/core/cgroup.h"
 #include "control/meshd/purge.h"
 #include "control/meshd/worker/network.h"
 

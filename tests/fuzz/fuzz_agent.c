@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "control/agent/log_file.h"
+#include "control/agent/task/log_file.h"
 #include "control/agent/oci/spec.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);

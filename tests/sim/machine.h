@@ -2,12 +2,12 @@
 /*
  * A machine of the simulated cluster: its disk, its containers, and what its kernel routes to outlive the daemon, which is the
  * product's own from the session on (session_uv, role_uv, manager_uv, members_uv, peers_uv, forward_uv, raft_node_uv and all
- * that they call). Simulated are the agent's shell around the real life of a task (control/agent/task.c), and the data plane.
+ * that they call). Simulated are the agent's shell around the real life of a task (control/agent/core/task_state.c), and the data plane.
  */
 #ifndef TESTS_SIM_MACHINE_H
 #define TESTS_SIM_MACHINE_H
 
-#include "control/agent/task.h"
+#include "control/agent/core/task_state.h"
 #include "control/manager/orchestrator/members.h"
 #include "control/manager/raft/raft_node.h"
 #include "control/meshd/cluster/certificate.h"

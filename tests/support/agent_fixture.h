@@ -24,8 +24,8 @@
 
 #include "base/clock.h"
 #include "base/map.h"
-#include "control/agent/agent_int.h"
 #include "control/agent/standalone/containers.h"
+#include "control/agent/task/actions.h"
 
 #define PATIENCE_MS 30000
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/net/cidr.h"
-#include "control/agent/agent_int.h"
+#include "control/agent/core/agent_state.h"
 #include "control/agent/standalone/leases.h"
 #include "control/model/ipam.h"
 

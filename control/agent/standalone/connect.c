@@ -2,11 +2,11 @@
 #include "control/agent/standalone/connect.h"
 
 #include "base/log.h"
-#include "control/agent/agent_int.h"
 #include "control/agent/standalone/addresses.h"
 #include "control/agent/standalone/endpoints.h"
 #include "control/agent/standalone/leases.h"
 #include "control/agent/standalone/networks.h"
+#include "control/agent/task/table.h"
 
 /* A container whose networks can be changed. NULL: err says why not. */
 static struct atask *find(struct agent *a, const char *container, struct mesh_err *err)

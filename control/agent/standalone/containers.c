@@ -4,11 +4,15 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "control/agent/agent_int.h"
+#include "control/agent/core/record.h"
 #include "control/agent/standalone/addresses.h"
 #include "control/agent/standalone/endpoints.h"
 #include "control/agent/standalone/leases.h"
 #include "control/agent/standalone/networks.h"
+#include "control/agent/task/actions.h"
+#include "control/agent/task/assign.h"
+#include "control/agent/task/events.h"
+#include "control/agent/task/table.h"
 
 /* ---- runs ---- */
 

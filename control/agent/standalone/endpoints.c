@@ -3,8 +3,9 @@
 
 #include <stdio.h>
 
-#include "control/agent/agent_int.h"
+#include "control/agent/core/record.h"
 #include "control/agent/standalone/networks.h"
+#include "control/agent/task/actions.h"
 
 /* Id of the data plane's service for the ports that t publishes on these host addresses. */
 static service_id service_on(const struct atask *t, const char *addresses)

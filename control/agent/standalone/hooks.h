@@ -3,7 +3,7 @@
 #ifndef CONTROL_AGENT_STANDALONE_HOOKS_H
 #define CONTROL_AGENT_STANDALONE_HOOKS_H
 
-#include "control/agent/agent_int.h"
+#include "control/agent/core/agent_state.h"
 
 extern const struct standalone_hooks standalone_hooks;
 

@@ -5,10 +5,11 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "control/agent/agent_int.h"
+#include "control/agent/core/work.h"
 #include "control/agent/standalone/endpoints.h"
 #include "control/agent/standalone/networks.h"
 #include "control/agent/standalone/stored.h"
+#include "control/agent/task/table.h"
 
 #define FOLDER "ties"
 

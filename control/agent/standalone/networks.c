@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "base/net/cidr.h"
-#include "control/agent/agent_int.h"
+#include "control/agent/core/record.h"
 #include "control/agent/standalone/addresses.h"
 #include "control/agent/standalone/stored.h"
 

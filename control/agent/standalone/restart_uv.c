@@ -3,7 +3,8 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "control/agent/agent_int.h"
+#include "control/agent/core/record.h"
+#include "control/agent/core/work.h"
 #include "control/agent/standalone/containers.h"
 #include "control/agent/standalone/leases.h"
 #include "control/agent/standalone/restart.h"

@@ -4,7 +4,7 @@
 #include <dirent.h>
 
 #include "base/log.h"
-#include "control/agent/agent_int.h"
+#include "control/agent/core/agent_state.h"
 
 #define OBJECT_MAX (1u << 20)
 

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/standalone/upgrade.h"
 
-#include "control/agent/agent_int.h"
+#include "control/agent/core/record.h"
 #include "control/agent/standalone/addresses.h"
 #include "control/agent/standalone/leases.h"
+#include "control/agent/task/table.h"
 
 /*
  * A container that runs keeps its addresses until it stops: its task at the managers becomes the task of its leases. Any other gets

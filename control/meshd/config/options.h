@@ -12,7 +12,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/log.h"
-#include "control/agent/engine_socket.h"
+#include "control/agent/oci/engine_socket.h"
 #include "control/model/model.h"
 
 #define CONFIG_FILE "/etc/mesh/meshd.conf"

@@ -15,8 +15,8 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "control/agent/health.h"
-#include "control/agent/log_file.h"
+#include "control/agent/task/health.h"
+#include "control/agent/task/log_file.h"
 #include "control/agent/oci/spec.h"
 /* The shim's log writer is compiled in, because the shim is a program of its own. */
 #include "control/helpers/shim/logw.c"

@@ -14,7 +14,7 @@
 
 #include "base/fs.h"
 #include "base/mem.h"
-#include "control/agent/engine_socket.h"
+#include "control/agent/oci/engine_socket.h"
 
 #define OWN "/run/mesh/mesh.sock"
 

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Address leases of standalone containers, with the test as the managers; containers that earlier releases stored. */
-#include "control/agent/standalone/addresses.h"
 #include "tests/support/agent_fixture.h"
 
+#include "control/agent/core/record.h"
+#include "control/agent/standalone/addresses.h"
 #include "control/agent/standalone/leases.h"
 #include "control/agent/standalone/networks.h"
 #include "control/agent/standalone/stored.h"
+#include "control/agent/task/assign.h"
 
 #define WIDE "wwwwwwwwwwwwwwwwwwwwwwwww"
 #define OTHER "ooooooooooooooooooooooooo"

@@ -10,7 +10,7 @@
 
 #include "base/id.h"
 #include "base/mem.h"
-#include "control/agent/task.h"
+#include "control/agent/core/task_state.h"
 
 static const char *const action_names[] = { "status",      "pull",  "prepare",      "spawn", "attach",
 	                                    "detach",      "go",    "watch_listen", "flows", "health",

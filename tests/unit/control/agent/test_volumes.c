@@ -11,8 +11,8 @@
 
 #include "base/fs.h"
 #include "base/mem.h"
-#include "control/agent/volume_disk.h"
-#include "control/agent/volume_options.h"
+#include "control/agent/volume/volume_disk.h"
+#include "control/agent/volume/volume_options.h"
 
 static struct str_map options(const char *type, const char *device, const char *o)
 {

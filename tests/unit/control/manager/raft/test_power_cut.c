@@ -12,7 +12,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "control/image/images.h"
-#include "control/agent/volume_disk.h"
+#include "control/agent/volume/volume_disk.h"
 #include "tests/support/power_cut.h"
 
 struct loaded {

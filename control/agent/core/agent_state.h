@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: the state that the agent's files share: the agent, and each task with its record and handles. Calls between the
+ *       folders go one way: control/agent, standalone, task, volume, core.
+ * Loop: everything runs on the agent's loop; work.h carries blocking steps to the thread pool.
+ * Life: agent.pending counts open handles and running work; agent_close calls back when it is zero.
+ */
+#ifndef CONTROL_AGENT_CORE_AGENT_STATE_H
+#define CONTROL_AGENT_CORE_AGENT_STATE_H
+
+#include <uv.h>
+
+#include "base/fs.h"
+#include "base/map.h"
+#include "control/agent/agent.h"
+#include "control/agent/core/cgroup.h"
+#include "control/image/images.h"
+#include "control/agent/oci/spec.h"
+#include "control/agent/core/task_state.h"
+
+#define AGENT_CREATES_MAX 4
+
+/* The record in TASK/task, from which a restarted meshd takes over the task. */
+struct task_rec {
+	struct md_task task;
+	char *container_id, *image_id, *node_id, *node_hostname, *node_addr, *boot_id;
+	int64_t created_at, started_at, finished_at;
+	int64_t exit_code, pid;
+	bool oom, spawned, ended, removed, host_network, health;
+	struct str_list volumes; /* names: those of the spec's mounts, then the image's */
+	/* Standalone containers only: */
+	bool stopped;      /* by a user */
+	bool again;        /* its restart policy runs it again */
+	bool wired;        /* has been attached: detach it even if it has no network by then */
+	uint32_t restarts; /* by its restart policy, since a user started it */
+};
+extern const struct schema task_rec_schema;
+
+struct atask;
+struct health;
+struct lease;
+struct volume_mount;
+
+struct waiter {
+	agent_done_fn cb;
+	void *arg;
+};
+
+struct waiters VEC(struct waiter);
+
+/* The calls from a task to control/agent/standalone, which is above control/agent/task. Only standalone containers make them. */
+struct standalone_hooks {
+	/* copy: t's task, for the data plane. It gets the settings of the networks that t has leases on. */
+	void (*on_attach)(struct atask *t, struct md_task *copy);
+	void (*on_detach)(struct atask *t);
+	void (*emit_networks)(struct atask *t, const char *action);
+	void (*on_end)(struct atask *t);
+};
+
+struct agent {
+	uv_loop_t *loop;
+	const struct agent_ops *ops;
+	void *arg;
+	const struct standalone_hooks *standalone;
+	char *state_dir, *run_dir, *shim, *runtime, *cgroup, *tasks_dir, *volumes_dir, *crun_root, *api_socket;
+	enum engine_socket_mode engine_socket;
+	struct images *images;
+	struct cgroup_host cg;
+	struct oci_host host;
+	struct mesh_rng rng;
+	char boot_id[40];
+	struct map tasks;    /* id -> struct atask, oldest first */
+	struct map networks; /* id -> struct md_network; this node's own */
+	/* Id of such a network -> the offset in its range behind the last address given, as a pointer. */
+	struct map cursors;
+	struct VEC(struct lease *) leases; /* oldest first */
+	struct VEC(struct atask *) spawn_queue;
+	struct VEC(struct agent_log *) logs;
+	struct VEC(struct agent_exec *) execs;
+	struct VEC(struct agent_attach *) attaches;
+	struct VEC(struct volume_mount *) mounts; /* in progress */
+	struct { /* the last removed containers, for clients that ask for their exit code afterwards */
+		char id[65];
+		int code;
+	} gone[32];
+	unsigned n_gone;
+	struct map resumed; /* keys of task_image_remember, oldest first; no values */
+	int creating;
+	uint64_t exec_seq;
+	unsigned pending, forgetting;
+	bool closing, images_closed;
+	uv_timer_t adopt_timer, again;
+	void (*close_cb)(void *arg);
+	void *close_arg;
+	void (*purge_cb)(void *arg);
+	void *purge_arg;
+};
+
+struct atask {
+	struct agent *a;
+	struct task_rec rec;
+	struct tk sm;
+	char *dir, *cg, *name;
+	struct buf files; /* secrets and configs for the shim, wiped once sent; without files_set: why there are none */
+	bool files_set;
+	uv_timer_t timer;
+	uv_pipe_t sock;
+	uv_poll_t proc; /* the shim's pidfd */
+	int pidfd;
+	bool sock_on, proc_on, timer_on; /* handles that are open */
+	int shim_pid;
+	char in[1024];
+	size_t in_len;
+	bool creating, queued, forget, exit_seen, adopted;
+	bool killed;       /* the event of its SIGKILL was emitted */
+	int stop_signal;   /* for the next stop; 0: that of the spec or image */
+	bool drop_volumes; /* delete its anonymous volumes with it */
+	bool paused;
+	struct agent_probes probes;
+	bool learn_seccomp; /* keep the seccomp filter that the runtime compiles for caps */
+	uint64_t caps;
+	bool replaced;       /* the same container's next run, another task, has taken over its files */
+	uint16_t rows, cols; /* terminal size */
+	uint32_t again_ms;   /* delay of the restart policy before this run, or before the next */
+	int64_t again_at;    /* time of the next run, CLOCK_MONOTONIC; valid with rec.again */
+	unsigned works;      /* pending work and running calls that keep this struct alive */
+	unsigned events;     /* running calls of atask_event; the last one to end saves the record if save_due */
+	bool save_due;
+	unsigned closing_handles;
+	struct health *health;
+	char health_text[16];
+	struct waiters waiters;  /* for its end */
+	struct waiters settlers; /* until it is no longer atask_starting */
+	struct waiters removers; /* until it is deleted */
+};
+
+static inline bool atask_standalone(const struct atask *t)
+{
+	return md_task_standalone(&t->rec.task);
+}
+/* Was it told to start, and has it not ended? */
+static inline bool atask_active(const struct atask *t)
+{
+	return t->rec.task.desired_state >= MD_TASK_RUNNING && t->sm.phase != TK_END;
+}
+/* Is t a standalone container that occupies its addresses and ports? */
+static inline bool atask_holds(const struct atask *t)
+{
+	return atask_standalone(t) && atask_active(t);
+}
+
+#endif

@@ -1,0 +1,360 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/agent/task/actions.h"
+
+#include <signal.h>
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "control/agent/core/record.h"
+#include "control/agent/core/work.h"
+#include "control/agent/task/attach.h"
+#include "control/agent/task/container_refs.h"
+#include "control/agent/task/events.h"
+#include "control/agent/task/health_uv.h"
+#include "control/agent/task/log.h"
+#include "control/agent/task/oci_ctx.h"
+#include "control/agent/task/pause.h"
+#include "control/agent/task/prepare.h"
+#include "control/agent/task/supervise.h"
+#include "control/agent/task/table.h"
+#include "control/agent/task/task_image.h"
+#include "control/agent/volume/volume.h"
+#include "control/agent/volume/volume_mount.h"
+#include "control/helpers/shim/shim.h"
+#include "control/model/pod.h"
+
+/* ---- timer ---- */
+
+static void on_timer(uv_timer_t *timer)
+{
+	struct atask *t = timer->data;
+	atask_event(t, &(struct tk_event){ .kind = TK_TIMEOUT });
+}
+
+static void set_timer(struct atask *t, int64_t ms)
+{
+	if (!t->timer_on) {
+		if (!ms || t->a->closing || t->forget) /* a removed task's timer is closed for good */
+			return;
+		uv_timer_init(t->a->loop, &t->timer);
+		t->timer.data = t;
+		t->timer_on = true;
+	}
+	uv_timer_stop(&t->timer);
+	if (ms)
+		uv_timer_start(&t->timer, on_timer, (uint64_t)ms, 0);
+}
+
+/* ---- status ---- */
+
+static void host_ports(const struct atask *t, struct md_task_status *s)
+{
+	if (s->ports.ports.n)
+		return;
+	for (size_t i = 0; i < t->rec.task.endpoint.ports.n; i++) {
+		const struct md_port *p = &t->rec.task.endpoint.ports.v[i];
+		if (p->mode == MD_PUBLISH_HOST)
+			sch_copy(&md_port_schema, LIST_ADD(&s->ports.ports), p);
+	}
+}
+
+static void report_status(struct atask *t, const struct tk_action *act)
+{
+	struct md_task_status *s = &t->rec.task.status;
+	if (s->state != act->state || !s->timestamp) /* it says since when the task has its state */
+		s->timestamp = clock_wall_ns();
+	s->state = act->state;
+	s->traffic = act->traffic;
+	str_set(&s->message, act->msg);
+	str_set(&s->err, act->err[0] ? act->err : NULL);
+	/* Clients count on it from STARTING on, and use the container as soon as it has a name. */
+	if (t->rec.container_id && (md_task_standalone(&t->rec.task) || act->state >= MD_TASK_STARTING)) {
+		if (!s->container)
+			s->container = XNEW(struct md_container_status);
+		str_set(&s->container->container_id, t->rec.container_id);
+		s->container->pid = t->rec.pid;
+		s->container->exit_code = t->rec.exit_code;
+	}
+	if (tk_running(&t->sm))
+		host_ports(t, s);
+	t->save_due = true;
+	if (!atask_standalone(t)) /* managers do not know standalone containers */
+		t->a->ops->on_status(t->a->arg, t->rec.task.meta.id, s);
+}
+
+/* ---- actions ---- */
+
+struct prep_work {
+	struct agent_work w;
+	struct atask *t;
+	struct prep p;
+};
+
+static void prep_work_run(struct agent_work *w)
+{
+	prep_run(&CONTAINER_OF(w, struct prep_work, w)->p);
+}
+
+/* Is it another run of a container that was made before? */
+static bool runs_again(const struct atask *t)
+{
+	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
+	return at && at->previous && *at->previous;
+}
+
+static void prep_work_done(struct agent_work *w)
+{
+	struct prep_work *pw = CONTAINER_OF(w, struct prep_work, w);
+	struct atask *t = pw->t;
+	struct tk_event e = { .kind = TK_PREPARED };
+	t->learn_seccomp = pw->p.out.learn_seccomp;
+	t->caps = pw->p.out.caps;
+	if (pw->p.rc)
+		e = (struct tk_event){ .kind = TK_PREPARE_FAILED, .text = mesh_err_text(&pw->p.err, pw->p.rc) };
+	else if (t->rec.task.status.state < MD_TASK_READY && !runs_again(t))
+		agent_emit(t, "create", NULL, NULL);
+	if (!pw->p.rc)
+		volumes_made(t->a, &pw->p.volumes);
+	atask_event(t, &e);
+	t->works--; /* not earlier: atask_event would free a removed task */
+	atask_maybe_gone(t);
+	free(pw->p.dir);
+	free(pw->p.rootfs);
+	free(pw->p.cg);
+	free(pw->p.volumes_dir);
+	volume_needs_clear(&pw->p.volumes);
+	oci_out_fini(&pw->p.out);
+	free(pw);
+}
+
+static void on_volumes(void *arg, int code, const struct mesh_err *err)
+{
+	struct prep_work *pw = arg;
+	if (!code && !pw->t->a->closing) {
+		agent_work_start(pw->t->a, &pw->w);
+		return;
+	}
+	pw->p.rc = code ? code : MESH_E_CLOSED;
+	if (err)
+		pw->p.err = *err;
+	prep_work_done(&pw->w);
+}
+
+static void do_prepare(struct atask *t)
+{
+	const struct image *im = atask_image(t);
+	struct mesh_err err = { 0 };
+	struct tk_event failed = { .kind = TK_PREPARE_FAILED, .text = err.msg };
+	if (!im) {
+		failed.text = "the image was removed meanwhile";
+		atask_event(t, &failed);
+		return;
+	}
+	struct prep_work *pw = XNEW(struct prep_work);
+	struct oci_ctx c;
+	struct oci_joined joined = { 0 };
+	const char *rootfs = image_rootfs(im, &err);
+	oci_ctx_init(&c, t, im, rootfs ? rootfs : "/nonexistent");
+	CLEAN_FREE char *resolv_conf = oci_read_in_root("/", "/etc/resolv.conf");
+	CLEAN_FREE char *hosts = oci_read_in_root("/", "/etc/hosts");
+	c.in.resolv_conf = resolv_conf;
+	c.in.hosts = hosts;
+	c.in.joined = &joined;
+	int rc = rootfs ? 0 : err.code;
+	if (!rc && !t->files_set)
+		rc = mesh_fail(&err, MESH_E_NOT_FOUND, "%s", (const char *)buf_str(&t->files));
+	if (!rc)
+		rc = joined_find(t, &joined, &err);
+	if (!rc)
+		rc = oci_spec_make(&c.in, &pw->p.out, &err);
+	pw->p.volumes = c.volumes;
+	c.volumes = (struct volume_needs){ 0 };
+	oci_joined_fini(&joined);
+	oci_ctx_fini(&c);
+	if (rc) {
+		volume_needs_clear(&pw->p.volumes);
+		free(pw);
+		atask_event(t, &failed);
+		return;
+	}
+	pw->t = t;
+	pw->p.dir = xstrdup(t->dir);
+	pw->p.rootfs = xstrdup(rootfs);
+	pw->p.cg = xstrdup(t->cg);
+	pw->p.host = &t->a->cg;
+	pw->p.volumes_dir = xstrdup(t->a->volumes_dir);
+	/* A task that starts at once fails by itself. In a pod, the tasks that start earlier may still make a subpath. */
+	pw->p.check_kinds = !md_task_standalone(&t->rec.task) && t->sm.desired < MD_TASK_RUNNING;
+	pw->p.check_subpaths = pw->p.check_kinds && !smap_get(&t->rec.task.service_labels, MD_LABEL_POD_AFTER);
+	pw->w.a = t->a;
+	pw->w.run = prep_work_run;
+	pw->w.done = prep_work_done;
+	strs_clear(&t->rec.volumes);
+	for (size_t i = 0; i < pw->p.volumes.names.n; i++)
+		strs_add(&t->rec.volumes, pw->p.volumes.names.v[i]);
+	t->works++;
+	volumes_mount(t->a, &pw->p.volumes.mount, on_volumes, pw);
+}
+
+/* Has the task nothing to attach: the host's network, or loopback alone? */
+static bool no_wiring(const struct atask *t)
+{
+	const struct md_task *task = &t->rec.task;
+	bool none = md_task_standalone(task) && task->spec.attachment->no_network && !task->attachments.n;
+	return t->rec.host_network || (none && !t->rec.wired);
+}
+
+void atask_network_attach(struct atask *t)
+{
+	if (no_wiring(t)) {
+		atask_event(t, &(struct tk_event){ .kind = TK_ATTACHED });
+		return;
+	}
+	t->rec.wired = true;
+	struct md_task *copy = atask_standalone(t) ? sch_dup(&md_task_schema, &t->rec.task) : NULL;
+	if (copy)
+		t->a->standalone->on_attach(t, copy);
+	t->a->ops->network_attach(t->a->arg, copy ? copy : &t->rec.task, t->shim_pid, SHIM_DNS_UDP_FD, SHIM_DNS_TCP_FD);
+	sch_free(&md_task_schema, copy);
+}
+
+static void do_signal(struct atask *t)
+{
+	const struct md_container_spec *c = t->rec.task.spec.container;
+	const struct image *im = atask_image(t);
+	int sig = t->stop_signal ? t->stop_signal : oci_signal_parse(c ? c->stop_signal : NULL);
+	atask_thaw(t);
+	if (!sig && im)
+		sig = oci_signal_parse(im->config.stop_signal);
+	sig = sig ? sig : SIGTERM;
+	char text[8];
+	snprintf(text, sizeof(text), "%d", sig);
+	shim_order(t, "sig %d\n", sig);
+	agent_emit(t, "kill", "signal", text);
+}
+
+static void do_watch_listen(struct atask *t)
+{
+	const struct md_endpoint_spec *e = &t->rec.task.endpoint;
+	struct dp_port *ports = xcalloc(e->ports.n + 1, sizeof(*ports));
+	for (size_t i = 0; i < e->ports.n; i++)
+		ports[i] = (struct dp_port){ md_ip_protocol(e->ports.v[i].protocol), e->ports.v[i].published,
+			                     e->ports.v[i].target };
+	t->a->ops->watch_listen(t->a->arg, t->rec.task.meta.id, ports, e->ports.n);
+	free(ports);
+}
+
+static void do_health(struct atask *t)
+{
+	const struct image *im = atask_image(t);
+	struct md_health h;
+	if (oci_health(t->rec.task.spec.container->health, im ? im->config.health : NULL, &h))
+		health_start(t, &h);
+}
+
+static void on_end(struct atask *t)
+{
+	volumes_release(t);
+	waiters_run(&t->waiters, NULL);
+	agent_attaches_end(t);
+	agent_logs_kick(t->a, t);
+	if (atask_standalone(t))
+		t->a->standalone->on_end(t);
+}
+
+/* Keeps the exit code for agent_gone_exit: a client may ask for it only after the container was removed or runs again. */
+static void remember_exit(struct atask *t)
+{
+	struct agent *a = t->a;
+	if (!t->rec.container_id)
+		return;
+	unsigned at = a->n_gone++ % ARRAY_SIZE(a->gone);
+	snprintf(a->gone[at].id, sizeof(a->gone[at].id), "%s", t->rec.container_id);
+	a->gone[at].code = (int)t->rec.exit_code;
+}
+
+static void act_on(struct atask *t, const struct tk_action *act)
+{
+	struct agent *a = t->a;
+	const char *id = t->rec.task.meta.id;
+	switch (act->kind) {
+	case TK_A_STATUS:
+		report_status(t, act);
+		break;
+	case TK_A_PULL:
+		task_image_get(t);
+		break;
+	case TK_A_PREPARE:
+		do_prepare(t);
+		break;
+	case TK_A_SPAWN:
+		shim_spawn(t);
+		break;
+	case TK_A_ATTACH:
+		atask_network_attach(t);
+		break;
+	case TK_A_DETACH:
+		if (no_wiring(t))
+			break;
+		a->ops->network_detach(a->arg, id);
+		if (atask_standalone(t))
+			a->standalone->on_detach(t);
+		break;
+	case TK_A_GO:
+		shim_order(t, "go\n");
+		break;
+	case TK_A_WATCH_LISTEN:
+		do_watch_listen(t);
+		break;
+	case TK_A_WATCH_FLOWS:
+		a->ops->watch_flows(a->arg, id);
+		break;
+	case TK_A_HEALTH:
+		do_health(t);
+		break;
+	case TK_A_HEALTH_STOP:
+		health_stop(t);
+		break;
+	case TK_A_TIMER:
+		set_timer(t, act->ms);
+		break;
+	case TK_A_SIGNAL:
+		do_signal(t);
+		break;
+	case TK_A_KILL:
+		if (t->rec.started_at && !t->killed)
+			agent_emit(t, "kill", "signal", "9");
+		t->killed = true;
+		shim_kill(t);
+		break;
+	case TK_A_FORGET:
+		remember_exit(t);
+		task_image_remember(t);
+		t->forget = true;
+		set_timer(t, 0);
+		atask_close_handle(t, &t->timer, &t->timer_on);
+		break;
+	}
+}
+
+/* An action may cause the next event at once: calls nest, and each sees the state that the previous step left. */
+void atask_event(struct atask *t, const struct tk_event *e)
+{
+	struct tk_actions todo;
+	if (t->a->closing)
+		return;
+	enum tk_phase before = t->sm.phase;
+	t->works++; /* stays alive while its actions run */
+	t->events++;
+	tk_step(&t->sm, e, &todo);
+	for (size_t i = 0; i < todo.n; i++)
+		act_on(t, &todo.v[i]);
+	if (before != TK_END && t->sm.phase == TK_END)
+		on_end(t);
+	if (!--t->events && t->save_due)
+		atask_save(t);
+	if (!t->events && !atask_starting(t))
+		waiters_run(&t->settlers, NULL);
+	t->works--;
+	atask_maybe_gone(t);
+}

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: what a standalone container uses of other containers and of the host (namespaces, links, devices), looked up
+ *       when it starts.
+ */
+#ifndef CONTROL_AGENT_TASK_CONTAINER_REFS_H
+#define CONTROL_AGENT_TASK_CONTAINER_REFS_H
+
+#include "control/agent/core/agent_state.h"
+
+/*
+ * Finds what t uses of other containers and of the host. out must be zeroed; call oci_joined_fini also after an error.
+ */
+int joined_find(const struct atask *t, struct oci_joined *out, struct mesh_err *err) MESH_MUST_CHECK;
+/* The same for its links alone. */
+int joined_links(const struct atask *t, struct oci_joined *out, struct mesh_err *err);
+
+#endif

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: gathers the input of oci/spec.h for a task. */
+#ifndef CONTROL_AGENT_TASK_OCI_CTX_H
+#define CONTROL_AGENT_TASK_OCI_CTX_H
+
+#include "control/agent/core/agent_state.h"
+#include "control/agent/volume/volume.h"
+
+/* The input of oci/spec.h for t; borrows from t and im. */
+#define SLOT_TEXT 64
+struct oci_ctx {
+	struct oci_in in;
+	struct tmpl_vars vars;
+	char slot[SLOT_TEXT];
+	char *passwd, *group;
+	struct agent *a;
+	struct volume_needs volumes;
+};
+void oci_ctx_init(struct oci_ctx *c, struct atask *t, const struct image *im, const char *root);
+void oci_ctx_fini(struct oci_ctx *c);
+
+#endif

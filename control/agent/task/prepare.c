@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/agent/task/prepare.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/fs.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "control/agent/oci/user.h"
+#include "control/agent/task/mount_check.h"
+#include "control/agent/volume/volume_disk.h"
+#include "control/helpers/shared/subpath.h"
+
+extern char **environ;
+
+int run_quiet(const char *const *argv)
+{
+	posix_spawn_file_actions_t fa;
+	posix_spawn_file_actions_init(&fa);
+	for (int fd = 0; fd < 3; fd++)
+		posix_spawn_file_actions_addopen(&fa, fd, "/dev/null", O_RDWR, 0);
+	pid_t pid;
+	int rc = posix_spawnp(&pid, argv[0], &fa, NULL, (char *const *)argv, environ);
+	posix_spawn_file_actions_destroy(&fa);
+	if (rc)
+		return -rc;
+	int status;
+	while (waitpid(pid, &status, 0) < 0)
+		if (errno != EINTR)
+			return -errno;
+	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+void orphan_clean(const struct agent *a, const char *cg, const char *id)
+{
+	if (cgroup_kill_wait(&a->cg, cg, 10000))
+		log_warn("cgroup of a dead supervisor does not empty cgroup=%s", cg);
+	int rc = run_quiet((const char *[]){ a->runtime, "--root", a->crun_root, "delete", "-f", id, NULL });
+	if (rc)
+		log_debug("runtime delete failed container=%s rc=%d", id, rc);
+	cgroup_remove(&a->cg, cg);
+}
+
+/* An empty volume gets the files that the image has at its mount point, as with docker. */
+static int copy_up(const struct prep *p, const struct oci_copy *c, struct mesh_err *err)
+{
+	CLEAN_CLOSE int part = subpath_open(c->path, c->subpath);
+	CLEAN_FREE char *to = xasprintf("/proc/%d/fd/%d/.", getpid(), part);
+	/* The start of the container says what is wrong with a subpath. */
+	if (part < 0 || access(to, F_OK) || !volume_empty(to))
+		return 0;
+	CLEAN_CLOSE int fd = oci_open_in_root(p->rootfs, c->target, O_PATH | O_DIRECTORY);
+	struct stat st;
+	if (fd < 0 || fstat(fd, &st))
+		return 0; /* the image has nothing there */
+	CLEAN_FREE char *from = xasprintf("/proc/%d/fd/%d/.", getpid(), fd);
+	if (chown(to, st.st_uid, st.st_gid) || chmod(to, st.st_mode & 07777))
+		return mesh_fail(err, -errno, "%s (volume-nocopy leaves it as it is)", c->path);
+	int rc = run_quiet((const char *[]){ "cp", "-a", "--", from, to, NULL });
+	return rc ? mesh_fail(err, MESH_E_RUNTIME,
+	                      "volume %s: copy from the image failed (cp: %d; volume-nocopy goes without)", c->path, rc)
+	          : 0;
+}
+
+static int write_files(const struct prep *p, struct mesh_err *err)
+{
+	const struct oci_out *o = &p->out;
+	CLEAN_FREE char *name = xasprintf("%s\n", o->hostname);
+	const struct {
+		const char *file, *text;
+		unsigned mode;
+	} files[] = {
+		{ "config.json", o->json, 0600 },
+		{ "hosts", o->hosts, 0644 },
+		{ "resolv.conf", o->resolv, 0644 },
+		{ "hostname", name, 0644 },
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
+		CLEAN_FREE char *path = xasprintf("%s/%s", p->dir, files[i].file);
+		int rc = fs_write(path, files[i].text, strlen(files[i].text), files[i].mode, FS_CACHED, err);
+		if (rc)
+			return rc;
+	}
+	return 0;
+}
+
+static int make_task_dirs(const struct prep *p, struct mesh_err *err)
+{
+	static const char *const subs[] = { "upper", "work", "rootfs", "files" };
+	struct stat st;
+	if (stat(p->rootfs, &st))
+		return mesh_fail(err, -errno, "image %s", p->rootfs);
+	for (size_t i = 0; i < ARRAY_SIZE(subs); i++) {
+		CLEAN_FREE char *path = xasprintf("%s/%s", p->dir, subs[i]);
+		if (mkdir(path, 0755) && errno != EEXIST)
+			return mesh_fail(err, -errno, "%s", path);
+		/* "/" of the container has the owner and mode of the upper directory. */
+		if (i == 0 && (chown(path, st.st_uid, st.st_gid) || chmod(path, st.st_mode & 07777)))
+			return mesh_fail(err, -errno, "%s", path);
+	}
+	for (size_t i = 0; i < p->out.mkdirs.n; i++) {
+		int rc = fs_make_dirs(p->out.mkdirs.v[i], 0755, err);
+		if (rc)
+			return rc;
+	}
+	for (size_t i = 0; i < p->out.sources.n; i++)
+		if (stat(p->out.sources.v[i], &st))
+			return mesh_fail(err, MESH_E_INVALID,
+			                 "invalid mount config for type \"bind\": bind source path does not exist: %s",
+			                 p->out.sources.v[i]);
+	return 0;
+}
+
+/* The shim mounts them when the container starts: until then other containers may still make them. */
+static int write_subpaths(const struct prep *p, struct mesh_err *err)
+{
+	struct buf b = { 0 };
+	CLEAN_FREE char *path = xasprintf("%s/" SUBPATH_LIST, p->dir);
+	for (size_t i = 0; i < p->out.subpaths.n; i++)
+		buf_put(&b, p->out.subpaths.v[i], strlen(p->out.subpaths.v[i]) + 1);
+	int rc = b.len ? fs_write(path, b.data, b.len, 0600, FS_CACHED, err) : 0;
+	buf_fini(&b);
+	return rc;
+}
+
+void prep_run(struct prep *p)
+{
+	for (size_t i = 0; i < p->volumes.make.n && !p->rc; i++)
+		p->rc = volume_make(p->volumes_dir, &p->volumes.make.v[i], &p->err);
+	if (!p->rc)
+		p->rc = make_task_dirs(p, &p->err);
+	if (!p->rc)
+		p->rc = write_subpaths(p, &p->err);
+	if (!p->rc) {
+		oci_read_only_files(&p->out.json);
+		p->rc = write_files(p, &p->err);
+	}
+	for (size_t i = 0; i < p->out.copies.n && !p->rc; i++)
+		p->rc = copy_up(p, &p->out.copies.v[i], &p->err);
+	if (!p->rc && p->check_kinds)
+		p->rc = mount_check_kinds(p->out.json, p->dir, p->rootfs, &p->err);
+	if (!p->rc && p->check_subpaths)
+		p->rc = mount_check_subpaths(&p->out.subpaths, &p->err);
+	/* Kill processes of an earlier run that are still in the cgroup. */
+	int one;
+	if (!p->rc && cgroup_pids(p->host, p->cg, &one, 1) && cgroup_kill_wait(p->host, p->cg, 10000))
+		p->rc = mesh_fail(&p->err, -EBUSY, "cgroup %s", p->cg);
+}

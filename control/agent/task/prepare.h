@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: blocking steps of a task on the thread pool: its directories, files and volumes, and cleaning up after a killed
+ *       shim.
+ */
+#ifndef CONTROL_AGENT_TASK_PREPARE_H
+#define CONTROL_AGENT_TASK_PREPARE_H
+
+#include "control/agent/core/agent_state.h"
+#include "control/agent/volume/volume.h"
+
+struct prep {
+	char *dir, *rootfs, *cg, *volumes_dir; /* rootfs: the image's files */
+	const struct cgroup_host *host;
+	struct volume_needs volumes;
+	struct oci_out out;
+	bool check_kinds, check_subpaths; /* see mount_check.h */
+	int rc;
+	struct mesh_err err;
+};
+void prep_run(struct prep *p);
+/* The shim was killed: kills and deletes what is left of its container. */
+void orphan_clean(const struct agent *a, const char *cg, const char *id);
+/* Runs argv and waits for it; its output goes to /dev/null. Exit status, or negative when it could not run. */
+int run_quiet(const char *const *argv);
+
+#endif

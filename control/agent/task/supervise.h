@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: a task's shim: starts it, reads its messages, sends it orders, handles its exit. */
+#ifndef CONTROL_AGENT_TASK_SUPERVISE_H
+#define CONTROL_AGENT_TASK_SUPERVISE_H
+
+#include "control/agent/core/agent_state.h"
+
+void shim_spawn(struct atask *t);           /* or queues t: AGENT_CREATES_MAX at a time */
+void shim_connect(struct atask *t, int fd); /* takes fd */
+void shim_order(struct atask *t, const char *fmt, ...) MESH_PRINTF(2, 3);
+void shim_kill(struct atask *t);
+/*
+ * The shim has ended: takes the exit code from TASK/exit. Without that file the shim was killed; cleans up its
+ * container.
+ */
+void shim_gone(struct atask *t);
+
+#endif

@@ -1,0 +1,482 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/agent/task/supervise.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "control/agent/core/record.h"
+#include "control/agent/core/task_dir.h"
+#include "control/agent/core/work.h"
+#include "control/agent/task/actions.h"
+#include "control/agent/task/attach.h"
+#include "control/agent/task/events.h"
+#include "control/agent/task/log_file.h"
+#include "control/agent/task/pause.h"
+#include "control/agent/task/prepare.h"
+#include "control/agent/task/table.h"
+#include "control/helpers/shim/shim.h"
+#include "control/model/pod.h"
+#include "dataplane/dp.h"
+
+void shim_order(struct atask *t, const char *fmt, ...)
+{
+	char line[128];
+	if (!t->sock_on)
+		return;
+	va_list ap;
+	va_start(ap, fmt);
+	int n = vsnprintf(line, sizeof(line), fmt, ap);
+	va_end(ap);
+	uv_buf_t b = uv_buf_init(line, (unsigned)n);
+	int rc = uv_try_write((uv_stream_t *)&t->sock, &b, 1);
+	if (rc != n)
+		log_warn("order to a shim failed task=%s order=%.*s", t->rec.task.meta.id, n - 1, line);
+}
+
+static void on_shim_exit(uv_poll_t *p, int rc, int events)
+{
+	struct atask *t = p->data;
+	int status = 0;
+	(void)rc;
+	(void)events;
+	(void)waitpid(t->shim_pid, &status, 0);
+	log_debug("shim ended task=%s status=%d", t->rec.task.meta.id, status);
+	atask_close_handle(t, &t->proc, &t->proc_on);
+	close(t->pidfd);
+	t->pidfd = -1;
+}
+
+static void next_spawn(struct agent *a);
+
+static void creation_done(struct atask *t)
+{
+	if (!t->creating)
+		return;
+	t->creating = false;
+	t->a->creating--;
+	next_spawn(t->a);
+}
+
+/* "exit CODE OOM START END TEXT", from the socket or TASK/exit. */
+static void shim_exit(struct atask *t, const char *line)
+{
+	int code, used = 0;
+	long oom;
+	long long start, end;
+	if (t->exit_seen || sscanf(line, "exit %d %ld %lld %lld %n", &code, &oom, &start, &end, &used) < 4 || !used)
+		return;
+	t->exit_seen = true;
+	t->rec.exit_code = code;
+	t->rec.oom = oom > 0;
+	t->rec.finished_at = end;
+	if (start)
+		t->rec.started_at = start;
+	t->rec.pid = 0;
+	t->rec.ended = true;
+	creation_done(t);
+	char exit_text[16];
+	snprintf(exit_text, sizeof(exit_text), "%d", code);
+	if (oom > 0)
+		agent_emit(t, "oom", NULL, NULL);
+	if (start)
+		agent_emit_uses(t, false);
+	agent_emit(t, "die", "exitCode", exit_text);
+	if ((t->sm.phase == TK_STOP || t->sm.phase == TK_KILL) && !t->sm.remove && !t->rec.removed)
+		agent_emit(t, "stop", NULL, NULL);
+	atask_event(t, &(struct tk_event){ .kind = TK_EXIT, .code = code, .oom = oom > 0, .text = line + used });
+}
+
+static void learn_seccomp(struct atask *t)
+{
+	CLEAN_FREE char *path = xasprintf("%s/%s/seccomp.bpf", t->a->crun_root, t->rec.container_id);
+	if (t->learn_seccomp)
+		oci_seccomp_learn(t->caps, path);
+	t->learn_seccomp = false;
+}
+
+static void shim_line(struct atask *t, const char *line)
+{
+	int pid;
+	long long start = 0;
+	if (sscanf(line, "created %d", &pid) == 1) {
+		t->rec.pid = pid;
+		creation_done(t);
+		if (t->rows || t->cols)
+			shim_order(t, "resize %u %u\n", t->rows, t->cols);
+		agent_attaches_connect(t);
+		learn_seccomp(t);
+		atask_event(t, &(struct tk_event){ .kind = TK_CREATED });
+	} else if (sscanf(line, "running %d %lld", &pid, &start) >= 1) {
+		t->rec.pid = pid;
+		t->rec.started_at = start;
+		creation_done(t);
+		if (t->sm.phase != TK_RUN) {
+			agent_emit_uses(t, true);
+			agent_emit(t, "start", NULL, NULL);
+		}
+		atask_event(t, &(struct tk_event){ .kind = TK_STARTED });
+	} else if (!strncmp(line, "exit ", 5)) {
+		shim_exit(t, line);
+	}
+}
+
+struct orphan_work {
+	struct agent_work w;
+	struct atask *t;
+	char *cg, *id;
+};
+
+static void orphan_run(struct agent_work *w)
+{
+	struct orphan_work *o = CONTAINER_OF(w, struct orphan_work, w);
+	orphan_clean(w->a, o->cg, o->id);
+}
+
+static void orphan_done(struct agent_work *w)
+{
+	struct orphan_work *o = CONTAINER_OF(w, struct orphan_work, w);
+	struct atask *t = o->t;
+	char line[128];
+	bool rebooted = t->rec.boot_id && strcmp(t->rec.boot_id, w->a->boot_id);
+	snprintf(line, sizeof(line), "exit -1 0 %lld %lld %s", (long long)t->rec.started_at, (long long)clock_wall_ns(),
+	         rebooted ? "the node was restarted" : "supervisor died");
+	shim_exit(t, line);
+	t->works--;
+	atask_maybe_gone(t);
+	free(o->cg);
+	free(o->id);
+	free(o);
+}
+
+void shim_gone(struct atask *t)
+{
+	CLEAN_FREE char *line = t->exit_seen ? NULL : text_read(t->dir, "exit");
+	t->works++; /* keeps t alive until the exit is handled */
+	if (line)
+		shim_exit(t, line);
+	if (!t->exit_seen && t->rec.spawned && !t->a->closing) {
+		struct orphan_work *o = XNEW(struct orphan_work);
+		o->t = t;
+		o->cg = xstrdup(t->cg);
+		o->id = xstrdup(t->rec.container_id);
+		o->w.run = orphan_run;
+		o->w.done = orphan_done;
+		t->works++;
+		agent_work_start(t->a, &o->w);
+	}
+	t->works--;
+	next_spawn(t->a); /* the container's next run may wait for this shim */
+	atask_maybe_gone(t);
+}
+
+static void on_alloc(uv_handle_t *h, size_t want, uv_buf_t *b)
+{
+	(void)want;
+	struct atask *t = h->data;
+	*b = uv_buf_init(t->in + t->in_len, (unsigned)(sizeof(t->in) - 1 - t->in_len));
+}
+
+static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
+{
+	(void)b;
+	struct atask *t = s->data;
+	if (n < 0) {
+		atask_close_handle(t, &t->sock, &t->sock_on);
+		shim_gone(t);
+		return;
+	}
+	t->in_len += (size_t)n;
+	t->in[t->in_len] = 0;
+	for (char *nl; (nl = strchr(t->in, '\n'));) {
+		char line[sizeof(t->in)];
+		*nl = 0;
+		memcpy(line, t->in, (size_t)(nl - t->in) + 1);
+		t->in_len -= (size_t)(nl + 1 - t->in);
+		memmove(t->in, nl + 1, t->in_len + 1);
+		shim_line(t, line);
+		if (!t->sock_on)
+			return;
+	}
+	if (t->in_len == sizeof(t->in) - 1)
+		t->in_len = 0; /* no message is that long: drops it */
+}
+
+void shim_connect(struct atask *t, int fd)
+{
+	uv_pipe_init(t->a->loop, &t->sock, 0);
+	t->sock.data = t;
+	t->sock_on = true;
+	t->in_len = 0;
+	if (uv_pipe_open(&t->sock, fd)) {
+		close(fd);
+		atask_close_handle(t, &t->sock, &t->sock_on);
+		return;
+	}
+	uv_read_start((uv_stream_t *)&t->sock, on_alloc, on_read);
+}
+
+static void put_key(struct buf *b, const char *key, const char *fmt, ...) MESH_PRINTF(3, 4);
+static void put_key(struct buf *b, const char *key, const char *fmt, ...)
+{
+	char value[4096];
+	va_list ap;
+	va_start(ap, fmt);
+	vsnprintf(value, sizeof(value), fmt, ap);
+	va_end(ap);
+	buf_put(b, key, strlen(key) + 1);
+	buf_put(b, value, strlen(value) + 1);
+}
+
+static void put_log_conf(struct buf *b, const struct md_driver *d)
+{
+	int files;
+	int64_t max = log_limits(d, &files);
+	put_key(b, "log", "%d", d && streq(d->name, "none") ? 0 : 1);
+	put_key(b, "log_max", "%lld", (long long)max);
+	put_key(b, "log_files", "%d", files);
+}
+
+/* ---- pods: their tasks on this node share one network namespace, which lives as long as one of them ---- */
+
+static bool is_mate(const struct atask *t, const struct atask *o)
+{
+	return o != t && tk_has_shim(&o->sm) && md_pod_mates(&t->rec.task, &o->rec.task);
+}
+
+/* Does another task make the pod's namespace just now? */
+static bool pod_in_making(const struct atask *t)
+{
+	if (!md_pod_name(&t->rec.task.service_labels))
+		return false;
+	MAP_FOREACH(&t->a->tasks, e) {
+		const struct atask *o = e->value;
+		if (o->creating && is_mate(t, o))
+			return true;
+	}
+	return false;
+}
+
+/* The namespace of the pod; -1: t makes it. */
+static int pod_netns(const struct atask *t)
+{
+	char path[64];
+	int fd = -1;
+	if (!md_pod_name(&t->rec.task.service_labels))
+		return -1;
+	MAP_FOREACH(&t->a->tasks, e) {
+		const struct atask *o = e->value;
+		if (fd >= 0 || !o->sock_on || o->shim_pid <= 0 || !is_mate(t, o))
+			continue;
+		snprintf(path, sizeof(path), "/proc/%d/ns/net", o->shim_pid);
+		fd = open(path, O_RDONLY | O_CLOEXEC);
+	}
+	return fd;
+}
+
+/* NULL: with no container. */
+static const struct atask *shares_ipc_with(const struct atask *t)
+{
+	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
+	const char *mode = at && at->privileges && at->privileges->ipc_mode ? at->privileges->ipc_mode : "";
+	const struct atask *other = strncmp(mode, "container:", 10) == 0 ? agent_task_of(t->a, mode + 10, NULL) : NULL;
+	return other && other->rec.pid > 0 ? other : NULL;
+}
+
+static int conf_fd(struct atask *t, const struct image *im, bool join)
+{
+	const struct agent *a = t->a;
+	const struct md_container_spec *c = t->rec.task.spec.container;
+	char oom[512], kill_path[512];
+	struct buf b = { 0 };
+	cgroup_oom_path(&a->cg, t->cg, oom, sizeof(oom));
+	cgroup_kill_path(&a->cg, t->cg, kill_path, sizeof(kill_path));
+	put_key(&b, "dir", "%s", t->dir);
+	put_key(&b, "id", "%s", t->rec.container_id);
+	put_key(&b, "runtime", "%s", a->runtime);
+	put_key(&b, "root", "%s", a->crun_root);
+	put_key(&b, "lower", "%s", im->lower);
+	if (a->cg.mask)
+		put_key(&b, "mask", "%s/cgroup.controllers", a->cg.unified);
+	put_key(&b, "oom", "%s", oom);
+	put_key(&b, "kill", "%s", kill_path);
+	CLEAN_FREE char *dirs = cgroup_dirs(&a->cg, t->cg);
+	put_key(&b, "cgroups", "%s", dirs);
+	put_key(&b, "netns", "%d", !t->rec.host_network);
+	put_key(&b, "dns", "%d", !t->rec.host_network);
+	put_key(&b, "dns_port", "%d", DP_DNS_PORT);
+	put_key(&b, "pod", "%d", md_pod_name(&t->rec.task.service_labels) != NULL);
+	put_key(&b, "join", "%d", join);
+	put_key(&b, "tty", "%d", c->tty);
+	put_key(&b, "stdin", "%d", c->open_stdin);
+	if (md_task_standalone(&t->rec.task))
+		put_key(&b, "stdin_once", "%d", t->rec.task.spec.attachment->stdin_once);
+	const struct atask *shm = shares_ipc_with(t);
+	if (shm)
+		put_key(&b, "shm_pid", "%d", (int)shm->rec.pid);
+	for (size_t i = 0; i < c->mounts.n; i++) {
+		const struct md_bind_options *o = c->mounts.v[i].bind;
+		if (o && o->propagation && strstr(o->propagation, "shared"))
+			put_key(&b, "share", "%s", c->mounts.v[i].source);
+	}
+	put_log_conf(&b, t->rec.task.spec.log_driver);
+	buf_put_u8(&b, 0);
+	buf_put(&b, t->files.data, t->files.len);
+	int fd = memfd_create("mesh-task", MFD_CLOEXEC);
+	if (fd >= 0 && write(fd, b.data, b.len) != (ssize_t)b.len) {
+		close(fd);
+		fd = -1;
+	}
+	mesh_wipe(b.data, b.cap);
+	buf_fini(&b);
+	mesh_wipe(t->files.data, t->files.cap);
+	buf_fini(&t->files);
+	return fd;
+}
+
+/*
+ * Starts the shim with these as its descriptors 3 to 5; net may be -1. uv_spawn would copy the daemon's page tables, which takes longer
+ * than the start itself.
+ */
+static int start_shim(struct atask *t, int sock, int conf, int net)
+{
+	char *args[] = { t->a->shim, t->rec.task.meta.id, NULL };
+	posix_spawn_file_actions_t fa;
+	posix_spawnattr_t at;
+	sigset_t none, all;
+	pid_t pid;
+	sigemptyset(&none);
+	sigfillset(&all);
+	posix_spawn_file_actions_init(&fa);
+	posix_spawnattr_init(&at);
+	for (int fd = 0; fd < 3; fd++)
+		posix_spawn_file_actions_addopen(&fa, fd, "/dev/null", O_RDWR, 0);
+	posix_spawn_file_actions_adddup2(&fa, sock, SHIM_SOCK_FD);
+	posix_spawn_file_actions_adddup2(&fa, conf, SHIM_CONF_FD);
+	if (net >= 0)
+		posix_spawn_file_actions_adddup2(&fa, net, SHIM_NET_FD);
+	posix_spawnattr_setsigmask(&at, &none);
+	posix_spawnattr_setsigdefault(&at, &all);
+	posix_spawnattr_setflags(&at, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSID);
+	int rc = posix_spawn(&pid, t->a->shim, &fa, &at, args, environ);
+	posix_spawn_file_actions_destroy(&fa);
+	posix_spawnattr_destroy(&at);
+	if (rc)
+		return -rc;
+	t->shim_pid = pid;
+	t->pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+	if (t->pidfd < 0 || uv_poll_init(t->a->loop, &t->proc, t->pidfd)) {
+		log_warn("a shim's process will stay as a zombie task=%s", t->rec.task.meta.id);
+		return 0;
+	}
+	t->proc.data = t;
+	t->proc_on = true;
+	uv_poll_start(&t->proc, UV_READABLE, on_shim_exit);
+	return 0;
+}
+
+static int spawn_shim(struct atask *t, struct mesh_err *err)
+{
+	const struct image *im = atask_image(t);
+	int sv[2];
+	if (!im)
+		return mesh_fail(err, MESH_E_NOT_FOUND, "the image was removed meanwhile");
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, sv))
+		return mesh_fail(err, -errno, "socketpair");
+	CLEAN_FREE char *config = xasprintf("%s/config.json", t->dir);
+	if (t->learn_seccomp && oci_seccomp_put(t->caps, config))
+		t->learn_seccomp = false;
+	CLEAN_CLOSE int net = pod_netns(t);
+	CLEAN_CLOSE int conf = conf_fd(t, im, net >= 0);
+	t->rec.spawned = true;
+	atask_save(t);
+	int rc = conf < 0 ? -EIO : start_shim(t, sv[1], conf, net);
+	close(sv[1]);
+	if (rc) {
+		close(sv[0]);
+		return mesh_fail(err, rc, "%s", t->a->shim);
+	}
+	shim_connect(t, sv[0]);
+	return 0;
+}
+
+static void spawn_now(struct atask *t)
+{
+	struct mesh_err err = { 0 };
+	t->creating = true;
+	t->a->creating++;
+	if (!spawn_shim(t, &err))
+		return;
+	char line[1024];
+	long long now = clock_wall_ns();
+	snprintf(line, sizeof(line), "exit -1 0 0 %lld %s", now, err.msg);
+	shim_exit(t, line);
+}
+
+/*
+ * The runtime knows all runs of a container by the same id: the next one waits until the previous shim has deleted
+ * that.
+ */
+static bool may_spawn(const struct atask *t)
+{
+	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
+	const struct atask *old = at && at->previous ? map_get(&t->a->tasks, at->previous) : NULL;
+	return t->a->creating < AGENT_CREATES_MAX && (!old || !old->sock_on) && !pod_in_making(t);
+}
+
+static void next_spawn(struct agent *a)
+{
+	for (size_t i = 0; i < a->spawn_queue.len && !a->closing;) {
+		struct atask *t = a->spawn_queue.data[i];
+		if (!may_spawn(t)) {
+			i++;
+			continue;
+		}
+		vec_remove(&a->spawn_queue, i);
+		t->queued = false;
+		spawn_now(t);
+		i = 0; /* spawn_now may have changed the queue */
+	}
+}
+
+void shim_spawn(struct atask *t)
+{
+	if (may_spawn(t)) {
+		spawn_now(t);
+		return;
+	}
+	t->queued = true;
+	vec_push(&t->a->spawn_queue, t);
+}
+
+void shim_kill(struct atask *t)
+{
+	if (t->queued) { /* never spawned */
+		vec_remove_item(&t->a->spawn_queue, t);
+		t->queued = false;
+		char line[128];
+		snprintf(line, sizeof(line), "exit -1 0 0 %lld stopped before it started", (long long)clock_wall_ns());
+		shim_exit(t, line);
+		return;
+	}
+	atask_thaw(t);
+	shim_order(t, "abort\nsig 9\n");
+	if (t->sm.timed_out && t->shim_pid > 0)
+		kill(-t->shim_pid, SIGKILL); /* its process group has the runtime in it */
+	char path[512];
+	cgroup_kill_path(&t->a->cg, t->cg, path, sizeof(path));
+	CLEAN_CLOSE int fd = path[0] ? open(path, O_WRONLY | O_CLOEXEC) : -1;
+	if (fd >= 0)
+		(void)!write(fd, "1", 1);
+}

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/agent/task/view.h"
+
+#include "base/path.h"
+
+void atask_container(const struct atask *t, struct agent_container *c)
+{
+	*c = (struct agent_container){
+		.task = &t->rec.task,
+		.name = t->name,
+		.image_id = t->rec.image_id ? t->rec.image_id : "",
+		.state = t->rec.task.status.state,
+		.pid = tk_running(&t->sm) ? (int)t->rec.pid : 0,
+		.created_at = t->rec.created_at,
+		.started_at = t->rec.started_at,
+		.finished_at = t->rec.finished_at,
+		.exit_code = (int)t->rec.exit_code,
+		.oom_killed = t->rec.oom,
+		/* also while its next run begins */
+		.restarting = t->rec.again || (t->rec.restarts && t->sm.phase != TK_END && !t->rec.started_at),
+		.restarts = (int)t->rec.restarts,
+		.health = t->health_text,
+		.paused = t->paused && tk_running(&t->sm),
+		.probes = &t->probes,
+		.log_path = t->dir,
+		.volumes = &t->rec.volumes,
+	};
+	memcpy(c->id, t->rec.container_id, 65);
+}
+
+/* nth: index in the container's list of volumes, incremented here; NULL: m is no volume. */
+static void pass_mount(struct agent *a, const struct agent_container *c, size_t *nth, struct agent_mount *m,
+                       void (*fn)(void *arg, const struct agent_mount *m), void *arg)
+{
+	CLEAN_FREE char *path = NULL;
+	if (nth) {
+		m->type = MD_MOUNT_VOLUME;
+		m->name = *nth < c->volumes->n ? c->volumes->v[*nth] : m->source ? m->source : "";
+		m->source = path = xasprintf("%s/%s/_data", a->volumes_dir, m->name);
+		(*nth)++;
+	}
+	CLEAN_FREE char *source = agent_expand(a, c, m->source ? m->source : "", false);
+	CLEAN_FREE char *target = agent_expand(a, c, m->target ? m->target : "", false);
+	CLEAN_FREE char *below = xasprintf("%s%s", *target == '/' ? "" : "/", target);
+	m->source = source;
+	m->target = below;
+	fn(arg, m);
+}
+
+void agent_each_mount(struct agent *a, const struct agent_container *c,
+                      void (*fn)(void *arg, const struct agent_mount *m), void *arg)
+{
+	const struct md_container_spec *sp = c->task->spec.container;
+	const struct image *im = images_kept(a->images, c->image_id);
+	size_t volumes = 0;
+	for (size_t i = 0; sp && i < sp->mounts.n; i++) {
+		const struct md_mount *s = &sp->mounts.v[i];
+		struct agent_mount m = {
+			.spec = s, .type = s->type, .name = "", .source = s->source, .target = s->target
+		};
+		m.read_only = s->read_only;
+		pass_mount(a, c, s->type == MD_MOUNT_VOLUME || s->type == MD_MOUNT_UNSET ? &volumes : NULL, &m, fn,
+		           arg);
+	}
+	for (size_t i = 0; im && i < im->config.volumes.n; i++) {
+		struct agent_mount m = { .target = im->config.volumes.v[i] };
+		bool covered = false;
+		for (size_t k = 0; sp && k < sp->mounts.n; k++)
+			covered = covered || path_same(sp->mounts.v[k].target, m.target);
+		if (!covered && volumes < c->volumes->n)
+			pass_mount(a, c, &volumes, &m, fn, arg);
+	}
+}

@@ -1,0 +1,346 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/agent/volume/volume.h"
+
+#include <dirent.h>
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "control/agent/core/work.h"
+#include "control/agent/volume/volume_disk.h"
+#include "control/agent/volume/volume_options.h"
+
+/* ---- users ------------------------------------------------------------------------------------ */
+
+/* rec.volumes is set when the task is prepared; before that, only its spec names volumes. */
+static bool uses(const struct atask *t, const char *name)
+{
+	const struct md_container_spec *c = t->rec.task.spec.container;
+	if (t->rec.removed || t->forget)
+		return false;
+	for (size_t i = 0; c && i < c->mounts.n; i++) {
+		const struct md_mount *m = &c->mounts.v[i];
+		if ((m->type == MD_MOUNT_VOLUME || m->type == MD_MOUNT_UNSET) && streq(m->source, name))
+			return true;
+	}
+	return strs_has(&t->rec.volumes, name);
+}
+
+/* A task that uses the volume, or NULL. alive: ended ones do not count. */
+static const struct atask *user_of(struct agent *a, const char *name, bool alive)
+{
+	MAP_FOREACH(&a->tasks, e) {
+		const struct atask *t = e->value;
+		if (uses(t, name) && (!alive || t->sm.phase != TK_END))
+			return t;
+	}
+	return NULL;
+}
+
+bool agent_volume_in_use(struct agent *a, const char *name)
+{
+	return user_of(a, name, false) != NULL;
+}
+
+/* ---- Engine API ------------------------------------------------------------------------------- */
+
+static int by_name(const void *pa, const void *pb)
+{
+	return strcmp(*(char *const *)pa, *(char *const *)pb);
+}
+
+void agent_each_volume(struct agent *a, bool (*fn)(void *arg, const struct agent_volume *v), void *arg)
+{
+	struct str_list names = { 0 };
+	DIR *d = opendir(a->volumes_dir);
+	for (struct dirent *e; d && (e = readdir(d));)
+		if (volume_name_ok(e->d_name))
+			strs_add(&names, e->d_name);
+	if (d)
+		closedir(d);
+	if (names.n)
+		qsort(names.v, names.n, sizeof(*names.v), by_name);
+	bool more = true;
+	for (size_t i = 0; i < names.n && more; i++) {
+		struct agent_volume v;
+		if (volume_read(a->volumes_dir, names.v[i], &v))
+			continue;
+		more = fn(arg, &v);
+		sch_clear(&agent_volume_schema, &v);
+	}
+	strs_clear(&names);
+}
+
+int agent_volume_get(struct agent *a, const char *name, struct agent_volume *out, struct mesh_err *err)
+{
+	if (volume_name_ok(name) && !volume_read(a->volumes_dir, name, out))
+		return 0;
+	return mesh_fail(err, MESH_E_NOT_FOUND, "get %s: no such volume", name ? name : "");
+}
+
+static void emit(struct agent *a, const char *action, const struct agent_volume *v)
+{
+	struct str_map m = { 0 };
+	if (!a->ops->on_event)
+		return;
+	smap_set(&m, "driver", "local");
+	a->ops->on_event(a->arg, "volume", action, v->name, &m);
+	smap_clear(&m);
+}
+
+static int check(const struct agent_volume *v, struct mesh_err *err)
+{
+	if (!volume_name_ok(v->name))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "create %.64s: \"%.64s\" includes invalid characters for a local volume name, only "
+		                 "\"[a-zA-Z0-9][a-zA-Z0-9_.-]\" are allowed",
+		                 v->name, v->name);
+	if (v->driver && *v->driver && strcmp(v->driver, "local"))
+		return mesh_fail(err, MESH_E_NOT_FOUND,
+		                 "create %s: error looking up volume plugin %s: plugin \"%s\" not found", v->name,
+		                 v->driver, v->driver);
+	int rc = volume_options_check(&v->options, err);
+	return rc ? mesh_wrap(err, rc, "create %s", v->name) : 0;
+}
+
+/* Copies spec and sets name, driver and time of a new volume. */
+static void complete(struct agent *a, const struct agent_volume *spec, struct agent_volume *out)
+{
+	char name[65] = "";
+	sch_copy(&agent_volume_schema, out, spec);
+	if (!spec->name || !*spec->name) {
+		for (int i = 0; i < 4; i++)
+			snprintf(name + 16 * i, 17, "%016llx", (unsigned long long)mesh_rng_next(&a->rng));
+		str_set(&out->name, name);
+		smap_set(&out->labels, VOLUME_ANONYMOUS, "");
+	}
+	str_set(&out->driver, "local");
+	str_set(&out->mountpoint, NULL);
+	out->created_at = clock_wall_ns();
+}
+
+struct making {
+	struct agent_work w;
+	struct agent_volume v;
+	agent_volume_fn cb;
+	void *arg;
+	int rc;
+	struct mesh_err err;
+};
+
+static void make_run(struct agent_work *w)
+{
+	struct making *m = CONTAINER_OF(w, struct making, w);
+	m->rc = volume_make(w->a->volumes_dir, &m->v, &m->err);
+}
+
+static void make_done(struct agent_work *w)
+{
+	struct making *m = CONTAINER_OF(w, struct making, w);
+	if (!m->rc) {
+		m->v.mountpoint = xasprintf("%s/%s/_data", w->a->volumes_dir, m->v.name);
+		emit(w->a, "create", &m->v);
+	}
+	m->cb(m->arg, m->rc, m->rc ? NULL : &m->v, &m->err);
+	sch_clear(&agent_volume_schema, &m->v);
+	free(m);
+}
+
+void agent_volume_create(struct agent *a, const struct agent_volume *spec, agent_volume_fn cb, void *arg)
+{
+	struct agent_volume v, old;
+	struct mesh_err err = { 0 };
+	complete(a, spec, &v);
+	v.driver = (free(v.driver), spec->driver ? xstrdup(spec->driver) : NULL);
+	int rc = check(&v, &err);
+	str_set(&v.driver, "local");
+	if (!rc && !volume_read(a->volumes_dir, v.name, &old)) {
+		/* As with docker, creating a volume again succeeds, but not with other options. */
+		if (spec->options.n && !volume_options_same(&spec->options, &old.options))
+			rc = mesh_fail(
+				&err, MESH_E_CONFLICT,
+				"create %s: the volume exists with other driver options: remove it first (docker "
+				"volume rm %s), or take another name",
+				v.name, v.name);
+		cb(arg, rc, rc ? NULL : &old, &err);
+		sch_clear(&agent_volume_schema, &old);
+	} else if (rc) {
+		cb(arg, rc, NULL, &err);
+	} else {
+		struct making *m = XNEW(struct making);
+		*m = (struct making){ .w = { .run = make_run, .done = make_done }, .v = v, .cb = cb, .arg = arg };
+		agent_work_start(a, &m->w);
+		return;
+	}
+	sch_clear(&agent_volume_schema, &v);
+}
+
+static void sweep_run(struct agent_work *w)
+{
+	volumes_sweep(w->a->volumes_dir);
+}
+
+static void sweep_done(struct agent_work *w)
+{
+	free(w);
+}
+
+void volumes_sweep_soon(struct agent *a)
+{
+	struct agent_work *w = XNEW(struct agent_work);
+	w->run = sweep_run;
+	w->done = sweep_done;
+	agent_work_start(a, w);
+}
+
+int agent_volume_remove(struct agent *a, const char *name, bool force, struct mesh_err *err)
+{
+	struct agent_volume v;
+	int rc = agent_volume_get(a, name, &v, err);
+	if (rc)
+		return force ? 0 : rc;
+	const struct atask *t = user_of(a, name, false);
+	if (t)
+		rc = mesh_fail(err, MESH_E_CONFLICT, "remove %s: volume is in use - [%s]", name,
+		               t->rec.container_id ? t->rec.container_id : t->rec.task.meta.id);
+	if (!rc)
+		rc = volume_unmount(v.mountpoint, err);
+	if (!rc)
+		rc = volume_hide(a->volumes_dir, name, err);
+	if (!rc) {
+		volumes_sweep_soon(a);
+		emit(a, "destroy", &v);
+	}
+	sch_clear(&agent_volume_schema, &v);
+	return rc;
+}
+
+/* ---- tasks ------------------------------------------------------------------------------------ */
+
+/*
+ * The volume exists with other options than the task's spec has. Replaces them, unless that would lose or hide data.
+ * Running tasks keep their mounts.
+ */
+static int renew(struct agent *a, struct agent_volume *v, const struct str_map *options, struct mesh_err *err)
+{
+	enum volume_kind kind = volume_kind_of(&v->options);
+	bool hides = kind == VOLUME_PLAIN && !volume_empty(v->mountpoint),
+	     loses = volume_is_tmpfs(&v->options) && user_of(a, v->name, true) && volume_mounted(v->mountpoint);
+	if (hides || loses)
+		return mesh_fail(
+			err, MESH_E_CONFLICT,
+			"volume %s exists on this node with other driver options, and %s: remove it there first "
+			"(docker volume rm %s), or give the new one another name",
+			v->name, hides ? "has data of its own" : "a running task has data in it", v->name);
+	int rc = kind == VOLUME_MOUNTED ? volume_unmount(v->mountpoint, err) : 0;
+	if (rc)
+		return rc;
+	smap_clear(&v->options);
+	for (size_t i = 0; i < options->n; i++)
+		smap_set(&v->options, options->v[i].key, options->v[i].value);
+	log_info("other driver options of a volume are in force for tasks that start volume=%s device=%s", v->name,
+	         smap_get(options, "device"));
+	return volume_rewrite(a->volumes_dir, v, err);
+}
+
+/* Sets the volume's path in out, and adds to needs what must be created or mounted first. */
+static int locate(struct agent *a, const struct agent_volume *v, bool there, struct volume_needs *needs,
+                  struct oci_volume *out, struct mesh_err *err)
+{
+	const char *device = smap_get(&v->options, "device");
+	enum volume_kind kind = volume_kind_of(&v->options);
+	out->must_exist = kind == VOLUME_BIND;
+	/* A directory is not mounted at the volume's own, so its options go to the container's mount. */
+	out->read_only = kind == VOLUME_BIND && volume_has_flag(&v->options, "ro");
+	out->no_exec = kind == VOLUME_BIND && volume_has_flag(&v->options, "noexec");
+	out->no_suid = kind == VOLUME_BIND && volume_has_flag(&v->options, "nosuid");
+	out->no_dev = kind == VOLUME_BIND && volume_has_flag(&v->options, "nodev");
+	if (kind == VOLUME_BIND)
+		snprintf(out->path, sizeof(out->path), "%s", device ? device : "");
+	else
+		snprintf(out->path, sizeof(out->path), "%s/%s/_data", a->volumes_dir, v->name);
+	strs_add(&needs->names, v->name);
+	if (kind == VOLUME_MOUNTED) {
+		strs_add(&needs->mount, v->name);
+		if (!there) { /* the mount needs its directory */
+			int rc = volume_make(a->volumes_dir, v, err);
+			if (rc)
+				return rc;
+			emit(a, "create", v);
+		}
+	} else if (!there) {
+		sch_copy(&agent_volume_schema, LIST_ADD(&needs->make), v);
+	}
+	return 0;
+}
+
+int volume_resolve(struct agent *a, struct volume_needs *needs, const struct md_mount *m, struct oci_volume *out,
+                   struct mesh_err *err)
+{
+	const struct md_volume_options *o = m->volume;
+	const struct agent_volume spec = { .name = m->source,
+		                           .driver = o && o->driver ? o->driver->name : NULL,
+		                           .labels = o ? o->labels : (struct str_map){ 0 },
+		                           .options = o && o->driver ? o->driver->options : (struct str_map){ 0 } };
+	struct agent_volume v = { 0 };
+	int rc = check(&spec, err);
+	if (rc)
+		return rc;
+	bool there = !volume_read(a->volumes_dir, spec.name, &v);
+	if (!there)
+		complete(a, &spec, &v);
+	else if (spec.options.n && !volume_options_same(&spec.options, &v.options))
+		rc = renew(a, &v, &spec.options, err);
+	if (!rc)
+		rc = locate(a, &v, there, needs, out, err);
+	sch_clear(&agent_volume_schema, &v);
+	return rc;
+}
+
+void volume_needs_clear(struct volume_needs *n)
+{
+	for (size_t i = 0; i < n->make.n; i++)
+		sch_clear(&agent_volume_schema, &n->make.v[i]);
+	free(n->make.v);
+	strs_clear(&n->mount);
+	strs_clear(&n->names);
+	*n = (struct volume_needs){ 0 };
+}
+
+void volumes_made(struct agent *a, const struct volume_needs *n)
+{
+	for (size_t i = 0; i < n->make.n; i++)
+		emit(a, "create", &n->make.v[i]);
+}
+
+void volumes_release(const struct atask *t)
+{
+	struct agent *a = t->a;
+	struct agent_volume v;
+	struct mesh_err err = { 0 };
+	for (size_t i = 0; i < t->rec.volumes.n; i++) {
+		const char *name = t->rec.volumes.v[i];
+		if (user_of(a, name, true) || volume_read(a->volumes_dir, name, &v))
+			continue;
+		if (volume_kind_of(&v.options) == VOLUME_MOUNTED && volume_unmount(v.mountpoint, &err))
+			log_warn("a volume stays mounted volume=%s reason=\"%s\"", name, err.msg);
+		sch_clear(&agent_volume_schema, &v);
+	}
+}
+
+void volumes_forget(const struct atask *t)
+{
+	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
+	bool go = !md_task_standalone(&t->rec.task) || (at && at->auto_remove) || t->drop_volumes;
+	struct agent_volume v;
+	struct mesh_err err = { 0 };
+	for (size_t i = 0; go && i < t->rec.volumes.n; i++) {
+		if (volume_read(t->a->volumes_dir, t->rec.volumes.v[i], &v))
+			continue;
+		/* Another container may use it by name. */
+		if (smap_get(&v.labels, VOLUME_ANONYMOUS) && !user_of(t->a, v.name, false) &&
+		    agent_volume_remove(t->a, v.name, false, &err))
+			log_warn("an anonymous volume stays volume=%s reason=\"%s\"", v.name, err.msg);
+		sch_clear(&agent_volume_schema, &v);
+	}
+}

@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/agent/volume/volume_mount.h"
+
+#include <netdb.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "control/agent/volume/volume_disk.h"
+#include "control/agent/volume/volume_options.h"
+#include "control/process/child_uv.h"
+
+#define MOUNT_SECONDS "60"
+
+struct mount_waiter {
+	agent_done_fn cb;
+	void *arg;
+};
+struct volume_mount {
+	struct agent *a;
+	struct agent_volume v;
+	char *fstab;
+	uv_getaddrinfo_t lookup;
+	struct VEC(struct mount_waiter) waiters;
+};
+
+static void finish(struct volume_mount *m, int code, struct mesh_err *err)
+{
+	vec_remove_item(&m->a->mounts, m);
+	for (size_t i = 0; i < m->waiters.len; i++)
+		m->waiters.data[i].cb(m->waiters.data[i].arg, code, err);
+	vec_fini(&m->waiters);
+	sch_clear(&agent_volume_schema, &m->v);
+	free(m->fstab);
+	free(m);
+}
+
+static void on_mounted(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct volume_mount *m = arg;
+	struct mesh_err err = { 0 };
+	(void)out;
+	(void)unlink(m->fstab);
+	/* "mount: MOUNTPOINT: reason", then lines with general advice */
+	char *text = (char *)(uintptr_t)buf_str(errout), *why = strstr(text, "_data: ");
+	text[strcspn(text, "\n")] = '\0';
+	/* When access is denied, mount tries again read-only, and reports only that this failed. */
+	bool denied = why && strstr(why, "cannot mount ") && strstr(why, " read-only.");
+	if (code)
+		(void)mesh_fail(&err, code > 0 ? MESH_E_RUNTIME : code,
+		                "volume %s: cannot mount %s (%s) on this node: %s", m->v.name,
+		                smap_get(&m->v.options, "device"), smap_get(&m->v.options, "type"),
+		                code == 124 ? "no answer within " MOUNT_SECONDS " s"
+		                : denied    ? "permission denied"
+		                : why       ? why + 7
+		                            : text);
+	finish(m, code ? err.code : 0, &err);
+}
+
+static void run_mount(struct volume_mount *m, const char *address)
+{
+	struct mesh_err err = { 0 };
+	char *line = volume_fstab(&m->v.options, m->v.mountpoint, address);
+	m->fstab = xasprintf("%s/mount-%s", m->a->run_dir, m->v.name);
+	/* In a file, not on the command line, which all users can read: options may have passwords. */
+	int rc = fs_write(m->fstab, line, strlen(line), 0600, FS_CACHED, &err);
+	mesh_wipe(line, strlen(line));
+	free(line);
+	if (rc) {
+		finish(m, rc, &err);
+		return;
+	}
+	const char *argv[] = { "timeout", "-k", "5",  MOUNT_SECONDS, "mount",         "-i",
+		               "-c",      "-n", "-T", m->fstab,      m->v.mountpoint, NULL };
+	child_run(m->a->loop, argv, NULL, on_mounted, m);
+}
+
+static void on_looked_up(uv_getaddrinfo_t *req, int status, struct addrinfo *found)
+{
+	struct volume_mount *m = CONTAINER_OF(req, struct volume_mount, lookup);
+	struct mesh_err err = { 0 };
+	char name[256], address[64] = "";
+	/* IPv4 addresses first, as docker prefers them. */
+	for (int family = AF_INET; !*address && found; family = AF_INET6) {
+		for (struct addrinfo *i = found; i && !*address; i = i->ai_next)
+			if (i->ai_family == family)
+				(void)getnameinfo(i->ai_addr, i->ai_addrlen, address, sizeof(address), NULL, 0,
+				                  NI_NUMERICHOST);
+		if (family == AF_INET6)
+			break;
+	}
+	if (found)
+		uv_freeaddrinfo(found);
+	if (*address && !m->a->closing) {
+		run_mount(m, address);
+		return;
+	}
+	(void)volume_server(&m->v.options, name);
+	int rc = mesh_fail(&err, MESH_E_NOT_FOUND, "volume %s: cannot find the address of its server %s: %s", m->v.name,
+	                   name, status ? uv_strerror(status) : "there is none");
+	finish(m, rc, &err);
+}
+
+static void mount_one(struct agent *a, const char *name, agent_done_fn cb, void *arg)
+{
+	struct mount_waiter w = { cb, arg };
+	struct agent_volume v;
+	struct mesh_err err = { 0 };
+	char server[256];
+	for (size_t i = 0; i < a->mounts.len; i++)
+		if (streq(a->mounts.data[i]->v.name, name)) {
+			vec_push(&a->mounts.data[i]->waiters, w);
+			return;
+		}
+	int rc = agent_volume_get(a, name, &v, &err);
+	if (rc || volume_mounted(v.mountpoint)) {
+		if (!rc)
+			sch_clear(&agent_volume_schema, &v);
+		cb(arg, rc, &err);
+		return;
+	}
+	struct volume_mount *m = XNEW(struct volume_mount);
+	m->a = a;
+	m->v = v;
+	vec_push(&m->waiters, w);
+	vec_push(&a->mounts, m);
+	if (!volume_server(&v.options, server)) {
+		run_mount(m, "");
+		return;
+	}
+	const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
+	rc = uv_getaddrinfo(a->loop, &m->lookup, on_looked_up, server, NULL, &hints);
+	if (rc)
+		finish(m, mesh_fail(&err, rc, "volume %s: cannot look up %s", name, server), &err);
+}
+
+struct mounting {
+	struct agent *a;
+	struct str_list names;
+	size_t at;
+	agent_done_fn cb;
+	void *arg;
+};
+
+static void next(void *arg, int code, const struct mesh_err *err)
+{
+	struct mounting *m = arg;
+	if (!code && m->at < m->names.n) {
+		mount_one(m->a, m->names.v[m->at++], next, m);
+		return;
+	}
+	m->cb(m->arg, code, err);
+	strs_clear(&m->names);
+	free(m);
+}
+
+void volumes_mount(struct agent *a, const struct str_list *names, agent_done_fn cb, void *arg)
+{
+	struct mounting *m = XNEW(struct mounting);
+	*m = (struct mounting){ .a = a, .cb = cb, .arg = arg };
+	for (size_t i = 0; i < names->n; i++)
+		strs_add(&m->names, names->v[i]);
+	next(m, 0, NULL);
+}
