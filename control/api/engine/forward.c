@@ -2,7 +2,7 @@
 /*
  * A manager answers for containers of other nodes: it sends the request to the API of the container's node and passes
  * the reply on as it arrives, raw connections included. The request names a read-only user, and that node checks it.
- * Memory: 256 kB each way (pipe_uv.c), and the buffer of the client's connection (hijack_uv.c, stream_uv.c).
+ * Memory: 256 kB each way (MUX_CREDIT), and the buffer of the client's connection (hijack_uv.c, stream_uv.c).
  */
 #include <ctype.h>
 #include <stdio.h>
