@@ -5,6 +5,7 @@ import os
 
 import pytest
 
+from docker_client import needs_client
 from meshlab import IMAGE, wait_for
 
 
@@ -84,6 +85,7 @@ def test_limits_of_one_that_runs(lab, box):
     assert "BlkioWeight" in lab.docker(1, "update", "--blkio-weight", "100", box, rc=1).stderr
 
 
+@needs_client(23)
 def test_stop_with_a_signal(lab, box):
     wait_for(lambda: lab.docker(1, "exec", box, "cat", "/tmp/n").stdout, 10, "the trap")
     assert "invalid signal" in lab.docker(1, "stop", "-s", "NOPE", box, rc=1).stderr.lower()

@@ -12,6 +12,7 @@ import tarfile
 
 import pytest
 
+from docker_client import client_version
 from meshlab import IMAGE, UnixHTTP, wait_for
 
 
@@ -71,7 +72,8 @@ def test_a_task_of_another_node(lab, cli, tmp_path):
 
 def test_what_is_refused(lab, box, tmp_path):
     (tmp_path / "f").write_text("x")
-    refused = lambda *args: lab.docker(1, "cp", *args, rc=1).stderr
+    client = lab.docker if client_version() >= 23 else lab.meshctl  # older ones replace the daemon's text for what is not found
+    refused = lambda *args: client(1, "cp", *args, rc=1).stderr
     assert "Could not find the file /nope in container" in refused(f"{box}:/nope", str(tmp_path))
     assert "mounted volume is marked read-only" in refused(str(tmp_path / "f"), f"{box}:/fixed/f")
     assert "No such container: nope" in refused("nope:/etc", str(tmp_path))

@@ -11,6 +11,9 @@ import subprocess
 
 import pytest
 
+from docker_client import client_version
+
+
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.environ.get("MESH_BUILD", os.path.join(ROOT, "build"))
 ID = r"[0-9a-z]{25}"
@@ -81,7 +84,7 @@ def test_outside_a_swarm(alone):
     p = alone.run("service", "ls", rc=1)
     assert p.stderr == ('Error response from daemon: This node is not a swarm manager. Use "docker swarm init" or '
                         '"docker swarm join" to connect this node to swarm and try again.\n')
-    p = alone.run("stack", "deploy", "-c", "-", "x", rc=1, stdin="services: {a: {image: b}}\n")
+    p = alone.run("stack", "deploy", "-c", "-", "x", rc=1, stdin="services: {a: {image: b}}\n" + ("version: '3.8'" if client_version() < 23 else ""))
     assert "not a swarm manager" in p.stderr
 
 
@@ -129,7 +132,8 @@ def test_service_create_waits_and_lists(docker):
     assert f"network {net} is in use by service {sv['ID']}" in docker.run("network", "rm", "mynet", rc=1).stderr
     assert docker.out("node", "ps", "self").count("web.") == 3
     assert docker.out("service", "rm", "web") == "web\n"
-    assert docker.run("service", "inspect", "web", rc=1).stderr.endswith("no such service: web\n")
+    end = "\n" if client_version() >= 23 else ", Code: 1\n"
+    assert docker.run("service", "inspect", "web", rc=1).stderr.endswith("no such service: web" + end)
 
 
 def test_update_scale_and_rollback(docker):
@@ -181,7 +185,7 @@ services:
     networks: [back]
     configs: [app]
     secrets: [tok]
-    deploy: {replicas: 2, labels: {x: y}}
+    deploy: {replicas: 2, labels: {x: "y"}}
   agent:
     image: bb:1
     deploy: {mode: global}
@@ -195,10 +199,11 @@ def test_stack(docker, tmp_path):
     (tmp_path / "app.conf").write_text("a=1\n")
     (tmp_path / "tok.txt").write_text("t\n")
     (tmp_path / "stack.yml").write_text(STACK)
-    out = docker.out("stack", "deploy", "-d", "-c", str(tmp_path / "stack.yml"), "demo")
+    deploy = ["stack", "deploy", *(["-d"] if client_version() >= 26 else []), "-c", str(tmp_path / "stack.yml"), "demo"]
+    out = docker.out(*deploy)
     for line in ("Creating network demo_back", "Creating secret demo_tok", "Creating config demo_app", "Creating service demo_web"):
         assert line in out
-    assert "Updating service demo_web (id: " in docker.out("stack", "deploy", "-d", "-c", str(tmp_path / "stack.yml"), "demo")
+    assert "Updating service demo_web (id: " in docker.out(*deploy)
     assert re.search(r"demo +2", docker.out("stack", "ls"))
     assert docker.out("stack", "services", "-q", "demo").count("\n") == 2
     assert "demo_web.1" in docker.out("stack", "ps", "demo")

@@ -4,6 +4,7 @@ import contextlib
 import json
 import sys
 
+from docker_client import client_version
 from meshlab import IMAGE, KEEPALIVE, UnixHTTP, wait_for
 from rawapi import Raw
 
@@ -147,8 +148,10 @@ def test_published_on_one_address(alone):
     lab = alone
     lab.docker(1, "run", "-d", "--name", "web", "-p", "127.0.0.1:9103:8000", "-p", f"{lab.addr(1)}:9104:8000",
                "-p", "127.0.0.1:9105:8000", "-p", f"{lab.addr(1)}:9105:8000", IMAGE)
-    assert lab.docker(1, "port", "web").stdout.splitlines() == ["8000/tcp -> 127.0.0.1:9103", "8000/tcp -> 127.0.0.1:9105",
-                                                                f"8000/tcp -> {lab.addr(1)}:9104", f"8000/tcp -> {lab.addr(1)}:9105"]
+    ports = lab.docker(1, "port", "web").stdout.splitlines()
+    if client_version() < 23:
+        ports.sort()  # as later clients do
+    assert ports == ["8000/tcp -> 127.0.0.1:9103", "8000/tcp -> 127.0.0.1:9105", f"8000/tcp -> {lab.addr(1)}:9104", f"8000/tcp -> {lab.addr(1)}:9105"]
     wait_for(lambda: lab.fields("http://127.0.0.1:9103/", where=1), what="an answer on loopback")
     assert lab.fields(f"http://{lab.addr(1)}:9104/")
     assert lab.fields("http://127.0.0.1:9105/", where=1) and lab.fields(f"http://{lab.addr(1)}:9105/")
@@ -340,9 +343,10 @@ def test_ports_that_the_node_chooses(alone):
 
 def test_small_things_as_the_engine_has_them(alone):
     lab = alone
-    lab.docker(1, "run", "-d", "--rm", "--name", "one", "--network", "none", "--annotation", "a=b", "-w", "/tmp/", "-u", "7:8", IMAGE)
+    annotation = ["--annotation", "a=b"] if client_version() >= 24 else []
+    lab.docker(1, "run", "-d", "--rm", "--name", "one", "--network", "none", *annotation, "-w", "/tmp/", "-u", "7:8", IMAGE)
     assert lab.docker(1, "exec", "one", "grep", "Groups", "/proc/1/status").stdout.split() == ["Groups:", "8"]
-    assert lab.get(1, "/containers/json")[0]["HostConfig"] == {"NetworkMode": "none", "Annotations": {"a": "b"}}
+    assert lab.get(1, "/containers/json")[0]["HostConfig"] == {"NetworkMode": "none", **({"Annotations": {"a": "b"}} if annotation else {})}
     assert lab.get(1, "/containers/one/json")["Config"]["WorkingDir"] == "/tmp"
     for path, body, status, text in [
             ("one/resize?w=80", None, 400, 'invalid resize height "": invalid syntax'),

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Every flag of the docker client's create, update and run commands has an effect, is refused, or is named in a
-warning. A flag that is in no table here fails the test.
+warning. A flag that is in no table here fails the test. The tables are those of client 28; an older one uses the rows
+that it has.
 """
 import json
 import re
@@ -8,6 +9,7 @@ import subprocess
 
 import pytest
 
+from docker_client import aliases_shown, client_version
 from meshlab import IMAGE, wait_for
 
 # Flags that only matter to the client, or that other tests use.
@@ -17,6 +19,19 @@ CLIENT = {"--detach", "--quiet", "--no-resolve-image", "--with-registry-auth", "
 def flags_of(*verb):
     out = subprocess.run(["docker", *verb, "--help"], capture_output=True, text=True, check=True).stdout
     return set(re.findall(r"^\s+(?:-\w, )?(--[a-z0-9-]+)", out, re.M)) - CLIENT
+
+
+def check_known(known, *verb):
+    flags = flags_of(*verb)
+    assert flags == (known if client_version() >= 28 else known & flags)
+
+
+def offered(table, *verb):
+    """The rows of the flags that this client has."""
+    if client_version() >= 28:
+        return table
+    flags = flags_of(*verb)
+    return {flag: row for flag, row in table.items() if flag.split("=")[0] in flags}
 
 
 def at(doc, path):
@@ -131,13 +146,14 @@ def spec_of(lab, name):
 def test_service_create_and_update(things, tmp_path):
     lab = things
     added = {f"--{k}": v[:3] for k, v in LISTS.items() if v}
-    assert flags_of("service", "create") == set(COMMON) | set(added) | ONLY_CREATE | {"--cap-add", "--cap-drop"}
+    check_known(set(COMMON) | set(added) | ONLY_CREATE | {"--cap-add", "--cap-drop"}, "service", "create")
+    common = offered(COMMON, "service", "create")
     (tmp_path / "env").write_text("FROM_FILE=2\n")
     added["--env"] = (added["--env"][0], CS + "Env", ["FROM_FILE=2", "A=1"])
     lab.docker(1, "service", "create", "-q", "-d", "--name", "all", "--cap-add", "NET_ADMIN", "--cap-drop", "CHOWN", "--env-file",
-               str(tmp_path / "env"), "--mode", "replicated", *lines(COMMON), *lines(added), IMAGE)
+               str(tmp_path / "env"), "--mode", "replicated", *lines(common), *lines(added), IMAGE)
     spec = spec_of(lab, "all")
-    check(spec, COMMON)
+    check(spec, common)
     check(spec, added)
     assert at(spec, TT + "Networks.0.Target") == lab.get(1, "/networks/flag-net")["Id"]
     assert (at(spec, CS + "CapabilityAdd"), at(spec, CS + "CapabilityDrop")) == (["CAP_NET_ADMIN"], ["CAP_CHOWN"])
@@ -148,17 +164,17 @@ def test_service_create_and_update(things, tmp_path):
     # Removes everything with update, then adds it again.
     away = {f"--{k}-rm": v[3] for k, v in LISTS.items() if v}
     back = {f"--{k}-add": v[:3] for k, v in LISTS.items() if v}
-    assert flags_of("service", "update") == set(COMMON) | set(away) | set(back) | ONLY_UPDATE | {"--cap-add", "--cap-drop"}
+    check_known(set(COMMON) | set(away) | set(back) | ONLY_UPDATE | {"--cap-add", "--cap-drop"}, "service", "update")
     lab.docker(1, "service", "update", "-q", "-d", "--replicas", "0", *[w for flag, v in away.items() for w in (flag, v)], "all")
     spec = spec_of(lab, "all")
     for k, v in LISTS.items():
         left = at(spec, v[1].split(".0.")[0]) if v else None
         assert not left or (k == "env" and left == ["FROM_FILE=2"]), f"--{k}-rm: {left}"
     before = at(spec, TT + "ForceUpdate") or 0
-    lab.docker(1, "service", "update", "-q", "-d", *lines({**COMMON, "--replicas": ("0", "", None)}), *lines(back), "--args", "x y",
+    lab.docker(1, "service", "update", "-q", "-d", *lines({**common, "--replicas": ("0", "", None)}), *lines(back), "--args", "x y",
                "--force", "--image", IMAGE, "all")
     spec = spec_of(lab, "all")
-    check(spec, {**COMMON, "--replicas": None})
+    check(spec, {**common, "--replicas": None})
     check(spec, {**back, "--env-add": None})
     assert at(spec, CS + "Args") == ["x", "y"] and at(spec, TT + "ForceUpdate") == before + 1
     lab.docker(1, "service", "update", "-q", "-d", "--rollback", "all")
@@ -257,11 +273,11 @@ def argv(table):
 def test_run(things, tmp_path):
     lab = things
     known = {f.split("=")[0] for f in RUN} | set(RUN_WARNED) | set(RUN_SHARED) | set(RUN_REFUSED) | set(RUN_CLIENT) | RUN_OBSOLETE
-    assert flags_of("run") == known
+    check_known(known, "run")
     (tmp_path / "env").write_text("B=2\n")
     arch = {"x86_64": "amd64", "aarch64": "arm64"}.get(lab.get(2, "/info")["Architecture"], "amd64")
     words = {"ENVFILE": str(tmp_path / "env"), "CIDFILE": str(tmp_path / "cid"), "linux/PLATFORM": f"linux/{arch}"}
-    line = [words.get(w, w) for w in lines(RUN)]
+    line = [words.get(w, w) for w in lines(offered(RUN, "run"))]
     script = "".join(f"echo '== {flag}'\n{row[1]}\n" for flag, row in RUN.items() if row and row[1] != "echo")
     out = lab.docker(2, "run", *line, IMAGE, "-c", script).stdout
     said = dict(block.split("\n", 1) for block in out.split("== ")[1:])
@@ -284,20 +300,23 @@ def test_run_with_system_paths(things):
     lab = things
     count = ["sh", "-c", "mount | grep -c ' /proc/'"]
     assert int(lab.docker(2, "run", "--rm", IMAGE, *count, rc=None).stdout) > 5
-    lab.docker(2, "run", "--name", "bare", "--security-opt", "systempaths=unconfined", "--annotation", "a=b", "--tmpfs", "/t",
+    annotation = argv(offered({"--annotation": "a=b"}, "run"))
+    lab.docker(2, "run", "--name", "bare", "--security-opt", "systempaths=unconfined", *annotation, "--tmpfs", "/t",
                "--mount", "type=tmpfs,dst=/m", IMAGE, *count, rc=1)
     assert lab.docker(2, "logs", "bare").stdout == "0\n"
     said = json.loads(lab.docker(2, "inspect", "bare").stdout)[0]
     host = said["HostConfig"]
-    assert (host["MaskedPaths"], host["ReadonlyPaths"], host["Annotations"]) == ([], [], {"a": "b"})
+    assert (host["MaskedPaths"], host["ReadonlyPaths"]) == ([], [])
+    assert not annotation or host["Annotations"] == {"a": "b"}
     assert [m["Destination"] for m in said["Mounts"]] == ["/m"]
 
 
 def test_run_warnings(things):
     lab = things
-    p = lab.docker(2, "run", "--rm", *argv(RUN_WARNED), "--memory", "64m", "--network", "name=flag-net,driver-opt=a=b,gw-priority=3", IMAGE, "true")
+    options = {"DriverOpts": "driver-opt=a=b", **({"GwPriority": "gw-priority=3"} if client_version() >= 28 else {})}
+    p = lab.docker(2, "run", "--rm", *argv(RUN_WARNED), "--memory", "64m", "--network", ",".join(["name=flag-net", *options.values()]), IMAGE, "true")
     assert "WARNING: HostConfig.OomKillDisable is not supported and was ignored" in p.stderr, p.stderr
-    for key in ("DriverOpts", "GwPriority"):
+    for key in options:
         assert f"network flag-net: {key} is not supported and was ignored" in p.stderr, p.stderr
 
 
@@ -306,12 +325,15 @@ def test_run_shares(things):
     lab.docker(2, "run", "-d", "--name", "other", "-v", "/shared", IMAGE, "sh", "-c", "echo theirs >/shared/x; exec sleep 1000")
     for flag, (value, command, output) in RUN_SHARED.items():
         memory = ["--memory", "64m"] if flag == "--memory-swap" else []
-        p = lab.docker(2, "run", *memory, flag, *([value] if value else []), IMAGE, "sh", "-c", command)
+        network = ["--network", "bridge"] if flag == "--ip" and client_version() < 26 else []  # else the client drops --ip
+        p = lab.docker(2, "run", *memory, *network, flag, *([value] if value else []), IMAGE, "sh", "-c", command)
         assert (p.stdout.strip(), p.stderr) == (output, ""), flag
 
 
 @pytest.mark.parametrize("flag", sorted(RUN_REFUSED))
 def test_run_refuses(things, flag):
+    if flag.startswith("--device-") and client_version() == 26:
+        pytest.skip("probed for a docker client that sends the limits of devices, as 20 and 28 do: 26 drops them")
     value = RUN_REFUSED[flag]
     net = ["--network", "flag-net"] if flag in ("--ip6", "--link-local-ip") else []
     p = things.docker(2, "run", *net, *argv({flag: value}), IMAGE, "true", rc=125)
@@ -321,7 +343,7 @@ def test_run_refuses(things, flag):
 def test_run_of_another_platform(things):
     p = things.docker(2, "run", "--platform", "linux/s390x", IMAGE, "true", rc=125)
     assert "does not provide the specified platform (linux/s390x)" in p.stderr
-    for flag, value in RUN_CLIENT.items():
+    for flag, value in offered(RUN_CLIENT, "run").items():
         assert "only supported on a Docker daemon running on windows" in things.docker(2, "run", flag, value, IMAGE, rc=1).stderr
 
 
@@ -333,13 +355,12 @@ CLUSTER_VOLUME = {"--availability": "pause", "--group": "g", "--limit-bytes": "5
 
 def test_volume_create(things):
     lab = things
-    assert flags_of("volume", "create") == set(CLUSTER_VOLUME) | {"--driver", "--label", "--opt", "--name"} & flags_of("volume", "create") | {
-        "--driver", "--label", "--opt"}
+    check_known(set(CLUSTER_VOLUME) | {"--driver", "--label", "--opt"} | {"--name"} & flags_of("volume", "create"), "volume", "create")
     lab.docker(1, "volume", "create", "--driver", "local", "--label", "a=b", "--opt", "type=tmpfs", "--opt", "device=tmpfs", "v")
     v = lab.get(1, "/volumes/v")
     assert (v["Driver"], v["Labels"], v["Options"]) == ("local", {"a": "b"}, {"type": "tmpfs", "device": "tmpfs"})
     lab.docker(1, "volume", "rm", "v")
-    for flag, value in CLUSTER_VOLUME.items():
+    for flag, value in offered(CLUSTER_VOLUME, "volume", "create").items():
         # With some of these flags alone, docker's client sends nothing.
         p = lab.docker(1, "volume", "create", "--type", "mount", flag, value, "v", rc=1)
         assert "cluster volumes" in p.stderr and "not supported" in p.stderr, flag
@@ -359,7 +380,7 @@ NETWORK_REFUSED = {
 def test_network_create(things):
     lab = things
     effect = {"--attachable", "--gateway", "--internal", "--ip-range", "--label", "--opt", "--subnet", "--ipam-opt", "--ipv6"}
-    assert flags_of("network", "create") == effect | {f.split("=")[0] for f in NETWORK_REFUSED}
+    check_known(effect | {f.split("=")[0] for f in NETWORK_REFUSED}, "network", "create")
     lab.docker(1, "network", "create", "-d", "overlay", "--attachable", "--internal", "--subnet", "10.219.0.0/24", "--gateway",
                "10.219.0.7", "--ip-range", "10.219.0.128/25", "--label", "a=b", "--opt", "com.docker.network.driver.mtu=1300",
                "--scope", "swarm", "flags")
@@ -371,7 +392,8 @@ def test_network_create(things):
     six = lambda: (n := lab.get(1, "/networks/flags"))["EnableIPv6"] and n["IPAM"]["Config"][1]
     wait_for(lambda: six() == {"Subnet": "fd00:219::/64", "Gateway": "fd00:219::1"}, 10, "the leader to choose the gateway")
     lab.docker(1, "network", "rm", "flags")
-    lab.docker(1, "network", "create", "-d", "overlay", "--ipv4=false", "--ipv6", "--subnet", "fd00:219::/64", "flags")
+    client = lab.docker if client_version() >= 28 else lab.meshctl
+    client(1, "network", "create", "-d", "overlay", "--ipv4=false", "--ipv6", "--subnet", "fd00:219::/64", "flags")
     n = lambda: lab.get(1, "/networks/flags")
     wait_for(lambda: n()["IPAM"]["Config"] == [{"Subnet": "fd00:219::/64", "Gateway": "fd00:219::1"}], 10, "IPv6 alone")
     assert (n()["EnableIPv4"], n()["EnableIPv6"]) == (False, True)
@@ -380,7 +402,7 @@ def test_network_create(things):
     p = lab.meshctl(1, "network", "create", "-d", "overlay", "--opt", "odd=1", "--ipam-opt", "odd=2", "flags")
     assert "Options.odd: not supported, ignored" in p.stderr and "IPAM.Options: not supported, ignored" in p.stderr
     lab.docker(1, "network", "rm", "flags")
-    for flag, (more, text) in NETWORK_REFUSED.items():
+    for flag, (more, text) in offered(NETWORK_REFUSED, "network", "create").items():
         p = lab.docker(1, "network", "create", "-d", "overlay", flag, *more, "flags", rc=1)
         assert text in p.stderr, (flag, p.stderr)
 
@@ -389,13 +411,13 @@ def test_network_connect(things):
     """To a network of the cluster: each flag has an effect or is refused in words."""
     lab = things
     ip = lab.get(1, "/networks/flag-net")["IPAM"]["Config"][0]["Subnet"].rsplit(".", 1)[0] + ".99"
-    effect = {"--alias": ("a", "Aliases", ["a"]), "--driver-opt": ("a=b", "DriverOpts", {"a": "b"}), "--ip": (ip, "IPAddress", ip),
-              "--link": ("x:y", "Links", ["x:y"])}
+    stays = lab.docker(2, "run", "-d", "--name", "stays", IMAGE).stdout
+    effect = {"--alias": ("a", "Aliases", aliases_shown(["a"], stays)), "--driver-opt": ("a=b", "DriverOpts", {"a": "b"}),
+              "--ip": (ip, "IPAddress", ip), "--link": ("x:y", "Links", ["x:y"])}
     refused = {"--gw-priority": ("3", "a gateway priority is not supported"), "--ip6": ("fd00::4", "a fixed IPv6"),
                "--link-local-ip": ("169.254.3.3", "link-local address is not supported")}
-    assert flags_of("network", "connect") == set(effect) | set(refused)
-    lab.docker(2, "run", "-d", "--name", "stays", IMAGE)
-    for flag, (value, text) in refused.items():
+    check_known(set(effect) | set(refused), "network", "connect")
+    for flag, (value, text) in offered(refused, "network", "connect").items():
         assert text in lab.docker(2, "network", "connect", flag, value, "flag-net", "stays", rc=1).stderr
     lab.docker(2, "network", "connect", *lines(effect), "flag-net", "stays")
     check(json.loads(lab.docker(2, "inspect", "stays").stdout)[0]["NetworkSettings"]["Networks"]["flag-net"], effect)

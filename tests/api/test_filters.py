@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from docker_client import client_version
 from meshlab import IMAGE, IMAGE2, wait_for
 
 
@@ -91,13 +92,14 @@ def test_each_filter_of_images_has_its_effect(lab):
 def test_parameters_have_their_effect_or_are_refused(few):
     lab = few
     trap = "trap 'exit 7' INT; trap 'exit 8' TERM; echo ready; while :; do sleep 0.1; done"
+    stopper = lab.docker if client_version() >= 23 else lab.meshctl  # for stop -s
     for args, code in ((["stop", "-s", "INT"], "7"), (["stop"], "8")):
         lab.docker(2, "run", "-d", "--name", "traps", IMAGE, "sh", "-c", trap)
         wait_for(lambda: lab.docker(2, "logs", "traps").stdout == "ready\n", what="its traps")
-        lab.docker(2, *args, "traps")
+        stopper(2, *args, "traps")
         assert lab.docker(2, "inspect", "-f", "{{.State.ExitCode}}", "traps").stdout.strip() == code
         lab.docker(2, "rm", "traps")
-    assert "Invalid signal: NOPE" in lab.docker(2, "stop", "-s", "NOPE", "web", rc=1).stderr
+    assert "Invalid signal: NOPE" in stopper(2, "stop", "-s", "NOPE", "web", rc=1).stderr
     assert "link is not supported" in lab.docker(2, "rm", "--link", "web", rc=1).stderr
     assert json.loads(lab.docker(2, "inspect", "-s", "job").stdout)[0]["SizeRw"] == 0
     lab.docker(1, "service", "create", "-d", "--name", "srv", "--network", "mine", "-p", "9095:8000", IMAGE)

@@ -2,9 +2,11 @@
 """Jobs that run by the clock."""
 import os
 
+from docker_client import needs_client
 from meshlab import IMAGE, ROOT, wait_for
 
 
+@needs_client(23)
 def test_jobs_by_the_clock(lab):
     """The example of the docs, deployed by docker's client: nothing runs before its time, unless asked."""
     example = os.path.join(ROOT, "docs", "examples", "jobs.yml")

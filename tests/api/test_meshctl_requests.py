@@ -13,6 +13,7 @@ import shutil
 
 import pytest
 
+from docker_client import needs_client
 from recording_daemon import normal, query_normal, serving
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -32,6 +33,15 @@ def run(daemon, argv, stdin=None):
     p, requests = daemon.run(argv, stdin or "")
     # docker opens several connections, so GETs come in any order; compare the other requests
     return p, [r[:4] for r in requests if r.method != "GET"]
+
+
+# Words of lines that older clients refuse, or send or print in another form -> the version that is compared.
+SINCE = {"--format json": 23, "--health-start-interval": 25, "bind-recursive": 25, "volume-subpath": 26, "--credential-spec": 26,
+         "--oom-score-adj": 28, "swarm init": 28, "network create": 28}
+
+
+def by_version(lines):
+    return [pytest.param(line, marks=[needs_client(major) for words, major in SINCE.items() if words in line]) for line in lines]
 
 
 CREATE = "service create -d "
@@ -181,7 +191,7 @@ CASES = [
 ]
 
 
-@pytest.mark.parametrize("line", CASES)
+@pytest.mark.parametrize("line", by_version(CASES))
 def test_same_requests(daemon, line):
     import shlex
     with open(os.path.join(daemon.dir, "env.txt"), "w") as f:
@@ -218,7 +228,7 @@ PRINTS = [
 ]
 
 
-@pytest.mark.parametrize("line", PRINTS)
+@pytest.mark.parametrize("line", by_version(PRINTS))
 def test_same_output(daemon, line):
     import shlex
     args = shlex.split(line)

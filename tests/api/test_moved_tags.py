@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from docker_client import client_version
 from meshlab import IMAGE, IMAGE2, IMAGES, wait_for
 
 CONFIG = """version: 0.1
@@ -74,11 +75,12 @@ def site(fresh_lab: Any, tmp_path: Path) -> Site:
 
 def test_an_update_follows_the_tag(site: Site, cli: Any) -> None:
     lab = site.lab
+    detach = ["--detach=true"] if cli.name == "meshctl" or client_version() >= 26 else []
 
     def deploy(run: int) -> None:
         stack = {"version": "3.8", "services": {"web": {"image": NAME, "environment": [f"RUN={run}"], "stop_grace_period": "0s", "deploy": {
             "replicas": 3, "placement": {"constraints": ["node.role==manager"]}, "update_config": {"parallelism": 0, "monitor": "1ms"}}}}}
-        cli(lab, 1, "stack", "deploy", "-c", "-", "--detach=true", "--resolve-image", "never", "--with-registry-auth", "st", stdin=json.dumps(stack))
+        cli(lab, 1, "stack", "deploy", "-c", "-", *detach, "--resolve-image", "never", "--with-registry-auth", "st", stdin=json.dumps(stack))
 
     deploy(1)
     tasks, versions = site.versions(3, [], "st_web")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Orchestration of services on a live cluster, with the docker client."""
+from docker_client import client_version
 from meshlab import IMAGE, wait_for
 
 
@@ -68,10 +69,11 @@ def test_limits_hold_in_exec_too(lab):
 
 def test_what_a_process_is_given(lab):
     """User, groups, capabilities, limits, kernel settings and names, as the process of a service's task sees them."""
+    client = lab.docker if client_version() >= 28 else lab.meshctl  # for --oom-score-adj
     t, = lab.create("--name", "p", "--ulimit", "nofile=77:78", "--sysctl", "net.ipv4.ip_unprivileged_port_start=7", "--cap-drop", "ALL",
                     "--cap-add", "NET_BIND_SERVICE", "--read-only", "--init", "--stop-signal", "SIGUSR1", "--user", "1000:1001", "--group", "44",
                     "--host", "x:9.9.9.9", "--dns", "9.9.9.8", "--dns-option", "ndots:3", "--dns-search", "s.test", "--oom-score-adj", "7",
-                    "--workdir", "/tmp", "--tty", IMAGE, "sh", "-c", "trap 'echo told; exit 0' USR1; while :; do sleep 0.1; done", cli=lab.docker)
+                    "--workdir", "/tmp", "--tty", IMAGE, "sh", "-c", "trap 'echo told; exit 0' USR1; while :; do sleep 0.1; done", cli=client)
     seen = lambda script: lab.exec(t, "sh", "-c", script, rc=None).stdout.split()
     assert seen("ulimit -n; ulimit -Hn; pwd; cat /proc/sys/net/ipv4/ip_unprivileged_port_start /proc/1/oom_score_adj /proc/1/comm") == [
         "77", "78", "/tmp", "7", "7", "docker-init"]

@@ -12,6 +12,7 @@ import sys
 
 import pytest
 
+from docker_client import needs_client
 from meshlab import IMAGE, IMAGE2, IMAGES, SUPPORT, wait_for
 
 CONFIG = """version: 0.1
@@ -63,6 +64,7 @@ def image_of(lab):
     return lab.get(1, "/services/st_web")["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"]
 
 
+@pytest.mark.parametrize("cli", [pytest.param("docker", marks=needs_client(26)), "meshctl"], indirect=True)
 def test_credentials_reach_the_nodes_and_tags_move(lab, cli, registry):
     for password, status in (("pw", 200), ("wrong", 401)):
         assert lab.raw(1, "POST", "/auth", {"serveraddress": "127.0.0.1:5000", "username": "user", "password": password})[0] == status

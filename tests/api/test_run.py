@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from docker_client import aliases_shown
 from meshlab import IMAGE, wait_for
 
 SERIAL = "com.docker.network.ipam.serial"
@@ -162,11 +163,11 @@ def test_connects_to_the_cluster_and_the_node(tidy):
     lab.docker(2, "network", "create", "own")
     lab.docker(1, "run", "-d", "--name", "far", "--network", "wide", IMAGE)
     # First on the node's own network, then on the cluster's as well.
-    lab.docker(2, "run", "-d", "--name", "both", "--network", "own", IMAGE)
+    both = lab.docker(2, "run", "-d", "--name", "both", "--network", "own", IMAGE).stdout
     lab.docker(2, "network", "connect", "--ip", "10.212.0.77", "--alias", "nick", "wide", "both")
     at = networks(lab, 2, "both")
     assert set(at) == {"own", "wide"}
-    assert (at["wide"]["IPAddress"], at["wide"]["Aliases"]) == ("10.212.0.77", ["nick"])
+    assert (at["wide"]["IPAddress"], at["wide"]["Aliases"]) == ("10.212.0.77", aliases_shown(["nick"], both))
     assert at["wide"]["IPAMConfig"] == {"IPv4Address": "10.212.0.77"}
     assert "already exists in network wide" in lab.docker(2, "network", "connect", "wide", "both", rc=1).stderr
     # First on the cluster's network, then on the node's own.

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from docker_client import aliases_shown
 from meshlab import IMAGE, wait_for
 
 SLEEP = ("--stop-signal", "KILL", IMAGE, "sleep", "1000")
@@ -138,9 +139,9 @@ def test_a_network_names_the_address_of_its_ports(alone, docker):
 
 def test_networks_of_a_container_that_does_not_run(docker):
     docker("network", "create", "blue")
-    docker("create", "--name", "later", "--network", "blue", *SLEEP)
+    later = docker("create", "--name", "later", "--network", "blue", *SLEEP).stdout
     docker("network", "connect", "--alias", "new", "blue", "later")
-    assert field(docker, "later", ".NetworkSettings.Networks.blue.Aliases") == ["new"]
+    assert field(docker, "later", ".NetworkSettings.Networks.blue.Aliases") == aliases_shown(["new"], later)
     docker("network", "rm", "blue")
     assert "network blue not found" in docker("start", "later", rc=1).stderr
     docker("network", "create", "blue")

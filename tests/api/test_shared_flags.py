@@ -18,11 +18,12 @@ from typing import Any, Iterator, NamedTuple
 
 import pytest
 
+from docker_client import needs_client
 from meshlab import MESHCTL
 from recording_daemon import EVENT, SERVICE, SWARM, Fake, Query, Request, answer, archive, normal, query_normal, serving
 
 DOCKER = shutil.which("docker") or ""
-pytestmark = pytest.mark.skipif(not DOCKER, reason="needs the docker CLI (probed: which docker)")
+pytestmark = needs_client(28)
 
 # What follows a command; {} stands for the flag. A command that is not here takes no arguments.
 LINES = {

@@ -8,11 +8,11 @@ import subprocess
 
 import pytest
 
+from docker_client import needs_client
 from meshlab import IMAGE, IMAGE2, MESHCTL, ROOT, wait_for
 
 GOLDEN = os.path.join(ROOT, "tests", "golden", "compose")
 NS = "com.docker.stack.namespace"
-needs_docker = pytest.mark.skipif(not shutil.which("docker"), reason="probed for the docker client: not installed")
 
 
 @pytest.fixture
@@ -60,7 +60,7 @@ def both_configs(path, env):
             for tool in ("docker", MESHCTL)]
 
 
-@needs_docker
+@needs_client(28)
 @pytest.mark.parametrize("name", ["keys", "language"])
 def test_config_prints_what_docker_prints(name, tmp_path):
     if not os.path.exists(MESHCTL):
@@ -165,7 +165,7 @@ def through_both(lab, stack, text, env=None):
     return seen
 
 
-@needs_docker
+@needs_client(28)
 def test_every_key_gives_the_spec_that_docker_gives(lab, stack, tmp_path):
     theirs, ours = through_both(lab, stack, one_file_of_all_keys(tmp_path))
     # The only addition of meshctl: docker ignores the host address of a port.
@@ -198,14 +198,14 @@ configs: {app: {file: ./s.txt}}
 """
 
 
-@needs_docker
+@needs_client(23)
 def test_a_rich_file_gives_what_docker_gives(lab, stack, tmp_path):
     (tmp_path / "s.txt").write_text("secret\n")
     theirs, ours = through_both(lab, stack, RICH)
     assert ours == theirs
 
 
-@needs_docker
+@needs_client(23)
 def test_each_client_goes_on_with_what_the_other_made(lab, stack, tmp_path):
     text = "services: {a: {image: 'mesh-demo:1', networks: {default: {aliases: [x]}, z: }}}\nnetworks: {z: }"
     stack(text, cli="docker")
@@ -247,7 +247,7 @@ JOB = f"""services:
 """
 
 
-@needs_docker
+@needs_client(23)
 def test_docker_deploying_the_same_again_restarts_nothing(lab, stack):
     """docker's client always sends all specs. A completed job must not run again because of that."""
     stack(JOB, cli="docker")

@@ -5,7 +5,11 @@ import re
 
 import pytest
 
+from docker_client import client_version, needs_client
 from meshlab import IMAGE, wait_for
+
+# Before version 23 the client has no --all, and its prune removes named volumes too.
+ALL = ["--all"] if client_version() >= 23 else []
 
 
 def names(cli, lab, *args):
@@ -25,9 +29,11 @@ def test_life_of_a_volume(lab, cli):
         assert (v["Driver"], v["Labels"]["team"], v["Scope"]) == ("local", "a", "local")
         assert v["Mountpoint"].endswith("/volumes/vol-a/_data")
         # Prune removes anonymous volumes; named ones only with --all.
-        cli(lab, 1, "volume", "prune", "-f")
+        named = ["--all"] if cli.name == "meshctl" else ALL
+        if named:
+            cli(lab, 1, "volume", "prune", "-f")
         assert {"vol-a", "vol-b"} <= set(names(cli, lab))
-        out = cli(lab, 1, "volume", "prune", "-f", "--all", "--filter", "label=tier=gold").stdout
+        out = cli(lab, 1, "volume", "prune", "-f", *named, "--filter", "label=tier=gold").stdout
         assert out.splitlines()[:2] == ["Deleted Volumes:", "vol-a"]
         assert out.splitlines()[-1].startswith("Total reclaimed space: ")
         assert names(cli, lab, "--filter", "name=vol-") == ["vol-b"]
@@ -35,7 +41,7 @@ def test_life_of_a_volume(lab, cli):
         for v in ("vol-a", "vol-b"):
             cli(lab, 1, "volume", "rm", "-f", v, rc=None)
     p = cli(lab, 1, "volume", "inspect", "vol-a", rc=None)
-    assert p.returncode == 1 and "no such volume" in p.stderr
+    assert p.returncode == 1 and "no such volume" in (p.stderr if client_version() >= 23 else p.stderr.lower())
 
 
 def test_a_task_makes_and_holds_its_volume(lab):
@@ -52,7 +58,7 @@ def test_a_task_makes_and_holds_its_volume(lab):
         p = lab.docker(1, "volume", "rm", "kept", rc=None)
         assert p.returncode == 1
         assert f"remove kept: volume is in use - [{cid}]" in p.stderr
-        lab.docker(1, "volume", "prune", "-f", "--all")
+        lab.docker(1, "volume", "prune", "-f", *ALL)
         assert "kept" in lab.docker(1, "volume", "ls", "-q").stdout.split()
         assert lab.docker(1, "volume", "ls", "-q", "--filter", "dangling=true").stdout.split() == []
     finally:
@@ -66,7 +72,7 @@ def node(lab):
     yield lambda *args, **kw: lab.docker(2, *args, **kw)
     for cid in lab.docker(2, "ps", "-aq", "--filter", "is-task=false").stdout.split():
         lab.docker(2, "rm", "-fv", cid, rc=None)
-    lab.docker(2, "volume", "prune", "-af")
+    lab.docker(2, "volume", "prune", "-f", *ALL)
 
 
 def test_anonymous_volumes(node):
@@ -118,6 +124,7 @@ volumes: {{data: {{driver_opts: {{type: none, o: bind, device: "{}"}}}}}}
 """
 
 
+@needs_client(26)
 def test_changed_options_are_in_force_or_said(node, lab, tmp_path):
     for name in ("old", "new"):
         (tmp_path / name).mkdir()
@@ -155,8 +162,9 @@ def test_system_prune_and_df(node):
     assert re.search(r"^named +1 +1MB$", df, re.M) and re.search(r"^[0-9a-f]{12} .* 1MB .* wrote$", df, re.M), df
     assert re.search(r"^wrote 1MB \(virtual [\d.]+MB\)$", node("ps", "-as", "--format", "{{.Names}} {{.Size}}").stdout, re.M)
     out = node("system", "prune", "-f", "--volumes").stdout
-    assert out.splitlines()[-1] == "Total reclaimed space: 2MB", out
-    assert node("volume", "ls", "-q").stdout == "named\n"
+    freed, left = ("2MB", "named\n") if ALL else ("3MB", "")
+    assert out.splitlines()[-1] == f"Total reclaimed space: {freed}", out
+    assert node("volume", "ls", "-q").stdout == left
     assert "Total reclaimed space: 0B" in node("system", "prune", "-f", "--filter", "label=x").stdout
 
 
@@ -181,13 +189,15 @@ def test_mounts_made_later(lab, tmp_path):
         seen = there("cat", "/proc/self/mounts")
         assert f"of-rshared {source}/own " in seen and "of-rslave" not in seen
         assert "later on" in lab.docker(1, "run", "--rm", "-v", f"{source}:/v", IMAGE, "mount").stdout
-        one = lab.docker(1, "run", "--rm", "--mount", f"type=bind,src={source},dst=/v,bind-recursive=disabled", IMAGE, "mount").stdout
+        flat = "bind-recursive=disabled" if client_version() >= 25 else "bind-nonrecursive"
+        one = lab.docker(1, "run", "--rm", "--mount", f"type=bind,src={source},dst=/v,{flat}", IMAGE, "mount").stdout
         assert " on /v " in one and "later on" not in one
     finally:
         lab.docker(1, "rm", "-f", "rslave", "rshared", rc=None)
         there("umount", "-R", source)
 
 
+@needs_client(26)
 def test_a_subpath_stays_in_its_volume(node, tmp_path):
     node("run", "--rm", "-v", "parts:/v", IMAGE, "sh", "-c", f"cd /v; mkdir dir; touch dir/file; ln -s dir in; ln -s {tmp_path} out; ln -s .. up")
     mount = "--mount=src=parts,dst=/v,volume-subpath="
@@ -198,6 +208,7 @@ def test_a_subpath_stays_in_its_volume(node, tmp_path):
     assert "relative path within the volume" in node("run", "--rm", mount + "dir/../..", IMAGE, "true", rc=125).stderr
 
 
+@needs_client(26)
 def test_a_subpath_is_resolved_when_it_is_used(node, tmp_path):
     (tmp_path / "of-the-host").touch()
     change = lambda script: node("run", "--rm", "-v", "parts:/v", IMAGE, "sh", "-c", f"cd /v; {script}")
@@ -214,6 +225,7 @@ def test_a_subpath_is_resolved_when_it_is_used(node, tmp_path):
     node("rm", "late")
 
 
+@needs_client(26)
 def test_an_empty_subpath_gets_the_files_of_the_image(node):
     node("run", "--rm", "-v", "parts:/v", IMAGE, "mkdir", "/v/empty")
     assert "root:" in node("run", "--rm", "--mount=src=parts,dst=/etc,volume-subpath=empty", IMAGE, "cat", "/etc/passwd").stdout
