@@ -12,7 +12,7 @@
 #include "control/agent/standalone/networks.h"
 #include "control/model/host_config.h"
 #include "control/api/common/logs.h"
-#include "control/api/engine/own_networks.h"
+#include "control/api/engine/standalone_networks.h"
 
 bool req_container(struct req *r, struct agent_container *out)
 {

@@ -5,7 +5,7 @@
 
 #include "control/agent/procfs.h"
 #include "control/api/engine/handlers.h"
-#include "control/api/engine/own_networks.h"
+#include "control/api/engine/standalone_networks.h"
 
 /*
  * Finds this node's container by the request's first argument. False: the request is answered, with 404 or by the

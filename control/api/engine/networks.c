@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Networks: overlay networks from the store, this node's own (own_networks.c), and the engine's built-in names: host,
+ * Networks: overlay networks from the store, this node's own (standalone_networks.c), and the engine's built-in names: host,
  * none.
  */
 #include <stdio.h>
@@ -13,7 +13,7 @@
 #include "control/api/common/body.h"
 #include "control/api/engine/containers.h"
 #include "control/api/common/filters.h"
-#include "control/api/engine/own_networks.h"
+#include "control/api/engine/standalone_networks.h"
 #include "control/api/engine/run_networks.h"
 #include "control/model/builtin_networks.h"
 #include "control/model/ipam.h"
@@ -131,7 +131,7 @@ static struct facts own_facts(struct agent *a, const struct md_network *n, char 
 		               .scope = "local",
 		               .type = builtin ? "builtin" : "custom",
 		               .labels = &n->spec.labels,
-		               .dangling = !builtin && !own_network_used(a, n),
+		               .dangling = !builtin && !standalone_network_used(a, n),
 		               .created = n->meta.created_at };
 }
 
@@ -147,7 +147,7 @@ static bool list_own(void *arg, const struct md_network *n)
 	char id[65];
 	struct facts facts = own_facts(l->agent, n, id);
 	if (filters_match(l->f, &facts))
-		view_own_network(l->w, l->agent, n, false);
+		view_standalone_network(l->w, l->agent, n, false);
 	return true;
 }
 
@@ -192,7 +192,7 @@ void api_network_inspect(struct req *r)
 	struct jw w = { 0 };
 	const struct md_network *own = swarm_only || !api_agent(a) ? NULL : agent_find_network(api_agent(a), r->arg[0]);
 	if (own) {
-		view_own_network(&w, api_agent(a), own, true);
+		view_standalone_network(&w, api_agent(a), own, true);
 		req_reply_json(r, 200, &w);
 		return;
 	}

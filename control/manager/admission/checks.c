@@ -83,7 +83,7 @@ static int check_against(const struct md_service *other, const struct md_endpoin
 	return 0;
 }
 
-/* On its node, a port of a container run by hand would take the connections of a service's port. */
+/* On its node, a port of a standalone container would take the connections of a service's port. */
 static int check_container(const struct md_task *t, const struct md_endpoint_spec *e, struct mesh_err *err)
 {
 	if (!md_task_standalone(t) || md_task_ended(t) || t->status.state < MD_TASK_ASSIGNED)

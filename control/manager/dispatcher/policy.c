@@ -221,7 +221,7 @@ static char *consent_text(const struct question *q, const struct md_service *cal
 	return to ? TAKE(to) : from ? TAKE(from) : xstrdup("no rule forbids it");
 }
 
-/* called: the service whose task gets the connection; NULL: a container run by hand. */
+/* called: the service whose task gets the connection; NULL: a standalone container. */
 static bool check_pair(struct question *q, const struct md_service *called, const struct md_network *net, char **rule)
 {
 	struct dp_service *caller = object_of(q->s, q->from->service, net), *own = object_of(q->s, called, net);

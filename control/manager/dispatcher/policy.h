@@ -11,7 +11,7 @@
 #include "control/manager/store/store.h"
 #include "dataplane/state/policy.h"
 
-/* A service, a container run by hand (no service), or somebody outside the cluster's networks. */
+/* A service, a standalone container (no service), or somebody outside the cluster's networks. */
 struct policy_end {
 	const struct md_service *service;
 	struct ip_addr outside;           /* none: a task */

@@ -239,7 +239,7 @@ static void find_underlay(const struct meshd *m, char out[64])
 }
 
 /* This node's own networks. Outside a swarm they are the whole state, hence a snapshot. */
-static struct dp_delta *own_networks(const struct meshd *m)
+static struct dp_delta *standalone_networks(const struct meshd *m)
 {
 	struct dp_delta *d = XNEW(struct dp_delta);
 	d->snapshot = !m->in_swarm;
@@ -293,7 +293,7 @@ void network_start(struct network *n)
 		return;
 	}
 	if (m->agent)
-		network_local(n, own_networks(m));
+		network_local(n, standalone_networks(m));
 	/* Every new data plane has to hear which tasks run, and that there are no others. */
 	if (again || n->adopted)
 		agent_network_reattach(m->agent);
@@ -303,7 +303,7 @@ void network_start(struct network *n)
 static void go_alone(struct network *n)
 {
 	network_start(n);
-	network_local(n, own_networks(n->m));
+	network_local(n, standalone_networks(n->m));
 }
 
 void network_alone(struct network *n)

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: networks of this node alone (driver "bridge"), from its agent, as the Engine API shows them. */
-#ifndef CONTROL_API_ENGINE_OWN_NETWORKS_H
-#define CONTROL_API_ENGINE_OWN_NETWORKS_H
+#ifndef CONTROL_API_ENGINE_STANDALONE_NETWORKS_H
+#define CONTROL_API_ENGINE_STANDALONE_NETWORKS_H
 
 #include "control/api/engine/handlers.h"
 
 /* As in /networks. containers: also lists the containers that run on it. */
-void view_own_network(struct jw *w, struct agent *a, const struct md_network *n, bool containers);
+void view_standalone_network(struct jw *w, struct agent *a, const struct md_network *n, bool containers);
 /* Has it a container, running or not? */
-bool own_network_used(struct agent *a, const struct md_network *n);
+bool standalone_network_used(struct agent *a, const struct md_network *n);
 /* The name and id that the API shows for a network of this node or of the cluster. False: there is no such network. */
 struct network_name {
 	const char *name;

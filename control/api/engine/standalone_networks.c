@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/api/engine/own_networks.h"
+#include "control/api/engine/standalone_networks.h"
 
 #include <stdio.h>
 
@@ -40,7 +40,7 @@ static bool write_container(void *arg, const struct agent_container *c)
 	return true;
 }
 
-void view_own_network(struct jw *w, struct agent *a, const struct md_network *n, bool containers)
+void view_standalone_network(struct jw *w, struct agent *a, const struct md_network *n, bool containers)
 {
 	const struct md_network_spec *sp = &n->spec;
 	struct on on = { .w = w, .n = n };
@@ -95,7 +95,7 @@ static bool look_used(void *arg, const struct agent_container *c)
 	return !on->used;
 }
 
-bool own_network_used(struct agent *a, const struct md_network *n)
+bool standalone_network_used(struct agent *a, const struct md_network *n)
 {
 	struct on on = { .n = n };
 	agent_each_container(a, true, look_used, &on);
