@@ -94,23 +94,23 @@ static void reopen_as_other_layout(const char *lacks)
 
 #define CLIENT_ACK(port)                                                                                               \
 	{                                                                                                              \
-		.src = CLIENT, .dst = N1, .sport = 5000, .dport = port, .proto = TCP, .tcp = ACK                       \
+		C(port), .proto = TCP, .tcp = ACK                                                                      \
 	}
 #define CLIENT_SYN(port)                                                                                               \
 	{                                                                                                              \
-		.src = CLIENT, .dst = N1, .sport = 5000, .dport = port, .proto = TCP, .tcp = SYN                       \
+		C(port), .proto = TCP, .tcp = SYN                                                                      \
 	}
 #define TASK_ANSWER                                                                                                    \
 	{                                                                                                              \
-		T1_TO(CLIENT), .sport = 80, .dport = 5000, .proto = TCP, .tcp = ACK                                    \
+		T1_TO(CLIENT, 80, 5000), .proto = TCP, .tcp = ACK                                                      \
 	}
 #define AT_TASK                                                                                                        \
 	{                                                                                                              \
-		.dmac = T1_MAC, .src = CLIENT, .dst = "10.0.0.11", .sport = 5000, .dport = 80, .proto = TCP, .ttl = 63 \
+		.dmac = T1_MAC, CLIENT_TO_T1(5000, 80), .proto = TCP, .ttl = 63                                        \
 	}
 #define AT_CLIENT                                                                                                      \
 	{                                                                                                              \
-		.src = N1, .dst = CLIENT, .sport = 8081, .dport = 5000, .proto = TCP, .ttl = 63                        \
+		N1_TO_CLIENT(8081, 5000), .proto = TCP, .ttl = 63                                                      \
 	}
 
 static void everything_is_there_after(void **state)
@@ -121,13 +121,7 @@ static void everything_is_there_after(void **state)
 		{ "a task calls a service, packet by packet",
 		  PROG_TASK,
 		  H0,
-		  { .smac = O1_MAC,
-		    .src = "10.0.1.11",
-		    .dst = "10.0.1.2",
-		    .sport = 100,
-		    .dport = 200,
-		    .proto = TCP,
-		    .tcp = SYN },
+		  { O1_TO("10.0.1.2", 100, 200), .proto = TCP, .tcp = SYN },
 		  TC_ACT_REDIRECT,
 		  EVENT(VIP_PACKET) },
 	};
@@ -137,18 +131,14 @@ static void everything_is_there_after(void **state)
 		{ "the service answers with its own address",
 		  PROG_VXLAN,
 		  VX,
-		  { O2_TO_O1, .sport = 200, .dport = 100, .proto = TCP, .tcp = ACK },
+		  { O2_TO_O1(200, 100), .proto = TCP, .tcp = ACK },
 		  TC_ACT_REDIRECT,
 		  .vni = VNI,
 		  .from = N2,
-		  .out = { .src = "10.0.1.2", .dst = "10.0.1.11", .sport = 200, .dport = 100, .proto = TCP } },
+		  .out = { VIP_TO_O1(200, 100), .proto = TCP } },
 		{ "the service elsewhere", PROG_UPLINK, UP0, CLIENT_SYN(8082), TC_ACT_REDIRECT,
 		  .out = { .dmac = T2_MAC } },
-		{ "another network",
-		  PROG_TASK,
-		  H0,
-		  { .smac = O1_MAC, .src = "10.0.1.11", .dst = "10.0.2.5", .sport = 1, .dport = 2, .proto = UDP },
-		  DROPS(ISOLATED) },
+		{ "another network", PROG_TASK, H0, { O1_TO("10.0.2.5", 1, 2), .proto = UDP }, DROPS(ISOLATED) },
 	};
 	struct dp_counters st;
 	struct ip_addr t1 = ip_of("10.0.0.11");
@@ -180,7 +170,7 @@ static void a_changing_set_goes_on(void **state)
 		{ "a new one goes elsewhere",
 		  PROG_UPLINK,
 		  UP0,
-		  { .src = CLIENT, .dst = N1, .sport = 5001, .dport = 8081, .proto = TCP, .tcp = SYN },
+		  { CLIENT_TO_N1(5001, 8081), .proto = TCP, .tcp = SYN },
 		  TC_ACT_REDIRECT,
 		  .out = { .dmac = T2_MAC } },
 	};
@@ -190,7 +180,7 @@ static void a_changing_set_goes_on(void **state)
 		{ "the new one stays: remembered",
 		  PROG_UPLINK,
 		  UP0,
-		  { .src = CLIENT, .dst = N1, .sport = 5001, .dport = 8081, .proto = TCP, .tcp = ACK },
+		  { CLIENT_TO_N1(5001, 8081), .proto = TCP, .tcp = ACK },
 		  TC_ACT_REDIRECT,
 		  EVENT(CACHED),
 		  .out = { .dmac = T2_MAC } },
@@ -244,35 +234,25 @@ static void every_phase_finds_who_knows(void **state)
 	static const struct row goes_on = { "goes on",        PROG_UPLINK,     UP0,
 		                            CLIENT_ACK(8081), TC_ACT_REDIRECT, .out = AT_TASK };
 	static const struct row back = { "and back", PROG_TASK, H1, TASK_ANSWER, TC_ACT_REDIRECT, .out = AT_CLIENT };
-	static const struct row second = {
-		"another begins",
-		PROG_UPLINK,
-		UP0,
-		{ .src = CLIENT, .dst = N1, .sport = 5001, .dport = 8081, .proto = TCP, .tcp = SYN },
-		TC_ACT_REDIRECT
+	static const struct row second = { "another begins",
+		                           PROG_UPLINK,
+		                           UP0,
+		                           { CLIENT_TO_N1(5001, 8081), .proto = TCP, .tcp = SYN },
+		                           TC_ACT_REDIRECT };
+	static const struct row lost = {
+		"nobody knows it", PROG_TASK, H1, { T1_TO(CLIENT, 80, 4999), .proto = TCP, .tcp = ACK }, TC_ACT_OK
 	};
-	static const struct row lost = { "nobody knows it",
-		                         PROG_TASK,
-		                         H1,
-		                         { T1_TO(CLIENT), .sport = 80, .dport = 4999, .proto = TCP, .tcp = ACK },
-		                         TC_ACT_OK };
 	static const struct row question = {
-		"a datagram to a service",
-		PROG_TASK,
-		H0,
-		{ .smac = O1_MAC, .src = "10.0.1.11", .dst = "10.0.1.2", .sport = 101, .dport = 200, .proto = UDP },
-		TC_ACT_REDIRECT
+		"a datagram to a service", PROG_TASK, H0, { O1_TO("10.0.1.2", 101, 200), .proto = UDP }, TC_ACT_REDIRECT
 	};
-	static const struct row answer = {
-		"its answer comes before the last copy",
-		PROG_VXLAN,
-		VX,
-		{ O2_TO_O1, .sport = 200, .dport = 101, .proto = UDP },
-		TC_ACT_REDIRECT,
-		.vni = VNI,
-		.from = N2,
-		.out = { .src = "10.0.1.2", .dst = "10.0.1.11", .sport = 200, .dport = 101, .proto = UDP }
-	};
+	static const struct row answer = { "its answer comes before the last copy",
+		                           PROG_VXLAN,
+		                           VX,
+		                           { O2_TO_O1(200, 101), .proto = UDP },
+		                           TC_ACT_REDIRECT,
+		                           .vni = VNI,
+		                           .from = N2,
+		                           .out = { VIP_TO_O1(200, 101), .proto = UDP } };
 	char pin[128], dir[128];
 	struct ebpf *old = e;
 	uint32_t zero = 0;

@@ -7,7 +7,6 @@
 #include "tests/bpf/programs/task.h"
 
 #define NOWHERE "203.0.113.9"
-#define FROM_INGRESS(p) VIA_N2(CLIENT), .sport = 5000, .dport = p
 
 static void edges(void **state)
 {
@@ -40,16 +39,9 @@ static void edges(void **state)
 		{ "a published port, as a last hop",
 		  PROG_TASK,
 		  H0,
-		  { .smac = O1_MAC,
-		    .src = "10.0.1.11",
-		    .dst = N1,
-		    .sport = 1,
-		    .dport = 8081,
-		    .proto = TCP,
-		    .tcp = SYN,
-		    .ttl = 1 },
+		  { O1_TO(N1, 1, 8081), .proto = TCP, .tcp = SYN, .ttl = 1 },
 		  TC_ACT_REDIRECT,
-		  .out = { .src = N1, .dst = "10.0.0.11", .sport = 1, .dport = 80, .proto = TCP, .ttl = 1 } },
+		  .out = { N1_TO_T1(1, 80), .proto = TCP, .ttl = 1 } },
 		{ "another echo than a request to a service",
 		  PROG_TASK,
 		  H0,
@@ -64,7 +56,7 @@ static void edges(void **state)
 		{ "its answer",
 		  PROG_TASK,
 		  H1,
-		  { T1_TO(NOWHERE), .sport = 80, .dport = 1, .proto = TCP, .tcp = SYN | ACK },
+		  { T1_TO(NOWHERE, 80, 1), .proto = TCP, .tcp = SYN | ACK },
 		  DROPS(NO_ROUTE) },
 		{ "its answer, from elsewhere",
 		  PROG_VXLAN,
@@ -156,18 +148,14 @@ static void uses_a_port_again(uint8_t proto, enum abi_flow_state taken, uint8_t 
 		           { C(8081), .proto = proto, .tcp = begins },
 		           TC_ACT_REDIRECT,
 		           .out = { .dst = "10.0.0.11", .dport = 80, .proto = proto, .tcp = begins, .ttl = 63 } };
-	struct row answer = { "its answer is its own, not that of the old one",
-		              PROG_TASK,
-		              H1,
-		              { T1_TO(CLIENT), .sport = 80, .proto = proto, .tcp = answered },
-		              TC_ACT_REDIRECT,
-		              .out = { .src = N1,
-		                       .dst = CLIENT,
-		                       .sport = 8081,
-		                       .dport = 5000,
-		                       .proto = proto,
-		                       .tcp = answered,
-		                       .ttl = 63 } };
+	struct row answer = {
+		"its answer is its own, not that of the old one",
+		PROG_TASK,
+		H1,
+		{ .smac = T1_MAC, .src = "10.0.0.11", .dst = CLIENT, .sport = 80, .proto = proto, .tcp = answered },
+		TC_ACT_REDIRECT,
+		.out = { N1_TO_CLIENT(8081, 5000), .proto = proto, .tcp = answered, .ttl = 63 }
+	};
 	struct ip_addr t1 = ip_of("10.0.0.11");
 
 	ebpf_flow_purge(e, &t1);
@@ -205,21 +193,11 @@ static void no_client_port_is_free(void **state)
 		{ "from another node",
 		  PROG_VXLAN,
 		  VX,
-		  { FROM_INGRESS(8081), .proto = TCP, .tcp = SYN },
+		  { VIA_N2(CLIENT, 5000, 8081), .proto = TCP, .tcp = SYN },
 		  DROPS(FLOW_FULL),
 		  .vni = INGRESS_VNI,
 		  .from = N2 },
-		{ "from a task",
-		  PROG_TASK,
-		  H0,
-		  { .smac = O1_MAC,
-		    .src = "10.0.1.11",
-		    .dst = N1,
-		    .sport = 5000,
-		    .dport = 8081,
-		    .proto = TCP,
-		    .tcp = SYN },
-		  DROPS(FLOW_FULL) },
+		{ "from a task", PROG_TASK, H0, { O1_TO(N1, 5000, 8081), .proto = TCP, .tcp = SYN }, DROPS(FLOW_FULL) },
 	};
 	struct ip_addr t1 = ip_of("10.0.0.11");
 
@@ -315,7 +293,7 @@ static void icmp_errors(void **state)
 		{ "another, from n2",
 		  PROG_VXLAN,
 		  VX,
-		  { FROM_INGRESS(8081), .proto = UDP },
+		  { VIA_N2(CLIENT, 5000, 8081), .proto = UDP },
 		  TC_ACT_REDIRECT,
 		  EVENT(FLOW_NEW),
 		  .vni = INGRESS_VNI,

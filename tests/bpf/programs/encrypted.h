@@ -18,7 +18,7 @@ static const struct pk to_us = {
 	.smac = S2_MAC, .dmac = S1_MAC, .src = "10.0.3.12", .dst = "10.0.3.11", .sport = 2, .dport = 1, .proto = TCP
 };
 /* A client's packet that N2 took in, for the task at 10.0.0.11. */
-static const struct pk taken_in = { VIA_N2(CLIENT), .sport = 6086, .dport = 8086, .proto = TCP, .tcp = SYN };
+static const struct pk taken_in = { VIA_N2(CLIENT, 6086, 8086), .proto = TCP, .tcp = SYN };
 
 static void expect_frame(const char *what, enum ebpf_prog p, enum dev dev, uint8_t *f, size_t n, uint32_t vni,
                          int verdict, int drop)
@@ -124,7 +124,7 @@ static void encrypted_network(void)
 			    there = { .ip = ip_of("10.0.0.12"), .node = ip_of(N2), .state = DP_SERVING };
 	struct ebpf_service s = { .key = 26, .vni = INGRESS_VNI, .backends = &here, .n = 1, .encrypted = true };
 	struct pk dialled = { C(8087), .proto = TCP, .tcp = SYN };
-	struct pk answer = { T1_TO(CLIENT), .sport = 80, .dport = 6086, .proto = TCP, .tcp = SYN | ACK };
+	struct pk answer = { T1_TO(CLIENT, 80, 6086), .proto = TCP, .tcp = SYN | ACK };
 
 	set_how(BY_DEVICE); /* this is of no account to encrypted networks */
 	struct ebpf_network n = { .vni = SAFE,

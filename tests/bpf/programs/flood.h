@@ -50,19 +50,17 @@ static void syn_flood(void **state)
 		{ "the task answers",
 		  PROG_TASK,
 		  H1,
-		  { T1_TO(CLIENT), .sport = 80, .dport = 5000, .proto = TCP, .tcp = SYN | ACK },
+		  { T1_TO(CLIENT, 80, 5000), .proto = TCP, .tcp = SYN | ACK },
 		  TC_ACT_REDIRECT,
-		  .out = { .src = N1, .dst = CLIENT, .sport = 8081, .dport = 5000, .proto = TCP, .ttl = 63 } },
+		  .out = { N1_TO_CLIENT(8081, 5000), .proto = TCP, .ttl = 63 } },
 		{ "ACK", PROG_UPLINK, UP0, { C(8081), .proto = TCP, .tcp = ACK }, TC_ACT_REDIRECT },
 	};
-	static const struct row answer = {
-		"still answered",
-		PROG_TASK,
-		H1,
-		{ T1_TO(CLIENT), .sport = 80, .dport = 5000, .proto = TCP, .tcp = ACK },
-		TC_ACT_REDIRECT,
-		.out = { .src = N1, .dst = CLIENT, .sport = 8081, .dport = 5000, .proto = TCP, .ttl = 63 }
-	};
+	static const struct row answer = { "still answered",
+		                           PROG_TASK,
+		                           H1,
+		                           { T1_TO(CLIENT, 80, 5000), .proto = TCP, .tcp = ACK },
+		                           TC_ACT_REDIRECT,
+		                           .out = { N1_TO_CLIENT(8081, 5000), .proto = TCP, .ttl = 63 } };
 	enum dp_backend_state states[CROWD] = { DP_SERVING, DP_SERVING, DP_SERVING, DP_SERVING };
 	int owner[100];
 

@@ -42,10 +42,7 @@ static void many_services(void **state)
 		  EVENT(INGRESS),
 		  /* the only backend left */
 		  .out = { .dmac = "02:42:0a:0a:11:66",
-		           .src = CLIENT,
-		           .dst = N1,
-		           .sport = 5000,
-		           .dport = MANY_PORT + MANY - 1,
+		           CLIENT_TO_N1(5000, MANY_PORT + MANY - 1),
 		           .proto = TCP,
 		           .ttl = 63 } },
 	};

@@ -38,10 +38,22 @@ static const char *const dev_names[] = { "up0", "h0", "h1", "h2", "vx", "lo" };
 #define REPLY_MAC "02:50:00:00:00:01"
 #define FROM_N1 "02:4c:ac:1f:09:0b"
 #define FROM_N2 "02:4c:ac:1f:09:0c"
-#define O2_TO_O1 .smac = O2_MAC, .dmac = O1_MAC, .src = "10.0.1.12", .dst = "10.0.1.11"
-#define VIA_N2(client) .smac = FROM_N2, .dmac = T1_MAC, .src = client, .dst = N2
-#define T1_TO(client) .smac = T1_MAC, .src = "10.0.0.11", .dst = client
-#define C(p) .src = CLIENT, .dst = N1, .sport = 5000, .dport = p
+
+/*
+ * Addresses and ports of the usual packets, for a struct pk. T1 is this node's task on the ingress network, O1 the same
+ * task on the overlay, O2 a task of n2 there. VIA_N2 is a client's packet that n2 sends on to T1.
+ */
+#define VIA_N2(ip, sp, dp) .smac = FROM_N2, .dmac = T1_MAC, .dst = N2, .src = ip, .sport = sp, .dport = dp
+#define O2_TO_O1(sp, dp)                                                                                               \
+	.smac = O2_MAC, .dmac = O1_MAC, .src = "10.0.1.12", .dst = "10.0.1.11", .sport = sp, .dport = dp
+#define VIP_TO_O1(sp, dp) .src = "10.0.1.2", .dst = "10.0.1.11", .sport = sp, .dport = dp
+#define CLIENT_TO_N1(sp, dp) .src = CLIENT, .dst = N1, .sport = sp, .dport = dp
+#define N1_TO_CLIENT(sp, dp) .src = N1, .dst = CLIENT, .sport = sp, .dport = dp
+#define CLIENT_TO_T1(sp, dp) .src = CLIENT, .dst = "10.0.0.11", .sport = sp, .dport = dp
+#define N1_TO_T1(sp, dp) .src = N1, .dst = "10.0.0.11", .sport = sp, .dport = dp
+#define T1_TO(ip, sp, dp) .smac = T1_MAC, .src = "10.0.0.11", .dst = ip, .sport = sp, .dport = dp
+#define O1_TO(ip, sp, dp) .smac = O1_MAC, .src = "10.0.1.11", .dst = ip, .sport = sp, .dport = dp
+#define C(p) CLIENT_TO_N1(5000, p)
 
 static unsigned devs[DEV_MAX];
 static struct ebpf *e;

@@ -8,7 +8,7 @@
 
 #include "tests/bpf/programs/node.h"
 
-static const struct pk neighbour = { O2_TO_O1, .sport = 1, .dport = 2, .proto = UDP };
+static const struct pk neighbour = { O2_TO_O1(1, 2), .proto = UDP };
 
 /* Changes bytes of a valid packet. at counts from the frame's start; 14 IP, 34 UDP, 42 VXLAN, 50 the inner frame. */
 struct mutation {
@@ -116,13 +116,7 @@ struct sent {
 };
 static struct sent send_one(uint16_t sport, uint8_t tos)
 {
-	struct pk p = { .smac = O1_MAC,
-		        .dmac = O2_MAC,
-		        .src = "10.0.1.11",
-		        .dst = "10.0.1.12",
-		        .sport = sport,
-		        .dport = 80,
-		        .proto = TCP };
+	struct pk p = { O1_TO("10.0.1.12", sport, 80), .dmac = O2_MAC, .proto = TCP };
 	_Alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
 	uint8_t *f = in_mem + 2, *out = out_mem + 2;
 	struct row r = { "", PROG_TASK, H0 };

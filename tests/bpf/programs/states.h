@@ -12,7 +12,7 @@ static void drain(void **state)
 		{ "begins while it serves",
 		  PROG_VXLAN,
 		  VX,
-		  { VIA_N2(CLIENT), .sport = 7001, .dport = 8081, .proto = TCP, .tcp = SYN },
+		  { VIA_N2(CLIENT, 7001, 8081), .proto = TCP, .tcp = SYN },
 		  TC_ACT_REDIRECT,
 		  .vni = INGRESS_VNI,
 		  .from = N2 },
@@ -21,15 +21,15 @@ static void drain(void **state)
 		{ "goes on while it drains",
 		  PROG_VXLAN,
 		  VX,
-		  { VIA_N2(CLIENT), .sport = 7001, .dport = 8081, .proto = TCP, .tcp = ACK },
+		  { VIA_N2(CLIENT, 7001, 8081), .proto = TCP, .tcp = ACK },
 		  TC_ACT_REDIRECT,
 		  .vni = INGRESS_VNI,
 		  .from = N2,
-		  .out = { .src = CLIENT, .dst = "10.0.0.11", .sport = 7001, .dport = 80, .proto = TCP } },
+		  .out = { CLIENT_TO_T1(7001, 80), .proto = TCP } },
 		{ "a new one is passed on, once",
 		  PROG_VXLAN,
 		  VX,
-		  { VIA_N2(CLIENT), .sport = 7002, .dport = 8081, .proto = TCP, .tcp = SYN },
+		  { VIA_N2(CLIENT, 7002, 8081), .proto = TCP, .tcp = SYN },
 		  TC_ACT_REDIRECT,
 		  EVENT(SECOND_CHANCE),
 		  .vni = INGRESS_VNI,
@@ -44,7 +44,7 @@ static void drain(void **state)
 		{ "an old one nobody knows, too",
 		  PROG_VXLAN,
 		  VX,
-		  { VIA_N2(CLIENT), .sport = 7003, .dport = 8081, .proto = TCP, .tcp = ACK },
+		  { VIA_N2(CLIENT, 7003, 8081), .proto = TCP, .tcp = ACK },
 		  TC_ACT_REDIRECT,
 		  EVENT(SECOND_CHANCE),
 		  .vni = INGRESS_VNI,
@@ -64,45 +64,29 @@ static void drain(void **state)
 		  EVENT(FLOW_NEW),
 		  .vni = INGRESS_VNI,
 		  .from = N2,
-		  .out = { .src = CLIENT, .dst = "10.0.0.11", .sport = 7004, .dport = 80, .proto = TCP } },
+		  .out = { CLIENT_TO_T1(7004, 80), .proto = TCP } },
 		{ "at the ingress a new one goes elsewhere",
 		  PROG_UPLINK,
 		  UP0,
-		  { .src = CLIENT, .dst = N1, .sport = 7005, .dport = 8081, .proto = TCP, .tcp = SYN },
+		  { CLIENT_TO_N1(7005, 8081), .proto = TCP, .tcp = SYN },
 		  TC_ACT_REDIRECT,
-		  .out = { .smac = FROM_N1,
-		           .dmac = T2_MAC,
-		           .src = CLIENT,
-		           .dst = N1,
-		           .sport = 7005,
-		           .dport = 8081,
-		           .proto = TCP,
-		           .ttl = 63 } },
+		  .out = { .smac = FROM_N1, .dmac = T2_MAC, CLIENT_TO_N1(7005, 8081), .proto = TCP, .ttl = 63 } },
 		{ "and stays there",
 		  PROG_UPLINK,
 		  UP0,
-		  { .src = CLIENT, .dst = N1, .sport = 7005, .dport = 8081, .proto = TCP, .tcp = ACK },
+		  { CLIENT_TO_N1(7005, 8081), .proto = TCP, .tcp = ACK },
 		  TC_ACT_REDIRECT,
 		  EVENT(CACHED),
-		  .out = { .dmac = T2_MAC,
-		           .src = CLIENT,
-		           .dst = N1,
-		           .sport = 7005,
-		           .dport = 8081,
-		           .proto = TCP,
-		           .ttl = 63 } },
+		  .out = { .dmac = T2_MAC, CLIENT_TO_N1(7005, 8081), .proto = TCP, .ttl = 63 } },
 		{ "an old one goes to the previous choice, which does not know it",
 		  PROG_UPLINK,
 		  UP0,
-		  { .src = CLIENT, .dst = N1, .sport = 7006, .dport = 8081, .proto = TCP, .tcp = ACK },
+		  { CLIENT_TO_N1(7006, 8081), .proto = TCP, .tcp = ACK },
 		  TC_ACT_REDIRECT,
 		  EVENT(PREVIOUS),
 		  .out = { .smac = "02:4d:ac:1f:09:0b",
 		           .dmac = T2_MAC,
-		           .src = CLIENT,
-		           .dst = N1,
-		           .sport = 7006,
-		           .dport = 8081,
+		           CLIENT_TO_N1(7006, 8081),
 		           .proto = TCP,
 		           .ttl = 63 } },
 	};
@@ -129,7 +113,7 @@ static void drain(void **state)
 		{ "a task that is gone",
 		  PROG_VXLAN,
 		  VX,
-		  { VIA_N2(CLIENT), .sport = 7007, .dport = 8081, .proto = TCP, .tcp = SYN },
+		  { VIA_N2(CLIENT, 7007, 8081), .proto = TCP, .tcp = SYN },
 		  TC_ACT_REDIRECT,
 		  EVENT(SECOND_CHANCE),
 		  .vni = INGRESS_VNI,
@@ -162,8 +146,8 @@ static void flow_count_follows_tcp(void **state)
 	{                                                                                                              \
 		n_, p_, d_, { __VA_ARGS__, .proto = TCP, .tcp = flags }, TC_ACT_REDIRECT                               \
 	}
-#define FROM_CLIENT .src = CLIENT, .dst = N1, .sport = 7100, .dport = 8081
-#define FROM_TASK T1_TO(CLIENT), .sport = 80, .dport = 7100
+#define FROM_CLIENT CLIENT_TO_N1(7100, 8081)
+#define FROM_TASK T1_TO(CLIENT, 80, 7100)
 	static const struct {
 		struct row row;
 		size_t open;
@@ -207,10 +191,7 @@ static void refusals(void **state)
 	{                                                                                                              \
 		n_, PROG_TASK, H1, { FROM_TASK, .proto = TCP, .tcp = RST | ACK, .ack = 1000 }, __VA_ARGS__             \
 	}
-#define TOLD(ack_)                                                                                                     \
-	TC_ACT_REDIRECT, .out = {                                                                                      \
-		.src = N1, .dst = CLIENT, .sport = 8081, .dport = 7100, .proto = TCP, .ttl = 63, .ack = ack_           \
-	}
+#define TOLD(ack_) TC_ACT_REDIRECT, .out = { N1_TO_CLIENT(8081, 7100), .proto = TCP, .ttl = 63, .ack = ack_ }
 	static const struct row never[] = {
 		STEP("SYN", PROG_UPLINK, UP0, SYN, FROM_CLIENT),
 		REFUSES("nobody ever answered on the port", TOLD(1000)),
@@ -253,13 +234,7 @@ static void restart_sweeps(void **state)
 		  UP0,
 		  { C(8081), .proto = TCP, .tcp = ACK },
 		  TC_ACT_REDIRECT,
-		  .out = { .dmac = T1_MAC,
-		           .src = CLIENT,
-		           .dst = "10.0.0.11",
-		           .sport = 5000,
-		           .dport = 80,
-		           .proto = TCP,
-		           .ttl = 63 } },
+		  .out = { .dmac = T1_MAC, CLIENT_TO_T1(5000, 80), .proto = TCP, .ttl = 63 } },
 		{ "a port that was not set again",
 		  PROG_UPLINK,
 		  UP0,
