@@ -8,6 +8,7 @@ import sys
 import pytest
 
 from meshlab import IMAGE, ROOT, SLOW, wait_for
+from services import label
 
 
 @pytest.mark.parametrize("lab", ["mixed"], indirect=True)
@@ -18,8 +19,7 @@ def test_the_number_of_tasks_follows_the_load(lab):
     lab.meshctl(1, "stack", "deploy", "--detach=false", "-c", "-", "shop", stdin=stack)
     assert [t["Slot"] for t in lab.wait_running("shop_web", 2)] == [1, 2]
     lab.wait_published(8080)
-    lab.meshctl(1, "service", "update", "-d", "--label-add", "mesh.autoscale=1-5", "--label-add", "mesh.autoscale.connections=10",
-                "--label-add", "mesh.autoscale.down=3s", "shop_web")
+    label(lab, "shop_web", "mesh.autoscale=1-5", "mesh.autoscale.connections=10", "mesh.autoscale.down=3s")
     steady = lab.loadgen(["new:20", "keep:10:2:2000"], [f"{lab.addr(k)}:8080" for k in lab.nodes])
     load = lab.loadgen([f"new:{45 * SLOW:.0f}:1000"], [f"{lab.addr(k)}:8080" for k in lab.nodes])  # 45 a second on any machine
     wait_for(lambda: len(lab.running("shop_web")) == 5, 40, "tasks for 45 connections")

@@ -9,6 +9,7 @@ import sys
 import pytest
 
 from meshlab import IMAGE, MESHD, wait_for
+from services import overlay
 
 
 def one_line(p):
@@ -73,7 +74,7 @@ def test_subnet_over_the_underlay(lab, cli):
     if p.returncode == 0:  # if the API accepts it, the allocator refuses it, and the error names the network
         p = cli(lab, 1, "service", "create", "-d", "--name", "x", "--network", "bad", IMAGE, rc=None)
     assert p.returncode and under in p.stderr, p.stderr
-    lab.meshctl(1, "network", "create", "-d", "overlay", "--subnet", "10.88.0.0/24", "one")
+    overlay(lab, "one", "--subnet", "10.88.0.0/24")
     p = cli(lab, 1, "network", "create", "-d", "overlay", "--subnet", "10.88.0.128/25", "two", rc=1)
     assert "10.88.0" in one_line(p)
 

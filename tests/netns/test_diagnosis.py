@@ -15,6 +15,7 @@ import pytest
 
 from conftest import each_plane
 from meshlab import IMAGE, MESHCTL, MESHD, ROOT, wait_for
+from services import address, overlay
 
 SAMPLE = re.compile(r'(\w+)(?:\{(.*)\})? (\S+)$')
 LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"')
@@ -41,7 +42,7 @@ def total(lab, name, **labels):
 @pytest.fixture
 def web(lab):
     """web.1 on n1 and web.2 on n2, published on 8080; ask on n2, on the same network."""
-    lab.meshctl(1, "network", "create", "-d", "overlay", "blue")
+    overlay(lab, "blue")
     lab.create("--name", "web", "--network", "blue", "--replicas", "2", "--constraint", "node.hostname!=n3", "-p", "8080:8000",
                IMAGE, n=2)
     lab.ask = lab.create("--name", "ask", "--network", "blue", "--constraint", "node.hostname==n2", "--stop-signal", "SIGKILL",
@@ -110,8 +111,7 @@ def spoof(lab, task):
     send = ("import socket; s = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW);"
             "p = bytes([69,0,0,28,0,0,0,0,64,17,0,0,9,9,9,9]) + socket.inet_aton('%s') + bytes([0,9,0,9,0,8,0,0]);"
             "[s.sendto(p, ('%s', 9)) for _ in range(3)]")
-    peer = next(a["Addresses"][0].split("/")[0] for a in lab.running("web")[0]["NetworksAttachments"]
-                if a["Network"]["Spec"]["Name"] == "blue")
+    peer = address(lab.running("web")[0], "blue")
     lab.inside(task, "python3", "-c", send % (peer, peer))
 
 
@@ -227,7 +227,7 @@ def test_trace_counts_what_it_cannot_show(web):
     """Datagrams between two tasks of n2 pass one hook once each. The client reads only after the last one: each must be
     shown or counted as lost."""
     there = next(t for t in web.running("web") if web.node_number(t) == 2)
-    addr = next(a["Addresses"][0].split("/")[0] for a in there["NetworksAttachments"] if a["Network"]["Spec"]["Name"] == "blue")
+    addr = address(there, "blue")
     t = Trace(web, "--from", "ask.1", "--to", f"{addr}:9", "-p", "udp")
     n = 50000
     web.inside(web.ask, "python3", "-c", "import socket; s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM);"

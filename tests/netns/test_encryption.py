@@ -13,6 +13,7 @@ import sys
 import pytest
 
 from meshlab import IMAGE, wait_for
+from services import address, overlay
 from test_diagnosis import Trace
 
 # Prints each word that it sees in a frame on eth0, and whether that frame is a tunnelled one; "bare" for a tunnelled frame of an
@@ -85,7 +86,7 @@ def test_encrypted_network(lab, fresh_lab, protocol):
     only6 = ["--ipv6", "--ipv4=false"] if protocol == "ipv6" else []
     lab = fresh_lab(ipv6=True) if only6 else lab
     assert all(encryption(lab, k).startswith("WireGuard") for k in lab.nodes)  # or the first node with a key gets all tasks
-    lab.meshctl(1, "network", "create", "-d", "overlay", "--opt", "encrypted", *only6, "safe")
+    overlay(lab, "safe", "--opt", "encrypted", *only6)
     lab.docker(1, "network", "create", "-d", "overlay", "open")
     web = lab.create("--name", "web", "--network", "safe", "--replicas", "3", "-p", "8080:8000", IMAGE, n=3, timeout=120)
     bare = lab.create("--name", "bare", "--network", "open", "--replicas", "3", IMAGE, n=3, timeout=120)
@@ -101,7 +102,7 @@ def test_encrypted_network(lab, fresh_lab, protocol):
     reach_all(lambda: lab.exec(bare[0], "wget", "-q", "-O", "-", "http://bare:8000/in-the-open").stdout)
     reach_all(lambda: lab.curl(f"http://{lab.at(1)}:8080/to-a-port").stdout)
     reach_all(lambda: lab.curl(f"http://{lab.at(1)}:8080/to-a-port", 1).stdout)
-    at = [a.split("/")[0] for n in web[1]["NetworksAttachments"] if n["Network"]["Spec"]["Name"] == "safe" for a in n["Addresses"]][0]
+    at = address(web[1], "safe")
     server = lab.spawn(None, "nsenter", "-t", str(web[1]["Status"]["ContainerStatus"]["PID"]), "-n", sys.executable, "-c", BULK, "send",
                        stdout=-1)
     assert server.stdout.readline() == "ready\n"

@@ -7,6 +7,7 @@ import re
 import signal
 
 from meshlab import IMAGE, wait_for
+from services import overlay
 
 
 def mark_of(lab, k):
@@ -51,7 +52,7 @@ def look(lab, k, mark, like):
 
 
 def life(lab):
-    lab.meshctl(1, "network", "create", "-d", "overlay", "net")
+    overlay(lab, "net")
     lab.create("--name", "web", "--network", "net", "--mode", "global", "-p", "8080:8000", "--stop-grace-period", "1s", IMAGE, n=2)
     lab.meshctl(1, "service", "update", "-d", "--publish-add", "8081:8000", "web")
     for k in lab.nodes:

@@ -15,15 +15,8 @@ import pytest
 
 from conftest import PLANES, each_plane
 from meshlab import IMAGE, KEEPALIVE, MESHCTL, wait_for
+from services import addresses, label, on_node, overlay
 from test_diagnosis import Trace
-
-
-def overlay(lab, name, *args):
-    lab.meshctl(1, "network", "create", "-d", "overlay", *args, name)
-
-
-def on_node(k):
-    return ["--constraint", f"node.hostname==n{k}"]
 
 
 def ask(lab, url, n, where=0):
@@ -34,8 +27,8 @@ def ask(lab, url, n, where=0):
     return collections.Counter(re.findall(r"host=(\S+)", out))
 
 
-def label(lab, service, *pairs):
-    lab.meshctl(1, "service", "update", "-d", *[x for p in pairs for x in ("--label-add", p)], service)
+def label_in_force(lab, service, *pairs):
+    label(lab, service, *pairs)
     lab.wait_in_force()
 
 
@@ -80,7 +73,7 @@ def test_ipv6(lab):
     web = lab.create("--name", "web", "--replicas", "2", "--network", "six", "--constraint", "node.hostname!=n3",
                      "--replicas-max-per-node", "1", IMAGE, n=2)
     near, = lab.create("--name", "near", "--network", "six", *on_node(lab.node_number(web[0])), IMAGE)
-    six = lambda t: next(a.split("/")[0] for n in t["NetworksAttachments"] for a in n["Addresses"] if a.startswith("fd00:7:"))
+    six = lambda t: next(a for a in addresses(t) if a.startswith("fd00:7:"))
     look = lambda name: re.findall(r"^Address: (fd00:7::\S+)", lab.exec(near, "nslookup", "-type=aaaa", name, "127.0.0.11").stdout, re.M)
     ask = lambda t, addr: lab.exec(t, "sh", "-c", f"printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc -w 4 {addr} 8000").stdout
     own = sorted(map(six, web))
@@ -173,11 +166,11 @@ def test_ipv6_clients(fresh_lab, plane):
 
     # Ranges of either protocol say who may connect, and at which addresses.
     code = lambda k: lab.curl(f"http://[{at[k]}]:8080/", rc=None, m=1, args=["-g"]).returncode
-    label(lab, "web", "mesh.publish.sources=2001:db8::/32,192.0.2.0/24")
+    label_in_force(lab, "web", "mesh.publish.sources=2001:db8::/32,192.0.2.0/24")
     wait_for(lambda: lab.dial(at[1], 8080) == "dropped", 10, "the client to be kept out")
-    label(lab, "web", f"mesh.publish.sources=2001:db8::/32,{client}/120")
+    label_in_force(lab, "web", f"mesh.publish.sources=2001:db8::/32,{client}/120")
     wait_for(lambda: code(1) == 0, 10, "the client to be let in")
-    label(lab, "web", f"mesh.publish.addresses={at[2]}")
+    label_in_force(lab, "web", f"mesh.publish.addresses={at[2]}")
     wait_for(lambda: code(1) == 7, 10, "n1's address to refuse")
     assert "version=1" in get(f"http://[{at[2]}]:8080/")
     lab.meshctl(1, "service", "update", "-d", "--label-rm", "mesh.publish.addresses", "--label-rm", "mesh.publish.sources", "web")
@@ -199,7 +192,7 @@ def test_ipv6_clients(fresh_lab, plane):
     wait_for(lambda: hosts_of(get(f"http://[{at[1]}]:8080/") for _ in range(12)) == 3, 10, "the task on n2 to answer")
 
     # A client wakes a service that sleeps.
-    label(lab, "web", "mesh.autoscale=0-3")
+    label_in_force(lab, "web", "mesh.autoscale=0-3")
     lab.meshctl(1, "service", "scale", "-d", "web=0")
     wait_for(lambda: lab.tasks("web", **{"desired-state": "running"}) == [], 20, "web to sleep")
     assert f"client=[{client}]:" in lab.curl(f"http://[{at[1]}]:8080/", m=20, args=["-g"]).stdout
@@ -240,7 +233,7 @@ def test_direct_return(lab):
     answers_by = lambda: set(lab.client(sys.executable, "-c", HEARD_FROM, lab.addr(1)).stdout.split())  # MAC addresses
     direct = answers_by()
     assert direct
-    label(lab, "web", "mesh.publish.return=tunnel")
+    label_in_force(lab, "web", "mesh.publish.return=tunnel")
     wait_for(lambda: (now := answers_by()) and not now & direct, 10, "answers through the node dialled")
 
 
@@ -254,11 +247,11 @@ def test_local(lab):
     for k in (1, 2):
         assert set(ask(lab, f"http://{lab.addr(k)}:8080/", 15)) == {by_node[k]}
     assert len(ask(lab, f"http://{lab.addr(3)}:8080/", 40)) == 2
-    label(lab, "web", "mesh.publish.local=require")
+    label_in_force(lab, "web", "mesh.publish.local=require")
     wait_for(lambda: lab.dial(lab.addr(3), 8080) == "dropped", 15, "n3 to answer nothing")
     for k in (1, 2):
         assert set(ask(lab, f"http://{lab.addr(k)}:8080/", 15)) == {by_node[k]}
-    label(lab, "web", "mesh.publish.local=off")
+    label_in_force(lab, "web", "mesh.publish.local=off")
     wait_for(lambda: len(ask(lab, f"http://{lab.addr(1)}:8080/", 20)) == 2, 15, "both to answer on n1")
 
 
@@ -291,9 +284,9 @@ def test_sources_and_addresses(lab):
     assert lab.dial(lab.addr(1), 8080) == "dropped"
     assert lab.drops(1, "source") > before
     assert lab.fields("http://127.0.0.1:8080/", where=1)["version"] == "1"
-    label(lab, "web", f"mesh.publish.sources=203.0.113.0/24,{lab.client_addr}")
+    label_in_force(lab, "web", f"mesh.publish.sources=203.0.113.0/24,{lab.client_addr}")
     wait_for(lambda: lab.curl(f"http://{lab.addr(1)}:8080/", rc=None, m=1).returncode == 0, 10, "the client to be let in")
-    label(lab, "web", f"mesh.publish.addresses={lab.addr(2)}")
+    label_in_force(lab, "web", f"mesh.publish.addresses={lab.addr(2)}")
     wait_for(lambda: lab.curl(f"http://{lab.addr(1)}:8080/", rc=None, m=1).returncode == 7, 10, "n1's address to refuse")
     assert lab.fields(f"http://{lab.addr(2)}:8080/")["version"] == "1"
 

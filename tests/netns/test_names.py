@@ -3,7 +3,8 @@
 import sys
 
 from meshlab import IMAGE
-from test_network import DNS_ASK, address, lookup, overlay, sleeper, vip
+from services import address, overlay, vip
+from test_network import DNS_ASK, lookup, sleeper
 
 # A DNS server that binds port 53 on all addresses, also IPv6. It answers "here".
 SERVER = """

@@ -16,6 +16,7 @@ import pytest
 
 from conftest import each_plane
 from meshlab import IMAGE, wait_for
+from services import address, label, overlay, vip
 
 UDP_ASK = """
 import socket, sys
@@ -69,24 +70,6 @@ def lookup(lab, task, name, kind="a", timeout=10):
     p = lab.exec(task, "nslookup", "-type=" + kind, name, "127.0.0.11", rc=None, timeout=timeout)
     answer = p.stdout.split("\n\n", 1)[-1]
     return sorted(set(re.findall(r"^Address(?: \d+)?: (\d+\.\d+\.\d+\.\d+)$", answer, re.M))), p.stdout + p.stderr
-
-
-def addresses(task, net=None):
-    return [a.split("/")[0] for x in task["NetworksAttachments"] if net in (None, x["Network"]["Spec"]["Name"]) for a in x["Addresses"]]
-
-
-def address(task, net):
-    return addresses(task, net)[0]
-
-
-def vip(lab, service, net):
-    nets = {n["Name"]: n["Id"] for n in lab.get(1, "/networks")}
-    return next(v["Addr"].split("/")[0] for v in lab.get(1, f"/services/{service}")["Endpoint"]["VirtualIPs"]
-                if v["NetworkID"] == nets[net])
-
-
-def overlay(lab, name, *args):
-    lab.meshctl(1, "network", "create", "-d", "overlay", *args, name)
 
 
 # ---- networks ----
@@ -416,10 +399,6 @@ def test_ended_connections_are_forgotten_soon(lab):
 
 # ---- labels and splits ----
 
-def label(lab, *pairs):
-    lab.meshctl(1, "service", "update", "-d", *[x for p in pairs for x in ("--label-add", p)], "web")
-
-
 def seen_at(lab, a, n=12):
     """The hosts that answer n connections to a node's address; None when one fails."""
     out = lab.client("sh", "-c", f"for i in $(seq {n}); do curl -sS -m 2 http://{a}:8080/ || echo failed; done", rc=None).stdout
@@ -430,19 +409,19 @@ def test_labels(lab):
     """The labels for local tasks, affinity, allowed sources, addresses and direct return."""
     everywhere(lab)
     here = {lab.addr(lab.node_number(t)): t["Status"]["ContainerStatus"]["ContainerID"][:12] for t in lab.web}
-    label(lab, "mesh.publish.local=prefer")
+    label(lab, "web", "mesh.publish.local=prefer")
     for a in lab.addresses:
         wait_for(lambda: seen_at(lab, a) == {here[a]}, 10, f"{a} to serve by itself")
-    label(lab, "mesh.publish.local=off", "mesh.affinity=client")
+    label(lab, "web", "mesh.publish.local=off", "mesh.affinity=client")
     for a in lab.addresses:
         wait_for(lambda: len(seen_at(lab, a, 20)) == 1, 10, f"{a} to give the client one task")
-    label(lab, "mesh.affinity=none", "mesh.publish.return=direct")
+    label(lab, "web", "mesh.affinity=none", "mesh.publish.return=direct")
     for a in lab.addresses:
         wait_for(lambda: len(seen_at(lab, a, 25)) == 3, 10, f"{a} to reach all, answered directly")
-    label(lab, "mesh.publish.return=tunnel", "mesh.publish.sources=203.0.113.0/24")
+    label(lab, "web", "mesh.publish.return=tunnel", "mesh.publish.sources=203.0.113.0/24")
     for a in lab.addresses:
         wait_for(lambda: lab.dial(a, 8080) == "dropped", 10, f"{a} to drop the client")
-    label(lab, f"mesh.publish.sources=203.0.113.0/24,{lab.client_addr}", f"mesh.publish.addresses={lab.addr(1)}")
+    label(lab, "web", f"mesh.publish.sources=203.0.113.0/24,{lab.client_addr}", f"mesh.publish.addresses={lab.addr(1)}")
     wait_for(lambda: seen_at(lab, lab.addr(1)), 10, "n1 to let the client in")
     wait_for(lambda: lab.curl(f"http://{lab.addr(2)}:8080/", rc=None, m=1).returncode == 7, 10, "n2's address to refuse")
     lab.meshctl(1, "service", "update", "-d", "--label-rm", "mesh.publish.sources", "--label-rm", "mesh.publish.addresses", "web")

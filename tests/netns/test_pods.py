@@ -8,6 +8,7 @@ import time
 import pytest
 
 from meshlab import IMAGE, ROOT, SLOW, wait_for
+from services import addresses, label, overlay
 
 # What the example's images are here.
 OVERRIDE = f"""
@@ -90,7 +91,7 @@ def test_pods(lab, tmp_path):
     # They leave a node together: a client of one keeps the others there until it has its answer.
     leaving = next(s for s in now.values() if lab.node_number(s["s_web"]) == 3)
     wait_for(lambda: len({ask(3) for _ in range(12)}) == 3, what="all three to serve again")
-    lab.meshctl(1, "service", "update", "-d", "--label-add", "mesh.publish.local=prefer", "s_web")
+    label(lab, "s_web", "mesh.publish.local=prefer")
     wait_for(lambda: {ask(3) for _ in range(20)} == {ask(3)}, what="n3 to prefer its own task")
     with open_request(lab, 3, [leaving["s_web"]]):
         lab.docker(1, "node", "update", "--availability", "drain", lab.node_id(3))
@@ -107,10 +108,10 @@ def test_pods(lab, tmp_path):
 @pytest.mark.parametrize("lab", ["mixed"], indirect=True)
 def test_pods_with_ipv6(lab):
     """Each task of a pod has an IPv6 address of its own, and reaches the other pods, on nodes with both drivers."""
-    lab.meshctl(1, "network", "create", "-d", "overlay", "--ipv6", "six")
+    overlay(lab, "six", "--ipv6")
     tasks = [t for name in ("one", "two") for t in lab.create("--name", name, "--replicas", "3", "--network", "six", "--label", "mesh.pod=p",
                                                               IMAGE, "httpd", "-f", "-p", {"one": "81", "two": "82"}[name], "-h", "/etc", n=3)]
-    at = [next(a.split("/")[0] for n in t["NetworksAttachments"] for a in n["Addresses"] if ":" in a) for t in tasks]
+    at = [next(a for a in addresses(t) if ":" in a) for t in tasks]
     assert len(set(at)) == 6
     for t, own in zip(tasks, at):
         for i, addr in enumerate(at):

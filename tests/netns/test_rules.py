@@ -11,6 +11,7 @@ import sys
 from typing import Any
 
 from meshlab import IMAGE, MESHCTL, wait_for
+from services import address, addresses, label, on_node, overlay
 
 # Holds a connection until the other side ends it.
 HOLD = """
@@ -25,11 +26,7 @@ except OSError as e: print("ended", e, flush=True)
 
 
 def on(k, *args):
-    return [*args, "--constraint", f"node.hostname==n{k}", IMAGE]
-
-
-def address(task, network="net"):
-    return next(a.split("/")[0] for n in task["NetworksAttachments"] if n["Network"]["Spec"]["Name"] == network for a in n["Addresses"])
+    return [*args, *on_node(k), IMAGE]
 
 
 def vip(lab, service, prefix):
@@ -48,17 +45,13 @@ def kept_out(lab: Any, caller: Any, host: str, port: int, k: int, reason: str) -
     return bool(lab.dial(host, port, caller) == "dropped" and lab.drops(k, reason) > before)
 
 
-def label(lab, service, *pairs):
-    lab.meshctl(1, "service", "update", "-d", *[x for p in pairs for x in ("--label-add", p)], service)
-
-
 def test_who_may_connect(lab):
-    lab.meshctl(1, "network", "create", "-d", "overlay", "--ipv6", "--subnet", "10.78.0.0/24", "--subnet", "fd00:78::/64", "net")
+    overlay(lab, "net", "--ipv6", "--subnet", "10.78.0.0/24", "--subnet", "fd00:78::/64")
     web, = lab.create("--name", "web", "--network", "net", *on(1))
     other, = lab.create("--name", "other", "--network", "net", *on(1))
     db, = lab.create("--name", "db", "--network", "net", "-p", "8080:8000", "--label", "mesh.allow.from=web:8000", *on(2))
-    at = address(db)
-    six = next(a.split("/")[0] for n in db["NetworksAttachments"] for a in n["Addresses"] if a.startswith("fd00:78:"))
+    at = address(db, "net")
+    six = next(a for a in addresses(db) if a.startswith("fd00:78:"))
     wait_for(lambda: reaches(lab, web, f"{at}:8000"), 10, "web to reach db")
     assert reaches(lab, web, f"[{six}]:8000", 4)
     service = vip(lab, "db", "10.78.")
@@ -82,14 +75,14 @@ def test_who_may_connect(lab):
     wait_for(lambda: lab.dial(lab.client_addr, 9000, other) == "open", 10, "other to reach a server outside")
     label(lab, "other", "mesh.allow.to=web")
     wait_for(lambda: kept_out(lab, other, at, 8000, 1, "allow_to"), 10, "other to be kept from db")
-    assert reaches(lab, other, f"{address(web)}:8000", 4)
+    assert reaches(lab, other, f"{address(web, 'net')}:8000", 4)
     assert kept_out(lab, other, lab.client_addr, 9000, 1, "allow_to") and lab.dial(lab.client_addr, 9000, web) == "open"
     lab.meshctl(1, "service", "update", "-d", "--label-rm", "mesh.allow.to", "other")
     wait_for(lambda: reaches(lab, other, f"{at}:8000"), 10, "other to reach db again")
 
 
 def test_a_network_that_denies(lab):
-    lab.meshctl(1, "network", "create", "-d", "overlay", "--opt", "mesh.default=deny", "shut")
+    overlay(lab, "shut", "--opt", "mesh.default=deny")
     web, = lab.create("--name", "web", "--network", "shut", *on(1))
     db, = lab.create("--name", "db", "--network", "shut", *on(2))
     at = f"{address(db, 'shut')}:8000"
@@ -103,8 +96,8 @@ def test_a_network_that_denies(lab):
 
 def test_policy_says_what_the_nodes_do(lab):
     """Each question is also tried with a connection; a drop names the rule that policy names."""
-    lab.meshctl(1, "network", "create", "-d", "overlay", "open")
-    lab.meshctl(1, "network", "create", "-d", "overlay", "--opt", "mesh.default=deny", "shut")
+    overlay(lab, "open")
+    overlay(lab, "shut", "--opt", "mesh.default=deny")
     assert "without rules" not in lab.meshctl(1, "policy").stderr
     tasks = {
         "web": lab.create("--name", "web", "--network", "open", *on(1))[0],
@@ -156,12 +149,12 @@ def test_policy_says_what_the_nodes_do(lab):
 
 def test_recorded_rules_allow_what_was_seen(lab):
     """What policy record proposes keeps an open connection, and keeps others out."""
-    lab.meshctl(1, "network", "create", "-d", "overlay", "net")
+    overlay(lab, "net")
     web, = lab.create("--name", "web", "--network", "net", *on(1))
     other, = lab.create("--name", "other", "--network", "net", *on(1))
     db, = lab.create("--name", "db", "--network", "net", *on(2))
-    at = address(db)
-    wait_for(lambda: reaches(lab, other, f"{address(web)}:8000"), 10, "other to reach web")
+    at = address(db, "net")
+    wait_for(lambda: reaches(lab, other, f"{address(web, 'net')}:8000"), 10, "other to reach web")
     held = lab.spawn(None, "nsenter", "-t", str(web["Status"]["ContainerStatus"]["PID"]), "-n", sys.executable, "-c", HOLD, at, stdout=-1)
     assert held.stdout.readline() == "open\n"
     line = lab.meshctl(1, "policy", "record", "--for", "1s", "db").stdout

@@ -9,7 +9,8 @@ import subprocess
 import sys
 
 from meshlab import IMAGE, wait_for
-from test_mesh import HEAR6, overlay
+from services import addresses, overlay
+from test_mesh import HEAR6
 
 
 def six(l, k):
@@ -79,9 +80,9 @@ def test_nodes_without_ipv4(fresh_lab):
     n2 has the nft driver. The leader dies, and connections go on."""
     l = fresh_lab(managers=3, ipv6=True, plane="n2=nft")
     assert "172.31." not in l.node_exec(1, "ip", "addr").stdout and l.addr(1) == six(l, 1)
-    l.meshctl(1, "network", "create", "-d", "overlay", "--ipv6", "--subnet", "fd00:7::/64", "net")
+    overlay(l, "net", "--ipv6", "--subnet", "fd00:7::/64")
     web = l.create("--name", "web", "--mode", "global", "--network", "net", "-p", "8080:8000", IMAGE, n=3)
-    own = [a.split("/")[0] for t in web for n in t["NetworksAttachments"] if n["Network"]["Spec"]["Name"] == "net" for a in n["Addresses"]]
+    own = [a for t in web for a in addresses(t, "net")]
     ask = lambda addr: l.exec(web[0], "sh", "-c", f"printf 'GET / HTTP/1.0\\r\\n\\r\\n' | nc -w 4 {addr} 8000").stdout
     assert len(own) == 6 and len(hosts(map(ask, own))) == 3, own
     # The largest packet that the network takes unfragmented arrives, and a larger one in parts. An outer IPv6 header leaves 20 bytes less than IPv4.
@@ -133,7 +134,7 @@ def test_routed_network(fresh_lab):
     proxies = lambda k: re.findall(r"^fd\S+", l.node_exec(k, "ip", "-6", "neigh", "show", "proxy").stdout, re.M)
     for t in web:
         k = l.node_number(t)
-        own, = [a.split("/")[0] for n in t["NetworksAttachments"] for a in n["Addresses"] if a.startswith("fd00:8:")]
+        own, = [a for a in addresses(t) if a.startswith("fd00:8:")]
         heard = l.spawn(0, sys.executable, "-c", HEAR6, stdout=subprocess.PIPE)
         assert heard.stdout.readline() == "listening\n"
         l.exec(t, "sh", "-c", f"nc -w 20 {six(l, 0)} 9000 </dev/null")

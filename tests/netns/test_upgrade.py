@@ -16,6 +16,7 @@ import pytest
 
 from conftest import LABS, new_lab
 from meshlab import BUILD, IMAGE, MESHD, wait_for
+from services import addresses, overlay, vip
 
 NEXT = os.path.join(BUILD, "next", "meshd")
 # Idle connections, busy connections, new ones, datagrams.
@@ -38,13 +39,11 @@ def inside(ask, cgroup=False):
 
 def loads(lab, ask):
     """ask: three tasks, so that their source ports do not collide."""
-    nets = {n["Name"]: n["Id"] for n in lab.get(1, "/networks")}
-    vip = next(v["Addr"].split("/")[0] for v in lab.get(1, "/services/web")["Endpoint"]["VirtualIPs"] if v["NetworkID"] == nets["net"])
-    tasks = [a.split("/")[0] for t in lab.running("web") for x in t["NetworksAttachments"]
-             if x["Network"]["Spec"]["Name"] == "net" for a in x["Addresses"]]
+    service = vip(lab, "web", "net")
+    tasks = [a for t in lab.running("web") for a in addresses(t, "net")]
     return {"ingress": lab.loadgen(MIX, [f"{lab.addr(k)}:8080" for k in lab.nodes]),
-            "VIP by socket": lab.loadgen(MIX, [f"{vip}:8000"], inside(ask[0], True)),
-            "VIP by packet": lab.loadgen(MIX, [f"{vip}:8000"], inside(ask[1])),
+            "VIP by socket": lab.loadgen(MIX, [f"{service}:8000"], inside(ask[0], True)),
+            "VIP by packet": lab.loadgen(MIX, [f"{service}:8000"], inside(ask[1])),
             "overlay": lab.loadgen(MIX, [f"{a}:8000" for a in tasks], inside(ask[2]))}
 
 
@@ -60,7 +59,7 @@ def check_nothing_failed(result):
 def world(machine, request):
     lab = new_lab("u" + request.param[0], plane=request.param)
     lab.driver = request.param
-    lab.meshctl(1, "network", "create", "-d", "overlay", "net")
+    overlay(lab, "net")
     lab.create("--name", "web", "--network", "net", "--replicas", "4", "-p", "8080:8000", "-p", "8080:8000/udp",
                "--stop-grace-period", "1s", IMAGE, n=4)
     lab.ask = lab.create("--name", "ask", "--network", "net", "--replicas", "3", "--stop-signal", "SIGKILL", IMAGE, "sleep", "100000", n=3)

@@ -9,6 +9,7 @@ import time
 import pytest
 
 from meshlab import IMAGE, ROOT, SLOW, wait_for
+from services import label
 
 # Sends a SYN to each port of a range, as port scanners do: this machine's kernel resets what is answered.
 SCAN = """
@@ -97,7 +98,7 @@ def test_services_sleep_until_somebody_asks(lab):
 
     assert lab.fields(f"http://{lab.addr(1)}:8081/", m=60)
     assert re.search("from 0 to 1 tasks .*: woken by a client", lab.meshctl(1, "service", "inspect", "--pretty", "rare_blog").stdout)
-    lab.meshctl(1, "service", "update", "-d", "--label-add", "mesh.autoscale.idle=2s", "rare_blog")
+    label(lab, "rare_blog", "mesh.autoscale.idle=2s")
 
     def wakes(ask):
         lab.meshctl(1, "service", "scale", "-d", "web=0")

@@ -12,6 +12,7 @@ import pytest
 
 from conftest import LABS, new_lab
 from meshlab import IMAGE, KEEPALIVE, wait_for
+from services import overlay
 
 UDP_ASK = """
 import socket, sys
@@ -31,7 +32,7 @@ def lab(machine):
         if "no XDP on eth0" in wait_for(lambda: driver(lab, 1), 20, "a driver"):
             pytest.skip(f"probed for native XDP on veth: {driver(lab, 1)}")
         lab.meshctl(1, "network", "rm", "ingress", stdin="y\n")
-        lab.meshctl(1, "network", "create", "-d", "overlay", "--ingress", "--ipv6", "ingress")
+        overlay(lab, "ingress", "--ingress", "--ipv6")
         lab.create("--name", "web", "--constraint", "node.hostname==n2", "-p", "8080:8000", "-p", "8053:8000/udp", IMAGE)
         lab.wait_published(8080)  # with IPv6, a node loads more programs first
         yield lab
