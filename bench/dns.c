@@ -24,7 +24,9 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "bench/measure.h"
 #include "dataplane/dns/server.h"
+#include "tests/support/dns_query.h"
 
 #define NAMES 10000
 #define TASKS 5 /* of each of the first TASK_NAMES services */
@@ -249,32 +251,14 @@ static double cpu_us(pid_t group)
 static size_t question(uint8_t *m, uint16_t id, enum question q, uint32_t i)
 {
 	char name[64];
-	size_t n = 12;
 
-	memcpy(m, (uint8_t[]){ (uint8_t)(id >> 8), (uint8_t)id, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0 }, 12);
 	if (q == SERVICE)
 		snprintf(name, sizeof(name), "s%u.blue", i % NAMES);
 	else if (q == TASK_LIST)
 		snprintf(name, sizeof(name), "tasks.s%u.blue", i % TASK_NAMES);
 	else
 		snprintf(name, sizeof(name), "x%u.blue", i % NAMES);
-	for (const char *p = name; *p;) {
-		size_t len = strcspn(p, ".");
-		m[n++] = (uint8_t)len;
-		memcpy(m + n, p, len);
-		n += len;
-		p += len + (p[len] == '.');
-	}
-	memcpy(m + n, (uint8_t[]){ 0, 0, 1, 0, 1 }, 5);
-	return n + 5;
-}
-
-static double now_us(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (double)t.tv_sec * 1e6 + (double)t.tv_nsec / 1e3;
+	return make_query(m, id, name, 1);
 }
 
 static int connected(const char *addr)
@@ -287,13 +271,6 @@ static int connected(const char *addr)
 	need(fd >= 0 && !connect(fd, (struct sockaddr *)&to, sizeof(to)), addr);
 	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
 	return fd;
-}
-
-static int by_value(const void *a, const void *b)
-{
-	double x = *(const double *)a, y = *(const double *)b;
-
-	return x < y ? -1 : x > y;
 }
 
 static double at(const double *v, int n, int percent)

@@ -13,6 +13,7 @@
 
 #include "base/id.h"
 #include "base/mem.h"
+#include "bench/measure.h"
 #include "dataplane/ebpf/maglev.h"
 
 #define N_MAX 1001
@@ -135,14 +136,6 @@ static double imbalance(uint32_t size, size_t n)
 		worst = x > worst ? x : worst;
 	}
 	return (worst - 1) * 100;
-}
-
-static double cpu_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
-	return (double)t.tv_sec * 1e3 + (double)t.tv_nsec / 1e6;
 }
 
 /* Percentage of slots that changed their backend for nothing when k of n backends leave. */

@@ -35,6 +35,7 @@
 #include "bench/bpf/wrap.h"
 #include "bench/calls.h"
 #include "bench/machine.h"
+#include "bench/measure.h"
 #include "dataplane/dp.h"
 #include "dataplane/ebpf/internal.h"
 #include "wrap.skel.h"
@@ -54,29 +55,6 @@ static void need(bool ok, const char *what)
 		return;
 	fprintf(stderr, "bench-scale: %s: %s\n", what, strerror(errno));
 	exit(1);
-}
-
-static double clock_ms(clockid_t c)
-{
-	struct timespec t;
-
-	clock_gettime(c, &t);
-	return (double)t.tv_sec * 1e3 + (double)t.tv_nsec / 1e6;
-}
-#define now_ms() clock_ms(CLOCK_MONOTONIC)
-#define cpu_ms() clock_ms(CLOCK_PROCESS_CPUTIME_ID)
-
-static int by_value(const void *a, const void *b)
-{
-	double x = *(const double *)a, y = *(const double *)b;
-
-	return x < y ? -1 : x > y;
-}
-
-static double median(double *v, size_t n)
-{
-	qsort(v, n, sizeof(*v), by_value);
-	return v[n / 2];
 }
 
 /* ---- figures ---- */

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "bench/measure.h"
 #include "control/manager/orchestrator/brain.h"
 #include "control/manager/scheduler/scheduler.h"
 
@@ -28,13 +29,6 @@ struct bench {
 	size_t largest, commands;
 	double brain_s, encode_s, apply_s;
 };
-
-static double cpu_s(void)
-{
-	struct timespec t;
-	clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
-	return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
-}
 
 static void commit(struct bench *w, struct store_tx *tx)
 {

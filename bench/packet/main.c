@@ -18,6 +18,7 @@
 #include <bpf/bpf.h>
 
 #include "bench/machine.h"
+#include "bench/measure.h"
 #include "bench/packet/packet.h"
 #include "wrap.skel.h"
 
@@ -53,19 +54,6 @@ static uint64_t instructions(void)
 struct cost {
 	double ns, insn;
 };
-
-static int by_value(const void *a, const void *b)
-{
-	double x = *(const double *)a, y = *(const double *)b;
-
-	return x < y ? -1 : x > y;
-}
-
-static double median(double *v, int n)
-{
-	qsort(v, (size_t)n, sizeof(*v), by_value);
-	return v[n / 2];
-}
 
 /* The input of a test run. */
 struct wire {

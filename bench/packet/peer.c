@@ -8,8 +8,6 @@
 #include "bench/packet/packet.h"
 #include "peer.skel.h"
 
-#define SERVICES 4
-
 static struct peer_bpf *peer;
 
 static void set(struct bpf_map *m, const void *key, const void *value)

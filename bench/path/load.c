@@ -11,15 +11,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "bench/measure.h"
 #include "bench/path/path.h"
-
-static double now_of(clockid_t c)
-{
-	struct timespec t;
-
-	clock_gettime(c, &t);
-	return (double)t.tv_sec * 1e6 + (double)t.tv_nsec / 1e3;
-}
 
 enum { CRR_N = 1500, RR_N = 8000, BULK_MB = 48, UDP_N = 10000 };
 
@@ -85,13 +78,6 @@ static void bulk(int c, int s, int mb)
 	}
 }
 
-int by_value(const void *a, const void *b)
-{
-	double x = *(const double *)a, y = *(const double *)b;
-
-	return x < y ? -1 : x > y;
-}
-
 int load_percent = 100;
 
 static int count_of(enum op op)
@@ -109,7 +95,7 @@ static struct figure measure(const struct ends *e, enum op op)
 
 	if (op == RR || op == BULK)
 		open_pair(e, &c, &s);
-	double w0 = now_of(CLOCK_MONOTONIC), c0 = now_of(CLOCK_PROCESS_CPUTIME_ID), last = w0;
+	double w0 = now_us(), c0 = clock_us(CLOCK_PROCESS_CPUTIME_ID), last = w0;
 	if (op == BULK)
 		bulk(c, s, n);
 	for (int i = 0; op != BULK && i < n; i++) {
@@ -121,12 +107,11 @@ static struct figure measure(const struct ends *e, enum op op)
 			need(sendto(e->out, x, sizeof(x), 0, (const struct sockaddr *)&e->to, e->to_len) == sizeof(x) &&
 			             recv(e->udp, x, sizeof(x), 0) == sizeof(x),
 			     "datagram");
-		double t = now_of(CLOCK_MONOTONIC);
+		double t = now_us();
 		took[i] = t - last;
 		last = t;
 	}
-	struct figure f = { .cpu_us = (now_of(CLOCK_PROCESS_CPUTIME_ID) - c0) / n,
-		            .wall_us = (now_of(CLOCK_MONOTONIC) - w0) / n };
+	struct figure f = { .cpu_us = (clock_us(CLOCK_PROCESS_CPUTIME_ID) - c0) / n, .wall_us = (now_us() - w0) / n };
 	f.rate = 1e6 / f.wall_us;
 	if (op != BULK) {
 		qsort(took, (size_t)n, sizeof(*took), by_value);

@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "bench/measure.h"
 #include "bench/path/path.h"
 
 enum { AT_ONCE = 8, WARM = 64, CRR_N = 320, RR_N = 1600 };
@@ -24,14 +25,6 @@ struct client {
 	int to_start, to_finish;
 	bool keep; /* repeats requests on the same connection */
 };
-
-static double now_us(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (double)t.tv_sec * 1e6 + (double)t.tv_nsec / 1e3;
-}
 
 static void watch(int ep, int how, int fd, uint32_t events)
 {

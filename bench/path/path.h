@@ -130,6 +130,5 @@ void load_guest(const struct bed *b, const struct ends *e, struct figure f[OP_MA
 
 /* ---- report.c ---- */
 void report(int rounds, const char *json_path);
-int by_value(const void *a, const void *b); /* doubles, for qsort */
 
 #endif

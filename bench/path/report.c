@@ -6,17 +6,17 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "bench/measure.h"
 #include "bench/path/path.h"
 
 static const char *const op_names[] = { "connection", "request", "MB", "datagram" };
 
-static double median(const double *v, int n)
+static double median_of_rounds(const double *v, int n)
 {
 	double s[ROUNDS_MAX];
 
 	memcpy(s, v, (size_t)n * sizeof(*v));
-	qsort(s, (size_t)n, sizeof(*s), by_value);
-	return s[n / 2];
+	return median(s, (size_t)n);
 }
 
 static const struct bed *bed_of(const char *name)
@@ -34,7 +34,7 @@ static double ratio(const struct bed *b, const struct bed *p, enum op op, int ro
 
 	for (int r = 0; r < rounds; r++)
 		v[r] = p->cpu[op][r] > 0 ? b->cpu[op][r] / p->cpu[op][r] : 0;
-	return median(v, rounds);
+	return median_of_rounds(v, rounds);
 }
 
 static void cpu_model(char *out, size_t size)
@@ -56,7 +56,7 @@ static void cpu_model(char *out, size_t size)
 
 static double cost(const struct bed *b, enum op op, int rounds)
 {
-	return median(b->cpu[op], rounds);
+	return median_of_rounds(b->cpu[op], rounds);
 }
 
 static void print_op(enum op op, int rounds)
@@ -67,8 +67,9 @@ static void print_op(enum op op, int rounds)
 		const struct bed *b = &beds[i], *p = bed_of(b->kind->peer);
 		if (cost(b, op, rounds) <= 0)
 			continue;
-		printf("%-46s %8.2f %8.0f %8.2f %8.2f", b->kind->name, cost(b, op, rounds), median(b->rate[op], rounds),
-		       median(b->wall[op], rounds), median(b->p99[op], rounds));
+		printf("%-46s %8.2f %8.0f %8.2f %8.2f", b->kind->name, cost(b, op, rounds),
+		       median_of_rounds(b->rate[op], rounds), median_of_rounds(b->wall[op], rounds),
+		       median_of_rounds(b->p99[op], rounds));
 		if (p) {
 			double x = ratio(b, p, op, rounds);
 			printf("  %.2f of %s", x, p->kind->name);
@@ -125,8 +126,9 @@ static void json_op(FILE *f, const struct bed *b, enum op op, int rounds)
 	const char *sep = "";
 
 	fprintf(f, "   \"%s\": {\"%s\": %.3f, \"per_s\": %.1f, \"p50_us\": %.3f, \"p99_us\": %.3f, \"ratios\": {",
-	        op_names[op], guest ? "k_instructions" : "cpu_us", cost(b, op, rounds), median(b->rate[op], rounds),
-	        median(b->wall[op], rounds), median(b->p99[op], rounds));
+	        op_names[op], guest ? "k_instructions" : "cpu_us", cost(b, op, rounds),
+	        median_of_rounds(b->rate[op], rounds), median_of_rounds(b->wall[op], rounds),
+	        median_of_rounds(b->p99[op], rounds));
 	for (size_t k = 0; k < n_beds; k++)
 		if (!(beds[k].kind->on & OURS) && &beds[k] != b && cost(&beds[k], op, rounds) > 0) {
 			fprintf(f, "%s\"%s\": %.4f", sep, beds[k].kind->name, ratio(b, &beds[k], op, rounds));

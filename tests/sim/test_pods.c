@@ -3,7 +3,7 @@
 #include "control/manager/admission/checks.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/model/pod.h"
-#include "tests/support/brain_world.h"
+#include "tests/support/brain_services.h"
 #include "tests/support/test.h"
 
 #define GB (1LL << 30)
@@ -82,11 +82,6 @@ static void set_node(struct world *w, const char *name, int state, int availabil
 		n->spec.availability = availability;
 	});
 	world_run_for(w, 90 * NS_PER_SEC);
-}
-
-static void image2(struct md_service_spec *s)
-{
-	str_set(&s->task.container->image, "bb:2");
 }
 
 static void stay_together(void **state)

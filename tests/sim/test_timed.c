@@ -4,7 +4,7 @@
  * transactions, clocks that are set, and hours without any manager.
  */
 #include "control/model/cron.h"
-#include "tests/support/brain_world.h"
+#include "tests/support/brain_services.h"
 #include "tests/support/test.h"
 
 #define MINUTE (60 * NS_PER_SEC)
@@ -130,11 +130,6 @@ static void runs_at_its_time(void **state)
 	world_run_for(&w, HOUR);
 	assert_int_equal(w.commits, commits);
 	world_close(&w);
-}
-
-static void image2(struct md_service_spec *s)
-{
-	str_set(&s->task.container->image, "bb:2");
 }
 
 static void overlaps(void **state)

@@ -5,15 +5,8 @@
 
 #include "base/err.h"
 #include "dataplane/ebpf/ebpf.h"
+#include "tests/support/ip.h"
 #include "tests/support/test.h"
-
-static inline struct ip_addr ip_of(const char *text)
-{
-	struct ip_addr ip;
-
-	assert_int_equal(ip_addr_parse(text, &ip, NULL), 0);
-	return ip;
-}
 
 /* Fails when call fails. call may refer to err, a struct mesh_err declared here. */
 #define OK(call)                                                                                                       \

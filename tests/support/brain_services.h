@@ -61,6 +61,22 @@ WORLD_UNUSED static void image2(struct md_service_spec *s)
 	str_set(&s->task.container->image, "bb:2");
 }
 
+WORLD_UNUSED static void image3(struct md_service_spec *s)
+{
+	str_set(&s->task.container->image, "bb:3");
+}
+
+WORLD_UNUSED static void is_global_job(struct md_service_spec *s)
+{
+	s->mode.global_job = XNEW(struct md_empty);
+}
+
+WORLD_UNUSED static int update_state(const struct world *w, const char *service)
+{
+	const struct md_service *s = world_service(w, service);
+	return s->update_status ? s->update_status->state : MD_UPDATE_NONE;
+}
+
 WORLD_UNUSED static void start_first(struct md_service_spec *s)
 {
 	publish(s);

@@ -6,10 +6,10 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/manager/raft/crc32c.h"
@@ -47,18 +47,12 @@ WAL_UNUSED static void shut(struct fix *f)
 	f->c = (struct wal_content){ 0 };
 }
 
-WAL_UNUSED static int rm(const char *path, const struct stat *st, int flag, struct FTW *w)
-{
-	(void)st, (void)flag, (void)w;
-	return remove(path);
-}
-
 WAL_UNUSED static int teardown(void **state)
 {
 	struct fix *f = *state;
 	wal_test_space = -1;
 	shut(f);
-	nftw(f->dir, rm, 8, FTW_DEPTH | FTW_PHYS);
+	fs_remove_tree(f->dir);
 	seal_key_free(f->key);
 	free(f);
 	return 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Failing tasks of a service: restart attempts within a window, and the failure ratio of updates. */
 #include "control/manager/admission/admission.h"
-#include "tests/support/brain_world.h"
+#include "tests/support/brain_services.h"
 #include "tests/support/test.h"
 
 /* Finds the task that should run and has this image (NULL: any); NULL when there is none. */
@@ -15,12 +15,6 @@ static const struct md_task *running(const struct world *w, const char *image)
 			return t;
 	}
 	return NULL;
-}
-
-static int update_state(const struct world *w)
-{
-	const struct md_service *s = world_service(w, "web");
-	return s->update_status ? s->update_status->state : MD_UPDATE_NONE;
 }
 
 static void twice_in_ten_seconds(struct md_service_spec *s)
@@ -66,11 +60,6 @@ static void a_third(struct md_service_spec *s)
 	s->task.restart->condition = MD_RESTART_NONE;
 }
 
-static void image2(struct md_service_spec *s)
-{
-	str_set(&s->task.container->image, "bb:2");
-}
-
 static void update_with_failures(struct world *w, int failures)
 {
 	world_open(w, 1);
@@ -94,12 +83,12 @@ static void max_failure_ratio(void **state)
 	(void)state;
 	update_with_failures(&w, 3);
 	/* The update reaches every slot. It pauses at the end, because the failed tasks are not restarted. */
-	assert_int_equal(update_state(&w), MD_UPDATE_PAUSED);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_PAUSED);
 	assert_int_equal(world_running(&w, "web", "bb:1"), 0);
 	assert_int_equal(world_running(&w, "web", "bb:2"), 7);
 	world_close(&w);
 	update_with_failures(&w, 4);
-	assert_int_equal(update_state(&w), MD_UPDATE_PAUSED);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_PAUSED);
 	assert_true(world_running(&w, "web", "bb:1") > 0);
 	world_close(&w);
 }
@@ -132,7 +121,7 @@ static void failures_may_be_ignored(void **state)
 	world_update(&w, "web", image2);
 	fail_all_of_image2(&w);
 	/* The update has replaced every task, but it is not complete while none runs. */
-	assert_int_equal(update_state(&w), MD_UPDATE_PAUSED);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_PAUSED);
 	assert_int_equal(world_running(&w, "web", NULL), 0);
 	world_close(&w);
 }
@@ -143,11 +132,6 @@ static void rolls_back_by_ones(struct md_service_spec *s)
 	str_set(&s->task.container->image, "bb:2");
 	s->rollback->delay = NS_PER_SEC;
 	s->rollback->monitor = 2 * NS_PER_SEC;
-}
-
-static void image3(struct md_service_spec *s)
-{
-	str_set(&s->task.container->image, "bb:3");
 }
 
 /* The previous spec fails, too: the rollback pauses, and is not rolled back itself. */
@@ -164,7 +148,7 @@ static void a_rollback_that_fails_pauses(void **state)
 	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "web")->meta.id, struct md_service, s, admission_swap_specs(s));
 	world_run_for(&w, NS_PER_SEC / 10);
 	fail_all_of_image2(&w);
-	assert_int_equal(update_state(&w), MD_UPDATE_ROLLBACK_PAUSED);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_ROLLBACK_PAUSED);
 	assert_int_equal(world_running(&w, "web", "bb:3"), 2);
 	assert_non_null(strstr(world_service(&w, "web")->update_status->message,
 	                       "rollback paused due to failure or early termination of task "));

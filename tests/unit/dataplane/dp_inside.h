@@ -3,6 +3,7 @@
 #ifndef TESTS_UNIT_DATAPLANE_DP_INSIDE_H
 #define TESTS_UNIT_DATAPLANE_DP_INSIDE_H
 
+#include "tests/support/dns_query.h"
 #include "tests/unit/dataplane/dp_world.h"
 
 /* ---- interfaces ---------------------------------------------------------------------------------- */
@@ -55,23 +56,6 @@ struct query {
 	char ips[256]; /* sorted, joined by spaces */
 };
 
-static inline size_t build_query(const struct query *q, uint8_t *out)
-{
-	size_t n = 12;
-	memcpy(out, (uint8_t[]){ 0x12, 0x34, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0 }, 12);
-	for (const char *p = q->name; *p;) {
-		size_t len = strcspn(p, ".");
-		out[n++] = (uint8_t)len;
-		memcpy(out + n, p, len);
-		n += len;
-		p += len + (p[len] == '.');
-	}
-	out[n++] = 0;
-	dns_put16(out + n, q->type);
-	dns_put16(out + n + 2, 1);
-	return n + 4;
-}
-
 static inline int text_cmp(const void *a, const void *b)
 {
 	return strcmp(a, b);
@@ -104,7 +88,7 @@ static inline int ask(struct query *q)
 {
 	uint8_t msg[4096] = { 0 }, head[2];
 	struct sockaddr_in sa = { .sin_family = AF_INET, .sin_port = htons(53), .sin_addr.s_addr = htonl(0x7f00000b) };
-	size_t n = build_query(q, msg + 2);
+	size_t n = make_query(msg + 2, 0x1234, q->name, q->type);
 	int fd = socket(AF_INET, (q->tcp ? SOCK_STREAM : SOCK_DGRAM) | SOCK_CLOEXEC, 0);
 	struct timeval tv = { .tv_sec = 60 };
 	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &tv, sizeof(tv));

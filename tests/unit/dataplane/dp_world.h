@@ -12,7 +12,6 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <poll.h>
 #include <netinet/in.h>
 #include <pthread.h>
@@ -29,6 +28,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/fs.h"
 #include "base/map.h"
 #include "dataplane/dns/dns.h"
 #include "dataplane/dns/server.h"
@@ -36,6 +36,7 @@
 #include "dataplane/netlink/kern.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nft/nft.h"
+#include "tests/support/ip.h"
 #include "tests/support/test.h"
 
 #define MARK "mtst"
@@ -215,13 +216,6 @@ static inline int in_ns(pid_t pid, ns_fn fn, void *arg)
 	int status;
 	assert_int_equal(waitpid(child, &status, 0), child);
 	return WIFEXITED(status) ? WEXITSTATUS(status) : 102;
-}
-
-static inline struct ip_addr ip_of(const char *text)
-{
-	struct ip_addr ip;
-	assert_int_equal(ip_addr_parse(text, &ip, NULL), 0);
-	return ip;
 }
 
 static inline void make_uplink(void)
@@ -431,14 +425,6 @@ static inline int setup(void **state)
 	return 0;
 }
 
-static inline int remove_one(const char *path, const struct stat *st, int flag, struct FTW *f)
-{
-	(void)st;
-	(void)flag;
-	(void)f;
-	return remove(path);
-}
-
 static inline int teardown(void **state)
 {
 	(void)state;
@@ -449,7 +435,7 @@ static inline int teardown(void **state)
 	kill_ns(&w.task[1]);
 	rmdir(w.cgroup);
 	umount2(w.run, MNT_DETACH);
-	nftw(w.dir, remove_one, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+	fs_remove_tree(w.dir);
 	vec_fini(&w.reports);
 	vec_fini(&w.host_ports);
 	w.dp = NULL;

@@ -1,18 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <sched.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <string.h>
 #include <unistd.h>
-
-#include <cmocka.h>
 
 #include "base/mem.h"
 #include "dataplane/plan/local.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nft/sources.h"
 #include "dataplane/reserve.h"
+#include "tests/support/test.h"
 
 static void test_text(void **state)
 {

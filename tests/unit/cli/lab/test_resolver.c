@@ -6,22 +6,15 @@
 #include "tests/support/test.h"
 #include "cli/lab/names.c"
 #include "cli/lab/resolver.c"
+#include "tests/support/dns_query.h"
 
 static const struct lab lab = { .name = "x", .index = 7, .nodes = 3 };
 
 static size_t question(uint8_t *m, const char *name, uint8_t type)
 {
-	size_t n = 12;
-	memcpy(m, (uint8_t[]){ 0xbe, 0xef, 1, 0, 0, 1, 0, 0, 0, 0, 0, 1 }, 12);
-	for (const char *p = name; *p;) {
-		size_t len = strcspn(p, ".");
-		m[n++] = (uint8_t)len;
-		memcpy(m + n, p, len);
-		n += len;
-		p += len + (p[len] == '.');
-	}
-	memcpy(m + n, (uint8_t[]){ 0, 0, type, 0, 1 }, 5);
-	return n + 5;
+	size_t n = make_query(m, 0xbeef, name, type);
+	m[11] = 1; /* one additional record */
+	return n;
 }
 
 static void answers(void **state)

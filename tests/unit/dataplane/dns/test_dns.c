@@ -7,6 +7,7 @@
 #include "dataplane/dns/cache.h"
 #include "dataplane/dns/dns.h"
 #include "dataplane/dns/upstream.h"
+#include "tests/support/ip.h"
 #include "tests/support/test.h"
 
 /* ---- helpers ------------------------------------------------------------------------------------- */
@@ -45,13 +46,6 @@ static ldns_pkt *answer(const struct ask *a, const struct dns_found *f, int rcod
 	assert_true(ldns_pkt_qr(p) && ldns_pkt_ra(p) && ldns_pkt_rd(p));
 	free(q);
 	return p;
-}
-
-static struct ip_addr ip(const char *text)
-{
-	struct ip_addr out;
-	assert_int_equal(ip_addr_parse(text, &out, NULL), 0);
-	return out;
 }
 
 static char *rdata_text(const ldns_pkt *p, size_t i)
@@ -143,7 +137,7 @@ static void test_query_bad_edns(void **state)
 static void test_answer_addresses(void **state)
 {
 	(void)state;
-	struct ip_addr ips[3] = { ip("10.0.1.5"), ip("10.0.1.6"), ip("fd00::7") };
+	struct ip_addr ips[3] = { ip_of("10.0.1.5"), ip_of("10.0.1.6"), ip_of("fd00::7") };
 	struct dns_found f = { .ips = ips, .n = 3 };
 	struct ask a = { "WEB.", LDNS_RR_TYPE_A, 0 };
 	ldns_pkt *p = answer(&a, &f, 0, 512, 0);
@@ -192,7 +186,7 @@ static void test_answer_truncates(void **state)
 	(void)state;
 	struct ip_addr ips[200];
 	for (unsigned i = 0; i < 200; i++) {
-		ips[i] = ip("10.0.0.0");
+		ips[i] = ip_of("10.0.0.0");
 		ips[i].b[15] = (uint8_t)i;
 	}
 	struct dns_found f = { .ips = ips, .n = 200 };
@@ -213,10 +207,10 @@ static void test_answer_truncates(void **state)
 static void test_reverse_names(void **state)
 {
 	(void)state;
-	struct ip_addr got, want = ip("10.0.1.5");
+	struct ip_addr got, want = ip_of("10.0.1.5");
 	assert_true(dns_reverse_parse("5.1.0.10.in-addr.arpa", &got));
 	assert_memory_equal(&got, &want, sizeof(want));
-	want = ip("2001:db8::567:89ab");
+	want = ip_of("2001:db8::567:89ab");
 	assert_true(
 		dns_reverse_parse("b.a.9.8.7.6.5.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.arpa", &got));
 	assert_memory_equal(&got, &want, sizeof(want));
@@ -426,15 +420,15 @@ static void test_zone(void **state)
 	expect(z, ".blue", NULL);
 	expect(z, "", NULL);
 	struct dns_found f;
-	struct ip_addr a = ip("10.0.1.6");
+	struct ip_addr a = ip_of("10.0.1.6");
 	assert_int_equal(dns_lookup_ptr(&z, 1, &a, &f), DNS_FOUND);
 	assert_string_equal(f.ptr, "web.2.bbb.blue");
-	a = ip("10.0.1.2");
+	a = ip_of("10.0.1.2");
 	assert_int_equal(dns_lookup_ptr(&z, 1, &a, &f), DNS_FOUND);
 	assert_string_equal(f.ptr, "Web.blue");
-	a = ip("10.0.1.99");
+	a = ip_of("10.0.1.99");
 	assert_int_equal(dns_lookup_ptr(&z, 1, &a, &f), DNS_ABSENT);
-	a = ip("10.0.2.6");
+	a = ip_of("10.0.2.6");
 	assert_int_equal(dns_lookup_ptr(&z, 1, &a, &f), DNS_UNKNOWN);
 	dns_zone_free(z);
 }
@@ -447,7 +441,7 @@ static void test_names_over_ipv6(void **state)
 	const struct dp_service *s[] = { &web };
 	struct ask a = { "web.", LDNS_RR_TYPE_AAAA, 0 };
 	struct dns_found f;
-	struct ip_addr vip = ip("fd00:1::a00:102"), other = ip("fd00:1::a00:163"), far = ip("fd00:2::a00:102");
+	struct ip_addr vip = ip_of("fd00:1::a00:102"), other = ip_of("fd00:1::a00:163"), far = ip_of("fd00:2::a00:102");
 	(void)state;
 	mesh_id_set(web.id.s, "web");
 	struct dns_zone *z = dns_zone_new(&net, s, 1, NULL, 0, NULL);

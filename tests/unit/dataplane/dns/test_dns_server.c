@@ -15,6 +15,7 @@
 
 #include "base/clock.h"
 #include "dataplane/dns/server.h"
+#include "tests/support/dns_query.h"
 #include "tests/support/test.h"
 
 static struct {
@@ -70,27 +71,10 @@ static struct dns_zone *make_zone(const char *vip, bool internal)
 	return dns_zone_new(&net, s, 1, NULL, 0, NULL);
 }
 
-static size_t build(uint8_t *m, uint16_t id, const char *name, uint16_t type)
-{
-	size_t n = 12;
-	memcpy(m, (uint8_t[]){ (uint8_t)(id >> 8), (uint8_t)id, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0 }, 12);
-	for (const char *p = name; *p;) {
-		size_t len = strcspn(p, ".");
-		m[n++] = (uint8_t)len;
-		memcpy(m + n, p, len);
-		n += len;
-		p += len + (p[len] == '.');
-	}
-	m[n++] = 0;
-	dns_put16(m + n, type);
-	dns_put16(m + n + 2, 1);
-	return n + 4;
-}
-
 static void send_query(uint16_t id, const char *name)
 {
 	uint8_t m[512];
-	size_t n = build(m, id, name, DNS_A);
+	size_t n = make_query(m, id, name, DNS_A);
 	assert_int_equal(send(w.client, m, n, 0), n);
 }
 
@@ -296,7 +280,7 @@ static void test_options_stay_between_two_ends(void **state)
 	(void)state;
 	uint8_t m[600], up[600];
 	struct reply r;
-	size_t q = build(m, 25, "Opt.Example.org", DNS_A), n = put_cookie(m, q, 0xc1);
+	size_t q = make_query(m, 25, "Opt.Example.org", DNS_A), n = put_cookie(m, q, 0xc1);
 	assert_int_equal(send(w.client, m, n, 0), n);
 	struct asked a = upstream_read();
 	assert_int_equal(a.n, q + 11);
@@ -311,7 +295,7 @@ static void test_options_stay_between_two_ends(void **state)
 	assert_int_equal(r.n, q + 16 + 11);
 	assert_true(ends_with_own_opt(r.m, r.n));
 	/* From the cache: without OPT for a client that sent none, and with the name spelled as in the question. */
-	build(m, 26, "oPT.eXAMPLE.ORG", DNS_A);
+	make_query(m, 26, "oPT.eXAMPLE.ORG", DNS_A);
 	r = ask(26, "oPT.eXAMPLE.ORG");
 	assert_int_equal(r.n, q + 16);
 	assert_int_equal(r.m[11], 0);
@@ -356,7 +340,7 @@ static void test_refusals_are_followed_by_the_next(void **state)
 	read_reply(&r);
 	assert_int_equal(r.rcode, DNS_REFUSED);
 	serve(w.up, w.zone);
-	size_t q = build(m, 29, "old.example.org", DNS_A), n = put_cookie(m, q, 1);
+	size_t q = make_query(m, 29, "old.example.org", DNS_A), n = put_cookie(m, q, 1);
 	assert_int_equal(send(w.client, m, n, 0), n);
 	struct asked a = upstream_read();
 	a.m[2] |= 0x80;
@@ -516,9 +500,9 @@ static void test_tcp(void **state)
 	uint8_t m[1100], head[2];
 	int fd = dial_tcp();
 	/* Two questions at once; the second arrives in two parts. */
-	size_t n = build(m + 2, 71, "web", DNS_A);
+	size_t n = make_query(m + 2, 71, "web", DNS_A);
 	dns_put16(m, (unsigned)n);
-	size_t n2 = build(m + n + 4, 72, "web", DNS_A);
+	size_t n2 = make_query(m + n + 4, 72, "web", DNS_A);
 	dns_put16(m + n + 2, (unsigned)n2);
 	assert_int_equal(send(fd, m, n + 10, 0), n + 10);
 	recv_all(fd, head, 2);
@@ -530,7 +514,7 @@ static void test_tcp(void **state)
 	recv_all(fd, out, dns_get16(head));
 	assert_int_equal(dns_get16(out), 72);
 	/* A question by TCP is forwarded by TCP. The answer is larger than a UDP message can be. */
-	n = build(m + 2, 73, "big.example.org", DNS_A);
+	n = make_query(m + 2, 73, "big.example.org", DNS_A);
 	dns_put16(m, (unsigned)n);
 	assert_int_equal(send(fd, m, n + 2, 0), n + 2);
 	int up = accept4(w.up_tcp, NULL, NULL, SOCK_CLOEXEC);

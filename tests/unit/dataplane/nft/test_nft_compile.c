@@ -10,14 +10,8 @@
 
 #include "dataplane/nft/compile.h"
 #include "dataplane/nft/rules.h"
+#include "tests/support/ip.h"
 #include "tests/support/test.h"
-
-static struct ip_addr ip(const char *text)
-{
-	struct ip_addr out;
-	assert_int_equal(ip_addr_parse(text, &out, NULL), 0);
-	return out;
-}
 
 static void add(struct plan_table *t, struct item i)
 {
@@ -42,11 +36,11 @@ static void add_service(struct plan_table *t, unsigned k)
 {
 	struct item svc = { .kind = ITEM_SERVICE,
 		            .svc = { .key = 1 + k, .vni = 4096, .affinity_s = k == 3 ? 30 : 0, .wake = !k } };
-	struct ip_addr vip = ip("10.0.0.100"), net6 = ip("fd00:7::");
+	struct ip_addr vip = ip_of("10.0.0.100"), net6 = ip_of("fd00:7::");
 	svc.svc.direct_return = k == 1;
 	for (unsigned i = 0; i < k; i++) {
-		struct ebpf_backend b = { .ip = ip("10.0.0.5"),
-			                  .node = ip("192.0.2.2"),
+		struct ebpf_backend b = { .ip = ip_of("10.0.0.5"),
+			                  .node = ip_of("192.0.2.2"),
 			                  .local = i % 2 == 0,
 			                  .weight = k == 4 ? 1 + i : 1,
 			                  .state = DP_SERVING };
@@ -75,15 +69,18 @@ struct node {
 /* The networks have subnets that touch. */
 static void node_init(struct node *n, bool six, unsigned services, unsigned networks)
 {
-	*n = (struct node){ .iface = {
-				    .host_name = "mesh1", .vni = 4096, .ip = ip(six ? "fd00:7::a00:5" : "10.0.0.5") } };
+	*n = (struct node){
+		.iface = { .host_name = "mesh1", .vni = 4096, .ip = ip_of(six ? "fd00:7::a00:5" : "10.0.0.5") }
+	};
 	n->iface.answer = n->iface.ip;
-	add(&n->have, (struct item){ .kind = ITEM_HOST_ADDR, .addr = ip("192.0.2.1") });
-	add(&n->have, (struct item){ .kind = ITEM_NODE, .addr = ip("192.0.2.2") });
+	add(&n->have, (struct item){ .kind = ITEM_HOST_ADDR, .addr = ip_of("192.0.2.1") });
+	add(&n->have, (struct item){ .kind = ITEM_NODE, .addr = ip_of("192.0.2.2") });
 	for (unsigned i = 0; i < networks; i++) {
-		struct ebpf_network net = {
-			.vni = 4096 + i, .subnet = ip("10.0.0.0"), .prefix = 24, .net6 = ip("fd00:7::"), .ingress = !i
-		};
+		struct ebpf_network net = { .vni = 4096 + i,
+			                    .subnet = ip_of("10.0.0.0"),
+			                    .prefix = 24,
+			                    .net6 = ip_of("fd00:7::"),
+			                    .ingress = !i };
 		net.subnet.b[13] = net.net6.b[10] = (uint8_t)(i >> 8);
 		net.subnet.b[14] = net.net6.b[11] = (uint8_t)i;
 		net.gateway = net.subnet;
@@ -98,13 +95,13 @@ static void node_init(struct node *n, bool six, unsigned services, unsigned netw
 	                                       .target = 22,
 	                                       .host_mode = true,
 	                                       .vni = 4096,
-	                                       .ip = ip("10.0.0.5") } });
+	                                       .ip = ip_of("10.0.0.5") } });
 	n->in = (struct rules_in){ .six = six,
 		                   .mark = "mesh",
 		                   .vxlan = "lo",
 		                   .hold = "lo",
 		                   .vxlan_port = 4789,
-		                   .self = ip("192.0.2.1"),
+		                   .self = ip_of("192.0.2.1"),
 		                   .have = &n->have,
 		                   .ifaces = &n->iface,
 		                   .n_ifaces = 1 };

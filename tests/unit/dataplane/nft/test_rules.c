@@ -3,14 +3,8 @@
 #include <stdio.h>
 
 #include "dataplane/nft/rules.h"
+#include "tests/support/ip.h"
 #include "tests/support/test.h"
-
-static struct ip_addr ip(const char *text)
-{
-	struct ip_addr out;
-	assert_int_equal(ip_addr_parse(text, &out, NULL), 0);
-	return out;
-}
 
 static void add(struct plan_table *t, struct item i)
 {
@@ -26,23 +20,24 @@ static struct plan_table table(unsigned n)
 		char text[32];
 		snprintf(text, sizeof(text), "10.0.0.%u", 5 + i);
 		struct ebpf_backend b = {
-			.ip = ip(text), .node = ip("192.0.2.2"), .local = !i, .weight = 1, .state = DP_SERVING
+			.ip = ip_of(text), .node = ip_of("192.0.2.2"), .local = !i, .weight = 1, .state = DP_SERVING
 		};
 		vec_push(&svc.backends, b);
 	}
-	add(&t, (struct item){ .kind = ITEM_HOST_ADDR, .addr = ip("192.0.2.1") });
-	add(&t, (struct item){ .kind = ITEM_NODE, .addr = ip("192.0.2.1") });
-	add(&t, (struct item){ .kind = ITEM_NODE, .addr = ip("192.0.2.2") });
+	add(&t, (struct item){ .kind = ITEM_HOST_ADDR, .addr = ip_of("192.0.2.1") });
+	add(&t, (struct item){ .kind = ITEM_NODE, .addr = ip_of("192.0.2.1") });
+	add(&t, (struct item){ .kind = ITEM_NODE, .addr = ip_of("192.0.2.2") });
 	add(&t, (struct item){ .kind = ITEM_NETWORK,
 	                       .network = { .vni = 4096,
-	                                    .subnet = ip("10.0.0.0"),
-	                                    .gateway = ip("10.0.0.1"),
+	                                    .subnet = ip_of("10.0.0.0"),
+	                                    .gateway = ip_of("10.0.0.1"),
 	                                    .prefix = 24,
 	                                    .ingress = true } });
 	for (unsigned i = 1; i < n; i++)
-		add(&t, (struct item){
-				.kind = ITEM_ENDPOINT,
-				.endpoint = { .vni = 4096, .ip = svc.backends.data[i].ip, .node = ip("192.0.2.2") } });
+		add(&t,
+		    (struct item){
+			    .kind = ITEM_ENDPOINT,
+			    .endpoint = { .vni = 4096, .ip = svc.backends.data[i].ip, .node = ip_of("192.0.2.2") } });
 	add(&t, svc);
 	add(&t, (struct item){ .kind = ITEM_PORT,
 	                       .port = { .proto = IPPROTO_TCP, .published = 8080, .target = 80, .service = 7 } });
@@ -53,11 +48,13 @@ static struct rules build(const struct plan_table *t, struct rules_in *in)
 {
 	static struct rules_iface f;
 	struct rules out = { 0 };
-	f = (struct rules_iface){ .host_name = "mesh1", .vni = 4096, .ip = ip("10.0.0.5"), .answer = ip("10.0.1.5") };
+	f = (struct rules_iface){
+		.host_name = "mesh1", .vni = 4096, .ip = ip_of("10.0.0.5"), .answer = ip_of("10.0.1.5")
+	};
 	*in = (struct rules_in){ .mark = "mesh",
 		                 .vxlan = "meshvx",
 		                 .vxlan_port = 4789,
-		                 .self = ip("192.0.2.1"),
+		                 .self = ip_of("192.0.2.1"),
 		                 .have = t,
 		                 .ifaces = &f,
 		                 .n_ifaces = 1 };
@@ -85,9 +82,11 @@ static void test_six(void **state)
 	struct rules_in in;
 	struct rules r = build(&t, &in), six = { 0 };
 	struct item like = { .kind = ITEM_NETWORK, .network.vni = 4096 };
-	struct rules_iface f = {
-		.host_name = "mesh1", .vni = 4096, .ip = ip(SIX "5"), .answer = ip(SIX "5"), .mac = { 2, 2, 2, 2, 2, 2 }
-	};
+	struct rules_iface f = { .host_name = "mesh1",
+		                 .vni = 4096,
+		                 .ip = ip_of(SIX "5"),
+		                 .answer = ip_of(SIX "5"),
+		                 .mac = { 2, 2, 2, 2, 2, 2 } };
 	rules_fini(&r);
 	in.six = true;
 	in.ifaces = &f;
@@ -96,8 +95,8 @@ static void test_six(void **state)
 	assert_null(map_get(&six.elems, "tunnelled\n02:42:0a:00:00:05 . tcp . 8080"));
 	rules_fini(&six);
 
-	((struct item *)(uintptr_t)plan_table_get(&t, &like))->network.net6 = ip("fd00:7::");
-	add(&t, (struct item){ .kind = ITEM_VIP, .addr = ip("10.0.0.2"), .addr6 = ip(SIX "2"), .service = 7 });
+	((struct item *)(uintptr_t)plan_table_get(&t, &like))->network.net6 = ip_of("fd00:7::");
+	add(&t, (struct item){ .kind = ITEM_VIP, .addr = ip_of("10.0.0.2"), .addr6 = ip_of(SIX "2"), .service = 7 });
 	rules_build(&in, &six);
 	assert_string_equal(map_get(&six.elems, "overlay\nfd00:7::/96"), "");
 	assert_string_equal(map_get(&six.elems, "pings\nfd00:7::1"), "");
@@ -122,7 +121,7 @@ static void test_words(void **state)
 	struct plan_table none = { 0 };
 	struct rules empty = { 0 };
 	struct rules_in in = {
-		.mark = "mesh", .vxlan = "meshvx", .vxlan_port = 4789, .self = ip("192.0.2.1"), .have = &none
+		.mark = "mesh", .vxlan = "meshvx", .vxlan_port = 4789, .self = ip_of("192.0.2.1"), .have = &none
 	};
 	struct buf text = { 0 };
 	rules_load_text(&in, &empty, &text);
@@ -178,9 +177,9 @@ static void test_ranges(void **state)
 	struct plan_table t = table(1);
 	struct item like = { .kind = ITEM_SERVICE, .svc.key = 7 };
 	struct item *svc = (struct item *)(uintptr_t)plan_table_get(&t, &like);
-	struct ebpf_range r[] = { { ip("198.51.100.0"), 24, false },
-		                  { ip("192.0.2.1"), 32, true },
-		                  { ip("10.9.0.0"), 16, false } };
+	struct ebpf_range r[] = { { ip_of("198.51.100.0"), 24, false },
+		                  { ip_of("192.0.2.1"), 32, true },
+		                  { ip_of("10.9.0.0"), 16, false } };
 	struct rules_in in;
 	for (size_t i = 0; i < ARRAY_SIZE(r); i++)
 		vec_push(&svc->ranges, r[i]);
@@ -197,7 +196,7 @@ static void test_ranges(void **state)
 
 	/* Nobody may dial it by IPv6, of which it has no ranges. */
 	like = (struct item){ .kind = ITEM_NETWORK, .network.vni = 4096 };
-	((struct item *)(uintptr_t)plan_table_get(&t, &like))->network.net6 = ip("fd00:7::");
+	((struct item *)(uintptr_t)plan_table_get(&t, &like))->network.net6 = ip_of("fd00:7::");
 	in.six = true;
 	rules_build(&in, &out);
 	static const char want6[] = "iifname != \"lo\" return\nct original ip6 daddr != ::1 return\n"
@@ -391,10 +390,10 @@ static void test_datagrams_that_rest_move(void **state)
 	struct plan_table t = table(2);
 	struct rules_in in;
 	struct rules a = build(&t, &in);
-	struct ct_flow f = { .protocol = IPPROTO_UDP, .answers = ip("10.0.1.5"), .answered = true };
+	struct ct_flow f = { .protocol = IPPROTO_UDP, .answers = ip_of("10.0.1.5"), .answered = true };
 	struct ct_flow tcp = f, other = f, waits = f;
 	tcp.protocol = IPPROTO_TCP;
-	other.answers = ip("10.0.0.99");
+	other.answers = ip_of("10.0.0.99");
 	waits.answered = false;
 	backend(&t, 0)->state = DP_DRAINING;
 	struct rules b = build(&t, &in);
@@ -432,7 +431,7 @@ static void test_affinity(void **state)
 	struct rules_in in;
 	struct item like = { .kind = ITEM_SERVICE, .svc.key = 7 };
 	((struct item *)(uintptr_t)plan_table_get(&t, &like))->svc.affinity_s = 600;
-	add(&t, (struct item){ .kind = ITEM_VIP, .addr = ip("10.0.0.2"), .service = 7 });
+	add(&t, (struct item){ .kind = ITEM_VIP, .addr = ip_of("10.0.0.2"), .service = 7 });
 	backend(&t, 1)->state = DP_DRAINING;
 	struct rules r = build(&t, &in);
 	for (size_t i = 0; i < ARRAY_SIZE(chains); i++) {

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Who wakes a sleeping service, what waits for it, and for how long: by IPv4, then by IPv6. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <netinet/in.h>
-#include <cmocka.h>
 
 #include "base/clock.h"
 #include "dataplane/plan/hold.h"
+#include "tests/support/test.h"
 
 enum { SYN = 2, RST = 4, ACK = 16 };
 #define WEB 7

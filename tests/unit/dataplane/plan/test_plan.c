@@ -4,14 +4,8 @@
 #include <stdio.h>
 
 #include "dataplane/plan/plan.h"
+#include "tests/support/ip.h"
 #include "tests/support/test.h"
-
-static struct ip_addr ip(const char *text)
-{
-	struct ip_addr out;
-	assert_int_equal(ip_addr_parse(text, &out, NULL), 0);
-	return out;
-}
 
 /* ---- building deltas ----------------------------------------------------------------------------- */
 
@@ -116,13 +110,13 @@ static void want_of(struct world *w, struct plan *plan)
 {
 	struct plan_in in = { .desired = &w->desired,
 		              .all = w->desired.all_dirty || !w->scoped,
-		              .self = ip("192.0.2.1"),
+		              .self = ip_of("192.0.2.1"),
 		              .ifaces = w->ifaces,
 		              .n_ifaces = w->n_ifaces,
 		              .host_ports = w->host_ports,
 		              .n_host_ports = w->n_host_ports,
 		              .down = &w->down,
-		              .local = { .subnet = ip("172.18.0.0"), .gateway = ip("172.18.0.1"), .prefix = 16 },
+		              .local = { .subnet = ip_of("172.18.0.0"), .gateway = ip_of("172.18.0.1"), .prefix = 16 },
 		              .taken = taken,
 		              .arg = w,
 		              .encrypts = w->encrypts,
@@ -290,7 +284,7 @@ static void test_states_and_weights(void **state)
 static uint32_t weight_at(const struct world *w, const char *addr, bool *spare)
 {
 	const struct item *i = service_item(w);
-	struct ip_addr a = ip(addr);
+	struct ip_addr a = ip_of(addr);
 	for (size_t b = 0; b < i->backends.len; b++)
 		if (memcmp(&i->backends.data[b].ip, &a, sizeof(a)) == 0) {
 			*spare = i->backends.data[b].spare;
@@ -477,8 +471,8 @@ static void test_ports_published_twice_and_host_mode(void **state)
 	publish(s, IPPROTO_TCP, 8080, 90);
 	publish(s, IPPROTO_SCTP, 9000, 90);
 	publish(s, IPPROTO_TCP, 70000, 90);
-	w.host_ports[0] = (struct plan_host_port){ { IPPROTO_TCP, 8443, 443 }, 4097, ip("10.0.1.5") };
-	w.host_ports[1] = (struct plan_host_port){ { IPPROTO_TCP, 8080, 443 }, 4097, ip("10.0.1.5") };
+	w.host_ports[0] = (struct plan_host_port){ { IPPROTO_TCP, 8443, 443 }, 4097, ip_of("10.0.1.5") };
+	w.host_ports[1] = (struct plan_host_port){ { IPPROTO_TCP, 8080, 443 }, 4097, ip_of("10.0.1.5") };
 	w.n_host_ports = 2;
 	desired_apply(&w.desired, d);
 	pass(&w);
@@ -495,7 +489,7 @@ static void test_attached_before_the_manager_says(void **state)
 {
 	(void)state;
 	struct world w = { .n_ifaces = 1 };
-	w.ifaces[0] = (struct plan_iface){ .vni = 0, .ip = ip("172.18.0.2") };
+	w.ifaces[0] = (struct plan_iface){ .vni = 0, .ip = ip_of("172.18.0.2") };
 	pass(&w);
 	EXPECT(&w, "+network 0", "+endpoint 0/172.18.0.2");
 	world_fini(&w);
@@ -607,11 +601,11 @@ static void random_own(struct mesh_rng *r, struct world *w)
 	}
 	n = (network_id){ "" };
 	w->n_ifaces = mesh_rng_below(r, 2);
-	w->ifaces[0] = (struct plan_iface){ .vni = 0, .ip = ip("172.18.0.2") };
+	w->ifaces[0] = (struct plan_iface){ .vni = 0, .ip = ip_of("172.18.0.2") };
 	desired_touch_endpoint(&w->desired, &n, &w->ifaces[0].ip);
 	w->n_host_ports = mesh_rng_below(r, 3);
-	w->host_ports[0] = (struct plan_host_port){ { IPPROTO_TCP, 8081, 443 }, 4097, ip("10.0.1.5") };
-	w->host_ports[1] = (struct plan_host_port){ { IPPROTO_TCP, 9090, 443 }, 4097, ip("10.0.1.5") };
+	w->host_ports[0] = (struct plan_host_port){ { IPPROTO_TCP, 8081, 443 }, 4097, ip_of("10.0.1.5") };
+	w->host_ports[1] = (struct plan_host_port){ { IPPROTO_TCP, 9090, 443 }, 4097, ip_of("10.0.1.5") };
 	desired_touch_port(&w->desired, IPPROTO_TCP, 9090);
 }
 

@@ -7,13 +7,13 @@
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/model/labels.h"
+#include "tests/support/commit.h"
 #include "tests/support/test.h"
 
 /* Three nodes n1..n3, an overlay "blue", an ingress network, and a service with one task on n1. */
 struct world {
 	struct store *store;
 	struct disp *d;
-	uint64_t index;
 	int64_t now;
 };
 
@@ -31,16 +31,6 @@ static const char *id_of(char kind, int n)
 	s[MESH_ID_LEN - 1] = (char)('0' + n);
 	s[MESH_ID_LEN] = '\0';
 	return s;
-}
-
-static void commit(struct world *w, struct store_tx *tx)
-{
-	struct buf b = { 0 };
-	struct mesh_err err = { 0 };
-	store_tx_encode(tx, &b);
-	store_tx_free(tx);
-	assert_int_equal(store_apply(w->store, ++w->index, b.data, b.len, &err), 0);
-	buf_fini(&b);
 }
 
 static struct store_tx *begin(struct world *w)
@@ -97,7 +87,7 @@ static int setup(void **state)
 	mesh_id_set(vip->network.s, id_of('b', 1));
 	vip->addr = xstrdup("10.0.1.2/24");
 	add_task(tx, 1, 1);
-	commit(w, tx);
+	commit_tx(w->store, tx);
 	w->d = disp_new(w->store, &config, w->now);
 	while (!disp_learn(w->d, 1))
 		;
@@ -120,7 +110,7 @@ static void step(struct world *w)
 		struct store_tx *tx = begin(w);
 		(void)disp_step(w->d, tx, w->now);
 		if (store_tx_changes(tx)) {
-			commit(w, tx);
+			commit_tx(w->store, tx);
 		} else {
 			store_tx_free(tx);
 		}
@@ -197,7 +187,7 @@ static void want(struct world *w, int n, int desired)
 	struct store_tx *tx = begin(w);
 	struct md_task *t = store_tx_edit(tx, STORE_TASK, id_of('t', n));
 	t->desired_state = desired;
-	commit(w, tx);
+	commit_tx(w->store, tx);
 }
 
 static void snapshot_holds_only_what_a_node_needs(void **state)
@@ -228,14 +218,14 @@ static void interest_comes_and_goes_with_tasks(void **state)
 	(void)listen_to(w, 2);
 	struct store_tx *tx = begin(w);
 	add_task(tx, 2, 2);
-	commit(w, tx);
+	commit_tx(w->store, tx);
 	struct heard h = listen_to(w, 2);
 	assert_false(h.snapshot);
 	assert_int_equal(h.networks, 1);
 	assert_int_equal(h.tasks, 1);
 	tx = begin(w);
 	store_tx_delete(tx, STORE_TASK, id_of('t', 2));
-	commit(w, tx);
+	commit_tx(w->store, tx);
 	h = listen_to(w, 2);
 	assert_int_equal(h.removed, 1);
 	assert_int_equal(h.endpoint_state, -1);
@@ -248,7 +238,7 @@ static void a_task_stops_only_after_all_nodes_acknowledged(void **state)
 	connect_node(w, 2);
 	struct store_tx *tx = begin(w);
 	add_task(tx, 2, 2);
-	commit(w, tx);
+	commit_tx(w->store, tx);
 	step(w);
 	(void)listen_to(w, 1);
 	say(w, 1, 1, MD_TASK_RUNNING, MD_TRAFFIC_SERVING);
@@ -287,7 +277,7 @@ static void a_task_is_known_once_all_nodes_acknowledged_that_it_serves(void **st
 	connect_node(w, 2);
 	struct store_tx *tx = begin(w);
 	add_task(tx, 2, 2);
-	commit(w, tx);
+	commit_tx(w->store, tx);
 	step(w);
 	(void)listen_to(w, 1);
 	say(w, 1, 1, MD_TASK_RUNNING, MD_TRAFFIC_STARTING);
@@ -330,7 +320,7 @@ static void the_removal_of_a_lost_task_is_acknowledged(void **state)
 	connect_node(w, 2);
 	struct store_tx *tx = begin(w);
 	add_task(tx, 2, 2);
-	commit(w, tx);
+	commit_tx(w->store, tx);
 	say(w, 1, 1, MD_TASK_RUNNING, MD_TRAFFIC_SERVING);
 	step(w);
 	send_all(w, v);
@@ -355,7 +345,7 @@ static void a_whole_state_is_acknowledged(void **state)
 	connect_node(w, 1);
 	struct store_tx *tx = begin(w);
 	add_task(tx, 2, 2);
-	commit(w, tx);
+	commit_tx(w->store, tx);
 	say(w, 1, 1, MD_TASK_RUNNING, MD_TRAFFIC_SERVING);
 	step(w);
 	w->now += config.down_ns;
@@ -388,7 +378,7 @@ static void a_dead_node_holds_nothing_up(void **state)
 	connect_node(w, 2);
 	struct store_tx *tx = begin(w);
 	add_task(tx, 2, 2);
-	commit(w, tx);
+	commit_tx(w->store, tx);
 	step(w);
 	(void)listen_to(w, 1);
 	say(w, 1, 1, MD_TASK_RUNNING, MD_TRAFFIC_SERVING);
@@ -439,7 +429,7 @@ static void silence_takes_traffic_away_before_the_node_is_down(void **state)
 	connect_node(w, 2);
 	struct store_tx *tx = begin(w);
 	add_task(tx, 2, 2);
-	commit(w, tx);
+	commit_tx(w->store, tx);
 	step(w);
 	(void)listen_to(w, 2);
 	say(w, 1, 1, MD_TASK_RUNNING, MD_TRAFFIC_SERVING);
@@ -491,7 +481,7 @@ static void a_closed_session_leaves_traffic_alone(void **state)
 	connect_node(w, 2);
 	struct store_tx *tx = begin(w);
 	add_task(tx, 2, 2);
-	commit(w, tx);
+	commit_tx(w->store, tx);
 	step(w);
 	(void)listen_to(w, 2);
 	say(w, 1, 1, MD_TASK_RUNNING, MD_TRAFFIC_SERVING);
@@ -556,7 +546,7 @@ static void aliases_are_filled_in(void **state)
 		strs_add(&svc->spec.task.networks.v[0].aliases, aliases[i]);
 		strs_add(&task->attachments.v[0].aliases, aliases[i]);
 	}
-	commit(w, tx);
+	commit_tx(w->store, tx);
 	world_key(key, 's', id_of('s', 1), id_of('b', 1));
 	assert_true(world_object(w->store, key, WORLD_NODE_UP, &c));
 	assert_int_equal(c.service->aliases.n, 2);
@@ -598,7 +588,7 @@ static void a_rule_names_the_own_stack_and_whole_pods(void **state)
 	add_service(tx, 4, "shop_side", "shop", "p");
 	add_service(tx, 5, "other_side", "other", "p");
 	add_service(tx, 6, "shop_db", "shop", NULL);
-	commit(w, tx);
+	commit_tx(w->store, tx);
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct dp_service *o = sch_new(&dp_service_schema);
 		const struct md_policy_rule a = { .service = (char *)rows[i].service, .stack = (char *)rows[i].stack };
@@ -645,7 +635,7 @@ static void tasks_change_while_it_learns_of_them(void **state)
 			if (!store_tx_get(tx, STORE_TASK, id_of('t', i)))
 				add_task(tx, i, i < 3 ? 1 : 2);
 		store_tx_delete(tx, STORE_TASK, id_of('t', 7));
-		commit(w, tx);
+		commit_tx(w->store, tx);
 		struct disp *d = disp_new(w->store, &config, w->now);
 		for (size_t i = 0; i < pause; i++)
 			(void)disp_learn(d, 1);
@@ -656,7 +646,7 @@ static void tasks_change_while_it_learns_of_them(void **state)
 		((struct md_task *)store_tx_edit(tx, STORE_TASK, id_of('t', 3)))->status.state = MD_TASK_FAILED;
 		((struct md_task *)store_tx_edit(tx, STORE_TASK, id_of('t', 5)))->status.state = MD_TASK_RUNNING;
 		add_task(tx, 7, 3);
-		commit(w, tx);
+		commit_tx(w->store, tx);
 		while (!disp_learn(d, 1))
 			;
 		struct disp *after = disp_new(w->store, &config, w->now);

@@ -23,11 +23,6 @@ static void set_clock(struct world *w, int64_t by, bool new_leader)
 	(void)world_step(w);
 }
 
-static int update_state(const struct world *w)
-{
-	return world_service(w, "s")->update_status->state;
-}
-
 static size_t tasks(const struct world *w)
 {
 	return store_tasks_of_service(w->s, world_service(w, "s")->meta.id).n;
@@ -80,7 +75,7 @@ static void an_update_goes_on_after_the_clock_is_set_back(void **state)
 		assert_running(&w, "s", "bb:2", 4);
 		fail_task(&w, last(&w), 0);
 		world_run(&w);
-		assert_int_equal(update_state(&w), MD_UPDATE_PAUSED);
+		assert_int_equal(update_state(&w, "s"), MD_UPDATE_PAUSED);
 		world_close(&w);
 	}
 }
@@ -108,7 +103,7 @@ static void earlier_failures_are_not_of_this_update(void **state)
 		world_settle(&w);
 		assert_int_equal(tasks(&w), before + 1);
 		world_run_for(&w, 60 * SEC);
-		assert_int_equal(update_state(&w), MD_UPDATE_COMPLETED);
+		assert_int_equal(update_state(&w, "s"), MD_UPDATE_COMPLETED);
 		world_close(&w);
 	}
 }
@@ -225,11 +220,6 @@ static void job(struct md_service_spec *s)
 		smap_set(&s->labels, MD_LABEL_CRON, schedule);
 }
 
-static void global_job(struct md_service_spec *s)
-{
-	s->mode.global_job = XNEW(struct md_empty);
-}
-
 static void end_run(struct world *w)
 {
 	assert_running(w, "s", NULL, 1);
@@ -279,7 +269,7 @@ static void after_a_restore_a_job_whose_node_is_down_does_not_run_again(void **s
 	for (int global = 0; global < 2; global++) {
 		struct world w;
 		begin(&w);
-		world_add_service(&w, "s", 0, global ? global_job : job);
+		world_add_service(&w, "s", 0, global ? is_global_job : job);
 		world_run(&w);
 		size_t before = tasks(&w);
 		node_id node = last(&w)->node;

@@ -101,11 +101,6 @@ static void replicated_job_runs_to_its_end(void **state)
 	world_close(&w);
 }
 
-static void is_global_job(struct md_service_spec *s)
-{
-	s->mode.global_job = XNEW(struct md_empty);
-}
-
 static void global_job_runs_once_a_node(void **state)
 {
 	struct world w;

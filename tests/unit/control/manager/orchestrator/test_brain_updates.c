@@ -3,17 +3,6 @@
 #include "control/manager/admission/admission.h"
 #include "tests/support/brain_services.h"
 
-static int update_state(const struct world *w, const char *service)
-{
-	const struct md_service *s = world_service(w, service);
-	return s->update_status ? s->update_status->state : MD_UPDATE_NONE;
-}
-
-static void image3(struct md_service_spec *s)
-{
-	str_set(&s->task.container->image, "bb:3");
-}
-
 static void by_two(struct md_service_spec *s)
 {
 	md_service_spec_defaults(s);

@@ -4,12 +4,13 @@
 
 #include "base/mem.h"
 #include "control/manager/orchestrator/quorum.h"
+#include "tests/support/commit.h"
 #include "tests/support/test.h"
 
 static struct store *store;
 static struct raft_conf conf;
 static struct mesh_rng rng;
-static uint64_t applied, silent, silent_too, lost;
+static uint64_t silent, silent_too, lost;
 static size_t changed; /* number of changes in the last call */
 
 static const char *where(void *arg, uint64_t member)
@@ -30,23 +31,13 @@ static bool connected(void *arg, const char *node)
 	return strcmp(node, "away") != 0;
 }
 
-static void apply(struct store_tx *tx)
-{
-	struct mesh_err err = { 0 };
-	struct buf b = { 0 };
-	store_tx_encode(tx, &b);
-	assert_int_equal(store_apply(store, ++applied, b.data, b.len, &err), 0);
-	buf_fini(&b);
-	store_tx_free(tx);
-}
-
 static void set_role(const char *id, int role)
 {
 	struct store_tx *tx = store_tx_new(store, 1);
 	struct md_node *n = store_get(store, STORE_NODE, id) ? store_tx_edit(tx, STORE_NODE, id)
 	                                                     : store_tx_create(tx, STORE_NODE, id);
 	n->spec.role = role;
-	apply(tx);
+	commit_tx(store, tx);
 }
 
 static uint64_t member(const char *id)
@@ -62,7 +53,7 @@ static struct members_change look(uint64_t self)
 	struct store_tx *tx = store_tx_new(store, 1);
 	struct members_change c = members_step(tx, &v, &rng);
 	changed = store_tx_changes(tx);
-	apply(tx);
+	commit_tx(store, tx);
 	for (unsigned i = 0; i < conf.n; i++) {
 		if (conf.m[i].id != c.member)
 			continue;
@@ -88,14 +79,14 @@ static int begin(void **state)
 {
 	(void)state;
 	store = store_new();
-	applied = silent = silent_too = lost = 0;
+	silent = silent_too = lost = 0;
 	mesh_rng_seed(&rng, 7);
 	struct store_tx *tx = store_tx_new(store, 1);
 	struct md_node *n = store_tx_create(tx, STORE_NODE, "a");
 	n->spec.role = MD_ROLE_MANAGER;
 	n->manager = XNEW(struct md_manager_status);
 	n->manager->raft_id = 1;
-	apply(tx);
+	commit_tx(store, tx);
 	conf = (struct raft_conf){ .n = 1, .m = { { 1, true } } };
 	return 0;
 }
@@ -238,7 +229,7 @@ static bool heal(const struct str_map *labels, char why[300])
 	assert_int_equal(quorum_want(labels, &w, NULL), 0);
 	struct store_tx *tx = store_tx_new(store, 1);
 	bool did = quorum_step(tx, &w, &v, silence, why, 300);
-	apply(tx);
+	commit_tx(store, tx);
 	settle(1);
 	return did;
 }
@@ -254,7 +245,7 @@ static void an_old_release_does_not_become_a_manager(void **state)
 	struct md_node *n = store_tx_create(tx, STORE_NODE, "old");
 	n->description.hostname = xstrdup("n4");
 	n->status.state = MD_NODE_READY;
-	apply(tx);
+	commit_tx(store, tx);
 	assert_int_equal(members_may_come(store, store_get(store, STORE_NODE, "old"), &err), MESH_E_VERSION);
 	assert_non_null(strstr(err.msg, "n4 runs a version of meshd that is older"));
 	struct str_map labels = { 0 };
@@ -263,7 +254,7 @@ static void an_old_release_does_not_become_a_manager(void **state)
 	assert_false(heal(&labels, why));
 	tx = store_tx_new(store, 1);
 	((struct md_node *)store_tx_edit(tx, STORE_NODE, "old"))->description.level = 3;
-	apply(tx);
+	commit_tx(store, tx);
 	assert_int_equal(members_may_come(store, store_get(store, STORE_NODE, "old"), &err), 0);
 	assert_true(heal(&labels, why));
 	smap_clear(&labels);
@@ -277,7 +268,7 @@ static void put_worker(const char *id, const char *key, const char *value)
 	n->status.state = MD_NODE_READY;
 	if (key)
 		smap_set(&n->spec.labels, key, value);
-	apply(tx);
+	commit_tx(store, tx);
 }
 
 static const char *message_of(const char *node)
@@ -373,7 +364,7 @@ static void a_former_managers_certificate_is_known(void **state)
 	(void)state;
 	struct store_tx *tx = store_tx_new(store, 1);
 	(void)store_tx_create(tx, STORE_CLUSTER, "c");
-	apply(tx);
+	commit_tx(store, tx);
 	set_role("b", MD_ROLE_MANAGER);
 	settle(1);
 	assert_false(members_past(store, "b", 0));
@@ -386,13 +377,13 @@ static void a_former_managers_certificate_is_known(void **state)
 	/* Also when the node is gone, as long as the certificate lives. */
 	tx = store_tx_new(store, 5);
 	members_remove_node(tx, store_get(store, STORE_NODE, "b"));
-	apply(tx);
+	commit_tx(store, tx);
 	assert_null(store_get(store, STORE_NODE, "b"));
 	assert_true(members_past(store, "b", 2));
 	set_role("w", MD_ROLE_WORKER);
 	tx = store_tx_new(store, INT64_MAX);
 	members_remove_node(tx, store_get(store, STORE_NODE, "w"));
-	apply(tx);
+	commit_tx(store, tx);
 	assert_false(members_past(store, "w", 0)); /* it never was one */
 	/* A clock that is far ahead does not make the cluster forget it, unless many have followed. */
 	for (int i = 0; i < 65; i++) {
@@ -401,10 +392,10 @@ static void a_former_managers_certificate_is_known(void **state)
 		assert_true(members_past(store, "b", 2));
 		tx = store_tx_new(store, 1);
 		((struct md_node *)store_tx_create(tx, STORE_NODE, id))->demoted = 1;
-		apply(tx);
+		commit_tx(store, tx);
 		tx = store_tx_new(store, INT64_MAX);
 		members_remove_node(tx, store_get(store, STORE_NODE, id));
-		apply(tx);
+		commit_tx(store, tx);
 	}
 	assert_false(members_past(store, "b", 2));
 }

@@ -1,27 +1,19 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A swarm that goes on from one manager's copy: what the store says then, and the log it begins with. */
-#include <ftw.h>
+#include <unistd.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/manager/orchestrator/recovery.h"
 #include "control/manager/raft/seed.h"
 #include "control/manager/raft/wal.h"
+#include "tests/support/commit.h"
 #include "tests/support/test.h"
 
 static struct mesh_rng rng;
-
-static void apply(struct store *s, struct store_tx *tx)
-{
-	struct mesh_err err = { 0 };
-	struct buf b = { 0 };
-	store_tx_encode(tx, &b);
-	store_tx_free(tx);
-	assert_int_equal(store_apply(s, store_index(s) + 1, b.data, b.len, &err), 0);
-	buf_fini(&b);
-}
 
 static void add_node(struct store_tx *tx, const char *id, int role, uint64_t member)
 {
@@ -44,13 +36,13 @@ static void the_others_become_workers(void **state)
 	add_node(tx, "b", MD_ROLE_MANAGER, 22);
 	add_node(tx, "c", MD_ROLE_MANAGER, 0); /* promoted, and no member yet */
 	add_node(tx, "d", MD_ROLE_WORKER, 0);
-	apply(s, tx);
+	commit_tx(s, tx);
 	assert_false(alone_is(s, "b"));
 	uint64_t before = ((const struct md_node *)store_get(s, STORE_NODE, "d"))->meta.rev;
 
 	tx = store_tx_new(s, 2);
 	alone_begin(tx, &(struct alone){ "b", 22, "10.0.0.2:2377" }, &rng);
-	apply(s, tx);
+	commit_tx(s, tx);
 	assert_true(alone_is(s, "b"));
 	const struct md_node *b = store_get(s, STORE_NODE, "b");
 	assert_int_equal(b->spec.role, MD_ROLE_MANAGER);
@@ -74,11 +66,11 @@ static void demoting_changes_roles_only(void **state)
 	(void)state;
 	add_node(tx, "a", MD_ROLE_MANAGER, 1);
 	add_node(tx, "b", MD_ROLE_MANAGER, 22);
-	apply(s, tx);
+	commit_tx(s, tx);
 	tx = store_tx_new(s, 2);
 	alone_demote(tx, "a");
 	assert_int_equal(store_tx_changes(tx), 1);
-	apply(s, tx);
+	commit_tx(s, tx);
 	assert_int_equal(((const struct md_node *)store_get(s, STORE_NODE, "b"))->spec.role, MD_ROLE_WORKER);
 	assert_false(alone_is(s, "a")); /* until it is no member of Raft any more */
 	store_free(s);
@@ -102,12 +94,6 @@ static void epochs_are_compared(void **state)
 static char dir[64];
 static struct seal_key *key;
 
-static int rm(const char *path, const struct stat *st, int flag, struct FTW *f)
-{
-	(void)st, (void)flag, (void)f;
-	return remove(path);
-}
-
 static int begin(void **state)
 {
 	(void)state;
@@ -121,7 +107,8 @@ static int end(void **state)
 {
 	(void)state;
 	seal_key_free(key);
-	return nftw(dir, rm, 8, FTW_DEPTH | FTW_PHYS);
+	fs_remove_tree(dir);
+	return access(dir, F_OK) == 0 ? -1 : 0;
 }
 
 static struct wal *open_log(struct wal_content *c)

@@ -6,6 +6,7 @@
 
 #include "control/manager/orchestrator/roots.h"
 #include "control/model/json.h"
+#include "tests/support/commit.h"
 
 #define YEAR (366LL * 24 * HOUR)
 
@@ -93,17 +94,6 @@ static void too_many_wait(void **state)
 /* ---- when it goes on ---- */
 
 static struct store *store;
-static uint64_t applied;
-
-static void apply(struct store_tx *tx)
-{
-	struct buf b = { 0 };
-	struct mesh_err err = { 0 };
-	store_tx_encode(tx, &b);
-	assert_int_equal(store_apply(store, ++applied, b.data, b.len, &err), 0);
-	buf_fini(&b);
-	store_tx_free(tx);
-}
 
 static void node_says(const char *id, const char *trusts, const char *issuer)
 {
@@ -112,7 +102,7 @@ static void node_says(const char *id, const char *trusts, const char *issuer)
 	                                                     : store_tx_create(tx, STORE_NODE, id);
 	str_set(&n->description.tls.trust_root, trusts);
 	bytes_set(&n->description.tls.issuer_public_key, issuer, strlen(issuer));
-	apply(tx);
+	commit_tx(store, tx);
 }
 
 static void cluster_is(bool rotating, const char *issuer, const char *next_key)
@@ -123,14 +113,13 @@ static void cluster_is(bool rotating, const char *issuer, const char *next_key)
 	c->root_rotation_in_progress = rotating;
 	bytes_set(&c->tls.issuer_public_key, issuer, strlen(issuer));
 	bytes_set(&c->next_root_key, next_key, strlen(next_key));
-	apply(tx);
+	commit_tx(store, tx);
 }
 
 static void every_node_is_waited_for(void **state)
 {
 	(void)state;
 	store = store_new();
-	applied = 0;
 	assert_int_equal(roots_step(store, "old"), ROOTS_WAIT);
 	cluster_is(false, "old", "");
 	node_says("a", "old", "old");
@@ -154,11 +143,11 @@ static void every_node_is_waited_for(void **state)
 	/* One that joins meanwhile, too; one that is removed is not waited for. */
 	struct store_tx *tx = store_tx_new(store, 1);
 	(void)store_tx_create(tx, STORE_NODE, "c");
-	apply(tx);
+	commit_tx(store, tx);
 	assert_int_equal(roots_step(store, "new old"), ROOTS_WAIT);
 	tx = store_tx_new(store, 1);
 	store_tx_delete(tx, STORE_NODE, "c");
-	apply(tx);
+	commit_tx(store, tx);
 	assert_int_equal(roots_step(store, "new old"), ROOTS_END);
 	store_free(store);
 }

@@ -2,7 +2,6 @@
 /* Up to three members in one process, with a real loop and real files, and a transport that can be cut. */
 #include <dirent.h>
 #include <errno.h>
-#include <ftw.h>
 #include <glob.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -275,12 +274,6 @@ static int setup(void **state)
 	return 0;
 }
 
-static int rm(const char *path, const struct stat *st, int flag, struct FTW *f)
-{
-	(void)st, (void)flag, (void)f;
-	return remove(path);
-}
-
 static int teardown(void **state)
 {
 	struct cluster *c = *state;
@@ -296,7 +289,7 @@ static int teardown(void **state)
 	for (size_t i = 0; i < c->packets.len; i++)
 		free(c->packets.data[i].p);
 	vec_fini(&c->packets);
-	nftw(c->dir, rm, 8, FTW_DEPTH | FTW_PHYS);
+	fs_remove_tree(c->dir);
 	running = NULL;
 	free(c);
 	return 0;
