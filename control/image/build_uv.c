@@ -63,6 +63,9 @@ static bool ok(struct build *b, int code, struct buf *errout, const char *what)
 	else if ((code == 127 && !run) || code == UV_ENOENT) /* buildah also ends with the status of a step */
 		(void)mesh_fail(&err, MESH_E_UNSUPPORTED,
 		                "building images needs the package buildah on this node: apt install buildah");
+	else if (!run && strstr(text, "could not find \"netavark\"")) /* Debian 13 only recommends it */
+		(void)mesh_fail(&err, MESH_E_UNSUPPORTED,
+		                "buildah needs the package netavark on this node: apt install netavark");
 	else if (status && strstr(status, "exit status ")) /* as the engine says it */
 		(void)mesh_fail(&err, MESH_E_INVALID, "The command '/bin/sh -c %.*s' returned a non-zero code: %d",
 		                (int)(status - run) - 13, run + 13, atoi(strstr(status, "exit status ") + 12));

@@ -303,6 +303,8 @@ static int complain(const char *ref, bool logs_in, int code, const struct mesh_e
 	image_ref_familiar(ref, name);
 	if (logs_in)
 		snprintf(text, sizeof(text), "login at %s failed: %s", client.host, mesh_err_text(err, code));
+	else if (client.pushes)
+		snprintf(text, sizeof(text), "cannot push %s: %s", name, mesh_err_text(err, code));
 	else if (code == MESH_E_UNAUTHORIZED)
 		snprintf(text, sizeof(text), "pull access denied for %s: %s", name, err->msg);
 	else if (code == MESH_E_VERSION)

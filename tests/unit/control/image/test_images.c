@@ -470,9 +470,18 @@ static void a_build_names_the_missing_package(void **state)
 	images_build(f->im, &b, NULL, on_done, f);
 	wait_done(f);
 	setenv("PATH", was, 1);
-	free(was);
 	assert_int_equal(f->code, MESH_E_UNSUPPORTED);
 	assert_non_null(strstr(f->err.msg, "apt install buildah"));
+	run("the buildah of Debian 13 without netavark", f,
+	    "echo 'FROM scratch' >Dockerfile && tar -cf c.tar Dockerfile && "
+	    "echo 'Error: could not find \"netavark\" in one of [/usr/lib/podman].' >said && "
+	    "printf '#!/bin/sh\\n/bin/cat %s/said; exit 125' $PWD >bin/buildah && chmod +x bin/buildah");
+	setenv("PATH", path, 1);
+	images_build(f->im, &b, NULL, on_done, f);
+	wait_done(f);
+	setenv("PATH", was, 1);
+	free(was);
+	assert_string_equal(f->err.msg, "buildah needs the package netavark on this node: apt install netavark");
 }
 
 int main(void)

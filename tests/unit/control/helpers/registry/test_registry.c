@@ -165,6 +165,7 @@ static void a_push_shows_credentials_only_to_the_registry(void **state)
 		const char *error; /* NULL: it succeeds */
 	} cases[] = {
 		{ "store/image", NULL, "unauthorized: authentication required" },
+		{ "store/image", NULL, "cannot push 127.0.0.1:" },
 		{ "store/image", ALICE },
 		{ "store/moved", ALICE },
 		{ "store/port", ALICE },
