@@ -291,7 +291,9 @@ static int start_failed(const char *why, struct mesh_err *err)
 		{ "No such file", ": no such file or directory" },
 		{ "Not a directory", ": not a directory" },
 		{ "Permission denied", ": permission denied" },
-		{ "open executable", ": permission denied" }, /* the runtime's words for a directory */
+		{ "open executable", ": permission denied" },    /* crun 1.8, for a directory */
+		{ "not a regular file", ": permission denied" }, /* crun 1.21, for a directory */
+		{ "is not executable", ": permission denied" },
 	};
 	const char *more = "";
 	for (size_t i = 0; i < ARRAY_SIZE(words) && !*more; i++)
