@@ -15,7 +15,6 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/mem.h"
 #include "bpf/abi.h"
 
 enum { SERVICES = 64, NODES_MAX = 16, POLL_US = 100 };

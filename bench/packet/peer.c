@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 #include <arpa/inet.h>
-#include <stdio.h>
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
 

@@ -15,7 +15,6 @@
  *     -d   tunnels through the VXLAN device
  *     -c   a control fifo of perf record: profiling starts when everything is set up
  */
-#include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
 #include <signal.h>

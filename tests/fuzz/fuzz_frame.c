@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "base/map.h"
-#include "base/mem.h"
 #include "control/net/frame.h"
 #include "control/net/net.h"
 

@@ -2,7 +2,6 @@
 /* User input that the orchestrator reads: constraints, subnets, service and network specs. */
 #include "base/net/cidr.h"
 #include "control/manager/admission/checks.h"
-#include "control/manager/orchestrator/brain.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

@@ -4,7 +4,6 @@
  * checksums and seals, so that the code behind these checks is reached; an unsealed one after correcting its checksums;
  * or a snapshot. Each input is also read as a mark.
  */
-#include "base/mem.h"
 #include "control/manager/raft/mark.h"
 #include "control/manager/raft/wal_impl.h"
 #include "tests/support/wal_clear.h"

@@ -7,7 +7,6 @@
  *
  *   MESH_SIM_SEED=n  runs one seed      MESH_SIM_SEEDS=n  runs that many
  */
-#include <stdio.h>
 
 #include "base/map.h"
 #include "base/mem.h"

@@ -3,12 +3,6 @@
 #ifndef TESTS_SUPPORT_AGENT_FIXTURE_H
 #define TESTS_SUPPORT_AGENT_FIXTURE_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
@@ -26,6 +20,7 @@
 #include "base/map.h"
 #include "control/agent/standalone/containers.h"
 #include "control/agent/task/actions.h"
+#include "tests/support/test.h"
 
 #define PATIENCE_MS 30000
 

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "base/id.h"
-#include "base/mem.h"
 #include "dataplane/rekey.h"
 #include "tests/support/test.h"
 

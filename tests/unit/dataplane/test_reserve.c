@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <sched.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/mem.h"
 #include "dataplane/plan/local.h"

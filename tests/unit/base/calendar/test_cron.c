@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Time zones and cron expressions: what is refused, and (expression, zone, time) -> next time. */
-#include <stdio.h>
 #include <time.h>
 
 #include "base/clock.h"

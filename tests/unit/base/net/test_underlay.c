@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Names of nodes that are reached by IPv6: all releases derive the same, and neighbours never share one. */
-#include <stdio.h>
 
 #include "base/net/underlay.h"
 #include "tests/support/test.h"

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* "meshctl top": turns two answers of the daemon into rows of rates. */
-#include <string.h>
 
 #include "tests/support/test.h"
 #include "cli/core/api.c"

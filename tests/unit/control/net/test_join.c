@@ -5,7 +5,6 @@
 #include <errno.h>
 
 #include "control/net/join_msg.h"
-#include "control/net/x509.h"
 
 struct fix {
 	uv_loop_t loop;

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /* Maglev tables: balance, weights, determinism, and few changes. */
 #include <stdbool.h>
-#include <stdio.h>
 
 #include "base/id.h"
 #include "base/mem.h"

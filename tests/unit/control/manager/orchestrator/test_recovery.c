@@ -2,7 +2,6 @@
 /* A swarm that goes on from one manager's copy: what the store says then, and the log it begins with. */
 #include <unistd.h>
 #include <stdio.h>
-#include <sys/stat.h>
 
 #include "base/fs.h"
 #include "base/log.h"

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* When a service goes to sleep, and what wakes it. */
-#include <stdio.h>
 
 #include "control/manager/orchestrator/scale.h"
 #include "control/manager/orchestrator/sleep.h"

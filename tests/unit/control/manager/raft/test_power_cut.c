@@ -1,11 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Acknowledged writes survive a power cut. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <cmocka.h>
-
 #include <libgen.h>
 #include <unistd.h>
 
@@ -14,6 +8,7 @@
 #include "control/image/images.h"
 #include "control/agent/volume/volume_disk.h"
 #include "tests/support/power_cut.h"
+#include "tests/support/test.h"
 
 struct loaded {
 	bool done;

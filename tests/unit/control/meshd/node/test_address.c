@@ -2,7 +2,6 @@
 /* Addresses that a user gives a node. lo stands for any interface: it has 127.0.0.1 everywhere, and no other is needed. */
 #include "base/mem.h"
 #include "control/meshd/node/address.h"
-#include "control/meshd/node/meshd.h"
 #include "tests/support/test.h"
 
 static void test_forms(void **state)
