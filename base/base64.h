@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: base64 and base64url (RFC 4648). Pure. */
-#ifndef MESH_BASE_BASE64_H
-#define MESH_BASE_BASE64_H
+#pragma once
 
 #include "base/buf.h"
 #include "base/schema.h"
@@ -16,5 +15,3 @@ int base64_decode(const char *text, struct bytes *out) MESH_MUST_CHECK;
 int base64url_decode(const char *text, struct bytes *out) MESH_MUST_CHECK;
 /* Appends what text stands for, in either alphabet. It skips white space and stops at any other invalid character. */
 void base64_decode_lenient(const char *text, struct buf *out);
-
-#endif

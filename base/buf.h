@@ -6,8 +6,7 @@
  *         whole record and check once.
  * Units:  integers are little endian.
  */
-#ifndef MESH_BASE_BUF_H
-#define MESH_BASE_BUF_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -59,5 +58,3 @@ uint16_t rd_u16(struct rd *r);
 uint32_t rd_u32(struct rd *r);
 uint64_t rd_u64(struct rd *r);
 uint64_t rd_varint(struct rd *r);
-
-#endif

@@ -3,8 +3,7 @@
  * Role:   points in time and durations as int64 nanoseconds, and their texts.
  * Units:  wall time: ns since 1970 UTC, 0 = not set. Durations: ns, in text as Go writes them ("1m30s", "300ms").
  */
-#ifndef MESH_BASE_CLOCK_H
-#define MESH_BASE_CLOCK_H
+#pragma once
 
 #include <stdint.h>
 
@@ -29,5 +28,3 @@ const char *duration_format(int64_t ns, char out[CLOCK_TEXT_MAX]);
 int duration_parse(const char *text, int64_t *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Like docker's units.HumanDuration: "About a minute", "3 hours". */
 const char *duration_format_human(int64_t ns, char out[CLOCK_TEXT_MAX]);
-
-#endif

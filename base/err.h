@@ -8,8 +8,7 @@
  *           API, CLI or log prints it once: "service 'web': network 'blue': not found".
  * Owner:    struct mesh_err lives on the caller's stack; nothing is allocated.
  */
-#ifndef MESH_BASE_ERR_H
-#define MESH_BASE_ERR_H
+#pragma once
 
 #include <stddef.h>
 
@@ -62,5 +61,3 @@ int mesh_fail(struct mesh_err *err, int code, const char *fmt, ...) MESH_PRINTF(
 int mesh_wrap(struct mesh_err *err, int code, const char *fmt, ...) MESH_PRINTF(3, 4);
 /* The message of err, or the text of code when err is NULL or empty. Never NULL. */
 const char *mesh_err_text(const struct mesh_err *err, int code);
-
-#endif

@@ -3,8 +3,7 @@
  * Role:    whole files and directory trees. Blocking.
  * Errors:  0 or a negative code; the message names the path.
  */
-#ifndef MESH_BASE_FS_H
-#define MESH_BASE_FS_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -37,5 +36,3 @@ int64_t fs_tree_bytes(const char *path);
 /* Writes what tells this state of a file from all others of the machine: device, inode, size and time of change. */
 #define FS_IDENTITY 96
 void fs_identity(const struct stat *st, char out[FS_IDENTITY]);
-
-#endif

@@ -4,8 +4,7 @@
  * Owner:  the set owns its index, not the structs. While a struct is in the set, it must not move or change its key.
  * Order:  none. Inserting and deleting during HSET_FOREACH is not allowed.
  */
-#ifndef MESH_BASE_HSET_H
-#define MESH_BASE_HSET_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -31,5 +30,3 @@ void *hset_del(struct hset *h, const void *key);
 #define HSET_FOREACH(h, type, item)                                                                                    \
 	for (size_t item##_i = 0; item##_i < (h)->cap; item##_i++)                                                     \
 		for (type *item = (h)->at[item##_i]; item; item = NULL)
-
-#endif

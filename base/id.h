@@ -5,8 +5,7 @@
  *         string, empty for "no id".
  * Source: randomness is a parameter (struct mesh_rng), so that decisions can be replayed from a seed.
  */
-#ifndef MESH_BASE_ID_H
-#define MESH_BASE_ID_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -52,5 +51,3 @@ void mesh_name_make(struct mesh_rng *r, unsigned attempt, char out[MESH_NAME_MAX
 bool mesh_id_valid(const char *s);
 /* Copies at most MESH_ID_LEN characters and fills the rest of dst with zeros. */
 void mesh_id_set(char dst[MESH_ID_LEN + 1], const char *src);
-
-#endif

@@ -5,8 +5,7 @@
  *         operator wants to know. debug: the rest; libraries use only this one.
  * Thread: any.
  */
-#ifndef MESH_BASE_LOG_H
-#define MESH_BASE_LOG_H
+#pragma once
 
 #include "base/err.h"
 
@@ -21,5 +20,3 @@ void log_line(enum log_level level, const char *fmt, ...) MESH_PRINTF(2, 3);
 #define log_info(...) log_line(LOG_INFO_, __VA_ARGS__)
 #define log_warn(...) log_line(LOG_WARN_, __VA_ARGS__)
 #define log_error(...) log_line(LOG_ERROR_, __VA_ARGS__)
-
-#endif

@@ -6,8 +6,7 @@
  * Thread: the loop's. One loop a process.
  * Units:  monotonic ns.
  */
-#ifndef MESH_BASE_LOOP_TIME_H
-#define MESH_BASE_LOOP_TIME_H
+#pragma once
 
 #include "base/buf.h"
 
@@ -55,5 +54,3 @@ int64_t turns_busy(void);
 
 /* Writes the metrics mesh_loop_*: length of the turns, longest piece of each kind, time for which the clock stopped. */
 void turns_prom(struct buf *out);
-
-#endif

@@ -5,8 +5,7 @@
  * Order:  iteration is in insertion order (deletions keep it), so decisions over a map are
  *         deterministic.
  */
-#ifndef MESH_BASE_MAP_H
-#define MESH_BASE_MAP_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -83,5 +82,3 @@ void *map_del(struct map *m, const char *key);
 /* FNV-1a, 32 and 64 bits. */
 uint32_t hash32(const void *p, size_t n);
 uint64_t hash64(const void *p, size_t n);
-
-#endif

@@ -4,8 +4,7 @@
  * Errors: the x* allocators never return NULL. Without memory the process logs that and aborts. Tasks, maps and
  *         programs go on without meshd, and its supervisor starts it again (docs/decisions/0002).
  */
-#ifndef MESH_BASE_MEM_H
-#define MESH_BASE_MEM_H
+#pragma once
 
 #include <stddef.h>
 #include <stdlib.h>
@@ -57,5 +56,3 @@ static inline int streq(const char *a, const char *b)
 {
 	return strcmp(a ? a : "", b ? b : "") == 0;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: paths as text. Pure: links are not followed. */
-#ifndef MESH_BASE_PATH_H
-#define MESH_BASE_PATH_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -11,5 +10,3 @@ char *path_clean(const char *path);
 char *path_in_root(const char *path);
 /* Are these one path of a container? */
 bool path_same(const char *a, const char *b);
-
-#endif

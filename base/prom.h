@@ -5,8 +5,7 @@
  * Labels: pairs of name and value, ended by PROM_END. A NULL value is written as "". Values are escaped, and invalid
  *         UTF-8 is replaced.
  */
-#ifndef MESH_BASE_PROM_H
-#define MESH_BASE_PROM_H
+#pragma once
 
 #include "base/buf.h"
 
@@ -25,5 +24,3 @@ struct prom_times {
 };
 void prom_times_add(struct prom_times *t, int64_t ns);
 void prom_times(struct buf *b, const char *name, const char *help, const struct prom_times *t);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: writes manual pages (man(7)) from plain text, which it escapes. */
-#ifndef MESH_BASE_ROFF_H
-#define MESH_BASE_ROFF_H
+#pragma once
 
 #include "base/buf.h"
 
@@ -13,5 +12,3 @@ void roff_text(struct buf *out, const char *text);
 void roff_item(struct buf *out, const char *term, const char *text);
 /* Lines that are not refilled. */
 void roff_lines(struct buf *out, const char *text);
-
-#endif

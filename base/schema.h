@@ -9,8 +9,7 @@
  *         struct, but does not free the struct itself.
  * Errors: sch_decode limits depth, counts and lengths of foreign bytes, and returns MESH_E_CORRUPT.
  */
-#ifndef MESH_BASE_SCHEMA_H
-#define MESH_BASE_SCHEMA_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -175,5 +174,3 @@ void str_set(char **dst, const char *s);
 
 /* Index of text in an enum, or -1. The empty string is value 0 when allow_empty. */
 int sch_enum_parse(const struct sch_enum *e, const char *text);
-
-#endif

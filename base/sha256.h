@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: SHA-256 of bytes in memory, in the form in which images and certificates are named. */
-#ifndef MESH_BASE_SHA256_H
-#define MESH_BASE_SHA256_H
+#pragma once
 
 #include <stddef.h>
 
 /* "sha256:<64 hex>" */
 void sha256_text(const void *p, size_t n, char out[72]);
-
-#endif

@@ -6,8 +6,7 @@
  * Thread: one; writing may block.
  * Errors: those of stdio.
  */
-#ifndef MESH_BASE_TERMINAL_H
-#define MESH_BASE_TERMINAL_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdio.h>
@@ -24,5 +23,3 @@ void terminal_raw(FILE *f, const void *p, size_t n);
 void terminal_control(FILE *f, const char *codes);
 /* Writes data for programs to stdout: unchanged, unless stdout is a terminal. */
 void terminal_data(const void *p, size_t n);
-
-#endif

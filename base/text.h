@@ -4,8 +4,7 @@
  * Errors: MESH_E_INVALID with the file's name and the line. A wrong encoding without a byte order mark is an error; it
  *         is not guessed.
  */
-#ifndef MESH_BASE_TEXT_H
-#define MESH_BASE_TEXT_H
+#pragma once
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -14,5 +13,3 @@
 int text_plain(struct buf *text, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
 /* The same for files that may hold any bytes but NUL, such as paths: what is not UTF-8 stays as it is. */
 int text_plain_bytes(struct buf *text, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

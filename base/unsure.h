@@ -3,8 +3,7 @@
  * Role: the error of a change that ended without a known outcome. Every other error of a change means that it had no effect
  *       (docs/reliability.md).
  */
-#ifndef MESH_BASE_UNSURE_H
-#define MESH_BASE_UNSURE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -15,5 +14,3 @@ int mesh_fail_unsure(struct mesh_err *err, int code, const char *why);
 
 /* Does a request of this HTTP method change anything? */
 bool mesh_method_changes(const char *method);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: checks text for valid UTF-8 (RFC 3629). */
-#ifndef MESH_BASE_UTF8_H
-#define MESH_BASE_UTF8_H
+#pragma once
 
 #include <stddef.h>
 
@@ -9,5 +8,3 @@
 size_t utf8_len(const void *s, size_t n);
 /* How many of the n bytes at s are valid, from the first on? */
 size_t utf8_span(const void *s, size_t n);
-
-#endif

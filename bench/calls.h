@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: helpers of the data plane's benchmarks: calls that must succeed, addresses from text. */
-#ifndef BENCH_CALLS_H
-#define BENCH_CALLS_H
+#pragma once
 
 #include <errno.h>
 #include <stdio.h>
@@ -29,5 +28,3 @@ static inline struct ip_addr ip_of(const char *text)
 	OK(ip_addr_parse(text, &ip, NULL));
 	return ip;
 }
-
-#endif

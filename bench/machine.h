@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: describes the machine that a benchmark runs on, for its table and its JSON. */
-#ifndef BENCH_MACHINE_H
-#define BENCH_MACHINE_H
+#pragma once
 
 #include <stdio.h>
 #include <string.h>
@@ -34,5 +33,3 @@ static inline void machine_json(FILE *json, const struct machine *m)
 {
 	fprintf(json, "\"machine\": {\"cpu\": \"%s\", \"cpus\": %ld, \"kernel\": \"%s\"}", m->cpu, m->cpus, m->kernel);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the clocks of the benchmarks, and the median of their figures. */
-#ifndef BENCH_MEASURE_H
-#define BENCH_MEASURE_H
+#pragma once
 
 #include <stdlib.h>
 #include <time.h>
@@ -32,5 +31,3 @@ static inline double median(double *v, size_t n)
 	qsort(v, n, sizeof(*v), by_value);
 	return v[n / 2];
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: handles a decapsulated packet from another node. a->node is the sender, a->vni the network. */
-#ifndef BPF_ARRIVAL_H
-#define BPF_ARRIVAL_H
+#pragma once
 
 #include "bpf/icmp.h"
 #include "bpf/overlay6.h"
@@ -126,5 +125,3 @@ static __always_inline int arrived(struct __sk_buff *skb, const struct arrival *
 		return arrived6(skb, a);
 	return rc == -1 ? on_arrival(skb, a) : rc;
 }
-
-#endif

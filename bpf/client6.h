@@ -7,8 +7,7 @@
  * Tasks: see a client's own address and port. For a client at ::1, and for a task that calls its own node, they see an
  *        address that ends with the node's.
  */
-#ifndef BPF_CLIENT6_H
-#define BPF_CLIENT6_H
+#pragma once
 
 #include "bpf/encap.h"
 #include "bpf/flow.h"
@@ -228,5 +227,3 @@ static __always_inline int give_back(struct __sk_buff *skb, const struct packet 
 	}
 	return send_answer(skb, node, &r.src, &r.dst, p->smac, f->flags & FLOW_ENCRYPTED);
 }
-
-#endif

@@ -3,8 +3,7 @@
  * Role: access to a packet for code that is built both as a tc program and, with MESH_XDP, as an XDP program. What only
  *       tc can do (offloads, delivery to tasks) is in other headers.
  */
-#ifndef BPF_CTX_H
-#define BPF_CTX_H
+#pragma once
 
 #include <stddef.h>
 #include <linux/bpf.h>
@@ -138,5 +137,4 @@ static __always_inline void pull(ctx_t *ctx, __u32 n)
 		bpf_skb_pull_data(ctx, ctx->len < n ? ctx->len : n);
 }
 
-#endif
 #endif

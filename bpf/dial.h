@@ -5,8 +5,7 @@
  *       02 : 4c | HOP | MASQ : a.b.c.d. Answers carry the destination MAC reply_mac. IP headers are as the
  *       client sees them; only the task's node translates, and it keeps the flow.
  */
-#ifndef BPF_DIAL_H
-#define BPF_DIAL_H
+#pragma once
 
 #include "bpf/hold.h"
 #include "bpf/tunnel.h"
@@ -251,5 +250,3 @@ static __always_inline int address_to(ctx_t *ctx, const struct packet *p, const 
 #endif
 	return set_macs(ctx, t->mac, mac) ? drop(DROP_MALFORMED) : DIALLED;
 }
-
-#endif

@@ -4,8 +4,7 @@
  * Offload: a GSO packet stays one. Received as one, it keeps skb->encapsulation and SKB_GSO_UDP_TUNNEL, which no
  *          program can clear: see may_open().
  */
-#ifndef BPF_ENCAP_H
-#define BPF_ENCAP_H
+#pragma once
 
 #include "bpf/tc.h"
 #include "bpf/tunnel.h"
@@ -202,5 +201,3 @@ static __always_inline bool decapsulate(struct __sk_buff *skb, struct arrival *a
 		__builtin_memcpy(data, mac, ETH_HLEN);
 	return true;
 }
-
-#endif

@@ -3,8 +3,7 @@
  * Role: ICMPv6 errors about flows through published ports ("packet too big" above all): reads and translates them. Which
  *       task gets one is decided in bpf/icmp.h, as for IPv4. Quotes with extension headers are not supported.
  */
-#ifndef BPF_ERROR6_H
-#define BPF_ERROR6_H
+#pragma once
 
 #include "bpf/icmp.h"
 
@@ -78,5 +77,3 @@ static __always_inline int error_to_task(struct __sk_buff *skb, const struct pac
 	(void)p;
 	return task6_at(x->t.ifindex, x->t.ip, &r.src) || rewrite_error6(skb, &r, false) ? -1 : 0;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: IPv6 extension headers. */
-#ifndef BPF_EXTENSION6_H
-#define BPF_EXTENSION6_H
+#pragma once
 
 #include "bpf/packet.h"
 
@@ -36,5 +35,3 @@ static __noinline int skip_extensions(struct __sk_buff *skb, struct packet *p)
 	pull(skb, L4_OFF(p) + sizeof(struct tcphdr));
 	return 0;
 }
-
-#endif

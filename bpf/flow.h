@@ -4,8 +4,7 @@
  * Key:  addresses and ports as the task sees them. A client port may reach one task port through two published
  *       addresses or ports: the second flow then gets another client port, found by probing.
  */
-#ifndef BPF_FLOW_H
-#define BPF_FLOW_H
+#pragma once
 
 #include "bpf/dial.h"
 #include "bpf/stats.h"
@@ -265,5 +264,3 @@ static __always_inline struct abi_flow *flow_of_answer(const struct packet *p, _
 	f = bpf_map_lookup_elem(&syns, &k);
 	return f && f->state == FLOW_SYN ? f : 0;
 }
-
-#endif

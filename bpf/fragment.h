@@ -3,8 +3,7 @@
  * Role: IP fragments, which follow the first of their packet because only that has ports; and packets too big for a
  *       tunnel. Fragments are not held back: one that arrives before the first is not recognised.
  */
-#ifndef BPF_FRAGMENT_H
-#define BPF_FRAGMENT_H
+#pragma once
 
 #include "bpf/encap.h"
 #include "bpf/handover.h"
@@ -151,5 +150,3 @@ static __attribute__((noinline, unused)) int may_be_cut(struct __sk_buff *skb)
 	ip->check = (__u16)~fold16(sum + ip->id + ip->frag_off);
 	return 0;
 }
-
-#endif

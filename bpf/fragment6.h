@@ -2,8 +2,7 @@
 /*
  * Role: fragments of published ports' packets over IPv6. Later ones follow the first one, as in bpf/fragment.h.
  */
-#ifndef BPF_FRAGMENT6_H
-#define BPF_FRAGMENT6_H
+#pragma once
 
 #include "bpf/dial.h"
 #include "bpf/encap.h"
@@ -49,5 +48,3 @@ static __noinline int note_first(struct __sk_buff *skb, const struct packet *p, 
 	copy_mac(f.smac, eth->h_source);
 	return (int)bpf_map_update_elem(&fragments6, &k, &f, BPF_ANY);
 }
-
-#endif

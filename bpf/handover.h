@@ -8,8 +8,7 @@
  *       PHASE_OWN      the new programs handle everything
  * Cost: none at other times: NAME runs then, for which config.handover is constant zero.
  */
-#ifndef BPF_HANDOVER_H
-#define BPF_HANDOVER_H
+#pragma once
 
 #include "bpf/packet.h"
 
@@ -58,5 +57,3 @@ static __always_inline bool may_be_older_connection(const struct packet *p)
 		bpf_tail_call(skb, &before, 0);                                                                        \
 		return TC_ACT_UNSPEC;                                                                                  \
 	}
-
-#endif

@@ -3,8 +3,7 @@
  * Role: packets to a service that sleeps go to the daemon. It holds them until a task serves, and then sends them again
  *       from where they came (dataplane/plan/hold.h).
  */
-#ifndef BPF_HOLD_H
-#define BPF_HOLD_H
+#pragma once
 
 #include "bpf/lb.h"
 
@@ -36,5 +35,3 @@ static __attribute__((noinline, unused)) int hold(ctx_t *ctx, const struct packe
 	return (int)bpf_redirect(rt->hold_ifindex, 0);
 #endif
 }
-
-#endif

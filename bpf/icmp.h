@@ -3,8 +3,7 @@
  * Role: ICMP errors about flows through published ports: from a task to its client (port unreachable), and from the
  *       client's side to the task (fragmentation needed). The quoted packet is translated like the flow.
  */
-#ifndef BPF_ICMP_H
-#define BPF_ICMP_H
+#pragma once
 
 #include "bpf/ingress.h"
 
@@ -218,6 +217,4 @@ SUBPROG int icmp_answer(struct __sk_buff *skb)
 		return drop(DROP_NAT);
 	return send_answer(skb, r.saddr, r.daddr, node, p.smac, f->flags & FLOW_ENCRYPTED);
 }
-#endif
-
 #endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: published ports: from a client's packet to the task, and from the task's answer to the client. */
-#ifndef BPF_INGRESS_H
-#define BPF_INGRESS_H
+#pragma once
 
 #include "bpf/policy.h"
 #include "bpf/encap.h"
@@ -276,5 +275,3 @@ static __always_inline int answer(struct __sk_buff *skb, const struct packet *p,
 	add_stats(skb, p, f->backend, true, false);
 	return give_back(skb, p, f);
 }
-
-#endif

@@ -4,8 +4,7 @@
  *       previous table, too. Where the two differ, new flows are stored in "choices"; one that is not there belongs to
  *       the backend in the previous table, however often the backends changed since it began.
  */
-#ifndef BPF_LB_H
-#define BPF_LB_H
+#pragma once
 
 #include "bpf/handover.h"
 
@@ -345,5 +344,3 @@ static __always_inline __u32 choose_other(struct abi_service *s, const struct pa
 {
 	return pick_other(s, p, ip, takes);
 }
-
-#endif

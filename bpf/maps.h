@@ -3,8 +3,7 @@
  * Role: the maps that all programs share, pinned by name in one directory for each layout. The loader may change their
  *       sizes.
  */
-#ifndef BPF_MAPS_H
-#define BPF_MAPS_H
+#pragma once
 
 #include <stdbool.h>
 #include <linux/bpf.h>
@@ -244,5 +243,3 @@ static __always_inline void event_count(__u32 i)
 }
 
 #define event(name) event_count(EVENT_##name)
-
-#endif

@@ -6,8 +6,7 @@
  *         without knowing the numbers have the same name once in 2^28 cases (multilinear hashing). So names mean
  *         nothing on other nodes; hash_of6() is the same everywhere.
  */
-#ifndef BPF_NAMES6_H
-#define BPF_NAMES6_H
+#pragma once
 
 #include "bpf/packet.h"
 
@@ -67,5 +66,3 @@ static __always_inline __u32 hash_of6(const struct in6_addr *a)
 	x = (x ^ y) * 0xc4ceb9fe1a85ec53ULL;
 	return (__u32)(x >> 32);
 }
-
-#endif

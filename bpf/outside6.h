@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: what a task sends to the outside by IPv6. The host routes and masquerades it, as over IPv4. */
-#ifndef BPF_OUTSIDE6_H
-#define BPF_OUTSIDE6_H
+#pragma once
 
 #include "bpf/policy.h"
 #include "bpf/extension6.h"
@@ -67,5 +66,3 @@ static __noinline int outside6(struct __sk_buff *skb, const struct abi_iface *i)
 		return drop(DROP_ALLOW_TO);
 	return is_for_tunnels(skb) ? drop(DROP_TUNNEL_PORT) : TC_ACT_OK;
 }
-
-#endif

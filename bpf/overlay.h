@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: delivers packets to tasks on their networks, with service addresses translated back. */
-#ifndef BPF_OVERLAY_H
-#define BPF_OVERLAY_H
+#pragma once
 
 #include "bpf/ingress.h"
 
@@ -51,5 +50,3 @@ static __always_inline int to_endpoint(struct __sk_buff *skb, struct packet *p, 
 	add_net_stats(skb, p, ep->backend, false);
 	return to_task(skb, ifindex, mac, false);
 }
-
-#endif

@@ -5,8 +5,7 @@
  *        last 4 bytes of each address.
  * Scope: bpf/outside6.h has what leaves a network. Behind an extension header no ports are looked for.
  */
-#ifndef BPF_OVERLAY6_H
-#define BPF_OVERLAY6_H
+#pragma once
 
 #include <linux/ipv6.h>
 
@@ -134,5 +133,3 @@ SUBPROG int arrived6(struct __sk_buff *skb, const struct arrival *a)
 	ep = endpoint_of(a->vni, p.daddr);
 	return ep ? to_endpoint6(skb, &p, ep, &from->who) : drop(DROP_UNKNOWN_DST);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: parses an IPv4 packet and rewrites its IP header, for tc and XDP alike. Every drop goes through drop(). */
-#ifndef BPF_PACKET_H
-#define BPF_PACKET_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -387,6 +386,4 @@ static __always_inline void lower_hops(ctx_t *ctx, struct ipv6hdr *ip, __u8 hops
 	ip->hop_limit -= hops;
 	grown(ctx, ~(__u32)bpf_htons(hops));
 }
-#endif
-
 #endif

@@ -6,8 +6,7 @@
  * Cost: a task without a policy has .ruled zero, and nothing else is read. Else a TCP connection is looked up once, at
  *       its SYN, and twice if only a rule for its port may let it in.
  */
-#ifndef BPF_POLICY_H
-#define BPF_POLICY_H
+#pragma once
 
 #include "bpf/dial.h"
 
@@ -208,5 +207,3 @@ static __attribute__((noinline, unused)) bool takes_client(const struct packet *
 		source_of(p, &client);
 	return is_named(&i->who, RULE_FROM_ADDR, port, &client);
 }
-
-#endif

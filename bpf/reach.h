@@ -5,8 +5,7 @@
  *       parse4() has checked the same bounds (NAT, MALFORMED of set_macs), and helpers that fail for want of memory
  *       (TUNNEL).
  */
-#ifndef BPF_REACH_H
-#define BPF_REACH_H
+#pragma once
 
 #define ABI_REACH(X)                                                                                                   \
 	X(UPLINK, NO_BACKEND)                                                                                          \
@@ -73,5 +72,3 @@
 	X(TASK, ALLOW_FROM)                                                                                            \
 	X(TASK, ALLOW_TO)                                                                                              \
 	X(TASK, DEFAULT_DENY)
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: answers a packet with an ICMPv6 error, from the packet's destination address. */
-#ifndef BPF_REFUSE6_H
-#define BPF_REFUSE6_H
+#pragma once
 
 #include "bpf/tc.h"
 
@@ -58,5 +57,3 @@ static __always_inline int send_error6(struct __sk_buff *skb, const struct packe
 {
 	return make_error6(skb, p, type, mtu) ? drop(DROP_NAT) : bounce(skb);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: counters of a backend, by its index, one set for each CPU. */
-#ifndef BPF_STATS_H
-#define BPF_STATS_H
+#pragma once
 
 #include "bpf/packet.h"
 
@@ -69,5 +68,3 @@ static __always_inline void add_opened(const struct abi_flow *f, __u8 state, __u
 	if (now > f->seen_ns)
 		s->open_ns += now - f->seen_ns;
 }
-
-#endif

@@ -4,8 +4,7 @@
  * Offload: packets may be GSO packets and have CHECKSUM_PARTIAL: the kernel's helpers then correct the transport
  *          checksum. The IP header's checksum is computed here.
  */
-#ifndef BPF_TC_H
-#define BPF_TC_H
+#pragma once
 
 #include "bpf/packet.h"
 
@@ -162,5 +161,3 @@ static __always_inline int to_route(struct __sk_buff *skb, struct bpf_fib_lookup
 	}
 	return drop(DROP_NO_ROUTE);
 }
-
-#endif

@@ -5,8 +5,7 @@
  * How:  the entry stores what came in, in this CPU's "trace"; drops and exits add the verdict and send it. A program
  *       runs to its end on its CPU, so nothing else writes there meanwhile.
  */
-#ifndef BPF_TRACE_H
-#define BPF_TRACE_H
+#pragma once
 
 #include <linux/in.h>
 #include <linux/ip.h>
@@ -259,5 +258,3 @@ static __always_inline void trace_node(ctx_t *ctx, __be32 node, __u32 vni)
 	if (is_traced())
 		report_node(ctx, node, vni);
 }
-
-#endif

@@ -5,8 +5,7 @@
  * Route: device and next hop are in the node's entry in "nodes", which userspace keeps current. What exceeds the
  *        route's MTU goes through the VXLAN device, which can fragment; its frames look the same on the wire.
  */
-#ifndef BPF_TUNNEL_H
-#define BPF_TUNNEL_H
+#pragma once
 
 #include "bpf/packet.h"
 
@@ -250,5 +249,3 @@ static __always_inline bool is_tunnelled(ctx_t *ctx)
 	return (void *)(udp + 1) <= end && ip->protocol == IPPROTO_UDP && udp->dest == config.tunnel_port &&
 	       protocol_of(ctx) == bpf_htons(ETH_P_IP);
 }
-
-#endif

@@ -5,8 +5,7 @@
  * Sums: a frame from a socket of this machine (through a veth pair) may have an unfinished transport checksum, and no
  *       device here finishes it: is_unfinished().
  */
-#ifndef BPF_XDP_H
-#define BPF_XDP_H
+#pragma once
 
 #include "bpf/dial.h"
 
@@ -175,5 +174,3 @@ static __always_inline int forward(ctx_t *ctx, struct abi_runtime *rt, struct pa
 	rc = address_to(ctx, p, &d.t, &o);
 	return rc == DIALLED ? to_node(ctx, rt, d.t.node, &out) : rc;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the commands of the first level, in the order of the help. Each is in the file with its name. */
-#ifndef MESH_CLI_COMMANDS_H
-#define MESH_CLI_COMMANDS_H
+#pragma once
 
 #include "cli/core/command.h"
 
@@ -22,5 +21,3 @@ int complete_words(struct cli *c, int argc, char **argv);
 		&cmd_completion, &cmd_cp, &cmd_doctor, &cmd_drops, &cmd_events, &cmd_exec, &cmd_images, &cmd_info,     \
 		&cmd_inspect, &cmd_kill, &cmd_load, &cmd_logs, &cmd_ps, &cmd_pull, &cmd_restart, &cmd_rm, &cmd_rmi,    \
 		&cmd_run, &cmd_stats, &cmd_stop, &cmd_tag, &cmd_top, &cmd_trace, &cmd_version, &cmd_wait
-
-#endif

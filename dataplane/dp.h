@@ -11,8 +11,7 @@
  *          plane cannot be opened, all of it is refused until dp_close.
  * Life:    programs, maps, devices and routes outlive dp_close; dp_destroy removes them all.
  */
-#ifndef DATAPLANE_DP_H
-#define DATAPLANE_DP_H
+#pragma once
 
 #include <sys/types.h>
 
@@ -218,5 +217,3 @@ int dp_secrets_look(const char *name, bool call, struct dp_secrets *out) MESH_MU
 
 /* Statistics. Thread-safe; waits half a second at most, then gives the last figures. out must be cleared. */
 void dp_stats_get(struct dp *d, struct dp_stats *out);
-
-#endif

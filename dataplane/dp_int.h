@@ -3,8 +3,7 @@
  * Role:   what the parts of the data plane's thread share. Private to dataplane/dp*.c.
  * Thread: everything here belongs to the data plane's thread, but for the queue and the last statistics (lock).
  */
-#ifndef DATAPLANE_DP_INT_H
-#define DATAPLANE_DP_INT_H
+#pragma once
 
 #include <net/if.h>
 #include <pthread.h>
@@ -428,5 +427,3 @@ uint32_t dp_task_mtu(const struct dp *d, const struct dp_task *t, const struct d
 
 /* Looks at the host's listening ports; reports DP_HOST when anything of the host changed. */
 void dp_observe_ports(struct dp *d);
-
-#endif

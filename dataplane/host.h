@@ -3,8 +3,7 @@
  * Role:   what the machine itself looks like: its addresses, routes and listening ports, without what is ours.
  * Thread: the data plane's. host_ports reads sock_diag, and /proc only for sockets it has not seen before.
  */
-#ifndef DATAPLANE_HOST_H
-#define DATAPLANE_HOST_H
+#pragma once
 
 #include "dataplane/dp.h"
 #include "dataplane/netlink/sockdiag.h"
@@ -33,5 +32,3 @@ const struct dp_host_port *host_listens(const struct dp_host *h, uint8_t proto, 
  * would forget this node's keys while its data plane opens.
  */
 void dp_keys_look(const struct wire *w, struct dp_keys *out);
-
-#endif

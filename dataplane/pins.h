@@ -5,8 +5,7 @@
  *         process 1, and reached through /proc/1/root.
  * Thread: any; pins_mount() may fork a child that makes system calls only.
  */
-#ifndef DATAPLANE_PINS_H
-#define DATAPLANE_PINS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -18,5 +17,3 @@ int pins_mount(const char *dir, char **at, struct mesh_err *err) MESH_MUST_CHECK
 int pins_unmount(const char *dir);
 /* Will the next daemon find what is pinned at dir? */
 bool pins_last(const char *dir);
-
-#endif

@@ -5,8 +5,7 @@
  *        Whether two nodes can exchange packets by a device is not believed but tried: they have agreed on a session.
  * Turns: once around is a turn, and turns have numbers. So what a node said in an earlier one is not taken for news.
  */
-#ifndef DATAPLANE_REKEY_H
-#define DATAPLANE_REKEY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -49,5 +48,3 @@ static inline bool rekey_leads(enum rekey_step s)
 {
 	return s == REKEY_READY || rekey_by_second(s);
 }
-
-#endif

@@ -5,8 +5,7 @@
  * Owner:  only the ports we added are taken away again; what an operator reserved stays. Ports of an earlier run
  *         that are published no more stay reserved until reboot: nothing tells them from an operator's.
  */
-#ifndef DATAPLANE_RESERVE_H
-#define DATAPLANE_RESERVE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -41,5 +40,3 @@ void port_set_format(const struct port_set *s, struct buf *out);
 
 /* Makes want reserved beside what others reserved. ours is what we added so far; updated. */
 int reserve_apply(struct port_set *ours, const struct port_set *want) MESH_MUST_CHECK;
-
-#endif

@@ -5,8 +5,7 @@
  * Owner:  a struct dp_stats owns what it holds (sch_clear with dp_stats_schema).
  * Counts: since the programs were first loaded; a backend's since it got its place. They survive a restart of meshd.
  */
-#ifndef DATAPLANE_STATS_H
-#define DATAPLANE_STATS_H
+#pragma once
 
 #include "base/buf.h"
 #include "dataplane/state/state.h"
@@ -67,5 +66,3 @@ struct dp_stats {
 extern const struct schema dp_stats_schema;
 /* Prometheus text of s, appended. */
 void dp_stats_prom(const struct dp_stats *s, struct buf *out);
-
-#endif

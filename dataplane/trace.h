@@ -3,8 +3,7 @@
  * Role:   packets that "meshctl trace" and "meshctl drops" show: which ones, and what became of each, as plain objects.
  *         Pure.
  */
-#ifndef DATAPLANE_TRACE_H
-#define DATAPLANE_TRACE_H
+#pragma once
 
 #include "base/buf.h"
 #include "base/map.h"
@@ -70,5 +69,3 @@ struct dp_events {
 extern const struct schema dp_event_schema, dp_events_schema;
 /* Makes e, which is zeroed, report n lost events. reason: one word for where they were lost; text: a sentence. */
 void dp_event_set_lost(struct dp_event *e, uint64_t n, const char *reason, const char *text);
-
-#endif

@@ -7,8 +7,7 @@
  *         ever removed.
  * Thread: the data plane's. Every call blocks in the kernel; deleting devices takes about 30 ms a call.
  */
-#ifndef DATAPLANE_WIRE_H
-#define DATAPLANE_WIRE_H
+#pragma once
 
 #include "dataplane/netlink/kern.h"
 
@@ -66,5 +65,3 @@ int wire_route(struct wire *w, const struct wire_iface *i) MESH_MUST_CHECK;
 bool wire_adopt_name(struct wire *w, int ns, const char *host_name, char out[IFNAMSIZ]);
 /* The address an interface has inside ns already; false when it has none. */
 bool wire_adopt_addr(struct wire *w, int ns, const char *host_name, const char *name, struct ip_addr *ip);
-
-#endif

@@ -6,8 +6,7 @@
  * Pure:   no state.
  * Errors: MESH_E_INVALID; err says what is wrong and what to write.
  */
-#ifndef MESH_BASE_CRON_H
-#define MESH_BASE_CRON_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -29,5 +28,3 @@ int cron_parse(const char *text, struct cron *out, struct mesh_err *err) MESH_MU
  * pass. Others run once: a time that is left out when the clock changes, one that exists twice the first time.
  */
 int64_t cron_next(const struct cron *c, const struct zone *z, int64_t after);
-
-#endif

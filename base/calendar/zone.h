@@ -6,8 +6,7 @@
  * Units:  seconds since 1970; a local time is that of a clock which counts them in its zone.
  * Pure:   except zone_load, which reads a small file.
  */
-#ifndef MESH_BASE_ZONE_H
-#define MESH_BASE_ZONE_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -31,5 +30,3 @@ int32_t zone_offset(const struct zone *z, int64_t at);
  * is set forward, is the moment when that happens.
  */
 int64_t zone_instant(const struct zone *z, int64_t local);
-
-#endif

@@ -3,8 +3,7 @@
  * Role:   writes JSON as Go's encoder does; a cleanup attribute for JSON values. Pure.
  * Errors: none; text that is not UTF-8 is written unchanged.
  */
-#ifndef MESH_BASE_GOJSON_H
-#define MESH_BASE_GOJSON_H
+#pragma once
 
 #include <jansson.h>
 
@@ -18,5 +17,3 @@ static inline void json_clean(json_t **j)
 
 /* indent 0: all on one line. sorted: by key, else in the given order. */
 void json_put(struct buf *out, const json_t *v, int indent, bool sorted, bool escape_html);
-
-#endif

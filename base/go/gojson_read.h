@@ -6,8 +6,7 @@
  *        for a field the last counts, but structs and maps are merged. null empties a list or a map, and leaves other
  *        values as they were.
  */
-#ifndef MESH_BASE_GOJSON_READ_H
-#define MESH_BASE_GOJSON_READ_H
+#pragma once
 
 #include "base/err.h"
 #include "base/go/gojson.h"
@@ -39,5 +38,3 @@ int gojson_read(const char *text, size_t n, const struct go_field *type, json_t 
                 struct mesh_err *err) MESH_MUST_CHECK;
 /* The same for callers that check the type of each value that they use. NULL: text is no JSON. */
 json_t *gojson_tree(const char *text, size_t n, const struct go_field *type);
-
-#endif

@@ -6,8 +6,7 @@
  * Limits: depth, size of the tree and size of the output.
  * Errors: MESH_E_INVALID, in Go's words: "template parsing error: " or "template: : executing".
  */
-#ifndef MESH_BASE_GOTMPL_H
-#define MESH_BASE_GOTMPL_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -47,5 +46,3 @@ void gotmpl_print(struct buf *out, const json_t *v, int depth);
 char *gotmpl_text(const json_t *v);
 /* Makes a string of b's bytes, whatever they are; b is empty afterwards. */
 json_t *gotmpl_take(struct buf *b);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: shared by base/gotmpl*.c, and private to them: the tree, its parser, the functions. */
-#ifndef MESH_BASE_GOTMPL_INT_H
-#define MESH_BASE_GOTMPL_INT_H
+#pragma once
 
 #include "base/go/gotmpl.h"
 #include "base/schema.h"
@@ -41,5 +40,3 @@ void nodes_free(struct node *n);
 #define ARGS_MAX 17
 /* Go's own functions. */
 extern const struct gotmpl_functions gotmpl_builtin;
-
-#endif

@@ -3,8 +3,7 @@
  * Role:  IPv4 prefixes as numbers: parse, format, overlap. Pure values.
  * Units: addresses in host byte order.
  */
-#ifndef MESH_BASE_CIDR_H
-#define MESH_BASE_CIDR_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -36,5 +35,3 @@ static inline bool cidr_overlap(struct cidr a, struct cidr b)
 {
 	return cidr_has(a, b.base) || cidr_has(b, a.base);
 }
-
-#endif

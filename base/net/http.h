@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: parses HTTP/1.1 responses piece by piece; escapes text for requests. Pure. */
-#ifndef MESH_BASE_HTTP_H
-#define MESH_BASE_HTTP_H
+#pragma once
 
 #include "base/buf.h"
 #include "base/schema.h"
@@ -41,5 +40,3 @@ int http_parser_eof(struct http_parser *p, struct mesh_err *err) MESH_MUST_CHECK
 
 /* Escapes for a path segment or query value. Appends to out. */
 void url_escape(struct buf *out, const char *text);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: IP addresses as values, parsed from and written as text. Pure. Network byte order. */
-#ifndef MESH_BASE_IP_ADDR_H
-#define MESH_BASE_IP_ADDR_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -76,5 +75,3 @@ static inline bool ip_addr_from6(const struct ip_addr *net6, const struct ip_add
 	memcpy(v4->b + 12, v6->b + 12, 4);
 	return true;
 }
-
-#endif

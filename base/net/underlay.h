@@ -4,8 +4,7 @@
  *       IPv4 address, an IPv6 address is replaced by its name, from 240.0.0.0/5. Every node derives the same one
  *       (docs/decisions/0027-ipv6.md). Pure.
  */
-#ifndef MESH_BASE_UNDERLAY_H
-#define MESH_BASE_UNDERLAY_H
+#pragma once
 
 #include "base/net/ip_addr.h"
 
@@ -17,5 +16,3 @@ static inline bool underlay_is_name(const struct ip_addr *ip)
 }
 /* addr: nullable. MESH_E_INVALID. */
 int underlay_parse(const char *text, struct ip_addr *name, struct ip_addr *addr) MESH_MUST_CHECK;
-
-#endif

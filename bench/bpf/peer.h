@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: sizes and map entries of the balancer that bench/packet measures itself against. */
-#ifndef BENCH_BPF_PEER_H
-#define BENCH_BPF_PEER_H
+#pragma once
 
 #include <linux/types.h>
 
@@ -44,5 +43,3 @@ struct peer_rate {
 	__u64 since_ns, n;
 };
 enum { PEER_RATE_MAX = 2000000000 }; /* too high to matter here */
-
-#endif

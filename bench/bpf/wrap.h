@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: parameters from bench/packet to the wrapper for the next packets. */
-#ifndef BENCH_BPF_WRAP_H
-#define BENCH_BPF_WRAP_H
+#pragma once
 
 #include <linux/types.h>
 
@@ -22,5 +21,3 @@ struct wrap {
 	__u32 at;  /* offset of the inner frame: 0, or after the outer headers */
 	__u32 pad;
 };
-
-#endif

@@ -3,8 +3,7 @@
  * Role: the benchmark of single packets: cases (cases.c), their frames (frame.c), the node that receives them (node.c),
  *       the peer (peer.c), running and reporting (main.c). An error ends the process.
  */
-#ifndef BENCH_PACKET_H
-#define BENCH_PACKET_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -90,5 +89,3 @@ int peer_open(void);
 void peer_close(void);
 /* How often its flow table missed, on this CPU. */
 uint64_t peer_misses(void);
-
-#endif

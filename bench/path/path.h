@@ -8,8 +8,7 @@
  *        there is no noise to avoid.
  * Owner: namespaces and programs belong to this process, and vanish with it.
  */
-#ifndef BENCH_PATH_PATH_H
-#define BENCH_PATH_PATH_H
+#pragma once
 
 #include <netinet/in.h>
 #include <stdbool.h>
@@ -130,5 +129,3 @@ void load_guest(const struct bed *b, const struct ends *e, struct figure f[OP_MA
 
 /* ---- report.c ---- */
 void report(int rounds, const char *json_path);
-
-#endif

@@ -7,8 +7,7 @@
  * Errors: MESH_E_INVALID: "stack.yml:12: services.web.ports.0.target must be a integer". Valid keys that cannot be
  *         honoured are named in warnings.
  */
-#ifndef MESH_CLI_COMPOSE_COMPOSE_H
-#define MESH_CLI_COMPOSE_COMPOSE_H
+#pragma once
 
 #include <jansson.h>
 
@@ -58,5 +57,3 @@ int compose_plan(struct compose *c, const char *stack, json_t **out, struct mesh
 
 /* Writes the canonical form as YAML, with the keys in docker's order. */
 void compose_emit(const struct compose *c, struct buf *out);
-
-#endif

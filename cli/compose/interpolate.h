@@ -5,8 +5,7 @@
  * Owner:  results live in the arena. Pure: variables come from a callback.
  * Errors: docker's texts after "file:line: ".
  */
-#ifndef MESH_CLI_COMPOSE_INTERPOLATE_H
-#define MESH_CLI_COMPOSE_INTERPOLATE_H
+#pragma once
 
 #include "base/schema.h"
 #include "cli/compose/value.h"
@@ -28,5 +27,3 @@ int interpolate(struct arena *a, struct cv *root, const struct compose_env *env,
  */
 int interpolate_text(struct arena *a, const char *text, const struct compose_env *env, struct str_list *unset,
                      const char **out, const char **need) MESH_MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * Role: recognises characters that editors, chats and web pages put into stack files and that YAML cannot read. Pure;
  *       text is UTF-8.
  */
-#ifndef MESH_CLI_COMPOSE_MISTAKES_H
-#define MESH_CLI_COMPOSE_MISTAKES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -13,5 +12,3 @@
 const char *yaml_mistake(const char *text, size_t len, size_t *line, size_t last);
 /* The same for a value without quotes that YAML accepts, like "image:<no-break space>nginx". */
 const char *plain_mistake(const char *value, size_t len);
-
-#endif

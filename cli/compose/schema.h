@@ -3,8 +3,7 @@
  * Role:   the table of keys in stack files, used for checking, the canonical form, merging and printing. Private to
  *         this folder.
  */
-#ifndef MESH_CLI_COMPOSE_SCHEMA_H
-#define MESH_CLI_COMPOSE_SCHEMA_H
+#pragma once
 
 #include "cli/compose/compose.h"
 
@@ -115,5 +114,3 @@ json_t *plan_labels(const struct plan *p, const struct cv *labels);
 json_t *json_dict(const struct cv *dict);
 json_t *json_list(const struct cv *list);
 int64_t duration_of(const struct cv *v);
-
-#endif

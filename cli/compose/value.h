@@ -5,8 +5,7 @@
  * Errors: cv_fail gives "stack.yml:12: <message>".
  * Limits: an arena counts its contents; readers of foreign text stop at COMPOSE_MAX_*.
  */
-#ifndef MESH_CLI_COMPOSE_VALUE_H
-#define MESH_CLI_COMPOSE_VALUE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -101,5 +100,3 @@ int yaml_read(struct arena *a, const char *file, const char *text, size_t len, s
               struct mesh_err *err) MESH_MUST_CHECK;
 /* Finds the type of a plain scalar: sets kind, i, f. */
 void yaml_resolve(struct cv *v);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: exec: runs a command in a running container, with our terminal or pipes. */
-#ifndef MESH_CLI_EXEC_H
-#define MESH_CLI_EXEC_H
+#pragma once
 
 #include "cli/core/command.h"
 
@@ -17,5 +16,3 @@ int attach_terminal(struct cli *c, const char *kind, const char *id, int sock, c
 /* Connects standard input, output and error with a raw connection until it ends. */
 int attach_pump(int sock, const uint8_t *early, size_t early_len, bool tty, bool use_stdin,
                 struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

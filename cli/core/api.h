@@ -4,8 +4,7 @@
  * Owner:  returned values are new references of the caller (JSON_CLEAN).
  * Errors: "Error response from daemon: <message>", with the code that belongs to the HTTP status.
  */
-#ifndef MESH_CLI_API_H
-#define MESH_CLI_API_H
+#pragma once
 
 #include <jansson.h>
 #include <stdio.h>
@@ -50,5 +49,3 @@ void jdel(json_t *o, const char *path);
 /* Is the text UTF-8, as JSON requires? */
 bool json_text_ok(const char *text);
 char *json_line(const json_t *v);
-
-#endif

@@ -6,8 +6,7 @@
  * Thread: one; may block (this is a command line tool).
  * Errors: a command returns 0, a positive exit status, or a negative code with err filled; main then prints err.
  */
-#ifndef MESH_CLI_COMMAND_H
-#define MESH_CLI_COMMAND_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -104,5 +103,3 @@ void help_print(const struct command *cmd, const char *path);
 /* The name most similar to a mistyped word, or NULL. */
 const char *suggest(const char *word, const char *const *names, size_t n);
 const struct command *command_find(const struct command *in, const char *name);
-
-#endif

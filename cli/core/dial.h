@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: connects to daemons: unix:///path, tcp://host:port (with $DOCKER_TLS_VERIFY: TLS), ssh://[user@]host. */
-#ifndef MESH_CLI_DIAL_H
-#define MESH_CLI_DIAL_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -11,5 +10,3 @@
 int dial(const char *host, struct mesh_err *err) MESH_MUST_CHECK;
 /* A connection ended too early, with error rc: says why, if it is known. begun: an answer had begun. Returns the code. */
 int dial_lost(const char *host, bool begun, int rc, struct mesh_err *err);
-
-#endif

@@ -4,8 +4,7 @@
  *         docker's client: json, join, split, upper, lower, title, truncate, pad.
  * Errors: MESH_E_INVALID, in docker's words: "template parsing error: " or "template: : executing".
  */
-#ifndef MESH_CLI_FORMAT_H
-#define MESH_CLI_FORMAT_H
+#pragma once
 
 #include <jansson.h>
 #include <stdbool.h>
@@ -41,5 +40,3 @@ int list_print(const struct list_view *view, const json_t *rows, const char *for
                struct mesh_err *err) MESH_MUST_CHECK;
 /* Prints what inspect commands do: an indented array, or the template for each item. */
 int inspect_print(const json_t *items, const char *format, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -7,8 +7,7 @@
  * Errors: -errno of the socket; MESH_E_PROTOCOL when the peer does not speak HTTP. An error status is not an error
  *         here.
  */
-#ifndef MESH_CLI_HTTP_H
-#define MESH_CLI_HTTP_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -52,5 +51,3 @@ int http_call(struct http *h, const struct http_request *req, int *status, struc
               struct mesh_err *err) MESH_MUST_CHECK;
 /* After an upgrade: the caller now owns the socket. early: bytes received after the headers. */
 int http_take(struct http *h, struct buf *early);
-
-#endif

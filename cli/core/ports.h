@@ -4,8 +4,7 @@
  *         API's ports have no address; the label mesh.publish.addresses has those of all ports of a service. Pure.
  * Errors: MESH_E_INVALID when the label cannot say what the ports ask for. An address is never dropped.
  */
-#ifndef MESH_CLI_PORTS_H
-#define MESH_CLI_PORTS_H
+#pragma once
 
 #include <jansson.h>
 #include <stdbool.h>
@@ -21,5 +20,3 @@
 int ports_bind(json_t *ports, json_t *labels, struct mesh_err *err) MESH_MUST_CHECK;
 /* Are both the same port, whatever their addresses? */
 bool ports_same(const json_t *a, const json_t *b);
-
-#endif

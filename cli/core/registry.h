@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: names of images, and credentials for registries from the file of docker login. The caller frees the results. */
-#ifndef MESH_CLI_REGISTRY_H
-#define MESH_CLI_REGISTRY_H
+#pragma once
 
 /* Returns the image's name, with ":latest" if it has no tag. */
 char *image_with_tag(const char *image);
@@ -9,5 +8,3 @@ char *image_with_tag(const char *image);
 char *registry_auth(const char *image);
 /* The value of X-Registry-Config: the credentials of all registries in that file. */
 char *registry_config(void);
-
-#endif

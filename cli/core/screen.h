@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: progress lines. A terminal gets them rewritten in place, other outputs get a line for each change. */
-#ifndef MESH_CLI_SCREEN_H
-#define MESH_CLI_SCREEN_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -20,5 +19,3 @@ void screen_line(struct screen *s, const char *id, const char *text);
 void screen_free(struct screen *s);
 /* "action [====>    ]" */
 void screen_bar(char *out, size_t cap, const char *action, int64_t done, int64_t total);
-
-#endif

@@ -4,8 +4,7 @@
  *         a function for each argument.
  * Owner:  char * results belong to the caller.
  */
-#ifndef MESH_CLI_SHOW_H
-#define MESH_CLI_SHOW_H
+#pragma once
 
 #include <jansson.h>
 
@@ -76,5 +75,3 @@ int frames_feed(struct frames *f, const uint8_t *p, size_t n, frame_fn fn, void 
 	{                                                                                                              \
 		"quiet", 'q', F_BOOL, NULL, NULL, "Only display IDs"                                                   \
 	}
-
-#endif

@@ -4,8 +4,7 @@
  * Owner:  results are new references.
  * Errors: MESH_E_INVALID; in docker's words where it has the same error.
  */
-#ifndef MESH_CLI_SPEC_H
-#define MESH_CLI_SPEC_H
+#pragma once
 
 #include <jansson.h>
 
@@ -43,5 +42,3 @@ int spec_env(const struct str_list *files, const struct str_list *vars, json_t *
              struct mesh_err *err) MESH_MUST_CHECK;
 /* "net_admin" -> "CAP_NET_ADMIN" */
 char *spec_capability(const char *text);
-
-#endif

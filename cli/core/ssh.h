@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: connections to daemons through ssh, where "meshctl system dial-stdio" on the other machine passes them on. */
-#ifndef MESH_CLI_SSH_H
-#define MESH_CLI_SSH_H
+#pragma once
 
 #include "base/err.h"
 
@@ -15,5 +14,3 @@ struct ssh_call {
 };
 /* "ssh://[user@]host[:port][/path/of/the/socket]". Pure. */
 int ssh_parse(const char *url, struct ssh_call *out, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

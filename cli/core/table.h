@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: aligns columns of text like Go's tabwriter does for docker (cells at least 10 wide, 3 apart). Pure. */
-#ifndef MESH_CLI_TABLE_H
-#define MESH_CLI_TABLE_H
+#pragma once
 
 #include "base/buf.h"
 
@@ -11,5 +10,3 @@ void table_format(const char *text, struct buf *out);
 void table_format_min(const char *text, size_t min, struct buf *out);
 /* The width of the text on a terminal, in columns. */
 size_t text_width(const char *s, size_t n);
-
-#endif

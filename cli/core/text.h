@@ -3,8 +3,7 @@
  * Role:   reads env files. Pure.
  * Errors: MESH_E_INVALID with the file's name and the line.
  */
-#ifndef MESH_CLI_TEXT_H
-#define MESH_CLI_TEXT_H
+#pragma once
 
 #include "base/buf.h"
 #include "base/schema.h"
@@ -19,5 +18,3 @@
 typedef int (*env_put_fn)(void *arg, const char *name, const char *value, struct mesh_err *err);
 int env_text_read(struct buf *text, const char *name, env_put_fn put, void *arg, struct str_list *warnings,
                   struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -5,8 +5,7 @@
  * Files:  ca.pem, cert.pem and key.pem in one directory, as docker's client has them.
  * Thread: a thread of its own carries the bytes of each connection, until the process ends.
  */
-#ifndef MESH_CLI_TLS_H
-#define MESH_CLI_TLS_H
+#pragma once
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -24,5 +23,3 @@ const char *tls_reason(void);
 
 /* Makes a key of the curve P-256. pem: "EC PRIVATE KEY", to be wiped; public_key: SubjectPublicKeyInfo. */
 int tls_key_make(struct buf *pem, struct bytes *public_key, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * Role:   parses and prints quantities as Go and docker do. Pure.
  * Units:  sizes in bytes, cpus in billionths, times in ns since 1970.
  */
-#ifndef MESH_CLI_UNITS_H
-#define MESH_CLI_UNITS_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -26,5 +25,3 @@ void format_bytes(double bytes, char *out, size_t cap);
 void format_size(double bytes, int digits, char *out, size_t cap);
 /* Like Go's time.String in UTC: "2026-11-20 12:58:08.381821786 +0000 utc". */
 void format_time(int64_t ns, char *out, size_t cap);
-
-#endif

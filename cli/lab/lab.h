@@ -7,8 +7,7 @@
  * Thread: one; blocks. Needs root.
  * Errors: the text names the log or command that tells more.
  */
-#ifndef MESH_CLI_LAB_LAB_H
-#define MESH_CLI_LAB_LAB_H
+#pragma once
 
 #include <stdbool.h>
 #include <sys/types.h>
@@ -93,5 +92,3 @@ int lab_sweep(const char *name, struct mesh_err *err) MESH_MUST_CHECK;
 /* Runs a program with text as its input (may be NULL). Its output becomes the error's text. */
 int lab_run(const char *const *argv, const char *text, struct mesh_err *err) MESH_MUST_CHECK;
 int lab_mkdirs(const char *path, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

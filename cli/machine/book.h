@@ -5,8 +5,7 @@
  * Owner:  a machine is {"Target","Options":[...],"NodeID","Name","Cluster"}; results are new references.
  * Errors: the text names the file.
  */
-#ifndef MESH_CLI_MACHINE_BOOK_H
-#define MESH_CLI_MACHINE_BOOK_H
+#pragma once
 
 #include <jansson.h>
 
@@ -23,5 +22,3 @@ const json_t *book_find(const json_t *machines, const char *word);
 void book_remote(const json_t *machine, bool single, struct remote *out);
 /* Gives r a shared connection. */
 void book_share(struct remote *r);
-
-#endif

@@ -5,8 +5,7 @@
  * Owner:  struct cluster owns its connection.
  * Thread: one. Blocks.
  */
-#ifndef MESH_CLI_MACHINE_CLUSTER_H
-#define MESH_CLI_MACHINE_CLUSTER_H
+#pragma once
 
 #include "cli/machine/book.h"
 
@@ -31,5 +30,3 @@ const json_t *cluster_node(const struct cluster *cl, const char *id); /* borrowe
 int node_rank(const json_t *node);
 /* Reads both clocks: the other one, asked between the times t0 and t1 here, said first and last. */
 void clock_between(int64_t t0, int64_t t1, int64_t first, int64_t last, int64_t *ahead, int64_t *error);
-
-#endif

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the commands below `meshctl machine`, each in the file with its name. */
-#ifndef MESH_CLI_MACHINE_COMMANDS_H
-#define MESH_CLI_MACHINE_COMMANDS_H
+#pragma once
 
 #include "cli/core/command.h"
 
 extern const struct command cmd_machine_add, cmd_machine_rm, cmd_machine_upgrade;
-
-#endif

@@ -5,8 +5,7 @@
  * Errors: MESH_E_PROTOCOL when the text is not whole.
  * Units:  clocks in ns.
  */
-#ifndef MESH_CLI_MACHINE_FACTS_H
-#define MESH_CLI_MACHINE_FACTS_H
+#pragma once
 
 #include <jansson.h>
 #include <stdbool.h>
@@ -57,5 +56,3 @@ enum work {
 unsigned facts_work(const json_t *facts, const struct wanted *w);
 /* The address that other nodes shall use: the one that reaches the managers or, without any, ssh. "": the daemon chooses. */
 const char *facts_address(const json_t *facts, char out[FACT_WORD]);
-
-#endif

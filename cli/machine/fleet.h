@@ -4,8 +4,7 @@
  * Owner:  struct machine owns its fields.
  * Thread: machine_say and the functions given to fleet_each run in any thread, the others in the first one.
  */
-#ifndef MESH_CLI_MACHINE_FLEET_H
-#define MESH_CLI_MACHINE_FLEET_H
+#pragma once
 
 #include <pthread.h>
 
@@ -53,5 +52,3 @@ int machine_check(struct machine *m, struct mesh_err *err) MESH_MUST_CHECK;
 int machine_install(struct machine *m, struct mesh_err *err) MESH_MUST_CHECK;
 /* Waits until the node's daemon has chosen its driver; then facts_judge_driver decides. */
 int machine_await_driver(struct machine *m, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

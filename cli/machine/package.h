@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: finds the package that a machine gets: one that was named, one beside this program, or the files installed here. */
-#ifndef MESH_CLI_MACHINE_PACKAGE_H
-#define MESH_CLI_MACHINE_PACKAGE_H
+#pragma once
 
 #include <jansson.h>
 #include <stdbool.h>
@@ -27,5 +26,3 @@ bool package_is_deb(const char *name);
 /* *out is borrowed from p. The error says why no file fits, and how to make one. */
 int package_find(struct packages *p, const json_t *facts, const char **out, struct mesh_err *err) MESH_MUST_CHECK;
 void packages_fini(struct packages *p);
-
-#endif

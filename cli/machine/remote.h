@@ -6,8 +6,7 @@
  * Thread: one for each machine. Blocks.
  * Errors: the last line of what ssh or the script wrote to stderr.
  */
-#ifndef MESH_CLI_MACHINE_REMOTE_H
-#define MESH_CLI_MACHINE_REMOTE_H
+#pragma once
 
 #include <sys/types.h>
 
@@ -45,5 +44,3 @@ int remote_api(struct remote *r, struct cli *c, struct mesh_err *err) MESH_MUST_
 void remote_api_fini(struct cli *c);
 /* The first arguments of ssh and scp, up to where the target belongs; the caller frees the list. */
 void remote_options(const struct remote *r, struct str_list *out);
-
-#endif

@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the texts of the scripts check.sh, install.sh, remove.sh (run on other machines) and pack.sh, describe.sh (run here). */
-#ifndef MESH_CLI_MACHINE_SCRIPTS_H
-#define MESH_CLI_MACHINE_SCRIPTS_H
+#pragma once
 
 extern const char script_check[], script_install[], script_remove[], script_pack[], script_describe[];
-
-#endif

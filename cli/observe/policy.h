@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: "meshctl policy record", and the rules that it proposes for what was seen. */
-#ifndef MESH_CLI_POLICY_H
-#define MESH_CLI_POLICY_H
+#pragma once
 
 #include <jansson.h>
 
@@ -16,5 +15,3 @@ extern const struct command policy_record_command;
  */
 void policy_propose(const json_t *services, const json_t *calls, const struct str_list *named, bool to,
                     struct buf *out);
-
-#endif

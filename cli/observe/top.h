@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: "meshctl top" without a container: the live traffic of the whole cluster. top_rows is pure. */
-#ifndef MESH_CLI_TOP_H
-#define MESH_CLI_TOP_H
+#pragma once
 
 #include <jansson.h>
 
@@ -19,5 +18,3 @@ int top_traffic(struct cli *c, struct mesh_err *err) MESH_MUST_CHECK;
 
 #define TOP_FLAG_COUNT 4
 extern const struct flag top_flags[TOP_FLAG_COUNT];
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: shows how far a service is from its spec, and waits until it has converged (docker's texts and bars). */
-#ifndef MESH_CLI_PROGRESS_H
-#define MESH_CLI_PROGRESS_H
+#pragma once
 
 #include "cli/core/command.h"
 
@@ -12,5 +11,3 @@
 int progress_service(struct cli *c, const char *name, bool quiet, struct mesh_err *err) MESH_MUST_CHECK;
 /* The same after a new spec was sent: an update that is rolled back is an error, too. */
 int progress_update(struct cli *c, const char *name, bool quiet, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

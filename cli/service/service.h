@@ -3,8 +3,7 @@
  * Role:   creating and changing services; shared by service*.c.
  * Owner:  results are new references or heap strings of the caller.
  */
-#ifndef MESH_CLI_SERVICE_H
-#define MESH_CLI_SERVICE_H
+#pragma once
 
 #include <jansson.h>
 
@@ -32,5 +31,3 @@ bool service_pin_image(struct cli *c, json_t *spec, const char *headers);
 bool service_tag_image(json_t *spec);
 int service_rollback(struct cli *c, const char *name, const char *query, bool detach, bool quiet,
                      struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -4,8 +4,7 @@
  * Paths: "TaskTemplate.ContainerSpec.Env". Objects on the path are created when a value is set. Flags that are not
  *        given change nothing.
  */
-#ifndef CLI_SERVICE_SPEC_H
-#define CLI_SERVICE_SPEC_H
+#pragma once
 
 #include "cli/core/api.h"
 #include "cli/service/service.h"
@@ -32,5 +31,3 @@ int spec_host_json(const char *text, json_t **out, struct mesh_err *err) MESH_MU
 int spec_capability_json(const char *text, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
 int spec_network_id(struct cli *c, json_t *n, struct mesh_err *err) MESH_MUST_CHECK;
 int spec_file_ids(struct cli *c, json_t *refs, const char *kind, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

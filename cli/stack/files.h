@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: reads the files of --compose-file, each within COMPOSE_MAX_FILE, and merges them into one. */
-#ifndef MESH_CLI_STACK_FILES_H
-#define MESH_CLI_STACK_FILES_H
+#pragma once
 
 #include <limits.h>
 
@@ -21,5 +20,3 @@ int stack_files_load(struct cli *c, struct stack_files *in, bool raw, struct mes
 void stack_files_fini(struct stack_files *in);
 /* Prints each warning once, to standard error. */
 void stack_print_warnings(struct compose *compose);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: shared by the stack commands. */
-#ifndef MESH_CLI_STACK_H
-#define MESH_CLI_STACK_H
+#pragma once
 
 #include <jansson.h>
 
@@ -24,5 +23,3 @@ bool stack_same_spec(const json_t *a, const json_t *b);
 int stack_build(struct cli *c, json_t *plan, struct mesh_err *err) MESH_MUST_CHECK;
 void pause_ms(int ms);
 int64_t mono_ms(void);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: what the files of "meshctl swarm" share. */
-#ifndef MESH_CLI_SWARM_H
-#define MESH_CLI_SWARM_H
+#pragma once
 
 #include <jansson.h>
 
@@ -11,5 +10,3 @@ extern const struct command swarm_ca;
 
 /* Sends the spec in swarm, an answer of GET /swarm, as an update. rotate: "worker", "manager", "key" or "". */
 int swarm_update(struct cli *c, json_t *swarm, const char *rotate, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

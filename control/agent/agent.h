@@ -13,8 +13,7 @@
  * Standalone: a container of docker run (standalone/). It belongs to its node: managers know only the addresses that it
  *             leases, and it keeps running when the node joins or leaves a cluster.
  */
-#ifndef CONTROL_AGENT_AGENT_H
-#define CONTROL_AGENT_AGENT_H
+#pragma once
 
 #include <uv.h>
 
@@ -383,5 +382,3 @@ const char *agent_apparmor(const struct agent *a, const struct md_task *t);
 
 /* This machine: hostname, platform, CPUs, memory, engine version, published ports. out must be zeroed. */
 void agent_describe(struct agent *a, struct md_node_description *out);
-
-#endif

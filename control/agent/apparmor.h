@@ -2,12 +2,9 @@
 /*
  * Role: loads the AppArmor profile of containers where the kernel has AppArmor, as docker's engine does when it starts.
  */
-#ifndef CONTROL_AGENT_APPARMOR_H
-#define CONTROL_AGENT_APPARMOR_H
+#pragma once
 
 #include "control/agent/core/agent_state.h"
 
 /* Loads the profile of containers if it is missing. false: this machine has no AppArmor, or the profile cannot be loaded. Blocks. */
 bool apparmor_load(const char *run_dir);
-
-#endif

@@ -4,8 +4,7 @@
  *         directory of its overlay. Mount points that the runtime created there are left out.
  * Blocks: reads directories; for the thread pool.
  */
-#ifndef CONTROL_AGENT_CHANGES_H
-#define CONTROL_AGENT_CHANGES_H
+#pragma once
 
 #include "base/schema.h"
 
@@ -25,5 +24,3 @@ bool agent_mounts_read(const char *config_path, struct str_list *out);
 /* task_dir has upper/ and config.json; lower is the image's root. out is zeroed before. */
 void agent_changes_read(const char *task_dir, const char *lower, struct agent_changes *out);
 void agent_changes_clear(struct agent_changes *c);
-
-#endif

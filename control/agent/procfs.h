@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: processes and resource use, as the kernel reports them. */
-#ifndef CONTROL_AGENT_PROCFS_H
-#define CONTROL_AGENT_PROCFS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -40,5 +39,3 @@ struct proc_load {
 int proc_load_read(int pid, struct proc_load *out) MESH_MUST_CHECK;
 /* Packets of handshakes that its listening sockets have dropped so far, mostly because their queue was full. */
 uint64_t proc_listen_drops(int pid);
-
-#endif

@@ -8,8 +8,7 @@
  * Folders: each calls only those after it: router.c; system/, images/, engine/, mesh/, swarm/ (the handlers); common/;
  *          access/ (what a request's user may do and see); http/.
  */
-#ifndef CONTROL_API_API_H
-#define CONTROL_API_API_H
+#pragma once
 
 #include <uv.h>
 
@@ -20,5 +19,3 @@
 /* -EADDRINUSE when another daemon answers on the socket. */
 int api_open(uv_loop_t *loop, const struct api_socket *at, const struct api_ops *ops, void *arg, struct api **out,
              struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the table of routes. */
-#ifndef CONTROL_API_ROUTER_H
-#define CONTROL_API_ROUTER_H
+#pragma once
 
 #include "control/api/http/http.h"
 
@@ -14,5 +13,3 @@ int api_path_split(const char *url, int *minor, const char **path, struct mesh_e
 const struct route *api_route_find(const char *method, const char *path, char *arg[REQ_ARGS], bool *known);
 /* The rows of the table; NULL after the last. */
 const struct route *api_route_at(size_t i);
-
-#endif

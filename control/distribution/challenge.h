@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: reads what has to do with access to a registry: WWW-Authenticate, tokens, authfiles. Pure; bounded. */
-#ifndef CONTROL_DISTRIBUTION_CHALLENGE_H
-#define CONTROL_DISTRIBUTION_CHALLENGE_H
+#pragma once
 
 #include <stddef.h>
 
@@ -31,5 +30,3 @@ struct credentials { /* NULL: none */
 /* Reads the only entry of an authfile as image_auth_file writes it. */
 int credentials_read(const char *json, size_t n, struct credentials *out, struct mesh_err *err) MESH_MUST_CHECK;
 void credentials_wipe(struct credentials *c);
-
-#endif

@@ -3,8 +3,7 @@
  * Role: reads an image's configuration (OCI image spec, Docker image spec v1.2) from JSON. The input is untrusted; its
  *       size is limited.
  */
-#ifndef CONTROL_DISTRIBUTION_CONFIG_H
-#define CONTROL_DISTRIBUTION_CONFIG_H
+#pragma once
 
 #include "base/go/gojson_read.h"
 #include "control/model/model.h"
@@ -55,5 +54,3 @@ int image_auth_file(const char *host, const char *header, char **out, struct mes
  * registries). NULL: there are none. The caller wipes and frees them.
  */
 char *image_auth_of(const char *config, const char *ref);
-
-#endif

@@ -3,8 +3,7 @@
  * Role: reads from manifests and indexes which members of an archive make up its images. The input is untrusted; its
  *       size is limited.
  */
-#ifndef CONTROL_DISTRIBUTION_MANIFEST_H
-#define CONTROL_DISTRIBUTION_MANIFEST_H
+#pragma once
 
 #include "base/schema.h"
 
@@ -53,5 +52,3 @@ int image_document_read(const char *json, size_t n, bool *index, struct mesh_err
 int image_manifest_oci(const char *json, size_t n, struct image_parts *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* The JSON of a manifest or an index, with its keys in their usual spelling. NULL: it is no JSON. */
 struct json_t *image_document_tree(const char *json, size_t n);
-
-#endif

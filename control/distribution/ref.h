@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: image names as docker reads them, [domain/]path[:tag][@digest], and platforms. Pure. */
-#ifndef CONTROL_DISTRIBUTION_REF_H
-#define CONTROL_DISTRIBUTION_REF_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -18,5 +17,3 @@ int image_platform_parse(const char *text, char parts[3][32], struct mesh_err *e
 bool image_ref_on_loopback(const char *normalized);
 /* "docker.io/library/nginx:latest" -> "nginx:latest". */
 void image_ref_familiar(const char *normalized, char out[512]);
-
-#endif

@@ -4,8 +4,7 @@
  *         concludes from all reports. doctor_find is pure: reports in, findings out.
  * Owner:  the schemas' objects own everything in them (sch_clear).
  */
-#ifndef CONTROL_DOCTOR_FINDINGS_H
-#define CONTROL_DOCTOR_FINDINGS_H
+#pragma once
 
 #include "control/model/model.h"
 
@@ -83,5 +82,3 @@ extern const struct schema doctor_findings_schema;
 
 /* nodes[0] is the manager that asks; versions are compared with its own. port: the tunnel's UDP port. */
 void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struct doctor_findings *out);
-
-#endif

@@ -5,8 +5,7 @@
  *         "maybe".
  * Limit:  rules of iptables-legacy are not in the ruleset.
  */
-#ifndef CONTROL_DOCTOR_FIREWALL_H
-#define CONTROL_DOCTOR_FIREWALL_H
+#pragma once
 
 #include <jansson.h>
 
@@ -30,5 +29,3 @@ struct fw_finding {
  * our own and are skipped.
  */
 bool firewall_drops(const json_t *ruleset, const struct fw_packet *p, const char *mark, struct fw_finding *out);
-
-#endif

@@ -4,8 +4,7 @@
  *       packet passes, then the link's MTU, then a binary search. A size is lost after MTU_TRIES tries without an
  *       answer.
  */
-#ifndef CONTROL_DOCTOR_MTU_H
-#define CONTROL_DOCTOR_MTU_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -24,5 +23,3 @@ void mtu_begin(struct mtu_search *s, unsigned least, unsigned most);
 /* Size of the next try; 0 when the search is over. */
 unsigned mtu_next(const struct mtu_search *s);
 void mtu_result(struct mtu_search *s, bool passed);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: finds and reads the members of a tar archive, or the files of an OCI layout, without unpacking the archive. */
-#ifndef CONTROL_IMAGE_ARCHIVE_H
-#define CONTROL_IMAGE_ARCHIVE_H
+#pragma once
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -29,5 +28,3 @@ bool archive_find(const struct archive *b, const char *name,
                   struct archive_place *out); /* the caller frees out->path */
 /* Appends the data of a member to out. MESH_E_INVALID: not found, or larger than 4 MiB. */
 int archive_read(const struct archive *b, const char *name, struct buf *out, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

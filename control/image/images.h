@@ -14,8 +14,7 @@
  * Names:   as in Docker: "nginx" means docker.io/library/nginx:latest, and is shown as "nginx:latest".
  * Loop:    libuv. Slow work runs in child processes or on the thread pool; callbacks run on the loop's thread.
  */
-#ifndef CONTROL_IMAGE_IMAGES_H
-#define CONTROL_IMAGE_IMAGES_H
+#pragma once
 
 #include <uv.h>
 
@@ -233,5 +232,3 @@ void images_inspect_remote(struct images *im, const char *ref, const char *auth,
  */
 void images_login(struct images *im, const char *host, const char *json, images_progress accepted, images_cb cb,
                   void *arg);
-
-#endif

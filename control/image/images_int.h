@@ -5,8 +5,7 @@
  *       job. Pulls and loads share unpack.h; keep_uv.c adds the images of a job to the store.
  * Life: job_end and job_fail call the callbacks of a job, then free it.
  */
-#ifndef CONTROL_IMAGE_IMAGES_INT_H
-#define CONTROL_IMAGE_IMAGES_INT_H
+#pragma once
 
 #include "base/map.h"
 #include "base/mem.h"
@@ -190,5 +189,3 @@ bool image_verify(const char *dir, const char *digest, const char *id);
 /* ---- keep_uv.c ---- */
 /* Adds n images to the store and ends the job. v is borrowed until then. */
 void job_keep(struct job *j, const struct new_image *v, size_t n);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: a pull, which gets its image from another node (node_uv.c) or from the registry (pull_uv.c). */
-#ifndef CONTROL_IMAGE_PULL_H
-#define CONTROL_IMAGE_PULL_H
+#pragma once
 
 #include "control/image/unpack.h"
 
@@ -26,5 +25,3 @@ void pull_from_node(struct job *j);
 /* For check_list and check_image, when another node has sent the archive. */
 int node_check_list(struct pull *p, struct mesh_err *err) MESH_MUST_CHECK;
 int node_check_image(struct pull *p, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: what pulls and loads share: they read which images an archive or layout has, and unpack their layers. */
-#ifndef CONTROL_IMAGE_UNPACK_H
-#define CONTROL_IMAGE_UNPACK_H
+#pragma once
 
 #include "control/image/archive.h"
 #include "control/image/images_int.h"
@@ -45,5 +44,3 @@ void unpack_rest(struct unpack *u);
 void unpack_resume(struct job *j);
 /* Forgets what the job has read and unpacked so far. */
 void unpack_clear(struct unpack *u);
-
-#endif

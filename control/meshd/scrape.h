@@ -5,8 +5,7 @@
  *         while a task serves that published port; else 503.
  * Loop:   libuv; one request a connection, of at most 4 KiB, within 10 s.
  */
-#ifndef CONTROL_MESHD_SCRAPE_H
-#define CONTROL_MESHD_SCRAPE_H
+#pragma once
 
 #include <uv.h>
 
@@ -33,5 +32,3 @@ int scrape_open(uv_loop_t *loop, const char *addr, const struct scrape_ops *ops,
                 struct mesh_err *err) MESH_MUST_CHECK;
 /* NULL is allowed. The memory is freed by the loop. */
 void scrape_close(struct scrape *s);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: what happens before the daemon stops. */
-#ifndef CONTROL_MESHD_SHUTDOWN_H
-#define CONTROL_MESHD_SHUTDOWN_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -9,5 +8,3 @@
 void shutdown_begin(struct meshd *m, bool certain, void (*then)(struct meshd *m));
 /* Ends the wait; only while m->shutdown is set. */
 void shutdown_hurry(struct meshd *m);
-
-#endif

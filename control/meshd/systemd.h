@@ -2,8 +2,7 @@
 /*
  * Role: what systemd passes to a service and wants to hear from it. Under another service manager, or none, all of this does nothing.
  */
-#ifndef CONTROL_MESHD_SYSTEMD_H
-#define CONTROL_MESHD_SYSTEMD_H
+#pragma once
 
 #include <limits.h>
 
@@ -16,5 +15,3 @@
 int systemd_take(char path[PATH_MAX], struct mesh_err *err) MESH_MUST_CHECK;
 /* "READY=1" or "STOPPING=1". */
 void systemd_tell(const char *state);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: values in the spec of a container that the manager checks and the agent uses. Pure. */
-#ifndef CONTROL_MODEL_CONTAINER_VALUES_H
-#define CONTROL_MODEL_CONTAINER_VALUES_H
+#pragma once
 
 #include <stddef.h>
 
@@ -17,5 +16,3 @@ struct md_rlimit {
 };
 /* name: of a ulimit, "nofile"; may be NULL. NULL: there is none of that name. */
 const struct md_rlimit *md_rlimit_find(const char *name);
-
-#endif

@@ -4,8 +4,7 @@
  * Pure:   the time zone is only a name here.
  * Errors: MESH_E_INVALID; err names the label.
  */
-#ifndef CONTROL_MODEL_CRON_H
-#define CONTROL_MODEL_CRON_H
+#pragma once
 
 #include "base/calendar/cron.h"
 #include "control/model/model.h"
@@ -29,5 +28,3 @@ struct md_cron {
 int md_cron_parse(const struct str_map *labels, struct md_cron *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Begins a new run of a job, or for one with mesh.cron makes it wait for its time. asked: somebody wants it now. */
 void md_job_renew(struct md_service *s, uint64_t iteration, int64_t now, bool asked);
-
-#endif

@@ -5,8 +5,7 @@
  *         earlier releases keep without reading it. Only this file converts that text; docker inspect echoes it.
  * Owner:  CLEAN_HOST_CONFIG or md_host_config_fini frees a struct.
  */
-#ifndef CONTROL_MODEL_HOST_CONFIG_H
-#define CONTROL_MODEL_HOST_CONFIG_H
+#pragma once
 
 #include "control/model/model.h"
 
@@ -40,5 +39,3 @@ char *md_host_config_with_cpu(const char *text, int64_t quota, int64_t period);
 
 /* Adds the ports that a container exposes, "80/tcp", once each: its own, and those of its image (nullable). */
 void md_exposed_ports(const struct md_task *t, const struct str_list *of_image, struct str_list *out);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the option of a network that says in which order its addresses are given. */
-#ifndef CONTROL_MODEL_IPAM_H
-#define CONTROL_MODEL_IPAM_H
+#pragma once
 
 #include "base/mem.h"
 #include "control/model/model.h"
@@ -14,5 +13,3 @@ static inline bool md_ipam_serial(const struct md_network_spec *spec, bool usual
 	const char *value = spec->ipam ? smap_get(&spec->ipam->driver.options, MD_IPAM_SERIAL) : NULL;
 	return value ? streq(value, "true") : usual;
 }
-
-#endif

@@ -9,8 +9,7 @@
  *         number, got a string".
  * Thread: any; no state.
  */
-#ifndef CONTROL_MODEL_JSON_H
-#define CONTROL_MODEL_JSON_H
+#pragma once
 
 #include <jansson.h>
 
@@ -67,5 +66,3 @@ int md_json_read(const struct schema *s, void *obj, const json_t *j, const char 
 /* md_json_parse, then md_json_read. */
 int md_json_decode(const struct schema *s, void *obj, const void *p, size_t n, struct str_list *unknown,
                    struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

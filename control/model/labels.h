@@ -6,8 +6,7 @@
  * Pure:   no state.
  * Errors: MESH_E_INVALID; err names the label, the value and what is allowed.
  */
-#ifndef CONTROL_MODEL_LABELS_H
-#define CONTROL_MODEL_LABELS_H
+#pragma once
 
 #include "base/clock.h"
 #include "base/err.h"
@@ -87,5 +86,3 @@ bool md_network_routed(const struct md_network_spec *n);
 #define MD_NETWORK_ROUTED "mesh.routed" /* the option of a network: "true" or "false" */
 /* The autoscale part alone, with defaults filled in. False: the service is not autoscaled. */
 bool md_autoscale_of(const struct md_service_spec *s, struct md_autoscale *out);
-
-#endif

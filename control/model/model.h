@@ -7,8 +7,7 @@
  * Units:  times int64 ns since 1970, durations int64 ns, sizes bytes, CPUs in 1e-9 (NanoCPUs).
  * Source: Docker Engine API 1.41 to 1.47. Fields marked "internal" are meshd's own and never appear in JSON.
  */
-#ifndef CONTROL_MODEL_MODEL_H
-#define CONTROL_MODEL_MODEL_H
+#pragma once
 
 #include "base/id.h"
 #include "base/schema.h"
@@ -712,5 +711,3 @@ bool md_task_slot_named(const struct md_task *t, const char *name, const char *r
 /* Set unset fields to docker's defaults. */
 void md_service_spec_defaults(struct md_service_spec *s);
 void md_cluster_spec_defaults(struct md_cluster_spec *s);
-
-#endif

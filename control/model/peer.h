@@ -4,8 +4,7 @@
  * Format: NET_PEER frames: one byte kind, then the message by its schema. PEER_DONE repeats the number of its request.
  *         A write that is accepted gets no PEER_DONE: its sender sees it applied.
  */
-#ifndef CONTROL_MODEL_PEER_H
-#define CONTROL_MODEL_PEER_H
+#pragma once
 
 #include "base/id.h"
 #include "base/schema.h"
@@ -53,5 +52,3 @@ extern const struct schema peer_hello_schema, peer_request_schema, peer_done_sch
 const struct schema *peer_schema(unsigned kind);
 /* Kind byte and object, appended. */
 void peer_encode(enum peer_kind kind, const void *obj, struct buf *out);
-
-#endif

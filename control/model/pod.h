@@ -4,8 +4,7 @@
  *         belong together; for global services those of one node.
  * Pure:   no state.
  */
-#ifndef CONTROL_MODEL_POD_H
-#define CONTROL_MODEL_POD_H
+#pragma once
 
 #include "control/model/model.h"
 
@@ -18,5 +17,3 @@ const char *md_pod_name(const struct str_map *labels);
 bool md_pod_same(const struct str_map *a, const struct str_map *b);
 /* Do two tasks belong together? False for tasks of one service. */
 bool md_pod_mates(const struct md_task *a, const struct md_task *b);
-
-#endif

@@ -7,8 +7,7 @@
  * Pure:   no state.
  * Errors: MESH_E_INVALID names the placeholder. As in docker, a label that the service does not have is an error.
  */
-#ifndef CONTROL_MODEL_TMPL_H
-#define CONTROL_MODEL_TMPL_H
+#pragma once
 
 #include "base/buf.h"
 #include "base/schema.h"
@@ -37,5 +36,3 @@ int tmpl_check(const char *driver, const struct bytes *data, struct mesh_err *er
 int tmpl_expand_str(const struct tmpl_vars *v, const char *in, char **out, struct mesh_err *err) MESH_MUST_CHECK;
 /* "NAME=value": only the value is a template. */
 int tmpl_expand_env(const struct tmpl_vars *v, const char *in, char **out, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

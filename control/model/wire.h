@@ -5,8 +5,7 @@
  *         wire_call; NET_DATA carries its answer, NET_END ends it with a code and a text.
  * Order:  assignments to one node are one ordered stream; a node acknowledges a version when its kernel has it.
  */
-#ifndef CONTROL_MODEL_WIRE_H
-#define CONTROL_MODEL_WIRE_H
+#pragma once
 
 #include "control/model/model.h"
 #include "dataplane/state/state.h"
@@ -174,5 +173,3 @@ void wire_encode(enum wire_kind kind, const struct schema *s, const void *obj, s
 const struct schema *wire_schema(enum wire_kind kind);
 /* An error code that another node sent; MESH_E_PROTOCOL if it cannot be one. */
 int wire_code(int64_t code);
-
-#endif

@@ -9,8 +9,7 @@
  *          first one signs, and tokens have its digest; all are trusted.
  * Secrets: private keys are wiped when freed and never logged.
  */
-#ifndef CONTROL_NET_CA_H
-#define CONTROL_NET_CA_H
+#pragma once
 
 #include "base/buf.h"
 #include "base/clock.h"
@@ -162,5 +161,3 @@ struct ca_server *ca_server_new(const struct ca_server_ops *ops, void *arg);
 void ca_server_free(struct ca_server *s);
 const struct net_conn_ops *ca_server_conn_ops(struct ca_server *s, void **conn_arg);
 void ca_server_renew_frame(struct ca_server *s, struct net_conn *c, uint32_t stream, const uint8_t *p, size_t n);
-
-#endif

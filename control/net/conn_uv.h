@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: shared by net_uv.c (connections) and listen_uv.c (listeners). Internal to control/net. */
-#ifndef CONTROL_NET_CONN_UV_H
-#define CONTROL_NET_CONN_UV_H
+#pragma once
 
 #include "control/net/net.h"
 
@@ -19,5 +18,3 @@ int conn_accept(uv_loop_t *loop, uv_stream_t *server, struct net_identity *id, s
                 const struct conn_owner_ops *owner, struct net_conn **out) MESH_MUST_CHECK;
 /* Closes at once, without telling the other end. */
 void conn_abort(struct net_conn *c);
-
-#endif

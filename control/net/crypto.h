@@ -3,8 +3,7 @@
  * Role:   wolfCrypt functions for several files. Internal to control/net.
  * Errors: wolfSSL's error codes become MESH_E_TLS with their text.
  */
-#ifndef CONTROL_NET_CRYPTO_H
-#define CONTROL_NET_CRYPTO_H
+#pragma once
 
 #include <wolfssl/options.h>
 #include <wolfssl/ssl.h>
@@ -45,5 +44,3 @@ int crypto_sign(Cert *c, uint8_t *der, size_t cap, struct crypto_key *k, struct 
                 struct mesh_err *err) MESH_MUST_CHECK;
 /* Frees the tables that wolfSSL caches for keys it has used twice, several hundred KB each. */
 void crypto_trim(void);
-
-#endif

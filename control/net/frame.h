@@ -5,8 +5,7 @@
  * Errors: MESH_E_PROTOCOL for a length above the limit; the stream cannot be continued after it.
  * Memory: grows with the bytes received, not with the length a header claims, and shrinks after a large frame.
  */
-#ifndef CONTROL_NET_FRAME_H
-#define CONTROL_NET_FRAME_H
+#pragma once
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -49,5 +48,3 @@ void frame_rd_commit(struct frame_rd *r, size_t n);
 int frame_rd_next(struct frame_rd *r, struct frame *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Is a frame begun but not complete? */
 bool frame_rd_partial(const struct frame_rd *r);
-
-#endif

@@ -3,8 +3,7 @@
  * Role:   functions of an identity for control/net only: TLS contexts, and the check of the other end's certificate.
  * Thread: the loop's; reference counts are not atomic.
  */
-#ifndef CONTROL_NET_IDENTITY_H
-#define CONTROL_NET_IDENTITY_H
+#pragma once
 
 #include "control/net/ca.h"
 
@@ -23,5 +22,3 @@ const struct bytes *net_identity_key(const struct net_identity *id);
 /* For tests: does not check that certificate and key match. */
 struct net_identity *net_identity_unchecked(const struct bytes *root_cert, const struct bytes *cert,
                                             const struct bytes *key);
-
-#endif

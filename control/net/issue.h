@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: signs certificates of all kinds with the cluster's root key. Internal to control/net. */
-#ifndef CONTROL_NET_ISSUE_H
-#define CONTROL_NET_ISSUE_H
+#pragma once
 
 #include "control/net/crypto.h"
 
@@ -14,5 +13,3 @@ struct issue {
 };
 int issue_sign(const struct bytes *root_cert, const struct bytes *root_key, ecc_key *pub, const struct issue *what,
                struct bytes *cert, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

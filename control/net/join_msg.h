@@ -4,8 +4,7 @@
  *         certificate (DER), a refusal is NET_ERROR on the request's stream.
  * Errors: MESH_E_PROTOCOL with the reason; the struct is empty then.
  */
-#ifndef CONTROL_NET_JOIN_MSG_H
-#define CONTROL_NET_JOIN_MSG_H
+#pragma once
 
 #include "base/id.h"
 #include "base/schema.h"
@@ -27,5 +26,3 @@ extern const struct schema ca_csr_msg_schema, ca_cert_msg_schema;
 int ca_csr_msg_decode(struct ca_csr_msg *m, const uint8_t *p, size_t n, bool renew,
                       struct mesh_err *err) MESH_MUST_CHECK;
 int ca_cert_msg_decode(struct ca_cert_msg *m, const uint8_t *p, size_t n, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -13,8 +13,7 @@
  * Process: SIGPIPE is set to be ignored if it has its default action, because libuv's writes raise it.
  * Loop:    all callbacks run on the loop's thread; a conn or listener is freed only after its close callback.
  */
-#ifndef CONTROL_NET_NET_H
-#define CONTROL_NET_NET_H
+#pragma once
 
 #include <uv.h>
 
@@ -129,5 +128,3 @@ int net_addr_parse(const char *addr, uint16_t default_port, char *host, size_t h
                    struct mesh_err *err) MESH_MUST_CHECK;
 /* The reverse: an IPv6 address gets brackets. Returns out. */
 const char *net_addr_format(const char *host, unsigned port, char *out, size_t size);
-
-#endif

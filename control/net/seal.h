@@ -10,8 +10,7 @@
  * Thread:  several threads may use a key at once, but each needs its own nonce.
  * Secrets: the key is wiped when freed and never logged; its id is not secret.
  */
-#ifndef CONTROL_NET_SEAL_H
-#define CONTROL_NET_SEAL_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -73,5 +72,3 @@ void seal_close(const struct seal_key *k, struct seal_nonce *nonce, const void *
                 size_t n, uint8_t *box);
 /* Decrypts box; writes n - SEAL_BYTES to p. False: not a box of this key and ad; p is undefined. */
 bool seal_open(const struct seal_key *k, const void *ad, size_t n_ad, const uint8_t *box, size_t n, uint8_t *p);
-
-#endif

@@ -8,8 +8,7 @@
  * Errors:  each names what is wrong: another kind of file, a later version, damage and where, the end that is missing.
  * Thread:  sealed_key takes most of a second and 64 MB; the rest is fast.
  */
-#ifndef CONTROL_NET_SEALED_FILE_H
-#define CONTROL_NET_SEALED_FILE_H
+#pragma once
 
 #include "base/buf.h"
 #include "control/net/seal.h"
@@ -66,5 +65,3 @@ int sealed_read(struct sealed_reader *r, const void *p, size_t n, struct buf *ou
                 struct mesh_err *err) MESH_MUST_CHECK;
 /* Call it at the end of the file. MESH_E_CORRUPT: the last piece is missing. */
 int sealed_read_end(const struct sealed_reader *r, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -5,8 +5,7 @@
  * Owner:  the session owns both buffers.
  * Errors: MESH_E_TLS; alerts of the other end are translated to text.
  */
-#ifndef CONTROL_NET_TLS_H
-#define CONTROL_NET_TLS_H
+#pragma once
 
 #include "control/net/identity.h"
 
@@ -38,5 +37,3 @@ void tls_shutdown(struct tls *t);
 void tls_settle(void);
 /* Unconsumed bytes of t->in. */
 size_t tls_unread(const struct tls *t);
-
-#endif

@@ -6,8 +6,7 @@
  * Errors: MESH_E_CORRUPT: not a certificate; MESH_E_TLS: refused, with a reason for the operator.
  * Units:  times ns since 1970.
  */
-#ifndef CONTROL_NET_X509_H
-#define CONTROL_NET_X509_H
+#pragma once
 
 #include "base/err.h"
 #include "base/schema.h"
@@ -47,5 +46,3 @@ int x509_check_node(const struct x509_trust *t, const void *der, size_t n, const
 /* The same for this node's own certificate from disk, which may have expired. */
 int x509_check_own(const struct x509_trust *t, const void *der, size_t n, struct net_peer *out,
                    struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * Role: runs a child process on the loop, collects its output up to a limit, and reports its exit once.
  * Loop: libuv; the output is freed when done returns.
  */
-#ifndef CONTROL_PROCESS_CHILD_UV_H
-#define CONTROL_PROCESS_CHILD_UV_H
+#pragma once
 
 #include <uv.h>
 
@@ -47,5 +46,3 @@ void child_kill_all(const uv_loop_t *loop);
  * changes errout.
  */
 const char *child_complaint(struct buf *errout);
-
-#endif

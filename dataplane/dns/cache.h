@@ -4,8 +4,7 @@
  *         DNS_CACHED_MAX bytes, without OPT records; a full set gives up its oldest.
  * Time:   a parameter, monotonic seconds.
  */
-#ifndef DATAPLANE_DNS_CACHE_H
-#define DATAPLANE_DNS_CACHE_H
+#pragma once
 
 #include "dataplane/dns/dns.h"
 
@@ -23,5 +22,3 @@ void dns_cache_put(struct dns_cache *c, const struct dns_query *q, uint64_t scop
                    const struct dns_response *r, int64_t now_s);
 /* Writes the answer with the remaining times to live into out (DNS_CACHED_MAX bytes), for dns_readdress; 0 = not there. */
 size_t dns_cache_get(struct dns_cache *c, const struct dns_query *q, uint64_t scope, int64_t now_s, uint8_t *out);
-
-#endif

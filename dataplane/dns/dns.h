@@ -6,8 +6,7 @@
  *         the response code to answer with.
  * Units:  times to live in seconds; names as lower case text without the last dot.
  */
-#ifndef DATAPLANE_DNS_DNS_H
-#define DATAPLANE_DNS_DNS_H
+#pragma once
 
 #include "dataplane/dns/zone.h"
 
@@ -97,5 +96,3 @@ static inline void dns_put32(uint8_t *p, uint32_t v)
 	dns_put16(p, v >> 16);
 	dns_put16(p + 2, v & 0xffff);
 }
-
-#endif

@@ -7,8 +7,7 @@
  * Owner:  zones belong to the caller and must stay until no task has them; dns_server_swap replaces them.
  * Files:  nameservers of the machine come from resolv_conf, read again when it changes.
  */
-#ifndef DATAPLANE_DNS_SERVER_H
-#define DATAPLANE_DNS_SERVER_H
+#pragma once
 
 #include "dataplane/dns/dns.h"
 
@@ -47,5 +46,3 @@ struct dns_stats {
 };
 /* Any thread. */
 void dns_server_stats(struct dns_server *s, struct dns_stats *out);
-
-#endif

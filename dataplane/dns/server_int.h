@@ -5,8 +5,7 @@
  *         resolvers), conn.c (clients that ask over TCP), server.c (the loop, what the other thread calls).
  * Thread: the server's own, with its lock held, unless a field says otherwise.
  */
-#ifndef DATAPLANE_DNS_SERVER_INT_H
-#define DATAPLANE_DNS_SERVER_INT_H
+#pragma once
 
 #include <netinet/in.h>
 #include <pthread.h>
@@ -144,5 +143,3 @@ void dns_fwd_free(struct dns_server *s, struct fwd *f);
 void dns_conn_accept(struct dns_server *s, struct task *t, int64_t now);
 void dns_conn_on_event(struct dns_server *s, struct conn *c, uint32_t events, int64_t now);
 void dns_conn_free(struct dns_server *s, struct conn *c);
-
-#endif

@@ -2,8 +2,7 @@
 /*
  * Role:   which resolvers to ask: text forms of addresses, and the nameserver lines of resolv.conf.
  */
-#ifndef DATAPLANE_DNS_UPSTREAM_H
-#define DATAPLANE_DNS_UPSTREAM_H
+#pragma once
 
 #include "dataplane/state/state.h"
 
@@ -24,5 +23,3 @@ int dns_upstream_parse(const char *text, struct dns_upstream *out) MESH_MUST_CHE
 void dns_upstreams_add(struct dns_upstreams *u, const char *text);
 /* The nameserver lines of a resolv.conf's text, in order. */
 void dns_resolv_conf_parse(const char *text, struct dns_upstreams *out);
-
-#endif

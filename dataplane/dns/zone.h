@@ -8,8 +8,7 @@
  *         other; a task's own names, and its host name unless a service has that -> its address, whatever its state.
  *         All of them also with ".<network name>".
  */
-#ifndef DATAPLANE_DNS_ZONE_H
-#define DATAPLANE_DNS_ZONE_H
+#pragma once
 
 #include "base/map.h"
 #include "dataplane/state/state.h"
@@ -45,5 +44,3 @@ enum dns_outcome dns_lookup(struct dns_zone *const *zones, size_t n, const char 
 enum dns_outcome dns_lookup_ptr(struct dns_zone *const *zones, size_t n, const struct ip_addr *ip,
                                 struct dns_found *out);
 bool dns_zone_internal(const struct dns_zone *z);
-
-#endif

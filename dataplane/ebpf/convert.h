@@ -4,8 +4,7 @@
  *         that are missing become zero. Pure.
  * Bounds: buffers have the size of their types (btype_size); offsets in BTF are checked against it.
  */
-#ifndef DATAPLANE_EBPF_CONVERT_H
-#define DATAPLANE_EBPF_CONVERT_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -29,5 +28,3 @@ uint32_t btype_array(struct btype t, uint32_t *elem_size);
 
 /* MESH_E_UNSUPPORTED when the two are of different kinds. */
 int btf_convert(struct btype from, const void *in, struct btype to, void *out) MESH_MUST_CHECK;
-
-#endif

@@ -11,8 +11,7 @@
  *         attach everything again (programs are swapped atomically), then ebpf_sweep removes the rest.
  * Errors: negative codes; err tells the story.
  */
-#ifndef DATAPLANE_EBPF_EBPF_H
-#define DATAPLANE_EBPF_EBPF_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -270,5 +269,3 @@ uint64_t ebpf_watch_read(struct ebpf *e, void (*fn)(void *arg, const struct dp_p
 int ebpf_packet_decode(const void *p, size_t n, struct dp_packet *out) MESH_MUST_CHECK;
 /* Appends drops by reason, events, tables. */
 void ebpf_stats(struct ebpf *e, struct dp_stats *out);
-
-#endif

@@ -7,8 +7,7 @@
  *         before that the old programs go on, after it the new ones; the next start finishes either way.
  * Files:  layout_maps.c (one map), handover.c (all of them, and the programs).
  */
-#ifndef DATAPLANE_EBPF_HANDOVER_H
-#define DATAPLANE_EBPF_HANDOVER_H
+#pragma once
 
 #include "dataplane/ebpf/convert.h"
 #include "dataplane/ebpf/internal.h"
@@ -36,5 +35,3 @@ struct renumber {
 	uint32_t *backend, *service;
 	uint32_t n_backends, n_services;
 };
-
-#endif

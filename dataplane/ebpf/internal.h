@@ -3,8 +3,7 @@
  * Role:  what the files of this folder share. Nobody else includes it; libbpf's types stop here.
  * Order: files call only those that are declared above them. ebpf.c, whose functions are ebpf.h's, is above all.
  */
-#ifndef DATAPLANE_EBPF_INTERNAL_H
-#define DATAPLANE_EBPF_INTERNAL_H
+#pragma once
 
 #include <linux/bpf.h>
 
@@ -387,5 +386,3 @@ int ebpf_open_in(const struct ebpf_config *c, const char *map_dir, bool handover
 
 /* handover.c: takes over the maps of another layout, if there are any, and removes them. Failures are logged. */
 void ebpf_hand_over(const struct ebpf_config *c, const char *own);
-
-#endif

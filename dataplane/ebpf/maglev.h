@@ -4,8 +4,7 @@
  *         backends has the same table, whatever came before (docs/decisions/0008-tables-from-the-set.md).
  * Units:  tables have 1 << bits slots; 0 is an empty slot.
  */
-#ifndef DATAPLANE_EBPF_MAGLEV_H
-#define DATAPLANE_EBPF_MAGLEV_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -25,5 +24,3 @@ unsigned maglev_bits(size_t n);
 
 /* Fills out[1 << bits], every slot. n = 0 gives all zeros. */
 void maglev_build(uint32_t *out, unsigned bits, const struct maglev_backend *b, size_t n);
-
-#endif

@@ -3,8 +3,7 @@
  * Role:  translated TCP and UDP connections as connection tracking knows them. A dump walks all connections.
  * Owner, thread, errors: dataplane/netlink/nfnl.h.
  */
-#ifndef DATAPLANE_NETLINK_CONNTRACK_H
-#define DATAPLANE_NETLINK_CONNTRACK_H
+#pragma once
 
 #include "base/map.h"
 #include "dataplane/netlink/nfnl.h"
@@ -31,5 +30,3 @@ int ct_forget(struct nfnl *l, const struct ct_flow *f) MESH_MUST_CHECK;
 
 /* The nfnl_fn of a dump; arg: struct ct_flows. */
 void ct_take(void *arg, int type, const void *p, size_t n);
-
-#endif

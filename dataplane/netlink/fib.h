@@ -4,8 +4,7 @@
  * Owner:  libmnl. A struct fib is two netlink sockets; it stays in the namespace it was opened in.
  * Thread: one thread at a time. Every call blocks for a few kernel round trips.
  */
-#ifndef DATAPLANE_NETLINK_FIB_H
-#define DATAPLANE_NETLINK_FIB_H
+#pragma once
 
 #include "base/err.h"
 #include "dataplane/state/state.h"
@@ -32,5 +31,3 @@ bool fib_has_ipsec(struct fib *f);
 struct nlmsghdr;
 int fib_on_route(const struct nlmsghdr *h, void *arg);
 int fib_on_policies(const struct nlmsghdr *h, void *arg);
-
-#endif

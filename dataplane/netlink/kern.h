@@ -6,8 +6,7 @@
  * Thread: one thread at a time. Every call blocks for one kernel round trip.
  * Errors: -errno. Setting what stands already succeeds; deleting what is gone succeeds.
  */
-#ifndef DATAPLANE_NETLINK_KERN_H
-#define DATAPLANE_NETLINK_KERN_H
+#pragma once
 
 #include <net/if.h>
 #include <sys/types.h>
@@ -119,5 +118,3 @@ int kern_monitor_open(struct mesh_err *err) MESH_MUST_CHECK;
  * were lost.
  */
 bool kern_monitor_drain(int fd, const char *mark, const char *const *keep, uint8_t own_protocol);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: a look at the rules of iptables-legacy, which are in no nftables ruleset. Needs CAP_NET_ADMIN; blocks shortly. */
-#ifndef DATAPLANE_NETLINK_LEGACY_H
-#define DATAPLANE_NETLINK_LEGACY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -14,5 +13,3 @@ bool legacy_drops(uint32_t mark);
  * its policy. Pure.
  */
 bool legacy_decode(const void *entries, size_t n, size_t first, size_t last, uint32_t mark);
-
-#endif

@@ -4,8 +4,7 @@
  *         default route.
  * Thread, errors: as in dataplane/netlink/kern.h.
  */
-#ifndef DATAPLANE_NETLINK_MARKED_H
-#define DATAPLANE_NETLINK_MARKED_H
+#pragma once
 
 #include <stdint.h>
 
@@ -17,5 +16,3 @@
 int marked_set(uint32_t mark, int ifindex) MESH_MUST_CHECK;
 /* The route goes with its device. It is no error if there is no rule. */
 int marked_del(uint32_t mark) MESH_MUST_CHECK;
-
-#endif

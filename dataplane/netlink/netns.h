@@ -5,8 +5,7 @@
  *         that could start another thread.
  * Owner:  an open namespace fd keeps the namespace alive: hold it no longer than the visit.
  */
-#ifndef DATAPLANE_NETLINK_NETNS_H
-#define DATAPLANE_NETLINK_NETNS_H
+#pragma once
 
 #include <stdbool.h>
 #include <sys/types.h>
@@ -28,5 +27,3 @@ int sysctl_set(const char *path, const char *value) MESH_MUST_CHECK;
 int sysctl_put(int dir, const char *path, const char *value) MESH_MUST_CHECK;
 /* Trims the newline. */
 int sysctl_get(const char *path, char *out, size_t n) MESH_MUST_CHECK;
-
-#endif

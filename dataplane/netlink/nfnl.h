@@ -5,8 +5,7 @@
  * Thread: one at a time. nfnl_talk blocks, two seconds at most for each datagram.
  * Errors: -errno, MESH_E_PROTOCOL for what no kernel says.
  */
-#ifndef DATAPLANE_NETLINK_NFNL_H
-#define DATAPLANE_NETLINK_NFNL_H
+#pragma once
 
 #include <libmnl/libmnl.h>
 #include <linux/netlink.h>
@@ -66,5 +65,3 @@ const struct nlattr *nfnl_in(const struct nlattr *a, uint16_t type);
 const char *nfnl_text(const struct nlattr *a);
 /* False when it has another length. */
 bool nfnl_value(const struct nlattr *a, void *out, size_t n);
-
-#endif

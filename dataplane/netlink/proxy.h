@@ -4,12 +4,9 @@
  * Life:   the entries outlive the process; the kernel deletes them when their link goes down.
  * Thread, errors: as in dataplane/netlink/kern.h.
  */
-#ifndef DATAPLANE_NETLINK_PROXY_H
-#define DATAPLANE_NETLINK_PROXY_H
+#pragma once
 
 #include "base/net/ip_addr.h"
 
 /* Afterwards these, on this link, are all entries that are marked with protocol. */
 int proxy_set(int ifindex, uint8_t protocol, const struct ip_addrs *want, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -4,8 +4,7 @@
  * Owner:  the fd is a netlink socket of the namespace it was opened in, and keeps that alive.
  * Thread: one at a time a fd. A dump blocks for a kernel round trip.
  */
-#ifndef DATAPLANE_NETLINK_SOCKDIAG_H
-#define DATAPLANE_NETLINK_SOCKDIAG_H
+#pragma once
 
 #include <sys/types.h>
 
@@ -55,5 +54,3 @@ int sd_destroy(int fd, const struct sd_sock *s) MESH_MUST_CHECK;
 uint64_t sd_cookie(const struct sd_sock *s);
 /* Does a packet to ip:port reach this listening socket? */
 bool sd_accepts(const struct sd_sock *s, const struct ip_addr *ip, uint16_t port);
-
-#endif

@@ -5,8 +5,7 @@
  * Thread: the data plane's. Each call enters the namespace ns, a descriptor, and leaves it.
  * Errors: -errno.
  */
-#ifndef DATAPLANE_NETLINK_SOURCE_H
-#define DATAPLANE_NETLINK_SOURCE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -24,5 +23,3 @@ struct source {
 };
 /* Removes the rules of devices that are gone, too. */
 int source_routes(int ns, const struct source *s, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -5,8 +5,7 @@
  * Keys:   the private key is made here, set, and forgotten. Only the kernel has it, and derives the public one.
  * Thread: one at a time. wg_read and wg_set_* block for a round trip to the kernel.
  */
-#ifndef DATAPLANE_NETLINK_WIREGUARD_H
-#define DATAPLANE_NETLINK_WIREGUARD_H
+#pragma once
 
 #include "base/clock.h"
 #include "base/map.h"
@@ -52,5 +51,3 @@ int wg_merge_nothing(const char *name) MESH_MUST_CHECK;
 void wg_decode(const void *p, size_t n, struct wg_device *out);
 /* set: those of want that are not in have as they are; del: those whose key is not wanted. Set first, then delete. */
 void wg_diff(const struct wg_peers *have, const struct wg_peers *want, struct wg_peers *set, struct wg_peers *del);
-
-#endif

@@ -3,8 +3,7 @@
  * Role:   what a link's driver does for XDP programs.
  * Thread: the data plane's. A round trip to the kernel or two a call.
  */
-#ifndef DATAPLANE_NETLINK_XDP_LINK_H
-#define DATAPLANE_NETLINK_XDP_LINK_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -19,5 +18,3 @@ const char *xdp_link_get(unsigned ifindex, struct xdp_link *out);
 
 /* The features of the first answer in a reply of generic netlink's "netdev" family; -1: none. Pure. */
 int64_t xdp_features_decode(const void *reply, size_t n);
-
-#endif

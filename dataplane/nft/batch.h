@@ -4,8 +4,7 @@
  * Owner:  a struct batch owns its bytes; all zero is an empty one.
  * Thread: any. batch_commit blocks until the kernel has taken or refused all messages.
  */
-#ifndef DATAPLANE_NFT_BATCH_H
-#define DATAPLANE_NFT_BATCH_H
+#pragma once
 
 #include "base/buf.h"
 #include "dataplane/netlink/nfnl.h"
@@ -33,5 +32,3 @@ struct batch_answers {
 };
 /* Reads one datagram of them; arg: struct batch_answers. Pure; the datagram is not trusted. */
 void batch_answers_take(void *arg, const void *p, size_t n);
-
-#endif

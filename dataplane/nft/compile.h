@@ -6,8 +6,7 @@
  * Owner:  a struct compiler remembers the sets that earlier texts declared. All zero but ifindex is a new one.
  * Errors: MESH_E_INVALID for other text, with its line; -ENODEV for a device that is not there.
  */
-#ifndef DATAPLANE_NFT_COMPILE_H
-#define DATAPLANE_NFT_COMPILE_H
+#pragma once
 
 #include "base/map.h"
 #include "dataplane/nft/batch.h"
@@ -29,5 +28,3 @@ void compiled_fini(struct compiled *c);
 int compile(struct compiler *c, const char *text, struct compiled *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Compiles text and commits it. err has the line that the kernel refused. */
 int compile_run(struct compiler *c, struct nfnl *l, const char *text, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -5,8 +5,7 @@
  *         (what a rule reads of a packet); all call compile_scan.c (words).
  * Errors: the first one is kept in struct parser. From then on the text seems to be at its end.
  */
-#ifndef DATAPLANE_NFT_COMPILE_INT_H
-#define DATAPLANE_NFT_COMPILE_INT_H
+#pragma once
 
 #include <netinet/in.h>
 #include <linux/netfilter.h>
@@ -90,5 +89,3 @@ struct set_ref compile_set_ref(struct parser *p, const struct set_type *type);
 /* ---- compile_rule.c ---- */
 /* The rest of the line, as the last rule of the chain. */
 void compile_rule(struct parser *p, const char *chain);
-
-#endif

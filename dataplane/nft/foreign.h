@@ -7,8 +7,7 @@
  *         still drop.
  * Thread: one at a time; blocks for a few kernel round trips.
  */
-#ifndef DATAPLANE_NFT_FOREIGN_H
-#define DATAPLANE_NFT_FOREIGN_H
+#pragma once
 
 #include "dataplane/netlink/nfnl.h"
 
@@ -26,5 +25,3 @@ struct foreign {
 int foreign_read(struct nfnl *l, struct foreign *f) MESH_MUST_CHECK;
 /* The nfnl_fn of it, over foreign bytes; arg: struct foreign. Pure. */
 void foreign_parse(void *arg, int type, const void *p, size_t n);
-
-#endif

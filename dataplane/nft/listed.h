@@ -4,8 +4,7 @@
  *        are not trusted.
  * Owner: a struct listed owns the elements that it has taken, and borrows type.
  */
-#ifndef DATAPLANE_NFT_LISTED_H
-#define DATAPLANE_NFT_LISTED_H
+#pragma once
 
 #include "base/map.h"
 #include "dataplane/netlink/nfnl.h"
@@ -23,5 +22,3 @@ void listed_fini(struct listed *l);
 void listed_take(struct listed *l, const struct nlattr *elem);
 /* Adds them to elems: "set\nkey" -> data, which elems owns. False: one of them is nothing that rules.h writes. */
 bool listed_format(struct listed *l, const char *set, struct map *elems);
-
-#endif

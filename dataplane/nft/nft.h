@@ -8,8 +8,7 @@
  * Owner:  only these tables are touched, each always in one transaction; and one rule of the shared table (foreign.h).
  * Thread: the data plane's; blocks for one kernel round trip.
  */
-#ifndef DATAPLANE_NFT_NFT_H
-#define DATAPLANE_NFT_NFT_H
+#pragma once
 
 #include "dataplane/state/state.h"
 
@@ -47,5 +46,3 @@ int nft_del_shared_rule(struct nft *n, uint64_t handle, struct mesh_err *err) ME
 const char *nft_tag(const struct nft *n);
 /* A table that is not there is fine. */
 int nft_remove(struct nft *n, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -4,8 +4,7 @@
  *         of addresses, and the elements of other sets. What other programs stored with them is not looked at.
  * Owner, thread, errors: dataplane/netlink/nfnl.h. A struct nft_found owns its values. What is not there is empty.
  */
-#ifndef DATAPLANE_NFT_READ_H
-#define DATAPLANE_NFT_READ_H
+#pragma once
 
 #include "base/map.h"
 #include "dataplane/netlink/nfnl.h"
@@ -41,5 +40,3 @@ struct nft_reading {
 	struct listed *listed; /* if not NULL, it gets the elements */
 };
 void nft_found_take(void *arg, int type, const void *p, size_t n);
-
-#endif

@@ -7,13 +7,10 @@
  *         takes 20 ms a task to free the old one.
  * Thread: any; blocks for one kernel round trip.
  */
-#ifndef DATAPLANE_NFT_REDIRECT_H
-#define DATAPLANE_NFT_REDIRECT_H
+#pragma once
 
 #include "dataplane/state/state.h"
 
 /* TCP and UDP to addr:port go to addr:to, and what answers from there seems to come from port. IPv4. */
 int nft_redirect(const char *mark, const struct ip_addr *addr, uint16_t port, uint16_t to,
                  struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

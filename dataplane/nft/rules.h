@@ -23,8 +23,7 @@
  *          that came in at another node: conntrack mark, 31 bits of that node's address, and 1 << 31 when the task must
  *          not see the client's address (because the task, or its host, has the same).
  */
-#ifndef DATAPLANE_NFT_RULES_H
-#define DATAPLANE_NFT_RULES_H
+#pragma once
 
 #include "dataplane/netlink/conntrack.h"
 #include "dataplane/nft/nft.h"
@@ -147,5 +146,3 @@ void rules_change_text(const char *table, const struct rules *a, const struct ru
 bool rules_moves(const struct rules *a, const struct rules *b, const struct ct_flow *f, uint32_t quiet_s);
 /* To be called once that is in force: marks what only a has as stale in b. */
 void rules_changed(const struct rules *a, struct rules *b);
-
-#endif

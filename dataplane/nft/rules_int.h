@@ -3,8 +3,7 @@
  * Role:  what the parts of rules.h share. Private to dataplane/nft/rules*.c.
  * Order: rules.c, which makes struct rules, calls the others; all call rules_put.c, and none calls rules.c.
  */
-#ifndef DATAPLANE_NFT_RULES_INT_H
-#define DATAPLANE_NFT_RULES_INT_H
+#pragma once
 
 #include "dataplane/nft/rules.h"
 
@@ -77,5 +76,3 @@ void rules_standing(struct rules *r, const struct rules_in *in);
 void rules_vip(struct rules *r, const struct rules_in *in, const struct item *vip);
 void rules_asleep(struct rules *r, const struct rules_in *in); /* what leads packets to in->hold */
 void rules_published(struct rules *r, const struct rules_in *in, const struct item *svc);
-
-#endif

@@ -5,8 +5,7 @@
  * How:  a connection from a port in [first, last] leaves by one in [low, high]; the entries cover all ports. A free
  *       port is in its own [low, high], so that a connection keeps it if nobody else has it.
  */
-#ifndef DATAPLANE_NFT_SOURCES_H
-#define DATAPLANE_NFT_SOURCES_H
+#pragma once
 
 #include "base/map.h"
 #include "dataplane/reserve.h"
@@ -19,5 +18,3 @@ struct source_ranges VEC(struct source_range);
 
 /* Replaces out, in the order of ports from 1 on. Empty: nothing is published, or everything. */
 void sources_plan(const struct port_set *published, struct source_ranges *out);
-
-#endif

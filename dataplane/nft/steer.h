@@ -7,8 +7,7 @@
  * Life:   everything outlives the process. The first commit after steer_open replaces the rules in one transaction,
  *         around what was counted and whom connections were passed on to; translations are connection tracking's.
  */
-#ifndef DATAPLANE_NFT_STEER_H
-#define DATAPLANE_NFT_STEER_H
+#pragma once
 
 #include "dataplane/netlink/conntrack.h"
 #include "dataplane/netlink/kern.h"
@@ -42,5 +41,3 @@ void steer_sweep(struct steer *l, int vxlan_ifindex);
 /* Removes the tables and routes of both protocols, or of IPv6. It is no error if there are none. */
 void steer_remove(struct kern *k, const char *mark, int vxlan_ifindex);
 void steer_remove_six(struct kern *k, const char *mark, int vxlan_ifindex);
-
-#endif

@@ -2,8 +2,7 @@
 /*
  * Role: the types of nftables that our rules use, and their values as text and as the kernel holds them. Pure.
  */
-#ifndef DATAPLANE_NFT_VALUE_H
-#define DATAPLANE_NFT_VALUE_H
+#pragma once
 
 #include "base/buf.h"
 
@@ -66,5 +65,3 @@ struct set_type {
 	struct tuple key, data; /* data has no parts in a set, and in a map of verdicts */
 	bool verdicts, intervals;
 };
-
-#endif

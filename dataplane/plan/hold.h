@@ -11,8 +11,7 @@
  *          SYN-ACK: then a SYN that is repeated after its usual time counts, too. A second datagram counts likewise.
  * Bounds:  HOLD_MAX packets, of them HOLD_SERVICE_MAX for one service; HOLD_NS each.
  */
-#ifndef DATAPLANE_PLAN_HOLD_H
-#define DATAPLANE_PLAN_HOLD_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -85,5 +84,3 @@ struct hold_head {
 	uint16_t l4, len; /* where the transport header begins, and the packet ends */
 };
 bool hold_parse(const uint8_t *ip, size_t len, struct hold_head *out);
-
-#endif

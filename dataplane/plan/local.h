@@ -3,8 +3,7 @@
  * Role: chooses the subnet for tasks on no network. dockerd and others use the same private ranges: a subnet in which
  *       another program has a route is not taken. Pure.
  */
-#ifndef DATAPLANE_PLAN_LOCAL_H
-#define DATAPLANE_PLAN_LOCAL_H
+#pragma once
 
 #include "dataplane/ebpf/ebpf.h"
 #include "dataplane/netlink/kern.h"
@@ -16,5 +15,3 @@ int local_parse(const char *subnet, struct ebpf_network *out, struct mesh_err *e
  * addresses stays. own: the protocol of our routes.
  */
 void local_choose(const struct kern_routes *routes, uint8_t own, struct ebpf_network *n);
-
-#endif

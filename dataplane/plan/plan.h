@@ -7,8 +7,7 @@
  *         the state. Both use the same code, entry by entry.
  * Owner:  a table owns its items.
  */
-#ifndef DATAPLANE_PLAN_PLAN_H
-#define DATAPLANE_PLAN_PLAN_H
+#pragma once
 
 #include "base/net/underlay.h"
 #include "dataplane/state/desired.h"
@@ -155,5 +154,3 @@ void plan_problem(struct plan_run *w, const char *fmt, ...) MESH_PRINTF(2, 3);
 /* 64-bit name of a service on a network for the driver, also from "service/network"; never 0. */
 uint64_t plan_service_key(const service_id *s, const network_id *n);
 uint64_t plan_text_key(const char *text);
-
-#endif

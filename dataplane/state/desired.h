@@ -10,8 +10,7 @@
  *           "p PROTOCOL PORT"     services that publish it; numbers as in dp_port
  *           "t SERVICE/NETWORK"   services whose split names it; no entry, but theirs depend on it
  */
-#ifndef DATAPLANE_STATE_DESIRED_H
-#define DATAPLANE_STATE_DESIRED_H
+#pragma once
 
 #include "base/hset.h"
 #include "base/map.h"
@@ -63,5 +62,3 @@ void desired_touch_task(struct desired *d, const task_id *task, const network_id
 void desired_apply(struct desired *d, struct dp_delta *delta);
 /* The whole state as one snapshot, to be freed with dp_delta_free: what the node knows while it has no manager. */
 struct dp_delta *desired_snapshot(const struct desired *d);
-
-#endif

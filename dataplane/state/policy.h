@@ -7,8 +7,7 @@
  *        network is closed: then nobody may call it.
  * Pure.
  */
-#ifndef DATAPLANE_STATE_POLICY_H
-#define DATAPLANE_STATE_POLICY_H
+#pragma once
 
 #include "dataplane/state/state.h"
 
@@ -26,5 +25,3 @@ bool dp_rule_matches(const struct dp_rule *r, bool to, const struct dp_policy_en
 enum dp_verdict dp_policy_inbound(const struct dp_policy_end *own, const struct dp_policy_end *caller, uint16_t port,
                                   bool closed);
 enum dp_verdict dp_policy_outbound(const struct dp_policy_end *own, const struct dp_policy_end *called, uint16_t port);
-
-#endif

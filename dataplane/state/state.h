@@ -8,8 +8,7 @@
  *          services its split names.
  * Order:   ip_addr holds network byte order; ports are host order here and network order in BPF maps.
  */
-#ifndef DATAPLANE_STATE_STATE_H
-#define DATAPLANE_STATE_STATE_H
+#pragma once
 
 #include "base/id.h"
 #include "base/net/ip_addr.h"
@@ -181,5 +180,3 @@ void dp_mac_given(const uint8_t given[6], const struct ip_addr *ip, uint8_t mac[
 /* The MAC address that a container asked for. False: no address of a single interface, "02:42:ac:11:00:0a". */
 bool dp_mac_parse(const char *text, uint8_t mac[6]);
 void dp_mac_format(const uint8_t mac[6], char out[18]);
-
-#endif

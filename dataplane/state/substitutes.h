@@ -4,8 +4,7 @@
  *         and its stop for open connections. Pure.
  * Silent: ports of a task that nothing in it listens on, as text: "1514/tcp 30000-30100/udp".
  */
-#ifndef DATAPLANE_STATE_SUBSTITUTES_H
-#define DATAPLANE_STATE_SUBSTITUTES_H
+#pragma once
 
 #include "dataplane/state/desired.h"
 
@@ -23,5 +22,3 @@ bool others_serve(const struct desired *d, const struct map *down, const task_id
 bool nobody_follows(const struct desired *d, const task_id *t);
 /* Is t one of a service's tasks on a network that this node knows? */
 bool others_known(const struct desired *d, const task_id *t);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Runs a fuzz target with a corpus directory, and with mutations of it from a fixed seed. */
-#ifndef TESTS_FUZZ_REPLAY_H
-#define TESTS_FUZZ_REPLAY_H
+#pragma once
 
 #include <dirent.h>
 #include <stdio.h>
@@ -82,5 +81,3 @@ static inline int replay_main(const char *dir, unsigned mutations, size_t min_fi
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
-
-#endif

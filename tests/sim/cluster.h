@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Makes a cluster of simulated daemons from a seed, and ends it. */
-#ifndef TESTS_SIM_CLUSTER_H
-#define TESTS_SIM_CLUSTER_H
+#pragma once
 
 #include "control/manager/orchestrator/brain.h"
 #include "tests/sim/orders.h"
@@ -162,5 +161,3 @@ static void cluster_end(void)
 	sim_end();
 	memset(machines, 0, sizeof(machines));
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The faults and orders that a cluster of simulated daemons meets at random. */
-#ifndef TESTS_SIM_CLUSTER_FAULTS_H
-#define TESTS_SIM_CLUSTER_FAULTS_H
+#pragma once
 
 #include "control/meshd/manager/lost_log.h"
 #include "tests/sim/cluster.h"
@@ -234,5 +233,3 @@ static void on_order(void *arg, uint64_t n)
 	give_order(often[below(ARRAY_SIZE(often))]);
 	later(NULL, (int64_t)below(300 * MS), on_order, NULL, 0);
 }
-
-#endif

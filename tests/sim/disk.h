@@ -3,8 +3,7 @@
  * control/manager/raft/wal.h and writer_uv.h in virtual time. A batch is durable as a whole once the writer has written it; of
  * one that is on its way when the power goes, all or nothing is there. A batch is read from the records that the product made.
  */
-#ifndef TESTS_SIM_DISK_H
-#define TESTS_SIM_DISK_H
+#pragma once
 
 #include "control/manager/raft/mark.h"
 #include "control/manager/raft/wal_impl.h"
@@ -285,5 +284,3 @@ static void disk_crash(int host)
 	}
 	writers[host] = NULL;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Events in a simulated cluster: nodes that work, fail and are lost, an operator, and changing leaders. */
-#ifndef TESTS_SIM_FAULTS_H
-#define TESTS_SIM_FAULTS_H
+#pragma once
 
 #include "tests/sim/simulated.h"
 
@@ -338,5 +337,3 @@ static void run_until(struct sim *s, int64_t end)
 	}
 	s->w.now = end;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Who holds which address, published port and VNI, followed from a store's events: nothing is given to two at once. */
-#ifndef TESTS_SIM_HOLDINGS_H
-#define TESTS_SIM_HOLDINGS_H
+#pragma once
 
 #include <stdio.h>
 
@@ -98,5 +97,3 @@ static void holdings_fini(struct holdings *h)
 		free(e->value);
 	map_fini(&h->owners);
 }
-
-#endif

@@ -4,8 +4,7 @@
  * or not at all; what is sent into a cut arrives when that heals, unless somebody lost patience. Raft's own frames, which need
  * no such thing, are lost, doubled and reordered besides.
  */
-#ifndef TESTS_SIM_LINKS_H
-#define TESTS_SIM_LINKS_H
+#pragma once
 
 #include <errno.h>
 
@@ -397,5 +396,3 @@ static void links_end(void)
 	vec_fini(&links.all);
 	memset(&links, 0, sizeof(links));
 }
-
-#endif

@@ -3,8 +3,7 @@
  * Virtual time for the daemon's own code: what it uses of libuv and of the clocks, for any number of daemons in one process.
  * The linker takes these functions before the libraries' (Makefile, SIM_LDFLAGS). Static, one translation unit each.
  */
-#ifndef TESTS_SIM_LOOP_H
-#define TESTS_SIM_LOOP_H
+#pragma once
 
 #include <stdio.h>
 #include <uv.h>
@@ -386,5 +385,3 @@ static void sim_end(void)
 	vec_fini(&sim.queue.heap);
 	sim.queue.seq = 0;
 }
-
-#endif

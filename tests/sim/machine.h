@@ -4,8 +4,7 @@
  * product's own from the session on (session_uv, role_uv, manager_uv, members_uv, peers_uv, forward_uv, raft_node_uv and all
  * that they call). Simulated are the agent's shell around the real life of a task (control/agent/core/task_state.c), and the data plane.
  */
-#ifndef TESTS_SIM_MACHINE_H
-#define TESTS_SIM_MACHINE_H
+#pragma once
 
 #include "control/agent/core/task_state.h"
 #include "control/manager/orchestrator/members.h"
@@ -662,5 +661,3 @@ static void machine_off(struct machine *mc, bool power)
 		manager_close(mgr, on_buried, d);
 	sim.running = NULL;
 }
-
-#endif

@@ -3,8 +3,7 @@
  * What operators ask of any manager, as the API does: the store is brought up to date first, then a transaction is committed.
  * One object, the register, is written and read all the time: its labels are the numbers of the writes that took effect.
  */
-#ifndef TESTS_SIM_ORDERS_H
-#define TESTS_SIM_ORDERS_H
+#pragma once
 
 #include "control/manager/orchestrator/members.h"
 #include "tests/sim/truth.h"
@@ -220,5 +219,3 @@ static void orders_end(void)
 	map_fini(&orders.outcome);
 	memset(&orders, 0, sizeof(orders));
 }
-
-#endif

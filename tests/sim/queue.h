@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What is to happen in virtual time, in order; what is due at the same time comes in the order it was put in. */
-#ifndef TESTS_SIM_QUEUE_H
-#define TESTS_SIM_QUEUE_H
+#pragma once
 
 #include "base/id.h"
 #include "base/map.h"
@@ -51,5 +50,3 @@ static struct event queue_take(struct queue *q)
 		h[i] = last;
 	return top;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What must hold among Raft cores at any time. Each function returns what is wrong, in words, or NULL. */
-#ifndef TESTS_SIM_RAFT_RULES_H
-#define TESTS_SIM_RAFT_RULES_H
+#pragma once
 
 #include <stdio.h>
 
@@ -96,5 +95,3 @@ static const char *rules_match(struct raft_rules *r, const struct raft *a, const
 	}
 	return NULL;
 }
-
-#endif

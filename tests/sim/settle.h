@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Waits until a cluster of simulated daemons is as ordered, and says what is not. */
-#ifndef TESTS_SIM_SETTLE_H
-#define TESTS_SIM_SETTLE_H
+#pragma once
 
 #include "control/meshd/manager/lost_log.h"
 #include "tests/sim/orders.h"
@@ -140,5 +139,3 @@ static void check_stores(void)
 	buf_fini(&all);
 	buf_fini(&own);
 }
-
-#endif

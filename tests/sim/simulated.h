@@ -3,8 +3,7 @@
  * A cluster in virtual time: the queue of events, and invariants that are checked after every change of the store. All
  * functions are static; the test includes cmocka.
  */
-#ifndef TESTS_SIM_SIMULATED_H
-#define TESTS_SIM_SIMULATED_H
+#pragma once
 
 #include "control/manager/scheduler/scheduler.h"
 #include "tests/sim/holdings.h"
@@ -270,5 +269,3 @@ static void check_all(struct sim *s)
 		check_services(s);
 	}
 }
-
-#endif

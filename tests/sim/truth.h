@@ -3,8 +3,7 @@
  * What is true of the simulated cluster: a store that applies each committed command when the first manager does. Every manager
  * must apply the same commands with the same outcome, and every node must do only what this store says, or said.
  */
-#ifndef TESTS_SIM_TRUTH_H
-#define TESTS_SIM_TRUTH_H
+#pragma once
 
 #include "control/manager/orchestrator/task_moves.h"
 #include "tests/sim/holdings.h"
@@ -190,5 +189,3 @@ static void truth_end(void)
 	map_fini(&truth.started);
 	map_fini(&truth.behind);
 }
-
-#endif

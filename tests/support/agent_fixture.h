@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: an agent with a real runtime and a fake image store, for tests. Skips where containers cannot run. */
-#ifndef TESTS_SUPPORT_AGENT_FIXTURE_H
-#define TESTS_SUPPORT_AGENT_FIXTURE_H
+#pragma once
 
 #include <errno.h>
 #include <fcntl.h>
@@ -609,5 +608,3 @@ static inline size_t pids_in(struct fix *f, const struct md_task *t)
 #define RUN_TESTS(tests)                                                                                               \
 	(getenv("TEST_ONLY") ? cmocka_set_test_filter(getenv("TEST_ONLY")) : (void)0,                                  \
 	 cmocka_run_group_tests(tests, NULL, NULL))
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: requests to an API over a cluster in memory, with expected answers. */
-#ifndef TESTS_SUPPORT_API_ASKS_H
-#define TESTS_SUPPORT_API_ASKS_H
+#pragma once
 
 #include "base/clock.h"
 #include "control/model/json.h"
@@ -116,5 +115,3 @@ static inline int start_swarm(void **state)
 
 #define ALONE(t) cmocka_unit_test_setup_teardown(t, start, stop)
 #define SWARM(t) cmocka_unit_test_setup_teardown(t, start_swarm, stop)
-
-#endif

@@ -3,8 +3,7 @@
  * The HTTP API over a store in memory, with the orchestrator and simulated nodes that carry out assignments at once.
  * Runs its own loop on a thread, or in the foreground.
  */
-#ifndef TESTS_SUPPORT_API_SERVER_H
-#define TESTS_SUPPORT_API_SERVER_H
+#pragma once
 
 #include <pthread.h>
 #include <uv.h>
@@ -307,5 +306,3 @@ WORLD_UNUSED static void server_stop(struct server *s)
 	uv_async_send(&s->stop);
 	pthread_join(s->thread, NULL);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: helpers of the BPF tests: addresses from text, calls that must succeed. */
-#ifndef TESTS_SUPPORT_BPF_CALLS_H
-#define TESTS_SUPPORT_BPF_CALLS_H
+#pragma once
 
 #include "base/err.h"
 #include "dataplane/ebpf/ebpf.h"
@@ -16,5 +15,3 @@
 		if (_rc)                                                                                               \
 			fail_msg("%s: %d %s", #call, _rc, mesh_err_text(&err, _rc));                                   \
 	} while (0)
-
-#endif

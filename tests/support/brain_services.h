@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* For tests of the orchestrator: services, and what became of them. All functions are static. */
-#ifndef TESTS_SUPPORT_BRAIN_SERVICES_H
-#define TESTS_SUPPORT_BRAIN_SERVICES_H
+#pragma once
 
 #include <time.h>
 
@@ -94,5 +93,3 @@ WORLD_UNUSED static const struct md_task *newest(const struct world *w, const ch
 	}
 	return best;
 }
-
-#endif

@@ -3,8 +3,7 @@
  * For tests of the orchestrator: a store, a clock that the test sets, and simulated nodes that carry out assignments at
  * once. All functions are static.
  */
-#ifndef TESTS_SUPPORT_BRAIN_WORLD_H
-#define TESTS_SUPPORT_BRAIN_WORLD_H
+#pragma once
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -278,5 +277,3 @@ WORLD_UNUSED static void world_dump(const struct world *w, FILE *f)
 		        t->attachments.n ? t->attachments.v[0].addresses.v[0] : "-",
 		        t->status.message ? t->status.message : "", t->status.err ? t->status.err : "");
 }
-
-#endif

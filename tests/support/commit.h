@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: applies a transaction to a store as the next entry of the log would. */
-#ifndef TESTS_SUPPORT_COMMIT_H
-#define TESTS_SUPPORT_COMMIT_H
+#pragma once
 
 #include "control/manager/store/store.h"
 #include "tests/support/test.h"
@@ -16,5 +15,3 @@ static inline void commit_tx(struct store *s, struct store_tx *tx)
 	assert_int_equal(store_apply(s, store_index(s) + 1, b.data, b.len, &err), 0);
 	buf_fini(&b);
 }
-
-#endif

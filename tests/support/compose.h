@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* All of cli/compose in one translation unit, as meshctl is not a library. */
-#ifndef TESTS_SUPPORT_COMPOSE_H
-#define TESTS_SUPPORT_COMPOSE_H
+#pragma once
 
 #include "cli/core/api.c"
 #include "cli/core/http.c"
@@ -26,5 +25,3 @@
 #include "cli/compose/build.c"
 #include "cli/compose/plan.c"
 #include "cli/compose/emit.c"
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: builds DNS queries without the code under test. */
-#ifndef TESTS_SUPPORT_DNS_QUERY_H
-#define TESTS_SUPPORT_DNS_QUERY_H
+#pragma once
 
 #include <stdint.h>
 #include <string.h>
@@ -21,5 +20,3 @@ static inline size_t make_query(uint8_t *m, uint16_t id, const char *name, uint1
 	memcpy(m + n, (uint8_t[]){ 0, (uint8_t)(type >> 8), (uint8_t)type, 0, 1 }, 5);
 	return n + 5;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A blocking HTTP client with timeouts over a unix socket. */
-#ifndef TESTS_SUPPORT_HTTP_CLIENT_H
-#define TESTS_SUPPORT_HTTP_CLIENT_H
+#pragma once
 
 #include <errno.h>
 #include <stdarg.h>
@@ -157,5 +156,3 @@ HTTP_UNUSED static int http_do(struct http *h, const char *method, const char *p
 	buf_fini(&out);
 	return http_answer(h, strcmp(method, "HEAD") == 0);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: an empty store of images in a directory of its own, and an archive of the demo's images. */
-#ifndef TESTS_SUPPORT_IMAGES_FIXTURE_H
-#define TESTS_SUPPORT_IMAGES_FIXTURE_H
+#pragma once
 
 #include <stdio.h>
 
@@ -157,5 +156,3 @@ static inline bool start_registry(struct fixture *f)
 		0);
 	return true;
 }
-
-#endif

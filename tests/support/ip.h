@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: addresses from text, which must be valid. */
-#ifndef TESTS_SUPPORT_IP_H
-#define TESTS_SUPPORT_IP_H
+#pragma once
 
 #include "base/net/ip_addr.h"
 #include "tests/support/test.h"
@@ -13,5 +12,3 @@ static inline struct ip_addr ip_of(const char *text)
 	assert_int_equal(ip_addr_parse(text, &ip, NULL), 0);
 	return ip;
 }
-
-#endif

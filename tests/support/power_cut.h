@@ -3,8 +3,7 @@
  * Role: a disk whose power can be cut: an ext4 in a file, mounted in a mount namespace of the test. power_cut uses the
  *       file system's own "shutdown", which loses all data that was not synced. The disk is gone when the process ends.
  */
-#ifndef TESTS_SUPPORT_POWER_CUT_H
-#define TESTS_SUPPORT_POWER_CUT_H
+#pragma once
 
 #include <fcntl.h>
 #include <sched.h>
@@ -62,5 +61,3 @@ static inline void power_disk_free(struct power_disk *d)
 	(void)umount2(d->mnt, MNT_DETACH);
 	(void)power_sh("rm -rf $D", d->dir);
 }
-
-#endif

@@ -4,8 +4,7 @@
  *       and TYPE once and before the samples of a family, samples of a family together, no duplicate series, escaped
  *       label values, names in base units, counters ending in _total.
  */
-#ifndef TESTS_PROM_CHECK_H
-#define TESTS_PROM_CHECK_H
+#pragma once
 
 #include <ctype.h>
 #include <math.h>
@@ -184,5 +183,3 @@ static inline const char *prom_wrong(const char *text)
 	map_fini(&s.series);
 	return wrong ? (out[0] ? out : wrong) : NULL;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Writes log segments and snapshots of earlier versions: layout 1, payloads not sealed. */
-#ifndef TESTS_SUPPORT_WAL_CLEAR_H
-#define TESTS_SUPPORT_WAL_CLEAR_H
+#pragma once
 
 #include "control/manager/raft/crc32c.h"
 #include "control/manager/raft/wal_impl.h"
@@ -59,5 +58,3 @@ static inline void clear_snapshot(struct buf *b, const struct wal_snapshot *s, u
 	buf_fini(&conf);
 	put32(b->data + at + 12, crc32c(0, b->data + at + 16, b->len - at - 16));
 }
-
-#endif

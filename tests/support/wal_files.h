@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* For tests of the log: one in a directory of its own, and its files. All functions are static. */
-#ifndef TESTS_SUPPORT_WAL_FILES_H
-#define TESTS_SUPPORT_WAL_FILES_H
+#pragma once
 
 #include <dirent.h>
 #include <errno.h>
@@ -198,5 +197,3 @@ WAL_UNUSED static const struct wal_file *file_of(struct fix *f, const struct buf
 }
 
 #define T(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
-
-#endif

@@ -5,8 +5,7 @@
  * Loop: everything runs on the agent's loop; work.h carries blocking steps to the thread pool.
  * Life: agent.pending counts open handles and running work; agent_close calls back when it is zero.
  */
-#ifndef CONTROL_AGENT_CORE_AGENT_STATE_H
-#define CONTROL_AGENT_CORE_AGENT_STATE_H
+#pragma once
 
 #include <uv.h>
 
@@ -148,5 +147,3 @@ static inline bool atask_holds(const struct atask *t)
 {
 	return atask_standalone(t) && atask_active(t);
 }
-
-#endif

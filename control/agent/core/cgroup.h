@@ -5,8 +5,7 @@
  * Paths:  "cg" is relative to each hierarchy: "/mesh-lab-n1/<task id>".
  * Blocks: cgroup_kill_wait, and cgroup_freeze with a timeout. The rest are single accesses to kernel files.
  */
-#ifndef CONTROL_AGENT_CORE_CGROUP_H
-#define CONTROL_AGENT_CORE_CGROUP_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -43,5 +42,3 @@ int cgroup_lift(const struct cgroup_host *h, const char *cg, bool cpu, bool pids
 bool cgroup_frozen(const struct cgroup_host *h, const char *cg);
 /* Removes the directory in every hierarchy where it is empty. */
 void cgroup_remove(const struct cgroup_host *h, const char *cg);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: a task's directory: its small files, its lock, and the sockets of its shim. */
-#ifndef CONTROL_AGENT_CORE_TASK_DIR_H
-#define CONTROL_AGENT_CORE_TASK_DIR_H
+#pragma once
 
 #include "control/agent/core/agent_state.h"
 
@@ -11,5 +10,3 @@ char *text_read(const char *dir, const char *file);
 bool lock_held(const char *task_dir);
 /* Connects to a socket of the task's shim, "sock" or "attach"; -1: the shim does not listen. */
 int shim_dial(const char *task_dir, const char *name);
-
-#endif

@@ -6,8 +6,7 @@
  *        for drained; a spawned shim is followed to its exit; after TK_END the only action is TK_A_FORGET.
  * Pure:  times are durations in ms; the caller owns the clock. One timer per task: TK_A_TIMER replaces it.
  */
-#ifndef CONTROL_AGENT_CORE_TASK_STATE_H
-#define CONTROL_AGENT_CORE_TASK_STATE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -137,5 +136,3 @@ static inline bool tk_running(const struct tk *t)
 {
 	return t->phase >= TK_HEALTH && t->phase < TK_END;
 }
-
-#endif

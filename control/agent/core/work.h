@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the agent's pending work: counts it, runs blocking steps on the thread pool, and frees the closed agent after the last. */
-#ifndef CONTROL_AGENT_CORE_WORK_H
-#define CONTROL_AGENT_CORE_WORK_H
+#pragma once
 
 #include "control/agent/core/agent_state.h"
 
@@ -17,5 +16,3 @@ void agent_unpend(struct agent *a);
 /* Frees a closing agent once nothing is pending and no task is left, then calls close_cb. */
 void agent_maybe_closed(struct agent *a);
 void agent_free(struct agent *a);
-
-#endif

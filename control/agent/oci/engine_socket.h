@@ -4,8 +4,7 @@
  *         node's API socket, unless another engine's socket is there.
  * Blocks: for a look at one file.
  */
-#ifndef CONTROL_AGENT_OCI_ENGINE_SOCKET_H
-#define CONTROL_AGENT_OCI_ENGINE_SOCKET_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -22,5 +21,3 @@ bool engine_socket_foreign(const char *at, const char *own);
 int engine_socket_link(const char *at, const char *own);
 
 #define ENGINE_SOCKET "/var/run/docker.sock"
-
-#endif

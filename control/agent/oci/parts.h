@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: shared by the files of control/agent/oci, and internal to it: JSON helpers, and the sections of config.json. */
-#ifndef CONTROL_AGENT_OCI_PARTS_H
-#define CONTROL_AGENT_OCI_PARTS_H
+#pragma once
 
 #include <jansson.h>
 
@@ -29,5 +28,3 @@ char *oci_hosts_text(const struct oci_in *in, const char *hostname);
 char *oci_resolv_text(const struct oci_in *in);
 /* Was it given name servers, search domains or options? */
 bool oci_own_dns(const struct md_container_spec *c);
-
-#endif

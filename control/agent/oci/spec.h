@@ -6,8 +6,7 @@
  * Owner:  struct oci_out is freed by oci_out_fini.
  * Errors: MESH_E_INVALID, MESH_E_UNSUPPORTED, with docker's text where it has one.
  */
-#ifndef CONTROL_AGENT_OCI_SPEC_H
-#define CONTROL_AGENT_OCI_SPEC_H
+#pragma once
 
 #include "control/agent/agent.h"
 #include "control/image/images.h"
@@ -161,5 +160,3 @@ const char *oci_cap_name(int cap);
 bool oci_tmpfs_option(const char *word);
 /* Is it the security option that lets a container write to /sys/fs/cgroup? */
 bool oci_writable_cgroups(const char *option);
-
-#endif

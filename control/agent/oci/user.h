@@ -5,8 +5,7 @@
  * Pure:   except oci_open_in_root and oci_read_in_root.
  * Errors: MESH_E_INVALID "unable to find user x: no matching entries in passwd file".
  */
-#ifndef CONTROL_AGENT_OCI_USER_H
-#define CONTROL_AGENT_OCI_USER_H
+#pragma once
 
 #include <stdint.h>
 
@@ -25,5 +24,3 @@ int oci_user_resolve(const char *user, const struct str_list *extra_groups, cons
 char *oci_read_in_root(const char *root, const char *path);
 /* Opens a path as a container with this root would see it. A descriptor, or -1. */
 int oci_open_in_root(const char *root, const char *path, unsigned flags);
-
-#endif

@@ -3,8 +3,7 @@
  * Role: chooses the addresses of a standalone container on the node's networks, and its published ports. The container
  *       holds them from its start to its end. On a network of the cluster the managers choose (leases.h).
  */
-#ifndef CONTROL_AGENT_STANDALONE_ADDRESSES_H
-#define CONTROL_AGENT_STANDALONE_ADDRESSES_H
+#pragma once
 
 #include "control/agent/agent.h"
 
@@ -24,5 +23,3 @@ int address_take(struct agent *a, const struct md_network_config *c, const struc
 int addresses_take(struct agent *a, struct md_task *t, const struct md_task *before,
                    struct mesh_err *err) MESH_MUST_CHECK;
 void addresses_clear(struct md_task *t);
-
-#endif

@@ -4,8 +4,7 @@
  *       container that does not run, the change applies from its next start.
  * Loop: each function calls its cb once, possibly before it returns.
  */
-#ifndef CONTROL_AGENT_STANDALONE_CONNECT_H
-#define CONTROL_AGENT_STANDALONE_CONNECT_H
+#pragma once
 
 #include "control/agent/agent.h"
 
@@ -18,5 +17,3 @@ void standalone_connect(struct agent *a, const char *container, const struct md_
 void standalone_disconnect(struct agent *a, const char *container, const char *network, agent_done_fn cb, void *arg);
 /* The node leaves the cluster: t loses its networks. If it was created on those alone, it moves to "bridge". */
 void standalone_leave(struct atask *t);
-
-#endif

@@ -4,8 +4,7 @@
  *       which takes over the files of the last one.
  * Loop: each function calls its cb once, possibly before it returns.
  */
-#ifndef CONTROL_AGENT_STANDALONE_CONTAINERS_H
-#define CONTROL_AGENT_STANDALONE_CONTAINERS_H
+#pragma once
 
 #include "control/agent/agent.h"
 
@@ -32,5 +31,3 @@ int standalone_restart(struct atask *t, struct mesh_err *err) MESH_MUST_CHECK;
 void standalone_finish(struct atask *t);
 /* Takes up t after a restart of meshd, if it has not run yet. */
 void standalone_resume(struct atask *t);
-
-#endif

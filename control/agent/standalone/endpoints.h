@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the endpoints of standalone containers, and their services for published ports, as the data plane wants them. */
-#ifndef CONTROL_AGENT_STANDALONE_ENDPOINTS_H
-#define CONTROL_AGENT_STANDALONE_ENDPOINTS_H
+#pragma once
 
 #include "control/agent/agent.h"
 
@@ -15,5 +14,3 @@ void endpoints_rewire(struct atask *t);
 void endpoint_remove(struct atask *t, const char *network);
 /* Appends this node's networks and its containers' endpoints to a snapshot. The data plane deletes what a snapshot lacks. */
 void agent_networks_put(struct agent *a, struct dp_delta *d);
-
-#endif

@@ -6,8 +6,7 @@
  *        addresses while it is granted.
  * Files: STATE/ties/<id>, an encoded md_task.
  */
-#ifndef CONTROL_AGENT_STANDALONE_LEASES_H
-#define CONTROL_AGENT_STANDALONE_LEASES_H
+#pragma once
 
 #include "base/map.h"
 #include "control/agent/agent.h"
@@ -76,5 +75,3 @@ void leases_filter(struct agent *a, struct dp_delta *d);
 void lease_save(const struct lease *x);
 /* Frees x and deletes its file, without a word to the managers. */
 void lease_delete(struct lease *x);
-
-#endif

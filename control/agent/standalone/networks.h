@@ -3,8 +3,7 @@
  * Role:  the networks of this node alone: "bridge", which always exists, and those that users create.
  * Files: STATE/networks/<id>, an encoded md_network.
  */
-#ifndef CONTROL_AGENT_STANDALONE_NETWORKS_H
-#define CONTROL_AGENT_STANDALONE_NETWORKS_H
+#pragma once
 
 #include "control/agent/agent.h"
 
@@ -33,5 +32,3 @@ int agent_network_remove(struct agent *a, const char *ref, struct mesh_err *err)
 void network_object(const struct md_network *n, struct dp_network *out);
 /* Emits an event. container_id (nullable): the container that was connected or disconnected. */
 void network_event(struct agent *a, const struct md_network *n, const char *action, const char *container_id);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: restart policies of standalone containers: does an ended one run again, and after which delay? Pure. */
-#ifndef CONTROL_AGENT_STANDALONE_RESTART_H
-#define CONTROL_AGENT_STANDALONE_RESTART_H
+#pragma once
 
 #include "control/model/model.h"
 
@@ -24,5 +23,3 @@ int64_t again_after(const struct md_attachment_spec *s, const struct again_exit 
  * no.
  */
 bool again_at_start(const struct md_attachment_spec *s, const struct again_exit *e);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: runs standalone containers again as their restart policies say (restart.h). One timer serves all. */
-#ifndef CONTROL_AGENT_STANDALONE_RESTART_UV_H
-#define CONTROL_AGENT_STANDALONE_RESTART_UV_H
+#pragma once
 
 struct agent;
 struct atask;
@@ -14,5 +13,3 @@ void again_ended(struct atask *t);
 void again_resume(struct agent *a);
 /* A user stops t: no restart policy runs it again until a user starts it or, with "always", meshd restarts. */
 void again_cancel(struct atask *t);
-
-#endif

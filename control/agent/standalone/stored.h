@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: folders of the state directory that have one encoded object in each file. The file's name is the object's id. */
-#ifndef CONTROL_AGENT_STANDALONE_STORED_H
-#define CONTROL_AGENT_STANDALONE_STORED_H
+#pragma once
 
 #include "control/agent/agent.h"
 
@@ -11,5 +10,3 @@ int stored_write(const struct agent *a, const char *folder, const char *id, cons
 /* Makes the folder if it is missing. take owns each object for which it returns true; the others are logged as damaged. */
 int stored_load(struct agent *a, const char *folder, const struct schema *s,
                 bool (*take)(struct agent *a, const char *id, void *object), struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -3,12 +3,9 @@
  * Role: converts the standalone containers that earlier releases stored. There, a container that was created on networks
  *       of the cluster was a task of the managers, and had its networks of the node as leases.
  */
-#ifndef CONTROL_AGENT_STANDALONE_UPGRADE_H
-#define CONTROL_AGENT_STANDALONE_UPGRADE_H
+#pragma once
 
 #include "control/agent/agent.h"
 
 /* Comes after the tasks and leases were loaded. Also deletes leases without a container. It can be repeated after a crash. */
 void standalone_upgrade(struct agent *a);
-
-#endif

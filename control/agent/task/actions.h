@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: runs a task's state machine (core/task_state.h): takes its events, performs its actions, reports its status. */
-#ifndef CONTROL_AGENT_TASK_ACTIONS_H
-#define CONTROL_AGENT_TASK_ACTIONS_H
+#pragma once
 
 #include "control/agent/core/agent_state.h"
 
 /* Steps the task's state machine and performs its actions. */
 void atask_event(struct atask *t, const struct tk_event *e);
 void atask_network_attach(struct atask *t);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: assignments: takes tasks with the secrets and configs they need, and the data plane's reports about them. */
-#ifndef CONTROL_AGENT_TASK_ASSIGN_H
-#define CONTROL_AGENT_TASK_ASSIGN_H
+#pragma once
 
 #include "control/agent/core/agent_state.h"
 
@@ -9,5 +8,3 @@
 void atask_assign(struct agent *a, const struct md_task *task, const struct agent_deps *deps);
 /* Sets the container's name and the state machine's parameters from rec.task. */
 void atask_configure(struct atask *t);
-
-#endif

@@ -3,8 +3,7 @@
  * Role: clients of a container's stdio, each on a connection to the shim's attach socket. One that comes before the
  *       shim waits for it, also for that of the container's next run.
  */
-#ifndef CONTROL_AGENT_TASK_ATTACH_H
-#define CONTROL_AGENT_TASK_ATTACH_H
+#pragma once
 
 #include "control/agent/core/agent_state.h"
 
@@ -12,5 +11,3 @@
 void agent_attaches_connect(struct atask *t);
 void agent_attaches_end(struct atask *t);
 void agent_attaches_drop(struct agent *a);
-
-#endif

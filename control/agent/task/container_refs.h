@@ -3,8 +3,7 @@
  * Role: what a standalone container uses of other containers and of the host (namespaces, links, devices), looked up
  *       when it starts.
  */
-#ifndef CONTROL_AGENT_TASK_CONTAINER_REFS_H
-#define CONTROL_AGENT_TASK_CONTAINER_REFS_H
+#pragma once
 
 #include "control/agent/core/agent_state.h"
 
@@ -14,5 +13,3 @@
 int joined_find(const struct atask *t, struct oci_joined *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* The same for its links alone. */
 int joined_links(const struct atask *t, struct oci_joined *out, struct mesh_err *err);
-
-#endif

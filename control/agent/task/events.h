@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the events of containers, and those that their runs cause on volumes and networks. */
-#ifndef CONTROL_AGENT_TASK_EVENTS_H
-#define CONTROL_AGENT_TASK_EVENTS_H
+#pragma once
 
 #include "control/agent/core/agent_state.h"
 
 void agent_emit(struct atask *t, const char *action, const char *key, const char *value);
 /* The events of its volumes and networks when a run begins (on) or ends. */
 void agent_emit_uses(struct atask *t, bool on);
-
-#endif

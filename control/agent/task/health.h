@@ -6,8 +6,7 @@
  *        is known to be ready soon. Failures within the first interval do not count.
  * Pure:  times are ns on one clock.
  */
-#ifndef CONTROL_AGENT_TASK_HEALTH_H
-#define CONTROL_AGENT_TASK_HEALTH_H
+#pragma once
 
 #include "control/model/model.h"
 
@@ -26,5 +25,3 @@ int64_t health_wait(struct health_count *c, int64_t now);
 void health_result(struct health_count *c, bool ok, int64_t began);
 /* The command of a test: argv borrowed from h ("/bin/sh -c ..." for CMD-SHELL). Caller frees with strs_clear. */
 void health_command(const struct md_health *h, struct str_list *argv);
-
-#endif

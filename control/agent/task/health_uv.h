@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: runs the health checks of tasks as execs, and keeps their last results. */
-#ifndef CONTROL_AGENT_TASK_HEALTH_UV_H
-#define CONTROL_AGENT_TASK_HEALTH_UV_H
+#pragma once
 
 #include "control/agent/core/agent_state.h"
 
 void health_start(struct atask *t, const struct md_health *h);
 void health_stop(struct atask *t);
-
-#endif

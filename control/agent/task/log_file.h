@@ -5,8 +5,7 @@
  *         ended without a newline.
  * Blocks: on local files only. Lines that are no records are skipped.
  */
-#ifndef CONTROL_AGENT_TASK_LOG_FILE_H
-#define CONTROL_AGENT_TASK_LOG_FILE_H
+#pragma once
 
 #include <stdbool.h>
 #include <sys/types.h>
@@ -45,5 +44,3 @@ int log_reader_next(struct log_reader *r, struct log_rec *out);
 
 /* A log driver's max-size in bytes (0: unlimited) and, in *files, its max-file. */
 int64_t log_limits(const struct md_driver *d, int *files);
-
-#endif

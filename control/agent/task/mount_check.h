@@ -4,8 +4,7 @@
  *       this, so that such a mistake is known while the old task still runs.
  * Blocks: it looks at the sources and at the image's files.
  */
-#ifndef CONTROL_AGENT_TASK_MOUNT_CHECK_H
-#define CONTROL_AGENT_TASK_MOUNT_CHECK_H
+#pragma once
 
 #include "control/agent/oci/spec.h"
 
@@ -13,5 +12,3 @@
 int mount_check_kinds(const char *json, const char *dir, const char *rootfs, struct mesh_err *err) MESH_MUST_CHECK;
 /* Does each subpath exist in its volume? subpaths: as in struct oci_out. */
 int mount_check_subpaths(const struct str_list *subpaths, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: gathers the input of oci/spec.h for a task. */
-#ifndef CONTROL_AGENT_TASK_OCI_CTX_H
-#define CONTROL_AGENT_TASK_OCI_CTX_H
+#pragma once
 
 #include "control/agent/core/agent_state.h"
 #include "control/agent/volume/volume.h"
@@ -18,5 +17,3 @@ struct oci_ctx {
 };
 void oci_ctx_init(struct oci_ctx *c, struct atask *t, const struct image *im, const char *root);
 void oci_ctx_fini(struct oci_ctx *c);
-
-#endif

@@ -3,8 +3,7 @@
  * Role: blocking steps of a task on the thread pool: its directories, files and volumes, and cleaning up after a killed
  *       shim.
  */
-#ifndef CONTROL_AGENT_TASK_PREPARE_H
-#define CONTROL_AGENT_TASK_PREPARE_H
+#pragma once
 
 #include "control/agent/core/agent_state.h"
 #include "control/agent/volume/volume.h"
@@ -23,5 +22,3 @@ void prep_run(struct prep *p);
 void orphan_clean(const struct agent *a, const char *cg, const char *id);
 /* Runs argv and waits for it; its output goes to /dev/null. Exit status, or negative when it could not run. */
 int run_quiet(const char *const *argv);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: a task's shim: starts it, reads its messages, sends it orders, handles its exit. */
-#ifndef CONTROL_AGENT_TASK_SUPERVISE_H
-#define CONTROL_AGENT_TASK_SUPERVISE_H
+#pragma once
 
 #include "control/agent/core/agent_state.h"
 
@@ -14,5 +13,3 @@ void shim_kill(struct atask *t);
  * container.
  */
 void shim_gone(struct atask *t);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the table of tasks: a task's creation, lookup, open handles, events, and its end. */
-#ifndef CONTROL_AGENT_TASK_TABLE_H
-#define CONTROL_AGENT_TASK_TABLE_H
+#pragma once
 
 #include "control/agent/core/agent_state.h"
 
@@ -24,5 +23,3 @@ bool atask_starting(const struct atask *t);
 void atask_maybe_gone(struct atask *t);
 /* Ends agent_purge once only standalone containers are left. */
 void agent_check_purged(struct agent *a);
-
-#endif

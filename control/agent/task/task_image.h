@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: gets the image of a task: this node's copy, or what its registry has under the tag now (docs/decisions/0038). */
-#ifndef CONTROL_AGENT_TASK_TASK_IMAGE_H
-#define CONTROL_AGENT_TASK_TASK_IMAGE_H
+#pragma once
 
 #include "control/agent/core/agent_state.h"
 
@@ -9,5 +8,3 @@
 void task_image_get(struct atask *t);
 /* t is being deleted: notes it if the next task of its slot is only a restart or a wake. */
 void task_image_remember(const struct atask *t);
-
-#endif

@@ -3,8 +3,7 @@
  * Role: volumes: the calls of the Engine API, and what tasks need of them. volume_disk.c has their files,
  *       volume_mount_uv.c mounts them.
  */
-#ifndef CONTROL_AGENT_VOLUME_VOLUME_H
-#define CONTROL_AGENT_VOLUME_VOLUME_H
+#pragma once
 
 #include "control/agent/core/agent_state.h"
 
@@ -25,5 +24,3 @@ void volumes_release(const struct atask *t);
 void volumes_forget(const struct atask *t);
 /* Deletes the files of removed volumes on the thread pool. */
 void volumes_sweep_soon(struct agent *a);
-
-#endif

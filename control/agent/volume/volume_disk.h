@@ -6,8 +6,7 @@
  * Blocks: on the disk. No loop and no state, so any thread may call. Two threads can create the same volume at once:
  *         both succeed.
  */
-#ifndef CONTROL_AGENT_VOLUME_VOLUME_DISK_H
-#define CONTROL_AGENT_VOLUME_VOLUME_DISK_H
+#pragma once
 
 #include "control/agent/agent.h"
 
@@ -34,5 +33,3 @@ bool volume_empty(const char *path);
 bool volume_mounted(const char *path);
 /* 0 also when nothing is mounted there. */
 int volume_unmount(const char *path, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

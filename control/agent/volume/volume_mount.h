@@ -4,12 +4,9 @@
  *       before the first task that uses them. mount is a child process, so a server that does not answer delays only
  *       that task.
  */
-#ifndef CONTROL_AGENT_VOLUME_VOLUME_MOUNT_H
-#define CONTROL_AGENT_VOLUME_VOLUME_MOUNT_H
+#pragma once
 
 #include "control/agent/core/agent_state.h"
 
 /* Mounts the named volumes that are not mounted yet. Calls cb once, possibly before it returns. */
 void volumes_mount(struct agent *a, const struct str_list *names, agent_done_fn cb, void *arg);
-
-#endif

@@ -4,8 +4,7 @@
  *       directory of this node. Otherwise a file system that is mounted at the volume's directory.
  * Pure: no file system access.
  */
-#ifndef CONTROL_AGENT_VOLUME_VOLUME_OPTIONS_H
-#define CONTROL_AGENT_VOLUME_VOLUME_OPTIONS_H
+#pragma once
 
 #include "base/schema.h"
 
@@ -26,5 +25,3 @@ bool volume_options_same(const struct str_map *a, const struct str_map *b);
 bool volume_server(const struct str_map *options, char name[256]);
 /* The volume's line of an fstab(5), with address in place of the server's name ("": no server). Caller frees. */
 char *volume_fstab(const struct str_map *options, const char *target, const char *address);
-
-#endif

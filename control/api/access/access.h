@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: checks whether a request's user may call its route. control/net has checked the user's certificate. */
-#ifndef CONTROL_API_ACCESS_ACCESS_H
-#define CONTROL_API_ACCESS_ACCESS_H
+#pragma once
 
 #include "control/api/http/http.h"
 
@@ -12,5 +11,3 @@ enum { R_READ_ONLY = R_BODY << 1 }; /* open to read-only users: it changes nothi
 
 /* Sets r->read_only_user. True: this client may not do that, and has been told. */
 bool api_refuse_client(struct req *r);
-
-#endif

@@ -5,8 +5,7 @@
  *       nodes that run an earlier release.
  * Pure: no state.
  */
-#ifndef CONTROL_API_ACCESS_MASK_H
-#define CONTROL_API_ACCESS_MASK_H
+#pragma once
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -15,5 +14,3 @@
 
 /* Changes the document in place, and only if it has something to hide. MESH_E_INVALID: it is no JSON. */
 int mask_json(struct buf *json, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

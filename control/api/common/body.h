@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: members of a request's JSON that is read without a schema. One that is missing or of another type is empty. */
-#ifndef CONTROL_API_COMMON_BODY_H
-#define CONTROL_API_COMMON_BODY_H
+#pragma once
 
 #include <jansson.h>
 
@@ -23,5 +22,3 @@ const char *body_text(const json_t *o, const char *key);
 int64_t body_number(const json_t *o, const char *key);
 /* Adds the strings of a list, or the keys of an object. */
 void body_texts(const json_t *o, const char *key, struct str_list *out);
-
-#endif

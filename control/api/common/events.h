@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the history of events, and the clients of /events. */
-#ifndef CONTROL_API_COMMON_EVENTS_H
-#define CONTROL_API_COMMON_EVENTS_H
+#pragma once
 
 #include "control/manager/store/store.h"
 
@@ -13,5 +12,3 @@ void api_event(struct api *a, const char *scope, const char *type, const char *a
                const struct str_map *attrs);
 /* Adds an event for a change in the store. A store_watch_fn; api is the struct api. */
 void api_on_store_event(void *api, const struct store_event *ev);
-
-#endif

@@ -6,8 +6,7 @@
  * Errors: MESH_E_INVALID: not JSON, an unexpected shape, a key that is not in the table, a value the filter cannot
  *         have.
  */
-#ifndef CONTROL_API_COMMON_FILTERS_H
-#define CONTROL_API_COMMON_FILTERS_H
+#pragma once
 
 #include "base/schema.h"
 #include "control/api/common/handler.h"
@@ -68,5 +67,3 @@ bool filters_bool(const struct filters *f, const char *key, bool def);
 int filters_refer(struct filters *f, const char *key,
                   int (*find)(void *arg, const char *value, int64_t *at, struct mesh_err *err), void *arg,
                   struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: what all handlers use beside the request: the store, changes to it, and long lists. */
-#ifndef CONTROL_API_COMMON_HANDLER_H
-#define CONTROL_API_COMMON_HANDLER_H
+#pragma once
 
 #include "control/api/access/access.h"
 #include "control/api/common/events.h"
@@ -42,5 +41,3 @@ typedef void (*list_write_fn)(struct jw *w, const struct store *s, const void *o
 struct list *list_new(enum store_kind kind, list_write_fn write, uint64_t how);
 void list_add(struct list *l, const void *obj);
 void req_reply_list(struct req *r, struct list *l);
-
-#endif

@@ -4,8 +4,7 @@
  * Format: one frame a line, [1|2|3,0,0,0,length big endian] and "[time ][details ]text\n"; with a terminal the payload
  *         alone. Stream 3 carries an error that ended the reading.
  */
-#ifndef CONTROL_API_COMMON_LOGS_H
-#define CONTROL_API_COMMON_LOGS_H
+#pragma once
 
 #include "control/api/common/handler.h"
 
@@ -28,5 +27,3 @@ void logs_of_container(struct req *r, const struct log_request *q, const struct 
 void log_chosen(struct buf *out, const struct md_task *t);
 /* Appends one line to out, as the client gets it. Pure. */
 void log_line_format(struct buf *out, const struct log_request *q, const struct api_log_line *l);
-
-#endif

@@ -4,8 +4,7 @@
  * Loop: all ops are called on the loop's thread. Asynchronous ones call the given done function exactly once, now or
  *       later, even if the client has left.
  */
-#ifndef CONTROL_API_COMMON_OPS_H
-#define CONTROL_API_COMMON_OPS_H
+#pragma once
 
 #include "control/agent/agent.h"
 #include "control/image/images.h"
@@ -199,5 +198,3 @@ struct api_ops {
 	/* False: there is nobody of that name. */
 	bool (*user_remove)(void *arg, struct md_cluster *c, const char *name);
 };
-
-#endif

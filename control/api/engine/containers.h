@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: this node's containers as JSON; shared by the container calls, exec and disk use. */
-#ifndef CONTROL_API_ENGINE_CONTAINERS_H
-#define CONTROL_API_ENGINE_CONTAINERS_H
+#pragma once
 
 #include "control/agent/procfs.h"
 #include "control/api/engine/handlers.h"
@@ -74,5 +73,3 @@ void view_volume_usage(struct jw *w, const struct agent_volume *v, int64_t size,
 /* stats.c */
 void view_stats(struct jw *w, const struct agent_container *c, const struct proc_stats *now,
                 const struct proc_stats *before);
-
-#endif

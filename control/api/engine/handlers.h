@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the routes of containers, execs, networks and volumes. */
-#ifndef CONTROL_API_ENGINE_HANDLERS_H
-#define CONTROL_API_ENGINE_HANDLERS_H
+#pragma once
 
 #include "control/api/common/handler.h"
 
@@ -29,5 +28,3 @@ void execs_elsewhere(struct execs *all, const char *id, const char *node);
 void forward_to(struct req *r, const char *node, const char *path);
 /* If r's first argument names a container of another node, that node answers. False: it does not. */
 bool forward_container(struct req *r);
-
-#endif

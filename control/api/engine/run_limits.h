@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: limits of memory and CPUs in a HostConfig, as docker run and docker update give them. 0 is "not given". */
-#ifndef CONTROL_API_ENGINE_RUN_LIMITS_H
-#define CONTROL_API_ENGINE_RUN_LIMITS_H
+#pragma once
 
 #include <jansson.h>
 #include <stdint.h>
@@ -20,5 +19,3 @@ void run_limits_warn(const json_t *host, struct str_list *warnings);
 /* The limit in billionths of a CPU, which is given as such or as a quota; 0: none. host has been checked. */
 int64_t run_limits_cpus(const json_t *host);
 int64_t run_limits_nano_cpus(int64_t quota, int64_t period); /* period 0: the default */
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: adds to a new container what its image and other containers define: the ports of -P, volumes. */
-#ifndef CONTROL_API_ENGINE_RUN_MORE_H
-#define CONTROL_API_ENGINE_RUN_MORE_H
+#pragma once
 
 #include <jansson.h>
 
@@ -11,5 +10,3 @@
 /* MESH_E_NOT_FOUND: --volumes-from names no container. It creates no volume. */
 int run_more(struct agent *a, const json_t *body, const struct image *im, struct md_task *t,
              struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the mounts of a standalone container, from the four members of the request that name them. Pure. */
-#ifndef CONTROL_API_ENGINE_RUN_MOUNTS_H
-#define CONTROL_API_ENGINE_RUN_MOUNTS_H
+#pragma once
 
 #include <jansson.h>
 
@@ -9,5 +8,3 @@
 
 /* Sets "Mounts" in the JSON of a ContainerSpec. cfg: the request; host: its HostConfig. */
 int run_mounts_put(json_t *spec, const json_t *cfg, const json_t *host, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the networks and published ports of a standalone container, from the request. Pure. */
-#ifndef CONTROL_API_ENGINE_RUN_NETWORKS_H
-#define CONTROL_API_ENGINE_RUN_NETWORKS_H
+#pragma once
 
 #include <jansson.h>
 
@@ -12,5 +11,3 @@ int run_networks_read(const json_t *body, struct md_task *t, struct str_list *wa
                       struct mesh_err *err) MESH_MUST_CHECK;
 /* Reads the settings of an endpoint (nullable) on the network c->target. The caller clears c, also after an error. */
 int run_endpoint_read(const json_t *ep, struct md_network_config *c, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

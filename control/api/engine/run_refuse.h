@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: refuses fields of POST /containers/create that cannot be honoured, warns of ignored ones. Pure. */
-#ifndef CONTROL_API_ENGINE_RUN_REFUSE_H
-#define CONTROL_API_ENGINE_RUN_REFUSE_H
+#pragma once
 
 #include <jansson.h>
 
@@ -11,5 +10,3 @@
 int run_refuse(const json_t *cfg, struct str_list *warnings, struct mesh_err *err) MESH_MUST_CHECK;
 /* Is this member of HostConfig supported? */
 bool run_host_known(const char *key);
-
-#endif

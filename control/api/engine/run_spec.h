@@ -4,8 +4,7 @@
  * Errors: MESH_E_INVALID; MESH_E_UNSUPPORTED names a member that containers here cannot have. Ignored members are named
  *         in warnings.
  */
-#ifndef CONTROL_API_ENGINE_RUN_SPEC_H
-#define CONTROL_API_ENGINE_RUN_SPEC_H
+#pragma once
 
 #include <jansson.h>
 
@@ -21,5 +20,3 @@ int run_spec_read(const json_t *body, struct md_task *out, struct str_list *warn
 int run_retries_check(int again, int64_t most, struct mesh_err *err) MESH_MUST_CHECK;
 /* A name must match [a-zA-Z0-9][a-zA-Z0-9_.-]+. */
 int run_name_check(const char *name, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

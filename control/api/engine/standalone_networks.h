@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: networks of this node alone (driver "bridge"), from its agent, as the Engine API shows them. */
-#ifndef CONTROL_API_ENGINE_STANDALONE_NETWORKS_H
-#define CONTROL_API_ENGINE_STANDALONE_NETWORKS_H
+#pragma once
 
 #include "control/api/engine/handlers.h"
 
@@ -16,5 +15,3 @@ struct network_name {
 	const char *gateway; /* of a network of this node; else "" */
 };
 bool network_name_of(struct api *a, const char *id, struct network_name *out);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the keys that detach a client from a terminal and leave the process running. Pure. */
-#ifndef CONTROL_API_HTTP_DETACH_H
-#define CONTROL_API_HTTP_DETACH_H
+#pragma once
 
 #include "base/buf.h"
 
@@ -19,5 +18,3 @@ struct detach {
 int detach_parse(struct detach *d, const char *text, const char *what, struct mesh_err *err) MESH_MUST_CHECK;
 /* Appends p to out, except a tail that may become the keys. True: the keys were typed; input after them is dropped. */
 bool detach_scan(struct detach *d, const uint8_t *p, size_t n, struct buf *out);
-
-#endif

@@ -4,8 +4,7 @@
  *          upgrade; a plain answer, which carries output only; WebSocket messages.
  * Memory:  the buffer of the connection (hijack_uv.c, stream_uv.c), and as much before it is open.
  */
-#ifndef CONTROL_API_HTTP_DUPLEX_H
-#define CONTROL_API_HTTP_DUPLEX_H
+#pragma once
 
 #include "control/api/http/detach.h"
 #include "control/api/http/http.h"
@@ -34,5 +33,3 @@ void duplex_end(struct duplex *d);
 
 /* Builds a frame's head: the stream, three zeroes, the length in big endian. */
 void frame_head(uint8_t h[8], int stream, size_t n);
-
-#endif

@@ -7,8 +7,7 @@
  * Loop:    everything runs on the API's loop. Only writing an uploaded archive to its temporary file blocks.
  * Errors:  req_fail turns a code and its text into {"message": ...} with the code's HTTP status.
  */
-#ifndef CONTROL_API_HTTP_HTTP_H
-#define CONTROL_API_HTTP_HTTP_H
+#pragma once
 
 #include <microhttpd.h>
 #include <uv.h>
@@ -211,5 +210,3 @@ void hijack_end(struct hijack *h);
 /* The request has ended: closes the connection if it was never opened. */
 void hijack_abandon(struct hijack *h);
 void hijacks_close(struct api *a);
-
-#endif

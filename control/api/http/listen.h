@@ -5,8 +5,7 @@
  * Life:  listener_open before the HTTP server starts, listener_watch once it runs, listener_close with it (closes its
  *        handle on the loop), listener_free when that handle is closed.
  */
-#ifndef CONTROL_API_HTTP_LISTEN_H
-#define CONTROL_API_HTTP_LISTEN_H
+#pragma once
 
 #include "control/api/http/http.h"
 
@@ -17,5 +16,3 @@ void listener_watch(struct listener *l);
 /* Removes the socket's file, unless a keeper holds the socket. */
 void listener_close(struct listener *l);
 void listener_free(struct listener *l);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the API's HTTP server as the daemon sees it: its socket, connections from elsewhere, its end. */
-#ifndef CONTROL_API_HTTP_SERVER_H
-#define CONTROL_API_HTTP_SERVER_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -24,5 +23,3 @@ struct api_client {
 void api_serve(struct api *a, int fd, const struct api_client *who);
 /* Answers open requests with 503 and closes the API. Calls cb once; a is freed then. */
 void api_close(struct api *a, void (*cb)(void *arg), void *arg);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the server's side of WebSocket (RFC 6455) without extensions: the handshake's key and the frames. Pure. */
-#ifndef CONTROL_API_HTTP_WEBSOCKET_H
-#define CONTROL_API_HTTP_WEBSOCKET_H
+#pragma once
 
 #include "base/buf.h"
 
@@ -28,5 +27,3 @@ struct ws_reader {
  */
 int ws_feed(struct ws_reader *w, const uint8_t *p, size_t n, struct buf *in, struct buf *reply,
             struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: what the handlers of image requests share. */
-#ifndef CONTROL_API_IMAGES_IMAGES_H
-#define CONTROL_API_IMAGES_IMAGES_H
+#pragma once
 
 #include "control/api/images/handlers.h"
 
@@ -43,5 +42,3 @@ bool need_images(struct req *r);
 int image_config_change(json_t *config, const char *line, struct mesh_err *err) MESH_MUST_CHECK;
 /* Applies the members of the Config in the body of a request to commit (nullable). */
 void image_config_merge(json_t *config, json_t *given);
-
-#endif

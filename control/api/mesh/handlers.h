@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the routes under /_mesh/, which Docker does not have (docs/api.md). */
-#ifndef CONTROL_API_MESH_HANDLERS_H
-#define CONTROL_API_MESH_HANDLERS_H
+#pragma once
 
 #include "control/api/common/handler.h"
 
@@ -22,5 +21,3 @@ const char *api_collect_error(const struct map *records, const struct map *error
 
 /* The rule that dropped the packet of an event of /_mesh/trace; NULL: none did. The caller frees it. */
 char *api_policy_rule(const struct store *s, const json_t *event);
-
-#endif

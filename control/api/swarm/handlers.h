@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the routes of swarm mode: the cluster, nodes, services, tasks, secrets and configs. */
-#ifndef CONTROL_API_SWARM_HANDLERS_H
-#define CONTROL_API_SWARM_HANDLERS_H
+#pragma once
 
 #include "control/api/common/handler.h"
 
@@ -12,5 +11,3 @@ api_handler api_node_list, api_node_inspect, api_node_update, api_node_remove;
 api_handler api_service_list, api_service_inspect, api_service_create, api_service_update, api_service_remove;
 api_handler api_secret_list, api_secret_inspect, api_secret_create, api_secret_update, api_secret_remove;
 api_handler api_config_list, api_config_inspect, api_config_create, api_config_update, api_config_remove;
-
-#endif

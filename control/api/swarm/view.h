@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: JSON of objects whose form in the Engine API differs from their schema. Store in, text out. */
-#ifndef CONTROL_API_SWARM_VIEW_H
-#define CONTROL_API_SWARM_VIEW_H
+#pragma once
 
 #include "control/model/json.h"
 #include "control/manager/store/store.h"
@@ -18,5 +17,3 @@ void view_task(struct jw *w, const struct store *s, const struct md_task *t);
 void view_cluster(struct jw *w, const struct md_cluster *c, bool tokens);
 /* As in /networks. node: lists the containers of this node and the peers; "": none. */
 void view_network(struct jw *w, const struct store *s, const struct md_network *n, const char *node, bool verbose);
-
-#endif

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the routes about the daemon as a whole. api_no_* refuse what is left out (docs/engine.md). */
-#ifndef CONTROL_API_SYSTEM_HANDLERS_H
-#define CONTROL_API_SYSTEM_HANDLERS_H
+#pragma once
 
 #include "control/api/common/handler.h"
 
 api_handler api_ping, api_version, api_info, api_df, api_metrics, api_build_prune, api_plugin_list;
 api_handler api_no_search, api_no_buildkit, api_no_link, api_no_plugin;
-
-#endif

@@ -12,8 +12,7 @@
  *         otherwise the end of the symbolic link NAME. get and export go on with the archive, which is cut off (no
  *         closing zeros, exit status 1) when something fails in its middle. put reads the archive from standard input.
  */
-#ifndef CONTROL_HELPERS_FILES_FILES_H
-#define CONTROL_HELPERS_FILES_FILES_H
+#pragma once
 
 #include <sys/stat.h>
 
@@ -40,5 +39,3 @@ int files_main(int argc, char **argv);
 /* ---- root.c ---- */
 /* Makes the container's root directory this process's. 0, or an errno with why. */
 int files_enter(const struct files_request *r, char why[TAR_WHY]);
-
-#endif

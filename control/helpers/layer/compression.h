@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: tells from the first bytes of a file how it is compressed. Pure. */
-#ifndef CONTROL_HELPERS_LAYER_COMPRESSION_H
-#define CONTROL_HELPERS_LAYER_COMPRESSION_H
+#pragma once
 
 #include <string.h>
 
@@ -21,5 +20,3 @@ static inline enum compression compression_of(const char head[COMPRESSION_HEAD])
 		return COMPRESSION_XZ;
 	return !memcmp(head, "BZh", 3) && head[3] >= '1' && head[3] <= '9' ? COMPRESSION_BZIP2 : COMPRESSION_NONE;
 }
-
-#endif

@@ -6,8 +6,7 @@
  * Bounds:  holds at most FEED_SLOTS pieces of FEED_PIECE bytes. Reading waits for the slower of caller and hash.
  *          zstd keeps as much of its output as the data asks for (its window), but at most FEED_WINDOW_MB.
  */
-#ifndef CONTROL_HELPERS_LAYER_FEED_H
-#define CONTROL_HELPERS_LAYER_FEED_H
+#pragma once
 
 #include <stdint.h>
 #include <sys/types.h>
@@ -34,5 +33,3 @@ int feed_start(int fd, int64_t offset, int64_t size, char why[FEED_WHY]);
 ssize_t feed_next(const char **piece);
 /* Call it at the end. hash: SHA-256 of all pieces, in hexadecimal digits. 0, or an errno with why. */
 int feed_end(char hash[65], char why[FEED_WHY]);
-
-#endif

@@ -27,11 +27,8 @@
  * Errors:   a line on standard error, and exit status 1. An archive that could not be completed lacks the closing
  *           zeros.
  */
-#ifndef CONTROL_HELPERS_LAYER_LAYER_H
-#define CONTROL_HELPERS_LAYER_LAYER_H
+#pragma once
 
 #define LAYER_SPARSE ".sparse"
 
 int layer_main(int argc, char **argv);
-
-#endif

@@ -4,8 +4,7 @@
  *        Manifests name the sizes of layers, which are known once those are written.
  * Owner: returned texts are freed by the caller.
  */
-#ifndef CONTROL_HELPERS_LAYER_OCI_INDEX_H
-#define CONTROL_HELPERS_LAYER_OCI_INDEX_H
+#pragma once
 
 #include <stdint.h>
 
@@ -21,5 +20,3 @@ void oci_index_member(const char *name, int64_t size);
 char *oci_index_add(char *blobs, char *refs, char name[sizeof(OCI_BLOBS) + 64]);
 /* NULL: no image was added. */
 char *oci_index_text(void);
-
-#endif

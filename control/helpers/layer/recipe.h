@@ -8,8 +8,7 @@
  *         PATH: the same from OFFSET on, for the extents of a sparse file. LENGTH has 32 bits, OFFSET and SIZE 64, little
  *         endian.
  */
-#ifndef CONTROL_HELPERS_LAYER_RECIPE_H
-#define CONTROL_HELPERS_LAYER_RECIPE_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -35,5 +34,3 @@ int64_t recipe_size(int fd, char why[RECIPE_WHY]);
  * be the working directory.
  */
 ssize_t recipe_read(const char **piece, char why[RECIPE_WHY]);
-
-#endif

@@ -7,8 +7,7 @@
  *         several links. No program writes to the files of a layer, so their owner can be several.
  * Errors: none; files that cannot be linked stay as they are.
  */
-#ifndef CONTROL_HELPERS_LAYER_SHARE_H
-#define CONTROL_HELPERS_LAYER_SHARE_H
+#pragma once
 
 #include <stdint.h>
 
@@ -19,5 +18,3 @@
 void share_open(const char *layer);
 /* Replaces a complete file, relative to the new layer, by a link to an equal one of another layer. */
 void share_file(const char *path, int64_t size);
-
-#endif

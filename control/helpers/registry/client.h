@@ -8,8 +8,7 @@
  * Owner:  struct client and struct attempt; client_fini and attempt_fini wipe their secrets.
  * Blocks: all functions but client_request.
  */
-#ifndef CONTROL_HELPERS_REGISTRY_CLIENT_H
-#define CONTROL_HELPERS_REGISTRY_CLIENT_H
+#pragma once
 
 #include <curl/curl.h>
 #include <stdbool.h>
@@ -77,5 +76,3 @@ int client_put_blob(struct client *c, const char *digest, const void *data, size
 /* reference: a tag or a digest. MESH_E_UNSUPPORTED: the registry may take the manifest in another format. */
 int client_put_manifest(struct client *c, const char *reference, const char *type, const struct buf *manifest,
                         struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

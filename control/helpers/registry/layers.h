@@ -3,8 +3,7 @@
  * Role: downloads layers, three at a time. Each is continued where it broke off, and compared with its size and digest.
  *       An unfinished layer stays in a directory for the next pull.
  */
-#ifndef CONTROL_HELPERS_REGISTRY_LAYERS_H
-#define CONTROL_HELPERS_REGISTRY_LAYERS_H
+#pragma once
 
 #include "control/helpers/registry/client.h"
 
@@ -18,5 +17,3 @@ struct fetch {
  */
 int layers_fetch(struct client *c, const char *dir, const char *keep, const struct fetch *v, size_t n,
                  void (*begun)(void), struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -23,12 +23,9 @@
  *           in DIR, which grows as long as DIR/REGISTRY_LOCK is locked. Without that file the program ends.
  * Errors:   exit status 1, and last "REGISTRY_ERROR CODE TEXT", with a code of base/err.h.
  */
-#ifndef CONTROL_HELPERS_REGISTRY_REGISTRY_H
-#define CONTROL_HELPERS_REGISTRY_REGISTRY_H
+#pragma once
 
 #define REGISTRY_READY "ready"
 #define REGISTRY_ERROR "error"
 #define REGISTRY_LOCK "lock"
 #define REGISTRY_DIGEST_S 5
-
-#endif

@@ -3,13 +3,10 @@
  * Role: a cheaper start of crun. It protects its file from the container: unless that is on a read-only mount, it mounts
  *       it so and executes itself again, which costs as much as the rest of its work.
  */
-#ifndef CONTROL_HELPERS_SHARED_CRUN_H
-#define CONTROL_HELPERS_SHARED_CRUN_H
+#pragma once
 
 /*
  * Opens the program, found as execvp would, on a read-only mount that no namespace has. link: the path to execute while
  * the descriptor is open. -1: not possible, as for a script; execute the name.
  */
 int crun_open(const char *name, char link[32]);
-
-#endif

@@ -5,10 +5,7 @@
  * Length: the kernel takes at most one page of mount options. So that 128 layers fit, their paths begin with "l", a
  *         symbolic link to DIR that is made in the working directory.
  */
-#ifndef CONTROL_HELPERS_SHARED_OVERLAY_H
-#define CONTROL_HELPERS_SHARED_OVERLAY_H
+#pragma once
 
 /* rest: further options, each after a comma. 0, or -1 with errno. */
 int overlay_mount(const char *lower, const char *target, const char *rest);
-
-#endif

@@ -5,8 +5,7 @@
  *         was opened is mounted.
  * Files:  TASK/subpaths has "VOLUME\0SUBPATH\0" for each. The nth is mounted at TASK/subpath-N, which config.json names.
  */
-#ifndef CONTROL_HELPERS_SHARED_SUBPATH_H
-#define CONTROL_HELPERS_SHARED_SUBPATH_H
+#pragma once
 
 #include <errno.h>
 #include <fcntl.h>
@@ -50,5 +49,3 @@ static inline void subpath_why(const char *path, char *why, size_t cap)
 
 /* The caller has a mount namespace of its own, and TASK as its working directory. 0, or -1 with why. */
 int subpaths_mount(char *why, size_t cap);
-
-#endif

@@ -14,8 +14,7 @@
  * Exit:   the exit line is sent, then written to TASK/exit (temporary file, fsync, rename). TASK/lock is held until the
  *         runtime's state is deleted and the shim exits.
  */
-#ifndef CONTROL_HELPERS_SHIM_SHIM_H
-#define CONTROL_HELPERS_SHIM_SHIM_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -117,5 +116,3 @@ bool attach_follows_log(void);
 void attach_last(void);
 /* Disconnects all clients. */
 void attach_close(void);
-
-#endif

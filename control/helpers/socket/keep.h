@@ -6,13 +6,10 @@
  *           running until it closes that connection; meanwhile another connection is closed at once. 'Q' from meshd
  *           ends this process. Builds of different versions talk to each other here.
  */
-#ifndef CONTROL_HELPERS_SOCKET_KEEP_H
-#define CONTROL_HELPERS_SOCKET_KEEP_H
+#pragma once
 
 #define KEEP_API_FD 3
 #define KEEP_CONTROL_FD 4
 #define KEEP_PATIENCE_MS 20000
 
 int keep_main(const char *control_path);
-
-#endif

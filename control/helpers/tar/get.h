@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: writes files to standard output as entries of a tar archive. An error ends the process. */
-#ifndef CONTROL_HELPERS_TAR_GET_H
-#define CONTROL_HELPERS_TAR_GET_H
+#pragma once
 
 /*
  * Writes path, and all below a directory, as entries whose names begin with name. NULL: only what is below, with
@@ -13,5 +12,3 @@ void get_files(const char *path, const char *name);
  * mounts: targets of mounts, ends with NULL. The empty files that the runtime made for them are left out.
  */
 void get_changes(char *const *mounts);
-
-#endif

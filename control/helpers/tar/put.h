@@ -6,8 +6,7 @@
  *         that they have in its directory. overlayfs marks the same with a character device 0/0 and with the attribute
  *         trusted.overlay.opaque, so these are created instead.
  */
-#ifndef CONTROL_HELPERS_TAR_PUT_H
-#define CONTROL_HELPERS_TAR_PUT_H
+#pragma once
 
 #include "control/helpers/tar/tar.h"
 
@@ -27,5 +26,3 @@ struct put_rules {
 int put_archive(struct put_rules *r, char why[TAR_WHY]);
 /* Writes the data of the current entry to fd, which must end at base. Holes stay holes. 0 or an errno with why. */
 int put_extents(const struct tar_entry *e, int fd, int64_t base, char why[TAR_WHY]);
-
-#endif

@@ -7,8 +7,7 @@
  *         TAR_EXTENTS_MAX extents. Data is passed on in pieces.
  * Errors: reading returns -1 with why. A failed write ends the process.
  */
-#ifndef CONTROL_HELPERS_TAR_TAR_H
-#define CONTROL_HELPERS_TAR_TAR_H
+#pragma once
 
 #include <limits.h>
 #include <stdbool.h>
@@ -75,5 +74,3 @@ typedef ssize_t (*tar_source_fn)(const char **piece);
 typedef void (*tar_frame_fn)(const void *p, size_t n);
 /* Sets where archives are read from. frame may be NULL. */
 void tar_from(tar_source_fn source, tar_frame_fn frame);
-
-#endif

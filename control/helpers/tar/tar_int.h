@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the header of a tar entry as it is in an archive, and what the files of the tar reader share. */
-#ifndef CONTROL_HELPERS_TAR_TAR_INT_H
-#define CONTROL_HELPERS_TAR_TAR_INT_H
+#pragma once
 
 #include "control/helpers/tar/tar.h"
 
@@ -44,5 +43,3 @@ bool sparse_record(const char *key, const char *value, size_t n);
  * the entry's header; it loses the size of a map among the data. Returns NULL, or what is wrong.
  */
 const char *sparse_finish(const struct header *h, struct tar_entry *e);
-
-#endif

@@ -5,8 +5,7 @@
  * Pure:   (store, request) -> changes in a transaction. What depends on the machine comes through struct admission.
  * Errors: have the engine's texts. After one, the caller drops the transaction.
  */
-#ifndef CONTROL_MANAGER_ADMISSION_ADMISSION_H
-#define CONTROL_MANAGER_ADMISSION_ADMISSION_H
+#pragma once
 
 #include "base/calendar/zone.h"
 #include "control/manager/store/store.h"
@@ -32,5 +31,3 @@ int admission_rollback_service(const struct admission *a, const struct md_servic
                                struct mesh_err *err) MESH_MUST_CHECK;
 /* The part of a rollback that checks nothing: exchanges spec and previous_spec, which must exist. */
 void admission_swap_specs(struct md_service *s);
-
-#endif

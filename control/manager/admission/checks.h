@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: checks of a spec against the other objects of the store. Pure. */
-#ifndef CONTROL_MANAGER_ADMISSION_CHECKS_H
-#define CONTROL_MANAGER_ADMISSION_CHECKS_H
+#pragma once
 
 #include "control/manager/store/store.h"
 
@@ -25,5 +24,3 @@ int admission_check_network(const struct store *s, const struct md_network_spec 
 int admission_check_constraints(const struct str_list *constraints, struct mesh_err *err) MESH_MUST_CHECK;
 int admission_check_pod(const struct store *s, const struct md_service_spec *spec, const char *self,
                         struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the form that the engine gives to its manager's refusals. Clients compare these texts. */
-#ifndef CONTROL_MANAGER_ADMISSION_RPC_ERROR_H
-#define CONTROL_MANAGER_ADMISSION_RPC_ERROR_H
+#pragma once
 
 #include "base/err.h"
 
 /* Words an error as the engine does: "rpc error: code = <grpc> desc = ...". Returns code. */
 int api_rpc_fail(struct mesh_err *err, int code, const char *grpc, const char *fmt, ...) MESH_PRINTF(4, 5);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role:   checks a service spec with the engine's error texts, and replaces names in it by ids. Pure. */
-#ifndef CONTROL_MANAGER_ADMISSION_SERVICE_SPEC_H
-#define CONTROL_MANAGER_ADMISSION_SERVICE_SPEC_H
+#pragma once
 
 #include "control/manager/store/store.h"
 
@@ -17,5 +16,3 @@ void service_spec_warn(const struct md_service_spec *s, struct str_list *warning
 int service_spec_resolve(const struct store *s, struct md_service_spec *spec, struct mesh_err *err) MESH_MUST_CHECK;
 /* Chooses a name that no service has, like "brave_heron". */
 void service_spec_name(struct md_service_spec *spec, const struct store *s, struct mesh_rng *rng);
-
-#endif

@@ -6,8 +6,7 @@
  * Pure:   no state.
  * Errors: MESH_E_INVALID; MESH_E_UNSUPPORTED for an unknown member.
  */
-#ifndef CONTROL_MANAGER_ADMISSION_SPEC_FAULTS_H
-#define CONTROL_MANAGER_ADMISSION_SPEC_FAULTS_H
+#pragma once
 
 #include "control/model/model.h"
 
@@ -22,5 +21,3 @@ int spec_refuse_name(const char *what, const char *name, struct mesh_err *err) M
 int spec_refuse_network(const struct str_map *options, bool own, struct mesh_err *err) MESH_MUST_CHECK;
 /* A member of a request that meshd does not know is refused if it restricts something. path: "HostConfig.CpuCount". */
 int spec_refuse_unknown(const char *path, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

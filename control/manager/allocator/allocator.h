@@ -9,8 +9,7 @@
  * Limits: IPv4. Of a subnet wider than /16 the first 65 536 addresses are used.
  * Pure:   no clock, no randomness.
  */
-#ifndef CONTROL_MANAGER_ALLOCATOR_ALLOCATOR_H
-#define CONTROL_MANAGER_ALLOCATOR_ALLOCATOR_H
+#pragma once
 
 #include "base/net/cidr.h"
 #include "control/model/model.h"
@@ -72,5 +71,3 @@ size_t alloc_network_users(const struct alloc *a, const char *id);
 bool alloc_network_usage(const struct alloc *a, const char *id, size_t *used, size_t *total);
 /* Another number whenever the usage of any network has changed. */
 uint64_t alloc_changes(const struct alloc *a);
-
-#endif

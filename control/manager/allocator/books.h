@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: records of who holds what. Private to control/manager/allocator. */
-#ifndef CONTROL_MANAGER_ALLOCATOR_BOOKS_H
-#define CONTROL_MANAGER_ALLOCATOR_BOOKS_H
+#pragma once
 
 #include "base/net/ip_addr.h"
 #include "base/map.h"
@@ -90,5 +89,3 @@ void holder_take(struct aholder *h, struct anet *n, uint32_t addr);
 void holder_release(struct alloc *a, struct aholder *h);
 const char *port_owner(const struct alloc *a, uint32_t key);
 void port_take(struct alloc *a, struct aholder *h, const char *service, uint32_t key);
-
-#endif

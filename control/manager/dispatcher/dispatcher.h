@@ -14,8 +14,7 @@
  * Times:   of a clock that stops while the leader does not run (base/loop_time.h), so that a pause of the leader makes no
  *          node DOWN.
  */
-#ifndef CONTROL_MANAGER_DISPATCHER_DISPATCHER_H
-#define CONTROL_MANAGER_DISPATCHER_DISPATCHER_H
+#pragma once
 
 #include "control/model/wire.h"
 #include "control/manager/store/store.h"
@@ -71,5 +70,3 @@ bool disp_next(struct disp *d, node_id *node, struct wire_assign *out);
 void disp_each_session(const struct disp *d,
                        void (*fn)(void *arg, const char *node, bool connected, uint64_t sent, uint64_t acked),
                        void *arg);
-
-#endif

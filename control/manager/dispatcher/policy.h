@@ -5,8 +5,7 @@
  * Owner: texts belong to the caller.
  * Pure.
  */
-#ifndef CONTROL_MANAGER_DISPATCHER_POLICY_H
-#define CONTROL_MANAGER_DISPATCHER_POLICY_H
+#pragma once
 
 #include "control/manager/store/store.h"
 #include "dataplane/state/policy.h"
@@ -48,5 +47,3 @@ void policy_verdicts_fini(struct policy_verdicts *v);
  */
 char *policy_denying_rule(const struct store *s, enum dp_verdict why, const struct md_service *own,
                           const struct md_network *net);
-
-#endif

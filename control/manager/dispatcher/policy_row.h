@@ -4,8 +4,7 @@
  * Owner: policy_row_fini frees the texts.
  * Pure.
  */
-#ifndef CONTROL_MANAGER_DISPATCHER_POLICY_ROW_H
-#define CONTROL_MANAGER_DISPATCHER_POLICY_ROW_H
+#pragma once
 
 #include "control/manager/store/store.h"
 
@@ -16,5 +15,3 @@ struct policy_row {
 };
 void policy_row(const struct store *s, const struct md_service *svc, struct policy_row *out);
 void policy_row_fini(struct policy_row *r);
-
-#endif

@@ -3,8 +3,7 @@
  * Role:  which objects the data plane needs, built from the store's: their keys, content and network. Pure.
  * Keys:  "N/<node>", "n/<network>", "s/<service>/<network>", "e/<task>/<network>".
  */
-#ifndef CONTROL_MANAGER_DISPATCHER_WORLD_H
-#define CONTROL_MANAGER_DISPATCHER_WORLD_H
+#pragma once
 
 #include "control/manager/store/store.h"
 #include "dataplane/state/state.h"
@@ -36,5 +35,3 @@ struct md_policy_rule;
 uint32_t world_policy_flags(const struct str_map *labels); /* enum dp_policy */
 void world_put_rules(const struct store *s, const struct md_service *svc, bool to, const struct md_policy_rule *a,
                      struct dp_service *o);
-
-#endif

@@ -8,8 +8,7 @@
  * Pure:  no state but struct autoscale_memory, which the caller keeps. A new leader begins without it.
  * Units: ns; loads in thousandths.
  */
-#ifndef CONTROL_MANAGER_ORCHESTRATOR_AUTOSCALE_H
-#define CONTROL_MANAGER_ORCHESTRATOR_AUTOSCALE_H
+#pragma once
 
 #include "control/model/labels.h"
 #include "control/model/wire.h"
@@ -50,5 +49,3 @@ struct autoscale_choice {
 	char why[AUTOSCALE_WHY_MAX];
 };
 void autoscale_choose(const struct autoscale_now *in, struct autoscale_memory *m, struct autoscale_choice *out);
-
-#endif

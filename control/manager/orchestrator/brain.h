@@ -7,8 +7,7 @@
  *          come, proposes the result, and calls again once that is applied. One proposal in flight.
  * Cost:    it remembers what changed, so a step's cost depends on the changes, not on the size of the store.
  */
-#ifndef CONTROL_MANAGER_ORCHESTRATOR_BRAIN_H
-#define CONTROL_MANAGER_ORCHESTRATOR_BRAIN_H
+#pragma once
 
 #include "base/calendar/zone.h"
 #include "control/manager/store/store.h"
@@ -58,5 +57,3 @@ int brain_run(struct store_tx *tx, enum wire_run_op op, const char *node, const 
  */
 void brain_bootstrap(struct store_tx *tx, const struct md_cluster *cluster, const struct md_node *first,
                      struct mesh_rng *rng);
-
-#endif

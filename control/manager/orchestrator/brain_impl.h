@@ -7,8 +7,7 @@
  * record both the store's events and the step's own changes. Losing what is only in memory (struct bservice) can delay
  * an update but not change its result.
  */
-#ifndef CONTROL_MANAGER_ORCHESTRATOR_BRAIN_IMPL_H
-#define CONTROL_MANAGER_ORCHESTRATOR_BRAIN_IMPL_H
+#pragma once
 
 #include "base/clock.h"
 #include "base/map.h"
@@ -165,5 +164,3 @@ void pod_started(struct brain *b, const struct md_task *t);
 
 /* ---- place.c ---- */
 void brain_place(struct brain *b);
-
-#endif

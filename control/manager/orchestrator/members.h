@@ -5,8 +5,7 @@
  * Order: new members are added and promoted before old ones are removed; one change at a time. A member is not removed
  *        if less than a majority of the others answers, and has done so a moment ago.
  */
-#ifndef CONTROL_MANAGER_ORCHESTRATOR_MEMBERS_H
-#define CONTROL_MANAGER_ORCHESTRATOR_MEMBERS_H
+#pragma once
 
 #include "control/manager/raft/raft.h"
 #include "control/manager/store/store.h"
@@ -57,5 +56,3 @@ void members_remove_node(struct store_tx *tx, const struct md_node *n);
 int members_may_come(const struct store *s, const struct md_node *n, struct mesh_err *err);
 /* May this manager be removed or demoted? MESH_E_IN_USE says what would be lost and what to do. */
 int members_may_go(const struct store *s, const struct md_node *n, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

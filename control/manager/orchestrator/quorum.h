@@ -6,8 +6,7 @@
  * Order: one change of role at a time; a worker is promoted before a manager is demoted. A manager that answers is
  *        never demoted.
  */
-#ifndef CONTROL_MANAGER_ORCHESTRATOR_QUORUM_H
-#define CONTROL_MANAGER_ORCHESTRATOR_QUORUM_H
+#pragma once
 
 #include "control/manager/orchestrator/members.h"
 
@@ -30,5 +29,3 @@ typedef int64_t (*quorum_silence_fn)(void *arg, uint64_t member);
  */
 bool quorum_step(struct store_tx *tx, const struct quorum_want *w, const struct members_view *v,
                  quorum_silence_fn silence, char *why, size_t size);
-
-#endif

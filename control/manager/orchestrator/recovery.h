@@ -4,8 +4,7 @@
  * Epochs: each time, the swarm gets one more epoch. A manager of a former epoch that comes back is told so and becomes a worker.
  * Pure.
  */
-#ifndef CONTROL_MANAGER_ORCHESTRATOR_RECOVERY_H
-#define CONTROL_MANAGER_ORCHESTRATOR_RECOVERY_H
+#pragma once
 
 #include "base/id.h"
 #include "control/manager/store/store.h"
@@ -36,5 +35,3 @@ enum epoch {
 	EPOCH_APART,  /* both went on from the same one */
 };
 enum epoch epoch_compare(const struct str_list *ours, const struct str_list *theirs);
-
-#endif

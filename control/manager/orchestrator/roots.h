@@ -4,8 +4,7 @@
  * Steps: 1. All nodes trust the new root beside the old one. 2. The new root signs, and all nodes get new certificates. 3. The
  *       old root is removed. Each step waits for every node of the cluster, so no node meets a certificate that it cannot check.
  */
-#ifndef CONTROL_MANAGER_ORCHESTRATOR_ROOTS_H
-#define CONTROL_MANAGER_ORCHESTRATOR_ROOTS_H
+#pragma once
 
 #include "control/manager/store/store.h"
 
@@ -16,5 +15,3 @@ enum roots_step {
 };
 /* trusted: the cluster's present roots as PEM, to compare with what the nodes report. */
 enum roots_step roots_step(const struct store *s, const char *trusted);
-
-#endif

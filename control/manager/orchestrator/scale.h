@@ -3,8 +3,7 @@
  * Role: the stored number of tasks of an autoscaled service (struct md_scale), and how requests change it.
  * Pure: no state.
  */
-#ifndef CONTROL_MANAGER_ORCHESTRATOR_SCALE_H
-#define CONTROL_MANAGER_ORCHESTRATOR_SCALE_H
+#pragma once
 
 #include "control/model/labels.h"
 
@@ -24,5 +23,3 @@ void scale_follow(struct md_service *s, int64_t now);
  */
 void scale_by_hand(struct md_service *s, struct md_service_spec *spec, int64_t now, struct str_list *warnings);
 #define SCALE_HELD (3600 * NS_PER_SEC)
-
-#endif

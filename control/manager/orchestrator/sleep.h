@@ -6,8 +6,7 @@
  *        A node that has clients for it calls it (dataplane/plan/hold.h).
  * Pure:  no state.
  */
-#ifndef CONTROL_MANAGER_ORCHESTRATOR_SLEEP_H
-#define CONTROL_MANAGER_ORCHESTRATOR_SLEEP_H
+#pragma once
 
 #include "control/manager/orchestrator/autoscale.h"
 
@@ -16,5 +15,3 @@
  * out->target is to be in force; else out->again says when to ask again.
  */
 bool sleep_choose(const struct autoscale_now *in, int64_t since, int64_t called, struct autoscale_choice *out);
-
-#endif

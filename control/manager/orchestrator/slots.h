@@ -11,8 +11,7 @@
  * A task that must wait (restart delay, old task still there) is created with the desired state READY. Its node pulls
  * the image and checks the mounts; then it is prepared. It gets RUNNING when its time has come.
  */
-#ifndef CONTROL_MANAGER_ORCHESTRATOR_SLOTS_H
-#define CONTROL_MANAGER_ORCHESTRATOR_SLOTS_H
+#pragma once
 
 #include "control/manager/orchestrator/brain_impl.h"
 #include "control/model/cron.h"
@@ -121,5 +120,3 @@ bool node_takes(const struct look *l, const struct md_node *n);
 void replicated_decide(struct look *l);
 void global_decide(struct look *l);
 void job_decide(struct look *l);
-
-#endif

@@ -4,8 +4,7 @@
  *        ASSIGNED, then the task's node; either may end it (the brain with ORPHANED, when the node is gone). The
  *        desired state only moves forward too.
  */
-#ifndef CONTROL_MANAGER_ORCHESTRATOR_TASK_MOVES_H
-#define CONTROL_MANAGER_ORCHESTRATOR_TASK_MOVES_H
+#pragma once
 
 #include "control/model/model.h"
 
@@ -20,5 +19,3 @@ bool task_desired_ok(int from, int to);
  * or an earlier state.
  */
 int task_check(const struct md_task *old, const struct md_task *now, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
 /*
  * Role: what the numbers in the swarm's spec mean for Raft, and which of them are refused. Pure.
  */
-#ifndef CONTROL_MANAGER_ORCHESTRATOR_TUNING_H
-#define CONTROL_MANAGER_ORCHESTRATOR_TUNING_H
+#pragma once
 
 #include "control/manager/raft/raft.h"
 #include "control/model/model.h"
@@ -16,5 +15,3 @@ int tuning_check(const struct md_cluster_spec *want, const struct md_cluster_spe
                  struct mesh_err *err) MESH_MUST_CHECK;
 /* Earlier releases stored any number. Those that tuning_check refuses count as the default. spec may be NULL. */
 struct raft_tuning tuning_raft(const struct md_cluster_spec *spec);
-
-#endif

@@ -7,8 +7,7 @@
  * Format: "MSHMARK\0", u32 crc of the rest, u32 batch, u64 last, term, vote, cluster, member, former[], u8 lost.
  * Blocks: the functions of the file. One thread at a time.
  */
-#ifndef CONTROL_MANAGER_RAFT_MARK_H
-#define CONTROL_MANAGER_RAFT_MARK_H
+#pragma once
 
 #include "control/manager/raft/wal.h"
 
@@ -41,5 +40,3 @@ int raft_mark_write(const char *dir, int *fd, const struct raft_mark *m, bool sy
                     struct mesh_err *err) MESH_MUST_CHECK;
 /* For a log that begins anew: what it holds is all there is. */
 void raft_mark_remove(const char *dir);
-
-#endif

@@ -13,8 +13,7 @@
  *          read index, snapshots in chunks.
  * Thread:  one. Units: milliseconds of any monotonic clock; indexes and terms start at 1, 0 is none.
  */
-#ifndef CONTROL_MANAGER_RAFT_RAFT_H
-#define CONTROL_MANAGER_RAFT_RAFT_H
+#pragma once
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -225,5 +224,3 @@ uint64_t raft_behind(const struct raft *r, uint64_t id);
 bool raft_log_lost(const struct raft *r, uint64_t id);
 /* Is a reachable follower receiving a snapshot? */
 bool raft_sends_snapshot(const struct raft *r);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: state and functions shared by the files of the Raft core, and by nobody else. */
-#ifndef CONTROL_MANAGER_RAFT_RAFT_IMPL_H
-#define CONTROL_MANAGER_RAFT_RAFT_IMPL_H
+#pragma once
 
 #include "base/map.h"
 #include "control/manager/raft/raft.h"
@@ -164,5 +163,3 @@ void raft_leader_ops_fail(struct raft *r, bool succeeded);
 void raft_transfer_check(struct raft *r);
 void raft_transfer_lost(struct raft *r, uint64_t id);
 void raft_transfer_end(struct raft *r, int status);
-
-#endif

@@ -6,8 +6,7 @@
  * Loop:    libuv; all callbacks on the loop's thread. Log writes have a thread of their own, with one fsync a batch.
  * Promise: status 0 of a proposal means that its entry is on the disks of a quorum and was applied here.
  */
-#ifndef CONTROL_MANAGER_RAFT_RAFT_NODE_H
-#define CONTROL_MANAGER_RAFT_RAFT_NODE_H
+#pragma once
 
 #include <uv.h>
 
@@ -107,5 +106,3 @@ void raft_node_remove(struct raft_node *n, uint64_t id, raft_propose_cb cb, void
 void raft_node_transfer(struct raft_node *n, uint64_t to, raft_propose_cb cb, void *arg);
 /* Calls cb with 0 once this node has confirmed that it leads and has applied everything committed before the call. */
 void raft_node_read(struct raft_node *n, raft_propose_cb cb, void *arg);
-
-#endif

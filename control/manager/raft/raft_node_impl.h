@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: state and functions shared by the files of the Raft node (raft_node_uv.c), and by nobody else. */
-#ifndef CONTROL_MANAGER_RAFT_RAFT_NODE_IMPL_H
-#define CONTROL_MANAGER_RAFT_RAFT_NODE_IMPL_H
+#pragma once
 
 #include "base/map.h"
 #include "control/manager/raft/mark.h"
@@ -144,5 +143,3 @@ void node_snapshot_done(struct raft_node *n);
 
 /* ---- raft_node_effects.c ---- */
 void node_carry_out(struct raft_node *n, struct raft_fx *fx);
-
-#endif

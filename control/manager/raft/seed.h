@@ -6,8 +6,7 @@
  * Loop:  none; all of it blocks.
  * Crash: the snapshot's rename is the one step that counts. Before it the log is what it was, after it the new one.
  */
-#ifndef CONTROL_MANAGER_RAFT_SEED_H
-#define CONTROL_MANAGER_RAFT_SEED_H
+#pragma once
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -35,5 +34,3 @@ uint64_t raft_seed_index(const struct raft_seed *s);
 int raft_seed_write(struct raft_seed *s, uint64_t member, uint64_t index, uint64_t term, struct buf *data,
                     struct mesh_err *err) MESH_MUST_CHECK;
 void raft_seed_close(struct raft_seed *s);
-
-#endif

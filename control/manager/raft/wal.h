@@ -15,8 +15,7 @@
  * Blocks:  every function. One thread at a time, except that a snapshot and a batch may be written at once.
  * Errors:  name the file and the offset.
  */
-#ifndef CONTROL_MANAGER_RAFT_WAL_H
-#define CONTROL_MANAGER_RAFT_WAL_H
+#pragma once
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -132,5 +131,3 @@ int wal_snapshot_decode(const struct wal_file *f, struct wal_snapshot *s, struct
 
 /* For tests: bytes that can still be written before -ENOSPC; negative: no limit. */
 extern int64_t wal_test_space;
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: file formats of the log (wal_format.c, wal_snapshot.c), for wal.c. Nobody else includes this. */
-#ifndef CONTROL_MANAGER_RAFT_WAL_IMPL_H
-#define CONTROL_MANAGER_RAFT_WAL_IMPL_H
+#pragma once
 
 #include <endian.h>
 #include <string.h>
@@ -81,5 +80,3 @@ uint64_t wal_snap_piece(const struct wal_snap_layout *l, uint64_t i, size_t *siz
 /* Decrypts piece i into out, size - SEAL_BYTES bytes. */
 bool wal_snap_open(const struct wal_snap_layout *l, const struct seal_key *key, uint64_t i, const uint8_t *box,
                    size_t size, uint8_t *out);
-
-#endif

@@ -4,8 +4,7 @@
  *         work.
  * Thread: work runs on this thread; done, closed and all functions here on the loop's.
  */
-#ifndef CONTROL_MANAGER_RAFT_WRITER_UV_H
-#define CONTROL_MANAGER_RAFT_WRITER_UV_H
+#pragma once
 
 #include <uv.h>
 
@@ -18,5 +17,3 @@ int writer_new(uv_loop_t *loop, void (*work)(void *arg), void (*done)(void *arg)
 void writer_go(struct writer *w);
 /* Only while no work runs. Calls closed last. */
 void writer_close(struct writer *w, void (*closed)(void *arg));
-
-#endif

@@ -3,8 +3,7 @@
  * Role:   sets of node indexes, one bit each. Intersections handle 64 nodes a step. A set grows as needed; a zeroed one
  *         is empty. Private to control/manager/scheduler.
  */
-#ifndef CONTROL_MANAGER_SCHEDULER_BITS_H
-#define CONTROL_MANAGER_SCHEDULER_BITS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -62,5 +61,3 @@ static inline void bits_fini(struct bits *b)
 #define BITS_EACH(word, base, i)                                                                                       \
 	for (uint64_t i##_left = (word); i##_left; i##_left &= i##_left - 1)                                           \
 		for (uint32_t i = (base) + (uint32_t)__builtin_ctzll(i##_left), i##_once = 1; i##_once; i##_once = 0)
-
-#endif

@@ -6,8 +6,7 @@
  *         A node without the label equals no value, so != is true for it.
  * Owner:  struct constraint owns its strings (constraint_fini).
  */
-#ifndef CONTROL_MANAGER_SCHEDULER_CONSTRAINT_H
-#define CONTROL_MANAGER_SCHEDULER_CONSTRAINT_H
+#pragma once
 
 #include "control/model/model.h"
 
@@ -45,5 +44,3 @@ const char *platform_arch(const char *arch);
 bool node_attribute_known(const char *word);
 /* The value of a key like "node.labels.zone" on a node, or NULL. */
 const char *node_attribute(const struct md_node *node, const char *word);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: what the scheduler records of nodes, services and tasks. Private to control/manager/scheduler. */
-#ifndef CONTROL_MANAGER_SCHEDULER_NODES_H
-#define CONTROL_MANAGER_SCHEDULER_NODES_H
+#pragma once
 
 #include "base/map.h"
 #include "control/manager/scheduler/bits.h"
@@ -132,5 +131,3 @@ void ask_take_generic(const struct ask *a, const struct snode *n, struct md_task
 bool sched_fail_counts(const struct sfail *f, int64_t now);
 /* The number of failures if the node is to be avoided, else 0. */
 uint32_t sched_penalty(const struct sservice *svc, uint32_t node, int64_t now);
-
-#endif

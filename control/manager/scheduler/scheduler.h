@@ -12,8 +12,7 @@
  * Pure:   time and randomness are parameters. Deterministic: ties go to the branch whose value sorts first, then to the
  *         node that was put first.
  */
-#ifndef CONTROL_MANAGER_SCHEDULER_SCHEDULER_H
-#define CONTROL_MANAGER_SCHEDULER_SCHEDULER_H
+#pragma once
 
 #include "control/model/model.h"
 
@@ -95,5 +94,3 @@ struct sched_matcher;
 struct sched_matcher *sched_matcher_new(const struct md_task_spec *spec);
 void sched_matcher_free(struct sched_matcher *m);
 bool sched_matcher_ok(const struct sched_matcher *m, const struct md_node *node);
-
-#endif

@@ -8,8 +8,7 @@
  *          Objects in the store are never changed in place.
  * Thread:  one.
  */
-#ifndef CONTROL_MANAGER_STORE_STORE_H
-#define CONTROL_MANAGER_STORE_STORE_H
+#pragma once
 
 #include "base/buf.h"
 #include "base/map.h"
@@ -157,5 +156,3 @@ void store_snapshot_encode(const struct store *s, struct buf *out);
 int store_snapshot_decode(struct store *s, const void *p, size_t n, struct mesh_err *err) MESH_MUST_CHECK;
 /* Replaces the contents of a store in use; watchers get the differences. After an error s is unchanged. */
 int store_snapshot_restore(struct store *s, const void *p, size_t n, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -4,8 +4,7 @@
  *         Nobody outside control/manager/store includes this.
  * Owner:  the store owns rows and the objects in them; lists and indexes borrow.
  */
-#ifndef CONTROL_MANAGER_STORE_STORE_IMPL_H
-#define CONTROL_MANAGER_STORE_STORE_IMPL_H
+#pragma once
 
 #include "control/manager/store/store.h"
 
@@ -103,5 +102,3 @@ void store_change_encode(const struct store_change *c, struct buf *out);
 /* MESH_E_CORRUPT or MESH_E_VERSION; cmd is empty then. */
 int store_command_decode(const void *p, size_t n, struct store_command *cmd, struct mesh_err *err) MESH_MUST_CHECK;
 void store_command_fini(struct store_command *cmd);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: renews this node's certificate and follows the roots that it trusts. */
-#ifndef CONTROL_MESHD_CLUSTER_CERTIFICATE_H
-#define CONTROL_MESHD_CLUSTER_CERTIFICATE_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -18,5 +17,3 @@ void certificate_follow(struct meshd *m, const struct bytes *roots);
  * True: the identity changed and must be saved.
  */
 bool certificate_follow_store(struct meshd *m, const struct md_cluster *c);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: makes, joins and leaves a swarm, and resumes it after a restart. */
-#ifndef CONTROL_MESHD_CLUSTER_CLUSTER_H
-#define CONTROL_MESHD_CLUSTER_CLUSTER_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -24,5 +23,3 @@ void cluster_leads(struct meshd *m);
 void cluster_welcomed(struct meshd *m);
 /* Called when this manager's store is up to date: a manager's join is complete as soon as it votes. */
 void cluster_managed(struct meshd *m);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: "swarm init --force-new-cluster": the swarm goes on with this manager alone. */
-#ifndef CONTROL_MESHD_CLUSTER_FORCE_NEW_CLUSTER_H
-#define CONTROL_MESHD_CLUSTER_FORCE_NEW_CLUSTER_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -10,5 +9,3 @@
  * demoted as by "node demote"; otherwise this manager's copy is what the swarm goes on from. text of done: the node id.
  */
 void force_new_cluster(struct meshd *m, const struct api_init_request *r, api_done done, void *arg);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: autolock: a manager's data key is encrypted with the cluster's unlock key. */
-#ifndef CONTROL_MESHD_CLUSTER_LOCK_H
-#define CONTROL_MESHD_CLUSTER_LOCK_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 #include "control/net/seal.h"
@@ -17,5 +16,3 @@ int lock_open_key(struct meshd *m, const char *keys, const char *log, struct sea
                   struct mesh_err *err) MESH_MUST_CHECK;
 /* Writes data.key and node.key again if autolock or the unlock key changed, or if changed says that the identity did. */
 void lock_follow(struct manager *mgr, bool changed);
-
-#endif

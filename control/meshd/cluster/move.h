@@ -3,8 +3,7 @@
  * Role:  keeps a node in its swarm when the machine gets another address, by DHCP or on a new network.
  * Owner: the daemon has one struct move while it runs.
  */
-#ifndef CONTROL_MESHD_CLUSTER_MOVE_H
-#define CONTROL_MESHD_CLUSTER_MOVE_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -20,5 +19,3 @@ bool move_choose(struct meshd *m);
 int move_to(struct meshd *m, const char *addr, uint16_t port, struct mesh_err *err) MESH_MUST_CHECK;
 /* The port of an "address:port" of struct node_state. */
 uint16_t move_port_of(const char *at);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: finds out whether a manager lives: a connection of mutual TLS that opens is answer enough. */
-#ifndef CONTROL_MESHD_CLUSTER_PROBE_H
-#define CONTROL_MESHD_CLUSTER_PROBE_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -12,5 +11,3 @@
  */
 void probe_managers(struct meshd *m, struct net_identity *id, const struct store *s, const char *self,
                     void (*cb)(void *arg, const char *found), void *arg);
-
-#endif

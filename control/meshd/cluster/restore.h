@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: makes a swarm from a backup, on a node that is in none. */
-#ifndef CONTROL_MESHD_CLUSTER_RESTORE_H
-#define CONTROL_MESHD_CLUSTER_RESTORE_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -10,5 +9,3 @@ struct api_restore *restore_open(struct meshd *m, const struct api_restore_reque
 size_t restore_data(struct api_restore *r, const void *p, size_t n);
 void restore_end(struct api_restore *r);
 void restore_close(struct api_restore *r);
-
-#endif

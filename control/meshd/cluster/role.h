@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: turns this node into a manager or back into a worker, as the leader decides. */
-#ifndef CONTROL_MESHD_CLUSTER_ROLE_H
-#define CONTROL_MESHD_CLUSTER_ROLE_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -13,5 +12,3 @@ void role_leads_no_more(struct meshd *m);
 void role_replaced(struct meshd *m, const struct wire_manager *by);
 /* Calls cluster_managed once this manager's store is up to date. */
 void role_sync(struct meshd *m);
-
-#endif

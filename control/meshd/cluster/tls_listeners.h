@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the API for users on other machines (--api): opens its listeners, and adds and removes users. */
-#ifndef CONTROL_MESHD_CLUSTER_TLS_LISTENERS_H
-#define CONTROL_MESHD_CLUSTER_TLS_LISTENERS_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -12,5 +11,3 @@ void tls_listeners_close(struct meshd *m);
 int tls_listeners_user_add(void *arg, struct md_cluster *c, const char *name, const struct api_user_request *r,
                            struct api_user_made *out, struct mesh_err *err) MESH_MUST_CHECK;
 bool tls_listeners_user_remove(void *arg, struct md_cluster *c, const char *name);
-
-#endif

@@ -3,8 +3,7 @@
  * Role:   the syntax of meshd.conf: lines NAME = VALUE, quotes and comments. Pure.
  * Errors: MESH_E_USAGE or MESH_E_INVALID, with the file and the line.
  */
-#ifndef CONTROL_MESHD_CONFIG_CONFIG_FILE_H
-#define CONTROL_MESHD_CONFIG_CONFIG_FILE_H
+#pragma once
 
 #include "base/buf.h"
 #include "base/err.h"
@@ -18,5 +17,3 @@ typedef int (*config_line_fn)(void *arg, const struct config_line *line, struct 
 /* Calls take for each option. Changes text, which must stay as long as names and values are used. */
 int config_file_parse(struct buf *text, const char *path, config_line_fn take, void *arg,
                       struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

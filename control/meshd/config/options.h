@@ -3,8 +3,7 @@
  * Role: meshd's options: from the command line, else from the environment, else from the configuration file. Strings are
  *       borrowed from these; lists live as long as the process.
  */
-#ifndef CONTROL_MESHD_CONFIG_OPTIONS_H
-#define CONTROL_MESHD_CONFIG_OPTIONS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -67,5 +66,3 @@ int options_parse(struct options *o, int argc, char **argv, struct mesh_err *err
 
 /* Adds the hostname, labels and generic resources to d. */
 void options_describe(const struct options *o, struct md_node_description *d);
-
-#endif

@@ -5,8 +5,7 @@
  * Format: sealed in the file: u32 length, struct backup_about by its schema, then the store (control/manager/store/snapshot.c).
  *         The store holds the cluster's signing key, its tokens and all secrets.
  */
-#ifndef CONTROL_MESHD_MANAGER_BACKUP_H
-#define CONTROL_MESHD_MANAGER_BACKUP_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -27,5 +26,3 @@ void backup_resume(struct api_backup *b);
 void backup_close(struct api_backup *b);
 /* The manager role ends. */
 void backups_manager_gone(struct manager *mgr);
-
-#endif

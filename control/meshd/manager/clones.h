@@ -3,8 +3,7 @@
  * Role:  on the leader: decides which of two machines with one node's identity is the node (docs/decisions/0037).
  * Owner: a hello that waits is copied; it ends with its connection (clones_closed).
  */
-#ifndef CONTROL_MESHD_MANAGER_CLONES_H
-#define CONTROL_MESHD_MANAGER_CLONES_H
+#pragma once
 
 #include "control/doctor/findings.h"
 #include "control/meshd/manager/manager_int.h"
@@ -22,5 +21,3 @@ void clones_report(const struct meshd *m, struct doctor_report *r);
 void agents_admit(struct agent_session *s, const struct wire_hello *h);
 /* The address that the connection comes from, without its port. */
 void agents_host(const struct agent_session *s, char out[64]);
-
-#endif

@@ -4,8 +4,7 @@
  * Load: a node sends an image to SERVING_MAX others at a time and refuses more. They ask again, and by then the first
  *       ones have it too, so the number of nodes that give it grows by that factor.
  */
-#ifndef CONTROL_MESHD_MANAGER_FINDS_H
-#define CONTROL_MESHD_MANAGER_FINDS_H
+#pragma once
 
 #include "control/model/wire.h"
 
@@ -31,5 +30,3 @@ struct manager;
 void finds_ask(struct manager *mgr, const char *node, const struct wire_find *f);
 /* Drops all questions; called when the manager role closes. */
 void finds_close(struct manager *mgr);
-
-#endif

@@ -3,8 +3,7 @@
  * Role: a manager whose log is gone, short or damaged. Its id in Raft never votes again; the others give the node a new one, with
  *       which it joins like a promoted worker (docs/decisions/0035).
  */
-#ifndef CONTROL_MESHD_MANAGER_LOST_LOG_H
-#define CONTROL_MESHD_MANAGER_LOST_LOG_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -30,5 +29,3 @@ void lost_log_renew(struct manager *mgr, api_done done, void *arg);
  * m->manager stays NULL if the manager's certificate went with it. Errors name a way out; MESH_E_LOCKED as of manager_open.
  */
 int lost_log_open(struct meshd *m, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

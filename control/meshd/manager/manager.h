@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: opens and closes the parts of a manager, applies the Raft log to the store, and commits transactions. */
-#ifndef CONTROL_MESHD_MANAGER_MANAGER_H
-#define CONTROL_MESHD_MANAGER_MANAGER_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -54,5 +53,3 @@ void manager_each_session(const struct manager *mgr,
                           void *arg);
 struct map *manager_finds(struct manager *mgr);
 struct map *manager_runs(struct manager *mgr);
-
-#endif

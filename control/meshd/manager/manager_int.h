@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: state of the manager role, shared by the files that implement it. */
-#ifndef CONTROL_MESHD_MANAGER_MANAGER_INT_H
-#define CONTROL_MESHD_MANAGER_MANAGER_INT_H
+#pragma once
 
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/meshd/manager/peers.h"
@@ -111,5 +110,3 @@ void tours_close(struct manager *mgr);
 
 /* ---- admit.c: joining nodes and renewed certificates ---- */
 extern const struct ca_server_ops admit_ops;
-
-#endif

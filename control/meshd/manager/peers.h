@@ -4,8 +4,7 @@
  *         (forward_uv.c), and frames between a manager and nodes, which are connected to the leader only (stream/relay.h).
  * Owner:  struct manager owns one of each; all end with it.
  */
-#ifndef CONTROL_MESHD_MANAGER_PEERS_H
-#define CONTROL_MESHD_MANAGER_PEERS_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 #include "control/model/peer.h"
@@ -79,5 +78,3 @@ struct peers *manager_peers(struct manager *mgr);
 void manager_on_peer(struct manager *mgr, uint64_t member, bool answers);
 /* A message over this manager's own connection to another one. */
 void manager_on_peer_message(struct manager *mgr, struct net_conn *c, unsigned kind, const void *msg);
-
-#endif

@@ -4,8 +4,7 @@
  *        reports them all when it starts. Pure.
  * Units: times in ns, of a monotonic clock.
  */
-#ifndef CONTROL_MESHD_MANAGER_RATE_LIMIT_H
-#define CONTROL_MESHD_MANAGER_RATE_LIMIT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -24,5 +23,3 @@ struct rate_limit {
 bool rate_limit_take(struct rate_limit *r, unsigned weight, size_t bytes, int64_t now);
 /* Time until half of the allowance is available; 0: it is now. */
 int64_t rate_limit_wait(const struct rate_limit *r, int64_t now);
-
-#endif

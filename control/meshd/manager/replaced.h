@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: a manager that was away while the swarm went on without it, from another one's copy. */
-#ifndef CONTROL_MESHD_MANAGER_REPLACED_H
-#define CONTROL_MESHD_MANAGER_REPLACED_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 #include "control/model/peer.h"
@@ -13,5 +12,3 @@ void replaced_fill_hello(const struct manager *mgr, struct peer_hello *h);
  * node becomes a worker of the other's swarm, soon.
  */
 bool replaced_by(struct manager *mgr, const struct net_peer *peer, const struct peer_hello *h);
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: rotation of the root certificate: changes the cluster object; orchestrator/roots.h decides when. */
-#ifndef CONTROL_MESHD_MANAGER_ROOTS_H
-#define CONTROL_MESHD_MANAGER_ROOTS_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -12,5 +11,3 @@ int roots_begin(struct md_cluster *c, const struct bytes *cert, const struct byt
                 struct mesh_err *err) MESH_MUST_CHECK;
 /* On the leader: puts the next step of a rotation of the root into tx, if there is one. */
 void roots_look(struct manager *mgr, struct store_tx *tx);
-
-#endif

@@ -3,8 +3,7 @@
  * Role: the nodes' requests about address leases (enum wire_run_op). brain_run decides; this commits the result, tries
  *       again when objects have changed meanwhile, and answers.
  */
-#ifndef CONTROL_MESHD_MANAGER_RUN_REQUESTS_H
-#define CONTROL_MESHD_MANAGER_RUN_REQUESTS_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -15,5 +14,3 @@ void runs_request(struct manager *mgr, const char *node, struct wire_run *run);
 void runs_on_task(struct manager *mgr, const struct md_task *t);
 /* Drops the node's requests; NULL: all. */
 void runs_node_gone(struct manager *mgr, const char *node);
-
-#endif

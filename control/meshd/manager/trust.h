@@ -4,8 +4,7 @@
  *         within limits.
  * Errors: MESH_E_FORBIDDEN, MESH_E_EXHAUSTED. The caller closes the connection with the text, which both ends log.
  */
-#ifndef CONTROL_MESHD_MANAGER_TRUST_H
-#define CONTROL_MESHD_MANAGER_TRUST_H
+#pragma once
 
 #include "control/meshd/manager/manager_int.h"
 
@@ -19,5 +18,3 @@ int trust_status(const struct agent_session *s, const struct wire_status *st, st
 void trust_on_node(struct manager *mgr, const struct md_node *was, const struct md_node *is);
 /* Frees the limits of all nodes. */
 void trust_fini(struct manager *mgr);
-
-#endif

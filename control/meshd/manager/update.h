@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: changes the cluster object for POST /swarm/update. */
-#ifndef CONTROL_MESHD_MANAGER_UPDATE_H
-#define CONTROL_MESHD_MANAGER_UPDATE_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -12,5 +11,3 @@ int manager_update_cluster(struct manager *mgr, const struct api_swarm_update *r
 void update_token(const struct bytes *root, char **token);
 /* Creates the unlock key if autolock is on and there is none, or anew is set. Clears it if autolock is off. */
 void update_unlock_key(struct md_cluster *c, bool anew);
-
-#endif

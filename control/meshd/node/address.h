@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: this machine's addresses and links. */
-#ifndef CONTROL_MESHD_NODE_ADDRESS_H
-#define CONTROL_MESHD_NODE_ADDRESS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -26,5 +25,3 @@ char *address_link_dup(const char *addr);
 bool address_is_any(const char *addr);
 /* The source address of the default route, else the first address of a link that is up. */
 int address_default(char addr[64], struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -4,8 +4,7 @@
  *         Nothing here touches volumes, images or containers.
  * Blocks: every function. The caller holds the directory's lock (state_open).
  */
-#ifndef CONTROL_MESHD_NODE_MEND_H
-#define CONTROL_MESHD_NODE_MEND_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -23,5 +22,3 @@ bool mend_has_log_or_key(const char *dir);
 int mend_put_log_aside(const char *dir, struct mesh_err *err) MESH_MUST_CHECK;
 /* "meshd --forget-cluster": takes the lock, and moves all files of the cluster into a new directory in forgotten/. */
 int mend_forget_cluster(const char *dir, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

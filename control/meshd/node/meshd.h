@@ -3,8 +3,7 @@
  * Role:   the state that the parts of the daemon share.
  * Thread: one loop, one thread. The data plane has its own thread; network_uv.c passes its reports on.
  */
-#ifndef CONTROL_MESHD_NODE_MESHD_H
-#define CONTROL_MESHD_NODE_MESHD_H
+#pragma once
 
 #include <uv.h>
 
@@ -74,5 +73,3 @@ struct meshd {
 
 #define MESH_PORT 2377
 #define MESH_VXLAN_PORT 4789
-
-#endif

@@ -5,8 +5,7 @@
  *        STATE/identity/ (certificates), STATE/raft/ and STATE/raft.mark (managers); STATE/dataplane.state belongs to the data plane.
  *        Written to a temporary name, synced, renamed.
  */
-#ifndef CONTROL_MESHD_NODE_STATE_H
-#define CONTROL_MESHD_NODE_STATE_H
+#pragma once
 
 #include "control/model/wire.h"
 
@@ -57,5 +56,3 @@ int state_save(const char *dir, const struct node_state *st, struct mesh_err *er
 void state_forget(const char *dir);
 /* Removes a manager's log and its key. The mark stays: it knows the ids that this node has had. */
 void state_forget_manager(const char *dir);
-
-#endif

@@ -3,8 +3,7 @@
  * Role: a manager asks all nodes the same question; each answers with records and an end (worker/serve_uv.c). Records
  *       cost no credit: the manager takes each at once.
  */
-#ifndef CONTROL_MESHD_STREAM_ASK_H
-#define CONTROL_MESHD_STREAM_ASK_H
+#pragma once
 
 #include "control/api/api.h"
 #include "control/meshd/stream/mux.h"
@@ -13,5 +12,3 @@
 struct api_ask *ask_open(uv_loop_t *loop, struct mux *t, const struct store *store, const char *what,
                          const struct str_list *args, const struct api_ask_ops *ops, void *arg);
 void ask_close(struct api_ask *a);
-
-#endif

@@ -3,8 +3,7 @@
  * Role: logs of tasks on any node. The manager opens one stream to each node that has some of the tasks. If a node
  *       fails, the reader is told which one: in the final error, or in a line of its own when it follows the log.
  */
-#ifndef CONTROL_MESHD_STREAM_LOGS_H
-#define CONTROL_MESHD_STREAM_LOGS_H
+#pragma once
 
 #include "control/api/api.h"
 #include "control/meshd/stream/mux.h"
@@ -19,5 +18,3 @@ void logs_close(struct api_logs *l);
 
 /* The node's end: answers the call "logs". */
 void logs_serve(struct mux *t, uint32_t id, struct agent *a, const struct wire_call *call);
-
-#endif

@@ -8,8 +8,7 @@
  *         stream must count the same cost for the same data; data that costs 0 is limited only by the send queue.
  * Owner:  the table owns its streams. A stream is freed by mux_close, or before its on_end is called.
  */
-#ifndef CONTROL_MESHD_STREAM_MUX_H
-#define CONTROL_MESHD_STREAM_MUX_H
+#pragma once
 
 #include "base/buf.h"
 #include "control/model/wire.h"
@@ -76,5 +75,3 @@ void mux_close(struct mux_stream *s, int code, const struct mesh_err *err);
 
 /* Appends the body of a NET_END. */
 void mux_end_encode(int code, const struct mesh_err *err, struct buf *out);
-
-#endif

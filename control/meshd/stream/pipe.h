@@ -3,8 +3,7 @@
  * Role: byte streams from a manager to another node's own API. They carry clients' requests about containers of that
  *       node. A byte costs one credit, and an empty frame ends one direction.
  */
-#ifndef CONTROL_MESHD_STREAM_PIPE_H
-#define CONTROL_MESHD_STREAM_PIPE_H
+#pragma once
 
 #include "control/api/api.h"
 #include "control/meshd/stream/mux.h"
@@ -19,5 +18,3 @@ void pipe_close(struct api_pipe *p);
 
 /* The node's end: answers the call "api" by connecting to the unix socket at path. */
 void pipe_serve(struct mux *t, uint32_t id, uv_loop_t *loop, const char *path);
-
-#endif

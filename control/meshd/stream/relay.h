@@ -3,8 +3,7 @@
  * Role: nodes have one session, with the leader. Other managers' streams to nodes pass through the leader, which opens
  *       a stream of its own for each. It forwards credit unchanged, so the reader sets the pace.
  */
-#ifndef CONTROL_MESHD_STREAM_RELAY_H
-#define CONTROL_MESHD_STREAM_RELAY_H
+#pragma once
 
 #include "base/map.h"
 #include "control/meshd/stream/mux.h"
@@ -21,5 +20,3 @@ void relay_from_manager(struct relay *r, struct net_conn *from, const struct pee
 void relay_manager_gone(struct relay *r, const struct net_conn *from);
 /* Call it after mux_free, which ends the routes. */
 void relay_fini(struct relay *r);
-
-#endif

@@ -4,8 +4,7 @@
  * Life:   calls done once, on the loop, unless cancelled, and is freed after it.
  * Thread: the kernel is asked on a thread of libuv's pool.
  */
-#ifndef CONTROL_MESHD_WORKER_CALLS_H
-#define CONTROL_MESHD_WORKER_CALLS_H
+#pragma once
 
 #include "control/model/json.h"
 
@@ -16,5 +15,3 @@ typedef void (*calls_done)(void *arg, struct jw *w);
 /* subnets: those of the cluster's networks. An end on none of them is outside: its address is "". */
 struct calls *calls_run(struct meshd *m, const struct str_list *subnets, calls_done done, void *arg);
 void calls_cancel(struct calls *c);
-
-#endif

@@ -3,8 +3,7 @@
  * Role:  finds the managers again when none that this node knows answers: any other node can name them.
  * Owner: the session has one and struct move several, zeroed; it may go once discover_close returned false or has called back.
  */
-#ifndef CONTROL_MESHD_WORKER_DISCOVER_H
-#define CONTROL_MESHD_WORKER_DISCOVER_H
+#pragma once
 
 #include "control/net/net.h"
 #include "dataplane/state/state.h"
@@ -33,5 +32,3 @@ bool discover_close(struct discovery *s, void (*closed)(void *arg), void *arg);
 void discover_follow(struct meshd *m, const struct dp_delta *d);
 /* Tells another node. */
 void discover_answer(const struct meshd *m, struct net_conn *c);
-
-#endif

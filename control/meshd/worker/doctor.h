@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: "meshctl doctor" on one node. On the loop; takes seconds. Calls done once, unless cancelled. */
-#ifndef CONTROL_MESHD_WORKER_DOCTOR_H
-#define CONTROL_MESHD_WORKER_DOCTOR_H
+#pragma once
 
 #include "control/doctor/findings.h"
 #include "control/doctor/firewall.h"
@@ -17,5 +16,3 @@ void doctor_cancel(struct doctor *d);
 
 /* doctor_host.c: adds the problems of this host to r. ruleset: output of nft -j, NULL if unknown. */
 void checks_run(const struct meshd *m, const json_t *ruleset, struct doctor_report *r);
-
-#endif

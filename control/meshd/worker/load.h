@@ -3,8 +3,7 @@
  * Role: what this node's tasks of autoscaled services have to do: measured once a second, and reported to the manager
  *       when it has changed notably.
  */
-#ifndef CONTROL_MESHD_WORKER_LOAD_H
-#define CONTROL_MESHD_WORKER_LOAD_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -15,5 +14,3 @@ void loads_follow(struct loads *l, const struct wire_assign *a);
 /* Sums of the last look. */
 const struct wire_loads *loads_last(const struct loads *l);
 void loads_prom(const struct loads *l, struct buf *out);
-
-#endif

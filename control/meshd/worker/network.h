@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the data plane's shell on the main loop: opens it, forwards requests to its thread, and passes its reports on. */
-#ifndef CONTROL_MESHD_WORKER_NETWORK_H
-#define CONTROL_MESHD_WORKER_NETWORK_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -42,5 +41,3 @@ int network_watch(struct network *n, struct dp_filter *f, network_event_fn fn, v
 void network_unwatch(struct network *n, int watcher);
 /* False without a data plane. Clear out either way. */
 bool network_stats(struct network *n, struct dp_stats *out);
-
-#endif

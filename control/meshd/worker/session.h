@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the agent's session with a manager, reconnected whenever it ends. */
-#ifndef CONTROL_MESHD_WORKER_SESSION_H
-#define CONTROL_MESHD_WORKER_SESSION_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -44,5 +43,3 @@ bool session_find(struct session *s, const char *image, session_found found, voi
 
 /* Reports what tasks of autoscaled services have to do. False: no manager that wants it is connected. */
 bool session_load(struct session *s, const struct wire_loads *l);
-
-#endif

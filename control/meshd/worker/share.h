@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: nodes fetch images from each other, over a connection of their own with the certificates of the swarm. */
-#ifndef CONTROL_MESHD_WORKER_SHARE_H
-#define CONTROL_MESHD_WORKER_SHARE_H
+#pragma once
 
 #include "control/meshd/node/meshd.h"
 
@@ -19,5 +18,3 @@ void share_describe(const struct share *s, const char *image, struct wire_has *o
 void share_stop(struct share *s, void (*cb)(void *arg), void *arg);
 /* After share_stop. */
 void share_free(struct share *s);
-
-#endif

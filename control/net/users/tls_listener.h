@@ -9,8 +9,7 @@
  * Memory:  256 KB of unsent data in each direction; then the other side has to wait.
  * Loop:    all callbacks run on the loop's thread.
  */
-#ifndef CONTROL_NET_USERS_TLS_LISTENER_H
-#define CONTROL_NET_USERS_TLS_LISTENER_H
+#pragma once
 
 #include <uv.h>
 
@@ -37,5 +36,3 @@ int tls_listener_open(uv_loop_t *loop, const char *url, const struct str_list *n
 void tls_listener_check_all(struct tls_listener *l);
 /* NULL is allowed. The memory is freed by the loop. */
 void tls_listener_close(struct tls_listener *l);
-
-#endif

@@ -4,8 +4,7 @@
  *        here with the cluster's key, so that a client finds the address it used in it. Internal to control/net.
  * Owner: struct tls_server_keys owns the certificates and their keys, which are never on disk.
  */
-#ifndef CONTROL_NET_USERS_TLS_SERVER_H
-#define CONTROL_NET_USERS_TLS_SERVER_H
+#pragma once
 
 #include "control/model/model.h"
 #include "control/net/tls.h"
@@ -23,5 +22,3 @@ struct tls_client_check {
 /* Begins a session with a client that has connected to addr. check must live as long as the session. */
 int tls_server_init(struct tls_server_keys *k, const struct md_cluster *c, const char *addr, int64_t now_ns,
                     struct tls_client_check *check, struct tls *t, struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  *         connections between nodes refuse it.
  * Errors: MESH_E_INVALID for a bad name, key or time; MESH_E_FORBIDDEN with the reason why somebody is not let in.
  */
-#ifndef CONTROL_NET_USERS_USERS_H
-#define CONTROL_NET_USERS_USERS_H
+#pragma once
 
 #include "base/err.h"
 #include "control/model/model.h"
@@ -29,5 +28,3 @@ bool users_remove(struct md_cluster *c, const char *name);
 /* Whose certificate is this? *out is borrowed from c. */
 int users_find(const struct md_cluster *c, const void *cert, size_t n, int64_t now_ns, const struct md_user **out,
                struct mesh_err *err) MESH_MUST_CHECK;
-
-#endif

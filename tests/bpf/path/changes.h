@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: draining, failing and refusing tasks, and a restarted daemon. */
-#ifndef TESTS_BPF_PATH_CHANGES_H
-#define TESTS_BPF_PATH_CHANGES_H
+#pragma once
 
 #include "base/clock.h"
 #include "tests/bpf/path/traffic.h"
@@ -187,5 +186,3 @@ static void drain_and_restart(void **state)
 	close(srv[0]);
 	close(srv[1]);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: ICMP errors for published ports, in both directions. */
-#ifndef TESTS_BPF_PATH_ERRORS_H
-#define TESTS_BPF_PATH_ERRORS_H
+#pragma once
 
 #include <netinet/icmp6.h>
 #include <netinet/ip6.h>
@@ -131,5 +130,3 @@ static void hear_of_path(void)
 
 BOTH_PROTOCOLS(udp_refusal, send_to_nobody)
 BOTH_PROTOCOLS(path_mtu, hear_of_path)
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: traffic between tasks: directly, by service address, in bulk and in fragments. */
-#ifndef TESTS_BPF_PATH_OVERLAY_H
-#define TESTS_BPF_PATH_OVERLAY_H
+#pragma once
 
 #include "tests/bpf/path/traffic.h"
 
@@ -201,5 +200,3 @@ BOTH_PROTOCOLS(overlay, between_tasks)
 BOTH_PROTOCOLS(overlay_bulk, bulk_between)
 BOTH_PROTOCOLS(overlay_fragments, fragments_between)
 BOTH_PROTOCOLS(socket_hooks, hooked_sockets)
-
-#endif

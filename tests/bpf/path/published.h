@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: published ports, used from outside, from the nodes themselves and from a task. */
-#ifndef TESTS_BPF_PATH_PUBLISHED_H
-#define TESTS_BPF_PATH_PUBLISHED_H
+#pragma once
 
 #include <netinet/tcp.h>
 #include <sched.h>
@@ -275,5 +274,3 @@ BOTH_PROTOCOLS(host_mode, dial_host_mode)
 BOTH_PROTOCOLS(colliding_ports, collide)
 BOTH_PROTOCOLS(udp_both_ways, ask_by_udp)
 BOTH_PROTOCOLS(large_datagrams, ask_in_fragments)
-
-#endif

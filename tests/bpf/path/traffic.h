@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: sockets in the namespaces, and checks that their data arrives. */
-#ifndef TESTS_BPF_PATH_TRAFFIC_H
-#define TESTS_BPF_PATH_TRAFFIC_H
+#pragma once
 
 #include "tests/bpf/path/world.h"
 
@@ -207,5 +206,3 @@ static uint16_t internet_sum(const void *p, size_t n)
 	s = (s & 0xffff) + (s >> 16);
 	return (uint16_t) ~((s & 0xffff) + (s >> 16));
 }
-
-#endif

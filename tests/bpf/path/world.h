@@ -7,8 +7,7 @@
  *
  * Port 8080 is published on both nodes, target 80. The overlay's service has the VIP 10.0.1.2.
  */
-#ifndef TESTS_BPF_PATH_WORLD_H
-#define TESTS_BPF_PATH_WORLD_H
+#pragma once
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -391,5 +390,3 @@ static int teardown(void **state)
 	rmdir(bpffs);
 	return rmdir(cgroups);
 }
-
-#endif

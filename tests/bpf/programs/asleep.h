@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: services that sleep: which packets go to the daemon, from each side. */
-#ifndef TESTS_BPF_ASLEEP_H
-#define TESTS_BPF_ASLEEP_H
+#pragma once
 
 #include "tests/bpf/programs/traffic.h"
 
@@ -71,5 +70,3 @@ static void asleep(void **state)
 	ebpf_del_port(e, UDP, 8091);
 	ebpf_del_service(e, 81);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: many changes of a set of backends: memory is freed, and flows keep their task. */
-#ifndef TESTS_BPF_CHANGES_H
-#define TESTS_BPF_CHANGES_H
+#pragma once
 
 #include "tests/bpf/programs/node.h"
 
@@ -115,5 +114,3 @@ static void flows_keep_their_task(void **state)
 	}
 	ebpf_del_service(e, 77);
 }
-
-#endif

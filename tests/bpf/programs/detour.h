@@ -3,8 +3,7 @@
  * Role: a socket that was connected to a task which ended before it answered moves to another one
  *       (dataplane/ebpf/detour.c).
  */
-#ifndef TESTS_BPF_DETOUR_H
-#define TESTS_BPF_DETOUR_H
+#pragma once
 
 #include "tests/bpf/programs/task.h"
 
@@ -89,5 +88,3 @@ static void detour(void **state)
 	struct ip_addr dead = ip_of(DEAD);
 	ebpf_del_endpoint(e, VNI, &dead);
 }
-
-#endif

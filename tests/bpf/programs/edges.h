@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: rare cases: full tables, tasks without an interface, ICMP errors without a flow, broken headers. */
-#ifndef TESTS_BPF_EDGES_H
-#define TESTS_BPF_EDGES_H
+#pragma once
 
 #include "tests/bpf/programs/node.h"
 #include "tests/bpf/programs/task.h"
@@ -443,5 +442,3 @@ static void broken(void **state)
 	}
 	attach(H2, VNI, "10.0.1.13", 8, true);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Encrypted networks: what may be sent and taken, and by which device. up0 stands for the WireGuard device. */
-#ifndef TESTS_BPF_ENCRYPTED_H
-#define TESTS_BPF_ENCRYPTED_H
+#pragma once
 
 #include "tests/bpf/programs/node.h"
 
@@ -189,5 +188,3 @@ static void encrypted(void **state)
 	encrypted_network();
 	over6 = false;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: floods of SYNs do not displace the state of connections. */
-#ifndef TESTS_BPF_FLOOD_H
-#define TESTS_BPF_FLOOD_H
+#pragma once
 
 #include "dataplane/stats.h"
 #include "tests/bpf/programs/changes.h"
@@ -98,5 +97,3 @@ static void syn_flood(void **state)
 	assert_true(counters_events(e).n[EVENT_CACHED] > cached);
 	ebpf_del_service(e, 77);
 }
-
-#endif

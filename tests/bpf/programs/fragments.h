@@ -3,8 +3,7 @@
  * Role: fragments follow the first one of their packet; senders of packets that are too large for the tunnel get an
  *       error.
  */
-#ifndef TESTS_BPF_FRAGMENTS_H
-#define TESTS_BPF_FRAGMENTS_H
+#pragma once
 
 #include "tests/bpf/programs/task.h"
 
@@ -303,5 +302,3 @@ static void too_big(void **state)
 	RUN(rows);
 	ebpf_set_tunnel_mtu(e, 0);
 }
-
-#endif

@@ -3,8 +3,7 @@
  * Role: builds frames from short descriptions and compares them. With over6 set, they are IPv6 packets between the same
  *       tasks, nodes and clients.
  */
-#ifndef TESTS_BPF_FRAME_H
-#define TESTS_BPF_FRAME_H
+#pragma once
 
 #include <arpa/inet.h>
 #include <linux/if_ether.h>
@@ -369,5 +368,3 @@ static inline void unwrap(uint8_t *f, size_t *n, const char *from, const char *t
 	*n -= OUTER;
 	memmove(f, f + OUTER, *n);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: published ports on the node that the client uses: uplink, loopback, and the way back. */
-#ifndef TESTS_BPF_INGRESS_H
-#define TESTS_BPF_INGRESS_H
+#pragma once
 
 #include "tests/bpf/programs/node.h"
 
@@ -249,5 +248,3 @@ static void loopback(void **state)
 	(void)state;
 	RUN_OVER_BOTH(rows);
 }
-
-#endif

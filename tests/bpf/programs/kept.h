@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: a restarted daemon keeps pinned programs if they belong to its build and use its maps. */
-#ifndef TESTS_BPF_KEPT_H
-#define TESTS_BPF_KEPT_H
+#pragma once
 
 #include <dirent.h>
 #include <glob.h>
@@ -116,5 +115,3 @@ static void programs_outlive_the_daemon(void **state)
 	ebpf_remove(pin);
 	assert_int_equal(access(pin, F_OK), -1);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: more services than fit into one segment of any map, and more backends than 16 bits can count. */
-#ifndef TESTS_BPF_MANY_H
-#define TESTS_BPF_MANY_H
+#pragma once
 
 #include "tests/bpf/programs/node.h"
 
@@ -178,5 +177,3 @@ static void many_addresses(void **state)
 			dial_address(text[j], j <= i ? TC_ACT_UNSPEC : TC_ACT_REDIRECT);
 	}
 }
-
-#endif

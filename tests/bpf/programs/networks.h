@@ -3,8 +3,7 @@
  * Role: fifty networks and five thousand tasks of other nodes. Each is found with one lookup, without flooding or
  *       learning.
  */
-#ifndef TESTS_BPF_NETWORKS_H
-#define TESTS_BPF_NETWORKS_H
+#pragma once
 
 #include "tests/bpf/programs/node.h"
 
@@ -102,5 +101,3 @@ static void a_subnet_taken_over_stays_isolated(void **state)
 	ebpf_del_network(e, FIRST_VNI);
 	ebpf_del_network(e, FIRST_VNI + 2);
 }
-
-#endif

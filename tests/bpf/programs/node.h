@@ -5,8 +5,7 @@
  *       (n2), 8083 -> no backend, 8084 closed on this node, 8085 -> 10.0.0.15 of this node, which has no interface,
  *       9090 -> host mode on this node. There is no route to 203.0.113.0/24. Rows run in order and share flow state.
  */
-#ifndef TESTS_BPF_NODE_H
-#define TESTS_BPF_NODE_H
+#pragma once
 
 #include <fcntl.h>
 #include <linux/pkt_cls.h>
@@ -473,5 +472,3 @@ static int teardown(void **state)
 	rmdir(bpffs);
 	return there == 0 ? -1 : 0;
 }
-
-#endif

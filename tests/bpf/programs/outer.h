@@ -3,8 +3,7 @@
  * Outer headers without the VXLAN device: which packets are unwrapped, which go to the stack unchanged, and which to
  * the device.
  */
-#ifndef TESTS_BPF_OUTER_H
-#define TESTS_BPF_OUTER_H
+#pragma once
 
 #include "tests/bpf/programs/node.h"
 
@@ -171,5 +170,3 @@ static void outer_sent(void **state)
 	assert_false(send_one(1000, 0).own);
 	ebpf_via_device(e, false);
 }
-
-#endif

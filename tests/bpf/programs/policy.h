@@ -3,8 +3,7 @@
  * Role: the network policy: who may begin a connection with a task of this node, and with whom it may. Here 10.0.1.11 (H0) is of
  *       service 50, 10.0.1.13 (H2) of 51, 10.0.1.12 (n2) of 52, and 10.0.0.11 (H1, published as 8081) of 60.
  */
-#ifndef TESTS_BPF_POLICY_H
-#define TESTS_BPF_POLICY_H
+#pragma once
 
 #include "tests/bpf/programs/node.h"
 
@@ -213,5 +212,3 @@ static void rules(void **state)
 	set_who("10.0.1.13", NULL, 0, false);
 	set_who("10.0.1.12", N2, 0, false);
 }
-
-#endif

@@ -3,8 +3,7 @@
  * Role: probes between nodes (bpf/abi.h, struct abi_probe): the answer is cut to the shortest length, and only nodes
  *       are answered.
  */
-#ifndef TESTS_BPF_PROBE_H
-#define TESTS_BPF_PROBE_H
+#pragma once
 
 #include "tests/bpf/programs/node.h"
 
@@ -81,5 +80,3 @@ static void probes(void **state)
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++)
 		run_probe(&cases[i]);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: the tests must have hit exactly the pairs of program and drop reason that bpf/reach.h lists. */
-#ifndef TESTS_BPF_REACH_H
-#define TESTS_BPF_REACH_H
+#pragma once
 
 #include "bpf/reach.h"
 #include "tests/bpf/programs/node.h"
@@ -46,5 +45,3 @@ static void every_drop_reason_was_hit(void **state)
 		}
 	assert_int_equal(wrong, 0);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: a flow through all states of its service, its connection and the daemon. */
-#ifndef TESTS_BPF_STATES_H
-#define TESTS_BPF_STATES_H
+#pragma once
 
 #include "tests/bpf/programs/node.h"
 #include "tests/bpf/programs/task.h"
@@ -275,5 +274,3 @@ static void restart_sweeps(void **state)
 	for (size_t i = 0; i < ARRAY_SIZE(after); i++)
 		run_row(&after[i]);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: packets sent by tasks. */
-#ifndef TESTS_BPF_TASK_H
-#define TESTS_BPF_TASK_H
+#pragma once
 
 #include "tests/bpf/programs/node.h"
 
@@ -342,5 +341,3 @@ static void service_datagrams_leave_who_drains(void **state)
 	ebpf_del_service(e, 92);
 	ebpf_del_endpoint(e, VNI, &b[1].ip);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: labels of a service that concern its traffic: allowed clients, the node that answers, affinity. */
-#ifndef TESTS_BPF_TRAFFIC_H
-#define TESTS_BPF_TRAFFIC_H
+#pragma once
 
 #include "tests/bpf/programs/flood.h"
 
@@ -356,5 +355,3 @@ static void affinity(void **state)
 	assert_int_equal(goes_to(200, ACK), next);
 	ebpf_del_service(e, 77);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: packets from other nodes. */
-#ifndef TESTS_BPF_TUNNEL_H
-#define TESTS_BPF_TUNNEL_H
+#pragma once
 
 #include "tests/bpf/programs/node.h"
 
@@ -140,5 +139,3 @@ static void tunnel(void **state)
 	(void)state;
 	RUN_OVER_BOTH(rows);
 }
-
-#endif

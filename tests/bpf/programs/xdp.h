@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: XDP sends the same bytes as tc, or passes the packet unchanged. */
-#ifndef TESTS_BPF_XDP_H
-#define TESTS_BPF_XDP_H
+#pragma once
 
 #include <linux/if_link.h>
 #include <bpf/libbpf.h>
@@ -242,5 +241,3 @@ static void xdp_has_no_way(void **state)
 	run_xdp_case(&out);
 	run_xdp_case(&in);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Helpers that run inside a task's namespace for tests of the data plane: interfaces, names, connections. */
-#ifndef TESTS_UNIT_DATAPLANE_DP_INSIDE_H
-#define TESTS_UNIT_DATAPLANE_DP_INSIDE_H
+#pragma once
 
 #include "tests/support/dns_query.h"
 #include "tests/unit/dataplane/dp_world.h"
@@ -232,5 +231,3 @@ static inline void expect_dial(pid_t from, const char *addr, uint16_t port, cons
 	if (rc)
 		fail_msg("dial %s:%u: %d", addr, port, rc);
 }
-
-#endif

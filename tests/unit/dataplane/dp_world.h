@@ -6,8 +6,7 @@
  *
  * A task is a process in a namespace of its own. Checks inside it run in a child that enters the namespace.
  */
-#ifndef TESTS_UNIT_DATAPLANE_DP_WORLD_H
-#define TESTS_UNIT_DATAPLANE_DP_WORLD_H
+#pragma once
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -464,5 +463,3 @@ static inline int run_with_drivers(const struct CMUnitTest *tests, size_t n)
 	}
 	return failed;
 }
-
-#endif

@@ -3,8 +3,7 @@
  * Shared by the tests of certificates and connections: a temporary cluster, and running the loop until a condition
  * holds.
  */
-#ifndef TESTS_UNIT_CONTROL_NET_NET_FIXTURE_H
-#define TESTS_UNIT_CONTROL_NET_NET_FIXTURE_H
+#pragma once
 
 #include <stdio.h>
 #include <string.h>
@@ -98,5 +97,3 @@ static inline void run_until(uv_loop_t *loop, bool (*cond)(void *arg), void *arg
 	while (!closed)
 		uv_run(loop, UV_RUN_NOWAIT);
 }
-
-#endif
