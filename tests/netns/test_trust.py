@@ -41,7 +41,7 @@ def test_autolock_of_one(fresh_lab, cli):
     assert "not part of a swarm" in cli(l, 1, "swarm", "unlock", rc=1).stderr
     out = cli(l, 1, "swarm", "init", "--autolock", "--advertise-addr", l.addr(1)).stdout
     key = re.search(rf"To unlock a swarm manager after it restarts, run the `{cli.name} swarm unlock`\s+command and provide the following key:"
-                    rf"\s+({KEY})\s+Remember", out)
+                    rf"\s+({KEY})\s+(?:Please r|R)emember", out)
     assert key, out
     key = key[1]
     assert cli(l, 1, "swarm", "unlock-key", "-q").stdout == key + "\n"

@@ -84,7 +84,7 @@ static char *found(char **all)
 
 #define EXPECT(want)                                                                                                   \
 	do {                                                                                                           \
-		CLEAN_FREE char *got_ = found(NULL);                                                                  \
+		CLEAN_FREE char *got_ = found(NULL);                                                                   \
 		assert_string_equal(got_, want);                                                                       \
 	} while (0)
 
