@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* docker build with the classic builder: converts the request to arguments of buildah. */
 #include <stdio.h>
+#include <sys/resource.h>
 
+#include "base/fs.h"
 #include "base/mem.h"
 #include "control/agent/oci/spec.h"
 #include "control/api/common/body.h"
@@ -152,10 +154,33 @@ static int add_hosts(struct req *r, struct str_list *args, struct mesh_err *err)
 	return rc;
 }
 
+/* buildah 1.39 raises these limits to 2^20 for the steps, and fails where it may not. A later --ulimit wins. */
+static void add_own_limit(struct str_list *args, const char *name, int resource, rlim_t most)
+{
+	struct rlimit own;
+	if (getrlimit(resource, &own) || own.rlim_max >= 1 << 20)
+		return;
+	int n = (int)MIN(own.rlim_max, most);
+	CLEAN_FREE char *limit = xasprintf("%s=%d:%d", name, n, n);
+	strs_add(args, "--ulimit");
+	strs_add(args, limit);
+}
+
+/* buildah 1.28 lowers its own limit of processes to this. */
+static rlim_t pid_max(void)
+{
+	struct buf b = { 0 };
+	rlim_t n = fs_read("/proc/sys/kernel/pid_max", 32, &b, NULL) ? RLIM_INFINITY : strtoul(buf_str(&b), NULL, 10);
+	buf_fini(&b);
+	return n;
+}
+
 /* ulimits: [{"Name": "nofile", "Soft": 100, "Hard": 200}] */
 static int add_ulimits(struct req *r, struct str_list *args, struct mesh_err *err)
 {
 	const char *text = req_query(r, "ulimits");
+	add_own_limit(args, "nofile", RLIMIT_NOFILE, RLIM_INFINITY);
+	add_own_limit(args, "nproc", RLIMIT_NPROC, pid_max());
 	if (!text || !*text || streq(text, "null"))
 		return 0;
 	json_t *all = json_loads(text, 0, NULL), *u;
