@@ -15,6 +15,7 @@
 
 #define LOOK_NS NS_PER_SEC /* the wall clock may be set meanwhile */
 #define RETRY_MS 60000
+#define FIRST_RETRY_MS 2000 /* after a failure; it doubles up to RETRY_MS */
 /* Retries are faster during a rotation of the root, which waits for this node, and without a session. */
 #define ROOT_RETRY_NS (2 * NS_PER_SEC)
 /* Nodes renew at a random time within this, so that a manager does not get all requests at once. */
@@ -56,8 +57,9 @@ static void on_renewed(void *arg, int code, const struct ca_joined *j, const str
 	if (!m->in_swarm || m->stopping)
 		return;
 	/* If the clocks differ, a new certificate may be as unfit as the old one. */
-	bool unfit = code || !in_time(m) || is_due(m, clock_wall_ns());
-	m->renew_after = unfit ? uv_now(m->loop) + RETRY_MS : 0;
+	bool unfit = !in_time(m) || is_due(m, clock_wall_ns());
+	m->renew_pause = code ? MIN(MAX(2 * m->renew_pause, FIRST_RETRY_MS), RETRY_MS) : 0;
+	m->renew_after = uv_now(m->loop) + (code ? m->renew_pause : unfit ? RETRY_MS : 0);
 	if (code) {
 		log_warn("cannot renew the certificate, trying again reason=\"%s\"", mesh_err_text(why, code));
 		arm_renewal(m, ROOT_RETRY_NS);

@@ -59,6 +59,7 @@ struct meshd {
 	bool was_manager;     /* a worker that still has a manager's certificate */
 	uv_timer_t renew;     /* of the certificate; certificate_uv.c */
 	uint64_t renew_after; /* no attempt before; uv_now */
+	unsigned renew_pause; /* after the last failed attempt; ms */
 	int64_t cert_life_ns; /* from the leader's last welcome */
 	bool clone;           /* this machine was refused as a clone */
 	struct clone clones[8];
