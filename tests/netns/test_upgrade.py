@@ -174,6 +174,6 @@ def test_flow_tables_of_another_size(world, tmp_path):
         for k in world.nodes:
             replace(world, k, meshd)
             running["ingress"].more(50)
-            metrics = world.raw(k, "GET", "/metrics")[1].decode()
-            assert f'mesh_table_max_entries{{table="flows"}} {size}\n' in metrics, metrics
+            line = f'mesh_table_max_entries{{table="flows"}} {size}\n'
+            wait_for(lambda: line in world.raw(k, "GET", "/metrics")[1].decode(), 10, f"n{k} to report {size} flows")
     check_nothing_failed({path: l.stop(100) for path, l in running.items()})
