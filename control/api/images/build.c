@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* docker build with the classic builder: converts the request to arguments of buildah. */
 #include <stdio.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 
 #include "base/fs.h"

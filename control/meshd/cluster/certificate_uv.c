@@ -4,6 +4,7 @@
  * trusted roots from the leader's welcome, managers from the store.
  */
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/clock.h"
 #include "base/log.h"
