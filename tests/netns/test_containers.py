@@ -64,13 +64,10 @@ def test_service_logs(lab, cli):
     last = max(line.split()[0] for line in stamped)
     assert cli(lab, 1, "service", "logs", "--raw", "--since", "1s", "nothing", rc=1).stderr
     follow = lab.spawn(None, cli.name if cli.name == "docker" else MESHCTL, "service", "logs", "--raw", "-f",
-                       "--since", last[:-1][:-1] + "9Z", "talk", stdout=subprocess.PIPE, env=lab._env(1))
+                       "--since", f"{last[:20]}{int(last[20:-1]) + 1:09}Z", "talk", stdout=subprocess.PIPE, env=lab._env(1))
     for t in lab.running("talk"):
         lab.exec(t, "touch", "/tmp/go")
-    got = [follow.stdout.readline() for _ in range(2)]
-    while got[-2:] != ["late\n"] * 2 and len(got) < 8:
-        got.append(follow.stdout.readline())
-    assert got[-2:] == ["late\n"] * 2
+    assert [follow.stdout.readline() for _ in range(2)] == ["late\n"] * 2
 
 
 @pytest.fixture
