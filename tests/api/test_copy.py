@@ -72,11 +72,11 @@ def test_a_task_of_another_node(lab, cli, tmp_path):
 
 def test_what_is_refused(lab, box, tmp_path):
     (tmp_path / "f").write_text("x")
-    client = lab.docker if client_version() >= 23 else lab.meshctl  # older ones replace the daemon's text for what is not found
-    refused = lambda *args: client(1, "cp", *args, rc=1).stderr
-    assert "Could not find the file /nope in container" in refused(f"{box}:/nope", str(tmp_path))
+    refused = lambda *args: lab.docker(1, "cp", *args, rc=1).stderr
+    own_text = "No such container:path: " if client_version() < 23 else ""  # that client replaces the daemon's
+    assert (own_text or "Could not find the file /nope in container") in refused(f"{box}:/nope", str(tmp_path))
     assert "mounted volume is marked read-only" in refused(str(tmp_path / "f"), f"{box}:/fixed/f")
-    assert "No such container: nope" in refused("nope:/etc", str(tmp_path))
+    assert (own_text or "No such container: nope") in refused("nope:/etc", str(tmp_path))
     status, said = lab.raw(1, "PUT", f"/containers/{box}/archive?path=/etc/passwd", b"", {})
     assert (status, said["message"]) == (400, "extraction point is not a directory")
     assert lab.raw(1, "GET", f"/containers/{box}/archive")[0] == 400
