@@ -132,7 +132,7 @@ def test_service_create_waits_and_lists(docker):
     assert f"network {net} is in use by service {sv['ID']}" in docker.run("network", "rm", "mynet", rc=1).stderr
     assert docker.out("node", "ps", "self").count("web.") == 3
     assert docker.out("service", "rm", "web") == "web\n"
-    end = "\n" if client_version() >= 23 else ", Code: 1\n"
+    end = "\n" if client_version() >= 28 else ", Code: 1\n"
     assert docker.run("service", "inspect", "web", rc=1).stderr.endswith("no such service: web" + end)
 
 
