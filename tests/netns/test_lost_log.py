@@ -50,6 +50,7 @@ def test_one_of_three_joins_again(fresh_lab: Any) -> None:
         assert how == "locked" or "gone or shorter" in lab.log(3)[since[3]:]
         wait_for(lambda: lab.get(1, "/nodes/n3")["ManagerStatus"]["Reachability"] == "reachable", 30, "n3 to be reachable")
     wait_for(lambda: sum(lab.log(k).count("a manager goes") for k in lab.nodes) >= 4, 30, "the former ids to be removed")
+    write(lab, 3, "after-the-removal")  # the line is logged before the removal is committed
     lab.verb("kill", 1)
     write(lab, 3, "with-its-vote")
 
