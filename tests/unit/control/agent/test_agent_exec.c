@@ -33,7 +33,7 @@ static void test_exec(void **state)
 	exec_fini(&x);
 
 	exec_start(f, t, &x, true, true,
-	           ARGV("sh", "-c", "test -t 0 || exit 9; until stty size 2>/dev/null; do sleep 0.01; done"));
+	           ARGV("sh", "-c", "test -t 0 || exit 9; until stty size 2>/dev/null | grep .; do sleep 0.01; done"));
 	UNTIL(f, x.done);
 	assert_int_equal(x.code, 0);
 	assert_string_equal(buf_str(&x.out), "40 100\r\n");
