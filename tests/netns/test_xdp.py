@@ -47,8 +47,10 @@ def driver(lab, k):
 
 
 def events(lab, k):
-    out = lab.run(["curl", "-sf", "--unix-socket", lab.sock(k), "http://x/metrics"]).stdout
-    return {e: int(n) for e, n in re.findall(r'^mesh_dataplane_events_total\{event="(.*)"\} (\d+)', out, re.M)}
+    """After a start the counters are missing until the data plane has opened."""
+    pattern = re.compile(r'^mesh_dataplane_events_total\{event="(.*)"\} (\d+)', re.M)
+    found = wait_for(lambda: pattern.findall(lab.raw(k, "GET", "/metrics")[1].decode()), 20, f"the counters of n{k}")
+    return {e: int(n) for e, n in found}
 
 
 def by_xdp(lab, k):
