@@ -51,11 +51,11 @@ def test_why_a_task_waits(lab):
                              ("con", ["--constraint", "node.labels.no==where"], "scheduling constraints not satisfied"),
                              ("hp", ["--replicas", "4", "-p", "mode=host,published=7071,target=8000"],
                               "host-mode port already in use on 3 nodes")]:
-        lab.docker(1, "service", "create", "-q", "-d", "--name", name, *args, IMAGE)
+        service = lab.docker(1, "service", "create", "-q", "-d", "--name", name, *args, IMAGE).stdout.strip()
         said = wait_for(lambda: [t["Status"]["Err"] for t in lab.tasks(name) if t["Status"].get("Err")], what=f"{name} to wait")
         assert text in said[0], said
         # The client truncates "until now" to the second.
-        seen = wait_for(lambda: lab.docker(1, "events", "--since", "60s", "--until", "0s", "--filter", f"service={name}", "--filter",
+        seen = wait_for(lambda: lab.docker(1, "events", "--since", "60s", "--until", "0s", "--filter", f"service={service}", "--filter",
                                            "event=waiting", "--format", "{{.Actor.Attributes.reason}}").stdout.splitlines(),
                         what=f"the event that {name} waits")
         assert len(seen) == len(set(seen)) and text in seen[-1], seen  # one event, however many tasks wait
