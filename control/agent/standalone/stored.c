@@ -2,6 +2,7 @@
 #include "control/agent/standalone/stored.h"
 
 #include <dirent.h>
+#include <errno.h>
 
 #include "base/log.h"
 #include "control/agent/core/agent_state.h"
@@ -30,7 +31,9 @@ int stored_load(struct agent *a, const char *folder, const struct schema *s,
 	CLEAN_FREE char *dir = stored_path(a, folder, "");
 	int rc = fs_make_dirs(dir, 0700, err);
 	DIR *d = rc ? NULL : opendir(dir);
-	for (struct dirent *e; d && (e = readdir(d));) {
+	if (!d)
+		return rc ? rc : mesh_fail(err, -errno, "cannot read '%s'", dir);
+	for (struct dirent *e; (e = readdir(d));) {
 		if (!mesh_id_valid(e->d_name))
 			continue;
 		struct buf b = { 0 };
@@ -46,7 +49,6 @@ int stored_load(struct agent *a, const char *folder, const struct schema *s,
 		}
 		buf_fini(&b);
 	}
-	if (d)
-		closedir(d);
-	return rc;
+	closedir(d);
+	return 0;
 }
