@@ -39,7 +39,7 @@ static __always_inline struct abi_endpoint *endpoint_of(__u32 vni, __be32 ip)
 {
 	struct abi_endpoint_key k = { .vni = vni, .ip = addr4(ip) };
 
-	return bpf_map_lookup_elem(&endpoints, &k);
+	return table_get(endpoints, &k);
 }
 
 static __always_inline bool target_of_backend(struct target *t, __u32 i)
@@ -101,7 +101,7 @@ static __always_inline bool must_be_secret(struct abi_published port)
 static __always_inline struct abi_endpoint *host_task(__u8 proto, __be16 dport, __be32 *ip)
 {
 	struct abi_port_key k = { .proto = proto, .port = dport };
-	struct abi_port *port = bpf_map_lookup_elem(&ports, &k);
+	struct abi_port *port = table_get(ports, &k);
 
 	if (!port)
 		return 0;

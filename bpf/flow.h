@@ -32,11 +32,11 @@ static __always_inline bool same_flow(const struct abi_flow *f, const struct pac
 
 static __always_inline struct abi_flow *flow_at(const struct abi_flow_key *k)
 {
-	struct abi_flow *f = bpf_map_lookup_elem(&flows, k);
+	struct abi_flow *f = lru_get(flows, k);
 
 	if (f || k->proto != IPPROTO_TCP)
 		return f;
-	f = bpf_map_lookup_elem(&syns, k);
+	f = lru_get(syns, k);
 	return f && f->state == FLOW_SYN ? f : 0;
 }
 
@@ -205,10 +205,10 @@ static __always_inline int flow_begin(struct abi_flow_key *k, const struct packe
 	/*
 	 * A closed connection in "flows" is replaced there: that evicts nothing, and answers do not find the old one.
 	 */
-	if (f.state != FLOW_SYN || bpf_map_lookup_elem(&flows, k))
-		return insert(&flows, TABLE_FLOWS, k, &f) ? -1 : 0;
+	if (f.state != FLOW_SYN || lru_get(flows, k))
+		return lru_put(flows, TABLE_FLOWS, k, &f) ? -1 : 0;
 	f.flags |= FLOW_HALF;
-	return insert(&syns, TABLE_SYNS, k, &f) ? -1 : 0;
+	return lru_put(syns, TABLE_SYNS, k, &f) ? -1 : 0;
 }
 
 static __always_inline __u32 heard_bit(__be16 port)
@@ -228,7 +228,7 @@ static __noinline int flow_settle(const struct abi_flow_key *k, struct abi_flow 
 		__sync_fetch_and_or(&b->heard, heard_bit(k->tport));
 	settled.flags &= ~FLOW_HALF;
 	f->state = FLOW_CLOSED;
-	return insert(&flows, TABLE_FLOWS, k, &settled) ? -1 : 0;
+	return lru_put(flows, TABLE_FLOWS, k, &settled) ? -1 : 0;
 }
 
 static __always_inline void key_of_target(struct abi_flow_key *k, const struct packet *p, const struct target *t,
@@ -256,11 +256,11 @@ static __always_inline struct abi_flow *flow_of_answer(const struct packet *p, _
 		.proto = p->proto,
 		.v6 = IS_IPV6,
 	};
-	struct abi_flow *f = bpf_map_lookup_elem(&flows, &k);
+	struct abi_flow *f = lru_get(flows, &k);
 
 	/* Only a SYN-ACK or RST answers a flow in "syns". */
 	if (f || p->proto != IPPROTO_TCP || !(p->tcp & (TCP_SYN | TCP_RST)))
 		return f;
-	f = bpf_map_lookup_elem(&syns, &k);
+	f = lru_get(syns, &k);
 	return f && f->state == FLOW_SYN ? f : 0;
 }

@@ -36,7 +36,7 @@ static __noinline void fragment_note(struct __sk_buff *skb, const struct packet 
 		                  .hops = p->ttl - ip->ttl };
 	copy_mac(v.dmac, eth->h_dest);
 	copy_mac(v.smac, eth->h_source);
-	insert(&fragments, TABLE_FRAGMENTS, &k, &v);
+	lru_put(fragments, TABLE_FRAGMENTS, &k, &v);
 }
 
 static int to_client(struct __sk_buff *skb, __be32 saddr, __be32 daddr);
@@ -55,7 +55,7 @@ static __noinline int fragment_follow(struct __sk_buff *skb, __u32 in, bool egre
 	p.in = in;
 	struct abi_fragment_key k = fragment_key(&p);
 	struct rewrite r = rewrite_of(&p);
-	f = bpf_map_lookup_elem(&fragments, &k);
+	f = lru_get(fragments, &k);
 	if (!f)
 		return phase() == PHASE_COPYING ? NOT_KNOWN : -1;
 	if (f->hops && p.ttl <= f->hops && last_hop(skb))

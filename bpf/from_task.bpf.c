@@ -13,7 +13,7 @@ static __always_inline struct abi_vip *vip_of(__be32 a)
 {
 	struct abi_addr key = addr4(a);
 
-	return bpf_map_lookup_elem(&vips, &key);
+	return table_get(vips, &key);
 }
 
 static __always_inline struct abi_flow *detour_of(const struct abi_iface *i, __be32 dead, __be16 sport, __be16 dport,
@@ -22,7 +22,7 @@ static __always_inline struct abi_flow *detour_of(const struct abi_iface *i, __b
 	struct abi_flow_key k = {
 		.task = i->ip.w[3], .peer = dead, .tport = sport, .pport = dport, .proto = proto, .v6 = v6
 	};
-	struct abi_flow *f = bpf_map_lookup_elem(&vip_flows, &k);
+	struct abi_flow *f = lru_get(vip_flows, &k);
 
 	return f && (f->flags & FLOW_DETOUR) ? f : 0;
 }
@@ -149,7 +149,7 @@ static __always_inline __be32 vip_backend(const struct packet *p, struct abi_vip
 		.proto = p->proto,
 		.v6 = v6,
 	};
-	struct abi_flow *f = bpf_map_lookup_elem(&vip_flows, &k);
+	struct abi_flow *f = lru_get(vip_flows, &k);
 	struct abi_service *s;
 	struct abi_backend *b = 0;
 	struct abi_flow v = {};
@@ -189,11 +189,11 @@ static __always_inline __be32 vip_backend(const struct packet *p, struct abi_vip
 	v.dst = b->ip.w[3];
 	v.backend = i;
 	v.task = b->uid;
-	if (insert(&vip_flows, TABLE_VIP_FLOWS, &k, &v))
+	if (lru_put(vip_flows, TABLE_VIP_FLOWS, &k, &v))
 		return 0;
 	v.dst = k.peer;
 	k.peer = b->ip.w[3];
-	if (insert(&vip_flows, TABLE_VIP_FLOWS, &k, &v))
+	if (lru_put(vip_flows, TABLE_VIP_FLOWS, &k, &v))
 		return 0;
 	return b->ip.w[3];
 }
@@ -254,7 +254,7 @@ static __always_inline void forget_vip_flow(const struct abi_iface *i, const str
 		return;
 	/* A detour stays for repeated SYNs until the address has a new owner. */
 	if (!detour_of(i, p->daddr, p->sport, p->dport, p->proto, v6) || endpoint_of(i->vni, p->daddr))
-		forget(&vip_flows, TABLE_VIP_FLOWS, &k);
+		lru_del(vip_flows, TABLE_VIP_FLOWS, &k);
 }
 
 static __always_inline bool is_own(const struct packet *p, const struct abi_iface *i)

@@ -95,12 +95,12 @@ static __always_inline void remember(const struct abi_choice_key *k, __u32 i, bo
 		return;
 	struct abi_choice c = { .backend = i, .uid = b->uid };
 	if (!begins) {
-		insert(&choices, TABLE_CHOICES, k, &c);
+		lru_put(choices, TABLE_CHOICES, k, &c);
 		return;
 	}
-	if (bpf_map_lookup_elem(&choices, k))
-		forget(&choices, TABLE_CHOICES, k);
-	insert(&syn_choices, TABLE_SYN_CHOICES, k, &c);
+	if (lru_get(choices, k))
+		lru_del(choices, TABLE_CHOICES, k);
+	lru_put(syn_choices, TABLE_SYN_CHOICES, k, &c);
 }
 
 static __always_inline struct abi_choice_key choice_key(const struct packet *p)
@@ -129,8 +129,8 @@ static __always_inline bool keeps(const struct abi_backend *b, __u8 proto)
  */
 static __always_inline __u32 recall(const struct abi_choice_key *k, bool *settles)
 {
-	struct abi_choice *c = bpf_map_lookup_elem(&choices, k);
-	struct abi_choice *syn = c || k->proto != IPPROTO_TCP ? 0 : bpf_map_lookup_elem(&syn_choices, k);
+	struct abi_choice *c = lru_get(choices, k);
+	struct abi_choice *syn = c || k->proto != IPPROTO_TCP ? 0 : lru_get(syn_choices, k);
 	struct abi_backend *b;
 
 	c = c ? c : syn;
@@ -192,7 +192,7 @@ static __always_inline struct abi_affinity_key affinity_key(const struct abi_ser
 static __always_inline __u32 affine_of(const struct abi_service *s, __u64 client)
 {
 	struct abi_affinity_key k = affinity_key(s, client);
-	struct abi_affinity *a = bpf_map_lookup_elem(&affinity, &k);
+	struct abi_affinity *a = lru_get(affinity, &k);
 	struct abi_backend *b = a ? backend_of(a->backend) : 0;
 
 	if (!b || b->uid != a->uid || b->state != BACKEND_SERVING || b->spare)
@@ -203,14 +203,14 @@ static __always_inline __u32 affine_of(const struct abi_service *s, __u64 client
 static __always_inline void affine_keep(const struct abi_service *s, __u64 client, __u32 i)
 {
 	struct abi_affinity_key k = affinity_key(s, client);
-	struct abi_affinity *a = bpf_map_lookup_elem(&affinity, &k);
+	struct abi_affinity *a = lru_get(affinity, &k);
 	struct abi_backend *b = backend_of(i);
 
 	if (!b)
 		return;
 	struct abi_affinity v = { .backend = i, .uid = b->uid, .seen_ns = bpf_ktime_get_coarse_ns() };
 	if (!a || a->backend != i || a->uid != v.uid)
-		insert(&affinity, TABLE_AFFINITY, &k, &v);
+		lru_put(affinity, TABLE_AFFINITY, &k, &v);
 	else if (v.seen_ns - a->seen_ns > 100000000)
 		a->seen_ns = v.seen_ns;
 }
@@ -292,7 +292,7 @@ static __noinline int remember_choice(const struct abi_service *s, const struct 
 	if (c->affine)
 		affine_keep(s, p->saddr, c->backend);
 	if (c->keep == KEEP_AFFINE)
-		forget(&syn_choices, TABLE_SYN_CHOICES, &k);
+		lru_del(syn_choices, TABLE_SYN_CHOICES, &k);
 	else if (c->keep)
 		remember(&k, c->backend, c->keep == KEEP_SYN);
 	return 0;

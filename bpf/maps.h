@@ -181,6 +181,11 @@ static __always_inline bool forget(void *map, enum abi_table table, const void *
 	return true;
 }
 
+#define table_get(name, key) bpf_map_lookup_elem(&name, key)
+#define lru_get(name, key) bpf_map_lookup_elem(&name, key)
+#define lru_put(name, table, key, value) insert(&name, table, key, value)
+#define lru_del(name, table, key) forget(&name, table, key)
+
 /* Element i of a map of segments. */
 #define SEGMENT_ELEM(map, per, i)                                                                                      \
 	({                                                                                                             \

@@ -111,7 +111,7 @@ static __always_inline int to_endpoint6(struct __sk_buff *skb, const struct pack
 	copy_mac(mac, ep->mac);
 	add_net_stats(skb, p, ep->backend, false);
 	if ((ep->flags & ENDPOINT_VIP_FLOWS) && has_ports(p))
-		f = bpf_map_lookup_elem(&vip_flows, &k);
+		f = lru_get(vip_flows, &k);
 	if (f && rewrite6(skb, p, f->dst, p->daddr))
 		return drop(DROP_NAT);
 	return to_task(skb, ifindex, mac, false);

@@ -84,7 +84,7 @@ static __attribute__((noinline, unused)) int talk_of(const struct packet *p, con
                                                      const struct abi_who *peer, __u32 how)
 {
 	struct abi_flow_key k = talk_key(p, how);
-	struct abi_talk *t = bpf_map_lookup_elem(&talks, &k);
+	struct abi_talk *t = lru_get(talks, &k);
 	struct abi_runtime *rt = runtime_of();
 	__u32 now = talk_now();
 
@@ -108,7 +108,7 @@ static __attribute__((noinline, unused)) bool remember_talk(const struct packet 
 		return false;
 	v.rules = rt->rules;
 	v.out = !(how & CHECK_OUT) == !!(how & CHECK_ANSWER);
-	return insert(&talks, TABLE_TALKS, &k, &v) == 0;
+	return lru_put(talks, TABLE_TALKS, &k, &v) == 0;
 }
 
 static __always_inline bool may_talk(const struct packet *p, const struct abi_who *own, const struct abi_who *peer,

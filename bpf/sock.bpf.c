@@ -60,7 +60,7 @@ static __always_inline void remember_reverse(struct bpf_sock_addr *ctx, enum abi
 	struct abi_sock_key k = key_of(ctx, kind, to, port);
 	struct abi_sock v = { .addr = *vip, .backend = i, .uid = b->uid };
 
-	insert(&socks, TABLE_SOCKS, &k, &v);
+	lru_put(socks, TABLE_SOCKS, &k, &v);
 }
 
 /* The socket has no source address yet: its network namespace identifies the task. */
@@ -100,7 +100,7 @@ static __noinline int report_socket(struct bpf_sock_addr *ctx, const struct abi_
  */
 static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, bool connect)
 {
-	struct abi_vip *vip = bpf_map_lookup_elem(&vips, a);
+	struct abi_vip *vip = table_get(vips, a);
 	__be16 port = (__be16)ctx->user_port;
 	struct abi_addr dialled = *a;
 	struct abi_service *s;
@@ -111,7 +111,7 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 		return 1;
 	if (!connect) {
 		struct abi_sock_key k = key_of(ctx, SOCK_FORWARD, a, port);
-		struct abi_sock *known = bpf_map_lookup_elem(&socks, &k);
+		struct abi_sock *known = lru_get(socks, &k);
 		if (known) {
 			b = backend_of(known->backend);
 			if (b && b->uid == known->uid && keeps(b, IPPROTO_UDP)) {
@@ -138,7 +138,7 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 	if (!connect) {
 		struct abi_sock_key k = key_of(ctx, SOCK_FORWARD, &dialled, port);
 		struct abi_sock v = { .addr = *a, .backend = i, .uid = b->uid };
-		insert(&socks, TABLE_SOCKS, &k, &v);
+		lru_put(socks, TABLE_SOCKS, &k, &v);
 	}
 	if (connect)
 		remember_reverse(ctx, SOCK_PEER, &dialled, i, b, a, port);
@@ -153,7 +153,7 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 static __always_inline bool to_dialled(struct bpf_sock_addr *ctx, struct abi_addr *a, enum abi_sock_kind kind)
 {
 	struct abi_sock_key k = key_of(ctx, kind, a, (__be16)ctx->user_port);
-	struct abi_sock *s = bpf_map_lookup_elem(&socks, &k);
+	struct abi_sock *s = lru_get(socks, &k);
 
 	if (!s)
 		return false;
