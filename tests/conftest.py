@@ -6,6 +6,7 @@
     managers    a lab of three managers, one for the whole session
     alone       two nodes without a cluster, with demo images, one pair for the whole session
     fresh_lab   creates a lab for a single test that breaks things:  l = fresh_lab(nodes=2)
+    network     an empty network, for machines, links and daemons of the test's own: support/machines.py
     deb         the file of the Debian package
     cli         "docker" and "meshctl": cli(lab, node, *args), for commands that both have
 
@@ -22,6 +23,7 @@ import sys
 import pytest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "support"))
+import machines  # noqa: E402
 from meshlab import BUILD, IMAGES, MESHCTL, MESHD, ROOT, Lab  # noqa: E402
 
 
@@ -71,6 +73,7 @@ def machine():
     """The conditions for live tests: root, the programs, no old labs."""
     probe()
     sweep_dead()
+    machines.sweep_dead()
     yield
     for l in list(LABS):
         l.down()
@@ -153,6 +156,12 @@ def fresh_lab(machine):
         l.down()
 
 
+@pytest.fixture
+def network(machine):
+    with machines.Network() as made:
+        yield made
+
+
 @pytest.fixture(params=["docker", "meshctl"])
 def cli(request):
     """The command under test with both clients: cli(lab, node, *args)."""
@@ -179,6 +188,8 @@ def pytest_runtest_makereport(item, call):
     if report.failed:
         for l in LABS:
             report.sections.append((f"daemon logs of lab {l.name}", l.new_logs(getattr(item, "mesh_log_sizes", {}).get(l.name, {}))))
+        for made in machines.Network.opened:
+            report.sections.append((f"daemon logs of network {made.name}", made.logs()))
     if report.when == "teardown" and "MESH_TEST_RECORD" in os.environ:
         record(item)
 

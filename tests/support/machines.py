@@ -1,0 +1,506 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Machines of a test's own making, for networks that a lab does not have. Each machine is a network namespace.
+
+    def test_x(network: Network) -> None:          # the fixture; or `with Network() as network` in a wider fixture
+        n1, n2, router, client = network.lan()
+        cluster = network.cluster({n1: "192.0.2.11", n2: "192.0.2.12"}, driver="nft")
+        web = cluster.service("web", n2, "-p", "8080:8000", "-p", "8080:8000/udp")
+        assert client.wait_answer("192.0.2.11", 8080).client == "203.0.113.9"
+        assert web.ask("203.0.113.9", client.serve(9000), udp=True).client == "192.0.2.12"
+
+Namespaces are named mt<pid>x<n>-<machine>. The next run removes those of a killed one.
+"""
+import contextlib
+import fcntl
+import glob
+import itertools
+import json
+import os
+import re
+import select
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+import threading
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import nshttp
+from meshlab import IMAGE, IMAGES, MESHCTL, MESHD, PATIENCE, SLOW, UnixHTTP, wait_for
+
+DRIVERS = ["ebpf", "nft"]
+FOLDERS = "/tmp/mesh-machines-"
+ECHO_PORT = 7000
+TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x1, 0x1000
+
+Result = subprocess.CompletedProcess[str]
+Socket = socket.socket
+
+
+def run(*argv: str, rc: int | None = 0, stdin: str | None = None, env: Mapping[str, str] | None = None, timeout: float = 60) -> Result:
+    """rc: the exit status that it must have, None for any."""
+    p = subprocess.run(argv, input=stdin or "", capture_output=True, text=True, env=env, timeout=timeout * SLOW * PATIENCE)
+    assert rc is None or p.returncode == rc, f"{' '.join(argv)}: ended with {p.returncode}, not {rc}\n{p.stdout}\n{p.stderr}"
+    return p
+
+
+def family(address: str) -> socket.AddressFamily:
+    return socket.AF_INET6 if ":" in address else socket.AF_INET
+
+
+def with_port(address: str, port: int) -> str:
+    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
+
+
+@dataclass(frozen=True)
+class Answer:
+    """Who answered, and the address and port that it saw of the client."""
+    host: str
+    client: str
+    client_port: int
+
+    @staticmethod
+    def parse(data: bytes) -> "Answer":
+        m = re.search(r"host=(\S+) .*?client=\[?([^\s\]]+)\]?:(\d+)", data.decode(errors="replace"))
+        if not m:
+            raise ConnectionError(f"no answer of the demo server: {data[:200]!r}")
+        return Answer(m[1], m[2], int(m[3]))
+
+
+class Place:
+    """A network namespace, of a machine or of a task. Its sockets belong to the test's process."""
+
+    def __init__(self, network: "Network", name: str, netns: str):
+        self.network, self.name, self.netns = network, name, netns
+
+    def __repr__(self) -> str:
+        return self.name
+
+    # --- programs of this machine, run there
+    def run(self, *argv: str, rc: int | None = 0, stdin: str | None = None, timeout: float = 60) -> Result:
+        return run("nsenter", f"--net={self.netns}", *argv, rc=rc, stdin=stdin, timeout=timeout)
+
+    def spawn(self, *argv: str, **popen: Any) -> "subprocess.Popen[str]":
+        """Starts a program that ends with the network."""
+        p = subprocess.Popen(["nsenter", f"--net={self.netns}", *argv], text=True, **popen)
+        self.network.processes.append(p)
+        return p
+
+    def ip(self, *commands: str) -> str:
+        """ip("route add default via 192.0.2.1", "link set eth0 mtu 1400")"""
+        return self.run("ip", "-batch", "-", stdin="".join(c + "\n" for c in commands)).stdout
+
+    def nft(self, rules: str) -> str:
+        return self.run("nft", "-f", "-", stdin=rules + "\n").stdout
+
+    def sysctl(self, *settings: str) -> None:
+        """sysctl("net.ipv4.conf.all.rp_filter=1"). Only those below net belong to a namespace."""
+        with self.entered():
+            for setting in settings:
+                key, value = setting.split("=", 1)
+                assert key.startswith("net."), key
+                Path("/proc/sys", key.replace(".", "/")).write_text(value)
+
+    # --- sockets
+    @contextlib.contextmanager
+    def entered(self) -> Iterator[None]:
+        """Moves the calling thread there. What it opens meanwhile stays there."""
+        with open("/proc/thread-self/ns/net", "rb") as home, open(self.netns, "rb") as there:
+            nshttp.enter(there.fileno())
+            try:
+                yield
+            finally:
+                nshttp.enter(home.fileno())
+
+    def socket(self, af: int = socket.AF_INET, kind: int = socket.SOCK_STREAM, protocol: int = 0) -> Socket:
+        with self.entered():
+            return socket.socket(af, kind, protocol)
+
+    @contextlib.contextmanager
+    def connected(self, address: str, port: int, udp: bool = False, source: str = "", source_port: int = 0, seconds: float = 2) -> Iterator[Socket]:
+        """Yields a connected socket, whose calls wait that many seconds."""
+        with self.socket(family(address), socket.SOCK_DGRAM if udp else socket.SOCK_STREAM) as s:
+            s.settimeout(seconds * SLOW)
+            if source or source_port:
+                s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                s.bind((source, source_port))
+            s.connect((address, port))
+            yield s
+
+    def dial(self, address: str, port: int) -> str:
+        """What becomes of a SYN: "open", "refused" or "dropped"."""
+        return str(nshttp.handshake(self.netns, address, port, 1.2 * SLOW))
+
+    def ask(self, address: str, port: int, udp: bool = False, size: int = 10, source: str = "", source_port: int = 0, seconds: float = 2) -> Answer:
+        """Asks the demo server once, or raises OSError. A datagram has `size` bytes, and its answer up to 1550."""
+        with self.connected(address, port, udp, source, source_port, seconds) as s:
+            if udp:
+                s.send(b"x" * size)
+                return Answer.parse(s.recv(65536))
+            s.sendall(b"GET / HTTP/1.0\r\n\r\n")
+            return Answer.parse(b"".join(iter(lambda: s.recv(4096), b"")))
+
+    def wait_answer(self, address: str, port: int, udp: bool = False, size: int = 10, source: str = "") -> Answer:
+        """Asks until there is an answer."""
+        answer: Answer = wait_for(lambda: self.ask(address, port, udp, size, source, seconds=1), 10,
+                                  f"an answer for {self} from {with_port(address, port)}/{'udp' if udp else 'tcp'}")
+        return answer
+
+    def bulk(self, address: str, port: int, size: int = 1 << 18) -> None:
+        """Sends that many bytes to a task's ECHO_PORT, and raises OSError unless they come back."""
+        data = os.urandom(size)
+        with self.connected(address, port, seconds=5 * PATIENCE) as s:
+            for at in range(0, size, 1 << 15):
+                part = data[at:at + (1 << 15)]
+                s.sendall(part)
+                while part:
+                    back = s.recv(len(part))
+                    if not back or not part.startswith(back):
+                        raise ConnectionError(f"other bytes came back from {with_port(address, port)}")
+                    part = part[len(back):]
+
+    def serve(self, port: int) -> int:
+        """Answers `ask` at this port, by TCP and UDP, IPv4 and IPv6, until the network ends. Returns the port."""
+        tcp, udp = (self.socket(socket.AF_INET6, kind) for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM))
+        for s in tcp, udp:
+            s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            s.bind(("::", port))
+        tcp.listen()
+
+        def answer(peer: Any) -> bytes:
+            return f"host={self.name} client={with_port(peer[0].removeprefix('::ffff:'), peer[1])} ".encode()
+
+        def on_connection() -> None:
+            connection, peer = tcp.accept()
+            with connection:
+                connection.settimeout(2 * SLOW)
+                connection.recv(4096)
+                connection.sendall(answer(peer))
+
+        def on_datagram() -> None:
+            data, peer = udp.recvfrom(65536)
+            udp.sendto(answer(peer).ljust(len(data), b"x"), peer)
+
+        self.network.watch({tcp: on_connection, udp: on_datagram})
+        return port
+
+
+class Task(Place):
+    """The running task of a service. run() has this machine's programs in its network namespace, exec() those of its image."""
+
+    def __init__(self, node: "Machine", service: str, task: Any):
+        status = task["Status"]["ContainerStatus"]
+        super().__init__(node.network, service, f"/proc/{status['PID']}/ns/net")
+        self.node, self.container, self.json = node, str(status["ContainerID"]), task
+
+    def exec(self, *argv: str, rc: int | None = 0) -> Result:
+        return self.node.meshctl("exec", self.container, *argv, rc=rc)
+
+    def address(self, network: str, six: bool = False) -> str:
+        return next(str(a).split("/")[0] for n in self.json["NetworksAttachments"] if n["Network"]["Spec"]["Name"] == network
+                    for a in n["Addresses"] if (":" in a) == six)
+
+
+class Machine(Place):
+    """A host, router or switch. start() makes it a node."""
+
+    def __init__(self, network: "Network", name: str):
+        super().__init__(network, name, f"/run/netns/{network.name}-{name}")
+        self.folder = network.folder / name
+        self.sock = str(self.folder / "mesh.sock")
+        self.daemon: subprocess.Popen[str] | None = None
+
+    def set_up(self, link: str, addresses: str = "", mtu: int = 1500) -> None:
+        """addresses: none or several, "192.0.2.11/24 2001:db8::11/64"."""
+        self.ip(*(f"addr add {a} dev {link}" for a in addresses.split()), f"link set {link} mtu {mtu} up")
+
+    def gateway(self, *addresses: str) -> None:
+        self.ip(*(f"route replace default via {a}" for a in addresses))
+
+    def masquerade(self, link: str, random_ports: bool = False) -> None:
+        """Makes a router a home router, whose outer link lets only answers in. random_ports: each destination sees another port."""
+        self.nft(f"""table inet home {{
+            chain out {{ type nat hook postrouting priority srcnat; oifname {link} masquerade {"fully-random" if random_ports else ""}; }}
+            chain through {{ type filter hook forward priority filter; iifname {link} ct state != {{ established, related }} drop; }}
+            chain in {{ type filter hook input priority filter; iifname {link} meta l4proto {{ tcp, udp }} ct state new drop; }}
+        }}""")
+
+    def one_to_one(self, public: str, private: str) -> None:
+        """Makes a router translate between two IPv4 addresses as a cloud does, also for machines behind it. `public` must be routed to it."""
+        self.nft(f"""table ip cloud {{
+            chain in {{ type nat hook prerouting priority dstnat; ip daddr {public} dnat to {private}; }}
+            chain out {{ type nat hook postrouting priority srcnat; ip saddr {private} snat to {public}; }}
+        }}""")
+
+    # --- the daemon
+    def start(self, *options: str, driver: str = "ebpf", wait: bool = True, env: Mapping[str, str] | None = None) -> None:
+        """Starts meshd, also again. Its resolv.conf names only its own loopback."""
+        bpffs = self.folder / "run/bpf"
+        if not bpffs.exists():
+            bpffs.mkdir(parents=True)
+            run("mount", "-t", "bpf", "bpf", str(bpffs))
+        with open(self.folder / "meshd.log", "a") as log:
+            self.daemon = self.spawn("unshare", "-m", "--propagation", "slave", "sh", "-c", 'mount --bind "$0" /etc/resolv.conf && exec "$@"',
+                                     str(self.network.folder / "resolv.conf"), *meshd(self.folder), "--hostname", self.name,
+                                     "--data-plane", driver, *options, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                     env={**self.network.env, **(env or {})})
+        if wait:
+            self.wait_started()
+
+    def wait_started(self) -> None:
+        daemon = self.daemon
+        assert daemon
+        wait_for(lambda: daemon.poll() is not None or self.get("/version"), 20, f"meshd on {self}")
+        assert daemon.poll() is None, f"meshd on {self} ended:\n{self.log()[-2000:]}"
+
+    def stop(self, how: int = signal.SIGTERM) -> None:
+        """Ends the daemon. Its tasks stay."""
+        assert self.daemon
+        self.daemon.send_signal(how)
+        self.daemon.wait(30 * SLOW * PATIENCE)
+
+    def log(self) -> str:
+        return (self.folder / "meshd.log").read_text(errors="replace")
+
+    def meshctl(self, *args: str, rc: int | None = 0, stdin: str | None = None) -> Result:
+        return run(MESHCTL, *args, rc=rc, stdin=stdin, env={**self.network.env, "DOCKER_HOST": f"unix://{self.sock}"})
+
+    def docker(self, *args: str, rc: int | None = 0, stdin: str | None = None) -> Result:
+        return run("docker", *args, rc=rc, stdin=stdin, env={**self.network.env, "DOCKER_HOST": f"unix://{self.sock}"})
+
+    def get(self, path: str) -> Any:
+        """An answer of the API: JSON, or else text."""
+        with contextlib.closing(UnixHTTP(self.sock, 30 * SLOW)) as c:
+            c.request("GET", path)
+            r = c.getresponse()
+            text = r.read().decode()
+        assert r.status == 200, (path, r.status, text)
+        return json.loads(text) if "json" in r.getheader("Content-Type", "") else text
+
+    def drops(self, reason: str) -> int:
+        m = re.search(rf'mesh_dropped_packets_total{{reason="{reason}"}} (\d+)', self.get("/metrics"))
+        return int(m[1]) if m else 0
+
+    def load_images(self) -> None:
+        self.meshctl("load", "-q", "-i", IMAGES)
+
+
+class Cluster:
+    """Nodes whose daemons run. The first is the manager."""
+
+    def __init__(self, manager: Machine, address: str, *flags: str):
+        """flags: of `swarm init`."""
+        self.manager, self.address, self.nodes = manager, address, [manager]
+        manager.meshctl("swarm", "init", "--advertise-addr", address, *flags)
+
+    def join(self, node: Machine, address: str = "", *flags: str, role: str = "worker", rc: int | None = 0) -> Result:
+        """address: the one that the node advertises, "" for its own choice."""
+        token = self.manager.get("/swarm")["JoinTokens"][role.title()]
+        p = node.meshctl("swarm", "join", "--token", token, *(["--advertise-addr", address] if address else []), *flags,
+                         with_port(self.address, 2377), rc=rc)
+        if p.returncode == 0:
+            self.nodes.append(node)
+            wait_for(lambda: self.manager.get(f"/nodes/{node.name}")["Status"]["State"] == "ready", 20, f"{node} to be ready")
+        return p
+
+    def overlay(self, name: str, *flags: str) -> None:
+        self.manager.meshctl("network", "create", "-d", "overlay", *flags, name)
+
+    def create(self, name: str, node: Machine, *flags: str, command: Sequence[str] = ()) -> None:
+        """Creates a service with one task on that node, whose host name is `name`. Without a command the demo server answers at
+        port 8000, and ECHO_PORT sends back what it gets by TCP."""
+        self.manager.meshctl("service", "create", "-d", "--name", name, "--hostname", name, "--constraint", f"node.hostname=={node.name}",
+                             "--stop-grace-period", "1s", *flags, IMAGE,
+                             *(command or ["sh", "-c", f"nc -ll -p {ECHO_PORT} -e cat & exec echo-server"]))
+
+    def task(self, service: str) -> Task:
+        """Waits for a task of the service to run. Other nodes learn of it a little later: begin with wait_answer."""
+        def running() -> Any:
+            tasks = self.manager.get(f"/tasks?filters=%7B%22service%22:%5B%22{service}%22%5D%7D")
+            up = [t for t in tasks if t["Status"]["State"] == t["DesiredState"] == "running"]
+            assert up, [t["Status"] for t in tasks]
+            return up[0]
+
+        task = wait_for(running, 30, f"a task of {service}")
+        host = self.manager.get(f"/nodes/{task['NodeID']}")["Description"]["Hostname"]
+        return Task(next(n for n in self.nodes if n.name == host), service, task)
+
+    def service(self, name: str, node: Machine, *flags: str, command: Sequence[str] = ()) -> Task:
+        self.create(name, node, *flags, command=command)
+        return self.task(name)
+
+    def vip(self, service: str, network: str, six: bool = False) -> str:
+        wanted = self.manager.get(f"/networks/{network}")["Id"]
+        return next(str(v["Addr"]).split("/")[0] for v in self.manager.get(f"/services/{service}")["Endpoint"]["VirtualIPs"]
+                    if v["NetworkID"] == wanted and (":" in v["Addr"]) == six)
+
+
+class Network:
+    """Owns machines, their processes and their files."""
+    numbers = itertools.count()
+    opened: list["Network"] = []
+
+    def __init__(self) -> None:
+        self.name = f"mt{os.getpid()}x{next(self.numbers)}"
+        self.folder = Path(FOLDERS + self.name)
+        self.folder.mkdir()
+        (self.folder / "resolv.conf").write_text("nameserver 127.0.0.1\n")
+        self.env = {k: v for k, v in os.environ.items() if k not in ("DOCKER_HOST", "MESH_HOST", "DOCKER_CONTEXT")}
+        self.env.update(DOCKER_CONFIG=str(self.folder), HOME=str(self.folder), MESHD_CONFIG="")
+        self.machines: list[Machine] = []
+        self.processes: list[subprocess.Popen[str]] = []
+        self.threads: list[threading.Thread] = []
+        self.ended, self.end = os.pipe()
+        self.opened.append(self)
+
+    def __enter__(self) -> "Network":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.opened.remove(self)
+        os.close(self.end)
+        for t in self.threads:
+            t.join()
+        os.close(self.ended)
+        for p in self.processes:
+            p.kill()
+            p.wait()
+        remove(self.name)
+
+    def logs(self) -> str:
+        return "".join(f"--- {m} ---\n" + "".join(m.log().splitlines(True)[-60:]) for m in self.machines if m.daemon)
+
+    def watch(self, handlers: Mapping[Any, Callable[[], object]]) -> None:
+        """Calls a file's handler whenever it is readable, in a thread. Closes the files when the network ends."""
+        def loop() -> None:
+            while self.ended not in (ready := select.select([self.ended, *handlers], [], [])[0]):
+                for f in ready:
+                    with contextlib.suppress(OSError):  # a packet is lost, as on a link that is down
+                        handlers[f]()
+            for f in handlers:
+                f.close()
+
+        self.threads.append(threading.Thread(target=loop, daemon=True))
+        self.threads[-1].start()
+
+    # --- machines
+    def machine(self, name: str) -> Machine:
+        m = Machine(self, name)
+        run("ip", "netns", "add", os.path.basename(m.netns))
+        self.machines.append(m)
+        m.sysctl("net.ipv6.conf.default.accept_dad=0")
+        m.ip("link set lo up")
+        return m
+
+    def router(self, name: str) -> Machine:
+        m = self.machine(name)
+        m.sysctl("net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1")
+        return m
+
+    def switch(self, name: str) -> Machine:
+        m = self.machine(name)
+        m.ip("link add br0 type bridge forward_delay 0 mcast_snooping 0", "link set br0 up")
+        return m
+
+    # --- links. Addresses are as for Machine.set_up.
+    def cable(self, a: Machine, a_link: str, a_addresses: str, b: Machine, b_link: str, b_addresses: str, mtu: int = 1500) -> None:
+        a.ip(f"link add name {a_link} type veth peer name {b_link} netns {os.path.basename(b.netns)}")
+        a.set_up(a_link, a_addresses, mtu)
+        b.set_up(b_link, b_addresses, mtu)
+
+    def plug(self, m: Machine, link: str, addresses: str, switch: Machine, mtu: int = 1500) -> None:
+        """The switch's port is named MACHINE-LINK."""
+        port = f"{m.name}-{link}"
+        self.cable(m, link, addresses, switch, port, "", mtu)
+        switch.ip(f"link set {port} master br0")
+
+    def tun(self, a: Machine, a_link: str, a_addresses: str, b: Machine, b_link: str, b_addresses: str, mtu: int = 1280) -> None:
+        """A link without Ethernet headers, like those of WireGuard, OpenVPN and PPP."""
+        def device(m: Machine, link: str, addresses: str) -> Any:
+            with m.entered():
+                f = open("/dev/net/tun", "r+b", buffering=0)
+            fcntl.ioctl(f, TUNSETIFF, struct.pack("16sH22x", link.encode(), IFF_TUN | IFF_NO_PI))
+            m.set_up(link, addresses, mtu)
+            return f
+
+        x, y = device(a, a_link, a_addresses), device(b, b_link, b_addresses)
+        self.watch({x: lambda: y.write(x.read(65536)), y: lambda: x.write(y.read(65536))})
+
+    # --- what many tests begin with
+    def lan(self, nodes: int = 2, six: bool = False) -> list[Machine]:
+        """Returns n1, n2, ..., the router and the client. six adds the second line's addresses.
+
+            n1, n2, ... eth0 ── switch ── eth0 router wan ── eth0 client
+            192.0.2.11, .12          192.0.2.1   203.0.113.1   203.0.113.9
+            2001:db8:1::11, ::12  2001:db8:1::1  2001:db8:2::1  2001:db8:2::9
+        """
+        def inside(host: int) -> str:
+            return f"192.0.2.{host}/24" + f" 2001:db8:1::{host}/64" * six
+
+        def outside(host: int) -> str:
+            return f"203.0.113.{host}/24" + f" 2001:db8:2::{host}/64" * six
+
+        switch, router, client = self.switch("switch"), self.router("router"), self.machine("client")
+        self.plug(router, "eth0", inside(1), switch)
+        self.cable(router, "wan", outside(1), client, "eth0", outside(9))
+        client.gateway("203.0.113.1", *["2001:db8:2::1"] * six)
+        made = [self.machine(f"n{k + 1}") for k in range(nodes)]
+        for host, m in enumerate(made, 11):
+            self.plug(m, "eth0", inside(host), switch)
+            m.gateway("192.0.2.1", *["2001:db8:1::1"] * six)
+        return [*made, router, client]
+
+    def cluster(self, nodes: Mapping[Machine, str], driver: str = "ebpf", options: Sequence[str] = ()) -> Cluster:
+        """Makes a cluster of machines, each with the address that it advertises, and loads the demo image. A daemon that was
+        started before keeps its driver and options."""
+        for m in nodes:
+            if not m.daemon:
+                m.start(*options, driver=driver, wait=False)
+        for m in nodes:
+            m.wait_started()
+            m.load_images()
+        first, *others = nodes
+        cluster = Cluster(first, nodes[first])
+        for m in others:
+            cluster.join(m, nodes[m])
+        return cluster
+
+
+def meshd(folder: Path) -> list[str]:
+    """The command line of the daemon that has this folder."""
+    name = f"{str(folder.parent).removeprefix(FOLDERS)}-{folder.name}"
+    return [MESHD, "--name", name, "--state", f"{folder}/state", "--run", f"{folder}/run", "--socket", f"{folder}/mesh.sock", "--docker-socket", "off"]
+
+
+def remove(name: str) -> None:
+    """Removes a network in whatever state it is."""
+    folder = Path(FOLDERS + name)
+    for netns in glob.glob(f"/run/netns/{name}-*"):
+        short = os.path.basename(netns)
+
+        def kill_all() -> bool:
+            pids = [int(pid) for pid in run("ip", "netns", "pids", short, rc=None).stdout.split() if int(pid) != os.getpid()]
+            for pid in pids:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)
+            return not pids
+
+        wait_for(kill_all, 20, f"the processes of {short} to end")
+        node = folder / short.removeprefix(f"{name}-")
+        if (node / "run").exists():
+            run("nsenter", f"--net={netns}", *meshd(node), "--purge", rc=None, env={**os.environ, "MESHD_CONFIG": ""})
+            run("umount", "-l", f"{node}/run/bpf", rc=None)
+        run("ip", "netns", "del", short, rc=None)
+    shutil.rmtree(folder, ignore_errors=True)
+
+
+def sweep_dead() -> None:
+    """Removes the networks of runs that were killed."""
+    for folder in glob.glob(FOLDERS + "mt*"):
+        m = re.fullmatch(r"mt(\d+)x\d+", folder.removeprefix(FOLDERS))
+        if m and not os.path.exists(f"/proc/{m[1]}"):
+            remove(m[0])
