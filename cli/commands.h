@@ -4,7 +4,7 @@
 
 #include "cli/core/command.h"
 
-extern const struct command cmd_lab, cmd_service, cmd_node, cmd_swarm, cmd_network, cmd_secret, cmd_config,
+extern const struct command cmd_ban, cmd_lab, cmd_service, cmd_node, cmd_swarm, cmd_network, cmd_secret, cmd_config,
 	cmd_container, cmd_image, cmd_machine, cmd_policy, cmd_stack, cmd_system, cmd_user, cmd_volume;
 extern const struct command cmd_dial_stdio; /* of cmd_system */
 extern const struct command cmd_completion, cmd_cp, cmd_doctor, cmd_drops, cmd_events, cmd_exec, cmd_images, cmd_info,
@@ -16,8 +16,8 @@ int man_pages(const struct command *root, const char *dir, struct mesh_err *err)
 int complete_words(struct cli *c, int argc, char **argv);
 
 #define CLI_COMMANDS                                                                                                   \
-	&cmd_config, &cmd_container, &cmd_image, &cmd_lab, &cmd_machine, &cmd_network, &cmd_node, &cmd_policy,         \
-		&cmd_secret, &cmd_service, &cmd_stack, &cmd_swarm, &cmd_system, &cmd_user, &cmd_volume,                \
+	&cmd_ban, &cmd_config, &cmd_container, &cmd_image, &cmd_lab, &cmd_machine, &cmd_network, &cmd_node,            \
+		&cmd_policy, &cmd_secret, &cmd_service, &cmd_stack, &cmd_swarm, &cmd_system, &cmd_user, &cmd_volume,   \
 		&cmd_completion, &cmd_cp, &cmd_doctor, &cmd_drops, &cmd_events, &cmd_exec, &cmd_images, &cmd_info,     \
 		&cmd_inspect, &cmd_kill, &cmd_load, &cmd_logs, &cmd_ps, &cmd_pull, &cmd_restart, &cmd_rm, &cmd_rmi,    \
 		&cmd_run, &cmd_stats, &cmd_stop, &cmd_tag, &cmd_top, &cmd_trace, &cmd_version, &cmd_wait

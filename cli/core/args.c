@@ -303,6 +303,11 @@ int args_parse(struct cli *c, int argc, char **argv, bool *help, struct mesh_err
 			rc = short_flags(c, &cur, help, err);
 		} else if (c->cmd->subs) {
 			const struct command *sub = command_find(c->cmd, word);
+			/* An address is no mistyped command. */
+			if (!sub && c->cmd->bare && c->cmd->bare->max && strpbrk(word, ".:")) {
+				sub = c->cmd->bare;
+				cur.i--;
+			}
 			if (!sub)
 				return *help ? 0 : unknown_command(c, c->cmd, word, err);
 			enter(c, sub, argc);

@@ -43,6 +43,9 @@ static const struct route routes[] = {
 
 	{ "POST", "/_mesh/images/load", api_mesh_image_load, 0 },
 
+	{ "GET", "/_mesh/bans", api_mesh_ban_list, R_MANAGER | R_READ_ONLY },
+	{ "POST", "/_mesh/bans", api_mesh_ban_add, R_MANAGER },
+	{ "POST", "/_mesh/bans/remove", api_mesh_ban_remove, R_MANAGER },
 	{ "GET", "/_mesh/users", api_mesh_user_list, R_MANAGER | R_READ_ONLY },
 	{ "POST", "/_mesh/users/{}", api_mesh_user_add, R_MANAGER },
 	{ "DELETE", "/_mesh/users/{}", api_mesh_user_remove, R_MANAGER },

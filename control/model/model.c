@@ -708,6 +708,23 @@ FIELDS(md_config){
 DONE(md_config);
 #undef T
 
+/* ---- bans ---- */
+
+#define T struct md_ban
+FIELDS(md_ban){
+	SF(1, STR, "Address", address, SCH_ALWAYS),
+	SF(2, TIME, "ExpiresAt", until, 0),
+};
+DONE(md_ban);
+#undef T
+#define T struct md_bans
+FIELDS(md_bans){
+	SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+	SF_LIST(2, "Bans", bans, &md_ban_schema, SCH_SINCE(MD_BANS_LEVEL)),
+};
+DONE(md_bans);
+#undef T
+
 /* ---- cluster ---- */
 
 #define T struct md_orchestration

@@ -543,6 +543,21 @@ struct md_config {
 	struct md_config_spec spec;
 };
 
+/* ---- bans ------------------------------------------------------------------------------------- */
+
+#define MD_BANS_LEVEL 5 /* of the store, and of the nodes that enforce them */
+/* A client that may use no published port. */
+struct md_ban {
+	char *address; /* or range, as ban_format() writes it */
+	int64_t until; /* 0: for ever */
+};
+/* Some of the cluster's bans (control/manager/orchestrator/bans.h). */
+struct md_bans {
+	struct md_meta meta;
+	SCH_LIST(struct md_ban) bans;
+};
+extern const struct schema md_ban_schema, md_bans_schema;
+
 /* ---- cluster ("swarm") ------------------------------------------------------------------------ */
 
 struct md_orchestration {

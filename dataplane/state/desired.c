@@ -4,15 +4,13 @@
 #include <stdio.h>
 
 static const struct schema *const schemas[DP_KIND_MAX] = {
-	[DP_NODE] = &dp_node_schema,
-	[DP_NETWORK] = &dp_network_schema,
-	[DP_SERVICE] = &dp_service_schema,
-	[DP_ENDPOINT] = &dp_endpoint_schema,
+	[DP_NODE] = &dp_node_schema,         [DP_NETWORK] = &dp_network_schema, [DP_SERVICE] = &dp_service_schema,
+	[DP_ENDPOINT] = &dp_endpoint_schema, [DP_BANS] = &dp_bans_schema,
 };
 
 static struct map *map_of(struct desired *d, int kind)
 {
-	struct map *maps[DP_KIND_MAX] = { &d->nodes, &d->networks, &d->services, &d->endpoints };
+	struct map *maps[DP_KIND_MAX] = { &d->nodes, &d->networks, &d->services, &d->endpoints, &d->bans.lists };
 	return maps[kind];
 }
 
@@ -28,6 +26,8 @@ static void **object_of(struct dp_change *c)
 		return (void **)&c->service;
 	case DP_ENDPOINT:
 		return (void **)&c->endpoint;
+	case DP_BANS:
+		return (void **)&c->bans;
 	default:
 		return NULL;
 	}
@@ -43,6 +43,8 @@ static const char *key_of(int kind, const void *obj, char out[KEY_MAX])
 		return ((const struct dp_node *)obj)->id.s;
 	case DP_NETWORK:
 		return ((const struct dp_network *)obj)->id.s;
+	case DP_BANS:
+		return ((const struct dp_bans *)obj)->id;
 	case DP_SERVICE:
 		snprintf(out, KEY_MAX, "%s/%s", s->id.s, s->network.s);
 		return out;
@@ -148,7 +150,7 @@ static void replace_object(struct desired *d, int kind, const void *obj, const v
 		replace_endpoint(d, obj, old, new);
 	else if (kind == DP_NODE && only_keys_differ(old, new))
 		d->secret_dirty = true;
-	else
+	else if (kind != DP_BANS)
 		d->all_dirty = true;
 }
 
@@ -241,6 +243,7 @@ static void clear(struct desired *d)
 		free(e->value);
 	map_fini(&d->entries);
 	map_fini(&d->dirty);
+	bans_settled(&d->bans, false);
 	d->all_dirty = true;
 }
 
@@ -289,6 +292,8 @@ static void apply_change(struct desired *d, struct dp_change *c, const struct ma
 	*slot = NULL;
 	if (c->kind == DP_SERVICE && !c->del)
 		keep_sharers(d, before ? map_get(before, k) : old, obj, before);
+	if (c->kind == DP_BANS)
+		bans_note(&d->bans, old, c->del ? NULL : obj);
 	touch(d, c->kind, obj);
 	if (!c->del)
 		replace_object(d, c->kind, obj, old, obj);

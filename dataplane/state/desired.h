@@ -14,7 +14,7 @@
 
 #include "base/hset.h"
 #include "base/map.h"
-#include "dataplane/state/state.h"
+#include "dataplane/state/bans.h"
 
 struct desired_entry {
 	size_t n;
@@ -24,11 +24,12 @@ struct desired_entry {
 struct desired {
 	uint64_t version;
 	node_id self;
-	bool whole;            /* a snapshot has come */
-	struct map nodes;      /* node id -> struct dp_node */
-	struct map networks;   /* network id -> struct dp_network */
-	struct map services;   /* "service/network" -> struct dp_service */
-	struct map endpoints;  /* "task/network" -> struct dp_endpoint */
+	bool whole;           /* a snapshot has come */
+	struct map nodes;     /* node id -> struct dp_node */
+	struct map networks;  /* network id -> struct dp_network */
+	struct map services;  /* "service/network" -> struct dp_service */
+	struct map endpoints; /* "task/network" -> struct dp_endpoint */
+	struct bans bans;
 	struct map by_network; /* network id -> struct desired_net */
 	struct map entries;    /* key -> struct desired_entry; none is empty */
 	struct map dirty;      /* keys of entries to plan again; the caller clears it */

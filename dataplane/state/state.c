@@ -9,7 +9,7 @@
 
 static const char *const state_text[] = { "starting", "serving", "draining" };
 const struct sch_enum dp_backend_state_names = { state_text, DP_BACKEND_STATE_MAX };
-static const char *const kind_text[] = { "node", "network", "service", "endpoint" };
+static const char *const kind_text[] = { "node", "network", "service", "endpoint", "bans" };
 static const struct sch_enum kind_names = { kind_text, DP_KIND_MAX };
 
 #define T struct dp_node
@@ -107,6 +107,13 @@ static const struct sch_field service_fields[] = {
 };
 SCHEMA(dp_service_schema, dp_service, service_fields);
 #undef T
+#define T struct dp_bans
+static const struct sch_field bans_fields[] = {
+	SF(1, ID, "id", id, 0),
+	SF(2, STRS, "addresses", addresses, 0),
+};
+SCHEMA(dp_bans_schema, dp_bans, bans_fields);
+#undef T
 #define T struct dp_change
 static const struct sch_field change_fields[] = {
 	SF_ENUM(1, "kind", kind, &kind_names, 0),
@@ -115,6 +122,7 @@ static const struct sch_field change_fields[] = {
 	SF_PTR(4, "network", network, &dp_network_schema, 0),
 	SF_PTR(5, "service", service, &dp_service_schema, 0),
 	SF_PTR(6, "endpoint", endpoint, &dp_endpoint_schema, 0),
+	SF_PTR(7, "bans", bans, &dp_bans_schema, 0),
 };
 SCHEMA(dp_change_schema, dp_change, change_fields);
 #undef T

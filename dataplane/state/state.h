@@ -146,7 +146,14 @@ struct dp_service {
 	SCH_LIST(struct dp_rule) rules;
 };
 
-enum dp_kind { DP_NODE, DP_NETWORK, DP_SERVICE, DP_ENDPOINT, DP_KIND_MAX };
+/* Some of the clients that may use no published port (bans.h). Only nodes that know this kind get it. */
+struct dp_bans {
+	char id[MESH_ID_LEN + 1];
+	struct str_list addresses; /* or ranges; sorted by strcmp */
+};
+extern const struct schema dp_bans_schema;
+
+enum dp_kind { DP_NODE, DP_NETWORK, DP_SERVICE, DP_ENDPOINT, DP_BANS, DP_KIND_MAX };
 
 /* One change. For a removal only the key fields of the object are set. */
 struct dp_change {
@@ -156,6 +163,7 @@ struct dp_change {
 	struct dp_network *network;
 	struct dp_service *service;
 	struct dp_endpoint *endpoint;
+	struct dp_bans *bans;
 };
 
 struct dp_delta {

@@ -437,7 +437,7 @@ void api_on_store_event(void *api, const struct store_event *ev)
 		on_waiting(api, ev->old, ev->new);
 	if (ev->object == STORE_NETWORK)
 		on_filling(api, ev->old, ev->new);
-	if (ev->object == STORE_CLUSTER || ev->object == STORE_TASK)
+	if (ev->object == STORE_CLUSTER || ev->object == STORE_TASK || ev->object == STORE_BANS)
 		return;
 	struct str_map attrs = { 0 };
 	smap_set(&attrs, "name", name_of(ev->object, o));

@@ -6,7 +6,8 @@
 
 api_handler api_mesh_stats, api_mesh_trace, api_mesh_doctor, api_mesh_policy, api_mesh_policy_test,
 	api_mesh_policy_seen, api_mesh_node, api_mesh_node_inspect, api_mesh_service_inspect, api_mesh_backup,
-	api_mesh_restore, api_mesh_user_list, api_mesh_user_add, api_mesh_user_remove;
+	api_mesh_restore, api_mesh_user_list, api_mesh_user_add, api_mesh_user_remove, api_mesh_ban_list,
+	api_mesh_ban_add, api_mesh_ban_remove;
 
 /* ---- stats.c: one question to all nodes ---- */
 

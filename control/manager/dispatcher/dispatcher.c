@@ -33,6 +33,7 @@ struct gone {
 struct session { /* one for every node of the store, connected or not */
 	node_id node;
 	bool connected, closed, fresh;
+	bool bans; /* its release knows them; an earlier one would refuse the whole message */
 	enum world_node state;
 	int64_t heard_at; /* time of the last message or, after that, of the disconnect; INT64_MAX: never connected */
 	uint64_t version, acked;
@@ -143,6 +144,8 @@ static struct map *keys_of_network(struct disp *d, const char *net)
 static bool session_sees(const struct disp *d, const struct session *s, const char *key)
 {
 	const char *net = world_key_network(key);
+	if (key[0] == 'b')
+		return s->bans;
 	if (!*net || map_has(&s->nets, net))
 		return true;
 	const struct md_network *n = store_get(d->store, STORE_NETWORK, net);
@@ -323,6 +326,9 @@ static void on_store(void *arg, const struct store_event *ev)
 		mark_service(d, o);
 		names_event(d, ev->old, ev->new);
 		break;
+	case STORE_BANS:
+		mark(d, 'b', ((const struct md_meta *)o)->id, NULL);
+		break;
 	case STORE_NETWORK:
 		mark(d, 'n', ((const struct md_meta *)o)->id, NULL);
 		break;
@@ -353,6 +359,8 @@ struct disp *disp_new(struct store *store, const struct disp_config *c, int64_t 
 	}
 	STORE_EACH(store, STORE_NETWORK, struct md_network, n)
 		mark(d, 'n', n->meta.id, NULL);
+	STORE_EACH(store, STORE_BANS, struct md_bans, l)
+		mark(d, 'b', l->meta.id, NULL);
 	STORE_EACH(store, STORE_SERVICE, struct md_service, s) {
 		mark_service(d, s);
 		if (md_names_services(&s->spec.labels))
@@ -497,6 +505,7 @@ void disp_connect(struct disp *d, const char *node, const char *addr, const stru
 	s->connected = s->fresh = true;
 	s->closed = false;
 	s->acked = 0;
+	s->bans = desc && desc->level >= MD_BANS_LEVEL;
 	str_set(&s->addr, addr);
 	disp_describe(d, node, desc);
 	heard(d, s, now);

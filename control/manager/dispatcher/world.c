@@ -18,7 +18,7 @@ void world_key(char out[WORLD_KEY_MAX], char kind, const char *id, const char *n
 
 const char *world_key_network(const char *key)
 {
-	if (key[0] == 'N')
+	if (key[0] == 'N' || key[0] == 'b')
 		return "";
 	const char *slash = strchr(key + 2, '/');
 	return slash ? slash + 1 : key + 2;
@@ -41,6 +41,11 @@ void world_removal(const char *key, struct dp_change *out)
 		out->kind = DP_NODE;
 		out->node = XNEW(struct dp_node);
 		first_id(out->node->id.s, key);
+		break;
+	case 'b':
+		out->kind = DP_BANS;
+		out->bans = XNEW(struct dp_bans);
+		first_id(out->bans->id, key);
 		break;
 	case 'n':
 		out->kind = DP_NETWORK;
@@ -417,6 +422,19 @@ static bool endpoint_object(const struct store *s, const char *id, const char *n
 	return true;
 }
 
+static bool bans_object(const struct store *s, const char *id, struct dp_change *out)
+{
+	const struct md_bans *l = store_get(s, STORE_BANS, id);
+	if (!l || !l->bans.n)
+		return false;
+	out->kind = DP_BANS;
+	out->bans = XNEW(struct dp_bans);
+	mesh_id_set(out->bans->id, id);
+	for (size_t i = 0; i < l->bans.n; i++)
+		strs_add(&out->bans->addresses, l->bans.v[i].address);
+	return true;
+}
+
 bool world_object(const struct store *s, const char *key, enum world_node node_state, struct dp_change *out)
 {
 	char id[MESH_ID_LEN + 1];
@@ -424,6 +442,8 @@ bool world_object(const struct store *s, const char *key, enum world_node node_s
 	switch (key[0]) {
 	case 'N':
 		return node_object(s, id, out);
+	case 'b':
+		return bans_object(s, id, out);
 	case 'n':
 		return network_object(s, id, out);
 	case 's':

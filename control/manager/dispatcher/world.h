@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:  which objects the data plane needs, built from the store's: their keys, content and network. Pure.
- * Keys:  "N/<node>", "n/<network>", "s/<service>/<network>", "e/<task>/<network>".
+ * Keys:  "N/<node>", "n/<network>", "s/<service>/<network>", "e/<task>/<network>", "b/<list of bans>".
  */
 #pragma once
 
@@ -11,7 +11,7 @@
 #define WORLD_KEY_MAX (2 + MESH_ID_LEN + 1 + MESH_ID_LEN + 1)
 
 void world_key(char out[WORLD_KEY_MAX], char kind, const char *id, const char *network);
-/* The network of a key, or "" for nodes. Borrowed from key. */
+/* The network of a key, or "" for nodes and bans. Borrowed from key. */
 const char *world_key_network(const char *key);
 /* Fills the deletion of a key's object. */
 void world_removal(const char *key, struct dp_change *out);

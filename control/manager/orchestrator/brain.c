@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Follows the store's events, remembers which objects need a decision, and runs the steps. */
 #include "control/manager/orchestrator/brain.h"
+#include "control/manager/orchestrator/bans.h"
 #include "control/manager/orchestrator/brain_impl.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
@@ -140,6 +141,9 @@ static void on_event(void *arg, const struct store_event *ev)
 	case STORE_NETWORK:
 		on_network(b, meta->id, ev->new);
 		break;
+	case STORE_BANS:
+		b->bans_at = 0;
+		break;
 	case STORE_CLUSTER:
 		if (ev->new) {
 			alloc_cluster_put(b->alloc, ev->new);
@@ -168,6 +172,7 @@ struct brain *brain_new(struct store *s, struct mesh_rng *rng)
 	struct brain *b = XNEW(struct brain);
 	b->s = s;
 	b->rng = rng;
+	b->bans_at = store_count(s, STORE_BANS) ? 0 : NEVER;
 	b->sched = sched_new(rng);
 	b->alloc = alloc_new();
 	sched_published_by(b->sched, publisher, b->alloc);
@@ -228,7 +233,7 @@ void brain_free(struct brain *b)
 
 bool brain_pending(const struct brain *b)
 {
-	return b->dirty.count || b->nets.count || b->fresh.count || b->loose.count ||
+	return b->dirty.count || b->nets.count || b->fresh.count || b->loose.count || !b->bans_at ||
 	       ((b->retry_waiting || b->retries) && b->waiting.count);
 }
 
@@ -355,8 +360,11 @@ int64_t brain_step(struct brain *b, struct store_tx *tx)
 	brain_standalone(b);
 	brain_place(b);
 	brain_networks_fill(b);
+	if (b->bans_at <= b->now)
+		b->bans_at = bans_expire(tx);
 	b->tx = NULL;
-	return b->alarms.len && b->alarms.data[0].at < scale_at ? b->alarms.data[0].at : scale_at;
+	int64_t next = b->bans_at < scale_at ? b->bans_at : scale_at;
+	return b->alarms.len && b->alarms.data[0].at < next ? b->alarms.data[0].at : next;
 }
 
 static void put_back(struct brain *b, const struct btouch *t)
@@ -403,6 +411,7 @@ void brain_retry(struct brain *b)
 			put_back(b, &b->touched.data[i]);
 	b->touched.len = 0;
 	b->retry_waiting = true;
+	b->bans_at = 0;
 	/* Check all services again: struct bservice may reflect changes that were refused. */
 	STORE_EACH(b->s, STORE_SERVICE, struct md_service, s)
 		brain_dirty(b, s->meta.id);

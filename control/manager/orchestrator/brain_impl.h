@@ -94,6 +94,7 @@ struct brain {
 	struct VEC(struct btouch) touched; /* objects the last step changed */
 	struct map touched_ids;
 	brain_zone_fn load_zone; /* NULL: only UTC */
+	int64_t bans_at;         /* when to look for bans that have ended */
 	uint64_t alloc_seen;     /* alloc_changes when brain_networks_fill looked last */
 	bool pods_move;          /* a pod has to move: its waiting task is tried again in the next step */
 	struct map pods;         /* during brain_place: slot of a pod -> its first task that got a node; borrowed */

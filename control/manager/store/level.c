@@ -5,11 +5,12 @@
  * 3: what the leader decides about services by itself: their number of tasks, the time of their next run;
  *    networks with IPv6.
  * 4: networks without IPv4.
+ * 5: bans.
  */
 #include "control/manager/store/store_impl.h"
 
 #ifndef STORE_LEVEL /* tests build a program of an earlier level */
-#define STORE_LEVEL 4
+#define STORE_LEVEL 5
 #endif
 
 const unsigned store_level_known = STORE_LEVEL;

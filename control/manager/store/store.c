@@ -13,7 +13,7 @@ static const struct {
 	[STORE_CLUSTER] = { "cluster", &md_cluster_schema }, [STORE_NODE] = { "node", &md_node_schema },
 	[STORE_SERVICE] = { "service", &md_service_schema }, [STORE_TASK] = { "task", &md_task_schema },
 	[STORE_NETWORK] = { "network", &md_network_schema }, [STORE_SECRET] = { "secret", &md_secret_schema },
-	[STORE_CONFIG] = { "config", &md_config_schema },
+	[STORE_CONFIG] = { "config", &md_config_schema },    [STORE_BANS] = { "ban_list", &md_bans_schema },
 };
 
 const char *store_kind_name(enum store_kind k)

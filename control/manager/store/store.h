@@ -22,6 +22,7 @@ enum store_kind {
 	STORE_NETWORK,
 	STORE_SECRET,
 	STORE_CONFIG,
+	STORE_BANS,
 	STORE_KIND_MAX
 };
 /* "cluster", "node", ...; and the schema of each kind. */

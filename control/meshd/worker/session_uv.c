@@ -83,7 +83,8 @@ static void send_message(struct session *s, enum wire_kind kind, const struct sc
 static bool change_whole(const struct dp_change *c)
 {
 	return (c->kind == DP_NODE && c->node) || (c->kind == DP_NETWORK && c->network) ||
-	       (c->kind == DP_SERVICE && c->service) || (c->kind == DP_ENDPOINT && c->endpoint);
+	       (c->kind == DP_SERVICE && c->service) || (c->kind == DP_ENDPOINT && c->endpoint) ||
+	       (c->kind == DP_BANS && c->bans);
 }
 
 /* ---- messages of the manager ---- */
