@@ -54,14 +54,31 @@ static void add_service(struct dp *d, struct dp_stats *out, const struct dp_serv
 	t->refused = d->drv->refused(d, plan_service_key(&s->id, &s->network));
 }
 
-static void add_ports(struct dp_stats *out, const struct dp_service *s, const struct dp_service_stats *t)
+/*
+ * A client is served if a task takes new flows from this node. A sleeping service takes it too, also under
+ * DP_LOCAL_REQUIRE: no other client would ever wake it.
+ */
+static void add_port(const struct dp *d, struct dp_stats *out, const struct ebpf_port *port)
 {
-	uint64_t serving = 0;
-	for (size_t i = 0; i < t->backends.n; i++)
-		serving += t->backends.v[i].state == DP_SERVING;
-	for (size_t i = 0; i < s->ports.n; i++) {
-		struct dp_port_stats *p = LIST_ADD(&out->ports);
-		*p = (struct dp_port_stats){ s->ports.v[i].published, s->ports.v[i].protocol, serving };
+	struct item like = { .kind = ITEM_SERVICE, .svc.key = port->service };
+	const struct item *svc = port->host_mode ? NULL : plan_table_get(&d->have, &like);
+	struct dp_port_stats *p = LIST_ADD(&out->ports);
+	bool taken = port->host_mode;
+	*p = (struct dp_port_stats){ .port = port->published, .protocol = port->proto, .serving = port->host_mode };
+	for (size_t i = 0; svc && i < svc->backends.len; i++) {
+		const struct ebpf_backend *b = &svc->backends.data[i];
+		p->serving += b->state == DP_SERVING;
+		taken |= b->state == DP_SERVING && !b->spare;
+	}
+	p->open = !port->closed_here && (taken || (svc && svc->svc.wake && !p->serving));
+}
+
+static void add_ports(const struct dp *d, struct dp_stats *out)
+{
+	MAP_FOREACH(&d->have.items, e) {
+		const struct item *i = e->value;
+		if (i->kind == ITEM_PORT)
+			add_port(d, out, &i->port);
 	}
 }
 
@@ -80,8 +97,6 @@ static void add_services(struct dp *d, struct dp_stats *out)
 		if (i)
 			add_backend(d, &out->services.v[i - 1], p);
 	}
-	MAP_FOREACH(&d->desired.services, e)
-		add_ports(out, e->value, &out->services.v[(uintptr_t)map_get(&at, e->key) - 1]);
 	map_fini(&at);
 }
 
@@ -100,6 +115,7 @@ void dp_do_stats(struct dp *d)
 	d->drv->stats(d, &s);
 	dp_hold_stats(d, &s);
 	add_services(d, &s);
+	add_ports(d, &s);
 	pthread_mutex_lock(&d->lock);
 	sch_clear(&dp_stats_schema, &d->stats);
 	d->stats = s;

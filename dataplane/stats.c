@@ -67,6 +67,7 @@ static const struct sch_field port_fields[] = {
 	SF(1, U32, "Port", port, SCH_ALWAYS),
 	SF_ENUM(2, "Protocol", protocol, &dp_protocol_names, SCH_ALWAYS),
 	SF(3, U64, "Serving", serving, SCH_ALWAYS),
+	SF(4, BOOL, "Open", open, SCH_ALWAYS),
 };
 static SCHEMA(dp_port_stats_schema, dp_port_stats, port_fields);
 #undef T

@@ -33,6 +33,7 @@ struct dp_port_stats {
 	uint32_t port;
 	int protocol;
 	uint64_t serving;
+	bool open; /* this node would serve a client now: a task takes it, or it wakes the service */
 };
 struct dp_service_stats {
 	service_id id;

@@ -143,9 +143,12 @@ static bool port_health(const struct dp_stats *s, unsigned port, struct buf *out
 	bool known = false, well = false;
 	for (size_t i = 0; i < s->ports.n; i++) {
 		known |= s->ports.v[i].port == port;
-		well |= s->ports.v[i].port == port && s->ports.v[i].serving;
+		well |= s->ports.v[i].port == port && s->ports.v[i].open;
 	}
-	buf_printf(out, "port %u: %s\n", port, !known ? "not published" : well ? "ok" : "no task serves it");
+	buf_printf(out, "port %u: %s\n", port,
+	           !known ? "not published"
+	           : well ? "ok"
+	                  : "this node has no task for its clients");
 	return well;
 }
 

@@ -2,7 +2,7 @@
 /*
  * Role:   the listener of --metrics-addr: GET /metrics, and health checks for load balancers, over HTTP without
  *         authentication. Off by default. GET /health: 200 while this node's data plane runs; GET /health/PORT: 200
- *         while a task serves that published port; else 503.
+ *         while this node would serve a client of that published port; else 503.
  * Loop:   libuv; one request a connection, of at most 4 KiB, within 10 s.
  */
 #pragma once
