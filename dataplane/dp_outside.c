@@ -10,12 +10,36 @@
 #include "dataplane/netlink/proxy.h"
 #include "dataplane/nft/sources.h"
 
+/* In Docker, tasks of overlays leave by the node's own network of this name, so its options are theirs. */
+static const struct dp_network *gateway_bridge(const struct dp *d)
+{
+	MAP_FOREACH(&d->desired.networks, e) {
+		const struct dp_network *n = e->value;
+		if (n->vni > VNI_MAX && streq(n->name, "docker_gwbridge"))
+			return n;
+	}
+	return NULL;
+}
+
+/* way: the interface by which a task leaves. bridge may be NULL. */
+static void want_way_out(const struct dp *d, const struct dp_tnet *way, const struct dp_network *bridge,
+                         struct nft_tasks *out)
+{
+	const struct dp_network *net = way->vni > VNI_MAX ? map_get(&d->desired.networks, way->network.s) : bridge;
+	struct nft_snat x = { .task = way->wire.ip };
+	vec_push(&out->all, x.task);
+	if (net && net->source && ip_addr_parse(net->source, &x.as, NULL) == 0 && ip_addr_is_v4(&x.as) &&
+	    !streq(net->source, "0.0.0.0"))
+		vec_push(&out->snats, x);
+}
+
 void dp_outside_want(const struct dp *d, struct nft_tasks *out)
 {
+	const struct dp_network *bridge = gateway_bridge(d);
 	MAP_FOREACH(&d->tasks, e) {
 		const struct dp_task *t = e->value;
 		if (t->way_out < t->nets.n && !t->nets.v[t->way_out].ingress)
-			vec_push(&out->all, t->nets.v[t->way_out].wire.ip);
+			want_way_out(d, &t->nets.v[t->way_out], bridge, out);
 		for (size_t i = 0; i < t->nets.n; i++) {
 			const struct dp_tnet *n = &t->nets.v[i];
 			if (n->wire.out6)
@@ -33,11 +57,22 @@ static void minus(const struct ip_addrs *a, const struct ip_addrs *b, struct ip_
 			vec_push(out, a->data[i]);
 }
 
+static bool has_snat(const struct nft_snats *all, const struct nft_snat *x)
+{
+	for (size_t i = 0; i < all->len; i++)
+		if (memcmp(&all->data[i], x, sizeof(*x)) == 0)
+			return true;
+	return false;
+}
+
 static struct nft_tasks tasks_minus(const struct nft_tasks *a, const struct nft_tasks *b)
 {
 	struct nft_tasks out = { 0 };
 	minus(&a->all, &b->all, &out.all);
 	minus(&a->routed, &b->routed, &out.routed);
+	for (size_t i = 0; i < a->snats.len; i++)
+		if (!has_snat(&b->snats, &a->snats.data[i]))
+			vec_push(&out.snats, a->snats.data[i]);
 	return out;
 }
 

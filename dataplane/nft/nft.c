@@ -26,8 +26,10 @@
 #include "dataplane/nft/foreign.h"
 #include "dataplane/nft/sources.h"
 
-enum set { TASKS = 1, SOURCES, ROUTED }; /* their ids within a transaction */
-static const char *const set_names[] = { [TASKS] = "tasks", [SOURCES] = "sources", [ROUTED] = "routed" };
+enum set { TASKS = 1, SOURCES, ROUTED, SNATS }; /* their ids within a transaction */
+static const char *const set_names[] = {
+	[TASKS] = "tasks", [SOURCES] = "sources", [ROUTED] = "routed", [SNATS] = "snats"
+};
 
 #define TYPE_IPV4 7 /* how nft(8) prints the set */
 #define TYPE_IPV6 8
@@ -117,10 +119,39 @@ static void put_elems(struct writer *b, int type, enum set set, const struct ip_
 		put_some_elems(b, type, set, ips->data + i, n - i < ELEMS_PER_MESSAGE ? n - i : ELEMS_PER_MESSAGE);
 }
 
+/* A task's address and that of the host which takes its place. */
+static void put_snats_map(struct writer *b)
+{
+	struct nftnl_set *s = set_alloc(b, SNATS);
+	nftnl_set_set_u32(s, NFTNL_SET_FLAGS, NFT_SET_MAP);
+	nftnl_set_set_u32(s, NFTNL_SET_KEY_TYPE, TYPE_IPV4);
+	nftnl_set_set_u32(s, NFTNL_SET_KEY_LEN, 4);
+	nftnl_set_set_u32(s, NFTNL_SET_DATA_TYPE, TYPE_IPV4);
+	nftnl_set_set_u32(s, NFTNL_SET_DATA_LEN, 4);
+	nftnl_set_nlmsg_build_payload(message(b, NFT_MSG_NEWSET, NLM_F_CREATE), s);
+	nftnl_set_free(s);
+}
+
+static void put_snat_elem(struct writer *b, int type, const struct nft_snat *x)
+{
+	struct nftnl_set *s = set_alloc(b, SNATS);
+	struct nftnl_set_elem *e = nftnl_set_elem_alloc();
+	if (!e)
+		abort();
+	nftnl_set_elem_set(e, NFTNL_SET_ELEM_KEY, x->task.b + 12, 4);
+	if (type == NFT_MSG_NEWSETELEM)
+		nftnl_set_elem_set(e, NFTNL_SET_ELEM_DATA, x->as.b + 12, 4);
+	nftnl_set_elem_add(s, e);
+	nftnl_set_elems_nlmsg_build_payload(message(b, type, type == NFT_MSG_NEWSETELEM ? NLM_F_CREATE : 0), s);
+	nftnl_set_free(s);
+}
+
 static void put_tasks(struct writer *b, int type, const struct nft_tasks *t)
 {
 	put_elems(b, type, TASKS, &t->all);
 	put_elems(b, type, ROUTED, &t->routed);
+	for (size_t i = 0; i < t->snats.len && !b->six; i++)
+		put_snat_elem(b, type, &t->snats.data[i]);
 }
 
 /* A source port and the range that takes its place. */
@@ -188,8 +219,9 @@ static struct nftnl_expr *expr(struct nftnl_rule *r, const char *name)
 
 enum side { SADDR, DADDR };
 
-/* ip saddr/daddr (not) @set */
-static void match_set(const struct writer *b, struct nftnl_rule *r, enum set set, enum side side, bool negate)
+/* ip saddr/daddr (not) @set. Returns the lookup. */
+static struct nftnl_expr *match_set(const struct writer *b, struct nftnl_rule *r, enum set set, enum side side,
+                                    bool negate)
 {
 	static const uint32_t offsets[2][2] = { { offsetof(struct iphdr, saddr), offsetof(struct iphdr, daddr) },
 		                                { offsetof(struct ip6_hdr, ip6_src),
@@ -205,6 +237,7 @@ static void match_set(const struct writer *b, struct nftnl_rule *r, enum set set
 	nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_SET_ID, set);
 	if (negate)
 		nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_FLAGS, NFT_LOOKUP_F_INV);
+	return e;
 }
 
 static void match_oif_not_lo(struct nftnl_rule *r)
@@ -310,6 +343,36 @@ static void put_routed(struct writer *b)
 	match_set(b, r, ROUTED, SADDR, false);
 	verdict(r, NF_ACCEPT);
 	put_rule(b, r);
+}
+
+/* ip daddr != @tasks oifname != "lo" [meta l4proto PROTOCOL] snat to ip saddr map @snats [: th sport map @sources] */
+static void put_snat(struct writer *b, uint8_t protocol)
+{
+	struct nftnl_rule *r = rule_new(b, "postrouting");
+	match_set(b, r, SNATS, SADDR, false);
+	match_set(b, r, TASKS, DADDR, true);
+	match_oif_not_lo(r);
+	if (protocol)
+		match_source(r, protocol);
+	nftnl_expr_set_u32(match_set(b, r, SNATS, SADDR, false), NFTNL_EXPR_LOOKUP_DREG, NFT_REG_1);
+	struct nftnl_expr *e = expr(r, "nat");
+	nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_TYPE, NFT_NAT_SNAT);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_FAMILY, NFPROTO_IPV4);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_REG_ADDR_MIN, NFT_REG_1);
+	if (protocol) {
+		nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_REG_PROTO_MIN, NFT_REG_2);
+		nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_REG_PROTO_MAX, NFT_REG32_05); /* the second word of register 2 */
+	}
+	put_rule(b, r);
+}
+
+/* The map, and its rules. */
+static void put_snats(struct writer *b)
+{
+	put_snats_map(b);
+	put_snat(b, IPPROTO_TCP);
+	put_snat(b, IPPROTO_UDP);
+	put_snat(b, 0);
 }
 
 /* ip saddr @tasks ip daddr != @tasks oifname != "lo" [meta l4proto PROTOCOL] masquerade [to : th sport map @sources] */
@@ -418,7 +481,8 @@ typedef void (*fill_fn)(struct writer *b, const struct change *c);
 
 static size_t addresses(const struct change *c)
 {
-	return c->add.all.len + c->add.routed.len + c->del.all.len + c->del.routed.len;
+	return c->add.all.len + c->add.routed.len + c->del.all.len + c->del.routed.len + c->add.snats.len +
+	       c->del.snats.len;
 }
 
 static int transact(struct nft *n, bool six, fill_fn fill, const struct change *c)
@@ -442,6 +506,8 @@ static void fill_table(struct writer *b, const struct change *c)
 	put_chain(b, "forward", "filter", NF_INET_FORWARD, PRIO_BEFORE_FILTER);
 	if (b->six)
 		put_routed(b);
+	else
+		put_snats(b);
 	put_tasks(b, NFT_MSG_NEWSETELEM, &c->add);
 	put_sources(b, c->sources);
 	put_masquerade(b, IPPROTO_TCP);

@@ -15,15 +15,23 @@
 struct nft;
 struct source_ranges;
 
+/* A task that leaves from a given address of the host; IPv4. */
+struct nft_snat {
+	struct ip_addr task, as;
+};
+struct nft_snats VEC(struct nft_snat);
+
 /* Addresses of this node's tasks that have a way out. */
 struct nft_tasks {
 	struct ip_addrs all;
 	struct ip_addrs routed; /* those of them that are not masqueraded; IPv6 */
+	struct nft_snats snats;
 };
 static inline void nft_tasks_fini(struct nft_tasks *t)
 {
 	vec_fini(&t->all);
 	vec_fini(&t->routed);
+	vec_fini(&t->snats);
 }
 
 /* Keeps one socket: closing one waits until the kernel has freed what earlier transactions replaced (20 ms). */

@@ -156,6 +156,10 @@ static void ifaces(struct rules *r, const struct rules_in *in)
 	}
 	addresses(r, in, "tasks", &in->leaving.all);
 	addresses(r, in, "routed", &in->leaving.routed);
+	for (size_t i = 0; i < in->leaving.snats.len && !in->six; i++) {
+		const struct nft_snat *x = &in->leaving.snats.data[i];
+		rules_elem(r, IP(&x->as), "snats\n%s", IP(&x->task));
+	}
 }
 
 /* ---- routes -------------------------------------------------------------------------------------- */

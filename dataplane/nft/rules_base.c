@@ -46,6 +46,7 @@ static const struct {
 	{ "map origins", "type ether_addr : mark" },
 	{ "map ways_back", "type mark : ipv4_addr" },
 	{ "map masq_as", "type mark : ipv4_addr" },
+	{ "map snats", "type ipv4_addr : ipv4_addr" },
 	{ "map hairpins", "type ipv4_addr . ipv4_addr : ipv4_addr" },
 	{ "map flows", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
 	{ "map syns", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
@@ -281,6 +282,7 @@ static const char base[] =
 	" oifname \"lo\" ip saddr 127.0.0.0/8 ct status dnat snat to @S\n"
 	" oifname { \"@M*\", \"lo\" } return\n"
 	"@6 ip saddr @routed return\n"
+	"@4 snat to ip saddr map @snats\n"
 	" ip saddr @tasks masquerade\n"
 	"}\n"
 	"chain answer {\n"

@@ -38,6 +38,7 @@ static const struct sch_field network_fields[] = {
 	SF(10, BOOL, "closed", closed, 0),
 	SF(11, BOOL, "ipv6_only", ipv6_only, 0),
 	SF(12, BOOL, "routed", routed, 0),
+	SF(13, STR, "source", source, 0),
 };
 SCHEMA(dp_network_schema, dp_network, network_fields);
 #undef T

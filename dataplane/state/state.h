@@ -61,6 +61,7 @@ struct dp_network {
 	bool routed;    /* tasks keep their IPv6 addresses outside */
 	bool ingress;   /* carries published ports */
 	uint32_t mtu;   /* 0 = derived from the underlay */
+	char *source;   /* the host's IPv4 address from which its tasks reach the outside; NULL: that of the route */
 	bool closed;    /* who has no rules of its own (dataplane/state/policy.h) may be called by nobody */
 };
 

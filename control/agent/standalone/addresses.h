@@ -9,6 +9,8 @@
 
 /* The option of a network that names the host's address for ports that are published without one. */
 #define AGENT_NETWORK_HOST_IP "com.docker.network.bridge.host_binding_ipv4"
+/* This one names the host's address from which its containers reach the outside. */
+#define AGENT_NETWORK_SOURCE "com.docker.network.host_ipv4"
 bool agent_host_ip_valid(const char *text);
 /* Reads "8000-8010". A port with such a name gets a free one of these at each start. text may be NULL. */
 bool agent_port_range(const char *text, unsigned *first, unsigned *last);

@@ -204,6 +204,7 @@ void network_object(const struct md_network *n, struct dp_network *o)
 	o->subnet = xstrdup(n->ipam.configs.v[0].subnet);
 	o->gateway = xstrdup(n->ipam.configs.v[0].gateway);
 	o->internal = n->spec.internal;
+	str_set(&o->source, smap_get(&n->spec.driver.options, AGENT_NETWORK_SOURCE));
 	o->mtu = mtu ? (uint32_t)strtoul(mtu, NULL, 10) : 0;
 }
 

@@ -314,10 +314,13 @@ static int check_create(const struct net_create *q, struct mesh_err *err)
 	if (is_own(q) && smap_get(&q->options, MD_NETWORK_DEFAULT))
 		return mesh_fail(err, MESH_E_UNSUPPORTED,
 		                 "option " MD_NETWORK_DEFAULT ": only for networks of the cluster (--driver overlay)");
-	const char *bound = smap_get(&q->options, AGENT_NETWORK_HOST_IP);
-	if (bound && !agent_host_ip_valid(bound))
-		return mesh_fail(err, MESH_E_INVALID, "option " AGENT_NETWORK_HOST_IP ": %.60s is no IPv4 address",
-		                 bound);
+	static const char *const addresses[] = { AGENT_NETWORK_HOST_IP, AGENT_NETWORK_SOURCE };
+	for (size_t i = 0; i < ARRAY_SIZE(addresses); i++) {
+		const char *text = smap_get(&q->options, addresses[i]);
+		if (text && !agent_host_ip_valid(text))
+			return mesh_fail(err, MESH_E_INVALID, "option %s: %.60s is no IPv4 address", addresses[i],
+			                 text);
+	}
 	if (q->config_only || (q->config_from && q->config_from->network && *q->config_from->network))
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "config-only networks are not supported");
 	if (q->ipam && q->ipam->driver && !streq(q->ipam->driver, "default") && *q->ipam->driver)
@@ -332,6 +335,8 @@ static void warn_create(const struct net_create *q, struct str_list *warnings)
 		const char *key = q->options.v[i].key;
 		if (streq(key, "encrypted") || streq(key, "com.docker.network.driver.mtu") ||
 		    streq(key, MD_NETWORK_DEFAULT) || streq(key, is_own(q) ? AGENT_NETWORK_HOST_IP : MD_NETWORK_ROUTED))
+			continue;
+		if (is_own(q) && streq(key, AGENT_NETWORK_SOURCE))
 			continue;
 		CLEAN_FREE char *w = xasprintf("Options.%.100s: not supported, ignored", key);
 		strs_add(warnings, w);
