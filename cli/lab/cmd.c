@@ -247,11 +247,29 @@ static int bring_up(struct lab *l, struct mesh_err *err)
 		return rc;
 	if (l->ipv6)
 		step("lab '%s': %d nodes on fd31:%x::/64", l->name, l->nodes, l->index);
+	else if (l->topology != LAB_FLAT)
+		step("lab '%s': %d nodes, topology %s", l->name, l->nodes, lab_topology_names.names[l->topology]);
 	else
 		step("lab '%s': %d nodes on 172.31.%d.0/24", l->name, l->nodes, l->index);
 	rc = lab_net_up(l, err);
 	/* The subnet is in use now, so the lock can be released before the daemons start. */
 	return rc;
+}
+
+static int read_topology(struct cli *c, struct lab *l, struct mesh_err *err)
+{
+	const char *name = flag_str(c, "topology");
+
+	l->topology = sch_enum_parse(&lab_topology_names, name);
+	if (l->topology < 0)
+		return mesh_fail(err, MESH_E_INVALID, "--topology '%s': flat, routed, cloud, nat or vpn", name);
+	if (l->topology != LAB_FLAT && (l->ipv6 || l->xdp))
+		return mesh_fail(err, MESH_E_INVALID, "%s needs --topology flat", l->ipv6 ? "--ipv6" : "--xdp");
+	if (l->topology == LAB_NAT && l->managers == l->nodes)
+		return mesh_fail(
+			err, MESH_E_INVALID,
+			"--topology nat puts the workers behind routers, and this lab has none: raise --nodes");
+	return 0;
 }
 
 static int lab_up(struct cli *c, struct mesh_err *err)
@@ -280,6 +298,9 @@ static int lab_up(struct cli *c, struct mesh_err *err)
 	l.init = !flag_bool(c, "no-init");
 	l.xdp = flag_bool(c, "xdp");
 	l.ipv6 = flag_bool(c, "ipv6");
+	rc = read_topology(c, &l, err);
+	if (rc < 0)
+		return rc;
 	rc = lab_load(name, &old, NULL);
 	if (!rc && old.ready) {
 		step("lab '%s' is already up", name);
@@ -550,6 +571,7 @@ static const struct flag up_flags[] = {
 	{ "nodes", 0, F_UINT, NULL, "3", "Number of nodes" },
 	{ "managers", 0, F_UINT, NULL, "1", "Number of managers among them" },
 	{ "data-plane", 0, F_STR, "string", NULL, "Driver of all nodes (auto, ebpf, nft) or of some (n2=nft,n3=ebpf)" },
+	{ "topology", 0, F_STR, "string", "flat", "Network between the nodes: flat, routed, cloud, nat or vpn" },
 	{ "xdp", 0, F_BOOL, NULL, NULL, "Forward published ports by XDP (meshd --xdp on), on links prepared for it" },
 	{ "ipv6", 0, F_BOOL, NULL, NULL, "Give the nodes no IPv4 addresses" },
 	{ "no-init", 0, F_BOOL, NULL, NULL, "Start the daemons without creating a cluster" },
@@ -573,11 +595,18 @@ static const struct command sub_up = {
 	.name = "up",
 	.summary = "Create a cluster on this machine, in network namespaces",
 	.more = "Starts real daemons, a switch between them, and a client outside the cluster. A running lab is\n"
-		"left as it is; an incomplete one is removed first.",
+		"left as it is; an incomplete one is removed first.\n"
+		"\n"
+		"Topologies:\n"
+		"  flat     all nodes are on one Ethernet segment\n"
+		"  routed   each node has a subnet of its own, behind a router\n"
+		"  cloud    each node advertises a public address that its router translates (1:1 NAT)\n"
+		"  nat      each worker is behind a home router, with no port opened\n"
+		"  vpn      the nodes use links without Ethernet, as with WireGuard or Tailscale",
 	FLAGS(up_flags),
 	.run = lab_up,
 	.local = true,
-	.example = "  meshctl lab up --nodes 5 --managers 3",
+	.example = "  meshctl lab up --nodes 5 --managers 3\n  meshctl lab up --topology nat",
 };
 static const struct command sub_demo = {
 	.name = "demo",

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   a cluster on one machine, with real daemons. Each node is a network namespace; another is the switch between
- *         them, another a client outside the cluster.
+ *         them, another a client outside the cluster. Some topologies put a router before a node.
  * Owner:  everything of a lab carries its name: namespaces mesh-<name>-*, /run/mesh/<name>, /var/lib/mesh/<name>,
  *         cgroups mesh-<name>-nK. lab_sweep removes exactly that.
  * Thread: one; blocks. Needs root.
@@ -12,6 +12,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+#include "base/buf.h"
 #include "base/err.h"
 #include "base/schema.h"
 
@@ -21,12 +22,23 @@
 #define LAB_NAME_MAX 32
 #define LAB_PLANE_MAX 255
 
+enum lab_topology {
+	LAB_FLAT,   /* all nodes are on the switch */
+	LAB_ROUTED, /* each node is behind a router */
+	LAB_CLOUD,  /* each node's router translates its public address, 1:1 */
+	LAB_NAT,    /* each worker is behind a home router */
+	LAB_VPN,    /* the nodes' addresses are on links without Ethernet */
+	LAB_TOPOLOGY_MAX
+};
+extern const struct sch_enum lab_topology_names;
+
 /* The contents of /run/mesh/<name>/lab.json. */
 struct lab {
 	char name[LAB_NAME_MAX + 1];
 	int index; /* third octet of 172.31.<index>.0/24 */
 	int nodes, managers;
-	bool ready; /* "lab up" has completed */
+	int topology; /* enum lab_topology */
+	bool ready;   /* "lab up" has completed */
 	bool init;
 	bool xdp;                           /* runs meshd --xdp on, with links that allow it */
 	bool ipv6;                          /* the nodes have no IPv4 addresses */
@@ -35,11 +47,13 @@ struct lab {
 
 /* These write paths and names; out must have room for LAB_STR bytes. */
 #define LAB_STR 128
-void lab_netns(const struct lab *l, int node, char *out);  /* mesh-<name>-nK; 0 = client, -1 = switch */
-void lab_cgroup(const struct lab *l, int node, char *out); /* mesh-<name>-nK */
+void lab_netns(const struct lab *l, int node, char *out);        /* mesh-<name>-nK; 0 = client, -1 = switch */
+void lab_router_netns(const struct lab *l, int node, char *out); /* mesh-<name>-rK */
+void lab_port_name(int node, char *out);                         /* of the switch; 0 = client */
+void lab_cgroup(const struct lab *l, int node, char *out);       /* mesh-<name>-nK */
 /* 172.31.<i>.<host>, or fd31:<i>::<host> with both numbers in hexadecimal; the resolver is host 2 */
 void lab_host_address(const struct lab *l, int host, char *out);
-void lab_address(const struct lab *l, int node, char *out); /* of host 10+K; 0 = client */
+void lab_address(const struct lab *l, int node, char *out); /* the one that it advertises; 0 = client */
 void lab_run_dir(const struct lab *l, int node, char *out); /* node 0: the lab's own directory */
 void lab_state_dir(const struct lab *l, int node, char *out);
 void lab_socket(const struct lab *l, int node, char *out);
@@ -58,6 +72,14 @@ int lab_lock(struct mesh_err *err) MESH_MUST_CHECK;
 /* Finds a third octet that no lab and no route of the host uses. */
 int lab_choose_index(struct mesh_err *err) MESH_MUST_CHECK;
 
+/* topology.c. The plans append commands for "ip -batch" in that namespace; node 0 is the client. */
+bool lab_has_router(const struct lab *l, int node);
+void lab_plan_switch(const struct lab *l, struct buf *b);
+void lab_plan_router(const struct lab *l, int node, struct buf *b);
+void lab_plan_host(const struct lab *l, int node, struct buf *b);
+/* Appends the router's rules for nft, if it has any. */
+void lab_plan_translation(const struct lab *l, int node, struct buf *b);
+
 /* Creates namespaces, switch, links, addresses and bpffs. */
 int lab_net_up(const struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
 /* "ip netns add" leaves a mount at /run/netns. If a lab caused it, it is removed with the last lab. */
@@ -66,6 +88,20 @@ void lab_netns_dir_restore(void);
 int lab_link_set(const struct lab *l, int node, bool up, struct mesh_err *err) MESH_MUST_CHECK;
 /* 1 up, 0 down, -1 unknown. */
 int lab_link_get(const struct lab *l, int node);
+/* The same, by a socket of the switch's namespace. */
+int lab_port_state(int sock, int node);
+/* Moves this process into a network namespace, numbered as for lab_netns. */
+int lab_enter_netns(const struct lab *l, int node, struct mesh_err *err) MESH_MUST_CHECK;
+
+/* A process that ends with the lab. open runs in it, and must leave it in one of the lab's namespaces. */
+struct lab_server {
+	const char *name;
+	int (*open)(const struct lab *l, int *fds, struct mesh_err *err); /* fds has room for LAB_NODES_MAX + 1 */
+	void (*serve)(const struct lab *l, const int *fds);
+};
+/* Returns when open has, with its error. */
+int lab_server_start(const struct lab *l, const struct lab_server *s, struct mesh_err *err) MESH_MUST_CHECK;
+int lab_vpn_start(const struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
 
 /* The daemon of a node. lab_daemon_pid returns -1 when it does not run. */
 pid_t lab_daemon_pid(const struct lab *l, int node);

@@ -23,6 +23,19 @@ void lab_netns(const struct lab *l, int node, char *out)
 		snprintf(out, LAB_STR, "mesh-%s-%s", l->name, node ? "sw" : "client");
 }
 
+void lab_router_netns(const struct lab *l, int node, char *out)
+{
+	snprintf(out, LAB_STR, "mesh-%s-r%d", l->name, node);
+}
+
+void lab_port_name(int node, char *out)
+{
+	if (node)
+		snprintf(out, LAB_STR, "n%d", node);
+	else
+		snprintf(out, LAB_STR, "client");
+}
+
 void lab_cgroup(const struct lab *l, int node, char *out)
 {
 	snprintf(out, LAB_STR, "mesh-%s-n%d", l->name, node);
@@ -39,11 +52,6 @@ void lab_host_address(const struct lab *l, int host, char *out)
 		snprintf(text, sizeof(text), "172.31.%d.%d", l->index, host);
 	if (!ip_addr_parse(text, &ip, NULL))
 		ip_addr_format(&ip, out); /* fd31:0::b is written fd31::b */
-}
-
-void lab_address(const struct lab *l, int node, char *out)
-{
-	lab_host_address(l, 10 + node, out);
 }
 
 void lab_run_dir(const struct lab *l, int node, char *out)
@@ -119,7 +127,7 @@ int lab_load(const char *name, struct lab *l, struct mesh_err *err)
 		                 LAB_NAME_MAX);
 	config_path(name, path);
 	json_t *j = json_load_file(path, 0, &je);
-	const char *plane = "";
+	const char *plane = "", *topology = "flat";
 	int ready, init, xdp = 0, ipv6 = 0;
 	*l = (struct lab){ 0 };
 	snprintf(l->name, sizeof(l->name), "%s", name);
@@ -127,10 +135,11 @@ int lab_load(const char *name, struct lab *l, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "there is no lab '%s': make it with 'meshctl lab up --name %s'",
 		                 name, name);
 	if (!j ||
-	    json_unpack(j, "{s:i,s:i,s:i,s:b,s:b,s?b,s?b,s?s}", "index", &l->index, "nodes", &l->nodes, "managers",
-	                &l->managers, "ready", &ready, "init", &init, "xdp", &xdp, "ipv6", &ipv6, "data_plane",
-	                &plane) < 0 ||
-	    l->nodes < 0 || l->nodes > LAB_NODES_MAX) {
+	    json_unpack(j, "{s:i,s:i,s:i,s:b,s:b,s?b,s?b,s?s,s?s}", "index", &l->index, "nodes", &l->nodes, "managers",
+	                &l->managers, "ready", &ready, "init", &init, "xdp", &xdp, "ipv6", &ipv6, "data_plane", &plane,
+	                "topology", &topology) < 0 ||
+	    (l->topology = sch_enum_parse(&lab_topology_names, topology)) < 0 || l->nodes < 0 ||
+	    l->nodes > LAB_NODES_MAX) {
 		json_decref(j);
 		return mesh_fail(err, MESH_E_CORRUPT, "%s is damaged: 'meshctl lab down --name %s' removes the lab",
 		                 path, name);
@@ -147,9 +156,9 @@ int lab_load(const char *name, struct lab *l, struct mesh_err *err)
 int lab_save(const struct lab *l, struct mesh_err *err)
 {
 	char path[LAB_STR], tmp[LAB_STR + 8];
-	json_t *j = json_pack("{s:i,s:i,s:i,s:b,s:b,s:b,s:b,s:s}", "index", l->index, "nodes", l->nodes, "managers",
+	json_t *j = json_pack("{s:i,s:i,s:i,s:b,s:b,s:b,s:b,s:s,s:s}", "index", l->index, "nodes", l->nodes, "managers",
 	                      l->managers, "ready", l->ready, "init", l->init, "xdp", l->xdp, "ipv6", l->ipv6,
-	                      "data_plane", l->data_plane);
+	                      "data_plane", l->data_plane, "topology", lab_topology_names.names[l->topology]);
 
 	config_path(l->name, path);
 	snprintf(tmp, sizeof(tmp), "%s.tmp", path);

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
@@ -76,6 +77,47 @@ int lab_run(const char *const *argv, const char *text, struct mesh_err *err)
 	return rc;
 }
 
+/* report: a pipe that gets the error of s->open, and closes when it succeeds. */
+static _Noreturn void run_server(const struct lab *l, const struct lab_server *s, int report)
+{
+	struct mesh_err why = { 0 };
+	int fds[LAB_NODES_MAX + 1], null = open("/dev/null", O_RDWR);
+
+	setsid();
+	(void)prctl(PR_SET_NAME, s->name);
+	/* Closes inherited descriptors: a pipe would stay open, a lock would stay taken. */
+	if (chdir("/") < 0 || dup2(null, 0) < 0 || dup2(null, 1) < 0 || dup2(null, 2) < 0 || dup2(report, 3) < 0 ||
+	    close_range(4, ~0U, 0) < 0)
+		_exit(1);
+	if (s->open(l, fds, &why) < 0) {
+		dprintf(3, "%s", why.msg);
+		_exit(1);
+	}
+	close(3);
+	s->serve(l, fds);
+	_exit(1);
+}
+
+int lab_server_start(const struct lab *l, const struct lab_server *s, struct mesh_err *err)
+{
+	int report[2];
+
+	if (pipe2(report, O_CLOEXEC) < 0)
+		return mesh_fail(err, -errno, "pipe");
+	fflush(NULL);
+	pid_t pid = fork();
+	if (pid == 0)
+		run_server(l, s, report[1]);
+	int saved = errno;
+	close(report[1]);
+	char why[256];
+	ssize_t n = pid < 0 ? -1 : read(report[0], why, sizeof(why) - 1);
+	close(report[0]);
+	if (pid < 0)
+		return mesh_fail(err, -saved, "fork");
+	return n > 0 ? mesh_fail(err, MESH_E_RUNTIME, "%.*s", (int)n, why) : 0;
+}
+
 static int ip_batch(const char *netns, struct buf *commands, struct mesh_err *err)
 {
 	const char *in_ns[] = { "ip", "-n", netns, "-batch", "-", NULL };
@@ -115,36 +157,23 @@ static int set_for_xdp(const char *netns, const char *dev, struct mesh_err *err)
 	return lab_run(argv, NULL, err);
 }
 
-static void port_name(int node, char *out)
-{
-	if (node)
-		snprintf(out, LAB_STR, "n%d", node);
-	else
-		snprintf(out, LAB_STR, "client");
-}
-
 static int make_switch(const struct lab *l, struct mesh_err *err)
 {
-	char ns[LAB_STR], port[LAB_STR];
+	char ns[LAB_STR];
 	struct buf b = { 0 };
 
 	for (int k = -1; k <= l->nodes; k++) {
 		lab_netns(l, k, ns);
 		buf_printf(&b, "netns add %s\n", ns);
+		lab_router_netns(l, k, ns);
+		if (lab_has_router(l, k))
+			buf_printf(&b, "netns add %s\n", ns);
 	}
 	int rc = ip_batch(NULL, &b, err);
 	if (rc < 0)
 		goto out;
-	buf_puts(&b, "link set lo up\nlink add br0 type bridge forward_delay 0 mcast_snooping 0\nlink set br0 up\n");
-	for (int k = 0; k <= l->nodes; k++) {
-		lab_netns(l, k, ns);
-		port_name(k, port);
-		buf_printf(&b, "link add %s type veth peer name eth0 netns %s\n", port, ns);
-		buf_printf(&b, "link set %s master br0 up\n", port);
-	}
+	lab_plan_switch(l, &b);
 	lab_netns(l, -1, ns);
-	lab_resolver_address(l, port);
-	buf_printf(&b, "addr add %s/%s dev br0\n", port, l->ipv6 ? "64 nodad" : "24");
 	/* The host's packet filter must not see the switch's traffic. */
 	netns_sysctl(ns, "/proc/sys/net/bridge/bridge-nf-call-iptables", "0");
 	netns_sysctl(ns, "/proc/sys/net/bridge/bridge-nf-call-ip6tables", "0");
@@ -155,25 +184,37 @@ out:
 	return rc;
 }
 
-static int make_host(const struct lab *l, int node, struct mesh_err *err)
+static int make_router(const struct lab *l, int node, struct mesh_err *err)
 {
-	char ns[LAB_STR], addr[LAB_STR], gw[LAB_STR];
+	char ns[LAB_STR];
+	const char *nft[] = { "ip", "netns", "exec", ns, "nft", "-f", "-", NULL };
 	struct buf b = { 0 };
 
-	lab_netns(l, node, ns);
-	lab_address(l, node, addr);
-	lab_address(l, 0, gw);
-	buf_puts(&b, "link set lo up\nlink set eth0 up\n");
-	if (!l->ipv6)
-		buf_printf(&b, "addr add %s/24 brd + dev eth0\n", addr);
-	buf_printf(&b, "addr add fd31:%x::%x/64 dev eth0 nodad\n", l->index, 10 + node);
-	if (node) {
-		/* The client is the gateway to the outside. */
-		if (!l->ipv6)
-			buf_printf(&b, "route add default via %s\n", gw);
-		buf_printf(&b, "route add default via fd31:%x::a\n", l->index);
-	}
+	lab_router_netns(l, node, ns);
+	netns_sysctl(ns, "/proc/sys/net/ipv4/ip_forward", "1");
+	netns_sysctl(ns, "/proc/sys/net/ipv6/conf/all/forwarding", "1");
+	/* A router asks for neighbours from its link-local address, which must be usable at once. */
+	netns_sysctl(ns, "/proc/sys/net/ipv6/conf/default/accept_dad", "0");
+	netns_sysctl(ns, "/proc/sys/net/ipv6/conf/eth0/accept_dad", "0");
+	lab_plan_router(l, node, &b);
 	int rc = ip_batch(ns, &b, err);
+	lab_plan_translation(l, node, &b);
+	if (!rc && b.len)
+		rc = lab_run(nft, buf_str(&b), err);
+	buf_fini(&b);
+	return rc;
+}
+
+static int make_host(const struct lab *l, int node, struct mesh_err *err)
+{
+	char ns[LAB_STR];
+	struct buf b = { 0 };
+	int rc = lab_has_router(l, node) ? make_router(l, node, err) : 0;
+
+	lab_netns(l, node, ns);
+	lab_plan_host(l, node, &b);
+	if (!rc)
+		rc = ip_batch(ns, &b, err);
 	buf_fini(&b);
 	return rc;
 }
@@ -184,7 +225,7 @@ static int links_for_xdp(const struct lab *l, int node, struct mesh_err *err)
 
 	lab_netns(l, node, ns);
 	lab_netns(l, -1, sw);
-	port_name(node, port);
+	lab_port_name(node, port);
 	int rc = set_for_xdp(ns, "eth0", err);
 	return rc ? rc : set_for_xdp(sw, port, err);
 }
@@ -240,6 +281,8 @@ int lab_net_up(const struct lab *l, struct mesh_err *err)
 		rc = links_for_xdp(l, k, err);
 	for (int k = 1; !rc && k <= l->nodes; k++)
 		rc = mount_bpffs(l, k, err);
+	if (!rc && l->topology == LAB_VPN)
+		rc = lab_vpn_start(l, err);
 	if (!rc)
 		rc = lab_resolver_files(l, err);
 	return rc ? rc : lab_resolver_start(l, err);
@@ -251,35 +294,11 @@ int lab_link_set(const struct lab *l, int node, bool up, struct mesh_err *err)
 	const char *argv[] = { "ip", "-n", ns, "link", "set", port, up ? "up" : "down", NULL };
 
 	lab_netns(l, -1, ns);
-	port_name(node, port);
+	lab_port_name(node, port);
 	return lab_run(argv, NULL, err);
 }
 
-int lab_link_get(const struct lab *l, int node)
-{
-	char ns[LAB_STR], path[LAB_STR + 16];
-	int status;
-
-	lab_netns(l, -1, ns);
-	snprintf(path, sizeof(path), "/run/netns/%s", ns);
-	pid_t pid = fork();
-	if (pid == 0) {
-		struct ifreq req = { 0 };
-		int fd = open(path, O_RDONLY | O_CLOEXEC);
-		if (fd < 0 || setns(fd, CLONE_NEWNET) < 0)
-			_exit(2);
-		snprintf(req.ifr_name, sizeof(req.ifr_name), "n%d", node);
-		int sock = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-		if (sock < 0 || ioctl(sock, SIOCGIFFLAGS, &req) < 0)
-			_exit(2);
-		_exit(req.ifr_flags & IFF_UP ? 1 : 0);
-	}
-	if (pid < 0 || waitpid(pid, &status, 0) < 0 || !WIFEXITED(status) || WEXITSTATUS(status) > 1)
-		return -1;
-	return WEXITSTATUS(status);
-}
-
-int lab_enter(const struct lab *l, int node, struct mesh_err *err)
+int lab_enter_netns(const struct lab *l, int node, struct mesh_err *err)
 {
 	char ns[LAB_STR], path[LAB_STR + 16];
 
@@ -288,8 +307,39 @@ int lab_enter(const struct lab *l, int node, struct mesh_err *err)
 	CLEAN_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return mesh_fail(err, -errno, "%s", path);
-	if (setns(fd, CLONE_NEWNET) < 0)
-		return mesh_fail(err, -errno, "entering %s", ns);
+	return setns(fd, CLONE_NEWNET) < 0 ? mesh_fail(err, -errno, "entering %s", ns) : 0;
+}
+
+int lab_port_state(int sock, int node)
+{
+	char port[LAB_STR];
+	struct ifreq req = { 0 };
+
+	lab_port_name(node, port);
+	snprintf(req.ifr_name, sizeof(req.ifr_name), "%.15s", port);
+	return ioctl(sock, SIOCGIFFLAGS, &req) < 0 ? -1 : req.ifr_flags & IFF_UP ? 1 : 0;
+}
+
+int lab_link_get(const struct lab *l, int node)
+{
+	int status;
+	pid_t pid = fork();
+
+	if (pid == 0)
+		_exit(lab_enter_netns(l, -1, NULL) < 0
+		              ? -1
+		              : lab_port_state(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), node));
+	if (pid < 0 || waitpid(pid, &status, 0) < 0 || !WIFEXITED(status) || WEXITSTATUS(status) > 1)
+		return -1;
+	return WEXITSTATUS(status);
+}
+
+int lab_enter(const struct lab *l, int node, struct mesh_err *err)
+{
+	int rc = lab_enter_netns(l, node, err);
+
+	if (rc < 0)
+		return rc;
 	/* "ip netns exec" would hide the cgroup mounts, without which containers cannot start. */
 	if (unshare(CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_SLAVE | MS_REC, NULL) < 0)
 		return mesh_fail(err, -errno, "unsharing mounts");

@@ -6,14 +6,11 @@
  */
 #include <arpa/inet.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <netinet/in.h>
-#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -94,8 +91,9 @@ size_t lab_resolver_answer(const struct lab *l, uint8_t *m, size_t n)
 
 /* ---- the process --------------------------------------------------------------------------------- */
 
-static _Noreturn void serve(const struct lab *l, int fd)
+static void serve(const struct lab *l, const int *fds)
 {
+	int fd = fds[0];
 	uint8_t m[512 + ANSWER];
 	struct sockaddr_storage from;
 
@@ -108,19 +106,16 @@ static _Noreturn void serve(const struct lab *l, int fd)
 	}
 }
 
-/* Opens the socket in the switch's namespace and returns to ours. */
-static int open_there(const struct lab *l, struct mesh_err *err)
+static int open_there(const struct lab *l, int *fds, struct mesh_err *err)
 {
-	char ns[LAB_STR], path[LAB_STR + 16], addr[LAB_STR];
+	char addr[LAB_STR];
 	struct sockaddr_in at = { .sin_family = AF_INET, .sin_port = htons(53) };
 	struct sockaddr_in6 at6 = { .sin6_family = AF_INET6, .sin6_port = htons(53) };
 
-	lab_netns(l, -1, ns);
 	lab_resolver_address(l, addr);
-	snprintf(path, sizeof(path), "/run/netns/%s", ns);
-	CLEAN_CLOSE int there = open(path, O_RDONLY | O_CLOEXEC);
-	if (there < 0 || setns(there, CLONE_NEWNET) < 0)
-		return mesh_fail(err, -errno, "entering %s", ns);
+	int rc = lab_enter_netns(l, -1, err);
+	if (rc < 0)
+		return rc;
 	CLEAN_CLOSE int fd = socket(l->ipv6 ? AF_INET6 : AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	bool text =
 		l->ipv6 ? inet_pton(AF_INET6, addr, &at6.sin6_addr) == 1 : inet_pton(AF_INET, addr, &at.sin_addr) == 1;
@@ -128,41 +123,15 @@ static int open_there(const struct lab *l, struct mesh_err *err)
 	    (l->ipv6 ? bind(fd, (struct sockaddr *)&at6, sizeof(at6)) : bind(fd, (struct sockaddr *)&at, sizeof(at))) <
 	            0)
 		return mesh_fail(err, -errno, "the lab's resolver at %s", addr);
-	return TAKE_FD(fd);
+	fds[0] = TAKE_FD(fd);
+	return 0;
 }
 
 int lab_resolver_start(const struct lab *l, struct mesh_err *err)
 {
-	int report[2];
+	static const struct lab_server resolver = { "mesh-lab-names", open_there, serve };
 
-	if (pipe2(report, O_CLOEXEC) < 0)
-		return mesh_fail(err, -errno, "pipe");
-	fflush(NULL);
-	pid_t pid = fork();
-	if (pid == 0) {
-		struct mesh_err why = { 0 };
-		int fd = open_there(l, &why);
-		if (fd < 0) {
-			dprintf(report[1], "%s", why.msg);
-			_exit(1);
-		}
-		setsid();
-		(void)prctl(PR_SET_NAME, "mesh-lab-names");
-		int null = open("/dev/null", O_RDWR);
-		/* Closes inherited descriptors: a pipe would stay open, a lock would stay taken. */
-		if (chdir("/") < 0 || dup2(null, 0) < 0 || dup2(null, 1) < 0 || dup2(null, 2) < 0 || dup2(fd, 3) < 0 ||
-		    close_range(4, ~0U, 0) < 0)
-			_exit(1);
-		serve(l, 3);
-	}
-	int saved = errno;
-	close(report[1]);
-	char why[256];
-	ssize_t n = pid < 0 ? -1 : read(report[0], why, sizeof(why) - 1);
-	close(report[0]);
-	if (pid < 0)
-		return mesh_fail(err, -saved, "fork");
-	return n > 0 ? mesh_fail(err, MESH_E_RUNTIME, "%.*s", (int)n, why) : 0;
+	return lab_server_start(l, &resolver, err);
 }
 
 /* ---- files in /etc for the lab's processes ------------------------------------------------------------ */

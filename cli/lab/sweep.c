@@ -31,7 +31,7 @@ static void pause_ms(long ms)
 	nanosleep(&ts, NULL);
 }
 
-/* Does the entry belong to this lab? mesh-<name>-nK, -sw or -client. */
+/* Does the entry belong to this lab? mesh-<name>-nK, -rK, -sw or -client. */
 static bool ours(const char *entry, const char *name)
 {
 	size_t n = strlen(name);
@@ -41,7 +41,7 @@ static bool ours(const char *entry, const char *name)
 	const char *rest = entry + 6 + n;
 	if (!strcmp(rest, "sw") || !strcmp(rest, "client"))
 		return true;
-	return rest[0] == 'n' && rest[1] && strspn(rest + 1, "0123456789") == strlen(rest + 1);
+	return (rest[0] == 'n' || rest[0] == 'r') && rest[1] && strspn(rest + 1, "0123456789") == strlen(rest + 1);
 }
 
 static void list_ours(const char *dir, const char *name, struct str_list *out)

@@ -212,6 +212,7 @@ class Machine(Place):
         super().__init__(network, name, f"/run/netns/{network.name}-{name}")
         self.folder = network.folder / name
         self.sock = str(self.folder / "mesh.sock")
+        self.logfile = self.folder / "meshd.log"
         self.daemon: subprocess.Popen[str] | None = None
 
     def set_up(self, link: str, addresses: str = "", mtu: int = 1500) -> None:
@@ -243,7 +244,7 @@ class Machine(Place):
         if not bpffs.exists():
             bpffs.mkdir(parents=True)
             run("mount", "-t", "bpf", "bpf", str(bpffs))
-        with open(self.folder / "meshd.log", "a") as log:
+        with open(self.logfile, "a") as log:
             self.daemon = self.spawn("unshare", "-m", "--propagation", "slave", "sh", "-c", 'mount --bind "$0" /etc/resolv.conf && exec "$@"',
                                      str(self.network.folder / "resolv.conf"), *meshd(self.folder), "--hostname", self.name,
                                      "--data-plane", driver, *options, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
@@ -264,7 +265,7 @@ class Machine(Place):
         self.daemon.wait(30 * SLOW * PATIENCE)
 
     def log(self) -> str:
-        return (self.folder / "meshd.log").read_text(errors="replace")
+        return self.logfile.read_text(errors="replace")
 
     def meshctl(self, *args: str, rc: int | None = 0, stdin: str | None = None) -> Result:
         return run(MESHCTL, *args, rc=rc, stdin=stdin, env={**self.network.env, "DOCKER_HOST": f"unix://{self.sock}"})
@@ -292,10 +293,11 @@ class Machine(Place):
 class Cluster:
     """Nodes whose daemons run. The first is the manager."""
 
-    def __init__(self, manager: Machine, address: str, *flags: str):
+    def __init__(self, manager: Machine, address: str, *flags: str, init: bool = True):
         """flags: of `swarm init`."""
         self.manager, self.address, self.nodes = manager, address, [manager]
-        manager.meshctl("swarm", "init", "--advertise-addr", address, *flags)
+        if init:
+            manager.meshctl("swarm", "init", "--advertise-addr", address, *flags)
 
     def join(self, node: Machine, address: str = "", *flags: str, role: str = "worker", rc: int | None = 0) -> Result:
         """address: the one that the node advertises, "" for its own choice."""
@@ -372,7 +374,7 @@ class Network:
         remove(self.name)
 
     def logs(self) -> str:
-        return "".join(f"--- {m} ---\n" + "".join(m.log().splitlines(True)[-60:]) for m in self.machines if m.daemon)
+        return "".join(f"--- {m} ---\n" + "".join(m.log().splitlines(True)[-60:]) for m in self.machines if m.logfile.exists())
 
     def watch(self, handlers: Mapping[Any, Callable[[], object]]) -> None:
         """Calls a file's handler whenever it is readable, in a thread. Closes the files when the network ends."""
@@ -469,6 +471,22 @@ class Network:
             cluster.join(m, nodes[m])
         return cluster
 
+    def lab(self, *flags: str) -> tuple[Cluster, Machine, dict[Machine, str]]:
+        """Runs `meshctl lab up` with these flags, and loads the demo image on n1 alone. Returns the cluster, the client, and the addresses of the nodes."""
+        run(MESHCTL, "lab", "up", "-q", "--name", self.name, *flags, env={**self.env, "MESHD": MESHD})
+        addresses = {}
+        for row in map(json.loads, run(MESHCTL, "lab", "ls", "--name", self.name, "--format", "json").stdout.splitlines()):
+            m = Machine(self, row["name"])
+            m.netns, m.sock, m.logfile = f"/run/netns/{row['netns']}", row["socket"], Path(f"/var/lib/mesh/{self.name}/{m.name}/meshd.log")
+            self.machines.append(m)
+            addresses[m] = row["address"]
+        first, *others = addresses
+        cluster, client = Cluster(first, addresses[first], init=False), Machine(self, "client")
+        cluster.nodes += others
+        first.load_images()
+        client.netns = f"/run/netns/mesh-{self.name}-client"
+        return cluster, client, addresses
+
 
 def meshd(folder: Path) -> list[str]:
     """The command line of the daemon that has this folder."""
@@ -479,6 +497,8 @@ def meshd(folder: Path) -> list[str]:
 def remove(name: str) -> None:
     """Removes a network in whatever state it is."""
     folder = Path(FOLDERS + name)
+    if glob.glob(f"/run/netns/mesh-{name}-*") or os.path.exists(f"/run/mesh/{name}"):
+        run(MESHCTL, "lab", "down", "--name", name, rc=None)
     for netns in glob.glob(f"/run/netns/{name}-*"):
         short = os.path.basename(netns)
 

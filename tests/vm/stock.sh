@@ -150,9 +150,10 @@ ring() { # WORD of tests, or FILE
 	ok=$((ok + $1)) bad=$((bad + $2)) skipped=$((skipped + $3))
 	echo "netns ring: $1 passed, $2 failed, $3 skipped  $(($(now) - since)) s"
 }
-# Tests that need most of the kernel: published ports, service addresses, ping, names, drains, fragments, mixed drivers.
+# Tests that need most of the kernel: published ports, service addresses, ping, names, drains, fragments, mixed drivers, kinds of links.
 NETNS='mixed and (scale_in or in_flight or keep_their_task or ingress or directions or isolated or vip_udp or fragments
- or crosses or unreachable) or test_exec_and_client or test_doctor_names or test_encrypted_network'
+ or crosses or unreachable) or test_exec_and_client or test_doctor_names or test_encrypted_network
+ or test_topology and (wireguard or vlan or bond)'
 # shellcheck disable=SC2086,SC2116 # one line
 NETNS=$(echo $NETNS)
 
@@ -174,6 +175,7 @@ for part in ${VM_PARTS:-tables path auto nft volumes netns}; do
 	nft) cluster nft 'nft: as configured' ;;
 	volumes) volumes ;;
 	netns)
+		modprobe -qa tun wireguard 8021q bonding
 		if [ "$ALL" ]; then ring ''; else ring "${VM_TESTS:-$NETNS}"; fi
 		[ "${VM_TESTS:-}" ] || skip "the rest of the netns ring" "VM_TESTS=all runs it, or a file or word of its tests"
 		;;
