@@ -110,6 +110,7 @@ struct abi_events {
 /* Load-time configuration: "const volatile struct abi_config config" of every program. */
 struct abi_config {
 	struct abi_addr self;      /* this node's underlay address, or its name: see "underlay6" */
+	struct abi_addr source;    /* of outer IPv4 headers: self, or what a router translates self to */
 	struct abi_addr underlay6; /* its address, if other nodes reach it by IPv6; else all zero */
 	__u32 vxlan_ifindex;
 	__u32 lo_ifindex;
@@ -119,7 +120,7 @@ struct abi_config {
 	__be16 tunnel_port; /* VXLAN's; tasks may not send there: other nodes would take it for this node's */
 	__u16 test_room;    /* benchmarks only: make room for outer headers without setting skb->encapsulation */
 };
-_Static_assert(sizeof(struct abi_config) == 56, "config");
+_Static_assert(sizeof(struct abi_config) == 72, "config");
 
 /* LRU tables, in the order of the per-CPU counters in map "inserted". */
 #define ABI_TABLES(X)                                                                                                  \

@@ -70,12 +70,14 @@ static __attribute__((noinline, unused)) int to_device(struct __sk_buff *skb, __
 
 	if (vni & ABI_VNI_ENCRYPTED)
 		return -1;
-	if (!is_underlay6())
+	if (!is_underlay6()) {
 		key.remote_ipv4 = bpf_ntohl(node);
-	else if (ends_of_tunnel6(&key, node))
+		key.local_ipv4 = bpf_ntohl(config.source.w[3]);
+	} else if (ends_of_tunnel6(&key, node)) {
 		return -1;
-	else
+	} else {
 		flags = BPF_F_TUNINFO_IPV6;
+	}
 	if (bpf_skb_set_tunnel_key(skb, &key, sizeof(key), flags))
 		return -1;
 	return bpf_redirect(config.vxlan_ifindex, 0);

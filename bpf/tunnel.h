@@ -59,6 +59,12 @@ static __always_inline bool is_node(__be32 a)
 	return node_of(a) != 0;
 }
 
+/* Do other nodes know this one by an address that a router translates? Known when the program is loaded. */
+static __always_inline bool is_translated(void)
+{
+	return config.source.w[3] != config.self.w[3];
+}
+
 /* ---- out ---- */
 
 /* What write_outer() needs of the inner frame. */
@@ -155,7 +161,8 @@ static __always_inline int write_outer(ctx_t *ctx, const struct inner *in, __be3
 	*(__be32 *)ip = bpf_htonl(0x45000000U | (__u32)tos << 16 | len);
 	*((__be32 *)ip + 1) = bpf_htonl((__u32)id << 16);
 	*((__be32 *)ip + 2) = bpf_htonl(64U << 24 | IPPROTO_UDP << 16);
-	ip->saddr = config.self.w[3];
+	/* Inside the encryption no router translates the source. */
+	ip->saddr = is_translated() && (vni & ABI_VNI_ENCRYPTED) ? config.self.w[3] : config.source.w[3];
 	ip->daddr = node;
 	__u64 sum = (__u64) * (__be32 *)ip + *((__be32 *)ip + 1) + *((__be32 *)ip + 2) + ip->saddr + ip->daddr;
 	ip->check = (__u16)~fold16(sum);
@@ -216,7 +223,7 @@ static __always_inline bool is_outer(const ctx_t *ctx, const struct iphdr *ip, c
 
 	/* 0x45: no IP options. Fragments and ECN congestion marks are left to the stack. */
 	if (*(const __u8 *)ip != 0x45 || ip->protocol != IPPROTO_UDP || udp->dest != config.tunnel_port ||
-	    ip->daddr != config.self.w[3])
+	    (ip->daddr != config.source.w[3] && ip->daddr != config.self.w[3]))
 		return false;
 	if ((ip->frag_off & bpf_htons(0x3fff)) || (ip->tos & ECN_MASK) == ECN_CE || udp->check ||
 	    len + ETH_HLEN != len_of(ctx) || bpf_ntohs(udp->len) + sizeof(*ip) != len)

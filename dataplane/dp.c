@@ -314,6 +314,8 @@ static struct dp *dp_new(const struct dp_config *c)
 	d->run_dir = xstrdup(c->run_dir);
 	d->cgroup = xstrdup(c->cgroup);
 	d->data_path_addr = xstrdup(c->data_path_addr);
+	if (c->public_addr && ip_addr_parse(c->public_addr, &d->public_addr, NULL))
+		d->public_addr = (struct ip_addr){ 0 };
 	d->want_driver = xstrdup(c->driver);
 	d->local_subnet = xstrdup(c->local_subnet);
 	d->pin_dir = xasprintf("%s/bpf", c->run_dir);

@@ -106,6 +106,7 @@ struct dp_config {
 	const char *run_dir;        /* private, gone at reboot: BPF pins live in run_dir/bpf (a bpffs we mount) */
 	const char *cgroup;         /* absolute cgroup v2 directory that holds all our tasks (made when absent) */
 	const char *data_path_addr; /* underlay address to use, NULL = address of the default route's link */
+	const char *public_addr;    /* IPv4 address that a router translates to that one; NULL or empty: none */
 	uint16_t vxlan_port;        /* 4789 */
 	const char *driver;         /* "auto", "ebpf", "nft" */
 	uint32_t flows_max;         /* entries of each flow table, 0 = default */

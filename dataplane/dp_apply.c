@@ -182,7 +182,8 @@ static void check_self(const struct dp *d, struct str_list *problems)
 	const struct dp_node *n = map_get(&d->desired.nodes, d->desired.self.s);
 	struct ip_addr ip;
 	char text[160], own[IP_ADDR_TEXT_MAX];
-	if (!n || ip_addr_parse(n->addr, &ip, NULL) != 0 || memcmp(&ip, &d->underlay, sizeof(ip)) == 0)
+	if (!n || ip_addr_parse(n->addr, &ip, NULL) != 0 || memcmp(&ip, &d->underlay, sizeof(ip)) == 0 ||
+	    memcmp(&ip, &d->public_addr, sizeof(ip)) == 0)
 		return;
 	snprintf(text, sizeof(text), "the cluster knows this node as %s, it sends from %s: set the data path address",
 	         n->addr, ip_addr_format(&d->underlay, own));

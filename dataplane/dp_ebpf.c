@@ -41,6 +41,7 @@ static int ebpf_drv_open(struct dp *d, struct mesh_err *err)
 		.pin_dir = d->pin_dir,
 		.cgroup = d->cgroup,
 		.self = d->self,
+		.source = dp_is_underlay6(d) ? d->self : d->underlay,
 		.underlay6 = dp_is_underlay6(d) ? d->underlay : (struct ip_addr){ 0 },
 		.vxlan_ifindex = (unsigned)d->vxlan_ifindex,
 		.flows_max = d->flows_max,
@@ -146,7 +147,7 @@ static int set_node(struct dp *d, const struct item *i, struct mesh_err *err)
 {
 	struct ebpf_route route = { .underlay6 = i->addr6 };
 	if (!dp_is_underlay6(d)) {
-		struct fib_route w = fib_route_to(d->fib, &i->addr, &d->self);
+		struct fib_route w = fib_route_to(d->fib, &i->addr, &d->underlay);
 		route = (struct ebpf_route){ .ifindex = (unsigned)w.ifindex, .next_hop = w.next_hop, .mtu = w.mtu };
 	}
 	return ebpf_set_node(d->ebpf, &i->addr, &route, err);

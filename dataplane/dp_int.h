@@ -206,8 +206,9 @@ struct dp {
 	uint32_t ruleset;     /* generation of the nftables ruleset at the last look */
 	atomic_uint forwarding_lost;
 	int monitor;
-	struct ip_addr underlay; /* where other nodes reach this one */
-	struct ip_addr self;     /* the same, or its name if that is IPv6 (underlay.h) */
+	struct ip_addr underlay;    /* the address on a link at which tunnels end */
+	struct ip_addr public_addr; /* what a router translates to that; else none */
+	struct ip_addr self;        /* what other nodes know this one as: one of the two, or a name (underlay.h) */
 	uint32_t underlay_mtu;
 	int underlay_ifindex;
 	int vxlan_ifindex;

@@ -236,6 +236,7 @@ static int commit(struct dp *d, const struct nft_tasks *leaving, struct mesh_err
 		               .hold = dp_hold_device(d, hold),
 		               .vxlan_port = d->vxlan_port,
 		               .self = d->self,
+		               .source = ip_addr_is_none(&d->public_addr) ? d->public_addr : d->underlay,
 		               .underlay6 = dp_is_underlay6(d) ? d->underlay : (struct ip_addr){ 0 },
 		               .have = &d->have,
 		               .leaving = *leaving,

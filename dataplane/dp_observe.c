@@ -105,7 +105,7 @@ int dp_find_underlay(struct dp *d, struct mesh_err *err)
 	const struct kern_link *link = a ? link_of(&l, a->ifindex) : NULL;
 	if (a && link) {
 		d->underlay = a->ip;
-		d->self = underlay_name(&a->ip);
+		d->self = ip_addr_is_none(&d->public_addr) ? underlay_name(&a->ip) : d->public_addr;
 		d->underlay_ifindex = link->ifindex;
 		d->underlay_mtu = dp_clamp_mtu(link->mtu);
 	} else if (configured) {

@@ -27,6 +27,7 @@ struct ebpf_config {
 	const char *pin_dir;      /* on a bpffs, private to this node; made when absent */
 	const char *cgroup;       /* cgroup v2 directory of all our tasks; NULL: no socket hooks */
 	struct ip_addr self;      /* this node's underlay address, or its name (base/net/underlay.h) */
+	struct ip_addr source;    /* of outer IPv4 headers, which a router may translate to self; none: self */
 	struct ip_addr underlay6; /* its address if nodes reach each other by IPv6, else none */
 	unsigned vxlan_ifindex;   /* the collect-metadata device */
 	uint16_t tunnel_port;     /* UDP, host order; 0: tasks may send to any, and the VXLAN device encapsulates */

@@ -139,6 +139,7 @@ static struct abi_config abi_config_of(const struct ebpf_config *c, bool handove
 {
 	return (struct abi_config){
 		.self = ebpf_addr(&c->self),
+		.source = ebpf_addr(ip_addr_is_none(&c->source) ? &c->self : &c->source),
 		.underlay6 = ebpf_addr(&c->underlay6),
 		.vxlan_ifindex = c->vxlan_ifindex,
 		.lo_ifindex = if_nametoindex("lo"),

@@ -66,7 +66,7 @@ static void mesh_port(struct rules *r, const struct rules_in *in, const struct e
 		rules_elem(r, name, "published\n%s . %u", proto, p->published);
 		snprintf(name, sizeof(name), "goto o_" SERVICE, (unsigned long long)p->service);
 		rules_elem(r, name, "published_lo\n%s . %u", proto, p->published);
-		CLEAN_FREE char *self = xasprintf("%s . %u", IP(&in->self), p->published);
+		CLEAN_FREE char *self = xasprintf("%s . %u", IP(rules_own(in)), p->published);
 		rules_elem(r, self, "here\n0x%08x . %s . %u", MARK_SELF, proto, p->published);
 	}
 	if (svc->svc.direct_return)

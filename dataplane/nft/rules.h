@@ -43,6 +43,7 @@ struct rules_in {
 	const char *hold;         /* device that gets packets to sleeping services; NULL: they are dropped */
 	uint16_t vxlan_port;
 	struct ip_addr self;           /* this node's IPv4 address, or its name (base/net/underlay.h) */
+	struct ip_addr source;         /* the address on a link, if a router translates self to it; else none */
 	struct ip_addr underlay6;      /* the address that the name stands for, else none */
 	const struct plan_table *have; /* items */
 	const struct rules_iface *ifaces;

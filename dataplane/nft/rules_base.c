@@ -312,7 +312,7 @@ static const char base[] =
 
 static void put_word(struct buf *out, const struct rules_in *in, char word)
 {
-	struct ip_addr self = in->six ? rules_node_alias(&in->self, true) : in->self;
+	struct ip_addr self = in->six ? rules_node_alias(&in->self, true) : *rules_own(in);
 	if (word == 'V')
 		buf_puts(out, in->vxlan);
 	else if (word == 'M')

@@ -7,6 +7,12 @@
 
 #include "dataplane/nft/rules.h"
 
+/* An address of this host that stands for the node in the table. */
+static inline const struct ip_addr *rules_own(const struct rules_in *in)
+{
+	return in->six || ip_addr_is_none(&in->source) ? &in->self : &in->source;
+}
+
 #define MARK_SELF 0x6dffffffu
 #define SERVICE "%016llx"
 /*

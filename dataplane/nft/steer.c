@@ -129,7 +129,9 @@ static void del_route(struct steer *l, const struct rules_route *r, int ifindex)
 /* Sets routes that are new or changed. After a failure the others are set all the same. */
 static int set_routes(struct steer *l, const struct rules_in *in, struct rules *want, int ifindex, struct mesh_err *err)
 {
-	const struct ip_addr *self = ip_addr_is_none(&in->underlay6) ? &in->self : &in->underlay6;
+	const struct ip_addr *self = !ip_addr_is_none(&in->underlay6) ? &in->underlay6
+	                             : !ip_addr_is_none(&in->source)  ? &in->source
+	                                                              : &in->self;
 	int first = 0;
 	MAP_FOREACH(&want->routes, e) {
 		const struct rules_route *was = l->stands ? map_get(&l->now.routes, e->key) : NULL;

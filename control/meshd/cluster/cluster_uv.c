@@ -90,7 +90,7 @@ void cluster_undo(struct meshd *m)
 static int resolve_announced(const char *what, const char *text, uint16_t def, char addr[64], uint16_t *port,
                              struct mesh_err *err)
 {
-	int rc = address_resolve(text, def, true, addr, port, err);
+	int rc = address_resolve_announced(text, def, addr, port, err);
 	if (!rc && address_is_any(addr))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "%s must be a non-zero IP address or network interface (with optional port number)",
@@ -118,6 +118,7 @@ int cluster_addresses(struct meshd *m, const char *advertise, const char *listen
 	if (rc)
 		return rc;
 	str_set(&m->st.advertise_addr, addr);
+	state_note_translated(&m->st, addr);
 	/* 0.0.0.0 is every client's default. For a node that others find by IPv6 it means all addresses, not all of IPv4. */
 	if (strchr(addr, ':') && strncmp(m->st.listen_addr, "0.0.0.0:", 8) == 0)
 		str_set(&m->st.listen_addr, net_addr_format("::", bound, text, sizeof(text)));
@@ -127,6 +128,7 @@ int cluster_addresses(struct meshd *m, const char *advertise, const char *listen
 		if (rc)
 			return rc;
 		str_set(&m->st.data_path_addr, addr);
+		state_note_translated(&m->st, addr);
 	}
 	str_set(&m->st.announced, text);
 	(void)move_note(&m->st); /* the caller saves the state */

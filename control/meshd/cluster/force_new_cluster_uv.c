@@ -227,7 +227,7 @@ static int move(struct meshd *m, const char *advertise, struct mesh_err *err)
 {
 	char addr[64];
 	uint16_t port = move_port_of(m->st.announced);
-	int rc = address_resolve(advertise, port, true, addr, &port, err);
+	int rc = address_resolve_announced(advertise, port, addr, &port, err);
 	if (!rc && address_is_any(addr))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "advertise address must be a non-zero IP address or network interface (with "

@@ -53,9 +53,10 @@ bool move_note(struct node_state *st)
  * Finds the address that replaces now; false: it stays. Other links are not tried: the right one may only be late at boot,
  * and the others may lead to the Internet. option: --advertise-addr, or NULL.
  */
-static bool choose(const struct node_home *home, const char *now, const char *option, char out[64])
+static bool choose(const struct node_state *st, const struct node_home *home, const char *now, const char *option,
+                   char out[64])
 {
-	if (!now || !*now)
+	if (!now || !*now || state_is_translated(st, now))
 		return false;
 	bool v4 = !strchr(now, ':');
 	if (home->addr && address_is_local(home->addr))
@@ -75,7 +76,9 @@ static void advertise(struct node_state *st, const char *addr, uint16_t port)
 {
 	char text[80];
 	uint16_t bound = move_port_of(st->listen_addr);
-	if (streq(st->listen_addr, net_addr_format(st->advertise_addr, bound, text, sizeof(text))))
+	state_note_translated(st, addr);
+	if (!state_is_translated(st, addr) &&
+	    streq(st->listen_addr, net_addr_format(st->advertise_addr, bound, text, sizeof(text))))
 		str_set(&st->listen_addr, net_addr_format(addr, bound, text, sizeof(text)));
 	str_set(&st->advertise_addr, addr);
 	str_set(&st->announced, net_addr_format(addr, port, text, sizeof(text)));
@@ -92,10 +95,10 @@ bool move_choose(struct meshd *m)
 	const char *option = m->opt->advertise_addr;
 	char addr[64];
 	bool same = streq(st->data_path_addr, st->advertise_addr);
-	bool moved = choose(&st->data_path_home, st->data_path_addr, same ? option : NULL, addr);
+	bool moved = choose(st, &st->data_path_home, st->data_path_addr, same ? option : NULL, addr);
 	if (moved)
 		str_set(&st->data_path_addr, addr);
-	if (choose(&st->advertise_home, st->advertise_addr, option, addr)) {
+	if (choose(st, &st->advertise_home, st->advertise_addr, option, addr)) {
 		advertise(st, addr, move_port_of(st->announced));
 		moved = true;
 	}
@@ -158,7 +161,7 @@ static void on_look(uv_timer_t *t)
 	struct meshd *m = mv->m;
 	if (!m->in_swarm || m->busy)
 		return;
-	if (move_choose(m))
+	if (move_choose(m) || network_source_changed(m->network))
 		reconnect(m);
 	else if (m->st.moved && m->manager && manager_leads(m->manager))
 		call_nodes(mv, m->manager);

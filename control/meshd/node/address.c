@@ -195,8 +195,40 @@ int address_resolve(const char *text, uint16_t def, bool local, char addr[64], u
 	return 0;
 }
 
-/* The address that this machine has towards far. Connecting a datagram socket looks up the route and sends nothing. */
-static bool address_towards(const char *far, char addr[64])
+static bool is_of_a_neighbour(const struct ip_addr *ip)
+{
+	struct ifaddrs *list;
+	struct ip_addr own, mask;
+	bool found = false;
+	if (getifaddrs(&list))
+		return false;
+	for (struct ifaddrs *i = list; i && !found; i = i->ifa_next) {
+		found = ip_of(i->ifa_addr, &own) && ip_addr_is_v4(&own) && ip_of(i->ifa_netmask, &mask);
+		for (int k = 12; k < 16 && found; k++)
+			found = !((own.b[k] ^ ip->b[k]) & mask.b[k]);
+	}
+	freeifaddrs(list);
+	return found;
+}
+
+static bool may_be_translated(const char *addr)
+{
+	struct ip_addr ip;
+	char own[64];
+	return !ip_addr_parse(addr, &ip, NULL) && ip_addr_is_v4(&ip) && ip.b[12] && ip.b[12] < 224 &&
+	       address_is_usable(addr) && !is_of_a_neighbour(&ip) && address_towards(addr, own);
+}
+
+int address_resolve_announced(const char *text, uint16_t def, char addr[64], uint16_t *port, struct mesh_err *err)
+{
+	struct mesh_err why = { 0 };
+	*addr = '\0';
+	int rc = address_resolve(text, def, true, addr, port, &why);
+	return !rc || may_be_translated(addr) ? 0 : mesh_fail(err, rc, "%s", why.msg);
+}
+
+/* Connecting a datagram socket looks up the route and sends nothing. */
+bool address_towards(const char *far, char addr[64])
 {
 	struct sockaddr_storage to = { 0 }, self = { 0 };
 	socklen_t len = sizeof(self);

@@ -13,6 +13,14 @@
  */
 int address_resolve(const char *text, uint16_t def, bool local, char addr[64], uint16_t *port,
                     struct mesh_err *err) MESH_MUST_CHECK;
+/*
+ * As address_resolve, for an address that other nodes are told: this machine's, or an IPv4 address that a router may
+ * translate to it. An address of a network that the machine is on is a neighbour's.
+ */
+int address_resolve_announced(const char *text, uint16_t def, char addr[64], uint16_t *port,
+                              struct mesh_err *err) MESH_MUST_CHECK;
+/* The address that this machine has towards far. False: there is no route. */
+bool address_towards(const char *far, char addr[64]);
 /* Does this machine have the address now? */
 bool address_is_local(const char *addr);
 /* False for 0.0.0.0, loopback, and the addresses that a machine gives itself while DHCP does not answer. */

@@ -12,6 +12,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "control/manager/store/store.h"
+#include "control/meshd/node/address.h"
 
 #define FORMAT "meshd state %u\n"
 #define MAGIC 0x6d657368u /* "mesh" */
@@ -42,9 +43,43 @@ static const struct sch_field node_state_fields[] = {
 	SF(15, STR, "data_path_home", data_path_home.addr, 0),
 	SF(16, STR, "data_path_link", data_path_home.link, 0),
 	SF(17, BOOL, "moved", moved, 0),
+	SF(18, STRS, "translated", translated, 0),
 };
 SCHEMA(node_state_schema, node_state, node_state_fields);
 #undef T
+
+const char *state_data_path(const struct node_state *st)
+{
+	return st->data_path_addr && *st->data_path_addr ? st->data_path_addr : st->advertise_addr;
+}
+
+bool state_is_translated(const struct node_state *st, const char *addr)
+{
+	for (size_t i = 0; i < st->translated.n; i++)
+		if (streq(st->translated.v[i], addr))
+			return true;
+	return false;
+}
+
+void state_note_translated(struct node_state *st, const char *addr)
+{
+	if (!address_is_local(addr) && !state_is_translated(st, addr))
+		strs_add(&st->translated, addr);
+}
+
+/* A listen address says which of several links is meant; else the route towards the translated address does. */
+const char *state_on_link(const struct node_state *st, const char *addr, char out[64])
+{
+	if (state_is_translated(st, addr) && !address_is_local(addr)) {
+		bool listens = st->listen_addr && streq(addr, st->advertise_addr) &&
+		               !address_resolve(st->listen_addr, 0, true, out, NULL, NULL) && address_is_usable(out) &&
+		               !strchr(out, ':');
+		if (listens || address_towards(addr, out))
+			return out;
+	}
+	snprintf(out, 64, "%s", addr);
+	return out;
+}
 
 static int take_lock(const char *dir, struct mesh_err *err)
 {

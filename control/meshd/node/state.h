@@ -30,9 +30,18 @@ struct node_state {
 	char *announced;                        /* address:port where other managers reach this one */
 	SCH_LIST(struct wire_manager) nodes;    /* some others, with their addresses (discover.h) */
 	struct node_home advertise_home, data_path_home;
-	bool moved; /* announced has changed, and some nodes may not know */
+	bool moved;                 /* announced has changed, and some nodes may not know */
+	struct str_list translated; /* of the addresses above, those that were on no link: a router translates them */
 };
 extern const struct schema node_state_schema;
+
+/* The address at which other nodes send tunnelled packets to this one; NULL outside a swarm. */
+const char *state_data_path(const struct node_state *st);
+/* Notes an address that other nodes are told, if it is on no link. */
+void state_note_translated(struct node_state *st, const char *addr);
+bool state_is_translated(const struct node_state *st, const char *addr);
+/* The address of a link at which packets to addr arrive: addr itself, unless a router translates it. */
+const char *state_on_link(const struct node_state *st, const char *addr, char out[64]);
 
 /*
  * Makes DIR (0700), checks the format, takes the lock (held by the process). -EBUSY: "another meshd (pid N) uses

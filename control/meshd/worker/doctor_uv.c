@@ -503,7 +503,8 @@ static int open_probes(struct doctor *d, const struct sockaddr_storage *self)
 struct doctor *doctor_run(struct meshd *m, const struct str_list *args, doctor_done done, void *arg)
 {
 	struct doctor *d = XNEW(struct doctor);
-	const char *self = m->st.data_path_addr && *m->st.data_path_addr ? m->st.data_path_addr : m->st.advertise_addr;
+	char own[64];
+	const char *self = state_data_path(&m->st) ? state_on_link(&m->st, state_data_path(&m->st), own) : NULL;
 	struct sockaddr_storage sa;
 	*d = (struct doctor){ .m = m, .fd = -1, .watcher = -1, .began = clock_mono_ns(), .done = done, .arg = arg };
 	d->handles = 1;

@@ -11,6 +11,8 @@ struct network *network_new(struct meshd *m);
  * shown in /info; tasks then fail to attach.
  */
 void network_start(struct network *n);
+/* Has the address changed that a router translates this node's public one to? Then network_start is due. */
+bool network_source_changed(const struct network *n);
 /* After leaving a swarm: keeps only the node's own networks, or nothing when no container uses them. */
 void network_alone(struct network *n);
 void network_free(struct network *n, void (*cb)(void *arg), void *arg);

@@ -27,7 +27,7 @@ struct network {
 	struct dp_config config;
 	char why_not[400]; /* why dp is NULL, for error messages */
 	char driver[DP_DRIVER_TEXT];
-	char run_dir[PATH_MAX], cgroup[PATH_MAX], underlay[64];
+	char run_dir[PATH_MAX], cgroup[PATH_MAX], underlay[64], public_addr[64];
 	struct dp_host *host; /* from the latest DP_HOST report */
 	struct map published; /* "SERVICE NETWORK" -> struct dp_service that publishes ports, from the manager */
 	struct network_watcher {
@@ -231,11 +231,27 @@ static void on_opened(struct network *n)
 static void find_underlay(const struct meshd *m, char out[64])
 {
 	struct mesh_err err = { 0 };
-	const char *addr = m->st.data_path_addr && *m->st.data_path_addr ? m->st.data_path_addr : m->st.advertise_addr;
+	const char *addr = state_data_path(&m->st);
 	if (addr)
-		snprintf(out, 64, "%s", addr);
+		(void)state_on_link(&m->st, addr, out);
 	else if (address_default(out, &err) || strchr(out, ':'))
 		snprintf(out, 64, "127.0.0.1");
+}
+
+/* Where other nodes send tunnelled packets, if a router translates that to the underlay address; else "". */
+static const char *public_addr_of(const struct meshd *m)
+{
+	const char *addr = state_data_path(&m->st);
+	return addr && state_is_translated(&m->st, addr) ? addr : "";
+}
+
+bool network_source_changed(const struct network *n)
+{
+	char now[64];
+	if (!*n->public_addr || (n->dp && !n->open))
+		return false;
+	find_underlay(n->m, now);
+	return !streq(now, n->underlay) && address_is_local(now);
 }
 
 /* This node's own networks. Outside a swarm they are the whole state, hence a snapshot. */
@@ -256,6 +272,7 @@ static void configure(struct network *n, uint16_t port)
 		.run_dir = n->run_dir,
 		.cgroup = n->cgroup,
 		.data_path_addr = n->underlay,
+		.public_addr = n->public_addr,
 		.vxlan_port = port,
 		.driver = o->data_plane,
 		.key_lifetime_s = o->key_lifetime_s,
@@ -277,7 +294,8 @@ void network_start(struct network *n)
 	if (n->dp && !n->open)
 		return;
 	find_underlay(m, underlay);
-	if (n->dp && streq(underlay, n->underlay) && port == n->config.vxlan_port)
+	if (n->dp && streq(underlay, n->underlay) && streq(public_addr_of(m), n->public_addr) &&
+	    port == n->config.vxlan_port)
 		return;
 	bool again = n->dp != NULL;
 	if (again)
@@ -285,6 +303,7 @@ void network_start(struct network *n)
 	find_cgroup(n);
 	snprintf(n->run_dir, sizeof(n->run_dir), "%s", m->opt->run);
 	memcpy(n->underlay, underlay, sizeof(underlay));
+	snprintf(n->public_addr, sizeof(n->public_addr), "%s", public_addr_of(m));
 	configure(n, port);
 	n->open = false;
 	int rc = dp_open(&n->config, &n->dp, &err);

@@ -389,8 +389,7 @@ static struct md_node_description *describe(struct session *s)
 	struct meshd *m = s->m;
 	agent_describe(m->agent, d);
 	options_describe(m->opt, d);
-	str_set(&d->data_path_addr,
-	        m->st.data_path_addr && *m->st.data_path_addr ? m->st.data_path_addr : m->st.advertise_addr);
+	str_set(&d->data_path_addr, state_data_path(&m->st));
 	d->leaving = m->machine_leaves;
 	d->level = store_level_known;
 	network_describe(m->network, d);
@@ -521,7 +520,7 @@ static int manager_address(const struct node_state *st, const struct wire_manage
 	bool own = st->manager && ID_EQ(to->node, st->node) && st->listen_addr;
 	int rc = address_resolve(own ? st->listen_addr : to->addr, MESH_PORT, false, host, port, err);
 	if (!rc && own && address_is_any(host))
-		snprintf(host, 64, "%s", st->advertise_addr);
+		(void)state_on_link(st, st->advertise_addr, host);
 	return rc;
 }
 

@@ -293,11 +293,10 @@ void share_start(struct share *s)
 {
 	const struct node_state *st = &s->m->st;
 	struct mesh_err err = { 0 };
-	char at[96];
+	char at[96], own[64];
 	if (s->listener || s->stopping || s->refused)
 		return;
-	(void)net_addr_format(st->data_path_addr && *st->data_path_addr ? st->data_path_addr : st->advertise_addr,
-	                      MESH_NODE_PORT, at, sizeof(at));
+	(void)net_addr_format(state_on_link(st, state_data_path(st), own), MESH_NODE_PORT, at, sizeof(at));
 	int rc = net_listen(s->m->loop, s->m->identity, at, on_accept, s, &s->listener, &err);
 	s->refused = rc != 0;
 	if (rc)
