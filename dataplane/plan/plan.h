@@ -91,7 +91,8 @@ struct plan_in {
 	size_t n_ifaces;
 	const struct plan_host_port *host_ports; /* of the attached tasks */
 	size_t n_host_ports;
-	const struct map *down; /* task ids that ended here: no backends any more, whatever the manager knows yet */
+	const struct map *down;   /* task ids that ended here: no backends any more, whatever the manager knows yet */
+	const struct map *silent; /* ids of nodes that do not answer probes; nullable */
 	struct ebpf_network local;
 	/* Who listens there on the host itself: a process, "" when that is unknown; NULL: nobody. */
 	const char *(*taken)(void *arg, uint8_t proto, uint16_t port);

@@ -12,6 +12,7 @@
 struct candidate {
 	struct ebpf_backend b;
 	size_t share; /* whose task: index in the split */
+	bool silent;  /* its node does not answer probes */
 };
 struct build {
 	const struct dp_service *s;
@@ -77,7 +78,8 @@ static void add_part(struct build *b, const struct plan_in *in, const service_id
 			                      .local = p.local,
 			                      .weight = ep->weight ? ep->weight : 1,
 			                      .state = (enum dp_backend_state)ep->state },
-			               .share = share };
+			               .share = share,
+			               .silent = in->silent && map_has(in->silent, ep->node.s) };
 		vec_push(&b->found, x);
 	}
 }
@@ -131,6 +133,19 @@ static void keep_last(struct build *b)
 			b->found.data[i].b.state = DP_SERVING;
 }
 
+/* Tasks on silent nodes keep only their open flows, if another task takes the new ones. */
+static void avoid_silent(struct build *b)
+{
+	bool other = false;
+	for (size_t i = 0; i < b->found.len; i++) {
+		const struct candidate *c = &b->found.data[i];
+		other |= !c->silent && c->b.state == DP_SERVING && !c->b.spare;
+	}
+	for (size_t i = 0; i < b->found.len && other; i++)
+		if (b->found.data[i].silent && b->found.data[i].b.state == DP_SERVING)
+			b->found.data[i].b.state = DP_DRAINING;
+}
+
 static int backend_cmp(const void *a, const void *b)
 {
 	return memcmp(&((const struct ebpf_backend *)a)->ip, &((const struct ebpf_backend *)b)->ip,
@@ -143,6 +158,7 @@ static void finish(struct build *b)
 	keep_last(b);
 	for (size_t i = 0; i < b->found.len && b->s->split.n; i++)
 		b->found.data[i].b.spare = !weight_of(b->s, b->found.data[i].share);
+	avoid_silent(b);
 	if (b->s->local != DP_LOCAL_OFF)
 		keep_local(b);
 	if (b->s->split.n)

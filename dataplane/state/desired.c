@@ -177,6 +177,17 @@ void desired_touch_task(struct desired *d, const task_id *task, const network_id
 		replace_endpoint(d, e, e, e);
 }
 
+void desired_touch_node(struct desired *d, const node_id *node)
+{
+	MAP_FOREACH(&d->endpoints, x) {
+		const struct dp_endpoint *e = x->value;
+		if (!ID_EQ(e->node, *node))
+			continue;
+		replace_endpoint(d, e, e, e);
+		map_put(&d->dirty_nets, e->network.s, d);
+	}
+}
+
 /* ---- networks ------------------------------------------------------------------------------------ */
 
 static struct desired_net *net_of(struct desired *d, const network_id *n)
