@@ -34,7 +34,7 @@ MAY = {
     "control/manager": ["base/", "control/model/", "control/net/", "control/manager/", "dataplane/state/state.h", "dataplane/state/policy.h"],
     "control/manager/admission": ["base/", "control/model/", "control/manager/", "control/distribution/ref.h"],
     "control/distribution": ["base/", "control/model/", "control/distribution/"],
-    "control/helpers": ["base/io.h", "control/helpers/"],  # what the static mesh-shim has
+    "control/helpers": ["base/io.h", "control/helpers/", "dataplane/state/proxy_fds.h"],  # what the static mesh-shim has
     "control/helpers/registry": ["base/", "control/distribution/", "control/helpers/registry/"],
     "control/process": ["base/", "control/process/"],
     "control/image": ["base/", "control/model/", "control/distribution/", "control/helpers/", "control/process/", "control/image/"],

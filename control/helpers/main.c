@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The static binary mesh-shim is five programs, chosen by argv[0]. mesh-registry is a binary of its own. */
+/* The static binary mesh-shim is six programs, chosen by argv[0]. mesh-registry is a binary of its own. */
 #include <string.h>
 
 #include "control/helpers/files/files.h"
 #include "control/helpers/init/init.h"
 #include "control/helpers/layer/layer.h"
+#include "control/helpers/proxy/proxy.h"
 #include "control/helpers/shim/shim.h"
 #include "control/helpers/socket/keep.h"
+#include "dataplane/state/proxy_fds.h"
 
 int main(int argc, char **argv)
 {
@@ -20,5 +22,7 @@ int main(int argc, char **argv)
 		return layer_main(argc, argv);
 	if (argc == 2 && !strcmp(base, "mesh-socket"))
 		return keep_main(argv[1]);
+	if (argc == 2 && !strcmp(base, PROXY_PROGRAM))
+		return proxy_main(argv[1]);
 	return shim_main();
 }

@@ -178,3 +178,13 @@ void dp_mac_format(const uint8_t mac[6], char out[18])
 {
 	snprintf(out, 18, "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);
 }
+
+bool dp_has_ipv6(const struct str_list *addrs)
+{
+	struct ip_addr ip;
+	unsigned prefix;
+	for (size_t i = 0; i < addrs->n; i++) /* 2000::/3 or fc00::/7 */
+		if (ip_addr_parse(addrs->v[i], &ip, &prefix) == 0 && (ip.b[0] >> 5 == 1 || ip.b[0] >> 1 == 0x7e))
+			return true;
+	return false;
+}

@@ -189,3 +189,5 @@ void dp_mac_given(const uint8_t given[6], const struct ip_addr *ip, uint8_t mac[
 /* The MAC address that a container asked for. False: no address of a single interface, "02:42:ac:11:00:0a". */
 bool dp_mac_parse(const char *text, uint8_t mac[6]);
 void dp_mac_format(const uint8_t mac[6], char out[18]);
+/* Has a machine IPv6? addrs: its addresses, "2001:db8::1/64". Loopback and link-local ones do not count. */
+bool dp_has_ipv6(const struct str_list *addrs);

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * UDP. Each client has a socket of its own towards the program. Answers leave by a raw socket, because a socket bound
+ * to the program's port would keep the program from taking that port on IPv6 later.
+ */
+#include <netinet/udp.h>
+#include <search.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/queue.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "control/helpers/proxy/proxy.h"
+#include "dataplane/state/proxy_fds.h"
+
+#define IDLE_S 120
+#define FLOWS_MAX 8192 /* beyond it, the flow that has been idle longest goes */
+
+struct ends {
+	struct in6_addr client, dialled;
+	in_port_t client_port, port;
+};
+struct flow {
+	struct proxy_watch watch;
+	struct ends ends;
+	int fd;
+	int64_t used_s;
+	TAILQ_ENTRY(flow) link;
+};
+static TAILQ_HEAD(, flow) by_use = TAILQ_HEAD_INITIALIZER(by_use);
+static void *by_ends; /* tsearch(3) */
+static size_t flows;
+static char payload[65536];
+
+static int compare(const void *a, const void *b)
+{
+	return memcmp(&((const struct flow *)a)->ends, &((const struct flow *)b)->ends, sizeof(struct ends));
+}
+
+static void touch(const struct proxy *p, struct flow *f)
+{
+	f->used_s = p->now_s;
+	TAILQ_REMOVE(&by_use, f, link);
+	TAILQ_INSERT_TAIL(&by_use, f, link);
+}
+
+static void on_answer(struct proxy *p, struct proxy_watch *w, uint32_t events)
+{
+	struct flow *f = (struct flow *)w;
+	_Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct in6_pktinfo))] = { 0 };
+	const struct in6_pktinfo from = { .ipi6_addr = f->ends.dialled };
+	struct sockaddr_in6 to = { .sin6_family = AF_INET6, .sin6_addr = f->ends.client };
+	ssize_t n = recv(f->fd, payload, sizeof(payload), 0);
+	(void)events;
+	if (n < 0)
+		return;
+	struct udphdr udp = { .source = f->ends.port,
+		              .dest = f->ends.client_port,
+		              .len = htons((uint16_t)(sizeof(udp) + (size_t)n)) };
+	struct iovec parts[] = { { &udp, sizeof(udp) }, { payload, (size_t)n } };
+	struct msghdr m = { &to, sizeof(to), parts, 2, control, sizeof(control) };
+	struct cmsghdr *c = CMSG_FIRSTHDR(&m);
+	*c = (struct cmsghdr){ CMSG_LEN(sizeof(from)), IPPROTO_IPV6, IPV6_PKTINFO };
+	memcpy(CMSG_DATA(c), &from, sizeof(from));
+	(void)sendmsg(PROXY_FD_RAW, &m, 0); /* a datagram may be lost */
+	touch(p, f);
+}
+
+static bool dial(const struct proxy *p, struct flow *f)
+{
+	struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = f->ends.port, .sin_addr = p->task };
+	f->fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK, 0);
+	if (f->fd < 0)
+		return false;
+	if (!connect(f->fd, (struct sockaddr *)&to, sizeof(to)) &&
+	    !epoll_ctl(p->epoll, EPOLL_CTL_ADD, f->fd, &(struct epoll_event){ EPOLLIN, { .ptr = f } }) &&
+	    tsearch(f, &by_ends, compare))
+		return true;
+	close(f->fd);
+	return false;
+}
+
+/* The client's flow, a new one if it has none; NULL: there is no room. */
+static struct flow *flow_of(const struct proxy *p, const struct ends *ends)
+{
+	const struct flow like = { .watch.ready = on_answer, .ends = *ends };
+	struct flow **found = tfind(&like, &by_ends, compare), *f = found ? *found : malloc(sizeof(*f));
+	if (found || !f)
+		return f;
+	*f = like;
+	if (!dial(p, f)) {
+		free(f);
+		return NULL;
+	}
+	TAILQ_INSERT_TAIL(&by_use, f, link);
+	flows++;
+	return f;
+}
+
+void datagram_receive(struct proxy *p, struct proxy_watch *w, uint32_t events)
+{
+	_Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct sockaddr_in6))];
+	struct sockaddr_in6 client, dialled;
+	struct iovec part = { payload, sizeof(payload) };
+	struct msghdr m = { &client, sizeof(client), &part, 1, control, sizeof(control) };
+	ssize_t n = recvmsg(PROXY_FD_UDP, &m, 0);
+	const struct cmsghdr *c = n < 0 ? NULL : CMSG_FIRSTHDR(&m);
+	(void)w;
+	(void)events;
+	if (!c || c->cmsg_level != IPPROTO_IPV6 || c->cmsg_type != IPV6_ORIGDSTADDR)
+		return;
+	memcpy(&dialled, CMSG_DATA(c), sizeof(dialled));
+	struct flow *f =
+		flow_of(p, &(struct ends){ client.sin6_addr, dialled.sin6_addr, client.sin6_port, dialled.sin6_port });
+	if (!f)
+		return;
+	(void)send(f->fd, payload, (size_t)n, 0); /* a datagram may be lost */
+	touch(p, f);
+}
+
+bool datagram_sweep(const struct proxy *p)
+{
+	for (struct flow *f; (f = TAILQ_FIRST(&by_use)) && (flows > FLOWS_MAX || p->now_s - f->used_s >= IDLE_S);) {
+		TAILQ_REMOVE(&by_use, f, link);
+		tdelete(f, &by_ends, compare);
+		close(f->fd);
+		free(f);
+		flows--;
+	}
+	return flows;
+}

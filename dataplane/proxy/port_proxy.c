@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "dataplane/proxy/port_proxy.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/filter.h>
+#include <netinet/in.h>
+#include <netinet/udp.h>
+#include <spawn.h>
+#include <stddef.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+
+#include "base/mem.h"
+#include "dataplane/netlink/netns.h"
+#include "dataplane/nft/redirect.h"
+#include "dataplane/state/proxy_fds.h"
+
+/* ---- decisions ---- */
+
+static bool accepts(const struct sd_socks *listening, int protocol, const struct ip_addr *ip, uint32_t port)
+{
+	for (size_t i = 0; i < listening->len; i++)
+		if (listening->data[i].protocol == protocol && sd_accepts(&listening->data[i], ip, (uint16_t)port))
+			return true;
+	return false;
+}
+
+static bool has_target(const struct dp_ports *ports, const struct dp_port *p)
+{
+	for (size_t i = 0; i < ports->len; i++)
+		if (ports->data[i].protocol == p->protocol && ports->data[i].target == p->target)
+			return true;
+	return false;
+}
+
+void port_proxy_plan(const struct port_proxy_task *t, const struct dp_ports *published,
+                     const struct sd_socks *listening, struct dp_ports *out)
+{
+	for (size_t i = 0; i < published->len; i++) {
+		struct dp_port p = { .protocol = published->data[i].protocol, .target = published->data[i].target };
+		if (accepts(listening, p.protocol, &t->ip, p.target) &&
+		    !accepts(listening, p.protocol, &t->ip6, p.target) && !has_target(out, &p))
+			vec_push(out, p);
+	}
+}
+
+static bool same_targets(const struct dp_ports *a, const struct dp_ports *b)
+{
+	bool same = a->len == b->len;
+	for (size_t i = 0; i < a->len && same; i++)
+		same = a->data[i].protocol == b->data[i].protocol && a->data[i].target == b->data[i].target;
+	return same;
+}
+
+/* ---- the process ---- */
+
+static int option(int fd, int level, int name, int value)
+{
+	return setsockopt(fd, level, name, &value, sizeof(value));
+}
+
+/* A socket that gets what the rules divert; -errno. */
+static int open_diverted(int type, const struct ip_addr *ip6)
+{
+	struct sockaddr_in6 at = { .sin6_family = AF_INET6, .sin6_port = htons(PORT_PROXY_PORT) };
+	CLEAN_CLOSE int fd = socket(AF_INET6, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	memcpy(&at.sin6_addr, ip6->b, sizeof(at.sin6_addr));
+	if (fd < 0 || option(fd, IPPROTO_IPV6, IPV6_TRANSPARENT, 1) || option(fd, IPPROTO_IPV6, IPV6_V6ONLY, 1) ||
+	    option(fd, SOL_SOCKET, SO_REUSEADDR, 1) || bind(fd, (struct sockaddr *)&at, sizeof(at)))
+		return -errno;
+	if (type == SOCK_STREAM ? listen(fd, SOMAXCONN) : option(fd, IPPROTO_IPV6, IPV6_RECVORIGDSTADDR, 1))
+		return -errno;
+	return TAKE_FD(fd);
+}
+
+/* A raw socket gets a copy of every datagram, unless its filter takes none. */
+static int open_raw(void)
+{
+	struct sock_filter none = BPF_STMT(BPF_RET | BPF_K, 0);
+	const struct sock_fprog filter = { 1, &none };
+	CLEAN_CLOSE int fd = socket(AF_INET6, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, IPPROTO_UDP);
+	if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter)) ||
+	    option(fd, IPPROTO_IPV6, IPV6_CHECKSUM, offsetof(struct udphdr, check)))
+		return -errno;
+	return TAKE_FD(fd);
+}
+
+/* fds: from PROXY_FD_TCP on. Returns when the process has left a child behind. */
+static int spawn(const struct port_proxy_task *t, const int *fds)
+{
+	char name[] = PROXY_PROGRAM, ip[IP_ADDR_TEXT_MAX], *argv[] = { name, ip, NULL }, *env[] = { NULL };
+	posix_spawn_file_actions_t moves;
+	int status = 0, rc = 0;
+	pid_t pid;
+	ip_addr_format(&t->ip, ip);
+	posix_spawn_file_actions_init(&moves);
+	/* The data plane has more descriptors than PROXY_FD_MAX open, so no move overwrites one of fds. */
+	for (int to = PROXY_FD_TCP; to < PROXY_FD_MAX && !rc; to++)
+		rc = posix_spawn_file_actions_adddup2(&moves, fds[to - PROXY_FD_TCP], to);
+	for (int to = 0; to < PROXY_FD_TCP && !rc; to++)
+		rc = posix_spawn_file_actions_addopen(&moves, to, "/dev/null", O_RDWR, 0);
+	rc = rc ? rc : posix_spawn_file_actions_addclosefrom_np(&moves, PROXY_FD_MAX);
+	rc = rc ? rc : posix_spawn(&pid, t->program, &moves, NULL, argv, env);
+	posix_spawn_file_actions_destroy(&moves);
+	if (rc)
+		return -rc;
+	return waitpid(pid, &status, 0) < 0 ? -errno : status ? MESH_E_RUNTIME : 0;
+}
+
+/* The calling thread is in the task's namespace, which the process inherits. */
+static int start(const struct port_proxy_task *t, struct mesh_err *err)
+{
+	int pidfd = (int)syscall(SYS_pidfd_open, t->pid, 0), rc = pidfd < 0 ? -errno : 0;
+	const int fds[] = { open_diverted(SOCK_STREAM, &t->ip6), open_diverted(SOCK_DGRAM, &t->ip6), open_raw(),
+		            pidfd };
+	for (size_t i = 0; i < ARRAY_SIZE(fds) && !rc; i++)
+		rc = fds[i] < 0 ? fds[i] : 0;
+	rc = rc ? rc : spawn(t, fds);
+	for (size_t i = 0; i < ARRAY_SIZE(fds); i++)
+		if (fds[i] >= 0)
+			close(fds[i]);
+	return rc ? mesh_fail(err, rc, PROXY_PROGRAM " at port %d of the task", PORT_PROXY_PORT) : 0;
+}
+
+static int change(const struct port_proxy_task *t, const struct dp_ports *want, bool starts, struct mesh_err *err)
+{
+	const struct nft_diversion x = { t->table, &t->all6, want->data, want->len, t->ip6, PORT_PROXY_PORT };
+	CLEAN_CLOSE int ns = netns_open(t->pid, err);
+	int prev = ns < 0 ? ns : netns_enter(ns, err);
+	if (prev < 0)
+		return prev;
+	int rc = starts ? start(t, err) : 0;
+	rc = rc ? rc : nft_divert(&x, err);
+	netns_leave(prev);
+	return rc;
+}
+
+int port_proxy_apply(struct port_proxy *have, const struct port_proxy_task *t, const struct dp_ports *published,
+                     const struct sd_socks *listening, struct mesh_err *err)
+{
+	struct dp_ports want = { 0 };
+	port_proxy_plan(t, published, listening, &want);
+	bool runs = accepts(listening, IPPROTO_TCP, &t->ip6, PORT_PROXY_PORT), starts = want.len && !runs;
+	bool stands = have->known ? same_targets(&have->ports, &want) : !runs;
+	int rc = stands && !starts ? 0 : change(t, &want, starts, err);
+	vec_fini(&have->ports);
+	*have = (struct port_proxy){ .known = !rc, .ports = want };
+	return rc;
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   IPv6 clients of a program that listens on IPv4 only. Rules in the task's network namespace give them to a
+ *         process mesh-proxy there (docs/decisions/0042-ports-on-ipv6-and-on-addresses.md).
+ * Life:   the rules stay with the namespace, and the process with the task. A daemon that starts finds the process by
+ *         its listening socket.
+ * Thread: the data plane's. A change blocks for some milliseconds.
+ */
+#pragma once
+
+#include "dataplane/netlink/sockdiag.h"
+
+/* Where mesh-proxy listens. IANA has not assigned this port. */
+#define PORT_PROXY_PORT 12
+
+struct dp_ports VEC(struct dp_port);
+
+struct port_proxy_task {
+	const char *program;    /* path of mesh-shim */
+	const char *table;      /* name of its nftables table */
+	pid_t pid;              /* of its shim */
+	struct ip_addr ip, ip6; /* of the interface that published ports lead to */
+	struct ip_addrs all6;   /* of all its interfaces */
+};
+
+/* What is in force for one task. All zero: unknown, as after a start. */
+struct port_proxy {
+	bool known;
+	struct dp_ports ports; /* only protocol and target are set */
+};
+
+/* Appends those of the published ports whose target has a listener on IPv4 and none on IPv6, each target once. Pure. */
+void port_proxy_plan(const struct port_proxy_task *t, const struct dp_ports *published,
+                     const struct sd_socks *listening, struct dp_ports *out);
+/* Makes mesh-proxy serve the ports that need it, and no others. */
+int port_proxy_apply(struct port_proxy *have, const struct port_proxy_task *t, const struct dp_ports *published,
+                     const struct sd_socks *listening, struct mesh_err *err) MESH_MUST_CHECK;
