@@ -243,6 +243,19 @@ static int run_prune(struct cli *c, struct mesh_err *err)
 	return 0;
 }
 
+static int run_update(struct cli *c, struct mesh_err *err)
+{
+	CLEAN_FREE char *net = url_dup(c->args[0]);
+	JSON_CLEAN body = json_pack("{s:b}", "EnableIPv6", flag_bool(c, "ipv6"));
+
+	if (!flag_given(c, "ipv6"))
+		return mesh_fail(err, MESH_E_USAGE, "nothing to change: give --ipv6 or --ipv6=false");
+	int rc = api_post(c, body, NULL, err, "/_mesh/networks/%s/update", net);
+	if (rc >= 0)
+		printf("%s\n", c->args[0]);
+	return rc;
+}
+
 static int run_connect(struct cli *c, struct mesh_err *err)
 {
 	CLEAN_FREE char *net = url_dup(c->args[0]);
@@ -289,6 +302,10 @@ static const struct flag create_flags[] = {
 	{ "subnet", 0, F_LIST, "strings", NULL, "Subnet in CIDR format that represents a network segment" },
 };
 
+static const struct flag update_flags[] = {
+	{ "ipv6", 0, F_BOOL, NULL, NULL, "Publish ports on IPv6 too, or with =false on IPv4 only" },
+};
+
 static const struct flag ls_flags[] = {
 	{ "filter", 'f', F_LIST, "filter", NULL, "Provide filter values (e.g. \"driver=bridge\")" },
 	{ "format", 0, F_STR, NULL, NULL, "'table', 'table TEMPLATE', 'json' or a Go template" },
@@ -330,6 +347,17 @@ static const struct command sub_create = {
 	.example = "  meshctl network create -d overlay --subnet 10.77.0.0/24 backend\n"
 		   "  meshctl network create -d overlay --ipv6 --subnet 2001:db8:7::/64 --opt mesh.routed=true six\n"
 		   "  meshctl network create -d overlay --opt mesh.default=deny strict   # see mesh.allow.from",
+};
+static const struct command sub_update = {
+	.name = "update",
+	.usage = "NETWORK",
+	.summary = "Turn IPv6 of the ingress network on or off while services run",
+	FLAGS(update_flags),
+	.run = run_update,
+	.min = 1,
+	.max = 1,
+	.comp = "network",
+	.example = "  meshctl network update --ipv6 ingress",
 };
 static const struct command sub_ls = {
 	.name = "ls",
@@ -392,8 +420,8 @@ static const struct command sub_disconnect = {
 	.example = "  meshctl network disconnect backend 0ae439a8ed7d",
 };
 
-static const struct command *const subs[] = { &sub_connect, &sub_create, &sub_disconnect, &sub_inspect,
-	                                      &sub_ls,      &sub_prune,  &sub_rm,         NULL };
+static const struct command *const subs[] = { &sub_connect, &sub_create, &sub_disconnect, &sub_inspect, &sub_ls,
+	                                      &sub_prune,   &sub_rm,     &sub_update,     NULL };
 const struct command cmd_network = {
 	.name = "network",
 	.summary = "Manage networks",

@@ -38,6 +38,7 @@ static const struct route routes[] = {
 	{ "GET", "/_mesh/nodes/{}", api_mesh_node_inspect, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/services/{}", api_mesh_service_inspect, R_MANAGER | R_READ_ONLY },
 	{ "POST", "/_mesh/services/{}/rebalance", api_mesh_service_rebalance, R_MANAGER },
+	{ "POST", "/_mesh/networks/{}/update", api_mesh_network_update, R_MANAGER },
 	{ "GET", "/_mesh/swarm/backup", api_mesh_backup, R_MANAGER },
 	{ "POST", "/_mesh/swarm/restore", api_mesh_restore, R_BODY },
 

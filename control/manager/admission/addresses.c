@@ -78,7 +78,7 @@ static int check_room(const struct store *s, const struct md_service_spec *spec,
 	return 0;
 }
 
-/* Translating an IPv6 client to IPv4 would hide it from the task, so its tasks need IPv6 on the ingress network. */
+/* Published ports have IPv6 only if the ingress network has. */
 static void check_ipv6(const struct store *s, const struct md_service_spec *spec, struct str_list *warnings)
 {
 	static const char *const ranges[] = { "mesh.publish.sources", "mesh.publish.addresses" };
@@ -93,8 +93,7 @@ static void check_ipv6(const struct store *s, const struct md_service_spec *spec
 	}
 	if (wanted && missing)
 		strs_add(warnings, "published ports answer by IPv4 only, because the ingress network has no IPv6. To "
-		                   "change that, remove it while no service publishes a port, then: meshctl network "
-		                   "create -d overlay --ingress --ipv6 ingress");
+		                   "change that: meshctl network update --ipv6 ingress");
 }
 
 int admission_check_addresses(const struct store *s, const struct md_service_spec *spec, const char *self,

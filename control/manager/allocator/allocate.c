@@ -336,6 +336,18 @@ static void put_config6(struct md_network *n, const struct ip_addr *net6, unsign
 	str_set(&c->gateway, ip_addr_format(&gateway, text));
 }
 
+void alloc_network_ipv6(const struct alloc *a, struct md_network *n, bool on)
+{
+	struct ip_addr net6;
+	n->spec.ipv6_enabled = on;
+	while (!on && n->ipam.configs.n > 1)
+		sch_clear(&md_ipam_config_schema, &n->ipam.configs.v[--n->ipam.configs.n]);
+	if (!on)
+		return;
+	pick_net6(a, n->meta.id, &net6);
+	put_config6(n, &net6, 64);
+}
+
 int alloc_network(struct alloc *a, struct md_network *n, struct mesh_err *err)
 {
 	const struct md_ipam_config *asked = asked_config(&n->spec, false);

@@ -46,6 +46,8 @@ void alloc_task_del(struct alloc *a, const char *id);
 bool alloc_network_ours(const struct md_network_spec *spec);
 /* Fills vni and ipam (subnet, gateway). MESH_E_EXHAUSTED, MESH_E_CONFLICT, MESH_E_INVALID. */
 int alloc_network(struct alloc *a, struct md_network *n, struct mesh_err *err) MESH_MUST_CHECK;
+/* Gives a network that has its IPv4 subnet an unused IPv6 prefix, or takes that away. */
+void alloc_network_ipv6(const struct alloc *a, struct md_network *n, bool on);
 /* Does the service have all it needs, so that alloc_service would change nothing? Cheap. */
 bool alloc_service_done(const struct alloc *a, const struct md_service *s);
 /* Makes endpoint match the spec. Keeps ports and VIPs that still fit. */

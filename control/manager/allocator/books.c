@@ -312,7 +312,7 @@ static void net_shape(struct anet *n, const struct md_network *o)
 {
 	const struct md_ipam_config *c = o->ipam.configs.n ? &o->ipam.configs.v[0] : NULL;
 	struct cidr subnet = { 0 }, range;
-	if (o->spec.ipv6_enabled && ip_addr_parse_net6(md_network_subnet6(o), &n->net6, &n->bits6))
+	if (!o->spec.ipv6_enabled || ip_addr_parse_net6(md_network_subnet6(o), &n->net6, &n->bits6))
 		n->net6 = (struct ip_addr){ 0 };
 	n->no4 = o->spec.ipv4_disabled;
 	if (!c || cidr_parse(c->subnet, &subnet) || !subnet.bits)
