@@ -165,6 +165,7 @@ static void on_look(uv_timer_t *t)
 		reconnect(m);
 	else if (m->st.moved && m->manager && manager_leads(m->manager))
 		call_nodes(mv, m->manager);
+	share_retry(m->share);
 }
 
 struct move *move_open(struct meshd *m)

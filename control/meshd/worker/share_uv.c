@@ -68,7 +68,7 @@ struct share {
 	struct map nodes; /* node id -> struct place */
 	struct VEC(struct serving *) serving;
 	struct VEC(struct fetch *) fetches;
-	bool refused;           /* the listener could not be opened */
+	int refused;            /* why the listener could not be opened, or 0 */
 	bool stopping, closing; /* closing: the listener */
 	void (*stopped)(void *arg);
 	void *stopped_arg;
@@ -289,25 +289,38 @@ static int on_accept(void *arg, const struct net_peer *peer, const struct net_co
 	return 0;
 }
 
-void share_start(struct share *s)
+static void listen_now(struct share *s)
 {
 	const struct node_state *st = &s->m->st;
 	struct mesh_err err = { 0 };
 	char at[96], own[64];
-	if (s->listener || s->stopping || s->refused)
-		return;
 	(void)net_addr_format(state_on_link(st, state_data_path(st), own), MESH_NODE_PORT, at, sizeof(at));
 	int rc = net_listen(s->m->loop, s->m->identity, at, on_accept, s, &s->listener, &err);
-	s->refused = rc != 0;
-	if (rc)
+	if (rc && rc != s->refused)
 		log_warn("other nodes cannot fetch images from this one reason=\"%s\"", mesh_err_text(&err, rc));
+	else if (!rc && s->refused)
+		log_info("this node has its address, other nodes can fetch images from it at=%s", at);
+	s->refused = rc;
+}
+
+void share_start(struct share *s)
+{
+	if (!s->listener && !s->stopping && !s->refused)
+		listen_now(s);
+}
+
+/* A port that another program has is left to it, also while that restarts. */
+void share_retry(struct share *s)
+{
+	if (s->refused == -EADDRNOTAVAIL)
+		listen_now(s);
 }
 
 void share_moved(struct share *s)
 {
 	if (s->listener)
 		net_listener_close(TAKE(s->listener), NULL, NULL);
-	s->refused = false;
+	s->refused = 0;
 	share_start(s);
 }
 
@@ -589,7 +602,7 @@ void share_stop(struct share *s, void (*cb)(void *arg), void *arg)
 	s->stopping = true;
 	s->stopped = cb;
 	s->stopped_arg = arg;
-	s->refused = false;
+	s->refused = 0;
 	for (size_t i = 0; i < s->serving.len; i++)
 		if (s->serving.data[i]->conn)
 			net_close(s->serving.data[i]->conn, &err);
