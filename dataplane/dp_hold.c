@@ -39,39 +39,6 @@ static void mac_of(uint32_t ifindex, uint8_t mac[6])
 		mac[2 + i] = (uint8_t)(ifindex >> (24 - 8 * i));
 }
 
-static int make_device(struct dp *d, struct kern_link *near, struct kern_link *far, struct mesh_err *err)
-{
-	char a[IFNAMSIZ], b[IFNAMSIZ];
-	snprintf(a, sizeof(a), "%shold", d->name);
-	snprintf(b, sizeof(b), "%sheld", d->name);
-	CLEAN_CLOSE int ns = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
-	if (ns < 0)
-		return mesh_fail(err, -errno, "open /proc/thread-self/ns/net");
-	int rc = kern_link_get(d->wire.k, a, near);
-	if (rc == -ENODEV) {
-		struct kern_veth v = { .name = a, .peer_name = b, .mtu = 1500, .peer_ns = ns };
-		mac_of(0, v.mac);
-		mac_of(0, v.peer_mac);
-		v.mac[5] = 0xfe;
-		v.peer_mac[5] = 0xff;
-		rc = kern_veth_add(d->wire.k, &v);
-		rc = rc ? rc : kern_link_get(d->wire.k, a, near);
-	}
-	rc = rc ? rc : kern_link_get(d->wire.k, b, far);
-	/* Neither end has an address of its own, and the far one no IPv6. A kernel without IPv6 has no such files. */
-	const char *const conf[][3] = { { a, "addr_gen_mode", "1" },
-		                        { a, "disable_ipv6", "0" },
-		                        { b, "disable_ipv6", "1" } };
-	for (size_t i = 0; i < ARRAY_SIZE(conf); i++) {
-		char path[64];
-		snprintf(path, sizeof(path), "net/ipv6/conf/%s/%s", conf[i][0], conf[i][1]);
-		(void)!sysctl_set(path, conf[i][2]);
-	}
-	rc = rc ? rc : kern_link_up(d->wire.k, near->ifindex, 1500);
-	rc = rc ? rc : kern_link_up(d->wire.k, far->ifindex, 1500);
-	return rc ? mesh_fail(err, rc, "devices %s and %s", a, b) : 0;
-}
-
 /* The nft driver says by the next hop's address where a packet came from. */
 static int name_way(struct dp *d, int ifindex, enum hold_from from, bool six)
 {
@@ -113,15 +80,17 @@ static int open_sockets(struct dp *d, struct dp_hold *o, int far, struct mesh_er
 static int hold_open(struct dp *d, struct mesh_err *err)
 {
 	struct dp_hold *o = d->hold;
-	struct kern_link near, far;
-	int rc = make_device(d, &near, &far, err);
-	rc = rc ? rc : name_ways(d, near.ifindex);
-	rc = rc ? rc : open_sockets(d, o, far.ifindex, err);
+	struct kern_link ends[2];
+	char near[IFNAMSIZ], far[IFNAMSIZ];
+	snprintf(far, sizeof(far), "%sheld", d->name);
+	int rc = wire_pair(&d->wire, dp_hold_device(d, near), far, 1500, ends, err);
+	rc = rc ? rc : name_ways(d, ends[0].ifindex);
+	rc = rc ? rc : open_sockets(d, o, ends[1].ifindex, err);
 	if (rc)
 		return rc;
-	o->ifindex = near.ifindex;
+	o->ifindex = ends[0].ifindex;
 	if (d->drv->hold)
-		d->drv->hold(d, near.ifindex);
+		d->drv->hold(d, ends[0].ifindex);
 	return 0;
 }
 

@@ -18,6 +18,8 @@ void wire_name(struct wire *w)
 	snprintf(w->vxlan_name, sizeof(w->vxlan_name), "%svx", w->mark);
 	snprintf(w->wireguard_name[0], IFNAMSIZ, "%swg", w->mark);
 	snprintf(w->wireguard_name[1], IFNAMSIZ, "%swg2", w->mark);
+	snprintf(w->firewall_name[0], IFNAMSIZ, "%sfw", w->mark);
+	snprintf(w->firewall_name[1], IFNAMSIZ, "%sfwin", w->mark);
 }
 
 void wire_host_name(const struct wire *w, const char *task, const char *network, char out[IFNAMSIZ])
@@ -47,7 +49,8 @@ bool wire_is_veth(const struct wire *w, const struct kern_link *l)
 bool wire_is_own(const struct wire *w, const char *name)
 {
 	return strcmp(name, w->vxlan_name) == 0 || strcmp(name, w->wireguard_name[0]) == 0 ||
-	       strcmp(name, w->wireguard_name[1]) == 0 || is_veth_name(w, name);
+	       strcmp(name, w->wireguard_name[1]) == 0 || is_veth_name(w, name) ||
+	       strcmp(name, w->firewall_name[0]) == 0 || strcmp(name, w->firewall_name[1]) == 0;
 }
 
 /* One sysctl of one device, of the namespace the thread is in. */
@@ -169,6 +172,27 @@ int wire_node(struct wire *w, uint16_t port, uint32_t mtu, struct mesh_err *err)
 	if (rc)
 		return mesh_fail(err, rc, "link lo");
 	return vxlan(w, port, mtu, err);
+}
+
+int wire_pair(struct wire *w, const char *first, const char *second, uint32_t mtu, struct kern_link ends[2],
+              struct mesh_err *err)
+{
+	CLEAN_CLOSE int ns = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
+	if (ns < 0)
+		return mesh_fail(err, -errno, "open /proc/thread-self/ns/net");
+	int rc = kern_link_get(w->k, first, &ends[0]);
+	if (rc == -ENODEV) {
+		struct kern_veth v = { first, second, { 0x02, 0x48, [5] = 0xfe }, { 0x02, 0x48, [5] = 0xff }, mtu, ns };
+		rc = kern_veth_add(w->k, &v);
+		rc = rc ? rc : kern_link_get(w->k, first, &ends[0]);
+	}
+	rc = rc ? rc : kern_link_get(w->k, second, &ends[1]);
+	conf("ipv6", first, "addr_gen_mode", "1"); /* none */
+	conf("ipv6", first, "disable_ipv6", "0");
+	conf("ipv6", second, "disable_ipv6", "1");
+	for (int i = 0; i < 2 && !rc; i++)
+		rc = kern_link_up(w->k, ends[i].ifindex, mtu);
+	return rc ? mesh_fail(err, rc, "devices %s and %s", first, second) : 0;
 }
 
 /* ---- tasks --------------------------------------------------------------------------------------- */

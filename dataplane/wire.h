@@ -17,8 +17,9 @@ struct wire {
 	struct kern *k; /* in the node's namespace */
 	const char *mark;
 	char vxlan_name[IFNAMSIZ], wireguard_name[2][IFNAMSIZ];
-	int conf6;      /* /proc/sys/net/ipv6/conf of the node's namespace; 0: not open */
-	bool forwards6; /* wire_forward6() has been called */
+	char firewall_name[2][IFNAMSIZ]; /* a veth pair: out, and in again (dp_firewall.c) */
+	int conf6;                       /* /proc/sys/net/ipv6/conf of the node's namespace; 0: not open */
+	bool forwards6;                  /* wire_forward6() has been called */
 };
 
 /* One interface of a task. */
@@ -49,6 +50,12 @@ bool wire_is_own(const struct wire *w, const char *link_name);
 
 /* The VXLAN device, made when absent, up; and the node's sysctls. Returns its ifindex or an error. */
 int wire_node(struct wire *w, uint16_t port, uint32_t mtu, struct mesh_err *err) MESH_MUST_CHECK;
+/*
+ * A veth pair within the node's namespace, made when absent, up. The kernel can route both protocols out of the first
+ * end; neither end has an address.
+ */
+int wire_pair(struct wire *w, const char *first, const char *second, uint32_t mtu, struct kern_link ends[2],
+              struct mesh_err *err) MESH_MUST_CHECK;
 /* Lets the kernel route IPv6 packets through the VXLAN device, or not. */
 void wire_tunnel6(struct wire *w, bool on);
 /* All interfaces of a task whose namespace is ns. On an error nothing new is left. */
