@@ -1,95 +1,297 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/netlink/legacy.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/socket.h>
 #include <linux/netfilter.h>
 #include <linux/netfilter/xt_mark.h>
 #include <linux/netfilter_ipv4/ip_tables.h>
+#include <linux/netfilter_ipv6/ip6_tables.h>
 
 #include "base/mem.h"
 
-#define TABLE "filter"
 #define ENTRIES_MAX (64u << 20)
-#define VERDICT(code) (-(code)-1) /* as a standard target has it */
+#define LOCK "/run/xtables.lock"
 
-/* The entry at an offset, if it is valid and whole; else NULL. */
-static const struct ipt_entry *entry_at(const uint8_t *p, size_t n, size_t at)
+/* The protocols differ in their entries alone. The numbers of the socket options are the same, too. */
+_Static_assert(sizeof(struct ipt_getinfo) == sizeof(struct ip6t_getinfo) &&
+                       sizeof(struct ipt_get_entries) == sizeof(struct ip6t_get_entries) &&
+                       sizeof(struct ipt_replace) == sizeof(struct ip6t_replace) && LEGACY_HOOKS == NF_INET_NUMHOOKS &&
+                       IPT_BASE_CTL == IP6T_BASE_CTL && IPT_INV_VIA_OUT == IP6T_INV_VIA_OUT,
+               "one form of requests");
+static const struct layout {
+	size_t size, head; /* of an entry without matches; of its addresses and devices */
+	size_t out, out_mask, inverted, target_at, next_at;
+	int level;
+} layouts[2] = {
+#define LAYOUT(entry, ip)                                                                                              \
+	sizeof(struct entry), sizeof(((struct entry *)0)->ip), offsetof(struct entry, ip.outiface),                    \
+		offsetof(struct entry, ip.outiface_mask), offsetof(struct entry, ip.invflags),                         \
+		offsetof(struct entry, target_offset), offsetof(struct entry, next_offset)
+	{ LAYOUT(ipt_entry, ip), IPPROTO_IP },
+	{ LAYOUT(ip6t_entry, ipv6), IPPROTO_IPV6 },
+#undef LAYOUT
+};
+
+/* ---- entries ------------------------------------------------------------------------------------- */
+
+static size_t u16_at(const uint8_t *p)
 {
-	const struct ipt_entry *e = (const void *)(p + at);
-	if (at % __alignof__(*e) || at > n || n - at < sizeof(*e) || e->next_offset > n - at ||
-	    e->next_offset < sizeof(*e) || e->target_offset < sizeof(*e) || e->target_offset % __alignof__(*e) ||
-	    e->target_offset + sizeof(struct xt_entry_target) > e->next_offset)
-		return NULL;
-	return e;
+	uint16_t n;
+	memcpy(&n, p, sizeof(n));
+	return n;
 }
 
-/* 0: it is no verdict. */
-static int verdict_of(const struct ipt_entry *e)
+/* Takes the device to leave by out of a copy of an entry's head. */
+static void take_out(const struct layout *l, uint8_t *head, struct legacy_entry *out)
 {
-	const struct xt_standard_target *t = (const void *)((const uint8_t *)e + e->target_offset);
-	if (t->target.u.user.name[0] || e->target_offset + sizeof(*t) > e->next_offset)
-		return 0;
-	return t->verdict;
+	size_t n = strnlen((const char *)head + l->out, IFNAMSIZ - 1);
+	if (!n || (head[l->inverted] & IPT_INV_VIA_OUT))
+		return;
+	snprintf(out->out, sizeof(out->out), "%.*s%s", (int)strcspn((const char *)head + l->out, "+"),
+	         (const char *)head + l->out, head[l->out_mask + n] ? "" : "+");
+	memset(head + l->out, 0, IFNAMSIZ);
+	memset(head + l->out_mask, 0, IFNAMSIZ);
 }
 
-/* Does the rule match all packets, or all with this mark? */
-static bool takes(const struct ipt_entry *e, uint32_t mark)
+static bool has_matches(const uint8_t *p, size_t n)
 {
-	static const struct ipt_ip any;
-	const struct xt_entry_match *m = (const void *)e->elems;
-	const struct xt_mark_mtinfo1 *info = (const void *)m->data;
-	if (memcmp(&e->ip, &any, sizeof(any)) != 0)
+	for (struct xt_entry_match m; n; p += m.u.match_size, n -= m.u.match_size) {
+		if (n < sizeof(m))
+			return true;
+		memcpy(&m, p, sizeof(m));
+		if (m.u.match_size < sizeof(m) || m.u.match_size > n ||
+		    strncmp(m.u.user.name, "comment", sizeof(m.u.user.name)) != 0)
+			return true;
+	}
+	return false;
+}
+
+bool legacy_entry_get(const struct legacy_table *t, size_t at, struct legacy_entry *out)
+{
+	static const uint8_t any[sizeof(struct ip6t_entry)];
+	const struct layout *l = &layouts[t->six];
+	uint8_t head[sizeof(any)] = { 0 };
+	struct xt_entry_target target;
+	if (at > t->size || t->size - at < l->size)
 		return false;
-	if (e->target_offset == sizeof(*e))
+	const uint8_t *e = t->entries + at;
+	size_t target_at = u16_at(e + l->target_at), size = u16_at(e + l->next_at), data = target_at + sizeof(target);
+	if (size > t->size - at || target_at < l->size || data > size)
+		return false;
+	*out = (struct legacy_entry){ .next = at + size };
+	memcpy(head, e, l->head);
+	take_out(l, head, out);
+	out->conditional = memcmp(head, any, l->head) != 0 || has_matches(e + l->size, target_at - l->size);
+	memcpy(&target, e + target_at, sizeof(target));
+	memcpy(out->target, target.u.user.name, sizeof(target.u.user.name));
+	if (streq(out->target, XT_ERROR_TARGET))
+		memcpy(out->chain, e + data,
+		       size - data < XT_FUNCTION_MAXNAMELEN ? size - data : XT_FUNCTION_MAXNAMELEN);
+	if (*out->target)
 		return true;
-	return e->target_offset >= sizeof(*e) + sizeof(*m) + sizeof(*info) &&
-	       m->u.user.match_size == e->target_offset - sizeof(*e) &&
-	       strncmp(m->u.user.name, "mark", sizeof(m->u.user.name)) == 0 && m->u.user.revision == 1 &&
-	       ((mark & info->mask) == info->mark) != info->invert;
-}
-
-bool legacy_decode(const void *entries, size_t n, size_t first, size_t last, uint32_t mark)
-{
-	const struct ipt_entry *e = entry_at(entries, n, last);
-	if (!e || verdict_of(e) != VERDICT(NF_DROP))
+	if (size - data < sizeof(out->verdict))
 		return false;
-	for (size_t at = first; at < last && (e = entry_at(entries, n, at)); at += e->next_offset)
-		if (verdict_of(e) == VERDICT(NF_ACCEPT) && takes(e, mark))
-			return false;
+	memcpy(&out->verdict, e + data, sizeof(out->verdict));
 	return true;
 }
 
+/* ---- reading ------------------------------------------------------------------------------------- */
+
+void legacy_table_fini(struct legacy_table *t)
+{
+	free(t->entries);
+	*t = (struct legacy_table){ 0 };
+}
+
 /* Asking for a table that is not there would make one. */
-static bool is_there(void)
+static bool is_there(bool six, const char *table)
 {
 	char name[XT_TABLE_MAXNAMELEN + 2];
 	bool found = false;
-	FILE *f = fopen("/proc/thread-self/net/ip_tables_names", "re");
-	while (f && !found && fgets(name, sizeof(name), f))
-		found = strcmp(name, TABLE "\n") == 0;
+	FILE *f = fopen(six ? "/proc/thread-self/net/ip6_tables_names" : "/proc/thread-self/net/ip_tables_names", "re");
+	while (f && !found && fgets(name, sizeof(name), f)) {
+		name[strcspn(name, "\n")] = '\0';
+		found = streq(name, table);
+	}
 	if (f)
 		fclose(f);
 	return found;
 }
 
-bool legacy_drops(uint32_t mark)
+static int open_socket(bool six)
 {
-	struct ipt_getinfo info = { .name = TABLE };
+	return socket(six ? AF_INET6 : AF_INET, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_RAW);
+}
+
+int legacy_read(bool six, const char *name, struct legacy_table *out)
+{
+	struct ipt_getinfo info = { 0 };
 	socklen_t len = sizeof(info);
-	if (!is_there())
-		return false;
-	CLEAN_CLOSE int fd = socket(AF_INET, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_RAW);
-	if (fd < 0 || getsockopt(fd, IPPROTO_IP, IPT_SO_GET_INFO, &info, &len) || info.size > ENTRIES_MAX)
-		return false;
+	if (!is_there(six, name))
+		return -ENOENT;
+	snprintf(info.name, sizeof(info.name), "%s", name);
+	CLEAN_CLOSE int fd = open_socket(six);
+	if (fd < 0 || getsockopt(fd, layouts[six].level, IPT_SO_GET_INFO, &info, &len))
+		return -errno;
+	if (info.size > ENTRIES_MAX)
+		return -E2BIG;
 	len = (socklen_t)(sizeof(struct ipt_get_entries) + info.size);
 	CLEAN_FREE struct ipt_get_entries *all = xcalloc(1, len);
-	memcpy(all->name, TABLE, sizeof(TABLE));
+	memcpy(all->name, info.name, sizeof(all->name));
 	all->size = info.size;
-	if (getsockopt(fd, IPPROTO_IP, IPT_SO_GET_ENTRIES, all, &len))
+	if (getsockopt(fd, layouts[six].level, IPT_SO_GET_ENTRIES, all, &len))
+		return -errno;
+	*out = (struct legacy_table){
+		.six = six, .hooks = info.valid_hooks, .count = info.num_entries, .size = info.size
+	};
+	memcpy(out->name, info.name, sizeof(out->name));
+	memcpy(out->first, info.hook_entry, sizeof(out->first));
+	memcpy(out->last, info.underflow, sizeof(out->last));
+	out->entries = xmemdup(all->entrytable, info.size);
+	return 0;
+}
+
+/* ---- writing ------------------------------------------------------------------------------------- */
+
+int legacy_lock(void)
+{
+	CLEAN_CLOSE int fd = open(LOCK, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+	return fd < 0 || flock(fd, LOCK_EX | LOCK_NB) ? -errno : TAKE_FD(fd);
+}
+
+/* Entries that take the place of others; one of the two lengths is zero. */
+struct splice {
+	size_t at, removed;
+	const uint8_t *added;
+	size_t added_len;
+};
+
+static uint32_t moved(const struct splice *s, size_t offset)
+{
+	return (uint32_t)(offset > s->at ? offset + s->added_len - s->removed : offset);
+}
+
+/* Corrects the jumps among the spliced entries. Returns how many entries come before the splice. */
+static size_t move_jumps(const struct legacy_table *spliced, const struct splice *s)
+{
+	struct legacy_entry e;
+	size_t before = 0;
+	for (size_t at = 0; legacy_entry_get(spliced, at, &e); at = e.next) {
+		uint8_t *p = spliced->entries + at;
+		before += at < s->at;
+		if (*e.target || e.verdict < 0)
+			continue;
+		int to = (int)moved(s, (size_t)e.verdict);
+		memcpy(p + u16_at(p + layouts[spliced->six].target_at) + sizeof(struct xt_entry_target), &to,
+		       sizeof(to));
+	}
+	return before;
+}
+
+/* A new table counts from zero. r has the counters of t; before: the number of entries before the splice. */
+static int keep_counters(int fd, const struct legacy_table *t, const struct ipt_replace *r, size_t before)
+{
+	size_t len = sizeof(struct xt_counters_info) + r->num_entries * sizeof(struct xt_counters);
+	CLEAN_FREE struct xt_counters_info *all = xcalloc(1, len);
+	memcpy(all->name, r->name, sizeof(all->name));
+	all->num_counters = r->num_entries;
+	for (size_t i = 0; i < t->count; i++)
+		if (i != before || r->num_entries > t->count)
+			all->counters[i < before ? i : i + r->num_entries - t->count] = r->counters[i];
+	return setsockopt(fd, layouts[t->six].level, IPT_SO_SET_ADD_COUNTERS, all, (socklen_t)len) ? -errno : 0;
+}
+
+static int replace(const struct legacy_table *t, const struct splice *s)
+{
+	size_t size = t->size + s->added_len - s->removed;
+	CLEAN_FREE struct ipt_replace *r = xcalloc(1, sizeof(*r) + size);
+	CLEAN_FREE struct xt_counters *old = xcalloc(t->count, sizeof(*old));
+	struct legacy_table spliced = { .six = t->six, .size = (uint32_t)size, .entries = (uint8_t *)(r + 1) };
+	memcpy(spliced.entries, t->entries, s->at);
+	if (s->added)
+		memcpy(spliced.entries + s->at, s->added, s->added_len);
+	memcpy(spliced.entries + s->at + s->added_len, t->entries + s->at + s->removed, t->size - s->at - s->removed);
+	size_t before = move_jumps(&spliced, s);
+	memcpy(r->name, t->name, sizeof(r->name));
+	r->valid_hooks = t->hooks;
+	r->num_entries = s->added ? t->count + 1 : t->count - 1;
+	r->size = spliced.size;
+	r->num_counters = t->count;
+	r->counters = old;
+	for (size_t h = 0; h < LEGACY_HOOKS; h++) {
+		r->hook_entry[h] = moved(s, t->first[h]);
+		r->underflow[h] = t->last[h] == s->at ? (uint32_t)(s->at + s->added_len) : moved(s, t->last[h]);
+	}
+	CLEAN_CLOSE int fd = open_socket(t->six);
+	if (fd < 0 || setsockopt(fd, layouts[t->six].level, IPT_SO_SET_REPLACE, r, (socklen_t)(sizeof(*r) + size)))
+		return -errno;
+	return keep_counters(fd, t, r, before);
+}
+
+int legacy_insert(const struct legacy_table *t, size_t at, const char *out, int verdict)
+{
+	const struct layout *l = &layouts[t->six];
+	const struct xt_standard_target target = { .target.u.target_size = sizeof(target), .verdict = verdict };
+	uint8_t e[sizeof(struct ip6t_entry) + sizeof(target)] = { 0 };
+	uint16_t target_at = (uint16_t)l->size, size = (uint16_t)(l->size + sizeof(target));
+	size_t n = strlen(out);
+	if (!n || n >= IFNAMSIZ || at >= t->size)
+		return -EINVAL;
+	memcpy(e + l->out, out, n);
+	memset(e + l->out_mask, 0xff, out[n - 1] == '+' ? n - 1 : n + 1);
+	memcpy(e + l->target_at, &target_at, sizeof(target_at));
+	memcpy(e + l->next_at, &size, sizeof(size));
+	memcpy(e + target_at, &target, sizeof(target));
+	return replace(t, &(struct splice){ .at = at, .added = e, .added_len = size });
+}
+
+int legacy_delete(const struct legacy_table *t, size_t at)
+{
+	struct legacy_entry e;
+	return legacy_entry_get(t, at, &e) ? replace(t, &(struct splice){ .at = at, .removed = e.next - at }) : -EINVAL;
+}
+
+/* ---- the tasks' way out -------------------------------------------------------------------------- */
+
+/* Does the whole entry at an offset match all packets with this mark, by its only match? */
+static bool takes_mark(const struct legacy_table *t, size_t at, uint32_t mark)
+{
+	static const uint8_t any[sizeof(struct ip6t_entry)];
+	const struct layout *l = &layouts[t->six];
+	const uint8_t *e = t->entries + at;
+	size_t n = u16_at(e + l->target_at) - l->size;
+	struct xt_entry_match m;
+	struct xt_mark_mtinfo1 info;
+	if (memcmp(e, any, l->head) != 0 || n < sizeof(m) + sizeof(info))
 		return false;
-	return legacy_decode(all->entrytable, info.size, info.hook_entry[NF_INET_FORWARD],
-	                     info.underflow[NF_INET_FORWARD], mark);
+	memcpy(&m, e + l->size, sizeof(m));
+	memcpy(&info, e + l->size + sizeof(m), sizeof(info));
+	return m.u.user.match_size == n && strncmp(m.u.user.name, "mark", sizeof(m.u.user.name)) == 0 &&
+	       m.u.user.revision == 1 && ((mark & info.mask) == info.mark) != info.invert;
+}
+
+bool legacy_table_drops(const struct legacy_table *t, uint32_t mark)
+{
+	size_t last = t->last[NF_INET_FORWARD];
+	struct legacy_entry e;
+	if (!legacy_entry_get(t, last, &e) || e.verdict != LEGACY_VERDICT(NF_DROP))
+		return false;
+	for (size_t at = t->first[NF_INET_FORWARD]; at < last && legacy_entry_get(t, at, &e); at = e.next)
+		if (e.verdict == LEGACY_VERDICT(NF_ACCEPT) && ((!e.conditional && !*e.out) || takes_mark(t, at, mark)))
+			return false;
+	return true;
+}
+
+bool legacy_drops(uint32_t mark)
+{
+	struct legacy_table t = { 0 };
+	bool drops = legacy_read(false, "filter", &t) == 0 && legacy_table_drops(&t, mark);
+	legacy_table_fini(&t);
+	return drops;
 }

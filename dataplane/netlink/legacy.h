@@ -1,15 +1,56 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: a look at the rules of iptables-legacy, which are in no nftables ruleset. Needs CAP_NET_ADMIN; blocks shortly. */
+/*
+ * Role:   the tables of iptables-legacy and ip6tables-legacy, which are in no nftables ruleset.
+ * Owner:  a struct legacy_table owns a copy of the kernel's entries; all zero is an empty one.
+ * Thread: any; needs CAP_NET_ADMIN, blocks shortly.
+ */
 #pragma once
 
+#include <net/if.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/err.h"
+
+#define LEGACY_NAME_MAX 32
+#define LEGACY_HOOKS 5
+
+struct legacy_table {
+	char name[LEGACY_NAME_MAX];
+	bool six;
+	uint32_t hooks; /* bits 1 << NF_INET_* */
+	uint32_t first[LEGACY_HOOKS],
+		last[LEGACY_HOOKS]; /* offsets of a built-in chain's first rule, and of its policy */
+	uint32_t count, size;
+	uint8_t *entries;
+};
+void legacy_table_fini(struct legacy_table *t);
+/* -ENOENT: this namespace has no such table. */
+int legacy_read(bool six, const char *name, struct legacy_table *out) MESH_MUST_CHECK;
+
+#define LEGACY_VERDICT(code) (-(code)-1) /* of NF_ACCEPT or NF_DROP */
+struct legacy_entry {
+	size_t next;                  /* offset of the next one */
+	bool conditional;             /* it has other matches than out and comments */
+	char out[IFNAMSIZ + 1];       /* as in "-o eth+" */
+	char target[LEGACY_NAME_MAX]; /* "": a verdict or a jump; "ERROR": a chain begins, or the table ends */
+	char chain[LEGACY_NAME_MAX];  /* the one that begins */
+	int verdict;                  /* LEGACY_VERDICT(), or the offset to jump to */
+};
+/* Decodes the entry at an offset. False: it is not whole. Pure; the entries are not trusted. */
+bool legacy_entry_get(const struct legacy_table *t, size_t at, struct legacy_entry *out);
+
+/* Takes the lock of iptables, and returns its descriptor. -EAGAIN: somebody has it. */
+int legacy_lock(void) MESH_MUST_CHECK;
+/*
+ * Writes t back to the kernel with the rule "-o OUT" before the entry at an offset of a built-in chain; verdict: as in
+ * t. Or without the entry there. Counters are kept. The caller has had the lock since it read t.
+ */
+int legacy_insert(const struct legacy_table *t, size_t at, const char *out, int verdict) MESH_MUST_CHECK;
+int legacy_delete(const struct legacy_table *t, size_t at) MESH_MUST_CHECK;
+
 /* Has the chain FORWARD of this namespace the policy DROP, and no rule that accepts what carries this mark? */
 bool legacy_drops(uint32_t mark);
-/*
- * The same for a copy of the table's entries, which is not trusted. first: offset of the chain's first rule; last: of
- * its policy. Pure.
- */
-bool legacy_decode(const void *entries, size_t n, size_t first, size_t last, uint32_t mark);
+/* The same for a table that is not trusted. Pure. */
+bool legacy_table_drops(const struct legacy_table *t, uint32_t mark);

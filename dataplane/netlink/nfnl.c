@@ -77,6 +77,25 @@ void nfnl_close(struct nfnl *l)
 	free(l);
 }
 
+int nfnl_monitor_open(void)
+{
+	struct sockaddr_nl at = { .nl_family = AF_NETLINK, .nl_groups = 1 << (NFNLGRP_NFTABLES - 1) };
+	CLEAN_CLOSE int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_NETFILTER);
+	int on = 1;
+	/* Without the option, the overflow of a large transaction would be an error. */
+	if (fd < 0 || setsockopt(fd, SOL_NETLINK, NETLINK_NO_ENOBUFS, &on, sizeof(on)) ||
+	    bind(fd, (struct sockaddr *)&at, sizeof(at)))
+		return -errno;
+	return TAKE_FD(fd);
+}
+
+void nfnl_monitor_drain(int fd)
+{
+	char unread;
+	while (recv(fd, &unread, 1, 0) > 0)
+		continue;
+}
+
 struct nlmsghdr *nfnl_request(struct nfnl *l, void *buf, int subsystem, int type, int flags)
 {
 	struct nlmsghdr *h = mnl_nlmsg_put_header(buf);

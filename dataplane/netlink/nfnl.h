@@ -20,6 +20,10 @@ int nfnl_open(struct nfnl **out, struct mesh_err *err) MESH_MUST_CHECK;
 /* NULL is fine. */
 void nfnl_close(struct nfnl *l);
 
+/* A non-blocking socket that wakes when the nftables ruleset changes, or -errno. nfnl_monitor_drain empties it. */
+int nfnl_monitor_open(void) MESH_MUST_CHECK;
+void nfnl_monitor_drain(int fd);
+
 #define NFNL_REQUEST_MAX 512
 /* Begins a request of IPv4 in buf, NFNL_REQUEST_MAX bytes, aligned as netlink is. */
 struct nlmsghdr *nfnl_request(struct nfnl *l, void *buf, int subsystem, int type, int flags);

@@ -2,6 +2,7 @@
 /* The commands of a transaction, and the tables, chains and counters that they name. */
 #include "dataplane/nft/compile_int.h"
 
+#include <linux/netfilter/nfnetlink_cttimeout.h>
 #include <linux/netfilter_ipv4.h>
 
 #include <libnftnl/chain.h>
@@ -124,13 +125,37 @@ static void put_counter(struct parser *p, int type)
 	nftnl_obj_free(o);
 }
 
-/* Deletes the rules of a chain; NULL: of the table. */
-static void flush_rules(struct parser *p, const char *chain)
+/* "NAME { protocol tcp; policy = { syn_sent : SECONDS }; }", or the same with udp and unreplied */
+static void put_timeout(struct parser *p)
+{
+	struct word name = scan_name(p);
+	bool udp = scan_take(p, "{ protocol udp ; policy = { unreplied :");
+	if (!udp)
+		scan_need(p, "{ protocol tcp ; policy = { syn_sent :");
+	uint32_t seconds = scan_number(p);
+	scan_need(p, "} ; }");
+	struct nlmsghdr *h = compile_message(p, NFT_MSG_NEWOBJ, NLM_F_CREATE);
+	mnl_attr_put_strz(h, NFTA_OBJ_TABLE, p->table.s);
+	mnl_attr_put_strz(h, NFTA_OBJ_NAME, name.s);
+	mnl_attr_put_u32(h, NFTA_OBJ_TYPE, htonl(NFT_OBJECT_CT_TIMEOUT));
+	struct nlattr *data = mnl_attr_nest_start(h, NFTA_OBJ_DATA);
+	mnl_attr_put_u16(h, NFTA_CT_TIMEOUT_L3PROTO, htons((uint16_t)p->family));
+	mnl_attr_put_u8(h, NFTA_CT_TIMEOUT_L4PROTO, udp ? IPPROTO_UDP : IPPROTO_TCP);
+	struct nlattr *policy = mnl_attr_nest_start(h, NFTA_CT_TIMEOUT_DATA);
+	mnl_attr_put_u32(h, udp ? CTA_TIMEOUT_UDP_UNREPLIED : CTA_TIMEOUT_TCP_SYN_SENT, htonl(seconds));
+	mnl_attr_nest_end(h, policy);
+	mnl_attr_nest_end(h, data);
+}
+
+/* Deletes the rule with this handle; 0: all rules of the chain, or without a chain those of the table. */
+static void delete_rules(struct parser *p, const char *chain, uint64_t handle)
 {
 	struct nftnl_rule *r = compile_allocated(nftnl_rule_alloc());
 	nftnl_rule_set_str(r, NFTNL_RULE_TABLE, p->table.s);
 	if (chain)
 		nftnl_rule_set_str(r, NFTNL_RULE_CHAIN, chain);
+	if (handle)
+		nftnl_rule_set_u64(r, NFTNL_RULE_HANDLE, handle);
 	nftnl_rule_nlmsg_build_payload(compile_message(p, NFT_MSG_DELRULE, 0), r);
 	nftnl_rule_free(r);
 }
@@ -152,6 +177,8 @@ static void declare(struct parser *p)
 	} else if (scan_take(p, "counter")) {
 		put_counter(p, NFT_MSG_NEWOBJ);
 		scan_need(p, "{ }");
+	} else if (scan_take(p, "ct timeout")) {
+		put_timeout(p);
 	} else {
 		scan_need(p, "chain");
 		put_chain(p, NFT_MSG_NEWCHAIN);
@@ -167,7 +194,7 @@ static void fill_chain(struct parser *p)
 	if (scan_take(p, "type"))
 		skip(p, "\n");
 	while (!p->code && !scan_take(p, "}")) {
-		compile_rule(p, chain.s);
+		compile_rule(p, chain.s, 0);
 		scan_need(p, "\n");
 	}
 }
@@ -201,6 +228,30 @@ static bool is_command(struct parser *p, const char *words)
 	return true;
 }
 
+/* "handle NUMBER" */
+static uint64_t scan_handle(struct parser *p)
+{
+	char *end;
+	scan_need(p, "handle");
+	uint64_t handle = strtoull(p->word.s, &end, 10);
+	if (!handle || *end)
+		scan_fail(p, "a handle");
+	(void)scan_word(p);
+	return handle;
+}
+
+static void insert_rule(struct parser *p)
+{
+	struct word chain = scan_name(p);
+	compile_rule(p, chain.s, scan_handle(p));
+}
+
+static void delete_rule(struct parser *p)
+{
+	struct word chain = scan_name(p);
+	delete_rules(p, chain.s, scan_handle(p));
+}
+
 static void command(struct parser *p)
 {
 	if (scan_take(p, "table"))
@@ -210,11 +261,15 @@ static void command(struct parser *p)
 	else if (is_command(p, "delete element"))
 		compile_elements(p, NFT_MSG_DELSETELEM);
 	else if (is_command(p, "add rule"))
-		compile_rule(p, scan_name(p).s);
+		compile_rule(p, scan_name(p).s, 0);
+	else if (is_command(p, "insert rule"))
+		insert_rule(p);
+	else if (is_command(p, "delete rule"))
+		delete_rule(p);
 	else if (is_command(p, "add chain"))
 		put_chain(p, NFT_MSG_NEWCHAIN);
 	else if (is_command(p, "flush chain"))
-		flush_rules(p, scan_name(p).s);
+		delete_rules(p, scan_name(p).s, 0);
 	else if (is_command(p, "delete chain"))
 		put_chain(p, NFT_MSG_DELCHAIN);
 	else if (is_command(p, "add counter"))
@@ -226,7 +281,7 @@ static void command(struct parser *p)
 	else if (is_command(p, "add table"))
 		put_table(p, NFT_MSG_NEWTABLE);
 	else if (is_command(p, "flush table"))
-		flush_rules(p, NULL);
+		delete_rules(p, NULL, 0);
 	else if (is_command(p, "delete table"))
 		put_table(p, NFT_MSG_DELTABLE);
 	else

@@ -24,7 +24,10 @@ static const struct field fields[] = {
 	{ "ip6 daddr", NETWORK, { VALUE_IPV6, 16 }, offsetof(struct ip6_hdr, ip6_dst) },
 	{ "th sport", TRANSPORT, { VALUE_PORT, 2 }, 0 },
 	{ "th dport", TRANSPORT, { VALUE_PORT, 2 }, 2 },
+	{ "udp sport", TRANSPORT, { VALUE_PORT, 2 }, 0, IPPROTO_UDP },
 	{ "udp dport", TRANSPORT, { VALUE_PORT, 2 }, 2, IPPROTO_UDP },
+	{ "tcp sport", TRANSPORT, { VALUE_PORT, 2 }, 0, IPPROTO_TCP },
+	{ "tcp dport", TRANSPORT, { VALUE_PORT, 2 }, 2, IPPROTO_TCP },
 	{ "tcp flags", TRANSPORT, { VALUE_TCP_FLAGS, 1 }, 13, IPPROTO_TCP },
 	{ "icmp type", TRANSPORT, { VALUE_ICMP, 1 }, 0, IPPROTO_ICMP },
 	{ "icmpv6 type", TRANSPORT, { VALUE_ICMP6, 1 }, 0, IPPROTO_ICMPV6 },
@@ -32,6 +35,7 @@ static const struct field fields[] = {
 	{ "oifname", FIELD_META, NFT_META_OIFNAME, { VALUE_IFNAME, 16, true } },
 	{ "meta iif", FIELD_META, NFT_META_IIF, { VALUE_INTEGER, 4, true } },
 	{ "meta mark", FIELD_META, NFT_META_MARK, { VALUE_MARK, 4, true } },
+	{ "meta priority", FIELD_META, NFT_META_PRIORITY, { VALUE_CLASS, 4, true } },
 	{ "meta l4proto", FIELD_META, NFT_META_L4PROTO, { VALUE_PROTOCOL, 1 } },
 	{ "meta pkttype", FIELD_META, NFT_META_PKTTYPE, { VALUE_PACKET_TYPE, 1 } },
 	{ "ct state", FIELD_CT, NFT_CT_STATE, { VALUE_CT_STATE, 4, true } },
@@ -43,6 +47,8 @@ static const struct field fields[] = {
 	{ "ct original ip daddr", FIELD_CT_ORIGINAL, NFT_CT_DST_IP, { VALUE_IPV4, 4 } },
 	{ "ct original ip6 saddr", FIELD_CT_ORIGINAL, NFT_CT_SRC_IP6, { VALUE_IPV6, 16 } },
 	{ "ct original ip6 daddr", FIELD_CT_ORIGINAL, NFT_CT_DST_IP6, { VALUE_IPV6, 16 } },
+	{ "ct original proto-src", FIELD_CT_ORIGINAL, NFT_CT_PROTO_SRC, { VALUE_PORT, 2 } },
+	{ "ct original proto-dst", FIELD_CT_ORIGINAL, NFT_CT_PROTO_DST, { VALUE_PORT, 2 } },
 	{ "fib daddr type", FIELD_ROUTE_TYPE, 0, { VALUE_ROUTE_TYPE, 4, true } },
 };
 

@@ -87,5 +87,5 @@ struct set_ref compile_named_set(struct parser *p);
 struct set_ref compile_set_ref(struct parser *p, const struct set_type *type);
 
 /* ---- compile_rule.c ---- */
-/* The rest of the line, as the last rule of the chain. */
-void compile_rule(struct parser *p, const char *chain);
+/* The rest of the line, as a rule of the chain before the one with this handle; 0: as its last. */
+void compile_rule(struct parser *p, const char *chain, uint64_t before);

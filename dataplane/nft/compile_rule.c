@@ -9,6 +9,7 @@
 #include <netinet/icmp6.h>
 #include <netinet/ip.h>
 #include <netinet/ip_icmp.h>
+#include <netinet/tcp.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <linux/if_ether.h>
@@ -325,6 +326,12 @@ static void match(struct rule *r, const struct loaded *l)
 
 /* ---- statements ---------------------------------------------------------------------------------- */
 
+static void correct_sum(struct nftnl_expr *write, uint32_t offset)
+{
+	nftnl_expr_set_u32(write, NFTNL_EXPR_PAYLOAD_CSUM_TYPE, NFT_PAYLOAD_CSUM_INET);
+	nftnl_expr_set_u32(write, NFTNL_EXPR_PAYLOAD_CSUM_OFFSET, offset);
+}
+
 /* The kernel corrects a checksum for whole 16-bit words, so the protocol after the TTL is written too. */
 static void assign_ttl(struct rule *r, struct field word)
 {
@@ -332,9 +339,7 @@ static void assign_ttl(struct rule *r, struct field word)
 	word.type.len = 2;
 	transfer(r, &word, 0, false);
 	bitwise(r, keep, ttl, 2);
-	struct nftnl_expr *e = transfer(r, &word, 0, true);
-	nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_CSUM_TYPE, NFT_PAYLOAD_CSUM_INET);
-	nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_CSUM_OFFSET, offsetof(struct iphdr, check));
+	correct_sum(transfer(r, &word, 0, true), offsetof(struct iphdr, check));
 }
 
 static void assign(struct rule *r, const struct field *f)
@@ -344,12 +349,21 @@ static void assign(struct rule *r, const struct field *f)
 		assign_ttl(r, *f);
 		return;
 	}
-	bool address = f->kind == FIELD_PAYLOAD && f->type.id == VALUE_IPV6;
-	if (f->kind == FIELD_ROUTE_TYPE || (f->kind == FIELD_PAYLOAD && !address && !streq(f->name, "ip6 hoplimit")))
+	bool address = f->type.id == VALUE_IPV4 || f->type.id == VALUE_IPV6,
+	     port = f->type.id == VALUE_PORT && f->protocol;
+	if (f->kind == FIELD_ROUTE_TYPE ||
+	    (f->kind == FIELD_PAYLOAD && !address && !port && !streq(f->name, "ip6 hoplimit")))
 		scan_fail(r->p, "a field that can be set");
 	(void)load_argument(r, f->type); /* the kernel checks the length */
 	struct nftnl_expr *e = transfer(r, f, 0, true);
-	if (address)
+	if (f->kind != FIELD_PAYLOAD)
+		return;
+	if (f->type.id == VALUE_IPV4)
+		correct_sum(e, offsetof(struct iphdr, check));
+	if (port && f->protocol == IPPROTO_TCP)
+		correct_sum(e, offsetof(struct tcphdr, check));
+	/* With this flag the kernel leaves a UDP checksum of zero as it is. */
+	else if (address || port)
 		nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_FLAGS, NFT_PAYLOAD_L4CSUM_PSEUDOHDR);
 }
 
@@ -435,10 +449,10 @@ static void change_map(struct rule *r, uint32_t op)
 		nftnl_expr_set_u64(e, NFTNL_EXPR_DYNSET_TIMEOUT, timeout_ms);
 }
 
-static void count(struct rule *r)
+static void use_object(struct rule *r, uint32_t type)
 {
 	struct nftnl_expr *e = expr(r, "objref");
-	nftnl_expr_set_u32(e, NFTNL_EXPR_OBJREF_IMM_TYPE, NFT_OBJECT_COUNTER);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_OBJREF_IMM_TYPE, type);
 	nftnl_expr_set_str(e, NFTNL_EXPR_OBJREF_IMM_NAME, scan_name(r->p).s);
 }
 
@@ -474,7 +488,9 @@ static void statement(struct rule *r)
 	else if (load(r, &l))
 		match(r, &l);
 	else if (scan_take(p, "counter name"))
-		count(r);
+		use_object(r, NFT_OBJECT_COUNTER);
+	else if (scan_take(p, "ct timeout set"))
+		use_object(r, NFT_OBJECT_CT_TIMEOUT);
 	else if (scan_take(p, "dnat"))
 		translate(r, NFT_NAT_DNAT);
 	else if (scan_take(p, "snat"))
@@ -495,15 +511,18 @@ static void statement(struct rule *r)
 		scan_fail(p, "a statement");
 }
 
-void compile_rule(struct parser *p, const char *chain)
+void compile_rule(struct parser *p, const char *chain, uint64_t before)
 {
 	struct rule r = { p, compile_allocated(nftnl_rule_alloc()) };
 	nftnl_rule_set_str(r.r, NFTNL_RULE_TABLE, p->table.s);
 	nftnl_rule_set_str(r.r, NFTNL_RULE_CHAIN, chain);
+	if (before)
+		nftnl_rule_set_u64(r.r, NFTNL_RULE_POSITION, before);
 	do
 		statement(&r);
 	while (!p->code && !scan_at(p, "\n"));
 	if (!p->code)
-		nftnl_rule_nlmsg_build_payload(compile_message(p, NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND), r.r);
+		nftnl_rule_nlmsg_build_payload(
+			compile_message(p, NFT_MSG_NEWRULE, NLM_F_CREATE | (before ? 0 : NLM_F_APPEND)), r.r);
 	nftnl_rule_free(r.r);
 }

@@ -23,7 +23,7 @@ bool value_type_named(const char *name, struct value_type *out)
 		{ "ipv4_addr", { VALUE_IPV4, 4 } },       { "ipv6_addr", { VALUE_IPV6, 16 } },
 		{ "ether_addr", { VALUE_MAC, 6 } },       { "inet_proto", { VALUE_PROTOCOL, 1 } },
 		{ "inet_service", { VALUE_PORT, 2 } },    { "mark", { VALUE_MARK, 4, true } },
-		{ "ifname", { VALUE_IFNAME, 16, true } },
+		{ "ifname", { VALUE_IFNAME, 16, true } }, { "classid", { VALUE_CLASS, 4, true } },
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
 		if (streq(all[i].name, name)) {

@@ -51,7 +51,8 @@ static bool is_free(const struct kern_routes *routes, uint8_t own, const struct 
 		const struct kern_route *r = &routes->data[i];
 		if (!overlap(n, r))
 			continue;
-		*used |= r->protocol == own && r->prefix == 32;
+		/* The subnet's own address is the stand-in of dp_firewall.c. */
+		*used |= r->protocol == own && r->prefix == 32 && v4(&r->dst) != v4(&n->subnet);
 		ok &= r->protocol == own;
 	}
 	return ok;

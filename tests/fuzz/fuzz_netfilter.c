@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Answers of nf_tables, connection tracking and routing. The first byte selects the decoder, the rest is a datagram. */
+#include <netinet/in.h>
+#include <linux/netfilter.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/netlink.h>
 #include <stdint.h>
@@ -7,6 +9,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "dataplane/firewall/survey.h"
 #include "dataplane/netlink/conntrack.h"
 #include "dataplane/netlink/kern.h"
 #include "dataplane/netlink/legacy.h"
@@ -18,14 +21,45 @@
 
 #define SEQ 7
 
-/* A table of iptables-legacy after the offset of the chain's last entry. */
+static void judge(struct fw_tables *all)
+{
+	const struct fw_wanted wanted = { "mesh", "meshfw", true, true };
+	for (size_t i = 0; i < all->len; i++) {
+		(void)fw_concerns(all->data[i], "mesh");
+		if (fw_step_plan(all->data[i], &wanted).kind != FW_DONE && !streq(all->data[i]->name, SHARED_TABLE))
+			abort();
+	}
+	fw_tables_fini(all);
+}
+
+/* A table of iptables-legacy after the offset of the last entry of its chain FORWARD. */
 static void legacy(const uint8_t *p, size_t n)
 {
+	struct legacy_table t = { SHARED_TABLE, .hooks = 1 << NF_INET_FORWARD };
+	struct fw_tables all = { 0 };
 	uint64_t last;
 	if (n < sizeof(last))
 		return;
 	memcpy(&last, p, sizeof(last));
-	(void)legacy_decode(p + sizeof(last), n - sizeof(last), 0, last, 0x6d000000);
+	t.last[NF_INET_FORWARD] = (uint32_t)last;
+	t.size = (uint32_t)(n - sizeof(last));
+	t.entries = xmemdup(p + sizeof(last), t.size);
+	for (int six = 0; six < 2; six++) {
+		t.six = six;
+		(void)legacy_table_drops(&t, 0x6d000000);
+		fw_legacy_decode(&t, &all);
+	}
+	judge(&all);
+	legacy_table_fini(&t);
+}
+
+static void outline(const uint8_t *p, size_t n)
+{
+	struct fw_tables all = { 0 };
+	struct fw_nft_reading r = { "mesh", NFPROTO_IPV4, &all };
+	struct nfnl_answer a = { .subsystem = NFNL_SUBSYS_NFTABLES, .seq = SEQ, .fn = fw_nft_take, .arg = &r };
+	(void)!nfnl_decode(p, n, &a);
+	judge(&all);
 }
 
 static void found(const uint8_t *p, size_t n)
@@ -41,6 +75,7 @@ static void found(const uint8_t *p, size_t n)
 	struct foreign b = { .tag = "mesh: tasks of meshd" };
 	a = (struct nfnl_answer){ .subsystem = NFNL_SUBSYS_NFTABLES, .seq = SEQ, .fn = foreign_parse, .arg = &b };
 	(void)!nfnl_decode(p, n, &a);
+	outline(p, n);
 	legacy(p, n);
 }
 
