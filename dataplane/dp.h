@@ -100,6 +100,9 @@ struct dp_call {
 struct dp_calls VEC(struct dp_call);
 int dp_calls(pid_t pid, struct dp_calls *out) MESH_MUST_CHECK;
 
+/* A non-blocking TCP socket in the network namespace of pid, 0 for the calling thread's; or -errno. Any thread. */
+int dp_socket(pid_t pid, int family) MESH_MUST_CHECK;
+
 struct dp_config {
 	const char *name;           /* our mark in kernel-visible names, at most 8 characters ("mesh") */
 	const char *state_dir;      /* private, persistent: /var/lib/mesh/... */

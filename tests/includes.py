@@ -38,7 +38,7 @@ MAY = {
     "control/helpers/registry": ["base/", "control/distribution/", "control/helpers/registry/"],
     "control/process": ["base/", "control/process/"],
     "control/image": ["base/", "control/model/", "control/distribution/", "control/helpers/", "control/process/", "control/image/"],
-    "control/doctor": ["base/", "control/model/", "control/manager/", "control/doctor/", "dataplane/dp.h"],
+    "control/doctor": ["base/", "control/model/", "control/manager/", "control/doctor/", "dataplane/dp.h", "dataplane/state/substitutes.h"],
     "control/agent": ["base/", "control/model/", "control/helpers/", "control/process/", "control/image/", "control/agent/", "dataplane/dp.h"],
     **{f"control/api/{folder}".rstrip("/"): [*BELOW_API, *(f"control/api/{f}" for f in API[:i + 1])] for i, folder in enumerate(API)},
     "control/meshd/config": meshd("config/"),
