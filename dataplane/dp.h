@@ -168,6 +168,7 @@ struct dp_attach {
 	struct str_list nameservers; /* forwarders instead of the host's, may be empty */
 	struct str_map links;        /* further names for this task alone: alias, name on the network */
 	bool shared;                 /* other tasks may have interfaces in the same namespace */
+	bool router;                 /* as in dp_endpoint */
 };
 void dp_attach_free(struct dp_attach *a);
 

@@ -101,6 +101,24 @@ const struct md_attachment *md_task_attachment(const struct md_task *t, const ch
 	return NULL;
 }
 
+static bool names_net_admin(const struct str_list *caps, bool or_all)
+{
+	for (size_t i = 0; i < caps->n; i++)
+		if (!strcasecmp(caps->v[i], "NET_ADMIN") || !strcasecmp(caps->v[i], "CAP_NET_ADMIN") ||
+		    (or_all && !strcasecmp(caps->v[i], "ALL")))
+			return true;
+	return false;
+}
+
+bool md_task_is_router(const struct md_task *t)
+{
+	const struct md_container_spec *c = t->spec.container;
+	const struct md_attachment_spec *at = t->spec.attachment;
+	if (!c || names_net_admin(&c->cap_drop, false))
+		return false;
+	return names_net_admin(&c->cap_add, true) || (at && at->privileges && at->privileges->privileged);
+}
+
 char *md_task_container_name(const struct md_task *t)
 {
 	const char *service = t->service_name ? t->service_name : t->service.s;

@@ -440,6 +440,11 @@ int md_labels_parse(const struct str_map *labels, struct md_labels *out, struct 
 	return rc ? rc : check_autoscale(labels, &out->autoscale, err);
 }
 
+bool md_network_multicast(const struct md_network_spec *n)
+{
+	return streq(smap_get(&n->driver.options, MD_NETWORK_MULTICAST), "true");
+}
+
 bool md_network_routed(const struct md_network_spec *n)
 {
 	return streq(smap_get(&n->driver.options, MD_NETWORK_ROUTED), "true");

@@ -83,6 +83,8 @@ bool md_network_closed(const struct md_network_spec *n);
 #define MD_NETWORK_DEFAULT "mesh.default" /* the option of a network: "allow" or "deny" */
 /* Do its tasks keep their IPv6 addresses outside? */
 bool md_network_routed(const struct md_network_spec *n);
+#define MD_NETWORK_MULTICAST "mesh.multicast" /* the option of an overlay: "true" or "false" */
+bool md_network_multicast(const struct md_network_spec *n);
 #define MD_NETWORK_ROUTED "mesh.routed" /* the option of a network: "true" or "false" */
 /* The autoscale part alone, with defaults filled in. False: the service is not autoscaled. */
 bool md_autoscale_of(const struct md_service_spec *s, struct md_autoscale *out);

@@ -698,6 +698,8 @@ const char *md_task_network_of(const struct md_task *t);
 const struct md_network_config *md_task_network(const struct md_task *t, const char *network);
 /* Its attachment to a network, by the network's id; NULL: it has none. */
 const struct md_attachment *md_task_attachment(const struct md_task *t, const char *network);
+/* Has it the capability NET_ADMIN, with which it may be the gateway of other tasks? */
+bool md_task_is_router(const struct md_task *t);
 /* Has the task ended (COMPLETE or later)? */
 static inline bool md_task_ended(const struct md_task *t)
 {

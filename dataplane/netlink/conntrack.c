@@ -40,9 +40,8 @@ static bool tuple_of(const struct nlattr *orig, struct ct_flow *f)
 	       u16_of(nfnl_in(proto, CTA_PROTO_DST_PORT), &f->dport);
 }
 
-void ct_take(void *arg, int type, const void *p, size_t n)
+static bool flow_of(int type, const void *p, size_t n, struct ct_flow *out)
 {
-	struct ct_flows *out = arg;
 	struct ct_flow f = { .left_s = CT_UNKNOWN };
 	uint32_t status = 0;
 	const struct nlattr *reply = nfnl_find(p, n, CTA_TUPLE_REPLY);
@@ -50,15 +49,50 @@ void ct_take(void *arg, int type, const void *p, size_t n)
 	    !src_of(nfnl_in(reply, CTA_TUPLE_IP), &f.answers) ||
 	    !nfnl_value(nfnl_find(p, n, CTA_ID), &f.id, sizeof(f.id)) ||
 	    !nfnl_value(nfnl_find(p, n, CTA_STATUS), &status, sizeof(status)))
-		return;
+		return false;
 	if (!f.zoned)
 		f.zoned = u16_of(nfnl_find(p, n, CTA_ZONE), &f.zone);
 	if (nfnl_value(nfnl_find(p, n, CTA_TIMEOUT), &f.left_s, sizeof(f.left_s)))
 		f.left_s = ntohl(f.left_s);
 	f.answered = ntohl(status) & IPS_SEEN_REPLY;
 	f.stream = ntohl(status) & IPS_ASSURED;
-	if (ntohl(status) & IPS_DST_NAT)
-		vec_push(out, f);
+	f.translated = ntohl(status) & IPS_DST_NAT;
+	f.masqueraded = ntohl(status) & IPS_SRC_NAT;
+	(void)u16_of(nfnl_in(nfnl_in(reply, CTA_TUPLE_PROTO), CTA_PROTO_DST_PORT), &f.outer_port); /* else zero */
+	*out = f;
+	return true;
+}
+
+void ct_take(void *arg, int type, const void *p, size_t n)
+{
+	struct ct_flow f;
+	if (flow_of(type, p, n, &f) && f.translated)
+		vec_push((struct ct_flows *)arg, f);
+}
+
+static void take_datagrams(void *arg, int type, const void *p, size_t n)
+{
+	struct ct_flow f;
+	if (flow_of(type, p, n, &f) && f.protocol == IPPROTO_UDP)
+		vec_push((struct ct_flows *)arg, f);
+}
+
+#define FILTER_PROTOCOL (1 << 3) /* CTA_FILTER_FLAG_CTA_PROTO_NUM, which the kernel's public headers lack */
+
+int ct_datagrams(struct nfnl *l, bool six, struct ct_flows *out)
+{
+	char buf[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));
+	struct nlmsghdr *h = nfnl_request(l, buf, NFNL_SUBSYS_CTNETLINK, IPCTNL_MSG_CT_GET, NLM_F_DUMP);
+	if (six)
+		nfnl_six(h);
+	struct nlattr *tuple = mnl_attr_nest_start(h, CTA_TUPLE_ORIG), *proto = mnl_attr_nest_start(h, CTA_TUPLE_PROTO);
+	mnl_attr_put_u8(h, CTA_PROTO_NUM, IPPROTO_UDP);
+	mnl_attr_nest_end(h, proto);
+	mnl_attr_nest_end(h, tuple);
+	struct nlattr *filter = mnl_attr_nest_start(h, CTA_FILTER);
+	mnl_attr_put_u32(h, CTA_FILTER_ORIG_FLAGS, FILTER_PROTOCOL);
+	mnl_attr_nest_end(h, filter);
+	return nfnl_talk(l, h, take_datagrams, out);
 }
 
 int ct_translated(struct nfnl *l, bool six, struct ct_flows *out)

@@ -13,11 +13,13 @@
 struct ct_flow {
 	uint8_t protocol; /* IPPROTO_TCP, IPPROTO_UDP */
 	struct ip_addr src, dst;
-	uint16_t sport, dport;  /* as it began */
-	struct ip_addr answers; /* who answers: the task behind dst */
-	uint32_t id;            /* as the kernel wrote it */
-	uint32_t left_s;        /* until it expires; CT_UNKNOWN: offloaded, its packets are not seen */
-	bool answered, stream;  /* packets came both ways; and still did after two seconds */
+	uint16_t sport, dport;        /* as it began */
+	struct ip_addr answers;       /* who answers: the task behind dst */
+	uint32_t id;                  /* as the kernel wrote it */
+	uint32_t left_s;              /* until it expires; CT_UNKNOWN: offloaded, its packets are not seen */
+	bool answered, stream;        /* packets came both ways; and still did after two seconds */
+	bool translated, masqueraded; /* its destination was changed; its source */
+	uint16_t outer_port;          /* the source port that dst sees */
 	uint16_t zone;
 	bool zoned, zone_of_tuple;
 };
@@ -25,6 +27,8 @@ struct ct_flows VEC(struct ct_flow);
 
 /* Appends those whose destination was translated: of IPv4, or of IPv6. */
 int ct_translated(struct nfnl *l, bool six, struct ct_flows *out) MESH_MUST_CHECK;
+/* Appends all of UDP. */
+int ct_datagrams(struct nfnl *l, bool six, struct ct_flows *out) MESH_MUST_CHECK;
 /* Its next packet begins a new connection. One that is gone is fine. */
 int ct_forget(struct nfnl *l, const struct ct_flow *f) MESH_MUST_CHECK;
 

@@ -172,7 +172,8 @@ int kern_addrs(struct kern *k, struct kern_addrs *out)
 	for (struct nl_object *o = nl_cache_get_first(c); o; o = nl_cache_get_next(o)) {
 		struct rtnl_addr *ra = (struct rtnl_addr *)o;
 		struct kern_addr a = { .ifindex = rtnl_addr_get_ifindex(ra),
-			               .prefix = (unsigned)rtnl_addr_get_prefixlen(ra) };
+			               .prefix = (unsigned)rtnl_addr_get_prefixlen(ra),
+			               .host_scope = rtnl_addr_get_scope(ra) == RT_SCOPE_HOST };
 		if (ip_of(rtnl_addr_get_local(ra), &a.ip))
 			vec_push(out, a);
 	}
@@ -440,6 +441,22 @@ int kern_addr_set(struct kern *k, int ifindex, const struct ip_addr *ip, unsigne
 int kern_addr_set_alone(struct kern *k, int ifindex, const struct ip_addr *ip, unsigned prefix)
 {
 	return addr_set(k, ifindex, ip, prefix, IFA_F_NODAD | IFA_F_NOPREFIXROUTE, false);
+}
+
+int kern_host_addr(struct kern *k, int ifindex, const struct ip_addr *ip, bool add)
+{
+	struct rtnl_addr *a = rtnl_addr_alloc();
+	if (!a)
+		return -ENOMEM;
+	struct nl_addr *local = nl_of(ip, 32);
+	rtnl_addr_set_ifindex(a, ifindex);
+	rtnl_addr_set_scope(a, RT_SCOPE_HOST);
+	int nle = rtnl_addr_set_local(a, local);
+	if (nle >= 0)
+		nle = add ? rtnl_addr_add(k->sk, a, 0) : rtnl_addr_delete(k->sk, a, 0);
+	nl_addr_put(local);
+	rtnl_addr_put(a);
+	return nle == (add ? -NLE_EXIST : -NLE_NOADDR) ? 0 : errno_of(nle);
 }
 
 int kern_addr_set_last(struct kern *k, int ifindex, const struct ip_addr *ip)

@@ -30,6 +30,7 @@ struct kern_addr {
 	int ifindex;
 	struct ip_addr ip;
 	unsigned prefix; /* of the family: 24, 64 */
+	bool host_scope;
 };
 struct kern_route {
 	int ifindex;
@@ -98,6 +99,8 @@ int kern_addr_set(struct kern *k, int ifindex, const struct ip_addr *ip, unsigne
 int kern_addr_set_alone(struct kern *k, int ifindex, const struct ip_addr *ip, unsigned prefix) MESH_MUST_CHECK;
 /* An IPv6 address that the machine's own connections use only when there is no other. */
 int kern_addr_set_last(struct kern *k, int ifindex, const struct ip_addr *ip) MESH_MUST_CHECK;
+/* Adds or deletes an IPv4 address of scope host: the machine takes packets to it, and sends none from it by itself. */
+int kern_host_addr(struct kern *k, int ifindex, const struct ip_addr *ip, bool add) MESH_MUST_CHECK;
 /* via NULL: on link. dst with prefix 0 is the default route. protocol marks whose it is. */
 int kern_route_set(struct kern *k, const struct kern_route *r) MESH_MUST_CHECK;
 int kern_route_del(struct kern *k, const struct kern_route *r) MESH_MUST_CHECK;

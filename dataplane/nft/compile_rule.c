@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <linux/if_ether.h>
 #include <linux/netfilter/nf_conntrack_tuple_common.h>
+#include <linux/netfilter/nf_nat.h>
 
 #include <libnftnl/expr.h>
 #include <libnftnl/rule.h>
@@ -386,11 +387,26 @@ static void translate(struct rule *r, uint32_t type)
 		nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_REG_PROTO_MIN, reg(tuple_offset(&to, 1)));
 }
 
+static void masquerade(struct rule *r)
+{
+	bool port = scan_take(r->p, "to :");
+	if (port)
+		(void)load_argument(r, (struct value_type){ VALUE_PORT, 2 }); /* the kernel checks the length */
+	struct nftnl_expr *e = expr(r, "masq");
+	if (!port)
+		return;
+	nftnl_expr_set_u32(e, NFTNL_EXPR_MASQ_FLAGS, NF_NAT_RANGE_PROTO_SPECIFIED);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_MASQ_REG_PROTO_MIN, NFT_REG_1);
+}
+
 static void duplicate(struct rule *r)
 {
 	struct parser *p = r->p;
 	(void)load_argument(r, address_type(r)); /* the kernel checks the length */
-	scan_need(p, "device");
+	if (!scan_take(p, "device")) {           /* the route to the address decides */
+		nftnl_expr_set_u32(expr(r, "dup"), NFTNL_EXPR_DUP_SREG_ADDR, NFT_REG_1);
+		return;
+	}
 	struct word device = scan_name(p);
 	uint32_t ifindex = p->code ? 0 : p->compiler->ifindex(device.s);
 	if (!ifindex && !p->code) {
@@ -496,7 +512,7 @@ static void statement(struct rule *r)
 	else if (scan_take(p, "snat"))
 		translate(r, NFT_NAT_SNAT);
 	else if (scan_take(p, "masquerade"))
-		expr(r, "masq");
+		masquerade(r);
 	else if (scan_take(p, "notrack"))
 		expr(r, "notrack");
 	else if (scan_take(p, "dup to"))

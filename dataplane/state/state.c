@@ -39,6 +39,7 @@ static const struct sch_field network_fields[] = {
 	SF(11, BOOL, "ipv6_only", ipv6_only, 0),
 	SF(12, BOOL, "routed", routed, 0),
 	SF(13, STR, "source", source, 0),
+	SF(14, BOOL, "multicast", multicast, 0),
 };
 SCHEMA(dp_network_schema, dp_network, network_fields);
 #undef T
@@ -49,7 +50,7 @@ static const struct sch_field endpoint_fields[] = {
 	SF(5, STR, "addr", addr, 0),          SF_ENUM(6, "state", state, &dp_backend_state_names, 0),
 	SF(7, U32, "weight", weight, 0),      SF(8, STRS, "names", names, 0),
 	SF(9, BOOL, "runs", runs, 0),         SF(10, STR, "silent", silent, 0),
-	SF(11, STR, "hostname", hostname, 0),
+	SF(11, STR, "hostname", hostname, 0), SF(12, BOOL, "router", router, 0),
 };
 SCHEMA(dp_endpoint_schema, dp_endpoint, endpoint_fields);
 #undef T

@@ -62,6 +62,7 @@ struct dp_network {
 	bool ingress;   /* carries published ports */
 	uint32_t mtu;   /* 0 = derived from the underlay */
 	char *source;   /* the host's IPv4 address from which its tasks reach the outside; NULL: that of the route */
+	bool multicast; /* an overlay that carries multicast and broadcast */
 	bool closed;    /* who has no rules of its own (dataplane/state/policy.h) may be called by nobody */
 };
 
@@ -78,6 +79,7 @@ struct dp_endpoint {
 	bool runs;             /* its process has been started, healthy or not */
 	char *silent;          /* published ports that nothing in it listens on (dataplane/state/substitutes.h) */
 	char *hostname;        /* the container's; a name on the network unless a service has it. May be NULL */
+	bool router;           /* it has NET_ADMIN: other tasks of the network may have it as their gateway */
 };
 
 extern const struct sch_enum dp_protocol_names; /* "tcp" at IPPROTO_TCP, ... */

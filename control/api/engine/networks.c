@@ -336,7 +336,7 @@ static void warn_create(const struct net_create *q, struct str_list *warnings)
 		if (streq(key, "encrypted") || streq(key, "com.docker.network.driver.mtu") ||
 		    streq(key, MD_NETWORK_DEFAULT) || streq(key, is_own(q) ? AGENT_NETWORK_HOST_IP : MD_NETWORK_ROUTED))
 			continue;
-		if (is_own(q) && streq(key, AGENT_NETWORK_SOURCE))
+		if (streq(key, is_own(q) ? AGENT_NETWORK_SOURCE : MD_NETWORK_MULTICAST))
 			continue;
 		CLEAN_FREE char *w = xasprintf("Options.%.100s: not supported, ignored", key);
 		strs_add(warnings, w);

@@ -371,6 +371,16 @@ static int check_routed(const struct md_network_spec *spec, struct mesh_err *err
 	           : 0;
 }
 
+static int check_multicast(const struct md_network_spec *spec, struct mesh_err *err)
+{
+	const char *value = smap_get(&spec->driver.options, MD_NETWORK_MULTICAST);
+	if (!value || streq(value, "false") || (md_network_multicast(spec) && !spec->ingress))
+		return 0;
+	return mesh_fail(err, MESH_E_INVALID, "network '%s': option " MD_NETWORK_MULTICAST ": %s", spec->name,
+	                 md_network_multicast(spec) ? "the ingress network carries published ports only"
+	                                            : "its value is none of true, false");
+}
+
 int admission_check_network(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err)
 {
 	const char *by_default = smap_get(&spec->driver.options, MD_NETWORK_DEFAULT);
@@ -380,6 +390,7 @@ int admission_check_network(const struct store *s, const struct md_network_spec 
 		                 by_default);
 	int bad = md_network_closed(spec) ? check_policy_level(s, "option " MD_NETWORK_DEFAULT, err) : 0;
 	bad = bad ? bad : check_routed(spec, err);
+	bad = bad ? bad : check_multicast(spec, err);
 	if (bad)
 		return bad;
 	struct alloc *a = alloc_new();

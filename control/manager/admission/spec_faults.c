@@ -228,10 +228,11 @@ int spec_refuse_network(const struct str_map *options, bool own, struct mesh_err
 	}
 	for (size_t i = 0; i < options->n; i++) {
 		const char *key = options->v[i].key;
-		if (!strncasecmp(key, "mesh.", 5) && !streq(key, MD_NETWORK_DEFAULT) && !streq(key, MD_NETWORK_ROUTED))
+		if (!strncasecmp(key, "mesh.", 5) && !streq(key, MD_NETWORK_DEFAULT) &&
+		    !streq(key, MD_NETWORK_ROUTED) && !streq(key, MD_NETWORK_MULTICAST))
 			return mesh_fail(err, MESH_E_INVALID,
 			                 "unknown option %.100s: networks have " MD_NETWORK_DEFAULT
-			                 " and " MD_NETWORK_ROUTED,
+			                 ", " MD_NETWORK_MULTICAST " and " MD_NETWORK_ROUTED,
 			                 key);
 	}
 	return 0;

@@ -105,6 +105,7 @@ static bool network_object(const struct store *s, const char *id, struct dp_chan
 	o->ipv6_only = n->spec.ipv4_disabled;
 	o->closed = md_network_closed(&n->spec);
 	o->routed = md_network_routed(&n->spec);
+	o->multicast = md_network_multicast(&n->spec);
 	o->internal = n->spec.internal;
 	o->ingress = n->spec.ingress;
 	const char *mtu = smap_get(&n->spec.driver.options, "com.docker.network.driver.mtu");
@@ -399,6 +400,7 @@ static bool endpoint_object(const struct store *s, const char *id, const char *n
 	o->addr = md_addr4(att->addresses.v[0]);
 	o->state = state;
 	o->runs = t->status.state >= MD_TASK_STARTING;
+	o->router = md_task_is_router(t);
 	if (t->status.silent && *t->status.silent)
 		o->silent = xstrdup(t->status.silent);
 	CLEAN_FREE char *name = md_task_container_name(t);

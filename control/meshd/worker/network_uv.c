@@ -535,6 +535,7 @@ void network_attach(struct network *n, const struct md_task *t, int pid, int udp
 			                       p->target };
 	}
 	a->shared = md_pod_name(&t->service_labels) != NULL;
+	a->router = md_task_is_router(t);
 	const struct md_container_spec *c = t->spec.container;
 	for (size_t i = 0; c && c->dns && i < c->dns->nameservers.n; i++)
 		strs_add(&a->nameservers, c->dns->nameservers.v[i]);
