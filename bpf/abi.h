@@ -57,7 +57,8 @@ _Static_assert(sizeof(struct abi_addr) == 16, "address");
 	X(CLEAR, "clear", "of an encrypted network, but it came in clear or cannot be encrypted here")                 \
 	X(ALLOW_FROM, "allow_from", "the called service's label mesh.allow.from does not name the caller")             \
 	X(ALLOW_TO, "allow_to", "the calling service's label mesh.allow.to does not name who is called")               \
-	X(DEFAULT_DENY, "default_deny", "a network with mesh.default=deny, and the called service allows nobody")
+	X(DEFAULT_DENY, "default_deny", "a network with mesh.default=deny, and the called service allows nobody")      \
+	X(BANNED, "banned", "a client that is banned from all published ports")
 
 enum abi_drop {
 #define X(name, id, text) DROP_##name,
@@ -177,10 +178,11 @@ struct abi_runtime {
 	struct abi_link link;
 	__u32 wireguard_ifindex;  /* the device that encrypts; 0 = none */
 	__u32 rules;              /* raised with every change of "rules"; 0: there has been none */
+	__u64 bans;               /* nonzero: "bans" has entries */
 	__u64 names[ABI_NAMES];   /* secret random numbers, set once: see bpf/names6.h */
 	__u64 removed[TABLE_MAX]; /* kernel and userspace: entries deleted from the LRU tables */
 };
-_Static_assert(sizeof(struct abi_runtime) == 96 + 8 * (ABI_NAMES + TABLE_MAX), "runtime");
+_Static_assert(sizeof(struct abi_runtime) == 104 + 8 * (ABI_NAMES + TABLE_MAX), "runtime");
 
 /* Identifies a service on one network, as abi_service.key does; all zero: a task of no service. */
 struct abi_who {
@@ -365,7 +367,7 @@ struct abi_xdp_route {
 };
 _Static_assert(sizeof(struct abi_xdp_route) == 40, "XDP route");
 
-/* "host_addrs": HASH, address -> u32. "subnets": LPM_TRIE -> vni. */
+/* "host_addrs": HASH, address -> u32. "subnets": LPM_TRIE -> vni. "bans": LPM_TRIE of clients. */
 struct abi_subnet_key {
 	__u32 prefix; /* of 128 */
 	struct abi_addr net;

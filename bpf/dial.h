@@ -154,6 +154,22 @@ static __noinline bool in_range(__u32 service, enum abi_range_kind kind, const s
 	return bpf_map_lookup_elem(&ranges, &k) != 0;
 }
 
+static __noinline bool in_bans(const struct packet *p)
+{
+	struct abi_subnet_key k = { .prefix = 128 };
+
+	source_of(p, &k.net);
+	return bpf_map_lookup_elem(&bans, &k) != 0;
+}
+
+/* Bans are for clients outside, not for this host or its tasks. */
+static __always_inline bool is_banned(const struct packet *p, const struct origin *o)
+{
+	struct abi_runtime *rt = runtime_of();
+
+	return rt && __builtin_expect(rt->bans, 0) && o->hops && !(o->mac_flags & MAC_MASQ) && in_bans(p);
+}
+
 /* Returned instead of a verdict: the packet has a target. */
 #define DIALLED (-3)
 
@@ -217,6 +233,8 @@ static __always_inline int dial(ctx_t *ctx, const struct packet *p, struct abi_p
 {
 	if ((port.flags & PORT_CLOSED_HERE) || is_host_socket(ctx, p))
 		return CTX_PASS;
+	if (is_banned(p, o))
+		return drop(DROP_BANNED);
 	if (o->hops && p->ttl <= 1) {
 		int rc = last_hop(ctx);
 		if (rc)

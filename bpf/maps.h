@@ -103,6 +103,13 @@ struct {
 	__type(key, struct abi_rule_key);
 	__type(value, __u32);
 } rules SEC(".maps");
+struct {
+	__uint(type, BPF_MAP_TYPE_LPM_TRIE);
+	__uint(max_entries, 262144); /* twice BANS_MAX: new ones are set before old ones go */
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__type(key, struct abi_subnet_key);
+	__type(value, __u32);
+} bans SEC(".maps");
 LRU_MAP(flows, struct abi_flow_key, struct abi_flow, 65536);
 LRU_MAP(syns, struct abi_flow_key, struct abi_flow, 16384);
 LRU_MAP(vip_flows, struct abi_flow_key, struct abi_flow, 16384);

@@ -24,6 +24,8 @@
 	X(UPLINK, CLEAR)                                                                                               \
 	X(UPLINK, ALLOW_FROM)                                                                                          \
 	X(UPLINK, DEFAULT_DENY)                                                                                        \
+	X(UPLINK, BANNED)                                                                                              \
+	X(XDP, BANNED)                                                                                                 \
 	X(XDP, NO_BACKEND)                                                                                             \
 	X(XDP, SOURCE)                                                                                                 \
 	X(LO, NO_BACKEND)                                                                                              \

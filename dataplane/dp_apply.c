@@ -167,6 +167,19 @@ static int commit(struct dp *d, struct str_list *problems)
 	return rc;
 }
 
+/* The bans of an earlier run stay until this one knows the cluster's state. */
+static int apply_bans(struct dp *d, struct str_list *problems)
+{
+	struct mesh_err err = { 0 };
+	if (!d->desired.whole)
+		return 0;
+	int rc = d->drv->ban(d, &err);
+	bans_settled(&d->desired.bans, !rc);
+	if (rc)
+		strs_add(problems, mesh_err_text(&err, rc));
+	return rc;
+}
+
 /* ---- the host's own connections ------------------------------------------------------------------ */
 
 static void apply_reserved(struct dp *d)
@@ -361,7 +374,8 @@ void dp_pass(struct dp *d)
 	(void)apply_ops(d, &ops, true, &problems); /* removals cannot fail */
 	if (!committed && !held)
 		committed = commit(d, &problems);
-	rc = rc ? rc : committed ? committed : peers;
+	int banned = apply_bans(d, &problems);
+	rc = rc ? rc : committed ? committed : peers ? peers : banned;
 	dp_outside_pass(d, &problems);
 	apply_reserved(d);
 	check_self(d, &problems);

@@ -250,6 +250,11 @@ static void del_item(struct dp *d, const struct item *i)
 	}
 }
 
+static int ban(struct dp *d, struct mesh_err *err)
+{
+	return ebpf_set_bans(d->ebpf, &d->desired.bans, err);
+}
+
 static void sweep(struct dp *d)
 {
 	ebpf_sweep(d->ebpf);
@@ -313,6 +318,7 @@ const struct dp_driver dp_driver_ebpf = {
 	.hold = hold,
 	.set = set_item,
 	.del = del_item,
+	.ban = ban,
 	.sweep = sweep,
 	.policy = true,
 	.pins = true,

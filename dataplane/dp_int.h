@@ -100,8 +100,9 @@ struct dp_driver {
 	void (*del)(struct dp *d, const struct item *i);
 	/* NULL: set and del take effect at once, and masquerading is left to dataplane/nft/nft.h. */
 	int (*commit)(struct dp *d, const struct nft_tasks *leaving, struct mesh_err *err);
-	bool (*stands)(struct dp *d); /* with commit: false makes the next one load all */
-	void (*sweep)(struct dp *d);  /* removes what an earlier run left and nothing wants */
+	bool (*stands)(struct dp *d);                   /* with commit: false makes the next one load all */
+	int (*ban)(struct dp *d, struct mesh_err *err); /* puts desired.bans into force; at every pass, after commit */
+	void (*sweep)(struct dp *d);                    /* removes what an earlier run left and nothing wants */
 	/*
 	 * Deletes the state of connections whose task is gone (dp_nobody_has): their next packet goes to another. NULL:
 	 * del does.

@@ -262,6 +262,12 @@ static bool stands(struct dp *d)
 	return steer_stands(d->steer) && (!d->steer6 || steer_stands(d->steer6));
 }
 
+static int ban(struct dp *d, struct mesh_err *err)
+{
+	int rc = steer_ban(d->steer, &d->desired.bans, err);
+	return rc || !d->steer6 ? rc : steer_ban(d->steer6, &d->desired.bans, err);
+}
+
 static void sweep(struct dp *d)
 {
 	steer_sweep(d->steer, d->vxlan_ifindex);
@@ -442,6 +448,7 @@ const struct dp_driver dp_driver_nft = {
 	.del = del_item,
 	.commit = commit,
 	.stands = stands,
+	.ban = ban,
 	.sweep = sweep,
 	.forget = forget,
 	.stats = stats,

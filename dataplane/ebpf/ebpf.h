@@ -197,6 +197,10 @@ struct ebpf_policy {
 int ebpf_set_policy(struct ebpf *e, const struct ebpf_policy *r, struct mesh_err *err) MESH_MUST_CHECK;
 void ebpf_del_policy(struct ebpf *e, uint64_t own);
 
+/* Puts the changes of b into force (dataplane/state/bans.h). */
+struct bans;
+int ebpf_set_bans(struct ebpf *e, const struct bans *b, struct mesh_err *err) MESH_MUST_CHECK;
+
 /* A service on one network. key: nonzero, the caller's, stable over restarts: a 64-bit hash of the ids. */
 struct ebpf_backend {
 	struct ip_addr ip;

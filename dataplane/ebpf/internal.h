@@ -121,6 +121,8 @@ struct ebpf {
 	struct VEC(uint64_t) stamps;          /* hashes of the programs in use (programs.c) */
 	struct VEC(struct attachment) attached;
 
+	struct table bans;
+	uint64_t bans_pass; /* raised whenever all bans are set */
 	struct table ifaces, endpoints, vips, ports, host_addrs, nodes, links, subnets, ranges, rules, underlay6;
 	struct map networks;     /* decimal vni -> struct ebpf_network */
 	int table_fd[TABLE_MAX]; /* LRU tables */

@@ -302,7 +302,7 @@ static int open_tables(struct ebpf *e)
 		{ &e->nodes, e->task->maps.nodes },         { &e->host_addrs, e->task->maps.host_addrs },
 		{ &e->subnets, e->task->maps.subnets },     { &e->ranges, e->task->maps.ranges },
 		{ &e->links, e->task->maps.links },         { &e->rules, e->task->maps.rules },
-		{ &e->underlay6, e->task->maps.underlay6 },
+		{ &e->underlay6, e->task->maps.underlay6 }, { &e->bans, e->task->maps.bans },
 	};
 
 	e->policies = HSET(struct policy, own);
@@ -441,7 +441,7 @@ int ebpf_load(struct ebpf *e, const struct ebpf_config *c, struct mesh_err *err)
 void ebpf_unload(struct ebpf *e)
 {
 	struct table *tables[] = { &e->ifaces,  &e->endpoints, &e->vips,  &e->ports, &e->host_addrs, &e->nodes,
-		                   &e->subnets, &e->ranges,    &e->links, &e->rules, &e->underlay6 };
+		                   &e->subnets, &e->ranges,    &e->links, &e->rules, &e->underlay6,  &e->bans };
 
 	for (size_t i = 0; i < ARRAY_SIZE(tables); i++)
 		table_fini(tables[i]);

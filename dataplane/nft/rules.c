@@ -88,6 +88,8 @@ static void mesh_port(struct rules *r, const struct rules_in *in, const struct e
 
 static void port(struct rules *r, const struct rules_in *in, const struct ebpf_port *p)
 {
+	if (!p->closed_here)
+		rules_elem(r, "", "open\n%s . %u", proto_of(p->proto), p->published);
 	if (!p->host_mode) {
 		mesh_port(r, in, p);
 	} else if (!p->closed_here) {

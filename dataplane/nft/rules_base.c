@@ -9,6 +9,7 @@ enum set_kind {
 	WANTED,     /* rules_build makes its elements */
 	COUNTING,   /* the same, with counters */
 	REMEMBERED, /* rules add its elements */
+	BANS,       /* rules_bans.c writes them */
 };
 static const struct {
 	const char *name, *type;
@@ -22,6 +23,9 @@ static const struct {
 	{ "set pings", "type ipv4_addr" },
 	{ "set ifaddrs", "type ifname . ipv4_addr . ether_addr" },
 	{ "set direct", "type inet_proto . inet_service" },
+	{ "set open", "type inet_proto . inet_service" },
+	{ "set banned", "type ipv4_addr", BANS },
+	{ "set banned_ranges", "type ipv4_addr; flags interval", BANS },
 	{ "set overlay", "type ipv4_addr; flags interval" },
 	{ "set samenet", "type ipv4_addr . ipv4_addr; flags interval" },
 	{ "set net_in", "type ipv4_addr; counter", COUNTING },
@@ -70,6 +74,7 @@ static const char *const fixed[][2] = {
 	{ RULES_DROP "unknown_src", "tunnelled with a source its sender does not run" },
 	{ RULES_DROP "no_port", "tunnelled for a port that nothing publishes" },
 	{ RULES_DROP "source", "a published port that this client's address may not dial" },
+	{ RULES_DROP "banned", "a client that is banned from all published ports" },
 	{ RULES_DROP "tunnel_port", "a task sent to the port of the tunnels, outside" },
 	{ RULES_EVENT "flow_new", "flows begun with a task of this node" },
 	{ RULES_EVENT "echo", "echo requests answered for service addresses and gateways" },
@@ -131,10 +136,18 @@ static const char base[] =
 	" ip daddr @overlay ip ttl set 3 return\n"
 	" ip daddr @addrs ip ttl set 3\n"
 	"}\n"
+	/* Bans are for clients outside, not for this host or its tasks, and only for published ports. */
+	"chain ban {\n"
+	" iifname { \"@M*\", \"lo\" } return\n"
+	" ct direction reply return\n"
+	" ip daddr @addrs meta l4proto . th dport @open @D(banned)\n"
+	"}\n"
 	"chain choose {\n"
 	" type filter hook prerouting priority mangle; policy accept;\n"
 	" ip ttl < 3 jump near\n"
 	" iifname \"@V\" return\n"
+	" ip saddr @banned jump ban\n"
+	" ip saddr @banned_ranges jump ban\n"
 	" iifname \"@M*\" jump from_task\n"
 	" iifname != \"lo\" ct status dnat return\n"
 	/* Answers to connections of this host, whose source port may be a published one. */

@@ -20,7 +20,7 @@ struct steer {
 	char *mark, *name;        /* name: of the tables */
 	struct rules_table table; /* as nft's commands name ours */
 	struct rules now;         /* in force, as far as we know */
-	bool stands;
+	bool stands, bans_stand;
 	struct nft_found counted; /* as of the last steer_count */
 };
 
@@ -234,6 +234,7 @@ static int load_all(struct steer *l, const struct rules_in *in, struct rules *wa
 {
 	struct nft_found found = { 0 };
 	struct buf text = { 0 };
+	l->bans_stand = false;
 	int rc = nft_read_chains(l->nfnl, l->six, l->name, &found);
 	if (!rc)
 		rc = nft_read_rules(l->nfnl, l->six, l->name, &found);
@@ -321,6 +322,17 @@ int steer_commit(struct steer *l, const struct rules_in *in, int vxlan_ifindex, 
 	rules_fini(rc ? &want : &l->now);
 	if (!rc)
 		l->now = want;
+	return rc;
+}
+
+int steer_ban(struct steer *l, const struct bans *b, struct mesh_err *err)
+{
+	struct buf text = { 0 };
+	if (l->stands)
+		rules_bans_text(l->table.s, l->six, b, b->all || !l->bans_stand, &text);
+	int rc = text.len ? run(l, buf_str(&text), err) : 0;
+	l->bans_stand = l->stands && !rc;
+	buf_fini(&text);
 	return rc;
 }
 

@@ -22,6 +22,8 @@ void steer_close(struct steer *l);
 int steer_probe(struct steer *l, const char *vxlan, const struct ip_addr *self, struct mesh_err *err) MESH_MUST_CHECK;
 
 int steer_commit(struct steer *l, const struct rules_in *in, int vxlan_ifindex, struct mesh_err *err) MESH_MUST_CHECK;
+/* Puts the changes of b into force; all of b after a commit that loaded everything. */
+int steer_ban(struct steer *l, const struct bans *b, struct mesh_err *err) MESH_MUST_CHECK;
 /* Is the part that never changes complete? If not, the next commit loads everything. */
 bool steer_stands(struct steer *l);
 /* Makes the next commit load everything. */

@@ -111,6 +111,7 @@ int main(void)
 		cmocka_unit_test(xdp_neighbour_moves),
 		cmocka_unit_test(another_xdp_program_stays),
 		cmocka_unit_test(address_ranges),
+		cmocka_unit_test(banned_clients),
 		cmocka_unit_test(asleep),
 		cmocka_unit_test(rules),
 		cmocka_unit_test(fragments),

@@ -2,6 +2,7 @@
 /* Role: labels of a service that concern its traffic: allowed clients, the node that answers, affinity. */
 #pragma once
 
+#include "dataplane/state/bans.h"
 #include "tests/bpf/programs/flood.h"
 
 static void address_ranges(void **state)
@@ -87,6 +88,41 @@ static void address_ranges(void **state)
 	ebpf_del_port(e, TCP, 8090);
 	ebpf_del_port(e, UDP, 8090);
 	ebpf_del_service(e, 80);
+}
+
+static void banned_clients(void **state)
+{
+	static const struct row banned[] = {
+		{ "a banned client", PROG_UPLINK, UP0, { C(8081), .proto = TCP, .tcp = SYN }, DROPS(BANNED) },
+		{ "on an open connection", PROG_UPLINK, UP0, { C(8081), .proto = TCP, .tcp = ACK }, DROPS(BANNED) },
+		{ "at a port of the host", PROG_UPLINK, UP0, { C(22), .proto = TCP, .tcp = SYN }, TC_ACT_UNSPEC },
+		{ "another client",
+		  PROG_UPLINK,
+		  UP0,
+		  { .src = "203.0.113.7", .dst = N1, .sport = 5000, .dport = 8081, .proto = TCP, .tcp = SYN },
+		  TC_ACT_REDIRECT },
+		{ "the host, though its address is in the range",
+		  PROG_LO,
+		  LO,
+		  { .src = N1, .dst = N1, .sport = 5000, .dport = 8081, .proto = TCP, .tcp = SYN },
+		  TC_ACT_REDIRECT },
+	};
+	static const struct row open[] = {
+		{ "the ban is not in the whole state",
+		  PROG_UPLINK,
+		  UP0,
+		  { C(8081), .proto = TCP, .tcp = SYN },
+		  TC_ACT_REDIRECT },
+	};
+	struct ban_change on = { .on = true };
+	struct bans change = { .changes = { &on, 1, 1 } }, none = { .all = true };
+
+	(void)state;
+	OK(ban_parse("172.31.0.0/16", &on.ban, &err));
+	OK(ebpf_set_bans(e, &change, &err));
+	RUN(banned);
+	OK(ebpf_set_bans(e, &none, &err));
+	RUN(open);
 }
 
 static void set_affine(const enum dp_backend_state *states, const bool *spare, uint32_t seconds)

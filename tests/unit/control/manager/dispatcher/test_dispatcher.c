@@ -134,7 +134,7 @@ struct heard {
 	uint64_t version;
 	size_t tasks, removed;
 	int endpoint_state; /* state in the last endpoint of the task; -1 deleted, -2 none */
-	size_t networks, services;
+	size_t networks, services, bans;
 };
 
 static struct heard listen_to(struct world *w, int node)
@@ -151,6 +151,7 @@ static struct heard listen_to(struct world *w, int node)
 			for (size_t i = 0; i < a.net.changes.n; i++) {
 				const struct dp_change *c = &a.net.changes.v[i];
 				h.networks += c->kind == DP_NETWORK && !c->del;
+				h.bans += c->kind == DP_BANS;
 				h.services += c->kind == DP_SERVICE && !c->del;
 				if (c->kind == DP_ENDPOINT)
 					h.endpoint_state = c->del ? -1 : c->endpoint->state;
@@ -659,6 +660,20 @@ static void tasks_change_while_it_learns_of_them(void **state)
 	}
 }
 
+static void only_releases_that_know_bans_get_them(void **state)
+{
+	struct world *w = *state;
+	struct md_node_description knows = { .level = MD_BANS_LEVEL };
+	struct store_tx *tx = begin(w);
+	struct md_bans *l = store_tx_create(tx, STORE_BANS, id_of('x', 1));
+	LIST_ADD(&l->bans)->address = xstrdup("192.0.2.7");
+	commit_tx(w->store, tx);
+	connect_node(w, 1);
+	assert_int_equal(listen_to(w, 1).bans, 0);
+	disp_connect(w->d, id_of('n', 1), "172.31.0.11", &knows, w->now);
+	assert_int_equal(listen_to(w, 1).bans, 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -677,6 +692,7 @@ int main(void)
 		T(a_closed_session_leaves_traffic_alone),
 		T(old_news_does_not_turn_time_back),
 		T(a_refused_step_is_put_together_again),
+		T(only_releases_that_know_bans_get_them),
 		T(aliases_are_filled_in),
 		T(a_rule_names_the_own_stack_and_whole_pods),
 		T(tasks_change_while_it_learns_of_them),

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The elements of the sets "banned" and "banned_ranges". They change apart from all others, so that their number does
+ * not delay the change of a service. The intervals of a set must not overlap, so the ranges are written as a whole.
+ */
+#include "dataplane/nft/rules_int.h"
+#include "dataplane/state/bans.h"
+
+static bool is_of(const struct ban *b, bool six, bool ranges)
+{
+	return ip_addr_is_v4(&b->net) != six && (b->bits < 128) == ranges;
+}
+
+static void replace_set(const char *table, bool six, bool ranges, const struct ban_list *all, struct buf *out)
+{
+	const char *set = ranges ? "banned_ranges" : "banned";
+	struct ban_list some = { 0 };
+	char text[BAN_TEXT_MAX];
+	for (size_t i = 0; i < all->len; i++)
+		if (is_of(&all->data[i], six, ranges))
+			vec_push(&some, all->data[i]);
+	bans_merge(&some);
+	buf_printf(out, "flush set %s %s\n", table, set);
+	if (some.len)
+		buf_printf(out, "add element %s %s { ", table, set);
+	for (size_t i = 0; i < some.len; i++)
+		buf_printf(out, "%s%s", ban_format(&some.data[i], text), i + 1 < some.len ? ", " : " }\n");
+	vec_fini(&some);
+}
+
+void rules_bans_text(const char *table, bool six, const struct bans *b, bool all, struct buf *out)
+{
+	struct ban_list list = { 0 };
+	char text[BAN_TEXT_MAX];
+	bool ranges = all;
+	for (size_t i = 0; i < b->changes.len && !all; i++) {
+		const struct ban_change *c = &b->changes.data[i];
+		ranges |= is_of(&c->ban, six, true);
+		if (is_of(&c->ban, six, false))
+			buf_printf(out, "%s element %s banned { %s }\n", c->on ? "add" : "delete", table,
+			           ban_format(&c->ban, text));
+	}
+	if (ranges) {
+		bans_list(b, &list);
+		replace_set(table, six, true, &list, out);
+	}
+	if (all)
+		replace_set(table, six, false, &list, out);
+	vec_fini(&list);
+}
