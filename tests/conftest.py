@@ -12,6 +12,7 @@
 
 Labs are named t<pid>[x]; the next run removes those of a killed one. Methods of a lab: support/meshlab.py.
 """
+import fcntl
 import glob
 import os
 import re
@@ -19,6 +20,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import uuid
 
 import pytest
 
@@ -85,9 +87,17 @@ def deb(machine):
     """The Debian package of this build; lintian has checked it."""
     if os.path.basename(BUILD) != "build":
         pytest.skip("packages are made of the ordinary build")
-    p = subprocess.run(["make", "-s", "run-deb"], cwd=ROOT, env={k: v for k, v in os.environ.items() if not k.startswith("MAKE")},
-                       stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    assert p.returncode == 0, p.stdout[-6000:]
+    # It is made once for all workers of a run: a second time would delete the files that the first worker uses.
+    this_run = os.environ.get("PYTEST_XDIST_TESTRUNUID", uuid.uuid4().hex)
+    with open(f"{BUILD}/deb.run", "a+") as made_for:
+        fcntl.flock(made_for, fcntl.LOCK_EX)
+        made_for.seek(0)
+        if made_for.read() != this_run:
+            p = subprocess.run(["make", "-s", "run-deb"], cwd=ROOT, env={k: v for k, v in os.environ.items() if not k.startswith("MAKE")},
+                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+            assert p.returncode == 0, p.stdout[-6000:]
+            made_for.truncate(0)
+            made_for.write(this_run)
     return glob.glob(f"{BUILD}/meshd_*.deb")[0]
 
 

@@ -13,7 +13,6 @@ from meshlab import IMAGE, IMAGE2, IMAGES, UnixHTTP
 @pytest.fixture
 def node(lab):
     """docker on n3. Its containers and images are restored afterwards."""
-    lab.docker(3, "image", "prune", "-f")  # what other tests have built may have spread to it
     yield lambda *args, **kw: lab.docker(3, *args, **kw)
     for cid in lab.docker(3, "ps", "-aq", "--filter", "is-task=false").stdout.split():
         lab.docker(3, "rm", "-f", cid, rc=None)

@@ -415,3 +415,4 @@ class Lab:
         for k in self.nodes:
             for v in (self.get(k, "/volumes") or {}).get("Volumes") or []:
                 self.raw(k, "DELETE", f"/volumes/{v['Name']}")
+            self.raw(k, "POST", "/images/prune")
