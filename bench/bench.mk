@@ -5,7 +5,7 @@
 # RESULTS is the directory for the JSON, ARGS has options for a benchmark that is written in C.
 RESULTS ?= $(B)
 .PHONY: benchmarks
-benchmarks: $(BENCHES) $(B)/bench/packet $(B)/bench/path
+benchmarks: $(BENCHES) $(B)/bench/packet $(B)/bench/path $(B)/bench/echo-server
 run-check run-check-vm: benchmarks
 
 $(B)/bpf/wrap.bpf.o $(B)/bpf/peer.bpf.o: $(B)/bpf/%.bpf.o: bench/bpf/%.bpf.c $(wildcard bench/bpf/*.h)
@@ -40,6 +40,16 @@ run-bench-path: $(B)/bench/path
 # Only what benchmarks compare with; nothing of meshd needs it.
 bench-peers: deps
 	$(Q)$(call install_missing,haproxy dnsmasq-base unbound nsd knot dnsperf ipvsadm wireguard-tools)
+
+# The server of the demo image, for paths that end at no task.
+$(B)/bench/echo-server: tests/images/echo.c
+	@echo "  LINK  $@"; mkdir -p $(@D)
+	$(Q)$(CC) -std=gnu11 -D_GNU_SOURCE -O2 -Wall -o $@ $<
+.PHONY: bench-through
+bench-through: deps ## real daemons and tasks under iperf3 and wrk, beside the bare link, routing, VXLAN and a flowtable (ROUNDS=5)
+	$(THEN) run-bench-through
+run-bench-through: all images $(B)/bench/echo-server
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/through.py
 
 # VM_ROUNDS=1, the default, is the cheap one: the clock has no noise, rounds agree to a percent. VM_WORD="..." picks.
 .PHONY: bench-vm

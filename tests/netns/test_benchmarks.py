@@ -97,6 +97,16 @@ def path(r: Any, out: str) -> None:
     measured_or_left_out("haproxy", any("HAProxy" in name for name in names), out)
 
 
+@short("through", ROUNDS=1, MS=20)
+def through(r: Any, out: str) -> None:
+    paths = {p["path"]: p for p in r["paths"]}
+    for load in "byte", "request", "connection", "datagram":
+        positive((p[load] for p in paths.values()), "cpu_ns", "per_s")
+        positive((of for p in paths.values() for of in p["of"].values()), load)
+    assert len([name for name, p in paths.items() if name.startswith(("ebpf", "nft")) and len(p["of"]) == 2]) == 5
+    assert any("flowtable" in name for name in paths) != ("this kernel has no flowtables" in out)
+
+
 @short("dns", ARGS="-r 1")
 def dns(r: Any, out: str) -> None:
     assert len([row for row in r if row["server"] == "meshd"]) == 4

@@ -1,0 +1,315 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""What a byte, a request, a connection and a small datagram cost on the way through real daemons' tables to real tasks, with iperf3 and wrk.
+
+Every site has the same machines. Its nodes run meshd, or have the devices and rules of a peer.
+
+    client 192.0.2.9 ──┬── switch ──┬── n2 192.0.2.12 ── task
+        task ── n1 192.0.2.11 ──────┘
+
+Clients and servers are the same programs on all paths. At a task they join its network namespace and its cgroup. They share one CPU, so the
+kernel's work for their packets counts as their CPU time. Rounds of all paths alternate, and a ratio is the median of the rounds' ratios.
+
+ROUNDS (5). MS (1000) is about the length of one measurement. WORD is ebpf, nft, firewall or flowtable: only those paths, and their peers.
+PERF=FILE records a profile of each measurement as FILE.PATH.LOAD."""
+import json
+import os
+import re
+import signal
+import statistics
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [HERE, os.path.join(HERE, "../tests/support")]
+import lab  # noqa: E402
+from machines import Machine, Network, Place, Task, sweep_dead  # noqa: E402
+from meshlab import wait_for  # noqa: E402
+
+ROUNDS, MS, WORD = int(os.environ.get("ROUNDS", "5")), int(os.environ.get("MS", "1000")), os.environ.get("WORD", "")
+PERF = os.environ.get("PERF", "")
+CPU = max(os.sched_getaffinity(0))
+N1, N2, CLIENT = "192.0.2.11", "192.0.2.12", "192.0.2.9"
+HTTP, IPERF = 9000, 5201
+PUBLISH = ["-p", f"{HTTP}:{HTTP}", "-p", f"{IPERF}:{IPERF}", "-p", f"{IPERF}:{IPERF}/udp"]
+BANNED = 20
+
+
+def launch(place: Place, *argv: str, output: int = subprocess.PIPE) -> "subprocess.Popen[str]":
+    """Starts a program at a machine or in a task, on the benchmark's CPU."""
+    join = ""
+    if isinstance(place, Task):
+        group = re.findall(r"^0::(.*)", Path(place.netns).parent.with_name("cgroup").read_text(), re.M)[0]
+        root = "/sys/fs/cgroup" if os.path.exists("/sys/fs/cgroup/cgroup.procs") else "/sys/fs/cgroup/unified"
+        join = f"echo $$ >{root}{group}/cgroup.procs &&"
+    return place.spawn("sh", "-c", f'{join} exec taskset -c {CPU} "$@"', "sh", *argv, stdout=output, stderr=output)
+
+
+def cpu_seconds(pid: int) -> float:
+    return sum(int(t.read_text().split()[0]) for t in Path(f"/proc/{pid}/task").glob("*/schedstat")) / 1e9
+
+
+class Servers:
+    """The HTTP server of the demo image, and iperf3. That connects its UDP socket, so it is told the address if a task has several."""
+
+    def __init__(self, place: Place, address: str = "0.0.0.0"):
+        place.sysctl("net.ipv4.tcp_max_tw_buckets=64")
+        self.place = place
+        self.pids = [launch(place, *argv, output=subprocess.DEVNULL).pid
+                     for argv in (("env", f"PORT={HTTP}", f"{lab.BUILD}/bench/echo-server"), ("iperf3", "-s", "-B", address, "-p", str(IPERF)))]
+
+    def wait_idle(self) -> None:
+        """iperf3 serves one client at a time, and listens anew after each."""
+        def is_idle() -> bool:
+            sockets = self.place.run("ss", "-Htn", "state", "listening", "state", "established", "state", "close-wait", f"sport = :{IPERF}").stdout
+            return [line.split()[0] for line in sockets.splitlines()] == ["LISTEN"]
+
+        wait_for(is_idle, 10, f"iperf3 at {self.place} to listen")
+
+
+@dataclass
+class Figure:
+    cpu_ns: float
+    per_s: float
+
+
+@dataclass
+class Route:
+    """A path from a client to servers. peers: the names of the paths that it is compared with."""
+    name: str
+    client: Place
+    address: str
+    servers: Servers
+    peers: tuple[str, ...] = ()
+    figures: dict[str, list[Figure]] = field(default_factory=dict)
+
+
+# ---- loads: each returns its client's CPU seconds, the operations that they were spent on, and those that arrived in a second
+
+Load = Callable[[Route], tuple[float, float, float]]
+
+
+def finish(p: "subprocess.Popen[str]") -> tuple[str, float]:
+    """Waits for a client. Returns its output and its CPU seconds."""
+    assert p.stdout and p.stderr
+    with p.stdout, p.stderr:
+        out, errors = p.stdout.read(), p.stderr.read()
+    _, status, usage = os.wait4(p.pid, 0)
+    p.returncode = os.waitstatus_to_exitcode(status)
+    if p.returncode:
+        raise RuntimeError(f"{p.args!r} ended with {p.returncode}: {out[-500:]}{errors}")
+    return out, usage.ru_utime + usage.ru_stime
+
+
+def iperf(r: Route, *flags: str) -> tuple[dict[str, dict[str, float]], float]:
+    out, cpu = finish(launch(r.client, "timeout", str(60 * lab.SLOW + MS / 10), "iperf3", "-J", "-c", r.address, "-p", str(IPERF), *flags))
+    result = json.loads(out)
+    if "error" in result:
+        raise RuntimeError(f"{r.name}: iperf3: {result['error']}")
+    return result["end"], cpu
+
+
+def bulk(r: Route) -> tuple[float, float, float]:
+    end, cpu = iperf(r, "-n", f"{3 * MS}M")
+    return cpu, end["sum_received"]["bytes"], end["sum_received"]["bits_per_second"] / 8
+
+
+def datagrams(r: Route) -> tuple[float, float, float]:
+    """The server's socket drops some, which have come the whole way: the CPU time is for those that were sent."""
+    end, cpu = iperf(r, "-u", "-b", "0", "-l", "64", "-k", str(200 * MS))
+    return cpu, end["sum_sent"]["packets"], end["sum_received"]["bytes"] / 64 / end["sum_sent"]["seconds"]
+
+
+def catches_sigint(pid: int) -> bool:
+    status = Path(f"/proc/{pid}/status").read_text()
+    return status.startswith("Name:\twrk") and bool(int(re.findall(r"SigCgt:\t(\w+)", status)[0], 16) >> (signal.SIGINT - 1) & 1)
+
+
+def wrk(r: Route, *flags: str) -> tuple[float, float, float]:
+    """wrk's own duration is whole seconds, so a signal ends it."""
+    p = launch(r.client, "wrk", "-t", "1", "-c", "16", "-d", f"{60 + MS // 1000}s", "--timeout", "60s", *flags, f"http://{r.address}:{HTTP}/health")
+    lab.until(lambda: catches_sigint(p.pid), 10, "wrk to start")
+    time.sleep(MS / 1000)
+    os.kill(p.pid, signal.SIGINT)
+    out, cpu = finish(p)
+    done = int(re.findall(r"(\d+) requests in", out)[0])
+    if not done or "errors" in out or "Non-2xx" in out:
+        raise RuntimeError(f"{r.name}: requests failed:\n{out}")
+    return cpu, done, float(re.findall(r"Requests/sec:\s*([\d.]+)", out)[0])
+
+
+LOADS: dict[str, Load] = {"byte": bulk, "request": wrk, "connection": lambda r: wrk(r, "-H", "Connection: close"), "datagram": datagrams}
+
+
+def softirq_threads() -> list[int]:
+    """The thread to which the kernel leaves packets when it has too many; a container does not see it."""
+    return [int(pid) for pid in subprocess.run(["pgrep", "-x", f"ksoftirqd/{CPU}"], capture_output=True, text=True).stdout.split()]
+
+
+def measure(r: Route, load: str) -> Figure:
+    r.servers.wait_idle()
+    others = r.servers.pids + softirq_threads()
+    profile = f"{PERF}.{re.sub(r'[^A-Za-z0-9]+', '-', r.name)}.{load}"
+    perf = subprocess.Popen(["perf", "record", "-q", "-e", "cpu-clock", "-C", str(CPU), "-o", profile]) if PERF else None
+    try:
+        before = sum(map(cpu_seconds, others))
+        cpu, operations, per_s = LOADS[load](r)
+        return Figure((cpu + sum(map(cpu_seconds, others)) - before) / operations * 1e9, per_s)
+    finally:
+        if perf:
+            perf.send_signal(signal.SIGINT)
+            perf.wait()
+
+
+# ---- sites
+
+BARE, ROUTED, THROUGH = "the bare link", "routed, task to task", "routed through the first node"
+BRIDGE, FLOWTABLE, DNAT = "VXLAN with a bridge", "the same routed, with DNAT and a flowtable", "iptables' DNAT behind a firewall"
+
+
+class Site:
+    def __init__(self, network: Network, name: str):
+        self.network, self.name = network, name
+        switch = network.switch(f"{name}s")
+        self.client, self.n1, self.n2 = network.machine(f"{name}c"), network.router(f"{name}1"), network.router(f"{name}2")
+        for m, address in (self.client, CLIENT), (self.n1, N1), (self.n2, N2):
+            network.plug(m, "eth0", f"{address}/24", switch)
+            m.sysctl("net.ipv4.conf.all.send_redirects=0", "net.ipv4.conf.eth0.send_redirects=0")
+
+    def behind(self, node: Machine, gateway: str, address: str, mtu: int = 1500) -> Machine:
+        """A namespace where a task would be. The node's end of its link is "task"; without a gateway it has no address."""
+        m = self.network.machine(f"{node.name}t")
+        self.network.cable(node, "task", gateway and f"{gateway}/24", m, "eth0", f"{address}/24", mtu)
+        if gateway:
+            m.gateway(gateway)
+        return m
+
+    def tunnel(self) -> None:
+        for node, here, there in (self.n1, N1, N2), (self.n2, N2, N1):
+            node.ip(f"link add vx0 mtu 1450 type vxlan id 42 local {here} remote {there} dstport 4789 noudpcsum", "link set vx0 up",
+                    "link add br0 mtu 1450 type bridge forward_delay 0", "link set br0 up")
+
+
+def bare(s: Site) -> list[Route]:
+    return [Route(BARE, s.n1, N2, Servers(s.n2))]
+
+
+def routed(s: Site) -> list[Route]:
+    caller, servers = s.behind(s.n1, "10.1.0.1", "10.1.0.2"), Servers(s.behind(s.n2, "10.2.0.1", "10.2.0.2"))
+    s.client.gateway(N1)
+    s.n1.gateway(N2)
+    s.n2.ip(f"route add 10.1.0.0/24 via {N1}", f"route add {CLIENT} via {N1}")
+    return [Route(ROUTED, caller, "10.2.0.2", servers, (BARE,)), Route(THROUGH, s.client, "10.2.0.2", servers, (BARE,))]
+
+
+def bridged(s: Site) -> list[Route]:
+    s.tunnel()
+    caller, called = s.behind(s.n1, "", "10.1.0.1", 1450), s.behind(s.n2, "", "10.1.0.2", 1450)
+    for node in s.n1, s.n2:
+        node.ip("link set vx0 master br0", "link set task master br0")
+    return [Route(BRIDGE, caller, "10.1.0.2", Servers(called), (BARE,))]
+
+
+def offloaded(s: Site) -> list[Route]:
+    """A flowtable takes routed packets only. So each node has a subnet on its bridge, as with flannel, and translates a virtual address."""
+    s.tunnel()
+    tasks = []
+    for k, node in (1, s.n1), (2, s.n2):
+        tasks.append(s.behind(node, "", f"10.{k}.0.2", 1450))
+        tasks[-1].gateway(f"10.{k}.0.1")
+        node.ip("link set task master br0", f"addr add 10.{k}.0.1/24 dev br0", f"addr add 10.0.0.{k}/24 dev vx0",
+                f"route add 10.{3 - k}.0.0/24 via 10.0.0.{3 - k}")
+        rules = node.run("nft", "-f", "-", rc=None, stdin="""table ip peer {
+            flowtable fast { hook ingress priority 0; devices = { task, br0, vx0 }; }
+            chain translate { type nat hook prerouting priority dstnat; ip daddr 10.96.0.1 dnat to 10.2.0.2; }
+            chain through { type filter hook forward priority filter; ct state established flow add @fast; }
+        }\n""")
+        if rules.returncode:
+            print(f"{FLOWTABLE}: left out, this kernel has no flowtables", flush=True)
+            return []
+    return [Route(FLOWTABLE, tasks[0], "10.96.0.1", Servers(tasks[1]), (BARE,))]
+
+
+def firewall(node: Machine) -> None:
+    """Bans addresses where fail2ban does for Docker, and accepts what Docker accepts."""
+    bans = [f"-s 198.51.100.{k} -j DROP\n" for k in range(1, BANNED + 1)]
+    node.run("iptables-restore", "--noflush", stdin="".join([
+        "*raw\n", *(f"-A PREROUTING {b}" for b in bans), "COMMIT\n*filter\n:DOCKER-USER - [0:0]\n-A FORWARD -j DOCKER-USER\n",
+        *(f"-A DOCKER-USER {b}" for b in bans), "-A FORWARD -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT\nCOMMIT\n"]))
+
+
+def translated(s: Site) -> list[Route]:
+    firewall(s.n1)
+    s.n1.run("iptables", "-t", "nat", "-A", "PREROUTING", "-m", "addrtype", "--dst-type", "LOCAL", "-j", "DNAT", "--to-destination", "10.1.0.2")
+    return [Route(DNAT, s.client, N1, Servers(s.behind(s.n1, "10.1.0.1", "10.1.0.2")), (BARE,))]
+
+
+def guarded(s: Site) -> list[Route]:
+    firewall(s.n1)
+    task = s.network.cluster({s.n1: N1}).service("called", s.n1, "-p", "8000:8000", *PUBLISH)
+    return [Route("ebpf: published port behind a firewall", s.client, N1, Servers(task, task.address("ingress")), (BARE, DNAT))]
+
+
+def meshed(s: Site, driver: str) -> list[Route]:
+    cluster = s.network.cluster({s.n1: N1, s.n2: N2}, driver)
+    cluster.overlay("net")
+    cluster.create("caller", s.n1, "--network", "net")
+    cluster.create("called", s.n2, "--network", "net")
+    published = cluster.service("published", s.n2, "-p", "8000:8000", *PUBLISH)
+    reached = published.address("ingress") if driver == "ebpf" else "0.0.0.0"  # nft translates to the address of the default route
+    return [Route(f"{driver}: task to a virtual IP on another node", cluster.task("caller"), cluster.vip("called", "net"),
+                  Servers(cluster.task("called")), (BARE, BRIDGE)),
+            Route(f"{driver}: published port, task on another node", s.client, N1, Servers(published, reached), (BARE, THROUGH))]
+
+
+# Each site has the words for which WORD picks it.
+SITES: list[tuple[str, Callable[[Site], list[Route]]]] = [
+    (WORD, bare), ("ebpf nft routed", routed), ("ebpf nft bridge", bridged), ("flowtable", offloaded), ("firewall", translated),
+    ("ebpf", lambda s: meshed(s, "ebpf")), ("nft", lambda s: meshed(s, "nft")), ("firewall", guarded)]
+
+
+# ---- results
+
+def ratio(r: Route, peer: Route, load: str) -> float:
+    return statistics.median(a.cpu_ns / b.cpu_ns for a, b in zip(r.figures[load], peer.figures[load]))
+
+
+def report(routes: list[Route]) -> None:
+    named = {r.name: r for r in routes}
+    cpu = {r.name: {load: statistics.median(f.cpu_ns for f in v) for load, v in r.figures.items()} for r in routes}
+    rate = {r.name: {load: statistics.median(f.per_s for f in v) for load, v in r.figures.items()} for r in routes}
+    ratios = {r.name: {p: {load: ratio(r, named[p], load) for load in LOADS} for p in r.peers} for r in routes}
+    m = lab.machine()
+    print(f"{m['cpu']}, {m['cores']} cores, kernel {m['kernel']}, load {m['load']:.1f}; {ROUNDS} rounds\n")
+    lab.table([[name, f"{c['byte']:.3f} ns", *(f"{c[load] / 1e3:.2f} us" for load in ("request", "connection", "datagram")),
+                f"{rate[name]['byte'] * 8 / 1e9:.1f}", f"{rate[name]['datagram']:.0f}"] for name, c in cpu.items()],
+              ["CPU time for a", *LOADS, "Gbit/s", "datagrams/s"])
+    print()
+    lab.table([[f"{name} / {peer}", *(f"{x:.2f}" for x in of.values())] for name in ratios for peer, of in ratios[name].items()], ["ratio", *LOADS])
+    lab.write_json("bench-through", {"machine": m, "paths": [
+        {"path": r.name, "of": ratios[r.name], **{load: {"cpu_ns": cpu[r.name][load], "per_s": rate[r.name][load]} for load in LOADS}} for r in routes]})
+
+
+def main() -> None:
+    if not lab.installed("iperf3", "wrk"):
+        sys.exit("bench-through needs iperf3 and wrk: `make deps` installs them")
+    sweep_dead()
+    with Network() as network:
+        routes = [r for letter, (words, make) in zip("abcdefgh", SITES) if WORD in words for r in make(Site(network, letter))]
+        for r in routes:
+            r.client.wait_answer(r.address, HTTP)
+            r.servers.wait_idle()
+            wait_for(lambda: r.client.dial(r.address, IPERF) == "open", 10, f"iperf3 on {r.name}")
+        for _ in range(ROUNDS):
+            for load in LOADS:
+                for r in routes:
+                    r.figures.setdefault(load, []).append(measure(r, load))
+    report(routes)
+
+
+if __name__ == "__main__":
+    main()
