@@ -40,7 +40,7 @@ static int run_doctor(struct cli *c, struct mesh_err *err)
 {
 	const char *format = flag_str(c, "format");
 	JSON_CLEAN answer = NULL;
-	int rc = api_get(c, &answer, err, "/_mesh/doctor");
+	int rc = api_get(c, &answer, err, "/_mesh/doctor%s", flag_bool(c, "no-connect") ? "?noconnect=1" : "");
 	if (rc < 0)
 		return rc;
 	const json_t *all = jo(answer, "Findings");
@@ -60,6 +60,7 @@ static int run_doctor(struct cli *c, struct mesh_err *err)
 static const struct flag flags[] = {
 	{ "format", 0, F_STR, NULL, NULL, "'table', 'table TEMPLATE', 'json' or a Go template for each finding" },
 	{ "full", 0, F_BOOL, NULL, NULL, "Print all findings and every node's report as one JSON object" },
+	{ "no-connect", 0, F_BOOL, NULL, NULL, "Open no connections to published ports and between tasks" },
 };
 const struct command cmd_doctor = {
 	.name = "doctor",
@@ -74,6 +75,10 @@ const struct command cmd_doctor = {
 		"  - published ports that a process of a node listens on\n"
 		"  - subnets of the cluster that overlap with a machine's network\n"
 		"  - leftovers of other builds\n"
+		"\n"
+		"The nodes also open real connections: to each published TCP port at each of their addresses,\n"
+		"and between the tasks of each network. A finding names the step where one ends. Programs see\n"
+		"connections that are closed without a byte. Services that may sleep are left alone.\n"
 		"\n"
 		"If packets are lost, the finding names the nftables rule that drops them, if it is on one of\n"
 		"the two nodes. The check then takes some seconds. Ask a manager. The exit status is 1 if there\n"

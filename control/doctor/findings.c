@@ -20,10 +20,9 @@ static SCHEMA(doctor_peer_schema, doctor_peer, peer_fields);
 #undef T
 #define T struct doctor_rule
 static const struct sch_field rule_fields[] = {
-	SF(1, STR, "What", what, SCH_ALWAYS),
-	SF(2, STR, "Where", where, SCH_ALWAYS),
-	SF(3, STR, "Text", text, SCH_ALWAYS),
-	SF(4, BOOL, "Maybe", maybe, SCH_ALWAYS),
+	SF(1, STR, "What", what, SCH_ALWAYS), SF(2, STR, "Where", where, SCH_ALWAYS),
+	SF(3, STR, "Text", text, SCH_ALWAYS), SF(4, BOOL, "Maybe", maybe, SCH_ALWAYS),
+	SF(5, STRS, "Peers", peers, 0),
 };
 static SCHEMA(doctor_rule_schema, doctor_rule, rule_fields);
 #undef T
@@ -52,6 +51,7 @@ static const struct sch_field report_fields[] = {
 	SF_LIST(10, "Rules", rules, &doctor_rule_schema, SCH_ALWAYS),
 	SF(11, STR, "Listen", listen, 0),
 	SF_LIST(12, "Problems", problems, &doctor_problem_schema, SCH_ALWAYS),
+	SF(13, STRS, "Strangers", strangers, 0),
 };
 SCHEMA(doctor_report_schema, doctor_report, report_fields);
 #undef T
@@ -64,7 +64,7 @@ static const struct sch_field finding_fields[] = {
 	SF(5, STR, "Text", text, SCH_ALWAYS),
 	SF(6, STR, "Mend", mend, SCH_ALWAYS),
 };
-static SCHEMA(doctor_finding_schema, doctor_finding, finding_fields);
+SCHEMA(doctor_finding_schema, doctor_finding, finding_fields);
 #undef T
 #define T struct doctor_findings
 static const struct sch_field findings_fields[] = {
@@ -259,16 +259,51 @@ static const struct doctor_node *node_of(const struct survey *sv, const node_id 
 	return NULL;
 }
 
-/* Adds the firewall rules on d that drop this traffic. */
-static void blame(struct buf *b, const struct doctor_node *d, const char *what)
+/* Adds the firewall rules on d that drop this traffic with the other node, for sure or maybe. */
+static void blame(struct buf *b, const struct doctor_node *d, const struct doctor_node *other, const char *what,
+                  bool maybe)
 {
 	size_t len = strlen(what);
 	for (size_t i = 0; i < d->report.rules.n; i++) {
 		const struct doctor_rule *r = &d->report.rules.v[i];
-		if (strncmp(r->what, what, len) == 0 && (r->what[len] == ' ' || r->what[len] == '\0'))
+		if (r->what && strncmp(r->what, what, len) == 0 && (r->what[len] == ' ' || r->what[len] == '\0') &&
+		    r->maybe == maybe && (!r->peers.n || strs_has(&r->peers, other->id.s)))
 			buf_printf(b, "; on %s %s %s: %s (%s)", d->hostname, r->where,
 			           r->maybe ? "may drop it" : "drops it", r->text, r->what);
 	}
+}
+
+/* out, in: what d sends, and what the other node receives. */
+static void blame_both(struct buf *b, const struct doctor_node *d, const struct doctor_node *to, const char *out,
+                       const char *in)
+{
+	size_t before = b->len;
+	for (int maybe = 0; maybe < 2 && b->len == before; maybe++) {
+		blame(b, d, to, out, maybe);
+		blame(b, to, d, in, maybe);
+	}
+}
+
+void doctor_blame(struct buf *b, const struct doctor_node *d, const struct doctor_node *to, const char *what)
+{
+	blame_both(b, d, to, what, what);
+}
+
+/* libuv's text. Something has answered, so no rule has dropped the packet. */
+static bool is_refusal(const char *error)
+{
+	return streq(error, "connection refused");
+}
+
+/* Adds the rules that keep d from connecting to the control port of a manager. */
+static void blame_control(struct buf *b, const struct doctor_node *d, const struct doctor_node *to, bool refused)
+{
+	const char *port = to->announced ? strrchr(to->announced, ':') : NULL;
+	CLEAN_FREE char *out = xasprintf("TCP port %.5s out", port ? port + 1 : "2377");
+	CLEAN_FREE char *in = xasprintf("TCP port %.5s in", port ? port + 1 : "2377");
+	blame_both(b, d, to, out, in);
+	if (refused && !strstr(buf_str(b), "reject"))
+		buf_clear(b);
 }
 
 static void control_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to,
@@ -277,10 +312,12 @@ static void control_way(struct survey *sv, const struct doctor_node *d, const st
 	struct buf b = { 0 };
 	if (!p->control || !*p->control || streq(p->control, "ok"))
 		return;
-	blame(&b, d, "TCP");
-	blame(&b, to, "TCP");
+	blame_control(&b, d, to, is_refusal(p->control));
 	struct doctor_finding *f = add(sv, DOCTOR_ERROR, "control", d,
-	                               "open the port (2377/tcp unless chosen otherwise) between all nodes",
+	                               is_refusal(p->control) && !b.len
+	                                       ? "see that meshd runs on the manager and listens at that address, and "
+	                                         "that a router before it forwards the port"
+	                                       : "open the port (2377/tcp unless chosen otherwise) between all nodes",
 	                               "cannot reach the manager's control port: %s%s", p->control, buf_str(&b));
 	str_set(&f->peer, to->hostname);
 	buf_fini(&b);
@@ -292,16 +329,19 @@ static void images_way(struct survey *sv, const struct doctor_node *d, const str
 	bool cut = streq(p->tunnel, "no answer") || (p->control && *p->control && !streq(p->control, "ok"));
 	if (!p->images || !*p->images || streq(p->images, "ok") || cut)
 		return; /* cut: reported as such */
-	struct doctor_finding *f = add(sv, DOCTOR_WARNING, "images", d, "open port 7946/tcp between all nodes",
+	struct doctor_finding *f = add(sv, DOCTOR_WARNING, "images", d,
+	                               is_refusal(p->images) ? "see in the other node's log whether meshd listens on "
+	                                                       "port 7946/tcp; a router before it must forward the port"
+	                                                     : "open port 7946/tcp between all nodes",
 	                               "cannot fetch images from the other node, only from registries: %s", p->images);
 	str_set(&f->peer, to->hostname);
 }
 
-static const struct doctor_peer *way_back(const struct doctor_node *d, const struct doctor_node *to)
+const struct doctor_peer *doctor_peer_of(const struct doctor_node *d, const node_id *to)
 {
-	for (size_t i = 0; i < to->report.peers.n; i++)
-		if (ID_EQ(to->report.peers.v[i].node, d->id))
-			return &to->report.peers.v[i];
+	for (size_t i = 0; i < d->report.peers.n; i++)
+		if (ID_EQ(d->report.peers.v[i].node, *to))
+			return &d->report.peers.v[i];
 	return NULL;
 }
 
@@ -312,8 +352,7 @@ static void closed_port(struct survey *sv, const char *check, const struct docto
 	struct buf b = { 0 };
 	char mend[160], what[32];
 	snprintf(what, sizeof(what), "UDP port %u", port);
-	blame(&b, d, what);
-	blame(&b, to, what);
+	doctor_blame(&b, d, to, what);
 	snprintf(mend, sizeof(mend), "let UDP port %u pass between the two, both ways%s", port,
 	         b.len ? "" : "; no rule that drops it was found on either: look at what is between them");
 	struct doctor_finding *f = add(sv, DOCTOR_ERROR, check, d, mend,
@@ -322,20 +361,42 @@ static void closed_port(struct survey *sv, const char *check, const struct docto
 	buf_fini(&b);
 }
 
+/* Reports that from's tunnel packets reach d with another source than from's address. False: d has seen none such. */
+static bool wrong_source(struct survey *sv, const struct doctor_node *d, const struct doctor_node *from)
+{
+	if (!d->report.strangers.n)
+		return false;
+	struct doctor_finding *f =
+		add(sv, DOCTOR_ERROR, "tunnel", d,
+	            "if a router translates the other node's packets to that address, let the node join again with it "
+	            "as --advertise-addr, or keep the router from translating between nodes",
+	            "tasks of the two cannot talk: probes of the tunnel get no answer, and %s drops probes from %.64s, "
+	            "which is no node's address",
+	            d->hostname, d->report.strangers.v[0]);
+	str_set(&f->peer, from->hostname);
+	return true;
+}
+
 /* A probe needs both directions, so a lost one does not tell which direction fails: report a pair once. */
 static void tunnel_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to)
 {
-	const struct doctor_peer *back = way_back(d, to);
+	const struct doctor_peer *back = doctor_peer_of(to, &d->id);
 	if (back && !back->size_max && streq(back->tunnel, "no answer") && d > to)
 		return;
-	closed_port(sv, "tunnel", d, to, sv->port, "tasks of the two cannot talk");
+	struct buf rules = { 0 };
+	CLEAN_FREE char *what = xasprintf("UDP port %u", sv->port);
+	blame(&rules, d, to, what, false);
+	blame(&rules, to, d, what, false);
+	if (rules.len || (!wrong_source(sv, d, to) && !wrong_source(sv, to, d)))
+		closed_port(sv, "tunnel", d, to, sv->port, "tasks of the two cannot talk");
+	buf_fini(&rules);
 }
 
 /* Only a pair of which both have something to encrypt for the other can agree on a key. */
 static void secret_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to,
                        const struct doctor_peer *p)
 {
-	const struct doctor_peer *back = way_back(d, to);
+	const struct doctor_peer *back = doctor_peer_of(to, &d->id);
 	if (d < to && back && streq(p->encryption, "no answer") && streq(back->encryption, "no answer"))
 		closed_port(sv, "encrypt", d, to, sv->port + 1, "their tasks on encrypted networks cannot talk");
 }
@@ -348,8 +409,8 @@ static void mtu_way(struct survey *sv, const struct doctor_node *d, const struct
 		return;
 	snprintf(mend, sizeof(mend),
 	         "ip link set dev %s mtu %u on %s (networks follow), or let the link between them carry %u",
-	         d->report.device && *d->report.device ? d->report.device : "DEV", p->size_max, d->hostname,
-	         p->size_tried);
+	         d->report.device && *d->report.device && !streq(d->report.device, "lo") ? d->report.device : "DEV",
+	         p->size_max, d->hostname, p->size_tried);
 	struct doctor_finding *f =
 		add(sv, DOCTOR_ERROR, "mtu", d, mend,
 	            "a black hole: its link says %u bytes, but packets of more than %u do not arrive, "

@@ -21,10 +21,11 @@ struct doctor_peer {
 };
 /* A firewall rule of the node that would drop our traffic. */
 struct doctor_rule {
-	char *what;  /* "UDP port 4789 in" */
-	char *where; /* "table inet filter, chain input" */
-	char *text;  /* "udp dport 4789 drop", "policy drop" */
-	bool maybe;  /* the rule also has conditions that this check cannot evaluate */
+	char *what;            /* "UDP port 4789 in"; "client 7" for that attempt of connections.h */
+	char *where;           /* "table inet filter, chain input" */
+	char *text;            /* "udp dport 4789 drop", "policy drop" */
+	bool maybe;            /* the rule also has conditions that this check cannot evaluate */
+	struct str_list peers; /* ids of the nodes whose packets it drops; none: not known */
 };
 enum doctor_severity { DOCTOR_OK, DOCTOR_INFO, DOCTOR_WARNING, DOCTOR_ERROR, DOCTOR_SEVERITY_MAX };
 /* A problem that a node finds with itself (control/meshd/worker/doctor_host.c). */
@@ -42,6 +43,7 @@ struct doctor_report {
 	SCH_LIST(struct doctor_rule) rules;
 	char *listen; /* managers: the address the control port listens on, "0.0.0.0:2377" */
 	SCH_LIST(struct doctor_problem) problems;
+	struct str_list strangers; /* addresses of no node, from which tunnel packets came during the check */
 };
 extern const struct schema doctor_report_schema;
 
@@ -78,7 +80,15 @@ struct doctor_finding {
 struct doctor_findings {
 	SCH_LIST(struct doctor_finding) list;
 };
-extern const struct schema doctor_findings_schema;
+extern const struct schema doctor_finding_schema, doctor_findings_schema;
 
 /* nodes[0] is the manager that asks; versions are compared with its own. port: the tunnel's UDP port. */
 void doctor_find(const struct doctor_node *nodes, size_t n, uint32_t port, struct doctor_findings *out);
+
+/* What d reports of its way to another node; NULL: nothing. */
+const struct doctor_peer *doctor_peer_of(const struct doctor_node *d, const node_id *to);
+/*
+ * Appends the firewall rules of two nodes that drop their packets of a kind, "UDP port 4789". Rules that only may drop
+ * them are named if none does for sure.
+ */
+void doctor_blame(struct buf *b, const struct doctor_node *d, const struct doctor_node *to, const char *what);

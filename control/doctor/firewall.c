@@ -243,6 +243,7 @@ static enum verdict walk_rule(struct walk *w, const json_t *rule, const char *ch
 {
 	const json_t *exprs = json_object_get(rule, "expr"), *e;
 	enum answer sure = YES;
+	bool hidden = false;
 	size_t i;
 	json_array_foreach(exprs, i, e) {
 		const json_t *m = json_object_get(e, "match");
@@ -251,7 +252,11 @@ static enum verdict walk_rule(struct walk *w, const json_t *rule, const char *ch
 			return GO_ON;
 		if (a == UNKNOWN || json_object_get(e, "limit") || json_object_get(e, "vmap"))
 			sure = UNKNOWN;
-		enum verdict v = m ? GO_ON : decide(w, e, chain, exprs, sure, depth);
+		/* nft does not show the matches of iptables' extensions. Behind one, a rule that accepts is taken to match. */
+		hidden |= json_object_get(e, "xt") != NULL;
+		enum verdict v =
+			m ? GO_ON
+			  : decide(w, e, chain, exprs, hidden && !json_object_get(e, "accept") ? UNKNOWN : sure, depth);
 		if (v != GO_ON)
 			return v;
 	}
@@ -292,7 +297,8 @@ bool firewall_drops(const json_t *ruleset, const struct fw_packet *p, const char
 	json_array_foreach(w.list, i, o) {
 		const json_t *c = json_object_get(o, "chain");
 		const char *family = text_of(c, "family");
-		if (!c || !streq(text_of(c, "hook"), p->hook) || is_ours(text_of(c, "table"), mark) ||
+		if (!c || !(p->chain ? streq(text_of(c, "name"), p->chain) : streq(text_of(c, "hook"), p->hook)) ||
+		    is_ours(text_of(c, "table"), mark) ||
 		    (!streq(family, is_v6(p) ? "ip6" : "ip") && !streq(family, "inet") && !streq(family, "netdev")))
 			continue;
 		w.family = family;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* /_mesh/doctor: asks every node to check itself and its connections to the others, and makes findings of all reports. */
-#include "control/doctor/findings.h"
+#include "control/doctor/connections.h"
 
 #include <stdio.h>
 
@@ -15,7 +15,10 @@
 struct visit {
 	struct req *r;
 	struct api *api;
-	struct api_ask *ask; /* NULL once it has ended */
+	struct api_ask *ask;     /* NULL once it has ended */
+	struct api_ask *connect; /* the same, of the real connections */
+	struct doctor_plan plan;
+	struct map connecting; /* ids of the nodes whose results are missing */
 	uv_timer_t timer;
 	int64_t asked_mono, asked_wall;
 	struct VEC(struct doctor_node) nodes;
@@ -54,6 +57,8 @@ static void on_timer_closed(uv_handle_t *h)
 		free(v->texts.data[i]);
 	vec_fini(&v->nodes);
 	vec_fini(&v->texts);
+	doctor_plan_fini(&v->plan);
+	map_fini(&v->connecting);
 	req_unref(v->r);
 	free(v);
 	api_handle_closed(a);
@@ -70,6 +75,7 @@ static void finish(struct visit *v)
 	if (!req_live(v->r))
 		return;
 	doctor_find(v->nodes.data, v->nodes.len, v->port, &all);
+	doctor_plan_find(&v->plan, v->nodes.data, v->nodes.len, v->port, &all);
 	for (size_t i = 0; i < all.list.n; i++)
 		well &= all.list.v[i].severity < DOCTOR_ERROR;
 	jw_open(&w, '{');
@@ -137,7 +143,8 @@ static void on_end(void *arg)
 {
 	struct visit *v = arg;
 	v->ask = NULL;
-	finish(v);
+	if (!v->connect)
+		finish(v);
 }
 
 static void on_timeout(uv_timer_t *t)
@@ -145,7 +152,52 @@ static void on_timeout(uv_timer_t *t)
 	struct visit *v = CONTAINER_OF(t, struct visit, timer);
 	if (v->ask)
 		v->api->ops->ask_close(TAKE(v->ask));
+	if (v->connect)
+		v->api->ops->ask_close(TAKE(v->connect));
 	finish(v);
+}
+
+/* ---- real connections ---------------------------------------------------------------------------- */
+
+static void on_connect_end(void *arg)
+{
+	struct visit *v = arg;
+	v->connect = NULL;
+	if (!v->ask)
+		finish(v);
+}
+
+/* Nodes keep their listeners until the question is closed. */
+static void on_connected(void *arg, const char *node, int code, const struct mesh_err *err)
+{
+	struct visit *v = arg;
+	(void)code; /* the node's connections count as not tried */
+	(void)err;
+	if (!map_del(&v->connecting, node) || v->connecting.count)
+		return;
+	v->api->ops->ask_close(v->connect);
+	on_connect_end(v);
+}
+
+static void on_news(void *arg, const char *node, const char *json, size_t n)
+{
+	struct visit *v = arg;
+	struct doctor_news news = { 0 };
+	bool valid = md_json_decode(&doctor_news_schema, &news, json, n, NULL, NULL) == 0;
+	if (valid)
+		doctor_plan_note(&v->plan, node, &news);
+	if (!valid || news.done)
+		on_connected(v, node, 0, NULL);
+	sch_clear(&doctor_news_schema, &news);
+}
+
+static void ask_to_connect(struct visit *v, const struct str_list *orders)
+{
+	static const struct api_ask_ops ops = { on_news, on_connected, on_connect_end };
+	for (size_t i = 0; i < v->plan.attempts.len; i++)
+		map_put(&v->connecting, v->plan.attempts.data[i].from.s, v);
+	if (orders->n)
+		v->connect = v->api->ops->ask_open(v->api->arg, "connect", orders, &ops, v);
 }
 
 /* ---- facts from the store ------------------------------------------------------------------------ */
@@ -251,7 +303,7 @@ void api_mesh_doctor(struct req *r)
 {
 	static const struct api_ask_ops ops = { on_record, on_node_end, on_end };
 	struct api_local_state l;
-	struct str_list args = { 0 };
+	struct str_list args = { 0 }, orders = { 0 };
 	struct api *a = r->api;
 	if (!a->ops->ask_open) {
 		req_error(r, 501, "this daemon cannot ask other nodes");
@@ -265,11 +317,16 @@ void api_mesh_doctor(struct req *r)
 		add_node(v, r->store, n, l.node_id);
 		add_peer(&args, n);
 	}
+	if (!req_flag(r, "noconnect"))
+		doctor_plan_make(r->store, (uint64_t)clock_wall_ns() / NS_PER_MS, &v->plan);
+	doctor_plan_args(&v->plan, &orders, &args);
 	(void)uv_timer_init(a->loop, &v->timer); /* cannot fail */
 	api_handle_opened(a);
 	(void)uv_timer_start(&v->timer, on_timeout, DOCTOR_MS, 0);
 	v->asked_mono = clock_mono_ns();
 	v->asked_wall = clock_wall_ns();
 	v->ask = a->ops->ask_open(a->arg, "check", &args, &ops, v);
+	ask_to_connect(v, &orders);
 	strs_clear(&args);
+	strs_clear(&orders);
 }

@@ -68,13 +68,28 @@ static void on_end(void *arg, int code, const struct mesh_err *err)
 	(void)uv_timer_start(&p->ask->report, on_report, 0, 0);
 }
 
+/* Borrows those of args that are for this node. out has room for all. */
+static void select_args(const struct str_list *args, const char *node, struct str_list *out)
+{
+	size_t len = strlen(node);
+	out->n = 0;
+	for (size_t i = 0; i < args->n; i++) {
+		char *a = args->v[i];
+		if (a[0] != '@')
+			out->v[out->n++] = a;
+		else if (strncmp(a + 1, node, len) == 0 && a[len + 1] == ' ')
+			out->v[out->n++] = a + len + 2;
+	}
+}
+
 struct api_ask *ask_open(uv_loop_t *loop, struct mux *t, const struct store *store, const char *what,
                          const struct str_list *args, const struct api_ask_ops *ops, void *arg)
 {
 	static const struct mux_ops part_ops = { .on_data = on_data,
 		                                 .on_end = on_end,
 		                                 .lost = "the node's connection ended" };
-	struct wire_call call = { .what = (char *)(uintptr_t)what, .args = *args };
+	CLEAN_FREE char **own = xcalloc(args->n + 1, sizeof(*own));
+	struct wire_call call = { .what = (char *)(uintptr_t)what, .args.v = own };
 	struct api_ask *a = XNEW(struct api_ask);
 	*a = (struct api_ask){ .ops = ops, .arg = arg };
 	(void)uv_timer_init(loop, &a->report); /* cannot fail */
@@ -83,6 +98,7 @@ struct api_ask *ask_open(uv_loop_t *loop, struct mux *t, const struct store *sto
 		struct part *p = XNEW(struct part);
 		p->ask = a;
 		mesh_id_set(p->node.s, n->meta.id);
+		select_args(args, p->node.s, &call.args);
 		p->stream = mux_open(t, p->node.s, &call, &part_ops, p);
 		if (!p->stream)
 			(void)mesh_fail(&p->err, MESH_E_CLOSED, "the node is not connected to this manager");

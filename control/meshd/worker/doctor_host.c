@@ -85,6 +85,29 @@ static void check_way_out(struct doctor_report *r, const json_t *ruleset, const 
 	}
 }
 
+/* Only the places count whose rules hold for published ports (docs/networks.md). */
+void check_client(const struct meshd *m, const json_t *ruleset, const char *arg, struct doctor_report *r)
+{
+	char from[IP_ADDR_TEXT_MAX], known[IP_ADDR_TEXT_MAX], own[64];
+	unsigned number, port, target;
+	if (sscanf(arg, "client=%9u %45s %45s %5u %5u", &number, from, known, &port, &target) != 5)
+		return;
+	const char *to = state_on_link(&m->st, known, own);
+	const struct fw_packet ways[] = {
+		{ "prerouting", "tcp", port, from, to },
+		/* The task's address is not known. */
+		{ "forward", "tcp", target, from, strchr(to, ':') ? "::" : NULL, .chain = "DOCKER-USER" },
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(ways); i++) {
+		struct fw_finding f = { 0 };
+		if (firewall_drops(ruleset, &ways[i], NETWORK_MARK, &f) && !f.maybe) {
+			*LIST_ADD(&r->rules) = (struct doctor_rule){ xasprintf("client %u", number), xstrdup(f.where),
+				                                     xstrdup(f.text) };
+			return;
+		}
+	}
+}
+
 static void check_legacy(struct doctor_report *r, const struct dp_machine *k)
 {
 	char mend[160];

@@ -39,6 +39,8 @@
 #define AGREE_TICKS 10            /* between two looks at what it has reached */
 #define RULESET_S 10              /* for nft to list the rules; less than DEADLINE_NS */
 #define RULESET_MIB 32
+#define STRANGERS_MAX 4
+#define PROBE_VNI 1
 
 /* Checks of the path to one other node. */
 struct way {
@@ -61,8 +63,10 @@ struct doctor {
 	struct doctor_report report;
 	struct VEC(struct way *) ways;
 	uv_timer_t timer;
-	struct child *nft; /* while it lists the ruleset */
-	char *self;        /* this node's address in the tunnels */
+	struct child *nft;              /* while it lists the ruleset */
+	char *self;                     /* this node's address in the tunnels */
+	struct sockaddr_storage source; /* the same */
+	struct str_list clients;        /* the arguments "client=" */
 	int fd, watcher;
 	unsigned ticks;
 	int64_t began;
@@ -107,6 +111,7 @@ static void release(struct doctor *d)
 		free(d->ways.data[i]);
 	vec_fini(&d->ways);
 	sch_clear(&doctor_report_schema, &d->report);
+	strs_clear(&d->clients);
 	free(d->self);
 	free(d);
 }
@@ -155,6 +160,20 @@ static bool is_busy(const struct doctor *d, int64_t now)
 	return false;
 }
 
+/* The MTU of the route to the other node, with what routers have said of it; else that of this node's link. */
+static unsigned route_mtu(const struct way *w)
+{
+	bool v6 = w->tunnel.ss_family == AF_INET6;
+	CLEAN_CLOSE int fd = socket(w->tunnel.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	int mtu = 0;
+	socklen_t len = sizeof(mtu);
+	if (fd < 0 || bind(fd, (const struct sockaddr *)&w->d->source, sizeof(w->d->source)) ||
+	    connect(fd, (const struct sockaddr *)&w->tunnel, sizeof(w->tunnel)) ||
+	    getsockopt(fd, v6 ? IPPROTO_IPV6 : IPPROTO_IP, v6 ? IPV6_MTU : IP_MTU, &mtu, &len))
+		mtu = (int)w->d->report.mtu;
+	return mtu > DP_PROBE_MAX ? DP_PROBE_MAX : (unsigned)mtu;
+}
+
 static void finish_way(struct way *w)
 {
 	struct doctor_peer *p = peer_of(w);
@@ -163,6 +182,8 @@ static void finish_way(struct way *w)
 	/* After the deadline only sizes with a result are reported. */
 	p->size_tried = w->search.done || !w->search.passed ? w->search.most : w->search.passed;
 	p->size_max = w->search.passed;
+	if (p->size_max && p->size_max < p->size_tried && route_mtu(w) <= p->size_max)
+		p->size_tried = p->size_max; /* a router has said so */
 	str_set(&p->tunnel, p->size_max ? "ok" : "no answer");
 }
 
@@ -208,6 +229,10 @@ static bool is_lost(const struct way *w, int64_t now)
 static void on_event(void *arg, const struct dp_event *e, const struct mesh_err *err)
 {
 	struct doctor *d = arg;
+	struct str_list *strangers = &d->report.strangers;
+	if (!err && streq(e->reason, "unknown_node") && e->vni == PROBE_VNI && e->peer &&
+	    strangers->n < STRANGERS_MAX && !strs_has(strangers, e->peer))
+		strs_add(strangers, e->peer);
 	for (size_t i = 0; !err && i < d->ways.len; i++) {
 		struct way *w = d->ways.data[i];
 		if (!w->token || !streq(e->verdict, "probe"))
@@ -340,17 +365,21 @@ static void find_leftovers(struct doctor *d)
 	}
 }
 
-static void add_rule(struct doctor *d, const json_t *ruleset, const struct fw_packet *p, const char *way)
+static void add_rule(struct way *w, const json_t *ruleset, const struct fw_packet *p, const char *way)
 {
+	struct doctor_report *all = &w->d->report;
 	struct fw_finding f = { 0 };
 	CLEAN_FREE char *what = xasprintf("%s port %u %s", streq(p->protocol, "udp") ? "UDP" : "TCP", p->dport, way);
 	if (!firewall_drops(ruleset, p, NETWORK_MARK, &f))
 		return;
-	for (size_t i = 0; i < d->report.rules.n; i++)
-		if (streq(d->report.rules.v[i].what, what) && streq(d->report.rules.v[i].text, f.text))
-			return; /* reported for another peer already */
-	struct doctor_rule *r = LIST_ADD(&d->report.rules);
-	*r = (struct doctor_rule){ xstrdup(what), xstrdup(f.where), xstrdup(f.text), f.maybe };
+	size_t i = 0;
+	while (i < all->rules.n && !(streq(all->rules.v[i].what, what) && streq(all->rules.v[i].text, f.text) &&
+	                             all->rules.v[i].maybe == f.maybe))
+		i++;
+	if (i == all->rules.n)
+		*LIST_ADD(&all->rules) =
+			(struct doctor_rule){ xstrdup(what), xstrdup(f.where), xstrdup(f.text), f.maybe };
+	strs_add(&all->rules.v[i].peers, peer_of(w)->node.s);
 }
 
 /* j: NULL if the ruleset is not known. */
@@ -376,10 +405,12 @@ static void find_rules(struct doctor *d, const json_t *j)
 			                         { "output", "udp", port + 1, self, peer },
 			                         { "output", "tcp", MESH_PORT, self, peer } };
 		for (size_t k = 0; k < ARRAY_SIZE(in); k++) {
-			add_rule(d, j, &in[k], "in");
-			add_rule(d, j, &out[k], "out");
+			add_rule(d->ways.data[i], j, &in[k], "in");
+			add_rule(d->ways.data[i], j, &out[k], "out");
 		}
 	}
+	for (size_t i = 0; j && i < d->clients.n; i++)
+		check_client(d->m, j, d->clients.v[i], &d->report);
 	checks_run(d->m, j, &d->report);
 }
 
@@ -449,6 +480,7 @@ static void look_at_self(struct doctor *d, const char *self, const struct sockad
 	find_device(r, addr);
 	find_leftovers(d);
 	d->self = xstrdup(self);
+	d->source = *addr;
 	list_ruleset(d);
 }
 
@@ -489,10 +521,10 @@ static void add_way(struct doctor *d, const char *arg, bool can_probe)
 
 static int open_probes(struct doctor *d, const struct sockaddr_storage *self)
 {
-	struct dp_filter none = { 0 };
+	struct dp_filter drops = { .drops = true };
 	bool v6 = self->ss_family == AF_INET6;
 	int probe = v6 ? IPV6_PMTUDISC_PROBE : IP_PMTUDISC_PROBE;
-	d->watcher = network_watch(d->m->network, &none, on_event, d, NULL);
+	d->watcher = network_watch(d->m->network, &drops, on_event, d, NULL);
 	d->fd = socket(self->ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	return d->watcher < 0 || d->fd < 0 ||
 	       setsockopt(d->fd, v6 ? IPPROTO_IPV6 : IPPROTO_IP, v6 ? IPV6_MTU_DISCOVER : IP_MTU_DISCOVER, &probe,
@@ -513,13 +545,15 @@ struct doctor *doctor_run(struct meshd *m, const struct str_list *args, doctor_d
 	bool can_probe = place_of(self ? self : "", 0, &sa) && strncmp(network_driver(m->network), "ebpf", 4) == 0 &&
 	                 open_probes(d, &sa) == 0;
 	for (size_t i = 0; i < args->n; i++)
-		add_way(d, args->v[i], can_probe);
+		if (strncmp(args->v[i], "client=", 7) == 0)
+			strs_add(&d->clients, args->v[i]);
+		else
+			add_way(d, args->v[i], can_probe);
 	look_at_self(d, self ? self : "", &sa);
 	look_at_secrets(d, true);
 	for (size_t i = 0; i < d->ways.len; i++)
 		if (!d->ways.data[i]->search.done)
-			mtu_begin(&d->ways.data[i]->search, DP_PROBE_MIN,
-			          d->report.mtu > DP_PROBE_MAX ? DP_PROBE_MAX : d->report.mtu);
+			mtu_begin(&d->ways.data[i]->search, DP_PROBE_MIN, route_mtu(d->ways.data[i]));
 	(void)uv_timer_start(&d->timer, on_tick, TICK_MS, TICK_MS);
 	return d;
 }

@@ -6,6 +6,7 @@
 #include "control/meshd/stream/logs.h"
 #include "control/meshd/stream/pipe.h"
 #include "control/meshd/worker/calls.h"
+#include "control/meshd/worker/connect.h"
 #include "control/meshd/worker/doctor.h"
 #include "control/meshd/worker/load.h"
 #include "control/meshd/worker/network.h"
@@ -17,11 +18,12 @@
 struct served {
 	struct meshd *m;
 	struct mux_stream *stream;
-	int watcher;           /* negative: none */
-	struct doctor *doctor; /* NULL: none */
-	struct calls *calls;   /* NULL: none */
-	bool full;             /* the connection's send queue is full */
-	uint64_t lost;         /* events dropped meanwhile */
+	int watcher;                 /* negative: none */
+	struct doctor *doctor;       /* NULL: none */
+	struct connector *connector; /* NULL: none */
+	struct calls *calls;         /* NULL: none */
+	bool full;                   /* the connection's send queue is full */
+	uint64_t lost;               /* events dropped meanwhile */
 };
 
 static void send_record(struct served *d, struct jw *w)
@@ -39,6 +41,8 @@ static void on_end(void *arg, int code, const struct mesh_err *err)
 		network_unwatch(d->m->network, d->watcher);
 	if (d->doctor)
 		doctor_cancel(d->doctor);
+	if (d->connector)
+		connector_close(d->connector);
 	if (d->calls)
 		calls_cancel(d->calls);
 	free(d);
@@ -187,6 +191,21 @@ static void serve_check(struct served *d, const struct str_list *args)
 	d->doctor = doctor_run(d->m, args, on_checked, d);
 }
 
+static void on_news(void *arg, const struct doctor_news *news)
+{
+	struct jw w = { 0 };
+	md_json_write(&w, &doctor_news_schema, news);
+	send_record(arg, &w);
+}
+
+static void serve_connect(struct served *d, const struct str_list *orders)
+{
+	if (orders->n)
+		d->connector = connector_start(d->m, orders, on_news, d);
+	else
+		served_end(d, 0, NULL);
+}
+
 /* ---- connections ---- */
 
 static void on_calls(void *arg, struct jw *w)
@@ -213,6 +232,8 @@ static void serve_question(struct meshd *m, struct mux *t, uint32_t id, const st
 		serve_events(d, &call->args);
 	else if (streq(call->what, "check"))
 		serve_check(d, &call->args);
+	else if (streq(call->what, "connect"))
+		serve_connect(d, &call->args);
 	else if (streq(call->what, "calls"))
 		d->calls = calls_run(m, &call->args, on_calls, d);
 	else

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:  the real connections of "meshctl doctor" on the manager: which ones the nodes open (plan.c), and at which step
+ *        a failed one ends (steps.c). Connections of different kinds share parts of their way, so those that succeed
+ *        tell where the others end (docs/decisions/0047-doctor-connects.md). Pure.
+ * Owner: struct doctor_plan owns everything in it (doctor_plan_fini).
+ */
+#pragma once
+
+#include "control/doctor/findings.h"
+#include "control/doctor/orders.h"
+#include "control/manager/store/store.h"
+
+/* Of larger clusters, each run takes another part. */
+#define DOCTOR_NODES_MAX 32
+#define DOCTOR_PORTS_MAX 32
+#define DOCTOR_ADDRESSES_MAX 8 /* of a node */
+#define DOCTOR_NETWORKS_MAX 16
+#define DOCTOR_CALLED_MAX                                                                                              \
+	4 /* tasks that one task connects to, on one network; tasks whose program is tried, of one port */
+
+enum doctor_kind {
+	DOCTOR_PROGRAM,  /* inside a task, to its own address at the target of a published port */
+	DOCTOR_OWN,      /* from a node to a published port at its own address */
+	DOCTOR_OTHER,    /* from another node to that port, as a client */
+	DOCTOR_TASKS,    /* from a task to a listener in another one */
+	DOCTOR_LISTENER, /* that listener */
+	DOCTOR_KIND_MAX
+};
+struct doctor_attempt {
+	int kind; /* enum doctor_kind */
+	struct doctor_order order;
+	node_id from, to;
+	size_t port;           /* index in the plan's ports; not of DOCTOR_TASKS and DOCTOR_LISTENER */
+	size_t listener;       /* DOCTOR_TASKS: index of its attempt */
+	struct ip_addr source; /* DOCTOR_OTHER: the client's address as the called node sees it; none: not known */
+	char *what;            /* "port 8080 of service web at 192.0.2.11" */
+	int end;               /* enum doctor_end, and the rest of struct doctor_result: */
+	char *error, *local;
+};
+struct doctor_port {
+	uint32_t target;
+	struct str_list nodes; /* ids of those with a task that serves it; some, if there are many */
+};
+struct doctor_dropped {
+	node_id node;
+	char *from, *to, *why;
+};
+struct doctor_plan {
+	struct VEC(struct doctor_attempt) attempts; /* an order's number is its index */
+	struct VEC(struct doctor_port) ports;
+	struct VEC(struct doctor_dropped) drops;
+	struct str_list sleepers, guarded; /* names of services whose ports are left out, and why */
+	bool partial;                      /* one of the limits above has left something out */
+};
+
+/* turn chooses the part of a large cluster. out must be zeroed. */
+void doctor_plan_make(const struct store *s, uint64_t turn, struct doctor_plan *out);
+void doctor_plan_fini(struct doctor_plan *p);
+/* Appends the arguments of the questions "connect" and "check", each for one node (control/meshd/stream/ask.h). */
+void doctor_plan_args(const struct doctor_plan *p, struct str_list *connect, struct str_list *check);
+/* Takes in a node's record. Results of other nodes' orders are ignored. */
+void doctor_plan_note(struct doctor_plan *p, const char *node, const struct doctor_news *news);
+/* Adds to the findings of doctor_find, and removes the "ok" of nodes that get one. Arguments as there. */
+void doctor_plan_find(const struct doctor_plan *p, const struct doctor_node *nodes, size_t n, uint32_t port,
+                      struct doctor_findings *out);

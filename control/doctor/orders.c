@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/doctor/orders.h"
+
+#include <stdio.h>
+
+static const char *const verb_text[] = { "open", "insist", "fetch", "listen" };
+static const struct sch_enum verb_names = { verb_text, DOCTOR_VERB_MAX };
+static const char *const end_text[] = { "untried", "opened", "refused", "silent", "stalled", "failed" };
+const struct sch_enum doctor_end_names = { end_text, DOCTOR_END_MAX };
+
+#define T struct doctor_result
+static const struct sch_field result_fields[] = {
+	SF(1, U32, "Number", number, 0),
+	SF_ENUM(2, "End", end, &doctor_end_names, SCH_ALWAYS),
+	SF(3, STR, "Error", error, 0),
+	SF(4, STR, "Local", local, 0),
+};
+static SCHEMA(doctor_result_schema, doctor_result, result_fields);
+#undef T
+#define T struct doctor_drop
+static const struct sch_field drop_fields[] = {
+	SF(1, STR, "From", from, 0),
+	SF(2, STR, "To", to, 0),
+	SF(3, STR, "Reason", reason, 0),
+	SF(4, STR, "Text", text, 0),
+};
+static SCHEMA(doctor_drop_schema, doctor_drop, drop_fields);
+#undef T
+#define T struct doctor_news
+static const struct sch_field news_fields[] = {
+	SF(1, BOOL, "Done", done, 0),
+	SF_LIST(2, "Results", results, &doctor_result_schema, 0),
+	SF_LIST(3, "Drops", drops, &doctor_drop_schema, 0),
+};
+SCHEMA(doctor_news_schema, doctor_news, news_fields);
+#undef T
+
+void doctor_order_format(const struct doctor_order *o, struct buf *out)
+{
+	char address[IP_ADDR_TEXT_MAX];
+	buf_printf(out, "%s %u %s %u %s", verb_text[o->verb], o->number, ip_addr_format(&o->address, address), o->port,
+	           o->container);
+}
+
+int doctor_order_parse(const char *text, struct doctor_order *out)
+{
+	char verb[16], address[IP_ADDR_TEXT_MAX];
+	unsigned port;
+	*out = (struct doctor_order){ 0 };
+	if (sscanf(text, "%15s %9u %45s %5u %64s", verb, &out->number, address, &port, out->container) < 4 || !port ||
+	    port > UINT16_MAX)
+		return MESH_E_INVALID;
+	out->port = (uint16_t)port;
+	out->verb = sch_enum_parse(&verb_names, verb);
+	if (out->verb < 0 || (out->verb == DOCTOR_LISTEN && !*out->container))
+		return MESH_E_INVALID;
+	return ip_addr_parse(address, &out->address, NULL);
+}
+
+const char *doctor_place(const struct ip_addr *ip, unsigned port, char out[DOCTOR_PLACE_MAX])
+{
+	char text[IP_ADDR_TEXT_MAX];
+	snprintf(out, DOCTOR_PLACE_MAX, ip_addr_is_v4(ip) ? "%s:%u" : "[%s]:%u", ip_addr_format(ip, text), port);
+	return out;
+}

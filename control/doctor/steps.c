@@ -1,0 +1,325 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* At which step a connection of "meshctl doctor" ends. Connections that end at the same step make one finding. */
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "control/doctor/connections.h"
+
+#define FINDINGS_MAX 64
+
+struct inquiry {
+	const struct doctor_plan *plan;
+	const struct doctor_node *nodes;
+	size_t n;
+	uint32_t tunnel_port;
+};
+struct step {
+	const struct doctor_attempt *first;
+	size_t more; /* connections that end there, too */
+	struct buf text;
+	const char *mend;
+};
+struct steps VEC(struct step);
+
+static const struct doctor_node *node_of(const struct inquiry *q, const char *id)
+{
+	static const struct doctor_node gone = { .hostname = "a node that has left" };
+	for (size_t i = 0; i < q->n; i++)
+		if (streq(q->nodes[i].id.s, id))
+			return &q->nodes[i];
+	return &gone;
+}
+
+static bool has_failed(const struct doctor_attempt *a)
+{
+	return a->end != DOCTOR_UNTRIED && a->end != DOCTOR_OPENED;
+}
+
+/* Finds an attempt of that kind at a's port that has failed, or succeeded. node and address: NULL for any. */
+static const struct doctor_attempt *sibling(const struct inquiry *q, const struct doctor_attempt *a, int kind,
+                                            bool failed, const node_id *node, const struct ip_addr *address)
+{
+	for (size_t i = 0; i < q->plan->attempts.len; i++) {
+		const struct doctor_attempt *b = &q->plan->attempts.data[i];
+		if (b->kind == kind && b->port == a->port && (failed ? has_failed(b) : b->end == DOCTOR_OPENED) &&
+		    (!node || ID_EQ(b->to, *node)) &&
+		    (!address || !memcmp(address, &b->order.address, sizeof(*address))))
+			return b;
+	}
+	return NULL;
+}
+
+/* Does a's failure say nothing that another one does not say? */
+static bool is_explained(const struct inquiry *q, const struct doctor_attempt *a)
+{
+	if (a->kind == DOCTOR_TASKS)
+		return q->plan->attempts.data[a->listener].end != DOCTOR_OPENED;
+	if (a->kind == DOCTOR_LISTENER || a->kind == DOCTOR_PROGRAM)
+		return a->kind == DOCTOR_LISTENER;
+	return sibling(q, a, DOCTOR_PROGRAM, true, NULL, NULL) ||
+	       (a->kind == DOCTOR_OTHER && sibling(q, a, DOCTOR_OWN, true, &a->to, &a->order.address));
+}
+
+/* ---- steps, the surest first --------------------------------------------------------------------- */
+
+static bool in_program(const struct doctor_attempt *a, struct step *s)
+{
+	if (a->kind != DOCTOR_PROGRAM)
+		return false;
+	buf_puts(&s->text, "in the task itself, which does not accept it at its own address");
+	s->mend =
+		a->end == DOCTOR_REFUSED
+			? "let the program listen on all addresses, not on 127.0.0.1 alone; or do not publish the port"
+			: "see whether the program hangs, so that its queue of connections is full, or has a firewall "
+			  "of its own";
+	return true;
+}
+
+static bool in_data_plane(const struct inquiry *q, const struct doctor_attempt *a, struct step *s)
+{
+	for (size_t i = 0; a->local && *a->local && i < q->plan->drops.len; i++) {
+		const struct doctor_dropped *d = &q->plan->drops.data[i];
+		bool answer = streq(d->to, a->local);
+		if (!answer && !streq(d->from, a->local))
+			continue;
+		buf_printf(&s->text, "in the data plane of %s, which drops %s: %s", node_of(q, d->node.s)->hostname,
+		           answer ? "the answer" : "it", d->why);
+		s->mend = "'meshctl drops -f' shows such packets, and docs/seeing.md says what to do about each reason";
+		return true;
+	}
+	return false;
+}
+
+static bool in_firewall(const struct inquiry *q, const struct doctor_attempt *a, struct step *s)
+{
+	const struct doctor_node *to = node_of(q, a->to.s);
+	char what[32];
+	snprintf(what, sizeof(what), "client %u", a->order.number);
+	for (size_t i = 0; a->kind == DOCTOR_OTHER && i < to->report.rules.n; i++) {
+		const struct doctor_rule *r = &to->report.rules.v[i];
+		/* A rule that drops sends no refusal. */
+		if (!streq(r->what, what) || r->maybe || (a->end != DOCTOR_SILENT && !strstr(r->text, "reject")))
+			continue;
+		buf_printf(&s->text, "in the firewall of %s, %s: %s", to->hostname, r->where, r->text);
+		s->mend = "nothing, if that client is meant to be kept out; else change the rule";
+		return true;
+	}
+	return false;
+}
+
+static bool in_large_packets(const struct doctor_attempt *a, struct step *s)
+{
+	if (a->end != DOCTOR_STALLED)
+		return false;
+	buf_puts(&s->text, "at its first large packet, after the small ones of the handshake have passed");
+	s->mend = "a link between the two nodes carries less than their routes say: lower the MTU of their links or "
+		  "routes, and networks follow";
+	return true;
+}
+
+/* What d's probes found of its tunnel to the other node: "ok", "no answer", or something else if none were sent. */
+static const char *tunnel_of(const struct doctor_node *d, const struct doctor_node *to)
+{
+	const struct doctor_peer *p = doctor_peer_of(d, &to->id);
+	return p && p->tunnel ? p->tunnel : "";
+}
+
+static void name_tunnel(const struct inquiry *q, const struct doctor_node *d, const struct doctor_node *to,
+                        struct step *s)
+{
+	char what[32];
+	const struct doctor_node *first = d < to ? d : to, *second = d < to ? to : d;
+	buf_printf(&s->text, "in the tunnel between %s and %s", first->hostname, second->hostname);
+	if (streq(tunnel_of(d, to), "no answer")) {
+		s->mend = "see the finding 'tunnel' of the two";
+		return;
+	}
+	s->mend = "let the tunnel's UDP port (4789 unless chosen otherwise) pass between the two, both ways";
+	snprintf(what, sizeof(what), "UDP port %u", q->tunnel_port);
+	doctor_blame(&s->text, first, second, what);
+}
+
+static bool between_tasks(const struct inquiry *q, const struct doctor_attempt *a, struct step *s)
+{
+	const struct doctor_node *from = node_of(q, a->from.s), *to = node_of(q, a->to.s);
+	if (a->kind != DOCTOR_TASKS)
+		return false;
+	const struct doctor_peer *p = doctor_peer_of(from, &to->id);
+	if (p && streq(p->encryption, "no answer")) {
+		buf_printf(&s->text, "between %s and %s, which have not agreed on a key", from->hostname, to->hostname);
+		s->mend = "see the finding 'encrypt' of the two";
+	} else if (from != to && a->end == DOCTOR_SILENT && !streq(tunnel_of(from, to), "ok")) {
+		name_tunnel(q, from, to, s);
+	} else {
+		buf_printf(&s->text, "on %s%s%s", from->hostname, from == to ? "" : " or ",
+		           from == to ? "" : to->hostname);
+		buf_puts(&s->text, from != to && a->end == DOCTOR_SILENT ? ", whose tunnel works" : "");
+		s->mend = "'meshctl trace' shows the way of packets between the two tasks; see the log of meshd there";
+	}
+	return true;
+}
+
+/* Do tasks of the two nodes fail to reach each other, or their probes? */
+static bool is_cut(const struct inquiry *q, const struct doctor_node *d, const struct doctor_node *to)
+{
+	if (streq(tunnel_of(d, to), "ok") || streq(tunnel_of(d, to), "no answer"))
+		return streq(tunnel_of(d, to), "no answer");
+	for (size_t i = 0; i < q->plan->attempts.len; i++) {
+		const struct doctor_attempt *b = &q->plan->attempts.data[i];
+		if (b->kind == DOCTOR_TASKS && b->end == DOCTOR_SILENT && ID_EQ(b->from, d->id) && ID_EQ(b->to, to->id))
+			return true;
+	}
+	return false;
+}
+
+static bool before_the_tasks_node(const struct inquiry *q, const struct doctor_attempt *a, struct step *s)
+{
+	const struct str_list *homes = &q->plan->ports.data[a->port].nodes;
+	const struct doctor_node *d = node_of(q, a->to.s);
+	for (size_t i = 0; a->end == DOCTOR_SILENT && i < homes->n; i++) {
+		const struct doctor_node *home = node_of(q, homes->v[i]);
+		/* Without probes: the only node with a task takes the port, and this one takes it at no address. */
+		bool only_there = homes->n == 1 && !streq(tunnel_of(d, home), "ok") &&
+		                  sibling(q, a, DOCTOR_OWN, false, &home->id, NULL) &&
+		                  !sibling(q, a, DOCTOR_OWN, false, &a->to, NULL);
+		if (home != d && (is_cut(q, d, home) || only_there)) {
+			name_tunnel(q, d, home, s);
+			return true;
+		}
+	}
+	return false;
+}
+
+static void on_the_way(const struct inquiry *q, const struct doctor_attempt *a, struct step *s)
+{
+	const char *from = node_of(q, a->from.s)->hostname, *to = node_of(q, a->to.s)->hostname;
+	bool works_there = sibling(q, a, DOCTOR_OWN, false, &a->to, NULL);
+	if (a->kind == DOCTOR_OTHER) {
+		buf_printf(&s->text, "between %s and the data plane of %s%s", from, to,
+		           works_there ? ", which serves the port to its own programs" : "");
+		s->mend = "if clients come this way: let the port pass in security groups, routers and firewalls, and "
+			  "see that the answers find back";
+		return;
+	}
+	buf_printf(&s->text,
+	           works_there ? "on %s, which serves the port at other addresses only"
+	                       : "on %s, or on the way from there to the task",
+	           to);
+	s->mend = "see the node's other findings and the log of meshd there; 'meshctl trace --to NODE:PORT' shows the "
+		  "way of packets";
+}
+
+static void find_step(const struct inquiry *q, const struct doctor_attempt *a, struct step *s)
+{
+	if (!in_program(a, s) && !in_data_plane(q, a, s) && !in_firewall(q, a, s) && !in_large_packets(a, s) &&
+	    !between_tasks(q, a, s) && !before_the_tasks_node(q, a, s))
+		on_the_way(q, a, s);
+}
+
+/* ---- findings ------------------------------------------------------------------------------------ */
+
+static void add_step(const struct inquiry *q, const struct doctor_attempt *a, struct steps *all)
+{
+	struct step s = { .first = a };
+	find_step(q, a, &s);
+	for (size_t i = 0; i < all->len; i++) {
+		struct step *known = &all->data[i];
+		if (known->first->kind == a->kind && (a->kind != DOCTOR_PROGRAM || known->first->port == a->port) &&
+		    streq(buf_str(&known->text), buf_str(&s.text))) {
+			known->more++;
+			buf_fini(&s.text);
+			return;
+		}
+	}
+	vec_push(all, s);
+}
+
+static void add_finding(struct doctor_findings *out, int severity, const char *node, const char *peer, const char *mend,
+                        char *text)
+{
+	*LIST_ADD(&out->list) = (struct doctor_finding){ severity, xstrdup("connect"), xstrdup(node), xstrdup(peer),
+		                                         text,     xstrdup(mend) };
+}
+
+static void remove_ok(struct doctor_findings *all, const char *node)
+{
+	size_t n = 0;
+	for (size_t i = 0; i < all->list.n; i++) {
+		struct doctor_finding *f = &all->list.v[i];
+		if (f->severity == DOCTOR_OK && streq(f->node, node))
+			sch_clear(&doctor_finding_schema, f);
+		else
+			all->list.v[n++] = *f;
+	}
+	all->list.n = n;
+}
+
+static void report_step(const struct inquiry *q, struct step *s, struct doctor_findings *out)
+{
+	static const char *const how[DOCTOR_END_MAX] = { [DOCTOR_REFUSED] = "is refused",
+		                                         [DOCTOR_SILENT] = "gets no answer",
+		                                         [DOCTOR_STALLED] = "stalls",
+		                                         [DOCTOR_FAILED] = "fails: " };
+	const struct doctor_attempt *a = s->first;
+	const char *from = node_of(q, a->from.s)->hostname, *to = node_of(q, a->to.s)->hostname;
+	struct buf b = { 0 };
+	buf_printf(&b, "a connection to %s %s%.100s. It ends %s", a->what, how[a->end],
+	           a->end == DOCTOR_FAILED ? a->error : "", buf_str(&s->text));
+	if (s->more)
+		buf_printf(&b, ". %zu more end%s there", s->more, s->more == 1 ? "s" : "");
+	remove_ok(out, from);
+	remove_ok(out, to);
+	/* A program may listen later, and a firewall may keep nodes out on purpose. */
+	add_finding(out, a->kind == DOCTOR_OWN || a->kind == DOCTOR_TASKS ? DOCTOR_ERROR : DOCTOR_WARNING, from,
+	            ID_EQ(a->from, a->to) ? "" : to, s->mend, buf_take_str(&b));
+}
+
+static void put_names(struct buf *b, const char *why, const struct str_list *names)
+{
+	for (size_t i = 0; i < names->n; i++)
+		buf_printf(b, "%s%s", i ? ", " : why, names->v[i]);
+}
+
+static void report_counts(const struct inquiry *q, bool well, struct doctor_findings *out)
+{
+	size_t ports = 0, tasks = 0, untried = 0;
+	struct buf b = { 0 };
+	for (size_t i = 0; i < q->plan->attempts.len; i++) {
+		const struct doctor_attempt *a = &q->plan->attempts.data[i];
+		bool port = a->kind == DOCTOR_OWN || a->kind == DOCTOR_OTHER, task = a->kind == DOCTOR_TASKS;
+		ports += port && a->end == DOCTOR_OPENED;
+		tasks += task && a->end == DOCTOR_OPENED;
+		untried += (port || task) &&
+		           (a->end == DOCTOR_UNTRIED || (task && a->end != DOCTOR_OPENED && is_explained(q, a)));
+	}
+	if (untried)
+		buf_printf(&b,
+		           "; %zu were not tried: a node is of an older release or did not answer, or a task has ended",
+		           untried);
+	if (q->plan->partial)
+		buf_puts(&b, "; these are a part of all, and the next run takes another");
+	put_names(&b, "; not tried, because they may sleep: ", &q->plan->sleepers);
+	put_names(&b, "; not tried, because they admit only some clients: ", &q->plan->guarded);
+	if (ports || tasks || b.len)
+		add_finding(out, well && !b.len ? DOCTOR_OK : DOCTOR_INFO, q->nodes[0].hostname, "", "",
+		            xasprintf("connections that were opened: %zu to published TCP ports, %zu between tasks%s",
+		                      ports, tasks, buf_str(&b)));
+	buf_fini(&b);
+}
+
+void doctor_plan_find(const struct doctor_plan *p, const struct doctor_node *nodes, size_t n, uint32_t port,
+                      struct doctor_findings *out)
+{
+	const struct inquiry q = { p, nodes, n, port };
+	struct steps all = { 0 };
+	for (size_t i = 0; i < p->attempts.len && all.len < FINDINGS_MAX; i++)
+		if (has_failed(&p->attempts.data[i]) && !is_explained(&q, &p->attempts.data[i]))
+			add_step(&q, &p->attempts.data[i], &all);
+	for (size_t i = 0; i < all.len; i++) {
+		report_step(&q, &all.data[i], out);
+		buf_fini(&all.data[i].text);
+	}
+	if (n)
+		report_counts(&q, !all.len, out);
+	vec_fini(&all);
+}

@@ -1,0 +1,272 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/meshd/worker/connect.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "control/meshd/worker/network.h"
+
+#define TICK_MS 20
+#define STARTS_A_TICK 8 /* all nodes connect to the same programs, whose queues may be short */
+#define ACCEPTS_A_TICK 16
+#define AGAIN_NS (200 * NS_PER_MS)
+#define LISTEN_NS (20 * NS_PER_SEC) /* if the manager does not end the question */
+
+struct attempt {
+	struct doctor_order order;
+	struct doctor_result *result;
+	int fd;
+	bool over, open;
+	uint16_t local_port; /* kept for later tries, so that the drops of all belong to it */
+	size_t got;
+	int64_t began, again; /* again: when the next try is due */
+};
+struct connector {
+	struct meshd *m;
+	uv_timer_t timer;
+	struct VEC(struct attempt) attempts;
+	struct doctor_news news;
+	struct map drops; /* those that were sent */
+	int watcher;
+	connector_fn fn;
+	void *arg;
+};
+union place {
+	struct sockaddr any;
+	struct sockaddr_in v4;
+	struct sockaddr_in6 v6;
+};
+
+/* ip: NULL for all addresses of the family. */
+static union place place_of(bool v4, const struct ip_addr *ip, uint16_t port)
+{
+	union place p = { .v6 = { .sin6_family = v4 ? AF_INET : AF_INET6, .sin6_port = htons(port) } };
+	if (ip && v4)
+		memcpy(&p.v4.sin_addr, ip->b + 12, 4);
+	else if (ip)
+		memcpy(&p.v6.sin6_addr, ip->b, 16);
+	return p;
+}
+
+static void close_socket(struct attempt *a)
+{
+	if (a->fd >= 0)
+		close(a->fd);
+	a->fd = -1;
+}
+
+static void finish(struct attempt *a, int end)
+{
+	/* A reset leaves nothing in the tasks' kernels that "policy record" would take for their own connection. */
+	static const struct linger reset = { .l_onoff = 1 };
+	if (a->fd >= 0 && *a->order.container)
+		(void)setsockopt(a->fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+	close_socket(a);
+	a->result->end = end;
+	a->over = true;
+}
+
+/* False: the task has ended, or there are too many open files. */
+static bool open_socket(const struct connector *c, struct attempt *a)
+{
+	static const int on = 1;
+	struct agent_container task = { 0 };
+	if (*a->order.container &&
+	    (!c->m->agent || agent_find_container(c->m->agent, a->order.container, &task, NULL) || !task.pid))
+		return false;
+	a->fd = dp_socket(task.pid, ip_addr_is_v4(&a->order.address) ? AF_INET : AF_INET6);
+	return a->fd >= 0 && !setsockopt(a->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+}
+
+/* ---- listeners ----------------------------------------------------------------------------------- */
+
+static void listen_there(const struct connector *c, struct attempt *a)
+{
+	static const int on = 1; /* two runs of the doctor may overlap */
+	union place at = place_of(ip_addr_is_v4(&a->order.address), &a->order.address, a->order.port);
+	a->over = true;
+	a->began = clock_mono_ns();
+	if (open_socket(c, a) && !setsockopt(a->fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on)) &&
+	    !bind(a->fd, &at.any, sizeof(at)) && !listen(a->fd, ACCEPTS_A_TICK))
+		a->result->end = DOCTOR_OPENED;
+	else
+		close_socket(a);
+}
+
+static void serve(struct attempt *a, int64_t now)
+{
+	static const uint8_t zeros[DOCTOR_TASK_BYTES];
+	static const int room = 4 * DOCTOR_TASK_BYTES;
+	for (int i = 0; i < ACCEPTS_A_TICK; i++) {
+		CLEAN_CLOSE int fd = accept4(a->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+		if (fd < 0)
+			break;
+		(void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &room, sizeof(room));
+		(void)!send(fd, zeros, sizeof(zeros), MSG_NOSIGNAL); /* the caller reports what it misses */
+	}
+	if (now - a->began > LISTEN_NS)
+		close_socket(a);
+}
+
+/* ---- connections --------------------------------------------------------------------------------- */
+
+static void note_local(struct attempt *a)
+{
+	union place p = { 0 };
+	socklen_t len = sizeof(p);
+	struct ip_addr ip = { .b = { [10] = 0xff, [11] = 0xff } };
+	char text[DOCTOR_PLACE_MAX];
+	if (getsockname(a->fd, &p.any, &len))
+		return;
+	if (p.any.sa_family == AF_INET)
+		memcpy(ip.b + 12, &p.v4.sin_addr, 4);
+	else
+		memcpy(ip.b, &p.v6.sin6_addr, 16);
+	a->local_port = ntohs(p.v4.sin_port);
+	str_set(&a->result->local, doctor_place(&ip, a->local_port, text));
+}
+
+static void on_error(struct attempt *a, int error, int64_t now)
+{
+	a->result->end = error == ECONNREFUSED ? DOCTOR_REFUSED : DOCTOR_FAILED;
+	str_set(&a->result->error, strerror(error));
+	close_socket(a);
+	a->open = false;
+	a->got = 0;
+	a->again = now + AGAIN_NS;
+	a->over = a->order.verb == DOCTOR_OPEN || a->again - a->began > DOCTOR_WAIT_S * NS_PER_SEC;
+}
+
+static void dial(const struct connector *c, struct attempt *a, int64_t now)
+{
+	bool v4 = ip_addr_is_v4(&a->order.address);
+	union place from = place_of(v4, NULL, a->local_port), to = place_of(v4, &a->order.address, a->order.port);
+	if (!open_socket(c, a)) {
+		finish(a, DOCTOR_UNTRIED);
+		return;
+	}
+	if (a->local_port)
+		(void)!bind(a->fd, &from.any, sizeof(from)); /* another port does as well */
+	if (connect(a->fd, &to.any, sizeof(to)) && errno != EINPROGRESS)
+		on_error(a, errno, now);
+	else
+		note_local(a);
+}
+
+static void read_on(struct attempt *a, int64_t now)
+{
+	uint8_t bytes[DOCTOR_TASK_BYTES];
+	ssize_t n = recv(a->fd, bytes, sizeof(bytes), 0);
+	if (n > 0 && (a->got += (size_t)n) >= DOCTOR_TASK_BYTES)
+		finish(a, DOCTOR_OPENED);
+	else if (!n || (n < 0 && errno != EAGAIN))
+		on_error(a, n ? errno : ECONNRESET, now);
+}
+
+static void look(struct attempt *a, int64_t now)
+{
+	struct pollfd p = { .fd = a->fd, .events = POLLOUT };
+	int error = 0;
+	socklen_t len = sizeof(error);
+	if (!a->open && poll(&p, 1, 0) > 0) {
+		(void)getsockopt(a->fd, SOL_SOCKET, SO_ERROR, &error, &len); /* cannot fail on a socket */
+		/* A program may reset a connection that it has accepted. */
+		if (error && error != ECONNRESET && error != EPIPE) {
+			on_error(a, error, now);
+			return;
+		}
+		a->open = true;
+		a->began = now;
+	}
+	if (a->open && a->order.verb != DOCTOR_FETCH)
+		finish(a, DOCTOR_OPENED);
+	else if (a->open)
+		read_on(a, now);
+	if (!a->over && a->fd >= 0 && now - a->began > DOCTOR_WAIT_S * NS_PER_SEC)
+		finish(a, a->open ? DOCTOR_STALLED : a->result->end != DOCTOR_UNTRIED ? a->result->end : DOCTOR_SILENT);
+}
+
+static void on_tick(uv_timer_t *t)
+{
+	struct connector *c = t->data;
+	int64_t now = clock_mono_ns();
+	unsigned starts = 0;
+	bool done = true;
+	for (size_t i = 0; i < c->attempts.len; i++) {
+		struct attempt *a = &c->attempts.data[i];
+		if (a->fd >= 0 && a->order.verb == DOCTOR_LISTEN) {
+			serve(a, now);
+		} else if (a->fd >= 0) {
+			look(a, now);
+		} else if (!a->over && (a->began ? now >= a->again : starts++ < STARTS_A_TICK)) {
+			a->began = a->began ? a->began : now;
+			dial(c, a, now);
+		}
+		done &= a->over;
+	}
+	if (done && !c->news.done) {
+		c->news.done = true;
+		c->fn(c->arg, &c->news);
+	}
+}
+
+/* ---- drops --------------------------------------------------------------------------------------- */
+
+static void on_event(void *arg, const struct dp_event *e, const struct mesh_err *err)
+{
+	struct connector *c = arg;
+	if (err || !streq(e->protocol, "tcp") || !e->reason || !*e->reason || !e->from || !e->to ||
+	    c->drops.count >= DOCTOR_DROPS_MAX)
+		return;
+	CLEAN_FREE char *key = xasprintf("%s %s", e->from, e->to);
+	struct doctor_drop drop = { e->from, e->to, e->reason, e->text };
+	if (!map_put(&c->drops, key, c))
+		c->fn(c->arg, &(struct doctor_news){ .drops = { &drop, 1 } });
+}
+
+/* ---- start and end ------------------------------------------------------------------------------- */
+
+struct connector *connector_start(struct meshd *m, const struct str_list *orders, connector_fn fn, void *arg)
+{
+	struct connector *c = XNEW(struct connector);
+	struct dp_filter drops = { .drops = true };
+	*c = (struct connector){ .m = m, .fn = fn, .arg = arg };
+	for (size_t i = 0; i < orders->n && i < DOCTOR_ORDERS_MAX; i++) {
+		struct attempt a = { .fd = -1 };
+		if (doctor_order_parse(orders->v[i], &a.order))
+			continue;
+		LIST_ADD(&c->news.results)->number = a.order.number;
+		vec_push(&c->attempts, a);
+	}
+	for (size_t i = 0; i < c->attempts.len; i++) {
+		c->attempts.data[i].result = &c->news.results.v[i];
+		if (c->attempts.data[i].order.verb == DOCTOR_LISTEN)
+			listen_there(c, &c->attempts.data[i]);
+	}
+	c->watcher = network_watch(m->network, &drops, on_event, c, NULL); /* without it, no drops are named */
+	(void)uv_timer_init(m->loop, &c->timer);                           /* cannot fail */
+	c->timer.data = c;
+	(void)uv_timer_start(&c->timer, on_tick, TICK_MS, TICK_MS);
+	return c;
+}
+
+static void on_closed(uv_handle_t *h)
+{
+	free(h->data);
+}
+
+void connector_close(struct connector *c)
+{
+	if (c->watcher >= 0)
+		network_unwatch(c->m->network, c->watcher);
+	for (size_t i = 0; i < c->attempts.len; i++)
+		close_socket(&c->attempts.data[i]);
+	vec_fini(&c->attempts);
+	map_fini(&c->drops);
+	sch_clear(&doctor_news_schema, &c->news);
+	uv_close((uv_handle_t *)&c->timer, on_closed);
+}
