@@ -88,6 +88,7 @@ enum abi_drop {
 	X(ENCAP, "encap", "packets tunnelled to another node by our own headers")                                      \
 	X(DECAP, "decap", "packets (merged ones once) taken out of their tunnel at the uplink")                        \
 	X(PROBE, "probe", "probes of other nodes answered, and answers to ours")                                       \
+	X(FIREWALL, "firewall", "first packets of clients, given to the machine's firewall")                           \
 	X(XDP, "xdp", "packets sent on by XDP, before the stack saw them")                                             \
 	X(HELD, "held", "packets to sleeping services, given to the daemon")
 
@@ -132,6 +133,7 @@ _Static_assert(sizeof(struct abi_config) == 72, "config");
 	X(SYN_CHOICES, syn_choices, struct abi_choice_key, struct abi_choice)                                          \
 	X(FRAGMENTS, fragments, struct abi_fragment_key, struct abi_fragment)                                          \
 	X(AFFINITY, affinity, struct abi_affinity_key, struct abi_affinity)                                            \
+	X(ADMITTED, admitted, struct abi_choice_key, struct abi_admitted)                                              \
 	X(SOCKS, socks, struct abi_sock_key, struct abi_sock)                                                          \
 	X(TALKS, talks, struct abi_flow_key, struct abi_talk)
 
@@ -161,17 +163,20 @@ _Static_assert(sizeof(struct abi_link) == 8, "link");
 #define ABI_OWN 8
 #define ABI_NAMES 6
 enum abi_phase { PHASE_OWN, PHASE_BEFORE, PHASE_COPYING };
+enum abi_firewall { FIREWALL_IPV4 = 1, FIREWALL_IPV6 = 2 };
 struct abi_runtime {
 	__u32 ingress_vni;
 	__u16 from_any, to_any;
 	__u16 tcp, udp, other;
 	__u16 drops;
-	__u32 phase;         /* enum abi_phase; read during a hand-over only */
-	__u32 tunnel_mtu;    /* largest IP packet a tunnel takes unfragmented; 0 = not checked */
-	__u32 other_ports;   /* kernel: a flow's client port was translated, so lookups have to probe for such ports */
-	__u32 via_device;    /* nonzero: the VXLAN device encapsulates and decapsulates, not the programs */
-	__be32 own[ABI_OWN]; /* entries of "host_addrs"; zero = free */
-	__u32 own_more;      /* nonzero: "host_addrs" has more */
+	__u32 phase;       /* enum abi_phase; read during a hand-over only */
+	__u32 tunnel_mtu;  /* largest IP packet a tunnel takes unfragmented; 0 = not checked */
+	__u32 other_ports; /* kernel: a flow's client port was translated, so lookups have to probe for such ports */
+	__u32 via_device;  /* nonzero: the VXLAN device encapsulates and decapsulates, not the programs */
+	__u32 firewall;    /* enum abi_firewall: the machine has rules for clients of these protocols */
+	__u32 firewall_ifindex; /* where packets come back from them */
+	__be32 own[ABI_OWN];    /* entries of "host_addrs"; zero = free */
+	__u32 own_more;         /* nonzero: "host_addrs" has more */
 	__u32 route_generation; /* raised when "nodes" or "links" change: makes all of "xdp_routes" stale */
 	__u32 link_ifindex;     /* the entry of "links" that link is a copy of, 0 = none */
 	__u32 hold_ifindex;     /* where packets to sleeping services go, see ABI_HOLD_MAC; 0 = nowhere */
@@ -179,10 +184,11 @@ struct abi_runtime {
 	__u32 wireguard_ifindex;  /* the device that encrypts; 0 = none */
 	__u32 rules;              /* raised with every change of "rules"; 0: there has been none */
 	__u64 bans;               /* nonzero: "bans" has entries */
+	__u64 bridges;            /* with firewall: bit (ifindex % 64) of each bridge */
 	__u64 names[ABI_NAMES];   /* secret random numbers, set once: see bpf/names6.h */
 	__u64 removed[TABLE_MAX]; /* kernel and userspace: entries deleted from the LRU tables */
 };
-_Static_assert(sizeof(struct abi_runtime) == 104 + 8 * (ABI_NAMES + TABLE_MAX), "runtime");
+_Static_assert(sizeof(struct abi_runtime) == 120 + 8 * (ABI_NAMES + TABLE_MAX), "runtime");
 
 /* Identifies a service on one network, as abi_service.key does; all zero: a task of no service. */
 struct abi_who {
@@ -433,6 +439,13 @@ struct abi_choice_key {
 struct abi_choice {
 	__u32 backend, uid;
 };
+
+/* "admitted": LRU_HASH, at the ingress node: flows that the machine's firewall has let pass. Keys are as in "choices". */
+struct abi_admitted {
+	__u64 since_ns; /* CLOCK_MONOTONIC_COARSE */
+};
+/* skb->priority of a packet for the firewall; its lower half is the port that FORWARD is to see, or 0 for its own. */
+#define ABI_FIREWALL_PRIORITY 0x6d650000U
 
 /* "ranges": LPM_TRIE, the source and destination addresses for which a service's published ports are open. */
 enum abi_range_kind { RANGE_SOURCE, RANGE_DIALLED };

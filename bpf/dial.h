@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "bpf/firewall.h"
 #include "bpf/hold.h"
 #include "bpf/tunnel.h"
 
@@ -18,6 +19,12 @@ struct origin {
 	__u8 hops;      /* to take from the TTL: 1 at the ingress, 0 behind the tunnel */
 	__u8 secret;    /* SERVICE_ENCRYPTED */
 };
+
+/* Did the packet come in by a link of this node? */
+static __always_inline bool is_outside(const struct origin *o)
+{
+	return o->hops && !(o->mac_flags & MAC_MASQ);
+}
 
 struct target {
 	__u32 backend; /* 0: a host-mode task of no service */
@@ -167,11 +174,8 @@ static __always_inline bool is_banned(const struct packet *p, const struct origi
 {
 	struct abi_runtime *rt = runtime_of();
 
-	return rt && __builtin_expect(rt->bans, 0) && o->hops && !(o->mac_flags & MAC_MASQ) && in_bans(p);
+	return rt && __builtin_expect(rt->bans, 0) && is_outside(o) && in_bans(p);
 }
-
-/* Returned instead of a verdict: the packet has a target. */
-#define DIALLED (-3)
 
 /* Checks a packet against the service's address ranges: DIALLED or a verdict. Loopback clients may always connect. */
 static __always_inline int admit(const struct abi_service *s, __u32 service, const struct packet *p)
@@ -189,6 +193,12 @@ struct dialled {
 	struct choice c;
 };
 
+/* DIALLED or a verdict. The firewall's rules are for clients outside, not for this host or its tasks. */
+static __always_inline int pass_firewall(ctx_t *ctx, struct packet *p, const struct origin *o, __be16 port)
+{
+	return is_outside(o) && __builtin_expect(has_firewall(), 0) ? ask_firewall(ctx, p, port) : DIALLED;
+}
+
 static __always_inline int dial_host_mode(const struct packet *p, struct dialled *d)
 {
 	__be32 ip = 0;
@@ -201,15 +211,16 @@ static __always_inline int dial_host_mode(const struct packet *p, struct dialled
 	return DIALLED;
 }
 
-static __always_inline int dial_mesh(ctx_t *ctx, const struct packet *p, struct abi_published port, struct dialled *d)
+static __always_inline int dial_mesh(ctx_t *ctx, struct packet *p, struct abi_published port, const struct origin *o,
+                                     struct dialled *d)
 {
 	struct abi_service *s = service_of(port.service);
+	int rc = s && (s->flags & (SERVICE_SOURCES | SERVICE_DIALLED)) ? admit(s, port.service, p) : DIALLED;
 
-	if (s && (s->flags & (SERVICE_SOURCES | SERVICE_DIALLED))) {
-		int rc = admit(s, port.service, p);
-		if (rc != DIALLED)
-			return rc;
-	}
+	if (rc == DIALLED)
+		rc = pass_firewall(ctx, p, o, 0);
+	if (rc != DIALLED)
+		return rc;
 	if (s && remembered_before(s, p))
 		return NOT_KNOWN;
 	if (s)
@@ -228,7 +239,7 @@ static __always_inline int dial_mesh(ctx_t *ctx, const struct packet *p, struct 
  * Finds the target of a packet to a published port at one of the host's addresses. DIALLED: it is in d, and
  * take_choice() is to follow. CTX_PASS: the packet is for the host.
  */
-static __always_inline int dial(ctx_t *ctx, const struct packet *p, struct abi_published port, const struct origin *o,
+static __always_inline int dial(ctx_t *ctx, struct packet *p, struct abi_published port, const struct origin *o,
                                 struct dialled *d)
 {
 	if ((port.flags & PORT_CLOSED_HERE) || is_host_socket(ctx, p))
@@ -240,7 +251,11 @@ static __always_inline int dial(ctx_t *ctx, const struct packet *p, struct abi_p
 		if (rc)
 			return rc;
 	}
-	return port.kind == PORT_HOST ? dial_host_mode(p, d) : dial_mesh(ctx, p, port, d);
+	if (port.kind != PORT_HOST)
+		return dial_mesh(ctx, p, port, o, d);
+	/* As with Docker, FORWARD sees the container's port here, and the published one of the routing mesh. */
+	int rc = pass_firewall(ctx, p, o, port.target);
+	return rc == DIALLED ? dial_host_mode(p, d) : rc;
 }
 
 /* Addresses a frame to its task's node, see "Wire". DIALLED or a verdict. */

@@ -86,6 +86,7 @@ static int64_t earliest(int64_t a, int64_t b)
 static int timeout_ms(const struct dp *d, int64_t now)
 {
 	int64_t at = earliest(earliest(d->host_at, d->retry_at), dp_hold_at(d));
+	at = earliest(at, dp_firewall_at(d));
 	if (d->watchers)
 		at = earliest(at, now + EVENTS_EVERY_NS);
 	if (d->observe_again)
@@ -117,6 +118,8 @@ static void run_timers(struct dp *d, int64_t now)
 		dp_check_ruleset(d);
 		d->host_at = now + HOST_EVERY_NS;
 	}
+	if (now >= dp_firewall_at(d))
+		dp_firewall_follow(d);
 	if (d->retry_at && now >= d->retry_at)
 		d->dirty = true;
 	if (dp_hold_at(d) && now >= dp_hold_at(d))
@@ -134,6 +137,7 @@ static void loop(struct dp *d)
 	dp_observe(d);
 	dp_observe_ports(d);
 	d->host_at = clock_mono_ns() + HOST_EVERY_NS;
+	dp_firewall_follow(d);
 	if (d->desired.whole) /* else what an earlier daemon left in the kernel stays */
 		dp_pass(d);
 	dp_check_ruleset(d);
@@ -150,6 +154,8 @@ static void loop(struct dp *d)
 			uint64_t count;
 			if (ev[i].data.fd == d->wakefd)
 				(void)!read(d->wakefd, &count, sizeof(count)); /* only empties it */
+			else if (dp_firewall_hear(d, ev[i].data.fd))
+				continue;
 			else if (dp_hold_is(d, ev[i].data.fd))
 				dp_hold_read(d);
 			else if (kern_monitor_drain(d->monitor, d->name, repaired, WIRE_PROTOCOL))
@@ -254,6 +260,7 @@ static void release(struct dp *d)
 {
 	dns_server_stop(d->dns);
 	dp_hold_close(d);
+	dp_firewall_close(d);
 	dp_wireguard_close(d);
 	MAP_FOREACH(&d->tasks, e)
 		dp_task_free(e->value);
@@ -549,6 +556,7 @@ void dp_destroy(struct dp *d)
 	int rc = reserve_apply(&d->reserved_ports, &none);
 	if (rc)
 		log_warn("cannot give reserved ports back error=%s", mesh_code_text(rc));
+	dp_firewall_remove(d);
 	dp_remove_shared_rule(d);
 	dp_outside_remove(d);
 	snprintf(path, sizeof(path), "%s/bpf", d->run_dir);

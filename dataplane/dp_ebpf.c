@@ -174,6 +174,7 @@ static void rerouted(struct dp *d)
 	struct mesh_err err = { 0 };
 	check_ipsec(d);
 	dp_xdp_check(d, true);
+	dp_firewall_rerouted(d);
 	MAP_FOREACH(&d->have.items, e) {
 		const struct item *i = e->value;
 		int rc = i->kind == ITEM_NODE ? set_node(d, i, &err) : 0;
@@ -210,6 +211,8 @@ static int set_item(struct dp *d, const struct item *i, struct mesh_err *err)
 	case ITEM_VIP:
 		return set_vip(d, i, err);
 	case ITEM_PORT:
+		if (i->port.host_mode)
+			dp_firewall_target(d, i->port.target);
 		return ebpf_set_port(d->ebpf, &i->port, err);
 	default:
 		return MESH_E_INVALID;

@@ -205,6 +205,8 @@ struct dp {
 	struct nft *nft;
 	struct nfnl *foreign; /* reads the nftables rules of others */
 	uint32_t ruleset;     /* generation of the nftables ruleset at the last look */
+	struct dp_firewall *firewall;
+	unsigned ruled; /* enum fw_protocols: the machine's firewall decides about their clients */
 	atomic_uint forwarding_lost;
 	int monitor;
 	struct ip_addr underlay;    /* the address on a link at which tunnels end */
@@ -406,6 +408,20 @@ size_t dp_xdp_format(const struct dp *d, char *out, size_t size);
 void dp_keep_forwarding(struct dp *d);
 void dp_check_ruleset(struct dp *d);
 void dp_remove_shared_rule(struct dp *d); /* removes our rule from the shared table */
+
+/*
+ * dp_firewall.c: the machine's rules hold for published ports. dp_firewall_follow() is called before the first pass,
+ * and then at dp_firewall_at().
+ */
+void dp_firewall_follow(struct dp *d);
+int64_t dp_firewall_at(const struct dp *d);
+bool dp_firewall_hear(struct dp *d, int fd); /* false: the descriptor is another's */
+void dp_firewall_rerouted(struct dp *d);
+void dp_firewall_target(struct dp *d, uint16_t port); /* a task is published at the node with this port */
+void dp_firewall_close(struct dp *d);                 /* memory only */
+/* Removes the ebpf driver's tables and devices for it; dp_firewall_remove() our rules in shared tables, too. */
+int dp_firewall_unwire(struct dp *d, struct mesh_err *err) MESH_MUST_CHECK;
+void dp_firewall_remove(struct dp *d);
 
 /* dp_observe.c */
 int dp_find_underlay(struct dp *d, struct mesh_err *err) MESH_MUST_CHECK;

@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "dataplane/dp_int.h"
+#include "dataplane/firewall/ruleset.h"
 #include "dataplane/netlink/marked.h"
 #include "dataplane/netlink/netns.h"
 
@@ -109,7 +110,8 @@ static int nft_drv_open(struct dp *d, struct mesh_err *err)
 	if (rc)
 		return rc;
 	no_ebpf(d);
-	return nft_remove(d->nft, err); /* this driver masquerades in its own tables */
+	rc = dp_firewall_unwire(d, err);
+	return rc ? rc : nft_remove(d->nft, err); /* this driver masquerades in its own tables */
 }
 
 static void nft_drv_close(struct dp *d)
@@ -248,6 +250,7 @@ static int commit(struct dp *d, const struct nft_tasks *leaving, struct mesh_err
 		struct ifaces ifaces = { 0 };
 		find_ifaces(d, six, &ifaces);
 		in.six = six;
+		in.ruled = d->ruled & (six ? FW_IPV6 : FW_IPV4);
 		in.ifaces = ifaces.data;
 		in.n_ifaces = ifaces.len;
 		rc = steer_commit(six ? d->steer6 : d->steer, &in, d->vxlan_ifindex, err);

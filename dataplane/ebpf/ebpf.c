@@ -86,6 +86,23 @@ void ebpf_set_hold(struct ebpf *e, unsigned ifindex)
 	e->runtime->hold_ifindex = ifindex;
 }
 
+void ebpf_set_firewall(struct ebpf *e, bool ipv4, bool ipv6, unsigned ifindex)
+{
+	e->runtime->firewall_ifindex = ifindex;
+	__atomic_store_n(&e->runtime->firewall, (ipv4 ? FIREWALL_IPV4 : 0) | (ipv6 ? FIREWALL_IPV6 : 0),
+	                 __ATOMIC_RELEASE);
+}
+
+void ebpf_set_bridges(struct ebpf *e, uint64_t bridges)
+{
+	e->runtime->bridges = bridges;
+}
+
+bool ebpf_has_clients6(const struct ebpf *e)
+{
+	return e->clients6_on;
+}
+
 void ebpf_set_wireguard(struct ebpf *e, unsigned ifindex)
 {
 	e->runtime->wireguard_ifindex = ifindex;

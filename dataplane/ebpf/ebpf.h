@@ -91,6 +91,15 @@ void ebpf_set_tunnel_mtu(struct ebpf *e, uint32_t mtu);
 /* The device that gets packets to sleeping services, in frames for ABI_HOLD_MAC; 0: none, they are dropped. */
 void ebpf_set_hold(struct ebpf *e, unsigned ifindex);
 
+/*
+ * First packets of clients of these protocols are left to the stack, and come back by the device ifindex
+ * (bpf/firewall.h). bridges: bit (ifindex % 64) of each bridge.
+ */
+void ebpf_set_firewall(struct ebpf *e, bool ipv4, bool ipv6, unsigned ifindex);
+void ebpf_set_bridges(struct ebpf *e, uint64_t bridges);
+/* Do published ports take IPv6 clients? */
+bool ebpf_has_clients6(const struct ebpf *e);
+
 /* The device that packets of encrypted networks leave by; 0: none, they are dropped. */
 void ebpf_set_wireguard(struct ebpf *e, unsigned ifindex);
 

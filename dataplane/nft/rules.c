@@ -253,6 +253,10 @@ static void build(const struct rules_in *in, struct rules *out)
 		rules_elem(out, "", "addrs\n%s", IP(&in->self));
 	if (in->hold)
 		rules_asleep(out, in);
+	if (in->ruled) {
+		rules_elem(out, "", "ruled\ntcp");
+		rules_elem(out, "", "ruled\nudp");
+	}
 	ifaces(out, in);
 	routes(out, in);
 	rules_standing(out, in);

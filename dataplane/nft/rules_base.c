@@ -26,6 +26,7 @@ static const struct {
 	{ "set open", "type inet_proto . inet_service" },
 	{ "set banned", "type ipv4_addr", BANS },
 	{ "set banned_ranges", "type ipv4_addr; flags interval", BANS },
+	{ "set ruled", "type inet_proto" },
 	{ "set overlay", "type ipv4_addr; flags interval" },
 	{ "set samenet", "type ipv4_addr . ipv4_addr; flags interval" },
 	{ "set net_in", "type ipv4_addr; counter", COUNTING },
@@ -43,6 +44,7 @@ static const struct {
 	{ "map published_lo", "type inet_proto . inet_service : verdict" },
 	{ "map live", "type mark : verdict" },
 	{ "map live_at", "type mark : ipv4_addr" },
+	{ "map marks", "type ipv4_addr : mark" },
 	{ "map serving", "type mark : verdict" },
 	{ "map hostports", "type inet_proto . inet_service : ipv4_addr . inet_service" },
 	{ "map here", "type mark . inet_proto . inet_service : ipv4_addr . inet_service" },
@@ -56,6 +58,7 @@ static const struct {
 	{ "map syns", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
 	{ "map ended", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
 	{ "map datagrams", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
+	{ "map admitted", "typeof " RULES_FLOW " : meta mark; flags dynamic,timeout", REMEMBERED },
 	{ "map affine", "typeof ip saddr . meta mark : meta mark; flags dynamic,timeout", REMEMBERED },
 };
 const char *const rules_counting[RULES_COUNTING_MAX] = {
@@ -80,6 +83,7 @@ static const char *const fixed[][2] = {
 	{ RULES_EVENT "echo", "echo requests answered for service addresses and gateways" },
 	{ RULES_EVENT "vip", "flows to a service address pointed to a task" },
 	{ RULES_EVENT "passed_on", "packets to published ports passed on to another node" },
+	{ RULES_EVENT "firewall", "first packets of clients, given to the machine's firewall" },
 	{ RULES_EVENT "unheld", "those whose flow there was no room to remember" },
 	{ RULES_DROP "ipv6_nd", "IPv6 neighbour and router discovery, harmless" }, /* the last: table ip has none */
 };
@@ -221,7 +225,7 @@ static const char base[] =
 	 * Stores the chosen task, which is in the mark. A SYN's entry lasts a minute, so that a flood of them evicts no
 	 * open connection.
 	 */
-	"chain hold {\n"
+	"chain store {\n"
 	" @E(passed_on)\n"
 	" ip hdrlength != 5 return\n"
 	" meta l4proto udp " RULES_HOLD_DATAGRAM " return\n"
@@ -229,6 +233,30 @@ static const char base[] =
 	" tcp flags & (fin | rst) != 0 update @ended { @K timeout 60s : meta mark } return\n"
 	" tcp flags & (fin | syn | rst) == 0 update @flows { @K timeout 3h : meta mark } return\n"
 	" @E(unheld)\n"
+	"}\n"
+	/*
+	 * While the machine's firewall has rules, a flow's first packet for a task elsewhere is translated to that task,
+	 * passes FORWARD, and comes to "admit". "ct mark set" only looks the flow up: conntrack keeps none of these flows.
+	 */
+	"chain ask {\n"
+	" iifname { \"@M*\", \"lo\" } return\n"
+	" ct state untracked return\n"
+	" meta l4proto tcp ct mark set @K map @syns return\n"
+	" meta l4proto udp ct mark set @K map @admitted return\n"
+	" @E(firewall) accept\n"
+	"}\n"
+	"chain hold {\n"
+	" meta l4proto @ruled jump ask\n"
+	" goto store\n"
+	"}\n"
+	"chain admit {\n"
+	" meta mark set ip daddr map @marks\n"
+	" ip saddr set ct original ip saddr ip daddr set ct original ip daddr\n"
+	" tcp sport set ct original proto-src\n"
+	" udp sport set ct original proto-src ip hdrlength 5 update @admitted { @K timeout 10s : meta mark }\n"
+	" jump store\n"
+	" dup to meta mark map @live_at device \"@V\"\n"
+	" drop\n"
 	"}\n"
 	"chain from_node {\n"
 	" meta l4proto . th dport != @direct ct mark set ether saddr map @origins\n"
@@ -242,6 +270,7 @@ static const char base[] =
 	" iifname \"@M*\" ip daddr vmap @vips\n"
 	" dnat ip to meta mark . meta l4proto . th dport map @here\n"
 	" ip daddr @addrs dnat ip to meta l4proto . th dport map @hostports\n"
+	" dnat to meta mark map @live_at\n"
 	"}\n"
 	"chain unmark {\n"
 	" type filter hook prerouting priority -99; policy accept;\n"
@@ -302,6 +331,7 @@ static const char base[] =
 	" type filter hook postrouting priority 300; policy accept;\n"
 	"@6 ct direction reply ip daddr " RULES_LOOPBACK6 " ip6 saddr set ::1 ip6 daddr set ::1\n"
 	" ct direction reply dup to ct mark map @ways_back device \"@V\" drop\n"
+	" oifname \"@V\" ct status dnat ct direction original ct original ip daddr @addrs goto admit\n"
 	"}\n"
 	/*
 	 * The same for answers that are for this host once they are translated back: the client may be 127.0.0.1 of

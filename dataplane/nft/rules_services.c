@@ -68,6 +68,10 @@ static void remote_rules(struct rules *r, const struct rules_in *in, const struc
 	rules_chain(r, name, &body);
 	live(r, b, name);
 	rules_elem(r, IP(&b->ip), "live_at\n0x%08x", rules_task_mark(&b->ip));
+	if (!in->ruled)
+		return;
+	snprintf(name, sizeof(name), "0x%08x", rules_task_mark(&b->ip));
+	rules_elem(r, name, "marks\n%s", IP(&b->ip));
 }
 
 /* Conntrack has these flows, but forgets datagrams after 30 s of silence: those are stored here, too. */
