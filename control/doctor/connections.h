@@ -24,18 +24,19 @@ enum doctor_kind {
 	DOCTOR_OWN,      /* from a node to a published port at its own address */
 	DOCTOR_OTHER,    /* from another node to that port, as a client */
 	DOCTOR_TASKS,    /* from a task to a listener in another one */
-	DOCTOR_LISTENER, /* that listener */
+	DOCTOR_VIP,      /* from a task to a virtual IP, with a listener in each task of its service */
+	DOCTOR_LISTENER, /* such a listener */
 	DOCTOR_KIND_MAX
 };
 struct doctor_attempt {
 	int kind; /* enum doctor_kind */
 	struct doctor_order order;
 	node_id from, to;
-	size_t port;           /* index in the plan's ports; not of DOCTOR_TASKS and DOCTOR_LISTENER */
-	size_t listener;       /* DOCTOR_TASKS: index of its attempt */
-	struct ip_addr source; /* DOCTOR_OTHER: the client's address as the called node sees it; none: not known */
-	char *what;            /* "port 8080 of service web at 192.0.2.11" */
-	int end;               /* enum doctor_end, and the rest of struct doctor_result: */
+	size_t port;                /* index in the plan's ports; of the first three kinds */
+	size_t listener, listeners; /* DOCTOR_TASKS, DOCTOR_VIP: index of the first that it needs, and how many */
+	struct ip_addr source;      /* DOCTOR_OTHER: the client's address as the called node sees it; none: not known */
+	char *what;                 /* "port 8080 of service web at 192.0.2.11" */
+	int end;                    /* enum doctor_end, and the rest of struct doctor_result: */
 	char *error, *local;
 };
 struct doctor_port {

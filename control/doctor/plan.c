@@ -351,6 +351,11 @@ static void choose_tasks(const struct planner *pl, const struct md_network *net,
 		vec_push(out, second);
 }
 
+static void add_listener(struct planner *pl, const struct md_task *t, struct ip_addr ip)
+{
+	add(pl, DOCTOR_LISTENER, t->node.s, t->node.s, order_in(t, DOCTOR_LISTEN, ip, DOCTOR_TASK_PORT), NULL);
+}
+
 /* The tasks that follow number k connect to it at this address. */
 static void add_callers(struct planner *pl, const struct md_network *net, const struct tasks *all, size_t k,
                         struct ip_addr ip)
@@ -359,15 +364,71 @@ static void add_callers(struct planner *pl, const struct md_network *net, const 
 	char text[IP_ADDR_TEXT_MAX];
 	CLEAN_FREE char *name = task_name(t);
 	size_t listener = pl->out->attempts.len;
-	add(pl, DOCTOR_LISTENER, t->node.s, t->node.s, order_in(t, DOCTOR_LISTEN, ip, DOCTOR_TASK_PORT), NULL);
+	add_listener(pl, t, ip);
 	for (size_t i = 1, some = at_most(pl, all->len - 1, DOCTOR_CALLED_MAX); i <= some; i++) {
 		const struct md_task *from = all->data[(k + i) % all->len];
 		CLEAN_FREE char *caller = task_name(from);
-		add(pl, DOCTOR_TASKS, from->node.s, t->node.s, order_in(from, DOCTOR_FETCH, ip, DOCTOR_TASK_PORT),
-		    xasprintf("task %s at %s from task %s, on network %s", name, ip_addr_format(&ip, text), caller,
-		              net->spec.name))
-			->listener = listener;
+		struct doctor_attempt *a = add(pl, DOCTOR_TASKS, from->node.s, t->node.s,
+		                               order_in(from, DOCTOR_FETCH, ip, DOCTOR_TASK_PORT),
+		                               xasprintf("task %s at %s from task %s, on network %s", name,
+		                                         ip_addr_format(&ip, text), caller, net->spec.name));
+		a->listener = listener;
+		a->listeners = 1;
 	}
+}
+
+/* Finds all tasks that the service's virtual IP may lead to. False: there are too many, or one must be left alone. */
+static bool backends_of(const struct store *s, const struct md_service *v, const struct md_network *net,
+                        struct tasks *out)
+{
+	struct store_list all = store_tasks_of_service(s, v->meta.id);
+	for (size_t i = 0; i < all.n; i++) {
+		const struct md_task *t = all.v[i];
+		const struct md_attachment *a = md_task_attachment(t, net->meta.id);
+		if (md_task_ended(t))
+			continue;
+		if (out->len == DOCTOR_CALLED_MAX || !a || !a->addresses.n || !may_be_called(s, t))
+			return false;
+		vec_push(out, t);
+	}
+	return !smap_get(&v->spec.labels, MD_LABEL_SPLIT);
+}
+
+/* The network's IPv4 virtual IP of a service. */
+static bool vip_of(const struct md_service *v, const struct md_network *net, struct ip_addr *out)
+{
+	for (size_t i = 0; i < v->endpoint.vips.n && !net->spec.ipv4_disabled; i++) {
+		const struct md_vip *vip = &v->endpoint.vips.v[i];
+		if (streq(vip->network.s, net->meta.id) && vip->addr && !ip_addr_parse(vip->addr, out, NULL) &&
+		    ip_addr_is_v4(out))
+			return true;
+	}
+	return false;
+}
+
+/* The daemon's socket is not in the caller's cgroup, without which no task reaches itself by a virtual IP. */
+static void add_vip(struct planner *pl, const struct md_network *net, const struct md_task *from,
+                    const struct md_task *to)
+{
+	const struct md_service *v = store_get(pl->s, STORE_SERVICE, to->service.s);
+	struct tasks backends = { 0 };
+	struct ip_addr vip, ip;
+	char text[IP_ADDR_TEXT_MAX];
+	if (!ID_EQ(from->service, to->service) && vip_of(v, net, &vip) && backends_of(pl->s, v, net, &backends)) {
+		size_t first = pl->out->attempts.len;
+		for (size_t i = 0; i < backends.len; i++)
+			if (!ip_addr_parse(md_task_attachment(backends.data[i], net->meta.id)->addresses.v[0], &ip,
+			                   NULL))
+				add_listener(pl, backends.data[i], ip);
+		CLEAN_FREE char *caller = task_name(from);
+		struct doctor_attempt *a = add(pl, DOCTOR_VIP, from->node.s, from->node.s,
+		                               order_in(from, DOCTOR_FETCH, vip, DOCTOR_TASK_PORT),
+		                               xasprintf("service %s at %s from task %s, on network %s", v->spec.name,
+		                                         ip_addr_format(&vip, text), caller, net->spec.name));
+		a->listener = first;
+		a->listeners = a->order.number - first;
+	}
+	vec_fini(&backends);
 }
 
 /* False: the network has no two tasks for it. */
@@ -383,6 +444,7 @@ static bool add_network(struct planner *pl, const struct md_network *net)
 		for (size_t i = 0; i < own->n; i++)
 			if (!ip_addr_parse(own->v[i], &ip, NULL) && !(net->spec.ipv4_disabled && ip_addr_is_v4(&ip)))
 				add_callers(pl, net, &all, k, ip);
+		add_vip(pl, net, all.data[(k + 1) % all.len], all.data[k]);
 	}
 	vec_fini(&all);
 	return pairs;

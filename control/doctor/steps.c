@@ -49,11 +49,30 @@ static const struct doctor_attempt *sibling(const struct inquiry *q, const struc
 	return NULL;
 }
 
+static bool lacks_listener(const struct inquiry *q, const struct doctor_attempt *a)
+{
+	for (size_t i = 0; i < a->listeners; i++)
+		if (q->plan->attempts.data[a->listener + i].end != DOCTOR_OPENED)
+			return true;
+	return false;
+}
+
+/* Does a task of a's node fail to reach another one by its own address? */
+static bool tasks_fail_there(const struct inquiry *q, const struct doctor_attempt *a)
+{
+	for (size_t i = 0; i < q->plan->attempts.len; i++) {
+		const struct doctor_attempt *b = &q->plan->attempts.data[i];
+		if (b->kind == DOCTOR_TASKS && ID_EQ(b->from, a->from) && has_failed(b) && !lacks_listener(q, b))
+			return true;
+	}
+	return false;
+}
+
 /* Does a's failure say nothing that another one does not say? */
 static bool is_explained(const struct inquiry *q, const struct doctor_attempt *a)
 {
-	if (a->kind == DOCTOR_TASKS)
-		return q->plan->attempts.data[a->listener].end != DOCTOR_OPENED;
+	if (a->kind == DOCTOR_TASKS || a->kind == DOCTOR_VIP)
+		return lacks_listener(q, a) || (a->kind == DOCTOR_VIP && tasks_fail_there(q, a));
 	if (a->kind == DOCTOR_LISTENER || a->kind == DOCTOR_PROGRAM)
 		return a->kind == DOCTOR_LISTENER;
 	return sibling(q, a, DOCTOR_PROGRAM, true, NULL, NULL) ||
@@ -159,6 +178,16 @@ static bool between_tasks(const struct inquiry *q, const struct doctor_attempt *
 	return true;
 }
 
+static bool at_the_vip(const struct inquiry *q, const struct doctor_attempt *a, struct step *s)
+{
+	if (a->kind != DOCTOR_VIP)
+		return false;
+	buf_printf(&s->text, "at the virtual IP on %s, whose tasks reach others by their own addresses",
+	           node_of(q, a->from.s)->hostname);
+	s->mend = "'meshctl trace --to SERVICE' shows which task is chosen; see the log of meshd there";
+	return true;
+}
+
 /* Do tasks of the two nodes fail to reach each other, or their probes? */
 static bool is_cut(const struct inquiry *q, const struct doctor_node *d, const struct doctor_node *to)
 {
@@ -212,7 +241,7 @@ static void on_the_way(const struct inquiry *q, const struct doctor_attempt *a, 
 static void find_step(const struct inquiry *q, const struct doctor_attempt *a, struct step *s)
 {
 	if (!in_program(a, s) && !in_data_plane(q, a, s) && !in_firewall(q, a, s) && !in_large_packets(a, s) &&
-	    !between_tasks(q, a, s) && !before_the_tasks_node(q, a, s))
+	    !between_tasks(q, a, s) && !at_the_vip(q, a, s) && !before_the_tasks_node(q, a, s))
 		on_the_way(q, a, s);
 }
 
@@ -270,7 +299,7 @@ static void report_step(const struct inquiry *q, struct step *s, struct doctor_f
 	remove_ok(out, from);
 	remove_ok(out, to);
 	/* A program may listen later, and a firewall may keep nodes out on purpose. */
-	add_finding(out, a->kind == DOCTOR_OWN || a->kind == DOCTOR_TASKS ? DOCTOR_ERROR : DOCTOR_WARNING, from,
+	add_finding(out, a->kind == DOCTOR_PROGRAM || a->kind == DOCTOR_OTHER ? DOCTOR_WARNING : DOCTOR_ERROR, from,
 	            ID_EQ(a->from, a->to) ? "" : to, s->mend, buf_take_str(&b));
 }
 
@@ -286,11 +315,12 @@ static void report_counts(const struct inquiry *q, bool well, struct doctor_find
 	struct buf b = { 0 };
 	for (size_t i = 0; i < q->plan->attempts.len; i++) {
 		const struct doctor_attempt *a = &q->plan->attempts.data[i];
-		bool port = a->kind == DOCTOR_OWN || a->kind == DOCTOR_OTHER, task = a->kind == DOCTOR_TASKS;
+		bool port = a->kind == DOCTOR_OWN || a->kind == DOCTOR_OTHER,
+		     task = a->kind == DOCTOR_TASKS || a->kind == DOCTOR_VIP;
 		ports += port && a->end == DOCTOR_OPENED;
 		tasks += task && a->end == DOCTOR_OPENED;
 		untried += (port || task) &&
-		           (a->end == DOCTOR_UNTRIED || (task && a->end != DOCTOR_OPENED && is_explained(q, a)));
+		           (a->end == DOCTOR_UNTRIED || (a->end != DOCTOR_OPENED && lacks_listener(q, a)));
 	}
 	if (untried)
 		buf_printf(&b,

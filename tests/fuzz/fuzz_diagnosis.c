@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Events in the kernel's ring buffer, requests of scrapers, addresses in trace filters, and rulesets. The first byte
- * selects one.
+ * Events in the kernel's ring buffer, requests of scrapers, addresses in trace filters and the doctor's orders, rulesets and the doctor's results. The first byte selects one.
  */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "control/doctor/connections.h"
 #include "control/doctor/firewall.h"
 #include "control/meshd/scrape.h"
+#include "control/model/json.h"
 #include "dataplane/ebpf/ebpf.h"
 
 static void event(const uint8_t *p, size_t n)
@@ -39,7 +40,30 @@ static void place(const uint8_t *p, size_t n)
 	struct dp_place at;
 	if (dp_place_parse(text, &at) == 0 && !ip_addr_is_v4(&at.ip))
 		abort();
+	struct doctor_order o;
+	if (doctor_order_parse(text, &o) == 0 && (!o.port || o.verb < 0 || o.verb >= DOCTOR_VERB_MAX))
+		abort();
 	free(text);
+}
+
+/* A node's record about the one connection of a plan. */
+static void results(const uint8_t *p, size_t n)
+{
+	const struct doctor_node node = { .id = { "a" }, .hostname = "n1" };
+	struct doctor_plan plan = { 0 };
+	struct doctor_news news = { 0 };
+	struct doctor_findings all = { 0 };
+	vec_push(&plan.ports, (struct doctor_port){ 0 });
+	vec_push(&plan.attempts,
+	         ((struct doctor_attempt){
+			 .kind = DOCTOR_OWN, .from = node.id, .to = node.id, .what = xstrdup("port") }));
+	if (md_json_decode(&doctor_news_schema, &news, p, n, NULL, NULL) == 0) {
+		doctor_plan_note(&plan, node.id.s, &news);
+		doctor_plan_find(&plan, &node, 1, 4789, &all);
+	}
+	sch_clear(&doctor_findings_schema, &all);
+	sch_clear(&doctor_news_schema, &news);
+	doctor_plan_fini(&plan);
 }
 
 static void ruleset(const uint8_t *p, size_t n)
@@ -50,6 +74,7 @@ static void ruleset(const uint8_t *p, size_t n)
 	if (j && firewall_drops(j, &packet, "mesh", &f) && !f.where[0])
 		abort();
 	json_decref(j);
+	results(p, n);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);

@@ -190,6 +190,33 @@ static void firewalls(void **state)
 	EXPECT("error node n2 -\nwarning images n3 n1\n");
 }
 
+/* A refusal is an answer, so a rule that drops is not its cause. Nor is a rule about another port. */
+static void control_rules(void **state)
+{
+	static const struct {
+		const char *error, *what, *rule;
+		bool named;
+	} all[] = {
+		{ "connection timed out", "TCP port 2377 in", "policy drop", true },
+		{ "connection timed out", "TCP port 2377 out", "policy drop", false },
+		{ "connection timed out", "TCP port 4000 in", "policy drop", false },
+		{ "connection refused", "TCP port 2377 in", "policy drop", false },
+		{ "connection refused", "TCP port 2377 in", "tcp dport 2377 reject", true },
+	};
+	struct doctor_rule *r = LIST_ADD(&nodes[0].report.rules);
+	(void)state;
+	r->where = xstrdup("chain x");
+	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
+		CLEAN_FREE char *text = NULL;
+		str_set(&way(2, 0)->control, all[i].error);
+		str_set(&r->what, all[i].what);
+		str_set(&r->text, all[i].rule);
+		CLEAN_FREE char *got = found(&text);
+		assert_string_equal(got, "error control n3 n1\n");
+		assert_int_equal(strstr(text, "chain x") != NULL, all[i].named);
+	}
+}
+
 /* Nodes that do not encrypt for each other need no key. A closed port is reported once, with the rule that closes it. */
 static void keys(void **state)
 {
@@ -338,6 +365,7 @@ static void rulesets(void **state)
 		{ INPUT RULE("input", DPORT("{\"set\":[53,4789]}") DROP), 1, NULL },
 		{ INPUT RULE("input", DPORT("{\"set\":[53,{\"range\":[4000,5000]}]}") DROP), 1, NULL },
 		{ INPUT RULE("input", DPORT("{\"range\":[1,1000]}") DROP), 0, NULL },
+		{ INPUT RULE("input", "{\"xt\":null}" DROP), 2, NULL }, /* iptables -m conntrack --ctstate INVALID */
 		{ INPUT RULE("input", DPORT("\"@ports\"") DROP), 2, NULL },
 		{ INPUT RULE("input", IIF("\"eth9\"") DROP), 2, NULL },
 		{ INPUT RULE("input", SADDR("{\"prefix\":{\"addr\":\"10.0.0.0\",\"len\":8}}") DROP), 1, NULL },
@@ -449,10 +477,10 @@ int main(void)
 		FINDS(versions_and_drivers), FINDS(silent_ports),
 		FINDS(mends_of_nft),         FINDS(firewalls),
 		FINDS(black_hole),           FINDS(keys),
-		FINDS(own_problems),         FINDS(covered_subnets),
-		FINDS(announced_ports),      cmocka_unit_test(sizes),
-		cmocka_unit_test(rulesets),  cmocka_unit_test(ruleset6),
-		cmocka_unit_test(forwarded),
+		FINDS(control_rules),        FINDS(own_problems),
+		FINDS(covered_subnets),      FINDS(announced_ports),
+		cmocka_unit_test(sizes),     cmocka_unit_test(rulesets),
+		cmocka_unit_test(ruleset6),  cmocka_unit_test(forwarded),
 	};
 	return cmocka_run_group_tests_name("doctor", tests, NULL, NULL);
 }
