@@ -96,6 +96,8 @@ static int timeout_ms(const struct dp *d, int64_t now)
 		at = earliest(at, stuck > now ? stuck : now);
 	MAP_FOREACH(&d->tasks, e) {
 		const struct dp_task *t = e->value;
+		if (t->proxy_at)
+			at = earliest(at, t->proxy_at);
 		if (t->watch_flows)
 			at = earliest(at, t->poll_at > d->walk_at ? t->poll_at : d->walk_at);
 		else if (t->watch_listen)
@@ -308,6 +310,7 @@ static void release(struct dp *d)
 	free(d->data_path_addr);
 	free(d->want_driver);
 	free(d->local_subnet);
+	free(d->shim);
 	free(d->pin_dir);
 	free(d);
 }
@@ -325,6 +328,7 @@ static struct dp *dp_new(const struct dp_config *c)
 		d->public_addr = (struct ip_addr){ 0 };
 	d->want_driver = xstrdup(c->driver);
 	d->local_subnet = xstrdup(c->local_subnet);
+	d->shim = xstrdup(c->shim);
 	d->pin_dir = xasprintf("%s/bpf", c->run_dir);
 	d->vxlan_port = c->vxlan_port ? c->vxlan_port : 4789;
 	d->flows_max = c->flows_max;

@@ -116,6 +116,7 @@ struct dp_config {
 	int64_t key_lifetime_s;     /* after which WireGuard's keys are renewed, 0 = never */
 	bool xdp;                   /* ebpf driver: run XDP on uplinks whose driver can */
 	const char *local_subnet;   /* "172.18.0.0/16": for tasks on no network, if it is free */
+	const char *shim;           /* path of mesh-shim; NULL: programs on IPv4 only get no IPv6 clients */
 	void (*report)(void *arg, struct dp_report *r);
 	void *arg;
 };
@@ -167,6 +168,7 @@ struct dp_attach {
 	SCH_LIST(struct dp_host_publish) host_ports;
 	struct str_list nameservers; /* forwarders instead of the host's, may be empty */
 	struct str_map links;        /* further names for this task alone: alias, name on the network */
+	bool publishes;              /* ports of this node lead to it, which are to be open on IPv6 too */
 	bool shared;                 /* other tasks may have interfaces in the same namespace */
 	bool router;                 /* as in dp_endpoint */
 };

@@ -224,9 +224,7 @@ static void gather(struct dp *d, struct inputs *in)
 			const struct dp_tnet *n = &t->nets.v[i];
 			vec_push(&in->ifaces, ((struct plan_iface){ t->id, n->network, n->vni, n->wire.ip }));
 		}
-		const struct dp_tnet *out = t->way_out < t->nets.n ? &t->nets.v[t->way_out]
-		                            : t->nets.n            ? t->nets.v
-		                                                   : NULL;
+		const struct dp_tnet *out = dp_port_net(t);
 		for (size_t i = 0; out && i < t->host_ports.n; i++) {
 			const struct dp_host_publish *p = &t->host_ports.v[i];
 			struct plan_host_port hp = { .port = { p->protocol, p->published, p->target },
@@ -358,12 +356,13 @@ void dp_pass(struct dp *d)
 	d->dirty = false;
 	d->passes++;
 	forget_down(d);
+	int followed = d->desired.all_dirty ? dp_ipv6_follow(d, &problems) : 0;
 	gather(d, &in);
 	/* Before the tables name the nodes. */
 	int peers = d->desired.all_dirty || d->desired.secret_dirty ? dp_wireguard_pass(d, &problems) : 0;
 	d->desired.secret_dirty = false;
 	plan_pass(d, &in, &plan, &ops);
-	d->desired.all_dirty = peers != 0;
+	d->desired.all_dirty = peers || followed;
 	for (size_t i = 0; i < ops.len; i++)
 		if (!ops.data[i].del && ops.data[i].item->kind == ITEM_SERVICE && ops.data[i].item->svc.wake)
 			dp_hold_want(d);
@@ -376,6 +375,7 @@ void dp_pass(struct dp *d)
 		committed = commit(d, &problems);
 	int banned = apply_bans(d, &problems);
 	rc = rc ? rc : committed ? committed : peers ? peers : banned;
+	rc = rc ? rc : followed;
 	dp_outside_pass(d, &problems);
 	apply_reserved(d);
 	check_self(d, &problems);

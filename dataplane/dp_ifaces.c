@@ -79,7 +79,6 @@ static bool has_policy(const struct dp *d, const task_id *task, const struct dp_
 static int resolve_overlay(struct dp *d, const struct dp_task *t, const struct dp_attach_net *n, struct dp_tnet *out,
                            struct mesh_err *err)
 {
-	static const struct ip_addr first = { { [12] = 0, 0, 0, 1 } };
 	const struct dp_network *net = map_get(&d->desired.networks, n->network.s);
 	unsigned prefix;
 	struct ip_addr subnet, net6;
@@ -97,14 +96,6 @@ static int resolve_overlay(struct dp *d, const struct dp_task *t, const struct d
 	if (ip_addr_parse_net6(net->subnet6, &net6, &out->wire.prefix6) != 0)
 		return mesh_fail(err, MESH_E_INVALID, "network '%s': bad IPv6 subnet", net->name ? net->name : "");
 	out->wire.ipv6_only = net->ipv6_only;
-	out->wire.ip6 = ip_addr_in6(&net6, &out->wire.ip);
-	out->wire.gateway6 = ip_addr_in6(&net6, &first);
-	out->wire.routed6 = d->drv->routes && !ip_addr_is_none(&net6);
-	if (net->ingress && !ip_addr_is_none(&net6)) {
-		/* Answers to clients leave by it, also to what stands for ::1 (bpf/client6.h). */
-		out->wire.prefix6 = IP_ADDR_NET6_BITS;
-		out->wire.default6 = true;
-	}
 	if (dp_is_encrypted(net->vni) && !d->wireguard.link[0].ifindex)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "network '%s' is encrypted, which this node cannot do: %s",
 		                 net->name ? net->name : "", d->host.clear_why);
@@ -154,40 +145,6 @@ static void name_nets(struct dp *d, int ns, bool shared, const struct dp_task *t
 	}
 }
 
-static bool leads_out(const struct dp_tnet *n)
-{
-	return !n->internal && !n->ingress;
-}
-
-/*
- * The way out by IPv6, for a task that has one: its first routed network, else the interface where its answers to IPv6
- * clients leave, else the first with IPv6 that leads out.
- */
-static void choose_way_out6(struct dp_task *t)
-{
-	struct dp_tnet *out = NULL, *answers = NULL;
-	bool may = false;
-	for (size_t i = t->nets.n; i-- > 0;) {
-		struct dp_tnet *n = &t->nets.v[i];
-		may |= leads_out(n);
-		if (ip_addr_is_none(&n->wire.ip6))
-			continue;
-		if (leads_out(n) && (!out || n->routed || !out->routed))
-			out = n;
-		else if (n->ingress)
-			answers = n;
-	}
-	if (answers && out && out->routed) {
-		/* What stands for clients on nodes differs in the prefix's last bit, and is still answered here. */
-		answers->wire.prefix6 = IP_ADDR_NET6_BITS - 1;
-		answers->wire.default6 = false;
-	} else if (answers) {
-		out = answers;
-	}
-	if (may && out)
-		out->wire.out6 = out->wire.default6 = true;
-}
-
 int dp_resolve_nets(struct dp *d, int ns, const struct dp_attach *a, struct dp_task *t, struct mesh_err *err)
 {
 	if (a->nets.n > NETS_MAX)
@@ -212,11 +169,13 @@ int dp_resolve_nets(struct dp *d, int ns, const struct dp_attach *a, struct dp_t
 		if (t->nets.v[i].ingress)
 			t->way_out = i;
 	for (size_t i = t->nets.n; i-- > 0;)
-		if (leads_out(&t->nets.v[i]) && !t->nets.v[i].wire.ipv6_only)
+		if (dp_leads_out(&t->nets.v[i]) && !t->nets.v[i].wire.ipv6_only)
 			t->way_out = i;
 	if (t->way_out < t->nets.n && !a->shared) /* else source_routes sets it */
 		t->nets.v[t->way_out].wire.default_route = true;
-	choose_way_out6(t);
+	t->publishes = a->publishes;
+	t->shared = a->shared;
+	dp_ipv6_resolve(d, t);
 	return 0;
 }
 

@@ -19,6 +19,7 @@
 #include "dataplane/nft/nft.h"
 #include "dataplane/state/substitutes.h"
 #include "dataplane/plan/plan.h"
+#include "dataplane/proxy/port_proxy.h"
 #include "dataplane/reserve.h"
 #include "dataplane/wire.h"
 
@@ -47,6 +48,7 @@ struct cmd {
 
 #define OVERLAY_OVERHEAD 50 /* outer Ethernet, IPv4, UDP and VXLAN headers */
 #define IPV6_OVERHEAD 20    /* by which an IPv6 header is longer */
+#define WIRE_MTU_MIN6 1280  /* below it the kernel gives a device no IPv6 */
 #define VNI_MAX 0xffffffu   /* networks above are the node's own */
 
 struct dp_tnet {
@@ -64,6 +66,10 @@ struct dp_task {
 	SCH_LIST(struct dp_tnet) nets;
 	size_t way_out; /* index in nets of the one with the default route; nets.n = none */
 	SCH_LIST(struct dp_host_publish) host_ports;
+	bool publishes, shared; /* as in dp_attach */
+	struct port_proxy proxy;
+	int64_t proxy_since, proxy_at;     /* first and next look at its listeners; 0: there is no next */
+	int proxy_code;                    /* of the last look */
 	struct VEC(struct dp_port) listen; /* as given to dp_watch_listen() */
 	bool watch_listen, watch_flows;
 	int64_t poll_at, poll_every;
@@ -170,7 +176,7 @@ struct dp_wireguard {
 
 struct dp {
 	/* Copies of the configuration. */
-	char *name, *state_dir, *run_dir, *cgroup, *data_path_addr, *pin_dir, *want_driver, *local_subnet;
+	char *name, *state_dir, *run_dir, *cgroup, *data_path_addr, *pin_dir, *want_driver, *local_subnet, *shim;
 	uint16_t vxlan_port;
 	uint32_t flows_max;
 	bool xdp;
@@ -281,6 +287,15 @@ void dp_state_apply(struct dp *d, struct dp_delta *delta);
 /* Fills t->nets, way_out included, for a task whose namespace is ns. */
 int dp_resolve_nets(struct dp *d, int ns, const struct dp_attach *a, struct dp_task *t,
                     struct mesh_err *err) MESH_MUST_CHECK;
+static inline bool dp_leads_out(const struct dp_tnet *n)
+{
+	return !n->internal && !n->ingress;
+}
+/* The interface that the node's own ports lead to; NULL: the task has none. */
+static inline struct dp_tnet *dp_port_net(const struct dp_task *t)
+{
+	return t->way_out < t->nets.n ? &t->nets.v[t->way_out] : t->nets.n ? t->nets.v : NULL;
+}
 bool dp_is_wired(const struct dp *d, int ifindex);
 /* After a restart: are there interfaces of tasks that have not been attached again? */
 bool dp_tasks_missing(struct dp *d);
@@ -289,7 +304,17 @@ int dp_read_reserved(struct dp *d) MESH_MUST_CHECK;
 /* The task itself holds its addresses from now on. */
 void dp_unreserve(struct dp *d, const struct dp_task *t);
 
+/* dp_ipv6.c. Sets what the interfaces of t have of IPv6; everything else about them is set. */
+void dp_ipv6_resolve(const struct dp *d, struct dp_task *t);
+/* Does that again for all tasks, and changes the interfaces that differ. */
+int dp_ipv6_follow(struct dp *d, struct str_list *problems) MESH_MUST_CHECK;
+/* Begins to look at a task's listeners, if IPv6 clients can reach it; looks now, and sets t->proxy_at. */
+void dp_proxy_watch(struct dp_task *t);
+void dp_proxy_look(struct dp *d, struct dp_task *t, int64_t now);
+
 /* dp_tasks.c */
+/* Makes the interfaces of t, whose namespace is ns, as t->nets has them, and attaches the driver. */
+int dp_wire_nets(struct dp *d, int ns, struct dp_task *t, struct mesh_err *err) MESH_MUST_CHECK;
 void dp_do_attach(struct dp *d, struct dp_attach *a, int64_t now); /* takes a */
 void dp_retry_waiting(struct dp *d, int64_t now);
 void dp_do_detach(struct dp *d, const task_id *tasks, size_t n);

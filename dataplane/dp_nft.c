@@ -216,13 +216,18 @@ static bool has_six(const struct dp *d)
 		if (i->kind == ITEM_NETWORK && !ip_addr_is_none(&i->network.net6))
 			return true;
 	}
+	MAP_FOREACH(&d->tasks, e) {
+		const struct dp_tnet *n = dp_port_net(e->value);
+		if (n && !ip_addr_is_none(&n->wire.ip6))
+			return true;
+	}
 	return dp_is_underlay6(d);
 }
 
 /* Opens d->steer6 once a network or the tunnels have IPv6. A kernel without IPv6 gets no task there, and serves IPv4 alone. */
 static int want_six(struct dp *d, struct mesh_err *err)
 {
-	if (d->steer6 || !has_six(d) || access("/proc/sys/net/ipv6", F_OK) != 0)
+	if (d->steer6 || !has_six(d) || dp_tunnel_mtu(d) < WIRE_MTU_MIN6 || access("/proc/sys/net/ipv6", F_OK) != 0)
 		return 0;
 	int rc = wire_forward6(&d->wire); /* also answers of other nodes' tasks */
 	rc = rc ? mesh_fail(err, rc, "sysctl net.ipv6.conf.all.forwarding") : set_six(d, err);
@@ -245,7 +250,7 @@ static int commit(struct dp *d, const struct nft_tasks *leaving, struct mesh_err
 		               .flows_max = d->flows_max,
 		               .is_held = is_held,
 		               .arg = &holders };
-	int rc = want_six(d, err);
+	int opened = want_six(d, err), rc = 0; /* IPv4 works even if that fails */
 	for (int six = 0; six < 1 + (d->steer6 != NULL) && !rc; six++) {
 		struct ifaces ifaces = { 0 };
 		find_ifaces(d, six, &ifaces);
@@ -257,7 +262,7 @@ static int commit(struct dp *d, const struct nft_tasks *leaving, struct mesh_err
 		vec_fini(&ifaces);
 	}
 	dp_socks_fini(&holders.socks);
-	return rc;
+	return rc ? rc : opened;
 }
 
 static bool stands(struct dp *d)

@@ -121,6 +121,8 @@ static void poll_listen(struct dp *d, struct dp_task *t, int64_t now)
 	bool news = r.serves != t->serves || r.late != t->late || strcmp(r.text, t->said) != 0;
 	if (!news || !(r.serves || r.late))
 		return;
+	if (t->proxy_at) /* before its first client comes */
+		dp_proxy_look(d, t, now);
 	t->serves = r.serves;
 	t->late = r.late;
 	snprintf(t->said, sizeof(t->said), "%s", r.text);
@@ -220,6 +222,8 @@ void dp_poll_tasks(struct dp *d, int64_t now)
 {
 	MAP_FOREACH(&d->tasks, e) {
 		struct dp_task *t = e->value;
+		if (t->proxy_at && now >= t->proxy_at)
+			dp_proxy_look(d, t, now);
 		if (!t->watch_listen || now < t->poll_at)
 			continue;
 		poll_listen(d, t, now);

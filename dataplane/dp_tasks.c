@@ -20,6 +20,7 @@ void dp_task_free(struct dp_task *t)
 	if (t->sd >= 0)
 		close(t->sd);
 	vec_fini(&t->listen);
+	vec_fini(&t->proxy.ports);
 	free(t->nets.v);
 	free(t->host_ports.v);
 	free(t);
@@ -146,22 +147,15 @@ static void unwire(struct dp *d, const struct dp_task *t)
 	vec_fini(&links);
 }
 
-static int wire_up(struct dp *d, const struct dp_attach *a, struct dp_task *t, struct mesh_err *err)
+int dp_wire_nets(struct dp *d, int ns, struct dp_task *t, struct mesh_err *err)
 {
-	CLEAN_CLOSE int ns = netns_open(a->pid, err);
-	if (ns < 0)
-		return ns;
-	if (netns_is_current(ns))
-		return mesh_fail(err, MESH_E_INVALID, "process %d is in the host's own network namespace", (int)a->pid);
-	int rc = dp_resolve_nets(d, ns, a, t, err);
 	struct wire_iface ifaces[NETS_MAX];
-	for (size_t i = 0; i < t->nets.n && !rc; i++)
+	for (size_t i = 0; i < t->nets.n; i++)
 		ifaces[i] = t->nets.v[i].wire;
-	if (!rc)
-		rc = wire_task(&d->wire, ns, ifaces, t->nets.n, err);
+	int rc = wire_task(&d->wire, ns, ifaces, t->nets.n, err);
 	for (size_t i = 0; i < t->nets.n && !rc; i++)
 		t->nets.v[i].wire = ifaces[i];
-	for (size_t i = 0; i < t->nets.n && !rc && a->shared; i++) {
+	for (size_t i = 0; i < t->nets.n && !rc && t->shared; i++) {
 		const struct wire_iface *w = &t->nets.v[i].wire;
 		const struct source from = { .device = w->name,
 			                     .ip = w->ipv6_only ? (struct ip_addr){ 0 } : w->ip,
@@ -173,8 +167,19 @@ static int wire_up(struct dp *d, const struct dp_attach *a, struct dp_task *t, s
 			                     .way_out = i == t->way_out };
 		rc = source_routes(ns, &from, err);
 	}
+	return rc ? rc : attach_driver(d, t, err);
+}
+
+static int wire_up(struct dp *d, const struct dp_attach *a, struct dp_task *t, struct mesh_err *err)
+{
+	CLEAN_CLOSE int ns = netns_open(a->pid, err);
+	if (ns < 0)
+		return ns;
+	if (netns_is_current(ns))
+		return mesh_fail(err, MESH_E_INVALID, "process %d is in the host's own network namespace", (int)a->pid);
+	int rc = dp_resolve_nets(d, ns, a, t, err);
 	if (!rc)
-		rc = attach_driver(d, t, err);
+		rc = dp_wire_nets(d, ns, t, err);
 	if (!rc) {
 		t->sd = open_diag(ns, err);
 		rc = t->sd < 0 ? t->sd : 0;
@@ -255,8 +260,7 @@ static int rewire(struct dp *d, const struct dp_attach *a, struct dp_task *t, st
 		rc = wire_task(&d->wire, ns, ifaces, now.nets.n, err);
 	for (size_t i = 0; i < now.nets.n && !rc; i++) {
 		now.nets.v[i].wire = ifaces[i];
-		if (!has_net(t, &now.nets.v[i].network))
-			rc = d->drv->attach_task(d, &now, &now.nets.v[i], err);
+		rc = d->drv->attach_task(d, &now, &now.nets.v[i], err);
 	}
 	if (rc) {
 		free(now.nets.v);
@@ -267,6 +271,7 @@ static int rewire(struct dp *d, const struct dp_attach *a, struct dp_task *t, st
 	free(t->nets.v);
 	t->nets = now.nets;
 	t->way_out = now.way_out;
+	dp_proxy_watch(t);
 	dp_unreserve(d, t);
 	touch_wired(d, t);
 	dns_server_rescope(d->dns, t->id.s, zones, dp_task_zones(d, t, zones, NETS_MAX));
@@ -299,6 +304,7 @@ static void attach_now(struct dp *d, struct dp_attach *a)
 		return;
 	}
 	map_put(&d->tasks, t->id.s, t);
+	dp_proxy_watch(t);
 	dp_unreserve(d, t);
 	touch_wired(d, t);
 	if (map_has(&d->down, t->id.s)) {

@@ -271,7 +271,7 @@ void rules_build(const struct rules_in *in, struct rules *out)
 		build(in, out);
 		return;
 	}
-	rules_six_items(in->have, &have);
+	rules_six_items(in, &have);
 	six.have = &have;
 	six.self = rules_node_alias(&in->self, true);
 	build(&six, out);

@@ -74,7 +74,7 @@ size_t rules_found_in(const struct nft_found *found, const char *chain);
  * rules_six.c. rules_six_items: the items that have IPv6, with their IPv6 addresses. rules_six_text: appends text, which
  * is for table ip, as table ip6 has it.
  */
-void rules_six_items(const struct plan_table *have, struct plan_table *out);
+void rules_six_items(const struct rules_in *in, struct plan_table *out);
 void rules_six_text(const char *text, struct buf *out);
 /* rules_text.c: the elements of "standing". */
 void rules_standing(struct rules *r, const struct rules_in *in);

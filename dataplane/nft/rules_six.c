@@ -7,12 +7,16 @@
 
 /* ---- items --------------------------------------------------------------------------------------- */
 
-/* Prefix of the network's IPv6 addresses; none if it has no IPv6. */
-static struct ip_addr net6_of(const struct plan_table *have, uint32_t vni)
+/* Prefix of the network's IPv6 addresses, or of those that tasks here have for the node's own ports; else none. */
+static struct ip_addr net6_of(const struct rules_in *in, uint32_t vni)
 {
 	struct item like = { .kind = ITEM_NETWORK, .network.vni = vni };
-	const struct item *net = plan_table_get(have, &like);
-	return net ? net->network.net6 : (struct ip_addr){ 0 };
+	const struct item *net = plan_table_get(in->have, &like);
+	struct ip_addr net6 = net ? net->network.net6 : (struct ip_addr){ 0 };
+	for (size_t i = 0; net && i < in->n_ifaces && ip_addr_is_none(&net6); i++)
+		if (in->ifaces[i].vni == vni)
+			memcpy(net6.b, in->ifaces[i].ip.b, IP_ADDR_NET6_BITS / 8);
+	return net6;
 }
 
 static void six_network(struct ebpf_network *n)
@@ -24,26 +28,27 @@ static void six_network(struct ebpf_network *n)
 }
 
 /* Gives i its IPv6 addresses. False: it has none. */
-static bool six_item(const struct plan_table *have, struct item *i)
+static bool six_item(const struct rules_in *in, struct item *i)
 {
 	struct ip_addr net6;
 	switch (i->kind) {
 	case ITEM_NETWORK:
+		i->network.net6 = net6_of(in, i->network.vni);
 		six_network(&i->network);
 		return !ip_addr_is_none(&i->network.net6);
 	case ITEM_ENDPOINT:
-		net6 = net6_of(have, i->endpoint.vni);
+		net6 = net6_of(in, i->endpoint.vni);
 		i->endpoint.ip = ip_addr_in6(&net6, &i->endpoint.ip);
 		return !ip_addr_is_none(&net6);
 	case ITEM_SERVICE:
-		net6 = net6_of(have, i->svc.vni);
+		net6 = net6_of(in, i->svc.vni);
 		for (size_t b = 0; b < i->backends.len; b++)
 			i->backends.data[b].ip = ip_addr_in6(&net6, &i->backends.data[b].ip);
 		return !ip_addr_is_none(&net6);
 	case ITEM_HOST_ADDR:
 		return !ip_addr_is_v4(&i->addr);
 	case ITEM_PORT:
-		net6 = net6_of(have, i->port.vni);
+		net6 = net6_of(in, i->port.vni);
 		i->port.ip = ip_addr_in6(&net6, &i->port.ip);
 		return !i->port.host_mode || !ip_addr_is_none(&net6);
 	case ITEM_NODE:
@@ -57,11 +62,11 @@ static bool six_item(const struct plan_table *have, struct item *i)
 	}
 }
 
-void rules_six_items(const struct plan_table *have, struct plan_table *out)
+void rules_six_items(const struct rules_in *in, struct plan_table *out)
 {
-	MAP_FOREACH(&have->items, e) {
+	MAP_FOREACH(&in->have->items, e) {
 		struct item *i = item_dup(e->value);
-		if (six_item(have, i))
+		if (six_item(in, i))
 			plan_table_add(out, i);
 		else
 			item_free(i);

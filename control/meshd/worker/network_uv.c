@@ -279,6 +279,7 @@ static void configure(struct network *n, uint16_t port)
 		.xdp = o->xdp,
 		.flows_max = o->flows,
 		.local_subnet = "172.18.0.0/16",
+		.shim = o->shim,
 		.report = on_dp_thread,
 		.arg = n,
 	};
@@ -528,6 +529,7 @@ void network_attach(struct network *n, const struct md_task *t, int pid, int udp
 		(void)LIST_ADD(&a->nets);
 	for (size_t i = 0; i < t->endpoint.ports.n; i++) {
 		const struct md_port *p = &t->endpoint.ports.v[i];
+		a->publishes |= p->mode == MD_PUBLISH_HOST && (!p->host_ip || strchr(p->host_ip, ':'));
 		if (p->mode != MD_PUBLISH_HOST || p->host_ip) /* with host_ip: a service that the agent makes */
 			continue;
 		struct dp_host_publish *h = LIST_ADD(&a->host_ports);
