@@ -144,6 +144,14 @@ enum abi_table {
 		TABLE_MAX
 };
 
+/* "NAME_ref": ARRAY_OF_MAPS, for a table that grows: the table in use, and the one that is being copied into it. */
+enum abi_ref { ABI_REF_NOW, ABI_REF_BEFORE, ABI_REF_MAX };
+/*
+ * "growth_steps": ARRAY by enum abi_table. After so many new entries a CPU writes to "growth_ring" (RINGBUF), which wakes
+ * the daemon. A power of two from ABI_GROWTH_STEP_MIN; 0: never.
+ */
+#define ABI_GROWTH_STEP_MIN 64
+
 /* "links": HASH, ifindex -> an uplink whose driver runs our XDP program. */
 enum abi_link_flags {
 	LINK_TX = 1,       /* XDP_TX works on it */
@@ -245,8 +253,8 @@ _Static_assert(sizeof(struct abi_endpoint) == 44, "endpoint");
  * "backends", "backend_stats" and "slots" are ARRAY_OF_MAPS of segments: arrays of one size, which userspace adds when
  * the last is full. Element i is element i % size of segment i / size.
  */
-#define ABI_SEGMENT_BACKENDS 4096
-#define ABI_SEGMENT_CHUNKS 16384
+#define ABI_SEGMENT_BACKENDS 1024
+#define ABI_SEGMENT_CHUNKS 4096
 
 /* "backends": mmapable segments, element 0 unused. An element is used again only when no table refers to it. */
 enum abi_backend_state { BACKEND_FREE, BACKEND_STARTING, BACKEND_SERVING, BACKEND_DRAINING, BACKEND_GONE };
@@ -398,6 +406,8 @@ struct abi_flow_key {
 };
 _Static_assert(sizeof(struct abi_flow_key) == 16, "flow key");
 
+/* After this time the entry of a closed connection counts as free. */
+#define ABI_FLOW_REUSE_NS (120ULL * 1000000000)
 enum abi_flow_state { FLOW_SYN, FLOW_OPEN, FLOW_CLOSED };
 enum abi_flow_flags {
 	FLOW_FIN_CLIENT = 1,

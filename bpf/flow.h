@@ -11,7 +11,6 @@
 
 #define PORT_PROBES 4
 #define CLOCK_TICKS 64 /* 64 to 640 ms; reading the clock takes a fifth of a datagram's time */
-#define FLOW_REUSE_NS (120ULL * 1000000000)
 
 static __always_inline __be16 other_port(const struct packet *p, __u32 i)
 {
@@ -61,7 +60,7 @@ static __always_inline void note_other_port(void)
 
 /*
  * Looks for p's flow among the client ports it may have. True: found, with its port in key->pport. False: key->pport is
- * the port for a new flow (0 = none): a free one, or one whose flow closed (UDP: was last used) more than FLOW_REUSE_NS
+ * the port for a new flow (0 = none): a free one, or one whose flow closed (UDP: was last used) more than ABI_FLOW_REUSE_NS
  * ago, else the one closed (UDP: used) longest ago. A task that still has the old connection in TIME_WAIT makes the
  * client retry.
  */
@@ -86,7 +85,7 @@ GLOBAL_SUBPROG int flow_probe(struct abi_flow_key *key, const struct packet *p)
 		if (unused || (f->state != FLOW_CLOSED && k.proto != IPPROTO_UDP))
 			continue;
 		now = now ? now : bpf_ktime_get_coarse_ns();
-		if (now - f->seen_ns > FLOW_REUSE_NS)
+		if (now - f->seen_ns > ABI_FLOW_REUSE_NS)
 			unused = k.pport;
 		if (f->seen_ns < closed_ns) {
 			closed = k.pport;

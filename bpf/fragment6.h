@@ -18,7 +18,7 @@ struct fragment6 {
 	__u8 secret; /* encrypted on its way to the node */
 	__u8 pad[2];
 };
-LRU_MAP(fragments6, struct abi_fragment_key, struct fragment6, 65536);
+LRU_MAP(fragments6, struct abi_fragment_key, struct fragment6, 4096);
 
 static __always_inline struct abi_fragment_key fragment_key(const struct packet *p)
 {

@@ -11,6 +11,7 @@
 #include <bpf/bpf_endian.h>
 
 #include "bpf/abi.h"
+#include "bpf/tables.h"
 
 /*
  * A global function: the verifier checks it once and not at every call. For large, rare paths: with static functions
@@ -69,13 +70,13 @@
 
 SHARED_ARRAY(runtime, struct abi_runtime, 1);
 SHARED_ARRAY(services, struct abi_service, 65536);
-SEGMENTS(backends, BPF_MAP_TYPE_ARRAY, BPF_F_MMAPABLE, struct abi_backend, ABI_SEGMENT_BACKENDS, 256);
-SEGMENTS(backend_stats, BPF_MAP_TYPE_PERCPU_ARRAY, 0, struct abi_stats, ABI_SEGMENT_BACKENDS, 256);
-SEGMENTS(slots, BPF_MAP_TYPE_ARRAY, BPF_F_MMAPABLE, struct abi_chunk, ABI_SEGMENT_CHUNKS, 4096);
+SEGMENTS(backends, BPF_MAP_TYPE_ARRAY, BPF_F_MMAPABLE, struct abi_backend, ABI_SEGMENT_BACKENDS, 1024);
+SEGMENTS(backend_stats, BPF_MAP_TYPE_PERCPU_ARRAY, 0, struct abi_stats, ABI_SEGMENT_BACKENDS, 1024);
+SEGMENTS(slots, BPF_MAP_TYPE_ARRAY, BPF_F_MMAPABLE, struct abi_chunk, ABI_SEGMENT_CHUNKS, 16384);
 HASH_MAP(ifaces, __u32, struct abi_iface, 4096);
-HASH_MAP(endpoints, struct abi_endpoint_key, struct abi_endpoint, 524288);
-HASH_MAP(vips, struct abi_addr, struct abi_vip, 65536);
-HASH_MAP(ports, struct abi_port_key, struct abi_port, 131072);
+GROWING_HASH(endpoints, struct abi_endpoint_key, struct abi_endpoint, 524288);
+GROWING_HASH(vips, struct abi_addr, struct abi_vip, 65536);
+GROWING_HASH(ports, struct abi_port_key, struct abi_port, 131072);
 SHARED_ARRAY(published, __u64, ABI_PUBLISHED);
 HASH_MAP(host_addrs, struct abi_addr, __u32, 1024);
 HASH_MAP(nodes, struct abi_addr, struct abi_node, 4096);
@@ -110,19 +111,18 @@ struct {
 	__type(key, struct abi_subnet_key);
 	__type(value, __u32);
 } bans SEC(".maps");
-LRU_MAP(flows, struct abi_flow_key, struct abi_flow, 65536);
-LRU_MAP(syns, struct abi_flow_key, struct abi_flow, 16384);
-LRU_MAP(vip_flows, struct abi_flow_key, struct abi_flow, 16384);
-LRU_MAP(choices, struct abi_choice_key, struct abi_choice, 65536);
-LRU_MAP(syn_choices, struct abi_choice_key, struct abi_choice, 16384);
-LRU_MAP(fragments, struct abi_fragment_key, struct abi_fragment, 65536);
-LRU_MAP(affinity, struct abi_affinity_key, struct abi_affinity, 65536);
-LRU_MAP(admitted, struct abi_choice_key, struct abi_admitted, 65536);
-LRU_MAP(socks, struct abi_sock_key, struct abi_sock, 65536);
-LRU_MAP(talks, struct abi_flow_key, struct abi_talk, 16384);
+GROWING_LRU(flows, struct abi_flow_key, struct abi_flow, 65536);
+GROWING_LRU(syns, struct abi_flow_key, struct abi_flow, 16384);
+GROWING_LRU(vip_flows, struct abi_flow_key, struct abi_flow, 16384);
+GROWING_LRU(choices, struct abi_choice_key, struct abi_choice, 65536);
+GROWING_LRU(syn_choices, struct abi_choice_key, struct abi_choice, 16384);
+GROWING_LRU(fragments, struct abi_fragment_key, struct abi_fragment, 65536);
+GROWING_LRU(affinity, struct abi_affinity_key, struct abi_affinity, 65536);
+GROWING_LRU(admitted, struct abi_choice_key, struct abi_admitted, 65536);
+GROWING_LRU(socks, struct abi_sock_key, struct abi_sock, 65536);
+GROWING_LRU(talks, struct abi_flow_key, struct abi_talk, 16384);
 PERCPU_COUNTERS(drops, __u64, DROP_MAX);
 PERCPU_COUNTERS(events, struct abi_events, 1);
-PERCPU_COUNTERS(inserted, __u64, TABLE_MAX);
 PERCPU_COUNTERS(trace, struct abi_trace, 1);
 PERCPU_COUNTERS(xdp_routes, struct abi_xdp_route, ABI_XDP_ROUTES);
 HASH_MAP(watched, struct abi_watch_key, struct abi_watch, 4096);
@@ -167,32 +167,16 @@ static __always_inline void count(void *map, __u32 i)
 		*n += 1;
 }
 
-/* Writes an entry of an LRU table and counts new ones. */
-static __always_inline long insert(void *map, enum abi_table table, const void *key, const void *value)
+static __always_inline bool forget(void *ref, enum abi_table table, const void *key)
 {
-	if (bpf_map_update_elem(map, key, value, BPF_NOEXIST) == 0) {
-		count(&inserted, table);
-		return 0;
-	}
-	return bpf_map_update_elem(map, key, value, BPF_ANY);
-}
-
-static __always_inline bool forget(void *map, enum abi_table table, const void *key)
-{
-	__u32 zero = 0;
-	struct abi_runtime *rt = bpf_map_lookup_elem(&runtime, &zero);
-
-	if (bpf_map_delete_elem(map, key))
+	if (!lru_delete(ref, key))
 		return false;
+	struct abi_runtime *rt = bpf_map_lookup_elem(&runtime, CONSTANT_KEY(0));
 	if (rt)
 		__sync_fetch_and_add(&rt->removed[table], 1);
 	return true;
 }
-
-#define table_get(name, key) bpf_map_lookup_elem(&name, key)
-#define lru_get(name, key) bpf_map_lookup_elem(&name, key)
-#define lru_put(name, table, key, value) insert(&name, table, key, value)
-#define lru_del(name, table, key) forget(&name, table, key)
+#define lru_del(name, table, key) forget(&name##_ref, table, key)
 
 /* Element i of a map of segments. */
 #define SEGMENT_ELEM(map, per, i)                                                                                      \

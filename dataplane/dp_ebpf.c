@@ -45,6 +45,7 @@ static int ebpf_drv_open(struct dp *d, struct mesh_err *err)
 		.underlay6 = dp_is_underlay6(d) ? d->underlay : (struct ip_addr){ 0 },
 		.vxlan_ifindex = (unsigned)d->vxlan_ifindex,
 		.flows_max = d->flows_max,
+		.grows = true,
 		.xdp = d->xdp,
 		.tunnel_port = d->vxlan_port,
 		.wireguard = d->wireguard.link[0].ifindex != 0,

@@ -88,7 +88,7 @@ static bool watch_answers(struct ebpf *e, const struct ebpf_conn *c)
 	return !bpf_map_update_elem(e->endpoints.fd, &k, &ep, BPF_EXIST);
 }
 
-bool ebpf_detour(struct ebpf *e, const struct ebpf_conn *c)
+static bool detour(struct ebpf *e, const struct ebpf_conn *c)
 {
 	const struct service *s = service_of_socket(e, c);
 	const struct abi_backend *b = s ? another(e, s, c) : NULL;
@@ -104,7 +104,7 @@ bool ebpf_detour(struct ebpf *e, const struct ebpf_conn *c)
 	return put(e, &answers, &back) && put(e, &arp, &there) && watch_answers(e, c) && put(e, &k, &there);
 }
 
-bool ebpf_is_detoured(struct ebpf *e, const struct ebpf_conn *c)
+static bool is_detoured(struct ebpf *e, const struct ebpf_conn *c)
 {
 	struct abi_addr peer = peer_of(c);
 	struct abi_flow_key k = key_of(c, &peer);
@@ -115,4 +115,20 @@ bool ebpf_is_detoured(struct ebpf *e, const struct ebpf_conn *c)
 		return false;
 	to.ip.w[3] = f.dst;
 	return table_get(&e->endpoints, &to) != NULL;
+}
+
+bool ebpf_detour(struct ebpf *e, const struct ebpf_conn *c)
+{
+	pthread_mutex_lock(&e->lru_lock);
+	bool done = detour(e, c);
+	pthread_mutex_unlock(&e->lru_lock);
+	return done;
+}
+
+bool ebpf_is_detoured(struct ebpf *e, const struct ebpf_conn *c)
+{
+	pthread_mutex_lock(&e->lru_lock);
+	bool is = is_detoured(e, c);
+	pthread_mutex_unlock(&e->lru_lock);
+	return is;
 }

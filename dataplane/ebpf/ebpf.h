@@ -31,7 +31,8 @@ struct ebpf_config {
 	struct ip_addr underlay6; /* its address if nodes reach each other by IPv6, else none */
 	unsigned vxlan_ifindex;   /* the collect-metadata device */
 	uint16_t tunnel_port;     /* UDP, host order; 0: tasks may send to any, and the VXLAN device encapsulates */
-	uint32_t flows_max;       /* entries of the flow tables, 0 = 65536 */
+	uint32_t flows_max;       /* most entries of a flow table, 0 = 65536 */
+	bool grows;               /* tables begin small, and a thread enlarges them; else they begin at their largest */
 	bool udp_csum;            /* checksums in the outer UDP header (default: zero, as VXLAN over IPv4 has it) */
 	bool no_tcx;              /* use clsact even where the kernel has tcx */
 	bool no_own_tunnel;       /* leave outer headers to the VXLAN device even where the programs can write them */

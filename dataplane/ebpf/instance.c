@@ -15,6 +15,7 @@ void ebpf_close(struct ebpf *e)
 		free(n->value);
 	map_fini(&e->networks);
 	vec_fini(&e->attached);
+	pthread_mutex_destroy(&e->lru_lock);
 	free(e->pin_dir);
 	free(e->map_dir);
 	free(e->link_dir);
@@ -43,7 +44,9 @@ int ebpf_open_in(const struct ebpf_config *c, const char *map_dir, bool handover
 	e->link_dir = xasprintf("%s/links", c->pin_dir);
 	e->use_tcx = !c->no_tcx;
 	e->flows_max = flows_max(c);
+	e->grows = c->grows && !handover; /* a hand-over writes past the tables' owners */
 	e->pass = 1;
+	pthread_mutex_init(&e->lru_lock, NULL);
 	rc = ebpf_load(e, c, err);
 	if (rc) {
 		ebpf_close(e);

@@ -6,14 +6,27 @@
 #pragma once
 
 #include <linux/bpf.h>
+#include <pthread.h>
 
 #include "base/hset.h"
 #include "base/map.h"
 #include "bpf/abi.h"
 #include "dataplane/ebpf/ebpf.h"
 #include "dataplane/ebpf/maglev.h"
+#include "dataplane/ebpf/sizes.h"
 
 #define TABLE_KEY_MAX sizeof(struct abi_rule_key)
+
+/* A map that is replaced by one of another size while programs use it (growing.c). */
+struct bpf_map;
+struct bpf_object;
+struct growing {
+	const char *name, *dir;    /* borrowed */
+	const struct bpf_map *def; /* its types; NULL: not in use */
+	int ref_fd, btf_fd;        /* borrowed */
+	int fd;                    /* keeps its number when the map is replaced */
+	uint32_t size, limit;
+};
 
 /* One BPF hash map and a copy of it: a set that changes nothing costs no system call. */
 struct table_entry {
@@ -24,7 +37,8 @@ struct table_entry {
 struct table {
 	int fd;
 	uint32_t key_size, value_size, max;
-	struct hset entries; /* of struct table_entry, by key */
+	struct hset entries;    /* of struct table_entry, by key */
+	struct growing growing; /* if the map is one */
 };
 
 /* A large array of which parts are mapped (view.c). */
@@ -124,8 +138,12 @@ struct ebpf {
 	struct table bans;
 	uint64_t bans_pass; /* raised whenever all bans are set */
 	struct table ifaces, endpoints, vips, ports, host_addrs, nodes, links, subnets, ranges, rules, underlay6;
-	struct map networks;     /* decimal vni -> struct ebpf_network */
-	int table_fd[TABLE_MAX]; /* LRU tables */
+	struct map networks; /* decimal vni -> struct ebpf_network */
+	struct growing lru[TABLE_MAX];
+	int table_fd[TABLE_MAX];  /* theirs */
+	pthread_mutex_t lru_lock; /* held while one of them is replaced, and by whoever reads or writes them */
+	bool grows;
+	struct growth *growth; /* the thread that enlarges them */
 	int drops_fd, events_fd, inserted_fd;
 	uint32_t flows_max;
 
@@ -176,8 +194,26 @@ uint32_t addr_prefix(const struct ip_addr *ip, unsigned prefix);
 struct abi_addr addr_mask(uint32_t prefix);
 struct abi_addr addr_masked(const struct abi_addr *a, uint32_t prefix);
 
+/* growing.c. Errors are -errno. */
+typedef void (*entry_fn)(void *arg, const void *key, const void *value);
+/* Every entry of a hash map, also while it changes. */
+int map_each(int fd, size_t key_size, size_t value_size, entry_fn fn, void *arg) MESH_MUST_CHECK;
+/* Puts maps into a map of maps, with one call where the kernel can: each call waits for an RCU grace period. */
+int map_put_maps(int fd, const uint32_t *keys, const int *fds, uint32_t n) MESH_MUST_CHECK;
+/* Is it a NAME_def of bpf/tables.h? */
+bool growing_is_definition(const struct bpf_map *m);
+/* o is loaded. False: it has no such table. */
+bool growing_init(struct growing *g, const struct bpf_object *o, const char *dir, const char *name) MESH_MUST_CHECK;
+/* Adopts the map that is in use and finishes a copy that was cut short, or makes a map for first entries. */
+int growing_open(struct growing *g, uint32_t first) MESH_MUST_CHECK;
+/* What the programs write into an LRU table meanwhile is kept. */
+int growing_resize(struct growing *g, uint32_t size) MESH_MUST_CHECK;
+void growing_close(struct growing *g);
+
 /* table.c. A table starts with what the kernel's map holds, of pass 0. */
 int table_open(struct table *t, int fd, uint32_t key_size, uint32_t value_size, uint32_t max) MESH_MUST_CHECK;
+/* The same for one whose member "growing" is open. */
+int table_open_growing(struct table *t) MESH_MUST_CHECK;
 void table_fini(struct table *t);
 /* NULL when absent. */
 const void *table_get(const struct table *t, const void *key);
@@ -191,7 +227,7 @@ void table_sweep(struct table *t, uint64_t pass, void (*gone)(void *arg, const v
 /* segments.c. What is there already is adopted; -errno. */
 int segments_open(struct segments *s) MESH_MUST_CHECK;
 void segments_fini(struct segments *s);
-/* A quarter more, at least one. MESH_E_EXHAUSTED when there are max. */
+/* Twice as many while there are few, then a quarter more. MESH_E_EXHAUSTED when there are max. */
 int segments_grow(struct segments *s) MESH_MUST_CHECK;
 static inline uint32_t segments_size(const struct segments *s)
 {
@@ -237,6 +273,15 @@ void counters_clear(struct ebpf *e, uint32_t backend);
 void lru_stats(struct ebpf *e, struct dp_stats *out);
 /* Forgets the datagrams that clients exchange with a task address. */
 void lru_purge_datagrams(struct ebpf *e, const struct abi_addr *task);
+
+/* Deletes the entries that the programs would use again for other flows, and counts the rest. Needs lru_lock. */
+int lru_expire(struct ebpf *e, enum abi_table t, uint64_t *used) MESH_MUST_CHECK;
+
+/* growth.c. Opens the LRU tables and the hash maps, after growing_init() of these. With e->grows, empty room is freed. */
+int growth_open_tables(struct ebpf *e, const struct bpf_object *o, struct growing *const *hashes,
+                       size_t n) MESH_MUST_CHECK;
+int growth_start(struct ebpf *e, const struct bpf_object *o) MESH_MUST_CHECK;
+void growth_stop(struct ebpf *e);
 
 /* members.c */
 static inline struct abi_backend *backend_at(const struct ebpf *e, uint32_t i)

@@ -103,6 +103,12 @@ int ebpf_probe(struct mesh_err *err)
 	return 0;
 }
 
+static bool takes_flows_max(const struct bpf_map *m)
+{
+	return growing_is_definition(m) && bpf_map__type(m) == BPF_MAP_TYPE_LRU_HASH &&
+	       strncmp(bpf_map__name(m), "syn", 3) != 0 && !streq(bpf_map__name(m), "talks_def");
+}
+
 static int pin_maps(struct ebpf *e, struct bpf_object *o)
 {
 	struct bpf_map *m;
@@ -113,10 +119,11 @@ static int pin_maps(struct ebpf *e, struct bpf_object *o)
 		int rc = 0;
 		if (bpf_map__is_internal(m) || streq(bpf_map__name(m), "before"))
 			continue;
-		if (bpf_map__type(m) == BPF_MAP_TYPE_LRU_HASH && strncmp(bpf_map__name(m), "syn", 3) != 0 &&
-		    !streq(bpf_map__name(m), "talks") && !streq(bpf_map__name(m), "callers6"))
+		if (takes_flows_max(m))
 			rc = bpf_map__set_max_entries(m, e->flows_max);
-		rc = rc ? rc : bpf_map__set_pin_path(m, path);
+		if (!rc)
+			rc = growing_is_definition(m) ? bpf_map__set_autocreate(m, false)
+			                              : bpf_map__set_pin_path(m, path);
 		if (rc)
 			return rc;
 	}
@@ -291,18 +298,38 @@ static void *open_view(struct map_view *v, const struct bpf_map *m)
 	return view_open(v, bpf_map__fd(m), (size_t)bpf_map__value_size(m) * bpf_map__max_entries(m)) ? NULL : v->base;
 }
 
+static int open_growing(struct ebpf *e)
+{
+	struct table *tables[] = { &e->endpoints, &e->vips, &e->ports };
+	static const char *const names[] = { "endpoints", "vips", "ports" };
+	struct growing *hashes[ARRAY_SIZE(tables)];
+
+	for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
+		hashes[i] = &tables[i]->growing;
+		if (!growing_init(hashes[i], e->task->obj, e->map_dir, names[i]))
+			return MESH_E_NOT_FOUND;
+	}
+	int rc = growth_open_tables(e, e->task->obj, hashes, ARRAY_SIZE(hashes));
+	for (size_t i = 0; i < ARRAY_SIZE(tables) && !rc; i++)
+		rc = table_open_growing(tables[i]);
+	return rc;
+}
+
 static int open_tables(struct ebpf *e)
 {
 	struct {
 		struct table *t;
 		struct bpf_map *m;
 	} all[] = {
-		{ &e->ifaces, e->task->maps.ifaces },       { &e->endpoints, e->task->maps.endpoints },
-		{ &e->vips, e->task->maps.vips },           { &e->ports, e->task->maps.ports },
-		{ &e->nodes, e->task->maps.nodes },         { &e->host_addrs, e->task->maps.host_addrs },
-		{ &e->subnets, e->task->maps.subnets },     { &e->ranges, e->task->maps.ranges },
-		{ &e->links, e->task->maps.links },         { &e->rules, e->task->maps.rules },
-		{ &e->underlay6, e->task->maps.underlay6 }, { &e->bans, e->task->maps.bans },
+		{ &e->ifaces, e->task->maps.ifaces },
+		{ &e->nodes, e->task->maps.nodes },
+		{ &e->host_addrs, e->task->maps.host_addrs },
+		{ &e->subnets, e->task->maps.subnets },
+		{ &e->ranges, e->task->maps.ranges },
+		{ &e->links, e->task->maps.links },
+		{ &e->rules, e->task->maps.rules },
+		{ &e->underlay6, e->task->maps.underlay6 },
+		{ &e->bans, e->task->maps.bans },
 	};
 
 	e->policies = HSET(struct policy, own);
@@ -353,24 +380,8 @@ static int open_segments(struct ebpf *e)
 	return 0;
 }
 
-/* Not every object has every table. */
-static int map_fd(const struct ebpf *e, const char *name)
-{
-	const struct bpf_object *all[] = { e->task->obj, e->sock->obj, e->uplink->obj };
-
-	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
-		int fd = bpf_object__find_map_fd_by_name(all[i], name);
-		if (fd >= 0)
-			return fd;
-	}
-	return -1;
-}
-
 static int open_maps(struct ebpf *e)
 {
-#define X(id, map, key, value) e->table_fd[TABLE_##id] = map_fd(e, #map);
-	ABI_TABLES(X)
-#undef X
 	e->inserted_fd = bpf_map__fd(e->task->maps.inserted);
 	e->drops_fd = bpf_map__fd(e->task->maps.drops);
 	e->events_fd = bpf_map__fd(e->task->maps.events);
@@ -384,7 +395,10 @@ static int open_maps(struct ebpf *e)
 	if (!e->runtime->names[0] && getrandom(e->runtime->names, sizeof(e->runtime->names), 0) < 0)
 		return -errno;
 	int rc = open_segments(e);
+	rc = rc ? rc : open_growing(e);
 	rc = rc ? rc : open_tables(e);
+	if (!rc && e->grows)
+		rc = growth_start(e, e->task->obj);
 	if (!rc)
 		shortcuts_fill(e);
 	return rc;
@@ -443,6 +457,9 @@ void ebpf_unload(struct ebpf *e)
 	struct table *tables[] = { &e->ifaces,  &e->endpoints, &e->vips,  &e->ports, &e->host_addrs, &e->nodes,
 		                   &e->subnets, &e->ranges,    &e->links, &e->rules, &e->underlay6,  &e->bans };
 
+	growth_stop(e);
+	for (enum abi_table t = 0; t < TABLE_MAX; t++)
+		growing_close(&e->lru[t]);
 	for (size_t i = 0; i < ARRAY_SIZE(tables); i++)
 		table_fini(tables[i]);
 	policy_fini(e);

@@ -10,7 +10,6 @@
 #include "dataplane/ebpf/internal.h"
 #include "dataplane/stats.h"
 
-#define BATCH 512
 /* A handshake that did not finish in this time never will. */
 #define SYN_IDLE_NS (60ULL * 1000000000)
 
@@ -23,35 +22,20 @@ static const struct {
 #undef X
 };
 
-typedef void (*entry_fn)(void *arg, const void *key, const void *value);
-
-static int each(const struct ebpf *e, enum abi_table t, entry_fn fn, void *arg)
+static int each(struct ebpf *e, enum abi_table t, entry_fn fn, void *arg)
 {
-	size_t ks = tables[t].key, vs = tables[t].value;
-	CLEAN_FREE char *keys = xcalloc(BATCH, ks), *values = xcalloc(BATCH, vs);
-	uint32_t next = 0, batch = BATCH, n;
-	bool first = true;
-	int rc;
+	pthread_mutex_lock(&e->lru_lock);
+	int rc = map_each(e->table_fd[t], tables[t].key, tables[t].value, fn, arg);
+	pthread_mutex_unlock(&e->lru_lock);
+	return rc;
+}
 
-	for (;;) {
-		uint32_t cursor = next;
-		n = batch;
-		rc = bpf_map_lookup_batch(e->table_fd[t], first ? NULL : &cursor, &next, keys, values, &n, NULL);
-		if (rc && errno == ENOSPC) {
-			/* One bucket holds more than the batch. */
-			batch *= 4;
-			keys = xrealloc(keys, batch * ks);
-			values = xrealloc(values, batch * vs);
-			continue;
-		}
-		if (rc && errno != ENOENT)
-			return -errno;
-		for (uint32_t i = 0; i < n; i++)
-			fn(arg, keys + i * ks, values + i * vs);
-		if (rc)
-			return 0;
-		first = false;
-	}
+static uint64_t coarse_ns(void)
+{
+	struct timespec t;
+
+	clock_gettime(CLOCK_MONOTONIC_COARSE, &t);
+	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
 }
 
 /* ---- flows ---- */
@@ -78,13 +62,9 @@ static void on_count(void *arg, const void *key, const void *value)
 
 int ebpf_flow_count(struct ebpf *e, const struct ip_addr *task, size_t *out)
 {
-	struct flow_count c = { .task = ebpf_addr(task).w[3] };
-	struct timespec t;
-	int rc;
+	struct flow_count c = { .task = ebpf_addr(task).w[3], .now_ns = coarse_ns() };
+	int rc = each(e, TABLE_FLOWS, on_count, &c);
 
-	clock_gettime(CLOCK_MONOTONIC_COARSE, &t);
-	c.now_ns = (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
-	rc = each(e, TABLE_FLOWS, on_count, &c);
 	rc = rc ? rc : each(e, TABLE_SYNS, on_count, &c);
 	*out = c.n;
 	return rc;
@@ -130,6 +110,40 @@ void lru_purge_datagrams(struct ebpf *e, const struct abi_addr *task)
 
 /* ---- occupancy ---- */
 
+struct expiry {
+	int fd;
+	bool of_flows;
+	uint64_t now_ns, used, deleted;
+};
+
+static bool has_expired(const struct abi_flow *f, uint64_t now_ns)
+{
+	return f->state == FLOW_CLOSED && now_ns > f->seen_ns + ABI_FLOW_REUSE_NS;
+}
+
+static void on_expire(void *arg, const void *key, const void *value)
+{
+	struct expiry *x = arg;
+	struct abi_flow f;
+
+	/* The entry is read again, because a new connection may have taken it since the batch was read. */
+	if (x->of_flows && has_expired(value, x->now_ns) && !bpf_map_lookup_elem(x->fd, key, &f) &&
+	    has_expired(&f, x->now_ns))
+		x->deleted += !bpf_map_delete_elem(x->fd, key);
+	else
+		x->used++;
+}
+
+int lru_expire(struct ebpf *e, enum abi_table t, uint64_t *used)
+{
+	struct expiry x = { .fd = e->table_fd[t], .of_flows = t == TABLE_FLOWS, .now_ns = coarse_ns() };
+	int rc = map_each(x.fd, tables[t].key, tables[t].value, on_expire, &x);
+
+	__atomic_fetch_add(&e->runtime->removed[t], x.deleted, __ATOMIC_RELAXED);
+	*used = x.used;
+	return rc;
+}
+
 static void on_any(void *arg, const void *key, const void *value)
 {
 	(void)key;
@@ -141,15 +155,14 @@ static void on_any(void *arg, const void *key, const void *value)
 void lru_stats(struct ebpf *e, struct dp_stats *out)
 {
 	for (enum abi_table t = 0; t < TABLE_MAX; t++) {
-		struct bpf_map_info info = {};
-		uint32_t len = sizeof(info);
-		uint64_t used = 0, in = counters_sum(e->inserted_fd, t), gone = e->runtime->removed[t];
-		if (bpf_obj_get_info_by_fd(e->table_fd[t], &info, &len) || each(e, t, on_any, &used))
+		uint64_t used = 0, in = counters_sum(e->inserted_fd, t);
+		if (each(e, t, on_any, &used))
 			continue;
+		uint64_t gone = e->runtime->removed[t];
 		struct dp_table_stats *s = LIST_ADD(&out->tables);
 		*s = (struct dp_table_stats){ .name = xstrdup(tables[t].name),
 			                      .used = used,
-			                      .max = info.max_entries,
+			                      .max = e->lru[t].limit,
 			                      .evicted = in > used + gone ? in - used - gone : 0 };
 	}
 }

@@ -6,6 +6,8 @@
 
 #include "dataplane/ebpf/internal.h"
 
+#define FEW 64
+
 static size_t bytes_of(const struct segments *s)
 {
 	size_t page = (size_t)sysconf(_SC_PAGESIZE), size = (size_t)s->value_size * s->per;
@@ -43,27 +45,23 @@ int segments_open(struct segments *s)
 	return 0;
 }
 
-/* Adds n segments behind the last, with one call: each call waits for an RCU grace period. */
-static int put(struct segments *s, int *fds, uint32_t n)
+/* Adds n segments behind the last. */
+static int put(struct segments *s, const int *fds, uint32_t n)
 {
 	CLEAN_FREE uint32_t *keys = xcalloc(n, sizeof(*keys));
-	uint32_t done = n;
 
 	for (uint32_t i = 0; i < n; i++)
 		keys[i] = s->n + i;
-	if (!bpf_map_update_batch(s->fd, keys, fds, &done, NULL))
-		return 0;
-	/* Kernels before 5.17 have no batches for maps of maps. */
-	for (uint32_t i = 0; i < n; i++)
-		if (bpf_map_update_elem(s->fd, &keys[i], &fds[i], BPF_ANY))
-			return -errno;
-	return 0;
+	return map_put_maps(s->fd, keys, fds, n);
 }
 
 int segments_grow(struct segments *s)
 {
 	LIBBPF_OPTS(bpf_map_create_opts, o, .map_flags = s->flags);
-	uint32_t want = 1 + s->n / 4, n = want < s->max - s->n ? want : s->max - s->n, made = 0;
+	uint32_t want = !s->n        ? 1
+	                : s->n < FEW ? s->n
+	                             : s->n / 4,
+		 n = want < s->max - s->n ? want : s->max - s->n, made = 0;
 	CLEAN_FREE int *fds = xcalloc(n + 1, sizeof(*fds));
 	int rc = n ? 0 : MESH_E_EXHAUSTED;
 

@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 #include <errno.h>
+#include <fcntl.h>
 
 #include <bpf/bpf.h>
+#include <bpf/libbpf.h>
 
 #include "dataplane/ebpf/internal.h"
+
+/* An empty hash map costs 16 bytes for each entry that it could hold. */
+#define GROWTH_FACTOR 8
 
 static struct table_entry *entry_of(const struct table *t, const void *key)
 {
@@ -41,8 +46,42 @@ int table_open(struct table *t, int fd, uint32_t key_size, uint32_t value_size, 
 	return errno == ENOENT ? 0 : -errno;
 }
 
+int table_open_growing(struct table *t)
+{
+	struct growing g = t->growing;
+	int rc = table_open(t, g.fd, bpf_map__key_size(g.def), bpf_map__value_size(g.def), g.limit);
+
+	t->growing = g;
+	return rc;
+}
+
+/* A program may have changed the entry after it was copied. */
+static void on_left(void *arg, const void *key, const void *value)
+{
+	const struct table *t = arg;
+	const struct table_entry *en = entry_of(t, key);
+
+	if (en && memcmp(en->value, value, t->value_size) != 0)
+		(void)bpf_map_update_elem(t->fd, key, value, BPF_EXIST); /* on failure the copy stays */
+}
+
+/* Makes room for one more entry, unless the map has its largest size. */
+static int make_room(struct table *t)
+{
+	struct growing *g = &t->growing;
+
+	if (!g->def || t->entries.count < g->size || g->size >= g->limit)
+		return 0;
+	CLEAN_CLOSE int left = fcntl(g->fd, F_DUPFD_CLOEXEC, 0);
+	if (left < 0)
+		return -errno;
+	int rc = growing_resize(g, g->size < g->limit / GROWTH_FACTOR ? g->size * GROWTH_FACTOR : g->limit);
+	return rc ? rc : map_each(left, t->key_size, t->value_size, on_left, t);
+}
+
 void table_fini(struct table *t)
 {
+	growing_close(&t->growing);
 	HSET_FOREACH(&t->entries, struct table_entry, en)
 		free(en);
 	hset_fini(&t->entries);
@@ -64,8 +103,11 @@ int table_set(struct table *t, const void *key, const void *value, uint64_t pass
 		en->pass = pass;
 		return 0;
 	}
+	int rc = en ? 0 : make_room(t);
+	if (rc)
+		return mesh_fail(err, rc, "map '%s' cannot grow", what);
 	if (bpf_map_update_elem(t->fd, key, value, BPF_ANY)) {
-		int rc = errno == E2BIG || errno == ENOSPC ? MESH_E_EXHAUSTED : -errno;
+		rc = errno == E2BIG || errno == ENOSPC ? MESH_E_EXHAUSTED : -errno;
 		if (rc == MESH_E_EXHAUSTED)
 			return mesh_fail(err, rc, "map '%s' is full: a node holds %u", what, t->max);
 		return mesh_fail(err, rc, "map '%s': cannot write", what);

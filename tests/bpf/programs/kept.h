@@ -104,7 +104,7 @@ static void programs_outlive_the_daemon(void **state)
 	assert_int_equal(again.id[PROG_UPLINK], other.id[PROG_UPLINK]);
 
 	/* When a map is missing, programs that use the old one are replaced. */
-	assert_int_equal(pins(maps, "endpoints", true), 1);
+	assert_int_equal(pins(maps, "endpoints_ref", true), 1);
 	other = start_and_end(&c);
 	assert_int_not_equal(other.id[PROG_TASK], again.id[PROG_TASK]);
 	assert_int_not_equal(other.id[PROG_UPLINK], again.id[PROG_UPLINK]);

@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: tables that grow (docs/decisions/0048-tables-grow.md). Programs reach a table NAME through NAME_ref, a map of
+ *       maps in which userspace replaces it by a larger one. NAME_def is never created: it gives the loader the types
+ *       and the largest size.
+ * LRU:  while userspace copies an LRU table, the smaller one is at ABI_REF_BEFORE. Programs change entries in the
+ *       larger one only, so the copy loses no change.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <linux/bpf.h>
+#include <bpf/bpf_helpers.h>
+
+#include "bpf/abi.h"
+
+#define GROWING(name_, type_, flags_, k, v, n)                                                                         \
+	struct {                                                                                                       \
+		__uint(type, type_);                                                                                   \
+		__uint(max_entries, n);                                                                                \
+		__uint(map_flags, flags_);                                                                             \
+		__type(key, k);                                                                                        \
+		__type(value, v);                                                                                      \
+	} name_##_def SEC(".maps");                                                                                    \
+	struct name_##_inner {                                                                                         \
+		__uint(type, type_);                                                                                   \
+		__uint(max_entries, 1);                                                                                \
+		__uint(map_flags, flags_);                                                                             \
+		__uint(key_size, sizeof(k));                                                                           \
+		__uint(value_size, sizeof(v));                                                                         \
+	};                                                                                                             \
+	struct {                                                                                                       \
+		__uint(type, BPF_MAP_TYPE_ARRAY_OF_MAPS);                                                              \
+		__uint(max_entries, ABI_REF_MAX);                                                                      \
+		__type(key, __u32);                                                                                    \
+		__array(values, struct name_##_inner);                                                                 \
+	} name_##_ref SEC(".maps")
+#define GROWING_HASH(name_, k, v, n) GROWING(name_, BPF_MAP_TYPE_HASH, BPF_F_NO_PREALLOC, k, v, n)
+#define GROWING_LRU(name_, k, v, n) GROWING(name_, BPF_MAP_TYPE_LRU_HASH, 0, k, v, n)
+
+/* By enum abi_table: the entries that were new. */
+struct {
+	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
+	__uint(max_entries, TABLE_MAX);
+	__type(key, __u32);
+	__type(value, __u64);
+} inserted SEC(".maps");
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, TABLE_MAX);
+	__type(key, __u32);
+	__type(value, __u32);
+} growth_steps SEC(".maps");
+struct {
+	__uint(type, BPF_MAP_TYPE_RINGBUF);
+	__uint(max_entries, 4096);
+} growth_ring SEC(".maps");
+
+/* Keys of arrays that need no room on the stack, which the deepest calls have used up. */
+#define CONSTANT_KEY(n)                                                                                                \
+	({                                                                                                             \
+		static const __u32 _key = n;                                                                           \
+		&_key;                                                                                                 \
+	})
+
+static __always_inline void *ref_lookup(void *ref, const __u32 *which, const void *key)
+{
+	void *map = bpf_map_lookup_elem(ref, which);
+
+	return map ? bpf_map_lookup_elem(map, key) : 0;
+}
+
+static __always_inline long ref_update(void *ref, const void *key, const void *value, __u64 flags)
+{
+	void *map = bpf_map_lookup_elem(ref, CONSTANT_KEY(ABI_REF_NOW));
+
+	return map ? bpf_map_update_elem(map, key, value, flags) : -1;
+}
+
+static __always_inline bool ref_delete(void *ref, const __u32 *which, const void *key)
+{
+	void *map = bpf_map_lookup_elem(ref, which);
+
+	return map && !bpf_map_delete_elem(map, key);
+}
+
+static __always_inline void *lru_lookup(void *ref, const void *key)
+{
+	void *value = ref_lookup(ref, CONSTANT_KEY(ABI_REF_NOW), key);
+
+	if (value)
+		return value;
+	value = ref_lookup(ref, CONSTANT_KEY(ABI_REF_BEFORE), key);
+	if (__builtin_expect(!value, 1))
+		return 0;
+	/* It fails if userspace or another CPU has copied the entry first. */
+	ref_update(ref, key, value, BPF_NOEXIST);
+	return ref_lookup(ref, CONSTANT_KEY(ABI_REF_NOW), key);
+}
+
+/* Counts a new entry, and wakes the daemon when this CPU has made the table's step. */
+static __always_inline void lru_count(const __u32 *table)
+{
+	__u64 *n = bpf_map_lookup_elem(&inserted, table);
+
+	if (!n || ++*n % ABI_GROWTH_STEP_MIN)
+		return;
+	__u32 *step = bpf_map_lookup_elem(&growth_steps, table);
+	if (step && *step && !(*n & (*step - 1)))
+		bpf_ringbuf_output(&growth_ring, step, sizeof(*step), 0);
+}
+
+static __always_inline long lru_update(void *ref, const __u32 *table, const void *key, const void *value)
+{
+	if (ref_update(ref, key, value, BPF_NOEXIST))
+		return ref_update(ref, key, value, BPF_ANY);
+	lru_count(table);
+	return 0;
+}
+
+/* The smaller table comes first, or a lookup on another CPU could copy the entry back. */
+static __always_inline bool lru_delete(void *ref, const void *key)
+{
+	bool before = ref_delete(ref, CONSTANT_KEY(ABI_REF_BEFORE), key);
+
+	return ref_delete(ref, CONSTANT_KEY(ABI_REF_NOW), key) || before;
+}
+
+#define table_get(name, key) ref_lookup(&name##_ref, CONSTANT_KEY(ABI_REF_NOW), key)
+#define lru_get(name, key) lru_lookup(&name##_ref, key)
+/* Writes an entry and counts it if it is new. 0 or an error. */
+#define lru_put(name, table, key, value) lru_update(&name##_ref, CONSTANT_KEY(table), key, value)

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: how large the tables that grow are (docs/decisions/0048-tables-grow.md). Pure; sizes are in entries. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* An LRU table, as its size is decided. */
+struct lru_size {
+	uint32_t size, limit;
+	bool brief;        /* its entries are needed for seconds only */
+	uint64_t used;     /* entries at the last review */
+	uint64_t inserted; /* the programs' count of new entries then */
+	int64_t at_ns;     /* and the time */
+};
+
+/* The first size of an LRU table. It is larger with many CPUs, because each keeps free entries to itself. */
+uint32_t sizes_first(uint32_t least, unsigned cpus, uint32_t limit);
+/* The size, from size upwards, that leaves room beside so many entries. */
+uint32_t sizes_for(uint64_t used, uint32_t size, uint32_t limit);
+/* The number of new entries after which a CPU wakes the daemon, a power of two; 0: never. */
+uint32_t sizes_step(const struct lru_size *s, unsigned cpus);
+/* Has the table got enough new entries for a review? */
+bool sizes_is_due(const struct lru_size *s, uint64_t inserted);
+/* The size after a review. used is ignored for a brief table, which grows by the rate of new entries. */
+uint32_t sizes_next(const struct lru_size *s, uint64_t used, int64_t now_ns);

@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+/* Tables that grow, on the node of programs/node.h. The tests run in order: connection i comes from 11.0.0.0 + i. */
+#pragma GCC diagnostic ignored "-Wunused-function" /* of node.h */
+#include <bpf/libbpf.h>
+
+#include "tests/bpf/programs/flood.h"
+
+#define LIMIT 65536
+#define CONNECTIONS 20000
+#define FIRST_CLIENT (11u << 24)
+
+static void reopen(uint32_t flows_max)
+{
+	CLEAN_FREE char *pin = xstrdup(e->pin_dir);
+	struct ebpf_config c = config_of(pin);
+
+	c.flows_max = flows_max;
+	c.grows = true;
+	c.xdp = c.wireguard = false;
+	ebpf_close(e);
+	OK(ebpf_open(&c, &e, &err));
+}
+
+static uint32_t size_of(enum abi_table t)
+{
+	pthread_mutex_lock(&e->lru_lock);
+	uint32_t size = e->lru[t].size;
+	pthread_mutex_unlock(&e->lru_lock);
+	return size;
+}
+
+/* Does not take the lock: packets go on while the table is copied. */
+static uint32_t size_for_programs(enum abi_table t)
+{
+	struct bpf_map_info info = {};
+	uint32_t now = ABI_REF_NOW, id, len = sizeof(info);
+
+	assert_int_equal(bpf_map_lookup_elem(e->lru[t].ref_fd, &now, &id), 0);
+	CLEAN_CLOSE int fd = bpf_map_get_fd_by_id(id);
+	return fd < 0 || bpf_obj_get_info_by_fd(fd, &info, &len) ? 0 : info.max_entries;
+}
+
+#define WAIT_FOR(condition)                                                                                            \
+	for (int waited = 0; !(condition); waited++, usleep(1000))                                                     \
+	assert_true(waited < 60000)
+
+static void send_from(uint32_t client, uint8_t tcp)
+{
+	_Alignas(8) uint8_t in[2 + 256], out[512];
+	struct pk p = { C(8081), .proto = TCP, .tcp = tcp };
+	struct row r = { .dev = UP0 };
+	size_t n = build(&p, in + 2), out_len;
+	uint32_t saddr = htonl(FIRST_CLIENT + client);
+
+	memcpy(in + 2 + ETH_HLEN + offsetof(struct iphdr, saddr), &saddr, sizeof(saddr));
+	assert_int_equal(run_tc(&r, PROG_UPLINK, in + 2, n, out, &out_len), TC_ACT_REDIRECT);
+}
+
+static void connect_from(uint32_t client)
+{
+	send_from(client, SYN);
+	send_from(client, ACK);
+}
+
+static size_t open_connections(void)
+{
+	struct ip_addr task = ip_of("10.0.0.11");
+	size_t n;
+
+	assert_int_equal(ebpf_flow_count(e, &task, &n), 0);
+	return n;
+}
+
+static uint64_t begun(void)
+{
+	return counters_events(e).n[EVENT_FLOW_NEW];
+}
+
+/* Another limit makes a hand-over, which fills tables of the largest size. */
+static void tables_are_small_after_a_hand_over(void **state)
+{
+	(void)state;
+	connect_from(0);
+	reopen(LIMIT);
+	assert_int_equal(size_of(TABLE_FLOWS), sizes_first(8192, (unsigned)sysconf(_SC_NPROCESSORS_ONLN), LIMIT));
+	assert_true(e->endpoints.growing.size < e->endpoints.max);
+	assert_int_equal(open_connections(), 1);
+}
+
+/* As a daemon leaves it that is killed before it has copied the table. */
+static void a_copy_that_was_cut_short_is_finished(void **state)
+{
+	LIBBPF_OPTS(bpf_map_create_opts, o, .btf_fd = (uint32_t)e->lru[TABLE_FLOWS].btf_fd,
+	            .btf_key_type_id = bpf_map__btf_key_type_id(e->lru[TABLE_FLOWS].def),
+	            .btf_value_type_id = bpf_map__btf_value_type_id(e->lru[TABLE_FLOWS].def));
+	CLEAN_CLOSE int next = bpf_map_create(BPF_MAP_TYPE_LRU_HASH, NULL, sizeof(struct abi_flow_key),
+	                                      sizeof(struct abi_flow), size_of(TABLE_FLOWS), &o);
+	const uint32_t places[] = { ABI_REF_BEFORE, ABI_REF_NOW };
+	const int fds[] = { e->table_fd[TABLE_FLOWS], next };
+
+	(void)state;
+	growth_stop(e);
+	connect_from(1);
+	connect_from(2);
+	uint64_t before = begun();
+	assert_int_equal(map_put_maps(e->lru[TABLE_FLOWS].ref_fd, places, fds, 2), 0);
+	send_from(1, ACK);
+	send_from(2, RST | ACK);
+	assert_int_equal(begun(), before);
+	reopen(LIMIT);
+	assert_int_equal(open_connections(), 2);
+}
+
+static void on_closed(void *arg, const void *key, const void *value)
+{
+	struct abi_flow f = *(const struct abi_flow *)value;
+
+	f.seen_ns = 0;
+	if (f.state == FLOW_CLOSED)
+		assert_int_equal(bpf_map_update_elem(*(int *)arg, key, &f, BPF_EXIST), 0);
+}
+
+static void connections_that_ended_long_ago_need_no_room(void **state)
+{
+	uint32_t size = size_of(TABLE_FLOWS);
+	int fd = e->table_fd[TABLE_FLOWS];
+
+	(void)state;
+	if (size == LIMIT || lb_now_ns() < ABI_FLOW_REUSE_NS + 1000000000) {
+		print_message("needs at most 32 CPUs, and a machine that has been up for two minutes\n");
+		skip();
+	}
+	for (uint32_t i = 0; i < size; i++) {
+		connect_from(1000000 + i);
+		send_from(1000000 + i, RST | ACK);
+		if (i % (size / 8))
+			continue;
+		pthread_mutex_lock(&e->lru_lock);
+		assert_int_equal(map_each(fd, sizeof(struct abi_flow_key), sizeof(struct abi_flow), on_closed, &fd), 0);
+		pthread_mutex_unlock(&e->lru_lock);
+		WAIT_FOR(table_stats("flows").used < size * 5 / 8);
+	}
+	assert_int_equal(size_of(TABLE_FLOWS), size);
+	assert_int_equal(open_connections(), 2);
+}
+
+static void a_flood_of_syns_ends_at_the_limit_of_its_table(void **state)
+{
+	uint32_t flows = size_of(TABLE_FLOWS);
+
+	(void)state;
+	for (int i = 0; size_of(TABLE_SYNS) < e->lru[TABLE_SYNS].limit; i++) {
+		assert_true(i < 100);
+		flood(8081);
+	}
+	flood(8081);
+	assert_int_equal(size_of(TABLE_SYNS), 16384);
+	assert_int_equal(size_of(TABLE_FLOWS), flows);
+}
+
+static void on_open(void *arg, const void *key, const void *value)
+{
+	(void)key;
+	*(size_t *)arg += ((const struct abi_flow *)value)->state == FLOW_OPEN;
+}
+
+/* Every fourth connection closes a while after it began, so entries change while they are copied. */
+static void no_connection_is_lost_while_the_table_grows(void **state)
+{
+	size_t open = 0;
+
+	(void)state;
+	for (uint32_t i = 4; i < CONNECTIONS; i++) {
+		if (i % 128 == 0) /* a busy machine may keep the thread from running */
+			WAIT_FOR(i < size_for_programs(TABLE_FLOWS) * 5 / 8);
+		connect_from(i);
+		if (i % 8 == 0)
+			send_from(i / 2, RST | ACK);
+	}
+	uint64_t before = begun();
+	for (uint32_t i = 5; i < CONNECTIONS; i += 2)
+		send_from(i, ACK);
+	assert_int_equal(begun(), before);
+	assert_true(size_of(TABLE_FLOWS) > CONNECTIONS);
+	assert_int_equal(map_each(e->table_fd[TABLE_FLOWS], sizeof(struct abi_flow_key), sizeof(struct abi_flow),
+	                          on_open, &open),
+	                 0);
+	assert_int_equal(open, 2 + (CONNECTIONS - 4) - (CONNECTIONS / 8 - 1));
+}
+
+static void a_full_table_of_endpoints_grows(void **state)
+{
+	struct abi_endpoint_key k = { .vni = VNI };
+	struct abi_endpoint ep;
+	struct ip_addr own = ip_of("10.0.1.11");
+	uint32_t size = e->endpoints.growing.size, now = ABI_REF_NOW, id;
+
+	(void)state;
+	k.ip = ebpf_addr(&own);
+	assert_int_equal(bpf_map_lookup_elem(e->endpoints.fd, &k, &ep), 0);
+	ep.flags |= ENDPOINT_VIP_FLOWS; /* as a program sets it */
+	assert_int_equal(bpf_map_update_elem(e->endpoints.fd, &k, &ep, BPF_EXIST), 0);
+	for (uint32_t i = 0; i < size; i++) {
+		CLEAN_FREE char *ip = xasprintf("10.9.%u.%u", i >> 8, i & 255);
+		set_endpoint(VNI, ip, N2);
+	}
+	assert_true(e->endpoints.growing.size > size);
+	assert_int_equal(bpf_map_lookup_elem(e->endpoints.growing.ref_fd, &now, &id), 0);
+	CLEAN_CLOSE int used = bpf_map_get_fd_by_id(id);
+	HSET_FOREACH(&e->endpoints.entries, struct table_entry, en)
+		assert_int_equal(bpf_map_lookup_elem(used, en->key, &ep), 0);
+	assert_int_equal(bpf_map_lookup_elem(used, &k, &ep), 0);
+	assert_true(ep.flags & ENDPOINT_VIP_FLOWS);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(tables_are_small_after_a_hand_over),
+		cmocka_unit_test(a_copy_that_was_cut_short_is_finished),
+		cmocka_unit_test(connections_that_ended_long_ago_need_no_room),
+		cmocka_unit_test(a_flood_of_syns_ends_at_the_limit_of_its_table),
+		cmocka_unit_test(no_connection_is_lost_while_the_table_grows),
+		cmocka_unit_test(a_full_table_of_endpoints_grows),
+	};
+
+	if (geteuid() != 0) {
+		puts("1..1\nok 1 growth # SKIP needs root");
+		return 0;
+	}
+	return cmocka_run_group_tests_name("growth", tests, setup, teardown);
+}

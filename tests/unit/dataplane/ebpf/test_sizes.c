@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "base/clock.h"
+#include "dataplane/ebpf/sizes.h"
+
+static void the_first_size_follows_the_cpus(void **state)
+{
+	(void)state;
+	assert_int_equal(sizes_first(4096, 2, 65536), 4096);
+	assert_int_equal(sizes_first(4096, 12, 65536), 16384);
+	assert_int_equal(sizes_first(4096, 256, 65536), 65536);
+	assert_int_equal(sizes_first(4096, 1, 1000), 1000);
+}
+
+static void sizes_end_at_the_limit(void **state)
+{
+	(void)state;
+	assert_int_equal(sizes_for(3072, 8192, 50000), 8192);
+	assert_int_equal(sizes_for(3073, 8192, 50000), 32768);
+	assert_int_equal(sizes_for(20000, 8192, 50000), 50000);
+	assert_int_equal(sizes_for(UINT64_MAX, 8192, UINT32_MAX), UINT32_MAX);
+
+	struct lru_size full = { .size = 16384, .limit = 16384, .brief = true };
+	assert_int_equal(sizes_step(&full, 2), 0);
+	assert_false(sizes_is_due(&full, 1000000));
+}
+
+/* Every CPU may have made all but one entry of its step, and may keep 128 free entries to itself. */
+static void a_table_is_reviewed_with_a_quarter_free(void **state)
+{
+	(void)state;
+	for (unsigned cpus = 1; cpus <= 512; cpus++) {
+		struct lru_size s = { .size = sizes_first(2048, cpus, 1 << 24), .limit = 1 << 24, .used = 100 };
+		uint32_t step = sizes_step(&s, cpus);
+		uint64_t inserted = 0;
+		while (!sizes_is_due(&s, inserted))
+			inserted += 4;
+		assert_true(step && !(step & (step - 1)));
+		assert_true(s.used + inserted + (uint64_t)cpus * (step + 128) <= s.size / 4 * 3);
+	}
+}
+
+static void a_brief_table_grows_by_the_rate(void **state)
+{
+	struct lru_size s = { .size = 2048, .limit = 16384, .brief = true, .inserted = 5000, .at_ns = NS_PER_SEC };
+
+	(void)state;
+	assert_false(sizes_is_due(&s, 5511));
+	assert_true(sizes_is_due(&s, 5512));
+	assert_int_equal(sizes_next(&s, 0, 2 * NS_PER_SEC), 8192);
+	assert_int_equal(sizes_next(&s, 2048, 60 * NS_PER_SEC), 2048);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_first_size_follows_the_cpus),
+		cmocka_unit_test(sizes_end_at_the_limit),
+		cmocka_unit_test(a_table_is_reviewed_with_a_quarter_free),
+		cmocka_unit_test(a_brief_table_grows_by_the_rate),
+	};
+
+	return cmocka_run_group_tests_name("sizes", tests, NULL, NULL);
+}
