@@ -147,7 +147,7 @@ class Place:
     def wait_answer(self, address: str, port: int, udp: bool = False, size: int = 10, source: str = "") -> Answer:
         """Asks until there is an answer."""
         answer: Answer = wait_for(lambda: self.ask(address, port, udp, size, source, seconds=1), 10,
-                                  f"an answer for {self} from {with_port(address, port)}/{'udp' if udp else 'tcp'}")
+                                  f"an answer for {self} from {with_port(address, port)}" + (f", to a datagram of {size} bytes" if udp else ""))
         return answer
 
     def bulk(self, address: str, port: int, size: int = 1 << 18) -> None:

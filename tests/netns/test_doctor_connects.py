@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The real connections of `meshctl doctor`, and the step that it names when one ends.
+
+    n1 192.0.2.11 (manager) ── switch ── 192.0.2.12 n2, which also has 198.51.100.12
+    a, published at 8001                 b, published at 8002
+"""
+import contextlib
+import json
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+import pytest
+
+from machines import DRIVERS, Cluster, Machine, Network
+from meshlab import wait_for
+
+Finding = dict[str, str]
+
+
+@dataclass
+class Site:
+    driver: str
+    cluster: Cluster
+    n1: Machine
+    n2: Machine
+    switch: Machine
+
+    def findings(self, *flags: str) -> list[Finding]:
+        return [json.loads(line) for line in self.n1.meshctl("doctor", "--format", "json", *flags, rc=None).stdout.splitlines()]
+
+    def problems(self) -> list[Finding]:
+        return [f for f in self.findings() if f["Check"] in ("connect", "tunnel") and f["Severity"] in ("warning", "error")]
+
+    def summary(self) -> Finding:
+        return self.findings()[-1]
+
+    def wait_well(self) -> None:
+        """Two ports: at three addresses from the node itself, and at two from the other node."""
+        def well() -> bool:
+            found = self.findings()
+            assert found[-1]["Text"] == "connections that were opened: 10 to published TCP ports, 4 between tasks", found
+            return found[-1]["Severity"] == "ok"
+
+        wait_for(well, 10, "all connections to be opened")
+
+
+@pytest.fixture(scope="module", params=DRIVERS)
+def site(machine: None, request: Any) -> Iterator[Site]:
+    with Network() as network:
+        n1, n2, _, _ = network.lan()
+        n2.ip("addr add 198.51.100.12/32 dev eth0")
+        cluster = network.cluster({n1: "192.0.2.11", n2: "192.0.2.12"}, request.param)
+        cluster.overlay("net")
+        cluster.create("a", n1, "--network", "net", "-p", "8001:8000", "-p", "8001:8000/udp")
+        cluster.create("b", n2, "--network", "net", "-p", "8002:8000")
+        made = Site(request.param, cluster, n1, n2, network.machines[0])
+        made.wait_well()
+        yield made
+
+
+@contextlib.contextmanager
+def rules(m: Machine, family: str, chains: str) -> Iterator[None]:
+    m.nft(f"table {family} test {{\n{chains}\n}}")
+    try:
+        yield
+    finally:
+        m.nft(f"delete table {family} test")
+
+
+def on_switch(site: Site, rule: str) -> contextlib.AbstractContextManager[None]:
+    return rules(site.switch, "netdev", "\n".join(
+        f'chain from_{n} {{ type filter hook ingress device "{n}-eth0" priority 0; {rule}; }}' for n in ("n1", "n2")))
+
+
+def test_connections_leave_no_trace_in_a_policy(site: Site) -> None:
+    assert "=a:" not in site.n1.meshctl("policy", "record", "--for", "0s").stdout
+    assert not [f for f in site.findings("--no-connect") if f["Check"] == "connect"]
+
+
+def test_three_causes_at_once(site: Site) -> None:
+    """n2 keeps n1 from port 8001, and the switch keeps n2 from 8002 and drops large packets of the tunnel. n1's rule is none of the causes."""
+    with (rules(site.n2, "ip", "chain raw { type filter hook prerouting priority raw; ip saddr 192.0.2.11 ip daddr 192.0.2.12 tcp dport 8001 drop; }"),
+          rules(site.n1, "ip", "chain in { type filter hook input priority 0; tcp dport 8002 drop; }"),
+          on_switch(site, "ip saddr 192.0.2.12 tcp dport 8002 drop; udp dport 4789 meta length > 1300 drop")):
+        wait_for(lambda: site.n1.dial("192.0.2.12", 8001) == "dropped", 10, "the rule to hold")
+        found = site.problems()
+    assert [f["Severity"] for f in found] == ["error", "warning", "warning"], found
+    assert "on network net stalls. It ends at its first large packet" in found[0]["Text"]
+    assert "port 8001 of service a at 192.0.2.12 gets no answer. It ends in the firewall of n2, table ip test, chain raw" in found[1]["Text"]
+    assert found[2]["Text"].endswith("It ends between n2 and the data plane of n1, which serves the port to its own programs")
+
+
+def test_a_closed_tunnel(site: Site) -> None:
+    with on_switch(site, "udp dport 4789 drop"):
+        found = [f for f in site.problems() if f["Check"] == "connect" and f["Severity"] == "error"]
+    assert len(found) == 2 and all("It ends in the tunnel between n1 and n2" in f["Text"] for f in found), found
+    assert "on network net" in found[0]["Text"] and "port 8001 of service a at 192.0.2.12" in found[1]["Text"]
+
+
+def test_a_translated_tunnel(site: Site) -> None:
+    if site.driver == "nft":
+        pytest.skip("probed for the driver: nft shows no packets")
+    with on_switch(site, "ip saddr 192.0.2.12 udp dport 4789 ip saddr set 192.0.2.77"):
+        found = site.problems()
+    assert found[0]["Check"] == "tunnel" and "n1 drops probes from 192.0.2.77, which is no node's address" in found[0]["Text"], found
+    assert found[1:] and all("in the data plane of n1, which drops" in f["Text"] and "unknown_node" in f["Text"] for f in found[1:]), found
+
+
+def test_services_that_are_left_alone_and_host_mode(site: Site) -> None:
+    cluster, n1 = site.cluster, site.n1
+
+    def asleep() -> bool:
+        return not any(t["DesiredState"] == "running" for t in n1.get("/_mesh/services/nap")["Tasks"])
+
+    cluster.create("nap", n1, "--network", "net", "--label", "mesh.autoscale=0-1", "-p", "8003:8000")
+    cluster.create("few", n1, "--label", "mesh.publish.sources=203.0.113.0/24", "-p", "8004:8000")
+    cluster.create("host", site.n2, "--publish", "mode=host,target=8000,published=8005")
+    try:
+        n1.meshctl("service", "scale", "-d", "nap=0")
+        wait_for(asleep, 10, "nap to sleep")
+        wait_for(lambda: site.summary()["Text"] == "connections that were opened: 13 to published TCP ports, 4 between tasks; not tried, because "
+                 "they may sleep: nap; not tried, because they admit only some clients: few", 10, "the port in host mode to be tried")
+        assert asleep() and site.problems() == []
+    finally:
+        n1.meshctl("service", "rm", "nap", "few", "host")
