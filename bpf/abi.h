@@ -327,9 +327,16 @@ struct abi_vip {
 struct abi_port_key {
 	__u8 proto, pad;
 	__be16 port;
+	struct abi_addr at; /* all zero: the entry that "published" has a copy of. Others: see PORT_BOUND */
 };
+#define ABI_PORT_OF_SERVICE 0xffffffffU /* in at.w[0]: at.w[3] is no address, but an index in "services" */
 enum abi_port_kind { PORT_MESH, PORT_HOST };
-enum abi_port_flags { PORT_CLOSED_HERE = 1 }; /* a process of the host has it; other nodes' traffic is served */
+enum abi_port_flags {
+	PORT_CLOSED_HERE = 1, /* a process of the host has it; other nodes' traffic is served */
+	PORT_BOUND = 2,       /* "ports" has entries for single addresses, and one for each of their services */
+	PORT_ONLY_BOUND = 4,  /* on other addresses it is not published */
+	PORT_ONLY4 = 8,       /* nor on other addresses of IPv6 */
+};
 struct abi_port {
 	__u32 service; /* PORT_MESH: index in "services" */
 	__u32 vni;     /* PORT_HOST: network and address of the task */

@@ -11,7 +11,7 @@
  */
 static __always_inline int from_answer(struct __sk_buff *skb, struct packet *p, const struct arrival *a)
 {
-	if (!a->secret && has_ports(p) && !p->fragment && must_be_secret(port_of(p->proto, p->sport)))
+	if (!a->secret && has_ports(p) && !p->fragment && must_be_secret(port_answering(p)))
 		return drop(DROP_CLEAR);
 	if (!is_host_addr(p->saddr) && !is_loopback(p->saddr))
 		return drop(DROP_UNKNOWN_SRC);
@@ -35,7 +35,7 @@ SUBPROG int icmp_from_ingress(struct __sk_buff *skb, const struct arrival *a)
 	if (!answer && (p.smac[1] & ~(MAC_HOP | MAC_MASQ)) != MAC_MARK)
 		return -1;
 	if (parse_quote(skb, &p, &x.c))
-		port = port_of(x.c.proto, answer ? x.c.sport : x.c.dport);
+		port = port_at(&x.c, answer ? PORT_BY_SOURCE : PORT_BY_GOAL);
 	if (must_be_secret(port) && !a->secret)
 		return drop(DROP_CLEAR);
 	if (answer)

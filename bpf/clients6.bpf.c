@@ -47,7 +47,7 @@ static __always_inline int on_uplink6(struct __sk_buff *skb)
 		try_error(skb, &p, CLIENTS6_UPLINK_ERROR);
 		return TC_ACT_UNSPEC;
 	}
-	port = port_of(p.proto, p.dport);
+	port = port_dialled(&p);
 	if (!is_published(port) || !is_host_addr6(&p.dst) || is_link_local(&p.src))
 		return TC_ACT_UNSPEC;
 	return take_in(skb, &p, port, &o);
@@ -68,7 +68,7 @@ static __always_inline int on_lo6(struct __sk_buff *skb)
 
 	if (parse_or_follow(skb, &p))
 		return TC_ACT_UNSPEC;
-	port = port_of(p.proto, p.dport);
+	port = port_dialled(&p);
 	if (!is_published(port) || (!is_loopback6(&p.dst) && !is_host_addr6(&p.dst)) || is_link_local(&p.src))
 		return TC_ACT_UNSPEC;
 	if (is_loopback6(&p.src))
@@ -103,7 +103,7 @@ int vxlan6(struct __sk_buff *skb)
 	}
 	p.in = tunnel_device(skb, &a);
 	if (is_answer_mac(p.dmac)) {
-		if (!a.secret && !p.fragment && must_be_secret(port_of(p.proto, p.sport)))
+		if (!a.secret && !p.fragment && must_be_secret(port_answering(&p)))
 			return drop(DROP_CLEAR);
 		if (!is_host_addr6(&p.src) && !is_loopback6(&p.src))
 			return drop(DROP_UNKNOWN_SRC);
@@ -134,7 +134,7 @@ static __always_inline struct abi_flow *flow_from_task(const struct abi_iface *i
 
 static __always_inline bool is_published_here(const struct packet *p)
 {
-	return is_published(port_of(p->proto, p->dport)) && is_host_addr6(&p->dst);
+	return is_published(port_dialled(p)) && is_host_addr6(&p->dst);
 }
 
 /* Leaves a task's packet to the host, or to a port that it publishes. p: NULL for a packet without ports. */
@@ -228,7 +228,7 @@ int uplink_error6(struct __sk_buff *skb)
 
 	if (parse_error6(skb, &x.c))
 		return TC_ACT_UNSPEC;
-	port = port_of(x.c.proto, x.c.dport);
+	port = port_dialled(&x.c);
 	if (!is_published(port) || (port.flags & PORT_CLOSED_HERE) || !is_host_addr6(&x.c.dst))
 		return TC_ACT_UNSPEC;
 	if (x.c.ttl <= 1 && last_hop(skb))
@@ -250,14 +250,14 @@ int vxlan_error6(struct __sk_buff *skb)
 	if (parse_error6(skb, &x.c))
 		return drop(DROP_ICMP);
 	if (is_answer_mac(x.c.dmac)) {
-		if (!secret && must_be_secret(port_of(x.c.proto, x.c.sport)))
+		if (!secret && must_be_secret(port_answering(&x.c)))
 			return drop(DROP_CLEAR);
 		/* The quoted packet went from the client to an address of this node. */
 		if (!is_host_addr6(&x.c.src) && !is_loopback6(&x.c.src))
 			return drop(DROP_UNKNOWN_SRC);
 		return to_client6(skb, &x.c.src, &x.c.dst);
 	}
-	port = port_of(x.c.proto, x.c.dport);
+	port = port_dialled(&x.c);
 	if (!is_published(port) || port.kind != PORT_MESH)
 		return drop(DROP_ICMP);
 	if (!secret && must_be_secret(port))

@@ -78,15 +78,17 @@ static __always_inline void target_of_endpoint(struct target *t, const struct ab
 	copy_mac(t->mac, ep->mac);
 }
 
-/* The entry of a TCP or UDP port, read as one word. */
+union port_word {
+	__u64 word;
+	struct abi_published port;
+};
+
+/* The entry of a TCP or UDP port, read as one word. With PORT_BOUND the address decides: see port_dialled(). */
 static __always_inline struct abi_published port_of(__u8 proto, __be16 port)
 {
 	__u32 i = (proto == IPPROTO_UDP ? ABI_PUBLISHED / 2 : 0) + bpf_ntohs(port);
 	volatile __u64 *word = bpf_map_lookup_elem(&published, &i);
-	union {
-		__u64 word;
-		struct abi_published port;
-	} u = { .word = word ? *word : 0 };
+	union port_word u = { .word = word ? *word : 0 };
 
 	return u.port;
 }
@@ -96,12 +98,73 @@ static __always_inline bool is_published(struct abi_published port)
 	return port.service || port.kind == PORT_HOST;
 }
 
-/* Are packets of this port encrypted between nodes, in both directions? */
+enum port_by { PORT_BY_GOAL, PORT_BY_SOURCE, PORT_BY_SERVICE };
+
+/* The word of the entry in "ports" for one end of p, or for its goal's port and a service; 0: there is none. */
+static __noinline __u64 bound_word(const struct packet *p, enum port_by by, __u32 service)
+{
+	struct abi_port_key k = { .proto = p->proto, .port = by == PORT_BY_SOURCE ? p->sport : p->dport };
+	union port_word u = {};
+
+	if (by == PORT_BY_GOAL)
+		goal_of(p, &k.at);
+	else if (by == PORT_BY_SOURCE)
+		source_of(p, &k.at);
+	else
+		k.at = (struct abi_addr){ { ABI_PORT_OF_SERVICE, 0, 0, service } };
+	const struct abi_port *v = table_get(ports, &k);
+	if (v)
+		u.port = (struct abi_published){ v->service, v->target, v->kind, v->flags };
+	return u.word;
+}
+
+static __always_inline struct abi_published port_at(const struct packet *p, enum port_by by)
+{
+	union port_word u = { .port = port_of(p->proto, by == PORT_BY_SOURCE ? p->sport : p->dport) };
+	const bool closed6 = IS_IPV6 && (u.port.flags & PORT_ONLY4);
+
+	if (u.port.flags & PORT_BOUND) {
+		__u64 bound = bound_word(p, by, 0);
+		if (bound || (u.port.flags & PORT_ONLY_BOUND))
+			return (union port_word){ .word = bound }.port;
+		u.port.flags &= ~PORT_BOUND;
+	}
+	return closed6 ? (struct abi_published){} : u.port;
+}
+
+/* What is published at the address and port that p goes to. */
+static __always_inline struct abi_published port_dialled(const struct packet *p)
+{
+	return port_at(p, PORT_BY_GOAL);
+}
+
+/* The same where an answer comes from. */
+static __always_inline struct abi_published port_answering(const struct packet *p)
+{
+	return port_at(p, PORT_BY_SOURCE);
+}
+
+/*
+ * The same for a packet that another node has sent to a backend here. The nft driver gives a connection to a loopback
+ * address its node's address at both ends, so the backend's service decides for those.
+ */
+static __always_inline struct abi_published port_tunnelled(const struct packet *p, __u32 backend)
+{
+	if (p->saddr == p->daddr) {
+		const struct abi_backend *b = backend_of(backend);
+		union port_word u = { .word = b ? bound_word(p, PORT_BY_SERVICE, b->service) : 0 };
+		if (u.word)
+			return u.port;
+	}
+	return port_dialled(p);
+}
+
+/* Are packets of this port encrypted between nodes, in both directions? They may be if the address was not looked at. */
 static __always_inline bool must_be_secret(struct abi_published port)
 {
 	struct abi_service *s = service_of(port.service);
 
-	return s && (s->flags & SERVICE_ENCRYPTED);
+	return (port.flags & PORT_BOUND) || (s && (s->flags & SERVICE_ENCRYPTED));
 }
 
 /* The task behind a port of kind PORT_HOST; with *ip its address. */

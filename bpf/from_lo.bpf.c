@@ -13,7 +13,7 @@ static __noinline int on_packet(struct __sk_buff *skb)
 
 	if (skb->protocol != bpf_htons(ETH_P_IP) || parse4(skb, &p) || !has_ports(&p) || p.fragment)
 		return TC_ACT_UNSPEC;
-	port = port_of(p.proto, p.dport);
+	port = port_dialled(&p);
 	if (!is_published(port) || (!is_loopback(p.daddr) && !is_host_addr(p.daddr)))
 		return TC_ACT_UNSPEC;
 	if (is_loopback(p.saddr))

@@ -290,7 +290,7 @@ static __always_inline int to_outside(struct __sk_buff *skb, struct packet *p, c
 	if ((i->ruled & POLICY_TO) && !may_leave(skb, p, i))
 		return drop(DROP_ALLOW_TO);
 	if (has_ports(p) && !p->fragment && is_host_addr(p->daddr)) {
-		port = port_of(p->proto, p->dport);
+		port = port_dialled(p);
 		if (is_published(port) && !(port.flags & PORT_CLOSED_HERE))
 			return take_in(skb, p, port, &o);
 	}

@@ -16,7 +16,7 @@ static __noinline int on_packet(struct __sk_buff *skb)
 		return TC_ACT_UNSPEC;
 	if (!has_ports(&p))
 		return TC_ACT_UNSPEC;
-	port = port_of(p.proto, p.dport);
+	port = port_dialled(&p);
 	if (!is_published(port) || !is_host_addr(p.daddr))
 		return TC_ACT_UNSPEC;
 	return take_in(skb, &p, port, &o);

@@ -24,7 +24,7 @@ static __noinline int on_packet(ctx_t *ctx)
 
 	if (parse4(ctx, &p) || !has_ports(&p) || p.first)
 		return CTX_PASS;
-	port = port_of(p.proto, p.dport);
+	port = port_dialled(&p);
 	if (!is_published(port) || port.kind != PORT_MESH)
 		return CTX_PASS;
 	rt = runtime_of();

@@ -177,7 +177,7 @@ SUBPROG int icmp_take_in(struct __sk_buff *skb)
 
 	if (parse4(skb, &p) || !parse_quote(skb, &p, &x.c))
 		return TC_ACT_UNSPEC;
-	port = port_of(x.c.proto, x.c.dport);
+	port = port_dialled(&x.c);
 	if (!is_published(port) || (port.flags & PORT_CLOSED_HERE) || !is_host_addr(x.c.daddr))
 		return TC_ACT_UNSPEC;
 	if (p.ttl <= 1 && last_hop(skb))

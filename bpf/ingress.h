@@ -205,7 +205,7 @@ static __always_inline int from_ingress(struct __sk_buff *skb, struct packet *p,
 	if (ep && ep->ifindex)
 		target_of_endpoint(&t, ep, t.ip);
 	if (has_ports(p))
-		port = port_of(p->proto, p->dport);
+		port = port_tunnelled(p, t.backend);
 	if (!is_published(port) || port.kind != PORT_MESH)
 		return drop(DROP_NO_PORT);
 	if (must_be_secret(port) && !a->secret)

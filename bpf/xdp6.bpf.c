@@ -42,7 +42,7 @@ int xdp_client6(ctx_t *ctx)
 	trace_in(ctx, HOOK_UPLINK);
 	if (!rt || parse(ctx, &p))
 		return CTX_PASS;
-	port = port_of(p.proto, p.dport);
+	port = port_dialled(&p);
 	if (!is_published(port) || port.kind != PORT_MESH || !is_host_addr6(&p.dst) || is_link_local(&p.src) ||
 	    !is_for_us(ctx, rt, p.dmac))
 		return CTX_PASS;

@@ -121,6 +121,8 @@ static int attach_task(struct dp *d, const struct dp_task *t, const struct dp_tn
 	struct ebpf_iface f = { .ifindex = (unsigned)n->wire.ifindex,
 		                .vni = n->vni,
 		                .ip = n->wire.ip,
+		                .ip6 = n->wire.ip6,
+		                .serves6 = t->publishes && !ip_addr_is_none(&n->wire.ip6),
 		                .task = t->number,
 		                .internal = n->internal || n->ingress,
 		                .out6 = n->wire.out6 };

@@ -201,12 +201,15 @@ int ebpf_attach_task(struct ebpf *e, const struct ebpf_iface *w, struct mesh_err
 	i.gateway = ebpf_addr(&n->gateway);
 	i.mask = addr_mask(addr_prefix(&n->subnet, n->prefix));
 	i.net = subnet_key(n).net;
-	i.net6 = ebpf_addr(&n->net6);
+	i.net6 = ebpf_addr(ip_addr_is_none(&w->ip6) ? &n->net6 : &w->ip6);
+	i.net6.w[3] = 0;
 	i.flags = (n->internal || w->internal ? IFACE_INTERNAL : 0) | (w->out6 ? IFACE_OUT6 : 0);
 	dp_mac_given(w->mac, &w->ip, i.mac);
 	memcpy(i.host_mac, w->host_mac, sizeof(i.host_mac));
 	rc = table_set(&e->ifaces, &ifindex, &i, e->pass, "ifaces", err);
 	rc = rc ? rc : share_published(e, i.task, err);
+	if (!rc && w->serves6)
+		rc = ebpf_set_clients6(e, true, err);
 	rc = rc ? rc : ebpf_attach_prog(e, PROG_TASK, w->ifindex, err);
 	if (rc)
 		return rc;

@@ -114,6 +114,8 @@ struct ebpf_iface {
 	uint8_t host_mac[6]; /* of the host end; the gateway's answer to ARP */
 	bool internal;       /* no way out through this one (also when the network is internal) */
 	bool out6;           /* but there is one by IPv6 */
+	struct ip_addr ip6;  /* the task's, also where the network has no IPv6; none: it follows from the network */
+	bool serves6;        /* ports of this node lead to it by IPv6 */
 };
 int ebpf_attach_task(struct ebpf *e, const struct ebpf_iface *i, struct mesh_err *err) MESH_MUST_CHECK;
 /* Before or after the device is deleted. The endpoint's own entry is removed with ebpf_del_endpoint. */
@@ -247,6 +249,13 @@ void ebpf_del_service(struct ebpf *e, uint64_t key);
 int ebpf_set_vip(struct ebpf *e, const struct ip_addr *vip, uint64_t service, struct mesh_err *err) MESH_MUST_CHECK;
 void ebpf_del_vip(struct ebpf *e, const struct ip_addr *vip);
 
+/* What a port leads to on one address of the nodes. */
+struct ebpf_bound {
+	struct ip_addr at;
+	uint64_t service; /* must have been set */
+	uint16_t target;  /* host order */
+};
+/* What a port leads to on all other addresses: a service, a task, or with neither of them nothing. */
 struct ebpf_port {
 	uint8_t proto;              /* IPPROTO_TCP, IPPROTO_UDP */
 	uint16_t published, target; /* host order */
@@ -255,6 +264,9 @@ struct ebpf_port {
 	uint32_t vni;
 	struct ip_addr ip;
 	bool closed_here; /* the host listens on it: tasks here still serve what other nodes take in */
+	bool only4;       /* the other addresses are those of IPv4 */
+	const struct ebpf_bound *bound;
+	size_t n_bound;
 };
 int ebpf_set_port(struct ebpf *e, const struct ebpf_port *p, struct mesh_err *err) MESH_MUST_CHECK;
 void ebpf_del_port(struct ebpf *e, uint8_t proto, uint16_t published);

@@ -43,26 +43,100 @@ static struct abi_port_key port_key(uint8_t proto, uint16_t port)
 }
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "port_key swaps");
 
+static bool is_bound(const struct abi_port_key *k)
+{
+	return k->at.w[0] | k->at.w[1] | k->at.w[2] | k->at.w[3];
+}
+
+static bool had_bound(const struct ebpf *e, const struct abi_port_key *port)
+{
+	const struct abi_port *v = table_get(&e->ports, port);
+
+	return v && (v->flags & PORT_BOUND);
+}
+
+struct port_keys VEC(struct abi_port_key);
+
+/* Deletes the port's entries for single addresses and services, but for those to keep. */
+static void drop_bound(struct ebpf *e, const struct abi_port_key *port, const struct port_keys *keep)
+{
+	struct port_keys stale = { 0 };
+	struct abi_port_key k;
+
+	HSET_FOREACH(&e->ports.entries, struct table_entry, en) {
+		memcpy(&k, en->key, sizeof(k));
+		bool goes = place_of(&k) == place_of(port) && is_bound(&k);
+		for (size_t i = 0; i < keep->len && goes; i++)
+			goes = memcmp(&keep->data[i], &k, sizeof(k)) != 0;
+		if (goes)
+			vec_push(&stale, k);
+	}
+	for (size_t i = 0; i < stale.len; i++)
+		table_del(&e->ports, &stale.data[i]);
+	vec_fini(&stale);
+}
+
+static int mesh_entry(struct ebpf *e, const struct ebpf_port *p, uint64_t service, uint16_t target,
+                      struct abi_port *out, struct mesh_err *err)
+{
+	*out = (struct abi_port){ .service = lb_service_index(e, service),
+		                  .target = __builtin_bswap16(target),
+		                  .kind = PORT_MESH,
+		                  .flags = p->closed_here ? PORT_CLOSED_HERE : 0 };
+	return out->service ? 0 : mesh_fail(err, MESH_E_NOT_FOUND, "service of published port %u", p->published);
+}
+
+/* Appends the keys that it sets to made. */
+static int set_bound(struct ebpf *e, const struct ebpf_port *p, const struct ebpf_bound *b, struct port_keys *made,
+                     struct mesh_err *err)
+{
+	struct abi_port_key k = port_key(p->proto, p->published);
+	struct abi_port v;
+	int rc = mesh_entry(e, p, b->service, b->target, &v, err);
+	const struct abi_addr at[] = { ebpf_addr(&b->at), { { ABI_PORT_OF_SERVICE, 0, 0, v.service } } };
+
+	for (size_t i = 0; i < ARRAY_SIZE(at) && !rc; i++) {
+		k.at = at[i];
+		vec_push(made, k);
+		rc = table_set(&e->ports, &k, &v, e->pass, "ports", err);
+	}
+	return rc;
+}
+
+/* The entry for all other addresses. If the port is on none of them, it names a service only to count as published. */
+static int main_entry(struct ebpf *e, const struct ebpf_port *p, struct abi_port *v, struct mesh_err *err)
+{
+	bool only_bound = p->n_bound && !p->host_mode && !p->service;
+	int rc = 0;
+
+	if (p->host_mode)
+		*v = (struct abi_port){ .vni = p->vni,
+			                .ip = ebpf_addr(&p->ip),
+			                .target = __builtin_bswap16(p->target),
+			                .kind = PORT_HOST,
+			                .flags = p->closed_here ? PORT_CLOSED_HERE : 0 };
+	else
+		rc = mesh_entry(e, p, only_bound ? p->bound->service : p->service, p->target, v, err);
+	v->flags |= (p->n_bound ? PORT_BOUND : 0) | (only_bound ? PORT_ONLY_BOUND : 0) | (p->only4 ? PORT_ONLY4 : 0);
+	return rc;
+}
+
 int ebpf_set_port(struct ebpf *e, const struct ebpf_port *p, struct mesh_err *err)
 {
 	struct abi_port_key k = port_key(p->proto, p->published);
-	struct abi_port v = {
-		.target = __builtin_bswap16(p->target),
-		.kind = p->host_mode ? PORT_HOST : PORT_MESH,
-		.flags = p->closed_here ? PORT_CLOSED_HERE : 0,
-	};
+	struct port_keys made = { 0 };
+	struct abi_port v;
+	bool was_bound = had_bound(e, &k);
+	int rc = main_entry(e, p, &v, err);
 
-	if (p->host_mode) {
-		v.vni = p->vni;
-		v.ip = ebpf_addr(&p->ip);
-	} else {
-		v.service = lb_service_index(e, p->service);
-		if (!v.service)
-			return mesh_fail(err, MESH_E_NOT_FOUND, "service of published port %u", p->published);
-	}
-	int rc = table_set(&e->ports, &k, &v, e->pass, "ports", err);
+	for (size_t i = 0; i < p->n_bound && !rc; i++)
+		rc = set_bound(e, p, &p->bound[i], &made, err);
+	rc = rc ? rc : table_set(&e->ports, &k, &v, e->pass, "ports", err);
 	if (!rc && !publish(e, place_of(&k), word_of(&v)))
-		return mesh_fail(err, MESH_E_EXHAUSTED, "no memory for published port %u", p->published);
+		rc = mesh_fail(err, MESH_E_EXHAUSTED, "no memory for published port %u", p->published);
+	if (!rc && was_bound)
+		drop_bound(e, &k, &made);
+	vec_fini(&made);
 	return rc;
 }
 
@@ -71,13 +145,19 @@ void ebpf_del_port(struct ebpf *e, uint8_t proto, uint16_t published)
 	struct abi_port_key k = port_key(proto, published);
 
 	(void)publish(e, place_of(&k), 0);
+	if (had_bound(e, &k))
+		drop_bound(e, &k, &(struct port_keys){ 0 });
 	table_del(&e->ports, &k);
 }
 
 static void on_port_gone(void *arg, const void *key, const void *value)
 {
+	struct abi_port_key k;
+
 	(void)value;
-	(void)publish(arg, place_of(key), 0);
+	memcpy(&k, key, sizeof(k));
+	if (!is_bound(&k))
+		(void)publish(arg, place_of(&k), 0);
 }
 
 void ports_sweep(struct ebpf *e)
@@ -93,7 +173,7 @@ static void fill_ports(struct ebpf *e)
 	bool first = true;
 
 	for (; bpf_map_get_next_key(e->ports.fd, first ? NULL : &key, &next) == 0; key = next, first = false)
-		if (bpf_map_lookup_elem(e->ports.fd, &next, &v) == 0)
+		if (!is_bound(&next) && bpf_map_lookup_elem(e->ports.fd, &next, &v) == 0)
 			want[place_of(&next)] = word_of(&v);
 	for (uint32_t i = 0; i < ABI_PUBLISHED; i++)
 		(void)publish(e, i, want[i]); /* without memory the port is set again with the next change */
