@@ -152,6 +152,7 @@ struct dp_attach_net {
 struct dp_host_publish { /* mode=host: this node's port straight to this task */
 	int protocol;
 	uint32_t published, target;
+	bool only4; /* not on IPv6 */
 };
 /*
  * Port of the resolver's sockets in a task. Queries to port 53 of 127.0.0.11 are redirected to it, which leaves port 53

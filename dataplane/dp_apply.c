@@ -229,7 +229,8 @@ static void gather(struct dp *d, struct inputs *in)
 			const struct dp_host_publish *p = &t->host_ports.v[i];
 			struct plan_host_port hp = { .port = { p->protocol, p->published, p->target },
 				                     .vni = out->vni,
-				                     .ip = out->wire.ip };
+				                     .ip = out->wire.ip,
+				                     .only4 = p->only4 || ip_addr_is_none(&out->wire.ip6) };
 			vec_push(&in->ports, hp);
 		}
 	}

@@ -240,7 +240,8 @@ static const struct item *dialled(const struct dp *d, const struct hold_head *p)
 		vip = NULL;
 	like = (struct item){ .kind = ITEM_PORT, .port = { .proto = p->proto, .published = p->dport } };
 	const struct item *port = vip ? NULL : plan_table_get(&d->have, &like);
-	const struct item *svc = vip || port ? item_at(d, vip ? vip->service : port->port.service) : NULL;
+	const struct item *svc =
+		vip || port ? item_at(d, vip ? vip->service : plan_port_service(&port->port, &p->dst)) : NULL;
 	return svc && svc->svc.wake ? svc : NULL;
 }
 

@@ -58,13 +58,13 @@ static void add_service(struct dp *d, struct dp_stats *out, const struct dp_serv
  * A client is served if a task takes new flows from this node. A sleeping service takes it too, also under
  * DP_LOCAL_REQUIRE: no other client would ever wake it.
  */
-static void add_port(const struct dp *d, struct dp_stats *out, const struct ebpf_port *port)
+static void add_port(const struct dp *d, struct dp_stats *out, const struct ebpf_port *port, uint64_t service)
 {
-	struct item like = { .kind = ITEM_SERVICE, .svc.key = port->service };
-	const struct item *svc = port->host_mode ? NULL : plan_table_get(&d->have, &like);
+	struct item like = { .kind = ITEM_SERVICE, .svc.key = service };
+	const struct item *svc = !service ? NULL : plan_table_get(&d->have, &like);
 	struct dp_port_stats *p = LIST_ADD(&out->ports);
-	bool taken = port->host_mode;
-	*p = (struct dp_port_stats){ .port = port->published, .protocol = port->proto, .serving = port->host_mode };
+	bool taken = !service; /* by a task in host mode */
+	*p = (struct dp_port_stats){ .port = port->published, .protocol = port->proto, .serving = taken };
 	for (size_t i = 0; svc && i < svc->backends.len; i++) {
 		const struct ebpf_backend *b = &svc->backends.data[i];
 		p->serving += b->state == DP_SERVING;
@@ -77,8 +77,13 @@ static void add_ports(const struct dp *d, struct dp_stats *out)
 {
 	MAP_FOREACH(&d->have.items, e) {
 		const struct item *i = e->value;
-		if (i->kind == ITEM_PORT)
-			add_port(d, out, &i->port);
+		if (i->kind != ITEM_PORT)
+			continue;
+		if (i->port.service || i->port.host_mode)
+			add_port(d, out, &i->port, i->port.service);
+		for (size_t k = 0; k < i->bound.len; k++)
+			if (!k || i->bound.data[k].service != i->bound.data[k - 1].service)
+				add_port(d, out, &i->port, i->bound.data[k].service);
 	}
 }
 

@@ -54,23 +54,11 @@ struct ip_addr rules_node_alias(const struct ip_addr *node, bool six)
 
 /* ---- elements ------------------------------------------------------------------------------------ */
 
-static void mesh_port(struct rules *r, const struct rules_in *in, const struct ebpf_port *p)
+/* Where packets to a port go once one of the service's tasks here is chosen. */
+static void targets(struct rules *r, const struct rules_in *in, const struct ebpf_port *p, const struct item *svc,
+                    uint16_t target)
 {
-	const struct item *svc = rules_service(in, p->service);
 	const char *proto = proto_of(p->proto);
-	char name[48];
-	if (!svc)
-		return;
-	if (!p->closed_here) {
-		snprintf(name, sizeof(name), "goto p_" SERVICE, (unsigned long long)p->service);
-		rules_elem(r, name, "published\n%s . %u", proto, p->published);
-		snprintf(name, sizeof(name), "goto o_" SERVICE, (unsigned long long)p->service);
-		rules_elem(r, name, "published_lo\n%s . %u", proto, p->published);
-		CLEAN_FREE char *self = xasprintf("%s . %u", IP(rules_own(in)), p->published);
-		rules_elem(r, self, "here\n0x%08x . %s . %u", MARK_SELF, proto, p->published);
-	}
-	if (svc->svc.direct_return)
-		rules_elem(r, "", "direct\n%s . %u", proto, p->published);
 	for (size_t i = 0; i < svc->backends.len; i++) {
 		const struct ebpf_backend *b = &svc->backends.data[i];
 		const struct rules_iface *f = b->local ? iface_of(in, svc->svc.vni, &b->ip) : NULL;
@@ -78,7 +66,7 @@ static void mesh_port(struct rules *r, const struct rules_in *in, const struct e
 		if (!f)
 			continue;
 		rules_takes(r, b, &f->answer);
-		CLEAN_FREE char *to = xasprintf("%s . %u", IP(&f->answer), p->target);
+		CLEAN_FREE char *to = xasprintf("%s . %u", IP(&f->answer), target);
 		struct ip_addr v4 = rules_as_v4(&b->ip);
 		dp_mac_of(&v4, mac);
 		rules_elem(r, to, "here\n0x%08x . %s . %u", rules_task_mark(&b->ip), proto, p->published);
@@ -86,17 +74,90 @@ static void mesh_port(struct rules *r, const struct rules_in *in, const struct e
 	}
 }
 
+/* What is known of a port's services. */
+struct port_build {
+	const struct ebpf_port *p;
+	struct buf rules, lo; /* that choose a service by the address: for "published" and "published_lo" */
+	size_t services, direct;
+};
+
+/* Makes the chains of a service, once, and what leads this port to its tasks. False: this table has no such service. */
+static bool port_service(struct rules *r, const struct rules_in *in, struct port_build *b, uint64_t service,
+                         uint16_t target)
+{
+	const struct item *svc = rules_service(in, service);
+	char name[32];
+	if (!svc)
+		return false;
+	snprintf(name, sizeof(name), "p_" SERVICE, (unsigned long long)service);
+	if (!map_has(&r->chains, name))
+		rules_published(r, in, svc);
+	targets(r, in, b->p, svc, target);
+	b->services++;
+	b->direct += svc->svc.direct_return;
+	return true;
+}
+
+/* A connection to a loopback address whose task is elsewhere comes again through lo, addressed to this node. */
+static void bound_rules(struct rules *r, const struct rules_in *in, struct port_build *b, bool loopback)
+{
+	for (size_t i = 0; i < b->p->n_bound; i++) {
+		const struct ebpf_bound *x = &b->p->bound[i];
+		unsigned long long service = x->service;
+		if (!rules_has(in, &x->at) || ip_addr_is_loopback(&x->at) != loopback ||
+		    !port_service(r, in, b, x->service, x->target))
+			continue;
+		buf_printf(&b->rules, "%sip daddr %s goto p_" SERVICE "\n",
+		           loopback ? "iifname \"lo\" ct original " : "", IP(&x->at), service);
+		if (loopback)
+			buf_printf(&b->lo, "ip daddr %s goto o_" SERVICE "\n", IP(&x->at), service);
+	}
+}
+
+/*
+ * Leads a port of a map to the chain "KIND_" of the service that has all other addresses (0: none), by way of the rules
+ * for single ones. Takes those.
+ */
+static void open_port(struct rules *r, const struct ebpf_port *p, const char *map, char kind, struct buf *bound,
+                      uint64_t service)
+{
+	char verdict[48] = "return", name[32];
+	if (service)
+		snprintf(verdict, sizeof(verdict), "goto %c_" SERVICE, kind, (unsigned long long)service);
+	if (bound->len) {
+		snprintf(name, sizeof(name), "a%c_%s_%u", kind, proto_of(p->proto), p->published);
+		buf_puts(bound, verdict);
+		rules_switch(r, name, bound);
+		snprintf(verdict, sizeof(verdict), "goto %s", name);
+	}
+	if (!streq(verdict, "return"))
+		rules_elem(r, verdict, "%s\n%s . %u", map, proto_of(p->proto), p->published);
+}
+
 static void port(struct rules *r, const struct rules_in *in, const struct ebpf_port *p)
 {
-	if (!p->closed_here)
-		rules_elem(r, "", "open\n%s . %u", proto_of(p->proto), p->published);
-	if (!p->host_mode) {
-		mesh_port(r, in, p);
-	} else if (!p->closed_here) {
+	struct port_build b = { p };
+	const char *proto = proto_of(p->proto);
+	bound_rules(r, in, &b, true);
+	bound_rules(r, in, &b, false);
+	uint64_t rest = !p->host_mode && port_service(r, in, &b, p->service, p->target) ? p->service : 0;
+	if ((b.services || p->host_mode) && !p->closed_here)
+		rules_elem(r, "", "open\n%s . %u", proto, p->published);
+	if (b.services && b.direct == b.services)
+		rules_elem(r, "", "direct\n%s . %u", proto, p->published);
+	if (b.services && !p->closed_here) {
+		CLEAN_FREE char *self = xasprintf("%s . %u", IP(rules_own(in)), p->published);
+		rules_elem(r, self, "here\n0x%08x . %s . %u", MARK_SELF, proto, p->published);
+		open_port(r, p, "published", 'p', &b.rules, rest);
+		open_port(r, p, "published_lo", 'o', &b.lo, rest);
+	}
+	if (p->host_mode && !p->closed_here) {
 		const struct rules_iface *f = iface_of(in, p->vni, &p->ip);
 		CLEAN_FREE char *to = xasprintf("%s . %u", IP(f ? &f->answer : &p->ip), p->target);
-		rules_elem(r, to, "hostports\n%s . %u", proto_of(p->proto), p->published);
+		rules_elem(r, to, "hostports\n%s . %u", proto, p->published);
 	}
+	buf_fini(&b.rules);
+	buf_fini(&b.lo);
 }
 
 static void network(struct rules *r, const struct ebpf_network *n)
@@ -214,10 +275,8 @@ bool rules_route_equal(const struct rules_route *a, const struct rules_route *b)
 
 static void build(const struct rules_in *in, struct rules *out)
 {
-	struct map used = { 0 }; /* services behind a published port */
 	MAP_FOREACH(&in->have->items, e) {
 		const struct item *i = e->value;
-		char key[24];
 		switch (i->kind) {
 		case ITEM_HOST_ADDR:
 			if (rules_has(in, &i->addr))
@@ -237,17 +296,11 @@ static void build(const struct rules_in *in, struct rules *out)
 			break;
 		case ITEM_PORT:
 			port(out, in, &i->port);
-			snprintf(key, sizeof(key), "%llx", (unsigned long long)i->port.service);
-			if (i->port.host_mode || map_has(&used, key) || !rules_service(in, i->port.service))
-				break;
-			map_put(&used, key, out);
-			rules_published(out, in, rules_service(in, i->port.service));
 			break;
 		default:
 			break;
 		}
 	}
-	map_fini(&used);
 	/* The host's loopback connections that leave the node pass through lo once more, addressed to this. */
 	if (in->six || !ip_addr_is_none(&in->underlay6))
 		rules_elem(out, "", "addrs\n%s", IP(&in->self));

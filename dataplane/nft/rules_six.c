@@ -50,7 +50,9 @@ static bool six_item(const struct rules_in *in, struct item *i)
 	case ITEM_PORT:
 		net6 = net6_of(in, i->port.vni);
 		i->port.ip = ip_addr_in6(&net6, &i->port.ip);
-		return !i->port.host_mode || !ip_addr_is_none(&net6);
+		i->port.host_mode &= !i->port.only4 && !ip_addr_is_none(&net6);
+		i->port.service = i->port.only4 ? 0 : i->port.service;
+		return true;
 	case ITEM_NODE:
 		i->addr = rules_node_alias(&i->addr, true);
 		return true;

@@ -22,6 +22,8 @@ void item_free(struct item *i)
 	}
 	if (i && i->kind == ITEM_POLICY)
 		vec_fini(&i->rule);
+	if (i && i->kind == ITEM_PORT)
+		vec_fini(&i->bound);
 	free(i);
 }
 
@@ -32,6 +34,11 @@ struct item *item_dup(const struct item *i)
 		out->rule.data = i->rule.len ? xmemdup(i->rule.data, i->rule.len * sizeof(*i->rule.data)) : NULL;
 		out->rule.cap = i->rule.len;
 		out->policy.v = out->rule.data;
+	}
+	if (i->kind == ITEM_PORT) {
+		out->bound.data = i->bound.len ? xmemdup(i->bound.data, i->bound.len * sizeof(*i->bound.data)) : NULL;
+		out->bound.cap = i->bound.len;
+		out->port.bound = out->bound.data;
 	}
 	if (i->kind != ITEM_SERVICE)
 		return out;
@@ -93,6 +100,16 @@ static bool rules_equal(const struct item *a, const struct item *b)
 	return true;
 }
 
+static bool bound_equal(const struct ebpf_port *a, const struct ebpf_port *b)
+{
+	bool same = a->n_bound == b->n_bound;
+	for (size_t i = 0; i < a->n_bound && same; i++) {
+		const struct ebpf_bound *x = &a->bound[i], *y = &b->bound[i];
+		same = ip_eq(&x->at, &y->at) && x->service == y->service && x->target == y->target;
+	}
+	return same;
+}
+
 bool item_equal(const struct item *a, const struct item *b)
 {
 	const struct ebpf_network *na = &a->network, *nb = &b->network;
@@ -121,7 +138,8 @@ bool item_equal(const struct item *a, const struct item *b)
 	case ITEM_PORT:
 		return pa->proto == pb->proto && pa->published == pb->published && pa->target == pb->target &&
 		       pa->service == pb->service && pa->host_mode == pb->host_mode && pa->vni == pb->vni &&
-		       ip_eq(&pa->ip, &pb->ip) && pa->closed_here == pb->closed_here;
+		       ip_eq(&pa->ip, &pb->ip) && pa->closed_here == pb->closed_here && pa->only4 == pb->only4 &&
+		       bound_equal(pa, pb);
 	default:
 		return false;
 	}

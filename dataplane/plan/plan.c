@@ -156,83 +156,10 @@ static void want_vip(struct plan_run *w)
 	}
 }
 
-/* Is the port published already? Then it was here before the process that listens on it now. */
-static bool in_force(const struct plan_in *in, const struct item *it)
+/* "p PROTOCOL PORT" */
+static void want_port(struct plan_run *w)
 {
-	const struct item *have = in->have ? plan_table_get(in->have, it) : NULL;
-	return have && !have->port.closed_here;
-}
-
-/* Takes it. */
-static void want_port(struct plan_run *w, struct item *it, const char *who)
-{
-	struct ebpf_port *p = &it->port;
-	unsigned published = p->published;
-	const char *proto = plan_proto_text(p->proto);
-	const char *process = w->in->taken ? w->in->taken(w->in->arg, p->proto, p->published) : NULL;
-	if (process) {
-		if (!*process)
-			process = "the host";
-		p->closed_here = !in_force(w->in, it);
-		if (p->closed_here)
-			plan_problem(w, "port %u/%s of %s: %s listens on it already: not published on this node",
-			             published, proto, who, process);
-		else
-			plan_problem(w, "port %u/%s of %s: %s began to listen on it, but it is published and keeps it",
-			             published, proto, who, process);
-	}
-	/* Also if it is closed here: tasks of this node serve it for other nodes. */
-	if (!want(w, it))
-		plan_problem(w, "port %u/%s of %s: published twice, the first keeps it", published, proto, who);
-}
-
-static bool port_valid(const struct dp_port *p)
-{
-	return (p->protocol == IPPROTO_TCP || p->protocol == IPPROTO_UDP) && p->published && p->published <= 65535 &&
-	       p->target && p->target <= 65535;
-}
-
-static void want_service_port(struct plan_run *w, const struct dp_service *s, const struct dp_port *p)
-{
-	const struct dp_network *net = map_get(&w->in->desired->networks, s->network.s);
-	const char *name = s->name ? s->name : s->id.s;
-	if (!net || !plan_vni(w->in, net))
-		return;
-	if (!port_valid(p)) {
-		plan_problem(w, "port %u of service '%s': only TCP and UDP are balanced", p->published, name);
-		return;
-	}
-	struct item *it = item_new(ITEM_PORT);
-	it->port = (struct ebpf_port){ .proto = (uint8_t)p->protocol,
-		                       .published = (uint16_t)p->published,
-		                       .target = (uint16_t)p->target,
-		                       .service = plan_service_key(&s->id, &s->network) };
-	want_port(w, it, name);
-}
-
-static void want_host_port(struct plan_run *w, const struct plan_host_port *hp)
-{
-	if (!port_valid(&hp->port)) {
-		plan_problem(w, "port %u: only TCP and UDP can be published", hp->port.published);
-		return;
-	}
-	struct item *it = item_new(ITEM_PORT);
-	it->port = (struct ebpf_port){ .proto = (uint8_t)hp->port.protocol,
-		                       .published = (uint16_t)hp->port.published,
-		                       .target = (uint16_t)hp->port.target,
-		                       .host_mode = true,
-		                       .vni = hp->vni,
-		                       .ip = hp->ip };
-	want_port(w, it, "a task");
-}
-
-/* "p PROTOCOL PORT": the oldest service first, then tasks of this node. */
-static void want_ports(struct plan_run *w)
-{
-	const struct plan_in *in = w->in;
-	const struct desired_entry *entry = desired_entry(in->desired, w->key);
 	struct item like = { .kind = ITEM_PORT };
-	const struct dp_service *last = NULL;
 	int proto = 0;
 	unsigned published = 0;
 	if (sscanf(w->key, "p %d %u", &proto, &published) != 2)
@@ -241,16 +168,9 @@ static void want_ports(struct plan_run *w)
 	like.port.published = (uint16_t)published;
 	if (published <= 65535)
 		examine(w, &like);
-	for (size_t i = 0; entry && i < entry->n; i++) {
-		const struct dp_service *s = entry->by[i];
-		for (size_t k = 0; s != last && k < s->ports.n; k++)
-			if (s->ports.v[k].protocol == proto && s->ports.v[k].published == published)
-				want_service_port(w, s, &s->ports.v[k]);
-		last = s;
-	}
-	for (size_t i = 0; i < in->n_host_ports; i++)
-		if (in->host_ports[i].port.protocol == proto && in->host_ports[i].port.published == published)
-			want_host_port(w, &in->host_ports[i]);
+	struct item *it = plan_port_item(w, proto, published);
+	if (it)
+		(void)want(w, it);
 }
 
 static void want_entry(struct plan_run *w, const char *key)
@@ -267,7 +187,7 @@ static void want_entry(struct plan_run *w, const char *key)
 		want_vip(w);
 		break;
 	case 'p':
-		want_ports(w);
+		want_port(w);
 		break;
 	default: /* "t": no item of its own */
 		break;

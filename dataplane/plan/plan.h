@@ -33,7 +33,10 @@ struct item {
 	union {
 		struct ebpf_network network;
 		struct ebpf_endpoint endpoint;
-		struct ebpf_port port;
+		struct {
+			struct ebpf_port port; /* .bound points to bound.data */
+			struct VEC(struct ebpf_bound) bound;
+		};
 		struct {
 			struct ebpf_service svc; /* .backends points to backends.data, .ranges to ranges.data */
 			struct VEC(struct ebpf_backend) backends;
@@ -80,6 +83,7 @@ struct plan_host_port {
 	struct dp_port port;
 	uint32_t vni;
 	struct ip_addr ip;
+	bool only4;
 };
 struct plan_in {
 	const struct desired *desired;
@@ -142,6 +146,10 @@ struct plan_run {
 struct item *plan_service_item(struct plan_run *w, const struct plan_in *in, const struct dp_service *s, uint32_t vni);
 /* With whom its tasks may begin a connection; NULL: with everybody, or none of them runs here. */
 struct item *plan_policy_item(struct plan_run *w, const struct dp_service *s, const struct dp_network *net);
+/* ports.c: what a port leads to on each address; NULL: nothing publishes it. */
+struct item *plan_port_item(struct plan_run *w, int protocol, uint32_t published);
+/* The service that a port leads to at an address; 0: none. */
+uint64_t plan_port_service(const struct ebpf_port *p, const struct ip_addr *at);
 /* Where an endpoint is. False: packets cannot be sent there. */
 struct plan_place {
 	const struct dp_network *net;

@@ -63,6 +63,7 @@ static const struct sch_field dp_port_fields[] = {
 	SF(1, U32, "published", published, 0),
 	SF(2, U32, "target", target, 0),
 	SF_ENUM(3, "protocol", protocol, &dp_protocol_names, 0),
+	SF(4, STRS, "addresses", addresses, 0),
 };
 static SCHEMA(dp_port_schema, dp_port, dp_port_fields);
 #undef T
@@ -188,4 +189,23 @@ bool dp_has_ipv6(const struct str_list *addrs)
 		if (ip_addr_parse(addrs->v[i], &ip, &prefix) == 0 && (ip.b[0] >> 5 == 1 || ip.b[0] >> 1 == 0x7e))
 			return true;
 	return false;
+}
+
+static bool address_meets(const char *a, const char *b)
+{
+	struct ip_addr x, y;
+	if (strchr(a, '/') || strchr(b, '/') || ip_addr_parse(a, &x, NULL) || ip_addr_parse(b, &y, NULL))
+		return true;
+	if (streq(a, DP_ALL_IPV4) || streq(b, DP_ALL_IPV4))
+		return ip_addr_is_v4(&x) && ip_addr_is_v4(&y);
+	return memcmp(&x, &y, sizeof(x)) == 0;
+}
+
+bool dp_addresses_meet(const struct str_list *a, const struct str_list *b)
+{
+	for (size_t i = 0; i < a->n; i++)
+		for (size_t k = 0; k < b->n; k++)
+			if (address_meets(a->v[i], b->v[k]))
+				return true;
+	return !a->n || !b->n;
 }

@@ -86,7 +86,12 @@ extern const struct sch_enum dp_protocol_names; /* "tcp" at IPPROTO_TCP, ... */
 struct dp_port {
 	int protocol; /* IPPROTO_TCP, IPPROTO_UDP, IPPROTO_SCTP */
 	uint32_t published, target;
+	/* The nodes' addresses on which it is open; none: all. If any port of a service has some, the service's do not count. */
+	struct str_list addresses;
 };
+#define DP_ALL_IPV4 "0.0.0.0" /* among a port's addresses */
+/* Has an address of one port's list to be open for the other's too? A range counts as all addresses. */
+bool dp_addresses_meet(const struct str_list *a, const struct str_list *b);
 
 /* May a published port's traffic leave the node it came in at? */
 enum dp_local { DP_LOCAL_OFF, DP_LOCAL_PREFER, DP_LOCAL_REQUIRE, DP_LOCAL_MAX };
