@@ -609,7 +609,6 @@ enum abi_hook { HOOK_UPLINK, HOOK_LO, HOOK_VXLAN, HOOK_TASK, HOOK_SOCKET, HOOK_M
 	X(ANSWER, "answer")   /* answered by the program (ARP, echo) */                                                \
 	X(CONNECT, "connect") /* a socket connected to a backend */                                                    \
 	X(REFUSE, "refuse")   /* a socket refused */                                                                   \
-	X(PROBE, "probe")     /* another node's answer to our probe: netns holds its token, len its size */            \
 	X(HELD, "held")       /* kept by the daemon until a task serves */
 enum abi_verdict {
 #define X(name, id) VERDICT_##name,
@@ -645,9 +644,10 @@ _Static_assert(sizeof(struct abi_trace) == 152, "trace");
 _Static_assert(EVENT_MAX <= 32, "notes");
 
 /*
- * A path probe between two nodes: a tunnelled packet of a VNI that no network has, with struct abi_probe behind the
- * inner UDP header. The other node returns it, cut to its minimum length.
+ * A probe between two nodes: a tunnelled packet of a VNI that no network has, with struct abi_probe behind the inner UDP
+ * header. The other node's programs return it, cut to its minimum length (dataplane/alive/probe.h).
  */
+#define ABI_PROBE_PORT 9 /* inner destination; the source port is 0 */
 #define ABI_PROBE_VNI 1
 #define ABI_PROBE_MAGIC 0x6d657368
 #define ABI_PROBE_OFF 42 /* in the inner frame: Ethernet, IPv4, UDP */

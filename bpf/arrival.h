@@ -4,6 +4,7 @@
 
 #include "bpf/icmp.h"
 #include "bpf/overlay6.h"
+#include "bpf/probe.h"
 
 /*
  * A task's answer on its way through this ingress node to the client. Later fragments have no port to ask about: without
@@ -14,7 +15,7 @@ static __always_inline int from_answer(struct __sk_buff *skb, struct packet *p, 
 	if (!a->secret && has_ports(p) && !p->fragment && must_be_secret(port_answering(p)))
 		return drop(DROP_CLEAR);
 	if (!is_host_addr(p->saddr) && !is_loopback(p->saddr))
-		return drop(DROP_UNKNOWN_SRC);
+		return is_probe(skb) ? to_prober(skb) : drop(DROP_UNKNOWN_SRC);
 	return to_client(skb, p->saddr, p->daddr);
 }
 
@@ -51,26 +52,6 @@ SUBPROG int icmp_from_ingress(struct __sk_buff *skb, const struct arrival *a)
 	if (ep && ep->ifindex)
 		target_of_endpoint(&x.t, ep, x.t.ip);
 	return icmp_to_task(skb, &p, &x);
-}
-
-/* A path probe of "meshctl doctor": requests are returned, answers reported. */
-SUBPROG int probe(struct __sk_buff *skb, __be32 node)
-{
-	struct abi_probe p;
-
-	if (bpf_skb_load_bytes(skb, ABI_PROBE_OFF, &p, sizeof(p)) || p.magic != ABI_PROBE_MAGIC)
-		return drop(DROP_MALFORMED);
-	event(PROBE);
-	if (p.answer) {
-		if (is_traced())
-			report_probe(p.token, p.size, node);
-		return TC_ACT_SHOT;
-	}
-	p.answer = 1;
-	if (bpf_skb_store_bytes(skb, ABI_PROBE_OFF, &p, sizeof(p), 0) ||
-	    bpf_skb_change_tail(skb, ABI_PROBE_OFF + sizeof(p), 0))
-		return drop(DROP_MALFORMED);
-	return to_node(skb, node, ABI_PROBE_VNI);
 }
 
 SUBPROG int on_arrival(struct __sk_buff *skb, const struct arrival *a)

@@ -16,6 +16,8 @@ static __always_inline int from_vxlan_path(struct __sk_buff *skb)
 		bpf_skb_change_type(skb, PACKET_HOST);
 		return bpf_redirect_peer(task, 0);
 	}
+	if (rc && is_probe(skb)) /* from to_prober() */
+		return TC_ACT_SHOT;
 	trace_arrival(skb, a.node, a.vni);
 	return rc ? drop(DROP_TUNNEL) : arrived(skb, &a);
 }

@@ -49,12 +49,12 @@ static __always_inline __u16 of_protocol(const struct abi_runtime *rt, __u8 prot
 	return proto == IPPROTO_TCP ? rt->tcp : proto == IPPROTO_UDP ? rt->udp : rt->other;
 }
 
-/* Sets s->watchers. Filters match either direction. */
+/* Sets s->watchers. Filters match either direction, and never a probe between nodes. */
 SUBPROG int watch(struct abi_trace *s)
 {
 	struct abi_runtime *rt = runtime_of();
 
-	if (!rt || !s)
+	if (!rt || !s || (!s->sport && s->dport == bpf_htons(ABI_PROBE_PORT)))
 		return 0;
 	struct abi_watch a = roles_of(rt, s->saddr, s->sport), b = roles_of(rt, s->daddr, s->dport);
 	s->watchers = ((a.from & b.to) | (b.from & a.to)) & of_protocol(rt, s->proto);
@@ -213,23 +213,6 @@ SUBPROG int report_node(ctx_t *ctx, __be32 node, __u32 vni)
 		s->vni = vni;
 	}
 	return report_out(ctx, VERDICT_NODE, config.vxlan_ifindex);
-}
-
-/* An answer to a path probe goes to all watchers. */
-SUBPROG int report_probe(__u64 token, __u32 size, __be32 node)
-{
-	struct abi_trace *s = trace_of();
-
-	if (!s)
-		return 0;
-	__builtin_memset(s, 0, sizeof(*s));
-	s->hook = HOOK_VXLAN;
-	s->netns = token;
-	s->len = size;
-	s->node = node;
-	s->watchers = 0xffff;
-	trace_send(s, VERDICT_PROBE);
-	return 0;
 }
 
 /* ---- what programs call ---- */

@@ -87,6 +87,7 @@ static int timeout_ms(const struct dp *d, int64_t now)
 {
 	int64_t at = earliest(earliest(d->host_at, d->retry_at), dp_hold_at(d));
 	at = earliest(at, dp_firewall_at(d));
+	at = earliest(at, dp_alive_at(d));
 	if (d->watchers)
 		at = earliest(at, now + EVENTS_EVERY_NS);
 	if (d->observe_again)
@@ -110,6 +111,7 @@ static int timeout_ms(const struct dp *d, int64_t now)
 
 static void run_timers(struct dp *d, int64_t now)
 {
+	dp_alive_step(d);
 	if (d->observe_again)
 		dp_observe(d);
 	if (now >= d->host_at) {
@@ -136,6 +138,7 @@ static void loop(struct dp *d)
 		                         NULL };
 	struct epoll_event ev[4];
 	bool stop = false;
+	dp_alive_open(d);
 	dp_observe(d);
 	dp_observe_ports(d);
 	d->host_at = clock_mono_ns() + HOST_EVERY_NS;
@@ -160,6 +163,8 @@ static void loop(struct dp *d)
 				continue;
 			else if (dp_hold_is(d, ev[i].data.fd))
 				dp_hold_read(d);
+			else if (dp_alive_is(d, ev[i].data.fd))
+				dp_alive_read(d);
 			else if (kern_monitor_drain(d->monitor, d->name, repaired, WIRE_PROTOCOL))
 				dp_observe(d);
 		}
@@ -262,6 +267,7 @@ static void release(struct dp *d)
 {
 	dns_server_stop(d->dns);
 	dp_hold_close(d);
+	dp_alive_close(d);
 	dp_firewall_close(d);
 	dp_wireguard_close(d);
 	MAP_FOREACH(&d->tasks, e)

@@ -208,6 +208,7 @@ struct dp {
 	struct steer *steer, *steer6; /* of the nft driver; steer6: for IPv6, NULL until a network has that */
 	struct dns_server *dns;
 	struct dp_hold *hold; /* NULL: no service has ever slept here */
+	struct dp_alive *alive;
 	struct nft *nft;
 	struct nfnl *foreign; /* reads the nftables rules of others */
 	uint32_t ruleset;     /* generation of the nftables ruleset at the last look */
@@ -227,6 +228,7 @@ struct dp {
 	struct map problems; /* plan.h */
 	struct map tasks;    /* id -> struct dp_task */
 	struct map down;     /* ids of tasks that ended here and that the manager still names */
+	struct map silent;   /* ids of nodes that do not answer probes */
 	struct map zones;    /* network id -> struct dns_zone */
 	struct VEC(struct dp_waiting) waiting;
 	struct VEC(task_id) attached; /* to be reported after the next pass */
@@ -408,6 +410,15 @@ void dp_rekey(struct dp *d);
 /* After a start: where the last daemon was. */
 void dp_rekey_adopt(struct dp *d);
 void dp_rekey_tell(struct dp *d); /* the other nodes, with the next report about the host */
+
+/* dp_alive.c: probes other nodes. dp_alive_open() follows dp_state_load(). */
+void dp_alive_open(struct dp *d);
+void dp_alive_close(struct dp *d);
+bool dp_alive_is(const struct dp *d, int fd);
+void dp_alive_read(struct dp *d);
+int64_t dp_alive_at(const struct dp *d); /* when dp_alive_step() has work */
+void dp_alive_step(struct dp *d);
+void dp_alive_stats(const struct dp *d, struct dp_stats *out);
 
 /* dp_stats.c */
 void dp_do_stats(struct dp *d);

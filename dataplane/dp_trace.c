@@ -194,9 +194,7 @@ static void set_event(const struct dp *d, struct dp_event *e, const struct dp_pa
 		                .encrypted = dp_is_encrypted(s->vni) && strcmp(s->reason, "clear") != 0,
 		                .length = s->length,
 		                .ttl = s->ttl,
-		                .watchers = s->watchers,
-		                .mono_ns = s->mono_ns,
-		                .token = s->netns };
+		                .watchers = s->watchers };
 	if (streq(e->new_from, e->from))
 		str_set(&e->new_from, "");
 	if (streq(e->new_to, e->to))

@@ -71,6 +71,15 @@ static const struct sch_field port_fields[] = {
 };
 static SCHEMA(dp_port_stats_schema, dp_port_stats, port_fields);
 #undef T
+#define T struct dp_peer_stats
+static const struct sch_field peer_fields[] = {
+	SF(1, ID, "NodeID", node, SCH_ALWAYS),
+	SF(2, STR, "Hostname", hostname, SCH_ALWAYS),
+	SF(3, BOOL, "Silent", silent, SCH_ALWAYS),
+	SF(4, U64, "RoundTripNanoseconds", rtt_ns, SCH_ALWAYS),
+};
+static SCHEMA(dp_peer_stats_schema, dp_peer_stats, peer_fields);
+#undef T
 #define T struct dp_stats
 static const struct sch_field stats_fields[] = {
 	SF(1, TIME, "Time", time, SCH_ALWAYS),
@@ -88,6 +97,7 @@ static const struct sch_field stats_fields[] = {
 	SF_LIST(12, "DNS", dns, &dp_count_schema, SCH_ALWAYS),
 	SF_LIST(14, "Ports", ports, &dp_port_stats_schema, SCH_ALWAYS),
 	SF_LIST(13, "Tables", tables, &dp_table_stats_schema, SCH_ALWAYS),
+	SF_LIST(17, "Peers", peers, &dp_peer_stats_schema, 0),
 };
 SCHEMA(dp_stats_schema, dp_stats, stats_fields);
 #undef T
@@ -213,6 +223,15 @@ static void tables(struct buf *b, const struct dp_stats *s)
 		prom_u64(b, "mesh_table_evicted_total", s->tables.v[i].evicted, "table", s->tables.v[i].name, PROM_END);
 }
 
+static void peers(struct buf *b, const struct dp_stats *s)
+{
+	prom_family(b, "mesh_peer_silent", "gauge",
+	            "1 while a node that has tasks does not answer this node's probes.");
+	for (size_t i = 0; i < s->peers.n; i++)
+		prom_u64(b, "mesh_peer_silent", s->peers.v[i].silent, "peer", s->peers.v[i].node.s, "hostname",
+		         s->peers.v[i].hostname, PROM_END);
+}
+
 void dp_stats_prom(const struct dp_stats *s, struct buf *out)
 {
 	CLEAN_FREE char *driver = xstrndup(s->driver ? s->driver : "", strcspn(s->driver ? s->driver : "", ":"));
@@ -230,6 +249,8 @@ void dp_stats_prom(const struct dp_stats *s, struct buf *out)
 		single(out, name, "counter", s->dns.v[i].text, s->dns.v[i].n);
 	}
 	services(out, s);
+	if (s->peers.n)
+		peers(out, s);
 	if (s->drops.n)
 		prom_family(out, "mesh_dropped_packets_total", "counter", "Packets dropped by the data plane.");
 	for (size_t i = 0; i < s->drops.n; i++)

@@ -51,6 +51,13 @@ struct dp_table_stats {
 	uint64_t used, max;
 	uint64_t evicted; /* forgotten to make room, of tables that do that */
 };
+/* A node that this one probes. */
+struct dp_peer_stats {
+	node_id node;
+	char *hostname;
+	bool silent;
+	uint64_t rtt_ns; /* 0: it has never answered */
+};
 struct dp_stats {
 	int64_t time;    /* ns since 1970 */
 	char *driver;    /* "ebpf", "nft: why" */
@@ -63,6 +70,7 @@ struct dp_stats {
 	SCH_LIST(struct dp_count) events;
 	SCH_LIST(struct dp_count) dns;
 	SCH_LIST(struct dp_table_stats) tables;
+	SCH_LIST(struct dp_peer_stats) peers;
 };
 extern const struct schema dp_stats_schema;
 /* Prometheus text of s, appended. */

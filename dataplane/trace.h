@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "base/map.h"
+#include "dataplane/alive/probe.h"
 #include "dataplane/state/state.h"
 
 #define DP_WATCHERS_MAX 16
@@ -25,11 +26,6 @@ struct dp_filter {
 };
 void dp_filter_fini(struct dp_filter *f);
 
-/* Path probes. The answer is an event with verdict "probe", the token, and the size as length. */
-#define DP_PROBE_MIN 128
-#define DP_PROBE_MAX 9216
-/* What to send to a node's tunnel port, as UDP: size is that of the whole packet. Appends 28 bytes less, over IPv6 48. */
-void dp_probe_put(struct buf *out, unsigned size, bool v6, uint64_t token);
 /* "10.0.0.1", "10.0.0.1:80". MESH_E_INVALID. */
 int dp_place_parse(const char *text, struct dp_place *out) MESH_MUST_CHECK;
 
@@ -60,8 +56,7 @@ struct dp_event {
 	bool encrypted; /* between the two nodes */
 	uint64_t lost;  /* verdict "lost": how many events were lost; reason says where */
 	struct str_list notes;
-	uint32_t watchers; /* not in JSON, as are these: */
-	uint64_t mono_ns, token;
+	uint32_t watchers; /* not in JSON */
 };
 struct dp_events {
 	SCH_LIST(struct dp_event) list;
@@ -69,3 +64,5 @@ struct dp_events {
 extern const struct schema dp_event_schema, dp_events_schema;
 /* Makes e, which is zeroed, report n lost events. reason: one word for where they were lost; text: a sentence. */
 void dp_event_set_lost(struct dp_event *e, uint64_t n, const char *reason, const char *text);
+struct dp;
+int dp_prober_open(const struct dp *d, struct prober **out, struct mesh_err *err) MESH_MUST_CHECK;

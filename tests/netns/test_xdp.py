@@ -81,7 +81,7 @@ def test_served_through_a_node_without_the_task(lab):
 
     def by_xdp_alone():  # every packet of a client and every answer, except one in 65536
         e = events(lab, 1)
-        return e["ingress"] + e["decap"] - 1 <= e["xdp"] <= e["ingress"] + e["decap"]
+        return e["ingress"] + e["decap"] - e["probe"] - 1 <= e["xdp"] <= e["ingress"] + e["decap"]
     wait_for(by_xdp_alone, 10, "figures of one moment")
     # The task's own node leaves packets to tc, as XDP cannot deliver them there.
     before = by_xdp(lab, 2)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * "meshctl doctor" on one node: checks this host, connects to managers' control ports, and finds the largest packet
- * that passes the tunnel port to each node, whose program answers probes (dataplane/probe.c).
+ * that passes the tunnel port to each node, whose kernel answers probes (dataplane/alive/probe.h).
  */
 #include <errno.h>
 #include <dirent.h>
@@ -47,6 +47,7 @@ struct way {
 	struct doctor *d;
 	size_t peer; /* index in the report */
 	struct sockaddr_storage tunnel;
+	struct ip_addr addr; /* the same without the port */
 	struct ip_addr name; /* of the node in the tunnels (base/net/underlay.h) */
 	struct mtu_search search;
 	uint64_t token, second;     /* tokens of the probe and of the one after it, 0 = none */
@@ -67,7 +68,8 @@ struct doctor {
 	char *self;                     /* this node's address in the tunnels */
 	struct sockaddr_storage source; /* the same */
 	struct str_list clients;        /* the arguments "client=" */
-	int fd, watcher;
+	struct prober *prober;          /* NULL: there is no data plane */
+	uv_poll_t answers;
 	unsigned ticks;
 	int64_t began;
 	int handles;
@@ -118,7 +120,7 @@ static void release(struct doctor *d)
 
 static void on_closed(uv_handle_t *h)
 {
-	release(h->type == UV_TIMER ? h->data : ((struct dial *)h->data)->w->d);
+	release(h->type != UV_TCP ? h->data : ((struct dial *)h->data)->w->d);
 }
 
 static void close_dial(struct dial *t)
@@ -134,10 +136,9 @@ static void stop(struct doctor *d)
 	d->over = true;
 	if (d->nft)
 		child_cancel(d->nft);
-	if (d->watcher >= 0)
-		network_unwatch(d->m->network, d->watcher);
-	if (d->fd >= 0)
-		close(d->fd);
+	if (d->prober)
+		uv_close((uv_handle_t *)&d->answers, on_closed);
+	prober_close(TAKE(d->prober));
 	uv_close((uv_handle_t *)&d->timer, on_closed);
 	for (size_t i = 0; i < d->ways.len; i++) {
 		close_dial(&d->ways.data[i]->control);
@@ -171,7 +172,7 @@ static unsigned route_mtu(const struct way *w)
 	    connect(fd, (const struct sockaddr *)&w->tunnel, sizeof(w->tunnel)) ||
 	    getsockopt(fd, v6 ? IPPROTO_IPV6 : IPPROTO_IP, v6 ? IPV6_MTU : IP_MTU, &mtu, &len))
 		mtu = (int)w->d->report.mtu;
-	return mtu > DP_PROBE_MAX ? DP_PROBE_MAX : (unsigned)mtu;
+	return mtu > PROBE_SIZE_MAX ? PROBE_SIZE_MAX : (unsigned)mtu;
 }
 
 static void finish_way(struct way *w)
@@ -203,11 +204,7 @@ static void result(struct way *w, bool passed)
 static uint64_t put_probe(struct way *w, unsigned size)
 {
 	uint64_t token = mesh_rng_next(&w->d->m->rng) | 1;
-	struct buf b = { 0 };
-	dp_probe_put(&b, size, w->tunnel.ss_family == AF_INET6, token);
-	ssize_t n = sendto(w->d->fd, b.data, b.len, 0, (struct sockaddr *)&w->tunnel, sizeof(w->tunnel));
-	buf_fini(&b);
-	return n < 0 && errno == EMSGSIZE ? 0 : token;
+	return prober_send(w->d->prober, &w->addr, size, token) == -EMSGSIZE ? 0 : token;
 }
 
 static void send_probe(struct way *w)
@@ -226,26 +223,33 @@ static bool is_lost(const struct way *w, int64_t now)
 	return w->second_at ? now - w->second_at > AFTER_NS : now - w->sent_at > patience;
 }
 
-static void on_event(void *arg, const struct dp_event *e, const struct mesh_err *err)
+static void take_answer(struct doctor *d, uint64_t token)
 {
-	struct doctor *d = arg;
-	struct str_list *strangers = &d->report.strangers;
-	if (!err && streq(e->reason, "unknown_node") && e->vni == PROBE_VNI && e->peer &&
-	    strangers->n < STRANGERS_MAX && !strs_has(strangers, e->peer))
-		strs_add(strangers, e->peer);
-	for (size_t i = 0; !err && i < d->ways.len; i++) {
+	for (size_t i = 0; i < d->ways.len; i++) {
 		struct way *w = d->ways.data[i];
-		if (!w->token || !streq(e->verdict, "probe"))
+		if (!w->token)
 			continue;
-		if (w->second == e->token && !w->second_at)
+		if (w->second == token && !w->second_at)
 			w->second_at = clock_mono_ns();
-		if (w->token != e->token)
+		if (w->token != token)
 			continue;
-		uint64_t rtt = e->mono_ns > (uint64_t)w->sent_at ? e->mono_ns - (uint64_t)w->sent_at : 0;
+		uint64_t rtt = (uint64_t)(clock_mono_ns() - w->sent_at);
 		struct doctor_peer *p = peer_of(w);
 		p->rtt_ns = p->rtt_ns && p->rtt_ns < rtt ? p->rtt_ns : rtt;
 		result(w, true);
 	}
+}
+
+static void read_answers(struct doctor *d)
+{
+	for (uint64_t token; d->prober && prober_read(d->prober, &token);)
+		take_answer(d, token);
+}
+
+static void on_answers(uv_poll_t *h, int status, int events)
+{
+	(void)status, (void)events; /* after an error, on_tick() still reads */
+	read_answers(h->data);
 }
 
 /* Writes text and port to out; false if text is no IP address. */
@@ -305,6 +309,7 @@ static void on_tick(uv_timer_t *t)
 	struct doctor *d = t->data;
 	int64_t now = clock_mono_ns();
 	bool silent = false;
+	read_answers(d);
 	for (size_t i = 0; i < d->ways.len; i++) {
 		tick_way(d->ways.data[i], now);
 		silent |= is_silent(peer_of(d->ways.data[i]));
@@ -492,13 +497,13 @@ static bool talks_to(const struct meshd *m, const char *node)
 	return manager && streq(manager, node);
 }
 
-static void add_way(struct doctor *d, const char *arg, bool can_probe)
+static void add_way(struct doctor *d, const char *arg)
 {
 	char id[MESH_ID_LEN + 1], addr[64], driver[16], manager[80];
 	struct way *w = XNEW(struct way);
 	w->d = d;
 	if (sscanf(arg, "peer=%25s %63s %15s %79s", id, addr, driver, manager) != 4 || streq(id, d->m->st.node.s) ||
-	    underlay_parse(addr, &w->name, NULL) ||
+	    underlay_parse(addr, &w->name, &w->addr) ||
 	    !place_of(addr, d->m->st.data_path_port ? d->m->st.data_path_port : MESH_VXLAN_PORT, &w->tunnel)) {
 		free(w);
 		return;
@@ -508,8 +513,8 @@ static void add_way(struct doctor *d, const char *arg, bool can_probe)
 	w->peer = d->report.peers.n - 1;
 	vec_push(&d->ways, w);
 	w->search.done = true;
-	if (!can_probe || !streq(driver, "ebpf"))
-		str_set(&p->tunnel, "the tunnel was not tried: both nodes must run the ebpf driver to answer probes");
+	if (!d->prober || !(streq(driver, "ebpf") || streq(driver, "nft")))
+		str_set(&p->tunnel, "the tunnel was not tried: one of the two nodes has no data plane");
 	else
 		w->search.done = false;
 	if (talks_to(d->m, id))
@@ -519,17 +524,17 @@ static void add_way(struct doctor *d, const char *arg, bool can_probe)
 	try_port(w, &w->images, addr, MESH_NODE_PORT);
 }
 
-static int open_probes(struct doctor *d, const struct sockaddr_storage *self)
+static void open_probes(struct doctor *d)
 {
-	struct dp_filter drops = { .drops = true };
-	bool v6 = self->ss_family == AF_INET6;
-	int probe = v6 ? IPV6_PMTUDISC_PROBE : IP_PMTUDISC_PROBE;
-	d->watcher = network_watch(d->m->network, &drops, on_event, d, NULL);
-	d->fd = socket(self->ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	return d->watcher < 0 || d->fd < 0 ||
-	       setsockopt(d->fd, v6 ? IPPROTO_IPV6 : IPPROTO_IP, v6 ? IPV6_MTU_DISCOVER : IP_MTU_DISCOVER, &probe,
-	                  sizeof(probe)) ||
-	       bind(d->fd, (const struct sockaddr *)self, sizeof(*self));
+	if (network_prober_open(d->m->network, &d->prober))
+		return;
+	if (uv_poll_init(d->m->loop, &d->answers, prober_fd(d->prober))) {
+		prober_close(TAKE(d->prober));
+		return;
+	}
+	d->handles++;
+	d->answers.data = d;
+	(void)uv_poll_start(&d->answers, UV_READABLE, on_answers); /* without it, on_tick() reads */
 }
 
 struct doctor *doctor_run(struct meshd *m, const struct str_list *args, doctor_done done, void *arg)
@@ -538,22 +543,22 @@ struct doctor *doctor_run(struct meshd *m, const struct str_list *args, doctor_d
 	char own[64];
 	const char *self = state_data_path(&m->st) ? state_on_link(&m->st, state_data_path(&m->st), own) : NULL;
 	struct sockaddr_storage sa;
-	*d = (struct doctor){ .m = m, .fd = -1, .watcher = -1, .began = clock_mono_ns(), .done = done, .arg = arg };
+	*d = (struct doctor){ .m = m, .began = clock_mono_ns(), .done = done, .arg = arg };
 	d->handles = 1;
 	(void)uv_timer_init(m->loop, &d->timer); /* cannot fail */
 	d->timer.data = d;
-	bool can_probe = place_of(self ? self : "", 0, &sa) && strncmp(network_driver(m->network), "ebpf", 4) == 0 &&
-	                 open_probes(d, &sa) == 0;
+	if (place_of(self ? self : "", 0, &sa))
+		open_probes(d);
 	for (size_t i = 0; i < args->n; i++)
 		if (strncmp(args->v[i], "client=", 7) == 0)
 			strs_add(&d->clients, args->v[i]);
 		else
-			add_way(d, args->v[i], can_probe);
+			add_way(d, args->v[i]);
 	look_at_self(d, self ? self : "", &sa);
 	look_at_secrets(d, true);
 	for (size_t i = 0; i < d->ways.len; i++)
 		if (!d->ways.data[i]->search.done)
-			mtu_begin(&d->ways.data[i]->search, DP_PROBE_MIN, route_mtu(d->ways.data[i]));
+			mtu_begin(&d->ways.data[i]->search, PROBE_SIZE_MIN, route_mtu(d->ways.data[i]));
 	(void)uv_timer_start(&d->timer, on_tick, TICK_MS, TICK_MS);
 	return d;
 }

@@ -31,6 +31,8 @@ void network_adopted(struct network *n);
 const char *network_driver(const struct network *n);
 /* Is the port published by a service, or open in a process of the host? Writes which into who. */
 bool network_port_taken(const struct network *n, int protocol, uint32_t port, char who[96]);
+/* Fails while the data plane is not open. */
+int network_prober_open(const struct network *n, struct prober **out) MESH_MUST_CHECK;
 /* False: the data plane is not open. */
 bool network_machine(const struct network *n, struct dp_machine *out);
 /* Adds the host's addresses, subnets and listening ports, and the driver. */

@@ -586,6 +586,11 @@ const char *network_driver(const struct network *n)
 	return n->driver;
 }
 
+int network_prober_open(const struct network *n, struct prober **out)
+{
+	return n->open ? dp_prober_open(n->dp, out, NULL) : -ENODEV;
+}
+
 bool network_machine(const struct network *n, struct dp_machine *out)
 {
 	if (n->open)

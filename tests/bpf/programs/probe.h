@@ -12,7 +12,7 @@ enum { PROBE_MIN = ABI_PROBE_OFF + sizeof(struct abi_probe), PROBE_SIZE = PROBE_
 static size_t build_probe(uint8_t *f, const struct abi_probe *p, size_t size)
 {
 	static const struct pk carrier = {
-		.smac = O2_MAC, .dmac = O1_MAC, .src = "127.0.0.1", .dst = "127.0.0.1", .dport = 9, .proto = UDP
+		.smac = O2_MAC, .dmac = REPLY_MAC, .src = "252.31.9.1", .dst = "252.31.9.1", .dport = 9, .proto = UDP
 	};
 
 	(void)build(&carrier, f);
@@ -26,27 +26,32 @@ struct probe_case {
 	struct abi_probe p;
 	const char *from;
 	size_t size;
-	int verdict, drop, events;
+	bool returned;
+	int drop, events;
+	bool by_nft; /* it comes as an answer on the ingress network */
 };
 
 static void run_probe(const struct probe_case *c)
 {
 	_Alignas(8) uint8_t in_mem[2 + 256], out_mem[2 + 512];
 	uint8_t *f = in_mem + 2, *out = out_mem + 2;
-	struct row r = { c->name, PROG_VXLAN, VX, .vni = ABI_PROBE_VNI, .from = c->from };
+	uint32_t vni = c->by_nft ? INGRESS_VNI : ABI_PROBE_VNI;
+	/* Answers go to the VXLAN device, unless they came by it. */
+	int verdict = c->returned || (own_tunnel && !c->drop) ? TC_ACT_REDIRECT : TC_ACT_SHOT;
+	struct row r = { c->name, PROG_VXLAN, VX, .vni = vni, .from = c->from };
 	uint64_t dropped = counter(e->drops_fd, DROP_MALFORMED) + counter(e->drops_fd, DROP_UNKNOWN_NODE);
 	uint64_t seen = counters_events(e).n[EVENT_PROBE], sent = counters_events(e).n[EVENT_ENCAP];
 	size_t len, n = build_probe(f, &c->p, c->size);
 
 	print_message("  %s\n", c->name);
 	if (own_tunnel)
-		n = wrap(f, n, c->from, N1, ABI_PROBE_VNI, up0_mac);
-	assert_int_equal(run_tc(&r, own_tunnel ? PROG_UPLINK : PROG_VXLAN, f, n, out, &len), c->verdict);
+		n = wrap(f, n, c->from, N1, vni, up0_mac);
+	assert_int_equal(run_tc(&r, own_tunnel ? PROG_UPLINK : PROG_VXLAN, f, n, out, &len), verdict);
 	assert_int_equal(counter(e->drops_fd, DROP_MALFORMED) + counter(e->drops_fd, DROP_UNKNOWN_NODE) - dropped,
 	                 c->drop);
 	assert_int_equal(counters_events(e).n[EVENT_PROBE] - seen, c->events);
-	assert_int_equal(counters_events(e).n[EVENT_ENCAP] - sent, own_tunnel && c->verdict == TC_ACT_REDIRECT);
-	if (c->verdict != TC_ACT_REDIRECT)
+	assert_int_equal(counters_events(e).n[EVENT_ENCAP] - sent, own_tunnel && c->returned);
+	if (!c->returned)
 		return;
 	if (own_tunnel)
 		unwrap(out, &len, N1, N2);
@@ -67,12 +72,13 @@ static void probes(void **state)
 		.magic = ABI_PROBE_MAGIC, .size = PROBE_SIZE, .token = 7, .answer = 1                                  \
 	}
 	static const struct probe_case cases[] = {
-		{ "a question is answered", QUESTION, N2, PROBE_SIZE, TC_ACT_REDIRECT, 0, 1 },
-		{ "also the shortest", QUESTION, N2, PROBE_MIN, TC_ACT_REDIRECT, 0, 1 },
-		{ "an answer ends here, and is no drop", REPLY, N2, PROBE_MIN, TC_ACT_SHOT, 0, 1 },
-		{ "cut short", QUESTION, N2, PROBE_MIN - 1, TC_ACT_SHOT, 1, 0 },
-		{ "something else", { .magic = 7 }, N2, PROBE_SIZE, TC_ACT_SHOT, 1, 0 },
-		{ "of a stranger", QUESTION, "172.31.9.66", PROBE_SIZE, TC_ACT_SHOT, 1, 0 },
+		{ "a question is answered", QUESTION, N2, PROBE_SIZE, true, 0, 1 },
+		{ "also the shortest", QUESTION, N2, PROBE_MIN, true, 0, 1 },
+		{ "an answer ends here, and is no drop", REPLY, N2, PROBE_MIN, false, 0, 1 },
+		{ "nor is one that the nft driver returned", QUESTION, N2, PROBE_SIZE, false, 0, 1, true },
+		{ "cut short", QUESTION, N2, PROBE_MIN - 1, false, 1, 0 },
+		{ "something else", { .magic = 7 }, N2, PROBE_SIZE, false, 1, 0 },
+		{ "of a stranger", QUESTION, "172.31.9.66", PROBE_SIZE, false, 1, 0 },
 	};
 
 	(void)state;

@@ -3,6 +3,7 @@
 #include <netinet/in.h>
 #include <stdio.h>
 
+#include "dataplane/alive/names.h"
 #include "dataplane/plan/plan.h"
 #include "tests/support/ip.h"
 #include "tests/support/test.h"
@@ -87,7 +88,7 @@ static struct dp_delta *base_state(void)
 
 struct world {
 	struct desired desired;
-	struct map down;
+	struct map down, silent;
 	struct plan_table have;
 	struct map problems;
 	bool scoped; /* passes look only at changes */
@@ -116,6 +117,7 @@ static void want_of(struct world *w, struct plan *plan)
 		              .host_ports = w->host_ports,
 		              .n_host_ports = w->n_host_ports,
 		              .down = &w->down,
+		              .silent = &w->silent,
 		              .local = { .subnet = ip_of("172.18.0.0"), .gateway = ip_of("172.18.0.1"), .prefix = 16 },
 		              .taken = taken,
 		              .arg = w,
@@ -160,6 +162,7 @@ static void world_fini(struct world *w)
 	vec_fini(&w->log);
 	desired_fini(&w->desired);
 	map_fini(&w->down);
+	map_fini(&w->silent);
 	plan_table_fini(&w->have);
 	MAP_FOREACH(&w->problems, e)
 		free(e->value);
@@ -395,6 +398,43 @@ static void test_local(void **state)
 	EXPECT_WEIGHT(&w, "10.0.1.6", 1, false);
 	set_local(&w, 4, DP_LOCAL_REQUIRE, DP_DRAINING);
 	EXPECT_WEIGHT(&w, "10.0.1.6", 1, true);
+	world_fini(&w);
+}
+
+static void set_silent(struct world *w, const char *node, bool silent)
+{
+	node_id id;
+	mesh_id_set(id.s, node);
+	(void)(silent ? map_put(&w->silent, node, w) : map_del(&w->silent, node));
+	desired_touch_node(&w->desired, &id);
+	pass(w);
+}
+
+/* The state of t2, which runs on n2, in the driver's tables and for names. */
+static void expect_t2(const struct world *w, int state)
+{
+	const struct dp_endpoint *both[] = { map_get(&w->desired.endpoints, "t1/blue"),
+		                             map_get(&w->desired.endpoints, "t2/blue") };
+	CLEAN_FREE struct dp_endpoint *copies = names_avoid(&w->silent, both, ARRAY_SIZE(both));
+	assert_int_equal(both[1]->state, state);
+	assert_int_equal(service_item(w)->backends.data[1].state, state);
+}
+
+static void test_silent_nodes(void **state)
+{
+	(void)state;
+	struct world w = { .scoped = true };
+	desired_apply(&w.desired, base_state());
+	pass(&w);
+	set_silent(&w, "n2", true);
+	assert_int_equal(w.log.len, 1); /* the service; the endpoint stays for open flows */
+	expect_t2(&w, DP_DRAINING);
+	set_local(&w, 2, DP_LOCAL_OFF, DP_STARTING); /* nobody else serves */
+	expect_t2(&w, DP_SERVING);
+	set_local(&w, 3, DP_LOCAL_OFF, DP_SERVING);
+	expect_t2(&w, DP_DRAINING);
+	set_silent(&w, "n2", false);
+	expect_t2(&w, DP_SERVING);
 	world_fini(&w);
 }
 
@@ -755,6 +795,7 @@ int main(void)
 		cmocka_unit_test(test_states_and_weights),
 		cmocka_unit_test(test_split),
 		cmocka_unit_test(test_local),
+		cmocka_unit_test(test_silent_nodes),
 		cmocka_unit_test(test_ranges),
 		cmocka_unit_test(test_dead_task_is_out_before_the_manager_knows),
 		cmocka_unit_test(test_host_ports),

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The bytes of a probe. Programs know it by its VNI. The nft driver needs no rule to return it: the inner packet looks
+ * like an answer to a client, and the route to its destination is the tunnel back to the prober.
+ */
+#include <arpa/inet.h>
+#include <assert.h>
+#include <linux/if_ether.h>
+#include <netinet/ip.h>
+#include <netinet/udp.h>
+
+#include "base/net/underlay.h"
+#include "bpf/abi.h"
+#include "dataplane/alive/probe.h"
+#include "dataplane/nft/rules.h"
+
+/* IP and UDP headers, which the kernel adds. */
+#define OUTER 28
+#define OUTER6 48
+#define VXLAN 8
+#define TTL 2 /* the nft driver has a chain for such packets, which ordinary ones do not pass */
+
+static uint16_t sum16(const void *p, size_t n)
+{
+	const uint8_t *b = p;
+	uint32_t sum = 0;
+	for (size_t i = 0; i + 1 < n; i += 2)
+		sum += (uint32_t)b[i] << 8 | b[i + 1];
+	while (sum >> 16)
+		sum = (sum & 0xffff) + (sum >> 16);
+	return htons((uint16_t)~sum);
+}
+
+static uint32_t way_back(const struct ip_addr *self)
+{
+	uint32_t addr;
+	struct ip_addr alias = rules_node_alias(self, false);
+	memcpy(&addr, alias.b + 12, sizeof(addr));
+	return addr;
+}
+
+void probe_put(struct buf *out, const struct ip_addr *self, unsigned size, uint64_t token)
+{
+	static const uint8_t vxlan[VXLAN] = { 0x08, 0, 0, 0, 0, 0, ABI_PROBE_VNI, 0 };
+	const struct ethhdr eth = { { 0x02, 0x50, 0, 0, 0, 1 }, { 0x02, 0x50, 0, 0, 0, 3 }, htons(ETH_P_IP) };
+	assert(size >= PROBE_SIZE_MIN && size <= PROBE_SIZE_MAX);
+	unsigned payload = size - (underlay_is_name(self) ? OUTER6 : OUTER), inner = payload - VXLAN - ETH_HLEN;
+	struct iphdr ip = { .version = 4,
+		            .ihl = 5,
+		            .tot_len = htons((uint16_t)inner),
+		            .ttl = TTL,
+		            .protocol = IPPROTO_UDP,
+		            .saddr = way_back(self),
+		            .daddr = way_back(self) };
+	struct udphdr udp = { .dest = htons(ABI_PROBE_PORT), .len = htons((uint16_t)(inner - sizeof(ip))) };
+	struct abi_probe probe = { .magic = ABI_PROBE_MAGIC, .size = size, .token = token };
+	uint8_t *frame = buf_reserve(out, payload), *end = frame + payload;
+	ip.check = sum16(&ip, sizeof(ip));
+	memset(frame, 0, payload);
+	memcpy(frame, vxlan, sizeof(vxlan));
+	frame += VXLAN;
+	memcpy(frame, &eth, sizeof(eth));
+	memcpy(frame + ETH_HLEN, &ip, sizeof(ip));
+	memcpy(frame + ETH_HLEN + sizeof(ip), &udp, sizeof(udp));
+	memcpy(frame + ABI_PROBE_OFF, &probe, sizeof(probe));
+	assert(frame + ABI_PROBE_OFF + sizeof(probe) <= end);
+	out->len += payload;
+}
+
+bool probe_parse(const uint8_t *frame, size_t len, const struct ip_addr *self, uint64_t *token)
+{
+	struct iphdr ip;
+	struct abi_probe probe;
+	if (len < ABI_PROBE_OFF + sizeof(probe))
+		return false;
+	memcpy(&ip, frame + ETH_HLEN, sizeof(ip));
+	memcpy(&probe, frame + ABI_PROBE_OFF, sizeof(probe));
+	*token = probe.token;
+	return probe.magic == ABI_PROBE_MAGIC && ip.daddr == way_back(self);
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   sends probes (bpf/abi.h, struct abi_probe) to the tunnel port of other nodes, and reads what their kernels return.
+ * Owner:  a struct prober is two sockets: one of UDP that sends, and a packet socket that reads answers at the VXLAN
+ *         device, in front of both drivers and of the machine's firewall.
+ * Thread: one at a time. Only closing blocks, for some milliseconds.
+ */
+#pragma once
+
+#include "base/buf.h"
+#include "base/net/ip_addr.h"
+
+/* Sizes are those of the whole packet, outer headers included. */
+#define PROBE_SIZE_MIN 128
+#define PROBE_SIZE_MAX 9216
+
+/* Appends the UDP payload of a probe of the node self (its name, base/net/underlay.h). Pure. */
+void probe_put(struct buf *out, const struct ip_addr *self, unsigned size, uint64_t token);
+/* Is this Ethernet frame a probe of self that has come back? Pure. */
+bool probe_parse(const uint8_t *frame, size_t len, const struct ip_addr *self, uint64_t *token);
+
+struct prober_config {
+	struct ip_addr source; /* the address of this machine from which tunnels leave */
+	struct ip_addr self;
+	uint16_t port;
+	int vxlan_ifindex;
+	bool by_stack; /* the other node's programs leave the probes to its firewall and its VXLAN device */
+};
+struct prober;
+int prober_open(const struct prober_config *c, struct prober **out, struct mesh_err *err) MESH_MUST_CHECK;
+void prober_close(struct prober *p); /* NULL is fine */
+/* Readable when there are answers, also to other probers of this node. */
+int prober_fd(const struct prober *p);
+/* 0 or -errno. The packet is never fragmented here: -EMSGSIZE. */
+int prober_send(struct prober *p, const struct ip_addr *node, unsigned size, uint64_t token) MESH_MUST_CHECK;
+/* The token of the next answer. False: there is none. */
+bool prober_read(struct prober *p, uint64_t *token);
