@@ -73,7 +73,7 @@ struct agent_ops {
 	 * Nullable. Is a port of this machine in use by something other than a container: a published port of a
 	 * service, or a program that listens? who: its name.
 	 */
-	bool (*port_taken)(void *arg, int protocol, uint32_t port, char who[96]);
+	bool (*port_taken)(void *arg, const struct md_port *p, char who[96]);
 	/* Nullable. The address by which this node's own containers reach the machine: "host-gateway". */
 	void (*address)(void *arg, char addr[64]);
 	/* Sends a request about an address lease to the managers. Copies t. Calls cb once, possibly before it returns. */

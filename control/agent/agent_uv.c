@@ -280,7 +280,8 @@ void agent_describe(struct agent *a, struct md_node_description *out)
 			struct md_host_port *h = LIST_ADD(&out->host_ports);
 			*h = (struct md_host_port){ .port = p->published,
 				                    .protocol = p->protocol ? p->protocol : MD_PROTO_TCP,
-				                    .process = xasprintf("container '%.60s'", t->name) };
+				                    .process = xasprintf("container '%.60s'", t->name),
+				                    .address = xstrdup(p->host_ip) };
 		}
 	}
 }

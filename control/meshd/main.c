@@ -92,9 +92,9 @@ static void agent_network(void *arg, struct dp_delta *d)
 	network_local(((struct meshd *)arg)->network, d);
 }
 
-static bool agent_port_taken(void *arg, int protocol, uint32_t port, char who[96])
+static bool agent_port_taken(void *arg, const struct md_port *p, char who[96])
 {
-	return network_port_taken(((struct meshd *)arg)->network, protocol, port, who);
+	return network_port_taken(((struct meshd *)arg)->network, p, who);
 }
 
 static void agent_address(void *arg, char addr[64])

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "control/model/cron.h"
 #include "control/model/pod.h"
+#include "control/model/publish.h"
 #include "dataplane/state/state.h"
 
 #define AFFINITY_MAX_S (30 * 24 * 3600)
@@ -103,6 +104,13 @@ static int on_address(const char *label, const char *part, struct md_labels *t, 
 static int on_addresses(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	return each_part(label, value, t, on_address, err);
+}
+
+static int on_ports(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+{
+	(void)label;
+	(void)t;
+	return md_bound_ports_check(value, err);
 }
 
 static int on_share(const char *label, const char *part, struct md_labels *t, struct mesh_err *err)
@@ -355,7 +363,8 @@ static const struct {
 	{ "mesh.publish.return", on_return },
 	{ "mesh.publish.local", on_local },
 	{ "mesh.publish.sources", on_sources },
-	{ "mesh.publish.addresses", on_addresses },
+	{ MD_LABEL_ADDRESSES, on_addresses },
+	{ MD_LABEL_PORTS, on_ports },
 	{ "mesh.affinity", on_affinity },
 	{ "mesh.affinity.timeout", on_timeout },
 	{ MD_LABEL_SPLIT, on_split },

@@ -115,6 +115,7 @@ FIELDS(md_host_port){
 	SF(1, U16, "Port", port, 0),
 	SF_ENUM(2, "Protocol", protocol, &md_protocol_names, 0),
 	SF(3, STR, "Process", process, 0),
+	SF(4, STR, "Address", address, 0),
 };
 DONE(md_host_port);
 #undef T

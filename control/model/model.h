@@ -131,6 +131,7 @@ struct md_host_port {
 	uint16_t port;
 	int protocol;  /* enum md_protocol */
 	char *process; /* its name if known, may be NULL */
+	char *address; /* the only one on which a container has it; NULL: any */
 };
 struct md_node_description {
 	char *hostname;

@@ -7,6 +7,7 @@
 #include "control/agent/core/agent_state.h"
 #include "control/agent/standalone/leases.h"
 #include "control/model/ipam.h"
+#include "control/model/publish.h"
 
 /* ---- ports ---- */
 
@@ -26,29 +27,33 @@ static int port_refused(const struct md_task *t, const struct md_port *p, const 
 		*who ? " to " : "", who);
 }
 
-/* The data plane identifies a published port by its number, whatever host address it is on. */
-static bool publishes(const struct md_endpoint_spec *e, const struct md_port *p)
+/* Has another port of e the number of p, on one of its addresses? */
+static bool publishes(const struct md_endpoint_spec *e, const struct md_port *p, bool own)
 {
-	for (size_t i = 0; i < e->ports.n; i++)
-		if (&e->ports.v[i] != p && e->ports.v[i].published == p->published &&
-		    e->ports.v[i].protocol == p->protocol)
+	for (size_t i = 0; i < e->ports.n; i++) {
+		struct md_port *o = &e->ports.v[i];
+		const struct str_list at = { .v = &o->host_ip, .n = o->host_ip != NULL };
+		/* Within one container, a number leads to one target. */
+		if (o != p && o->published == p->published && o->protocol == p->protocol &&
+		    (own || md_port_meets(NULL, p, &at)))
 			return true;
+	}
 	return false;
 }
 
 /* who: "" if a container has the port. */
 static bool port_in_use(const struct agent *a, const struct md_task *t, const struct md_port *p, char who[96])
 {
-	if (p->published && a->ops->port_taken && a->ops->port_taken(a->arg, p->protocol, p->published, who))
+	if (p->published && a->ops->port_taken && a->ops->port_taken(a->arg, p, who))
 		return true;
 	*who = '\0';
 	MAP_FOREACH(&a->tasks, e) {
 		const struct atask *o = e->value;
 		bool holds = atask_holds(o) || tk_has_shim(&o->sm);
-		if (holds && !streq(e->key, t->meta.id) && publishes(&o->rec.task.endpoint, p))
+		if (holds && !streq(e->key, t->meta.id) && publishes(&o->rec.task.endpoint, p, false))
 			return true;
 	}
-	return p->name && publishes(&t->endpoint, p);
+	return p->name && publishes(&t->endpoint, p, true);
 }
 
 bool agent_port_range(const char *text, unsigned *first, unsigned *last)

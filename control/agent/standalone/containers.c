@@ -13,6 +13,7 @@
 #include "control/agent/task/assign.h"
 #include "control/agent/task/events.h"
 #include "control/agent/task/table.h"
+#include "control/model/publish.h"
 
 /* ---- runs ---- */
 
@@ -23,7 +24,7 @@ static void bind_ports(const struct md_network *n, struct md_task *t)
 	if (!ip || !agent_host_ip_valid(ip) || streq(ip, "0.0.0.0")) /* an earlier release stored any text */
 		return;
 	for (size_t i = 0; i < t->endpoint.ports.n; i++)
-		if (!t->endpoint.ports.v[i].host_ip)
+		if (!md_port_is_bound(&t->endpoint.ports.v[i]))
 			str_set(&t->endpoint.ports.v[i].host_ip, ip);
 }
 

@@ -6,85 +6,39 @@
 #include "control/agent/core/record.h"
 #include "control/agent/standalone/networks.h"
 #include "control/agent/task/actions.h"
+#include "control/model/publish.h"
 
-/* Id of the data plane's service for the ports that t publishes on these host addresses. */
-static service_id service_on(const struct atask *t, const char *addresses)
+/* The port of s with the number of p; a new one if it has none. */
+static struct dp_port *port_like(struct dp_service *s, const struct md_port *p)
 {
-	service_id id;
-	CLEAN_FREE char *seed = xasprintf("%s/%s", t->rec.task.meta.id, addresses);
-	snprintf(id.s, sizeof(id.s), "%016llx%09llx", (unsigned long long)hash64(seed, strlen(seed)),
-	         (unsigned long long)hash32(seed, strlen(seed)));
-	return id;
+	const struct dp_port like = { md_ip_protocol(p->protocol), p->published, p->target };
+	for (size_t i = 0; i < s->ports.n; i++)
+		if (s->ports.v[i].protocol == like.protocol && s->ports.v[i].published == like.published)
+			return &s->ports.v[i];
+	struct dp_port *port = LIST_ADD(&s->ports);
+	*port = like;
+	return port;
 }
 
-static bool same_host_port(const struct md_port *a, const struct md_port *b)
-{
-	return a->published == b->published && a->protocol == b->protocol;
-}
-
-/* The host addresses on which the host's port of p is open, "127.0.0.1 10.0.0.1"; "": on all. Caller frees. */
-static char *addresses_of(const struct md_endpoint_spec *e, const struct md_port *p)
-{
-	struct buf b = { 0 };
-	for (size_t i = 0; i < e->ports.n; i++) {
-		const char *ip = e->ports.v[i].host_ip;
-		if (!same_host_port(&e->ports.v[i], p))
-			continue;
-		if (!ip) {
-			buf_clear(&b);
-			break;
-		}
-		buf_printf(&b, "%s%s", b.len ? " " : "", ip);
-	}
-	return buf_take_str(&b);
-}
-
-/* Adds the ports that are open on these host addresses. */
-static void put_ports(const struct md_endpoint_spec *e, const char *addresses, struct dp_service *s)
-{
-	for (size_t i = 0; i < e->ports.n; i++) {
-		const struct md_port *p = &e->ports.v[i];
-		CLEAN_FREE char *mine = addresses_of(e, p);
-		bool there = false;
-		for (size_t k = 0; k < i; k++)
-			there = there || same_host_port(&e->ports.v[k], p);
-		if (!there && streq(mine, addresses))
-			*LIST_ADD(&s->ports) = (struct dp_port){ md_ip_protocol(p->protocol), p->published, p->target };
-	}
-}
-
-/*
- * In the data plane, host addresses belong to services: one service for each set of them on which ports are open, with
- * this container as backend of all.
- */
-static void put_services(const struct atask *t, const char *network, bool present, struct dp_delta *d,
-                         service_id *first)
+/* In the data plane, ports on single addresses belong to a service, whose backend is this container. id: of that one. */
+static void put_service(const struct atask *t, const char *network, bool present, struct dp_delta *d, service_id *id)
 {
 	const struct md_endpoint_spec *e = &t->rec.task.endpoint;
-	struct str_list sets = { 0 };
+	struct dp_service *s = XNEW(struct dp_service);
 	for (size_t i = 0; i < e->ports.n; i++) {
-		CLEAN_FREE char *set = addresses_of(e, &e->ports.v[i]);
-		if (!*set || strs_has(&sets, set))
-			continue;
-		strs_add(&sets, set);
-		struct dp_change *c = LIST_ADD(&d->changes);
-		struct dp_service *s = c->service = XNEW(struct dp_service);
-		c->kind = DP_SERVICE;
-		c->del = !present;
-		s->id = service_on(t, set);
-		mesh_id_set(s->network.s, network);
-		if (!present)
-			continue;
-		put_ports(e, set, s);
-		char *save = NULL;
-		for (char *ip = strtok_r(set, " ", &save); ip; ip = strtok_r(NULL, " ", &save))
-			strs_add(&s->addresses, ip);
-		if (ID_EMPTY(*first))
-			*first = s->id;
-		else
-			*LIST_ADD(&s->split) = (struct dp_share){ .service = *first, .weight = 1 };
+		const struct md_port *p = &e->ports.v[i];
+		struct dp_port *port = md_port_is_bound(p) ? port_like(s, p) : NULL;
+		if (port && !strs_has(&port->addresses, p->host_ip))
+			strs_add(&port->addresses, p->host_ip);
 	}
-	strs_clear(&sets);
+	if (!s->ports.n) {
+		sch_free(&dp_service_schema, s);
+		return;
+	}
+	mesh_id_set(s->id.s, t->rec.task.meta.id);
+	mesh_id_set(s->network.s, network);
+	*LIST_ADD(&d->changes) = (struct dp_change){ .kind = DP_SERVICE, .del = !present, .service = s };
+	*id = s->id;
 }
 
 /* Published ports lead to the container's first network that is not internal, or else to its first network. */
@@ -106,7 +60,7 @@ static void put_endpoint(const struct atask *t, const struct md_attachment *at, 
 		return;
 	service_id service = { 0 };
 	if (takes_ports(t, at))
-		put_services(t, at->network.s, present, d, &service);
+		put_service(t, at->network.s, present, d, &service);
 	struct dp_change *c = LIST_ADD(&d->changes);
 	c->kind = DP_ENDPOINT;
 	c->del = !present;

@@ -10,6 +10,7 @@
 #include "control/api/common/body.h"
 #include "control/manager/admission/spec_faults.h"
 #include "control/model/builtin_networks.h"
+#include "control/model/publish.h"
 
 /* ---- networks ---- */
 
@@ -152,17 +153,14 @@ static int add_port(struct md_task *t, const char *key, const json_t *binding, s
 	struct ip_addr addr;
 	if (*ip && (ip_addr_parse(ip, &addr, NULL) || strchr(ip, '/')))
 		return mesh_fail(err, MESH_E_INVALID, "invalid IP address: %.60s", ip);
-	bool all = !*ip || streq(ip, "0.0.0.0") || streq(ip, "::");
-	if (!all && !ip_addr_is_v4(&addr))
-		return mesh_fail(err, MESH_E_UNSUPPORTED,
-		                 "port %s: publishing on an IPv6 address (%.60s) is not supported", key, ip);
+	char text[IP_ADDR_TEXT_MAX];
 	struct md_port *p = LIST_ADD(&t->endpoint.ports);
 	p->protocol = streq(proto, "udp") ? MD_PROTO_UDP : streq(proto, "sctp") ? MD_PROTO_SCTP : MD_PROTO_TCP;
 	p->mode = MD_PUBLISH_HOST;
 	p->target = target;
 	p->published = published;
 	str_set(&p->name, range ? port : NULL);
-	str_set(&p->host_ip, all ? NULL : ip);
+	str_set(&p->host_ip, !*ip || ip_addr_is_none(&addr) ? NULL : ip_addr_format(&addr, text));
 	return 0;
 }
 
@@ -175,7 +173,9 @@ static int check_host_ports(const struct md_task *t, struct mesh_err *err)
 			if (!y->published || x->name || y->name || x->published != y->published ||
 			    x->protocol != y->protocol)
 				continue;
-			if (x->target != y->target || !x->host_ip != !y->host_ip)
+			const struct str_list at = { .v = (char **)&x->host_ip, .n = x->host_ip != NULL };
+			if (x->target != y->target ||
+			    (md_port_is_bound(x) != md_port_is_bound(y) && md_port_meets(NULL, y, &at)))
 				return mesh_fail(err, MESH_E_INVALID,
 				                 "Bind for %s:%u failed: port is already allocated to port %u of this "
 				                 "container on %s",

@@ -4,6 +4,7 @@
 #include "control/manager/admission/checks.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/model/labels.h"
+#include "control/model/publish.h"
 
 static bool on_network(const struct md_service_spec *s, const struct md_network *n)
 {
@@ -87,6 +88,8 @@ static void check_ipv6(const struct store *s, const struct md_service_spec *spec
 		const char *value = smap_get(&spec->labels, ranges[i]);
 		wanted |= value && strchr(value, ':');
 	}
+	const char *ports = smap_get(&spec->labels, MD_LABEL_PORTS);
+	wanted |= ports && strchr(ports, '[');
 	STORE_EACH(s, STORE_NETWORK, struct md_network, n) {
 		wanted |= n->spec.ipv6_enabled && on_network(spec, n);
 		missing |= n->spec.ingress && !n->spec.ipv6_enabled && on_network(spec, n);

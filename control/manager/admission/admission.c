@@ -9,6 +9,7 @@
 #include "control/manager/orchestrator/scale.h"
 #include "control/model/cron.h"
 #include "control/model/pod.h"
+#include "control/model/publish.h"
 
 /* Has this machine the time zone of mesh.cron? */
 static int check_zone(const struct admission *a, const struct md_service_spec *spec, struct mesh_err *err)
@@ -22,15 +23,37 @@ static int check_zone(const struct admission *a, const struct md_service_spec *s
 	return rc;
 }
 
-/* Does old (may be NULL) publish this port through the routing mesh? */
-static bool publishes(const struct md_service_spec *old, const struct md_port *p)
+/* Does old (may be NULL) publish this port through the routing mesh, on all addresses or on this one (may be NULL)? */
+static bool publishes(const struct md_service_spec *old, const struct md_port *p, const char *address)
 {
 	for (size_t i = 0; old && old->endpoint && i < old->endpoint->ports.n; i++) {
 		const struct md_port *q = &old->endpoint->ports.v[i];
-		if (q->mode != MD_PUBLISH_HOST && q->published == p->published && q->protocol == p->protocol)
-			return true;
+		if (q->mode == MD_PUBLISH_HOST || q->published != p->published || q->protocol != p->protocol)
+			continue;
+		struct str_list had = { 0 };
+		md_port_addresses(&old->labels, q, &had);
+		bool has = !had.n || (address && strs_has(&had, address));
+		strs_clear(&had);
+		return has;
 	}
 	return false;
+}
+
+/* A port that the service publishes already is in use by the service itself. */
+static int check_free(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
+                      const struct md_port *p, struct mesh_err *err)
+{
+	struct str_list addresses = { 0 };
+	struct md_port one = *p;
+	int rc = 0;
+	md_port_addresses(&spec->labels, p, &addresses);
+	for (size_t i = 0; (!i || i < addresses.n) && !rc; i++) {
+		one.host_ip = addresses.n ? addresses.v[i] : NULL;
+		if (!publishes(old ? &old->spec : NULL, p, one.host_ip))
+			rc = a->check_published(a->arg, &one, err);
+	}
+	strs_clear(&addresses);
+	return rc;
 }
 
 /* Checks the spec against the present store. old: NULL for a new service. */
@@ -51,10 +74,8 @@ static int check_all(const struct admission *a, struct md_service_spec *spec, co
 		rc = check_zone(a, spec, err);
 	for (size_t i = 0; !rc && spec->endpoint && i < spec->endpoint->ports.n; i++) {
 		const struct md_port *p = &spec->endpoint->ports.v[i];
-		/* A port that the service publishes already is in use by the service itself. */
-		if (p->published && p->mode != MD_PUBLISH_HOST && a->check_published &&
-		    !publishes(old ? &old->spec : NULL, p))
-			rc = a->check_published(a->arg, p, err);
+		if (p->published && p->mode != MD_PUBLISH_HOST && a->check_published)
+			rc = check_free(a, spec, old, p, err);
 	}
 	return rc;
 }

@@ -15,7 +15,7 @@ struct admission {
 	struct store_tx *tx;
 	struct str_list *warnings;
 	int (*load_zone)(const char *name, struct zone **out, struct mesh_err *err);
-	/* Is the port free on every node? NULL: nodes are not asked. */
+	/* Is the port free on every node, at host_ip if it has one? NULL: nodes are not asked. */
 	int (*check_published)(void *arg, const struct md_port *p, struct mesh_err *err);
 	void *arg;
 };

@@ -9,6 +9,7 @@
 #include "control/model/cron.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
+#include "control/model/publish.h"
 
 int admission_check_constraints(const struct str_list *constraints, struct mesh_err *err)
 {
@@ -64,14 +65,30 @@ static const struct md_port *ports_of(const struct md_service *s, size_t *n)
 	return s->spec.endpoint ? s->spec.endpoint->ports.v : NULL;
 }
 
-static int check_against(const struct md_service *other, const struct md_endpoint_spec *e, struct mesh_err *err)
+/* Are p and the port at this index of ports_of() on different addresses? Earlier managers give a port to one service. */
+static bool are_apart(const struct store *s, const struct md_service_spec *spec, const struct md_port *p,
+                      const struct md_service *other, size_t i)
 {
+	struct str_list theirs = { 0 };
+	if (other->endpoint.ports.n)
+		md_service_port_addresses(other, i, &theirs);
+	else
+		md_port_addresses(&other->spec.labels, &other->spec.endpoint->ports.v[i], &theirs);
+	bool apart = store_level(s) >= 5 && !md_port_meets(&spec->labels, p, &theirs);
+	strs_clear(&theirs);
+	return apart;
+}
+
+static int check_against(const struct store *s, const struct md_service *other, const struct md_service_spec *spec,
+                         struct mesh_err *err)
+{
+	const struct md_endpoint_spec *e = spec->endpoint;
 	size_t n;
 	const struct md_port *theirs = ports_of(other, &n);
 	for (size_t i = 0; i < e->ports.n; i++)
 		for (size_t j = 0; j < n; j++) {
 			const struct md_port *p = &e->ports.v[i], *o = &theirs[j];
-			if (!same_published(p, o))
+			if (!same_published(p, o) || are_apart(s, spec, p, other, j))
 				continue;
 			/* Two host-mode ports may be on different nodes, which the scheduler ensures. */
 			if (host_mode(p) && host_mode(o))
@@ -84,14 +101,16 @@ static int check_against(const struct md_service *other, const struct md_endpoin
 }
 
 /* On its node, a port of a standalone container would take the connections of a service's port. */
-static int check_container(const struct md_task *t, const struct md_endpoint_spec *e, struct mesh_err *err)
+static int check_container(const struct md_task *t, const struct md_service_spec *spec, struct mesh_err *err)
 {
+	const struct md_endpoint_spec *e = spec->endpoint;
 	if (!md_task_standalone(t) || md_task_ended(t) || t->status.state < MD_TASK_ASSIGNED)
 		return 0;
 	for (size_t i = 0; i < e->ports.n; i++)
 		for (size_t j = 0; j < t->endpoint.ports.n; j++) {
 			const struct md_port *p = &e->ports.v[i], *o = &t->endpoint.ports.v[j];
-			if (!host_mode(p) && same_published(p, o))
+			const struct str_list at = { .v = (char **)&o->host_ip, .n = o->host_ip != NULL };
+			if (!host_mode(p) && same_published(p, o) && md_port_meets(&spec->labels, p, &at))
 				return mesh_fail(
 					err, MESH_E_INVALID,
 					"port '%u' is already in use by container '%s' as a host-published port",
@@ -275,6 +294,21 @@ static int check_policy(const struct store *s, const struct md_service_spec *spe
 	return rc ? rc : check_holders(s, self, err);
 }
 
+static int check_bound_ports(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err)
+{
+	if (!smap_get(&spec->labels, MD_LABEL_PORTS))
+		return 0;
+	if (smap_get(&spec->labels, MD_LABEL_ADDRESSES))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "labels " MD_LABEL_PORTS " and " MD_LABEL_ADDRESSES
+		                 ": both name the addresses of ports: remove one");
+	if (store_level(s) < 5)
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "ports with addresses of their own (label " MD_LABEL_PORTS
+		                 ") need a version of meshd that not all managers run yet");
+	return 0;
+}
+
 static int check_traffic(const struct store *s, const struct md_service_spec *spec, const char *self,
                          struct mesh_err *err)
 {
@@ -286,6 +320,8 @@ static int check_traffic(const struct store *s, const struct md_service_spec *sp
 				err, MESH_E_INVALID,
 				"label mesh.publish.%s: port %u is published in host mode, which it does not limit",
 				t.sources.n ? "sources" : "addresses", spec->endpoint->ports.v[i].published);
+	if (!rc)
+		rc = check_bound_ports(s, spec, err);
 	if (!rc)
 		rc = check_split(s, spec, &t, err);
 	if (!rc)
@@ -335,10 +371,10 @@ int admission_check_service(const struct store *s, const struct md_service_spec 
 		rc = check_host_ports(s, spec, err);
 	STORE_EACH(s, STORE_SERVICE, struct md_service, other)
 		if (!rc && strcmp(other->meta.id, self))
-			rc = check_against(other, e, err);
+			rc = check_against(s, other, spec, err);
 	STORE_EACH(s, STORE_TASK, struct md_task, t)
 		if (!rc)
-			rc = check_container(t, e, err);
+			rc = check_container(t, spec, err);
 	return rc;
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "control/manager/allocator/books.h"
+#include "control/model/publish.h"
 
 static const char *proto_text(int protocol)
 {
@@ -527,6 +528,16 @@ static int pick_port(struct alloc *a, int protocol, uint32_t *out, struct mesh_e
 	                 ALLOC_PORT_LAST);
 }
 
+/* Such ports may have the same number. Admission has compared their addresses. */
+static bool has_addresses(const struct md_service *s, const struct md_port *p)
+{
+	struct str_list addresses = { 0 };
+	md_port_addresses(&s->spec.labels, p, &addresses);
+	bool has = addresses.n;
+	strs_clear(&addresses);
+	return has;
+}
+
 static int give_ports(struct alloc *a, const struct md_service *s, struct aholder *h, struct md_endpoint *e,
                       struct mesh_err *err)
 {
@@ -538,7 +549,7 @@ static int give_ports(struct alloc *a, const struct md_service *s, struct aholde
 			continue;
 		uint32_t key = md_port_key(p->protocol, p->published);
 		const char *owner = port_owner(a, key);
-		if (owner && strcmp(owner, s->meta.id)) {
+		if (owner && strcmp(owner, s->meta.id) && !has_addresses(s, p)) {
 			const struct aholder *o = map_get(&a->services, owner);
 			return mesh_fail(err, MESH_E_CONFLICT, "port %u/%s is already published by service '%s'",
 			                 p->published, proto_text(p->protocol), o && o->name ? o->name : owner);

@@ -51,8 +51,10 @@ void alloc_free(struct alloc *a)
 		holder_free(e->value);
 	MAP_FOREACH(&a->nodes, e)
 		node_free(e->value);
-	MAP_FOREACH(&a->ports, e)
+	MAP_FOREACH(&a->ports, e) {
+		strs_clear(e->value);
 		free(e->value);
+	}
 	MAP_FOREACH(&a->left, e)
 		free(e->value);
 	map_fini(&a->left);
@@ -204,7 +206,8 @@ static const char *port_text(uint32_t key, char out[16])
 const char *port_owner(const struct alloc *a, uint32_t key)
 {
 	char text[16];
-	return map_get(&a->ports, port_text(key, text));
+	const struct str_list *owners = map_get(&a->ports, port_text(key, text));
+	return owners ? owners->v[0] : NULL;
 }
 
 const char *alloc_publisher(const struct alloc *a, uint32_t port)
@@ -217,19 +220,36 @@ const char *alloc_publisher(const struct alloc *a, uint32_t port)
 void port_take(struct alloc *a, struct aholder *h, const char *service, uint32_t key)
 {
 	char text[16];
-	if (map_has(&a->ports, port_text(key, text)))
+	struct str_list *owners = map_get(&a->ports, port_text(key, text));
+	if (!owners)
+		map_put(&a->ports, text, owners = XNEW(struct str_list));
+	if (strs_has(owners, service))
 		return;
-	map_put(&a->ports, text, xstrdup(service));
-	vec_push(&h->ports, key);
+	strs_add(owners, service);
+	vec_push(&h->ports, ((struct aport){ key, owners->v[owners->n - 1] }));
+}
+
+static void port_release(struct alloc *a, const struct aport *p)
+{
+	char text[16];
+	struct str_list *owners = map_get(&a->ports, port_text(p->key, text));
+	size_t i = 0;
+	while (owners->v[i] != p->owner)
+		i++;
+	free(owners->v[i]);
+	owners->v[i] = owners->v[--owners->n];
+	if (owners->n)
+		return;
+	strs_clear(owners);
+	free(map_del(&a->ports, text));
 }
 
 void holder_release(struct alloc *a, struct aholder *h)
 {
-	char text[16];
 	for (size_t i = 0; i < h->places.len; i++)
 		place_release(h->places.data[i]);
 	for (size_t i = 0; i < h->ports.len; i++)
-		free(map_del(&a->ports, port_text(h->ports.data[i], text)));
+		port_release(a, &h->ports.data[i]);
 	for (size_t i = 0; i < h->left.len; i++)
 		left_release(a, h->left.data[i]);
 	h->left.len = 0;

@@ -9,6 +9,11 @@
 #define POOL_MAX 65536u
 #define FREED_MAX 64u
 
+struct aport {
+	uint32_t key;      /* protocol << 16 | published */
+	const char *owner; /* its entry in alloc.ports */
+};
+
 /* One network's addresses. */
 struct anet {
 	char id[MESH_ID_LEN + 1];
@@ -43,9 +48,9 @@ struct aplace {
 /* What a service or task holds. */
 struct aholder {
 	struct VEC(struct aplace) places;
-	struct VEC(uint32_t) left;  /* a task's addresses on networks that were removed */
-	struct VEC(uint32_t) ports; /* protocol << 16 | published */
-	char *name;                 /* name of a service */
+	struct VEC(uint32_t) left; /* a task's addresses on networks that were removed */
+	struct VEC(struct aport) ports;
+	char *name; /* name of a service */
 };
 /* A range in use on a node: the subnet of a link, or a route. */
 struct ataken {
@@ -63,7 +68,7 @@ struct alloc {
 	struct map services; /* id -> struct aholder */
 	struct map tasks;    /* id -> struct aholder */
 	struct map nodes;    /* id -> struct anode */
-	struct map ports;    /* "protocol/port" -> service id */
+	struct map ports;    /* "protocol/port" -> struct str_list of service ids, never empty */
 	/*
 	 * Address -> size_t, how many tasks have it on a network that was removed while they stop. No other network
 	 * gives it out meanwhile: that may have the same subnet and VNI, and nodes know a task by these.

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/model/labels.h"
+#include "control/model/publish.h"
 
 /* "outside" stands for everybody there, so it is an address that no narrower range has. */
 #define ANYBODY "4000::1"
@@ -346,6 +347,17 @@ static void check_client(struct question *q)
 	put(q, allowed, NULL, rule);
 }
 
+static bool is_open_at(const struct md_service *svc, size_t port, const struct ip_addr *addr)
+{
+	char text[IP_ADDR_TEXT_MAX], *one = text;
+	struct str_list addresses = { 0 };
+	ip_addr_format(addr, text);
+	md_service_port_addresses(svc, port, &addresses);
+	bool open = dp_addresses_meet(&addresses, &(struct str_list){ .v = &one, .n = 1 });
+	strs_clear(&addresses);
+	return open;
+}
+
 /* The service that publishes this port, if the address is a node's. */
 static const struct md_service *publisher_at(const struct store *s, const struct ip_addr *addr, uint32_t port,
                                              const struct md_port **p)
@@ -357,7 +369,7 @@ static const struct md_service *publisher_at(const struct store *s, const struct
 	STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
 		for (size_t i = 0; node && port && i < svc->endpoint.ports.n; i++) {
 			*p = &svc->endpoint.ports.v[i];
-			if ((*p)->published == port)
+			if ((*p)->published == port && is_open_at(svc, i, addr))
 				return svc;
 		}
 	return NULL;

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
+#include "control/model/publish.h"
 #include "control/model/tmpl.h"
 
 void world_key(char out[WORLD_KEY_MAX], char kind, const char *id, const char *network)
@@ -295,6 +296,47 @@ static void put_task_names(const struct store *s, const struct md_task *t, const
 		o->hostname = NULL; /* the task's node reports the error */
 }
 
+/* The allocator removes a port a moment after the spec, whose labels may name its addresses no longer. */
+static bool is_withdrawn(const struct md_service *svc, size_t i)
+{
+	const struct md_endpoint_spec *then = &svc->endpoint.spec, *now = svc->spec.endpoint;
+	for (size_t k = 0; i < then->ports.n && k < now->ports.n; k++) {
+		const struct md_port *p = &then->ports.v[i], *q = &now->ports.v[k];
+		if (p->published == q->published && q->mode != MD_PUBLISH_HOST &&
+		    md_port_key(p->protocol, p->target) == md_port_key(q->protocol, q->target))
+			return false;
+	}
+	return i < then->ports.n;
+}
+
+/* Nodes of an earlier release know only the service's addresses: they open all ports on those that any port names. */
+static void add_for_earlier_nodes(struct dp_service *o, const struct str_list *addresses)
+{
+	for (size_t i = 0; i < addresses->n; i++) {
+		const char *range = streq(addresses->v[i], DP_ALL_IPV4) ? DP_ALL_IPV4 "/0" : addresses->v[i];
+		if (!strs_has(&o->addresses, range))
+			strs_add(&o->addresses, range);
+	}
+}
+
+/* Ranges stay with the service. */
+static void put_ports(const struct md_service *svc, struct dp_service *o)
+{
+	for (size_t i = 0; i < svc->endpoint.ports.n; i++) {
+		const struct md_port *p = &svc->endpoint.ports.v[i];
+		if (p->mode == MD_PUBLISH_HOST || !p->published || is_withdrawn(svc, i))
+			continue;
+		struct dp_port *port = LIST_ADD(&o->ports);
+		*port = (struct dp_port){ md_ip_protocol(p->protocol), p->published, p->target };
+		md_service_port_addresses(svc, i, &port->addresses);
+		for (size_t k = 0; k < port->addresses.n; k++)
+			if (strchr(port->addresses.v[k], '/'))
+				strs_clear(&port->addresses);
+		if (smap_get(&svc->spec.labels, MD_LABEL_PORTS))
+			add_for_earlier_nodes(o, &port->addresses);
+	}
+}
+
 static bool service_object(const struct store *s, const char *id, const char *network, struct dp_change *out)
 {
 	const struct md_service *svc = store_get(s, STORE_SERVICE, id);
@@ -316,16 +358,9 @@ static bool service_object(const struct store *s, const char *id, const char *ne
 	o->vip = vip ? md_addr4(vip) : NULL;
 	if (att)
 		put_service_aliases(svc, &att->aliases, &o->aliases);
-	for (size_t i = 0; publishes && i < svc->endpoint.ports.n; i++) {
-		const struct md_port *p = &svc->endpoint.ports.v[i];
-		if (p->mode == MD_PUBLISH_HOST || !p->published)
-			continue;
-		struct dp_port *port = LIST_ADD(&o->ports);
-		*port = (struct dp_port){ .protocol = md_ip_protocol(p->protocol),
-			                  .published = p->published,
-			                  .target = p->target };
-	}
 	put_traffic(s, svc, publishes, o);
+	if (publishes)
+		put_ports(svc, o);
 	/* One that sleeps is woken by clients, who may be there already. */
 	o->stopped = md_service_mode_of(&svc->spec) == MD_MODE_REPLICATED && !md_service_wanted(svc) && !o->wake;
 	/* If one of its networks is encrypted, its published ports are, too. */

@@ -30,7 +30,7 @@ void network_adopted(struct network *n);
 #define NETWORK_MARK "mesh" /* prefix of our devices, tables and chains */
 const char *network_driver(const struct network *n);
 /* Is the port published by a service, or open in a process of the host? Writes which into who. */
-bool network_port_taken(const struct network *n, int protocol, uint32_t port, char who[96]);
+bool network_port_taken(const struct network *n, const struct md_port *p, char who[96]);
 /* Fails while the data plane is not open. */
 int network_prober_open(const struct network *n, struct prober **out) MESH_MUST_CHECK;
 /* False: the data plane is not open. */

@@ -15,6 +15,7 @@
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
 #include "control/model/pod.h"
+#include "control/model/publish.h"
 
 #define CGROUP2_MAGIC 0x63677270
 #define NOT_YET "it starts with the first container, or when the node joins a swarm"
@@ -456,13 +457,15 @@ static void note_published(struct network *n, const struct dp_delta *d)
 	}
 }
 
-bool network_port_taken(const struct network *n, int protocol, uint32_t port, char who[96])
+bool network_port_taken(const struct network *n, const struct md_port *want, char who[96])
 {
-	int proto = md_ip_protocol(protocol);
+	int proto = md_ip_protocol(want->protocol);
+	uint32_t port = want->published;
 	MAP_FOREACH(&n->published, e) {
 		const struct dp_service *s = e->value;
 		for (size_t i = 0; i < s->ports.n; i++)
-			if (s->ports.v[i].published == port && s->ports.v[i].protocol == proto) {
+			if (s->ports.v[i].published == port && s->ports.v[i].protocol == proto &&
+			    md_port_meets(NULL, want, &s->ports.v[i].addresses)) {
 				snprintf(who, 96, "service '%.64s'", s->name ? s->name : "");
 				return true;
 			}
@@ -530,11 +533,11 @@ void network_attach(struct network *n, const struct md_task *t, int pid, int udp
 	for (size_t i = 0; i < t->endpoint.ports.n; i++) {
 		const struct md_port *p = &t->endpoint.ports.v[i];
 		a->publishes |= p->mode == MD_PUBLISH_HOST && (!p->host_ip || strchr(p->host_ip, ':'));
-		if (p->mode != MD_PUBLISH_HOST || p->host_ip) /* with host_ip: a service that the agent makes */
+		if (p->mode != MD_PUBLISH_HOST || md_port_is_bound(p)) /* the agent makes a service for bound ones */
 			continue;
 		struct dp_host_publish *h = LIST_ADD(&a->host_ports);
 		*h = (struct dp_host_publish){ md_ip_protocol(p->protocol), p->published ? p->published : p->target,
-			                       p->target };
+			                       p->target, p->host_ip != NULL };
 	}
 	a->shared = md_pod_name(&t->service_labels) != NULL;
 	a->router = md_task_is_router(t);
