@@ -180,7 +180,8 @@ static int keep_table(struct dp *d, bool six, bool wanted, struct mesh_err *err)
 static int prepare_ebpf(struct dp *d, unsigned protocols, struct mesh_err *err)
 {
 	struct dp_firewall *f = d->firewall;
-	f->wired &= protocols == d->ruled;
+	if (protocols != d->ruled)
+		f->wired = f->tables = false;
 	int rc = protocols ? wire_devices(d, protocols, err) : 0;
 	for (int six = 0; six < 2 && !rc; six++)
 		rc = keep_table(d, six, protocols & protocol_bit(six), err);
