@@ -6,6 +6,7 @@
 #include "control/doctor/connections.h"
 
 #define FINDINGS_MAX 64
+#define ADDRESSES_SHOWN 8
 
 struct inquiry {
 	const struct doctor_plan *plan;
@@ -188,35 +189,45 @@ static bool at_the_vip(const struct inquiry *q, const struct doctor_attempt *a, 
 	return true;
 }
 
-/* Do tasks of the two nodes fail to reach each other, or their probes? */
-static bool is_cut(const struct inquiry *q, const struct doctor_node *d, const struct doctor_node *to)
+enum tunnel { TUNNEL_UNKNOWN, TUNNEL_WORKS, TUNNEL_CUT };
+
+/* By the probes of the two nodes, or else by the connections between their tasks. */
+static enum tunnel tunnel_state(const struct inquiry *q, const struct doctor_node *d, const struct doctor_node *to)
 {
+	enum tunnel state = TUNNEL_UNKNOWN;
 	if (streq(tunnel_of(d, to), "ok") || streq(tunnel_of(d, to), "no answer"))
-		return streq(tunnel_of(d, to), "no answer");
+		return streq(tunnel_of(d, to), "ok") ? TUNNEL_WORKS : TUNNEL_CUT;
 	for (size_t i = 0; i < q->plan->attempts.len; i++) {
 		const struct doctor_attempt *b = &q->plan->attempts.data[i];
-		if (b->kind == DOCTOR_TASKS && b->end == DOCTOR_SILENT && ID_EQ(b->from, d->id) && ID_EQ(b->to, to->id))
-			return true;
+		if (b->kind != DOCTOR_TASKS || !ID_EQ(b->from, d->id) || !ID_EQ(b->to, to->id))
+			continue;
+		if (b->end == DOCTOR_OPENED || b->end == DOCTOR_STALLED)
+			return TUNNEL_WORKS;
+		state = b->end == DOCTOR_SILENT ? TUNNEL_CUT : state;
 	}
-	return false;
+	return state;
 }
 
 static bool before_the_tasks_node(const struct inquiry *q, const struct doctor_attempt *a, struct step *s)
 {
 	const struct str_list *homes = &q->plan->ports.data[a->port].nodes;
-	const struct doctor_node *d = node_of(q, a->to.s);
+	const struct doctor_node *d = node_of(q, a->to.s), *home = NULL;
 	for (size_t i = 0; a->end == DOCTOR_SILENT && i < homes->n; i++) {
-		const struct doctor_node *home = node_of(q, homes->v[i]);
-		/* Without probes: the only node with a task takes the port, and this one takes it at no address. */
-		bool only_there = homes->n == 1 && !streq(tunnel_of(d, home), "ok") &&
-		                  sibling(q, a, DOCTOR_OWN, false, &home->id, NULL) &&
-		                  !sibling(q, a, DOCTOR_OWN, false, &a->to, NULL);
-		if (home != d && (is_cut(q, d, home) || only_there)) {
+		home = node_of(q, homes->v[i]);
+		if (home != d && tunnel_state(q, d, home) == TUNNEL_CUT) {
 			name_tunnel(q, d, home, s);
 			return true;
 		}
 	}
-	return false;
+	/* The only node with a task takes the port, and this one takes it at no address. */
+	if (!home || home == d || homes->n != 1 || !sibling(q, a, DOCTOR_OWN, false, &home->id, NULL) ||
+	    sibling(q, a, DOCTOR_OWN, false, &a->to, NULL))
+		return false;
+	buf_printf(&s->text, "between %s and the task's node %s, where the port works%s", d->hostname, home->hostname,
+	           tunnel_state(q, d, home) == TUNNEL_WORKS ? "; their tunnel works, too" : "");
+	s->mend = "see what the two do with forwarded packets from the tunnel: 'meshctl drops', their firewalls, "
+	          "net.ipv4.conf.all.rp_filter";
+	return true;
 }
 
 static void on_the_way(const struct inquiry *q, const struct doctor_attempt *a, struct step *s)
@@ -309,6 +320,24 @@ static void put_names(struct buf *b, const char *why, const struct str_list *nam
 		buf_printf(b, "%s%s", i ? ", " : why, names->v[i]);
 }
 
+/* A node's own connection does not come in by a link, so these addresses are checked less. */
+static void put_own_only(const struct inquiry *q, struct buf *b)
+{
+	struct str_list names = { 0 };
+	char text[IP_ADDR_TEXT_MAX];
+	for (size_t i = 0; i < q->plan->attempts.len && names.n < ADDRESSES_SHOWN; i++) {
+		const struct doctor_attempt *a = &q->plan->attempts.data[i];
+		/* The plan puts another node's connection right behind the node's own. */
+		bool other = i + 1 < q->plan->attempts.len && a[1].kind == DOCTOR_OTHER &&
+		             !memcmp(&a->order.address, &a[1].order.address, sizeof(struct ip_addr));
+		if (a->kind == DOCTOR_OWN && !other && !strs_has(&names, ip_addr_format(&a->order.address, text)))
+			strs_add(&names, text);
+	}
+	put_names(b, "; tried only from their own node: ", &names);
+	buf_puts(b, names.n == ADDRESSES_SHOWN ? ", ..." : "");
+	strs_clear(&names);
+}
+
 static void report_counts(const struct inquiry *q, bool well, struct doctor_findings *out)
 {
 	size_t ports = 0, tasks = 0, untried = 0;
@@ -330,8 +359,10 @@ static void report_counts(const struct inquiry *q, bool well, struct doctor_find
 		buf_puts(&b, "; these are a part of all, and the next run takes another");
 	put_names(&b, "; not tried, because they may sleep: ", &q->plan->sleepers);
 	put_names(&b, "; not tried, because they admit only some clients: ", &q->plan->guarded);
+	int severity = well && !b.len ? DOCTOR_OK : DOCTOR_INFO;
+	put_own_only(q, &b);
 	if (ports || tasks || b.len)
-		add_finding(out, well && !b.len ? DOCTOR_OK : DOCTOR_INFO, q->nodes[0].hostname, "", "",
+		add_finding(out, severity, q->nodes[0].hostname, "", "",
 		            xasprintf("connections that were opened: %zu to published TCP ports, %zu between tasks%s",
 		                      ports, tasks, buf_str(&b)));
 	buf_fini(&b);

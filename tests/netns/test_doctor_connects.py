@@ -16,6 +16,7 @@ from machines import DRIVERS, Cluster, Machine, Network
 from meshlab import wait_for
 
 Finding = dict[str, str]
+OWN_ONLY = "tried only from their own node: 198.51.100.12"
 
 
 @dataclass
@@ -39,7 +40,7 @@ class Site:
         """Two ports: at three addresses from the node itself, and at two from the other node."""
         def well() -> bool:
             found = self.findings()
-            assert found[-1]["Text"] == "connections that were opened: 10 to published TCP ports, 4 between tasks", found
+            assert found[-1]["Text"] == f"connections that were opened: 10 to published TCP ports, 4 between tasks; {OWN_ONLY}", found
             return found[-1]["Severity"] == "ok"
 
         wait_for(well, 10, "all connections to be opened")
@@ -120,7 +121,7 @@ def test_services_that_are_left_alone_and_host_mode(site: Site) -> None:
         n1.meshctl("service", "scale", "-d", "nap=0")
         wait_for(asleep, 10, "nap to sleep")
         wait_for(lambda: site.summary()["Text"] == "connections that were opened: 13 to published TCP ports, 4 between tasks; not tried, because "
-                 "they may sleep: nap; not tried, because they admit only some clients: few", 10, "the port in host mode to be tried")
+                 f"they may sleep: nap; not tried, because they admit only some clients: few; {OWN_ONLY}", 10, "the port in host mode to be tried")
         assert asleep() and site.problems() == []
     finally:
         n1.meshctl("service", "rm", "nap", "few", "host")

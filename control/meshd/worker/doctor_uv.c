@@ -40,7 +40,7 @@
 #define RULESET_S 10              /* for nft to list the rules; less than DEADLINE_NS */
 #define RULESET_MIB 32
 #define STRANGERS_MAX 4
-#define PROBE_VNI 1
+#define PROBE_VNI 1 /* ABI_PROBE_VNI */
 
 /* Checks of the path to one other node. */
 struct way {
@@ -70,6 +70,7 @@ struct doctor {
 	struct str_list clients;        /* the arguments "client=" */
 	struct prober *prober;          /* NULL: there is no data plane */
 	uv_poll_t answers;
+	int watcher; /* of drops; negative: none */
 	unsigned ticks;
 	int64_t began;
 	int handles;
@@ -136,6 +137,8 @@ static void stop(struct doctor *d)
 	d->over = true;
 	if (d->nft)
 		child_cancel(d->nft);
+	if (d->watcher >= 0)
+		network_unwatch(d->m->network, d->watcher);
 	if (d->prober)
 		uv_close((uv_handle_t *)&d->answers, on_closed);
 	prober_close(TAKE(d->prober));
@@ -524,8 +527,18 @@ static void add_way(struct doctor *d, const char *arg)
 	try_port(w, &w->images, addr, MESH_NODE_PORT);
 }
 
+static void on_drop(void *arg, const struct dp_event *e, const struct mesh_err *err)
+{
+	struct str_list *strangers = &((struct doctor *)arg)->report.strangers;
+	if (!err && streq(e->reason, "unknown_node") && e->vni == PROBE_VNI && e->peer &&
+	    strangers->n < STRANGERS_MAX && !strs_has(strangers, e->peer))
+		strs_add(strangers, e->peer);
+}
+
 static void open_probes(struct doctor *d)
 {
+	struct dp_filter drops = { .drops = true };
+	d->watcher = network_watch(d->m->network, &drops, on_drop, d, NULL);
 	if (network_prober_open(d->m->network, &d->prober))
 		return;
 	if (uv_poll_init(d->m->loop, &d->answers, prober_fd(d->prober))) {
@@ -543,7 +556,7 @@ struct doctor *doctor_run(struct meshd *m, const struct str_list *args, doctor_d
 	char own[64];
 	const char *self = state_data_path(&m->st) ? state_on_link(&m->st, state_data_path(&m->st), own) : NULL;
 	struct sockaddr_storage sa;
-	*d = (struct doctor){ .m = m, .began = clock_mono_ns(), .done = done, .arg = arg };
+	*d = (struct doctor){ .m = m, .watcher = -1, .began = clock_mono_ns(), .done = done, .arg = arg };
 	d->handles = 1;
 	(void)uv_timer_init(m->loop, &d->timer); /* cannot fail */
 	d->timer.data = d;

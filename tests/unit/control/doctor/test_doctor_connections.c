@@ -291,6 +291,16 @@ static void one_address_of_a_node(void **state)
 	expect(1, "It ends on n2, which serves the port at other addresses only. 1 more ends there");
 }
 
+static void a_port_fails_over_a_tunnel_that_works(void **state)
+{
+	(void)state;
+	make_plan(0);
+	end_as(DOCTOR_SILENT, DOCTOR_OWN, "port 8001 of service s1 at 192.0.0.2");
+	expect(1, "It ends between n2 and the task's node n1, where the port works; their tunnel works, too");
+	end_as(DOCTOR_SILENT, DOCTOR_TASKS, "");
+	expect(2, "at 192.0.0.2 gets no answer. It ends in the tunnel between n1 and n2");
+}
+
 static void firewalls(void **state)
 {
 	(void)state;
@@ -382,6 +392,7 @@ int main(void)
 		TEST(orders_arrive_as_planned),
 		TEST(the_program_explains_the_rest),
 		TEST(one_address_of_a_node),
+		TEST(a_port_fails_over_a_tunnel_that_works),
 		TEST(firewalls),
 		TEST(drops_of_that_connection_alone),
 		TEST(tunnels),
