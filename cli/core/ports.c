@@ -7,6 +7,7 @@
 #include "cli/core/api.h"
 
 #define ADDRESSES_MAX 64 /* what a label of the daemon holds */
+#define ALL_IPV4 "0.0.0.0"
 
 bool ports_same(const json_t *a, const json_t *b)
 {
@@ -26,9 +27,15 @@ static bool address_format(const char *text, char out[INET6_ADDRSTRLEN])
 	*out = 0;
 	if (n && inet_pton(family, bare, &ip) != 1)
 		return false;
-	if (!IN6_IS_ADDR_UNSPECIFIED(&ip))
+	if (n && (family == AF_INET || !IN6_IS_ADDR_UNSPECIFIED(&ip)))
 		inet_ntop(family, &ip, out, INET6_ADDRSTRLEN);
 	return true;
+}
+
+/* The same for an address in a label. False: it is a range, other than that of all IPv4 addresses. */
+static bool label_address(const char *text, char out[INET6_ADDRSTRLEN])
+{
+	return address_format(strcmp(text, ALL_IPV4 "/0") ? text : ALL_IPV4, out) && *out;
 }
 
 static bool in_host_mode(const json_t *port)
@@ -36,8 +43,8 @@ static bool in_host_mode(const json_t *port)
 	return !strcmp(js(port, "PublishMode"), "host");
 }
 
-/* Checks the address of each port and gives it its one spelling. all gets the different addresses. */
-static int collect_addresses(json_t *ports, struct str_list *all, struct mesh_err *err)
+/* Checks the address of each port and gives it its one spelling. */
+static int check_addresses(json_t *ports, struct mesh_err *err)
 {
 	char ip[INET6_ADDRSTRLEN];
 	json_t *p;
@@ -49,7 +56,7 @@ static int collect_addresses(json_t *ports, struct str_list *all, struct mesh_er
 			return mesh_fail(err, MESH_E_INVALID, "port %lld: '%.60s' is no IP address", target,
 			                 js(p, "HostIP"));
 		json_object_del(p, "HostIP");
-		if (!*ip)
+		if (!*ip || (in_host_mode(p) && !strcmp(ip, ALL_IPV4)))
 			continue;
 		if (in_host_mode(p))
 			return mesh_fail(
@@ -58,46 +65,62 @@ static int collect_addresses(json_t *ports, struct str_list *all, struct mesh_er
 				"mesh.publish.local=require if the task must be on the same node",
 				target, ip);
 		json_object_set_new(p, "HostIP", json_string(ip));
-		if (!strs_has(all, ip))
-			strs_add(all, ip);
+	}
+	return 0;
+}
+
+static int collect_addresses(const json_t *ports, struct str_list *all, struct mesh_err *err)
+{
+	json_t *p;
+	size_t i;
+
+	json_array_foreach((json_t *)ports, i, p) {
+		if (jo(p, "HostIP") && !strs_has(all, js(p, "HostIP")))
+			strs_add(all, js(p, "HostIP"));
 		if (all->n > ADDRESSES_MAX)
 			return mesh_fail(err, MESH_E_INVALID, "the ports have more than %d addresses", ADDRESSES_MAX);
 	}
 	return 0;
 }
 
-/* Returns {"8080:80/tcp": {"127.0.0.1": true}} for the ports that the label applies to. */
-static json_t *addresses_by_port(const json_t *ports)
+/* Is port a among those of the array, with this address ("": none)? */
+static bool has_at(const json_t *ports, const json_t *a, const char *address)
 {
-	json_t *out = json_object(), *p;
+	json_t *p;
 	size_t i;
 
-	json_array_foreach((json_t *)ports, i, p) {
-		CLEAN_FREE char *key = xasprintf("%lld:%lld/%s", (long long)ji(p, "PublishedPort"),
-		                                 (long long)ji(p, "TargetPort"), js(p, "Protocol"));
-		if (in_host_mode(p))
-			continue;
-		if (!json_object_get(out, key))
-			json_object_set_new(out, key, json_object());
-		json_object_set_new(json_object_get(out, key), js(p, "HostIP"), json_true());
-	}
-	return out;
+	json_array_foreach((json_t *)ports, i, p)
+		if (ports_same(p, a) && !strcmp(js(p, "HostIP"), address))
+			return true;
+	return false;
 }
 
-static int check_alike(const json_t *ports, const struct str_list *all, const char *list, struct mesh_err *err)
+/* Has every port all of these addresses? */
+static bool are_alike(const json_t *ports, const struct str_list *all)
 {
-	JSON_CLEAN by_port = addresses_by_port(ports);
-	const char *key;
-	json_t *own;
+	json_t *p;
+	size_t i;
 
-	json_object_foreach(by_port, key, own)
-		if (json_object_get(own, "") || json_object_size(own) != all->n)
-			return mesh_fail(
-				err, MESH_E_INVALID,
-				"all ports of a service open on the same addresses, but port %s differs from "
-				"%.100s: give each port the same addresses, or publish the open ones with mode "
-				"host",
-				key + (*key == '0' ? 2 : 0), list);
+	json_array_foreach((json_t *)ports, i, p)
+		for (size_t k = 0; k < all->n; k++)
+			if (!has_at(ports, p, all->v[k]))
+				return false;
+	return true;
+}
+
+/* "0.0.0.0" beside "::" is how Docker's users ask for all addresses. Other addresses beside all are a mistake. */
+static int join_all(json_t *ports, struct mesh_err *err)
+{
+	for (size_t i = json_array_size(ports); i-- > 0;) {
+		const json_t *p = json_array_get(ports, i);
+		if (!jo(p, "HostIP") || !has_at(ports, p, ""))
+			continue;
+		if (strcmp(js(p, "HostIP"), ALL_IPV4))
+			return mesh_fail(err, MESH_E_INVALID,
+			                 "port %lld is named for %s and for every address: remove one",
+			                 (long long)ji(p, "TargetPort"), js(p, "HostIP"));
+		json_array_remove(ports, i);
+	}
 	return 0;
 }
 
@@ -109,54 +132,154 @@ static bool label_agrees(const char *label, const struct str_list *all)
 	char ip[INET6_ADDRSTRLEN], *save = NULL;
 
 	for (char *part = strtok_r(copy, ", ", &save); part; part = strtok_r(NULL, ", ", &save)) {
-		if (!address_format(part, ip) || !strs_has(all, ip))
+		if (!label_address(part, ip) || !strs_has(all, ip))
 			return false;
 		json_object_set_new(seen, ip, json_true());
 	}
 	return json_object_size(seen) == all->n;
 }
 
-/* Keeps the entries of the first address, without it. */
-static void drop_addresses(json_t *ports, const char *first)
+/* Of the entries that name a port with an address, the first stays, without it. */
+static void drop_addresses(json_t *ports)
 {
-	for (size_t i = json_array_size(ports); i-- > 0;) {
+	for (size_t i = 0; i < json_array_size(ports);) {
 		json_t *p = json_array_get(ports, i);
-		if (jo(p, "HostIP") && strcmp(js(p, "HostIP"), first))
+		if (jo(p, "HostIP") && has_at(ports, p, ""))
 			json_array_remove(ports, i);
 		else
-			json_object_del(p, "HostIP");
+			json_object_del(json_array_get(ports, i++), "HostIP");
 	}
+}
+
+/* What follows the address in PORTS_LABEL_EACH: ":8080:80", "::53/udp". The caller frees it. */
+static char *numbers_format(const json_t *p)
+{
+	const char *protocol = js(p, "Protocol");
+	bool tcp = !*protocol || !strcmp(protocol, "tcp");
+
+	return xasprintf(":%.0lld:%lld%s%s", (long long)ji(p, "PublishedPort"), (long long)ji(p, "TargetPort"),
+	                 tcp ? "" : "/", tcp ? "" : protocol);
+}
+
+static char *each_format(const json_t *ports)
+{
+	struct buf b = { 0 };
+	json_t *p;
+	size_t i;
+
+	json_array_foreach((json_t *)ports, i, p) {
+		const char *ip = js(p, "HostIP");
+		CLEAN_FREE char *numbers = numbers_format(p);
+		if (*ip)
+			buf_printf(&b, strchr(ip, ':') ? "%s[%s]%s" : "%s%s%s", b.len ? "," : "", ip, numbers);
+	}
+	return buf_take_str(&b);
+}
+
+static char *shared_format(const struct str_list *all)
+{
+	struct buf b = { 0 };
+
+	for (size_t i = 0; i < all->n; i++)
+		buf_printf(&b, "%s%s%s", i ? "," : "", all->v[i], strcmp(all->v[i], ALL_IPV4) ? "" : "/0");
+	return buf_take_str(&b);
 }
 
 static int set_label(json_t *ports, json_t *labels, const struct str_list *all, struct mesh_err *err)
 {
-	const char *label = json_string_value(json_object_get(labels, PORTS_LABEL));
-	struct buf b = { 0 };
+	const char *shared = json_string_value(json_object_get(labels, PORTS_LABEL));
+	const char *each = json_string_value(json_object_get(labels, PORTS_LABEL_EACH));
+	bool alike = !each && are_alike(ports, all);
+	CLEAN_FREE char *value = alike ? shared_format(all) : each_format(ports);
 
-	for (size_t i = 0; i < all->n; i++)
-		buf_printf(&b, "%s%s", i ? "," : "", all->v[i]);
-	CLEAN_FREE char *list = buf_take_str(&b);
-	int rc = check_alike(ports, all, list, err);
-	if (rc < 0)
-		return rc;
-	if (label && !label_agrees(label, all))
+	if (shared && !(alike && label_agrees(shared, all)))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "a port asks for %.100s, but the label " PORTS_LABEL " opens all ports of the service "
 		                 "on %.100s: make them the same, or remove the label",
-		                 list, label);
-	if (!label)
-		json_object_set_new(labels, PORTS_LABEL, json_string(list));
-	drop_addresses(ports, all->v[0]);
+		                 value, shared);
+	if (each && strcmp(each, value))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "a port asks for %.100s, but the label " PORTS_LABEL_EACH
+		                 " says %.100s: make them the same, or remove the label",
+		                 value, each);
+	if (!shared)
+		json_object_set_new(labels, alike ? PORTS_LABEL : PORTS_LABEL_EACH, json_string(value));
+	drop_addresses(ports);
 	return 0;
 }
 
 int ports_bind(json_t *ports, json_t *labels, struct mesh_err *err)
 {
 	struct str_list all = { 0 };
-	int rc = collect_addresses(ports, &all, err);
+	int rc = check_addresses(ports, err);
 
+	if (!rc)
+		rc = join_all(ports, err);
+	if (!rc)
+		rc = collect_addresses(ports, &all, err);
 	if (!rc && all.n)
 		rc = set_label(ports, labels, &all, err);
 	strs_clear(&all);
 	return rc;
+}
+
+/* Appends the port once for each part of the label that ends with tail, with the address before that. */
+static void add_bound(json_t *out, const json_t *port, const char *label, const char *tail)
+{
+	CLEAN_FREE char *copy = xstrdup(label);
+	char ip[INET6_ADDRSTRLEN], *save = NULL;
+
+	for (char *part = strtok_r(copy, ", ", &save); part; part = strtok_r(NULL, ", ", &save)) {
+		size_t n = strlen(part);
+		if (*tail && n > 4 && !strcmp(part + n - 4, "/tcp"))
+			n -= 4;
+		if (n <= strlen(tail) || strncmp(part + n - strlen(tail), tail, strlen(tail)))
+			continue;
+		part[n - strlen(tail)] = 0;
+		if (!label_address(part, ip))
+			continue;
+		json_array_append_new(out, json_deep_copy(port));
+		json_object_set_new(json_array_get(out, json_array_size(out) - 1), "HostIP", json_string(ip));
+	}
+}
+
+static bool has_ranges(const char *label)
+{
+	CLEAN_FREE char *copy = xstrdup(label);
+	char ip[INET6_ADDRSTRLEN], *save = NULL;
+
+	for (char *part = strtok_r(copy, ", ", &save); part; part = strtok_r(NULL, ", ", &save))
+		if (!label_address(part, ip))
+			return true;
+	return false;
+}
+
+json_t *ports_unbind(const json_t *ports, json_t *labels, bool shared)
+{
+	const char *key = json_object_get(labels, PORTS_LABEL_EACH) ? PORTS_LABEL_EACH : PORTS_LABEL;
+	const char *label = json_string_value(json_object_get(labels, key));
+	bool each = !strcmp(key, PORTS_LABEL_EACH);
+	json_t *out = json_array(), *p;
+	size_t i;
+
+	if (label && !each && (!shared || has_ranges(label)))
+		label = NULL;
+	json_array_foreach((json_t *)ports, i, p) {
+		size_t before = json_array_size(out);
+		CLEAN_FREE char *tail = each ? numbers_format(p) : xstrdup("");
+		if (label && !in_host_mode(p))
+			add_bound(out, p, label, tail);
+		if (json_array_size(out) == before)
+			json_array_append(out, p);
+	}
+	if (label)
+		json_object_del(labels, key);
+	return out;
+}
+
+bool ports_same_address(const json_t *a, const json_t *b)
+{
+	char x[INET6_ADDRSTRLEN], y[INET6_ADDRSTRLEN];
+
+	return address_format(js(a, "HostIP"), x) && address_format(js(b, "HostIP"), y) && !strcmp(x, y);
 }

@@ -325,6 +325,7 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.publish.local=off|prefer|require   prefer: the entry node's own tasks, while any serve;\n"             \
 	"                                          require: only these\n"                                              \
 	"  mesh.publish.sources=CIDR[,CIDR...]     clients that may use the published ports\n"                         \
+	"  mesh.publish.ports=ADDR:PORT:PORT[,...] addresses of single ports, as -p sets them\n"                       \
 	"  mesh.publish.addresses=CIDR[,CIDR...]   node addresses on which the ports are published\n"                  \
 	"  mesh.affinity=none|client               client: a client's new connections go to the same task\n"           \
 	"  mesh.affinity.timeout=3h                for how long after its last new connection\n"                       \

@@ -124,7 +124,7 @@ static int update_objects(struct cli *c, json_t *spec, const char *path, const c
 	return 0;
 }
 
-/* Only target and protocol count, as in docker, and the mode if the text names one. */
+/* Only target and protocol count, as in docker, and the mode and the address if the text names them. */
 static int remove_ports(json_t *ports, const char *text, struct mesh_err *err)
 {
 	JSON_CLEAN named = json_array();
@@ -136,7 +136,8 @@ static int remove_ports(json_t *ports, const char *text, struct mesh_err *err)
 		for (size_t i = json_array_size(ports); i-- > 0;) {
 			const json_t *p = json_array_get(ports, i);
 			bool mode = !strcasestr(text, "mode=") || !strcmp(js(p, "PublishMode"), js(rm, "PublishMode"));
-			if (mode && ji(p, "TargetPort") == ji(rm, "TargetPort") &&
+			bool address = !jo(rm, "HostIP") || !jo(p, "HostIP") || ports_same_address(p, rm);
+			if (mode && address && ji(p, "TargetPort") == ji(rm, "TargetPort") &&
 			    !strcmp(js(p, "Protocol"), js(rm, "Protocol")))
 				json_array_remove(ports, i);
 		}
@@ -154,60 +155,67 @@ static bool has_port(const json_t *ports, const json_t *port)
 	return false;
 }
 
-/* The addresses of new ports become those of the service, unless that changes a port that the command does not name. */
-static int bind_new_ports(struct cli *c, json_t *spec, json_t *fresh, struct mesh_err *err)
+static bool any_address(const json_t *ports)
 {
-	JSON_CLEAN asked = json_object();
-	JSON_CLEAN added = spec_labels(flag_list(c, "label-add"));
-	JSON_CLEAN trial = json_deep_copy(fresh);
-	const json_t *other = NULL;
 	json_t *p;
 	size_t i;
-	int rc = ports_bind(trial, asked, err);
 
-	if (rc < 0 || !json_object_size(asked))
-		return rc < 0 ? rc : ports_bind(fresh, asked, err);
-	json_array_foreach(jo(spec, "EndpointSpec.Ports"), i, p)
-		if (strcmp(js(p, "PublishMode"), "host") && !has_port(fresh, p))
-			other = p;
-	if (!jo(spec, "Labels"))
-		jset(spec, "Labels", json_object());
-	if (other && !json_object_get(jo(spec, "Labels"), PORTS_LABEL))
-		return mesh_fail(
-			err, MESH_E_INVALID,
-			"all ports of a service open on the same addresses, and port %lld is open on every address: "
-			"name it with the same address in another --publish-add, or remove it",
-			(long long)ji(other, "TargetPort"));
-	if (!other && !json_object_get(added, PORTS_LABEL))
-		json_object_del(jo(spec, "Labels"), PORTS_LABEL);
-	return ports_bind(fresh, jo(spec, "Labels"), err);
+	json_array_foreach((json_t *)ports, i, p)
+		if (jo(p, "HostIP"))
+			return true;
+	return false;
+}
+
+/* A port that is added with addresses, or that had some of its own, has those that are named now. */
+static void add_ports(json_t *ports, const json_t *fresh)
+{
+	bool bound = any_address(fresh);
+	json_t *p;
+	size_t i;
+
+	for (i = json_array_size(ports); i-- > 0;) {
+		p = json_array_get(ports, i);
+		if ((bound || jo(p, "HostIP")) && has_port(fresh, p))
+			json_array_remove(ports, i);
+	}
+	json_array_foreach((json_t *)fresh, i, p)
+		if (bound || !has_port(ports, p))
+			json_array_append(ports, p);
 }
 
 static int update_ports(struct cli *c, json_t *spec, struct mesh_err *err)
 {
 	const struct str_list *adds = flag_list(c, "publish-add"), *rms = flag_list(c, "publish-rm");
 	JSON_CLEAN fresh = json_array();
-	json_t *p;
-	size_t i;
+	JSON_CLEAN gone = json_array();
+	JSON_CLEAN added = spec_labels(flag_list(c, "label-add"));
 	int rc = 0;
 
 	if (!adds->n && !rms->n)
 		return 0;
-	json_t *ports = array_at(spec, "EndpointSpec.Ports");
-	for (i = 0; !rc && i < adds->n; i++)
+	for (size_t i = 0; !rc && i < adds->n; i++)
 		rc = spec_publish(adds->v[i], false, fresh, err);
-	for (i = 0; !rc && i < rms->n; i++)
-		rc = remove_ports(ports, rms->v[i], err);
-	if (!rc)
-		rc = bind_new_ports(c, spec, fresh, err);
+	for (size_t i = 0; !rc && i < rms->n; i++)
+		rc = spec_publish(rms->v[i], true, gone, err);
 	if (rc < 0)
 		return rc;
-	json_array_foreach(fresh, i, p)
-		if (!has_port(ports, p))
-			json_array_append(ports, p);
+	/* While the command names no address, the label for all ports holds for new ones too. */
+	bool shared = (any_address(fresh) || any_address(gone)) && !json_object_get(added, PORTS_LABEL);
+	JSON_CLEAN labels = jo(spec, "Labels") ? json_incref(jo(spec, "Labels")) : json_object();
+	json_t *ports = json_object_get(added, PORTS_LABEL_EACH)
+	                        ? json_incref(array_at(spec, "EndpointSpec.Ports"))
+	                        : ports_unbind(array_at(spec, "EndpointSpec.Ports"), labels, shared);
+	jset(spec, "EndpointSpec.Ports", ports);
+	for (size_t i = 0; !rc && i < rms->n; i++)
+		rc = remove_ports(ports, rms->v[i], err);
+	add_ports(ports, fresh);
 	spec_sort(ports, "PublishedPort");
+	if (!rc)
+		rc = ports_bind(ports, labels, err);
+	if (json_object_size(labels))
+		jset(spec, "Labels", json_incref(labels));
 	drop_if_empty(spec, "EndpointSpec.Ports");
-	return 0;
+	return rc;
 }
 
 static int update_networks(struct cli *c, json_t *spec, struct mesh_err *err)

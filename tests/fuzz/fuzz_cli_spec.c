@@ -49,7 +49,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		const char *ip = js(json_array_get(ports, 0), "HostIP");
 		bool limited = ip[strspn(ip, "0.:[]")] != 0;
 		if (ports_bind(ports, labels, NULL) == 0) {
-			assert(limited == (json_object_get(labels, PORTS_LABEL) != NULL));
+			assert(!limited || json_object_get(labels, PORTS_LABEL) ||
+			       json_object_get(labels, PORTS_LABEL_EACH));
 			json_array_foreach(ports, i, p)
 				assert(!jo(p, "HostIP"));
 		}
