@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* User input that the orchestrator reads: constraints, subnets, service and network specs. */
+/* User input that the orchestrator reads: constraints, subnets, addresses of ports, service and network specs. */
 #include "base/net/cidr.h"
 #include "control/manager/admission/checks.h"
+#include "control/model/publish.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
@@ -25,6 +26,21 @@ static void as_text(const uint8_t *data, size_t n, struct store *s)
 	sch_free(&md_ipam_options_schema, net.ipam);
 }
 
+static void as_addresses(const uint8_t *data, size_t n, const char *label)
+{
+	CLEAN_FREE char *text = xstrndup((const char *)data, n);
+	struct str_map labels = { 0 };
+	struct str_list addresses = { 0 };
+	smap_set(&labels, label, text);
+	(void)!md_bound_ports_check(text, NULL);
+	md_port_addresses(&labels, &(struct md_port){ .published = 80, .target = 80 }, &addresses);
+	/* A port is in its own way. */
+	if (!md_port_meets(&labels, &(struct md_port){ .published = 80, .target = 80 }, &addresses))
+		abort();
+	strs_clear(&addresses);
+	smap_clear(&labels);
+}
+
 static void as_specs(const uint8_t *data, size_t n, struct store *s)
 {
 	struct md_service_spec spec = { 0 };
@@ -43,6 +59,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 	struct store *s = store_new();
 	as_text(data, n, s);
 	as_specs(data, n, s);
+	as_addresses(data, n, MD_LABEL_PORTS);
+	as_addresses(data, n, MD_LABEL_ADDRESSES);
 	store_free(s);
 	return 0;
 }

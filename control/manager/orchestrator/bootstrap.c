@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/manager/orchestrator/brain.h"
+#include "dataplane/state/state.h"
 
 /* Creates an object with the contents of from, except its id, versions and times. */
 static void *create(struct store_tx *tx, enum store_kind kind, const char *id, const void *from)
@@ -45,7 +46,7 @@ void brain_bootstrap(struct store_tx *tx, const struct md_cluster *cluster, cons
 	net->spec.ingress = true;
 	if (c->spec.encryption.networks)
 		smap_set(&net->spec.driver.options, "encrypted", "");
-	net->spec.ipv6_enabled = announces_ipv6(n);
+	net->spec.ipv6_enabled = announces_ipv6(n) || dp_has_ipv6(&n->description.host_addrs);
 	struct alloc *a = alloc_new();
 	alloc_cluster_put(a, c);
 	alloc_node_put(a, n);

@@ -89,10 +89,17 @@ static void test_six(void **state)
 		                 .mac = { 2, 2, 2, 2, 2, 2 } };
 	rules_fini(&r);
 	in.six = true;
-	in.ifaces = &f;
+	in.n_ifaces = 0;
 	rules_build(&in, &six);
 	assert_null(map_get(&six.elems, "overlay\nfd00:7::/96"));
 	assert_null(map_get(&six.elems, "tunnelled\n02:42:0a:00:00:05 . tcp . 8080"));
+	rules_fini(&six);
+
+	/* An interface with an address for the node's own ports gives its network the prefix. */
+	in.ifaces = &f;
+	in.n_ifaces = 1;
+	rules_build(&in, &six);
+	assert_string_equal(map_get(&six.elems, "overlay\nfd00:7::/96"), "");
 	rules_fini(&six);
 
 	((struct item *)(uintptr_t)plan_table_get(&t, &like))->network.net6 = ip_of("fd00:7::");
