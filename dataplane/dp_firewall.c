@@ -82,8 +82,11 @@ static unsigned concerned(const struct dp *d)
 static int mend_one(struct dp *d, unsigned accept, bool jump, struct mesh_err *err)
 {
 	const struct fw_table *t;
-	for (size_t i = 0; (t = table_at(d->firewall, i)); i++) {
-		struct fw_wanted w = { d->name, d->wire.firewall_name[0], accept & t->protocols, jump };
+	/* Each driver forwards first packets to a device of its own. The other one's rule is of an earlier run. */
+	for (size_t i = 0; (t = table_at(d->firewall, i / 2)); i++) {
+		bool ebpf = i % 2;
+		struct fw_wanted w = { d->name, ebpf ? d->wire.firewall_name[0] : d->wire.vxlan_name,
+			               ebpf == is_ebpf(d) && (accept & t->protocols), jump };
 		struct fw_step step = fw_step_plan(t, &w);
 		if (step.kind == FW_DONE)
 			continue;
@@ -218,7 +221,7 @@ static int follow(struct dp *d, struct mesh_err *err)
 		rc = prepare_ebpf(d, protocols, NULL);
 	}
 	/* Our rule in FORWARD is there before the first packet needs it, and stays until the next look. */
-	rc = rc ? rc : mend_shared(d, is_ebpf(d) ? protocols | d->ruled : 0, true, err);
+	rc = rc ? rc : mend_shared(d, protocols | d->ruled, true, err);
 	if (!rc)
 		set_ruled(d, protocols);
 	return rc ? rc : prepared;
