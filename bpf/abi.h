@@ -26,7 +26,7 @@ _Static_assert(sizeof(struct abi_addr) == 16, "address");
 #define ABI_DROPS(X)                                                                                                   \
 	X(MALFORMED, "malformed", "headers are cut short or contradict themselves")                                    \
 	X(SPOOF, "spoof", "a task sent with an address that is not its own")                                           \
-	X(MULTICAST, "multicast", "multicast and broadcast do not leave a task")                                       \
+	X(MULTICAST, "multicast", "multicast or broadcast that the network does not carry")                            \
 	X(IPV6, "ipv6", "IPv6 on a network without it, or without a way out")                                          \
 	X(IPV6_ND, "ipv6_nd", "IPv6 neighbour and router discovery, harmless")                                         \
 	X(ETHERTYPE, "ethertype", "neither IPv4, IPv6 nor ARP")                                                        \
@@ -58,7 +58,8 @@ _Static_assert(sizeof(struct abi_addr) == 16, "address");
 	X(ALLOW_FROM, "allow_from", "the called service's label mesh.allow.from does not name the caller")             \
 	X(ALLOW_TO, "allow_to", "the calling service's label mesh.allow.to does not name who is called")               \
 	X(DEFAULT_DENY, "default_deny", "a network with mesh.default=deny, and the called service allows nobody")      \
-	X(BANNED, "banned", "a client that is banned from all published ports")
+	X(BANNED, "banned", "a client that is banned from all published ports")                                        \
+	X(NO_ROUTER, "no_router", "the next hop is a task without NET_ADMIN")
 
 enum abi_drop {
 #define X(name, id, text) DROP_##name,
@@ -189,14 +190,15 @@ struct abi_runtime {
 	__u32 link_ifindex;     /* the entry of "links" that link is a copy of, 0 = none */
 	__u32 hold_ifindex;     /* where packets to sleeping services go, see ABI_HOLD_MAC; 0 = nowhere */
 	struct abi_link link;
-	__u32 wireguard_ifindex;  /* the device that encrypts; 0 = none */
-	__u32 rules;              /* raised with every change of "rules"; 0: there has been none */
-	__u64 bans;               /* nonzero: "bans" has entries */
-	__u64 bridges;            /* with firewall: bit (ifindex % 64) of each bridge */
+	__u32 wireguard_ifindex; /* the device that encrypts; 0 = none */
+	__u32 rules;             /* raised with every change of "rules"; 0: there has been none */
+	__u64 bans;              /* nonzero: "bans" has entries */
+	__u64 bridges;           /* with firewall: bit (ifindex % 64) of each bridge */
+	__u64 sent_from; /* kernel: bit (port % 64) of the published ports that tasks sent from, see bpf/senders.h */
 	__u64 names[ABI_NAMES];   /* secret random numbers, set once: see bpf/names6.h */
 	__u64 removed[TABLE_MAX]; /* kernel and userspace: entries deleted from the LRU tables */
 };
-_Static_assert(sizeof(struct abi_runtime) == 120 + 8 * (ABI_NAMES + TABLE_MAX), "runtime");
+_Static_assert(sizeof(struct abi_runtime) == 128 + 8 * (ABI_NAMES + TABLE_MAX), "runtime");
 
 /* Identifies a service on one network, as abi_service.key does; all zero: a task of no service. */
 struct abi_who {
@@ -214,6 +216,7 @@ enum abi_policy {
 enum abi_iface_flags {
 	IFACE_INTERNAL = 1, /* packets that leave its networks are dropped */
 	IFACE_OUT6 = 2,     /* but those of IPv6 have a way out here */
+	IFACE_ROUTER = 4,   /* the task may be the gateway of others, see bpf/segment.h */
 };
 struct abi_iface {
 	struct abi_addr ip, gateway, net, mask;
@@ -314,7 +317,7 @@ struct abi_chunk {
 };
 _Static_assert(sizeof(struct abi_chunk) == 64, "a cache line");
 
-/* "vips": HASH, address -> service */
+/* "vips": HASH, address -> service. Service 0: an address that a task has left, to which no socket may connect. */
 struct abi_vip {
 	__u32 service;
 	__u32 vni;
@@ -504,6 +507,25 @@ struct abi_talk {
 	__u32 out;   /* the task began */
 };
 _Static_assert(sizeof(struct abi_talk) == 28, "talk");
+
+/* "senders": LPM_TRIE, a task's address and UDP port -> the published port (__be16) that the host masquerades it to. */
+struct abi_sender_key {
+	__u32 prefix; /* 64 */
+	__be32 task;  /* of IPv6 the last 4 bytes */
+	__be16 port;
+	__u16 v6;
+};
+_Static_assert(sizeof(struct abi_sender_key) == 12, "sender key");
+
+/* "lans": HASH, VNI -> a network with a task here that has multicast or a router. */
+#define ABI_MEMBERS 256
+enum abi_segment_flags { SEGMENT_MULTICAST = 1, SEGMENT_ROUTERS = 2 };
+struct abi_segment {
+	__u32 flags;
+	__be32 broadcast;
+	__be32 members[ABI_MEMBERS]; /* who gets multicast; zero after the last */
+};
+_Static_assert(sizeof(struct abi_segment) == 8 + 4 * ABI_MEMBERS, "segment");
 
 /* "affinity": LRU_HASH, the backend that gets a client's new flows. */
 #define AFFINITY_NETNS (1ULL << 63) /* client is the cookie of a task's network namespace, else an IPv4 address */

@@ -4,6 +4,7 @@
 
 #include "bpf/icmp.h"
 #include "bpf/overlay6.h"
+#include "bpf/segment.h"
 #include "bpf/probe.h"
 
 /*
@@ -74,14 +75,12 @@ SUBPROG int on_arrival(struct __sk_buff *skb, const struct arrival *a)
 		if ((p.smac[1] & ~(MAC_HOP | MAC_MASQ)) == MAC_MARK)
 			return p.fragment ? drop(DROP_FRAGMENT) : from_ingress(skb, &p, a);
 	}
-	if (is_multicast(p.daddr))
-		return drop(DROP_MULTICAST);
 	from = endpoint_of(a->vni, p.saddr);
 	if (!from || from->node.w[3] != a->node)
-		return drop(DROP_UNKNOWN_SRC);
+		return BY_MAC;
 	ep = endpoint_of(a->vni, p.daddr);
 	if (!ep)
-		return drop(DROP_UNKNOWN_DST);
+		return BY_MAC;
 	return to_endpoint(skb, &p, ep, &from->who);
 }
 
@@ -104,5 +103,7 @@ static __always_inline int arrived(struct __sk_buff *skb, const struct arrival *
 		rc = fragment_follow(skb, tunnel_device(skb, a), false);
 	else if (what == SPECIAL_IPV6)
 		return arrived6(skb, a);
-	return rc == -1 ? on_arrival(skb, a) : rc;
+	if (rc == -1)
+		rc = on_arrival(skb, a);
+	return rc == BY_MAC ? arrived_by_mac(skb, a) : rc;
 }

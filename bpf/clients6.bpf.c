@@ -146,6 +146,8 @@ static __always_inline int leave(struct __sk_buff *skb, const struct abi_iface *
 		skb->cb[CB_TASK] = skb->ifindex;
 		bpf_tail_call(skb, &clients6, CLIENTS6_UPLINK);
 	}
+	if (rc == TC_ACT_OK && p && p->proto == IPPROTO_UDP && !p->fragment)
+		note_sent(p);
 	if (rc != NO_WAY_OUT)
 		return trace_pass(skb, rc);
 	/* So that the task tries IPv4 at once. */

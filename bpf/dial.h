@@ -9,6 +9,7 @@
 
 #include "bpf/firewall.h"
 #include "bpf/hold.h"
+#include "bpf/senders.h"
 #include "bpf/tunnel.h"
 
 /* How a client's packet got here. */
@@ -305,7 +306,7 @@ static __always_inline int dial_mesh(ctx_t *ctx, struct packet *p, struct abi_pu
 static __always_inline int dial(ctx_t *ctx, struct packet *p, struct abi_published port, const struct origin *o,
                                 struct dialled *d)
 {
-	if ((port.flags & PORT_CLOSED_HERE) || is_host_socket(ctx, p))
+	if ((port.flags & PORT_CLOSED_HERE) || is_host_socket(ctx, p) || answers_sender(p))
 		return CTX_PASS;
 	if (is_banned(p, o))
 		return drop(DROP_BANNED);

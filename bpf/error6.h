@@ -15,7 +15,6 @@ struct error6 {
 	__be16 ports[4];
 };
 _Static_assert(sizeof(struct error6) == 96, "two IPv6 headers and two of 8 bytes");
-enum { ERROR6_MAX = 4 }; /* unreachable, too big, time exceeded, parameter problem */
 
 /*
  * Parses the quoted packet into c as if its receiver had sent it: source and destination swapped. TTL and MAC addresses
@@ -29,7 +28,7 @@ static __always_inline int parse_error6(struct __sk_buff *skb, struct packet *c)
 	if (!parse_ip6(skb, c) || !rt)
 		return -1;
 	struct error6 *e = data_of(skb) + IP_OFF;
-	if ((void *)(e + 1) > end_of(skb) || c->proto != IPPROTO_ICMPV6 || !e->icmp.type || e->icmp.type > ERROR6_MAX)
+	if ((void *)(e + 1) > end_of(skb) || c->proto != IPPROTO_ICMPV6 || !is_error(e->icmp.type, true))
 		return -1;
 	c->proto = e->about.nexthdr;
 	c->src = e->about.daddr;

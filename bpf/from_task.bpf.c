@@ -3,17 +3,14 @@
 #include "bpf/icmp.h"
 #include "bpf/outside6.h"
 #include "bpf/overlay6.h"
-
-static __always_inline bool in_subnet(const struct abi_iface *i, __be32 a)
-{
-	return (a & i->mask.w[3]) == i->net.w[3];
-}
+#include "bpf/segment.h"
 
 static __always_inline struct abi_vip *vip_of(__be32 a)
 {
 	struct abi_addr key = addr4(a);
+	struct abi_vip *vip = table_get(vips, &key);
 
-	return table_get(vips, &key);
+	return vip && vip->service ? vip : 0;
 }
 
 static __always_inline struct abi_flow *detour_of(const struct abi_iface *i, __be32 dead, __be16 sport, __be16 dport,
@@ -60,6 +57,9 @@ static __always_inline int on_arp(struct __sk_buff *skb, const struct abi_iface 
 		if (!ep && !detour_of(i, tip, 0, 0, 0, false))
 			return drop(DROP_ARP_UNKNOWN);
 		copy_mac(mac, ep ? ep->mac : i->host_mac);
+		/* Frames to a router must name it, also if it has a MAC address of its own choice. */
+		if (ep && is_router(ep))
+			mac_of_address(tip, mac);
 	}
 	a->op = bpf_htons(ARP_REPLY);
 	a->tip = a->sip;
@@ -122,7 +122,7 @@ static __always_inline int to_peer(struct __sk_buff *skb, struct packet *p, cons
 	if (!ep)
 		ep = take_detour(skb, p, i);
 	if (!ep)
-		return drop(DROP_UNKNOWN_DST);
+		return BY_MAC;
 	if (i->ruled) {
 		int why = policy_check(skb, p, &i->who, &ep->who, i->ruled | CHECK_OUT);
 		if (why)
@@ -219,7 +219,7 @@ static __always_inline int to_vip(struct __sk_buff *skb, struct packet *p, const
 		add_refused(service_of(vip->service));
 		return drop(DROP_NO_BACKEND);
 	}
-	me = endpoint_of(i->vni, p->saddr);
+	me = endpoint_of(i->vni, i->ip.w[3]);
 	if (me)
 		me->flags |= ENDPOINT_VIP_FLOWS;
 	event(VIP_PACKET);
@@ -240,7 +240,7 @@ static __always_inline int to_vip(struct __sk_buff *skb, struct packet *p, const
  */
 static __always_inline void forget_vip_flow(const struct abi_iface *i, const struct packet *p, bool v6)
 {
-	struct abi_endpoint *me = endpoint_of(i->vni, p->saddr);
+	struct abi_endpoint *me = endpoint_of(i->vni, i->ip.w[3]);
 	struct abi_flow_key k = {
 		.task = p->saddr,
 		.peer = p->daddr,
@@ -266,7 +266,6 @@ static __always_inline bool is_own(const struct packet *p, const struct abi_ifac
 static __always_inline int to_outside(struct __sk_buff *skb, struct packet *p, const struct abi_iface *i)
 {
 	struct origin o = { .mac_flags = MAC_MASQ, .hops = 1 };
-	struct abi_subnet_key net = { .prefix = 128, .net = addr4(p->daddr) };
 	struct abi_flow *f;
 	struct abi_published port;
 
@@ -283,8 +282,10 @@ static __always_inline int to_outside(struct __sk_buff *skb, struct packet *p, c
 	}
 	if (!is_own(p, i))
 		return drop(DROP_SPOOF);
-	if (bpf_map_lookup_elem(&subnets, &net))
+	if (is_inside(p->daddr))
 		return drop(DROP_ISOLATED);
+	if (has_next_hop(p, i))
+		return BY_MAC;
 	if (p->proto == IPPROTO_UDP && !p->fragment && config.tunnel_port && p->dport == config.tunnel_port)
 		return drop(DROP_TUNNEL_PORT);
 	if ((i->ruled & POLICY_TO) && !may_leave(skb, p, i))
@@ -294,7 +295,17 @@ static __always_inline int to_outside(struct __sk_buff *skb, struct packet *p, c
 		if (is_published(port) && !(port.flags & PORT_CLOSED_HERE))
 			return take_in(skb, p, port, &o);
 	}
-	return i->flags & IFACE_INTERNAL ? drop(DROP_INTERNAL) : TC_ACT_OK;
+	if (i->flags & IFACE_INTERNAL)
+		return drop(DROP_INTERNAL);
+	if (p->proto == IPPROTO_UDP && !p->fragment)
+		note_sent(p);
+	return TC_ACT_OK;
+}
+
+/* The gateway of a bridge network is the machine, which an internal network does not reach. */
+static __always_inline bool is_machine(const struct abi_iface *i, __be32 a)
+{
+	return a == i->gateway.w[3] && !(i->flags & IFACE_INTERNAL) && is_host_addr(a);
 }
 
 static __noinline int on_packet(struct __sk_buff *skb)
@@ -315,15 +326,15 @@ static __noinline int on_packet(struct __sk_buff *skb)
 	if (parse4(skb, &p))
 		return drop(DROP_MALFORMED);
 	if (is_multicast(p.daddr))
-		return drop(DROP_MULTICAST);
-	if (!in_subnet(i, p.daddr))
+		return BY_MAC;
+	if (!in_subnet(i, p.daddr) || is_machine(i, p.daddr))
 		return to_outside(skb, &p, i);
-	if (!is_own(&p, i))
+	if (!is_own(&p, i) && !may_forward(skb, &p, i))
 		return drop(DROP_SPOOF);
 	if (p.daddr == i->gateway.w[3] && p.proto == IPPROTO_ICMP)
 		return on_echo(skb, &p);
 	vip = vip_of(p.daddr);
-	if (vip)
+	if (vip && !(p.proto == IPPROTO_ICMP && error_to_backend(skb, &p)))
 		return to_vip(skb, &p, i, vip);
 	if (p.proto == IPPROTO_TCP && is_new(&p))
 		forget_vip_flow(i, &p, false);
@@ -509,7 +520,7 @@ static __noinline int on_packet6(struct __sk_buff *skb)
 	if (p.daddr == GATEWAY6 && p.proto == IPPROTO_ICMPV6)
 		return on_echo6(skb, &p);
 	vip = vip_of(p.daddr);
-	if (vip)
+	if (vip && !(p.proto == IPPROTO_ICMPV6 && error_to_backend6(skb, &p)))
 		return to_vip6(skb, &p, i, vip);
 	if (p.proto == IPPROTO_TCP && is_new(&p))
 		forget_vip_flow(i, &p, true);
@@ -542,7 +553,11 @@ static __always_inline int from_task_path(struct __sk_buff *skb)
 		rc = icmp_answer(skb);
 	else if (what == SPECIAL_FRAGMENT)
 		rc = fragment_follow(skb, skb->ifindex, false);
-	return rc == -1 ? trace_pass(skb, on_packet(skb)) : rc;
+	if (rc == -1)
+		rc = trace_pass(skb, on_packet(skb));
+	if (rc == BY_MAC)
+		rc = spread(skb);
+	return rc == BY_MAC ? send_by_mac(skb) : rc;
 }
 
 MESH_PROGRAM(from_task, from_task_path)

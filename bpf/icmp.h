@@ -6,8 +6,7 @@
 #pragma once
 
 #include "bpf/ingress.h"
-
-enum { ICMP_UNREACHABLE = 3, ICMP_TIME_EXCEEDED = 11, ICMP_PARAMETER = 12 };
+#include "bpf/vip_error.h"
 
 /* An error from the client's side on its way to a task. */
 struct error {
@@ -51,7 +50,7 @@ static __always_inline bool parse_quote(struct __sk_buff *skb, const struct pack
 	hide_origin(icmp);
 	if ((void *)(ports + 4) > end || (void *)(icmp + 1) > end)
 		return false;
-	if (icmp->type != ICMP_UNREACHABLE && icmp->type != ICMP_TIME_EXCEEDED && icmp->type != ICMP_PARAMETER)
+	if (!is_error(icmp->type, false))
 		return false;
 	if (ip->version != 4 || ip->ihl != 5 || (ip->frag_off & bpf_htons(0x1fff)))
 		return false;
@@ -147,6 +146,8 @@ static __always_inline bool task_of_error(struct error *x, struct abi_published 
 	struct choice c = {};
 	__be32 ip = 0;
 
+	if (answers_sender(&x->c))
+		return false;
 	x->port = port.target;
 	if (port.kind == PORT_HOST) {
 		ep = host_task(x->c.proto, x->c.dport, &ip);

@@ -106,6 +106,14 @@ struct {
 } rules SEC(".maps");
 struct {
 	__uint(type, BPF_MAP_TYPE_LPM_TRIE);
+	__uint(max_entries, 262144);
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__type(key, struct abi_sender_key);
+	__type(value, __be16);
+} senders SEC(".maps");
+HASH_MAP(lans, __u32, struct abi_segment, 1024);
+struct {
+	__uint(type, BPF_MAP_TYPE_LPM_TRIE);
 	__uint(max_entries, 262144); /* twice BANS_MAX: new ones are set before old ones go */
 	__uint(map_flags, BPF_F_NO_PREALLOC);
 	__type(key, struct abi_subnet_key);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "bpf/ingress.h"
+#include "bpf/vip_error.h"
 
 /* Gives a backend's answer the VIP as source that the task connected to. 0, -1 or NOT_KNOWN. */
 static __noinline int undo_vip(struct __sk_buff *skb, struct packet *p)
@@ -46,6 +47,8 @@ static __always_inline int to_endpoint(struct __sk_buff *skb, struct packet *p, 
 			(void)set_macs(skb, mac, 0);
 			fragment_note(skb, p, ifindex, 0, 0);
 		}
+	} else if (p->proto == IPPROTO_ICMP && (ep->flags & ENDPOINT_VIP_FLOWS)) {
+		(void)error_from_backend(skb, p); /* other ICMP passes as it is */
 	}
 	add_net_stats(skb, p, ep->backend, false);
 	return to_task(skb, ifindex, mac, false);

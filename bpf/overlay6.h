@@ -112,6 +112,8 @@ static __always_inline int to_endpoint6(struct __sk_buff *skb, const struct pack
 	add_net_stats(skb, p, ep->backend, false);
 	if ((ep->flags & ENDPOINT_VIP_FLOWS) && has_ports(p))
 		f = lru_get(vip_flows, &k);
+	else if ((ep->flags & ENDPOINT_VIP_FLOWS) && p->proto == IPPROTO_ICMPV6)
+		(void)error_from_backend6(skb, p); /* other ICMP passes as it is */
 	if (f && rewrite6(skb, p, f->dst, p->daddr))
 		return drop(DROP_NAT);
 	return to_task(skb, ifindex, mac, false);

@@ -70,11 +70,6 @@ static __always_inline struct abi_flow_key talk_key(const struct packet *p, __u3
 	};
 }
 
-static __always_inline __u32 talk_now(void)
-{
-	return (__u32)(bpf_ktime_get_coarse_ns() >> 30);
-}
-
 /*
  * Protocols other than TCP have no first packet, so "talks" has who began. TALK_ALLOWED: by the rules of now.
  * TALK_ANSWER: the packet's receiver began, when there were other rules.

@@ -14,6 +14,7 @@
 	X(UPLINK, ICMP)                                                                                                \
 	X(UPLINK, SOURCE)                                                                                              \
 	X(UPLINK, MALFORMED)                                                                                           \
+	X(UPLINK, NO_ROUTER)                                                                                           \
 	X(UPLINK, MULTICAST)                                                                                           \
 	X(UPLINK, UNKNOWN_NODE)                                                                                        \
 	X(UPLINK, UNKNOWN_SRC)                                                                                         \
@@ -35,6 +36,7 @@
 	X(LO, ALLOW_FROM)                                                                                              \
 	X(VXLAN, MALFORMED)                                                                                            \
 	X(VXLAN, ETHERTYPE)                                                                                            \
+	X(VXLAN, NO_ROUTER)                                                                                            \
 	X(VXLAN, MULTICAST)                                                                                            \
 	X(VXLAN, UNKNOWN_NODE)                                                                                         \
 	X(VXLAN, UNKNOWN_SRC)                                                                                          \
@@ -51,6 +53,7 @@
 	X(WIREGUARD, MALFORMED)                                                                                        \
 	X(WIREGUARD, ALLOW_FROM)                                                                                       \
 	X(TASK, MALFORMED)                                                                                             \
+	X(TASK, NO_ROUTER)                                                                                             \
 	X(TASK, SPOOF)                                                                                                 \
 	X(TASK, MULTICAST)                                                                                             \
 	X(TASK, IPV6)                                                                                                  \

@@ -109,6 +109,12 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 
 	if (!vip)
 		return 1;
+	/* A task has left the address. A server that answers it by sendto() must get no error. */
+	if (!vip->service) {
+		if (connect)
+			count(&drops, DROP_UNKNOWN_DST);
+		return !connect;
+	}
 	if (!connect) {
 		struct abi_sock_key k = key_of(ctx, SOCK_FORWARD, a, port);
 		struct abi_sock *known = lru_get(socks, &k);

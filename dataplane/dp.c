@@ -299,6 +299,7 @@ static void release(struct dp *d)
 	vec_fini(&d->uplinks);
 	vec_fini(&d->reserved);
 	nft_tasks_fini(&d->leaving);
+	task_net_fini(&d->task_net);
 	sch_clear(&dp_stats_schema, &d->stats);
 	kern_close(d->wire.k);
 	if (d->wire.conf6 > 0)
@@ -569,6 +570,7 @@ void dp_destroy(struct dp *d)
 	dp_firewall_remove(d);
 	dp_remove_shared_rule(d);
 	dp_outside_remove(d);
+	task_net_remove(d);
 	snprintf(path, sizeof(path), "%s/bpf", d->run_dir);
 	rc = pins_unmount(path);
 	if (rc)

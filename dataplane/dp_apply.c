@@ -45,6 +45,7 @@ static int apply_ops(struct dp *d, const struct plan_ops *ops, bool del, struct 
 		if (op->del != del)
 			continue;
 		d->ops++;
+		task_net_note(d, op);
 		if (del) {
 			d->drv->del(d, op->item);
 			note(d, op->item, NULL);
@@ -378,6 +379,7 @@ void dp_pass(struct dp *d)
 	rc = rc ? rc : committed ? committed : peers ? peers : banned;
 	rc = rc ? rc : followed;
 	dp_outside_pass(d, &problems);
+	int for_tasks = task_net_pass(d, &problems);
 	apply_reserved(d);
 	check_self(d, &problems);
 	bool sweeps = !d->swept && d->attach_done && d->desired.whole;
@@ -387,7 +389,7 @@ void dp_pass(struct dp *d)
 		log_info("taken over from before tasks=%zu", d->tasks.count);
 	}
 	dp_hold_release(d);
-	d->retry_at = rc || (!d->nft_stands && !held) || (d->attach_done && !d->proxies_stand)
+	d->retry_at = rc || for_tasks || (!d->nft_stands && !held) || (d->attach_done && !d->proxies_stand)
 	                      ? clock_mono_ns() + RETRY_NS
 	                      : 0;
 	if (!held)

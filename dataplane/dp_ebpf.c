@@ -125,6 +125,7 @@ static int attach_task(struct dp *d, const struct dp_task *t, const struct dp_tn
 		                .serves6 = t->publishes && !ip_addr_is_none(&n->wire.ip6),
 		                .task = t->number,
 		                .internal = n->internal || n->ingress,
+		                .router = t->router && n->vni && !n->ingress,
 		                .out6 = n->wire.out6 };
 	memcpy(f.mac, n->wire.mac, 6);
 	memcpy(f.host_mac, n->wire.host_mac, 6);

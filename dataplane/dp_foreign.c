@@ -83,6 +83,7 @@ void dp_check_ruleset(struct dp *d)
 	if (foreign_generation(d->foreign, &now) || now == d->ruleset)
 		return;
 	keep_tables(d);
+	d->dirty |= !task_net_stands(d);
 	keep_shared_rule(d);
 	/* After a change of our own the ruleset is looked at once more. */
 	d->ruleset = now;

@@ -21,6 +21,7 @@
 #include "dataplane/plan/plan.h"
 #include "dataplane/proxy/port_proxy.h"
 #include "dataplane/reserve.h"
+#include "dataplane/task/apply.h"
 #include "dataplane/wire.h"
 
 enum cmd_kind {
@@ -62,7 +63,8 @@ struct dp_task {
 	task_id id;
 	uint32_t number; /* identifies it to the driver */
 	pid_t pid;
-	int sd; /* sock_diag of its namespace */
+	int sd;      /* sock_diag of its namespace */
+	bool router; /* as in dp_endpoint */
 	SCH_LIST(struct dp_tnet) nets;
 	size_t way_out; /* index in nets of the one with the default route; nets.n = none */
 	SCH_LIST(struct dp_host_publish) host_ports;
@@ -239,6 +241,7 @@ struct dp {
 	bool proxies_stand;                  /* the kernel answers neighbour discovery for leaving.routed */
 	struct port_set avoided;             /* source ports that masquerading does not use */
 	struct ip_addr last_local;
+	struct task_net task_net;
 	struct port_set published;      /* open on this node */
 	struct port_set reserved_ports; /* by us, in ip_local_reserved_ports */
 	struct host_watch host_watch;

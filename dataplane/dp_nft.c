@@ -250,6 +250,7 @@ static int commit(struct dp *d, const struct nft_tasks *leaving, struct mesh_err
 		               .flows_max = d->flows_max,
 		               .is_held = is_held,
 		               .arg = &holders };
+	gone_list(&d->task_net.gone, &in.gone);
 	int opened = want_six(d, err), rc = 0; /* IPv4 works even if that fails */
 	for (int six = 0; six < 1 + (d->steer6 != NULL) && !rc; six++) {
 		struct ifaces ifaces = { 0 };
@@ -262,6 +263,7 @@ static int commit(struct dp *d, const struct nft_tasks *leaving, struct mesh_err
 		vec_fini(&ifaces);
 	}
 	dp_socks_fini(&holders.socks);
+	vec_fini(&in.gone);
 	return rc ? rc : opened;
 }
 

@@ -196,6 +196,7 @@ static struct dp_task *task_new(struct dp *d, const struct dp_attach *a)
 	struct dp_task *t = XNEW(struct dp_task);
 	t->id = a->task;
 	t->pid = a->pid;
+	t->router = a->router;
 	t->sd = -1;
 	t->number = task_number(d, &a->task);
 	t->host_ports.n = a->host_ports.n;
@@ -239,7 +240,7 @@ static bool same_nets(const struct dp_task *t, const struct dp_attach *a)
 /* Moves a running task to other networks. Interfaces on networks that it keeps are not touched. */
 static int rewire(struct dp *d, const struct dp_attach *a, struct dp_task *t, struct mesh_err *err)
 {
-	struct dp_task now = { .id = t->id, .number = t->number, .pid = t->pid };
+	struct dp_task now = { .id = t->id, .number = t->number, .pid = t->pid, .router = t->router };
 	struct dns_zone *zones[NETS_MAX];
 	struct wire_iface ifaces[NETS_MAX];
 	struct VEC(int) gone = { 0 };

@@ -114,6 +114,7 @@ struct ebpf_iface {
 	uint8_t host_mac[6]; /* of the host end; the gateway's answer to ARP */
 	bool internal;       /* no way out through this one (also when the network is internal) */
 	bool out6;           /* but there is one by IPv6 */
+	bool router;         /* it may be the gateway of other tasks of the network */
 	struct ip_addr ip6;  /* the task's, also where the network has no IPv6; none: it follows from the network */
 	bool serves6;        /* ports of this node lead to it by IPv6 */
 };

@@ -138,7 +138,9 @@ struct ebpf {
 	struct table bans;
 	uint64_t bans_pass; /* raised whenever all bans are set */
 	struct table ifaces, endpoints, vips, ports, host_addrs, nodes, links, subnets, ranges, rules, underlay6;
-	struct map networks; /* decimal vni -> struct ebpf_network */
+	struct table senders, lans;
+	uint64_t tasks_swept; /* how often these two were (tasks.c) */
+	struct map networks;  /* decimal vni -> struct ebpf_network */
 	struct growing lru[TABLE_MAX];
 	int table_fd[TABLE_MAX];  /* theirs */
 	pthread_mutex_t lru_lock; /* held while one of them is replaced, and by whoever reads or writes them */

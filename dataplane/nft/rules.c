@@ -4,6 +4,8 @@
 #include <netinet/in.h>
 #include <stdio.h>
 
+#include "dataplane/plan/subnets.h"
+
 #define MARK_MASQ 0x80000000u
 
 static const uint8_t reply_mac[6] = { 0x02, 0x50, 0, 0, 0, 1 }; /* bpf/tunnel.h */
@@ -163,7 +165,11 @@ static void port(struct rules *r, const struct rules_in *in, const struct ebpf_p
 static void network(struct rules *r, const struct ebpf_network *n)
 {
 	CLEAN_FREE char *subnet = xasprintf("%s/%u", IP(&n->subnet), n->prefix);
-	rules_elem(r, "", "overlay\n%s", subnet);
+	struct subnets inside = { 0 };
+	subnets_of(n, &inside);
+	for (size_t i = 0; i < inside.len; i++)
+		rules_elem(r, "", "overlay\n%s/%u", IP(&inside.data[i].ip), inside.data[i].prefix);
+	vec_fini(&inside);
 	rules_elem(r, "", "samenet\n%s . %s", subnet, subnet);
 	rules_elem(r, "", "pings\n%s", IP(&n->gateway));
 }
@@ -310,6 +316,9 @@ static void build(const struct rules_in *in, struct rules *out)
 		rules_elem(out, "", "ruled\ntcp");
 		rules_elem(out, "", "ruled\nudp");
 	}
+	for (size_t i = 0; i < in->gone.len; i++)
+		if (rules_has(in, &in->gone.data[i]))
+			rules_elem(out, "goto gone", "vips\n%s", IP(&in->gone.data[i]));
 	ifaces(out, in);
 	routes(out, in);
 	rules_standing(out, in);

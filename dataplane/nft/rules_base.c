@@ -70,6 +70,7 @@ const char *const rules_counting[RULES_COUNTING_MAX] = {
 
 static const char *const fixed[][2] = {
 	{ RULES_DROP "spoof", "a task sent with an address that is not its own" },
+	{ RULES_DROP "unknown_dst", "address of the network that no task has" },
 	{ RULES_DROP "isolated", "address of another network" },
 	{ RULES_DROP "internal", "an internal network has no way out" },
 	{ RULES_DROP "no_backend", "the service has no serving task" },
@@ -264,6 +265,11 @@ static const char base[] =
 	" meta l4proto . th dport != @direct ct mark set ether saddr map @origins\n"
 	" dnat ip to ether daddr . meta l4proto . th dport map @tunnelled\n"
 	" @D(no_port)\n"
+	"}\n"
+	/* A new connection to an address that a task has left. */
+	"chain gone {\n"
+	" meta l4proto tcp counter name \"drop_unknown_dst\" reject with tcp reset\n"
+	" counter name \"drop_unknown_dst\" reject\n"
 	"}\n"
 	"chain translate {\n"
 	" type nat hook prerouting priority dstnat; policy accept;\n"

@@ -4,6 +4,8 @@
 #include <netinet/in.h>
 #include <stdio.h>
 
+#include "dataplane/plan/subnets.h"
+
 /* ---- want ---------------------------------------------------------------------------------------- */
 
 /* Records that this item belongs to the current entry. */
@@ -41,6 +43,14 @@ static void want_addrs(const struct plan_in *in, struct plan_table *out)
 	}
 }
 
+/* Ports are published at the gateway of a bridge network too. */
+static void want_gateway(const struct ebpf_network *n, struct plan_table *out)
+{
+	struct item *it = item_new(ITEM_HOST_ADDR);
+	it->addr = n->gateway;
+	plan_table_add(out, it);
+}
+
 static void want_networks(struct plan_run *w)
 {
 	struct item *local = item_new(ITEM_NETWORK);
@@ -67,6 +77,8 @@ static void want_networks(struct plan_run *w)
 			item_free(it);
 			continue;
 		}
+		if (network_is_bridge(&it->network))
+			want_gateway(&it->network, &w->plan->want);
 		plan_table_add(&w->plan->want, it);
 	}
 }

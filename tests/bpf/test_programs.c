@@ -6,6 +6,7 @@
 #include "tests/bpf/programs/encrypted.h"
 #include "tests/bpf/programs/flood.h"
 #include "tests/bpf/programs/fragments.h"
+#include "tests/bpf/programs/in_tasks.h"
 #include "tests/bpf/programs/ingress.h"
 #include "tests/bpf/programs/kept.h"
 #include "tests/bpf/programs/many.h"
@@ -81,6 +82,9 @@ int main(void)
 		cmocka_unit_test(tunnel),
 		cmocka_unit_test(probes),
 		cmocka_unit_test(task),
+		cmocka_unit_test(routers),
+		cmocka_unit_test(multicast),
+		cmocka_unit_test(udp_sent_first),
 		cmocka_unit_test(detour),
 		cmocka_unit_test(neighbours),
 		cmocka_unit_test(service_datagrams_leave_who_drains),

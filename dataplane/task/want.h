@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: finds the senders, segments and gateways that the data plane's state asks for. Changes nothing. */
+#pragma once
+
+#include "dataplane/dp_int.h"
+#include "dataplane/task/segments.h"
+
+void want_senders(const struct dp *d, struct senders *out);
+/* Only of networks with a task here, by VNI. */
+void want_segments(const struct dp *d, struct segment_list *out);
+/* The gateways of bridge networks, and the subnets of all networks without these. Either may be NULL. */
+void want_addresses(const struct dp *d, struct ip_addrs *gateways, struct subnets *inside);
