@@ -16,6 +16,7 @@
 #include <sys/types.h>
 
 #include "base/map.h"
+#include "dataplane/alive/probe.h"
 #include "dataplane/stats.h"
 #include "dataplane/trace.h"
 
@@ -222,6 +223,9 @@ struct dp_secret {
 };
 struct dp_secrets VEC(struct dp_secret);
 int dp_secrets_look(const char *name, bool call, struct dp_secrets *out) MESH_MUST_CHECK;
+
+/* A prober for the caller's thread, of an open data plane. */
+int dp_prober_open(const struct dp *d, struct prober **out, struct mesh_err *err) MESH_MUST_CHECK;
 
 /* Statistics. Thread-safe; waits half a second at most, then gives the last figures. out must be cleared. */
 void dp_stats_get(struct dp *d, struct dp_stats *out);

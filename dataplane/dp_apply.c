@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "dataplane/alive/names.h"
 #include "dataplane/dp_int.h"
 
 #define RETRY_NS (1 * NS_PER_SEC)
@@ -96,6 +97,7 @@ static struct dns_zone *build_zone(const struct dp *d, const struct dp_network *
 				vec_push(&endpoints, ep);
 		}
 	}
+	CLEAN_FREE struct dp_endpoint *copies = names_avoid(&d->silent, endpoints.data, endpoints.len);
 	struct dns_zone *z = dns_zone_new(net, services.data, services.len, endpoints.data, endpoints.len,
 	                                  map_get(&d->zones, net->id.s));
 	vec_fini(&services);
@@ -327,6 +329,7 @@ static void plan_pass(struct dp *d, const struct inputs *in, struct plan *plan, 
 		              .host_ports = in->ports.data,
 		              .n_host_ports = in->ports.len,
 		              .down = &d->down,
+		              .silent = &d->silent,
 		              .local = d->local,
 		              .taken = host_takes,
 		              .arg = d,

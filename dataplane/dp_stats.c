@@ -119,6 +119,7 @@ void dp_do_stats(struct dp *d)
 	add_dns(d, &s);
 	d->drv->stats(d, &s);
 	dp_hold_stats(d, &s);
+	dp_alive_stats(d, &s);
 	add_services(d, &s);
 	add_ports(d, &s);
 	pthread_mutex_lock(&d->lock);

@@ -7,7 +7,6 @@
 
 #include "base/buf.h"
 #include "base/map.h"
-#include "dataplane/alive/probe.h"
 #include "dataplane/state/state.h"
 
 #define DP_WATCHERS_MAX 16
@@ -64,5 +63,3 @@ struct dp_events {
 extern const struct schema dp_event_schema, dp_events_schema;
 /* Makes e, which is zeroed, report n lost events. reason: one word for where they were lost; text: a sentence. */
 void dp_event_set_lost(struct dp_event *e, uint64_t n, const char *reason, const char *text);
-struct dp;
-int dp_prober_open(const struct dp *d, struct prober **out, struct mesh_err *err) MESH_MUST_CHECK;

@@ -4,6 +4,8 @@
 #include <netinet/in.h>
 #include <stdio.h>
 
+#include "bpf/abi.h"
+
 #include "dataplane/plan/subnets.h"
 
 #define MARK_MASQ 0x80000000u
@@ -261,10 +263,11 @@ static void routes(struct rules *r, const struct rules_in *in)
 			struct ip_addr v4 = rules_as_v4(&x.dst);
 			dp_mac_of(&v4, x.mac);
 			route(r, &x);
-		} else if (i->kind == ITEM_NODE && ingress && memcmp(&i->addr, &in->self, sizeof(i->addr)) != 0) {
+		} else if (i->kind == ITEM_NODE && (ingress || !in->six) &&
+		           memcmp(&i->addr, &in->self, sizeof(i->addr)) != 0) {
 			x.dst = rules_node_alias(&i->addr, in->six);
 			x.node = tunnel_end(in, &i->addr);
-			x.vni = ingress;
+			x.vni = ingress ? ingress : ABI_PROBE_VNI; /* probes return by this route, too */
 			memcpy(x.mac, reply_mac, 6);
 			route(r, &x);
 		}
