@@ -14,7 +14,8 @@
 /* Of larger clusters, each run takes another part. */
 #define DOCTOR_NODES_MAX 32
 #define DOCTOR_PORTS_MAX 32
-#define DOCTOR_ADDRESSES_MAX 8 /* of a node */
+#define DOCTOR_CONTAINER_PORTS_MAX 8 /* of a node */
+#define DOCTOR_ADDRESSES_MAX 8       /* of a node */
 #define DOCTOR_NETWORKS_MAX 16
 #define DOCTOR_CALLED_MAX                                                                                              \
 	4 /* tasks that one task connects to, on one network; tasks whose program is tried, of one port */
@@ -40,6 +41,7 @@ struct doctor_attempt {
 	char *error, *local;
 };
 struct doctor_port {
+	bool standalone; /* of a container; nothing else is known then */
 	uint32_t target;
 	struct str_list nodes; /* ids of those with a task that serves it; some, if there are many */
 };
@@ -52,6 +54,7 @@ struct doctor_plan {
 	struct VEC(struct doctor_port) ports;
 	struct VEC(struct doctor_dropped) drops;
 	struct str_list sleepers, guarded; /* names of services whose ports are left out, and why */
+	bool ipv4_only;                    /* nodes have IPv6 addresses, and the ingress network has none */
 	bool partial;                      /* one of the limits above has left something out */
 };
 

@@ -6,9 +6,11 @@
 #include "base/mem.h"
 #include "control/doctor/connections.h"
 #include "control/model/labels.h"
+#include "control/model/publish.h"
 #include "dataplane/state/substitutes.h"
 
-#define NAMES_MAX 8 /* of services that are left out */
+#define CONTAINER "container '" /* begins the process of a standalone container's port (agent_describe) */
+#define NAMES_MAX 8             /* of services that are left out */
 
 struct planner {
 	const struct store *s;
@@ -20,6 +22,13 @@ struct planner {
 struct offer {
 	const struct md_service *service;
 	const struct md_port *port;
+};
+/* A port as one node has it. */
+struct door {
+	const char *owner;         /* "service web" */
+	struct doctor_order order; /* without the address */
+	struct str_list addresses; /* as md_port_addresses gives them */
+	bool ipv6;
 };
 struct offers VEC(struct offer);
 struct tasks VEC(const struct md_task *);
@@ -109,6 +118,14 @@ static bool has_address(const struct md_node *n, const struct ip_addr *ip)
 {
 	struct link_address a;
 	return find_address(&n->description.host_addrs, ip, false, &a);
+}
+
+static bool has_ipv6(const struct md_node *n)
+{
+	for (size_t i = 0; i < n->description.host_addrs.n; i++)
+		if (strchr(n->description.host_addrs.v[i], ':'))
+			return true;
+	return false;
 }
 
 /* The address by which other nodes reach n. False for a node behind a home router, which has only a name in 0.0.0.0/8. */
@@ -234,48 +251,90 @@ static const struct md_network *ingress_of(const struct store *s)
 	return NULL;
 }
 
-static bool is_published_at(const struct planner *pl, const struct offer *o, const struct md_labels *l,
-                            const struct ip_addr *ip)
+static bool is_published_at(const struct door *d, const struct ip_addr *ip)
 {
-	const struct md_network *ingress = ingress_of(pl->s);
 	struct link_address range;
-	if (!ip_addr_is_v4(ip) && (o->port->mode == MD_PUBLISH_HOST || !ingress || !md_network_subnet6(ingress)))
+	if (!ip_addr_is_v4(ip) && !d->ipv6)
 		return false;
-	return !l->addresses.n || find_address(&l->addresses, ip, true, &range);
+	return !d->addresses.n || (ip_addr_is_v4(ip) && strs_has(&d->addresses, DP_ALL_IPV4)) ||
+	       find_address(&d->addresses, ip, true, &range);
 }
 
-static void add_clients(struct planner *pl, const struct offer *o, size_t k, struct doctor_order order)
+static void add_clients(struct planner *pl, const struct door *d, size_t k, struct ip_addr ip)
 {
 	const struct md_node *n = pl->nodes.data[k];
+	struct doctor_order order = d->order;
 	char text[IP_ADDR_TEXT_MAX];
-	CLEAN_FREE char *what = xasprintf("port %u of service %s at %s", order.port, o->service->spec.name,
-	                                  ip_addr_format(&order.address, text));
-	if (has_address(n, &order.address))
+	if (!is_published_at(d, &ip))
+		return;
+	CLEAN_FREE char *what = xasprintf("port %u of %s at %s", order.port, d->owner, ip_addr_format(&ip, text));
+	order.address = ip;
+	if (has_address(n, &ip) || ip_addr_is_loopback(&ip))
 		add(pl, DOCTOR_OWN, n->meta.id, n->meta.id, order, xstrdup(what));
 	for (size_t i = 1; i < pl->nodes.len; i++) {
 		const struct md_node *client = pl->nodes.data[(k + i) % pl->nodes.len];
 		struct ip_addr source;
-		if (reaches(client, n, &order.address, &source)) {
+		if (reaches(client, n, &ip, &source)) {
 			add(pl, DOCTOR_OTHER, client->meta.id, n->meta.id, order, xstrdup(what))->source = source;
 			return;
 		}
 	}
 }
 
-static void add_node(struct planner *pl, const struct offer *o, const struct md_labels *l, size_t k)
+static void add_door(struct planner *pl, const struct door *d, size_t k)
 {
 	const struct md_node *n = pl->nodes.data[k];
 	const struct str_list *own = &n->description.host_addrs;
-	struct doctor_order order = { .verb = DOCTOR_INSIST, .port = (uint16_t)number_on(pl, o, l, n) };
-	if (!order.port)
+	struct ip_addr ip;
+	if (!d->order.port)
 		return;
 	for (size_t i = 0, some = at_most(pl, own->n, DOCTOR_ADDRESSES_MAX); i < some; i++)
-		if (!ip_addr_parse(own->v[own->n > some ? (pl->turn + i) % own->n : i], &order.address, NULL) &&
-		    is_published_at(pl, o, l, &order.address))
-			add_clients(pl, o, k, order);
-	if (public_address(n, &order.address) && !has_address(n, &order.address) &&
-	    is_published_at(pl, o, l, &order.address))
-		add_clients(pl, o, k, order);
+		if (!ip_addr_parse(own->v[own->n > some ? (pl->turn + i) % own->n : i], &ip, NULL))
+			add_clients(pl, d, k, ip);
+	if (public_address(n, &ip) && !has_address(n, &ip))
+		add_clients(pl, d, k, ip);
+	if (d->addresses.n && !ip_addr_parse(d->addresses.v[0], &ip, NULL) && ip_addr_is_loopback(&ip))
+		add_clients(pl, d, k, ip);
+}
+
+static void add_doors(struct planner *pl, const struct offer *o)
+{
+	const struct md_network *ingress = ingress_of(pl->s);
+	CLEAN_FREE char *owner = xasprintf("service %s", o->service->spec.name);
+	bool mesh = o->port->mode != MD_PUBLISH_HOST, ipv6 = ingress && md_network_subnet6(ingress);
+	struct door d = { .owner = owner, .order.verb = DOCTOR_INSIST, .ipv6 = mesh && ipv6 };
+	struct md_labels l = { 0 };
+	md_service_port_addresses(o->service, (size_t)(o->port - o->service->endpoint.ports.v), &d.addresses);
+	bool valid = md_labels_parse(&o->service->spec.labels, &l, NULL) == 0;
+	for (size_t k = 0; valid && k < pl->nodes.len; k++) {
+		d.order.port = (uint16_t)number_on(pl, o, &l, pl->nodes.data[k]);
+		pl->out->ipv4_only |= mesh && !ipv6 && has_ipv6(pl->nodes.data[k]);
+		add_door(pl, &d, k);
+	}
+	md_labels_fini(&l);
+	strs_clear(&d.addresses);
+}
+
+/* Managers know of such a port only that it is taken, and not whether a program listens behind it. */
+static void add_containers(struct planner *pl, size_t k)
+{
+	const struct md_node_description *n = &pl->nodes.data[k]->description;
+	for (size_t i = 0, found = 0; i < n->host_ports.n; i++) {
+		const struct md_host_port *h = &n->host_ports.v[(pl->turn + i) % n->host_ports.n];
+		struct door d = { .owner = h->process, .order = { .verb = DOCTOR_OPEN, .port = h->port } };
+		if (h->protocol != MD_PROTO_TCP || !h->process ||
+		    strncmp(h->process, CONTAINER, strlen(CONTAINER)) != 0)
+			continue;
+		if (at_most(pl, found + 1, DOCTOR_CONTAINER_PORTS_MAX) == found)
+			return;
+		found++;
+		if (h->address && *h->address)
+			strs_add(&d.addresses, h->address);
+		d.ipv6 = d.addresses.n;
+		vec_push(&pl->out->ports, ((struct doctor_port){ .standalone = true }));
+		add_door(pl, &d, k);
+		strs_clear(&d.addresses);
+	}
 }
 
 static void add_program(struct planner *pl, const struct offer *o, const struct md_task *t)
@@ -293,7 +352,6 @@ static void add_program(struct planner *pl, const struct offer *o, const struct 
 static void add_port(struct planner *pl, const struct offer *o)
 {
 	struct store_list all = store_tasks_of_service(pl->s, o->service->meta.id);
-	struct md_labels l = { 0 };
 	size_t serving = 0;
 	vec_push(&pl->out->ports, ((struct doctor_port){ .target = o->port->target }));
 	struct str_list *nodes = &pl->out->ports.data[pl->out->ports.len - 1].nodes;
@@ -306,10 +364,8 @@ static void add_port(struct planner *pl, const struct offer *o)
 		if (!strs_has(nodes, t->node.s))
 			strs_add(nodes, t->node.s);
 	}
-	if (serving && md_labels_parse(&o->service->spec.labels, &l, NULL) == 0)
-		for (size_t k = 0; k < pl->nodes.len; k++)
-			add_node(pl, o, &l, k);
-	md_labels_fini(&l);
+	if (serving)
+		add_doors(pl, o);
 }
 
 static void add_ports(struct planner *pl)
@@ -480,6 +536,8 @@ void doctor_plan_make(const struct store *s, uint64_t turn, struct doctor_plan *
 	choose_nodes(&pl);
 	add_networks(&pl); /* first, so that the listeners are early */
 	add_ports(&pl);
+	for (size_t k = 0; k < pl.nodes.len; k++)
+		add_containers(&pl, k);
 	vec_fini(&pl.nodes);
 }
 

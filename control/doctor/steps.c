@@ -95,6 +95,20 @@ static bool in_program(const struct doctor_attempt *a, struct step *s)
 	return true;
 }
 
+static bool is_standalone(const struct inquiry *q, const struct doctor_attempt *a)
+{
+	return (a->kind == DOCTOR_OWN || a->kind == DOCTOR_OTHER) && q->plan->ports.data[a->port].standalone;
+}
+
+static bool in_container(const struct inquiry *q, const struct doctor_attempt *a, struct step *s)
+{
+	if (!is_standalone(q, a) || a->end != DOCTOR_REFUSED || sibling(q, a, DOCTOR_OWN, false, NULL, NULL))
+		return false;
+	buf_printf(&s->text, "on %s, which refuses the port at all its addresses", node_of(q, a->to.s)->hostname);
+	s->mend = "see that the container runs, and that its program listens at the target port, on all addresses";
+	return true;
+}
+
 static bool in_data_plane(const struct inquiry *q, const struct doctor_attempt *a, struct step *s)
 {
 	for (size_t i = 0; a->local && *a->local && i < q->plan->drops.len; i++) {
@@ -226,7 +240,7 @@ static bool before_the_tasks_node(const struct inquiry *q, const struct doctor_a
 	buf_printf(&s->text, "between %s and the task's node %s, where the port works%s", d->hostname, home->hostname,
 	           tunnel_state(q, d, home) == TUNNEL_WORKS ? "; their tunnel works, too" : "");
 	s->mend = "see what the two do with forwarded packets from the tunnel: 'meshctl drops', their firewalls, "
-	          "net.ipv4.conf.all.rp_filter";
+		  "net.ipv4.conf.all.rp_filter";
 	return true;
 }
 
@@ -251,8 +265,9 @@ static void on_the_way(const struct inquiry *q, const struct doctor_attempt *a, 
 
 static void find_step(const struct inquiry *q, const struct doctor_attempt *a, struct step *s)
 {
-	if (!in_program(a, s) && !in_data_plane(q, a, s) && !in_firewall(q, a, s) && !in_large_packets(a, s) &&
-	    !between_tasks(q, a, s) && !at_the_vip(q, a, s) && !before_the_tasks_node(q, a, s))
+	if (!in_program(a, s) && !in_data_plane(q, a, s) && !in_container(q, a, s) && !in_firewall(q, a, s) &&
+	    !in_large_packets(a, s) && !between_tasks(q, a, s) && !at_the_vip(q, a, s) &&
+	    !before_the_tasks_node(q, a, s))
 		on_the_way(q, a, s);
 }
 
@@ -264,7 +279,8 @@ static void add_step(const struct inquiry *q, const struct doctor_attempt *a, st
 	find_step(q, a, &s);
 	for (size_t i = 0; i < all->len; i++) {
 		struct step *known = &all->data[i];
-		if (known->first->kind == a->kind && (a->kind != DOCTOR_PROGRAM || known->first->port == a->port) &&
+		if (known->first->kind == a->kind && is_standalone(q, known->first) == is_standalone(q, a) &&
+		    (a->kind != DOCTOR_PROGRAM || known->first->port == a->port) &&
 		    streq(buf_str(&known->text), buf_str(&s.text))) {
 			known->more++;
 			buf_fini(&s.text);
@@ -310,8 +326,10 @@ static void report_step(const struct inquiry *q, struct step *s, struct doctor_f
 	remove_ok(out, from);
 	remove_ok(out, to);
 	/* A program may listen later, and a firewall may keep nodes out on purpose. */
-	add_finding(out, a->kind == DOCTOR_PROGRAM || a->kind == DOCTOR_OTHER ? DOCTOR_WARNING : DOCTOR_ERROR, from,
-	            ID_EQ(a->from, a->to) ? "" : to, s->mend, buf_take_str(&b));
+	add_finding(out,
+	            a->kind == DOCTOR_PROGRAM || a->kind == DOCTOR_OTHER || is_standalone(q, a) ? DOCTOR_WARNING
+	                                                                                        : DOCTOR_ERROR,
+	            from, ID_EQ(a->from, a->to) ? "" : to, s->mend, buf_take_str(&b));
 }
 
 static void put_names(struct buf *b, const char *why, const struct str_list *names)
@@ -361,6 +379,9 @@ static void report_counts(const struct inquiry *q, bool well, struct doctor_find
 	put_names(&b, "; not tried, because they admit only some clients: ", &q->plan->guarded);
 	int severity = well && !b.len ? DOCTOR_OK : DOCTOR_INFO;
 	put_own_only(q, &b);
+	if (q->plan->ipv4_only)
+		buf_puts(&b, "; ports are not published at the nodes' IPv6 addresses: meshctl network update --ipv6 "
+		             "ingress");
 	if (ports || tasks || b.len)
 		add_finding(out, severity, q->nodes[0].hostname, "", "",
 		            xasprintf("connections that were opened: %zu to published TCP ports, %zu between tasks%s",

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from machines import DRIVERS, Cluster, Machine, Network
-from meshlab import wait_for
+from meshlab import IMAGE, wait_for
 
 Finding = dict[str, str]
 OWN_ONLY = "tried only from their own node: 198.51.100.12"
@@ -108,7 +108,7 @@ def test_a_translated_tunnel(site: Site) -> None:
     assert found[1:] and all("in the data plane of n1, which drops" in f["Text"] and "unknown_node" in f["Text"] for f in found[1:]), found
 
 
-def test_services_that_are_left_alone_and_host_mode(site: Site) -> None:
+def test_services_that_are_left_alone_and_ports_of_one_node(site: Site) -> None:
     cluster, n1 = site.cluster, site.n1
 
     def asleep() -> bool:
@@ -117,11 +117,13 @@ def test_services_that_are_left_alone_and_host_mode(site: Site) -> None:
     cluster.create("nap", n1, "--network", "net", "--label", "mesh.autoscale=0-1", "-p", "8003:8000")
     cluster.create("few", n1, "--label", "mesh.publish.sources=203.0.113.0/24", "-p", "8004:8000")
     cluster.create("host", site.n2, "--publish", "mode=host,target=8000,published=8005")
+    n1.meshctl("run", "-d", "--name", "alone", "-p", "8006:8000", IMAGE)
     try:
         n1.meshctl("service", "scale", "-d", "nap=0")
         wait_for(asleep, 10, "nap to sleep")
-        wait_for(lambda: site.summary()["Text"] == "connections that were opened: 13 to published TCP ports, 4 between tasks; not tried, because "
-                 f"they may sleep: nap; not tried, because they admit only some clients: few; {OWN_ONLY}", 10, "the port in host mode to be tried")
+        wait_for(lambda: site.summary()["Text"] == "connections that were opened: 15 to published TCP ports, 4 between tasks; not tried, because "
+                 f"they may sleep: nap; not tried, because they admit only some clients: few; {OWN_ONLY}", 10, "the ports of one node to be tried")
         assert asleep() and site.problems() == []
     finally:
         n1.meshctl("service", "rm", "nap", "few", "host")
+        n1.meshctl("rm", "-f", "alone")

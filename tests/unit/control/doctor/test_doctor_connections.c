@@ -165,6 +165,7 @@ static void addresses(void **state)
 	assert_int_equal(count(DOCTOR_OWN, "port 8001"), 6);
 	assert_int_equal(count(DOCTOR_OTHER, "port 8001"), 4);
 	assert_int_equal(count(DOCTOR_OTHER, "172.17.0.1"), 0);
+	expect(0, "only from their own node: 172.17.0.1; ports are not published at the nodes' IPv6 addresses");
 	str_set(&((struct md_node *)edit(STORE_NODE, 'n', 2))->description.data_path_addr, "198.51.100.2");
 	make_plan(0);
 	assert_int_equal(count(DOCTOR_OTHER, "port 8001"), 2);
@@ -189,6 +190,8 @@ static void labels(void **state)
 		{ "mesh.allow.to", "none", 2, 0 },
 		{ "mesh.publish.sources", "10.0.0.0/8", 0, 2 },
 		{ "mesh.publish.addresses", "192.0.0.2/32", 1, 2 },
+		{ "mesh.publish.ports", "192.0.0.2:8001:80", 1, 2 },
+		{ "mesh.publish.ports", "127.0.0.1:8001:80", 2, 2 },
 		{ "mesh.publish.local", "require", 1, 2 },
 	};
 	(void)state;
@@ -301,6 +304,20 @@ static void a_port_fails_over_a_tunnel_that_works(void **state)
 	expect(2, "at 192.0.0.2 gets no answer. It ends in the tunnel between n1 and n2");
 }
 
+static void containers(void **state)
+{
+	struct md_node_description *d = &((struct md_node *)edit(STORE_NODE, 'n', 2))->description;
+	(void)state;
+	*LIST_ADD(&d->host_ports) = (struct md_host_port){ 22, MD_PROTO_TCP, xstrdup("sshd") };
+	*LIST_ADD(&d->host_ports) = (struct md_host_port){ 90, MD_PROTO_TCP, xstrdup("container 'x'") };
+	*LIST_ADD(&d->host_ports) =
+		(struct md_host_port){ 91, MD_PROTO_TCP, xstrdup("container 'x'"), xstrdup("127.0.0.1") };
+	make_plan(0);
+	expect(0, "opened: 11 to published TCP ports");
+	end_as(DOCTOR_REFUSED, DOCTOR_OWN, "port 91 of container 'x' at 127.0.0.1");
+	expect(1, "It ends on n2, which refuses the port at all its addresses");
+}
+
 static void firewalls(void **state)
 {
 	(void)state;
@@ -393,6 +410,7 @@ int main(void)
 		TEST(the_program_explains_the_rest),
 		TEST(one_address_of_a_node),
 		TEST(a_port_fails_over_a_tunnel_that_works),
+		TEST(containers),
 		TEST(firewalls),
 		TEST(drops_of_that_connection_alone),
 		TEST(tunnels),
