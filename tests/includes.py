@@ -31,7 +31,8 @@ MAY = {
     "dataplane": ["base/", "dataplane/", "bpf/abi.h"],
     "control/model": ["base/", "control/model/", "dataplane/state/state.h"],
     "control/net": ["base/", "control/model/", "control/net/"],
-    "control/manager": ["base/", "control/model/", "control/net/", "control/manager/", "dataplane/state/state.h", "dataplane/state/policy.h"],
+    "control/manager": ["base/", "control/model/", "control/net/", "control/manager/", "dataplane/state/state.h", "dataplane/state/policy.h",
+                        "dataplane/state/bans.h"],
     "control/manager/admission": ["base/", "control/model/", "control/manager/", "control/distribution/ref.h"],
     "control/distribution": ["base/", "control/model/", "control/distribution/"],
     "control/helpers": ["base/io.h", "control/helpers/", "dataplane/state/proxy_fds.h"],  # what the static mesh-shim has
