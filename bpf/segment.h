@@ -129,6 +129,18 @@ SUBPROG int spread(struct __sk_buff *skb)
 	return !(p.dmac[0] & 1) || !copy_to_members(skb, vni, p.saddr) ? BY_MAC : drop(DROP_MULTICAST);
 }
 
+/* Delivers a copy to a member of this node, or else a packet to a router. */
+static __always_inline int deliver(struct __sk_buff *skb, struct packet *p, struct abi_endpoint *ep,
+                                   const struct abi_who *who, bool copy)
+{
+	if (!copy && !is_router(ep))
+		return drop(DROP_NO_ROUTER);
+	/* Later fragments must not follow the first one: they go to all members too. */
+	if (copy && p->proto == IPPROTO_UDP)
+		p->first = 0;
+	return to_endpoint(skb, p, ep, who);
+}
+
 /* The second step. Both tasks' policies hold as for a packet to the task's own address. */
 SUBPROG int send_by_mac(struct __sk_buff *skb)
 {
@@ -150,9 +162,7 @@ SUBPROG int send_by_mac(struct __sk_buff *skb)
 	add_net_stats(skb, &p, i->backend, true);
 	if (!is_local(&ep->node))
 		return to_node(skb, ep->node.w[3], i->vni);
-	if (!is_for_all(&p, i) && !is_router(ep))
-		return drop(DROP_NO_ROUTER);
-	return to_endpoint(skb, &p, ep, &i->who);
+	return deliver(skb, &p, ep, &i->who, is_for_all(&p, i));
 }
 
 /* The service of the router on another node that sent p; NULL: the packet is of no router. */
@@ -195,7 +205,5 @@ SUBPROG int arrived_by_mac(struct __sk_buff *skb, const struct arrival *a)
 		return drop(DROP_UNKNOWN_SRC);
 	if (!ep || (from && !for_all && is_inside(p.daddr)))
 		return drop(DROP_UNKNOWN_DST);
-	if (from && !for_all && !is_router(ep))
-		return drop(DROP_NO_ROUTER);
-	return to_endpoint(skb, &p, ep, who);
+	return from ? deliver(skb, &p, ep, who, for_all) : to_endpoint(skb, &p, ep, who);
 }
