@@ -9,9 +9,10 @@
  *   two nodes  client 172.31.9.100 ── n1 172.31.8.11 ── 172.31.8.12 n2 ── task;  direct return: n2 ── client
  *   overlay    task ── n1 172.31.8.11 ── 172.31.8.12 n2 ── task
  *
- *   bench/path [-g] [-r rounds] [-l percent] [-o file.json] [-p part of a path's name] [-d] [-c control]
+ *   bench/path [-g] [-r rounds] [-l percent] [-o file.json] [-p part of a path's name] [-w] [-d] [-c control]
  *     -l   a host's rounds have this share of their operations
  *     -p   paths that have it, and what they are compared with
+ *     -w   without peers: our paths alone, to compare two builds
  *     -d   tunnels through the VXLAN device
  *     -c   a control fifo of perf record: profiling starts when everything is set up
  */
@@ -73,6 +74,7 @@ static const struct kind kinds[] = {
 	{ "IPv6: " VIP, VIP, 1.03, 0, OURS | ON_BOTH, task_to_vip6, 1 },
 };
 
+static bool without_peers;
 static int home;
 static pid_t owner;
 
@@ -104,7 +106,7 @@ static bool wanted(const struct kind *k, const char *part)
 
 	for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
 		named |= part && !strcmp(kinds[i].peer, k->name) && strstr(kinds[i].name, part);
-	return named && (k->on & (guest ? ON_GUEST : ON_HOST));
+	return named && (!without_peers || k->on & OURS) && (k->on & (guest ? ON_GUEST : ON_HOST));
 }
 
 static void make_beds(const char *part)
@@ -130,7 +132,7 @@ int main(int argc, char **argv)
 	struct rlimit files;
 	cpu_set_t one;
 
-	while ((o = getopt(argc, argv, "dgr:l:o:p:c:")) != -1) {
+	while ((o = getopt(argc, argv, "dgwr:l:o:p:c:")) != -1) {
 		if (o == 'r')
 			rounds = atoi(optarg);
 		else if (o == 'l')
@@ -143,6 +145,8 @@ int main(int argc, char **argv)
 			control = optarg;
 		else if (o == 'g')
 			guest = true;
+		else if (o == 'w')
+			without_peers = true;
 		else if (o == 'd')
 			by_device = true;
 		else
