@@ -71,10 +71,11 @@ run-bench-dns: $(B)/bench/dns
 	$(Q)$(B)/bench/dns -o $(RESULTS)/bench-dns.json $(ARGS)
 
 .PHONY: bench-scale
-bench-scale: deps bench-peers ## programming services from nothing and one change, beside nft and iptables
+bench-scale: deps bench-peers ## programming services from nothing and one change, beside nft and iptables; the memory of a small node
 	$(THEN) run-bench-scale
-run-bench-scale: $(B)/bench/scale
+run-bench-scale: all images $(B)/bench/scale
 	$(Q)$(B)/bench/scale -o $(RESULTS)/bench-scale.json $(ARGS)
+	$(Q)MESH_BUILD=$(B) RESULTS=$(RESULTS) /usr/bin/python3 -B bench/memory.py
 
 .PHONY: bench-convergence
 bench-convergence: deps ## a task dies, starts, drains: until the last of 3 nodes, of 200 simulated ones, has it in force

@@ -120,6 +120,7 @@ def scale(r: Any, out: str) -> None:
     (row,) = r["sizes"]
     assert row["services"] == 20
     positive([row["meshd"]], "change_bytes", "maps_mb")
+    positive([r["small_node"]], "daemon_mb", "maps_mb", "programs_mb")
     positive((row[who] for who in ("meshd", "nft_map", "nft_chains", "iptables")), "ms", "change_ms")
 
 
