@@ -14,6 +14,7 @@
 struct hset {
 	size_t offset, key_size; /* of the key within a struct */
 	void **at;               /* open addressing, NULL = free */
+	uint32_t *hashes;        /* of the keys in at: a search reads no struct with another hash */
 	size_t cap, count;       /* cap: a power of two, or 0 */
 };
 

@@ -19,6 +19,22 @@ uint64_t hash64(const void *p, size_t n)
 	return h;
 }
 
+/* Of the index only, so it may change: eight bytes a step. */
+static uint32_t key_hash(const char *key)
+{
+	size_t n = strlen(key);
+	uint64_t h = n, word;
+	for (; n >= sizeof(word); key += sizeof(word), n -= sizeof(word)) {
+		memcpy(&word, key, sizeof(word));
+		h = (h ^ word) * 0x9e3779b97f4a7c15ULL;
+		h ^= h >> 32;
+	}
+	for (word = 0; n; n--)
+		word = word << 8 | (uint8_t)*key++;
+	h = (h ^ word) * 0x9e3779b97f4a7c15ULL;
+	return (uint32_t)((h ^ h >> 32) * 0x9e3779b97f4a7c15ULL >> 32);
+}
+
 void map_fini(struct map *m)
 {
 	for (size_t i = 0; i < m->len; i++)
@@ -59,7 +75,7 @@ static void rebuild(struct map *m)
 	m->index = xcalloc(cap, sizeof(*m->index));
 	m->index_cap = cap;
 	for (size_t i = 0; i < live; i++) {
-		uint32_t hash = hash32(m->entries[i].key, strlen(m->entries[i].key));
+		uint32_t hash = key_hash(m->entries[i].key);
 		size_t s = hash & (cap - 1);
 		while (m->index[s].at)
 			s = (s + 1) & (cap - 1);
@@ -71,7 +87,7 @@ static struct map_entry *find(const struct map *m, const char *key)
 {
 	if (!m->count)
 		return NULL;
-	uint32_t at = m->index[slot_of(m, key, hash32(key, strlen(key)))].at;
+	uint32_t at = m->index[slot_of(m, key, key_hash(key))].at;
 	return at ? &m->entries[at - 1] : NULL;
 }
 
@@ -88,8 +104,9 @@ bool map_has(const struct map *m, const char *key)
 
 void *map_put(struct map *m, const char *key, void *value)
 {
-	struct map_entry *e = find(m, key);
-	if (e) {
+	uint32_t hash = key_hash(key), at = m->count ? m->index[slot_of(m, key, hash)].at : 0;
+	if (at) {
+		struct map_entry *e = &m->entries[at - 1];
 		void *old = e->value;
 		e->value = value;
 		return old;
@@ -101,7 +118,6 @@ void *map_put(struct map *m, const char *key, void *value)
 		m->cap = m->cap ? m->cap * 2 : 8;
 		m->entries = xrealloc(m->entries, m->cap * sizeof(*m->entries));
 	}
-	uint32_t hash = hash32(key, strlen(key));
 	size_t s = slot_of(m, key, hash);
 	m->entries[m->len] = (struct map_entry){ .key = xstrdup(key), .value = value };
 	m->index[s] = (struct map_slot){ (uint32_t)++m->len, hash };
