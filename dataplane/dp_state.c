@@ -63,12 +63,13 @@ void dp_state_load(struct dp *d)
 static void state_save(struct dp *d)
 {
 	char path[512], tmp[512];
-	struct buf b = { 0 };
+	struct buf b = { 0 }, body = { 0 };
 	if (!d->desired.whole)
 		return;
-	struct dp_delta *snapshot = desired_snapshot(&d->desired);
-	put_framed(&b, snapshot);
-	dp_delta_free(snapshot);
+	desired_encode(&d->desired, &body);
+	buf_put_u32(&b, (uint32_t)body.len);
+	buf_put(&b, body.data, body.len);
+	buf_fini(&body);
 	state_path(d, ".state", path);
 	state_path(d, ".state.tmp", tmp);
 	if (d->journal >= 0)

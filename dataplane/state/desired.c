@@ -33,6 +33,20 @@ static void **object_of(struct dp_change *c)
 	}
 }
 
+/* Joins the parts of an endpoint's keys, cut to size. snprintf takes several times as long. */
+static const char *join(char *out, size_t size, const char *const parts[4])
+{
+	size_t len = 0;
+	for (int i = 0; i < 4; i++) {
+		size_t n = strnlen(parts[i], size - 1 - len);
+		memcpy(out + len, parts[i], n);
+		len += n;
+	}
+	out[len] = '\0';
+	return out;
+}
+#define JOIN(out, size, ...) join(out, size, (const char *const[4]){ __VA_ARGS__ })
+
 #define KEY_MAX (2 * (MESH_ID_LEN + 1))
 static const char *key_of(int kind, const void *obj, char out[KEY_MAX])
 {
@@ -49,8 +63,7 @@ static const char *key_of(int kind, const void *obj, char out[KEY_MAX])
 		snprintf(out, KEY_MAX, "%s/%s", s->id.s, s->network.s);
 		return out;
 	default:
-		snprintf(out, KEY_MAX, "%s/%s", e->task.s, e->network.s);
-		return out;
+		return JOIN(out, KEY_MAX, "", e->task.s, "/", e->network.s);
 	}
 }
 
@@ -63,7 +76,8 @@ const struct desired_entry *desired_entry(const struct desired *d, const char *k
 
 static void touch_key(struct desired *d, const char *key)
 {
-	map_put(&d->dirty, key, d);
+	if (!d->all_dirty)
+		map_put(&d->dirty, key, d);
 }
 
 /* Puts new (nullable) in the place of old (nullable) among the objects of the entry. */
@@ -114,7 +128,7 @@ static void replace_service(struct desired *d, const struct dp_service *s, const
 static void touch_sharers(struct desired *d, const struct dp_endpoint *e)
 {
 	char key[DESIRED_KEY_MAX];
-	snprintf(key, sizeof(key), "t %s/%s", e->service.s, e->network.s);
+	JOIN(key, sizeof(key), "t ", e->service.s, "/", e->network.s);
 	const struct desired_entry *entry = desired_entry(d, key);
 	for (size_t i = 0; entry && i < entry->n; i++) {
 		const struct dp_service *s = entry->by[i];
@@ -126,11 +140,11 @@ static void touch_sharers(struct desired *d, const struct dp_endpoint *e)
 static void replace_endpoint(struct desired *d, const struct dp_endpoint *e, const void *old, const void *new)
 {
 	char key[DESIRED_KEY_MAX];
-	snprintf(key, sizeof(key), "e %s %s", e->network.s, e->addr ? e->addr : "");
+	JOIN(key, sizeof(key), "e ", e->network.s, " ", e->addr ? e->addr : "");
 	replace(d, key, old, new);
 	if (ID_EMPTY(e->service))
 		return;
-	snprintf(key, sizeof(key), "s %s/%s", e->service.s, e->network.s);
+	JOIN(key, sizeof(key), "s ", e->service.s, "/", e->network.s);
 	replace(d, key, old, new);
 	touch_sharers(d, e);
 }
@@ -345,9 +359,9 @@ void desired_apply(struct desired *d, struct dp_delta *delta)
 	dp_delta_free(delta);
 }
 
-struct dp_delta *desired_snapshot(const struct desired *d)
+/* The changes borrow their objects. */
+static void list_all(const struct desired *d, struct dp_delta *out)
 {
-	struct dp_delta *out = XNEW(struct dp_delta);
 	out->version = d->version;
 	out->snapshot = true;
 	out->self = d->self;
@@ -355,8 +369,24 @@ struct dp_delta *desired_snapshot(const struct desired *d)
 		MAP_FOREACH(map_of((struct desired *)d, k), e) {
 			struct dp_change *c = LIST_ADD(&out->changes);
 			c->kind = k;
-			*object_of(c) = sch_dup(schemas[k], e->value);
+			*object_of(c) = e->value;
 		}
 	}
-	return out;
+}
+
+void desired_encode(const struct desired *d, struct buf *out)
+{
+	struct dp_delta all = { 0 };
+	list_all(d, &all);
+	sch_encode(&dp_delta_schema, &all, out);
+	free(all.changes.v);
+}
+
+struct dp_delta *desired_snapshot(const struct desired *d)
+{
+	struct dp_delta all = { 0 };
+	list_all(d, &all);
+	struct dp_delta *copy = sch_dup(&dp_delta_schema, &all);
+	free(all.changes.v);
+	return copy;
 }

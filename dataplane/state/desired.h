@@ -65,3 +65,5 @@ void desired_touch_node(struct desired *d, const node_id *node);
 void desired_apply(struct desired *d, struct dp_delta *delta);
 /* The whole state as one snapshot, to be freed with dp_delta_free: what the node knows while it has no manager. */
 struct dp_delta *desired_snapshot(const struct desired *d);
+/* Appends the encoding of that snapshot, without making it. */
+void desired_encode(const struct desired *d, struct buf *out);
