@@ -75,7 +75,7 @@ static __always_inline bool takes_new(const struct abi_backend *b)
 
 static __always_inline struct abi_service *service_of(__u32 i)
 {
-	return bpf_map_lookup_elem(&services, &i);
+	return table_get(services, &i);
 }
 
 static __always_inline bool is_local(const struct abi_addr *node)

@@ -69,7 +69,7 @@
 	} name_ SEC(".maps")
 
 SHARED_ARRAY(runtime, struct abi_runtime, 1);
-SHARED_ARRAY(services, struct abi_service, 65536);
+GROWING(services, BPF_MAP_TYPE_ARRAY, BPF_F_MMAPABLE | BPF_F_INNER_MAP, __u32, struct abi_service, 65536);
 SEGMENTS(backends, BPF_MAP_TYPE_ARRAY, BPF_F_MMAPABLE, struct abi_backend, ABI_SEGMENT_BACKENDS, 1024);
 SEGMENTS(backend_stats, BPF_MAP_TYPE_PERCPU_ARRAY, 0, struct abi_stats, ABI_SEGMENT_BACKENDS, 1024);
 SEGMENTS(slots, BPF_MAP_TYPE_ARRAY, BPF_F_MMAPABLE, struct abi_chunk, ABI_SEGMENT_CHUNKS, 16384);

@@ -107,25 +107,59 @@ static int open_ref(const struct growing *g, uint32_t which)
 	return bpf_map_lookup_elem(g->ref_fd, &which, &id) ? -errno : bpf_map_get_fd_by_id(id);
 }
 
-struct copy {
+struct walk {
+	const struct growing *g;
 	int to, rc;
+	uint64_t used;
 };
+
+static int walk(struct walk *w, int fd, entry_fn fn)
+{
+	int rc = map_each(fd, bpf_map__key_size(w->g->def), bpf_map__value_size(w->g->def), fn, w);
+
+	return rc ? rc : w->rc;
+}
+
+static bool is_array(const struct growing *g)
+{
+	return bpf_map__type(g->def) == BPF_MAP_TYPE_ARRAY;
+}
+
+static bool is_unused(const struct growing *g, const char *value)
+{
+	return is_array(g) && !value[0] && !memcmp(value, value + 1, bpf_map__value_size(g->def) - 1);
+}
+
+static void on_entry(void *arg, const void *key, const void *value)
+{
+	struct walk *w = arg;
+
+	if (!is_unused(w->g, value))
+		w->used = is_array(w->g) ? *(const uint32_t *)key + 1 : w->used + 1;
+}
+
+int growing_used(const struct growing *g, uint64_t *out)
+{
+	struct walk w = { .g = g };
+	int rc = walk(&w, g->fd, on_entry);
+
+	*out = w.used;
+	return rc;
+}
 
 static void on_copy(void *arg, const void *key, const void *value)
 {
-	struct copy *c = arg;
+	struct walk *w = arg;
 
-	if (bpf_map_update_elem(c->to, key, value, BPF_NOEXIST) && errno != EEXIST)
-		c->rc = -errno;
+	if (!is_unused(w->g, value) && bpf_map_update_elem(w->to, key, value, is_array(w->g) ? BPF_ANY : BPF_NOEXIST) &&
+	    errno != EEXIST)
+		w->rc = -errno;
 }
 
-/* Entries that are there already are newer, and stay. */
+/* Entries that a hash map has already are newer, and stay. */
 static int copy(const struct growing *g, int from, int to)
 {
-	struct copy c = { .to = to };
-	int rc = map_each(from, bpf_map__key_size(g->def), bpf_map__value_size(g->def), on_copy, &c);
-
-	return rc ? rc : c.rc;
+	return walk(&(struct walk){ .g = g, .to = to }, from, on_copy);
 }
 
 /* Copies the table at ABI_REF_BEFORE, if there is one, and frees it. */

@@ -6,7 +6,6 @@
  */
 #include <errno.h>
 #include <poll.h>
-#include <signal.h>
 #include <sys/eventfd.h>
 
 #include <bpf/bpf.h>
@@ -14,6 +13,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "dataplane/ebpf/internal.h"
 
 #define RETRY_MS 1000
@@ -46,13 +46,6 @@ struct opening {
 	int rc;
 };
 
-static void on_any(void *arg, const void *key, const void *value)
-{
-	(void)key;
-	(void)value;
-	++*(uint64_t *)arg;
-}
-
 static void *open_one(void *arg)
 {
 	struct opening *o = arg;
@@ -60,8 +53,7 @@ static void *open_one(void *arg)
 	uint64_t used = 0;
 
 	o->rc = growing_open(g, o->shrinks ? o->first : g->limit);
-	if (o->rc || !o->shrinks || g->size <= o->first ||
-	    map_each(g->fd, bpf_map__key_size(g->def), bpf_map__value_size(g->def), on_any, &used))
+	if (o->rc || !o->shrinks || g->size <= o->first || growing_used(g, &used))
 		return NULL;
 	uint32_t size = sizes_for(used, o->first, g->limit);
 	int rc = size < g->size ? growing_resize(g, size) : 0;
@@ -70,25 +62,13 @@ static void *open_one(void *arg)
 	return NULL;
 }
 
-/* Its signals are blocked: other threads handle them. */
-static int start_thread(pthread_t *thread, void *(*fn)(void *), void *arg)
-{
-	sigset_t all, before;
-
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	int rc = -pthread_create(thread, NULL, fn, arg);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	return rc;
-}
-
 /* Each table waits for an RCU grace period. In threads, they all wait for the same one. */
 static int open_at_once(struct opening *all, size_t n)
 {
 	int rc = 0;
 
 	for (size_t i = 0; i < n; i++)
-		all[i].has_thread = !start_thread(&all[i].thread, open_one, &all[i]);
+		all[i].has_thread = !thread_start(&all[i].thread, open_one, &all[i]);
 	for (size_t i = 0; i < n; i++) {
 		if (all[i].has_thread)
 			pthread_join(all[i].thread, NULL);
@@ -99,7 +79,7 @@ static int open_at_once(struct opening *all, size_t n)
 	return rc;
 }
 
-int growth_open_tables(struct ebpf *e, const struct bpf_object *o, struct growing *const *hashes, size_t n)
+int growth_open_tables(struct ebpf *e, const struct bpf_object *o, struct growing *const *others, size_t n)
 {
 	static const char *const names[] = {
 #define X(id, map, key, value) #map,
@@ -116,7 +96,7 @@ int growth_open_tables(struct ebpf *e, const struct bpf_object *o, struct growin
 	}
 	for (size_t i = 0; i < n; i++)
 		all[TABLE_MAX + i] =
-			(struct opening){ .table = hashes[i], .first = hashes[i]->limit / 32, .shrinks = e->grows };
+			(struct opening){ .table = others[i], .first = others[i]->limit / 32, .shrinks = e->grows };
 	int rc = open_at_once(all, TABLE_MAX + n);
 	for (enum abi_table t = 0; t < TABLE_MAX; t++)
 		e->table_fd[t] = e->lru[t].fd;
@@ -233,7 +213,7 @@ int growth_start(struct ebpf *e, const struct bpf_object *o)
 			                         .at_ns = clock_mono_ns() };
 		rc = set_step(g, t);
 	}
-	rc = rc ? rc : start_thread(&g->thread, run, g);
+	rc = rc ? rc : thread_start(&g->thread, run, g);
 	if (rc)
 		growth_free(g);
 	else

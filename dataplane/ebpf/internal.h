@@ -54,8 +54,9 @@ struct segments {
 	int fd; /* of the map of segments */
 	enum bpf_map_type type;
 	uint32_t flags, value_size, per, max, n;
-	void **memory; /* mmapable ones, as mapped here */
-	int *fds;      /* others */
+	void **memory;                         /* mmapable ones, as mapped here */
+	int *fds;                              /* others */
+	struct VEC(struct segment_put *) puts; /* threads that may still wait in the kernel */
 };
 
 /* Free indexes of an array: those given back, and the first that was never used. */
@@ -154,7 +155,8 @@ struct ebpf {
 	uint64_t *published; /* words of struct abi_published; written through published_view */
 	struct abi_node *node_cache;
 	struct abi_service *services; /* those in use are mapped */
-	uint32_t n_services;
+	uint32_t n_services;          /* at most */
+	struct growing services_map;
 	struct map_view published_view, services_view;
 	struct segments backends, stats, slots;
 
@@ -210,6 +212,8 @@ bool growing_init(struct growing *g, const struct bpf_object *o, const char *dir
 int growing_open(struct growing *g, uint32_t first) MESH_MUST_CHECK;
 /* What the programs write into an LRU table meanwhile is kept. */
 int growing_resize(struct growing *g, uint32_t size) MESH_MUST_CHECK;
+/* Entries of a hash map; of an array, the elements up to the last that is not zero. */
+int growing_used(const struct growing *g, uint64_t *out) MESH_MUST_CHECK;
 void growing_close(struct growing *g);
 
 /* table.c. A table starts with what the kernel's map holds, of pass 0. */
@@ -229,7 +233,7 @@ void table_sweep(struct table *t, uint64_t pass, void (*gone)(void *arg, const v
 /* segments.c. What is there already is adopted; -errno. */
 int segments_open(struct segments *s) MESH_MUST_CHECK;
 void segments_fini(struct segments *s);
-/* Twice as many while there are few, then a quarter more. MESH_E_EXHAUSTED when there are max. */
+/* Adds a segment. MESH_E_EXHAUSTED when there are max. */
 int segments_grow(struct segments *s) MESH_MUST_CHECK;
 static inline uint32_t segments_size(const struct segments *s)
 {
@@ -254,15 +258,15 @@ static inline bool view_has(const struct map_view *v, size_t offset)
 /* Before the first write to an element; false: no memory. */
 bool view_use(struct map_view *v, size_t offset) MESH_MUST_CHECK;
 void view_close(struct map_view *v);
-/* Makes an element of services writable; those of services that exist are. False: no memory. */
-static inline bool service_room(struct ebpf *e, uint32_t i)
-{
-	return view_use(&e->services_view, i * sizeof(*e->services));
-}
+/*
+ * Makes an element of services writable; those of services that exist are. e->services may move. False: no memory.
+ */
+bool service_room(struct ebpf *e, uint32_t i) MESH_MUST_CHECK;
 /* Is there a service with this index? */
 static inline bool service_there(const struct ebpf *e, uint32_t i)
 {
-	return i && i < e->n_services && view_has(&e->services_view, i * sizeof(*e->services)) && e->services[i].key;
+	return i && i < e->services_map.size && view_has(&e->services_view, i * sizeof(*e->services)) &&
+	       e->services[i].key;
 }
 
 /* counters.c: sums over all CPUs. */
@@ -279,8 +283,8 @@ void lru_purge_datagrams(struct ebpf *e, const struct abi_addr *task);
 /* Deletes the entries that the programs would use again for other flows, and counts the rest. Needs lru_lock. */
 int lru_expire(struct ebpf *e, enum abi_table t, uint64_t *used) MESH_MUST_CHECK;
 
-/* growth.c. Opens the LRU tables and the hash maps, after growing_init() of these. With e->grows, empty room is freed. */
-int growth_open_tables(struct ebpf *e, const struct bpf_object *o, struct growing *const *hashes,
+/* growth.c. Opens the LRU tables and the others, after growing_init() of these. With e->grows, empty room is freed. */
+int growth_open_tables(struct ebpf *e, const struct bpf_object *o, struct growing *const *others,
                        size_t n) MESH_MUST_CHECK;
 int growth_start(struct ebpf *e, const struct bpf_object *o) MESH_MUST_CHECK;
 void growth_stop(struct ebpf *e);

@@ -253,7 +253,7 @@ static void adopt_services(struct ebpf *e, struct service **by_index)
 	struct lb_adoption *tables = lb_adoption_new(e);
 
 	e->free_services.next = 1;
-	for (uint32_t i = 1; i < e->n_services; i++) {
+	for (uint32_t i = 1; i < e->services_map.size; i++) {
 		struct abi_service *a = &e->services[i];
 		if (!service_there(e, i))
 			continue;

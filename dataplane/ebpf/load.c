@@ -302,16 +302,21 @@ static int open_growing(struct ebpf *e)
 {
 	struct table *tables[] = { &e->endpoints, &e->vips, &e->ports };
 	static const char *const names[] = { "endpoints", "vips", "ports" };
-	struct growing *hashes[ARRAY_SIZE(tables)];
+	struct growing *others[ARRAY_SIZE(tables) + 1] = { [ARRAY_SIZE(tables)] = &e->services_map };
 
 	for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
-		hashes[i] = &tables[i]->growing;
-		if (!growing_init(hashes[i], e->task->obj, e->map_dir, names[i]))
+		others[i] = &tables[i]->growing;
+		if (!growing_init(others[i], e->task->obj, e->map_dir, names[i]))
 			return MESH_E_NOT_FOUND;
 	}
-	int rc = growth_open_tables(e, e->task->obj, hashes, ARRAY_SIZE(hashes));
+	if (!growing_init(&e->services_map, e->task->obj, e->map_dir, "services"))
+		return MESH_E_NOT_FOUND;
+	int rc = growth_open_tables(e, e->task->obj, others, ARRAY_SIZE(others));
 	for (size_t i = 0; i < ARRAY_SIZE(tables) && !rc; i++)
 		rc = table_open_growing(tables[i]);
+	rc = rc ? rc : view_open(&e->services_view, e->services_map.fd, e->services_map.size * sizeof(*e->services));
+	e->services = (struct abi_service *)e->services_view.base;
+	e->n_services = e->services_map.limit;
 	return rc;
 }
 
@@ -389,10 +394,8 @@ static int open_maps(struct ebpf *e)
 	e->events_fd = bpf_map__fd(e->task->maps.events);
 	e->runtime = map_memory(e->task->maps.runtime);
 	e->node_cache = map_memory(e->task->maps.node_cache);
-	e->n_services = bpf_map__max_entries(e->task->maps.services);
-	e->services = open_view(&e->services_view, e->task->maps.services);
 	e->published = open_view(&e->published_view, e->task->maps.published);
-	if (!e->runtime || !e->services || !e->published || !e->node_cache)
+	if (!e->runtime || !e->published || !e->node_cache)
 		return -ENOMEM;
 	if (!e->runtime->names[0] && getrandom(e->runtime->names, sizeof(e->runtime->names), 0) < 0)
 		return -errno;
@@ -471,6 +474,7 @@ void ebpf_unload(struct ebpf *e)
 		unmap_memory(e->task->maps.node_cache, e->node_cache);
 	}
 	view_close(&e->services_view);
+	growing_close(&e->services_map);
 	view_close(&e->published_view);
 	segments_fini(&e->backends);
 	segments_fini(&e->stats);

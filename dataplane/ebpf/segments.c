@@ -4,9 +4,8 @@
 
 #include <bpf/bpf.h>
 
+#include "base/thread.h"
 #include "dataplane/ebpf/internal.h"
-
-#define FEW 64
 
 static size_t bytes_of(const struct segments *s)
 {
@@ -45,45 +44,75 @@ int segments_open(struct segments *s)
 	return 0;
 }
 
-/* Adds n segments behind the last. */
-static int put(struct segments *s, const int *fds, uint32_t n)
-{
-	CLEAN_FREE uint32_t *keys = xcalloc(n, sizeof(*keys));
+/*
+ * Writing to a map of maps takes effect at once, and then waits for an RCU grace period of 10 ms or more. Only a replaced
+ * map needs that, so a thread makes the call and waits alone.
+ */
+struct segment_put {
+	pthread_t thread;
+	int map_fd, fd, rc;
+	uint32_t at;
+	bool done;
+};
 
-	for (uint32_t i = 0; i < n; i++)
-		keys[i] = s->n + i;
-	return map_put_maps(s->fd, keys, fds, n);
+static void *run_put(void *arg)
+{
+	struct segment_put *p = arg;
+
+	p->rc = map_put_maps(p->map_fd, &p->at, &p->fd, 1);
+	__atomic_store_n(&p->done, true, __ATOMIC_RELEASE);
+	return NULL;
+}
+
+static bool is_done(const struct segment_put *p)
+{
+	return __atomic_load_n(&p->done, __ATOMIC_ACQUIRE);
+}
+
+static void join_puts(struct segments *s, bool all)
+{
+	for (size_t i = s->puts.len; i-- > 0;) {
+		if (!all && !is_done(s->puts.data[i]))
+			continue;
+		pthread_join(s->puts.data[i]->thread, NULL);
+		free(s->puts.data[i]);
+		vec_remove(&s->puts, i);
+	}
+}
+
+/* Puts a segment behind the last. Returns when the programs see it. */
+static int put(struct segments *s, int fd)
+{
+	struct segment_put *p = XNEW(struct segment_put);
+	uint32_t id;
+
+	*p = (struct segment_put){ .map_fd = s->fd, .fd = fd, .at = s->n };
+	if (thread_start(&p->thread, run_put, p)) {
+		free(p);
+		return map_put_maps(s->fd, &s->n, &fd, 1);
+	}
+	vec_push(&s->puts, p);
+	while (bpf_map_lookup_elem(s->fd, &s->n, &id) && !is_done(p))
+		usleep(20);
+	return is_done(p) ? p->rc : 0;
 }
 
 int segments_grow(struct segments *s)
 {
 	LIBBPF_OPTS(bpf_map_create_opts, o, .map_flags = s->flags);
-	uint32_t want = !s->n        ? 1
-	                : s->n < FEW ? s->n
-	                             : s->n / 4,
-		 n = want < s->max - s->n ? want : s->max - s->n, made = 0;
-	CLEAN_FREE int *fds = xcalloc(n + 1, sizeof(*fds));
-	int rc = n ? 0 : MESH_E_EXHAUSTED;
 
-	for (; made < n; made++) {
-		fds[made] = bpf_map_create(s->type, NULL, sizeof(uint32_t), s->value_size, s->per, &o);
-		if (fds[made] < 0)
-			break;
-	}
-	if (n && !made)
-		rc = -errno;
-	rc = rc ? rc : put(s, fds, made);
-	for (uint32_t i = 0; i < made; i++) {
-		if (!rc)
-			rc = add(s, fds[i]);
-		else
-			close(fds[i]);
-	}
-	return rc;
+	if (s->n >= s->max)
+		return MESH_E_EXHAUSTED;
+	join_puts(s, false);
+	CLEAN_CLOSE int fd = bpf_map_create(s->type, NULL, sizeof(uint32_t), s->value_size, s->per, &o);
+	int rc = fd < 0 ? fd : put(s, fd);
+	return rc ? rc : add(s, TAKE_FD(fd));
 }
 
 void segments_fini(struct segments *s)
 {
+	join_puts(s, true);
+	vec_fini(&s->puts);
 	for (uint32_t i = 0; i < s->n; i++) {
 		if (s->memory[i])
 			munmap(s->memory[i], bytes_of(s));

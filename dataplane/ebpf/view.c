@@ -63,3 +63,26 @@ void view_close(struct map_view *v)
 		munmap(v->base, v->size);
 	*v = (struct map_view){};
 }
+
+/* What the programs count in a service while it is copied is lost. */
+static bool grow_services(struct ebpf *e)
+{
+	struct growing *g = &e->services_map;
+	uint32_t size = g->size;
+	struct map_view v;
+
+	/* A failure to pin the new map leaves it in use. */
+	if (growing_resize(g, size < g->limit / 8 ? size * 8 : g->limit) && g->size == size)
+		return false;
+	if (view_open(&v, g->fd, g->size * sizeof(*e->services)))
+		abort(); /* as for all memory (docs/decisions/0002): the old view writes to a map that no program reads */
+	view_close(&e->services_view);
+	e->services_view = v;
+	e->services = (struct abi_service *)v.base;
+	return true;
+}
+
+bool service_room(struct ebpf *e, uint32_t i)
+{
+	return (i < e->services_map.size || grow_services(e)) && view_use(&e->services_view, i * sizeof(*e->services));
+}

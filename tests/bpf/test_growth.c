@@ -213,6 +213,22 @@ static void a_full_table_of_endpoints_grows(void **state)
 	assert_true(ep.flags & ENDPOINT_VIP_FLOWS);
 }
 
+static void a_full_array_of_services_grows(void **state)
+{
+	uint32_t size = e->services_map.size;
+
+	(void)state;
+	assert_true(size < e->n_services);
+	for (uint32_t i = 0; i < size; i++)
+		set_backend(1000 + i, INGRESS_VNI, "10.0.0.11", NULL, DP_SERVING);
+	assert_true(e->services_map.size > size);
+	connect_from(2000000);
+	set_port(8081, 1000 + size - 1, false);
+	connect_from(2000001);
+	reopen(LIMIT);
+	connect_from(2000002);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -222,6 +238,7 @@ int main(void)
 		cmocka_unit_test(a_flood_of_syns_ends_at_the_limit_of_its_table),
 		cmocka_unit_test(no_connection_is_lost_while_the_table_grows),
 		cmocka_unit_test(a_full_table_of_endpoints_grows),
+		cmocka_unit_test(a_full_array_of_services_grows),
 	};
 
 	if (geteuid() != 0) {

@@ -150,7 +150,7 @@ static int datagram_goes_to(int f)
 
 static void age_service(uint64_t key, uint64_t seconds)
 {
-	for (uint32_t i = 1; i < e->n_services; i++)
+	for (uint32_t i = 1; i < e->services_map.size; i++)
 		if (e->services[i].key == key)
 			e->services[i].changed_ns -= seconds * 1000000000u;
 }
