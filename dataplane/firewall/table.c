@@ -25,15 +25,17 @@ static struct names names_of(const char *mark, bool six)
 	return n;
 }
 
-static void put_way_in(struct buf *out, const struct names *n)
+static void put_way_in(struct buf *out, const struct names *n, const char *device)
 {
 	char ours[64];
 	snprintf(ours, sizeof(ours), "meta priority & 0xffff0000 == 0x%08x", ABI_FIREWALL_PRIORITY);
 	buf_printf(out, "map targets { type classid : ipv%c_addr . inet_service; }\n", n->six ? '6' : '4');
 	buf_printf(out,
 	           "chain separate {\n type filter hook prerouting priority -350; policy accept;\n"
-	           " %s ct original zone set %d\n}\n",
+	           " %s ct original zone set %d\n",
 	           ours, ZONE);
+	/* The programs answer a packet that is too big by the device that it came in by. The host sends that on. */
+	buf_printf(out, " iifname \"%s\" dup to %s daddr drop\n}\n", device, n->ip);
 	buf_printf(out,
 	           "chain translate {\n type nat hook prerouting priority -101; policy accept;\n"
 	           " meta l4proto { tcp, udp } dnat %s to meta priority map @targets\n"
@@ -77,7 +79,7 @@ static char *table_text(const struct names *n, const char *device, bool timeouts
 	struct buf out = { 0 };
 	put_removal(&out, n);
 	buf_printf(&out, "table %s %s {\nchain %s {\n return\n}\n", n->ip, n->table, n->version);
-	put_way_in(&out, n);
+	put_way_in(&out, n, device);
 	put_way_out(&out, n, device, timeouts);
 	buf_puts(&out, "}\n");
 	return buf_take_str(&out);

@@ -97,6 +97,7 @@ def test_tasks_get_out_beside_a_firewall(lab):
             for k in (1, 2):
                 assert lab.fields(f"http://{lab.addr(k)}:8080/")["version"] == "1"
         rules = lab.node_exec(2, "nft", "list", "chain", "ip", "filter", "FORWARD").stdout.splitlines()
+        rules = [r for r in rules if "oifname" not in r]  # test_firewall.py has the rule for published ports
         assert "ufw-user-forward" in rules[-4] and "0x6d000000" in rules[-3]  # our rule is the last one, and there only once
         if shutil.which("iptables-nft"):
             assert "--comment" in lab.node_exec(2, "iptables-nft", "-S", "FORWARD").stdout
