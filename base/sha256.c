@@ -1,9 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/sha256.h"
 
+#include <nettle/hmac.h>
 #include <nettle/sha2.h>
 #include <stdio.h>
 #include <string.h>
+
+void sha256_hmac(const void *key, size_t key_bytes, const void *p, size_t n, uint8_t out[SHA256_BYTES])
+{
+	struct hmac_sha256_ctx hmac;
+	hmac_sha256_set_key(&hmac, key_bytes, key);
+	hmac_sha256_update(&hmac, n, p);
+	hmac_sha256_digest(&hmac, SHA256_BYTES, out);
+}
 
 void sha256_text(const void *p, size_t n, char out[72])
 {

@@ -88,6 +88,7 @@ static int timeout_ms(const struct dp *d, int64_t now)
 	int64_t at = earliest(earliest(d->host_at, d->retry_at), dp_hold_at(d));
 	at = earliest(at, dp_firewall_at(d));
 	at = earliest(at, dp_alive_at(d));
+	at = earliest(at, nat_at(d->nat));
 	if (d->watchers)
 		at = earliest(at, now + EVENTS_EVERY_NS);
 	if (d->observe_again)
@@ -114,7 +115,10 @@ static void run_timers(struct dp *d, int64_t now)
 	dp_alive_step(d);
 	if (d->observe_again)
 		dp_observe(d);
+	if (nat_at(d->nat) && now >= nat_at(d->nat))
+		d->dirty |= nat_step(d->nat, now);
 	if (now >= d->host_at) {
+		nat_describe(d->nat, &d->desired, &d->host.paths);
 		dp_rekey(d);
 		dp_observe_ports(d);
 		if (d->drv->poll)
@@ -161,6 +165,8 @@ static void loop(struct dp *d)
 				(void)!read(d->wakefd, &count, sizeof(count)); /* only empties it */
 			else if (dp_firewall_hear(d, ev[i].data.fd))
 				continue;
+			else if (nat_has_fd(d->nat, ev[i].data.fd))
+				d->dirty |= nat_step(d->nat, clock_mono_ns());
 			else if (dp_hold_is(d, ev[i].data.fd))
 				dp_hold_read(d);
 			else if (dp_alive_is(d, ev[i].data.fd))
@@ -269,6 +275,7 @@ static void release(struct dp *d)
 	dp_hold_close(d);
 	dp_alive_close(d);
 	dp_firewall_close(d);
+	nat_close(d->nat);
 	dp_wireguard_close(d);
 	MAP_FOREACH(&d->tasks, e)
 		dp_task_free(e->value);
@@ -293,6 +300,7 @@ static void release(struct dp *d)
 	host_watch_fini(&d->host_watch);
 	dp_host_free(d->host_reported);
 	vec_fini(&d->host.ports);
+	vec_fini(&d->host.paths);
 	strs_clear(&d->host.addrs);
 	strs_clear(&d->host.subnets);
 	vec_fini(&d->host_addrs);
@@ -410,7 +418,10 @@ static int open_all(struct dp *d, struct mesh_err *err)
 		return rc;
 	d->wire.mark = d->name;
 	wire_name(&d->wire);
-	rc = dp_find_underlay(d, err);
+	d->nat = nat_new(&(struct nat_config){ &d->wire, d->run_dir, d->vxlan_port, d->epfd });
+	rc = nat_own_name(d->nat, d->data_path_addr, err);
+	if (!rc)
+		rc = dp_find_underlay(d, err);
 	if (!rc)
 		rc = choose_local(d);
 	if (rc)
@@ -562,6 +573,7 @@ void dp_destroy(struct dp *d)
 	stop(d);
 	d->drv->destroy(d);
 	dp_hold_remove(d);
+	nat_remove(d->nat);
 	remove_devices(d);
 	struct port_set none = { 0 };
 	int rc = reserve_apply(&d->reserved_ports, &none);

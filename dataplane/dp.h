@@ -50,6 +50,15 @@ struct dp_keys {
 	uint32_t turn, step;           /* of their renewal */
 	int64_t made, since;           /* when the first one was made, and the step began; ns since 1970 */
 };
+/* How a node behind NAT reaches another: at addr and port, or through relay. Neither: nothing answers. */
+struct dp_path {
+	node_id node, relay;
+	struct ip_addr addr;
+	uint16_t port;
+};
+struct dp_paths VEC(struct dp_path);
+#define DP_NODE_PORT 7946 /* TCP, of daemons. Docker's nodes use it, so firewalls for a swarm have it open */
+
 /* What the machine itself looks like, for "port already in use" and "subnet overlaps the underlay". */
 struct dp_host {
 	struct VEC(struct dp_host_port) ports;
@@ -57,6 +66,7 @@ struct dp_host {
 	struct str_list subnets; /* routes of the host that are not ours: "172.31.1.0/24" */
 	struct dp_keys keys;     /* of the devices that encrypt; the first is all zero: this node cannot, */
 	char clear_why[160];     /* and why */
+	struct dp_paths paths;
 };
 
 struct dp_report {

@@ -364,6 +364,10 @@ void dp_pass(struct dp *d)
 	int followed = d->desired.all_dirty ? dp_ipv6_follow(d, &problems) : 0;
 	gather(d, &in);
 	/* Before the tables name the nodes. */
+	if (d->desired.all_dirty || d->desired.secret_dirty)
+		nat_nodes(d->nat, &d->desired, &d->self, &d->underlay);
+	if (*nat_problem(d->nat))
+		strs_add(&problems, nat_problem(d->nat));
 	int peers = d->desired.all_dirty || d->desired.secret_dirty ? dp_wireguard_pass(d, &problems) : 0;
 	d->desired.secret_dirty = false;
 	plan_pass(d, &in, &plan, &ops);

@@ -150,7 +150,8 @@ static void hold(struct dp *d, int ifindex)
 static int set_node(struct dp *d, const struct item *i, struct mesh_err *err)
 {
 	struct ebpf_route route = { .underlay6 = i->addr6 };
-	if (!dp_is_underlay6(d)) {
+	/* Packets through the NAT device have to pass its filter, which may translate them. */
+	if (!dp_is_underlay6(d) && !underlay_is_behind_nat(&d->self) && !underlay_is_behind_nat(&i->addr)) {
 		struct fib_route w = fib_route_to(d->fib, &i->addr, &d->underlay);
 		route = (struct ebpf_route){ .ifindex = (unsigned)w.ifindex, .next_hop = w.next_hop, .mtu = w.mtu };
 	}

@@ -12,6 +12,7 @@
 #include "dataplane/dns/server.h"
 #include "dataplane/dp.h"
 #include "dataplane/host.h"
+#include "dataplane/nat/nat.h"
 #include "dataplane/netlink/fib.h"
 #include "dataplane/netlink/wireguard.h"
 #include "dataplane/rekey.h"
@@ -208,6 +209,7 @@ struct dp {
 	struct VEC(struct xdp_uplink) xdp_uplinks;
 	struct dp_wireguard wireguard;
 	struct steer *steer, *steer6; /* of the nft driver; steer6: for IPv6, NULL until a network has that */
+	struct nat *nat;
 	struct dns_server *dns;
 	struct dp_hold *hold; /* NULL: no service has ever slept here */
 	struct dp_alive *alive;

@@ -31,6 +31,7 @@ void dp_host_free(struct dp_host *h)
 	if (!h)
 		return;
 	vec_fini(&h->ports);
+	vec_fini(&h->paths);
 	strs_clear(&h->addrs);
 	strs_clear(&h->subnets);
 	free(h);
@@ -269,6 +270,9 @@ static bool strs_equal(const struct str_list *a, const struct str_list *b)
 
 bool host_equal(const struct dp_host *a, const struct dp_host *b)
 {
+	if (a->paths.len != b->paths.len ||
+	    (a->paths.len && memcmp(a->paths.data, b->paths.data, a->paths.len * sizeof(*a->paths.data)) != 0))
+		return false;
 	if (memcmp(&a->keys, &b->keys, sizeof(a->keys)) != 0 || strcmp(a->clear_why, b->clear_why) != 0 ||
 	    a->ports.len != b->ports.len || !strs_equal(&a->addrs, &b->addrs) || !strs_equal(&a->subnets, &b->subnets))
 		return false;
@@ -286,6 +290,8 @@ struct dp_host *host_dup(const struct dp_host *h)
 	memcpy(out->clear_why, h->clear_why, sizeof(out->clear_why));
 	for (size_t i = 0; i < h->ports.len; i++)
 		vec_push(&out->ports, h->ports.data[i]);
+	for (size_t i = 0; i < h->paths.len; i++)
+		vec_push(&out->paths, h->paths.data[i]);
 	for (size_t i = 0; i < h->addrs.n; i++)
 		strs_add(&out->addrs, h->addrs.v[i]);
 	for (size_t i = 0; i < h->subnets.n; i++)

@@ -18,6 +18,7 @@ void wire_name(struct wire *w)
 	snprintf(w->vxlan_name, sizeof(w->vxlan_name), "%svx", w->mark);
 	snprintf(w->wireguard_name[0], IFNAMSIZ, "%swg", w->mark);
 	snprintf(w->wireguard_name[1], IFNAMSIZ, "%swg2", w->mark);
+	snprintf(w->nat_name, IFNAMSIZ, "nat%s", w->mark);
 	snprintf(w->firewall_name[0], IFNAMSIZ, "%sfw", w->mark);
 	snprintf(w->firewall_name[1], IFNAMSIZ, "%sfwin", w->mark);
 }
@@ -48,9 +49,10 @@ bool wire_is_veth(const struct wire *w, const struct kern_link *l)
 
 bool wire_is_own(const struct wire *w, const char *name)
 {
-	return strcmp(name, w->vxlan_name) == 0 || strcmp(name, w->wireguard_name[0]) == 0 ||
-	       strcmp(name, w->wireguard_name[1]) == 0 || is_veth_name(w, name) ||
-	       strcmp(name, w->firewall_name[0]) == 0 || strcmp(name, w->firewall_name[1]) == 0;
+	return strcmp(name, w->vxlan_name) == 0 || strcmp(name, w->nat_name) == 0 ||
+	       strcmp(name, w->wireguard_name[0]) == 0 || strcmp(name, w->wireguard_name[1]) == 0 ||
+	       is_veth_name(w, name) || strcmp(name, w->firewall_name[0]) == 0 ||
+	       strcmp(name, w->firewall_name[1]) == 0;
 }
 
 /* One sysctl of one device, of the namespace the thread is in. */

@@ -18,8 +18,9 @@ struct wire {
 	const char *mark;
 	char vxlan_name[IFNAMSIZ], wireguard_name[2][IFNAMSIZ];
 	char firewall_name[2][IFNAMSIZ]; /* a veth pair: out, and in again (dp_firewall.c) */
-	int conf6;                       /* /proc/sys/net/ipv6/conf of the node's namespace; 0: not open */
-	bool forwards6;                  /* wire_forward6() has been called */
+	char nat_name[IFNAMSIZ]; /* does not begin with mark: no rule for the devices of tasks is meant for it */
+	int conf6;               /* /proc/sys/net/ipv6/conf of the node's namespace; 0: not open */
+	bool forwards6;          /* wire_forward6() has been called */
 };
 
 /* One interface of a task. */

@@ -22,6 +22,19 @@ struct ip_addr underlay_name(const struct ip_addr *addr)
 	return name;
 }
 
+struct ip_addr underlay_nat_name(const char *node_id)
+{
+	uint64_t h = hash64(node_id, strlen(node_id));
+	uint32_t v = UNDERLAY_NAT_RANGE | (uint32_t)(h ^ h >> 32) >> UNDERLAY_NAT_PREFIX;
+	return (struct ip_addr){ { [10] = 0xff, 0xff, 0, (uint8_t)(v >> 16), (uint8_t)(v >> 8), (uint8_t)v } };
+}
+
+bool underlay_text_is_behind_nat(const char *text)
+{
+	struct ip_addr ip;
+	return text && ip_addr_parse(text, &ip, NULL) == 0 && underlay_is_behind_nat(&ip);
+}
+
 int underlay_parse(const char *text, struct ip_addr *name, struct ip_addr *addr)
 {
 	struct ip_addr ip;

@@ -16,3 +16,17 @@ static inline bool underlay_is_name(const struct ip_addr *ip)
 }
 /* addr: nullable. MESH_E_INVALID. */
 int underlay_parse(const char *text, struct ip_addr *name, struct ip_addr *addr) MESH_MUST_CHECK;
+
+/*
+ * A node behind NAT has no address that others can send to. Its data path address is a name from 0.64.0.0/10, which
+ * follows from its id (docs/decisions/0044-nat.md). No network has that range, and Linux routes it since 5.3.
+ */
+#define UNDERLAY_NAT_RANGE 0x00400000u
+#define UNDERLAY_NAT_PREFIX 10
+struct ip_addr underlay_nat_name(const char *node_id);
+static inline bool underlay_is_behind_nat(const struct ip_addr *ip)
+{
+	return ip_addr_is_v4(ip) && ip->b[12] == 0 && ip->b[13] >> 6 == 1;
+}
+/* False also for NULL. */
+bool underlay_text_is_behind_nat(const char *text);

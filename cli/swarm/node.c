@@ -136,6 +136,31 @@ static void print_data_plane(struct cli *c, const json_t *n)
 		printf("Encryption:\t\tnone: %s\n", js(more, "NoEncryption"));
 }
 
+/* The host name of a node, else its id. */
+static char *name_dup(struct cli *c, const char *id)
+{
+	JSON_CLEAN n = NULL;
+	struct mesh_err err = { 0 };
+	bool named = api_get(c, &n, &err, "/nodes/%s", id) >= 0 && *js(n, "Description.Hostname");
+	return xstrdup(named ? js(n, "Description.Hostname") : id);
+}
+
+static void print_paths(struct cli *c, const json_t *paths)
+{
+	for (size_t i = 0; i < json_array_size(paths); i++) {
+		const json_t *p = json_array_get(paths, i);
+		CLEAN_FREE char *to = name_dup(c, js(p, "NodeID"));
+		CLEAN_FREE char *relay = *js(p, "RelayID") ? name_dup(c, js(p, "RelayID")) : NULL;
+		printf("%s %s:\t\t", i ? "" : "Behind NAT, reaches:\n", to);
+		if (relay)
+			printf("through %s\n", relay);
+		else if (*js(p, "Addr"))
+			printf("directly, at %s\n", js(p, "Addr"));
+		else
+			printf("no answer\n");
+	}
+}
+
 static int pretty(struct cli *c, json_t *n, struct mesh_err *err)
 {
 	char text[64] = "";
@@ -178,6 +203,7 @@ static int pretty(struct cli *c, json_t *n, struct mesh_err *err)
 	print_plugins(jo(n, "Description.Engine.Plugins"));
 	printf("Engine Version:\t\t%s\n", js(n, "Description.Engine.EngineVersion"));
 	print_data_plane(c, n);
+	print_paths(c, jo(n, "Description.Paths"));
 	if (json_object_size(jo(n, "Description.Engine.Labels"))) {
 		printf("Engine Labels:\n");
 		json_object_foreach(jo(n, "Description.Engine.Labels"), key, v)

@@ -119,6 +119,15 @@ FIELDS(md_host_port){
 };
 DONE(md_host_port);
 #undef T
+#define T struct md_path
+FIELDS(md_path){
+	SF(1, ID, "NodeID", node, 0),
+	SF(2, STR, "Kind", kind, 0),
+	SF(3, STR, "Addr", addr, 0),
+	SF(4, ID, "RelayID", relay, 0),
+};
+DONE(md_path);
+#undef T
 #define T struct md_node_description
 FIELDS(md_node_description){
 	SF(1, STR, "Hostname", hostname, 0),
@@ -140,6 +149,8 @@ FIELDS(md_node_description){
 	SF(17, U32, "key_step", key_step, SCH_INTERNAL),
 	SF(18, TIME, "key_made", key_made, SCH_INTERNAL),
 	SF(19, TIME, "key_since", key_since, SCH_INTERNAL),
+	SF(20, BYTES, "hello_key", hello_key, SCH_INTERNAL),
+	SF_LIST(21, "Paths", paths, &md_path_schema, 0),
 };
 DONE(md_node_description);
 #undef T

@@ -133,6 +133,13 @@ struct md_host_port {
 	char *process; /* its name if known, may be NULL */
 	char *address; /* the only one on which a container has it; NULL: any */
 };
+/* How a node behind NAT reaches another. */
+struct md_path {
+	node_id node;
+	char *kind;    /* "direct", "relay", "none" */
+	char *addr;    /* direct: address:port */
+	node_id relay; /* the node in between */
+};
 struct md_node_description {
 	char *hostname;
 	struct md_platform platform;
@@ -150,8 +157,10 @@ struct md_node_description {
 	char *clear_why;        /* internal: why it cannot */
 	/* Internal, of the renewal of its keys (dataplane/rekey.h). */
 	struct bytes second_key;
-	uint32_t key_turn, key_step; /* key_step: one more; 0: its release cannot */
-	int64_t key_made, key_since; /* when the key was made, and the step began */
+	uint32_t key_turn, key_step;    /* key_step: one more; 0: its release cannot */
+	int64_t key_made, key_since;    /* when the key was made, and the step began */
+	struct bytes hello_key;         /* internal: public, for paths through NAT */
+	SCH_LIST(struct md_path) paths; /* of a node behind NAT */
 };
 struct md_node_spec {
 	char *name;

@@ -113,6 +113,8 @@ struct ca_joined {
 	cluster_id cluster;
 	bool manager;
 	struct net_identity *identity; /* a reference, owned by the receiver */
+	/* The address that a manager saw, if that was called at its data path address and takes workers behind NAT. */
+	char seen[64];
 };
 /* Exactly once, never before ca_join returns. joined is NULL when code is not 0; err then has the server's reason. */
 typedef void (*ca_join_cb)(void *arg, int code, const struct ca_joined *joined, const struct mesh_err *err);
@@ -148,6 +150,8 @@ struct ca_join_pending; /* an open request; answered exactly once */
 struct ca_server_ops {
 	void (*root)(void *arg, struct bytes *out); /* copy of the root certificate */
 	void (*decide)(void *arg, const struct ca_join_request *r, struct ca_join_pending *p);
+	/* Nullable. The manager's data path address, borrowed; NULL: the cluster takes no workers behind NAT. */
+	const char *(*data_path)(void *arg);
 };
 /* cert: DER from ca_issue. A refusal is code + err; the client gets the text unchanged. */
 void ca_join_answer(struct ca_join_pending *p, int code, const struct ca_issue *what, const struct bytes *cert,

@@ -20,6 +20,7 @@ struct ca_cert_msg { /* NET_JOIN_CERT */
 	bool manager;
 	struct bytes root; /* all trusted roots */
 	struct bytes cert;
+	char *data_path_addr, *seen; /* the manager's own, and the source of the request; both may be NULL */
 };
 extern const struct schema ca_csr_msg_schema, ca_cert_msg_schema;
 

@@ -70,6 +70,13 @@ static void reply(struct ca_join_pending *p, const struct ca_issue *what, const 
 		.node = what->node, .cluster = what->cluster, .manager = what->manager, .cert = *cert
 	};
 	struct buf b = { 0 };
+	char seen[64];
+	uint16_t port;
+	if (!what->manager && p->server->ops->data_path &&
+	    !net_addr_parse(net_peer_of(p->conn)->addr, 0, seen, sizeof(seen), &port, NULL)) {
+		m.data_path_addr = (char *)(uintptr_t)p->server->ops->data_path(p->server->arg);
+		m.seen = seen;
+	}
 	p->server->ops->root(p->server->arg, &m.root);
 	sch_encode(&ca_cert_msg_schema, &m, &b);
 	(void)net_send(p->conn, NET_JOIN_CERT, p->stream, b.data, b.len);

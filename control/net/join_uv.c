@@ -144,6 +144,17 @@ static int check_dates(struct join *j, const struct bytes *cert)
 	                 clock_format(info.not_after, end), clock_format(now / NS_PER_SEC * NS_PER_SEC, here));
 }
 
+/* What a manager sees behind a proxy or at another of its addresses says nothing about tunnels. */
+static void note_seen(struct join *j, const struct ca_cert_msg *m)
+{
+	char called[64];
+	uint16_t port;
+	if (m->seen && !strchr(m->seen, ':') &&
+	    !net_addr_parse(net_peer_of(j->conn)->addr, 0, called, sizeof(called), &port, NULL) &&
+	    streq(called, m->data_path_addr))
+		snprintf(j->joined.seen, sizeof(j->joined.seen), "%s", m->seen);
+}
+
 static int take_cert(struct join *j, const uint8_t *p, size_t n)
 {
 	struct ca_cert_msg m;
@@ -170,6 +181,7 @@ static int take_cert(struct join *j, const uint8_t *p, size_t n)
 		j->joined.node = self->node;
 		j->joined.cluster = self->cluster;
 		j->joined.manager = self->manager;
+		note_seen(j, &m);
 		if (!ID_EQ(self->cluster, peer->cluster) || !ID_EQ(self->node, m.node))
 			rc = mesh_fail(&j->err, MESH_E_PROTOCOL, "the certificate received is not the one announced");
 	}

@@ -311,7 +311,7 @@ static void build(const struct rules_in *in, struct rules *out)
 		}
 	}
 	/* The host's loopback connections that leave the node pass through lo once more, addressed to this. */
-	if (in->six || !ip_addr_is_none(&in->underlay6))
+	if (in->six || !ip_addr_is_none(&in->underlay6) || underlay_is_behind_nat(&in->self))
 		rules_elem(out, "", "addrs\n%s", IP(&in->self));
 	if (in->hold)
 		rules_asleep(out, in);

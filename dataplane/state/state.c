@@ -21,6 +21,8 @@ static const struct sch_field node_fields[] = {
 	SF(5, BYTES, "second", second, 0),
 	SF(6, U32, "turn", turn, 0),
 	SF(7, U32, "step", step, 0),
+	SF(8, BYTES, "hello_key", hello_key, 0),
+	SF(9, BYTES, "secret", secret, SCH_SECRET),
 };
 SCHEMA(dp_node_schema, dp_node, node_fields);
 #undef T

@@ -40,6 +40,8 @@ struct dp_node {
 	struct bytes wireguard; /* public key of the device that encrypts; empty: the node cannot */
 	struct bytes second;    /* of the second one, while keys are renewed (rekey.h) */
 	uint32_t turn, step;    /* of that; step: one more, and 0 for a release that cannot */
+	struct bytes hello_key; /* public, for paths through NAT (dataplane/nat/hello.h) */
+	struct bytes secret;    /* of the hellos with this node; the receiving node derives it from hello_key */
 };
 
 /* The part of VNIs that networks have whose packets are encrypted between nodes. */

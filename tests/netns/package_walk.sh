@@ -87,9 +87,9 @@ for d in /run/firewalls/*; do [ ! -e "$d" ] || cp -a "$d/." "/${d##*/}/"; done
 [ ! -e /usr/share/ufw/iptables ] || cp /usr/share/ufw/iptables/*.rules /usr/share/ufw/*.conf /etc/ufw/
 if command -v ufw && command -v firewall-offline-cmd; then
 	ufw app info mesh | grep 7946
-	ufw --dry-run allow mesh | grep 'dports 4789,4790,4793 -j ACCEPT'
+	ufw --dry-run allow mesh | grep 'dports 4789,4790,4792,4793 -j ACCEPT'
 	firewall-offline-cmd --add-service=mesh
-	firewall-offline-cmd --info-service=mesh | grep "ports: 2377/tcp 7946/tcp 4789/udp 4790/udp 4793/udp"
+	firewall-offline-cmd --info-service=mesh | grep "ports: 2377/tcp 7946/tcp 4789/udp 4790/udp 4792/udp 4793/udp"
 else
 	echo "skipped: ufw and firewalld cannot be had here"
 fi

@@ -85,6 +85,7 @@ static bool node_object(const struct store *s, const char *id, struct dp_change 
 	out->node->addr = xstrdup(addr);
 	bytes_set(&out->node->wireguard, n->description.wireguard.p, n->description.wireguard.n);
 	bytes_set(&out->node->second, n->description.second_key.p, n->description.second_key.n);
+	bytes_set(&out->node->hello_key, n->description.hello_key.p, n->description.hello_key.n);
 	out->node->turn = n->description.key_turn;
 	out->node->step = n->description.key_step;
 	return true;

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/net/underlay.h"
 #include "base/unsure.h"
 #include "control/manager/orchestrator/brain.h"
 #include "control/meshd/cluster/certificate.h"
@@ -21,6 +22,7 @@
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
 #include "control/meshd/worker/share.h"
+#include "control/net/pair.h"
 
 #define ALREADY                                                                                                        \
 	"This node is already part of a swarm. Use \"docker swarm leave\" to leave this swarm and join another one."
@@ -131,6 +133,7 @@ int cluster_addresses(struct meshd *m, const char *advertise, const char *listen
 		state_note_translated(&m->st, addr);
 	}
 	str_set(&m->st.announced, text);
+	pair_key_make(&m->st.hello_key);
 	(void)move_note(&m->st); /* the caller saves the state */
 	struct wire_manager *self = LIST_ADD(&m->st.managers);
 	self->node = m->st.node;
@@ -342,6 +345,20 @@ void cluster_managed(struct meshd *m)
 	uv_timer_start(&joining->timeout, on_catching_up, 0, 10);
 }
 
+/*
+ * A manager has seen this node come from an address that it neither has nor knows of. Its tunnels would be translated
+ * likewise, so it takes a name as its data path address. One that the user gave stays.
+ */
+static void notice_nat(struct node_state *st, const char *seen)
+{
+	char text[IP_ADDR_TEXT_MAX];
+	struct ip_addr name = underlay_nat_name(st->node.s);
+	if (!*seen || address_is_local(seen) || st->data_path_addr || st->translated.n)
+		return;
+	str_set(&st->data_path_addr, ip_addr_format(&name, text));
+	log_info("this node is behind NAT outside=%s data_path_addr=%s", seen, text);
+}
+
 static void on_joined(void *arg, int code, const struct ca_joined *j, const struct mesh_err *why)
 {
 	struct step *s = arg;
@@ -357,6 +374,7 @@ static void on_joined(void *arg, int code, const struct ca_joined *j, const stru
 	snprintf(dir, sizeof(dir), "%s/identity", m->opt->state);
 	m->st.node = j->node;
 	m->st.cluster = j->cluster;
+	notice_nat(&m->st, j->seen);
 	s->manager = j->manager;
 	m->identity = j->identity;
 	int rc = net_identity_save(m->identity, dir, &err);
@@ -502,6 +520,15 @@ static void announce_as_before(struct node_state *st)
 	}
 }
 
+/* Older releases stored no key. One that cannot be saved serves until the next start. */
+static void make_hello_key(struct meshd *m)
+{
+	struct mesh_err err = { 0 };
+	pair_key_make(&m->st.hello_key);
+	if (state_save(m->opt->state, &m->st, &err))
+		log_warn("cannot save this node's key for paths through NAT reason=\"%s\"", err.msg);
+}
+
 int cluster_start(struct meshd *m, struct mesh_err *err)
 {
 	int rc = m->st.manager ? lost_log_open(m, err) : 0;
@@ -532,6 +559,8 @@ int cluster_resume(struct meshd *m, struct mesh_err *err)
 		return mend_way_out(m->opt->state, rc, err);
 	if (!m->st.announced || !*m->st.announced)
 		announce_as_before(&m->st);
+	if (!m->st.hello_key.n)
+		make_hello_key(m);
 	(void)move_choose(m); /* nothing uses the addresses yet */
 	return cluster_start(m, err);
 }

@@ -11,6 +11,8 @@
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 
+#define NAT_LEVEL 5
+
 struct joining {
 	struct manager *mgr;
 	struct ca_join_pending *pending;
@@ -102,6 +104,20 @@ static int check_underlay(const struct store *s, const char *addr, struct mesh_e
 	return 0;
 }
 
+/* Any worker may turn out to be behind NAT, and then needs a name that no other node has. */
+static void make_id(struct manager *mgr, node_id *out)
+{
+	for (bool taken = true; taken;) {
+		mesh_id_make(&mgr->m->rng, out->s);
+		struct ip_addr own = underlay_nat_name(out->s);
+		taken = false;
+		STORE_EACH(mgr->store, STORE_NODE, struct md_node, n) {
+			struct ip_addr other = underlay_nat_name(n->meta.id);
+			taken |= memcmp(&own, &other, sizeof(own)) == 0;
+		}
+	}
+}
+
 static void refuse(struct ca_join_pending *p, int code, const char *text, const char *from)
 {
 	struct mesh_err err = { 0 };
@@ -148,11 +164,18 @@ static void ca_decide(void *arg, const struct ca_join_request *r, struct ca_join
 		return;
 	}
 	struct store_tx *tx = store_tx_new(mgr->store, clock_wall_ns());
-	mesh_id_make(&mgr->m->rng, j->node.s);
+	make_id(mgr, &j->node);
 	struct md_node *n = store_tx_create(tx, STORE_NODE, j->node.s);
 	n->spec.role = manager ? MD_ROLE_MANAGER : MD_ROLE_WORKER;
 	str_set(&n->status.addr, j->addr);
 	manager_commit(mgr, tx, on_known, j);
 }
 
-const struct ca_server_ops admit_ops = { ca_root_bytes, ca_decide };
+/* A leader of an earlier level would not pass on the keys for hellos. */
+static const char *ca_data_path(void *arg)
+{
+	const struct manager *mgr = arg;
+	return store_level(mgr->store) >= NAT_LEVEL ? state_data_path(&mgr->m->st) : NULL;
+}
+
+const struct ca_server_ops admit_ops = { ca_root_bytes, ca_decide, ca_data_path };

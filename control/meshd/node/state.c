@@ -44,6 +44,7 @@ static const struct sch_field node_state_fields[] = {
 	SF(16, STR, "data_path_link", data_path_home.link, 0),
 	SF(17, BOOL, "moved", moved, 0),
 	SF(18, STRS, "translated", translated, 0),
+	SF(19, BYTES, "hello_key", hello_key, SCH_SECRET),
 };
 SCHEMA(node_state_schema, node_state, node_state_fields);
 #undef T

@@ -32,6 +32,7 @@ struct node_state {
 	struct node_home advertise_home, data_path_home;
 	bool moved;                 /* announced has changed, and some nodes may not know */
 	struct str_list translated; /* of the addresses above, those that were on no link: a router translates them */
+	struct bytes hello_key;     /* private (control/net/pair.h) */
 };
 extern const struct schema node_state_schema;
 

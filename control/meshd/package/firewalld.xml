@@ -6,5 +6,6 @@
   <port protocol="tcp" port="7946"/>
   <port protocol="udp" port="4789"/>
   <port protocol="udp" port="4790"/>
+  <port protocol="udp" port="4792"/>
   <port protocol="udp" port="4793"/>
 </service>

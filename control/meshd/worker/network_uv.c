@@ -12,6 +12,7 @@
 #include "control/agent/standalone/endpoints.h"
 #include "control/agent/standalone/leases.h"
 #include "control/meshd/node/address.h"
+#include "control/meshd/worker/behind_nat.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
 #include "control/model/pod.h"
@@ -483,6 +484,7 @@ bool network_port_taken(const struct network *n, const struct md_port *want, cha
 void network_submit(struct network *n, struct dp_delta *delta)
 {
 	note_published(n, delta);
+	behind_nat_secrets(&n->m->st, delta);
 	leases_filter(n->m->agent, delta);
 	if (delta->snapshot)
 		agent_networks_put(n->m->agent, delta);
@@ -617,6 +619,7 @@ void network_describe(struct network *n, struct md_node_description *d)
 		log_warn("this node is described without its subnets reason=\"%s\"", mesh_err_text(&err, rc));
 		return;
 	}
+	behind_nat_describe(&n->m->st, &n->host->paths, d);
 	const struct dp_keys *k = &n->host->keys;
 	bool encrypts = memcmp(k->first, no_key, sizeof(no_key)) != 0;
 	bytes_set(&d->wireguard, k->first, encrypts ? sizeof(no_key) : 0);

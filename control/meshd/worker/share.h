@@ -3,8 +3,9 @@
 #pragma once
 
 #include "control/meshd/node/meshd.h"
+#include "dataplane/dp.h"
 
-#define MESH_NODE_PORT 7946 /* Docker's nodes talk to each other on it, so firewalls for a swarm have it open */
+#define MESH_NODE_PORT DP_NODE_PORT
 struct share *share_new(struct meshd *m);
 /* Listens for other nodes. Call it when this node is in a swarm; further calls do nothing. */
 void share_start(struct share *s);

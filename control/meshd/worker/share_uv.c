@@ -20,6 +20,7 @@
 #include "base/io.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/net/underlay.h"
 #include "base/sha256.h"
 #include "control/image/packed.h"
 #include "control/meshd/manager/finds.h"
@@ -30,6 +31,7 @@
 
 #define OPEN_MS 3000
 #define AGAIN_MS 300
+#define NAT_TRIES 3   /* connections without an answer, while the path to a new node may still be sought */
 #define WAIT_MS 60000 /* for other nodes, without a byte; then the image is pulled from its registry */
 #define TAIL_MAX (64 << 10)
 
@@ -58,6 +60,7 @@ struct fetch {
 	uint64_t until;
 	bool open, busy; /* busy: a node has the image, but sends it to others now */
 	bool finding;    /* the manager has not answered */
+	unsigned silent; /* connections through NAT that got no answer */
 	bool rest;       /* the present node was asked for the rest */
 	struct image_packed *packed;
 	int64_t bytes, before; /* received; received before the present node was asked */
@@ -296,7 +299,9 @@ static void listen_now(struct share *s)
 	char at[96], own[64];
 	(void)net_addr_format(state_on_link(st, state_data_path(st), own), MESH_NODE_PORT, at, sizeof(at));
 	int rc = net_listen(s->m->loop, s->m->identity, at, on_accept, s, &s->listener, &err);
-	if (rc && rc != s->refused)
+	/* The name of a node behind NAT is an address as soon as its data plane starts. */
+	bool early = rc == -EADDRNOTAVAIL && underlay_text_is_behind_nat(state_data_path(st));
+	if (rc && rc != s->refused && !early)
 		log_warn("other nodes cannot fetch images from this one reason=\"%s\"", mesh_err_text(&err, rc));
 	else if (!rc && s->refused)
 		log_info("this node has its address, other nodes can fetch images from it at=%s", at);
@@ -521,6 +526,13 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 	}
 }
 
+static bool is_through_nat(const struct fetch *x)
+{
+	const struct place *p = map_get(&x->s->nodes, x->nodes.v[x->at - 1]);
+	return underlay_text_is_behind_nat(state_data_path(&x->s->m->st)) ||
+	       (p && underlay_text_is_behind_nat(p->addr));
+}
+
 static void on_closed(void *arg, struct net_conn *c, const struct mesh_err *err)
 {
 	struct fetch *x = arg;
@@ -532,6 +544,8 @@ static void on_closed(void *arg, struct net_conn *c, const struct mesh_err *err)
 	}
 	/* A node that has just joined may not be known everywhere yet. What has arrived is worth another try. */
 	x->busy = x->busy || (err && err->code == MESH_E_FORBIDDEN) || x->bytes;
+	if (!x->open && is_through_nat(x) && x->silent++ < NAT_TRIES)
+		x->busy = true;
 	if (err && err->code && err->code != MESH_E_EXHAUSTED)
 		log_info("an image did not come from another node image=%s node=%s reason=\"%s\"", x->f->ref,
 		         x->nodes.v[x->at - 1], err->msg);
