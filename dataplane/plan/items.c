@@ -184,6 +184,24 @@ const char *item_format(const struct item *i, char out[96])
 
 /* ---- tables -------------------------------------------------------------------------------------- */
 
+static char *put_hex(char *out, const void *bytes, size_t n)
+{
+	for (const uint8_t *b = bytes; n; b++, n--) {
+		*out++ = "0123456789abcdef"[*b >> 4];
+		*out++ = "0123456789abcdef"[*b & 15];
+	}
+	return out;
+}
+
+/* Most items are endpoints, and snprintf takes several times as long. */
+static void endpoint_key(const struct ebpf_endpoint *e, char out[PLAN_KEY_MAX])
+{
+	size_t skipped = ip_addr_is_v4(&e->ip) ? sizeof(e->ip.b) - 4 : 0;
+	*out++ = 'e';
+	out = put_hex(out, &e->vni, sizeof(e->vni));
+	*put_hex(out, e->ip.b + skipped, sizeof(e->ip.b) - skipped) = '\0';
+}
+
 const char *plan_key(const struct item *i, char out[PLAN_KEY_MAX])
 {
 	char ip[IP_ADDR_TEXT_MAX];
@@ -192,7 +210,7 @@ const char *plan_key(const struct item *i, char out[PLAN_KEY_MAX])
 		snprintf(out, PLAN_KEY_MAX, "%d %u", i->kind, i->network.vni);
 		break;
 	case ITEM_ENDPOINT:
-		snprintf(out, PLAN_KEY_MAX, "%d %u %s", i->kind, i->endpoint.vni, ip_addr_format(&i->endpoint.ip, ip));
+		endpoint_key(&i->endpoint, out);
 		break;
 	case ITEM_SERVICE:
 		snprintf(out, PLAN_KEY_MAX, "%d %016llx", i->kind, (unsigned long long)i->svc.key);
