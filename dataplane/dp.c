@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "dataplane/dp_int.h"
 #include "dataplane/plan/local.h"
 #include "dataplane/netlink/netns.h"
@@ -482,19 +483,6 @@ static void *run(void *arg)
 	return NULL;
 }
 
-/*
- * Starts the thread with all signals blocked: other threads handle them, and no system call of this one is interrupted.
- */
-static int start(struct dp *d)
-{
-	sigset_t all, before;
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	int rc = -pthread_create(&d->thread, NULL, run, d);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	return rc;
-}
-
 int dp_open(const struct dp_config *c, struct dp **out, struct mesh_err *err)
 {
 	if (!c->name || !*c->name || strlen(c->name) > MARK_MAX)
@@ -505,7 +493,7 @@ int dp_open(const struct dp_config *c, struct dp **out, struct mesh_err *err)
 	d->epfd = epoll_create1(EPOLL_CLOEXEC);
 	int rc = d->wakefd < 0 || d->epfd < 0 ? -errno : watch_fd(d, d->wakefd);
 	if (!rc)
-		rc = start(d);
+		rc = thread_start(&d->thread, run, d);
 	if (rc) {
 		release(d);
 		return mesh_fail(err, rc, "data plane: thread");
