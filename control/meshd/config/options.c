@@ -183,7 +183,7 @@ const struct option_row option_rows[] = {
 	  "address other nodes reach this one at (default: found from the default route)", TEXT(advertise_addr) },
 	{ "data-plane", "DRIVER", "auto", "auto, ebpf or nft", 0, take_data_plane },
 	{ "xdp", "MODE", "off", "on: links whose driver can take published ports in by XDP; off", 0, take_xdp },
-	{ "flows", "N", "65536", "connections a node remembers, in each of its tables", 0, take_flows },
+	{ "flows", "N", "65536", "most connections a node remembers, in each of its tables", 0, take_flows },
 	{ "key-lifetime", "TIME", "720h",
 	  "after which all nodes get new keys for encrypted networks, if this node's is the first to be so old; 0: "
 	  "never",
