@@ -33,7 +33,7 @@ struct doctor_attempt {
 	int kind; /* enum doctor_kind */
 	struct doctor_order order;
 	node_id from, to;
-	size_t port;                /* index in the plan's ports; of the first three kinds */
+	size_t port; /* index in the plan's ports; of the first three kinds, and of listeners in its tasks */
 	size_t listener, listeners; /* DOCTOR_TASKS, DOCTOR_VIP: index of the first that it needs, and how many */
 	struct ip_addr source;      /* DOCTOR_OTHER: the client's address as the called node sees it; none: not known */
 	char *what;                 /* "port 8080 of service web at 192.0.2.11" */

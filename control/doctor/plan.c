@@ -89,6 +89,18 @@ static char *task_name(const struct md_task *t)
 	return t->slot ? xasprintf("%s.%llu", t->service_name, (unsigned long long)t->slot) : xstrdup(t->service_name);
 }
 
+/* It also shows whether the task has that address. */
+static struct doctor_attempt *add_listener(struct planner *pl, const struct md_task *t, struct ip_addr ip)
+{
+	char text[IP_ADDR_TEXT_MAX];
+	CLEAN_FREE char *name = task_name(t);
+	struct doctor_attempt *a =
+		add(pl, DOCTOR_LISTENER, t->node.s, t->node.s, order_in(t, DOCTOR_LISTEN, ip, DOCTOR_TASK_PORT),
+	            xasprintf("task %s at %s", name, ip_addr_format(&ip, text)));
+	a->port = SIZE_MAX;
+	return a;
+}
+
 /* ---- addresses ----------------------------------------------------------------------------------- */
 
 struct link_address {
@@ -347,6 +359,10 @@ static void add_program(struct planner *pl, const struct offer *o, const struct 
 	CLEAN_FREE char *name = task_name(t);
 	add(pl, DOCTOR_PROGRAM, t->node.s, t->node.s, order_in(t, DOCTOR_OPEN, ip, o->port->target),
 	    xasprintf("port %u in task %s", o->port->target, name));
+	struct ip_addr net6;
+	if (o->port->mode != MD_PUBLISH_HOST && md_network_subnet6(ingress) && ip_addr_is_v4(&ip) &&
+	    !ip_addr_parse_net6(md_network_subnet6(ingress), &net6, NULL))
+		add_listener(pl, t, ip_addr_in6(&net6, &ip))->port = pl->out->ports.len - 1;
 }
 
 static void add_port(struct planner *pl, const struct offer *o)
@@ -405,11 +421,6 @@ static void choose_tasks(const struct planner *pl, const struct md_network *net,
 	}
 	if (out->len == 1 && second)
 		vec_push(out, second);
-}
-
-static void add_listener(struct planner *pl, const struct md_task *t, struct ip_addr ip)
-{
-	add(pl, DOCTOR_LISTENER, t->node.s, t->node.s, order_in(t, DOCTOR_LISTEN, ip, DOCTOR_TASK_PORT), NULL);
 }
 
 /* The tasks that follow number k connect to it at this address. */

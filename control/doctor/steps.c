@@ -75,7 +75,9 @@ static bool is_explained(const struct inquiry *q, const struct doctor_attempt *a
 	if (a->kind == DOCTOR_TASKS || a->kind == DOCTOR_VIP)
 		return lacks_listener(q, a) || (a->kind == DOCTOR_VIP && tasks_fail_there(q, a));
 	if (a->kind == DOCTOR_LISTENER || a->kind == DOCTOR_PROGRAM)
-		return a->kind == DOCTOR_LISTENER;
+		return false;
+	if (!ip_addr_is_v4(&a->order.address) && sibling(q, a, DOCTOR_LISTENER, true, NULL, NULL))
+		return true;
 	return sibling(q, a, DOCTOR_PROGRAM, true, NULL, NULL) ||
 	       (a->kind == DOCTOR_OTHER && sibling(q, a, DOCTOR_OWN, true, &a->to, &a->order.address));
 }
@@ -92,6 +94,18 @@ static bool in_program(const struct doctor_attempt *a, struct step *s)
 			? "let the program listen on all addresses, not on 127.0.0.1 alone; or do not publish the port"
 			: "see whether the program hangs, so that its queue of connections is full, or has a firewall "
 			  "of its own";
+	return true;
+}
+
+static bool without_address(const struct inquiry *q, const struct doctor_attempt *a, struct step *s)
+{
+	if (a->kind != DOCTOR_LISTENER)
+		return false;
+	buf_printf(&s->text, "in a task on %s that lacks its address", node_of(q, a->to.s)->hostname);
+	s->mend = ip_addr_is_v4(&a->order.address)
+	                  ? "see whether the task's program has removed it"
+	                  : "IPv6 in a task needs a kernel without ipv6.disable=1, and an MTU of 1280 or more in the "
+	                    "task. Or publish by IPv4 alone: meshctl network update --ipv6=false ingress";
 	return true;
 }
 
@@ -251,8 +265,8 @@ static void on_the_way(const struct inquiry *q, const struct doctor_attempt *a, 
 	if (a->kind == DOCTOR_OTHER) {
 		buf_printf(&s->text, "between %s and the data plane of %s%s", from, to,
 		           works_there ? ", which serves the port to its own programs" : "");
-		s->mend = "if clients come this way: let the port pass in security groups, routers and firewalls, and "
-			  "see that the answers find back";
+		s->mend = "if clients come this way: let the port pass in security groups, routers and firewalls, look "
+		          "at 'meshctl ban ls', and see that the answers find back";
 		return;
 	}
 	buf_printf(&s->text,
@@ -265,8 +279,8 @@ static void on_the_way(const struct inquiry *q, const struct doctor_attempt *a, 
 
 static void find_step(const struct inquiry *q, const struct doctor_attempt *a, struct step *s)
 {
-	if (!in_program(a, s) && !in_data_plane(q, a, s) && !in_container(q, a, s) && !in_firewall(q, a, s) &&
-	    !in_large_packets(a, s) && !between_tasks(q, a, s) && !at_the_vip(q, a, s) &&
+	if (!in_program(a, s) && !without_address(q, a, s) && !in_data_plane(q, a, s) && !in_container(q, a, s) &&
+	    !in_firewall(q, a, s) && !in_large_packets(a, s) && !between_tasks(q, a, s) && !at_the_vip(q, a, s) &&
 	    !before_the_tasks_node(q, a, s))
 		on_the_way(q, a, s);
 }
@@ -327,8 +341,10 @@ static void report_step(const struct inquiry *q, struct step *s, struct doctor_f
 	remove_ok(out, to);
 	/* A program may listen later, and a firewall may keep nodes out on purpose. */
 	add_finding(out,
-	            a->kind == DOCTOR_PROGRAM || a->kind == DOCTOR_OTHER || is_standalone(q, a) ? DOCTOR_WARNING
-	                                                                                        : DOCTOR_ERROR,
+	            a->kind == DOCTOR_PROGRAM || a->kind == DOCTOR_LISTENER || a->kind == DOCTOR_OTHER ||
+	                            is_standalone(q, a)
+	                    ? DOCTOR_WARNING
+	                    : DOCTOR_ERROR,
 	            from, ID_EQ(a->from, a->to) ? "" : to, s->mend, buf_take_str(&b));
 }
 

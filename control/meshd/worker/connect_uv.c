@@ -70,7 +70,7 @@ static void finish(struct attempt *a, int end)
 	a->over = true;
 }
 
-/* False: the task has ended, or there are too many open files. */
+/* False: the task has ended, or errno says why there is no socket. */
 static bool open_socket(const struct connector *c, struct attempt *a)
 {
 	static const int on = 1;
@@ -79,6 +79,7 @@ static bool open_socket(const struct connector *c, struct attempt *a)
 	    (!c->m->agent || agent_find_container(c->m->agent, a->order.container, &task, NULL) || !task.pid))
 		return false;
 	a->fd = dp_socket(task.pid, ip_addr_is_v4(&a->order.address) ? AF_INET : AF_INET6);
+	errno = a->fd < 0 ? -a->fd : 0;
 	return a->fd >= 0 && !setsockopt(a->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
 }
 
@@ -90,11 +91,17 @@ static void listen_there(const struct connector *c, struct attempt *a)
 	union place at = place_of(ip_addr_is_v4(&a->order.address), &a->order.address, a->order.port);
 	a->over = true;
 	a->began = clock_mono_ns();
+	errno = 0;
 	if (open_socket(c, a) && !setsockopt(a->fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on)) &&
-	    !bind(a->fd, &at.any, sizeof(at)) && !listen(a->fd, ACCEPTS_A_TICK))
+	    !bind(a->fd, &at.any, sizeof(at)) && !listen(a->fd, ACCEPTS_A_TICK)) {
 		a->result->end = DOCTOR_OPENED;
-	else
-		close_socket(a);
+		return;
+	}
+	if (errno == EAFNOSUPPORT || errno == EADDRNOTAVAIL) { /* the task lacks the address */
+		a->result->end = DOCTOR_FAILED;
+		a->result->error = xstrdup(strerror(errno));
+	}
+	close_socket(a);
 }
 
 static void serve(struct attempt *a, int64_t now)

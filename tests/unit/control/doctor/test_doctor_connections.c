@@ -304,6 +304,19 @@ static void a_port_fails_over_a_tunnel_that_works(void **state)
 	expect(2, "at 192.0.0.2 gets no answer. It ends in the tunnel between n1 and n2");
 }
 
+static void a_task_without_ipv6(void **state)
+{
+	struct md_network *ingress = store_tx_edit(tx, STORE_NETWORK, INGRESS);
+	(void)state;
+	LIST_ADD(&ingress->ipam.configs)->subnet = xstrdup("10.0.0.0/16");
+	LIST_ADD(&ingress->ipam.configs)->subnet = xstrdup("fd00::/64");
+	strs_add(&((struct md_node *)edit(STORE_NODE, 'n', 2))->description.host_addrs, "2001:db8::2/64");
+	make_plan(0);
+	end_as(DOCTOR_SILENT, DOCTOR_OWN, "port 8001 of service s1 at 2001:db8::2");
+	end_as(DOCTOR_FAILED, DOCTOR_LISTENER, "task s1.1 at fd00::a00:1")->error = xstrdup("no such address");
+	expect(1, "It ends in a task on n1 that lacks its address");
+}
+
 static void containers(void **state)
 {
 	struct md_node_description *d = &((struct md_node *)edit(STORE_NODE, 'n', 2))->description;
@@ -410,6 +423,7 @@ int main(void)
 		TEST(the_program_explains_the_rest),
 		TEST(one_address_of_a_node),
 		TEST(a_port_fails_over_a_tunnel_that_works),
+		TEST(a_task_without_ipv6),
 		TEST(containers),
 		TEST(firewalls),
 		TEST(drops_of_that_connection_alone),
