@@ -23,7 +23,8 @@ def kept(lab):
     swarm = lab.get(1, "/swarm")
     out = {kind: [{k: o[k] for k in keys if k in o} for o in lab.get(1, "/" + kind) if o.get("Scope", "swarm") == "swarm"]
            for kind, keys in KEPT.items()}
-    return {"swarm": {k: swarm[k] for k in ("ID", "JoinTokens", "Spec")}, "users": lab.meshctl(1, "user", "ls", "--format", "{{.Name}}", rc=None).stdout, **out}
+    return {"swarm": {k: swarm[k] for k in ("ID", "JoinTokens", "Spec")}, "users": lab.meshctl(1, "user", "ls", "--format", "{{.Name}}", rc=None).stdout,
+            "bans": lab.get(1, "/_mesh/bans"), **out}
 
 
 def same(want, have):
@@ -75,6 +76,11 @@ def make(level):
             ctl("service", "create", "-q", "-d", "--name", "sleepy", "--replicas", "0", "--label", "mesh.autoscale=0-5", "-p", "8081:8000", "kept:1")
         if level >= 4:
             ctl("network", "create", "-d", "overlay", "--ipv4=false", "--ipv6", "only6")
+        if level >= 5:
+            ctl("ban", "203.0.113.9")
+            ctl("ban", "--for", "175200h", "2001:db8:bad::/48")
+            for name, address in ("one", "192.0.2.1"), ("other", "192.0.2.2"):
+                ctl("service", "create", "-q", "-d", "--name", name, "--replicas", "0", "-p", f"{address}:8082:8000", "-p", "8000", "kept:1")
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump(kept(lab), f, indent=1, sort_keys=True)
             f.write("\n")

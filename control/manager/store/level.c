@@ -5,7 +5,7 @@
  * 3: what the leader decides about services by itself: their number of tasks, the time of their next run;
  *    networks with IPv6.
  * 4: networks without IPv4.
- * 5: bans.
+ * 5: bans, one published port for several services, workers behind NAT.
  */
 #include "control/manager/store/store_impl.h"
 
