@@ -87,6 +87,8 @@ static int join_swarm(const struct lab *l, int node, const char *token, struct m
 	CLEAN_FREE char *remote = xasprintf(l->ipv6 ? "[%s]:2377" : "%s:2377", first);
 	JSON_CLEAN body = json_pack("{s:s,s:s,s:s,s:[s],s:s}", "ListenAddr", "0.0.0.0:2377", "AdvertiseAddr", addr,
 	                            "DataPathAddr", addr, "RemoteAddrs", remote, "JoinToken", token);
+	if (l->topology == LAB_NAT) /* a node that is given one does not look for paths through NAT */
+		json_object_del(body, "DataPathAddr");
 	int rc = api_post(&s, body, NULL, err, "/swarm/join");
 	session_end(&s);
 	return rc < 0 ? mesh_wrap(err, rc, "n%d: swarm join", node) : 0;

@@ -361,20 +361,45 @@ static void closed_port(struct survey *sv, const char *check, const struct docto
 	buf_fini(&b);
 }
 
-/* Reports that from's tunnel packets reach d with another source than from's address. False: d has seen none such. */
+/* Reports that from's packets reach d with another source than from's address. False: nothing says so. */
 static bool wrong_source(struct survey *sv, const struct doctor_node *d, const struct doctor_node *from)
 {
-	if (!d->report.strangers.n)
+	static const char mend[] =
+		"let the node leave and join again: behind a home router without --data-path-addr; with "
+	        "--advertise-addr set to that "
+		"address if the router forwards all its ports. Or keep the router from translating between nodes";
+	struct doctor_finding *f;
+	if (d->report.strangers.n)
+		f = add(sv, DOCTOR_ERROR, "tunnel", d, mend,
+		        "tasks of the two cannot talk: probes of the tunnel get no answer, and %s drops probes from "
+		        "%.64s, which is no node's address",
+		        d->hostname, d->report.strangers.v[0]);
+	else if (from->seen_at)
+		f = add(sv, DOCTOR_ERROR, "tunnel", d, mend,
+		        "tasks of the two cannot talk: probes of the tunnel get no answer, and %s comes from %.64s, "
+		        "which it neither has nor advertises",
+		        from->hostname, from->seen_at);
+	else
 		return false;
-	struct doctor_finding *f =
-		add(sv, DOCTOR_ERROR, "tunnel", d,
-	            "if a router translates the other node's packets to that address, let the node join again with it "
-	            "as --advertise-addr, or keep the router from translating between nodes",
-	            "tasks of the two cannot talk: probes of the tunnel get no answer, and %s drops probes from %.64s, "
-	            "which is no node's address",
-	            d->hostname, d->report.strangers.v[0]);
 	str_set(&f->peer, from->hostname);
 	return true;
+}
+
+/* The tunnel of a node behind NAT runs inside another one, which has a port of its own. */
+static void no_path(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to)
+{
+	struct buf b = { 0 };
+	CLEAN_FREE char *what = xasprintf("UDP port %u", sv->port + DOCTOR_NAT_PORT);
+	CLEAN_FREE char *mend = xasprintf("let %s in at the nodes that are not behind NAT, and out at the routers; "
+	                                  "upgrade nodes of older releases",
+	                                  what);
+	doctor_blame(&b, d, to, what);
+	struct doctor_finding *f = add(sv, DOCTOR_ERROR, "tunnel", d, mend,
+	                               "tasks of the two cannot talk: %s is behind NAT, and gets no answer at %s from "
+	                               "%s, neither directly nor through another node%s",
+	                               d->hostname, what, to->hostname, buf_str(&b));
+	str_set(&f->peer, to->hostname);
+	buf_fini(&b);
 }
 
 /* A probe needs both directions, so a lost one does not tell which direction fails: report a pair once. */
@@ -383,6 +408,11 @@ static void tunnel_way(struct survey *sv, const struct doctor_node *d, const str
 	const struct doctor_peer *back = doctor_peer_of(to, &d->id);
 	if (back && !back->size_max && streq(back->tunnel, "no answer") && d > to)
 		return;
+	if (strs_has(&d->pathless, to->id.s) || strs_has(&to->pathless, d->id.s)) {
+		bool own = strs_has(&d->pathless, to->id.s);
+		no_path(sv, own ? d : to, own ? to : d);
+		return;
+	}
 	struct buf rules = { 0 };
 	CLEAN_FREE char *what = xasprintf("UDP port %u", sv->port);
 	blame(&rules, d, to, what, false);

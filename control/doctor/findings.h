@@ -8,6 +8,8 @@
 
 #include "control/model/model.h"
 
+#define DOCTOR_NAT_PORT 3 /* added to the tunnel's port: that of nodes behind NAT (dataplane/nat/) */
+
 /* The connection from a node to another one. */
 struct doctor_peer {
 	node_id node;
@@ -69,6 +71,10 @@ struct doctor_node {
 	bool keys_wait;         /* it has been ready for new keys for minutes, but others are not */
 	const char *announced;  /* managers: the address that other nodes connect to, "10.0.0.1:2377" */
 	SCH_LIST(struct doctor_overlap) overlaps;
+	struct str_list
+		pathless; /* behind NAT: ids of the nodes that answer its hellos neither directly nor by a relay */
+	const char
+		*seen_at; /* the source of its connection, if that is no address that it has or advertises; else NULL */
 };
 
 struct doctor_finding {

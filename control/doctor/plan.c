@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "base/net/underlay.h"
 #include "control/doctor/connections.h"
 #include "control/model/labels.h"
 #include "control/model/publish.h"
@@ -140,11 +141,11 @@ static bool has_ipv6(const struct md_node *n)
 	return false;
 }
 
-/* The address by which other nodes reach n. False for a node behind a home router, which has only a name in 0.0.0.0/8. */
+/* The address by which other nodes reach n. False for a node behind a home router, which takes no connections. */
 static bool public_address(const struct md_node *n, struct ip_addr *out)
 {
 	struct link_address a;
-	if (!address_of(n->description.data_path_addr, &a) || (ip_addr_is_v4(&a.ip) && !a.ip.b[12]))
+	if (!address_of(n->description.data_path_addr, &a) || underlay_is_behind_nat(&a.ip))
 		return false;
 	*out = a.ip;
 	return true;

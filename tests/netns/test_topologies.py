@@ -25,6 +25,11 @@ class Site:
     client_address: str
     addresses: dict[Machine, str]  # at which the client reaches nodes
     seen_as: dict[Machine, str] = field(default_factory=dict)  # by the client, where that differs
+    six: dict[str, str] = field(default_factory=dict)  # IPv6 addresses of nodes, with the client's
+
+
+def ipv6_of(m: Machine) -> str:
+    return m.ip("addr show dev eth0 scope global").split("inet6 ")[1].split("/")[0]
 
 
 def of_lab(network: Network, topology: str, driver: str) -> Site:
@@ -32,6 +37,8 @@ def of_lab(network: Network, topology: str, driver: str) -> Site:
     outer = client.ip("addr show dev eth0").split("inet ")[1].split(".10/")[0]
     if topology == "nat":
         return Site(cluster, client, f"{outer}.10", {cluster.manager: cluster.address}, {m: f"{outer}.{11 + k}" for k, m in enumerate(addresses)})
+    if topology == "routed":
+        return Site(cluster, client, f"{outer}.10", addresses, six={ipv6_of(m): ipv6_of(client) for m in addresses})
     return Site(cluster, client, cluster.address.removesuffix("11") + "10" if topology == "vpn" else f"{outer}.10", addresses)
 
 
@@ -83,7 +90,7 @@ def bond(network: Network, kind: str, driver: str) -> Site:
     return on_links(network, kind, driver, connect)
 
 
-TOPOLOGIES = {"routed": of_lab, "wireguard": wireguard, "vlan": vlan, "bond": bond}
+TOPOLOGIES = {"routed": of_lab, "nat": of_lab, "wireguard": wireguard, "vlan": vlan, "bond": bond}
 
 
 @pytest.mark.parametrize("driver", DRIVERS)
@@ -99,11 +106,11 @@ def test_topology(network: Network, topology: str, driver: str) -> None:
     tasks = [cluster.task(name) for name in ports]
 
     # Each node takes clients for the tasks of all nodes, and the task sees the client's address.
-    for address in site.addresses.values():
+    for address, source in {**dict.fromkeys(site.addresses.values(), site.client_address), **site.six}.items():
         for name, port in ports.items():
             for udp, size in (False, 0), (True, 100), (True, 1400), (True, 3000):
                 answer = client.wait_answer(address, port, udp, size)
-                assert (answer.host, answer.client) == (name, site.client_address)
+                assert (answer.host, answer.client) == (name, source)
             client.bulk(address, port + 1)
     for node in cluster.nodes:
         for name, port in ports.items():

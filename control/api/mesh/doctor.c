@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/net/underlay.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/api/mesh/handlers.h"
 #include "dataplane/dp.h"
@@ -51,6 +52,7 @@ static void on_timer_closed(uv_handle_t *h)
 		sch_clear(&doctor_report_schema, &v->nodes.data[i].report);
 		strs_clear(&v->nodes.data[i].shadowed);
 		strs_clear(&v->nodes.data[i].silent);
+		strs_clear(&v->nodes.data[i].pathless);
 		overlaps_free(&v->nodes.data[i]);
 	}
 	for (size_t i = 0; i < v->texts.len; i++)
@@ -250,6 +252,21 @@ static void add_overlaps(struct store *s, struct doctor_node *d, const struct md
 	}
 }
 
+static void add_nat(struct visit *v, struct doctor_node *d, const struct md_node *n)
+{
+	const struct md_node_description *own = &n->description;
+	size_t len = n->status.addr ? strlen(n->status.addr) : 0;
+	bool known =
+		!len || streq(n->status.addr, own->data_path_addr) || underlay_text_is_behind_nat(own->data_path_addr);
+	for (size_t i = 0; i < own->paths.n; i++)
+		if (streq(own->paths.v[i].kind, "none"))
+			strs_add(&d->pathless, own->paths.v[i].node.s);
+	for (size_t i = 0; !known && i < own->host_addrs.n; i++)
+		known = strncmp(own->host_addrs.v[i], n->status.addr, len) == 0 && own->host_addrs.v[i][len] == '/';
+	if (!known && !ip_text_is_loopback(n->status.addr))
+		d->seen_at = keep(v, n->status.addr);
+}
+
 #define KEYS_WAIT_NS (600 * NS_PER_SEC)
 
 static bool any_encrypted(const struct store *s)
@@ -271,6 +288,7 @@ static void add_node(struct visit *v, struct store *s, const struct md_node *n, 
 		add_shadowed(s, &d, &n->description.host_ports.v[i]);
 	add_overlaps(s, &d, n);
 	add_silent(s, &d);
+	add_nat(v, &d, n);
 	if (!n->description.wireguard.n && any_encrypted(s))
 		d.clear_why = keep(v, n->description.clear_why ? n->description.clear_why : "no reason is known");
 	d.keys_wait = n->description.key_step == 1 + REKEY_READY && any_encrypted(s) &&

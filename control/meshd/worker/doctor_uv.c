@@ -406,11 +406,13 @@ static void find_rules(struct doctor *d, const json_t *j)
 			                        { "prerouting", "udp", port, peer, self },
 			                        { "ingress", "udp", port, peer, self },
 			                        { "input", "udp", port + 1, peer, self },
+			                        { "input", "udp", port + DOCTOR_NAT_PORT, NULL, self },
 			                        { "input", "tcp", MESH_PORT, peer, self } };
 		const struct fw_packet out[] = { { "output", "udp", port, self, peer },
 			                         { "postrouting", "udp", port, self, peer },
 			                         { "egress", "udp", port, self, peer },
 			                         { "output", "udp", port + 1, self, peer },
+			                         { "output", "udp", port + DOCTOR_NAT_PORT, self, NULL },
 			                         { "output", "tcp", MESH_PORT, self, peer } };
 		for (size_t k = 0; k < ARRAY_SIZE(in); k++) {
 			add_rule(d->ways.data[i], j, &in[k], "in");

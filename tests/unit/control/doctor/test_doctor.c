@@ -58,6 +58,7 @@ static int teardown(void **state)
 		sch_clear(&doctor_report_schema, &nodes[i].report);
 		strs_clear(&nodes[i].shadowed);
 		strs_clear(&nodes[i].silent);
+		strs_clear(&nodes[i].pathless);
 	}
 	return 0;
 }
@@ -188,6 +189,28 @@ static void firewalls(void **state)
 	EXPECT("error node n2 -\nerror control n3 n1\n");
 	str_set(&way(2, 0)->control, "ok");
 	EXPECT("error node n2 -\nwarning images n3 n1\n");
+}
+
+static void expect_text(const char *want, const char *words)
+{
+	CLEAN_FREE char *text = NULL;
+	CLEAN_FREE char *got = found(&text);
+	assert_string_equal(got, want);
+	if (!strstr(text, words))
+		fail_msg("\"%s\" is not in \"%s\"", words, text);
+}
+
+static void routers_that_translate(void **state)
+{
+	(void)state;
+	nodes[1].seen_at = "198.51.100.7";
+	EXPECT("");
+	lost(0, 1);
+	lost(1, 0);
+	expect_text("error tunnel n1 n2\n", "n2 comes from 198.51.100.7, which it neither has nor advertises");
+	nodes[1].seen_at = NULL;
+	strs_add(&nodes[1].pathless, nodes[0].id.s);
+	expect_text("error tunnel n2 n1\n", "n2 is behind NAT, and gets no answer at UDP port 4792 from n1");
 }
 
 /* A refusal is an answer, so a rule that drops is not its cause. Nor is a rule about another port. */
@@ -473,14 +496,23 @@ int main(void)
 {
 #define FINDS(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 	const struct CMUnitTest tests[] = {
-		FINDS(all_is_well),          FINDS(clocks),
-		FINDS(versions_and_drivers), FINDS(silent_ports),
-		FINDS(mends_of_nft),         FINDS(firewalls),
-		FINDS(black_hole),           FINDS(keys),
-		FINDS(control_rules),        FINDS(own_problems),
-		FINDS(covered_subnets),      FINDS(announced_ports),
-		cmocka_unit_test(sizes),     cmocka_unit_test(rulesets),
-		cmocka_unit_test(ruleset6),  cmocka_unit_test(forwarded),
+		FINDS(all_is_well),
+		FINDS(clocks),
+		FINDS(versions_and_drivers),
+		FINDS(silent_ports),
+		FINDS(mends_of_nft),
+		FINDS(firewalls),
+		FINDS(black_hole),
+		FINDS(keys),
+		FINDS(routers_that_translate),
+		FINDS(control_rules),
+		FINDS(own_problems),
+		FINDS(covered_subnets),
+		FINDS(announced_ports),
+		cmocka_unit_test(sizes),
+		cmocka_unit_test(rulesets),
+		cmocka_unit_test(ruleset6),
+		cmocka_unit_test(forwarded),
 	};
 	return cmocka_run_group_tests_name("doctor", tests, NULL, NULL);
 }
