@@ -165,6 +165,12 @@ struct abi_link {
 };
 _Static_assert(sizeof(struct abi_link) == 8, "link");
 
+/* "bare_links": HASH, ifindex -> u32: uplinks whose packets have no Ethernet header. */
+#define ABI_BARE_BIT(ifindex) (1ULL << ((ifindex) % 64))
+
+/* Marks an answer to a client that the stack is to forward from lo (bpf/route.h). The same as DP_FORWARD_MARK. */
+#define ABI_STACK_MARK 0x6d000000U
+
 /*
  * "runtime": ARRAY of one, settings that change while the programs run. The 16-bit fields have a bit for each watcher:
  * does it watch packets from any address, to any address, of a protocol, all drops?
@@ -185,7 +191,7 @@ struct abi_runtime {
 	__u32 firewall;    /* enum abi_firewall: the machine has rules for clients of these protocols */
 	__u32 firewall_ifindex; /* where packets come back from them */
 	__be32 own[ABI_OWN];    /* entries of "host_addrs"; zero = free */
-	__u32 own_more;         /* nonzero: "host_addrs" has more */
+	__u32 own_more;         /* nonzero: "host_addrs" has more, or "host_nets" has any */
 	__u32 route_generation; /* raised when "nodes" or "links" change: makes all of "xdp_routes" stale */
 	__u32 link_ifindex;     /* the entry of "links" that link is a copy of, 0 = none */
 	__u32 hold_ifindex;     /* where packets to sleeping services go, see ABI_HOLD_MAC; 0 = nowhere */
@@ -195,10 +201,13 @@ struct abi_runtime {
 	__u64 bans;              /* nonzero: "bans" has entries */
 	__u64 bridges;           /* with firewall: bit (ifindex % 64) of each bridge */
 	__u64 sent_from; /* kernel: bit (port % 64) of the published ports that tasks sent from, see bpf/senders.h */
+	__u32 ipsec;     /* nonzero: the machine has IPsec policies, so the stack sends the answers to clients */
+	__u32 unused;
+	__u64 bare;               /* ABI_BARE_BIT of each entry of "bare_links" */
 	__u64 names[ABI_NAMES];   /* secret random numbers, set once: see bpf/names6.h */
 	__u64 removed[TABLE_MAX]; /* kernel and userspace: entries deleted from the LRU tables */
 };
-_Static_assert(sizeof(struct abi_runtime) == 128 + 8 * (ABI_NAMES + TABLE_MAX), "runtime");
+_Static_assert(sizeof(struct abi_runtime) == 144 + 8 * (ABI_NAMES + TABLE_MAX), "runtime");
 
 /* Identifies a service on one network, as abi_service.key does; all zero: a task of no service. */
 struct abi_who {
@@ -229,8 +238,9 @@ struct abi_iface {
 	__u8 mac[6], host_mac[6];
 	struct abi_who who;
 	__u32 ruled; /* enum abi_policy */
+	__u32 next;  /* ifindex of the task's next interface; they form a ring */
 };
-_Static_assert(sizeof(struct abi_iface) == 136, "iface");
+_Static_assert(sizeof(struct abi_iface) == 140, "iface");
 
 /* "endpoints": HASH */
 struct abi_endpoint_key {
@@ -391,7 +401,10 @@ struct abi_xdp_route {
 };
 _Static_assert(sizeof(struct abi_xdp_route) == 40, "XDP route");
 
-/* "host_addrs": HASH, address -> u32. "subnets": LPM_TRIE -> vni. "bans": LPM_TRIE of clients. */
+/*
+ * "host_addrs": HASH, address -> u32. "host_nets": LPM_TRIE -> u32, prefixes that are local by a route. "subnets":
+ * LPM_TRIE -> vni. "bans": LPM_TRIE of clients.
+ */
 struct abi_subnet_key {
 	__u32 prefix; /* of 128 */
 	struct abi_addr net;

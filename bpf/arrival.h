@@ -55,6 +55,29 @@ SUBPROG int icmp_from_ingress(struct __sk_buff *skb, const struct arrival *a)
 	return icmp_to_task(skb, &p, &x);
 }
 
+/* A later fragment of a client whose first one has not come yet. -1: something else, or for no task here. */
+SUBPROG int early_fragment(struct __sk_buff *skb, const struct arrival *a)
+{
+	struct target t;
+	struct packet p;
+	__be32 mask;
+
+	if (!a->vni || a->vni != ingress_vni() || parse4(skb, &p) || (p.smac[1] & ~(MAC_HOP | MAC_MASQ)) != MAC_MARK ||
+	    is_answer_mac(p.dmac) || !task_of_fragment(&p, a, &t, &mask))
+		return -1;
+	struct rewrite r = { .saddr = mask ? mask : p.saddr, .daddr = t.ip };
+	if (rewrite(skb, &p, &r))
+		return drop(DROP_NAT);
+	return to_task(skb, t.ifindex, t.mac, false);
+}
+
+static __always_inline int later_fragment(struct __sk_buff *skb, const struct arrival *a)
+{
+	int rc = fragment_follow(skb, tunnel_device(skb, a), false);
+
+	return rc == -1 ? early_fragment(skb, a) : rc;
+}
+
 SUBPROG int on_arrival(struct __sk_buff *skb, const struct arrival *a)
 {
 	struct packet p;
@@ -100,7 +123,7 @@ static __always_inline int arrived(struct __sk_buff *skb, const struct arrival *
 	if (what == SPECIAL_ICMP)
 		rc = icmp_from_ingress(skb, a);
 	else if (what == SPECIAL_FRAGMENT && is_node(a->node))
-		rc = fragment_follow(skb, tunnel_device(skb, a), false);
+		rc = later_fragment(skb, a);
 	else if (what == SPECIAL_IPV6)
 		return arrived6(skb, a);
 	if (rc == -1)

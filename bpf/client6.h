@@ -10,9 +10,10 @@
 #pragma once
 
 #include "bpf/encap.h"
-#include "bpf/flow.h"
 #include "bpf/fragment6.h"
+#include "bpf/overlap.h"
 #include "bpf/refuse6.h"
+#include "bpf/route.h"
 
 /* Parses a TCP or UDP packet, or a later fragment of any. 0 or -1. */
 static __always_inline int parse_client6(struct __sk_buff *skb, struct packet *p)
@@ -147,7 +148,7 @@ static __always_inline int serve(struct __sk_buff *skb, const struct packet *p, 
 
 	if (task6_at(t->ifindex, t->ip, &r.dst))
 		return drop(DROP_IPV6);
-	if (o->mac_flags & MAC_MASQ) {
+	if (is_masked(o)) {
 		r.src = node6((const void *)&r.dst, k->peer);
 		if (note_caller(p))
 			return drop(DROP_FLOW_FULL);
@@ -163,21 +164,6 @@ static __always_inline int serve(struct __sk_buff *skb, const struct packet *p, 
 }
 
 /* ---- to clients ---- */
-
-/*
- * The VXLAN device is named as the one that the packet came in by: the kernel looks up no route for a device that does
- * not forward, and on the others that is the machine's own business.
- */
-static __noinline int to_client6(struct __sk_buff *skb, const struct in6_addr *src, const struct in6_addr *dst)
-{
-	struct bpf_fib_lookup fib = { .family = AF_INET6, .ifindex = config.vxlan_ifindex };
-
-	if (is_loopback6(dst))
-		return to_host(skb);
-	__builtin_memcpy(fib.ipv6_src, src, 16);
-	__builtin_memcpy(fib.ipv6_dst, dst, 16);
-	return to_route(skb, &fib);
-}
 
 /* Does the task that sent p on flow f see a node instead of the client? */
 static __always_inline bool is_masqueraded(const struct packet *p, const struct abi_flow *f)

@@ -66,8 +66,10 @@ static __always_inline int on_lo6(struct __sk_buff *skb)
 	struct abi_published port;
 	struct packet p;
 
-	if (parse_or_follow(skb, &p))
+	if (parse_or_follow(skb, &p)) {
+		try_error(skb, &p, CLIENTS6_UPLINK_ERROR);
 		return TC_ACT_UNSPEC;
+	}
 	port = port_dialled(&p);
 	if (!is_published(port) || (!is_loopback6(&p.dst) && !is_host_addr6(&p.dst)) || is_link_local(&p.src))
 		return TC_ACT_UNSPEC;
@@ -181,6 +183,20 @@ int task6(struct __sk_buff *skb)
 
 /* ---- fragments ---- */
 
+/* Where a fragment from another node goes that came before its first one. NULL: nowhere. */
+static __always_inline struct fragment6 *early_way(const struct packet *p, const struct arrival *a, struct fragment6 *f)
+{
+	struct target t;
+	__be32 mask;
+
+	if (!task_of_fragment(p, a, &t, &mask) || task6_at(t.ifindex, t.ip, &f->dst))
+		return 0;
+	f->src = mask ? node6((const void *)&f->dst, mask) : p->src;
+	f->ifindex = t.ifindex;
+	copy_mac(f->dmac, t.mac);
+	return f;
+}
+
 /* A later fragment, from any hook: goes where the first one went. */
 SEC("tc")
 int follow6(struct __sk_buff *skb)
@@ -196,6 +212,9 @@ int follow6(struct __sk_buff *skb)
 		p.in = tunnel_device(skb, &a);
 	struct abi_fragment_key k = fragment_key(&p);
 	struct fragment6 *f = bpf_map_lookup_elem(&fragments6, &k);
+	struct fragment6 early = {};
+	if (!f && a.node)
+		f = early_way(&p, &a, &early);
 	struct ipv6hdr *ip = data_of(skb) + IP_OFF;
 	if (!f && i)
 		return leave(skb, i, NULL);
@@ -221,11 +240,11 @@ int follow6(struct __sk_buff *skb)
 
 /* ---- ICMPv6 errors ---- */
 
-/* From a client, or a router on the way to one. */
+/* From a client, a router on the way to one, or this host's stack through lo. */
 SEC("tc")
 int uplink_error6(struct __sk_buff *skb)
 {
-	struct error x = { .o = { .hops = 1 } };
+	struct error x = { .o = { .hops = 1, .egress = skb->ifindex == config.lo_ifindex } };
 	struct abi_published port;
 
 	if (parse_error6(skb, &x.c))

@@ -19,6 +19,7 @@ struct origin {
 	__u8 egress;    /* we run on an egress hook */
 	__u8 hops;      /* to take from the TTL: 1 at the ingress, 0 behind the tunnel */
 	__u8 secret;    /* SERVICE_ENCRYPTED */
+	__u8 hidden;    /* see bpf/overlap.h */
 };
 
 /* Did the packet come in by a link of this node? */

@@ -143,9 +143,11 @@ enum {
 /*
  * May a program decapsulate this packet? A GSO packet keeps SKB_GSO_UDP_TUNNEL. A task's stack ignores that for TCP,
  * but not for UDP, and a device that segments an answer to a client would not ignore it either: those go through the
- * VXLAN device.
+ * VXLAN device. So do fragments: a full one may have been cut again for the tunnel, which only the stack puts together, and
+ * the short one behind it would overtake it here.
  */
-static __always_inline bool may_open(const struct __sk_buff *skb, const struct ethhdr *eth, const struct iphdr *ip)
+static __always_inline bool may_open(const struct __sk_buff *skb, const struct ethhdr *eth, const struct iphdr *ip,
+                                     bool secret)
 {
 	__u8 proto = ip->protocol;
 
@@ -153,6 +155,8 @@ static __always_inline bool may_open(const struct __sk_buff *skb, const struct e
 		proto = ((const struct ipv6hdr *)ip)->nexthdr;
 	else if (eth->h_proto != bpf_htons(ETH_P_IP))
 		return false;
+	if (eth->h_proto == bpf_htons(ETH_P_IP) ? ip->frag_off & bpf_htons(0x3fff) : proto == IPPROTO_FRAGMENT)
+		return secret;
 	if (!skb->gso_size)
 		return true;
 	return proto == IPPROTO_TCP && !is_answer_mac(eth->h_dest);
@@ -185,7 +189,8 @@ static __always_inline bool decapsulate(struct __sk_buff *skb, struct arrival *a
 	struct iphdr *inner = (void *)(eth + 1);
 	struct abi_runtime *rt = runtime_of();
 
-	if ((void *)(inner + 1) > end || !is_outer(skb, ip, data + OUTER_UDP, vx) || !may_open(skb, eth, inner))
+	if ((void *)(inner + 1) > end || !is_outer(skb, ip, data + OUTER_UDP, vx) ||
+	    !may_open(skb, eth, inner, a->secret))
 		return false;
 	/* During a hand-over the old program must get unknown packets unchanged. */
 	if (!a->secret && (config.handover || !rt || rt->via_device || skb->pkt_type == PACKET_OTHERHOST))

@@ -108,12 +108,6 @@ static __always_inline struct abi_flow *flow_find_first(struct abi_flow_key *k, 
 	return flow_probe(k, p) ? flow_at(k) : 0;
 }
 
-/* The same, not inlined: for callers that need it twice. */
-static __noinline struct abi_flow *flow_find(struct abi_flow_key *k, const struct packet *p)
-{
-	return flow_find_first(k, p);
-}
-
 /* Both ends may close at once, on two CPUs: one of them sees both flags. Returns the flags with this one. */
 static __always_inline __u8 flow_mark(struct abi_flow *f, __u8 flag)
 {
@@ -167,6 +161,12 @@ static __always_inline void flow_state(struct abi_flow *f, const struct packet *
 	f->seen_ns = now;
 }
 
+/* Does the task see the ingress node's address in place of the client's? */
+static __always_inline bool is_masked(const struct origin *o)
+{
+	return (o->mac_flags & MAC_MASQ) || o->hidden;
+}
+
 static __always_inline int flow_begin(struct abi_flow_key *k, const struct packet *p, const struct target *t,
                                       const struct origin *o, __u32 service_flags)
 {
@@ -191,7 +191,7 @@ static __always_inline int flow_begin(struct abi_flow_key *k, const struct packe
 #endif
 	if (k->pport != p->sport)
 		note_other_port();
-	if ((service_flags & SERVICE_DIRECT) && !(o->mac_flags & MAC_MASQ))
+	if ((service_flags & SERVICE_DIRECT) && !is_masked(o))
 		f.flags = FLOW_DIRECT;
 	if (o->secret)
 		f.flags |= FLOW_ENCRYPTED;
@@ -235,7 +235,7 @@ static __always_inline void key_of_target(struct abi_flow_key *k, const struct p
 {
 	__be32 peer = p->saddr;
 
-	if (o->mac_flags & MAC_MASQ)
+	if (is_masked(o))
 		peer = o->node ? o->node : config.self.w[3];
 	__builtin_memset(k, 0, sizeof(*k));
 	k->task = t->ip;

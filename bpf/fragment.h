@@ -7,6 +7,7 @@
 
 #include "bpf/encap.h"
 #include "bpf/handover.h"
+#include "bpf/route.h"
 
 static __always_inline struct abi_fragment_key fragment_key(const struct packet *p)
 {
@@ -38,8 +39,6 @@ static __noinline void fragment_note(struct __sk_buff *skb, const struct packet 
 	copy_mac(v.smac, eth->h_source);
 	lru_put(fragments, TABLE_FRAGMENTS, &k, &v);
 }
-
-static int to_client(struct __sk_buff *skb, __be32 saddr, __be32 daddr);
 
 /*
  * Sends a later fragment where the first went. -1: that is not known; NOT_KNOWN: the old program may know. Called

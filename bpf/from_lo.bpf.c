@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /*
  * Hook: egress of lo: the host's own connections to its addresses and to 127.0.0.0/8. A task cannot answer a loopback
- *       address, so such clients get this node's address as source.
+ *       address, so such clients get this node's address as source. The stack's ICMP errors about answers pass here, too.
  */
-#include "bpf/ingress.h"
+#include "bpf/icmp.h"
 
 static __noinline int on_packet(struct __sk_buff *skb)
 {
@@ -29,6 +29,8 @@ static __always_inline int from_lo_path(struct __sk_buff *skb)
 	enum special what = special(skb);
 	if (what == SPECIAL_FRAGMENT)
 		rc = fragment_follow(skb, skb->ifindex, true);
+	else if (what == SPECIAL_ICMP)
+		return trace_pass(skb, icmp_take_in(skb));
 	else if (what == SPECIAL_IPV6)
 		bpf_tail_call(skb, &clients6, CLIENTS6_LO);
 	return trace_pass(skb, rc == -1 ? on_packet(skb) : rc);

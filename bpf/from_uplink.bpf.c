@@ -5,6 +5,7 @@
  *       tag.
  */
 #include "bpf/arrival.h"
+#include "bpf/bare.h"
 
 static __noinline int on_packet(struct __sk_buff *skb)
 {
@@ -28,6 +29,8 @@ static __always_inline int from_uplink_path(struct __sk_buff *skb)
 	int rc;
 
 	if (skb->vlan_present && is_of_vlan(skb))
+		return TC_ACT_UNSPEC;
+	if (is_bare(skb) && !add_ethernet(skb))
 		return TC_ACT_UNSPEC;
 	if (is_tunnelled(skb) && decapsulate(skb, &a)) {
 		trace_arrival(skb, a.node, a.vni);

@@ -69,7 +69,7 @@ static __noinline int on_tunnelled(ctx_t *ctx)
 	if (eth->h_proto == bpf_htons(ETH_P_IPV6))
 		return TUNNELLED_IPV6;
 	if (!is_answer(rt, eth, ip) || !is_node(node) || !is_for_us(ctx, rt, data) ||
-	    !route_to(ctx, rt, ip->saddr, ip->daddr, bpf_ntohs(ip->tot_len), &out))
+	    !route_to_client(ctx, rt, ip, &out))
 		return CTX_PASS;
 	if (bpf_xdp_adjust_head(ctx, OUTER_LEN))
 		return CTX_PASS;

@@ -117,10 +117,8 @@ GLOBAL_SUBPROG int icmp_to_task(struct __sk_buff *skb, const struct packet *p, s
 	__u32 other;
 
 	x->o.secret = s && (s->flags & SERVICE_ENCRYPTED);
-	if (x->t.ifindex) {
-		key_of_target(&k, &x->c, &x->t, &x->o, x->port);
-		f = flow_find(&k, &x->c);
-	}
+	if (x->t.ifindex)
+		f = flow_find(&k, &x->c, &x->t, &x->o, x->port);
 	if (!f && s && !(x->o.mac_flags & MAC_HOP)) {
 		other = choose_other(s, &x->c, x->t.ip, false);
 		if (!other || !target_of_backend(&x->t, other))
@@ -128,14 +126,13 @@ GLOBAL_SUBPROG int icmp_to_task(struct __sk_buff *skb, const struct packet *p, s
 		x->o.mac_flags |= MAC_HOP;
 		if (x->t.node)
 			return send_on(skb, p, &x->t, &x->o);
-		key_of_target(&k, &x->c, &x->t, &x->o, x->port);
-		f = flow_find(&k, &x->c);
+		f = flow_find(&k, &x->c, &x->t, &x->o, x->port);
 	}
 	if (!f || !x->t.ifindex)
 		return drop(DROP_ICMP);
 	if (error_to_task(skb, p, x, &k))
 		return drop(DROP_NAT);
-	return to_task(skb, x->t.ifindex, x->t.mac, false);
+	return to_task(skb, x->t.ifindex, x->t.mac, x->o.egress);
 }
 
 /* The task that the error is for: the one that the client's packets to the published port go to. */
@@ -169,10 +166,10 @@ static __always_inline bool task_of_error(struct error *x, struct abi_published 
 }
 
 #ifndef MESH_IPV6
-/* At the ingress: TC_ACT_UNSPEC when the error is not about a published port. */
+/* At the ingress, or from this host's stack through lo. TC_ACT_UNSPEC: the error is not about a published port. */
 SUBPROG int icmp_take_in(struct __sk_buff *skb)
 {
-	struct error x = { .o = { .hops = 1 } };
+	struct error x = { .o = { .hops = 1, .egress = skb->ifindex == config.lo_ifindex } };
 	struct abi_published port;
 	struct packet p;
 

@@ -4,7 +4,7 @@
 
 #include "bpf/policy.h"
 #include "bpf/encap.h"
-#include "bpf/flow.h"
+#include "bpf/overlap.h"
 
 /* What differs between the protocols: send_flow_on(), serve() and give_back(). */
 #ifdef MESH_IPV6
@@ -58,21 +58,6 @@ static __always_inline int serve(struct __sk_buff *skb, const struct packet *p, 
 		fragment_note(skb, p, t->ifindex, 0, 0);
 	}
 	return to_task(skb, t->ifindex, t->mac, o->egress);
-}
-
-/* Sends a translated answer from this node to the client. */
-static __noinline int to_client(struct __sk_buff *skb, __be32 saddr, __be32 daddr)
-{
-	struct bpf_fib_lookup fib = {
-		.family = AF_INET,
-		.ipv4_src = saddr,
-		.ipv4_dst = daddr,
-		.ifindex = skb->ifindex,
-	};
-
-	if (is_loopback(daddr))
-		return to_host(skb);
-	return to_route(skb, &fib);
 }
 
 /* Sends a translated answer to the client: from here if node is 0, else through that ingress node. */
@@ -134,6 +119,8 @@ static __always_inline int serve_or_pass_on(struct __sk_buff *skb, const struct 
 	if (t->ifindex) {
 		key_of_target(&k, p, t, o, port);
 		f = flow_find_first(&k, p);
+		if (!f && hide_client(p, t, o))
+			f = flow_find(&k, p, t, o, port);
 		/* The task refused this connection and takes no new ones: another may have it. */
 		if (f && !t->serving && f->state == FLOW_SYN && (f->flags & FLOW_REFUSED))
 			f = 0;
@@ -148,8 +135,7 @@ static __always_inline int serve_or_pass_on(struct __sk_buff *skb, const struct 
 			o->mac_flags |= MAC_HOP;
 			if (t->node)
 				return send_flow_on(skb, p, t, o);
-			key_of_target(&k, p, t, o, port);
-			f = flow_find(&k, p);
+			f = flow_find(&k, p, t, o, port);
 		}
 	}
 	if (!t->ifindex)
@@ -183,6 +169,32 @@ static __always_inline int take_in(struct __sk_buff *skb, struct packet *p, stru
 		take_choice(d.s, p, &d.c);
 	event(INGRESS);
 	return serve_or_pass_on(skb, p, d.s, port.target, &d.t, o);
+}
+
+/*
+ * Network cards may sort a client's fragments into different queues, so a later one can come before the first. Finds the task that the frame names, and the node that it sees in place of the client, else 0.
+ */
+static __always_inline bool task_of_fragment(const struct packet *p, const struct arrival *a, struct target *t,
+                                             __be32 *mask)
+{
+	struct origin o = { .mac_flags = p->smac[1] & MAC_MASQ };
+	struct abi_endpoint *ep;
+	struct abi_backend *b;
+	struct abi_service *s;
+
+	__builtin_memcpy(&t->ip, p->dmac + 2, 4);
+	ep = endpoint_of(a->vni, t->ip);
+	b = ep && ep->ifindex ? backend_of(ep->backend) : 0;
+	s = b ? service_of(b->service) : 0;
+	if (!s || ((s->flags & SERVICE_ENCRYPTED) && !a->secret))
+		return false;
+	t->ifindex = ep->ifindex;
+	copy_mac(t->mac, ep->mac);
+	(void)hide_client(p, t, &o);
+	*mask = 0;
+	if (is_masked(&o))
+		__builtin_memcpy(mask, p->smac + 2, 4);
+	return true;
 }
 
 /* A client's packet to a published port, from its ingress node. The destination MAC names the task. */

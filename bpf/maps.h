@@ -92,6 +92,14 @@ struct {
 } subnets SEC(".maps");
 struct {
 	__uint(type, BPF_MAP_TYPE_LPM_TRIE);
+	__uint(max_entries, 4096);
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__type(key, struct abi_subnet_key);
+	__type(value, __u32);
+} host_nets SEC(".maps");
+HASH_MAP(bare_links, __u32, __u32, 1024);
+struct {
+	__uint(type, BPF_MAP_TYPE_LPM_TRIE);
 	__uint(max_entries, 65536);
 	__uint(map_flags, BPF_F_NO_PREALLOC);
 	__type(key, struct abi_range_key);

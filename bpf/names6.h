@@ -28,10 +28,10 @@ static __always_inline bool is_same6(const struct in6_addr *a, const struct in6_
 
 static __always_inline bool is_host_addr6(const struct in6_addr *a)
 {
-	struct abi_addr key;
+	struct abi_subnet_key key = { .prefix = 128 };
 
-	__builtin_memcpy(&key, a, sizeof(key));
-	return bpf_map_lookup_elem(&host_addrs, &key) != 0;
+	__builtin_memcpy(&key.net, a, sizeof(key.net));
+	return is_in_host_tables(&key);
 }
 
 /* 32 bits of the address and the four numbers at k. */

@@ -337,17 +337,21 @@ static __always_inline int set_macs(ctx_t *ctx, const void *dst, const void *src
 	return 0;
 }
 
+/* k: an address, with a prefix of 128. */
+static __always_inline bool is_in_host_tables(const struct abi_subnet_key *k)
+{
+	return bpf_map_lookup_elem(&host_addrs, &k->net) || bpf_map_lookup_elem(&host_nets, k);
+}
+
 static __always_inline bool is_own_addr(const struct abi_runtime *rt, __be32 a)
 {
-	struct abi_addr key = addr4(a);
-
 	if (!a)
 		return false;
 #pragma unroll
 	for (int i = 0; i < ABI_OWN; i++)
 		if (rt->own[i] == a)
 			return true;
-	return rt->own_more && bpf_map_lookup_elem(&host_addrs, &key);
+	return rt->own_more && is_in_host_tables(&(struct abi_subnet_key){ .prefix = 128, .net = addr4(a) });
 }
 
 static __always_inline bool is_host_addr(__be32 a)

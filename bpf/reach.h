@@ -21,7 +21,6 @@
 	X(UPLINK, UNKNOWN_DST)                                                                                         \
 	X(UPLINK, NO_PORT)                                                                                             \
 	X(UPLINK, NO_ROUTE)                                                                                            \
-	X(UPLINK, FRAGMENT)                                                                                            \
 	X(UPLINK, CLEAR)                                                                                               \
 	X(UPLINK, ALLOW_FROM)                                                                                          \
 	X(UPLINK, DEFAULT_DENY)                                                                                        \
@@ -32,6 +31,7 @@
 	X(LO, NO_BACKEND)                                                                                              \
 	X(LO, NOT_LOCAL)                                                                                               \
 	X(LO, FLOW_FULL)                                                                                               \
+	X(LO, ICMP)                                                                                                    \
 	X(LO, SOURCE)                                                                                                  \
 	X(LO, ALLOW_FROM)                                                                                              \
 	X(VXLAN, MALFORMED)                                                                                            \

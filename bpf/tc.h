@@ -138,26 +138,3 @@ static __always_inline int trace_pass(struct __sk_buff *skb, int rc)
 		report_out(skb, VERDICT_PASS, 0);
 	return rc;
 }
-
-/* Sends the packet where the kernel's routes lead: the addresses, and the device that it came in by, are in fib. */
-static __always_inline int to_route(struct __sk_buff *skb, struct bpf_fib_lookup *fib)
-{
-	struct bpf_redir_neigh nh = { .nh_family = fib->family };
-
-	switch (bpf_fib_lookup(skb, fib, sizeof(*fib), 0)) {
-	case BPF_FIB_LKUP_RET_NOT_FWDED:
-		return to_host(skb);
-	case BPF_FIB_LKUP_RET_NO_NEIGH:
-		__builtin_memcpy(nh.ipv6_nh, fib->ipv6_dst,
-		                 sizeof(nh.ipv6_nh)); /* IPv4 has its address in the first four bytes */
-		trace_out(skb, VERDICT_OUT, fib->ifindex);
-		return bpf_redirect_neigh(fib->ifindex, &nh, sizeof(nh), 0);
-	case BPF_FIB_LKUP_RET_SUCCESS:
-	case BPF_FIB_LKUP_RET_FRAG_NEEDED:
-		if (set_macs(skb, fib->dmac, fib->smac))
-			return drop(DROP_MALFORMED);
-		trace_out(skb, VERDICT_OUT, fib->ifindex);
-		return bpf_redirect(fib->ifindex, 0);
-	}
-	return drop(DROP_NO_ROUTE);
-}

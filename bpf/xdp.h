@@ -58,7 +58,7 @@ static __always_inline bool look_up(ctx_t *ctx, struct abi_runtime *rt, struct b
 	return can_send(ctx, rt, out);
 }
 
-/* For IPv4 packets of len bytes. */
+/* For IPv4 packets of len bytes, as if this host sent them. */
 static __always_inline bool route_to(ctx_t *ctx, struct abi_runtime *rt, __be32 src, __be32 dst, __u16 len,
                                      struct out_link *out)
 {
@@ -67,7 +67,27 @@ static __always_inline bool route_to(ctx_t *ctx, struct abi_runtime *rt, __be32 
 		.tot_len = len,
 		.ipv4_src = src,
 		.ipv4_dst = dst,
-		.ifindex = device_of(ctx),
+		.ifindex = config.lo_ifindex,
+	};
+
+	return look_up(ctx, rt, &fib, out);
+}
+
+/* For an answer with ports and without IP options: the route that to_client() in bpf/route.h finds. */
+static __always_inline bool route_to_client(ctx_t *ctx, struct abi_runtime *rt, const struct iphdr *ip,
+                                            struct out_link *out)
+{
+	const __be16 *ports = (const void *)(ip + 1);
+	struct bpf_fib_lookup fib = {
+		.family = AF_INET,
+		.l4_protocol = ip->protocol,
+		.sport = ports[0],
+		.dport = ports[1],
+		.tot_len = bpf_ntohs(ip->tot_len),
+		.tos = ip->tos,
+		.ipv4_src = ip->saddr,
+		.ipv4_dst = ip->daddr,
+		.ifindex = config.lo_ifindex,
 	};
 
 	return look_up(ctx, rt, &fib, out);

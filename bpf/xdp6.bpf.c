@@ -52,8 +52,12 @@ int xdp_client6(ctx_t *ctx)
 static __always_inline bool route_to6(ctx_t *ctx, struct abi_runtime *rt, const struct ipv6hdr *ip,
                                       struct out_link *out)
 {
-	/* As to_client6() in bpf/client6.h. */
+	/* As to_client6() in bpf/route.h. */
+	const __be16 *ports = (const void *)(ip + 1);
 	struct bpf_fib_lookup fib = { .family = AF_INET6,
+		                      .l4_protocol = ip->nexthdr,
+		                      .sport = ports[0],
+		                      .dport = ports[1],
 		                      .tot_len = bpf_ntohs(ip->payload_len) + sizeof(*ip),
 		                      .ifindex = config.vxlan_ifindex };
 

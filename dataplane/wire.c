@@ -167,6 +167,7 @@ int wire_node(struct wire *w, uint16_t port, uint32_t mtu, struct mesh_err *err)
 	conf("ipv4", "lo", "accept_local", "1");
 	conf("ipv4", "lo", "route_localnet", "1");
 	conf("ipv4", "lo", "rp_filter", "2");
+	conf("ipv4", "lo", "forwarding", "1"); /* bpf/route.h looks up routes with it, and hands answers in there */
 	struct kern_link lo;
 	rc = kern_link_get(w->k, "lo", &lo);
 	if (!rc && !lo.up)

@@ -81,6 +81,11 @@ void ebpf_set_tunnel_mtu(struct ebpf *e, uint32_t mtu)
 	e->runtime->tunnel_mtu = mtu;
 }
 
+void ebpf_set_ipsec(struct ebpf *e, bool ipsec)
+{
+	e->runtime->ipsec = ipsec;
+}
+
 void ebpf_set_hold(struct ebpf *e, unsigned ifindex)
 {
 	e->runtime->hold_ifindex = ifindex;
@@ -145,8 +150,9 @@ int ebpf_attach(struct ebpf *e, enum ebpf_hook hook, unsigned ifindex, struct me
 		[EBPF_VXLAN] = PROG_VXLAN,
 		[EBPF_WIREGUARD] = PROG_WIREGUARD,
 	};
+	int rc = hook == EBPF_UPLINK ? bare_note(e, ifindex, err) : 0;
 
-	return ebpf_attach_prog(e, progs[hook], ifindex, err);
+	return rc ? rc : ebpf_attach_prog(e, progs[hook], ifindex, err);
 }
 
 void ebpf_detach(struct ebpf *e, unsigned ifindex)
@@ -155,18 +161,20 @@ void ebpf_detach(struct ebpf *e, unsigned ifindex)
 	for (int p = 0; p < PROG_MAX; p++)
 		if (p != PROG_TASK)
 			ebpf_detach_prog(e, p, ifindex);
+	bare_forget(e, ifindex);
 }
 
-/* Stores the address for published ports in every interface of a task, in whichever order they come. */
-static int share_published(struct ebpf *e, uint32_t task, struct mesh_err *err)
+/* Makes the interfaces of a task a ring, and stores its address for published ports in each, in whichever order they come. */
+static int join_ifaces(struct ebpf *e, uint32_t task, struct mesh_err *err)
 {
+	uint32_t ingress = e->runtime->ingress_vni, last = 0;
 	struct abi_addr published = {};
 
-	if (!e->runtime->ingress_vni)
-		return 0;
 	HSET_FOREACH(&e->ifaces.entries, struct table_entry, en) {
 		const struct abi_iface *i = (const void *)en->value;
-		if (i->task == task && i->vni == e->runtime->ingress_vni)
+		if (i->task == task)
+			memcpy(&last, en->key, sizeof(last));
+		if (i->task == task && i->vni == ingress)
 			published = i->ip;
 	}
 	HSET_FOREACH(&e->ifaces.entries, struct table_entry, en) {
@@ -174,7 +182,10 @@ static int share_published(struct ebpf *e, uint32_t task, struct mesh_err *err)
 		memcpy(&i, en->value, sizeof(i));
 		if (i.task != task)
 			continue;
-		i.published = i.vni == e->runtime->ingress_vni ? (struct abi_addr){} : published;
+		if (ingress)
+			i.published = i.vni == ingress ? (struct abi_addr){} : published;
+		i.next = last;
+		memcpy(&last, en->key, sizeof(last));
 		int rc = table_set(&e->ifaces, en->key, &i, en->pass, "ifaces", err);
 		if (rc)
 			return rc;
@@ -192,6 +203,7 @@ int ebpf_attach_task(struct ebpf *e, const struct ebpf_iface *w, struct mesh_err
 
 	if (known && known->task == w->task) {
 		i.published = known->published;
+		i.next = known->next;
 		i.backend = known->backend;
 		i.who = known->who;
 		i.ruled = known->ruled;
@@ -208,7 +220,7 @@ int ebpf_attach_task(struct ebpf *e, const struct ebpf_iface *w, struct mesh_err
 	dp_mac_given(w->mac, &w->ip, i.mac);
 	memcpy(i.host_mac, w->host_mac, sizeof(i.host_mac));
 	rc = table_set(&e->ifaces, &ifindex, &i, e->pass, "ifaces", err);
-	rc = rc ? rc : share_published(e, i.task, err);
+	rc = rc ? rc : join_ifaces(e, i.task, err);
 	if (!rc && w->serves6)
 		rc = ebpf_set_clients6(e, true, err);
 	rc = rc ? rc : ebpf_attach_prog(e, PROG_TASK, w->ifindex, err);
@@ -231,7 +243,7 @@ void ebpf_detach_task(struct ebpf *e, unsigned ifindex)
 	i = *known;
 	table_del(&e->ifaces, &key);
 	/* Shrinking cannot fail: it overwrites entries that are there. */
-	(void)share_published(e, i.task, NULL);
+	(void)join_ifaces(e, i.task, NULL);
 	lb_set_ifindex(e, i.vni, &i.ip, 0, i.mac);
 	endpoint_refresh(e, i.vni, &i.ip);
 }

@@ -144,6 +144,11 @@ bool ebpf_is_detoured(struct ebpf *e, const struct ebpf_conn *c);
 /* The machine's own addresses: what clients may dial published ports at. */
 int ebpf_set_host_addr(struct ebpf *e, const struct ip_addr *addr, struct mesh_err *err) MESH_MUST_CHECK;
 void ebpf_del_host_addr(struct ebpf *e, const struct ip_addr *addr);
+/* The same for all addresses of a prefix. */
+int ebpf_set_host_net(struct ebpf *e, const struct ip_addr *net, unsigned prefix, struct mesh_err *err) MESH_MUST_CHECK;
+void ebpf_del_host_net(struct ebpf *e, const struct ip_addr *net, unsigned prefix);
+/* While the machine has IPsec policies, the stack sends the answers to clients. */
+void ebpf_set_ipsec(struct ebpf *e, bool ipsec);
 
 /*
  * The route to a node's underlay address, for programs that encapsulate. ifindex 0: they cannot send there (no Ethernet

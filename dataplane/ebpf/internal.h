@@ -139,6 +139,7 @@ struct ebpf {
 	struct table bans;
 	uint64_t bans_pass; /* raised whenever all bans are set */
 	struct table ifaces, endpoints, vips, ports, host_addrs, nodes, links, subnets, ranges, rules, underlay6;
+	struct table host_nets, bare_links;
 	struct table senders, lans;
 	uint64_t tasks_swept; /* how often these two were (tasks.c) */
 	struct map networks;  /* decimal vni -> struct ebpf_network */
@@ -381,6 +382,11 @@ void lb_ranges_fini(struct ebpf *e, struct service *s);
 void lb_adopt(struct ebpf *e);
 void lb_fini(struct ebpf *e);
 void lb_sweep(struct ebpf *e);
+
+/* bare.c. bare_note: looks at the type of an uplink. bare_fill: makes runtime.bare what the kernel's table says. */
+int bare_note(struct ebpf *e, uint32_t ifindex, struct mesh_err *err) MESH_MUST_CHECK;
+void bare_forget(struct ebpf *e, uint32_t ifindex);
+void bare_fill(struct ebpf *e);
 
 /* shortcut.c: tables of ports, host addresses, nodes and links, with copies that programs read without a lookup. */
 void ports_sweep(struct ebpf *e);

@@ -336,6 +336,8 @@ static int open_tables(struct ebpf *e)
 		{ &e->underlay6, e->task->maps.underlay6 },
 		{ &e->senders, e->task->maps.senders },
 		{ &e->lans, e->task->maps.lans },
+		{ &e->host_nets, e->task->maps.host_nets },
+		{ &e->bare_links, e->task->maps.bare_links },
 		{ &e->bans, e->task->maps.bans },
 	};
 
@@ -459,9 +461,9 @@ int ebpf_load(struct ebpf *e, const struct ebpf_config *c, struct mesh_err *err)
 
 void ebpf_unload(struct ebpf *e)
 {
-	struct table *tables[] = { &e->senders, &e->lans,       &e->ifaces,    &e->endpoints, &e->vips,
-		                   &e->ports,   &e->host_addrs, &e->nodes,     &e->subnets,   &e->ranges,
-		                   &e->links,   &e->rules,      &e->underlay6, &e->bans };
+	struct table *tables[] = { &e->senders,    &e->lans,      &e->ifaces,     &e->endpoints, &e->vips,  &e->ports,
+		                   &e->host_addrs, &e->nodes,     &e->subnets,    &e->ranges,    &e->links, &e->rules,
+		                   &e->underlay6,  &e->host_nets, &e->bare_links, &e->bans };
 
 	growth_stop(e);
 	for (enum abi_table t = 0; t < TABLE_MAX; t++)

@@ -238,6 +238,27 @@ void ebpf_del_host_addr(struct ebpf *e, const struct ip_addr *addr)
 	table_del(&e->host_addrs, addr->b);
 }
 
+static struct abi_subnet_key host_net_key(const struct ip_addr *net, unsigned prefix)
+{
+	return (struct abi_subnet_key){ .prefix = addr_prefix(net, prefix), .net = ebpf_addr(net) };
+}
+
+int ebpf_set_host_net(struct ebpf *e, const struct ip_addr *net, unsigned prefix, struct mesh_err *err)
+{
+	struct abi_subnet_key k = host_net_key(net, prefix);
+	uint32_t one = 1;
+
+	e->runtime->own_more = 1;
+	return table_set(&e->host_nets, &k, &one, e->pass, "host_nets", err);
+}
+
+void ebpf_del_host_net(struct ebpf *e, const struct ip_addr *net, unsigned prefix)
+{
+	struct abi_subnet_key k = host_net_key(net, prefix);
+
+	table_del(&e->host_nets, &k);
+}
+
 static void on_addr_gone(void *arg, const void *key, const void *value)
 {
 	(void)value;
@@ -258,8 +279,8 @@ static void fill_addrs(struct ebpf *e)
 	}
 	for (; bpf_map_get_next_key(e->host_addrs.fd, first ? NULL : &key, &next) == 0; key = next, first = false)
 		all &= know_addr(e, &next);
-	if (all)
-		__atomic_store_n(&e->runtime->own_more, 0, __ATOMIC_RELEASE);
+	all &= bpf_map_get_next_key(e->host_nets.fd, NULL, &(struct abi_subnet_key){ 0 }) != 0;
+	__atomic_store_n(&e->runtime->own_more, !all, __ATOMIC_RELEASE);
 }
 
 /* ---- nodes and links ---- */
@@ -385,6 +406,9 @@ void places_sweep(struct ebpf *e)
 	table_sweep(&e->links, e->pass, on_link_gone, e);
 	forget_xdp_routes(e);
 	table_sweep(&e->host_addrs, e->pass, on_addr_gone, e);
+	table_sweep(&e->host_nets, e->pass, NULL, NULL);
+	table_sweep(&e->bare_links, e->pass, NULL, NULL);
+	bare_fill(e);
 }
 
 void shortcuts_fill(struct ebpf *e)
@@ -393,4 +417,5 @@ void shortcuts_fill(struct ebpf *e)
 	fill_addrs(e);
 	fill_nodes(e);
 	fill_link(e);
+	bare_fill(e);
 }

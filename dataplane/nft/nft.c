@@ -21,6 +21,7 @@
 #include <libnftnl/table.h>
 
 #include "base/mem.h"
+#include "bpf/abi.h"
 #include "dataplane/dp.h"
 #include "dataplane/nft/batch.h"
 #include "dataplane/nft/foreign.h"
@@ -38,6 +39,10 @@ static const char *const set_names[] = {
 #define ELEMS_PER_MESSAGE 500
 #define PRIO_SRCNAT 100
 #define PRIO_BEFORE_FILTER (-1)
+#define PRIO_BEFORE_DEFRAG (-450)
+#define LO_IFINDEX 1
+
+_Static_assert(ABI_STACK_MARK == DP_FORWARD_MARK, "rules of others accept it");
 
 /* One transaction being written. */
 struct writer {
@@ -428,6 +433,39 @@ static void put_let(struct writer *b)
 	put_rule(b, r);
 }
 
+/* meta KEY VALUE, of a key with 32 bits */
+static void match_meta(struct nftnl_rule *r, uint32_t key, uint32_t value)
+{
+	struct nftnl_expr *e = expr(r, "meta");
+	nftnl_expr_set_u32(e, NFTNL_EXPR_META_KEY, key);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_META_DREG, NFT_REG_1);
+	e = expr(r, "cmp");
+	nftnl_expr_set_u32(e, NFTNL_EXPR_CMP_SREG, NFT_REG_1);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_CMP_OP, NFT_CMP_EQ);
+	nftnl_expr_set(e, NFTNL_EXPR_CMP_DATA, &value, 4);
+}
+
+/* meta mark ABI_STACK_MARK iif lo: an answer to a client that the programs left to the stack (bpf/route.h) */
+static struct nftnl_rule *rule_for_answers(struct writer *b, const char *chain)
+{
+	struct nftnl_rule *r = rule_new(b, chain);
+	match_meta(r, NFT_META_MARK, ABI_STACK_MARK);
+	match_meta(r, NFT_META_IIF, LO_IFINDEX);
+	return r;
+}
+
+/* Conntrack would take such an answer for invalid, or for a new connection to masquerade. Its client may be a task. */
+static void put_answers(struct writer *b)
+{
+	put_chain(b, "answers", "filter", NF_INET_PRE_ROUTING, PRIO_BEFORE_DEFRAG);
+	struct nftnl_rule *r = rule_for_answers(b, "answers");
+	(void)expr(r, "notrack");
+	put_rule(b, r);
+	r = rule_for_answers(b, "forward");
+	verdict(r, NF_ACCEPT);
+	put_rule(b, r);
+}
+
 /* ip daddr @tasks ip saddr != @tasks ct state != established,related counter drop */
 static void put_shield(struct writer *b)
 {
@@ -513,6 +551,7 @@ static void fill_table(struct writer *b, const struct change *c)
 	put_masquerade(b, IPPROTO_TCP);
 	put_masquerade(b, IPPROTO_UDP);
 	put_masquerade(b, 0);
+	put_answers(b);
 	put_shield(b);
 	put_mark(b, SADDR);
 	put_mark(b, DADDR);

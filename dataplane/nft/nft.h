@@ -5,6 +5,7 @@
  *         task has a way out by IPv6, there is a table "ip6 <mark>" as well.
  * Marks:  accepted packets of tasks carry DP_FORWARD_MARK, so that rules in later tables can accept them, too. An
  *         accept of ours does not overrule a drop there.
+ *         Answers to clients that the programs leave to the stack have the mark, too, and are not tracked.
  * Owner:  only these tables are touched, each always in one transaction; and one rule of the shared table (foreign.h).
  * Thread: the data plane's; blocks for one kernel round trip.
  */

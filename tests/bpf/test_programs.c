@@ -9,6 +9,7 @@
 #include "tests/bpf/programs/in_tasks.h"
 #include "tests/bpf/programs/ingress.h"
 #include "tests/bpf/programs/kept.h"
+#include "tests/bpf/programs/links.h"
 #include "tests/bpf/programs/many.h"
 #include "tests/bpf/programs/networks.h"
 #include "tests/bpf/programs/asleep.h"
@@ -120,6 +121,10 @@ int main(void)
 		cmocka_unit_test(rules),
 		cmocka_unit_test(fragments),
 		cmocka_unit_test(too_big),
+		cmocka_unit_test(answers_follow_rules),
+		cmocka_unit_test(answers_by_the_stack),
+		cmocka_unit_test(local_prefixes),
+		cmocka_unit_test(clients_in_a_network_of_the_task),
 		cmocka_unit_test(told_by_any_device),
 		cmocka_unit_test(encrypted),
 		cmocka_unit_test(affinity),

@@ -94,7 +94,7 @@ static void answers_of_tasks(void)
 		expect("an answer", PROG_WIREGUARD, UP0, &tcp, SAFE_INGRESS, TC_ACT_REDIRECT, 0);
 		expect("an answer in clear", clear, dev, &tcp, INGRESS_VNI, DROPS_AS(CLEAR));
 		expect("a datagram in clear", clear, dev, &udp, INGRESS_VNI, DROPS_AS(CLEAR));
-		expect("its first fragment", clear, dev, &first, INGRESS_VNI, DROPS_AS(CLEAR));
+		expect("its first fragment", PROG_VXLAN, VX, &first, INGRESS_VNI, DROPS_AS(CLEAR));
 		expect_error("a refusal in clear", clear, dev, &refusal, &about, DROPS_AS(CLEAR));
 		expect("an answer that may be in clear", clear, dev, &bare, INGRESS_VNI, TC_ACT_REDIRECT, 0);
 		expect_error("a refusal that may be", clear, dev, &refusal, &about_bare, TC_ACT_REDIRECT, 0);

@@ -190,6 +190,13 @@ static int test_run_prog(const struct row *r, enum ebpf_prog p, uint8_t *frame, 
 	return verdict;
 }
 
+static bool is_fragment(const uint8_t *frame)
+{
+	const uint8_t *ip = frame + ETH_HLEN;
+
+	return frame[12] == 8 ? (ip[6] & 0x3f) || ip[7] : ip[6] == IPPROTO_FRAGMENT;
+}
+
 /*
  * Runs the program of r on a frame. The frames in and out have no outer headers, even if the programs add or remove
  * them.
@@ -203,9 +210,14 @@ static int test_run_drop(const struct row *r, uint8_t *frame, size_t n, uint8_t 
 	int verdict;
 
 	if (own_tunnel && r->prog == PROG_VXLAN && ip) {
+		size_t inner = n;
 		memcpy(wrapped, frame, n);
 		n = wrap(wrapped, n, r->from, N1, r->vni, up0_mac);
 		verdict = test_run_prog(r, PROG_UPLINK, wrapped, n, out, out_len, dropped);
+		/* The uplink leaves fragments to the VXLAN device. */
+		assert_int_equal(verdict == TC_ACT_UNSPEC, is_fragment(frame));
+		if (verdict == TC_ACT_UNSPEC)
+			verdict = test_run_prog(r, PROG_VXLAN, frame, inner, out, out_len, dropped);
 	} else {
 		verdict = test_run_prog(r, r->prog, frame, n, out, out_len, dropped);
 	}
