@@ -166,6 +166,11 @@ static void check_ipsec(struct dp *d)
 		               : "no IPsec policies any more, tunnels are written by our own programs again");
 	d->ipsec = ipsec;
 	ebpf_via_device(d->ebpf, ipsec);
+	ebpf_set_ipsec(d->ebpf, ipsec);
+	/* The stack forwards the answers to clients then. */
+	int rc = ipsec && !d->wire.forwards6 && ebpf_has_clients6(d->ebpf) ? wire_forward6(&d->wire) : 0;
+	if (rc)
+		log_debug("IPv6 forwarding stays off error=%s", mesh_code_text(rc));
 }
 
 static void poll_kernel(struct dp *d)
@@ -202,7 +207,8 @@ static int set_item(struct dp *d, const struct item *i, struct mesh_err *err)
 {
 	switch (i->kind) {
 	case ITEM_HOST_ADDR:
-		return ebpf_set_host_addr(d->ebpf, &i->addr, err);
+		return i->prefix ? ebpf_set_host_net(d->ebpf, &i->addr, i->prefix, err)
+		                 : ebpf_set_host_addr(d->ebpf, &i->addr, err);
 	case ITEM_NODE:
 		return set_node(d, i, err);
 	case ITEM_NETWORK:
@@ -228,7 +234,10 @@ static void del_item(struct dp *d, const struct item *i)
 {
 	switch (i->kind) {
 	case ITEM_HOST_ADDR:
-		ebpf_del_host_addr(d->ebpf, &i->addr);
+		if (i->prefix)
+			ebpf_del_host_net(d->ebpf, &i->addr, i->prefix);
+		else
+			ebpf_del_host_addr(d->ebpf, &i->addr);
 		break;
 	case ITEM_NODE:
 		ebpf_del_node(d->ebpf, &i->addr);

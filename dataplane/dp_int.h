@@ -236,7 +236,7 @@ struct dp {
 	struct map zones;    /* network id -> struct dns_zone */
 	struct VEC(struct dp_waiting) waiting;
 	struct VEC(task_id) attached; /* to be reported after the next pass */
-	struct VEC(struct ip_addr) host_addrs;
+	struct own_ranges host_addrs;
 	struct VEC(int) uplinks;
 	struct VEC(struct ip_addr) reserved; /* local addresses of tasks from before a restart */
 	struct nft_tasks leaving;            /* as of the last pass */

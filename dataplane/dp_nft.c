@@ -50,6 +50,15 @@ static int set_six(struct dp *d, struct mesh_err *err)
 	          : 0;
 }
 
+/*
+ * Clients' packets come in by the tunnel device, but the route to them is by another. The kernel takes the larger of the
+ * device's rp_filter and that of "all", so only 2 overrules a strict one. systemd sets its own on every new device.
+ */
+static void loosen_filter(struct dp *d)
+{
+	conf("conf", d->wire.vxlan_name, "rp_filter", "2");
+}
+
 /* The device's MAC tells other nodes at which node a client's packet came in (bpf/dial.h). */
 static int attach_vxlan(struct dp *d, struct mesh_err *err)
 {
@@ -58,11 +67,7 @@ static int attach_vxlan(struct dp *d, struct mesh_err *err)
 	/* Answers to clients of this node come in by this device, with one of our addresses as source. */
 	conf("conf", d->wire.vxlan_name, "accept_local", "1");
 	conf("conf", d->wire.vxlan_name, "route_localnet", "1"); /* answers to 127.0.0.1 */
-	/*
-	 * Clients' packets come in here, but the route to them is by another device. On a device without an address
-	 * even the loose filter drops those.
-	 */
-	conf("conf", d->wire.vxlan_name, "rp_filter", "0");
+	loosen_filter(d);
 	steer_reload(d->steer);
 	struct ip_addr own = rules_node_alias(&d->self, false);
 	int rc = set_mac(d, mac);
@@ -452,6 +457,7 @@ const struct dp_driver dp_driver_nft = {
 	.attach_vxlan = attach_vxlan,
 	.attach_uplink = attach_uplink,
 	.detach_uplink = detach_link,
+	.poll = loosen_filter,
 	.attach_task = attach_task,
 	.detach_task = detach_link,
 	.set = set_item,

@@ -7,21 +7,28 @@
 struct look {
 	struct kern_links links;
 	struct kern_addrs addrs;
-	struct kern_routes routes;
+	struct kern_routes routes, local;
 };
 static void look_fini(struct look *l)
 {
 	vec_fini(&l->links);
 	vec_fini(&l->addrs);
 	vec_fini(&l->routes);
+	vec_fini(&l->local);
 }
 static int look_read(struct dp *d, struct look *l)
 {
+	struct kern_routes all = { 0 };
 	int rc = kern_links(d->wire.k, &l->links);
 	if (!rc)
 		rc = kern_addrs(d->wire.k, &l->addrs);
 	if (!rc)
-		rc = kern_routes(d->wire.k, &l->routes);
+		rc = kern_routes_with_local(d->wire.k, &all);
+	for (size_t i = 0; i < all.len; i++) {
+		struct kern_routes *to = all.data[i].local ? &l->local : &l->routes;
+		vec_push(to, all.data[i]);
+	}
+	vec_fini(&all);
 	return rc;
 }
 
@@ -38,15 +45,6 @@ static const struct kern_link *link_of(const struct look *l, int ifindex)
 static bool is_loopback(const struct ip_addr *ip)
 {
 	return ip_addr_is_v4(ip) && ip->b[12] == 127;
-}
-
-/* May clients dial published ports at this address of the node? Link-local ones need a device to answer by. */
-static bool is_for_clients(const struct ip_addr *ip)
-{
-	static const struct ip_addr loopback = { .b = { [15] = 1 } };
-	if (ip_addr_is_v4(ip))
-		return !is_loopback(ip);
-	return memcmp(ip, &loopback, sizeof(loopback)) != 0 && !(ip->b[0] == 0xfe && ip->b[1] >> 6 == 2);
 }
 
 /* The first address of a link, IPv4. */
@@ -133,19 +131,28 @@ static bool has_int(const int *v, size_t n, int x)
 static bool has_clients(const struct look *l, int ifindex)
 {
 	for (size_t i = 0; i < l->addrs.len; i++)
-		if (l->addrs.data[i].ifindex == ifindex && is_for_clients(&l->addrs.data[i].ip))
+		if (l->addrs.data[i].ifindex == ifindex && own_is_for_clients(&l->addrs.data[i].ip))
 			return true;
 	return false;
 }
 
-/* Links that carry addresses of the host: clients come in there. */
+/*
+ * Clients may come in by any link, whichever has the address that they dial. What a port of a bridge or bond receives
+ * comes in again by its master. The pair for packets that wait (dp_hold.c) has our mark and no address.
+ */
+static bool is_uplink(const struct dp *d, const struct look *l, const struct kern_link *k)
+{
+	if (!k->up || strcmp(k->name, "lo") == 0 || wire_is_own(&d->wire, k->name))
+		return false;
+	return has_clients(l, k->ifindex) || (!k->is_port && strncmp(k->name, d->name, strlen(d->name)) != 0);
+}
+
 static void update_uplinks(struct dp *d, const struct look *l)
 {
 	struct VEC(int) want = { 0 };
 	for (size_t i = 0; i < l->links.len; i++) {
 		const struct kern_link *k = &l->links.data[i];
-		if (k->up && strcmp(k->name, "lo") != 0 && !wire_is_own(&d->wire, k->name) &&
-		    has_clients(l, k->ifindex))
+		if (is_uplink(d, l, k))
 			vec_push(&want, k->ifindex);
 	}
 	for (size_t i = 0; i < d->uplinks.len; i++)
@@ -171,23 +178,29 @@ static void update_uplinks(struct dp *d, const struct look *l)
 	d->uplinks.cap = want.cap;
 }
 
+static bool is_of_host(const struct dp *d, const struct look *l, int ifindex)
+{
+	const struct kern_link *link = link_of(l, ifindex);
+	return link && !wire_is_own(&d->wire, link->name);
+}
+
 static void update_host_addrs(struct dp *d, const struct look *l)
 {
-	struct VEC(struct ip_addr) want = { 0 };
+	struct own_ranges want = { 0 };
 	for (size_t i = 0; i < l->addrs.len; i++) {
 		const struct kern_addr *a = &l->addrs.data[i];
-		const struct kern_link *link = link_of(l, a->ifindex);
-		if (is_for_clients(&a->ip) && link && !wire_is_own(&d->wire, link->name))
-			vec_push(&want, a->ip);
+		if (is_of_host(d, l, a->ifindex))
+			own_add(&want, &a->ip, ip_addr_is_v4(&a->ip) ? 32 : 128);
 	}
+	for (size_t i = 0; i < l->local.len; i++)
+		if (is_of_host(d, l, l->local.data[i].ifindex))
+			own_add(&want, &l->local.data[i].dst, l->local.data[i].prefix);
 	bool same = want.len == d->host_addrs.len &&
 	            (!want.len || memcmp(want.data, d->host_addrs.data, want.len * sizeof(*want.data)) == 0);
 	d->desired.all_dirty |= !same;
 	d->dirty |= !same;
 	vec_fini(&d->host_addrs);
-	d->host_addrs.data = want.data;
-	d->host_addrs.len = want.len;
-	d->host_addrs.cap = want.cap;
+	d->host_addrs = want;
 }
 
 /* ---- our own devices and routes ------------------------------------------------------------------ */

@@ -149,7 +149,7 @@ static int vxlan(struct wire *w, uint16_t port, uint32_t mtu, struct mesh_err *e
 		return mesh_fail(err, rc, "vxlan device %s", w->vxlan_name);
 	if (strcmp(l.kind, "vxlan") != 0)
 		return mesh_fail(err, MESH_E_CONFLICT, "link %s exists and is no vxlan device", w->vxlan_name);
-	conf("ipv6", w->vxlan_name, "forwarding", "1"); /* to_client6() in bpf/client6.h looks up routes with it */
+	conf("ipv6", w->vxlan_name, "forwarding", "1"); /* to_client6() in bpf/route.h looks up routes with it */
 	conf("ipv4", w->vxlan_name, "rp_filter", "2");
 	rc = kern_link_up(w->k, l.ifindex, mtu);
 	if (rc)

@@ -137,7 +137,8 @@ static void link_of(struct rtnl_link *l, struct kern_link *out)
 	*out = (struct kern_link){ .ifindex = rtnl_link_get_ifindex(l),
 		                   .peer = rtnl_link_get_link(l),
 		                   .mtu = rtnl_link_get_mtu(l),
-		                   .up = rtnl_link_get_flags(l) & IFF_UP };
+		                   .up = rtnl_link_get_flags(l) & IFF_UP,
+		                   .is_port = rtnl_link_get_master(l) != 0 };
 	const char *name = rtnl_link_get_name(l), *kind = rtnl_link_get_type(l);
 	snprintf(out->name, sizeof(out->name), "%s", name ? name : "");
 	snprintf(out->kind, sizeof(out->kind), "%s", kind ? kind : "");
@@ -216,9 +217,11 @@ bool kern_route_decode(const struct nlmsghdr *msg, struct kern_route *out)
 	    (rt->rtm_family != AF_INET && rt->rtm_family != AF_INET6) || rt->rtm_flags & RTM_F_CLONED ||
 	    nlmsg_parse(h, sizeof(*rt), tb, RTA_MAX, NULL) < 0)
 		return false;
-	if ((tb[RTA_TABLE] && nla_len(tb[RTA_TABLE]) == 4 ? nla_get_u32(tb[RTA_TABLE]) : rt->rtm_table) !=
-	    RT_TABLE_MAIN)
+	uint32_t table = tb[RTA_TABLE] && nla_len(tb[RTA_TABLE]) == 4 ? nla_get_u32(tb[RTA_TABLE]) : rt->rtm_table;
+	/* Local routes of other tables take effect for some packets only, as for a transparent proxy. */
+	if (table != RT_TABLE_MAIN && (table != RT_TABLE_LOCAL || rt->rtm_type != RTN_LOCAL))
 		return false;
+	out->local = rt->rtm_type == RTN_LOCAL;
 	const struct nlattr *oif = tb[RTA_OIF], *via = tb[RTA_GATEWAY];
 	if (oif && nla_len(oif) == 4)
 		out->ifindex = (int)nla_get_u32((struct nlattr *)oif);
@@ -243,7 +246,7 @@ static int on_route(struct nl_msg *m, void *arg)
 	return NL_OK;
 }
 
-int kern_routes(struct kern *k, struct kern_routes *out)
+int kern_routes_with_local(struct kern *k, struct kern_routes *out)
 {
 	struct rtmsg ask = { .rtm_family = AF_UNSPEC };
 	struct nl_cb *of_socket = nl_socket_get_cb(k->sk), *cb = nl_cb_clone(of_socket);
@@ -256,6 +259,17 @@ int kern_routes(struct kern *k, struct kern_routes *out)
 		nle = nl_recvmsgs(k->sk, cb);
 	nl_cb_put(cb);
 	return nle < 0 ? errno_of(nle) : 0;
+}
+
+int kern_routes(struct kern *k, struct kern_routes *out)
+{
+	size_t kept = 0;
+	int rc = kern_routes_with_local(k, out);
+	for (size_t i = 0; i < out->len; i++)
+		if (!out->data[i].local)
+			out->data[kept++] = out->data[i];
+	out->len = kept;
+	return rc;
 }
 
 int kern_neighs(struct kern *k, struct kern_neighs *out)
@@ -626,8 +640,8 @@ int kern_monitor_open(struct mesh_err *err)
 	if (fd < 0)
 		return mesh_fail(err, -errno, "netlink monitor");
 	struct sockaddr_nl sa = { .nl_family = AF_NETLINK,
-		                  .nl_groups =
-		                          RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | RTMGRP_IPV4_ROUTE };
+		                  .nl_groups = RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR |
+		                               RTMGRP_IPV4_ROUTE | RTMGRP_IPV6_ROUTE };
 	int conf = RTNLGRP_IPV4_NETCONF;
 	if (bind(fd, (struct sockaddr *)&sa, sizeof(sa)) < 0 ||
 	    setsockopt(fd, SOL_NETLINK, NETLINK_ADD_MEMBERSHIP, &conf, sizeof(conf)) < 0)
@@ -681,7 +695,7 @@ static bool msg_matters(const struct nlmsghdr *h, const char *mark, const char *
 	case RTM_DELROUTE: {
 		const struct rtmsg *r = NLMSG_DATA(h);
 		return h->nlmsg_len >= NLMSG_LENGTH(sizeof(*r)) && r->rtm_protocol != own_protocol &&
-		       !(r->rtm_flags & RTM_F_CLONED);
+		       !(r->rtm_flags & RTM_F_CLONED) && (r->rtm_family == AF_INET || r->rtm_type == RTN_LOCAL);
 	}
 	default:
 		return false;

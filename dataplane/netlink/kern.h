@@ -24,6 +24,7 @@ struct kern_link {
 	char name[IFNAMSIZ], kind[16];
 	uint32_t mtu;
 	bool up;
+	bool is_port; /* of a bridge, a bond or a VRF */
 	uint8_t mac[6];
 };
 struct kern_addr {
@@ -40,6 +41,7 @@ struct kern_route {
 	bool has_via;
 	struct ip_addr via;
 	uint32_t metric; /* 0: the kernel's own; of routes to set */
+	bool local;      /* its addresses are this machine's; of routes that were read */
 };
 struct kern_neigh {
 	int ifindex;
@@ -55,11 +57,13 @@ struct kern_neighs VEC(struct kern_neigh);
 int kern_links(struct kern *k, struct kern_links *out) MESH_MUST_CHECK;
 int kern_addrs(struct kern *k, struct kern_addrs *out) MESH_MUST_CHECK;
 int kern_routes(struct kern *k, struct kern_routes *out) MESH_MUST_CHECK;
+/* The same with the routes of the type "local" in the local table, in one dump. */
+int kern_routes_with_local(struct kern *k, struct kern_routes *out) MESH_MUST_CHECK;
 int kern_neighs(struct kern *k, struct kern_neighs *out) MESH_MUST_CHECK;
 /* -ENODEV when there is none of that name. */
 int kern_link_get(struct kern *k, const char *name, struct kern_link *out) MESH_MUST_CHECK;
 
-/* One message of a dump of routes, whole but foreign: false for what kern_routes leaves out. Pure. */
+/* One message of a dump of routes, whole but foreign: false for what kern_routes_with_local leaves out. Pure. */
 struct nlmsghdr;
 bool kern_route_decode(const struct nlmsghdr *msg, struct kern_route *out);
 
@@ -117,7 +121,7 @@ int kern_neigh_del(struct kern *k, const struct kern_neigh *n) MESH_MUST_CHECK;
 int kern_monitor_open(struct mesh_err *err) MESH_MUST_CHECK;
 /*
  * Reads what is there. True when something changed that is not our own doing: links not named mark* (or the end of one
- * that keep names, a list that NULL ends), addresses, routes of other protocols, forwarding turned off; or when messages
+ * that keep names, a list that NULL ends), addresses, routes of other protocols (of IPv6 the local ones), forwarding turned off; or when messages
  * were lost.
  */
 bool kern_monitor_drain(int fd, const char *mark, const char *const *keep, uint8_t own_protocol);

@@ -278,6 +278,8 @@ static void command(struct parser *p)
 		put_counter(p, NFT_MSG_DELOBJ);
 	else if (is_command(p, "flush set") || is_command(p, "flush map"))
 		compile_flush_set(p);
+	else if (is_command(p, "delete set"))
+		compile_delete_set(p);
 	else if (is_command(p, "add table"))
 		put_table(p, NFT_MSG_NEWTABLE);
 	else if (is_command(p, "flush table"))

@@ -75,6 +75,7 @@ void compile_set(struct parser *p);
 /* "NAME { ELEMENT, ... }"; type: NFT_MSG_NEWSETELEM or NFT_MSG_DELSETELEM. */
 void compile_elements(struct parser *p, int type);
 void compile_flush_set(struct parser *p);
+void compile_delete_set(struct parser *p);
 
 struct set_ref {
 	struct word name;

@@ -214,6 +214,14 @@ void compile_flush_set(struct parser *p)
 	nftnl_set_free(s);
 }
 
+void compile_delete_set(struct parser *p)
+{
+	struct set_ref ref = { scan_name(p) };
+	struct nftnl_set *s = set_new(p, &ref);
+	nftnl_set_nlmsg_build_payload(compile_message(p, NFT_MSG_DELSET, 0), s);
+	nftnl_set_free(s);
+}
+
 /* ---- elements ------------------------------------------------------------------------------------ */
 
 struct element {

@@ -9,6 +9,7 @@
 #include "dataplane/plan/subnets.h"
 
 #define MARK_MASQ 0x80000000u
+#define TUNNEL_VNI_MAX 0xffffffu /* networks above are the node's own */
 
 static const uint8_t reply_mac[6] = { 0x02, 0x50, 0, 0, 0, 1 }; /* bpf/tunnel.h */
 enum { MAC_MARK = 0x4c, MAC_MASQ = 2, MAC_VARIANTS = 4 };
@@ -164,6 +165,24 @@ static void port(struct rules *r, const struct rules_in *in, const struct ebpf_p
 	buf_fini(&b.lo);
 }
 
+/* While a prefix replaces addresses, the items have both, but the set takes no intervals that overlap. */
+static void host_ranges(struct rules *r, const struct rules_in *in)
+{
+	struct own_ranges all = { 0 };
+	unsigned whole = in->six ? 128 : 32;
+	MAP_FOREACH(&in->have->items, e) {
+		const struct item *i = e->value;
+		if (i->kind == ITEM_HOST_ADDR && rules_has(in, &i->addr))
+			own_add(&all, &i->addr, i->prefix ? i->prefix : whole);
+	}
+	/* The host's loopback connections that leave the node pass through lo once more, addressed to this. */
+	if (in->six || !ip_addr_is_none(&in->underlay6) || underlay_is_behind_nat(&in->self))
+		own_add(&all, &in->self, whole);
+	for (size_t i = 0; i < all.len; i++)
+		rules_elem(r, "", "addrs\n%s/%u", IP(&all.data[i].ip), all.data[i].prefix ? all.data[i].prefix : whole);
+	vec_fini(&all);
+}
+
 static void network(struct rules *r, const struct ebpf_network *n)
 {
 	CLEAN_FREE char *subnet = xasprintf("%s/%u", IP(&n->subnet), n->prefix);
@@ -235,11 +254,28 @@ static void ifaces(struct rules *r, const struct rules_in *in)
 
 /* ---- routes -------------------------------------------------------------------------------------- */
 
+struct route_key {
+	char s[64];
+};
+static struct route_key route_key(const struct ip_addr *dst, unsigned prefix)
+{
+	struct route_key key;
+	snprintf(key.s, sizeof(key.s), "%s/%u", IP(dst), prefix);
+	return key;
+}
+
 static void route(struct rules *r, const struct rules_route *x)
 {
-	char key[64];
-	snprintf(key, sizeof(key), "%s/%u", IP(&x->dst), x->prefix);
-	free(map_put(&r->routes, key, xmemdup(x, sizeof(*x))));
+	free(map_put(&r->routes, route_key(&x->dst, x->prefix).s, xmemdup(x, sizeof(*x))));
+}
+
+/* Has the IPv4 address a route to a task or service, here or elsewhere? */
+static bool is_routed(const struct rules *r, const struct rules_in *in, const struct ip_addr *ip)
+{
+	for (size_t i = 0; i < in->n_ifaces; i++)
+		if (memcmp(&in->ifaces[i].ip, ip, sizeof(*ip)) == 0)
+			return true;
+	return map_has(&r->routes, route_key(ip, 32).s);
 }
 
 static void routes(struct rules *r, const struct rules_in *in)
@@ -251,7 +287,9 @@ static void routes(struct rules *r, const struct rules_in *in)
 			continue;
 		if (i->network.ingress)
 			ingress = i->network.vni;
-		route(r, &(struct rules_route){ .dst = i->network.subnet, .prefix = i->network.prefix });
+		/* The subnet of a cluster's network gets no route: clients may have addresses of it. */
+		if (i->network.vni > TUNNEL_VNI_MAX)
+			route(r, &(struct rules_route){ .dst = i->network.subnet, .prefix = i->network.prefix });
 	}
 	MAP_FOREACH(&in->have->items, e) {
 		const struct item *i = e->value;
@@ -263,6 +301,9 @@ static void routes(struct rules *r, const struct rules_in *in)
 			struct ip_addr v4 = rules_as_v4(&x.dst);
 			dp_mac_of(&v4, x.mac);
 			route(r, &x);
+		} else if (i->kind == ITEM_VIP && !in->six && rules_has(in, &i->addr)) {
+			x.dst = i->addr;
+			route(r, &x);
 		} else if (i->kind == ITEM_NODE && (ingress || !in->six) &&
 		           memcmp(&i->addr, &in->self, sizeof(i->addr)) != 0) {
 			x.dst = rules_node_alias(&i->addr, in->six);
@@ -272,6 +313,9 @@ static void routes(struct rules *r, const struct rules_in *in)
 			route(r, &x);
 		}
 	}
+	for (size_t i = 0; i < in->gone.len && !in->six; i++)
+		if (rules_has(in, &in->gone.data[i]) && !is_routed(r, in, &in->gone.data[i]))
+			route(r, &(struct rules_route){ .dst = in->gone.data[i], .prefix = 32 });
 }
 
 bool rules_route_equal(const struct rules_route *a, const struct rules_route *b)
@@ -287,10 +331,6 @@ static void build(const struct rules_in *in, struct rules *out)
 	MAP_FOREACH(&in->have->items, e) {
 		const struct item *i = e->value;
 		switch (i->kind) {
-		case ITEM_HOST_ADDR:
-			if (rules_has(in, &i->addr))
-				rules_elem(out, "", "addrs\n%s", IP(&i->addr));
-			break;
 		case ITEM_NODE:
 			if (rules_has(in, &i->addr))
 				node(out, in, &i->addr);
@@ -310,9 +350,7 @@ static void build(const struct rules_in *in, struct rules *out)
 			break;
 		}
 	}
-	/* The host's loopback connections that leave the node pass through lo once more, addressed to this. */
-	if (in->six || !ip_addr_is_none(&in->underlay6) || underlay_is_behind_nat(&in->self))
-		rules_elem(out, "", "addrs\n%s", IP(&in->self));
+	host_ranges(out, in);
 	if (in->hold)
 		rules_asleep(out, in);
 	if (in->ruled) {

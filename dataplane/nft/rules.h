@@ -63,7 +63,7 @@ struct rules_in {
 /* On IPv6 packets that answer a client of another node, until they are routed: they leave by the tunnel device. */
 #define RULES_MARK_BACK 0x6e000000u
 
-/* A route over the tunnel device; without a node it only makes the host answer ARP for the subnet. */
+/* A route over the tunnel device; without a node it only makes the host answer ARP for dst. */
 struct rules_route {
 	struct ip_addr dst, node;
 	unsigned prefix;

@@ -16,7 +16,7 @@ static const struct {
 	enum set_kind kind;
 } sets[] = {
 	{ "set standing", "type mark . mark" },
-	{ "set addrs", "type ipv4_addr" },
+	{ "set addrs", "type ipv4_addr; flags interval" },
 	{ "set nodes", "type ipv4_addr" },
 	{ "set tasks", "type ipv4_addr" },
 	{ "set routed", "type ipv4_addr" },
@@ -295,7 +295,13 @@ static const char base[] =
 	" meta mark set meta mark & @N | @F\n"
 	" accept\n"
 	"}\n"
+	/* An address of a network that no task has follows the machine's routes. Only answers to clients may. */
+	"chain stray {\n"
+	" ct original ip daddr @overlay @D(unknown_dst)\n"
+	" ct state invalid @D(unknown_dst)\n"
+	"}\n"
 	"chain shield_tasks {\n"
+	" oifname != \"@M*\" ip daddr @overlay jump stray\n"
 	" ct state established,related goto let\n"
 	" ct status dnat goto let\n"
 	" iifname \"@V\" ip saddr . ip daddr @samenet goto let\n"
@@ -321,6 +327,11 @@ static const char base[] =
 	/* The tunnel device listens on all addresses. */
 	" udp dport @P ip saddr != @nodes @D(unknown_node)\n"
 	"}\n"
+	/* The task would look for a client with such an address on its own network. */
+	"chain hide_client {\n"
+	" iifname \"@V\" snat to @S\n"
+	" iifname != \"@M*\" snat to @S\n"
+	"}\n"
 	/* Only the first packet of a connection gets to a nat chain. */
 	"chain leave {\n"
 	" type nat hook postrouting priority srcnat; policy accept;\n"
@@ -328,6 +339,7 @@ static const char base[] =
 	" ct status dnat ct original ip daddr != @overlay ip daddr @pub_conns @E(flow_new)\n"
 	" snat to ip saddr . ip daddr map @hairpins\n"
 	" snat to ct mark map @masq_as\n"
+	" oifname \"@M*\" ct status dnat ip saddr @overlay ct original ip daddr != @overlay jump hide_client\n"
 	" oifname \"@M*\" ip saddr 127.0.0.0/8 snat to @S\n"
 	" oifname \"lo\" ip saddr 127.0.0.0/8 ct status dnat snat to @S\n"
 	" oifname { \"@M*\", \"lo\" } return\n"

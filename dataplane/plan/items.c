@@ -119,7 +119,7 @@ bool item_equal(const struct item *a, const struct item *b)
 		return false;
 	switch (a->kind) {
 	case ITEM_HOST_ADDR:
-		return ip_eq(&a->addr, &b->addr);
+		return ip_eq(&a->addr, &b->addr) && a->prefix == b->prefix;
 	case ITEM_NODE:
 		return ip_eq(&a->addr, &b->addr) && ip_eq(&a->addr6, &b->addr6);
 	case ITEM_VIP:
@@ -220,6 +220,9 @@ const char *plan_key(const struct item *i, char out[PLAN_KEY_MAX])
 		break;
 	case ITEM_PORT:
 		snprintf(out, PLAN_KEY_MAX, "%d %u %u", i->kind, i->port.proto, i->port.published);
+		break;
+	case ITEM_HOST_ADDR:
+		snprintf(out, PLAN_KEY_MAX, "%d %s/%u", i->kind, ip_addr_format(&i->addr, ip), i->prefix);
 		break;
 	default:
 		snprintf(out, PLAN_KEY_MAX, "%d %s", i->kind, ip_addr_format(&i->addr, ip));

@@ -27,7 +27,8 @@ static void want_addrs(const struct plan_in *in, struct plan_table *out)
 {
 	for (size_t i = 0; i < in->n_host_addrs; i++) {
 		struct item *it = item_new(ITEM_HOST_ADDR);
-		it->addr = in->host_addrs[i];
+		it->addr = in->host_addrs[i].ip;
+		it->prefix = in->host_addrs[i].prefix;
 		plan_table_add(out, it);
 	}
 	MAP_FOREACH(&in->desired->nodes, e) {

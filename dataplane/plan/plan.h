@@ -12,6 +12,7 @@
 #include "base/net/underlay.h"
 #include "dataplane/state/desired.h"
 #include "dataplane/ebpf/ebpf.h"
+#include "dataplane/plan/own.h"
 
 enum item_kind {
 	ITEM_HOST_ADDR,
@@ -30,6 +31,7 @@ struct item {
 	struct ip_addr addr;  /* HOST_ADDR, NODE, VIP */
 	struct ip_addr addr6; /* VIP: the same over IPv6, or none. NODE: its address if addr is its name, else none */
 	uint64_t service;     /* VIP */
+	unsigned prefix;      /* HOST_ADDR: as in struct own_range */
 	union {
 		struct ebpf_network network;
 		struct ebpf_endpoint endpoint;
@@ -89,7 +91,7 @@ struct plan_in {
 	const struct desired *desired;
 	bool all; /* look at everything, not only at desired->dirty */
 	struct ip_addr self;
-	const struct ip_addr *host_addrs;
+	const struct own_range *host_addrs;
 	size_t n_host_addrs;
 	const struct plan_iface *ifaces; /* of the attached tasks */
 	size_t n_ifaces;
