@@ -406,6 +406,8 @@ void dp_pass(struct dp *d)
 	d->attached.len = 0;
 	find_stuck(d, &ops, sweeps);
 	add_problems(d, &problems);
+	if (*dp_firewall_problem(d))
+		strs_add(&problems, dp_firewall_problem(d));
 	report_degraded(d, &problems);
 	vec_fini(&in.ifaces);
 	vec_fini(&in.ports);

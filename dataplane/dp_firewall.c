@@ -30,7 +30,7 @@ struct dp_firewall {
 	struct port_set targets;
 	int monitor;            /* -1: none */
 	int64_t at, not_before; /* the next look */
-	char problem[256];      /* as last logged */
+	char problem[256];      /* "": none */
 };
 
 static bool is_ebpf(const struct dp *d)
@@ -206,7 +206,7 @@ static void set_ruled(struct dp *d, unsigned protocols)
 		return;
 	log_info("the machine's firewall decides about clients of published ports protocols=%s", names[protocols]);
 	d->ruled = protocols;
-	d->dirty |= !is_ebpf(d);
+	d->dirty |= !is_ebpf(d) && d->passes > 0;
 }
 
 static int follow(struct dp *d, struct mesh_err *err)
@@ -237,6 +237,19 @@ static void open_firewall(struct dp *d)
 		log_warn("no notifications from nftables, its rules are read every second");
 }
 
+static void note_problem(struct dp *d, const char *error)
+{
+	char text[sizeof(d->firewall->problem)] = "";
+	if (error)
+		snprintf(text, sizeof(text), "the machine's firewall may not hold for published ports: %s", error);
+	if (streq(text, d->firewall->problem))
+		return;
+	if (error)
+		log_error("the machine's firewall may not hold for published ports error=%s", error);
+	memcpy(d->firewall->problem, text, sizeof(text));
+	d->dirty |= d->passes > 0; /* a pass reports it */
+}
+
 void dp_firewall_follow(struct dp *d)
 {
 	struct mesh_err err = { 0 };
@@ -249,12 +262,13 @@ void dp_firewall_follow(struct dp *d)
 	int64_t now = clock_mono_ns();
 	f->not_before = now + PAUSE_NS + 4 * (now - began); /* a fifth of this thread's time at most */
 	f->at = busy ? now : now + EVERY_NS;
-	const char *problem = rc && !busy ? mesh_err_text(&err, rc) : "";
-	if (*problem && strncmp(problem, f->problem, sizeof(f->problem) - 1) != 0)
-		log_error("the machine's firewall cannot be followed, its rules may not hold for published ports "
-		          "error=%s",
-		          problem);
-	snprintf(f->problem, sizeof(f->problem), "%s", problem);
+	if (!busy)
+		note_problem(d, rc ? mesh_err_text(&err, rc) : NULL);
+}
+
+const char *dp_firewall_problem(const struct dp *d)
+{
+	return d->firewall->problem;
 }
 
 int64_t dp_firewall_at(const struct dp *d)

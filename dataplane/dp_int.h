@@ -456,7 +456,8 @@ void dp_remove_shared_rule(struct dp *d); /* removes our rule from the shared ta
  */
 void dp_firewall_follow(struct dp *d);
 int64_t dp_firewall_at(const struct dp *d);
-bool dp_firewall_hear(struct dp *d, int fd); /* false: the descriptor is another's */
+const char *dp_firewall_problem(const struct dp *d); /* why the rules may not hold; "": they do */
+bool dp_firewall_hear(struct dp *d, int fd);         /* false: the descriptor is another's */
 void dp_firewall_rerouted(struct dp *d);
 void dp_firewall_target(struct dp *d, uint16_t port); /* a task is published at the node with this port */
 void dp_firewall_close(struct dp *d);                 /* memory only */
