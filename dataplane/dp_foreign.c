@@ -60,21 +60,22 @@ static void keep_tables(struct dp *d)
 	d->dirty = true;
 }
 
-static void keep_shared_rule(struct dp *d)
+static void keep_shared_rule(struct dp *d, bool six)
 {
 	struct mesh_err err = { 0 };
-	struct foreign f = { .tag = nft_tag(d->nft) };
+	struct foreign f = { .six = six, .tag = nft_tag(d->nft) };
 	int rc = foreign_read(d->foreign, &f);
 	if (rc || !f.closed || f.rule)
 		return;
-	rc = nft_add_shared_rule(d->nft, &err);
+	rc = nft_add_shared_rule(d->nft, six, &err);
 	if (rc)
 		log_warn("the chain FORWARD drops what no rule lets through, and ours cannot be added: tasks have no "
 		         "way out "
 		         "error=%s",
 		         mesh_err_text(&err, rc));
 	else
-		log_info("the chain FORWARD drops what no rule lets through, added one for tasks");
+		log_info("the chain FORWARD drops what no rule lets through, added one for tasks protocol=%s",
+		         six ? "IPv6" : "IPv4");
 }
 
 void dp_check_ruleset(struct dp *d)
@@ -84,20 +85,27 @@ void dp_check_ruleset(struct dp *d)
 		return;
 	keep_tables(d);
 	d->dirty |= !task_net_stands(d);
-	keep_shared_rule(d);
+	keep_shared_rule(d, false);
+	keep_shared_rule(d, true);
 	/* After a change of our own the ruleset is looked at once more. */
 	d->ruleset = now;
 }
 
-void dp_remove_shared_rule(struct dp *d)
+static void remove_shared_rule(struct dp *d, bool six)
 {
 	struct mesh_err err = { 0 };
-	struct foreign f = { .tag = nft_tag(d->nft) };
+	struct foreign f = { .six = six, .tag = nft_tag(d->nft) };
 	int rc = foreign_read(d->foreign, &f);
 	if (!rc && f.rule)
-		rc = nft_del_shared_rule(d->nft, f.rule, &err);
+		rc = nft_del_shared_rule(d->nft, six, f.rule, &err);
 	if (rc)
 		log_warn("cannot take our rule out of the chain FORWARD error=%s", mesh_err_text(&err, rc));
+}
+
+void dp_remove_shared_rule(struct dp *d)
+{
+	remove_shared_rule(d, false);
+	remove_shared_rule(d, true);
 }
 
 /* ---- status -------------------------------------------------------------------------------------- */

@@ -77,6 +77,8 @@ static int dump(struct nfnl *l, int type, struct foreign *f)
 {
 	char buf[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));
 	struct nlmsghdr *h = nfnl_request(l, buf, NFNL_SUBSYS_NFTABLES, type, NLM_F_DUMP);
+	if (f->six)
+		nfnl_six(h);
 	if (type == NFT_MSG_GETRULE) {
 		mnl_attr_put_strz(h, NFTA_RULE_TABLE, SHARED_TABLE);
 		mnl_attr_put_strz(h, NFTA_RULE_CHAIN, SHARED_CHAIN);

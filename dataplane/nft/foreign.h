@@ -2,7 +2,7 @@
 /*
  * Role:   reads what others (dockerd, ufw, firewalld, an operator) have made of the nftables ruleset, as far as it
  *         affects tasks. nft.h and steer.h change it.
- * Shared: "ip filter" is the table that iptables and its users share. When its chain FORWARD has the policy "drop",
+ * Shared: "ip filter" and "ip6 filter" are the tables that iptables and its users share. When a chain FORWARD has the policy "drop",
  *         everybody who forwards needs a rule there; dockerd adds one, too. Ours comes last, so that earlier rules can
  *         still drop.
  * Thread: one at a time; blocks for a few kernel round trips.
@@ -18,6 +18,7 @@
 int foreign_generation(struct nfnl *l, uint32_t *out) MESH_MUST_CHECK;
 
 struct foreign {
+	bool six;        /* in: of "ip6 filter" */
 	bool closed;     /* the shared chain has the policy "drop" */
 	uint64_t rule;   /* handle of our rule there, 0 = there is none */
 	const char *tag; /* in: the comment that our rule carries */

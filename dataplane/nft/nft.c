@@ -634,14 +634,14 @@ const char *nft_tag(const struct nft *n)
 	return n->tag;
 }
 
-int nft_add_shared_rule(struct nft *n, struct mesh_err *err)
+int nft_add_shared_rule(struct nft *n, bool six, struct mesh_err *err)
 {
-	return run(n, fill_let, &(struct change){ 0 }, err);
+	return (six ? run6 : run)(n, fill_let, &(struct change){ 0 }, err);
 }
 
-int nft_del_shared_rule(struct nft *n, uint64_t handle, struct mesh_err *err)
+int nft_del_shared_rule(struct nft *n, bool six, uint64_t handle, struct mesh_err *err)
 {
-	return run(n, fill_unlet, &(struct change){ .handle = handle }, err);
+	return (six ? run6 : run)(n, fill_unlet, &(struct change){ .handle = handle }, err);
 }
 
 int nft_update(struct nft *n, const struct nft_tasks *add, const struct nft_tasks *del, struct mesh_err *err)

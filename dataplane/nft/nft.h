@@ -49,8 +49,8 @@ int nft_set_sources(struct nft *n, const struct source_ranges *sources, struct m
 int nft_update(struct nft *n, const struct nft_tasks *add, const struct nft_tasks *del,
                struct mesh_err *err) MESH_MUST_CHECK;
 /* Adds a rule that accepts our mark to the end of the shared chain; removes it. */
-int nft_add_shared_rule(struct nft *n, struct mesh_err *err) MESH_MUST_CHECK;
-int nft_del_shared_rule(struct nft *n, uint64_t handle, struct mesh_err *err) MESH_MUST_CHECK;
+int nft_add_shared_rule(struct nft *n, bool six, struct mesh_err *err) MESH_MUST_CHECK;
+int nft_del_shared_rule(struct nft *n, bool six, uint64_t handle, struct mesh_err *err) MESH_MUST_CHECK;
 /* The comment it carries. */
 const char *nft_tag(const struct nft *n);
 /* A table that is not there is fine. */
