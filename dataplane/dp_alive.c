@@ -30,8 +30,9 @@ struct dp_alive {
 	int vxlan_ifindex; /* that the prober reads */
 	uint64_t key;      /* hides the fields of tokens, so that other probes' tokens are invalid here */
 	struct VEC(struct peer *) slots;
-	struct map peers; /* node id -> struct peer */
-	uint64_t passes;  /* d->passes when the peers were last chosen */
+	struct map peers;   /* node id -> struct peer */
+	struct map changed; /* ids of nodes that have entered or left d->silent */
+	uint64_t passes;    /* d->passes when the peers were last chosen */
 	int64_t choose_at, at;
 	bool joining;
 	bool expects; /* a node that has never answered is silent, too */
@@ -60,7 +61,16 @@ static void publish(struct dp *d, struct peer *p)
 		if (p->l.back_at)
 			log_info("a node answers probes again node=%s", hostname_of(d, p));
 	}
-	desired_touch_node(&d->desired, &p->id);
+	map_put(&d->alive->changed, p->id.s, d);
+}
+
+/* Plans again what depends on the changed nodes. That looks at every endpoint, once for all of them. */
+static void replan(struct dp *d)
+{
+	if (!d->alive->changed.count)
+		return;
+	desired_touch_nodes(&d->desired, &d->alive->changed);
+	map_fini(&d->alive->changed);
 	d->dirty = true;
 }
 
@@ -201,6 +211,7 @@ void dp_alive_read(struct dp *d)
 		if (silent)
 			publish(d, p);
 	}
+	replan(d);
 }
 
 static void probe(struct dp *d, struct peer *p)
@@ -277,6 +288,7 @@ void dp_alive_step(struct dp *d)
 	if (a->passes != d->passes && now >= a->choose_at)
 		choose_peers(d, now);
 	a->at = !a->peers.count ? INT64_MAX : open_prober(d) ? step_peers(d, now) : now + REOPEN_NS;
+	replan(d);
 }
 
 void dp_alive_stats(const struct dp *d, struct dp_stats *out)

@@ -138,7 +138,7 @@ static const char base[] =
 	/* For the sender this node is the last hop, or the first router, but up to two nodes forward the packet. */
 	"chain near {\n"
 	/* This node's own probes, which its daemon has read by now. Those of others are routed back (alive/packet.c). */
-	"@4 iifname \"@V\" udp dport 9 th sport 0 fib daddr type local drop\n"
+	"@4 iifname \"@V\" udp sport 0 udp dport 9 fib daddr type local drop\n"
 	" iifname \"@V\" ip ttl set 3 return\n"
 	" ip daddr @overlay ip ttl set 3 return\n"
 	" ip daddr @addrs ip ttl set 3\n"

@@ -191,11 +191,11 @@ void desired_touch_task(struct desired *d, const task_id *task, const network_id
 		replace_endpoint(d, e, e, e);
 }
 
-void desired_touch_node(struct desired *d, const node_id *node)
+void desired_touch_nodes(struct desired *d, const struct map *nodes)
 {
 	MAP_FOREACH(&d->endpoints, x) {
 		const struct dp_endpoint *e = x->value;
-		if (!ID_EQ(e->node, *node))
+		if (!map_has(nodes, e->node.s))
 			continue;
 		replace_endpoint(d, e, e, e);
 		map_put(&d->dirty_nets, e->network.s, d);

@@ -59,8 +59,8 @@ void desired_touch_endpoint(struct desired *d, const network_id *n, const struct
 void desired_touch_port(struct desired *d, int protocol, uint32_t published);
 /* Marks the entries of the task's endpoint on n dirty, if it has one. */
 void desired_touch_task(struct desired *d, const task_id *task, const network_id *n);
-/* Marks the entries of all endpoints on the node dirty, and the names of their networks. */
-void desired_touch_node(struct desired *d, const node_id *node);
+/* Marks the entries of all endpoints on these nodes (ids) dirty, and the names of their networks. */
+void desired_touch_nodes(struct desired *d, const struct map *nodes);
 /* Takes delta. A change without its object is ignored. */
 void desired_apply(struct desired *d, struct dp_delta *delta);
 /* The whole state as one snapshot, to be freed with dp_delta_free: what the node knows while it has no manager. */

@@ -403,10 +403,11 @@ static void test_local(void **state)
 
 static void set_silent(struct world *w, const char *node, bool silent)
 {
-	node_id id;
-	mesh_id_set(id.s, node);
+	struct map changed = { 0 };
+	map_put(&changed, node, w);
 	(void)(silent ? map_put(&w->silent, node, w) : map_del(&w->silent, node));
-	desired_touch_node(&w->desired, &id);
+	desired_touch_nodes(&w->desired, &changed);
+	map_fini(&changed);
 	pass(w);
 }
 
