@@ -427,7 +427,7 @@ static int open_all(struct dp *d, struct mesh_err *err)
 		rc = choose_local(d);
 	if (rc)
 		return rc;
-	rc = wire_node(&d->wire, d->vxlan_port, dp_tunnel_mtu(d), err);
+	rc = wire_node(&d->wire, d->vxlan_port, dp_device_mtu(d), err);
 	if (rc < 0)
 		return rc;
 	d->vxlan_ifindex = rc;

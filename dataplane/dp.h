@@ -215,6 +215,7 @@ struct dp_machine {
 	unsigned forwarding_lost;       /* how often somebody turned it off since the start */
 	bool pins_end;                  /* the eBPF driver's tables go when the daemon ends (dataplane/pins.h) */
 	bool legacy_drops;              /* iptables-legacy's FORWARD drops by default and does not accept our mark */
+	unsigned mtu;                   /* of the narrowest route to another node */
 	unsigned ports, ports_reserved; /* ephemeral ports, and how many of them are reserved */
 };
 void dp_machine_get(const struct dp *d, struct dp_machine *out);

@@ -370,6 +370,8 @@ void dp_pass(struct dp *d)
 		strs_add(&problems, nat_problem(d->nat));
 	int peers = d->desired.all_dirty || d->desired.secret_dirty ? dp_wireguard_pass(d, &problems) : 0;
 	d->desired.secret_dirty = false;
+	if (d->desired.all_dirty)
+		dp_follow_mtu(d);
 	plan_pass(d, &in, &plan, &ops);
 	d->desired.all_dirty = peers || followed;
 	for (size_t i = 0; i < ops.len; i++)

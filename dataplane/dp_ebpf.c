@@ -74,6 +74,7 @@ static void ebpf_drv_close(struct dp *d)
 {
 	fib_close(d->fib);
 	vec_fini(&d->xdp_uplinks);
+	vec_fini(&d->stale.gateways);
 	ebpf_close(d->ebpf);
 	d->fib = NULL;
 	d->ebpf = NULL;
@@ -83,6 +84,7 @@ static void ebpf_drv_destroy(struct dp *d)
 {
 	fib_close(d->fib);
 	vec_fini(&d->xdp_uplinks);
+	vec_fini(&d->stale.gateways);
 	ebpf_destroy(d->ebpf);
 }
 
@@ -177,6 +179,7 @@ static void poll_kernel(struct dp *d)
 {
 	check_ipsec(d);
 	dp_xdp_check(d, false);
+	stale_confirm(&d->stale, d->uplinks.data, d->uplinks.len);
 }
 
 static void rerouted(struct dp *d)
@@ -184,6 +187,7 @@ static void rerouted(struct dp *d)
 	struct mesh_err err = { 0 };
 	check_ipsec(d);
 	dp_xdp_check(d, true);
+	stale_find_gateways(&d->stale, d->wire.k);
 	dp_firewall_rerouted(d);
 	MAP_FOREACH(&d->have.items, e) {
 		const struct item *i = e->value;

@@ -116,7 +116,7 @@ void dp_machine_get(const struct dp *d, struct dp_machine *out)
 	unsigned low = 32768, high = 60999;
 	struct port_set reserved = { 0 };
 	CLEAN_FREE char *all = xcalloc(1, PORT_SET_TEXT_MAX);
-	*out = (struct dp_machine){ .forwarding_lost = d->forwarding_lost };
+	*out = (struct dp_machine){ .mtu = d->underlay_mtu, .forwarding_lost = d->forwarding_lost };
 	CLEAN_FREE char *pins = xasprintf("%s/bpf", d->run_dir);
 	out->pins_end = d->drv && d->drv->pins && !pins_last(pins);
 	out->legacy_drops = legacy_drops(DP_FORWARD_MARK);

@@ -109,7 +109,7 @@ static int resolve_overlay(struct dp *d, const struct dp_task *t, const struct d
 	out->ingress = net->ingress;
 	out->routed = net->routed;
 	out->wire.mtu = dp_task_mtu(d, t, net);
-	return 0;
+	return dp_check_mtu(d, net, err);
 }
 
 static int resolve_local(struct dp *d, const struct dp_task *t, int ns, struct dp_tnet *out, struct mesh_err *err)

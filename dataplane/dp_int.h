@@ -14,6 +14,7 @@
 #include "dataplane/host.h"
 #include "dataplane/nat/nat.h"
 #include "dataplane/netlink/fib.h"
+#include "dataplane/netlink/stale.h"
 #include "dataplane/netlink/wireguard.h"
 #include "dataplane/rekey.h"
 #include "dataplane/nft/steer.h"
@@ -207,6 +208,7 @@ struct dp {
 	struct fib *fib;   /* the same */
 	bool ipsec;        /* there are IPsec policies: the VXLAN device encapsulates */
 	struct VEC(struct xdp_uplink) xdp_uplinks;
+	struct stale_watch stale; /* of the ebpf driver */
 	struct dp_wireguard wireguard;
 	struct steer *steer, *steer6; /* of the nft driver; steer6: for IPv6, NULL until a network has that */
 	struct nat *nat;
@@ -223,7 +225,9 @@ struct dp {
 	struct ip_addr underlay;    /* the address on a link at which tunnels end */
 	struct ip_addr public_addr; /* what a router translates to that; else none */
 	struct ip_addr self;        /* what other nodes know this one as: one of the two, or a name (underlay.h) */
-	uint32_t underlay_mtu;
+	atomic_uint underlay_mtu;   /* of the narrowest route to a node; other threads read it */
+	uint32_t link_mtu;          /* of the link that has the address; it counts while this node is alone */
+	uint32_t device_mtu;        /* as dp_follow_mtu() last set it */
 	int underlay_ifindex;
 	int vxlan_ifindex;
 
@@ -474,8 +478,12 @@ static inline bool dp_is_underlay6(const struct dp *d)
 }
 /* Looks at links, addresses and routes: uplinks, host addresses, our own routes and devices. */
 void dp_observe(struct dp *d);
-/* dp_mtu.c: adapts the tunnel and the tasks' interfaces to the MTU of the link with our underlay address. */
-void dp_follow_mtu(struct dp *d, uint32_t underlay_mtu);
+/* dp_mtu.c: adapts the tunnel and the tasks' interfaces to the MTU of the routes to the other nodes. */
+void dp_follow_mtu(struct dp *d);
+/* Of the VXLAN device: the tunnel's, or what IPv6 needs if that is more. */
+uint32_t dp_device_mtu(const struct dp *d);
+/* Fails for a network with IPv6 whose packets of 1280 bytes would not arrive. */
+int dp_check_mtu(const struct dp *d, const struct dp_network *net, struct mesh_err *err) MESH_MUST_CHECK;
 uint32_t dp_clamp_mtu(uint32_t link_mtu);
 /* The largest IP packet that reaches another node unfragmented. */
 uint32_t dp_tunnel_mtu(const struct dp *d);

@@ -232,7 +232,7 @@ static bool has_six(const struct dp *d)
 /* Opens d->steer6 once a network or the tunnels have IPv6. A kernel without IPv6 gets no task there, and serves IPv4 alone. */
 static int want_six(struct dp *d, struct mesh_err *err)
 {
-	if (d->steer6 || !has_six(d) || dp_tunnel_mtu(d) < WIRE_MTU_MIN6 || access("/proc/sys/net/ipv6", F_OK) != 0)
+	if (d->steer6 || !has_six(d) || dp_device_mtu(d) < WIRE_MTU_MIN6 || access("/proc/sys/net/ipv6", F_OK) != 0)
 		return 0;
 	int rc = wire_forward6(&d->wire); /* also answers of other nodes' tasks */
 	rc = rc ? mesh_fail(err, rc, "sysctl net.ipv6.conf.all.forwarding") : set_six(d, err);

@@ -105,7 +105,7 @@ int dp_find_underlay(struct dp *d, struct mesh_err *err)
 		d->underlay = a->ip;
 		d->self = ip_addr_is_none(&d->public_addr) ? underlay_name(&a->ip) : d->public_addr;
 		d->underlay_ifindex = link->ifindex;
-		d->underlay_mtu = dp_clamp_mtu(link->mtu);
+		d->underlay_mtu = d->link_mtu = dp_clamp_mtu(link->mtu);
 	} else if (configured) {
 		rc = mesh_fail(err, MESH_E_INVALID, "data path address '%s' is on no link of this machine",
 		               d->data_path_addr);
@@ -234,7 +234,7 @@ static void repair_vxlan(struct dp *d, const struct look *l)
 	struct mesh_err err = { 0 };
 	if (link_of(l, d->vxlan_ifindex))
 		return;
-	int rc = wire_node(&d->wire, d->vxlan_port, dp_tunnel_mtu(d), &err);
+	int rc = wire_node(&d->wire, d->vxlan_port, dp_device_mtu(d), &err);
 	if (rc < 0) {
 		log_error("the vxlan device is gone and cannot be made again error=%s", mesh_err_text(&err, rc));
 		d->observe_again = true;
@@ -269,8 +269,9 @@ static void follow_mtu(struct dp *d, const struct look *l)
 	for (size_t i = 0; i < l->addrs.len; i++) {
 		const struct kern_link *link = link_of(l, l->addrs.data[i].ifindex);
 		if (link && memcmp(&l->addrs.data[i].ip, &d->underlay, sizeof(d->underlay)) == 0)
-			dp_follow_mtu(d, link->mtu);
+			d->link_mtu = link->mtu;
 	}
+	dp_follow_mtu(d);
 }
 
 static void report_host(struct dp *d)

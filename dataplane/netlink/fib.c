@@ -87,11 +87,24 @@ static bool has_u32(const struct nlattr *a)
 	return a && mnl_attr_get_payload_len(a) == 4;
 }
 
+static uint32_t mtu_of(const struct nlattr *metrics)
+{
+	const struct nlattr *a;
+	if (!metrics)
+		return 0;
+	mnl_attr_for_each_nested(a, metrics)
+	{
+		if (mnl_attr_get_type(a) == RTAX_MTU && has_u32(a))
+			return mnl_attr_get_u32(a);
+	}
+	return 0;
+}
+
 int fib_on_route(const struct nlmsghdr *h, void *arg)
 {
 	struct fib_route *r = arg;
 	const struct rtmsg *rt = mnl_nlmsg_get_payload(h);
-	const struct nlattr *tb[RTA_MAX + 1] = { 0 }, *a;
+	const struct nlattr *tb[RTA_MAX + 1] = { 0 };
 	if (h->nlmsg_type != RTM_NEWROUTE || mnl_nlmsg_get_payload_len(h) < sizeof(*rt) || rt->rtm_family != AF_INET ||
 	    mnl_attr_parse(h, sizeof(*rt), on_attr, tb) < 0)
 		return MNL_CB_OK;
@@ -100,9 +113,7 @@ int fib_on_route(const struct nlmsghdr *h, void *arg)
 	r->ifindex = (int)mnl_attr_get_u32(tb[RTA_OIF]);
 	if (has_u32(tb[RTA_GATEWAY]))
 		memcpy(r->next_hop.b + 12, mnl_attr_get_payload(tb[RTA_GATEWAY]), 4);
-	if (tb[RTA_METRICS])
-		mnl_attr_for_each_nested(a, tb[RTA_METRICS]) if (mnl_attr_get_type(a) == RTAX_MTU && has_u32(a))
-			r->mtu = mnl_attr_get_u32(a);
+	r->mtu = mtu_of(tb[RTA_METRICS]);
 	return MNL_CB_OK;
 }
 
@@ -118,23 +129,67 @@ static bool link_takes(int fd, struct fib_route *r)
 	return true;
 }
 
-struct fib_route fib_route_to(struct fib *f, const struct ip_addr *dst, const struct ip_addr *src)
+/* Asks for the table's entry and not for one packet's route: it shows when there are several next hops. */
+static int ask_route(struct fib *f, const struct ip_addr *dst, const struct ip_addr *src, mnl_cb_t on_answer, void *arg)
 {
 	char out[256] __attribute__((aligned(NLMSG_ALIGNTO)));
 	struct nlmsghdr *h = mnl_nlmsg_put_header(out);
 	struct rtmsg *rt = mnl_nlmsg_put_extra_header(h, sizeof(*rt));
-	struct fib_route route = { .next_hop = *dst };
+	uint8_t len = ip_addr_is_v4(dst) ? 4 : 16;
 	h->nlmsg_type = RTM_GETROUTE;
-	/* Asks for the table's entry and not for one packet's route: it shows when there are several next hops. */
-	*rt = (struct rtmsg){
-		.rtm_family = AF_INET, .rtm_dst_len = 32, .rtm_src_len = 32, .rtm_flags = RTM_F_FIB_MATCH
-	};
-	mnl_attr_put(h, RTA_DST, 4, dst->b + 12);
-	mnl_attr_put(h, RTA_SRC, 4, src->b + 12);
+	*rt = (struct rtmsg){ .rtm_family = len == 4 ? AF_INET : AF_INET6,
+		              .rtm_dst_len = 8 * len,
+		              .rtm_src_len = 8 * len,
+		              .rtm_flags = RTM_F_FIB_MATCH };
+	mnl_attr_put(h, RTA_DST, len, dst->b + 16 - len);
+	mnl_attr_put(h, RTA_SRC, len, src->b + 16 - len);
+	return ask(f, f->route, h, on_answer, arg);
+}
+
+struct fib_route fib_route_to(struct fib *f, const struct ip_addr *dst, const struct ip_addr *src)
+{
+	struct fib_route route = { .next_hop = *dst };
 	CLEAN_CLOSE int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	if (ask(f, f->route, h, fib_on_route, &route) || !route.ifindex || fd < 0 || !link_takes(fd, &route))
+	if (ask_route(f, dst, src, fib_on_route, &route) || !route.ifindex || fd < 0 || !link_takes(fd, &route))
 		route.ifindex = 0;
 	return route;
+}
+
+int fib_on_links(const struct nlmsghdr *h, void *arg)
+{
+	struct fib_links *out = arg;
+	const struct rtmsg *rt = mnl_nlmsg_get_payload(h);
+	const struct nlattr *tb[RTA_MAX + 1] = { 0 };
+	if (h->nlmsg_type != RTM_NEWROUTE || mnl_nlmsg_get_payload_len(h) < sizeof(*rt) ||
+	    rt->rtm_type != RTN_UNICAST || mnl_attr_parse(h, sizeof(*rt), on_attr, tb) < 0)
+		return MNL_CB_OK;
+	*out = (struct fib_links){ .mtu = mtu_of(tb[RTA_METRICS]) };
+	if (has_u32(tb[RTA_OIF]))
+		out->ifindex[out->n++] = (int)mnl_attr_get_u32(tb[RTA_OIF]);
+	size_t len = tb[RTA_MULTIPATH] ? mnl_attr_get_payload_len(tb[RTA_MULTIPATH]) : 0;
+	struct rtnexthop hop;
+	for (size_t at = 0; at + sizeof(hop) <= len && out->n < ARRAY_SIZE(out->ifindex); at += hop.rtnh_len) {
+		memcpy(&hop, (const char *)mnl_attr_get_payload(tb[RTA_MULTIPATH]) + at, sizeof(hop));
+		if (hop.rtnh_len < sizeof(hop))
+			break;
+		out->ifindex[out->n++] = hop.rtnh_ifindex;
+	}
+	return MNL_CB_OK;
+}
+
+uint32_t fib_mtu_to(struct fib *f, const struct ip_addr *dst, const struct ip_addr *src)
+{
+	struct fib_links route = { 0 };
+	int fd = mnl_socket_get_fd(f->route);
+	if (ask_route(f, dst, src, fib_on_links, &route))
+		return 0;
+	for (size_t i = 0; i < route.n; i++) {
+		struct ifreq l = { .ifr_ifindex = route.ifindex[i] };
+		if (ioctl(fd, SIOCGIFNAME, &l) == 0 && ioctl(fd, SIOCGIFMTU, &l) == 0 &&
+		    (!route.mtu || (uint32_t)l.ifr_mtu < route.mtu))
+			route.mtu = (uint32_t)l.ifr_mtu;
+	}
+	return route.mtu;
 }
 
 int fib_on_policies(const struct nlmsghdr *h, void *arg)

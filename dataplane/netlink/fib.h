@@ -24,10 +24,21 @@ struct fib_route {
  * Ethernet, has an encapsulation of its own, or is one of several among which the stack balances.
  */
 struct fib_route fib_route_to(struct fib *f, const struct ip_addr *dst, const struct ip_addr *src);
+/*
+ * The MTU of the route to dst from src, IPv4 or IPv6: that of its narrowest link, or its own if that is less. What the kernel
+ * has learnt from ICMP errors does not count, because it expires. 0: no route leads to another machine.
+ */
+uint32_t fib_mtu_to(struct fib *f, const struct ip_addr *dst, const struct ip_addr *src);
 /* Are there IPsec policies? Then the stack may have to encrypt what goes out, and to refuse what comes in clear. */
 bool fib_has_ipsec(struct fib *f);
 
-/* Callbacks of libmnl for one message, whole but foreign; arg: struct fib_route, bool. Pure. */
+/* Callbacks of libmnl for one message, whole but foreign; arg: struct fib_route, struct fib_links, bool. Pure. */
 struct nlmsghdr;
+struct fib_links {
+	int ifindex[16];
+	size_t n;
+	uint32_t mtu; /* the route's own; 0: none */
+};
 int fib_on_route(const struct nlmsghdr *h, void *arg);
+int fib_on_links(const struct nlmsghdr *h, void *arg);
 int fib_on_policies(const struct nlmsghdr *h, void *arg);

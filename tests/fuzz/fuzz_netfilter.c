@@ -111,6 +111,7 @@ static void routes(const uint8_t *p, size_t n)
 		bool ipsec;
 		(void)kern_route_decode(h, &r);
 		(void)fib_on_route(h, &w);
+		(void)fib_on_links(h, &(struct fib_links){ 0 });
 		(void)fib_on_policies(h, &ipsec);
 	}
 }

@@ -571,6 +571,9 @@ struct doctor *doctor_run(struct meshd *m, const struct str_list *args, doctor_d
 			add_way(d, args->v[i]);
 	look_at_self(d, self ? self : "", &sa);
 	look_at_secrets(d, true);
+	struct dp_machine machine;
+	if (network_machine(d->m->network, &machine) && machine.mtu < d->report.mtu)
+		d->report.mtu = machine.mtu;
 	for (size_t i = 0; i < d->ways.len; i++)
 		if (!d->ways.data[i]->search.done)
 			mtu_begin(&d->ways.data[i]->search, PROBE_SIZE_MIN, route_mtu(d->ways.data[i]));
