@@ -21,7 +21,7 @@ int dp_accepted(pid_t pid, struct dp_accepted *out)
 	if (!rc)
 		rc = sd_dump_open(fd, &open);
 	for (size_t i = 0; i < open.len; i++) {
-		bool accepted = sd_listens(&listening, IPPROTO_TCP, open.data[i].port);
+		bool accepted = sd_listens(&listening, IPPROTO_TCP, open.data[i].port) && !sd_is_inner(&open.data[i]);
 		out->open += accepted;
 		out->waiting += accepted && open.data[i].asked;
 		out->rtt_ns += accepted ? open.data[i].rtt_us * 1000ULL : 0;

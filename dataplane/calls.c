@@ -35,7 +35,8 @@ int dp_calls(pid_t pid, struct dp_calls *out)
 		bool called = sd_listens(&listening, s->protocol, s->port);
 		struct dp_call c = { called ? s->peer : s->local, called ? s->local : s->peer,
 			             called ? s->port : s->peer_port };
-		vec_push(out, c);
+		if (!sd_is_inner(s))
+			vec_push(out, c);
 	}
 	vec_fini(&listening);
 	vec_fini(&socks);

@@ -333,6 +333,7 @@ static void plan_pass(struct dp *d, const struct inputs *in, struct plan *plan, 
 		              .local = d->local,
 		              .taken = host_takes,
 		              .arg = d,
+		              .only4 = dp_tunnel_mtu(d) < WIRE_MTU_MIN6,
 		              .encrypts = d->wireguard.link[0].ifindex != 0,
 		              .have = &d->have };
 	plan_want(&pi, plan, &d->problems);

@@ -17,10 +17,10 @@
 
 /* ---- addresses ----------------------------------------------------------------------------------- */
 
-/* Published ports do without IPv6 where an interface cannot have it. */
-static bool may_have_ipv6(const struct wire_iface *w)
+/* Published ports do without IPv6 where an interface cannot have it. Both drivers need it on the tunnel device too. */
+static bool may_have_ipv6(const struct dp *d, const struct wire_iface *w)
 {
-	return w->mtu >= WIRE_MTU_MIN6 && access("/proc/sys/net/ipv6", F_OK) == 0;
+	return w->mtu >= WIRE_MTU_MIN6 && dp_tunnel_mtu(d) >= WIRE_MTU_MIN6 && access("/proc/sys/net/ipv6", F_OK) == 0;
 }
 
 /* net6: none takes the addresses away. */
@@ -39,7 +39,7 @@ static void of_network(const struct dp *d, struct dp_tnet *n)
 	const struct dp_network *net = map_get(&d->desired.networks, n->network.s);
 	struct ip_addr net6;
 	unsigned bits = 0;
-	if (!net || ip_addr_parse_net6(net->subnet6, &net6, &bits) != 0 || (n->ingress && !may_have_ipv6(&n->wire)))
+	if (!net || ip_addr_parse_net6(net->subnet6, &net6, &bits) != 0 || (n->ingress && !may_have_ipv6(d, &n->wire)))
 		net6 = (struct ip_addr){ 0 };
 	set_prefix(d, &n->wire, &net6, n->ingress ? IP_ADDR_NET6_BITS : bits);
 	/* Answers to clients leave by it, also to what stands for ::1 (bpf/client6.h). */
@@ -91,7 +91,7 @@ static void for_own_ports(const struct dp *d, struct dp_task *t)
 {
 	struct dp_tnet *n = dp_port_net(t);
 	bool has_default = false;
-	if (!t->publishes || !n || !ip_addr_is_none(&n->wire.ip6) || !may_have_ipv6(&n->wire) || !publishes_ipv6(d))
+	if (!t->publishes || !n || !ip_addr_is_none(&n->wire.ip6) || !may_have_ipv6(d, &n->wire) || !publishes_ipv6(d))
 		return;
 	struct ip_addr net6 = { { 0xfd, 0x6d, 0x65, 0x73 } };
 	const uint32_t vni = htonl(n->vni);

@@ -139,4 +139,5 @@ void dp_follow_mtu(struct dp *d)
 		d->drv->tunnel_mtu(d, dp_tunnel_mtu(d));
 	MAP_FOREACH(&d->tasks, e)
 		follow_task(d, e->value);
+	d->dirty = d->desired.all_dirty = true; /* IPv6 of published ports depends on it */
 }

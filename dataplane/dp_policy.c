@@ -59,7 +59,7 @@ static struct dp_policy_end end_at(const struct dp *d, const struct dp_network *
 
 bool dp_forbids(const struct dp *d, const struct dp_task *t, const struct sd_sock *s, const struct sd_socks *listening)
 {
-	for (size_t i = 0; s->protocol == IPPROTO_TCP && i < t->nets.n; i++) {
+	for (size_t i = 0; s->protocol == IPPROTO_TCP && !sd_is_inner(s) && i < t->nets.n; i++) {
 		const struct dp_network *net = map_get(&d->desired.networks, t->nets.v[i].network.s);
 		if (!net)
 			continue;

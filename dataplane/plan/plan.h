@@ -103,7 +103,8 @@ struct plan_in {
 	/* Who listens there on the host itself: a process, "" when that is unknown; NULL: nobody. */
 	const char *(*taken)(void *arg, uint8_t proto, uint16_t port);
 	void *arg;
-	bool encrypts;                 /* else encrypted networks are left out: nothing of them may leave this node */
+	bool only4;    /* the tunnel is too small for IPv6: its clients are left to the host, which refuses them */
+	bool encrypts; /* else encrypted networks are left out: nothing of them may leave this node */
 	const struct plan_table *have; /* a published port that is in force stays so when the host listens later */
 };
 /* The network's VNI; 0: it has none yet, or it is left out. */

@@ -141,6 +141,7 @@ struct item *plan_port_item(struct plan_run *w, int protocol, uint32_t published
 		item_free(b.it);
 		return NULL;
 	}
+	b.it->port.only4 |= in->only4;
 	check_host(&b);
 	return b.it;
 }

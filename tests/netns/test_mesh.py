@@ -87,10 +87,12 @@ def test_ipv6(lab):
         wait_for(lambda: hosts_of(ask(t, vip) for _ in range(8)) == 2, 10, "both tasks to answer for the service")
         assert lab.exec(t, "ping", "-6", "-c", "1", "-W", "4", "web").returncode == 0
 
-    # The ingress network has no IPv6 here, and a service that publishes a port is told so.
+    # If the ingress network has no IPv6, a service that publishes a port is told so.
+    lab.meshctl(1, "network", "update", "--ipv6=false", "ingress")
     for name, args, told in ("both", ["--network", "six"], True), ("four", [], False):
         said = lab.meshctl(1, "service", "create", "-d", "--name", name, "--replicas", "0", "-p", "8000", *args, IMAGE).stderr
         assert ("published ports answer by IPv4 only" in said) == told
+    lab.meshctl(1, "network", "update", "--ipv6", "ingress")
 
     # A router advertisement of a task reaches nobody: neither other tasks nor the node.
     k = lab.node_number(near)

@@ -141,12 +141,34 @@ def test_ports_of_a_node_are_on_ipv6(site: Site) -> None:
     echo_on_ipv4(box)
     site.cluster.overlay("plain")
     site.cluster.create("host", site.n1, "--network", "plain", "-p", "mode=host,published=8014,target=8000")
+    site.cluster.create("both", site.n1, "-p", "8015:8000", "-p", "mode=host,published=8016,target=8000")
     assert site.client.wait_answer(N1_SIX, 8011).client == CLIENT_SIX
     assert site.n1.ask("::1", 8011).host == "box"
     wait_echoes(site.client, N1_SIX, 8012)
     assert site.client.ask(N1, 8013).host == "box"
     assert site.client.dial(N1_SIX, 8013) == "refused"
-    assert site.client.wait_answer(N1_SIX, 8014).client == CLIENT_SIX
+    for port in 8014, 8015, 8016:
+        assert site.client.wait_answer(N1_SIX, port).client == CLIENT_SIX
+
+
+@pytest.mark.parametrize("driver", DRIVERS)
+def test_a_machine_alone_and_a_small_mtu(network: Network, driver: str) -> None:
+    n1, _, client = network.lan(nodes=1, six=True)
+    n1.start(driver=driver)
+    n1.load_images()
+    n1.meshctl("run", "-d", "-p", "8011:8000", IMAGE)
+    assert client.wait_answer(N1_SIX, 8011).client == CLIENT_SIX
+    with client.connected(N1_SIX, 8011) as s:
+        n1.stop()
+        n1.start(driver=driver)
+        wait_for(lambda: n1.log().count("taken over from before") == 2, 20, "the daemon to take its container over")
+        s.sendall(b"GET / HTTP/1.0\r\n\r\n")
+        assert s.recv(12).endswith(b"200")
+    n1.ip("link set eth0 mtu 1280")  # the tunnel leaves less than IPv6 needs
+    Cluster(n1, N1).service("web", n1, "-p", "8001:8000")
+    assert client.wait_answer(N1, 8001).host == "web"
+    client.wait_answer(N1, 8011)
+    wait_refused(client, N1_SIX, 8001)
 
 
 def test_ipv6_is_turned_on_while_services_run(site: Site) -> None:

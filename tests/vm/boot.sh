@@ -130,7 +130,7 @@ if grep -q mesh.disk /proc/cmdline; then
 fi
 mount -t tmpfs t /var/lib
 cp -a $vm/more/. /
-for m in vxlan veth bridge cls_bpf sch_ingress nf_tables nft_masq nft_ct nft_nat nft_chain_nat tcp_diag udp_diag inet_diag ip_vs ip_vs_rr ip_vs_mh xt_ipvs; do modprobe -q \$m; done
+for m in vxlan veth bridge cls_bpf sch_ingress nf_tables nft_masq nft_ct nft_nat nft_tproxy nft_chain_nat tcp_diag udp_diag inet_diag ip_vs ip_vs_rr ip_vs_mh xt_ipvs; do modprobe -q \$m; done
 exec sh $vm/run.sh
 GUEST
 cat >"$vm/run.sh" <<GUEST
