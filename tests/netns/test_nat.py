@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 import pytest
-from machines import DRIVERS, ECHO_PORT, Cluster, Machine, Network, Task
+from machines import ECHO_PORT, Cluster, Machine, Network, Task
 from meshlab import SLOW, wait_for
 
 CLIENT = "203.0.113.9"
@@ -40,9 +40,9 @@ def cloud(network: Network, name: str, router: Machine, public: str) -> Machine:
     return m
 
 
-def services(cluster: Cluster) -> list[Task]:
+def services(cluster: Cluster, *flags: str) -> list[Task]:
     """A task on each node, named like it, on the network "net". The first is published at 8001, the second at 8002."""
-    cluster.overlay("net")
+    cluster.overlay("net", *flags)
     for port, n in enumerate(cluster.nodes, 8001):
         cluster.create(n.name, n, "--network", "net", "-p", f"{port}:8000", "-p", f"{port}:8000/udp")
     return [cluster.task(n.name) for n in cluster.nodes]
@@ -133,43 +133,80 @@ class Homes:
         wait_for(found, 30, f"the paths of {name}")
 
 
-@pytest.fixture(scope="module", params=DRIVERS)
-def homes(request: pytest.FixtureRequest) -> Iterator[Homes]:
-    """The manager, a1 and c1 have the parameter's driver, and the others have the other one.
+def build_homes(network: Network, drivers: dict[str, str], *flags: str) -> Homes:
+    """drivers: of the manager n1, and of those workers that are wanted. flags: of the overlay network.
 
         client ── internet ─┬─ cloud, 198.51.100.11 ── n1
                             ├─ router a, .21 ── a1 192.168.1.10, a2 192.168.1.11
                             ├─ router b, .22 ── b1 192.168.1.10
                             └─ router c, .23, a random port for each destination ── c1 192.168.1.10
     """
-    with Network() as network:
-        router, client = internet(network)
-        n1, routers, workers = cloud(network, "n1", router, PUBLIC), {}, []
-        for host, (home, count) in enumerate({"a": 2, "b": 1, "c": 1}.items(), 21):
-            g = routers[home] = gateway(network, f"home-{home}", router, f"198.51.100.{host}")
+    router, client = internet(network)
+    n1 = cloud(network, "n1", router, PUBLIC)
+    routers, workers = {}, [network.machine(name) for name in drivers if name != "n1"]
+    for m in workers:
+        home = m.name[0]
+        if home not in routers:
+            g = routers[home] = gateway(network, f"home-{home}", router, f"198.51.100.{21 + 'abc'.index(home)}")
             g.masquerade("out", random_ports=home == "c")
             g.ip("link add br0 type bridge forward_delay 0")
             g.set_up("br0", "192.168.1.1/24")
-            for k in range(count):
-                workers.append(network.machine(f"{home}{k + 1}"))
-                network.plug(workers[-1], "eth0", f"192.168.1.{10 + k}/24", g)
-                workers[-1].gateway("192.168.1.1")
-        for m in n1, *workers:
-            m.sysctl("net.ipv4.conf.all.rp_filter=0")
-            m.start(driver=DRIVERS[DRIVERS.index(request.param) ^ (m.name in ("a2", "b1"))], wait=False)
-        cluster = network.cluster({n1: PUBLIC})
-        for m in workers:
-            m.wait_started()
-            cluster.join(m)
-        yield Homes(cluster, client, routers, services(cluster))  # only the manager had the image
+        network.plug(m, "eth0", f"192.168.1.{9 + int(m.name[1])}/24", routers[home])
+        m.gateway("192.168.1.1")
+    for m in n1, *workers:
+        m.sysctl("net.ipv4.conf.default.rp_filter=1")
+        m.start(driver=drivers[m.name], wait=False)
+    cluster = network.cluster({n1: PUBLIC})
+    for m in workers:
+        m.wait_started()
+        cluster.join(m)
+    return Homes(cluster, client, routers, services(cluster, *flags))  # only the manager had the image
+
+
+@pytest.fixture(scope="module")
+def homes() -> Iterator[Homes]:
+    with Network() as network:
+        yield build_homes(network, {"n1": "ebpf", "a1": "ebpf", "a2": "nft", "b1": "nft", "c1": "ebpf"})
+
+
+def all_talk(homes: Homes) -> None:
+    for a, b in itertools.permutations(homes.tasks, 2):
+        talk(a, b)
+        a.wait_answer(b.address("net"), 8000, udp=True, size=1500)
+    serves_all(homes.client, PUBLIC, homes.tasks)
+    for task in homes.tasks:
+        assert [task.node.wait_answer("127.0.0.1", 8001 + k).host for k in range(len(homes.tasks))] == [t.name for t in homes.tasks]
+
+
+def test_a_relay_with_the_nft_driver(network: Network) -> None:
+    homes = build_homes(network, {"n1": "nft", "a1": "ebpf", "c1": "nft"})
+    all_talk(homes)
+    homes.wait_paths("c1", a1="n1")
+
+
+def test_encrypted_network_through_nat(network: Network) -> None:
+    if network.machine("probe").run("ip", "link", "add", "wg0", "type", "wireguard", rc=None).returncode:
+        pytest.skip("probed for WireGuard: this kernel has none")
+    homes = build_homes(network, dict.fromkeys(["n1", "a1", "c1"], "ebpf"), "--opt", "encrypted")
+    # Of the packets through the NAT device, none has VXLAN's port inside and the VNI of an encrypted network.
+    for g in homes.routers.values():
+        g.nft(f"""table ip count {{
+            counter clear {{ }}
+            counter secret {{ }}
+            chain count {{
+                type filter hook forward priority 0;
+                udp dport {NAT_PORT} @th,416,16 4789 @th,496,1 1 counter name clear
+                udp dport {NAT_PORT} @th,416,16 4790 counter name secret
+            }}
+        }}""")
+    all_talk(homes)
+    homes.wait_paths("c1", a1="n1")
+    for g in homes.routers.values():
+        assert "packets 0 " in g.nft("list counter ip count clear") and "packets 0 " not in g.nft("list counter ip count secret")
 
 
 def test_workers_behind_routers_are_full_nodes(homes: Homes) -> None:
-    for a, b in itertools.permutations(homes.tasks, 2):
-        talk(a, b)
-    serves_all(homes.client, PUBLIC, homes.tasks)
-    for task in homes["a1"], homes["b1"]:
-        assert [task.node.wait_answer("127.0.0.1", port).host for port in range(8001, 8006)] == [t.name for t in homes.tasks]
+    all_talk(homes)
     assert homes.routers["b"].wait_answer("192.168.1.10", 8005).client == "192.168.1.1"
 
 
@@ -222,8 +259,7 @@ def test_only_nodes_send_through_the_device(homes: Homes) -> None:
         assert inside.recv(100) == b"node"
 
 
-def test_traffic_needs_no_daemon(homes: Homes, request: pytest.FixtureRequest) -> None:
-    driver = request.node.callspec.params["homes"]
+def test_traffic_needs_no_daemon(homes: Homes) -> None:
     manager, relayed = homes.cluster.manager, homes["c1"].node
     for m in manager, relayed:
         m.stop()
@@ -231,10 +267,10 @@ def test_traffic_needs_no_daemon(homes: Homes, request: pytest.FixtureRequest) -
     talk(homes["n1"], homes["c1"])
 
     # The worker's daemon finds its paths without a manager.
-    relayed.start(driver=driver)
+    relayed.start()
     wait_for(lambda: relayed.log().count("taken over from before") == 2, 20, "the data plane")
     assert homes["c1"].ask(homes["b1"].address("net"), 8000).host == "b1"
-    manager.start(driver=driver)
+    manager.start()
     homes.wait_paths("c1", n1=PUBLIC, b1="n1")
 
 
