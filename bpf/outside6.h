@@ -4,6 +4,7 @@
 
 #include "bpf/policy.h"
 #include "bpf/extension6.h"
+#include "bpf/next_hop.h"
 
 /* Returned instead of a verdict: nothing leaves here. */
 #define NO_WAY_OUT (-5)
@@ -57,7 +58,8 @@ static __noinline int outside6(struct __sk_buff *skb, const struct abi_iface *i)
 	if (((from[0] ^ i->net6.w[0]) | (from[1] ^ i->net6.w[1]) | (from[2] ^ i->net6.w[2]) | (from[3] ^ i->ip.w[3])) ||
 	    !same_mac(eth->h_source, i->mac))
 		return drop(DROP_SPOOF);
-	if (!(i->flags & IFACE_OUT6))
+	/* Routers carry IPv4 only, and what is meant for one must not leave past it. */
+	if (!(i->flags & IFACE_OUT6) || names_task(eth->h_dest, i))
 		return NO_WAY_OUT;
 	__builtin_memcpy(&net.net, &ip->daddr, sizeof(net.net));
 	if (bpf_map_lookup_elem(&subnets, &net))

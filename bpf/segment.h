@@ -7,36 +7,11 @@
  */
 #pragma once
 
+#include "bpf/next_hop.h"
 #include "bpf/overlay.h"
 
 /* Returned instead of a verdict, for an unchanged packet. The caller's stack frame has no room for the rest. */
 #define BY_MAC (-16)
-
-/* A task's MAC address is 02:42 and its IP address. 0: this is no such address. */
-#define TASK_MAC bpf_htons(0x0242)
-static __always_inline __be32 address_of_mac(const __u8 *mac)
-{
-	const half_mac *m = (const void *)mac;
-	union {
-		__u16 half[2];
-		__be32 ip;
-	} u = { .half = { m[1], m[2] } };
-
-	return m[0] == TASK_MAC ? u.ip : 0;
-}
-
-static __always_inline void mac_of_address(__be32 ip, __u8 *mac)
-{
-	half_mac m[3] = { TASK_MAC };
-
-	__builtin_memcpy(m + 1, &ip, sizeof(ip));
-	copy_mac(mac, m);
-}
-
-static __always_inline bool in_subnet(const struct abi_iface *i, __be32 a)
-{
-	return (a & i->mask.w[3]) == i->net.w[3];
-}
 
 /* Is it an address of a task or service of any network? The gateway of a bridge network is the machine's. */
 SUBPROG bool is_inside(__be32 a)
@@ -57,7 +32,7 @@ static __always_inline bool is_router(const struct abi_endpoint *ep)
 /* Has the task chosen another task of its network as the next hop? */
 static __always_inline bool has_next_hop(const struct packet *p, const struct abi_iface *i)
 {
-	return !same_mac(p->dmac, i->host_mac) && in_subnet(i, address_of_mac(p->dmac));
+	return names_task(p->dmac, i);
 }
 
 /*

@@ -57,7 +57,7 @@ static bool put_missing(const struct senders *from, const struct senders *in, st
 	bool any = false;
 	for (size_t i = 0; i < from->len; i++) {
 		const struct sender *a = &from->data[i], *b = find(in, &a->ip, a->port);
-		if (b && b->published == a->published)
+		if (b && b->published == a->published && memcmp(&a->as, &b->as, sizeof(a->as)) == 0)
 			continue;
 		port_set_put(out, a->published, true);
 		any = true;
@@ -83,42 +83,63 @@ bool senders_hindered_by(const struct senders *s, const struct port_set *ports, 
 	return port_set_has(ports, f->outer_port);
 }
 
-/* The elements of "keeps", or of "moves". */
-static void put_elements(const struct senders *s, bool six, bool keeps, struct buf *out)
+/* A sender is in one of these sets. */
+static const struct kind {
+	const char *name;
+	bool moves, named; /* it gets another port; a given address */
+} kinds[] = { { "keeps" }, { "moves", true }, { "keeps_as", false, true }, { "moves_as", true, true } };
+
+static bool is_of(const struct sender *s, const struct kind *k, bool six)
+{
+	return ip_addr_is_v4(&s->ip) != six && keeps_port(s) != k->moves && ip_addr_is_none(&s->as) != k->named;
+}
+
+static void put_elements(const struct senders *s, const char *table, const struct kind *k, bool six, struct buf *out)
 {
 	char ip[IP_ADDR_TEXT_MAX];
+	bool any = false;
 	for (size_t i = 0; i < s->len; i++) {
 		const struct sender *one = &s->data[i];
-		if (ip_addr_is_v4(&one->ip) == six || keeps_port(one) != keeps)
+		if (!is_of(one, k, six))
 			continue;
-		buf_printf(out, "%s%s . %u", out->len ? ", " : "", ip_addr_format(&one->ip, ip), one->port);
-		if (!keeps)
-			buf_printf(out, " : %u", one->published);
+		if (!any)
+			buf_printf(out, "add element %s %s {", table, k->name);
+		buf_printf(out, "%s %s . %u", any ? "," : "", ip_addr_format(&one->ip, ip), one->port);
+		if (k->named)
+			buf_printf(out, " : %s", ip_addr_format(&one->as, ip));
+		if (k->moves)
+			buf_printf(out, " %c %u", k->named ? '.' : ':', one->published);
+		any = true;
 	}
+	if (any)
+		buf_puts(out, " }\n");
+}
+
+static void put_table(const char *table, const char *mark, bool six, struct buf *out)
+{
+	const char *ip = six ? "ip6" : "ip", *type = six ? "ipv6_addr" : "ipv4_addr";
+	buf_printf(out, "table %s {\n", table);
+	buf_printf(out, "set keeps { type %s . inet_service; }\n", type);
+	buf_printf(out, "map moves { type %s . inet_service : inet_service; }\n", type);
+	buf_printf(out, "map keeps_as { type %s . inet_service : %s; }\n", type, type);
+	buf_printf(out, "map moves_as { type %s . inet_service : %s . inet_service; }\n", type, type);
+	buf_puts(out, "chain leave {\n type nat hook postrouting priority 99; policy accept;\n");
+	buf_printf(out, " oifname { \"%s*\", \"lo\" } return\n", mark);
+	buf_printf(out, " meta l4proto udp %s saddr . th sport @keeps masquerade\n", ip);
+	buf_printf(out, " meta l4proto udp masquerade to : %s saddr . th sport map @moves\n", ip);
+	buf_printf(out, " meta l4proto udp snat to %s saddr . th sport map @keeps_as\n", ip);
+	buf_printf(out, " meta l4proto udp snat %s to %s saddr . th sport map @moves_as\n}\n}\n", ip, ip);
 }
 
 void senders_text(const struct senders *s, const char *mark, bool six, struct buf *out)
 {
-	const char *ip = six ? "ip6" : "ip", *type = six ? "ipv6_addr" : "ipv4_addr";
-	struct buf keeps = { 0 }, moves = { 0 };
-	put_elements(s, six, true, &keeps);
-	put_elements(s, six, false, &moves);
-	if (keeps.len || moves.len)
-		buf_printf(out,
-		           "table %s %s_udp {\n"
-		           "set keeps { type %s . inet_service; }\n"
-		           "map moves { type %s . inet_service : inet_service; }\n"
-		           "chain leave {\n"
-		           " type nat hook postrouting priority 99; policy accept;\n"
-		           " oifname { \"%s*\", \"lo\" } return\n"
-		           " meta l4proto udp %s saddr . th sport @keeps masquerade\n"
-		           " meta l4proto udp masquerade to : %s saddr . th sport map @moves\n"
-		           "}\n}\n",
-		           ip, mark, type, type, mark, ip, ip);
-	if (keeps.len)
-		buf_printf(out, "add element %s %s_udp keeps { %s }\n", ip, mark, buf_str(&keeps));
-	if (moves.len)
-		buf_printf(out, "add element %s %s_udp moves { %s }\n", ip, mark, buf_str(&moves));
-	buf_fini(&keeps);
-	buf_fini(&moves);
+	CLEAN_FREE char *table = xasprintf("%s %s_udp", six ? "ip6" : "ip", mark);
+	struct buf elements = { 0 };
+	for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
+		put_elements(s, table, &kinds[i], six, &elements);
+	if (elements.len) {
+		put_table(table, mark, six, out);
+		buf_puts(out, buf_str(&elements));
+	}
+	buf_fini(&elements);
 }

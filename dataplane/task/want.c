@@ -45,6 +45,15 @@ static void add_candidates(const struct dp *d, const struct dp_task *t, const st
 	}
 }
 
+/* The address that a network's option gives the task outside, or none. */
+static struct ip_addr source_of(const struct dp *d, const struct ip_addr *task)
+{
+	for (size_t i = 0; i < d->leaving.snats.len; i++)
+		if (memcmp(&d->leaving.snats.data[i].task, task, sizeof(*task)) == 0)
+			return d->leaving.snats.data[i].as;
+	return (struct ip_addr){ 0 };
+}
+
 static void candidates_of(const struct dp *d, const struct dp_task *t, struct senders *out)
 {
 	size_t first = out->len;
@@ -60,8 +69,10 @@ static void candidates_of(const struct dp *d, const struct dp_task *t, struct se
 			add_candidates(d, t, &s->ports.v[k], out);
 		state = s ? e->state : state;
 	}
-	for (size_t i = first; i < out->len; i++)
+	for (size_t i = first; i < out->len; i++) {
 		out->data[i].state = state;
+		out->data[i].as = source_of(d, &out->data[i].ip);
+	}
 }
 
 void want_senders(const struct dp *d, struct senders *out)

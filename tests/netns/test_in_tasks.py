@@ -18,11 +18,12 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 
 import pytest
-from machines import DRIVERS, ECHO_PORT, Cluster, Machine, Network, Place, Socket, Task
+from machines import DRIVERS, ECHO_PORT, Answer, Cluster, Machine, Network, Place, Socket, Task
 from meshlab import IMAGE, SLOW, wait_for
 
 CLIENT, CLIENT6 = "203.0.113.9", "2001:db8:2::9"
 GROUP = "239.255.0.3"
+MASQUERADE = "table ip out { chain out { type nat hook postrouting priority srcnat; ip daddr 203.0.113.0/24 masquerade; }; }"
 ports = itertools.count(20000)
 
 
@@ -118,6 +119,16 @@ def test_a_successor_gets_the_port_for_the_same_peer(w: World) -> None:
         one = container(w.here.node, name, "-p", "7500:7500/udp", "-p", "7601:7600/udp")
         assert [one.ask(CLIENT, peer, udp=True, source_port=p).client_port for p in (7500, 7600)] == [7500, 7601]
         w.here.node.meshctl("rm", "-f", name)
+
+
+def test_the_source_address_of_the_network_is_kept(w: World) -> None:
+    node, peer, second = w.here.node, w.client.serve(next(ports)), w.here.address + "0"
+    node.ip(f"addr add {second}/24 dev eth0")
+    node.meshctl("network", "create", "-d", "bridge", "-o", f"com.docker.network.host_ipv4={second}", "second")
+    one = container(node, "named", "--network", "second", "-p", "7700:7700/udp", "-p", "7801:7800/udp")
+    for port, published in (7700, 7700), (7800, 7801):
+        assert one.ask(CLIENT, peer, udp=True, source_port=port) == Answer("client", second, published)
+    node.meshctl("rm", "-f", "named")
 
 
 def test_the_port_is_kept_after_the_ruleset_was_flushed(w: World) -> None:
@@ -216,7 +227,7 @@ def through(task: Task, gateway: str) -> Iterator[None]:
 def test_a_task_is_the_gateway_of_others(w: World) -> None:
     peer = w.client.serve(next(ports))
     gate = w.here.gate
-    gate.nft("table ip out { chain out { type nat hook postrouting priority srcnat; ip daddr 203.0.113.0/24 masquerade; }; }")
+    gate.nft(MASQUERADE)
     for side in w.here, w.there:
         with through(side.plain, gate.address("quiet")):
             assert side.plain.wait_answer(CLIENT, peer).client == w.here.address
@@ -294,6 +305,26 @@ def test_multicast_on_a_bridge_network(w: World) -> None:
     node.meshctl("rm", "-f", "mb")
     assert_all_hear(c, [a], "10.79.0.255")
     node.meshctl("rm", "-f", "ma", "mc")
+
+
+def test_all_goes_on_over_a_restart(w: World, request: pytest.FixtureRequest) -> None:
+    node, game, own = w.here.node, game_on(w), w.here.node.serve(next(ports))
+    w.here.gate.nft(MASQUERADE)
+
+    def works() -> None:
+        peer = w.client.serve(next(ports))
+        assert game.ask(CLIENT, peer, udp=True, source_port=7200).client_port == 7201
+        assert w.here.app.ask("172.17.0.1", own).host == node.name
+        assert_all_hear(w.here.app, [w.here.gate, w.there.app], broadcast_of(w.here.app, "net"))
+        with through(w.here.plain, w.here.gate.address("quiet")):
+            assert w.here.plain.ask(CLIENT, peer).client == w.here.address
+
+    taken_over = node.log().count("taken over from before")
+    node.stop()
+    works()
+    node.start(driver=request.node.callspec.params["w"])
+    wait_for(lambda: node.log().count("taken over from before") > taken_over, 20, "the daemon to take over")
+    works()
 
 
 def test_the_option_has_two_values(worlds: dict[str, World]) -> None:

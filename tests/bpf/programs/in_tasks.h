@@ -3,6 +3,7 @@
 #pragma once
 
 #include "dataplane/ebpf/tasks.h"
+#include "tests/bpf/programs/policy.h"
 #include "tests/bpf/programs/task.h"
 
 #define FAR "198.51.100.7"
@@ -22,6 +23,18 @@ static void set_router(bool router)
 		                .router = router };
 
 	OK(ebpf_attach_task(e, &i, &err));
+}
+
+/* Nobody may call the tasks of this node. */
+static void set_closed(bool closed)
+{
+	for (uint64_t own = 50; own <= 51; own++)
+		if (closed)
+			set_policy(own, false, false, true, NULL, 0);
+		else
+			ebpf_del_policy(e, own);
+	set_who("10.0.1.11", NULL, closed ? 50 : 0, false);
+	set_who("10.0.1.13", NULL, closed ? 51 : 0, false);
 }
 
 static void routers(void **state)
@@ -90,10 +103,31 @@ static void routers(void **state)
 		  DROPS(SPOOF) },
 	};
 
+	static const struct row ruled[] = {
+		{ "a router's policy", PROG_TASK, H2, { O3_TO(FAR), .dmac = O1_MAC }, DROPS(DEFAULT_DENY) },
+		{ "that of the router's peer",
+		  PROG_TASK,
+		  H0,
+		  { .smac = O1_MAC, .src = FAR, .dst = "10.0.1.13", .proto = TCP, .tcp = SYN },
+		  DROPS(DEFAULT_DENY) },
+	};
+	static const struct row six[] = {
+		{ "IPv6 does not leave past a router",
+		  PROG_TASK,
+		  H0,
+		  { O1_TO(FAR, 0, 0), .dmac = O3_MAC, .proto = ICMP, .icmp = 8 },
+		  DROPS(IPV6),
+		  .only = 6 },
+	};
+
 	(void)state;
 	RUN(without);
+	RUN_OVER_BOTH(six);
 	set_router(true);
 	RUN(with);
+	set_closed(true);
+	RUN(ruled);
+	set_closed(false);
 	set_router(false);
 }
 
@@ -132,6 +166,9 @@ static void multicast(void **state)
 		  DROPS(UNKNOWN_DST),
 		  OF_N2 },
 	};
+	static const struct row ruled[] = {
+		{ "a member's policy", PROG_VXLAN, VX, { O2_TO(GROUP), .dmac = O1_MAC }, DROPS(DEFAULT_DENY), OF_N2 },
+	};
 	static const struct row after[] = {
 		{ "without it", PROG_TASK, H0, { O1_TO("10.0.1.255", 1, 2), .proto = UDP }, DROPS(MULTICAST) },
 	};
@@ -142,6 +179,9 @@ static void multicast(void **state)
 	OK(ebpf_set_segment(e, &s, &err));
 	ebpf_tasks_sweep(e);
 	RUN(rows);
+	set_closed(true);
+	RUN(ruled);
+	set_closed(false);
 	ebpf_tasks_sweep(e);
 	RUN(after);
 }
