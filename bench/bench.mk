@@ -77,6 +77,12 @@ run-bench-scale: all images $(B)/bench/scale
 	$(Q)$(B)/bench/scale -o $(RESULTS)/bench-scale.json $(ARGS)
 	$(Q)MESH_BUILD=$(B) RESULTS=$(RESULTS) /usr/bin/python3 -B bench/memory.py
 
+.PHONY: bench-silence
+bench-silence: deps ## until new flows avoid a node that is cut off, and the CPU that probes of 1000 nodes take
+	$(THEN) run-bench-silence
+run-bench-silence: all images $(B)/bench/probes
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/silence.py
+
 .PHONY: bench-convergence
 bench-convergence: deps ## a task dies, starts, drains: until the last of 3 nodes, of 200 simulated ones, has it in force
 	$(THEN) run-bench-convergence

@@ -154,6 +154,11 @@ def wake(r: Any, out: str) -> None:
     measured_or_left_out("systemd-socket-activate", r["seconds"].get("systemd, no container"), out)
 
 
+@short("silence", ROUNDS=1, NODES=20, MEASURE_S=0.3)
+def silence(r: Any, out: str) -> None:
+    assert all(len(r["seconds"][plane]) == 1 and r["seconds"][plane][0] > 0 and r["cpu"][plane] > 0 for plane in ("ebpf", "nft"))
+
+
 @short("convergence", ROUNDS=1, NODES=8)
 def convergence(r: Any, out: str) -> None:
     assert [{what: len(v) for what, v in where.items()} for where in r["ms"].values()] == [{"dies": 1, "starts": 1, "drains": 1}] * 2
