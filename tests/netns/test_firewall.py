@@ -202,7 +202,7 @@ def test_beside_dockerd_and_ufw(site: Site, tool: str) -> None:
 @each_driver
 def test_a_policy_that_drops(site: Site) -> None:
     """As ufw sets it for both protocols."""
-    site.iptables("nft", "-P FORWARD DROP", "-A FORWARD -s BAD -j DROP")
+    site.iptables("nft", "-P FORWARD DROP", "-I FORWARD -s BAD -j DROP")
     site.wait_banned()
 
 
