@@ -90,7 +90,7 @@ def bond(network: Network, kind: str, driver: str) -> Site:
     return on_links(network, kind, driver, connect)
 
 
-TOPOLOGIES = {"routed": of_lab, "nat": of_lab, "wireguard": wireguard, "vlan": vlan, "bond": bond}
+TOPOLOGIES = {"routed": of_lab, "cloud": of_lab, "nat": of_lab, "vpn": of_lab, "wireguard": wireguard, "vlan": vlan, "bond": bond}
 
 
 @pytest.mark.parametrize("driver", DRIVERS)
