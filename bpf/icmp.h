@@ -166,21 +166,30 @@ static __always_inline bool task_of_error(struct error *x, struct abi_published 
 }
 
 #ifndef MESH_IPV6
+/* Is c a client's packet to an open port of this node? Not inlined: its keys would deepen the caller's stack. */
+SUBPROG bool is_for_open_port(const struct packet *c)
+{
+	struct abi_published port = port_dialled(c);
+
+	return is_published(port) && !(port.flags & PORT_CLOSED_HERE) && is_host_addr(c->daddr);
+}
+
+SUBPROG bool find_task_of_error(struct error *x)
+{
+	return task_of_error(x, port_dialled(&x->c));
+}
+
 /* At the ingress, or from this host's stack through lo. TC_ACT_UNSPEC: the error is not about a published port. */
 SUBPROG int icmp_take_in(struct __sk_buff *skb)
 {
 	struct error x = { .o = { .hops = 1, .egress = skb->ifindex == config.lo_ifindex } };
-	struct abi_published port;
 	struct packet p;
 
-	if (parse4(skb, &p) || !parse_quote(skb, &p, &x.c))
-		return TC_ACT_UNSPEC;
-	port = port_dialled(&x.c);
-	if (!is_published(port) || (port.flags & PORT_CLOSED_HERE) || !is_host_addr(x.c.daddr))
+	if (parse4(skb, &p) || !parse_quote(skb, &p, &x.c) || !is_for_open_port(&x.c))
 		return TC_ACT_UNSPEC;
 	if (p.ttl <= 1 && last_hop(skb))
 		return TC_ACT_SHOT;
-	if (!task_of_error(&x, port))
+	if (!find_task_of_error(&x))
 		return TC_ACT_UNSPEC;
 	if (x.t.node)
 		return send_on(skb, &p, &x.t, &x.o);
