@@ -5,7 +5,10 @@
 #include "base/id.h"
 #include "tests/support/test.h"
 #include "cli/lab/names.c"
+#include "cli/lab/net.c"
 #include "cli/lab/resolver.c"
+#include "cli/lab/topology.c"
+#include "cli/lab/vpn.c"
 #include "tests/support/dns_query.h"
 
 static const struct lab lab = { .name = "x", .index = 7, .nodes = 3 };
