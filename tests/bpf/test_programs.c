@@ -4,6 +4,7 @@
 #include "tests/bpf/programs/changes.h"
 #include "tests/bpf/programs/edges.h"
 #include "tests/bpf/programs/encrypted.h"
+#include "tests/bpf/programs/translated.h"
 #include "tests/bpf/programs/flood.h"
 #include "tests/bpf/programs/fragments.h"
 #include "tests/bpf/programs/in_tasks.h"
@@ -138,10 +139,12 @@ int main(void)
 		cmocka_unit_test(programs_outlive_the_daemon),
 		cmocka_unit_test(every_drop_reason_was_hit),
 	};
+	const struct CMUnitTest translated[] = { cmocka_unit_test(only_what_the_router_sees_has_the_private_address) };
 
 	if (geteuid() != 0) {
 		puts("1..1\nok 1 programs # SKIP needs root");
 		return 0;
 	}
-	return cmocka_run_group_tests_name("programs", tests, setup, teardown);
+	return cmocka_run_group_tests_name("programs", tests, setup, teardown) +
+	       cmocka_run_group_tests_name("translated", translated, setup_translated, teardown);
 }

@@ -154,7 +154,7 @@ def build_homes(network: Network, drivers: dict[str, str], *flags: str) -> Homes
         network.plug(m, "eth0", f"192.168.1.{9 + int(m.name[1])}/24", routers[home])
         m.gateway("192.168.1.1")
     for m in n1, *workers:
-        m.sysctl("net.ipv4.conf.default.rp_filter=1")
+        m.sysctl("net.ipv4.conf.all.rp_filter=1")
         m.start(driver=drivers[m.name], wait=False)
     cluster = network.cluster({n1: PUBLIC})
     for m in workers:
@@ -207,6 +207,7 @@ def test_encrypted_network_through_nat(network: Network) -> None:
 
 def test_workers_behind_routers_are_full_nodes(homes: Homes) -> None:
     all_talk(homes)
+    assert all(" mtu 1360 " in t.ip("link show eth0") for t in homes.tasks)
     assert homes.routers["b"].wait_answer("192.168.1.10", 8005).client == "192.168.1.1"
 
 
@@ -272,6 +273,14 @@ def test_traffic_needs_no_daemon(homes: Homes) -> None:
     assert homes["c1"].ask(homes["b1"].address("net"), 8000).host == "b1"
     manager.start()
     homes.wait_paths("c1", n1=PUBLIC, b1="n1")
+
+
+def test_what_others_remove_comes_back(homes: Homes) -> None:
+    manager, worker = homes.cluster.manager, homes["b1"].node
+    manager.nft("delete table ip mesh_nat")
+    worker.ip("link del natmesh")
+    talk(homes["b1"], homes["c1"])
+    talk(homes["n1"], homes["b1"])  # by the table's translation
 
 
 def test_a_router_gets_another_address(homes: Homes) -> None:

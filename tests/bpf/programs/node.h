@@ -369,10 +369,13 @@ static void make_devices(void)
 	}
 }
 
+static const char *known_as = N1; /* by other nodes */
+
 static struct ebpf_config config_of(const char *pin)
 {
 	return (struct ebpf_config){ .pin_dir = pin,
-		                     .self = ip_of(N1),
+		                     .self = ip_of(known_as),
+		                     .source = ip_of(N1),
 		                     .vxlan_ifindex = devs[VX],
 		                     .flows_max = 1024,
 		                     .tunnel_port = 4789,
