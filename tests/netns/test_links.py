@@ -36,8 +36,6 @@ def site(request: pytest.FixtureRequest) -> Iterator[Site]:
         for m in n1, n2:
             m.sysctl("net.ipv4.conf.all.rp_filter=1", "net.ipv4.conf.default.rp_filter=1")
         cluster = network.cluster({n1: N1[0], n2: "192.0.2.12"}, driver=request.param)
-        n1.meshctl("network", "rm", "ingress", stdin="y\n")
-        cluster.overlay("ingress", "--ingress", "--ipv6", "--subnet", "10.0.0.0/24")
         cluster.overlay("net", "--ipv6", "--subnet", "10.7.0.0/24", "--subnet", "fd00:7::/64")
         for (port, name), m in zip(PORTS.items(), (n1, n2)):
             cluster.create(name, m, "--network", "net", "-p", f"{port}:8000", "-p", f"{port}:8000/udp", "-p", f"{port + 1000}:{ECHO_PORT}")
@@ -70,7 +68,7 @@ def test_a_link_without_ethernet(site: Site) -> None:
             laptop.bulk(address, port + 1000)
             # Both answers exceed the link's MTU: the task is told so, and then fragments for it.
             for size in 1300, 1500:
-                laptop.wait_answer(address, port, udp=True, size=size)
+                wait_for(lambda: laptop.ask(address, port, udp=True, size=size, seconds=0.3), 10, f"an answer of {size} bytes")
         assert laptop.wait_answer(address, 9100, udp=True, size=3000).host == "n1"
 
 

@@ -208,8 +208,10 @@ static void test_detach_leaves_nothing(void **state)
 	struct ip_addr gone = ip_of("10.77.1.12");
 	assert_int_equal(kern_open(&k, NULL), 0);
 	assert_int_equal(kern_routes(k, &routes), 0);
+	/* The nft driver keeps a route that leads to no node, so that the host answers ARP and can refuse connections. */
 	for (size_t i = 0; i < routes.len; i++)
-		assert_memory_not_equal(&routes.data[i].dst, &gone, sizeof(gone));
+		if (memcmp(&routes.data[i].dst, &gone, sizeof(gone)) == 0)
+			assert_true(strcmp(w.driver, "nft") == 0 && !routes.data[i].has_via);
 	vec_fini(&routes);
 	kern_close(k);
 	dp_watch_flows(w.dp, task_of(1));
