@@ -47,7 +47,7 @@ static void pass_on(const struct lab *l, const int *fds, int sock, int from)
 		(void)!write(fds[to], &p, (size_t)n); /* may be lost, like any packet */
 }
 
-static void serve(const struct lab *l, const int *fds)
+static void carry_packets(const struct lab *l, const int *fds)
 {
 	struct pollfd all[LAB_NODES_MAX + 1];
 	int sock = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -65,7 +65,7 @@ static void serve(const struct lab *l, const int *fds)
 
 int lab_vpn_start(const struct lab *l, struct mesh_err *err)
 {
-	static const struct lab_server vpn = { "mesh-lab-vpn", open_devices, serve };
+	static const struct lab_server vpn = { "mesh-lab-vpn", open_devices, carry_packets };
 	char ns[LAB_STR], addr[LAB_STR], commands[2 * LAB_STR];
 	const char *argv[] = { "ip", "-n", ns, "-batch", "-", NULL };
 	int rc = lab_server_start(l, &vpn, err);
