@@ -40,7 +40,7 @@ static void fall_silent(struct liveness *l, int64_t now)
 	if (l->silent)
 		return;
 	l->silent = true;
-	if (!l->back_at || now - l->back_at > LIVENESS_RELAPSE_NS)
+	if (!l->hold || now - l->back_at > LIVENESS_RELAPSE_NS)
 		l->hold = LIVENESS_HOLD_NS;
 	else if (l->hold < LIVENESS_HOLD_MAX_NS)
 		l->hold *= 2;
@@ -73,6 +73,8 @@ void liveness_sent(struct liveness *l, int64_t now, bool counts)
 void liveness_heard(struct liveness *l, int64_t now, int64_t rtt)
 {
 	l->rtt = l->answered ? l->rtt + (rtt - l->rtt) / 8 : rtt;
+	if (!l->answered) /* it has only just come up */
+		l->hold = 0;
 	l->answered = true;
 	l->unanswered = 0;
 	l->excused = false;

@@ -53,7 +53,7 @@ def test_the_mtu_is_that_of_the_route(site: Site) -> None:
         site.routes(options)
         wait_for(lambda: mtus(site.web) == {mtu}, 10, f"an MTU of {mtu}")
         site.client.bulk("192.0.2.11", 7070)
-        report = site.cluster.manager.get("/_mesh/doctor")
+        report = site.cluster.manager.get("/_mesh/doctor?noconnect=1")
         assert [(p["SizeTried"], p["SizeMax"]) for r in report["Reports"] for p in r["Peers"]] == [(mtu + 50, mtu + 50)] * 2
 
 
@@ -94,7 +94,8 @@ def test_nodes_that_reach_each_other_by_ipv6(network: Network) -> None:
     n1.meshctl("service", "create", "-d", "--name", "web", "--mode", "global", "-p", "8080:8000", IMAGE)
     wait_for(lambda: [p["RoundTripNanoseconds"] > 0 for n in n1.get("/_mesh/stats")["Nodes"] for p in n["Stats"].get("Peers", [])] == [True] * 2,
              20, "both nodes to have an answer")
-    n2.ip("link set eth0 mtu 1280")
+    for node in n1, n2:
+        node.ip("link set eth0 mtu 1280")
     wait_for(lambda: "now=1280" in n2.log(), 10, "the smaller MTU")
     cluster.overlay("six", "--ipv6")
     cluster.create("six", n2, "--network", "six")

@@ -82,7 +82,7 @@ def site(request: pytest.FixtureRequest) -> Iterator[Site]:
         site = Site(cluster.nodes, client, network.machines[0], "192.0.2.12", request.param, wait_for(running, 30, "the tasks of web"))
         site.expect(ALL)
         client.wait_answer(site.address, 8081)
-        report = n1.get("/_mesh/doctor")
+        report = n1.get("/_mesh/doctor?noconnect=1")
         assert [p["Tunnel"] for r in report["Reports"] for p in r["Peers"]] == ["ok"] * 6
         n1.stop(signal.SIGKILL)
         yield site

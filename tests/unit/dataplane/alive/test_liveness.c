@@ -110,6 +110,10 @@ static void test_a_node_that_never_answers(void **state)
 	(void)state;
 	assert_int_equal(until_noticed(&w, true), LIVENESS_FIRST_NS + (LIVENESS_TRIES - 1) * LIVENESS_ROUND_NS);
 	assert_false(w.l.answered);
+	assert_true(until_noticed(&w, false) <= 101 * MS);
+	(void)until_noticed(&w, true);
+	assert_true(until_noticed(&w, false) >= LIVENESS_HOLD_NS);
+	vec_fini(&w.flights);
 }
 
 static void test_some_loss_is_no_silence(void **state)
