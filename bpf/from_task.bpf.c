@@ -295,17 +295,17 @@ static __always_inline int to_outside(struct __sk_buff *skb, struct packet *p, c
 		if (is_published(port) && !(port.flags & PORT_CLOSED_HERE))
 			return take_in(skb, p, port, &o);
 	}
-	if (i->flags & IFACE_INTERNAL)
+	if ((i->flags & IFACE_INTERNAL) && p->daddr != i->gateway.w[3])
 		return drop(DROP_INTERNAL);
 	if (p->proto == IPPROTO_UDP && !p->fragment)
 		note_sent(p);
 	return TC_ACT_OK;
 }
 
-/* The gateway of a bridge network is the machine, which an internal network does not reach. */
+/* The gateway of a bridge network is the machine. As with Docker, an internal network reaches it too. */
 static __always_inline bool is_machine(const struct abi_iface *i, __be32 a)
 {
-	return a == i->gateway.w[3] && !(i->flags & IFACE_INTERNAL) && is_host_addr(a);
+	return a == i->gateway.w[3] && is_host_addr(a);
 }
 
 static __noinline int on_packet(struct __sk_buff *skb)

@@ -156,8 +156,10 @@ def test_the_gateway_of_bridge_is_the_machine(w: World) -> None:
         assert place.wait_answer(gateway, far).host == f"far-{node}"
     assert w.here.app.dial(node.get("/containers/web/json")["NetworkSettings"]["Networks"]["bridge"]["IPAddress"], 8000) == "dropped"
 
-    node.meshctl("network", "create", "-d", "bridge", "--subnet", "10.77.0.0/24", "--gateway", "10.77.0.9", "brief")
-    wait_for(lambda: "10.77.0.9/32" in node.ip("addr"), 10, "the gateway's address")
+    node.meshctl("network", "create", "-d", "bridge", "--subnet", "10.77.0.0/24", "--gateway", "10.77.0.9", "--internal", "brief")
+    assert container(node, "inner", "--network", "brief").wait_answer("10.77.0.9", own).host == node.name
+    assert "10.77.0.9/32" in node.ip("addr")
+    node.meshctl("rm", "-f", "inner")
     node.meshctl("network", "rm", "brief")
     wait_for(lambda: "10.77.0.9/32" not in node.ip("addr"), 10, "the gateway's address to go")
     node.meshctl("rm", "-f", "web", "caller")
