@@ -72,7 +72,7 @@ static void reply(struct ca_join_pending *p, const struct ca_issue *what, const 
 	struct buf b = { 0 };
 	char seen[64];
 	uint16_t port;
-	if (!what->manager && p->server->ops->data_path &&
+	if (p->server->ops->data_path &&
 	    !net_addr_parse(net_peer_of(p->conn)->addr, 0, seen, sizeof(seen), &port, NULL)) {
 		m.data_path_addr = (char *)(uintptr_t)p->server->ops->data_path(p->server->arg);
 		m.seen = seen;

@@ -36,6 +36,7 @@ struct step {
 	void *arg;
 	uv_timer_t timeout;
 	bool timed, manager;
+	char outside[64];          /* join: the address of the router that this node is behind, or empty */
 	uint64_t until;            /* end of the wait for a vote or another leader, uv_now */
 	struct md_cluster cluster; /* init: objects of the first commit */
 	struct md_node node;
@@ -287,6 +288,12 @@ static void on_join_undone(void *arg)
 	struct mesh_err err = { 0 };
 	int rc = mesh_fail(&err, MESH_E_TIMEOUT, "%s",
 	                   s->m->error[0] ? s->m->error : "the manager accepted this node but did not open a session");
+	if (s->manager && s->outside[0])
+		rc = mesh_fail(
+			&err, rc,
+			"this node is behind NAT, and nodes must be able to connect to a manager: join as a worker, "
+			"or forward the cluster's ports at the router and give --advertise-addr %s",
+			s->outside);
 	s->m->error[0] = '\0';
 	log_warn("could not join the swarm reason=\"%s\"", mesh_err_text(&err, rc));
 	cluster_undo(s->m);
@@ -347,13 +354,17 @@ void cluster_managed(struct meshd *m)
 
 /*
  * A manager has seen this node come from an address that it neither has nor knows of. Its tunnels would be translated
- * likewise, so it takes a name as its data path address. One that the user gave stays.
+ * likewise, so a worker takes a name as its data path address. One that the user gave stays.
  */
-static void notice_nat(struct node_state *st, const char *seen)
+static void notice_nat(struct step *s, const char *seen)
 {
+	struct node_state *st = &s->m->st;
 	char text[IP_ADDR_TEXT_MAX];
 	struct ip_addr name = underlay_nat_name(st->node.s);
 	if (!*seen || address_is_local(seen) || st->data_path_addr || st->translated.n)
+		return;
+	snprintf(s->outside, sizeof(s->outside), "%s", seen);
+	if (s->manager)
 		return;
 	str_set(&st->data_path_addr, ip_addr_format(&name, text));
 	log_info("this node is behind NAT outside=%s data_path_addr=%s", seen, text);
@@ -374,8 +385,8 @@ static void on_joined(void *arg, int code, const struct ca_joined *j, const stru
 	snprintf(dir, sizeof(dir), "%s/identity", m->opt->state);
 	m->st.node = j->node;
 	m->st.cluster = j->cluster;
-	notice_nat(&m->st, j->seen);
 	s->manager = j->manager;
+	notice_nat(s, j->seen);
 	m->identity = j->identity;
 	int rc = net_identity_save(m->identity, dir, &err);
 	if (!rc)
