@@ -151,5 +151,6 @@ const struct command cmd_ban = {
 	.summary = "Keep clients from all published ports",
 	.subs = subs,
 	.bare = &sub_add,
-	.example = "  meshctl ban 203.0.113.9 --for 1h",
+	.example = "  meshctl ban 203.0.113.9 --for 1h\n"
+		   "  meshctl ban --file blocklist.txt",
 };
