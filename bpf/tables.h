@@ -14,6 +14,7 @@
 
 #include "bpf/abi.h"
 
+/* The inner map has its types too: Linux 6.1 takes a map with BTF only where the first one had it. */
 #define GROWING(name_, type_, flags_, k, v, n)                                                                         \
 	struct {                                                                                                       \
 		__uint(type, type_);                                                                                   \
@@ -26,8 +27,8 @@
 		__uint(type, type_);                                                                                   \
 		__uint(max_entries, 1);                                                                                \
 		__uint(map_flags, flags_);                                                                             \
-		__uint(key_size, sizeof(k));                                                                           \
-		__uint(value_size, sizeof(v));                                                                         \
+		__type(key, k);                                                                                        \
+		__type(value, v);                                                                                      \
 	};                                                                                                             \
 	struct {                                                                                                       \
 		__uint(type, BPF_MAP_TYPE_ARRAY_OF_MAPS);                                                              \
