@@ -22,7 +22,6 @@ struct peer {
 	size_t slot;
 	int64_t since; /* older answers are of the slot's last owner */
 	bool used;     /* it has tasks, and is probed */
-	bool serves;   /* one of them has got beyond its start, so the node's data plane is up */
 	struct liveness l;
 };
 
@@ -50,7 +49,7 @@ static const char *hostname_of(const struct dp *d, const struct peer *p)
 static void publish(struct dp *d, struct peer *p)
 {
 	char addr[IP_ADDR_TEXT_MAX];
-	bool silent = p->l.silent && (p->l.answered || (p->serves && d->alive->expects));
+	bool silent = p->l.silent && (p->l.answered || d->alive->expects);
 	if (silent == map_has(&d->silent, p->id.s))
 		return;
 	if (silent) {
@@ -94,9 +93,8 @@ static bool addr_of(const struct dp *d, const node_id *id, struct ip_addr *out)
 	return n && ip_addr_parse(n->addr, out, NULL) == 0 && ip_addr_is_v4(out) != dp_is_underlay6(d);
 }
 
-static void use_node(struct dp *d, const struct dp_endpoint *ep, int64_t now)
+static void use_node(struct dp *d, const node_id *id, int64_t now)
 {
-	const node_id *id = &ep->node;
 	struct dp_alive *a = d->alive;
 	struct peer *p = map_get(&a->peers, id->s);
 	struct ip_addr addr;
@@ -106,10 +104,8 @@ static void use_node(struct dp *d, const struct dp_endpoint *ep, int64_t now)
 		p->l.phase = (int64_t)(p->slot / GROUP % GROUPS) * LIVENESS_ROUND_NS / GROUPS;
 		map_put(&a->peers, id->s, p);
 	}
-	if (!p)
-		return;
-	p->used = true;
-	p->serves |= ep->state != DP_STARTING;
+	if (p)
+		p->used = true;
 }
 
 /* Forgets the nodes that have left or moved. */
@@ -118,7 +114,7 @@ static void drop_gone(struct dp *d)
 	struct ip_addr addr;
 	MAP_FOREACH(&d->alive->peers, e) {
 		struct peer *p = e->value;
-		p->used = p->serves = false;
+		p->used = false;
 		if (addr_of(d, &p->id, &addr) && memcmp(&addr, &p->addr, sizeof(addr)) == 0)
 			continue;
 		liveness_rest(&p->l);
@@ -146,8 +142,9 @@ static void choose_peers(struct dp *d, int64_t now)
 	drop_gone(d);
 	MAP_FOREACH(&d->desired.endpoints, e) {
 		const struct dp_endpoint *ep = e->value;
-		if (!ID_EMPTY(ep->service) && !desired_is_here(&d->desired, ep))
-			use_node(d, ep, now);
+		/* A node whose tasks only start may not have its tables yet. */
+		if (ep->state != DP_STARTING && !ID_EMPTY(ep->service) && !desired_is_here(&d->desired, ep))
+			use_node(d, &ep->node, now);
 	}
 	a->expects = all_answer(&d->desired);
 	MAP_FOREACH(&a->peers, e) {
