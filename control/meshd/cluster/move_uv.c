@@ -155,6 +155,16 @@ static void call_nodes(struct move *mv, const struct manager *mgr)
 	mv->m->st.moved = missing > 0;
 }
 
+/* A session that began before the node's link was there has another link's address, which the manager takes for the node's. */
+static void await_link(struct meshd *m)
+{
+	struct mesh_err why = { 0 };
+	if (!share_retry(m->share) || !m->session)
+		return;
+	(void)mesh_fail(&why, MESH_E_CLOSED, "the link with this node's address has come");
+	session_move(m->session, NULL, &why);
+}
+
 static void on_look(uv_timer_t *t)
 {
 	struct move *mv = t->data;
@@ -165,7 +175,7 @@ static void on_look(uv_timer_t *t)
 		reconnect(m);
 	else if (m->st.moved && m->manager && manager_leads(m->manager))
 		call_nodes(mv, m->manager);
-	share_retry(m->share);
+	await_link(m);
 }
 
 struct move *move_open(struct meshd *m)

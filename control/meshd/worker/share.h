@@ -11,8 +11,8 @@ struct share *share_new(struct meshd *m);
 void share_start(struct share *s);
 /* Listens at the address that this node has now. */
 void share_moved(struct share *s);
-/* Listens, if the node's address was on no link when it last tried. */
-void share_retry(struct share *s);
+/* Listens, if the node's address was on no link when it last tried. True: the address has come. */
+bool share_retry(struct share *s);
 /* Follows which nodes are in the swarm, and where. */
 void share_nodes(struct share *s, const struct dp_delta *d);
 /* Answers a manager's question whether this node has an image. out borrows. */

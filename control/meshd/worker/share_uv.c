@@ -315,10 +315,12 @@ void share_start(struct share *s)
 }
 
 /* A port that another program has is left to it, also while that restarts. */
-void share_retry(struct share *s)
+bool share_retry(struct share *s)
 {
-	if (s->refused == -EADDRNOTAVAIL)
-		listen_now(s);
+	if (s->refused != -EADDRNOTAVAIL)
+		return false;
+	listen_now(s);
+	return s->refused != -EADDRNOTAVAIL;
 }
 
 void share_moved(struct share *s)
