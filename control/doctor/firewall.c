@@ -76,7 +76,7 @@ static bool left_of(const json_t *left, const struct fw_packet *p, const char **
 	else if (meta && (streq(text_of(meta, "key"), "iifname") || streq(text_of(meta, "key"), "oifname")))
 		*word = streq(text_of(meta, "key"), "iifname") ? p->iifname : p->oifname;
 	else if (ct && (streq(text_of(ct, "key"), "state") || streq(text_of(ct, "key"), "status")))
-		*word = streq(text_of(ct, "key"), "state") ? "new" : "none";
+		*word = streq(text_of(ct, "key"), "state") ? "new" : p->dnat ? "dnat" : "none";
 	return *word != NULL;
 }
 
@@ -192,6 +192,8 @@ static void put_expr(struct buf *b, const json_t *e)
 	}
 	if (payload)
 		buf_printf(b, "%s %s ", text_of(payload, "protocol"), text_of(payload, "field"));
+	else if (json_object_get(left, "meta"))
+		buf_printf(b, "meta %s ", text_of(json_object_get(left, "meta"), "key"));
 	else
 		put_value(b, left);
 	if (!streq(text_of(m, "op"), "=="))

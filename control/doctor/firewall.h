@@ -18,7 +18,8 @@ struct fw_packet {
 	const char *saddr, *daddr;     /* both IPv4 or both IPv6; conditions on IPv6 addresses are not evaluated */
 	const char *iifname, *oifname; /* NULL: not known */
 	uint32_t mark;                 /* 0: not known */
-	const char *chain; /* only the rules of chains with this name count, and no policy; NULL: all of the hook */
+	const char *chain;             /* only chains with this name count; NULL: all of the hook */
+	bool dnat;                     /* its destination has been translated */
 };
 struct fw_finding {
 	char where[160]; /* "table inet filter, chain input" */

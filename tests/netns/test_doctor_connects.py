@@ -5,17 +5,20 @@
     a, published at 8001                 b, published at 8002
 """
 import contextlib
+import fcntl
 import json
+import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
 import pytest
 
-from machines import DRIVERS, Cluster, Machine, Network
+from machines import DRIVERS, IFF_NO_PI, IFF_TUN, TUNSETIFF, Cluster, Machine, Network
 from meshlab import IMAGE, wait_for
 
 Finding = dict[str, str]
+TUNSETLINK, ARPHRD_IPGRE = 0x400454CD, 778
 OWN_ONLY = "tried only from their own node: 198.51.100.12"
 
 
@@ -90,6 +93,18 @@ def test_three_causes_at_once(site: Site) -> None:
     assert "on network net stalls. It ends at its first large packet" in found[0]["Text"]
     assert "port 8001 of service a at 192.0.2.12 gets no answer. It ends in the firewall of n2, table ip test, chain raw" in found[1]["Text"]
     assert found[2]["Text"].endswith("It ends between n2 and the data plane of n1, which serves the port to its own programs")
+
+
+def test_a_link_that_the_programs_cannot_read(site: Site) -> None:
+    """A tun device takes the type of GRE."""
+    with site.n2.entered():
+        tun = open("/dev/net/tun", "r+b", buffering=0)
+    with tun:
+        fcntl.ioctl(tun, TUNSETIFF, struct.pack("16sH22x", b"gre9", IFF_TUN | IFF_NO_PI))
+        fcntl.ioctl(tun, TUNSETLINK, ARPHRD_IPGRE)
+        site.n2.set_up("gre9")
+        found = [(f["Node"], "gre9" in f["Text"]) for f in site.findings("--no-connect") if f["Check"] == "link"]
+    assert found == ([("n2", True)] if site.driver == "ebpf" else [])
 
 
 def test_a_closed_tunnel(site: Site) -> None:

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* "meshctl doctor" on one node: settings of the host and other programs that block tasks or published ports. */
+#include <ifaddrs.h>
+#include <linux/if_arp.h>
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -85,6 +87,30 @@ static void check_way_out(struct doctor_report *r, const json_t *ruleset, const 
 	}
 }
 
+static bool runs_ebpf(const struct meshd *m)
+{
+	return strncmp(network_driver(m->network), "ebpf", 4) == 0;
+}
+
+/* The programs read packets with an Ethernet header or with none (bpf/bare.h). */
+static void check_links(struct doctor_report *r)
+{
+	struct ifaddrs *all = NULL;
+	if (getifaddrs(&all))
+		return;
+	for (const struct ifaddrs *a = all; a; a = a->ifa_next) {
+		const struct sockaddr_ll *l = (const void *)a->ifa_addr;
+		if (!l || l->sll_family != AF_PACKET || !(a->ifa_flags & IFF_UP))
+			continue;
+		if (l->sll_hatype == ARPHRD_IPGRE || l->sll_hatype == ARPHRD_IP6GRE ||
+		    l->sll_hatype == ARPHRD_INFINIBAND)
+			add(r, DOCTOR_WARNING, "link", "if clients come that way: meshd --data-plane nft",
+			    "the eBPF driver does not serve clients of published ports on %s, a link of the type %s",
+			    a->ifa_name, l->sll_hatype == ARPHRD_INFINIBAND ? "InfiniBand" : "GRE");
+	}
+	freeifaddrs(all);
+}
+
 /* Only the places count whose rules hold for published ports (docs/networks.md). */
 void check_client(const struct meshd *m, const json_t *ruleset, const char *arg, struct doctor_report *r)
 {
@@ -93,10 +119,12 @@ void check_client(const struct meshd *m, const json_t *ruleset, const char *arg,
 	if (sscanf(arg, "client=%9u %45s %45s %5u %5u", &number, from, known, &port, &target) != 5)
 		return;
 	const char *to = state_on_link(&m->st, known, own);
+	/* The task's address is not known, nor with the nft driver the link to it. */
+	const char *task = strchr(to, ':') ? "::" : NULL, *out = runs_ebpf(m) ? NETWORK_MARK "fw" : NULL;
 	const struct fw_packet ways[] = {
 		{ "prerouting", "tcp", port, from, to },
-		/* The task's address is not known. */
-		{ "forward", "tcp", target, from, strchr(to, ':') ? "::" : NULL, .chain = "DOCKER-USER" },
+		{ "forward", "tcp", target, from, task, NULL, out, .chain = "DOCKER-USER", .dnat = true },
+		{ "forward", "tcp", target, from, task, NULL, out, .dnat = true },
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(ways); i++) {
 		struct fw_finding f = { 0 };
@@ -149,6 +177,8 @@ void checks_run(const struct meshd *m, const json_t *ruleset, struct doctor_repo
 	check_ports(r, &k);
 	check_legacy(r, &k);
 	check_pins(r, &k);
+	if (runs_ebpf(m))
+		check_links(r);
 	if (ruleset)
 		check_way_out(r, ruleset, NETWORK_MARK);
 }

@@ -40,7 +40,8 @@
 #define RULESET_S 10              /* for nft to list the rules; less than DEADLINE_NS */
 #define RULESET_MIB 32
 #define STRANGERS_MAX 4
-#define PROBE_VNI 1 /* ABI_PROBE_VNI */
+#define PROBE_PORT 9 /* ABI_PROBE_PORT */
+#define PROBE_VNI 1  /* ABI_PROBE_VNI */
 
 /* Checks of the path to one other node. */
 struct way {
@@ -373,11 +374,11 @@ static void find_leftovers(struct doctor *d)
 	}
 }
 
-static void add_rule(struct way *w, const json_t *ruleset, const struct fw_packet *p, const char *way)
+static void add_rule(struct way *w, const json_t *ruleset, const struct fw_packet *p, unsigned port, const char *way)
 {
 	struct doctor_report *all = &w->d->report;
 	struct fw_finding f = { 0 };
-	CLEAN_FREE char *what = xasprintf("%s port %u %s", streq(p->protocol, "udp") ? "UDP" : "TCP", p->dport, way);
+	CLEAN_FREE char *what = xasprintf("%s port %u %s", streq(p->protocol, "udp") ? "UDP" : "TCP", port, way);
 	if (!firewall_drops(ruleset, p, NETWORK_MARK, &f))
 		return;
 	size_t i = 0;
@@ -415,9 +416,13 @@ static void find_rules(struct doctor *d, const json_t *j)
 			                         { "output", "udp", port + DOCTOR_NAT_PORT, self, NULL },
 			                         { "output", "tcp", MESH_PORT, self, peer } };
 		for (size_t k = 0; k < ARRAY_SIZE(in); k++) {
-			add_rule(d->ways.data[i], j, &in[k], "in");
-			add_rule(d->ways.data[i], j, &out[k], "out");
+			add_rule(d->ways.data[i], j, &in[k], in[k].dport, "in");
+			add_rule(d->ways.data[i], j, &out[k], out[k].dport, "out");
 		}
+		/* The nft driver forwards what comes out of the tunnel, probes too. */
+		const struct fw_packet inner = { "forward", "udp", PROBE_PORT };
+		if (strncmp(network_driver(d->m->network), "nft", 3) == 0)
+			add_rule(d->ways.data[i], j, &inner, port, "forwarded");
 	}
 	for (size_t i = 0; j && i < d->clients.n; i++)
 		check_client(d->m, j, d->clients.v[i], &d->report);

@@ -492,6 +492,31 @@ static void forwarded(void **state)
 	}
 }
 
+/* A client of a published port is translated, and DOCKER-USER holds whatever leads to it. */
+static void clients(void **state)
+{
+	static const struct {
+		const char *rules, *chain;
+		bool drops;
+	} all[] = {
+		{ FORWARD, NULL, true },
+		{ FORWARD RULE("forward", STATUS("\"dnat\"") ACCEPT), NULL, false },
+		{ FORWARD CHAIN("filter", "DOCKER-USER", ""), "DOCKER-USER", false },
+		{ CHAIN("filter", "DOCKER-USER", "") RULE("DOCKER-USER", SADDR("\"192.0.2.9\"") DROP), "DOCKER-USER",
+		  true },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
+		const struct fw_packet p = { "forward", "tcp", 80, "192.0.2.9", .chain = all[i].chain, .dnat = true };
+		CLEAN_FREE char *text = xasprintf("{\"nftables\":[%s{\"metainfo\":{}}]}", all[i].rules);
+		json_t *j = json_loads(text, 0, NULL);
+		struct fw_finding f = { 0 };
+		if (!j || firewall_drops(j, &p, "mesh", &f) != all[i].drops || f.maybe)
+			fail_msg("%s: %s", text, f.text);
+		json_decref(j);
+	}
+}
+
 int main(void)
 {
 #define FINDS(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -513,6 +538,7 @@ int main(void)
 		cmocka_unit_test(rulesets),
 		cmocka_unit_test(ruleset6),
 		cmocka_unit_test(forwarded),
+		cmocka_unit_test(clients),
 	};
 	return cmocka_run_group_tests_name("doctor", tests, NULL, NULL);
 }
