@@ -260,6 +260,8 @@ def findings(lab, rc=1):
 
 def wait_data_planes(lab):
     wait_for(lambda: all("data plane is up" in lab.log(k) for k in lab.nodes), 30, "every data plane")
+    # Nodes probe only those whose driver the manager knows.
+    wait_for(lambda: all(lab.driver(k).startswith(("ebpf", "nft")) for k in lab.nodes), 30, "the manager to know the drivers")
 
 
 def test_doctor_finds_nothing(lab):
