@@ -177,6 +177,8 @@ static int attach_sock(struct ebpf *e, int cgroup, uint64_t cgroup_id, const str
 
 int ebpf_attach_socks(struct ebpf *e, const char *cgroup, struct mesh_err *err)
 {
+	/* A node that left its swarm while the programs were loaded has removed the cgroup. open() reports a failure. */
+	(void)mkdir(cgroup, 0755);
 	CLEAN_CLOSE int fd = open(cgroup, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct bpf_program *prog;
 	struct stat st;

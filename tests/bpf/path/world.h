@@ -291,7 +291,6 @@ static void make_node(struct node *n, int k)
 	n->eth1 = link_task(n, "eth1", k ? "10.0.0.12" : "10.0.0.11", "10.0.0.1", false);
 	snprintf(n->pin, sizeof(n->pin), "%s/n%d", bpffs, k + 1);
 	snprintf(n->cgroup, sizeof(n->cgroup), "%s/n%d", cgroups, k + 1);
-	assert_int_equal(mkdir(n->cgroup, 0755), 0);
 	n->c = (struct ebpf_config){ .pin_dir = n->pin,
 		                     .cgroup = n->cgroup,
 		                     .self = ip_of(addr),
