@@ -10,8 +10,7 @@ Every site has the same machines. Its nodes run meshd, or have the devices and r
 Clients and servers are the same programs on all paths. At a task they join its network namespace and its cgroup. They share one CPU, so the
 kernel's work for their packets counts as their CPU time. Rounds of all paths alternate, and a ratio is the median of the rounds' ratios.
 
-ROUNDS (5). MS (1000) is about the length of one measurement. WORD is ebpf, nft, firewall or flowtable: only those paths, and their peers.
-PERF=FILE records a profile of each measurement as FILE.PATH.LOAD."""
+ROUNDS (5). MS (1000) is about the length of one measurement. WORD is ebpf, nft, firewall or flowtable: only those paths, and their peers."""
 import json
 import os
 import re
@@ -31,7 +30,6 @@ from machines import Machine, Network, Place, Task, sweep_dead  # noqa: E402
 from meshlab import wait_for  # noqa: E402
 
 ROUNDS, MS, WORD = int(os.environ.get("ROUNDS", "5")), int(os.environ.get("MS", "1000")), os.environ.get("WORD", "")
-PERF = os.environ.get("PERF", "")
 CPU = max(os.sched_getaffinity(0))
 N1, N2, CLIENT = "192.0.2.11", "192.0.2.12", "192.0.2.9"
 HTTP, IPERF = 9000, 5201
@@ -153,16 +151,9 @@ def softirq_threads() -> list[int]:
 def measure(r: Route, load: str) -> Figure:
     r.servers.wait_idle()
     others = r.servers.pids + softirq_threads()
-    profile = f"{PERF}.{re.sub(r'[^A-Za-z0-9]+', '-', r.name)}.{load}"
-    perf = subprocess.Popen(["perf", "record", "-q", "-e", "cpu-clock", "-C", str(CPU), "-o", profile]) if PERF else None
-    try:
-        before = sum(map(cpu_seconds, others))
-        cpu, operations, per_s = LOADS[load](r)
-        return Figure((cpu + sum(map(cpu_seconds, others)) - before) / operations * 1e9, per_s)
-    finally:
-        if perf:
-            perf.send_signal(signal.SIGINT)
-            perf.wait()
+    before = sum(map(cpu_seconds, others))
+    cpu, operations, per_s = LOADS[load](r)
+    return Figure((cpu + sum(map(cpu_seconds, others)) - before) / operations * 1e9, per_s)
 
 
 # ---- sites
