@@ -366,7 +366,7 @@ static bool wrong_source(struct survey *sv, const struct doctor_node *d, const s
 {
 	static const char mend[] =
 		"let the node leave and join again: behind a home router without --data-path-addr; with "
-	        "--advertise-addr set to that "
+		"--advertise-addr set to that "
 		"address if the router forwards all its ports. Or keep the router from translating between nodes";
 	struct doctor_finding *f;
 	if (d->report.strangers.n)

@@ -266,7 +266,7 @@ static void on_the_way(const struct inquiry *q, const struct doctor_attempt *a, 
 		buf_printf(&s->text, "between %s and the data plane of %s%s", from, to,
 		           works_there ? ", which serves the port to its own programs" : "");
 		s->mend = "if clients come this way: let the port pass in security groups, routers and firewalls, look "
-		          "at 'meshctl ban ls', and see that the answers find back";
+			  "at 'meshctl ban ls', and see that the answers find back";
 		return;
 	}
 	buf_printf(&s->text,
