@@ -142,7 +142,7 @@ void rules_frames_text(const struct rules_in *in, struct buf *out);
  */
 void rules_prepare_text(const char *table, const struct rules *a, const struct rules *b, struct buf *out);
 void rules_change_text(const char *table, const struct rules *a, const struct rules *b, struct buf *out);
-/* A transaction with the changes of b or, with all, one that replaces all bans. Empty when there is nothing to do. */
+/* A transaction with the changes of b or, with all, one that replaces all bans; the first and the last ban need that. Empty when there is nothing to do. */
 void rules_bans_text(const char *table, bool six, const struct bans *b, bool all, struct buf *out);
 /*
  * Is UDP flow f to be deleted after the change from a to b? If it was answered, is idle, and its task gets no new flows

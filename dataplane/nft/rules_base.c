@@ -143,7 +143,7 @@ static const char base[] =
 	" ip daddr @overlay ip ttl set 3 return\n"
 	" ip daddr @addrs ip ttl set 3\n"
 	"}\n"
-	/* Bans are for clients outside, not for this host or its tasks, and only for published ports. */
+	/* Bans are for clients outside, not for this host or its tasks, and only for published ports (rules_bans.c). */
 	"chain ban {\n"
 	" iifname { \"@M*\", \"lo\" } return\n"
 	" ct direction reply return\n"
@@ -153,8 +153,6 @@ static const char base[] =
 	" type filter hook prerouting priority mangle; policy accept;\n"
 	" ip ttl < 3 jump near\n"
 	" iifname \"@V\" return\n"
-	" ip saddr @banned jump ban\n"
-	" ip saddr @banned_ranges jump ban\n"
 	" iifname \"@M*\" jump from_task\n"
 	" iifname != \"lo\" ct status dnat return\n"
 	/* Answers to connections of this host, whose source port may be a published one. */

@@ -20,7 +20,7 @@ struct steer {
 	char *mark, *name;        /* name: of the tables */
 	struct rules_table table; /* as nft's commands name ours */
 	struct rules now;         /* in force, as far as we know */
-	bool stands, bans_stand;
+	bool stands, bans_stand, has_bans;
 	struct nft_found counted; /* as of the last steer_count */
 };
 
@@ -328,8 +328,10 @@ int steer_commit(struct steer *l, const struct rules_in *in, int vxlan_ifindex, 
 int steer_ban(struct steer *l, const struct bans *b, struct mesh_err *err)
 {
 	struct buf text = { 0 };
+	bool any = b->lists.count;
 	if (l->stands)
-		rules_bans_text(l->table.s, l->six, b, b->all || !l->bans_stand, &text);
+		rules_bans_text(l->table.s, l->six, b, b->all || !l->bans_stand || any != l->has_bans, &text);
+	l->has_bans = any;
 	int rc = text.len ? run(l, buf_str(&text), err) : 0;
 	l->bans_stand = l->stands && !rc;
 	buf_fini(&text);

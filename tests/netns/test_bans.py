@@ -79,8 +79,10 @@ def test_a_ban_holds_on_all_nodes(site: Site) -> None:
         assert site.router.wait_answer(address, PORTS[0]).host == "n1"
         wait_for(lambda: node.drops("banned"), 10, "the drops to be counted")
     assert site.ban("ls").split() == ["ADDRESS", "EXPIRES", CLIENT, "never"]
+    assert "chain bans" in site.nodes[1].nft("list chains")
     site.ban("rm", CLIENT)
     site.becomes("open")
+    assert "chain bans" not in site.nodes[1].nft("list chains")
     assert "is not banned" in site.ban("rm", CLIENT, rc=1)
 
 

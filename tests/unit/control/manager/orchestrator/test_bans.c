@@ -146,6 +146,9 @@ static void sends(const struct world *w, struct desired *node, const char *want)
 	desired_apply(node, delta);
 	rules_bans_text("t", false, &node->bans, node->bans.all, &text);
 	bans_settled(&node->bans, true);
+	char *chain = strstr(buf_str(&text), "add chain");
+	if (chain)
+		*chain = '\0';
 	assert_string_equal(buf_str(&text), want);
 	buf_fini(&text);
 }
