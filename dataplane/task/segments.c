@@ -54,7 +54,7 @@ struct words {
 
 static struct words words_of(const struct segment_member *m)
 {
-	struct words w;
+	struct words w = { 0 };
 	uint8_t name[6];
 	ip_addr_format(&m->ip, w.ip);
 	dp_mac_of(&m->ip, name);

@@ -30,7 +30,7 @@ struct flow {
 	int64_t used_s;
 	TAILQ_ENTRY(flow) link;
 };
-static TAILQ_HEAD(, flow) by_use = TAILQ_HEAD_INITIALIZER(by_use);
+static TAILQ_HEAD(flows, flow) by_use = TAILQ_HEAD_INITIALIZER(by_use);
 static void *by_ends; /* tsearch(3) */
 static size_t flows;
 static char payload[65536];
