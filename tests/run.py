@@ -94,7 +94,7 @@ def run_lane(rings, a, tally):
 
 
 def run_pytest(rings, a, tally):
-    """Runs the rings in one pytest. Without a word two processes share its files, since most tests wait for most of their time."""
+    """Runs the rings in one pytest. Without a word three processes share its files, since most tests wait for most of their time."""
     dirs = [d for d in (os.path.join(ROOT, "tests", ring) for ring in rings) if glob.glob(os.path.join(d, "test_*.py"))]
     cmd = ["/usr/bin/python3", "-m", "pytest", "-q", "-p", "no:cacheprovider", "--tb=short"]
     report = os.path.join(a.build, "report.xml")
@@ -104,7 +104,7 @@ def run_pytest(rings, a, tally):
     elif a.word:
         cmd += ["-k", a.word]
     else:
-        cmd += ["-n", "2", "--dist", "loadfile"]
+        cmd += ["-n", "3", "--dist", "loadfile"]
     if not dirs:
         return
     env = dict(os.environ, MESH_BUILD=os.path.abspath(a.build), PYTHONDONTWRITEBYTECODE="1")
