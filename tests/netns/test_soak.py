@@ -42,15 +42,19 @@ def map_entries(lab, k, name):
     pins = f"/run/mesh/{lab.name}/n{k}/bpf"
     layout = next(m for m in os.listdir(pins) if re.fullmatch(r"maps[\d_]+", m))
     out = lab.run(["bpftool", "-j", "map", "dump", "pinned", f"{pins}/{layout}/{name}"]).stdout
-    return len(json.loads(out))
+    return sum(name != "vips" or e["formatted"]["value"]["service"] != 0 for e in json.loads(out))
 
 
 def count(lab, k):
-    """Counts of everything on node k."""
+    """Counts of everything on node k, except the addresses that tasks have left: it remembers a bounded number of them among the virtual IPs."""
     pid, ruleset = lab.pid(k), json.loads(lab.node_exec(k, "nft", "-j", "list", "ruleset").stdout)["nftables"]
+    left = set()
+    for vips in (o["map"] for o in ruleset if o.get("map", {}).get("name") == "vips"):
+        left |= {address for address, verdict in vips.get("elem", []) if verdict == {"goto": {"target": "gone"}}}
+        vips["elem"] = [e for e in vips.get("elem", []) if e[0] not in left]
     c = {"links": len(json.loads(lab.node_exec(k, "ip", "-j", "link").stdout)),
          "addresses": sum(len(l["addr_info"]) for l in json.loads(lab.node_exec(k, "ip", "-j", "addr").stdout)),
-         "routes": len(json.loads(lab.node_exec(k, "ip", "-j", "route").stdout)),
+         "routes": sum(r["dst"] not in left for r in json.loads(lab.node_exec(k, "ip", "-j", "route").stdout)),
          "rules": len(json.loads(lab.node_exec(k, "ip", "-j", "rule").stdout)),
          "nft": len(ruleset),
          "tasks": len([d for d in os.listdir(lab.state(k) + "/tasks")]) if os.path.isdir(lab.state(k) + "/tasks") else 0,

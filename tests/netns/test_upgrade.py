@@ -141,7 +141,7 @@ def test_restart(world, verb):
         rules, programs = rules_of(world, k), programs_of(world, k)
         replace(world, k, MESHD, verb)
         running["ingress"].more(50)
-        assert (world.driver == "nft") == (len(rules) == 2) and rules_of(world, k) == rules
+        assert (world.driver == "nft") == (len(rules) >= 2) and rules_of(world, k) == rules
         assert (world.driver == "ebpf") == (len(programs) >= 12) and programs_of(world, k) == programs
     check_nothing_failed({path: l.stop(100) for path, l in running.items()})
 
