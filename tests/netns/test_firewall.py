@@ -146,8 +146,14 @@ def test_docker_user_without_dockerd(site: Site) -> None:
     site.wait_unasked()
     site.iptables("nft", "-N DOCKER-USER", "-N f2b-web", "-A f2b-web -j RETURN", "-I DOCKER-USER -i eth0 -j f2b-web", "-I f2b-web -s BAD -j REJECT")
     site.wait_banned()
-    with pytest.raises(ConnectionRefusedError):
-        site.client.ask(NODE[4], FAR, source=BAD[4])
+
+    def is_refused() -> bool:
+        with contextlib.suppress(ConnectionRefusedError):
+            site.client.ask(NODE[4], FAR, source=BAD[4])
+            return False
+        return True
+
+    wait_for(is_refused, 15, "a refusal, whose rate the kernel limits")
     site.iptables("nft", "-F DOCKER-USER")
     wait_for(lambda: site.node.run("iptables-nft", "-S", "FORWARD").stdout == "-P FORWARD ACCEPT\n", 10, "our jump to go")
     site.wait_unasked()

@@ -171,8 +171,9 @@ def test_soak(lab):
     # Restart all daemons, so that both counts are those of a restarted daemon.
     for k in lab.nodes:
         lab.verb("kill", k)
+        earlier = lab.log(k).count("taken over from before")
         lab.verb("start", k)
-        wait_for(lambda: "taken over from before" in lab.log(k), 30, f"n{k} to have taken over")
+        wait_for(lambda: lab.log(k).count("taken over from before") > earlier, 30, f"n{k} to have taken over")
     lab.wait_nodes()
     chaos = Chaos(lab, rnd)
     lab.meshctl(1, "service", "scale", "-d", "base=4")
