@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/model/move.h"
+
+#include "base/mem.h"
+
+static const char *const state_texts[] = {
+	"copying", "paused", "stopping", "finishing", "starting", "done", "cancelled"
+};
+_Static_assert(ARRAY_SIZE(state_texts) == MD_MOVE_STATE_MAX, "one text a state");
+const struct sch_enum md_move_state_names = { state_texts, ARRAY_SIZE(state_texts) };
+
+#define T struct md_move
+static const struct sch_field md_move_fields[] = {
+	SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+	SF(2, STRS, "Volumes", volumes, SCH_ALWAYS | SCH_SINCE(MD_MOVES_LEVEL)),
+	SF(3, ID, "From", from, 0),
+	SF(4, ID, "To", to, 0),
+	SF(5, BOOL, "Drain", drain, SCH_ALWAYS),
+	SF_ENUM(6, "State", state, &md_move_state_names, SCH_ALWAYS),
+	SF(7, TIME, "Since", since, 0),
+	SF(8, U32, "Pass", pass, SCH_ALWAYS),
+	SF(9, BOOL, "PassEnded", passed, SCH_ALWAYS),
+	SF(10, U64, "TotalBytes", total_bytes, SCH_ALWAYS),
+	SF(11, U64, "DoneBytes", done_bytes, SCH_ALWAYS),
+	SF(12, U64, "SentBytes", sent_bytes, SCH_ALWAYS),
+	SF(13, STR, "Waits", waits, 0),
+	SF(14, STR, "Error", error, 0),
+	SF(15, U32, "Failures", failures, SCH_ALWAYS),
+	SF(16, I64, "AwayNanoseconds", away_ns, 0),
+	SF(17, U32, "rounds", rounds, SCH_INTERNAL),
+	SF(18, U64, "sent_before", sent_before, SCH_INTERNAL),
+	SF(19, U32, "stops", stops, SCH_INTERNAL),
+	SF(20, I64, "stopped_at", stopped_at, SCH_INTERNAL),
+	SF(21, I64, "retry_at", retry_at, SCH_INTERNAL),
+};
+SCHEMA(md_move_schema, md_move, md_move_fields);
+#undef T
+#define T struct wire_move
+static const struct sch_field wire_move_fields[] = {
+	SF(1, ID, "id", id, 0),      SF(2, STRS, "volumes", volumes, 0),    SF(3, ID, "from", from, 0),
+	SF(4, ID, "to", to, 0),      SF(5, STR, "from_addr", from_addr, 0), SF(6, STR, "to_addr", to_addr, 0),
+	SF(7, U32, "pass", pass, 0), SF(8, BOOL, "last", last, 0),
+};
+SCHEMA(wire_move_schema, wire_move, wire_move_fields);
+#undef T
+#define T struct wire_moves
+static const struct sch_field wire_moves_fields[] = {
+	SF_LIST(1, "moves", moves, &wire_move_schema, 0),
+	SF(2, STRS, "kept", kept, 0),
+	SF(3, STRS, "old", old, 0),
+};
+SCHEMA(wire_moves_schema, wire_moves, wire_moves_fields);
+#undef T
+#define T struct wire_moved
+static const struct sch_field wire_moved_fields[] = {
+	SF(1, ID, "id", id, 0),
+	SF(2, U32, "pass", pass, 0),
+	SF(3, BOOL, "done", done, 0),
+	SF(4, U64, "total_bytes", total_bytes, 0),
+	SF(5, U64, "done_bytes", done_bytes, 0),
+	SF(6, U64, "sent_bytes", sent_bytes, 0),
+	SF(7, STR, "error", error, 0),
+};
+SCHEMA(wire_moved_schema, wire_moved, wire_moved_fields);
+#undef T
