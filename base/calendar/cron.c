@@ -10,7 +10,7 @@
 
 #define HOUR 3600
 #define DAY (24 * HOUR)
-#define LONGEST (10 * INT64_C(366) * DAY) /* 29 February comes every eight years at least */
+#define LONGEST (41 * INT64_C(366) * DAY) /* 29 February is a Sunday every forty years at least */
 #define ALL_HOURS 0xffffff
 
 /* ---- reading ---------------------------------------------------------------------------------- */
@@ -106,9 +106,10 @@ static int read_field(const struct field *f, const char *text, uint64_t *bits, s
 	}
 }
 
+/* As in crontab(5), only the first character counts, so a step over all days is one too. */
 static bool is_any(const char *s)
 {
-	return streq(s, "*") || streq(s, "?");
+	return *s == '*' || *s == '?';
 }
 
 /* Has any of the months such a day? */

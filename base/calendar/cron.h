@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   the times of a cron expression: minute, hour, day of the month, month, day of the week.
- *         A day must match both day fields; if neither is "*", one of them is enough.
+ *         A day must match both day fields; if neither begins with "*", one of them is enough.
  * Units:  seconds since 1970.
  * Pure:   no state.
  * Errors: MESH_E_INVALID; err says what is wrong and what to write.
