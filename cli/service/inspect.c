@@ -75,8 +75,13 @@ static void print_mode(const json_t *s)
 	}
 	CLEAN_FREE char *next = local_time_of(js(s, "JobStatus.NextExecution"));
 	CLEAN_FREE char *last = local_time_of(js(s, "JobStatus.LastExecution"));
-	if (*next)
-		printf(" Last Run:\t%s\n Next Run:\t%s\n", *last ? last : "none", next);
+	CLEAN_FREE char *missed = local_time_of(js(s, "JobStatus.LastMissed"));
+	const char *error = js(s, "JobStatus.Error");
+	if (*next || *error)
+		printf(" Last Run:\t%s\n Next Run:\t%s%s\n", *last ? last : "none", *next ? next : "none: ", error);
+	if (*missed)
+		printf(" Missed Runs:\t%lld, the last at %s: %s\n", (long long)ji(s, "JobStatus.Missed"), missed,
+		       js(s, "JobStatus.MissedReason"));
 	if (*js(s, "UpdateStatus.State")) {
 		CLEAN_FREE char *started = age_of(js(s, "UpdateStatus.StartedAt"));
 		CLEAN_FREE char *done = age_of(js(s, "UpdateStatus.CompletedAt"));

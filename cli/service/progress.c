@@ -471,6 +471,8 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 		failing_since = 0;
 		if (waits_for_its_time(w)) {
 			CLEAN_FREE char *next = local_time_of(js(w->service, "JobStatus.NextExecution"));
+			if (*js(w->service, "JobStatus.Error"))
+				return mesh_fail(err, MESH_E_RUNTIME, "%s", js(w->service, "JobStatus.Error"));
 			if (!*next)
 				continue; /* the leader has not counted it yet */
 			if (!w->screen.quiet)

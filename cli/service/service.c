@@ -40,8 +40,12 @@ static char *replicas_of(const json_t *s)
 		long long total = jo(s, "Spec.Mode.ReplicatedJob") ? ji(s, "Spec.Mode.ReplicatedJob.TotalCompletions")
 		                                                   : desired + complete;
 		CLEAN_FREE char *next = local_time_of(js(s, "JobStatus.NextExecution"));
-		return xasprintf("%lld/%lld (%lld/%lld completed)%s%s", running, desired, complete, total,
-		                 *next ? ", next " : "", next);
+		const char *before = *next ? ", next " : jo(s, "JobStatus.Error") ? ", no next time" : "";
+		CLEAN_FREE char *missed = xasprintf(", %lld missed", (long long)ji(s, "JobStatus.Missed"));
+		/* RFC 3339 in UTC sorts by time. A later run ends the note. */
+		bool lately = strcmp(js(s, "JobStatus.LastMissed"), js(s, "JobStatus.LastExecution")) > 0;
+		return xasprintf("%lld/%lld (%lld/%lld completed)%s%s%s", running, desired, complete, total,
+		                 lately ? missed : "", before, next);
 	}
 	if (jo(s, "Autoscale"))
 		return xasprintf("%lld/%lld (%lld-%lld)", running, desired, (long long)ji(s, "Autoscale.Min"),

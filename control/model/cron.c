@@ -72,6 +72,9 @@ void md_job_renew(struct md_service *s, uint64_t iteration, int64_t now, bool as
 		j->last_execution = now;
 	if (!c.timed) {
 		free(TAKE(j->schedule));
-		j->next_execution = j->counted = 0;
+		free(TAKE(j->missed_reason));
+		free(TAKE(j->error));
+		j->next_execution = j->counted = j->last_missed = 0;
+		j->missed = 0;
 	}
 }

@@ -596,6 +596,10 @@ FIELDS(md_job_status){
 	SF(4, U8, "clock", clock, SCH_INTERNAL | SCH_SINCE(3)),
 	SF(5, STR, "schedule", schedule, SCH_INTERNAL | SCH_SINCE(3)),
 	SF(6, I64, "counted", counted, SCH_INTERNAL | SCH_SINCE(3)),
+	SF(7, U64, "Missed", missed, SCH_SINCE(6)),
+	SF(8, TIME, "LastMissed", last_missed, SCH_SINCE(6)),
+	SF(9, STR, "MissedReason", missed_reason, SCH_SINCE(6)),
+	SF(10, STR, "Error", error, SCH_SINCE(6)),
 };
 LOCAL_SCHEMA(md_job_status);
 #undef T

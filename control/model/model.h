@@ -460,6 +460,10 @@ struct md_job_status {
 	uint8_t clock;   /* enum md_job_clock */
 	char *schedule;  /* internal: the labels from which next_execution was counted ... */
 	int64_t counted; /* internal: ... and when */
+	uint64_t missed; /* how many of its times got no run */
+	int64_t last_missed;
+	char *missed_reason;
+	char *error; /* why it has no next time */
 };
 /* internal: of a service with the label mesh.autoscale, whose number of tasks the leader decides. */
 struct md_scale {

@@ -14,6 +14,7 @@ static struct {
 	const char *cron, *zone, *overlap, *now;
 	uint64_t total;
 	bool global;
+	struct md_restart_policy restart;
 } shape;
 
 static void timed(struct md_service_spec *s)
@@ -26,7 +27,9 @@ static void timed(struct md_service_spec *s)
 		s->mode.replicated_job->total_completions = (struct opt_u64){ true, shape.total ? shape.total : 1 };
 	}
 	s->task.restart = XNEW(struct md_restart_policy);
-	s->task.restart->condition = MD_RESTART_NONE;
+	*s->task.restart = shape.restart;
+	if (!shape.restart.condition)
+		s->task.restart->condition = MD_RESTART_NONE;
 	smap_set(&s->labels, MD_LABEL_CRON, shape.cron);
 	if (shape.zone)
 		smap_set(&s->labels, "mesh.cron.zone", shape.zone);
@@ -51,12 +54,18 @@ static int64_t at(const char *text)
 	return ns;
 }
 
+static void set_level(struct world *w, unsigned level)
+{
+	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = level);
+}
+
 /* A cluster of three nodes at this time, with the job of shape. */
 static void begin(struct world *w, const char *time)
 {
 	world_open(w, 1);
 	w->now = at(time);
 	brain_zones(w->b, berlin);
+	set_level(w, MD_JOB_MISSED_LEVEL);
 	world_add_node(w, "n1");
 	world_add_node(w, "n2");
 	world_add_service(w, "job", 0, timed);
@@ -105,6 +114,13 @@ static void go_to(struct world *w, const char *time)
 
 #define assert_next(w, text) assert_int_equal(status(w)->next_execution, at(text))
 
+#define assert_missed(w, n, last, reason)                                                                              \
+	do {                                                                                                           \
+		assert_int_equal(status(w)->missed, n);                                                                \
+		assert_int_equal(status(w)->last_missed, at(last));                                                    \
+		assert_non_null(strstr(status(w)->missed_reason, reason));                                             \
+	} while (0)
+
 static void runs_at_its_time(void **state)
 {
 	struct world w;
@@ -145,11 +161,13 @@ static void overlaps(void **state)
 	end_run(&w, MD_TASK_COMPLETE);
 	assert_int_equal(running(&w), 0);
 	assert_next(&w, "2026-12-20T16:00:00Z");
+	assert_missed(&w, 2, "2026-12-20T15:00:00Z", "previous run");
 	world_close(&w);
 
 	shape.overlap = "queue";
 	begin(&w, "2026-12-20T12:30:00Z");
 	go_to(&w, "2026-12-20T15:30:00Z");
+	assert_missed(&w, 1, "2026-12-20T14:00:00Z", "previous run");
 	assert_int_equal(status(&w)->iteration.index, 1);
 	end_run(&w, MD_TASK_COMPLETE); /* one run makes up for both */
 	assert_int_equal(status(&w)->iteration.index, 2);
@@ -178,6 +196,7 @@ static void overlaps(void **state)
 	assert_int_equal(running(&w), 1);
 	assert_int_equal(status(&w)->iteration.index, 2);
 	assert_int_equal(history(&w), 2);
+	assert_int_equal(status(&w)->missed, 0);
 	world_close(&w);
 }
 
@@ -288,6 +307,96 @@ static void managers_away(void **state)
 	assert_int_equal(status(&w)->iteration.index, 1);
 	end_run(&w, MD_TASK_COMPLETE);
 	assert_next(&w, "2026-12-21T12:10:00Z");
+	assert_missed(&w, 143, "2026-12-21T11:50:00Z", "no leader");
+	world_close(&w);
+}
+
+/* How many tasks start in the next half hour, if each fails. */
+static unsigned failing_starts(struct world *w, bool leaders_change)
+{
+	unsigned starts = 0;
+	for (int i = 0; i < 180; i++) {
+		world_run_for(w, 10 * NS_PER_SEC);
+		starts += (unsigned)running(w);
+		end_run(w, MD_TASK_FAILED);
+		if (leaders_change)
+			new_leader(w);
+	}
+	return starts;
+}
+
+static void a_run_that_fails_ends(void **state)
+{
+	static const struct {
+		struct md_restart_policy restart;
+		bool global;
+		unsigned starts;
+	} cases[] = {
+		{ { .condition = MD_RESTART_ON_FAILURE }, false, 4 },
+		{ { .condition = MD_RESTART_ON_FAILURE }, true, 12 },
+		{ { .condition = MD_RESTART_ON_FAILURE, .window = { true, NS_PER_SEC } }, false, 4 },
+		{ { .condition = MD_RESTART_ON_FAILURE, .max_attempts = { true, 1 } }, false, 2 },
+		{ { .condition = MD_RESTART_ON_FAILURE, .max_attempts = { true, 9 } }, false, 10 },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		struct world w;
+		memset(&shape, 0, sizeof(shape));
+		shape.cron = "0 * * * *";
+		shape.restart = cases[i].restart;
+		shape.global = cases[i].global;
+		begin(&w, "2026-12-20T12:59:00Z");
+		assert_int_equal(failing_starts(&w, false), cases[i].starts);
+		go_to(&w, "2026-12-20T13:59:00Z");
+		assert_int_equal(failing_starts(&w, true), cases[i].starts);
+		assert_int_equal(status(&w)->iteration.index, 2);
+		assert_int_equal(status(&w)->missed, 0);
+		world_close(&w);
+	}
+}
+
+static void the_leader_lacks_the_zone(void **state)
+{
+	struct world w;
+	(void)state;
+	memset(&shape, 0, sizeof(shape));
+	shape.cron = "0 3 * * *";
+	shape.zone = "Europe/Berlin";
+	begin(&w, "2026-12-20T12:00:00Z");
+	world_new_leader(&w);
+	go_to(&w, "2026-12-21T02:00:00Z");
+	assert_int_equal(running(&w), 1);
+	assert_int_equal(status(&w)->next_execution, 0);
+	assert_non_null(strstr(status(&w)->error, "Europe/Berlin"));
+	end_run(&w, MD_TASK_COMPLETE);
+	size_t commits = w.commits;
+	go_to(&w, "2026-12-23T12:00:00Z");
+	assert_int_equal(w.commits, commits);
+	brain_zones(w.b, berlin);
+	world_run_for(&w, MINUTE);
+	assert_int_equal(status(&w)->iteration.index, 2);
+	assert_null(status(&w)->error);
+	assert_missed(&w, 1, "2026-12-22T02:00:00Z", "time zone");
+	assert_next(&w, "2026-12-24T02:00:00Z");
+	world_close(&w);
+}
+
+/* Managers of an earlier release are left a next time, and no field that they would lose. */
+static void earlier_managers(void **state)
+{
+	struct world w;
+	(void)state;
+	memset(&shape, 0, sizeof(shape));
+	shape.cron = "0 * * * *";
+	shape.zone = "Europe/Berlin";
+	begin(&w, "2026-12-20T12:30:00Z");
+	set_level(&w, MD_JOB_MISSED_LEVEL - 1);
+	go_to(&w, "2026-12-20T15:30:00Z");
+	world_new_leader(&w);
+	go_to(&w, "2026-12-20T16:30:00Z");
+	assert_int_equal(status(&w)->missed, 0);
+	assert_null(status(&w)->error);
+	assert_next(&w, "2026-12-20T16:00:00Z");
 	world_close(&w);
 }
 
@@ -330,9 +439,16 @@ static void at_random(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(runs_at_its_time), cmocka_unit_test(overlaps),    cmocka_unit_test(changes_wait),
-		cmocka_unit_test(leaders_change),   cmocka_unit_test(clocks_jump), cmocka_unit_test(managers_away),
+		cmocka_unit_test(runs_at_its_time),
+		cmocka_unit_test(overlaps),
+		cmocka_unit_test(changes_wait),
+		cmocka_unit_test(leaders_change),
+		cmocka_unit_test(clocks_jump),
+		cmocka_unit_test(managers_away),
 		cmocka_unit_test(at_random),
+		cmocka_unit_test(a_run_that_fails_ends),
+		cmocka_unit_test(the_leader_lacks_the_zone),
+		cmocka_unit_test(earlier_managers),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

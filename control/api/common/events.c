@@ -392,6 +392,29 @@ static void on_filling(struct api *a, const struct md_network *old, const struct
 	smap_clear(&attrs);
 }
 
+/* missed: times of a job by the clock have passed without a run. unscheduled: it has no next time. */
+static void on_job(struct api *a, const struct md_service *old, const struct md_service *s)
+{
+	const struct md_job_status *was = old->job_status, *is = s->job_status;
+	char text[CLOCK_TEXT_MAX];
+	struct str_map attrs = { 0 };
+	if (!was || !is)
+		return;
+	smap_set(&attrs, "name", s->spec.name);
+	if (is->error && !was->error) {
+		smap_set(&attrs, "reason", is->error);
+		api_event(a, "swarm", "service", "unscheduled", s->meta.id, &attrs);
+	}
+	if (is->missed > was->missed) {
+		smap_set(&attrs, "reason", is->missed_reason);
+		smap_set(&attrs, "time", clock_format(is->last_missed, text));
+		snprintf(text, sizeof(text), "%llu", (unsigned long long)(is->missed - was->missed));
+		smap_set(&attrs, "count", text);
+		api_event(a, "swarm", "service", "missed", s->meta.id, &attrs);
+	}
+	smap_clear(&attrs);
+}
+
 static const char *name_of(enum store_kind k, const void *o)
 {
 	switch (k) {
@@ -437,6 +460,8 @@ void api_on_store_event(void *api, const struct store_event *ev)
 		on_waiting(api, ev->old, ev->new);
 	if (ev->object == STORE_NETWORK)
 		on_filling(api, ev->old, ev->new);
+	if (ev->object == STORE_SERVICE && ev->kind == STORE_UPDATED)
+		on_job(api, ev->old, ev->new);
 	if (ev->object == STORE_CLUSTER || ev->object == STORE_TASK || ev->object == STORE_BANS)
 		return;
 	struct str_map attrs = { 0 };

@@ -50,17 +50,26 @@ static struct bslot *bslot_of(struct look *l, const struct slot *s)
 	return m;
 }
 
+/* A job by the clock always has a limit, or a run that fails would take all of its later times. */
+uint64_t restart_attempts(const struct md_task *t)
+{
+	const struct md_restart_policy *p = t->spec.restart;
+	if (p && p->max_attempts.set && p->max_attempts.v)
+		return p->max_attempts.v;
+	return t->job_iteration && smap_get(&t->service_labels, MD_LABEL_CRON) ? MD_CRON_RESTARTS : 0;
+}
+
 void restart_note(struct look *l, const struct slot *s, const struct md_task *replaced)
 {
-	const struct md_restart_policy *p = replaced->spec.restart;
-	if (!p || !p->max_attempts.set || !p->max_attempts.v)
+	uint64_t attempts = restart_attempts(replaced);
+	if (!attempts)
 		return;
 	struct bslot *m = bslot_of(l, s);
 	struct brestart r = { hash64(replaced->meta.id, MESH_ID_LEN), l->b->now };
 	for (size_t i = 0; i < m->restarts.len; i++)
 		if (m->restarts.data[i].replaced == r.replaced)
 			return; /* recorded already, by a step that was refused */
-	if (m->restarts.len > 2 * p->max_attempts.v && m->restarts.len > 64)
+	if (m->restarts.len > 2 * attempts && m->restarts.len > 64)
 		vec_remove(&m->restarts, 0);
 	vec_push(&m->restarts, r);
 }
@@ -72,15 +81,17 @@ bool restart_allowed(struct look *l, const struct slot *s)
 	int condition = p ? p->condition : MD_RESTART_ANY;
 	if (condition == MD_RESTART_NONE || (condition == MD_RESTART_ON_FAILURE && t->status.state == MD_TASK_COMPLETE))
 		return false;
-	if (!p || !p->max_attempts.set || !p->max_attempts.v)
+	uint64_t attempts = restart_attempts(t);
+	if (!attempts)
 		return true;
 	const struct bslot *m = bslot_of(l, s);
-	int64_t window = p->window.set && p->window.v > 0 ? p->window.v : INT64_MAX, ended = brain_task_ended_at(t);
+	bool windowed = p && p->max_attempts.v && p->window.set && p->window.v > 0;
+	int64_t window = windowed ? p->window.v : INT64_MAX, ended = brain_task_ended_at(t);
 	uint64_t count = 0;
 	/* A restart long after the task's end was timed by a clock that was ahead. */
 	for (size_t i = 0; i < m->restarts.len; i++)
 		count += llabs(ended - m->restarts.data[i].when) < window;
-	return count < p->max_attempts.v;
+	return count < attempts;
 }
 
 static int64_t delay_of(const struct md_task *t)

@@ -395,6 +395,10 @@ static void reap_slot(struct look *l, struct slot *s, size_t keep)
 	size_t have = 0;
 	for (size_t i = 0; i < s->n; i++)
 		have += !s->v[i].deleted;
+	/* A new leader counts a job's attempts in the history. */
+	uint64_t attempts = s->last && s->last->t->job_iteration ? restart_attempts(s->last->t) : 0;
+	if (attempts && attempts >= keep)
+		keep = attempts < have ? (size_t)attempts + 1 : have;
 	for (size_t i = 0; i < s->n && have > keep; i++) {
 		struct view *v = &s->v[i];
 		/* The newest task stays: the restart policy depends on how it ended. */

@@ -85,6 +85,8 @@ void wake_at(struct look *l, int64_t when);
 bool ended_by_itself(const struct md_task *t);
 /* May the slot's last task, which ended by itself, be restarted? */
 bool restart_allowed(struct look *l, const struct slot *s);
+/* How many restarts the task's slot gets; 0: any number. */
+uint64_t restart_attempts(const struct md_task *t);
 void restart_note(struct look *l, const struct slot *s, const struct md_task *replaced);
 /* When the restart delay of a task with the desired state READY is over. */
 int64_t restart_time(const struct look *l, const struct slot *s, const struct view *v);

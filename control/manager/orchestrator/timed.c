@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Jobs that run by the clock. A run and the time of the next one are stored together. So each time counts once,
- * whoever leads, and times that passed without a leader make one run.
+ * whoever leads, and times that passed without a leader make one run. Times without a run are counted as missed.
  */
 #include "control/manager/orchestrator/slots.h"
 
@@ -13,20 +13,51 @@
 /* The same for a job of every hour, which would miss its runs until the clock has caught up. */
 #define CLOCK_WRONG_HOURLY (300 * NS_PER_SEC)
 #define EVERY_HOUR 0xffffff
+#define PASSED_MAX 2000 /* times that one step counts, since a wrong clock can pass years */
 
-/* NEVER: the time zone cannot be read. */
-static int64_t next_time(const struct look *l, const struct md_cron *c)
+/* The times of a schedule that have come and are not dealt with. */
+struct passed {
+	uint64_t n;
+	int64_t last, before_last;
+	int64_t next; /* the first one that has not come; NEVER: the time zone cannot be read */
+};
+
+static struct zone *zone_of(const struct look *l, const struct md_cron *c, struct mesh_err *err)
 {
 	struct zone *z = NULL;
 	if (streq(c->zone, "UTC"))
-		z = zone_of_rule("UTC0");
-	else if (l->b->load_zone && l->b->load_zone(c->zone, &z, NULL))
-		return NEVER;
-	if (!z)
-		return NEVER;
-	int64_t at = cron_next(&c->at, z, l->b->now / NS_PER_SEC);
-	zone_free(z);
+		return zone_of_rule("UTC0");
+	if (!l->b->load_zone)
+		(void)mesh_fail(err, MESH_E_INVALID, "time zone '%s' is unknown", c->zone);
+	else if (l->b->load_zone(c->zone, &z, err))
+		return NULL;
+	return z;
+}
+
+static int64_t time_after(const struct md_cron *c, const struct zone *z, int64_t after)
+{
+	int64_t at = z ? cron_next(&c->at, z, after / NS_PER_SEC) : INT64_MAX;
 	return at < NEVER / NS_PER_SEC ? at * NS_PER_SEC : NEVER;
+}
+
+/* fresh: the schedule begins now. Without a zone, only the stored time can have come. */
+static struct passed passed_times(const struct look *l, const struct md_cron *c, bool fresh, struct mesh_err *err)
+{
+	const struct md_job_status *j = l->svc->job_status;
+	int64_t now = l->b->now;
+	struct passed p = { .next = fresh ? 0 : j->next_execution };
+	if (p.next > now)
+		return p;
+	struct zone *z = zone_of(l, c, err);
+	if (!p.next)
+		p.next = time_after(c, z, fresh ? now : j->counted);
+	while (p.next <= now) {
+		p.before_last = p.last;
+		p.last = p.next;
+		p.next = time_after(c, z, ++p.n < PASSED_MAX ? p.last : now);
+	}
+	zone_free(z);
+	return p;
 }
 
 static char *schedule_text(const struct look *l, const struct md_cron *c)
@@ -42,34 +73,51 @@ static void start_run(struct look *l, struct md_job_status *j)
 	brain_dirty(l->b, l->m->id); /* the next step creates its tasks */
 }
 
+/* skips: the last of the times gets no run either. */
+static void note_missed(struct md_job_status *j, const struct passed *p, bool busy, bool skips)
+{
+	if (p->n <= !skips)
+		return;
+	j->missed += p->n - !skips;
+	j->last_missed = skips ? p->last : p->before_last;
+	str_set(&j->missed_reason, busy       ? "the previous run had not ended"
+	                           : j->error ? "the leader could not read the time zone"
+	                                      : "there was no leader, or its clock jumped");
+}
+
 void timed_decide(struct look *l, const struct md_cron *c, bool busy)
 {
 	const struct md_job_status *j = l->svc->job_status;
 	CLEAN_FREE char *schedule = schedule_text(l, c);
+	struct mesh_err err = { 0 };
 	int64_t now = l->b->now;
 	int64_t wrong = c->at.hours == EVERY_HOUR ? CLOCK_WRONG_HOURLY : CLOCK_WRONG;
 	bool fresh = !streq(j->schedule, schedule) || j->counted - wrong > now;
-	bool due = !fresh && now >= j->next_execution;
 	bool ended = !busy && j->clock == MD_JOB_RUNS; /* nodes that come later wait for the next run */
-	if (due && busy && c->overlap == MD_OVERLAP_QUEUE)
+	bool tells = store_level(l->b->s) >= MD_JOB_MISSED_LEVEL;
+	struct passed p = passed_times(l, c, fresh, &err);
+	bool stuck = p.next == NEVER, queued = p.n && busy && c->overlap == MD_OVERLAP_QUEUE;
+	wake_at(l, stuck ? now + NO_ZONE_RETRY : p.next);
+	if (stuck && !tells)
+		return; /* earlier releases would take a missing next time for one that has come */
+	if (queued && (p.n == 1 || !tells))
 		return; /* the end of the last run leads here again */
-	int64_t next = fresh || due ? next_time(l, c) : j->next_execution;
-	if (next == NEVER) {
-		wake_at(l, now + NO_ZONE_RETRY);
+	if (!fresh && !p.n && !ended && stuck == (j->error != NULL))
 		return;
-	}
-	wake_at(l, next);
-	if (!fresh && !due && !ended)
-		return;
-	struct md_service *e = brain_edit_service(l->b, l->svc->meta.id);
-	l->svc = e;
+	struct md_service *svc = brain_edit_service(l->b, l->svc->meta.id);
+	struct md_job_status *e = svc->job_status;
+	bool skips = busy && c->overlap == MD_OVERLAP_SKIP;
+	l->svc = svc;
 	if (ended)
-		e->job_status->clock = MD_JOB_RESTS;
-	if (fresh || due) {
-		str_set(&e->job_status->schedule, schedule);
-		e->job_status->next_execution = next;
-		e->job_status->counted = now;
-	}
-	if (due && (!busy || c->overlap == MD_OVERLAP_REPLACE))
-		start_run(l, e->job_status);
+		e->clock = MD_JOB_RESTS;
+	if (tells)
+		note_missed(e, &p, busy && c->overlap != MD_OVERLAP_REPLACE, skips);
+	free(e->error);
+	e->error = stuck ? xasprintf("the leader cannot compute the next run: %s", err.msg) : NULL;
+	str_set(&e->schedule, schedule);
+	e->next_execution = queued ? p.last : stuck ? 0 : p.next;
+	if (fresh || p.n)
+		e->counted = stuck && p.n ? p.last : now;
+	if (p.n && !skips && !queued)
+		start_run(l, e);
 }
