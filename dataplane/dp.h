@@ -37,6 +37,7 @@ enum dp_report_kind {
 	DP_EVENTS,      /* events: watched packets; or code and text: watcher number "version" cannot watch here */
 	DP_CALLED,      /* service: has clients and sleeps; said again every second until it serves. From any thread */
 	DP_DEGRADED,    /* text: what does not work and what to do; empty text: whole again */
+	DP_PROBED,      /* node, which the leader misses (dp_node.missed): probed says what is known of it now */
 };
 
 struct dp_host_port {
@@ -69,11 +70,15 @@ struct dp_host {
 	struct dp_paths paths;
 };
 
+enum dp_answer { DP_ANSWER_UNKNOWN, DP_ANSWER_COMES, DP_ANSWER_NONE };
+
 struct dp_report {
 	enum dp_report_kind kind;
 	uint64_t version;
 	task_id task;
 	service_id service;
+	node_id node;
+	enum dp_answer probed;
 	int code; /* 0 or negative */
 	char text[256];
 	bool serves; /* DP_LISTENING: it may take clients: no other task answers on the ports that are silent here */

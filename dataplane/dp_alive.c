@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Probes the nodes that have tasks of services known here, and keeps d->silent (dataplane/alive/liveness.h). */
+/*
+ * Probes the nodes that have tasks of services known here, and keeps d->silent (dataplane/alive/liveness.h). Also probes the
+ * nodes that the leader misses, and reports whether they answer.
+ */
 #include <errno.h>
 #include <net/if.h>
 #include <sys/epoll.h>
@@ -21,7 +24,10 @@ struct peer {
 	struct ip_addr addr;
 	size_t slot;
 	int64_t since; /* older answers are of the slot's last owner */
-	bool used;     /* it has tasks, and is probed */
+	bool used;     /* it is probed */
+	bool missed;   /* by the leader */
+	bool heard;    /* since it is used */
+	enum dp_answer reported;
 	struct liveness l;
 };
 
@@ -45,11 +51,23 @@ static const char *hostname_of(const struct dp *d, const struct peer *p)
 	return n && n->hostname ? n->hostname : p->id.s;
 }
 
-/* Makes d->silent agree with what is known of the peer. */
+static void report(struct dp *d, struct peer *p, bool silent)
+{
+	struct dp_report r = { .kind = DP_PROBED, .node = p->id };
+	if (p->missed && (silent || p->heard))
+		r.probed = silent ? DP_ANSWER_NONE : DP_ANSWER_COMES;
+	if (r.probed == p->reported)
+		return;
+	p->reported = r.probed;
+	d->report(d->arg, &r);
+}
+
+/* Makes d->silent and the last report agree with what is known of the peer. */
 static void publish(struct dp *d, struct peer *p)
 {
 	char addr[IP_ADDR_TEXT_MAX];
 	bool silent = p->l.silent && (p->l.answered || d->alive->expects);
+	report(d, p, silent);
 	if (silent == map_has(&d->silent, p->id.s))
 		return;
 	if (silent) {
@@ -93,7 +111,7 @@ static bool addr_of(const struct dp *d, const node_id *id, struct ip_addr *out)
 	return n && ip_addr_parse(n->addr, out, NULL) == 0 && ip_addr_is_v4(out) != dp_is_underlay6(d);
 }
 
-static void use_node(struct dp *d, const node_id *id, int64_t now)
+static void use_node(struct dp *d, const node_id *id, bool missed, int64_t now)
 {
 	struct dp_alive *a = d->alive;
 	struct peer *p = map_get(&a->peers, id->s);
@@ -104,8 +122,10 @@ static void use_node(struct dp *d, const node_id *id, int64_t now)
 		p->l.phase = (int64_t)(p->slot / GROUP % GROUPS) * LIVENESS_ROUND_NS / GROUPS;
 		map_put(&a->peers, id->s, p);
 	}
-	if (p)
-		p->used = true;
+	if (!p)
+		return;
+	p->used = true;
+	p->missed |= missed;
 }
 
 /* Forgets the nodes that have left or moved. */
@@ -114,7 +134,7 @@ static void drop_gone(struct dp *d)
 	struct ip_addr addr;
 	MAP_FOREACH(&d->alive->peers, e) {
 		struct peer *p = e->value;
-		p->used = false;
+		p->used = p->missed = false;
 		if (addr_of(d, &p->id, &addr) && memcmp(&addr, &p->addr, sizeof(addr)) == 0)
 			continue;
 		liveness_rest(&p->l);
@@ -144,11 +164,17 @@ static void choose_peers(struct dp *d, int64_t now)
 		const struct dp_endpoint *ep = e->value;
 		/* A node whose tasks only start may not have its tables yet. */
 		if (ep->state != DP_STARTING && !ID_EMPTY(ep->service) && !desired_is_here(&d->desired, ep))
-			use_node(d, &ep->node, now);
+			use_node(d, &ep->node, false, now);
+	}
+	MAP_FOREACH(&d->desired.nodes, e) {
+		const struct dp_node *n = e->value;
+		if (n->missed && !ID_EQ(n->id, d->desired.self))
+			use_node(d, &n->id, true, now);
 	}
 	a->expects = all_answer(&d->desired);
 	MAP_FOREACH(&a->peers, e) {
 		struct peer *p = e->value;
+		p->heard &= p->used;
 		if (!p->used)
 			liveness_rest(&p->l);
 		publish(d, p);
@@ -207,9 +233,10 @@ void dp_alive_read(struct dp *d)
 		int64_t rtt = (int64_t)rtt_us * NS_PER_US;
 		if (!p || !p->used || rtt > RTT_MAX_NS || now - rtt < p->since)
 			continue;
-		bool silent = p->l.silent;
+		bool news = p->l.silent || !p->heard;
+		p->heard = true;
 		liveness_heard(&p->l, now, rtt);
-		if (silent)
+		if (news)
 			publish(d, p);
 	}
 	replan(d);

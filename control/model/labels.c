@@ -9,6 +9,7 @@
 #include "control/model/cron.h"
 #include "control/model/pod.h"
 #include "control/model/publish.h"
+#include "control/model/replace.h"
 #include "dataplane/state/state.h"
 
 #define AFFINITY_MAX_S (30 * 24 * 3600)
@@ -318,6 +319,15 @@ static int on_idle(const char *label, const char *value, struct md_labels *t, st
 {
 	return span_into(&t->autoscale.idle, NS_PER_SEC, label, value, err);
 }
+static int on_replace(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+{
+	int64_t ns;
+	(void)t;
+	if (streq(value, "never") || !span_into(&ns, NS_PER_SEC, label, value, NULL))
+		return 0;
+	return mesh_fail(err, MESH_E_INVALID,
+	                 "label %s: '%s' is neither never nor a duration of 1s to 720h, such as 90s", label, value);
+}
 static int on_wake(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
 	static const char *const values[] = { "handshake", "syn", "lookup" };
@@ -360,6 +370,7 @@ static const struct {
 	label_fn parse;
 } known[] = {
 	{ "mesh.strategy", on_strategy },
+	{ MD_LABEL_REPLACE_AFTER, on_replace },
 	{ "mesh.publish.return", on_return },
 	{ "mesh.publish.local", on_local },
 	{ "mesh.publish.sources", on_sources },

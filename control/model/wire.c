@@ -24,6 +24,8 @@ static SCHEMA(wire_task_status_schema, wire_task_status, wire_task_status_fields
 FIELDS(wire_status){
 	SF_LIST(1, "tasks", tasks, &wire_task_status_schema, 0),
 	SF(2, STRS, "called", called, 0),
+	SF(10, STRS, "reached", reached, 0),
+	SF(11, STRS, "unreached", unreached, 0),
 };
 SCHEMA(wire_status_schema, wire_status, wire_status_fields);
 #undef T

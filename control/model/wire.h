@@ -44,6 +44,8 @@ struct wire_task_status {
 struct wire_status {
 	SCH_LIST(struct wire_task_status) tasks;
 	struct str_list called; /* ids of services that have clients at this node and no task */
+	struct str_list reached,
+		unreached; /* ids of nodes that the leader misses: those that answer probes, and those that do not */
 };
 struct wire_ack {
 	uint64_t version;

@@ -23,6 +23,7 @@ static const struct sch_field node_fields[] = {
 	SF(7, U32, "step", step, 0),
 	SF(8, BYTES, "hello_key", hello_key, 0),
 	SF(9, BYTES, "secret", secret, SCH_SECRET),
+	SF(10, BOOL, "missed", missed, 0),
 };
 SCHEMA(dp_node_schema, dp_node, node_fields);
 #undef T

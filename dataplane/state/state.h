@@ -42,6 +42,7 @@ struct dp_node {
 	uint32_t turn, step;    /* of that; step: one more, and 0 for a release that cannot */
 	struct bytes hello_key; /* public, for paths through NAT (dataplane/nat/hello.h) */
 	struct bytes secret;    /* of the hellos with this node; the receiving node derives it from hello_key */
+	bool missed;            /* the leader does not hear it, and wants to know whether it answers probes */
 };
 
 /* The part of VNIs that networks have whose packets are encrypted between nodes. */

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "control/manager/dispatcher/presence.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
@@ -32,10 +33,12 @@ struct gone {
 
 struct session { /* one for every node of the store, connected or not */
 	node_id node;
-	bool connected, closed, fresh;
-	bool bans; /* its release knows them; an earlier one would refuse the whole message */
+	struct presence is;
+	bool fresh;
+	bool probed;        /* the other nodes are asked to probe it */
+	bool stored_absent; /* before the last step */
+	bool bans;          /* its release knows them; an earlier one would refuse the whole message */
 	enum world_node state;
-	int64_t heard_at; /* time of the last message or, after that, of the disconnect; INT64_MAX: never connected */
 	uint64_t version, acked;
 	uint64_t whole;               /* version of the last part of the last whole state */
 	bool parts;                   /* more of it follow */
@@ -75,13 +78,19 @@ struct disp {
 	bool stepping;    /* a transaction is under way */
 	bool wake;        /* disp_step has work although nothing is queued */
 	uint64_t version;
+	struct doubt doubt;
+	bool doubts;
 };
 
 /* ---- helpers ---- */
 
 struct disp_config disp_config_of(int64_t p)
 {
-	return (struct disp_config){ .suspect_ns = p * 3 / 10, .down_ns = p * 7 / 10, .closed_ns = p * 2 };
+	return (struct disp_config){ .suspect_ns = p * 3 / 10,
+		                     .away_ns = p * 7 / 10,
+		                     .closed_ns = p * 2,
+		                     .down_ns = p * MD_DOWN_PERIODS,
+		                     .doubt_ns = p * 12 };
 }
 
 int64_t disp_beat_ns(int64_t p)
@@ -154,7 +163,7 @@ static bool session_sees(const struct disp *d, const struct session *s, const ch
 
 static void touch_session_key(struct session *s, const char *key)
 {
-	if (s->connected && !s->fresh)
+	if (s->is.connected && !s->fresh)
 		map_put(&s->dirty, key, s);
 }
 
@@ -266,9 +275,10 @@ static struct session *session_add(struct disp *d, const struct md_node *n, int6
 {
 	struct session *s = XNEW(struct session);
 	mesh_id_set(s->node.s, n->meta.id);
-	s->closed = true;
-	s->heard_at = now;
-	s->state = n->status.state == MD_NODE_DOWN ? WORLD_NODE_DOWN : WORLD_NODE_UP;
+	s->is = (struct presence){ .closed = !md_node_absent(n), .heard_at = now };
+	if (md_node_absent(n))
+		s->is.stage = n->status.state == MD_NODE_DOWN ? PRESENCE_DOWN : PRESENCE_AWAY;
+	s->state = presence_traffic(&s->is);
 	map_put(&d->sessions, n->meta.id, s);
 	return s;
 }
@@ -279,7 +289,7 @@ static void node_event(struct disp *d, const struct md_node *old, const struct m
 	if (!new)
 		session_free(map_del(&d->sessions, n->meta.id));
 	else if (!session_of(d, n->meta.id))
-		session_add(d, n, INT64_MAX);
+		session_add(d, n, PRESENCE_NEVER);
 	mark(d, 'N', n->meta.id, NULL);
 }
 
@@ -342,8 +352,8 @@ void disp_configure(struct disp *d, const struct disp_config *c, int64_t now)
 	d->config = *c;
 	MAP_FOREACH(&d->sessions, e) {
 		struct session *s = e->value;
-		if (s->connected && s->heard_at != INT64_MAX)
-			s->heard_at = now;
+		if (s->is.connected && s->is.heard_at != PRESENCE_NEVER)
+			s->is.heard_at = now;
 	}
 	d->wake = true;
 }
@@ -417,6 +427,9 @@ static void refresh_item(struct disp *d, const char *key)
 		new = NULL;
 	} else {
 		struct buf b = { 0 };
+		const struct session *s = new->change.node ? session_of(d, new->change.node->id.s) : NULL;
+		if (s)
+			new->change.node->missed = s->probed;
 		sch_encode(&dp_change_schema, &new->change, &b);
 		new->sig = hash64(b.data, b.len);
 		buf_fini(&b);
@@ -490,9 +503,9 @@ static void set_state(struct disp *d, struct session *s, enum world_node state)
 
 static void heard(struct disp *d, struct session *s, int64_t now)
 {
-	s->heard_at = now;
-	if (s->connected)
-		set_state(d, s, WORLD_NODE_UP);
+	d->wake |= s->is.stage != PRESENCE_HEARD;
+	presence_heard(&s->is, now);
+	set_state(d, s, presence_traffic(&s->is));
 }
 
 void disp_connect(struct disp *d, const char *node, const char *addr, const struct md_node_description *desc,
@@ -502,8 +515,7 @@ void disp_connect(struct disp *d, const char *node, const char *addr, const stru
 	if (!s)
 		return;
 	forget_sent(s);
-	s->connected = s->fresh = true;
-	s->closed = false;
+	s->is.connected = s->fresh = true;
 	s->acked = 0;
 	s->bans = desc && desc->level >= MD_BANS_LEVEL;
 	str_set(&s->addr, addr);
@@ -515,19 +527,22 @@ void disp_connect(struct disp *d, const char *node, const char *addr, const stru
 void disp_disconnect(struct disp *d, const char *node, bool closed, int64_t now)
 {
 	struct session *s = session_of(d, node);
-	if (!s || !s->connected)
+	if (!s || !s->is.connected)
 		return;
-	s->connected = false;
-	s->closed = closed;
+	s->is.connected = false;
+	s->is.closed = closed;
 	if (closed)
-		s->heard_at = now;
+		s->is.heard_at = now;
 	forget_sent(s);
 	d->wake = true;
 }
 
 void disp_leave(struct disp *d, const char *node, int64_t now)
 {
-	disp_disconnect(d, node, true, now - d->config.closed_ns);
+	struct session *s = session_of(d, node);
+	if (s && s->is.connected)
+		s->is.left = true;
+	disp_disconnect(d, node, true, now);
 }
 
 void disp_beat(struct disp *d, const char *node, int64_t now)
@@ -565,7 +580,7 @@ static void forget_gone(struct session *s)
 void disp_ack(struct disp *d, const char *node, uint64_t version, int64_t now)
 {
 	struct session *s = session_of(d, node);
-	if (!s || !s->connected)
+	if (!s || !s->is.connected)
 		return;
 	heard(d, s, now);
 	if (version > s->acked && version <= s->version) {
@@ -585,48 +600,115 @@ void disp_status(struct disp *d, const char *node, const struct wire_status *st)
 	}
 }
 
-/* ---- writing to the store ---- */
-
-/* Derives a node's state from its silence. Returns when to check again. */
-static int64_t liveness(struct disp *d, struct session *s, int64_t now)
+static void take_probed(struct disp *d, const node_id *by, const struct str_list *nodes, bool answer, int64_t now)
 {
-	if (s->heard_at == INT64_MAX)
-		return INT64_MAX; /* joined, but never connected: its state stays as created */
-	if (s->closed && !s->connected) {
-		if (now - s->heard_at < d->config.closed_ns)
-			return s->heard_at + d->config.closed_ns;
-		set_state(d, s, WORLD_NODE_DOWN);
-		return INT64_MAX;
+	for (size_t i = 0; i < nodes->n; i++) {
+		struct session *s = session_of(d, nodes->v[i]);
+		if (s && s->probed && !ID_EQ(s->node, *by))
+			d->wake |= presence_probed(&s->is, &d->config, by, answer, now);
 	}
-	int64_t silent = now - s->heard_at;
-	if (silent >= d->config.down_ns) {
-		set_state(d, s, WORLD_NODE_DOWN);
-		return INT64_MAX;
-	}
-	if (silent >= d->config.suspect_ns) {
-		set_state(d, s, WORLD_NODE_SUSPECT);
-		return s->heard_at + d->config.down_ns;
-	}
-	return s->heard_at + d->config.suspect_ns;
 }
 
-static void write_node(struct session *s, struct store_tx *tx)
+void disp_probed(struct disp *d, const char *node, const struct wire_status *st, int64_t now)
+{
+	const struct session *by = session_of(d, node);
+	if (!by)
+		return;
+	take_probed(d, &by->node, &st->reached, true, now);
+	take_probed(d, &by->node, &st->unreached, false, now);
+}
+
+/* ---- writing to the store ---- */
+
+/* Counts the nodes that the leader misses, and decides whether it suspects itself. */
+static struct presence_now survey(struct disp *d, int64_t now)
+{
+	size_t nodes = 0, missed = 0;
+	MAP_FOREACH(&d->sessions, e) {
+		const struct presence *p = &((const struct session *)e->value)->is;
+		if (p->heard_at == PRESENCE_NEVER || p->stage == PRESENCE_DOWN || p->left)
+			continue;
+		nodes++;
+		missed += presence_missed(p, &d->config, now);
+	}
+	enum doubt_state doubt = doubt_step(&d->doubt, &d->config, nodes, missed, now);
+	d->doubts = doubt == DOUBT_LASTS;
+	if (doubt == DOUBT_RELIEVED)
+		MAP_FOREACH(&d->sessions, e) {
+			struct presence *p = &((struct session *)e->value)->is;
+			if (presence_missed(p, &d->config, now))
+				presence_excuse(p, &d->config, now);
+		}
+	return (struct presence_now){ .now = now, .heard = nodes - missed, .doubts = d->doubts, .patience = INT64_MAX };
+}
+
+/* Has the node a wanted task of a service? Lowers patience (nullable) to the shortest mesh.replace.after of them. */
+static bool has_tasks(const struct disp *d, const struct session *s, int64_t *patience)
+{
+	struct store_list l = store_tasks_of_node(d->store, s->node.s);
+	bool any = false;
+	for (size_t i = 0; i < l.n && (patience || !any); i++) {
+		const struct md_task *t = l.v[i];
+		const struct md_service *svc =
+			md_task_wanted(t) ? store_get(d->store, STORE_SERVICE, t->service.s) : NULL;
+		int64_t after = svc && patience ? md_replace_after(&svc->spec.labels) : 0;
+		any |= svc != NULL;
+		if (after && after < *patience)
+			*patience = after;
+	}
+	return any;
+}
+
+/* Derives a node's state from its silence. Returns when to check again. */
+static int64_t liveness(struct disp *d, struct session *s, struct presence_now in)
+{
+	bool probed = presence_missed(&s->is, &d->config, in.now) &&
+	              has_tasks(d, s, s->is.stage < PRESENCE_AWAY ? &in.patience : NULL);
+	if (probed != s->probed)
+		mark(d, 'N', s->node.s, NULL);
+	s->probed = probed;
+	int64_t next = presence_step(&s->is, &d->config, &in);
+	set_state(d, s, presence_traffic(&s->is));
+	return next;
+}
+
+#define NO_HEARTBEAT "no heartbeat"
+
+/* The message of a node's status, for a state. Caller frees. */
+static char *message_of(const struct disp *d, int state)
+{
+	char time[CLOCK_TEXT_MAX];
+	if (state == MD_NODE_DISCONNECTED && d->doubts)
+		return xasprintf(NO_HEARTBEAT
+		                 " from most nodes; the leader suspects its own network, and waits up to %s",
+		                 duration_format(d->config.doubt_ns, time));
+	return xstrdup(state == MD_NODE_DOWN ? "heartbeat failure" : state == MD_NODE_DISCONNECTED ? NO_HEARTBEAT : "");
+}
+
+static void write_node(const struct disp *d, struct session *s, struct store_tx *tx)
 {
 	const struct md_node *n = store_tx_get(tx, STORE_NODE, s->node.s);
 	if (!n)
 		return;
 	s->news_in_flight = true;
-	int want = s->state == WORLD_NODE_DOWN ? MD_NODE_DOWN : MD_NODE_READY;
-	if (s->heard_at == INT64_MAX)
-		want = n->status.state;
+	s->stored_absent = md_node_absent(n);
+	int want = s->is.stage == PRESENCE_DOWN   ? MD_NODE_DOWN
+	           : s->is.stage == PRESENCE_AWAY ? MD_NODE_DISCONNECTED
+	                                          : MD_NODE_READY;
+	if (s->is.heard_at == PRESENCE_NEVER)
+		want = n->status.state; /* joined, but never connected: its state stays as created */
+	/* A message of others, such as why the node was demoted, stays while its state does. */
+	bool ours = n->status.message && !strncmp(n->status.message, NO_HEARTBEAT, strlen(NO_HEARTBEAT));
+	CLEAN_FREE char *message = want != n->status.state || ours ? message_of(d, want) : NULL;
 	/* Fields that managers decide stay; the node's address, state and description are replaced. */
-	bool news = want != n->status.state || (s->addr && !streq(s->addr, n->status.addr)) ||
+	bool news = want != n->status.state || (message && !streq(message, n->status.message)) ||
+	            (s->addr && !streq(s->addr, n->status.addr)) ||
 	            (s->desc && !sch_equal(&md_node_description_schema, s->desc, &n->description));
 	if (!news)
 		return;
 	struct md_node *e = store_tx_edit(tx, STORE_NODE, s->node.s);
-	if (want != e->status.state)
-		str_set(&e->status.message, want == MD_NODE_DOWN ? "heartbeat failure" : "");
+	if (message)
+		str_set(&e->status.message, message);
 	e->status.state = want;
 	if (s->addr)
 		str_set(&e->status.addr, s->addr);
@@ -664,10 +746,10 @@ static bool acknowledged(const struct disp *d, const char *key)
 {
 	MAP_FOREACH(&d->sessions, e) {
 		const struct session *s = e->value;
-		if (s->state == WORLD_NODE_DOWN || s->heard_at == INT64_MAX || !session_sees(d, s, key))
+		if (s->is.stage >= PRESENCE_AWAY || s->is.heard_at == PRESENCE_NEVER || !session_sees(d, s, key))
 			continue;
 		/* Until it has acknowledged a whole state, it may route to what that state does not name. */
-		if (!s->connected || s->fresh || s->acked < s->whole || map_has(&s->dirty, key))
+		if (!s->is.connected || s->fresh || s->acked < s->whole || map_has(&s->dirty, key))
 			return false;
 		const struct sent *t = map_get(&s->sent, key);
 		if (t && s->acked < t->version)
@@ -708,13 +790,14 @@ bool disp_pending(const struct disp *d)
 
 int64_t disp_step(struct disp *d, struct store_tx *tx, int64_t now)
 {
-	int64_t next = INT64_MAX;
 	d->wake = false;
 	d->stepping = true;
+	struct presence_now in = survey(d, now);
+	int64_t next = d->doubts ? d->doubt.until : INT64_MAX;
 	MAP_FOREACH(&d->sessions, e) {
-		int64_t at = liveness(d, e->value, now);
+		int64_t at = liveness(d, e->value, in);
 		next = at < next ? at : next;
-		write_node(e->value, tx);
+		write_node(d, e->value, tx);
 	}
 	d->in_flight = d->statuses.len;
 	for (size_t i = 0; i < d->in_flight; i++)
@@ -735,6 +818,25 @@ int64_t disp_step(struct disp *d, struct store_tx *tx, int64_t now)
 			edit->known = true;
 	}
 	return next;
+}
+
+void disp_each_absent(const struct disp *d, int64_t now,
+                      void (*fn)(void *arg, const char *node, const struct md_absence *a), void *arg)
+{
+	MAP_FOREACH(&d->sessions, e) {
+		const struct session *s = e->value;
+		const struct presence *p = &s->is;
+		if (p->stage >= PRESENCE_AWAY && p->heard_at != PRESENCE_NEVER)
+			fn(arg, s->node.s,
+			   &(struct md_absence){ now - p->heard_at, p->unreached, p->excused, p->left });
+		else if (s->stored_absent)
+			fn(arg, s->node.s, &(struct md_absence){ .excused = true }); /* it has just come back */
+	}
+}
+
+bool disp_doubts(const struct disp *d)
+{
+	return d->doubts;
 }
 
 void disp_settled(struct disp *d, bool applied)
@@ -840,7 +942,7 @@ bool disp_next(struct disp *d, node_id *node, struct wire_assign *out)
 	refresh(d);
 	MAP_FOREACH(&d->sessions, e) {
 		struct session *s = e->value;
-		if (!s->connected || (!s->fresh && !s->dirty.count && !s->dirty_tasks.count))
+		if (!s->is.connected || (!s->fresh && !s->dirty.count && !s->dirty_tasks.count))
 			continue;
 		*out = (struct wire_assign){ .version = ++d->version, .snapshot = s->fresh };
 		if (s->fresh)
@@ -879,6 +981,6 @@ void disp_each_session(const struct disp *d,
 {
 	MAP_FOREACH(&d->sessions, e) {
 		const struct session *s = e->value;
-		fn(arg, s->node.s, s->connected, s->version, s->acked);
+		fn(arg, s->node.s, s->is.connected, s->version, s->acked);
 	}
 }

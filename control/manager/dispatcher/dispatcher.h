@@ -9,20 +9,23 @@
  *          acknowledged that version, the task becomes `drained`, and only then may its agent stop it.
  * Serve:   a task that serves becomes `known` when all live nodes have acknowledged that they send it traffic; only
  *          then does start-first stop the task it replaces.
- * Alive:   after suspect_ns without a message a node's tasks get no new traffic, after down_ns the node is DOWN. If its
- *          connection was closed, the machine still runs: its tasks keep their traffic, and it is DOWN after closed_ns.
+ * Alive:   after suspect_ns without a message a node's tasks get no new traffic, unless other nodes reach it. After away_ns
+ *          it is DISCONNECTED, after down_ns DOWN. If its connection was closed, the machine may still run: its tasks keep
+ *          their traffic, and it is DISCONNECTED after closed_ns. While most nodes are missed, none becomes DOWN, for
+ *          doubt_ns at most. presence.h has the rules.
  * Times:   of a clock that stops while the leader does not run (base/loop_time.h), so that a pause of the leader makes no
  *          node DOWN.
  */
 #pragma once
 
+#include "control/model/replace.h"
 #include "control/model/wire.h"
 #include "control/manager/store/store.h"
 
 struct disp;
 
 struct disp_config {
-	int64_t suspect_ns, down_ns, closed_ns;
+	int64_t suspect_ns, away_ns, closed_ns, down_ns, doubt_ns;
 };
 /* The timeouts for a cluster's heartbeat period. */
 struct disp_config disp_config_of(int64_t heartbeat_period_ns);
@@ -52,6 +55,8 @@ void disp_beat(struct disp *d, const char *node, int64_t now_ns);
 void disp_describe(struct disp *d, const char *node, const struct md_node_description *desc);
 void disp_ack(struct disp *d, const char *node, uint64_t version, int64_t now_ns);
 void disp_status(struct disp *d, const char *node, const struct wire_status *st);
+/* What a node's probes say of the nodes that the leader misses. */
+void disp_probed(struct disp *d, const char *node, const struct wire_status *st, int64_t now_ns);
 
 /* Is there something to write or to send? */
 bool disp_pending(const struct disp *d);
@@ -60,6 +65,11 @@ bool disp_pending(const struct disp *d);
  * INT64_MAX for none. disp_settled must follow before the next step.
  */
 int64_t disp_step(struct disp *d, struct store_tx *tx, int64_t now_ns);
+/* After disp_step, with its time: calls fn for each node that is absent, or that the store still calls so. */
+void disp_each_absent(const struct disp *d, int64_t now_ns,
+                      void (*fn)(void *arg, const char *node, const struct md_absence *a), void *arg);
+/* Does the leader suspect its own network, as of the last step? */
+bool disp_doubts(const struct disp *d);
 /* Whether the last step's transaction was applied; if not, the next step writes it again. */
 void disp_settled(struct disp *d, bool applied);
 

@@ -379,8 +379,10 @@ static int backend_state(const struct md_task *t, enum world_node node_state)
 {
 	if (ID_EMPTY(t->node) || md_task_ended(t) || node_state == WORLD_NODE_DOWN)
 		return -1;
+	if (t->desired_state > MD_TASK_RUNNING && node_state == WORLD_NODE_AWAY)
+		return -1;
 	bool serving = t->status.state == MD_TASK_RUNNING && t->status.traffic == MD_TRAFFIC_SERVING;
-	if (t->desired_state > MD_TASK_RUNNING || (serving && node_state == WORLD_NODE_SUSPECT))
+	if (t->desired_state > MD_TASK_RUNNING || (serving && node_state != WORLD_NODE_UP))
 		return DP_DRAINING;
 	return serving ? DP_SERVING : DP_STARTING;
 }

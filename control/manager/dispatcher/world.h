@@ -17,7 +17,12 @@ const char *world_key_network(const char *key);
 void world_removal(const char *key, struct dp_change *out);
 
 /* The state of a task's node, as the dispatcher sees it. */
-enum world_node { WORLD_NODE_UP, WORLD_NODE_SUSPECT, WORLD_NODE_DOWN };
+enum world_node {
+	WORLD_NODE_UP,
+	WORLD_NODE_SUSPECT, /* its tasks get no new connections */
+	WORLD_NODE_AWAY,    /* those that were replaced also lose their open ones */
+	WORLD_NODE_DOWN,    /* all do */
+};
 
 /*
  * Builds a key's object, as every node that may see it should have it; false when there is none. out must be zeroed.

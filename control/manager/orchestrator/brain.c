@@ -79,7 +79,10 @@ static void on_node(struct brain *b, const char *id, const struct md_node *old, 
 		sched_node_del(b->sched, id);
 		alloc_node_del(b->alloc, id);
 	}
-	b->retry_waiting = b->retry_waiting || node_usable(n);
+	if (!n || !md_node_absent(n))
+		free(map_del(&b->absent, id));
+	/* A task of a pod may wait until the node of the others is down. */
+	b->retry_waiting = b->retry_waiting || node_usable(n) || (n && n->status.state == MD_NODE_DOWN);
 	struct store_list tasks = store_tasks_of_node(b->s, id);
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
@@ -221,6 +224,9 @@ void brain_free(struct brain *b)
 	map_fini(&b->fresh);
 	map_fini(&b->waiting);
 	map_fini(&b->loose);
+	MAP_FOREACH(&b->absent, e)
+		free(e->value);
+	map_fini(&b->absent);
 	map_fini(&b->scaled);
 	map_fini(&b->unallocated);
 	vec_fini(&b->alarms);

@@ -11,6 +11,7 @@
 
 #include "base/calendar/zone.h"
 #include "control/manager/store/store.h"
+#include "control/model/replace.h"
 #include "control/model/wire.h"
 
 struct brain;
@@ -36,6 +37,8 @@ int64_t brain_step(struct brain *b, struct store_tx *tx);
 int64_t brain_load(struct brain *b, const char *node, const struct wire_loads *l, int64_t now);
 /* A node has clients for these sleeping services: the next step, which is due now, wakes them. */
 void brain_called(struct brain *b, const struct str_list *services, int64_t now);
+/* What the dispatcher knows of an absent node; before each step. now: on the clock of brain_step. */
+void brain_absent(struct brain *b, const char *node, const struct md_absence *is, int64_t now);
 /* Addresses of a network in use and in total; false: it has none, or brain_learn has not ended. */
 bool brain_network_usage(const struct brain *b, const char *id, size_t *used, size_t *total);
 /* The last step's transaction was refused: the next one decides about its objects again. */

@@ -204,6 +204,7 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 			break;
 		case WIRE_STATUS:
 			disp_status(mgr->disp, s->node.s, &msg.status);
+			disp_probed(mgr->disp, s->node.s, &msg.status, now);
 			if (msg.status.called.n) {
 				brain_called(mgr->brain, &msg.status.called, clock_wall_ns());
 				manager_kick(mgr);

@@ -181,7 +181,7 @@ static bool must_wait(const struct agent_session *s, const struct md_node *n)
 	agents_host(s, addr);
 	if (n->status.state != MD_NODE_READY || streq(addr, n->status.addr) || ID_EQ(s->node, m->st.node))
 		return false;
-	return clone_of(s, addr) || led_ns < disp_config_of(manager_heartbeat_ns(s->mgr)).down_ns;
+	return clone_of(s, addr) || led_ns < disp_config_of(manager_heartbeat_ns(s->mgr)).away_ns;
 }
 
 void clones_hello(struct agent_session *s, const struct wire_hello *h)

@@ -116,12 +116,36 @@ static void learn(struct manager *mgr)
 	manager_kick(mgr);
 }
 
+struct absences {
+	struct brain *brain;
+	int64_t now; /* by the brain's clock */
+};
+
+static void on_absent(void *arg, const char *node, const struct md_absence *a)
+{
+	const struct absences *to = arg;
+	brain_absent(to->brain, node, a, to->now);
+}
+
+/* The brain counts silences by the dispatcher's clock, so a pause of the leader does not count for it either. */
+static void step_dispatcher(struct manager *mgr, struct store_tx *tx)
+{
+	int64_t now = turns_now();
+	bool doubted = disp_doubts(mgr->disp);
+	mgr->disp_at = disp_step(mgr->disp, tx, now);
+	disp_each_absent(mgr->disp, now, on_absent, &(struct absences){ mgr->brain, store_tx_now(tx) });
+	if (!doubted && disp_doubts(mgr->disp))
+		log_warn("most nodes are silent; this leader suspects its own network and replaces no task for now "
+		         "seconds=%lld",
+		         (long long)(disp_config_of(manager_heartbeat_ns(mgr)).doubt_ns / NS_PER_SEC));
+}
+
 static void decide(struct manager *mgr)
 {
 	struct turn_piece piece;
 	turn_begin(&piece, "decide", NULL);
 	struct store_tx *tx = store_tx_new(mgr->store, clock_wall_ns());
-	mgr->disp_at = disp_step(mgr->disp, tx, turns_now());
+	step_dispatcher(mgr, tx);
 	mgr->brain_at = brain_step(mgr->brain, tx);
 	if (mgr->members_at <= turns_now())
 		members_look(mgr, tx);
@@ -207,8 +231,10 @@ static void on_store(void *arg, const struct store_event *ev)
 		return;
 	const char *hostname = is->description.hostname ? is->description.hostname : "?";
 	if (is->status.state == MD_NODE_DOWN)
-		log_warn("node is down; its tasks are replaced node=%s hostname=%s", is->meta.id, hostname);
-	else if (was->status.state == MD_NODE_DOWN)
+		log_warn("node is down node=%s hostname=%s", is->meta.id, hostname);
+	else if (is->status.state == MD_NODE_DISCONNECTED)
+		log_warn("node is silent; it gets no new tasks node=%s hostname=%s", is->meta.id, hostname);
+	else if (md_node_absent(was))
 		log_info("node is back node=%s hostname=%s", is->meta.id, hostname);
 }
 

@@ -108,6 +108,8 @@ static void on_report(struct network *n, struct dp_report *r)
 		return;
 	switch (r->kind) {
 	case DP_OPENED:
+		if (m->session)
+			session_probed(m->session, NULL, DP_ANSWER_UNKNOWN);
 		on_opened(n);
 		break;
 	case DP_APPLIED:
@@ -128,6 +130,10 @@ static void on_report(struct network *n, struct dp_report *r)
 	case DP_CALLED:
 		if (m->session)
 			session_called(m->session, r->service.s);
+		break;
+	case DP_PROBED:
+		if (m->session)
+			session_probed(m->session, r->node.s, r->probed);
 		break;
 	case DP_HOST:
 		on_host(n, r->host);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "control/meshd/node/meshd.h"
+#include "dataplane/dp.h"
 
 /* What a session tells the daemon when a manager welcomes it, in this order. */
 struct session_ops {
@@ -18,6 +19,8 @@ void session_status(struct session *s, const char *task, const struct md_task_st
 void session_applied(struct session *s, uint64_t version);
 /* A sleeping service has clients here: the leader starts a task. */
 void session_called(struct session *s, const char *service);
+/* What the probes say of a node that the leader misses; sent now and with each heartbeat. node NULL: forgets all. */
+void session_probed(struct session *s, const char *node, enum dp_answer is);
 /* Sends the node's description if it changed. */
 void session_describe(struct session *s);
 bool session_welcomed(const struct session *s);

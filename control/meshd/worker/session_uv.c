@@ -26,7 +26,8 @@
 #define DISCOVER_AFTER 6     /* attempts; then other nodes are asked who the managers are */
 #define OPEN_MS 1500         /* with several managers: time for one to answer before the next is tried */
 #define SILENT_BEATS 4
-#define RETRY_CLONE_MS 2000 /* a clone goes on calling, so that each leader can name it */
+#define SILENT_BEATS_ALONE 10 /* with one manager: a new connection is sooner than TCP's next retransmission */
+#define RETRY_CLONE_MS 2000   /* a clone goes on calling, so that each leader can name it */
 
 struct pending_run { /* a request about an address lease, sent to the manager */
 	uint64_t number;
@@ -52,6 +53,8 @@ struct session {
 	char *addr;                          /* address of the manager it tries or is connected to */
 	uint64_t heard, beat_ms;             /* time of the last message, and the heartbeat period; uv_now */
 	struct map statuses;                 /* task id -> struct md_task_status, the agent's latest */
+	unsigned unanswered;                 /* heartbeats since the last message */
+	struct map probed;                   /* node id -> enum dp_answer, as a pointer */
 	struct wire_assign pending;          /* assignment whose last part has not arrived */
 	struct VEC(struct pending_run) runs; /* requests without an answer yet */
 	uint64_t run_number;
@@ -359,6 +362,7 @@ static int on_message(struct session *s, const uint8_t *p, size_t n)
 		struct wire_found found;
 	} msg = { 0 };
 	s->heard = uv_now(s->m->loop);
+	s->unanswered = 0;
 	if (n && p[0] == WIRE_HEARTBEAT)
 		return 0;
 	bool first = n && (p[0] == WIRE_WELCOME || p[0] == WIRE_ELSEWHERE);
@@ -560,6 +564,24 @@ static void give_up(struct session *s, const char *why)
 	net_give_up(s->conn, &err);
 }
 
+static void add_probed(struct wire_status *st, const char *node, enum dp_answer is)
+{
+	strs_add(is == DP_ANSWER_COMES ? &st->reached : &st->unreached, node);
+}
+
+/* The leader forgets what the probes said after three heartbeats. */
+static void beat(struct session *s)
+{
+	struct wire_status st = { 0 };
+	s->unanswered++;
+	send_message(s, WIRE_HEARTBEAT, wire_schema(WIRE_HEARTBEAT), NULL);
+	MAP_FOREACH(&s->probed, e)
+		add_probed(&st, e->key, (enum dp_answer)(uintptr_t)e->value);
+	if (s->probed.count)
+		send_message(s, WIRE_STATUS, &wire_status_schema, &st);
+	sch_clear(&wire_status_schema, &st);
+}
+
 static void on_timer(uv_timer_t *t)
 {
 	struct session *s = t->data;
@@ -569,8 +591,10 @@ static void on_timer(uv_timer_t *t)
 		give_up(s, "no answer; there are other managers");
 	else if (t == &s->beat && s->m->st.managers.n > 1 && uv_now(t->loop) - s->heard > SILENT_BEATS * s->beat_ms)
 		give_up(s, "the manager is silent; there are others");
+	else if (t == &s->beat && s->unanswered >= SILENT_BEATS_ALONE)
+		give_up(s, "the manager is silent");
 	else if (t == &s->beat)
-		send_message(s, WIRE_HEARTBEAT, wire_schema(WIRE_HEARTBEAT), NULL);
+		beat(s);
 }
 
 const char *session_addr(const struct session *s)
@@ -625,6 +649,7 @@ static void session_gone(struct session *s)
 	MAP_FOREACH(&s->statuses, e)
 		sch_free(&md_task_status_schema, e->value);
 	map_fini(&s->statuses);
+	map_fini(&s->probed);
 	fail_runs(s);
 	vec_fini(&s->runs);
 	vec_fini(&s->finds);
@@ -676,6 +701,24 @@ void session_called(struct session *s, const char *service)
 {
 	struct wire_status st = { 0 };
 	strs_add(&st.called, service);
+	if (s->welcomed)
+		send_message(s, WIRE_STATUS, &wire_status_schema, &st);
+	sch_clear(&wire_status_schema, &st);
+}
+
+void session_probed(struct session *s, const char *node, enum dp_answer is)
+{
+	if (!node) {
+		map_fini(&s->probed);
+		return;
+	}
+	if (is == DP_ANSWER_UNKNOWN) {
+		map_del(&s->probed, node);
+		return;
+	}
+	struct wire_status st = { 0 };
+	map_put(&s->probed, node, (void *)(uintptr_t)is);
+	add_probed(&st, node, is);
 	if (s->welcomed)
 		send_message(s, WIRE_STATUS, &wire_status_schema, &st);
 	sch_clear(&wire_status_schema, &st);

@@ -18,7 +18,9 @@ struct world {
 };
 
 static const struct disp_config config = { .suspect_ns = 1500 * NS_PER_MS,
-	                                   .down_ns = 3500 * NS_PER_MS,
+	                                   .away_ns = 3500 * NS_PER_MS,
+	                                   .down_ns = 15 * NS_PER_SEC,
+	                                   .doubt_ns = 60 * NS_PER_SEC,
 	                                   .closed_ns = 10 * NS_PER_SEC };
 
 static const char *id_of(char kind, int n)
@@ -326,7 +328,7 @@ static void the_removal_of_a_lost_task_is_acknowledged(void **state)
 	step(w);
 	send_all(w, v);
 	disp_ack(w->d, id_of('n', 2), v[2], w->now);
-	w->now += config.down_ns;
+	w->now += config.away_ns;
 	disp_beat(w->d, id_of('n', 2), w->now);
 	want(w, 1, MD_TASK_SHUTDOWN);
 	step(w);
@@ -349,7 +351,7 @@ static void a_whole_state_is_acknowledged(void **state)
 	commit_tx(w->store, tx);
 	say(w, 1, 1, MD_TASK_RUNNING, MD_TRAFFIC_SERVING);
 	step(w);
-	w->now += config.down_ns;
+	w->now += config.away_ns;
 	want(w, 1, MD_TASK_SHUTDOWN);
 	connect_node(w, 2);
 	step(w);
@@ -390,11 +392,11 @@ static void a_dead_node_holds_nothing_up(void **state)
 	disp_ack(w->d, id_of('n', 1), version_of(w, 1), w->now);
 	step(w);
 	assert_false(task(w, 1)->drained);
-	w->now += 4 * NS_PER_SEC; /* n2 has been silent for longer than down_ns, n1 has not */
+	w->now += 4 * NS_PER_SEC; /* n2 has been silent for longer than away_ns, n1 has not */
 	disp_beat(w->d, id_of('n', 1), w->now);
 	step(w);
 	const struct md_node *n2 = store_get(w->store, STORE_NODE, id_of('n', 2));
-	assert_int_equal(n2->status.state, MD_NODE_DOWN);
+	assert_int_equal(n2->status.state, MD_NODE_DISCONNECTED);
 	disp_ack(w->d, id_of('n', 1), version_of(w, 1), w->now);
 	step(w);
 	assert_true(task(w, 1)->drained);
@@ -420,7 +422,7 @@ static void another_period_counts_from_its_change(void **state)
 	w->now += 2 * NS_PER_SEC;
 	step(w);
 	assert_int_equal(((const struct md_node *)store_get(w->store, STORE_NODE, id_of('n', 1)))->status.state,
-	                 MD_NODE_DOWN);
+	                 MD_NODE_DISCONNECTED);
 }
 
 static void silence_takes_traffic_away_before_the_node_is_down(void **state)
@@ -470,7 +472,7 @@ static void a_leader_that_stalls_blames_nobody(void **state)
 				MD_NODE_READY);
 		const struct md_node *third = store_get(w->store, STORE_NODE, id_of('n', 3));
 		if (turn <= 100 || turn == 199)
-			assert_int_equal(third->status.state, turn <= 100 ? MD_NODE_READY : MD_NODE_DOWN);
+			assert_int_equal(third->status.state, turn <= 100 ? MD_NODE_READY : MD_NODE_DISCONNECTED);
 		(void)turn_clock_turn(&c, mono);
 	}
 }
@@ -499,8 +501,8 @@ static void a_closed_session_leaves_traffic_alone(void **state)
 	disp_beat(w->d, id_of('n', 2), w->now);
 	step(w);
 	const struct md_node *n1 = store_get(w->store, STORE_NODE, id_of('n', 1));
-	assert_int_equal(n1->status.state, MD_NODE_DOWN);
-	assert_int_equal(listen_to(w, 2).endpoint_state, -1);
+	assert_int_equal(n1->status.state, MD_NODE_DISCONNECTED);
+	assert_int_equal(listen_to(w, 2).endpoint_state, -2);
 }
 
 static void old_news_does_not_turn_time_back(void **state)

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/manager/dispatcher/presence.h"
+
+void presence_heard(struct presence *p, int64_t now)
+{
+	if (p->connected)
+		*p = (struct presence){ .connected = true };
+	p->heard_at = now;
+}
+
+bool presence_missed(const struct presence *p, const struct disp_config *c, int64_t now)
+{
+	return p->stage != PRESENCE_HEARD || (p->heard_at != PRESENCE_NEVER && now - p->heard_at >= c->suspect_ns);
+}
+
+bool presence_probed(struct presence *p, const struct disp_config *c, const node_id *by, bool answers, int64_t now)
+{
+	if (p->stage == PRESENCE_HEARD)
+		return false;
+	if (answers) {
+		p->reached_until = now + c->suspect_ns;
+		return !p->reached;
+	}
+	if (!ID_EQ(p->missed_by, *by))
+		p->seconded_until = p->missed_until;
+	p->missed_by = *by;
+	p->missed_until = now + c->suspect_ns;
+	return !p->reached && !p->unreached;
+}
+
+void presence_excuse(struct presence *p, const struct disp_config *c, int64_t now)
+{
+	p->excused_until = now + c->closed_ns;
+}
+
+/* One node that reaches it outweighs all that do not. The word of a single node counts only if there is no other. */
+static void weigh_probes(struct presence *p, const struct disp_config *c, const struct presence_now *in)
+{
+	p->reached = in->now < p->reached_until;
+	p->unreached = !p->reached && in->now < (in->heard > 1 ? p->seconded_until : p->missed_until);
+	p->was_unreached |= p->unreached && p->stage >= PRESENCE_AWAY;
+	/* After a cut the kernel answers at once, while the daemon needs seconds for a new connection. */
+	if (p->reached && p->was_unreached && !p->came_back) {
+		p->came_back = true;
+		presence_excuse(p, c, in->now);
+	}
+}
+
+/* A daemon that closed its connection may be restarting, unless its machine is gone too. */
+static int64_t away_after(const struct presence *p, const struct disp_config *c, int64_t patience)
+{
+	int64_t ns = p->closed && !p->unreached ? c->closed_ns : c->away_ns;
+	return patience >= ns ? ns : patience > c->suspect_ns ? patience : c->suspect_ns;
+}
+
+static void reach(struct presence *p, enum presence_stage stage)
+{
+	p->stage = stage > p->stage ? stage : p->stage;
+}
+
+int64_t presence_step(struct presence *p, const struct disp_config *c, const struct presence_now *in)
+{
+	if (p->heard_at == PRESENCE_NEVER)
+		return PRESENCE_NEVER;
+	if (!p->left && !presence_missed(p, c, in->now))
+		return p->heard_at + c->suspect_ns;
+	weigh_probes(p, c, in);
+	p->excused = !p->left && (in->doubts || in->now < p->excused_until);
+	int64_t away_at = p->heard_at + away_after(p, c, in->patience), down_at = p->heard_at + c->down_ns;
+	reach(p, in->now >= away_at ? PRESENCE_AWAY : PRESENCE_MISSED);
+	if (p->left || (in->now >= down_at && !p->excused))
+		reach(p, PRESENCE_DOWN);
+	const int64_t times[] = {
+		away_at, down_at, p->excused_until, p->reached_until, p->missed_until, p->seconded_until,
+	};
+	int64_t next = PRESENCE_NEVER;
+	for (size_t i = 0; i < ARRAY_SIZE(times); i++)
+		if (times[i] > in->now && times[i] < next)
+			next = times[i];
+	return next;
+}
+
+enum world_node presence_traffic(const struct presence *p)
+{
+	if (p->stage == PRESENCE_HEARD || (p->reached && !p->left))
+		return WORLD_NODE_UP;
+	if (p->stage == PRESENCE_DOWN)
+		return WORLD_NODE_DOWN;
+	if (p->closed && !p->unreached)
+		return WORLD_NODE_UP; /* only its daemon is known to have stopped */
+	return p->stage == PRESENCE_AWAY ? WORLD_NODE_AWAY : WORLD_NODE_SUSPECT;
+}
+
+enum doubt_state doubt_step(struct doubt *d, const struct disp_config *c, size_t nodes, size_t missed, int64_t now)
+{
+	if (missed * 2 <= nodes) {
+		bool lasted = now < d->until;
+		d->until = 0;
+		return lasted ? DOUBT_RELIEVED : DOUBT_NONE;
+	}
+	if (!d->until)
+		d->until = now + c->doubt_ns;
+	return now < d->until ? DOUBT_LASTS : DOUBT_NONE;
+}

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:  nodes that the leader does not hear, and how long their tasks wait for them (docs/decisions/0049-two-clocks.md).
+ * Pure:  no state.
+ * Units: ns.
+ */
+#pragma once
+
+#include "control/model/model.h"
+
+#define MD_LABEL_REPLACE_AFTER "mesh.replace.after"
+#define MD_REPLACE_LEVEL 6 /* of the store: earlier managers do not know the label */
+#define MD_REPLACE_NEVER INT64_MAX
+#define MD_DOWN_PERIODS 3 /* heartbeat periods of silence until a node is DOWN */
+
+/* Has the leader stopped counting on the node? It gets no tasks and answers no calls. Only a DOWN one is lost. */
+static inline bool md_node_absent(const struct md_node *n)
+{
+	return n->status.state == MD_NODE_DISCONNECTED || n->status.state == MD_NODE_DOWN;
+}
+
+/* What only the leader knows of an absent node. */
+struct md_absence {
+	int64_t silent_ns;
+	bool unreached; /* the other nodes' probes get no answer from it either */
+	bool excused;   /* the fault may be the leader's, or the node is on its way back: nothing is replaced */
+	bool left;      /* it has left the cluster, and has stopped its tasks */
+};
+
+/* The silence after which the service's tasks are replaced, by its label. 0: it has none. */
+int64_t md_replace_after(const struct str_map *labels);
+/* May its tasks write something that outlasts them: a volume that is not disposable, or a path of the node? */
+bool md_keeps_data(const struct md_service_spec *s);
+/* Why a wanted task of the service still waits for its absent node n, and what ends the wait. Caller frees. */
+char *md_replace_why(const struct md_service *s, const struct md_task *t, const struct md_node *n);
