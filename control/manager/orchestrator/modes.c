@@ -50,7 +50,7 @@ static void scale_down(struct look *l, struct rank *r, size_t n, size_t keep)
 	struct map on_node = { 0 };
 	for (size_t i = 0; i < n; i++) {
 		const struct view *v = face(r[i].s);
-		r[i].up = v && task_up(l->svc, v->t);
+		r[i].up = v && task_up(l->svc, v->t) && v->node && !md_node_absent(v->node);
 		r[i].since = v ? v->t->meta.created_at : INT64_MAX;
 	}
 	qsort(r, n, sizeof(*r), by_worth);
@@ -152,7 +152,9 @@ static void leave_node(struct look *l, struct slot *s)
 static void decide_node(struct look *l, struct slot *s)
 {
 	const struct md_node *n = sched_node(l->b->sched, s->node);
-	if (!node_keeps_tasks(n) || !sched_matcher_ok(l->match, n)) {
+	if (lost_awaited(s->good) || lost_awaited(s->outdated) || lost_decide(l, s) == LOST_KEEP) {
+		s->finished = l->mode == MD_MODE_GLOBAL; /* an update does not wait for the node; a job's run does */
+	} else if (s->down || !node_keeps_tasks(n) || !sched_matcher_ok(l->match, n)) {
 		leave_node(l, s);
 		s->good = s->outdated = s->stranded = NULL;
 		s->finished = true;
@@ -266,7 +268,7 @@ static bool slot_unknown(struct look *l, struct slot *s)
 		v->t = e;
 		view_set_desired(l, v, MD_TASK_SHUTDOWN);
 	}
-	return v->t->status.state == MD_TASK_ORPHANED;
+	return v->t->status.state == MD_TASK_ORPHANED && !lost_with_node(v->t);
 }
 
 /* These two say whether the run still goes on. */

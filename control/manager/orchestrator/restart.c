@@ -76,7 +76,11 @@ void restart_note(struct look *l, const struct slot *s, const struct md_task *re
 
 bool restart_allowed(struct look *l, const struct slot *s)
 {
-	const struct md_task *t = s->last->t;
+	return restart_follows(l, s, s->last->t);
+}
+
+bool restart_follows(struct look *l, const struct slot *s, const struct md_task *t)
+{
 	const struct md_restart_policy *p = t->spec.restart;
 	int condition = p ? p->condition : MD_RESTART_ANY;
 	if (condition == MD_RESTART_NONE || (condition == MD_RESTART_ON_FAILURE && t->status.state == MD_TASK_COMPLETE))
@@ -86,7 +90,8 @@ bool restart_allowed(struct look *l, const struct slot *s)
 		return true;
 	const struct bslot *m = bslot_of(l, s);
 	bool windowed = p && p->max_attempts.v && p->window.set && p->window.v > 0;
-	int64_t window = windowed ? p->window.v : INT64_MAX, ended = brain_task_ended_at(t);
+	int64_t window = windowed ? p->window.v : INT64_MAX;
+	int64_t ended = md_task_ended(t) ? brain_task_ended_at(t) : l->b->now;
 	uint64_t count = 0;
 	/* A restart long after the task's end was timed by a clock that was ahead. */
 	for (size_t i = 0; i < m->restarts.len; i++)
@@ -130,9 +135,10 @@ int64_t release_time(const struct look *l, const struct slot *s, const struct vi
 		if (o->deleted || md_task_ended(t) || t->desired_state <= MD_TASK_RUNNING ||
 		    t->desired_state >= MD_TASK_REMOVE || t->status.state < MD_TASK_ASSIGNED)
 			continue;
-		const struct md_node *n = sched_node(l->b->sched, t->node.s);
-		if (!n || n->status.state == MD_NODE_DOWN)
+		if (o->lost)
 			continue;
+		if (lost_awaited(o))
+			return NEVER; /* a step follows when its node is back or given up */
 		/*
 		 * A step follows when the old task ends; this limit is for one that does not. It counts from the task's
 		 * last change, because the order to stop may come long after the successor was created.

@@ -170,9 +170,10 @@ static void file_wanted(struct look *l, struct slot *s, struct view *v)
 	const struct md_node *n = v->node;
 	bool placed = !ID_EMPTY(t->node);
 	bool current = brain_task_current(l->b, l->svc, t);
-	if (placed && (!node_keeps_tasks(n) || (current && !sched_matcher_ok(l->match, n)))) {
+	if (placed &&
+	    (v->lost || md_node_available(n) == MD_AVAIL_DRAIN || (current && !sched_matcher_ok(l->match, n)))) {
 		s->stranded = better(l, s->stranded, v);
-		s->down = s->down || !n || n->status.state == MD_NODE_DOWN;
+		s->down = s->down || v->lost;
 	} else if (current && placed && t->moving) {
 		s->stranded = better(l, s->stranded, v);
 		s->moving = true;
@@ -196,7 +197,8 @@ static void slot_sort_out(struct look *l, struct slot *s)
 			v->t = e;
 		}
 		/* Tasks of removed nodes, and tasks to be removed, are not kept as history. */
-		bool lost = v->t->status.state >= MD_TASK_ASSIGNED && !md_task_ended(v->t) && over(v);
+		bool lost = v->t->status.state >= MD_TASK_ASSIGNED && !md_task_ended(v->t) && over(v) &&
+		            !lost_keep_history(l, s, v);
 		bool unborn = v->t->status.state < MD_TASK_ASSIGNED && over(v);
 		if (lost || unborn || (v->t->desired_state >= MD_TASK_REMOVE && over(v))) {
 			s->live = s->live || v->t->desired_state < MD_TASK_REMOVE;
@@ -215,6 +217,7 @@ static void slot_sort_out(struct look *l, struct slot *s)
 void slots_sort_out(struct look *l)
 {
 	l->match = sched_matcher_new(&l->svc->spec.task);
+	lost_mark(l);
 	for (size_t i = 0; i < l->slots.len; i++)
 		slot_sort_out(l, &l->slots.data[i]);
 }
@@ -223,13 +226,13 @@ void slots_sort_out(struct look *l)
 
 bool still_stopping(const struct look *l, const struct slot *s)
 {
+	(void)l;
 	for (size_t i = 0; i < s->n; i++) {
 		const struct md_task *t = s->v[i].t;
 		if (s->v[i].deleted || md_task_ended(t) || t->desired_state <= MD_TASK_RUNNING ||
 		    t->desired_state >= MD_TASK_REMOVE)
 			continue;
-		const struct md_node *n = sched_node(l->b->sched, t->node.s);
-		if (n && n->status.state != MD_NODE_DOWN)
+		if (s->v[i].node && !s->v[i].lost)
 			return true;
 	}
 	return false;
@@ -269,6 +272,10 @@ static void decide_empty(struct look *l, struct slot *s)
 	const struct md_task *last = s->last ? s->last->t : NULL;
 	if (last && last->desired_state <= MD_TASK_RUNNING)
 		return; /* ended before it should run; see retire_dead */
+	if (lost_ends_slot(l, s)) {
+		s->finished = true;
+		return;
+	}
 	if (last && ended_by_itself(last) && brain_task_current(l->b, l->svc, last)) {
 		if (!restart_allowed(l, s)) {
 			s->finished = s->given_up = true;
@@ -356,6 +363,8 @@ static void decide_good(struct look *l, struct slot *s)
 
 static void decide_outdated(struct look *l, struct slot *s)
 {
+	if (lost_awaited(s->outdated))
+		return; /* its node cannot stop it */
 	/* A task that should not run yet serves nobody, so the update's limit does not apply. */
 	bool idle = s->outdated->t->desired_state < MD_TASK_RUNNING;
 	/* The update has tolerated a failure here and gone on, so further attempts do not count for its limit. */
@@ -372,6 +381,28 @@ static void decide_outdated(struct look *l, struct slot *s)
 	replace(l, s, start_first(l, s));
 }
 
+static void decide_stranded(struct look *l, struct slot *s)
+{
+	switch (lost_decide(l, s)) {
+	case LOST_KEEP:
+		s->finished = l->mode < MD_MODE_REPLICATED_JOB; /* a job's run goes on */
+		return;
+	case LOST_STOP:
+		retire_others(l, s, NULL, NULL);
+		s->finished = true;
+		return;
+	case LOST_REPLACE:
+		break;
+	}
+	if (s->down) {
+		if (s->stranded->t->desired_state == MD_TASK_RUNNING &&
+		    brain_task_current(l->b, l->svc, s->stranded->t))
+			restart_note(l, s, s->stranded->t);
+		lost_tell_pod(l);
+	}
+	replace(l, s, start_first(l, s) && !s->down);
+}
+
 void slot_decide(struct look *l, struct slot *s)
 {
 	if (l->b->budget < SLOT_BUDGET) {
@@ -383,7 +414,7 @@ void slot_decide(struct look *l, struct slot *s)
 	else if (s->outdated)
 		decide_outdated(l, s);
 	else if (s->stranded)
-		replace(l, s, start_first(l, s) && !s->down);
+		decide_stranded(l, s);
 	else
 		decide_empty(l, s);
 }

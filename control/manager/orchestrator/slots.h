@@ -7,7 +7,7 @@
  *   dead task (ended, still wanted)       -> gets the desired state SHUTDOWN; the restart policy decides what follows
  *   good task (current spec, usable node) -> the others are stopped once it is prepared, with start-first once it is up
  *   only outdated tasks                   -> get a successor when the update's limit allows it
- *   only tasks on unusable nodes          -> replaced now
+ *   only tasks on unusable nodes          -> replaced now; a lost one, or a job's, if the restart policy allows it
  * A task that must wait (restart delay, old task still there) is created with the desired state READY. Its node pulls
  * the image and checks the mounts; then it is prepared. It gets RUNNING when its time has come.
  */
@@ -21,6 +21,7 @@ struct view {
 	const struct md_node *node; /* NULL if not placed, or if the node was removed */
 	size_t order;
 	bool deleted; /* t may be invalid then */
+	bool lost;    /* its node is removed, or absent for longer than the service waits; set by slots_sort_out */
 };
 
 struct slot {
@@ -33,7 +34,7 @@ struct slot {
 	struct view *stranded; /* wanted, on an unusable node, or moving */
 	struct view *last;     /* the newest task that is not to be removed, or NULL */
 	bool live;             /* has a task that is not to be removed */
-	bool down;             /* the node of stranded is down or removed */
+	bool down;             /* stranded is lost */
 	bool moving;           /* stranded is being moved by a rebalance and stays until its successor is up */
 	bool finished;         /* needs no task: the restart policy ends it, or its node takes none */
 	bool given_up;         /* finished by the restart policy */
@@ -87,11 +88,30 @@ bool ended_by_itself(const struct md_task *t);
 bool restart_allowed(struct look *l, const struct slot *s);
 /* How many restarts the task's slot gets; 0: any number. */
 uint64_t restart_attempts(const struct md_task *t);
+/* May another task follow t, which has ended or is lost? */
+bool restart_follows(struct look *l, const struct slot *s, const struct md_task *t);
 void restart_note(struct look *l, const struct slot *s, const struct md_task *replaced);
 /* When the restart delay of a task with the desired state READY is over. */
 int64_t restart_time(const struct look *l, const struct slot *s, const struct view *v);
 /* When a task with the desired state READY may run; NEVER: not before an event. */
 int64_t release_time(const struct look *l, const struct slot *s, const struct view *v);
+
+/* ---- lost.c ---- */
+/* Sets view.lost. */
+void lost_mark(struct look *l);
+/* Is the task's node absent, and does the service still wait for it? v may be NULL. */
+bool lost_awaited(const struct view *v);
+/* A lost task is replaced: the other services of its pod are checked too. */
+void lost_tell_pod(struct look *l);
+/* What the restart policy makes of the slot's stranded task. */
+enum lost_task { LOST_REPLACE, LOST_KEEP /* it stays wanted, and may finish */, LOST_STOP /* without a successor */ };
+enum lost_task lost_decide(struct look *l, const struct slot *s);
+/* v's node is removed. If no other task may follow it, ends it as ORPHANED, so that the slot remembers, and returns true. */
+bool lost_keep_history(struct look *l, struct slot *s, struct view *v);
+/* Did lost_keep_history end it? */
+bool lost_with_node(const struct md_task *t);
+/* The slot has no wanted task. Was the last one given up, and may no other follow? */
+bool lost_ends_slot(struct look *l, const struct slot *s);
 
 /* ---- updater.c ---- */
 /* Does a new task of the service run beside the one that it replaces? */

@@ -1,0 +1,602 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The dispatcher and the brain together, when nodes fall silent. The heartbeat period is 5 s. */
+#include "control/manager/dispatcher/dispatcher.h"
+#include "tests/support/brain_services.h"
+
+#define SEC NS_PER_SEC
+#define TICK (100 * NS_PER_MS)
+#define NODES 5
+
+enum link {
+	WORKS,
+	CUT,       /* nobody hears it */
+	NO_LEADER, /* only the leader does not */
+};
+
+struct cluster {
+	struct world w;
+	struct disp *d;
+	int64_t stopped; /* for how long the leader's clock has stood still */
+	int nodes;
+	enum link link[NODES];
+	node_id id[NODES];
+	bool mute[NODES];   /* it says nothing about probes, like an earlier release */
+	bool probed[NODES]; /* as n0 was told last */
+	int traffic[NODES]; /* the state of the node's endpoint that n0 was told last; -1: removed */
+};
+
+static int64_t leader_now(const struct cluster *c)
+{
+	return c->w.now - c->stopped;
+}
+
+static int number_of(const struct cluster *c, const char *node)
+{
+	for (int i = 0; i < c->nodes; i++)
+		if (streq(c->id[i].s, node))
+			return i;
+	return -1;
+}
+
+static void on_absent(void *arg, const char *node, const struct md_absence *a)
+{
+	struct cluster *c = arg;
+	brain_absent(c->w.b, node, a, c->w.now);
+}
+
+static void take_change(struct cluster *c, const struct dp_change *x)
+{
+	const struct md_task *t = x->endpoint ? store_get(c->w.s, STORE_TASK, x->endpoint->task.s) : NULL;
+	if (x->node && !x->del)
+		c->probed[number_of(c, x->node->id.s)] = x->node->missed;
+	if (t)
+		c->traffic[number_of(c, t->node.s)] = x->del ? -1 : x->endpoint->state;
+}
+
+static void pass(struct cluster *c)
+{
+	struct store_tx *tx = store_tx_new(c->w.s, c->w.now);
+	(void)disp_step(c->d, tx, leader_now(c));
+	disp_each_absent(c->d, leader_now(c), on_absent, c);
+	(void)brain_step(c->w.b, tx);
+	if (store_tx_changes(tx))
+		assert_int_equal(world_commit(&c->w, tx), 0);
+	else
+		store_tx_free(tx);
+	disp_settled(c->d, true);
+	node_id to;
+	for (struct wire_assign a; disp_next(c->d, &to, &a); sch_clear(&wire_assign_schema, &a))
+		for (size_t i = 0; ID_EQ(to, c->id[0]) && i < a.net.changes.n; i++)
+			take_change(c, &a.net.changes.v[i]);
+}
+
+static void beat(struct cluster *c, int k)
+{
+	struct wire_status st = { 0 };
+	for (int i = 0; i < c->nodes && !c->mute[k]; i++)
+		if (c->probed[i] && i != k)
+			strs_add(c->link[i] == CUT ? &st.unreached : &st.reached, c->id[i].s);
+	disp_beat(c->d, c->id[k].s, leader_now(c));
+	disp_probed(c->d, c->id[k].s, &st, leader_now(c));
+	sch_clear(&wire_status_schema, &st);
+}
+
+static void run(struct cluster *c, int64_t ns)
+{
+	for (int64_t end = c->w.now + ns; c->w.now < end;) {
+		c->w.now += TICK;
+		for (int k = 0; k < c->nodes; k++)
+			if (c->link[k] == WORKS)
+				beat(c, k);
+		do
+			pass(c);
+		while (world_obey(&c->w) || brain_pending(c->w.b) || disp_pending(c->d));
+	}
+}
+
+static void connect_node(struct cluster *c, int k)
+{
+	const struct md_node *n = store_get(c->w.s, STORE_NODE, c->id[k].s);
+	c->link[k] = WORKS;
+	disp_connect(c->d, c->id[k].s, n->status.addr, &n->description, leader_now(c));
+}
+
+static void lead(struct cluster *c)
+{
+	struct disp_config config = disp_config_of(5 * SEC);
+	disp_free(c->d);
+	world_new_leader(&c->w);
+	c->d = disp_new(c->w.s, &config, leader_now(c));
+	while (!disp_learn(c->d, 100))
+		;
+	for (int k = 0; k < c->nodes; k++)
+		if (c->link[k] == WORKS)
+			connect_node(c, k);
+}
+
+static struct cluster the;
+
+static int teardown(void **state)
+{
+	(void)state;
+	disp_free(the.d);
+	world_close(&the.w);
+	return 0;
+}
+
+static struct cluster *cluster(int nodes)
+{
+	struct cluster *c = &the;
+	*c = (struct cluster){ .nodes = nodes };
+	world_open(&c->w, 1);
+	mesh_id_set(c->id[0].s, world_node(&c->w, "n0")->meta.id);
+	for (int k = 1; k < nodes; k++)
+		mesh_id_set(c->id[k].s, world_add_node(&c->w, (char[]){ 'n', (char)('0' + k), 0 }));
+	lead(c);
+	return c;
+}
+
+static void set_available(struct cluster *c, int k, int how)
+{
+	WORLD_EDIT(&c->w, STORE_NODE, c->id[k].s, struct md_node, n, n->spec.availability = how);
+}
+
+/* Starts a service whose tasks are on n1 to n<replicas>. */
+static void start(struct cluster *c, const char *name, int replicas, void (*set)(struct md_service_spec *))
+{
+	for (int k = 0; k < c->nodes; k++)
+		set_available(c, k, k && k <= replicas ? MD_AVAIL_ACTIVE : MD_AVAIL_PAUSE);
+	world_add_service(&c->w, name, (uint64_t)replicas, set);
+	run(c, SEC);
+	for (int k = 0; k < c->nodes; k++)
+		set_available(c, k, MD_AVAIL_ACTIVE);
+}
+
+static void label(struct cluster *c, const char *service, const char *key, const char *value)
+{
+	WORLD_EDIT(&c->w, STORE_SERVICE, world_service(&c->w, service)->meta.id, struct md_service, s,
+	           smap_set(&s->spec.labels, key, value));
+}
+
+/* How many tasks the service has had. */
+static size_t tasks(const struct cluster *c, const char *service)
+{
+	return store_tasks_of_service(c->w.s, world_service(&c->w, service)->meta.id).n;
+}
+
+static const struct md_node_status *status(const struct cluster *c, int k)
+{
+	return &((const struct md_node *)store_get(c->w.s, STORE_NODE, c->id[k].s))->status;
+}
+
+/* The service gets its next task within a second before or after this time. */
+#define assert_replaced_after(c, service, ns)                                                                          \
+	do {                                                                                                           \
+		size_t before_ = tasks(c, service);                                                                    \
+		run(c, (ns)-SEC);                                                                                      \
+		assert_int_equal(tasks(c, service), before_);                                                          \
+		run(c, 2 * SEC);                                                                                       \
+		assert_true(tasks(c, service) > before_);                                                              \
+	} while (0)
+
+static void add_mount(struct md_service_spec *s, int type, bool read_only)
+{
+	*LIST_ADD(&s->task.container->mounts) = (struct md_mount){
+		.type = type, .source = xstrdup("/srv"), .target = xstrdup("/data"), .read_only = read_only
+	};
+}
+
+static void writes(struct md_service_spec *s)
+{
+	publish(s);
+	add_mount(s, MD_MOUNT_BIND, false);
+}
+
+static void reads(struct md_service_spec *s)
+{
+	add_mount(s, MD_MOUNT_BIND, true);
+}
+
+static void once(struct md_service_spec *s)
+{
+	md_service_spec_defaults(s);
+	s->task.restart->condition = MD_RESTART_NONE;
+}
+
+static void job_once(struct md_service_spec *s)
+{
+	s->mode.replicated_job = XNEW(struct md_replicated_job);
+	once(s);
+}
+
+static void remove_node(struct cluster *c, int k)
+{
+	struct store_tx *tx = store_tx_new(c->w.s, c->w.now);
+	store_tx_delete(tx, STORE_NODE, c->id[k].s);
+	assert_int_equal(world_commit(&c->w, tx), 0);
+}
+
+/* ---- three periods ---- */
+
+static void tasks_are_replaced_after_three_periods(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "web", 2, publish);
+	c->link[1] = CUT;
+	run(c, 2 * SEC);
+	assert_int_equal(c->traffic[1], DP_DRAINING);
+	run(c, 2 * SEC);
+	assert_int_equal(status(c, 1)->state, MD_NODE_DISCONNECTED);
+	assert_int_equal(c->traffic[1], DP_DRAINING); /* open connections stay */
+	assert_replaced_after(c, "web", 11 * SEC);
+	assert_int_equal(status(c, 1)->state, MD_NODE_DOWN);
+	assert_int_equal(c->traffic[1], -1);
+	assert_running(&c->w, "web", NULL, 2);
+	assert_false(c->probed[1]);
+}
+
+static void a_node_that_returns_in_time_finds_nothing_changed(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "web", 2, publish);
+	start(c, "db", 1, writes);
+	uint64_t rev = task_of(&c->w, "db", 0)->meta.rev;
+	for (int i = 0; i < 3; i++) {
+		c->link[1] = CUT;
+		run(c, 14 * SEC);
+		c->link[1] = WORKS;
+		run(c, SEC);
+	}
+	assert_int_equal(store_count(c->w.s, STORE_TASK), 3);
+	assert_int_equal(task_of(&c->w, "db", 0)->meta.rev, rev);
+	assert_int_equal(status(c, 1)->state, MD_NODE_READY);
+	assert_int_equal(c->traffic[1], DP_SERVING);
+	assert_false(c->probed[1]);
+}
+
+static void a_machine_that_answers_again_has_time_to_connect(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "web", 2, NULL);
+	c->link[1] = CUT;
+	run(c, 14 * SEC);
+	c->link[1] = NO_LEADER;
+	assert_replaced_after(c, "web", 10 * SEC);
+}
+
+static void an_update_waits_for_the_silent_task_only(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "web", 2, NULL);
+	label(c, "web", MD_LABEL_REPLACE_AFTER, "5m");
+	c->link[1] = CUT;
+	run(c, 4 * SEC);
+	world_update(&c->w, "web", image2);
+	run(c, 200 * SEC);
+	assert_running(&c->w, "web", "bb:2", 1);
+	assert_running(&c->w, "web", "bb:1", 1);
+	run(c, 110 * SEC);
+	assert_running(&c->w, "web", "bb:2", 2);
+	assert_int_equal(update_state(&c->w, "web"), MD_UPDATE_COMPLETED);
+}
+
+/* ---- sooner ---- */
+
+static void the_last_task_without_data_is_replaced_sooner(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "web", 1, reads);
+	start(c, "db", 1, writes);
+	c->link[1] = CUT;
+	assert_replaced_after(c, "web", 3500 * NS_PER_MS);
+	assert_running(&c->w, "web", NULL, 1);
+	assert_replaced_after(c, "db", 10500 * NS_PER_MS);
+}
+
+static void a_task_that_others_reach_keeps_its_traffic_and_its_time(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "web", 1, publish);
+	c->link[1] = NO_LEADER;
+	run(c, 5 * SEC);
+	assert_int_equal(c->traffic[1], DP_SERVING);
+	assert_replaced_after(c, "web", 10 * SEC);
+}
+
+static void the_word_of_one_node_among_several_is_not_enough(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "web", 1, NULL);
+	c->mute[2] = true;
+	c->link[1] = CUT;
+	assert_replaced_after(c, "web", 15 * SEC);
+}
+
+static void a_stopped_daemon_has_three_periods_unless_its_machine_is_gone(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "web", 1, NULL);
+	disp_disconnect(c->d, c->id[1].s, true, leader_now(c));
+	c->link[1] = NO_LEADER;
+	run(c, 6 * SEC);
+	assert_int_equal(status(c, 1)->state, MD_NODE_READY);
+	c->link[1] = CUT;
+	assert_replaced_after(c, "web", 1500 * NS_PER_MS);
+}
+
+static void in_pod(struct md_service_spec *s)
+{
+	smap_set(&s->labels, "mesh.pod", "p");
+}
+
+static void writes_in_pod(struct md_service_spec *s)
+{
+	in_pod(s);
+	writes(s);
+}
+
+static void a_pod_waits_as_long_as_its_most_patient_service(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "proxy", 1, in_pod);
+	start(c, "db", 1, writes_in_pod);
+	label(c, "db", MD_LABEL_REPLACE_AFTER, "40s");
+	c->link[1] = CUT;
+	assert_replaced_after(c, "proxy", 40 * SEC);
+	assert_running(&c->w, "proxy", NULL, 1);
+	assert_running(&c->w, "db", NULL, 1);
+	assert_int_equal(on_node(&c->w, "n1"), 0);
+}
+
+/* ---- the label ---- */
+
+static void the_label_sets_the_time(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "soon", 2, writes);
+	start(c, "late", 1, NULL);
+	label(c, "soon", MD_LABEL_REPLACE_AFTER, "6s");
+	label(c, "late", MD_LABEL_REPLACE_AFTER, "1m");
+	disp_disconnect(c->d, c->id[1].s, true, leader_now(c));
+	c->link[1] = NO_LEADER;
+	assert_replaced_after(c, "soon", 6 * SEC);
+	assert_running(&c->w, "soon", NULL, 2);
+	/* An hour in which the leader does not run is no silence. */
+	c->w.now += 3600 * SEC;
+	c->stopped += 3600 * SEC;
+	assert_replaced_after(c, "late", 53 * SEC);
+}
+
+static void never_lasts_until_the_node_is_drained(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "web", 1, publish);
+	label(c, "web", MD_LABEL_REPLACE_AFTER, "never");
+	c->link[1] = NO_LEADER;
+	run(c, 100 * SEC);
+	assert_int_equal(status(c, 1)->state, MD_NODE_DOWN);
+	assert_int_equal(c->traffic[1], DP_SERVING);
+	c->link[1] = CUT;
+	lead(c);
+	run(c, 100 * SEC);
+	assert_int_equal(tasks(c, "web"), 1);
+	CLEAN_FREE char *why =
+		md_replace_why(world_service(&c->w, "web"), task_of(&c->w, "web", 0), world_node(&c->w, "n1"));
+	assert_string_equal(why, "node n1 is down: the task waits for it (mesh.replace.after=never); to replace it: "
+	                         "meshctl node update --availability drain n1");
+	set_available(c, 1, MD_AVAIL_DRAIN);
+	run(c, SEC);
+	assert_int_equal(on_node(&c->w, "n1"), 0);
+	assert_running(&c->w, "web", NULL, 1);
+}
+
+static void a_node_that_leaves_is_not_waited_for(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "web", 1, NULL);
+	label(c, "web", MD_LABEL_REPLACE_AFTER, "never");
+	disp_leave(c->d, c->id[1].s, leader_now(c));
+	c->link[1] = CUT;
+	run(c, TICK);
+	assert_int_equal(tasks(c, "web"), 2);
+}
+
+static void is_global(struct md_service_spec *s)
+{
+	s->mode.global = XNEW(struct md_empty);
+}
+
+static void a_global_task_is_kept_by_the_label(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "kept", 0, is_global);
+	start(c, "plain", 0, is_global);
+	label(c, "kept", MD_LABEL_REPLACE_AFTER, "never");
+	run(c, SEC);
+	c->link[1] = CUT;
+	run(c, 20 * SEC);
+	connect_node(c, 1);
+	run(c, SEC);
+	assert_int_equal(tasks(c, "kept"), 3);
+	assert_int_equal(tasks(c, "plain"), 4);
+}
+
+/* ---- the leader suspects itself ---- */
+
+static void a_leader_that_loses_most_nodes_waits_a_minute(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "web", 2, NULL);
+	start(c, "soon", 1, NULL);
+	label(c, "soon", MD_LABEL_REPLACE_AFTER, "2s");
+	c->link[1] = c->link[2] = CUT;
+	run(c, 55 * SEC);
+	assert_int_equal(store_count(c->w.s, STORE_TASK), 3);
+	assert_string_equal(status(c, 1)->message,
+	                    "no heartbeat from most nodes; the leader suspects its own network, and waits up to 1m0s");
+	assert_replaced_after(c, "web", 6500 * NS_PER_MS);
+	assert_int_equal(on_node(&c->w, "n0"), 3);
+}
+
+static void the_last_nodes_have_time_to_follow_the_first(void **state)
+{
+	struct cluster *c = cluster(5);
+	(void)state;
+	start(c, "web", 4, NULL);
+	for (int k = 1; k < 5; k++)
+		c->link[k] = CUT;
+	run(c, 40 * SEC);
+	connect_node(c, 1);
+	connect_node(c, 2);
+	run(c, 5 * SEC);
+	assert_string_equal(status(c, 3)->message, "no heartbeat");
+	connect_node(c, 3);
+	assert_replaced_after(c, "web", 5 * SEC);
+	assert_int_equal(tasks(c, "web"), 5);
+}
+
+static void half_of_the_nodes_are_not_most(void **state)
+{
+	struct cluster *c = cluster(2);
+	(void)state;
+	start(c, "web", 1, NULL);
+	c->link[1] = CUT;
+	assert_replaced_after(c, "web", 3500 * NS_PER_MS);
+}
+
+/* ---- the restart policy ---- */
+
+static void a_task_without_restarts_goes_on_when_its_node_is_back(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "job", 1, job_once);
+	start(c, "web", 1, once);
+	c->link[1] = CUT;
+	run(c, 100 * SEC);
+	lead(c);
+	run(c, 100 * SEC);
+	connect_node(c, 1);
+	run(c, SEC);
+	assert_int_equal(store_count(c->w.s, STORE_TASK), 2);
+	assert_int_equal(on_node(&c->w, "n1"), 2);
+}
+
+static void nor_is_it_repeated_when_its_node_is_removed(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "job", 1, job_once);
+	start(c, "web", 1, once);
+	c->link[1] = CUT;
+	run(c, 20 * SEC);
+	remove_node(c, 1);
+	run(c, 10 * SEC);
+	lead(c);
+	run(c, 10 * SEC);
+	assert_int_equal(store_count(c->w.s, STORE_TASK), 2);
+	assert_int_equal(task_of(&c->w, "job", 0)->status.state, MD_TASK_ORPHANED);
+	assert_int_equal(task_of(&c->w, "web", 0)->status.state, MD_TASK_ORPHANED);
+	world_update(&c->w, "web", image2);
+	run(c, SEC);
+	assert_running(&c->w, "web", "bb:2", 1);
+}
+
+static void a_job_without_restarts_is_stopped_by_a_drain_or_its_label(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	start(c, "labelled", 1, job_once);
+	start(c, "drained", 1, job_once);
+	label(c, "labelled", MD_LABEL_REPLACE_AFTER, "30s");
+	c->link[1] = CUT;
+	run(c, 31 * SEC);
+	assert_int_equal(task_of(&c->w, "labelled", 0)->desired_state, MD_TASK_SHUTDOWN);
+	connect_node(c, 1);
+	set_available(c, 1, MD_AVAIL_DRAIN);
+	run(c, 10 * SEC);
+	assert_int_equal(task_of(&c->w, "drained", 0)->status.state, MD_TASK_SHUTDOWN);
+	assert_int_equal(store_count(c->w.s, STORE_TASK), 2);
+}
+
+static void global_job_once(struct md_service_spec *s)
+{
+	is_global_job(s);
+	once(s);
+}
+
+static void a_global_job_does_not_run_again_on_a_node_that_returns(void **state)
+{
+	struct cluster *c = cluster(3);
+	(void)state;
+	world_add_service(&c->w, "job", 0, global_job_once);
+	run(c, SEC);
+	c->link[1] = CUT;
+	run(c, 20 * SEC);
+	connect_node(c, 1);
+	run(c, 10 * SEC);
+	assert_int_equal(tasks(c, "job"), 3);
+}
+
+static void one_attempt(struct md_service_spec *s)
+{
+	md_service_spec_defaults(s);
+	s->task.restart->max_attempts = (struct opt_u64){ true, 1 };
+}
+
+static void a_replacement_is_an_attempt(void **state)
+{
+	struct cluster *c = cluster(5);
+	(void)state;
+	start(c, "web", 1, one_attempt);
+	c->link[1] = CUT;
+	run(c, 20 * SEC);
+	assert_int_equal(tasks(c, "web"), 2);
+	c->link[number_of(c, task_of(&c->w, "web", 1)->node.s)] = CUT;
+	run(c, 100 * SEC);
+	assert_int_equal(tasks(c, "web"), 2);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+#define T(f) cmocka_unit_test_teardown(f, teardown)
+		T(tasks_are_replaced_after_three_periods),
+		T(a_node_that_returns_in_time_finds_nothing_changed),
+		T(a_machine_that_answers_again_has_time_to_connect),
+		T(an_update_waits_for_the_silent_task_only),
+		T(the_last_task_without_data_is_replaced_sooner),
+		T(a_task_that_others_reach_keeps_its_traffic_and_its_time),
+		T(the_word_of_one_node_among_several_is_not_enough),
+		T(a_stopped_daemon_has_three_periods_unless_its_machine_is_gone),
+		T(a_pod_waits_as_long_as_its_most_patient_service),
+		T(the_label_sets_the_time),
+		T(never_lasts_until_the_node_is_drained),
+		T(a_node_that_leaves_is_not_waited_for),
+		T(a_global_task_is_kept_by_the_label),
+		T(a_leader_that_loses_most_nodes_waits_a_minute),
+		T(the_last_nodes_have_time_to_follow_the_first),
+		T(half_of_the_nodes_are_not_most),
+		T(a_task_without_restarts_goes_on_when_its_node_is_back),
+		T(nor_is_it_repeated_when_its_node_is_removed),
+		T(a_job_without_restarts_is_stopped_by_a_drain_or_its_label),
+		T(a_global_job_does_not_run_again_on_a_node_that_returns),
+		T(a_replacement_is_an_attempt),
+#undef T
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
