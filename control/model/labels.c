@@ -10,6 +10,7 @@
 #include "control/model/pod.h"
 #include "control/model/publish.h"
 #include "control/model/replace.h"
+#include "control/model/volumes.h"
 #include "dataplane/state/state.h"
 
 #define AFFINITY_MAX_S (30 * 24 * 3600)
@@ -28,6 +29,14 @@ static int on_strategy(const char *label, const char *value, struct md_labels *t
 	if (streq(value, "spread") || streq(value, "binpack") || streq(value, "random"))
 		return 0;
 	return none_of(label, value, "spread, binpack, random", err);
+}
+
+static int on_volumes(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+{
+	(void)t;
+	if (streq(value, MD_VOLUMES_DISPOSABLE) || streq(value, MD_VOLUMES_SHARED))
+		return 0;
+	return none_of(label, value, MD_VOLUMES_DISPOSABLE ", " MD_VOLUMES_SHARED, err);
 }
 
 static int on_return(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
@@ -390,6 +399,7 @@ static const struct {
 	{ "mesh.autoscale.down", on_down },
 	{ "mesh.autoscale.idle", on_idle },
 	{ "mesh.autoscale.wake", on_wake },
+	{ MD_LABEL_VOLUMES, on_volumes },
 	{ MD_LABEL_POD, on_pod },
 	{ MD_LABEL_POD_AFTER, on_after },
 	{ MD_LABEL_CRON, on_cron },

@@ -188,6 +188,7 @@ FIELDS(md_node){
 	SF_OBJ(4, "Status", status, &md_node_status_schema, SCH_ALWAYS),
 	SF_PTR(5, "ManagerStatus", manager, &md_manager_status_schema, 0),
 	SF(6, I64, "demoted", demoted, SCH_INTERNAL),
+	SF(7, BOOL, "volumes_known", volumes_known, SCH_INTERNAL | SCH_SINCE(6)),
 };
 DONE(md_node);
 #undef T
@@ -684,6 +685,7 @@ FIELDS(md_task){
 	SF(17, BOOL, "drained", drained, SCH_INTERNAL),
 	SF(19, BOOL, "moving", moving, SCH_INTERNAL),
 	SF(18, BOOL, "known", known, SCH_INTERNAL),
+	SF(25, STR, "volume_note", volume_note, SCH_INTERNAL | SCH_SINCE(6)),
 };
 DONE(md_task);
 #undef T
@@ -842,6 +844,7 @@ FIELDS(md_cluster){
 	SF(14, BYTES, "next_root_key", next_root_key, SCH_INTERNAL | SCH_SINCE(2)),
 	SF(15, U32, "level", level, SCH_INTERNAL),
 	SF_LIST(16, "people", users, &md_user_schema, SCH_INTERNAL | SCH_SINCE(2)),
+	SF(17, I64, "volumes_since", volumes_since, SCH_INTERNAL | SCH_SINCE(6)),
 };
 DONE(md_cluster);
 #undef T

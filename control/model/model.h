@@ -186,6 +186,7 @@ struct md_node {
 	struct md_node_status status;
 	struct md_manager_status *manager; /* managers only */
 	int64_t demoted;                   /* internal: when it stopped being a manager, ns; 0: never */
+	bool volumes_known;                /* internal: it has reported its volumes (volumes.h) */
 };
 
 /* ---- network ---------------------------------------------------------------------------------- */
@@ -529,9 +530,10 @@ struct md_task {
 	struct str_map service_labels;
 	struct md_endpoint_spec endpoint;
 	struct md_version spec_version;
-	bool moving;  /* a new task of its slot, on another node, replaces it once that runs */
-	bool drained; /* every live node has acknowledged that no new connection goes to it */
-	bool known;   /* every live node has acknowledged that it serves */
+	bool moving;       /* a new task of its slot, on another node, replaces it once that runs */
+	bool drained;      /* every live node has acknowledged that no new connection goes to it */
+	bool known;        /* every live node has acknowledged that it serves */
+	char *volume_note; /* says that its volume starts empty although another node has data, or which copy was chosen */
 };
 
 /* ---- secret, config --------------------------------------------------------------------------- */
@@ -646,6 +648,7 @@ struct md_cluster {
 	SCH_LIST(struct md_past_manager) past_managers;
 	uint32_t level; /* store_level() in control/manager/store/store.h; 0 is 1 */
 	SCH_LIST(struct md_user) users;
+	int64_t volumes_since; /* when an upgrade let managers know volumes; 0: they have from the start, or do not yet */
 };
 
 /* ---- schemas ---------------------------------------------------------------------------------- */

@@ -50,6 +50,7 @@ FIELDS(wire_welcome){
 	SF(9, BOOL, "loads", loads, 0),
 	SF(10, I64, "cert_life_ns", cert_life_ns, 0),
 	SF(11, BOOL, "clone", clone, 0),
+	SF(15, BOOL, "volumes", volumes, 0),
 };
 SCHEMA(wire_welcome_schema, wire_welcome, wire_welcome_fields);
 #undef T
@@ -138,6 +139,22 @@ SCHEMA(wire_load_schema, wire_load, wire_load_fields);
 FIELDS(wire_loads){ SF_LIST(1, "services", services, &wire_load_schema, 0) };
 SCHEMA(wire_loads_schema, wire_loads, wire_loads_fields);
 #undef T
+#define T struct wire_volume
+FIELDS(wire_volume){
+	SF(1, STR, "Name", name, 0),
+	SF(2, BOOL, "Empty", empty, 0),
+	SF(3, BOOL, "Shared", shared, 0),
+	SF(4, I64, "Size", size, 0),
+	SF(5, TIME, "CreatedAt", created_at, 0),
+	SF(6, TIME, "WrittenAt", written_at, 0),
+	SF(7, STRS, "Containers", containers, 0),
+};
+SCHEMA(wire_volume_schema, wire_volume, wire_volume_fields);
+#undef T
+#define T struct wire_volumes
+FIELDS(wire_volumes){ SF_LIST(1, "Volumes", volumes, &wire_volume_schema, 0), SF(2, BOOL, "Partial", partial, 0) };
+SCHEMA(wire_volumes_schema, wire_volumes, wire_volumes_fields);
+#undef T
 static const struct schema empty_schema = { .name = "empty", .size = 1 };
 
 const struct schema *wire_schema(enum wire_kind kind)
@@ -165,6 +182,8 @@ const struct schema *wire_schema(enum wire_kind kind)
 		return &wire_ran_schema;
 	case WIRE_LOAD:
 		return &wire_loads_schema;
+	case WIRE_VOLUMES:
+		return &wire_volumes_schema;
 	case WIRE_FIND:
 		return &wire_find_schema;
 	case WIRE_FOUND:

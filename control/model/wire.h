@@ -21,6 +21,7 @@ enum wire_kind {
 	WIRE_RUN,       /* struct wire_run: an address lease of this node */
 	WIRE_FIND,      /* struct wire_find; only to a manager whose welcome has finds */
 	WIRE_LOAD,      /* struct wire_loads; only to a manager whose welcome has loads */
+	WIRE_VOLUMES,   /* struct wire_volumes; only to a manager whose welcome has volumes */
 	/* manager -> agent */
 	WIRE_WELCOME = 32, /* struct wire_welcome */
 	WIRE_ASSIGN,       /* struct wire_assign */
@@ -66,6 +67,7 @@ struct wire_welcome {
 	struct bytes roots;   /* root certificates to trust, DER; the first one issues certificates */
 	bool finds;           /* this manager answers WIRE_FIND */
 	bool loads;           /* this manager wants WIRE_LOAD */
+	bool volumes;         /* this manager wants WIRE_VOLUMES */
 	int64_t cert_life_ns; /* of new certificates; 0: not said */
 	bool clone; /* another machine is this node: an empty assignment follows, then the end of the connection */
 };
@@ -164,6 +166,20 @@ struct wire_loads {
 	SCH_LIST(struct wire_load) services;
 };
 
+/* All named volumes of a node. It is sent before the status of a task that has created or written one of them. */
+#define WIRE_VOLUMES_MAX 2000
+struct wire_volume { /* see struct md_volume_copy */
+	char *name;
+	bool empty, shared;
+	int64_t size, created_at, written_at;
+	struct str_list containers;
+};
+struct wire_volumes {
+	SCH_LIST(struct wire_volume) volumes;
+	bool partial; /* the node has more than these */
+};
+
+extern const struct schema wire_volume_schema, wire_volumes_schema;
 extern const struct schema wire_load_schema, wire_loads_schema;
 extern const struct schema wire_run_schema, wire_ran_schema, wire_find_schema, wire_found_schema, wire_has_schema;
 extern const struct schema wire_hello_schema, wire_status_schema, wire_ack_schema, wire_welcome_schema,

@@ -6,11 +6,12 @@
  *    networks with IPv6.
  * 4: networks without IPv4.
  * 5: bans, one published port for several services, workers behind NAT.
+ * 6: volumes, and the services that are bound to them.
  */
 #include "control/manager/store/store_impl.h"
 
 #ifndef STORE_LEVEL /* tests build a program of an earlier level */
-#define STORE_LEVEL 5
+#define STORE_LEVEL 6
 #endif
 
 const unsigned store_level_known = STORE_LEVEL;

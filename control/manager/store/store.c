@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "control/model/labels.h"
+#include "control/model/volumes.h"
 
 static const struct {
 	const char *name;
@@ -14,6 +15,7 @@ static const struct {
 	[STORE_SERVICE] = { "service", &md_service_schema }, [STORE_TASK] = { "task", &md_task_schema },
 	[STORE_NETWORK] = { "network", &md_network_schema }, [STORE_SECRET] = { "secret", &md_secret_schema },
 	[STORE_CONFIG] = { "config", &md_config_schema },    [STORE_BANS] = { "ban_list", &md_bans_schema },
+	[STORE_VOLUME] = { "volume", &md_volume_schema },
 };
 
 const char *store_kind_name(enum store_kind k)
@@ -173,6 +175,8 @@ const char *store_name_of(enum store_kind k, const void *obj)
 		return ((const struct md_secret *)obj)->spec.name;
 	case STORE_CONFIG:
 		return ((const struct md_config *)obj)->spec.name;
+	case STORE_VOLUME:
+		return ((const struct md_volume *)obj)->name;
 	default:
 		return NULL;
 	}

@@ -23,6 +23,7 @@ enum store_kind {
 	STORE_SECRET,
 	STORE_CONFIG,
 	STORE_BANS,
+	STORE_VOLUME,
 	STORE_KIND_MAX
 };
 /* "cluster", "node", ...; and the schema of each kind. */

@@ -1,0 +1,299 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/model/volumes.h"
+
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "base/sha256.h"
+#include "control/model/labels.h"
+#include "control/model/tmpl.h"
+
+#define T struct md_volume_copy
+static const struct sch_field copy_fields[] = {
+	SF(1, ID, "NodeID", node, SCH_ALWAYS),
+	SF(2, STR, "Hostname", hostname, SCH_ALWAYS),
+	SF(3, STRS, "Bound", services, SCH_ALWAYS),
+	SF(4, BOOL, "Old", old, SCH_ALWAYS),
+	SF(5, BOOL, "reported", reported, SCH_INTERNAL),
+	SF(6, BOOL, "Empty", empty, SCH_ALWAYS),
+	SF(7, BOOL, "Shared", shared, SCH_ALWAYS),
+	SF(8, I64, "Size", size, SCH_ALWAYS),
+	SF(9, TIME, "CreatedAt", created_at, 0),
+	SF(10, TIME, "WrittenAt", written_at, 0),
+	SF(11, STRS, "Containers", containers, SCH_ALWAYS),
+	SF(12, I64, "stored_at", stored_at, SCH_INTERNAL),
+};
+SCHEMA(md_volume_copy_schema, md_volume_copy, copy_fields);
+#undef T
+#define T struct md_volume
+static const struct sch_field volume_fields[] = {
+	SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
+	SF(2, STR, "Name", name, SCH_ALWAYS | SCH_SINCE(MD_VOLUMES_LEVEL)),
+	SF_LIST(3, "Copies", copies, &md_volume_copy_schema, SCH_ALWAYS),
+	SF(4, BOOL, "forgotten", forgotten, SCH_INTERNAL),
+};
+SCHEMA(md_volume_schema, md_volume, volume_fields);
+#undef T
+
+/* ---- copies ---- */
+
+void md_volume_id(const char *name, char out[MESH_ID_LEN + 1])
+{
+	char digest[72];
+	sha256_text(name, strlen(name), digest);
+	mesh_id_set(out, digest + strlen("sha256:"));
+}
+
+const struct md_volume_copy *md_volume_copy_on(const struct md_volume *v, const char *node)
+{
+	for (size_t i = 0; v && i < v->copies.n; i++)
+		if (streq(v->copies.v[i].node.s, node))
+			return &v->copies.v[i];
+	return NULL;
+}
+
+const struct md_volume_copy *md_volume_copy_of(const struct md_volume *v, const char *service)
+{
+	for (size_t i = 0; v && i < v->copies.n; i++)
+		if (strs_has(&v->copies.v[i].services, service))
+			return &v->copies.v[i];
+	return NULL;
+}
+
+bool md_volume_copy_has_data(const struct md_volume_copy *c)
+{
+	return !c->shared && (c->services.n || !c->empty);
+}
+
+const struct md_volume_copy *md_volume_current(const struct md_volume *v)
+{
+	const struct md_volume_copy *best = NULL;
+	int best_rank = 0, equals = 0;
+	for (size_t i = 0; v && i < v->copies.n; i++) {
+		const struct md_volume_copy *c = &v->copies.v[i];
+		int rank = c->services.n ? 3 : c->empty ? 1 : 2;
+		if (c->old || rank < best_rank)
+			continue;
+		equals = rank == best_rank ? equals + 1 : 1;
+		best = c;
+		best_rank = rank;
+	}
+	return equals == 1 ? best : NULL;
+}
+
+/* ---- mounts ---- */
+
+static bool is_named(const struct md_mount *m)
+{
+	return (m->type == MD_MOUNT_VOLUME || m->type == MD_MOUNT_UNSET) && m->source && *m->source;
+}
+
+static const char *type_of(const struct str_map *options)
+{
+	const char *type = smap_get(options, "type");
+	return type ? type : "";
+}
+
+static bool in_memory(const struct str_map *options)
+{
+	return streq(type_of(options), "tmpfs") || streq(type_of(options), "ramfs");
+}
+
+bool md_volume_options_shared(const struct str_map *options)
+{
+	static const char *const remote[] = { "nfs", "nfs4",   "cifs",     "smb3",  "ceph",  "glusterfs",
+		                              "9p",  "lustre", "virtiofs", "davfs", "sshfs", "fuse.sshfs" };
+	for (size_t i = 0; i < ARRAY_SIZE(remote); i++)
+		if (streq(type_of(options), remote[i]))
+			return true;
+	return in_memory(options);
+}
+
+/* Whose mount it is. */
+struct owner {
+	const char *id, *name;
+	const struct str_map *labels;
+};
+
+/* The mount's name for a slot, with `other` for all that tells of the task or its node. NULL: the template is wrong. */
+static char *expand(const struct owner *o, const struct md_mount *m, uint64_t slot, const char *other)
+{
+	char number[24], *name = NULL;
+	if (!strstr(m->source, "{{"))
+		return xstrdup(m->source);
+	snprintf(number, sizeof(number), "%llu", (unsigned long long)slot);
+	const struct tmpl_vars vars = { .service_id = o->id,
+		                        .service_name = o->name,
+		                        .service_labels = o->labels,
+		                        .node_id = other,
+		                        .node_hostname = other,
+		                        .node_os = "linux",
+		                        .node_arch = other,
+		                        .task_id = other,
+		                        .task_name = other,
+		                        .task_slot = slot ? number : other };
+	return tmpl_expand_str(&vars, m->source, &name, NULL) ? NULL : name;
+}
+
+/* The name of a volume that all tasks of the slot have, on any node; else NULL. Caller frees. */
+static char *name_of(const struct owner *o, const struct md_mount *m, uint64_t slot)
+{
+	if (!is_named(m))
+		return NULL;
+	CLEAN_FREE char *a = expand(o, m, slot, "a");
+	CLEAN_FREE char *b = expand(o, m, slot, "b");
+	return a && *a && streq(a, b) ? TAKE(a) : NULL;
+}
+
+/* Do two tasks of the service never run at once, except to replace each other? */
+static bool runs_alone(const struct md_service_spec *s)
+{
+	const struct md_replicated_job *j = s->mode.replicated_job;
+	struct md_autoscale scale;
+	if (j && j->total_completions.set && j->total_completions.v <= 1)
+		return true;
+	if (j)
+		return j->max_concurrent.set && j->max_concurrent.v ? j->max_concurrent.v == 1
+		                                                    : !j->total_completions.set;
+	if (md_service_mode_of(s) != MD_MODE_REPLICATED)
+		return false;
+	return md_autoscale_of(s, &scale) ? scale.max <= 1 : md_service_replicas(s) <= 1;
+}
+
+static const struct str_map *options_of(const struct md_mount *m)
+{
+	static const struct str_map none;
+	return m->volume && m->volume->driver ? &m->volume->driver->options : &none;
+}
+
+/* own: no other slot has a volume of this name. */
+static bool is_exclusive(const struct md_service_spec *s, const struct md_mount *m, bool own)
+{
+	if (m->read_only || in_memory(options_of(m)) ||
+	    streq(smap_get(&s->labels, MD_LABEL_VOLUMES), MD_VOLUMES_SHARED))
+		return false;
+	/* All replicas write a volume on a server at once anyway. */
+	return own || !md_volume_options_shared(options_of(m));
+}
+
+static enum md_tie tie_of(const struct md_service_spec *s, const struct md_mount *m, bool own)
+{
+	const char *label = smap_get(&s->labels, MD_LABEL_VOLUMES);
+	if (s->mode.global || s->mode.global_job || md_volume_options_shared(options_of(m)) ||
+	    streq(label, MD_VOLUMES_SHARED))
+		return MD_TIE_NONE;
+	return own && !streq(label, MD_VOLUMES_DISPOSABLE) ? MD_TIE_BINDS : MD_TIE_PREFERS;
+}
+
+static struct md_volume_use *use_named(struct md_volume_uses *u, const char *name)
+{
+	for (size_t i = 0; i < u->use.n; i++)
+		if (streq(u->use.v[i].name, name))
+			return &u->use.v[i];
+	struct md_volume_use *use = LIST_ADD(&u->use);
+	use->name = xstrdup(name);
+	use->tie = MD_TIE_BINDS;
+	return use;
+}
+
+static void list_uses(const struct md_service_spec *s, const struct owner *o, const struct md_container_spec *c,
+                      uint64_t slot, struct md_volume_uses *out)
+{
+	*out = (struct md_volume_uses){ 0 };
+	for (size_t i = 0; c && i < c->mounts.n; i++) {
+		const struct md_mount *m = &c->mounts.v[i];
+		CLEAN_FREE char *name = name_of(o, m, slot);
+		if (!name)
+			continue;
+		CLEAN_FREE char *next = slot ? name_of(o, m, slot + 1) : NULL;
+		struct md_volume_use *use = use_named(out, name);
+		use->by_slot = slot && !streq(name, next);
+		bool own = use->by_slot || runs_alone(s);
+		enum md_tie tie = tie_of(s, m, own);
+		/* One mount with the options of a server is enough to make the volume one. */
+		use->tie = tie < use->tie ? tie : use->tie;
+		use->exclusive = use->exclusive || is_exclusive(s, m, own);
+	}
+}
+
+void md_volume_uses(const struct md_service *s, uint64_t slot, struct md_volume_uses *out)
+{
+	const struct owner o = { s->meta.id, s->spec.name, &s->spec.labels };
+	list_uses(&s->spec, &o, s->spec.task.container, slot, out);
+}
+
+void md_task_volume_uses(const struct md_service *s, const struct md_task *t, struct md_volume_uses *out)
+{
+	const struct owner o = { t->service.s, t->service_name, &t->service_labels };
+	list_uses(&s->spec, &o, t->spec.container, t->slot, out);
+}
+
+void md_volume_uses_fini(struct md_volume_uses *u)
+{
+	for (size_t i = 0; i < u->use.n; i++)
+		free(u->use.v[i].name);
+	free(u->use.v);
+	*u = (struct md_volume_uses){ 0 };
+}
+
+bool md_spec_has_volumes(const struct md_task_spec *spec)
+{
+	for (size_t i = 0; spec->container && i < spec->container->mounts.n; i++)
+		if (is_named(&spec->container->mounts.v[i]))
+			return true;
+	return false;
+}
+
+/* The strongest of each property among the service's volumes, without a name. */
+static struct md_volume_use strongest(const struct md_service *s)
+{
+	struct md_volume_use all = { 0 };
+	struct md_volume_uses u;
+	md_volume_uses(s, s->spec.mode.global || s->spec.mode.global_job ? 0 : 1, &u);
+	for (size_t i = 0; i < u.use.n; i++) {
+		all.tie = u.use.v[i].tie > all.tie ? u.use.v[i].tie : all.tie;
+		all.by_slot = all.by_slot || u.use.v[i].by_slot;
+		all.exclusive = all.exclusive || u.use.v[i].exclusive;
+	}
+	md_volume_uses_fini(&u);
+	return all;
+}
+
+bool md_service_bound(const struct md_service *s)
+{
+	return strongest(s).tie == MD_TIE_BINDS;
+}
+
+bool md_service_by_slot(const struct md_service *s)
+{
+	return strongest(s).by_slot;
+}
+
+bool md_service_exclusive(const struct md_service *s)
+{
+	const struct owner o = { s->meta.id, s->spec.name, &s->spec.labels };
+	const struct md_container_spec *c = s->spec.task.container;
+	bool global = s->spec.mode.global || s->spec.mode.global_job;
+	/* A volume that is named after its node is in no list of uses, but two tasks on that node share it. */
+	for (size_t i = 0; c && i < c->mounts.n; i++) {
+		const struct md_mount *m = &c->mounts.v[i];
+		CLEAN_FREE char *name = name_of(&o, m, global ? 0 : 1);
+		bool of_task = is_named(m) && (strstr(m->source, ".Task.ID") || strstr(m->source, ".Task.Name"));
+		if (is_named(m) && !name && !of_task && is_exclusive(&s->spec, m, true))
+			return true;
+	}
+	return strongest(s).exclusive;
+}
+
+bool md_task_mounts(const struct md_task *t, const char *name, bool writes)
+{
+	const struct owner o = { t->service.s, t->service_name, &t->service_labels };
+	const struct md_container_spec *c = t->spec.container;
+	for (size_t i = 0; c && i < c->mounts.n; i++) {
+		CLEAN_FREE char *its =
+			writes && c->mounts.v[i].read_only ? NULL : name_of(&o, &c->mounts.v[i], t->slot);
+		if (its && streq(its, name))
+			return true;
+	}
+	return false;
+}

@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   named volumes as managers know them, and which of them tie a task to a node (docs/volumes.md). One stored object
+ *         has all copies of a name. Anonymous volumes are not in it.
+ * Pure:   no state. Pointers that are returned are borrowed from the arguments.
+ */
+#pragma once
+
+#include "control/model/model.h"
+
+#define MD_VOLUMES_LEVEL 6 /* of the store, and of the nodes that report their volumes */
+#define MD_LABEL_VOLUMES "mesh.volumes"
+#define MD_VOLUMES_DISPOSABLE "disposable" /* its tasks may start on empty volumes */
+#define MD_VOLUMES_SHARED "shared"         /* its volumes are the same on all nodes, and several tasks may write them */
+
+/* What one node has under a volume's name. */
+struct md_volume_copy {
+	node_id node;
+	char *hostname;           /* of the node; it is kept for messages about a node that was removed */
+	struct str_list services; /* names of the services that are bound to this copy; they stay after service rm */
+	bool old;                 /* another copy has taken its place, so no task is sent to it */
+	/* What its node has reported. Size, time and containers are stored only now and then (manager/volumes/reports.h). */
+	bool reported; /* false: a task was sent there, and the node has not listed the volume yet */
+	bool empty;
+	bool shared;                /* its data is not on the node's disks: NFS, CIFS, tmpfs */
+	int64_t size;               /* -1: not measured */
+	int64_t created_at;         /* by the node's clock */
+	int64_t written_at;         /* the last change of a file, by the node's clock; 0: not measured */
+	struct str_list containers; /* names of the standalone containers that use it */
+	int64_t stored_at;          /* when the leader stored the report */
+};
+struct md_volume {
+	struct md_meta meta; /* id: md_volume_id() */
+	char *name;
+	SCH_LIST(struct md_volume_copy) copies;
+	bool forgotten; /* the user has said that the next task starts on an empty volume */
+};
+extern const struct schema md_volume_schema, md_volume_copy_schema;
+
+/* The id follows from the name, so a transaction finds a volume that it has created itself. */
+void md_volume_id(const char *name, char out[MESH_ID_LEN + 1]);
+/* These three return NULL if there is no such copy, or if v is NULL. */
+const struct md_volume_copy *md_volume_copy_on(const struct md_volume *v, const char *node);
+/* The copy to which a service is bound, by the service's name. */
+const struct md_volume_copy *md_volume_copy_of(const struct md_volume *v, const char *service);
+/* The copy that the name stands for: the only one in use, else the only one with data, else the only one. Never an old one. */
+const struct md_volume_copy *md_volume_current(const struct md_volume *v);
+/* May there be data in it? A copy in use may have got some since its node's last report. */
+bool md_volume_copy_has_data(const struct md_volume_copy *c);
+
+/* ---- the volumes of a service ---- */
+
+enum md_tie {
+	MD_TIE_NONE,    /* the task may run anywhere */
+	MD_TIE_PREFERS, /* a node with a copy comes first: replicas have a copy each, or the data is disposable */
+	MD_TIE_BINDS,   /* the task runs only where the volume is: of a single replica, or named by slot */
+};
+struct md_volume_use {
+	char *name; /* with its placeholders filled in */
+	enum md_tie tie;
+	bool by_slot;   /* each slot has another name */
+	bool exclusive; /* the task writes it, so no other task of its slot may run with it */
+};
+struct md_volume_uses {
+	SCH_LIST(struct md_volume_use) use;
+};
+/* The named volumes of a slot, each once. Those that are named after the task or its node are left out. */
+void md_volume_uses(const struct md_service *s, uint64_t slot, struct md_volume_uses *out);
+/* The same for the spec that a task of the service has, which may be an earlier one. */
+void md_task_volume_uses(const struct md_service *s, const struct md_task *t, struct md_volume_uses *out);
+void md_volume_uses_fini(struct md_volume_uses *u);
+
+/* Does the spec mount a named volume? */
+bool md_spec_has_volumes(const struct md_task_spec *spec);
+/* Does a volume bind its tasks? */
+bool md_service_bound(const struct md_service *s);
+/* Does it have a volume that is named by slot? */
+bool md_service_by_slot(const struct md_service *s);
+/* Must a task have ended before the next one of its slot starts? */
+bool md_service_exclusive(const struct md_service *s);
+/* Does the task mount the volume of this name? writes: read-only mounts do not count. */
+bool md_task_mounts(const struct md_task *t, const char *name, bool writes);
+/* Do the options of the driver "local" name a file system whose data is not on the node's disks? */
+bool md_volume_options_shared(const struct str_map *options);
