@@ -81,7 +81,7 @@ static void ties(void **state)
 
 static void the_current_copy(void **state)
 {
-	char *db[] = { "db" };
+	char name[] = "db", *db[] = { name };
 	struct md_volume_copy c[3] = { { .empty = true }, { .old = true }, { .empty = true } };
 	const struct md_volume v = { .copies = { c, 3 } };
 	(void)state;
