@@ -128,6 +128,15 @@ FIELDS(md_path){
 };
 DONE(md_path);
 #undef T
+static const char *const disk_states[] = { "ok", "nearly full", "full" };
+const struct sch_enum md_disk_state_names = { disk_states, MD_DISK_STATE_MAX };
+#define T struct md_disk
+FIELDS(md_disk){
+	SF_ENUM(1, "State", state, &md_disk_state_names, SCH_ALWAYS),
+	SF(2, STR, "Reason", why, 0),
+};
+DONE(md_disk);
+#undef T
 #define T struct md_node_description
 FIELDS(md_node_description){
 	SF(1, STR, "Hostname", hostname, 0),
@@ -151,6 +160,8 @@ FIELDS(md_node_description){
 	SF(19, TIME, "key_since", key_since, SCH_INTERNAL),
 	SF(20, BYTES, "hello_key", hello_key, SCH_INTERNAL),
 	SF_LIST(21, "Paths", paths, &md_path_schema, 0),
+	SF_PTR(22, "Disk", disk, &md_disk_schema, SCH_SINCE(6)),
+	SF(23, U64, "disk_free", disk_free, SCH_INTERNAL | SCH_SINCE(6)),
 };
 DONE(md_node_description);
 #undef T

@@ -140,6 +140,15 @@ struct md_path {
 	char *addr;    /* direct: address:port */
 	node_id relay; /* the node in between */
 };
+/* A nearly full node gets no new tasks, and a full one none at all (control/manager/scheduler/scheduler.h). */
+enum md_disk_state { MD_DISK_OK, MD_DISK_NEARLY_FULL, MD_DISK_FULL, MD_DISK_STATE_MAX };
+struct md_disk {
+	int state; /* enum md_disk_state */
+	char *why; /* "120MB of 40GB are free in /var/lib/mesh", when the state began */
+};
+extern const struct sch_enum md_disk_state_names;
+extern const struct schema md_disk_schema;
+#define MD_DISK_LEVEL 6 /* of the store */
 struct md_node_description {
 	char *hostname;
 	struct md_platform platform;
@@ -161,6 +170,8 @@ struct md_node_description {
 	int64_t key_made, key_since;    /* when the key was made, and the step began */
 	struct bytes hello_key;         /* internal: public, for paths through NAT */
 	SCH_LIST(struct md_path) paths; /* of a node behind NAT */
+	struct md_disk *disk;           /* NULL: it has room */
+	uint64_t disk_free; /* internal: about how many bytes volumes can take until the disk is nearly full */
 };
 struct md_node_spec {
 	char *name;

@@ -110,16 +110,42 @@ SCHEMA(wire_ran_schema, wire_ran, wire_ran_fields);
 FIELDS(wire_find){ SF(1, U64, "number", number, 0), SF(2, STR, "image", image, 0) };
 SCHEMA(wire_find_schema, wire_find, wire_find_fields);
 #undef T
+#define T struct wire_needs
+FIELDS(wire_needs){ SF(1, STRS, "images", images, 0), SF(2, STRS, "nodes", nodes, 0) };
+SCHEMA(wire_needs_schema, wire_needs, wire_needs_fields);
+#undef T
 #define T struct wire_found
 FIELDS(wire_found){
-	SF(1, U64, "number", number, 0), SF(2, STRS, "nodes", nodes, 0),  SF(3, STR, "id", id, 0),
-	SF(4, BOOL, "wait", wait, 0),    SF(5, STR, "digest", digest, 0),
+	SF(1, U64, "number", number, 0),
+	SF(2, STRS, "nodes", nodes, 0),
+	SF(3, STR, "id", id, 0),
+	SF(4, BOOL, "wait", wait, 0),
+	SF(5, STR, "digest", digest, 0),
+	SF(6, ID, "origin", origin, 0),
+	SF_PTR(7, "needs", needs, &wire_needs_schema, 0),
 };
 SCHEMA(wire_found_schema, wire_found, wire_found_fields);
 #undef T
 #define T struct wire_has
-FIELDS(wire_has){ SF(1, STR, "id", id, 0), SF(2, BOOL, "pulling", pulling, 0), SF(3, STR, "digest", digest, 0) };
+FIELDS(wire_has){
+	SF(1, STR, "id", id, 0),
+	SF(2, BOOL, "pulling", pulling, 0),
+	SF(3, STR, "digest", digest, 0),
+	SF(4, ID, "origin", origin, 0),
+};
 SCHEMA(wire_has_schema, wire_has, wire_has_fields);
+#undef T
+#define T struct wire_holding
+FIELDS(wire_holding){
+	SF(1, STR, "image", image, 0),        SF(2, STR, "id", id, 0),
+	SF(3, U64, "bytes", bytes, 0),        SF(4, BOOL, "in_registry", in_registry, 0),
+	SF(5, BOOL, "fetching", fetching, 0), SF(6, STR, "error", error, 0),
+};
+static SCHEMA(wire_holding_schema, wire_holding, wire_holding_fields);
+#undef T
+#define T struct wire_holdings
+FIELDS(wire_holdings){ SF_LIST(1, "images", images, &wire_holding_schema, 0), SF(2, U64, "room", room, 0) };
+SCHEMA(wire_holdings_schema, wire_holdings, wire_holdings_fields);
 #undef T
 #define T struct wire_load
 FIELDS(wire_load){

@@ -132,22 +132,49 @@ struct wire_ran {
 /* A node asks which others have an image, to fetch it from them instead of its registry. */
 struct wire_find {
 	uint64_t number;
-	char *image; /* as the task names it */
+	char *image; /* as the task names it; NULL: the node asks for wire_found.needs instead */
+};
+/* What the cluster needs now (control/manager/images/needed.h). */
+struct wire_needs {
+	struct str_list images; /* as the specs name them */
+	struct str_list nodes;  /* ids of those that are ready */
 };
 struct wire_found {
 	uint64_t number;
 	struct str_list nodes; /* ids of nodes that have it */
 	char *id;              /* of the image, if the name has no digest that tells which it is; a manager has it */
 	bool wait;             /* another node is about to have it: ask again */
-	char *digest; /* with id: the image's in the repository of its name; NULL: it did not come from there */
+	char *digest;   /* with id: the image's in the repository of its name; NULL: it did not come from there */
+	node_id origin; /* the node on which a user loaded, built or pulled the image; empty: not known */
+	struct wire_needs *needs; /* NULL: not asked for, or this manager cannot tell */
 };
 
 /* Answer of a node to the leader's call "image", whose first argument is the name. */
 struct wire_has {
-	char *id;     /* NULL: the node cannot give the image to others */
-	bool pulling; /* from the registry */
-	char *digest; /* as in wire_found */
+	char *id;       /* NULL: the node cannot give the image to others */
+	bool pulling;   /* from the registry */
+	char *digest;   /* as in wire_found */
+	node_id origin; /* as in wire_found; empty: this node */
 };
+
+/*
+ * Answer to the leader's call "holdings", whose arguments are the images that services need. The call "spare" has a node
+ * fetch its arguments. The call "prune-images" has the arguments "filters=JSON", "all", and a wire_needs as "image=NAME"
+ * and "node=ID".
+ */
+struct wire_holding {
+	char *image;
+	char *id; /* NULL: the node does not have it */
+	uint64_t bytes;
+	bool in_registry;
+	bool fetching;
+	char *error; /* why the call "spare" has failed lately */
+};
+struct wire_holdings {
+	SCH_LIST(struct wire_holding) images;
+	uint64_t room; /* bytes that images can take until the disk is nearly full */
+};
+extern const struct schema wire_needs_schema, wire_holdings_schema;
 
 /* What the tasks of an autoscaled service on a node have to do: sums, of rates in thousandths. */
 #define WIRE_LOAD_EVERY (5 * INT64_C(1000000000)) /* ns: a node reports each service at least this often */
