@@ -254,6 +254,14 @@ static bool serves(void *arg, uint64_t service)
 	return !svc;
 }
 
+static bool drains(const struct item *svc)
+{
+	for (size_t i = 0; i < svc->backends.len; i++)
+		if (svc->backends.data[i].state == DP_DRAINING || svc->backends.data[i].spare)
+			return true;
+	return false;
+}
+
 static enum hold_from from_of(const struct dp *d, const uint8_t *frame)
 {
 	uint32_t in = (uint32_t)frame[2] << 24 | (uint32_t)frame[3] << 16 | (uint32_t)frame[4] << 8 | frame[5];
@@ -283,7 +291,8 @@ void dp_hold_read(struct dp *d)
 			                 .from = from_of(d, frame),
 			                 .service = svc->svc.key,
 			                 .at_once = svc->svc.wake == DP_WAKE_SYN,
-			                 .serves = serves(d, svc->svc.key) };
+			                 .serves = serves(d, svc->svc.key),
+			                 .drains = drains(svc) };
 		hold_take(d->hold->h, &p, now, &ops);
 	}
 	run_ops(d, &ops);
@@ -320,17 +329,35 @@ bool dp_hold_is(const struct dp *d, int fd)
 
 /* ---- others ask ---------------------------------------------------------------------------------- */
 
+/* Does a packet wait for the endpoint's service, or for one whose split names that? */
+static bool awaited(const struct dp *d, const struct dp_endpoint *e)
+{
+	char key[DESIRED_KEY_MAX];
+	if (!d->hold)
+		return false;
+	snprintf(key, sizeof(key), "t %s/%s", e->service.s, e->network.s);
+	const struct desired_entry *splits = desired_entry(&d->desired, key);
+	for (size_t i = 0; splits && i < splits->n; i++) {
+		const struct dp_service *s = splits->by[i];
+		if (hold_waiting(d->hold->h, plan_service_key(&s->id, &s->network)))
+			return true;
+	}
+	return hold_waiting(d->hold->h, plan_service_key(&e->service, &e->network));
+}
+
 bool dp_sleeps(const struct dp *d, const struct dp_task *t)
 {
+	bool sleeps = false;
 	for (size_t i = 0; i < t->nets.n; i++) {
 		char key[2 * (MESH_ID_LEN + 1)];
 		snprintf(key, sizeof(key), "%s/%s", t->id.s, t->nets.v[i].network.s);
 		const struct dp_endpoint *e = map_get(&d->desired.endpoints, key);
 		const struct item *svc = e ? item_at(d, plan_service_key(&e->service, &e->network)) : NULL;
-		if (svc && svc->svc.wake && !(d->hold && hold_waiting(d->hold->h, svc->svc.key)))
-			return true;
+		if (e && awaited(d, e))
+			return false;
+		sleeps |= svc && svc->svc.wake;
 	}
-	return false;
+	return sleeps;
 }
 
 static const char *const drops[][2] = {

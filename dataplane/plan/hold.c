@@ -227,8 +227,8 @@ static uint32_t wrong_ack(uint64_t client, uint32_t seq)
 	return seq - (uint32_t)((client >> 20) % WRONG_BY);
 }
 
-/* Is the client there? It may have to be asked. */
-static bool proves(struct hold *h, const struct held *p, int64_t now, struct hold_ops *out)
+/* Is the client there? It may have to be asked. drains: its reset may not come here. */
+static bool proves(struct hold *h, const struct held *p, bool drains, int64_t now, struct hold_ops *out)
 {
 	uint64_t client = client_of(h, &p->head);
 	if (!h->seen)
@@ -240,7 +240,7 @@ static bool proves(struct hold *h, const struct held *p, int64_t now, struct hol
 		return false;
 	}
 	if (known && s->seq == p->head.seq)
-		return s->proved || now - s->at >= HOLD_REPEAT_NS;
+		return s->proved || (drains && p->head.proto == IPPROTO_TCP) || now - s->at >= HOLD_REPEAT_NS;
 	*s = (struct seen){ .client = client, .seq = p->head.seq, .at = now };
 	if (p->head.proto == IPPROTO_TCP)
 		answer(p, SYN | ACK, (uint32_t)(client >> 8), wrong_ack(client, s->seq), out);
@@ -313,7 +313,7 @@ void hold_take(struct hold *h, const struct hold_packet *in, int64_t now, struct
 	bool trusted = in->from != HOLD_OUTSIDE || in->at_once || in->serves;
 	if (!begins && (trusted || !(p.head.tcp & RST)))
 		return;
-	if (!trusted && !find(h, &p.head) && !proves(h, &p, now, out))
+	if (!trusted && !find(h, &p.head) && !proves(h, &p, in->drains, now, out))
 		return;
 	if (!begins)
 		return;

@@ -9,6 +9,7 @@
  *          SYN-SENT resets that with the same number and stays as it is (RFC 9293, 3.10.7.3); Linux repeats its SYN
  *          within two ticks, others after a second. Without a reset, a firewall on the way may have dropped the
  *          SYN-ACK: then a SYN that is repeated after its usual time counts, too. A second datagram counts likewise.
+ *          While a task of the service drains, the reset may go to that task, so any repeated SYN counts.
  * Bounds:  HOLD_MAX packets, of them HOLD_SERVICE_MAX for one service; HOLD_NS each.
  */
 #pragma once
@@ -59,6 +60,7 @@ struct hold_packet {
 	uint64_t service; /* for which it is */
 	bool at_once;     /* its clients need not prove that they are there */
 	bool serves;      /* it has a serving task by now */
+	bool drains;      /* it has a draining task, which gets the packets that begin no flow */
 };
 void hold_take(struct hold *h, const struct hold_packet *p, int64_t now, struct hold_ops *out);
 /* Sends on what waits for services that have a serving task now. */

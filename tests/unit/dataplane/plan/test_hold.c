@@ -122,6 +122,19 @@ static void test_a_client_proves_itself(void **state)
 	assert_int_equal(hold_waiting(h, WEB), 1);
 }
 
+/* The reset goes to the draining task, like any packet that begins no flow. */
+static void test_no_reset_is_needed_while_a_task_drains(void **state)
+{
+	(void)state;
+	struct hold_packet draining = { .from = HOLD_OUTSIDE, .drains = true };
+	DOES("ask", SYN_FROM(draining, 1));
+	DOES("ask", SYN_FROM(draining, 2));
+	DOES("", take(draining, IPPROTO_UDP, 3, 0, 0));
+	DOES("", take(draining, IPPROTO_UDP, 3, 0, 0));
+	assert_int_equal(hold_waiting(h, WEB), 0); /* a scan wakes nothing */
+	DOES("call", SYN_FROM(draining, 1));
+}
+
 static void test_a_repetition_is_a_proof(void **state)
 {
 	(void)state;
@@ -238,6 +251,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		BOTH(test_who_wakes),
 		BOTH(test_a_client_proves_itself),
+		BOTH(test_no_reset_is_needed_while_a_task_drains),
 		BOTH(test_a_repetition_is_a_proof),
 		BOTH(test_it_goes_on),
 		BOTH(test_it_is_refused_in_the_end),
