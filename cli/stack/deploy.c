@@ -352,7 +352,7 @@ static int resolve(struct deploy *d, json_t *spec, struct mesh_err *err)
 
 struct status {
 	int64_t running, desired, completed, total;
-	bool job;
+	bool job, asleep;
 };
 
 static int status_of(struct deploy *d, const char *name, struct status *st, struct mesh_err *err)
@@ -370,6 +370,7 @@ static int status_of(struct deploy *d, const char *name, struct status *st, stru
 	st->running = ji(s, "ServiceStatus.RunningTasks");
 	st->desired = ji(s, "ServiceStatus.DesiredTasks");
 	st->completed = ji(s, "ServiceStatus.CompletedTasks");
+	st->asleep = jo(s, "Autoscale") && !ji(s, "Autoscale.Min") && !st->desired;
 	st->job = jo(s, "Spec.Mode.ReplicatedJob") || jo(s, "Spec.Mode.GlobalJob");
 	st->total = jo(s, "Spec.Mode.ReplicatedJob.TotalCompletions")
 	                    ? ji(s, "Spec.Mode.ReplicatedJob.TotalCompletions")
@@ -382,6 +383,8 @@ static bool satisfied(const struct status *st, const char *condition)
 {
 	if (!strcmp(condition, "service_completed_successfully"))
 		return st->completed >= st->total && st->total > 0;
+	if (st->asleep) /* the first packet wakes it, and waits until it is healthy */
+		return true;
 	if (!strcmp(condition, "service_healthy"))
 		return st->running >= st->desired && (st->desired || st->job);
 	return st->running > 0 || st->completed > 0 || (!st->desired && !st->job);
@@ -504,7 +507,12 @@ static void image_of_update(struct deploy *d, json_t *spec, const json_t *old, c
  */
 static bool up_to_date(const json_t *spec, const json_t *old)
 {
-	return !strstr(js(old, "UpdateStatus.State"), "paused") && stack_same_spec(spec, jo(old, "Spec"));
+	JSON_CLEAN stored = json_deep_copy(jo(old, "Spec"));
+
+	/* The spec of an autoscaled service shows its present number of tasks. */
+	if (jo(old, "Autoscale.Replicas"))
+		jset(stored, "Mode.Replicated.Replicas", json_integer(ji(old, "Autoscale.Replicas")));
+	return !strstr(js(old, "UpdateStatus.State"), "paused") && stack_same_spec(spec, stored);
 }
 
 static int post_update(struct deploy *d, json_t *spec, const json_t *old, const char *headers, struct mesh_err *err)
