@@ -59,12 +59,13 @@ static void write_status(struct jw *w, const struct store *s, const struct md_se
 }
 
 /* Why it has as many tasks as it has, and for how long. */
-static void write_scale(struct jw *w, const struct md_scale *s, const struct md_autoscale *a)
+static void write_scale(struct jw *w, const struct md_scale *s, const struct md_autoscale *a, uint64_t replicas)
 {
 	jw_key(w, "Autoscale");
 	jw_open(w, '{');
 	jw_kint(w, "Min", a->min);
 	jw_kint(w, "Max", a->max);
+	jw_kint(w, "Replicas", (int64_t)replicas);
 	jw_kint(w, "Target", (int64_t)s->target);
 	jw_kint(w, "Before", (int64_t)s->before);
 	jw_ktime(w, "Since", s->since);
@@ -87,6 +88,7 @@ void view_service(struct jw *w, const struct store *s, const struct md_service *
 	size_t job = md_json_field(sch, "JobStatus");
 	struct md_autoscale a;
 	bool scaled = sv->scale && md_autoscale_of(&sv->spec, &a);
+	uint64_t replicas = md_service_replicas(&sv->spec);
 	struct md_service shown = *sv;
 	struct md_replicated present = { { true, md_service_wanted(sv) } };
 	/* Clients count on as many tasks as the spec's replicas. */
@@ -100,7 +102,7 @@ void view_service(struct jw *w, const struct store *s, const struct md_service *
 		write_status(w, s, sv);
 	md_json_members(w, sch, sv, job, sch->n);
 	if (scaled)
-		write_scale(w, sv->scale, &a);
+		write_scale(w, sv->scale, &a, replicas);
 	jw_close(w, '}');
 	sch_free(sch, full);
 }

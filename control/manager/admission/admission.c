@@ -201,6 +201,19 @@ static int check_same_kind(const struct md_service *old, const struct md_service
 	return 0;
 }
 
+/* Every stored spec names its runtime, so a client that has read the spec sends it back. Stack deploy sends none. */
+static bool is_from_file(const struct md_service_spec *given)
+{
+	return !given->task.runtime || !*given->task.runtime;
+}
+
+/* Does the request start an update, or resume a paused one by deploying the file again? */
+static bool starts_update(const struct md_service *old, const struct md_service *sv, bool from_file)
+{
+	bool paused = old->update_status && old->update_status->state == MD_UPDATE_PAUSED;
+	return sv->spec_version.index != old->spec_version.index || (paused && from_file);
+}
+
 int admission_update_service(const struct admission *a, const struct md_service *old,
                              const struct md_service_spec *given, bool previous_auth, struct mesh_err *err)
 {
@@ -216,9 +229,14 @@ int admission_update_service(const struct admission *a, const struct md_service 
 		rc = spec_refuse_service(&spec, &old->spec, err);
 	if (!rc) {
 		struct md_service *sv = store_tx_edit(a->tx, STORE_SERVICE, old->meta.id);
-		scale_by_hand(sv, &spec, store_tx_now(a->tx), a->warnings);
+		if (is_from_file(given))
+			scale_by_file(sv, &spec, store_tx_now(a->tx), a->warnings);
+		else
+			scale_by_hand(sv, &spec, store_tx_now(a->tx), a->warnings);
 		write_spec(a->store, sv, &spec, store_tx_now(a->tx));
 		scale_follow(sv, store_tx_now(a->tx));
+		if (scale_asleep(old) && scale_asleep(sv) && starts_update(old, sv, is_from_file(given)))
+			scale_try_update(sv, store_tx_now(a->tx));
 		store_tx_touch_version(a->tx, sv);
 	}
 	sch_clear(&md_service_spec_schema, &spec);
@@ -257,6 +275,8 @@ int admission_rollback_service(const struct admission *a, const struct md_servic
 	if (rc)
 		return rc;
 	changed_job(sv, &old->spec, store_tx_now(a->tx));
+	if (scale_asleep(sv))
+		scale_try_update(sv, store_tx_now(a->tx));
 	store_tx_touch_version(a->tx, sv);
 	return 0;
 }

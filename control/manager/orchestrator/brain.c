@@ -39,6 +39,10 @@ static void on_service(struct brain *b, const char *id, const struct md_service 
 		ids_add(&b->scaled, id);
 	else
 		map_del(&b->scaled, id);
+	if (s && smap_get(&s->spec.labels, MD_LABEL_SPLIT))
+		ids_add(&b->splits, id);
+	else
+		map_del(&b->splits, id);
 	if (!s) {
 		alloc_service_del(b->alloc, id);
 		b->retry_waiting = true;
@@ -228,6 +232,7 @@ void brain_free(struct brain *b)
 		free(e->value);
 	map_fini(&b->absent);
 	map_fini(&b->scaled);
+	map_fini(&b->splits);
 	map_fini(&b->unallocated);
 	vec_fini(&b->alarms);
 	vec_fini(&b->touched);

@@ -87,6 +87,7 @@ struct brain {
 	struct map waiting;     /* ids of tasks that could not be placed; tried again when something is freed */
 	struct map scaled;      /* ids of autoscaled services */
 	struct map absent;      /* node id -> struct babsence (lost.c) */
+	struct map splits;      /* ids of services with the label mesh.split */
 	struct map loose;       /* ids of tasks without a service that may have to be deleted */
 	bool retry_waiting;     /* all of them */
 	size_t retries;         /* how many of them are to be tried, from the first */

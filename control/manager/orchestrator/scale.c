@@ -57,6 +57,23 @@ void scale_follow(struct md_service *s, int64_t now)
 		scale_set(s->scale, n, now, why);
 }
 
+bool scale_can_sleep(const struct md_service *s)
+{
+	struct md_autoscale a;
+	return s->scale && md_autoscale_of(&s->spec, &a) && !a.min;
+}
+
+void scale_try_update(struct md_service *s, int64_t now)
+{
+	scale_set(s->scale, 1, now, "woken to try its update");
+	if (s->update_status)
+		return; /* a rollback has one already */
+	s->update_status = XNEW(struct md_update_status);
+	*s->update_status = (struct md_update_status){ .state = MD_UPDATE_UPDATING,
+		                                       .started_at = now,
+		                                       .message = xstrdup("update in progress") };
+}
+
 /* ---- by hand ---- */
 
 #define JUST_NOW (10 * NS_PER_SEC) /* a client may have read the number before this one */
@@ -89,6 +106,31 @@ static void hold(struct md_scale *s, const struct md_autoscale *a, uint64_t n, i
 		scale_set(s, n ? s->floor : 0, now, "asked for by hand");
 }
 
+static void ask_for(struct md_scale *s, const struct md_autoscale *a, uint64_t n, int64_t now,
+                    struct str_list *warnings)
+{
+	if (n) {
+		hold(s, a, n, now, warnings);
+		return;
+	}
+	s->floor = 0;
+	scale_set(s, 0, now, "stopped by hand");
+	if (a->min)
+		say(warnings, xstrdup("stopped until it is scaled by hand again"));
+}
+
+void scale_by_file(struct md_service *s, const struct md_service_spec *spec, int64_t now, struct str_list *warnings)
+{
+	struct md_autoscale a;
+	uint64_t asked = md_service_replicas(spec), kept = md_service_replicas(&s->spec);
+	if (!s->scale || !md_autoscale_of(spec, &a) || asked == kept)
+		return;
+	if (a.min && !kept && !s->scale->target)
+		scale_set(s->scale, within(&a, asked), now, "as many as its spec asks for");
+	else
+		ask_for(s->scale, &a, asked, now, warnings);
+}
+
 void scale_by_hand(struct md_service *s, struct md_service_spec *spec, int64_t now, struct str_list *warnings)
 {
 	struct md_autoscale a;
@@ -101,15 +143,9 @@ void scale_by_hand(struct md_service *s, struct md_service_spec *spec, int64_t n
 	bool only = sch_equal(&md_service_spec_schema, spec, &s->spec);
 	if (asked == s->scale->target ? !only || asked == kept : !only && (asked == kept || read_before))
 		return;
-	spec->mode.replicated->replicas.v = asked;
-	if (asked) {
-		hold(s->scale, &a, asked, now, warnings);
-		return;
-	}
-	s->scale->floor = 0;
-	scale_set(s->scale, 0, now, "stopped by hand");
-	if (a.min)
-		say(warnings, xstrdup("stopped until it is scaled by hand again"));
+	if (a.min && (!asked || !kept)) /* replicas 0 mark a service as stopped */
+		spec->mode.replicated->replicas.v = asked;
+	ask_for(s->scale, &a, asked, now, warnings);
 }
 
 /* ---- decisions about the number of tasks ---- */
@@ -133,18 +169,76 @@ static void note(struct bservice *m, const char *node, const struct wire_load *l
 	vec_push(&m->loads, b);
 }
 
+/* A client wanted the service at this time. Returns when to decide about it. */
+static int64_t call(struct brain *b, const char *id, int64_t when, int64_t now)
+{
+	const struct md_service *svc = store_get(b->s, STORE_SERVICE, id);
+	if (!svc || !map_has(&b->scaled, id))
+		return NEVER;
+	struct bservice *m = brain_service(b, id);
+	if (when > m->called || m->called > now)
+		m->called = when;
+	if (when < now && !(scale_asleep(svc) && when > svc->scale->since))
+		return NEVER;
+	m->scale_at = 0;
+	brain_dirty(b, m->id);
+	return now;
+}
+
+/* The ids of the services that get new clients of this one: those with a weight in its split, or else its own. */
+static void takers(const struct brain *b, const char *id, struct str_list *out)
+{
+	const struct md_service *svc = store_get(b->s, STORE_SERVICE, id);
+	struct md_labels t = { 0 };
+	if (svc && map_has(&b->splits, id) && !md_labels_parse(&svc->spec.labels, &t, NULL))
+		for (size_t i = 0; i < t.split.n; i++) {
+			const struct md_service *s = store_service_named(b->s, &svc->spec.labels, t.split.v[i].service);
+			if (s && t.split.v[i].weight)
+				strs_add(out, s->meta.id);
+		}
+	md_labels_fini(&t);
+	if (!out->n)
+		strs_add(out, id);
+}
+
+/*
+ * Nodes give the share of a sleeping service to the other services of a split, and hold no packet. So a packet that one
+ * of those has received counts as a client of all the others.
+ */
+static int64_t call_sharers(struct brain *b, const struct wire_load *load, int64_t now)
+{
+	int64_t at = NEVER;
+	if (!load->quiet_ns || load->quiet_ns >= (uint64_t)now)
+		return at;
+	MAP_FOREACH(&b->splits, e) {
+		struct str_list ids = { 0 };
+		takers(b, e->key, &ids);
+		for (size_t i = 0; i < ids.n && strs_has(&ids, load->service.s); i++)
+			if (!streq(ids.v[i], load->service.s) &&
+			    call(b, ids.v[i], now - (int64_t)load->quiet_ns, now) == now)
+				at = now;
+		strs_clear(&ids);
+	}
+	return at;
+}
+
 int64_t brain_load(struct brain *b, const char *node, const struct wire_loads *l, int64_t now)
 {
 	int64_t at = NEVER;
 	for (size_t i = 0; i < l->services.n; i++) {
 		const struct wire_load *load = &l->services.v[i];
 		/* Only the nodes that run a service's tasks have a say. */
-		if (!map_has(&b->scaled, load->service.s) || !sched_count(b->sched, load->service.s, node))
+		if (!sched_count(b->sched, load->service.s, node))
+			continue;
+		if (call_sharers(b, load, now) == now)
+			at = now;
+		if (!map_has(&b->scaled, load->service.s))
 			continue;
 		struct bservice *m = brain_service(b, load->service.s);
 		note(m, node, load, now);
-		at = next_second(now);
-		m->scale_at = at < m->scale_at ? at : m->scale_at;
+		int64_t soon = next_second(now);
+		at = soon < at ? soon : at;
+		m->scale_at = soon < m->scale_at ? soon : m->scale_at;
 	}
 	return at;
 }
@@ -152,12 +246,11 @@ int64_t brain_load(struct brain *b, const char *node, const struct wire_loads *l
 void brain_called(struct brain *b, const struct str_list *services, int64_t now)
 {
 	for (size_t i = 0; i < services->n; i++) {
-		if (!map_has(&b->scaled, services->v[i]))
-			continue;
-		struct bservice *m = brain_service(b, services->v[i]);
-		m->called = now;
-		m->scale_at = 0;
-		brain_dirty(b, m->id);
+		struct str_list ids = { 0 };
+		takers(b, services->v[i], &ids);
+		for (size_t k = 0; k < ids.n; k++)
+			(void)call(b, ids.v[k], now, now);
+		strs_clear(&ids);
 	}
 }
 
@@ -274,6 +367,8 @@ static int64_t decide(struct brain *b, struct bservice *m, const struct md_servi
 	count_tasks(b, m->id, &in);
 	CLEAN_FREE struct autoscale_load *loads = present_loads(b, m, &in.n);
 	in.loads = loads;
+	int update = svc->update_status ? svc->update_status->state : MD_UPDATE_NONE;
+	in.updating = update == MD_UPDATE_UPDATING || update == MD_UPDATE_ROLLBACK_STARTED;
 	if (sleep_choose(&in, svc->scale->since, m->called, &c)) {
 		m->scale = (struct autoscale_memory){ 0 };
 		scale_set(brain_edit_service(b, m->id)->scale, c.target, b->now, c.why);

@@ -16,10 +16,23 @@ void scale_set(struct md_scale *s, uint64_t target, int64_t now, const char *why
 bool scale_follows(const struct md_service *s);
 /* Makes it so. */
 void scale_follow(struct md_service *s, int64_t now);
+/* Is it autoscaled with a minimum of 0? */
+bool scale_can_sleep(const struct md_service *s);
+static inline bool scale_asleep(const struct md_service *s)
+{
+	return s->scale && !s->scale->target && scale_can_sleep(s);
+}
+/* Wakes a service whose template was changed while it slept, and starts the update that watches its task. */
+void scale_try_update(struct md_service *s, int64_t now);
 /*
- * Before spec replaces the one of an autoscaled service. The API shows the present number of tasks as its replicas, so
- * clients send that back when they change something else. Any other number was given by hand: for SCALE_HELD there are
- * not fewer tasks, and a warning says so.
+ * One of the next two is called before spec replaces the one of an autoscaled service.
+ * This one is for a spec from a stack's file. Its replicas count like a number by hand if they differ from the stored ones.
+ */
+void scale_by_file(struct md_service *s, const struct md_service_spec *spec, int64_t now, struct str_list *warnings);
+/*
+ * This one is for a spec that the client has read. The API shows the present number of tasks as its replicas, so clients
+ * send that back when they change something else. Any other number was given by hand: for SCALE_HELD there are not fewer
+ * tasks, and a warning says so. spec gets the stored replicas back, with which the next file is compared.
  */
 void scale_by_hand(struct md_service *s, struct md_service_spec *spec, int64_t now, struct str_list *warnings);
 #define SCALE_HELD (3600 * NS_PER_SEC)

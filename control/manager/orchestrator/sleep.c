@@ -34,7 +34,7 @@ bool sleep_choose(const struct autoscale_now *in, int64_t since, int64_t called,
 		tasks += in->loads[i].load.tasks;
 		quiet = least(quiet, (int64_t)in->loads[i].load.quiet_ns + in->now - in->loads[i].at);
 	}
-	if (in->floor || tasks < in->running)
+	if (in->floor || in->updating || tasks < in->running)
 		return false;
 	int64_t idle = !in->running && in->want.idle < START_MAX ? START_MAX : in->want.idle;
 	if (quiet < idle) {

@@ -2,8 +2,8 @@
 /*
  * Role:  when the last task of a service goes, and when one comes back. For services whose label mesh.autoscale begins
  *        with 0.
- * Rules: a service sleeps once none of its tasks has heard from anybody for `idle`; never while a report is missing.
- *        A node that has clients for it calls it (dataplane/plan/hold.h).
+ * Rules: a service sleeps once none of its tasks has heard from anybody for `idle`; never while a report is missing
+ *        or an update runs. A node that has clients for it calls it (dataplane/plan/hold.h).
  * Pure:  no state.
  */
 #pragma once

@@ -3,6 +3,7 @@
  * Rolling updates and rollbacks. Their state is the service's update_status; which slots are done is read from the
  * tasks each time.
  */
+#include "control/manager/orchestrator/scale.h"
 #include "control/manager/orchestrator/slots.h"
 
 static const struct md_update_config defaults = {
@@ -320,9 +321,18 @@ static bool slot_done(struct look *l, const struct slot *s)
 	return until <= l->b->now;
 }
 
+/* Does a service that can sleep lack slots? Then its next tasks have to show that the new spec runs. */
+static bool lacks_slots(const struct look *l)
+{
+	size_t live = 0;
+	for (size_t i = 0; i < l->slots.len; i++)
+		live += l->slots.data[i].live;
+	return (!live || live < md_service_wanted(l->svc)) && scale_can_sleep(l->svc);
+}
+
 void update_after(struct look *l)
 {
-	if (!l->updating)
+	if (!l->updating || lacks_slots(l))
 		return;
 	const struct md_task *given_up = NULL;
 	for (size_t i = 0; i < l->slots.len; i++) {

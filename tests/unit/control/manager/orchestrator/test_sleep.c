@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* When a service goes to sleep, and what wakes it. */
 
+#include "control/manager/admission/admission.h"
 #include "control/manager/orchestrator/scale.h"
 #include "control/manager/orchestrator/sleep.h"
 #include "tests/support/brain_world.h"
@@ -116,11 +117,279 @@ static void the_leader_wakes_it_in_one_step(void **state)
 	world_close(&w);
 }
 
+/* ---- with the requests of clients ---- */
+
+#define WEB(w) world_service(w, "web")
+
+struct request {
+	const char *name;  /* NULL: "web" */
+	const char *label; /* mesh.autoscale; NULL: none */
+	const char *split;
+	const char *image; /* NULL: "bb:1" */
+	uint64_t replicas;
+	int failure_action;
+};
+
+static struct admission admission_of(struct world *w, struct str_list *said)
+{
+	return (struct admission){ w->s, store_tx_new(w->s, w->now), said };
+}
+
+/* Sends the whole spec, as stack deploy does. */
+static void deploy(struct world *w, struct request r)
+{
+	struct md_service_spec spec = { .name = xstrdup(r.name ? r.name : "web") };
+	struct str_list said = { 0 };
+	struct mesh_err err = { 0 };
+	char id[MESH_ID_LEN + 1];
+	spec.task.container = sch_new(&md_container_spec_schema);
+	spec.task.container->image = xstrdup(r.image ? r.image : "bb:1");
+	spec.mode.replicated = XNEW(struct md_replicated);
+	spec.mode.replicated->replicas = (struct opt_u64){ true, r.replicas };
+	spec.update = XNEW(struct md_update_config);
+	*spec.update = (struct md_update_config){ .parallelism = 1, .failure_action = r.failure_action };
+	if (r.label)
+		smap_set(&spec.labels, MD_LABEL_AUTOSCALE, r.label);
+	if (r.split)
+		smap_set(&spec.labels, MD_LABEL_SPLIT, r.split);
+	const struct md_service *old = world_service(w, spec.name);
+	struct admission a = admission_of(w, &said);
+	if (old ? admission_update_service(&a, old, &spec, false, &err)
+	        : admission_create_service(&a, &spec, &w->rng, id, &err))
+		fail_msg("%s", err.msg);
+	assert_int_equal(world_commit(w, a.tx), 0);
+	sch_clear(&md_service_spec_schema, &spec);
+	strs_clear(&said);
+}
+
+/* Reads the spec and sends it back with another number, as service scale does. */
+static void scale(struct world *w, const char *name, uint64_t replicas)
+{
+	struct md_service_spec *spec = sch_dup(&md_service_spec_schema, &world_service(w, name)->spec);
+	struct str_list said = { 0 };
+	struct admission a = admission_of(w, &said);
+	spec->mode.replicated->replicas.v = replicas;
+	assert_int_equal(admission_update_service(&a, world_service(w, name), spec, false, NULL), 0);
+	assert_int_equal(world_commit(w, a.tx), 0);
+	sch_free(&md_service_spec_schema, spec);
+	strs_clear(&said);
+}
+
+static void call(struct world *w, const char *name)
+{
+	struct str_list called = { 0 };
+	w->now += S;
+	strs_add(&called, world_service(w, name)->meta.id);
+	brain_called(w->b, &called, w->now);
+	strs_clear(&called);
+}
+
+/* All nodes say that the service's tasks have received no packet for so long. */
+static void report(struct world *w, const char *name, int64_t quiet_ns)
+{
+	struct wire_load x = { .tasks = (uint32_t)world_running(w, name, NULL), .quiet_ns = (uint64_t)quiet_ns + 1 };
+	struct wire_loads l = { .services = { &x, 1 } };
+	mesh_id_set(x.service.s, world_service(w, name)->meta.id);
+	STORE_EACH(w->s, STORE_NODE, struct md_node, n) {
+		int64_t at = brain_load(w->b, n->meta.id, &l, w->now);
+		w->wake = at < w->wake ? at : w->wake;
+	}
+}
+
+static void be_idle(struct world *w, const char *name)
+{
+	world_run_for(w, 601 * S);
+	report(w, name, 601 * S);
+	world_run_for(w, 2 * S);
+}
+
+static const struct md_task *newest(const struct world *w)
+{
+	struct store_list l = store_tasks_of_service(w->s, WEB(w)->meta.id);
+	assert_true(l.n > 0);
+	return l.v[l.n - 1];
+}
+
+static int update_state(const struct world *w)
+{
+	return WEB(w)->update_status ? WEB(w)->update_status->state : MD_UPDATE_NONE;
+}
+
+static int open_world(void **state)
+{
+	struct world *w = *state = XNEW(struct world);
+	world_open(w, 1);
+	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, c->level = store_level_known);
+	return 0;
+}
+
+static int close_world(void **state)
+{
+	world_close(*state);
+	free(*state);
+	return 0;
+}
+
+static void deploy_changes_nothing(struct world *w, struct request file)
+{
+	world_run(w);
+	struct md_service *before = sch_dup(&md_service_schema, WEB(w));
+	deploy(w, file);
+	world_run(w);
+	before->meta = WEB(w)->meta;
+	assert_true(sch_equal(&md_service_schema, before, WEB(w)));
+	sch_free(&md_service_schema, before);
+}
+
+static void the_same_file_changes_nothing(void **state)
+{
+	struct world *w = *state;
+	for (uint64_t replicas = 0; replicas < 3; replicas++) {
+		struct request file = { .label = "0-5", .replicas = replicas };
+		deploy(w, file);
+		deploy_changes_nothing(w, file);
+		call(w, "web");
+		deploy_changes_nothing(w, file);
+		be_idle(w, "web");
+		assert_true(scale_asleep(WEB(w)));
+		deploy_changes_nothing(w, file);
+		scale(w, "web", 4);
+		deploy_changes_nothing(w, file);
+		assert_int_equal(world_running(w, "web", NULL), 4);
+		scale(w, "web", 0);
+		deploy_changes_nothing(w, file);
+		assert_true(scale_asleep(WEB(w)));
+		struct store_tx *tx = store_tx_new(w->s, w->now);
+		store_tx_delete(tx, STORE_SERVICE, WEB(w)->meta.id);
+		assert_int_equal(world_commit(w, tx), 0);
+		world_run(w);
+		assert_int_equal(store_count(w->s, STORE_TASK), 0);
+	}
+}
+
+static void only_a_new_number_in_the_file_counts(void **state)
+{
+	struct world *w = *state;
+	struct request file = { .label = "2-9", .replicas = 3 };
+	deploy(w, file);
+	for (uint64_t target = 2; target < 6; target++) {
+		WORLD_EDIT(w, STORE_SERVICE, WEB(w)->meta.id, struct md_service, s,
+		           scale_set(s->scale, target, w->now, "load"));
+		deploy_changes_nothing(w, file);
+	}
+	file.replicas = 7;
+	deploy(w, file);
+	assert_int_equal(WEB(w)->scale->floor, 7);
+	deploy_changes_nothing(w, file);
+	scale(w, "web", 0);
+	deploy(w, file); /* starts a stopped service, as with any other */
+	assert_int_equal(md_service_wanted(WEB(w)), 7);
+	assert_int_equal(WEB(w)->scale->floor, 0);
+}
+
+static void an_update_during_sleep_is_tried(void **state)
+{
+	struct world *w = *state;
+	struct request file = { .label = "0-2", .failure_action = MD_FAILURE_ROLLBACK };
+	deploy(w, file); /* without any task, like a service that an earlier release has put to sleep */
+	world_run(w);
+	for (int round = 0; round < 2; round++) {
+		file.image = "bad";
+		deploy(w, file);
+		world_new_leader(w);
+		world_run(w);
+		assert_int_equal(update_state(w), MD_UPDATE_UPDATING);
+		assert_int_equal(world_running(w, "web", "bad"), 1);
+		world_status(w, newest(w)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
+		world_run_for(w, 10 * S);
+		assert_int_equal(update_state(w), MD_UPDATE_ROLLBACK_COMPLETED);
+		assert_int_equal(world_running(w, "web", "bb:1"), 1);
+		be_idle(w, "web");
+		assert_true(scale_asleep(WEB(w)));
+	}
+	file.image = "good";
+	deploy(w, file);
+	world_run_for(w, 10 * S);
+	assert_int_equal(update_state(w), MD_UPDATE_COMPLETED);
+	assert_int_equal(world_running(w, "web", "good"), 1);
+	be_idle(w, "web");
+	struct str_list said = { 0 };
+	struct admission a = admission_of(w, &said);
+	assert_int_equal(admission_rollback_service(&a, WEB(w), NULL), 0);
+	assert_int_equal(world_commit(w, a.tx), 0);
+	world_run_for(w, 10 * S);
+	assert_int_equal(update_state(w), MD_UPDATE_ROLLBACK_COMPLETED);
+	assert_int_equal(world_running(w, "web", "bb:1"), 1);
+}
+
+static void an_update_does_not_end_by_sleep(void **state)
+{
+	struct world *w = *state;
+	struct request file = { .label = "0-2", .replicas = 1, .failure_action = MD_FAILURE_PAUSE };
+	deploy(w, file);
+	world_run_for(w, 700 * S);
+	file.image = "bad";
+	deploy(w, file);
+	world_run(w);
+	report(w, "web", 700 * S);
+	world_run_for(w, 2 * S);
+	assert_false(scale_asleep(WEB(w)));
+	scale(w, "web", 0);
+	world_run_for(w, 3600 * S);
+	assert_int_equal(update_state(w), MD_UPDATE_UPDATING);
+	call(w, "web");
+	world_run(w);
+	world_status(w, newest(w)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
+	world_run_for(w, 10 * S);
+	assert_int_equal(update_state(w), MD_UPDATE_PAUSED);
+	be_idle(w, "web");
+	assert_true(scale_asleep(WEB(w)));
+	deploy(w, file); /* resumes it */
+	world_run(w);
+	assert_int_equal(update_state(w), MD_UPDATE_UPDATING);
+	assert_int_equal(world_running(w, "web", "bad"), 1);
+}
+
+static void clients_of_a_split_wake_its_services(void **state)
+{
+	struct world *w = *state;
+	deploy(w, (struct request){ .name = "green", .label = "0-2" });
+	deploy(w, (struct request){ .name = "old", .label = "0-2" });
+	deploy(w, (struct request){ .label = "0-2", .split = "web=0,green=100,old=0" });
+	call(w, "web");
+	world_run(w);
+	assert_int_equal(world_running(w, "green", NULL), 1);
+	assert_int_equal(world_running(w, "web", NULL), 0);
+
+	deploy(w, (struct request){ .replicas = 1, .split = "web=99,green=1,old=0" });
+	be_idle(w, "green");
+	report(w, "web", 100 * S);
+	world_run_for(w, 2 * S);
+	assert_int_equal(world_running(w, "green", NULL), 0);
+	report(w, "web", 0);
+	world_run(w);
+	assert_int_equal(world_running(w, "green", NULL), 1);
+	world_run_for(w, 300 * S);
+	report(w, "web", 0);
+	world_run_for(w, 400 * S);
+	report(w, "green", 700 * S);
+	world_run_for(w, 2 * S);
+	assert_int_equal(world_running(w, "green", NULL), 1); /* the next client of the split may be its own */
+	assert_int_equal(world_running(w, "old", NULL), 0);
+}
+
+#define IN_WORLD(test) cmocka_unit_test_setup_teardown(test, open_world, close_world)
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(rules),
 		cmocka_unit_test(the_leader_wakes_it_in_one_step),
+		IN_WORLD(the_same_file_changes_nothing),
+		IN_WORLD(only_a_new_number_in_the_file_counts),
+		IN_WORLD(an_update_during_sleep_is_tried),
+		IN_WORLD(an_update_does_not_end_by_sleep),
+		IN_WORLD(clients_of_a_split_wake_its_services),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
