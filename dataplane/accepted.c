@@ -7,6 +7,8 @@
 #include "dataplane/netlink/netns.h"
 #include "dataplane/netlink/sockdiag.h"
 
+#define IN_USE_MS 5000
+
 int dp_accepted(pid_t pid, struct dp_accepted *out)
 {
 	struct sd_socks listening = { 0 }, open = { 0 };
@@ -24,6 +26,8 @@ int dp_accepted(pid_t pid, struct dp_accepted *out)
 		bool accepted = sd_listens(&listening, IPPROTO_TCP, open.data[i].port) && !sd_is_inner(&open.data[i]);
 		out->open += accepted;
 		out->waiting += accepted && open.data[i].asked;
+		out->unanswered += accepted && open.data[i].unanswered;
+		out->in_use += accepted && open.data[i].quiet_ms < IN_USE_MS;
 		out->rtt_ns += accepted ? open.data[i].rtt_us * 1000ULL : 0;
 	}
 	if (out->open)

@@ -158,6 +158,7 @@ FIELDS(wire_load){
 	SF(7, U64, "QuietNanoseconds", quiet_ns, 0),
 	SF(8, U64, "EndedMilliConnectionsPerSecond", ended, 0),
 	SF(9, U64, "WaitingConnections", waiting, 0),
+	SF(10, BOOL, "InUse", in_use, 0),
 };
 SCHEMA(wire_load_schema, wire_load, wire_load_fields);
 #undef T

@@ -185,7 +185,8 @@ struct wire_load {
 	uint64_t rate;       /* new ones a second */
 	uint64_t cpu;        /* CPUs in use */
 	uint64_t connect_ns; /* mean time to connect; 0: unknown */
-	uint64_t quiet_ns;   /* since a packet came to one of them; for services that may sleep */
+	uint64_t quiet_ns;   /* since one of them got a packet or worked for a client; for services that may sleep */
+	bool in_use;         /* that was in the last second; the node reports when it ends */
 	uint64_t ended;      /* connections that ended in a second */
 	uint64_t waiting;    /* open ones that wait for an answer; counted when tasks use all their CPU */
 };

@@ -37,8 +37,9 @@ static void ip_from(struct ip_addr *out, int family, const __be32 raw[4])
 	memcpy(out->b + 12, raw, 4);
 }
 
-#define MIN_RTT_AT 148  /* tcpi_min_rtt of linux/tcp.h; glibc's struct tcp_info ends before it */
-#define ANSWER_MS 10000 /* who has got nothing for so long sends without waiting for answers, such as a log */
+#define MIN_RTT_AT 148   /* tcpi_min_rtt of linux/tcp.h; glibc's struct tcp_info ends before it */
+#define DATA_SEGS_AT 152 /* tcpi_data_segs_in, then tcpi_data_segs_out */
+#define ANSWER_MS 10000  /* who has got nothing for so long sends without waiting for answers, such as a log */
 
 static void push(struct sd_socks *out, uint8_t protocol, const struct nlmsghdr *h)
 {
@@ -65,6 +66,13 @@ static void push(struct sd_socks *out, uint8_t protocol, const struct nlmsghdr *
 		memcpy(&info, RTA_DATA(a), sizeof(info));
 		s.asked = m->idiag_rqueue ||
 		          (info.tcpi_last_data_recv < info.tcpi_last_data_sent && info.tcpi_last_data_sent < ANSWER_MS);
+		uint32_t segs[2] = { 0 };
+		if (RTA_PAYLOAD(a) >= DATA_SEGS_AT + sizeof(segs))
+			memcpy(segs, (const char *)RTA_DATA(a) + DATA_SEGS_AT, sizeof(segs));
+		/* Both times begin with the connection, so they are equal after a request that came at once. */
+		s.unanswered = segs[0] && (!segs[1] || info.tcpi_last_data_recv < info.tcpi_last_data_sent);
+		s.quiet_ms = info.tcpi_last_data_recv < info.tcpi_last_data_sent ? info.tcpi_last_data_recv
+		                                                                 : info.tcpi_last_data_sent;
 		if (RTA_PAYLOAD(a) >= MIN_RTT_AT + sizeof(s.rtt_us))
 			memcpy(&s.rtt_us, (const char *)RTA_DATA(a) + MIN_RTT_AT, sizeof(s.rtt_us));
 		if (s.rtt_us == UINT32_MAX)

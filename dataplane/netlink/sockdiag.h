@@ -19,6 +19,8 @@ struct sd_sock {
 	struct ip_addr local, peer; /* a v6 wildcard is all zero, a v4 one ::ffff:0.0.0.0 */
 	uint32_t inode;             /* 0: the kernel's own */
 	bool asked;                 /* of sd_dump_open: something has come lately, and nothing was sent since */
+	bool unanswered;            /* of sd_dump_open: the same, however long ago it came */
+	uint32_t quiet_ms;          /* of sd_dump_open: since data last came or left */
 	uint32_t rtt_us;            /* of sd_dump_open: the shortest round trip; 0: none was measured */
 	uint8_t family;
 	uint8_t id[48]; /* struct inet_diag_sockid: names it to the kernel */

@@ -237,6 +237,12 @@ void agent_assign_only(struct agent *a, const char *const *tasks, size_t n)
 	strs_clear(&gone);
 }
 
+/* No simulated task is at work. */
+void agent_each_container(struct agent *a, bool all, bool (*fn)(void *arg, const struct agent_container *c), void *arg)
+{
+	(void)a, (void)all, (void)fn, (void)arg;
+}
+
 void agent_describe(struct agent *a, struct md_node_description *d)
 {
 	(void)a;

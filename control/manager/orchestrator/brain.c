@@ -231,6 +231,9 @@ void brain_free(struct brain *b)
 	MAP_FOREACH(&b->absent, e)
 		free(e->value);
 	map_fini(&b->absent);
+	MAP_FOREACH(&b->questions, e)
+		busy_forget(b, e->key);
+	map_fini(&b->questions);
 	map_fini(&b->scaled);
 	map_fini(&b->splits);
 	map_fini(&b->unallocated);
@@ -292,6 +295,7 @@ static void check_service(struct brain *b, const char *id)
 		return;
 	struct bservice *v = map_del(&b->services, id);
 	map_del(&b->unallocated, id);
+	busy_forget(b, id);
 	sched_service_del(b->sched, id);
 	if (v)
 		brain_service_free(v);

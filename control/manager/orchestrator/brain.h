@@ -11,6 +11,7 @@
 
 #include "base/calendar/zone.h"
 #include "control/manager/store/store.h"
+#include "control/model/busy.h"
 #include "control/model/replace.h"
 #include "control/model/wire.h"
 
@@ -43,6 +44,16 @@ void brain_absent(struct brain *b, const char *node, const struct md_absence *is
 bool brain_network_usage(const struct brain *b, const char *id, size_t *used, size_t *total);
 /* The last step's transaction was refused: the next one decides about its objects again. */
 void brain_retry(struct brain *b);
+
+/* ---- which tasks are at work (control/model/busy.h) ---- */
+
+/* From now on a service waits for the nodes' answers, two seconds at most, before it chooses among running tasks. */
+void brain_may_ask(struct brain *b);
+/* After a step: the next service to ask the nodes about. False: there is none. */
+bool brain_next_question(struct brain *b, service_id *service);
+void brain_busy(struct brain *b, const char *service, const char *node, const struct wire_busy *answer);
+/* No more answers will come. */
+void brain_answered(struct brain *b, const char *service);
 
 /* ---- changes that requests make ---- */
 

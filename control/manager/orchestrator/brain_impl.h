@@ -78,20 +78,22 @@ struct brain {
 	struct mesh_rng *rng;
 	struct sched *sched;
 	struct alloc *alloc;
-	uint64_t learnt;        /* place of the last task that brain_learn has taken */
-	bool knows;             /* it has taken all */
-	struct map services;    /* id -> struct bservice */
-	struct map dirty;       /* ids of services to check */
-	struct map nets;        /* ids of networks to check */
-	struct map fresh;       /* ids of new tasks to place */
-	struct map waiting;     /* ids of tasks that could not be placed; tried again when something is freed */
-	struct map scaled;      /* ids of autoscaled services */
-	struct map absent;      /* node id -> struct babsence (lost.c) */
-	struct map splits;      /* ids of services with the label mesh.split */
-	struct map loose;       /* ids of tasks without a service that may have to be deleted */
-	bool retry_waiting;     /* all of them */
-	size_t retries;         /* how many of them are to be tried, from the first */
-	struct map unallocated; /* ids of services with an alloc_error */
+	uint64_t learnt;      /* place of the last task that brain_learn has taken */
+	bool knows;           /* it has taken all */
+	struct map services;  /* id -> struct bservice */
+	struct map dirty;     /* ids of services to check */
+	struct map nets;      /* ids of networks to check */
+	struct map fresh;     /* ids of new tasks to place */
+	struct map waiting;   /* ids of tasks that could not be placed; tried again when something is freed */
+	struct map scaled;    /* ids of autoscaled services */
+	struct map absent;    /* node id -> struct babsence (lost.c) */
+	struct map splits;    /* ids of services with the label mesh.split */
+	struct map questions; /* service id -> struct bquestion (busy.c) */
+	bool may_ask;
+	struct map loose;                  /* ids of tasks without a service that may have to be deleted */
+	bool retry_waiting;                /* all of them */
+	size_t retries;                    /* how many of them are to be tried, from the first */
+	struct map unallocated;            /* ids of services with an alloc_error */
 	struct VEC(struct balarm) alarms;  /* a heap, earliest first; see bservice.queued */
 	struct VEC(struct btouch) touched; /* objects the last step changed */
 	struct map touched_ids;
@@ -117,6 +119,9 @@ void brain_dirty(struct brain *b, const char *service);
 void brain_alarm(struct brain *b, struct bservice *m, int64_t at);
 /* Removes the earliest alarm; there must be one. */
 struct balarm brain_alarm_pop(struct brain *b);
+
+/* ---- busy.c ---- */
+void busy_forget(struct brain *b, const char *service);
 
 /* ---- edit.c ---- */
 /* Records a task, or that it is gone, in scheduler and allocator, and whether it waits for a node. */

@@ -9,6 +9,7 @@
 struct rank {
 	struct slot *s;
 	bool up;
+	enum md_busy busy;
 	uint32_t on_node; /* number of better tasks of the service on its node */
 	int64_t since;
 };
@@ -23,6 +24,8 @@ static int by_worth(const void *x, const void *y)
 	const struct rank *a = x, *b = y;
 	if (a->up != b->up)
 		return a->up ? -1 : 1;
+	if (a->busy != b->busy)
+		return a->busy > b->busy ? -1 : 1;
 	if (a->on_node != b->on_node)
 		return a->on_node < b->on_node ? -1 : 1;
 	if (a->since != b->since)
@@ -44,15 +47,25 @@ static void remove_slot(struct look *l, struct slot *s)
 	s->last = s->good = s->outdated = s->stranded = NULL;
 }
 
-/* Keeps slots with a running task first, then those on nodes with few tasks of the service, then the oldest. */
+/*
+ * Keeps slots with a running task first, then those at work, then those on nodes with few tasks of the service, then the
+ * oldest.
+ */
 static void scale_down(struct look *l, struct rank *r, size_t n, size_t keep)
 {
 	struct map on_node = { 0 };
+	size_t up = 0;
+	/* The members of a pod must keep the same slots. */
+	bool in_order = md_pod_name(&l->svc->spec.labels);
 	for (size_t i = 0; i < n; i++) {
 		const struct view *v = face(r[i].s);
 		r[i].up = v && task_up(l->svc, v->t) && v->node && !md_node_absent(v->node);
 		r[i].since = v ? v->t->meta.created_at : INT64_MAX;
+		r[i].busy = r[i].up ? busy_of(l, v->t) : MD_BUSY_IDLE;
+		up += r[i].up;
 	}
+	if (keep && up > keep && !in_order && !busy_known(l))
+		return;
 	qsort(r, n, sizeof(*r), by_worth);
 	for (size_t i = 0; i < n; i++) {
 		const struct view *v = face(r[i].s);
@@ -63,8 +76,7 @@ static void scale_down(struct look *l, struct rank *r, size_t n, size_t keep)
 		map_put(&on_node, v->t->node.s, (void *)(better + 1));
 	}
 	map_fini(&on_node);
-	/* The members of a pod must keep the same slots. */
-	qsort(r, n, sizeof(*r), md_pod_name(&l->svc->spec.labels) ? by_number : by_worth);
+	qsort(r, n, sizeof(*r), in_order ? by_number : by_worth);
 	for (size_t i = keep; i < n; i++) {
 		if (l->b->budget <= 0) {
 			brain_dirty(l->b, l->m->id);
@@ -72,6 +84,7 @@ static void scale_down(struct look *l, struct rank *r, size_t n, size_t keep)
 		}
 		remove_slot(l, r[i].s);
 	}
+	busy_forget(l->b, l->m->id);
 }
 
 /* New slots get the lowest free numbers. l->slots is sorted by number. */
@@ -107,13 +120,15 @@ void replicated_decide(struct look *l)
 	}
 	if (n > want)
 		scale_down(l, r, n, want);
+	else
+		busy_forget(l->b, l->m->id);
 	update_count(l);
 	for (size_t i = 0; i < l->slots.len; i++)
 		if (l->slots.data[i].live)
 			slot_decide(l, &l->slots.data[i]);
 	if (n < want)
 		scale_up(l, want - n);
-	else
+	else if (n == want)
 		rebalance_decide(l);
 }
 

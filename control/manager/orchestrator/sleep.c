@@ -32,7 +32,8 @@ bool sleep_choose(const struct autoscale_now *in, int64_t since, int64_t called,
 		if (in->now - in->loads[i].at > AUTOSCALE_FRESH)
 			continue;
 		tasks += in->loads[i].load.tasks;
-		quiet = least(quiet, (int64_t)in->loads[i].load.quiet_ns + in->now - in->loads[i].at);
+		const struct wire_load *load = &in->loads[i].load;
+		quiet = least(quiet, load->in_use ? 0 : (int64_t)load->quiet_ns + in->now - in->loads[i].at);
 	}
 	if (in->floor || in->updating || tasks < in->running)
 		return false;

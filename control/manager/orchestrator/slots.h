@@ -96,6 +96,11 @@ int64_t restart_time(const struct look *l, const struct slot *s, const struct vi
 /* When a task with the desired state READY may run; NEVER: not before an event. */
 int64_t release_time(const struct look *l, const struct slot *s, const struct view *v);
 
+/* ---- busy.c ---- */
+/* Have the nodes said which tasks of the service are at work? If not, they are asked, and a step follows. */
+bool busy_known(struct look *l);
+enum md_busy busy_of(const struct look *l, const struct md_task *t);
+
 /* ---- lost.c ---- */
 /* Sets view.lost. */
 void lost_mark(struct look *l);

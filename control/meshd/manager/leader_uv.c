@@ -147,6 +147,7 @@ static void decide(struct manager *mgr)
 	struct store_tx *tx = store_tx_new(mgr->store, clock_wall_ns());
 	step_dispatcher(mgr, tx);
 	mgr->brain_at = brain_step(mgr->brain, tx);
+	busy_ask(mgr);
 	if (mgr->members_at <= turns_now())
 		members_look(mgr, tx);
 	roots_look(mgr, tx);
@@ -261,6 +262,7 @@ void leader_set(struct manager *mgr, bool leads)
 		mgr->disp = disp_new(mgr->store, &c, turns_now());
 		mgr->brain = brain_new(mgr->store, &mgr->m->rng);
 		brain_zones(mgr->brain, load_zone);
+		brain_may_ask(mgr->brain);
 		mgr->knows = mgr->tells = false;
 		store_watch(mgr->store, on_store, mgr);
 		manager_set_synced(mgr);

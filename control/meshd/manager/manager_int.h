@@ -41,6 +41,7 @@ struct manager {
 	struct VEC(struct agent_session *) open; /* all accepted connections except anonymous ones */
 	struct map runs;                         /* run_requests.c: task id -> struct run_request */
 	struct map finds;                        /* finds_uv.c: name of an image -> struct find */
+	struct map questions;                    /* busy_uv.c: service id -> struct question */
 	struct VEC(struct api_backup *) backups; /* backup_uv.c */
 	struct map rate_limits;                  /* trust.c: node id -> struct rate_limit */
 	uv_timer_t timer;
@@ -58,6 +59,11 @@ struct manager {
 	void (*closed)(void *arg);
 	void *closed_arg;
 };
+
+/* ---- busy_uv.c ---- */
+/* Sends the questions of the brain's last step. */
+void busy_ask(struct manager *mgr);
+void busy_close(struct manager *mgr);
 
 /* ---- manager_uv.c ---- */
 /* The cluster's heartbeat period. */

@@ -356,6 +356,7 @@ static void on_timer_closed(uv_handle_t *h)
 	void (*cb)(void *) = mgr->closed;
 	void *arg = mgr->closed_arg;
 	finds_close(mgr);
+	busy_close(mgr);
 	mux_free(mgr->mux, "this node is no manager any more");
 	backups_manager_gone(mgr);
 	brain_free(mgr->brain);

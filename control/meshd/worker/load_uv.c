@@ -15,10 +15,12 @@
 
 #define EVERY_MS 1000
 #define COUNT_EVERY (3 * NS_PER_SEC)
-#define RETRY_NS NS_PER_SEC /* after which TCP repeats a lost packet of a handshake (RFC 6298) */
-#define RTT_MIN_NS 1000     /* stands for round trips that were not seen */
-#define NOTABLE 10          /* a change is notable from a tenth of the value */
-#define BUSY 80             /* percent of the CPU that a task may use */
+#define RETRY_NS NS_PER_SEC          /* after which TCP repeats a lost packet of a handshake (RFC 6298) */
+#define RTT_MIN_NS 1000              /* stands for round trips that were not seen */
+#define NOTABLE 10                   /* a change is notable from a tenth of the value */
+#define BUSY 80                      /* percent of the CPU that a task may use */
+#define COMPUTES 10                  /* the same, of a task that may be working for a silent client */
+#define WORK_MAX (3600 * NS_PER_SEC) /* for so long after the last packet; the client may be gone */
 
 /* One task: what the kernel has counted so far, and the rates between the last two looks. */
 struct sample {
@@ -33,8 +35,12 @@ struct sample {
 	int64_t counted_at; /* the last count */
 	int64_t count_ns;   /* the CPU time that it took */
 	int64_t heard_at;   /* when received last changed */
-	uint64_t whole;     /* the CPU that the task may use, thousandths; without a limit, one */
-	bool known;         /* there are rates; they are 0 at the first look */
+	bool sleeps;        /* its service may */
+	int64_t used_at;    /* when it last received a packet, or worked for a client */
+	int64_t clients_at; /* the heard_at for which clients was read */
+	struct dp_accepted clients;
+	uint64_t whole; /* the CPU that the task may use, thousandths; without a limit, one */
+	bool known;     /* there are rates; they are 0 at the first look */
 	uint64_t rate, ended, cpu;
 	bool timed;                   /* the time to connect is wanted, and the following are read */
 	uint64_t drops, drops_before; /* proc_listen_drops() */
@@ -123,6 +129,7 @@ static bool on_container(void *arg, const struct agent_container *c)
 	if (r && r->limits && r->limits->nano_cpus > 0)
 		s.whole = (uint64_t)r->limits->nano_cpus / 1000000;
 	s.timed = how & DP_MEASURE_CONNECT;
+	s.sleeps = how & DP_MEASURE_QUIET;
 	s.drops_before = UINT64_MAX;
 	mesh_id_set(s.task.s, t->meta.id);
 	for (size_t i = 0; i < t->spec.networks.n; i++)
@@ -142,6 +149,9 @@ static bool on_container(void *arg, const struct agent_container *c)
 		s.counted_at = old->counted_at;
 		s.count_ns = old->count_ns;
 		s.heard_at = old->heard_at;
+		s.used_at = old->used_at;
+		s.clients_at = old->clients_at;
+		s.clients = old->clients;
 		s.rtt_ns = old->rtt_ns;
 		if (old->timed)
 			s.drops_before = old->drops;
@@ -220,7 +230,7 @@ static bool notable(uint64_t was, uint64_t is, uint64_t least)
 /* The manager adds the time since the last report: has a packet come in that time? */
 static bool heard_since(const struct sent *s, const struct wire_load *l, int64_t now)
 {
-	return s->load.quiet_ns + (uint64_t)(now - s->at) > l->quiet_ns + 2 * NS_PER_SEC;
+	return !s->load.in_use && s->load.quiet_ns + (uint64_t)(now - s->at) > l->quiet_ns + 2 * NS_PER_SEC;
 }
 
 static bool worth_saying(const struct sent *s, const struct wire_load *l, int64_t now)
@@ -229,7 +239,7 @@ static bool worth_saying(const struct sent *s, const struct wire_load *l, int64_
 	       now - s->at >= WIRE_LOAD_EVERY || notable(s->load.open, l->open, 2) ||
 	       notable(s->load.rate, l->rate, 2000) || notable(s->load.cpu, l->cpu, 50) ||
 	       notable(s->load.connect_ns, l->connect_ns, NS_PER_MS) || notable(s->load.waiting, l->waiting, 2) ||
-	       !s->load.open != !l->open;
+	       !s->load.open != !l->open || s->load.in_use != l->in_use;
 }
 
 static void report(struct loads *l, int64_t now)
@@ -296,10 +306,11 @@ static void add_up(struct loads *l)
 			continue; /* it has just ended */
 		update_rates(s);
 		struct wire_load *load = load_of(&l->last, &s->service);
-		uint64_t quiet = (uint64_t)(s->at - s->heard_at) + 1; /* 0: not measured */
+		uint64_t quiet = (uint64_t)(s->at - s->used_at) + 1; /* 0: not measured */
 		bool first = !load->tasks++;
 		if ((measured(l, s->service.s) & DP_MEASURE_QUIET) && (first || quiet < load->quiet_ns))
 			load->quiet_ns = quiet;
+		load->in_use |= s->sleeps && s->used_at == s->at;
 		load->cpu += s->cpu;
 		if (!s->own_network)
 			continue;
@@ -393,6 +404,17 @@ static void look_at_connections(struct sample *s)
 	s->now.open -= s->own < s->now.open ? s->own : s->now.open;
 }
 
+/* Does a client wait for a task that has received nothing lately? Without packets, its connections stay as they are. */
+static bool works_for_client(struct sample *s)
+{
+	if (!s->sleeps || !s->own_network || !s->now.open || s->at - s->heard_at > WORK_MAX)
+		return false;
+	if (s->clients_at != s->heard_at && dp_accepted(s->pid, &s->clients))
+		return false;
+	s->clients_at = s->heard_at;
+	return s->clients.unanswered || (s->clients.open && cpu_now(s) * 100 >= s->whole * COMPUTES);
+}
+
 static void on_work(uv_work_t *w)
 {
 	struct loads *l = CONTAINER_OF(w, struct loads, work);
@@ -405,6 +427,8 @@ static void on_work(uv_work_t *w)
 			look_at_connections(s);
 		if (!s->heard_at || s->now.received != s->before.received)
 			s->heard_at = s->at;
+		if (s->at && (s->heard_at == s->at || works_for_client(s)))
+			s->used_at = s->at;
 	}
 }
 

@@ -5,6 +5,7 @@
 #include "control/meshd/manager/clones.h"
 #include "control/meshd/stream/logs.h"
 #include "control/meshd/stream/pipe.h"
+#include "control/meshd/worker/busy.h"
 #include "control/meshd/worker/calls.h"
 #include "control/meshd/worker/connect.h"
 #include "control/meshd/worker/doctor.h"
@@ -22,6 +23,7 @@ struct served {
 	struct doctor *doctor;       /* NULL: none */
 	struct connector *connector; /* NULL: none */
 	struct calls *calls;         /* NULL: none */
+	struct busy_look *busy;      /* NULL: none */
 	bool full;                   /* the connection's send queue is full */
 	uint64_t lost;               /* events dropped meanwhile */
 };
@@ -43,6 +45,8 @@ static void on_end(void *arg, int code, const struct mesh_err *err)
 		doctor_cancel(d->doctor);
 	if (d->connector)
 		connector_close(d->connector);
+	if (d->busy)
+		busy_look_cancel(d->busy);
 	if (d->calls)
 		calls_cancel(d->calls);
 	free(d);
@@ -216,6 +220,25 @@ static void on_calls(void *arg, struct jw *w)
 	served_end(d, 0, NULL);
 }
 
+static void on_busy(void *arg, const struct wire_busy *answer)
+{
+	struct served *d = arg;
+	struct jw w = { 0 };
+	d->busy = NULL;
+	sch_encode(&wire_busy_schema, answer, &w.b);
+	if (answer->tasks.n)
+		send_record(d, &w);
+	buf_fini(&w.b);
+	served_end(d, 0, NULL);
+}
+
+static void serve_busy(struct served *d, const struct str_list *args)
+{
+	d->busy = busy_look_start(d->m, args->n ? args->v[0] : "", on_busy, d);
+	if (!d->busy)
+		served_end(d, 0, NULL);
+}
+
 static void serve_question(struct meshd *m, struct mux *t, uint32_t id, const struct wire_call *call)
 {
 	static const struct mux_ops ops = { .on_room = tell_lost, .on_end = on_end };
@@ -234,6 +257,8 @@ static void serve_question(struct meshd *m, struct mux *t, uint32_t id, const st
 		serve_check(d, &call->args);
 	else if (streq(call->what, "connect"))
 		serve_connect(d, &call->args);
+	else if (streq(call->what, WIRE_BUSY))
+		serve_busy(d, &call->args);
 	else if (streq(call->what, "calls"))
 		d->calls = calls_run(m, &call->args, on_calls, d);
 	else

@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/meshd/worker/busy.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "control/agent/procfs.h"
+#include "control/meshd/node/meshd.h"
+
+#define WATCH_MS 100
+#define COMPUTES 25 /* percent of a CPU, or of the task's limit */
+
+struct watched {
+	task_id task;
+	int pid;
+	bool own_network; /* not the host's, whose connections are not the task's */
+	int64_t nano_cpus;
+	struct proc_load first;
+	enum md_busy busy;
+};
+
+struct busy_look {
+	uv_work_t work;
+	busy_look_done done; /* NULL: cancelled */
+	void *arg;
+	service_id service;
+	struct VEC(struct watched) tasks;
+};
+
+static bool on_container(void *arg, const struct agent_container *c)
+{
+	struct busy_look *l = arg;
+	const struct md_task *t = c->task;
+	if (!ID_EQ(t->service, l->service) || c->state != MD_TASK_RUNNING || !c->pid)
+		return true;
+	const struct md_limit *limit = t->spec.resources ? t->spec.resources->limits : NULL;
+	struct watched w = { .pid = c->pid, .own_network = true, .nano_cpus = NS_PER_SEC };
+	if (limit && limit->nano_cpus > 0 && limit->nano_cpus < w.nano_cpus)
+		w.nano_cpus = limit->nano_cpus;
+	for (size_t i = 0; i < t->spec.networks.n; i++)
+		w.own_network &= !streq(t->spec.networks.v[i].target, "host");
+	mesh_id_set(w.task.s, t->meta.id);
+	vec_push(&l->tasks, w);
+	return true;
+}
+
+/* Connections count if there were some at both looks: a drain ends the short ones without loss. */
+static enum md_busy judge(const struct watched *w, int64_t ns)
+{
+	struct proc_load now;
+	struct dp_accepted a;
+	if (proc_load_read(w->pid, &now))
+		return MD_BUSY_IDLE;
+	if (now.cpu_ns > w->first.cpu_ns &&
+	    (double)(now.cpu_ns - w->first.cpu_ns) * 100 >= (double)ns * COMPUTES * (double)w->nano_cpus / 1e9)
+		return MD_BUSY_WORKS;
+	if (!w->own_network || !w->first.open || !now.open || dp_accepted(w->pid, &a) || !a.open)
+		return MD_BUSY_IDLE;
+	return a.unanswered || a.in_use ? MD_BUSY_WORKS : MD_BUSY_CONNECTED;
+}
+
+static void on_work(uv_work_t *work)
+{
+	struct busy_look *l = CONTAINER_OF(work, struct busy_look, work);
+	int64_t began = clock_mono_ns();
+	for (size_t i = 0; i < l->tasks.len; i++)
+		(void)!proc_load_read(l->tasks.data[i].pid, &l->tasks.data[i].first); /* judge sees that it has ended */
+	uv_sleep(WATCH_MS);
+	for (size_t i = 0; i < l->tasks.len; i++)
+		l->tasks.data[i].busy = judge(&l->tasks.data[i], clock_mono_ns() - began);
+}
+
+static void on_worked(uv_work_t *work, int status)
+{
+	struct busy_look *l = CONTAINER_OF(work, struct busy_look, work);
+	struct wire_busy answer = { 0 };
+	(void)status;
+	for (size_t i = 0; i < l->tasks.len; i++)
+		if (l->tasks.data[i].busy)
+			*LIST_ADD(&answer.tasks) =
+				(struct wire_busy_task){ l->tasks.data[i].task, l->tasks.data[i].busy };
+	if (l->done)
+		l->done(l->arg, &answer);
+	sch_clear(&wire_busy_schema, &answer);
+	vec_fini(&l->tasks);
+	free(l);
+}
+
+struct busy_look *busy_look_start(struct meshd *m, const char *service, busy_look_done done, void *arg)
+{
+	struct busy_look *l = XNEW(struct busy_look);
+	*l = (struct busy_look){ .done = done, .arg = arg };
+	if (m->agent && mesh_id_valid(service)) {
+		mesh_id_set(l->service.s, service);
+		agent_each_container(m->agent, false, on_container, l);
+	}
+	if (!l->tasks.len) {
+		free(l);
+		return NULL;
+	}
+	(void)uv_queue_work(m->loop, &l->work, on_work, on_worked); /* fails on NULL only */
+	return l;
+}
+
+void busy_look_cancel(struct busy_look *l)
+{
+	l->done = NULL;
+}
