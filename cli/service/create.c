@@ -333,6 +333,7 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.allow.from=WHO[:PORT][,...]        who may connect to the tasks: SERVICE, @STACK, CIDR, outside\n"     \
 	"  mesh.allow.to=WHO[:PORT][,...]          with whom the tasks may connect\n"                                  \
 	"  mesh.strategy=spread|binpack|random     how nodes are chosen for tasks\n"                                   \
+	"  mesh.replace.after=DURATION|never       silence of a node until its tasks are replaced\n"                   \
 	"  mesh.autoscale=MIN-MAX                  the number of tasks follows the load; MIN 0: none while idle\n"     \
 	"  mesh.autoscale.connections=N            target for a task: open TCP connections\n"                          \
 	"  mesh.autoscale.requests=N               target: new TCP connections a second\n"                             \

@@ -16,6 +16,7 @@
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
 #include "control/model/publish.h"
+#include "control/model/replace.h"
 
 static struct store *op_store(void *arg)
 {
@@ -148,7 +149,7 @@ static int op_check_published(void *arg, const struct md_port *p, struct mesh_er
 		return 0;
 	STORE_EACH(manager_store(m->manager), STORE_NODE, struct md_node, n) {
 		const struct md_host_port *h = port_in_the_way(&n->description, p);
-		if (h && n->status.state != MD_NODE_DOWN)
+		if (h && !md_node_absent(n))
 			return mesh_fail(err, MESH_E_IN_USE,
 			                 "port %u/%s is already in use on node %s by %s; stop it there, or "
 			                 "publish another port",

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/model/pod.h"
+#include "control/model/volumes.h"
 
 int64_t md_replace_after(const struct str_map *labels)
 {
@@ -17,7 +18,7 @@ int64_t md_replace_after(const struct str_map *labels)
 bool md_keeps_data(const struct md_service_spec *s)
 {
 	const struct md_container_spec *c = s->task.container;
-	bool disposable = streq(smap_get(&s->labels, "mesh.volumes"), "disposable");
+	bool disposable = streq(smap_get(&s->labels, MD_LABEL_VOLUMES), MD_VOLUMES_DISPOSABLE);
 	for (size_t i = 0; c && i < c->mounts.n; i++) {
 		const struct md_mount *m = &c->mounts.v[i];
 		if (!m->read_only && m->type != MD_MOUNT_TMPFS && !(m->type == MD_MOUNT_VOLUME && disposable))

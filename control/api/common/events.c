@@ -11,6 +11,7 @@
 #include "base/loop_time.h"
 #include "control/api/common/filters.h"
 #include "control/api/common/handler.h"
+#include "control/model/replace.h"
 
 #define HISTORY_MAX 65536 /* a power of two */
 #define HISTORY_BYTES (8u << 20)
@@ -372,6 +373,9 @@ static void node_changes(struct str_map *attrs, const struct md_node *old, const
 	/* The role of a node that managers promote or demote by themselves changes with a message. */
 	if (old->spec.role != new->spec.role &&new->status.message && !streq(old->status.message, new->status.message))
 		smap_set(attrs, "reason", new->status.message);
+	if (new->status.state == MD_NODE_DISCONNECTED &&new->status.message &&
+	    !streq(old->status.message, new->status.message))
+		smap_set(attrs, "reason", new->status.message);
 	const struct md_manager_status *was = old->manager, *is = new->manager;
 	if (!was || !is)
 		return;
@@ -433,6 +437,16 @@ static const char *name_of(enum store_kind k, const void *o)
 	}
 }
 
+static void say_waiting(struct api *a, const struct md_task *t, const char *why)
+{
+	struct str_map attrs = { 0 };
+	smap_set(&attrs, "name", t->service_name);
+	smap_set(&attrs, "reason", why);
+	smap_set(&attrs, "task", t->meta.id);
+	api_event(a, "swarm", "service", "waiting", t->service.s, &attrs);
+	smap_clear(&attrs);
+}
+
 /* A task has a new reason to wait. Several tasks of a service that begin to wait for the same reason give one event. */
 static void on_waiting(struct api *a, const struct md_task *old, const struct md_task *t)
 {
@@ -444,12 +458,24 @@ static void on_waiting(struct api *a, const struct md_task *old, const struct md
 	if (last && streq(last->action, "waiting") && streq(last->id, t->service.s) &&
 	    streq(smap_get(&last->attrs, "reason"), why))
 		return;
-	struct str_map attrs = { 0 };
-	smap_set(&attrs, "name", t->service_name);
-	smap_set(&attrs, "reason", why);
-	smap_set(&attrs, "task", t->meta.id);
-	api_event(a, "swarm", "service", "waiting", t->service.s, &attrs);
-	smap_clear(&attrs);
+	say_waiting(a, t, why);
+}
+
+/* Each service whose label or restart policy keeps a task on the node gives one event. */
+void api_on_node_down(struct api *a, const struct store *s, const struct md_node *n)
+{
+	struct store_list l = store_tasks_of_node(s, n->meta.id);
+	struct map said = { 0 };
+	for (size_t i = 0; i < l.n; i++) {
+		const struct md_task *t = l.v[i];
+		const struct md_service *sv = md_task_wanted(t) ? store_get(s, STORE_SERVICE, t->service.s) : NULL;
+		bool final = t->slot && t->spec.restart && t->spec.restart->condition == MD_RESTART_NONE;
+		if (!sv || !(final || md_replace_after(&sv->spec.labels)) || map_put(&said, sv->meta.id, a))
+			continue;
+		CLEAN_FREE char *why = md_replace_why(sv, t, n);
+		say_waiting(a, t, why);
+	}
+	map_fini(&said);
 }
 
 void api_on_store_event(void *api, const struct store_event *ev)

@@ -12,3 +12,5 @@ void api_event(struct api *a, const char *scope, const char *type, const char *a
                const struct str_map *attrs);
 /* Adds an event for a change in the store. A store_watch_fn; api is the struct api. */
 void api_on_store_event(void *api, const struct store_event *ev);
+/* After the event of a node that has become DOWN: says which services wait for it. */
+void api_on_node_down(struct api *a, const struct store *s, const struct md_node *n);

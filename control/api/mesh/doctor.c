@@ -9,6 +9,7 @@
 #include "base/net/underlay.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/api/mesh/handlers.h"
+#include "control/model/replace.h"
 #include "dataplane/dp.h"
 
 #define DOCTOR_MS 20000
@@ -281,7 +282,7 @@ static void add_node(struct visit *v, struct store *s, const struct md_node *n, 
 {
 	struct doctor_node d = { .hostname = keep(v, n->description.hostname),
 		                 .manager = n->manager != NULL,
-		                 .down = n->status.state == MD_NODE_DOWN,
+		                 .down = md_node_absent(n),
 		                 .error = "no report in time" };
 	mesh_id_set(d.id.s, n->meta.id);
 	for (size_t i = 0; i < n->description.host_ports.n; i++)
@@ -309,7 +310,7 @@ static void add_peer(struct str_list *args, const struct md_node *n)
 {
 	const char *driver = n->description.data_plane ? n->description.data_plane : "";
 	const char *addr = n->description.data_path_addr;
-	if (n->status.state == MD_NODE_DOWN || !addr || !*addr)
+	if (md_node_absent(n) || !addr || !*addr)
 		return;
 	CLEAN_FREE char *text =
 		xasprintf("peer=%s %s %.*s %s", n->meta.id, addr, (int)strcspn(driver, ":"), *driver ? driver : "none",

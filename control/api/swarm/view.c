@@ -8,13 +8,15 @@
 #include "control/manager/allocator/allocator.h"
 #include "control/model/labels.h"
 #include "control/model/ipam.h"
+#include "control/model/replace.h"
 
 /* ---- services --------------------------------------------------------------------------------- */
 
-static void count_task(const struct md_service *sv, enum md_service_mode mode, const struct md_task *t,
-                       struct view_counts *c)
+static void count_task(const struct store *s, const struct md_service *sv, enum md_service_mode mode,
+                       const struct md_task *t, struct view_counts *c)
 {
-	bool running = t->status.state == MD_TASK_RUNNING;
+	const struct md_node *n = t->status.state == MD_TASK_RUNNING ? store_get(s, STORE_NODE, t->node.s) : NULL;
+	bool running = t->status.state == MD_TASK_RUNNING && !(n && n->status.state == MD_NODE_DOWN);
 	if (mode == MD_MODE_REPLICATED || mode == MD_MODE_GLOBAL) {
 		c->running += running && t->desired_state == MD_TASK_RUNNING;
 		c->desired += mode == MD_MODE_GLOBAL && t->desired_state == MD_TASK_RUNNING && !md_task_ended(t);
@@ -34,7 +36,7 @@ struct view_counts view_service_counts(const struct store *s, const struct md_se
 	struct view_counts c = { 0 };
 	struct store_list l = store_tasks_of_service(s, sv->meta.id);
 	for (size_t i = 0; i < l.n; i++)
-		count_task(sv, mode, l.v[i], &c);
+		count_task(s, sv, mode, l.v[i], &c);
 	if (mode == MD_MODE_REPLICATED)
 		c.desired = md_service_wanted(sv);
 	if (mode == MD_MODE_REPLICATED_JOB) {
@@ -203,8 +205,13 @@ static void explain(const struct store *s, const struct md_task *t, char *out, s
 {
 	const struct md_task *first = stops_first(s, t);
 	const struct md_scale *scale = scaled_lately(s, t);
+	const struct md_node *n = s && md_task_wanted(t) ? store_get(s, STORE_NODE, t->node.s) : NULL;
+	const struct md_service *sv = n && md_node_absent(n) ? store_get(s, STORE_SERVICE, t->service.s) : NULL;
+	CLEAN_FREE char *absent = sv ? md_replace_why(sv, t, n) : NULL;
 	out[0] = '\0';
-	if (first)
+	if (absent)
+		snprintf(out, size, "%s", absent);
+	else if (first)
 		snprintf(out, size, "starts when task %.12s has stopped", first->meta.id);
 	else if (scale)
 		snprintf(out, size, "%llu to %llu tasks: %s", (unsigned long long)scale->before,

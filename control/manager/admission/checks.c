@@ -10,6 +10,7 @@
 #include "control/model/labels.h"
 #include "control/model/pod.h"
 #include "control/model/publish.h"
+#include "control/model/replace.h"
 
 int admission_check_constraints(const struct str_list *constraints, struct mesh_err *err)
 {
@@ -322,6 +323,10 @@ static int check_traffic(const struct store *s, const struct md_service_spec *sp
 				t.sources.n ? "sources" : "addresses", spec->endpoint->ports.v[i].published);
 	if (!rc)
 		rc = check_bound_ports(s, spec, err);
+	if (!rc && smap_get(&spec->labels, MD_LABEL_REPLACE_AFTER) && store_level(s) < MD_REPLACE_LEVEL)
+		rc = mesh_fail(err, MESH_E_INVALID,
+		               "label " MD_LABEL_REPLACE_AFTER
+		               ": needs a version of meshd that not all managers run yet");
 	if (!rc)
 		rc = check_split(s, spec, &t, err);
 	if (!rc)

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "control/model/labels.h"
+#include "control/model/replace.h"
 #include "control/model/volumes.h"
 
 static const struct {
@@ -285,7 +286,7 @@ const struct store_olist *store_name_holders(const struct store *s, enum store_k
 }
 
 /*
- * The node that a hostname means when several have it: the only one that is not DOWN. If all are DOWN and had the same
+ * The node that a hostname means when several have it: the only one that is not absent. If all are absent and had the same
  * address, they are one machine that joined several times, and the last one is meant. Else NULL: ambiguous.
  */
 static const void *node_meant(struct store_list l)
@@ -295,7 +296,7 @@ static const void *node_meant(struct store_list l)
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_node *n = l.v[i];
 		one_machine = one_machine && streq(n->status.addr, last->status.addr);
-		if (n->status.state == MD_NODE_DOWN)
+		if (md_node_absent(n))
 			continue;
 		if (there)
 			return NULL;

@@ -131,8 +131,12 @@ static void on_store(void *arg, const struct store_event *ev)
 		trust_on_node(mgr, ev->old, ev->new);
 	if (ev->object == STORE_CLUSTER && mgr->synced)
 		mgr->m->manager_ops->on_cluster(mgr->m, mgr);
-	if (mgr->synced && mgr->m->api)
-		api_on_store_event(mgr->m->api, ev);
+	if (!mgr->synced || !mgr->m->api)
+		return;
+	api_on_store_event(mgr->m->api, ev);
+	const struct md_node *was = ev->object == STORE_NODE ? ev->old : NULL, *is = ev->new;
+	if (was && is && was->status.state != MD_NODE_DOWN && is->status.state == MD_NODE_DOWN)
+		api_on_node_down(mgr->m->api, mgr->store, is);
 }
 
 static void on_fatal(void *arg, const struct mesh_err *err)
