@@ -189,7 +189,7 @@ $(BENCHES) $(TOOLS): $(B)/%: $(B)/obj/%.o $(LIBS)
 tests: $(TESTS) $(TOOLS)
 # Whole daemons in one process: the test's own loop, network, disk and agent come before the libraries' (tests/sim/loop.h).
 SIM_LDFLAGS := -Wl,-z,muldefs $(patsubst %,-Wl$(comma)--wrap=%,raft_node_open raft_new raft_free _exit)
-$(B)/tests/sim/test_managers: private LDFLAGS += $(SIM_LDFLAGS)
+$(B)/tests/sim/test_managers $(B)/tests/sim/test_features: private LDFLAGS += $(SIM_LDFLAGS)
 
 check: deps ## install what is missing, build, run every test ring
 	$(THEN) run-check

@@ -115,20 +115,26 @@ static void machine_make(int i, const char *cluster)
 	disks[i].slow = 2 * MS;
 }
 
-static void cluster_begin(uint64_t seed)
+/* It has up to two workers more than these. */
+static void cluster_begin_with(uint64_t seed, uint64_t managers, int workers)
 {
 	char id[MESH_ID_LEN + 1];
 	sim_begin(seed);
 	truth_begin();
 	calm = over = flaky = false;
 	snapshot_entries = 30 + below(400);
-	managers_wanted = seed % 10 == 0 ? 7 : seed % 3 == 0 ? 5 : 3 + seed % 2;
-	n_machines = (int)managers_wanted + 1 + (int)below(3);
+	managers_wanted = managers;
+	n_machines = (int)managers + workers + (int)below(3);
 	links.slow = 4 * MS;
 	mesh_id_make(&sim.rng, id);
 	for (int i = 0; i < n_machines; i++)
 		machine_make(i, id);
 	daemon_start(&machines[0], found);
+}
+
+SIM_UNUSED static void cluster_begin(uint64_t seed)
+{
+	cluster_begin_with(seed, seed % 10 == 0 ? 7 : seed % 3 == 0 ? 5 : 3 + seed % 2, 1);
 }
 
 /* The daemons end as if killed, and give back what they hold. */

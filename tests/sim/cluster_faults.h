@@ -92,7 +92,7 @@ static void lose_log(struct machine *mc, enum loss how)
 	losses++;
 }
 
-static void on_loss(void *arg, uint64_t n)
+SIM_UNUSED static void on_loss(void *arg, uint64_t n)
 {
 	struct machine *mc = &machines[below((uint64_t)n_machines)];
 	(void)arg, (void)n;
@@ -158,7 +158,7 @@ static struct machine *clone_start(const struct machine *of)
 }
 
 /* Only a node that is connected is told from its clone. */
-static void on_clone(void *arg, uint64_t n)
+SIM_UNUSED static void on_clone(void *arg, uint64_t n)
 {
 	struct machine *of = &machines[n_machines - 1], *leads = leader();
 	(void)arg, (void)n;
@@ -223,7 +223,7 @@ static void on_fault(void *arg, uint64_t n)
 	later(NULL, (int64_t)below(2 * SEC), on_fault, NULL, 0);
 }
 
-static void on_order(void *arg, uint64_t n)
+SIM_UNUSED static void on_order(void *arg, uint64_t n)
 {
 	static const enum order_kind often[] = { READ,   READ,   WRITE, WRITE, WRITE, WRITE,        SERVICE, SCALE,
 		                                 UPDATE, UPDATE, SCALE, ROLE,  ROLE,  AVAILABILITY, REMOVE,  WRITE };

@@ -20,6 +20,7 @@
 #define EPOCH (1700000000 * SEC)
 #define TRACE_LINES 700
 #define TRACE_WIDTH 230
+#define SIM_UNUSED __attribute__((unused)) /* by some of the tests */
 
 /* One daemon, running or crashed. A crashed one goes on only to give its memory back: nothing it does is seen. */
 struct process {

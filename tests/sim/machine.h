@@ -54,6 +54,7 @@ struct box {
 	char keys[3][2 * MESH_ID_LEN + 2]; /* of its endpoints: "task/network" */
 	uint64_t timer;
 	bool gone, runs;
+	bool succeeds; /* its exit code is 0 */
 };
 
 static struct machine {
@@ -74,6 +75,12 @@ static void on_started(struct box *b);
 static void on_stops(struct box *b);
 static void on_removal(struct box *b);
 static int on_applied(struct daemon *d, void *arg, uint64_t index, const void *p, size_t n, struct mesh_err *err);
+
+/* A test may simulate the programs in the containers itself. Each function may be NULL. */
+static struct programs {
+	bool (*does)(struct box *b, const struct tk_action *a); /* true: it has carried out the action */
+	void (*is_gone)(struct box *b);                         /* no program runs in it any more */
+} programs;
 
 static struct daemon *daemon_of(struct process *p)
 {
@@ -126,6 +133,8 @@ static void box_forget(struct box *b)
 
 static void box_does(struct box *b, const struct tk_action *a)
 {
+	if (programs.does && programs.does(b, a))
+		return;
 	switch (a->kind) {
 	case TK_A_STATUS:
 		box_says(b, a);
@@ -180,6 +189,8 @@ static void box_step(struct box *b, const struct tk_event *e)
 	struct tk_actions out;
 	if (e->kind == TK_EXIT)
 		b->runs = false;
+	if (e->kind == TK_EXIT && programs.is_gone)
+		programs.is_gone(b);
 	tk_step(&b->sm, e, &out);
 	for (size_t i = 0; i < out.n; i++)
 		box_does(b, &out.v[i]);
@@ -187,7 +198,7 @@ static void box_step(struct box *b, const struct tk_event *e)
 
 static void box_event(struct box *b, enum tk_event_kind kind)
 {
-	struct tk_event e = { .kind = kind, .serves = true, .code = kind == TK_EXIT ? 1 : 0 };
+	struct tk_event e = { .kind = kind, .serves = true, .code = kind == TK_EXIT && !b->succeeds };
 	box_step(b, &e);
 }
 
@@ -653,6 +664,8 @@ static void machine_off(struct machine *mc, bool power)
 		struct box *b = e->value;
 		if (power && b->runs)
 			box_soon(b, TK_EXIT);
+		if (power && b->runs && programs.is_gone)
+			programs.is_gone(b);
 	}
 	if (power) {
 		map_fini(&mc->routes);

@@ -203,7 +203,7 @@ static size_t orders_open(void)
 }
 
 /* Of the writes, those are there that were said to be, and none that was refused. */
-static void check_register(void)
+SIM_UNUSED static void check_register(void)
 {
 	const struct md_config *c = store_get(truth.s, STORE_CONFIG, REGISTER);
 	MAP_FOREACH(&orders.outcome, e) {

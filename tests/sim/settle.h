@@ -124,7 +124,7 @@ static void settle(int64_t patience)
 	CHECK(!what, "after %lld s: %s", (long long)(patience / SEC), what);
 }
 
-static void check_stores(void)
+SIM_UNUSED static void check_stores(void)
 {
 	struct buf all = { 0 }, own = { 0 };
 	store_snapshot_encode(truth.s, &all);
