@@ -138,7 +138,18 @@ static bool any_network(const struct store *s, const struct md_service *svc,
 	return false;
 }
 
-/* Missing services get no share; if all are missing, the service serves itself. */
+_Static_assert((int)MD_WAKE_SYN + 1 == DP_WAKE_SYN && (int)MD_WAKE_LOOKUP + 1 == DP_WAKE_LOOKUP, "same order");
+
+enum dp_wake world_wake(const struct md_service *svc)
+{
+	struct md_autoscale a;
+	return svc->scale && md_autoscale_of(&svc->spec, &a) && !a.min ? (enum dp_wake)(a.wake + 1) : DP_WAKE_OFF;
+}
+
+/*
+ * Missing services get no share; if all are missing, the service serves itself. Its clients wake the services that have a
+ * weight: in its own way if it can sleep itself, else in the way of the first one that can.
+ */
 static void put_split(const struct store *s, const struct md_service *svc, const struct md_labels *t,
                       struct dp_service *o)
 {
@@ -155,18 +166,9 @@ static void put_split(const struct store *s, const struct md_service *svc, const
 		struct dp_share *x = LIST_ADD(&o->split);
 		mesh_id_set(x->service.s, other->meta.id);
 		x->weight = t->split.v[i].weight;
+		if (x->weight && !o->wake)
+			o->wake = world_wake(other);
 	}
-}
-
-_Static_assert((int)MD_WAKE_SYN + 1 == DP_WAKE_SYN && (int)MD_WAKE_LOOKUP + 1 == DP_WAKE_LOOKUP, "same order");
-
-static void put_sleep(const struct md_service *svc, struct dp_service *o)
-{
-	struct md_autoscale a;
-	if (!svc->scale || !md_autoscale_of(&svc->spec, &a) || a.min)
-		return;
-	o->wake = a.wake + 1;
-	o->measured |= DP_MEASURE_QUIET;
 }
 
 static void put_rule(struct dp_service *o, bool to, const struct md_policy_rule *a, const char *service)
@@ -228,7 +230,8 @@ static void put_traffic(const struct store *s, const struct md_service *svc, boo
 		o->affinity_s = t.affinity_s;
 		o->measured =
 			(t.autoscale.max ? DP_MEASURE_LOAD : 0u) | (t.autoscale.latency ? DP_MEASURE_CONNECT : 0u);
-		put_sleep(svc, o);
+		o->wake = world_wake(svc);
+		o->measured |= o->wake ? DP_MEASURE_QUIET : 0u;
 		put_split(s, svc, &t, o);
 		put_rules(s, svc, &t, o);
 	}
@@ -363,7 +366,8 @@ static bool service_object(const struct store *s, const char *id, const char *ne
 	if (publishes)
 		put_ports(svc, o);
 	/* One that sleeps is woken by clients, who may be there already. */
-	o->stopped = md_service_mode_of(&svc->spec) == MD_MODE_REPLICATED && !md_service_wanted(svc) && !o->wake;
+	o->stopped =
+		md_service_mode_of(&svc->spec) == MD_MODE_REPLICATED && !md_service_wanted(svc) && !world_wake(svc);
 	/* If one of its networks is encrypted, its published ports are, too. */
 	o->encrypted = publishes && (o->encrypted || any_network(s, svc, md_network_encrypted));
 	/* Tasks that publish ports also meet on the ingress network: there they are as closed as on their own. */

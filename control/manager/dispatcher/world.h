@@ -40,3 +40,5 @@ struct md_policy_rule;
 uint32_t world_policy_flags(const struct str_map *labels); /* enum dp_policy */
 void world_put_rules(const struct store *s, const struct md_service *svc, bool to, const struct md_policy_rule *a,
                      struct dp_service *o);
+/* What wakes the service; DP_WAKE_OFF if it cannot sleep. */
+enum dp_wake world_wake(const struct md_service *svc);
