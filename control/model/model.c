@@ -622,6 +622,14 @@ FIELDS(md_scale){
 };
 DONE(md_scale);
 #undef T
+#define T struct md_slot_volume
+FIELDS(md_slot_volume){
+	SF(1, U64, "slot", slot, 0),
+	SF(2, STR, "target", target, 0),
+	SF(3, STR, "name", name, 0),
+};
+LOCAL_SCHEMA(md_slot_volume);
+#undef T
 #define T struct md_service
 FIELDS(md_service){
 	SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
@@ -635,6 +643,7 @@ FIELDS(md_service){
 	/* 9 was used by an earlier version. */
 	SF(10, U64, "rebalance", rebalance, SCH_INTERNAL),
 	SF_PTR(11, "mesh.autoscale", scale, &md_scale_schema, SCH_INTERNAL | SCH_SINCE(3)),
+	SF_LIST(12, "slot_volumes", slot_volumes, &md_slot_volume_schema, SCH_INTERNAL | SCH_SINCE(6)),
 };
 DONE(md_service);
 #undef T
@@ -663,6 +672,7 @@ FIELDS(md_task_status){
 	SF_OBJ(6, "PortStatus", ports, &md_port_status_schema, SCH_ALWAYS),
 	SF_ENUM(7, "traffic", traffic, &md_traffic_names, SCH_INTERNAL),
 	SF(8, STR, "silent", silent, SCH_INTERNAL),
+	SF(9, MAP, "anonymous", anonymous, SCH_INTERNAL | SCH_SINCE(6)),
 };
 DONE(md_task_status);
 #undef T
@@ -697,6 +707,7 @@ FIELDS(md_task){
 	SF(19, BOOL, "moving", moving, SCH_INTERNAL),
 	SF(18, BOOL, "known", known, SCH_INTERNAL),
 	SF(25, STR, "volume_note", volume_note, SCH_INTERNAL | SCH_SINCE(6)),
+	SF(26, MAP, "anonymous", anonymous, SCH_INTERNAL | SCH_SINCE(6)),
 };
 DONE(md_task);
 #undef T

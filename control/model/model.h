@@ -486,6 +486,11 @@ struct md_scale {
 	uint64_t floor;      /* asked for by hand: not fewer ... */
 	int64_t floor_until; /* ... until then */
 };
+/* internal: an anonymous volume of a service that can sleep. The next task of the slot takes it over. */
+struct md_slot_volume {
+	uint64_t slot;
+	char *target, *name;
+};
 struct md_service {
 	struct md_meta meta;
 	struct md_service_spec spec;
@@ -497,6 +502,7 @@ struct md_service {
 	struct md_version *previous_spec_version; /* internal */
 	uint64_t rebalance;                       /* internal: how many tasks may still be moved to even out */
 	struct md_scale *scale;                   /* internal: NULL unless the service is autoscaled */
+	SCH_LIST(struct md_slot_volume) slot_volumes;
 };
 
 /* ---- task ------------------------------------------------------------------------------------- */
@@ -515,8 +521,9 @@ struct md_task_status {
 	char *message, *err;
 	struct md_container_status *container;
 	struct md_port_status ports;
-	int traffic;  /* internal, enum md_traffic, reported by its node */
-	char *silent; /* internal: "1514/tcp 30000-30100/udp", published ports without a listener */
+	int traffic;              /* internal, enum md_traffic, reported by its node */
+	char *silent;             /* internal: "1514/tcp 30000-30100/udp", published ports without a listener */
+	struct str_map anonymous; /* internal: path in the container -> name, of its anonymous volumes */
 };
 struct md_attachment { /* a task's attachment to one network, from the allocator */
 	network_id network;
@@ -541,9 +548,10 @@ struct md_task {
 	struct str_map service_labels;
 	struct md_endpoint_spec endpoint;
 	struct md_version spec_version;
-	bool moving;       /* a new task of its slot, on another node, replaces it once that runs */
-	bool drained;      /* every live node has acknowledged that no new connection goes to it */
-	bool known;        /* every live node has acknowledged that it serves */
+	struct str_map anonymous; /* the anonymous volumes that it takes over from its slot: path -> name */
+	bool moving;              /* a new task of its slot, on another node, replaces it once that runs */
+	bool drained;             /* every live node has acknowledged that no new connection goes to it */
+	bool known;               /* every live node has acknowledged that it serves */
 	char *volume_note; /* says that its volume starts empty although another node has data, or which copy was chosen */
 };
 

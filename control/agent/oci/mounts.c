@@ -114,6 +114,15 @@ void oci_anonymous_volume(const char *container_id, const char *target, char out
 	}
 }
 
+void oci_task_volume(const struct md_task *t, const char *container_id, const char *target, char out[65])
+{
+	const char *taken_over = smap_get(&t->anonymous, target);
+	if (taken_over && *taken_over)
+		snprintf(out, 65, "%s", taken_over);
+	else
+		oci_anonymous_volume(container_id, target, out);
+}
+
 /* Finds the volume's path on this node. Expands the placeholders in its labels and options. */
 static int find_volume(struct mounts *ms, const struct md_mount *m, const char *source, const char *target,
                        struct oci_volume *v, struct mesh_err *err)
@@ -127,7 +136,7 @@ static int find_volume(struct mounts *ms, const struct md_mount *m, const char *
 	if (!rc)
 		rc = expand_map(ms->in->vars, &driver.options, &options, err);
 	if (!*source) {
-		oci_anonymous_volume(ms->in->container_id, target, anonymous);
+		oci_task_volume(ms->in->task, ms->in->container_id, target, anonymous);
 		smap_set(&labels, "com.docker.volume.anonymous", "");
 	}
 	o.labels = labels;

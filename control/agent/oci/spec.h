@@ -129,6 +129,8 @@ bool oci_health(const struct md_health *spec, const struct md_health *image, str
 int oci_signal_parse(const char *s);
 /* The name of an anonymous volume at target: the same in each run of the container. */
 void oci_anonymous_volume(const char *container_id, const char *target, char out[65]);
+/* The same, unless the task takes one over from its slot. */
+void oci_task_volume(const struct md_task *t, const char *container_id, const char *target, char out[65]);
 /* Path inside the container of a secret ("/run/secrets/x") or config ("/x"). Caller frees. */
 char *oci_file_path(const struct md_file_target *f, const char *name, const char *dir);
 

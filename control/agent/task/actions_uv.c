@@ -58,6 +58,30 @@ static void host_ports(const struct atask *t, struct md_task_status *s)
 	}
 }
 
+static void note_anonymous(struct atask *t, const char *target)
+{
+	char name[65];
+	const struct agent_container c = { .task = &t->rec.task };
+	CLEAN_FREE char *given = agent_expand(t->a, &c, target ? target : "", false);
+	CLEAN_FREE char *path = xasprintf("%s%s", given[0] == '/' ? "" : "/", given);
+	oci_task_volume(&t->rec.task, t->rec.container_id, path, name);
+	if (strs_has(&t->rec.volumes, name))
+		smap_set(&t->rec.task.status.anonymous, path, name);
+}
+
+/* Managers do not know which volumes an image declares. */
+static void list_anonymous(struct atask *t)
+{
+	const struct md_container_spec *c = t->rec.task.spec.container;
+	if (!t->rec.volumes.n || atask_standalone(t))
+		return;
+	const struct image *im = atask_image(t);
+	for (size_t i = 0; i < c->mounts.n; i++)
+		note_anonymous(t, c->mounts.v[i].target);
+	for (size_t i = 0; im && i < im->config.volumes.n; i++)
+		note_anonymous(t, im->config.volumes.v[i]);
+}
+
 static void report_status(struct atask *t, const struct tk_action *act)
 {
 	struct md_task_status *s = &t->rec.task.status;
@@ -77,6 +101,7 @@ static void report_status(struct atask *t, const struct tk_action *act)
 	}
 	if (tk_running(&t->sm))
 		host_ports(t, s);
+	list_anonymous(t);
 	t->save_due = true;
 	if (!atask_standalone(t)) /* managers do not know standalone containers */
 		t->a->ops->on_status(t->a->arg, t->rec.task.meta.id, s);

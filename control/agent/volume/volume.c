@@ -328,6 +328,18 @@ void volumes_release(const struct atask *t)
 	}
 }
 
+/* Does another task of t's slot share it? That keeps the volume even if its container was removed. */
+static bool taken_over(const struct atask *t, const char *name)
+{
+	MAP_FOREACH(&t->a->tasks, e) {
+		const struct atask *o = e->value;
+		if (!o->forget && !md_task_standalone(&o->rec.task) &&
+		    ID_EQ(o->rec.task.service, t->rec.task.service) && strs_has(&o->rec.volumes, name))
+			return true;
+	}
+	return false;
+}
+
 void volumes_forget(const struct atask *t)
 {
 	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
@@ -338,7 +350,7 @@ void volumes_forget(const struct atask *t)
 		if (volume_read(t->a->volumes_dir, t->rec.volumes.v[i], &v))
 			continue;
 		/* Another container may use it by name. */
-		if (smap_get(&v.labels, VOLUME_ANONYMOUS) && !user_of(t->a, v.name, false) &&
+		if (smap_get(&v.labels, VOLUME_ANONYMOUS) && !user_of(t->a, v.name, false) && !taken_over(t, v.name) &&
 		    agent_volume_remove(t->a, v.name, false, &err))
 			log_warn("an anonymous volume stays volume=%s reason=\"%s\"", v.name, err.msg);
 		sch_clear(&agent_volume_schema, &v);

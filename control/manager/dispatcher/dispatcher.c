@@ -9,6 +9,7 @@
 #include "control/manager/dispatcher/world.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
+#include "control/model/volumes.h"
 
 #define PART_CHANGES 2000 /* changes in one message, which keeps it far below a frame's limit */
 #define PART_TASKS 64
@@ -301,7 +302,7 @@ static bool same_group(const struct md_service *a, const struct md_service *b)
 
 /*
  * A split and mesh.allow.* name other services: they are looked up again when any service is created or deleted, or moves
- * to another stack or pod.
+ * to another stack or pod, or changes whether and how it wakes.
  */
 static void names_event(struct disp *d, const struct md_service *old, const struct md_service *new)
 {
@@ -309,7 +310,7 @@ static void names_event(struct disp *d, const struct md_service *old, const stru
 		map_put(&d->naming, new->meta.id, d);
 	else
 		map_del(&d->naming, (new ? new : old)->meta.id);
-	if (same_group(old, new))
+	if (same_group(old, new) && world_wake(old) == world_wake(new))
 		return;
 	MAP_FOREACH(&d->naming, e) {
 		const struct md_service *svc = store_get(d->store, STORE_SERVICE, e->key);
@@ -737,6 +738,8 @@ static void write_status(const struct pending_status *p, struct store_tx *tx)
 	struct md_task *e = store_tx_edit(tx, STORE_TASK, p->task.s);
 	sch_clear(&md_task_status_schema, &e->status);
 	sch_copy(&md_task_status_schema, &e->status, &p->status);
+	if (store_level(store_tx_base(tx)) < MD_VOLUMES_LEVEL)
+		smap_clear(&e->status.anonymous);
 	fill_host_ports(e);
 	e->meta.updated_at = store_tx_now(tx);
 }
