@@ -64,15 +64,19 @@ def kill_to_replaced(mgr, lab, rounds):
 
 
 def cut_to_replaced(mgr, lab, rounds):
+    """The only task of a service without data. Others wait for three heartbeat periods."""
     out = []
     victim = lab.nodes[-1]
     node_id = next(n["ID"] for n in mgr.call("GET", "/nodes") if n["Description"]["Hostname"] == victim.name)
     for i in range(rounds):
-        mgr.call("POST", "/services/create", spec(f"c{i}", 6, "bench", 0))
-        until(lambda: len(running(mgr, f"c{i}")) == 6 and any(t["NodeID"] == node_id for t in running(mgr, f"c{i}")), 60, "running")
+        free, pinned = spec(f"c{i}", 1, "bench", 0), spec(f"c{i}", 1, "bench", 0)
+        pinned["TaskTemplate"]["Placement"] = {"Constraints": [f"node.id=={node_id}"]}
+        mgr.call("POST", "/services/create", pinned)
+        until(lambda: running(mgr, f"c{i}"), 60, "running")
+        mgr.call("POST", f"/services/c{i}/update?version={mgr.call('GET', f'/services/c{i}')['Version']['Index']}", free)
         start = time.monotonic()
         ctl("lab", "cut", victim.name, "--name", lab.name)
-        until(lambda: len([t for t in running(mgr, f"c{i}") if t["NodeID"] != node_id]) == 6, 60, "replacement")
+        until(lambda: [t for t in running(mgr, f"c{i}") if t["NodeID"] != node_id], 60, "replacement")
         out.append(time.monotonic() - start)
         ctl("lab", "heal", victim.name, "--name", lab.name)
         until(lambda: all(n["Status"]["State"] == "ready" for n in mgr.call("GET", "/nodes")), 60, "node back")
@@ -150,7 +154,7 @@ def main():
         row("20 tasks running, overlay", create_to_running(mgr, 20, "bench", ROUNDS), "s", 5.85, "5.0-6.7 s", 0.8)
         row("killed to replaced, delay 0", kill_to_replaced(mgr, lab, ROUNDS), "s", 1.1, "1.1 s", 0.2)
         remove(mgr, "k")
-        row("link cut to replaced", cut_to_replaced(mgr, lab, min(ROUNDS, max(2, ROUNDS // 2))), "s", 13.5, "12-15 s", 5)
+        row("link cut to last task replaced", cut_to_replaced(mgr, lab, min(ROUNDS, max(2, ROUNDS // 2))), "s", 13.5, "12-15 s", 5)
         worker = lab.nodes[1]
         wid = next(n["ID"] for n in mgr.call("GET", "/nodes") if n["Description"]["Hostname"] == worker.name)
         s = spec("w20", 20, "bench")

@@ -77,7 +77,7 @@ class Service:
                                         "Interval": SECOND // 2, "Timeout": 2 * SECOND, "Retries": 3, "StartPeriod": 5 * SECOND}
         ports = [{"Protocol": p, "TargetPort": 8000, "PublishedPort": 8080} for p in ("tcp", "udp")]
         self.mgr.call("POST", "/services/create", {
-            "Name": self.name, "Mode": {"Replicated": {"Replicas": 4}}, "EndpointSpec": {"Ports": ports},
+            "Name": self.name, "Labels": {"mesh.replace.after": "4s"}, "Mode": {"Replicated": {"Replicas": 4}}, "EndpointSpec": {"Ports": ports},
             "TaskTemplate": {"ContainerSpec": container, "Networks": [{"Target": "bench"}],
                              "RestartPolicy": {"Condition": "any", "Delay": 0}}})
         self.settle(4)

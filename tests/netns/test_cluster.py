@@ -121,6 +121,7 @@ def test_a_removed_node_and_one_of_another_cluster_are_refused(fresh_lab):
     """n2 belongs to n1's cluster, then n1 starts a new one, which refuses n2's certificate. Both sides log the reason.
     n3 is removed while it is stopped, and cannot return."""
     l = fresh_lab(nodes=3, images=False)
+    l.meshctl(1, "swarm", "update", "--dispatcher-heartbeat", "2s")
     l.verb("stop", 3)
     l.wait_nodes(1, "down", timeout=40)
     l.meshctl(1, "node", "rm", "n3")
@@ -201,7 +202,7 @@ def test_worker_without_its_manager_keeps_tasks_and_traffic(lab):
 
 
 def test_daemon_gone_for_long_is_not_replaced_early(lab):
-    """A daemon stops, but its machine is up: no task is replaced for two heartbeat periods."""
+    """A daemon stops, but its machine is up: no task is replaced for three heartbeat periods."""
     web = lab.create("--name", "web", "--replicas", "3", "-p", "8080:8000", IMAGE, n=3)
     lab.verb("stop", 3)
     load = lab.load(*[f"{a}:8080" for a in lab.addresses[:2]])
@@ -219,18 +220,19 @@ def test_heartbeat_period_takes_effect(lab):
     load = lab.load(*[f"{a}:8080" for a in lab.addresses[:2]])
     lab.meshctl(1, "swarm", "update", "--dispatcher-heartbeat", "60s")
     lab.verb("cut", 3)
-    load.more(int(600 / SLOW))  # six seconds; with the default period a node is down after three and a half
+    load.more(int(600 / SLOW))  # six seconds; with the default period a node is disconnected after three and a half
     assert set(state().values()) == {"ready"}
     assert load.stop()["failed"] == []
     lab.meshctl(1, "swarm", "update", "--dispatcher-heartbeat", "2s")
     wait_for(lambda: state() == {"n1": "ready", "n2": "ready", "n3": "down"}, 20, "n3 to be down, and nobody else")
+    lab.meshctl(1, "swarm", "update", "--dispatcher-heartbeat", "5s")
     lab.verb("heal", 3)
     lab.wait_nodes()
 
 
 def test_dead_node_is_replaced_and_comes_back(lab):
     """A node's link is cut: its tasks are replaced elsewhere. When it is back, it stops the old ones."""
-    web = lab.create("--name", "web", "--replicas", "3", "-p", "8080:8000", IMAGE, n=3)
+    web = lab.create("--name", "web", "-l", "mesh.replace.after=3s", "--replicas", "3", "-p", "8080:8000", IMAGE, n=3)
     lost = [t for t in web if lab.node_number(t) == 3]
     assert lost
     lab.verb("cut", 3)
@@ -249,7 +251,7 @@ def test_certificates_renew_expire_and_are_replaced(fresh_lab):
     """Certificates valid for eight seconds: nodes renew them while they run. A manager that was stopped for longer
     issues itself a new one. A worker is refused, logs what to do, and can return that way."""
     l = fresh_lab(nodes=2, init=False, images=False, env={"MESH_CERT_EXPIRY_MIN": "1s"})
-    l.meshctl(1, "swarm", "init", "--advertise-addr", l.addr(1), "--cert-expiry", "8s")
+    l.meshctl(1, "swarm", "init", "--advertise-addr", l.addr(1), "--cert-expiry", "8s", "--dispatcher-heartbeat", "3s")
     token = l.meshctl(1, "swarm", "join-token", "-q", "worker").stdout.strip()
     join = ("swarm", "join", "--token", token, "--advertise-addr", l.addr(2), f"{l.addr(1)}:2377")
     l.meshctl(2, *join)

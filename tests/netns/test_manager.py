@@ -26,16 +26,16 @@ def test_a_manager_that_stalls_replaces_nothing(lab):
     pid, seen = lab.pid(1), len(lab.log(1))
     os.kill(pid, signal.SIGSTOP)
     try:
-        lab.node_exec(1, "sleep", "5")  # the manager is stopped; a node counts as down after 3.5 s of silence
+        lab.node_exec(1, "sleep", "5")  # the manager is stopped; a node is disconnected after 3.5 s of silence
     finally:
         os.kill(pid, signal.SIGCONT)
     wait_for(lambda: metric(lab, "mesh_loop_missed_seconds_total")[""] > missed + 4, 10, "the manager to notice")
-    # Sixty turns of its loop are enough to declare a node down.
+    # Sixty turns of its loop are enough to declare a node disconnected.
     turns = metric(lab, "mesh_loop_turn_seconds_count")[""]
     wait_for(lambda: metric(lab, "mesh_loop_turn_seconds_count")[""] > turns + 60, 20, "the manager to go on")
     assert {t["ID"] for t in lab.tasks("calm")} == {t["ID"] for t in before}
     assert {n["ID"]: n["Version"] for n in lab.get(1, "/nodes")} == nodes
-    assert "node is down" not in lab.log(1)[seen:] and "did not run for a while" in lab.log(1)[seen:]
+    assert "node is silent" not in lab.log(1)[seen:] and "did not run for a while" in lab.log(1)[seen:]
 
 
 def longest_work(lab):

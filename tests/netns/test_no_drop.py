@@ -105,7 +105,7 @@ def test_a_connection_that_nobody_answered_gets_another_task(lab):
 
 
 def test_cut_node_costs_others_under_two_seconds(lab):
-    web(lab, 6)
+    web(lab, 6, "-l", "mesh.replace.after=3s")
     assert any(lab.node_number(t) == 3 for t in lab.running("web"))
     load = lab.loadgen(["new:80", "udp:40"], targets(lab, [1, 2]))
     load.more(100)

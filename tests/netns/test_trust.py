@@ -151,6 +151,7 @@ def test_the_root_is_rotated(fresh_lab, cli, tmp_path):
     assert len(issuers(l)) == 1
     assert all(n["Description"]["TLSInfo"]["TrustRoot"] == new for n in l.get(1, "/nodes"))
     # one is away
+    cli(l, 1, "swarm", "update", "--dispatcher-heartbeat", "3s")
     l.verb("stop", 4)
     l.wait_nodes(1, "down")
     assert cli(l, 1, "swarm", "ca", "--rotate", "--detach").stdout == ""
