@@ -707,6 +707,7 @@ FIELDS(md_task){
 	SF(19, BOOL, "moving", moving, SCH_INTERNAL),
 	SF(18, BOOL, "known", known, SCH_INTERNAL),
 	SF(25, STR, "volume_note", volume_note, SCH_INTERNAL | SCH_SINCE(6)),
+	SF(30, ID, "move", move, SCH_INTERNAL | SCH_SINCE(6)),
 	SF(26, MAP, "anonymous", anonymous, SCH_INTERNAL | SCH_SINCE(6)),
 };
 DONE(md_task);

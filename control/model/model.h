@@ -553,6 +553,7 @@ struct md_task {
 	bool drained;             /* every live node has acknowledged that no new connection goes to it */
 	bool known;               /* every live node has acknowledged that it serves */
 	char *volume_note; /* says that its volume starts empty although another node has data, or which copy was chosen */
+	char move[MESH_ID_LEN + 1]; /* it is prepared for the end of this move (move.h), and has no data yet */
 };
 
 /* ---- secret, config --------------------------------------------------------------------------- */

@@ -22,6 +22,7 @@ static const struct sch_field copy_fields[] = {
 	SF(10, TIME, "WrittenAt", written_at, 0),
 	SF(11, STRS, "Containers", containers, SCH_ALWAYS),
 	SF(12, I64, "stored_at", stored_at, SCH_INTERNAL),
+	SF(20, BOOL, "moved", moved, SCH_INTERNAL),
 };
 SCHEMA(md_volume_copy_schema, md_volume_copy, copy_fields);
 #undef T

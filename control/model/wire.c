@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/wire.h"
 
+#include "control/model/move.h"
+
 #define FIELDS(type) static const struct sch_field type##_fields[] =
 
 #define T struct wire_hello
@@ -211,6 +213,10 @@ const struct schema *wire_schema(enum wire_kind kind)
 		return &wire_loads_schema;
 	case WIRE_VOLUMES:
 		return &wire_volumes_schema;
+	case WIRE_MOVES:
+		return &wire_moves_schema;
+	case WIRE_MOVED:
+		return &wire_moved_schema;
 	case WIRE_FIND:
 		return &wire_find_schema;
 	case WIRE_FOUND:

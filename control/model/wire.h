@@ -22,12 +22,14 @@ enum wire_kind {
 	WIRE_FIND,      /* struct wire_find; only to a manager whose welcome has finds */
 	WIRE_LOAD,      /* struct wire_loads; only to a manager whose welcome has loads */
 	WIRE_VOLUMES,   /* struct wire_volumes; only to a manager whose welcome has volumes */
+	WIRE_MOVED,     /* struct wire_moved (move.h); only about an order of this manager */
 	/* manager -> agent */
 	WIRE_WELCOME = 32, /* struct wire_welcome */
 	WIRE_ASSIGN,       /* struct wire_assign */
 	WIRE_RAN,          /* struct wire_ran */
 	WIRE_ELSEWHERE,    /* struct wire_welcome: this manager is not the leader; names the one that is */
 	WIRE_FOUND,        /* struct wire_found: the answer to the WIRE_FIND of the same number */
+	WIRE_MOVES,        /* struct wire_moves (move.h) */
 };
 
 struct wire_hello {

@@ -12,6 +12,7 @@
 #include "control/api/common/filters.h"
 #include "control/api/common/handler.h"
 #include "control/model/replace.h"
+#include "control/model/move.h"
 
 #define HISTORY_MAX 65536 /* a power of two */
 #define HISTORY_BYTES (8u << 20)
@@ -478,6 +479,22 @@ void api_on_node_down(struct api *a, const struct store *s, const struct md_node
 	map_fini(&said);
 }
 
+/* A move has a new state or has failed: one event for each of its volumes. */
+static void on_move(struct api *a, const struct md_move *old, const struct md_move *m)
+{
+	if (!m || (old && old->state == m->state && old->failures >= m->failures))
+		return;
+	struct str_map attrs = { 0 };
+	smap_set(&attrs, "state", md_move_state_names.names[m->state]);
+	smap_set(&attrs, "from", m->from.s);
+	smap_set(&attrs, "to", m->to.s);
+	if (m->error)
+		smap_set(&attrs, "reason", m->error);
+	for (size_t i = 0; i < m->volumes.n; i++)
+		api_event(a, "swarm", "volume", "move", m->volumes.v[i], &attrs);
+	smap_clear(&attrs);
+}
+
 void api_on_store_event(void *api, const struct store_event *ev)
 {
 	static const char *const actions[] = { "create", "update", "remove" };
@@ -488,6 +505,10 @@ void api_on_store_event(void *api, const struct store_event *ev)
 		on_filling(api, ev->old, ev->new);
 	if (ev->object == STORE_SERVICE && ev->kind == STORE_UPDATED)
 		on_job(api, ev->old, ev->new);
+	if (ev->object == STORE_MOVE) {
+		on_move(api, ev->old, ev->new);
+		return;
+	}
 	if (ev->object == STORE_CLUSTER || ev->object == STORE_TASK || ev->object == STORE_BANS)
 		return;
 	struct str_map attrs = { 0 };

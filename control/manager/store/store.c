@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "control/model/labels.h"
 #include "control/model/replace.h"
+#include "control/model/move.h"
 #include "control/model/volumes.h"
 
 static const struct {
@@ -16,7 +17,7 @@ static const struct {
 	[STORE_SERVICE] = { "service", &md_service_schema }, [STORE_TASK] = { "task", &md_task_schema },
 	[STORE_NETWORK] = { "network", &md_network_schema }, [STORE_SECRET] = { "secret", &md_secret_schema },
 	[STORE_CONFIG] = { "config", &md_config_schema },    [STORE_BANS] = { "ban_list", &md_bans_schema },
-	[STORE_VOLUME] = { "volume", &md_volume_schema },
+	[STORE_VOLUME] = { "volume", &md_volume_schema },    [STORE_MOVE] = { "move", &md_move_schema },
 };
 
 const char *store_kind_name(enum store_kind k)

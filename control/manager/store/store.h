@@ -24,6 +24,7 @@ enum store_kind {
 	STORE_CONFIG,
 	STORE_BANS,
 	STORE_VOLUME,
+	STORE_MOVE,
 	STORE_KIND_MAX
 };
 /* "cluster", "node", ...; and the schema of each kind. */

@@ -73,7 +73,7 @@ void volume_bind(struct md_volume *v, const char *service, const struct md_node 
 			unbind(&v->copies.v[i], service);
 	if (!strs_has(&to->services, service))
 		strs_add(&to->services, service);
-	to->old = false;
+	to->old = to->moved = false;
 	v->forgotten = false;
 }
 
@@ -81,12 +81,13 @@ static void give_up(struct md_volume_copy *c)
 {
 	strs_clear(&c->services);
 	c->old = true;
+	c->moved = false;
 }
 
 void volume_switch(struct md_volume *v, const char *from, const struct md_node *to)
 {
 	struct md_volume_copy *next = volume_copy_add(v, to), *last = copy_on(v, from);
-	next->old = false;
+	next->old = next->moved = false;
 	v->forgotten = false;
 	if (!last || last == next)
 		return;
