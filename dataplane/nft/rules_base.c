@@ -102,25 +102,31 @@ const char *rules_fixed_counter(size_t i, const char **text)
  * @K the key of a flow, @Q that of the flow an ICMP error is about, @F DP_FORWARD_MARK, @N the bits outside
  * DP_FORWARD_MASK; @D(id) counts a drop and drops, @E(id) counts an event; @B RULES_MARK_BACK. Rules that begin with @4 or @6 are for table
  * ip or ip6 alone.
+ *
+ * A rule has its cheapest match first: a field of the packet or of conntrack, then a device's name, then a set.
  */
 static const char base[] =
-	"chain untrack {\n"
-	" type filter hook prerouting priority raw; policy accept;\n"
-	" iifname \"@V\" ether daddr 02:50:00:00:00:01 fib daddr type != local notrack\n"
+	"chain from_tunnel {\n"
+	" ether daddr 02:50:00:00:00:01 fib daddr type != local notrack\n"
 	/*
 	 * When this host connects to a published port of another node, that may send the packet back to a task here:
 	 * its addresses are the same, so it needs a conntrack zone of its own.
 	 */
-	" iifname \"@V\" ether daddr != 02:50:00:00:00:01 ip daddr != @overlay ct original zone set 1\n"
+	" ether daddr != 02:50:00:00:00:01 ip daddr != @overlay ct original zone set 1\n"
+	"}\n"
+	"chain untrack {\n"
+	" type filter hook prerouting priority raw; policy accept;\n"
+	" iifname \"@V\" goto from_tunnel\n"
 	"}\n"
 	"chain from_task {\n"
+	" iifname \"@V\" accept\n"
 	" iifname . ip saddr . ether saddr @ifaddrs goto from_itself\n"
 	/* Nobody needs an answer: the host is the task's only neighbour, and that is fixed (wire.c). */
 	"@6 icmpv6 type { 130-137, 143 } @D(ipv6_nd)\n"
 	" @D(spoof)\n"
 	"}\n"
 	"chain from_itself {\n"
-	/* Packets from the tunnel have zone 1, see "untrack". This node may have no IPv6 route to the client. */
+	/* Packets from the tunnel have zone 1, see "from_tunnel". This node may have no IPv6 route to the client. */
 	"@6 ct direction reply ct original zone 1 ct mark != 0 meta mark set @B\n"
 	" ct direction reply ct original ip daddr != @overlay goto published_out\n"
 	" ip saddr @net_out\n"
@@ -152,11 +158,12 @@ static const char base[] =
 	"chain choose {\n"
 	" type filter hook prerouting priority mangle; policy accept;\n"
 	" ip ttl < 3 jump near\n"
-	" iifname \"@V\" return\n"
 	" iifname \"@M*\" jump from_task\n"
-	" iifname != \"lo\" ct status dnat return\n"
+	" ct status dnat iifname != \"lo\" return\n"
 	/* Answers to connections of this host, whose source port may be a published one. */
-	" iifname != \"lo\" ct direction reply return\n"
+	" ct direction reply iifname != \"lo\" return\n"
+	/* The tunnel device has its port on all addresses, so no service has it. */
+	" udp dport @P return\n"
 	" ip daddr @addrs meta l4proto . th dport vmap @published\n"
 	/* ICMP errors about flows that were passed on: conntrack does not know those. */
 	" ct state invalid ip daddr @addrs icmp type { 3, 11, 12 } ip hdrlength 5 goto pass_error\n"
@@ -177,8 +184,9 @@ static const char base[] =
 	"}\n"
 	"chain choose_here {\n"
 	" type filter hook output priority mangle; policy accept;\n"
-	" oifname \"@M*\" return\n"
+	" udp dport @P return\n"
 	" ct status dnat return\n"
+	" oifname \"@M*\" return\n"
 	" ip daddr 127.0.0.0/8 meta l4proto . th dport vmap @published_lo\n"
 	" ip daddr @addrs meta l4proto . th dport vmap @published\n"
 	"}\n"
@@ -271,12 +279,13 @@ static const char base[] =
 	"}\n"
 	"chain translate {\n"
 	" type nat hook prerouting priority dstnat; policy accept;\n"
+	" udp dport @P iifname != \"@M*\" return\n"
 	" iifname \"@V\" ether daddr != 02:50:00:00:00:01 ip daddr != @overlay goto from_node\n"
-	" iifname \"@M*\" ip daddr @pings icmp type echo-request @E(echo) dnat to @S\n"
+	" icmp type echo-request iifname \"@M*\" ip daddr @pings @E(echo) dnat to @S\n"
 	" iifname \"@M*\" ip daddr vmap @vips\n"
-	" dnat ip to meta mark . meta l4proto . th dport map @here\n"
+	" meta mark != 0 dnat ip to meta mark . meta l4proto . th dport map @here\n"
 	" ip daddr @addrs dnat ip to meta l4proto . th dport map @hostports\n"
-	" dnat to meta mark map @live_at\n"
+	" meta mark != 0 dnat to meta mark map @live_at\n"
 	"}\n"
 	"chain unmark {\n"
 	" type filter hook prerouting priority -99; policy accept;\n"
@@ -284,6 +293,7 @@ static const char base[] =
 	"}\n"
 	"chain translate_here {\n"
 	" type nat hook output priority -100; policy accept;\n"
+	" udp dport @P return\n"
 	" dnat ip to meta mark . meta l4proto . th dport map @here\n"
 	" ip daddr @addrs dnat ip to meta l4proto . th dport map @hostports\n"
 	" ip daddr 127.0.0.0/8 dnat ip to meta l4proto . th dport map @hostports\n"
@@ -298,8 +308,11 @@ static const char base[] =
 	" ct original ip daddr @overlay @D(unknown_dst)\n"
 	" ct state invalid @D(unknown_dst)\n"
 	"}\n"
+	"chain shield_out {\n"
+	" ip daddr @overlay jump stray\n"
+	" goto shield_tasks\n"
+	"}\n"
 	"chain shield_tasks {\n"
-	" oifname != \"@M*\" ip daddr @overlay jump stray\n"
 	" ct state established,related goto let\n"
 	" ct status dnat goto let\n"
 	" iifname \"@V\" ip saddr . ip daddr @samenet goto let\n"
@@ -314,8 +327,8 @@ static const char base[] =
 	"}\n"
 	"chain shield {\n"
 	" type filter hook forward priority -1; policy accept;\n"
-	" iifname \"@M*\" goto shield_tasks\n"
 	" oifname \"@M*\" goto shield_tasks\n"
+	" iifname \"@M*\" goto shield_out\n"
 	" ct state established,related accept\n"
 	" ct status dnat accept\n"
 	" ip daddr @overlay @D(isolated)\n"
@@ -333,23 +346,35 @@ static const char base[] =
 	/* Only the first packet of a connection gets to a nat chain. */
 	"chain leave {\n"
 	" type nat hook postrouting priority srcnat; policy accept;\n"
+	" meta iif 0 udp dport @P return\n"
 	" ct status dnat ct original ip daddr @overlay ip daddr @vip_conns @E(vip)\n"
 	" ct status dnat ct original ip daddr != @overlay ip daddr @pub_conns @E(flow_new)\n"
 	" snat to ip saddr . ip daddr map @hairpins\n"
-	" snat to ct mark map @masq_as\n"
-	" oifname \"@M*\" ct status dnat ip saddr @overlay ct original ip daddr != @overlay jump hide_client\n"
-	" oifname \"@M*\" ip saddr 127.0.0.0/8 snat to @S\n"
-	" oifname \"lo\" ip saddr 127.0.0.0/8 ct status dnat snat to @S\n"
+	" ct mark != 0 snat to ct mark map @masq_as\n"
+	" ct status dnat oifname \"@M*\" ip saddr @overlay ct original ip daddr != @overlay jump hide_client\n"
+	" ip saddr 127.0.0.0/8 oifname \"@M*\" snat to @S\n"
+	" ip saddr 127.0.0.0/8 oifname \"lo\" ct status dnat snat to @S\n"
 	" oifname { \"@M*\", \"lo\" } return\n"
 	"@6 ip saddr @routed return\n"
 	"@4 snat to ip saddr map @snats\n"
 	" ip saddr @tasks masquerade\n"
 	"}\n"
+	"chain published_in {\n"
+	" ip daddr @pub_in\n"
+	" tcp flags rst ip daddr @pub_rst_in\n"
+	"}\n"
+	"chain to_node {\n"
+	" ct status dnat ct direction original ct original ip daddr @addrs goto admit\n"
+	"}\n"
 	"chain answer {\n"
 	" type filter hook postrouting priority 300; policy accept;\n"
 	"@6 ct direction reply ip daddr " RULES_LOOPBACK6 " ip6 saddr set ::1 ip6 daddr set ::1\n"
-	" ct direction reply dup to ct mark map @ways_back device \"@V\" drop\n"
-	" oifname \"@V\" ct status dnat ct direction original ct original ip daddr @addrs goto admit\n"
+	" ct mark != 0 ct direction reply dup to ct mark map @ways_back device \"@V\" drop\n"
+	" oifname != \"@M*\" return\n"
+	" oifname \"@V\" goto to_node\n"
+	" ct direction original ct original ip daddr != @overlay goto published_in\n"
+	" ip daddr @net_in\n"
+	" tcp flags rst ip daddr @net_rst_in\n"
 	"}\n"
 	/*
 	 * The same for answers that are for this host once they are translated back: the client may be 127.0.0.1 of
@@ -357,18 +382,7 @@ static const char base[] =
 	 */
 	"chain answer_here {\n"
 	" type filter hook input priority 300; policy accept;\n"
-	" ct direction reply dup to ct mark map @ways_back device \"@V\" drop\n"
-	"}\n"
-	"chain published_in {\n"
-	" ip daddr @pub_in\n"
-	" tcp flags rst ip daddr @pub_rst_in\n"
-	"}\n"
-	"chain to_task {\n"
-	" type filter hook postrouting priority 301; policy accept;\n"
-	" oifname != \"@M*\" return\n"
-	" ct direction original ct original ip daddr != @overlay goto published_in\n"
-	" ip daddr @net_in\n"
-	" tcp flags rst ip daddr @net_rst_in\n"
+	" ct mark != 0 ct direction reply dup to ct mark map @ways_back device \"@V\" drop\n"
 	"}\n";
 
 static void put_word(struct buf *out, const struct rules_in *in, char word)
@@ -468,6 +482,12 @@ size_t rules_found_in(const struct nft_found *found, const char *chain)
 {
 	const size_t *n = map_get(&found->rules, chain);
 	return n ? *n : 0;
+}
+
+bool rules_base_has_chain(const char *name)
+{
+	CLEAN_FREE char *head = xasprintf("chain %s {\n", name);
+	return strstr(base, head);
 }
 
 /* Has every chain with a hook, and what they jump to, as many rules as it should? Somebody may have removed some. */

@@ -68,6 +68,7 @@ const struct item *rules_service(const struct rules_in *in, uint64_t key);
  * number of rules in a chain.
  */
 void rules_base_text(const struct rules_in *in, struct buf *out);
+bool rules_base_has_chain(const char *name);
 bool rules_base_is_whole(bool six, const struct nft_found *found);
 size_t rules_found_in(const struct nft_found *found, const char *chain);
 /*

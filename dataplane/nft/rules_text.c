@@ -189,9 +189,10 @@ static void load_netdev(const struct rules_in *in, const char *how, struct buf *
 	buf_puts(out, "}\n}\n");
 }
 
-static bool is_of_service(const char *chain)
+/* Is the chain one of rules_build, or one that only another release has? */
+static bool is_built(const char *chain)
 {
-	return strchr("vporl", chain[0]) && chain[1] == '_';
+	return !rules_base_has_chain(chain) && !streq(chain, "bans");
 }
 
 bool rules_left(const struct rules_in *in, const struct rules *r, const struct nft_found *found,
@@ -200,10 +201,10 @@ bool rules_left(const struct rules_in *in, const struct rules *r, const struct n
 	if (!map_has(listed, base_standing(in).s) || !rules_base_is_whole(in->six, found))
 		return false;
 	MAP_FOREACH(&found->chains, e) {
-		const char *text = is_of_service(e->key) ? map_get(&r->chains, e->key) : NULL;
+		const char *text = map_get(&r->chains, e->key);
 		bool same = text && map_has(listed, standing_of(e->key, text).s) &&
 		            rules_found_in(found, e->key) == lines(text);
-		if (is_of_service(e->key))
+		if (is_built(e->key))
 			map_put(&out->chains, e->key, xstrdup(same ? text : ""));
 	}
 	MAP_FOREACH(&found->counters, e)
@@ -234,7 +235,7 @@ static void drop_found(const char *table, const struct rules *r, const struct nf
 		if (!map_has(&r->elems, e->key))
 			one_elem(out, "delete", table, e->key, "");
 	MAP_FOREACH(&found->chains, e)
-		if (is_of_service(e->key) && !map_has(&r->chains, e->key))
+		if (is_built(e->key) && !map_has(&r->chains, e->key))
 			buf_printf(out, "delete chain %s %s\n", table, e->key);
 	MAP_FOREACH(&found->counters, e)
 		if (strncmp(e->key, RULES_REFUSED, sizeof(RULES_REFUSED) - 1) == 0 && !map_has(&r->counters, e->key))

@@ -461,7 +461,8 @@ static void test_adoption(void **state)
 	struct rules r = build(&t, &in);
 	struct nft_found found = { 0 };
 	struct buf text = { 0 };
-	static const char *const chains[] = { "choose", "r_0a000006", "r_0a0000ff", "published_in" };
+	static const char *const chains[] = { "choose",  "r_0a000006", "r_0a0000ff", "published_in",
+		                              "to_task", "ap_tcp_81",  "bans" };
 	for (size_t i = 0; i < ARRAY_SIZE(chains); i++)
 		map_put(&found.chains, chains[i], &found);
 	map_put(&found.counters, "refused_00000000000000aa", XNEW(struct nft_count));
@@ -481,6 +482,9 @@ static void test_adoption(void **state)
 		assert_null(strstr(s, flush));
 	}
 	assert_non_null(strstr(s, "delete chain ip mesh_lb r_0a0000ff\n"));
+	assert_non_null(strstr(s, "delete chain ip mesh_lb to_task\n"));
+	assert_non_null(strstr(s, "delete chain ip mesh_lb ap_tcp_81\n"));
+	assert_null(strstr(s, "delete chain ip mesh_lb bans\n"));
 	assert_null(strstr(s, "delete chain ip mesh_lb r_0a000006\n"));
 	assert_null(strstr(s, "delete chain ip mesh_lb p"));
 	assert_non_null(strstr(s, "delete counter ip mesh_lb refused_00000000000000aa\n"));
