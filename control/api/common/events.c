@@ -59,14 +59,39 @@ static struct event **slot_of(const struct events *e, uint64_t number)
 	return &e->ring[number % HISTORY_MAX];
 }
 
-static void event_free(struct event *ev)
+static size_t text_bytes(const char *text)
 {
-	free(ev->scope);
-	free(ev->type);
-	free(ev->action);
-	free(ev->id);
-	smap_clear(&ev->attrs);
-	free(ev);
+	return (text ? strlen(text) : 0) + 1;
+}
+
+static char *put_text(char **at, const char *text)
+{
+	char *copy = *at;
+	*at = stpcpy(copy, text ? text : "") + 1;
+	return copy;
+}
+
+/* An event is one block of memory. A block for each text would take more than twice the bytes that the history counts. */
+static struct event *event_new(const char *scope, const char *type, const char *action, const char *id,
+                               const struct str_map *attrs)
+{
+	size_t n = attrs ? attrs->n : 0;
+	size_t bytes =
+		sizeof(struct event) + text_bytes(scope) + text_bytes(type) + text_bytes(action) + text_bytes(id);
+	for (size_t i = 0; i < n; i++)
+		bytes += sizeof(struct str_pair) + text_bytes(attrs->v[i].key) + text_bytes(attrs->v[i].value);
+	struct event *ev = xcalloc(1, bytes);
+	*ev = (struct event){ .time_ns = clock_wall_ns(), .bytes = bytes, .attrs = { (struct str_pair *)(ev + 1), n } };
+	char *at = (char *)(ev->attrs.v + n);
+	ev->scope = put_text(&at, scope);
+	ev->type = put_text(&at, type);
+	ev->action = put_text(&at, action);
+	ev->id = put_text(&at, id);
+	for (size_t i = 0; i < n; i++) {
+		ev->attrs.v[i].key = put_text(&at, attrs->v[i].key);
+		ev->attrs.v[i].value = put_text(&at, attrs->v[i].value);
+	}
+	return ev;
 }
 
 static void forget_first(struct events *e)
@@ -74,7 +99,7 @@ static void forget_first(struct events *e)
 	struct event *ev = *slot_of(e, e->first++);
 	e->bytes -= ev->bytes;
 	e->forgotten_ns = ev->time_ns;
-	event_free(ev);
+	free(ev);
 }
 
 void events_free(struct events *e)
@@ -227,17 +252,7 @@ void api_event(struct api *a, const char *scope, const char *type, const char *a
                const struct str_map *attrs)
 {
 	struct events *e = a->events;
-	struct event *ev = XNEW(struct event);
-	*ev = (struct event){ .time_ns = clock_wall_ns(),
-		              .scope = xstrdup(scope),
-		              .type = xstrdup(type),
-		              .action = xstrdup(action),
-		              .id = xstrdup(id) };
-	ev->bytes = sizeof(*ev) + strlen(scope) + strlen(type) + strlen(action) + strlen(ev->id);
-	for (size_t i = 0; attrs && i < attrs->n; i++)
-		smap_set(&ev->attrs, attrs->v[i].key, attrs->v[i].value);
-	for (size_t i = 0; i < ev->attrs.n; i++)
-		ev->bytes += sizeof(struct str_pair) + strlen(ev->attrs.v[i].key) + strlen(ev->attrs.v[i].value);
+	struct event *ev = event_new(scope, type, action, id, attrs);
 	while (e->next - e->first == HISTORY_MAX || (e->bytes + ev->bytes > HISTORY_BYTES && e->first < e->next))
 		forget_first(e);
 	*slot_of(e, e->next++) = ev;

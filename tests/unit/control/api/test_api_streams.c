@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Long answers of the API, and those that go on: logs and events. */
+#include <malloc.h>
+
 #include "tests/support/api_asks.h"
 
 /* Large bodies are parsed on a thread and long lists are written in pieces; the answers must be the same. */
@@ -130,10 +132,12 @@ static void a_long_history(void **state)
 	memset(reason, 'r', sizeof(reason) - 1);
 	reason[sizeof(reason) - 1] = 0;
 	smap_set(&attrs, "reason", reason);
+	size_t before = mallinfo2().uordblks;
 	for (int i = 0; i < EVENTS; i++) {
 		snprintf(id, sizeof(id), "%d", i);
 		api_event(server.api, "swarm", "node", "update", id, &attrs);
 	}
+	assert_true(mallinfo2().uordblks - before < 9 << 20); /* the history is full, with 8 MB */
 	smap_clear(&attrs);
 	server_start(&server);
 	assert_int_equal(http_open(&client, path), 0);
