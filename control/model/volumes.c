@@ -146,8 +146,7 @@ static char *name_of(const struct owner *o, const struct md_mount *m, uint64_t s
 	return a && *a && streq(a, b) ? TAKE(a) : NULL;
 }
 
-/* Do two tasks of the service never run at once, except to replace each other? */
-static bool runs_alone(const struct md_service_spec *s)
+bool md_service_runs_alone(const struct md_service_spec *s)
 {
 	const struct md_replicated_job *j = s->mode.replicated_job;
 	struct md_autoscale scale;
@@ -209,7 +208,7 @@ static void list_uses(const struct md_service_spec *s, const struct owner *o, co
 		CLEAN_FREE char *next = slot ? name_of(o, m, slot + 1) : NULL;
 		struct md_volume_use *use = use_named(out, name);
 		use->by_slot = slot && !streq(name, next);
-		bool own = use->by_slot || runs_alone(s);
+		bool own = use->own = use->by_slot || md_service_runs_alone(s);
 		enum md_tie tie = tie_of(s, m, own);
 		/* One mount with the options of a server is enough to make the volume one. */
 		use->tie = tie < use->tie ? tie : use->tie;
@@ -245,6 +244,11 @@ bool md_spec_has_volumes(const struct md_task_spec *spec)
 	return false;
 }
 
+bool md_task_has_volumes(const struct md_task *t)
+{
+	return md_spec_has_volumes(&t->spec);
+}
+
 /* The strongest of each property among the service's volumes, without a name. */
 static struct md_volume_use strongest(const struct md_service *s)
 {
@@ -253,6 +257,7 @@ static struct md_volume_use strongest(const struct md_service *s)
 	md_volume_uses(s, s->spec.mode.global || s->spec.mode.global_job ? 0 : 1, &u);
 	for (size_t i = 0; i < u.use.n; i++) {
 		all.tie = u.use.v[i].tie > all.tie ? u.use.v[i].tie : all.tie;
+		all.own = all.own || (u.use.v[i].own && u.use.v[i].exclusive);
 		all.by_slot = all.by_slot || u.use.v[i].by_slot;
 		all.exclusive = all.exclusive || u.use.v[i].exclusive;
 	}
@@ -268,6 +273,11 @@ bool md_service_bound(const struct md_service *s)
 bool md_service_by_slot(const struct md_service *s)
 {
 	return strongest(s).by_slot;
+}
+
+bool md_service_one_writer(const struct md_service *s)
+{
+	return strongest(s).own;
 }
 
 bool md_service_exclusive(const struct md_service *s)

@@ -12,6 +12,7 @@
 #define MD_LABEL_VOLUMES "mesh.volumes"
 #define MD_VOLUMES_DISPOSABLE "disposable" /* its tasks may start on empty volumes */
 #define MD_VOLUMES_SHARED "shared"         /* its volumes are the same on all nodes, and several tasks may write them */
+#define MD_VOLUME_WAITS "waits for volume" /* how the error of a task begins that waits for its data */
 
 /* What one node has under a volume's name. */
 struct md_volume_copy {
@@ -59,6 +60,7 @@ enum md_tie {
 struct md_volume_use {
 	char *name; /* with its placeholders filled in */
 	enum md_tie tie;
+	bool own;       /* the tasks of other slots do not use it at the same time */
 	bool by_slot;   /* each slot has another name */
 	bool exclusive; /* the task writes it, so no other task of its slot may run with it */
 };
@@ -73,12 +75,18 @@ void md_volume_uses_fini(struct md_volume_uses *u);
 
 /* Does the spec mount a named volume? */
 bool md_spec_has_volumes(const struct md_task_spec *spec);
+/* Has the task a volume that md_task_volume_uses may list? */
+bool md_task_has_volumes(const struct md_task *t);
+/* Do two tasks of the service never run at once, except to replace each other? */
+bool md_service_runs_alone(const struct md_service_spec *s);
 /* Does a volume bind its tasks? */
 bool md_service_bound(const struct md_service *s);
 /* Does it have a volume that is named by slot? */
 bool md_service_by_slot(const struct md_service *s);
 /* Must a task have ended before the next one of its slot starts? */
 bool md_service_exclusive(const struct md_service *s);
+/* The same if the next one runs on another node: the slot writes a volume that is its own. */
+bool md_service_one_writer(const struct md_service *s);
 /* Does the task mount the volume of this name? writes: read-only mounts do not count. */
 bool md_task_mounts(const struct md_task *t, const char *name, bool writes);
 /* Do the options of the driver "local" name a file system whose data is not on the node's disks? */

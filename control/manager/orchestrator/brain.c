@@ -3,6 +3,7 @@
 #include "control/manager/orchestrator/brain.h"
 #include "control/manager/orchestrator/bans.h"
 #include "control/manager/orchestrator/brain_impl.h"
+#include "control/manager/orchestrator/volumes.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
 
@@ -30,6 +31,7 @@ static void on_task(struct brain *b, const struct md_task *old, const struct md_
 	/* Waiting tasks may find room now. */
 	if (old && !md_task_ended(old) && (!t || md_task_ended(t) || md_task_wanted(old) != md_task_wanted(t)))
 		b->retry_waiting = true;
+	volumes_on_task(b, old, t);
 	brain_dirty(b, any->service.s);
 }
 
@@ -193,6 +195,7 @@ struct brain *brain_new(struct store *s, struct mesh_rng *rng)
 	STORE_EACH(s, STORE_SERVICE, struct md_service, v)
 		on_service(b, v->meta.id, NULL, v);
 	store_watch(s, on_event, b);
+	volumes_open(b);
 	return b;
 }
 
@@ -220,6 +223,7 @@ void brain_free(struct brain *b)
 	if (!b)
 		return;
 	store_unwatch(b->s, on_event, b);
+	volumes_close(b);
 	MAP_FOREACH(&b->services, e)
 		brain_service_free(e->value);
 	map_fini(&b->services);
@@ -248,7 +252,7 @@ void brain_free(struct brain *b)
 bool brain_pending(const struct brain *b)
 {
 	return b->dirty.count || b->nets.count || b->fresh.count || b->loose.count || !b->bans_at ||
-	       ((b->retry_waiting || b->retries) && b->waiting.count);
+	       volumes_pending(b) || ((b->retry_waiting || b->retries) && b->waiting.count);
 }
 
 /* ---- networks ---- */
@@ -369,6 +373,7 @@ int64_t brain_step(struct brain *b, struct store_tx *tx)
 	b->budget = STEP_BUDGET;
 	b->touched.len = 0;
 	map_fini(&b->touched_ids);
+	int64_t volumes_at = volumes_step(b);
 	check_networks(b);
 	int64_t scale_at = brain_scale(b);
 	check_services(b);
@@ -379,6 +384,7 @@ int64_t brain_step(struct brain *b, struct store_tx *tx)
 		b->bans_at = bans_expire(tx);
 	b->tx = NULL;
 	int64_t next = b->bans_at < scale_at ? b->bans_at : scale_at;
+	next = volumes_at < next ? volumes_at : next;
 	return b->alarms.len && b->alarms.data[0].at < next ? b->alarms.data[0].at : next;
 }
 
@@ -427,6 +433,7 @@ void brain_retry(struct brain *b)
 	b->touched.len = 0;
 	b->retry_waiting = true;
 	b->bans_at = 0;
+	volumes_retry(b);
 	/* Check all services again: struct bservice may reflect changes that were refused. */
 	STORE_EACH(b->s, STORE_SERVICE, struct md_service, s)
 		brain_dirty(b, s->meta.id);

@@ -36,6 +36,8 @@ int64_t brain_step(struct brain *b, struct store_tx *tx);
  * call that, at the latest.
  */
 int64_t brain_load(struct brain *b, const char *node, const struct wire_loads *l, int64_t now);
+/* All named volumes of a node. The next step, which is due now, stores what is new. */
+void brain_volumes(struct brain *b, const char *node, const struct wire_volumes *report);
 /* A node has clients for these sleeping services: the next step, which is due now, wakes them. */
 void brain_called(struct brain *b, const struct str_list *services, int64_t now);
 /* What the dispatcher knows of an absent node; before each step. now: on the clock of brain_step. */

@@ -78,17 +78,18 @@ struct brain {
 	struct mesh_rng *rng;
 	struct sched *sched;
 	struct alloc *alloc;
-	uint64_t learnt;      /* place of the last task that brain_learn has taken */
-	bool knows;           /* it has taken all */
-	struct map services;  /* id -> struct bservice */
-	struct map dirty;     /* ids of services to check */
-	struct map nets;      /* ids of networks to check */
-	struct map fresh;     /* ids of new tasks to place */
-	struct map waiting;   /* ids of tasks that could not be placed; tried again when something is freed */
-	struct map scaled;    /* ids of autoscaled services */
-	struct map absent;    /* node id -> struct babsence (lost.c) */
-	struct map splits;    /* ids of services with the label mesh.split */
-	struct map questions; /* service id -> struct bquestion (busy.c) */
+	struct bvolumes *volumes; /* volumes.c */
+	uint64_t learnt;          /* place of the last task that brain_learn has taken */
+	bool knows;               /* it has taken all */
+	struct map services;      /* id -> struct bservice */
+	struct map dirty;         /* ids of services to check */
+	struct map nets;          /* ids of networks to check */
+	struct map fresh;         /* ids of new tasks to place */
+	struct map waiting;       /* ids of tasks that could not be placed; tried again when something is freed */
+	struct map scaled;        /* ids of autoscaled services */
+	struct map absent;        /* node id -> struct babsence (lost.c) */
+	struct map splits;        /* ids of services with the label mesh.split */
+	struct map questions;     /* service id -> struct bquestion (busy.c) */
 	bool may_ask;
 	struct map loose;                  /* ids of tasks without a service that may have to be deleted */
 	bool retry_waiting;                /* all of them */
@@ -165,6 +166,8 @@ void brain_standalone(struct brain *b);
 /* ---- pods.c ---- */
 /* Gives a task of a pod its node and records it. False: why says what is missing. */
 bool pod_place(struct brain *b, struct md_task *t, char why[SCHED_TEXT_MAX]);
+/* Has another task of its pod's slot a node? */
+bool pod_has_node(struct brain *b, const struct md_task *t);
 /* For sorting: the tasks of one slot of a pod come together, and pods before others. */
 int pod_order(const struct brain *b, const struct md_task *x, const struct md_task *y);
 /* A task of a pod runs now: others may have waited for it. */

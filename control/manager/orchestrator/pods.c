@@ -144,6 +144,14 @@ static bool find_node(struct brain *b, const struct md_task *t, node_id *node, c
 	return found;
 }
 
+bool pod_has_node(struct brain *b, const struct md_task *t)
+{
+	CLEAN_FREE char *key = pod_key(t);
+	node_id node = { 0 };
+	each_mate(b, t, take_node, &node);
+	return map_has(&b->pods, key) || !ID_EMPTY(node);
+}
+
 bool pod_place(struct brain *b, struct md_task *t, char why[SCHED_TEXT_MAX])
 {
 	CLEAN_FREE char *key = pod_key(t);

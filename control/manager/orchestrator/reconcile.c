@@ -2,6 +2,7 @@
 /* Checks one service and decides about its tasks. */
 #include "control/manager/orchestrator/scale.h"
 #include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/volumes.h"
 
 /* The service is deleted: removes its tasks without keeping any as history. */
 static void remove_all(struct look *l, const char *id)
@@ -121,6 +122,7 @@ void brain_reconcile(struct brain *b, const char *id)
 	slots_sort_out(&l);
 	/* If a failure has just rolled the service back, the next step decides with the previous spec. */
 	if (l.svc->spec_version.index == version) {
+		volumes_adopt(&l);
 		decide(&l);
 		if (!job)
 			update_after(&l);

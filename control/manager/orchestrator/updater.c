@@ -5,6 +5,7 @@
  */
 #include "control/manager/orchestrator/scale.h"
 #include "control/manager/orchestrator/slots.h"
+#include "control/model/volumes.h"
 
 static const struct md_update_config defaults = {
 	.parallelism = 1, .failure_action = MD_FAILURE_PAUSE, .monitor = 5 * NS_PER_SEC, .order = MD_ORDER_STOP_FIRST
@@ -23,7 +24,8 @@ static bool rolls_back(int state)
 bool update_starts_first(const struct md_service *s)
 {
 	const struct md_update_config *c = rolls_back(state_of(s)) ? s->spec.rollback : s->spec.update;
-	return md_service_mode_of(&s->spec) < MD_MODE_REPLICATED_JOB && c && c->order == MD_ORDER_START_FIRST;
+	return md_service_mode_of(&s->spec) < MD_MODE_REPLICATED_JOB && c && c->order == MD_ORDER_START_FIRST &&
+	       !md_service_exclusive(s);
 }
 
 static struct md_update_status *edit_status(struct look *l, int state, const char *message)

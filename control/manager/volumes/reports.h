@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   the leader's memory of what nodes have reported of their volumes, and what of it is stored. That a copy exists, and
+ *         whether it is empty, is stored at once. Its size and its containers are stored at most once in VOLUME_STORE_SOON,
+ *         and a size that has changed by less than an eighth once in VOLUME_STORE_LATE.
+ * Pure:   changes in a transaction, by its time.
+ */
+#pragma once
+
+#include "base/clock.h"
+#include "control/manager/store/store.h"
+#include "control/model/wire.h"
+
+#define VOLUME_STORE_SOON (60 * NS_PER_SEC)
+#define VOLUME_STORE_LATE (3600 * NS_PER_SEC)
+
+struct volume_reports;
+struct volume_reports *volume_reports_new(void);
+void volume_reports_free(struct volume_reports *r);
+/* Copies the report in place of the node's last one, without what cannot be a volume. */
+void volume_reports_put(struct volume_reports *r, const char *node, const struct wire_volumes *report);
+/* A node or a service was removed: the next volume_reports_store drops the copies that nobody waits for. */
+void volume_reports_sweep(struct volume_reports *r);
+/* All reports are compared with the store again, as after a refused transaction. */
+void volume_reports_again(struct volume_reports *r);
+bool volume_reports_pending(const struct volume_reports *r);
+/* Stores what is due. Below MD_VOLUMES_LEVEL it stores nothing. Returns when to call it again; INT64_MAX: after a report. */
+int64_t volume_reports_store(struct volume_reports *r, struct store_tx *tx);
