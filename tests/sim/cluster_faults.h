@@ -214,7 +214,7 @@ static void fault(void)
 	}
 }
 
-static void on_fault(void *arg, uint64_t n)
+SIM_UNUSED static void on_fault(void *arg, uint64_t n)
 {
 	(void)arg, (void)n;
 	if (calm)
