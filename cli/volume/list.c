@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * meshctl volume ls. People see the copies on all nodes. With docker's flags it lists this node's volumes, because scripts
+ * give those names to volume rm and volume inspect.
+ */
+#include <stdio.h>
+
+#include "base/buf.h"
+#include "cli/core/api.h"
+#include "cli/core/show.h"
+#include "cli/core/units.h"
+#include "cli/volume/commands.h"
+
+#define LOCAL_COLUMNS 4
+static const struct column columns[] = {
+	{ "Driver", "DRIVER" }, { "Name", "VOLUME NAME" }, { "Scope", "SCOPE" }, { "Mountpoint", "MOUNTPOINT" },
+	{ "Node", "NODE" },     { "Size", "SIZE" },        { "State", "STATE" }, { "Users", "USED BY" },
+	{ "Bytes", "BYTES" },   { "NodeID", "NODE ID" },
+};
+static const struct list_view local_view = { columns, LOCAL_COLUMNS, "table {{.Driver}}\t{{.Name}}", "Name" };
+static const struct list_view cluster_view = {
+	columns, ARRAY_SIZE(columns), "table {{.Driver}}\t{{.Name}}\t{{.Node}}\t{{.Size}}\t{{.State}}\t{{.Users}}",
+	"Name"
+};
+
+/* ---- this node ---- */
+
+static int local_rows(struct cli *c, const struct str_list *filter, json_t *rows, struct mesh_err *err)
+{
+	JSON_CLEAN answer = NULL;
+	json_t *v;
+	size_t i;
+
+	CLEAN_FREE char *filters = api_filters(filter, err);
+	if (!filters)
+		return MESH_E_USAGE;
+	int rc = api_get(c, &answer, err, "/volumes%s%s", *filters ? "?" : "", filters);
+	if (rc < 0)
+		return rc;
+	if (jo(answer, "Volumes"))
+		sort_rows(jo(answer, "Volumes"), "Name");
+	json_array_foreach(jo(answer, "Volumes"), i, v)
+		json_array_append_new(rows,
+		                      json_pack("{s:s,s:s,s:s,s:s}", "Driver", js(v, "Driver"), "Name", js(v, "Name"),
+		                                "Scope", js(v, "Scope"), "Mountpoint", js(v, "Mountpoint")));
+	return 0;
+}
+
+static int list_local(struct cli *c, struct mesh_err *err)
+{
+	JSON_CLEAN rows = json_array();
+	int rc = local_rows(c, flag_list(c, "filter"), rows, err);
+	return rc ? rc : list_print(&local_view, rows, flag_str(c, "format"), flag_bool(c, "quiet"), err);
+}
+
+/* ---- all nodes ---- */
+
+static void put_users(struct buf *b, const json_t *names)
+{
+	json_t *name;
+	size_t i;
+	json_array_foreach(names, i, name)
+		buf_printf(b, "%s%s", b->len ? ", " : "", json_is_string(name) ? json_string_value(name) : "");
+}
+
+static json_t *row_of(const char *name, const json_t *copy)
+{
+	char size[32] = "N/A", bytes[24] = "";
+	struct buf users = { 0 };
+	if (ji(copy, "Size") >= 0) {
+		format_size((double)ji(copy, "Size"), 3, size, sizeof(size));
+		snprintf(bytes, sizeof(bytes), "%lld", (long long)ji(copy, "Size"));
+	}
+	put_users(&users, jo(copy, "Services"));
+	put_users(&users, jo(copy, "Containers"));
+	CLEAN_FREE char *used = buf_take_str(&users);
+	bool ready = streq(js(copy, "NodeState"), "ready");
+	CLEAN_FREE char *state =
+		xasprintf("%s%s%s", js(copy, "State"), ready ? "" : ", node ", ready ? "" : js(copy, "NodeState"));
+	return json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:s}", "Driver", "local", "Name", name, "Scope", "local",
+	                 "Mountpoint", "", "Node", js(copy, "Hostname"), "NodeID", js(copy, "NodeID"), "Size", size,
+	                 "Bytes", bytes, "State", state, "Users", used);
+}
+
+/* Adds what only this node knows: where its volumes are, and the anonymous ones. */
+static void merge_local(json_t *rows, json_t *local, const json_t *answer)
+{
+	JSON_CLEAN here = json_object();
+	json_t *row;
+	size_t i;
+	json_array_foreach(rows, i, row)
+		if (streq(js(row, "NodeID"), js(answer, "NodeID")))
+			json_object_set(here, js(row, "Name"), row);
+	json_array_foreach(local, i, row) {
+		json_t *known = json_object_get(here, js(row, "Name"));
+		if (!known) {
+			JSON_CLEAN copy = json_pack("{s:s,s:s,s:s,s:i}", "NodeID", js(answer, "NodeID"), "Hostname",
+			                            js(answer, "Hostname"), "NodeState", "ready", "Size", -1);
+			json_array_append_new(rows, known = row_of(js(row, "Name"), copy));
+		}
+		json_object_update(known, row);
+	}
+}
+
+static bool has_key(const char *filter, const char *key)
+{
+	return strncmp(filter, key, strlen(key)) == 0 && filter[strlen(key)] == '=';
+}
+
+static bool matches(const json_t *row, const char *key, const char *value)
+{
+	if (streq(key, "name"))
+		return strstr(js(row, "Name"), value);
+	if (streq(key, "node"))
+		return streq(js(row, "Node"), value) || streq(js(row, "NodeID"), value);
+	/* Nothing is known of the users of an anonymous volume, so it is never called dangling. */
+	return (*js(row, "State") && !*js(row, "Users")) == (parse_bool(value) == 1);
+}
+
+static const char *const keys[] = { "name", "node", "dangling" };
+
+/* Filters with the same key are alternatives. */
+static bool passes(const json_t *row, const struct str_list *filters)
+{
+	for (size_t k = 0; k < ARRAY_SIZE(keys); k++) {
+		bool asked = false, found = false;
+		for (size_t i = 0; i < filters->n; i++)
+			if (has_key(filters->v[i], keys[k])) {
+				asked = true;
+				found = found || matches(row, keys[k], strchr(filters->v[i], '=') + 1);
+			}
+		if (asked && !found)
+			return false;
+	}
+	return true;
+}
+
+static int check_filters(const struct str_list *filters, struct mesh_err *err)
+{
+	for (size_t i = 0; i < filters->n; i++) {
+		const char *f = filters->v[i];
+		if (!has_key(f, "name") && !has_key(f, "node") &&
+		    !(has_key(f, "dangling") && parse_bool(strchr(f, '=') + 1) >= 0))
+			return mesh_fail(err, MESH_E_USAGE,
+			                 "invalid filter '%.60s': the list of all nodes has name=TEXT, node=NODE and "
+			                 "dangling=true|false",
+			                 f);
+	}
+	return 0;
+}
+
+static int print_cluster(struct cli *c, const json_t *answer, struct mesh_err *err)
+{
+	JSON_CLEAN rows = json_array();
+	JSON_CLEAN local = json_array();
+	JSON_CLEAN shown = json_array();
+	json_t *v, *copy;
+	size_t i, k;
+
+	int rc = local_rows(c, &(struct str_list){ 0 }, local, err);
+	if (rc)
+		return rc;
+	json_array_foreach(jo(answer, "Volumes"), i, v)
+		json_array_foreach(jo(v, "Copies"), k, copy)
+			json_array_append_new(rows, row_of(js(v, "Name"), copy));
+	merge_local(rows, local, answer);
+	json_array_foreach(rows, i, v) {
+		CLEAN_FREE char *order = xasprintf("%s %s", js(v, "Name"), js(v, "Node"));
+		json_object_set_new(v, "order", json_string(order));
+	}
+	sort_rows(rows, "order");
+	const char *last = "";
+	json_array_foreach(rows, i, v) {
+		json_object_del(v, "order");
+		if (!passes(v, flag_list(c, "filter")) || (flag_bool(c, "quiet") && streq(last, js(v, "Name"))))
+			continue;
+		json_array_append(shown, v);
+		last = js(v, "Name");
+	}
+	rc = list_print(&cluster_view, shown, flag_str(c, "format"), flag_bool(c, "quiet"), err);
+	json_array_foreach(jo(answer, "Warnings"), i, v)
+		if (json_is_string(v))
+			fprintf(stderr, "%s\n", json_string_value(v));
+	return rc;
+}
+
+/* Do the flags ask for something that only the list of all nodes has? */
+static bool asks_for_all(const struct cli *c)
+{
+	for (size_t i = LOCAL_COLUMNS; i < ARRAY_SIZE(columns); i++) {
+		CLEAN_FREE char *field = xasprintf(".%s", columns[i].field);
+		if (strstr(flag_str(c, "format"), field))
+			return true;
+	}
+	for (size_t i = 0; i < flag_list(c, "filter")->n; i++)
+		if (has_key(flag_list(c, "filter")->v[i], "node"))
+			return true;
+	return flag_bool(c, "all-nodes");
+}
+
+static int run(struct cli *c, struct mesh_err *err)
+{
+	JSON_CLEAN answer = NULL;
+	bool all = asks_for_all(c);
+	if (!all && (flag_given(c, "filter") || flag_given(c, "format") || flag_bool(c, "quiet")))
+		return list_local(c, err);
+	int rc = check_filters(flag_list(c, "filter"), err);
+	if (!rc)
+		rc = api_ping(c, err);
+	if (rc)
+		return rc;
+	rc = api_get(c, &answer, err, "/_mesh/volumes");
+	if (!rc)
+		return print_cluster(c, answer, err);
+	if (all)
+		return rc;
+	/* A worker, a node outside a cluster, or an earlier release knows its own volumes only. */
+	if (rc != MESH_E_NOT_FOUND && !strstr(err->msg, "not a swarm manager"))
+		fprintf(stderr, "Only this node's volumes are listed. %s\n", err->msg);
+	*err = (struct mesh_err){ 0 };
+	return list_local(c, err);
+}
+
+static const struct flag flags[] = {
+	{ "all-nodes", 0, F_BOOL, NULL, NULL, "List all nodes also with --filter, --format or --quiet" },
+	FILTER_FLAG("dangling=true"),
+	FORMAT_LIST_FLAG,
+	{ "quiet", 'q', F_BOOL, NULL, NULL, "Only display volume names" },
+};
+const struct command sub_volume_ls = {
+	.name = "ls",
+	.alias = "list",
+	.summary = "List volumes",
+	.more = "On a manager it lists the copies on all nodes, with their size and users. With --filter, --format or\n"
+		"--quiet it lists this node's, as docker does, unless you add --all-nodes, the filter node=NODE, or "
+	        "one of\n"
+		"the fields .Node, .NodeID, .Size, .Bytes, .State and .Users.",
+	FLAGS(flags),
+	.run = run,
+	.example = "  meshctl volume ls\n  meshctl volume ls --all-nodes --format json",
+};

@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* meshctl volume: the commands that docker has for the volumes of one node. */
+#include <stdio.h>
+
+#include "cli/commands.h"
+#include "cli/core/api.h"
+#include "cli/core/show.h"
+#include "cli/core/spec.h"
+#include "cli/core/units.h"
+#include "cli/volume/commands.h"
+
+static int volume_create(struct cli *c, struct mesh_err *err)
+{
+	JSON_CLEAN answer = NULL;
+	JSON_CLEAN labels = spec_labels(flag_list(c, "label"));
+	JSON_CLEAN options = spec_labels(flag_list(c, "opt"));
+	JSON_CLEAN body =
+		json_pack("{s:s,s:O,s:O}", "Driver", flag_str(c, "driver"), "DriverOpts", options, "Labels", labels);
+
+	if (c->nargs)
+		json_object_set_new(body, "Name", json_string(c->args[0]));
+	int rc = api_post(c, body, &answer, err, "/volumes/create");
+	if (!rc)
+		printf("%s\n", js(answer, "Name"));
+	return rc;
+}
+
+static int volume_rm(struct cli *c, struct mesh_err *err)
+{
+	return remove_each(c, "/volumes", flag_bool(c, "force") ? "?force=1" : "", err);
+}
+
+static int volume_inspect(struct cli *c, struct mesh_err *err)
+{
+	return inspect_each(c, "/volumes", "", NULL, err);
+}
+
+static int volume_prune(struct cli *c, struct mesh_err *err)
+{
+	JSON_CLEAN answer = NULL;
+	struct str_list filters = { 0 };
+	json_t *v;
+	size_t i;
+
+	for (i = 0; i < flag_list(c, "filter")->n; i++)
+		strs_add(&filters, flag_list(c, "filter")->v[i]);
+	if (flag_bool(c, "all"))
+		strs_add(&filters, "all=1");
+	CLEAN_FREE char *query = api_filters(&filters, err);
+	strs_clear(&filters);
+	if (!query)
+		return MESH_E_USAGE;
+	CLEAN_FREE char *question =
+		xasprintf("WARNING! This will remove %s volumes not used by at least one container.\nAre you sure you "
+	                  "want to continue?",
+	                  flag_bool(c, "all") ? "all" : "anonymous local");
+	if (!flag_bool(c, "force") && !confirm(question))
+		return 0;
+	int rc = api_post(c, NULL, &answer, err, "/volumes/prune%s%s", *query ? "?" : "", query);
+	if (rc < 0)
+		return rc;
+	if (json_array_size(jo(answer, "VolumesDeleted")))
+		printf("Deleted Volumes:\n");
+	json_array_foreach(jo(answer, "VolumesDeleted"), i, v)
+		printf("%s\n", json_string_value(v));
+	if (json_array_size(jo(answer, "VolumesDeleted")))
+		printf("\n");
+	char space[32];
+	format_size((double)ji(answer, "SpaceReclaimed"), 4, space, sizeof(space));
+	printf("Total reclaimed space: %s\n", space);
+	return 0;
+}
+
+static const struct flag volume_prune_flags[] = {
+	{ "all", 'a', F_BOOL, NULL, NULL, "Remove all unused volumes, not just anonymous ones" },
+	{ "filter", 0, F_LIST, "filter", NULL, "Provide filter values (e.g. \"label=<label>\")" },
+	{ "force", 'f', F_BOOL, NULL, NULL, "Do not prompt for confirmation" },
+};
+static const struct flag volume_create_flags[] = {
+	{ "driver", 'd', F_STR, NULL, "local", "Specify volume driver name" },
+	{ "label", 0, F_LIST, NULL, NULL, "Set metadata for a volume" },
+	{ "opt", 'o', F_LIST, "map", NULL, "Set driver specific options" },
+};
+static const struct flag volume_rm_flags[] = { { "force", 'f', F_BOOL, NULL, NULL,
+	                                         "Force the removal of one or more volumes" } };
+static const struct flag format_flags[] = { FORMAT_ITEM_FLAG };
+
+static const struct command sub_vcreate = {
+	.name = "create",
+	.usage = "[VOLUME]",
+	.summary = "Create a volume",
+	FLAGS(volume_create_flags),
+	.run = volume_create,
+	.max = 1,
+	.example = "  meshctl volume create data",
+};
+static const struct command sub_vrm = {
+	.name = "rm",
+	.alias = "remove",
+	.usage = "VOLUME [VOLUME...]",
+	.summary = "Remove one or more volumes",
+	FLAGS(volume_rm_flags),
+	.run = volume_rm,
+	.min = 1,
+	.max = -1,
+	.comp = "volume",
+	.example = "  meshctl volume rm data",
+};
+static const struct command sub_vprune = {
+	.name = "prune",
+	.summary = "Remove unused local volumes",
+	FLAGS(volume_prune_flags),
+	.run = volume_prune,
+	.example = "  meshctl volume prune -a -f",
+};
+static const struct command sub_vinspect = {
+	.name = "inspect",
+	.usage = "VOLUME [VOLUME...]",
+	.summary = "Display detailed information on one or more volumes",
+	FLAGS(format_flags),
+	.run = volume_inspect,
+	.min = 1,
+	.max = -1,
+	.comp = "volume",
+	.example = "  meshctl volume inspect data",
+};
+
+static const struct command *const volume_subs[] = {
+	&sub_vcreate, &sub_volume_forget, &sub_vinspect, &sub_volume_ls, &sub_vprune, &sub_vrm, &sub_volume_use, NULL,
+};
+const struct command cmd_volume = {
+	.name = "volume",
+	.summary = "Manage volumes",
+	.subs = volume_subs,
+};
