@@ -62,6 +62,7 @@ struct loads {
 	bool working, closing, closed;
 	bool labelled;       /* a task had the label when it was created; it may be on no network */
 	struct map services; /* "SERVICE NETWORK" -> enum dp_measure, as a pointer */
+	struct map sharers;  /* "SERVICE NETWORK DIALLED": the services in splits that wake others */
 	struct map connects; /* service id -> struct connects */
 	struct map sent;     /* service id -> struct sent */
 	struct map names;    /* service id -> its name */
@@ -82,30 +83,54 @@ static void follow_service(struct loads *l, const struct dp_change *c)
 		map_del(&l->services, key);
 }
 
+/* The leader wakes the services of a split when one of them receives packets. */
+static void follow_split(struct loads *l, const struct dp_change *c)
+{
+	const struct dp_service *s = c->service;
+	CLEAN_FREE char *tail = xasprintf(" %s %s", s->network.s, s->id.s);
+	MAP_FOREACH(&l->sharers, e)
+		if (streq(strchr(e->key, ' '), tail))
+			map_del(&l->sharers, e->key);
+	for (size_t i = 0; !c->del && s->wake && i < s->split.n; i++) {
+		CLEAN_FREE char *key = xasprintf("%s%s", s->split.v[i].service.s, tail);
+		if (s->split.v[i].weight)
+			map_put(&l->sharers, key, (void *)(uintptr_t)DP_MEASURE_QUIET);
+	}
+}
+
 void loads_follow(struct loads *l, const struct wire_assign *a)
 {
-	if (a->snapshot)
+	if (a->snapshot) {
 		map_fini(&l->services);
+		map_fini(&l->sharers);
+	}
 	for (size_t i = 0; i < a->net.changes.n; i++)
-		if (a->net.changes.v[i].kind == DP_SERVICE)
+		if (a->net.changes.v[i].kind == DP_SERVICE) {
 			follow_service(l, &a->net.changes.v[i]);
+			follow_split(l, &a->net.changes.v[i]);
+		}
 	for (size_t i = 0; i < a->tasks.n; i++)
 		l->labelled |= smap_get(&a->tasks.v[i].task.service_labels, MD_LABEL_AUTOSCALE) != NULL;
-	bool wanted = l->services.count || l->labelled;
+	bool wanted = l->services.count || l->sharers.count || l->labelled;
 	if (wanted && !uv_is_active((uv_handle_t *)&l->timer))
 		uv_timer_start(&l->timer, on_timer, 0, EVERY_MS);
 	else if (!wanted)
 		uv_timer_stop(&l->timer);
 }
 
-static unsigned measured(const struct loads *l, const char *service)
+static unsigned measures_in(const struct map *m, const char *service)
 {
 	unsigned how = 0;
 	size_t n = strlen(service);
-	MAP_FOREACH(&l->services, e)
+	MAP_FOREACH(m, e)
 		if (!strncmp(e->key, service, n) && e->key[n] == ' ')
 			how |= (unsigned)(uintptr_t)e->value;
 	return how;
+}
+
+static unsigned measured(const struct loads *l, const char *service)
+{
+	return measures_in(&l->services, service) | measures_in(&l->sharers, service);
 }
 
 struct listing {
@@ -365,6 +390,7 @@ static void free_when_done(struct loads *l)
 	map_fini(&l->connects);
 	map_fini(&l->sent);
 	map_fini(&l->services);
+	map_fini(&l->sharers);
 	vec_fini(&l->tasks);
 	sch_clear(&wire_loads_schema, &l->last);
 	free(l);
