@@ -110,6 +110,7 @@ static void scale_up(struct look *l, size_t missing)
 void replicated_decide(struct look *l)
 {
 	size_t want = (size_t)md_service_wanted(l->svc), n = 0;
+	resting_choose(l);
 	CLEAN_FREE struct rank *r = xcalloc(l->slots.len + 1, sizeof(*r));
 	for (size_t i = 0; i < l->slots.len; i++) {
 		struct slot *s = &l->slots.data[i];

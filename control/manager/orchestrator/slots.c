@@ -272,6 +272,8 @@ static void decide_empty(struct look *l, struct slot *s)
 	const struct md_task *last = s->last ? s->last->t : NULL;
 	if (last && last->desired_state <= MD_TASK_RUNNING)
 		return; /* ended before it should run; see retire_dead */
+	if (resting_wake(l, s))
+		return;
 	if (lost_ends_slot(l, s)) {
 		s->finished = true;
 		return;
@@ -433,7 +435,8 @@ static void reap_slot(struct look *l, struct slot *s, size_t keep)
 	for (size_t i = 0; i < s->n && have > keep; i++) {
 		struct view *v = &s->v[i];
 		/* The newest task stays: the restart policy depends on how it ended. */
-		if (v->deleted || v == s->last || v->t->desired_state <= MD_TASK_RUNNING || !over(v))
+		if (v->deleted || v == s->last || v->t->desired_state <= MD_TASK_RUNNING || !over(v) ||
+		    resting_keeps(l, s, v))
 			continue;
 		view_delete(l, v);
 		have--;

@@ -130,6 +130,14 @@ void update_count(struct look *l);
 /* Completes the update if all slots run the new spec. Pauses it if the rest never will. */
 void update_after(struct look *l);
 
+/* ---- resting.c ---- */
+/* Stops the tasks of a service that sleeps. Slots without a task that the service does not need now are not live. */
+void resting_choose(struct look *l);
+/* The slot has no wanted task. If it has rested, creates one whatever the restart policy says, and returns true. */
+bool resting_wake(struct look *l, struct slot *s);
+/* Must the task stay in the history? Its node deletes an anonymous volume of the slot with the last task that had it. */
+bool resting_keeps(const struct look *l, const struct slot *s, const struct view *v);
+
 /* ---- pods.c ---- */
 /* Have the tasks that the service's label names started in this slot? */
 bool pod_may_start(struct brain *b, const struct md_service *s, const struct slot *slot);

@@ -24,6 +24,9 @@ struct md_task *brain_new_task(struct brain *b, const struct md_service *svc, ui
 	mesh_id_set(t->service.s, svc->meta.id);
 	mesh_id_set(t->node.s, node);
 	t->slot = slot;
+	for (size_t i = 0; i < svc->slot_volumes.n; i++)
+		if (svc->slot_volumes.v[i].slot == slot)
+			smap_set(&t->anonymous, svc->slot_volumes.v[i].target, svc->slot_volumes.v[i].name);
 	t->service_name = xstrdup(svc->spec.name);
 	for (size_t i = 0; i < svc->spec.labels.n; i++)
 		smap_set(&t->service_labels, svc->spec.labels.v[i].key, svc->spec.labels.v[i].value);

@@ -125,6 +125,8 @@ struct request {
 	const char *name;  /* NULL: "web" */
 	const char *label; /* mesh.autoscale; NULL: none */
 	const char *split;
+	const char *bind; /* a directory of the host that it writes */
+	struct md_restart_policy restart;
 	const char *image; /* NULL: "bb:1" */
 	uint64_t replicas;
 	int failure_action;
@@ -148,6 +150,11 @@ static void deploy(struct world *w, struct request r)
 	spec.mode.replicated->replicas = (struct opt_u64){ true, r.replicas };
 	spec.update = XNEW(struct md_update_config);
 	*spec.update = (struct md_update_config){ .parallelism = 1, .failure_action = r.failure_action };
+	spec.task.restart = sch_dup(&md_restart_policy_schema, &r.restart);
+	if (r.bind)
+		*LIST_ADD(&spec.task.container->mounts) = (struct md_mount){ .type = MD_MOUNT_BIND,
+			                                                     .source = xstrdup(r.bind),
+			                                                     .target = xstrdup("/data") };
 	if (r.label)
 		smap_set(&spec.labels, MD_LABEL_AUTOSCALE, r.label);
 	if (r.split)
@@ -378,6 +385,129 @@ static void clients_of_a_split_wake_its_services(void **state)
 	assert_int_equal(world_running(w, "old", NULL), 0);
 }
 
+static size_t tasks_of_web(const struct world *w)
+{
+	return store_tasks_of_service(w->s, WEB(w)->meta.id).n;
+}
+
+static void slots_stay_through_sleep(void **state)
+{
+	struct world *w = *state;
+	deploy(w, (struct request){ .label = "0-3", .replicas = 3 });
+	be_idle(w, "web");
+	assert_int_equal(world_running(w, "web", NULL), 0);
+	assert_int_equal(tasks_of_web(w), 3);
+	assert_int_equal(newest(w)->desired_state, MD_TASK_SHUTDOWN);
+	for (size_t round = 1; round < 8; round++) {
+		if (round % 2)
+			world_new_leader(w);
+		call(w, "web");
+		world_run(w);
+		assert_int_equal(world_running(w, "web", NULL), 1);
+		assert_int_equal(newest(w)->slot, 1);
+		be_idle(w, "web");
+		assert_int_equal(tasks_of_web(w), round < 5 ? 3 + round : 7); /* the history has five of a slot */
+	}
+	scale(w, "web", 3);
+	world_run(w);
+	assert_int_equal(world_running(w, "web", NULL), 3);
+	assert_int_equal(newest(w)->slot, 3);
+}
+
+static void a_woken_task_waits_if_it_could_meet_the_last_one(void **state)
+{
+	static const struct {
+		struct request file;
+		int desired;
+	} rows[] = {
+		{ { .name = "one", .label = "0-1" }, MD_TASK_READY },
+		{ { .name = "files", .label = "0-3", .bind = "/srv" }, MD_TASK_READY },
+		{ { .name = "plain", .label = "0-3" }, MD_TASK_RUNNING },
+	};
+	struct world *w = *state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		const char *name = rows[i].file.name;
+		deploy(w, rows[i].file);
+		call(w, name);
+		world_run(w);
+		scale(w, name, 0);
+		world_settle(w);
+		call(w, name);
+		world_settle(w);
+		struct store_list l = store_tasks_of_service(w->s, world_service(w, name)->meta.id);
+		assert_int_equal(l.n, 2);
+		assert_int_equal(((const struct md_task *)l.v[1])->desired_state, rows[i].desired);
+		world_run(w);
+		assert_int_equal(world_running(w, name, NULL), 1);
+	}
+}
+
+static void a_wake_is_no_restart(void **state)
+{
+	struct world *w = *state;
+	deploy(w, (struct request){ .label = "0-1", .restart = { MD_RESTART_ANY, .max_attempts = { true, 1 } } });
+	for (int round = 0; round < 3; round++) {
+		be_idle(w, "web");
+		call(w, "web");
+		world_run(w);
+	}
+	for (size_t restarts = 2; restarts-- > 0;) {
+		world_status(w, newest(w)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
+		world_run_for(w, 10 * S);
+		assert_int_equal(world_running(w, "web", NULL), restarts);
+	}
+	be_idle(w, "web");
+	assert_true(scale_asleep(WEB(w)));
+	call(w, "web");
+	world_run(w);
+	assert_int_equal(world_running(w, "web", NULL), 1);
+}
+
+/* The newest task's node reports the volume that its image declares. */
+static void mounts(struct world *w, const char *name)
+{
+	WORLD_EDIT(w, STORE_TASK, newest(w)->meta.id, struct md_task, t, {
+		t->status.container = XNEW(struct md_container_status);
+		smap_set(&t->status.anonymous, "/data", name);
+	});
+	world_run(w);
+}
+
+static void anonymous_volumes_belong_to_the_slot(void **state)
+{
+	struct world *w = *state;
+	struct request file = { .replicas = 1, .failure_action = MD_FAILURE_ROLLBACK };
+	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c,
+	           c->spec.orchestration.task_history = ((struct opt_i64){ true, 0 }));
+	deploy(w, file);
+	world_run(w);
+	mounts(w, "abc");
+	assert_int_equal(WEB(w)->slot_volumes.n, 0);
+	file.label = "0-3"; /* restarts no task */
+	deploy(w, file);
+	be_idle(w, "web");
+	task_id keeper;
+	mesh_id_set(keeper.s, newest(w)->meta.id);
+
+	file.image = "bad"; /* declares no volume, and fails */
+	deploy(w, file);
+	world_run(w);
+	world_status(w, newest(w)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
+	world_run(w);
+	assert_int_equal(world_running(w, "web", "bb:1"), 1);
+	assert_string_equal(smap_get(&newest(w)->anonymous, "/data"), "abc");
+	assert_non_null(store_get(w->s, STORE_TASK, keeper.s));
+	mounts(w, "abc");
+	assert_null(store_get(w->s, STORE_TASK, keeper.s));
+
+	be_idle(w, "web");
+	file.image = file.label = NULL;
+	deploy(w, file);
+	world_run(w);
+	assert_string_equal(smap_get(&newest(w)->anonymous, "/data"), "abc");
+	assert_int_equal(WEB(w)->slot_volumes.n, 0); /* from now on it is a service like any other */
+}
+
 #define IN_WORLD(test) cmocka_unit_test_setup_teardown(test, open_world, close_world)
 
 int main(void)
@@ -390,6 +520,10 @@ int main(void)
 		IN_WORLD(an_update_during_sleep_is_tried),
 		IN_WORLD(an_update_does_not_end_by_sleep),
 		IN_WORLD(clients_of_a_split_wake_its_services),
+		IN_WORLD(slots_stay_through_sleep),
+		IN_WORLD(a_woken_task_waits_if_it_could_meet_the_last_one),
+		IN_WORLD(a_wake_is_no_restart),
+		IN_WORLD(anonymous_volumes_belong_to_the_slot),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
