@@ -319,37 +319,6 @@ static int run_tag(struct cli *c, struct mesh_err *err)
 	return api_post(c, NULL, NULL, err, "/images/%s/tag?repo=%s&tag=%s", path, r, t);
 }
 
-static int run_prune(struct cli *c, struct mesh_err *err)
-{
-	struct str_list filters = { 0 };
-	JSON_CLEAN answer = NULL;
-	json_t *v;
-	size_t i;
-	char size[32];
-
-	for (size_t f = 0; f < flag_list(c, "filter")->n; f++)
-		strs_add(&filters, flag_list(c, "filter")->v[f]);
-	strs_add(&filters, flag_bool(c, "all") ? "dangling=false" : "dangling=true");
-	CLEAN_FREE char *query = api_filters(&filters, err);
-	strs_clear(&filters);
-	if (!query)
-		return MESH_E_USAGE;
-	if (!flag_bool(c, "force") &&
-	    !confirm("WARNING! This will remove unused images.\nAre you sure you want to continue?"))
-		return 0;
-	int rc = api_post(c, NULL, &answer, err, "/images/prune?%s", query);
-	if (rc < 0)
-		return rc;
-	if (json_array_size(jo(answer, "ImagesDeleted")))
-		printf("Deleted Images:\n");
-	json_array_foreach(jo(answer, "ImagesDeleted"), i, v)
-		printf("%s: %s\n", *js(v, "Deleted") ? "deleted" : "untagged",
-		       *js(v, "Deleted") ? js(v, "Deleted") : js(v, "Untagged"));
-	format_size((double)ji(answer, "SpaceReclaimed"), 4, size, sizeof(size));
-	printf("\nTotal reclaimed space: %s\n", size);
-	return 0;
-}
-
 static const struct flag ls_flags[] = {
 	{ "all", 'a', F_BOOL, NULL, "hides intermediate images", "Show all images" },
 	{ "digests", 0, F_BOOL, NULL, NULL, "Show digests" },
@@ -376,12 +345,6 @@ static const struct flag rm_flags[] = {
 
 static const struct flag inspect_flags[] = {
 	{ "format", 'f', F_STR, NULL, NULL, "'json' or a Go template" },
-};
-
-static const struct flag prune_flags[] = {
-	{ "all", 'a', F_BOOL, NULL, NULL, "Remove all unused images, not just dangling ones" },
-	{ "filter", 0, F_LIST, "filter", NULL, "Provide filter values (e.g. \"until=<timestamp>\")" },
-	{ "force", 'f', F_BOOL, NULL, NULL, "Do not prompt for confirmation" },
 };
 
 static const struct command sub_ls = {
@@ -446,13 +409,6 @@ static const struct command sub_inspect = {
 	.comp = "image",
 	.example = "  meshctl image inspect --format '{{.Config.Cmd}}' web:2",
 };
-static const struct command sub_prune = {
-	.name = "prune",
-	.summary = "Remove unused images",
-	FLAGS(prune_flags),
-	.run = run_prune,
-	.example = "  meshctl image prune -af",
-};
 const struct command cmd_images = {
 	.name = "images",
 	.usage = "[REPOSITORY[:TAG]]",
@@ -503,7 +459,7 @@ const struct command cmd_tag = {
 	.example = "  meshctl tag web:2 web:latest",
 };
 
-static const struct command *const subs[] = { &sub_inspect, &sub_load, &sub_ls,  &sub_prune,
+static const struct command *const subs[] = { &sub_inspect, &sub_load, &sub_ls,  &cmd_image_prune,
 	                                      &sub_pull,    &sub_rm,   &sub_tag, NULL };
 const struct command cmd_image = {
 	.name = "image",

@@ -39,13 +39,14 @@ static const struct column ls_columns[] = {
 	{ "EngineVersion", "ENGINE VERSION" },
 	{ "Self", "SELF" },
 	{ "TLSStatus", "TLS STATUS" },
+	{ "Disk", "DISK" },
 };
-static const struct list_view ls_view = {
-	ls_columns, ARRAY_SIZE(ls_columns),
-	"table {{.ID}}{{if eq .Self \"true\"}} *{{else if eq .Self \"false\"}}  {{end}}\t{{.Hostname}}\t{{.Status}}\t"
-	"{{.Availability}}\t{{.ManagerStatus}}\t{{.EngineVersion}}",
-	"ID"
-};
+#define LS_TABLE                                                                                                       \
+	"table {{.ID}}{{if eq .Self \"true\"}} *{{else if eq .Self \"false\"}}  {{end}}\t{{.Hostname}}\t{{.Status}}\t" \
+	"{{.Availability}}\t{{.ManagerStatus}}\t{{.EngineVersion}}"
+static const struct list_view ls_view = { ls_columns, ARRAY_SIZE(ls_columns) - 1, LS_TABLE, "ID" };
+/* While a disk is nearly full, or if a template names it. */
+static const struct list_view ls_disk_view = { ls_columns, ARRAY_SIZE(ls_columns), LS_TABLE "\t{{.Disk}}", "ID" };
 
 static const char *manager_status(const json_t *n)
 {
@@ -63,7 +64,10 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN nodes = NULL;
 	JSON_CLEAN info = NULL;
+	JSON_CLEAN own_node = NULL;
 	JSON_CLEAN rows = json_array();
+	const struct list_view *view = strstr(flag_str(c, "format"), ".Disk") ? &ls_disk_view : &ls_view;
+	struct mesh_err ignored = { 0 };
 	json_t *n;
 	size_t i;
 
@@ -75,6 +79,9 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 		rc = api_get(c, &info, err, "/info");
 	if (rc < 0)
 		return rc;
+	/* A single manager cannot store that its disk is full. Engines other than meshd do not have this route. */
+	if (ji(info, "Swarm.Managers") == 1)
+		(void)!api_get(c, &own_node, &ignored, "/_mesh/node");
 	sort_rows(nodes, "Description.Hostname");
 	json_array_foreach(nodes, i, n) {
 		CLEAN_FREE char *state = capitalised(js(n, "Status.State"));
@@ -90,8 +97,13 @@ static int run_ls(struct cli *c, struct mesh_err *err)
 		                                !*root || !*own     ? "Unknown"
 		                                : strcmp(root, own) ? "Needs Rotation"
 		                                                    : "Ready"));
+		const char *said = !strcmp(js(n, "ID"), js(own_node, "NodeID")) ? js(own_node, "Disk.State")
+		                                                                : js(n, "Description.Disk.State");
+		CLEAN_FREE char *disk = capitalised(said);
+		json_object_set_new(json_array_get(rows, i), "Disk", json_string(disk));
+		view = *disk ? &ls_disk_view : view;
 	}
-	return list_print(&ls_view, rows, flag_str(c, "format"), flag_bool(c, "quiet"), err);
+	return list_print(view, rows, flag_str(c, "format"), flag_bool(c, "quiet"), err);
 }
 
 static void print_plugins(const json_t *plugins)
@@ -188,6 +200,8 @@ static int pretty(struct cli *c, json_t *n, struct mesh_err *err)
 		printf(" Message:              \t%s\n", message);
 	}
 	printf(" Availability:         \t%s\n", availability);
+	if (jo(n, "Description.Disk"))
+		printf(" Disk:\t\t\t%s: %s\n", js(n, "Description.Disk.State"), js(n, "Description.Disk.Reason"));
 	if (*js(n, "Status.Addr"))
 		printf(" Address:\t\t%s\n", js(n, "Status.Addr"));
 	if (jo(n, "ManagerStatus")) {

@@ -43,6 +43,7 @@ static const struct route routes[] = {
 	{ "POST", "/_mesh/swarm/restore", api_mesh_restore, R_BODY },
 
 	{ "POST", "/_mesh/images/load", api_mesh_image_load, 0 },
+	{ "POST", "/_mesh/images/prune", api_mesh_image_prune, R_MANAGER },
 
 	{ "GET", "/_mesh/bans", api_mesh_ban_list, R_MANAGER | R_READ_ONLY },
 	{ "POST", "/_mesh/bans", api_mesh_ban_add, R_MANAGER },

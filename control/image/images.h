@@ -18,9 +18,11 @@
 
 #include <uv.h>
 
+#include "base/id.h"
 #include "base/schema.h"
 #include "control/distribution/config.h"
 #include "control/distribution/ref.h"
+#include "control/image/collect.h"
 
 struct images;
 
@@ -29,8 +31,12 @@ struct image {
 	struct str_list tags;    /* "nginx:latest" */
 	struct str_list digests; /* "nginx@sha256:..." manifest digest in its registry */
 	int64_t size_bytes;
-	bool removed;   /* images_find does not find it; its files stay until no container uses it */
-	bool from_node; /* the last pull got it from another node; not stored */
+	bool removed;      /* images_find does not find it; its files stay until no container uses it */
+	bool from_node;    /* the last pull got it from another node; not stored */
+	bool fetched;      /* the node got it by itself, and no user has loaded, pulled or tagged it here since */
+	node_id origin;    /* if it was fetched from another node: the one on which a user loaded, built or pulled it */
+	int64_t needed_at; /* when it was fetched, or a service last named it; 0: not since a user brought it */
+	int64_t needed_saved; /* needed_at in the index on disk */
 	struct image_config config;
 	char *lower;  /* its layers' directories, for overlay_mount (shared/overlay.h) */
 	char *rootfs; /* what image_rootfs returns; NULL: not mounted yet */
@@ -171,6 +177,7 @@ struct images_fetch {
 	struct str_list have;
 	int fd;
 	char digest[72]; /* set it with an id: the image's in the repository of ref, as a manager knows it; "": none */
+	node_id origin;  /* set it, if known: as in struct image */
 	void (*progress)(struct images_fetch *f, const char *node);
 	void (*done)(struct images_fetch *f, int code, const char *id, const struct mesh_err *err);
 };
@@ -181,6 +188,10 @@ void images_set_source(struct images *im, images_fetch_fn fetch, void *arg);
 const char *images_shareable(struct images *im, const char *ref);
 /* Is ref being pulled from its registry? */
 bool images_pulling(const struct images *im, const char *ref);
+/* Fetches a second copy of ref from another node, never from a registry. Does nothing if it is here or on its way. */
+void images_fetch_spare(struct images *im, const char *ref);
+/* Is ref on its way from anywhere? error: why images_fetch_spare has failed lately, borrowed; else NULL. */
+bool images_fetching(struct images *im, const char *ref, const char **error);
 /* What another node wants of an image. */
 struct images_share {
 	const char *ref;
@@ -207,6 +218,12 @@ int images_remove(struct images *im, const char *ref, bool force, struct images_
                   struct mesh_err *err) MESH_MUST_CHECK;
 /* Removes an image with all its names, unless a container uses it (false). */
 bool images_remove_unused(struct images *im, const char *id, struct images_gone *out);
+/* Records that services need these images now. Those that are not here are skipped. */
+void images_note_needed(struct images *im, const struct str_list *refs);
+/* Lists the images that no container uses and that refs (nullable) does not name. The caller frees the array. */
+size_t images_unneeded(struct images *im, const struct str_list *refs, const struct image ***out);
+/* im NULL: without the bytes, which take long to count. The result borrows from i. */
+struct image_facts images_facts(const struct images *im, const struct image *i);
 /* Deletes the files of removed images that no container uses, and writes the index. */
 int images_settle(struct images *im, struct mesh_err *err) MESH_MUST_CHECK;
 /* Call it when a container was deleted: its image may be a removed one, whose files can go now. */

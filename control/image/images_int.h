@@ -52,6 +52,7 @@ struct job {
 	char *tmp;            /* temporary directory */
 	struct str_list hold; /* digests of layers that layers_trim must not remove while the job runs */
 	struct VEC(struct waiter) waiters;
+	bool unasked; /* no user has asked for its image: see struct image.fetched */
 };
 /* Each function may be NULL. */
 struct job_type {
@@ -82,6 +83,8 @@ struct images {
 	void *use_arg;
 	images_fetch_fn source; /* NULL: there are no other nodes */
 	void *source_arg;
+	struct map spares;       /* name -> struct spare, of images_fetch_spare */
+	struct spare *spare_now; /* the one that is being fetched */
 	/* works: running on the thread pool. discards: counter for names of temporary directories. */
 	unsigned works, discards;
 	unsigned builds;    /* calls of images_build that have not ended */
@@ -174,6 +177,9 @@ void registry_say(void *job, const char *line);
 void registry_failed(struct job *j, int code, struct buf *errout);
 /* Starts a job at once that asks for the digest of ref, a complete name. cb may be called before this returns. */
 void registry_ask_digest(struct images *im, const char *ref, const char *auth, images_inspect_cb cb, void *arg);
+
+/* ---- spare_uv.c ---- */
+void image_spares_fini(struct images *im);
 
 /* ---- dockerfile.c ---- */
 /* Appends the images that a Dockerfile names after FROM and COPY --from=. args: buildah's, whose --build-arg are known. */

@@ -265,6 +265,7 @@ static void store_free(struct images *im)
 	vec_fini(&im->running);
 	vec_fini(&im->ready);
 	vec_fini(&im->asking);
+	image_spares_fini(im);
 	free(im->dir);
 	free(im->shim);
 	free(im);

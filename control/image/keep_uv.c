@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/fs.h"
 
 #define MAX_FSYNC 32
@@ -110,6 +111,7 @@ static struct image *keep(struct job *j, const struct new_image *b, struct mesh_
 {
 	struct images *im = j->im;
 	struct image *img = (struct image *)(uintptr_t)images_kept(im, b->id);
+	bool was_here = img && !img->removed;
 	char name[512];
 	if (!img) {
 		img = b->dir ? keep_files(im, b, err) : NULL;
@@ -125,6 +127,11 @@ static struct image *keep(struct job *j, const struct new_image *b, struct mesh_
 	if (!img)
 		return NULL;
 	img->from_node = false;
+	if (!j->unasked || !was_here) {
+		img->fetched = j->unasked;
+		img->needed_at = j->unasked ? clock_wall_ns() : 0;
+		img->origin = (node_id){ 0 };
+	}
 	for (size_t i = 0; i < b->tags.n; i++)
 		if (image_name(b->tags.v[i], name) == 0 && !strchr(name, '@'))
 			image_move_tag(im, img, name);

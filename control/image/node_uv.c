@@ -48,6 +48,8 @@ static void on_fetched(struct images_fetch *f, int code, const char *id, const s
 		job_fail(j, MESH_E_CLOSED, "meshd is stopping");
 	} else if (code == -ENOSPC) {
 		job_fail(j, code, NO_SPACE, j->im->dir);
+	} else if (code && p->nodes_only) {
+		job_fail(j, code, "%s", mesh_err_text(err, code));
 	} else if (code) {
 		log_debug("an image comes from its registry image=%s reason=\"%s\"", j->ref, mesh_err_text(err, code));
 		pull_from_registry(j);
@@ -63,6 +65,10 @@ void pull_from_node(struct job *j)
 {
 	struct pull *p = pull_of(j);
 	struct images *im = j->im;
+	if (!im->source && p->nodes_only) {
+		job_fail(j, MESH_E_NOT_FOUND, "no other node has it");
+		return;
+	}
 	if (!im->source) {
 		pull_from_registry(j);
 		return;

@@ -10,7 +10,8 @@ struct pull {
 	char *digest;                                       /* of the image in its registry; NULL: unknown */
 	enum { FROM_REGISTRY, FROM_ASKED, FROM_NODE } from; /* FROM_ASKED: other nodes are being asked */
 	struct images_fetch fetch;
-	char *vouched; /* FROM_NODE: id that the image must have; NULL: the digest in its name decides */
+	char *vouched;   /* FROM_NODE: id that the image must have; NULL: the digest in its name decides */
+	bool nodes_only; /* it fails instead of asking the registry */
 };
 
 static inline struct pull *pull_of(struct job *j)
@@ -22,6 +23,10 @@ static inline struct pull *pull_of(struct job *j)
 void pull_from_registry(struct job *j);
 /* Asks other nodes, and then the registry if they fail. */
 void pull_from_node(struct job *j);
+/* As images_pull for a task, but it asks no registry: one may have a stranger's image under the same name. */
+void pull_from_nodes_only(struct images *im, const char *ref, images_cb cb, void *arg);
+/* Is there a job that pulls ref for this machine's platform? */
+bool pull_under_way(const struct images *im, const char *ref);
 /* For check_list and check_image, when another node has sent the archive. */
 int node_check_list(struct pull *p, struct mesh_err *err) MESH_MUST_CHECK;
 int node_check_image(struct pull *p, struct mesh_err *err) MESH_MUST_CHECK;

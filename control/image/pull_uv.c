@@ -116,7 +116,7 @@ static bool failing(struct job *j, struct mesh_err *err)
 {
 	struct pull *p = pull_of(j);
 	struct unpack *u = &p->unpack;
-	if (p->from == FROM_NODE && !j->im->closing && err->code != -ENOSPC) {
+	if (p->from == FROM_NODE && !p->nodes_only && !j->im->closing && err->code != -ENOSPC) {
 		log_warn("another node's image is of no use, asking the registry image=%s reason=\"%s\"", j->ref,
 		         err->msg);
 		pull_from_registry(j);
@@ -153,6 +153,8 @@ static void stored(struct job *j, const struct new_image *n, struct image *img)
 {
 	const struct pull *p = pull_of(j);
 	img->from_node = p->from == FROM_NODE;
+	if (img->from_node && img->fetched && ID_EMPTY(img->origin))
+		img->origin = p->fetch.origin;
 	if (!n->dir)
 		add_documents(j->im, p->unpack.documents, img);
 	if (p->digest)
@@ -199,29 +201,61 @@ static struct job *same_pull(struct job *const *v, size_t n, const char *name, c
 	return NULL;
 }
 
+static struct job *find_pull(const struct images *im, const char *ref, const char *platform)
+{
+	char name[512];
+	if (image_ref_normalize(ref, name, NULL))
+		return NULL;
+	struct job *j = same_pull(im->running.data, im->running.len, name, platform);
+	return j ? j : same_pull(im->waiting.data, im->waiting.len, name, platform);
+}
+
+static struct pull *pull_new(struct images *im, images_progress progress, images_cb cb, void *arg)
+{
+	struct pull *p = job_new(im, &pull_type, progress, cb, arg);
+	p->unpack.pulls = true;
+	p->unpack.check_list = check_list;
+	p->unpack.check_image = check_image;
+	return p;
+}
+
+bool pull_under_way(const struct images *im, const char *ref)
+{
+	return find_pull(im, ref, NULL) != NULL;
+}
+
+void pull_from_nodes_only(struct images *im, const char *ref, images_cb cb, void *arg)
+{
+	struct job *j = find_pull(im, ref, NULL);
+	if (j) {
+		vec_push(&j->waiters, ((struct waiter){ .cb = cb, .arg = arg }));
+		return;
+	}
+	struct pull *p = pull_new(im, NULL, cb, arg);
+	p->nodes_only = p->unpack.job.unasked = true;
+	job_queue_remote(&p->unpack.job, ref, NULL, pull_from_node);
+}
+
 void images_pull(struct images *im, const char *ref, const char *platform, const char *auth, bool policy_always,
                  images_progress progress, images_cb cb, void *arg)
 {
-	char name[512];
-	struct job *j = NULL;
+	struct job *j;
 	if (!policy_always && images_find(im, ref)) {
 		j = job_new(im, &find_type, progress, cb, arg);
 		j->ref = xstrdup(ref);
 		job_soon(j, find);
 		return;
 	}
-	if (!image_ref_normalize(ref, name, NULL)) {
-		j = same_pull(im->running.data, im->running.len, name, platform);
-		j = j ? j : same_pull(im->waiting.data, im->waiting.len, name, platform);
-	}
-	if (j) {
+	if ((j = find_pull(im, ref, platform))) {
 		vec_push(&j->waiters, ((struct waiter){ cb, progress, arg }));
+		if (pull_of(j)->nodes_only)
+			str_set(&j->auth, auth);
+		pull_of(j)->nodes_only = false;
+		j->unasked = j->unasked && !policy_always;
 		return;
 	}
-	struct pull *p = job_new(im, &pull_type, progress, cb, arg);
-	p->unpack.pulls = true;
-	p->unpack.check_list = check_list;
-	p->unpack.check_image = check_image;
+	struct pull *p = pull_new(im, progress, cb, arg);
+	p->unpack.job.unasked = !policy_always;
 	if (platform && *platform &&
 	    !image_platform_parse(platform, p->unpack.want, NULL)) /* callers have checked it */
 		p->platform = xstrdup(platform);

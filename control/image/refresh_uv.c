@@ -49,11 +49,14 @@ static void on_pulled(void *arg, int code, const struct image *image, const stru
 {
 	struct refresh *r = arg;
 	struct mesh_err why = { 0 };
+	char name[512];
 	const struct image *tagged = images_find(r->im, r->ref);
 	/* An image that a user has loaded or built under the tag meanwhile keeps it. */
 	if (!code && tagged != image && (!tagged || image_tag_may_move(tagged, r->ref))) {
 		log_info("a tag has moved in its registry image=%s id=%.19s", r->ref, image->id);
-		if (images_tag(r->im, image->id, r->ref, &why))
+		if (!image_name(r->ref, name))
+			image_move_tag(r->im, (struct image *)(uintptr_t)image, name);
+		if (image_index_save(r->im, &why))
 			log_warn("the index of images is not written reason=\"%s\"", why.msg);
 	}
 	refresh_end(r, code, image, err);

@@ -19,6 +19,9 @@ struct record { /* an image in the index on disk */
 	struct str_list tags, digests; /* as shown: "nginx:latest", "nginx@sha256:..." */
 	int64_t size;
 	bool removed; /* its files stay for containers that use it */
+	bool fetched;
+	node_id origin;
+	int64_t needed_at;
 };
 struct layer_record {
 	char *hash, *blob;
@@ -31,8 +34,9 @@ struct index_file {
 };
 #define T struct record
 static const struct sch_field record_fields[] = {
-	SF(1, STR, "id", id, 0),     SF(2, STRS, "tags", tags, 0),       SF(3, STRS, "digests", digests, 0),
-	SF(4, I64, "size", size, 0), SF(5, BOOL, "removed", removed, 0),
+	SF(1, STR, "id", id, 0),        SF(2, STRS, "tags", tags, 0),          SF(3, STRS, "digests", digests, 0),
+	SF(4, I64, "size", size, 0),    SF(5, BOOL, "removed", removed, 0),    SF(6, BOOL, "fetched", fetched, 0),
+	SF(7, ID, "origin", origin, 0), SF(8, TIME, "neededAt", needed_at, 0),
 };
 static SCHEMA(record_schema, record, record_fields);
 #undef T
@@ -81,6 +85,9 @@ int image_index_save(struct images *im, struct mesh_err *err)
 		r->id = xstrdup(img->id);
 		r->size = img->size_bytes;
 		r->removed = img->removed;
+		r->fetched = img->fetched;
+		r->origin = img->origin;
+		r->needed_at = img->needed_saved = img->needed_at;
 		for (size_t k = 0; k < img->tags.n; k++)
 			strs_add(&r->tags, img->tags.v[k]);
 		for (size_t k = 0; k < img->digests.n; k++)
@@ -202,6 +209,9 @@ int image_index_load(struct images *im, struct mesh_err *err)
 		}
 		img->size_bytes = r->size;
 		img->removed = r->removed;
+		img->fetched = r->fetched;
+		img->origin = r->origin;
+		img->needed_at = img->needed_saved = r->needed_at;
 		img->tags = r->tags;
 		img->digests = r->digests;
 		r->tags = r->digests = (struct str_list){ 0 };
@@ -480,5 +490,7 @@ int images_tag(struct images *im, const char *ref, const char *new_ref, struct m
 		return mesh_fail(err, MESH_E_INVALID, "refusing to create a tag with a digest reference");
 	(void)image_name(new_ref, name);
 	image_move_tag(im, img, name);
+	img->fetched = false;
+	img->needed_at = 0;
 	return image_index_save(im, err);
 }

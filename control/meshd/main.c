@@ -27,6 +27,7 @@
 #include "control/meshd/scrape.h"
 #include "control/meshd/shutdown.h"
 #include "control/meshd/systemd.h"
+#include "control/meshd/worker/disk.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
 #include "control/meshd/worker/share.h"
@@ -208,6 +209,7 @@ static void stop(struct meshd *m)
 	uv_timer_start(&stop_limit, on_stop_limit, STOP_MAX_MS, 0);
 	scrape_close(TAKE(scrape));
 	move_close(TAKE(move));
+	disk_close(TAKE(m->disk));
 	tls_listeners_close(m);
 	api_close(TAKE(m->api), stop_session, m);
 }
@@ -306,6 +308,8 @@ static int start(struct meshd *m, struct mesh_err *err)
 		rc = tls_listeners_open(m, err);
 	if (!rc)
 		move = move_open(m);
+	if (!rc)
+		m->disk = disk_open(m);
 	return rc;
 }
 

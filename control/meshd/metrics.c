@@ -7,6 +7,7 @@
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/metrics.h"
+#include "control/meshd/worker/disk.h"
 #include "control/meshd/worker/load.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
@@ -24,6 +25,10 @@ static void tasks(struct buf *b, const struct store *s)
 
 static void nodes(struct buf *b, const struct store *s)
 {
+	prom_family(b, "mesh_node_disk_nearly_full", "gauge", "Does the node get no new tasks for lack of disk space?");
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		prom_u64(b, "mesh_node_disk_nearly_full", n->description.disk != NULL, "node", n->description.hostname,
+		         "id", n->meta.id, PROM_END);
 	prom_family(b, "mesh_node_up", "gauge", "Is the node ready?");
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		prom_u64(b, "mesh_node_up", n->status.state == MD_NODE_READY, "node", n->description.hostname, "id",
@@ -128,6 +133,7 @@ void metrics_write(struct meshd *m, struct buf *out)
 	prom_family(out, "mesh_session_up", "gauge", "Is this node connected to a manager?");
 	prom_u64(out, "mesh_session_up", m->session && session_welcomed(m->session), PROM_END);
 	turns_prom(out);
+	disk_prom(m->disk, out);
 	if (whole)
 		dp_stats_prom(&s, out);
 	sch_clear(&dp_stats_schema, &s);

@@ -13,6 +13,8 @@
 #include "control/meshd/stream/ask.h"
 #include "control/meshd/stream/logs.h"
 #include "control/meshd/stream/pipe.h"
+#include "control/meshd/worker/disk.h"
+#include "control/meshd/worker/needs.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
 #include "control/model/publish.h"
@@ -38,6 +40,7 @@ static void op_local(void *arg, struct api_local_state *out)
 		                         .hostname = m->opt->hostname,
 		                         .labels = &m->opt->labels,
 		                         .offers = &m->opt->offers,
+		                         .disk = disk_trouble(m->disk),
 		                         .data_plane = network_driver(m->network) };
 	if (m->in_swarm && !m->locked && m->error[0] && m->session && !session_welcomed(m->session) && !m->manager)
 		out->state = "error";
@@ -183,6 +186,12 @@ static void op_find_image(void *arg, const char *name, api_done done, void *done
 		on_image_found(q, &(struct wire_found){ 0 });
 }
 
+static bool op_needs(void *arg, api_needs_done done, void *done_arg)
+{
+	struct meshd *m = arg;
+	return (m->in_swarm || m->locked) && needs_ask(m, done, done_arg);
+}
+
 static struct api_ask *op_ask_open(void *arg, const char *what, const struct str_list *args,
                                    const struct api_ask_ops *ops, void *ops_arg)
 {
@@ -235,6 +244,7 @@ const struct api_ops meshd_api_ops = {
 	.check_published = op_check_published,
 	.metrics = op_metrics,
 	.find_image = op_find_image,
+	.needs = op_needs,
 	.ask_open = op_ask_open,
 	.ask_close = ask_close,
 	.backup_open = op_backup_open,

@@ -435,6 +435,22 @@ static void on_job(struct api *a, const struct md_service *old, const struct md_
 	smap_clear(&attrs);
 }
 
+/* The disk of a node has become nearly full or full, or has room again. */
+static void on_disk(struct api *a, const struct md_node *old, const struct md_node *n)
+{
+	static const char *const actions[MD_DISK_STATE_MAX] = { "disk_ok", "disk_nearly_full", "disk_full" };
+	const struct md_disk *was = old ? old->description.disk : NULL, *is = n ? n->description.disk : NULL;
+	int state = is ? is->state : MD_DISK_OK;
+	if (!n || state == (was ? was->state : MD_DISK_OK))
+		return;
+	struct str_map attrs = { 0 };
+	smap_set(&attrs, "name", n->description.hostname);
+	if (is)
+		smap_set(&attrs, "reason", is->why);
+	api_event(a, "swarm", "node", actions[state], n->meta.id, &attrs);
+	smap_clear(&attrs);
+}
+
 static const char *name_of(enum store_kind k, const void *o)
 {
 	switch (k) {
@@ -518,6 +534,8 @@ void api_on_store_event(void *api, const struct store_event *ev)
 		on_waiting(api, ev->old, ev->new);
 	if (ev->object == STORE_NETWORK)
 		on_filling(api, ev->old, ev->new);
+	if (ev->object == STORE_NODE)
+		on_disk(api, ev->old, ev->new);
 	if (ev->object == STORE_SERVICE && ev->kind == STORE_UPDATED)
 		on_job(api, ev->old, ev->new);
 	if (ev->object == STORE_MOVE) {

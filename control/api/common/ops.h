@@ -9,8 +9,11 @@
 #include "control/agent/agent.h"
 #include "control/image/images.h"
 #include "control/manager/store/store.h"
+#include "control/model/wire.h"
 
 typedef void (*api_done)(void *arg, int code, const char *text, const struct mesh_err *err);
+/* needs: borrowed; NULL: no manager has answered. */
+typedef void (*api_needs_done)(void *arg, const struct wire_needs *needs);
 
 struct api_init_request {
 	char *listen_addr, *advertise_addr, *data_path_addr;
@@ -43,6 +46,7 @@ struct api_local_state {   /* what this node knows about itself, for /info and /
 	const char *data_plane;            /* "ebpf", or "nft: " and the reason */
 	const struct str_map *labels;      /* of the engine; may be NULL */
 	const struct md_resources *offers; /* generic resources; may be NULL */
+	const struct md_disk *disk;        /* NULL: it has room */
 	struct {                           /* known managers: node id, "addr:2377" */
 		struct {
 			const char *node_id, *addr;
@@ -144,6 +148,8 @@ struct api_ops {
 	 * no other nodes.
 	 */
 	void (*find_image)(void *arg, const char *name, api_done done, void *done_arg);
+	/* Asks which images services need. False, without a call of done: this node is in no swarm. May be NULL. */
+	bool (*needs)(void *arg, api_needs_done done, void *done_arg);
 	/* done gets the node id as its text. */
 	void (*swarm_init)(void *arg, const struct api_init_request *r, api_done done, void *done_arg);
 	void (*swarm_join)(void *arg, const struct api_join_request *r, api_done done, void *done_arg);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Filters of the image list and of prune. */
+/* The image list and its filters. */
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/api/common/filters.h"
@@ -18,13 +18,6 @@ static const struct filter_def list_filters[] = {
 	{ "label", FILTER_LABELS, FACT(labels), NULL },   { "label!", FILTER_NO_LABELS, FACT(labels), NULL },
 	{ "reference", FILTER_GLOB, FACT(names), NULL },  { "since", FILTER_SINCE, FACT(created), NULL },
 	{ "until", FILTER_UNTIL, FACT(created), NULL },   { NULL, 0, 0, NULL },
-};
-static const struct filter_def prune_filters[] = {
-	{ "dangling", FILTER_ASKED, 0, NULL },
-	{ "label", FILTER_LABELS, FACT(labels), NULL },
-	{ "label!", FILTER_NO_LABELS, FACT(labels), NULL },
-	{ "until", FILTER_UNTIL, FACT(created), NULL },
-	{ NULL, 0, 0, NULL },
 };
 
 static struct facts facts_of(const struct image *i)
@@ -88,43 +81,4 @@ void api_image_list(struct req *r)
 	jw_close(&w, ']');
 	filters_clear(&f);
 	req_reply_json(r, 200, &w);
-}
-
-/* ---- prune ------------------------------------------------------------------------------------ */
-
-void api_image_prune(struct req *r)
-{
-	struct images *im = api_images(r->api);
-	const struct image *const *all = NULL;
-	struct images_gone gone = { 0 };
-	struct str_list ids = { 0 };
-	struct filters f = { 0 };
-	struct mesh_err err = { 0 };
-	struct jw w = { 0 };
-	if (req_filters(r, prune_filters, &f))
-		return;
-	bool only_dangling = filters_bool(&f, "dangling", true);
-	size_t n = im ? images_list(im, &all) : 0;
-	for (size_t i = 0; i < n; i++) {
-		struct facts facts = facts_of(all[i]);
-		if ((!only_dangling || facts.dangling) && filters_match(&f, &facts))
-			strs_add(&ids, all[i]->id);
-	}
-	/* An image in use is refused and stays. */
-	for (size_t i = 0; i < ids.n; i++)
-		(void)images_remove_unused(im, ids.v[i], &gone);
-	int rc = gone.deleted.n ? images_settle(im, &err) : 0;
-	if (rc) {
-		req_fail(r, rc, &err);
-	} else {
-		jw_open(&w, '{');
-		jw_key(&w, "ImagesDeleted");
-		images_gone_write(&w, r->api, &gone, NULL);
-		jw_kint(&w, "SpaceReclaimed", gone.bytes);
-		jw_close(&w, '}');
-		req_reply_json(r, 200, &w);
-	}
-	images_gone_clear(&gone);
-	strs_clear(&ids);
-	filters_clear(&f);
 }

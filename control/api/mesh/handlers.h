@@ -15,6 +15,11 @@ api_handler api_mesh_stats, api_mesh_trace, api_mesh_doctor, api_mesh_policy, ap
 typedef void (*api_collected)(struct jw *w, const struct store *s, const struct map *records, const struct map *errors);
 /* Asks all nodes (control/meshd/worker/serve_uv.c) and answers the request within two seconds. */
 void api_collect(struct req *r, const char *what, const struct str_list *args, api_collected write);
+/* The same with another limit. */
+void api_collect_for(struct req *r, uint64_t ms, const char *what, const struct str_list *args, api_collected write);
+/* Writes {"Nodes":[...]}: for each node its ID, its Hostname, and an Error or its record under key. */
+void api_collect_write(struct jw *w, const struct store *s, const struct map *records, const struct map *errors,
+                       const char *key);
 /* Why the node has no record; NULL: it has one. */
 const char *api_collect_error(const struct map *records, const struct map *errors, const char *node);
 

@@ -19,6 +19,10 @@ void api_mesh_node(struct req *r)
 	jw_kbool(&w, "Manager", l.manager);
 	jw_kstr(&w, "DataPlane", l.data_plane);
 	jw_kstr(&w, "Version", mesh_version);
+	if (l.disk) {
+		jw_key(&w, "Disk");
+		md_json_write(&w, &md_disk_schema, l.disk);
+	}
 	jw_close(&w, '}');
 	req_reply_json(r, 200, &w);
 }

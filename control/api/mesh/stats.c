@@ -88,7 +88,7 @@ static void on_timeout(uv_timer_t *t)
 	finish(c);
 }
 
-void api_collect(struct req *r, const char *what, const struct str_list *args, api_collected write)
+void api_collect_for(struct req *r, uint64_t ms, const char *what, const struct str_list *args, api_collected write)
 {
 	static const struct api_ask_ops ops = { on_record, on_node_end, on_end };
 	struct api *a = r->api;
@@ -102,8 +102,13 @@ void api_collect(struct req *r, const char *what, const struct str_list *args, a
 	c->write = write;
 	(void)uv_timer_init(a->loop, &c->timer); /* cannot fail */
 	api_handle_opened(a);
-	(void)uv_timer_start(&c->timer, on_timeout, COLLECT_MS, 0);
+	(void)uv_timer_start(&c->timer, on_timeout, ms, 0);
 	c->ask = a->ops->ask_open(a->arg, what, args, &ops, c);
+}
+
+void api_collect(struct req *r, const char *what, const struct str_list *args, api_collected write)
+{
+	api_collect_for(r, COLLECT_MS, what, args, write);
 }
 
 const char *api_collect_error(const struct map *records, const struct map *errors, const char *node)
@@ -112,7 +117,8 @@ const char *api_collect_error(const struct map *records, const struct map *error
 	return map_has(records, node) ? NULL : error ? error : "no answer in time";
 }
 
-static void write_stats(struct jw *w, const struct store *s, const struct map *records, const struct map *errors)
+void api_collect_write(struct jw *w, const struct store *s, const struct map *records, const struct map *errors,
+                       const char *key)
 {
 	jw_open(w, '{');
 	jw_key(w, "Nodes");
@@ -125,11 +131,16 @@ static void write_stats(struct jw *w, const struct store *s, const struct map *r
 		if (error)
 			jw_kstr(w, "Error", error);
 		else
-			jw_kraw(w, "Stats", map_get(records, n->meta.id));
+			jw_kraw(w, key, map_get(records, n->meta.id));
 		jw_close(w, '}');
 	}
 	jw_close(w, ']');
 	jw_close(w, '}');
+}
+
+static void write_stats(struct jw *w, const struct store *s, const struct map *records, const struct map *errors)
+{
+	api_collect_write(w, s, records, errors, "Stats");
 }
 
 void api_mesh_stats(struct req *r)

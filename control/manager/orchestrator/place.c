@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Gives new tasks addresses, then nodes; all tasks of one spec together. */
 #include "control/manager/orchestrator/slots.h"
+#include "control/manager/scheduler/last_resort.h"
 #include "control/model/pod.h"
 
 #define TRIES 5000 /* tasks that one step tries to place, so that it ends soon; the rest waits for the next one */
@@ -230,6 +231,27 @@ static void place_spec(struct brain *b, const struct pick *v, size_t n)
 	map_fini(&olds);
 }
 
+/* Tries tasks of one spec that have found no node again, with the nodes whose disks are nearly full. */
+static void place_last_resort(struct brain *b, const struct pick *v, size_t n)
+{
+	if (!sched_has_last_resort(b->sched) || b->pods_move)
+		return;
+	CLEAN_FREE struct pick *left = xcalloc(n, sizeof(*left));
+	struct map slots = { 0 };
+	size_t count = 0;
+	last_resort_slots(b->s, v[0].t->service.s, &slots);
+	for (size_t i = 0; i < n; i++) {
+		const struct md_task *t = store_tx_get(b->tx, STORE_TASK, v[i].t->meta.id);
+		if (t && t->status.state == MD_TASK_PENDING && last_resort_takes(b->s, t, &slots))
+			left[count++] = v[i];
+	}
+	map_fini(&slots);
+	sched_last_resort(b->sched, true);
+	if (count)
+		place_spec(b, left, count);
+	sched_last_resort(b->sched, false);
+}
+
 /* ---- a step ---- */
 
 /* Adds the first tasks of the set to v, at most max. */
@@ -274,6 +296,7 @@ void brain_place(struct brain *b)
 		for (j = i + 1; j < n && same_group(v[i].t, v[j].t); j++)
 			;
 		place_spec(b, v + i, j - i);
+		place_last_resort(b, v + i, j - i);
 	}
 	bool pods = b->pods.count > 0;
 	map_fini(&b->pods);

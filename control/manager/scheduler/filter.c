@@ -34,6 +34,12 @@ static bool needs_encryption(const struct sched *s, const struct md_task *t)
 	return false;
 }
 
+/* A task without a service is the address of a container that its node has created already. */
+static enum md_disk_state disk_accepted(const struct sched *s, const struct md_task *t)
+{
+	return ID_EMPTY(t->service) ? MD_DISK_FULL : s->last_resort ? MD_DISK_NEARLY_FULL : MD_DISK_OK;
+}
+
 void ask_init(struct ask *a, struct sched *s, const struct md_task *like)
 {
 	const struct md_placement *p = like->spec.placement;
@@ -45,6 +51,7 @@ void ask_init(struct ask *a, struct sched *s, const struct md_task *like)
 		           .max_replicas = p ? p->max_replicas : 0,
 		           .rare = like->endpoint.ports.n || (r && r->generic.n),
 		           .secret = needs_encryption(s, like),
+		           .disk = (uint8_t)disk_accepted(s, like),
 		           .fit = fit_ref(s, p, has_policy(s, like)),
 		           .service = sched_service(s, like->service.s) };
 }
@@ -195,6 +202,8 @@ enum sched_filter ask_dynamic(const struct ask *a, const struct snode *n, uint32
 		return SCHED_ENCRYPTION;
 	if (a->max_replicas && of_service >= a->max_replicas)
 		return SCHED_MAX_REPLICAS;
+	if (n->disk > a->disk)
+		return SCHED_DISK;
 	return SCHED_OK;
 }
 
@@ -259,6 +268,7 @@ static void phrase(enum sched_filter f, size_t n, char out[96])
 		[SCHED_PLATFORM] = "unsupported platform on",
 		[SCHED_HOST_PORT] = "host-mode port already in use on",
 		[SCHED_POLICY] = "mesh.allow.* and mesh.default not enforced on",
+		[SCHED_DISK] = "insufficient disk space on",
 	};
 	const char *s = n == 1 ? "" : "s";
 	if (f == SCHED_NOT_READY)
@@ -286,6 +296,11 @@ static void add_detail(const struct ask *a, const struct snode *n, enum sched_fi
 		const char *why = n->node->description.clear_why;
 		snprintf(out + len, SCHED_TEXT_MAX - len, "%s%s: %s", sep, n->node->description.hostname,
 		         why && *why ? why : "its meshd is older");
+	} else if (f == SCHED_DISK) {
+		const struct md_disk *disk = n->node->description.disk;
+		snprintf(out + len, SCHED_TEXT_MAX - len, "%sthe disk of %s is %s: %s", sep,
+		         n->node->description.hostname, md_disk_state_names.names[disk->state],
+		         disk->why ? disk->why : "");
 	} else if (f == SCHED_CONSTRAINT) {
 		int i = constraints_unmet(&a->fit->constraints, n->node);
 		const struct md_placement *p = a->like->spec.placement;

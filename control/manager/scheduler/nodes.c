@@ -107,6 +107,7 @@ void sched_free(struct sched *s)
 		bits_fini(&s->by_tasks.data[i]);
 	vec_fini(&s->by_tasks);
 	bits_fini(&s->ready);
+	bits_fini(&s->nearly_full);
 	fits_free(s);
 	vec_fini(&s->nodes);
 	map_fini(&s->node_index);
@@ -149,6 +150,25 @@ static void set_ready(struct sched *s, uint32_t index, bool ready)
 		bits_clear(&s->ready, index);
 }
 
+static void set_disk(struct sched *s, uint32_t index, const struct md_disk *disk)
+{
+	s->nodes.data[index].disk = disk ? (uint8_t)disk->state : MD_DISK_OK;
+	if (s->nodes.data[index].disk == MD_DISK_NEARLY_FULL)
+		bits_set(&s->nearly_full, index);
+	else
+		bits_clear(&s->nearly_full, index);
+}
+
+void sched_last_resort(struct sched *s, bool on)
+{
+	s->last_resort = on;
+}
+
+bool sched_has_last_resort(const struct sched *s)
+{
+	return s->nearly_full.count > 0;
+}
+
 /* The index of a node; a task may be put before its node. */
 static uint32_t node_slot(struct sched *s, const char *id)
 {
@@ -172,6 +192,7 @@ void sched_node_put(struct sched *s, const struct md_node *node)
 	n->cpu = node->description.resources.nano_cpus;
 	n->memory = node->description.resources.memory_bytes;
 	set_ready(s, slot, node->status.state == MD_NODE_READY && md_node_available(node) == MD_AVAIL_ACTIVE);
+	set_disk(s, slot, node->description.disk);
 	fits_node_changed(s, slot);
 }
 
@@ -192,6 +213,7 @@ void sched_node_del(struct sched *s, const char *id)
 	sch_free(&md_node_schema, n->node);
 	n->node = NULL;
 	set_ready(s, index, false);
+	set_disk(s, index, NULL);
 	fits_node_changed(s, index);
 }
 

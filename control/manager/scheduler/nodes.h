@@ -22,6 +22,7 @@ void counts_fini(struct counts *c);
 struct snode {
 	struct md_node *node; /* NULL: removed; the entry stays for its tasks */
 	bool ready;
+	uint8_t disk;        /* enum md_disk_state */
 	int64_t cpu, memory; /* of the machine */
 	int64_t cpu_used, memory_used;
 	uint32_t tasks;                          /* number of wanted tasks */
@@ -58,6 +59,8 @@ struct sched {
 	struct mesh_rng *rng;
 	struct VEC(struct snode) nodes;
 	struct bits ready;
+	struct bits nearly_full;
+	bool last_resort;
 	struct VEC(struct bits) by_tasks; /* number of wanted tasks -> nodes with that number */
 	struct map fits;                  /* placement as text -> struct fit */
 	struct map node_index;            /* id -> index + 1 */
@@ -108,8 +111,9 @@ struct ask {
 	struct fit *fit;
 	int64_t cpu, memory;
 	uint64_t max_replicas;
-	bool rare;   /* needs generic resources or host ports */
-	bool secret; /* is on an encrypted network */
+	bool rare;    /* needs generic resources or host ports */
+	bool secret;  /* is on an encrypted network */
+	uint8_t disk; /* the worst enum md_disk_state that it accepts */
 	struct sservice *service;
 };
 bool platform_ok(const struct md_placement *p, const struct md_node *node);

@@ -5,8 +5,8 @@
  *         node only once a batch.
  * Idempotent: sched_task_put records what a task takes now; repeating it changes nothing. So it serves both the store's
  *         events and changes that are not committed yet.
- * Rules:  filters (ready, resources, constraints, platform, host ports, replicas per node, mesh.allow.*), then placement
- *         preferences (the branch with the fewest tasks of the service), then the strategy of the service label
+ * Rules:  filters (ready, resources, constraints, platform, host ports, replicas per node, mesh.allow.*, disk), then
+ *         placement preferences (the branch with the fewest tasks of the service), then the strategy of the service label
  *         mesh.strategy: spread (default: fewest tasks of this service, then fewest tasks), binpack (the
  *         fullest node with room), random. Nodes where five tasks of the service failed within five minutes come last.
  * Pure:   time and randomness are parameters. Deterministic: ties go to the branch whose value sorts first, then to the
@@ -47,6 +47,14 @@ const struct md_node *sched_node_at(const struct sched *s, size_t i);
 bool sched_enforces_policy(const struct md_node *node);
 void sched_network_put(struct sched *s, const char *id, bool needs_policy);
 
+/*
+ * A node whose disk is nearly full takes tasks of services only while last resort is on, and one whose disk is full takes
+ * none. No batch may be in use when it is switched.
+ */
+void sched_last_resort(struct sched *s, bool on);
+/* Has any node a disk that is nearly full? */
+bool sched_has_last_resort(const struct sched *s);
+
 void sched_task_put(struct sched *s, const struct md_task *t);
 void sched_task_del(struct sched *s, const char *id);
 /* A task of this service failed on this node at this time (ns). */
@@ -65,6 +73,7 @@ enum sched_filter {
 	SCHED_ENCRYPTION,
 	SCHED_MAX_REPLICAS,
 	SCHED_POLICY,
+	SCHED_DISK,
 	SCHED_FILTER_MAX
 };
 

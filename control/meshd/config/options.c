@@ -137,6 +137,35 @@ static int take_lifetime(struct options *o, const char *text, struct mesh_err *e
 	return 0;
 }
 
+static int take_min_free(struct options *o, const char *text, struct mesh_err *err)
+{
+	char *unit;
+	unsigned long long n = strtoull(text, &unit, 10);
+	uint64_t factor = !strcasecmp(unit, "MB") ? 1000000 : !strcasecmp(unit, "GB") ? 1000000000 : 0;
+	bool percent = streq(unit, "%"), number = *text >= '0' && *text <= '9';
+	o->min_free = (struct min_free){ .given = !streq(text, "auto") };
+	if (!o->min_free.given || streq(text, "0"))
+		return 0;
+	if (!number || (percent ? n > 99 : !factor || n > 1000000))
+		return mesh_fail(
+			err, MESH_E_USAGE,
+			"--min-free '%s': must be a share such as 10%%, a size such as 500MB or 20GB, auto, or 0",
+			text);
+	o->min_free.percent = percent ? (unsigned)n : 0;
+	o->min_free.bytes = n * factor;
+	return 0;
+}
+
+static int take_keep_images(struct options *o, const char *text, struct mesh_err *err)
+{
+	o->keep_images_ns = 0;
+	if (streq(text, "forever") ||
+	    (!duration_parse(text, &o->keep_images_ns, NULL) && o->keep_images_ns >= NS_PER_SEC))
+		return 0;
+	return mesh_fail(err, MESH_E_USAGE, "--keep-images '%s': must be a time such as 168h, 1s at least, or forever",
+	                 text);
+}
+
 static int take_level(struct options *o, const char *text, struct mesh_err *err)
 {
 	return log_level_parse(text, &o->log_level)
@@ -188,6 +217,13 @@ const struct option_row option_rows[] = {
 	  "after which all nodes get new keys for encrypted networks, if this node's is the first to be so old; 0: "
 	  "never",
 	  0, take_lifetime },
+	{ "min-free", "SIZE", "auto",
+	  "with less free disk space this node gets no new tasks: 10%, 500MB, 20GB; auto is 5%, 5GB at most; 0: no "
+	  "limit",
+	  0, take_min_free },
+	{ "keep-images", "TIME", "168h",
+	  "how long an image stays after services last needed it, unless the disk fills; forever: none is removed", 0,
+	  take_keep_images },
 	{ "runtime", "PROGRAM", "crun", "OCI runtime", TEXT(runtime) },
 	{ "name", "NAME", "mesh", "mark in names of cgroups and devices", TEXT(name) },
 	{ "log-level", "LEVEL", "info", "debug, info, warn or error", 0, take_level },

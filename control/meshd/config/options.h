@@ -15,8 +15,14 @@
 #include "control/model/model.h"
 
 #define CONFIG_FILE "/etc/mesh/meshd.conf"
-#define OPTION_ROWS 20
+#define OPTION_ROWS 22
 
+/* With less free space than this, a disk is nearly full. */
+struct min_free {
+	bool given;       /* false: it follows from the disk's size */
+	unsigned percent; /* 0: bytes counts */
+	uint64_t bytes;   /* 0: no disk is ever nearly full */
+};
 struct options {
 	const char *config;      /* path of the configuration file; "": none */
 	const char *name;        /* prefix of kernel-visible names and cgroups */
@@ -29,6 +35,8 @@ struct options {
 	bool xdp;                   /* also use XDP on links whose driver has it */
 	uint32_t flows;             /* entries of each flow table, 0 = default */
 	int64_t key_lifetime_s;     /* of WireGuard's keys; 0: they stay */
+	struct min_free min_free;
+	int64_t keep_images_ns; /* after nothing needs them; 0: for ever */
 	const char *runtime;
 	const char *shim;
 	const char *metrics_addr; /* NULL: off */

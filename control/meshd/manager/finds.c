@@ -27,7 +27,13 @@ void finds_choose(const struct find_holder *h, size_t n, bool pinned, const node
 		if (ID_EQ(one->node, *asker))
 			continue;
 		out->wait = out->wait || !*one->id;
-		if (*one->id && (pinned || streq(one->id, id)) && out->nodes.n < HOLDERS_MAX)
+		if (!*one->id || (!pinned && !streq(one->id, id)))
+			continue;
+		if (out->nodes.n < HOLDERS_MAX)
 			strs_add(&out->nodes, one->node.s);
+		if (ID_EMPTY(one->origin))
+			out->origin = one->node;
+		else if (ID_EMPTY(out->origin))
+			out->origin = one->origin;
 	}
 }

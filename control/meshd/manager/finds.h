@@ -16,11 +16,12 @@ struct find_holder {
 	char id[72];     /* the image's; "": the node is pulling it */
 	char digest[72]; /* the image's in the repository of its name; "": it did not come from there */
 	bool manager;
+	node_id origin; /* the node of the original, if this one has fetched it; else empty */
 };
 /*
  * Adds nodes that have the image to out->nodes, beginning with holder number from (a random one, so that askers
- * differ). Sets out->wait if a node is pulling the image, and out->id and out->digest, which are borrowed. pinned: the
- * image's name has a digest.
+ * differ). Sets out->wait if a node is pulling the image, out->origin, and out->id and out->digest, which are
+ * borrowed. pinned: the image's name has a digest.
  */
 void finds_choose(const struct find_holder *h, size_t n, bool pinned, const node_id *asker, size_t from,
                   struct wire_found *out);

@@ -5,8 +5,10 @@
  */
 #include "base/log.h"
 #include "base/mem.h"
+#include "control/manager/images/needed.h"
 #include "control/meshd/manager/finds.h"
 #include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/stream/ask.h"
 
@@ -78,6 +80,7 @@ static void on_record(void *arg, const char *node, const char *record, size_t le
 	snprintf(h.id, sizeof(h.id), "%s", has.id ? has.id : "");
 	snprintf(h.digest, sizeof(h.digest), "%s", has.digest ? has.digest : "");
 	h.manager = n && n->manager;
+	h.origin = has.origin;
 	if (!rc && (*h.id || has.pulling))
 		vec_push(&f->holders, h);
 	sch_clear(&wire_has_schema, &has);
@@ -98,6 +101,40 @@ static void on_end(void *arg)
 	answer(f);
 }
 
+/* ---- which images services need ---- */
+
+struct needs_question {
+	struct manager *mgr;
+	struct asker asker;
+};
+
+static void on_synced(void *arg, int code, const char *text, const struct mesh_err *err)
+{
+	CLEAN_FREE struct needs_question *q = arg;
+	struct wire_needs needs = { 0 };
+	struct wire_found found = { .number = q->asker.number, .needs = code ? NULL : &needs };
+	struct buf b = { 0 };
+	(void)text, (void)err;
+	if (!code)
+		needed_images_tell(manager_store(q->mgr), &needs);
+	wire_encode(WIRE_FOUND, &wire_found_schema, &found, &b);
+	(void)manager_send(q->mgr, q->asker.node.s, NET_SESSION, 0, &b);
+	buf_fini(&b);
+	sch_clear(&wire_needs_schema, &needs);
+}
+
+/* A leader that was replaced without knowing it must not answer from its store. */
+static void tell_needs(struct manager *mgr, const char *node, uint64_t number)
+{
+	if (mgr->closing)
+		return;
+	struct needs_question *q = XNEW(struct needs_question);
+	*q = (struct needs_question){ mgr, { .number = number } };
+	mesh_id_set(q->asker.node.s, node);
+	if (!manager_sync(mgr, on_synced, q))
+		on_synced(q, 0, NULL, NULL);
+}
+
 void finds_ask(struct manager *mgr, const char *node, const struct wire_find *w)
 {
 	static const struct api_ask_ops ops = { on_record, on_node_end, on_end };
@@ -105,6 +142,10 @@ void finds_ask(struct manager *mgr, const char *node, const struct wire_find *w)
 	const char *image = w->image ? w->image : "";
 	struct find *f = map_get(manager_finds(mgr), image);
 	mesh_id_set(a.node.s, node);
+	if (!*image) {
+		tell_needs(mgr, node, w->number);
+		return;
+	}
 	if (!f) {
 		struct str_list args = { 0 };
 		f = XNEW(struct find);

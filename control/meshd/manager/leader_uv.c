@@ -12,6 +12,7 @@
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/roots.h"
 #include "control/meshd/manager/run_requests.h"
+#include "control/meshd/manager/spares.h"
 
 #define RETRY_MS 200
 #define PIECE 500            /* tasks */
@@ -199,7 +200,7 @@ static void on_cluster(struct manager *mgr, const struct md_cluster *was, const 
 	mgr->members_at = 0;
 	if (!was || !is)
 		return;
-	if (!bytes_equal(&was->root_cert, &is->root_cert))
+	if (!bytes_equal(&was->root_cert, &is->root_cert) || was->level != is->level)
 		manager_welcome_all(mgr);
 	if (was->spec.dispatcher.heartbeat_period == is->spec.dispatcher.heartbeat_period)
 		return;
@@ -265,6 +266,7 @@ void leader_set(struct manager *mgr, bool leads)
 		brain_may_ask(mgr->brain);
 		mgr->knows = mgr->tells = false;
 		store_watch(mgr->store, on_store, mgr);
+		mgr->spares = spares_open(mgr);
 		manager_set_synced(mgr);
 		mgr->members_at = 0;
 		mgr->silent.len = 0;
@@ -275,6 +277,7 @@ void leader_set(struct manager *mgr, bool leads)
 			mgr->m->manager_ops->on_leads(mgr->m);
 	} else if (!leads && mgr->brain) {
 		store_unwatch(mgr->store, on_store, mgr);
+		spares_close(TAKE(mgr->spares));
 		brain_free(TAKE(mgr->brain));
 		disp_free(TAKE(mgr->disp));
 		log_warn("this node does not lead the swarm any more");

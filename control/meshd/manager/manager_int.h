@@ -26,9 +26,10 @@ struct manager {
 	struct meshd *m;
 	struct store *store;
 	struct raft_node *raft;
-	struct seal_key *key; /* seals the log */
-	struct brain *brain;  /* while leading */
-	struct disp *disp;    /* while leading */
+	struct seal_key *key;  /* seals the log */
+	struct brain *brain;   /* while leading */
+	struct disp *disp;     /* while leading */
+	struct spares *spares; /* while leading */
 	struct net_listener *listener;
 	struct ca_server *ca;
 	struct peers *peers;

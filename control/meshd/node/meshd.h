@@ -19,6 +19,7 @@ struct session;
 struct network;
 struct share;
 struct loads;
+struct disk;
 struct tls_listener;
 struct claim;
 
@@ -38,6 +39,7 @@ struct meshd {
 	struct api *api;
 	struct agent *agent;
 	struct network *network; /* the data plane; never NULL while the loop runs */
+	struct disk *disk;       /* NULL while the daemon starts and stops */
 	/* In a swarm: */
 	bool in_swarm, busy; /* busy: an init, join or leave is under way */
 	struct node_state st;

@@ -2,13 +2,17 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "control/api/images/images.h"
 #include "control/meshd/manager/clones.h"
+#include "control/meshd/manager/spares.h"
 #include "control/meshd/stream/logs.h"
 #include "control/meshd/stream/pipe.h"
 #include "control/meshd/worker/busy.h"
 #include "control/meshd/worker/calls.h"
 #include "control/meshd/worker/connect.h"
+#include "control/meshd/worker/disk.h"
 #include "control/meshd/worker/doctor.h"
+#include "control/meshd/worker/holdings.h"
 #include "control/meshd/worker/load.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/serve.h"
@@ -88,6 +92,32 @@ static void serve_image(struct served *d, const struct str_list *args)
 	sch_encode(&wire_has_schema, &has, &w.b);
 	send_record(d, &w);
 	served_end(d, 0, NULL);
+}
+
+static void serve_holdings(struct served *d, const struct str_list *images)
+{
+	struct jw w = { 0 };
+	holdings_tell(d->m, images, &w.b);
+	send_record(d, &w);
+	served_end(d, 0, NULL);
+}
+
+static void serve_spare(struct served *d, const struct str_list *images)
+{
+	for (size_t i = 0; i < images->n; i++)
+		images_fetch_spare(agent_images(d->m->agent), images->v[i]);
+	served_end(d, 0, NULL);
+}
+
+static void serve_prune_images(struct served *d, const struct str_list *args)
+{
+	struct mesh_err err = { 0 };
+	struct jw w = { 0 };
+	int rc = d->m->api ? api_images_prune_call(d->m->api, args, &w, &err)
+	                   : mesh_fail(&err, MESH_E_CLOSED, "meshd is stopping");
+	if (!rc)
+		send_record(d, &w);
+	served_end(d, rc, &err);
 }
 
 /* ---- packet events ---- */
@@ -182,6 +212,8 @@ static void on_checked(void *arg, const struct doctor_report *r)
 	d->doctor = NULL;
 	struct doctor_report *all = sch_dup(&doctor_report_schema, r);
 	clones_report(d->m, all);
+	disk_report(d->m->disk, all);
+	spares_report(d->m->manager, all);
 	send_report(d, all);
 	sch_free(&doctor_report_schema, all);
 	served_end(d, 0, NULL);
@@ -251,6 +283,12 @@ static void serve_question(struct meshd *m, struct mux *t, uint32_t id, const st
 		serve_stats(d);
 	else if (streq(call->what, "image"))
 		serve_image(d, &call->args);
+	else if (streq(call->what, "holdings"))
+		serve_holdings(d, &call->args);
+	else if (streq(call->what, "spare"))
+		serve_spare(d, &call->args);
+	else if (streq(call->what, "prune-images"))
+		serve_prune_images(d, &call->args);
 	else if (streq(call->what, "seen"))
 		serve_events(d, &call->args);
 	else if (streq(call->what, "check"))

@@ -39,7 +39,7 @@ void session_run(struct session *s, unsigned op, const struct md_task *t, agent_
 
 /*
  * Asks the manager which nodes have an image. False: no manager that knows this question is connected. found is called
- * once, with no nodes if the connection ends.
+ * once, with no nodes if the connection ends. image NULL: asks which images services need (needs.h).
  */
 typedef void (*session_found)(void *arg, const struct wire_found *f);
 bool session_find(struct session *s, const char *image, session_found found, void *arg);

@@ -14,6 +14,7 @@
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/node/address.h"
 #include "control/meshd/worker/discover.h"
+#include "control/meshd/worker/disk.h"
 #include "control/meshd/worker/load.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/serve.h"
@@ -147,6 +148,9 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 		s->welcomed = true; /* for the empty assignment */
 		return;
 	}
+	/* A cluster below MD_DISK_LEVEL has not stored the state of the disk, and its level may have risen now. */
+	if (s->welcomed)
+		sch_free(&md_node_description_schema, TAKE(s->described));
 	m->cert_life_ns = w->cert_life_ns;
 	take_managers(s, w, true);
 	m->session_ops->on_roots(m, &w->roots);
@@ -397,6 +401,7 @@ static struct md_node_description *describe(struct session *s)
 	d->leaving = m->machine_leaves;
 	d->level = store_level_known;
 	network_describe(m->network, d);
+	disk_describe(m->disk, d);
 	struct bytes issuer = net_identity_issuer(m->identity);
 	d->tls.trust_root = ca_pem_of(net_identity_root(m->identity));
 	if (ca_tls_info(&issuer, &d->tls.issuer_subject, &d->tls.issuer_public_key))

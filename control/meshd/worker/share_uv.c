@@ -337,6 +337,7 @@ void share_describe(const struct share *s, const char *image, struct wire_has *o
 	out->id = (char *)(uintptr_t)(s->listener ? images_shareable(im, image) : NULL);
 	out->digest = (char *)(uintptr_t)(out->id ? image_registry_digest(images_find(im, image), image) : NULL);
 	out->pulling = !out->id && images_pulling(im, image);
+	out->origin = out->id ? images_find(im, image)->origin : (node_id){ 0 };
 }
 
 /* ---- fetching ---- */
@@ -425,6 +426,7 @@ static void on_found(void *arg, const struct wire_found *found)
 	bool same = !found->id || streq(found->id, x->id) || drop_bytes(x);
 	str_set(&x->id, found->id);
 	snprintf(x->f->digest, sizeof(x->f->digest), "%s", found->digest ? found->digest : "");
+	x->f->origin = found->origin;
 	x->at = 0;
 	x->busy = x->bytes > 0;
 	if (!same)

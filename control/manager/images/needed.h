@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the images that the cluster needs. Pure. */
+#pragma once
+
+#include "control/manager/store/store.h"
+#include "control/model/wire.h"
+
+/*
+ * Adds the images of all services and of their previous specs, whether they have tasks or not, and those of tasks that
+ * have not ended. out: image as the spec names it -> name of one such service, borrowed.
+ */
+void needed_images(const struct store *s, struct map *out);
+/* The same as a message, with the nodes that are ready. */
+void needed_images_tell(const struct store *s, struct wire_needs *out);

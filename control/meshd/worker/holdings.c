@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/meshd/worker/holdings.h"
+
+#include "base/mem.h"
+#include "control/meshd/worker/disk.h"
+
+/* A registry gives an image by a manifest's digest, never by its id. */
+static bool in_registry(const struct image *i, const char *ref)
+{
+	const char *digest = strchr(ref, '@');
+	return digest ? !streq(digest + 1, i->id) : image_registry_digest(i, ref) != NULL;
+}
+
+void holdings_tell(struct meshd *m, const struct str_list *images, struct buf *out)
+{
+	struct images *im = agent_images(m->agent);
+	struct wire_holdings all = { .room = disk_room_for_images(m->disk) };
+	images_note_needed(im, images);
+	for (size_t k = 0; k < images->n; k++) {
+		const char *ref = images->v[k], *error = NULL;
+		const struct image *i = images_find(im, ref);
+		bool fetching = !i && images_fetching(im, ref, &error);
+		if (i || fetching || error)
+			*LIST_ADD(&all.images) = (struct wire_holding){ .image = xstrdup(ref),
+				                                        .id = xstrdup(i ? i->id : NULL),
+				                                        .bytes = i ? (uint64_t)i->size_bytes : 0,
+				                                        .in_registry = i && in_registry(i, ref),
+				                                        .fetching = fetching,
+				                                        .error = xstrdup(error) };
+	}
+	sch_encode(&wire_holdings_schema, &all, out);
+	sch_clear(&wire_holdings_schema, &all);
+}
