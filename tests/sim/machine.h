@@ -18,6 +18,7 @@
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/node/mend.h"
 #include "control/meshd/worker/discover.h"
+#include "control/meshd/worker/holdings.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
 #include "control/meshd/worker/share.h"
@@ -363,6 +364,11 @@ void share_stop(struct share *s, void (*cb)(void *arg), void *arg)
 void share_nodes(struct share *s, const struct dp_delta *d)
 {
 	(void)s, (void)d;
+}
+
+void holdings_tell(struct meshd *m, const struct str_list *images, struct buf *out)
+{
+	(void)m, (void)images, (void)out;
 }
 
 void share_describe(const struct share *s, const char *image, struct wire_has *out)
