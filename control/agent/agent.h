@@ -360,7 +360,14 @@ typedef void (*agent_volume_fn)(void *arg, int code, const struct agent_volume *
 void agent_volume_create(struct agent *a, const struct agent_volume *spec, agent_volume_fn cb, void *arg);
 /* MESH_E_CONFLICT: a container uses it, even with force. force: a volume that does not exist is no error. */
 int agent_volume_remove(struct agent *a, const char *name, bool force, struct mesh_err *err) MESH_MUST_CHECK;
+/* Does a container have it, or a service need it? Then no prune takes it. */
 bool agent_volume_in_use(struct agent *a, const char *name);
+/*
+ * What the leader says; NULL: none. Services need the kept volumes, also while they have no task. Another node's copy has
+ * taken the place of the old ones, so tasks that have ended do not hold these.
+ */
+void agent_volumes_keep(struct agent *a, const struct str_list *kept, const struct str_list *old);
+bool agent_volume_old(const struct agent *a, const char *name);
 /*
  * Before agent_rm_container: drop also deletes the container's anonymous volumes. Those of services and of run --rm
  * always are.

@@ -129,6 +129,7 @@ int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent
 	if (access(a->shim, X_OK))
 		log_error("the task shim is missing: tasks will fail path=%s", a->shim);
 	volumes_recover(a->volumes_dir);
+	volumes_keep_open(a);
 	again_open(a);
 	agent_adopt(a);
 	standalone_upgrade(a);
@@ -224,6 +225,7 @@ void agent_purge(struct agent *a, void (*cb)(void *arg), void *arg)
 		if (atask_standalone(e->value) && atask_listed(e->value, true))
 			standalone_leave(e->value);
 	agent_assign_only(a, NULL, 0);
+	agent_volumes_keep(a, NULL, NULL);
 	struct agent_work *w = XNEW(struct agent_work); /* so that cb is not called before this returns */
 	w->run = nothing_run;
 	w->done = purge_free;

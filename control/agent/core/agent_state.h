@@ -77,7 +77,8 @@ struct agent {
 	struct VEC(struct agent_log *) logs;
 	struct VEC(struct agent_exec *) execs;
 	struct VEC(struct agent_attach *) attaches;
-	struct VEC(struct volume_mount *) mounts; /* in progress */
+	struct VEC(struct volume_mount *) mounts;  /* in progress */
+	struct str_list kept_volumes, old_volumes; /* agent_volumes_keep */
 	struct { /* the last removed containers, for clients that ask for their exit code afterwards */
 		char id[65];
 		int code;

@@ -37,9 +37,21 @@ static const struct atask *user_of(struct agent *a, const char *name, bool alive
 	return NULL;
 }
 
+/* A container that keeps the volume from being removed, or NULL. */
+static const struct atask *holder_of(struct agent *a, const char *name)
+{
+	bool old = agent_volume_old(a, name);
+	MAP_FOREACH(&a->tasks, e) {
+		const struct atask *t = e->value;
+		if (uses(t, name) && (!old || t->sm.phase != TK_END || md_task_standalone(&t->rec.task)))
+			return t;
+	}
+	return NULL;
+}
+
 bool agent_volume_in_use(struct agent *a, const char *name)
 {
-	return user_of(a, name, false) != NULL;
+	return strs_has(&a->kept_volumes, name) || holder_of(a, name);
 }
 
 /* ---- Engine API ------------------------------------------------------------------------------- */
@@ -199,7 +211,7 @@ int agent_volume_remove(struct agent *a, const char *name, bool force, struct me
 	int rc = agent_volume_get(a, name, &v, err);
 	if (rc)
 		return force ? 0 : rc;
-	const struct atask *t = user_of(a, name, false);
+	const struct atask *t = holder_of(a, name);
 	if (t)
 		rc = mesh_fail(err, MESH_E_CONFLICT, "remove %s: volume is in use - [%s]", name,
 		               t->rec.container_id ? t->rec.container_id : t->rec.task.meta.id);

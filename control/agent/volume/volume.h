@@ -24,3 +24,5 @@ void volumes_release(const struct atask *t);
 void volumes_forget(const struct atask *t);
 /* Deletes the files of removed volumes on the thread pool. */
 void volumes_sweep_soon(struct agent *a);
+/* At start: reads which volumes services needed when the daemon last ran. */
+void volumes_keep_open(struct agent *a);

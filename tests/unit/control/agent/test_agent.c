@@ -359,6 +359,32 @@ static void test_volume_user_readonly(void **state)
 	task_free(t);
 }
 
+static void test_volumes_that_are_kept_or_old(void **state)
+{
+	NEED(f);
+	struct str_list one = { 0 };
+	struct md_task *t = task_new(f, "true");
+	*LIST_ADD(&t->spec.container->mounts) =
+		(struct md_mount){ .type = MD_MOUNT_VOLUME, .source = xstrdup("vol1"), .target = xstrdup("/data") };
+	strs_add(&one, "vol1");
+	(void)run_to_end(f, t);
+	assert_true(agent_volume_in_use(f->a, "vol1"));
+	/* A task that has ended does not hold an old copy, unless a move needs that. */
+	agent_volumes_keep(f->a, NULL, &one);
+	assert_false(agent_volume_in_use(f->a, "vol1"));
+	agent_volumes_keep(f->a, &one, &one);
+	assert_false(agent_volume_old(f->a, "vol1"));
+	/* A service without a task needs it, also after a restart of the daemon. */
+	agent_remove(f->a, t->meta.id);
+	close_agent(f);
+	open_agent(f);
+	assert_true(agent_volume_in_use(f->a, "vol1"));
+	agent_volumes_keep(f->a, NULL, NULL);
+	assert_false(agent_volume_in_use(f->a, "vol1"));
+	strs_clear(&one);
+	task_free(t);
+}
+
 static void test_bind_source_missing(void **state)
 {
 	NEED(f);
@@ -424,6 +450,7 @@ int main(void)
 		TEST(test_secrets_and_configs),
 		TEST(test_missing_secret),
 		TEST(test_volume_user_readonly),
+		TEST(test_volumes_that_are_kept_or_old),
 		TEST(test_bind_source_missing),
 		TEST(test_init_reaps_and_forwards),
 		TEST(test_tty),
