@@ -2,12 +2,15 @@
 /* Which slots a service has, in each of the four modes. */
 #include "control/manager/orchestrator/recovery.h"
 #include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/volumes.h"
 #include "control/model/pod.h"
+#include "control/model/volumes.h"
 
 /* ---- replicated ---- */
 
 struct rank {
 	struct slot *s;
+	bool home; /* its task has the copy of a volume that the service is bound to */
 	bool up;
 	enum md_busy busy;
 	uint32_t on_node; /* number of better tasks of the service on its node */
@@ -22,6 +25,8 @@ static const struct view *face(const struct slot *s)
 static int by_worth(const void *x, const void *y)
 {
 	const struct rank *a = x, *b = y;
+	if (a->home != b->home)
+		return a->home ? -1 : 1;
 	if (a->up != b->up)
 		return a->up ? -1 : 1;
 	if (a->busy != b->busy)
@@ -48,18 +53,19 @@ static void remove_slot(struct look *l, struct slot *s)
 }
 
 /*
- * Keeps slots with a running task first, then those at work, then those on nodes with few tasks of the service, then the
- * oldest.
+ * Keeps the slot with the service's data first, then those with a running task, then those at work, then those on nodes with
+ * few tasks of the service, then the oldest.
  */
 static void scale_down(struct look *l, struct rank *r, size_t n, size_t keep)
 {
 	struct map on_node = { 0 };
 	size_t up = 0;
-	/* The members of a pod must keep the same slots. */
-	bool in_order = md_pod_name(&l->svc->spec.labels);
+	/* The members of a pod must keep the same slots, and volumes that are named by slot are used from 1 on. */
+	bool in_order = md_pod_name(&l->svc->spec.labels) || md_service_by_slot(l->svc);
 	for (size_t i = 0; i < n; i++) {
 		const struct view *v = face(r[i].s);
 		r[i].up = v && task_up(l->svc, v->t) && v->node && !md_node_absent(v->node);
+		r[i].home = v && volumes_at_home(l, v->t);
 		r[i].since = v ? v->t->meta.created_at : INT64_MAX;
 		r[i].busy = r[i].up ? busy_of(l, v->t) : MD_BUSY_IDLE;
 		up += r[i].up;

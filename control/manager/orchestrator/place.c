@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Gives new tasks addresses, then nodes; all tasks of one spec together. */
 #include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/volumes.h"
 #include "control/manager/scheduler/last_resort.h"
 #include "control/model/pod.h"
 
@@ -108,6 +109,27 @@ static void confirm(struct brain *b, const struct md_task *t)
 		explain_node(b, e);
 }
 
+/* A task that would start at once gets its node when no earlier one writes its volume any more. */
+static bool waits_for_writer(struct brain *b, const struct md_task *t)
+{
+	const struct md_task *writer = t->desired_state == MD_TASK_RUNNING ? volumes_writer(b, t) : NULL;
+	if (!writer)
+		return false;
+	CLEAN_FREE char *message = xasprintf("pending task scheduling: task %s still has its volume", writer->meta.id);
+	explain(b, t, MD_TASK_PENDING, message, NULL);
+	return true;
+}
+
+static void place_with_volumes(struct brain *b, const char *id)
+{
+	CLEAN_FREE char *why = NULL;
+	struct md_task *e = brain_edit_task(b, id);
+	if (volumes_place(b, e, &why))
+		assigned(b, e, "scheduler assigned task to node");
+	else
+		explain(b, e, MD_TASK_PENDING, "pending task scheduling", why);
+}
+
 /* Places v[0..n), tasks of one spec. */
 static void place_group(struct brain *b, const struct pick *v, size_t n)
 {
@@ -120,8 +142,15 @@ static void place_group(struct brain *b, const struct pick *v, size_t n)
 		if (!allocate(b, store_tx_get(b->tx, STORE_TASK, id)))
 			continue;
 		const struct md_task *t = store_tx_get(b->tx, STORE_TASK, id);
+		if (waits_for_writer(b, t))
+			continue;
 		if (!ID_EMPTY(t->node)) {
 			confirm(b, t);
+			continue;
+		}
+		if (volumes_matter(b, t)) {
+			sched_batch_free(TAKE(batch));
+			place_with_volumes(b, id);
 			continue;
 		}
 		if (md_pod_name(&t->service_labels)) {

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/volumes.h"
+#include "control/model/volumes.h"
 
 #include <stdio.h>
 
@@ -263,7 +265,7 @@ static struct view *predecessor(const struct slot *s)
 
 static bool start_first(const struct look *l, const struct slot *s)
 {
-	return s->moving || update_starts_first(l->svc);
+	return (s->moving && !md_service_one_writer(l->svc)) || update_starts_first(l->svc);
 }
 
 /* The slot has no wanted task. */
@@ -359,7 +361,8 @@ static void decide_good(struct look *l, struct slot *s)
 	int64_t at = release_time(l, s, s->good);
 	if (at > l->b->now)
 		wake_at(l, at);
-	else if (pod_may_start(l->b, l->svc, s)) /* if not, a step follows when the others run */
+	/* If it may not start, a step follows when the others of its pod run, or when the writer ends. */
+	else if (pod_may_start(l->b, l->svc, s) && (ID_EMPTY(t->node) || !volumes_writer(l->b, t)))
 		view_set_desired(l, s->good, MD_TASK_RUNNING);
 }
 
