@@ -216,16 +216,29 @@ static void list_uses(const struct md_service_spec *s, const struct owner *o, co
 	}
 }
 
+/* The anonymous volumes that a slot keeps through sleep count like volumes that are named by slot. */
+static void add_slot_volumes(const struct md_service *s, uint64_t slot, struct md_volume_uses *out)
+{
+	for (size_t i = 0; i < s->slot_volumes.n; i++) {
+		if (s->slot_volumes.v[i].slot != slot)
+			continue;
+		struct md_volume_use *use = use_named(out, s->slot_volumes.v[i].name);
+		use->own = use->by_slot = use->exclusive = true;
+	}
+}
+
 void md_volume_uses(const struct md_service *s, uint64_t slot, struct md_volume_uses *out)
 {
 	const struct owner o = { s->meta.id, s->spec.name, &s->spec.labels };
 	list_uses(&s->spec, &o, s->spec.task.container, slot, out);
+	add_slot_volumes(s, slot, out);
 }
 
 void md_task_volume_uses(const struct md_service *s, const struct md_task *t, struct md_volume_uses *out)
 {
 	const struct owner o = { t->service.s, t->service_name, &t->service_labels };
 	list_uses(&s->spec, &o, t->spec.container, t->slot, out);
+	add_slot_volumes(s, t->slot, out);
 }
 
 void md_volume_uses_fini(struct md_volume_uses *u)
@@ -246,7 +259,7 @@ bool md_spec_has_volumes(const struct md_task_spec *spec)
 
 bool md_task_has_volumes(const struct md_task *t)
 {
-	return md_spec_has_volumes(&t->spec);
+	return md_spec_has_volumes(&t->spec) || t->anonymous.n || t->status.anonymous.n;
 }
 
 /* The strongest of each property among the service's volumes, without a name. */
@@ -254,7 +267,8 @@ static struct md_volume_use strongest(const struct md_service *s)
 {
 	struct md_volume_use all = { 0 };
 	struct md_volume_uses u;
-	md_volume_uses(s, s->spec.mode.global || s->spec.mode.global_job ? 0 : 1, &u);
+	uint64_t slot = s->slot_volumes.n ? s->slot_volumes.v[0].slot : 1;
+	md_volume_uses(s, s->spec.mode.global || s->spec.mode.global_job ? 0 : slot, &u);
 	for (size_t i = 0; i < u.use.n; i++) {
 		all.tie = u.use.v[i].tie > all.tie ? u.use.v[i].tie : all.tie;
 		all.own = all.own || (u.use.v[i].own && u.use.v[i].exclusive);
@@ -296,8 +310,18 @@ bool md_service_exclusive(const struct md_service *s)
 	return strongest(s).exclusive;
 }
 
+static bool has_value(const struct str_map *m, const char *value)
+{
+	for (size_t i = 0; i < m->n; i++)
+		if (streq(m->v[i].value, value))
+			return true;
+	return false;
+}
+
 bool md_task_mounts(const struct md_task *t, const char *name, bool writes)
 {
+	if (has_value(&t->anonymous, name) || has_value(&t->status.anonymous, name))
+		return true;
 	const struct owner o = { t->service.s, t->service_name, &t->service_labels };
 	const struct md_container_spec *c = t->spec.container;
 	for (size_t i = 0; c && i < c->mounts.n; i++) {
