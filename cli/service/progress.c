@@ -449,6 +449,8 @@ static int watch_loop(struct watch *w, struct mesh_err *err)
 			int64_t monitor = ji(w->service, "Spec.UpdateConfig.Monitor");
 			/* The leader watches a new task from when it serves, so it may still roll the update back. */
 			bool decided = !w->new_spec || strcmp(js(w->service, "UpdateStatus.State"), "updating");
+			/* The update of a service that was put to sleep by hand goes on at its next wake. */
+			decided = decided || (jo(w->service, "Autoscale") && !ji(w->service, "Autoscale.Target"));
 			if (converged && decided && mono_ns() - converged_at >= (monitor ? monitor : 5 * NS_PER_SEC)) {
 				snprintf(text, sizeof(text), "Service %s converged", w->name);
 				screen_line(&w->screen, "verify", text);

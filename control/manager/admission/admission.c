@@ -211,7 +211,12 @@ static bool is_from_file(const struct md_service_spec *given)
 static bool starts_update(const struct md_service *old, const struct md_service *sv, bool from_file)
 {
 	bool paused = old->update_status && old->update_status->state == MD_UPDATE_PAUSED;
-	return sv->spec_version.index != old->spec_version.index || (paused && from_file);
+	struct md_service_spec like = sv->spec;
+	struct md_container_spec c = *like.task.container;
+	/* New registry credentials replace no task. */
+	c.pull_auth = old->spec.task.container ? old->spec.task.container->pull_auth : NULL;
+	like.task.container = &c;
+	return !md_template_equal(&old->spec, &like) || (paused && from_file);
 }
 
 int admission_update_service(const struct admission *a, const struct md_service *old,

@@ -273,14 +273,16 @@ static struct autoscale_load *present_loads(struct brain *b, struct bservice *m,
 }
 
 /* Counts tasks that run, and those that have waited in vain for a place. */
-static void count_tasks(const struct brain *b, const char *id, struct autoscale_now *in)
+static void count_tasks(const struct brain *b, const struct md_service *svc, struct autoscale_now *in)
 {
-	struct store_list l = store_tasks_of_service(b->s, id);
+	struct store_list l = store_tasks_of_service(b->s, svc->meta.id);
 	uint64_t placed = 0, waiting = 0;
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
 		if (!md_task_wanted(t))
 			continue;
+		/* The update of a spec that has just changed begins later in this step. */
+		in->updating |= !svc->update_status && !brain_task_current(b, svc, t);
 		in->running += t->status.state == MD_TASK_RUNNING;
 		in->serving += task_up(NULL, t);
 		placed += t->status.state >= MD_TASK_ASSIGNED;
@@ -364,11 +366,11 @@ static int64_t decide(struct brain *b, struct bservice *m, const struct md_servi
 		return NEVER;
 	bool held = svc->scale->floor && svc->scale->floor_until > b->now;
 	in.floor = held ? svc->scale->floor : 0;
-	count_tasks(b, m->id, &in);
+	count_tasks(b, svc, &in);
 	CLEAN_FREE struct autoscale_load *loads = present_loads(b, m, &in.n);
 	in.loads = loads;
 	int update = svc->update_status ? svc->update_status->state : MD_UPDATE_NONE;
-	in.updating = update == MD_UPDATE_UPDATING || update == MD_UPDATE_ROLLBACK_STARTED;
+	in.updating |= update == MD_UPDATE_UPDATING || update == MD_UPDATE_ROLLBACK_STARTED;
 	if (sleep_choose(&in, svc->scale->since, m->called, &c)) {
 		m->scale = (struct autoscale_memory){ 0 };
 		scale_set(brain_edit_service(b, m->id)->scale, c.target, b->now, c.why);

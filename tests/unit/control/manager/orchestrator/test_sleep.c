@@ -125,6 +125,7 @@ struct request {
 	const char *name;  /* NULL: "web" */
 	const char *label; /* mesh.autoscale; NULL: none */
 	const char *split;
+	const char *auth;
 	const char *bind; /* a directory of the host that it writes */
 	struct md_restart_policy restart;
 	const char *image; /* NULL: "bb:1" */
@@ -146,6 +147,7 @@ static void deploy(struct world *w, struct request r)
 	char id[MESH_ID_LEN + 1];
 	spec.task.container = sch_new(&md_container_spec_schema);
 	spec.task.container->image = xstrdup(r.image ? r.image : "bb:1");
+	str_set(&spec.task.container->pull_auth, r.auth);
 	spec.mode.replicated = XNEW(struct md_replicated);
 	spec.mode.replicated->replicas = (struct opt_u64){ true, r.replicas };
 	spec.update = XNEW(struct md_update_config);
@@ -265,6 +267,8 @@ static void the_same_file_changes_nothing(void **state)
 		assert_int_equal(world_running(w, "web", NULL), 4);
 		scale(w, "web", 0);
 		deploy_changes_nothing(w, file);
+		file.auth = "another token";
+		deploy(w, file);
 		assert_true(scale_asleep(WEB(w)));
 		struct store_tx *tx = store_tx_new(w->s, w->now);
 		store_tx_delete(tx, STORE_SERVICE, WEB(w)->meta.id);
@@ -336,8 +340,10 @@ static void an_update_does_not_end_by_sleep(void **state)
 	deploy(w, file);
 	world_run_for(w, 700 * S);
 	file.image = "bad";
-	deploy(w, file);
+	report(w, "web", 700 * S);
+	deploy(w, file); /* before the leader has acted on the report */
 	world_run(w);
+	assert_false(scale_asleep(WEB(w)));
 	report(w, "web", 700 * S);
 	world_run_for(w, 2 * S);
 	assert_false(scale_asleep(WEB(w)));
