@@ -121,6 +121,9 @@ static void view_delete(struct look *l, struct view *v)
 
 void slot_create(struct look *l, struct slot *s, int desired, const struct md_task *replaced)
 {
+	/* Each further task in a run of a job is an attempt, whatever has ended the one before. */
+	if (!replaced && s->last && s->last->t->job_iteration)
+		replaced = s->last->t;
 	if (replaced)
 		restart_note(l, s, replaced);
 	if (desired == MD_TASK_RUNNING && !pod_may_start(l->b, l->svc, s))
