@@ -37,6 +37,7 @@ struct image {
 	node_id origin;    /* if it was fetched from another node: the one on which a user loaded, built or pulled it */
 	int64_t needed_at; /* when it was fetched, or a service last named it; 0: not since a user brought it */
 	int64_t needed_saved; /* needed_at in the index on disk */
+	char *spare_of; /* the name under which a worker has it; a second copy must not take that name. NULL: none */
 	struct image_config config;
 	char *lower;  /* its layers' directories, for overlay_mount (shared/overlay.h) */
 	char *rootfs; /* what image_rootfs returns; NULL: not mounted yet */
@@ -188,8 +189,13 @@ void images_set_source(struct images *im, images_fetch_fn fetch, void *arg);
 const char *images_shareable(struct images *im, const char *ref);
 /* Is ref being pulled from its registry? */
 bool images_pulling(const struct images *im, const char *ref);
-/* Fetches a second copy of ref from another node, never from a registry. Does nothing if it is here or on its way. */
-void images_fetch_spare(struct images *im, const char *ref);
+/*
+ * Fetches a second copy of ref from another node, never from a registry. Does nothing if it is here or on its way.
+ * id: only a worker says that ref is this image, so the copy gets no name; else NULL.
+ */
+void images_fetch_spare(struct images *im, const char *ref, const char *id);
+/* As images_find, but also finds such a copy. */
+const struct image *images_find_spare(struct images *im, const char *ref);
 /* Is ref on its way from anywhere? error: why images_fetch_spare has failed lately, borrowed; else NULL. */
 bool images_fetching(struct images *im, const char *ref, const char **error);
 /* What another node wants of an image. */

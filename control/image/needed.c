@@ -24,7 +24,7 @@ void images_note_needed(struct images *im, const struct str_list *refs)
 	int64_t now = clock_wall_ns();
 	bool news = false;
 	for (size_t k = 0; k < refs->n; k++) {
-		struct image *i = (struct image *)(uintptr_t)images_find(im, refs->v[k]);
+		struct image *i = (struct image *)(uintptr_t)images_find_spare(im, refs->v[k]);
 		news |= i && note(i, now);
 	}
 	if (news)
@@ -56,7 +56,7 @@ size_t images_unneeded(struct images *im, const struct str_list *refs, const str
 	char container[65];
 	size_t n = 0;
 	for (size_t k = 0; refs && k < refs->n; k++) {
-		const struct image *i = images_find(im, refs->v[k]);
+		const struct image *i = images_find_spare(im, refs->v[k]);
 		if (i)
 			map_put(&needed, i->id, im);
 	}

@@ -137,7 +137,7 @@ int node_check_image(struct pull *p, struct mesh_err *err)
 		str_set(&p->digest, *p->fetch.digest ? p->fetch.digest : NULL);
 	} else if (streq(digest + 1, u->id)) {
 		/* No registry knows it by this digest. The node that has it loaded it under its name. */
-		if (free_name(u->job.im, u->job.ref, name))
+		if (!p->nameless && free_name(u->job.im, u->job.ref, name))
 			strs_add(&u->parts.v[0].tags, name);
 	} else {
 		str_set(&p->digest, digest + 1);

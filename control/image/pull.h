@@ -12,6 +12,7 @@ struct pull {
 	struct images_fetch fetch;
 	char *vouched;   /* FROM_NODE: id that the image must have; NULL: the digest in its name decides */
 	bool nodes_only; /* it fails instead of asking the registry */
+	bool nameless;   /* the image does not get the tag in its name */
 };
 
 static inline struct pull *pull_of(struct job *j)
@@ -24,7 +25,7 @@ void pull_from_registry(struct job *j);
 /* Asks other nodes, and then the registry if they fail. */
 void pull_from_node(struct job *j);
 /* As images_pull for a task, but it asks no registry: one may have a stranger's image under the same name. */
-void pull_from_nodes_only(struct images *im, const char *ref, images_cb cb, void *arg);
+void pull_from_nodes_only(struct images *im, const char *ref, bool nameless, images_cb cb, void *arg);
 /* Is there a job that pulls ref for this machine's platform? */
 bool pull_under_way(const struct images *im, const char *ref);
 /* For check_list and check_image, when another node has sent the archive. */

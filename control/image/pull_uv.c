@@ -224,7 +224,7 @@ bool pull_under_way(const struct images *im, const char *ref)
 	return find_pull(im, ref, NULL) != NULL;
 }
 
-void pull_from_nodes_only(struct images *im, const char *ref, images_cb cb, void *arg)
+void pull_from_nodes_only(struct images *im, const char *ref, bool nameless, images_cb cb, void *arg)
 {
 	struct job *j = find_pull(im, ref, NULL);
 	if (j) {
@@ -233,6 +233,7 @@ void pull_from_nodes_only(struct images *im, const char *ref, images_cb cb, void
 	}
 	struct pull *p = pull_new(im, NULL, cb, arg);
 	p->nodes_only = p->unpack.job.unasked = true;
+	p->nameless = nameless;
 	job_queue_remote(&p->unpack.job, ref, NULL, pull_from_node);
 }
 

@@ -7,6 +7,7 @@
 
 struct spare {
 	char *ref;
+	char *id;           /* as images_fetch_spare got it */
 	char *error;        /* NULL: it waits or is being fetched */
 	uint64_t failed_at; /* uv_now */
 };
@@ -14,8 +15,32 @@ struct spare {
 static void spare_free(struct spare *s)
 {
 	free(s->ref);
+	free(s->id);
 	free(s->error);
 	free(s);
+}
+
+const struct image *images_find_spare(struct images *im, const char *ref)
+{
+	const struct image *named = images_find(im, ref);
+	for (size_t i = 0; !named && i < im->all.len; i++) {
+		const struct image *img = im->all.data[i];
+		if (!img->removed && img->spare_of && streq(img->spare_of, ref))
+			return img;
+	}
+	return named;
+}
+
+static void keep_for(struct images *im, const struct image *image, const char *ref)
+{
+	struct mesh_err err = { 0 };
+	for (size_t i = 0; i < im->all.len; i++) {
+		struct image *img = im->all.data[i];
+		if (img == image || streq(img->spare_of, ref))
+			str_set(&img->spare_of, img == image ? ref : NULL);
+	}
+	if (image_index_save(im, &err))
+		log_warn("the index of images is not written reason=\"%s\"", err.msg);
 }
 
 static void fetch_next(struct images *im);
@@ -24,12 +49,13 @@ static void on_fetched(void *arg, int code, const struct image *image, const str
 {
 	struct images *im = arg;
 	struct spare *s = TAKE(im->spare_now);
-	(void)image;
 	if (code) {
 		s->error = xstrdup(mesh_err_text(err, code));
 		s->failed_at = uv_now(im->loop);
 		log_warn("no second copy of an image was made image=%s reason=\"%s\"", s->ref, s->error);
 	} else {
+		if (s->id)
+			keep_for(im, image, s->ref);
 		spare_free(map_del(&im->spares, s->ref));
 	}
 	fetch_next(im);
@@ -42,7 +68,8 @@ static void fetch_next(struct images *im)
 		if (s->error || im->spare_now || im->closing)
 			continue;
 		im->spare_now = s;
-		pull_from_nodes_only(im, s->ref, on_fetched, im);
+		CLEAN_FREE char *ref = s->id ? xasprintf("%s@%s", s->ref, s->id) : xstrdup(s->ref);
+		pull_from_nodes_only(im, ref, s->id != NULL, on_fetched, im);
 		return;
 	}
 }
@@ -56,12 +83,13 @@ static void forget_failures(struct images *im)
 	}
 }
 
-void images_fetch_spare(struct images *im, const char *ref)
+void images_fetch_spare(struct images *im, const char *ref, const char *id)
 {
 	if (map_has(&im->spares, ref) || images_find(im, ref))
 		return;
 	struct spare *s = XNEW(struct spare);
 	s->ref = xstrdup(ref);
+	s->id = xstrdup(id);
 	map_put(&im->spares, ref, s);
 	fetch_next(im);
 }

@@ -22,6 +22,7 @@ struct record { /* an image in the index on disk */
 	bool fetched;
 	node_id origin;
 	int64_t needed_at;
+	char *spare_of;
 };
 struct layer_record {
 	char *hash, *blob;
@@ -36,7 +37,7 @@ struct index_file {
 static const struct sch_field record_fields[] = {
 	SF(1, STR, "id", id, 0),        SF(2, STRS, "tags", tags, 0),          SF(3, STRS, "digests", digests, 0),
 	SF(4, I64, "size", size, 0),    SF(5, BOOL, "removed", removed, 0),    SF(6, BOOL, "fetched", fetched, 0),
-	SF(7, ID, "origin", origin, 0), SF(8, TIME, "neededAt", needed_at, 0),
+	SF(7, ID, "origin", origin, 0), SF(8, TIME, "neededAt", needed_at, 0), SF(9, STR, "spareOf", spare_of, 0),
 };
 static SCHEMA(record_schema, record, record_fields);
 #undef T
@@ -69,6 +70,7 @@ void image_free(struct image *i)
 	image_config_clear(&i->config);
 	free(i->rootfs);
 	free(i->lower);
+	free(i->spare_of);
 	if (i->view >= 0)
 		close(i->view);
 	free(i);
@@ -87,6 +89,7 @@ int image_index_save(struct images *im, struct mesh_err *err)
 		r->removed = img->removed;
 		r->fetched = img->fetched;
 		r->origin = img->origin;
+		r->spare_of = xstrdup(img->spare_of);
 		r->needed_at = img->needed_saved = img->needed_at;
 		for (size_t k = 0; k < img->tags.n; k++)
 			strs_add(&r->tags, img->tags.v[k]);
@@ -211,6 +214,7 @@ int image_index_load(struct images *im, struct mesh_err *err)
 		img->removed = r->removed;
 		img->fetched = r->fetched;
 		img->origin = r->origin;
+		img->spare_of = TAKE(r->spare_of);
 		img->needed_at = img->needed_saved = r->needed_at;
 		img->tags = r->tags;
 		img->digests = r->digests;

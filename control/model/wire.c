@@ -142,6 +142,7 @@ FIELDS(wire_holding){
 	SF(1, STR, "image", image, 0),        SF(2, STR, "id", id, 0),
 	SF(3, U64, "bytes", bytes, 0),        SF(4, BOOL, "in_registry", in_registry, 0),
 	SF(5, BOOL, "fetching", fetching, 0), SF(6, STR, "error", error, 0),
+	SF(7, BOOL, "nameless", nameless, 0),
 };
 static SCHEMA(wire_holding_schema, wire_holding, wire_holding_fields);
 #undef T

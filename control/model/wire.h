@@ -161,13 +161,14 @@ struct wire_has {
 
 /*
  * Answer to the leader's call "holdings", whose arguments are the images that services need. The call "spare" has a node
- * fetch its arguments. The call "prune-images" has the arguments "filters=JSON", "all", and a wire_needs as "image=NAME"
- * and "node=ID".
+ * fetch its arguments: "IMAGE", or "IMAGE ID" for a copy without that name. The call "prune-images" has the arguments
+ * "filters=JSON", "all", and a wire_needs as "image=NAME" and "node=ID".
  */
 struct wire_holding {
 	char *image;
 	char *id; /* NULL: the node does not have it */
 	uint64_t bytes;
+	bool nameless; /* it has a copy that does not have this name */
 	bool in_registry;
 	bool fetching;
 	char *error; /* why the call "spare" has failed lately */

@@ -11,14 +11,15 @@ struct spare_node {
 	const struct wire_holding *has; /* of the image in question; NULL: nothing to say */
 };
 enum spare_verdict {
-	SPARE_FINE,      /* there are two, a registry has it, no node has it, or there is no other node */
-	SPARE_COMING,    /* a node is fetching it */
-	SPARE_FETCH,     /* node "to" should */
-	SPARE_UNVOUCHED, /* it has no digest in its name and no manager has it, so no node would accept it */
-	SPARE_NOWHERE,   /* no node can take it; "to", if set, has tried */
+	SPARE_FINE,     /* there are two, a registry has it, no node has it, or there is no other node */
+	SPARE_COMING,   /* a node is fetching it */
+	SPARE_FETCH,    /* node "to" should */
+	SPARE_NAMELESS, /* only a copy without the name is left, so no task can use it */
+	SPARE_NOWHERE,  /* no node can take it; "to", if set, has tried */
 };
 struct spare_plan {
 	enum spare_verdict verdict;
 	const struct spare_node *from, *to;
+	bool nameless; /* the name has no digest and no manager has the image, so a copy must not get the name */
 };
 struct spare_plan spare_plan(const char *image, struct spare_node *v, size_t n);

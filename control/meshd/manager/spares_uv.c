@@ -20,6 +20,7 @@ struct answer {
 struct spares {
 	struct manager *mgr;
 	uv_timer_t timer;
+	uint64_t due;        /* of the next call, uv_now; 0: none is planned */
 	struct api_ask *ask; /* the call "holdings" */
 	struct api_ask *order;
 	bool again;         /* something has changed since the call began */
@@ -35,8 +36,11 @@ static void on_timer(uv_timer_t *t);
 static void wait_for(struct spares *s, uint64_t ms)
 {
 	ms += s->weight / (ms == EVERY_MS ? 1 : 20);
-	if (!uv_is_active((uv_handle_t *)&s->timer) || uv_timer_get_due_in(&s->timer) > ms)
-		uv_timer_start(&s->timer, on_timer, ms, 0);
+	uint64_t due = uv_now(s->mgr->m->loop) + ms;
+	if (s->due && s->due <= due)
+		return;
+	s->due = due;
+	uv_timer_start(&s->timer, on_timer, ms, 0);
 }
 
 static void forget_answers(struct spares *s)
@@ -72,13 +76,21 @@ static const char *name_of(const struct spare_node *x)
 static struct doctor_problem *problem_of(const char *image, const char *service, const struct spare_plan *p)
 {
 	struct doctor_problem *out = XNEW(struct doctor_problem);
-	bool unvouched = p->verdict == SPARE_UNVOUCHED;
-	CLEAN_FREE char *why = unvouched ? xstrdup("nodes accept it only if a manager has it too")
-	                       : p->to   ? xasprintf("%s could not fetch it: %.200s", name_of(p->to), p->to->has->error)
-	                                 : xstrdup("no other node has room for it, or each has another of that name");
-	out->text = xasprintf("image %.*s of service %s is in no registry, and only node %s has it: %s",
-	                      (int)strcspn(image, "@"), image, service ? service : "", name_of(p->from), why);
-	out->mend = xasprintf("load it on %s, or push it to a registry", unvouched ? "a manager" : "another node");
+	const struct wire_holding *has = p->from->has;
+	CLEAN_FREE char *which = xasprintf("image %.*s of service %s is in no registry", (int)strcspn(image, "@"),
+	                                   image, service ? service : "");
+	CLEAN_FREE char *why = p->to ? xasprintf("%s could not fetch it: %.200s", name_of(p->to), p->to->has->error)
+	                             : xstrdup("no other node has room for it, or each has another of that name");
+	if (p->verdict == SPARE_NAMELESS) {
+		out->text = xasprintf("%s, and the worker that had it is gone or has removed it; node %s has a copy "
+		                      "without a name",
+		                      which, name_of(p->from));
+		out->mend = xasprintf("if you trust what that worker has built, run on %s: docker tag %.19s %s",
+		                      name_of(p->from), has->id, image);
+	} else {
+		out->text = xasprintf("%s, and only node %s has it: %s", which, name_of(p->from), why);
+		out->mend = xstrdup("load it on another node, or push it to a registry");
+	}
 	return out;
 }
 
@@ -115,10 +127,11 @@ static bool plan_image(struct spares *s, const char *image, const char *service,
 		v[i].has = map_get(&((struct answer *)map_get(&s->answers, v[i].node->meta.id))->by_image, image);
 	struct spare_plan p = spare_plan(image, v, n);
 	if (p.verdict == SPARE_FETCH) {
-		CLEAN_FREE char *order = xasprintf("@%s %s", p.to->node->meta.id, image);
+		CLEAN_FREE char *order = xasprintf("@%s %s%s%.71s", p.to->node->meta.id, image, p.nameless ? " " : "",
+		                                   p.nameless ? p.from->has->id : "");
 		strs_add(orders, order);
 		log_info("an image that no registry has gets a second copy image=%s node=%s", image, name_of(p.to));
-	} else if (p.verdict >= SPARE_UNVOUCHED) {
+	} else if (p.verdict >= SPARE_NAMELESS) {
 		map_put(&s->alone, image, problem_of(image, service, &p));
 	}
 	return p.verdict == SPARE_FETCH || p.verdict == SPARE_COMING;
@@ -150,7 +163,6 @@ static void conclude(struct spares *s)
 	map_fini(&needed);
 	problems_fini(&before);
 	forget_answers(s);
-	uv_timer_stop(&s->timer);
 	wait_for(s, s->again ? SOON_MS : EVERY_MS);
 }
 
@@ -187,6 +199,7 @@ static void ask_all(struct spares *s)
 	MAP_FOREACH(&s->asked, e)
 		strs_add(&images, e->key);
 	s->again = false;
+	s->due = 0;
 	s->weight = images.n * store_count(mgr->store, STORE_NODE);
 	if (images.n) {
 		s->ask = ask_open(mgr->m->loop, mgr->mux, mgr->store, "holdings", &images, &ops, s);

@@ -18,16 +18,28 @@ void holdings_tell(struct meshd *m, const struct str_list *images, struct buf *o
 	images_note_needed(im, images);
 	for (size_t k = 0; k < images->n; k++) {
 		const char *ref = images->v[k], *error = NULL;
-		const struct image *i = images_find(im, ref);
-		bool fetching = !i && images_fetching(im, ref, &error);
+		const struct image *i = images_find_spare(im, ref);
+		bool nameless = i && !images_find(im, ref);
+		bool fetching = (!i || nameless) && images_fetching(im, ref, &error);
 		if (i || fetching || error)
-			*LIST_ADD(&all.images) = (struct wire_holding){ .image = xstrdup(ref),
-				                                        .id = xstrdup(i ? i->id : NULL),
-				                                        .bytes = i ? (uint64_t)i->size_bytes : 0,
-				                                        .in_registry = i && in_registry(i, ref),
-				                                        .fetching = fetching,
-				                                        .error = xstrdup(error) };
+			*LIST_ADD(&all.images) =
+				(struct wire_holding){ .image = xstrdup(ref),
+				                       .id = xstrdup(i ? i->id : NULL),
+				                       .bytes = i ? (uint64_t)i->size_bytes : 0,
+				                       .nameless = nameless,
+				                       .in_registry = i && !nameless && in_registry(i, ref),
+				                       .fetching = fetching,
+				                       .error = xstrdup(error) };
 	}
 	sch_encode(&wire_holdings_schema, &all, out);
 	sch_clear(&wire_holdings_schema, &all);
+}
+
+void holdings_add(struct meshd *m, const struct str_list *orders)
+{
+	for (size_t k = 0; k < orders->n; k++) {
+		const char *id = strchr(orders->v[k], ' ');
+		CLEAN_FREE char *ref = xstrndup(orders->v[k], strcspn(orders->v[k], " "));
+		images_fetch_spare(agent_images(m->agent), ref, id ? id + 1 : NULL);
+	}
 }

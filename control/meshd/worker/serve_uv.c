@@ -102,10 +102,9 @@ static void serve_holdings(struct served *d, const struct str_list *images)
 	served_end(d, 0, NULL);
 }
 
-static void serve_spare(struct served *d, const struct str_list *images)
+static void serve_spare(struct served *d, const struct str_list *orders)
 {
-	for (size_t i = 0; i < images->n; i++)
-		images_fetch_spare(agent_images(d->m->agent), images->v[i]);
+	holdings_add(d->m, orders);
 	served_end(d, 0, NULL);
 }
 
