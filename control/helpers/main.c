@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The static binary mesh-shim is six programs, chosen by argv[0]. mesh-registry is a binary of its own. */
+/* The static binary mesh-shim is seven programs, chosen by argv[0]. mesh-registry is a binary of its own. */
 #include <string.h>
 
 #include "control/helpers/files/files.h"
@@ -8,6 +8,7 @@
 #include "control/helpers/proxy/proxy.h"
 #include "control/helpers/shim/shim.h"
 #include "control/helpers/socket/keep.h"
+#include "control/helpers/volume/program.h"
 #include "dataplane/state/proxy_fds.h"
 
 int main(int argc, char **argv)
@@ -20,6 +21,8 @@ int main(int argc, char **argv)
 		return files_main(argc, argv);
 	if (!strcmp(base, "mesh-layer"))
 		return layer_main(argc, argv);
+	if (!strcmp(base, VOLUME_PROGRAM))
+		return volume_main(argc, argv);
 	if (argc == 2 && !strcmp(base, "mesh-socket"))
 		return keep_main(argv[1]);
 	if (argc == 2 && !strcmp(base, PROXY_PROGRAM))

@@ -32,6 +32,8 @@ static struct {
 static struct {
 	int fd, lock; /* lock: 0: the file does not grow */
 	int64_t left; /* -1: to the end of the file */
+	char head[COMPRESSION_HEAD];
+	size_t head_at, head_len; /* the part of head that was read from a pipe, and is not taken yet */
 	enum compression compression;
 	pid_t tool;
 	pthread_t reads, hashes;
@@ -122,6 +124,12 @@ static ssize_t take(void *to, size_t n)
 		n = (size_t)from.left;
 	if (!n)
 		return 0;
+	if (from.head_at < from.head_len) {
+		n = n < from.head_len - from.head_at ? n : from.head_len - from.head_at;
+		memcpy(to, from.head + from.head_at, n);
+		from.head_at += n;
+		return (ssize_t)n;
+	}
 	do
 		got = read(from.fd, to, n);
 	while ((got < 0 && errno == EINTR) || (!got && may_grow()));
@@ -310,6 +318,7 @@ static int run_tool(const char *name, char *why)
 	close(raw[1]);
 	close(plain[1]);
 	from.fd = plain[0];
+	from.head_len = 0;
 	from.left = -1;
 	if (filler > 0 && from.tool > 0)
 		return 0;
@@ -317,17 +326,31 @@ static int run_tool(const char *name, char *why)
 	return errno ? errno : EIO;
 }
 
+/* 0 or an errno. */
+static int read_head(int fd, int64_t offset)
+{
+	ssize_t n;
+	if (offset < 0) {
+		while (from.head_len < sizeof(from.head) &&
+		       (n = read(fd, from.head + from.head_len, sizeof(from.head) - from.head_len))) {
+			if (n < 0)
+				return errno;
+			from.head_len += (size_t)n;
+		}
+		return 0;
+	}
+	do
+		n = pread(fd, from.head, sizeof(from.head), offset);
+	while (n >= 0 && n < (ssize_t)sizeof(from.head) && may_grow());
+	return n < 0 || lseek(fd, offset, SEEK_SET) < 0 ? errno : 0;
+}
+
 int feed_start(int fd, int64_t offset, int64_t size, char why[FEED_WHY])
 {
-	char head[COMPRESSION_HEAD] = "";
-	ssize_t n;
-	do
-		n = pread(fd, head, sizeof(head), offset);
-	while (n >= 0 && n < (ssize_t)sizeof(head) && may_grow());
-	int rc = n < 0 || lseek(fd, offset, SEEK_SET) < 0 ? errno : 0;
+	int rc = read_head(fd, offset);
 	from.fd = fd;
 	from.left = size;
-	from.compression = compression_of(head);
+	from.compression = compression_of(from.head);
 	if (!rc && (from.compression == COMPRESSION_XZ || from.compression == COMPRESSION_BZIP2))
 		rc = run_tool(from.compression == COMPRESSION_XZ ? "xz" : "bzip2", why);
 	sha256_init(&from.sha);

@@ -21,7 +21,7 @@
  */
 void feed_grows(const char *lock);
 /*
- * Starts to read size bytes of fd at offset; size -1: to the end of the file. gzip and zstd are decompressed in this
+ * Starts to read size bytes of fd at offset; size -1: to the end of the file; offset -1: fd is a pipe. gzip and zstd are decompressed in this
  * process, xz and bzip2 by the programs of these names. Call it before chroot, which would hide those programs. 0, or an
  * errno with why.
  */

@@ -153,7 +153,9 @@ static int archive(char **argv)
 
 static void member(const char *name, int64_t size)
 {
-	static struct tar_entry e = { .type = '0', .mode = 0644 };
+	static struct tar_entry e; /* with an initializer it would take room in the program's file */
+	e.type = '0';
+	e.mode = 0644;
 	snprintf(e.name, sizeof(e.name), "%s", name);
 	e.size = size;
 	tar_put(&e);

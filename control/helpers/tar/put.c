@@ -234,9 +234,10 @@ static int dress(const struct put_rules *r, const struct tar_entry *e, const cha
 		return fail(why, path);
 	if (e->type != '2' && chmod(path, e->mode))
 		return fail(why, path);
-	if (e->caps_len && setxattr(path, "security.capability", e->caps, e->caps_len, 0))
-		return fail(why, path);
-	if (set_xattrs(r, e, path))
+	if (r->xattrs)
+		r->xattrs(e, path);
+	else if ((e->caps_len && setxattr(path, "security.capability", e->caps, e->caps_len, 0)) ||
+	         set_xattrs(r, e, path))
 		return fail(why, path);
 	if (e->type == '5')
 		note_dir(path, mtime);
@@ -286,7 +287,8 @@ static int put_one(struct put_rules *r, const struct tar_entry *e, char *why)
 	if (e->type < '0' || e->type > '6')
 		return refuse(why, EINVAL, e->name, "is of a kind that is not supported");
 	if (!*path)
-		return r->layer ? dress(r, e, ".", why) : 0; /* the entry is the working directory */
+		return r->layer || (r->xattrs && e->type == '5') ? dress(r, e, ".", why)
+		                                                 : 0; /* the entry is the working directory */
 	int rc = make_parents(r, path, why);
 	char *base = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
 	if (!rc && r->layer && !strncmp(base, ".wh.", 4))

@@ -18,8 +18,12 @@ struct put_rules {
 	/* Called for each extent of a file, before the file's data is unpacked; may be NULL. */
 	void (*stored)(const char *path, int64_t offset, int64_t size);
 	void (*whole)(const char *path, int64_t size); /* called when a file without holes is complete; may be NULL */
-	bool twice;                                    /* out: an entry replaced a file */
-	int64_t bytes;                                 /* out: size of all files, without their holes */
+	/*
+	 * Sets the extended attributes of each entry in place of put_archive; may be NULL. With it, the entry "." counts.
+	 */
+	void (*xattrs)(const struct tar_entry *e, const char *path);
+	bool twice;    /* out: an entry replaced a file */
+	int64_t bytes; /* out: size of all files, without their holes */
 };
 
 /* 0 or an errno with why. */

@@ -68,18 +68,18 @@ static void put_header(struct header *h)
 }
 
 static struct {
-	char buf[4 * PATH_MAX];
+	char buf[TAR_PAX_MAX];
 	size_t len;
 } pax;
 
 /* "LEN KEY=VALUE\n", where LEN counts itself. */
-static void pax_add(const char *key, const void *value, size_t n)
+void tar_record(const char *key, const void *value, size_t n)
 {
 	size_t body = strlen(key) + n + 3, len = body + 1;
 	for (size_t digits = 1, ten = 10; len >= ten; ten *= 10)
 		len = body + ++digits;
 	if (pax.len + len > sizeof(pax.buf) - 1)
-		return; /* names, links and numbers always fit */
+		_exit(1); /* no reader would take the entry */
 	int head = snprintf(pax.buf + pax.len, sizeof(pax.buf) - pax.len, "%zu %s=", len, key);
 	memcpy(pax.buf + pax.len + head, value, n);
 	pax.len += len;
@@ -89,7 +89,7 @@ static void pax_add(const char *key, const void *value, size_t n)
 static void pax_number(const char *key, int64_t v)
 {
 	char text[24];
-	pax_add(key, text, (size_t)snprintf(text, sizeof(text), "%lld", (long long)v));
+	tar_record(key, text, (size_t)snprintf(text, sizeof(text), "%lld", (long long)v));
 }
 
 static void pax_text(char *to, size_t n, const char *key, const char *value)
@@ -97,29 +97,89 @@ static void pax_text(char *to, size_t n, const char *key, const char *value)
 	size_t len = strlen(value);
 	memcpy(to, value, len < n ? len : n);
 	if (len > n)
-		pax_add(key, value, len);
+		tar_record(key, value, len);
+}
+
+static void pax_mtime(const struct tar_entry *e)
+{
+	char text[40];
+	bool negative = e->mtime < 0;
+	int n = snprintf(text, sizeof(text), "%s%lld.%09u", negative ? "-" : "",
+	                 (long long)(negative ? -(e->mtime + 1) : e->mtime),
+	                 negative ? 1000000000 - e->mtime_nsec : e->mtime_nsec);
+	tar_record("mtime", text, (size_t)n);
+}
+
+/* A key ends at "=", so GNU tar writes that as %3D, and "%" as %25. */
+static void pax_xattrs(const struct tar_entry *e)
+{
+	for (size_t at = 0; at < e->xattrs_len;) {
+		char key[16 + 3 * XATTR_NAME_MAX] = "SCHILY.xattr.", *to = key + strlen(key);
+		uint32_t n;
+		for (; e->xattrs[at]; at++)
+			to += sprintf(to, strchr("=%", e->xattrs[at]) ? "%%%02X" : "%c", e->xattrs[at]);
+		memcpy(&n, e->xattrs + at + 1, sizeof(n));
+		at += 1 + sizeof(n);
+		tar_record(key, e->xattrs + at, n);
+		at += n;
+	}
+}
+
+/* The data of a sparse file begins with its map. Returns the map's size in whole blocks, and writes it if write. */
+static int64_t sparse_map(const struct tar_entry *e, bool write)
+{
+	char line[48];
+	int64_t size = 0;
+	for (size_t i = 0; i <= e->extents_len; i++) {
+		const struct tar_extent *x = i ? &e->extents[i - 1] : NULL;
+		int n = x ? sprintf(line, "%lld\n%lld\n", (long long)x->offset, (long long)x->size)
+		          : sprintf(line, "%zu\n", e->extents_len);
+		if (write)
+			tar_data(line, (size_t)n);
+		size += n;
+	}
+	if (write)
+		tar_pad(size);
+	return (size + BLOCK - 1) / BLOCK * BLOCK;
+}
+
+/* A program that does not know the format unpacks map and data under a name that nobody takes for the file. */
+static void pax_sparse(struct header *h, const struct tar_entry *e)
+{
+	const char *slash = strrchr(e->name, '/');
+	snprintf(h->name, sizeof(h->name), "GNUSparseFile.0/%s", slash ? slash + 1 : e->name);
+	pax_number("GNU.sparse.major", 1);
+	pax_number("GNU.sparse.minor", 0);
+	tar_record("GNU.sparse.name", e->name, strlen(e->name));
+	pax_number("GNU.sparse.realsize", e->size);
 }
 
 void tar_put(const struct tar_entry *e)
 {
 	struct header h = { .type = e->type }, x = { .name = "PaxHeaders/x", .type = 'x' };
-	bool data = e->type == '0';
-	pax.len = 0;
-	pax_text(h.name, sizeof(h.name), "path", e->name);
+	int64_t size = e->type != '0' ? 0 : e->sparse ? sparse_map(e, false) + e->stored : e->size;
+	if (e->sparse)
+		pax_sparse(&h, e);
+	else
+		pax_text(h.name, sizeof(h.name), "path", e->name);
 	pax_text(h.link, sizeof(h.link), "linkpath", e->link);
 	(void)put_octal(h.mode, sizeof(h.mode), e->mode & 07777);
 	if (!put_octal(h.uid, sizeof(h.uid), e->uid))
 		pax_number("uid", e->uid);
 	if (!put_octal(h.gid, sizeof(h.gid), e->gid))
 		pax_number("gid", e->gid);
-	if (!put_octal(h.size, sizeof(h.size), data ? (uint64_t)e->size : 0))
-		pax_number("size", e->size);
-	if (!put_octal(h.mtime, sizeof(h.mtime), (uint64_t)e->mtime))
+	if (!put_octal(h.size, sizeof(h.size), (uint64_t)size))
+		pax_number("size", size);
+	bool fits = put_octal(h.mtime, sizeof(h.mtime), (uint64_t)e->mtime);
+	if (e->mtime_nsec)
+		pax_mtime(e);
+	else if (!fits)
 		pax_number("mtime", e->mtime);
 	(void)put_octal(h.major, sizeof(h.major), e->major);
 	(void)put_octal(h.minor, sizeof(h.minor), e->minor);
 	if (e->caps_len)
-		pax_add("SCHILY.xattr.security.capability", e->caps, e->caps_len);
+		tar_record("SCHILY.xattr.security.capability", e->caps, e->caps_len);
+	pax_xattrs(e);
 	if (pax.len) {
 		(void)put_octal(x.mode, sizeof(x.mode), 0644);
 		(void)put_octal(x.uid, sizeof(x.uid), 0);
@@ -130,5 +190,8 @@ void tar_put(const struct tar_entry *e)
 		tar_data(pax.buf, pax.len);
 		tar_pad((int64_t)pax.len);
 	}
+	pax.len = 0;
 	put_header(&h);
+	if (e->sparse)
+		(void)sparse_map(e, true);
 }

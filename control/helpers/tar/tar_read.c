@@ -27,6 +27,7 @@ static struct {
 	int64_t left, pad; /* of the entry's data */
 	tar_source_fn source;
 	tar_frame_fn frame;
+	bool ended;
 } in = { .source = from_stdin };
 
 void tar_from(tar_source_fn source, tar_frame_fn frame)
@@ -79,6 +80,11 @@ void tar_drain(void)
 {
 	while (more())
 		(void)tar_take(NULL, in.len);
+}
+
+bool tar_ended(void)
+{
+	return in.ended;
 }
 
 void tar_skip(void)
@@ -232,6 +238,10 @@ static bool pax_record(struct tar_entry *e, const char *key, const char *value, 
 		return set_name(extra.name, value, n);
 	if (!strncmp(key, sparse, sizeof(sparse) - 1))
 		return sparse_record(key + sizeof(sparse) - 1, value, n);
+	if (!strcmp(key, "SCHILY.acl.access"))
+		e->acl[0] = value;
+	if (!strcmp(key, "SCHILY.acl.default"))
+		e->acl[1] = value;
 	if (!strcmp(key, "path"))
 		return set_name(e->name, value, n);
 	if (!strcmp(key, "linkpath"))
@@ -373,6 +383,7 @@ static bool is_zeros(const struct header *h)
 static int read_end(char *why)
 {
 	struct header h;
+	in.ended = true;
 	return tar_take(&h, BLOCK) && !is_zeros(&h) ? refuse(why, "the archive goes on after a block of zeros") : 0;
 }
 
