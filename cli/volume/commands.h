@@ -6,3 +6,4 @@
 
 extern const struct command sub_volume_ls;
 extern const struct command sub_volume_forget, sub_volume_use;
+extern const struct command sub_volume_backup, sub_volume_restore;

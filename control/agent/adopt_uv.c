@@ -14,6 +14,7 @@
 #include "control/agent/standalone/restart_uv.h"
 #include "control/agent/task/actions.h"
 #include "control/agent/task/assign.h"
+#include "control/agent/task/pause.h"
 #include "control/agent/task/supervise.h"
 #include "control/agent/task/table.h"
 
@@ -45,7 +46,7 @@ static void adopt(struct atask *t)
 {
 	atask_configure(t);
 	t->adopted = true;
-	t->paused = cgroup_frozen(&t->a->cg, t->cg);
+	atask_adopt_pause(t);
 	if (t->rec.task.status.state > MD_TASK_RUNNING) {
 		t->sm.phase = TK_END;
 		t->sm.state = t->rec.task.status.state;

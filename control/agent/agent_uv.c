@@ -8,6 +8,7 @@
 #include "control/agent/adopt.h"
 #include "control/agent/apparmor.h"
 #include "control/agent/containers.h"
+#include "control/agent/copy/copy_int.h"
 #include "control/agent/core/task_dir.h"
 #include "control/agent/core/work.h"
 #include "control/agent/standalone/connect.h"
@@ -129,6 +130,7 @@ int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent
 	if (access(a->shim, X_OK))
 		log_error("the task shim is missing: tasks will fail path=%s", a->shim);
 	volumes_recover(a->volumes_dir);
+	copies_open(a);
 	volumes_keep_open(a);
 	again_open(a);
 	agent_adopt(a);
@@ -147,6 +149,7 @@ void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 	a->close_arg = arg;
 	a->pending++; /* until every handle is being closed */
 	agent_adopt_stop(a);
+	copies_close(a);
 	images_cancel(a->images);
 	again_close(a);
 	while (a->execs.len)

@@ -43,6 +43,8 @@ static const struct route routes[] = {
 	{ "POST", "/_mesh/swarm/restore", api_mesh_restore, R_BODY },
 
 	{ "POST", "/_mesh/images/load", api_mesh_image_load, 0 },
+	{ "GET", "/_mesh/volumes/{}/backup", api_volume_backup, R_FRESH },
+	{ "PUT", "/_mesh/volumes/{}/restore", api_volume_restore, R_FRESH | R_BODY },
 	{ "POST", "/_mesh/images/prune", api_mesh_image_prune, R_MANAGER },
 
 	{ "GET", "/_mesh/bans", api_mesh_ban_list, R_MANAGER | R_READ_ONLY },

@@ -371,6 +371,16 @@ void holdings_tell(struct meshd *m, const struct str_list *images, struct buf *o
 	(void)m, (void)images, (void)out;
 }
 
+void share_moves(struct share *s, const struct wire_moves *orders)
+{
+	(void)s, (void)orders;
+}
+
+void agent_volumes_keep(struct agent *a, const struct str_list *kept, const struct str_list *old)
+{
+	(void)a, (void)kept, (void)old;
+}
+
 void share_describe(const struct share *s, const char *image, struct wire_has *out)
 {
 	(void)s, (void)image, (void)out;

@@ -38,6 +38,8 @@ extern const struct schema task_rec_schema;
 struct atask;
 struct health;
 struct lease;
+struct volume_hold;
+struct volume_job;
 struct volume_mount;
 
 struct waiter {
@@ -77,6 +79,8 @@ struct agent {
 	struct VEC(struct agent_log *) logs;
 	struct VEC(struct agent_exec *) execs;
 	struct VEC(struct agent_attach *) attaches;
+	struct VEC(struct volume_hold *) volume_holds;
+	struct VEC(struct volume_job *) volume_jobs;
 	struct VEC(struct volume_mount *) mounts;  /* in progress */
 	struct str_list kept_volumes, old_volumes; /* agent_volumes_keep */
 	struct { /* the last removed containers, for clients that ask for their exit code afterwards */
@@ -116,6 +120,7 @@ struct atask {
 	int stop_signal;   /* for the next stop; 0: that of the spec or image */
 	bool drop_volumes; /* delete its anonymous volumes with it */
 	bool paused;
+	unsigned frozen; /* by this many backups; clients do not see it as paused */
 	struct agent_probes probes;
 	bool learn_seccomp; /* keep the seccomp filter that the runtime compiles for caps */
 	uint64_t caps;

@@ -239,15 +239,20 @@ int cgroup_lift(const struct cgroup_host *h, const char *cg, bool cpu, bool pids
 	return rc || !pids || !h->pids ? rc : lift(path, "max");
 }
 
+const char *cgroup_thaw_path(const struct cgroup_host *h, const char *cg, char *out, size_t n)
+{
+	if (h->unified[0])
+		snprintf(out, n, "%s%s/cgroup.freeze", h->unified, cg);
+	else
+		snprintf(out, n, TOP "/freezer%s/freezer.state", cg);
+	return h->unified[0] ? "0" : "THAWED";
+}
+
 int cgroup_freeze(const struct cgroup_host *h, const char *cg, bool on, int timeout_ms)
 {
 	char path[512];
-	const char *text = h->unified[0] ? on ? "1" : "0" : on ? "FROZEN" : "THAWED";
-	if (h->unified[0])
-		snprintf(path, sizeof(path), "%s%s/cgroup.freeze", h->unified, cg);
-	else
-		snprintf(path, sizeof(path), TOP "/freezer%s/freezer.state", cg);
-	int rc = write_text(path, text);
+	const char *thaw = cgroup_thaw_path(h, cg, path, sizeof(path));
+	int rc = write_text(path, !on ? thaw : h->unified[0] ? "1" : "FROZEN");
 	if (rc)
 		return rc;
 	for (int64_t until = clock_mono_ns() + timeout_ms * NS_PER_MS; timeout_ms && cgroup_frozen(h, cg) != on;) {

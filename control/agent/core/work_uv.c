@@ -18,6 +18,8 @@ void agent_free(struct agent *a)
 	vec_fini(&a->logs);
 	vec_fini(&a->execs);
 	vec_fini(&a->attaches);
+	vec_fini(&a->volume_holds);
+	vec_fini(&a->volume_jobs);
 	strs_clear(&a->kept_volumes);
 	strs_clear(&a->old_volumes);
 	free(a->state_dir);

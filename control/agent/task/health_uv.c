@@ -20,7 +20,7 @@ struct health {
 	int64_t began_turns; /* when it began, by turns_now() */
 	struct agent_exec *exec;
 	uv_timer_t timer; /* the next probe, or the timeout of this one */
-	bool stopping, closed, timed_out;
+	bool stopping, closed, timed_out, was_frozen;
 	int code;        /* exit code of the last probe */
 	char last[4096]; /* the beginning of its output */
 	size_t last_len;
@@ -140,6 +140,9 @@ static void on_timeout(uv_timer_t *timer)
 	struct health *h = timer->data;
 	/* If meshd itself was paused, the probe may have succeeded meanwhile: turns_now() does not count that time. */
 	int64_t left = h->timeout - (turns_now() - h->began_turns);
+	if (h->t->frozen || h->was_frozen) /* a backup has frozen the probe too, and it gets its time again */
+		left = h->timeout;
+	h->was_frozen = h->t->frozen;
 	if (left > 10 * NS_PER_MS) {
 		uv_timer_start(timer, on_timeout, (uint64_t)(left / NS_PER_MS), 0);
 		return;
@@ -155,7 +158,7 @@ static void on_next(uv_timer_t *timer)
 	struct health *h = timer->data;
 	struct mesh_err err = { 0 };
 	struct agent_exec_spec spec = { .cmd = h->argv };
-	if (h->t->paused) { /* a paused container cannot answer */
+	if (h->t->paused || h->t->frozen) { /* a paused container cannot answer */
 		schedule(h);
 		return;
 	}

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/task/pause.h"
 
+#include <errno.h>
 #include <stdio.h>
 
+#include "base/log.h"
 #include "control/agent/core/record.h"
 #include "control/agent/core/work.h"
 #include "control/agent/task/events.h"
@@ -74,9 +76,46 @@ void agent_pause_container(struct agent *a, const char *id, bool on, agent_done_
 
 void atask_thaw(struct atask *t)
 {
-	if (t->paused && !cgroup_freeze(&t->a->cg, t->cg, false, 0))
+	if ((t->paused || t->frozen) && !cgroup_freeze(&t->a->cg, t->cg, false, 0) && t->paused)
 		agent_emit(t, "unpause", NULL, NULL);
 	t->paused = false;
+}
+
+/* ---- frozen for a backup: a file in the task's directory tells the next daemon ---------------- */
+
+static char *mark_of(const struct atask *t)
+{
+	return xasprintf("%s/frozen", t->dir);
+}
+
+void atask_freeze_begin(struct atask *t)
+{
+	CLEAN_FREE char *mark = mark_of(t);
+	if (!t->frozen++ && fs_write(mark, "", 0, 0600, FS_CACHED, NULL))
+		log_debug("a frozen task has no mark task=%s", t->rec.task.meta.id);
+}
+
+void atask_freeze_end(struct atask *t)
+{
+	CLEAN_FREE char *mark = mark_of(t);
+	if (!t->frozen || --t->frozen)
+		return;
+	int rc = t->paused ? 0 : cgroup_freeze(&t->a->cg, t->cg, false, 0);
+	if (rc && tk_running(&t->sm) && rc != -ENOENT)
+		log_error("a task stays frozen task=%s reason=\"%s\"", t->rec.task.meta.id, mesh_code_text(rc));
+	else
+		(void)unlink(mark); /* it may not have been written */
+}
+
+void atask_adopt_pause(struct atask *t)
+{
+	CLEAN_FREE char *mark = mark_of(t);
+	if (access(mark, F_OK)) {
+		t->paused = cgroup_frozen(&t->a->cg, t->cg);
+		return;
+	}
+	t->frozen = 1;
+	atask_freeze_end(t);
 }
 
 /* ---- update ----------------------------------------------------------------------------------- */

@@ -8,6 +8,8 @@ void shim_spawn(struct atask *t);           /* or queues t: AGENT_CREATES_MAX at
 void shim_connect(struct atask *t, int fd); /* takes fd */
 void shim_order(struct atask *t, const char *fmt, ...) MESH_PRINTF(2, 3);
 void shim_kill(struct atask *t);
+/* Starts the queued tasks that may start now. */
+void shim_spawn_waiting(struct agent *a);
 /*
  * The shim has ended: takes the exit code from TASK/exit. Without that file the shim was killed; cleans up its
  * container.

@@ -26,6 +26,7 @@
 #include "control/agent/task/pause.h"
 #include "control/agent/task/prepare.h"
 #include "control/agent/task/table.h"
+#include "control/agent/volume/holds.h"
 #include "control/helpers/shim/shim.h"
 #include "control/model/pod.h"
 #include "dataplane/dp.h"
@@ -432,7 +433,8 @@ static bool may_spawn(const struct atask *t)
 {
 	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
 	const struct atask *old = at && at->previous ? map_get(&t->a->tasks, at->previous) : NULL;
-	return t->a->creating < AGENT_CREATES_MAX && (!old || !old->sock_on) && !pod_in_making(t);
+	return t->a->creating < AGENT_CREATES_MAX && (!old || !old->sock_on) && !pod_in_making(t) &&
+	       !volumes_hold_start(t);
 }
 
 static void next_spawn(struct agent *a)
@@ -448,6 +450,11 @@ static void next_spawn(struct agent *a)
 		spawn_now(t);
 		i = 0; /* spawn_now may have changed the queue */
 	}
+}
+
+void shim_spawn_waiting(struct agent *a)
+{
+	next_spawn(a);
 }
 
 void shim_spawn(struct atask *t)

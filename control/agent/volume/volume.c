@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "control/agent/core/work.h"
+#include "control/agent/volume/holds.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
 
@@ -51,7 +52,7 @@ static const struct atask *holder_of(struct agent *a, const char *name)
 
 bool agent_volume_in_use(struct agent *a, const char *name)
 {
-	return strs_has(&a->kept_volumes, name) || holder_of(a, name);
+	return volume_held(a, name) || strs_has(&a->kept_volumes, name) || holder_of(a, name);
 }
 
 /* ---- Engine API ------------------------------------------------------------------------------- */
@@ -215,6 +216,8 @@ int agent_volume_remove(struct agent *a, const char *name, bool force, struct me
 	if (t)
 		rc = mesh_fail(err, MESH_E_CONFLICT, "remove %s: volume is in use - [%s]", name,
 		               t->rec.container_id ? t->rec.container_id : t->rec.task.meta.id);
+	if (!rc && volume_held(a, name))
+		rc = mesh_fail(err, MESH_E_CONFLICT, "remove %s: volume %s", name, volume_held(a, name));
 	if (!rc)
 		rc = volume_unmount(v.mountpoint, err);
 	if (!rc)

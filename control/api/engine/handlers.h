@@ -24,6 +24,8 @@ void execs_elsewhere(struct execs *all, const char *id, const char *node);
 
 /* ---- forward.c: containers of other nodes, on a manager ---- */
 
+api_handler api_volume_backup, api_volume_restore; /* under /_mesh/ */
+
 /* Sends r to the API of another node, under path (not escaped), and answers with the reply. */
 void forward_to(struct req *r, const char *node, const char *path);
 /* If r's first argument names a container of another node, that node answers. False: it does not. */

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "control/meshd/node/meshd.h"
+#include "control/model/move.h"
 #include "dataplane/dp.h"
 
 /* What a session tells the daemon when a manager welcomes it, in this order. */
@@ -24,6 +25,8 @@ void session_probed(struct session *s, const char *node, enum dp_answer is);
 /* Sends the node's description if it changed. */
 void session_describe(struct session *s);
 bool session_welcomed(const struct session *s);
+/* Reports on a pass of a move, if this session's leader has sent orders. */
+void session_moved(struct session *s, const struct wire_moved *r);
 /* Has the manager been heard within the last two heartbeats? */
 bool session_alive(const struct session *s);
 /* host:port of the manager it is connected to or tries. */

@@ -62,6 +62,7 @@ struct session {
 	struct VEC(struct pending_find) finds; /* the same for images on other nodes */
 	bool may_find;                         /* the manager answers WIRE_FIND */
 	bool wants_loads;                      /* the manager wants WIRE_LOAD */
+	bool has_orders;                       /* the manager has sent WIRE_MOVES */
 	struct md_node_description *described;
 	struct discovery discovery;
 	bool discovers; /* closing: until discovery is closed */
@@ -357,6 +358,21 @@ bool session_find(struct session *s, const char *image, session_found found, voi
 	return true;
 }
 
+/* ---- moves of volumes ---- */
+
+static void on_moves(struct session *s, const struct wire_moves *m)
+{
+	s->has_orders = true;
+	agent_volumes_keep(s->m->agent, &m->kept, &m->old);
+	share_moves(s->m->share, m);
+}
+
+void session_moved(struct session *s, const struct wire_moved *r)
+{
+	if (s->has_orders)
+		send_message(s, WIRE_MOVED, &wire_moved_schema, r);
+}
+
 static int on_message(struct session *s, const uint8_t *p, size_t n)
 {
 	union {
@@ -364,13 +380,15 @@ static int on_message(struct session *s, const uint8_t *p, size_t n)
 		struct wire_assign assign;
 		struct wire_ran ran;
 		struct wire_found found;
+		struct wire_moves moves;
 	} msg = { 0 };
 	s->heard = uv_now(s->m->loop);
 	s->unanswered = 0;
 	if (n && p[0] == WIRE_HEARTBEAT)
 		return 0;
 	bool first = n && (p[0] == WIRE_WELCOME || p[0] == WIRE_ELSEWHERE);
-	if (!first && (!n || (p[0] != WIRE_ASSIGN && p[0] != WIRE_RAN && p[0] != WIRE_FOUND) || !s->welcomed))
+	if (!first && (!n || (p[0] != WIRE_ASSIGN && p[0] != WIRE_RAN && p[0] != WIRE_FOUND && p[0] != WIRE_MOVES) ||
+	               !s->welcomed))
 		return MESH_E_PROTOCOL;
 	const struct schema *schema = wire_schema(p[0]);
 	int rc = sch_decode(schema, &msg, p + 1, n - 1);
@@ -383,6 +401,8 @@ static int on_message(struct session *s, const uint8_t *p, size_t n)
 		on_ran(s, &msg.ran);
 	else if (!rc && p[0] == WIRE_FOUND)
 		on_found(s, &msg.found);
+	else if (!rc && p[0] == WIRE_MOVES)
+		on_moves(s, &msg.moves);
 	else if (!rc)
 		rc = on_assign(s, &msg.assign);
 	sch_clear(schema, &msg);
@@ -495,6 +515,7 @@ static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err 
 	uv_timer_stop(&s->beat);
 	sch_clear(&wire_assign_schema, &s->pending);
 	s->may_find = false;
+	s->has_orders = false;
 	fail_runs(s);
 	fail_finds(s);
 	if (s->closing) {

@@ -6,7 +6,8 @@
  *   asker -> holder   NET_CALL "image", with the image and the layers that the asker has
  *   holder -> asker   NET_DATA: the archive, in stream PACKED compressed if the asker allows that; NET_END
  *
- * At the same port, nodes that have lost the managers ask who they are (discover.h).
+ * At the same port, nodes that have lost the managers ask who they are (discover.h), and volumes move
+ * (transfer/transfer.h).
  *
  * The archive of an image is the same on all nodes. So after a broken connection any of them can send the rest:
  *
@@ -25,6 +26,7 @@
 #include "control/image/packed.h"
 #include "control/meshd/manager/finds.h"
 #include "control/meshd/stream/mux.h"
+#include "control/meshd/transfer/transfer.h"
 #include "control/meshd/worker/discover.h"
 #include "control/meshd/worker/session.h"
 #include "control/meshd/worker/share.h"
@@ -44,6 +46,7 @@ struct serving {
 	struct share *s;
 	struct net_conn *conn;
 	struct agent_files *files; /* the archive; NULL: none is being sent */
+	struct sender *volume;     /* NULL: none is being sent */
 	bool packed;
 	int64_t skip;    /* bytes that the other has already */
 	struct buf tail; /* the last of them */
@@ -71,6 +74,7 @@ struct share {
 	struct map nodes; /* node id -> struct place */
 	struct VEC(struct serving *) serving;
 	struct VEC(struct fetch *) fetches;
+	struct transfers *transfers;
 	int refused;            /* why the listener could not be opened, or 0 */
 	bool stopping, closing; /* closing: the listener */
 	void (*stopped)(void *arg);
@@ -79,7 +83,7 @@ struct share {
 
 static void maybe_stopped(struct share *s)
 {
-	if (!s->stopping || s->closing || s->serving.len || s->fetches.len)
+	if (!s->stopping || s->closing || s->serving.len || s->fetches.len || transfers_busy(s->transfers))
 		return;
 	s->stopping = false;
 	void (*cb)(void *) = TAKE(s->stopped);
@@ -228,6 +232,10 @@ static void on_serving_frame(void *arg, struct net_conn *c, uint16_t type, uint3
 	struct wire_call call = { 0 };
 	struct mesh_err err = { 0 };
 	(void)stream;
+	if (v->volume) {
+		sender_frame(v->volume, type, p, n);
+		return;
+	}
 	int rc = type == NET_CALL && !v->files ? sch_decode(&wire_call_schema, &call, p, n) : MESH_E_PROTOCOL;
 	if (!rc && streq(call.what, DISCOVER_MANAGERS)) {
 		discover_called(v->s->m, net_peer_of(c), &call.args);
@@ -235,11 +243,16 @@ static void on_serving_frame(void *arg, struct net_conn *c, uint16_t type, uint3
 		sch_clear(&wire_call_schema, &call);
 		return;
 	}
+	if (!rc && streq(call.what, TRANSFER_CALL)) {
+		v->volume = sender_open(v->s->transfers, c, &call);
+		sch_clear(&wire_call_schema, &call);
+		return;
+	}
 	bool rest = !rc && streq(call.what, "rest") && call.since > 0;
 	if (!rc && ((!rest && !streq(call.what, "image")) || call.args.n < 1u + rest))
 		rc = MESH_E_PROTOCOL;
 	if (rc) {
-		(void)mesh_fail(&err, rc, "only images are given to other nodes");
+		(void)mesh_fail(&err, rc, "only images and volumes are given to other nodes");
 		net_close(c, &err);
 	} else if ((rc = serve_image(v, &call, &err))) {
 		serving_end(v, rc, &err);
@@ -263,6 +276,8 @@ static void on_serving_closed(void *arg, struct net_conn *c, const struct mesh_e
 	(void)err;
 	if (v->files)
 		agent_files_close(v->files);
+	if (v->volume)
+		sender_close(v->volume);
 	for (size_t i = 0; i < s->serving.len; i++)
 		if (s->serving.data[i] == v) {
 			vec_remove(&s->serving, i);
@@ -596,12 +611,50 @@ static void start_fetch(void *arg, struct images_fetch *f)
 	uv_timer_start(&x->timer, on_timer, 0, 0);
 }
 
+/* ---- volumes ---- */
+
+static int connect_node(void *arg, const char *node, const struct net_conn_ops *ops, void *conn_arg,
+                        struct net_conn **out, struct mesh_err *err)
+{
+	struct share *s = arg;
+	const struct place *p = map_get(&s->nodes, node);
+	if (!p || !p->addr)
+		return mesh_fail(err, MESH_E_NOT_FOUND, "its address is not known");
+	return net_connect(s->m->loop, s->m->identity, p->addr, MESH_NODE_PORT, node, ops, conn_arg, out, err);
+}
+
+static const char *name_node(void *arg, const char *node)
+{
+	const struct place *p = map_get(&((struct share *)arg)->nodes, node);
+	return p && p->hostname ? p->hostname : node;
+}
+
+static void report_move(void *arg, const struct wire_moved *r)
+{
+	struct share *s = arg;
+	if (s->m->session)
+		session_moved(s->m->session, r);
+}
+
+static void on_transfers_idle(void *arg)
+{
+	maybe_stopped(arg);
+}
+
+static const struct transfer_ops transfer_ops = { connect_node, name_node, report_move, on_transfers_idle };
+
+void share_moves(struct share *s, const struct wire_moves *orders)
+{
+	transfers_follow(s->transfers, orders);
+}
+
 /* ---- life ---- */
 
 struct share *share_new(struct meshd *m)
 {
 	struct share *s = XNEW(struct share);
 	s->m = m;
+	s->transfers = transfers_new(m, &transfer_ops, s);
 	images_set_source(agent_images(m->agent), start_fetch, s);
 	return s;
 }
@@ -620,6 +673,7 @@ void share_stop(struct share *s, void (*cb)(void *arg), void *arg)
 	s->stopping = true;
 	s->stopped = cb;
 	s->stopped_arg = arg;
+	transfers_stop(s->transfers, !s->m->leaving);
 	s->refused = 0;
 	for (size_t i = 0; i < s->serving.len; i++)
 		if (s->serving.data[i]->conn)
@@ -637,6 +691,7 @@ void share_stop(struct share *s, void (*cb)(void *arg), void *arg)
 
 void share_free(struct share *s)
 {
+	transfers_free(s->transfers);
 	vec_fini(&s->serving);
 	vec_fini(&s->fetches);
 	free(s);

@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The folders in which copies are made, and the step that makes a copy a volume. */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+
+#include "base/log.h"
+#include "control/agent/copy/copy_int.h"
+#include "control/agent/core/work.h"
+#include "control/agent/volume/holds.h"
+#include "control/agent/volume/volume.h"
+#include "control/agent/volume/volume_disk.h"
+#include "control/agent/volume/volume_options.h"
+
+char *staging_make(struct agent *a, const char *prefix, const char *id, struct mesh_err *err)
+{
+	char fresh[20];
+	snprintf(fresh, sizeof(fresh), "%016llx", (unsigned long long)mesh_rng_next(&a->rng));
+	CLEAN_FREE char *path = xasprintf("%s/%s%s", a->volumes_dir, prefix, id ? id : fresh);
+	return fs_make_dirs(path, 0700, err) ? NULL : TAKE(path);
+}
+
+void staging_discard(struct agent *a, const char *path)
+{
+	struct mesh_err err = { 0 };
+	if (!path)
+		return;
+	int rc = volume_hide(a->volumes_dir, strrchr(path, '/') + 1, &err);
+	if (!rc)
+		volumes_sweep_soon(a);
+	else if (rc != -ENOENT)
+		log_warn("an unfinished copy of a volume stays on the disk reason=\"%s\"", err.msg);
+}
+
+void staging_discard_all(struct agent *a, const char *prefix, const struct str_list *keep)
+{
+	DIR *d = opendir(a->volumes_dir);
+	size_t n = strlen(prefix);
+	for (struct dirent *e; d && (e = readdir(d));) {
+		if (strncmp(e->d_name, prefix, n) || (keep && strs_has(keep, e->d_name + n)))
+			continue;
+		CLEAN_FREE char *path = xasprintf("%s/%s", a->volumes_dir, e->d_name);
+		staging_discard(a, path);
+	}
+	if (d)
+		closedir(d);
+}
+
+int staging_may_install(struct agent *a, const char *name, bool replace, struct mesh_err *err)
+{
+	struct agent_volume v;
+	const struct atask *t = volume_mounted_by(a, name);
+	int rc = 0;
+	if (t)
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "volume %s is in use by the running container %s: stop that first", name, t->name);
+	if (volume_read(a->volumes_dir, name, &v))
+		return 0;
+	if (volume_kind_of(&v.options) != VOLUME_PLAIN)
+		rc = mesh_fail(err, MESH_E_CONFLICT,
+		               "volume %s has driver options: its files are in %s, which is not replaced", name,
+		               smap_get(&v.options, "device"));
+	else if (!replace && !volume_empty(v.mountpoint))
+		rc = mesh_fail(err, MESH_E_CONFLICT,
+		               "volume %s has files: --force replaces all of them, or restore under another name",
+		               name);
+	sch_clear(&agent_volume_schema, &v);
+	return rc;
+}
+
+/* ---- installing: the thread pool prepares, the loop renames, and the pool syncs ---- */
+
+struct volume_install {
+	struct agent_work w;
+	char *folder;
+	struct volume_needs volumes;
+	bool replace, cancelled;
+	agent_done_fn cb;
+	void *arg;
+	int rc;
+	struct mesh_err err;
+};
+
+static int sync_dir(const char *path, struct mesh_err *err)
+{
+	CLEAN_CLOSE int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	return fd < 0 || fsync(fd) ? mesh_fail(err, -errno, "cannot write '%s'", path) : 0;
+}
+
+/* Leaves in the copy's folder what a volume has. The pool's links would count as names of the files. */
+static int prepare_one(const char *folder, const struct agent_volume *v, struct mesh_err *err)
+{
+	CLEAN_FREE char *own = xasprintf("%s/%s", folder, v->name);
+	CLEAN_FREE char *pass = xasprintf("%s/" VOLUME_PASS, own);
+	CLEAN_FREE char *pool = xasprintf("%s/" VOLUME_POOL, own);
+	if (unlink(pass) && errno != ENOENT)
+		return mesh_fail(err, -errno, "cannot remove '%s'", pass);
+	fs_remove_tree(pool);
+	if (!access(pool, F_OK))
+		return mesh_fail(err, MESH_E_RUNTIME, "cannot remove '%s'", pool);
+	return chmod(own, 0755) ? mesh_fail(err, -errno, "%s", own) : volume_rewrite(folder, v, err);
+}
+
+static void prepare_run(struct agent_work *w)
+{
+	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
+	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++)
+		in->rc = prepare_one(in->folder, &in->volumes.make.v[i], &in->err);
+}
+
+static int rename_one(struct agent *a, const char *folder, const char *name, struct mesh_err *err)
+{
+	CLEAN_FREE char *from = xasprintf("%s/%s", folder, name);
+	CLEAN_FREE char *to = xasprintf("%s/%s", a->volumes_dir, name);
+	CLEAN_FREE char *data = xasprintf("%s/" VOLUME_TREE, to);
+	if (!rename(from, to))
+		return 0;
+	if ((errno == ENOTEMPTY || errno == EEXIST) && !renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_EXCHANGE))
+		return 0;
+	if (errno != EINVAL)
+		return mesh_fail(err, -errno, "cannot make the volume '%s'", to);
+	if (!volume_empty(data))
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "the node's file system cannot replace volume %s in one step: remove it there first",
+		                 name);
+	int rc = volume_hide(a->volumes_dir, name, err);
+	return !rc && rename(from, to) ? mesh_fail(err, -errno, "cannot make the volume '%s'", to) : rc;
+}
+
+static void sync_run(struct agent_work *w)
+{
+	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
+	in->rc = sync_dir(w->a->volumes_dir, &in->err);
+}
+
+static void install_end(struct agent_work *w)
+{
+	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
+	if (!in->rc) {
+		staging_discard(w->a, in->folder);
+		volumes_made(w->a, &in->volumes);
+	}
+	in->cb(in->arg, in->rc, &in->err);
+	volume_needs_clear(&in->volumes);
+	free(in->folder);
+	free(in);
+}
+
+/* No container starts between the checks and the renames, because both are in one turn of the loop. */
+static void prepare_done(struct agent_work *w)
+{
+	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
+	if (in->cancelled)
+		in->rc = mesh_fail(&in->err, MESH_E_CLOSED, "it was cancelled");
+	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++)
+		in->rc = staging_may_install(w->a, in->volumes.make.v[i].name, in->replace, &in->err);
+	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++)
+		in->rc = rename_one(w->a, in->folder, in->volumes.make.v[i].name, &in->err);
+	if (in->rc) {
+		install_end(w);
+		return;
+	}
+	w->run = sync_run;
+	w->done = install_end;
+	agent_work_start(w->a, w);
+}
+
+struct volume_install *staging_install(struct agent *a, const char *folder, const struct agent_volume *metas, size_t n,
+                                       bool replace, agent_done_fn cb, void *arg)
+{
+	struct volume_install *in = XNEW(struct volume_install);
+	*in = (struct volume_install){ .w = { .run = prepare_run, .done = prepare_done },
+		                       .folder = xstrdup(folder),
+		                       .replace = replace,
+		                       .cb = cb,
+		                       .arg = arg };
+	for (size_t i = 0; i < n; i++)
+		sch_copy(&agent_volume_schema, LIST_ADD(&in->volumes.make), &metas[i]);
+	agent_work_start(a, &in->w);
+	return in;
+}
+
+void volume_install_cancel(struct volume_install *in)
+{
+	in->cancelled = true;
+}
+
+/* ---- the agent's start and end ---- */
+
+void copies_open(struct agent *a)
+{
+	staging_discard_all(a, STAGING_BACKUP, NULL);
+	staging_discard_all(a, STAGING_RESTORE, NULL);
+}
+
+void copies_close(struct agent *a)
+{
+	volume_jobs_kill(a);
+	volume_holds_drop(a, &a->volume_holds);
+}

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/agent/volume/holds.h"
+
+struct volume_hold {
+	const void *owner;
+	const char *why;
+	bool starts;
+	char name[];
+};
+
+void volume_hold(struct agent *a, const void *owner, const char *name, const char *why, bool starts)
+{
+	struct volume_hold *h = xcalloc(1, sizeof(*h) + strlen(name) + 1);
+	*h = (struct volume_hold){ owner, why, starts };
+	strcpy(h->name, name);
+	vec_push(&a->volume_holds, h);
+}
+
+void volume_holds_drop(struct agent *a, const void *owner)
+{
+	for (size_t i = a->volume_holds.len; i-- > 0;) {
+		if (a->volume_holds.data[i]->owner != owner)
+			continue;
+		free(a->volume_holds.data[i]);
+		vec_remove(&a->volume_holds, i);
+	}
+}
+
+const char *volume_held(const struct agent *a, const char *name)
+{
+	for (size_t i = 0; i < a->volume_holds.len; i++)
+		if (streq(a->volume_holds.data[i]->name, name))
+			return a->volume_holds.data[i]->why;
+	return NULL;
+}
+
+bool volumes_hold_start(const struct atask *t)
+{
+	for (size_t i = 0; i < t->a->volume_holds.len; i++)
+		if (t->a->volume_holds.data[i]->starts && strs_has(&t->rec.volumes, t->a->volume_holds.data[i]->name))
+			return true;
+	return false;
+}
+
+const struct atask *volume_mounted_by(struct agent *a, const char *name)
+{
+	MAP_FOREACH(&a->tasks, e) {
+		const struct atask *t = e->value;
+		if (tk_has_shim(&t->sm) && !t->queued && strs_has(&t->rec.volumes, name))
+			return t;
+	}
+	return NULL;
+}
+
+/* A mount whose source has placeholders is not found by name, and counts as written. */
+bool volume_written_by(const struct atask *t, const char *name)
+{
+	const struct md_container_spec *c = t->rec.task.spec.container;
+	size_t has = 0, reads = 0;
+	for (size_t i = 0; i < t->rec.volumes.n; i++)
+		has += streq(t->rec.volumes.v[i], name);
+	for (size_t i = 0; c && i < c->mounts.n; i++)
+		reads += c->mounts.v[i].read_only && streq(c->mounts.v[i].source, name);
+	return has > reads;
+}

@@ -1,0 +1,262 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Backup and restore of a volume as a tar archive. A manager passes the request on to the node that has the volume. */
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "control/agent/copy/copy.h"
+#include "control/api/engine/handlers.h"
+#include "control/model/replace.h"
+#include "control/model/volumes.h"
+
+#define FREEZE_MAX_S 60
+
+/* ---- which node ---- */
+
+static const char *hostname_of(const struct md_node *n)
+{
+	return n->description.hostname ? n->description.hostname : n->meta.id;
+}
+
+static int refuse_unclear(const struct md_volume *v, struct mesh_err *err)
+{
+	struct buf nodes = { 0 };
+	for (size_t i = 0; i < v->copies.n; i++)
+		buf_printf(&nodes, "%s%s%s", i ? ", " : "", v->copies.v[i].hostname ? v->copies.v[i].hostname : "?",
+		           v->copies.v[i].old ? " (old)" : "");
+	int rc = mesh_fail(err, MESH_E_CONFLICT,
+	                   "no single copy of volume %s is in use: choose a node with --node; it is on %s", v->name,
+	                   buf_str(&nodes));
+	buf_fini(&nodes);
+	return rc;
+}
+
+/* *out stays NULL if managers know no such volume: it may be this node's own, or new. */
+static int find_node(struct req *r, const struct store *s, const char *ref, const struct md_node **out,
+                     struct mesh_err *err)
+{
+	const struct md_volume *v = store_by_name(s, STORE_VOLUME, r->arg[0]);
+	const struct md_volume_copy *current = md_volume_current(v);
+	if (ref) {
+		int rc = store_find(s, STORE_NODE, ref, (const void **)out, err);
+		if (!rc && current && current->services.n && !streq(current->node.s, (*out)->meta.id))
+			smap_set(&r->headers, "X-Mesh-Other-Copy-In-Use", "1");
+		return rc;
+	}
+	if (!current)
+		return v && v->copies.n ? refuse_unclear(v, err) : 0;
+	*out = store_get(s, STORE_NODE, current->node.s);
+	return *out ? 0
+	            : mesh_fail(err, MESH_E_CONFLICT,
+	                        "volume %s was on node %s, which was removed: choose a node with --node", v->name,
+	                        current->hostname ? current->hostname : current->node.s);
+}
+
+static int check_node(const struct md_node *n, const char *volume, struct mesh_err *err)
+{
+	if (md_node_absent(n))
+		return mesh_fail(err, MESH_E_NO_LEADER, "volume %.200s: its node %s cannot be reached", volume,
+		                 hostname_of(n));
+	if (n->description.level < MD_VOLUMES_LEVEL)
+		return mesh_fail(err, MESH_E_UNSUPPORTED, "node %s runs a meshd without backups of volumes: upgrade it",
+		                 hostname_of(n));
+	return 0;
+}
+
+/* False: the request was answered, or passed on. */
+static bool is_for_this_node(struct req *r)
+{
+	const struct store *s = r->api->ops->store(r->api->arg);
+	const char *ref = req_query(r, "node");
+	const struct md_node *n = NULL;
+	struct api_local_state local;
+	struct mesh_err err = { 0 };
+	int rc = 0;
+	api_local(r->api, &local);
+	ref = ref && *ref ? ref : NULL;
+	if (s && store_cluster(s))
+		rc = find_node(r, s, ref, &n, &err);
+	else if (ref && !streq(ref, local.hostname) && (!local.node_id || strncmp(local.node_id, ref, strlen(ref))))
+		rc = api_not_manager(r->api, &err);
+	if (n && !streq(n->meta.id, local.node_id) && !(rc = check_node(n, r->arg[0], &err))) {
+		forward_to(r, n->meta.id, r->path);
+		return false;
+	}
+	if (!rc && !api_agent(r->api))
+		rc = mesh_fail(&err, MESH_E_UNSUPPORTED, "this node has no volumes");
+	if (rc)
+		req_fail(r, rc, &err);
+	else
+		smap_set(&r->headers, "X-Mesh-Node", local.hostname ? local.hostname : "");
+	return !rc;
+}
+
+/* ---- backup ---- */
+
+struct backup {
+	struct req *r;
+	struct volume_backup *backup; /* NULL once it has ended */
+	struct stream *stream;        /* NULL before the answer begins and after it is closed */
+};
+
+static void backup_free(struct backup *b)
+{
+	req_unref(b->r);
+	free(b);
+}
+
+static void on_drained(void *arg)
+{
+	struct backup *b = arg;
+	if (b->backup)
+		volume_backup_resume(b->backup);
+}
+
+static void on_stream_closed(void *arg)
+{
+	struct backup *b = arg;
+	if (b->backup)
+		volume_backup_cancel(b->backup);
+	backup_free(b);
+}
+
+static void set_number(struct req *r, const char *header, long long n)
+{
+	char text[24];
+	snprintf(text, sizeof(text), "%lld", n);
+	smap_set(&r->headers, header, text);
+}
+
+static bool on_begin(void *arg, const struct volume_backup_facts *f)
+{
+	static const struct stream_ops ops = { on_drained, on_stream_closed };
+	struct backup *b = arg;
+	if (!req_live(b->r))
+		return false;
+	set_number(b->r, "X-Mesh-Bytes", (long long)f->bytes);
+	set_number(b->r, "X-Mesh-Frozen-Tasks", f->frozen);
+	set_number(b->r, "X-Mesh-Frozen-Ms", (f->frozen_ns + NS_PER_MS - 1) / NS_PER_MS);
+	b->stream = req_stream(b->r, 200, "application/x-tar", &ops, b);
+	return b->stream != NULL;
+}
+
+static bool on_data(void *arg, const uint8_t *p, size_t n)
+{
+	return stream_write(((struct backup *)arg)->stream, p, n);
+}
+
+static void on_backup_end(void *arg, int code, const struct mesh_err *err)
+{
+	struct backup *b = arg;
+	b->backup = NULL;
+	if (b->stream && code) {
+		stream_fail(b->stream);
+	} else if (b->stream) {
+		stream_end(b->stream);
+	} else {
+		if (req_live(b->r))
+			req_fail(b->r, code, err);
+		backup_free(b);
+	}
+}
+
+void api_volume_backup(struct req *r)
+{
+	static const struct volume_backup_ops ops = { on_begin, on_data, on_backup_end };
+	struct mesh_err err = { 0 };
+	int64_t max_s;
+	if (req_number(r, "maxFreeze", FREEZE_MAX_S, &max_s, &err) || max_s < 1 || max_s > 86400) {
+		req_error(r, 400, "maxFreeze must be a number of seconds from 1 to 86400");
+		return;
+	}
+	if (r->head) { /* it would freeze tasks for nothing */
+		req_error(r, 405, "a backup has no HEAD");
+		return;
+	}
+	if (!is_for_this_node(r))
+		return;
+	const struct volume_backup_spec spec = { r->arg[0], req_flag(r, "noSnapshot"), (int)max_s };
+	struct backup *b = XNEW(struct backup);
+	b->r = req_ref(r);
+	if (agent_volume_backup(api_agent(r->api), &spec, &ops, b, &b->backup, &err))
+		on_backup_end(b, err.code, &err);
+}
+
+/* ---- restore ---- */
+
+struct restore {
+	struct req *r;
+	struct volume_restore *restore;
+	bool full;
+};
+
+static void restore_free(struct restore *x)
+{
+	req_unref(x->r);
+	free(x);
+}
+
+static void on_room(void *arg)
+{
+	struct restore *x = arg;
+	x->full = false;
+	req_body_more(x->r);
+}
+
+static void on_restore_end(void *arg, int code, uint64_t bytes, const struct mesh_err *err)
+{
+	struct restore *x = arg;
+	struct jw w = { 0 };
+	req_take_body(x->r, NULL, NULL);
+	if (req_live(x->r) && code) {
+		req_fail(x->r, code, err);
+	} else if (req_live(x->r)) {
+		jw_open(&w, '{');
+		jw_kstr(&w, "Name", x->r->arg[0]);
+		jw_kstr(&w, "Node", smap_get(&x->r->headers, "X-Mesh-Node"));
+		jw_kint(&w, "Size", (int64_t)bytes);
+		jw_close(&w, '}');
+		req_reply_json(x->r, 200, &w);
+	}
+	restore_free(x);
+}
+
+static size_t body_data(void *arg, const char *p, size_t n)
+{
+	struct restore *x = arg;
+	if (x->full)
+		return 0;
+	x->full = n && !volume_restore_write(x->restore, p, n);
+	return n;
+}
+
+static void body_end(void *arg)
+{
+	(void)volume_restore_write(((struct restore *)arg)->restore, NULL, 0);
+}
+
+static void body_gone(void *arg)
+{
+	struct restore *x = arg;
+	volume_restore_cancel(x->restore);
+	restore_free(x);
+}
+
+void api_volume_restore(struct req *r)
+{
+	static const struct volume_restore_ops ops = { on_room, on_restore_end };
+	static const struct body_ops body = { body_data, body_end, body_gone };
+	struct mesh_err err = { 0 };
+	if (!is_for_this_node(r))
+		return;
+	struct restore *x = XNEW(struct restore);
+	x->r = req_ref(r);
+	if (agent_volume_restore(api_agent(r->api), r->arg[0], req_flag(r, "force"), &ops, x, &x->restore, &err)) {
+		on_restore_end(x, err.code, 0, &err);
+	} else if (req_flag(r, "dryRun")) {
+		req_reply_empty(r, 204);
+		body_gone(x);
+	} else {
+		req_take_body(r, &body, x);
+	}
+}
