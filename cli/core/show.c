@@ -260,6 +260,8 @@ static const struct list_view task_view = {
 	"ID"
 };
 
+#define VOLUME_WAITS "waits for volume" /* how the daemon's reason begins */
+
 int tasks_print(struct cli *c, json_t *tasks, struct mesh_err *err)
 {
 	JSON_CLEAN rows = json_array();
@@ -293,7 +295,14 @@ int tasks_print(struct cli *c, json_t *tasks, struct mesh_err *err)
 		json_array_append_new(rows, task_row(t, nodes, name, child, no_trunc || flag_bool(c, "quiet")));
 		before = name;
 	}
-	return list_print(&task_view, rows, format, flag_bool(c, "quiet"), err);
+	rc = list_print(&task_view, rows, format, flag_bool(c, "quiet"), err);
+	(void)fflush(stdout); /* main reports an error of the stream */
+	/* The table has cut off the command that ends the wait for a volume. */
+	json_array_foreach(tasks, i, t)
+		if (!rc && !no_trunc && !*format && !flag_bool(c, "quiet") && streq(js(t, "Status.State"), "pending") &&
+		    strncmp(js(t, "Status.Err"), VOLUME_WAITS, strlen(VOLUME_WAITS)) == 0)
+			fprintf(stderr, "%s %s\n", js(t, "_name"), js(t, "Status.Err"));
+	return rc;
 }
 
 /* ---- arguments ----------------------------------------------------------------------------------- */

@@ -113,8 +113,16 @@ static int run_rebalance(struct cli *c, struct mesh_err *err)
 	rc = api_get(c, &services, err, "/services");
 	json_array_foreach(services, i, s) {
 		const char *strategy = json_string_value(json_object_get(jo(s, "Spec.Labels"), "mesh.strategy"));
-		if (!rc && jo(s, "Spec.Mode.Replicated") && (!strategy || !strcmp(strategy, "spread")))
-			rc = rebalance_one(c, js(s, "Spec.Name"), err);
+		if (rc || !jo(s, "Spec.Mode.Replicated") || (strategy && strcmp(strategy, "spread")))
+			continue;
+		rc = rebalance_one(c, js(s, "Spec.Name"), err);
+		if (rc != MESH_E_INVALID)
+			continue;
+		/* The daemon keeps the tasks of a pod together, and others with their volumes. */
+		const char *why = strstr(err->msg, "service ");
+		fprintf(stderr, "Left out: %s\n", why ? why : err->msg);
+		*err = (struct mesh_err){ 0 };
+		rc = 0;
 	}
 	return rc;
 }
@@ -128,7 +136,8 @@ const struct command service_rebalance_command = {
 	.summary = "Move tasks from fuller to emptier nodes, one by one and without losing requests",
 	.more = "A task moves like this: a new one starts on an emptier node, and when it serves, the old one\n"
 		"stops. Without arguments, all replicated services are rebalanced. Services whose label\n"
-		"mesh.strategy is binpack or random are left out.",
+		"mesh.strategy is binpack or random are left out, and so are pods and services that a\n"
+		"volume binds to a node.",
 	FLAGS(rebalance_flags),
 	.run = run_rebalance,
 	.max = -1,

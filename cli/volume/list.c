@@ -83,19 +83,19 @@ static json_t *row_of(const char *name, const json_t *copy)
 }
 
 /* Adds what only this node knows: where its volumes are, and the anonymous ones. */
-static void merge_local(json_t *rows, json_t *local, const json_t *answer)
+static void merge_local(json_t *rows, json_t *local, const json_t *info)
 {
 	JSON_CLEAN here = json_object();
 	json_t *row;
 	size_t i;
 	json_array_foreach(rows, i, row)
-		if (streq(js(row, "NodeID"), js(answer, "NodeID")))
+		if (streq(js(row, "NodeID"), js(info, "Swarm.NodeID")))
 			json_object_set(here, js(row, "Name"), row);
 	json_array_foreach(local, i, row) {
 		json_t *known = json_object_get(here, js(row, "Name"));
 		if (!known) {
-			JSON_CLEAN copy = json_pack("{s:s,s:s,s:s,s:i}", "NodeID", js(answer, "NodeID"), "Hostname",
-			                            js(answer, "Hostname"), "NodeState", "ready", "Size", -1);
+			JSON_CLEAN copy = json_pack("{s:s,s:s,s:s,s:i}", "NodeID", js(info, "Swarm.NodeID"), "Hostname",
+			                            js(info, "Name"), "NodeState", "ready", "Size", -1);
 			json_array_append_new(rows, known = row_of(js(row, "Name"), copy));
 		}
 		json_object_update(known, row);
@@ -154,16 +154,19 @@ static int print_cluster(struct cli *c, const json_t *answer, struct mesh_err *e
 	JSON_CLEAN rows = json_array();
 	JSON_CLEAN local = json_array();
 	JSON_CLEAN shown = json_array();
+	JSON_CLEAN info = NULL;
 	json_t *v, *copy;
 	size_t i, k;
 
 	int rc = local_rows(c, &(struct str_list){ 0 }, local, err);
+	if (!rc)
+		rc = api_get(c, &info, err, "/info");
 	if (rc)
 		return rc;
 	json_array_foreach(jo(answer, "Volumes"), i, v)
 		json_array_foreach(jo(v, "Copies"), k, copy)
 			json_array_append_new(rows, row_of(js(v, "Name"), copy));
-	merge_local(rows, local, answer);
+	merge_local(rows, local, info);
 	json_array_foreach(rows, i, v) {
 		CLEAN_FREE char *order = xasprintf("%s %s", js(v, "Name"), js(v, "Node"));
 		json_object_set_new(v, "order", json_string(order));
@@ -233,7 +236,7 @@ const struct command sub_volume_ls = {
 	.summary = "List volumes",
 	.more = "On a manager it lists the copies on all nodes, with their size and users. With --filter, --format or\n"
 		"--quiet it lists this node's, as docker does, unless you add --all-nodes, the filter node=NODE, or "
-	        "one of\n"
+		"one of\n"
 		"the fields .Node, .NodeID, .Size, .Bytes, .State and .Users.",
 	FLAGS(flags),
 	.run = run,

@@ -197,9 +197,11 @@ struct wire_loads {
 	SCH_LIST(struct wire_load) services;
 };
 
-/* All named volumes of a node. It is sent before the status of a task that has created or written one of them. */
+/* All named volumes of a node. */
 #define WIRE_VOLUMES_MAX 2000
-struct wire_volume { /* see struct md_volume_copy */
+#define WIRE_VOLUME_CONTAINERS_MAX 8
+#define WIRE_VOLUMES_CALL "volumes" /* wire_call.what; answered by the same in JSON */
+struct wire_volume {                /* see struct md_volume_copy */
 	char *name;
 	bool empty, shared;
 	int64_t size, created_at, written_at;

@@ -526,12 +526,27 @@ static void on_move(struct api *a, const struct md_move *old, const struct md_mo
 	smap_clear(&attrs);
 }
 
+/* volume: a task starts on an empty volume although another node has data, or on one of several copies. */
+static void on_volume_note(struct api *a, const struct md_task *old, const struct md_task *t)
+{
+	if (!t || !t->volume_note || (old && old->volume_note))
+		return;
+	struct str_map attrs = { 0 };
+	smap_set(&attrs, "name", t->service_name);
+	smap_set(&attrs, "reason", t->volume_note);
+	smap_set(&attrs, "task", t->meta.id);
+	api_event(a, "swarm", "service", "volume", t->service.s, &attrs);
+	smap_clear(&attrs);
+}
+
 void api_on_store_event(void *api, const struct store_event *ev)
 {
 	static const char *const actions[] = { "create", "update", "remove" };
 	const struct md_meta *o = ev->new ? ev->new : ev->old, *was = ev->old;
 	if (ev->object == STORE_TASK)
 		on_waiting(api, ev->old, ev->new);
+	if (ev->object == STORE_TASK)
+		on_volume_note(api, ev->old, ev->new);
 	if (ev->object == STORE_NETWORK)
 		on_filling(api, ev->old, ev->new);
 	if (ev->object == STORE_NODE)
@@ -542,7 +557,8 @@ void api_on_store_event(void *api, const struct store_event *ev)
 		on_move(api, ev->old, ev->new);
 		return;
 	}
-	if (ev->object == STORE_CLUSTER || ev->object == STORE_TASK || ev->object == STORE_BANS)
+	if (ev->object == STORE_CLUSTER || ev->object == STORE_TASK || ev->object == STORE_BANS ||
+	    ev->object == STORE_VOLUME)
 		return;
 	struct str_map attrs = { 0 };
 	smap_set(&attrs, "name", name_of(ev->object, o));

@@ -9,6 +9,7 @@
 #include "base/net/underlay.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/api/mesh/handlers.h"
+#include "control/doctor/volumes.h"
 #include "control/model/replace.h"
 #include "dataplane/dp.h"
 
@@ -79,6 +80,9 @@ static void finish(struct visit *v)
 		return;
 	doctor_find(v->nodes.data, v->nodes.len, v->port, &all);
 	doctor_plan_find(&v->plan, v->nodes.data, v->nodes.len, v->port, &all);
+	const struct store *store = v->api->ops->store(v->api->arg);
+	if (store)
+		doctor_volumes_find(store, &all);
 	for (size_t i = 0; i < all.list.n; i++)
 		well &= all.list.v[i].severity < DOCTOR_ERROR;
 	jw_open(&w, '{');

@@ -110,15 +110,14 @@ const struct md_task *volume_user(const struct store *s, const char *name, const
 
 /* ---- requests ---- */
 
-/* A copy may become old unless a task that should go on has it. */
+/* A copy may become old unless a task that should go on has it. On a silent node such a task may still run. */
 static int check_unused(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c,
                         struct mesh_err *err)
 {
 	struct store_list l = store_tasks_of_node(s, c->node.s);
 	for (size_t i = 0; i < l.n && !c->old; i++) {
 		const struct md_task *t = l.v[i];
-		const struct md_node *n = store_get(s, STORE_NODE, c->node.s);
-		if (n && n->status.state == MD_NODE_READY && md_task_wanted(t) && md_task_mounts(t, v->name, false) &&
+		if (store_get(s, STORE_NODE, c->node.s) && md_task_wanted(t) && md_task_mounts(t, v->name, false) &&
 		    !ID_EMPTY(t->service))
 			return mesh_fail(
 				err, MESH_E_CONFLICT,

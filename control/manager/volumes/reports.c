@@ -6,12 +6,12 @@
 
 #define CHANGES_MAX 1000 /* copies that one transaction changes; a report is never split */
 #define SIZE_STEP (1 << 20)
-#define CONTAINERS_MAX 8
 #define REMOVED_SERVICES_MAX 4 /* names of removed services that a copy keeps */
 
 struct report {
 	struct map volumes; /* name -> struct wire_volume */
 	bool partial;
+	bool shrunk; /* the store may have copies on the node that it does not list */
 	int64_t due; /* when to compare it with the store; 0: now */
 };
 
@@ -65,12 +65,17 @@ void volume_reports_put(struct volume_reports *r, const char *node, const struct
 		w.containers = (struct str_list){ 0 };
 		struct wire_volume *kept = sch_dup(&wire_volume_schema, &w);
 		const struct str_list *names = &report->volumes.v[i].containers;
-		for (size_t k = 0; k < names->n && k < CONTAINERS_MAX; k++)
+		for (size_t k = 0; k < names->n && k < WIRE_VOLUME_CONTAINERS_MAX; k++)
 			if (is_name(names->v[k]))
 				strs_add(&kept->containers, names->v[k]);
 		sch_free(&wire_volume_schema, map_put(&p->volumes, w.name, kept));
 	}
-	report_free(map_put(&r->nodes, node, p));
+	struct report *last = map_put(&r->nodes, node, p);
+	p->shrunk = !last || last->shrunk || last->partial;
+	if (last)
+		MAP_FOREACH(&last->volumes, e)
+			p->shrunk = p->shrunk || !map_has(&p->volumes, e->key);
+	report_free(last);
 	r->due = 0;
 }
 
@@ -106,12 +111,15 @@ static bool same_names(const struct str_list *a, const struct str_list *b)
 static int64_t store_time(const struct md_volume_copy *c, const struct wire_volume *w, const struct md_node *n,
                           int64_t now)
 {
-	if (!c || !c->reported || c->empty != w->empty || c->shared != w->shared || c->created_at != w->created_at ||
+	if (!c || !c->reported || (c->empty && !w->empty) || c->shared != w->shared || c->created_at != w->created_at ||
 	    !streq(c->hostname, n->description.hostname) || (c->size < 0 && w->size >= 0))
 		return now;
 	int64_t last = c->stored_at > now ? now - VOLUME_STORE_LATE : c->stored_at;
 	int64_t change = w->size < 0 ? 0 : llabs(w->size - c->size);
-	if ((change >= SIZE_STEP && change >= c->size / 8) || !same_names(&c->containers, &w->containers))
+	if (change >= SIZE_STEP && w->size / 2 >= c->size)
+		return now;
+	if ((change >= SIZE_STEP && change >= c->size / 8) || c->empty != w->empty ||
+	    !same_names(&c->containers, &w->containers))
 		return last + VOLUME_STORE_SOON;
 	return change || (w->size >= 0 && w->written_at != c->written_at) ? last + VOLUME_STORE_LATE : INT64_MAX;
 }
@@ -254,13 +262,15 @@ int64_t volume_reports_store(struct volume_reports *r, struct store_tx *tx)
 			report_free(map_del(&r->nodes, e->key));
 			continue;
 		}
-		if (p->due <= now && changed < CHANGES_MAX) {
+		if (p->due <= now && changed < CHANGES_MAX)
 			changed += store_report(tx, p, e->key);
+		if (p->shrunk || r->sweep)
 			map_put(&compared, e->key, p);
-		}
+		p->shrunk = false;
 		r->due = p->due < r->due ? p->due : r->due;
 	}
-	drop_gone(tx, &compared, r->sweep);
+	if (compared.count || r->sweep)
+		drop_gone(tx, &compared, r->sweep);
 	r->sweep = false;
 	map_fini(&compared);
 	return r->due ? r->due : now;

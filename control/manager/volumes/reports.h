@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   the leader's memory of what nodes have reported of their volumes, and what of it is stored. That a copy exists, and
- *         whether it is empty, is stored at once. Its size and its containers are stored at most once in VOLUME_STORE_SOON,
- *         and a size that has changed by less than an eighth once in VOLUME_STORE_LATE.
+ * Role:   the leader's memory of what nodes have reported of their volumes, and what of it is stored. That a copy exists,
+ *         that it has got data, and that its size has doubled is stored at once. Other sizes and its containers are stored at
+ *         most once in VOLUME_STORE_SOON, and a size that has changed by less than an eighth once in VOLUME_STORE_LATE.
  * Pure:   changes in a transaction, by its time.
  */
 #pragma once

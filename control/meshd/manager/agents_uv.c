@@ -51,7 +51,7 @@ static void fill_welcome(struct manager *mgr, struct wire_welcome *w)
 	w->heartbeat_ns = disp_beat_ns(manager_heartbeat_ns(mgr));
 	w->data_path_port = c ? c->data_path_port : MESH_VXLAN_PORT;
 	w->cert_life_ns = c ? c->spec.ca.node_cert_expiry : 0;
-	w->finds = w->loads = true;
+	w->finds = w->loads = w->volumes = true;
 	if (c)
 		bytes_set(&w->roots, c->root_cert.p, c->root_cert.n);
 	STORE_EACH(mgr->store, STORE_NODE, struct md_node, n) {
@@ -172,10 +172,11 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 		struct wire_run run;
 		struct wire_find find;
 		struct wire_loads loads;
+		struct wire_volumes volumes;
 		char none;
 	} msg = { 0 };
 	struct manager *mgr = s->mgr;
-	if (!n || p[0] > WIRE_LOAD || !wire_schema(p[0]) || (p[0] == WIRE_HELLO) == s->hello)
+	if (!n || p[0] > WIRE_VOLUMES || !wire_schema(p[0]) || (p[0] == WIRE_HELLO) == s->hello)
 		return MESH_E_PROTOCOL;
 	if (!mgr->disp) {
 		send_elsewhere(s);
@@ -222,6 +223,10 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 			break;
 		case WIRE_FIND:
 			finds_ask(mgr, s->node.s, &msg.find);
+			break;
+		case WIRE_VOLUMES:
+			brain_volumes(mgr->brain, s->node.s, &msg.volumes);
+			manager_kick(mgr);
 			break;
 		case WIRE_LOAD:
 			manager_wake_at(mgr, brain_load(mgr->brain, s->node.s, &msg.loads, clock_wall_ns()));

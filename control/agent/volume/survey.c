@@ -1,0 +1,153 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/agent/volume/survey.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fts.h>
+#include <sys/stat.h>
+
+#include "base/clock.h"
+#include "control/agent/core/work.h"
+#include "control/agent/volume/volume.h"
+#include "control/agent/volume/volume_disk.h"
+#include "control/agent/volume/volume_options.h"
+#include "control/model/volumes.h"
+
+#define LOOK_EVERY 256 /* files between two looks at the clock */
+
+struct survey {
+	struct agent_work w;
+	int64_t patience_ns, until;
+	struct wire_volumes found;
+	bool failed;
+	agent_survey_fn cb;
+	void *arg;
+};
+
+/* A daemon that stops does not wait for millions of files to be counted. */
+static bool must_end(const struct survey *s)
+{
+	return clock_mono_ns() >= s->until || __atomic_load_n(&s->w.a->closing, __ATOMIC_RELAXED);
+}
+
+static void measure(const struct survey *s, char *path, struct wire_volume *out)
+{
+	char *paths[] = { path, NULL };
+	int64_t bytes = 0, written = 0;
+	FTS *tree = must_end(s) ? NULL : fts_open(paths, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
+	if (!tree)
+		return;
+	FTSENT *e;
+	for (size_t n = 1; (e = fts_read(tree)) && (n % LOOK_EVERY || !must_end(s)); n++) {
+		if (e->fts_info != FTS_F && e->fts_info != FTS_D)
+			continue;
+		/* Unlike the time of modification, a program cannot set this one. */
+		int64_t changed = (int64_t)e->fts_statp->st_ctim.tv_sec * NS_PER_SEC;
+		written = changed > written ? changed : written;
+		if (e->fts_info == FTS_F && __builtin_add_overflow(bytes, e->fts_statp->st_size, &bytes))
+			bytes = INT64_MAX;
+	}
+	if (!e) {
+		out->size = bytes;
+		out->written_at = written;
+	}
+	(void)fts_close(tree); /* it was only read */
+}
+
+/* A directory that cannot be read may have data. */
+static bool surely_empty(const char *path)
+{
+	DIR *d = opendir(path);
+	int n = 0;
+	if (!d)
+		return false;
+	errno = 0;
+	while (n < 3 && readdir(d))
+		n++;
+	bool empty = n < 3 && !errno;
+	closedir(d);
+	return empty;
+}
+
+/* A file system of a server is never touched, because it may not answer. */
+static void describe(struct survey *s, const struct agent_volume *v)
+{
+	struct wire_volume *w = LIST_ADD(&s->found.volumes);
+	w->name = xstrdup(v->name);
+	w->created_at = v->created_at;
+	w->shared = md_volume_options_shared(&v->options);
+	w->size = -1;
+	if (volume_kind_of(&v->options) != VOLUME_PLAIN)
+		return;
+	w->empty = surely_empty(v->mountpoint);
+	if (w->empty)
+		w->size = 0;
+	else
+		measure(s, v->mountpoint, w);
+}
+
+static int by_name(const void *a, const void *b)
+{
+	return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static void run(struct agent_work *w)
+{
+	struct survey *s = CONTAINER_OF(w, struct survey, w);
+	struct str_list names = { 0 };
+	DIR *d = opendir(w->a->volumes_dir);
+	s->failed = !d && errno != ENOENT;
+	s->until = clock_mono_ns() + s->patience_ns;
+	for (struct dirent *e; d && (e = readdir(d));)
+		if (volume_name_ok(e->d_name))
+			strs_add(&names, e->d_name);
+	if (d)
+		closedir(d);
+	if (names.n)
+		qsort(names.v, names.n, sizeof(*names.v), by_name);
+	for (size_t i = 0; i < names.n; i++) {
+		struct agent_volume v;
+		if (s->found.volumes.n == WIRE_VOLUMES_MAX || volume_read(w->a->volumes_dir, names.v[i], &v)) {
+			s->found.partial = true;
+			continue;
+		}
+		if (!smap_get(&v.labels, VOLUME_ANONYMOUS))
+			describe(s, &v);
+		sch_clear(&agent_volume_schema, &v);
+	}
+	strs_clear(&names);
+}
+
+static void add_containers(const struct agent *a, struct wire_volumes *found)
+{
+	struct map by = { 0 };
+	for (size_t i = 0; i < found->volumes.n; i++)
+		map_put(&by, found->volumes.v[i].name, &found->volumes.v[i]);
+	MAP_FOREACH(&a->tasks, e) {
+		const struct atask *t = e->value;
+		if (!atask_standalone(t) || t->rec.removed || t->forget || t->replaced)
+			continue;
+		for (size_t i = 0; i < t->rec.volumes.n; i++) {
+			struct wire_volume *w = map_get(&by, t->rec.volumes.v[i]);
+			if (w && w->containers.n < WIRE_VOLUME_CONTAINERS_MAX && !strs_has(&w->containers, t->name))
+				strs_add(&w->containers, t->name);
+		}
+	}
+	map_fini(&by);
+}
+
+static void done(struct agent_work *w)
+{
+	struct survey *s = CONTAINER_OF(w, struct survey, w);
+	add_containers(w->a, &s->found);
+	s->cb(s->arg, s->failed ? NULL : &s->found);
+	sch_clear(&wire_volumes_schema, &s->found);
+	free(s);
+}
+
+void agent_survey_volumes(struct agent *a, int64_t patience_ns, agent_survey_fn cb, void *arg)
+{
+	struct survey *s = XNEW(struct survey);
+	*s = (struct survey){ .w = { .run = run, .done = done }, .patience_ns = patience_ns, .cb = cb, .arg = arg };
+	agent_work_start(a, &s->w);
+}

@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/doctor/volumes.h"
+
+#include "base/mem.h"
+#include "control/model/volumes.h"
+
+#define SAID_MAX 20 /* findings of each kind; a lost node may have hundreds of volumes */
+
+/* Takes text and mend. */
+static void add(struct doctor_findings *out, int severity, const char *node, char *text, char *mend)
+{
+	*LIST_ADD(&out->list) = (struct doctor_finding){ .severity = severity,
+		                                         .check = xstrdup("volume"),
+		                                         .node = xstrdup(node ? node : ""),
+		                                         .text = text,
+		                                         .mend = mend };
+}
+
+/* The name of the node with a copy that the task is bound to, or NULL. */
+static const char *awaited_node(const struct store *s, const struct md_task *t)
+{
+	const struct md_service *svc = store_get(s, STORE_SERVICE, t->service.s);
+	const struct md_volume_copy *c = NULL;
+	struct md_volume_uses u = { 0 };
+	if (svc)
+		md_task_volume_uses(svc, t, &u);
+	for (size_t i = 0; i < u.use.n && !c; i++)
+		c = md_volume_copy_of(store_by_name(s, STORE_VOLUME, u.use.v[i].name), t->service_name);
+	md_volume_uses_fini(&u);
+	return c ? c->hostname : NULL;
+}
+
+/* A task's reason is the fact, and then sentences that say what to do. */
+static void find_waiting(const struct store *s, struct doctor_findings *out)
+{
+	size_t n = 0;
+	STORE_EACH(s, STORE_TASK, struct md_task, t) {
+		const char *why = t->status.err;
+		if (!md_task_wanted(t) || !why || strncmp(why, MD_VOLUME_WAITS, strlen(MD_VOLUME_WAITS)) != 0 ||
+		    n++ >= SAID_MAX)
+			continue;
+		const char *mend = strstr(why, ". To ");
+		int fact = (int)(mend ? (size_t)(mend - why) : strlen(why));
+		add(out, DOCTOR_ERROR, awaited_node(s, t),
+		    xasprintf("task %s.%llu %.*s", t->service_name, (unsigned long long)t->slot, fact, why),
+		    mend ? xasprintf("t%s", mend + strlen(". T")) : NULL);
+	}
+	if (n > SAID_MAX)
+		add(out, DOCTOR_ERROR, NULL, xasprintf("%zu more tasks wait for a volume", n - SAID_MAX),
+		    xstrdup("meshctl service ps SERVICE says for which"));
+}
+
+/* A service that a volume binds to this copy, or NULL. */
+static const char *bound_service(const struct store *s, const struct md_volume_copy *c)
+{
+	for (size_t i = 0; i < c->services.n; i++) {
+		const struct md_service *svc = store_by_name(s, STORE_SERVICE, c->services.v[i]);
+		if (svc && md_service_bound(svc))
+			return svc->spec.name;
+	}
+	return NULL;
+}
+
+/* Does a task on the node mount it? Replicas and global services have a copy each. */
+static bool is_mounted(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
+{
+	struct store_list l = store_tasks_of_node(s, c->node.s);
+	for (size_t i = 0; i < l.n; i++)
+		if (md_task_wanted(l.v[i]) && md_task_mounts(l.v[i], v->name, false))
+			return true;
+	return c->containers.n;
+}
+
+/* Returns how many findings it has added. */
+static size_t find_strays(const struct store *s, const struct md_volume *v, struct doctor_findings *out)
+{
+	const struct md_volume_copy *home = md_volume_current(v);
+	const char *service = home ? bound_service(s, home) : NULL;
+	for (size_t i = 0; service && i < v->copies.n; i++) {
+		const struct md_volume_copy *c = &v->copies.v[i];
+		if (c == home || c->moved || !c->reported || !md_volume_copy_has_data(c) || is_mounted(s, v, c))
+			continue;
+		add(out, c->old ? DOCTOR_INFO : DOCTOR_WARNING, c->hostname,
+		    xasprintf("it has data in volume %s that no task sees: service %s uses the copy on %s", v->name,
+		              service, home->hostname),
+		    xasprintf(
+			    "if this copy is the right one: meshctl service scale %s=0, meshctl volume use %s %s, and "
+			    "scale it up again. If not: meshctl volume rm %s, on %s",
+			    service, v->name, c->hostname, v->name, c->hostname));
+		return 1;
+	}
+	return 0;
+}
+
+void doctor_volumes_find(const struct store *s, struct doctor_findings *out)
+{
+	size_t n = 0;
+	find_waiting(s, out);
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+		n += n < SAID_MAX ? find_strays(s, v, out) : 0;
+}
