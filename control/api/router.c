@@ -47,6 +47,9 @@ static const struct route routes[] = {
 	{ "PUT", "/_mesh/volumes/{}/restore", api_volume_restore, R_FRESH | R_BODY },
 	{ "POST", "/_mesh/images/prune", api_mesh_image_prune, R_MANAGER },
 
+	{ "GET", "/_mesh/volumes", api_mesh_volume_list, R_MANAGER | R_READ_ONLY },
+	{ "POST", "/_mesh/volumes/{}/forget", api_mesh_volume_forget, R_MANAGER },
+	{ "POST", "/_mesh/volumes/{}/use", api_mesh_volume_use, R_MANAGER },
 	{ "GET", "/_mesh/bans", api_mesh_ban_list, R_MANAGER | R_READ_ONLY },
 	{ "POST", "/_mesh/bans", api_mesh_ban_add, R_MANAGER },
 	{ "POST", "/_mesh/bans/remove", api_mesh_ban_remove, R_MANAGER },

@@ -28,6 +28,7 @@
 #include "control/meshd/shutdown.h"
 #include "control/meshd/systemd.h"
 #include "control/meshd/worker/disk.h"
+#include "control/meshd/worker/inventory.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
 #include "control/meshd/worker/share.h"
@@ -56,6 +57,9 @@ static void agent_event(void *arg, const char *type, const char *action, const c
 	struct meshd *m = arg;
 	if (m->api)
 		api_event(m->api, "local", type, action, id, attrs);
+	if (streq(type, "volume") ||
+	    (streq(type, "container") && (streq(action, "start") || streq(action, "die") || streq(action, "destroy"))))
+		inventory_changed(m->inventory);
 	/* Published ports of standalone containers are part of the node's description. */
 	if (m->session && streq(type, "container") &&
 	    (streq(action, "start") || streq(action, "die") || streq(action, "destroy")))

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "control/agent/core/task_state.h"
+#include "control/agent/volume/survey.h"
 #include "control/manager/orchestrator/members.h"
 #include "control/manager/raft/raft_node.h"
 #include "control/meshd/cluster/certificate.h"
@@ -253,6 +254,13 @@ void agent_assign_only(struct agent *a, const char *const *tasks, size_t n)
 void agent_each_container(struct agent *a, bool all, bool (*fn)(void *arg, const struct agent_container *c), void *arg)
 {
 	(void)a, (void)all, (void)fn, (void)arg;
+}
+
+/* No simulated node reports volumes. */
+void agent_survey_volumes(struct agent *a, int64_t patience_ns, agent_survey_fn cb, void *arg)
+{
+	(void)a, (void)patience_ns;
+	cb(arg, NULL);
 }
 
 void agent_describe(struct agent *a, struct md_node_description *d)

@@ -18,6 +18,7 @@ struct manager;
 struct session;
 struct network;
 struct share;
+struct inventory;
 struct loads;
 struct disk;
 struct tls_listener;
@@ -44,13 +45,14 @@ struct meshd {
 	bool in_swarm, busy; /* busy: an init, join or leave is under way */
 	struct node_state st;
 	struct net_identity *identity;
-	struct manager *manager; /* NULL on workers */
-	struct session *session; /* with a manager; a manager has one with itself or the leader */
-	struct share *share;     /* images from and for other nodes */
-	struct loads *loads;     /* while there is a session */
-	bool locked;             /* a manager that needs the unlock key; lock.c */
-	struct bytes unlock;     /* the unlock key of data.key; empty: none is needed or known */
-	char error[512];         /* reported by GET /info unless empty */
+	struct manager *manager;     /* NULL on workers */
+	struct session *session;     /* with a manager; a manager has one with itself or the leader */
+	struct share *share;         /* images from and for other nodes */
+	struct loads *loads;         /* while there is a session */
+	struct inventory *inventory; /* of the volumes; while there is a session */
+	bool locked;                 /* a manager that needs the unlock key; lock.c */
+	struct bytes unlock;         /* the unlock key of data.key; empty: none is needed or known */
+	char error[512];             /* reported by GET /info unless empty */
 	bool stopping;
 	bool role_changes; /* changing between manager and worker; role_uv.c */
 	struct {

@@ -13,6 +13,7 @@
 #include "control/meshd/worker/disk.h"
 #include "control/meshd/worker/doctor.h"
 #include "control/meshd/worker/holdings.h"
+#include "control/meshd/worker/inventory.h"
 #include "control/meshd/worker/load.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/serve.h"
@@ -45,6 +46,7 @@ static void on_end(void *arg, int code, const struct mesh_err *err)
 	(void)err;
 	if (d->watcher >= 0)
 		network_unwatch(d->m->network, d->watcher);
+	inventory_cancel(d->m->inventory, d);
 	if (d->doctor)
 		doctor_cancel(d->doctor);
 	if (d->connector)
@@ -82,6 +84,18 @@ static void serve_stats(struct served *d)
 	}
 	sch_clear(&dp_stats_schema, &st);
 	served_end(d, rc, &err);
+}
+
+static void on_volumes(void *arg, const struct wire_volumes *volumes)
+{
+	struct served *d = arg;
+	struct mesh_err err = { 0 };
+	struct jw w = { 0 };
+	if (volumes) {
+		md_json_write(&w, &wire_volumes_schema, volumes);
+		send_record(d, &w);
+	}
+	served_end(d, volumes ? 0 : mesh_fail(&err, MESH_E_CORRUPT, "it cannot read its volumes"), &err);
 }
 
 static void serve_image(struct served *d, const struct str_list *args)
@@ -288,6 +302,8 @@ static void serve_question(struct meshd *m, struct mux *t, uint32_t id, const st
 		serve_spare(d, &call->args);
 	else if (streq(call->what, "prune-images"))
 		serve_prune_images(d, &call->args);
+	else if (streq(call->what, WIRE_VOLUMES_CALL) && m->inventory)
+		inventory_ask(m->inventory, on_volumes, d);
 	else if (streq(call->what, "seen"))
 		serve_events(d, &call->args);
 	else if (streq(call->what, "check"))

@@ -47,5 +47,8 @@ void session_run(struct session *s, unsigned op, const struct md_task *t, agent_
 typedef void (*session_found)(void *arg, const struct wire_found *f);
 bool session_find(struct session *s, const char *image, session_found found, void *arg);
 
+/* Reports this node's volumes. False: no manager that wants them is connected. */
+bool session_volumes(struct session *s, const struct wire_volumes *v);
+
 /* Reports what tasks of autoscaled services have to do. False: no manager that wants it is connected. */
 bool session_load(struct session *s, const struct wire_loads *l);

@@ -15,6 +15,7 @@
 #include "control/meshd/node/address.h"
 #include "control/meshd/worker/discover.h"
 #include "control/meshd/worker/disk.h"
+#include "control/meshd/worker/inventory.h"
 #include "control/meshd/worker/load.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/serve.h"
@@ -63,6 +64,7 @@ struct session {
 	bool may_find;                         /* the manager answers WIRE_FIND */
 	bool wants_loads;                      /* the manager wants WIRE_LOAD */
 	bool has_orders;                       /* the manager has sent WIRE_MOVES */
+	bool wants_volumes;                    /* the manager wants WIRE_VOLUMES */
 	struct md_node_description *described;
 	struct discovery discovery;
 	bool discovers; /* closing: until discovery is closed */
@@ -146,6 +148,7 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 	struct meshd *m = s->m;
 	if (w->clone) {
 		be_clone(m);
+		s->wants_volumes = false;
 		s->welcomed = true; /* for the empty assignment */
 		return;
 	}
@@ -155,9 +158,12 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 	m->cert_life_ns = w->cert_life_ns;
 	take_managers(s, w, true);
 	m->session_ops->on_roots(m, &w->roots);
+	if (w->volumes && !s->welcomed && m->inventory)
+		inventory_welcomed(m->inventory);
 	s->welcomed = true;
 	s->may_find = w->finds;
 	s->wants_loads = w->loads;
+	s->wants_volumes = w->volumes;
 	m->error[0] = '\0'; /* why there was no session */
 	s->attempt = 0;
 	s->beat_ms = (uint64_t)(w->heartbeat_ns / NS_PER_MS);
@@ -646,6 +652,7 @@ struct session *session_open(struct meshd *m)
 {
 	struct session *s = XNEW(struct session);
 	m->loads = loads_open(m);
+	m->inventory = inventory_open(m);
 	uv_timer_t *const timers[] = { &s->retry, &s->beat };
 	s->m = m;
 	m->clone = false;
@@ -698,6 +705,7 @@ void session_close(struct session *s, bool say_leave, void (*cb)(void *arg), voi
 {
 	s->closing = true;
 	loads_close(TAKE(s->m->loads));
+	inventory_close(TAKE(s->m->inventory));
 	s->closed = cb;
 	s->closed_arg = arg;
 	s->discovers = discover_close(&s->discovery, on_discovery_closed, s);
@@ -766,6 +774,14 @@ void session_describe(struct session *s)
 		send_message(s, WIRE_DESCRIBE, &md_node_description_schema, d);
 	sch_free(&md_node_description_schema, s->described);
 	s->described = d;
+}
+
+bool session_volumes(struct session *s, const struct wire_volumes *v)
+{
+	if (!s || !s->welcomed || !s->wants_volumes)
+		return false;
+	send_message(s, WIRE_VOLUMES, &wire_volumes_schema, v);
+	return true;
 }
 
 bool session_load(struct session *s, const struct wire_loads *l)
