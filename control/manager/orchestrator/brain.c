@@ -132,11 +132,31 @@ static void on_network(struct brain *b, const char *id, const struct md_network 
 	services_on_network(b, n);
 }
 
+/* The state of a move decides which tasks may run on its source, and which must wait. */
+static void on_move(struct brain *b, const struct md_move *old, const struct md_move *m)
+{
+	if (!m || (old && old->state == m->state))
+		return;
+	struct store_list tasks = store_tasks_of_node(b->s, m->from.s);
+	for (size_t i = 0; i < tasks.n; i++)
+		brain_dirty(b, ((const struct md_task *)tasks.v[i])->service.s);
+	b->retry_waiting = true;
+}
+
+void brain_moved(struct brain *b, const char *node, const struct wire_moved *r, int64_t now)
+{
+	mover_report(&b->mover, b->s, node, r, now);
+}
+
 static void on_event(void *arg, const struct store_event *ev)
 {
 	struct brain *b = arg;
 	const struct md_meta *meta = ev->new ? ev->new : ev->old;
+	mover_event(&b->mover, ev);
 	switch (ev->object) {
+	case STORE_MOVE:
+		on_move(b, ev->old, ev->new);
+		break;
 	case STORE_TASK:
 		if (b->knows || ev->nth <= b->learnt)
 			on_task(b, ev->old, ev->new);
@@ -184,6 +204,7 @@ struct brain *brain_new(struct store *s, struct mesh_rng *rng)
 	b->bans_at = store_count(s, STORE_BANS) ? 0 : NEVER;
 	b->sched = sched_new(rng);
 	b->alloc = alloc_new();
+	mover_init(&b->mover, &brain_mover_ops, b, b->sched, rng);
 	sched_published_by(b->sched, publisher, b->alloc);
 	sched_encrypted_by(b->sched, is_encrypted, s);
 	alloc_resume(b->alloc, true);
@@ -244,6 +265,7 @@ void brain_free(struct brain *b)
 	vec_fini(&b->alarms);
 	vec_fini(&b->touched);
 	map_fini(&b->touched_ids);
+	mover_fini(&b->mover);
 	sched_free(b->sched);
 	alloc_free(b->alloc);
 	free(b);
@@ -251,7 +273,7 @@ void brain_free(struct brain *b)
 
 bool brain_pending(const struct brain *b)
 {
-	return b->dirty.count || b->nets.count || b->fresh.count || b->loose.count || !b->bans_at ||
+	return b->dirty.count || b->nets.count || b->fresh.count || b->loose.count || !b->bans_at || b->mover.pending ||
 	       volumes_pending(b) || ((b->retry_waiting || b->retries) && b->waiting.count);
 }
 
@@ -374,10 +396,12 @@ int64_t brain_step(struct brain *b, struct store_tx *tx)
 	b->touched.len = 0;
 	map_fini(&b->touched_ids);
 	int64_t volumes_at = volumes_step(b);
+	mover_begin(&b->mover, tx);
 	check_networks(b);
 	int64_t scale_at = brain_scale(b);
 	check_services(b);
 	brain_standalone(b);
+	int64_t moves_at = mover_step(&b->mover);
 	brain_place(b);
 	brain_networks_fill(b);
 	if (b->bans_at <= b->now)
@@ -385,6 +409,7 @@ int64_t brain_step(struct brain *b, struct store_tx *tx)
 	b->tx = NULL;
 	int64_t next = b->bans_at < scale_at ? b->bans_at : scale_at;
 	next = volumes_at < next ? volumes_at : next;
+	next = moves_at < next ? moves_at : next;
 	return b->alarms.len && b->alarms.data[0].at < next ? b->alarms.data[0].at : next;
 }
 
@@ -434,6 +459,7 @@ void brain_retry(struct brain *b)
 	b->retry_waiting = true;
 	b->bans_at = 0;
 	volumes_retry(b);
+	mover_retry(&b->mover);
 	/* Check all services again: struct bservice may reflect changes that were refused. */
 	STORE_EACH(b->s, STORE_SERVICE, struct md_service, s)
 		brain_dirty(b, s->meta.id);

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/map.h"
 #include "control/manager/allocator/allocator.h"
+#include "control/manager/moves/mover.h"
 #include "control/manager/orchestrator/brain.h"
 #include "control/manager/orchestrator/autoscale.h"
 #include "control/manager/scheduler/scheduler.h"
@@ -103,6 +104,7 @@ struct brain {
 	uint64_t alloc_seen;     /* alloc_changes when brain_networks_fill looked last */
 	bool pods_move;          /* a pod has to move: its waiting task is tried again in the next step */
 	struct map pods;         /* during brain_place: slot of a pod -> its first task that got a node; borrowed */
+	struct mover mover;
 	/* during a step: */
 	struct store_tx *tx;
 	int64_t now;
@@ -133,6 +135,8 @@ void brain_delete_task(struct brain *b, const char *which);
 struct md_service *brain_edit_service(struct brain *b, const char *id);
 /* Records, once, an object that the step changes. service: of a task, else "". */
 void brain_touch(struct brain *b, enum store_kind kind, const char *id, const char *service);
+/* How the mover changes tasks; the argument is the brain. */
+extern const struct mover_ops brain_mover_ops;
 
 /* ---- tasks.c ---- */
 /* Creates a task from the service's spec. node: "" if the scheduler chooses. */
@@ -164,6 +168,8 @@ int64_t brain_scale(struct brain *b);
 void brain_standalone(struct brain *b);
 
 /* ---- pods.c ---- */
+/* Adds what a task of the service needs of a node to sum. */
+void pod_add_needs(struct md_task *sum, const struct md_service *s);
 /* Gives a task of a pod its node and records it. False: why says what is missing. */
 bool pod_place(struct brain *b, struct md_task *t, char why[SCHED_TEXT_MAX]);
 /* Has another task of its pod's slot a node? */

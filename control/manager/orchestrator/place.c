@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Gives new tasks addresses, then nodes; all tasks of one spec together. */
+#include "control/manager/moves/group.h"
 #include "control/manager/orchestrator/slots.h"
 #include "control/manager/orchestrator/volumes.h"
 #include "control/manager/scheduler/last_resort.h"
@@ -130,6 +131,32 @@ static void place_with_volumes(struct brain *b, const char *id)
 		explain(b, e, MD_TASK_PENDING, "pending task scheduling", why);
 }
 
+static bool waits_for_move(struct brain *b, const struct md_task *t)
+{
+	const struct md_move *m = mover_holds(&b->mover, t);
+	if (!m)
+		return false;
+	CLEAN_FREE char *why =
+		xasprintf("waits for volume %s, which is moving to %s", m->volumes.v[0], move_hostname(b->s, m->to.s));
+	explain(b, t, MD_TASK_PENDING, "pending task scheduling", why);
+	return true;
+}
+
+/* A drained node counts as active for a task whose data is still being copied from it. */
+static void place_near_data(struct brain *b, const char *id)
+{
+	const struct md_move *m = mover_keeps(&b->mover, store_tx_get(b->tx, STORE_TASK, id));
+	const struct md_node *drained = m ? store_get(b->s, STORE_NODE, m->from.s) : NULL;
+	if (drained) {
+		struct md_node active = *drained;
+		active.spec.availability = MD_AVAIL_ACTIVE;
+		sched_node_put(b->sched, &active);
+	}
+	place_with_volumes(b, id);
+	if (drained)
+		sched_node_put(b->sched, drained);
+}
+
 /* Places v[0..n), tasks of one spec. */
 static void place_group(struct brain *b, const struct pick *v, size_t n)
 {
@@ -142,7 +169,7 @@ static void place_group(struct brain *b, const struct pick *v, size_t n)
 		if (!allocate(b, store_tx_get(b->tx, STORE_TASK, id)))
 			continue;
 		const struct md_task *t = store_tx_get(b->tx, STORE_TASK, id);
-		if (waits_for_writer(b, t))
+		if (waits_for_move(b, t) || (!*t->move && waits_for_writer(b, t)))
 			continue;
 		if (!ID_EMPTY(t->node)) {
 			confirm(b, t);
@@ -150,7 +177,7 @@ static void place_group(struct brain *b, const struct pick *v, size_t n)
 		}
 		if (volumes_matter(b, t)) {
 			sched_batch_free(TAKE(batch));
-			place_with_volumes(b, id);
+			place_near_data(b, id);
 			continue;
 		}
 		if (md_pod_name(&t->service_labels)) {

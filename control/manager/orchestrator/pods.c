@@ -35,8 +35,8 @@ static void each_mate(struct brain *b, const struct md_task *t, mate_fn fn, void
 		struct store_list l = store_tasks_of_service(b->s, s->meta.id);
 		for (size_t i = 0; i < l.n; i++) {
 			const struct md_task *m = store_tx_get(b->tx, STORE_TASK, ((const struct md_meta *)l.v[i])->id);
-			if (m && m->slot == t->slot && md_task_wanted(m) && !m->moving && !ID_EMPTY(m->node) &&
-			    node_keeps_tasks(sched_node(b->sched, m->node.s)))
+			if (m && m->slot == t->slot && md_task_wanted(m) && !m->moving && !*m->move &&
+			    !ID_EMPTY(m->node) && node_keeps_tasks(sched_node(b->sched, m->node.s)))
 				fn(b, m, arg);
 		}
 	}
@@ -92,7 +92,7 @@ static void add_platforms(struct md_placement *to, const struct md_placement *fr
 		strs_add(&to->constraints, "node.platform.arch==none-of-all-images");
 }
 
-static void add_service(struct md_task *sum, const struct md_service *s)
+void pod_add_needs(struct md_task *sum, const struct md_service *s)
 {
 	const struct md_task_spec *t = &s->spec.task;
 	const struct md_resources *r = t->resources ? t->resources->reservations : NULL;
@@ -123,7 +123,7 @@ static struct md_task *whole(struct brain *b, const struct md_task *t)
 	struct md_task *sum = sch_dup(&md_task_schema, t);
 	STORE_EACH(b->s, STORE_SERVICE, struct md_service, s)
 		if (in_pod(s, t) && md_service_wanted(s) >= t->slot)
-			add_service(sum, s);
+			pod_add_needs(sum, s);
 	return sum;
 }
 

@@ -71,7 +71,9 @@ void look_open(struct look *l, struct brain *b, struct bservice *m, const struct
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
 		struct view v = { .t = t, .order = i };
-		sorted = sorted && (!i || by_slot(&l->views.data[i - 1], &v) < 0);
+		if (svc && mover_hides(&b->mover, t))
+			continue;
+		sorted = sorted && (!l->views.len || by_slot(&l->views.data[l->views.len - 1], &v) < 0);
 		v.node = ID_EMPTY(t->node) ? NULL : sched_node(b->sched, t->node.s);
 		l->one_version = l->one_version && svc && t->spec_version.index == svc->spec_version.index;
 		vec_push(&l->views, v);
@@ -175,8 +177,8 @@ static void file_wanted(struct look *l, struct slot *s, struct view *v)
 	const struct md_node *n = v->node;
 	bool placed = !ID_EMPTY(t->node);
 	bool current = brain_task_current(l->b, l->svc, t);
-	if (placed &&
-	    (v->lost || md_node_available(n) == MD_AVAIL_DRAIN || (current && !sched_matcher_ok(l->match, n)))) {
+	bool drained = n && md_node_available(n) == MD_AVAIL_DRAIN && !*t->move && !mover_keeps(&l->b->mover, t);
+	if (placed && (v->lost || drained || (current && !sched_matcher_ok(l->match, n)))) {
 		s->stranded = better(l, s->stranded, v);
 		s->down = s->down || v->lost;
 	} else if (current && placed && t->moving) {
@@ -359,7 +361,7 @@ static void decide_good(struct look *l, struct slot *s)
 		return;
 	}
 	retire_others(l, s, s->good, task_up(l->svc, t) || !first ? NULL : elder(l, s));
-	if (!waits)
+	if (!waits || *t->move) /* the end of its move takes the mark away */
 		return;
 	int64_t at = release_time(l, s, s->good);
 	if (at > l->b->now)

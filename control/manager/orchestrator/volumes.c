@@ -121,7 +121,7 @@ static bool is_everywhere(struct brain *b, const struct md_volume_use *use, cons
 /* Could o write the volume while t does? */
 static bool collides(struct brain *b, const struct md_task *t, const struct md_task *o, const struct md_volume_use *use)
 {
-	if (o->desired_state < MD_TASK_RUNNING || !md_task_mounts(o, use->name, true))
+	if (o->desired_state < MD_TASK_RUNNING || *o->move || !md_task_mounts(o, use->name, true))
 		return false;
 	if (ID_EQ(o->node, t->node))
 		return true;

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: what the leader tells nodes about their volumes: the orders of moves, and what a prune may take. Pure. */
+#pragma once
+
+#include "control/manager/store/store.h"
+#include "control/model/move.h"
+#include "control/model/volumes.h"
+
+/* Fills out with node id -> struct wire_moves, for the nodes whose list is not empty. */
+void move_orders_init(struct map *out, const struct store *s);
+void move_orders_fini(struct map *orders);
+/* Can this change of the store change any node's list? */
+bool move_orders_affected(const struct store_event *ev);
+/* Is the copy, which may be NULL, an old one that can go? Not while the one in use is out of reach or moves. */
+bool move_copy_spare(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c);
