@@ -6,6 +6,7 @@ no daemon may grow any more. The containers have 2 kB of labels, which events an
 """
 import os
 import re
+import statistics
 from collections.abc import Callable
 
 import pytest
@@ -39,16 +40,17 @@ def test_memory_ends_growing(fresh_lab: Callable[..., Lab], capsys: pytest.Captu
     lab.create("--name", "web", "--mode", "global", "--network", "front", "-p", "8100:8000", "--update-parallelism", "0",
                "--update-monitor", "1ms", "--stop-grace-period", "1s", "--container-label", "notes=" + "x" * 2000, IMAGE, n=2)
     each = DEPLOYS // STEPS
-    peaks: list[list[int]] = []
+    medians: list[list[float]] = []  # a peak would be that of a snapshot, which lasts a moment
     for step in range(STEPS):
-        peak = [0, 0]
+        samples = []
         for release in range(step * each, (step + 1) * each):
             deploy(lab, release)
-            peak = [max(kb, heap_kb(lab.pid(k))) for kb, k in zip(peak, lab.nodes)]
-        peaks.append(peak)
+            samples.append([heap_kb(lab.pid(k)) for k in lab.nodes])
+        manager, worker = map(statistics.median, zip(*samples))
+        medians.append([manager, worker])
         with capsys.disabled():
-            print(f"{(step + 1) * each:6} deploys: manager {peak[0] / 1024:5.1f} MB, worker {peak[1] / 1024:5.1f} MB")
+            print(f"{(step + 1) * each:6} deploys: manager {manager / 1024:5.1f} MB, worker {worker / 1024:5.1f} MB")
     last = STEPS // 3
     for k, name in enumerate(("manager", "worker")):
-        grown = max(p[k] for p in peaks[-last:]) - max(p[k] for p in peaks[:-last])
+        grown = max(m[k] for m in medians[-last:]) - max(m[k] for m in medians[:-last])
         assert grown * 1024 < LEAK_BYTES * each * last, f"the {name} grew by {grown} kB in its last {each * last} deploys"
