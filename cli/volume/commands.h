@@ -7,3 +7,7 @@
 extern const struct command sub_volume_ls;
 extern const struct command sub_volume_forget, sub_volume_use;
 extern const struct command sub_volume_backup, sub_volume_restore;
+extern const struct command sub_volume_move, sub_volume_moves;
+
+/* volume prune --old */
+int volume_prune_old(struct cli *c, struct mesh_err *err) MESH_MUST_CHECK;

@@ -42,6 +42,10 @@ static int volume_prune(struct cli *c, struct mesh_err *err)
 	json_t *v;
 	size_t i;
 
+	if (flag_bool(c, "old"))
+		return volume_prune_old(c, err);
+	if (c->nargs)
+		return mesh_fail(err, MESH_E_USAGE, "'%s' accepts no arguments without --old", c->path);
 	for (i = 0; i < flag_list(c, "filter")->n; i++)
 		strs_add(&filters, flag_list(c, "filter")->v[i]);
 	if (flag_bool(c, "all"))
@@ -75,6 +79,7 @@ static const struct flag volume_prune_flags[] = {
 	{ "all", 'a', F_BOOL, NULL, NULL, "Remove all unused volumes, not just anonymous ones" },
 	{ "filter", 0, F_LIST, "filter", NULL, "Provide filter values (e.g. \"label=<label>\")" },
 	{ "force", 'f', F_BOOL, NULL, NULL, "Do not prompt for confirmation" },
+	{ "old", 0, F_BOOL, NULL, NULL, "Remove the old copies of volumes, or of the named ones, from all nodes" },
 };
 static const struct flag volume_create_flags[] = {
 	{ "driver", 'd', F_STR, NULL, "local", "Specify volume driver name" },
@@ -108,9 +113,12 @@ static const struct command sub_vrm = {
 };
 static const struct command sub_vprune = {
 	.name = "prune",
+	.usage = "[VOLUME...]",
 	.summary = "Remove unused local volumes",
+	.more = "The copy in use of a service stays, also while the service has no task.",
 	FLAGS(volume_prune_flags),
 	.run = volume_prune,
+	.max = -1,
 	.example = "  meshctl volume prune -a -f",
 };
 static const struct command sub_vinspect = {
@@ -126,8 +134,8 @@ static const struct command sub_vinspect = {
 };
 
 static const struct command *const volume_subs[] = {
-	&sub_volume_backup, &sub_vcreate,        &sub_volume_forget, &sub_vinspect,   &sub_volume_ls,
-	&sub_vprune,        &sub_volume_restore, &sub_vrm,           &sub_volume_use, NULL,
+	&sub_volume_backup, &sub_vcreate, &sub_volume_forget,  &sub_vinspect, &sub_volume_ls,  &sub_volume_move,
+	&sub_volume_moves,  &sub_vprune,  &sub_volume_restore, &sub_vrm,      &sub_volume_use, NULL,
 };
 const struct command cmd_volume = {
 	.name = "volume",

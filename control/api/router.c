@@ -50,6 +50,12 @@ static const struct route routes[] = {
 	{ "GET", "/_mesh/volumes", api_mesh_volume_list, R_MANAGER | R_READ_ONLY },
 	{ "POST", "/_mesh/volumes/{}/forget", api_mesh_volume_forget, R_MANAGER },
 	{ "POST", "/_mesh/volumes/{}/use", api_mesh_volume_use, R_MANAGER },
+	{ "GET", "/_mesh/moves", api_mesh_move_list, R_MANAGER | R_READ_ONLY },
+	{ "GET", "/_mesh/moves/{}", api_mesh_move_inspect, R_MANAGER | R_READ_ONLY },
+	{ "POST", "/_mesh/volumes/{}/move", api_mesh_volume_move, R_MANAGER },
+	{ "DELETE", "/_mesh/volumes/{}/move", api_mesh_volume_move_cancel, R_MANAGER },
+	{ "POST", "/_mesh/volumes/prune", api_mesh_volume_prune, R_MANAGER },
+
 	{ "GET", "/_mesh/bans", api_mesh_ban_list, R_MANAGER | R_READ_ONLY },
 	{ "POST", "/_mesh/bans", api_mesh_ban_add, R_MANAGER },
 	{ "POST", "/_mesh/bans/remove", api_mesh_ban_remove, R_MANAGER },

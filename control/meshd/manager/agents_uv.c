@@ -143,6 +143,8 @@ void agents_admit(struct agent_session *s, const struct wire_hello *h)
 		net_close(old->conn, &err);
 	}
 	s->hello = true;
+	s->level = h->description.level;
+	mgr->moves_changed = true;
 	char host[64];
 	agents_host(s, host);
 	first_availability(s, h->availability);
@@ -172,11 +174,12 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 		struct wire_run run;
 		struct wire_find find;
 		struct wire_loads loads;
+		struct wire_moved moved;
 		struct wire_volumes volumes;
 		char none;
 	} msg = { 0 };
 	struct manager *mgr = s->mgr;
-	if (!n || p[0] > WIRE_VOLUMES || !wire_schema(p[0]) || (p[0] == WIRE_HELLO) == s->hello)
+	if (!n || p[0] > WIRE_MOVED || !wire_schema(p[0]) || (p[0] == WIRE_HELLO) == s->hello)
 		return MESH_E_PROTOCOL;
 	if (!mgr->disp) {
 		send_elsewhere(s);
@@ -226,6 +229,10 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 			break;
 		case WIRE_VOLUMES:
 			brain_volumes(mgr->brain, s->node.s, &msg.volumes);
+			manager_kick(mgr);
+			break;
+		case WIRE_MOVED:
+			brain_moved(mgr->brain, s->node.s, &msg.moved, clock_wall_ns());
 			manager_kick(mgr);
 			break;
 		case WIRE_LOAD:

@@ -68,6 +68,7 @@ static void flush(struct manager *mgr)
 	struct wire_assign a;
 	struct turn_piece piece;
 	turn_begin(&piece, "tell nodes", NULL);
+	moves_tell(mgr); /* first, because a node starts no task on a volume whose last pass it believes to run */
 	while ((mgr->tells = disp_next(mgr->disp, &node, &a))) {
 		struct buf b = { 0 };
 		wire_encode(WIRE_ASSIGN, &wire_assign_schema, &a, &b);
@@ -215,6 +216,7 @@ static void on_store(void *arg, const struct store_event *ev)
 	static const struct md_manager_status none;
 	struct manager *mgr = arg;
 	const struct md_node *was = ev->old, *is = ev->new;
+	moves_on_store(mgr, ev);
 	if (ev->object == STORE_CLUSTER)
 		on_cluster(mgr, ev->old, ev->new);
 	if (ev->object == STORE_TASK && ev->new)

@@ -12,9 +12,11 @@ struct agent_session {
 	struct net_conn *conn;
 	node_id node;
 	bool hello, echo;
-	bool removed;    /* the node is not in the store; only a PEER_HELLO is read from it */
-	uint64_t member; /* Raft id when the other end is a manager that said hello, else 0 */
-	bool log_lost;   /* so its hello said */
+	bool removed;        /* the node is not in the store; only a PEER_HELLO is read from it */
+	uint64_t member;     /* Raft id when the other end is a manager that said hello, else 0 */
+	bool log_lost;       /* so its hello said */
+	uint32_t level;      /* of the node, from its hello */
+	uint64_t moves_told; /* hash of its last list of moves; 0: none was sent */
 };
 
 struct silent_member {
@@ -49,6 +51,7 @@ struct manager {
 	bool in_flight, closing;
 	bool knows;                              /* brain and disp know all tasks */
 	bool tells;                              /* there are more messages for nodes */
+	bool moves_changed;                      /* so may have the lists of moves */
 	int64_t disp_at, brain_at;               /* next deadlines: turns_now, wall clock */
 	int64_t members_at;                      /* next call of members_look: turns_now */
 	bool member_changes;                     /* a change of Raft's members is under way */
@@ -91,6 +94,11 @@ enum mux_sent agents_send(void *arg, const char *node, uint16_t type, uint32_t i
 void manager_welcome_all(struct manager *mgr);
 /* This manager leads no more: names the new leader to all agents and closes their sessions. */
 void agents_send_elsewhere(struct manager *mgr);
+
+/* ---- moves.c ---- */
+void moves_on_store(struct manager *mgr, const struct store_event *ev);
+/* Sends the lists of moves that have changed. */
+void moves_tell(struct manager *mgr);
 
 /* ---- members_uv.c ---- */
 /* Is the store up to date about nodes? It may be behind without a leader, or before this leader is ready. */

@@ -133,6 +133,29 @@ static void serve_prune_images(struct served *d, const struct str_list *args)
 	served_end(d, rc, &err);
 }
 
+/* The leader must have called them old too, since the manager that asks may be behind. */
+static void serve_prune_volumes(struct served *d, const struct str_list *names)
+{
+	struct jw w = { 0 };
+	jw_open(&w, '{');
+	jw_key(&w, "Volumes");
+	jw_open(&w, '[');
+	for (size_t i = 0; i < names->n; i++) {
+		struct mesh_err err = { 0 };
+		jw_open(&w, '{');
+		jw_kstr(&w, "Name", names->v[i]);
+		if (!agent_volume_old(d->m->agent, names->v[i]))
+			jw_kstr(&w, "Error", "the leader has not called this copy old");
+		else if (agent_volume_remove(d->m->agent, names->v[i], true, &err))
+			jw_kstr(&w, "Error", err.msg);
+		jw_close(&w, '}');
+	}
+	jw_close(&w, ']');
+	jw_close(&w, '}');
+	send_record(d, &w);
+	served_end(d, 0, NULL);
+}
+
 /* ---- packet events ---- */
 
 static void on_event(void *arg, const struct dp_event *e, const struct mesh_err *err)
@@ -304,6 +327,8 @@ static void serve_question(struct meshd *m, struct mux *t, uint32_t id, const st
 		serve_prune_images(d, &call->args);
 	else if (streq(call->what, WIRE_VOLUMES_CALL) && m->inventory)
 		inventory_ask(m->inventory, on_volumes, d);
+	else if (streq(call->what, "prune-volumes"))
+		serve_prune_volumes(d, &call->args);
 	else if (streq(call->what, "seen"))
 		serve_events(d, &call->args);
 	else if (streq(call->what, "check"))

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* volume prune --old: removes the old copies of volumes from all nodes. */
+#include <stdio.h>
+
+#include "cli/core/api.h"
+#include "cli/core/show.h"
+#include "cli/volume/commands.h"
+
+static bool is_meant(const struct cli *c, const char *volume)
+{
+	for (int i = 0; i < c->nargs; i++)
+		if (streq(c->args[i], volume))
+			return true;
+	return !c->nargs;
+}
+
+/* Returns how many copies stay. */
+static size_t print_node(const struct cli *c, const json_t *n, size_t *removed)
+{
+	const char *host = js(n, "Hostname");
+	size_t i, left = 0;
+	json_t *v;
+
+	json_array_foreach(jo(n, "Pruned.Volumes"), i, v) {
+		if (*js(v, "Error"))
+			fprintf(stderr, "%s stays on %s: %s\n", js(v, "Name"), host, js(v, "Error"));
+		else
+			printf("Deleted: %s on %s\n", js(v, "Name"), host);
+		*(*js(v, "Error") ? &left : removed) += 1;
+	}
+	json_array_foreach(jo(n, "Left"), i, v)
+		if (json_string_value(v) && is_meant(c, json_string_value(v))) {
+			fprintf(stderr, "%s stays on %s: %s\n", json_string_value(v), host, js(n, "Error"));
+			left++;
+		}
+	return left;
+}
+
+int volume_prune_old(struct cli *c, struct mesh_err *err)
+{
+	JSON_CLEAN answer = NULL;
+	struct buf b = { 0 };
+	size_t i, left = 0, removed = 0;
+	json_t *n;
+
+	if (flag_bool(c, "all") || flag_given(c, "filter"))
+		return mesh_fail(err, MESH_E_USAGE, "--old goes with neither --all nor --filter");
+	if (!flag_bool(c, "force") &&
+	    !confirm(c->nargs ? "WARNING! This will remove the old copies of these volumes from all nodes.\n"
+	                        "Are you sure you want to continue?"
+	                      : "WARNING! This will remove the copies that 'meshctl volume ls' calls old from all "
+	                        "nodes.\n"
+	                        "Are you sure you want to continue?"))
+		return 0;
+	for (int k = 0; k < c->nargs; k++) {
+		CLEAN_FREE char *name = url_dup(c->args[k]);
+		buf_printf(&b, "%cname=%s", k ? '&' : '?', name);
+	}
+	CLEAN_FREE char *query = buf_take_str(&b);
+	int rc = api_post(c, NULL, &answer, err, "/_mesh/volumes/prune%s", query);
+	if (rc)
+		return rc;
+	json_array_foreach(jo(answer, "Nodes"), i, n)
+		left += print_node(c, n, &removed);
+	if (!removed && !left)
+		printf("Nothing was removed: no old copy has a copy in use on a node that is ready.\n");
+	return left != 0;
+}

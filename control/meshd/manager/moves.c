@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Sends nodes their lists of moves (control/model/move.h) when these change, and logs what becomes of moves. */
+#include "base/log.h"
+#include "base/mem.h"
+#include "control/manager/moves/group.h"
+#include "control/manager/moves/orders.h"
+#include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/manager_int.h"
+
+static void tell(struct agent_session *s, const struct wire_moves *list)
+{
+	struct buf b = { 0 };
+	wire_encode(WIRE_MOVES, &wire_moves_schema, list, &b);
+	uint64_t hash = hash64(b.data, b.len) | 1;
+	if (hash != s->moves_told)
+		(void)net_send(s->conn, NET_SESSION, 0, b.data, b.len); /* it is queued even if that is full */
+	s->moves_told = hash;
+	buf_fini(&b);
+}
+
+void moves_tell(struct manager *mgr)
+{
+	static const struct wire_moves none;
+	struct map orders;
+	if (!mgr->moves_changed)
+		return;
+	mgr->moves_changed = false;
+	move_orders_init(&orders, mgr->store);
+	MAP_FOREACH(&mgr->sessions, e) {
+		struct agent_session *s = e->value;
+		const struct wire_moves *list = map_get(&orders, e->key);
+		if (s->level >= MD_MOVES_LEVEL)
+			tell(s, list ? list : &none);
+	}
+	move_orders_fini(&orders);
+}
+
+void moves_on_store(struct manager *mgr, const struct store_event *ev)
+{
+	const struct md_move *was = ev->old, *m = ev->new;
+	mgr->moves_changed = mgr->moves_changed || move_orders_affected(ev);
+	if (ev->object != STORE_MOVE || !m || !m->volumes.n)
+		return;
+	const char *from = move_hostname(mgr->store, m->from.s), *to = move_hostname(mgr->store, m->to.s);
+	if (was && m->failures > was->failures)
+		log_warn("a move of a volume has failed; the data stays where it is volume=%s from=%s to=%s "
+		         "reason=\"%s\"",
+		         m->volumes.v[0], from, to, m->error);
+	if (!was || was->state != m->state)
+		log_info("a move of a volume has a new state volume=%s from=%s to=%s state=%s", m->volumes.v[0], from,
+		         to, md_move_state_names.names[m->state]);
+}
