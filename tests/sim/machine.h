@@ -82,6 +82,8 @@ static int on_applied(struct daemon *d, void *arg, uint64_t index, const void *p
 static struct programs {
 	bool (*does)(struct box *b, const struct tk_action *a); /* true: it has carried out the action */
 	void (*is_gone)(struct box *b);                         /* no program runs in it any more */
+	void (*list)(struct machine *mc, struct wire_volumes *out);
+	void (*move)(struct machine *mc, const struct wire_moves *orders);
 } programs;
 
 static struct daemon *daemon_of(struct process *p)
@@ -256,11 +258,14 @@ void agent_each_container(struct agent *a, bool all, bool (*fn)(void *arg, const
 	(void)a, (void)all, (void)fn, (void)arg;
 }
 
-/* No simulated node reports volumes. */
 void agent_survey_volumes(struct agent *a, int64_t patience_ns, agent_survey_fn cb, void *arg)
 {
-	(void)a, (void)patience_ns;
-	cb(arg, NULL);
+	struct wire_volumes found = { 0 };
+	(void)patience_ns;
+	if (programs.list)
+		programs.list(a->mc, &found);
+	cb(arg, programs.list ? &found : NULL);
+	sch_clear(&wire_volumes_schema, &found);
 }
 
 void agent_describe(struct agent *a, struct md_node_description *d)
@@ -381,7 +386,9 @@ void holdings_tell(struct meshd *m, const struct str_list *images, struct buf *o
 
 void share_moves(struct share *s, const struct wire_moves *orders)
 {
-	(void)s, (void)orders;
+	(void)s;
+	if (programs.move && !sim.running->dead)
+		programs.move(daemon_of(sim.running)->mc, orders);
 }
 
 void agent_volumes_keep(struct agent *a, const struct str_list *kept, const struct str_list *old)
