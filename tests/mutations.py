@@ -20,6 +20,7 @@ import time
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 # Cheapest first; the first that fails has seen the bug.
 TESTS = ["unit/test_raft", "unit/test_wal", "unit/test_wal_sealed", "unit/test_raft_node", "unit/test_store", "unit/test_members", "unit/test_dispatcher",
+         "unit/test_presence",
          "unit/test_allocator", "unit/test_brain_clocks", "sim/test_raft", "sim/test_managers", "sim/test_brain"]
 SEEDS = "60"
 
@@ -84,6 +85,15 @@ MUTATIONS = [
     ("members: a number is used again",
      "e->manager->raft_id = mesh_rng_next(rng);",
      "e->manager->raft_id = hash64(n->meta.id, MESH_ID_LEN) + 0 * mesh_rng_next(rng);"),
+    ("presence: a leader that loses most nodes does not suspect itself",
+     "if (missed * 2 <= nodes) {",
+     "if (missed <= nodes) {"),
+    ("presence: a task that other nodes reach is replaced early",
+     "return a->last.unreached && is_urgent(l->b, svc);",
+     "return !md_keeps_data(&svc->spec) || is_urgent(l->b, svc);"),
+    ("presence: a lost task is replaced against its restart policy",
+     "if (!v || !v->node)\n\t\treturn LOST_REPLACE;",
+     "if (!v || !v->node || v->lost)\n\t\treturn LOST_REPLACE;"),
     ("dispatcher: drained before the nodes have acknowledged it",
      "if (t && s->acked < t->version)\n\t\t\treturn false;",
      "if (t && s->acked + 1 < t->version)\n\t\t\treturn false;"),

@@ -560,13 +560,13 @@ void disp_describe(struct disp *d, const char *node, const struct md_node_descri
 		return;
 	sch_free(&md_node_description_schema, s->desc);
 	s->desc = sch_dup(&md_node_description_schema, desc);
+	s->news_in_flight = false;
+	d->wake = true;
 	if (!s->desc || store_level(d->store) >= MD_DISK_LEVEL)
 		return;
 	/* The node describes itself again when the level rises. */
 	sch_free(&md_disk_schema, TAKE(s->desc->disk));
 	s->desc->disk_free = 0;
-	s->news_in_flight = false;
-	d->wake = true;
 }
 
 /* Removals that the node has acknowledged. */

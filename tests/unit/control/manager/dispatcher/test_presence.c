@@ -284,6 +284,23 @@ static void an_update_waits_for_the_silent_task_only(void **state)
 	assert_int_equal(update_state(&c->w, "web"), MD_UPDATE_COMPLETED);
 }
 
+static void a_description_that_comes_during_a_step_is_stored(void **state)
+{
+	struct cluster *c = cluster(2);
+	(void)state;
+	run(c, TICK);
+	struct store_tx *tx = store_tx_new(c->w.s, c->w.now);
+	(void)disp_step(c->d, tx, leader_now(c));
+	store_tx_free(tx);
+	struct md_node_description is = world_node(&c->w, "n1")->description;
+	is.leaving = true;
+	disp_describe(c->d, c->id[1].s, &is);
+	disp_settled(c->d, true);
+	assert_true(disp_pending(c->d));
+	pass(c);
+	assert_true(world_node(&c->w, "n1")->description.leaving);
+}
+
 /* ---- sooner ---- */
 
 static void the_last_task_without_data_is_replaced_sooner(void **state)
@@ -579,6 +596,7 @@ int main(void)
 		T(a_node_that_returns_in_time_finds_nothing_changed),
 		T(a_machine_that_answers_again_has_time_to_connect),
 		T(an_update_waits_for_the_silent_task_only),
+		T(a_description_that_comes_during_a_step_is_stored),
 		T(the_last_task_without_data_is_replaced_sooner),
 		T(a_task_that_others_reach_keeps_its_traffic_and_its_time),
 		T(the_word_of_one_node_among_several_is_not_enough),
