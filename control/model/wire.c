@@ -178,6 +178,7 @@ FIELDS(wire_volume){
 	SF(5, TIME, "CreatedAt", created_at, 0),
 	SF(6, TIME, "WrittenAt", written_at, 0),
 	SF(7, STRS, "Containers", containers, 0),
+	SF(8, BOOL, "Anonymous", anonymous, 0),
 };
 SCHEMA(wire_volume_schema, wire_volume, wire_volume_fields);
 #undef T

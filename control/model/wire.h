@@ -204,6 +204,7 @@ struct wire_loads {
 struct wire_volume {                /* see struct md_volume_copy */
 	char *name;
 	bool empty, shared;
+	bool anonymous; /* of a service's task; managers store it only if a slot keeps it */
 	int64_t size, created_at, written_at;
 	struct str_list containers;
 };

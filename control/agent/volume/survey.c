@@ -19,6 +19,7 @@ struct survey {
 	struct agent_work w;
 	int64_t patience_ns, until;
 	struct wire_volumes found;
+	struct map of_services; /* names of the volumes of services' tasks */
 	bool failed;
 	agent_survey_fn cb;
 	void *arg;
@@ -76,6 +77,7 @@ static void describe(struct survey *s, const struct agent_volume *v)
 	w->name = xstrdup(v->name);
 	w->created_at = v->created_at;
 	w->shared = md_volume_options_shared(&v->options);
+	w->anonymous = smap_get(&v->labels, VOLUME_ANONYMOUS) != NULL;
 	w->size = -1;
 	if (volume_kind_of(&v->options) != VOLUME_PLAIN)
 		return;
@@ -111,7 +113,7 @@ static void run(struct agent_work *w)
 			s->found.partial = true;
 			continue;
 		}
-		if (!smap_get(&v.labels, VOLUME_ANONYMOUS))
+		if (!smap_get(&v.labels, VOLUME_ANONYMOUS) || map_has(&s->of_services, v.name))
 			describe(s, &v);
 		sch_clear(&agent_volume_schema, &v);
 	}
@@ -142,6 +144,7 @@ static void done(struct agent_work *w)
 	add_containers(w->a, &s->found);
 	s->cb(s->arg, s->failed ? NULL : &s->found);
 	sch_clear(&wire_volumes_schema, &s->found);
+	map_fini(&s->of_services);
 	free(s);
 }
 
@@ -149,5 +152,10 @@ void agent_survey_volumes(struct agent *a, int64_t patience_ns, agent_survey_fn 
 {
 	struct survey *s = XNEW(struct survey);
 	*s = (struct survey){ .w = { .run = run, .done = done }, .patience_ns = patience_ns, .cb = cb, .arg = arg };
+	MAP_FOREACH(&a->tasks, e) {
+		const struct atask *t = e->value;
+		for (size_t i = 0; !atask_standalone(t) && i < t->rec.volumes.n; i++)
+			map_put(&s->of_services, t->rec.volumes.v[i], s);
+	}
 	agent_work_start(a, &s->w);
 }

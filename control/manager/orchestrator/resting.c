@@ -6,6 +6,7 @@
  */
 #include "control/manager/orchestrator/scale.h"
 #include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/volumes.h"
 #include "control/manager/volumes/copies.h"
 
 static bool has_wanted(const struct slot *s)
@@ -69,6 +70,7 @@ static void add_volumes(struct look *l, const struct slot *s)
 		*LIST_ADD(&e->slot_volumes) = (struct md_slot_volume){ s->num, xstrdup(target), xstrdup(name) };
 		l->svc = e;
 		volume_bind(volume_edit(l->b->tx, name), e->spec.name, v->node);
+		volumes_retry(l->b); /* the node's report of it was passed over so far */
 	}
 }
 

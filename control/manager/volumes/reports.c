@@ -172,6 +172,8 @@ static size_t store_report(struct store_tx *tx, struct report *p, const char *no
 	p->due = INT64_MAX;
 	MAP_FOREACH(&p->volumes, e) {
 		const struct wire_volume *w = e->value;
+		if (w->anonymous && !md_volume_copy_on(volume_get(tx, w->name), node))
+			continue;
 		int64_t at = store_time(md_volume_copy_on(volume_get(tx, w->name), node), w, n, now);
 		if (at > now) {
 			p->due = at < p->due ? at : p->due;

@@ -4,6 +4,7 @@
 #include "control/manager/admission/admission.h"
 #include "control/manager/orchestrator/scale.h"
 #include "control/manager/orchestrator/sleep.h"
+#include "control/model/volumes.h"
 #include "tests/support/brain_world.h"
 #include "tests/support/test.h"
 
@@ -514,6 +515,32 @@ static void anonymous_volumes_belong_to_the_slot(void **state)
 	assert_int_equal(WEB(w)->slot_volumes.n, 0); /* from now on it is a service like any other */
 }
 
+static void the_woken_task_goes_to_its_anonymous_volume(void **state)
+{
+	struct world *w = *state;
+	struct wire_volume listed[] = { { .name = (char *)"abc", .size = 7, .anonymous = true },
+		                        { .name = (char *)"other", .anonymous = true } };
+	node_id home;
+	(void)world_add_node(w, "n1");
+	deploy(w, (struct request){ .label = "0-3", .replicas = 1 });
+	world_run(w);
+	home = newest(w)->node;
+	brain_volumes(w->b, home.s, &(struct wire_volumes){ .volumes = { listed, 2 } });
+	world_run(w);
+	mounts(w, "abc");
+	assert_int_equal(store_count(w->s, STORE_VOLUME), 1);
+	assert_int_equal(md_volume_copy_on(store_by_name(w->s, STORE_VOLUME, "abc"), home.s)->size, 7);
+	be_idle(w, "web");
+	WORLD_EDIT(w, STORE_NODE, home.s, struct md_node, n, n->status.state = MD_NODE_DOWN);
+	call(w, "web");
+	world_run_for(w, 60 * S);
+	assert_non_null(strstr(newest(w)->status.err, "volume abc"));
+	WORLD_EDIT(w, STORE_NODE, home.s, struct md_node, n, n->status.state = MD_NODE_READY);
+	world_run(w);
+	assert_int_equal(world_running(w, "web", NULL), 1);
+	assert_string_equal(newest(w)->node.s, home.s);
+}
+
 #define IN_WORLD(test) cmocka_unit_test_setup_teardown(test, open_world, close_world)
 
 int main(void)
@@ -530,6 +557,7 @@ int main(void)
 		IN_WORLD(a_woken_task_waits_if_it_could_meet_the_last_one),
 		IN_WORLD(a_wake_is_no_restart),
 		IN_WORLD(anonymous_volumes_belong_to_the_slot),
+		IN_WORLD(the_woken_task_goes_to_its_anonymous_volume),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
