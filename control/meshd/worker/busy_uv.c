@@ -74,10 +74,13 @@ static void on_worked(uv_work_t *work, int status)
 	struct busy_look *l = CONTAINER_OF(work, struct busy_look, work);
 	struct wire_busy answer = { 0 };
 	(void)status;
-	for (size_t i = 0; i < l->tasks.len; i++)
-		if (l->tasks.data[i].busy)
-			*LIST_ADD(&answer.tasks) =
-				(struct wire_busy_task){ l->tasks.data[i].task, l->tasks.data[i].busy };
+	for (size_t i = 0; i < l->tasks.len; i++) {
+		if (!l->tasks.data[i].busy)
+			continue;
+		struct wire_busy_task *x = LIST_ADD(&answer.tasks);
+		x->task = l->tasks.data[i].task;
+		x->busy = l->tasks.data[i].busy;
+	}
 	if (l->done)
 		l->done(l->arg, &answer);
 	sch_clear(&wire_busy_schema, &answer);
