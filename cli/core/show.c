@@ -260,8 +260,6 @@ static const struct list_view task_view = {
 	"ID"
 };
 
-#define VOLUME_WAITS "waits for volume" /* how the daemon's reason begins */
-
 int tasks_print(struct cli *c, json_t *tasks, struct mesh_err *err)
 {
 	JSON_CLEAN rows = json_array();

@@ -116,11 +116,11 @@ static int run_rebalance(struct cli *c, struct mesh_err *err)
 		if (rc || !jo(s, "Spec.Mode.Replicated") || (strategy && strcmp(strategy, "spread")))
 			continue;
 		rc = rebalance_one(c, js(s, "Spec.Name"), err);
-		if (rc != MESH_E_INVALID)
-			continue;
 		/* The daemon keeps the tasks of a pod together, and others with their volumes. */
-		const char *why = strstr(err->msg, "service ");
-		fprintf(stderr, "Left out: %s\n", why ? why : err->msg);
+		const char *why = rc < 0 && strstr(err->msg, " stay ") ? strstr(err->msg, "service ") : NULL;
+		if (!why)
+			continue;
+		fprintf(stderr, "Left out: %s\n", why);
 		*err = (struct mesh_err){ 0 };
 		rc = 0;
 	}

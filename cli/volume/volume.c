@@ -25,14 +25,36 @@ static int volume_create(struct cli *c, struct mesh_err *err)
 	return rc;
 }
 
+/* The list shows all nodes, but rm and inspect act on one. Says where the volumes are that this one lacks. */
+static int tell_where(struct cli *c, int rc)
+{
+	struct mesh_err ignored = { 0 };
+	JSON_CLEAN all = NULL;
+	json_t *v, *copy;
+	size_t i, k;
+	for (int n = 0; rc && n < c->nargs; n++) {
+		JSON_CLEAN here = NULL;
+		CLEAN_FREE char *name = url_dup(c->args[n]);
+		if (api_get(c, &here, &ignored, "/volumes/%s", name) != MESH_E_NOT_FOUND)
+			continue;
+		if (!all && api_get(c, &all, &ignored, "/_mesh/volumes"))
+			break;
+		json_array_foreach(jo(all, "Volumes"), i, v)
+			json_array_foreach(streq(js(v, "Name"), c->args[n]) ? jo(v, "Copies") : NULL, k, copy)
+				fprintf(stderr, "Node %s has a volume %s: for that one, give this command there.\n",
+				        js(copy, "Hostname"), c->args[n]);
+	}
+	return rc;
+}
+
 static int volume_rm(struct cli *c, struct mesh_err *err)
 {
-	return remove_each(c, "/volumes", flag_bool(c, "force") ? "?force=1" : "", err);
+	return tell_where(c, remove_each(c, "/volumes", flag_bool(c, "force") ? "?force=1" : "", err));
 }
 
 static int volume_inspect(struct cli *c, struct mesh_err *err)
 {
-	return inspect_each(c, "/volumes", "", NULL, err);
+	return tell_where(c, inspect_each(c, "/volumes", "", NULL, err));
 }
 
 static int volume_prune(struct cli *c, struct mesh_err *err)

@@ -10,6 +10,7 @@
 #include "control/model/cron.h"
 #include "control/model/pod.h"
 #include "control/model/publish.h"
+#include "control/model/volumes.h"
 
 /* Has this machine the time zone of mesh.cron? */
 static int check_zone(const struct admission *a, const struct md_service_spec *spec, struct mesh_err *err)
@@ -57,6 +58,18 @@ static int check_free(const struct admission *a, const struct md_service_spec *s
 }
 
 /* Checks the spec against the present store. old: NULL for a new service. */
+/* Says that updates will not keep to their order, unless the request only changes a number or a label. */
+static void check_order(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old)
+{
+	const struct md_service next = { .spec = *spec };
+	bool said = old && old->spec.update && old->spec.update->order == MD_ORDER_START_FIRST &&
+	            md_template_equal(&old->spec, spec);
+	if (!said && spec->update && spec->update->order == MD_ORDER_START_FIRST && md_service_exclusive(&next))
+		strs_add(a->warnings, "the service is updated stop-first, so that two tasks never write one volume. If "
+		                      "they may: label "
+		                      "mesh.volumes=shared, which also lets it start on any node");
+}
+
 static int check_all(const struct admission *a, struct md_service_spec *spec, const struct md_service *old,
                      struct mesh_err *err)
 {
@@ -72,6 +85,8 @@ static int check_all(const struct admission *a, struct md_service_spec *spec, co
 		rc = admission_check_addresses(a->store, spec, self, a->warnings, err);
 	if (!rc)
 		rc = check_zone(a, spec, err);
+	if (!rc)
+		check_order(a, spec, old);
 	for (size_t i = 0; !rc && spec->endpoint && i < spec->endpoint->ports.n; i++) {
 		const struct md_port *p = &spec->endpoint->ports.v[i];
 		if (p->published && p->mode != MD_PUBLISH_HOST && a->check_published)

@@ -338,6 +338,13 @@ void volumes_adopt(struct look *l)
 {
 	if (store_level(l->b->s) < MD_VOLUMES_LEVEL || !map_has(&l->b->volumes->users, l->svc->spec.name))
 		return;
+	/* While it is scaled down, it is not known which replica stays. */
+	size_t live = 0;
+	for (size_t i = 0; i < l->slots.len; i++)
+		live += l->slots.data[i].live;
+	if (l->mode == MD_MODE_REPLICATED && live > 1 && live > md_service_wanted(l->svc) &&
+	    !md_service_by_slot(l->svc))
+		return;
 	for (size_t i = 0; i < l->views.len; i++) {
 		const struct view *v = &l->views.data[i];
 		if (!v->deleted && v->t->slot && !*v->t->move && task_started(v->t))

@@ -204,7 +204,8 @@ static bool is_gone(const struct store_tx *tx, const struct md_volume *v, const 
 	const struct store *s = store_tx_base(tx);
 	if (!store_tx_get(tx, STORE_NODE, c->node.s))
 		return !existing_services(s, c);
-	if (!p || p->partial || map_has(&p->volumes, v->name) || volume_user(s, v->name, c->node.s))
+	if (!p || (p->partial && (c->services.n || c->old)) || map_has(&p->volumes, v->name) ||
+	    volume_user(s, v->name, c->node.s))
 		return false;
 	/* A service may be bound to a node before the node has the volume. */
 	return c->reported || !existing_services(s, c);
