@@ -1,0 +1,156 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""meshctl volume backup and restore.
+
+    n1 (leader) ── n2 (manager, gets the requests) ── n3 (has the volume)
+"""
+import glob
+import io
+import os
+import signal
+import subprocess
+import tarfile
+from pathlib import Path
+from typing import Any
+
+from meshlab import IMAGE, MESHCTL, Lab, wait_for
+from trees import describe, fill
+
+# The file "a" is written before "z", so at any moment it is equal to it or one ahead.
+COUNT = "cd /data; i=0; while :; do i=$((i+1)); for f in a z; do echo $i >.$f; mv .$f $f; done; usleep 2000; done"
+
+
+def data(l: Lab, k: int, volume: str) -> Path:
+    return Path(l.state(k)) / "volumes" / volume / "_data"
+
+
+def leftovers(l: Lab, k: int) -> list[str]:
+    return glob.glob(f"{l.state(k)}/volumes/.*")
+
+
+def wait_known(l: Lab, volume: str) -> None:
+    wait_for(lambda: volume in l.meshctl(2, "volume", "ls", "-q").stdout.split(), 30, "the managers to know the volume")
+
+
+def writer(l: Lab, volume: str) -> Any:
+    task, = l.create("--name", volume, "--constraint", "node.hostname==n3", "--stop-signal", "KILL", "--mount", f"src={volume},dst=/data",
+                     IMAGE, "sh", "-c", COUNT)
+    (data(l, 3, volume) / "m").write_bytes(os.urandom(16 << 20))  # more than all buffers on the way to a client
+    wait_for((data(l, 3, volume) / "z").exists, 20, "the task to write")
+    return task
+
+
+def wait_writes(l: Lab, volume: str) -> None:
+    was = (data(l, 3, volume) / "z").read_text()
+    wait_for(lambda: (data(l, 3, volume) / "z").read_text() != was, 30, "the task to go on")
+
+
+def frozen(task: Any) -> bool:
+    groups = Path(f"/proc/{task['Status']['ContainerStatus']['PID']}/cgroup").read_text().split()
+    own = next(line[3:] for line in groups if line.startswith("0::"))
+    top = "/sys/fs/cgroup/unified" if os.path.exists("/sys/fs/cgroup/unified") else "/sys/fs/cgroup"
+    return "frozen 1" in Path(f"{top}{own}/cgroup.events").read_text()
+
+
+def check_one_moment(archive: bytes) -> None:
+    with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
+        a, z = (int(f.read()) for f in (tar.extractfile("./a"), tar.extractfile("./z")) if f)
+    assert a - z in (0, 1)
+
+
+def stalled(l: Lab, *args: str) -> "subprocess.Popen[bytes]":
+    """A backup whose client stops reading after the first bytes."""
+    p = subprocess.Popen([MESHCTL, "-H", f"unix://{l.sock(2)}", "volume", "backup", *args, "-"], stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                         bufsize=0)
+    l.processes.append(p)
+    assert p.stdout and p.stdout.read(512), p.communicate()
+    return p
+
+
+def test_there_and_back(managers: Lab, tmp_path: Path) -> None:
+    l, file = managers, tmp_path / "backup.tar"
+    l.meshctl(3, "volume", "create", "--label", "kind=files", "files")
+    fill(data(l, 3, "files"))
+    want = describe(data(l, 3, "files"))
+    wait_known(l, "files")
+    assert "Volume files of node n3 saved" in l.meshctl(2, "volume", "backup", "files", str(file)).stderr
+    assert os.listdir(tmp_path) == ["backup.tar"] and file.stat().st_mode & 0o777 == 0o600
+
+    (data(l, 3, "files") / "newer").touch()
+    changed = describe(data(l, 3, "files"))
+    assert "--force replaces" in l.meshctl(2, "volume", "restore", "files", str(file), rc=1).stderr
+    assert "cut off" in l.meshctl(2, "volume", "restore", "-f", "files", "-", stdin=file.read_bytes()[:-1024], text=False, rc=1).stderr.decode()
+    client = subprocess.Popen([MESHCTL, "-H", f"unix://{l.sock(2)}", "volume", "restore", "-f", "files", "-"], stdin=subprocess.PIPE, bufsize=0)
+    l.processes.append(client)
+    assert client.stdin
+    client.stdin.write(file.read_bytes())  # all but the end of the input
+    wait_for(lambda: glob.glob(f"{l.state(3)}/volumes/.restore-*/files/_data/*"), 30, "the restore to begin")
+    assert "is being restored" in l.meshctl(3, "volume", "rm", "files", rc=1).stderr
+    client.kill()
+    wait_for(lambda: not leftovers(l, 3), 30, "the restore to be discarded")
+    assert describe(data(l, 3, "files")) == changed
+
+    assert "restored on node n3" in l.meshctl(2, "volume", "restore", "--force", "files", str(file)).stdout
+    assert describe(data(l, 3, "files")) == want and l.get(3, "/volumes/files")["Labels"] == {"kind": "files"}
+    l.run(["gzip", "-1", str(file)])
+    l.meshctl(2, "volume", "restore", "--node", "n1", "other", f"{file}.gz")
+    assert describe(data(l, 1, "other")) == want
+    assert "no such volume" in l.meshctl(2, "volume", "backup", "missing", f"{file}.gz", rc=1).stderr
+    assert os.listdir(tmp_path) == ["backup.tar.gz"]
+    assert l.raw(2, "GET", "/_mesh/volumes/files/backup", headers={"X-Mesh-Read-Only": "anna"})[0] == 403
+    wait_for(lambda: not leftovers(l, 3), 30, "the old files to be deleted")
+
+
+def test_tasks_are_frozen_and_always_thawed(managers: Lab) -> None:
+    l = managers
+    task = writer(l, "busy")
+    for flags in [], ["--no-snapshot"]:
+        p = l.meshctl(2, "volume", "backup", *flags, "busy", "-", text=False)
+        check_one_moment(p.stdout)
+        assert flags or b"1 task was frozen for" in p.stderr
+    assert "in use by the running container" in l.meshctl(2, "volume", "restore", "-f", "busy", "-", stdin="", rc=1).stderr
+
+    client = stalled(l, "busy")
+    wait_writes(l, "busy")
+    client.kill()
+    wait_for(lambda: not leftovers(l, 3), 30, "the snapshot to be deleted")
+
+    client = stalled(l, "--no-snapshot", "busy")
+    assert frozen(task)
+    client.kill()
+    wait_writes(l, "busy")
+
+    client = stalled(l, "--no-snapshot", "--max-freeze", "2s", "busy")
+    wait_writes(l, "busy")
+    out, said = client.communicate()
+    assert client.returncode == 1 and b"was broken off" in said and out.endswith(b"is incomplete.\n")
+
+    stalled(l, "--no-snapshot", "busy")
+    l.verb("kill", 3)
+    wait_writes(l, "busy")  # without a daemon
+    l.verb("start", 3)
+    l.wait_nodes()
+
+    wait_for(lambda: l.meshctl(2, "volume", "backup", "busy", "/dev/null", rc=None).returncode == 0, 30, "n3 to be connected")
+    stalled(l, "--no-snapshot", "busy")
+    os.kill(l.pid(3), signal.SIGSTOP)
+    children = Path(f"/proc/{l.pid(3)}/task/{l.pid(3)}/children").read_text().split()
+    guard, = (int(pid) for pid in children if Path(f"/proc/{pid}/cmdline").read_bytes().startswith(b"mesh-volume\0thaw"))
+    os.kill(guard, signal.SIGKILL)
+    l.verb("kill", 3)
+    assert frozen(task)
+    l.verb("start", 3)
+    wait_writes(l, "busy")
+    assert not l.get(3, f"/containers/{task['Status']['ContainerStatus']['ContainerID']}/json")["State"]["Paused"]
+
+
+def test_a_job_by_the_clock_makes_backups(managers: Lab, tmp_path: Path) -> None:
+    """The job of docs/volumes.md, with this machine's curl in place of an image that has one."""
+    l = managers
+    writer(l, "db")
+    programs = [arg for d in ("/usr", "/lib", "/lib64") if os.path.exists(d) for arg in ("--mount", f"type=bind,src={d},dst={d},ro")]
+    l.meshctl(1, "service", "create", "-d", "--name", "backup", "--mode", "replicated-job", "--label", "mesh.cron=@every 2s",
+              "--constraint", "node.hostname==n2", "--mount", f"type=bind,src={l.sock(2)},dst=/var/run/docker.sock",
+              "--mount", f"type=bind,src={tmp_path},dst=/backups", *programs, IMAGE, "sh", "-ec",
+              "/usr/bin/curl -fsS --unix-socket /var/run/docker.sock -o /backups/db.part http://localhost/_mesh/volumes/db/backup\n"
+              "mv /backups/db.part /backups/db-$(date +%F).tar")
+    check_one_moment(wait_for(lambda: list(tmp_path.glob("db-*.tar")), 60, "the job's backup")[0].read_bytes())
