@@ -148,7 +148,7 @@ def test_a_job_by_the_clock_makes_backups(managers: Lab, tmp_path: Path) -> None
     l = managers
     writer(l, "db")
     programs = [arg for d in ("/usr", "/lib", "/lib64") if os.path.exists(d) for arg in ("--mount", f"type=bind,src={d},dst={d},ro")]
-    l.meshctl(1, "service", "create", "-d", "--name", "backup", "--mode", "replicated-job", "--label", "mesh.cron=@every 2s",
+    l.meshctl(1, "service", "create", "-d", "--name", "backup", "--mode", "replicated-job", "--label", "mesh.cron=30 3 * * *", "--label", "mesh.cron.now=true",
               "--constraint", "node.hostname==n2", "--mount", f"type=bind,src={l.sock(2)},dst=/var/run/docker.sock",
               "--mount", f"type=bind,src={tmp_path},dst=/backups", *programs, IMAGE, "sh", "-ec",
               "/usr/bin/curl -fsS --unix-socket /var/run/docker.sock -o /backups/db.part http://localhost/_mesh/volumes/db/backup\n"

@@ -102,6 +102,7 @@ struct req {
 	struct mesh_err json_err;
 	const struct body_ops *taker; /* R_BODY: receives the body, until its end */
 	void *taker_arg;
+	bool had_taker;         /* until then the body waits, unless the request is answered */
 	bool head;              /* the method is HEAD */
 	struct str_map headers; /* extra headers of the answer */
 	int upload_fd, upload_error;

@@ -352,6 +352,8 @@ void req_take_body(struct req *r, const struct body_ops *ops, void *arg)
 {
 	r->taker = ops;
 	r->taker_arg = arg;
+	r->had_taker = true;
+	req_body_more(r);
 }
 
 void req_body_more(struct req *r)
@@ -399,6 +401,8 @@ static size_t take_body(struct req *r, const char *p, size_t n)
 	if (r->answered)
 		return n;
 	if (r->route->flags & R_BODY) {
+		if (!r->had_taker) /* the handler is called when the store is fresh */
+			return 0;
 		return r->taker ? r->taker->data(r->taker_arg, p, n) : n;
 	} else if (r->route->flags & R_UPLOAD) {
 		if (!r->upload_path && !r->upload_error)
