@@ -11,8 +11,9 @@
  *   peer DIR ADDRESS flood        says one thing again and again, as fast as it can
  *   peer DIR ADDRESS renew        wants another certificate
  *   peer DIR ADDRESS image NAME   wants an image from a node, at its port 7946
+ *   peer DIR ADDRESS volume MOVE,NAME   wants a volume there, in the first pass of a move
  *   stdout  joined ROLE, open, welcomed, ran CODE TEXT, secret DATA, image BYTES, renewed ROLE, closed
- *           REASON
+ *           REASON, volume sent, volume refused
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -123,6 +124,15 @@ static void on_open(void *unused, struct net_conn *c, const struct net_peer *pee
 		(void)net_send(c, NET_CALL, 1, b.data, b.len);
 		buf_fini(&b);
 		strs_clear(&call.args);
+	} else if (!strcmp(what, "volume")) {
+		struct wire_call call = { .what = (char *)(uintptr_t)what, .since = 1 };
+		CLEAN_FREE char *move = xstrndup(arg, strcspn(arg, ","));
+		strs_add(&call.args, move);
+		strs_add(&call.args, arg + strlen(move) + 1);
+		sch_encode(&wire_call_schema, &call, &b);
+		(void)net_send(c, NET_CALL, 1, b.data, b.len);
+		buf_fini(&b);
+		strs_clear(&call.args);
 	} else {
 		send_hello();
 	}
@@ -138,6 +148,10 @@ static void on_frame(void *unused, struct net_conn *c, uint16_t type, uint32_t s
 	static size_t bytes;
 	if (type == NET_PEER)
 		end("heard", NULL, 0);
+	if (!strcmp(what, "volume")) {
+		printf("volume %s\n", type == NET_END ? "refused" : "sent");
+		exit(0);
+	}
 	bytes += type == NET_DATA ? n : 0;
 	if (type == NET_END) {
 		printf("image %zu\n", bytes);
@@ -211,8 +225,8 @@ int main(int argc, char **argv)
 		if (!rc && !strcmp(what, "renew"))
 			ca_renew(&loop, id, address, on_certificate, NULL);
 		else if (!rc)
-			rc = net_connect(&loop, id, host, port, strcmp(what, "image") ? NET_EXPECT_MANAGER : NULL, &ops,
-			                 NULL, &conn, &err);
+			rc = net_connect(&loop, id, host, port, port != 7946 ? NET_EXPECT_MANAGER : NULL, &ops, NULL,
+			                 &conn, &err);
 		if (rc)
 			end("closed", &err, rc);
 	}
