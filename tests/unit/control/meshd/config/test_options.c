@@ -115,6 +115,21 @@ static void utf16_is_read_and_nul_refused(void **state)
 	assert_non_null(strstr(err.msg, ":2: a NUL character"));
 }
 
+static void limits_of_the_disk_have_units(void **state)
+{
+	static const char *const bad[] = { "min-free = 10\n", "min-free = 100%\n", "min-free = -1GB\n",
+		                           "min-free = GB\n", "keep-images = 0\n", "keep-images = 7\n" };
+	(void)state;
+	assert_int_equal(parse("", NULL, NULL), 0);
+	assert_true(!o.min_free.given && o.keep_images_ns == INT64_C(168) * 3600 * 1000000000);
+	assert_int_equal(parse("min-free = 10%\nkeep-images = forever\n", NULL, NULL), 0);
+	assert_true(o.min_free.given && o.min_free.percent == 10 && !o.keep_images_ns);
+	assert_int_equal(parse("min-free = 2GB\n", NULL, NULL), 0);
+	assert_true(!o.min_free.percent && o.min_free.bytes == 2000000000);
+	for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
+		assert_int_equal(parse(bad[i], NULL, NULL), MESH_E_USAGE);
+}
+
 static void doubtful_values_are_refused(void **state)
 {
 	static const char *const rows[][2] = {
@@ -219,6 +234,7 @@ int main(void)
 		cmocka_unit_test(mistakes_say_where),
 		cmocka_unit_test(quotes_and_comments_are_no_part_of_a_value),
 		cmocka_unit_test(utf16_is_read_and_nul_refused),
+		cmocka_unit_test(limits_of_the_disk_have_units),
 		cmocka_unit_test(doubtful_values_are_refused),
 		cmocka_unit_test(a_node_keeps_the_state_that_it_ran_with),
 		cmocka_unit_test(a_named_file_must_be_there),

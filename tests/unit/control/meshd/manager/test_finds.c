@@ -42,6 +42,21 @@ static void only_a_managers_word_counts_for_a_name(void **state)
 	strs_clear(&found.nodes);
 }
 
+static void the_asker_learns_where_the_original_is(void **state)
+{
+	struct find_holder h[] = { holder(1, ID_ONE, false), holder(2, ID_ONE, false), holder(3, "", false) };
+	struct wire_found found = { 0 };
+	(void)state;
+	h[0].origin = holder(9, "", false).node;
+	finds_choose(h, 1, true, &h[2].node, 0, &found);
+	assert_string_equal(found.origin.s, "node9");
+	strs_clear(&found.nodes);
+	found = (struct wire_found){ 0 };
+	finds_choose(h, 2, true, &h[2].node, 0, &found);
+	assert_string_equal(found.origin.s, "node2");
+	strs_clear(&found.nodes);
+}
+
 /*
  * All nodes but one need an image at the same moment. In each round they ask who has it, and try those nodes in the
  * order they were told. Each node sends it to SERVING_MAX others in a round.
@@ -101,6 +116,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_a_managers_word_counts_for_a_name),
+		cmocka_unit_test(the_asker_learns_where_the_original_is),
 		cmocka_unit_test(a_hundred_nodes_do_not_all_ask_the_same_one),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
