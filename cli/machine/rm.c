@@ -6,6 +6,7 @@
 
 #include "cli/core/api.h"
 #include "cli/machine/commands.h"
+#include "cli/machine/data.h"
 #include "cli/machine/fleet.h"
 #include "cli/machine/scripts.h"
 #include "cli/core/show.h"
@@ -19,6 +20,7 @@ struct removal {
 	struct machine *m;
 	bool last; /* the only manager: the cluster ends with it */
 	bool force, purge;
+	struct buf unmoved; /* warnings, for when the machine is removed */
 };
 
 static size_t managers(const struct cluster *cl)
@@ -84,10 +86,12 @@ static int count_tasks(struct cluster *cl, const char *node, size_t *out, struct
 
 static int drain(struct removal *r, struct mesh_err *err)
 {
-	int64_t end = clock_wall_ns() + DRAIN_NS;
 	size_t left;
 	int rc = set_node(r->cl, r->m->node, "Availability", "drain", err);
 
+	if (!rc && r->m->rc >= 0)
+		rc = data_await_moves(r->cl, r->m, r->force, err);
+	int64_t end = clock_wall_ns() + DRAIN_NS;
 	while (!rc && !(rc = count_tasks(r->cl, r->m->node, &left, err)) && left) {
 		machine_say(r->m, "%zu task%s moving to other machines", left, left == 1 ? " is" : "s are");
 		if (clock_wall_ns() > end && !r->force)
@@ -158,6 +162,8 @@ static int remove_one(struct removal *r, struct mesh_err *err)
 		rc = step_aside(r->cl, m->node, err);
 		if (!rc)
 			rc = drain(r, err);
+		if (!rc)
+			data_unmoved(r->cl, m, reached && r->purge, &r->unmoved);
 		if (!rc && leads)
 			rc = demote(r, err);
 	}
@@ -201,11 +207,14 @@ static int run_rm(struct cli *c, struct mesh_err *err)
 	struct cluster cl = { 0 };
 	struct fleet f;
 	struct mesh_err why = { 0 };
+	struct buf warnings = { 0 };
 
 	fleet_init(&f, &none, false);
 	int open = cluster_open(c, &cl, &why), rc = choose(c, &cl, &f, err);
 	if (!rc && open && !flag_bool(c, "force"))
 		rc = mesh_fail(err, open, "%s", why.msg);
+	for (size_t i = 0; !rc && i < f.all.len; i++)
+		data_name(&cl, &f.all.data[i], flag_bool(c, "purge"));
 	if (!rc && !flag_bool(c, "yes")) {
 		if (!isatty(0))
 			rc = mesh_fail(err, MESH_E_USAGE, "nothing was changed: add --yes to go on without a question");
@@ -224,16 +233,21 @@ static int run_rm(struct cli *c, struct mesh_err *err)
 		if (one)
 			machine_say(r.m, "failed: %s", f.all.data[i].why.msg);
 		f.all.data[i].rc = one;
+		if (!one)
+			buf_put(&warnings, r.unmoved.data, r.unmoved.len);
+		buf_fini(&r.unmoved);
 	}
 	size_t failed = fleet_failed(&f);
 	cluster_close(&cl);
 	fleet_fini(&f);
+	fputs(buf_str(&warnings), stderr);
+	buf_fini(&warnings);
 	return rc ? rc : failed ? 1 : 0;
 }
 
 static const struct flag flags[] = {
 	{ "force", 'f', F_BOOL, NULL, NULL,
-	  "Also one that does not answer, whose tasks cannot move, or that is the only manager" },
+	  "Also one that does not answer, whose tasks or data cannot move, or that is the only manager" },
 	{ "purge", 0, F_BOOL, NULL, NULL, "Also remove images, volumes, containers and settings there" },
 	{ "yes", 'y', F_BOOL, NULL, NULL, "Do not ask" },
 };
@@ -242,8 +256,9 @@ const struct command cmd_machine_rm = {
 	.alias = "remove",
 	.usage = "NAME [NAME...]",
 	.summary = "Remove machines from the cluster, and meshd from them",
-	.more = "The tasks of a machine first start elsewhere. Then it leaves the cluster, and the package is\n"
-		"removed. Images, volumes and containers of `run` stay, unless --purge is given.",
+	.more = "The data on a machine is named first. Its tasks and their volumes move elsewhere. Then it\n"
+		"leaves the cluster, and the package is removed. Images, volumes and containers of `run` stay,\n"
+		"unless --purge is given.",
 	.example = "  meshctl machine rm n3\n"
 		   "  meshctl machine rm --purge --yes n2 n3",
 	FLAGS(flags),

@@ -8,6 +8,7 @@
 #include "cli/commands.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
+#include "cli/volume/on_node.h"
 
 /* The node's name or id, escaped for a path. "self" is the node that is asked. The caller frees it. */
 static int node_ref(struct cli *c, const char *name, char **out, struct mesh_err *err)
@@ -395,6 +396,13 @@ static int run_demote(struct cli *c, struct mesh_err *err)
 
 static int run_rm(struct cli *c, struct mesh_err *err)
 {
+	for (int i = 0; i < c->nargs; i++) {
+		JSON_CLEAN node = NULL;
+		CLEAN_FREE char *ref = url_dup(c->args[i]);
+		struct mesh_err ignored = { 0 }; /* the removal reports it */
+		if (!api_get(c, &node, &ignored, "/_mesh/nodes/%s", ref))
+			volumes_warn_of_removal(c, js(node, "ID"), c->args[i]);
+	}
 	return remove_each(c, "/nodes", flag_bool(c, "force") ? "?force=1" : "", err);
 }
 

@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the data on a machine that is being removed. */
+#pragma once
+
+#include "cli/machine/fleet.h"
+
+/* Names it on standard error. With purge it asks the machine, which also knows anonymous volumes and images. */
+void data_name(struct cluster *cl, struct machine *m, bool purge);
+/* Waits while the drain of the machine moves volumes away. Fails if a move does not go on, unless force is set. */
+int data_await_moves(struct cluster *cl, struct machine *m, bool force, struct mesh_err *err) MESH_MUST_CHECK;
+/* Appends a warning for each volume on the machine that a service is still bound to. */
+void data_unmoved(struct cluster *cl, const struct machine *m, bool purge, struct buf *out);

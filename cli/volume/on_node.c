@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cli/volume/on_node.h"
+
+#include <stdio.h>
+
+#include "cli/core/show.h"
+#include "cli/core/units.h"
+
+json_t *volumes_on_node(struct cli *c, const char *node)
+{
+	JSON_CLEAN answer = NULL;
+	struct mesh_err ignored = { 0 };
+	json_t *copies = json_object(), *volume, *copy;
+	size_t i, k;
+
+	if (api_get(c, &answer, &ignored, "/_mesh/volumes") < 0)
+		return copies;
+	json_array_foreach(jo(answer, "Volumes"), i, volume)
+		json_array_foreach(jo(volume, "Copies"), k, copy)
+			if (streq(js(copy, "NodeID"), node))
+				json_object_set(copies, js(volume, "Name"), copy);
+	return copies;
+}
+
+static void put_users(struct buf *out, const char *kind, const json_t *names)
+{
+	json_t *name;
+	size_t i;
+
+	json_array_foreach(names, i, name) {
+		if (!i)
+			buf_printf(out, ", used by %s%s ", kind, json_array_size(names) > 1 ? "s" : "");
+		buf_printf(out, "%s%s", i ? ", " : "", json_is_string(name) ? json_string_value(name) : "");
+	}
+}
+
+void volume_describe(const char *name, int64_t size, const json_t *copy, struct buf *out)
+{
+	char text[32] = "size not known";
+
+	if (size >= 0)
+		format_size((double)size, 3, text, sizeof(text));
+	buf_printf(out, "  volume %s: %s", name, text);
+	if (streq(js(copy, "State"), "old"))
+		buf_puts(out, ", an old copy");
+	put_users(out, "service", jo(copy, "Services"));
+	put_users(out, "container", jo(copy, "Containers"));
+	buf_puts(out, "\n");
+}
+
+bool volumes_describe(json_t *copies, struct buf *out)
+{
+	const char *name;
+	json_t *copy;
+	bool bound = false;
+
+	json_object_foreach(copies, name, copy) {
+		/* A copy in use may have got data since its node last reported it. */
+		bool used = streq(js(copy, "State"), "in use");
+		if (jb(copy, "Shared") || (jb(copy, "Empty") && !used))
+			continue;
+		volume_describe(name, jb(copy, "Empty") ? -1 : ji(copy, "Size"), copy, out);
+		bound |= used && json_array_size(jo(copy, "Services"));
+	}
+	return bound;
+}
+
+void volumes_warn_of_removal(struct cli *c, const char *node, const char *name)
+{
+	JSON_CLEAN copies = volumes_on_node(c, node);
+	struct buf lines = { 0 };
+	bool bound = volumes_describe(copies, &lines);
+
+	if (lines.len)
+		fprintf(stderr,
+		        "WARNING: without node %s the cluster loses this data, whose files stay on the machine:\n%s",
+		        name, buf_str(&lines));
+	if (bound)
+		fputs("Services wait for their volumes. While a node is in the cluster and answers, a drain moves "
+		      "them; "
+		      "`meshctl volume forget NAME` lets a service start empty.\n",
+		      stderr);
+	buf_fini(&lines);
+}
