@@ -106,13 +106,12 @@ static int follow(struct machine *m, const json_t *move, struct mesh_err *err)
 int data_await_moves(struct cluster *cl, struct machine *m, bool force, struct mesh_err *err)
 {
 	static const struct timespec pause = { .tv_nsec = 500000000 };
-	JSON_CLEAN copies = volumes_on_node(cl->c, m->node);
 
-	if (!json_object_size(copies))
-		return 0;
 	for (int quiet = 0; quiet < QUIET_LOOKS; nanosleep(&pause, NULL)) {
 		JSON_CLEAN moves = NULL;
 		int rc = api_get(cl->c, &moves, err, "/_mesh/moves");
+		if (rc == MESH_E_NOT_FOUND) /* managers of earlier releases move nothing */
+			return 0;
 		const json_t *move = rc ? NULL : open_move(moves, m->node);
 		if (move)
 			rc = follow(m, move, err);

@@ -59,6 +59,8 @@ def release(l: Lab, *names: str) -> None:
 def test_old_images_go_and_nothing_is_lost(fresh_lab: Make) -> None:
     l = fresh_lab(images=False, env={"MESHD_KEEP_IMAGES": "2s"})
     load(l, 2, "mine:1")
+    l.meshctl(2, "volume", "create", "notes")
+    l.meshctl(2, "run", "--rm", "--network", "none", "-v", "notes:/notes", "mine:1", "sh", "-c", "echo x >/notes/a")
     load(l, 1, "idle:1")
     built = load(l, 2, "built:1")
     l.meshctl(1, "service", "create", "-d", "--name", "idle", "--replicas", "0", "idle:1")
@@ -85,7 +87,8 @@ def test_old_images_go_and_nothing_is_lost(fresh_lab: Make) -> None:
 
     l.verb("stop", 2)
     assert "node n2 was not pruned" in l.meshctl(1, "image", "prune", "-f", "--all-nodes", rc=1).stderr
-    l.meshctl(1, "node", "rm", "--force", "n2")
+    removed = l.meshctl(1, "node", "rm", "--force", "n2")
+    assert removed.stdout == "n2\n" and re.search(r"without node n2 the cluster loses .*\n  volume notes: ", removed.stderr), removed
     wait_for(lambda: images(l, 3) >= {"idle:1", "app:2", "app:3"}, 60, "new second copies")
     found = [f for f in l.get(1, "/_mesh/doctor?noconnect=1")["Findings"] if f["Check"] == "images"]
     assert len(found) == 1 and f"docker tag {built[:19]} built:1" in found[0]["Mend"], found

@@ -13,7 +13,7 @@ import subprocess
 
 import pytest
 
-from meshlab import MESHCTL, SLOW, SUPPORT, wait_for
+from meshlab import IMAGE, IMAGES, MESHCTL, SLOW, SUPPORT, wait_for
 
 
 class Machines:
@@ -145,7 +145,16 @@ def test_from_sshd_to_a_cluster_and_back(far, deb):
 
     # Removed, with all that it had.
     assert "only manager" in far("machine", "rm", "--yes", "m1", rc=1).out
-    far("machine", "rm", "--yes", "--purge", "m2")
+    far("machine", "scp", IMAGES, "m1:/srv/images.tar")
+    far.node(1, f"meshctl load -q -i /srv/images.tar && meshctl service create -q --name db --constraint node.hostname==m2 --stop-grace-period 0s "
+             f"--mount src=rows,dst=/rows {IMAGE} && meshctl exec db.1 sh -c 'echo kept >/rows/a' && "
+             "meshctl service update -d --constraint-rm node.hostname==m2 db")
+    far.node(2, f"meshctl run --name once --network none -v notes:/notes {IMAGE} sh -c 'echo lost >/notes/a'")
+    said = far("machine", "rm", "--purge", "m2", rc=125).err
+    assert re.search(r"is deleted on root@10.0.0.2:\n(  .*\n)*  volume notes: 5B, used by container once\n", said), said
+    assert "volume rows: 5B, used by service db\n" in said and "  container once\n" in said and f"image {IMAGE}: in no registry" in said, said
+    assert "did not move" not in far("machine", "rm", "--yes", "--purge", "m2").err
+    wait_for(lambda: far.node(1, "meshctl exec db.1 cat /rows/a || true") == "kept\n", 60, "the service to run with its data")
     assert far.node(2, "command -v meshd", rc=1)
     assert far.node(2, "ls -d /var/lib/mesh /srv/mesh /etc/mesh 2>/dev/null || echo none").split() == ["none"]
     assert [r["Name"] for r in far.ls()] == ["m1", "m3"]
