@@ -1,0 +1,103 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Managers know the volumes of all nodes, and a task stays with its own.
+
+    n1 (manager) ──┐
+    n2 ────────────┼── switch
+    n3 ────────────┘
+"""
+import json
+from typing import Any
+
+from meshlab import IMAGE, Lab, wait_for
+
+# Only one process at a time can make the directory, and it is removed at the end of a slow stop.
+ONE_WRITER = "mkdir /data/lock || touch /data/two; trap 'sleep 0.5; rmdir /data/lock; exit' TERM; while :; do sleep 0.1; done"
+
+
+def listed(lab: Lab, *flags: str) -> list[list[str]]:
+    out = lab.meshctl(1, "volume", "ls", *flags, "--format", "{{.Name}}|{{.Node}}|{{.Bytes}}|{{.State}}|{{.Users}}").stdout
+    return [line.split("|") for line in out.splitlines()]
+
+
+def reasons(lab: Lab, action: str) -> list[str]:
+    lines = lab.meshctl(1, "events", "--since", "2m", "--until", "0s", "--filter", f"event={action}", "--format", "{{json .}}").stdout
+    return [json.loads(line)["Actor"]["Attributes"]["reason"] for line in lines.splitlines()]
+
+
+def create_db(lab: Lab) -> None:
+    made = lab.meshctl(1, "service", "create", "-d", "--name", "db", "--update-order", "start-first", "-l", "mesh.replace.after=1s",
+                "--mount", "source=rows,target=/data", "--entrypoint", "sh", IMAGE, "-c", ONE_WRITER)
+    assert "updated stop-first" in made.stderr
+
+
+def db_after(lab: Lab, before: dict[str, Any] | None = None) -> dict[str, Any]:
+    """The running task of db that is not the one before, once it has taken the lock."""
+    task = dict(wait_for(lambda: [t for t in lab.running("db") if not before or t["ID"] != before["ID"]], 60, "a new task")[0])
+    wait_for(lambda: "lock" in files(lab, task), 20, "the lock")
+    return task
+
+
+def files(lab: Lab, task: dict[str, Any]) -> list[str]:
+    return str(lab.exec(task, "ls", "/data").stdout).split()
+
+
+def test_the_list_has_all_nodes(lab: Lab) -> None:
+    lab.meshctl(1, "volume", "create", "here")
+    lab.meshctl(2, "run", "--name", "filler", "-v", "there:/v", "-v", "/anonymous", "--entrypoint", "sh", IMAGE, "-c", "head -c 3000000 /dev/zero >/v/f")
+    lab.meshctl(3, "volume", "create", "-o", "type=tmpfs", "-o", "device=tmpfs", "there")
+    want = [["here", "n1", "0", "unused", ""], ["there", "n2", "3000000", "in use", "filler"], ["there", "n3", "", "unused", ""]]
+    wait_for(lambda: listed(lab) == want, 30, "all volumes")
+    table = [line.split() for line in lab.meshctl(1, "volume", "ls").stdout.splitlines()]
+    assert table[2] == ["local", "there", "n2", "3MB", "in", "use", "filler"]
+    assert listed(lab, "-f", "node=n2", "-f", "node=n1", "-f", "dangling=true") == want[:1]
+    assert lab.meshctl(1, "volume", "ls", "--all-nodes", "-q").stdout.split() == ["here", "there"]
+
+    # Scripts, docker's client and workers see one node.
+    for flags in ["-q"], ["--format", "{{.Name}}"], ["-q", "-f", "dangling=true"]:
+        assert lab.meshctl(1, "volume", "ls", *flags).stdout == lab.docker(1, "volume", "ls", *flags).stdout == "here\n"
+    on_worker = lab.meshctl(3, "volume", "ls")
+    assert (on_worker.stdout, on_worker.stderr) == (lab.docker(3, "volume", "ls").stdout, "")
+    assert "not a swarm manager" in lab.meshctl(3, "volume", "ls", "--all-nodes", rc=1).stderr
+
+    assert "Node n3 has a volume there" in lab.meshctl(1, "volume", "rm", "there", rc=1).stderr
+    lab.meshctl(3, "volume", "rm", "there")
+    wait_for(lambda: listed(lab) == want[:2], 30, "the removed volume to go")
+
+
+def test_a_task_stays_with_its_data(lab: Lab) -> None:
+    for availability in "pause", "active":
+        for node in "n1", "n2":
+            lab.meshctl(1, "node", "update", "--availability", availability, node)
+        if availability == "pause":
+            create_db(lab)
+            task = db_after(lab)
+    lab.exec(task, "touch", "/data/row")
+
+    lab.meshctl(1, "service", "update", "-d", "--env-add", "A=1", "db")
+    task = db_after(lab, task)
+    assert files(lab, task) == ["lock", "row"]
+    lab.meshctl(1, "service", "rm", "db")
+    create_db(lab)
+    task = db_after(lab, task)
+    assert files(lab, task) == ["lock", "row"]
+    assert "Left out: service db" in lab.meshctl(1, "service", "rebalance").stderr
+    assert "service db uses the copy on n3" in lab.meshctl(1, "volume", "forget", "rows", rc=1).stderr
+
+    lab.verb("cut", 3)
+    why = "waits for volume rows on n3, which is down. To start empty: meshctl volume forget rows"
+    wait_for(lambda: why in reasons(lab, "waiting"), 60, "the event")
+    assert f"db.1 {why}" in lab.meshctl(1, "service", "ps", "db").stderr
+    assert why in lab.docker(1, "service", "ps", "--no-trunc", "db").stdout
+    assert "meshctl volume forget rows" in lab.meshctl(1, "doctor", "--no-connect", rc=1).stdout
+    lab.meshctl(1, "volume", "forget", "rows")
+    task = db_after(lab, task)
+    assert files(lab, task) == ["lock"]
+    assert reasons(lab, "volume") == [f"volume rows starts empty on n{lab.node_number(task)}, while n3 has data under that name"]
+
+    lab.verb("heal", 3)
+    lab.wait_nodes()
+    wait_for(lambda: [row[3] for row in listed(lab)] == ["in use", "old"], 30, "the old copy")
+    lab.meshctl(1, "service", "scale", "-d", "db=0")
+    wait_for(lambda: lab.meshctl(1, "volume", "use", "rows", "n3", rc=None).returncode == 0, 20, "the copy to be free")
+    lab.meshctl(1, "service", "scale", "-d", "db=1")
+    assert files(lab, db_after(lab, task)) == ["lock", "row"]
