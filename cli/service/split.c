@@ -19,7 +19,9 @@ static const char *split_of(const json_t *service)
 	return s ? s : "";
 }
 
-/* Counts the running tasks of the service name or stack_name; -1 when there is no such service. */
+enum { MISSING = -1, ASLEEP = -2 };
+
+/* Counts the running tasks of the service name or stack_name, or returns MISSING or ASLEEP. */
 static int tasks_of(struct cli *c, const char *name, const char *stack)
 {
 	CLEAN_FREE char *full = xasprintf("%s_%s", stack, name);
@@ -32,13 +34,15 @@ static int tasks_of(struct cli *c, const char *name, const char *stack)
 		CLEAN_FREE char *filter = xasprintf("{\"name\":{\"%s\":true}}", names[i]);
 		CLEAN_FREE char *arg = url_dup(filter);
 		if (api_get(c, &list, NULL, "/services?status=true&filters=%s", arg) < 0)
-			return -1;
+			return MISSING;
 		json_array_foreach(list, k, s) {
-			if (!strcmp(js(s, "Spec.Name"), names[i]))
-				return (int)ji(s, "ServiceStatus.RunningTasks");
+			if (strcmp(js(s, "Spec.Name"), names[i]))
+				continue;
+			bool asleep = jo(s, "Autoscale") && !ji(s, "Autoscale.Min") && !ji(s, "Autoscale.Target");
+			return asleep ? ASLEEP : (int)ji(s, "ServiceStatus.RunningTasks");
 		}
 	}
-	return -1;
+	return MISSING;
 }
 
 struct share {
@@ -64,7 +68,10 @@ static void print_share(struct cli *c, const struct share *s, double total, cons
 {
 	int tasks = tasks_of(c, s->name, stack);
 
-	if (tasks < 0)
+	if (tasks == ASLEEP)
+		printf(" %-20s %-6g %5.1f %% asleep%s\n", s->name, s->weight, 100 * s->weight / (total > 0 ? total : 1),
+		       s->weight > 0 ? ": clients wake it" : "");
+	else if (tasks == MISSING)
 		printf(" %-20s %g (no such service: its part goes to the others)\n", s->name, s->weight);
 	else
 		printf(" %-20s %-6g %5.1f %% over %d task%s\n", s->name, s->weight,

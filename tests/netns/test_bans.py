@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from machines import ECHO_PORT, Machine, Network, Task
-from meshlab import MESHCTL, wait_for
+from meshlab import IMAGE, MESHCTL, wait_for
 
 ACTION = Path(__file__).parents[2] / "docs/examples/fail2ban.conf"
 CLIENT, CLIENT6 = "203.0.113.9", "2001:db8:2::9"
@@ -84,6 +84,21 @@ def test_a_ban_holds_on_all_nodes(site: Site) -> None:
     site.becomes("open")
     assert "chain bans" not in site.nodes[1].nft("list chains")
     assert "is not banned" in site.ban("rm", CLIENT, rc=1)
+
+
+def test_a_banned_client_wakes_nothing(site: Site) -> None:
+    manager = site.nodes[0]
+    manager.meshctl("service", "create", "-d", "--name", "rare", "--replicas", "0", "--label", "mesh.autoscale=0-1", "--label", "mesh.autoscale.wake=syn",
+                    "-p", "8005:8000", IMAGE)
+    site.ban(CLIENT)
+    site.becomes("dropped")  # so the nodes have the service, too
+    assert [site.client.dial(address, 8005) for address in NODES] == ["dropped"] * 2
+    assert manager.get("/services/rare")["Autoscale"]["Target"] == 0
+    for address in NODES:
+        assert site.router.ask(address, 8005, seconds=30)
+        manager.meshctl("service", "scale", "-d", "rare=0")
+        wait_for(lambda: all(t["Status"]["State"] == "shutdown" for t in manager.get("/tasks?filters=%7B%22service%22:%5B%22rare%22%5D%7D")), 30, "it to sleep")
+    manager.meshctl("service", "rm", "rare")
 
 
 def test_a_ban_of_an_ipv6_range_ends_by_itself(site: Site) -> None:

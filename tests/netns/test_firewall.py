@@ -19,7 +19,7 @@ from dataclasses import dataclass
 import pytest
 
 from machines import DRIVERS, ECHO_PORT, Machine, Network
-from meshlab import SLOW, wait_for
+from meshlab import IMAGE, SLOW, wait_for
 
 NODE = {4: "192.0.2.11", 6: "2001:db8:1::11"}
 GOOD = {4: "203.0.113.9", 6: "2001:db8:2::9"}
@@ -208,7 +208,7 @@ def test_beside_dockerd_and_ufw(site: Site, tool: str) -> None:
 @each_driver
 def test_a_policy_that_drops(site: Site) -> None:
     """As ufw sets it for both protocols."""
-    site.iptables("nft", "-P FORWARD DROP", "-I FORWARD -s BAD -j DROP")
+    site.iptables("nft", "-P FORWARD DROP", "-I FORWARD -s BAD -j DROP" if site.driver == "ebpf" else "-t raw -I PREROUTING -s BAD -j DROP")
     site.wait_banned()
 
 
@@ -314,3 +314,16 @@ def test_without_the_daemon(site: Site) -> None:
     site.wait_banned()
     site.node.nft("flush ruleset")
     site.wait_banned()
+
+
+@each_driver
+def test_only_a_client_that_may_connect_wakes_a_service(site: Site) -> None:
+    """The policy of FORWARD is DROP, as on a machine with Docker or ufw. The nft driver holds a packet before FORWARD."""
+    site.node.meshctl("service", "create", "-d", "--name", "rare", "--replicas", "0", "--label", "mesh.autoscale=0-1", "-p", "8005:8000", IMAGE)
+    site.iptables("nft", "-P FORWARD DROP", "-I FORWARD -s BAD -j DROP" if site.driver == "ebpf" else "-t raw -I PREROUTING -s BAD -j DROP")
+    site.wait_banned()
+    with pytest.raises(TimeoutError):
+        site.client.ask(NODE[4], 8005, source=BAD[4], seconds=1.5)
+    assert site.node.get("/services/rare")["Autoscale"]["Target"] == 0
+    assert site.client.ask(NODE[4], 8005, source=GOOD[4], seconds=30).client == GOOD[4]
+    site.node.meshctl("service", "rm", "rare")

@@ -211,6 +211,18 @@ def test_workers_behind_routers_are_full_nodes(homes: Homes) -> None:
     assert homes.routers["b"].wait_answer("192.168.1.10", 8005).client == "192.168.1.1"
 
 
+def test_a_service_sleeps_behind_a_router(homes: Homes) -> None:
+    """It is woken through the public node, and by a task behind another router."""
+    manager = homes.cluster.manager
+    homes.cluster.service("rare", homes["b1"].node, "--network", "net", "-p", "8020:8000", "--label", "mesh.autoscale=0-1")
+    for asker, address, port in (homes.client, PUBLIC, 8020), (homes["c1"], homes.cluster.vip("rare", "net"), 8000):
+        asker.wait_answer(address, port)
+        manager.meshctl("service", "scale", "-d", "rare=0")
+        wait_for(lambda: all(t["Status"]["State"] == "shutdown" for t in manager.get("/tasks?filters=%7B%22service%22:%5B%22rare%22%5D%7D")), 30, "it to sleep")
+        assert asker.ask(address, port, seconds=30).host == "rare"
+    manager.meshctl("service", "rm", "rare")
+
+
 def test_inspect_tells_direct_from_relayed(homes: Homes) -> None:
     homes.wait_paths("a1", n1=f"{PUBLIC}:{NAT_PORT}", a2=f"192.168.1.11:{NAT_PORT}", b1="198.51.100.22:", c1="n1")
     homes.wait_paths("b1", a1="198.51.100.21:", a2="198.51.100.21:", c1="n1")
