@@ -297,6 +297,13 @@ bench-wake: deps ## the first byte of a service that sleeps, beside systemd's so
 run-bench-wake: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/wake.py
 
+.PHONY: bench-volumes
+bench-volumes: deps ## PostgreSQL moves to another node under writes, beside rsync by hand (MB=1000 ROUNDS=3)
+	$(Q)$(call install_missing,postgresql rsync)
+	$(THEN) run-bench-volumes
+run-bench-volumes: all images
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/volumes.py
+
 include bench/bench.mk tests/bpf/compilers.mk
 
 # ---- the rest ------------------------------------------------------------------------------------

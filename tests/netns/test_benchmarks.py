@@ -184,11 +184,21 @@ def images(r: Any, out: str) -> None:
         measured_or_left_out("podman", "podman" in r["seconds"]["warm: load"], out)
 
 
+@short("volumes", ROUNDS=1, MB=1)
+def volumes(r: Any, out: str) -> None:
+    for rounds in r["rounds"].values():
+        positive(rounds, "away_s", "total_s", "mb", "committed")
+    assert [one["lost"] for one in r["rounds"]["meshctl volume move"]] == [0]
+    measured_or_left_out("rsync", r["rounds"].get("rsync by hand"), out)
+
+
 @pytest.mark.usefixtures("machine")
 @pytest.mark.parametrize("name", targets())
 def test_a_benchmark_measures_something(name: str, tmp_path: Path) -> None:
     if name == "vm":
         pytest.skip("bench-vm needs a qemu guest, which takes minutes: only its load runs here")
+    if name == "volumes" and not glob.glob("/usr/lib/postgresql/*/bin/postgres"):
+        pytest.skip("probed for PostgreSQL in /usr/lib/postgresql: none; make bench-volumes installs it")
     assert name in SHORT, f"bench-{name} has no short run: add one to {__file__}"
     variables, check = SHORT[name]
     # make must not replace programs that other tests are running.
