@@ -294,6 +294,50 @@ static void a_service_without_a_task_moves_and_wakes_there(void **state)
 	moves_close(&x);
 }
 
+static void a_volume_that_was_never_made_leaves_the_move(void **state)
+{
+	struct moves x;
+	(void)state;
+	with_database(&x);
+	set_scale(&x.w, "db", 0);
+	run_s(&x, 1);
+	shape = (struct shape){ .volumes = { "logs" } };
+	world_update(&x.w, "db", with_shape);
+	struct store_tx *tx = store_tx_new(x.w.s, x.w.now);
+	volume_bind(volume_edit(tx, "logs"), "db", world_node(&x.w, "n0"));
+	volume_bind(volume_edit(tx, "spool"), "db", world_node(&x.w, "n0"));
+	assert_int_equal(world_commit(&x.w, tx), 0);
+	assert_int_equal(request(&x, "data", 1, NULL), 0);
+	assert_int_equal(last_move(&x)->volumes.n, 2);
+	run_until(&x, MD_MOVE_DONE);
+	assert_int_equal(request(&x, "spool", 1, NULL), 0);
+	run_until(&x, MD_MOVE_CANCELLED);
+	set_scale(&x.w, "db", 1);
+	run_s(&x, 1);
+	assert_that(&x, runs_on(&x, "db", 1) == 1 && data_on(&x, "logs") == 1);
+	moves_close(&x);
+}
+
+static void a_move_and_an_update_stop_one_task_at_a_time(void **state)
+{
+	(void)state;
+	for (int ticks = 0; ticks < 12; ticks++) {
+		struct moves x;
+		moves_open(&x, 1);
+		add_service(&x, "parts", 3, .volumes = { "part-{{.Task.Slot}}" });
+		moves_spread(&x);
+		assert_int_equal(request(&x, "part-3", 1, NULL), 0);
+		for (int i = 0; i < 400; i++) {
+			if (i == ticks)
+				world_update(&x.w, "parts", image2);
+			tick(&x);
+			assert_that(&x, world_running(&x.w, "parts", NULL) >= 2);
+		}
+		assert_that(&x, runs_on(&x, "parts", 3) == 1 && world_running(&x.w, "parts", "bb:2") == 3);
+		moves_close(&x);
+	}
+}
+
 /* ---- drain ---- */
 
 static void a_drain_moves_the_data_of_services(void **state)
@@ -562,6 +606,8 @@ int main(void)
 		cmocka_unit_test(it_may_be_interrupted_at_any_moment),
 		cmocka_unit_test(only_the_target_reports_and_only_on_this_pass),
 		cmocka_unit_test(a_service_without_a_task_moves_and_wakes_there),
+		cmocka_unit_test(a_volume_that_was_never_made_leaves_the_move),
+		cmocka_unit_test(a_move_and_an_update_stop_one_task_at_a_time),
 		cmocka_unit_test(a_drain_moves_the_data_of_services),
 		cmocka_unit_test(a_drain_respects_room_and_waits_for_it),
 		cmocka_unit_test(a_drained_node_runs_the_task_until_its_data_has_left),

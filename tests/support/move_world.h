@@ -141,6 +141,8 @@ static inline void follow_order(struct moves *x, struct move_node *n, const stru
 	if (!p->said.done && !p->said.error && p->ticks_left-- <= 0) {
 		if (!is_reachable(x, node_by_id(x, o->from.s)))
 			error = "no connection to the other node";
+		for (size_t i = 0; i < o->volumes.n; i++)
+			error = p->read[volume_number(o->volumes.v[i])] ? error : "no such volume";
 		p->said.error = (char *)(uintptr_t)error;
 		p->said.done = !error;
 		p->said.sent_bytes = x->sent_bytes;

@@ -315,6 +315,50 @@ static bool group_is_whole(struct run *r)
 	return !rc && !grown;
 }
 
+/*
+ * A service is bound to a node when a task is sent there, and that task may end before it has made the volume. Such a
+ * volume fails every pass, so it leaves the move, and its services are free. False: no volume is left.
+ */
+static bool drop_unmade(struct run *r)
+{
+	struct mover *mv = r->mv;
+	for (size_t i = r->m->volumes.n; i-- > 0;) {
+		const char *name = r->m->volumes.v[i];
+		if (md_volume_copy_on(volume_get(mv->tx, name), r->m->from.s)->reported ||
+		    volume_user(mv->s, name, r->m->from.s))
+			continue;
+		volume_copy_drop(mv->tx, volume_edit(mv->tx, name), r->m->from.s);
+		if (!md_volume_copy_on(volume_get(mv->tx, name), r->m->to.s)->reported)
+			volume_copy_drop(mv->tx, volume_edit(mv->tx, name), r->m->to.s);
+		if (r->m->volumes.n == 1) {
+			move_cancel(mv->tx, r->m->meta.id,
+			            "no task has made the volume yet, so there is nothing to move");
+			return false;
+		}
+		struct str_list *names = &edit(r)->volumes;
+		free(names->v[i]);
+		memmove(names->v + i, names->v + i + 1, (--names->n - i) * sizeof(*names->v));
+	}
+	return true;
+}
+
+/* An update limits how many tasks are down, so the move lets it finish the slot that it is replacing. */
+static void mind_update(struct run *r, const struct md_task *t)
+{
+	const struct md_service *s = service_to_follow(r, t);
+	int state = s && s->update_status ? s->update_status->state : MD_UPDATE_NONE;
+	if (state != MD_UPDATE_UPDATING && state != MD_UPDATE_ROLLBACK_STARTED)
+		return;
+	struct store_list l = store_tasks_of_service(r->mv->s, s->meta.id);
+	for (size_t i = 0; i < l.n; i++) {
+		const struct md_task *o = current(r, l.v[i]);
+		const struct md_node *n = o ? store_get(r->mv->s, STORE_NODE, o->node.s) : NULL;
+		bool up = o && o->desired_state == MD_TASK_RUNNING && o->status.state == MD_TASK_RUNNING;
+		if (n && is_there(n) && o->slot != t->slot && !*o->move && !md_task_ended(o) && !up)
+			wait_for(r, "the update of %s.%llu", o->service_name, (unsigned long long)o->slot);
+	}
+}
+
 static void stop_tasks(struct run *r)
 {
 	enter(r, MD_MOVE_STOPPING);
@@ -335,7 +379,11 @@ static void copying(struct run *r)
 		                                     : md_node_state_names.names[absent->status.state]);
 		return;
 	}
+	if (!runs && r->m->failures && !drop_unmade(r))
+		return;
 	prepare_successors(r);
+	for (size_t i = 0; i < r->users.len; i++)
+		mind_update(r, r->users.data[i]);
 	if (others(r, true))
 		wait_for(r, "another move from %s to end", r->from->description.hostname);
 	/* The first pass does not wait for successors. Later ones would only be out of date when these are prepared. */
