@@ -334,12 +334,38 @@ static int change_flags(struct cli *c, json_t *spec, struct mesh_err *err)
 	return 0;
 }
 
+/* A drain may take long if services have data on the node. Engines other than meshd do not have this route. */
+static void note_data(struct cli *c, const char *ref)
+{
+	JSON_CLEAN node = NULL;
+	JSON_CLEAN all = NULL;
+	CLEAN_FREE char *arg = url_dup(ref);
+	struct mesh_err ignored = { 0 };
+	json_t *v, *copy;
+	size_t i, k, n = 0;
+
+	if (api_get(c, &node, &ignored, "/nodes/%s", arg) || api_get(c, &all, &ignored, "/_mesh/volumes"))
+		return;
+	json_array_foreach(jo(all, "Volumes"), i, v)
+		json_array_foreach(jo(v, "Copies"), k, copy)
+			n += streq(js(copy, "NodeID"), js(node, "ID")) && streq(js(copy, "State"), "in use") &&
+			     !jb(copy, "Shared") && json_array_size(jo(copy, "Services"));
+	if (n)
+		fprintf(stderr,
+		        "Services have volumes on %s. Tasks that are bound to one run there until their data has "
+		        "moved: "
+		        "meshctl volume moves\n",
+		        ref);
+}
+
 static int run_update(struct cli *c, struct mesh_err *err)
 {
 	int rc = node_change(c, c->args[0], change_flags, err);
 
 	if (!rc)
 		printf("%s\n", c->args[0]);
+	if (!rc && flag_given(c, "availability") && streq(flag_str(c, "availability"), "drain"))
+		note_data(c, c->args[0]);
 	return rc;
 }
 
