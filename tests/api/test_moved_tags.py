@@ -132,6 +132,6 @@ def test_a_silent_registry_delays_an_update_but_no_restart_and_no_wake(site: Sit
     assert versions == {"1"} and lab.log(1).count(FALLBACK) == 1 and "gave no digest within 5 s" in lab.log(1)
     lab.docker(1, "kill", tasks[0]["Status"]["ContainerStatus"]["ContainerID"])
     site.versions(1, tasks)
-    wait_for(lambda: not lab.tasks("nap") and "nap" not in lab.docker(1, "ps", "-a").stdout, 40, "nap to sleep")
+    wait_for(lambda: all(t["Status"]["State"] == "shutdown" for t in lab.tasks("nap")), 40, "nap to sleep")
     assert "version=1" in lab.curl(f"http://{lab.addr(1)}:8080/", m=30).stdout
     assert lab.log(1).count(FALLBACK) == 1

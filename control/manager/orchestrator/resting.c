@@ -67,7 +67,10 @@ static void add_volumes(struct look *l, const struct slot *s)
 		if (has_volume(l->svc, s->num, target))
 			continue;
 		struct md_service *e = brain_edit_service(l->b, l->svc->meta.id);
-		*LIST_ADD(&e->slot_volumes) = (struct md_slot_volume){ s->num, xstrdup(target), xstrdup(name) };
+		struct md_slot_volume *kept = LIST_ADD(&e->slot_volumes);
+		kept->slot = s->num;
+		kept->target = xstrdup(target);
+		kept->name = xstrdup(name);
 		l->svc = e;
 		volume_bind(volume_edit(l->b->tx, name), e->spec.name, v->node);
 		volumes_retry(l->b); /* the node's report of it was passed over so far */
