@@ -50,7 +50,7 @@ static char *detail_text(const json_t *m)
 		return xasprintf("waits for %s", js(m, "Waits"));
 	if (*js(m, "Error") && (jb(m, "PassEnded") || !in_state(m, "copying")))
 		return xstrdup(js(m, "Error"));
-	if (in_state(m, "copying") || in_state(m, "finishing"))
+	if (ji(m, "Pass") && (in_state(m, "copying") || in_state(m, "finishing")))
 		return pass_text(m);
 	if (in_state(m, "done") && ji(m, "AwayNanoseconds"))
 		return xasprintf("its tasks were away for %.1f s", (double)ji(m, "AwayNanoseconds") / NS_PER_SEC);

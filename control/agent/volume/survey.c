@@ -157,5 +157,10 @@ void agent_survey_volumes(struct agent *a, int64_t patience_ns, agent_survey_fn 
 		for (size_t i = 0; !atask_standalone(t) && i < t->rec.volumes.n; i++)
 			map_put(&s->of_services, t->rec.volumes.v[i], s);
 	}
+	/* A move may bring the volume of a sleeping service to a node where it has never had a task. */
+	for (size_t i = 0; i < a->kept_volumes.n; i++)
+		map_put(&s->of_services, a->kept_volumes.v[i], s);
+	for (size_t i = 0; i < a->old_volumes.n; i++)
+		map_put(&s->of_services, a->old_volumes.v[i], s);
 	agent_work_start(a, &s->w);
 }
