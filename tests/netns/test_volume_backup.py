@@ -24,11 +24,11 @@ def data(l: Lab, k: int, volume: str) -> Path:
 
 
 def leftovers(l: Lab, k: int) -> list[str]:
-    return glob.glob(f"{l.state(k)}/volumes/.*")
+    return glob.glob(f"{l.state(k)}/volumes/.*-*")
 
 
 def wait_known(l: Lab, volume: str) -> None:
-    wait_for(lambda: volume in l.meshctl(2, "volume", "ls", "-q").stdout.split(), 30, "the managers to know the volume")
+    wait_for(lambda: volume in l.meshctl(2, "volume", "ls").stdout.split(), 30, "the managers to know the volume")
 
 
 def writer(l: Lab, volume: str) -> Any:

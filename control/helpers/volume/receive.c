@@ -23,8 +23,9 @@ static struct {
 
 static void report(void)
 {
-	if (tree_progress_due())
-		tree_progress(pass.done_bytes, pass.total_bytes, pass.sent_bytes);
+	if (tree_progress_due()) /* on a slow link, the sender's word comes after much data */
+		tree_progress(pass.done_bytes > pass.sent_bytes ? pass.done_bytes : pass.sent_bytes, pass.total_bytes,
+		              pass.sent_bytes);
 }
 
 static void next(struct message *m)
@@ -148,6 +149,7 @@ static bool take_data(int fd, int64_t size)
 		write_at(fd, m.rest, m.rest_size, m.range.offset);
 		pass.sent_bytes += m.rest_size;
 		changed = true;
+		report();
 		if (pass.sent_bytes - pass.room_checked >= ROOM_EVERY) {
 			pass.room_checked = pass.sent_bytes;
 			tree_check_room(fd, 0);
