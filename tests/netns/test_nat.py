@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Nodes whose packets other nodes do not see as the kernel would send them. Each cluster has nodes of both drivers."""
 import itertools
+import os
 import re
 import socket
 import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
+from pathlib import Path
 
 import pytest
 from machines import ECHO_PORT, Cluster, Machine, Network, Task
@@ -249,6 +251,18 @@ def test_an_image_comes_from_behind_a_router(homes: Homes) -> None:
     cluster.service("late", late)  # at once: its paths are not found yet
     source = re.search(r"an image came from another node .* node=(\S+)", late.log())
     assert source and cluster.manager.get(f"/nodes/{source[1]}")["Description"]["Paths"]
+
+
+def test_a_volume_moves_between_two_homes(homes: Homes) -> None:
+    """The router of c1 allows no direct path."""
+    manager, b1, c1 = homes.cluster.manager, homes["b1"].node, homes["c1"].node
+    b1.meshctl("volume", "create", "far")
+    (Path(b1.get("/volumes/far")["Mountpoint"]) / "rows").write_bytes(rows := os.urandom(6 << 20))
+    wait_for(lambda: "far" in manager.meshctl("volume", "ls").stdout.split(), 30, "the manager to know the volume")
+    manager.meshctl("volume", "move", "far", "c1")
+    assert (Path(c1.get("/volumes/far")["Mountpoint"]) / "rows").read_bytes() == rows
+    manager.meshctl("volume", "backup", "far", archive := str(manager.folder / "far.tar"))
+    assert rows in Path(archive).read_bytes()
 
 
 def test_only_nodes_send_through_the_device(homes: Homes) -> None:
