@@ -2,6 +2,7 @@
 #include "control/doctor/volumes.h"
 
 #include "base/mem.h"
+#include "control/manager/moves/group.h"
 #include "control/model/volumes.h"
 
 #define SAID_MAX 20 /* findings of each kind; a lost node may have hundreds of volumes */
@@ -92,10 +93,38 @@ static size_t find_strays(const struct store *s, const struct md_volume *v, stru
 	return 0;
 }
 
+static void find_failing_moves(const struct store *s, struct doctor_findings *out)
+{
+	size_t n = 0;
+	STORE_EACH(s, STORE_MOVE, struct md_move, m) {
+		if (!md_move_open(m) || !m->error || n++ >= SAID_MAX)
+			continue;
+		const char *to = move_hostname(s, m->to.s);
+		add(out, DOCTOR_WARNING, move_hostname(s, m->from.s),
+		    xasprintf("volume %s has not moved to %s: %s", m->volumes.v[0], to, m->error),
+		    xasprintf("mend that, and go on with meshctl volume move %s %s", m->volumes.v[0], to));
+	}
+}
+
+/* A service that sleeps has no task that would say so. Returns how many findings it has added. */
+static size_t find_left_behind(const struct store *s, const struct md_volume *v, struct doctor_findings *out)
+{
+	const struct md_volume_copy *home = md_volume_current(v);
+	const struct md_node *n = home && home->reported ? store_get(s, STORE_NODE, home->node.s) : NULL;
+	if (!n || n->spec.availability != MD_AVAIL_DRAIN || home->shared || !bound_service(s, home) ||
+	    move_of(s, v->name, NULL))
+		return 0;
+	add(out, DOCTOR_WARNING, home->hostname,
+	    xasprintf("it is drained, and volume %s of service %s cannot leave it", v->name, bound_service(s, home)),
+	    xasprintf("meshctl volume move %s NODE says what a node lacks", v->name));
+	return 1;
+}
+
 void doctor_volumes_find(const struct store *s, struct doctor_findings *out)
 {
 	size_t n = 0;
 	find_waiting(s, out);
+	find_failing_moves(s, out);
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
-		n += n < SAID_MAX ? find_strays(s, v, out) : 0;
+		n += n < SAID_MAX ? find_strays(s, v, out) + find_left_behind(s, v, out) : 0;
 }

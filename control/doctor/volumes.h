@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: what "meshctl doctor" finds in the store about volumes: tasks that wait for one, and data that no task sees. Pure. */
+/*
+ * Role: what "meshctl doctor" finds in the store about volumes: tasks that wait for one, data that no task sees, and data
+ *       that does not move. Pure.
+ */
 #pragma once
 
 #include "control/doctor/findings.h"

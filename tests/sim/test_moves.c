@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Moves of volumes, by request and by a drain. After every step no task has lost a write (tests/support/move_world.h). */
+#include "control/doctor/volumes.h"
 #include "tests/support/move_world.h"
 
 #define GB (1LL << 30)
@@ -37,6 +38,17 @@ static const char *told_about(const struct moves *x, int node, const char *volum
 	const char *what = !l ? "" : strs_has(&l->kept, volume) ? "kept" : strs_has(&l->old, volume) ? "old" : "";
 	move_orders_fini(&orders);
 	return what;
+}
+
+static bool doctor_says(const struct moves *x, const char *text)
+{
+	struct doctor_findings found = { 0 };
+	bool said = false;
+	doctor_volumes_find(x->w.s, &found);
+	for (size_t i = 0; i < found.list.n; i++)
+		said = said || strstr(found.list.v[i].text, text);
+	sch_clear(&doctor_findings_schema, &found);
+	return said;
 }
 
 static void a_task_stops_only_for_the_last_pass(void **state)
@@ -196,6 +208,7 @@ static void last_passes_that_fail_pause_the_move(void **state)
 	run_s(&x, 120);
 	assert_string_equal(last_move(&x)->error, "no space left");
 	assert_that(&x, !x.down_ticks && runs_on(&x, "db", 1) == 0 && !marked_tasks(&x));
+	assert_true(doctor_says(&x, "volume data has not moved to n1: no space left"));
 	assert_refused(&x, "data", 2, "data is moving to n1");
 	x.last_error = NULL;
 	assert_int_equal(request(&x, "data", 1, NULL), 0);
@@ -385,8 +398,10 @@ static void a_drain_respects_room_and_waits_for_it(void **state)
 	EDIT_NODE(&x, 0, n->spec.availability = MD_AVAIL_DRAIN);
 	run_s(&x, 30);
 	assert_that(&x, runs_on(&x, "db", 1) + runs_on(&x, "cache", 1) == 2 - 1 && store_count(x.w.s, STORE_MOVE) == 1);
+	assert_true(doctor_says(&x, "cannot leave it"));
 	EDIT_NODE(&x, 1, n->description.disk_free = 10 * GB);
 	run_s(&x, 10);
+	assert_false(doctor_says(&x, "cannot leave it"));
 	assert_that(&x, runs_on(&x, "db", 1) + runs_on(&x, "cache", 1) == 2 + 1);
 	moves_close(&x);
 }

@@ -279,7 +279,7 @@ static void count_tasks(const struct brain *b, const struct md_service *svc, str
 	uint64_t placed = 0, waiting = 0;
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
-		if (!md_task_wanted(t))
+		if (!md_task_wanted(t) || *t->move)
 			continue;
 		/* The update of a spec that has just changed begins later in this step. */
 		in->updating |= !svc->update_status && !brain_task_current(b, svc, t);
