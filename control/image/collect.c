@@ -7,10 +7,12 @@ bool image_dispensable(const struct image_facts *i, const struct str_list *nodes
 {
 	if (!i->needed_at)
 		return false; /* it is a user's alone */
-	if (!i->named || i->in_registry)
+	if (i->in_registry)
 		return true;
 	/* The node of the original still has it, or a user has removed it there. */
-	return i->fetched && i->origin && (!nodes || strs_has(nodes, i->origin));
+	if (i->fetched && i->origin)
+		return !nodes || strs_has(nodes, i->origin);
+	return !i->named;
 }
 
 static int by_age(const void *x, const void *y)

@@ -495,6 +495,7 @@ int images_tag(struct images *im, const char *ref, const char *new_ref, struct m
 	(void)image_name(new_ref, name);
 	image_move_tag(im, img, name);
 	img->fetched = false;
+	img->origin = (node_id){ 0 };
 	img->needed_at = 0;
 	return image_index_save(im, err);
 }

@@ -14,6 +14,7 @@ static void nothing_is_lost(void **state)
 		{ { "built, deployed, and its name has moved on", 1 }, true },
 		{ { "a copy", 1, .named = true, .fetched = true, .origin = "ready" }, true },
 		{ { "a copy from a lost node", 1, .named = true, .fetched = true, .origin = "lost" }, false },
+		{ { "the same without a name", 1, .fetched = true, .origin = "lost" }, false },
 		{ { "a copy from anywhere", 1, .named = true, .fetched = true }, false },
 		{ { "built and deployed", 1, .named = true }, false },
 		{ { "a copy that a user has tagged", 1, .named = true, .origin = "ready" }, false },
