@@ -243,11 +243,22 @@ static const struct md_task *failure_in(const struct look *l, const struct slot 
 	return NULL;
 }
 
+/* Is the slot between two tasks of the new spec, of which the first is older than this update? A resumed update finds such. */
+static bool restarts_from_before(struct look *l, const struct slot *s)
+{
+	const struct md_task *t = s->last ? s->last->t : NULL;
+	if (!t || s->failed || s->outdated || s->stranded || !s->live || !ended_by_itself(t))
+		return false;
+	if (l->mode == MD_MODE_GLOBAL && !node_takes(l, sched_node(l->b->sched, s->node)))
+		return false; /* it gets no task */
+	return brain_task_current(l->b, l->svc, t) && restart_allowed(l, s);
+}
+
 /* Has the slot a task with the new spec that the update waits for, until it has been up for the update's delay? */
 static bool occupies(struct look *l, struct slot *s)
 {
 	if (!s->good)
-		return false;
+		return restarts_from_before(l, s);
 	const struct md_task *t = s->good->t;
 	if (!task_up(l->svc, t)) {
 		/* A task that waited for a node before the update began may wait for ever. */
