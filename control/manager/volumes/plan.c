@@ -220,9 +220,10 @@ static void require(struct volume_plan *p, const struct ask *a, const char *node
 /* No copy is in use. An old one with data must neither be used nor passed over without the user's word. */
 static void mind_old_copies(struct volume_plan *p, const struct ask *a)
 {
-	bool others = false;
+	/* A service that is bound to a copy that was never made has been allowed an empty one already. */
+	bool allowed = md_volume_copy_of(a->v, a->c->service->spec.name);
 	for (size_t i = 0; i < n_copies(a); i++)
-		others = others || (!a->v->copies.v[i].old && used_by_another(a, &a->v->copies.v[i]));
+		allowed = allowed || (!a->v->copies.v[i].old && used_by_another(a, &a->v->copies.v[i]));
 	for (size_t i = 0; i < n_copies(a); i++) {
 		const struct md_volume_copy *c = &a->v->copies.v[i];
 		if (!c->old || !md_volume_copy_has_data(c) || !node_of(a->tx, c->node.s))
@@ -230,7 +231,7 @@ static void mind_old_copies(struct volume_plan *p, const struct ask *a)
 		add_once(&p->avoid, c->node.s);
 		if (!p->old)
 			p->old = xstrdup(a->name);
-		if (!a->v->forgotten && !others)
+		if (!a->v->forgotten && !allowed)
 			set_why(p, xasprintf(MD_VOLUME_WAITS
 			                     " %s: the copy in use is gone, and %s has an old one. To go on with that: "
 			                     "meshctl volume use %s %s. To start empty: meshctl volume forget %s",
