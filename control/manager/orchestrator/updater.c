@@ -343,20 +343,34 @@ static bool lacks_slots(const struct look *l)
 	return (!live || live < md_service_wanted(l->svc)) && scale_can_sleep(l->svc);
 }
 
+/* Does the slot lack a task only because its node is absent, drained or paused? */
+static bool is_away(const struct look *l, const struct slot *s)
+{
+	if (!s->live || !s->finished || s->given_up)
+		return false;
+	const struct md_node *n = s->num ? NULL : sched_node(l->b->sched, s->node);
+	return s->num ? s->stranded != NULL : n && sched_matcher_ok(l->match, n);
+}
+
 void update_after(struct look *l)
 {
 	if (!l->updating || lacks_slots(l))
 		return;
 	const struct md_task *given_up = NULL;
+	bool ran = false, away = false;
 	for (size_t i = 0; i < l->slots.len; i++) {
 		const struct slot *s = &l->slots.data[i];
 		if (s->live && !s->finished && !slot_done(l, s))
 			return;
+		ran = ran || (s->live && (!s->finished || s->given_up));
+		away = away || is_away(l, s);
 		/* The restart policy has ended the slot. A task that exited with 0 has run the new spec. */
 		const struct md_task *t = s->given_up ? failure_in(l, s, false) : NULL;
 		if (t && (t->status.state != MD_TASK_COMPLETE || s->outdated))
 			given_up = t;
 	}
+	if (away && !ran)
+		return; /* no task has shown that the new spec runs */
 	if (given_up) {
 		pause_update(l, given_up->meta.id);
 		return;
