@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The simulated nodes list their volumes for the leader, and carry out its orders to move them (control/model/move.h). */
+#pragma once
+
+#include "control/meshd/worker/inventory.h"
+#include "tests/sim/clients.h"
+
+#define PASS_STEP (200 * MS)
+#define PASS_PATIENCE 15 /* steps without the sending node */
+#define VOLUME_BYTES (INT64_C(1) << 30)
+#define PASS_VOLUMES_MAX 8
+
+/* One pass on the receiving node. */
+struct pass {
+	struct daemon *d;
+	struct wire_moved report;
+	unsigned steps, waited; /* steps: that are left */
+	bool began;
+	uint64_t read[PASS_VOLUMES_MAX]; /* what each volume had when the pass began */
+};
+
+/* A daemon stores no orders, so these count only while d runs. */
+static struct {
+	const struct daemon *d;
+	struct wire_moves orders;
+	struct VEC(struct pass *) passes;
+} movers[HOSTS_MAX];
+
+static int by_volume_name(const void *a, const void *b)
+{
+	return strcmp(((const struct wire_volume *)a)->name, ((const struct wire_volume *)b)->name);
+}
+
+static void list_volumes(struct machine *mc, struct wire_volumes *out)
+{
+	MAP_FOREACH(&real.volumes, e) {
+		const struct volume *v = e->value;
+		bool empty = !v->at[mc->host];
+		if (v->on[mc->host])
+			*LIST_ADD(&out->volumes) =
+				(struct wire_volume){ xstrdup(v->name), empty, .size = empty ? 0 : VOLUME_BYTES };
+	}
+	if (out->volumes.n)
+		qsort(out->volumes.v, out->volumes.n, sizeof(*out->volumes.v), by_volume_name);
+}
+
+static void report_volumes(struct machine *mc)
+{
+	if (mc->d)
+		inventory_changed(mc->d->m.inventory);
+}
+
+static const struct wire_moves *orders_of(int host)
+{
+	static const struct wire_moves none;
+	return machines[host].d && machines[host].d == movers[host].d ? &movers[host].orders : &none;
+}
+
+static const struct wire_move *order_of(int host, const struct wire_moved *r)
+{
+	const struct wire_moves *all = orders_of(host);
+	for (size_t i = 0; i < all->moves.n; i++)
+		if (streq(all->moves.v[i].id, r->id) && all->moves.v[i].pass == r->pass)
+			return &all->moves.v[i];
+	return NULL;
+}
+
+/* The sending node starts no task on a volume during its last pass. */
+static bool held_by_move(const struct program *p)
+{
+	const struct wire_moves *all = orders_of(p->box->mc->host);
+	for (size_t i = 0; p->volume && i < all->moves.n; i++) {
+		const struct wire_move *m = &all->moves.v[i];
+		if (m->last && host_of(m->from.s) == p->box->mc->host && strs_has(&m->volumes, p->volume->name))
+			return true;
+	}
+	return false;
+}
+
+static bool is_written(const struct volume *v, int host)
+{
+	EACH_PROGRAM(p)
+	if (p->alive && p->volume == v && p->box->mc->host == host)
+		return true;
+	return false;
+}
+
+/* These three return why the pass fails, or NULL. */
+static const char *pass_begin(struct pass *p, const struct wire_move *m)
+{
+	int from = host_of(m->from.s);
+	CHECK(m->volumes.n <= PASS_VOLUMES_MAX, "a move has %zu volumes", m->volumes.n);
+	for (size_t i = 0; i < m->volumes.n; i++) {
+		const struct volume *v = map_get(&real.volumes, m->volumes.v[i]);
+		if (!v->on[from])
+			return "the other node has no such volume";
+		CHECK(!m->last || !is_written(v, from), "two writers: the last pass reads %s while a task writes it",
+		      v->name);
+		p->read[i] = v->at[from];
+	}
+	p->began = true;
+	return NULL;
+}
+
+static const char *pass_end(struct pass *p, const struct wire_move *m)
+{
+	struct machine *to = p->d->mc;
+	for (size_t i = 0; m->last && i < m->volumes.n; i++) {
+		struct volume *v = map_get(&real.volumes, m->volumes.v[i]);
+		if (is_written(v, to->host))
+			return "a container uses the volume";
+		tell("%s gets a copy of %s", to->name, v->name);
+		v->on[to->host] = true;
+		v->at[to->host] = p->read[i];
+		report_volumes(to);
+	}
+	p->report.done = true;
+	p->report.done_bytes = VOLUME_BYTES;
+	return NULL;
+}
+
+static const char *pass_step(struct pass *p, const struct wire_move *m)
+{
+	int from = host_of(m->from.s), to = p->d->mc->host;
+	if (!order_of(from, &p->report) || !path_open(from, to) || !path_open(to, from))
+		return p->began || ++p->waited > PASS_PATIENCE ? "the other node does not answer" : NULL;
+	if (!p->began)
+		return pass_begin(p, m);
+	if (flaky && chance(2))
+		return "no space left on device";
+	return p->steps-- ? NULL : pass_end(p, m);
+}
+
+static void on_pass(void *arg, uint64_t n)
+{
+	struct pass *p = arg;
+	const struct wire_move *m = p->d->p.dead ? NULL : order_of(p->d->mc->host, &p->report);
+	(void)n;
+	if (!m || over)
+		return;
+	p->report.error = (char *)(uintptr_t)pass_step(p, m);
+	reached.failed_passes += p->report.error != NULL;
+	if (p->d->m.session)
+		session_moved(p->d->m.session, &p->report);
+	if (!p->report.done && !p->report.error)
+		later(&p->d->p, PASS_STEP, on_pass, p, 0);
+}
+
+/* A pass that is ordered again repeats its report. */
+static void follow_order(struct machine *mc, const struct wire_move *m)
+{
+	for (size_t i = 0; i < movers[mc->host].passes.len; i++) {
+		const struct pass *p = movers[mc->host].passes.data[i];
+		if (p->d == mc->d && streq(p->report.id, m->id) && p->report.pass == m->pass) {
+			session_moved(mc->d->m.session, &p->report);
+			return;
+		}
+	}
+	struct pass *p = keep(XNEW(struct pass));
+	*p = (struct pass){ .d = mc->d, .steps = (unsigned)below(m->pass > 1 ? 5 : 20) };
+	p->report = (struct wire_moved){ .pass = m->pass, .total_bytes = VOLUME_BYTES };
+	p->report.sent_bytes = m->pass > 1 ? below(VOLUME_BYTES / 32) : VOLUME_BYTES;
+	mesh_id_set(p->report.id, m->id);
+	vec_push(&movers[mc->host].passes, p);
+	later(&mc->d->p, 0, on_pass, p, 0);
+}
+
+static void follow_orders(struct machine *mc, const struct wire_moves *all)
+{
+	sch_clear(&wire_moves_schema, &movers[mc->host].orders);
+	sch_copy(&wire_moves_schema, &movers[mc->host].orders, all);
+	movers[mc->host].d = mc->d;
+	for (size_t i = 0; i < all->moves.n; i++)
+		if (host_of(all->moves.v[i].to.s) == mc->host && all->moves.v[i].pass)
+			follow_order(mc, &all->moves.v[i]);
+}
+
+static void copies_end(void)
+{
+	for (int i = 0; i < HOSTS_MAX; i++) {
+		sch_clear(&wire_moves_schema, &movers[i].orders);
+		vec_fini(&movers[i].passes);
+	}
+	memset(movers, 0, sizeof(movers));
+}

@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * What really happens on the machines: the programs of tasks, and what they write to volumes. A program runs and ends
+ * whether or not its daemon is there to see it. Nothing in here asks the managers' model of volumes.
+ */
+#pragma once
+
+#include "tests/sim/files.h"
+
+/* A program writes when it begins and when it ends, and each write has the next number. */
+struct volume {
+	char *name;
+	uint64_t newest;        /* 0: no data counts, since there was none or the user has given it up */
+	unsigned forgotten;     /* how often the user did that */
+	bool on[HOSTS_MAX];     /* the machine has a volume of this name */
+	uint64_t at[HOSTS_MAX]; /* the last write in that copy; 0: it is empty */
+};
+
+/* One for each task. */
+struct program {
+	char id[MESH_ID_LEN + 1];
+	struct file *file;
+	uint64_t slot; /* of a global service: the machine's number, from 1 */
+	uint64_t iteration;
+	unsigned release;
+	enum quality image;
+	struct volume *volume;
+	unsigned forgotten; /* of its volume, when the task got its node */
+	struct box *box;    /* NULL: no machine has heard of it */
+	uint64_t born;      /* index of the command that created the task */
+	bool began, alive, served, signalled;
+	bool failed;          /* as stored */
+	uint64_t complete_at; /* index of the command that stored its success */
+	int64_t served_at, heard_at;
+	uint64_t open;      /* connections */
+	int64_t updated_at; /* when an update ordered it to stop while it was the only one to serve in its slot */
+};
+
+static struct {
+	struct VEC(struct program *) all; /* oldest first */
+	struct map by_task, volumes;
+	uint64_t writes, index; /* index: of the last command whose tasks are in all */
+	int64_t changed_at;     /* when a program began or ended, but for those of jobs by the clock */
+} real;
+
+#define EACH_PROGRAM(p)                                                                                                \
+	for (size_t p##_i = 0; p##_i < real.all.len; p##_i++)                                                          \
+		for (struct program *p = real.all.data[p##_i]; p; p = NULL)
+
+/* properties.h */
+static void check_begin(const struct program *p);
+static void check_signal(const struct program *p);
+/* copies.h */
+static void report_volumes(struct machine *mc);
+static bool held_by_move(const struct program *p);
+
+static bool same_slot(const struct program *a, const struct program *b)
+{
+	return a->file == b->file && a->slot == b->slot;
+}
+
+static int host_of(const char *node)
+{
+	for (int i = 0; i < n_machines; i++)
+		if (streq(machines[i].id.peer.node.s, node))
+			return i;
+	return -1;
+}
+
+static struct volume *volume_of(const struct file *f, uint64_t slot)
+{
+	char number[24];
+	snprintf(number, sizeof(number), "%llu", (unsigned long long)slot);
+	char *name = volume_name(f, number);
+	struct volume *v = map_get(&real.volumes, name);
+	if (v) {
+		free(name);
+		return v;
+	}
+	v = keep(XNEW(struct volume));
+	v->name = keep(name);
+	(void)map_put(&real.volumes, name, v);
+	return v;
+}
+
+static struct program *program_new(const struct md_task *t)
+{
+	struct program *p = keep(XNEW(struct program));
+	*p = (struct program){ .file = file_named(t->service_name),
+		               .slot = t->slot ? t->slot : (uint64_t)host_of(t->node.s) + 1,
+		               .iteration = t->job_iteration ? t->job_iteration->index : 0,
+		               .release = release_of(&t->spec),
+		               .image = image_of(&t->spec),
+		               .born = truth.index };
+	mesh_id_set(p->id, t->meta.id);
+	p->volume = p->file->data ? volume_of(p->file, p->slot) : NULL;
+	vec_push(&real.all, p);
+	(void)map_put(&real.by_task, p->id, p);
+	return p;
+}
+
+/* Has the user given up the data that this program has? */
+static bool given_up(const struct program *p)
+{
+	return p->volume && p->forgotten != p->volume->forgotten;
+}
+
+static void program_writes(const struct program *p)
+{
+	if (!p->volume)
+		return;
+	p->volume->at[p->box->mc->host] = ++real.writes;
+	if (!given_up(p))
+		p->volume->newest = real.writes;
+}
+
+static void program_changes(struct program *p, bool alive)
+{
+	tell("%s.%llu %.6s %s on %s", p->file->name, (unsigned long long)p->slot, p->id, alive ? "begins" : "ends",
+	     p->box->mc->name);
+	if (alive)
+		check_begin(p);
+	p->began = true;
+	p->heard_at = sim.now;
+	p->alive = alive;
+	program_writes(p);
+	if (p->volume && !alive)
+		report_volumes(p->box->mc);
+	if (!p->file->overlap)
+		real.changed_at = sim.now;
+}
+
+static void program_ends(void *arg, uint64_t code)
+{
+	struct program *p = arg;
+	if (!p->alive)
+		return;
+	program_changes(p, false);
+	p->box->succeeds = !code;
+	box_soon(p->box, TK_EXIT);
+}
+
+static void program_begins(void *arg, uint64_t n)
+{
+	struct program *p = arg;
+	const struct file *f = p->file;
+	(void)n;
+	if (over || p->box->gone || p->box->sm.phase != TK_START)
+		return;
+	if (!p->box->mc->d || held_by_move(p)) {
+		later(NULL, 100 * MS, program_begins, p, 0);
+		return;
+	}
+	program_changes(p, true);
+	box_soon(p->box, TK_STARTED);
+	if (p->image == CRASHES)
+		later(NULL, (int64_t)below(500 * MS), program_ends, p, 1);
+	else if (is_job(f))
+		later(NULL, (int64_t)below(flaky && chance(40) ? 100 * SEC : 6 * SEC), program_ends, p,
+		      chance(f->fails));
+	else if (flaky && chance(4))
+		later(NULL, (int64_t)below(10 * SEC), program_ends, p, 1);
+}
+
+static void program_stops(struct program *p, bool killed)
+{
+	on_stops(p->box);
+	if (!p->alive) {
+		box_soon(p->box, TK_EXIT);
+		return;
+	}
+	p->signalled = true;
+	check_signal(p);
+	later(NULL, (int64_t)below(killed ? 50 * MS : chance(70) ? 300 * MS : 5 * SEC), program_ends, p, 1);
+}
+
+static bool program_does(struct box *b, const struct tk_action *a)
+{
+	struct program *p = map_get(&real.by_task, b->id);
+	p->box = b;
+	switch (a->kind) {
+	case TK_A_STATUS:
+		if (a->traffic == MD_TRAFFIC_SERVING && !p->served)
+			p->served_at = sim.now;
+		p->served |= a->traffic == MD_TRAFFIC_SERVING;
+		return false;
+	case TK_A_PULL:
+		if (p->image == MISSING)
+			box_soon(b, TK_IMAGE_FAILED);
+		return p->image == MISSING;
+	case TK_A_PREPARE:
+		if (p->volume && !p->volume->on[b->mc->host]) {
+			p->volume->on[b->mc->host] = true;
+			report_volumes(b->mc);
+		}
+		return false;
+	case TK_A_GO:
+		program_begins(p, 0);
+		return true;
+	case TK_A_WATCH_LISTEN:
+		return p->image == CRASHES;
+	case TK_A_SIGNAL:
+	case TK_A_KILL:
+		program_stops(p, a->kind == TK_A_KILL);
+		return true;
+	default:
+		return false;
+	}
+}
+
+static void program_is_gone(struct box *b)
+{
+	struct program *p = map_get(&real.by_task, b->id);
+	if (p->alive)
+		program_changes(p, false);
+}
+
+static void programs_end(void)
+{
+	vec_fini(&real.all);
+	map_fini(&real.by_task);
+	map_fini(&real.volumes);
+	memset(&real, 0, sizeof(real));
+}
