@@ -53,26 +53,37 @@ static const struct md_task *last_user(const struct ask *a, bool ran)
 	return NULL;
 }
 
+static bool has_failed(const struct md_task *t)
+{
+	return t->status.state == MD_TASK_FAILED || t->status.state == MD_TASK_REJECTED;
+}
+
 static size_t failures_on(const struct ask *a, const char *node)
 {
 	size_t n = 0;
 	for (size_t i = 0; i < a->c->earlier.n; i++) {
 		const struct md_task *t = a->c->earlier.v[i];
-		n += streq(t->node.s, node) &&
-		     (t->status.state == MD_TASK_FAILED || t->status.state == MD_TASK_REJECTED);
+		n += streq(t->node.s, node) && has_failed(t);
 	}
 	return n;
 }
 
 /* ---- the copy that binds ---- */
 
-/* Has the node rejected the task before it created the volume? Then there is nothing to come back to. */
-static bool never_made(const struct ask *a, const struct md_volume_copy *c)
+/*
+ * Is the copy known to be of no use? The node has rejected the task before it made the volume, or tasks keep failing there
+ * and have written nothing. Another node may then do better.
+ */
+static bool never_filled(const struct ask *a, const struct md_volume_copy *c)
 {
-	const struct md_task *last = c->reported ? NULL : last_user(a, false);
+	const struct md_task *last = c->reported && !c->empty ? NULL : last_user(a, false);
 	const struct md_node *n = last ? node_of(a->tx, c->node.s) : NULL;
-	return n && n->volumes_known && ID_EQ(last->node, c->node) && last->status.state == MD_TASK_REJECTED &&
-	       !last_user(a, true) && !volume_user(store_tx_base(a->tx), a->name, c->node.s);
+	if (!n || !n->volumes_known || !ID_EQ(last->node, c->node) ||
+	    volume_user(store_tx_base(a->tx), a->name, c->node.s))
+		return false;
+	if (!c->reported)
+		return last->status.state == MD_TASK_REJECTED && !last_user(a, true);
+	return n->status.state == MD_NODE_READY && has_failed(last) && failures_on(a, c->node.s) >= FAILURES_MAX;
 }
 
 /* The node on which the service last ran with the volume, unless that is known to have no data in it. */
@@ -81,7 +92,7 @@ static const char *last_node(const struct ask *a)
 	const struct md_task *t = last_user(a, true);
 	const struct md_node *n = t ? node_of(a->tx, t->node.s) : NULL;
 	const struct md_volume_copy *c = n ? md_volume_copy_on(a->v, n->meta.id) : NULL;
-	if (!n || (c && (c->old || c->shared)))
+	if (!n || (c && (c->old || c->shared || never_filled(a, c))))
 		return NULL;
 	return !n->volumes_known || !md_task_ended(t) || (c && md_volume_copy_has_data(c)) ? n->meta.id : NULL;
 }
@@ -98,7 +109,7 @@ static bool used_by_another(const struct ask *a, const struct md_volume_copy *c)
 /* How well a copy suits a service that is bound to none; 0: not at all. */
 static int rank_of(const struct ask *a, const struct md_volume_copy *c)
 {
-	if (c->old || !md_volume_copy_has_data(c) || never_made(a, c))
+	if (c->old || !md_volume_copy_has_data(c) || never_filled(a, c))
 		return 0;
 	const struct md_node *n = node_of(a->tx, c->node.s);
 	bool allowed = n && sched_node_matches(&a->c->task->spec, n), another = used_by_another(a, c);
@@ -128,7 +139,7 @@ static const struct md_volume_copy *best_copy(const struct ask *a)
 static const char *home_of(const struct ask *a)
 {
 	const struct md_volume_copy *c = md_volume_copy_of(a->v, a->c->service->spec.name);
-	if (c && !c->shared && !never_made(a, c))
+	if (c && !c->shared && !never_filled(a, c))
 		return c->node.s;
 	if (a->v && a->v->forgotten)
 		return NULL;
@@ -239,6 +250,13 @@ static void mind_old_copies(struct volume_plan *p, const struct ask *a)
 	}
 }
 
+/* Has the node been there since before the upgrade, without reporting its volumes? */
+static bool is_unknown(const struct ask *a, const struct md_node *n)
+{
+	return n && !n->volumes_known && n->meta.created_at < store_cluster(store_tx_base(a->tx))->volumes_since &&
+	       sched_node_matches(&a->c->task->spec, n);
+}
+
 /* A service from before the upgrade may have left its data on a node that has not reported since. */
 static void mind_unknown_nodes(struct volume_plan *p, const struct ask *a)
 {
@@ -255,7 +273,7 @@ static void mind_unknown_nodes(struct volume_plan *p, const struct ask *a)
 	const char *node = NULL;
 	STORE_EACH(s, STORE_NODE, struct md_node, stored) {
 		const struct md_node *n = node_of(a->tx, stored->meta.id);
-		if (!n || n->volumes_known || n->meta.created_at >= since || !sched_node_matches(&a->c->task->spec, n))
+		if (!is_unknown(a, n))
 			continue;
 		node = n->meta.id;
 		if (hosts.n <= 3)
@@ -356,13 +374,22 @@ static const char *other_holder(const struct ask *a, bool old)
 	const char *here = a->c->task->node.s;
 	for (size_t i = 0; i < n_copies(a); i++) {
 		const struct md_volume_copy *c = &a->v->copies.v[i];
-		if (!streq(c->node.s, here) && (old || !c->old) && !never_made(a, c) &&
+		if (!streq(c->node.s, here) && (old || !c->old) && !never_filled(a, c) &&
 		    (md_volume_copy_has_data(c) || (old && c->shared)))
 			return c->node.s;
 	}
 	/* A node that was lost may not have reported what its task wrote last. */
 	const struct md_task *t = last_user(a, true);
 	return old && t && !md_task_ended(t) && !streq(t->node.s, here) ? t->node.s : NULL;
+}
+
+/* Another node that may have data under the name, or NULL. */
+static const char *unknown_holder(const struct ask *a)
+{
+	STORE_EACH(store_tx_base(a->tx), STORE_NODE, struct md_node, n)
+		if (!streq(n->meta.id, a->c->task->node.s) && is_unknown(a, node_of(a->tx, n->meta.id)))
+			return n->meta.id;
+	return NULL;
 }
 
 static char *note_of(const struct ask *a, bool binds)
@@ -377,6 +404,10 @@ static char *note_of(const struct ask *a, bool binds)
 		return again ? NULL : xasprintf("volume %s on %s is an old copy", a->name, host);
 	bool empty = !again && !(here && md_volume_copy_has_data(here));
 	const char *other = empty || binds ? other_holder(a, empty) : NULL;
+	const char *unknown = !other && empty && binds ? unknown_holder(a) : NULL;
+	if (unknown)
+		return xasprintf("volume %s is new on %s, but %s has not reported its volumes since the upgrade",
+		                 a->name, host, hostname_of(a->tx, a->v, unknown));
 	if (!other)
 		return NULL;
 	return xasprintf(empty ? "volume %s starts empty on %s, while %s has data under that name"

@@ -26,6 +26,11 @@ static void by_slot(struct md_service_spec *s)
 	mount_named(s, "rows{{.Task.Slot}}");
 }
 
+static void only_wal(struct md_service_spec *s)
+{
+	mount_named(s, "wal");
+}
+
 static void two_volumes(struct md_service_spec *s)
 {
 	rows(s);
@@ -500,6 +505,39 @@ static void a_node_that_never_made_the_volume_binds_nobody(void **state)
 	world_close(&w);
 }
 
+static void failures_free_a_task_only_from_an_empty_copy(void **state)
+{
+	(void)state;
+	for (int64_t size = 0; size <= MB; size += MB) {
+		struct world w;
+		cluster(&w);
+		db_on_n0(&w, rows);
+		report(&w, "n0", "rows", size, 0);
+		for (int i = 0; i < 3; i++) {
+			assert_string_equal(where(&w, "db", 0), "n0");
+			world_status(&w, wanted(&w, "db", 0)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
+			world_run_for(&w, 10 * NS_PER_SEC);
+		}
+		assert_int_equal(streq(where(&w, "db", 0), "n0"), size > 0);
+		world_close(&w);
+	}
+}
+
+static void scaling_down_binds_the_replica_that_stays(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w);
+	world_add_service(&w, "db", 3, rows);
+	world_run(&w);
+	node_is(&w, where(&w, "db", 1), MD_NODE_DISCONNECTED, MD_AVAIL_ACTIVE);
+	scale(&w, "db", 1);
+	const struct md_task *t = wanted(&w, "db", 0);
+	assert_int_not_equal(t->slot, 1);
+	assert_string_equal(md_volume_copy_of(store_by_name(w.s, STORE_VOLUME, "rows"), "db")->node.s, t->node.s);
+	world_close(&w);
+}
+
 static void an_old_copy_is_neither_used_nor_passed_over(void **state)
 {
 	struct world w;
@@ -555,6 +593,9 @@ static void an_upgraded_service_without_tasks_finds_its_data(void **state)
 	world_add_service(&w, "late", 0, by_slot);
 	upgrade(&w);
 	report(&w, "n0", "rows", 0, 0);
+	world_add_service(&w, "new", 1, only_wal);
+	world_run(&w);
+	assert_says(wanted(&w, "new", 0)->volume_note, "has not reported its volumes since the upgrade");
 	scale(&w, "late", 1);
 	assert_says(where(&w, "late", 0), "may be on a node that is down or not upgraded (n1, n2)");
 	node_is(&w, "n2", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
@@ -612,6 +653,8 @@ int main(void)
 		cmocka_unit_test(a_pod_stays_with_a_members_volume),
 		cmocka_unit_test(constraints_give_two_services_a_copy_each),
 		cmocka_unit_test(a_node_that_never_made_the_volume_binds_nobody),
+		cmocka_unit_test(failures_free_a_task_only_from_an_empty_copy),
+		cmocka_unit_test(scaling_down_binds_the_replica_that_stays),
 		cmocka_unit_test(an_old_copy_is_neither_used_nor_passed_over),
 		cmocka_unit_test(an_upgrade_keeps_a_running_task_on_its_copy),
 		cmocka_unit_test(an_upgraded_service_without_tasks_finds_its_data),
