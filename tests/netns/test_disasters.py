@@ -128,6 +128,7 @@ def test_backup_and_restore(fresh_lab, tmp_path):
     file, word = tmp_path / "swarm.backup", tmp_path / "pass"
     word.write_text("correct horse battery\n")
     fill(l, 1)
+    l.meshctl(1, "swarm", "update", "--dispatcher-heartbeat", "3s")  # nodes that are gone are down after three periods
     swarm = swarm_of(l, 1)
     l.meshctl(1, "swarm", "backup", "--passphrase-file", str(word), str(file))
     assert file.stat().st_mode & 0o777 == 0o600 and b"of the swarm" not in file.read_bytes()
