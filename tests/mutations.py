@@ -21,7 +21,8 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 # Cheapest first; the first that fails has seen the bug.
 TESTS = ["unit/test_raft", "unit/test_wal", "unit/test_wal_sealed", "unit/test_raft_node", "unit/test_store", "unit/test_members", "unit/test_dispatcher",
          "unit/test_presence",
-         "unit/test_allocator", "unit/test_brain_clocks", "sim/test_raft", "sim/test_managers", "sim/test_brain"]
+         "unit/test_allocator", "unit/test_brain_clocks", "sim/test_raft", "sim/test_managers", "sim/test_brain",
+         "sim/test_features"]
 SEEDS = "60"
 
 MUTATIONS = [
@@ -125,6 +126,30 @@ MUTATIONS = [
     ("clone: managers follow the clone of a manager",
      "if (!p || !p->answers || !h->addr || streq(addr_of(p), h->addr))",
      "if (!p || p->answers || !p->conn || !p->full || !h->addr)"),
+    ("features: a task starts while one that is removed still writes its volume",
+     "if (o->desired_state < MD_TASK_RUNNING || *o->move ||",
+     "if (o->desired_state != MD_TASK_RUNNING || *o->move ||"),
+    ("features: a task whose node is lost starts on an empty volume",
+     "if (home) {\n\t\t\trequire(p, &a, home);",
+     "if (home && node_of(tx, home)->status.state == MD_NODE_READY) {\n\t\t\trequire(p, &a, home);"),
+    ("features: a move's last pass does not wait for the task to end",
+     "if (r->users.len) {\n\t\twait_for(r, \"%s.%llu to end\"",
+     "if (r->users.len > 8) {\n\t\twait_for(r, \"%s.%llu to end\""),
+    ("features: an update is completed before its tasks are up",
+     "if (!s->good || !task_up(l->svc, s->good->t))\n\t\treturn false;\n\tif (!of_this_update",
+     "if (!s->good)\n\t\treturn false;\n\tif (!of_this_update"),
+    ("features: an update of a sleeping service is not tried",
+     "if (scale_asleep(old) && scale_asleep(sv) && starts_update(",
+     "if (scale_asleep(old) && !scale_asleep(sv) && starts_update("),
+    ("features: the same file counts as scaling by hand",
+     "if (is_from_file(given))\n\t\t\tscale_by_file(",
+     "if (false)\n\t\t\tscale_by_file("),
+    ("features: an update stops one task more than it may",
+     "l->config->parallelism ? (long)l->config->parallelism :",
+     "l->config->parallelism ? (long)l->config->parallelism + 1 :"),
+    ("features: a job gets one attempt too many",
+     "return count < attempts;",
+     "return count <= attempts;"),
 ]
 
 
