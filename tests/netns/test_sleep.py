@@ -87,6 +87,9 @@ def test_the_same_file_leaves_sleep_alone(lab: Lab) -> None:
     lab.wait_in_force()
     assert lab.exec(task, "wget", "-qO-", "http://db:8000/").stdout
     deploy_again()
+    for client in lab.meshctl, lab.docker:
+        client(1, "service", "update", "-d", "s_db")
+        assert "Floor" not in lab.get(1, "/services/s_db")["Autoscale"]
     put_to_sleep(lab, "s_web")
     deploy_again()
     deploy_with_docker()  # its spec may differ from ours in defaults

@@ -150,6 +150,8 @@ static int build_update(struct req *r, struct store_tx *tx, struct mesh_err *err
 	const struct md_service *old;
 	struct admission a = admission_of(r, tx);
 	bool previous_auth = streq(req_query(r, "registryAuthFrom"), "previous-spec");
+	const char *from = req_query(r, "registryAuthFrom"), *auth = req_header(r, "X-Registry-Auth");
+	a.by_update = (from && *from) || (auth && *auth);
 	int rc = find_versioned(r, &old, err);
 	return rc ? rc : admission_update_service(&a, old, &p->spec, previous_auth, err);
 }

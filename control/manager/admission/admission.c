@@ -252,7 +252,7 @@ int admission_update_service(const struct admission *a, const struct md_service 
 		if (is_from_file(given))
 			scale_by_file(sv, &spec, store_tx_now(a->tx), a->warnings);
 		else
-			scale_by_hand(sv, &spec, store_tx_now(a->tx), a->warnings);
+			scale_by_hand(sv, &spec, a->by_update, store_tx_now(a->tx), a->warnings);
 		write_spec(a->store, sv, &spec, store_tx_now(a->tx));
 		scale_follow(sv, store_tx_now(a->tx));
 		if (scale_asleep(old) && scale_asleep(sv) && starts_update(old, sv, is_from_file(given)))

@@ -18,6 +18,7 @@ struct admission {
 	/* Is the port free on every node, at host_ip if it has one? NULL: nodes are not asked. */
 	int (*check_published)(void *arg, const struct md_port *p, struct mesh_err *err);
 	void *arg;
+	bool by_update; /* the request says whose registry credentials count, as service update does and service scale does not */
 };
 
 /* A spec without a name gets a random one. id: of the new service. */

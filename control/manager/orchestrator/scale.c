@@ -131,7 +131,8 @@ void scale_by_file(struct md_service *s, const struct md_service_spec *spec, int
 		ask_for(s->scale, &a, asked, now, warnings);
 }
 
-void scale_by_hand(struct md_service *s, struct md_service_spec *spec, int64_t now, struct str_list *warnings)
+void scale_by_hand(struct md_service *s, struct md_service_spec *spec, bool by_update, int64_t now,
+                   struct str_list *warnings)
 {
 	struct md_autoscale a;
 	if (!s->scale || !md_autoscale_of(spec, &a))
@@ -141,7 +142,7 @@ void scale_by_hand(struct md_service *s, struct md_service_spec *spec, int64_t n
 	spec->mode.replicated->replicas = (struct opt_u64){ true, kept };
 	/* A request that changes nothing else is about the number. */
 	bool only = sch_equal(&md_service_spec_schema, spec, &s->spec);
-	if (asked == s->scale->target ? !only || asked == kept : !only && (asked == kept || read_before))
+	if (asked == s->scale->target ? !only || by_update || asked == kept : !only && (asked == kept || read_before))
 		return;
 	if (a.min && (!asked || !kept)) /* replicas 0 mark a service as stopped */
 		spec->mode.replicated->replicas.v = asked;

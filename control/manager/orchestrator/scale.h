@@ -33,6 +33,8 @@ void scale_by_file(struct md_service *s, const struct md_service_spec *spec, int
  * This one is for a spec that the client has read. The API shows the present number of tasks as its replicas, so clients
  * send that back when they change something else. Any other number was given by hand: for SCALE_HELD there are not fewer
  * tasks, and a warning says so. spec gets the stored replicas back, with which the next file is compared.
+ * by_update: the request is no service scale, so the present number means nothing even if nothing else changes.
  */
-void scale_by_hand(struct md_service *s, struct md_service_spec *spec, int64_t now, struct str_list *warnings);
+void scale_by_hand(struct md_service *s, struct md_service_spec *spec, bool by_update, int64_t now,
+                   struct str_list *warnings);
 #define SCALE_HELD (3600 * NS_PER_SEC)

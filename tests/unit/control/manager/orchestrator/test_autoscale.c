@@ -673,7 +673,7 @@ static void post(struct md_service *s, uint64_t replicas, int64_t now, const cha
 	sch_copy(&md_service_spec_schema, &spec, &s->spec);
 	spec.mode.replicated->replicas.v = replicas;
 	spec.task.force_update += warning ? 0 : ++force;
-	scale_by_hand(s, &spec, now, &said);
+	scale_by_hand(s, &spec, false, now, &said);
 	sch_clear(&md_service_spec_schema, &s->spec);
 	s->spec = spec;
 	if (!scale_follows(s))
