@@ -169,6 +169,8 @@ class Bench:
                         subprocess.run(self.on(self.here, *RSYNC, source + "/", url), capture_output=True)
                         subprocess.run(["sync", "-f", target], check=True)
                     self.update(0)
+                    for c in self.here.call("GET", "/containers/json"):  # a service that is scaled down waits for its clients to leave
+                        self.here.call("POST", f"/containers/{c['Id']}/kill?signal=SIGINT", ok=(204, 404, 409))
                     until(lambda: not self.running_on(), 120, "the database to stop", 0.02)
                     subprocess.run(self.on(self.here, *RSYNC, source + "/", url), check=True)
                     subprocess.run(["sync", "-f", target], check=True)
