@@ -52,13 +52,13 @@ def cpu_seconds(pid: int) -> float:
 
 
 class Servers:
-    """The HTTP server of the demo image, and iperf3. That connects its UDP socket, so it is told the address if a task has several."""
+    """The HTTP server of the demo image, and iperf3."""
 
-    def __init__(self, place: Place, address: str = "0.0.0.0"):
+    def __init__(self, place: Place):
         place.sysctl("net.ipv4.tcp_max_tw_buckets=64")
         self.place = place
         self.pids = [launch(place, *argv, output=subprocess.DEVNULL).pid
-                     for argv in (("env", f"PORT={HTTP}", f"{lab.BUILD}/bench/echo-server"), ("iperf3", "-s", "-B", address, "-p", str(IPERF)))]
+                     for argv in (("env", f"PORT={HTTP}", f"{lab.BUILD}/bench/echo-server"), ("iperf3", "-s", "-p", str(IPERF)))]
 
     def wait_idle(self) -> None:
         """iperf3 serves one client at a time, and listens anew after each."""
@@ -242,7 +242,7 @@ def translated(s: Site) -> list[Route]:
 def guarded(s: Site) -> list[Route]:
     firewall(s.n1)
     task = s.network.cluster({s.n1: N1}).service("called", s.n1, "-p", "8000:8000", *PUBLISH)
-    return [Route("ebpf: published port behind a firewall", s.client, N1, Servers(task, task.address("ingress")), (BARE, DNAT))]
+    return [Route("ebpf: published port behind a firewall", s.client, N1, Servers(task), (BARE, DNAT))]
 
 
 def meshed(s: Site, driver: str) -> list[Route]:
@@ -251,10 +251,9 @@ def meshed(s: Site, driver: str) -> list[Route]:
     cluster.create("caller", s.n1, "--network", "net")
     cluster.create("called", s.n2, "--network", "net")
     published = cluster.service("published", s.n2, "-p", "8000:8000", *PUBLISH)
-    reached = published.address("ingress") if driver == "ebpf" else "0.0.0.0"  # nft translates to the address of the default route
     return [Route(f"{driver}: task to a virtual IP on another node", cluster.task("caller"), cluster.vip("called", "net"),
                   Servers(cluster.task("called")), (BARE, BRIDGE)),
-            Route(f"{driver}: published port, task on another node", s.client, N1, Servers(published, reached), (BARE, THROUGH))]
+            Route(f"{driver}: published port, task on another node", s.client, N1, Servers(published), (BARE, THROUGH))]
 
 
 # Each site has the words for which WORD picks it.

@@ -15,7 +15,7 @@
 
 #include <linux/types.h>
 
-#define ABI_LAYOUT 20
+#define ABI_LAYOUT 21
 
 struct abi_addr {
 	__be32 w[4];
@@ -452,8 +452,8 @@ struct abi_flow {
 	__u32 task;
 	__u64 seen_ns; /* CLOCK_MONOTONIC_COARSE: last change of state, for UDP last packet */
 	__u8 state, flags;
-	__u16 pad;
-	__u32 tick;           /* kernel, UDP: jiffies when the clock was last read for seen_ns */
+	__u16 tick;           /* kernel, UDP: jiffies when the clock was last read for seen_ns */
+	__u32 answered_by;    /* kernel, UDP: ifindex of the task's interface whose address answered; 0: key.task did */
 	struct abi_addr dst6; /* IPv6: the address the client connected to */
 	__u64 client6;        /* IPv6: tells clients apart that have the same name in .client */
 };

@@ -172,12 +172,12 @@ int task6(struct __sk_buff *skb)
 		return leave(skb, i, NULL);
 	}
 	f = flow_from_task(i, &p);
-	bool own = p.saddr == i->ip.w[3] && same_mac(p.smac, i->mac);
-	/* An unbound UDP socket answers from this interface's address, not from the published one. */
-	if (!f && own && p.proto == IPPROTO_UDP && i->published.w[3])
+	bool unbound = !f && may_answer_for_published(i, &p) && same_mac(p.smac, i->mac);
+	if (unbound)
 		f = flow_to_client(&p, i->published.w[3]);
 	if (!f || f->task != i->task)
 		return leave(skb, i, &p);
+	note_answer(f, unbound ? skb->ifindex : 0);
 	return answer(skb, &p, f);
 }
 
@@ -310,6 +310,10 @@ int task_error6(struct __sk_buff *skb)
 		return leave(skb, i, NULL);
 	c.tcp |= TCP_SYN; /* so that "syns" is searched, too */
 	f = flow_from_task(i, &c);
+	if (!f && may_answer_for_published(i, &c)) {
+		f = flow_to_client(&c, i->published.w[3]);
+		f = f && f->answered_by == skb->ifindex ? f : 0;
+	}
 	if (!f || f->task != i->task)
 		return leave(skb, i, NULL);
 	__builtin_memcpy(&r.dst, &f->dst6, sizeof(r.dst));

@@ -114,7 +114,7 @@ static __always_inline __u8 flow_mark(struct abi_flow *f, __u8 flag)
 	union {
 		struct {
 			__u8 state, flags;
-			__u16 pad;
+			__u16 tick;
 		};
 		__u32 word;
 	} add = { .flags = flag }, old;
@@ -131,8 +131,8 @@ static __always_inline void flow_state(struct abi_flow *f, const struct packet *
 	__u8 state = f->state, flags = f->flags, old = flags, fin = from_task ? FLOW_FIN_TASK : FLOW_FIN_CLIENT;
 
 	if (p->proto == IPPROTO_UDP) {
-		__u32 tick = (__u32)bpf_jiffies64();
-		if (tick - f->tick < CLOCK_TICKS)
+		__u16 tick = (__u16)bpf_jiffies64();
+		if ((__u16)(tick - f->tick) < CLOCK_TICKS)
 			return;
 		f->tick = tick;
 		f->seen_ns = bpf_ktime_get_coarse_ns();
@@ -262,4 +262,31 @@ static __always_inline struct abi_flow *flow_of_answer(const struct packet *p, _
 		return f;
 	f = lru_get(syns, &k);
 	return f && f->state == FLOW_SYN ? f : 0;
+}
+
+/* A UDP socket that is bound to no address answers from that of its route's interface i, not from the published one. */
+static __always_inline bool may_answer_for_published(const struct abi_iface *i, const struct packet *p)
+{
+	return p->proto == IPPROTO_UDP && i->published.w[3] && p->saddr == i->ip.w[3];
+}
+
+/* If such a socket is connected, it takes datagrams at that address alone. by: as abi_flow.answered_by. */
+static __always_inline void note_answer(struct abi_flow *f, __u32 by)
+{
+	if (f->answered_by != by)
+		f->answered_by = by;
+}
+
+/* Points t to the interface that has answered on flow f, if the task still has it. */
+SUBPROG int follow_answer(struct target *t, const struct abi_flow *f)
+{
+	__u32 ifindex = f->answered_by;
+	const struct abi_iface *i = ifindex ? bpf_map_lookup_elem(&ifaces, &ifindex) : 0;
+
+	if (!i || i->task != f->task)
+		return 0;
+	t->ifindex = ifindex;
+	t->ip = i->ip.w[3];
+	copy_mac(t->mac, i->mac);
+	return 0;
 }

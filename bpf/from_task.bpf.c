@@ -115,10 +115,10 @@ static __noinline struct abi_endpoint *take_detour(struct __sk_buff *skb, struct
 	return endpoint_of(i->vni, p->daddr);
 }
 
-static __always_inline int to_peer(struct __sk_buff *skb, struct packet *p, const struct abi_iface *i)
+/* ep: the endpoint at p's destination, or NULL. */
+static __always_inline int to_peer(struct __sk_buff *skb, struct packet *p, const struct abi_iface *i,
+                                   struct abi_endpoint *ep)
 {
-	struct abi_endpoint *ep = endpoint_of(i->vni, p->daddr);
-
 	if (!ep)
 		ep = take_detour(skb, p, i);
 	if (!ep)
@@ -225,13 +225,11 @@ static __always_inline int to_vip(struct __sk_buff *skb, struct packet *p, const
 	event(VIP_PACKET);
 	if (rewrite(skb, p, &r))
 		return drop(DROP_NAT);
-	if (p->first) {
-		struct abi_endpoint *ep = endpoint_of(i->vni, r.daddr);
-		if (ep && !set_macs(skb, ep->mac, 0))
-			fragment_note(skb, p, ep->ifindex, ep->node.w[3], i->vni);
-	}
+	struct abi_endpoint *ep = endpoint_of(i->vni, r.daddr);
+	if (p->first && ep && !set_macs(skb, ep->mac, 0))
+		fragment_note(skb, p, ep->ifindex, ep->node.w[3], i->vni);
 	p->daddr = r.daddr;
-	return to_peer(skb, p, i);
+	return to_peer(skb, p, i, ep);
 }
 
 /*
@@ -272,11 +270,13 @@ static __always_inline int to_outside(struct __sk_buff *skb, struct packet *p, c
 	/* Answers of published ports leave by the default route's interface, whichever the request came in by. */
 	if (has_ports(p) && !p->fragment) {
 		f = flow_of_answer(p, p->saddr);
-		/* An unbound UDP socket answers from this interface's address, not from the published one. */
-		if (!f && p->proto == IPPROTO_UDP && i->published.w[3] && is_own(p, i))
+		bool unbound = !f && may_answer_for_published(i, p) && is_own(p, i);
+		if (unbound)
 			f = flow_of_answer(p, i->published.w[3]);
-		if (f && f->task == i->task)
+		if (f && f->task == i->task) {
+			note_answer(f, unbound ? skb->ifindex : 0);
 			return answer(skb, p, f);
+		}
 		if (!f && may_be_older(p))
 			return NOT_KNOWN;
 	}
@@ -333,12 +333,17 @@ static __noinline int on_packet(struct __sk_buff *skb)
 		return drop(DROP_SPOOF);
 	if (p.daddr == i->gateway.w[3] && p.proto == IPPROTO_ICMP)
 		return on_echo(skb, &p);
-	vip = vip_of(p.daddr);
-	if (vip && !(p.proto == IPPROTO_ICMP && error_to_backend(skb, &p)))
-		return to_vip(skb, &p, i, vip);
+	/* Tasks come first, because sockets have translated most service addresses. */
+	struct abi_endpoint *ep = endpoint_of(i->vni, p.daddr);
+	vip = ep ? 0 : vip_of(p.daddr);
+	if (vip) {
+		if (p.proto != IPPROTO_ICMP || !error_to_backend(skb, &p))
+			return to_vip(skb, &p, i, vip);
+		ep = endpoint_of(i->vni, p.daddr);
+	}
 	if (p.proto == IPPROTO_TCP && is_new(&p))
 		forget_vip_flow(i, &p, false);
-	return to_peer(skb, &p, i);
+	return to_peer(skb, &p, i, ep);
 }
 
 /* ---- IPv6 ---- */
@@ -420,10 +425,9 @@ static __always_inline struct abi_endpoint *take_detour6(struct __sk_buff *skb, 
 	return endpoint_of(i->vni, p->daddr);
 }
 
-static __always_inline int to_peer6(struct __sk_buff *skb, struct packet *p, const struct abi_iface *i)
+static __always_inline int to_peer6(struct __sk_buff *skb, struct packet *p, const struct abi_iface *i,
+                                    struct abi_endpoint *ep)
 {
-	struct abi_endpoint *ep = endpoint_of(i->vni, p->daddr);
-
 	if (!ep)
 		ep = take_detour6(skb, p, i);
 	if (!ep)
@@ -466,7 +470,7 @@ static __always_inline int to_vip6(struct __sk_buff *skb, struct packet *p, cons
 	if (rewrite6(skb, p, p->saddr, to))
 		return drop(DROP_NAT);
 	p->daddr = to;
-	return to_peer6(skb, p, i);
+	return to_peer6(skb, p, i, endpoint_of(i->vni, to));
 }
 
 /* What IPv6 does by itself: next header 0 (hop-by-hop options) are multicast listener reports. */
@@ -519,12 +523,16 @@ static __noinline int on_packet6(struct __sk_buff *skb)
 		return drop(DROP_SPOOF);
 	if (p.daddr == GATEWAY6 && p.proto == IPPROTO_ICMPV6)
 		return on_echo6(skb, &p);
-	vip = vip_of(p.daddr);
-	if (vip && !(p.proto == IPPROTO_ICMPV6 && error_to_backend6(skb, &p)))
-		return to_vip6(skb, &p, i, vip);
+	struct abi_endpoint *ep = endpoint_of(i->vni, p.daddr);
+	vip = ep ? 0 : vip_of(p.daddr);
+	if (vip) {
+		if (p.proto != IPPROTO_ICMPV6 || !error_to_backend6(skb, &p))
+			return to_vip6(skb, &p, i, vip);
+		ep = endpoint_of(i->vni, p.daddr);
+	}
 	if (p.proto == IPPROTO_TCP && is_new(&p))
 		forget_vip_flow(i, &p, true);
-	return to_peer6(skb, &p, i);
+	return to_peer6(skb, &p, i, ep);
 }
 
 static __always_inline int leave6(struct __sk_buff *skb)

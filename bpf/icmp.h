@@ -130,6 +130,7 @@ GLOBAL_SUBPROG int icmp_to_task(struct __sk_buff *skb, const struct packet *p, s
 	}
 	if (!f || !x->t.ifindex)
 		return drop(DROP_ICMP);
+	follow_answer(&x->t, f);
 	if (error_to_task(skb, p, x, &k))
 		return drop(DROP_NAT);
 	return to_task(skb, x->t.ifindex, x->t.mac, x->o.egress);
@@ -211,6 +212,10 @@ SUBPROG int icmp_answer(struct __sk_buff *skb)
 	/* The quoted packet went to the task, so c is one from the task, as flow_of_answer() expects. */
 	c.tcp |= TCP_SYN; /* so that "syns" is searched, too */
 	f = flow_of_answer(&c, c.saddr);
+	if (!f && may_answer_for_published(i, &c)) {
+		f = flow_of_answer(&c, i->published.w[3]);
+		f = f && f->answered_by == skb->ifindex ? f : 0;
+	}
 	if (!f || f->task != i->task)
 		return -1;
 	node = f->flags & FLOW_DIRECT ? 0 : f->node;

@@ -152,6 +152,9 @@ static __always_inline int serve_or_pass_on(struct __sk_buff *skb, const struct 
 			(void)flow_mark(f, FLOW_ENCRYPTED);
 		if ((f->flags & FLOW_HALF) && f->state == FLOW_OPEN && flow_settle(&k, f))
 			return drop(DROP_FLOW_FULL);
+		/* Fragments from another node keep the address that task_of_fragment() finds. */
+		if (f->answered_by && !(p->first && o->node))
+			follow_answer(t, f);
 	} else if (flow_begin(&k, p, t, o, s ? s->flags : 0)) {
 		return drop(DROP_FLOW_FULL);
 	}

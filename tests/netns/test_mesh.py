@@ -602,6 +602,36 @@ def test_port_unreachable_reaches_the_client(lab):
     assert lab.exec(asker, sys.executable, "-c", REFUSED, "web").stdout == "refused\n"
 
 
+CONNECTING = """
+import socket
+while True:
+    s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); s.bind(("0.0.0.0", 9000))
+    data, who = s.recvfrom(100)
+    s.connect(who)
+    while data != b"last":
+        s.send(data)
+        data = s.recv(100)
+    s.send(data); s.close()
+"""
+TALKING = """
+import socket, sys
+s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); s.settimeout(10); s.connect((sys.argv[1], 9000))
+for word in b"first", b"second", b"last":
+    s.send(word); print(s.recv(100).decode())
+"""
+
+
+@each_plane
+def test_a_server_may_connect_its_datagram_socket(lab):
+    """As iperf3 does. The socket then has the address of the task's default route, and takes nothing at another."""
+    overlay(lab, "net")
+    web = lab.create("--name", "web", "--network", "net", "-p", "9000:9000/udp", *on_node(2), *with_python()[:-2], sys.executable, "-c", CONNECTING)[0]
+    for a in lab.addresses:
+        wait_for(lambda: " 00000000:2328 " in lab.exec(web, "cat", "/proc/net/udp").stdout, 10, "the task to listen on 9000")
+        out = wait_for(lambda: lab.client(sys.executable, "-c", TALKING, a, rc=None).stdout, 10, f"an answer through {a}")
+        assert out.split() == ["first", "second", "last"], (a, out)
+
+
 ERROR = """
 import socket, struct, sys
 kind, node, dialled, mtu = sys.argv[1], sys.argv[2], int(sys.argv[3]), int(sys.argv[4])

@@ -103,7 +103,7 @@ static void datagrams_are_seen(void **state)
 	run_row(&r);
 	assert_int_equal(bpf_map_lookup_elem(e->table_fd[TABLE_FLOWS], &k, &f), 0);
 	f.seen_ns = 1;
-	f.tick -= 1u << 20;
+	f.tick -= 1024;
 	assert_int_equal(bpf_map_update_elem(e->table_fd[TABLE_FLOWS], &k, &f, BPF_ANY), 0);
 	run_row(&r);
 	assert_int_equal(bpf_map_lookup_elem(e->table_fd[TABLE_FLOWS], &k, &f), 0);
@@ -380,6 +380,63 @@ static void icmp_errors(void **state)
 		FOR_EACH_WAY
 		for (size_t i = 0; i < ARRAY_SIZE(errors); i++)
 			run_error(&errors[i]);
+		over6 = false;
+	}
+}
+
+/* A server's socket that is connected to its client has the address of the default route's interface. */
+static void datagrams_go_to_the_address_that_answered(void **state)
+{
+#define CLIENT_SENDS(name, to, mac)                                                                                    \
+	{                                                                                                              \
+		name, PROG_UPLINK, UP0, { C(8081), .proto = UDP }, TC_ACT_REDIRECT,                                    \
+			.out = {.dmac = mac,                                                                           \
+			        ABOUT(CLIENT, 5000, to, 80, UDP),                                                      \
+			        .ttl = 63 }                                                                            \
+	}
+	static const struct row begin[] = {
+		CLIENT_SENDS("the first datagram", "10.0.0.11", T1_MAC),
+		{ "an answer from the overlay's address",
+		  PROG_TASK,
+		  H0,
+		  { O1_TO(CLIENT, 80, 5000), .proto = UDP },
+		  TC_ACT_REDIRECT },
+		CLIENT_SENDS("the next one goes there", "10.0.1.11", O1_MAC),
+	};
+	static const struct icmp_error errors[] = {
+		{ { "so does an error",
+		    PROG_UPLINK,
+		    UP0,
+		    { OUTER("172.31.9.1", N1) },
+		    TC_ACT_REDIRECT,
+		    .out = { OUTER("172.31.9.1", "10.0.1.11"), .dmac = O1_MAC, .ttl = 63 } },
+		  { ABOUT(N1, 8081, CLIENT, 5000, UDP) } },
+		{ { "the task refuses from there",
+		    PROG_TASK,
+		    H0,
+		    { OUTER("10.0.1.11", CLIENT), .smac = O1_MAC },
+		    TC_ACT_REDIRECT,
+		    .out = { OUTER(N1, CLIENT), .ttl = 63 } },
+		  { ABOUT(CLIENT, 5000, "10.0.1.11", 80, UDP) } },
+	};
+	static const struct row back[] = {
+		{ "an answer from the published address",
+		  PROG_TASK,
+		  H0,
+		  { T1_TO(CLIENT, 80, 5000), .proto = UDP },
+		  TC_ACT_REDIRECT },
+		CLIENT_SENDS("the next one goes there again", "10.0.0.11", T1_MAC),
+	};
+#undef CLIENT_SENDS
+
+	(void)state;
+	for (int six = 0; six < 2; six++) {
+		run_rows(begin, ARRAY_SIZE(begin), six);
+		over6 = six;
+		for (size_t i = 0; i < ARRAY_SIZE(errors); i++)
+			run_error(&errors[i]);
+		for (size_t i = 0; i < ARRAY_SIZE(back); i++)
+			run_row(&back[i]);
 		over6 = false;
 	}
 }
