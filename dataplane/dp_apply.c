@@ -69,6 +69,15 @@ static int apply_ops(struct dp *d, const struct plan_ops *ops, bool del, struct 
 	return first;
 }
 
+static int apply_sets(struct dp *d, const struct plan_ops *ops, struct str_list *problems)
+{
+	struct mesh_err err = { 0 };
+	int first = apply_ops(d, ops, false, problems), rc = d->drv->flush ? d->drv->flush(d, &err) : 0;
+	if (rc)
+		strs_add(problems, mesh_err_text(&err, rc));
+	return first ? first : rc;
+}
+
 /* ---- names --------------------------------------------------------------------------------------- */
 
 size_t dp_task_zones(struct dp *d, const struct dp_task *t, struct dns_zone **out, size_t n)
@@ -380,7 +389,7 @@ void dp_pass(struct dp *d)
 			dp_hold_want(d);
 	/* A full commit now would drop tasks that are not attached again yet: the tables of before stay. */
 	bool held = d->drv->commit && dp_tasks_missing(d);
-	int rc = apply_ops(d, &ops, false, &problems), committed = held ? 0 : commit(d, &problems);
+	int rc = apply_sets(d, &ops, &problems), committed = held ? 0 : commit(d, &problems);
 	apply_names(d);
 	(void)apply_ops(d, &ops, true, &problems); /* removals cannot fail */
 	if (!committed && !held)

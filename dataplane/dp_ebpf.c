@@ -220,7 +220,7 @@ static int set_item(struct dp *d, const struct item *i, struct mesh_err *err)
 	case ITEM_POLICY:
 		return ebpf_set_policy(d->ebpf, &i->policy, err);
 	case ITEM_ENDPOINT:
-		return ebpf_set_endpoint(d->ebpf, &i->endpoint, err);
+		return ebpf_queue_endpoint(d->ebpf, &i->endpoint, err);
 	case ITEM_SERVICE:
 		return ebpf_set_service(d->ebpf, &i->svc, err);
 	case ITEM_VIP:
@@ -232,6 +232,11 @@ static int set_item(struct dp *d, const struct item *i, struct mesh_err *err)
 	default:
 		return MESH_E_INVALID;
 	}
+}
+
+static int flush(struct dp *d, struct mesh_err *err)
+{
+	return ebpf_flush_endpoints(d->ebpf, err);
 }
 
 static void del_item(struct dp *d, const struct item *i)
@@ -338,6 +343,7 @@ const struct dp_driver dp_driver_ebpf = {
 	.tunnel_mtu = tunnel_mtu,
 	.hold = hold,
 	.set = set_item,
+	.flush = flush,
 	.del = del_item,
 	.ban = ban,
 	.sweep = sweep,

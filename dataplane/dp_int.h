@@ -107,6 +107,7 @@ struct dp_driver {
 	void (*tunnel_mtu)(struct dp *d, uint32_t mtu); /* nullable; the largest IP packet a tunnel takes */
 	void (*hold)(struct dp *d, int ifindex);        /* nullable; where packets to sleeping services go */
 	int (*set)(struct dp *d, const struct item *i, struct mesh_err *err);
+	int (*flush)(struct dp *d, struct mesh_err *err); /* nullable; writes what set has queued */
 	void (*del)(struct dp *d, const struct item *i);
 	/* NULL: set and del take effect at once, and masquerading is left to dataplane/nft/nft.h. */
 	int (*commit)(struct dp *d, const struct nft_tasks *leaving, struct mesh_err *err);

@@ -309,6 +309,7 @@ int ebpf_set_vip(struct ebpf *e, const struct ip_addr *vip, uint64_t service, st
 	if (!v.service)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "service of a virtual address");
 	v.vni = e->services[v.service].vni;
+	endpoints_flush_early(e);
 	return table_set(&e->vips, vip->b, &v, e->pass, "vips", err);
 }
 

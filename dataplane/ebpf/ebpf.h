@@ -191,6 +191,12 @@ struct ebpf_endpoint {
 	bool closed;         /* of no service, and tasks of other nodes and services may not connect to it */
 };
 int ebpf_set_endpoint(struct ebpf *e, const struct ebpf_endpoint *ep, struct mesh_err *err) MESH_MUST_CHECK;
+/*
+ * The same, but a new endpoint of another node waits for ebpf_flush_endpoints(), so that it is written once, with the
+ * backend that a new service gives it. Setting a virtual address, a port or a known service flushes too.
+ */
+int ebpf_queue_endpoint(struct ebpf *e, const struct ebpf_endpoint *ep, struct mesh_err *err) MESH_MUST_CHECK;
+int ebpf_flush_endpoints(struct ebpf *e, struct mesh_err *err) MESH_MUST_CHECK;
 /* New packets for it are refused from now on; its flows are forgotten. */
 void ebpf_del_endpoint(struct ebpf *e, uint32_t vni, const struct ip_addr *ip);
 

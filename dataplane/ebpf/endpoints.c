@@ -81,7 +81,7 @@ void endpoint_refresh(struct ebpf *e, uint32_t vni, const struct abi_addr *ip)
 		log_warn("endpoint not refreshed error=\"%s\"", err.msg);
 }
 
-int ebpf_set_endpoint(struct ebpf *e, const struct ebpf_endpoint *w, struct mesh_err *err)
+static int set_endpoint(struct ebpf *e, const struct ebpf_endpoint *w, bool may_wait, struct mesh_err *err)
 {
 	struct abi_addr ip = ebpf_addr(&w->ip);
 	struct abi_endpoint_key k = endpoint_key(w->vni, &ip);
@@ -90,7 +90,33 @@ int ebpf_set_endpoint(struct ebpf *e, const struct ebpf_endpoint *w, struct mesh
 	if (!w->local)
 		ep.node = ebpf_addr(&w->node);
 	dp_mac_of(&w->ip, ep.mac);
+	ep.backend = lb_backend_index(e, k.vni, &k.ip);
+	if (may_wait && !w->local && !ep.backend && table_queue(&e->endpoints, &k, &ep, e->pass))
+		return 0;
 	return endpoint_write(e, &k, &ep, e->pass, err);
+}
+
+int ebpf_set_endpoint(struct ebpf *e, const struct ebpf_endpoint *w, struct mesh_err *err)
+{
+	return set_endpoint(e, w, false, err);
+}
+
+int ebpf_queue_endpoint(struct ebpf *e, const struct ebpf_endpoint *w, struct mesh_err *err)
+{
+	return set_endpoint(e, w, true, err);
+}
+
+int ebpf_flush_endpoints(struct ebpf *e, struct mesh_err *err)
+{
+	return table_flush(&e->endpoints, "endpoints", err);
+}
+
+void endpoints_flush_early(struct ebpf *e)
+{
+	int rc = ebpf_flush_endpoints(e, NULL);
+
+	if (rc)
+		log_debug("endpoints stay queued error=%s", mesh_code_text(rc));
 }
 
 void ebpf_del_endpoint(struct ebpf *e, uint32_t vni, const struct ip_addr *ip)

@@ -30,7 +30,8 @@ struct growing {
 
 /* One BPF hash map and a copy of it: a set that changes nothing costs no system call. */
 struct table_entry {
-	uint64_t pass; /* last mark-and-sweep pass that set it */
+	uint64_t pass : 63;  /* last mark-and-sweep pass that set it */
+	uint64_t queued : 1; /* the map does not have it yet */
 	uint8_t key[TABLE_KEY_MAX];
 	uint8_t value[]; /* value_size */
 };
@@ -39,6 +40,7 @@ struct table {
 	uint32_t key_size, value_size, max;
 	struct hset entries;    /* of struct table_entry, by key */
 	struct growing growing; /* if the map is one */
+	struct VEC(struct table_entry *) queue;
 };
 
 /* A large array of which parts are mapped (view.c). */
@@ -226,6 +228,10 @@ void table_fini(struct table *t);
 const void *table_get(const struct table *t, const void *key);
 int table_set(struct table *t, const void *key, const void *value, uint64_t pass, const char *what,
               struct mesh_err *err) MESH_MUST_CHECK;
+/* Adds a new entry to the copy alone, until table_flush(). False: the key is known, or the table is full. */
+bool table_queue(struct table *t, const void *key, const void *value, uint64_t pass) MESH_MUST_CHECK;
+/* Writes the queued entries in batches. Those that fail stay queued. */
+int table_flush(struct table *t, const char *what, struct mesh_err *err) MESH_MUST_CHECK;
 void table_del(struct table *t, const void *key);
 /* Removes what pass did not set; gone (nullable) is called before each removal. */
 void table_sweep(struct table *t, uint64_t pass, void (*gone)(void *arg, const void *key, const void *value),
@@ -315,6 +321,8 @@ void lb_set_ifindex(struct ebpf *e, uint32_t vni, const struct abi_addr *ip, uin
 /* endpoints.c. endpoint_refresh: an endpoint's backend or interface changed. */
 void endpoint_refresh(struct ebpf *e, uint32_t vni, const struct abi_addr *ip);
 void endpoints_sweep(struct ebpf *e);
+/* Before a change that leads packets to queued endpoints. A failure is left for the last flush to report. */
+void endpoints_flush_early(struct ebpf *e);
 /* 0 when no interface has this address; else *out is the interface. */
 uint32_t iface_of(const struct ebpf *e, uint32_t vni, const struct abi_addr *ip, const struct abi_iface **out);
 

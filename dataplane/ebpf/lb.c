@@ -149,11 +149,19 @@ static int rebuild(struct ebpf *e, struct service *s, struct mesh_err *err)
 	return 0;
 }
 
+static bool any_gone(struct ebpf *e, const struct service *s)
+{
+	for (size_t i = 0; i < s->members.len; i++)
+		if (backend_at(e, s->members.data[i]->backend)->state == BACKEND_GONE)
+			return true;
+	return false;
+}
+
 /* Clears backends that are gone from the tables, by one aligned store a slot, and frees them. */
 static void drop_gone(struct ebpf *e, struct service *s)
 {
 	struct abi_service *a = &e->services[s->index];
-	uint32_t *c = lb_table(e, a->cur);
+	uint32_t *c = any_gone(e, s) ? lb_table(e, a->cur) : NULL;
 
 	for (uint32_t i = 0; c && i < 1u << (a->cur & 31); i++)
 		if (c[i] && !backend_lives(e, c[i]))
@@ -171,14 +179,6 @@ static void drop_gone(struct ebpf *e, struct service *s)
 	}
 }
 
-static bool any_gone(struct ebpf *e, const struct service *s)
-{
-	for (size_t i = 0; i < s->members.len; i++)
-		if (backend_at(e, s->members.data[i]->backend)->state == BACKEND_GONE)
-			return true;
-	return false;
-}
-
 int ebpf_set_service(struct ebpf *e, const struct ebpf_service *w, struct mesh_err *err)
 {
 	struct service *s = lb_service(e, w->key);
@@ -186,6 +186,8 @@ int ebpf_set_service(struct ebpf *e, const struct ebpf_service *w, struct mesh_e
 
 	if (!w->key)
 		return mesh_fail(err, MESH_E_INVALID, "a service needs a key");
+	if (s) /* no packet reaches a new one yet */
+		endpoints_flush_early(e);
 	lb_retired_release(e, false);
 	s = s ? s : service_new(e, w->key);
 	if (!s)

@@ -87,9 +87,11 @@ static void fill(uint32_t *out, uint32_t size, struct member *m, size_t n)
 		for (size_t i = 0; i < n && empty; i++) {
 			if (m[i].have == m[i].quota)
 				continue;
-			while (out[m[i].next])
-				m[i].next = (m[i].next + m[i].skip) & (size - 1);
-			out[m[i].next] = m[i].b->value;
+			uint32_t at = m[i].next, skip = m[i].skip;
+			while (out[at])
+				at = (at + skip) & (size - 1);
+			out[at] = m[i].b->value;
+			m[i].next = (at + skip) & (size - 1);
 			m[i].have++;
 			empty--;
 		}

@@ -129,6 +129,7 @@ int ebpf_set_port(struct ebpf *e, const struct ebpf_port *p, struct mesh_err *er
 	bool was_bound = had_bound(e, &k);
 	int rc = main_entry(e, p, &v, err);
 
+	endpoints_flush_early(e);
 	for (size_t i = 0; i < p->n_bound && !rc; i++)
 		rc = set_bound(e, p, &p->bound[i], &made, err);
 	rc = rc ? rc : table_set(&e->ports, &k, &v, e->pass, "ports", err);

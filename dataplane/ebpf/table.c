@@ -9,16 +9,17 @@
 
 /* An empty hash map costs 16 bytes for each entry that it could hold. */
 #define GROWTH_FACTOR 8
+#define BATCH 512
 
 static struct table_entry *entry_of(const struct table *t, const void *key)
 {
 	return hset_get(&t->entries, key);
 }
 
-static void entry_put(struct table *t, const void *key, const void *value, uint64_t pass)
+/* en: the entry of key; NULL makes one. */
+static struct table_entry *entry_put(struct table *t, struct table_entry *en, const void *key, const void *value,
+                                     uint64_t pass)
 {
-	struct table_entry *en = entry_of(t, key);
-
 	if (!en) {
 		en = xcalloc(1, sizeof(*en) + t->value_size);
 		memcpy(en->key, key, t->key_size);
@@ -26,6 +27,7 @@ static void entry_put(struct table *t, const void *key, const void *value, uint6
 	}
 	memcpy(en->value, value, t->value_size);
 	en->pass = pass;
+	return en;
 }
 
 int table_open(struct table *t, int fd, uint32_t key_size, uint32_t value_size, uint32_t max)
@@ -39,7 +41,7 @@ int table_open(struct table *t, int fd, uint32_t key_size, uint32_t value_size, 
 	t->entries.key_size = key_size;
 	while (bpf_map_get_next_key(fd, first ? NULL : key, next) == 0) {
 		if (bpf_map_lookup_elem(fd, next, value) == 0)
-			entry_put(t, next, value, 0);
+			entry_put(t, entry_of(t, next), next, value, 0);
 		memcpy(key, next, key_size);
 		first = false;
 	}
@@ -65,17 +67,20 @@ static void on_left(void *arg, const void *key, const void *value)
 		(void)bpf_map_update_elem(t->fd, key, value, BPF_EXIST); /* on failure the copy stays */
 }
 
-/* Makes room for one more entry, unless the map has its largest size. */
-static int make_room(struct table *t)
+/* Makes room for n entries, unless the map has its largest size. */
+static int make_room(struct table *t, size_t n)
 {
 	struct growing *g = &t->growing;
+	uint32_t size = g->size;
 
-	if (!g->def || t->entries.count < g->size || g->size >= g->limit)
+	while (g->def && size < n && size < g->limit)
+		size = size < g->limit / GROWTH_FACTOR ? size * GROWTH_FACTOR : g->limit;
+	if (size == g->size)
 		return 0;
 	CLEAN_CLOSE int left = fcntl(g->fd, F_DUPFD_CLOEXEC, 0);
 	if (left < 0)
 		return -errno;
-	int rc = growing_resize(g, g->size < g->limit / GROWTH_FACTOR ? g->size * GROWTH_FACTOR : g->limit);
+	int rc = growing_resize(g, size);
 	return rc ? rc : map_each(left, t->key_size, t->value_size, on_left, t);
 }
 
@@ -85,6 +90,7 @@ void table_fini(struct table *t)
 	HSET_FOREACH(&t->entries, struct table_entry, en)
 		free(en);
 	hset_fini(&t->entries);
+	vec_fini(&t->queue);
 }
 
 const void *table_get(const struct table *t, const void *key)
@@ -94,33 +100,86 @@ const void *table_get(const struct table *t, const void *key)
 	return en ? en->value : NULL;
 }
 
+static int write_entry(const struct table *t, const void *key, const void *value, const char *what,
+                       struct mesh_err *err)
+{
+	if (!bpf_map_update_elem(t->fd, key, value, BPF_ANY))
+		return 0;
+	if (errno == E2BIG || errno == ENOSPC)
+		return mesh_fail(err, MESH_E_EXHAUSTED, "map '%s' is full: a node holds %u", what, t->max);
+	return mesh_fail(err, -errno, "map '%s': cannot write", what);
+}
+
 int table_set(struct table *t, const void *key, const void *value, uint64_t pass, const char *what,
               struct mesh_err *err)
 {
 	struct table_entry *en = entry_of(t, key);
+	/* Queued entries have the first claim to the room that is left. */
+	int rc = en || t->entries.count < t->max ? 0 : table_flush(t, what, err);
 
-	if (en && memcmp(en->value, value, t->value_size) == 0) {
-		en->pass = pass;
-		return 0;
-	}
-	int rc = en ? 0 : make_room(t);
+	if (rc)
+		return rc;
+	rc = en ? 0 : make_room(t, t->entries.count + 1);
 	if (rc)
 		return mesh_fail(err, rc, "map '%s' cannot grow", what);
-	if (bpf_map_update_elem(t->fd, key, value, BPF_ANY)) {
-		rc = errno == E2BIG || errno == ENOSPC ? MESH_E_EXHAUSTED : -errno;
-		if (rc == MESH_E_EXHAUSTED)
-			return mesh_fail(err, rc, "map '%s' is full: a node holds %u", what, t->max);
-		return mesh_fail(err, rc, "map '%s': cannot write", what);
+	if (!en || (!en->queued && memcmp(en->value, value, t->value_size) != 0))
+		rc = write_entry(t, key, value, what, err);
+	if (!rc)
+		entry_put(t, en, key, value, pass);
+	return rc;
+}
+
+bool table_queue(struct table *t, const void *key, const void *value, uint64_t pass)
+{
+	if (t->entries.count >= t->max || entry_of(t, key))
+		return false;
+	struct table_entry *en = entry_put(t, NULL, key, value, pass);
+	en->queued = true;
+	vec_push(&t->queue, en);
+	return true;
+}
+
+/* Writes the last n entries of the queue. */
+static int write_batch(struct table *t, uint32_t n, const char *what, struct mesh_err *err)
+{
+	CLEAN_FREE char *keys = xcalloc(n, t->key_size), *values = xcalloc(n, t->value_size);
+	struct table_entry **batch = t->queue.data + t->queue.len - n;
+	uint32_t done = n;
+
+	for (size_t i = 0; i < n; i++) {
+		memcpy(keys + i * t->key_size, batch[i]->key, t->key_size);
+		memcpy(values + i * t->value_size, batch[i]->value, t->value_size);
 	}
-	entry_put(t, key, value, pass);
+	if (bpf_map_update_batch(t->fd, keys, values, &done, NULL))
+		return mesh_fail(err, -errno, "map '%s': cannot write", what);
+	for (size_t i = 0; i < n; i++)
+		batch[i]->queued = false;
+	t->queue.len -= n;
 	return 0;
+}
+
+int table_flush(struct table *t, const char *what, struct mesh_err *err)
+{
+	int rc = t->queue.len ? make_room(t, t->entries.count) : 0;
+
+	if (rc)
+		return mesh_fail(err, rc, "map '%s' cannot grow", what);
+	while (t->queue.len && !rc)
+		rc = write_batch(t, t->queue.len < BATCH ? (uint32_t)t->queue.len : BATCH, what, err);
+	if (!rc)
+		vec_fini(&t->queue);
+	return rc;
 }
 
 void table_del(struct table *t, const void *key)
 {
+	struct table_entry *en = hset_del(&t->entries, key);
+
 	/* Fails when it is absent, which is fine. */
 	(void)bpf_map_delete_elem(t->fd, key);
-	free(hset_del(&t->entries, key));
+	if (en && en->queued)
+		vec_remove_item(&t->queue, en);
+	free(en);
 }
 
 void table_sweep(struct table *t, uint64_t pass, void (*gone)(void *arg, const void *key, const void *value), void *arg)

@@ -213,6 +213,54 @@ static void a_full_table_of_endpoints_grows(void **state)
 	assert_true(ep.flags & ENDPOINT_VIP_FLOWS);
 }
 
+/* 0: the programs do not see the endpoint. Else one more than its backend. */
+static uint32_t seen_backend(const char *ip)
+{
+	struct ip_addr a = ip_of(ip);
+	struct abi_endpoint_key k = { .vni = VNI, .ip = ebpf_addr(&a) };
+	struct abi_endpoint ep;
+
+	return bpf_map_lookup_elem(e->endpoints.fd, &k, &ep) ? 0 : 1 + ep.backend;
+}
+
+static void queue_endpoint(const char *ip)
+{
+	struct ebpf_endpoint ep = { .vni = VNI, .ip = ip_of(ip), .node = ip_of(N2) };
+
+	OK(ebpf_queue_endpoint(e, &ep, &err));
+}
+
+static void queued_endpoints_are_written_before_a_packet_can_need_them(void **state)
+{
+	struct ip_addr vip = ip_of("10.0.1.99"), gone = ip_of("10.8.0.9");
+	uint32_t size = e->endpoints.growing.size;
+
+	(void)state;
+	queue_endpoint("10.8.0.1");
+	set_backend(900, VNI, "10.8.0.1", N2, DP_SERVING);
+	assert_int_equal(seen_backend("10.8.0.1"), 0);
+	OK(ebpf_set_vip(e, &vip, 900, &err));
+	assert_true(seen_backend("10.8.0.1") > 1);
+	queue_endpoint("10.8.0.2");
+	set_backend(900, VNI, "10.8.0.2", N2, DP_SERVING);
+	assert_true(seen_backend("10.8.0.2") > 1);
+	queue_endpoint("10.8.0.3");
+	set_port(8090, 900, false);
+	assert_int_equal(seen_backend("10.8.0.3"), 1);
+	queue_endpoint("10.8.0.9");
+	ebpf_del_endpoint(e, VNI, &gone);
+	for (uint32_t i = 0; i < size; i++) {
+		CLEAN_FREE char *ip = xasprintf("10.%u.%u.%u", 16 + (i >> 16), i >> 8 & 255, i & 255);
+		queue_endpoint(ip);
+	}
+	OK(ebpf_flush_endpoints(e, &err));
+	assert_int_equal(seen_backend("10.8.0.9"), 0);
+	uint64_t used;
+	assert_int_equal(growing_used(&e->endpoints.growing, &used), 0);
+	assert_int_equal(used, e->endpoints.entries.count);
+	assert_true(used > size);
+}
+
 static void a_full_array_of_services_grows(void **state)
 {
 	uint32_t size = e->services_map.size;
@@ -238,6 +286,7 @@ int main(void)
 		cmocka_unit_test(a_flood_of_syns_ends_at_the_limit_of_its_table),
 		cmocka_unit_test(no_connection_is_lost_while_the_table_grows),
 		cmocka_unit_test(a_full_table_of_endpoints_grows),
+		cmocka_unit_test(queued_endpoints_are_written_before_a_packet_can_need_them),
 		cmocka_unit_test(a_full_array_of_services_grows),
 	};
 
