@@ -72,10 +72,7 @@ static __noinline int rewrite_all6(struct __sk_buff *skb, const struct packet *p
 	ports[0] = r->sport;
 	ports[1] = r->dport;
 	if (unfinished)
-		return bpf_l4_csum_replace(skb, off, 0, addrs, BPF_F_PSEUDO_HDR) ||
-		                       bpf_l4_csum_replace(skb, off, 0, both, 0)
-		               ? -1
-		               : 0;
+		return sum_by_helper(skb, off, addrs, both, 0);
 	__u16 sum = (__u16)~fold16((__u64)addrs + both + (__u16) ~*check);
 	*check = !sum && p->proto == IPPROTO_UDP ? 0xffff : sum;
 	return 0;

@@ -162,11 +162,14 @@ static __always_inline struct abi_published port_tunnelled(const struct packet *
 }
 
 /* Are packets of this port encrypted between nodes, in both directions? They may be if the address was not looked at. */
+static __always_inline bool is_secret(struct abi_published port, const struct abi_service *s)
+{
+	return (port.flags & PORT_BOUND) || (s && (s->flags & SERVICE_ENCRYPTED));
+}
+
 static __always_inline bool must_be_secret(struct abi_published port)
 {
-	struct abi_service *s = service_of(port.service);
-
-	return (port.flags & PORT_BOUND) || (s && (s->flags & SERVICE_ENCRYPTED));
+	return is_secret(port, service_of(port.service));
 }
 
 /* The task behind a port of kind PORT_HOST; with *ip its address. */

@@ -223,9 +223,9 @@ static __always_inline int from_ingress(struct __sk_buff *skb, struct packet *p,
 		port = port_tunnelled(p, t.backend);
 	if (!is_published(port) || port.kind != PORT_MESH)
 		return drop(DROP_NO_PORT);
-	if (must_be_secret(port) && !a->secret)
-		return drop(DROP_CLEAR);
 	s = service_of(port.service);
+	if (is_secret(port, s) && !a->secret)
+		return drop(DROP_CLEAR);
 	return serve_or_pass_on(skb, p, s, port.target, &t, &o);
 }
 

@@ -64,6 +64,17 @@ static __always_inline void copy_mac(void *to, const void *from)
 	t[2] = f[2];
 }
 
+/* A whole Ethernet header. Without volatile, clang keeps each word of a copy in 8 bytes of stack. */
+static __always_inline void copy_eth(void *to, const void *from)
+{
+	volatile half_mac *t = to;
+	const volatile half_mac *f = from;
+
+#pragma unroll
+	for (int i = 0; i < ETH_HLEN / 2; i++)
+		t[i] = f[i];
+}
+
 static __always_inline bool same_mac(const void *a, const void *b)
 {
 	const half_mac *x = a, *y = b;

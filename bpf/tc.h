@@ -59,6 +59,30 @@ static __always_inline bool sum_in_place(struct __sk_buff *skb, const struct pac
 	return true;
 }
 
+/* The 16 bits at offset off; -1: the packet is too short. */
+static __always_inline int half_at(const struct __sk_buff *skb, __u32 off)
+{
+	const __u16 *half = data_of(skb) + off;
+
+	return (const void *)(half + 1) <= end_of(skb) ? *half : -1;
+}
+
+/*
+ * Corrects the transport checksum at off with the kernel's helper; a difference of 0 is none. The helper adds addrs to an
+ * unfinished checksum, and subtracts it from a finished one. An unfinished one does not cover the ports. 0 or -1.
+ */
+static __always_inline int sum_by_helper(struct __sk_buff *skb, __u32 off, __u32 addrs, __u32 ports, __u64 flags)
+{
+	if (addrs) {
+		__u16 was = (__u16)half_at(skb, off), added = fold16((__u64)addrs + was);
+		if (bpf_l4_csum_replace(skb, off, 0, addrs, flags | BPF_F_PSEUDO_HDR))
+			return -1;
+		if (was && added != was && half_at(skb, off) == added)
+			return 0;
+	}
+	return ports && bpf_l4_csum_replace(skb, off, 0, ports, flags) ? -1 : 0;
+}
+
 /* Rewrites addresses, ports and TTL and corrects all checksums. 0 or -1. p stays as parsed. */
 static __always_inline int rewrite(struct __sk_buff *skb, const struct packet *p, const struct rewrite *r)
 {
@@ -75,12 +99,8 @@ static __always_inline int rewrite(struct __sk_buff *skb, const struct packet *p
 	if (done)
 		return 0;
 	__u64 flags = p->proto == IPPROTO_UDP ? BPF_F_MARK_MANGLED_0 : 0;
-	__u32 off = L4_OFF(p) + CHECK_OFF(p->proto);
-	if (addr_change && bpf_l4_csum_replace(skb, off, 0, addrs, flags | BPF_F_PSEUDO_HDR))
-		return -1;
-	if (port_change && bpf_l4_csum_replace(skb, off, 0, ports, flags))
-		return -1;
-	return 0;
+	return sum_by_helper(skb, L4_OFF(p) + CHECK_OFF(p->proto), addr_change ? addrs : 0, port_change ? ports : 0,
+	                     flags);
 }
 
 /* Sends an answer out of the device that the packet came in by. */

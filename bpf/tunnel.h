@@ -47,11 +47,13 @@ static __always_inline __u32 published_vni(bool secret)
 
 static __always_inline struct abi_node *node_of(__be32 a)
 {
-	struct abi_addr key = addr4(a);
 	__u32 i = ABI_NODE_CACHE_SLOT(a);
 	struct abi_node *n = bpf_map_lookup_elem(&node_cache, &i);
 
-	return n && n->addr == a && a ? n : bpf_map_lookup_elem(&nodes, &key);
+	if (n && n->addr == a && a)
+		return n;
+	struct abi_addr key = addr4(a);
+	return bpf_map_lookup_elem(&nodes, &key);
 }
 
 static __always_inline bool is_node(__be32 a)
@@ -69,7 +71,7 @@ static __always_inline bool is_translated(void)
 
 /* What write_outer() needs of the inner frame. */
 struct inner {
-	struct ethhdr eth;
+	half_mac eth[ETH_HLEN / 2];
 	__u8 ecn;
 	__u16 heads; /* length of the headers that GSO repeats in every segment */
 	__u32 hash;
@@ -104,7 +106,7 @@ static __always_inline int read_inner(ctx_t *ctx, struct inner *in)
 	if ((void *)l4 > end)
 		return -1;
 	if (!ETH_STAYS)
-		__builtin_memcpy(&in->eth, data, ETH_HLEN);
+		copy_eth(in->eth, data);
 	if (ip->version == 6)
 		return read_inner6((const void *)ip, end, in);
 	in->ecn = ip->tos & ECN_MASK;
@@ -174,7 +176,7 @@ static __always_inline int write_outer(ctx_t *ctx, const struct inner *in, __be3
 	vx->vni = bpf_htonl(vni << 8);
 	if (ETH_STAYS)
 		return 0;
-	__builtin_memcpy(eth, &in->eth, ETH_HLEN);
+	copy_eth(eth, in->eth);
 	/* CHECKSUM_COMPLETE covers the added bytes, too. The IP header is left out: it sums to zero. */
 	sum = (__u64)udp->source + udp->dest + udp->len + sum_half(vx->flags) + sum_half(vx->vni);
 	for (int i = 0; i < ETH_HLEN / 2; i++)

@@ -97,6 +97,7 @@ int main(void)
 		cmocka_unit_test(a_port_where_datagrams_rest_is_used_again),
 		cmocka_unit_test(clients_of_one_name),
 		cmocka_unit_test(icmp_errors),
+		cmocka_unit_test(a_finished_sum_that_looks_unfinished),
 		cmocka_unit_test(datagrams_go_to_the_address_that_answered),
 		cmocka_unit_test(broken),
 		cmocka_unit_test(drain),

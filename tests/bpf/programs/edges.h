@@ -441,6 +441,35 @@ static void datagrams_go_to_the_address_that_answered(void **state)
 	}
 }
 
+static bool looks_unfinished(const struct pk *p)
+{
+	_Alignas(8) uint8_t finished[2 + 256], left[2 + 256];
+	size_t n = build(p, finished + 2);
+
+	memcpy(left + 2, finished + 2, n);
+	leave_sum(left + 2);
+	return !memcmp(left + 2, finished + 2, n);
+}
+
+/* One packet in 65536 has a finished checksum that equals the sum of its pseudo header. */
+static void a_finished_sum_that_looks_unfinished(void **state)
+{
+	(void)state;
+	for (int i = 0; i < 4; i++) {
+		uint8_t proto = i & 1 ? UDP : TCP;
+		struct row r = { "its ports count too",
+			         PROG_UPLINK,
+			         UP0,
+			         { CLIENT_TO_N1(1, 8081), .proto = proto, .tcp = SYN },
+			         TC_ACT_REDIRECT,
+			         .out = { CLIENT_TO_T1(1, 80), .proto = proto, .ttl = 63 } };
+		over6 = i & 2;
+		while (!looks_unfinished(&r.in))
+			assert_int_not_equal(r.out.sport = ++r.in.sport, 0);
+		run_rows(&r, 1, i & 2);
+	}
+}
+
 /* Frames that are cut to n bytes, or have one wrong byte. */
 static void broken(void **state)
 {
