@@ -46,7 +46,7 @@ def test_memory_ends_growing(fresh_lab: Callable[..., Lab], capsys: pytest.Captu
         for release in range(step * each, (step + 1) * each):
             deploy(lab, release)
             samples.append([heap_kb(lab.pid(k)) for k in lab.nodes])
-        manager, worker = map(statistics.median, zip(*samples))
+        manager, worker = (statistics.median(s[k] for s in samples) for k in (0, 1))
         medians.append([manager, worker])
         with capsys.disabled():
             print(f"{(step + 1) * each:6} deploys: manager {manager / 1024:5.1f} MB, worker {worker / 1024:5.1f} MB")

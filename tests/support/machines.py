@@ -33,7 +33,7 @@ import nshttp
 from meshlab import IMAGE, IMAGES, MESHCTL, MESHD, PATIENCE, SLOW, UnixHTTP, wait_for
 
 DRIVERS = ["ebpf", "nft"]
-FOLDERS = "/tmp/mesh-machines-"
+FOLDERS = "/var/lib/mesh-machines-"  # /tmp may be an overlay, on which no container can have its layers
 ECHO_PORT = 7000
 TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x1, 0x1000
 

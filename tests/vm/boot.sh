@@ -115,6 +115,7 @@ export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 mount -t tmpfs t /run; mount -t tmpfs t /mnt
 mount -t cgroup2 c /sys/fs/cgroup; mount -t bpf b /sys/fs/bpf; mount -t 9p -o trans=virtio,version=9p2000.L,cache=none out /mnt
 mkdir -p /lib/modules/$version; mount --bind $vm/kernel/lib/modules/$version /lib/modules/$version
+ln -sfn /proc/self/fd /dev/fd; ln -sf fd/0 /dev/stdin; ln -sf fd/1 /dev/stdout; ln -sf fd/2 /dev/stderr
 ip link set lo up
 if grep -q mesh.disk /proc/cmdline; then
 	[ -e /srv/booted ] || rm -f /etc/systemd/system/*.wants/* # services of this machine
