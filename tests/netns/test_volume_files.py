@@ -120,7 +120,8 @@ def change_something(rng: random.Random, top: Path) -> None:
         elif what == 5:
             os.truncate(file, rng.choice([0, 100, 9000, 1100000]))
         elif what in (6, 7):
-            write_at(file, rng.randrange(size), rng.choice([bytes, rng.randbytes])(rng.randrange(1, 20000)))
+            length = rng.randrange(1, 20000)
+            write_at(file, rng.randrange(size), bytes(length) if rng.random() < 0.5 else rng.randbytes(length))
         elif what == 8:
             with open(file, "r+b") as f:  # FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE
                 assert ctypes.CDLL(None).fallocate(f.fileno(), 3, ctypes.c_long(rng.randrange(size)), ctypes.c_long(20000)) == 0

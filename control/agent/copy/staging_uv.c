@@ -175,8 +175,10 @@ struct volume_install *staging_install(struct agent *a, const char *folder, cons
 		                       .replace = replace,
 		                       .cb = cb,
 		                       .arg = arg };
-	for (size_t i = 0; i < n; i++)
-		sch_copy(&agent_volume_schema, LIST_ADD(&in->volumes.make), &metas[i]);
+	for (size_t i = 0; i < n; i++) {
+		struct agent_volume *v = LIST_ADD(&in->volumes.make);
+		sch_copy(&agent_volume_schema, v, &metas[i]);
+	}
 	agent_work_start(a, &in->w);
 	return in;
 }

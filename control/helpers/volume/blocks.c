@@ -2,19 +2,22 @@
 #include "control/helpers/volume/blocks.h"
 
 #include <fcntl.h>
-#include <nettle/sha2.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/io.h"
 #include "control/helpers/volume/tree.h"
 
-void blocks_read(int fd, int64_t size, void (*fn)(void *arg, const struct block *b), void *arg, uint8_t sum[32])
+void blocks_init(struct blocks *r)
+{
+	r->at = 0;
+	sha256_init(&r->sha);
+}
+
+void blocks_read_to(struct blocks *r, int fd, int64_t size, void (*fn)(void *arg, const struct block *b), void *arg)
 {
 	static uint8_t chunk[32 * INDEX_BLOCK];
-	struct sha256_ctx sha;
-	sha256_init(&sha);
-	for (int64_t from = 0, to; tree_extent(fd, size, &from, &to);) {
+	for (int64_t from = r->at, to; tree_extent(fd, size, &from, &to);) {
 		if (to / INDEX_BLOCK >= INDEX_END)
 			tree_stop(VOLUME_EXIT_FAILED, "%.300s: has data beyond 32 TB", tree_path());
 		int64_t at = from - from % INDEX_BLOCK, end = (to + INDEX_BLOCK - 1) / INDEX_BLOCK * INDEX_BLOCK;
@@ -29,7 +32,7 @@ void blocks_read(int fd, int64_t size, void (*fn)(void *arg, const struct block 
 				b.hash.number = (uint32_t)(b.offset / INDEX_BLOCK);
 				b.zeros = !index_hash(b.p, b.n, b.hash.number, &b.hash);
 				if (!b.zeros)
-					sha256_update(&sha, sizeof(b.hash), (const uint8_t *)&b.hash);
+					sha256_update(&r->sha, sizeof(b.hash), (const uint8_t *)&b.hash);
 				if (fn)
 					fn(arg, &b);
 			}
@@ -37,7 +40,20 @@ void blocks_read(int fd, int64_t size, void (*fn)(void *arg, const struct block 
 		}
 		from = end;
 	}
-	sha256_digest(&sha, 32, sum);
+	r->at = size;
+}
+
+void blocks_sum(struct blocks *r, uint8_t sum[32])
+{
+	sha256_digest(&r->sha, 32, sum);
+}
+
+void blocks_read(int fd, int64_t size, void (*fn)(void *arg, const struct block *b), void *arg, uint8_t sum[32])
+{
+	struct blocks r;
+	blocks_init(&r);
+	blocks_read_to(&r, fd, size, fn, arg);
+	blocks_sum(&r, sum);
 }
 
 static bool read_whole(int dir, const char *name, void *to, size_t n)

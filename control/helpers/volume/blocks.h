@@ -2,6 +2,8 @@
 /* Role: reads the blocks of a file that are not holes, and the token that both ends of a copy keep. Errors end the process. */
 #pragma once
 
+#include <nettle/sha2.h>
+
 #include "control/helpers/volume/message.h"
 
 struct block {
@@ -14,6 +16,16 @@ struct block {
 };
 /* Calls fn for each block with data, in their order. sum: SHA-256 of the hashes of those that are not all zeros. */
 void blocks_read(int fd, int64_t size, void (*fn)(void *arg, const struct block *b), void *arg, uint8_t sum[32]);
+
+/* The same in parts. */
+struct blocks {
+	int64_t at; /* the bytes before it were read */
+	struct sha256_ctx sha;
+};
+void blocks_init(struct blocks *r);
+/* size: a multiple of INDEX_BLOCK, or that of the file. */
+void blocks_read_to(struct blocks *r, int fd, int64_t size, void (*fn)(void *arg, const struct block *b), void *arg);
+void blocks_sum(struct blocks *r, uint8_t sum[32]);
 
 /* What one end remembers of the last whole pass. After a reboot it is void, because files may have lost writes. */
 struct pass {

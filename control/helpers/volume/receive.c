@@ -11,6 +11,7 @@
 #include "control/helpers/volume/verbs.h"
 
 #define UNSYNCED_MAX 256 /* beyond this many changed files, the whole file system is synced */
+#define VERIFY_STEP (256 << 10)
 #define ROOM_EVERY (4 << 20)
 
 static struct {
@@ -133,11 +134,23 @@ static void on_verified(void *arg, const struct block *b)
 	report();
 }
 
-/* A file that has changed is read again as a whole, and compared with what the sender has read. False: no change. */
+static void verify_to(struct blocks *read, int fd, int64_t end)
+{
+	if (end >= VERIFY_STEP && end > read->at) /* the disk works meanwhile; sync_now reports its errors */
+		(void)sync_file_range(fd, read->at, end - read->at, SYNC_FILE_RANGE_WRITE);
+	blocks_read_to(read, fd, end, on_verified, NULL);
+}
+
+/*
+ * A file that has changed is read again as a whole, and compared with what the sender has read. Data comes in ascending
+ * order, so the part before it is read while the sender goes on. False: no change.
+ */
 static bool take_data(int fd, int64_t size)
 {
 	struct message m;
+	struct blocks read;
 	uint8_t sum[32];
+	blocks_init(&read);
 	bool changed = status_of(fd).st_size != size;
 	if (changed && ftruncate(fd, size))
 		tree_fail("write");
@@ -150,6 +163,8 @@ static bool take_data(int fd, int64_t size)
 		pass.sent_bytes += m.rest_size;
 		changed = true;
 		report();
+		if (pass.durable && m.type == MESSAGE_DATA && m.range.offset - read.at >= VERIFY_STEP + size / 256)
+			verify_to(&read, fd, m.range.offset - m.range.offset % INDEX_BLOCK);
 		if (pass.sent_bytes - pass.room_checked >= ROOM_EVERY) {
 			pass.room_checked = pass.sent_bytes;
 			tree_check_room(fd, 0);
@@ -157,9 +172,8 @@ static bool take_data(int fd, int64_t size)
 	}
 	if (!changed || !pass.durable)
 		return changed;
-	if (size >= INDEX_POOLED_BYTES) /* the disk works meanwhile; sync_now reports its errors */
-		(void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
-	blocks_read(fd, size, on_verified, NULL, sum);
+	verify_to(&read, fd, size);
+	blocks_sum(&read, sum);
 	if (memcmp(sum, m.close.sum, sizeof(sum)))
 		differs();
 	return true;
