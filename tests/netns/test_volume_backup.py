@@ -143,6 +143,16 @@ def test_tasks_are_frozen_and_always_thawed(managers: Lab) -> None:
     assert not l.get(3, f"/containers/{task['Status']['ContainerStatus']['ContainerID']}/json")["State"]["Paused"]
 
 
+def test_a_client_that_hangs_keeps_no_task_from_starting(managers: Lab) -> None:
+    l = managers
+    l.meshctl(3, "volume", "create", "idle")
+    (data(l, 3, "idle") / "m").write_bytes(os.urandom(16 << 20))
+    client = stalled(l, "--node", "n3", "--no-snapshot", "--max-freeze", "2s", "idle")
+    l.meshctl(3, "run", "--rm", "--network", "none", "-v", "idle:/data", IMAGE, "sh", "-c", "echo late >>/data/m")
+    client.communicate()
+    assert client.returncode == 1
+
+
 def test_a_job_by_the_clock_makes_backups(managers: Lab, tmp_path: Path) -> None:
     """The job of docs/volumes.md, with this machine's curl in place of an image that has one."""
     l = managers

@@ -45,7 +45,8 @@ struct volume_install *staging_install(struct agent *a, const char *folder, cons
 struct freeze;
 /*
  * Freezes the running tasks that may write the volume, and holds back those that would start with it. cb is called when
- * they are frozen or cannot be, and again with MESH_E_TIMEOUT if they were thawed after max_s.
+ * they are frozen or cannot be, and again with MESH_E_TIMEOUT if they were thawed after max_s. Starts are held
+ * no longer than that.
  */
 struct freeze *freeze_start(struct agent *a, const char *volume, int max_s, agent_done_fn cb, void *arg);
 unsigned freeze_count(const struct freeze *f);

@@ -70,6 +70,11 @@ static void on_guard_end(void *arg, int code, const struct mesh_err *err)
 	struct freeze *f = arg;
 	struct mesh_err late = { 0 };
 	f->guard = NULL;
+	if (!f->tasks.n) { /* tasks may start now; the backup fails only if they change a file that it has yet to read */
+		volume_holds_drop(f->w.a, f);
+		shim_spawn_waiting(f->w.a);
+		return;
+	}
 	(void)mesh_fail(&late, MESH_E_TIMEOUT,
 	                "its tasks were thawed after %d s, before all was read: --max-freeze allows more", f->max_s);
 	if (code == MESH_E_TIMEOUT || !code)
@@ -113,8 +118,7 @@ struct freeze *freeze_start(struct agent *a, const char *volume, int max_s, agen
 		strs_add(&f->tasks, e->key);
 		strs_add(&f->cgroups, t->cg);
 	}
-	if (f->tasks.n)
-		f->rc = start_guard(a, f);
+	f->rc = start_guard(a, f);
 	agent_work_start(a, &f->w);
 	return f;
 }
