@@ -38,7 +38,8 @@ static void list_volumes(struct machine *mc, struct wire_volumes *out)
 		bool empty = !v->at[mc->host];
 		if (v->on[mc->host])
 			*LIST_ADD(&out->volumes) =
-				(struct wire_volume){ xstrdup(v->name), empty, .size = empty ? 0 : VOLUME_BYTES };
+				(struct wire_volume){ xstrdup(v->name), empty, .anonymous = v->anonymous,
+				                      .size = empty ? 0 : VOLUME_BYTES };
 	}
 	if (out->volumes.n)
 		qsort(out->volumes.v, out->volumes.n, sizeof(*out->volumes.v), by_volume_name);

@@ -7,6 +7,7 @@
 #include "tests/sim/cluster.h"
 
 #define FILES_MAX 8
+#define DATA_PATH "/data"
 #define LABEL_EDITION "edition" /* counts the changes of the file */
 #define CONNECTIONS_EACH 10     /* the target of autoscaling */
 
@@ -17,6 +18,7 @@ enum data {
 	BY_SLOT,    /* a volume for each replica */
 	COPY_EACH,  /* several replicas with one name */
 	DISPOSABLE, /* one replica with a cache */
+	FROM_IMAGE, /* one replica that sleeps, with an anonymous volume that its image declares */
 };
 enum quality { GOOD, CRASHES, MISSING };
 
@@ -37,11 +39,13 @@ static struct file {
 	unsigned edition, release;
 	enum quality image;
 	/* What has happened to the service: */
-	uint64_t clients;     /* open connections */
-	unsigned zeroed;      /* the last release during which a user scaled it to 0 */
-	unsigned untried;     /* a release that was deployed while it slept, until an update begins */
-	uint64_t runs, asked; /* of a job: how many began, and how many of them a user asked for */
-	int64_t scheduled;    /* when the leader first computed its next time */
+	uint64_t clients;    /* open connections */
+	unsigned zeroed;     /* the last release during which a user scaled it to 0 */
+	unsigned untried;    /* a release that was deployed while it slept, until an update begins */
+	struct volume *kept; /* the anonymous volume of the first task that served ... */
+	uint64_t kept_at;    /* ... and the index of the command that stored that */
+	uint64_t runs;       /* of a job by the clock */
+	int64_t scheduled;   /* when the leader first computed its next time */
 } files[FILES_MAX];
 static size_t n_files;
 
@@ -57,7 +61,12 @@ static bool sleeps(const struct file *f)
 
 static bool binds(const struct file *f)
 {
-	return f->data == SINGLE || f->data == BY_SLOT;
+	return f->data == SINGLE || f->data == BY_SLOT || f->data == FROM_IMAGE;
+}
+
+static bool runs_alone(const struct file *f)
+{
+	return f->data == SINGLE || f->data == DISPOSABLE || f->data == FROM_IMAGE;
 }
 
 static struct file *file_named(const char *name)
@@ -102,10 +111,10 @@ static struct file *file_add(enum kind kind)
 static struct file *draw_replicated(void)
 {
 	struct file *f = file_add(REPLICATED);
-	f->data = (enum data)below(DISPOSABLE + 1);
-	bool one = f->data == SINGLE || f->data == DISPOSABLE;
+	f->data = (enum data)below(FROM_IMAGE + 1);
+	bool one = runs_alone(f);
 	f->replicas = one ? 1 : 1 + below(3) + (f->data != BY_SLOT);
-	if (chance(50)) {
+	if (chance(50) || f->data == FROM_IMAGE) {
 		f->min = one || chance(60) ? 0 : 1;
 		f->max = one ? 1 : 4;
 	}
@@ -116,6 +125,7 @@ static void draw_pod(void)
 {
 	struct file *first = draw_replicated(), *second = file_add(REPLICATED);
 	first->min = first->max = 0;
+	first->data = first->data == FROM_IMAGE ? SINGLE : first->data;
 	first->pod = second->pod = first;
 	first->update.order = second->update.order = MD_ORDER_STOP_FIRST;
 	second->replicas = first->replicas;
@@ -214,10 +224,10 @@ static void file_spec(const struct file *f, struct md_service_spec *out)
 	struct md_container_spec *c = out->task.container = sch_new(&md_container_spec_schema);
 	c->image = xasprintf("%s:%u", images[f->image], f->release);
 	c->stop_grace_period = (struct opt_i64){ true, 3 * SEC };
-	if (f->data)
+	if (f->data && f->data != FROM_IMAGE)
 		*LIST_ADD(&c->mounts) = (struct md_mount){ .type = MD_MOUNT_VOLUME,
 			                                   .source = volume_name(f, "{{.Task.Slot}}"),
-			                                   .target = xstrdup("/data") };
+			                                   .target = xstrdup(DATA_PATH) };
 	out->task.restart = XNEW(struct md_restart_policy);
 	*out->task.restart = (struct md_restart_policy){ .condition = is_job(f) ? f->restart : MD_RESTART_ANY,
 		                                         .delay = { true, SEC },

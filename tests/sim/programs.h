@@ -10,6 +10,7 @@
 /* A program writes when it begins and when it ends, and each write has the next number. */
 struct volume {
 	char *name;
+	bool anonymous;
 	uint64_t newest;        /* 0: no data counts, since there was none or the user has given it up */
 	unsigned forgotten;     /* how often the user did that */
 	bool on[HOSTS_MAX];     /* the machine has a volume of this name */
@@ -28,7 +29,7 @@ struct program {
 	unsigned forgotten; /* of its volume, when the task got its node */
 	struct box *box;    /* NULL: no machine has heard of it */
 	uint64_t born;      /* index of the command that created the task */
-	bool began, alive, served, signalled;
+	bool prepared, began, alive, served, signalled;
 	bool failed;          /* as stored */
 	uint64_t complete_at; /* index of the command that stored its success */
 	int64_t served_at, heard_at;
@@ -67,11 +68,9 @@ static int host_of(const char *node)
 	return -1;
 }
 
-static struct volume *volume_of(const struct file *f, uint64_t slot)
+/* Takes name. */
+static struct volume *volume_named(char *name)
 {
-	char number[24];
-	snprintf(number, sizeof(number), "%llu", (unsigned long long)slot);
-	char *name = volume_name(f, number);
 	struct volume *v = map_get(&real.volumes, name);
 	if (v) {
 		free(name);
@@ -80,6 +79,22 @@ static struct volume *volume_of(const struct file *f, uint64_t slot)
 	v = keep(XNEW(struct volume));
 	v->name = keep(name);
 	(void)map_put(&real.volumes, name, v);
+	return v;
+}
+
+static struct volume *volume_of(const struct file *f, uint64_t slot)
+{
+	char number[24];
+	snprintf(number, sizeof(number), "%llu", (unsigned long long)slot);
+	return volume_named(volume_name(f, number));
+}
+
+/* A task that takes none over gets a new one. */
+static struct volume *anonymous_volume(const struct md_task *t)
+{
+	const char *name = smap_get(&t->anonymous, DATA_PATH);
+	struct volume *v = volume_named(xstrdup(name ? name : t->meta.id));
+	v->anonymous = true;
 	return v;
 }
 
@@ -93,7 +108,8 @@ static struct program *program_new(const struct md_task *t)
 		               .image = image_of(&t->spec),
 		               .born = truth.index };
 	mesh_id_set(p->id, t->meta.id);
-	p->volume = p->file->data ? volume_of(p->file, p->slot) : NULL;
+	if (p->file->data)
+		p->volume = p->file->data == FROM_IMAGE ? anonymous_volume(t) : volume_of(p->file, p->slot);
 	vec_push(&real.all, p);
 	(void)map_put(&real.by_task, p->id, p);
 	return p;
@@ -174,12 +190,40 @@ static void program_stops(struct program *p, bool killed)
 	later(NULL, (int64_t)below(killed ? 50 * MS : chance(70) ? 300 * MS : 5 * SEC), program_ends, p, 1);
 }
 
+/* What the agent adds to the status of a task. */
+static void describe_container(const struct program *p, struct md_task_status *s)
+{
+	if (tk_has_shim(&p->box->sm) && !s->container)
+		s->container = XNEW(struct md_container_status);
+	if (p->prepared && p->volume && p->volume->anonymous)
+		smap_set(&s->anonymous, DATA_PATH, p->volume->name);
+}
+
+/* A node deletes an anonymous volume with the last container that has it. */
+static void remove_container(const struct program *p)
+{
+	struct machine *mc = p->box->mc;
+	if (!p->prepared || !p->volume || !p->volume->anonymous)
+		return;
+	EACH_PROGRAM(o)
+	if (o != p && o->volume == p->volume && o->prepared && o->box->mc == mc && !o->box->gone)
+		return;
+	tell("%s deletes %s", mc->name, p->volume->name);
+	p->volume->on[mc->host] = false;
+	p->volume->at[mc->host] = 0;
+	report_volumes(mc);
+}
+
 static bool program_does(struct box *b, const struct tk_action *a)
 {
 	struct program *p = map_get(&real.by_task, b->id);
 	p->box = b;
 	switch (a->kind) {
+	case TK_A_FORGET:
+		remove_container(p);
+		return false;
 	case TK_A_STATUS:
+		describe_container(p, &b->status);
 		if (a->traffic == MD_TRAFFIC_SERVING && !p->served)
 			p->served_at = sim.now;
 		p->served |= a->traffic == MD_TRAFFIC_SERVING;
@@ -189,6 +233,7 @@ static bool program_does(struct box *b, const struct tk_action *a)
 			box_soon(b, TK_IMAGE_FAILED);
 		return p->image == MISSING;
 	case TK_A_PREPARE:
+		p->prepared = true;
 		if (p->volume && !p->volume->on[b->mc->host]) {
 			p->volume->on[b->mc->host] = true;
 			report_volumes(b->mc);

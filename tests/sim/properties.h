@@ -10,6 +10,7 @@
 #define REACHED(X)                                                                                                     \
 	X(starts_on_data)                                                                                              \
 	X(starts_on_slot_data)                                                                                         \
+	X(wakes_on_image_data)                                                                                         \
 	X(wakes_on_data)                                                                                               \
 	X(jobs_on_data)                                                                                                \
 	X(pods_on_data)                                                                                                \
@@ -27,6 +28,7 @@
 	X(scales_in)                                                                                                   \
 	X(updates)                                                                                                     \
 	X(updates_asleep)                                                                                              \
+	X(rollbacks_by_hand)                                                                                           \
 	X(rollbacks)                                                                                                   \
 	X(pauses)                                                                                                      \
 	X(stops_at_the_limit)                                                                                          \
@@ -68,6 +70,8 @@ static void check_one_writer(const struct program *p)
 static void check_data(const struct program *p)
 {
 	const struct file *f = p->file;
+	CHECK(!f->kept || p->born <= f->kept_at || p->volume == f->kept || f->kept->forgotten,
+	      "lost data: %s.%llu begins with another anonymous volume", SLOT(p));
 	if (!binds(f) || given_up(p) || !p->volume->newest)
 		return;
 	uint64_t has = p->volume->at[p->box->mc->host];
@@ -75,6 +79,7 @@ static void check_data(const struct program *p)
 	      has ? "an old" : "an empty", p->volume->name);
 	reached.starts_on_data++;
 	reached.starts_on_slot_data += f->data == BY_SLOT && p->slot > 1;
+	reached.wakes_on_image_data += f->data == FROM_IMAGE;
 	reached.wakes_on_data += sleeps(f);
 	reached.jobs_on_data += is_job(f);
 	reached.pods_on_data += f->pod != NULL;
@@ -169,9 +174,10 @@ static bool is_ready(const struct machine *mc)
 /* A move stops all tasks of a pod. */
 static bool stopped_by_move(const struct program *p)
 {
-	const struct file *f = p->file->pod ? p->file->pod : p->file;
+	const struct file *pod = p->file->pod;
+	const struct volume *v = pod && pod->data ? volume_of(pod, p->slot) : p->volume;
 	STORE_EACH(truth.s, STORE_MOVE, struct md_move, m)
-		if (f->data && md_move_holds(m) && strs_has(&m->volumes, volume_of(f, p->slot)->name))
+		if (v && md_move_holds(m) && strs_has(&m->volumes, v->name))
 			return true;
 	return false;
 }
@@ -268,7 +274,6 @@ static void check_times(const struct file *f, const struct md_service *v)
 	CHECK(f->runs + v->job_status->missed == times,
 	      "too often or too seldom: %s has %llu runs and %llu missed in %llu minutes", f->name,
 	      (unsigned long long)f->runs, (unsigned long long)v->job_status->missed, (unsigned long long)times);
-	reached.missed_times += v->job_status->missed;
 }
 
 /* ---- when they are checked ---- */
@@ -295,6 +300,11 @@ static void on_task(const struct md_task *was, const struct md_task *t)
 	if (t->status.state == MD_TASK_COMPLETE && !p->complete_at)
 		p->complete_at = truth.index;
 	reached.waits_for_data += t->status.err && strstr(t->status.err, MD_VOLUME_WAITS) && !(was && was->status.err);
+	if (p->file->data == FROM_IMAGE && !p->file->kept && t->known && md_task_wanted(t) &&
+	    !slot_has_task(p, false)) {
+		p->file->kept = p->volume;
+		p->file->kept_at = truth.index;
+	}
 	p->failed |= t->status.state == MD_TASK_FAILED || t->status.state == MD_TASK_REJECTED;
 	if (!was || was->desired_state > MD_TASK_RUNNING || t->desired_state <= MD_TASK_RUNNING)
 		return;
@@ -330,6 +340,7 @@ static void on_job(struct file *f, const struct md_service *was, const struct md
 	if (!f->scheduled)
 		f->scheduled = j->next_execution;
 	f->runs += !same_run && j->clock == MD_JOB_RUNS;
+	reached.missed_times += j->missed > old->missed;
 	reached.timed_runs += !same_run && j->clock == MD_JOB_RUNS;
 	if (same_run && old->clock == MD_JOB_RUNS && j->clock == MD_JOB_RESTS)
 		check_job_ended(f, v);
@@ -347,12 +358,12 @@ static void on_service(const struct md_service *was, const struct md_service *v)
 		f->untried = release;
 		reached.updates_asleep++;
 	}
-	if (state == MD_UPDATE_UPDATING && f->untried == release)
+	if ((state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED) && f->untried == release)
 		f->untried = 0;
 	if (state == update_state(was) && release == release_of(&was->spec.task))
 		return;
 	tell("%s has release %u, update %s", f->name, release, md_update_state_names.names[state]);
-	if (state == MD_UPDATE_COMPLETED)
+	if (state == MD_UPDATE_COMPLETED || state == MD_UPDATE_ROLLBACK_COMPLETED)
 		check_completed(f, v);
 	reached.updates += state == MD_UPDATE_COMPLETED;
 	reached.rollbacks += state == MD_UPDATE_ROLLBACK_COMPLETED;

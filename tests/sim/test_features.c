@@ -80,6 +80,7 @@ static void end_faults(void)
 {
 	tell("the faults end");
 	calm = true;
+	real.changed_at = sim.now; /* the clients may have changed a moment ago */
 	flaky = false;
 	links.loss = links.twice = 0;
 	links.slow = 4 * MS;

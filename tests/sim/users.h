@@ -105,7 +105,7 @@ static int scale(const struct admission *a, struct file *f, struct mesh_err *err
 	const struct md_service *old = service_of(a->store, f);
 	if (f->kind != REPLICATED || f->pod)
 		return 0;
-	uint64_t n = f->data == SINGLE || f->data == DISPOSABLE ? below(2) : chance(25) ? 0 : 2 + below(3);
+	uint64_t n = runs_alone(f) ? below(2) : chance(25) ? 0 : 2 + below(3);
 	struct md_service_spec *spec = sch_dup(&md_service_spec_schema, &old->spec);
 	spec->mode.replicated->replicas.v = n;
 	tell("%s is scaled to %llu", f->name, (unsigned long long)n);
@@ -113,6 +113,16 @@ static int scale(const struct admission *a, struct file *f, struct mesh_err *err
 		f->zeroed = f->release;
 	int rc = admission_update_service(a, old, spec, false, err);
 	sch_free(&md_service_spec_schema, spec);
+	return rc;
+}
+
+static int roll_back(const struct admission *a, struct file *f, struct mesh_err *err)
+{
+	if (is_job(f))
+		return 0;
+	tell("%s is rolled back", f->name);
+	int rc = admission_rollback_service(a, service_of(a->store, f), err);
+	reached.rollbacks_by_hand += !rc;
 	return rc;
 }
 
@@ -148,7 +158,7 @@ static int drain(const struct admission *a, struct file *f, struct mesh_err *err
 
 static const char *any_volume(const struct file *f)
 {
-	return volume_of(f, 1 + below(f->replicas))->name;
+	return f->kept ? f->kept->name : volume_of(f, 1 + below(f->replicas))->name;
 }
 
 static int move(const struct admission *a, struct file *f, struct mesh_err *err)
@@ -181,7 +191,7 @@ static int forget(const struct admission *a, struct file *f, struct mesh_err *er
 static void on_user(void *arg, uint64_t n)
 {
 	struct file *f = &files[below(n_files)];
-	uint64_t what = below(25);
+	uint64_t what = below(26);
 	(void)arg, (void)n;
 	if (calm)
 		return;
@@ -197,6 +207,8 @@ static void on_user(void *arg, uint64_t n)
 		request(drain, f);
 	} else if (what < 21) {
 		request(move, f);
+	} else if (what < 22) {
+		request(roll_back, f);
 	} else {
 		request(forget, f);
 	}
