@@ -51,7 +51,7 @@ bench-through: deps ## real daemons and tasks under iperf3 and wrk, beside the b
 run-bench-through: all images $(B)/bench/echo-server
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 -B bench/through.py
 
-# VM_ROUNDS=1, the default, is the cheap one: the clock has no noise, rounds agree to a percent. VM_WORD="..." picks.
+# VM_ROUNDS=3 is the default: background work may fall into one round. VM_WORD="..." picks.
 .PHONY: bench-vm
 bench-vm: deps vm-deps bench-peers ## instructions an operation on Debian's stock kernel, beside real IPVS, Swarm's chain, WireGuard and ESP
 	$(THEN) run-bench-vm

@@ -8,7 +8,7 @@ tools="$(command -v sh ip wg bridge sysctl modprobe iptables-legacy ipvsadm nft)
 for t in $tools; do readlink -f "$t"; ldd "$t" | grep -o '/[^ )]*'; done | sort -u | xargs -n 1 readlink -f | xargs touch -c
 modprobe -a iptable_filter iptable_mangle iptable_nat wireguard esp4 aesni_intel ctr ghash_generic gcm seqiv
 echo "kernel $(uname -r)"
-set -- "$MESH_BUILD/bench/path" -g -r "${VM_ROUNDS:-1}" ${VM_WORD:+-p "$VM_WORD"} ${VM_OURS:+-w}
+set -- "$MESH_BUILD/bench/path" -g -r "${VM_ROUNDS:-3}" ${VM_WORD:+-p "$VM_WORD"} ${VM_OURS:+-w}
 [ -n "${VM_PROFILE:-}" ] || exec "$@" -o /mnt/keep/bench-vm.json
 # Where the instructions go: a sample every 20 000 of them, once everything has been made.
 mkfifo /run/control
