@@ -11,11 +11,15 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../support"))
-from meshlab import Lab, wait_for  # noqa: E402
+from meshlab import IMAGE, Lab, wait_for  # noqa: E402
 
 STATE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../state")
 KEPT = {"networks": ("Name", "Id", "IPAM", "Labels", "Options"), "services": ("ID", "Spec", "PreviousSpec"), "secrets": ("ID", "Spec"),
         "configs": ("ID", "Spec")}
+
+
+def bindings(lab):
+    return {v["Name"]: [{k: c[k] for k in ("NodeID", "State", "Services")} for c in v["Copies"]] for v in lab.get(1, "/_mesh/volumes")["Volumes"]}
 
 
 def kept(lab):
@@ -24,7 +28,7 @@ def kept(lab):
     out = {kind: [{k: o[k] for k in keys if k in o} for o in lab.get(1, "/" + kind) if o.get("Scope", "swarm") == "swarm"]
            for kind, keys in KEPT.items()}
     return {"swarm": {k: swarm[k] for k in ("ID", "JoinTokens", "Spec")}, "users": lab.meshctl(1, "user", "ls", "--format", "{{.Name}}", rc=None).stdout,
-            "bans": lab.get(1, "/_mesh/bans"), **out}
+            "bans": lab.get(1, "/_mesh/bans"), "volumes": bindings(lab), **out}
 
 
 def same(want, have):
@@ -81,6 +85,14 @@ def make(level):
             ctl("ban", "--for", "175200h", "2001:db8:bad::/48")
             for name, address in ("one", "192.0.2.1"), ("other", "192.0.2.2"):
                 ctl("service", "create", "-q", "-d", "--name", name, "--replicas", "0", "-p", f"{address}:8082:8000", "-p", "8000", "kept:1")
+        if level >= 6:
+            lab.load_images()
+            for name in "rows", "given-up":
+                lab.create("--name", name, "--mount", f"source={name},target=/data", "--label", "mesh.replace.after=never", IMAGE,
+                           "sh", "-c", "echo kept >/data/file; exec echo-server")
+                ctl("service", "scale", f"{name}=0")
+                wait_for(lambda: not lab.tasks(name), 30, f"the task of {name} to be gone")
+            ctl("volume", "forget", "given-up")
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump(kept(lab), f, indent=1, sort_keys=True)
             f.write("\n")
