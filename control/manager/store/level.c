@@ -6,7 +6,7 @@
  *    networks with IPv6.
  * 4: networks without IPv4.
  * 5: bans, one published port for several services, workers behind NAT.
- * 6: volumes, and the services that are bound to them.
+ * 6: volumes, the services that are bound to them, and their moves; the disks of nodes; missed runs of jobs.
  */
 #include "control/manager/store/store_impl.h"
 
