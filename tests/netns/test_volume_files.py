@@ -167,6 +167,7 @@ def test_the_last_pass_reads_what_has_changed_and_misses_nothing(tmp_path: Path,
     for c in copies:
         for name in "mapped", "same time", "log 1":
             (c.source / name).write_bytes(os.urandom(1 << 20))
+        assert c.run().sent  # a first pass syncs the whole file system, which would clean the page below
         with open(c.source / "mapped", "r+b") as f:
             maps.append(mmap.mmap(f.fileno(), 0))
         maps[-1][:5] = b"dirty"
