@@ -355,6 +355,21 @@ static void a_run_that_fails_ends(void **state)
 	}
 }
 
+/* A task that a drain has stopped was an attempt, too. */
+static void a_drain_takes_an_attempt(void **state)
+{
+	struct world w;
+	(void)state;
+	memset(&shape, 0, sizeof(shape));
+	shape.cron = "0 * * * *";
+	shape.restart = (struct md_restart_policy){ .condition = MD_RESTART_ON_FAILURE, .max_attempts = { true, 2 } };
+	begin(&w, "2026-12-20T12:59:00Z");
+	go_to(&w, "2026-12-20T13:00:10Z");
+	WORLD_EDIT(&w, STORE_NODE, newest(&w, "job")->node.s, struct md_node, n, n->spec.availability = MD_AVAIL_DRAIN);
+	assert_int_equal(failing_starts(&w, false), 2);
+	world_close(&w);
+}
+
 static void the_leader_lacks_the_zone(void **state)
 {
 	struct world w;
@@ -449,6 +464,7 @@ int main(void)
 		cmocka_unit_test(a_run_that_fails_ends),
 		cmocka_unit_test(the_leader_lacks_the_zone),
 		cmocka_unit_test(earlier_managers),
+		cmocka_unit_test(a_drain_takes_an_attempt),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

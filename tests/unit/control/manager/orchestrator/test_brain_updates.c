@@ -468,9 +468,67 @@ static void on_a_full_network_the_old_task_gives_its_address_up(void **state)
 	world_close(&w);
 }
 
+static void on_every_node(struct md_service_spec *s)
+{
+	s->mode.global = XNEW(struct md_empty);
+}
+
+static void not_completed_while_all_nodes_are_away(void **state)
+{
+	struct world w;
+	(void)state;
+	world_open(&w, 1);
+	world_add_service(&w, "web", 0, on_every_node);
+	world_run(&w);
+	world_update(&w, "web", image2);
+	world_settle(&w);
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n,
+	           n->spec.availability = MD_AVAIL_DRAIN);
+	world_run_for(&w, 60 * NS_PER_SEC);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_UPDATING);
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n,
+	           n->spec.availability = MD_AVAIL_ACTIVE);
+	world_run_for(&w, 60 * NS_PER_SEC);
+	assert_running(&w, "web", "bb:2", 1);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_COMPLETED);
+	world_close(&w);
+}
+
+/* The slot that has paused the update is between two of its tasks when the update is resumed. */
+static void a_resumed_update_counts_a_slot_that_crashes(void **state)
+{
+	struct world w;
+	(void)state;
+	three_nodes(&w);
+	world_add_service(&w, "web", 2, NULL);
+	world_run(&w);
+	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "web")->meta.id, struct md_service, s,
+	           s->spec.update->delay = 60 * NS_PER_SEC);
+	world_run_for(&w, NS_PER_SEC);
+	world_update(&w, "web", image2);
+	world_run(&w);
+	world_status(&w, newest(&w, "web")->meta.id, MD_TASK_FAILED, 0);
+	world_run_for(&w, 10 * NS_PER_SEC);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_PAUSED);
+	world_status(&w, newest(&w, "web")->meta.id, MD_TASK_FAILED, 0);
+	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "web")->meta.id, struct md_service, s,
+	           s->update_status->state = MD_UPDATE_NONE);
+	world_run(&w);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_UPDATING);
+	struct store_list l = store_tasks_of_service(w.s, world_service(&w, "web")->meta.id);
+	size_t wanted = 0;
+	for (size_t i = 0; i < l.n; i++)
+		wanted += md_task_wanted(l.v[i]);
+	assert_int_equal(wanted, 2); /* the healthy slot has no successor */
+	assert_running(&w, "web", "bb:1", 1);
+	world_close(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(not_completed_while_all_nodes_are_away),
+		cmocka_unit_test(a_resumed_update_counts_a_slot_that_crashes),
 		cmocka_unit_test(rolling_update),
 		cmocka_unit_test(start_first_waits_for_traffic),
 		cmocka_unit_test(failure_pauses),
