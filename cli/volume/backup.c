@@ -277,7 +277,7 @@ const struct command sub_volume_restore = {
 	.usage = "VOLUME FILE|-",
 	.summary = "Fill a volume of any node from a tar archive",
 	.more = "The archive may be compressed. No container may run with the volume. It keeps its old files until "
-	        "all\n"
+		"all\n"
 		"new ones are on the disk. A missing volume is created.",
 	FLAGS(restore_flags),
 	.run = run_restore,
