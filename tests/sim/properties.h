@@ -195,8 +195,6 @@ static bool down_by_update(const struct program *p)
 {
 	if (!p->updated_at || !p->signalled || !slot_has_task(p, false) || stopped_by_move(p))
 		return false;
-	if (p->file->kind == GLOBAL && !is_ready(p->box->mc))
-		return false; /* no other node can take the slot */
 	EACH_PROGRAM(o)
 	{
 		bool left = o->failed && o->born > p->born && p->file->update.failure_action == MD_FAILURE_CONTINUE;
@@ -372,6 +370,10 @@ static void on_service(const struct md_service *was, const struct md_service *v)
 
 static void on_node(const struct md_node *was, const struct md_node *n)
 {
+	/* No other node can take the slot of a global service, so from now on its node keeps it down. */
+	EACH_PROGRAM(p)
+		if (p->updated_at && p->file->kind == GLOBAL && !is_ready(p->box->mc))
+			p->updated_at = 0;
 	if (was->status.state != MD_NODE_DOWN && n->status.state == MD_NODE_DOWN)
 		EACH_PROGRAM(p)
 	reached.jobs_lost += is_job(p->file) && p->alive && p->box->mc->host == host_of(n->meta.id);
