@@ -272,9 +272,17 @@ static void drop_old_runs(struct look *l, bool timed)
 	}
 }
 
+/* A node that returns may report a success when the task's successor exists already. That counts unless this one has run. */
 static bool slot_complete(const struct slot *s)
 {
-	return s->last && s->last->t->status.state == MD_TASK_COMPLETE;
+	if (!s->last)
+		return false;
+	const struct md_task *last = s->last->t;
+	bool waits = last->desired_state != MD_TASK_RUNNING && !last->status.container && !ended_by_itself(last);
+	for (const struct view *v = s->v; waits && v < s->last; v++)
+		if (!v->deleted && v->t->status.state == MD_TASK_COMPLETE && iteration_of(v->t) == iteration_of(last))
+			return true;
+	return last->status.state == MD_TASK_COMPLETE;
 }
 
 /* Is it unknown how the slot's task ended? Then the job does not repeat it. */
