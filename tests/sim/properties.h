@@ -372,8 +372,8 @@ static void on_node(const struct md_node *was, const struct md_node *n)
 {
 	/* No other node can take the slot of a global service, so from now on its node keeps it down. */
 	EACH_PROGRAM(p)
-		if (p->updated_at && p->file->kind == GLOBAL && !is_ready(p->box->mc))
-			p->updated_at = 0;
+	if (p->updated_at && p->file->kind == GLOBAL && !is_ready(p->box->mc))
+		p->updated_at = 0;
 	if (was->status.state != MD_NODE_DOWN && n->status.state == MD_NODE_DOWN)
 		EACH_PROGRAM(p)
 	reached.jobs_lost += is_job(p->file) && p->alive && p->box->mc->host == host_of(n->meta.id);
@@ -392,10 +392,13 @@ static void on_volume(const struct md_volume *was, const struct md_volume *is)
 
 static void on_move(const struct md_move *was, const struct md_move *m)
 {
-	if (was && was->state == m->state && was->pass == m->pass)
+	if (was && was->state == m->state && was->pass == m->pass && streq(was->waits, m->waits))
 		return;
 	tell("the move of %s from n%d to n%d is %s, pass %u %s", m->volumes.v[0], host_of(m->from.s), host_of(m->to.s),
-	     md_move_state_names.names[m->state], m->pass, m->error ? m->error : "");
+	     md_move_state_names.names[m->state], m->pass,
+	     m->waits   ? m->waits
+	     : m->error ? m->error
+	                : "");
 	reached.moves += m->state == MD_MOVE_DONE && !m->drain;
 	reached.drain_moves += m->state == MD_MOVE_DONE && m->drain;
 }
