@@ -28,6 +28,7 @@
 #define SILENT_LAST_NS (15 * NS_PER_SEC)
 #define STOPS_MAX 3      /* in vain, after which the move pauses */
 #define PASSES_AT_ONCE 2 /* from one node */
+#define RETRY_MAX_NS (64 * NS_PER_SEC)
 #define START_NS (300 * NS_PER_SEC)
 #define KEEP_NS (3600 * NS_PER_SEC) /* for which a move that has ended is listed */
 
@@ -527,7 +528,7 @@ static char *obstacle(const struct run *r)
 static void check_times(struct run *r)
 {
 	int64_t now = r->mv->now;
-	if (r->m->since <= now)
+	if (r->m->since <= now && r->m->retry_at <= now + RETRY_MAX_NS)
 		return;
 	struct md_move *m = edit(r);
 	m->since = m->retry_at = now;
