@@ -354,7 +354,6 @@ static void put_routed(struct writer *b)
 static void put_snat(struct writer *b, uint8_t protocol)
 {
 	struct nftnl_rule *r = rule_new(b, "postrouting");
-	match_set(b, r, SNATS, SADDR, false);
 	match_set(b, r, TASKS, DADDR, true);
 	match_oif_not_lo(r);
 	if (protocol)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Special packets: large ones from the node itself, a TTL of 1, VLAN tags, checksums that a network card completes."""
 import json
+import re
 import sys
 
 import pytest
@@ -103,3 +104,13 @@ def test_a_card_that_finishes_sums(lab):
     finally:
         lab.node_exec(1, "ethtool", "-K", "eth0", "tx", "on")
         lab.client("ip", "route", "flush", "cache")
+
+
+@each_plane
+def test_each_lookup_in_a_map_has_a_result(lab):
+    """Later kernels take a map for a set. Linux 6.1 refuses that, and with it the whole table."""
+    lab.create("--name", "web", "-p", "8080:8000", IMAGE)
+    for k in lab.nodes:
+        rules = wait_for(lambda: re.search(r"(?s).*map @snats.*", lab.node_exec(k, "nft", "list", "ruleset").stdout), 10, "our rules")[0]
+        maps = set(re.findall(r"^\tmap (\S+) \{", rules, re.M))
+        assert {verb for verb, name in re.findall(r"(\S+) @(\w+)", rules) if name in maps} <= {"map", "vmap", "update", "delete"}

@@ -36,6 +36,7 @@ serving() { [ "$("$M" service ls --format '{{.Replicas}}' | sort -u)" = 3/3 ]; }
 says() { out=$(client "$1" 2>&1) && echo "$out" | grep -q "$2" || { echo "$out"; return 1; }; }
 driver_said() { out=$(on n1 node inspect --pretty self); echo "$out" | grep '^Data Plane:' | grep -q "$1" || { echo "$out"; return 1; }; }
 logged_once() { [ "$(grep -c 'data plane is up' /var/lib/mesh/vm/n1/meshd.log)" = 1 ]; }
+nothing_refused() { ! grep 'network is degraded' /var/lib/mesh/vm/n*/meshd.log; }
 confined() {
 	out=$("$M" run --rm mesh-demo:1 cat /proc/self/attr/current)
 	[ "$out" = "docker-default (enforce)" ] || { echo "$out"; return 1; }
@@ -114,6 +115,7 @@ cluster() { # DRIVER WHAT-IT-SAYS
 	check "$1: exec" "$M" exec "$("$M" ps -q | head -n 1)" true
 	check "$1: a task dies" "$M" rm -f "$("$M" ps -q | head -n 1)"
 	check "$1: it is replaced" until_true serving
+	check "$1: the kernel has refused nothing" nothing_refused
 	check "$1: lab down" "$M" lab down --name vm
 	check "$1: nothing is left" nothing_left
 	unset MESH_HOST
