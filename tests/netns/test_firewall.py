@@ -257,7 +257,7 @@ def test_only_first_packets_are_asked_about(site: Site) -> None:
         assert not stray_ack_is_answered(site, BAD[4], port)
     if site.driver == "ebpf":
         assert site.answered(BAD) == set()
-        assert site.events("xdp") > 100
+        assert site.events("xdp") > 100 or "this kernel does not say" in site.node.log()  # before Linux 6.3 veth has no XDP
         site.client.run("ethtool", "-K", "eth0", "tx", "on")
 
 
