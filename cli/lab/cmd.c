@@ -94,6 +94,15 @@ static int join_swarm(const struct lab *l, int node, const char *token, struct m
 	return rc < 0 ? mesh_wrap(err, rc, "n%d: swarm join", node) : 0;
 }
 
+/* Loading the programs takes seconds, and until then a node refuses published ports. One that has failed says so. */
+static bool data_plane_has_started(struct cli *s, const char *node)
+{
+	JSON_CLEAN more = NULL;
+	struct mesh_err err = { 0 };
+
+	return api_get(s, &more, &err, "/_mesh/nodes/%s", node) < 0 || *js(more, "DataPlane");
+}
+
 /* Counts ready nodes and reachable managers. */
 static int count_ready(struct cli *s, int *ready, int *managers, struct mesh_err *err)
 {
@@ -104,7 +113,7 @@ static int count_ready(struct cli *s, int *ready, int *managers, struct mesh_err
 
 	*ready = *managers = 0;
 	json_array_foreach(nodes, i, n) {
-		*ready += !strcmp(js(n, "Status.State"), "ready");
+		*ready += !strcmp(js(n, "Status.State"), "ready") && data_plane_has_started(s, js(n, "ID"));
 		*managers += !strcmp(js(n, "ManagerStatus.Reachability"), "reachable");
 	}
 	return rc;

@@ -80,6 +80,7 @@ def test_up_down_leaves_nothing():
         p = meshctl("lab", "up", "--name", NAME, "--nodes", "2")
         assert "n1" in p.stdout and "Try it" in p.stdout
         assert [n["role"] for n in nodes(NAME).values()] == ["manager", "worker"]
+        assert meshctl("node", "inspect", "--pretty", "n1", "n2", host=f"unix:///run/mesh/{NAME}/n1.sock").stdout.count("Data Plane:") == 2
         assert traces(NAME)
     finally:
         meshctl("lab", "down", "--name", NAME)
