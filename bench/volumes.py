@@ -27,7 +27,8 @@ RATE = float(os.environ.get("RATE", "200"))
 ROUNDS = int(os.environ.get("ROUNDS", "3"))
 SCALE = max(1, round(MB / 15.7))  # of pgbench: 100 000 rows each
 NOBODY = 65534
-RSYNC = ["rsync", "-aHAXS", "--numeric-ids", "--inplace", "--delete"]
+# Without --modify-window rsync compares whole seconds, and misses what was written in the second of its last pass.
+RSYNC = ["rsync", "-aHAXS", "--numeric-ids", "--inplace", "--delete", "--modify-window=-1"]
 
 
 class Database:
