@@ -11,12 +11,13 @@
   failed requests  of clients that repeat none, at an address of the cluster, through each kind of change
   many names       the first measure again, with NAMES services that have a name and a certificate each
 
-PLANES ("ebpf nft"), PEERS ("Traefik Caddy"), ROUNDS (5), MS (2000) of one load, NAMES (1000); TRAEFIK is the path of that program.
-Rounds alternate between the proxies. ONLY_CPU=1 leaves out all but the first measure. A round includes the handshakes of its
-connections, which with P-384 cost HAProxy as much as 700 requests: ratios with TLS need MS=5000.
+PLANES ("ebpf nft"), PEERS ("Traefik Caddy"), ROUNDS (5), MS (5000) of one load, NAMES (1000); TRAEFIK is the path of that program.
+ONLY_CPU=1 leaves out all but the first measure. CPU time counts from when the connections stand, so it has no handshakes.
 """
 import base64
+import contextlib
 import http.client
+import math
 import os
 import re
 import select
@@ -31,19 +32,22 @@ import threading
 import time
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Callable
+from typing import Any, Callable, Iterator
 
 sys.path[:0] = [str(Path(__file__).resolve().parent), str(Path(__file__).resolve().parents[1] / "tests/support")]
 from lab import SLOW, Lab, ctl, installed, machine, table, until, write_json  # noqa: E402
 from nshttp import socket_in  # noqa: E402
+from wrk_signal import catches_sigint  # noqa: E402
 
 PLANES = os.environ.get("PLANES", "ebpf nft").split()
-ROUNDS, MS, NAMES = (int(os.environ.get(name, default)) for name, default in (("ROUNDS", "5"), ("MS", "2000"), ("NAMES", "1000")))
+ROUNDS, MS, NAMES = (int(os.environ.get(name, default)) for name, default in (("ROUNDS", "5"), ("MS", "5000"), ("NAMES", "1000")))
 ONLY_CPU = os.environ.get("ONLY_CPU") == "1"
 TRAEFIK = os.environ.get("TRAEFIK", "traefik")
 NAME, PORT, TASKS = "web.test", 8000, 2
 OURS = "meshd"
 TRAEFIK_READS_S = 15
+CONNECTIONS, TURN_MS = 16, 200
+REST_MS = 60  # after a turn; the daemon counts requests up to 50 ms late
 Json = dict[str, Any]
 
 
@@ -246,44 +250,82 @@ class Load(threading.Thread):
 # ---- CPU a request ----
 
 def cpu_ns(pids: list[int]) -> int:
-    return sum(time.clock_gettime_ns(~pid << 3 | 2) for pid in pids)  # the clock of clock_getcpuclockid(3)
+    try:
+        return sum(time.clock_gettime_ns(~pid << 3 | 2) for pid in pids)  # the clock of clock_getcpuclockid(3)
+    except OSError as e:
+        raise ProcessLookupError(f"one of the processes {pids} has ended") from e
 
 
-def catches_sigint(pid: int) -> bool:
-    status = Path(f"/proc/{pid}/status").read_text()
-    return "Name:\twrk" in status and "State:\tS" in status and bool(int(re.findall(r"SigCgt:\t(\w+)", status)[0], 16) >> signal.SIGINT - 1 & 1)
+class Wrk:
+    """The load on one proxy. It keeps its connections, and stands still between its turns."""
+
+    def __init__(self, site: Site, proxy: Proxy, tls: bool, stack: contextlib.ExitStack) -> None:
+        script = site.folder / "resolve.lua"  # gives the name the node's address
+        script.write_text(f'function wrk.resolve(host, service) wrk.addrs = wrk.lookup("{site.manager.address}", service) end\n')
+        url = f"https://{NAME}:{proxy.https}/health" if tls else f"http://{NAME}:{proxy.http}/health"
+        self.proxy, self.pids = proxy, proxy.pids()
+        self.used_ns = self.requests = 0
+        self.process = stack.enter_context(subprocess.Popen(
+            ["setpriv", "--pdeathsig", "KILL", "nsenter", f"--net=/run/netns/{site.client_netns}", "wrk", "-t", "1", "-c", str(CONNECTIONS),
+             "-d", "1h", "--timeout", "60s", "-s", str(script), url], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+        stack.callback(self.process.kill)
+        self.run(0, 20 * CONNECTIONS)
+
+    def sent(self) -> int:
+        """wrk tells its own count only at its end. It makes one write for each request."""
+        if self.process.poll() is not None:
+            raise RuntimeError(f"{self.proxy.name}: wrk has ended:\n{self.process.communicate()[0]}")
+        return int(re.findall(r"syscw: (\d+)", Path(f"/proc/{self.process.pid}/io").read_text())[0])
+
+    def run(self, ms: float, at_least: int) -> int:
+        """Returns the number of requests."""
+        before = self.sent()
+        self.process.send_signal(signal.SIGCONT)
+        time.sleep(ms / 1000)
+        until(lambda: self.sent() - before >= at_least, 20, f"{self.proxy.name} to answer")
+        self.process.send_signal(signal.SIGSTOP)
+        time.sleep(REST_MS / 1000)
+        return self.sent() - before
+
+    def turn(self, ms: float) -> None:
+        before = cpu_ns(self.pids)
+        self.requests += self.run(ms, 2 * CONNECTIONS)
+        self.used_ns += cpu_ns(self.pids) - before
+
+    def finish(self) -> float:
+        """Returns the proxy's CPU time for a request, in microseconds."""
+        self.process.send_signal(signal.SIGCONT)
+        until(lambda: catches_sigint(self.process.pid), 20, "wrk to go on")
+        self.process.send_signal(signal.SIGINT)
+        out = self.process.communicate(timeout=60 * SLOW)[0]
+        done = re.findall(r"(\d+) requests in", out)
+        if not done or int(done[0]) < self.requests or "errors" in out or "Non-2xx" in out:
+            raise RuntimeError(f"{self.proxy.name}: some of {self.requests} requests have failed:\n{out}")
+        return self.used_ns / 1000 / self.requests
 
 
-def cpu_us_a_request(site: Site, proxy: Proxy, tls: bool) -> float:
-    """wrk's own duration is whole seconds, so a signal ends it. Its script gives the name the node's address."""
-    script = site.folder / "resolve.lua"
-    script.write_text(f'function wrk.resolve(host, service) wrk.addrs = wrk.lookup("{site.manager.address}", service) end\n')
-    url = f"https://{NAME}:{proxy.https}/health" if tls else f"http://{NAME}:{proxy.http}/health"
-    pids, tasks = proxy.pids(), [t["Status"]["ContainerStatus"]["PID"] for t in site.tasks()]
-    before, tasks_before = cpu_ns(pids), cpu_ns(tasks)
-    with subprocess.Popen(["nsenter", f"--net=/run/netns/{site.client_netns}", "wrk", "-t", "1", "-c", "16", "-d", "1h", "--timeout", "60s", "-s",
-                           str(script), url], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as p:
-        try:
-            until(lambda: p.poll() is not None or catches_sigint(p.pid), 20, "wrk to start")
-            until(lambda: p.poll() is not None or cpu_ns(tasks) - tasks_before > 10e6, 20, "the tasks to get requests")
-            time.sleep(MS / 1000)
-        finally:
-            p.send_signal(signal.SIGINT)
-        out = p.communicate()[0]
-    done = re.findall(r"(\d+) requests in", out)
-    if not done or done[0] == "0" or "errors" in out or "Non-2xx" in out:
-        raise RuntimeError(f"{proxy.name}: requests failed:\n{out}")
-    if proxy.pids() != pids:  # a reload has fallen into the round
-        return cpu_us_a_request(site, proxy, tls)
-    return (cpu_ns(pids) - before) / 1000 / int(done[0])
+def cpu_round(site: Site, proxies: dict[str, Proxy], tls: bool) -> dict[str, float]:
+    """A machine's speed changes within seconds, so the proxies take short turns. A round with a reload is repeated."""
+    turns = math.ceil(MS / TURN_MS)
+    try:
+        with contextlib.ExitStack() as stack:
+            loads = {name: Wrk(site, proxy, tls, stack) for name, proxy in proxies.items()}
+            for load in turns * list(loads.values()):
+                load.turn(MS / turns)
+            us = {name: load.finish() for name, load in loads.items()}
+        if all(load.proxy.pids() == load.pids for load in loads.values()):
+            return us
+    except ProcessLookupError:
+        pass
+    return cpu_round(site, proxies, tls)
 
 
 def measure_cpu(site: Site, proxies: dict[str, Proxy], figures: Json) -> None:
     site.wait_in_force()
     for _ in range(ROUNDS):
         for kind in "plain", "tls":
-            for name, proxy in proxies.items():
-                figures.setdefault(name, {}).setdefault(kind, []).append(cpu_us_a_request(site, proxy, kind == "tls"))
+            for name, us in cpu_round(site, proxies, kind == "tls").items():
+                figures.setdefault(name, {}).setdefault(kind, []).append(us)
 
 
 # ---- from a task's readiness to its first request ----

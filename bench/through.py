@@ -28,6 +28,7 @@ sys.path[:0] = [HERE, os.path.join(HERE, "../tests/support")]
 import lab  # noqa: E402
 from machines import Machine, Network, Place, Task, sweep_dead  # noqa: E402
 from meshlab import wait_for  # noqa: E402
+from wrk_signal import catches_sigint  # noqa: E402
 
 ROUNDS, MS, WORD = int(os.environ.get("ROUNDS", "5")), int(os.environ.get("MS", "1000")), os.environ.get("WORD", "")
 CPU = max(os.sched_getaffinity(0))
@@ -122,14 +123,7 @@ def datagrams(r: Route) -> tuple[float, float, float]:
     return cpu, end["sum_sent"]["packets"], end["sum_received"]["bytes"] / 64 / end["sum_sent"]["seconds"]
 
 
-def catches_sigint(pid: int) -> bool:
-    """A signal that comes before wrk sleeps does not shorten its sleep."""
-    status = Path(f"/proc/{pid}/status").read_text()
-    return status.startswith("Name:\twrk") and "State:\tS" in status and bool(int(re.findall(r"SigCgt:\t(\w+)", status)[0], 16) >> (signal.SIGINT - 1) & 1)
-
-
 def wrk(r: Route, *flags: str) -> tuple[float, float, float]:
-    """wrk's own duration is whole seconds, so a signal ends it."""
     p = launch(r.client, "wrk", "-t", "1", "-c", "16", "-d", f"{60 + MS // 1000}s", "--timeout", "60s", *flags, f"http://{r.address}:{HTTP}/health")
     lab.until(lambda: catches_sigint(p.pid), 10, "wrk to start")
     time.sleep(MS / 1000)
