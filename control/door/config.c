@@ -10,7 +10,6 @@
 #define LOOKUP "map_beg(" DOOR_ROUTES_FILE ")"
 #define HAS(flag) "{ var(txn.flags) -m sub " flag " }"
 #define IS_TLS "var(sess.scheme) -m str https"
-#define ROUTED "{ var(txn.backend) -m found }"
 #define MATCHED "{ var(txn.match) -m found }"
 #define ANSWER(status, text) "return status " #status " content-type text/plain string \"" text "\\n\""
 #define NOT_FOUND ANSWER(404, "No service answers at this name and path.")
@@ -157,20 +156,21 @@ static void put_sni_frontend(struct buf *out)
 	              " send-proxy-v2\n");
 }
 
-static void put_listeners(struct buf *out, const struct door_want *w)
+static void put_listeners(struct buf *out, const struct door_want *w, bool tls)
 {
-	buf_printf(out, "\tbind fd@%d,fd@%d\n", DOOR_FD_HTTP, DOOR_FD_HTTP6);
-	if (w->passthrough)
-		buf_printf(out, "\tbind fd@%d accept-proxy", DOOR_FD_TLS);
+	static const char session[] = "tcp-request session";
+	static const char ssl[] = "ssl crt-list " DOOR_CERTS_FILE " strict-sni alpn h2,http/1.1";
+	if (!tls)
+		buf_printf(out, "\tbind fd@%d,fd@%d\n\tbind fd@%d accept-proxy name next\n", DOOR_FD_HTTP,
+		           DOOR_FD_HTTP6, DOOR_FD_NEXT);
+	else if (w->passthrough)
+		buf_printf(out, "\tbind fd@%d accept-proxy %s\n", DOOR_FD_TLS, ssl);
 	else
-		buf_printf(out, "\tbind fd@%d,fd@%d", DOOR_FD_HTTPS, DOOR_FD_HTTPS6);
-	buf_puts(out, " ssl crt-list " DOOR_CERTS_FILE " strict-sni alpn h2,http/1.1\n");
-	buf_printf(out, "\tbind fd@%d accept-proxy name next\n", DOOR_FD_NEXT);
+		buf_printf(out, "\tbind fd@%d,fd@%d %s\n", DOOR_FD_HTTPS, DOOR_FD_HTTPS6, ssl);
 	put_bans(out, "tcp-request connection");
-	rule(out, "tcp-request session", "set-var(sess.scheme) str(http)");
-	rule(out, "tcp-request session",
-	     "set-var(sess.scheme) str(https) if { ssl_fc } || { so_name next } { dst_port 443 }");
-	rule(out, "tcp-request session", "set-var-fmt(sess.address) %[src]"); /* as text, for all its requests */
+	rule(out, session, "set-var-fmt(sess.address) %[src]"); /* as text, for all its requests */
+	rule(out, session, "set-var(sess.scheme) ssl_fc,iif(https,http)");
+	rule(out, session, "set-var(sess.scheme) str(https) if { so_name next } { dst_port 443 }");
 	rule(out, "acl", "tls " IS_TLS);
 }
 
@@ -181,7 +181,8 @@ static void put_listeners(struct buf *out, const struct door_want *w)
 static void put_stopping(struct buf *out)
 {
 	rule(out, "option", "idle-close-on-response");
-	rule(out, "http-request", "allow if { stopping }");
+	rule(out, "http-request",
+	     "allow if { stopping } { fc_http_major,sub(2),iif(http,h2c),set-var(txn.mode) -m found }");
 }
 
 static void put_next_backend(struct buf *out, const char *name, const char *options)
@@ -197,11 +198,12 @@ static void put_next_backend(struct buf *out, const char *name, const char *opti
 }
 
 /* Most requests are for a name that has one service and no rules. They skip all that follows, an eighth of their CPU time. */
-static void put_shortcut(struct buf *out)
+static void put_shortcut(struct buf *out, bool tls)
 {
-	rule(out, "http-request",
-	     "allow if !{ path_beg /.well-known/ } { req.fhdr(host),set-var(txn.name),concat(=,sess.scheme),"
-	     "map_str(" DOOR_ROUTES_FILE "),set-var(txn.backend) -m found }");
+	buf_printf(out,
+	           "\thttp-request allow if %s{ req.fhdr(host),set-var(txn.name),concat(%s),"
+	           "map_str(" DOOR_ROUTES_FILE "),set-var(txn.backend) -m found }\n",
+	           tls ? "" : "!{ path_beg /.well-known/ } ", tls ? "=https" : "=,sess.scheme");
 	rule(out, "http-request", "unset-var(txn.name)");
 }
 
@@ -231,43 +233,48 @@ static void put_lookup(struct buf *out)
 	                                                                             " }");
 }
 
-/* CGI and its heirs read "_" in a header's name as "-". */
-static void put_forwarded(struct buf *out)
+/* CGI and its heirs read "_" in a header's name as "-". The condition spares most requests a regex for each header. */
+static void put_forwarded(struct buf *out, bool tls)
 {
 	static const char kind[] = "http-request";
-	rule(out, kind, "del-header ^(x.forwarded|x.real.ip$|forwarded$) -m reg");
+	rule(out, kind,
+	     "del-header ^(x.forwarded|x.real.ip$|forwarded$) -m reg if { req.hdr_names -m reg forwarded|real }");
 	rule(out, kind, "add-header X-Forwarded-For %[var(sess.address)]");
 	rule(out, kind, "add-header X-Real-IP %[var(sess.address)]");
-	rule(out, kind, "add-header X-Forwarded-Proto %[var(sess.scheme)]");
+	rule(out, "http-request add-header X-Forwarded-Proto", tls ? "https" : "%[var(sess.scheme)]");
 }
 
-static void put_http_frontend(struct buf *out, const struct door_want *w)
+/* Sets txn.backend, and txn.mode if that is not "http". */
+static void put_choice(struct buf *out, const struct door_want *w)
 {
-	buf_puts(out, "\nfrontend http from clients\n"
-	              "\tmode http\n"
+	static const char kind[] = "http-request";
+	rule(out, kind, "set-var(txn.backend) var(txn.match),field(4,|)");
+	rule(out, kind, "set-var(txn.mode) str(h2c) if " HAS(DOOR_FLAG_H2C));
+	rule(out, kind, "allow unless " HAS(DOOR_FLAG_RULES));
+	put_rules(out, kind, w);
+	rule(out, "acl", "grpc req.fhdr(content-type) -m reg ^application/grpc($|[+;])");
+	rule(out, "use_backend", "%[var(txn.backend,next)].h2c if { fc_http_major 2 } grpc");
+	rule(out, "use_backend", "%[var(txn.backend,next)].%[var(txn.mode,http)]");
+}
+
+/* TLS has a frontend of its own, whose rules need not ask for the scheme or look for an ACME challenge. */
+static void put_http_frontend(struct buf *out, const struct door_want *w, bool tls)
+{
+	buf_printf(out, "\nfrontend %s from clients\n", tls ? "https" : "http");
+	buf_puts(out, "\tmode http\n"
 	              "\ttimeout http-request 30s\n"
 	              "\ttimeout http-keep-alive 2m\n"
 	              "\toption http-no-delay # or each part of a stream waits 200 ms for the next\n"
 	              "\toption http-ignore-probes\n");
 	rule(out, "log", "stdout format raw local0");
 	rule(out, "log-format", "'" DOOR_LINE_REQUEST("%[var(txn.name,-)]", "%b") "'");
-	put_listeners(out, w);
+	put_listeners(out, w, tls);
 	put_stopping(out);
 	put_bans(out, "http-request");
-	put_forwarded(out);
-	put_shortcut(out);
+	put_forwarded(out, tls);
+	put_shortcut(out, tls);
 	put_lookup(out);
-	rule(out, "http-request", "set-var(txn.backend) var(txn.match),field(4,|)");
-	rule(out, "http-request", "allow unless " HAS(DOOR_FLAG_RULES));
-	put_rules(out, "http-request", w);
-	rule(out, "acl", "grpc req.fhdr(content-type) -m reg ^application/grpc($|[+;])");
-	rule(out, "use_backend",
-	     "%[var(txn.backend)].h2c if { fc_http_major 2 } grpc " ROUTED " || " HAS(DOOR_FLAG_H2C));
-	rule(out, "use_backend", "%[var(txn.backend)].http if " ROUTED);
-	rule(out, "use_backend", "next.h2c if { fc_http_major 2 }");
-	rule(out, "use_backend", "next.http");
-	put_next_backend(out, "next.http", "");
-	put_next_backend(out, "next.h2c", " proto h2 ws h1");
+	put_choice(out, w);
 }
 
 void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
@@ -278,7 +285,10 @@ void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 	buf_puts(out, "\nbackend marks from streams\n\tacl marks str(config),map(" DOOR_MARKS_FILE ") -m found\n");
 	if (w->passthrough)
 		put_sni_frontend(out);
-	put_http_frontend(out, w);
+	put_http_frontend(out, w, false);
+	put_http_frontend(out, w, true);
+	put_next_backend(out, "next.http", "");
+	put_next_backend(out, "next.h2c", " proto h2 ws h1");
 }
 
 /* A hash of clients spreads evenly only over servers with some weight. */

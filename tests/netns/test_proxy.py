@@ -95,6 +95,8 @@ def test_a_client_cannot_forge_its_address(p: Proxy) -> None:
         got = p.ask("shop.test", "/", *forged, "X_Other: kept", tls=tls, source=source).seen["headers"]
         assert sorted(got) == [["host", "shop.test"], ["x-forwarded-for", source],
                                ["x-forwarded-proto", "https" if tls else "http"], ["x-real-ip", source], ["x_other", "kept"]]
+        for alone in forged:
+            assert "10.9.9.9" not in str(p.ask("shop.test", "/", alone.upper(), tls=tls, source=source).seen["headers"]), alone
 
 
 def test_redirect_and_challenge(p: Proxy) -> None:
