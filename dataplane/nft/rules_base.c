@@ -136,10 +136,11 @@ static const char base[] =
 	"chain from_itself {\n"
 	/* This node may have no IPv6 route to a client that came through the tunnel. */
 	"@6 ct direction reply ct mark != 0 ct mark @by_node meta mark set @B\n"
-	" ct direction reply ct original ip daddr != @overlay goto published_out\n"
+	" ct status dnat ct direction reply ct original ip daddr != @overlay goto published_out\n"
 	" ip saddr @net_out\n"
 	" tcp flags rst ip saddr @net_rst_out\n"
-	" ct state established,related return\n"
+	/* Conntrack keeps no flow that is passed on, so "choose" has nothing left to do for these. */
+	" ct state established,related accept\n"
 	" ip daddr 127.0.0.0/8 @D(isolated)\n"
 	/* Over IPv6, the ingress network may be a task's way out. */
 	" ip saddr @proxy_only ip daddr != @proxies ip saddr != @tasks @D(isolated)\n"
@@ -393,7 +394,7 @@ static const char base[] =
 	" ct mark != 0 ct direction reply dup to ct mark map @ways_back device \"@V\" drop\n"
 	" oifname != \"@M*\" return\n"
 	" oifname \"@V\" goto to_node\n"
-	" ct direction original ct original ip daddr != @overlay goto published_in\n"
+	" ct status dnat ct direction original ct original ip daddr != @overlay goto published_in\n"
 	" ip daddr @net_in\n"
 	" tcp flags rst ip daddr @net_rst_in\n"
 	"}\n"
