@@ -30,7 +30,6 @@ struct sum {
 	uint64_t tasks, open, rate, cpu, ended, waiting;
 	uint64_t connect_ns; /* mean time to connect; 0: unknown */
 	uint64_t untimed;    /* connections, thousandths a second, of nodes that have not measured it */
-	uint64_t arrived;
 	bool asked;
 	bool blind; /* a node does not count arrivals */
 };
@@ -54,7 +53,6 @@ static struct sum add_up(const struct autoscale_now *in)
 		s.rate += l->rate;
 		s.cpu += l->cpu;
 		s.ended += l->ended;
-		s.arrived += l->arrived;
 		s.asked |= l->asked;
 		s.blind |= !l->arrivals;
 		s.waiting += l->waiting < l->open ? l->waiting : l->open;
@@ -336,19 +334,30 @@ static bool may_grow(const struct autoscale_now *in, struct autoscale_memory *m,
 
 /* ---- clients that keep their connections ---- */
 
-/* Counts a report once a second at most. */
+/* The new connections in the reports that came after a time. */
+static uint64_t arrived_after(const struct autoscale_now *in, int64_t at)
+{
+	uint64_t n = 0;
+	for (size_t i = 0; i < in->n; i++)
+		if (in->loads[i].at > at && in->now - in->loads[i].at <= AUTOSCALE_FRESH)
+			n += in->loads[i].load.arrived;
+	return n;
+}
+
+/* Counts each report once, and counts once a second at most. */
 static void count_arrivals(const struct autoscale_now *in, const struct sum *s, struct autoscale_arrivals *a)
 {
 	if (in->now - a->at > ARRIVALS_END || a->at > in->now)
 		a->at = 0, a->seconds = a->all = a->most = 0;
-	if (!s->arrived || in->now / NS_PER_SEC == a->at / NS_PER_SEC)
+	uint64_t arrived = arrived_after(in, a->at);
+	if (!arrived || in->now / NS_PER_SEC == a->at / NS_PER_SEC)
 		return;
 	a->rises += s->open > a->open;
 	a->open = most_of(a->open, s->open);
 	a->at = in->now;
 	a->seconds++;
-	a->all += s->arrived;
-	a->most = most_of(a->most, s->arrived);
+	a->all += arrived;
+	a->most = most_of(a->most, arrived);
 }
 
 /* A pool that opens its connections at once is no stream of new clients. */
@@ -401,8 +410,8 @@ void autoscale_choose(const struct autoscale_now *in, struct autoscale_memory *m
 	bool lacks = within(in, more.tasks) > in->target;
 	if (lacks) {
 		count_arrivals(in, &s, &m->arrivals);
-		if (s.arrived && !s.blind)
-			later(out, in->now + NS_PER_SEC); /* a node does not repeat the same number */
+		if (arrived_after(in, m->arrivals.at) && !s.blind)
+			later(out, in->now + NS_PER_SEC);
 	} else {
 		m->arrivals = (struct autoscale_arrivals){ 0 };
 		out->withheld = s.tasks >= in->running ? AUTOSCALE_NOT_WITHHELD : AUTOSCALE_UNSAID;

@@ -271,8 +271,7 @@ static bool worth_saying(const struct sent *s, const struct wire_load *l, int64_
 	       loads_notable(s->load.rate, l->rate, 2000) || loads_notable(s->load.cpu, l->cpu, 50) ||
 	       loads_notable(s->load.connect_ns, l->connect_ns, NS_PER_MS) ||
 	       loads_notable(s->load.waiting, l->waiting, 2) || !s->load.open != !l->open ||
-	       s->load.in_use != l->in_use ||
-	       (l->open && (!s->load.arrived != !l->arrived || s->load.asked != l->asked));
+	       s->load.in_use != l->in_use || (l->open && (l->arrived || s->load.arrived || s->load.asked != l->asked));
 }
 
 static void report(struct loads *l, int64_t now)

@@ -587,6 +587,17 @@ static void a_pool_of_connections_brings_no_idle_tasks(void **state)
 	assert_int_equal(r.withheld, AUTOSCALE_NOT_WITHHELD);
 }
 
+static void the_last_report_of_a_stalled_node_counts_once(void **state)
+{
+	struct run r;
+	(void)state;
+	begin(&r, 1, POOL);
+	come(&r, 16);
+	r.deaf = 1;
+	pass(&r, 10);
+	assert_int_equal(r.ups, 0);
+}
+
 static void connections_that_keep_coming_bring_tasks(void **state)
 {
 	struct run r;
@@ -979,6 +990,7 @@ int main(void)
 		cmocka_unit_test(never_more_than_fit),
 		cmocka_unit_test(a_hand_sets_a_floor),
 		cmocka_unit_test(a_pool_of_connections_brings_no_idle_tasks),
+		cmocka_unit_test(the_last_report_of_a_stalled_node_counts_once),
 		cmocka_unit_test(connections_that_keep_coming_bring_tasks),
 		cmocka_unit_test(clients_that_find_new_tasks_get_them),
 		cmocka_unit_test(cpu_brings_tasks_unless_kept_connections_cause_it),
