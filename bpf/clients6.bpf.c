@@ -50,6 +50,8 @@ static __always_inline int on_uplink6(struct __sk_buff *skb)
 	port = port_dialled(&p);
 	if (!is_published(port) || !is_host_addr6(&p.dst) || is_link_local(&p.src))
 		return TC_ACT_UNSPEC;
+	if (port.kind == PORT_HOST && is_outside(&o) && is_for_former_holder(&p, port.target))
+		return TC_ACT_UNSPEC;
 	return take_in(skb, &p, port, &o);
 }
 

@@ -20,6 +20,8 @@ static __noinline int on_packet(struct __sk_buff *skb)
 	port = port_dialled(&p);
 	if (!is_published(port) || !is_host_addr(p.daddr))
 		return TC_ACT_UNSPEC;
+	if (port.kind == PORT_HOST && is_for_former_holder(&p, port.target))
+		return TC_ACT_UNSPEC;
 	return take_in(skb, &p, port, &o);
 }
 

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "bpf/flow.h"
+#include "bpf/overlap.h"
 
 #define SEARCH_TASKS_MAX 256 /* of one service on one node */
 
@@ -52,18 +52,40 @@ static __always_inline __u32 first_ttl(const struct abi_service *s)
 	return ABI_SEARCH_TTL - 1 + (s->search & 0xff);
 }
 
+static __always_inline bool is_to_cluster_addr(const struct packet *p)
+{
+	struct abi_addr to;
+
+	goal_of(p, &to);
+	const __u32 *kind = bpf_map_lookup_elem(&host_addrs, &to);
+
+	return kind && *kind == HOST_ADDR_OF_CLUSTER;
+}
+
+/*
+ * May a packet to a port in host mode be for the task of a former holder? Then it is left to the stack, which passes it
+ * there (dataplane/address/passing.h).
+ */
+static __always_inline bool is_for_former_holder(const struct packet *p, __be16 port)
+{
+	struct origin o = {};
+	struct target t = {};
+	struct abi_flow_key k;
+
+	if (is_new(p) || !is_to_cluster_addr(p))
+		return false;
+	const struct abi_endpoint *ep = host_task(p->proto, p->dport, &t.ip);
+
+	t.ifindex = ep ? ep->ifindex : 0;
+	key_of_target(&k, p, &t, &o, port);
+	return !flow_find_first(&k, p) && !flow_find(&k, p, &t, &o, port) && !may_be_older_connection(p);
+}
+
 enum searched { SEARCHED_NEVER, SEARCHED_NOT_YET, SEARCHED_ALREADY };
 
 GLOBAL_SUBPROG int is_searched(const struct abi_service *s, const struct packet *p)
 {
-	struct abi_addr to;
-
-	if (!s || !p || is_new(p) || !s->search)
-		return SEARCHED_NEVER;
-	goal_of(p, &to);
-	const __u32 *kind = bpf_map_lookup_elem(&host_addrs, &to);
-
-	if (!kind || *kind != HOST_ADDR_OF_CLUSTER)
+	if (!s || !p || is_new(p) || !s->search || !is_to_cluster_addr(p))
 		return SEARCHED_NEVER;
 	return p->ttl < first_ttl(s) ? SEARCHED_ALREADY : SEARCHED_NOT_YET;
 }

@@ -3,8 +3,10 @@
 
 #include <stdio.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "dataplane/address/holder.h"
+#include "dataplane/address/host_mode.h"
 #include "dataplane/address/quiet.h"
 #include "dataplane/dp_int.h"
 #include "dataplane/nat/hello.h"
@@ -25,6 +27,7 @@ struct dp_addresses {
 	bool due;                     /* the holder needs a new view */
 	int vxlan_ifindex;            /* in its view */
 	bool resigned, withdrawn;     /* as the holder and the routing daemon were told */
+	struct host_mode host_mode;
 };
 
 static bool is_same(const struct ip_addr *a, const struct ip_addr *b)
@@ -301,6 +304,20 @@ void dp_addresses_pass(struct dp *d, struct str_list *problems)
 
 /* ---- the holder's news --------------------------------------------------------------------------- */
 
+static void follow_host_mode(struct dp *d, bool changed)
+{
+	struct dp_addresses *a = d->addresses;
+	int64_t now = clock_mono_ns();
+	bool left = false;
+	for (size_t i = 0; i < d->host.addresses.n; i++) {
+		int state = d->host.addresses.v[i].state; /* a problem hides DP_ADDRESS_PASSING */
+		left |= state != DP_ADDRESS_HELD && state != DP_ADDRESS_STANDBY;
+	}
+	if (changed)
+		host_mode_moved(&a->host_mode, now);
+	holder_tasks_done(a->holder, left && !host_mode_has_connections(&a->host_mode, d, now));
+}
+
 bool dp_addresses_step(struct dp *d)
 {
 	struct dp_addresses *a = d->addresses;
@@ -320,6 +337,7 @@ bool dp_addresses_step(struct dp *d)
 		d->drv->redirect(d, &r->address, &from, is_same(&to, &d->self) ? NULL : &to);
 	}
 	vec_fini(&redirects);
+	follow_host_mode(d, changed);
 	return changed;
 }
 
@@ -343,6 +361,7 @@ void dp_addresses_close(struct dp *d)
 	MAP_FOREACH(&a->pairs, e)
 		pair_free(e->value);
 	map_fini(&a->pairs);
+	vec_fini(&a->host_mode.open);
 	vec_fini(&a->seen);
 	free(a);
 }

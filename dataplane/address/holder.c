@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
 #include <sys/eventfd.h>
@@ -19,13 +18,10 @@
 
 #define TERMS_FILE "address-terms"
 #define CHORES_NS (1 * NS_PER_SEC)
-#define KEEP_MIN_NS (5 * NS_PER_SEC) /* in which clients that missed the announcement may still begin connections */
 #define FAILED_NS (10 * NS_PER_SEC)
 #define RTT_MAX_NS (10 * NS_PER_SEC)
 #define READS_MAX 4096
 _Static_assert(HEARTBEAT_MAX <= PROBE_MESSAGE_MAX, "a heartbeat is one message");
-/* In TIME_WAIT the client has closed, too. */
-#define OPEN_STATES (~(1u << TCP_LISTEN | 1u << TCP_TIME_WAIT | 1u << TCP_CLOSE) & 0xfffu)
 
 /* What the kernel has of one address. */
 struct applied {
@@ -41,6 +37,7 @@ struct holder {
 	struct holder_config c;
 	pthread_t thread;
 	int wake_fd;
+	_Atomic bool tasks_done;
 
 	pthread_mutex_t lock; /* for the rest of this paragraph */
 	struct holder_view *next;
@@ -265,19 +262,18 @@ static void save_terms(struct holder *h, bool always)
 static bool may_stop_keeping(const struct holder *h, size_t i, int64_t now)
 {
 	const struct seat *s = &h->e.seats.data[i];
-	return s->keeps && !s->holds && now - h->applied.data[i].held_at >= KEEP_MIN_NS;
+	return s->keeps && !s->holds && now - h->applied.data[i].held_at >= HOLDER_KEEP_MIN_NS;
 }
 
-/* The kernel walks all connections of the machine for this: it gets a fiftieth of the thread's time at most. */
 static void look_at_sockets(struct holder *h, int64_t now)
 {
 	struct sd_socks socks = { 0 };
 	bool needed = false;
 	for (size_t i = 0; i < h->e.seats.len; i++)
 		needed |= may_stop_keeping(h, i, now);
-	if (!needed || now < h->walk_at)
+	if (!needed || !h->tasks_done || now < h->walk_at)
 		return;
-	int rc = sd_dump(h->sd, IPPROTO_TCP, OPEN_STATES, &socks);
+	int rc = sd_dump(h->sd, IPPROTO_TCP, HOLDER_OPEN_STATES, &socks);
 	for (size_t i = 0; i < h->e.seats.len && !rc; i++) {
 		struct seat *s = &h->e.seats.data[i];
 		size_t k = 0;
@@ -287,7 +283,7 @@ static void look_at_sockets(struct holder *h, int64_t now)
 			s->keeps = false;
 	}
 	vec_fini(&socks);
-	h->walk_at = now + 50 * (clock_mono_ns() - now);
+	h->walk_at = now + HOLDER_WALK_PAUSE * (clock_mono_ns() - now);
 }
 
 /* ---- the view ------------------------------------------------------------------------------------ */
@@ -543,6 +539,11 @@ void holder_set(struct holder *h, struct holder_view *v)
 	h->next = v;
 	pthread_mutex_unlock(&h->lock);
 	wake(h->wake_fd);
+}
+
+void holder_tasks_done(struct holder *h, bool done)
+{
+	h->tasks_done = done;
 }
 
 void holder_resign(struct holder *h)

@@ -7,10 +7,19 @@
  */
 #pragma once
 
+#include <netinet/tcp.h>
+
 #include "dataplane/address/election.h"
 #include "dataplane/address/site.h"
 #include "dataplane/address/statuses.h"
 #include "dataplane/alive/probe.h"
+
+/* For so long after a move, clients that missed the announcement may still begin connections at the former holder. */
+#define HOLDER_KEEP_MIN_NS (5 * NS_PER_SEC)
+/* Sockets in these states need their packets. In TIME_WAIT the client has closed, too. */
+#define HOLDER_OPEN_STATES (~(1u << TCP_LISTEN | 1u << TCP_TIME_WAIT | 1u << TCP_CLOSE) & 0xfffu)
+/* The kernel walks all connections of the machine to list them. The pause after that is so many times as long. */
+#define HOLDER_WALK_PAUSE 50
 
 struct holder_address {
 	char id[MESH_ID_LEN + 1];
@@ -40,6 +49,8 @@ int holder_start(const struct holder_config *c, struct holder **out, struct mesh
 void holder_stop(struct holder *h);
 /* Takes v. */
 void holder_set(struct holder *h, struct holder_view *v);
+/* Have the connections of host_mode.h ended? Until then it asks for the packets of addresses that it has held. */
+void holder_tasks_done(struct holder *h, bool done);
 /* From now on it takes no address, and hands over those that it holds. */
 void holder_resign(struct holder *h);
 /* The node leaves the cluster: holder_stop() tells the others, which then take its addresses at once. */

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   gives former holders the packets of their connections. These end in a socket of that machine, as those of the
- *         proxy do. A packet that begins no connection and is unknown to conntrack is copied to all other nodes that
- *         may have its connection. Its TTL tells them not to pass it on, so nothing circles while nodes disagree.
+ *         proxy do, or at its port in host mode. A packet that begins no connection and is unknown to conntrack is
+ *         copied to all other nodes that may have its connection. Its TTL tells them not to pass it on, so nothing
+ *         circles while nodes disagree.
  * Owner:  the nftables tables "ip <mark>_addr" and "ip6 <mark>_addr". They exist as long as there is an address on a
  *         link, because conntrack must have seen this machine's own connections begin.
  * Thread: one at a time; passing_apply() blocks for a few round trips to the kernel.

@@ -148,9 +148,11 @@ static void search_port(struct rules *r, const struct rules_in *in, const struct
                         const struct ip_addrs *of_cluster)
 {
 	char name[32];
-	for (size_t i = 0; i < of_cluster->len && p->proto == IPPROTO_TCP && !p->host_mode; i++) {
+	for (size_t i = 0; i < of_cluster->len && p->proto == IPPROTO_TCP; i++) {
 		const struct ip_addr *at = &of_cluster->data[i];
 		const struct item *svc = rules_has(in, at) ? rules_service(in, plan_port_service(p, at)) : NULL;
+		if (!svc && p->host_mode && rules_has(in, at))
+			rules_elem(r, "", "moving_hostports\n%s . %u", IP(at), p->published);
 		if (!svc || !rules_search(r, svc, name))
 			continue;
 		CLEAN_FREE char *verdict = xasprintf("goto %s", name);

@@ -50,6 +50,7 @@ static const struct {
 	{ "map marks", "type ipv4_addr : mark" },
 	{ "map serving", "type mark : verdict" },
 	{ "map hostports", "type inet_proto . inet_service : ipv4_addr . inet_service" },
+	{ "set moving_hostports", "type ipv4_addr . inet_service" },
 	{ "map here", "type mark . inet_proto . inet_service : ipv4_addr . inet_service" },
 	{ "map tunnelled", "type ether_addr . inet_proto . inet_service : ipv4_addr . inet_service" },
 	{ "map origins", "type ether_addr : mark" },
@@ -305,6 +306,8 @@ static const char base[] =
 	" icmp type echo-request iifname \"@M*\" ip daddr @pings @E(echo) dnat to @S\n"
 	" iifname \"@M*\" ip daddr vmap @vips\n"
 	" meta mark != 0 dnat ip to meta mark . meta l4proto . th dport map @here\n"
+	/* The connection may be one of a former holder of the address (address/passing.h). */
+	" tcp flags & syn == 0 ip daddr . tcp dport @moving_hostports return\n"
 	" ip daddr @addrs dnat ip to meta l4proto . th dport map @hostports\n"
 	" meta mark != 0 dnat to meta mark map @live_at\n"
 	"}\n"

@@ -259,21 +259,23 @@ def test_connections_outlive_the_holder(site: Site, dead: str) -> None:
             c.echo()
 
 
+def host_of(s: Socket) -> str:
+    """Asks the demo server on a kept connection."""
+    s.sendall(b"GET / HTTP/1.1\r\nHost: web\r\n\r\n")
+    answer = http.client.HTTPResponse(s)
+    answer.begin()
+    return Answer.parse(answer.read()).host
+
+
 def test_connections_keep_their_task_however_the_service_has_changed(site: Site) -> None:
     """Connections begin with 1, 3 and 8 tasks, through holders with both drivers. At the end all tasks but one drain."""
     n1 = site.nodes["n1"]
     n1.meshctl("service", "create", "--name", "web", "--hostname", "{{.Task.Slot}}", "--stop-grace-period", "10m", "-p", "8080:8000", IMAGE)
 
-    def ask(s: Socket) -> str:
-        s.sendall(b"GET / HTTP/1.1\r\nHost: web\r\n\r\n")
-        answer = http.client.HTTPResponse(s)
-        answer.begin()
-        return Answer.parse(answer.read()).host
-
     def ask_through_each_holder() -> None:
         for holder in site.nodes:
             site.move(holder)
-            assert {s: ask(s) for s in tasks} == tasks, holder
+            assert {s: host_of(s) for s in tasks} == tasks, holder
 
     tasks: dict[Socket, str] = {}
     with contextlib.ExitStack() as stack:
@@ -283,13 +285,68 @@ def test_connections_keep_their_task_however_the_service_has_changed(site: Site)
                 site.move(holder)
                 for address in ADDRESSES * 8:
                     s = stack.enter_context(site.client.connected(address, 8080, seconds=SECONDS))
-                    tasks[s] = ask(s)
+                    tasks[s] = host_of(s)
         ask_through_each_holder()
         n1.meshctl("service", "scale", "-d", "web=1")
         for holder in site.nodes:
             wait_for(lambda: len({site.client.ask(f"192.0.2.1{holder[1]}", 8080).host for _ in range(30)}) == 1, 10, f"{holder} to use one task")
         ask_through_each_holder()
     n1.meshctl("service", "rm", "web")
+
+
+def test_connections_keep_their_task_when_a_split_chooses_their_client(site: Site) -> None:
+    """The canary runs on each node, so each holder's tables have a task of its own for some of the connections."""
+    n1 = site.nodes["n1"]
+    n1.meshctl("service", "create", "--name", "shop", "--hostname", "shop", "--constraint", "node.hostname==n3", "-p", "8082:8000", IMAGE)
+    n1.meshctl("service", "create", "--name", "canary", "--hostname", "{{.Task.Slot}}", "-p", "8083:8000", IMAGE)
+    tasks: dict[Socket, str] = {}
+    with contextlib.ExitStack() as stack:
+        for change in ("split", "shop", "--from", "canary=0.0.0.0/0,canary=::/0"), ("scale", "canary=4"), ("scale", "canary=8"):
+            site.move("n1")
+            for address in ADDRESSES * 12:
+                s = stack.enter_context(site.client.connected(address, 8082, seconds=SECONDS))
+                tasks[s] = host_of(s)
+            n1.meshctl("service", *change)
+        assert list(tasks.values()).count("shop") == len(tasks) // 3
+        for holder in site.nodes:
+            site.move(holder)
+            assert {s: host_of(s) for s in tasks} == tasks, holder
+    n1.meshctl("service", "rm", "shop", "canary")
+
+
+def test_moves_keep_the_connections_to_ports_in_host_mode(site: Site) -> None:
+    """n4 has no task. It shows when a former holder without connections stops asking for packets."""
+    n1 = site.nodes["n1"]
+    n1.meshctl("service", "create", "--name", "edge", "--mode", "global", "--constraint", "node.hostname!=n4", "--hostname", "{{.Node.Hostname}}",
+               "-p", "mode=host,published=8081,target=8000", IMAGE)
+
+    def passing() -> set[str]:
+        return {n["Hostname"] for a in ADDRESSES for n in n1.get(f"/_mesh/addresses/{a}")["Nodes"] if n["State"] == "passing"}
+
+    def connect_at_each_holder() -> None:
+        for holder in "n1", "n2", "n3", "n4", "n1":
+            site.move(holder)
+            for address in ADDRESSES if holder != "n4" else ():
+                site.client.wait_answer(address, 8081)
+                tasks[stack.enter_context(site.client.connected(address, 8081, seconds=SECONDS))] = holder
+            assert {s: host_of(s) for s in tasks} == tasks, holder
+
+    tasks: dict[Socket, str] = {}
+    with contextlib.ExitStack() as stack:
+        connect_at_each_holder()
+        for n in site.nodes.values():  # with a firewall, the drivers hand unknown packets to its rules
+            n.run("nft", "table inet own { chain c { type filter hook forward priority 0; tcp dport 23 drop; }; }")
+            stack.callback(n.run, "nft", "delete table inet own")
+        connect_at_each_holder()
+        site.nodes["n2"].stop()
+        assert {s: host_of(s) for s in tasks} == tasks
+        site.nodes["n2"].start()
+        site.move("n4")
+        site.move("n1")
+        wait_for(lambda: passing() == {"n2", "n3"}, 90, "only the nodes with connections to ask for packets")
+        assert {s: host_of(s) for s in tasks} == tasks
+    wait_for(lambda: not passing(), 90, "no node to ask for packets")
+    n1.meshctl("service", "rm", "edge")
 
 
 def test_a_daemon_that_crashes_loses_nothing(site: Site) -> None:

@@ -8,6 +8,7 @@
 #define T3_MAC "02:42:0a:00:00:0d"
 #define PASSED_BY_N2 "02:4d:ac:1f:09:0c"
 #define TO_MOVING(sp) .src = CLIENT, .dst = MOVING, .sport = sp, .dport = 8081, .proto = TCP
+#define TO_HOST_MODE(to, sp) .src = CLIENT, .dst = to, .sport = sp, .dport = 9090, .proto = TCP
 #define TUNNELLED(from_mac, to_mac, ...)                                                                               \
 	PROG_VXLAN, VX, { .smac = from_mac, .dmac = to_mac, __VA_ARGS__ }, TC_ACT_REDIRECT, .vni = INGRESS_VNI,        \
 											    .from = N2
@@ -38,6 +39,29 @@ static void a_moved_connection_is_searched_for(void **state)
 		{ "after the circle the tables choose",
 		  TUNNELLED(PASSED_BY_N2, T3_MAC, TO_MOVING(7202), .tcp = ACK, .ttl = 7), EVENT(FLOW_NEW),
 		  .out = { .dmac = T1_MAC, CLIENT_TO_T1(7202, 80), .proto = TCP, .ttl = 7 } },
+		{ "an unknown one in host mode is left to the stack",
+		  PROG_UPLINK,
+		  UP0,
+		  { TO_HOST_MODE(MOVING, 7205), .tcp = ACK },
+		  TC_ACT_UNSPEC },
+		{ "a new one is not",
+		  PROG_UPLINK,
+		  UP0,
+		  { TO_HOST_MODE(MOVING, 7205), .tcp = SYN },
+		  TC_ACT_REDIRECT,
+		  .out = { .dmac = T1_MAC } },
+		{ "nor is a known one",
+		  PROG_UPLINK,
+		  UP0,
+		  { TO_HOST_MODE(MOVING, 7205), .tcp = ACK },
+		  TC_ACT_REDIRECT,
+		  .out = { .dmac = T1_MAC } },
+		{ "nor one to the node's own address",
+		  PROG_UPLINK,
+		  UP0,
+		  { TO_HOST_MODE(N1, 7206), .tcp = ACK },
+		  TC_ACT_REDIRECT,
+		  .out = { .dmac = T1_MAC } },
 		{ "a node's own address has no search",
 		  TUNNELLED(PASSED_BY_N2, T1_MAC, CLIENT_TO_N1(7203, 8081), .proto = TCP, .tcp = ACK), EVENT(FLOW_NEW),
 		  .out = { .dmac = T1_MAC } },
@@ -58,6 +82,22 @@ static void a_moved_connection_is_searched_for(void **state)
 	for (size_t i = 0; i < ARRAY_SIZE(moving); i++)
 		OK(ebpf_set_cluster_addr(e, &moving[i], &err));
 	RUN_OVER_BOTH(rows);
+
+	/* A split's range has tables of its own. */
+	static const struct row chosen[] = {
+		{ "the holder searches for a client of a range",
+		  PROG_UPLINK,
+		  UP0,
+		  { TO_MOVING(7204), .tcp = ACK },
+		  TC_ACT_REDIRECT,
+		  .out = { .dmac = T2_MAC, TO_MOVING(7204), .ttl = 9 } },
+	};
+	struct ebpf_split_range ranges[] = { { .net = ip_of(CLIENT), .prefix = 32 },
+		                             { .net = ip_of(OUTSIDE6 CLIENT), .prefix = 128 } };
+	s.split = ranges;
+	s.n_split = ARRAY_SIZE(ranges);
+	OK(ebpf_set_service(e, &s, &err));
+	RUN_OVER_BOTH(chosen);
 
 	for (size_t i = 0; i < ARRAY_SIZE(moving); i++)
 		ebpf_del_host_addr(e, &moving[i]);
