@@ -131,14 +131,14 @@ def site() -> Iterator[Site]:
         site = Site({n.name: n for n in cluster.nodes}, network.machines[0], router, client)
         for name, node in ("e", n2), ("t", n3):
             cluster.create(name, node, "-p", f"{PORTS[name]}:7001", "-p", f"{PORTS[name]}:8000/udp", command=["echo-server"])
-        for address in ADDRESSES:
-            n1.meshctl("address", "create", address)
         for name, port in PORTS.items():
             site.listen(cluster.task(name), 7001)
         for n in cluster.nodes:
             site.listen(n, OF_HOST)
             for port in PORTS.values():
                 client.wait_answer(f"192.0.2.1{n.name[1]}", port, udp=True)
+        for address in ADDRESSES:
+            n1.meshctl("address", "create", address)
         yield site
         for s in site.listeners.values():
             s.close()
