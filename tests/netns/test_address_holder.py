@@ -137,6 +137,7 @@ def site() -> Iterator[Site]:
             site.listen(n, OF_HOST)
             for port in PORTS.values():
                 client.wait_answer(f"192.0.2.1{n.name[1]}", port, udp=True)
+                client.wait_answer(f"2001:db8:1::1{n.name[1]}", port, udp=True)
         for address in ADDRESSES:
             n1.meshctl("address", "create", address)
         yield site
