@@ -292,12 +292,17 @@ class Wrk:
         self.requests += self.run(ms, 2 * CONNECTIONS)
         self.used_ns += cpu_ns(self.pids) - before
 
+    def interrupt(self) -> bool:
+        """Has wrk ended? Its other thread may take a signal, and then the first one sleeps on."""
+        self.process.send_signal(signal.SIGINT)
+        return self.process.poll() is not None
+
     def finish(self) -> float:
         """Returns the proxy's CPU time for a request, in microseconds."""
         self.process.send_signal(signal.SIGCONT)
         until(lambda: catches_sigint(self.process.pid), 20, "wrk to go on")
-        self.process.send_signal(signal.SIGINT)
-        out = self.process.communicate(timeout=60 * SLOW)[0]
+        until(self.interrupt, 60, "wrk to end", 0.02)
+        out = self.process.communicate()[0]
         done = re.findall(r"(\d+) requests in", out)
         if not done or int(done[0]) < self.requests or "errors" in out or "Non-2xx" in out:
             raise RuntimeError(f"{self.proxy.name}: some of {self.requests} requests have failed:\n{out}")
@@ -512,11 +517,13 @@ def main() -> None:
         sys.exit("bench-door needs wrk, haproxy and openssl: `make deps` installs them")
     wanted = os.environ.get("PEERS", "Traefik Caddy").split()
     peers = {name: name in wanted and installed(program) for name, program in (("Traefik", TRAEFIK), ("Caddy", "caddy"))}
-    figures = {plane: measure(plane, peers) for plane in PLANES}
+    figures = {}
     m = machine()
     print(f"{m['cpu']}, {m['cores']} cores, kernel {m['kernel']}, load {m['load']:.1f}")
     for plane in PLANES:
+        figures[plane] = measure(plane, peers)
         report(plane, figures[plane])
+        sys.stdout.flush()
     write_json("bench-door", {"machine": m, "names": NAMES, "figures": figures})
 
 
