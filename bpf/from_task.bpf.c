@@ -164,6 +164,21 @@ GLOBAL_SUBPROG __u32 slot_of_another(struct abi_service *s, __u32 hash, __be32 c
 	return i;
 }
 
+/* A VIP flow has an entry for each direction, and a full table may have evicted that of the answers alone. */
+GLOBAL_SUBPROG int restore_way_back(const struct abi_flow_key *key, const struct abi_flow *f)
+{
+	if (!key || !f)
+		return 0;
+	struct abi_flow_key k = *key;
+
+	k.peer = f->dst;
+	if (lru_get(vip_flows, &k))
+		return 0;
+	struct abi_flow v = { .dst = key->peer, .backend = f->backend, .task = f->task };
+
+	return lru_put(vip_flows, TABLE_VIP_FLOWS, &k, &v);
+}
+
 /* The address of a VIP flow's backend, chosen now for a new flow; 0 = none, NOT_KNOWN: the old program may know it. */
 static __always_inline __be32 vip_backend(const struct packet *p, struct abi_vip *vip, bool v6)
 {
@@ -183,8 +198,11 @@ static __always_inline __be32 vip_backend(const struct packet *p, struct abi_vip
 
 	if (f && !(p->proto == IPPROTO_TCP && is_new(p))) {
 		b = backend_of(f->backend);
-		if (b && b->uid == f->task && keeps(b, p->proto))
+		if (b && b->uid == f->task && keeps(b, p->proto)) {
+			if (p->proto == IPPROTO_UDP)
+				restore_way_back(&k, f);
 			return f->dst;
+		}
 	}
 	if (!f && may_be_older_connection(p))
 		return (__be32)NOT_KNOWN;

@@ -87,6 +87,7 @@ int main(void)
 		cmocka_unit_test(tunnel),
 		cmocka_unit_test(probes),
 		cmocka_unit_test(task),
+		cmocka_unit_test(a_datagram_restores_the_evicted_entry_of_its_answer),
 		cmocka_unit_test(routers),
 		cmocka_unit_test(multicast),
 		cmocka_unit_test(udp_sent_first),

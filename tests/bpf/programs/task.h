@@ -341,3 +341,34 @@ static void service_datagrams_leave_who_drains(void **state)
 	ebpf_del_service(e, 92);
 	ebpf_del_endpoint(e, VNI, &b[1].ip);
 }
+
+static void a_datagram_restores_the_evicted_entry_of_its_answer(void **state)
+{
+	static const struct row rows[] = {
+		{ "to the service",
+		  PROG_TASK,
+		  H0,
+		  { O1_TO("10.0.1.2", 177, 200), .dmac = HOST_MAC, .proto = UDP },
+		  TC_ACT_REDIRECT,
+		  .out = { .dmac = O2_MAC } },
+		{ "and back",
+		  PROG_VXLAN,
+		  VX,
+		  { O2_TO_O1(200, 177), .proto = UDP },
+		  TC_ACT_REDIRECT,
+		  .vni = VNI,
+		  .from = N2,
+		  .out = { .dmac = O1_MAC, VIP_TO_O1(200, 177), .proto = UDP } },
+	};
+	struct abi_flow_key back = { .task = inet_addr("10.0.1.11"),
+		                     .peer = inet_addr("10.0.1.12"),
+		                     .tport = htons(177),
+		                     .pport = htons(200),
+		                     .proto = UDP };
+
+	(void)state;
+	RUN_OVER_BOTH(rows);
+	for (back.v6 = 0; back.v6 < 2; back.v6++)
+		assert_int_equal(bpf_map_delete_elem(e->table_fd[TABLE_VIP_FLOWS], &back), 0);
+	RUN_OVER_BOTH(rows);
+}
