@@ -48,6 +48,7 @@ OURS = "meshd"
 TRAEFIK_READS_S = 15
 CONNECTIONS, TURN_MS = 16, 200
 REST_MS = 60  # after a turn; the daemon counts requests up to 50 ms late
+TRIES = 5  # of one round
 Json = dict[str, Any]
 
 
@@ -312,17 +313,15 @@ class Wrk:
 def cpu_round(site: Site, proxies: dict[str, Proxy], tls: bool) -> dict[str, float]:
     """A machine's speed changes within seconds, so the proxies take short turns. A round with a reload is repeated."""
     turns = math.ceil(MS / TURN_MS)
-    try:
-        with contextlib.ExitStack() as stack:
+    for _ in range(TRIES):
+        with contextlib.suppress(ProcessLookupError), contextlib.ExitStack() as stack:
             loads = {name: Wrk(site, proxy, tls, stack) for name, proxy in proxies.items()}
             for load in turns * list(loads.values()):
                 load.turn(MS / turns)
             us = {name: load.finish() for name, load in loads.items()}
-        if all(load.proxy.pids() == load.pids for load in loads.values()):
-            return us
-    except ProcessLookupError:
-        pass
-    return cpu_round(site, proxies, tls)
+            if all(load.proxy.pids() == load.pids for load in loads.values()):
+                return us
+    raise RuntimeError(f"processes of {' or '.join(proxies)} have ended in each of {TRIES} rounds")
 
 
 def measure_cpu(site: Site, proxies: dict[str, Proxy], figures: Json) -> None:
