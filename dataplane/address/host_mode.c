@@ -4,6 +4,7 @@
 #include <netinet/in.h>
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "dataplane/address/holder.h"
 #include "dataplane/dp_int.h"
 #include "dataplane/netlink/sockdiag.h"
@@ -67,6 +68,10 @@ static void look(struct host_mode *m, const struct dp *d, int64_t now)
 		if (!rc && publishes(e->value, ANY_PORT))
 			rc = add_open(m, e->value, &open);
 	m->look_at = now + NS_PER_SEC + HOLDER_WALK_PAUSE * (clock_mono_ns() - now);
+	if (rc && !m->failing)
+		log_warn("cannot list a task's sockets, so an address that has left is still passed on error=%s",
+		         mesh_code_text(rc));
+	m->failing = rc != 0;
 	if (rc) {
 		vec_fini(&open);
 		return;

@@ -14,6 +14,7 @@ struct dp;
 struct socket_cookies VEC(uint64_t);
 struct host_mode {
 	int64_t moved_at, looked_at, look_at;
+	bool failing;
 	struct socket_cookies open; /* sorted */
 };
 
