@@ -11,9 +11,14 @@
 /* Only the tasks of the best rank get requests. */
 enum rank { RANK_NEVER, RANK_DRAINING_SILENT, RANK_SILENT, RANK_DRAINING, RANK_SERVING, RANK_PREFERRED };
 
+static bool is_here(const struct dp_endpoint *e, const struct door_node *node)
+{
+	return ID_EMPTY(e->node) || ID_EQ(e->node, node->self);
+}
+
 static enum rank rank_of(const struct dp_endpoint *e, const struct door_node *node, int local, bool sleeps)
 {
-	bool here = ID_EMPTY(e->node) || ID_EQ(e->node, node->self);
+	bool here = is_here(e, node);
 	bool silent = !here && node->silent && map_has(node->silent, e->node.s);
 	if (!here && local == DP_LOCAL_REQUIRE)
 		return RANK_NEVER;
@@ -41,9 +46,11 @@ static enum door_fitness choose_servers(struct door_backend *b, const struct doo
 {
 	enum rank best = RANK_NEVER;
 	struct door_server one;
+	bool starts = false;
 	MAP_FOREACH(door_state_tasks(s, &t->service), entry) {
 		const struct dp_endpoint *e = entry->value;
 		enum rank rank = rank_of(e, node, local, t->sleeps);
+		starts |= e->state == DP_STARTING && (local != DP_LOCAL_REQUIRE || is_here(e, node));
 		if (rank == RANK_NEVER || rank < best || !mesh_id_valid(e->task.s) ||
 		    !server_of(e->task.s, e->addr, e->http_port, &one))
 			continue;
@@ -52,13 +59,15 @@ static enum door_fitness choose_servers(struct door_backend *b, const struct doo
 		best = rank;
 		vec_push(&b->servers, one);
 	}
-	if (best != RANK_NEVER)
-		return best >= RANK_SERVING ? DOOR_FIT : DOOR_LAST_RESORT;
+	if (best >= RANK_SERVING)
+		return DOOR_FIT;
+	if (best != RANK_NEVER) /* a task that drains may close its port at any moment */
+		return starts ? DOOR_STARTING : DOOR_LAST_RESORT;
 	/* Any port wakes a service that has never run. Its task refuses a wrong one, and the retry finds that task. */
 	bool wakes = t->sleeps && server_of("vip", t->vip, t->port ? t->port : DOOR_HTTP_PORT, &one);
 	if (wakes || server_of("none", NOWHERE_ADDR, NOWHERE_PORT, &one))
 		vec_push(&b->servers, one);
-	return wakes ? DOOR_FIT : DOOR_UNFIT;
+	return wakes ? DOOR_FIT : starts ? DOOR_STARTING : DOOR_UNFIT;
 }
 
 static void add_copy(struct map *backends, const struct door_backend *model, const char *stem, enum door_mode mode)

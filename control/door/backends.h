@@ -10,6 +10,7 @@
 /* How well a service can answer; a split leaves out those that are worse than the best. */
 enum door_fitness {
 	DOOR_UNFIT,       /* it has no task */
+	DOOR_STARTING,    /* none serves, and requests wait for one that starts */
 	DOOR_LAST_RESORT, /* its tasks drain, or their nodes are silent */
 	DOOR_FIT,         /* a task serves, or a request wakes one */
 };

@@ -5,7 +5,10 @@
 #include "control/door/meter/line.h"
 #include "control/door/routes.h"
 
-#define THREADS_MAX 8 /* each has memory of its own for every server */
+#define THREADS_MAX 8    /* each has memory of its own for every server */
+#define WAIT_S 30        /* of a request, for a task that starts */
+#define WAITING_MAX 2000 /* requests of one backend; each keeps a buffer and a descriptor */
+#define HELLO_S 10       /* for the first message of TLS */
 
 #define LOOKUP "map_beg(" DOOR_ROUTES_FILE ")"
 #define HAS(flag) "{ var(txn.flags) -m sub " flag " }"
@@ -102,6 +105,37 @@ static void put_named_rules(struct buf *out, const char *table, const char *fetc
 	}
 }
 
+/* Pauses grow with the wait, so that many waiting requests cost little CPU time. */
+void door_config_wait(struct buf *out)
+{
+	buf_puts(out, "-- meshd writes this file, and undoes changes to it.\n"
+	              "local routes = Map.new('" DOOR_ROUTES_FILE "', Map._beg)\n"
+	              "core.register_action('wait', { 'tcp-req', 'http-req' }, function(txn, seconds)\n"
+	              "\tlocal key, ms = txn:get_var('txn.wait'), 0\n"
+	              "\twhile ms < 1000 * seconds and routes:lookup(key) and txn.sf:stopping() == '0' do\n"
+	              "\t\tlocal pause = 10 + ms // 32\n"
+	              "\t\tcore.msleep(pause)\n"
+	              "\t\tms = ms + pause\n"
+	              "\tend\n"
+	              "end, 1)\n");
+}
+
+/* Only a request that had to wait comes to the rules after these. */
+static void put_wait(struct buf *out, const char *kind, const char *done)
+{
+	buf_printf(out, "\t%s %s unless { str(=wait/),concat(,txn.backend,/),set-var(txn.wait)," LOOKUP " -m found }\n",
+	           kind, done);
+	rule(out, kind, "track-sc0 var(txn.backend) table waiting");
+	buf_printf(out, ".if feature(LUA)\n\t%s lua.wait %d if { sc0_conn_cur le %d }\n.endif\n", kind, WAIT_S,
+	           WAITING_MAX);
+}
+
+static void put_policy(struct buf *out, const char *kind, const char *forbidden)
+{
+	buf_printf(out, "\t%s %s if { str(=client/),concat(,txn.backend),concat(,txn.client)," LOOKUP " -m str no }\n",
+	           kind, forbidden);
+}
+
 /* Sets txn.backend for a route with the flag DOOR_FLAG_RULES. w is NULL for TLS that is passed through. */
 static void put_rules(struct buf *out, const char *kind, const struct door_want *w)
 {
@@ -126,8 +160,9 @@ static void put_rules(struct buf *out, const char *kind, const struct door_want 
 		put_named_rules(out, "cookie", "req.cook", &w->cookies);
 	}
 	rule(out, kind, "set-var(txn.backend) var(txn.rule),field(2,|) unless { var(txn.rule) -m end |- }");
-	buf_printf(out, "\t%s %s if { str(=client/),concat(,txn.backend),concat(,txn.client)," LOOKUP " -m str no }\n",
-	           kind, forbidden);
+	put_policy(out, kind, forbidden);
+	put_wait(out, kind, w ? "allow" : "accept");
+	put_policy(out, kind, forbidden); /* it may have changed meanwhile */
 }
 
 /* While a name is passed through, port 443 first reads the name that the client asks for. */
@@ -138,7 +173,7 @@ static void put_sni_frontend(struct buf *out)
 	rule(out, "log", "stdout format raw local0");
 	rule(out, "log-format", "'" DOOR_LINE_PASSED("%[var(txn.name,-)]", "%b") "'");
 	put_bans(out, "tcp-request connection");
-	rule(out, "tcp-request", "inspect-delay 10s");
+	buf_printf(out, "\ttcp-request inspect-delay %ds\n", HELLO_S + WAIT_S);
 	rule(out, kind, "reject unless { req.ssl_sni -m reg ^[A-Za-z0-9_.-]+$ }");
 	rule(out, kind, "set-var(txn.host) req.ssl_sni,lower,rtrim(.)");
 	rule(out, kind, "set-var(txn.match) str(=sni/),concat(,txn.host,/)," LOOKUP);
@@ -180,9 +215,9 @@ static void put_listeners(struct buf *out, const struct door_want *w, bool tls)
  */
 static void put_stopping(struct buf *out)
 {
-	rule(out, "option", "idle-close-on-response");
 	rule(out, "http-request",
-	     "allow if { stopping } { fc_http_major,sub(2),iif(http,h2c),set-var(txn.mode) -m found }");
+	     "allow if { stopping } { str(next),set-var(txn.backend) -m found } "
+	     "{ fc_http_major,sub(2),iif(http,h2c),set-var(txn.mode) -m found }");
 }
 
 static void put_next_backend(struct buf *out, const char *name, const char *options)
@@ -252,9 +287,10 @@ static void put_choice(struct buf *out, const struct door_want *w)
 	rule(out, kind, "set-var(txn.mode) str(h2c) if " HAS(DOOR_FLAG_H2C));
 	rule(out, kind, "allow unless " HAS(DOOR_FLAG_RULES));
 	put_rules(out, kind, w);
+	put_stopping(out);
 	rule(out, "acl", "grpc req.fhdr(content-type) -m reg ^application/grpc($|[+;])");
-	rule(out, "use_backend", "%[var(txn.backend,next)].h2c if { fc_http_major 2 } grpc");
-	rule(out, "use_backend", "%[var(txn.backend,next)].%[var(txn.mode,http)]");
+	rule(out, "use_backend", "%[var(txn.backend)].h2c if { fc_http_major 2 } grpc");
+	rule(out, "use_backend", "%[var(txn.backend)].%[var(txn.mode,http)]");
 }
 
 /* TLS has a frontend of its own, whose rules need not ask for the scheme or look for an ACME challenge. */
@@ -269,6 +305,7 @@ static void put_http_frontend(struct buf *out, const struct door_want *w, bool t
 	rule(out, "log", "stdout format raw local0");
 	rule(out, "log-format", "'" DOOR_LINE_REQUEST("%[var(txn.name,-)]", "%b") "'");
 	put_listeners(out, w, tls);
+	rule(out, "option", "idle-close-on-response");
 	put_stopping(out);
 	put_bans(out, "http-request");
 	put_forwarded(out, tls);
@@ -283,6 +320,11 @@ void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 	put_defaults(out);
 	/* HAProxy keeps a map only if a rule names it. It reads this one first, so no mark is newer than its file. */
 	buf_puts(out, "\nbackend marks from streams\n\tacl marks str(config),map(" DOOR_MARKS_FILE ") -m found\n");
+	buf_puts(out, "\n.if feature(LUA)\nglobal\n\tlua-load " DOOR_WAIT_FILE "\n.endif\n");
+	buf_printf(
+		out,
+		"\nbackend waiting from streams\n\tstick-table type string len %d size 64k expire 1m store conn_cur\n",
+		DOOR_NAME_MAX);
 	if (w->passthrough)
 		put_sni_frontend(out);
 	put_http_frontend(out, w, false);

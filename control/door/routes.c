@@ -266,6 +266,8 @@ static bool find_targets(struct build *b)
 		if (!mesh_id_valid(t.of->service.s))
 			continue;
 		t.fitness = door_backends_add(&b->w->backends, b->state, b->node, r, t.of, t.stem);
+		if (t.fitness == DOOR_STARTING)
+			put(b, "yes", "=wait/%s/", t.stem);
 		vec_push(&b->targets, t);
 	}
 	return b->targets.len;
@@ -287,7 +289,7 @@ static void put_route(struct build *b)
 		return;
 	}
 	const struct target *first = put_shares(b, &shares);
-	bool rules = put_limits(b) || shares > 1 || r->rules.n;
+	bool rules = put_limits(b) || shares > 1 || r->rules.n || first->fitness == DOOR_STARTING;
 	for (size_t i = 0; i < r->rules.n; i++)
 		put_rule(b, i);
 	snprintf(flags, sizeof(flags), "%s%s%s%s", by_tls[r->tls], r->protocol == DOOR_H2C ? "," DOOR_FLAG_H2C : "",

@@ -13,6 +13,7 @@
  *   =address/SERVICE/ADDRESS     "yes" or "no": does it answer on this address of the node?
  *   =source/SERVICE/ADDRESS      the same for a client, by mesh.publish.sources
  *   =client/BACKEND/ADDRESS      the same by mesh.allow.from
+ *   =wait/BACKEND/               "yes", while its requests wait for a task that starts
  *   =share/SERVICE/NUMBER        BACKEND, for a number below DOOR_SHARES
  *   =range/SERVICE/ADDRESS       RULE|BACKEND; the lowest rule decides, and BACKEND "-" leaves it to the shares
  *   =header/SERVICE/NAME/VALUE/  the same; also =cookie
@@ -32,7 +33,7 @@
 #define DOOR_FLAG_PASSED "passed"     /* its TLS is passed through */
 #define DOOR_FLAG_PATH "path"         /* it has only a part of the host's paths */
 #define DOOR_FLAG_H2C "h2c"
-#define DOOR_FLAG_RULES "rules"       /* it has keys for addresses, clients or a split */
+#define DOOR_FLAG_RULES "rules"       /* it has keys for addresses, clients, a split or a wait */
 #define DOOR_FLAG_AFFINITY "affinity" /* a client keeps its share */
 
 /* Fills backends, routes, headers, cookies, clients, passthrough and problem, which must be empty. */

@@ -1,20 +1,37 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Names of services with one task: volumes, pods, and the canaries in their list."""
+import pytest
 from door import Door
 from meshlab import IMAGE
 
 
-def test_requests_wait_while_the_only_task_moves_with_its_volume(door: Door) -> None:
-    """The successor finds the file, and listens later than a request would wait without mesh.autoscale."""
+@pytest.mark.parametrize("labels", [[], ["-l", "mesh.autoscale=0-1"]], ids=["awake", "can_sleep"])
+def test_requests_wait_while_the_only_task_moves_with_its_volume(door: Door, labels: list[str]) -> None:
+    """The successor finds the file, and listens later than the last retry of a request."""
     program = "test -e /d/ran && export LISTEN_DELAY_MS=3500 VERSION=moved; touch /d/ran; exec /bin/echo-server"
-    (task,) = door.lab.create("--name", "blog", "-l", "mesh.http.host=blog.test", "-l", "mesh.autoscale=0-1", "-l", "mesh.autoscale.idle=720h",
-                              "--mount", "src=posts,dst=/d", IMAGE, "sh", "-c", program)
+    volume = f"posts{len(labels)}"
+    (task,) = door.lab.create("--name", "blog", "-l", "mesh.http.host=blog.test", *labels,
+                              "--mount", f"src={volume},dst=/d", IMAGE, "sh", "-c", program)
     here = door.lab.node_number(task)
     door.wait("blog.test", here)
     with door.traffic("blog.test", here) as traffic:
-        door.lab.meshctl(1, "volume", "move", "posts", f"n{here % 3 + 1}")
+        door.lab.meshctl(1, "volume", "move", volume, f"n{here % 3 + 1}")
         assert door.get("blog.test", via=here)["version"] == "moved"
     assert traffic.failed == [] and len(traffic.hosts) == 2
+
+
+def update_slowly(door: Door, service: str, host: str) -> None:
+    """The successor listens later than the last retry of a request."""
+    with door.traffic(host) as traffic:
+        door.lab.meshctl(1, "service", "update", "--update-monitor", "1ms", "--env-add", "LISTEN_DELAY_MS=4000", "--env-add", "VERSION=slow", service)
+        assert door.get(f"{service}.test")["version"] == "slow"
+    assert traffic.failed == []
+
+
+def test_an_update_of_the_only_task_fails_no_request(door: Door) -> None:
+    door.create("shop")
+    door.wait("shop.test")
+    update_slowly(door, "shop", "shop.test")
 
 
 def test_each_service_of_a_pod_has_its_own_name(door: Door) -> None:
@@ -24,6 +41,8 @@ def test_each_service_of_a_pod_has_its_own_name(door: Door) -> None:
     for name, port in ports.items():
         door.wait(f"{name}.test")
         assert {door.get(f"{name}.test", via=k)["self"].rsplit(":", 1)[1] for k in door.lab.nodes} == {port}
+    update_slowly(door, "app", "app.test")
+    update_slowly(door, "side", "app.test")
 
 
 def test_the_list_tells_weights_from_rules(door: Door) -> None:

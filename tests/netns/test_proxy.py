@@ -5,6 +5,7 @@ import hashlib
 import http.client
 import os
 import random
+import re
 import socket
 import ssl
 import subprocess
@@ -184,6 +185,50 @@ def test_a_request_waits_for_a_task(p: Proxy) -> None:
     assert p.apply() == 0 and p.ask("sleeper.test").by == "vip.1"
     assert p.ask("web.test").status == 503
     assert p.runtime(f"show stat {id_of('web')}.http 2 -1 typed").count(".wretr.1:MCP:u64:3\n") == 1
+
+
+def wait_held(p: Proxy, n: int) -> None:
+    wait_for(lambda: sum(map(int, re.findall(r"conn_cur=(\d+)", p.runtime("show table waiting")))) == n, what=f"{n} requests to wait")
+
+
+def test_requests_wait_for_a_task_that_starts(p: Proxy) -> None:
+    old, new = p.route("web", "web.test", tasks=2)
+    p.route("own", "own.test", tasks=0, tls="passthrough")
+    tls_task(p, "own", "own.test")
+    own, upload = p.tasks[-1], os.urandom(300000)
+    old.state, new.state, own.state = "draining", "starting", "starting"
+    p.certify("web.test")
+    p.apply()
+    with ThreadPoolExecutor(3) as pool:
+        post = pool.submit(p.connect("web.test", tls=True).ask, body=upload)
+        passed = pool.submit(p.ask, "own.test", tls=True)
+        wait_held(p, 2)
+        own.state = "serving"
+        assert p.apply() == 0 and passed.result().by == "own.1"
+        p.route("other", "other.test")
+        assert p.apply() == 1
+        forbidden = pool.submit(p.ask, "web.test", source="192.0.2.9")
+        wait_held(p, 2)  # the old process has passed the upload on
+        p.routes["web"]["targets"] = [target("web", closed=True, clients=[CLIENT])]
+        old.kill()
+        new.state = "serving"
+        assert p.apply() == 0
+        assert post.result().by == "web.2" and post.result().seen["sha256"] == hashlib.sha256(upload).hexdigest()
+        assert forbidden.result().status == 403 and not old.requests and not p.warnings()
+
+
+def test_a_wait_ends_and_has_room_for_so_many(p: Proxy) -> None:
+    old, new = p.route("web", "web.test", tasks=2)
+    old.state, new.state = "draining", "starting"
+    p.apply()
+    config = p.dir / "haproxy.cfg"
+    config.write_text(config.read_text().replace("lua.wait 30 if { sc0_conn_cur le 2000 }", "lua.wait 4 if { sc0_conn_cur le 1 }"))
+    assert p.start() == ""
+    with ThreadPoolExecutor() as pool:
+        first = pool.submit(p.ask, "web.test")
+        wait_held(p, 1)
+        assert p.ask("web.test").by == "web.1" and old.requests == 1
+        assert first.result().by == "web.1"
 
 
 def test_an_old_process_passes_its_last_requests_on(p: Proxy) -> None:

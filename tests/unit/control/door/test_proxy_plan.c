@@ -137,6 +137,32 @@ static void the_best_tasks_get_the_requests(void **unused)
 	assert_string_equal(servers(), "10.0.0.5");
 }
 
+static bool waits(void)
+{
+	update();
+	bool key = *look_up("=wait/" WEB "/") || *look_up("=wait/" WEB ".require/");
+	assert_int_equal(strstr(look_up("web.test/"), DOOR_FLAG_RULES) != NULL, key);
+	return key;
+}
+
+static void requests_wait_while_a_task_starts_and_none_serves(void **unused)
+{
+	(void)unused;
+	struct door_route *r = route(WEB, "web.test");
+	assert_false(waits());
+	task(WEB, 1, "far", DP_DRAINING);
+	assert_false(waits());
+	task(WEB, 2, "far", DP_STARTING);
+	assert_true(waits());
+	r->local = DP_LOCAL_REQUIRE;
+	assert_false(waits());
+	task(WEB, 3, "here", DP_STARTING);
+	assert_true(waits());
+	r->local = DP_LOCAL_OFF;
+	task(WEB, 2, "far", DP_SERVING);
+	assert_false(waits());
+}
+
 static void a_sleeping_service_is_called_at_its_virtual_address(void **unused)
 {
 	(void)unused;
@@ -371,6 +397,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(the_best_tasks_get_the_requests),
+		TEST(requests_wait_while_a_task_starts_and_none_serves),
 		TEST(a_sleeping_service_is_called_at_its_virtual_address),
 		TEST(a_plain_route_has_its_shortcut_also_with_the_usual_port),
 		TEST(weights_are_divided_among_the_services_that_serve),
