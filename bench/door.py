@@ -9,7 +9,8 @@
   CPU a request    of the proxy's processes, under wrk with 16 kept connections. meshd's figure includes its daemon, which counts
   first request    from the moment at which a new task listens until it has answered a client that asks every millisecond
   failed requests  of clients that repeat none, at an address of the cluster, through each kind of change
-  many names       the first measure again, with NAMES services that have a name and a certificate each
+  many names       the first measure again, with NAMES services that have a name and a certificate each. That is minutes later, so
+                   Caddy keeps its one name, and shows how the machine's speed has changed
 
 PLANES ("ebpf nft"), PEERS ("Traefik Caddy"), ROUNDS (5), MS (5000) of one load, NAMES (1000); TRAEFIK is the path of that program.
 ONLY_CPU=1 leaves out all but the first measure. CPU time counts from when the connections stand, so it has no handshakes.
@@ -325,6 +326,8 @@ def cpu_round(site: Site, proxies: dict[str, Proxy], tls: bool) -> dict[str, flo
 
 
 def measure_cpu(site: Site, proxies: dict[str, Proxy], figures: Json) -> None:
+    for p in proxies.values():
+        until(Client(site, site.manager.address, p.https).answers, 60, f"{p.name} to answer", 0.05)
     site.wait_in_force()
     for _ in range(ROUNDS):
         for kind in "plain", "tls":
@@ -462,8 +465,6 @@ def measure(plane: str, peers: dict[str, bool]) -> Json:
             site.add_traefik()
         if peers["Caddy"]:
             site.add_caddy()
-        for p in site.proxies:
-            until(Client(site, site.manager.address, p.https).answers, 60, f"{p.name} to answer", 0.05)
         begin("CPU a request")
         measure_cpu(site, {p.name: p for p in site.proxies}, figures["cpu_us"])
         if ONLY_CPU:
@@ -475,10 +476,12 @@ def measure(plane: str, peers: dict[str, bool]) -> Json:
         measure_failures(site, figures["requests"])
         site.remove_peer("Traefik")
         begin(f"{NAMES} names")
+        if peers["Caddy"]:
+            site.add_caddy()
         # Tasks have moved since the first measure, so one name is measured again.
-        measure_cpu(site, {"one": site.proxies[0]}, figures.setdefault("names_cpu_us", {}))
+        measure_cpu(site, dict(zip(("one", "Caddy before"), site.proxies)), figures.setdefault("names_cpu_us", {}))
         figures["names_s"] = add_names(site)
-        measure_cpu(site, {"many": site.proxies[0]}, figures["names_cpu_us"])
+        measure_cpu(site, dict(zip(("many", "Caddy after"), site.proxies)), figures["names_cpu_us"])
     return figures
 
 
@@ -500,7 +503,8 @@ def report(plane: str, f: Json) -> None:
         return
     print()
     names = f["names_cpu_us"]
-    table([row("1", names["one"], None), row(f"{NAMES}, made in {f['names_s']:.1f} s", names["many"], names["one"])],
+    control = [row("Caddy, still with 1", names["Caddy after"], names["Caddy before"])] if "Caddy after" in names else []
+    table([row("1", names["one"], None), row(f"{NAMES}, made in {f['names_s']:.1f} s", names["many"], names["one"]), *control],
           [f"{plane}: names", "plain", "TLS", "of one's", "with TLS"])
     print()
     table([[name, f"{statistics.median(ms):.0f} ms", f"{max(ms):.0f} ms"] for name, ms in f["first_request_ms"].items()] + [["aim", "", "50 ms"]],
