@@ -171,7 +171,7 @@ def address(r: Any, out: str) -> None:
 def door(r: Any, out: str) -> None:
     f = r["figures"]["nft"]
     assert all(min(rounds[kind]) > 0 for rounds in (*f["cpu_us"].values(), *f["names_cpu_us"].values()) for kind in ("plain", "tls"))
-    assert "meshd" in f["cpu_us"] and len(f["names_cpu_us"]) == 2 and len(f["first_request_ms"]["meshd"]) == 1 and len(f["requests"]) == 6
+    assert "meshd" in f["cpu_us"] and len(f["names_cpu_us"]) == 2 * len(f["cpu_us"]) and len(f["first_request_ms"]["meshd"]) == 1 and len(f["requests"]) == 6
     assert all(by["meshd"]["sent"] > by["meshd"]["failed"] for by in f["requests"].values())
     measured_or_left_out("caddy", "Caddy" in f["cpu_us"], out)
 
