@@ -60,7 +60,7 @@ int door_files_write(struct door_files *f, const struct door_want *w, unsigned c
                      bool *changed, struct mesh_err *err)
 {
 	struct writing x = { .files = f, .err = err };
-	struct buf list = { 0 }, marks = { 0 }, script = { 0 }, text = { 0 };
+	struct buf list = { 0 }, marks = { 0 }, text = { 0 };
 	CLEAN_FREE char *certs = xasprintf("%s/" DOOR_CERTS_DIR, f->dir);
 	if (!f->marks.count && ((mkdir(certs, DIR_MODE) && errno != EEXIST) || chmod(certs, DIR_MODE)))
 		return mesh_fail(err, -errno, "create %s", certs);
@@ -75,11 +75,14 @@ int door_files_write(struct door_files *f, const struct door_want *w, unsigned c
 	if (x.changed && !x.rc)
 		remove_other_certs(f, certs, w);
 
-	door_config_wait(&script);
-	door_mark(script.data, script.len, config);
-	write_made(&x, DOOR_WAIT_FILE, &script);
+	char script[DOOR_MARK_MAX];
+	door_config_wait(&text);
+	door_mark(text.data, text.len, script);
+	write_marked(&x, DOOR_WAIT_FILE, &text, script);
+	buf_clear(&text);
+
 	door_config_head(w, cpus, &text);
-	buf_printf(&text, "\n# " DOOR_WAIT_FILE " %s\n", config); /* another script needs a new process */
+	buf_printf(&text, "\n# " DOOR_WAIT_FILE " %s\n", script); /* another script needs a new process */
 	door_mark(text.data, text.len, config);
 	door_config_backends(w, &text);
 	write_marked(&x, DOOR_BANS_FILE, &w->bans.text, w->bans.mark);
