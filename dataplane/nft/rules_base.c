@@ -113,12 +113,15 @@ const char *rules_fixed_counter(size_t i, const char **text)
 static const char base[] =
 	"chain from_tunnel {\n"
 	" ether daddr 02:50:00:00:00:01 fib daddr type != local notrack\n"
+	" ether daddr 02:50:00:00:00:01 return\n"
+	" ip daddr @overlay return\n"
+	/* A client's connection to an address of the cluster may go on by a link of this node, where it has no zone. */
+	" ip daddr @addrs ip saddr != @addrs return\n"
 	/*
-	 * When this host connects to a published port of another node, that may send the packet back to a task here:
-	 * its addresses are the same, so it needs a conntrack zone of its own. A connection to an address of the cluster
-	 * has none, because it may go on by a link of this node.
+	 * When this host connects to a published port, another node may send the packet back to a task here. Conntrack
+	 * has seen it leave with the same addresses and ports, so it needs a zone of its own.
 	 */
-	" ether daddr != 02:50:00:00:00:01 ip daddr != @overlay ip daddr != @addrs ct original zone set 1\n"
+	" ct original zone set 1\n"
 	"}\n"
 	"chain untrack {\n"
 	" type filter hook prerouting priority raw; policy accept;\n"
