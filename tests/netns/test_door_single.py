@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Names of services with one task: volumes, pods, and the canaries in their list."""
+"""Names of services with one task: volumes, pods, splits, and the canaries in their list."""
+import json
+import re
+from pathlib import Path
+
 import pytest
 from door import Door
 from meshlab import IMAGE
@@ -43,6 +47,25 @@ def test_each_service_of_a_pod_has_its_own_name(door: Door) -> None:
         assert {door.get(f"{name}.test", via=k)["self"].rsplit(":", 1)[1] for k in door.lab.nodes} == {port}
     update_slowly(door, "app", "app.test")
     update_slowly(door, "side", "app.test")
+
+
+def test_a_second_deploy_of_a_split_fails_no_request(door: Door, tmp_path: Path) -> None:
+    """Both services of the split replace their only task. n2's clients come by IPv6."""
+    def deploy(**environment: str) -> None:
+        labels = {"shop": {"mesh.http.host": "shop.test", "mesh.split": "s_shop=50,s_canary=50"}, "canary": {"mesh.http.port": "auto"}}
+        (tmp_path / "stack.yml").write_text(json.dumps({"services": {name: {
+            "image": IMAGE, "hostname": name, "environment": environment, "deploy": {"labels": own, "update_config": {"monitor": "1ms"}}}
+            for name, own in labels.items()}}))
+        door.lab.meshctl(1, "stack", "deploy", "--detach=false", "--resolve-image", "never", "-c", str(tmp_path / "stack.yml"), "s")
+
+    deploy()
+    door.wait("shop.test")
+    six = re.findall(r"inet6 (fd\S+)/", door.lab.node_exec(2, "ip", "-6", "address", "show", "dev", "eth0").stdout)[0]
+    with door.traffic("shop.test", 1, six, 3) as traffic:
+        deploy(LISTEN_DELAY_MS="4000", VERSION="slow")
+        answers = [door.get("shop.test", via=six) for _ in range(30)]
+    assert traffic.failed == []
+    assert {(a["host"], a["version"]) for a in answers} == {("shop", "slow"), ("canary", "slow")}
 
 
 def test_the_list_tells_weights_from_rules(door: Door) -> None:
