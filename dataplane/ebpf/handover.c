@@ -162,22 +162,50 @@ static int take_tables(struct ebpf *h, const char *old, const struct renumber *r
 	return rc;
 }
 
-static int take_runtime(struct ebpf *h, const char *old, const struct btf *now)
+static int read_runtime(const char *old, const struct btf *now, struct abi_runtime *out)
 {
 	struct lmap m;
-	struct abi_runtime rt = { 0 }, next = { .phase = PHASE_BEFORE };
 	int rc = lmap_open(&m, old, "runtime", "abi_runtime");
 
-	rc = rc ? rc : get_as(&m, 0, btype_named(now, "abi_runtime"), &rt);
+	rc = rc ? rc : get_as(&m, 0, btype_named(now, "abi_runtime"), out);
 	lmap_close(&m);
+	return rc;
+}
+
+/* Takes every field but those about maps that begin empty. The daemon sets its own only seconds later. */
+static int take_runtime(struct ebpf *h, const char *old, const struct btf *now)
+{
+	struct abi_runtime rt;
+	int rc = read_runtime(old, now, &rt);
+
 	if (rc)
 		return rc;
-	next.ingress_vni = rt.ingress_vni;
-	next.wireguard_ifindex = rt.wireguard_ifindex;
+	rt.phase = PHASE_BEFORE;
+	rt.from_any = rt.to_any = rt.tcp = rt.udp = rt.other = rt.drops = 0;
+	rt.link_ifindex = 0;
+	memset(rt.removed, 0, sizeof(rt.removed));
 	/* The flows that are taken over have these names. Layout 18 had none. */
-	memcpy(next.names, rt.names[0] ? rt.names : h->runtime->names, sizeof(next.names));
-	*h->runtime = next;
+	if (!rt.names[0])
+		memcpy(rt.names, h->runtime->names, sizeof(rt.names));
+	*h->runtime = rt;
 	return 0;
+}
+
+/* Takes what the old programs have noted about their flows since take_runtime(). */
+static void take_notes(struct ebpf *h, const char *old, const char *new)
+{
+	struct lmap own;
+	struct abi_runtime rt;
+	int rc = lmap_open(&own, new, "runtime", "abi_runtime");
+
+	rc = rc ? rc : read_runtime(old, own.btf, &rt);
+	lmap_close(&own);
+	if (rc) {
+		log_warn("hand-over map=runtime error=%s", mesh_code_text(rc));
+		return;
+	}
+	__atomic_fetch_or(&h->runtime->other_ports, rt.other_ports, __ATOMIC_SEQ_CST);
+	__atomic_fetch_or(&h->runtime->sent_from, rt.sent_from, __ATOMIC_SEQ_CST);
 }
 
 /* ---- hash maps: from pin to pin ---- */
@@ -263,9 +291,10 @@ static size_t copy_flows(const char *old, const char *new, const struct renumber
 
 static int copy_tables(const char *old, const char *new, const struct renumber *r)
 {
-	static const char *const names[] = { "nodes",  "host_addrs", "host_nets", "bare_links",  "subnets",
-		                             "ifaces", "endpoints",  "vips",      "ports",       "ranges",
-		                             "rules",  "bans",       "members",   "split_ranges" };
+	static const char *const names[] = { "nodes",   "host_addrs", "host_nets", "bare_links",   "subnets",
+		                             "ifaces",  "endpoints",  "vips",      "ports",        "ranges",
+		                             "rules",   "bans",       "members",   "split_ranges", "underlay6",
+		                             "senders", "lans" };
 	size_t n = 0;
 	int rc = 0;
 
@@ -369,11 +398,13 @@ static int change_over(struct ebpf *h, const char *old, const char *own, const s
 	n += copy_flows(old, own, r);
 	int rc = c->cgroup ? ebpf_attach_socks(h, c->cgroup, err) : 0;
 	n += copy_flows(old, own, r);
+	take_notes(h, old, own);
 	set_phase(h, PHASE_OWN);
 	n += copy_flows(old, own, r);
 	/* Until programs that read the old phase have ended. */
 	usleep(5000);
 	n += copy_flows(old, own, r);
+	take_notes(h, old, own);
 	copy_stats(old, own, r);
 	log_info("maps of another layout taken over from=%s to=%s flows=%zu", old, own, n);
 	return rc;

@@ -3,10 +3,12 @@
  * Taking over maps with another layout: values are converted by name, indexes are renumbered, and a packet finds its
  * flow in each phase.
  */
+#include <dirent.h>
 #include <sys/stat.h>
 #include <bpf/btf.h>
 
 #include "dataplane/ebpf/handover.h"
+#include "dataplane/state/bans.h"
 #include "tests/bpf/programs/node.h"
 
 /* ---- values ---- */
@@ -399,6 +401,127 @@ static int pinned(const char *map)
 	return bpf_obj_get(path);
 }
 
+/* The client calls two addresses from one port, so the task sees another port of the second connection. */
+static void a_connection_with_another_port_goes_on(void **state)
+{
+#define SECOND(flags)                                                                                                  \
+	{                                                                                                              \
+		.src = CLIENT, .dst = N1, .sport = 5100, .dport = 8091, .proto = TCP, .tcp = flags                     \
+	}
+	static const struct row begin[] = {
+		{ "the first",
+		  PROG_UPLINK,
+		  UP0,
+		  { CLIENT_TO_N1(5100, 8081), .proto = TCP, .tcp = SYN },
+		  TC_ACT_REDIRECT },
+		{ "the second", PROG_UPLINK, UP0, SECOND(SYN), TC_ACT_REDIRECT, EVENT(OTHER_PORT) },
+		{ "is open", PROG_UPLINK, UP0, SECOND(ACK), TC_ACT_REDIRECT },
+	};
+	static const struct row goes_on = { "goes on", PROG_UPLINK, UP0, SECOND(ACK), TC_ACT_REDIRECT };
+	struct abi_flow_key first = { .task = inet_addr("10.0.0.11"),
+		                      .peer = inet_addr(CLIENT),
+		                      .tport = htons(80),
+		                      .pport = htons(5100),
+		                      .proto = TCP };
+
+	(void)state;
+	set_nodes();
+	set_tables();
+	set_port(8091, 21, false);
+	RUN(begin);
+	CLEAN_CLOSE int syns = pinned("syns");
+	assert_int_equal(bpf_map_delete_elem(syns, &first), 0);
+	size_t open = flows_of(e);
+	reopen_as_other_layout(NULL);
+	run_row(&goes_on);
+	assert_int_equal(flows_of(e), open);
+}
+
+/* Programs run for seconds before the new daemon sets anything. */
+static void settings_hold_until_the_new_daemon_knows_them(void **state)
+{
+	static const struct row banned = { "is banned", PROG_UPLINK, UP0, CLIENT_SYN(8081), DROPS(BANNED) };
+	struct ban_change on = { .on = true };
+	struct bans change = { .changes = { &on, 1, 1 } };
+
+	(void)state;
+	OK(ban_parse(CLIENT, &on.ban, &err));
+	OK(ebpf_set_bans(e, &change, &err));
+	ebpf_set_tunnel_mtu(e, 1350);
+	ebpf_set_hold(e, 77);
+	ebpf_set_firewall(e, true, true, 78);
+	ebpf_set_bridges(e, 4);
+	ebpf_set_ipsec(e, true);
+	e->runtime->sent_from = 8;
+	struct abi_runtime before = *e->runtime;
+	reopen_as_other_layout(NULL);
+	run_row(&banned);
+	before.route_generation = e->runtime->route_generation;
+	before.link_ifindex = 0;
+	assert_memory_equal(e->runtime, &before, offsetof(struct abi_runtime, removed));
+}
+
+static int count_entry(void *n, const void *key, const void *value)
+{
+	(void)key;
+	(void)value;
+	++*(size_t *)n;
+	return 0;
+}
+
+/* The entries of a pinned table, after one was added if add is set. 0: the map is no table. */
+static size_t entries_of(const char *dir, const char *name, bool add)
+{
+	uint32_t key[32] = { 32, 0xeeeeeeee }; /* 32: a length of a prefix */
+	struct lmap m;
+	size_t n = 0;
+
+	if (!lmap_open(&m, dir, name, NULL) &&
+	    (m.type == BPF_MAP_TYPE_HASH || m.type == BPF_MAP_TYPE_LRU_HASH || m.type == BPF_MAP_TYPE_LPM_TRIE)) {
+		CLEAN_FREE void *value = xcalloc(1, m.value_size);
+		assert_true(m.key_size <= sizeof(key));
+		assert_int_equal(add ? bpf_map_update_elem(m.fd, key, value, BPF_ANY) : 0, 0);
+		OK(lmap_each(&m, count_entry, &n));
+	}
+	lmap_close(&m);
+	return n;
+}
+
+/* A new table has to be copied too, or to be named here. */
+static void every_table_is_copied(void **state)
+{
+	/* XDP and traces rest during a hand-over. The next packets fill the others again. */
+	static const char begin_empty[] = " links watched callers6 fragments6 ";
+	char own[128], other[128], pin[128], name[32];
+	struct str_list tables = { 0 };
+
+	(void)state;
+	snprintf(name, sizeof(name), "maps%d_1024", ABI_LAYOUT);
+	pin_path(own, name);
+	pin_path(other, "maps9999");
+	pin_path(pin, "");
+	ebpf_close(e);
+	DIR *d = opendir(own);
+	assert_non_null(d);
+	for (struct dirent *de; (de = readdir(d));) {
+		CLEAN_FREE char *word = xasprintf(" %s ", de->d_name);
+		if (!strstr(begin_empty, word) && entries_of(own, de->d_name, true))
+			*LIST_ADD(&tables) = xstrdup(de->d_name);
+	}
+	closedir(d);
+	assert_true(tables.n > TABLE_MAX);
+	assert_int_equal(rename(own, other), 0);
+	struct ebpf_config c = config_of(pin);
+	ebpf_hand_over(&c, own);
+	for (size_t i = 0; i < tables.n; i++) {
+		if (!entries_of(own, tables.v[i], false))
+			fail_msg("the table %s is empty", tables.v[i]);
+		free(tables.v[i]);
+	}
+	free(tables.v);
+	open_node(pin);
+}
+
 /* The tables of backends get their first segment with the first service. */
 static void a_node_that_never_had_a_service_is_taken_over(void **state)
 {
@@ -425,6 +548,9 @@ int main(void)
 		cmocka_unit_test(every_phase_finds_who_knows),
 		cmocka_unit_test(a_hand_over_cut_short_is_finished),
 		cmocka_unit_test(rules_hold_until_the_new_daemon_knows_them),
+		cmocka_unit_test(a_connection_with_another_port_goes_on),
+		cmocka_unit_test(settings_hold_until_the_new_daemon_knows_them),
+		cmocka_unit_test(every_table_is_copied),
 		cmocka_unit_test(a_node_that_never_had_a_service_is_taken_over), /* the last: it leaves no backends */
 	};
 

@@ -177,3 +177,15 @@ def test_flow_tables_of_another_size(world, tmp_path):
             line = f'mesh_table_max_entries{{table="flows"}} {size}\n'
             wait_for(lambda: line in world.raw(k, "GET", "/metrics")[1].decode(), 10, f"n{k} to report {size} flows")
     check_nothing_failed({path: l.stop(100) for path, l in running.items()})
+
+
+def test_upgrade_with_ipv6_between_the_nodes(fresh_lab):
+    """The tunnels need the nodes' IPv6 addresses before the new daemon has heard of them."""
+    lab = fresh_lab(nodes=2, ipv6=True, plane="ebpf")
+    overlay(lab, "net")
+    lab.create("--name", "web", "--network", "net", "--mode", "global", "--stop-signal", "SIGKILL", IMAGE, n=2)
+    wait_for(lambda: all(t["Known"] for t in lab.get(1, "/_mesh/services/web")["Tasks"]), 30, "web to be known everywhere")
+    one, other = lab.running("web")
+    load = lab.loadgen(MIX, [f"{a}:8000" for a in addresses(other, "net")], inside(one))
+    replace(lab, 2, NEXT)
+    check_nothing_failed({"overlay": load.stop(100)})
