@@ -273,7 +273,7 @@ static void put_forwarded(struct buf *out, bool tls)
 {
 	static const char kind[] = "http-request";
 	rule(out, kind,
-	     "del-header ^(x.forwarded|x.real.ip$|forwarded$) -m reg if { req.hdr_names -m reg forwarded|real }");
+	     "del-header ^(x.forwarded|x.real.ip$|forwarded$) -m reg if { req.hdr_names -m sub forwarded real }");
 	rule(out, kind, "add-header X-Forwarded-For %[var(sess.address)]");
 	rule(out, kind, "add-header X-Real-IP %[var(sess.address)]");
 	rule(out, "http-request add-header X-Forwarded-Proto", tls ? "https" : "%[var(sess.scheme)]");

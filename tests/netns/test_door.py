@@ -73,6 +73,8 @@ def test_every_proxy_reaches_every_task_and_tasks_gain_nothing(door: Door) -> No
     assert [os.stat(f"{door.dir(1)}/{name}").st_mode & 0o077 for name in ("runtime.sock", "control.sock")] == [0, 0]
     assert subprocess.run(["grep", "-rlF", "PRIVATE KEY", lab.state(2) + "/dataplane.state"], capture_output=True).returncode == 1
 
+    assert b"GLIBC_TUNABLES=glibc.malloc.hugetlb=1" in pathlib.Path(f"/proc/{door.pid(1)}/environ").read_bytes().split(b"\0")
+
     # A task calls a name like any client, at its own node and at another.
     for t in tasks:
         for k in lab.nodes:

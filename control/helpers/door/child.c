@@ -5,6 +5,7 @@
 #include <grp.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -20,6 +21,8 @@ static _Noreturn void become_proxy(const struct child_setup *s, int runtime, pid
 	sigset_t none;
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
+	/* A request costs less CPU time when its buffers are in transparent huge pages. */
+	(void)setenv("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1", 0);
 	/* A change of the user clears the signal for the parent's death, so that comes last. */
 	if (dup2(s->errors, STDERR_FILENO) >= 0 && dup2(runtime, DOOR_FD_RUNTIME) >= 0 && !setgroups(0, NULL) &&
 	    !setgid(s->gid) && !setuid(s->uid) && !prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) &&
