@@ -207,7 +207,8 @@ def test_moves_keep_all_connections(site: Site) -> None:
             for c in opened:
                 c.echo()
             # A former holder that asks for the router must not name the address as its own.
-            site.nodes["n1"].ip("neighbour flush dev eth0")
+            if name != "n1":  # Linux drops the packets that wait for a neighbour which is flushed
+                site.nodes["n1"].ip("neighbour flush dev eth0")
             opened[4].push()
             assert [site.used_by_router(a) for a in ADDRESSES] == [name, name]
 
