@@ -210,10 +210,20 @@ def test_a_worker_does_what_a_worker_needs(fresh_lab, tmp_path):
     l.docker(1, "secret", "create", "theirs", "-", stdin="nobody else's")
     secret = l.get(1, "/secrets")[0]["ID"]
     assert peer(l, tmp_path, 1, "join", roots(l)[2]) == "joined worker\n"
-    said = peer(l, tmp_path, leader(l), "status", tasks[0]["ID"])
-    assert "which is not its own" in said, said
-    said = peer(l, tmp_path, leader(l), "secret", secret)
-    assert "only tasks of services have them" in said and "theirs" not in said, said
+
+    def refused(reason, *args):
+        """An election on a busy machine ends the session without a reason. Then the peer asks the next leader."""
+        def ask():
+            heard.append(peer(l, tmp_path, leader(l), *args))
+            assert reason in heard[-1], heard
+            return True
+
+        heard = []
+        wait_for(ask, 30, f"a refusal of {args[0]}")
+        assert not re.search("theirs|^ran 0", "".join(heard), re.M), heard
+
+    refused("which is not its own", "status", tasks[0]["ID"])
+    refused("only tasks of services have them", "secret", secret)
     catch_up(l, *l.nodes)
     for what in "raft", "manager":
         for k in l.nodes:
