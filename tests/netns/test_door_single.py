@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 from door import Door
-from meshlab import IMAGE
+from meshlab import IMAGE, Lab, wait_for
+from test_managers import leader
 
 
 @pytest.mark.parametrize("labels", [[], ["-l", "mesh.autoscale=0-1"]], ids=["awake", "can_sleep"])
@@ -36,6 +37,19 @@ def test_an_update_of_the_only_task_fails_no_request(door: Door) -> None:
     door.create("shop")
     door.wait("shop.test")
     update_slowly(door, "shop", "shop.test")
+
+
+def test_a_request_wakes_a_service_although_the_leader_is_lost(managers: Lab) -> None:
+    """The proxy's node asks a leader that does not hear it, and must ask the next one again."""
+    door, lost = Door(managers), leader(managers)
+    via, home = (k for k in managers.nodes if k != lost)
+    door.create("blog", "--constraint", f"node.hostname==n{home}", labels={"mesh.autoscale": "0-1"})
+    door.wait("blog.test")
+    managers.meshctl(1, "service", "update", "-d", "--label-add", "mesh.autoscale.idle=1s", "blog")
+    wait_for(lambda: all(t["Status"]["State"] in ("shutdown", "complete") for t in managers.tasks("blog")), 25, "the task to end")
+    managers.wait_in_force()
+    managers.verb("cut", lost)
+    assert door.get("blog.test", via=via).status == 200
 
 
 def test_each_service_of_a_pod_has_its_own_name(door: Door) -> None:
