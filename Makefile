@@ -246,16 +246,20 @@ includes: $(call obj,$(MESHD_SRC) $(CLI_SRC) $(SHIM_SRC) $(REGISTRY_SRC)) ## che
 golden-update: all tests ## rewrite the golden files from what the code says now
 	$(Q)GOLDEN_UPDATE=1 /usr/bin/python3 tests/run.py --build $(B) golden
 lint: deps ## formatting, cppcheck, shellcheck, pyflakes, mypy, include arrows: on all code, tests too
-	$(THEN) run-lint
-run-lint:
+	$(THEN) -j"$$(nproc)" run-lint
+.PHONY: lint-scripts lint-c
+run-lint: lint-scripts lint-c
+lint-scripts:
 	$(Q)/usr/bin/python3 tests/includes.py && /usr/bin/python3 tests/tags.py && /usr/bin/python3 tests/layouts.py
 	$(Q)shellcheck $(shell git ls-files '*.sh' .ci/run)
 	$(Q)pyflakes3 $(shell git ls-files '*.py')
 	$(Q)/usr/bin/python3 tests/typecheck.py
+lint-c:
 	$(Q)clang-format --dry-run -Werror $(shell git ls-files '*.c' '*.h')
 	@# internalAstError: cppcheck 2.10 loses its way in loop macros and compound literals, not in the code.
 	@# varFuncNullUB: NULL is a pointer here. bench/path: its die() does not return, which cppcheck does not see.
-	$(Q)cppcheck -j "$$(nproc)" --quiet --enable=warning,performance,portability --inline-suppr --error-exitcode=1 -I. \
+	@# With one job for each processor, cppcheck leaves them idle for a third of the time.
+	$(Q)cppcheck -j "$$((3 * $$(nproc)))" --quiet --enable=warning,performance,portability --inline-suppr --error-exitcode=1 -I. \
 	  --include=tests/cppcheck.h --suppress=missingIncludeSystem --suppress=internalAstError --suppress=legacyUninitvar --suppress=varFuncNullUB --suppress='*:*/bpf/*' \
 	  --suppress='*:bench/path/*' --suppress=arrayIndexOutOfBoundsCond:tests/* base dataplane control cli tests bench
 
