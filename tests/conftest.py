@@ -223,10 +223,15 @@ def pytest_runtest_makereport(item, call):
         record(item)
 
 
+def pytest_collection_modifyitems(config, items):
+    items.sort(key=lambda item: not item.get_closest_marker("early"))
+    leave_out_done(config, items)
+
+
 # For long runs that may be interrupted. MESH_TEST_RECORD names a file that gets a line "outcome seconds id" after each
 # test; failure texts go to the same name with .failures. MESH_TEST_DONE names such a file: its tests are left out,
 # except failed ones.
-def pytest_collection_modifyitems(config, items):
+def leave_out_done(config, items):
     if not os.path.exists(os.environ.get("MESH_TEST_DONE", "")):
         return
     with open(os.environ["MESH_TEST_DONE"]) as f:

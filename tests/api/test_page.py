@@ -19,6 +19,8 @@ from conftest import LABS, new_lab
 from door import Door
 from meshlab import IMAGE, IMAGE2, SLOW, wait_for
 
+pytestmark = pytest.mark.early
+
 MARKUP = "<img src=x onerror=alert(1)><b id=injected>'\"&amp;"
 SHOP = f"""
 services:

@@ -7,7 +7,10 @@ import re
 import subprocess
 from pathlib import Path
 
+import pytest
 from meshlab import BUILD, MESHCTL, PATIENCE, ROOT, SLOW, wait_for
+
+pytestmark = pytest.mark.early
 
 SETS_STATE = r"export |\w+\(\) "  # of the shell: repeated before each later command
 ONLY_READS = r"client curl |meshctl (drops|node ls|service (ls|ps|logs))"  # repeated until the cluster has settled
