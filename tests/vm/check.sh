@@ -17,13 +17,13 @@ systemd() {
 	rm -f "$VM_DISK"
 	truncate -s 4G "$VM_DISK"
 	mkfs.ext4 -q "$VM_DISK"
-	rc=0
+	status=0
 	for VM_PHASE in 1 2; do
-		[ $rc != 0 ] || "$here/boot.sh" "$build" "$here/systemd.sh" "${limit:-2400}" || rc=$?
+		[ $status != 0 ] || "$here/boot.sh" "$build" "$here/systemd.sh" "${limit:-2400}" || status=$?
 	done
 	rm -f "$VM_DISK"
 	unset VM_DISK
-	return $rc
+	return $status
 }
 if [ "${VM_TESTS:-}" != all ]; then
 	rc=0
