@@ -159,6 +159,7 @@ NETNS='mixed and (scale_in or in_flight or keep_their_task or ingress or directi
 # shellcheck disable=SC2086,SC2116 # one line
 NETNS=$(echo $NETNS)
 
+modprobe -qa tun wireguard 8021q bonding
 mountpoint -q /sys/kernel/security || mount -t securityfs s /sys/kernel/security
 echo "kernel $(uname -r), cgroup v2 with $(cat /sys/fs/cgroup/cgroup.controllers)"
 for part in ${VM_PARTS:-tables path auto nft volumes netns}; do
@@ -177,7 +178,6 @@ for part in ${VM_PARTS:-tables path auto nft volumes netns}; do
 	nft) cluster nft 'nft: as configured' ;;
 	volumes) volumes ;;
 	netns)
-		modprobe -qa tun wireguard 8021q bonding
 		if [ "$ALL" ]; then ring ''; else ring "${VM_TESTS:-$NETNS}"; fi
 		[ "${VM_TESTS:-}" ] || skip "the rest of the netns ring" "VM_TESTS=all runs it, or a file or word of its tests"
 		;;
