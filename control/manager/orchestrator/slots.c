@@ -286,7 +286,7 @@ static void decide_empty(struct look *l, struct slot *s)
 		return;
 	}
 	if (last && ended_by_itself(last) && brain_task_current(l->b, l->svc, last)) {
-		if (!restart_allowed(l, s)) {
+		if (!update_retries(l, s) && !restart_allowed(l, s)) {
 			s->finished = s->given_up = true;
 			return;
 		}

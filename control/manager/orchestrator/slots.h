@@ -127,6 +127,8 @@ void update_before(struct look *l);
 void update_saw_end(struct look *l, const struct md_task *t);
 /* Counts how many slots may be replaced now; after slots_sort_out. */
 void update_count(struct look *l);
+/* The slot's last task has the new spec and has ended. Does a resumed update try again, whatever the restart policy says? */
+bool update_retries(const struct look *l, const struct slot *s);
 /* Completes the update if all slots run the new spec. Pauses it if the rest never will. */
 void update_after(struct look *l);
 

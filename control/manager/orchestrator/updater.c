@@ -58,6 +58,17 @@ static int64_t started_at(const struct look *l)
 	return l->svc->update_status ? l->svc->update_status->started_at : 0;
 }
 
+static bool of_this_update(const struct look *l, const struct md_task *t)
+{
+	return t->meta.created_at >= started_at(l);
+}
+
+/* A resumed update also monitors the tasks of its earlier attempts. A rollback trusts the tasks that were never replaced. */
+static bool is_monitored(const struct look *l, const struct md_task *t)
+{
+	return !l->rolling_back || of_this_update(l, t);
+}
+
 static int64_t monitor_of(const struct md_update_config *c)
 {
 	return c->monitor > 0 ? c->monitor : defaults.monitor;
@@ -128,10 +139,10 @@ static void act_on_failure(struct look *l, const char *task)
 
 void update_saw_end(struct look *l, const struct md_task *t)
 {
-	if (!l->updating || t->meta.created_at < started_at(l) || !brain_task_current(l->b, l->svc, t))
+	if (!l->updating || !brain_task_current(l->b, l->svc, t))
 		return;
 	int64_t up = (int64_t)(intptr_t)map_get(&l->m->up, t->meta.id);
-	if (up && l->b->now - up > monitor_of(l->config))
+	if (up ? l->b->now - up > monitor_of(l->config) : !of_this_update(l, t))
 		return;
 	/* May be the second time: if a step was refused, so was its reaction to the failure. */
 	ids_add(&l->m->failed, t->meta.id);
@@ -226,23 +237,25 @@ void update_before(struct look *l)
 
 /* ---- how many slots may be replaced ---- */
 
-static bool of_this_update(const struct look *l, const struct md_task *t)
-{
-	return t->meta.created_at >= started_at(l);
-}
-
 /* The newest task of this update that ended by itself in the slot, or NULL. ran: only one that was not rejected. */
 static const struct md_task *failure_in(const struct look *l, const struct slot *s, bool ran)
 {
 	for (size_t i = s->n; i-- > 0;) {
 		const struct md_task *t = s->v[i].t;
-		if (!brain_task_current(l->b, l->svc, t))
+		if (s->v[i].deleted)
+			continue;
+		if (!brain_task_current(l->b, l->svc, t) || !of_this_update(l, t))
 			break; /* the tasks before it are older than the update, whatever their times say */
-		if (!s->v[i].deleted && of_this_update(l, t) && ended_by_itself(t) &&
-		    !(ran && t->status.state == MD_TASK_REJECTED))
+		if (ended_by_itself(t) && !(ran && t->status.state == MD_TASK_REJECTED))
 			return t;
 	}
 	return NULL;
+}
+
+bool update_retries(const struct look *l, const struct slot *s)
+{
+	const struct md_task *t = s->last->t;
+	return l->updating && !l->rolling_back && !s->failed && !map_has(&l->m->up, t->meta.id);
 }
 
 /* Is the slot between two tasks of the new spec, of which the first is older than this update? A resumed update finds such. */
@@ -253,7 +266,27 @@ static bool restarts_from_before(struct look *l, const struct slot *s)
 		return false;
 	if (l->mode == MD_MODE_GLOBAL && !node_takes(l, sched_node(l->b->sched, s->node)))
 		return false; /* it gets no task */
-	return brain_task_current(l->b, l->svc, t) && restart_allowed(l, s);
+	return brain_task_current(l->b, l->svc, t) && (update_retries(l, s) || restart_allowed(l, s));
+}
+
+/* Does the slot's task follow one with the new spec that crashed in an earlier attempt of the update? */
+static bool follows_crash(const struct look *l, const struct slot *s)
+{
+	if (s->failed || s->good == s->v || s->good[-1].deleted)
+		return false;
+	const struct md_task *t = s->good[-1].t;
+	return ended_by_itself(t) && t->status.state != MD_TASK_REJECTED && brain_task_current(l->b, l->svc, t);
+}
+
+/* When the task came up. For one that was up before the update, that is the time of its last change. */
+static int64_t up_since(struct look *l, const struct md_task *t)
+{
+	int64_t up = (int64_t)(intptr_t)map_get(&l->m->up, t->meta.id);
+	if (up)
+		return up;
+	up = (t->meta.updated_at < started_at(l) ? t->meta.updated_at : l->b->now) | 1;
+	map_put(&l->m->up, t->meta.id, (void *)(intptr_t)up);
+	return up;
 }
 
 /* Has the slot a task with the new spec that the update waits for, until it has been up for the update's delay? */
@@ -269,18 +302,16 @@ static bool occupies(struct look *l, struct slot *s)
 		/* After a failure the restart policy takes over. A task that is prepared has overcome a rejection. */
 		return !s->failed || (t->status.state >= MD_TASK_READY && !failure_in(l, s, true));
 	}
-	if (!of_this_update(l, t))
+	if (!is_monitored(l, t))
 		return false;
-	int64_t up = (int64_t)(intptr_t)map_get(&l->m->up, t->meta.id);
-	if (!up) {
-		up = l->b->now | 1;
-		map_put(&l->m->up, t->meta.id, (void *)(intptr_t)up);
-	}
-	if (up + l->config->delay > l->b->now) {
-		wake_at(l, up + l->config->delay);
-		return true;
-	}
-	return false;
+	int64_t wait = l->config->delay;
+	/* With a short delay, each attempt would stop another replica before the crash repeats. */
+	if (wait < monitor_of(l->config) && follows_crash(l, s))
+		wait = monitor_of(l->config);
+	int64_t until = up_since(l, t) + wait;
+	if (until > l->b->now)
+		wake_at(l, until);
+	return until > l->b->now;
 }
 
 /*
@@ -309,7 +340,7 @@ void update_count(struct look *l)
 		struct slot *s = &l->slots.data[i];
 		const struct md_task *failure = failure_in(l, s, false);
 		/* A failure from before the clock was set back may be of an earlier update. */
-		s->failed = failure && failure->meta.updated_at <= l->b->now;
+		s->failed = failure && failure->meta.created_at <= l->b->now;
 		bool occupied = occupies(l, s);
 		busy += occupied;
 		waiting += occupied && s->outdated && task_up(l->svc, s->outdated->t);

@@ -108,6 +108,28 @@ static void earlier_failures_are_not_of_this_update(void **state)
 	}
 }
 
+static void a_task_from_a_clock_that_was_ahead_is_not_of_a_resumed_update(void **state)
+{
+	struct world w;
+	(void)state;
+	begin(&w);
+	world_add_service(&w, "s", 2, slowly);
+	world_run(&w);
+	set_clock(&w, FAR, true);
+	world_update(&w, "s", image2);
+	world_run(&w);
+	set_clock(&w, -FAR, true);
+	fail_task(&w, last(&w), 0);
+	world_run_for(&w, SEC / 2);
+	assert_int_equal(update_state(&w, "s"), MD_UPDATE_PAUSED);
+	size_t before = tasks(&w);
+	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "s")->meta.id, struct md_service, s,
+	           s->update_status->state = MD_UPDATE_NONE);
+	world_settle(&w);
+	assert_int_equal(tasks(&w), before);
+	world_close(&w);
+}
+
 static void a_task_that_does_not_stop_holds_nothing_up(void **state)
 {
 	struct world w;
@@ -323,6 +345,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_update_goes_on_after_the_clock_is_set_back),
 		cmocka_unit_test(earlier_failures_are_not_of_this_update),
+		cmocka_unit_test(a_task_from_a_clock_that_was_ahead_is_not_of_a_resumed_update),
 		cmocka_unit_test(a_task_that_does_not_stop_holds_nothing_up),
 		cmocka_unit_test(the_restart_window_ignores_the_clock_of_the_node),
 		cmocka_unit_test(restarts_by_a_clock_that_was_ahead_do_not_count),

@@ -524,11 +524,89 @@ static void a_resumed_update_counts_a_slot_that_crashes(void **state)
 	world_close(&w);
 }
 
+/* Runs for a time in which every task with the image bb:2 crashes when it has run for 3 s. */
+static void run_crashing(struct world *w, int seconds)
+{
+	for (int i = 0; i < 2 * seconds; i++) {
+		world_run_for(w, NS_PER_SEC / 2);
+		for (size_t k = 0; k < store_count(w->s, STORE_TASK); k++) {
+			const struct md_task *t = store_all(w->s, STORE_TASK).v[k];
+			if (t->status.state == MD_TASK_RUNNING && streq(t->spec.container->image, "bb:2") &&
+			    w->now - t->status.timestamp >= 3 * NS_PER_SEC)
+				world_status(w, t->meta.id, MD_TASK_FAILED, 0);
+		}
+	}
+}
+
+static void slowly(struct md_service_spec *s)
+{
+	md_service_spec_defaults(s);
+	s->update->delay = s->update->monitor = 15 * NS_PER_SEC;
+}
+
+static void slowly_without_restarts(struct md_service_spec *s)
+{
+	slowly(s);
+	s->task.restart->condition = MD_RESTART_NONE;
+}
+
+static void resume_with_delay(struct world *w, int seconds)
+{
+	WORLD_EDIT(w, STORE_SERVICE, world_service(w, "web")->meta.id, struct md_service, s, {
+		s->spec.update->delay = seconds * NS_PER_SEC;
+		free(s->update_status->message);
+		free(TAKE(s->update_status));
+	});
+}
+
+static void retry_crashing_release(void (*set)(struct md_service_spec *), int delay_seconds)
+{
+	struct world w;
+	three_run(&w, set);
+	world_update(&w, "web", image2);
+	/* The attempts find the broken slot in each phase of its restarts. */
+	for (int seconds = 20; seconds < 30; seconds++) {
+		run_crashing(&w, seconds);
+		assert_running(&w, "web", "bb:1", 2);
+		assert_int_equal(update_state(&w, "web"), MD_UPDATE_PAUSED);
+		resume_with_delay(&w, delay_seconds);
+	}
+	world_run_for(&w, 90 * NS_PER_SEC); /* the cause of the crashes is gone */
+	assert_running(&w, "web", "bb:2", 3);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_COMPLETED);
+	world_close(&w);
+}
+
+static void a_retried_release_costs_no_further_replica(void **state)
+{
+	(void)state;
+	retry_crashing_release(slowly, 15);
+	retry_crashing_release(slowly, 0);
+	retry_crashing_release(slowly_without_restarts, 15);
+}
+
+static void a_resumed_update_does_not_wait_for_a_task_that_has_stayed_up(void **state)
+{
+	struct world w;
+	(void)state;
+	three_run(&w, slowly);
+	world_update(&w, "web", image2);
+	run_crashing(&w, 5);
+	world_run_for(&w, 30 * NS_PER_SEC);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_PAUSED);
+	resume_with_delay(&w, 15);
+	world_run_for(&w, NS_PER_SEC);
+	assert_running(&w, "web", "bb:2", 2);
+	world_close(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(not_completed_while_all_nodes_are_away),
 		cmocka_unit_test(a_resumed_update_counts_a_slot_that_crashes),
+		cmocka_unit_test(a_retried_release_costs_no_further_replica),
+		cmocka_unit_test(a_resumed_update_does_not_wait_for_a_task_that_has_stayed_up),
 		cmocka_unit_test(rolling_update),
 		cmocka_unit_test(start_first_waits_for_traffic),
 		cmocka_unit_test(failure_pauses),
