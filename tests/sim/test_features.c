@@ -267,6 +267,17 @@ static void test_seeds(void **state)
 	REACHED(REACHED_CHECK)
 }
 
+/* Each of these has found a fault that the first hundred miss. */
+static void test_seeds_that_found_faults(void **state)
+{
+	static const uint64_t seeds[] = { 796, 1039 };
+	(void)state;
+	if (getenv("MESH_SIM_SEED"))
+		skip();
+	for (size_t i = 0; i < ARRAY_SIZE(seeds); i++)
+		(void)run(seeds[i]);
+}
+
 static void test_same_seed_same_trace(void **state)
 {
 	(void)state;
@@ -280,6 +291,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_seeds),
+		cmocka_unit_test(test_seeds_that_found_faults),
 		cmocka_unit_test(test_same_seed_same_trace),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -451,6 +451,7 @@ int64_t brain_step(struct brain *b, struct store_tx *tx)
 	b->tx = NULL;
 	int64_t next = b->bans_at < scale_at ? b->bans_at : scale_at;
 	next = volumes_at < next ? volumes_at : next;
+	next = volumes_retry_at(b) < next ? volumes_retry_at(b) : next;
 	next = b->formers_at < next ? b->formers_at : next;
 	next = b->addresses_at < next ? b->addresses_at : next;
 	next = moves_at < next ? moves_at : next;

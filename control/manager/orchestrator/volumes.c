@@ -7,10 +7,15 @@
 #include "control/manager/volumes/reports.h"
 #include "control/model/pod.h"
 
+/* Nodes list their volumes when a task ends and every 10 s, and report only changes (meshd/worker/inventory_uv.c). */
+#define REPORT_WAIT (12 * NS_PER_SEC)
+
 struct tasks VEC(const void *);
 
 struct bvolumes {
 	struct volume_reports *reports;
+	int64_t leads_since; /* reports reach this leader from then on */
+	int64_t retry_at;    /* when the first wait for a report ends */
 	/* Service name -> map of task id -> slot + 1: the tasks with volumes that have a node and have not ended. */
 	struct map users;
 	/* During a step: the stored tasks of one service by slot, as struct tasks. */
@@ -38,6 +43,7 @@ void volumes_open(struct brain *b)
 {
 	b->volumes = XNEW(struct bvolumes);
 	b->volumes->reports = volume_reports_new();
+	b->volumes->leads_since = b->volumes->retry_at = NEVER;
 	store_watch(b->s, on_event, b);
 }
 
@@ -100,8 +106,21 @@ bool volumes_pending(const struct brain *b)
 
 int64_t volumes_step(struct brain *b)
 {
-	forget_slots(b->volumes);
-	return volume_reports_store(b->volumes->reports, b->tx);
+	struct bvolumes *v = b->volumes;
+	bool set_back = v->retry_at != NEVER && v->retry_at > b->now + REPORT_WAIT;
+	if (set_back || v->leads_since > b->now)
+		v->leads_since = b->now;
+	if (set_back || v->retry_at <= b->now) {
+		v->retry_at = NEVER;
+		b->retry_waiting = true;
+	}
+	forget_slots(v);
+	return volume_reports_store(v->reports, b->tx);
+}
+
+int64_t volumes_retry_at(const struct brain *b)
+{
+	return b->volumes->retry_at;
 }
 
 void volumes_retry(struct brain *b)
@@ -291,12 +310,27 @@ static bool place_preferred(struct brain *b, struct md_task *t, const struct vol
 	return false;
 }
 
+/* May the report of what the task before t has written still be on its way? Then t is tried again later. */
+static bool awaits_report(struct brain *b, const struct md_task *t)
+{
+	struct bvolumes *v = b->volumes;
+	int64_t since = v->leads_since;
+	if (t->meta.created_at > since && t->meta.created_at <= b->now)
+		since = t->meta.created_at;
+	int64_t until = since + REPORT_WAIT;
+	if (until > b->now && until < v->retry_at)
+		v->retry_at = until;
+	return until > b->now;
+}
+
 static bool place_by_plan(struct brain *b, struct md_task *t, struct volume_plan *p, const struct md_task *moving,
                           char **why)
 {
 	char refusal[SCHED_TEXT_MAX] = "";
 	if (p->why) {
 		*why = TAKE(p->why);
+	} else if (p->left_empty && awaits_report(b, t)) {
+		*why = xasprintf("tries another node if volume %s is still empty in a few seconds", p->left_empty);
 	} else if (!ID_EMPTY(p->node) && strs_has(&p->avoid, p->node.s)) {
 		strs_clear(&p->avoid);
 		strs_add(&p->avoid, p->node.s);

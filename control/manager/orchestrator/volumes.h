@@ -14,6 +14,8 @@ void volumes_on_task(struct brain *b, const struct md_task *old, const struct md
 bool volumes_pending(const struct brain *b);
 /* Stores what nodes have reported; first in a step. Returns when to call it again. */
 int64_t volumes_step(struct brain *b);
+/* After the tasks of a step are placed: when one that waits for a report is to be tried again, or NEVER. */
+int64_t volumes_retry_at(const struct brain *b);
 /* The last step was refused. */
 void volumes_retry(struct brain *b);
 

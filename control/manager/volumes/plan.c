@@ -340,6 +340,9 @@ void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const str
 		const struct md_volume_use *use = &u.use.v[i];
 		const struct ask a = { tx, c, use->name, volume_get(tx, use->name) };
 		const char *home = use->tie == MD_TIE_BINDS ? home_of(&a) : NULL;
+		const struct md_volume_copy *bound = md_volume_copy_of(a.v, c->service->spec.name);
+		if (use->tie == MD_TIE_BINDS && bound && bound->reported && !bound->shared && never_filled(&a, bound))
+			str_set(&p->left_empty, use->name);
 		if (home) {
 			require(p, &a, home);
 		} else if (use->tie == MD_TIE_BINDS) {
@@ -362,6 +365,7 @@ void volume_plan_fini(struct volume_plan *p)
 	free(p->from);
 	free(p->hostname);
 	free(p->old);
+	free(p->left_empty);
 	free(p->why);
 	*p = (struct volume_plan){ 0 };
 }

@@ -17,6 +17,7 @@ struct volume_plan {
 	char *old;               /* the volume of the first of them */
 	struct str_list prefer;  /* ids of nodes with a copy, the best first */
 	node_id last;            /* the node of the slot's last task, if a volume makes it the first choice */
+	char *left_empty;        /* a volume that does not bind the task only because its last report says empty */
 	char *why;               /* no node will do */
 };
 

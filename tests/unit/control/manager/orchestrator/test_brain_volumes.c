@@ -516,9 +516,36 @@ static void failures_free_a_task_only_from_an_empty_copy(void **state)
 		for (int i = 0; i < 3; i++) {
 			assert_string_equal(where(&w, "db", 0), "n0");
 			world_status(&w, wanted(&w, "db", 0)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
-			world_run_for(&w, 10 * NS_PER_SEC);
+			world_run_for(&w, 15 * NS_PER_SEC);
 		}
+		assert_running(&w, "db", NULL, 1);
 		assert_int_equal(streq(where(&w, "db", 0), "n0"), size > 0);
+		world_close(&w);
+	}
+}
+
+static void data_that_is_reported_after_the_third_failure_binds(void **state)
+{
+	(void)state;
+	for (int outage = 0; outage < 2; outage++) {
+		struct world w;
+		cluster(&w);
+		db_on_n0(&w, rows);
+		report(&w, "n0", "rows", 0, 0);
+		for (int i = 0; i < 3; i++) {
+			world_run_for(&w, 15 * NS_PER_SEC);
+			world_status(&w, wanted(&w, "db", 0)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
+		}
+		world_settle(&w);
+		if (outage) {
+			w.now += 60 * NS_PER_SEC;
+			world_new_leader(&w);
+		}
+		world_run_for(&w, 10 * NS_PER_SEC);
+		assert_says(where(&w, "db", 0), "if volume rows is still empty");
+		report(&w, "n0", "rows", MB, 0);
+		world_run(&w);
+		assert_string_equal(where(&w, "db", 0), "n0");
 		world_close(&w);
 	}
 }
@@ -653,6 +680,7 @@ int main(void)
 		cmocka_unit_test(a_pod_stays_with_a_members_volume),
 		cmocka_unit_test(constraints_give_two_services_a_copy_each),
 		cmocka_unit_test(a_node_that_never_made_the_volume_binds_nobody),
+		cmocka_unit_test(data_that_is_reported_after_the_third_failure_binds),
 		cmocka_unit_test(failures_free_a_task_only_from_an_empty_copy),
 		cmocka_unit_test(scaling_down_binds_the_replica_that_stays),
 		cmocka_unit_test(an_old_copy_is_neither_used_nor_passed_over),
