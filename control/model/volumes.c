@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/model/volumes.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -308,6 +309,32 @@ bool md_service_exclusive(const struct md_service *s)
 			return true;
 	}
 	return strongest(s).exclusive;
+}
+
+bool md_service_names_volume(const struct md_service *s, const struct md_node *node, const char *name)
+{
+	const struct md_container_spec *c = s->spec.task.container;
+	bool global = s->spec.mode.global || s->spec.mode.global_job;
+	/* These make a pattern of a template. No name has a slash: a later task has another id, and so another volume. */
+	const struct tmpl_vars vars = { .service_id = s->meta.id,
+		                        .service_name = s->spec.name,
+		                        .service_labels = &s->spec.labels,
+		                        .node_id = node->meta.id,
+		                        .node_hostname = node->description.hostname,
+		                        .node_os = "linux",
+		                        .node_arch = "*",
+		                        .task_id = "/",
+		                        .task_name = "/",
+		                        .task_slot = global ? node->meta.id : "[0-9]*" };
+	for (size_t i = 0; c && i < c->mounts.n; i++) {
+		const struct md_mount *m = &c->mounts.v[i];
+		CLEAN_FREE char *pattern = NULL;
+		if (!is_named(m) || strncmp(m->source, name, strcspn(m->source, "{")))
+			continue;
+		if (!tmpl_expand_str(&vars, m->source, &pattern, NULL) && !fnmatch(pattern, name, 0))
+			return true;
+	}
+	return false;
 }
 
 static bool has_value(const struct str_map *m, const char *value)

@@ -87,6 +87,8 @@ bool md_service_by_slot(const struct md_service *s);
 bool md_service_exclusive(const struct md_service *s);
 /* The same if the next one runs on another node: the slot writes a volume that is its own. */
 bool md_service_one_writer(const struct md_service *s);
+/* Would a task of the service on the node, in any slot, mount the volume of this name? */
+bool md_service_names_volume(const struct md_service *s, const struct md_node *node, const char *name);
 /* Does the task mount the volume of this name? writes: read-only mounts do not count. */
 bool md_task_mounts(const struct md_task *t, const char *name, bool writes);
 /* Do the options of the driver "local" name a file system whose data is not on the node's disks? */

@@ -307,6 +307,28 @@ static void a_service_without_a_task_moves_and_wakes_there(void **state)
 	moves_close(&x);
 }
 
+static void a_prune_spares_what_any_service_names(void **state)
+{
+	struct moves x;
+	(void)state;
+	moves_open(&x, 1);
+	for (int v = 0; v < VOLUMES; v++)
+		x.nodes[1].has[v] = 2;
+	add_service(&x, "logs", 0, .volumes = { "data", "{{.Service.Name}}" });
+	add_service(&x, "shards", 0, .volumes = { "part-{{.Task.Slot}}", "{{.Task.ID}}" });
+	run_s(&x, 2);
+	assert_string_equal(told_about(&x, 1, "data"), "kept");
+	assert_string_equal(told_about(&x, 1, "logs"), "kept");
+	assert_string_equal(told_about(&x, 1, "part-3"), "kept");
+	assert_string_equal(told_about(&x, 1, "other"), "");
+	const struct store_event mount_added = { .object = STORE_SERVICE,
+		                                 .kind = STORE_UPDATED,
+		                                 .old = &(struct md_service){ 0 },
+		                                 .new = world_service(&x.w, "logs") };
+	assert_true(move_orders_affected(&mount_added));
+	moves_close(&x);
+}
+
 static void a_volume_that_was_never_made_leaves_the_move(void **state)
 {
 	struct moves x;
@@ -621,6 +643,7 @@ int main(void)
 		cmocka_unit_test(it_may_be_interrupted_at_any_moment),
 		cmocka_unit_test(only_the_target_reports_and_only_on_this_pass),
 		cmocka_unit_test(a_service_without_a_task_moves_and_wakes_there),
+		cmocka_unit_test(a_prune_spares_what_any_service_names),
 		cmocka_unit_test(a_volume_that_was_never_made_leaves_the_move),
 		cmocka_unit_test(a_move_and_an_update_stop_one_task_at_a_time),
 		cmocka_unit_test(a_drain_moves_the_data_of_services),

@@ -29,10 +29,16 @@ static void add_order(struct wire_moves *l, const struct md_move *m, const struc
 }
 
 /* A copy stays bound to a service that was removed, but then a prune may take it. */
-static bool is_needed(const struct store *s, const struct md_volume_copy *c)
+static bool is_needed(const struct store *s, const char *volume, const struct md_volume_copy *c)
 {
 	for (size_t i = 0; i < c->services.n; i++)
 		if (store_by_name(s, STORE_SERVICE, c->services.v[i]))
+			return true;
+	const struct md_node *node = store_get(s, STORE_NODE, c->node.s);
+	if (c->old || !node)
+		return false;
+	STORE_EACH(s, STORE_SERVICE, struct md_service, service)
+		if (md_service_names_volume(service, node, volume))
 			return true;
 	return false;
 }
@@ -50,7 +56,7 @@ void move_orders_init(struct map *out, const struct store *s)
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
 		for (size_t i = 0; i < v->copies.n; i++) {
 			const struct md_volume_copy *c = &v->copies.v[i];
-			if (is_needed(s, c))
+			if (is_needed(s, v->name, c))
 				strs_add(&list_of(out, c->node.s)->kept, v->name);
 			else if (c->old)
 				strs_add(&list_of(out, c->node.s)->old, v->name);
@@ -78,6 +84,11 @@ void move_orders_fini(struct map *orders)
 	map_fini(orders);
 }
 
+static bool has_volumes(const struct md_service *s)
+{
+	return md_spec_has_volumes(&s->spec.task);
+}
+
 bool move_orders_affected(const struct store_event *ev)
 {
 	const struct md_node *was = ev->old, *is = ev->new;
@@ -85,7 +96,7 @@ bool move_orders_affected(const struct store_event *ev)
 		return !was || !is || !streq(was->status.addr, is->status.addr) ||
 		       was->description.level != is->description.level;
 	if (ev->object == STORE_SERVICE)
-		return ev->kind != STORE_UPDATED;
+		return ev->kind != STORE_UPDATED || has_volumes(ev->old) || has_volumes(ev->new);
 	return ev->object == STORE_MOVE || ev->object == STORE_VOLUME;
 }
 
