@@ -306,6 +306,17 @@ def test_a_part_of_an_archive_is_refused(tmp_path: Path) -> None:
         assert p.returncode == INVALID and p.stderr.startswith(b"error "), (len(part), p.stderr)
 
 
+def test_zeros_in_place_of_entries_are_refused(tmp_path: Path) -> None:
+    for name in "abc":
+        (tmp_path / name).write_text(name)
+    archive = subprocess.run(["tar", "-C", tmp_path, "-c", *"abc"], capture_output=True, check=True).stdout
+    for data, why in (bytes(10240), b"no entries"), (bytes(1024) + archive[1024:], b"damaged"), (archive[:1024] + bytes(1024) + archive[2048:], b"damaged"):
+        p = program("unpack", tmp_path / "work", data=data)
+        assert p.returncode == INVALID and why in p.stderr
+    (tmp_path / "empty").mkdir()
+    assert program("unpack", tmp_path / "work", data=program("pack", tmp_path / "empty", "still").stdout).returncode == 0
+
+
 def test_links_of_an_archive_do_not_lead_outside(tmp_path: Path) -> None:
     outside = tmp_path / "outside"
     outside.mkdir()

@@ -327,7 +327,7 @@ int put_archive(struct put_rules *r, char why[TAR_WHY])
 {
 	static struct tar_entry e;
 	int next, rc = 0;
-	while (!rc && (next = tar_next(&e, why)) != 0)
+	for (; !rc && (next = tar_next(&e, why)) != 0; r->entries++)
 		rc = next < 0 ? EINVAL : put_one(r, &e, why);
 	for (size_t i = dirs.n; i-- > 0;)
 		set_time(dirs.v[i].path, dirs.v[i].mtime);

@@ -24,8 +24,9 @@ struct put_rules {
 	 * Sets the extended attributes of each entry in place of put_archive; may be NULL. With it, the entry "." counts.
 	 */
 	void (*xattrs)(const struct tar_entry *e, const char *path);
-	bool twice;    /* out: an entry replaced a file */
-	int64_t bytes; /* out: size of all files, without their holes */
+	bool twice;     /* out: an entry replaced a file */
+	size_t entries; /* out */
+	int64_t bytes;  /* out: size of all files, without their holes */
 };
 
 /* 0 or an errno with why. */

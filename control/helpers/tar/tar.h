@@ -73,8 +73,11 @@ ssize_t tar_read(const char **piece, int64_t max);
 bool tar_ended(void);
 /* Skips the rest of the entry's data without reading it. The source must go on with the next header. */
 void tar_skip(void);
-/* Reads the rest of the input after the end of the archive, so that the program that writes it does not fail. */
-void tar_drain(void);
+/*
+ * Reads the rest of the input after the end of the archive, so that the program that writes it does not fail. False: the rest
+ * has more than zeros.
+ */
+bool tar_drain(void);
 /* Returns the size of the next piece of the input, which is valid until the next call. 0: the end. */
 typedef ssize_t (*tar_source_fn)(const char **piece);
 /* Gets all bytes of the input except those that tar_read returns, in their order. */

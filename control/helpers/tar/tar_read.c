@@ -76,10 +76,15 @@ static bool pass_over(int64_t n)
 	return true;
 }
 
-void tar_drain(void)
+bool tar_drain(void)
 {
-	while (more())
+	bool zeros = true;
+	while (more()) {
+		for (size_t i = 0; zeros && i < in.len; i++)
+			zeros = !in.at[i];
 		(void)tar_take(NULL, in.len);
+	}
+	return zeros;
 }
 
 bool tar_ended(void)

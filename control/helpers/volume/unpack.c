@@ -104,11 +104,16 @@ void archive_unpack(const char *work)
 		tree_stop(rc == ENOSPC ? VOLUME_EXIT_FULL : VOLUME_EXIT_FAILED, "%s", why);
 	if (rc && !strstr(why, "unexpected EOF"))
 		tree_stop(VOLUME_EXIT_INVALID, "%s", why);
-	tar_drain();
+	bool only_padding = tar_drain();
 	if (feed_end(hash, why))
 		tree_stop(VOLUME_EXIT_INVALID, "the archive cannot be decompressed: %s", why);
 	if (rc || !tar_ended())
 		tree_stop(VOLUME_EXIT_INVALID, "the archive is cut off, or it is no tar archive");
+	if (!only_padding)
+		tree_stop(VOLUME_EXIT_INVALID, "the archive is damaged: data follows the zeros that end it");
+	/* The backup of an empty volume has the entry ".". */
+	if (!rules.entries)
+		tree_stop(VOLUME_EXIT_INVALID, "the archive has no entries: check the command that made it");
 	if (syncfs(top))
 		tree_fail("write to the disk");
 	tree_progress((uint64_t)rules.bytes, 0, 0);
