@@ -2,6 +2,7 @@
 """Volumes move between nodes while their tasks write. tests/sim/test_moves.c interrupts moves at every step; these have real files and daemons."""
 import json
 import os
+from pathlib import Path
 from typing import Any
 
 from meshlab import IMAGE, wait_for
@@ -59,6 +60,22 @@ def test_a_volume_moves_with_its_pod_and_the_old_copy_stays(lab: Any) -> None:
     assert lab.meshctl(1, "volume", "prune", "-f", "--old", "moved").stdout == f"Deleted: moved on n{here}\n"
     wait_for(lambda: copies(lab, "moved") == {there: "in use"}, 20, "the old copy to go")
     assert os.path.getsize(f"{data(lab, there, 'moved')}/log")
+
+
+def test_a_move_replaces_only_what_a_move_has_left(lab: Any) -> None:
+    # The task that waits on the target fills its volume with the image's /etc.
+    here = lab.node_number(lab.create("--name", "db", "--mount", "src=fresh,dst=/etc", IMAGE)[0])
+    there, third = (k for k in lab.nodes if k != here)
+    assert os.listdir(data(lab, here, "fresh"))
+    for k in there, here:
+        lab.meshctl(1, "volume", "move", "fresh", f"n{k}")
+    lab.meshctl(third, "volume", "create", "fresh")
+    wait_for(lambda: third in copies(lab, "fresh"), 20, "the empty volume to be reported")
+    file = Path(data(lab, third, "fresh"), "import")
+    file.touch()
+    moved = lab.meshctl(1, "volume", "move", "fresh", f"n{third}", rc=1)
+    assert "with other data" in moved.stdout + moved.stderr and file.exists()
+    lab.meshctl(1, "volume", "move", "--cancel", "fresh", rc=None)
 
 
 def test_a_drain_moves_the_data_of_services_that_run_or_sleep(lab: Any) -> None:

@@ -42,10 +42,11 @@ void agent_moves_follow(struct agent *a, const struct volume_move *moves, size_t
 int agent_move_send(struct agent *a, const char *id, const char *name, bool last, const struct volume_job_ops *ops,
                     void *arg, struct agent_volume *meta, struct volume_job **out,
                     struct mesh_err *err) MESH_MUST_CHECK;
-int agent_move_receive(struct agent *a, const char *id, const char *name, const struct volume_job_ops *ops, void *arg,
-                       struct volume_job **out, struct mesh_err *err) MESH_MUST_CHECK;
+int agent_move_receive(struct agent *a, const char *id, const struct agent_volume *meta,
+                       const struct volume_job_ops *ops, void *arg, struct volume_job **out,
+                       struct mesh_err *err) MESH_MUST_CHECK;
 struct volume_install;
-/* Makes the copies that were received volumes, in place of those of their names. */
+/* Makes the copies that were received volumes, in place of empty ones and of those that a move has left. */
 struct volume_install *agent_move_install(struct agent *a, const char *id, const struct agent_volume *metas, size_t n,
                                           agent_done_fn cb, void *arg);
 /* Replaces no volume any more, unless it has begun to. Unlike after other cancels, cb is still called. */

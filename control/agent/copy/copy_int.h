@@ -31,14 +31,17 @@ char *staging_make(struct agent *a, const char *prefix, const char *id, struct m
 void staging_discard(struct agent *a, const char *path);
 /* Discards all folders with this prefix, but those whose id is in keep. */
 void staging_discard_all(struct agent *a, const char *prefix, const struct str_list *keep);
+/* The files that a copy may replace. */
+enum replace { REPLACE_NONE, REPLACE_LEFT_BY_MOVE, REPLACE_ALL };
 /*
- * MESH_E_CONFLICT unless the volume may be replaced: no container runs with it, its files are in its own directory, and
- * it has none unless replace is set. A missing volume may.
+ * MESH_E_CONFLICT unless the copy may replace the volume of its name: no container runs with that, its files are in its own
+ * directory, and replace covers them. A missing volume may be replaced.
  */
-int staging_may_install(struct agent *a, const char *name, bool replace, struct mesh_err *err) MESH_MUST_CHECK;
+int staging_may_install(struct agent *a, const struct agent_volume *copy, enum replace replace,
+                        struct mesh_err *err) MESH_MUST_CHECK;
 /* Makes each FOLDER/NAME, whose files are on disk, the volume NAME. The volume that it replaces is discarded with folder. */
 struct volume_install *staging_install(struct agent *a, const char *folder, const struct agent_volume *metas, size_t n,
-                                       bool replace, agent_done_fn cb, void *arg);
+                                       enum replace replace, agent_done_fn cb, void *arg);
 
 /* ---- freeze_uv.c ---- */
 

@@ -50,13 +50,13 @@ int agent_move_send(struct agent *a, const char *id, const char *name, bool last
 	return work ? volume_job_start(a, args, ops, arg, out, err) : err->code;
 }
 
-int agent_move_receive(struct agent *a, const char *id, const char *name, const struct volume_job_ops *ops, void *arg,
-                       struct volume_job **out, struct mesh_err *err)
+int agent_move_receive(struct agent *a, const char *id, const struct agent_volume *meta,
+                       const struct volume_job_ops *ops, void *arg, struct volume_job **out, struct mesh_err *err)
 {
-	CLEAN_FREE char *work = work_of(a, id, name, err);
+	CLEAN_FREE char *work = work_of(a, id, meta->name, err);
 	const char *args[] = { "receive", work, NULL };
 	/* What would stop the last pass stops the first one, while the tasks still run. */
-	int rc = work ? staging_may_install(a, name, true, err) : err->code;
+	int rc = work ? staging_may_install(a, meta, REPLACE_LEFT_BY_MOVE, err) : err->code;
 	return rc ? rc : volume_job_start(a, args, ops, arg, out, err);
 }
 
@@ -64,5 +64,5 @@ struct volume_install *agent_move_install(struct agent *a, const char *id, const
                                           agent_done_fn cb, void *arg)
 {
 	CLEAN_FREE char *folder = xasprintf("%s/" STAGING_MOVE "%s", a->volumes_dir, id);
-	return staging_install(a, folder, metas, n, true, cb, arg);
+	return staging_install(a, folder, metas, n, REPLACE_LEFT_BY_MOVE, cb, arg);
 }

@@ -17,7 +17,8 @@ struct volume_restore {
 	struct agent_volume meta;
 	char *folder;
 	struct volume_job *job;
-	bool replace, full;
+	enum replace replace;
+	bool full;
 	size_t queued;
 	uint64_t bytes;
 };
@@ -118,15 +119,15 @@ int agent_volume_restore(struct agent *a, const char *name, bool replace, const 
 {
 	if (!volume_name_ok(name))
 		return mesh_fail(err, MESH_E_INVALID, "\"%.64s\" is not the name of a volume", name);
-	if (check_free(a, name, err) || staging_may_install(a, name, replace, err))
+	if (check_free(a, name, err))
 		return err->code;
 	struct volume_restore *r = XNEW(struct volume_restore);
-	*r = (struct volume_restore){ .a = a, .ops = ops, .arg = arg, .replace = replace };
+	*r = (struct volume_restore){ .a = a, .ops = ops, .arg = arg, .replace = replace ? REPLACE_ALL : REPLACE_NONE };
 	if (volume_read(a->volumes_dir, name, &r->meta))
 		r->meta = (struct agent_volume){ .name = xstrdup(name),
 			                         .driver = xstrdup("local"),
 			                         .created_at = clock_wall_ns() };
-	if (start(r, err)) {
+	if (staging_may_install(a, &r->meta, r->replace, err) || start(r, err)) {
 		volume_restore_cancel(r);
 		return err->code;
 	}

@@ -47,8 +47,16 @@ void staging_discard_all(struct agent *a, const char *prefix, const struct str_l
 		closedir(d);
 }
 
-int staging_may_install(struct agent *a, const char *name, bool replace, struct mesh_err *err)
+/* A move keeps a volume's time of creation, so all its earlier copies have that time. */
+static bool is_left_by_move(const struct agent *a, const struct agent_volume *v, const struct agent_volume *copy)
 {
+	CLEAN_FREE char *mark = xasprintf("%s/%s/" VOLUME_PLACEHOLDER, a->volumes_dir, v->name);
+	return v->created_at == copy->created_at || !access(mark, F_OK);
+}
+
+int staging_may_install(struct agent *a, const struct agent_volume *copy, enum replace replace, struct mesh_err *err)
+{
+	const char *name = copy->name;
 	struct agent_volume v;
 	const struct atask *t = volume_mounted_by(a, name);
 	int rc = 0;
@@ -61,7 +69,12 @@ int staging_may_install(struct agent *a, const char *name, bool replace, struct 
 		rc = mesh_fail(err, MESH_E_CONFLICT,
 		               "volume %s has driver options: its files are in %s, which is not replaced", name,
 		               smap_get(&v.options, "device"));
-	else if (!replace && !volume_empty(v.mountpoint))
+	else if (replace == REPLACE_LEFT_BY_MOVE && !volume_empty(v.mountpoint) && !is_left_by_move(a, &v, copy))
+		rc = mesh_fail(err, MESH_E_CONFLICT,
+		               "the node has a volume %s with other data: cancel the move, and remove that volume "
+		               "there first (docker volume rm %s)",
+		               name, name);
+	else if (replace == REPLACE_NONE && !volume_empty(v.mountpoint))
 		rc = mesh_fail(err, MESH_E_CONFLICT,
 		               "volume %s has files: --force replaces all of them, or restore under another name",
 		               name);
@@ -75,7 +88,8 @@ struct volume_install {
 	struct agent_work w;
 	char *folder;
 	struct volume_needs volumes;
-	bool replace, cancelled;
+	enum replace replace;
+	bool cancelled;
 	agent_done_fn cb;
 	void *arg;
 	int rc;
@@ -154,7 +168,7 @@ static void prepare_done(struct agent_work *w)
 	if (in->cancelled)
 		in->rc = mesh_fail(&in->err, MESH_E_CLOSED, "it was cancelled");
 	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++)
-		in->rc = staging_may_install(w->a, in->volumes.make.v[i].name, in->replace, &in->err);
+		in->rc = staging_may_install(w->a, &in->volumes.make.v[i], in->replace, &in->err);
 	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++)
 		in->rc = rename_one(w->a, in->folder, in->volumes.make.v[i].name, &in->err);
 	if (in->rc) {
@@ -167,7 +181,7 @@ static void prepare_done(struct agent_work *w)
 }
 
 struct volume_install *staging_install(struct agent *a, const char *folder, const struct agent_volume *metas, size_t n,
-                                       bool replace, agent_done_fn cb, void *arg)
+                                       enum replace replace, agent_done_fn cb, void *arg)
 {
 	struct volume_install *in = XNEW(struct volume_install);
 	*in = (struct volume_install){ .w = { .run = prepare_run, .done = prepare_done },

@@ -212,7 +212,8 @@ static void do_prepare(struct atask *t)
 	/* A task that starts at once fails by itself. In a pod, the tasks that start earlier may still make a subpath. */
 	pw->p.check_kinds = !md_task_standalone(&t->rec.task) && t->sm.desired < MD_TASK_RUNNING;
 	pw->p.check_subpaths = pw->p.check_kinds && !smap_get(&t->rec.task.service_labels, MD_LABEL_POD_AFTER);
-	pw->p.check_subpaths = pw->p.check_subpaths && !*t->rec.task.move; /* its data has yet to arrive */
+	pw->p.awaits_move = *t->rec.task.move;
+	pw->p.check_subpaths = pw->p.check_subpaths && !pw->p.awaits_move; /* its data has yet to arrive */
 	pw->w.a = t->a;
 	pw->w.run = prep_work_run;
 	pw->w.done = prep_work_done;

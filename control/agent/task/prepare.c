@@ -51,6 +51,15 @@ void orphan_clean(const struct agent *a, const char *cg, const char *id)
 	cgroup_remove(&a->cg, cg);
 }
 
+static int mark_placeholder(const struct prep *p, const char *data, struct mesh_err *err)
+{
+	CLEAN_FREE char *inside = xasprintf("%s/", p->volumes_dir),
+			*mark = xasprintf("%s/../" VOLUME_PLACEHOLDER, data);
+	if (strncmp(data, inside, strlen(inside)) || !volume_empty(data))
+		return 0;
+	return fs_write(mark, "", 0, 0600, FS_SYNC, err);
+}
+
 /* An empty volume gets the files that the image has at its mount point, as with docker. */
 static int copy_up(const struct prep *p, const struct oci_copy *c, struct mesh_err *err)
 {
@@ -66,6 +75,8 @@ static int copy_up(const struct prep *p, const struct oci_copy *c, struct mesh_e
 	CLEAN_FREE char *from = xasprintf("/proc/%d/fd/%d/.", getpid(), fd);
 	if (chown(to, st.st_uid, st.st_gid) || chmod(to, st.st_mode & 07777))
 		return mesh_fail(err, -errno, "%s (volume-nocopy leaves it as it is)", c->path);
+	if (p->awaits_move && !volume_empty(from) && mark_placeholder(p, c->path, err))
+		return err->code;
 	int rc = run_quiet((const char *[]){ "cp", "-a", "--", from, to, NULL });
 	return rc ? mesh_fail(err, MESH_E_RUNTIME,
 	                      "volume %s: copy from the image failed (cp: %d; volume-nocopy goes without)", c->path, rc)

@@ -14,6 +14,7 @@ struct prep {
 	struct volume_needs volumes;
 	struct oci_out out;
 	bool check_kinds, check_subpaths; /* see mount_check.h */
+	bool awaits_move;
 	int rc;
 	struct mesh_err err;
 };

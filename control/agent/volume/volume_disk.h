@@ -10,6 +10,9 @@
 
 #include "control/agent/agent.h"
 
+/* An empty file beside _data: the volume has the image's files, for a task that waits for a move to replace them. */
+#define VOLUME_PLACEHOLDER "placeholder"
+
 bool volume_name_ok(const char *name);
 /* MESH_E_NOT_FOUND, MESH_E_CORRUPT. The caller clears out (agent_volume_schema), which includes the mountpoint. */
 int volume_read(const char *dir, const char *name, struct agent_volume *out) MESH_MUST_CHECK;

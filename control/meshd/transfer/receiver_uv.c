@@ -202,7 +202,7 @@ static void take_meta(struct receiver *r, const uint8_t *p, size_t n)
 	smap_clear(&meta->options);
 	str_set(&meta->name, r->order.volumes.v[r->at]);
 	str_set(&meta->driver, "local");
-	if (agent_move_receive(r->t->m->agent, r->order.id, meta->name, &ops, r, &r->link.job, &err))
+	if (agent_move_receive(r->t->m->agent, r->order.id, meta, &ops, r, &r->link.job, &err))
 		fail(r, &r->order.to, err.msg);
 }
 
