@@ -1,4 +1,4 @@
-# Alerting rules for Prometheus. seeing.md says how to use them.
+# Alerting rules for Prometheus. docs/operations/monitoring.md says how to use them.
 # Each cluster is one scrape job. Rules about the cluster listen to its leader only, since a manager that is cut off knows an old state.
 groups:
   - name: meshd-services

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Runs the commands of docs/tutorial.md in order, and compares their output with the page's.
+"""Runs the commands of docs/start/tutorial.md in order, and compares their output with the page's.
 
 Only the lab's name is replaced, so that the test does not remove a reader's lab."""
 import os
@@ -39,7 +39,7 @@ def has_line(output: str, shown: str) -> bool:
 def test_the_tutorial_runs(machine: None, tmp_path: Path) -> None:
     name = f"t{os.getpid()}tour"
     (tmp_path / "build").symlink_to(BUILD)
-    todo = steps(re.sub(r"\btour\b", name, Path(ROOT, "docs", "tutorial.md").read_text(encoding="utf-8")))
+    todo = steps(re.sub(r"\btour\b", name, Path(ROOT, "docs", "start", "tutorial.md").read_text(encoding="utf-8")))
     assert len(todo) > 20
     shell = ["set -o pipefail"]
 
