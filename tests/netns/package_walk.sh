@@ -121,7 +121,12 @@ start /usr/local/bin/meshd
 meshctl load -q -i "$image"
 meshctl run -d -p 8080:8000 mesh-demo:1
 until_true serves
+former=/usr/local/share/doc/meshd/former.md
+touch $former
+echo $former >>/usr/local/libexec/mesh/installed
 /run/unpacked/install.sh >/dev/null
+[ ! -e $former ] || fail "an upgrade keeps a page of the former release"
+[ -e /usr/local/share/doc/meshd/README.md ] || fail "an upgrade removes the manual"
 grep -q "$name" /etc/mesh/meshd.conf || fail "an upgrade replaced the configuration"
 stop
 meshctl lab up --name "$name" --nodes 1 --data-plane nft >/dev/null

@@ -56,6 +56,8 @@ while read -r f; do
 done <"$root.list"
 cp "$0" "$PREFIX/libexec/mesh/install.sh"
 echo "$PREFIX/libexec/mesh/install.sh" >>"$root.list"
+# Pages that only the former release had would stay beside the new manual, and outlast an uninstall.
+[ ! -e "$list" ] || grep -F "$PREFIX/share/doc/meshd/" "$list" | grep -vxFf "$root.list" | while read -r f; do rm -f "$f"; done
 mv "$root.list" "$list"
 getent group mesh >/dev/null || groupadd -r mesh
 
