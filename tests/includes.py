@@ -22,7 +22,7 @@ def meshd(*folders: str) -> list[str]:
 
 # Each folder of control/api may include those before it; "" is the router.
 API = ["http/", "access/", "common/", "swarm/", "mesh/", "engine/", "images/", "system/", ""]
-BELOW_API = ["base/", "control/model/", "control/manager/", "control/process/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
+BELOW_API = ["base/", "control/model/", "control/manager/", "control/process/", "control/work/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
 
 # Folder -> prefixes that its files may include. The longest matching folder counts.
 MAY = {
@@ -31,18 +31,19 @@ MAY = {
     "dataplane": ["base/", "dataplane/", "bpf/abi.h"],
     "control/model": ["base/", "control/model/", "dataplane/state/state.h"],
     "control/net": ["base/", "control/model/", "control/net/"],
-    "control/manager": ["base/", "control/model/", "control/net/", "control/manager/", "dataplane/state/state.h", "dataplane/state/policy.h",
+    "control/manager": ["base/", "control/model/", "control/net/", "control/work/", "control/manager/", "dataplane/state/state.h", "dataplane/state/policy.h",
                         "dataplane/state/bans.h"],
     "control/manager/admission": ["base/", "control/model/", "control/manager/", "control/distribution/ref.h"],
     "control/distribution": ["base/", "control/model/", "control/distribution/"],
     "control/helpers": ["base/io.h", "base/utf8.h", "control/helpers/", "dataplane/state/proxy_fds.h", "control/door/layout.h"],  # what the static mesh-shim has
     "control/helpers/registry": ["base/", "control/distribution/", "control/helpers/registry/"],
     "control/door": ["base/", "control/model/", "control/door/", "dataplane/state/state.h", "dataplane/state/bans.h"],
+    "control/work": ["base/", "control/process/", "control/work/"],
     "control/process": ["base/", "control/process/"],
-    "control/image": ["base/", "control/model/", "control/distribution/", "control/helpers/", "control/process/", "control/image/"],
+    "control/image": ["base/", "control/model/", "control/distribution/", "control/helpers/", "control/process/", "control/work/", "control/image/"],
     "control/doctor": ["base/", "control/model/", "control/manager/", "control/doctor/", "dataplane/dp.h", "dataplane/state/substitutes.h"],
     "control/why": ["base/", "control/model/", "control/manager/", "control/doctor/findings.h", "control/why/"],
-    "control/agent": ["base/", "control/model/", "control/helpers/", "control/process/", "control/image/", "control/agent/", "dataplane/dp.h"],
+    "control/agent": ["base/", "control/model/", "control/helpers/", "control/process/", "control/work/", "control/image/", "control/agent/", "dataplane/dp.h"],
     **{f"control/api/{folder}".rstrip("/"): [*BELOW_API, *(f"control/api/{f}" for f in API[:i + 1])] for i, folder in enumerate(API)},
     "control/meshd/config": meshd("config/"),
     "control/meshd/door": meshd("door/"),

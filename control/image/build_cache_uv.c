@@ -9,7 +9,7 @@
 #include "control/image/images_int.h"
 
 struct removal {
-	struct image_work w;
+	struct work w;
 	char *dir;
 	int64_t bytes;
 	void (*done)(void *arg, int64_t bytes);
@@ -24,7 +24,7 @@ int64_t images_cache_idle_since(const struct images *im)
 	return im->builds || stat(dir, &st) ? 0 : st.st_mtim.tv_sec * NS_PER_SEC + st.st_mtim.tv_nsec;
 }
 
-static void remove_run(struct image_work *w)
+static void remove_run(struct work *w)
 {
 	struct removal *r = CONTAINER_OF(w, struct removal, w);
 	CLEAN_FREE char *layers = xasprintf("%s/root/overlay", r->dir);
@@ -35,10 +35,11 @@ static void remove_run(struct image_work *w)
 	fs_remove_tree(r->dir);
 }
 
-static void on_removed(struct image_work *w)
+static void on_removed(struct work *w, int status)
 {
 	struct removal *r = CONTAINER_OF(w, struct removal, w);
 
+	(void)status; /* image_sweep deletes what is left at the next start */
 	r->done(r->arg, r->bytes);
 	free(r->dir);
 	free(r);
@@ -49,9 +50,9 @@ void images_cache_remove(struct images *im, void (*done)(void *arg, int64_t byte
 	CLEAN_FREE char *dir = xasprintf("%s/.build", im->dir);
 	struct removal *r = XNEW(struct removal);
 
-	*r = (struct removal){ .w = { .run = remove_run, .done = on_removed }, .done = done, .arg = arg };
+	*r = (struct removal){ .done = done, .arg = arg };
 	r->dir = xasprintf("%s/.tmp-gone-%u", im->dir, ++im->discards);
 	/* The next build begins a new cache. If the rename fails, nothing is removed. */
 	(void)rename(dir, r->dir);
-	image_work_start(im, &r->w);
+	work_group_start(&im->work, &r->w, WORK_DISK, remove_run, on_removed);
 }

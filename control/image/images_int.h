@@ -12,6 +12,7 @@
 #include "control/distribution/manifest.h"
 #include "control/image/images.h"
 #include "control/process/child_uv.h"
+#include "control/work/work_uv.h"
 
 struct waiter {
 	images_cb cb;
@@ -97,8 +98,8 @@ struct images {
 	struct str_list mirrors; /* borrowed */
 	struct map spares;       /* name -> struct spare, of images_fetch_spare */
 	struct spare *spare_now; /* the one that is being fetched */
-	/* works: running on the thread pool. discards: counter for names of temporary directories. */
-	unsigned works, discards;
+	struct work_group work;
+	unsigned discards;  /* counter for names of temporary directories */
 	unsigned builds;    /* calls of images_build that have not ended */
 	bool held;          /* layers_trim has left a layer that only a job held */
 	bool unsaved;       /* the index could not be written; on_discarded tries again */
@@ -138,15 +139,8 @@ void job_soon(struct job *j, void (*start)(struct job *j));
 void job_end(struct job *j, int code, const struct image *image, const struct mesh_err *err);
 void job_fail(struct job *j, int code, const char *fmt, ...) MESH_PRINTF(3, 4);
 void job_say(struct job *j, const char *fmt, ...) MESH_PRINTF(2, 3); /* sends a line of progress to all waiters */
-/* Renames a directory at once, then deletes it on the thread pool. */
+/* Renames a directory at once, then deletes it on a thread. */
 void image_discard(struct images *im, const char *dir);
-struct image_work {
-	uv_work_t req;
-	struct images *im;
-	void (*run)(struct image_work *w);  /* on the thread pool */
-	void (*done)(struct image_work *w); /* on the loop; frees w */
-};
-void image_work_start(struct images *im, struct image_work *w);
 
 /* Like child_run_as, with the arguments in a list. */
 struct child *image_run(struct images *im, const char *program, const struct str_list *args, child_line line,

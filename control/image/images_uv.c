@@ -34,46 +34,30 @@ static void start_more(struct images *im);
 
 static void maybe_closed(struct images *im);
 
-static void on_work(uv_work_t *req)
+static void on_work_idle(struct work_group *g)
 {
-	struct image_work *w = CONTAINER_OF(req, struct image_work, req);
-	w->run(w);
-}
-
-static void on_worked(uv_work_t *req, int status)
-{
-	struct image_work *w = CONTAINER_OF(req, struct image_work, req);
-	struct images *im = w->im;
-	(void)status; /* never cancelled */
-	im->works--;
-	w->done(w);
-	maybe_closed(im);
-}
-
-void image_work_start(struct images *im, struct image_work *w)
-{
-	w->im = im;
-	im->works++;
-	(void)uv_queue_work(im->loop, &w->req, on_work, on_worked); /* fails only for a NULL callback */
+	maybe_closed(CONTAINER_OF(g, struct images, work));
 }
 
 struct discard {
-	struct image_work w;
+	struct work w;
 	char *dir;
 };
 
-static void discard_run(struct image_work *w)
+static void discard_run(struct work *w)
 {
 	fs_remove_tree(CONTAINER_OF(w, struct discard, w)->dir);
 }
 
-static void on_discarded(struct image_work *w)
+static void on_discarded(struct work *w, int status)
 {
+	struct images *im = CONTAINER_OF(w->group, struct images, work);
 	struct discard *d = CONTAINER_OF(w, struct discard, w);
 	struct mesh_err err = { 0 };
-	if (w->im->unsaved && !w->im->works) {
-		w->im->unsaved = false;
-		if (image_index_save(w->im, &err))
+	(void)status; /* image_sweep deletes what is left at the next start */
+	if (im->unsaved && im->work.pending == 1) {
+		im->unsaved = false;
+		if (image_index_save(im, &err))
 			log_warn("the index of images is not written reason=\"%s\"", err.msg);
 	}
 	free(d->dir);
@@ -83,14 +67,12 @@ static void on_discarded(struct image_work *w)
 void image_discard(struct images *im, const char *dir)
 {
 	struct discard *d = XNEW(struct discard);
-	d->w.run = discard_run;
-	d->w.done = on_discarded;
 	d->dir = xasprintf("%s/.tmp-gone-%u", im->dir, ++im->discards);
 	if (rename(dir, d->dir)) {
 		free(d->dir);
 		d->dir = xstrdup(dir);
 	}
-	image_work_start(im, &d->w);
+	work_group_start(&im->work, &d->w, WORK_DISK, discard_run, on_discarded);
 }
 
 struct child *image_run(struct images *im, const char *program, const struct str_list *args, child_line line,
@@ -338,6 +320,7 @@ int images_open(uv_loop_t *loop, const char *dir, const char *shim, struct image
 {
 	struct images *im = XNEW(struct images);
 	im->loop = loop;
+	im->work = (struct work_group){ loop, on_work_idle };
 	im->dir = xstrdup(dir);
 	im->shim = xstrdup(shim);
 	/* Directory 0 stays empty: it is the lower directory of images without layers. */
@@ -370,7 +353,7 @@ static void on_soon_closed(uv_handle_t *h)
 /* Frees the store when all work has ended. */
 static void maybe_closed(struct images *im)
 {
-	if (im->gone && !im->running.len && !im->ready.len && !im->works && !im->builds &&
+	if (im->gone && !im->running.len && !im->ready.len && !im->work.pending && !im->builds &&
 	    !uv_is_closing((uv_handle_t *)&im->soon))
 		uv_close((uv_handle_t *)&im->soon, on_soon_closed);
 }
@@ -378,6 +361,7 @@ static void maybe_closed(struct images *im)
 void images_cancel(struct images *im)
 {
 	im->closing = true;
+	work_group_cancel(&im->work);
 	while (im->waiting.len) {
 		struct job *j = im->waiting.data[0];
 		vec_remove(&im->waiting, 0);

@@ -21,7 +21,7 @@
 #define MAX_FSYNC 32
 
 struct sync_work {
-	struct image_work w;
+	struct work w;
 	struct job *j;
 	const struct new_image *images;
 	size_t n;
@@ -64,7 +64,7 @@ static int sync_tree(const char *path, int *left)
  * Few files are synced each for itself. For many, one syncfs is faster, but it also waits for all that other programs
  * have written.
  */
-static void sync_run(struct image_work *w)
+static void sync_run(struct work *w)
 {
 	struct sync_work *s = CONTAINER_OF(w, struct sync_work, w);
 	int left = MAX_FSYNC, rc = 0;
@@ -74,7 +74,7 @@ static void sync_run(struct image_work *w)
 		rc = sync_tree(s->paths.v[i], &left);
 	for (size_t i = 0; i < s->paths.n && !rc; i++)
 		rc = sync_tree(s->paths.v[i], NULL);
-	CLEAN_FREE char *layers = xasprintf("%s/layers", w->im->dir);
+	CLEAN_FREE char *layers = xasprintf("%s/layers", s->j->im->dir);
 	CLEAN_CLOSE int fd = open(layers, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (rc >= 0)
 		s->rc = fd < 0 || (rc ? syncfs(fd) : fsync(fd)) ? -errno : 0;
@@ -145,7 +145,7 @@ static struct image *keep(struct job *j, const struct new_image *b, struct mesh_
 	return img;
 }
 
-static void on_synced(struct image_work *w)
+static void on_synced(struct work *w, int status)
 {
 	struct sync_work *s = CONTAINER_OF(w, struct sync_work, w);
 	struct job *j = s->j;
@@ -153,11 +153,11 @@ static void on_synced(struct image_work *w)
 	const struct image *last = NULL;
 	size_t n = s->n;
 	struct mesh_err err = { 0 };
-	int rc = s->rc;
+	int rc = status ? status : s->rc;
 	for (size_t i = 0; i < s->layers.len && !rc; i++)
-		for (size_t k = 0; k < w->im->layers.len; k++)
-			if (w->im->layers.data[k]->number == s->layers.data[i])
-				w->im->layers.data[k]->synced = true;
+		for (size_t k = 0; k < j->im->layers.len; k++)
+			if (j->im->layers.data[k]->number == s->layers.data[i])
+				j->im->layers.data[k]->synced = true;
 	for (size_t i = 0; i < n; i++)
 		strs_clear(&s->stacks[i]);
 	free(s->stacks);
@@ -165,7 +165,7 @@ static void on_synced(struct image_work *w)
 	strs_clear(&s->paths);
 	free(s);
 	if (rc) {
-		job_fail(j, rc, "cannot write the image to '%s': %s", j->im->dir, strerror(-rc));
+		job_fail(j, rc, "cannot write the image to '%s': %s", j->im->dir, mesh_code_text(rc));
 		return;
 	}
 	for (size_t i = 0; i < n && !rc; i++) {
@@ -202,7 +202,7 @@ void job_keep(struct job *j, const struct new_image *v, size_t n)
 	CLEAN_FREE char *archive = xasprintf("%s/in", j->tmp);
 	(void)unlink(archive); /* a pull from a registry has none */
 	struct sync_work *s = XNEW(struct sync_work);
-	*s = (struct sync_work){ .w = { .run = sync_run, .done = on_synced }, .j = j, .images = v, .n = n };
+	*s = (struct sync_work){ .j = j, .images = v, .n = n };
 	s->stacks = xcalloc(n + 1, sizeof(*s->stacks));
 	for (size_t i = 0; i < n; i++) {
 		if (!v[i].dir)
@@ -223,5 +223,5 @@ void job_keep(struct job *j, const struct new_image *v, size_t n)
 			strs_add(&s->paths, implied);
 		vec_push(&s->layers, l->number);
 	}
-	image_work_start(j->im, &s->w);
+	work_group_start(&j->im->work, &s->w, WORK_DISK, sync_run, on_synced);
 }

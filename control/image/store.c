@@ -463,7 +463,7 @@ int images_settle(struct images *im, struct mesh_err *err)
 	int rc = image_index_save(im, err);
 	/* On a full disk the index cannot be written until files have been deleted: on_discarded tries again. */
 	im->unsaved = rc != 0;
-	return rc == -ENOSPC && im->works ? 0 : rc;
+	return rc == -ENOSPC && im->work.pending ? 0 : rc;
 }
 
 void images_release(struct images *im)

@@ -6,15 +6,15 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <sched.h>
 #include <stdio.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 
 #include "base/mem.h"
-#include "control/image/images.h"
 #include "control/helpers/shared/overlay.h"
+#include "control/image/images.h"
+#include "control/work/thread.h"
 
 struct view {
 	const char *lower;
@@ -39,18 +39,15 @@ const char *image_rootfs(const struct image *i, struct mesh_err *err)
 {
 	struct image *im = (struct image *)(uintptr_t)i;
 	struct view v = { im->lower, -1, 0 };
-	pthread_t t;
 	void *dir = NULL;
 	if (im->rootfs)
 		return im->rootfs;
-	int rc = pthread_create(&t, NULL, make, &v);
-	if (!rc)
-		rc = pthread_join(t, &dir);
+	int rc = work_thread_call(make, &v, &dir);
 	if (dir)
 		(void)rmdir(dir); /* only the thread's namespace had a mount here */
 	free(dir);
 	if (rc || v.error) {
-		(void)mesh_fail(err, -(rc ? rc : v.error), "cannot mount the layers of image %.19s", im->id);
+		(void)mesh_fail(err, rc ? rc : -v.error, "cannot mount the layers of image %.19s", im->id);
 		return NULL;
 	}
 	im->view = v.fd;

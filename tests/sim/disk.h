@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * control/manager/raft/wal.h and writer_uv.h in virtual time. A batch is durable as a whole once the writer has written it; of
+ * control/manager/raft/wal.h and control/work/work_uv.h in virtual time. A batch is durable as a whole once the writer has written it; of
  * one that is on its way when the power goes, all or nothing is there. A batch is read from the records that the product made.
  */
 #pragma once
 
 #include "control/manager/raft/mark.h"
 #include "control/manager/raft/wal_impl.h"
-#include "control/manager/raft/writer_uv.h"
+#include "control/work/work_uv.h"
 #include "tests/sim/loop.h"
 
 struct disk {
@@ -230,57 +230,57 @@ static void disk_shorten(struct disk *d)
 	d->batch -= 1 + (uint32_t)below(d->batch < 5 ? d->batch : 5);
 }
 
-/* ---- writer_uv.h ---- */
+/* ---- work_uv.h ---- */
 
-struct writer {
-	struct process *p;
-	void (*work)(void *arg), (*done)(void *arg);
-	void *arg;
-	bool waits; /* its work has not been done */
-};
-static struct writer *writers[12]; /* by host: of the daemon that runs */
+static struct work *log_writes[12]; /* by host: the write that has begun */
 
-int writer_new(uv_loop_t *loop, void (*work)(void *arg), void (*done)(void *arg), void *arg, struct writer **out,
-               struct mesh_err *err)
+static void written(void *arg, uint64_t host)
 {
-	(void)err;
-	*out = keep(XNEW(struct writer));
-	**out = (struct writer){ .p = process_of(loop), .work = work, .done = done, .arg = arg };
-	writers[process_of(loop)->host] = *out;
-	return 0;
+	struct work *w = arg;
+	log_writes[host] = NULL;
+	w->run(w);
+	w->done(w, 0);
 }
 
-static void written(void *arg, uint64_t n)
+static void work_done(void *arg, uint64_t n)
 {
-	struct writer *w = arg;
+	struct work *w = arg;
 	(void)n;
-	if (w->waits)
-		w->work(w->arg);
-	w->waits = false;
-	w->done(w->arg);
+	w->done(w, 0);
 }
 
-void writer_go(struct writer *w)
+static void work_due(void *arg, uint64_t n)
 {
-	int64_t slow = disks[w->p->host].slow;
-	w->waits = true;
-	later(w->p, 50000 + (int64_t)below((uint64_t)slow), written, w, 0);
+	struct work *w = arg;
+	(void)n;
+	w->run(w);
+	later(process_of(w->ran.loop), (int64_t)below(3 * MS), work_done, w, 0);
 }
 
-void writer_close(struct writer *w, void (*closed)(void *arg))
+void work_start(uv_loop_t *loop, struct work *w, enum work_queue queue, work_fn fn, work_done_fn done)
 {
-	if (writers[w->p->host] == w)
-		writers[w->p->host] = NULL;
-	call_later(0, closed, w->arg);
+	struct process *p = process_of(loop);
+	w->ran.loop = loop;
+	w->run = fn;
+	w->done = done;
+	if (queue != WORK_RAFT_LOG) {
+		later(p, (int64_t)below(20 * MS), work_due, w, 0);
+		return;
+	}
+	log_writes[p->host] = w;
+	later(p, 50000 + (int64_t)below((uint64_t)disks[p->host].slow), written, w, (uint64_t)p->host);
+}
+
+/* Every request has a thread at once, so none can be taken back. */
+void work_cancel(struct work *w)
+{
+	(void)w;
 }
 
 /* The daemon dies now: what it was writing is on the disk, or is not. */
 static void disk_crash(int host)
 {
-	struct writer *w = writers[host];
-	if (w && w->waits && chance(50)) {
-		w->waits = false;
-		w->work(w->arg);
-	}
-	writers[host] = NULL;
+	struct work *w = TAKE(log_writes[host]);
+	if (w && chance(50))
+		w->run(w);
 }

@@ -320,30 +320,6 @@ uint64_t uv_hrtime(void)
 	return (uint64_t)sim.now;
 }
 
-static void work_done(void *arg, uint64_t n)
-{
-	uv_work_t *w = arg;
-	(void)n;
-	w->after_work_cb(w, 0);
-}
-
-static void work_due(void *arg, uint64_t n)
-{
-	uv_work_t *w = arg;
-	(void)n;
-	w->work_cb(w);
-	later(process_of(w->loop), (int64_t)below(3 * MS), work_done, w, 0);
-}
-
-int uv_queue_work(uv_loop_t *loop, uv_work_t *w, uv_work_cb work, uv_after_work_cb after)
-{
-	w->loop = loop;
-	w->work_cb = work;
-	w->after_work_cb = after;
-	later(process_of(loop), (int64_t)below(20 * MS), work_due, w, 0);
-	return 0;
-}
-
 struct closing {
 	void (*cb)(void *arg);
 	void *arg;

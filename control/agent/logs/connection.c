@@ -16,7 +16,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "base/thread.h"
+#include "control/work/thread.h"
 
 #define CONNECT_NS (10 * NS_PER_SEC)
 #define ANSWER_NS (60 * NS_PER_SEC)
@@ -84,18 +84,16 @@ static void *lookup_run(void *arg)
 /* The caller has the one reference to l. */
 static int look_up(const struct connection *c, struct lookup *l, struct mesh_err *err)
 {
-	pthread_t thread;
 	snprintf(l->host, sizeof(l->host), "%s", c->to->host);
 	snprintf(l->port, sizeof(l->port), "%u", c->to->port);
 	l->type = c->type;
 	l->done_fd = eventfd(0, EFD_CLOEXEC);
 	l->users = 2;
-	int rc = l->done_fd < 0 ? -errno : thread_start(&thread, lookup_run, l);
+	int rc = l->done_fd < 0 ? -errno : work_thread_detach(lookup_run, l);
 	if (rc) {
 		l->users = 1;
 		return mesh_fail(err, rc, "look up the name");
 	}
-	pthread_detach(thread);
 	rc = patience_wait(c->patience, l->done_fd, POLLIN, 0);
 	if (rc)
 		return mesh_fail(err, rc, "look up the name: no answer");

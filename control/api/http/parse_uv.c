@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Parses bodies as JSON. That takes 15 ms a megabyte, so a large body is parsed on libuv's thread pool before its
+ * Parses bodies as JSON. That takes 15 ms a megabyte, so a large body is parsed on a thread before its
  * handler runs.
  */
 #include "base/mem.h"
 #include "control/api/http/http.h"
+#include "control/work/work_uv.h"
 
 #define PARSED_HERE_MAX (64u << 10)
 
 struct aside {
-	uv_work_t work;
+	struct work work;
 	struct api *api;
 	struct req *r;
 	void (*then)(struct req *r);
@@ -21,16 +22,17 @@ static void parse(struct req *r)
 		r->json = NULL;
 }
 
-static void on_thread(uv_work_t *w)
+static void on_thread(struct work *w)
 {
 	parse(CONTAINER_OF(w, struct aside, work)->r);
 }
 
-static void after(uv_work_t *w, int status)
+static void after(struct work *w, int status)
 {
 	struct aside *s = CONTAINER_OF(w, struct aside, work);
 	struct api *a = s->api;
-	(void)status; /* never cancelled */
+	if (status)
+		(void)work_fail(&s->r->json_err, status, "parsing the body");
 	if (req_live(s->r))
 		s->then(s->r);
 	req_unref(s->r);
@@ -45,7 +47,7 @@ bool api_parse_aside(struct req *r, void (*then)(struct req *r))
 	struct aside *s = XNEW(struct aside);
 	*s = (struct aside){ .api = r->api, .r = req_ref(r), .then = then };
 	api_handle_opened(r->api);
-	(void)uv_queue_work(r->api->loop, &s->work, on_thread, after); /* fails only without a callback */
+	work_start(r->api->loop, &s->work, WORK_CPU, on_thread, after);
 	return true;
 }
 

@@ -113,7 +113,7 @@ static void write_begin(struct raft_node *n)
 {
 	n->writing = true;
 	n->write_began = node_now_ms();
-	writer_go(n->writer);
+	node_write_start(n);
 }
 
 void node_write_next(struct raft_node *n)

@@ -7,7 +7,7 @@
 #include "control/manager/raft/raft.h"
 #include "control/manager/raft/raft_node.h"
 #include "control/manager/raft/wal.h"
-#include "control/manager/raft/writer_uv.h"
+#include "control/work/work_uv.h"
 
 /* One write: an optional snapshot, then records. */
 struct step {
@@ -59,7 +59,7 @@ struct raft_node {
 
 	struct VEC(struct step) queue; /* not yet given to the writer */
 	struct step step;              /* being written, or to be written again */
-	struct writer *writer;
+	struct work write_req;
 	bool writing, step_failed, snap_failed;
 	int64_t write_began; /* node_now_ms */
 	bool yields;         /* leadership is being handed over because the disk is slow */
@@ -69,7 +69,7 @@ struct raft_node {
 	uint64_t compact_to;  /* segments up to here are removed with the next step */
 	uint64_t step_compact;
 
-	uv_work_t spare_req;
+	struct work spare_req;
 	bool sparing, spare_made; /* the log's next segment is being made; was made and is to be passed to wal */
 	int spare;
 
@@ -77,7 +77,7 @@ struct raft_node {
 	void *picture;            /* of the state machine, for snap */
 	size_t snap_bytes;        /* size of the latest snapshot */
 	size_t kept_bytes;        /* size of the log after it */
-	uv_work_t snap_req;
+	struct work snap_req;
 	bool snapping;
 	int snap_rc;
 	struct mesh_err snap_err;
@@ -104,6 +104,10 @@ static inline int64_t node_now_ms(void)
 {
 	return (int64_t)(uv_hrtime() / 1000000);
 }
+
+/* ---- raft_node_uv.c ---- */
+/* Calls node_step_write on a thread, the writer, and then node_step_done. */
+void node_write_start(struct raft_node *n);
 
 /* ---- raft_node_results.c: callbacks of proposals and operations ---- */
 /* Queues a callback for node_call_outcomes. err may be NULL. */

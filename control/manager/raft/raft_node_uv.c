@@ -33,15 +33,16 @@ static void arm(struct raft_node *n)
 static void finish_close(struct raft_node *n);
 static void pump(struct raft_node *n);
 
-static void snap_work(uv_work_t *req)
+static void snap_work(struct work *req)
 {
 	node_snapshot_write(CONTAINER_OF(req, struct raft_node, snap_req));
 }
 
-static void snap_after(uv_work_t *req, int status)
+static void snap_after(struct work *req, int status)
 {
 	struct raft_node *n = CONTAINER_OF(req, struct raft_node, snap_req);
-	(void)status; /* never cancelled */
+	if (status)
+		n->snap_rc = work_fail(&n->snap_err, status, "raft: snapshot");
 	n->snapping = false;
 	n->c.picture_drop(n->c.arg, TAKE(n->picture));
 	if (n->closing) {
@@ -72,7 +73,7 @@ static void pump(struct raft_node *n)
 	if (!n->opening)
 		node_set_leads(n, raft_ready(n->raft));
 	if (node_snapshot_begin(n))
-		(void)uv_queue_work(n->loop, &n->snap_req, snap_work, snap_after); /* fails only for NULL */
+		work_start(n->loop, &n->snap_req, WORK_RAFT_FILES, snap_work, snap_after);
 	if (n->incoming.len)
 		kick(n);
 	arm(n);
@@ -171,24 +172,23 @@ static void on_timer(uv_timer_t *h)
 	pump(n);
 }
 
-static void write_work(void *arg)
+static void write_work(struct work *req)
 {
-	struct raft_node *n = arg;
+	struct raft_node *n = CONTAINER_OF(req, struct raft_node, write_req);
 	n->write_rc = node_step_write(n);
 }
 
-static void spare_work(uv_work_t *req)
+static void spare_work(struct work *req)
 {
 	struct raft_node *n = CONTAINER_OF(req, struct raft_node, spare_req);
 	n->spare = wal_spare_make(n->wal);
 }
 
-static void spare_after(uv_work_t *req, int status)
+static void spare_after(struct work *req, int status)
 {
 	struct raft_node *n = CONTAINER_OF(req, struct raft_node, spare_req);
-	(void)status; /* never cancelled */
 	n->sparing = false;
-	n->spare_made = true;
+	n->spare_made = !status;
 	if (n->closing)
 		finish_close(n);
 }
@@ -202,12 +202,14 @@ static void look_after_spare(struct raft_node *n)
 	if (n->sparing || n->opening || !wal_spare_wanted(n->wal))
 		return;
 	n->sparing = true;
-	(void)uv_queue_work(n->loop, &n->spare_req, spare_work, spare_after); /* fails only for NULL */
+	work_start(n->loop, &n->spare_req, WORK_RAFT_FILES, spare_work, spare_after);
 }
 
-static void write_after(void *arg)
+static void write_after(struct work *req, int status)
 {
-	struct raft_node *n = arg;
+	struct raft_node *n = CONTAINER_OF(req, struct raft_node, write_req);
+	if (status)
+		n->write_rc = work_fail(&n->write_err, status, "raft: writing the log");
 	n->writing = false;
 	if (n->closing) {
 		finish_close(n);
@@ -220,6 +222,11 @@ static void write_after(void *arg)
 	if (n->step_failed)
 		uv_timer_start(&n->retry, on_timer, RETRY_FULL_DISK_MS, 0);
 	pump(n);
+}
+
+void node_write_start(struct raft_node *n)
+{
+	work_start(n->loop, &n->write_req, WORK_RAFT_LOG, write_work, write_after);
 }
 
 /* ---- opening ---- */
@@ -358,8 +365,6 @@ int raft_node_open(uv_loop_t *loop, const struct raft_node_config *c, bool boots
 	rc = load(n, bootstrap, err);
 	if (!rc)
 		rc = settle(n, err);
-	if (!rc)
-		rc = writer_new(loop, write_work, write_after, n, &n->writer, err);
 	if (rc) {
 		node_free(n);
 		return rc;
@@ -369,7 +374,7 @@ int raft_node_open(uv_loop_t *loop, const struct raft_node_config *c, bool boots
 	(void)uv_timer_init(loop, &n->retry);
 	(void)uv_idle_init(loop, &n->kick);
 	n->timer.data = n->retry.data = n;
-	n->handles = 4; /* with the writer's */
+	n->handles = 3;
 	kick(n);
 	*out = n;
 	return 0;
@@ -377,9 +382,9 @@ int raft_node_open(uv_loop_t *loop, const struct raft_node_config *c, bool boots
 
 /* ---- closing ---- */
 
-static void one_closed(void *arg)
+static void on_handle_closed(uv_handle_t *h)
 {
-	struct raft_node *n = arg;
+	struct raft_node *n = h->data;
 	if (--n->handles)
 		return;
 	node_fail_all(n, MESH_E_CLOSED, "this node's raft member was closed");
@@ -391,11 +396,6 @@ static void one_closed(void *arg)
 		cb(close_arg);
 }
 
-static void on_handle_closed(uv_handle_t *h)
-{
-	one_closed(h->data);
-}
-
 static void finish_close(struct raft_node *n)
 {
 	if (n->writing || n->snapping || n->sparing)
@@ -405,7 +405,6 @@ static void finish_close(struct raft_node *n)
 		h[i]->data = n;
 		uv_close(h[i], on_handle_closed);
 	}
-	writer_close(n->writer, one_closed);
 }
 
 void raft_node_close(struct raft_node *n, void (*cb)(void *arg), void *arg)

@@ -18,6 +18,7 @@
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/worker/network.h"
 #include "control/net/sealed_file.h"
+#include "control/work/work_uv.h"
 
 struct api_restore {
 	struct meshd *m;
@@ -28,7 +29,7 @@ struct api_restore {
 	size_t have; /* of it */
 	struct sealed_reader file;
 	struct buf clear; /* what came so far */
-	uv_work_t work;   /* makes the key */
+	struct work work; /* makes the key */
 	struct seal_key *key;
 	int rc;
 	struct mesh_err err;
@@ -47,6 +48,7 @@ static void wipe(struct buf *b)
 static void release(struct api_restore *r)
 {
 	r->closed = true;
+	work_cancel(&r->work);
 	if (r->working)
 		return; /* the thread has the passphrase still */
 	mesh_wipe(r->passphrase, strlen(r->passphrase));
@@ -246,16 +248,17 @@ void restore_end(struct api_restore *r)
 
 /* ---- the file ---- */
 
-static void on_work(uv_work_t *w)
+static void on_work(struct work *w)
 {
 	struct api_restore *r = CONTAINER_OF(w, struct api_restore, work);
 	r->rc = sealed_key(r->header, r->passphrase, &r->key, &r->err);
 }
 
-static void on_worked(uv_work_t *w, int status)
+static void on_worked(struct work *w, int status)
 {
 	struct api_restore *r = CONTAINER_OF(w, struct api_restore, work);
-	(void)status; /* never cancelled */
+	if (status)
+		r->rc = work_fail(&r->err, status, "making the key of the backup");
 	r->working = false;
 	if (r->closed) {
 		release(r);
@@ -285,7 +288,7 @@ static size_t take_header(struct api_restore *r, const uint8_t *p, size_t n)
 		return n;
 	}
 	r->working = true;
-	(void)uv_queue_work(r->m->loop, &r->work, on_work, on_worked); /* fails on NULL only */
+	work_start(r->m->loop, &r->work, WORK_CPU, on_work, on_worked);
 	return take;
 }
 

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "control/net/sealed_file.h"
+#include "control/work/work_uv.h"
 
 #define PIECES_BYTES (2 * SEALED_PIECE_BYTES) /* encoded in one go */
 #define PATIENCE_MS 30000
@@ -24,7 +25,7 @@ struct api_backup {
 	struct sealed_writer file;
 	struct store_picture *picture;
 	size_t at;
-	uv_work_t work; /* makes the key */
+	struct work work; /* makes the key */
 	int rc;
 	struct mesh_err err;
 	uv_timer_t timer; /* goes on in the next turn, or gives the client up */
@@ -85,6 +86,7 @@ static void release(struct api_backup *b)
 		}
 	b->mgr = NULL;
 	b->closed = true;
+	work_cancel(&b->work);
 	if (b->working)
 		return; /* the thread has the passphrase still */
 	if (b->passphrase)
@@ -152,16 +154,17 @@ void backup_resume(struct api_backup *b)
 
 /* ---- the beginning ---- */
 
-static void on_work(uv_work_t *w)
+static void on_work(struct work *w)
 {
 	struct api_backup *b = CONTAINER_OF(w, struct api_backup, work);
 	b->rc = sealed_writer_init(&b->file, b->passphrase, &b->err);
 }
 
-static void on_worked(uv_work_t *w, int status)
+static void on_worked(struct work *w, int status)
 {
 	struct api_backup *b = CONTAINER_OF(w, struct api_backup, work);
-	(void)status; /* never cancelled */
+	if (status)
+		b->rc = work_fail(&b->err, status, "making the key of the backup");
 	b->working = false;
 	if (b->closed)
 		release(b);
@@ -178,8 +181,8 @@ struct api_backup *backup_open(struct manager *mgr, const char *passphrase, cons
 		.mgr = mgr, .ops = ops, .arg = arg, .passphrase = xstrdup(passphrase), .working = true
 	};
 	vec_push(&mgr->backups, b);
-	(void)uv_timer_init(manager_loop(mgr), &b->timer);                    /* cannot fail */
-	(void)uv_queue_work(manager_loop(mgr), &b->work, on_work, on_worked); /* fails on NULL only */
+	(void)uv_timer_init(manager_loop(mgr), &b->timer); /* cannot fail */
+	work_start(manager_loop(mgr), &b->work, WORK_CPU, on_work, on_worked);
 	log_info("a backup of the swarm is being made index=%llu", (unsigned long long)store_index(mgr->store));
 	return b;
 }

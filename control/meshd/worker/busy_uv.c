@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "control/agent/procfs.h"
 #include "control/meshd/node/meshd.h"
+#include "control/work/work_uv.h"
 
 #define WATCH_MS 100
 #define COMPUTES 25 /* percent of a CPU, or of the task's limit */
@@ -19,7 +20,7 @@ struct watched {
 };
 
 struct busy_look {
-	uv_work_t work;
+	struct work work;
 	busy_look_done done; /* NULL: cancelled */
 	void *arg;
 	service_id service;
@@ -58,7 +59,7 @@ static enum md_busy judge(const struct watched *w, int64_t ns)
 	return a.unanswered || a.in_use ? MD_BUSY_WORKS : MD_BUSY_CONNECTED;
 }
 
-static void on_work(uv_work_t *work)
+static void on_work(struct work *work)
 {
 	struct busy_look *l = CONTAINER_OF(work, struct busy_look, work);
 	int64_t began = clock_mono_ns();
@@ -69,11 +70,11 @@ static void on_work(uv_work_t *work)
 		l->tasks.data[i].busy = judge(&l->tasks.data[i], clock_mono_ns() - began);
 }
 
-static void on_worked(uv_work_t *work, int status)
+static void on_worked(struct work *work, int status)
 {
 	struct busy_look *l = CONTAINER_OF(work, struct busy_look, work);
 	struct wire_busy answer = { 0 };
-	(void)status;
+	(void)status; /* a task that was not watched counts as idle */
 	for (size_t i = 0; i < l->tasks.len; i++) {
 		if (!l->tasks.data[i].busy)
 			continue;
@@ -100,11 +101,12 @@ struct busy_look *busy_look_start(struct meshd *m, const char *service, busy_loo
 		free(l);
 		return NULL;
 	}
-	(void)uv_queue_work(m->loop, &l->work, on_work, on_worked); /* fails on NULL only */
+	work_start(m->loop, &l->work, WORK_CPU, on_work, on_worked);
 	return l;
 }
 
 void busy_look_cancel(struct busy_look *l)
 {
 	l->done = NULL;
+	work_cancel(&l->work);
 }

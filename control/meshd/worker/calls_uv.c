@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "control/meshd/node/meshd.h"
+#include "control/work/work_uv.h"
 
 /* More would be a long answer, and no rules that a person reads. */
 #define CALLS_MAX 20000
@@ -15,7 +16,7 @@ struct subnet {
 };
 struct counts VEC(int64_t);
 struct calls {
-	uv_work_t work;
+	struct work work;
 	calls_done done; /* NULL: cancelled */
 	void *arg;
 	struct VEC(int) pids;
@@ -67,7 +68,7 @@ static void keep_distinct(struct dp_calls *l, size_t from, struct counts *socket
 	l->len = n;
 }
 
-static void on_work(uv_work_t *w)
+static void on_work(struct work *w)
 {
 	struct calls *c = CONTAINER_OF(w, struct calls, work);
 	for (size_t i = 0; i < c->pids.len && !c->more; i++) {
@@ -78,7 +79,7 @@ static void on_work(uv_work_t *w)
 			place(c, &c->found.data[k].to);
 		}
 		keep_distinct(&c->found, before, &c->sockets);
-		c->more = c->found.len > CALLS_MAX;
+		c->more = c->found.len > CALLS_MAX || work_cancelled(w);
 	}
 }
 
@@ -88,11 +89,10 @@ static void write_end(struct jw *w, const char *key, const struct ip_addr *ip)
 	jw_kstr(w, key, ip_addr_is_none(ip) ? "" : ip_addr_format(ip, text));
 }
 
-static void on_worked(uv_work_t *work, int status)
+static void on_worked(struct work *work, int status)
 {
 	struct calls *c = CONTAINER_OF(work, struct calls, work);
 	struct jw w = { 0 };
-	(void)status;
 	jw_open(&w, '{');
 	jw_key(&w, "Calls");
 	jw_open(&w, '[');
@@ -105,7 +105,7 @@ static void on_worked(uv_work_t *work, int status)
 		jw_close(&w, '}');
 	}
 	jw_close(&w, ']');
-	jw_kbool(&w, "More", c->more);
+	jw_kbool(&w, "More", c->more || status);
 	jw_close(&w, '}');
 	if (c->done)
 		c->done(c->arg, &w);
@@ -131,11 +131,12 @@ struct calls *calls_run(struct meshd *m, const struct str_list *subnets, calls_d
 	}
 	if (m->agent)
 		agent_each_container(m->agent, false, add_pid, c);
-	(void)uv_queue_work(m->loop, &c->work, on_work, on_worked); /* fails on NULL only */
+	work_start(m->loop, &c->work, WORK_CPU, on_work, on_worked);
 	return c;
 }
 
 void calls_cancel(struct calls *c)
 {
 	c->done = NULL;
+	work_cancel(&c->work);
 }

@@ -13,6 +13,7 @@
 #include "control/meshd/worker/requests.h"
 #include "control/meshd/worker/session.h"
 #include "control/model/labels.h"
+#include "control/work/work_uv.h"
 
 #define EVERY_MS 1000
 #define COUNT_EVERY (3 * NS_PER_SEC)
@@ -61,7 +62,7 @@ struct sent {
 struct loads {
 	struct meshd *m;
 	uv_timer_t timer;
-	uv_work_t work;
+	struct work work;
 	struct requests *requests;
 	bool working, closing, closed;
 	bool labelled;       /* a task had the label when it was created; it may be on no network */
@@ -461,7 +462,7 @@ static bool works_for_client(struct sample *s)
 	return s->clients.unanswered || (s->clients.open && cpu_now(s) * 100 >= s->whole * COMPUTES);
 }
 
-static void on_work(uv_work_t *w)
+static void on_work(struct work *w)
 {
 	struct loads *l = CONTAINER_OF(w, struct loads, work);
 	for (size_t i = 0; i < l->tasks.len; i++) {
@@ -478,12 +479,11 @@ static void on_work(uv_work_t *w)
 	}
 }
 
-static void on_worked(uv_work_t *w, int status)
+static void on_worked(struct work *w, int status)
 {
 	struct loads *l = CONTAINER_OF(w, struct loads, work);
-	(void)status;
 	l->working = false;
-	if (!l->closing) {
+	if (!status && !l->closing) {
 		add_up(l);
 		report(l, clock_mono_ns());
 	}
@@ -508,7 +508,7 @@ static void on_timer(uv_timer_t *t)
 		return;
 	}
 	l->working = true;
-	(void)uv_queue_work(t->loop, &l->work, on_work, on_worked); /* fails on NULL only */
+	work_start(t->loop, &l->work, WORK_CPU, on_work, on_worked);
 }
 
 struct loads *loads_open(struct meshd *m)
@@ -530,6 +530,7 @@ static void on_closed(uv_handle_t *h)
 void loads_close(struct loads *l)
 {
 	l->closing = true;
+	work_cancel(&l->work);
 	requests_close(TAKE(l->requests));
 	uv_close((uv_handle_t *)&l->timer, on_closed);
 }

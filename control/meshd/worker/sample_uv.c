@@ -6,6 +6,7 @@
 #include "control/agent/procfs.h"
 #include "control/meshd/node/meshd.h"
 #include "control/meshd/worker/disk.h"
+#include "control/work/work_uv.h"
 
 struct sampled {
 	task_id task;
@@ -13,7 +14,7 @@ struct sampled {
 	bool own_network; /* not the host's, whose traffic is not the task's */
 };
 struct sample {
-	uv_work_t work;
+	struct work work;
 	struct mux_stream *stream; /* NULL: the manager has left */
 	struct VEC(struct sampled) tasks;
 	struct wire_usage answer;
@@ -51,7 +52,7 @@ static void read_task(const struct sampled *one, struct wire_usage *answer)
 	};
 }
 
-static void on_work(uv_work_t *work)
+static void on_work(struct work *work)
 {
 	struct sample *s = CONTAINER_OF(work, struct sample, work);
 	struct proc_machine machine;
@@ -65,16 +66,15 @@ static void on_work(uv_work_t *work)
 		read_task(&s->tasks.data[i], &s->answer);
 }
 
-static void on_worked(uv_work_t *work, int status)
+static void on_worked(struct work *work, int status)
 {
 	struct sample *s = CONTAINER_OF(work, struct sample, work);
 	struct buf b = { 0 };
-	(void)status;
 	sch_encode(&wire_usage_schema, &s->answer, &b);
-	if (s->stream) {
+	if (s->stream && !status)
 		(void)mux_send(s->stream, b.data, b.len, 0); /* nothing follows that would have to wait */
-		mux_close(s->stream, 0, NULL);
-	}
+	if (s->stream)
+		mux_close(s->stream, status, NULL);
 	buf_fini(&b);
 	sch_clear(&wire_usage_schema, &s->answer);
 	vec_fini(&s->tasks);
@@ -83,9 +83,11 @@ static void on_worked(uv_work_t *work, int status)
 
 static void on_end(void *arg, int code, const struct mesh_err *err)
 {
+	struct sample *s = arg;
 	(void)code;
 	(void)err;
-	((struct sample *)arg)->stream = NULL;
+	s->stream = NULL;
+	work_cancel(&s->work);
 }
 
 void sample_serve(struct meshd *m, struct mux *t, uint32_t id)
@@ -98,5 +100,5 @@ void sample_serve(struct meshd *m, struct mux *t, uint32_t id)
 	s->answer.disk_total = disk.bytes;
 	if (m->agent)
 		agent_each_container(m->agent, false, on_container, s);
-	(void)uv_queue_work(m->loop, &s->work, on_work, on_worked); /* fails on NULL only */
+	work_start(m->loop, &s->work, WORK_CPU, on_work, on_worked);
 }

@@ -7,6 +7,7 @@
 #include "control/agent/logs/status.h"
 #include "control/agent/task/programs.h"
 #include "control/meshd/worker/network.h"
+#include "control/work/work_uv.h"
 
 struct seen {
 	struct why_look *look;
@@ -24,7 +25,7 @@ struct why_look {
 	bool names, watches;
 	int watcher;      /* of drops; negative: none */
 	unsigned pending; /* logs, the work on the thread, and the timer */
-	uv_work_t work;
+	struct work work;
 	uv_timer_t timer;
 };
 
@@ -114,6 +115,7 @@ void why_look_cancel(struct why_look *l)
 			agent_log_close(TAKE(l->tasks.data[i]->log));
 			l->pending--;
 		}
+	work_cancel(&l->work);
 	end_watch(&l->timer);
 	release(l);
 }
@@ -151,9 +153,9 @@ static void on_log_end(void *arg, int code, const struct mesh_err *err)
 
 /* ---- sockets ---- */
 
-static void on_work(uv_work_t *w)
+static void on_work(struct work *w)
 {
-	struct why_look *l = w->data;
+	struct why_look *l = CONTAINER_OF(w, struct why_look, work);
 	for (size_t i = 0; i < l->tasks.len; i++) {
 		struct seen *s = l->tasks.data[i];
 		struct dp_listen_sockets all = { 0 };
@@ -168,10 +170,10 @@ static void on_work(uv_work_t *w)
 	}
 }
 
-static void on_worked(uv_work_t *w, int status)
+static void on_worked(struct work *w, int status)
 {
-	(void)status;
-	release(w->data);
+	(void)status; /* sockets_known stays false */
+	release(CONTAINER_OF(w, struct why_look, work));
 }
 
 /* ---- drops ---- */
@@ -262,13 +264,13 @@ struct why_look *why_look_start(struct meshd *m, const struct str_list *args, co
 		if (!strncmp(args->v[i], "task=", 5))
 			add_task(l, args->v[i] + 5);
 	(void)uv_timer_init(m->loop, &l->timer); /* cannot fail */
-	l->timer.data = l->work.data = l;
+	l->timer.data = l;
 	if (l->watches)
 		l->watcher = network_watch(m->network, &drops, on_drop, l, NULL);
 	(void)uv_timer_start(&l->timer, end_watch, l->watcher >= 0 ? WHY_WATCH_MS : 0, 0);
 	if (l->tasks.len) {
 		l->pending++;
-		(void)uv_queue_work(m->loop, &l->work, on_work, on_worked); /* fails on NULL only */
+		work_start(m->loop, &l->work, WORK_CPU, on_work, on_worked);
 	}
 	return l;
 }

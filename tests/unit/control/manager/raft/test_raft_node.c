@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "control/manager/raft/raft_node_impl.h"
 #include "control/manager/raft/wal.h"
+#include "control/work/work_uv.h"
 #include "tests/support/test.h"
 
 #define MEMBERS 3
@@ -524,42 +525,38 @@ static void test_a_former_id_has_lost_its_log(void **state)
 	assert_false(raft_mark_lost(&m, 43, 1, &none, false));
 }
 
-enum { POOL = 8 }; /* more than libuv's pool has threads */
-struct busy {
-	uv_work_t req[POOL];
-	uv_sem_t release;
-	int left;
-};
+enum { BUSY = 24 }; /* more than the queues of the disk and the CPU have threads */
+static uv_sem_t released;
+static int busy;
 
-static void wait_released(uv_work_t *r)
+static void wait_released(struct work *w)
 {
-	struct busy *b = r->data;
-	uv_sem_wait(&b->release);
+	(void)w;
+	uv_sem_wait(&released);
 }
 
-static void was_released(uv_work_t *r, int status)
+static void was_released(struct work *w, int status)
 {
-	(void)status;
-	((struct busy *)r->data)->left--;
+	assert_int_equal(status, 0);
+	busy--;
+	free(w);
 }
 
-/* Starting hundreds of tasks fills libuv's thread pool. Raft's writes must not wait for it. */
+/* Starting hundreds of tasks fills the other queues. Raft's writes must not wait for them. */
 static void test_a_busy_pool_holds_no_write(void **state)
 {
+	static const enum work_queue others[] = { WORK_DISK, WORK_CPU, WORK_USER };
 	struct cluster *c = *state;
-	struct busy b = { .left = POOL };
 	start(c, 0, true);
-	assert_int_equal(uv_sem_init(&b.release, 0), 0);
-	for (int i = 0; i < POOL; i++) {
-		b.req[i].data = &b;
-		assert_int_equal(uv_queue_work(&c->loop, &b.req[i], wait_released, was_released), 0);
-	}
+	assert_int_equal(uv_sem_init(&released, 0), 0);
+	for (busy = 0; busy < BUSY; busy++)
+		work_start(&c->loop, XNEW(struct work), others[busy % 3], wait_released, was_released);
 	assert_int_equal(propose(c, 0, "x"), 0);
-	assert_int_equal(b.left, POOL);
-	for (int i = 0; i < POOL; i++)
-		uv_sem_post(&b.release);
-	WAIT(c, !b.left);
-	uv_sem_destroy(&b.release);
+	assert_int_equal(busy, BUSY);
+	for (int i = 0; i < BUSY; i++)
+		uv_sem_post(&released);
+	WAIT(c, !busy);
+	uv_sem_destroy(&released);
 }
 
 static size_t bytes_in(const char *dir)

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   a new thread for one call, where the queues of work_uv.h do not fit.
+ * Thread: any.
+ * Errors: -errno, and fn is not called.
+ */
+#pragma once
+
+#include "base/err.h"
+
+/* For a caller without a loop. Nothing waits for fn. */
+int work_thread_detach(void *(*fn)(void *), void *arg) MESH_MUST_CHECK;
+/* For a short fn that changes its thread's namespaces. Blocks until the thread has ended. */
+int work_thread_call(void *(*fn)(void *), void *arg, void **result) MESH_MUST_CHECK;
