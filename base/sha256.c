@@ -3,7 +3,6 @@
 
 #include <nettle/hmac.h>
 #include <nettle/sha2.h>
-#include <stdio.h>
 #include <string.h>
 
 void sha256_hmac(const void *key, size_t key_bytes, const void *p, size_t n, uint8_t out[SHA256_BYTES])
@@ -16,12 +15,16 @@ void sha256_hmac(const void *key, size_t key_bytes, const void *p, size_t n, uin
 
 void sha256_text(const void *p, size_t n, char out[72])
 {
+	static const char digits[] = "0123456789abcdef";
 	uint8_t sum[SHA256_DIGEST_SIZE];
 	struct sha256_ctx sha;
 	sha256_init(&sha);
 	sha256_update(&sha, n, p);
 	sha256_digest(&sha, sizeof(sum), sum);
 	strcpy(out, "sha256:");
-	for (size_t i = 0; i < sizeof(sum); i++)
-		sprintf(out + 7 + 2 * i, "%02x", sum[i]);
+	for (size_t i = 0; i < sizeof(sum); i++) {
+		out[7 + 2 * i] = digits[sum[i] >> 4];
+		out[8 + 2 * i] = digits[sum[i] & 15];
+	}
+	out[71] = '\0';
 }
