@@ -131,6 +131,7 @@ void slot_create(struct look *l, struct slot *s, int desired, const struct md_ta
 	if (desired == MD_TASK_RUNNING && !pod_may_start(l->b, l->svc, s))
 		desired = MD_TASK_READY;
 	(void)brain_new_task(l->b, l->svc, s->num, s->node, desired);
+	l->created = true;
 }
 
 /* ---- sorting ---- */

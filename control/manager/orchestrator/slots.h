@@ -50,6 +50,7 @@ struct look {
 	struct VEC(struct slot) slots;
 	struct sched_matcher *match; /* matches nodes against the service's placement */
 	bool one_version;            /* all tasks carry the service's spec version */
+	bool created;                /* this step has created a task, which views and slots do not have */
 	/* the current update: */
 	bool updating, rolling_back, paused;
 	const struct md_update_config *config;

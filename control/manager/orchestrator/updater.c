@@ -387,7 +387,7 @@ static bool is_away(const struct look *l, const struct slot *s)
 
 void update_after(struct look *l)
 {
-	if (!l->updating || lacks_slots(l))
+	if (!l->updating || l->created || lacks_slots(l))
 		return;
 	const struct md_task *given_up = NULL;
 	bool ran = false, away = false;

@@ -600,6 +600,27 @@ static void a_resumed_update_does_not_wait_for_a_task_that_has_stayed_up(void **
 	world_close(&w);
 }
 
+static void no_replicas(struct md_service_spec *s)
+{
+	s->mode.replicated->replicas.v = 0;
+}
+
+static void a_rollback_waits_for_the_replicas_that_it_adds(void **state)
+{
+	struct world w;
+	(void)state;
+	three_run(&w, NULL);
+	world_update(&w, "web", no_replicas);
+	world_run_for(&w, NS_PER_SEC);
+	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "web")->meta.id, struct md_service, s, admission_swap_specs(s));
+	world_settle(&w);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_ROLLBACK_STARTED);
+	world_run_for(&w, 10 * NS_PER_SEC);
+	assert_running(&w, "web", "bb:1", 3);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_ROLLBACK_COMPLETED);
+	world_close(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -607,6 +628,7 @@ int main(void)
 		cmocka_unit_test(a_resumed_update_counts_a_slot_that_crashes),
 		cmocka_unit_test(a_retried_release_costs_no_further_replica),
 		cmocka_unit_test(a_resumed_update_does_not_wait_for_a_task_that_has_stayed_up),
+		cmocka_unit_test(a_rollback_waits_for_the_replicas_that_it_adds),
 		cmocka_unit_test(rolling_update),
 		cmocka_unit_test(start_first_waits_for_traffic),
 		cmocka_unit_test(failure_pauses),
