@@ -22,7 +22,7 @@ def meshd(*folders: str) -> list[str]:
 
 # Each folder of control/api may include those before it; "" is the router.
 API = ["http/", "access/", "common/", "swarm/", "mesh/", "engine/", "images/", "system/", ""]
-BELOW_API = ["base/", "control/model/", "control/manager/", "control/process/", "control/work/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
+BELOW_API = ["base/", "control/rpc/ask.h", "control/model/", "control/manager/", "control/process/", "control/work/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
 
 # Folder -> prefixes that its files may include. The longest matching folder counts.
 MAY = {
@@ -34,6 +34,8 @@ MAY = {
     "control/manager": ["base/", "control/model/", "control/net/", "control/work/", "control/manager/", "dataplane/state/state.h", "dataplane/state/policy.h",
                         "dataplane/state/bans.h"],
     "control/manager/admission": ["base/", "control/model/", "control/manager/", "control/distribution/ref.h"],
+    "control/rpc": ["base/", "control/model/", "control/net/", "control/rpc/", "control/manager/store/store.h"],
+    "control/rpc/streams": ["base/", "control/rpc/", "control/api/common/ops.h"],
     "control/distribution": ["base/", "control/model/", "control/distribution/"],
     "control/helpers": ["base/io.h", "base/utf8.h", "control/helpers/", "dataplane/state/proxy_fds.h", "control/door/layout.h"],  # what the static mesh-shim has
     "control/helpers/registry": ["base/", "control/distribution/", "control/helpers/registry/"],
@@ -48,17 +50,16 @@ MAY = {
     "control/meshd/config": meshd("config/"),
     "control/meshd/door": meshd("door/"),
     "control/meshd/node": meshd("config/", "node/"),
-    "control/meshd/stream": meshd("config/", "node/", "stream/"),
-    "control/meshd/transfer": meshd("config/", "node/", "stream/", "transfer/"),
-    "control/meshd/manager": meshd("config/", "node/", "stream/", "manager/"),
-    "control/meshd/worker": meshd("config/", "door/", "node/", "stream/", "transfer/", "manager/", "worker/"),
-    "control/meshd/cluster": meshd("config/", "node/", "stream/", "manager/", "worker/", "cluster/"),
+    "control/meshd/transfer": meshd("transfer/"),
+    "control/meshd/manager": meshd("config/", "node/", "manager/"),
+    "control/meshd/worker": meshd("config/", "door/", "node/", "transfer/", "manager/", "worker/"),
+    "control/meshd/cluster": meshd("config/", "node/", "manager/", "worker/", "cluster/"),
     "control/meshd": meshd(""),
     "cli": ["base/", "cli/"],
 }
 # A library's headers may only be included by its owners.
 OWNER = {
-    r"uv\.h": r"control/(.*_uv\.[ch]|meshd/|api/|agent/|image/|net/|manager/raft/raft_node\.h)|dataplane/dns/.*_uv\.[ch]",
+    r"uv\.h": r"control/(.*_uv\.[ch]|meshd/|api/|agent/|image/|net/|rpc/|manager/raft/raft_node\.h)|dataplane/dns/.*_uv\.[ch]",
     r"netlink/.*": r"dataplane/netlink/",
     r"libmnl/.*|libnftnl/.*": r"dataplane/(netlink|nft)/",
     r"nftables/.*": r"(?!)",  # nobody: docs/decisions/0033-own-rules-by-libnftnl.md

@@ -121,7 +121,7 @@ MUTATIONS = [
      "} else if (holder) {\n\t\tclaim_begin(s, holder, h);",
      "} else if (holder && h->clone) {\n\t\tclaim_begin(s, holder, h);"),
     ("clone: it keeps its copies of the tasks",
-     "send_message(s, WIRE_ASSIGN, &(struct wire_assign){ .snapshot = true });",
+     "rpc_session_send(s->conn, WIRE_ASSIGN, &(struct wire_assign){ .snapshot = true });",
      ""),
     ("clone: managers follow the clone of a manager",
      "if (!p || !p->answers || !h->addr || streq(addr_of(p), h->addr))",

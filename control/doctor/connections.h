@@ -61,7 +61,7 @@ struct doctor_plan {
 /* turn chooses the part of a large cluster. out must be zeroed. */
 void doctor_plan_make(const struct store *s, uint64_t turn, struct doctor_plan *out);
 void doctor_plan_fini(struct doctor_plan *p);
-/* Appends the arguments of the questions "connect" and "check", each for one node (control/meshd/stream/ask.h). */
+/* Appends the arguments of the questions "connect" and "check", each for one node (control/rpc/ask.h). */
 void doctor_plan_args(const struct doctor_plan *p, struct str_list *connect, struct str_list *check);
 /* Takes in a node's record. Results of other nodes' orders are ignored. */
 void doctor_plan_note(struct doctor_plan *p, const char *node, const struct doctor_news *news);

@@ -29,9 +29,11 @@
 #include "control/meshd/scrape.h"
 #include "control/meshd/shutdown.h"
 #include "control/meshd/systemd.h"
+#include "control/meshd/transfer/transfer.h"
 #include "control/meshd/worker/disk.h"
 #include "control/meshd/worker/inventory.h"
 #include "control/meshd/worker/network.h"
+#include "control/meshd/worker/port.h"
 #include "control/meshd/worker/session.h"
 #include "control/meshd/worker/share.h"
 
@@ -178,27 +180,29 @@ static void stop_manager(void *arg)
 	struct meshd *m = arg;
 	ending = "manager";
 	share_free(TAKE(m->share));
+	transfers_free(TAKE(m->transfers));
 	if (m->manager)
 		manager_close(TAKE(m->manager), stop_agent, m);
 	else
 		stop_agent(m);
 }
 
-static void stop_share(void *arg)
+static void stop_port(void *arg)
 {
 	struct meshd *m = arg;
 	ending = "images for other nodes";
-	share_stop(m->share, stop_manager, m);
+	port_stop(m, stop_manager, m);
 }
 
 static void stop_session(void *arg)
 {
 	struct meshd *m = arg;
 	ending = "session";
+	rpc_pending_fail(&m->leader.pending, &(struct mesh_err){ MESH_E_CLOSED, "meshd is stopping" });
 	if (m->session)
-		session_close(TAKE(m->session), false, stop_share, m);
+		session_close(TAKE(m->session), false, stop_port, m);
 	else
-		stop_share(m);
+		stop_port(m);
 }
 
 static void on_stop_limit(uv_timer_t *t)
@@ -304,10 +308,11 @@ static int start(struct meshd *m, struct mesh_err *err)
 		rc = agent_open(m->loop, &ac, &agent_ops_, m, &m->agent, err);
 	if (!rc) {
 		images_set_mirrors(agent_images(m->agent), &o->mirrors);
-		m->share = share_new(m);
+		m->share = share_new(&(struct share_env){ m->loop, m->agent, &m->rng, &m->leader, &m->port });
+		m->transfers = transfers_new(&(struct transfers_env){ m->loop, m->agent, &m->leader, &m->port });
 	}
 	if (!rc && m->in_swarm) {
-		share_start(m->share);
+		port_start(m);
 		certificate_watch(m);
 	}
 	if (!rc)
@@ -354,8 +359,8 @@ int main(int argc, char **argv)
 	signal(SIGPIPE, SIG_IGN);
 	umask(0022);
 	m->opt = &o;
-	cluster_set_callbacks(m);
 	m->loop = uv_default_loop();
+	cluster_set_callbacks(m);
 	turns_watch(m->loop);
 	mesh_rng_seed_random(&m->rng);
 	if (o.forget_cluster) {

@@ -11,11 +11,9 @@
 #include "control/meshd/manager/update.h"
 #include "control/meshd/metrics.h"
 #include "control/meshd/ops.h"
-#include "control/meshd/stream/ask.h"
-#include "control/meshd/stream/logs.h"
-#include "control/meshd/stream/pipe.h"
+#include "control/rpc/streams/logs.h"
+#include "control/rpc/streams/pipe.h"
 #include "control/meshd/worker/disk.h"
-#include "control/meshd/worker/needs.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
 #include "control/model/publish.h"
@@ -185,21 +183,19 @@ static void op_find_image(void *arg, const char *name, api_done done, void *done
 	struct meshd *m = arg;
 	struct image_question *q = XNEW(struct image_question);
 	*q = (struct image_question){ done, done_arg };
-	if (!m->session || !session_find(m->session, name, on_image_found, q))
+	if (!rpc_leader_find(&m->leader, name, on_image_found, q))
 		on_image_found(q, &(struct wire_found){ 0 });
 }
 
 static bool op_needs(void *arg, api_needs_done done, void *done_arg)
 {
 	struct meshd *m = arg;
-	return (m->in_swarm || m->locked) && needs_ask(m, done, done_arg);
+	return (m->in_swarm || m->locked) && rpc_leader_needs(&m->leader, done, done_arg);
 }
 
-static struct api_ask *op_ask_open(void *arg, const char *what, const struct str_list *args,
-                                   const struct api_ask_ops *ops, void *ops_arg)
+static struct rpc_ask *op_ask(void *arg, const struct rpc_question *q, const struct rpc_ask_ops *ops, void *ops_arg)
 {
-	struct meshd *m = arg;
-	return ask_open(m->loop, manager_mux(m->manager), manager_store(m->manager), what, args, ops, ops_arg);
+	return manager_ask(((struct meshd *)arg)->manager, q, ops, ops_arg);
 }
 
 static struct api_pipe *op_pipe_open(void *arg, const char *node, const struct api_pipe_ops *ops, void *ops_arg)
@@ -254,8 +250,7 @@ const struct api_ops meshd_api_ops = {
 	.usage = op_usage,
 	.find_image = op_find_image,
 	.needs = op_needs,
-	.ask_open = op_ask_open,
-	.ask_close = ask_close,
+	.ask = op_ask,
 	.backup_open = op_backup_open,
 	.backup_resume = backup_resume,
 	.backup_close = backup_close,

@@ -69,7 +69,7 @@ static void report_load(const struct machine *mc)
 		*LIST_ADD(&all.services) = l;
 	}
 	if (all.services.n)
-		(void)session_load(s, &all);
+		(void)rpc_leader_send(&mc->d->m.leader, WIRE_LOAD, &all);
 	sch_clear(&wire_loads_schema, &all);
 }
 

@@ -142,7 +142,7 @@ static void on_pass(void *arg, uint64_t n)
 	p->report.error = (char *)(uintptr_t)pass_step(p, m);
 	reached.failed_passes += p->report.error != NULL;
 	if (p->d->m.session)
-		session_moved(p->d->m.session, &p->report);
+		(void)rpc_leader_send(&p->d->m.leader, WIRE_MOVED, &p->report);
 	if (!p->report.done && !p->report.error)
 		later(&p->d->p, PASS_STEP, on_pass, p, 0);
 }
@@ -153,7 +153,7 @@ static void follow_order(struct machine *mc, const struct wire_move *m)
 	for (size_t i = 0; i < movers[mc->host].passes.len; i++) {
 		const struct pass *p = movers[mc->host].passes.data[i];
 		if (p->d == mc->d && streq(p->report.id, m->id) && p->report.pass == m->pass) {
-			session_moved(mc->d->m.session, &p->report);
+			(void)rpc_leader_send(&mc->d->m.leader, WIRE_MOVED, &p->report);
 			return;
 		}
 	}

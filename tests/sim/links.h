@@ -8,7 +8,7 @@
 
 #include <errno.h>
 
-#include "control/meshd/worker/share.h"
+#include "control/meshd/node/meshd.h"
 #include "control/net/ca.h"
 #include "tests/sim/loop.h"
 
@@ -48,7 +48,7 @@ static struct {
 	struct process *host[HOSTS_MAX]; /* NULL: no daemon runs */
 	bool on[HOSTS_MAX];              /* the machine */
 	struct net_listener *listener[HOSTS_MAX];
-	struct net_listener *among_nodes[HOSTS_MAX]; /* at MESH_NODE_PORT */
+	struct net_listener *among_nodes[HOSTS_MAX]; /* at DP_NODE_PORT */
 	struct net_identity *id[HOSTS_MAX];
 	bool cut[HOSTS_MAX][HOSTS_MAX]; /* from, to */
 	unsigned loss, twice;           /* of Raft's frames, per cent */
@@ -319,7 +319,7 @@ int net_connect(uv_loop_t *loop, struct net_identity *id, const char *host, uint
 	(void)id, (void)err;
 	snprintf(c->expect, sizeof(c->expect), "%s", expect ? expect : "");
 	CHECK(sscanf(host, "10.0.0.%u", &last) == 1 && last && last <= HOSTS_MAX, "a connection to %s", host);
-	later(links.host[last - 1], latency(), called, c, last - 1 + (port == MESH_NODE_PORT ? HOSTS_MAX : 0));
+	later(links.host[last - 1], latency(), called, c, last - 1 + (port == DP_NODE_PORT ? HOSTS_MAX : 0));
 	later(c->p, CONNECT_TIMEOUT, no_answer, c, 0);
 	return 0;
 }

@@ -18,9 +18,11 @@
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/node/mend.h"
+#include "control/meshd/transfer/transfer.h"
 #include "control/meshd/worker/discover.h"
 #include "control/meshd/worker/holdings.h"
 #include "control/meshd/worker/network.h"
+#include "control/meshd/worker/port.h"
 #include "control/meshd/worker/session.h"
 #include "control/meshd/worker/share.h"
 #include "tests/sim/disk.h"
@@ -340,8 +342,9 @@ bool move_choose(struct meshd *m)
 static void on_question(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
 {
 	struct daemon *d = arg;
-	(void)type, (void)stream, (void)p, (void)n;
-	discover_answer(&d->m, c);
+	struct mux *calls = mux_new(d->m.loop, mux_send_conn, c);
+	CHECK(!rpc_serve(&d->m.port.server, calls, c, type, stream, p, n), "a call cannot be read");
+	mux_free(calls, NULL);
 }
 
 static void on_asker(void *arg, struct net_conn *c, const struct net_peer *peer)
@@ -363,30 +366,30 @@ static int take_question(void *arg, const struct net_peer *peer, const struct ne
 	return 0;
 }
 
-void share_start(struct share *s)
+void port_start(struct meshd *m)
 {
-	(void)s;
+	(void)m;
 }
 
-void share_stop(struct share *s, void (*cb)(void *arg), void *arg)
+void port_stop(struct meshd *m, void (*cb)(void *arg), void *arg)
 {
-	(void)s;
+	(void)m;
 	cb(arg);
 }
 
-void share_nodes(struct share *s, const struct dp_delta *d)
+void rpc_port_follow(struct rpc_port *p, const struct dp_delta *d)
 {
-	(void)s, (void)d;
+	(void)p, (void)d;
 }
 
-void holdings_tell(struct meshd *m, const struct str_list *images, struct buf *out)
+void holdings_tell(struct agent *agent, const struct str_list *images, struct wire_holdings *out)
 {
-	(void)m, (void)images, (void)out;
+	(void)agent, (void)images, (void)out;
 }
 
-void share_moves(struct share *s, const struct wire_moves *orders)
+void transfers_follow(struct transfers *t, const struct wire_moves *orders)
 {
-	(void)s;
+	(void)t;
 	if (programs.move && !sim.running->dead)
 		programs.move(daemon_of(sim.running)->mc, orders);
 }

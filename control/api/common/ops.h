@@ -10,6 +10,7 @@
 #include "control/image/images.h"
 #include "control/manager/store/store.h"
 #include "control/model/wire.h"
+#include "control/rpc/ask.h"
 
 typedef void (*api_done)(void *arg, int code, const char *text, const struct mesh_err *err);
 /* needs: borrowed; NULL: no manager has answered. */
@@ -85,17 +86,6 @@ struct api_pipe_ops {
 	void (*on_end)(void *arg, int code, const struct mesh_err *err);
 };
 
-/* A question that goes to every node of the cluster, see api_ops.ask_open. */
-struct api_ask;
-struct api_ask_ops {
-	/* One record: JSON text as the node sent it, not checked yet. */
-	void (*on_record)(void *arg, const char *node, const char *json, size_t n);
-	/* Once for each node. code 0: its answer is complete; else why there is none. */
-	void (*on_node_end)(void *arg, const char *node, int code, const struct mesh_err *err);
-	/* Called once, last, unless ask_close came first. The struct api_ask is freed then. */
-	void (*on_end)(void *arg);
-};
-
 /* The swarm in a file, see api_ops.backup_open. */
 struct api_backup;
 struct api_backup_ops {
@@ -169,13 +159,8 @@ struct api_ops {
 	int (*check_published)(void *arg, const struct md_port *p, struct mesh_err *err);
 	/* Prometheus text for /metrics. */
 	void (*metrics)(void *arg, struct buf *out);
-	/*
-	 * Asks all nodes of the store; what: "stats", "seen" (packets) or "check" (control/model/wire.h). On managers
-	 * only. NULL: not supported. No callback comes from within ask_open, and none after ask_close.
-	 */
-	struct api_ask *(*ask_open)(void *arg, const char *what, const struct str_list *args,
-	                            const struct api_ask_ops *ops, void *ops_arg);
-	void (*ask_close)(struct api_ask *a);
+	/* As rpc_ask, on managers only. NULL: not supported. */
+	struct rpc_ask *(*ask)(void *arg, const struct rpc_question *q, const struct rpc_ask_ops *ops, void *ops_arg);
 	/*
 	 * A connection to another node's API, on managers only. Returns NULL when the node has no session. pipe_write
 	 * with n = 0 ends the input. It always takes all bytes; false asks the caller to wait for on_room.

@@ -117,6 +117,8 @@ struct req {
 	struct hijack *hijack; /* answered with 101, but not open yet */
 	void *data;            /* the handler's own */
 	void (*data_free)(void *data);
+	void (*cancel)(void *job); /* see req_own */
+	void *job;
 	struct str_list warnings;
 };
 
@@ -156,6 +158,8 @@ json_t *req_json(struct req *r);
 void req_take_body(struct req *r, const struct body_ops *ops, void *arg);
 void req_body_more(struct req *r);
 void req_keep(struct req *r, void *data, void (*data_free)(void *));
+/* r, which is live, owns a job: cancel is called if r ends first. The job calls this with NULL when it ends. */
+void req_own(struct req *r, void (*cancel)(void *job), void *job);
 
 /* ---- answers ---- */
 

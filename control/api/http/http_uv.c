@@ -94,6 +94,12 @@ void req_unref(struct req *r)
 	free(r);
 }
 
+void req_own(struct req *r, void (*cancel)(void *job), void *job)
+{
+	r->cancel = cancel;
+	r->job = job;
+}
+
 /* The connection is closed. Others may still hold a reference to the request. */
 static void req_detach(struct req *r)
 {
@@ -103,6 +109,8 @@ static void req_detach(struct req *r)
 	const struct body_ops *taker = TAKE(r->taker);
 	if (taker)
 		taker->gone(r->taker_arg);
+	if (r->cancel)
+		r->cancel(r->job);
 	if (r->prev)
 		r->prev->next = r->next;
 	else

@@ -21,11 +21,10 @@
 struct visit {
 	struct req *r;
 	struct api *api;
-	struct api_ask *ask;     /* NULL once it has ended */
-	struct api_ask *connect; /* the same, of the real connections */
+	struct rpc_ask *ask;     /* NULL once it has ended */
+	struct rpc_ask *connect; /* the same, of the real connections */
 	struct doctor_plan plan;
 	struct map connecting; /* ids of the nodes whose results are missing */
-	uv_timer_t timer;
 	int64_t asked_mono, asked_wall;
 	struct VEC(struct doctor_node) nodes;
 	struct VEC(char *) texts; /* strings that the nodes point to */
@@ -51,10 +50,12 @@ static void overlaps_free(struct doctor_node *d)
 	free(d->overlaps.v);
 }
 
-static void on_timer_closed(uv_handle_t *h)
+static void visit_free(void *arg)
 {
-	struct visit *v = CONTAINER_OF((uv_timer_t *)h, struct visit, timer);
-	struct api *a = v->api;
+	struct visit *v = arg;
+	req_own(v->r, NULL, NULL);
+	rpc_ask_cancel(v->ask);
+	rpc_ask_cancel(v->connect);
 	for (size_t i = 0; i < v->nodes.len; i++) {
 		sch_clear(&doctor_report_schema, &v->nodes.data[i].report);
 		strs_clear(&v->nodes.data[i].shadowed);
@@ -69,21 +70,14 @@ static void on_timer_closed(uv_handle_t *h)
 	doctor_plan_fini(&v->plan);
 	sch_clear(&why_answer_schema, &v->services);
 	map_fini(&v->connecting);
-	req_unref(v->r);
 	free(v);
-	api_handle_closed(a);
 }
 
-static void finish(struct visit *v)
+static void answer(struct visit *v)
 {
 	struct doctor_findings all = { 0 };
 	struct jw w = { 0 };
 	bool well = true;
-	if (uv_is_closing((uv_handle_t *)&v->timer))
-		return;
-	uv_close((uv_handle_t *)&v->timer, on_timer_closed);
-	if (!req_live(v->r))
-		return;
 	doctor_find(v->nodes.data, v->nodes.len, v->port, &all);
 	doctor_plan_find(&v->plan, v->nodes.data, v->nodes.len, v->port, &all);
 	const struct store *store = v->api->ops->store(v->api->arg);
@@ -118,6 +112,12 @@ static void finish(struct visit *v)
 	jw_close(&w, '}');
 	sch_clear(&doctor_findings_schema, &all);
 	req_reply_json(v->r, 200, &w);
+}
+
+static void finish(struct visit *v)
+{
+	answer(v);
+	visit_free(v);
 }
 
 static struct doctor_node *node_of(struct visit *v, const char *id)
@@ -157,7 +157,7 @@ static void on_node_end(void *arg, const char *node, int code, const struct mesh
 {
 	struct visit *v = arg;
 	struct doctor_node *d = node_of(v, node);
-	if (d && code)
+	if (d && code && code != MESH_E_TIMEOUT)
 		d->error = keep(v, mesh_err_text(err, code));
 }
 
@@ -167,16 +167,6 @@ static void on_end(void *arg)
 	v->ask = NULL;
 	if (!v->connect)
 		finish(v);
-}
-
-static void on_timeout(uv_timer_t *t)
-{
-	struct visit *v = CONTAINER_OF(t, struct visit, timer);
-	if (v->ask)
-		v->api->ops->ask_close(TAKE(v->ask));
-	if (v->connect)
-		v->api->ops->ask_close(TAKE(v->connect));
-	finish(v);
 }
 
 /* ---- real connections ---------------------------------------------------------------------------- */
@@ -197,7 +187,7 @@ static void on_connected(void *arg, const char *node, int code, const struct mes
 	(void)err;
 	if (!map_del(&v->connecting, node) || v->connecting.count)
 		return;
-	v->api->ops->ask_close(v->connect);
+	rpc_ask_cancel(v->connect);
 	on_connect_end(v);
 }
 
@@ -215,11 +205,12 @@ static void on_news(void *arg, const char *node, const char *json, size_t n)
 
 static void ask_to_connect(struct visit *v, const struct str_list *orders)
 {
-	static const struct api_ask_ops ops = { on_news, on_connected, on_connect_end };
+	static const struct rpc_ask_ops ops = { on_news, on_connected, on_connect_end };
 	for (size_t i = 0; i < v->plan.attempts.len; i++)
 		map_put(&v->connecting, v->plan.attempts.data[i].from.s, v);
 	if (orders->n)
-		v->connect = v->api->ops->ask_open(v->api->arg, "connect", orders, &ops, v);
+		v->connect =
+			v->api->ops->ask(v->api->arg, &(struct rpc_question){ "connect", *orders, DOCTOR_MS }, &ops, v);
 }
 
 /* ---- facts from the store ------------------------------------------------------------------------ */
@@ -341,13 +332,13 @@ static void add_peer(struct str_list *args, const struct md_node *n)
 static void start_visit(struct req *r, struct store *s, struct why_answer *services,
                         void (*done)(struct req *r, const struct doctor_findings *all))
 {
-	static const struct api_ask_ops ops = { on_record, on_node_end, on_end };
+	static const struct rpc_ask_ops ops = { on_record, on_node_end, on_end };
 	struct api_local_state l;
 	struct str_list args = { 0 }, orders = { 0 };
 	struct api *a = r->api;
 	struct visit *v = XNEW(struct visit);
 	const struct md_cluster *c = store_cluster(s);
-	*v = (struct visit){ .r = req_ref(r), .api = a, .port = c->data_path_port ? c->data_path_port : 4789 };
+	*v = (struct visit){ .r = r, .api = a, .port = c->data_path_port ? c->data_path_port : 4789 };
 	v->done = done;
 	if (services)
 		v->services = *services;
@@ -359,12 +350,10 @@ static void start_visit(struct req *r, struct store *s, struct why_answer *servi
 	if (!done && !req_flag(r, "noconnect"))
 		doctor_plan_make(s, (uint64_t)clock_wall_ns() / NS_PER_MS, &v->plan);
 	doctor_plan_args(&v->plan, &orders, &args);
-	(void)uv_timer_init(a->loop, &v->timer); /* cannot fail */
-	api_handle_opened(a);
-	(void)uv_timer_start(&v->timer, on_timeout, DOCTOR_MS, 0);
+	req_own(r, visit_free, v);
 	v->asked_mono = clock_mono_ns();
 	v->asked_wall = clock_wall_ns();
-	v->ask = a->ops->ask_open(a->arg, "check", &args, &ops, v);
+	v->ask = a->ops->ask(a->arg, &(struct rpc_question){ "check", args, DOCTOR_MS }, &ops, v);
 	ask_to_connect(v, &orders);
 	strs_clear(&args);
 	strs_clear(&orders);
@@ -400,7 +389,7 @@ static void on_services(void *arg, const struct store *s, struct why_facts *fact
 
 void api_mesh_doctor(struct req *r)
 {
-	if (!r->api->ops->ask_open) {
+	if (!r->api->ops->ask) {
 		req_error(r, 501, "this daemon cannot ask other nodes");
 		return;
 	}

@@ -6,48 +6,44 @@
 /* A node that needs longer is listed with an error. */
 #define COLLECT_MS 2000
 
-/* Collects one answer from each node into one document. Freed when the ask has ended and the timer is closed. */
+/* Collects one answer from each node into one document. The request owns it. */
 struct collect {
 	struct req *r;
-	struct api *api;
-	struct api_ask *ask; /* NULL once it has ended */
-	uv_timer_t timer;
-	struct map records; /* node id -> JSON text */
-	struct map errors;  /* node id -> text */
+	struct rpc_ask *ask; /* NULL once it has ended */
+	struct map records;  /* node id -> JSON text */
+	struct map errors;   /* node id -> text */
 	api_collected write;
 };
 
-static void on_timer_closed(uv_handle_t *h)
+static void collect_free(void *arg)
 {
-	struct collect *c = CONTAINER_OF((uv_timer_t *)h, struct collect, timer);
-	struct api *a = c->api;
+	struct collect *c = arg;
+	req_own(c->r, NULL, NULL);
+	rpc_ask_cancel(c->ask);
 	MAP_FOREACH(&c->records, e)
 		free(e->value);
 	MAP_FOREACH(&c->errors, e)
 		free(e->value);
 	map_fini(&c->records);
 	map_fini(&c->errors);
-	req_unref(c->r);
 	free(c);
-	api_handle_closed(a);
 }
 
-static void finish(struct collect *c)
+static void on_end(void *arg)
 {
-	struct store *s = req_live(c->r) ? c->api->ops->store(c->api->arg) : NULL;
+	struct collect *c = arg;
+	struct api *a = c->r->api;
+	struct store *s = a->ops->store(a->arg);
+	struct mesh_err err = { 0 };
 	struct jw w = { 0 };
-	if (uv_is_closing((uv_handle_t *)&c->timer))
-		return;
-	uv_close((uv_handle_t *)&c->timer, on_timer_closed);
-	if (!req_live(c->r))
-		return;
-	if (!s) {
-		struct mesh_err err = { 0 };
-		req_fail(c->r, api_not_manager(c->api, &err), &err);
-		return;
+	c->ask = NULL;
+	if (s) {
+		c->write(&w, s, &c->records, &c->errors);
+		req_reply_json(c->r, 200, &w);
+	} else {
+		req_fail(c->r, api_not_manager(a, &err), &err);
 	}
-	c->write(&w, s, &c->records, &c->errors);
-	req_reply_json(c->r, 200, &w);
+	collect_free(c);
 }
 
 /* The node's text is parsed and written again, so that only valid JSON reaches the client. */
@@ -73,37 +69,19 @@ static void on_node_end(void *arg, const char *node, int code, const struct mesh
 		free(map_put(&c->errors, node, xstrdup(mesh_err_text(err, code))));
 }
 
-static void on_end(void *arg)
-{
-	struct collect *c = arg;
-	c->ask = NULL;
-	finish(c);
-}
-
-static void on_timeout(uv_timer_t *t)
-{
-	struct collect *c = CONTAINER_OF(t, struct collect, timer);
-	if (c->ask)
-		c->api->ops->ask_close(TAKE(c->ask));
-	finish(c);
-}
-
 void api_collect_for(struct req *r, uint64_t ms, const char *what, const struct str_list *args, api_collected write)
 {
-	static const struct api_ask_ops ops = { on_record, on_node_end, on_end };
+	static const struct rpc_ask_ops ops = { on_record, on_node_end, on_end };
 	struct api *a = r->api;
-	if (!a->ops->ask_open) {
+	if (!a->ops->ask) {
 		req_error(r, 501, "this daemon cannot ask other nodes");
 		return;
 	}
 	struct collect *c = XNEW(struct collect);
-	c->r = req_ref(r);
-	c->api = a;
+	c->r = r;
+	req_own(r, collect_free, c);
 	c->write = write;
-	(void)uv_timer_init(a->loop, &c->timer); /* cannot fail */
-	api_handle_opened(a);
-	(void)uv_timer_start(&c->timer, on_timeout, ms, 0);
-	c->ask = a->ops->ask_open(a->arg, what, args, &ops, c);
+	c->ask = a->ops->ask(a->arg, &(struct rpc_question){ what, *args, ms }, &ops, c);
 }
 
 void api_collect(struct req *r, const char *what, const struct str_list *args, api_collected write)

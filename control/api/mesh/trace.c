@@ -181,7 +181,7 @@ struct held {
 struct trace {
 	struct api *api;
 	struct stream *stream; /* NULL once closed */
-	struct api_ask *ask;   /* NULL once ended */
+	struct rpc_ask *ask;   /* NULL once ended */
 	uv_timer_t timer;
 	struct VEC(struct held) held;
 	uint64_t late;   /* events dropped because held was full */
@@ -347,19 +347,18 @@ static void on_closed(void *arg)
 {
 	struct trace *t = arg;
 	t->stream = NULL;
-	if (t->ask)
-		t->api->ops->ask_close(TAKE(t->ask));
+	rpc_ask_cancel(TAKE(t->ask));
 	trace_end(t);
 }
 
 void api_mesh_trace(struct req *r)
 {
-	static const struct api_ask_ops ops = { on_record, on_node_end, on_ask_end };
+	static const struct rpc_ask_ops ops = { on_record, on_node_end, on_ask_end };
 	static const struct stream_ops stream_ops = { .drained = on_drained, .closed = on_closed };
 	struct mesh_err err = { 0 };
 	struct str_list args = { 0 };
-	int rc = r->api->ops->ask_open ? read_query(r, &args, &err)
-	                               : mesh_fail(&err, MESH_E_UNSUPPORTED, "this daemon cannot ask other nodes");
+	int rc = r->api->ops->ask ? read_query(r, &args, &err)
+	                          : mesh_fail(&err, MESH_E_UNSUPPORTED, "this daemon cannot ask other nodes");
 	if (rc) {
 		strs_clear(&args);
 		req_fail(r, rc, &err);
@@ -370,7 +369,7 @@ void api_mesh_trace(struct req *r)
 	(void)uv_timer_init(t->api->loop, &t->timer); /* cannot fail */
 	api_handle_opened(t->api);
 	(void)uv_timer_start(&t->timer, on_tick, EVERY_MS, EVERY_MS);
-	t->ask = t->api->ops->ask_open(t->api->arg, "seen", &args, &ops, t);
+	t->ask = t->api->ops->ask(t->api->arg, &(struct rpc_question){ "seen", args, RPC_NO_DEADLINE }, &ops, t);
 	t->stream = req_stream(r, 200, "application/x-ndjson", &stream_ops, t);
 	strs_clear(&args);
 }

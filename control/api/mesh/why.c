@@ -72,7 +72,7 @@ void api_mesh_why(struct req *r)
 	}
 	const struct md_node *n = q->subject.kind == WHY_NODE ? store_get(r->store, STORE_NODE, q->subject.id) : NULL;
 	q->watch = req_query(r, "watch") ? req_flag(r, "watch") : q->subject.kind != WHY_CLUSTER;
-	if (n && !md_node_absent(n) && r->api->ops->ask_open)
+	if (n && !md_node_absent(n) && r->api->ops->ask)
 		doctor_visit(r, ask);
 	else
 		ask(r, NULL);

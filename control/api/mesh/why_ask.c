@@ -8,7 +8,7 @@
 
 struct why_ask {
 	struct api *api;
-	struct api_ask *ask; /* NULL once it has ended */
+	struct rpc_ask *ask; /* NULL once it has ended */
 	uv_timer_t timer;
 	struct map tasks;   /* why_choose_tasks */
 	struct map awaited; /* ids of the nodes whose answers are needed and missing */
@@ -34,8 +34,7 @@ static void finish(uv_timer_t *timer)
 {
 	struct why_ask *w = timer->data;
 	const struct store *s = w->api->closing ? NULL : w->api->ops->store(w->api->arg);
-	if (w->ask)
-		w->api->ops->ask_close(TAKE(w->ask));
+	rpc_ask_cancel(TAKE(w->ask));
 	MAP_FOREACH(&w->awaited, e)
 		free(map_put(&w->facts.errors, e->key, xstrdup("no answer in time")));
 	w->done(w->arg, s && store_cluster(s) ? s : NULL, &w->facts);
@@ -57,6 +56,8 @@ static void on_record(void *arg, const char *node, const char *json, size_t n)
 static void on_node_end(void *arg, const char *node, int code, const struct mesh_err *err)
 {
 	struct why_ask *w = arg;
+	if (code == MESH_E_TIMEOUT)
+		return; /* finish names the node if its answer was needed */
 	if (code)
 		free(map_put(&w->facts.errors, node, xstrdup(mesh_err_text(err, code))));
 	if (map_del(&w->awaited, node) && !w->awaited.count)
@@ -86,7 +87,7 @@ static void await_node(struct why_ask *w, const struct store *s, const char *id,
 void why_ask_start(struct api *a, const struct store *s, const struct why_subject *subject, bool watch, why_asked done,
                    void *arg)
 {
-	static const struct api_ask_ops ops = { on_record, on_node_end, on_end };
+	static const struct rpc_ask_ops ops = { on_record, on_node_end, on_end };
 	struct str_list args = { 0 };
 	struct why_ask *w = XNEW(struct why_ask);
 	*w = (struct why_ask){ .api = a, .done = done, .arg = arg };
@@ -103,9 +104,11 @@ void why_ask_start(struct api *a, const struct store *s, const struct why_subjec
 	(void)uv_timer_init(a->loop, &w->timer); /* cannot fail */
 	w->timer.data = w;
 	api_handle_opened(a);
-	if (w->awaited.count && a->ops->ask_open)
-		w->ask = a->ops->ask_open(a->arg, WHY_CALL, &args, &ops, w);
-	(void)uv_timer_start(&w->timer, finish, !w->ask ? 0 : watch ? ASK_MS + WHY_WATCH_MS : ASK_MS, 0);
+	const struct rpc_question q = { WHY_CALL, args, watch ? ASK_MS + WHY_WATCH_MS : ASK_MS };
+	if (w->awaited.count && a->ops->ask)
+		w->ask = a->ops->ask(a->arg, &q, &ops, w);
+	else
+		finish_soon(w);
 	strs_clear(&args);
 }
 

@@ -6,6 +6,7 @@
 #include "control/meshd/cluster/role.h"
 #include "control/meshd/cluster/tls_listeners.h"
 #include "control/meshd/manager/manager.h"
+#include "control/meshd/worker/port.h"
 #include "control/meshd/worker/session.h"
 
 /* It is called only once the store is up to date: older entries of the log would bring back a former key. */
@@ -35,4 +36,6 @@ void cluster_set_callbacks(struct meshd *m)
 {
 	m->manager_ops = &manager_ops;
 	m->session_ops = &session_ops;
+	m->leader.pending.loop = m->loop;
+	port_init(m);
 }

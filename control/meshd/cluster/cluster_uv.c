@@ -20,8 +20,8 @@
 #include "control/meshd/node/address.h"
 #include "control/meshd/node/mend.h"
 #include "control/meshd/worker/network.h"
+#include "control/meshd/worker/port.h"
 #include "control/meshd/worker/session.h"
-#include "control/meshd/worker/share.h"
 #include "control/net/pair.h"
 
 #define ALREADY                                                                                                        \
@@ -218,7 +218,7 @@ static void on_bootstrapped(void *arg, int code, const char *text, const struct 
 	log_info("swarm initialized cluster=%s node=%s", m->st.cluster.s, m->st.node.s);
 	network_start(m->network);
 	m->session = session_open(m);
-	share_start(m->share);
+	port_start(m);
 	certificate_watch(m);
 	step_end(s, 0, m->st.node.s, NULL);
 }
@@ -320,7 +320,7 @@ static void join_done(struct meshd *m)
 {
 	struct step *s = TAKE(joining);
 	log_info("joined the swarm cluster=%s node=%s", m->st.cluster.s, m->st.node.s);
-	share_start(m->share);
+	port_start(m);
 	certificate_watch(m);
 	step_end(s, 0, m->st.node.s, NULL);
 }
@@ -454,7 +454,7 @@ static void on_manager_closed(void *arg)
 	agent_purge(s->m->agent, on_purged, s);
 }
 
-static void on_share_stopped(void *arg)
+static void on_port_stopped(void *arg)
 {
 	struct step *s = arg;
 	if (s->m->manager)
@@ -466,7 +466,7 @@ static void on_share_stopped(void *arg)
 static void on_session_closed(void *arg)
 {
 	struct step *s = arg;
-	share_stop(s->m->share, on_share_stopped, s);
+	port_stop(s->m, on_port_stopped, s);
 }
 
 static void leave_session(struct step *s)
@@ -553,7 +553,7 @@ int cluster_start(struct meshd *m, struct mesh_err *err)
 	network_start(m->network);
 	m->session = session_open(m);
 	if (m->share) /* not yet when the daemon starts */
-		share_start(m->share);
+		port_start(m);
 	return 0;
 }
 

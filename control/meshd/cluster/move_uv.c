@@ -13,8 +13,8 @@
 #include "control/meshd/node/address.h"
 #include "control/meshd/worker/discover.h"
 #include "control/meshd/worker/network.h"
+#include "control/meshd/worker/port.h"
 #include "control/meshd/worker/session.h"
-#include "control/meshd/worker/share.h"
 
 #define LOOK_MS 1000
 #define CALLS 16 /* at once; nodes that were not called yet ask those that were */
@@ -23,8 +23,7 @@ struct move {
 	struct meshd *m;
 	uv_timer_t timer;
 	struct discovery calls[CALLS];
-	size_t called;    /* nodes without a session that have had their turn */
-	unsigned closing; /* the timer and calls that have not ended */
+	size_t called; /* nodes without a session that have had their turn */
 };
 
 /* ---- choosing addresses ---- */
@@ -115,7 +114,7 @@ static void reconnect(struct meshd *m)
 	struct mesh_err why = { 0 };
 	(void)mesh_fail(&why, MESH_E_CLOSED, "this node has another address");
 	network_start(m->network);
-	share_moved(m->share);
+	port_moved(m);
 	if (m->manager)
 		manager_moved(m->manager, &why);
 	if (m->session)
@@ -159,7 +158,7 @@ static void call_nodes(struct move *mv, const struct manager *mgr)
 static void await_link(struct meshd *m)
 {
 	struct mesh_err why = { 0 };
-	if (!share_retry(m->share) || !m->session)
+	if (!port_retry(m) || !m->session)
 		return;
 	(void)mesh_fail(&why, MESH_E_CLOSED, "the link with this node's address has come");
 	session_move(m->session, NULL, &why);
@@ -188,22 +187,14 @@ struct move *move_open(struct meshd *m)
 	return mv;
 }
 
-static void on_part_closed(void *arg)
-{
-	struct move *mv = arg;
-	if (!--mv->closing)
-		free(mv);
-}
-
 static void on_timer_closed(uv_handle_t *h)
 {
-	on_part_closed(h->data);
+	free(h->data);
 }
 
 void move_close(struct move *mv)
 {
-	mv->closing = 1;
 	for (size_t i = 0; i < CALLS; i++)
-		mv->closing += discover_close(&mv->calls[i], on_part_closed, mv);
+		discover_close(&mv->calls[i]);
 	uv_close((uv_handle_t *)&mv->timer, on_timer_closed);
 }

@@ -29,7 +29,7 @@ enum mux_sent agents_send(void *arg, const char *node, uint16_t type, uint32_t i
 	struct manager *mgr = arg;
 	struct agent_session *s = map_get(&mgr->sessions, node);
 	if (s)
-		return net_send(s->conn, type, id, p, n) ? MUX_SENT : MUX_FULL;
+		return mux_send_conn(s->conn, node, type, id, p, n);
 	if (mgr->brain || !mgr->raft)
 		return MUX_UNREACHABLE;
 	/* Only the leader has sessions with nodes; it relays the frame. */
@@ -39,9 +39,11 @@ enum mux_sent agents_send(void *arg, const char *node, uint16_t type, uint32_t i
 	return peers_send(mgr->peers, mgr->relayed_by, PEER_RELAY, &f) ? MUX_SENT : MUX_UNREACHABLE;
 }
 
-bool manager_send(struct manager *mgr, const char *node, uint16_t type, uint32_t stream, const struct buf *b)
+void manager_send(struct manager *mgr, const char *node, enum wire_kind kind, const void *msg)
 {
-	return agents_send(mgr, node, type, stream, b->data, b->len) != MUX_UNREACHABLE;
+	const struct agent_session *s = map_get(&mgr->sessions, node);
+	if (s)
+		rpc_session_send(s->conn, kind, msg);
 }
 
 static void fill_welcome(struct manager *mgr, struct wire_welcome *w)
@@ -75,11 +77,8 @@ static void send_welcome(struct agent_session *s)
 	const struct md_node *n = store_get(s->mgr->store, STORE_NODE, s->node.s);
 	struct wire_welcome w = { .role = n && n->manager ? WIRE_ROLE_MANAGER : WIRE_ROLE_WORKER,
 		                  .member = n && n->manager ? n->manager->raft_id : 0 };
-	struct buf b = { 0 };
 	fill_welcome(s->mgr, &w);
-	wire_encode(WIRE_WELCOME, &wire_welcome_schema, &w, &b);
-	(void)net_send(s->conn, NET_SESSION, 0, b.data, b.len);
-	buf_fini(&b);
+	rpc_session_send(s->conn, WIRE_WELCOME, &w);
 	sch_clear(&wire_welcome_schema, &w);
 }
 
@@ -93,11 +92,8 @@ void manager_welcome_all(struct manager *mgr)
 static void send_elsewhere(struct agent_session *s)
 {
 	struct wire_welcome w = { 0 };
-	struct buf b = { 0 };
 	fill_welcome(s->mgr, &w);
-	wire_encode(WIRE_ELSEWHERE, &wire_welcome_schema, &w, &b);
-	(void)net_send(s->conn, NET_SESSION, 0, b.data, b.len);
-	buf_fini(&b);
+	rpc_session_send(s->conn, WIRE_ELSEWHERE, &w);
 	sch_clear(&wire_welcome_schema, &w);
 	/* The connection may take seconds to close. Its end must not count against the node's next session. */
 	if (s->hello) {
@@ -156,14 +152,6 @@ void agents_admit(struct agent_session *s, const struct wire_hello *h)
 	         h->meshd_version ? h->meshd_version : "?");
 }
 
-static void echo(struct agent_session *s)
-{
-	struct buf b = { 0 };
-	wire_encode(WIRE_HEARTBEAT, wire_schema(WIRE_HEARTBEAT), NULL, &b);
-	(void)net_send(s->conn, NET_SESSION, 0, b.data, b.len);
-	buf_fini(&b);
-}
-
 static int on_session_message(struct agent_session *s, const uint8_t *p, size_t n, struct mesh_err *err)
 {
 	union {
@@ -201,7 +189,7 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 			break;
 		case WIRE_HEARTBEAT:
 			if (s->echo)
-				echo(s);
+				rpc_session_send(s->conn, WIRE_HEARTBEAT, NULL);
 			break;
 		case WIRE_DESCRIBE:
 			disp_describe(mgr->disp, s->node.s, &msg.description);

@@ -3,12 +3,14 @@
 #include "base/mem.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
-#include "control/meshd/stream/ask.h"
+#include "control/rpc/ask.h"
+
+#define ANSWERS_MS 2000 /* the tasks of a node that does not answer, or of an older one, count as idle */
 
 struct question {
 	struct manager *mgr;
 	service_id service;
-	struct api_ask *ask;
+	struct rpc_ask *ask;
 };
 
 static void on_record(void *arg, const char *node, const char *record, size_t len)
@@ -18,12 +20,6 @@ static void on_record(void *arg, const char *node, const char *record, size_t le
 	if (q->mgr->brain && !sch_decode(&wire_busy_schema, &answer, (const uint8_t *)record, len))
 		brain_busy(q->mgr->brain, q->service.s, node, &answer);
 	sch_clear(&wire_busy_schema, &answer);
-}
-
-/* The tasks of a node that does not answer, or of an older one, count as idle. */
-static void on_node_end(void *arg, const char *node, int code, const struct mesh_err *err)
-{
-	(void)arg, (void)node, (void)code, (void)err;
 }
 
 static void on_end(void *arg)
@@ -38,20 +34,20 @@ static void on_end(void *arg)
 static void cancel(struct question *q)
 {
 	if (q)
-		ask_close(q->ask);
+		rpc_ask_cancel(q->ask);
 	free(q);
 }
 
 void busy_ask(struct manager *mgr)
 {
-	static const struct api_ask_ops ops = { on_record, on_node_end, on_end };
+	static const struct rpc_ask_ops ops = { on_record, NULL, on_end };
 	for (service_id service; brain_next_question(mgr->brain, &service);) {
 		struct question *q = XNEW(struct question);
 		struct str_list args = { 0 };
 		*q = (struct question){ .mgr = mgr, .service = service };
 		strs_add(&args, service.s);
 		cancel(map_put(&mgr->questions, service.s, q));
-		q->ask = ask_open(mgr->m->loop, mgr->mux, mgr->store, WIRE_BUSY, &args, &ops, q);
+		q->ask = manager_ask(mgr, &(struct rpc_question){ WIRE_BUSY, args, ANSWERS_MS }, &ops, q);
 		strs_clear(&args);
 	}
 }

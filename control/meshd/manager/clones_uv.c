@@ -11,27 +11,18 @@
 
 #define LOOK_MS 50
 #define ANSWER_NS NS_PER_SEC /* a session that is silent for so long after a ping is half open */
+#define CLAIM_MS 30000       /* then a second connection that has not answered is closed */
 #define REMEMBER_MS 20000
 #define WAY_OUT "on the clone run 'meshctl swarm leave --force' and join again"
 
 /* A hello of a node that has a session already. */
 struct claim {
-	struct claim *next;
+	struct rpc_request ping;
 	struct agent_session *s, *holder; /* holder NULL: its connection has ended */
 	struct wire_hello hello;
-	uint32_t ping;
 	bool answered, holder_answered;
 	int64_t began; /* turns_now */
-	uv_timer_t timer;
 };
-
-static void send_message(struct agent_session *s, enum wire_kind kind, const void *msg)
-{
-	struct buf b = { 0 };
-	wire_encode(kind, wire_schema(kind), msg, &b);
-	(void)net_send(s->conn, NET_SESSION, 0, b.data, b.len);
-	buf_fini(&b);
-}
 
 /* ---- clones that were refused ---- */
 
@@ -81,8 +72,8 @@ static void refuse(struct agent_session *s, const struct wire_hello *h, const ch
 		log_error("refused a node reason=\"%s\"", err.msg);
 	if (!h->clone) {
 		struct wire_welcome w = { .heartbeat_ns = disp_beat_ns(manager_heartbeat_ns(s->mgr)), .clone = true };
-		send_message(s, WIRE_WELCOME, &w);
-		send_message(s, WIRE_ASSIGN, &(struct wire_assign){ .snapshot = true });
+		rpc_session_send(s->conn, WIRE_WELCOME, &w);
+		rpc_session_send(s->conn, WIRE_ASSIGN, &(struct wire_assign){ .snapshot = true });
 	}
 	net_close(s->conn, &err);
 }
@@ -98,65 +89,56 @@ void clones_report(const struct meshd *m, struct doctor_report *r)
 
 /* ---- a second connection of a node ---- */
 
-static void on_claim_closed(uv_handle_t *h)
+static void claim_free(struct claim *c)
 {
-	struct claim *c = h->data;
+	rpc_request_stop(&c->ping);
 	sch_clear(&wire_hello_schema, &c->hello);
 	free(c);
 }
 
-/* c stays readable until the loop turns. */
-static void claim_end(struct claim *c)
+/* The node calls again. */
+static void on_fail(struct rpc_request *r, const struct mesh_err *why)
 {
-	struct claim **at = &c->s->mgr->m->claims;
-	while (*at != c)
-		at = &(*at)->next;
-	*at = c->next;
-	uv_close((uv_handle_t *)&c->timer, on_claim_closed);
+	net_close(((struct claim *)r)->s->conn, why);
+	claim_free((struct claim *)r);
 }
 
-static void on_look(uv_timer_t *t)
+static void on_look(struct rpc_request *r)
 {
-	struct claim *c = t->data;
+	struct claim *c = (struct claim *)r;
 	struct manager *mgr = c->s->mgr;
 	const struct agent_session *holder = map_get(&mgr->sessions, c->s->node.s);
 	char addr[64];
 	if (!mgr->disp || mgr->closing || (holder && holder != c->holder)) {
-		claim_end(c);
-		net_close(c->s->conn, NULL); /* it calls again */
+		on_fail(r, NULL);
 	} else if (holder && c->holder_answered && c->answered) {
-		claim_end(c);
 		agents_host(holder, addr);
 		refuse(c->s, &c->hello, addr);
+		claim_free(c);
 	} else if (c->answered && (!holder || turns_now() - c->began > ANSWER_NS)) {
-		claim_end(c);
 		agents_admit(c->s, &c->hello);
+		claim_free(c);
 	}
 }
 
 static void claim_begin(struct agent_session *s, struct agent_session *holder, const struct wire_hello *h)
 {
-	struct meshd *m = s->mgr->m;
+	static const struct rpc_request_ops ops = { on_fail, on_look, LOOK_MS };
 	struct claim *c = XNEW(struct claim);
 	struct buf b = { 0 };
-	*c = (struct claim){
-		.next = m->claims, .s = s, .holder = holder, .ping = mux_next_id(s->mgr->mux), .began = turns_now()
-	};
-	m->claims = c;
+	*c = (struct claim){ .s = s, .holder = holder, .ping.number = mux_next_id(s->mgr->mux), .began = turns_now() };
 	sch_copy(&wire_hello_schema, &c->hello, h);
 	sch_encode(&wire_call_schema, &(struct wire_call){ .what = (char *)(uintptr_t)WIRE_PING }, &b);
-	(void)net_send(s->conn, NET_CALL, c->ping, b.data, b.len);
-	(void)net_send(holder->conn, NET_CALL, c->ping, b.data, b.len);
+	(void)net_send(s->conn, NET_CALL, c->ping.number, b.data, b.len);
+	(void)net_send(holder->conn, NET_CALL, c->ping.number, b.data, b.len);
 	buf_fini(&b);
-	(void)uv_timer_init(m->loop, &c->timer); /* cannot fail */
-	c->timer.data = c;
-	(void)uv_timer_start(&c->timer, on_look, LOOK_MS, LOOK_MS);
+	rpc_request_start(&s->mgr->claims, &c->ping, &ops, CLAIM_MS);
 }
 
 bool clones_answered(struct agent_session *s, uint32_t stream)
 {
-	for (struct claim *c = s->mgr->m->claims; c; c = c->next)
-		if (c->ping == stream && (c->s == s || c->holder == s)) {
+	RPC_EACH(&s->mgr->claims, struct claim, c)
+		if (c->ping.number == stream && (c->s == s || c->holder == s)) {
 			*(c->s == s ? &c->answered : &c->holder_answered) = true;
 			return true;
 		}
@@ -165,9 +147,9 @@ bool clones_answered(struct agent_session *s, uint32_t stream)
 
 void clones_closed(struct agent_session *s)
 {
-	for (struct claim *c = s->mgr->m->claims; c; c = c->next)
+	RPC_EACH(&s->mgr->claims, struct claim, c)
 		if (c->s == s)
-			claim_end(c);
+			claim_free(c);
 		else if (c->holder == s)
 			c->holder = NULL;
 }
@@ -189,7 +171,7 @@ void clones_hello(struct agent_session *s, const struct wire_hello *h)
 	struct agent_session *holder = map_get(&s->mgr->sessions, s->node.s);
 	const struct md_node *n = store_get(s->mgr->store, STORE_NODE, s->node.s);
 	struct mesh_err err = { 0 };
-	for (const struct claim *c = s->mgr->m->claims; c; c = c->next)
+	RPC_EACH(&s->mgr->claims, struct claim, c)
 		if (c->s == s)
 			return; /* a second hello */
 	if (n && h->clone) {

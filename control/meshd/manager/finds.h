@@ -8,7 +8,6 @@
 
 #include "control/model/wire.h"
 
-#define SERVING_MAX 3
 #define HOLDERS_MAX 8 /* named to one who asks */
 
 struct find_holder {

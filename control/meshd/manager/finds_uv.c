@@ -10,7 +10,7 @@
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/peers.h"
-#include "control/meshd/stream/ask.h"
+#include "control/rpc/ask.h"
 
 #define ANSWERS_MS 1000 /* nodes that answer later do not count */
 
@@ -21,52 +21,29 @@ struct asker {
 struct find {
 	struct manager *mgr;
 	char *image;
-	struct api_ask *ask;
-	uv_timer_t limit;
+	struct rpc_ask *ask;
 	struct VEC(struct asker) askers;
 	struct VEC(struct find_holder) holders;
 };
 
-static void on_closed(uv_handle_t *h)
+static void find_free(struct find *f)
 {
-	struct find *f = h->data;
+	rpc_ask_cancel(TAKE(f->ask));
+	map_del(&f->mgr->finds, f->image);
 	vec_fini(&f->askers);
 	vec_fini(&f->holders);
 	free(f->image);
 	free(f);
 }
 
-static void find_free(struct find *f)
-{
-	if (f->ask)
-		ask_close(TAKE(f->ask));
-	map_del(manager_finds(f->mgr), f->image);
-	uv_close((uv_handle_t *)&f->limit, on_closed);
-}
-
 static void tell(struct find *f, const struct asker *to, bool first)
 {
 	struct wire_found found = { .number = to->number, .wait = !first };
 	bool pinned = strchr(f->image, '@') != NULL;
-	struct buf b = { 0 };
 	finds_choose(f->holders.data, f->holders.len, pinned, &to->node,
 	             f->holders.len ? mesh_rng_below(&manager_daemon(f->mgr)->rng, f->holders.len) : 0, &found);
-	wire_encode(WIRE_FOUND, &wire_found_schema, &found, &b);
-	(void)manager_send(f->mgr, to->node.s, NET_SESSION, 0, &b);
-	buf_fini(&b);
+	manager_send(f->mgr, to->node.s, WIRE_FOUND, &found);
 	strs_clear(&found.nodes);
-}
-
-static void answer(struct find *f)
-{
-	for (size_t i = 0; i < f->askers.len; i++)
-		tell(f, &f->askers.data[i], i == 0);
-	find_free(f);
-}
-
-static void on_limit(uv_timer_t *t)
-{
-	answer(t->data);
 }
 
 static void on_record(void *arg, const char *node, const char *record, size_t len)
@@ -86,19 +63,13 @@ static void on_record(void *arg, const char *node, const char *record, size_t le
 	sch_clear(&wire_has_schema, &has);
 }
 
-static void on_node_end(void *arg, const char *node, int code, const struct mesh_err *err)
-{
-	(void)arg;
-	(void)node;
-	(void)code; /* a node that does not answer, or an older one, has nothing to offer */
-	(void)err;
-}
-
 static void on_end(void *arg)
 {
 	struct find *f = arg;
 	f->ask = NULL;
-	answer(f);
+	for (size_t i = 0; i < f->askers.len; i++)
+		tell(f, &f->askers.data[i], i == 0);
+	find_free(f);
 }
 
 /* ---- which images services need ---- */
@@ -113,13 +84,10 @@ static void on_synced(void *arg, int code, const char *text, const struct mesh_e
 	CLEAN_FREE struct needs_question *q = arg;
 	struct wire_needs needs = { 0 };
 	struct wire_found found = { .number = q->asker.number, .needs = code ? NULL : &needs };
-	struct buf b = { 0 };
 	(void)text, (void)err;
 	if (!code)
 		needed_images_tell(manager_store(q->mgr), &needs);
-	wire_encode(WIRE_FOUND, &wire_found_schema, &found, &b);
-	(void)manager_send(q->mgr, q->asker.node.s, NET_SESSION, 0, &b);
-	buf_fini(&b);
+	manager_send(q->mgr, q->asker.node.s, WIRE_FOUND, &found);
 	sch_clear(&wire_needs_schema, &needs);
 }
 
@@ -137,36 +105,28 @@ static void tell_needs(struct manager *mgr, const char *node, uint64_t number)
 
 void finds_ask(struct manager *mgr, const char *node, const struct wire_find *w)
 {
-	static const struct api_ask_ops ops = { on_record, on_node_end, on_end };
+	static const struct rpc_ask_ops ops = { on_record, NULL, on_end };
 	struct asker a = { .number = w->number };
 	const char *image = w->image ? w->image : "";
-	struct find *f = map_get(manager_finds(mgr), image);
+	struct find *f = map_get(&mgr->finds, image);
 	mesh_id_set(a.node.s, node);
 	if (!*image) {
 		tell_needs(mgr, node, w->number);
 		return;
 	}
 	if (!f) {
-		struct str_list args = { 0 };
 		f = XNEW(struct find);
 		*f = (struct find){ .mgr = mgr, .image = xstrdup(image) };
-		map_put(manager_finds(mgr), image, f);
-		(void)uv_timer_init(manager_loop(mgr), &f->limit); /* cannot fail */
-		f->limit.data = f;
-		uv_timer_start(&f->limit, on_limit, ANSWERS_MS, 0);
-		strs_add(&args, image);
-		f->ask = ask_open(manager_loop(mgr), manager_mux(mgr), manager_store(mgr), "image", &args, &ops, f);
-		strs_clear(&args);
+		map_put(&mgr->finds, image, f);
+		f->ask = manager_ask(mgr, &(struct rpc_question){ "image", { .v = &f->image, .n = 1 }, ANSWERS_MS },
+		                     &ops, f);
 	}
 	vec_push(&f->askers, a);
 }
 
 void finds_close(struct manager *mgr)
 {
-	while (manager_finds(mgr)->count)
-		MAP_FOREACH(manager_finds(mgr), e) {
-			find_free(e->value);
-			break;
-		}
-	map_fini(manager_finds(mgr));
+	MAP_FOREACH(&mgr->finds, e)
+		find_free(e->value);
+	map_fini(&mgr->finds);
 }

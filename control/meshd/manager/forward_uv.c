@@ -15,33 +15,28 @@
 #define APPLIED 16384    /* commands that are known to have been applied */
 
 struct pending {
+	struct rpc_request request;
 	struct forward *f;
-	uint64_t number;
 	bool read;
-	struct buf cmd;        /* the command, of a write */
-	uint64_t asked;        /* member it was sent to, 0: none */
-	uint64_t refused;      /* the last member that said it does not lead */
-	uint64_t until, again; /* deadline, next attempt: uv_now */
-	uint64_t index;        /* of a read: done once this log index is applied here; 0: unknown */
-	bool own;              /* a callback of the local Raft node is outstanding */
-	unsigned sent;         /* so often; a leader may have committed it */
-	bool over;
+	struct buf cmd;   /* the command, of a write */
+	uint64_t asked;   /* member it was sent to, 0: none */
+	uint64_t refused; /* the last member that said it does not lead */
+	uint64_t again;   /* next attempt: uv_now */
+	uint64_t index;   /* of a read: done once this log index is applied here; 0: unknown */
+	bool own;         /* a callback of the local Raft node is outstanding */
+	unsigned sent;    /* so often; a leader may have committed it */
 	api_done done;
 	void *arg;
 };
 struct forward {
 	struct manager *mgr;
-	struct VEC(struct pending *) v;
-	uint64_t number;
-	size_t own; /* outstanding callbacks of Raft */
-	uv_timer_t timer;
-	bool closed;
-	uint64_t applied[APPLIED]; /* hashes, each at its lowest bits */
+	struct rpc_pending *pending; /* the manager's, because a callback may close this struct */
+	uint64_t applied[APPLIED];   /* hashes, each at its lowest bits */
 };
 
 static uint64_t now(const struct forward *f)
 {
-	return uv_now(f->timer.loop);
+	return uv_now(f->pending->loop);
 }
 
 static void release(struct pending *p)
@@ -54,13 +49,7 @@ static void release(struct pending *p)
 
 static void finish(struct pending *p, int code, const struct mesh_err *err)
 {
-	struct forward *f = p->f;
-	for (size_t i = f->v.len; i-- > 0;)
-		if (f->v.data[i] == p)
-			vec_remove(&f->v, i);
-	if (!f->v.len && !f->closed)
-		uv_timer_stop(&f->timer);
-	p->over = true;
+	rpc_request_stop(&p->request);
 	p->done(p->arg, code, NULL, err);
 	release(p);
 }
@@ -154,13 +143,9 @@ static void ask_again(struct pending *p)
 static void on_own(void *arg, int status, uint64_t index, const struct mesh_err *err)
 {
 	struct pending *p = arg;
-	struct forward *f = p->f;
 	p->own = false;
-	f->own--;
-	if (p->over) {
-		release(p); /* after forward_close the last callback frees f */
-		if (f->closed && !f->own)
-			free(f);
+	if (!p->request.table) {
+		release(p);
 		return;
 	}
 	if (leads_no_more(status)) {
@@ -184,14 +169,13 @@ static void ask(struct pending *p)
 		p->asked = self;
 		p->sent++;
 		p->own = true;
-		f->own++;
 		if (p->read)
 			raft_node_read(raft, on_own, p);
 		else
 			raft_node_propose(raft, p->cmd.data, p->cmd.len, on_own, p);
 		return;
 	}
-	struct peer_request r = { .number = p->number, .command = { p->cmd.data, p->cmd.len } };
+	struct peer_request r = { .number = p->request.number, .command = { p->cmd.data, p->cmd.len } };
 	if (peers_send(manager_peers(f->mgr), leader, p->read ? PEER_READ : PEER_WRITE, &r)) {
 		p->asked = leader;
 		p->sent++;
@@ -199,49 +183,45 @@ static void ask(struct pending *p)
 }
 
 /* A read is done once its log index is applied here. */
-static void check_reads(struct forward *f)
+static void check_read(struct forward *f, struct pending *p)
 {
-	for (size_t i = f->v.len; i-- > 0;) {
-		if (i >= f->v.len)
-			continue; /* a callback removed several */
-		struct pending *p = f->v.data[i];
-		if (p->read && p->index && raft_node_applied(manager_raft(f->mgr)) >= p->index)
-			finish(p, 0, NULL);
-	}
+	if (p->read && p->index && raft_node_applied(manager_raft(f->mgr)) >= p->index)
+		finish(p, 0, NULL);
+}
+
+static void advance(struct rpc_request *r)
+{
+	struct pending *p = (struct pending *)r;
+	ask(p); /* Raft calls back later */
+	check_read(p->f, p);
 }
 
 void forward_kick(struct forward *f)
 {
-	for (size_t i = 0; i < f->v.len; i++)
-		ask(f->v.data[i]);
-	check_reads(f);
+	RPC_EACH(f->pending, struct pending, p)
+		advance(&p->request);
 }
 
 void forward_lost(struct forward *f, uint64_t member)
 {
-	for (size_t i = 0; i < f->v.len; i++)
-		if (f->v.data[i]->asked == member)
-			f->v.data[i]->asked = 0;
+	RPC_EACH(f->pending, struct pending, p)
+		if (p->asked == member)
+			p->asked = 0;
 }
 
-static void on_tick(uv_timer_t *t)
+static void on_fail(struct rpc_request *r, const struct mesh_err *why)
 {
-	struct forward *f = t->data;
-	for (size_t i = f->v.len; i-- > 0;) {
-		struct mesh_err err = { 0 };
-		if (i < f->v.len && now(f) >= f->v.data[i]->until)
-			give_up(f->v.data[i], no_leader(f, &err), &err);
-	}
-	forward_kick(f);
+	struct pending *p = (struct pending *)r;
+	struct mesh_err err = *why;
+	give_up(p, why->code == MESH_E_TIMEOUT ? no_leader(p->f, &err) : why->code, &err);
 }
 
 static struct pending *begin(struct forward *f, api_done done, void *arg)
 {
+	static const struct rpc_request_ops ops = { on_fail, advance, TICK_MS };
 	struct pending *p = XNEW(struct pending);
-	*p = (struct pending){ .f = f, .number = ++f->number, .until = now(f) + PATIENCE_MS, .done = done, .arg = arg };
-	if (!f->v.len)
-		(void)uv_timer_start(&f->timer, on_tick, TICK_MS, TICK_MS);
-	vec_push(&f->v, p);
+	*p = (struct pending){ .f = f, .done = done, .arg = arg };
+	rpc_request_start(f->pending, &p->request, &ops, PATIENCE_MS);
 	return p;
 }
 
@@ -271,15 +251,15 @@ bool forward_knows(const struct forward *f, const void *cmd, size_t n)
 void forward_applied(struct forward *f, const void *cmd, size_t n, int rc, const struct mesh_err *err)
 {
 	uint64_t hash = hash64(cmd, n);
+	const struct rpc_pending *pending = f->pending;
 	f->applied[hash % APPLIED] = hash;
-	for (size_t i = 0; i < f->v.len; i++) {
-		struct pending *p = f->v.data[i];
-		if (p->read || p->cmd.len != n || memcmp(p->cmd.data, cmd, n) != 0)
-			continue;
-		conclude(p, rc, err);
-		break;
-	}
-	check_reads(f);
+	RPC_EACH(pending, struct pending, p)
+		if (!p->read && p->cmd.len == n && !memcmp(p->cmd.data, cmd, n)) {
+			conclude(p, rc, err);
+			break;
+		}
+	RPC_EACH(pending, struct pending, p)
+		check_read(f, p);
 }
 
 /*
@@ -287,67 +267,48 @@ void forward_applied(struct forward *f, const void *cmd, size_t n, int rc, const
  */
 void forward_restored(struct forward *f)
 {
-	for (size_t i = f->v.len; i-- > 0;) {
-		struct mesh_err err = { 0 };
-		if (i >= f->v.len || f->v.data[i]->read || !f->v.data[i]->sent)
-			continue;
-		give_up(f->v.data[i], mesh_fail(&err, MESH_E_TIMEOUT, "this manager was cut off from the others"),
-		        &err);
-	}
+	static const struct mesh_err why = { MESH_E_TIMEOUT, "this manager was cut off from the others" };
+	RPC_EACH(f->pending, struct pending, p)
+		if (!p->read && p->sent)
+			give_up(p, why.code, &why);
 }
 
 void forward_done(struct forward *f, const struct peer_done *d)
 {
-	for (size_t i = 0; i < f->v.len; i++) {
-		struct pending *p = f->v.data[i];
-		struct mesh_err err = { 0 };
-		if (p->number != d->number)
-			continue;
-		if (!d->code && p->read) {
-			p->index = d->index;
-			check_reads(f);
-		} else if (leads_no_more(d->code)) {
-			ask_again(p);
-		} else if (!p->read && (d->code == MESH_E_OUT_OF_SEQUENCE || d->code == MESH_E_CONFLICT)) {
-			/*
+	struct pending *p = (struct pending *)rpc_pending_get(f->pending, d->number);
+	struct mesh_err err = { 0 };
+	if (!p)
+		return;
+	if (!d->code && p->read) {
+		p->index = d->index;
+		check_read(f, p);
+	} else if (leads_no_more(d->code)) {
+		ask_again(p);
+	} else if (!p->read && (d->code == MESH_E_OUT_OF_SEQUENCE || d->code == MESH_E_CONFLICT)) {
+		/*
 			 * Refused when it was applied. This manager applies the same log: it finds whether the command was in
 			 * there before, sent to an earlier leader, and took effect.
 			 */
-			return;
-		} else if (d->code) {
-			int code = wire_code(d->code);
-			(void)mesh_fail(&err, code, "%s", d->text ? d->text : "");
-			conclude(p, code, &err);
-		}
 		return;
+	} else if (d->code) {
+		int code = wire_code(d->code);
+		(void)mesh_fail(&err, code, "%s", d->text ? d->text : "");
+		conclude(p, code, &err);
 	}
 }
 
 /* ---- life ---- */
 
-struct forward *forward_new(struct manager *mgr)
+struct forward *forward_new(struct manager *mgr, struct rpc_pending *pending)
 {
 	struct forward *f = XNEW(struct forward);
 	f->mgr = mgr;
-	(void)uv_timer_init(manager_loop(mgr), &f->timer); /* cannot fail */
-	f->timer.data = f;
+	f->pending = pending;
 	return f;
-}
-
-static void on_closed(uv_handle_t *h)
-{
-	struct forward *f = h->data;
-	vec_fini(&f->v);
-	f->closed = true;
-	if (!f->own)
-		free(f);
 }
 
 void forward_close(struct forward *f)
 {
-	struct mesh_err err = { 0 };
-	int code = mesh_fail(&err, MESH_E_CLOSED, "this node is no manager any more");
-	while (f->v.len)
-		give_up(f->v.data[f->v.len - 1], code, &err);
-	uv_close((uv_handle_t *)&f->timer, on_closed);
+	rpc_pending_fail(f->pending, &(struct mesh_err){ MESH_E_CLOSED, "this node is no manager any more" });
+	free(f);
 }

@@ -14,25 +14,22 @@
 #define AGAIN_MS 20
 #define TOURS_MS 1000 /* at most: a manager may be down, or of a version that ignores tours */
 
-struct tours {
+struct tour {
+	struct rpc_request request;
 	struct manager *mgr;
-	uv_timer_t timer;
-	uint64_t began; /* uv_now */
-	struct VEC(struct peer_tour) away;
+	struct peer_tour route;
 };
 
-static void on_closed(uv_handle_t *h)
+static void tour_free(struct tour *t)
 {
-	struct tours *t = h->data;
-	vec_fini(&t->away);
+	rpc_request_stop(&t->request);
 	free(t);
 }
 
 void tours_close(struct manager *mgr)
 {
-	struct tours *t = TAKE(mgr->tours);
-	if (t)
-		uv_close((uv_handle_t *)&t->timer, on_closed);
+	RPC_EACH(&mgr->tours, struct tour, t)
+		tour_free(t);
 }
 
 static void on_handed_over(void *arg, int status, uint64_t index, const struct mesh_err *err)
@@ -44,52 +41,43 @@ static void on_handed_over(void *arg, int status, uint64_t index, const struct m
 		log_warn("no other manager takes over from this one reason=\"%s\"", mesh_err_text(err, status));
 }
 
-static void transfer(struct manager *mgr)
+/* A tour that is late counts like one that is back. */
+static void on_end(struct rpc_request *r, const struct mesh_err *why)
 {
-	tours_close(mgr);
-	raft_node_transfer(mgr->raft, 0, on_handed_over, mgr);
+	struct manager *mgr = ((struct tour *)r)->mgr;
+	(void)why;
+	tour_free((struct tour *)r);
+	if (!mgr->tours.v.len)
+		raft_node_transfer(mgr->raft, 0, on_handed_over, mgr);
 }
 
-static void on_tick(uv_timer_t *timer)
+static void send_tour(struct rpc_request *r)
 {
-	struct tours *t = timer->data;
-	if (!t->away.len || uv_now(timer->loop) - t->began >= TOURS_MS) {
-		transfer(t->mgr);
-		return;
-	}
-	for (size_t i = 0; i < t->away.len; i++)
-		(void)peers_send(t->mgr->peers, t->away.data[i].first, PEER_TOUR, &t->away.data[i]); /* repeated */
+	const struct tour *t = (struct tour *)r;
+	(void)peers_send(t->mgr->peers, t->route.first, PEER_TOUR, &t->route); /* it is repeated */
 }
 
 void tours_pass(struct manager *mgr, const struct peer_tour *tour)
 {
-	struct tours *t = mgr->tours;
 	if (tour->leader != mgr->member) {
 		uint64_t next = tour->second == mgr->member ? tour->leader : tour->second;
 		(void)peers_send(mgr->peers, next, PEER_TOUR, tour); /* the leader repeats it */
 		return;
 	}
-	if (!t)
-		return;
-	for (size_t i = t->away.len; i-- > 0;)
-		if (t->away.data[i].first == tour->first && t->away.data[i].second == tour->second)
-			vec_remove(&t->away, i);
-	if (!t->away.len)
-		transfer(mgr);
+	RPC_EACH(&mgr->tours, struct tour, t)
+		if (t->route.first == tour->first && t->route.second == tour->second)
+			on_end(&t->request, NULL);
 }
 
-static void tours_start(struct manager *mgr, const uint64_t *others, unsigned n)
+/* The tour from a manager to itself is not sent, and ends in the loop's next turn. */
+static void tour_start(struct manager *mgr, uint64_t first, uint64_t second)
 {
-	struct tours *t = mgr->tours = XNEW(struct tours);
-	t->mgr = mgr;
-	t->began = uv_now(manager_loop(mgr));
-	for (unsigned a = 0; a < n; a++)
-		for (unsigned b = 0; b < n; b++)
-			if (a != b)
-				vec_push(&t->away, ((struct peer_tour){ mgr->member, others[a], others[b] }));
-	(void)uv_timer_init(manager_loop(mgr), &t->timer); /* cannot fail */
-	t->timer.data = t;
-	(void)uv_timer_start(&t->timer, on_tick, 0, AGAIN_MS);
+	static const struct rpc_request_ops ops = { on_end, send_tour, AGAIN_MS };
+	struct tour *t = XNEW(struct tour);
+	*t = (struct tour){ .mgr = mgr, .route = { mgr->member, first, second } };
+	rpc_request_start(&mgr->tours, &t->request, &ops, first == second ? 0 : TOURS_MS);
+	if (first != second)
+		send_tour(&t->request);
 }
 
 bool manager_hand_over(struct manager *mgr)
@@ -105,8 +93,9 @@ bool manager_hand_over(struct manager *mgr)
 		others[n++] = c->m[i].id;
 		mgr->hands_over |= peers_where(mgr->peers, c->m[i].id) != NULL;
 	}
-	if (mgr->hands_over)
-		tours_start(mgr, others, n);
+	for (unsigned a = 0; mgr->hands_over && a < n; a++)
+		for (unsigned b = 0; b < n; b++)
+			tour_start(mgr, others[a], others[b]);
 	return mgr->hands_over;
 }
 

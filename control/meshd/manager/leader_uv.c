@@ -76,10 +76,7 @@ static void flush(struct manager *mgr)
 	turn_begin(&piece, "tell nodes", NULL);
 	moves_tell(mgr); /* first, because a node starts no task on a volume whose last pass it believes to run */
 	while ((mgr->tells = disp_next(mgr->disp, &node, &a))) {
-		struct buf b = { 0 };
-		wire_encode(WIRE_ASSIGN, &wire_assign_schema, &a, &b);
-		(void)manager_send(mgr, node.s, NET_SESSION, 0, &b);
-		buf_fini(&b);
+		manager_send(mgr, node.s, WIRE_ASSIGN, &a);
 		sch_clear(&wire_assign_schema, &a);
 		if (turns_busy() > BUSY)
 			break;

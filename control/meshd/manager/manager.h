@@ -28,10 +28,13 @@ bool manager_leads(const struct manager *mgr);
 uint64_t manager_leader(const struct manager *mgr); /* the leader's Raft id; 0: not known */
 /* Takes tx. */
 void manager_commit(struct manager *mgr, struct store_tx *tx, api_done done, void *arg);
-/* Sends a frame to a node's agent, if need be through the leader; false when the node or leader is not connected. */
-bool manager_send(struct manager *mgr, const char *node, uint16_t type, uint32_t stream, const struct buf *b);
+/* Sends a message to a node, if that has a session with this manager. */
+void manager_send(struct manager *mgr, const char *node, enum wire_kind kind, const void *msg);
 /* Its streams to nodes. */
 struct mux *manager_mux(struct manager *mgr);
+/* As rpc_ask. */
+struct rpc_ask *manager_ask(struct manager *mgr, const struct rpc_question *q, const struct rpc_ask_ops *ops,
+                            void *arg);
 uv_loop_t *manager_loop(const struct manager *mgr);
 size_t manager_sessions(const struct manager *mgr);
 uint64_t manager_term(const struct manager *mgr);
@@ -51,5 +54,3 @@ bool manager_hands_over(const struct manager *mgr);
 void manager_each_session(const struct manager *mgr,
                           void (*fn)(void *arg, const char *node, bool connected, uint64_t sent, uint64_t acked),
                           void *arg);
-struct map *manager_finds(struct manager *mgr);
-struct map *manager_runs(struct manager *mgr);

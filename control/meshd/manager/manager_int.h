@@ -5,7 +5,7 @@
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/meshd/manager/peers.h"
 #include "control/manager/orchestrator/brain.h"
-#include "control/meshd/stream/relay.h"
+#include "control/rpc/relay.h"
 
 struct agent_session {
 	struct manager *mgr;
@@ -39,7 +39,9 @@ struct manager {
 	struct forward *forward;
 	struct mux *mux;
 	struct relay relay;
-	struct tours *tours;         /* while a hand-over is prepared */
+	struct rpc_pending forwards; /* forward_uv.c */
+	struct rpc_pending tours;    /* hand_over_uv.c */
+	struct rpc_pending claims;   /* clones_uv.c */
 	uint64_t member, relayed_by; /* Raft ids: of this manager; of the leader that relays our streams to nodes */
 	struct map sessions;         /* node id -> struct agent_session, after its hello */
 	struct VEC(struct agent_session *) open; /* all accepted connections except anonymous ones */

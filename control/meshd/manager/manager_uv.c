@@ -64,19 +64,14 @@ uint64_t manager_member(const struct manager *mgr)
 	return mgr->member;
 }
 
+struct rpc_ask *manager_ask(struct manager *mgr, const struct rpc_question *q, const struct rpc_ask_ops *ops, void *arg)
+{
+	return rpc_ask(mgr->m->loop, mgr->mux, mgr->store, q, ops, arg);
+}
+
 struct mux *manager_mux(struct manager *mgr)
 {
 	return mgr->mux;
-}
-
-struct map *manager_finds(struct manager *mgr)
-{
-	return &mgr->finds;
-}
-
-struct map *manager_runs(struct manager *mgr)
-{
-	return &mgr->runs;
 }
 
 uv_loop_t *manager_loop(const struct manager *mgr)
@@ -287,8 +282,9 @@ int manager_open(struct meshd *m, bool bootstrap, struct manager **out, struct m
 	mgr->member = m->st.member ? m->st.member : 1;
 	store_watch(mgr->store, on_store, mgr);
 	uv_timer_init(m->loop, &mgr->timer);
-	mgr->mux = mgr->relay.mux = mux_new(agents_send, mgr);
-	mgr->forward = forward_new(mgr);
+	mgr->mux = mgr->relay.mux = mux_new(m->loop, agents_send, mgr);
+	mgr->forwards.loop = mgr->tours.loop = mgr->claims.loop = m->loop;
+	mgr->forward = forward_new(mgr, &mgr->forwards);
 	mgr->peers = peers_new(mgr);
 	struct raft_node_config c = {
 		.dir = dir,

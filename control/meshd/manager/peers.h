@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   what managers do for each other: connections (peers_uv.c), writes and reads through the leader
- *         (forward_uv.c), and frames between a manager and nodes, which are connected to the leader only (stream/relay.h).
+ *         (forward_uv.c), and frames between a manager and nodes, which are connected to the leader only (control/rpc/relay.h).
  * Owner:  struct manager owns one of each; all end with it.
  */
 #pragma once
@@ -54,7 +54,7 @@ void peers_say_hello(struct manager *mgr, struct net_conn *c);
  * was removed since is known to the leader (forward_knows).
  */
 struct forward;
-struct forward *forward_new(struct manager *mgr);
+struct forward *forward_new(struct manager *mgr, struct rpc_pending *pending);
 void forward_close(struct forward *f);
 /* Takes cmd. */
 void forward_write(struct forward *f, struct buf *cmd, api_done done, void *arg);

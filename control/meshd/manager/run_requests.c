@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "control/manager/orchestrator/brain.h"
 #include "control/meshd/manager/manager.h"
+#include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/run_requests.h"
 #include "control/model/wire.h"
 
@@ -22,10 +23,7 @@ struct run_request {
 static void answer(struct run_request *q, int code, const char *text)
 {
 	struct wire_ran ran = { .number = q->number, .code = code, .text = (char *)(uintptr_t)text };
-	struct buf b = { 0 };
-	wire_encode(WIRE_RAN, &wire_ran_schema, &ran, &b);
-	(void)manager_send(q->mgr, q->node.s, NET_SESSION, 0, &b);
-	buf_fini(&b);
+	manager_send(q->mgr, q->node.s, WIRE_RAN, &ran);
 	sch_clear(&md_task_schema, &q->task);
 	free(q);
 }
@@ -45,7 +43,7 @@ static void on_committed(void *arg, int code, const char *text, const struct mes
 		return;
 	}
 	/* A created task is answered once it is placed or refused (runs_on_task). */
-	map_put(manager_runs(q->mgr), q->task.meta.id, q);
+	map_put(&q->mgr->runs, q->task.meta.id, q);
 	const struct md_task *t = store_get(manager_store(q->mgr), STORE_TASK, q->task.meta.id);
 	if (t)
 		runs_on_task(q->mgr, t);
@@ -80,11 +78,11 @@ void runs_request(struct manager *mgr, const char *node, struct wire_run *run)
 
 void runs_on_task(struct manager *mgr, const struct md_task *t)
 {
-	struct run_request *q = manager_runs(mgr)->count ? map_get(manager_runs(mgr), t->meta.id) : NULL;
+	struct run_request *q = mgr->runs.count ? map_get(&mgr->runs, t->meta.id) : NULL;
 	bool placed = t->status.state >= MD_TASK_ASSIGNED, refused = !placed && t->status.err && *t->status.err;
 	if (!q || (!placed && !refused))
 		return;
-	map_del(manager_runs(mgr), t->meta.id);
+	map_del(&mgr->runs, t->meta.id);
 	if (placed) {
 		answer(q, 0, NULL);
 		return;
@@ -99,16 +97,11 @@ void runs_on_task(struct manager *mgr, const struct md_task *t)
 
 void runs_node_gone(struct manager *mgr, const char *node)
 {
-	struct str_list gone = { 0 };
-	MAP_FOREACH(manager_runs(mgr), e) {
-		const struct run_request *q = e->value;
-		if (!node || streq(q->node.s, node))
-			strs_add(&gone, e->key);
-	}
-	for (size_t i = 0; i < gone.n; i++) {
-		struct run_request *q = map_del(manager_runs(mgr), gone.v[i]);
+	MAP_FOREACH(&mgr->runs, e) {
+		struct run_request *q = e->value;
+		if (node && !streq(q->node.s, node))
+			continue;
 		sch_clear(&md_task_schema, &q->task);
-		free(q);
+		free(map_del(&mgr->runs, e->key));
 	}
-	strs_clear(&gone);
 }

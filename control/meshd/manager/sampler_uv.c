@@ -4,78 +4,45 @@
 #include "control/manager/usage/usage.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/node/meshd.h"
-#include "control/meshd/stream/mux.h"
 #include "control/model/replace.h"
 
 #define TICK_MS 2000
 #define NODES_A_STEP 500 /* so many are asked in SERIES_STEP */
 #define WATCH_NS (10 * NS_PER_SEC)
-#define ANSWER_NS (30 * NS_PER_SEC) /* then the node is asked anew */
+#define ANSWER_MS 30000 /* then the node is asked anew */
 
-struct question {
-	struct sampler *sampler;
-	node_id node;
-	struct mux_stream *stream;
-	int64_t since;
-};
 struct sampler {
 	struct meshd *m;
 	uv_timer_t timer;
 	struct usage usage;
-	struct map open; /* node id -> struct question */
+	struct map open; /* node id -> struct rpc_ask */
 	int64_t asked_at, watched_until;
 	unsigned rounds;
 	bool to_record; /* nodes were asked, or have answered, since the last record */
 };
 
-static bool on_data(void *arg, const uint8_t *p, size_t n)
+static void on_record(void *arg, const char *node, const char *p, size_t n)
 {
-	const struct question *q = arg;
-	struct sampler *s = q->sampler;
+	struct sampler *s = arg;
 	struct wire_usage answer = { 0 };
 	if (s->m->manager && !sch_decode(&wire_usage_schema, &answer, p, n))
-		usage_heard(&s->usage, manager_store(s->m->manager), q->node.s, &answer, clock_mono_ns());
+		usage_heard(&s->usage, manager_store(s->m->manager), node, &answer, clock_mono_ns());
 	sch_clear(&wire_usage_schema, &answer);
 	s->to_record = true;
-	return true;
 }
 
-static void on_end(void *arg, int code, const struct mesh_err *err)
+static void on_node_end(void *arg, const char *node, int code, const struct mesh_err *err)
 {
-	struct question *q = arg;
-	(void)code;
-	(void)err;
-	free(map_del(&q->sampler->open, q->node.s));
+	(void)code, (void)err;
+	map_del(&((struct sampler *)arg)->open, node);
 }
 
-/* Gives up the questions that were asked before this time. */
-static void give_up(struct sampler *s, int64_t before)
+static void ask(struct sampler *s, const struct md_node *n)
 {
-	MAP_FOREACH(&s->open, e) {
-		struct question *q = e->value;
-		if (q->since >= before)
-			continue;
-		mux_close(q->stream, 0, NULL);
-		free(map_del(&s->open, e->key));
-	}
-}
-
-static void ask(struct sampler *s, const struct md_node *n, int64_t now)
-{
-	static const struct mux_ops ops = { .on_data = on_data,
-		                            .on_end = on_end,
-		                            .lost = "the node's connection ended" };
-	const struct wire_call call = { .what = (char *)(uintptr_t)WIRE_USAGE };
-	if (n->description.level < WIRE_USAGE_LEVEL || md_node_absent(n) || map_has(&s->open, n->meta.id))
-		return;
-	struct question *q = XNEW(struct question);
-	*q = (struct question){ .sampler = s, .since = now };
-	mesh_id_set(q->node.s, n->meta.id);
-	q->stream = mux_open(manager_mux(s->m->manager), q->node.s, &call, &ops, q);
-	if (q->stream)
-		map_put(&s->open, q->node.s, q);
-	else
-		free(q);
+	static const struct rpc_ask_ops ops = { on_record, on_node_end };
+	const struct rpc_question q = { WIRE_USAGE, .timeout_ms = ANSWER_MS, .node = n->meta.id };
+	if (n->description.level >= WIRE_USAGE_LEVEL && !md_node_absent(n) && !map_has(&s->open, q.node))
+		map_put(&s->open, q.node, manager_ask(s->m->manager, &q, &ops, s));
 }
 
 static void on_tick(uv_timer_t *t)
@@ -98,9 +65,8 @@ static void on_tick(uv_timer_t *t)
 	s->asked_at = now;
 	s->rounds++;
 	s->to_record = true;
-	give_up(s, now - ANSWER_NS);
 	STORE_EACH(store, STORE_NODE, struct md_node, n)
-		ask(s, n, now);
+		ask(s, n);
 }
 
 struct sampler *sampler_open(struct meshd *m)
@@ -121,7 +87,8 @@ void sampler_close(struct sampler *s)
 {
 	if (!s)
 		return;
-	give_up(s, INT64_MAX);
+	MAP_FOREACH(&s->open, e)
+		rpc_ask_cancel(e->value);
 	map_fini(&s->open);
 	usage_fini(&s->usage);
 	uv_close((uv_handle_t *)&s->timer, on_closed);

@@ -7,11 +7,11 @@
 #include "control/manager/images/spare.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
-#include "control/meshd/stream/ask.h"
+#include "control/rpc/ask.h"
 
 #define SOON_MS 3000 /* tasks fetch their images first, and that may be the second copy */
 #define EVERY_MS 30000
-#define ANSWERS_MS 10000
+#define ANSWERS_MS 10000 /* a node that does not answer neither counts nor gets a copy */
 
 struct answer {
 	struct wire_holdings all;
@@ -21,8 +21,8 @@ struct spares {
 	struct manager *mgr;
 	uv_timer_t timer;
 	uint64_t due;        /* of the next call, uv_now; 0: none is planned */
-	struct api_ask *ask; /* the call "holdings" */
-	struct api_ask *order;
+	struct rpc_ask *ask; /* the call "holdings" */
+	struct rpc_ask *order;
 	bool again;         /* something has changed since the call began */
 	size_t weight;      /* nodes times images of the last call */
 	struct map asked;   /* images */
@@ -94,17 +94,6 @@ static struct doctor_problem *problem_of(const char *image, const char *service,
 	return out;
 }
 
-static void ignore_record(void *arg, const char *node, const char *record, size_t n)
-{
-	(void)arg, (void)node, (void)record, (void)n;
-}
-
-/* A node that does not answer, or one of an earlier release, neither counts nor gets a copy. */
-static void ignore_node_end(void *arg, const char *node, int code, const struct mesh_err *err)
-{
-	(void)arg, (void)node, (void)code, (void)err;
-}
-
 static void on_ordered(void *arg)
 {
 	((struct spares *)arg)->order = NULL;
@@ -112,11 +101,10 @@ static void on_ordered(void *arg)
 
 static void send_orders(struct spares *s, const struct str_list *orders)
 {
-	static const struct api_ask_ops ops = { ignore_record, ignore_node_end, on_ordered };
+	static const struct rpc_ask_ops ops = { .on_end = on_ordered };
 	struct manager *mgr = s->mgr;
-	if (s->order)
-		ask_close(s->order);
-	s->order = ask_open(mgr->m->loop, mgr->mux, mgr->store, "spare", orders, &ops, s);
+	rpc_ask_cancel(s->order);
+	s->order = manager_ask(mgr, &(struct rpc_question){ "spare", *orders, ANSWERS_MS }, &ops, s);
 }
 
 /* Returns whether a copy is under way. */
@@ -192,7 +180,7 @@ static void on_end(void *arg)
 
 static void ask_all(struct spares *s)
 {
-	static const struct api_ask_ops ops = { on_record, ignore_node_end, on_end };
+	static const struct rpc_ask_ops ops = { on_record, NULL, on_end };
 	struct manager *mgr = s->mgr;
 	struct str_list images = { 0 };
 	needed_images(mgr->store, &s->asked);
@@ -202,8 +190,7 @@ static void ask_all(struct spares *s)
 	s->due = 0;
 	s->weight = images.n * store_count(mgr->store, STORE_NODE);
 	if (images.n) {
-		s->ask = ask_open(mgr->m->loop, mgr->mux, mgr->store, "holdings", &images, &ops, s);
-		uv_timer_start(&s->timer, on_timer, ANSWERS_MS, 0);
+		s->ask = manager_ask(mgr, &(struct rpc_question){ "holdings", images, ANSWERS_MS }, &ops, s);
 	} else {
 		problems_fini(&s->alone); /* the next service starts the timer again */
 	}
@@ -213,14 +200,8 @@ static void ask_all(struct spares *s)
 static void on_timer(uv_timer_t *t)
 {
 	struct spares *s = CONTAINER_OF(t, struct spares, timer);
-	if (s->mgr->closing)
-		return;
-	if (!s->ask) {
+	if (!s->mgr->closing)
 		ask_all(s);
-		return;
-	}
-	ask_close(TAKE(s->ask));
-	conclude(s);
 }
 
 static const char *image_of(const struct md_service *v)
@@ -267,10 +248,8 @@ void spares_close(struct spares *s)
 	if (!s)
 		return;
 	store_unwatch(s->mgr->store, on_store, s);
-	if (s->ask)
-		ask_close(s->ask);
-	if (s->order)
-		ask_close(s->order);
+	rpc_ask_cancel(s->ask);
+	rpc_ask_cancel(s->order);
 	forget_answers(s);
 	problems_fini(&s->alone);
 	uv_close((uv_handle_t *)&s->timer, on_closed);

@@ -13,6 +13,8 @@
 #include "control/meshd/config/options.h"
 #include "control/model/wire.h"
 #include "control/meshd/node/state.h"
+#include "control/rpc/leader.h"
+#include "control/rpc/port.h"
 
 struct manager;
 struct session;
@@ -23,7 +25,6 @@ struct inventory;
 struct loads;
 struct disk;
 struct tls_listener;
-struct claim;
 
 /* A clone that this leader has refused (clones.h). */
 struct clone {
@@ -48,8 +49,12 @@ struct meshd {
 	bool in_swarm, busy; /* busy: an init, join or leave is under way */
 	struct node_state st;
 	struct net_identity *identity;
-	struct manager *manager;     /* NULL on workers */
-	struct session *session;     /* with a manager; a manager has one with itself or the leader */
+	struct manager *manager; /* NULL on workers */
+	struct session *session; /* with a manager; a manager has one with itself or the leader */
+	struct rpc_leader leader;
+	struct rpc_port port;
+	int port_error;              /* why it does not listen, or 0 */
+	struct transfers *transfers; /* volumes from and for other nodes */
 	struct share *share;         /* images from and for other nodes */
 	struct loads *loads;         /* while there is a session */
 	struct inventory *inventory; /* of the volumes; while there is a session */
@@ -70,7 +75,6 @@ struct meshd {
 	int64_t cert_life_ns; /* from the leader's last welcome */
 	bool clone;           /* this machine was refused as a clone */
 	struct clone clones[8];
-	struct claim *claims;            /* clones_uv.c */
 	uint64_t leads_since;            /* uv_now */
 	struct bytes roots;              /* the roots in the leader's last welcome */
 	struct shutdown *shutdown;       /* while tasks move away before the machine stops; else NULL */

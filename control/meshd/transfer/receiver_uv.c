@@ -5,12 +5,12 @@
 
 #define AGAIN_MS 50      /* doubled up to a tick; the sender may get its order later than this node */
 #define CALLING_MS 10000 /* for a connection that the sender accepts */
+#define DIAL_MS 60000    /* the limits of the connection and of the link come first */
 
 enum state {
 	WAITING, /* for the pass before it to end */
 	CALLING,
 	COPYING,
-	CLOSING, /* the connection of a volume that is whole */
 	INSTALLING,
 	OVER, /* its report is final */
 };
@@ -21,7 +21,7 @@ struct receiver {
 	enum state state;
 	bool dropped; /* its order is gone: it is freed when nothing runs */
 	struct link link;
-	struct net_conn *conn;               /* until it has closed; the link has it only while it is open */
+	struct rpc_dial *dial;
 	bool sent, received;                 /* the sender's and this node's program have succeeded */
 	SCH_LIST(struct agent_volume) metas; /* of the volumes that were begun */
 	size_t at;                           /* the volume that is being fetched */
@@ -45,7 +45,7 @@ static void report(const struct receiver *r)
 		                .error = r->error };
 	mesh_id_set(m.id, r->order.id);
 	if (!r->dropped)
-		r->t->ops->report(r->t->arg, &m);
+		(void)rpc_leader_send(r->t->env.leader, WIRE_MOVED, &m); /* the next leader is told anew */
 }
 
 /* ---- the end ---- */
@@ -66,25 +66,15 @@ static void on_timer_closed(uv_handle_t *h)
 	free(r->error);
 	free(r);
 	start_waiting(t);
-	t->ops->on_idle(t->arg);
+	transfers_check_stopped(t);
 }
 
 static void maybe_free(struct receiver *r)
 {
-	if (!r->dropped || r->conn || r->install || uv_is_closing((uv_handle_t *)&r->tick))
+	if (!r->dropped || r->install || uv_is_closing((uv_handle_t *)&r->tick))
 		return;
 	uv_close((uv_handle_t *)&r->tick, on_timer_closed);
 	uv_close((uv_handle_t *)&r->again, on_timer_closed);
-}
-
-static void hang_up(struct receiver *r)
-{
-	struct mesh_err closed = { MESH_E_CLOSED, "closed by this node" };
-	r->link.conn = NULL;
-	if (r->link.job)
-		volume_job_cancel(TAKE(r->link.job));
-	if (r->conn)
-		net_give_up(r->conn, &closed);
 }
 
 static void stop(struct receiver *r)
@@ -92,13 +82,16 @@ static void stop(struct receiver *r)
 	r->state = OVER;
 	uv_timer_stop(&r->tick);
 	uv_timer_stop(&r->again);
-	hang_up(r);
+	r->link.conn = NULL;
+	if (r->link.job)
+		volume_job_cancel(TAKE(r->link.job));
+	rpc_dial_cancel(TAKE(r->dial));
 }
 
 /* node: where it has happened. */
 static void fail(struct receiver *r, const node_id *node, const char *why)
 {
-	const char *name = r->t->ops->name(r->t->arg, node->s);
+	const char *name = rpc_port_name(r->t->env.port, node->s);
 	r->error = r->at < r->order.volumes.n ? xasprintf("volume %s on %s: %s", r->order.volumes.v[r->at], name, why)
 	                                      : xasprintf("%s: %s", name, why);
 	log_warn("a pass of a move has failed move=%s pass=%u reason=\"%s\"", r->order.id, r->order.pass, r->error);
@@ -135,12 +128,12 @@ static void next_volume(struct receiver *r)
 {
 	if (r->at < r->order.volumes.n) {
 		r->state = CALLING;
-		r->calling_since = uv_now(r->t->m->loop);
+		r->calling_since = uv_now(r->t->env.loop);
 		r->again_ms = AGAIN_MS;
 		call(r);
 	} else if (r->order.last) {
 		r->state = INSTALLING;
-		r->install = agent_move_install(r->t->m->agent, r->order.id, r->metas.v, r->metas.n, on_installed, r);
+		r->install = agent_move_install(r->t->env.agent, r->order.id, r->metas.v, r->metas.n, on_installed, r);
 	} else {
 		succeed(r);
 	}
@@ -155,11 +148,7 @@ static void maybe_whole(struct receiver *r)
 	r->before.sent_bytes += r->now.sent_bytes;
 	r->now = (struct volume_progress){ 0 };
 	r->at++;
-	r->state = CLOSING;
-	if (r->conn)
-		hang_up(r);
-	else
-		next_volume(r);
+	next_volume(r);
 }
 
 static bool on_data(void *arg, const uint8_t *p, size_t n)
@@ -202,62 +191,23 @@ static void take_meta(struct receiver *r, const uint8_t *p, size_t n)
 	smap_clear(&meta->options);
 	str_set(&meta->name, r->order.volumes.v[r->at]);
 	str_set(&meta->driver, "local");
-	if (agent_move_receive(r->t->m->agent, r->order.id, meta, &ops, r, &r->link.job, &err))
+	if (agent_move_receive(r->t->env.agent, r->order.id, meta, &ops, r, &r->link.job, &err))
 		fail(r, &r->order.to, err.msg);
 }
 
 static bool may_call_again(const struct receiver *r)
 {
-	return r->state == CALLING && uv_now(r->t->m->loop) - r->calling_since < CALLING_MS;
+	return r->state == CALLING && uv_now(r->t->env.loop) - r->calling_since < CALLING_MS;
 }
 
-static void take_end(struct receiver *r, const uint8_t *p, size_t n)
-{
-	struct wire_end end = { 0 };
-	int code = sch_decode(&wire_end_schema, &end, p, n) ? MESH_E_PROTOCOL : wire_code(end.code);
-	if (code == MESH_E_FORBIDDEN && may_call_again(r)) {
-		hang_up(r);
-	} else if (code || r->state != COPYING) {
-		fail(r, &r->order.from, end.text && *end.text ? end.text : mesh_code_text(MESH_E_PROTOCOL));
-	} else {
-		r->sent = true;
-		if (r->link.job)
-			volume_job_write(r->link.job, NULL, 0);
-		maybe_whole(r);
-	}
-	sch_clear(&wire_end_schema, &end);
-}
-
-static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
+static void on_frame(void *arg, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
 {
 	struct receiver *r = arg;
 	(void)stream;
-	if (r->link.conn != c)
-		return;
-	if (type == NET_END)
-		take_end(r, p, n);
-	else if (type == NET_CALL && r->state == CALLING)
+	if (type == NET_CALL && r->state == CALLING)
 		take_meta(r, p, n);
 	else if (!link_frame(&r->link, type, p, n))
 		fail(r, &r->order.from, "it sent a frame that does not belong to a copy");
-}
-
-static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
-{
-	struct receiver *r = arg;
-	struct wire_call want = { .what = (char *)(uintptr_t)TRANSFER_CALL, .since = r->order.pass };
-	struct buf b = { 0 };
-	(void)peer;
-	if (r->state != CALLING)
-		return;
-	r->link = (struct link){ .conn = c };
-	r->sent = r->received = false;
-	strs_add(&want.args, r->order.id);
-	strs_add(&want.args, r->order.volumes.v[r->at]);
-	sch_encode(&wire_call_schema, &want, &b);
-	(void)net_send(c, NET_CALL, 1, b.data, b.len);
-	buf_fini(&b);
-	strs_clear(&want.args);
 }
 
 static void on_again(uv_timer_t *timer)
@@ -278,31 +228,42 @@ static void call_failed(struct receiver *r, const struct mesh_err *err)
 	fail(r, &r->order.from, why);
 }
 
-static void on_closed(void *arg, struct net_conn *c, const struct mesh_err *err)
+static void on_end(void *arg, enum rpc_dial_state state, const struct mesh_err *err)
 {
 	struct receiver *r = arg;
-	(void)c;
-	r->conn = r->link.conn = NULL;
-	if (r->state == OVER)
-		maybe_free(r);
-	else if (r->state == CLOSING)
-		next_volume(r);
-	else if (r->state == CALLING || !r->sent) /* after the sender's end this node's program has all it needs */
+	r->dial = NULL;
+	r->link.conn = NULL;
+	if (state != RPC_ANSWERED || (err->code == MESH_E_FORBIDDEN && may_call_again(r))) {
 		call_failed(r, err);
+	} else if (err->code || r->state != COPYING) {
+		fail(r, &r->order.from, mesh_err_text(err, MESH_E_PROTOCOL));
+	} else {
+		r->sent = true;
+		if (r->link.job)
+			volume_job_write(r->link.job, NULL, 0);
+		maybe_whole(r);
+	}
 }
 
 static void call(struct receiver *r)
 {
-	static const struct net_conn_ops ops = { on_open, on_frame, NULL, on_closed };
+	static const struct rpc_dial_ops ops = { on_frame, on_end, DIAL_MS, DIAL_MS };
+	char *args[] = { r->order.id, r->order.volumes.v[r->at] };
+	struct wire_call want = { (char *)(uintptr_t)TRANSFER_CALL, .since = r->order.pass,
+		                  .args = { .v = args, .n = 2 } };
 	struct mesh_err err = { 0 };
-	if (r->t->ops->connect(r->t->arg, r->order.from.s, &ops, r, &r->conn, &err))
+	r->sent = r->received = false;
+	r->dial = rpc_dial(r->t->env.port, r->order.from.s, NULL, &want, &ops, r, &err);
+	if (r->dial)
+		r->link = (struct link){ .conn = r->dial->conn };
+	else
 		call_failed(r, &err);
 }
 
 static void on_tick(uv_timer_t *timer)
 {
 	struct receiver *r = timer->data;
-	if (r->link.conn && !link_tick(&r->link) && !r->sent)
+	if (r->link.conn && !link_tick(&r->link))
 		fail(r, &r->order.from, "the node is silent");
 	else
 		report(r);
@@ -344,8 +305,8 @@ static void add(struct transfers *t, const struct wire_move *o)
 	struct receiver *r = XNEW(struct receiver);
 	*r = (struct receiver){ .t = t, .handles = 2 };
 	sch_copy(&wire_move_schema, &r->order, o);
-	(void)uv_timer_init(t->m->loop, &r->tick); /* neither can fail */
-	(void)uv_timer_init(t->m->loop, &r->again);
+	(void)uv_timer_init(t->env.loop, &r->tick); /* neither can fail */
+	(void)uv_timer_init(t->env.loop, &r->again);
 	r->tick.data = r->again.data = r;
 	uv_timer_start(&r->tick, on_tick, LINK_TICK_MS, LINK_TICK_MS);
 	vec_push(&t->receivers, r);
@@ -369,7 +330,7 @@ void receivers_follow(struct transfers *t)
 		const struct receiver *r = find(t, o);
 		if (r) /* a new leader has not heard it */
 			report(r);
-		else if (o->pass && ID_EQ(o->to, t->m->st.node))
+		else if (o->pass && ID_EQ(o->to, rpc_port_self(t->env.port)))
 			add(t, o);
 	}
 	start_waiting(t);

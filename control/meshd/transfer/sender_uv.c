@@ -1,23 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Sends one volume in one pass to the node that the leader has named. */
-#include "control/meshd/stream/mux.h"
 #include "control/meshd/transfer/transfer_int.h"
 
 struct sender {
 	struct transfers *t;
+	struct rpc_call *call;
 	struct link link;
 	char id[MESH_ID_LEN + 1];
 	uint32_t pass;
 	uv_timer_t tick;
 };
-
-static void send_end(struct net_conn *c, int code, const struct mesh_err *err)
-{
-	struct buf b = { 0 };
-	mux_end_encode(code, err, &b);
-	(void)net_send(c, NET_END, 1, b.data, b.len);
-	buf_fini(&b);
-}
 
 static void give_up(struct sender *s, int code, const char *why)
 {
@@ -27,6 +19,31 @@ static void give_up(struct sender *s, int code, const char *why)
 		volume_job_cancel(TAKE(s->link.job));
 	if (s->link.conn)
 		net_close(TAKE(s->link.conn), &err);
+}
+
+static void on_frame(void *arg, uint16_t type, const uint8_t *p, size_t n)
+{
+	struct sender *s = arg;
+	if (!link_frame(&s->link, type, p, n))
+		give_up(s, MESH_E_PROTOCOL, "the receiving node sent a frame that does not belong to a copy");
+}
+
+static void on_tick_closed(uv_handle_t *h)
+{
+	struct sender *s = h->data;
+	struct transfers *t = s->t;
+	vec_remove_item(&t->senders, s);
+	free(s);
+	transfers_check_stopped(t);
+}
+
+static void sender_close(void *arg)
+{
+	struct sender *s = arg;
+	s->link.conn = NULL;
+	if (s->link.job)
+		volume_job_cancel(TAKE(s->link.job));
+	uv_close((uv_handle_t *)&s->tick, on_tick_closed);
 }
 
 static bool on_data(void *arg, const uint8_t *p, size_t n)
@@ -43,7 +60,8 @@ static void on_job_end(void *arg, int code, const struct mesh_err *err)
 {
 	struct sender *s = arg;
 	s->link.job = NULL;
-	send_end(s->link.conn, code, err);
+	rpc_end(s->call, code, err);
+	sender_close(s);
 }
 
 static void on_tick(uv_timer_t *timer)
@@ -57,63 +75,43 @@ static void on_tick(uv_timer_t *timer)
 static const struct wire_move *order_for(struct transfers *t, const node_id *caller, const struct wire_call *call)
 {
 	const struct wire_move *o = call->args.n == 2 ? transfers_order(t, call->args.v[0]) : NULL;
-	bool allowed = o && ID_EQ(o->from, t->m->st.node) && ID_EQ(o->to, *caller) && o->pass == call->since &&
-	               strs_has(&o->volumes, call->args.v[1]);
+	bool allowed = o && ID_EQ(o->from, rpc_port_self(t->env.port)) && ID_EQ(o->to, *caller) &&
+	               o->pass == call->since && strs_has(&o->volumes, call->args.v[1]);
 	return allowed ? o : NULL;
 }
 
-struct sender *sender_open(struct transfers *t, struct net_conn *c, const struct wire_call *call)
+void transfers_serve(struct transfers *t, struct rpc_call *call)
 {
+	static const struct rpc_call_ops call_ops = { .on_frame = on_frame };
 	static const struct volume_job_ops ops = { .on_data = on_data, .on_written = on_written, .on_end = on_job_end };
-	const struct wire_move *o = order_for(t, &net_peer_of(c)->node, call);
+	const struct wire_move *o = order_for(t, &net_peer_of(call->conn)->node, call->request);
 	struct agent_volume meta = { 0 };
 	struct mesh_err err = { 0 };
 	struct buf b = { 0 };
 	if (!o) {
-		send_end(c, mesh_fail(&err, MESH_E_FORBIDDEN, "the leader has not told it to send this volume"), &err);
-		return NULL;
+		rpc_fail(call, MESH_E_FORBIDDEN, "the leader has not told it to send this volume");
+		return;
 	}
 	CLEAN_FREE struct sender *s = XNEW(struct sender);
-	*s = (struct sender){ .t = t, .link.conn = c, .pass = o->pass };
+	*s = (struct sender){ .t = t, .call = call, .link.conn = call->conn, .pass = o->pass };
 	mesh_id_set(s->id, o->id);
-	int rc = agent_move_send(t->m->agent, o->id, call->args.v[1], o->last, &ops, s, &meta, &s->link.job, &err);
+	int rc = agent_move_send(t->env.agent, o->id, call->request->args.v[1], o->last, &ops, s, &meta, &s->link.job,
+	                         &err);
 	sch_encode(&agent_volume_schema, &meta, &b);
 	sch_clear(&agent_volume_schema, &meta);
 	if (rc)
-		send_end(c, rc, &err);
+		rpc_end(call, rc, &err);
 	else
-		(void)net_send(c, NET_CALL, 1, b.data, b.len);
+		(void)net_send(call->conn, NET_CALL, 1, b.data, b.len);
 	buf_fini(&b);
 	if (rc)
-		return NULL;
-	(void)uv_timer_init(t->m->loop, &s->tick); /* cannot fail */
+		return;
+	(void)uv_timer_init(t->env.loop, &s->tick); /* cannot fail */
 	s->tick.data = s;
 	uv_timer_start(&s->tick, on_tick, LINK_TICK_MS, LINK_TICK_MS);
 	vec_push(&t->senders, s);
-	return TAKE(s);
-}
-
-void sender_frame(struct sender *s, uint16_t type, const uint8_t *p, size_t n)
-{
-	if (!link_frame(&s->link, type, p, n))
-		give_up(s, MESH_E_PROTOCOL, "the receiving node sent a frame that does not belong to a copy");
-}
-
-static void on_tick_closed(uv_handle_t *h)
-{
-	struct sender *s = h->data;
-	struct transfers *t = s->t;
-	vec_remove_item(&t->senders, s);
-	free(s);
-	t->ops->on_idle(t->arg);
-}
-
-void sender_close(struct sender *s)
-{
-	s->link.conn = NULL;
-	if (s->link.job)
-		volume_job_cancel(TAKE(s->link.job));
-	uv_close((uv_handle_t *)&s->tick, on_tick_closed);
+	call->ops = &call_ops;
+	rpc_defer(call, sender_close, TAKE(s));
 }
 
 void senders_follow(struct transfers *t)

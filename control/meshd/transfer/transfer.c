@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/meshd/transfer/transfer_int.h"
 
-struct transfers *transfers_new(struct meshd *m, const struct transfer_ops *ops, void *arg)
+struct transfers *transfers_new(const struct transfers_env *env)
 {
 	struct transfers *t = XNEW(struct transfers);
-	*t = (struct transfers){ .m = m, .ops = ops, .arg = arg };
+	t->env = *env;
 	return t;
 }
 
@@ -23,7 +23,7 @@ void transfers_hold(struct transfers *t)
 		const struct wire_move *o = &t->orders.moves.v[i];
 		moves[i] = (struct volume_move){ o->id, &o->volumes, o->last && !receiver_is_done(t, o) };
 	}
-	agent_moves_follow(t->m->agent, moves, t->orders.moves.n);
+	agent_moves_follow(t->env.agent, moves, t->orders.moves.n);
 }
 
 static void take(struct transfers *t, const struct wire_moves *orders)
@@ -40,16 +40,20 @@ void transfers_follow(struct transfers *t, const struct wire_moves *orders)
 	transfers_hold(t);
 }
 
-void transfers_stop(struct transfers *t, bool keep)
+void transfers_stop(struct transfers *t, bool keep, void (*cb)(void *arg), void *arg)
 {
 	take(t, &(struct wire_moves){ 0 });
 	if (!keep)
 		transfers_hold(t);
+	t->stopped = cb;
+	t->stopped_arg = arg;
+	transfers_check_stopped(t);
 }
 
-bool transfers_busy(const struct transfers *t)
+void transfers_check_stopped(struct transfers *t)
 {
-	return t->senders.len || t->receivers.len;
+	if (t->stopped && !t->senders.len && !t->receivers.len)
+		TAKE(t->stopped)(t->stopped_arg);
 }
 
 void transfers_free(struct transfers *t)

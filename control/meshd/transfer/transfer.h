@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:  the nodes' side of moves of volumes (control/model/move.h). For each volume of a pass, the receiving node opens a
- *        connection to the sending one, at the port for images (worker/share.h):
+ *        connection to the sending one, at the node port:
  *
  *   receiver -> sender   NET_CALL "volume", with the move's id and the volume; since = the pass
  *   sender -> receiver   NET_CALL, the volume's struct agent_volume
@@ -12,36 +12,25 @@
  */
 #pragma once
 
-#include "control/meshd/node/meshd.h"
+#include "control/agent/agent.h"
 #include "control/model/move.h"
+#include "control/rpc/leader.h"
+#include "control/rpc/port.h"
 
 #define TRANSFER_CALL "volume"
 
-struct transfers;
-struct transfer_ops {
-	/* Opens a connection to another node, as net_connect. */
-	int (*connect)(void *arg, const char *node, const struct net_conn_ops *ops, void *conn_arg,
-	               struct net_conn **out, struct mesh_err *err);
-	/* The node's hostname, for messages. */
-	const char *(*name)(void *arg, const char *node);
-	void (*report)(void *arg, const struct wire_moved *r);
-	/* transfers_busy may have become false. */
-	void (*on_idle)(void *arg);
+struct transfers_env {
+	uv_loop_t *loop;
+	struct agent *agent;
+	struct rpc_leader *leader;
+	struct rpc_port *port;
 };
-struct transfers *transfers_new(struct meshd *m, const struct transfer_ops *ops, void *arg);
+struct transfers *transfers_new(const struct transfers_env *env);
+/* Answers TRANSFER_CALL. */
+void transfers_serve(struct transfers *t, struct rpc_call *call);
 /* Takes the leader's whole list of orders. */
 void transfers_follow(struct transfers *t, const struct wire_moves *orders);
 /* Ends all passes. keep: what they have received stays on the disk, for the next daemon. */
-void transfers_stop(struct transfers *t, bool keep);
-bool transfers_busy(const struct transfers *t);
-/* After transfers_stop, when it is not busy. */
+void transfers_stop(struct transfers *t, bool keep, void (*cb)(void *arg), void *arg);
+/* After transfers_stop has called back. */
 void transfers_free(struct transfers *t);
-
-/* ---- the sending end, on a connection that the caller owns ---- */
-
-struct sender;
-/* NULL: it has refused the call with NET_END. */
-struct sender *sender_open(struct transfers *t, struct net_conn *c, const struct wire_call *call);
-void sender_frame(struct sender *s, uint16_t type, const uint8_t *p, size_t n);
-/* The connection has closed. */
-void sender_close(struct sender *s);

@@ -6,13 +6,15 @@
 #include "control/meshd/transfer/transfer.h"
 
 struct transfers {
-	struct meshd *m;
-	const struct transfer_ops *ops;
-	void *arg;
+	struct transfers_env env;
+	void (*stopped)(void *arg);
+	void *stopped_arg;
 	struct wire_moves orders;
 	struct VEC(struct sender *) senders;
 	struct VEC(struct receiver *) receivers;
 };
+/* Ends a stop if no sender or receiver is left; t may be freed then. */
+void transfers_check_stopped(struct transfers *t);
 /* NULL: there is none. */
 const struct wire_move *transfers_order(const struct transfers *t, const char *id);
 /* Tells the agent which volumes are being moved, and which of them no container may start with. */

@@ -21,8 +21,7 @@ struct watched {
 
 struct busy_look {
 	struct work work;
-	busy_look_done done; /* NULL: cancelled */
-	void *arg;
+	struct rpc_call *call; /* NULL: cancelled */
 	service_id service;
 	struct VEC(struct watched) tasks;
 };
@@ -82,31 +81,37 @@ static void on_worked(struct work *work, int status)
 		x->task = l->tasks.data[i].task;
 		x->busy = l->tasks.data[i].busy;
 	}
-	if (l->done)
-		l->done(l->arg, &answer);
+	if (l->call && answer.tasks.n)
+		rpc_send(l->call, &answer);
+	if (l->call)
+		rpc_end(l->call, 0, NULL);
 	sch_clear(&wire_busy_schema, &answer);
 	vec_fini(&l->tasks);
 	free(l);
 }
 
-struct busy_look *busy_look_start(struct meshd *m, const char *service, busy_look_done done, void *arg)
+static void cancel(void *job)
 {
+	struct busy_look *l = job;
+	l->call = NULL;
+	work_cancel(&l->work);
+}
+
+void busy_serve(struct rpc_call *call)
+{
+	struct meshd *m = call->context;
+	const char *service = call->request->args.n ? call->request->args.v[0] : "";
 	struct busy_look *l = XNEW(struct busy_look);
-	*l = (struct busy_look){ .done = done, .arg = arg };
+	*l = (struct busy_look){ .call = call };
 	if (m->agent && mesh_id_valid(service)) {
 		mesh_id_set(l->service.s, service);
 		agent_each_container(m->agent, false, on_container, l);
 	}
 	if (!l->tasks.len) {
 		free(l);
-		return NULL;
+		rpc_end(call, 0, NULL);
+		return;
 	}
 	work_start(m->loop, &l->work, WORK_CPU, on_work, on_worked);
-	return l;
-}
-
-void busy_look_cancel(struct busy_look *l)
-{
-	l->done = NULL;
-	work_cancel(&l->work);
+	rpc_defer(call, cancel, l);
 }

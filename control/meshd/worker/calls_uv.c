@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "control/meshd/node/meshd.h"
+#include "control/model/json.h"
 #include "control/work/work_uv.h"
 
 /* More would be a long answer, and no rules that a person reads. */
@@ -17,8 +18,7 @@ struct subnet {
 struct counts VEC(int64_t);
 struct calls {
 	struct work work;
-	calls_done done; /* NULL: cancelled */
-	void *arg;
+	struct rpc_call *call; /* NULL: cancelled */
 	struct VEC(int) pids;
 	struct VEC(struct subnet) subnets;
 	struct dp_calls found;
@@ -96,7 +96,7 @@ static void on_worked(struct work *work, int status)
 	jw_open(&w, '{');
 	jw_key(&w, "Calls");
 	jw_open(&w, '[');
-	for (size_t i = 0; c->done && i < c->found.len && i < CALLS_MAX; i++) {
+	for (size_t i = 0; c->call && i < c->found.len && i < CALLS_MAX; i++) {
 		jw_open(&w, '{');
 		write_end(&w, "From", &c->found.data[i].from);
 		write_end(&w, "To", &c->found.data[i].to);
@@ -107,8 +107,8 @@ static void on_worked(struct work *work, int status)
 	jw_close(&w, ']');
 	jw_kbool(&w, "More", c->more || status);
 	jw_close(&w, '}');
-	if (c->done)
-		c->done(c->arg, &w);
+	if (c->call)
+		rpc_answer_json(c->call, &w);
 	else
 		buf_fini(&w.b);
 	vec_fini(&c->pids);
@@ -118,10 +118,19 @@ static void on_worked(struct work *work, int status)
 	free(c);
 }
 
-struct calls *calls_run(struct meshd *m, const struct str_list *subnets, calls_done done, void *arg)
+static void cancel(void *job)
 {
+	struct calls *c = job;
+	c->call = NULL;
+	work_cancel(&c->work);
+}
+
+void calls_serve(struct rpc_call *call)
+{
+	struct meshd *m = call->context;
+	const struct str_list *subnets = &call->request->args;
 	struct calls *c = XNEW(struct calls);
-	*c = (struct calls){ .done = done, .arg = arg };
+	*c = (struct calls){ .call = call };
 	for (size_t i = 0; i < subnets->n; i++) {
 		struct subnet s;
 		if (ip_addr_parse(subnets->v[i], &s.net, &s.bits))
@@ -132,11 +141,5 @@ struct calls *calls_run(struct meshd *m, const struct str_list *subnets, calls_d
 	if (m->agent)
 		agent_each_container(m->agent, false, add_pid, c);
 	work_start(m->loop, &c->work, WORK_CPU, on_work, on_worked);
-	return c;
-}
-
-void calls_cancel(struct calls *c)
-{
-	c->done = NULL;
-	work_cancel(&c->work);
+	rpc_defer(call, cancel, c);
 }

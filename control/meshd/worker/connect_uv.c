@@ -32,8 +32,7 @@ struct connector {
 	struct doctor_news news;
 	struct map drops; /* those that were sent */
 	int watcher;
-	connector_fn fn;
-	void *arg;
+	struct rpc_call *call;
 };
 union place {
 	struct sockaddr any;
@@ -217,7 +216,7 @@ static void on_tick(uv_timer_t *t)
 	}
 	if (done && !c->news.done) {
 		c->news.done = true;
-		c->fn(c->arg, &c->news);
+		rpc_send(c->call, &c->news);
 	}
 }
 
@@ -232,16 +231,40 @@ static void on_event(void *arg, const struct dp_event *e, const struct mesh_err 
 	CLEAN_FREE char *key = xasprintf("%s %s", e->from, e->to);
 	struct doctor_drop drop = { e->from, e->to, e->reason, e->text };
 	if (!map_put(&c->drops, key, c))
-		c->fn(c->arg, &(struct doctor_news){ .drops = { &drop, 1 } });
+		rpc_send(c->call, &(struct doctor_news){ .drops = { &drop, 1 } });
 }
 
 /* ---- start and end ------------------------------------------------------------------------------- */
 
-struct connector *connector_start(struct meshd *m, const struct str_list *orders, connector_fn fn, void *arg)
+static void on_closed(uv_handle_t *h)
 {
+	free(h->data);
+}
+
+static void cancel(void *job)
+{
+	struct connector *c = job;
+	if (c->watcher >= 0)
+		network_unwatch(c->m->network, c->watcher);
+	for (size_t i = 0; i < c->attempts.len; i++)
+		close_socket(&c->attempts.data[i]);
+	vec_fini(&c->attempts);
+	map_fini(&c->drops);
+	sch_clear(&doctor_news_schema, &c->news);
+	uv_close((uv_handle_t *)&c->timer, on_closed);
+}
+
+void connect_serve(struct rpc_call *call)
+{
+	struct meshd *m = call->context;
+	const struct str_list *orders = &call->request->args;
+	if (!orders->n) {
+		rpc_end(call, 0, NULL);
+		return;
+	}
 	struct connector *c = XNEW(struct connector);
 	struct dp_filter drops = { .drops = true };
-	*c = (struct connector){ .m = m, .fn = fn, .arg = arg };
+	*c = (struct connector){ .m = m, .call = call };
 	for (size_t i = 0; i < orders->n && i < DOCTOR_ORDERS_MAX; i++) {
 		struct attempt a = { .fd = -1 };
 		if (doctor_order_parse(orders->v[i], &a.order))
@@ -258,22 +281,5 @@ struct connector *connector_start(struct meshd *m, const struct str_list *orders
 	(void)uv_timer_init(m->loop, &c->timer);                           /* cannot fail */
 	c->timer.data = c;
 	(void)uv_timer_start(&c->timer, on_tick, TICK_MS, TICK_MS);
-	return c;
-}
-
-static void on_closed(uv_handle_t *h)
-{
-	free(h->data);
-}
-
-void connector_close(struct connector *c)
-{
-	if (c->watcher >= 0)
-		network_unwatch(c->m->network, c->watcher);
-	for (size_t i = 0; i < c->attempts.len; i++)
-		close_socket(&c->attempts.data[i]);
-	vec_fini(&c->attempts);
-	map_fini(&c->drops);
-	sch_clear(&doctor_news_schema, &c->news);
-	uv_close((uv_handle_t *)&c->timer, on_closed);
+	rpc_defer(call, cancel, c);
 }

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A node that was away while all managers it knew were replaced asks other nodes who the managers are now, at the port where nodes
- * fetch images from each other (share_uv.c).
+ * A node that was away while all managers it knew were replaced asks other nodes who the managers are now, at the node port.
  */
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/meshd/worker/discover.h"
 #include "control/meshd/worker/session.h"
-#include "control/meshd/worker/share.h"
 
 #define ANSWER_MS 2000
 #define NODES_MAX 16 /* that are remembered to be asked */
@@ -66,20 +64,7 @@ void discover_follow(struct meshd *m, const struct dp_delta *d)
 
 /* ---- asking ---- */
 
-static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
-{
-	struct wire_call call = { .what = (char *)(uintptr_t)DISCOVER_MANAGERS };
-	struct buf b = { 0 };
-	const struct discovery *s = arg;
-	(void)peer;
-	if (s->calls && s->m->st.announced)
-		call.args = (struct str_list){ .v = &s->m->st.announced, .n = 1 };
-	sch_encode(&wire_call_schema, &call, &b);
-	(void)net_send(c, NET_CALL, 1, b.data, b.len);
-	buf_fini(&b);
-}
-
-static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
+static void on_frame(void *arg, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
 {
 	struct discovery *s = arg;
 	struct wire_welcome w = { 0 };
@@ -87,35 +72,31 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 	(void)stream;
 	if (type == NET_DATA && !s->calls && !sch_decode(&wire_welcome_schema, &w, p, n) &&
 	    state_take_managers(&s->m->st, w.managers.v, w.managers.n, false)) {
-		log_info("another node knows other managers node=%s", net_peer_of(c)->node.s);
+		log_info("another node knows other managers node=%s", net_peer_of(s->dial->conn)->node.s);
 		if (state_save(s->m->opt->state, &s->m->st, &err))
 			log_warn("cannot save the addresses of the managers reason=\"%s\"", err.msg);
 	}
 	sch_clear(&wire_welcome_schema, &w);
-	net_close(c, NULL);
+	discover_close(s);
 }
 
-static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
+static void on_end(void *arg, enum rpc_dial_state state, const struct mesh_err *err)
 {
-	struct discovery *s = arg;
-	(void)c, (void)err;
-	s->conn = NULL;
-	if (s->closed)
-		s->closed(s->arg);
+	(void)state, (void)err;
+	((struct discovery *)arg)->dial = NULL;
 }
-
-static const struct net_conn_ops ops = { on_open, on_frame, NULL, on_close };
 
 static bool dial(struct discovery *s, struct meshd *m, const char *node, const char *addr)
 {
+	static const struct rpc_dial_ops ops = { on_frame, on_end, ANSWER_MS, ANSWER_MS };
+	struct wire_call call = { (char *)(uintptr_t)DISCOVER_MANAGERS,
+		                  .args = { .v = &m->st.announced, .n = s->calls && m->st.announced } };
 	struct mesh_err err = { 0 };
-	s->m = m;
-	if (s->conn && uv_now(m->loop) - s->began > ANSWER_MS)
-		net_give_up(s->conn, (mesh_fail(&err, MESH_E_TIMEOUT, "no answer"), &err));
-	if (s->conn)
+	if (s->dial)
 		return false;
-	s->began = uv_now(m->loop);
-	if (net_connect(m->loop, m->identity, addr, MESH_NODE_PORT, node, &ops, s, &s->conn, &err))
+	s->m = m;
+	s->dial = rpc_dial(&m->port, node, addr, &call, &ops, s, &err);
+	if (!s->dial)
 		log_debug("cannot ask another node for the managers addr=%s reason=\"%s\"", addr, err.msg);
 	return true;
 }
@@ -134,16 +115,12 @@ bool discover_call(struct discovery *s, struct meshd *m, const char *node, const
 	return dial(s, m, node, addr);
 }
 
-bool discover_close(struct discovery *s, void (*closed)(void *arg), void *arg)
+void discover_close(struct discovery *s)
 {
-	s->closed = closed;
-	s->arg = arg;
-	if (s->conn)
-		net_close(s->conn, NULL);
-	return s->conn != NULL;
+	rpc_dial_cancel(TAKE(s->dial));
 }
 
-void discover_called(struct meshd *m, const struct net_peer *by, const struct str_list *args)
+static void follow_caller(struct meshd *m, const struct net_peer *by, const struct str_list *args)
 {
 	struct mesh_err why = { 0 };
 	if (args->n != 1 || !by->manager || !m->session || !state_knows_manager(&m->st, &by->node))
@@ -158,14 +135,10 @@ void discover_called(struct meshd *m, const struct net_peer *by, const struct st
 	session_move(m->session, &by->node, &why);
 }
 
-void discover_answer(const struct meshd *m, struct net_conn *c)
+/* The caller ends the call when it has the record. */
+void discover_serve(struct rpc_call *call)
 {
-	struct wire_welcome w = { 0 };
-	struct buf b = { 0 };
-	for (size_t i = 0; i < m->st.managers.n; i++)
-		*LIST_ADD(&w.managers) = m->st.managers.v[i]; /* borrowed */
-	sch_encode(&wire_welcome_schema, &w, &b);
-	(void)net_send(c, NET_DATA, 1, b.data, b.len);
-	buf_fini(&b);
-	free(w.managers.v);
+	struct meshd *m = call->context;
+	follow_caller(m, net_peer_of(call->conn), &call->request->args);
+	rpc_send(call, &(struct wire_welcome){ .managers = { .v = m->st.managers.v, .n = m->st.managers.n } });
 }

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/prom.h"
 #include "control/api/common/events.h"
+#include "control/api/images/images.h"
 #include "control/meshd/worker/disk.h"
 #include "control/meshd/worker/old_images.h"
 #include "control/meshd/worker/session.h"
@@ -121,11 +122,19 @@ static void on_timer(uv_timer_t *t)
 	old_images_look(d->old, d->places[IMAGES].verdict.wanted);
 }
 
+static void on_images_removed(void *arg, const struct images_gone *gone)
+{
+	struct jw unread = { 0 };
+	images_gone_write(&unread, ((struct meshd *)arg)->api, gone, NULL); /* for its events */
+	buf_fini(&unread.b);
+}
+
 struct disk *disk_open(struct meshd *m)
 {
 	struct disk *d = XNEW(struct disk);
 	d->m = m;
-	d->old = old_images_new(m);
+	d->old = old_images_new(&(struct old_images_env){ m->loop, m->agent, &m->leader, m->opt->keep_images_ns,
+	                                                  on_images_removed, m });
 	for (size_t i = 0; i < PLACES; i++)
 		d->places[i].path = xasprintf("%s%s", m->opt->state, below[i]);
 	(void)uv_timer_init(m->loop, &d->timer); /* cannot fail */

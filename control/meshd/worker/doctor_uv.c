@@ -22,7 +22,6 @@
 #include "control/meshd/worker/doctor.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
-#include "control/meshd/worker/share.h"
 #include "control/model/json.h"
 #include "control/process/child_uv.h"
 
@@ -531,7 +530,7 @@ static void add_way(struct doctor *d, const char *arg)
 		str_set(&p->control, "ok"); /* the request itself came over this connection */
 	else if (!streq(manager, "-"))
 		try_port(w, &w->control, manager, MESH_PORT);
-	try_port(w, &w->images, addr, MESH_NODE_PORT);
+	try_port(w, &w->images, addr, DP_NODE_PORT);
 }
 
 static void on_drop(void *arg, const struct dp_event *e, const struct mesh_err *err)

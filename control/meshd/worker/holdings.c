@@ -2,7 +2,7 @@
 #include "control/meshd/worker/holdings.h"
 
 #include "base/mem.h"
-#include "control/meshd/worker/disk.h"
+#include "control/image/images.h"
 
 /* A registry gives an image by a manifest's digest, never by its id. */
 static bool in_registry(const struct image *i, const char *ref)
@@ -11,10 +11,9 @@ static bool in_registry(const struct image *i, const char *ref)
 	return digest ? !streq(digest + 1, i->id) : image_registry_digest(i, ref) != NULL;
 }
 
-void holdings_tell(struct meshd *m, const struct str_list *images, struct buf *out)
+void holdings_tell(struct agent *agent, const struct str_list *images, struct wire_holdings *out)
 {
-	struct images *im = agent_images(m->agent);
-	struct wire_holdings all = { .room = disk_room_for_images(m->disk) };
+	struct images *im = agent_images(agent);
 	images_note_needed(im, images);
 	for (size_t k = 0; k < images->n; k++) {
 		const char *ref = images->v[k], *error = NULL;
@@ -22,7 +21,7 @@ void holdings_tell(struct meshd *m, const struct str_list *images, struct buf *o
 		bool nameless = i && !images_find(im, ref);
 		bool fetching = (!i || nameless) && images_fetching(im, ref, &error);
 		if (i || fetching || error)
-			*LIST_ADD(&all.images) =
+			*LIST_ADD(&out->images) =
 				(struct wire_holding){ .image = xstrdup(ref),
 				                       .id = xstrdup(i ? i->id : NULL),
 				                       .bytes = i ? (uint64_t)i->size_bytes : 0,
@@ -31,15 +30,13 @@ void holdings_tell(struct meshd *m, const struct str_list *images, struct buf *o
 				                       .fetching = fetching,
 				                       .error = xstrdup(error) };
 	}
-	sch_encode(&wire_holdings_schema, &all, out);
-	sch_clear(&wire_holdings_schema, &all);
 }
 
-void holdings_add(struct meshd *m, const struct str_list *orders)
+void holdings_add(struct agent *agent, const struct str_list *orders)
 {
 	for (size_t k = 0; k < orders->n; k++) {
 		const char *id = strchr(orders->v[k], ' ');
 		CLEAN_FREE char *ref = xstrndup(orders->v[k], strcspn(orders->v[k], " "));
-		images_fetch_spare(agent_images(m->agent), ref, id ? id + 1 : NULL);
+		images_fetch_spare(agent_images(agent), ref, id ? id + 1 : NULL);
 	}
 }

@@ -2,9 +2,9 @@
 /* Role: tells the leader which of the images that services need this node has, and fetches those it is told to. */
 #pragma once
 
-#include "control/meshd/node/meshd.h"
+#include "control/agent/agent.h"
 
-/* Appends a struct wire_holdings, and records that the images are needed. */
-void holdings_tell(struct meshd *m, const struct str_list *images, struct buf *out);
+/* Fills out->images, and records that the images are needed. */
+void holdings_tell(struct agent *agent, const struct str_list *images, struct wire_holdings *out);
 /* The call "spare" (control/model/wire.h). */
-void holdings_add(struct meshd *m, const struct str_list *orders);
+void holdings_add(struct agent *agent, const struct str_list *orders);

@@ -6,17 +6,20 @@
  */
 #pragma once
 
-#include "control/meshd/node/meshd.h"
+#include "control/agent/agent.h"
+#include "control/rpc/leader.h"
 
-struct inventory *inventory_open(struct meshd *m);
+struct inventory_env {
+	uv_loop_t *loop;
+	struct agent *agent;
+	struct rpc_leader *leader;
+};
+struct inventory *inventory_open(const struct inventory_env *env);
 void inventory_close(struct inventory *v);
 /* A leader that wants the reports has welcomed this node. */
 void inventory_welcomed(struct inventory *v);
 /* A volume may have been created, removed or written. v may be NULL. */
 void inventory_changed(struct inventory *v);
 
-/* Answers once with sizes that are as fresh as half a second of measuring makes them; never before it returns. */
-typedef void (*inventory_fn)(void *arg, const struct wire_volumes *volumes);
-void inventory_ask(struct inventory *v, inventory_fn cb, void *arg);
-/* The questions with this arg get no answer. */
-void inventory_cancel(struct inventory *v, void *arg);
+/* Answers WIRE_VOLUMES_CALL, with sizes that are as fresh as half a second of measuring makes them. */
+void inventory_serve(struct inventory *v, struct rpc_call *call);

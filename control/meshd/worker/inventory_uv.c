@@ -4,7 +4,6 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/agent/volume/survey.h"
-#include "control/meshd/worker/session.h"
 
 #define EVERY_MS 10000
 #define SOON_MS 50
@@ -14,13 +13,13 @@
 #define MEASURE_NS (3600 * NS_PER_SEC)
 
 struct question {
-	inventory_fn cb;
-	void *arg;
+	struct inventory *inventory;
+	struct rpc_call *call;
 };
 
 /* Listing goes on while a measurement takes minutes, so the two are separate surveys. */
 struct inventory {
-	struct meshd *m;
+	struct inventory_env env;
 	uv_timer_t timer;
 	struct wire_volumes last;
 	bool listed;             /* last is valid */
@@ -30,7 +29,7 @@ struct inventory {
 	bool wanted;             /* a leader has asked for reports */
 	bool closing, closed;
 	uint64_t list_began, list_after, measure_began, measure_after; /* uv_now */
-	struct VEC(struct question) questions;
+	struct VEC(struct question *) questions;
 };
 
 static void on_timer(uv_timer_t *t);
@@ -46,7 +45,7 @@ static void free_when_done(struct inventory *v)
 
 static void list_soon(struct inventory *v)
 {
-	uint64_t now = uv_now(v->m->loop), wait = v->list_after > now + SOON_MS ? v->list_after - now : SOON_MS;
+	uint64_t now = uv_now(v->env.loop), wait = v->list_after > now + SOON_MS ? v->list_after - now : SOON_MS;
 	if (v->listing)
 		v->again = true;
 	else if (!uv_is_active((uv_handle_t *)&v->timer) || uv_timer_get_due_in(&v->timer) > wait)
@@ -79,7 +78,7 @@ static void publish(struct inventory *v, struct wire_volumes *next)
 	sch_clear(&wire_volumes_schema, &v->last);
 	v->last = *next;
 	v->listed = true;
-	v->told = v->told || session_volumes(v->m->session, &v->last);
+	v->told = v->told || rpc_leader_send(v->env.leader, WIRE_VOLUMES, &v->last);
 }
 
 static void on_measured(void *arg, const struct wire_volumes *found)
@@ -90,7 +89,7 @@ static void on_measured(void *arg, const struct wire_volumes *found)
 		free_when_done(v);
 		return;
 	}
-	uint64_t now = uv_now(v->m->loop);
+	uint64_t now = uv_now(v->env.loop);
 	v->measure_after = now + (now - v->measure_began) * MEASURE_REST;
 	if (!found)
 		return;
@@ -102,11 +101,29 @@ static void on_measured(void *arg, const struct wire_volumes *found)
 
 static void measure_if_due(struct inventory *v)
 {
-	if (v->measuring || !v->last.volumes.n || uv_now(v->m->loop) < v->measure_after)
+	if (v->measuring || !v->last.volumes.n || uv_now(v->env.loop) < v->measure_after)
 		return;
 	v->measuring = true;
-	v->measure_began = uv_now(v->m->loop);
-	agent_survey_volumes(v->m->agent, MEASURE_NS, on_measured, v);
+	v->measure_began = uv_now(v->env.loop);
+	agent_survey_volumes(v->env.agent, MEASURE_NS, on_measured, v);
+}
+
+static void question_free(void *job)
+{
+	struct question *q = job;
+	vec_remove_item(&q->inventory->questions, q);
+	free(q);
+}
+
+static void answer_all(struct inventory *v)
+{
+	while (v->questions.len) {
+		if (v->listed)
+			rpc_answer(v->questions.data[0]->call, &v->last);
+		else
+			rpc_fail(v->questions.data[0]->call, MESH_E_CORRUPT, "it cannot read its volumes");
+		question_free(v->questions.data[0]);
+	}
 }
 
 static void on_listed(void *arg, const struct wire_volumes *found)
@@ -123,12 +140,8 @@ static void on_listed(void *arg, const struct wire_volumes *found)
 		take_sizes(&next, &v->last, false);
 		publish(v, &next);
 	}
-	while (v->questions.len) {
-		struct question q = v->questions.data[0];
-		vec_remove(&v->questions, 0);
-		q.cb(q.arg, v->listed ? &v->last : NULL);
-	}
-	uint64_t now = uv_now(v->m->loop), rest = (now - v->list_began) * LIST_REST;
+	answer_all(v);
+	uint64_t now = uv_now(v->env.loop), rest = (now - v->list_began) * LIST_REST;
 	v->list_after = now + (rest < EVERY_MS ? rest : EVERY_MS);
 	uv_timer_start(&v->timer, on_timer, EVERY_MS, 0);
 	if (v->again)
@@ -142,7 +155,7 @@ static void on_timer(uv_timer_t *t)
 	v->listing = true;
 	v->again = false;
 	v->list_began = uv_now(t->loop);
-	agent_survey_volumes(v->m->agent, v->questions.len ? ASK_NS : 0, on_listed, v);
+	agent_survey_volumes(v->env.agent, v->questions.len ? ASK_NS : 0, on_listed, v);
 }
 
 void inventory_changed(struct inventory *v)
@@ -166,24 +179,20 @@ void inventory_welcomed(struct inventory *v)
 	list_now(v);
 }
 
-void inventory_ask(struct inventory *v, inventory_fn cb, void *arg)
+void inventory_serve(struct inventory *v, struct rpc_call *call)
 {
-	vec_push(&v->questions, ((struct question){ cb, arg }));
+	struct question *q = XNEW(struct question);
+	*q = (struct question){ v, call };
+	vec_push(&v->questions, q);
+	rpc_defer(call, question_free, q);
 	list_now(v);
 }
 
-void inventory_cancel(struct inventory *v, void *arg)
-{
-	for (size_t i = v ? v->questions.len : 0; i-- > 0;)
-		if (v->questions.data[i].arg == arg)
-			vec_remove(&v->questions, i);
-}
-
-struct inventory *inventory_open(struct meshd *m)
+struct inventory *inventory_open(const struct inventory_env *env)
 {
 	struct inventory *v = XNEW(struct inventory);
-	v->m = m;
-	uv_timer_init(m->loop, &v->timer);
+	v->env = *env;
+	uv_timer_init(env->loop, &v->timer);
 	return v;
 }
 

@@ -5,8 +5,9 @@
  */
 #pragma once
 
-#include "control/meshd/node/meshd.h"
+#include "control/agent/agent.h"
 #include "control/model/json.h"
+#include "control/rpc/leader.h"
 
 /* A node reports a change at once if it is a tenth of the value, and at least so much. */
 static inline bool loads_notable(uint64_t was, uint64_t is, uint64_t least)
@@ -15,7 +16,16 @@ static inline bool loads_notable(uint64_t was, uint64_t is, uint64_t least)
 	return d >= least && d * 10 >= (was > is ? was : is);
 }
 
-struct loads *loads_open(struct meshd *m);
+struct loads_env {
+	uv_loop_t *loop;
+	struct agent *agent;
+	struct rpc_leader *leader;
+	const char *run_dir;
+	/* The data plane's counters. False: none runs. out is to be cleared either way. */
+	bool (*stats)(void *arg, struct dp_stats *out);
+	void *arg;
+};
+struct loads *loads_open(const struct loads_env *env);
 void loads_close(struct loads *l);
 /* Follows which services are measured. */
 void loads_follow(struct loads *l, const struct wire_assign *a);

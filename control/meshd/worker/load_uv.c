@@ -7,11 +7,9 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/prom.h"
-#include "control/api/engine/containers.h"
+#include "control/agent/procfs.h"
 #include "control/meshd/worker/load.h"
-#include "control/meshd/worker/network.h"
 #include "control/meshd/worker/requests.h"
-#include "control/meshd/worker/session.h"
 #include "control/model/labels.h"
 #include "control/work/work_uv.h"
 
@@ -60,7 +58,7 @@ struct sent {
 };
 
 struct loads {
-	struct meshd *m;
+	struct loads_env env;
 	uv_timer_t timer;
 	struct work work;
 	struct requests *requests;
@@ -224,7 +222,7 @@ static void look_at_connects(struct loads *l)
 {
 	struct dp_stats st;
 	struct map sums = { 0 };
-	if (network_stats(l->m->network, &st) && st.handshakes)
+	if (l->env.stats(l->env.arg, &st) && st.handshakes)
 		for (size_t i = 0; i < st.services.n; i++)
 			if (measured(l, st.services.v[i].id.s) & DP_MEASURE_CONNECT)
 				count_connects(l, &st.services.v[i], &sums);
@@ -290,7 +288,7 @@ static void report(struct loads *l, int64_t now)
 		*s = (struct sent){ *load, now };
 		*LIST_ADD(&news.services) = *load;
 	}
-	if (news.services.n && (!l->m->session || !session_load(l->m->session, &news)))
+	if (news.services.n && !rpc_leader_send(l->env.leader, WIRE_LOAD, &news))
 		MAP_FOREACH(&l->sent, e) /* nobody listens: a new manager is told all */
 			((struct sent *)e->value)->at = 0;
 	sch_clear(&wire_loads_schema, &news);
@@ -496,7 +494,7 @@ static void on_timer(uv_timer_t *t)
 	struct listing now = { .l = l };
 	if (l->working)
 		return;
-	agent_each_container(l->m->agent, false, on_container, &now);
+	agent_each_container(l->env.agent, false, on_container, &now);
 	vec_fini(&l->tasks);
 	l->tasks.data = now.tasks.data;
 	l->tasks.len = now.tasks.len;
@@ -511,12 +509,12 @@ static void on_timer(uv_timer_t *t)
 	work_start(t->loop, &l->work, WORK_CPU, on_work, on_worked);
 }
 
-struct loads *loads_open(struct meshd *m)
+struct loads *loads_open(const struct loads_env *env)
 {
 	struct loads *l = XNEW(struct loads);
-	l->m = m;
-	l->requests = requests_open(m, is_autoscaled, l);
-	uv_timer_init(m->loop, &l->timer);
+	l->env = *env;
+	l->requests = requests_open(env, is_autoscaled, l);
+	uv_timer_init(env->loop, &l->timer);
 	return l;
 }
 

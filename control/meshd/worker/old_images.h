@@ -2,9 +2,19 @@
 /* Role: removes images that nothing needs, by age and when the disk fills. Without a leader's answer it removes none. */
 #pragma once
 
-#include "control/meshd/node/meshd.h"
+#include "control/agent/agent.h"
+#include "control/image/images.h"
+#include "control/rpc/leader.h"
 
-struct old_images *old_images_new(struct meshd *m);
+struct old_images_env {
+	uv_loop_t *loop;
+	struct agent *agent;
+	struct rpc_leader *leader;
+	int64_t keep_ns; /* 0: none is removed */
+	void (*on_removed)(void *arg, const struct images_gone *gone);
+	void *arg;
+};
+struct old_images *old_images_new(const struct old_images_env *env);
 void old_images_free(struct old_images *o);
 /* Call it every few seconds. wanted: as in struct disk_verdict. */
 void old_images_look(struct old_images *o, uint64_t wanted);

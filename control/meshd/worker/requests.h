@@ -5,12 +5,12 @@
  */
 #pragma once
 
-#include "control/meshd/node/meshd.h"
+#include "control/meshd/worker/load.h"
 #include "control/model/json.h"
 
 /* Does the manager want the rates of this service? */
 typedef bool (*requests_wanted)(void *arg, const char *service);
-struct requests *requests_open(struct meshd *m, requests_wanted wanted, void *arg);
+struct requests *requests_open(const struct loads_env *env, requests_wanted wanted, void *arg);
 void requests_close(struct requests *r);
 /* Follows the routes. */
 void requests_follow(struct requests *r, const struct wire_assign *a);

@@ -8,7 +8,6 @@
 #include "control/door/meter/tally.h"
 #include "control/meshd/worker/load.h"
 #include "control/meshd/worker/requests.h"
-#include "control/meshd/worker/session.h"
 
 /* While lines come, a timer reads them: a wake-up for each line would cost as much as its request. */
 #define READ_EVERY_MS 50
@@ -20,7 +19,7 @@ struct sent {
 };
 
 struct requests {
-	struct meshd *m;
+	struct loads_env env;
 	requests_wanted wanted;
 	void *arg;
 	int fd; /* of the pipe; -1: it is not open */
@@ -89,7 +88,7 @@ static void report(struct requests *r, int64_t now)
 		*s = (struct sent){ *is, now };
 		map_put(&r->sent, is->service.s, s);
 	}
-	if (news.requests.n && (!r->m->session || !session_load(r->m->session, &news)))
+	if (news.requests.n && !rpc_leader_send(r->env.leader, WIRE_LOAD, &news))
 		MAP_FOREACH(&r->sent, e) /* nobody listens: a new manager is told all */
 			((struct sent *)e->value)->at = 0;
 	sch_clear(&wire_loads_schema, &news);
@@ -121,10 +120,10 @@ static void on_look(uv_timer_t *t)
 static void start(struct requests *r)
 {
 	if (r->fd < 0) {
-		CLEAN_CLOSE int fd = door_requests_open(r->m->opt->run);
-		int rc = fd < 0 ? fd : uv_poll_init(r->m->loop, &r->poll, fd);
+		CLEAN_CLOSE int fd = door_requests_open(r->env.run_dir);
+		int rc = fd < 0 ? fd : uv_poll_init(r->env.loop, &r->poll, fd);
 		if (rc && !r->warned)
-			log_warn("the proxy's requests are not counted file=%s/%s error=\"%s\"", r->m->opt->run,
+			log_warn("the proxy's requests are not counted file=%s/%s error=\"%s\"", r->env.run_dir,
 			         DOOR_REQUESTS_FILE, strerror(-rc));
 		r->warned = rc;
 		if (rc)
@@ -165,14 +164,14 @@ void requests_prom(struct requests *r, struct buf *out)
 	tally_prom(&r->tally, out);
 }
 
-struct requests *requests_open(struct meshd *m, requests_wanted wanted, void *arg)
+struct requests *requests_open(const struct loads_env *env, requests_wanted wanted, void *arg)
 {
 	struct requests *r = XNEW(struct requests);
-	*r = (struct requests){ .m = m, .wanted = wanted, .arg = arg, .fd = -1, .handles = 2 };
-	uv_timer_init(m->loop, &r->read);
-	uv_timer_init(m->loop, &r->look);
+	*r = (struct requests){ .env = *env, .wanted = wanted, .arg = arg, .fd = -1, .handles = 2 };
+	uv_timer_init(env->loop, &r->read);
+	uv_timer_init(env->loop, &r->look);
 	r->read.data = r->look.data = r;
-	if (door_requests_exist(m->opt->run))
+	if (door_requests_exist(env->run_dir))
 		start(r); /* a proxy has outlived the last daemon, and no manager may answer */
 	return r;
 }

@@ -5,8 +5,7 @@
  */
 #pragma once
 
-#include "control/meshd/stream/mux.h"
+#include "control/rpc/call.h"
 #include "control/model/usage.h"
 
-struct meshd;
-void sample_serve(struct meshd *m, struct mux *t, uint32_t id);
+void sample_serve(struct rpc_call *call);

@@ -15,7 +15,7 @@ struct sampled {
 };
 struct sample {
 	struct work work;
-	struct mux_stream *stream; /* NULL: the manager has left */
+	struct rpc_call *stream; /* NULL: the manager has left */
 	struct VEC(struct sampled) tasks;
 	struct wire_usage answer;
 };
@@ -69,33 +69,29 @@ static void on_work(struct work *work)
 static void on_worked(struct work *work, int status)
 {
 	struct sample *s = CONTAINER_OF(work, struct sample, work);
-	struct buf b = { 0 };
-	sch_encode(&wire_usage_schema, &s->answer, &b);
-	if (s->stream && !status)
-		(void)mux_send(s->stream, b.data, b.len, 0); /* nothing follows that would have to wait */
-	if (s->stream)
-		mux_close(s->stream, status, NULL);
-	buf_fini(&b);
+	if (s->stream && status)
+		rpc_end(s->stream, status, NULL);
+	else if (s->stream)
+		rpc_answer(s->stream, &s->answer);
 	sch_clear(&wire_usage_schema, &s->answer);
 	vec_fini(&s->tasks);
 	free(s);
 }
 
-static void on_end(void *arg, int code, const struct mesh_err *err)
+static void cancel(void *arg)
 {
 	struct sample *s = arg;
-	(void)code;
-	(void)err;
 	s->stream = NULL;
 	work_cancel(&s->work);
 }
 
-void sample_serve(struct meshd *m, struct mux *t, uint32_t id)
+void sample_serve(struct rpc_call *call)
 {
-	static const struct mux_ops ops = { .on_end = on_end };
+	struct meshd *m = call->context;
 	struct disk_usage disk = disk_usage_get(m->disk);
 	struct sample *s = XNEW(struct sample);
-	s->stream = mux_accept(t, id, &ops, s);
+	s->stream = call;
+	rpc_defer(call, cancel, s);
 	s->answer.disk = disk.bytes - disk.free;
 	s->answer.disk_total = disk.bytes;
 	if (m->agent)

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: a node's answers to a manager's calls: logs, its API, statistics, packet events, the doctor, connections. */
+/* Role: the table of all calls that a node answers. The handlers' context is the struct meshd. */
 #pragma once
 
-#include "control/meshd/node/meshd.h"
-#include "control/meshd/stream/mux.h"
+#include "control/rpc/call.h"
 
-/* Answers the NET_CALL with this number, on a stream of t. */
-void serve_call(struct meshd *m, struct mux *t, uint32_t id, const struct wire_call *call);
+extern const struct rpc_method serve_methods[];

@@ -25,8 +25,6 @@ void session_probed(struct session *s, const char *node, enum dp_answer is);
 /* Sends the node's description if it changed. */
 void session_describe(struct session *s);
 bool session_welcomed(const struct session *s);
-/* Reports on a pass of a move, if this session's leader has sent orders. */
-void session_moved(struct session *s, const struct wire_moved *r);
 /* Has the manager been heard within the last two heartbeats? */
 bool session_alive(const struct session *s);
 /* host:port of the manager it is connected to or tries. */
@@ -39,16 +37,3 @@ void session_move(struct session *s, const node_id *to, const struct mesh_err *w
 const char *session_manager(const struct session *s);
 /* Sends a request (enum wire_run_op) to the manager. MESH_E_NO_LEADER at once when none is connected. */
 void session_run(struct session *s, unsigned op, const struct md_task *t, agent_done_fn done, void *arg);
-
-/*
- * Asks the manager which nodes have an image. False: no manager that knows this question is connected. found is called
- * once, with no nodes if the connection ends. image NULL: asks which images services need (needs.h).
- */
-typedef void (*session_found)(void *arg, const struct wire_found *f);
-bool session_find(struct session *s, const char *image, session_found found, void *arg);
-
-/* Reports this node's volumes. False: no manager that wants them is connected. */
-bool session_volumes(struct session *s, const struct wire_volumes *v);
-
-/* Reports what tasks of autoscaled services have to do. False: no manager that wants it is connected. */
-bool session_load(struct session *s, const struct wire_loads *l);

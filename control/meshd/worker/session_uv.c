@@ -8,12 +8,12 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/unsure.h"
 #include "base/version.h"
 #include "control/manager/store/store.h"
 #include "control/meshd/door/door.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/node/address.h"
+#include "control/meshd/transfer/transfer.h"
 #include "control/meshd/worker/discover.h"
 #include "control/meshd/worker/disk.h"
 #include "control/meshd/worker/inventory.h"
@@ -21,7 +21,7 @@
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/serve.h"
 #include "control/meshd/worker/session.h"
-#include "control/meshd/worker/share.h"
+#include "control/rpc/mux.h"
 
 #define RETRY_MIN_MS 100
 #define RETRY_MAX_MS 2000
@@ -32,43 +32,22 @@
 #define SILENT_BEATS_ALONE 10 /* with one manager: a new connection is sooner than TCP's next retransmission */
 #define RETRY_CLONE_MS 2000   /* a clone goes on calling, so that each leader can name it */
 
-struct pending_run { /* a request about an address lease, sent to the manager */
-	uint64_t number;
-	agent_done_fn done;
-	void *arg;
-	struct wire_run *unsent; /* it came before the first welcome; NULL: the manager has it */
-};
-
-struct pending_find {
-	uint64_t number;
-	session_found found;
-	void *arg;
-};
-
 struct session {
 	struct meshd *m;
 	struct net_conn *conn;
 	struct mux *mux; /* the streams of conn, once it is open */
 	bool welcomed, ever_welcomed, closing;
 	unsigned attempt;
-	node_id leader;                      /* named by a manager that does not lead */
-	char original[280];                  /* where that leader is, if it is this node and not this machine */
-	char *addr;                          /* address of the manager it tries or is connected to */
-	uint64_t heard, beat_ms;             /* time of the last message, and the heartbeat period; uv_now */
-	struct map statuses;                 /* task id -> struct md_task_status, the agent's latest */
-	unsigned unanswered;                 /* heartbeats since the last message */
-	struct map probed;                   /* node id -> enum dp_answer, as a pointer */
-	struct wire_assign pending;          /* assignment whose last part has not arrived */
-	struct VEC(struct pending_run) runs; /* requests without an answer yet */
-	uint64_t run_number;
-	struct VEC(struct pending_find) finds; /* the same for images on other nodes */
-	bool may_find;                         /* the manager answers WIRE_FIND */
-	bool wants_loads;                      /* the manager wants WIRE_LOAD */
-	bool has_orders;                       /* the manager has sent WIRE_MOVES */
-	bool wants_volumes;                    /* the manager wants WIRE_VOLUMES */
+	node_id leader;             /* named by a manager that does not lead */
+	char original[280];         /* where that leader is, if it is this node and not this machine */
+	char *addr;                 /* address of the manager it tries or is connected to */
+	uint64_t heard, beat_ms;    /* time of the last message, and the heartbeat period; uv_now */
+	struct map statuses;        /* task id -> struct md_task_status, the agent's latest */
+	unsigned unanswered;        /* heartbeats since the last message */
+	struct map probed;          /* node id -> enum dp_answer, as a pointer */
+	struct wire_assign pending; /* assignment whose last part has not arrived */
 	struct md_node_description *described;
 	struct discovery discovery;
-	bool discovers; /* closing: until discovery is closed */
 	uv_timer_t retry, beat;
 	int handles;
 	void (*closed)(void *arg);
@@ -77,14 +56,10 @@ struct session {
 
 static void on_timer(uv_timer_t *t);
 
-static void send_message(struct session *s, enum wire_kind kind, const struct schema *schema, const void *obj)
+static void send_message(struct session *s, enum wire_kind kind, const void *msg)
 {
-	if (!s->conn)
-		return;
-	struct buf b = { 0 };
-	wire_encode(kind, schema, obj, &b);
-	(void)net_send(s->conn, NET_SESSION, 0, b.data, b.len);
-	buf_fini(&b);
+	if (s->conn)
+		rpc_session_send(s->conn, kind, msg);
 }
 
 /* Does the change hold an object of its kind? */
@@ -150,7 +125,6 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 	struct meshd *m = s->m;
 	if (w->clone) {
 		be_clone(m);
-		s->wants_volumes = false;
 		s->welcomed = true; /* for the empty assignment */
 		return;
 	}
@@ -163,9 +137,7 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 	if (w->volumes && !s->welcomed && m->inventory)
 		inventory_welcomed(m->inventory);
 	s->welcomed = true;
-	s->may_find = w->finds;
-	s->wants_loads = w->loads;
-	s->wants_volumes = w->volumes;
+	rpc_leader_welcomed(&m->leader, s->conn, w);
 	m->error[0] = '\0'; /* why there was no session */
 	s->attempt = 0;
 	s->beat_ms = (uint64_t)(w->heartbeat_ns / NS_PER_MS);
@@ -178,19 +150,13 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 		sch_copy(&md_task_status_schema, &t->status, e->value);
 	}
 	if (all.tasks.n)
-		send_message(s, WIRE_STATUS, &wire_status_schema, &all);
+		send_message(s, WIRE_STATUS, &all);
 	sch_clear(&wire_status_schema, &all);
 	if (!s->ever_welcomed) {
 		s->ever_welcomed = true;
 		m->session_ops->on_first_welcome(m);
 	}
 	session_describe(s);
-	for (size_t i = 0; i < s->runs.len; i++) {
-		struct wire_run *run = TAKE(s->runs.data[i].unsent);
-		if (run)
-			send_message(s, WIRE_RUN, &wire_run_schema, run);
-		sch_free(&wire_run_schema, run);
-	}
 	m->session_ops->on_role(m, w);
 }
 
@@ -243,7 +209,7 @@ static void finish_assign(struct session *s)
 	d->version = a.version;
 	d->snapshot = a.snapshot;
 	d->self = s->m->st.node;
-	share_nodes(s->m->share, d);
+	rpc_port_follow(&s->m->port, d);
 	discover_follow(s->m, d);
 	if (s->m->door)
 		door_follow(s->m->door, d, &a.door);
@@ -282,106 +248,11 @@ static int on_assign(struct session *s, struct wire_assign *part)
 	return 0;
 }
 
-/* ---- address leases ---- */
-
-#define NO_MANAGER "no manager of the swarm can be reached from this node"
-
-static void answered(struct session *s, size_t i, int code, const char *text)
-{
-	struct pending_run a = s->runs.data[i];
-	struct mesh_err err = { 0 };
-	vec_remove(&s->runs, i);
-	sch_free(&wire_run_schema, a.unsent);
-	if (code)
-		(void)mesh_fail(&err, code, "%s", text && *text ? text : mesh_code_text(code));
-	a.done(a.arg, code, &err);
-}
-
-static void on_ran(struct session *s, const struct wire_ran *r)
-{
-	for (size_t i = 0; i < s->runs.len; i++)
-		if (s->runs.data[i].number == r->number) {
-			answered(s, i, wire_code(r->code), r->text);
-			return;
-		}
-}
-
-static void fail_runs(struct session *s)
-{
-	struct mesh_err lost;
-	(void)mesh_fail_unsure(&lost, MESH_E_CLOSED, "lost the manager of the swarm");
-	while (s->runs.len)
-		if (s->runs.data[0].unsent)
-			answered(s, 0, MESH_E_NO_LEADER, NO_MANAGER);
-		else
-			answered(s, 0, lost.code, lost.msg);
-}
-
-void session_run(struct session *s, unsigned op, const struct md_task *t, agent_done_fn done, void *arg)
-{
-	struct wire_run run = { .number = ++s->run_number, .op = op, .task = *t };
-	struct pending_run a = { run.number, done, arg, NULL };
-	struct mesh_err err = { 0 };
-	/* swarm init answers while the node still connects to its own manager. */
-	if (!s->ever_welcomed && s->conn && s->m->manager && manager_leads(s->m->manager)) {
-		a.unsent = sch_dup(&wire_run_schema, &run);
-		vec_push(&s->runs, a);
-		return;
-	}
-	if (!s->welcomed) {
-		(void)mesh_fail(&err, MESH_E_NO_LEADER, NO_MANAGER);
-		done(arg, err.code, &err);
-		return;
-	}
-	vec_push(&s->runs, a);
-	send_message(s, WIRE_RUN, &wire_run_schema, &run);
-}
-
-/* ---- images on other nodes ---- */
-
-static void on_found(struct session *s, const struct wire_found *f)
-{
-	for (size_t i = 0; i < s->finds.len; i++) {
-		struct pending_find a = s->finds.data[i];
-		if (a.number != f->number)
-			continue;
-		vec_remove(&s->finds, i);
-		a.found(a.arg, f);
-		return;
-	}
-}
-
-static void fail_finds(struct session *s)
-{
-	while (s->finds.len) {
-		struct wire_found none = { .number = s->finds.data[0].number };
-		on_found(s, &none);
-	}
-}
-
-bool session_find(struct session *s, const char *image, session_found found, void *arg)
-{
-	if (!s->welcomed || !s->may_find)
-		return false;
-	struct wire_find f = { ++s->run_number, (char *)(uintptr_t)image };
-	vec_push(&s->finds, ((struct pending_find){ f.number, found, arg }));
-	send_message(s, WIRE_FIND, &wire_find_schema, &f);
-	return true;
-}
-
-/* ---- moves of volumes ---- */
-
 static void on_moves(struct session *s, const struct wire_moves *m)
 {
-	s->has_orders = true;
+	s->m->leader.takes |= 1u << WIRE_MOVED;
 	agent_volumes_keep(s->m->agent, &m->kept, &m->old);
-	share_moves(s->m->share, m);
-}
-
-void session_moved(struct session *s, const struct wire_moved *r)
-{
-	if (s->has_orders)
-		send_message(s, WIRE_MOVED, &wire_moved_schema, r);
+	transfers_follow(s->m->transfers, m);
 }
 
 static int on_message(struct session *s, const uint8_t *p, size_t n)
@@ -409,9 +280,9 @@ static int on_message(struct session *s, const uint8_t *p, size_t n)
 		take_managers(s, &msg.welcome, false);
 		take_leader(s, &msg.welcome);
 	} else if (!rc && p[0] == WIRE_RAN)
-		on_ran(s, &msg.ran);
+		rpc_leader_ran(&s->m->leader, &msg.ran);
 	else if (!rc && p[0] == WIRE_FOUND)
-		on_found(s, &msg.found);
+		rpc_leader_found(&s->m->leader, &msg.found);
 	else if (!rc && p[0] == WIRE_MOVES)
 		on_moves(s, &msg.moves);
 	else if (!rc)
@@ -440,17 +311,11 @@ static struct md_node_description *describe(struct session *s)
 	return d;
 }
 
-static enum mux_sent send_frame(void *conn, const char *node, uint16_t type, uint32_t id, const void *p, size_t n)
-{
-	(void)node;
-	return net_send(conn, type, id, p, n) ? MUX_SENT : MUX_FULL;
-}
-
 static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 {
 	struct session *s = arg;
 	(void)peer;
-	s->mux = mux_new(send_frame, c);
+	s->mux = mux_new(s->m->loop, mux_send_conn, c);
 	sch_free(&md_node_description_schema, s->described);
 	s->described = describe(s);
 	struct wire_hello hello = { .description = *s->described,
@@ -458,25 +323,15 @@ static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 		                    .availability = s->m->st.availability,
 		                    .echo = true,
 		                    .clone = s->m->clone };
-	send_message(s, WIRE_HELLO, &wire_hello_schema, &hello);
+	send_message(s, WIRE_HELLO, &hello);
 }
 
 static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
 {
 	struct session *s = arg;
 	struct mesh_err err = { 0 };
-	int rc = 0;
-	if (type == NET_SESSION) {
-		rc = on_message(s, p, n);
-	} else if (type == NET_CALL) {
-		struct wire_call call = { 0 };
-		rc = sch_decode(&wire_call_schema, &call, p, n);
-		if (!rc)
-			serve_call(s->m, s->mux, stream, &call);
-		sch_clear(&wire_call_schema, &call);
-	} else {
-		(void)mux_frame(s->mux, "", type, stream, p, n);
-	}
+	const struct rpc_server server = { serve_methods, s->m };
+	int rc = type == NET_SESSION ? on_message(s, p, n) : rpc_serve(&server, s->mux, c, type, stream, p, n);
 	if (rc) {
 		mesh_fail(&err, rc, "manager sent a message this meshd cannot read (type %u)", type);
 		net_close(c, &err);
@@ -525,14 +380,11 @@ static void on_conn_closed(void *arg, struct net_conn *c, const struct mesh_err 
 	s->conn = NULL;
 	uv_timer_stop(&s->beat);
 	sch_clear(&wire_assign_schema, &s->pending);
-	s->may_find = false;
-	s->has_orders = false;
-	fail_runs(s);
-	fail_finds(s);
 	if (s->closing) {
 		session_gone(s);
 		return;
 	}
+	rpc_leader_lost(&s->m->leader);
 	/* Log the loss of a session, the first failed attempt, and later ones only when their reason changes. */
 	char why[sizeof(s->m->error)];
 	snprintf(why, sizeof(why), "%s", mesh_err_text(err, MESH_E_CLOSED));
@@ -611,11 +463,11 @@ static void beat(struct session *s)
 {
 	struct wire_status st = { 0 };
 	s->unanswered++;
-	send_message(s, WIRE_HEARTBEAT, wire_schema(WIRE_HEARTBEAT), NULL);
+	send_message(s, WIRE_HEARTBEAT, NULL);
 	MAP_FOREACH(&s->probed, e)
 		add_probed(&st, e->key, (enum dp_answer)(uintptr_t)e->value);
 	if (s->probed.count)
-		send_message(s, WIRE_STATUS, &wire_status_schema, &st);
+		send_message(s, WIRE_STATUS, &st);
 	sch_clear(&wire_status_schema, &st);
 }
 
@@ -653,11 +505,25 @@ void session_move(struct session *s, const node_id *to, const struct mesh_err *w
 		net_give_up(s->conn, why);
 }
 
+static bool read_stats(void *network, struct dp_stats *out)
+{
+	return network_stats(network, out);
+}
+
+/* A daemon that starts opens its agent after the session, and before the loop runs. */
+static void on_start(uv_timer_t *t)
+{
+	struct session *s = t->data;
+	struct meshd *m = s->m;
+	m->loads =
+		loads_open(&(struct loads_env){ m->loop, m->agent, &m->leader, m->opt->run, read_stats, m->network });
+	m->inventory = inventory_open(&(struct inventory_env){ m->loop, m->agent, &m->leader });
+	try_connect(s);
+}
+
 struct session *session_open(struct meshd *m)
 {
 	struct session *s = XNEW(struct session);
-	m->loads = loads_open(m);
-	m->inventory = inventory_open(m);
 	uv_timer_t *const timers[] = { &s->retry, &s->beat };
 	s->m = m;
 	m->clone = false;
@@ -666,7 +532,7 @@ struct session *session_open(struct meshd *m)
 		timers[i]->data = s;
 		s->handles++;
 	}
-	uv_timer_start(&s->retry, on_timer, 0, 0);
+	uv_timer_start(&s->retry, on_start, 0, 0);
 	return s;
 }
 
@@ -680,7 +546,7 @@ static void on_timer_closed(uv_handle_t *h)
 /* Frees the session once the connection and both timers are closed. */
 static void session_gone(struct session *s)
 {
-	if (s->conn || s->handles || s->discovers)
+	if (s->conn || s->handles)
 		return;
 	void (*cb)(void *) = s->closed;
 	void *arg = s->closed_arg;
@@ -688,9 +554,6 @@ static void session_gone(struct session *s)
 		sch_free(&md_task_status_schema, e->value);
 	map_fini(&s->statuses);
 	map_fini(&s->probed);
-	fail_runs(s);
-	vec_fini(&s->runs);
-	vec_fini(&s->finds);
 	sch_clear(&wire_assign_schema, &s->pending);
 	free(s->addr);
 	sch_free(&md_node_description_schema, s->described);
@@ -699,27 +562,25 @@ static void session_gone(struct session *s)
 		cb(arg);
 }
 
-static void on_discovery_closed(void *arg)
-{
-	struct session *s = arg;
-	s->discovers = false;
-	session_gone(s);
-}
-
 void session_close(struct session *s, bool say_leave, void (*cb)(void *arg), void *arg)
 {
 	s->closing = true;
-	loads_close(TAKE(s->m->loads));
-	inventory_close(TAKE(s->m->inventory));
+	if (s->mux)
+		mux_lost(s->mux, NULL);
+	if (s->m->loads)
+		loads_close(TAKE(s->m->loads));
+	if (s->m->inventory)
+		inventory_close(TAKE(s->m->inventory));
 	s->closed = cb;
 	s->closed_arg = arg;
-	s->discovers = discover_close(&s->discovery, on_discovery_closed, s);
+	discover_close(&s->discovery);
+	rpc_leader_lost(&s->m->leader);
 	uv_close((uv_handle_t *)&s->retry, on_timer_closed);
 	uv_close((uv_handle_t *)&s->beat, on_timer_closed);
 	if (!s->conn)
 		return;
 	if (say_leave && s->welcomed)
-		send_message(s, WIRE_LEAVE, wire_schema(WIRE_LEAVE), NULL);
+		send_message(s, WIRE_LEAVE, NULL);
 	net_close(s->conn, NULL);
 }
 
@@ -732,7 +593,7 @@ void session_status(struct session *s, const char *task, const struct md_task_st
 	struct wire_task_status *t = LIST_ADD(&one.tasks);
 	mesh_id_set(t->task.s, task);
 	sch_copy(&md_task_status_schema, &t->status, st);
-	send_message(s, WIRE_STATUS, &wire_status_schema, &one);
+	send_message(s, WIRE_STATUS, &one);
 	sch_clear(&wire_status_schema, &one);
 }
 
@@ -741,7 +602,7 @@ void session_called(struct session *s, const char *service)
 	struct wire_status st = { 0 };
 	strs_add(&st.called, service);
 	if (s->welcomed)
-		send_message(s, WIRE_STATUS, &wire_status_schema, &st);
+		send_message(s, WIRE_STATUS, &st);
 	sch_clear(&wire_status_schema, &st);
 }
 
@@ -759,7 +620,7 @@ void session_probed(struct session *s, const char *node, enum dp_answer is)
 	map_put(&s->probed, node, (void *)(uintptr_t)is);
 	add_probed(&st, node, is);
 	if (s->welcomed)
-		send_message(s, WIRE_STATUS, &wire_status_schema, &st);
+		send_message(s, WIRE_STATUS, &st);
 	sch_clear(&wire_status_schema, &st);
 }
 
@@ -767,7 +628,7 @@ void session_applied(struct session *s, uint64_t version)
 {
 	struct wire_ack ack = { version };
 	if (s->welcomed && version)
-		send_message(s, WIRE_ACK, &wire_ack_schema, &ack);
+		send_message(s, WIRE_ACK, &ack);
 }
 
 void session_describe(struct session *s)
@@ -776,25 +637,16 @@ void session_describe(struct session *s)
 		return;
 	struct md_node_description *d = describe(s);
 	if (!s->described || !sch_equal(&md_node_description_schema, d, s->described))
-		send_message(s, WIRE_DESCRIBE, &md_node_description_schema, d);
+		send_message(s, WIRE_DESCRIBE, d);
 	sch_free(&md_node_description_schema, s->described);
 	s->described = d;
 }
 
-bool session_volumes(struct session *s, const struct wire_volumes *v)
+void session_run(struct session *s, unsigned op, const struct md_task *t, agent_done_fn done, void *arg)
 {
-	if (!s || !s->welcomed || !s->wants_volumes)
-		return false;
-	send_message(s, WIRE_VOLUMES, &wire_volumes_schema, v);
-	return true;
-}
-
-bool session_load(struct session *s, const struct wire_loads *l)
-{
-	if (!s->welcomed || !s->wants_loads)
-		return false;
-	send_message(s, WIRE_LOAD, &wire_loads_schema, l);
-	return true;
+	/* swarm init answers while the node still connects to its own manager. */
+	bool wait = !s->ever_welcomed && s->conn && s->m->manager && manager_leads(s->m->manager);
+	rpc_leader_run(&s->m->leader, &(struct wire_run){ .op = op, .task = *t }, wait, done, arg);
 }
 
 bool session_welcomed(const struct session *s)

@@ -18,8 +18,7 @@ struct seen {
 };
 struct why_look {
 	struct meshd *m;
-	const struct why_look_ops *ops; /* NULL: cancelled */
-	void *arg;
+	struct rpc_call *call; /* NULL: cancelled */
 	struct VEC(struct seen *) tasks;
 	struct why_record own;
 	bool names, watches;
@@ -66,19 +65,16 @@ static void send_all(struct why_look *l)
 		add_names(l);
 	if (l->watches)
 		add_counters(l);
-	for (size_t i = 0; i < l->tasks.len && l->ops; i++)
-		l->ops->on_record(l->arg, &(struct why_record){ .task = &l->tasks.data[i]->facts });
-	if (l->ops)
-		l->ops->on_record(l->arg, &l->own);
-	if (l->ops)
-		l->ops->on_end(l->arg);
+	for (size_t i = 0; i < l->tasks.len; i++)
+		rpc_send(l->call, &(struct why_record){ .task = &l->tasks.data[i]->facts });
+	rpc_answer(l->call, &l->own);
 }
 
 static void release(struct why_look *l)
 {
 	if (--l->pending)
 		return;
-	if (l->ops)
+	if (l->call)
 		send_all(l);
 	for (size_t i = 0; i < l->tasks.len; i++) {
 		sch_clear(&why_task_schema, &l->tasks.data[i]->facts);
@@ -104,11 +100,10 @@ static void end_watch(uv_timer_t *timer)
 		uv_close((uv_handle_t *)timer, on_timer_closed);
 }
 
-void why_look_cancel(struct why_look *l)
+static void cancel(void *job)
 {
-	l->ops = NULL;
-	if (!l->pending)
-		return; /* called from one of the callbacks */
+	struct why_look *l = job;
+	l->call = NULL;
 	l->pending++;
 	for (size_t i = 0; i < l->tasks.len; i++)
 		if (l->tasks.data[i]->log) {
@@ -249,13 +244,14 @@ static void add_task(struct why_look *l, const char *id)
 	s->log = agent_log_open(a, id, &tail, on_line, on_log_end, s);
 }
 
-struct why_look *why_look_start(struct meshd *m, const struct str_list *args, const struct why_look_ops *ops, void *arg)
+void why_serve(struct rpc_call *call)
 {
+	struct meshd *m = call->context;
+	const struct str_list *args = &call->request->args;
 	struct dp_filter drops = { .drops = true };
 	struct why_look *l = XNEW(struct why_look);
 	*l = (struct why_look){ .m = m,
-		                .ops = ops,
-		                .arg = arg,
+		                .call = call,
 		                .watcher = -1,
 		                .pending = 1,
 		                .names = strs_has(args, "names"),
@@ -272,5 +268,5 @@ struct why_look *why_look_start(struct meshd *m, const struct str_list *args, co
 		l->pending++;
 		work_start(m->loop, &l->work, WORK_CPU, on_work, on_worked);
 	}
-	return l;
+	rpc_defer(call, cancel, l);
 }

@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "control/api/api.h"
-#include "control/meshd/stream/mux.h"
+#include "control/api/common/ops.h"
+#include "control/rpc/mux.h"
 
 #define LOGS_COST(text_bytes) ((text_bytes) + 32) /* of a line, in credit */
 
@@ -17,4 +17,4 @@ void logs_resume(struct api_logs *l);
 void logs_close(struct api_logs *l);
 
 /* The node's end: answers the call "logs". */
-void logs_serve(struct mux *t, uint32_t id, struct agent *a, const struct wire_call *call);
+void logs_serve(struct rpc_call *stream, struct agent *a);

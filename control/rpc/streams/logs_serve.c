@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The node's end of logs: sends the lines of several tasks on one stream. */
-#include "control/meshd/stream/logs.h"
+#include "control/rpc/streams/logs.h"
 
 #include <stdio.h>
 
@@ -11,7 +11,7 @@ struct source {
 	bool waits;
 };
 struct served {
-	struct mux_stream *stream;
+	struct rpc_call *stream;
 	struct mesh_err err; /* of the first log that could not be read */
 	size_t open, n;
 	struct source sources[];
@@ -46,7 +46,7 @@ static void close_if_done(struct served *c)
 {
 	if (c->open)
 		return;
-	mux_close(c->stream, c->err.code, &c->err);
+	rpc_end(c->stream, c->err.code, &c->err);
 	free(c);
 }
 
@@ -64,20 +64,19 @@ static void on_log_done(void *arg, int code, const struct mesh_err *err)
 	close_if_done(c);
 }
 
-static void on_end(void *arg, int code, const struct mesh_err *err)
+static void cancel(void *arg)
 {
 	struct served *c = arg;
-	(void)code;
-	(void)err;
 	for (size_t i = 0; i < c->n; i++)
 		if (c->sources[i].log)
 			agent_log_close(c->sources[i].log);
 	free(c);
 }
 
-void logs_serve(struct mux *t, uint32_t id, struct agent *a, const struct wire_call *call)
+void logs_serve(struct rpc_call *stream, struct agent *a)
 {
-	static const struct mux_ops ops = { .on_room = on_room, .on_end = on_end };
+	static const struct rpc_call_ops ops = { .on_room = on_room };
+	const struct wire_call *call = stream->request;
 	struct agent_log_opts o = { .out = call->out,
 		                    .err = call->err,
 		                    .follow = call->follow,
@@ -85,7 +84,9 @@ void logs_serve(struct mux *t, uint32_t id, struct agent *a, const struct wire_c
 		                    .until = call->until,
 		                    .tail = call->tail };
 	struct served *c = xcalloc(1, sizeof(*c) + call->tasks.n * sizeof(*c->sources));
-	c->stream = mux_accept(t, id, &ops, c);
+	c->stream = stream;
+	stream->ops = &ops;
+	rpc_defer(stream, cancel, c);
 	c->open = c->n = call->tasks.n;
 	for (size_t i = 0; i < c->n; i++) {
 		struct source *s = &c->sources[i];

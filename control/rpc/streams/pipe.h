@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "control/api/api.h"
-#include "control/meshd/stream/mux.h"
+#include "control/api/common/ops.h"
+#include "control/rpc/mux.h"
 
 #define PIPE_CHUNK (32 * 1024) /* most bytes in a frame */
 
@@ -17,4 +17,4 @@ void pipe_resume(struct api_pipe *p);
 void pipe_close(struct api_pipe *p);
 
 /* The node's end: answers the call "api" by connecting to the unix socket at path. */
-void pipe_serve(struct mux *t, uint32_t id, uv_loop_t *loop, const char *path);
+void pipe_serve(struct rpc_call *call, uv_loop_t *loop, const char *path);

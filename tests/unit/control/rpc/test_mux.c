@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Credit and endings of streams, between the table of a manager and that of the node "a". */
 #include "base/map.h"
-#include "control/meshd/stream/mux.h"
+#include "control/rpc/mux.h"
 #include "control/net/net.h"
 #include "tests/support/test.h"
 
@@ -16,7 +16,7 @@ struct side {
 	enum mux_sent answer;
 };
 struct user {
-	struct mux_stream *stream;
+	struct rpc_call *stream;
 	bool full;
 	unsigned frames, rooms, ends;
 	struct mesh_err err;
@@ -51,7 +51,7 @@ static unsigned deliver(struct side *from)
 static void close_other(struct user *u)
 {
 	if (u->closes)
-		mux_close(TAKE(u->closes->stream), 0, NULL);
+		rpc_end(TAKE(u->closes->stream), 0, NULL);
 }
 
 static bool on_data(void *arg, const uint8_t *p, size_t n)
@@ -78,17 +78,20 @@ static void on_end(void *arg, int code, const struct mesh_err *err)
 	close_other(u);
 }
 
-static const struct mux_ops ops = { on_data, on_room, on_end, .lost = "lost" };
+static const struct rpc_call_ops ops = { on_data, on_room, on_end, .lost = "lost" };
 
 /* Returns the stream's number. served is NULL for other nodes than "a". */
 static uint32_t open_to(const char *name, struct user *asker, struct user *served)
 {
-	asker->stream = mux_open(manager.table, name, &(struct wire_call){ 0 }, &ops, asker);
+	asker->stream = mux_open(manager.table, name, &(struct wire_call){ 0 }, RPC_NO_DEADLINE, &ops, asker);
 	struct frame call = manager.sent.data[--manager.sent.len];
 	assert_int_equal(call.type, NET_CALL);
 	buf_fini(&call.body);
-	if (served)
-		served->stream = mux_accept(node.table, call.id, &ops, served);
+	if (served) {
+		served->stream = mux_accept(node.table, call.id);
+		served->stream->ops = &ops;
+		rpc_defer(served->stream, NULL, served);
+	}
 	return call.id;
 }
 
@@ -97,8 +100,8 @@ static struct user reader, writer, other;
 static int setup(void **state)
 {
 	(void)state;
-	manager = (struct side){ mux_new(record, &manager) };
-	node = (struct side){ mux_new(record, &node) };
+	manager = (struct side){ mux_new(NULL, record, &manager) };
+	node = (struct side){ mux_new(NULL, record, &node) };
 	reader = writer = other = (struct user){ 0 };
 	open_to("a", &reader, &writer);
 	return 0;
@@ -173,7 +176,7 @@ static void an_end_carries_its_error_once(void **state)
 {
 	struct mesh_err err = { 0 };
 	(void)state;
-	mux_close(writer.stream, mesh_fail(&err, -EIO, "the disk"), &err);
+	rpc_end(writer.stream, mesh_fail(&err, -EIO, "the disk"), &err);
 	assert_true(mux_send(reader.stream, "late", 4, 4));
 	assert_int_equal(deliver(&manager), 0);
 	deliver(&node);
@@ -187,7 +190,7 @@ static void an_end_carries_its_error_once(void **state)
 static void an_empty_end_is_no_error_and_a_malformed_one_is(void **state)
 {
 	(void)state;
-	mux_close(reader.stream, 0, NULL);
+	rpc_end(reader.stream, 0, NULL);
 	assert_int_equal(manager.sent.data[0].body.len, 0);
 	deliver(&manager);
 	assert_int_equal(writer.ends, 1);
@@ -207,7 +210,7 @@ static void a_node_reaches_and_ends_only_its_own_streams(void **state)
 	mux_free(manager.table, "demoted");
 	assert_string_equal(other.err.msg, "demoted");
 	assert_int_equal(manager.sent.len, 0);
-	manager = (struct side){ mux_new(record, &manager), manager.sent, MUX_UNREACHABLE };
+	manager = (struct side){ mux_new(NULL, record, &manager), manager.sent, MUX_UNREACHABLE };
 	open_to("a", &other, NULL);
 	assert_null(other.stream);
 }

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The manager's end of a pipe. */
-#include "control/meshd/stream/pipe.h"
+#include "control/rpc/streams/pipe.h"
 
 #include "base/mem.h"
 
 struct api_pipe {
-	struct mux_stream *stream;
+	struct rpc_call *stream;
 	const struct api_pipe_ops *ops;
 	void *arg;
 };
@@ -32,11 +32,11 @@ static void on_end(void *arg, int code, const struct mesh_err *err)
 
 struct api_pipe *pipe_open(struct mux *t, const char *node, const struct api_pipe_ops *ops, void *arg)
 {
-	static const struct mux_ops stream_ops = { on_data, on_room, on_end,
-		                                   .lost = "the connection to the container's node was lost" };
+	static const struct rpc_call_ops stream_ops = { on_data, on_room, on_end,
+		                                        .lost = "the connection to the container's node was lost" };
 	struct wire_call call = { .what = (char *)(uintptr_t) "api" };
 	CLEAN_FREE struct api_pipe *p = XNEW(struct api_pipe);
-	*p = (struct api_pipe){ mux_open(t, node, &call, &stream_ops, p), ops, arg };
+	*p = (struct api_pipe){ mux_open(t, node, &call, RPC_NO_DEADLINE, &stream_ops, p), ops, arg };
 	return p->stream ? TAKE(p) : NULL;
 }
 
@@ -55,6 +55,6 @@ void pipe_resume(struct api_pipe *p)
 
 void pipe_close(struct api_pipe *p)
 {
-	mux_close(p->stream, 0, NULL);
+	rpc_end(p->stream, 0, NULL);
 	free(p);
 }

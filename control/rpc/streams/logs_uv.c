@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The manager's end of logs: merges the lines of several nodes for one reader. */
-#include "control/meshd/stream/logs.h"
+#include "control/rpc/streams/logs.h"
 
 #include "base/clock.h"
 #include "base/map.h"
@@ -8,8 +8,8 @@
 struct part {
 	struct api_logs *logs;
 	node_id node;
-	struct mux_stream *stream; /* NULL once it has ended */
-	task_id task;              /* any task it reads, for lines of our own */
+	struct rpc_call *stream; /* NULL once it has ended */
+	task_id task;            /* any task it reads, for lines of our own */
 };
 struct line {
 	struct wire_log_line wire;
@@ -43,7 +43,7 @@ void logs_close(struct api_logs *l)
 {
 	for (size_t i = 0; i < l->parts.len; i++)
 		if (l->parts.data[i]->stream)
-			mux_close(TAKE(l->parts.data[i]->stream), 0, NULL);
+			rpc_end(TAKE(l->parts.data[i]->stream), 0, NULL);
 	uv_close((uv_handle_t *)&l->finish, on_closed);
 }
 
@@ -94,7 +94,8 @@ void logs_resume(struct api_logs *l)
 	l->paused = false;
 	while (done < l->queue.len && !l->paused)
 		give(l, &l->queue.data[done++]);
-	memmove(l->queue.data, l->queue.data + done, (l->queue.len - done) * sizeof(*l->queue.data));
+	if (done)
+		memmove(l->queue.data, l->queue.data + done, (l->queue.len - done) * sizeof(*l->queue.data));
 	l->queue.len -= done;
 	check_end(l);
 }
@@ -163,13 +164,15 @@ static const char *absence(const struct store *store, const char *node)
 
 static void part_open(struct api_logs *l, struct mux *t, const char *node, const struct wire_call *call)
 {
-	static const struct mux_ops ops = { .on_data = on_data, .on_end = on_end, .lost = "its connection was lost" };
+	static const struct rpc_call_ops ops = { .on_data = on_data,
+		                                 .on_end = on_end,
+		                                 .lost = "its connection was lost" };
 	struct part *p = XNEW(struct part);
 	p->logs = l;
 	mesh_id_set(p->node.s, node);
 	mesh_id_set(p->task.s, call->tasks.v[0]);
 	vec_push(&l->parts, p);
-	p->stream = mux_open(t, node, call, &ops, p);
+	p->stream = mux_open(t, node, call, RPC_NO_DEADLINE, &ops, p);
 	if (!p->stream)
 		part_fail(p, MESH_E_CLOSED, absence(l->store, node));
 }

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/meshd/stream/relay.h"
+#include "control/rpc/relay.h"
 
 struct relay_route {
 	struct relay *relay;
 	struct net_conn *manager; /* the manager that opened the stream */
 	uint32_t id;              /* its number for the stream */
 	node_id node;
-	struct mux_stream *stream;
+	struct rpc_call *stream;
 };
 
 static void to_manager(void *arg, uint16_t type, const uint8_t *p, size_t n)
@@ -29,7 +29,7 @@ static void route_free(struct relay_route *r)
 
 static void route_close(struct relay_route *r)
 {
-	mux_close(r->stream, 0, NULL);
+	rpc_end(r->stream, 0, NULL);
 	route_free(r);
 }
 
@@ -44,14 +44,12 @@ static void on_end(void *arg, int code, const struct mesh_err *err)
 
 static void route_open(struct relay *relay, struct net_conn *from, const struct peer_relay *f)
 {
-	static const struct mux_ops ops = { .on_frame = to_manager,
-		                            .on_end = on_end,
-		                            .lost = "the node's connection ended" };
+	static const struct rpc_call_ops ops = { .on_frame = to_manager, .on_end = on_end };
 	static const struct mesh_err absent = { MESH_E_CLOSED, "the node is not connected to the leader of the swarm" };
 	struct relay_route *r = XNEW(struct relay_route);
 	*r = (struct relay_route){ .relay = relay, .manager = from, .id = f->stream, .node = f->node };
 	vec_push(&relay->routes, r);
-	r->stream = mux_open_encoded(relay->mux, f->node.s, f->data.p, f->data.n, &ops, r);
+	r->stream = mux_open_encoded(relay->mux, f->node.s, f->data.p, f->data.n, RPC_NO_DEADLINE, &ops, r);
 	if (!r->stream)
 		on_end(r, absent.code, &absent);
 }

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: nodes have one session, with the leader. Other managers' streams to nodes pass through the leader, which opens
- *       a stream of its own for each. It forwards credit unchanged, so the reader sets the pace.
+ *       a stream of its own for each. It forwards credit unchanged, so the reader sets the pace and keeps the deadline.
  */
 #pragma once
 
 #include "base/map.h"
-#include "control/meshd/stream/mux.h"
+#include "control/rpc/mux.h"
 #include "control/model/peer.h"
 #include "control/net/net.h"
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The node's end of a pipe: a connection to its own API. */
-#include "control/meshd/stream/pipe.h"
+#include "control/rpc/streams/pipe.h"
 
 #include "base/mem.h"
 
 struct served {
-	struct mux_stream *stream; /* NULL once it has ended; buffered bytes still go to the API */
+	struct rpc_call *stream; /* NULL once it has ended; buffered bytes still go to the API */
 	uv_pipe_t sock;
 	uv_connect_t connect;
 	uv_shutdown_t shutdown;
@@ -31,7 +31,7 @@ static void served_close(struct served *p, int rc)
 {
 	struct mesh_err err = { 0 };
 	if (p->stream)
-		mux_close(TAKE(p->stream), rc ? mesh_fail(&err, rc, "the API of the container's node") : 0, &err);
+		rpc_end(TAKE(p->stream), rc ? mesh_fail(&err, rc, "the API of the container's node") : 0, &err);
 	if (!uv_is_closing((uv_handle_t *)&p->sock))
 		uv_close((uv_handle_t *)&p->sock, on_closed);
 }
@@ -124,11 +124,9 @@ static bool on_data(void *arg, const uint8_t *data, size_t n)
 }
 
 /* Writes what is buffered to the API and drops its answer. */
-static void on_end(void *arg, int code, const struct mesh_err *err)
+static void cancel(void *arg)
 {
 	struct served *p = arg;
-	(void)code;
-	(void)err;
 	p->stream = NULL;
 	if (!p->writes && !p->early.len)
 		served_close(p, 0);
@@ -136,12 +134,14 @@ static void on_end(void *arg, int code, const struct mesh_err *err)
 		read_on(p); /* to see the API's end */
 }
 
-void pipe_serve(struct mux *t, uint32_t id, uv_loop_t *loop, const char *path)
+void pipe_serve(struct rpc_call *call, uv_loop_t *loop, const char *path)
 {
-	static const struct mux_ops ops = { on_data, read_on, on_end };
+	static const struct rpc_call_ops ops = { on_data, read_on };
 	struct served *p = XNEW(struct served);
 	(void)uv_pipe_init(loop, &p->sock, 0); /* cannot fail */
 	p->sock.data = p->connect.data = p;
-	p->stream = mux_accept(t, id, &ops, p);
+	p->stream = call;
+	call->ops = &ops;
+	rpc_defer(call, cancel, p);
 	uv_pipe_connect(&p->connect, &p->sock, path, on_connected);
 }
