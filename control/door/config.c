@@ -17,9 +17,10 @@
 #define ANSWER(status, text) "return status " #status " content-type text/plain string \"" text "\\n\""
 #define NOT_FOUND ANSWER(404, "No service answers at this name and path.")
 #define FORBIDDEN ANSWER(403, "This service does not accept your address.")
+#define AMBIGUOUS ANSWER(400, "A path must not contain '..', or spell the path of a route in another way.")
 #define BANNED "{ src,map_ip(" DOOR_BANS_FILE ") -m found }"
-/* A segment "..", also as servers read it that decode first, take \ for / or drop ";parameters". */
-#define DOT_SEGMENT "'(/|\\\\|%2f|%5c)(\\.|%2e){2}($|[/;\\\\]|%2f|%5c|%3b)'"
+/* Without these, all servers find the same segments in a path, as far as routes can name them. */
+#define UNUSUAL_PATH "'//|/[.]+(/|$)|[;#\\\\]|%(00|2[5d-fD-F]|[3-7])'"
 
 static void rule(struct buf *out, const char *kind, const char *text)
 {
@@ -103,21 +104,6 @@ static void put_named_rules(struct buf *out, const char *table, const char *fetc
 		rule(out, "http-request",
 		     "set-var(txn.rule) var(txn.other) if { var(txn.other),strcmp(txn.rule) lt 0 }");
 	}
-}
-
-/* Pauses grow with the wait, so that many waiting requests cost little CPU time. */
-void door_config_wait(struct buf *out)
-{
-	buf_puts(out, "-- meshd writes this file, and undoes changes to it.\n"
-	              "local routes = Map.new('" DOOR_ROUTES_FILE "', Map._beg)\n"
-	              "core.register_action('wait', { 'tcp-req', 'http-req' }, function(txn, seconds)\n"
-	              "\tlocal key, ms = txn:get_var('txn.wait'), 0\n"
-	              "\twhile ms < 1000 * seconds and routes:lookup(key) and txn.sf:stopping() == '0' do\n"
-	              "\t\tlocal pause = 10 + ms // 32\n"
-	              "\t\tcore.msleep(pause)\n"
-	              "\t\tms = ms + pause\n"
-	              "\tend\n"
-	              "end, 1)\n");
 }
 
 /* Only a request that had to wait comes to the rules after these. */
@@ -242,6 +228,14 @@ static void put_shortcut(struct buf *out, bool tls)
 	rule(out, "http-request", "unset-var(txn.name)");
 }
 
+/* Tasks get the path as it was sent, so it must not be another spelling of a path that has another route. */
+static void put_path_check(struct buf *out)
+{
+	static const char refuse[] = "http-request " AMBIGUOUS " if " HAS(DOOR_FLAG_PATH) " unusual";
+	rule(out, "acl", "unusual var(txn.path,//) -m reg " UNUSUAL_PATH); /* also a target without a path */
+	buf_printf(out, ".if feature(LUA)\n\t%s !{ lua.one_route -m str yes }\n.else\n\t%s\n.endif\n", refuse, refuse);
+}
+
 static void put_lookup(struct buf *out)
 {
 	static const char kind[] = "http-request";
@@ -263,9 +257,7 @@ static void put_lookup(struct buf *out)
 	/* A browser sends a name on the connection of another one that the certificate covers. After 421 it connects anew. */
 	rule(out, kind, ANSWER(421, "This name needs a connection of its own.") " if tls " HAS(DOOR_FLAG_PASSED));
 	rule(out, kind, NOT_FOUND " if tls " HAS(DOOR_FLAG_PLAIN));
-	rule(out, kind,
-	     ANSWER(400, "A path must not contain '..'.") " if " HAS(DOOR_FLAG_PATH) " { path_reg -i " DOT_SEGMENT
-	                                                                             " }");
+	put_path_check(out);
 }
 
 /* CGI and its heirs read "_" in a header's name as "-". The condition spares most requests a regex for each header. */
@@ -320,7 +312,7 @@ void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 	put_defaults(out);
 	/* HAProxy keeps a map only if a rule names it. It reads this one first, so no mark is newer than its file. */
 	buf_puts(out, "\nbackend marks from streams\n\tacl marks str(config),map(" DOOR_MARKS_FILE ") -m found\n");
-	buf_puts(out, "\n.if feature(LUA)\nglobal\n\tlua-load " DOOR_WAIT_FILE "\n.endif\n");
+	buf_puts(out, "\n.if feature(LUA)\nglobal\n\tlua-load " DOOR_SCRIPT_FILE "\n.endif\n");
 	buf_printf(
 		out,
 		"\nbackend waiting from streams\n\tstick-table type string len %d size 64k expire 1m store conn_cur\n",

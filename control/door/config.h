@@ -7,7 +7,5 @@
 /* Appends all but the backends of services. A change of this part needs a new process. */
 void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out);
 void door_config_backends(const struct door_want *w, struct buf *out);
-/* Appends the text of DOOR_WAIT_FILE. */
-void door_config_wait(struct buf *out);
 /* Appends what follows a server's name, in the file and in the runtime command. */
 void door_config_server(const struct door_backend *b, const struct door_server *s, struct buf *out);

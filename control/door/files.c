@@ -7,6 +7,7 @@
 #include "base/fs.h"
 #include "control/door/config.h"
 #include "control/door/layout.h"
+#include "control/door/script.h"
 #include "control/door/plan.h"
 
 /* HAProxy reads the files by their group, which they get from the directory. */
@@ -76,13 +77,13 @@ int door_files_write(struct door_files *f, const struct door_want *w, unsigned c
 		remove_other_certs(f, certs, w);
 
 	char script[DOOR_MARK_MAX];
-	door_config_wait(&text);
+	door_script(&text);
 	door_mark(text.data, text.len, script);
-	write_marked(&x, DOOR_WAIT_FILE, &text, script);
+	write_marked(&x, DOOR_SCRIPT_FILE, &text, script);
 	buf_clear(&text);
 
 	door_config_head(w, cpus, &text);
-	buf_printf(&text, "\n# " DOOR_WAIT_FILE " %s\n", script); /* another script needs a new process */
+	buf_printf(&text, "\n# " DOOR_SCRIPT_FILE " %s\n", script); /* another script needs a new process */
 	door_mark(text.data, text.len, config);
 	door_config_backends(w, &text);
 	write_marked(&x, DOOR_BANS_FILE, &w->bans.text, w->bans.mark);

@@ -10,7 +10,7 @@
 #define DOOR_ROUTES_FILE "routes.map"
 #define DOOR_BANS_FILE "bans.map"
 #define DOOR_MARKS_FILE "marks.map"
-#define DOOR_WAIT_FILE "wait.lua"
+#define DOOR_SCRIPT_FILE "wait.lua"
 #define DOOR_CERTS_FILE "certs.list"
 #define DOOR_CERTS_DIR "certs"
 

@@ -26,7 +26,7 @@ struct build {
 	const struct door_state *state;
 	const struct door_node *node;
 	struct map entries; /* key -> its value */
-	struct map divided; /* hosts of which some route has only a path */
+	struct map divided; /* hosts of which some route has only a path, and the wildcards that cover them */
 	const struct door_route *route;
 	struct VEC(struct target) targets; /* of that route */
 };
@@ -231,6 +231,14 @@ static void put_shortcut(struct build *b, const char *host, const char *stem)
 	}
 }
 
+static void put_path(struct build *b, const char *host, const char *path)
+{
+	CLEAN_FREE char *key = xasprintf("=path/%s%s//", host, path);
+	free(map_put(&b->entries, key, xstrdup("route")));
+	for (const char *end = path; (end = strchr(end + 1, '/'));)
+		put(b, "above", "=path/%s%.*s//", host, (int)(end - path), path);
+}
+
 /* simple: no flag but that of its TLS applies. */
 static void put_host(struct build *b, const char *host, const char *flags, bool simple, const char *stem)
 {
@@ -242,11 +250,13 @@ static void put_host(struct build *b, const char *host, const char *flags, bool 
 			leave_out(b, "a path");
 			continue;
 		}
-		bool whole = streq(path, "/");
+		bool whole = streq(path, "/"), divided = map_has(&b->divided, host);
 		CLEAN_FREE char *value =
-			xasprintf("%s%s|%s|%s|%s", flags, whole ? "" : "," DOOR_FLAG_PATH, host, r->service.s, stem);
+			xasprintf("%s%s|%s|%s|%s", flags, divided ? "," DOOR_FLAG_PATH : "", host, r->service.s, stem);
 		bool first = put(b, value, "%s%s/", host, whole ? "" : path);
-		if (first && simple && host[0] != '*' && !map_has(&b->divided, host))
+		if (!whole)
+			put_path(b, host, path);
+		if (first && simple && host[0] != '*' && !divided)
 			put_shortcut(b, host, stem);
 		if (b->w->passthrough)
 			put(b, r->tls == DOOR_TLS_PASSTHROUGH ? value : "ends", "=sni/%s/", host);
@@ -305,9 +315,14 @@ static void survey(struct build *b, const struct door_route *r)
 {
 	b->w->passthrough |= r->tls == DOOR_TLS_PASSTHROUGH;
 	bool whole = r->paths.n == 1 && streq(r->paths.v[0], "/");
-	for (size_t i = 0; !whole && i < r->hosts.n; i++)
-		if (r->hosts.v[i])
-			map_put(&b->divided, r->hosts.v[i], NULL);
+	for (size_t i = 0; !whole && i < r->hosts.n; i++) {
+		const char *host = r->hosts.v[i];
+		if (!host)
+			continue;
+		CLEAN_FREE char *wildcard = xasprintf("*%s", host + strcspn(host, "."));
+		map_put(&b->divided, host, NULL);
+		map_put(&b->divided, wildcard, NULL);
+	}
 }
 
 void door_routes_plan(struct door_want *w, const struct door_state *s, const struct door_node *node)

@@ -9,6 +9,7 @@
  *   HOST=SCHEME                  BACKEND, if every such request goes there; looked up exactly
  *   HOST:PORT=SCHEME             the same, with the scheme's usual port
  *   =sni/HOST/                   the same if its TLS is passed through, else "ends"
+ *   =path/HOST/PATH//            "route", or "above" if only longer paths have routes; for control/door/script.c
  *   =acme/HOST/                  the account's thumbprint
  *   =address/SERVICE/ADDRESS     "yes" or "no": does it answer on this address of the node?
  *   =source/SERVICE/ADDRESS      the same for a client, by mesh.publish.sources
@@ -31,7 +32,7 @@
 #define DOOR_FLAG_REDIRECT "redirect" /* port 80 sends clients to 443 */
 #define DOOR_FLAG_PLAIN "plain"       /* port 443 does not serve it */
 #define DOOR_FLAG_PASSED "passed"     /* its TLS is passed through */
-#define DOOR_FLAG_PATH "path"         /* it has only a part of the host's paths */
+#define DOOR_FLAG_PATH "path"         /* another path of the host may have another route */
 #define DOOR_FLAG_H2C "h2c"
 #define DOOR_FLAG_RULES "rules"       /* it has keys for addresses, clients, a split or a wait */
 #define DOOR_FLAG_AFFINITY "affinity" /* a client keeps its share */

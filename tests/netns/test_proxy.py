@@ -3,7 +3,9 @@
 import collections
 import hashlib
 import http.client
+import itertools
 import os
+import posixpath
 import random
 import re
 import socket
@@ -11,11 +13,12 @@ import ssl
 import subprocess
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from urllib.parse import unquote
 
 import pytest
 from bare_proxy import CLIENT, CLIENT6, NODE, PORT, Client, Proxy, Task, id_of, rule, target
@@ -73,7 +76,7 @@ def test_names_and_paths(p: Proxy) -> None:
         assert p.ask(host).by in (by, 400 if by == 404 else by), host
     for path, by in {"/api": "api.1", "/api/": "api.1", "/api/x": "api.1", "/api?x=/../": "api.1", "/v2/api/x": "api.1", "/apix": "shop.1", "/ap": "shop.1",
                      "/API": "shop.1", "/v2": "shop.1", "/?/api": "shop.1", "/api/admin/x": "admin.1", "/api/admins": "api.1", "/api/a..b/...": "api.1",
-                     "/x/../api": "shop.1", "/api/..": 400, "/api/../x": 400, "/api/%2e%2E/x": 400, "/api/.%2e%2fx": 400, "/api/..;/x": 400,
+                     "/x/../api": 400, "/api/..": 400, "/api/../x": 400, "/api/%2e%2E/x": 400, "/api/.%2e%2fx": 400, "/api/..;/x": 400,
                      "/api/x%2f..%2f..": 400, "/api/..\\x": 400, "http://shop.test/api": "api.1"}.items():
         assert p.ask("shop.test", path).by == by, path
     assert p.ask("shop.test", "/api/a%20b?c=d").seen["path"] == "/api/a%20b?c=d"
@@ -84,6 +87,50 @@ def test_names_and_paths(p: Proxy) -> None:
     assert {w[5] for w in lines} == {"shop.test", "www.shop.test", "*.shop.test", "-"}, "no name that a client has chosen"
     assert p.ask("www.shop.test:80").by == "shop.1"
     wait_for(lambda: "www.shop.test:80" in [w[5] for w in p.requests()], what="a line with the port, which only the shortcut leaves there")
+
+
+def test_other_spellings_of_a_path(p: Proxy) -> None:
+    p.route("shop", "shop.test", "whole.test", "*.one.test", "*.all.test", "own.all.test")
+    p.route("admin", "office.test", sources=["203.0.113.0/24"])
+    p.route("api", "shop.test", paths=["/api"])
+    p.certify("shop.test")
+    p.apply()
+    p.routes["admin"].update(hosts=["shop.test", "a.one.test", "*.all.test"], paths=["/admin", "/api/v1/keys"])
+    assert p.apply() == 0 and p.ask("shop.test", "/admin/").by == 403
+    for path in ("//admin/", "/%61dmin", "/admi%6E/%zz", "/%2561dmin", "/./admin", "/%2e/admin", "/x/../admin", "/x/%2e%2E/admin", "/../admin", "/x/..;/admin",
+                 "/x%2F..%2Fadmin", "/admin%2fx", "/admin%252fx", "/%2Fadmin", "/\\admin", "/admin\\x", "/x/..%5Cadmin", "/admin;a=b/x", "/;a/admin", "/admin%3B",
+                 "/;a%2Fb/admin", "/a%2Fb/../admin", "/admin%00", "//host/admin", "/api//v1/keys", "/api/v1;a/keys", "/api/v1/%6beys"):
+        assert [p.ask(host, path).by for host in ("shop.test", "a.one.test", "b.all.test")] == [400] * 3, path
+        assert p.ask("shop.test", path, tls=True).by == 400, path
+        assert [p.ask(host, path).by for host in ("whole.test", "b.one.test", "own.all.test")] == ["shop.1"] * 3, path
+    for path in "admin/", "./admin", "*/../admin", "http:/admin", "http://shop.test//admin", "/admin#x", "/x/.." * 1000 + "/admin":
+        assert p.ask("shop.test", path).by == 400, path
+    for path in ("/a%2Fb", "/a%2Fadmin", "/a//admin", "/x/../y", "/x/./admin", "/;jsessionid=1", "/x;a/admin", "/100%", "/admin%20guide", "/%61dmins", "/a\\b", "/%C3%A4",
+                 "/.well-known/x", "/x?to=//admin/../", "/test/https%3A%2F%2Fshop.test%2Fadmin/", "/api/group%2Fproject", "/api//x", "/api/x;type=text%2Fhtml"):
+        seen = p.ask("shop.test", path).seen
+        assert (seen["task"], seen["path"]) == ("api.1" if path.startswith("/api") else "shop.1", path)
+    assert p.ask("shop.test", "http://shop.test").by == "shop.1"
+    assert "lua" not in p.errors().lower()
+
+
+def test_no_server_reads_a_path_as_that_of_another_route(p: Proxy) -> None:
+    """A server takes some of these steps, in any order."""
+    steps: list[Callable[[str], str]] = [unquote, posixpath.normpath, lambda s: s.replace("\\", "/"), lambda s: re.sub(";[^/]*", "", s), lambda s: re.sub("/+", "/", s)]
+    routes = {"/a/b/": "ab", "/b/a/": "ba", "/a/": "a", "/": "root"}
+    for prefix, service in routes.items():
+        p.route(service, "shop.test", paths=[prefix.rstrip("/") or "/"])
+    p.apply()
+    rng, c, served = random.Random(1), p.connect("shop.test"), 0
+    parts = list(itertools.product(["a", "a", "b", "b", "x", "%61", "", ".", "..", ".%2e"], ["/", "/", "/", "%2F", "\\", "%5c", ";", "%3b"]))
+    for _ in range(2000):
+        path = "/" + "".join(name + end for name, end in rng.choices(parts, k=rng.randint(1, 4)))
+        if (by := c.ask(path).by) == 400:
+            continue
+        served, readings = served + 1, {path}
+        for _ in steps:
+            readings |= {step(r) for step in steps for r in readings}
+        assert {next(f"{s}.1" for prefix, s in routes.items() if (r + "/").startswith(prefix)) for r in readings} == {by}, path
+    assert served > 500
 
 
 def test_a_client_cannot_forge_its_address(p: Proxy) -> None:
