@@ -24,6 +24,7 @@
 #include "control/agent/task/attach.h"
 #include "control/agent/task/exec.h"
 #include "control/agent/task/health_uv.h"
+#include "control/agent/task/ports.h"
 #include "control/agent/task/table.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
@@ -302,17 +303,5 @@ void agent_describe(struct agent *a, struct md_node_description *out)
 		p->type = xstrdup(plugins[i][0]);
 		p->name = xstrdup(plugins[i][1]);
 	}
-	/* Ports of standalone containers: managers must not publish a service on them. */
-	MAP_FOREACH(&a->tasks, e) {
-		const struct atask *t = e->value;
-		bool holds = atask_holds(t) && !t->rec.ended; /* "die" is reported before its phase ends */
-		for (size_t i = 0; holds && i < t->rec.task.endpoint.ports.n; i++) {
-			const struct md_port *p = &t->rec.task.endpoint.ports.v[i];
-			struct md_host_port *h = LIST_ADD(&out->host_ports);
-			*h = (struct md_host_port){ .port = p->published,
-				                    .protocol = p->protocol ? p->protocol : MD_PROTO_TCP,
-				                    .process = xasprintf("container '%.60s'", t->name),
-				                    .address = xstrdup(p->host_ip) };
-		}
-	}
+	agent_ports_describe(a, out);
 }

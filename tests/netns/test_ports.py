@@ -272,3 +272,24 @@ def test_containers_share_a_port(site: Site) -> None:
     assert [site.n1.ask(a, 8052).host for a in ("127.0.0.1", "127.0.0.2")] == ["left", "right"]
     assert site.client.dial(N1, 8052) == site.client.dial(N1_OTHER_SIX, 8051) == "refused"
     assert "already allocated" in site.n1.meshctl("run", "-d", "--rm", "-p", f"{N1}:8051:8000", IMAGE, rc=1).stderr
+
+
+def test_the_node_chooses_a_host_port_for_each_task(site: Site) -> None:
+    n1 = site.n1
+    site.cluster.create("free", n1, "--replicas", "2", "--hostname", "free{{.Task.Slot}}", "-p", "mode=host,target=8000", "-p", "mode=host,target=8000,protocol=udp")
+    service = n1.get("/services/free")["ID"]
+
+    def reported() -> dict[tuple[int, bool], str]:
+        ports = {(p["PublishedPort"], p["Protocol"] == "udp"): f"free{t['Slot']}" for t in n1.get("/tasks") if t["ServiceID"] == service
+                 for p in t["Status"]["PortStatus"].get("Ports", [])}
+        assert len(ports) == 4, ports
+        return ports
+
+    ports = wait_for(reported, 30, "a port for each task and protocol")
+    for (port, udp), host in ports.items():
+        assert site.client.wait_answer(N1, port, udp).host == n1.ask("127.0.0.1", port, udp).host == host
+    assert site.client.dial(N1, 8000) == "refused"
+    port = next(port for port, udp in ports if not udp)
+    assert f":{port}->8000/tcp" in n1.meshctl("ps").stdout
+    assert "by container 'free." in n1.meshctl("service", "create", "-d", "-p", f"{port}:8000", IMAGE, rc=1).stderr
+    n1.meshctl("service", "rm", "free")

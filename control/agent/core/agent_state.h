@@ -26,8 +26,9 @@ struct task_rec {
 	int64_t created_at, started_at, finished_at;
 	int64_t exit_code, pid;
 	bool oom, spawned, ended, removed, host_network, health;
-	struct str_list volumes; /* names: those of the spec's mounts, then the image's */
-	char *local_addr;        /* of a task without networks, which the data plane has chosen */
+	struct str_list volumes;        /* names: those of the spec's mounts, then the image's */
+	char *local_addr;               /* of a task without networks, which the data plane has chosen */
+	struct md_endpoint_spec chosen; /* the ports of a service's task whose numbers this node has chosen */
 	/* Standalone containers only: */
 	bool stopped;      /* by a user */
 	bool again;        /* its restart policy runs it again */

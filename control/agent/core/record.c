@@ -33,6 +33,7 @@ static const struct sch_field task_rec_fields[] = {
 	SF(21, STRS, "volumes", volumes, 0),
 	SF(22, STR, "node_addr", node_addr, 0),
 	SF(24, STR, "local_addr", local_addr, 0),
+	SF_OBJ(25, "chosen", chosen, &md_endpoint_spec_schema, 0),
 };
 #undef T
 SCHEMA(task_rec_schema, task_rec, task_rec_fields);

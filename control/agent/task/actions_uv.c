@@ -14,6 +14,7 @@
 #include "control/agent/task/log.h"
 #include "control/agent/task/oci_ctx.h"
 #include "control/agent/task/pause.h"
+#include "control/agent/task/ports.h"
 #include "control/agent/task/prepare.h"
 #include "control/agent/task/supervise.h"
 #include "control/agent/task/table.h"
@@ -47,17 +48,6 @@ static void set_timer(struct atask *t, int64_t ms)
 }
 
 /* ---- status ---- */
-
-static void host_ports(const struct atask *t, struct md_task_status *s)
-{
-	if (s->ports.ports.n)
-		return;
-	for (size_t i = 0; i < t->rec.task.endpoint.ports.n; i++) {
-		const struct md_port *p = &t->rec.task.endpoint.ports.v[i];
-		if (p->mode == MD_PUBLISH_HOST)
-			sch_copy(&md_port_schema, LIST_ADD(&s->ports.ports), p);
-	}
-}
 
 static void note_anonymous(struct atask *t, const char *target)
 {
@@ -101,7 +91,7 @@ static void report_status(struct atask *t, const struct tk_action *act)
 		s->container->exit_code = t->rec.exit_code;
 	}
 	if (tk_running(&t->sm))
-		host_ports(t, s);
+		atask_ports_report(t);
 	list_anonymous(t);
 	t->save_due = true;
 	if (!atask_standalone(t)) /* managers do not know standalone containers */
@@ -236,6 +226,11 @@ void atask_network_attach(struct atask *t)
 {
 	if (no_wiring(t)) {
 		atask_event(t, &(struct tk_event){ .kind = TK_ATTACHED });
+		return;
+	}
+	struct mesh_err err = { 0 };
+	if (atask_ports_choose(t, &err) && t->sm.phase == TK_ATTACH) { /* a task that runs goes on without the port */
+		atask_event(t, &(struct tk_event){ .kind = TK_ATTACH_FAILED, .text = err.msg });
 		return;
 	}
 	t->rec.wired = t->attaching = true;

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "control/agent/procfs.h"
 #include "control/agent/standalone/containers.h"
+#include "control/agent/task/ports.h"
 #include "control/api/common/body.h"
 #include "control/api/common/buildkit.h"
 #include "control/api/engine/containers.h"
@@ -61,36 +62,6 @@ static void make_name(struct api *a, char out[64])
 	while (standalone_check_name(api_agent(a), out, NULL));
 }
 
-struct used {
-	unsigned port;
-	int protocol;
-	bool taken;
-};
-
-static bool look_used(void *arg, const struct agent_container *c)
-{
-	struct used *u = arg;
-	for (size_t i = 0; i < c->task->endpoint.ports.n; i++)
-		u->taken = u->taken || (c->task->endpoint.ports.v[i].published == u->port &&
-		                        c->task->endpoint.ports.v[i].protocol == u->protocol);
-	return !u->taken;
-}
-
-/* For -p 80 without a host port: chooses a dynamic port that no container of this node has. */
-static void choose_ports(struct api *a, struct md_task *t)
-{
-	for (size_t i = 0; i < t->endpoint.ports.n; i++) {
-		struct md_port *p = &t->endpoint.ports.v[i];
-		for (int tries = 0; !p->published && tries < 1000; tries++) {
-			struct used u = { .port = 49153 + (unsigned)mesh_rng_below(a->ops->rng(a->arg), 16000),
-				          .protocol = p->protocol };
-			agent_each_container(api_agent(a), true, look_used, &u);
-			if (!u.taken)
-				p->published = u.port;
-		}
-	}
-}
-
 /* platform: "linux/arm64[/v8]" or "arm64", as docker run --platform sends it. */
 static int check_platform(const char *image, const char *platform, struct mesh_err *err)
 {
@@ -142,8 +113,9 @@ static int read_task(struct req *r, const json_t *body, struct md_task *t, struc
 	api_new_id(r->api, t->meta.id);
 	str_set(&t->spec.attachment->container_id, id);
 	str_set(&t->spec.attachment->name, name && *name ? name : made);
-	choose_ports(r->api, t);
-	return rc;
+	if (rc)
+		return rc;
+	return agent_ports_choose(api_agent(r->api), &t->endpoint, err);
 }
 
 /* Until API 1.40 every container's IPC could be shared, unless it was told otherwise. */

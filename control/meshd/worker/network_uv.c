@@ -639,8 +639,8 @@ void network_attach(struct network *n, const struct md_task *t, int pid, int udp
 		if (p->mode != MD_PUBLISH_HOST || md_port_is_bound(p)) /* the agent makes a service for bound ones */
 			continue;
 		struct dp_host_publish *h = LIST_ADD(&a->host_ports);
-		*h = (struct dp_host_publish){ md_ip_protocol(p->protocol), p->published ? p->published : p->target,
-			                       p->target, p->host_ip != NULL };
+		*h = (struct dp_host_publish){ md_ip_protocol(p->protocol), p->published, p->target,
+			                       p->host_ip != NULL };
 	}
 	a->shared = md_pod_name(&t->service_labels) != NULL;
 	a->router = md_task_is_router(t);

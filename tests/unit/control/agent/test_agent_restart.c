@@ -37,6 +37,32 @@ static void test_restart_adopts(void **state)
 	task_free(t);
 }
 
+static void test_a_chosen_port_outlasts_a_restart(void **state)
+{
+	NEED(f);
+	struct md_task *t = task_new(f, "exec sleep 600");
+	*LIST_ADD(&t->endpoint.ports) = (struct md_port){ .target = 80, .mode = MD_PUBLISH_HOST };
+	struct seen *s = assign(f, t);
+	UNTIL(f, s->last.state >= MD_TASK_RUNNING);
+	assert_int_equal(s->last.ports.ports.n, 1);
+	uint32_t port = s->last.ports.ports.v[0].published;
+	assert_in_range(port, 32768, 65535);
+	close_agent(f);
+	open_agent(f);
+	UNTIL(f, f->adopted);
+	agent_assign(f->a, t, &no_deps);
+	struct agent_container c;
+	assert_int_equal(agent_find_container(f->a, s->last.container->container_id, &c, NULL), 0);
+	assert_int_equal(c.task->endpoint.ports.v[0].published, port);
+	assert_int_equal(s->last.ports.ports.v[0].published, port);
+	struct md_node_description d = { 0 };
+	agent_describe(f->a, &d);
+	assert_int_equal(d.host_ports.n, 1);
+	assert_int_equal(d.host_ports.v[0].port, port);
+	sch_clear(&md_node_description_schema, &d);
+	task_free(t);
+}
+
 /* Runs meshd in a child process and kills it with SIGKILL while a task is running. */
 static pid_t meshd_that_starts(struct fix *f, const struct md_task *t, const char *until)
 {
@@ -291,6 +317,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_restart_adopts),
+		TEST(test_a_chosen_port_outlasts_a_restart),
 		TEST(test_killed_meshd_loses_nothing),
 		TEST(test_exit_while_meshd_is_down),
 		TEST(test_killed_while_attaching),
