@@ -11,6 +11,8 @@ import sys
 from collections import defaultdict
 from pathlib import Path
 
+FEATURE_TABLE = "features"  # the core calls upwards through it, and in no other way
+
 Calls = dict[tuple[str, str], set[str]]  # (calling folder, called folder) -> "file: symbol"
 
 
@@ -24,7 +26,7 @@ def add_calls(objects: Path, sources: list[str], calls: Calls) -> None:
         else:
             defined[symbol] = source_of[name[:-1]].parent
     for source, symbol in used:
-        if defined.get(symbol, source.parent) != source.parent:
+        if symbol != FEATURE_TABLE and defined.get(symbol, source.parent) != source.parent:
             calls[str(source.parent), str(defined[symbol])].add(f"{source.name}: {symbol}")
 
 

@@ -3,7 +3,7 @@
 """Checks the include arrows: which folder may include which, and which folder owns each library.
 
   cli -> HTTP API     control -> dataplane -> bpf/abi.h     everyone -> base
-  in control/:  model <- net <- manager     agent <- api <- meshd
+  in control/:  model <- net <- manager <- features     agent <- api <- meshd
 
 tests/calls.py checks the calls between all folders, by the built objects.
 """
@@ -22,7 +22,12 @@ def meshd(*folders: str) -> list[str]:
 
 # Each folder of control/api may include those before it; "" is the router.
 API = ["http/", "access/", "common/", "swarm/", "mesh/", "engine/", "images/", "system/", ""]
-BELOW_API = ["base/", "control/rpc/ask.h", "control/model/", "control/manager/", "control/process/", "control/work/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
+BELOW_API = ["base/", "control/rpc/ask.h", "control/model/", "control/manager/", "control/features/", "control/process/", "control/work/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
+
+# What each feature needs of the others. None includes the daemon or the API's handlers.
+FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": [], "door": [], "images": [], "policy": ["control/features/door/routes/port.h"],
+                                  "splits": [], "usage": [], "volumes": []}
+BELOW_FEATURES = ["base/", "dataplane/state/", "control/model/", "control/net/", "control/manager/"]
 
 # Folder -> prefixes that its files may include. The longest matching folder counts.
 MAY = {
@@ -31,9 +36,10 @@ MAY = {
     "dataplane": ["base/", "dataplane/", "bpf/abi.h"],
     "control/model": ["base/", "control/model/", "dataplane/state/state.h"],
     "control/net": ["base/", "control/model/", "control/net/"],
-    "control/manager": ["base/", "control/model/", "control/net/", "control/work/", "control/manager/", "dataplane/state/state.h", "dataplane/state/policy.h",
-                        "dataplane/state/bans.h"],
+    "control/manager": ["base/", "control/model/", "control/net/", "control/work/", "control/manager/", "dataplane/state/state.h"],
     "control/manager/admission": ["base/", "control/model/", "control/manager/", "control/distribution/ref.h"],
+    "control/features": ["control/manager/feature/"],
+    **{f"control/features/{name}": [*BELOW_FEATURES, f"control/features/{name}/", *more] for name, more in FEATURES.items()},
     "control/rpc": ["base/", "control/model/", "control/net/", "control/rpc/", "control/manager/store/store.h"],
     "control/rpc/streams": ["base/", "control/rpc/", "control/api/common/ops.h"],
     "control/distribution": ["base/", "control/model/", "control/distribution/"],
@@ -43,8 +49,8 @@ MAY = {
     "control/work": ["base/", "control/process/", "control/work/"],
     "control/process": ["base/", "control/process/"],
     "control/image": ["base/", "control/model/", "control/distribution/", "control/helpers/", "control/process/", "control/work/", "control/image/"],
-    "control/doctor": ["base/", "control/model/", "control/manager/", "control/doctor/", "dataplane/dp.h", "dataplane/state/substitutes.h"],
-    "control/why": ["base/", "control/model/", "control/manager/", "control/doctor/findings.h", "control/why/"],
+    "control/doctor": ["base/", "control/model/", "control/manager/", "control/features/", "control/doctor/", "dataplane/dp.h", "dataplane/state/substitutes.h"],
+    "control/why": ["base/", "control/model/", "control/manager/", "control/features/", "control/doctor/findings.h", "control/why/"],
     "control/agent": ["base/", "control/model/", "control/helpers/", "control/process/", "control/work/", "control/image/", "control/agent/", "dataplane/dp.h"],
     **{f"control/api/{folder}".rstrip("/"): [*BELOW_API, *(f"control/api/{f}" for f in API[:i + 1])] for i, folder in enumerate(API)},
     "control/meshd/config": meshd("config/"),
@@ -75,7 +81,7 @@ OWNER = {
 }
 # Pure folders must not include headers for I/O, time or randomness.
 PURE = ["base/schema", "control/model/model", "control/manager/store/", "control/manager/admission/", "control/manager/allocator/", "control/manager/scheduler/",
-        "control/manager/orchestrator/", "control/manager/dispatcher/", "control/manager/volumes/", "control/manager/certs/", "control/why/", "control/manager/raft/raft.", "dataplane/state/"]
+        "control/manager/orchestrator/", "control/manager/dispatcher/", "control/manager/feature/", "control/features/", "control/why/", "control/manager/raft/raft.", "dataplane/state/"]
 IMPURE = r"uv\.h|sys/socket\.h|time\.h|sys/random\.h|jansson\.h|unistd\.h|sys/epoll\.h"
 
 

@@ -2,7 +2,7 @@
 #include "control/doctor/addresses.h"
 
 #include "base/mem.h"
-#include "control/manager/addresses/addresses.h"
+#include "control/features/addresses/addresses.h"
 #include "control/model/replace.h"
 
 #define SETTLED_NS (15 * NS_PER_SEC) /* after a takeover; by then the leader knows whether the former holder is dead */

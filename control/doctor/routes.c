@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/doctor/routes.h"
 
-#include "control/manager/dispatcher/route_list.h"
+#include "control/features/door/route_list.h"
 
 void doctor_routes_find(const struct store *s, struct doctor_findings *out)
 {

@@ -2,7 +2,7 @@
 #include "control/doctor/volumes.h"
 
 #include "base/mem.h"
-#include "control/manager/moves/group.h"
+#include "control/features/volumes/moves/group.h"
 #include "control/model/volumes.h"
 
 #define SAID_MAX 20 /* findings of each kind; a lost node may have hundreds of volumes */

@@ -575,6 +575,7 @@ struct md_task {
 	SCH_LIST(struct md_port) awaited;
 	uint32_t awaited_s;
 };
+#define MD_VOLUMES_LEVEL 6 /* of the store, and of the nodes that report their volumes */
 #define MD_LISTENS_LEVEL 7 /* of the store */
 
 #define MD_FORMER_LEVEL 7 /* of the store, and of the nodes that redirect connections */
@@ -621,7 +622,7 @@ struct md_ban {
 	char *address; /* or range, as ban_format() writes it */
 	int64_t until; /* 0: for ever */
 };
-/* Some of the cluster's bans (control/manager/orchestrator/bans.h). */
+/* Some of the cluster's bans (control/features/policy/bans.h). */
 struct md_bans {
 	struct md_meta meta;
 	SCH_LIST(struct md_ban) bans;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: what a node and its tasks have used, for the managers' last hour (control/manager/usage/usage.h).
+ * Role: what a node and its tasks have used, for the managers' last hour (control/features/usage/usage.h).
  * Wire: the call WIRE_USAGE has no arguments, and one struct wire_usage as its answer. A node keeps nothing between two
  *       calls: it sends counters, and each manager takes their differences.
  */

@@ -8,7 +8,6 @@
 
 #include "control/model/model.h"
 
-#define MD_VOLUMES_LEVEL 6 /* of the store, and of the nodes that report their volumes */
 #define MD_LABEL_VOLUMES "mesh.volumes"
 #define MD_VOLUMES_DISPOSABLE "disposable" /* its tasks may start on empty volumes */
 #define MD_VOLUMES_SHARED "shared"         /* its volumes are the same on all nodes, and several tasks may write them */

@@ -138,7 +138,7 @@ struct wire_find {
 	uint64_t number;
 	char *image; /* as the task names it; NULL: the node asks for wire_found.needs instead */
 };
-/* What the cluster needs now (control/manager/images/needed.h). */
+/* What the cluster needs now (control/features/images/needed.h). */
 struct wire_needs {
 	struct str_list images; /* as the specs name them */
 	struct str_list nodes;  /* ids of those that are ready */

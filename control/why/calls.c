@@ -7,7 +7,7 @@
 #include <strings.h>
 
 #include "base/text.h"
-#include "control/manager/dispatcher/policy.h"
+#include "control/features/policy/check.h"
 #include "control/model/labels.h"
 #include "control/why/inquiry.h"
 

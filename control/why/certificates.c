@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The certificates of a service's names. */
-#include "control/manager/certs/stored.h"
+#include "control/features/door/certs/stored.h"
 #include "control/model/door/route.h"
 #include "control/why/inquiry.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Judges the packets that nodes have dropped while they watched. */
-#include "control/manager/dispatcher/policy.h"
+#include "control/features/policy/check.h"
 #include "control/model/labels.h"
 #include "control/why/inquiry.h"
 

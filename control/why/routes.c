@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Says how the names of the front door lead to a service, and what keeps them from it. */
-#include "control/manager/dispatcher/route_list.h"
+#include "control/features/door/route_list.h"
 #include "control/model/labels.h"
 #include "control/why/inquiry.h"
 

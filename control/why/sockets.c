@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/net/ip_addr.h"
-#include "control/manager/routes/port.h"
+#include "control/features/door/routes/port.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
 #include "control/model/publish.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What users and ACME servers give as certificates, and what uacme says: only PEM and one printable line come out. */
 #include "base/mem.h"
-#include "control/manager/certs/failure.h"
+#include "control/features/door/certs/failure.h"
 #include "control/net/door/bundle.h"
 #include "control/net/x509.h"
 

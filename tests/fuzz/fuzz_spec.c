@@ -4,6 +4,7 @@
 #include "control/manager/admission/checks.h"
 #include "control/model/door/route.h"
 #include "control/model/publish.h"
+#include "tests/support/check_spec.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
@@ -66,7 +67,7 @@ static void as_specs(const uint8_t *data, size_t n, struct store *s)
 	struct md_network_spec net = { 0 };
 	struct mesh_err err;
 	if (!sch_decode(&md_service_spec_schema, &spec, data, n))
-		(void)!admission_check_service(s, &spec, "", &err);
+		(void)!check_spec(s, &spec, "", &err);
 	sch_clear(&md_service_spec_schema, &spec);
 	if (!sch_decode(&md_network_spec_schema, &net, data, n))
 		(void)!admission_check_network(s, &net, &err);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Moves of volumes, by request and by a drain. After every step no task has lost a write (tests/support/move_world.h). */
 #include "control/doctor/volumes.h"
+#include "control/features/volumes/feature.h"
 #include "tests/support/move_world.h"
 
 #define GB (1LL << 30)
@@ -275,10 +276,10 @@ static void only_the_target_reports_and_only_on_this_pass(void **state)
 	run_until(&x, MD_MOVE_FINISHING);
 	struct wire_moved r = { .pass = last_move(&x)->pass, .done = true };
 	mesh_id_set(r.id, last_move(&x)->meta.id);
-	brain_moved(x.w.b, x.nodes[0].id, &r, x.w.now);
+	volumes_moved(x.w.b, x.nodes[0].id, &r, x.w.now);
 	world_settle(&x.w);
 	r.pass--;
-	brain_moved(x.w.b, x.nodes[1].id, &r, x.w.now);
+	volumes_moved(x.w.b, x.nodes[1].id, &r, x.w.now);
 	world_settle(&x.w);
 	assert_int_equal(last_move(&x)->state, MD_MOVE_FINISHING);
 	moves_close(&x);

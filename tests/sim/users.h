@@ -3,8 +3,8 @@
 #pragma once
 
 #include "control/manager/admission/admission.h"
-#include "control/manager/moves/requests.h"
-#include "control/manager/volumes/copies.h"
+#include "control/features/volumes/moves/requests.h"
+#include "control/features/volumes/copies/copies.h"
 #include "tests/sim/properties.h"
 
 /* Puts a change into a->tx. After an error the transaction is dropped. */

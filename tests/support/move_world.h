@@ -5,9 +5,10 @@
  */
 #pragma once
 
-#include "control/manager/moves/orders.h"
-#include "control/manager/moves/requests.h"
-#include "control/manager/volumes/copies.h"
+#include "control/features/volumes/feature.h"
+#include "control/features/volumes/moves/orders.h"
+#include "control/features/volumes/moves/requests.h"
+#include "control/features/volumes/copies/copies.h"
 #include "control/model/pod.h"
 #include "tests/support/brain_services.h"
 
@@ -105,7 +106,7 @@ static inline void list_volumes(struct moves *x, struct move_node *n)
 				                                           .size = kind == 1 ? 0 : 1000000000 };
 	}
 	if (n->fresh)
-		brain_volumes(x->w.b, n->id, &report);
+		volumes_report(x->w.b, n->id, &report);
 	n->fresh = false;
 	sch_clear(&wire_volumes_schema, &report);
 }
@@ -151,7 +152,7 @@ static inline void follow_order(struct moves *x, struct move_node *n, const stru
 			n->has[volume_number(o->volumes.v[i])] = p->read[volume_number(o->volumes.v[i])];
 		}
 	}
-	brain_moved(x->w.b, n->id, &p->said, x->w.now);
+	volumes_moved(x->w.b, n->id, &p->said, x->w.now);
 }
 
 static inline void nodes_copy(struct moves *x)

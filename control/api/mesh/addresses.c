@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Addresses of the cluster. */
-#include "control/manager/addresses/addresses.h"
+#include "control/features/addresses/addresses.h"
 #include "base/mem.h"
 #include "control/api/mesh/handlers.h"
 #include "control/doctor/addresses.h"

@@ -4,8 +4,8 @@
 
 #include "base/clock.h"
 #include "control/api/mesh/handlers.h"
-#include "control/manager/certs/requests.h"
-#include "control/manager/certs/stored.h"
+#include "control/features/door/certs/requests.h"
+#include "control/features/door/certs/stored.h"
 
 static void reply_done(struct req *r)
 {

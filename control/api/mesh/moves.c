@@ -2,7 +2,7 @@
 /* Moves of volumes between nodes. */
 #include "base/mem.h"
 #include "control/api/mesh/handlers.h"
-#include "control/manager/moves/requests.h"
+#include "control/features/volumes/moves/requests.h"
 
 static void write_move(struct jw *w, const struct store *s, const struct md_move *m)
 {

@@ -2,7 +2,7 @@
 /* Removes the old copies of volumes from all nodes. */
 #include "base/mem.h"
 #include "control/api/mesh/handlers.h"
-#include "control/manager/moves/orders.h"
+#include "control/features/volumes/moves/orders.h"
 
 #define NODES_MS 10000
 

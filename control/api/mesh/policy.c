@@ -2,8 +2,8 @@
 /* /_mesh/policy: who may begin a connection with whom. */
 #include "base/mem.h"
 #include "control/api/mesh/handlers.h"
-#include "control/manager/dispatcher/policy.h"
-#include "control/manager/dispatcher/policy_row.h"
+#include "control/features/policy/check.h"
+#include "control/features/policy/row.h"
 
 static void write_strs(struct jw *w, const char *key, const struct str_list *l)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* GET /_mesh/routes: the names of the front door. */
 #include "control/api/mesh/handlers.h"
-#include "control/manager/dispatcher/route_list.h"
+#include "control/features/door/route_list.h"
 
 void api_mesh_route_list(struct req *r)
 {

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "control/api/mesh/handlers.h"
-#include "control/manager/usage/usage.h"
+#include "control/features/usage/usage.h"
 #include "control/model/replace.h"
 
 static const char *const service_figures[USAGE_MAX] = {

@@ -2,7 +2,7 @@
 /* The volumes of all nodes, and the user's choice among their copies. */
 #include "base/mem.h"
 #include "control/api/mesh/handlers.h"
-#include "control/manager/volumes/copies.h"
+#include "control/features/volumes/copies/copies.h"
 #include "control/model/wire.h"
 
 static bool has_volumes(struct req *r)

@@ -5,8 +5,8 @@
 #include "base/mem.h"
 #include "control/api/common/filters.h"
 #include "control/api/swarm/handlers.h"
-#include "control/manager/certs/own.h"
-#include "control/manager/certs/requests.h"
+#include "control/features/door/certs/own.h"
+#include "control/features/door/certs/requests.h"
 #include "control/model/tmpl.h"
 
 #define SECRET_MAX (500u << 10)

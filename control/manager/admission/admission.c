@@ -3,18 +3,16 @@
 
 #include "base/mem.h"
 #include "control/manager/admission/checks.h"
-#include "control/manager/admission/routes.h"
 #include "control/manager/admission/rpc_error.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
-#include "control/manager/admission/splits.h"
-#include "control/manager/orchestrator/scale.h"
+#include "control/manager/feature/feature.h"
 #include "control/model/cron.h"
 #include "control/model/history.h"
 #include "control/model/implied.h"
+#include "control/model/labels.h"
 #include "control/model/pod.h"
 #include "control/model/publish.h"
-#include "control/model/volumes.h"
 
 /* Has this machine the time zone of mesh.cron? */
 static int check_zone(const struct admission *a, const struct md_service_spec *spec, struct mesh_err *err)
@@ -61,31 +59,15 @@ static int check_free(const struct admission *a, const struct md_service_spec *s
 	return rc;
 }
 
-/* Says that updates will not keep to their order, unless the request only changes a number or a label. */
-static void check_order(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old)
+int admission_check_features(const struct admission *a, const struct md_service_spec *spec,
+                             const struct md_service *old, struct mesh_err *err)
 {
-	const struct md_service next = { .spec = *spec };
-	bool said = old && old->spec.update && old->spec.update->order == MD_ORDER_START_FIRST &&
-	            md_template_equal(&old->spec, spec);
-	if (!said && spec->update && spec->update->order == MD_ORDER_START_FIRST && md_service_exclusive(&next))
-		strs_add(a->warnings, "the service is updated stop-first, so that two tasks never write one volume. If "
-		                      "they may: label "
-		                      "mesh.volumes=shared, which also lets it start on any node");
-}
-
-static bool hides_from_traefik(const struct md_service_spec *spec)
-{
-	struct md_autoscale a;
-	const struct str_map *l = &spec->labels;
-	return md_autoscale_of(spec, &a) && !a.min && streq(smap_get(l, "traefik.enable"), "true") &&
-	       !smap_get(l, "traefik.swarm.lbswarm") && !smap_get(l, "traefik.docker.lbswarm");
-}
-
-static void check_traefik(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old)
-{
-	if (hides_from_traefik(spec) && !(old && hides_from_traefik(&old->spec)))
-		strs_add(a->warnings, "Traefik has no route to the service while it sleeps, so no request wakes it. "
-		                      "Add the label traefik.swarm.lbswarm=true");
+	FEATURE_EACH(f, admit_service) {
+		int rc = f->admit_service(a, spec, old, err);
+		if (rc)
+			return rc;
+	}
+	return 0;
 }
 
 /* Checks the spec against the present store. old: NULL for a new service. */
@@ -101,17 +83,11 @@ static int check_all(const struct admission *a, struct md_service_spec *spec, co
 	if (!rc)
 		rc = admission_check_service(a->store, spec, self, err);
 	if (!rc)
-		rc = admission_check_routes(a, spec, old, err);
-	if (!rc)
-		rc = admission_check_split(a, spec, old, err);
+		rc = admission_check_features(a, spec, old, err);
 	if (!rc)
 		rc = admission_check_addresses(a->store, spec, self, a->warnings, err);
 	if (!rc)
 		rc = check_zone(a, spec, err);
-	if (!rc)
-		check_order(a, spec, old);
-	if (!rc)
-		check_traefik(a, spec, old);
 	for (size_t i = 0; !rc && spec->endpoint && i < spec->endpoint->ports.n; i++) {
 		const struct md_port *p = &spec->endpoint->ports.v[i];
 		if (p->published && p->mode != MD_PUBLISH_HOST && a->check_published)
@@ -164,7 +140,8 @@ int admission_create_service(const struct admission *a, const struct md_service_
 	struct md_service *sv = store_tx_create(a->tx, STORE_SERVICE, id);
 	sv->spec = spec;
 	sv->spec_version.index = 1;
-	scale_follow(sv, store_tx_now(a->tx));
+	FEATURE_EACH(f, admitted)
+		f->admitted(a, SPEC_CREATED, sv, NULL);
 	if (is_job(sv))
 		md_job_renew(sv, 0, store_tx_now(a->tx), false);
 	return 0;
@@ -249,18 +226,6 @@ static bool is_from_file(const struct md_service_spec *given)
 	return !given->task.runtime || !*given->task.runtime;
 }
 
-/* Does the request start an update, or resume a paused one by deploying the file again? */
-static bool starts_update(const struct md_service *old, const struct md_service *sv, bool from_file)
-{
-	bool paused = old->update_status && old->update_status->state == MD_UPDATE_PAUSED;
-	struct md_service_spec like = sv->spec;
-	struct md_container_spec c = *like.task.container;
-	/* New registry credentials replace no task. */
-	c.pull_auth = old->spec.task.container ? old->spec.task.container->pull_auth : NULL;
-	like.task.container = &c;
-	return !md_template_equal(&old->spec, &like) || (paused && from_file);
-}
-
 int admission_update_service(const struct admission *a, const struct md_service *old,
                              const struct md_service_spec *given, bool previous_auth, struct mesh_err *err)
 {
@@ -279,14 +244,12 @@ int admission_update_service(const struct admission *a, const struct md_service 
 		rc = spec_refuse_service(&spec, &old->spec, err);
 	if (!rc) {
 		struct md_service *sv = store_tx_edit(a->tx, STORE_SERVICE, old->meta.id);
-		if (is_from_file(given))
-			scale_by_file(sv, &spec, store_tx_now(a->tx), a->warnings);
-		else
-			scale_by_hand(sv, &spec, a->by_update, store_tx_now(a->tx), a->warnings);
+		enum spec_origin origin = is_from_file(given) ? SPEC_DEPLOYED : SPEC_UPDATED;
+		FEATURE_EACH(f, before_update)
+			f->before_update(a, origin, sv, &spec);
 		write_spec(a->store, sv, &spec, store_tx_now(a->tx));
-		scale_follow(sv, store_tx_now(a->tx));
-		if (scale_asleep(old) && scale_asleep(sv) && starts_update(old, sv, is_from_file(given)))
-			scale_try_update(sv, store_tx_now(a->tx));
+		FEATURE_EACH(f, admitted)
+			f->admitted(a, origin, sv, old);
 		store_tx_touch_version(a->tx, sv);
 	}
 	sch_clear(&md_service_spec_schema, &spec);
@@ -322,8 +285,8 @@ static int go_back(const struct admission *a, struct md_service *sv, const struc
 	if (rc)
 		return rc;
 	changed_job(sv, &old->spec, store_tx_now(a->tx));
-	if (scale_asleep(sv))
-		scale_try_update(sv, store_tx_now(a->tx));
+	FEATURE_EACH(f, admitted)
+		f->admitted(a, SPEC_ROLLED_BACK, sv, old);
 	store_tx_touch_version(a->tx, sv);
 	return 0;
 }

@@ -33,5 +33,8 @@ int admission_rollback_service(const struct admission *a, const struct md_servic
 /* number: of a spec in the service's history (control/model/history.h). If that spec is in force, nothing changes. */
 int admission_rollback_service_to(const struct admission *a, const struct md_service *old, uint64_t number,
                                   struct mesh_err *err) MESH_MUST_CHECK;
+/* The features' part of the checks above. old: NULL for a new service. */
+int admission_check_features(const struct admission *a, const struct md_service_spec *spec,
+                             const struct md_service *old, struct mesh_err *err) MESH_MUST_CHECK;
 /* The part of a rollback that checks nothing: exchanges spec and previous_spec, which must exist. */
 void admission_swap_specs(struct md_service *s);

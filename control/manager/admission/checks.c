@@ -4,10 +4,9 @@
 #include "base/device/device.h"
 #include "base/mem.h"
 #include "base/net/ip_addr.h"
-#include "control/manager/addresses/addresses.h"
 #include "control/manager/allocator/allocator.h"
+#include "control/manager/feature/feature.h"
 #include "control/manager/scheduler/constraint.h"
-#include "control/manager/scheduler/scheduler.h"
 #include "control/model/container_values.h"
 #include "control/model/cron.h"
 #include "control/model/labels.h"
@@ -148,28 +147,6 @@ static int check_task(const struct md_task_spec *t, struct mesh_err *err)
 	return admission_check_constraints(&p->constraints, err);
 }
 
-static int check_autoscale(const struct md_service_spec *spec, const struct md_autoscale *a, struct mesh_err *err)
-{
-	static const char *const modes[] = { "replicated", "global", "a job", "a job" };
-	enum md_service_mode mode = md_service_mode_of(spec);
-	const struct md_resource_requirements *r = spec->task.resources;
-	if (!a->max)
-		return 0;
-	if (mode != MD_MODE_REPLICATED)
-		return mesh_fail(err, MESH_E_INVALID, "label %s: only for replicated services, this one is %s",
-		                 MD_LABEL_AUTOSCALE, modes[mode]);
-	if (a->cpu > 100 && r && r->limits && r->limits->nano_cpus)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label mesh.autoscale.cpu: %u%% of the task's limit is never reached", a->cpu);
-	for (size_t i = 0; !a->min && spec->endpoint && i < spec->endpoint->ports.n; i++)
-		if (host_mode(&spec->endpoint->ports.v[i]))
-			return mesh_fail(err, MESH_E_INVALID,
-			                 "label %s: port %u is published in host mode, whose packets cannot wake a "
-			                 "service: publish it in ingress mode, or keep at least 1 task",
-			                 MD_LABEL_AUTOSCALE, spec->endpoint->ports.v[i].published);
-	return 0;
-}
-
 static int check_cron(const struct md_service_spec *spec, struct mesh_err *err)
 {
 	enum md_service_mode mode = md_service_mode_of(spec);
@@ -183,77 +160,6 @@ static int check_cron(const struct md_service_spec *spec, struct mesh_err *err)
 		rc = mesh_fail(err, MESH_E_INVALID,
 		               "label " MD_LABEL_CRON ": a job with 0 replicas has nothing to run: leave them out");
 	return rc;
-}
-
-/* Ranges are for clients and servers outside: a task is known by its service, as its address is used again. */
-static int check_range(const struct store *s, const char *label, const struct md_policy_rule *a, struct mesh_err *err)
-{
-	struct ip_addr range, subnet;
-	unsigned prefix, bits;
-	if (!a->range || ip_addr_parse(a->range, &range, &prefix))
-		return 0;
-	STORE_EACH(s, STORE_NETWORK, struct md_network, n)
-		for (size_t i = 0; i < n->ipam.configs.n; i++)
-			if (!ip_addr_parse(n->ipam.configs.v[i].subnet, &subnet, &bits) && prefix >= bits &&
-			    ip_addr_is_v4(&range) == ip_addr_is_v4(&subnet) &&
-			    ip_addr_same_prefix(&range, &subnet, bits + (ip_addr_is_v4(&subnet) ? 96 : 0)))
-				return mesh_fail(
-					err, MESH_E_INVALID,
-					"label %s: '%s' is of network '%s', whose tasks are known by their services: "
-					"name those",
-					label, a->text, n->spec.name);
-	return 0;
-}
-
-/* Tasks that run stay where they are when a label changes. */
-static int check_holders(const struct store *s, const char *self, struct mesh_err *err)
-{
-	STORE_EACH(s, STORE_TASK, struct md_task, t) {
-		const struct md_node *n =
-			streq(t->service.s, self) && *self ? store_get(s, STORE_NODE, t->node.s) : NULL;
-		if (n && md_task_wanted(t) && !sched_enforces_policy(n))
-			return mesh_fail(
-				err, MESH_E_CONFLICT,
-				"mesh.allow.*: a task runs on node '%s', which does not enforce rules (%.60s): move "
-				"it first with a constraint",
-				n->description.hostname,
-				n->description.data_plane ? n->description.data_plane : "no data plane");
-	}
-	return 0;
-}
-
-static int check_policy_level(const struct store *s, const char *what, struct mesh_err *err)
-{
-	return store_level(s) < 3 ? mesh_fail(err, MESH_E_INVALID,
-	                                      "%s: needs a version of meshd that not all managers run yet", what)
-	                          : 0;
-}
-
-static int check_policy(const struct store *s, const struct md_service_spec *spec, const char *self,
-                        const struct md_labels *t, struct mesh_err *err)
-{
-	const char *label = smap_get(&spec->labels, MD_LABEL_ALLOW_FROM) ? MD_LABEL_ALLOW_FROM : MD_LABEL_ALLOW_TO;
-	if (!md_has_policy(&spec->labels))
-		return 0;
-	bool ours = spec->task.networks.n;
-	for (size_t i = 0; i < spec->task.networks.n; i++)
-		ours &= store_get(s, STORE_NETWORK, spec->task.networks.v[i].target) != NULL;
-	if (!ours)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label %s: only for services on networks of the cluster (--network): a node's own "
-		                 "network, or that of its programs, has no rules",
-		                 label);
-	if (md_pod_name(&spec->labels))
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "label %s: not for the tasks of a pod (" MD_LABEL_POD
-		                 "): they use each other's addresses",
-		                 label);
-	int rc = check_policy_level(s, label, err);
-	for (size_t i = 0; i < t->from.part.n && !rc; i++)
-		rc = check_range(s, MD_LABEL_ALLOW_FROM, &t->from.part.v[i], err);
-	for (size_t i = 0; i < t->to.part.n && !rc; i++)
-		rc = check_range(s, MD_LABEL_ALLOW_TO, &t->to.part.v[i], err);
-	return rc ? rc : check_holders(s, self, err);
 }
 
 static int check_bound_ports(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err)
@@ -271,8 +177,7 @@ static int check_bound_ports(const struct store *s, const struct md_service_spec
 	return 0;
 }
 
-static int check_traffic(const struct store *s, const struct md_service_spec *spec, const char *self,
-                         struct mesh_err *err)
+static int check_traffic(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err)
 {
 	struct md_labels t;
 	int rc = md_labels_parse(&spec->labels, &t, err);
@@ -288,10 +193,6 @@ static int check_traffic(const struct store *s, const struct md_service_spec *sp
 		rc = mesh_fail(err, MESH_E_INVALID,
 		               "label " MD_LABEL_REPLACE_AFTER
 		               ": needs a version of meshd that not all managers run yet");
-	if (!rc)
-		rc = check_autoscale(spec, &t.autoscale, err);
-	if (!rc)
-		rc = check_policy(s, spec, self, &t, err);
 	md_labels_fini(&t);
 	return rc;
 }
@@ -347,7 +248,7 @@ int admission_check_service(const struct store *s, const struct md_service_spec 
 	if (!rc)
 		rc = check_update(spec->rollback, "RollbackConfig", err);
 	if (!rc)
-		rc = check_traffic(s, spec, self, err);
+		rc = check_traffic(s, spec, err);
 	if (!rc)
 		rc = check_cron(spec, err);
 	if (!rc)
@@ -407,24 +308,21 @@ static int check_multicast(const struct md_network_spec *spec, struct mesh_err *
 
 int admission_check_network(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err)
 {
-	const char *by_default = smap_get(&spec->driver.options, MD_NETWORK_DEFAULT);
-	if (by_default && !streq(by_default, "deny") && !streq(by_default, "allow"))
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "network '%s': option " MD_NETWORK_DEFAULT ": '%s' is none of allow, deny", spec->name,
-		                 by_default);
-	int bad = md_network_closed(spec) ? check_policy_level(s, "option " MD_NETWORK_DEFAULT, err) : 0;
-	bad = bad ? bad : check_routed(spec, err);
-	bad = bad ? bad : check_multicast(spec, err);
-	bad = bad ? bad : address_check_network(s, spec, err);
-	if (bad)
-		return bad;
+	int rc = check_routed(spec, err);
+	if (!rc)
+		rc = check_multicast(spec, err);
+	FEATURE_EACH(f, admit_network)
+		if (!rc)
+			rc = f->admit_network(s, spec, err);
+	if (rc)
+		return rc;
 	struct alloc *a = alloc_new();
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		alloc_node_put(a, n);
 	STORE_EACH(s, STORE_NETWORK, struct md_network, n)
 		alloc_network_put(a, n);
 	put_new_networks(a, s);
-	int rc = alloc_check_network(a, spec, err);
+	rc = alloc_check_network(a, spec, err);
 	alloc_free(a);
 	return rc;
 }

@@ -11,7 +11,6 @@
 #include "control/manager/admission/rpc_error.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/model/builtin_networks.h"
-#include "control/model/certificate.h"
 #include "control/model/log/driver.h"
 #include "control/model/tmpl.h"
 
@@ -401,9 +400,6 @@ static int resolve_ref(const struct store *s, enum store_kind k, char id[MESH_ID
 	if (!found)
 		return INVALID(err, "%s not found: %.200s", store_kind_name(k), *name && **name ? *name : id);
 	const struct md_secret *o = found; /* valid for configs too: both begin alike */
-	if (k == STORE_SECRET && md_secret_managed(o))
-		return INVALID(err, "secret %s is kept by the cluster for its front door, and no task gets it",
-		               o->spec.name);
 	mesh_id_set(id, o->meta.id);
 	if (!*name || !**name)
 		str_set(name, o->spec.name);

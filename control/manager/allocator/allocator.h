@@ -59,6 +59,15 @@ int alloc_service(struct alloc *a, struct md_service *s, struct mesh_err *err) M
 /* Adds an address on each network of the spec and, if the task publishes ports there, on the ingress network. */
 int alloc_task(struct alloc *a, struct md_task *t, struct mesh_err *err) MESH_MUST_CHECK;
 
+/* ---- addresses of the ingress network that no service and no task holds ---- */
+
+/* The network's id; NULL: there is none with a subnet, and nothing can be reserved. */
+const char *alloc_ingress(const struct alloc *a);
+void alloc_reserve(struct alloc *a, uint32_t addr);
+/* Reserves the next free address; false when there is none. */
+bool alloc_reserve_next(struct alloc *a, uint32_t *addr);
+void alloc_unreserve_all(struct alloc *a);
+
 /* ---- queries ---- */
 
 /* Are there free addresses for alloc_service, or alloc_task? Cheap. True if something else makes them fail. */

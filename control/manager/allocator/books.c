@@ -71,7 +71,7 @@ void alloc_free(struct alloc *a)
 	map_fini(&a->nodes);
 	map_fini(&a->ports);
 	vec_fini(&a->pools);
-	vec_fini(&a->proxies.places);
+	vec_fini(&a->reserved.places);
 	free(a);
 }
 
@@ -446,8 +446,8 @@ void alloc_network_del(struct alloc *a, const char *id)
 		map_del(&a->by_name, n->name);
 	if (a->ingress == n)
 		a->ingress = NULL;
-	if (a->proxies.places.len && a->proxies.places.data[0].net == n)
-		holder_release(a, &a->proxies);
+	if (a->reserved.places.len && a->reserved.places.data[0].net == n)
+		holder_release(a, &a->reserved);
 	if (n->users) { /* some objects still refer to it */
 		forget_net(a, &a->services, n);
 		forget_net(a, &a->tasks, n);
@@ -597,4 +597,27 @@ bool alloc_network_usage(const struct alloc *a, const char *id, size_t *used, si
 	*used = n->used;
 	*total = n->subnet.bits ? anet_total(n) : 0;
 	return true;
+}
+
+const char *alloc_ingress(const struct alloc *a)
+{
+	return a->ingress && a->ingress->subnet.bits ? a->ingress->id : NULL;
+}
+
+void alloc_reserve(struct alloc *a, uint32_t addr)
+{
+	holder_take(&a->reserved, a->ingress, addr);
+}
+
+bool alloc_reserve_next(struct alloc *a, uint32_t *addr)
+{
+	if (!anet_next(a->ingress, addr))
+		return false;
+	alloc_reserve(a, *addr);
+	return true;
+}
+
+void alloc_unreserve_all(struct alloc *a)
+{
+	holder_release(a, &a->reserved);
 }

@@ -77,9 +77,7 @@ struct alloc {
 	 */
 	struct map left;
 	struct anet *ingress;
-	struct aholder proxies;             /* the addresses of all nodes' proxies (proxies.h) */
-	bool proxies_settled, proxies_lack; /* lack: one has found no free address */
-	uint64_t proxies_seen;              /* changes, after their last step */
+	struct aholder reserved; /* see alloc_reserve */
 	struct VEC(struct cidr) pools;
 	unsigned subnet_bits;
 	uint64_t subnet_cursor; /* end of the last subnet allocated */

@@ -4,7 +4,7 @@
 
 #include "control/manager/allocator/former.h"
 #include "control/manager/dispatcher/dispatcher_int.h"
-#include "control/model/address.h"
+#include "control/manager/feature/feature.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
 
@@ -40,8 +40,7 @@ static void item_free(struct item *i)
 {
 	if (!i)
 		return;
-	sch_clear(&dp_change_schema, &i->change);
-	sch_free(&door_change_schema, i->door);
+	sch_free(i->list->schema, i->change);
 	free(i);
 }
 
@@ -80,13 +79,7 @@ static struct map *keys_of_network(struct disp *d, const char *net)
 bool disp_sees(const struct disp *d, const struct session *s, const char *key)
 {
 	const char *net = world_key_network(key);
-	if (door_is_key(key))
-		return s->level >= MD_DOOR_LEVEL;
-	if (key[0] == 'b')
-		return s->level >= MD_BANS_LEVEL;
-	if (key[0] == 'a')
-		return s->level >= MD_ADDRESS_LEVEL;
-	if (key[0] == 'f' && s->level < MD_FORMER_LEVEL)
+	if (s->level < world_kind_of(key)->level)
 		return false;
 	if (!*net || map_has(&s->nets, net))
 		return true;
@@ -105,6 +98,20 @@ void disp_mark(struct disp *d, char kind, const char *id, const char *net)
 	char key[WORLD_KEY_MAX];
 	world_key(key, kind, id, net);
 	map_put(&d->dirty, key, d);
+}
+
+void disp_mark_stored(struct disp *d, char kind, enum store_kind stored, const struct store_event *ev)
+{
+	if (ev && ev->object == stored)
+		disp_mark(d, kind, ((const struct md_meta *)(ev->new ? ev->new : ev->old))->id, NULL);
+	if (!ev)
+		STORE_EACH(d->store, stored, struct md_meta, o)
+			disp_mark(d, kind, o->id, NULL);
+}
+
+const struct store *disp_store(const struct disp *d)
+{
+	return d->store;
 }
 
 static void mark_task(struct disp *d, const struct md_task *t)
@@ -225,12 +232,6 @@ static struct session *session_add(struct disp *d, const struct md_node *n, int6
 	return s;
 }
 
-static void mark_proxy(struct disp *d, const struct md_node *n)
-{
-	if (n && n->proxy_addr)
-		disp_mark(d, 'e', n->meta.id, n->proxy_network.s);
-}
-
 static void node_event(struct disp *d, const struct md_node *old, const struct md_node *new)
 {
 	const struct md_node *n = new ? new : old;
@@ -239,8 +240,6 @@ static void node_event(struct disp *d, const struct md_node *old, const struct m
 	else if (!session_of(d, n->meta.id))
 		session_add(d, n, PRESENCE_NEVER);
 	disp_mark(d, 'N', n->meta.id, NULL);
-	mark_proxy(d, old);
-	mark_proxy(d, new);
 }
 
 static bool same_group(const struct md_service *a, const struct md_service *b)
@@ -249,18 +248,13 @@ static bool same_group(const struct md_service *a, const struct md_service *b)
 	       streq(md_pod_name(&a->spec.labels), md_pod_name(&b->spec.labels));
 }
 
-/*
- * A split and mesh.allow.* name other services: they are looked up again when any service is created or deleted, or moves
- * to another stack or pod, or changes whether and how it wakes.
- */
-static void names_event(struct disp *d, const struct md_service *old, const struct md_service *new)
+const struct map *disp_naming(const struct disp *d)
 {
-	if (new &&md_names_services(&new->spec.labels))
-		map_put(&d->naming, new->meta.id, d);
-	else
-		map_del(&d->naming, (new ? new : old)->meta.id);
-	if (same_group(old, new) && world_wake(old) == world_wake(new))
-		return;
+	return &d->naming;
+}
+
+void disp_mark_naming(struct disp *d)
+{
 	MAP_FOREACH(&d->naming, e) {
 		const struct md_service *svc = store_get(d->store, STORE_SERVICE, e->key);
 		if (svc)
@@ -268,11 +262,23 @@ static void names_event(struct disp *d, const struct md_service *old, const stru
 	}
 }
 
+/* Names in labels are looked up again when any service is created or deleted, or moves to another stack or pod. */
+static void names_event(struct disp *d, const struct md_service *old, const struct md_service *new)
+{
+	if (new &&md_names_services(&new->spec.labels))
+		map_put(&d->naming, new->meta.id, d);
+	else
+		map_del(&d->naming, (new ? new : old)->meta.id);
+	if (!same_group(old, new))
+		disp_mark_naming(d);
+}
+
 static void on_store(void *arg, const struct store_event *ev)
 {
 	struct disp *d = arg;
 	const void *o = ev->new ? ev->new : ev->old;
-	disp_door_event(d, ev);
+	FEATURE_EACH(f, mark)
+		f->mark(d, ev);
 	switch (ev->object) {
 	case STORE_NODE:
 		node_event(d, ev->old, ev->new);
@@ -289,12 +295,6 @@ static void on_store(void *arg, const struct store_event *ev)
 		break;
 	case STORE_FORMER:
 		mark_former(d, o);
-		break;
-	case STORE_BANS:
-		disp_mark(d, 'b', ((const struct md_meta *)o)->id, NULL);
-		break;
-	case STORE_ADDRESS:
-		disp_mark(d, 'a', ((const struct md_meta *)o)->id, NULL);
 		break;
 	case STORE_NETWORK:
 		disp_mark(d, 'n', ((const struct md_meta *)o)->id, NULL);
@@ -323,22 +323,18 @@ struct disp *disp_new(struct store *store, const struct disp_config *c, int64_t 
 	STORE_EACH(store, STORE_NODE, struct md_node, n) {
 		session_add(d, n, now);
 		disp_mark(d, 'N', n->meta.id, NULL);
-		mark_proxy(d, n);
 	}
 	STORE_EACH(store, STORE_NETWORK, struct md_network, n)
 		disp_mark(d, 'n', n->meta.id, NULL);
 	STORE_EACH(store, STORE_FORMER, struct md_former, f)
 		mark_former(d, f);
-	STORE_EACH(store, STORE_BANS, struct md_bans, l)
-		disp_mark(d, 'b', l->meta.id, NULL);
-	STORE_EACH(store, STORE_ADDRESS, struct md_address, a)
-		disp_mark(d, 'a', a->meta.id, NULL);
 	STORE_EACH(store, STORE_SERVICE, struct md_service, s) {
 		mark_service(d, s);
 		if (md_names_services(&s->spec.labels))
 			map_put(&d->naming, s->meta.id, d);
 	}
-	disp_door_mark_all(d);
+	FEATURE_EACH(f, mark)
+		f->mark(d, NULL);
 	store_watch(store, on_store, d);
 	return d;
 }
@@ -381,29 +377,34 @@ static enum world_node node_state_for(const struct disp *d, const char *key)
 	return s ? s->state : WORLD_NODE_DOWN;
 }
 
+/* NULL: the key has no object. */
+static struct item *item_new(const struct disp *d, const char *key)
+{
+	struct item *i = XNEW(struct item);
+	i->list = world_kind_of(key)->list;
+	i->change = sch_new(i->list->schema);
+	if (!world_object(d->store, key, node_state_for(d, key), i->change)) {
+		item_free(i);
+		return NULL;
+	}
+	const struct dp_change *c = i->change;
+	const struct session *s = key[0] == 'N' ? session_of(d, c->node->id.s) : NULL;
+	if (s)
+		c->node->missed = s->probed;
+	i->serves = key[0] == 'e' && c->endpoint->state == DP_SERVING;
+	struct buf b = { 0 };
+	sch_encode(i->list->schema, i->change, &b);
+	i->sig = hash64(b.data, b.len);
+	buf_fini(&b);
+	return i;
+}
+
 /* Rebuilds an item. If it changed, sessions that may see it compare it. */
 static void refresh_item(struct disp *d, const char *key)
 {
-	struct item *old = map_get(&d->items, key), *new = XNEW(struct item);
-	new->door = door_is_key(key) ? XNEW(struct door_change) : NULL;
-	if (new->door ? !door_object(d->store, key, new->door)
-	              : !world_object(d->store, key, node_state_for(d, key), &new->change)) {
-		item_free(new);
-		new = NULL;
-	} else {
-		struct buf b = { 0 };
-		const struct session *s = new->change.node ? session_of(d, new->change.node->id.s) : NULL;
-		if (s)
-			new->change.node->missed = s->probed;
-		if (new->door)
-			sch_encode(&door_change_schema, new->door, &b);
-		else
-			sch_encode(&dp_change_schema, &new->change, &b);
-		new->sig = hash64(b.data, b.len);
-		buf_fini(&b);
-		new->served =
-			(old && old->served) || (new->change.endpoint &&new->change.endpoint->state == DP_SERVING);
-	}
+	struct item *old = map_get(&d->items, key), *new = item_new(d, key);
+	if (new)
+		new->served = new->serves || (old && old->served);
 	bool same = old && new && old->sig == new->sig;
 	if (new)
 		map_put(&d->items, key, new);

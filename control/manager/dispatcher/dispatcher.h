@@ -73,9 +73,6 @@ bool disp_doubts(const struct disp *d);
 /* Whether the last step's transaction was applied; if not, the next step writes it again. */
 void disp_settled(struct disp *d, bool applied);
 
-/* Have all live nodes acknowledged the present routes and settings of the front door? */
-bool disp_routes_acknowledged(const struct disp *d);
-
 /* The next message for a node, or false. The caller sends it and clears it (sch_clear). */
 bool disp_next(struct disp *d, node_id *node, struct wire_assign *out);
 
@@ -83,3 +80,16 @@ bool disp_next(struct disp *d, node_id *node, struct wire_assign *out);
 void disp_each_session(const struct disp *d,
                        void (*fn)(void *arg, const char *node, bool connected, uint64_t sent, uint64_t acked),
                        void *arg);
+
+/* ---- for features; world.h has the kinds and their keys ---- */
+
+const struct store *disp_store(const struct disp *d);
+/* Notes that an object must be rebuilt. net may be NULL. */
+void disp_mark(struct disp *d, char kind, const char *id, const char *net);
+/* For a kind with one object for each stored one: marks that of the event, or all if ev is NULL. */
+void disp_mark_stored(struct disp *d, char kind, enum store_kind stored, const struct store_event *ev);
+/* The ids of the services whose labels name others. */
+const struct map *disp_naming(const struct disp *d);
+void disp_mark_naming(struct disp *d);
+/* Have all live nodes acknowledged the present state of an object that is on no network? */
+bool disp_acknowledged(const struct disp *d, char kind, const char *id);

@@ -5,16 +5,16 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/manager/dispatcher/dispatcher.h"
-#include "control/manager/dispatcher/door.h"
 #include "control/manager/dispatcher/presence.h"
 #include "control/manager/dispatcher/world.h"
 
-/* An object of the data plane or of the front door, as every node that may see it should have it. */
+/* An object, as every node that may see it should have it. */
 struct item {
-	struct dp_change change;
-	struct door_change *door; /* instead of change */
-	uint64_t sig;             /* hash of its encoding */
-	bool served;              /* an endpoint that has been SERVING */
+	const struct world_list *list;
+	void *change;
+	bool serves;  /* an endpoint that is SERVING */
+	uint64_t sig; /* hash of its encoding */
+	bool served;  /* an endpoint that has been SERVING */
 };
 
 /* What a node was last sent for a key. */
@@ -81,11 +81,6 @@ struct disp {
 
 /* May the node have the object of this key? */
 bool disp_sees(const struct disp *d, const struct session *s, const char *key);
-/* Notes that the item of a key must be rebuilt. net may be NULL. */
-void disp_mark(struct disp *d, char kind, const char *id, const char *net);
 /* Rebuilds the marked items. */
 void disp_refresh(struct disp *d);
-/* Marks the items of the front door that follow from an event, or all of them. */
-void disp_door_event(struct disp *d, const struct store_event *ev);
-void disp_door_mark_all(struct disp *d);
 void disp_set_state(struct disp *d, struct session *s, enum world_node state);

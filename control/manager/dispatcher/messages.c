@@ -6,41 +6,31 @@
 
 #define PART_CHANGES 2000 /* changes in one message, which keeps it far below a frame's limit */
 #define PART_TASKS 64
-#define PART_DOOR 64
 
-/* Appends the item's object, or without one the removal of the key's. */
-static void put_change(const char *key, const struct item *item, struct wire_assign *out)
-{
-	if (item && item->door)
-		sch_copy(&door_change_schema, LIST_ADD(&out->door.changes), item->door);
-	else if (item)
-		sch_copy(&dp_change_schema, LIST_ADD(&out->net.changes), &item->change);
-	else if (door_is_key(key))
-		door_removal(key, LIST_ADD(&out->door.changes));
-	else
-		world_removal(key, LIST_ADD(&out->net.changes));
-}
-
-static void add_change(struct disp *d, struct session *s, const char *key, struct wire_assign *out)
+/* Appends the key's object or its removal, unless the node has been sent that. Returns the weight of what it added. */
+static size_t add_change(struct disp *d, struct session *s, const char *key, struct wire_assign *out)
 {
 	const struct item *item = map_get(&d->items, key);
 	bool want = item && disp_sees(d, s, key);
 	struct sent *t = map_get(&s->sent, key);
 	if (want ? (t && !t->gone && t->sig == item->sig) : (!t || t->gone))
-		return;
-	put_change(key, want ? item : NULL, out);
+		return 0;
+	const struct world_list *list = world_kind_of(key)->list;
 	if (!want) {
+		world_removal(key, list->append(out));
 		struct gone g = { .version = out->version };
 		snprintf(g.key, sizeof(g.key), "%s", key);
 		vec_push(&s->gone, g);
 		*t = (struct sent){ .version = out->version, .gone = true };
-		return;
+		return list->weight;
 	}
+	sch_copy(list->schema, list->append(out), item->change);
 	if (!t) {
 		t = XNEW(struct sent);
 		map_put(&s->sent, key, t);
 	}
 	*t = (struct sent){ .sig = item->sig, .version = out->version };
+	return list->weight;
 }
 
 static void add_deps(struct disp *d, struct wire_task *w)
@@ -102,10 +92,11 @@ bool disp_next(struct disp *d, node_id *node, struct wire_assign *out)
 		*out = (struct wire_assign){ .version = ++d->version, .snapshot = s->fresh };
 		if (s->fresh)
 			begin_snapshot(d, s);
+		size_t weight = 0;
 		MAP_FOREACH(&s->dirty, k) {
-			if (out->net.changes.n >= PART_CHANGES || out->door.changes.n >= PART_DOOR)
+			if (weight >= PART_CHANGES)
 				break;
-			add_change(d, s, k->key, out);
+			weight += add_change(d, s, k->key, out);
 			map_del(&s->dirty, k->key);
 		}
 		MAP_FOREACH(&s->dirty_tasks, k) {
@@ -118,8 +109,7 @@ bool disp_next(struct disp *d, node_id *node, struct wire_assign *out)
 		if (out->snapshot || s->parts)
 			s->whole = out->version;
 		s->parts = (out->snapshot || s->parts) && out->more;
-		if (!out->snapshot && !out->more && !out->net.changes.n && !out->door.changes.n && !out->tasks.n &&
-		    !out->removed.n) {
+		if (!out->snapshot && !out->more && !weight && !out->tasks.n && !out->removed.n) {
 			sch_clear(&wire_assign_schema, out);
 			continue;
 		}

@@ -5,7 +5,6 @@
 #include "control/manager/allocator/former.h"
 #include "control/manager/dispatcher/dispatcher_int.h"
 #include "control/model/labels.h"
-#include "control/model/volumes.h"
 
 /* Counts the nodes that the leader misses, and decides whether it suspects itself. */
 static struct presence_now survey(struct disp *d, int64_t now)
@@ -154,18 +153,11 @@ static bool acknowledged(const struct disp *d, const char *key)
 	return true;
 }
 
-bool disp_routes_acknowledged(const struct disp *d)
+bool disp_acknowledged(const struct disp *d, char kind, const char *id)
 {
 	char key[WORLD_KEY_MAX];
-	world_key(key, 'T', "", NULL);
-	if (map_has(&d->dirty, key) || !acknowledged(d, key))
-		return false;
-	STORE_EACH(d->store, STORE_SERVICE, struct md_service, svc) {
-		world_key(key, 'R', svc->meta.id, NULL);
-		if (md_has_names(&svc->spec.labels) && (map_has(&d->dirty, key) || !acknowledged(d, key)))
-			return false;
-	}
-	return true;
+	world_key(key, kind, id, NULL);
+	return !map_has(&d->dirty, key) && acknowledged(d, key);
 }
 
 static bool is_drained(const struct disp *d, const struct md_task *t)
@@ -190,7 +182,7 @@ static bool is_known(const struct disp *d, const struct md_task *t)
 		char key[WORLD_KEY_MAX];
 		world_key(key, 'e', t->meta.id, t->attachments.v[i].network.s);
 		const struct item *item = map_get(&d->items, key);
-		if (!item || item->change.endpoint->state != DP_SERVING || !acknowledged(d, key))
+		if (!item || !item->serves || !acknowledged(d, key))
 			return false;
 	}
 	return true;

@@ -2,6 +2,14 @@
 /* What to decide next: services that changed, and times at which services must be checked again. */
 #include "control/manager/orchestrator/brain_impl.h"
 
+struct feature_ctx *brain_feature(struct brain *b, const struct feature *f)
+{
+	struct feature_ctx *c = b->features.data;
+	while (c->feature != f)
+		c++;
+	return c;
+}
+
 void ids_add(struct map *m, const char *id)
 {
 	static char present;
@@ -22,8 +30,6 @@ void brain_service_free(struct bservice *v)
 	map_fini(&v->slots);
 	map_fini(&v->up);
 	map_fini(&v->failed);
-	vec_fini(&v->loads);
-	vec_fini(&v->requests);
 	free(v->alloc_error);
 	free(v);
 }
@@ -35,7 +41,7 @@ struct bservice *brain_service(struct brain *b, const char *id)
 		return v;
 	v = XNEW(struct bservice);
 	mesh_id_set(v->id, id);
-	v->wake = v->queued = v->scale_at = NEVER;
+	v->wake = v->queued = NEVER;
 	map_put(&b->services, id, v);
 	return v;
 }

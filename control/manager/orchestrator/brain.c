@@ -1,12 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Follows the store's events, remembers which objects need a decision, and runs the steps. */
-#include "control/manager/addresses/addresses.h"
 #include "control/manager/orchestrator/brain.h"
 #include "control/manager/allocator/former.h"
-#include "control/manager/allocator/proxies.h"
-#include "control/manager/orchestrator/bans.h"
 #include "control/manager/orchestrator/brain_impl.h"
-#include "control/manager/orchestrator/volumes.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
 
@@ -36,20 +32,11 @@ static void on_task(struct brain *b, const struct md_task *old, const struct md_
 	/* Waiting tasks may find room now. */
 	if (old && !md_task_ended(old) && (!t || md_task_ended(t) || md_task_wanted(old) != md_task_wanted(t)))
 		b->retry_waiting = true;
-	volumes_on_task(b, old, t);
 	brain_dirty(b, any->service.s);
 }
 
 static void on_service(struct brain *b, const char *id, const struct md_service *old, const struct md_service *s)
 {
-	if (s && smap_get(&s->spec.labels, MD_LABEL_AUTOSCALE))
-		ids_add(&b->scaled, id);
-	else
-		map_del(&b->scaled, id);
-	if (s && smap_get(&s->spec.labels, MD_LABEL_SPLIT))
-		ids_add(&b->splits, id);
-	else
-		map_del(&b->splits, id);
 	if (!s) {
 		alloc_service_del(b->alloc, id);
 		b->retry_waiting = true;
@@ -60,7 +47,6 @@ static void on_service(struct brain *b, const char *id, const struct md_service 
 	struct bservice *v = brain_service(b, s->meta.id);
 	enum md_service_mode mode = md_service_mode_of(&s->spec);
 	v->global = mode == MD_MODE_GLOBAL || mode == MD_MODE_GLOBAL_JOB;
-	v->scale_at = 0; /* a label may have changed, or a number given by hand */
 	if (old && old->spec_version.index == s->spec_version.index && !md_template_equal(&old->spec, &s->spec))
 		v->spec_moved = true;
 	brain_dirty(b, s->meta.id);
@@ -137,17 +123,6 @@ static void on_network(struct brain *b, const char *id, const struct md_network 
 	services_on_network(b, n);
 }
 
-/* The state of a move decides which tasks may run on its source, and which must wait. */
-static void on_move(struct brain *b, const struct md_move *old, const struct md_move *m)
-{
-	if (!m || (old && old->state == m->state))
-		return;
-	struct store_list tasks = store_tasks_of_node(b->s, m->from.s);
-	for (size_t i = 0; i < tasks.n; i++)
-		brain_dirty(b, ((const struct md_task *)tasks.v[i])->service.s);
-	b->retry_waiting = true;
-}
-
 static void on_former(struct brain *b, const struct md_former *old, const struct md_former *f)
 {
 	if (old)
@@ -158,50 +133,27 @@ static void on_former(struct brain *b, const struct md_former *old, const struct
 		b->formers_at = 0;
 }
 
-void brain_moved(struct brain *b, const char *node, const struct wire_moved *r, int64_t now)
-{
-	mover_report(&b->mover, b->s, node, r, now);
-}
-
-static void on_address(struct brain *b, const char *id, const struct md_address *a)
-{
-	alloc_address_put(b->alloc, id, a && a->routed ? a->addr : NULL);
-	b->addresses_at = 0;
-}
-
 static void on_event(void *arg, const struct store_event *ev)
 {
 	struct brain *b = arg;
 	const struct md_meta *meta = ev->new ? ev->new : ev->old;
-	mover_event(&b->mover, ev);
-	alloc_proxies_event(b->alloc, ev);
 	switch (ev->object) {
-	case STORE_MOVE:
-		on_move(b, ev->old, ev->new);
-		break;
 	case STORE_TASK:
-		if (b->knows || ev->nth <= b->learnt)
-			on_task(b, ev->old, ev->new);
+		if (!b->knows && ev->nth > b->learnt)
+			return;
+		on_task(b, ev->old, ev->new);
 		break;
 	case STORE_SERVICE:
 		on_service(b, meta->id, ev->old, ev->new);
 		break;
 	case STORE_NODE:
 		on_node(b, meta->id, ev->old, ev->new);
-		if (store_count(b->s, STORE_ADDRESS))
-			b->addresses_at = 0;
 		break;
 	case STORE_NETWORK:
 		on_network(b, meta->id, ev->new);
 		break;
 	case STORE_FORMER:
 		on_former(b, ev->old, ev->new);
-		break;
-	case STORE_ADDRESS:
-		on_address(b, meta->id, ev->new);
-		break;
-	case STORE_BANS:
-		b->bans_at = 0;
 		break;
 	case STORE_CLUSTER:
 		if (ev->new) {
@@ -213,6 +165,52 @@ static void on_event(void *arg, const struct store_event *ev)
 	default:
 		break;
 	}
+	CONTEXT_EACH(b, c, on_event)
+		c->feature->on_event(c, ev);
+}
+
+static void learn_all(struct brain *b, enum store_kind kind)
+{
+	STORE_EACH(b->s, kind, struct md_meta, o)
+		on_event(b, &(struct store_event){ STORE_CREATED, kind, NULL, o });
+}
+
+static void features_open(struct brain *b)
+{
+	for (const struct feature *const *f = features; *f; f++) {
+		struct feature_ctx c = { .feature = *f,
+			                 .brain = b,
+			                 .data = (*f)->size ? xcalloc(1, (*f)->size) : NULL };
+		vec_push(&b->features, c);
+	}
+	CONTEXT_EACH(b, c, open)
+		c->feature->open(c);
+}
+
+static void features_close(struct brain *b)
+{
+	CONTEXT_EACH(b, c, close)
+		c->feature->close(c);
+	for (size_t i = 0; i < b->features.len; i++)
+		free(b->features.data[i].data);
+	vec_fini(&b->features);
+}
+
+static void features_retry(struct brain *b)
+{
+	CONTEXT_EACH(b, c, step)
+		c->due = 0;
+	CONTEXT_EACH(b, c, retry)
+		c->feature->retry(c);
+}
+
+/* The earliest time at which something other than a service needs a step. */
+static int64_t next_due(const struct brain *b)
+{
+	int64_t next = b->formers_at;
+	CONTEXT_EACH(b, c, step)
+		next = MIN(next, c->due);
+	return next;
 }
 
 static const char *publisher(void *alloc, uint32_t port)
@@ -231,27 +229,21 @@ struct brain *brain_new(struct store *s, struct mesh_rng *rng)
 	struct brain *b = XNEW(struct brain);
 	b->s = s;
 	b->rng = rng;
-	b->bans_at = store_count(s, STORE_BANS) ? 0 : NEVER;
-	b->formers_at = b->addresses_at = NEVER;
+	b->formers_at = NEVER;
 	b->sched = sched_new(rng);
 	b->alloc = alloc_new();
-	mover_init(&b->mover, &brain_mover_ops, b, b->sched, rng);
 	sched_published_by(b->sched, publisher, b->alloc);
 	sched_encrypted_by(b->sched, is_encrypted, s);
 	alloc_resume(b->alloc, true);
 	alloc_cluster_put(b->alloc, store_cluster(s));
-	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		on_node(b, n->meta.id, NULL, n);
-	STORE_EACH(s, STORE_NETWORK, struct md_network, n)
-		on_network(b, n->meta.id, n);
-	STORE_EACH(s, STORE_SERVICE, struct md_service, v)
-		on_service(b, v->meta.id, NULL, v);
-	STORE_EACH(s, STORE_FORMER, struct md_former, f)
-		on_former(b, NULL, f);
-	STORE_EACH(s, STORE_ADDRESS, struct md_address, a)
-		on_address(b, a->meta.id, a);
+	features_open(b);
+	/* Services hold addresses of networks, and subnets keep clear of those of nodes. */
+	learn_all(b, STORE_NODE);
+	learn_all(b, STORE_NETWORK);
+	for (enum store_kind k = STORE_SERVICE; k < STORE_KIND_MAX; k++)
+		if (k != STORE_NETWORK && k != STORE_TASK)
+			learn_all(b, k);
 	store_watch(s, on_event, b);
-	volumes_open(b);
 	return b;
 }
 
@@ -262,7 +254,7 @@ bool brain_learn(struct brain *b, size_t n)
 		t = store_next(b->s, STORE_TASK, &b->learnt);
 		b->knows = !t;
 		if (t)
-			on_task(b, NULL, t);
+			on_event(b, &(struct store_event){ STORE_CREATED, STORE_TASK, NULL, t });
 		else
 			alloc_resume(b->alloc, false);
 	}
@@ -279,7 +271,7 @@ void brain_free(struct brain *b)
 	if (!b)
 		return;
 	store_unwatch(b->s, on_event, b);
-	volumes_close(b);
+	features_close(b);
 	MAP_FOREACH(&b->services, e)
 		brain_service_free(e->value);
 	map_fini(&b->services);
@@ -294,13 +286,10 @@ void brain_free(struct brain *b)
 	MAP_FOREACH(&b->questions, e)
 		busy_forget(b, e->key);
 	map_fini(&b->questions);
-	map_fini(&b->scaled);
-	map_fini(&b->splits);
 	map_fini(&b->unallocated);
 	vec_fini(&b->alarms);
 	vec_fini(&b->touched);
 	map_fini(&b->touched_ids);
-	mover_fini(&b->mover);
 	sched_free(b->sched);
 	alloc_free(b->alloc);
 	free(b);
@@ -308,8 +297,7 @@ void brain_free(struct brain *b)
 
 bool brain_pending(const struct brain *b)
 {
-	return b->dirty.count || b->nets.count || b->fresh.count || b->loose.count || !b->addresses_at || !b->bans_at ||
-	       !b->formers_at || b->mover.pending || volumes_pending(b) || alloc_proxies_pending(b->alloc) ||
+	return b->dirty.count || b->nets.count || b->fresh.count || b->loose.count || !next_due(b) ||
 	       ((b->retry_waiting || b->retries) && b->waiting.count);
 }
 
@@ -410,11 +398,11 @@ static void check_services(struct brain *b)
 static void clock_set_back(struct brain *b)
 {
 	b->alarms.len = 0;
-	b->formers_at = b->addresses_at = 0;
+	b->formers_at = 0;
+	features_retry(b);
 	MAP_FOREACH(&b->services, e) {
 		struct bservice *v = e->value;
 		v->wake = v->queued = NEVER;
-		v->scale_at = b->now;
 		MAP_FOREACH(&v->up, up)
 			if ((int64_t)(intptr_t)up->value > b->now)
 				up->value = (void *)(intptr_t)b->now;
@@ -432,30 +420,20 @@ int64_t brain_step(struct brain *b, struct store_tx *tx)
 	b->budget = STEP_BUDGET;
 	b->touched.len = 0;
 	map_fini(&b->touched_ids);
-	alloc_proxies_step(b->alloc, tx);
-	int64_t volumes_at = volumes_step(b);
-	mover_begin(&b->mover, tx);
+	CONTEXT_EACH(b, c, step)
+		c->feature->step(c);
 	check_networks(b);
-	int64_t scale_at = brain_scale(b);
 	check_services(b);
 	brain_standalone(b);
-	int64_t moves_at = mover_step(&b->mover);
+	CONTEXT_EACH(b, c, after_services)
+		c->feature->after_services(c);
 	brain_place(b);
 	brain_networks_fill(b);
-	if (b->bans_at <= b->now)
-		b->bans_at = bans_expire(tx);
-	if (b->addresses_at <= b->now)
-		b->addresses_at = addresses_step(tx);
 	if (b->formers_at <= b->now)
 		b->formers_at = former_expire(tx, STEP_BUDGET);
 	b->tx = NULL;
-	int64_t next = b->bans_at < scale_at ? b->bans_at : scale_at;
-	next = volumes_at < next ? volumes_at : next;
-	next = volumes_retry_at(b) < next ? volumes_retry_at(b) : next;
-	next = b->formers_at < next ? b->formers_at : next;
-	next = b->addresses_at < next ? b->addresses_at : next;
-	next = moves_at < next ? moves_at : next;
-	return b->alarms.len && b->alarms.data[0].at < next ? b->alarms.data[0].at : next;
+	int64_t next = next_due(b);
+	return b->alarms.len ? MIN(next, b->alarms.data[0].at) : next;
 }
 
 static void put_back(struct brain *b, const struct btouch *t)
@@ -502,10 +480,8 @@ void brain_retry(struct brain *b)
 			put_back(b, &b->touched.data[i]);
 	b->touched.len = 0;
 	b->retry_waiting = true;
-	b->bans_at = b->formers_at = b->addresses_at = 0;
-	volumes_retry(b);
-	alloc_proxies_retry(b->alloc);
-	mover_retry(&b->mover);
+	b->formers_at = 0;
+	features_retry(b);
 	/* Check all services again: struct bservice may reflect changes that were refused. */
 	STORE_EACH(b->s, STORE_SERVICE, struct md_service, s)
 		brain_dirty(b, s->meta.id);

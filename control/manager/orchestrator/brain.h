@@ -13,7 +13,6 @@
 #include "control/manager/store/store.h"
 #include "control/model/busy.h"
 #include "control/model/replace.h"
-#include "control/model/move.h"
 #include "control/model/wire.h"
 
 struct brain;
@@ -32,19 +31,8 @@ bool brain_pending(const struct brain *b);
  * changes: ns on the same clock, INT64_MAX for never.
  */
 int64_t brain_step(struct brain *b, struct store_tx *tx);
-/*
- * What a node's tasks of autoscaled services have to do (autoscale.h). now: on the clock of brain_step. Returns when to
- * call that, at the latest.
- */
-int64_t brain_load(struct brain *b, const char *node, const struct wire_loads *l, int64_t now);
-/* All named volumes of a node. The next step, which is due now, stores what is new. */
-void brain_volumes(struct brain *b, const char *node, const struct wire_volumes *report);
-/* A node has clients for these sleeping services: the next step, which is due now, wakes them. */
-void brain_called(struct brain *b, const struct str_list *services, int64_t now);
 /* What the dispatcher knows of an absent node; before each step. now: on the clock of brain_step. */
 void brain_absent(struct brain *b, const char *node, const struct md_absence *is, int64_t now);
-/* A node reports on a pass of a move. now: on the clock of brain_step, which is due then. */
-void brain_moved(struct brain *b, const char *node, const struct wire_moved *r, int64_t now);
 /* Addresses of a network in use and in total; false: it has none, or brain_learn has not ended. */
 bool brain_network_usage(const struct brain *b, const char *id, size_t *used, size_t *total);
 /* The last step's transaction was refused: the next one decides about its objects again. */

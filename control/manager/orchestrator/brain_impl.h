@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: state of the brain, shared by its files. Private to control/manager/orchestrator.
+ * Role: state of the brain, shared by its files and by the features' hooks.
  *
  * A step checks every service that changed (reconcile.c): it creates, stops and deletes tasks, then gives new tasks
  * addresses and nodes (place.c). Decisions depend on the transaction's view of the store. Scheduler and allocator
@@ -9,12 +9,13 @@
  */
 #pragma once
 
+#include <sys/param.h>
+
 #include "base/clock.h"
 #include "base/map.h"
 #include "control/manager/allocator/allocator.h"
-#include "control/manager/moves/mover.h"
+#include "control/manager/feature/feature.h"
 #include "control/manager/orchestrator/brain.h"
-#include "control/manager/orchestrator/autoscale.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/manager/store/store.h"
 
@@ -34,17 +35,6 @@ struct brestart {
 struct bslot {
 	uint64_t version, run; /* spec version and run of the job that the restarts belong to */
 	struct VEC(struct brestart) restarts;
-};
-
-struct bload {
-	node_id node;
-	struct autoscale_load last;
-};
-
-struct brequests {
-	node_id node;
-	int64_t at;
-	struct wire_requests last;
 };
 
 /* What the brain knows of a service besides the store. */
@@ -69,13 +59,6 @@ struct bservice {
 	struct map up;           /* task id -> when it was first found up */
 	struct map failed;       /* ids of tasks that failed */
 	uint64_t paused_version; /* spec version whose update is paused */
-	/* its number of tasks, if it is autoscaled */
-	struct VEC(struct bload) loads;        /* the last report of each node */
-	struct VEC(struct brequests) requests; /* and of each node's proxy */
-	int64_t withheld_at;                   /* when md_scale.withheld was last written */
-	struct autoscale_memory scale;
-	int64_t scale_at; /* when to decide about it again */
-	int64_t called;   /* when a node had clients for it and no task; 0: never */
 };
 
 struct btouch {
@@ -94,18 +77,16 @@ struct brain {
 	struct mesh_rng *rng;
 	struct sched *sched;
 	struct alloc *alloc;
-	struct bvolumes *volumes; /* volumes.c */
-	uint64_t learnt;          /* place of the last task that brain_learn has taken */
-	bool knows;               /* it has taken all */
-	struct map services;      /* id -> struct bservice */
-	struct map dirty;         /* ids of services to check */
-	struct map nets;          /* ids of networks to check */
-	struct map fresh;         /* ids of new tasks to place */
-	struct map waiting;       /* ids of tasks that could not be placed; tried again when something is freed */
-	struct map scaled;        /* ids of autoscaled services */
-	struct map absent;        /* node id -> struct babsence (lost.c) */
-	struct map splits;        /* ids of services with the label mesh.split */
-	struct map questions;     /* service id -> struct bquestion (busy.c) */
+	struct VEC(struct feature_ctx) features;
+	uint64_t learnt;      /* place of the last task that brain_learn has taken */
+	bool knows;           /* it has taken all */
+	struct map services;  /* id -> struct bservice */
+	struct map dirty;     /* ids of services to check */
+	struct map nets;      /* ids of networks to check */
+	struct map fresh;     /* ids of new tasks to place */
+	struct map waiting;   /* ids of tasks that could not be placed; tried again when something is freed */
+	struct map absent;    /* node id -> struct babsence (lost.c) */
+	struct map questions; /* service id -> struct bquestion (busy.c) */
 	bool may_ask;
 	struct map loose;                  /* ids of tasks without a service that may have to be deleted */
 	bool retry_waiting;                /* all of them */
@@ -115,20 +96,24 @@ struct brain {
 	struct VEC(struct btouch) touched; /* objects the last step changed */
 	struct map touched_ids;
 	brain_zone_fn load_zone; /* NULL: only UTC */
-	int64_t addresses_at;    /* when to look at the addresses of the cluster */
-	int64_t bans_at;         /* when to look for bans that have ended */
 	int64_t formers_at;      /* when to look for former addresses that have expired */
 	uint64_t alloc_seen;     /* alloc_changes when brain_networks_fill looked last */
 	bool pods_move;          /* a pod has to move: its waiting task is tried again in the next step */
 	struct map pods;         /* during brain_place: slot of a pod -> its first task that got a node; borrowed */
-	struct mover mover;
 	/* during a step: */
 	struct store_tx *tx;
 	int64_t now;
 	long budget;
 };
 
+/* CONTEXT_EACH(b, c, step) c->feature->step(c); */
+#define CONTEXT_EACH(b, c, hook)                                                                                       \
+	for (struct feature_ctx *c = (b)->features.data; c && c < (b)->features.data + (b)->features.len; c++)         \
+		if (c->feature->hook)
+
 /* ---- agenda.c ---- */
+/* The feature must be in the table. */
+struct feature_ctx *brain_feature(struct brain *b, const struct feature *f);
 /* Adds id to a set: a map whose values have no meaning. */
 void ids_add(struct map *set, const char *id);
 /* What the brain knows of a service; created if missing. */
@@ -148,14 +133,17 @@ void busy_forget(struct brain *b, const char *service);
 void brain_put_task(struct brain *b, const struct md_task *t);
 void brain_drop_task(struct brain *b, const char *id);
 struct md_task *brain_edit_task(struct brain *b, const char *id);
+/* desired: a state after RUNNING. */
+void brain_stop_task(struct brain *b, const char *id, int desired);
 void brain_delete_task(struct brain *b, const char *which);
 struct md_service *brain_edit_service(struct brain *b, const char *id);
 /* Records, once, an object that the step changes. service: of a task, else "". */
 void brain_touch(struct brain *b, enum store_kind kind, const char *id, const char *service);
-/* How the mover changes tasks; the argument is the brain. */
-extern const struct mover_ops brain_mover_ops;
 
 /* ---- tasks.c ---- */
+#define TASK_AWAITED_S 60 /* for so long a new task is starting unless it listens */
+
+bool task_is(struct brain *b, const struct md_service *svc, const struct md_task *t, enum task_trait trait);
 /* Creates a task from the service's spec. node: "" if the scheduler chooses. */
 struct md_task *brain_new_task(struct brain *b, const struct md_service *svc, uint64_t slot, const char *node,
                                int desired);
@@ -179,10 +167,6 @@ void brain_networks_fill(struct brain *b);
 /* ---- reconcile.c ---- */
 void brain_reconcile(struct brain *b, const char *service);
 
-/* ---- scale.c ---- */
-/* Decides how many tasks autoscaled services should have. Returns when to call it again. */
-int64_t brain_scale(struct brain *b);
-
 /* ---- standalone.c ---- */
 void brain_standalone(struct brain *b);
 
@@ -202,3 +186,7 @@ void pod_started(struct brain *b, const struct md_task *t);
 
 /* ---- place.c ---- */
 void brain_place(struct brain *b);
+/* Has the task wait in this state at least, and records why if that is new. why may be NULL. */
+void place_wait(struct brain *b, const struct md_task *t, int state, const char *message, const char *why);
+/* The scheduler has given the task its node. */
+void place_assigned(struct brain *b, struct md_task *t, const char *message);

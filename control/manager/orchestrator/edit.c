@@ -65,25 +65,10 @@ struct md_service *brain_edit_service(struct brain *b, const char *id)
 	return store_tx_edit(b->tx, STORE_SERVICE, id);
 }
 
-/* ---- for the mover ---- */
-
-static struct md_task *new_successor(void *brain, const struct md_service *s, uint64_t slot, const char *node)
+void brain_stop_task(struct brain *b, const char *id, int desired)
 {
-	return brain_new_task(brain, s, slot, node, MD_TASK_READY);
-}
-
-static struct md_task *edit_task(void *brain, const char *id)
-{
-	return brain_edit_task(brain, id);
-}
-
-static void stop_task(void *brain, const char *id, int desired)
-{
-	struct brain *b = brain;
 	struct md_task *t = brain_edit_task(b, id);
 	t->desired_state = desired;
 	t->meta.updated_at = b->now;
 	brain_put_task(b, t);
 }
-
-const struct mover_ops brain_mover_ops = { new_successor, edit_task, stop_task, pod_add_needs };

@@ -2,15 +2,13 @@
 /* Which slots a service has, in each of the four modes. */
 #include "control/manager/orchestrator/recovery.h"
 #include "control/manager/orchestrator/slots.h"
-#include "control/manager/orchestrator/volumes.h"
 #include "control/model/pod.h"
-#include "control/model/volumes.h"
 
 /* ---- replicated ---- */
 
 struct rank {
 	struct slot *s;
-	bool home; /* its task has the copy of a volume that the service is bound to */
+	bool home; /* its task has the service's data */
 	bool up;
 	enum md_busy busy;
 	uint32_t on_node; /* number of better tasks of the service on its node */
@@ -60,12 +58,12 @@ static void scale_down(struct look *l, struct rank *r, size_t n, size_t keep)
 {
 	struct map on_node = { 0 };
 	size_t up = 0;
-	/* The members of a pod must keep the same slots, and volumes that are named by slot are used from 1 on. */
-	bool in_order = md_pod_name(&l->svc->spec.labels) || md_service_by_slot(l->svc);
+	/* The members of a pod must keep the same slots. */
+	bool in_order = md_pod_name(&l->svc->spec.labels) || service_is(l->svc, SERVICE_NUMBERED);
 	for (size_t i = 0; i < n; i++) {
 		const struct view *v = face(r[i].s);
 		r[i].up = v && task_up(l->svc, v->t) && v->node && !md_node_absent(v->node);
-		r[i].home = v && volumes_at_home(l, v->t);
+		r[i].home = v && task_is(l->b, l->svc, v->t, TASK_HAS_DATA);
 		r[i].since = v ? v->t->meta.created_at : INT64_MAX;
 		r[i].busy = r[i].up ? busy_of(l, v->t) : MD_BUSY_IDLE;
 		up += r[i].up;
@@ -116,7 +114,6 @@ static void scale_up(struct look *l, size_t missing)
 void replicated_decide(struct look *l)
 {
 	size_t want = (size_t)md_service_wanted(l->svc), n = 0;
-	resting_choose(l);
 	CLEAN_FREE struct rank *r = xcalloc(l->slots.len + 1, sizeof(*r));
 	for (size_t i = 0; i < l->slots.len; i++) {
 		struct slot *s = &l->slots.data[i];

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Gives new tasks addresses, then nodes; all tasks of one spec together. */
-#include "control/manager/moves/group.h"
 #include "control/manager/orchestrator/slots.h"
-#include "control/manager/orchestrator/volumes.h"
 #include "control/manager/scheduler/last_resort.h"
 #include "control/model/pod.h"
 
@@ -40,8 +38,7 @@ static void set_waiting(struct brain *b, const char *id)
 	ids_add(&b->waiting, id);
 }
 
-/* Records why a task waits, if the reason is new. */
-static void explain(struct brain *b, const struct md_task *t, int state, const char *message, const char *why)
+void place_wait(struct brain *b, const struct md_task *t, int state, const char *message, const char *why)
 {
 	set_waiting(b, t->meta.id);
 	if (t->status.state >= state && streq(t->status.err, why) && streq(t->status.message, message))
@@ -55,7 +52,7 @@ static void explain(struct brain *b, const struct md_task *t, int state, const c
 	e->status.timestamp = b->now;
 }
 
-static void assigned(struct brain *b, struct md_task *t, const char *message)
+void place_assigned(struct brain *b, struct md_task *t, const char *message)
 {
 	t->status.state = MD_TASK_ASSIGNED;
 	t->status.timestamp = b->now;
@@ -70,7 +67,7 @@ static bool allocate(struct brain *b, const struct md_task *t)
 {
 	struct bservice *v = brain_service(b, t->service.s);
 	if (v->alloc_error) {
-		explain(b, t, MD_TASK_NEW, t->status.message, v->alloc_error);
+		place_wait(b, t, MD_TASK_NEW, t->status.message, v->alloc_error);
 		return false;
 	}
 	if (t->status.state >= MD_TASK_PENDING)
@@ -83,7 +80,7 @@ static bool allocate(struct brain *b, const struct md_task *t)
 	struct mesh_err err = { 0 };
 	struct md_task *e = brain_edit_task(b, t->meta.id);
 	if (alloc_task(b->alloc, e, &err)) {
-		explain(b, e, MD_TASK_NEW, e->status.message, err.msg);
+		place_wait(b, e, MD_TASK_NEW, e->status.message, err.msg);
 		return false;
 	}
 	e->status.state = MD_TASK_PENDING;
@@ -98,63 +95,24 @@ static void explain_node(struct brain *b, const struct md_task *t)
 	char text[SCHED_TEXT_MAX], detail[SCHED_TEXT_MAX];
 	sched_explain(b->sched, t, text, detail);
 	CLEAN_FREE char *message = xasprintf("pending task scheduling%s%s", detail[0] ? ": " : "", detail);
-	explain(b, t, MD_TASK_PENDING, message, text);
+	place_wait(b, t, MD_TASK_PENDING, message, text);
 }
 
 static void confirm(struct brain *b, const struct md_task *t)
 {
 	struct md_task *e = brain_edit_task(b, t->meta.id);
 	if (sched_confirm(b->sched, e) == SCHED_OK)
-		assigned(b, e, "scheduler confirmed task can run on preassigned node");
+		place_assigned(b, e, "scheduler confirmed task can run on preassigned node");
 	else
 		explain_node(b, e);
 }
 
-/* A task that would start at once gets its node when no earlier one writes its volume any more. */
-static bool waits_for_writer(struct brain *b, const struct md_task *t)
+static bool placed_by_feature(struct brain *b, const struct md_task *t)
 {
-	const struct md_task *writer = t->desired_state == MD_TASK_RUNNING ? volumes_writer(b, t) : NULL;
-	if (!writer)
-		return false;
-	CLEAN_FREE char *message = xasprintf("pending task scheduling: task %s still has its volume", writer->meta.id);
-	explain(b, t, MD_TASK_PENDING, message, NULL);
-	return true;
-}
-
-static void place_with_volumes(struct brain *b, const char *id)
-{
-	CLEAN_FREE char *why = NULL;
-	struct md_task *e = brain_edit_task(b, id);
-	if (volumes_place(b, e, &why))
-		assigned(b, e, "scheduler assigned task to node");
-	else
-		explain(b, e, MD_TASK_PENDING, "pending task scheduling", why);
-}
-
-static bool waits_for_move(struct brain *b, const struct md_task *t)
-{
-	const struct md_move *m = mover_holds(&b->mover, t);
-	if (!m)
-		return false;
-	CLEAN_FREE char *why =
-		xasprintf("waits for volume %s, which is moving to %s", m->volumes.v[0], move_hostname(b->s, m->to.s));
-	explain(b, t, MD_TASK_PENDING, "pending task scheduling", why);
-	return true;
-}
-
-/* A drained node counts as active for a task whose data is still being copied from it. */
-static void place_near_data(struct brain *b, const char *id)
-{
-	const struct md_move *m = mover_keeps(&b->mover, store_tx_get(b->tx, STORE_TASK, id));
-	const struct md_node *drained = m ? store_get(b->s, STORE_NODE, m->from.s) : NULL;
-	if (drained) {
-		struct md_node active = *drained;
-		active.spec.availability = MD_AVAIL_ACTIVE;
-		sched_node_put(b->sched, &active);
-	}
-	place_with_volumes(b, id);
-	if (drained)
-		sched_node_put(b->sched, drained);
+	CONTEXT_EACH(b, c, place)
+		if (c->feature->place(c, t))
+			return true;
+	return false;
 }
 
 /* Places v[0..n), tasks of one spec. */
@@ -169,24 +127,21 @@ static void place_group(struct brain *b, const struct pick *v, size_t n)
 		if (!allocate(b, store_tx_get(b->tx, STORE_TASK, id)))
 			continue;
 		const struct md_task *t = store_tx_get(b->tx, STORE_TASK, id);
-		if (waits_for_move(b, t) || (!*t->move && waits_for_writer(b, t)))
-			continue;
-		if (!ID_EMPTY(t->node)) {
-			confirm(b, t);
+		if (placed_by_feature(b, t)) {
+			sched_batch_free(TAKE(batch)); /* its counts of tasks are out of date */
 			continue;
 		}
-		if (volumes_matter(b, t)) {
-			sched_batch_free(TAKE(batch));
-			place_near_data(b, id);
+		if (!ID_EMPTY(t->node)) {
+			confirm(b, t);
 			continue;
 		}
 		if (md_pod_name(&t->service_labels)) {
 			struct md_task *e = brain_edit_task(b, id);
 			if (pod_place(b, e, text))
-				assigned(b, e, "scheduler assigned task to the node of its pod");
+				place_assigned(b, e, "scheduler assigned task to the node of its pod");
 			else
-				explain(b, e, MD_TASK_PENDING,
-				        "pending task scheduling: all tasks of a pod need one node", text);
+				place_wait(b, e, MD_TASK_PENDING,
+				           "pending task scheduling: all tasks of a pod need one node", text);
 			continue;
 		}
 		if (!full) {
@@ -194,14 +149,14 @@ static void place_group(struct brain *b, const struct pick *v, size_t n)
 			if (!batch)
 				batch = sched_batch_new(b->sched, v[0].t, b->now);
 			if (sched_place(batch, e)) {
-				assigned(b, e, "scheduler assigned task to node");
+				place_assigned(b, e, "scheduler assigned task to node");
 				continue;
 			}
 			full = true;
 			sched_explain(b->sched, e, text, detail);
 			message = xasprintf("pending task scheduling%s%s", detail[0] ? ": " : "", detail);
 		}
-		explain(b, store_tx_get(b->tx, STORE_TASK, id), MD_TASK_PENDING, message, text);
+		place_wait(b, store_tx_get(b->tx, STORE_TASK, id), MD_TASK_PENDING, message, text);
 	}
 	sched_batch_free(batch);
 }
@@ -290,7 +245,8 @@ static void place_spec(struct brain *b, const struct pick *v, size_t n)
 /* Tries tasks of one spec that have found no node again, with the nodes whose disks are nearly full. */
 static void place_last_resort(struct brain *b, const struct pick *v, size_t n)
 {
-	if (!sched_has_last_resort(b->sched) || b->pods_move)
+	const struct md_service *svc = store_get(b->s, STORE_SERVICE, v[0].t->service.s);
+	if (!svc || !sched_has_last_resort(b->sched) || b->pods_move)
 		return;
 	CLEAN_FREE struct pick *left = xcalloc(n, sizeof(*left));
 	struct map slots = { 0 };
@@ -298,7 +254,8 @@ static void place_last_resort(struct brain *b, const struct pick *v, size_t n)
 	last_resort_slots(b->s, v[0].t->service.s, &slots);
 	for (size_t i = 0; i < n; i++) {
 		const struct md_task *t = store_tx_get(b->tx, STORE_TASK, v[i].t->meta.id);
-		if (t && t->status.state == MD_TASK_PENDING && last_resort_takes(b->s, t, &slots))
+		if (t && t->status.state == MD_TASK_PENDING &&
+		    (last_resort_follows(svc, t, &slots) || task_is(b, svc, t, TASK_BOUND)))
 			left[count++] = v[i];
 	}
 	map_fini(&slots);
@@ -327,18 +284,13 @@ static void collect(struct brain *b, struct map *from, size_t max, struct pick *
 	}
 }
 
-static size_t at_most(size_t n, size_t max)
-{
-	return n < max ? n : max;
-}
-
 void brain_place(struct brain *b)
 {
 	bool asked = b->retry_waiting;
 	b->retry_waiting = false;
 	if (asked)
 		b->retries = b->waiting.count;
-	size_t fresh = at_most(b->fresh.count, TRIES), again = at_most(b->retries, TRIES - fresh), n = 0;
+	size_t fresh = MIN(b->fresh.count, TRIES), again = MIN(b->retries, TRIES - fresh), n = 0;
 	bool all = asked && again == b->waiting.count;
 	b->retries -= again;
 	if (!fresh && !again)

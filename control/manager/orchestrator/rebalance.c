@@ -6,7 +6,6 @@
 #include "control/manager/orchestrator/brain.h"
 #include "control/manager/orchestrator/slots.h"
 #include "control/model/pod.h"
-#include "control/model/volumes.h"
 
 struct place {
 	const struct md_node *node;
@@ -99,7 +98,7 @@ void rebalance_decide(struct look *l)
 		}
 	if (l->updating || !settled(l))
 		return;
-	if (md_service_bound(l->svc) || !find_move(l, &from, &to)) {
+	if (service_is(l->svc, SERVICE_BOUND) || !find_move(l, &from, &to)) {
 		stop(l);
 		return;
 	}
@@ -127,7 +126,7 @@ int brain_rebalance(struct md_service *s, struct mesh_err *err)
 		                 s->spec.name);
 	if (md_pod_name(&s->spec.labels))
 		return mesh_fail(err, MESH_E_INVALID, "service %s: the tasks of a pod stay together", s->spec.name);
-	if (md_service_bound(s))
+	if (service_is(s, SERVICE_BOUND))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "service %s: its tasks stay with their volumes; meshctl volume move takes them along",
 		                 s->spec.name);

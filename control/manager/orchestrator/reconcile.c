@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Checks one service and decides about its tasks. */
-#include "control/manager/orchestrator/scale.h"
 #include "control/manager/orchestrator/slots.h"
-#include "control/manager/orchestrator/volumes.h"
 
 /* The service is deleted: removes its tasks without keeping any as history. */
 static void remove_all(struct look *l, const char *id)
@@ -43,15 +41,6 @@ static const struct md_service *check_version(struct look *l, const struct md_se
 	                                                                  : svc->spec_version.index + 1;
 	e->spec_version.index = next ? next : 1;
 	l->m->spec_moved = false;
-	return e;
-}
-
-static const struct md_service *check_scale(struct look *l)
-{
-	if (scale_follows(l->svc) || store_level(l->b->s) < SCALE_LEVEL)
-		return l->svc;
-	struct md_service *e = brain_edit_service(l->b, l->svc->meta.id);
-	scale_follow(e, l->b->now);
 	return e;
 }
 
@@ -113,7 +102,6 @@ void brain_reconcile(struct brain *b, const char *id)
 	}
 	l.svc = check_version(&l, svc);
 	l.one_version = l.one_version && l.svc == svc;
-	l.svc = check_scale(&l);
 	allocate_service(&l);
 	bool job = l.mode == MD_MODE_REPLICATED_JOB || l.mode == MD_MODE_GLOBAL_JOB;
 	if (!job)
@@ -122,7 +110,8 @@ void brain_reconcile(struct brain *b, const char *id)
 	slots_sort_out(&l);
 	/* If a failure has just rolled the service back, the next step decides with the previous spec. */
 	if (l.svc->spec_version.index == version) {
-		volumes_adopt(&l);
+		CONTEXT_EACH(b, c, reconcile)
+			c->feature->reconcile(c, &l);
 		decide(&l);
 		if (!job)
 			update_after(&l);

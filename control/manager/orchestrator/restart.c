@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The restart policy: condition, delay, attempts within a window. */
-#include "control/manager/orchestrator/scale.h"
 #include "control/manager/orchestrator/slots.h"
 
 bool ended_by_itself(const struct md_task *t)
@@ -36,8 +35,8 @@ static struct bslot *bslot_of(struct look *l, const struct slot *s)
 			const struct md_task *t = s->v[i].t;
 			if (s->v[i].deleted || t->spec_version.index != m->version || run_of(t->job_iteration) != run)
 				continue;
-			if (before &&
-			    (ended_by_itself(before) || !scale_can_sleep(l->svc))) { /* a wake is no restart */
+			if (before && (ended_by_itself(before) ||
+			               !service_is(l->svc, SERVICE_SLEEPS))) { /* a wake is no restart */
 				struct brestart r = { hash64(before->meta.id, MESH_ID_LEN), t->meta.created_at };
 				vec_push(&m->restarts, r);
 			}

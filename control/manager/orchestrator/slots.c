@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/slots.h"
-#include "control/manager/orchestrator/volumes.h"
-#include "control/model/volumes.h"
 
 #include <stdio.h>
 
@@ -71,7 +69,7 @@ void look_open(struct look *l, struct brain *b, struct bservice *m, const struct
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
 		struct view v = { .t = t, .order = i };
-		if (svc && mover_hides(&b->mover, t))
+		if (svc && task_is(b, svc, t, TASK_HIDDEN))
 			continue;
 		sorted = sorted && (!l->views.len || by_slot(&l->views.data[l->views.len - 1], &v) < 0);
 		v.node = ID_EMPTY(t->node) ? NULL : sched_node(b->sched, t->node.s);
@@ -178,7 +176,7 @@ static void file_wanted(struct look *l, struct slot *s, struct view *v)
 	const struct md_node *n = v->node;
 	bool placed = !ID_EMPTY(t->node);
 	bool current = brain_task_current(l->b, l->svc, t);
-	bool drained = n && md_node_available(n) == MD_AVAIL_DRAIN && !*t->move && !mover_keeps(&l->b->mover, t);
+	bool drained = n && md_node_available(n) == MD_AVAIL_DRAIN && !task_is(l->b, l->svc, t, TASK_OUTLASTS_DRAIN);
 	if (placed && (v->lost || drained || (current && !sched_matcher_ok(l->match, n)))) {
 		s->stranded = better(l, s->stranded, v);
 		s->down = s->down || v->lost;
@@ -271,7 +269,7 @@ static struct view *predecessor(const struct slot *s)
 
 static bool start_first(const struct look *l, const struct slot *s)
 {
-	return (s->moving && !md_service_one_writer(l->svc)) || update_starts_first(l->svc);
+	return (s->moving && !service_is(l->svc, SERVICE_ONE_WRITER)) || update_starts_first(l->svc);
 }
 
 /* The slot has no wanted task. */
@@ -280,8 +278,10 @@ static void decide_empty(struct look *l, struct slot *s)
 	const struct md_task *last = s->last ? s->last->t : NULL;
 	if (last && last->desired_state <= MD_TASK_RUNNING)
 		return; /* ended before it should run; see retire_dead */
-	if (resting_wake(l, s))
+	if (s->wakes) {
+		slot_create(l, s, s->wakes, NULL);
 		return;
+	}
 	if (lost_ends_slot(l, s)) {
 		s->finished = true;
 		return;
@@ -362,13 +362,13 @@ static void decide_good(struct look *l, struct slot *s)
 		return;
 	}
 	retire_others(l, s, s->good, task_up(l->svc, t) || !first ? NULL : elder(l, s));
-	if (!waits || *t->move) /* the end of its move takes the mark away */
+	if (!waits)
 		return;
 	int64_t at = release_time(l, s, s->good);
 	if (at > l->b->now)
 		wake_at(l, at);
-	/* If it may not start, a step follows when the others of its pod run, or when the writer ends. */
-	else if (pod_may_start(l->b, l->svc, s) && (ID_EMPTY(t->node) || !volumes_writer(l->b, t)))
+	/* If it may not start, a step follows when the others of its pod run, or when it is blocked no more. */
+	else if (pod_may_start(l->b, l->svc, s) && !task_is(l->b, l->svc, t, TASK_BLOCKED))
 		view_set_desired(l, s->good, MD_TASK_RUNNING);
 }
 
@@ -455,8 +455,8 @@ static void reap_slot(struct look *l, struct slot *s, size_t keep)
 	for (size_t i = 0; i < s->n && have > keep; i++) {
 		struct view *v = &s->v[i];
 		/* The newest task stays: the restart policy depends on how it ended. */
-		if (v->deleted || v == s->last || v->t->desired_state <= MD_TASK_RUNNING || !over(v) ||
-		    resting_keeps(l, s, v) || times_restart(s, v))
+		if (v->deleted || v == s->last || v->t->desired_state <= MD_TASK_RUNNING || !over(v) || v->kept ||
+		    times_restart(s, v))
 			continue;
 		view_delete(l, v);
 		have--;

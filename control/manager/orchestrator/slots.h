@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: decisions about one service: its tasks are sorted into slots (a number for replicated services, a node for
- *       global ones), and each slot is decided on its own. Private to control/manager/orchestrator.
+ *       global ones), and each slot is decided on its own.
  *
  * A decision depends only on the slot's tasks, not on what created them:
  *   dead task (ended, still wanted)       -> gets the desired state SHUTDOWN; the restart policy decides what follows
@@ -22,6 +22,7 @@ struct view {
 	size_t order;
 	bool deleted; /* t may be invalid then */
 	bool lost;    /* its node is removed, or absent for longer than the service waits; set by slots_sort_out */
+	bool kept;    /* a feature needs it in the history */
 };
 
 struct slot {
@@ -39,6 +40,7 @@ struct slot {
 	bool finished;         /* needs no task: the restart policy ends it, or its node takes none */
 	bool given_up;         /* finished by the restart policy */
 	bool failed;           /* a task of this update ended by itself here */
+	int wakes; /* if a feature sets it: the desired state of its next task, whatever the restart policy says */
 };
 
 struct look {
@@ -132,14 +134,6 @@ void update_count(struct look *l);
 bool update_retries(const struct look *l, const struct slot *s);
 /* Completes the update if all slots run the new spec. Pauses it if the rest never will. */
 void update_after(struct look *l);
-
-/* ---- resting.c ---- */
-/* Stops the tasks of a service that sleeps. Slots without a task that the service does not need now are not live. */
-void resting_choose(struct look *l);
-/* The slot has no wanted task. If it has rested, creates one whatever the restart policy says, and returns true. */
-bool resting_wake(struct look *l, struct slot *s);
-/* Must the task stay in the history? Its node deletes an anonymous volume of the slot with the last task that had it. */
-bool resting_keeps(const struct look *l, const struct slot *s, const struct view *v);
 
 /* ---- pods.c ---- */
 /* Have the tasks that the service's label names started in this slot? */

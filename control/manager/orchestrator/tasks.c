@@ -7,9 +7,7 @@
 #include "control/model/labels.h"
 #include "control/model/pod.h"
 
-#define AWAITED_S 60
-#define AWAITED_OTHER_S 15          /* another command may be another kind of program */
-#define CALLED_NS (30 * NS_PER_SEC) /* for so long a client waits for a sleeping service */
+#define AWAITED_OTHER_S 15 /* another command may be another kind of program */
 
 /* ---- ports that new tasks are to listen on ---- */
 
@@ -40,50 +38,34 @@ void brain_note_listeners(struct brain *b, const struct md_task *t)
 	}
 }
 
-static bool has_tcp_port(const struct dp_listeners *l, uint32_t port)
+/* NULL: t awaits no port. A pod's tasks share their ports, and those of a task that starts after this one cannot come. */
+static const struct blistened *earlier_listeners(struct brain *b, const struct md_task *t)
 {
-	for (size_t i = 0; i < l->n; i++)
-		if (l->v[i].protocol == IPPROTO_TCP && l->v[i].port == port)
-			return true;
-	return false;
-}
-
-/* A task behind the front door is waited for even if earlier tasks did not have its port. False: they had it. */
-static bool await_http_port(const struct dp_listeners *earlier, struct md_task *t)
-{
-	uint32_t port = md_http_port(&t->service_labels);
-	if (!md_behind_door(&t->service_labels) || (port ? has_tcp_port(earlier, port) : earlier->n > 0))
-		return false;
-	*LIST_ADD(&t->awaited) = (struct md_port){ .protocol = MD_PROTO_TCP, .target = port };
-	t->awaited_s = AWAITED_S;
-	return true;
-}
-
-/*
- * A task that a client has woken is waited for even if nothing is known. A pod's tasks share their ports, and those of
- * a task that starts after this one cannot come.
- */
-static void await_listeners(struct brain *b, struct md_task *t)
-{
-	const struct bservice *m = brain_service(b, t->service.s);
-	const struct blistened *l = &m->listened;
-	bool woken = !l->known && m->called && b->now - m->called < CALLED_NS;
 	if (t->job_iteration || store_level(b->s) < MD_LISTENS_LEVEL ||
 	    (md_pod_name(&t->service_labels) && pod_has_followers(b, t)))
-		return;
-	if (await_http_port(&l->ports, t) || (!l->ports.n && !woken))
-		return;
+		return NULL;
+	return &brain_service(b, t->service.s)->listened;
+}
+
+static void await_listeners(const struct blistened *l, struct md_task *t)
+{
 	for (size_t i = 0; i < l->ports.n; i++)
 		*LIST_ADD(&t->awaited) =
 			(struct md_port){ .protocol =
 			                          l->ports.v[i].protocol == IPPROTO_UDP ? MD_PROTO_UDP : MD_PROTO_TCP,
 			                  .target = l->ports.v[i].port };
-	if (woken)
-		(void)LIST_ADD(&t->awaited);
-	t->awaited_s = woken || l->command == command_of(t) ? AWAITED_S : AWAITED_OTHER_S;
+	t->awaited_s = l->command == command_of(t) ? TASK_AWAITED_S : AWAITED_OTHER_S;
 }
 
 /* ---- tasks ---- */
+
+bool task_is(struct brain *b, const struct md_service *svc, const struct md_task *t, enum task_trait trait)
+{
+	CONTEXT_EACH(b, c, task_is)
+		if (c->feature->task_is(c, svc, t, trait))
+			return true;
+	return false;
+}
 
 static void copy_networks(struct md_task_spec *dst, const struct md_service_spec *src)
 {
@@ -107,9 +89,6 @@ struct md_task *brain_new_task(struct brain *b, const struct md_service *svc, ui
 	mesh_id_set(t->service.s, svc->meta.id);
 	mesh_id_set(t->node.s, node);
 	t->slot = slot;
-	for (size_t i = 0; i < svc->slot_volumes.n; i++)
-		if (svc->slot_volumes.v[i].slot == slot)
-			smap_set(&t->anonymous, svc->slot_volumes.v[i].target, svc->slot_volumes.v[i].name);
 	t->service_name = xstrdup(svc->spec.name);
 	for (size_t i = 0; i < svc->spec.labels.n; i++)
 		smap_set(&t->service_labels, svc->spec.labels.v[i].key, svc->spec.labels.v[i].value);
@@ -124,7 +103,11 @@ struct md_task *brain_new_task(struct brain *b, const struct md_service *svc, ui
 		t->job_iteration = XNEW(struct md_version);
 		*t->job_iteration = svc->job_status->iteration;
 	}
-	await_listeners(b, t);
+	const struct blistened *earlier = earlier_listeners(b, t);
+	CONTEXT_EACH(b, c, new_task)
+		c->feature->new_task(c, svc, earlier, t);
+	if (earlier && earlier->ports.n && !t->awaited.n)
+		await_listeners(earlier, t);
 	ids_add(&b->fresh, id);
 	return t;
 }

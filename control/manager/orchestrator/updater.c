@@ -3,9 +3,7 @@
  * Rolling updates and rollbacks. Their state is the service's update_status; which slots are done is read from the
  * tasks each time.
  */
-#include "control/manager/orchestrator/scale.h"
 #include "control/manager/orchestrator/slots.h"
-#include "control/model/volumes.h"
 #include "control/model/history.h"
 
 static const struct md_update_config defaults = {
@@ -26,7 +24,7 @@ bool update_starts_first(const struct md_service *s)
 {
 	const struct md_update_config *c = rolls_back(state_of(s)) ? s->spec.rollback : s->spec.update;
 	return md_service_mode_of(&s->spec) < MD_MODE_REPLICATED_JOB && c && c->order == MD_ORDER_START_FIRST &&
-	       !md_service_exclusive(s);
+	       !service_is(s, SERVICE_EXCLUSIVE);
 }
 
 static struct md_update_status *edit_status(struct look *l, int state, const char *message)
@@ -373,7 +371,7 @@ static bool lacks_slots(const struct look *l)
 	size_t live = 0;
 	for (size_t i = 0; i < l->slots.len; i++)
 		live += l->slots.data[i].live;
-	return (!live || live < md_service_wanted(l->svc)) && scale_can_sleep(l->svc);
+	return (!live || live < md_service_wanted(l->svc)) && service_is(l->svc, SERVICE_SLEEPS);
 }
 
 /* Does the slot lack a task only because its node is absent, drained or paused? */

@@ -3,8 +3,6 @@
 
 #include <stdio.h>
 
-#include "control/model/volumes.h"
-
 #define KEY_MAX 32
 
 /* The slots of a global service are its nodes. */
@@ -30,21 +28,8 @@ void last_resort_slots(const struct store *s, const char *service, struct map *s
 	}
 }
 
-static bool is_bound(const struct store *s, const struct md_service *svc, const struct md_task *t)
-{
-	struct md_volume_uses uses = { 0 };
-	bool bound = false;
-	md_task_volume_uses(svc, t, &uses);
-	for (size_t i = 0; i < uses.use.n; i++)
-		bound |= uses.use.v[i].tie == MD_TIE_BINDS &&
-		         md_volume_current(store_by_name(s, STORE_VOLUME, uses.use.v[i].name));
-	md_volume_uses_fini(&uses);
-	return bound;
-}
-
-bool last_resort_takes(const struct store *s, const struct md_task *t, const struct map *slots)
+bool last_resort_follows(const struct md_service *svc, const struct md_task *t, const struct map *slots)
 {
 	char key[KEY_MAX];
-	const struct md_service *svc = store_get(s, STORE_SERVICE, t->service.s);
-	return svc && (map_has(slots, key_of(svc, t, key)) || is_bound(s, svc, t));
+	return map_has(slots, key_of(svc, t, key));
 }

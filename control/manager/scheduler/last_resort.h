@@ -9,5 +9,5 @@
 
 /* Notes the slots of the service that have had a task on some node. */
 void last_resort_slots(const struct store *s, const char *service, struct map *slots);
-/* Does t follow an earlier task of its slot, or is it bound to a volume that exists? */
-bool last_resort_takes(const struct store *s, const struct md_task *t, const struct map *slots);
+/* Does t follow an earlier task of its slot? */
+bool last_resort_follows(const struct md_service *svc, const struct md_task *t, const struct map *slots);

@@ -9,6 +9,8 @@
 #include "base/log.h"
 #include "base/loop_time.h"
 #include "base/mem.h"
+#include "control/features/autoscale/autoscaler.h"
+#include "control/features/volumes/feature.h"
 #include "control/meshd/manager/clones.h"
 #include "control/meshd/manager/finds.h"
 #include "control/meshd/manager/manager.h"
@@ -198,7 +200,7 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 			disp_status(mgr->disp, s->node.s, &msg.status);
 			disp_probed(mgr->disp, s->node.s, &msg.status, now);
 			if (msg.status.called.n) {
-				brain_called(mgr->brain, &msg.status.called, clock_wall_ns());
+				autoscaler_wake(mgr->brain, &msg.status.called, clock_wall_ns());
 				manager_kick(mgr);
 			}
 			break;
@@ -216,15 +218,15 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 			finds_ask(mgr, s->node.s, &msg.find);
 			break;
 		case WIRE_VOLUMES:
-			brain_volumes(mgr->brain, s->node.s, &msg.volumes);
+			volumes_report(mgr->brain, s->node.s, &msg.volumes);
 			manager_kick(mgr);
 			break;
 		case WIRE_MOVED:
-			brain_moved(mgr->brain, s->node.s, &msg.moved, clock_wall_ns());
+			volumes_moved(mgr->brain, s->node.s, &msg.moved, clock_wall_ns());
 			manager_kick(mgr);
 			break;
 		case WIRE_LOAD:
-			manager_wake_at(mgr, brain_load(mgr->brain, s->node.s, &msg.loads, clock_wall_ns()));
+			manager_wake_at(mgr, autoscaler_report(mgr->brain, s->node.s, &msg.loads, clock_wall_ns()));
 			break;
 		default:
 			break;

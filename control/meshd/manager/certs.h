@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: the effects around the leader's decisions about certificates (control/manager/certs/certs.h): it runs the orders
+ * Role: the effects around the leader's decisions about certificates (control/features/door/certs/certs.h): it runs the orders
  *       that they ask for, and brings the results into the leader's transactions.
  */
 #pragma once

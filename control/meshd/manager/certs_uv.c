@@ -3,9 +3,10 @@
 
 #include "base/fs.h"
 #include "base/log.h"
+#include "control/features/door/marks.h"
 #include "control/helpers/acme/acme.h"
-#include "control/manager/certs/certs.h"
-#include "control/manager/certs/stored.h"
+#include "control/features/door/certs/certs.h"
+#include "control/features/door/certs/stored.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/net/door/authority.h"
 #include "control/process/child_uv.h"
@@ -167,7 +168,7 @@ static void order_begin(struct certs *c, const char *host)
 
 static bool has_routes(void *arg)
 {
-	return disp_routes_acknowledged(((struct manager *)arg)->disp);
+	return door_routes_acknowledged(((struct manager *)arg)->disp);
 }
 
 static void put_result(struct order *o, struct store_tx *tx)

@@ -5,7 +5,7 @@
  */
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/manager/images/needed.h"
+#include "control/features/images/needed.h"
 #include "control/meshd/manager/finds.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"

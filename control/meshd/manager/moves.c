@@ -2,8 +2,8 @@
 /* Sends nodes their lists of moves (control/model/move.h) when these change, and logs what becomes of moves. */
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/manager/moves/group.h"
-#include "control/manager/moves/orders.h"
+#include "control/features/volumes/moves/group.h"
+#include "control/features/volumes/moves/orders.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 

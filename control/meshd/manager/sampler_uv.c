@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/meshd/manager/sampler.h"
 
-#include "control/manager/usage/usage.h"
+#include "control/features/usage/usage.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/node/meshd.h"
 #include "control/model/replace.h"

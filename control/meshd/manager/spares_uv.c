@@ -3,8 +3,8 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/manager/images/needed.h"
-#include "control/manager/images/spare.h"
+#include "control/features/images/needed.h"
+#include "control/features/images/spare.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/rpc/ask.h"

@@ -4,6 +4,8 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/loop_time.h"
+#include "control/features/door/marks.h"
+#include "control/features/policy/rules.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/model/certificate.h"
@@ -600,7 +602,7 @@ static void a_rule_names_the_own_stack_and_whole_pods(void **state)
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct dp_service *o = sch_new(&dp_service_schema);
 		const struct md_policy_rule a = { .service = (char *)rows[i].service, .stack = (char *)rows[i].stack };
-		world_put_rules(w->store, store_get(w->store, STORE_SERVICE, id_of('s', rows[i].by)), false, &a, o);
+		policy_put_rules(w->store, store_get(w->store, STORE_SERVICE, id_of('s', rows[i].by)), false, &a, o);
 		assert_int_equal(o->rules.n, strlen(rows[i].names));
 		for (size_t k = 0; k < o->rules.n; k++)
 			assert_non_null(strchr(rows[i].names, o->rules.v[k].service.s[MESH_ID_LEN - 1]));
@@ -708,7 +710,7 @@ static void an_order_waits_for_the_route_and_the_thumbprint(void **state)
 	for (int i = 0; i < 2; i++) {
 		step(w);
 		disp_ack(w->d, id_of('n', 1), version_of(w, 1), w->now);
-		assert_true(disp_routes_acknowledged(w->d));
+		assert_true(door_routes_acknowledged(w->d));
 		struct store_tx *tx = begin(w);
 		if (i == 0) {
 			struct md_service *svc = store_tx_edit(tx, STORE_SERVICE, id_of('s', 1));
@@ -723,13 +725,13 @@ static void an_order_waits_for_the_route_and_the_thumbprint(void **state)
 			secret->account->thumbprint = xstrdup("abc");
 		}
 		commit_tx(w->store, tx);
-		assert_false(disp_routes_acknowledged(w->d));
+		assert_false(door_routes_acknowledged(w->d));
 		step(w);
 		struct heard h = listen_to(w, 1);
 		assert_int_equal(h.door, 1);
-		assert_false(disp_routes_acknowledged(w->d));
+		assert_false(door_routes_acknowledged(w->d));
 		disp_ack(w->d, id_of('n', 1), h.version, w->now);
-		assert_true(disp_routes_acknowledged(w->d));
+		assert_true(door_routes_acknowledged(w->d));
 	}
 }
 

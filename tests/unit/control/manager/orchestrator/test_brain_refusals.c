@@ -2,6 +2,7 @@
 /* The orchestrator: what cannot be placed, has no address or asks for too much, and what users are told. */
 #include "control/manager/admission/checks.h"
 #include "tests/support/brain_services.h"
+#include "tests/support/check_spec.h"
 
 static void wants_ssd(struct md_service_spec *s)
 {
@@ -229,7 +230,7 @@ static void traffic_labels(void **state)
 		struct md_service_spec s = { 0 };
 		struct mesh_err err = { 0 };
 		smap_set(&s.labels, rows[i].label, rows[i].value);
-		int rc = admission_check_service(w.s, &s, "", &err);
+		int rc = check_spec(w.s, &s, "", &err);
 		assert_int_equal(rc, rows[i].error ? MESH_E_INVALID : 0);
 		if (rows[i].error && strncmp(err.msg, rows[i].error, strlen(rows[i].error)) != 0)
 			fail_msg("%s=%s: %s", rows[i].label, rows[i].value, err.msg);
@@ -255,16 +256,17 @@ static void rules_need_somebody_who_enforces_them(void **state)
 	n->spec.name = xstrdup("shut");
 	n->spec.attachable = true;
 	smap_set(&n->spec.driver.options, "mesh.default", "deny");
+	((struct md_cluster *)store_tx_edit(tx, STORE_CLUSTER, store_cluster(w.s)->meta.id))->level = store_level_known;
 	assert_int_equal(world_commit(&w, tx), 0);
 	world_run(&w);
 
 	smap_set(&s.labels, "mesh.allow.from", "web");
 	LIST_ADD(&s.task.networks)->target = xstrdup("host");
-	assert_int_equal(admission_check_service(w.s, &s, "", &err), MESH_E_INVALID);
+	assert_int_equal(check_spec(w.s, &s, "", &err), MESH_E_INVALID);
 	assert_non_null(strstr(err.msg, "only for services on networks of the cluster"));
 	str_set(&s.task.networks.v[0].target, id);
 	smap_set(&s.labels, "mesh.pod", "p");
-	assert_int_equal(admission_check_service(w.s, &s, "", &err), MESH_E_INVALID);
+	assert_int_equal(check_spec(w.s, &s, "", &err), MESH_E_INVALID);
 	assert_non_null(strstr(err.msg, "not for the tasks of a pod"));
 	sch_clear(&md_service_spec_schema, &s);
 
@@ -304,9 +306,9 @@ static void sources_do_not_limit_host_mode(void **state)
 	publish(&s);
 	for (size_t i = 0; i < s.endpoint->ports.n; i++)
 		s.endpoint->ports.v[i].mode = MD_PUBLISH_HOST;
-	assert_int_equal(admission_check_service(w.s, &s, "", &err), 0);
+	assert_int_equal(check_spec(w.s, &s, "", &err), 0);
 	smap_set(&s.labels, "mesh.publish.sources", "192.0.2.0/24");
-	assert_int_equal(admission_check_service(w.s, &s, "", &err), MESH_E_INVALID);
+	assert_int_equal(check_spec(w.s, &s, "", &err), MESH_E_INVALID);
 	assert_non_null(strstr(err.msg, "is published in host mode, which it does not limit"));
 	sch_clear(&md_service_spec_schema, &s);
 	world_close(&w);
@@ -327,10 +329,10 @@ static void host_ports_need_ipv4(void **state)
 	assert_int_equal(world_commit(&w, tx), 0);
 	publish(&s);
 	LIST_ADD(&s.task.networks)->target = xstrdup(id);
-	assert_int_equal(admission_check_service(w.s, &s, "", &err), 0);
+	assert_int_equal(check_spec(w.s, &s, "", &err), 0);
 	for (size_t i = 0; i < s.endpoint->ports.n; i++)
 		s.endpoint->ports.v[i].mode = MD_PUBLISH_HOST;
-	assert_int_equal(admission_check_service(w.s, &s, "", &err), MESH_E_INVALID);
+	assert_int_equal(check_spec(w.s, &s, "", &err), MESH_E_INVALID);
 	assert_non_null(strstr(err.msg, "host mode needs a network with IPv4; publish it in ingress mode"));
 	sch_clear(&md_service_spec_schema, &s);
 	world_close(&w);
@@ -384,7 +386,7 @@ static void a_port_has_one_owner(void **state)
 	struct md_service_spec s = { 0 };
 	publish(&s);
 	s.endpoint->ports.v[0].published = 9000;
-	assert_int_equal(admission_check_service(w.s, &s, world_service(&w, "web")->meta.id, &err), MESH_E_INVALID);
+	assert_int_equal(check_spec(w.s, &s, world_service(&w, "web")->meta.id, &err), MESH_E_INVALID);
 	assert_string_equal(err.msg, "port '9000' is already in use by container 'byhand' as a host-published port");
 	sch_clear(&md_service_spec_schema, &s);
 	world_close(&w);
@@ -400,14 +402,14 @@ static void checks(void **state)
 	world_run(&w);
 	struct md_service_spec s = { 0 };
 	publish(&s);
-	assert_int_equal(admission_check_service(w.s, &s, "", &err), MESH_E_INVALID);
+	assert_int_equal(check_spec(w.s, &s, "", &err), MESH_E_INVALID);
 	assert_non_null(strstr(err.msg, "port '8081' is already in use by service 'web'"));
-	assert_int_equal(admission_check_service(w.s, &s, world_service(&w, "web")->meta.id, &err), 0);
+	assert_int_equal(check_spec(w.s, &s, world_service(&w, "web")->meta.id, &err), 0);
 	s.endpoint->mode = MD_ENDPOINT_DNSRR;
-	assert_int_equal(admission_check_service(w.s, &s, world_service(&w, "web")->meta.id, &err), MESH_E_INVALID);
+	assert_int_equal(check_spec(w.s, &s, world_service(&w, "web")->meta.id, &err), MESH_E_INVALID);
 	s.endpoint->mode = MD_ENDPOINT_VIP;
 	smap_set(&s.labels, "mesh.strategy", "best");
-	assert_int_equal(admission_check_service(w.s, &s, world_service(&w, "web")->meta.id, &err), MESH_E_INVALID);
+	assert_int_equal(check_spec(w.s, &s, world_service(&w, "web")->meta.id, &err), MESH_E_INVALID);
 	sch_clear(&md_service_spec_schema, &s);
 	struct md_network_spec n = { 0 };
 	n.name = xstrdup("x");

@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Which nodes may hold an address, and in which order. */
+#include "base/mem.h"
+#include "control/features/addresses/addresses.h"
+#include "control/manager/scheduler/constraint.h"
+#include "control/model/replace.h"
+
+const char *address_node_name(const struct store *s, const char *node)
+{
+	const struct md_node *n = store_get(s, STORE_NODE, node);
+	return n && n->description.hostname ? n->description.hostname : node;
+}
+
+static bool matches(const char *addr, const char *other, bool whole_subnet)
+{
+	struct ip_addr a, b;
+	unsigned bits;
+	return other && !ip_addr_parse(addr, &a, NULL) && !ip_addr_parse(other, &b, &bits) &&
+	       ip_addr_is_v4(&a) == ip_addr_is_v4(&b) &&
+	       ip_addr_same_prefix(&a, &b,
+	                           !whole_subnet       ? 128
+	                           : ip_addr_is_v4(&b) ? 96 + bits
+	                                               : bits);
+}
+
+bool address_within(const char *addr, const char *subnet)
+{
+	return matches(addr, subnet, true);
+}
+
+bool address_is_own(const struct md_node *n, const char *addr)
+{
+	for (size_t i = 0; i < n->description.host_addrs.n; i++)
+		if (matches(addr, n->description.host_addrs.v[i], false))
+			return true;
+	return matches(addr, n->status.addr, false) || matches(addr, n->description.data_path_addr, false);
+}
+
+bool address_is_on_link(const struct md_node *n, const char *addr)
+{
+	for (size_t i = 0; i < n->description.host_addrs.n; i++)
+		if (address_within(addr, n->description.host_addrs.v[i]))
+			return true;
+	return false;
+}
+
+const char *address_excludes(const struct md_address *a, const struct md_node *n)
+{
+	struct constraints c;
+	if (n->description.level < MD_ADDRESS_LEVEL)
+		return "runs a version without addresses of the cluster";
+	if (!a->routed && !address_is_on_link(n, a->addr))
+		return "is not on its link";
+	bool meets = !constraints_parse(&a->constraints, &c, NULL) && constraints_unmet(&c, n) < 0;
+	constraints_fini(&c);
+	return meets ? NULL : "does not meet its constraints";
+}
+
+const char *address_unable(const struct md_address *a, const struct md_node *n)
+{
+	const struct dp_address_status *st = md_address_status(n, a);
+	const char *why = address_excludes(a, n);
+	if (why)
+		return why;
+	if (n->status.state != MD_NODE_READY)
+		return "is not ready";
+	if (st && st->state == DP_ADDRESS_OFF_LINK)
+		return "cannot answer for it on any link";
+	return NULL;
+}
+
+const char *address_unfit(const struct md_address *a, const struct md_node *n)
+{
+	const char *why = address_unable(a, n);
+	if (why)
+		return why;
+	if (md_node_available(n) == MD_AVAIL_DRAIN)
+		return n->description.leaving ? "shuts down" : "is drained";
+	return address_lacks_proxy(n) ? "has a problem with its proxy" : NULL;
+}
+
+bool address_lacks_proxy(const struct md_node *n)
+{
+	return n->description.proxy_problem && *n->description.proxy_problem;
+}
+
+bool address_held_by(const struct md_address *a, const struct md_node *n)
+{
+	const struct dp_address_status *st = n ? md_address_status(n, a) : NULL;
+	return st && st->state == DP_ADDRESS_HELD;
+}
+
+/* Nodes that are down stay in the list: they may come back while there is no leader. */
+enum rank { RANK_FIT, RANK_NO_PROXY, RANK_DRAINED, RANK_UNABLE, RANK_NONE };
+
+static enum rank rank_of(const struct md_address *a, const struct md_node *n)
+{
+	if (!n || address_excludes(a, n))
+		return RANK_NONE;
+	bool drained = md_node_available(n) == MD_AVAIL_DRAIN;
+	if (address_unable(a, n))
+		return drained ? RANK_NONE : RANK_UNABLE;
+	return drained ? RANK_DRAINED : address_lacks_proxy(n) ? RANK_NO_PROXY : RANK_FIT;
+}
+
+static void add_if(const struct md_address *a, const struct md_node *n, enum rank rank, struct str_list *out)
+{
+	if (out->n < ADDRESS_NODES_MAX && rank_of(a, n) == rank && !strs_has(out, n->meta.id))
+		strs_add(out, n->meta.id);
+}
+
+static void keep_rank(const struct store *s, const struct md_address *a, enum rank rank, struct str_list *out)
+{
+	for (size_t i = 0; i < a->nodes.n; i++)
+		add_if(a, store_get(s, STORE_NODE, a->nodes.v[i]), rank, out);
+}
+
+static void add_rank(const struct store *s, const struct md_address *a, enum rank rank, struct str_list *out)
+{
+	keep_rank(s, a, rank, out);
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		add_if(a, n, rank, out);
+}
+
+void address_nodes(const struct store *s, const struct md_address *a, struct str_list *out)
+{
+	add_rank(s, a, RANK_FIT, out);
+	/* Each node of a routed address gets clients, also the last one in the list. */
+	if (a->routed && out->n)
+		keep_rank(s, a, RANK_NO_PROXY, out);
+	else
+		add_rank(s, a, RANK_NO_PROXY, out);
+	/* A drained node still forwards packets, which is better than no answer. */
+	if (!out->n)
+		add_rank(s, a, RANK_DRAINED, out);
+	add_rank(s, a, RANK_UNABLE, out);
+}
+
+/* Counts the moves of this transaction too, so that the addresses of a drained node go to different ones. */
+static size_t others_on(const struct store_tx *tx, const struct md_address *a, const char *node)
+{
+	size_t n = 0;
+	STORE_EACH(store_tx_base(tx), STORE_ADDRESS, struct md_address, stored) {
+		const struct md_address *o = store_tx_get(tx, STORE_ADDRESS, stored->meta.id);
+		n += o && !streq(o->meta.id, a->meta.id) && o->nodes.n && streq(o->nodes.v[0], node);
+	}
+	return n;
+}
+
+const struct md_node *address_best(const struct store_tx *tx, const struct md_address *a, const struct str_list *nodes)
+{
+	const struct md_node *best = NULL;
+	size_t fewest = SIZE_MAX;
+	for (size_t i = 0; i < nodes->n; i++) {
+		const struct md_node *n = store_get(store_tx_base(tx), STORE_NODE, nodes->v[i]);
+		if (!n || streq(n->meta.id, a->holder.s) || address_unable(a, n))
+			continue;
+		size_t others = others_on(tx, a, n->meta.id) + (address_lacks_proxy(n) ? MD_ADDRESSES_MAX : 0);
+		if (others < fewest) {
+			best = n;
+			fewest = others;
+		}
+	}
+	return best;
+}
+
+void address_put_first(struct str_list *nodes, const char *node)
+{
+	size_t at = 0;
+	while (at < nodes->n && !streq(nodes->v[at], node))
+		at++;
+	if (at == nodes->n)
+		strs_add(nodes, node);
+	char *first = nodes->v[at];
+	memmove(nodes->v + 1, nodes->v, at * sizeof(*nodes->v));
+	nodes->v[0] = first;
+	while (nodes->n > ADDRESS_NODES_MAX)
+		free(nodes->v[--nodes->n]);
+}
+
+void address_begin_move(const struct store *s, struct md_address *a, const char *to, const char *reason)
+{
+	/* After a restore, nodes may have seen later turns than the store has. */
+	STORE_EACH(s, STORE_NODE, struct md_node, n) {
+		const struct dp_address_status *st = md_address_status(n, a);
+		if (st && st->turn > a->turn)
+			a->turn = st->turn;
+	}
+	a->turn++;
+	mesh_id_set(a->target.s, to);
+	address_put_first(&a->nodes, a->target.s);
+	str_set(&a->reason, reason);
+	a->waits_since = 0;
+}

@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/admit.h"
+
+#include "control/features/door/certs/own.h"
+#include "control/features/door/routes/clash.h"
+#include "control/manager/admission/rpc_error.h"
+#include "control/model/certificate.h"
+#include "control/model/labels.h"
+#include "control/model/replace.h"
+
+#define NEEDS_PORTS "names need the ports 80 and 443 of every node"
+
+static const uint32_t door_ports[] = { DOOR_HTTP_PORT, DOOR_HTTPS_PORT };
+
+/* The first of its published ports that is one of the proxy's; 0: none. */
+static uint32_t door_port_in(const struct md_endpoint_spec *e)
+{
+	for (size_t i = 0; e && i < e->ports.n; i++)
+		for (size_t k = 0; k < ARRAY_SIZE(door_ports); k++)
+			if (md_port_key(e->ports.v[i].protocol, e->ports.v[i].published) ==
+			    md_port_key(MD_PROTO_TCP, door_ports[k]))
+				return door_ports[k];
+	return 0;
+}
+
+static const struct md_service *other_with_names(const struct store *s, const char *self)
+{
+	STORE_EACH(s, STORE_SERVICE, struct md_service, other)
+		if (md_has_names(&other->spec.labels) && !streq(other->meta.id, self))
+			return other;
+	return NULL;
+}
+
+/* A service that has such a port already may be updated: it got the port at the moment at which another got a name. */
+static int check_own_ports(const struct store *s, const struct md_service_spec *spec, const struct md_service *old,
+                           struct mesh_err *err)
+{
+	uint32_t port = door_port_in(spec->endpoint);
+	if (port && md_has_names(&spec->labels))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "label " MD_LABEL_HTTP_HOST ": " NEEDS_PORTS ", so the service cannot publish port %u "
+		                 "itself, and need not: remove that port",
+		                 port);
+	bool had = old && door_port_in(old->spec.endpoint);
+	const struct md_service *other = port && !had ? other_with_names(s, old ? old->meta.id : "") : NULL;
+	if (!other)
+		return 0;
+	return mesh_fail(err, MESH_E_INVALID,
+	                 "port '%u' is already in use by the front door, for the names of service '%s' (meshctl route "
+	                 "ls): give this service a name, too (label " MD_LABEL_HTTP_HOST
+	                 "=NAME), or publish another port",
+	                 port, other->spec.name);
+}
+
+/* The first name of the cluster takes the ports. */
+static int check_ports_free(const struct admission *a, const char *self, struct mesh_err *err)
+{
+	STORE_EACH(a->store, STORE_SERVICE, struct md_service, other) {
+		uint32_t port = streq(other->meta.id, self) ? 0 : door_port_in(other->spec.endpoint);
+		if (port)
+			return mesh_fail(err, MESH_E_INVALID,
+			                 "label " MD_LABEL_HTTP_HOST ": " NEEDS_PORTS
+			                 ", and service '%s' publishes port %u: "
+			                 "give it a name instead of that port, or another port",
+			                 other->spec.name, port);
+	}
+	STORE_EACH(a->store, STORE_TASK, struct md_task, t) {
+		uint32_t port = md_task_standalone(t) && !md_task_ended(t) ? door_port_in(&t->endpoint) : 0;
+		if (port)
+			return mesh_fail(err, MESH_E_INVALID,
+			                 "label " MD_LABEL_HTTP_HOST ": " NEEDS_PORTS
+			                 ", and container '%s' publishes port %u",
+			                 t->spec.attachment->name ? t->spec.attachment->name : t->meta.id, port);
+	}
+	STORE_EACH(a->store, STORE_NODE, struct md_node, n)
+		for (size_t i = 0; i < ARRAY_SIZE(door_ports) && !md_node_absent(n); i++) {
+			const struct md_host_port *h =
+				md_host_port_find(&n->description, md_port_key(MD_PROTO_TCP, door_ports[i]));
+			if (h)
+				return mesh_fail(
+					err, MESH_E_IN_USE,
+					"label " MD_LABEL_HTTP_HOST ": " NEEDS_PORTS ", and port %u is in use on "
+					"node %s by %s: stop it there",
+					door_ports[i], n->description.hostname ? n->description.hostname : n->meta.id,
+					h->process && *h->process ? h->process : "a process of the host");
+		}
+	return 0;
+}
+
+static int check_place(const struct store *s, const struct md_service_spec *spec, const char *label,
+                       struct mesh_err *err)
+{
+	if (store_level(s) < MD_DOOR_LEVEL)
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "label %s: needs a version of meshd that not all managers run yet", label);
+	for (size_t i = 0; i < spec->task.networks.n; i++) {
+		const char *target = spec->task.networks.v[i].target;
+		if (streq(target, "host") || streq(target, "none"))
+			return mesh_fail(err, MESH_E_INVALID,
+			                 "label %s: the proxy reaches tasks on the ingress network, which those on the "
+			                 "network '%s' cannot join: leave that network out",
+			                 label, target);
+	}
+	STORE_EACH(s, STORE_NETWORK, struct md_network, n)
+		if (n->spec.ingress)
+			return 0;
+	return mesh_fail(err, MESH_E_INVALID,
+	                 "label %s: the proxy reaches tasks on the ingress network, and there is none: meshctl network "
+	                 "create -d overlay --ingress ingress",
+	                 label);
+}
+
+static int check_rivals(const struct store *s, const struct md_service_spec *spec, const char *self,
+                        struct mesh_err *err)
+{
+	struct md_http h;
+	int rc = md_http_parse(&spec->labels, &h, err);
+	for (size_t i = 0; i < h.hosts.n && !rc; i++) {
+		CLEAN_FREE char *why = NULL;
+		if (route_rival(s, self, &h, h.hosts.v[i], &why))
+			rc = mesh_fail(err, MESH_E_CONFLICT, "label " MD_LABEL_HTTP_HOST ": %s", why);
+	}
+	md_http_fini(&h);
+	return rc;
+}
+
+static void warn(const struct admission *a, char *text)
+{
+	if (!strs_has(a->warnings, text))
+		strs_add(a->warnings, text);
+	free(text);
+}
+
+static void warn_of_nodes(const struct admission *a)
+{
+	STORE_EACH(a->store, STORE_NODE, struct md_node, n)
+		if (n->status.state == MD_NODE_READY && n->description.level && n->description.level < MD_DOOR_LEVEL)
+			warn(a, xasprintf("node %s runs a version without the front door, and answers for no name: "
+			                  "upgrade it",
+			                  n->description.hostname ? n->description.hostname : n->meta.id));
+}
+
+static void warn_of_container_label(const struct admission *a, const struct md_service_spec *spec)
+{
+	if (spec->task.container && md_has_names(&spec->task.container->labels) && !md_has_names(&spec->labels))
+		warn(a, xstrdup(MD_LABEL_HTTP_HOST " has no effect as a label of the containers: use --label, or in a "
+		                                   "stack file deploy.labels instead of labels"));
+}
+
+static int check_secrets(const struct store *s, const struct md_container_spec *c, struct mesh_err *err)
+{
+	for (size_t i = 0; c && i < c->secrets.n; i++) {
+		const struct md_secret *secret = store_get(s, STORE_SECRET, c->secrets.v[i].secret.s);
+		if (secret && md_secret_managed(secret))
+			return api_rpc_fail(err, MESH_E_INVALID, "InvalidArgument",
+			                    "secret %s is kept by the cluster for its front door, and no task gets it",
+			                    secret->spec.name);
+	}
+	return 0;
+}
+
+int door_admit(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
+               struct mesh_err *err)
+{
+	const char *self = old ? old->meta.id : "";
+	bool named = md_has_names(&spec->labels), was_named = old && md_has_names(&old->spec.labels);
+	int rc = check_secrets(a->store, spec->task.container, err);
+	if (rc)
+		return rc;
+	warn_of_container_label(a, spec);
+	if (md_behind_door(&spec->labels))
+		rc = check_place(a->store, spec, named ? MD_LABEL_HTTP_HOST : MD_LABEL_HTTP_PORT, err);
+	if (!rc)
+		rc = check_own_ports(a->store, spec, old, err);
+	if (rc || !named)
+		return rc;
+	if (!was_named && !other_with_names(a->store, self))
+		rc = check_ports_free(a, self, err);
+	if (!rc)
+		rc = check_rivals(a->store, spec, self, err);
+	if (!rc)
+		rc = own_admit(a->store, spec, old, store_tx_now(a->tx), a->warnings, err);
+	if (!rc && !was_named)
+		warn_of_nodes(a);
+	return rc;
+}

@@ -1,0 +1,462 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/certs/certs.h"
+
+#include "base/clock.h"
+#include "control/features/door/certs/failure.h"
+#include "control/features/door/certs/stored.h"
+#include "control/features/door/certs/wishes.h"
+#include "control/model/door/route.h"
+#include "control/model/labels.h"
+#include "control/net/door/authority.h"
+
+#define MINUTE (60 * NS_PER_SEC)
+#define HOUR (60 * MINUTE)
+#define DAY (24 * HOUR)
+
+#define CLUSTER_LIFE (90 * DAY)
+#define CLUSTER_EARLY HOUR /* for clients whose clocks are slow */
+#define KEYS_A_STEP 64     /* they take up to 50 ms of the leader's loop */
+#define ROUTES_LOOK (250 * NS_PER_MS)
+
+/* Let's Encrypt allows five failures for a name in an hour: the pauses 1, 4, 16 and 64 minutes make four. */
+#define PAUSE_FIRST MINUTE
+#define PAUSE_MAX (6 * HOUR)
+#define PAUSE_LIMITED HOUR
+#define PAUSE_NAMED_MAX (8 * DAY)
+/* It allows an account 300 orders at once, and then one every 36 seconds. */
+#define PACE (40 * NS_PER_SEC)
+#define PACE_BURST 250
+
+/* A name whose order could begin. */
+struct due {
+	const char *secret; /* its id */
+	int64_t since;
+};
+
+struct step {
+	struct store_tx *tx;
+	const struct store *s;
+	const struct certs_leader *leader;
+	struct str_list *begin;
+	const char *directory;
+	int64_t now, next;
+	unsigned keys;                     /* made or read in this step */
+	const struct md_secret *authority; /* NULL until there is one */
+	bool has_account;                  /* or this step has tried to make one */
+	struct VEC(struct due) due;
+};
+
+/* One name, while the step decides about it. */
+struct name {
+	const char *host;
+	const struct wish *wish;
+	const struct md_secret *stored; /* NULL: it is new */
+	struct md_certificate c;        /* what shall be stored */
+	struct bytes pem;               /* new data; empty: the stored data stays */
+};
+
+static void wake_at(struct step *st, int64_t at)
+{
+	if (at < st->next)
+		st->next = at;
+}
+
+static struct md_secret *new_secret(struct step *st, const char *prefix, const char *name)
+{
+	char id[MESH_ID_LEN + 1];
+	mesh_id_make(st->leader->rng, id);
+	struct md_secret *secret = store_tx_create(st->tx, STORE_SECRET, id);
+	secret->spec.name = xasprintf("%s%s", prefix, name);
+	return secret;
+}
+
+/* False: this step has done enough, and the next one goes on. */
+static bool may_use_key(struct step *st)
+{
+	if (st->keys++ < KEYS_A_STEP)
+		return true;
+	wake_at(st, st->now);
+	return false;
+}
+
+static bool has_data(const struct name *n)
+{
+	return n->pem.n || (n->stored && n->stored->spec.data.n);
+}
+
+static void set_data(struct md_certificate *c, int source, const char *origin, int64_t not_before, int64_t not_after)
+{
+	c->source = source;
+	str_set(&c->origin, origin);
+	c->not_before = not_before;
+	c->not_after = not_after;
+	c->renew_at = source == MD_CERT_SECRET ? 0 : not_after - (not_after / 3 - not_before / 3);
+}
+
+/* ---- the user's certificate ---- */
+
+static void take_own(struct step *st, struct name *n)
+{
+	const struct own_secrets *own = &n->wish->own;
+	struct mesh_err err;
+	struct bundle b;
+	if (n->wish->error) {
+		str_set(&n->c.error, n->wish->error);
+		return;
+	}
+	CLEAN_FREE char *origin = xasprintf("%s %s", own->v[0]->meta.id, own->v[1] ? own->v[1]->meta.id : "");
+	if (n->c.source == MD_CERT_SECRET && streq(n->c.origin, origin)) {
+		str_set(&n->c.error, NULL);
+		return;
+	}
+	/* Secrets that have failed before do not count, or enough of them would keep all later names waiting. */
+	if (!n->c.error && !may_use_key(st))
+		return;
+	bool failed = own_read(own, &b, &err) || own_covers(own, &b, n->host, &err);
+	str_set(&n->c.error, failed ? err.msg : NULL);
+	if (!failed) {
+		set_data(&n->c, MD_CERT_SECRET, origin, b.not_before, b.not_after);
+		bytes_set(&n->pem, b.pem.p, b.pem.n);
+	}
+	bundle_fini(&b);
+}
+
+/* ---- the cluster's authority ---- */
+
+/* A certificate of another source stays while it is good: clients trust it, and may not know the cluster's root. */
+static int64_t signing_due(const struct step *st, const struct name *n)
+{
+	const struct md_certificate *c = &n->c;
+	if (!has_data(n))
+		return c->wanted == MD_CERT_SECRET && !c->error ? INT64_MAX : 0;
+	if (c->source == MD_CERT_CLUSTER)
+		return st->authority && streq(c->origin, st->authority->meta.id) && st->now >= c->not_before
+		               ? c->renew_at
+		               : 0;
+	if (c->source == c->wanted)
+		return INT64_MAX;
+	if (c->wanted != MD_CERT_CLUSTER)
+		return c->not_after;
+	return c->source == MD_CERT_ACME && !n->wish->by_label ? c->renew_at : 0;
+}
+
+static int need_authority(struct step *st, struct mesh_err *err)
+{
+	struct bytes pem = { 0 };
+	if (st->authority)
+		return 0;
+	int rc = authority_make(store_cluster(st->s)->meta.id, st->now, &pem, err);
+	if (rc)
+		return rc;
+	struct md_secret *secret = new_secret(st, MD_SECRET_AUTHORITY, "");
+	secret->spec.data = pem;
+	st->authority = secret;
+	return 0;
+}
+
+static void sign_if_due(struct step *st, struct name *n)
+{
+	int64_t due = signing_due(st, n), now = st->now / NS_PER_SEC * NS_PER_SEC;
+	struct mesh_err err;
+	if (due > st->now) {
+		wake_at(st, due);
+		return;
+	}
+	if (!may_use_key(st))
+		return;
+	if (need_authority(st, &err) || authority_sign(&st->authority->spec.data, n->host, now - CLUSTER_EARLY,
+	                                               now + CLUSTER_LIFE, &n->pem, &err)) {
+		str_set(&n->c.error, err.msg);
+		st->keys--; /* so that the next step does not follow at once */
+		wake_at(st, st->now + PAUSE_FIRST);
+		return;
+	}
+	set_data(&n->c, MD_CERT_CLUSTER, st->authority->meta.id, now - CLUSTER_EARLY, now + CLUSTER_LIFE);
+	if (n->c.wanted == MD_CERT_CLUSTER)
+		str_set(&n->c.error, NULL);
+	wake_at(st, n->c.renew_at);
+}
+
+/* ---- ACME ---- */
+
+static int64_t pause_after(uint32_t attempts)
+{
+	int64_t pause = PAUSE_FIRST;
+	while (attempts-- > 1 && pause < PAUSE_MAX)
+		pause *= 4;
+	return pause < PAUSE_MAX ? pause : PAUSE_MAX;
+}
+
+static void need_account(struct step *st, struct name *n)
+{
+	struct bytes key = { 0 };
+	CLEAN_FREE char *thumbprint = NULL;
+	struct mesh_err err;
+	if (st->has_account)
+		return;
+	st->has_account = true;
+	if (authority_account(&key, &thumbprint, &err)) {
+		str_set(&n->c.error, err.msg);
+		wake_at(st, st->now + PAUSE_FIRST);
+		return;
+	}
+	struct md_secret *secret = new_secret(st, MD_SECRET_ACCOUNT, "");
+	secret->spec.data = key;
+	secret->account = XNEW(struct md_acme_account);
+	secret->account->thumbprint = TAKE(thumbprint);
+}
+
+/* Counts an order against the pace of the account with this id. False: it is too early for one. */
+static bool keep_pace(struct step *st, const char *id)
+{
+	struct md_acme_account *account = ((struct md_secret *)store_tx_edit(st->tx, STORE_SECRET, id))->account;
+	int64_t until = account->paced_until, ahead = (PACE_BURST - 1) * PACE;
+	if (until < st->now || until > st->now + ahead + 2 * PACE) /* the latter after a clock was set back */
+		until = st->now;
+	if (until - ahead > st->now) {
+		wake_at(st, until - ahead);
+		return false;
+	}
+	account->paced_until = until + PACE;
+	return true;
+}
+
+static const char *obstacle(const struct step *st, const char *host)
+{
+	if (!st->directory)
+		return "ACME is switched off: meshctl certificate configure --directory URL";
+	if (*host == '*' && !st->leader->has_dns_program)
+		return "a wildcard can only be proven by DNS, and the leader's meshd.conf has no acme-dns-program";
+	return NULL;
+}
+
+static int64_t order_due(const struct step *st, const struct md_certificate *c)
+{
+	int64_t due = c->source == MD_CERT_ACME && streq(c->origin, st->directory) ? c->renew_at : 0;
+	/* A later time was counted by a clock that was wrong. */
+	bool pauses = c->retry_at > due && c->retry_at <= st->now + PAUSE_NAMED_MAX;
+	return pauses ? c->retry_at : due;
+}
+
+static void note_if_due(struct step *st, struct name *n)
+{
+	const char *why_not = obstacle(st, n->host);
+	if (n->c.ordering)
+		return;
+	if (why_not || !n->c.attempts)
+		str_set(&n->c.error, why_not);
+	if (why_not)
+		return;
+	need_account(st, n);
+	int64_t due = order_due(st, &n->c);
+	/* A name that is new to the store is noted by the next step, when the nodes can have its route. */
+	if (due > st->now)
+		wake_at(st, due);
+	else if (n->stored && md_certificate_served(n->stored) && !map_has(st->leader->orders, n->host))
+		vec_push(&st->due, ((struct due){ n->stored->meta.id, due }));
+}
+
+static size_t longest_due(const struct step *st)
+{
+	size_t first = 0;
+	for (size_t i = 1; i < st->due.len; i++)
+		first = st->due.data[i].since < st->due.data[first].since ? i : first;
+	return first;
+}
+
+/* Orders begin as they came due, so names that always fail cannot hold up renewals. The end of one brings the next step. */
+static void begin_orders(struct step *st)
+{
+	const struct certs_leader *l = st->leader;
+	const struct md_secret *account = store_by_name(st->s, STORE_SECRET, MD_SECRET_ACCOUNT);
+	if (!account || !st->due.len || l->orders->count >= CERTS_ORDERS_MAX)
+		return;
+	/* A challenge that no proxy answers would count against the server's limits. */
+	if (!l->has_routes(l->arg)) {
+		wake_at(st, st->now + ROUTES_LOOK);
+		return;
+	}
+	while (st->due.len && l->orders->count + st->begin->n < CERTS_ORDERS_MAX && keep_pace(st, account->meta.id)) {
+		size_t i = longest_due(st);
+		struct md_secret *secret = store_tx_edit(st->tx, STORE_SECRET, st->due.data[i].secret);
+		struct md_certificate *c = secret->certificate;
+		c->ordering = true;
+		c->retry_at = st->now + pause_after(++c->attempts);
+		strs_add(st->begin, c->host);
+		vec_remove(&st->due, i);
+	}
+}
+
+/* ---- the step ---- */
+
+static void save(struct step *st, struct name *n)
+{
+	if (!n->stored && !n->pem.n && !n->c.error)
+		return;
+	if (n->stored && !n->pem.n && sch_equal(&md_certificate_schema, n->stored->certificate, &n->c))
+		return;
+	struct md_secret *secret = n->stored ? store_tx_edit(st->tx, STORE_SECRET, n->stored->meta.id)
+	                                     : new_secret(st, MD_SECRET_CERTIFICATE, n->host);
+	sch_free(&md_certificate_schema, secret->certificate);
+	secret->certificate = sch_dup(&md_certificate_schema, &n->c);
+	if (!n->pem.n)
+		return;
+	bytes_set(&secret->spec.data, n->pem.p, n->pem.n);
+	store_tx_touch_version(st->tx, secret);
+}
+
+static void step_name(struct step *st, const char *host, const struct wish *wish)
+{
+	const struct md_secret *base = certs_of(st->s, host);
+	struct name n = { host, wish, base ? store_tx_get(st->tx, STORE_SECRET, base->meta.id) : NULL };
+	if (n.stored)
+		sch_copy(&md_certificate_schema, &n.c, n.stored->certificate);
+	if (n.c.ordering && !map_has(st->leader->orders, host)) {
+		n.c.ordering = false;
+		str_set(&n.c.error, "the order was interrupted, because its leader was lost or restarted");
+	}
+	if (n.c.wanted != wish->source)
+		str_set(&n.c.error, NULL);
+	str_set(&n.c.host, host);
+	n.c.wanted = wish->source;
+	n.c.unused = false;
+	if (wish->source == MD_CERT_SECRET)
+		take_own(st, &n);
+	sign_if_due(st, &n);
+	if (wish->source == MD_CERT_ACME)
+		note_if_due(st, &n);
+	save(st, &n);
+	sch_clear(&md_certificate_schema, &n.c);
+	authority_wipe(&n.pem);
+}
+
+/*
+ * What ACME has given stays until it ends, and the record of failures until well after its pause. So a stack that is
+ * removed and deployed again asks the server for nothing more.
+ */
+static void step_unused(struct step *st, const struct md_secret *secret)
+{
+	const struct md_certificate *c = secret->certificate;
+	int64_t until = c->source == MD_CERT_ACME ? c->not_after : 0;
+	if (c->attempts && c->source != MD_CERT_SECRET && c->retry_at + HOUR > until)
+		until = c->retry_at + HOUR;
+	if (until <= st->now) {
+		store_tx_delete(st->tx, STORE_SECRET, secret->meta.id);
+		return;
+	}
+	wake_at(st, until);
+	bool ordering = c->ordering && map_has(st->leader->orders, c->host);
+	if (c->unused && c->ordering == ordering)
+		return;
+	struct md_secret *edited = store_tx_edit(st->tx, STORE_SECRET, secret->meta.id);
+	edited->certificate->unused = true;
+	edited->certificate->ordering = ordering;
+}
+
+int64_t certs_step(struct store_tx *tx, const struct certs_leader *leader, struct str_list *begin)
+{
+	const struct store *s = store_tx_base(tx);
+	struct map wishes = { 0 };
+	struct step st = { .tx = tx,
+		           .s = s,
+		           .leader = leader,
+		           .begin = begin,
+		           .directory = certs_directory(s, leader->public_acme),
+		           .now = store_tx_now(tx),
+		           .next = INT64_MAX,
+		           .has_account = certs_thumbprint(s) != NULL,
+		           .authority = store_by_name(s, STORE_SECRET, MD_SECRET_AUTHORITY) };
+	if (store_level(s) < MD_CERTIFICATES_LEVEL)
+		return INT64_MAX;
+	wishes_gather(s, st.directory, &wishes);
+	MAP_FOREACH(&wishes, e)
+		step_name(&st, e->key, e->value);
+	if (st.keys)
+		authority_rest();
+	begin_orders(&st);
+	vec_fini(&st.due);
+	STORE_EACH(s, STORE_SECRET, struct md_secret, secret)
+		if (secret->certificate && !map_has(&wishes, secret->certificate->host))
+			step_unused(&st, store_tx_get(tx, STORE_SECRET, secret->meta.id));
+	wishes_fini(&wishes);
+	return st.next;
+}
+
+static const struct str_map *labels_of(const struct md_service *v)
+{
+	static const struct str_map none;
+	return v ? &v->spec.labels : &none;
+}
+
+bool certs_concerns(const struct store_event *ev)
+{
+	static const char *const keys[] = { MD_LABEL_HTTP_HOST, MD_LABEL_HTTP_TLS, MD_LABEL_HTTP_CERTIFICATE,
+		                            MD_LABEL_HTTP_ISSUER, MD_LABEL_STACK };
+	if (ev->object != STORE_SERVICE)
+		return ev->object == STORE_SECRET || ev->object == STORE_CLUSTER;
+	const struct str_map *was = labels_of(ev->old), *is = labels_of(ev->new);
+	for (size_t i = 0; (md_has_names(was) || md_has_names(is)) && i < ARRAY_SIZE(keys); i++)
+		if (!streq(smap_get(was, keys[i]), smap_get(is, keys[i])))
+			return true;
+	return false;
+}
+
+/* ---- the end of an order ---- */
+
+static void fail(struct md_certificate *c, const char *words, int64_t now)
+{
+	struct failure f;
+	failure_read(words, &f);
+	int64_t pause = pause_after(c->attempts);
+	if (f.retry_at > now)
+		pause = f.retry_at - now < PAUSE_NAMED_MAX - MINUTE ? f.retry_at - now + MINUTE : PAUSE_NAMED_MAX;
+	else if (f.limited && pause < PAUSE_LIMITED)
+		pause = PAUSE_LIMITED;
+	c->retry_at = now + pause;
+	str_set(&c->error, f.text);
+}
+
+static void succeed(struct store_tx *tx, struct md_secret *secret, const struct certs_result *r, const struct bundle *b)
+{
+	struct md_certificate *c = secret->certificate;
+	set_data(c, MD_CERT_ACME, r->directory, b->not_before, b->not_after);
+	bytes_set(&secret->spec.data, b->pem.p, b->pem.n);
+	store_tx_touch_version(tx, secret);
+	/* Without a pause, a wrong clock would make the leader order again and again. */
+	if (c->renew_at <= store_tx_now(tx)) {
+		fail(c, "the new certificate is due for renewal already: check the leader's clock", store_tx_now(tx));
+		return;
+	}
+	c->attempts = 0;
+	c->retry_at = 0;
+	str_set(&c->error, NULL);
+}
+
+const char *certs_finish(struct store_tx *tx, const struct certs_result *r)
+{
+	const struct md_secret *stored = certs_of(store_tx_base(tx), r->host);
+	struct md_secret *secret = stored ? store_tx_edit(tx, STORE_SECRET, stored->meta.id) : NULL;
+	struct bundle b = { 0 };
+	struct mesh_err err;
+	if (!secret)
+		return NULL;
+	struct md_certificate *c = secret->certificate;
+	c->ordering = false;
+	if (c->wanted != MD_CERT_ACME)
+		return NULL;
+	if (!r->pem.n && r->obsolete) {
+		c->attempts = 0;
+		c->retry_at = 0;
+	} else if (!r->pem.n) {
+		fail(c, r->words, store_tx_now(tx));
+	} else if (bundle_read(r->pem.p, r->pem.n, &b, &err)) {
+		mesh_wrap(&err, MESH_E_INVALID, "the server's answer is of no use");
+		fail(c, err.msg, store_tx_now(tx));
+	} else if (!strs_has(&b.names, r->host)) {
+		fail(c, "the server has sent a certificate for another name", store_tx_now(tx));
+	} else {
+		succeed(tx, secret, r, &b);
+	}
+	bundle_fini(&b);
+	return c->error;
+}

@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/certs/failure.h"
+
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+
+/* uacme prints a problem document (RFC 8555, 6.7) with one member on each line. */
+#define TYPE "\"type\": \"urn:ietf:params:acme:error:"
+#define DETAIL "\"detail\": \""
+#define TYPE_MAX 40
+
+static const char *behind(const char *text, const char *start)
+{
+	const char *at = strcasestr(text, start);
+	return at ? at + strlen(start) : NULL;
+}
+
+/* Appends up to the end of the line, or of a JSON string. */
+static void append(struct failure *f, const char *from, bool json)
+{
+	size_t n = strlen(f->text);
+	for (; *from && *from != '\n' && !(json && *from == '"') && n + 1 < sizeof(f->text); from++) {
+		char c = *from;
+		if (json && c == '\\' && from[1])
+			c = strchr("nrt", *++from) ? ' ' : *from;
+		f->text[n++] = c >= ' ' && c <= '~' ? c : '?';
+	}
+	f->text[n] = '\0';
+}
+
+/* Let's Encrypt writes "retry after 2025-01-02 03:04:05 UTC", and wrote "Retry after 2025-01-02T03:04:05Z". */
+static int64_t named_time(const char *detail)
+{
+	const char *at = behind(detail, "retry after ");
+	char text[] = "2025-01-02T03:04:05Z";
+	int64_t when;
+	if (!at || strnlen(at, sizeof(text)) < strlen(text))
+		return 0;
+	memcpy(text, at, strlen(text) - 1);
+	text[strlen("2025-01-02")] = 'T';
+	return clock_parse(text, &when) ? 0 : when;
+}
+
+static const char *last_line(const char *words)
+{
+	const char *last = words;
+	for (const char *p = words; *p; p++)
+		if (*p == '\n' && p[1] && p[1] != '\n')
+			last = p + 1;
+	return strncmp(last, "uacme: ", strlen("uacme: ")) ? last : last + strlen("uacme: ");
+}
+
+void failure_read(const char *words, struct failure *out)
+{
+	const char *type = behind(words, TYPE), *detail = behind(words, DETAIL);
+	const char *own = behind(words, "mesh-acme: "), *call = behind(words, "curl_get: GET ");
+	*out = (struct failure){ 0 };
+	if (!call)
+		call = behind(words, "curl_post: POST ");
+	if (own) {
+		append(out, own, false);
+	} else if (type) {
+		size_t n = strspn(type, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ");
+		snprintf(out->text, sizeof(out->text), "%.*s: ", (int)(n < TYPE_MAX ? n : TYPE_MAX), type);
+		out->limited = streq(out->text, "rateLimited: ");
+		out->retry_at = detail && out->limited ? named_time(detail) : 0;
+		append(out, detail ? detail : "the server gave no reason", true);
+	} else if (call) {
+		append(out, "the call to ", false);
+		append(out, call, false);
+	} else {
+		append(out, last_line(words), false);
+	}
+	if (!*out->text)
+		append(out, "uacme gave no reason", false);
+}

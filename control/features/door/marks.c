@@ -1,0 +1,153 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/marks.h"
+
+#include "control/features/door/routes/clash.h"
+#include "control/manager/feature/feature.h"
+#include "control/model/labels.h"
+
+/* Any service whose labels name others may have svc as a target. */
+static void mark_routes_to(struct disp *d, const struct md_service *svc)
+{
+	disp_mark(d, 'R', svc->meta.id, NULL);
+	MAP_FOREACH(disp_naming(d), e) {
+		const struct md_service *other = store_get(disp_store(d), STORE_SERVICE, e->key);
+		if (other && md_has_names(&other->spec.labels))
+			disp_mark(d, 'R', e->key, NULL);
+	}
+}
+
+static void mark_ingress_endpoints(struct disp *d, const struct md_service *svc)
+{
+	struct store_list l = store_tasks_of_service(disp_store(d), svc->meta.id);
+	for (size_t i = 0; i < l.n; i++) {
+		const struct md_task *t = l.v[i];
+		if (t->attachments.n && !md_task_ended(t)) /* the ingress network is the last one */
+			disp_mark(d, 'e', t->meta.id, t->attachments.v[t->attachments.n - 1].network.s);
+	}
+}
+
+static bool is_behind(const struct md_service *svc)
+{
+	return svc && md_behind_door(&svc->spec.labels);
+}
+
+static bool same_label(const struct md_service *a, const struct md_service *b, const char *key)
+{
+	return streq(smap_get(&a->spec.labels, key), smap_get(&b->spec.labels, key));
+}
+
+/* Whether other services get one of its names depends on svc (control/features/door/routes/clash.h). svc may be NULL. */
+static void mark_sharers(struct disp *d, const struct md_service *svc)
+{
+	struct md_http h = { 0 };
+	if (svc && md_http_parse(&svc->spec.labels, &h, NULL) == 0)
+		STORE_EACH(disp_store(d), STORE_SERVICE, struct md_service, other)
+			for (size_t i = 0; i < h.hosts.n; i++)
+				if (route_may_have(other, h.hosts.v[i]))
+					disp_mark(d, 'R', other->meta.id, NULL);
+	md_http_fini(&h);
+}
+
+static void service_event(struct disp *d, const struct md_service *old, const struct md_service *new)
+{
+	const struct md_service *svc = is_behind(new) ? new : old;
+	if (!svc || !is_behind(svc))
+		return;
+	mark_routes_to(d, svc);
+	if (!old || !new || !sch_equal(&md_service_spec_schema, &old->spec, &new->spec)) {
+		mark_sharers(d, old);
+		mark_sharers(d, new);
+	}
+	bool same_ports =
+		is_behind(old) && is_behind(new) &&
+		old->spec_version.index == new->spec_version.index &&same_label(old, new, MD_LABEL_HTTP_PORT) &&
+		same_label(old, new, MD_LABEL_HTTP_TLS);
+	if (!same_ports)
+		mark_ingress_endpoints(d, svc);
+}
+
+static bool listen_alike(const struct md_task_status *a, const struct md_task_status *b)
+{
+	for (size_t i = 0; i < a->listens.n && i < b->listens.n; i++)
+		if (!sch_equal(&md_port_schema, &a->listens.v[i], &b->listens.v[i]))
+			return false;
+	return a->listens.n == b->listens.n;
+}
+
+/* A route has the port of a target's newest task, if the target can sleep or has rules for ports. */
+static void task_event(struct disp *d, const struct md_task *old, const struct md_task *new)
+{
+	if (!old || !new || listen_alike(&old->status, &new->status))
+		return;
+	const struct md_service *svc = store_get(disp_store(d), STORE_SERVICE, new->service.s);
+	if (is_behind(svc) && (service_is(svc, SERVICE_SLEEPS) || md_has_policy(&svc->spec.labels)))
+		mark_routes_to(d, svc);
+}
+
+static void mark_all_routes(struct disp *d)
+{
+	STORE_EACH(disp_store(d), STORE_SERVICE, struct md_service, svc)
+		if (md_has_names(&svc->spec.labels))
+			disp_mark(d, 'R', svc->meta.id, NULL);
+}
+
+static void mark_secret(struct disp *d, const struct md_secret *secret)
+{
+	if (secret->certificate)
+		disp_mark(d, 'C', secret->meta.id, NULL);
+	if (secret->account)
+		disp_mark(d, 'T', "", NULL);
+}
+
+static void mark_proxy(struct disp *d, const struct md_node *n)
+{
+	if (n && n->proxy_addr)
+		disp_mark(d, 'P', n->meta.id, n->proxy_network.s);
+}
+
+static void mark_all(struct disp *d)
+{
+	mark_all_routes(d);
+	STORE_EACH(disp_store(d), STORE_SECRET, struct md_secret, secret)
+		mark_secret(d, secret);
+	STORE_EACH(disp_store(d), STORE_NODE, struct md_node, n)
+		mark_proxy(d, n);
+}
+
+void door_mark_objects(struct disp *d, const struct store_event *ev)
+{
+	if (!ev) {
+		mark_all(d);
+		return;
+	}
+	const void *o = ev->new ? ev->new : ev->old;
+	switch (ev->object) {
+	case STORE_SERVICE:
+		service_event(d, ev->old, ev->new);
+		break;
+	case STORE_TASK:
+		task_event(d, ev->old, ev->new);
+		break;
+	case STORE_NODE:
+		mark_proxy(d, ev->old);
+		mark_proxy(d, ev->new);
+		break;
+	case STORE_SECRET:
+		mark_secret(d, o);
+		break;
+	case STORE_NETWORK:
+		if (((const struct md_network *)o)->spec.ingress)
+			mark_all_routes(d);
+		break;
+	default:
+		break;
+	}
+}
+
+bool door_routes_acknowledged(const struct disp *d)
+{
+	STORE_EACH(disp_store(d), STORE_SERVICE, struct md_service, svc)
+		if (md_has_names(&svc->spec.labels) && !disp_acknowledged(d, 'R', svc->meta.id))
+			return false;
+	return disp_acknowledged(d, 'T', "");
+}

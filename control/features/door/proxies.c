@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/proxies.h"
+
+#include "control/manager/orchestrator/brain_impl.h"
+#include "control/model/door/route.h"
+
+static bool has_names(const struct md_service *s)
+{
+	return s && md_has_names(&s->spec.labels);
+}
+
+static bool can_run_proxy(const struct md_node *n)
+{
+	return n && n->description.level >= MD_DOOR_LEVEL;
+}
+
+static bool is_ingress(const struct md_network *n)
+{
+	return n && n->spec.ingress;
+}
+
+static bool concerns_proxies(const struct store_event *ev)
+{
+	switch (ev->object) {
+	case STORE_SERVICE:
+		return has_names(ev->old) != has_names(ev->new);
+	case STORE_NODE:
+		return can_run_proxy(ev->old) != can_run_proxy(ev->new);
+	case STORE_NETWORK:
+		return is_ingress(ev->new ? ev->new : ev->old);
+	default:
+		return ev->object == STORE_CLUSTER;
+	}
+}
+
+static bool may_find_room(const struct feature_ctx *c)
+{
+	const struct proxies *p = c->data;
+	return p->lack && p->seen != alloc_changes(c->brain->alloc);
+}
+
+void proxies_on_event(struct feature_ctx *c, const struct store_event *ev)
+{
+	if (concerns_proxies(ev) || may_find_room(c))
+		c->due = 0;
+}
+
+/* The network on which proxies need addresses; NULL: they need none. */
+static const char *network_of_proxies(const struct alloc *a, const struct store *s)
+{
+	if (store_level(s) < MD_DOOR_LEVEL)
+		return NULL;
+	STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
+		if (has_names(svc))
+			return alloc_ingress(a);
+	return NULL;
+}
+
+/* False: the address is not to be kept. */
+static bool keep_address(struct alloc *a, const char *net, const struct md_node *n)
+{
+	uint32_t addr;
+	if (!net || !can_run_proxy(n) || !streq(n->proxy_network.s, net) || cidr_parse_addr(n->proxy_addr, &addr))
+		return false;
+	alloc_reserve(a, addr);
+	return true;
+}
+
+/* False: none is free. */
+static bool give_address(struct alloc *a, const char *net, struct store_tx *tx, const char *node)
+{
+	char text[CIDR_TEXT_MAX];
+	uint32_t addr;
+	if (!alloc_reserve_next(a, &addr))
+		return false;
+	struct md_node *n = store_tx_edit(tx, STORE_NODE, node);
+	mesh_id_set(n->proxy_network.s, net);
+	str_set(&n->proxy_addr, cidr_format_addr(addr, text));
+	return true;
+}
+
+void proxies_step(struct feature_ctx *c)
+{
+	if (c->due && !may_find_room(c))
+		return;
+	struct proxies *p = c->data;
+	struct alloc *a = c->brain->alloc;
+	struct store_tx *tx = c->brain->tx;
+	const struct store *s = store_tx_base(tx);
+	const char *net = network_of_proxies(a, s);
+	c->due = NEVER;
+	p->lack = false;
+	alloc_unreserve_all(a);
+	STORE_EACH(s, STORE_NODE, struct md_node, stored) {
+		const struct md_node *n = store_tx_get(tx, STORE_NODE, stored->meta.id);
+		if (!n || !n->proxy_addr || keep_address(a, net, n))
+			continue;
+		struct md_node *e = store_tx_edit(tx, STORE_NODE, stored->meta.id);
+		e->proxy_network = (network_id){ 0 };
+		free(TAKE(e->proxy_addr));
+	}
+	STORE_EACH(s, STORE_NODE, struct md_node, stored) {
+		const struct md_node *n = store_tx_get(tx, STORE_NODE, stored->meta.id);
+		if (net && can_run_proxy(n) && !n->proxy_addr)
+			p->lack |= !give_address(a, net, tx, stored->meta.id);
+	}
+	p->seen = alloc_changes(a);
+}

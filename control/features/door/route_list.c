@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/route_list.h"
+
+#include "control/features/door/certs/stored.h"
+#include "control/features/door/routes/clash.h"
+#include "control/features/door/routes/port.h"
+#include "control/model/certificate.h"
+#include "control/model/labels.h"
+#include "control/model/replace.h"
+
+static const char *const state_text[] = { "serving", "asleep", "no tasks", "no port", "taken" };
+static const struct sch_enum state_names = { state_text, ROUTE_STATE_MAX };
+
+#define T struct route_target
+static const struct sch_field target_fields[] = {
+	SF(1, ID, "ServiceID", service, SCH_ALWAYS), SF(2, STR, "Service", name, SCH_ALWAYS),
+	SF(3, U32, "Weight", weight, SCH_ALWAYS),    SF(4, U32, "Tasks", tasks, SCH_ALWAYS),
+	SF(5, U32, "TasksWithoutPort", portless, 0), SF(6, U32, "Port", port, 0),
+	SF(7, BOOL, "CanSleep", sleeps, 0),          SF(8, BOOL, "ByRule", by_rule, 0),
+};
+static SCHEMA(target_schema, route_target, target_fields);
+#undef T
+#define T struct route_certificate
+static const struct sch_field certificate_fields[] = {
+	SF_ENUM(1, "Source", source, &md_cert_source_names, SCH_ALWAYS),
+	SF(2, BOOL, "StandsIn", stands_in, 0),
+	SF(3, TIME, "NotAfter", not_after, 0),
+	SF(4, TIME, "RenewAt", renew_at, 0),
+	SF(5, STR, "Error", error, 0),
+};
+static SCHEMA(certificate_schema, route_certificate, certificate_fields);
+#undef T
+#define T struct route_row
+static const struct sch_field row_fields[] = {
+	SF(1, STR, "Host", host, SCH_ALWAYS),
+	SF(2, STR, "Path", path, SCH_ALWAYS),
+	SF(3, STR, "URL", url, SCH_ALWAYS),
+	SF(4, ID, "ServiceID", service, SCH_ALWAYS),
+	SF(5, STR, "Service", service_name, SCH_ALWAYS),
+	SF_ENUM(6, "TLS", tls, &door_tls_names, SCH_ALWAYS),
+	SF_ENUM(7, "Protocol", protocol, &door_protocol_names, SCH_ALWAYS),
+	SF_ENUM(8, "State", state, &state_names, SCH_ALWAYS),
+	SF(9, STR, "Message", message, 0),
+	SF_LIST(10, "Targets", targets, &target_schema, SCH_ALWAYS),
+	SF_PTR(11, "Certificate", certificate, &certificate_schema, 0),
+};
+static SCHEMA(row_schema, route_row, row_fields);
+#undef T
+#define T struct route_problem
+static const struct sch_field problem_fields[] = {
+	SF(1, ID, "NodeID", node, SCH_ALWAYS),
+	SF(2, STR, "Hostname", hostname, SCH_ALWAYS),
+	SF(3, STR, "Text", text, SCH_ALWAYS),
+};
+static SCHEMA(problem_schema, route_problem, problem_fields);
+#undef T
+#define T struct route_list
+static const struct sch_field list_fields[] = {
+	SF_LIST(1, "Routes", routes, &row_schema, SCH_ALWAYS),
+	SF_LIST(2, "Problems", problems, &problem_schema, SCH_ALWAYS),
+};
+SCHEMA(route_list_schema, route_list, list_fields);
+#undef T
+
+static bool serves_on_ingress(const struct store *s, const struct md_task *t)
+{
+	const struct md_node *node = store_get(s, STORE_NODE, t->node.s);
+	return md_task_wanted(t) && t->status.state == MD_TASK_RUNNING && t->status.traffic == MD_TRAFFIC_SERVING &&
+	       md_task_on_ingress(t) && node && !md_node_absent(node);
+}
+
+static void put_target(const struct store *s, const struct door_route *r, const struct door_target *from,
+                       struct route_row *row)
+{
+	const struct md_service *svc = store_get(s, STORE_SERVICE, from->service.s);
+	struct store_list l = store_tasks_of_service(s, from->service.s);
+	struct route_target *t = LIST_ADD(&row->targets);
+	*t = (struct route_target){ .service = from->service,
+		                    .name = xstrdup(from->name),
+		                    .weight = from->weight,
+		                    .port = route_service_port(s, svc),
+		                    .sleeps = from->sleeps };
+	for (size_t i = 0; i < r->rules.n; i++)
+		t->by_rule |= ID_EQ(r->rules.v[i].service, from->service);
+	for (size_t i = 0; i < l.n; i++)
+		if (serves_on_ingress(s, l.v[i]))
+			++*(route_task_port(svc, l.v[i]) ? &t->tasks : &t->portless);
+}
+
+/* What a client finds whom no rule of a split has chosen. */
+static enum route_state state_of(const struct route_row *row)
+{
+	bool portless = false, sleeps = false;
+	for (size_t i = 0; i < row->targets.n; i++) {
+		const struct route_target *t = &row->targets.v[i];
+		if (t->weight && t->tasks)
+			return ROUTE_SERVING;
+		portless |= t->weight && t->portless;
+		sleeps |= t->weight && t->sleeps;
+	}
+	return portless ? ROUTE_NO_PORT : sleeps ? ROUTE_ASLEEP : ROUTE_NO_TASKS;
+}
+
+static struct route_certificate *certificate_of(const struct store *s, const char *host)
+{
+	const struct md_secret *secret = certs_of(s, host);
+	const struct md_certificate *c = secret ? secret->certificate : NULL;
+	if (!c)
+		return NULL;
+	bool has = secret->spec.data.n;
+	struct route_certificate *out = XNEW(struct route_certificate);
+	*out = (struct route_certificate){ .source = has ? c->source : c->wanted,
+		                           .stands_in = has && certs_stands_in(c),
+		                           .not_after = has ? c->not_after : 0,
+		                           .renew_at = c->renew_at,
+		                           .error = xstrdup(c->error) };
+	return out;
+}
+
+/* like: what all rows of the service have in common. */
+static void put_host(const struct store *s, const struct route_row *like, const struct md_http *h, const char *host,
+                     const char *taken, struct route_list *out)
+{
+	for (size_t i = 0; i < h->paths.n; i++) {
+		const char *path = h->paths.v[i];
+		struct route_row *row = LIST_ADD(&out->routes);
+		sch_copy(&row_schema, row, like);
+		row->host = xstrdup(host);
+		row->path = xstrdup(path);
+		row->url = xasprintf("%s://%s%s", h->tls == DOOR_TLS_OFF ? "http" : "https", host, path[1] ? path : "");
+		row->state = taken ? ROUTE_TAKEN : state_of(row);
+		row->message = xstrdup(taken);
+		row->certificate = door_tls_ends_here(h->tls) && !taken ? certificate_of(s, host) : NULL;
+	}
+}
+
+static void put_service(const struct store *s, const struct md_service *svc, struct route_list *out)
+{
+	struct md_http h;
+	struct door_route *r = door_route_of(s, svc);
+	bool valid = md_http_parse(&svc->spec.labels, &h, NULL) == 0;
+	struct route_row like = { .service_name = xstrdup(svc->spec.name), .tls = h.tls, .protocol = h.protocol };
+	mesh_id_set(like.service.s, svc->meta.id);
+	for (size_t i = 0; r && i < r->targets.n; i++)
+		put_target(s, r, &r->targets.v[i], &like);
+	for (size_t i = 0; valid && i < h.hosts.n; i++) {
+		CLEAN_FREE char *taken = NULL;
+		if (!r || !strs_has(&r->hosts, h.hosts.v[i]))
+			route_older_rival(s, svc, &h, h.hosts.v[i], &taken);
+		put_host(s, &like, &h, h.hosts.v[i], taken, out);
+	}
+	sch_clear(&row_schema, &like);
+	sch_free(&door_route_schema, r);
+	md_http_fini(&h);
+}
+
+static void put_problem(const struct md_node *n, struct route_list *out)
+{
+	const struct md_node_description *d = &n->description;
+	const char *text = d->level && d->level < MD_DOOR_LEVEL
+	                           ? "it runs a version without the front door, and answers for no name: upgrade it"
+	                           : d->proxy_problem;
+	if (n->status.state != MD_NODE_READY || !text || !*text)
+		return;
+	struct route_problem *p = LIST_ADD(&out->problems);
+	mesh_id_set(p->node.s, n->meta.id);
+	p->hostname = xstrdup(d->hostname ? d->hostname : n->meta.id);
+	p->text = xstrdup(text);
+}
+
+static int by_host_and_path(const void *x, const void *y)
+{
+	const struct route_row *a = x, *b = y;
+	int order = strcmp(a->host, b->host);
+	order = order ? order : strcmp(a->path, b->path);
+	return order ? order : strcmp(a->service_name, b->service_name);
+}
+
+void route_list_make(const struct store *s, const struct md_service *only, struct route_list *out)
+{
+	*out = (struct route_list){ 0 };
+	if (only)
+		put_service(s, only, out);
+	else
+		STORE_EACH(s, STORE_SERVICE, struct md_service, svc)
+			if (md_has_names(&svc->spec.labels))
+				put_service(s, svc, out);
+	if (!out->routes.n)
+		return;
+	qsort(out->routes.v, out->routes.n, sizeof(*out->routes.v), by_host_and_path);
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		put_problem(n, out);
+}

@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/routes/clash.h"
+
+bool route_may_have(const struct md_service *svc, const char *host)
+{
+	const char *hosts = smap_get(&svc->spec.labels, MD_LABEL_HTTP_HOST);
+	return hosts && strcasestr(hosts, host);
+}
+
+static bool same_list(const struct str_list *a, const struct str_list *b)
+{
+	for (size_t i = 0; i < a->n; i++)
+		if (!strs_has(b, a->v[i]))
+			return false;
+	return a->n == b->n;
+}
+
+/* A service that says nothing about the certificate takes that of the others. */
+static bool want_other_certificates(const struct md_http *a, const struct md_http *b)
+{
+	bool both_say = (a->secrets.n || a->issuer) && (b->secrets.n || b->issuer);
+	return both_say && (a->issuer != b->issuer || !same_list(&a->secrets, &b->secrets));
+}
+
+/* NULL: they go together. */
+static char *disagreement(const struct md_http *mine, const struct md_http *theirs, const char *host, const char *other)
+{
+	if (theirs->tls == DOOR_TLS_PASSTHROUGH)
+		return xasprintf("%s is passed through to service '%s', so no other service can share the name", host,
+		                 other);
+	if (mine->tls == DOOR_TLS_PASSTHROUGH)
+		return xasprintf("%s leads to service '%s', and a name that is passed through cannot be shared", host,
+		                 other);
+	for (size_t i = 0; i < mine->paths.n; i++) {
+		const char *path = mine->paths.v[i];
+		if (strs_has(&theirs->paths, path))
+			return xasprintf("%s%s leads to service '%s' already: give one of them a path of its own "
+			                 "(" MD_LABEL_HTTP_PATH
+			                 "=/api), or divide the requests with meshctl service split",
+			                 host, path[1] ? path : "", other);
+	}
+	if (want_other_certificates(mine, theirs))
+		return xasprintf("service '%s' asks for another certificate for %s, and a name has only one: let "
+		                 "only one of them have " MD_LABEL_HTTP_CERTIFICATE " or " MD_LABEL_HTTP_ISSUER,
+		                 other, host);
+	return NULL;
+}
+
+/* The store has the services in the order of their creation. */
+static const struct md_service *find_rival(const struct store *s, const char *self, bool older,
+                                           const struct md_http *mine, const char *host, char **why)
+{
+	STORE_EACH(s, STORE_SERVICE, struct md_service, other) {
+		struct md_http theirs;
+		char *text = NULL;
+		bool is_self = streq(other->meta.id, self);
+		if (is_self && older)
+			return NULL;
+		if (is_self || !route_may_have(other, host))
+			continue;
+		if (md_http_parse(&other->spec.labels, &theirs, NULL) == 0 && strs_has(&theirs.hosts, host))
+			text = disagreement(mine, &theirs, host, other->spec.name);
+		md_http_fini(&theirs);
+		if (!text)
+			continue;
+		if (why)
+			*why = text;
+		else
+			free(text);
+		return other;
+	}
+	return NULL;
+}
+
+const struct md_service *route_rival(const struct store *s, const char *self, const struct md_http *mine,
+                                     const char *host, char **why)
+{
+	return find_rival(s, self, false, mine, host, why);
+}
+
+const struct md_service *route_older_rival(const struct store *s, const struct md_service *svc,
+                                           const struct md_http *mine, const char *host, char **why)
+{
+	return find_rival(s, svc->meta.id, true, mine, host, why);
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/images/needed.h"
+
+static void add(struct map *out, const struct md_task_spec *spec, char *service)
+{
+	const char *image = spec->container ? spec->container->image : NULL;
+	if (image && *image && !map_has(out, image))
+		map_put(out, image, service);
+}
+
+void needed_images(const struct store *s, struct map *out)
+{
+	STORE_EACH(s, STORE_SERVICE, struct md_service, v) {
+		add(out, &v->spec.task, v->spec.name);
+		if (v->previous_spec)
+			add(out, &v->previous_spec->task, v->spec.name);
+	}
+	STORE_EACH(s, STORE_TASK, struct md_task, t)
+		if (!ID_EMPTY(t->service) && md_task_wanted(t))
+			add(out, &t->spec, t->service_name);
+}
+
+void needed_images_tell(const struct store *s, struct wire_needs *out)
+{
+	struct map all = { 0 };
+	needed_images(s, &all);
+	MAP_FOREACH(&all, e)
+		strs_add(&out->images, e->key);
+	map_fini(&all);
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		if (n->status.state == MD_NODE_READY)
+			strs_add(&out->nodes, n->meta.id);
+}

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/policy/rules.h"
+
+#include "control/model/pod.h"
+
+static void put_rule(struct dp_service *o, bool to, const struct md_policy_rule *a, const char *service)
+{
+	struct dp_rule *r = LIST_ADD(&o->rules);
+	*r = (struct dp_rule){ .to = to, .port = a->port };
+	if (service)
+		mesh_id_set(r->service.s, service);
+	else
+		r->range = xstrdup(a->range);
+}
+
+/* A service of the stack comes first: nobody takes its place by creating one of the short name. */
+static const struct md_service *allowed_service(const struct store *s, const struct md_service *svc, const char *name)
+{
+	const char *stack = smap_get(&svc->spec.labels, MD_LABEL_STACK);
+	CLEAN_FREE char *full = stack ? xasprintf("%s_%s", stack, name) : NULL;
+	const struct md_service *own = full ? store_by_name(s, STORE_SERVICE, full) : NULL;
+	return own ? own : store_by_name(s, STORE_SERVICE, name);
+}
+
+/* The tasks of a pod use each other's addresses, so who names one of its services names them all. */
+void policy_put_rules(const struct store *s, const struct md_service *svc, bool to, const struct md_policy_rule *a,
+                      struct dp_service *o)
+{
+	const struct md_service *named = a->service ? allowed_service(s, svc, a->service) : NULL;
+	if (named || a->range)
+		put_rule(o, to, a, named ? named->meta.id : NULL);
+	const struct md_service *pod = named && md_pod_name(&named->spec.labels) ? named : NULL;
+	if (!a->stack && !pod)
+		return;
+	STORE_EACH(s, STORE_SERVICE, struct md_service, other)
+		if (pod ? other != pod && md_pod_same(&other->spec.labels, &pod->spec.labels)
+		        : streq(smap_get(&other->spec.labels, MD_LABEL_STACK), a->stack))
+			put_rule(o, to, a, other->meta.id);
+}
+
+uint32_t policy_flags_of(const struct str_map *labels)
+{
+	return (smap_get(labels, MD_LABEL_ALLOW_FROM) ? DP_POLICY_FROM : 0u) |
+	       (smap_get(labels, MD_LABEL_ALLOW_TO) ? DP_POLICY_TO : 0u);
+}

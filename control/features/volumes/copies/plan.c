@@ -1,0 +1,466 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/volumes/copies/plan.h"
+
+#include "base/buf.h"
+#include "base/mem.h"
+#include "control/manager/scheduler/scheduler.h"
+
+#define FAILURES_MAX 3 /* of a slot on one node, after which a preference for that node ends */
+
+/* One volume of a claim. */
+struct ask {
+	const struct store_tx *tx;
+	const struct volume_claim *c;
+	const char *name;
+	const struct md_volume *v; /* NULL: managers know no copy */
+};
+
+static const struct md_node *node_of(const struct store_tx *tx, const char *id)
+{
+	return store_tx_get(tx, STORE_NODE, id);
+}
+
+static const char *hostname_of(const struct store_tx *tx, const struct md_volume *v, const char *node)
+{
+	const struct md_node *n = node_of(tx, node);
+	const struct md_volume_copy *c = md_volume_copy_on(v, node);
+	const char *name = n ? n->description.hostname : c ? c->hostname : NULL;
+	return name ? name : node;
+}
+
+static size_t n_copies(const struct ask *a)
+{
+	return a->v ? a->v->copies.n : 0;
+}
+
+static void add_once(struct str_list *l, const char *s)
+{
+	if (!strs_has(l, s))
+		strs_add(l, s);
+}
+
+/* ---- earlier tasks ---- */
+
+/* The newest earlier task that had the volume on a node, or NULL. ran: one that its node rejected does not count. */
+static const struct md_task *last_user(const struct ask *a, bool ran)
+{
+	for (size_t i = a->c->earlier.n; i-- > 0;) {
+		const struct md_task *t = a->c->earlier.v[i];
+		bool began = t->status.state >= MD_TASK_STARTING && t->status.state != MD_TASK_REJECTED;
+		if (t->status.state >= MD_TASK_ASSIGNED && (began || !ran) && md_task_mounts(t, a->name, false))
+			return t;
+	}
+	return NULL;
+}
+
+static bool has_failed(const struct md_task *t)
+{
+	return t->status.state == MD_TASK_FAILED || t->status.state == MD_TASK_REJECTED;
+}
+
+static size_t failures_on(const struct ask *a, const char *node)
+{
+	size_t n = 0;
+	for (size_t i = 0; i < a->c->earlier.n; i++) {
+		const struct md_task *t = a->c->earlier.v[i];
+		n += streq(t->node.s, node) && has_failed(t);
+	}
+	return n;
+}
+
+/* ---- the copy that binds ---- */
+
+/*
+ * Is the copy known to be of no use? The node has rejected the task before it made the volume, or tasks keep failing there
+ * and have written nothing. Another node may then do better.
+ */
+static bool never_filled(const struct ask *a, const struct md_volume_copy *c)
+{
+	const struct md_task *last = c->reported && !c->empty ? NULL : last_user(a, false);
+	const struct md_node *n = last ? node_of(a->tx, c->node.s) : NULL;
+	if (!n || !n->volumes_known || !ID_EQ(last->node, c->node) ||
+	    volume_user(store_tx_base(a->tx), a->name, c->node.s))
+		return false;
+	if (!c->reported)
+		return last->status.state == MD_TASK_REJECTED && !last_user(a, true);
+	return n->status.state == MD_NODE_READY && has_failed(last) && failures_on(a, c->node.s) >= FAILURES_MAX;
+}
+
+/* The node on which the service last ran with the volume, unless that is known to have no data in it. */
+static const char *last_node(const struct ask *a)
+{
+	const struct md_task *t = last_user(a, true);
+	const struct md_node *n = t ? node_of(a->tx, t->node.s) : NULL;
+	const struct md_volume_copy *c = n ? md_volume_copy_on(a->v, n->meta.id) : NULL;
+	if (!n || (c && (c->old || c->shared || never_filled(a, c))))
+		return NULL;
+	return !n->volumes_known || !md_task_ended(t) || (c && md_volume_copy_has_data(c)) ? n->meta.id : NULL;
+}
+
+static bool used_by_another(const struct ask *a, const struct md_volume_copy *c)
+{
+	for (size_t i = 0; i < c->services.n; i++)
+		if (!streq(c->services.v[i], a->c->service->spec.name) &&
+		    store_by_name(store_tx_base(a->tx), STORE_SERVICE, c->services.v[i]))
+			return true;
+	return false;
+}
+
+/* How well a copy suits a service that is bound to none; 0: not at all. */
+static int rank_of(const struct ask *a, const struct md_volume_copy *c)
+{
+	if (c->old || !md_volume_copy_has_data(c) || never_filled(a, c))
+		return 0;
+	const struct md_node *n = node_of(a->tx, c->node.s);
+	bool allowed = n && sched_node_matches(&a->c->task->spec, n), another = used_by_another(a, c);
+	/* Constraints that keep two services apart give each a copy of its own. */
+	if (n && !allowed && another)
+		return 0;
+	return 1 + 4 * (allowed || another) + 2 * another + (c->services.n > 0);
+}
+
+/* Among equals it is the one that was written last. */
+static const struct md_volume_copy *best_copy(const struct ask *a)
+{
+	const struct md_volume_copy *best = NULL;
+	int best_rank = 0;
+	for (size_t i = 0; i < n_copies(a); i++) {
+		const struct md_volume_copy *c = &a->v->copies.v[i];
+		int rank = rank_of(a, c);
+		if (rank > best_rank || (rank && rank == best_rank && c->written_at > best->written_at)) {
+			best = c;
+			best_rank = rank;
+		}
+	}
+	return best;
+}
+
+/* The node that has the service's data, or NULL. */
+static const char *home_of(const struct ask *a)
+{
+	const struct md_volume_copy *c = md_volume_copy_of(a->v, a->c->service->spec.name);
+	if (c && !c->shared && !never_filled(a, c))
+		return c->node.s;
+	if (a->v && a->v->forgotten)
+		return NULL;
+	const char *last = last_node(a);
+	c = last ? NULL : best_copy(a);
+	return c ? c->node.s : last;
+}
+
+/* ---- messages ---- */
+
+static void put_names(struct buf *b, const struct str_list *names, const char *between)
+{
+	for (size_t i = 0; i < names->n; i++)
+		buf_printf(b, "%s%s", i ? between : "", names->v[i]);
+}
+
+static void put_forget(struct buf *b, const struct str_list *volumes, const char *from)
+{
+	buf_printf(b, ". To start empty: meshctl volume forget ");
+	put_names(b, volumes, " ");
+	if (from)
+		buf_printf(b, " --from %s", from);
+}
+
+static void set_why(struct volume_plan *p, char *why)
+{
+	if (p->why)
+		free(why);
+	else
+		p->why = why;
+}
+
+char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
+{
+	const struct md_node *n = node_of(tx, p->node.s);
+	struct buf b = { 0 };
+	buf_printf(&b, MD_VOLUME_WAITS "%s ", p->volumes.n > 1 ? "s" : "");
+	put_names(&b, &p->volumes, ", ");
+	buf_printf(&b, " on %s, which ", p->hostname);
+	bool reached = n && n->status.state == MD_NODE_READY && !n->description.leaving;
+	if (!reached)
+		buf_printf(&b, "%s", !n ? "was removed" : n->status.state == MD_NODE_READY ? "shuts down" : "is down");
+	else if (n->spec.availability != MD_AVAIL_ACTIVE)
+		buf_printf(&b, "is %s", n->spec.availability == MD_AVAIL_DRAIN ? "drained" : "paused");
+	else
+		buf_printf(&b, "does not take the task: %s", refusal);
+	if (reached)
+		buf_printf(&b, ". To take the data elsewhere: meshctl volume move %s NODE", p->volumes.v[0]);
+	put_forget(&b, &p->volumes, p->from);
+	return buf_take_str(&b);
+}
+
+char *volume_plan_why_avoided(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
+{
+	const char *host = hostname_of(tx, volume_get(tx, p->old), p->avoid.v[0]);
+	return xasprintf(MD_VOLUME_WAITS
+	                 " %s: %s has an old copy, and of the others there is %s. To go on with that copy: "
+	                 "meshctl volume use %s %s. To start empty there: meshctl volume rm %s, on %s",
+	                 p->old, host, refusal, p->old, host, p->old, host);
+}
+
+/* ---- volumes that bind ---- */
+
+static bool several_in_use(const struct ask *a)
+{
+	size_t n = 0;
+	for (size_t i = 0; i < n_copies(a); i++)
+		n += a->v->copies.v[i].services.n > 0;
+	return n > 1;
+}
+
+static void require(struct volume_plan *p, const struct ask *a, const char *node)
+{
+	const char *host = hostname_of(a->tx, a->v, node);
+	if (!ID_EMPTY(p->node) && !streq(p->node.s, node)) {
+		set_why(p, xasprintf(MD_VOLUME_WAITS
+		                     " %s: it is on %s, but volume %s is on %s. To bring them together: meshctl volume "
+		                     "move %s %s. To start empty: meshctl volume forget %s",
+		                     a->name, host, p->volumes.v[0], p->hostname, a->name, p->hostname, a->name));
+		return;
+	}
+	mesh_id_set(p->node.s, node);
+	str_set(&p->hostname, host);
+	add_once(&p->volumes, a->name);
+	if (several_in_use(a))
+		str_set(&p->from, host);
+}
+
+/* No copy is in use. An old one with data must neither be used nor passed over without the user's word. */
+static void mind_old_copies(struct volume_plan *p, const struct ask *a)
+{
+	/* A service that is bound to a copy that was never made has been allowed an empty one already. */
+	bool allowed = md_volume_copy_of(a->v, a->c->service->spec.name);
+	for (size_t i = 0; i < n_copies(a); i++)
+		allowed = allowed || (!a->v->copies.v[i].old && used_by_another(a, &a->v->copies.v[i]));
+	for (size_t i = 0; i < n_copies(a); i++) {
+		const struct md_volume_copy *c = &a->v->copies.v[i];
+		if (!c->old || !md_volume_copy_has_data(c) || !node_of(a->tx, c->node.s))
+			continue;
+		add_once(&p->avoid, c->node.s);
+		if (!p->old)
+			p->old = xstrdup(a->name);
+		if (!a->v->forgotten && !allowed)
+			set_why(p, xasprintf(MD_VOLUME_WAITS
+			                     " %s: the copy in use is gone, and %s has an old one. To go on with that: "
+			                     "meshctl volume use %s %s. To start empty: meshctl volume forget %s",
+			                     a->name, c->hostname, a->name, c->hostname, a->name));
+	}
+}
+
+/* Has the node been there since before the upgrade, without reporting its volumes? */
+static bool is_unknown(const struct ask *a, const struct md_node *n)
+{
+	return n && !n->volumes_known && n->meta.created_at < store_cluster(store_tx_base(a->tx))->volumes_since &&
+	       sched_node_matches(&a->c->task->spec, n);
+}
+
+/* A service from before the upgrade may have left its data on a node that has not reported since. */
+static void mind_unknown_nodes(struct volume_plan *p, const struct ask *a)
+{
+	const struct store *s = store_tx_base(a->tx);
+	int64_t since = store_cluster(s)->volumes_since;
+	if (a->c->service->meta.created_at >= since || (a->v && a->v->forgotten))
+		return;
+	for (size_t i = 0; i < a->c->earlier.n; i++) {
+		const struct md_task *t = a->c->earlier.v[i];
+		if (t->slot == a->c->task->slot && t->status.state >= MD_TASK_ASSIGNED)
+			return;
+	}
+	struct str_list hosts = { 0 };
+	const char *node = NULL;
+	STORE_EACH(s, STORE_NODE, struct md_node, stored) {
+		const struct md_node *n = node_of(a->tx, stored->meta.id);
+		if (!is_unknown(a, n))
+			continue;
+		node = n->meta.id;
+		if (hosts.n <= 3)
+			strs_add(&hosts, hosts.n < 3 ? hostname_of(a->tx, NULL, node) : "...");
+	}
+	if (hosts.n == 1) {
+		require(p, a, node);
+	} else if (hosts.n) {
+		struct buf b = { 0 };
+		buf_printf(&b, MD_VOLUME_WAITS " %s: it may be on a node that is down or not upgraded (", a->name);
+		put_names(&b, &hosts, ", ");
+		buf_printf(&b,
+		           "). If you know where: meshctl volume use %s NODE. To start empty: meshctl volume forget %s",
+		           a->name, a->name);
+		set_why(p, buf_take_str(&b));
+	}
+	strs_clear(&hosts);
+}
+
+/* ---- volumes that give a preference ---- */
+
+static int by_worth(const void *x, const void *y)
+{
+	const struct md_volume_copy *a = *(const struct md_volume_copy *const *)x,
+				    *b = *(const struct md_volume_copy *const *)y;
+	if (!a->services.n != !b->services.n)
+		return a->services.n ? -1 : 1;
+	if (a->empty != b->empty)
+		return a->empty ? 1 : -1;
+	if (a->written_at != b->written_at)
+		return a->written_at > b->written_at ? -1 : 1;
+	return a < b ? -1 : a > b;
+}
+
+static void prefer_copies(struct volume_plan *p, const struct ask *a)
+{
+	if (p->prefer.n)
+		return; /* the first volume with copies decides */
+	CLEAN_FREE const struct md_volume_copy **v = xcalloc(n_copies(a) + 1, sizeof(*v));
+	size_t n = 0;
+	for (size_t i = 0; i < n_copies(a); i++) {
+		const struct md_volume_copy *c = &a->v->copies.v[i];
+		if (!c->old && c->reported && failures_on(a, c->node.s) < FAILURES_MAX)
+			v[n++] = c;
+	}
+	qsort(v, n, sizeof(*v), by_worth);
+	for (size_t i = 0; i < n; i++)
+		strs_add(&p->prefer, v[i]->node.s);
+}
+
+static void prefer_last(struct volume_plan *p, const struct ask *a)
+{
+	const struct md_task *t = last_user(a, true);
+	const struct md_volume_copy *c = t ? md_volume_copy_on(a->v, t->node.s) : NULL;
+	if (t && ID_EMPTY(p->last) && !(c && c->old) && failures_on(a, t->node.s) < FAILURES_MAX)
+		p->last = t->node;
+}
+
+void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c)
+{
+	struct md_volume_uses u;
+	md_task_volume_uses(c->service, c->task, &u);
+	for (size_t i = 0; i < u.use.n; i++) {
+		const struct md_volume_use *use = &u.use.v[i];
+		const struct ask a = { tx, c, use->name, volume_get(tx, use->name) };
+		const char *home = use->tie == MD_TIE_BINDS ? home_of(&a) : NULL;
+		const struct md_volume_copy *bound = md_volume_copy_of(a.v, c->service->spec.name);
+		if (use->tie == MD_TIE_BINDS && bound && bound->reported && !bound->shared && never_filled(&a, bound))
+			str_set(&p->left_empty, use->name);
+		if (home) {
+			require(p, &a, home);
+		} else if (use->tie == MD_TIE_BINDS) {
+			mind_old_copies(p, &a);
+			mind_unknown_nodes(p, &a);
+			prefer_copies(p, &a);
+		} else if (use->tie == MD_TIE_PREFERS) {
+			prefer_last(p, &a);
+			prefer_copies(p, &a);
+		}
+	}
+	md_volume_uses_fini(&u);
+}
+
+void volume_plan_fini(struct volume_plan *p)
+{
+	strs_clear(&p->volumes);
+	strs_clear(&p->avoid);
+	strs_clear(&p->prefer);
+	free(p->from);
+	free(p->hostname);
+	free(p->old);
+	free(p->left_empty);
+	free(p->why);
+	*p = (struct volume_plan){ 0 };
+}
+
+/* ---- a task that has its node ---- */
+
+/* Another node that has data under the name, or NULL. old: old copies count. */
+static const char *other_holder(const struct ask *a, bool old)
+{
+	const char *here = a->c->task->node.s;
+	for (size_t i = 0; i < n_copies(a); i++) {
+		const struct md_volume_copy *c = &a->v->copies.v[i];
+		if (!streq(c->node.s, here) && (old || !c->old) && !never_filled(a, c) &&
+		    (md_volume_copy_has_data(c) || (old && c->shared)))
+			return c->node.s;
+	}
+	/* A node that was lost may not have reported what its task wrote last. */
+	const struct md_task *t = last_user(a, true);
+	return old && t && !md_task_ended(t) && !streq(t->node.s, here) ? t->node.s : NULL;
+}
+
+/* Another node that may have data under the name, or NULL. */
+static const char *unknown_holder(const struct ask *a)
+{
+	STORE_EACH(store_tx_base(a->tx), STORE_NODE, struct md_node, n)
+		if (!streq(n->meta.id, a->c->task->node.s) && is_unknown(a, node_of(a->tx, n->meta.id)))
+			return n->meta.id;
+	return NULL;
+}
+
+static char *note_of(const struct ask *a, bool binds)
+{
+	const char *node = a->c->task->node.s, *host = hostname_of(a->tx, a->v, node);
+	const struct md_volume_copy *here = md_volume_copy_on(a->v, node);
+	const struct md_task *last = last_user(a, true);
+	bool again = last && streq(last->node.s, node);
+	if (here && (here->shared || strs_has(&here->services, a->c->service->spec.name)))
+		return NULL;
+	if (here && here->old && !here->empty)
+		return again ? NULL : xasprintf("volume %s on %s is an old copy", a->name, host);
+	bool empty = !again && !(here && md_volume_copy_has_data(here));
+	const char *other = empty || binds ? other_holder(a, empty) : NULL;
+	const char *unknown = !other && empty && binds ? unknown_holder(a) : NULL;
+	if (unknown)
+		return xasprintf("volume %s is new on %s, but %s has not reported its volumes since the upgrade",
+		                 a->name, host, hostname_of(a->tx, a->v, unknown));
+	if (!other)
+		return NULL;
+	return xasprintf(empty ? "volume %s starts empty on %s, while %s has data under that name"
+	                       : "volume %s is the copy on %s; %s has another with data",
+	                 a->name, host, hostname_of(a->tx, a->v, other));
+}
+
+char *volume_plan_note(const struct store_tx *tx, const struct volume_claim *c)
+{
+	struct md_volume_uses u;
+	char *note = NULL;
+	if (streq(smap_get(&c->service->spec.labels, MD_LABEL_VOLUMES), MD_VOLUMES_DISPOSABLE))
+		return NULL;
+	md_task_volume_uses(c->service, c->task, &u);
+	for (size_t i = 0; i < u.use.n && !note; i++) {
+		const struct ask a = { tx, c, u.use.v[i].name, volume_get(tx, u.use.v[i].name) };
+		if (u.use.v[i].tie != MD_TIE_NONE)
+			note = note_of(&a, u.use.v[i].tie == MD_TIE_BINDS);
+	}
+	md_volume_uses_fini(&u);
+	return note;
+}
+
+/* Has the service another task on the copy that it is bound to? Scaling down leaves two for a moment. */
+static bool stays_in_use(const struct store_tx *tx, const struct md_task *t, const char *name, const char *node)
+{
+	struct store_list l = store_tasks_of_node(store_tx_base(tx), node);
+	for (size_t i = 0; i < l.n; i++) {
+		const struct md_task *o = store_tx_get(tx, STORE_TASK, ((const struct md_meta *)l.v[i])->id);
+		if (o && ID_EQ(o->service, t->service) && md_task_wanted(o) && md_task_mounts(o, name, false))
+			return true;
+	}
+	return false;
+}
+
+void volume_plan_take(struct store_tx *tx, const struct md_service *s, const struct md_task *t)
+{
+	const struct md_node *n = node_of(tx, t->node.s);
+	struct md_volume_uses u;
+	md_task_volume_uses(s, t, &u);
+	for (size_t i = 0; n && i < u.use.n; i++) {
+		const char *name = u.use.v[i].name;
+		const struct md_volume *v = volume_get(tx, name);
+		const struct md_volume_copy *bound = md_volume_copy_of(v, s->spec.name),
+					    *here = md_volume_copy_on(v, t->node.s);
+		if (!u.use.v[i].own || u.use.v[i].tie == MD_TIE_NONE || (here && (here == bound || here->shared)) ||
+		    (bound && stays_in_use(tx, t, name, bound->node.s)))
+			continue;
+		volume_bind(volume_edit(tx, name), s->spec.name, n);
+	}
+	md_volume_uses_fini(&u);
+}

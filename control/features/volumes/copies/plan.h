@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   where a task's volumes let it run, and what to tell the user if that is nowhere (docs/volumes.md).
+ * Pure:   reads a transaction; only volume_plan_take changes it.
+ * Owner:  a plan starts zeroed, and volume_plan_fini frees what it has.
+ */
+#pragma once
+
+#include "control/features/volumes/copies/copies.h"
+
+struct volume_plan {
+	node_id node;            /* the task runs there or waits; empty: no volume binds it */
+	struct str_list volumes; /* the volumes that bind it to node */
+	char *from;              /* the hostname of node, if commands must name it because several copies are in use */
+	char *hostname;          /* of node */
+	struct str_list avoid;   /* ids of nodes with an old copy */
+	char *old;               /* the volume of the first of them */
+	struct str_list prefer;  /* ids of nodes with a copy, the best first */
+	node_id last;            /* the node of the slot's last task, if a volume makes it the first choice */
+	char *left_empty;        /* a volume that does not bind the task only because its last report says empty */
+	char *why;               /* no node will do */
+};
+
+/* A task to be placed, with the earlier tasks of its service, oldest first. They may be limited to those of its slot. */
+struct volume_claim {
+	const struct md_service *service;
+	const struct md_task *task;
+	struct store_list earlier;
+};
+
+/* Adds what the claim's volumes ask for. The members of a pod are added to one plan. */
+void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c);
+void volume_plan_fini(struct volume_plan *p);
+/* Why the task waits although the plan has a node. refusal: the scheduler's reason. Caller frees. */
+char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, const char *refusal);
+/* The same if no node without an old copy takes the task. */
+char *volume_plan_why_avoided(const struct volume_plan *p, const struct store_tx *tx, const char *refusal);
+
+/* What the user should know if the task starts on its node: NULL, or a text that the caller frees. */
+char *volume_plan_note(const struct store_tx *tx, const struct volume_claim *c);
+/* Binds the service to the copies on the task's node, for the volumes that no other slot has. */
+void volume_plan_take(struct store_tx *tx, const struct md_service *s, const struct md_task *t);

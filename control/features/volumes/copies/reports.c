@@ -1,0 +1,280 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/volumes/copies/reports.h"
+
+#include "base/mem.h"
+#include "control/features/volumes/copies/copies.h"
+
+#define CHANGES_MAX 1000 /* copies that one transaction changes; a report is never split */
+#define SIZE_STEP (1 << 20)
+#define REMOVED_SERVICES_MAX 4 /* names of removed services that a copy keeps */
+
+struct report {
+	struct map volumes; /* name -> struct wire_volume */
+	bool partial;
+	bool shrunk; /* the store may have copies on the node that it does not list */
+	int64_t due; /* when to compare it with the store; 0: now */
+};
+
+struct volume_reports {
+	struct map nodes; /* id -> struct report */
+	int64_t due;      /* the earliest of the reports' */
+	int64_t now;      /* of the last call */
+	bool sweep;
+};
+
+struct volume_reports *volume_reports_new(void)
+{
+	struct volume_reports *r = XNEW(struct volume_reports);
+	r->sweep = true;
+	return r;
+}
+
+static void report_free(struct report *p)
+{
+	if (!p)
+		return;
+	MAP_FOREACH(&p->volumes, e)
+		sch_free(&wire_volume_schema, e->value);
+	map_fini(&p->volumes);
+	free(p);
+}
+
+void volume_reports_free(struct volume_reports *r)
+{
+	MAP_FOREACH(&r->nodes, e)
+		report_free(e->value);
+	map_fini(&r->nodes);
+	free(r);
+}
+
+static bool is_name(const char *s)
+{
+	size_t n = s ? strlen(s) : 0;
+	return n && n <= 255 && strspn(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-") == n;
+}
+
+void volume_reports_put(struct volume_reports *r, const char *node, const struct wire_volumes *report)
+{
+	struct report *p = XNEW(struct report);
+	p->partial = report->partial || report->volumes.n > WIRE_VOLUMES_MAX;
+	for (size_t i = 0; i < report->volumes.n && i < WIRE_VOLUMES_MAX; i++) {
+		struct wire_volume w = report->volumes.v[i];
+		if (!is_name(w.name))
+			continue;
+		w.size = w.size < 0 ? -1 : w.size;
+		w.containers = (struct str_list){ 0 };
+		struct wire_volume *kept = sch_dup(&wire_volume_schema, &w);
+		const struct str_list *names = &report->volumes.v[i].containers;
+		for (size_t k = 0; k < names->n && k < WIRE_VOLUME_CONTAINERS_MAX; k++)
+			if (is_name(names->v[k]))
+				strs_add(&kept->containers, names->v[k]);
+		sch_free(&wire_volume_schema, map_put(&p->volumes, w.name, kept));
+	}
+	struct report *last = map_put(&r->nodes, node, p);
+	p->shrunk = !last || last->shrunk || last->partial;
+	if (last)
+		MAP_FOREACH(&last->volumes, e)
+			p->shrunk = p->shrunk || !map_has(&p->volumes, e->key);
+	report_free(last);
+	r->due = 0;
+}
+
+void volume_reports_sweep(struct volume_reports *r)
+{
+	r->sweep = true;
+	r->due = 0;
+}
+
+void volume_reports_again(struct volume_reports *r)
+{
+	MAP_FOREACH(&r->nodes, e)
+		((struct report *)e->value)->due = 0;
+	volume_reports_sweep(r);
+}
+
+bool volume_reports_pending(const struct volume_reports *r)
+{
+	return !r->due && (r->nodes.count || r->now);
+}
+
+/* ---- what a node lists ---- */
+
+static bool same_names(const struct str_list *a, const struct str_list *b)
+{
+	for (size_t i = 0; i < a->n; i++)
+		if (!strs_has(b, a->v[i]))
+			return false;
+	return a->n == b->n;
+}
+
+/* When the report of a copy is to be stored; INT64_MAX: it has nothing new. */
+static int64_t store_time(const struct md_volume_copy *c, const struct wire_volume *w, const struct md_node *n,
+                          int64_t now)
+{
+	if (!c || !c->reported || (c->empty && !w->empty) || c->shared != w->shared || c->created_at != w->created_at ||
+	    !streq(c->hostname, n->description.hostname) || (c->size < 0 && w->size >= 0))
+		return now;
+	int64_t last = c->stored_at > now ? now - VOLUME_STORE_LATE : c->stored_at;
+	int64_t change = w->size < 0 ? 0 : llabs(w->size - c->size);
+	if (change >= SIZE_STEP && w->size / 2 >= c->size)
+		return now;
+	if ((change >= SIZE_STEP && change >= c->size / 8) || c->empty != w->empty ||
+	    !same_names(&c->containers, &w->containers))
+		return last + VOLUME_STORE_SOON;
+	return change || (w->size >= 0 && w->written_at != c->written_at) ? last + VOLUME_STORE_LATE : INT64_MAX;
+}
+
+/*
+ * A machine that has joined again is a new node with the volumes of the former one. Returns the former node's id, or
+ * NULL.
+ */
+static const char *former_self(const struct store_tx *tx, const struct md_volume *v, const struct wire_volume *w,
+                               const struct md_node *n)
+{
+	for (size_t i = 0; i < v->copies.n; i++) {
+		const struct md_volume_copy *c = &v->copies.v[i];
+		const struct md_node *was = store_tx_get(tx, STORE_NODE, c->node.s);
+		if (c->reported && c->created_at == w->created_at && streq(c->hostname, n->description.hostname) &&
+		    (!was || (was->status.state != MD_NODE_READY && was->meta.created_at < n->meta.created_at)))
+			return c->node.s;
+	}
+	return NULL;
+}
+
+static void store_copy(struct store_tx *tx, const struct wire_volume *w, const struct md_node *n)
+{
+	struct md_volume *v = volume_edit(tx, w->name);
+	const char *former = md_volume_copy_on(v, n->meta.id) ? NULL : former_self(tx, v, w, n);
+	if (former)
+		mesh_id_set(v->copies.v[md_volume_copy_on(v, former) - v->copies.v].node.s, n->meta.id);
+	struct md_volume_copy *c = volume_copy_add(v, n);
+	c->reported = true;
+	c->empty = w->empty;
+	c->shared = w->shared;
+	c->created_at = w->created_at;
+	c->stored_at = store_tx_now(tx);
+	/* A daemon that has just started has measured nothing. */
+	if (w->size >= 0) {
+		c->size = w->size;
+		c->written_at = w->written_at;
+	}
+	strs_clear(&c->containers);
+	for (size_t i = 0; i < w->containers.n; i++)
+		strs_add(&c->containers, w->containers.v[i]);
+}
+
+/* Returns how many copies it has changed. */
+static size_t store_report(struct store_tx *tx, struct report *p, const char *node)
+{
+	int64_t now = store_tx_now(tx);
+	size_t changed = 0;
+	const struct md_node *n = store_tx_get(tx, STORE_NODE, node);
+	p->due = INT64_MAX;
+	MAP_FOREACH(&p->volumes, e) {
+		const struct wire_volume *w = e->value;
+		if (w->anonymous && !md_volume_copy_on(volume_get(tx, w->name), node))
+			continue;
+		int64_t at = store_time(md_volume_copy_on(volume_get(tx, w->name), node), w, n, now);
+		if (at > now) {
+			p->due = at < p->due ? at : p->due;
+			continue;
+		}
+		store_copy(tx, w, n);
+		changed++;
+	}
+	if (!n->volumes_known)
+		((struct md_node *)store_tx_edit(tx, STORE_NODE, node))->volumes_known = true;
+	return changed;
+}
+
+/* ---- what a node does not list ---- */
+
+static size_t existing_services(const struct store *s, const struct md_volume_copy *c)
+{
+	size_t n = 0;
+	for (size_t i = 0; i < c->services.n; i++)
+		n += store_by_name(s, STORE_SERVICE, c->services.v[i]) != NULL;
+	return n;
+}
+
+/* p: the node's report, NULL if it is not to be compared now. */
+static bool is_gone(const struct store_tx *tx, const struct md_volume *v, const struct md_volume_copy *c,
+                    const struct report *p)
+{
+	const struct store *s = store_tx_base(tx);
+	if (!store_tx_get(tx, STORE_NODE, c->node.s))
+		return !existing_services(s, c);
+	if (!p || (p->partial && (c->services.n || c->old)) || map_has(&p->volumes, v->name) ||
+	    volume_user(s, v->name, c->node.s))
+		return false;
+	/* A service may be bound to a node before the node has the volume. */
+	return c->reported || !existing_services(s, c);
+}
+
+/* Services that are created under ever new names must not fill the list. The oldest names go first. */
+static void trim_services(struct store_tx *tx, const char *volume, size_t copy)
+{
+	const struct store *s = store_tx_base(tx);
+	const struct md_volume_copy *c = &volume_get(tx, volume)->copies.v[copy];
+	size_t removed = c->services.n - existing_services(s, c), kept = 0;
+	if (removed <= REMOVED_SERVICES_MAX)
+		return;
+	struct str_list *names = &volume_edit(tx, volume)->copies.v[copy].services;
+	for (size_t i = 0; i < names->n; i++)
+		if (removed > REMOVED_SERVICES_MAX && !store_by_name(s, STORE_SERVICE, names->v[i])) {
+			free(names->v[i]);
+			removed--;
+		} else {
+			names->v[kept++] = names->v[i];
+		}
+	names->n = kept;
+}
+
+/* compared: node id -> struct report. */
+static void drop_gone(struct store_tx *tx, const struct map *compared, bool sweep)
+{
+	STORE_EACH(store_tx_base(tx), STORE_VOLUME, struct md_volume, stored) {
+		const struct md_volume *v = store_tx_get(tx, STORE_VOLUME, stored->meta.id);
+		for (size_t i = v ? v->copies.n : 0; i-- > 0; v = store_tx_get(tx, STORE_VOLUME, stored->meta.id)) {
+			node_id node = v->copies.v[i].node;
+			const struct report *p = map_get(compared, node.s);
+			if ((p || sweep) && is_gone(tx, v, &v->copies.v[i], p))
+				volume_copy_drop(tx, volume_edit(tx, stored->name), node.s);
+			else if (sweep)
+				trim_services(tx, stored->name, i);
+		}
+	}
+}
+
+int64_t volume_reports_store(struct volume_reports *r, struct store_tx *tx)
+{
+	int64_t now = store_tx_now(tx);
+	if (now < r->now)
+		volume_reports_again(r); /* the clock was set back */
+	r->now = now;
+	if (store_level(store_tx_base(tx)) < MD_VOLUMES_LEVEL)
+		r->due = INT64_MAX;
+	if (r->due > now)
+		return r->due;
+	struct map compared = { 0 };
+	size_t changed = 0;
+	r->due = INT64_MAX;
+	MAP_FOREACH(&r->nodes, e) {
+		struct report *p = e->value;
+		if (!store_tx_get(tx, STORE_NODE, e->key)) {
+			report_free(map_del(&r->nodes, e->key));
+			continue;
+		}
+		if (p->due <= now && changed < CHANGES_MAX)
+			changed += store_report(tx, p, e->key);
+		if (p->shrunk || r->sweep)
+			map_put(&compared, e->key, p);
+		p->shrunk = false;
+		r->due = p->due < r->due ? p->due : r->due;
+	}
+	if (compared.count || r->sweep)
+		drop_gone(tx, &compared, r->sweep);
+	r->sweep = false;
+	map_fini(&compared);
+	return r->due ? r->due : now;
+}

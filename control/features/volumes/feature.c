@@ -1,0 +1,252 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/volumes/feature.h"
+
+#include "control/features/volumes/anonymous.h"
+#include "control/features/volumes/copies/reports.h"
+#include "control/features/volumes/moves/group.h"
+#include "control/features/volumes/moves/mover.h"
+#include "control/features/volumes/placement.h"
+#include "control/manager/admission/admission.h"
+#include "control/model/volumes.h"
+
+struct volumes {
+	struct volume_reports *reports;
+	struct placement placement;
+	struct mover mover;
+};
+
+/* Says that updates will not keep to their order, unless the request only changes a number or a label. */
+static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
+                         struct mesh_err *err)
+{
+	(void)err;
+	const struct md_service next = { .spec = *spec };
+	bool said = old && old->spec.update && old->spec.update->order == MD_ORDER_START_FIRST &&
+	            md_template_equal(&old->spec, spec);
+	if (!said && spec->update && spec->update->order == MD_ORDER_START_FIRST && md_service_exclusive(&next))
+		strs_add(a->warnings, "the service is updated stop-first, so that two tasks never write one volume. If "
+		                      "they may: label "
+		                      "mesh.volumes=shared, which also lets it start on any node");
+	return 0;
+}
+
+/* ---- following the store and the nodes ---- */
+
+static void volumes_open(struct feature_ctx *c)
+{
+	struct volumes *v = c->data;
+	v->reports = volume_reports_new();
+	v->placement = (struct placement){ .brain = c->brain, .leads_since = NEVER, .retry_at = NEVER };
+	v->mover.brain = c->brain;
+	mover_retry(&v->mover);
+}
+
+static void volumes_close(struct feature_ctx *c)
+{
+	struct volumes *v = c->data;
+	volume_reports_free(v->reports);
+	placement_fini(&v->placement);
+	mover_fini(&v->mover);
+}
+
+static void retry(struct feature_ctx *c)
+{
+	struct volumes *v = c->data;
+	volume_reports_again(v->reports);
+	mover_retry(&v->mover);
+}
+
+static void update_due(struct feature_ctx *c)
+{
+	const struct volumes *v = c->data;
+	c->due = MIN(c->due, v->placement.retry_at);
+	if (v->mover.pending || volume_reports_pending(v->reports))
+		c->due = 0;
+}
+
+/* The state of a move decides which tasks may run on its source, and which must wait. */
+static void on_move(struct brain *b, const struct md_move *old, const struct md_move *m)
+{
+	if (!m || (old && old->state == m->state))
+		return;
+	struct store_list tasks = store_tasks_of_node(b->s, m->from.s);
+	for (size_t i = 0; i < tasks.n; i++)
+		brain_dirty(b, ((const struct md_task *)tasks.v[i])->service.s);
+	b->retry_waiting = true;
+}
+
+static void on_event(struct feature_ctx *c, const struct store_event *ev)
+{
+	struct volumes *v = c->data;
+	struct brain *b = c->brain;
+	const struct md_cluster *was = ev->old, *is = ev->new;
+	mover_event(&v->mover, ev);
+	if (ev->object == STORE_MOVE)
+		on_move(b, ev->old, ev->new);
+	if (ev->object == STORE_TASK)
+		placement_on_task(&v->placement, ev->old, ev->new);
+	if (ev->object == STORE_CLUSTER && was && is && was->level != is->level)
+		volume_reports_again(v->reports);
+	if ((ev->object == STORE_NODE || ev->object == STORE_SERVICE) && ev->kind == STORE_DELETED &&
+	    store_count(b->s, STORE_VOLUME))
+		volume_reports_sweep(v->reports);
+	/* The node for which a task waits, or the reason that it gives, may be another now. */
+	if (ev->object == STORE_VOLUME || ev->object == STORE_NODE || (ev->object == STORE_SERVICE && ev->old))
+		b->retry_waiting = b->retry_waiting || store_count(b->s, STORE_VOLUME) || v->placement.users.count ||
+		                   (store_cluster(b->s) && store_cluster(b->s)->volumes_since);
+	update_due(c);
+}
+
+void volumes_report(struct brain *b, const char *node, const struct wire_volumes *report)
+{
+	struct feature_ctx *c = brain_feature(b, &volumes_feature);
+	volume_reports_put(((struct volumes *)c->data)->reports, node, report);
+	update_due(c);
+}
+
+void volumes_moved(struct brain *b, const char *node, const struct wire_moved *r, int64_t now)
+{
+	struct feature_ctx *c = brain_feature(b, &volumes_feature);
+	mover_report(&((struct volumes *)c->data)->mover, b->s, node, r, now);
+	update_due(c);
+}
+
+/* ---- a step ---- */
+
+static void step(struct feature_ctx *c)
+{
+	struct volumes *v = c->data;
+	placement_begin(&v->placement);
+	c->due = volume_reports_store(v->reports, c->brain->tx);
+	mover_begin(&v->mover, c->brain->tx);
+}
+
+static void reconcile(struct feature_ctx *c, struct look *l)
+{
+	struct volumes *v = c->data;
+	placement_adopt(&v->placement, l);
+	if (l->mode == MD_MODE_REPLICATED && anonymous_reconcile(l))
+		volume_reports_again(v->reports); /* the node's report of the new one was passed over so far */
+}
+
+static void after_services(struct feature_ctx *c)
+{
+	int64_t moves_at = mover_step(&((struct volumes *)c->data)->mover);
+	c->due = MIN(c->due, moves_at);
+	update_due(c);
+}
+
+static void new_task(struct feature_ctx *c, const struct md_service *svc, const struct blistened *earlier,
+                     struct md_task *t)
+{
+	(void)c, (void)earlier;
+	for (size_t i = 0; i < svc->slot_volumes.n; i++)
+		if (svc->slot_volumes.v[i].slot == t->slot)
+			smap_set(&t->anonymous, svc->slot_volumes.v[i].target, svc->slot_volumes.v[i].name);
+}
+
+/* ---- placement ---- */
+
+static bool service_has(const struct md_service *svc, enum service_trait trait)
+{
+	switch (trait) {
+	case SERVICE_EXCLUSIVE:
+		return md_service_exclusive(svc);
+	case SERVICE_ONE_WRITER:
+		return md_service_one_writer(svc);
+	case SERVICE_BOUND:
+		return md_service_bound(svc);
+	case SERVICE_NUMBERED:
+		return md_service_by_slot(svc);
+	default:
+		return false;
+	}
+}
+
+static bool task_has(struct feature_ctx *c, const struct md_service *svc, const struct md_task *t,
+                     enum task_trait trait)
+{
+	struct volumes *v = c->data;
+	switch (trait) {
+	case TASK_HIDDEN:
+		return mover_hides(&v->mover, t);
+	case TASK_BLOCKED:
+		return *t->move || (!ID_EMPTY(t->node) && placement_writer(&v->placement, t));
+	case TASK_OUTLASTS_DRAIN:
+		return *t->move || mover_keeps(&v->mover, t);
+	case TASK_HAS_DATA:
+		return placement_at_home(c->brain->tx, svc, t);
+	case TASK_BOUND:
+		return placement_bound(c->brain->s, svc, t);
+	}
+	return false;
+}
+
+static bool waits_for_move(struct brain *b, struct volumes *v, const struct md_task *t)
+{
+	const struct md_move *m = mover_holds(&v->mover, t);
+	if (!m)
+		return false;
+	CLEAN_FREE char *why =
+		xasprintf("waits for volume %s, which is moving to %s", m->volumes.v[0], move_hostname(b->s, m->to.s));
+	place_wait(b, t, MD_TASK_PENDING, "pending task scheduling", why);
+	return true;
+}
+
+/* A task that would start at once gets its node when no earlier one writes its volume any more. */
+static bool waits_for_writer(struct brain *b, struct volumes *v, const struct md_task *t)
+{
+	const struct md_task *writer = t->desired_state == MD_TASK_RUNNING ? placement_writer(&v->placement, t) : NULL;
+	if (!writer)
+		return false;
+	CLEAN_FREE char *message = xasprintf("pending task scheduling: task %s still has its volume", writer->meta.id);
+	place_wait(b, t, MD_TASK_PENDING, message, NULL);
+	return true;
+}
+
+/* A drained node counts as active for a task whose data is still being copied from it. */
+static void place_near_data(struct brain *b, struct volumes *v, struct md_task *t)
+{
+	CLEAN_FREE char *why = NULL;
+	const struct md_move *m = mover_keeps(&v->mover, t);
+	const struct md_node *drained = m ? store_get(b->s, STORE_NODE, m->from.s) : NULL;
+	if (drained) {
+		struct md_node active = *drained;
+		active.spec.availability = MD_AVAIL_ACTIVE;
+		sched_node_put(b->sched, &active);
+	}
+	if (placement_assign(&v->placement, t, &why))
+		place_assigned(b, t, "scheduler assigned task to node");
+	else
+		place_wait(b, t, MD_TASK_PENDING, "pending task scheduling", why);
+	if (drained)
+		sched_node_put(b->sched, drained);
+}
+
+static bool place(struct feature_ctx *c, const struct md_task *t)
+{
+	struct brain *b = c->brain;
+	if (waits_for_move(b, c->data, t) || (!*t->move && waits_for_writer(b, c->data, t)))
+		return true;
+	if (!ID_EMPTY(t->node) || !placement_matters(b, t))
+		return false;
+	place_near_data(b, c->data, brain_edit_task(b, t->meta.id));
+	update_due(c);
+	return true;
+}
+
+const struct feature volumes_feature = {
+	.admit_service = admit_service,
+	.size = sizeof(struct volumes),
+	.open = volumes_open,
+	.close = volumes_close,
+	.on_event = on_event,
+	.retry = retry,
+	.step = step,
+	.reconcile = reconcile,
+	.after_services = after_services,
+	.new_task = new_task,
+	.service_is = service_has,
+	.task_is = task_has,
+	.place = place,
+};

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the hooks of volumes, and the reports of nodes about them. After a report a step is due. Pure. */
+#pragma once
+
+#include "control/manager/feature/feature.h"
+#include "control/model/move.h"
+#include "control/model/wire.h"
+
+extern const struct feature volumes_feature;
+
+/* All named volumes of a node. */
+void volumes_report(struct brain *b, const char *node, const struct wire_volumes *report);
+/* A pass of a move. now: on the clock of the steps. */
+void volumes_moved(struct brain *b, const char *node, const struct wire_moved *r, int64_t now);

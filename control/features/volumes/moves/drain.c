@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * A drained node's data goes to other nodes: each group of volumes to which a service is bound. A node that only shuts down
+ * keeps its data. If no node can take a group, its tasks stop and wait, and it moves when one can.
+ */
+#include "base/mem.h"
+#include "control/features/volumes/moves/mover.h"
+#include "control/features/volumes/moves/requests.h"
+#include "control/features/volumes/copies/copies.h"
+
+#define NEW_MAX 200 /* moves that one step begins; the tasks of further ones stop, and wait for their data */
+#define FAILURES 5  /* in a row, after which another target is tried */
+
+/* The groups that this step has sent somewhere. Each takes its room in the scheduler until the step's successors do. */
+struct plan {
+	struct mover *mv;
+	struct VEC(struct mover_id) sums;
+};
+
+static bool is_drained(const struct md_node *n)
+{
+	return n && n->spec.availability == MD_AVAIL_DRAIN;
+}
+
+static bool is_moving(const struct mover *mv, const char *volume)
+{
+	for (size_t i = 0; i < mv->ids.len; i++) {
+		const struct md_move *m = mover_move(mv, i);
+		if (md_move_open(m) && strs_has(&m->volumes, volume))
+			return true;
+	}
+	return false;
+}
+
+/* A task that needs what all tasks of the group need. */
+static struct md_task *sum_of(struct mover *mv, const struct move_group *g)
+{
+	struct md_task *sum = sch_new(&md_task_schema);
+	const struct md_service *first = g->slots.data[0].service;
+	mesh_id_make(mv->brain->rng, sum->meta.id);
+	mesh_id_set(sum->service.s, first->meta.id);
+	sum->desired_state = MD_TASK_READY;
+	for (size_t i = 0; i < first->spec.labels.n; i++)
+		smap_set(&sum->service_labels, first->spec.labels.v[i].key, first->spec.labels.v[i].value);
+	for (size_t i = 0; i < g->slots.len; i++) {
+		const struct md_task_spec *t = &g->slots.data[i].service->spec.task;
+		pod_add_needs(sum, g->slots.data[i].service);
+		for (size_t k = 0; k < t->networks.n; k++)
+			sch_copy(&md_network_config_schema, LIST_ADD(&sum->spec.networks), &t->networks.v[k]);
+	}
+	if (sum->spec.placement && first->spec.task.placement)
+		sum->spec.placement->max_replicas = first->spec.task.placement->max_replicas;
+	return sum;
+}
+
+/* Less is better: tasks of the same service, so that its replicas stay apart; then moves that arrive; then tasks. */
+struct load {
+	uint64_t same, arriving, tasks;
+};
+
+static struct load load_of(const struct mover *mv, const struct md_task *sum, const struct md_node *n)
+{
+	struct load l = { .same = sched_count(mv->brain->sched, sum->service.s, n->meta.id) };
+	struct store_list tasks = store_tasks_of_node(mv->s, n->meta.id);
+	for (size_t i = 0; i < mv->ids.len; i++)
+		l.arriving += md_move_open(mover_move(mv, i)) && streq(mover_move(mv, i)->to.s, n->meta.id);
+	for (size_t i = 0; i < tasks.n; i++)
+		l.tasks += md_task_wanted(tasks.v[i]);
+	return l;
+}
+
+static bool is_less(const struct load *a, const struct load *b)
+{
+	if (a->same != b->same)
+		return a->same < b->same;
+	return a->arriving != b->arriving ? a->arriving < b->arriving : a->tasks < b->tasks;
+}
+
+static bool has_room(struct mover *mv, struct md_task *sum, const struct md_node *n)
+{
+	mesh_id_set(sum->node.s, n->meta.id);
+	return sched_confirm(mv->brain->sched, sum) == SCHED_OK;
+}
+
+static bool has_space(const struct mover *mv, const struct move_group *g, const struct md_node *n)
+{
+	int64_t arriving = 0;
+	for (size_t i = 0; i < mv->ids.len; i++)
+		arriving += move_arriving(mv->tx, mover_move(mv, i), n->meta.id);
+	return !move_group_space(g, mv->tx, n, arriving, NULL);
+}
+
+/* The best node for the group other than `except`, or NULL. */
+static const struct md_node *choose(struct plan *p, const struct move_group *g, const char *except)
+{
+	struct mover *mv = p->mv;
+	if (!g->slots.len || move_group_check(g, mv->tx, NULL))
+		return NULL;
+	struct md_task *sum = sum_of(mv, g);
+	const struct md_node *best = NULL;
+	struct load least = { 0 };
+	STORE_EACH(mv->s, STORE_NODE, struct md_node, n) {
+		if (streq(n->meta.id, except) || move_group_fits(g, mv->tx, n, NULL) || !has_space(mv, g, n))
+			continue;
+		struct load l = load_of(mv, sum, n);
+		if ((!best || is_less(&l, &least)) && has_room(mv, sum, n)) {
+			best = n;
+			least = l;
+		}
+		sched_task_del(mv->brain->sched, sum->meta.id);
+	}
+	if (best && has_room(mv, sum, best)) {
+		struct mover_id id = { 0 };
+		mesh_id_set(id.s, sum->meta.id);
+		vec_push(&p->sums, id);
+	}
+	sch_free(&md_task_schema, sum);
+	return best;
+}
+
+static void begin(struct mover *mv, const struct move_group *g, const struct md_node *to)
+{
+	struct mover_id id = { 0 };
+	mesh_id_make(mv->brain->rng, id.s);
+	move_create(mv->tx, id.s, g, to)->drain = true;
+	vec_push(&mv->ids, id);
+}
+
+/* A move whose target is lost or keeps failing gets another one, if there is one. */
+static void review(struct plan *p, const struct md_move *m)
+{
+	struct mover *mv = p->mv;
+	const struct md_node *to = store_get(mv->s, STORE_NODE, m->to.s);
+	struct move_group g;
+	if (!is_drained(store_get(mv->s, STORE_NODE, m->from.s))) {
+		move_cancel(mv->tx, m->meta.id, "its node is not drained any more");
+		return;
+	}
+	bool usable = to && to->status.state != MD_NODE_DOWN && to->spec.availability == MD_AVAIL_ACTIVE;
+	if (usable && (m->failures < FAILURES || m->state == MD_MOVE_PAUSED))
+		return;
+	move_group_init(&g, mv->tx, m->from.s, &m->volumes);
+	const struct md_node *other = choose(p, &g, m->to.s);
+	if (other) {
+		CLEAN_FREE char *why = xasprintf("it goes to %s instead", other->description.hostname);
+		move_cancel(mv->tx, m->meta.id, why);
+		begin(mv, &g, other);
+	}
+	move_group_fini(&g);
+}
+
+/* seen: the volumes of the node's groups that were looked at. */
+static void leave(struct plan *p, const struct md_node *from, const char *volume, struct map *seen)
+{
+	struct mover *mv = p->mv;
+	struct str_list one = { 0 };
+	struct move_group g;
+	bool moving = false;
+	strs_add(&one, volume);
+	move_group_init(&g, mv->tx, from->meta.id, &one);
+	for (size_t i = 0; i < g.volumes.n; i++) {
+		map_put(seen, g.volumes.v[i], mv);
+		moving = moving || is_moving(mv, g.volumes.v[i]);
+	}
+	const struct md_node *to = moving ? NULL : choose(p, &g, from->meta.id);
+	if (to)
+		begin(mv, &g, to);
+	move_group_fini(&g);
+	strs_clear(&one);
+}
+
+static void drain_node(struct plan *p, const struct md_node *n)
+{
+	struct mover *mv = p->mv;
+	struct map seen = { 0 };
+	STORE_EACH(mv->s, STORE_VOLUME, struct md_volume, v) {
+		const struct md_volume_copy *c = md_volume_copy_on(v, n->meta.id);
+		if (!c || !c->services.n || c->shared || map_has(&seen, v->name) || p->sums.len >= NEW_MAX)
+			continue;
+		/* A task that was sent there may have failed before it made the volume. */
+		if ((c->reported || volume_user(mv->s, v->name, n->meta.id)) && !is_moving(mv, v->name))
+			leave(p, n, v->name, &seen);
+	}
+	map_fini(&seen);
+}
+
+void drain_decide(struct mover *mv)
+{
+	struct plan p = { .mv = mv };
+	for (size_t i = 0, n = mv->ids.len; i < n; i++) {
+		const struct md_move *m = mover_move(mv, i);
+		if (m->drain && md_move_open(m) && !md_move_holds(m))
+			review(&p, m);
+	}
+	if (store_count(mv->s, STORE_VOLUME))
+		STORE_EACH(mv->s, STORE_NODE, struct md_node, n)
+			if (is_drained(n) && n->status.state == MD_NODE_READY && !n->description.leaving)
+				drain_node(&p, n);
+	for (size_t i = 0; i < p.sums.len; i++)
+		sched_task_del(mv->brain->sched, p.sums.data[i].s);
+	vec_fini(&p.sums);
+}

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/volumes/moves/mover.h"
+
+#include "base/mem.h"
+#include "control/features/volumes/moves/group.h"
+
+#define ERROR_MAX 400 /* bytes of a node's text that are stored */
+
+static void heard_free(struct mover_heard *h)
+{
+	if (h)
+		sch_clear(&wire_moved_schema, &h->last);
+	free(h);
+}
+
+void mover_fini(struct mover *mv)
+{
+	MAP_FOREACH(&mv->heard, e)
+		heard_free(e->value);
+	map_fini(&mv->heard);
+	vec_fini(&mv->ids);
+}
+
+void mover_retry(struct mover *mv)
+{
+	mv->pending = mv->drains = true;
+}
+
+void mover_event(struct mover *mv, const struct store_event *ev)
+{
+	const struct md_move *was = ev->old, *is = ev->new;
+	switch (ev->object) {
+	case STORE_MOVE:
+		mv->pending = true;
+		mv->drains = mv->drains || !was || !is || was->state != is->state || was->failures != is->failures;
+		if (!is)
+			heard_free(map_del(&mv->heard, was->meta.id));
+		break;
+	case STORE_TASK:
+		/* A task that ends makes room, and a step follows it anyway. */
+		mv->drains = mv->drains || (ev->old && !md_task_ended(ev->old) && (!ev->new || md_task_ended(ev->new)));
+		break;
+	case STORE_NODE:
+	case STORE_SERVICE:
+	case STORE_VOLUME:
+		mv->pending = mv->drains = true;
+		break;
+	default:
+		break;
+	}
+}
+
+/* One line of printable text, since it is shown in terminals. */
+static char *clean_text(const char *text)
+{
+	size_t n = strnlen(text, ERROR_MAX);
+	while (n && ((unsigned char)text[n] & 0xc0) == 0x80)
+		n--;
+	char *out = xstrndup(text, n);
+	for (char *p = out; *p; p++)
+		if ((unsigned char)*p < ' ' || *p == 0x7f)
+			*p = ' ';
+	return out;
+}
+
+void mover_report(struct mover *mv, const struct store *s, const char *node, const struct wire_moved *r, int64_t now)
+{
+	const struct md_move *m = store_get(s, STORE_MOVE, r->id);
+	if (!m || !streq(m->to.s, node) || r->pass != m->pass)
+		return;
+	struct mover_heard *h = XNEW(struct mover_heard);
+	*h = (struct mover_heard){ *r, now };
+	h->last.error = r->error && *r->error ? clean_text(r->error) : NULL;
+	heard_free(map_put(&mv->heard, r->id, h));
+	mv->pending = true;
+}
+
+void mover_begin(struct mover *mv, struct store_tx *tx)
+{
+	mv->tx = tx;
+	mv->s = store_tx_base(tx);
+	mv->now = store_tx_now(tx);
+	mv->wake = INT64_MAX;
+	mv->pending = false;
+	mv->ids.len = 0;
+	STORE_EACH(mv->s, STORE_MOVE, struct md_move, m) {
+		struct mover_id id = { 0 };
+		mesh_id_set(id.s, m->meta.id);
+		vec_push(&mv->ids, id);
+	}
+	if (mv->drains && store_level(mv->s) >= MD_MOVES_LEVEL)
+		drain_decide(mv);
+	mv->drains = false;
+}
+
+int64_t mover_step(struct mover *mv)
+{
+	for (size_t i = 0; i < mv->ids.len; i++)
+		machine_decide(mv, mover_move(mv, i));
+	return mv->wake;
+}
+
+bool mover_hides(const struct mover *mv, const struct md_task *t)
+{
+	if (!*t->move || t->desired_state >= MD_TASK_REMOVE)
+		return false;
+	const struct md_move *m = store_tx_get(mv->tx, STORE_MOVE, t->move);
+	return m && !md_move_holds(m);
+}
+
+const struct md_move *mover_keeps(const struct mover *mv, const struct md_task *t)
+{
+	for (size_t i = 0; i < mv->ids.len; i++) {
+		const struct md_move *m = mover_move(mv, i);
+		if (!m || !md_move_open(m) || (!ID_EMPTY(t->node) && !ID_EQ(t->node, m->from)))
+			continue;
+		const struct md_node *n = sched_node(mv->brain->sched, m->from.s);
+		if (n && n->spec.availability == MD_AVAIL_DRAIN && n->status.state != MD_NODE_DOWN &&
+		    !n->description.leaving && move_binds(mv->s, m, t))
+			return m;
+	}
+	return NULL;
+}
+
+const struct md_move *mover_holds(const struct mover *mv, const struct md_task *t)
+{
+	for (size_t i = 0; i < mv->ids.len && !*t->move; i++) {
+		const struct md_move *m = mover_move(mv, i);
+		bool elsewhere = m && !ID_EMPTY(t->node) && !ID_EQ(t->node, m->from) && !ID_EQ(t->node, m->to);
+		if (m && md_move_holds(m) && !elsewhere && move_takes(mv->s, m, t))
+			return m;
+	}
+	return NULL;
+}

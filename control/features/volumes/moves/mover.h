@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:  the leader's decisions about moves of volumes: it begins those of a drain (drain.c), and takes each through its
+ *        states (machine.c). It is part of the brain's step, and changes tasks through the brain.
+ * Pure:  (store, reports, now) -> changes in a transaction. Losing what is only in memory can delay a move.
+ * Tasks: a move gives each of its tasks a successor on the target, marked by md_task.move. The orchestrator does not see
+ *        it while the old task should run, and does not start it while it has the mark.
+ */
+#pragma once
+
+#include "control/manager/orchestrator/brain_impl.h"
+#include "control/model/move.h"
+
+struct mover_id {
+	char s[MESH_ID_LEN + 1];
+};
+struct mover {
+	struct brain *brain;
+	struct map heard; /* id of a move -> struct mover_heard */
+	bool pending;     /* a step is due */
+	bool drains;      /* the next step looks for data on drained nodes */
+	/* during a step: */
+	struct store_tx *tx;
+	const struct store *s;
+	int64_t now, wake;
+	struct VEC(struct mover_id) ids; /* of all moves, oldest first, with those of this step */
+};
+
+void mover_fini(struct mover *mv);
+void mover_event(struct mover *mv, const struct store_event *ev);
+/* The last step's transaction was refused. */
+void mover_retry(struct mover *mv);
+/* A node's report. One about a move to another node is ignored. now: on the clock of the steps. */
+void mover_report(struct mover *mv, const struct store *s, const char *node, const struct wire_moved *r, int64_t now);
+
+/* Before the services are checked: begins and ends the moves of drains. It changes no task. */
+void mover_begin(struct mover *mv, struct store_tx *tx);
+/* After the services, before tasks are placed. Returns when to call it again; INT64_MAX: after a change. */
+int64_t mover_step(struct mover *mv);
+
+/* ---- questions of the orchestrator, between mover_begin and the end of the step ---- */
+
+/* Is it a successor that its slot must not count yet? */
+bool mover_hides(const struct mover *mv, const struct md_task *t);
+/* The move that lets the task run on a drained node until its data has left, or NULL. The task may have no node yet. */
+const struct md_move *mover_keeps(const struct mover *mv, const struct md_task *t);
+/* The move for whose end a new task has to wait, or NULL. */
+const struct md_move *mover_holds(const struct mover *mv, const struct md_task *t);
+
+/* ---- between this folder's files ---- */
+
+struct mover_heard {
+	struct wire_moved last;
+	int64_t at;
+};
+static inline const struct md_move *mover_move(const struct mover *mv, size_t i)
+{
+	return store_tx_get(mv->tx, STORE_MOVE, mv->ids.data[i].s);
+}
+void drain_decide(struct mover *mv);
+void machine_decide(struct mover *mv, const struct md_move *m);

@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/volumes/moves/requests.h"
+
+#include "base/mem.h"
+#include "control/features/volumes/copies/copies.h"
+
+void move_mark_target(struct store_tx *tx, const struct md_move *m, const struct md_node *to)
+{
+	for (size_t i = 0; i < m->volumes.n; i++) {
+		const struct md_volume_copy *is = md_volume_copy_on(volume_get(tx, m->volumes.v[i]), to->meta.id);
+		if (is && is->old && is->moved)
+			continue;
+		struct md_volume_copy *c = volume_copy_add(volume_edit(tx, m->volumes.v[i]), to);
+		c->old = c->moved = true;
+	}
+}
+
+struct md_move *move_create(struct store_tx *tx, const char *id, const struct move_group *g, const struct md_node *to)
+{
+	struct md_move *m = store_tx_create(tx, STORE_MOVE, id);
+	for (size_t i = 0; i < g->volumes.n; i++) {
+		strs_add(&m->volumes, g->volumes.v[i]);
+		/* The volume changes in any case, so that of two transactions that begin its move one is refused. */
+		store_tx_touch_version(tx, volume_edit(tx, g->volumes.v[i]));
+	}
+	m->from = g->from;
+	mesh_id_set(m->to.s, to->meta.id);
+	m->since = store_tx_now(tx);
+	move_mark_target(tx, m, to);
+	return m;
+}
+
+void move_cancel(struct store_tx *tx, const char *id, const char *why)
+{
+	struct md_move *m = store_tx_edit(tx, STORE_MOVE, id);
+	m->state = MD_MOVE_CANCELLED;
+	m->since = store_tx_now(tx);
+	str_set(&m->waits, NULL);
+	str_set(&m->error, why);
+}
+
+static void resume(struct store_tx *tx, const char *id)
+{
+	struct md_move *m = store_tx_edit(tx, STORE_MOVE, id);
+	m->retry_at = 0;
+	m->stops = 0;
+	if (m->state == MD_MOVE_PAUSED)
+		m->state = MD_MOVE_COPYING;
+}
+
+/* A user's choice of a node takes the place of a drain's. */
+static int make_way(struct store_tx *tx, const struct move_group *g, struct mesh_err *err)
+{
+	const struct store *s = store_tx_base(tx);
+	for (size_t i = 0; i < g->volumes.n; i++) {
+		const struct md_move *m = move_of(s, g->volumes.v[i], NULL);
+		if (m && (!m->drain || md_move_holds(m)))
+			return mesh_fail(
+				err, MESH_E_CONFLICT,
+				"%s is moving to %s. Wait for that, or end it: meshctl volume move --cancel %s",
+				g->volumes.v[i], move_hostname(s, m->to.s), g->volumes.v[i]);
+		if (m)
+			move_cancel(tx, m->meta.id, "a user has chosen another node");
+	}
+	return 0;
+}
+
+/* These users could not follow the data, and would go on with the old copy. */
+static int check_stayers(const struct store_tx *tx, const struct move_group *g, struct mesh_err *err)
+{
+	struct store_list tasks = store_tasks_of_node(store_tx_base(tx), g->from.s);
+	for (size_t i = 0; i < g->volumes.n; i++)
+		for (size_t k = 0; k < tasks.n; k++) {
+			const struct md_task *t = tasks.v[k];
+			if (!t->slot && !ID_EMPTY(t->service) && md_task_wanted(t) &&
+			    md_task_mounts(t, g->volumes.v[i], false))
+				return mesh_fail(err, MESH_E_CONFLICT,
+				                 "the global service %s uses %s, and its task cannot leave its node",
+				                 t->service_name, g->volumes.v[i]);
+		}
+	return 0;
+}
+
+static int begin(struct store_tx *tx, const struct move_group *g, const struct md_node *to, const char *id,
+                 struct mesh_err *err)
+{
+	const struct md_node *from = store_tx_get(tx, STORE_NODE, g->from.s);
+	int rc = move_group_check(g, tx, err);
+	if (!rc && from->status.state != MD_NODE_READY)
+		rc = mesh_fail(err, MESH_E_CONFLICT, "node %s, which has the data, is %s", from->description.hostname,
+		               md_node_state_names.names[from->status.state]);
+	if (!rc)
+		rc = check_stayers(tx, g, err);
+	if (!rc)
+		rc = make_way(tx, g, err);
+	if (!rc)
+		rc = move_group_fits(g, tx, to, err);
+	int64_t arriving = 0;
+	STORE_EACH(store_tx_base(tx), STORE_MOVE, struct md_move, m)
+		arriving += move_arriving(tx, m, to->meta.id);
+	if (!rc)
+		rc = move_group_space(g, tx, to, arriving, err);
+	if (!rc)
+		(void)move_create(tx, id, g, to);
+	return rc;
+}
+
+int move_request(struct store_tx *tx, const char *volume, const struct md_node *to, char id[MESH_ID_LEN + 1],
+                 struct mesh_err *err)
+{
+	const struct store *s = store_tx_base(tx);
+	if (store_level(s) < MD_MOVES_LEVEL)
+		return mesh_fail(err, MESH_E_CONFLICT, "volumes can move when all managers run this version");
+	const struct md_volume *v = volume_get(tx, volume);
+	const struct md_volume_copy *c = md_volume_current(v);
+	const struct md_move *open = move_of(s, volume, NULL);
+	if (open && streq(open->to.s, to->meta.id)) {
+		mesh_id_set(id, open->meta.id);
+		resume(tx, id);
+		return 0;
+	}
+	if (!v)
+		return mesh_fail(err, MESH_E_NOT_FOUND, "volume %.200s not found", volume);
+	if (!c)
+		return mesh_fail(
+			err, MESH_E_CONFLICT,
+			"volume %s has no single copy in use ('meshctl volume ls' shows its copies). Choose one "
+			"first: meshctl volume use %s NODE",
+			volume, volume);
+	if (streq(c->node.s, to->meta.id) && !open) {
+		*id = '\0';
+		return 0;
+	}
+	struct move_group g;
+	struct str_list one = { 0 };
+	strs_add(&one, volume);
+	move_group_init(&g, tx, c->node.s, &one);
+	int rc = begin(tx, &g, to, id, err);
+	move_group_fini(&g);
+	strs_clear(&one);
+	return rc ? mesh_wrap(err, rc, "cannot move volume %s", volume) : 0;
+}
+
+int move_request_cancel(struct store_tx *tx, const char *volume, char id[MESH_ID_LEN + 1], struct mesh_err *err)
+{
+	const struct store *s = store_tx_base(tx);
+	const struct md_move *m = move_of(s, volume, NULL);
+	if (!m)
+		return mesh_fail(err, MESH_E_NOT_FOUND, "volume %.200s is not moving", volume);
+	const struct md_node *from = store_get(s, STORE_NODE, m->from.s);
+	if (m->drain && from && from->spec.availability == MD_AVAIL_DRAIN)
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "volume %s moves because node %s is drained. To keep it there: meshctl node update "
+		                 "--availability pause %s",
+		                 volume, from->description.hostname, from->description.hostname);
+	mesh_id_set(id, m->meta.id);
+	move_cancel(tx, id, "a user asked for that");
+	return 0;
+}

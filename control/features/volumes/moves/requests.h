@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: how moves begin and end early, for requests on any manager and for the leader.
+ * Pure: changes in a transaction. They change only the move and its volumes; the leader sees to the tasks.
+ */
+#pragma once
+
+#include "control/features/volumes/moves/group.h"
+
+/* Creates the move of a group that has passed its checks. id must be new. */
+struct md_move *move_create(struct store_tx *tx, const char *id, const struct move_group *g, const struct md_node *to);
+/* Marks the copies on the target as old ones, so that nobody takes them for the data before the move has ended. */
+void move_mark_target(struct store_tx *tx, const struct md_move *m, const struct md_node *to);
+/* Ends an open move. The copy on its source stays in use. */
+void move_cancel(struct store_tx *tx, const char *id, const char *why);
+
+/*
+ * A user's request. id comes with a new id, and gets that of the move: another one if it was under way already, "" if the
+ * volume is on that node. MESH_E_NOT_FOUND, MESH_E_CONFLICT.
+ */
+int move_request(struct store_tx *tx, const char *volume, const struct md_node *to, char id[MESH_ID_LEN + 1],
+                 struct mesh_err *err) MESH_MUST_CHECK;
+/* id gets that of the move. MESH_E_NOT_FOUND: none is open. MESH_E_CONFLICT: a drain would begin it again. */
+int move_request_cancel(struct store_tx *tx, const char *volume, char id[MESH_ID_LEN + 1],
+                        struct mesh_err *err) MESH_MUST_CHECK;

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:  all that the manager's core knows of features. Each fills in the hooks that it needs and leaves the others NULL.
+ *        The core calls a hook of all features in the order of their table.
+ * Pure:  so are the hooks. What a feature stores and sends is part of control/model, so every build reads all of it.
+ */
+#pragma once
+
+#include "control/manager/store/store.h"
+
+struct admission;
+struct blistened;
+struct brain;
+struct disp;
+struct dp_endpoint;
+struct dp_service;
+struct look;
+struct md_labels;
+struct world_kind;
+
+/* A feature on the leader. It begins anew with each leader. */
+struct feature_ctx {
+	const struct feature *feature;
+	struct brain *brain;
+	/* When it needs a step; the feature sets it. 0: now, as at first, after a refusal and when the clock is set back. */
+	int64_t due;
+	void *data; /* its own state: feature.size bytes, zero at first */
+};
+
+enum spec_origin { SPEC_CREATED, SPEC_UPDATED, SPEC_DEPLOYED /* from a stack's file */, SPEC_ROLLED_BACK };
+
+/* A service or a task has a trait if any feature says so. */
+enum service_trait {
+	SERVICE_SLEEPS,     /* its slots may be without a task until a client comes */
+	SERVICE_EXCLUSIVE,  /* a task must have ended before the next one of its slot starts */
+	SERVICE_ONE_WRITER, /* the same if the next one runs on another node */
+	SERVICE_BOUND,      /* its tasks cannot change their nodes */
+	SERVICE_NUMBERED,   /* its slots are not alike, so scaling down removes the highest numbers */
+};
+enum task_trait {
+	TASK_HIDDEN,         /* its slot does not count it yet */
+	TASK_BLOCKED,        /* it must not start yet; the feature marks the service dirty when it may */
+	TASK_OUTLASTS_DRAIN, /* it stays on its drained node */
+	TASK_HAS_DATA,       /* scaling down takes it last */
+	TASK_BOUND,          /* only one node will do, even if its disk is nearly full */
+};
+
+struct feature {
+	/* Admit a spec, after the core's checks. old: NULL for a new service. */
+	int (*admit_service)(const struct admission *a, const struct md_service_spec *spec,
+	                     const struct md_service *old, struct mesh_err *err);
+	int (*admit_network)(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err);
+	/* An update is about to give the service this spec. */
+	void (*before_update)(const struct admission *a, enum spec_origin origin, struct md_service *svc,
+	                      struct md_service_spec *spec);
+	void (*admitted)(const struct admission *a, enum spec_origin origin, struct md_service *svc,
+	                 const struct md_service *old);
+
+	/* See a change. A new leader first gets a creation for each stored object. */
+	size_t size;
+	void (*open)(struct feature_ctx *c);
+	void (*close)(struct feature_ctx *c);
+	void (*on_event)(struct feature_ctx *c, const struct store_event *ev);
+	/* The last step was refused, or the clock was set back: what the feature remembers of its decisions is void. */
+	void (*retry)(struct feature_ctx *c);
+
+	/* Step. Every step calls these: before the services, for each one whose slots are sorted, and before tasks are placed. */
+	void (*step)(struct feature_ctx *c);
+	void (*reconcile)(struct feature_ctx *c, struct look *l);
+	void (*after_services)(struct feature_ctx *c);
+	/* earlier: where the tasks before it listened; NULL: it must await no port. */
+	void (*new_task)(struct feature_ctx *c, const struct md_service *svc, const struct blistened *earlier,
+	                 struct md_task *t);
+
+	/* Constrain a placement. place returns true if it has assigned the task or has it wait. */
+	bool (*service_is)(const struct md_service *svc, enum service_trait trait);
+	bool (*task_is)(struct feature_ctx *c, const struct md_service *svc, const struct md_task *t,
+	                enum task_trait trait);
+	bool (*place)(struct feature_ctx *c, const struct md_task *t);
+
+	/* Add to an assignment: objects of its own, whose list ends with a zeroed kind, and fields of the core's. */
+	const struct world_kind *kinds;
+	/* Marks the objects that a change touches (disp_mark). ev NULL: all of its own. */
+	void (*mark)(struct disp *d, const struct store_event *ev);
+	/* labels: NULL if they are invalid, which an older manager may have accepted. */
+	void (*extend_service)(const struct store *s, const struct md_service *svc, const struct md_network *net,
+	                       const struct md_labels *labels, struct dp_service *o);
+	void (*extend_endpoint)(const struct store *s, const struct md_task *t, struct dp_endpoint *o);
+};
+
+/* The program that links the core defines it, and ends it with NULL. meshd's is control/features/table.c. */
+extern const struct feature *const features[];
+
+/* FEATURE_EACH(f, mark) f->mark(d, ev); */
+#define FEATURE_EACH(f, hook)                                                                                          \
+	for (const struct feature *const *f##_at = features, *f; (f = *f##_at); f##_at++)                              \
+		if (f->hook)
+
+static inline bool service_is(const struct md_service *svc, enum service_trait trait)
+{
+	FEATURE_EACH(f, service_is)
+		if (f->service_is(svc, trait))
+			return true;
+	return false;
+}

@@ -1,0 +1,701 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The leader's decisions about certificates, in virtual time. A second authority plays the ACME server. */
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "control/features/door/certs/certs.h"
+#include "control/features/door/certs/failure.h"
+#include "control/features/door/certs/requests.h"
+#include "control/features/door/certs/stored.h"
+#include "control/features/door/certs/wishes.h"
+#include "control/features/door/objects.h"
+#include "control/model/labels.h"
+#include "control/net/door/authority.h"
+#include "control/why/why.h"
+#include "tests/support/commit.h"
+
+#define MINUTE (60 * NS_PER_SEC)
+#define HOUR (60 * MINUTE)
+#define DAY (24 * HOUR)
+#define START (1800000000 * NS_PER_SEC)
+#define SHOP "shop.meshd.org" /* public; nothing here opens a connection */
+#define PRIVATE_CA "https://ca.test/directory"
+#define PROBLEM(type, detail)                                                                                          \
+	"uacme: the server reported the following error:\n{\n    \"type\": \"urn:ietf:params:acme:error:" type         \
+	"\",\n    \"detail\": \"" detail "\",\n    \"status\": 400\n}\nuacme: failed to authorize order\n"
+#define REFUSED PROBLEM("connection", "Get \\\"http://shop/\\\": connection refused")
+
+static struct {
+	struct store *s;
+	struct mesh_rng rng;
+	struct certs_leader leader;
+	struct map orders; /* that run */
+	struct bytes other_authority;
+	struct mesh_err err;
+	int64_t now, next;
+	bool has_routes, obsolete;
+	unsigned begun, steps;
+} w;
+
+static bool has_routes(void *arg)
+{
+	(void)arg;
+	return w.has_routes;
+}
+
+static struct store_tx *begin(void)
+{
+	return store_tx_new(w.s, w.now);
+}
+
+static void *create(struct store_tx *tx, enum store_kind kind)
+{
+	char id[MESH_ID_LEN + 1];
+	mesh_id_make(&w.rng, id);
+	return store_tx_create(tx, kind, id);
+}
+
+static void on_store(void *arg, const struct store_event *ev)
+{
+	(void)arg;
+	if (certs_concerns(ev))
+		w.next = 0;
+}
+
+static int setup(void **state)
+{
+	(void)state;
+	memset(&w, 0, sizeof(w));
+	w.s = store_new();
+	w.now = START;
+	w.has_routes = true;
+	mesh_rng_seed(&w.rng, 1);
+	w.leader = (struct certs_leader){
+		.rng = &w.rng, .public_acme = true, .orders = &w.orders, .has_routes = has_routes
+	};
+	struct store_tx *tx = begin();
+	((struct md_cluster *)create(tx, STORE_CLUSTER))->level = MD_CERTIFICATES_LEVEL;
+	commit_tx(w.s, tx);
+	store_watch(w.s, on_store, NULL);
+	return authority_make("other", w.now, &w.other_authority, NULL);
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	store_free(w.s);
+	map_fini(&w.orders);
+	authority_wipe(&w.other_authority);
+	return 0;
+}
+
+/* Steps only when the leader would: after a change that concerns it, and at the time that it has asked for. */
+static void run_until(int64_t end)
+{
+	for (unsigned n = 0; w.next <= end; n++) {
+		struct str_list hosts = { 0 };
+		assert_true(n < 500);
+		w.now = w.next > w.now ? w.next : w.now;
+		struct store_tx *tx = begin();
+		w.next = certs_step(tx, &w.leader, &hosts);
+		commit_tx(w.s, tx);
+		for (size_t i = 0; i < hosts.n; i++)
+			assert_null(map_put(&w.orders, hosts.v[i], &w));
+		assert_true(w.orders.count <= CERTS_ORDERS_MAX);
+		w.begun += hosts.n;
+		w.steps++;
+		strs_clear(&hosts);
+	}
+	w.now = end;
+}
+
+static void run(int64_t ns)
+{
+	run_until(w.now + ns);
+}
+
+/* Returns how long it has taken until an order runs. */
+static int64_t await_order(void)
+{
+	int64_t from = w.now;
+	while (!w.orders.count) {
+		assert_true(w.next != INT64_MAX);
+		run_until(w.next > w.now ? w.next : w.now);
+	}
+	return w.now - from;
+}
+
+static void finish(const char *host, struct bytes pem, const char *words)
+{
+	struct store_tx *tx = begin();
+	(void)certs_finish(tx, &(struct certs_result){ host, certs_directory(w.s, true), pem, words, w.obsolete });
+	commit_tx(w.s, tx);
+	assert_non_null(map_del(&w.orders, host));
+	run(0);
+}
+
+static void refuse(const char *host, const char *words)
+{
+	finish(host, (struct bytes){ 0 }, words);
+}
+
+static struct bytes foreign(const char *host, int64_t from, int64_t to)
+{
+	struct bytes pem = { 0 };
+	assert_int_equal(authority_sign(&w.other_authority, host, w.now + from, w.now + to, &pem, NULL), 0);
+	return pem;
+}
+
+static void answer(const char *host, struct bytes pem)
+{
+	finish(host, pem, NULL);
+	authority_wipe(&pem);
+}
+
+static void grant(const char *host)
+{
+	answer(host, foreign(host, 0, 90 * DAY));
+}
+
+static void set_label(const char *service, const char *key, const char *value)
+{
+	const struct md_service *have = store_by_name(w.s, STORE_SERVICE, service);
+	struct store_tx *tx = begin();
+	struct md_service *v = have ? store_tx_edit(tx, STORE_SERVICE, have->meta.id) : create(tx, STORE_SERVICE);
+	str_set(&v->spec.name, service);
+	smap_set(&v->spec.labels, key, value);
+	commit_tx(w.s, tx);
+}
+
+static void route(const char *service, const char *hosts)
+{
+	set_label(service, MD_LABEL_HTTP_HOST, hosts);
+	run(0);
+}
+
+static void remove_service(const char *service)
+{
+	struct store_tx *tx = begin();
+	store_tx_delete(tx, STORE_SERVICE, ((const struct md_meta *)store_by_name(w.s, STORE_SERVICE, service))->id);
+	commit_tx(w.s, tx);
+	run(0);
+}
+
+/* Takes data. */
+static void add_secret(const char *name, struct bytes data)
+{
+	struct store_tx *tx = begin();
+	((struct md_secret *)create(tx, STORE_SECRET))->spec =
+		(struct md_secret_spec){ .name = xstrdup(name), .data = data };
+	commit_tx(w.s, tx);
+}
+
+#define REQUEST(call)                                                                                                  \
+	({                                                                                                             \
+		struct store_tx *tx = begin();                                                                         \
+		int rc = (call);                                                                                       \
+		if (rc)                                                                                                \
+			store_tx_free(tx);                                                                             \
+		else                                                                                                   \
+			commit_tx(w.s, tx);                                                                            \
+		run(0);                                                                                                \
+		rc;                                                                                                    \
+	})
+#define CONFIGURE(...) REQUEST(certs_configure(tx, &(struct md_acme_settings){ __VA_ARGS__ }, &w.err))
+#define TEXT(s) ((char[]){ s })
+
+static const struct md_certificate *cert(const char *host)
+{
+	assert_non_null(certs_of(w.s, host));
+	return certs_of(w.s, host)->certificate;
+}
+
+static uint64_t version(const char *host)
+{
+	return certs_of(w.s, host)->meta.version.index;
+}
+
+#define assert_is(host, source_, state)                                                                                \
+	do {                                                                                                           \
+		assert_string_equal(certs_state_names.names[certs_state_of(certs_of(w.s, host), w.now)], state);       \
+		assert_int_equal(cert(host)->source, source_);                                                         \
+	} while (0)
+
+static void assert_has(const char *text, const char *part)
+{
+	if (!text || !strstr(text, part))
+		fail_msg("'%s' lacks '%s'", text, part);
+}
+
+static bool nodes_get(const char *host)
+{
+	struct door_change change = { 0 };
+	CLEAN_FREE char *key = xasprintf("C/%s", certs_of(w.s, host)->meta.id);
+	bool sent = world_object(w.s, key, WORLD_NODE_UP, &change) && strs_has(&change.cert->hosts, host) &&
+	            bytes_equal(&change.cert->pem, &certs_of(w.s, host)->spec.data);
+	sch_clear(&door_change_schema, &change);
+	return sent;
+}
+
+static void assert_why(const char *service, int severity, const char *text, const char *mend)
+{
+	struct why_subject subject;
+	struct why_answer a;
+	size_t i = 0;
+	assert_int_equal(why_subject_find(w.s, service, WHY_SERVICE, &subject, NULL), 0);
+	why_judge(w.s, &subject, NULL, NULL, w.now, &a);
+	while (i < a.findings.n && !streq(a.findings.v[i].cause, "certificate"))
+		i++;
+	assert_int_equal(i < a.findings.n ? a.findings.v[i].severity : DOCTOR_OK, severity);
+	if (text)
+		assert_has(a.findings.v[i].text, text);
+	if (mend)
+		assert_has(a.findings.v[i].mend, mend);
+	sch_clear(&why_answer_schema, &a);
+	why_subject_fini(&subject);
+}
+
+/* ---- the cluster's authority ---- */
+
+static void test_nothing_is_stored_until_a_name_needs_a_certificate(void **state)
+{
+	(void)state;
+	set_label("plain", MD_LABEL_HTTP_TLS, "off");
+	set_label("through", MD_LABEL_HTTP_TLS, "passthrough");
+	route("plain", "a.test");
+	route("through", SHOP);
+	assert_int_equal(store_count(w.s, STORE_SECRET), 0);
+	assert_int_equal(w.next, INT64_MAX);
+}
+
+static void test_only_public_names_go_to_a_public_server(void **state)
+{
+	static const char *const private[] = { "a.test", "shop.example.com", "example.org",  "*.example.com",
+		                               "nas",    "db.internal",      "pi.home.arpa", "a_b.meshd.org",
+		                               "*.org",  "x.local" };
+	static const char *const public[] = { SHOP, "*.meshd.org", "notexample.com", "test.de", "a.attest" };
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(public); i++)
+		assert_true(wishes_is_public(public[i]));
+	for (size_t i = 0; i < ARRAY_SIZE(private); i++) {
+		route(private[i], private[i]);
+		assert_is(private[i], MD_CERT_CLUSTER, "valid");
+	}
+	assert_int_equal(CONFIGURE(.directory = TEXT("https://acme-staging-v02.api.letsencrypt.org/directory")), 0);
+	set_label("lan", MD_LABEL_HTTP_ISSUER, "cluster");
+	route("lan", SHOP);
+	assert_is(SHOP, MD_CERT_CLUSTER, "valid");
+	assert_null(certs_thumbprint(w.s));
+	assert_int_equal(w.begun, 0);
+}
+
+static void test_a_leader_without_public_acme_orders_nothing(void **state)
+{
+	(void)state;
+	w.leader.public_acme = false;
+	route("shop", SHOP);
+	assert_is(SHOP, MD_CERT_CLUSTER, "valid");
+	set_label("shop", MD_LABEL_HTTP_ISSUER, "acme");
+	run(DAY);
+	assert_why("shop", DOCTOR_WARNING, "ACME is switched off", "name a directory");
+	assert_int_equal(w.begun, 0);
+}
+
+static void test_the_authority_renews_and_follows_its_root_and_the_clock(void **state)
+{
+	(void)state;
+	route("shop", "a.test");
+	assert_true(nodes_get("a.test"));
+	uint64_t first = version("a.test");
+	run(59 * DAY);
+	assert_int_equal(version("a.test"), first);
+	run(2 * DAY);
+	assert_in_range(cert("a.test")->not_after, w.now + 88 * DAY, w.now + 90 * DAY);
+
+	CLEAN_FREE char *root = certs_root(w.s);
+	uint64_t second = version("a.test");
+	assert_int_equal(REQUEST(certs_rotate(tx, &w.err)), 0);
+	CLEAN_FREE char *next_root = certs_root(w.s);
+	assert_string_not_equal(root, next_root);
+	assert_true(version("a.test") > second);
+
+	w.now = START - DAY;
+	w.next = 0;
+	run(0);
+	assert_true(cert("a.test")->not_before < w.now);
+	remove_service("shop");
+	assert_null(certs_of(w.s, "a.test"));
+}
+
+/* ---- ACME ---- */
+
+static void test_an_order_waits_for_the_nodes_and_the_authority_stands_in(void **state)
+{
+	(void)state;
+	w.has_routes = false;
+	route("shop", SHOP);
+	run(MINUTE);
+	assert_is(SHOP, MD_CERT_CLUSTER, "pending");
+	assert_true(nodes_get(SHOP));
+	assert_int_equal(strlen(certs_thumbprint(w.s)), 43);
+	assert_int_equal(w.begun, 0);
+	assert_why("shop", DOCTOR_INFO, "is being ordered", NULL);
+	w.has_routes = true;
+	assert_true(await_order() < NS_PER_SEC);
+	run(5 * MINUTE);
+	grant(SHOP);
+	assert_is(SHOP, MD_CERT_ACME, "valid");
+	assert_why("shop", DOCTOR_OK, NULL, NULL);
+	assert_int_equal(w.begun, 1);
+	assert_in_range(await_order(), 60 * DAY - NS_PER_SEC, 60 * DAY);
+}
+
+static void test_failures_back_off_until_a_user_asks(void **state)
+{
+	static const int64_t pauses[] = { 1, 4, 16, 64, 256, 360, 360 };
+	(void)state;
+	route("shop", SHOP);
+	for (size_t i = 0; i < ARRAY_SIZE(pauses); i++) {
+		refuse(SHOP, REFUSED);
+		assert_int_equal(await_order(), pauses[i] * MINUTE);
+	}
+	refuse(SHOP, REFUSED);
+	assert_is(SHOP, MD_CERT_CLUSTER, "failed");
+	assert_why("shop", DOCTOR_WARNING, "connection: Get \"http://shop/\": connection refused", "port 80");
+	assert_int_equal(REQUEST(certs_renew(tx, SHOP, &w.err)), 0);
+	refuse(SHOP, REFUSED);
+	assert_int_equal(CONFIGURE(.email = TEXT("a@example.com")), 0);
+	grant(SHOP);
+	assert_null(cert(SHOP)->error);
+	assert_int_equal(REQUEST(certs_renew(tx, "other.test", &w.err)), MESH_E_NOT_FOUND);
+}
+
+static void test_leaders_that_die_in_every_order_keep_the_pauses(void **state)
+{
+	(void)state;
+	route("shop", SHOP);
+	while (w.now < START + HOUR) {
+		map_del(&w.orders, SHOP);
+		w.next = 0;
+		run(10 * NS_PER_SEC);
+	}
+	assert_int_equal(w.begun, 4);
+	assert_has(cert(SHOP)->error, "interrupted");
+	await_order();
+	grant(SHOP);
+	assert_is(SHOP, MD_CERT_ACME, "valid");
+}
+
+static void test_a_rate_limit_is_waited_out(void **state)
+{
+	(void)state;
+	route("shop", SHOP);
+	refuse(SHOP,
+	       PROBLEM("rateLimited", "too many certificates, retry after 2027-01-17 08:00:00 UTC: see the docs"));
+	assert_int_equal(await_order(), 2 * DAY + MINUTE);
+	refuse(SHOP, PROBLEM("rateLimited", "slow down"));
+	assert_int_equal(await_order(), HOUR);
+	refuse(SHOP, PROBLEM("rateLimited", "Retry after 2199-01-01T00:00:00Z"));
+	assert_int_equal(await_order(), 8 * DAY);
+}
+
+static void test_a_failing_renewal_keeps_the_certificate_and_is_told(void **state)
+{
+	(void)state;
+	route("shop", SHOP);
+	grant(SHOP);
+	uint64_t granted = version(SHOP);
+	await_order();
+	refuse(SHOP, "uacme: curl_get: GET https://ca.test/ failed: Timeout\nuacme: failed to fetch directory\n");
+	assert_why("shop", DOCTOR_WARNING, "ends in 30 days, and its renewal has failed: the call to https://ca.test/",
+	           "reach");
+	run(31 * DAY);
+	assert_why("shop", DOCTOR_ERROR, "expired 24 h ago", NULL);
+	assert_int_equal(version(SHOP), granted);
+	grant(SHOP);
+	assert_is(SHOP, MD_CERT_ACME, "valid");
+}
+
+static void test_useless_answers_are_failures(void **state)
+{
+	(void)state;
+	route("shop", SHOP);
+	answer(SHOP, foreign("other.test", 0, DAY));
+	assert_has(cert(SHOP)->error, "another name");
+	await_order();
+	finish(SHOP, (struct bytes){ (uint8_t *)TEXT("<html>"), 6 }, NULL);
+	assert_has(cert(SHOP)->error, "of no use");
+	await_order();
+	answer(SHOP, foreign(SHOP, -90 * DAY, DAY));
+	assert_has(cert(SHOP)->error, "clock");
+	assert_int_equal(await_order(), 16 * MINUTE);
+}
+
+static void test_a_second_deploy_asks_the_server_for_nothing(void **state)
+{
+	(void)state;
+	route("shop", SHOP ",bad.meshd.org");
+	grant(SHOP);
+	refuse("bad.meshd.org", REFUSED);
+	assert_int_equal(certs_check_removal(w.s, certs_of(w.s, SHOP), &w.err), MESH_E_IN_USE);
+	assert_int_equal(certs_check_removal(w.s, store_by_name(w.s, STORE_SECRET, MD_SECRET_ACCOUNT), &w.err),
+	                 MESH_E_IN_USE);
+	assert_int_equal(certs_check_removal(w.s, store_by_name(w.s, STORE_SECRET, MD_SECRET_AUTHORITY), &w.err),
+	                 MESH_E_IN_USE);
+	remove_service("shop");
+	assert_false(nodes_get(SHOP));
+	STORE_EACH(w.s, STORE_SECRET, struct md_secret, secret)
+		assert_int_equal(certs_check_removal(w.s, secret, &w.err), 0);
+	route("shop", SHOP ",bad.meshd.org");
+	assert_is(SHOP, MD_CERT_ACME, "valid");
+	assert_true(nodes_get(SHOP));
+	remove_service("shop");
+	run(89 * DAY);
+	assert_is(SHOP, MD_CERT_ACME, "unused");
+	assert_null(certs_of(w.s, "bad.meshd.org"));
+	run(DAY);
+	assert_null(certs_of(w.s, SHOP));
+	assert_int_equal(w.begun, 2);
+}
+
+static void test_a_result_that_comes_after_its_route_is_kept(void **state)
+{
+	(void)state;
+	route("shop", SHOP);
+	remove_service("shop");
+	grant(SHOP);
+	route("shop", SHOP);
+	assert_is(SHOP, MD_CERT_ACME, "valid");
+}
+
+static void test_a_new_directory_signs_anew_and_none_keeps_what_is_good(void **state)
+{
+	(void)state;
+	route("shop", SHOP ",a.test");
+	grant(SHOP);
+	assert_int_equal(CONFIGURE(.directory = TEXT(PRIVATE_CA)), 0);
+	assert_is(SHOP, MD_CERT_ACME, "valid");
+	grant(SHOP);
+	grant("a.test");
+	assert_int_equal(CONFIGURE(.directory = TEXT("off")), 0);
+	run(59 * DAY);
+	assert_is(SHOP, MD_CERT_ACME, "valid");
+	run(2 * DAY);
+	assert_is(SHOP, MD_CERT_CLUSTER, "valid");
+	assert_int_equal(w.begun, 3);
+}
+
+static void test_an_order_with_earlier_settings_is_repeated_at_once(void **state)
+{
+	(void)state;
+	route("shop", SHOP);
+	assert_int_equal(CONFIGURE(.directory = TEXT(PRIVATE_CA)), 0);
+	w.obsolete = true;
+	refuse(SHOP, "");
+	assert_is(SHOP, MD_CERT_CLUSTER, "pending");
+	assert_int_equal(w.begun, 2);
+}
+
+static void test_failing_names_do_not_hold_up_a_renewal(void **state)
+{
+	(void)state;
+	route("bad", "a.meshd.org,b.meshd.org,c.meshd.org,d.meshd.org,e.meshd.org");
+	route("shop", SHOP);
+	refuse("a.meshd.org", REFUSED);
+	refuse("b.meshd.org", REFUSED);
+	answer(SHOP, foreign(SHOP, 0, 3 * HOUR));
+	await_order();
+	run(3 * HOUR);
+	refuse("a.meshd.org", REFUSED);
+	run(3 * HOUR);
+	refuse("c.meshd.org", REFUSED);
+	assert_true(map_has(&w.orders, SHOP));
+	assert_false(map_has(&w.orders, "a.meshd.org"));
+}
+
+static void test_a_wildcard_needs_a_program_for_dns(void **state)
+{
+	(void)state;
+	route("shop", "*.meshd.org");
+	assert_is("*.meshd.org", MD_CERT_CLUSTER, "failed");
+	assert_why("shop", DOCTOR_WARNING, "acme-dns-program", "your own certificate");
+	assert_int_equal(w.begun, 0);
+	w.leader.has_dns_program = true;
+	w.next = 0;
+	await_order();
+	grant("*.meshd.org");
+	assert_is("*.meshd.org", MD_CERT_ACME, "valid");
+}
+
+static void test_many_names_are_signed_in_pieces_and_ordered_at_a_pace(void **state)
+{
+	(void)state;
+	for (int k = 0; k < 10; k++) {
+		struct buf hosts = { 0 };
+		for (int i = 0; i < 100; i++)
+			buf_printf(&hosts, "n%d-%d.meshd.org,", k, i);
+		set_label((char[]){ (char)('a' + k), 0 }, MD_LABEL_HTTP_HOST, buf_str(&hosts));
+		buf_fini(&hosts);
+	}
+	run(0);
+	assert_int_equal(store_count(w.s, STORE_SECRET), 1000 + 2);
+	assert_in_range(w.steps, 1000 / 64, 1000 / 64 + 3);
+	for (int i = 0; i < 260; i++) {
+		await_order();
+		assert_int_equal(w.now - START, i < 250 ? 0 : (i - 249) * 40 * NS_PER_SEC);
+		MAP_FOREACH(&w.orders, e) {
+			CLEAN_FREE char *host = xstrdup(e->key);
+			refuse(host, PROBLEM("rateLimited", "later"));
+			break;
+		}
+	}
+}
+
+static void test_bad_settings_are_refused(void **state)
+{
+	(void)state;
+	assert_int_equal(CONFIGURE(.directory = TEXT("http://ca.test/")), MESH_E_INVALID);
+	assert_int_equal(CONFIGURE(.directory = TEXT("https://")), MESH_E_INVALID);
+	assert_int_equal(CONFIGURE(.directory = TEXT("https://me:pw@ca.test/")), MESH_E_INVALID);
+	assert_int_equal(CONFIGURE(.email = TEXT("a b@example.com")), MESH_E_INVALID);
+	assert_int_equal(CONFIGURE(.email = TEXT("a@")), MESH_E_INVALID);
+	assert_int_equal(CONFIGURE(.root = TEXT("root.pem")), MESH_E_INVALID);
+	assert_int_equal(CONFIGURE(.eab_id = TEXT("id")), MESH_E_INVALID);
+	assert_int_equal(CONFIGURE(.eab_id = TEXT("id"), .eab_key = TEXT("a2V5")), 0);
+	assert_int_equal(CONFIGURE(.eab_id = TEXT("id"), .email = TEXT("a@example.com")), 0);
+	assert_string_equal(certs_settings(w.s)->eab_key, "a2V5");
+	assert_int_equal(CONFIGURE(.email = TEXT("")), 0);
+	assert_null(store_cluster(w.s)->acme);
+}
+
+static void test_the_words_of_a_failure_become_one_line(void **state)
+{
+	struct failure f;
+	(void)state;
+	failure_read(PROBLEM("dns", "no\\nrecord \x1b[2J\xc3\xa4"), &f);
+	assert_string_equal(f.text, "dns: no record ?[2J??");
+	failure_read("uacme: first\nuacme: last\n\n", &f);
+	assert_string_equal(f.text, "last");
+	failure_read("mesh-acme: uacme is not installed\n", &f);
+	assert_string_equal(f.text, "uacme is not installed");
+	failure_read("", &f);
+	assert_string_equal(f.text, "uacme gave no reason");
+}
+
+/* ---- certificates of users ---- */
+
+static void test_an_own_certificate_is_served_and_its_end_is_told(void **state)
+{
+	(void)state;
+	add_secret("tls", foreign("other.test", 0, DAY));
+	add_secret("st_tls", foreign("*.meshd.org", 0, 90 * DAY));
+	set_label("api", MD_LABEL_HTTP_HOST, SHOP);
+	set_label("shop", MD_LABEL_STACK, "st");
+	set_label("shop", MD_LABEL_HTTP_CERTIFICATE, "tls");
+	route("shop", SHOP);
+	const struct md_secret *own = store_by_name(w.s, STORE_SECRET, "st_tls");
+	assert_true(bytes_equal(&certs_of(w.s, SHOP)->spec.data, &own->spec.data));
+	assert_true(own_is_used(w.s, store_by_name(w.s, STORE_SERVICE, "shop"), own->meta.id));
+	assert_int_equal(store_count(w.s, STORE_SECRET), 3);
+	assert_int_equal(REQUEST(certs_renew(tx, SHOP, &w.err)), MESH_E_INVALID);
+	run(75 * DAY);
+	assert_why("shop", DOCTOR_OK, NULL, NULL);
+	run(2 * DAY);
+	assert_why("shop", DOCTOR_WARNING, "ends in 13 days", "create a secret");
+	run(14 * DAY);
+	assert_is(SHOP, MD_CERT_SECRET, "expired");
+	add_secret("new", foreign(SHOP, 0, 90 * DAY));
+	set_label("shop", MD_LABEL_HTTP_CERTIFICATE, "new");
+	run(0);
+	assert_is(SHOP, MD_CERT_SECRET, "valid");
+	assert_int_equal(w.begun, 0);
+
+	remove_service("shop");
+	assert_is(SHOP, MD_CERT_SECRET, "pending");
+	grant(SHOP);
+	assert_is(SHOP, MD_CERT_ACME, "valid");
+}
+
+static void test_a_label_whose_secret_is_gone_leaves_no_name_without_a_certificate(void **state)
+{
+	(void)state;
+	set_label("shop", MD_LABEL_HTTP_CERTIFICATE, "tls");
+	route("shop", "a.test");
+	assert_is("a.test", MD_CERT_CLUSTER, "failed");
+	assert_why("shop", DOCTOR_WARNING, "secret tls not found", NULL);
+	add_secret("tls", foreign("a.test", 0, DAY));
+	run(0);
+	assert_is("a.test", MD_CERT_SECRET, "valid");
+}
+
+/* Returns the refusal, the warning, or "". had: the label of the service before; NULL: it is new. */
+static const char *admit(const char *hosts, const char *secrets, const char *had)
+{
+	struct md_service next = { 0 }, old = { 0 };
+	struct str_list warnings = { 0 };
+	smap_set(&next.spec.labels, MD_LABEL_HTTP_HOST, hosts);
+	smap_set(&next.spec.labels, MD_LABEL_HTTP_CERTIFICATE, secrets);
+	smap_set(&old.spec.labels, MD_LABEL_HTTP_CERTIFICATE, had ? had : "");
+	if (!own_admit(w.s, &next.spec, had ? &old : NULL, w.now, &warnings, &w.err))
+		snprintf(w.err.msg, sizeof(w.err.msg), "%s%s", warnings.n ? "warning: " : "",
+		         warnings.n ? warnings.v[0] : "");
+	strs_clear(&warnings);
+	sch_clear(&md_service_schema, &next);
+	sch_clear(&md_service_schema, &old);
+	return w.err.msg;
+}
+
+static void test_admission_refuses_a_certificate_that_cannot_serve(void **state)
+{
+	struct bytes whole = foreign("*.a.test", 0, DAY);
+	size_t cut = (size_t)((uint8_t *)memmem(whole.p, whole.n, "-----BEGIN EC", 13) - whole.p);
+	(void)state;
+	add_secret("crt", (struct bytes){ xmemdup(whole.p, cut - 1), cut - 1 });
+	add_secret("key", (struct bytes){ xmemdup(whole.p + cut, whole.n - cut), whole.n - cut });
+	add_secret("both", whole);
+	add_secret("old", foreign("a.test", -2 * DAY, -DAY));
+	add_secret("early", foreign("a.test", DAY, 2 * DAY));
+	assert_string_equal(admit("x.a.test,*.a.test", "both", NULL), "");
+	assert_string_equal(admit("x.a.test", "crt,key", NULL), "");
+	assert_has(admit("x.a.test", "crt", NULL), "label mesh.http.certificate: secret crt: it has no private key");
+	assert_has(admit("x.a.test", "none", NULL), "secret none not found");
+	assert_has(admit("x.a.test,a.test", "both", NULL), "is not for a.test, but for *.a.test");
+	assert_has(admit("y.x.a.test", "both", NULL), "is not for y.x.a.test");
+	assert_has(admit("*.test", "old", NULL), "is not for *.test");
+	assert_has(admit("a.test", "early", NULL),
+	           "label mesh.http.certificate: secret early: its certificate is not valid before");
+	assert_has(admit("a.test", "old", "both"),
+	           "label mesh.http.certificate: secret old: its certificate expired at");
+	assert_has(admit("a.test", "old", "old"), "warning: secret old: its certificate expired at");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(test_nothing_is_stored_until_a_name_needs_a_certificate),
+		TEST(test_only_public_names_go_to_a_public_server),
+		TEST(test_a_leader_without_public_acme_orders_nothing),
+		TEST(test_the_authority_renews_and_follows_its_root_and_the_clock),
+		TEST(test_an_order_waits_for_the_nodes_and_the_authority_stands_in),
+		TEST(test_failures_back_off_until_a_user_asks),
+		TEST(test_leaders_that_die_in_every_order_keep_the_pauses),
+		TEST(test_a_rate_limit_is_waited_out),
+		TEST(test_a_failing_renewal_keeps_the_certificate_and_is_told),
+		TEST(test_useless_answers_are_failures),
+		TEST(test_a_second_deploy_asks_the_server_for_nothing),
+		TEST(test_a_result_that_comes_after_its_route_is_kept),
+		TEST(test_a_new_directory_signs_anew_and_none_keeps_what_is_good),
+		TEST(test_an_order_with_earlier_settings_is_repeated_at_once),
+		TEST(test_failing_names_do_not_hold_up_a_renewal),
+		TEST(test_a_wildcard_needs_a_program_for_dns),
+		TEST(test_many_names_are_signed_in_pieces_and_ordered_at_a_pace),
+		TEST(test_bad_settings_are_refused),
+		TEST(test_the_words_of_a_failure_become_one_line),
+		TEST(test_an_own_certificate_is_served_and_its_end_is_told),
+		TEST(test_a_label_whose_secret_is_gone_leaves_no_name_without_a_certificate),
+		TEST(test_admission_refuses_a_certificate_that_cannot_serve),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,614 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Routes from a request to a node's state: admission, orchestrator and dispatcher over one store. */
+#include "control/manager/admission/admission.h"
+#include "control/manager/dispatcher/dispatcher.h"
+#include "control/features/policy/check.h"
+#include "control/features/door/route_list.h"
+#include "control/model/door/state.h"
+#include "control/model/labels.h"
+#include "tests/support/brain_services.h"
+
+#define SHOP "mesh.http.host=shop.test"
+
+static struct world w;
+static struct disp *disp;
+static struct door_state door; /* of node n1; n2 runs the release before */
+static struct wire_assign pending;
+static size_t door_changes; /* that n1 has been sent */
+static struct mesh_err err;
+static struct str_list warnings;
+
+/* ---- the cluster ---- */
+
+static void connect_node(const char *name, unsigned level)
+{
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, name)->meta.id, struct md_node, n, n->description.level = level);
+	disp_connect(disp, world_node(&w, name)->meta.id, "172.31.0.9", &world_node(&w, name)->description, w.now);
+}
+
+static void new_dispatcher(void)
+{
+	struct disp_config config = disp_config_of(5 * NS_PER_SEC);
+	disp_free(disp);
+	disp = disp_new(w.s, &config, w.now);
+	while (!disp_learn(disp, 100))
+		;
+	connect_node("n1", MD_DOOR_LEVEL);
+	connect_node("n2", MD_DOOR_LEVEL - 1);
+}
+
+static void receive(const struct wire_assign *part)
+{
+	struct buf b = { 0 };
+	struct wire_assign got = { 0 };
+	sch_encode(&wire_assign_schema, part, &b);
+	assert_int_equal(sch_decode(&wire_assign_schema, &got, b.data, b.len), 0);
+	for (size_t i = 0; i < got.net.changes.n; i++)
+		sch_copy(&dp_change_schema, LIST_ADD(&pending.net.changes), &got.net.changes.v[i]);
+	for (size_t i = 0; i < got.door.changes.n; i++)
+		sch_copy(&door_change_schema, LIST_ADD(&pending.door.changes), &got.door.changes.v[i]);
+	door_changes += got.door.changes.n;
+	pending.net.snapshot |= got.snapshot;
+	pending.net.self = got.net.self;
+	if (!got.more) {
+		door_state_apply(&door, &pending.net, &pending.door);
+		sch_clear(&wire_assign_schema, &pending);
+	}
+	sch_clear(&wire_assign_schema, &got);
+	buf_fini(&b);
+}
+
+static void deliver(void)
+{
+	struct wire_assign a;
+	node_id to;
+	while (disp_next(disp, &to, &a)) {
+		if (streq(to.s, world_node(&w, "n1")->meta.id))
+			receive(&a);
+		else
+			assert_int_equal(a.door.changes.n, 0);
+		sch_clear(&wire_assign_schema, &a);
+	}
+}
+
+static void run(void)
+{
+	world_run_for(&w, 60 * NS_PER_SEC);
+	deliver();
+}
+
+static void set_level(unsigned level)
+{
+	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c, c->level = level);
+}
+
+static int setup(void **state)
+{
+	(void)state;
+	three_nodes(&w);
+	set_level(MD_DOOR_LEVEL);
+	new_dispatcher();
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	disp_free(TAKE(disp));
+	world_close(&w);
+	door_state_fini(&door);
+	strs_clear(&warnings);
+	return 0;
+}
+
+/* ---- requests ---- */
+
+/* words: "key=value" sets a label and "key" removes it; ":80" publishes that port, and ":" none. */
+static void apply_words(struct md_service_spec *s, const char *words)
+{
+	CLEAN_FREE char *copy = xstrdup(words);
+	for (char *rest = copy, *value; (value = strsep(&rest, " ")) && *value;) {
+		const char *key = strsep(&value, "=");
+		struct str_map kept = { 0 };
+		if (*key == ':') {
+			sch_free(&md_endpoint_spec_schema, s->endpoint);
+			s->endpoint = sch_new(&md_endpoint_spec_schema);
+			if (key[1])
+				*LIST_ADD(&s->endpoint->ports) =
+					(struct md_port){ .target = 80, .published = (uint32_t)atoi(key + 1) };
+		} else if (value) {
+			smap_set(&s->labels, key, value);
+		} else {
+			for (size_t i = 0; i < s->labels.n; i++)
+				if (!streq(s->labels.v[i].key, key))
+					smap_set(&kept, s->labels.v[i].key, s->labels.v[i].value);
+			smap_clear(&s->labels);
+			s->labels = kept;
+		}
+	}
+}
+
+static struct admission begin(void)
+{
+	strs_clear(&warnings);
+	err = (struct mesh_err){ 0 };
+	return (struct admission){ w.s, store_tx_new(w.s, w.now), &warnings };
+}
+
+/* Returns the error, or "". */
+static const char *end(struct admission *a, int rc)
+{
+	if (rc)
+		store_tx_free(a->tx);
+	else
+		assert_int_equal(world_commit(&w, a->tx), 0);
+	return rc ? err.msg : "";
+}
+
+static int admit(struct admission *a, const char *name, const char *words, void (*set)(struct md_service_spec *))
+{
+	char id[MESH_ID_LEN + 1];
+	struct md_service_spec s = { .name = xstrdup(name), .task.container = sch_new(&md_container_spec_schema) };
+	s.task.container->image = xstrdup("bb:1");
+	apply_words(&s, words);
+	if (set)
+		set(&s);
+	int rc = admission_create_service(a, &s, &w.rng, id, &err);
+	sch_clear(&md_service_spec_schema, &s);
+	return rc;
+}
+
+static const char *try_create(const char *name, const char *words, void (*set)(struct md_service_spec *))
+{
+	struct admission a = begin();
+	return end(&a, admit(&a, name, words, set));
+}
+
+static const char *try_update(const char *name, const char *words, void (*set)(struct md_service_spec *))
+{
+	struct admission a = begin();
+	struct md_service_spec *s = sch_dup(&md_service_spec_schema, &world_service(&w, name)->spec);
+	apply_words(s, words);
+	if (set)
+		set(s);
+	int rc = admission_update_service(&a, world_service(&w, name), s, false, &err);
+	sch_free(&md_service_spec_schema, s);
+	return end(&a, rc);
+}
+
+static const char *try_rollback(const char *name)
+{
+	struct admission a = begin();
+	return end(&a, admission_rollback_service(&a, world_service(&w, name), &err));
+}
+
+#define DONE(request) (assert_string_equal(request, ""), run())
+#define CREATE(name, words) DONE(try_create(name, words, NULL))
+#define UPDATE(name, words) DONE(try_update(name, words, NULL))
+#define REFUSED(request, text)                                                                                         \
+	do {                                                                                                           \
+		const char *said = (request);                                                                          \
+		if (!strstr(said, text))                                                                               \
+			fail_msg("'%s' lacks '%s'", said, text);                                                       \
+	} while (0)
+
+static void remove_service(const char *name)
+{
+	struct store_tx *tx = store_tx_new(w.s, w.now);
+	store_tx_delete(tx, STORE_SERVICE, world_service(&w, name)->meta.id);
+	assert_int_equal(world_commit(&w, tx), 0);
+	run();
+}
+
+/* The newest task of the service reports these TCP ports. */
+static void listens(const char *name, uint32_t first, uint32_t second)
+{
+	WORLD_EDIT(&w, STORE_TASK, newest(&w, name)->meta.id, struct md_task, t, {
+		t->status.listens.n = 0;
+		free(TAKE(t->status.listens.v));
+		*LIST_ADD(&t->status.listens) = ((struct md_port){ .protocol = MD_PROTO_UDP, .target = 53 });
+		*LIST_ADD(&t->status.listens) = ((struct md_port){ .protocol = MD_PROTO_TCP, .target = first });
+		if (second)
+			*LIST_ADD(&t->status.listens) =
+				((struct md_port){ .protocol = MD_PROTO_TCP, .target = second });
+	});
+	deliver();
+}
+
+/* ---- what the node has ---- */
+
+static const struct door_route *route(const char *name)
+{
+	return map_get(&door.routes, world_service(&w, name)->meta.id);
+}
+
+/* The ports of the service's endpoints that serve, oldest first: "80 8080 ". */
+static const char *ports(const char *name)
+{
+	static char text[100];
+	service_id id;
+	mesh_id_set(id.s, world_service(&w, name)->meta.id);
+	*text = '\0';
+	MAP_FOREACH(door_state_tasks(&door, &id), e) {
+		const struct dp_endpoint *end = e->value;
+		if (end->state == DP_SERVING)
+			snprintf(text + strlen(text), sizeof(text) - strlen(text), "%u ", end->http_port);
+	}
+	return text;
+}
+
+/* "shop=90 canary=10 " */
+static const char *targets(const char *name)
+{
+	static char text[100];
+	*text = '\0';
+	for (size_t i = 0; i < route(name)->targets.n; i++)
+		snprintf(text + strlen(text), sizeof(text) - strlen(text), "%s=%u ", route(name)->targets.v[i].name,
+		         route(name)->targets.v[i].weight);
+	return text;
+}
+
+static int listed_state(const char *name)
+{
+	struct route_list l;
+	route_list_make(w.s, world_service(&w, name), &l);
+	int state = l.routes.n ? l.routes.v[0].state : -1;
+	sch_clear(&route_list_schema, &l);
+	return state;
+}
+
+static size_t tasks_made(const char *name)
+{
+	return store_tasks_of_service(w.s, world_service(&w, name)->meta.id).n;
+}
+
+/* ---- tests ---- */
+
+static void a_name_reaches_the_nodes_that_know_the_door(void **state)
+{
+	(void)state;
+	CREATE("shop",
+	       "mesh.http.host=Shop.test.,www.shop.test mesh.affinity=client mesh.publish.sources=192.0.2.0/24");
+	assert_non_null(strstr(warnings.v[0], "node n2 runs a version without the front door"));
+	const struct door_route *r = route("shop");
+	assert_string_equal(r->hosts.v[0], "shop.test");
+	assert_string_equal(r->hosts.v[1], "www.shop.test");
+	assert_string_equal(r->paths.v[0], "/");
+	assert_string_equal(r->sources.v[0], "192.0.2.0/24");
+	assert_int_equal(r->affinity_s, MD_AFFINITY_DEFAULT_S);
+	assert_string_equal(targets("shop"), "shop=1 ");
+	assert_non_null(r->targets.v[0].vip);
+	assert_int_equal(newest(&w, "shop")->awaited.n, 1); /* it gets requests when it listens */
+	assert_string_equal(ports("shop"), "0 ");
+	assert_int_equal(listed_state("shop"), ROUTE_NO_PORT);
+	listens("shop", 3000, 0);
+	assert_string_equal(ports("shop"), "3000 ");
+	assert_int_equal(listed_state("shop"), ROUTE_SERVING);
+
+	size_t before = door_changes;
+	set_scale(&w, "shop", 0);
+	run();
+	assert_string_equal(ports("shop"), "");
+	assert_int_equal(listed_state("shop"), ROUTE_NO_TASKS);
+	assert_int_equal(door_changes, before); /* tasks come and go without a new route */
+
+	door_state_fini(&door);
+	new_dispatcher();
+	deliver();
+	assert_non_null(route("shop"));
+	remove_service("shop");
+	assert_int_equal(door.routes.count, 0);
+}
+
+static void tasks_are_replaced_only_to_join_or_leave_the_ingress_network(void **state)
+{
+	(void)state;
+	CREATE("shop", "");
+	UPDATE("shop", SHOP " mesh.http.port=80");
+	assert_int_equal(tasks_made("shop"), 2);
+	assert_string_equal(ports("shop"), "80 ");
+	UPDATE("shop", "mesh.http.host=other.test mesh.http.port=81 mesh.http.path=/api");
+	assert_int_equal(tasks_made("shop"), 2);
+	assert_string_equal(ports("shop"), "81 ");
+	assert_string_equal(route("shop")->hosts.v[0], "other.test");
+	UPDATE("shop", "mesh.http.host mesh.http.port mesh.http.path");
+	assert_int_equal(tasks_made("shop"), 3);
+	assert_null(route("shop"));
+	assert_int_equal(newest(&w, "shop")->attachments.n + world_service(&w, "shop")->endpoint.vips.n, 0);
+	DONE(try_rollback("shop"));
+	assert_string_equal(ports("shop"), "81 ");
+
+	CREATE("open", ":8080");
+	listens("open", 80, 0);
+	UPDATE("open", "mesh.http.host=open.test");
+	assert_string_equal(ports("open"), "80 ");
+	UPDATE("open", "mesh.http.host");
+	assert_int_equal(tasks_made("open"), 1);
+}
+
+static void of_several_ports_only_the_usual_one_is_taken(void **state)
+{
+	(void)state;
+	CREATE("shop", SHOP);
+	listens("shop", 8080, 9090);
+	assert_string_equal(ports("shop"), "0 ");
+	listens("shop", 80, 443);
+	assert_string_equal(ports("shop"), "80 ");
+	UPDATE("shop", "mesh.http.tls=passthrough");
+	assert_string_equal(ports("shop"), "443 ");
+	UPDATE("shop", "mesh.http.port=8443");
+	assert_string_equal(ports("shop"), "8443 ");
+}
+
+static void new_image_first(struct md_service_spec *s)
+{
+	image2(s);
+	md_service_spec_defaults(s);
+	s->update->order = MD_ORDER_START_FIRST;
+}
+
+static void other_placement(struct md_service_spec *s)
+{
+	md_service_spec_defaults(s);
+	strs_add(&s->task.placement->constraints,
+	         s->task.placement->constraints.n ? "node.hostname!=x" : "node.hostname!=y");
+}
+
+static void old_and_new_tasks_of_an_update_keep_their_own_ports(void **state)
+{
+	(void)state;
+	DONE(try_create("shop", SHOP " mesh.http.port=79", md_service_spec_defaults));
+	listens("shop", 80, 8080);
+	DONE(try_update("shop", "", other_placement));
+	DONE(try_update("shop", "", other_placement));
+	UPDATE("shop", "mesh.http.port=80");
+	assert_int_equal(tasks_made("shop"), 1);
+	assert_string_equal(ports("shop"), "80 ");
+
+	assert_string_equal(try_update("shop", "mesh.http.port=8081", new_image_first), "");
+	world_settle(&w);
+	const struct md_task *new = newest(&w, "shop");
+	assert_int_equal(new->awaited.n, 1);
+	assert_int_equal(new->awaited.v[0].target, 8081);
+	world_status(&w, new->meta.id, MD_TASK_RUNNING, MD_TRAFFIC_SERVING);
+	deliver();
+	assert_string_equal(ports("shop"), "80 8081 ");
+	run();
+	assert_string_equal(ports("shop"), "8081 ");
+	DONE(try_rollback("shop"));
+	assert_string_equal(ports("shop"), "80 ");
+}
+
+static void dnsrr(struct md_service_spec *s)
+{
+	s->endpoint = sch_new(&md_endpoint_spec_schema);
+	s->endpoint->mode = MD_ENDPOINT_DNSRR;
+}
+
+static void global(struct md_service_spec *s)
+{
+	s->mode.global = XNEW(struct md_empty);
+}
+
+static void on_host_network(struct md_service_spec *s)
+{
+	LIST_ADD(&s->task.networks)->target = xstrdup("host");
+}
+
+static void name_on_containers(struct md_service_spec *s)
+{
+	smap_set(&s->task.container->labels, MD_LABEL_HTTP_HOST, "shop.test");
+}
+
+static void other_kinds_of_services(void **state)
+{
+	(void)state;
+	DONE(try_create("rr", "mesh.http.host=rr.test mesh.http.port=80", dnsrr));
+	assert_string_equal(ports("rr"), "80 ");
+	assert_null(route("rr")->targets.v[0].vip);
+	DONE(try_create("all", "mesh.http.host=all.test mesh.http.port=80", global));
+	assert_string_equal(ports("all"), "80 80 80 ");
+	CREATE("side", "mesh.pod=p");
+	CREATE("main", "mesh.pod=p mesh.http.host=pod.test mesh.http.port=80");
+	assert_string_equal(ports("main"), "80 ");
+	REFUSED(try_create("host", SHOP, on_host_network), "those on the network 'host' cannot join");
+	DONE(try_create("misplaced", "", name_on_containers));
+	assert_non_null(strstr(warnings.v[0], "mesh.http.host has no effect as a label of the containers"));
+}
+
+static void managers_of_the_release_before_take_no_name(void **state)
+{
+	(void)state;
+	set_level(MD_DOOR_LEVEL - 1);
+	REFUSED(try_create("shop", SHOP, NULL),
+	        "label mesh.http.host: needs a version of meshd that not all managers run");
+	REFUSED(try_create("shop", "mesh.http.port=80", NULL), "label mesh.http.port: needs a version");
+}
+
+static void the_proxy_and_published_ports_exclude_each_other(void **state)
+{
+	(void)state;
+	REFUSED(try_create("shop", SHOP " :443", NULL), "the service cannot publish port 443 itself");
+	CREATE("old", ":80");
+	REFUSED(try_create("shop", SHOP, NULL), "and service 'old' publishes port 80");
+	CREATE("canary", "mesh.http.port=auto"); /* it takes no port */
+	UPDATE("old", ": mesh.http.host=old.test");
+	REFUSED(try_create("new", ":443", NULL),
+	        "port '443' is already in use by the front door, for the names of service 'old'");
+	CREATE("shop", SHOP);
+	REFUSED(try_rollback("old"), "port '80' is already in use by the front door, for the names of service 'shop'");
+	remove_service("shop");
+	DONE(try_rollback("old"));
+	remove_service("old");
+
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n1")->meta.id, struct md_node, n,
+	           *LIST_ADD(&n->description.host_ports) =
+	                   ((struct md_host_port){ 443, MD_PROTO_TCP, xstrdup("nginx") }));
+	REFUSED(try_create("shop", SHOP, NULL), "port 443 is in use on node n1 by nginx");
+}
+
+static void services_share_a_name_by_paths(void **state)
+{
+	(void)state;
+	CREATE("shop", SHOP " mesh.http.issuer=cluster");
+	REFUSED(try_create("b", "mesh.http.host=b.test,SHOP.test.", NULL), "shop.test leads to service 'shop' already");
+	CREATE("api", SHOP " mesh.http.path=/api");
+	REFUSED(try_create("b", SHOP " mesh.http.path=/b,/api/", NULL), "shop.test/api leads to service 'api' already");
+	REFUSED(try_create("b", SHOP " mesh.http.tls=passthrough", NULL),
+	        "a name that is passed through cannot be shared");
+	REFUSED(try_create("b", SHOP " mesh.http.path=/b mesh.http.issuer=acme", NULL),
+	        "service 'shop' asks for another certificate");
+	REFUSED(try_update("api", "mesh.http.path", NULL), "shop.test leads to service 'shop' already");
+	CREATE("v2", SHOP " mesh.http.path=/api/v2");
+	CREATE("rest", "mesh.http.host=*.test,myshop.test mesh.http.tls=passthrough");
+	REFUSED(try_create("b", "mesh.http.host=*.test mesh.http.path=/b", NULL),
+	        "*.test is passed through to service 'rest'");
+	assert_int_equal(door.routes.count, 4);
+}
+
+static void of_two_requests_at_one_moment_the_first_has_the_name(void **state)
+{
+	(void)state;
+	struct admission first = begin(), second = begin();
+	assert_int_equal(admit(&first, "a", SHOP, NULL), 0);
+	assert_int_equal(admit(&second, "b", "mesh.http.host=shop.test,tb.test", NULL), 0);
+	end(&first, 0);
+	end(&second, 0);
+	run();
+	assert_int_equal(route("a")->hosts.n, 1);
+	assert_int_equal(route("b")->hosts.n, 1);
+	assert_string_equal(route("b")->hosts.v[0], "tb.test");
+	assert_int_equal(listed_state("b"), ROUTE_TAKEN);
+	UPDATE("a", "mesh.http.path=/a");
+	assert_int_equal(route("b")->hosts.n, 2);
+}
+
+static void a_split_follows_the_services_that_it_names(void **state)
+{
+	(void)state;
+	CREATE("shop", SHOP " mesh.split=shop=0,canary=10 mesh.split.header=beta=X-Beta:yes");
+	assert_string_equal(targets("shop"), "shop=1 ");
+	assert_true(ID_EMPTY(route("shop")->rules.v[0].service));
+	CREATE("canary", "");
+	assert_string_equal(targets("shop"), "shop=1 ");
+	UPDATE("canary", "mesh.http.port=8080");
+	assert_string_equal(targets("shop"), "shop=0 canary=10 ");
+	assert_string_equal(ports("canary"), "8080 ");
+	assert_null(route("canary"));
+	CREATE("beta", "mesh.http.port=auto");
+	assert_string_equal(targets("shop"), "shop=0 canary=10 beta=0 ");
+	const struct door_rule *rule = &route("shop")->rules.v[0];
+	assert_int_equal(rule->match, DOOR_MATCH_HEADER);
+	assert_string_equal(rule->value, "yes");
+	assert_string_equal(rule->service.s, world_service(&w, "beta")->meta.id);
+	struct route_list l;
+	route_list_make(w.s, world_service(&w, "shop"), &l);
+	const struct route_target *listed = l.routes.v[0].targets.v;
+	assert_true(!listed[0].by_rule && !listed[1].by_rule && listed[2].by_rule);
+	sch_clear(&route_list_schema, &l);
+	remove_service("canary");
+	assert_string_equal(targets("shop"), "shop=1 beta=0 ");
+}
+
+static void a_service_that_can_sleep_is_called_at_its_last_port(void **state)
+{
+	(void)state;
+	CREATE("shop", SHOP " mesh.autoscale=0-3 mesh.autoscale.idle=1h");
+	assert_true(route("shop")->targets.v[0].sleeps);
+	assert_int_equal(route("shop")->targets.v[0].port, 0);
+	listens("shop", 3000, 0);
+	assert_int_equal(route("shop")->targets.v[0].port, 3000);
+}
+
+static void on_safe_network(struct md_service_spec *s)
+{
+	LIST_ADD(&s->task.networks)->target = xstrdup("safe");
+}
+
+static bool policy_allows(const char *client, const char *called)
+{
+	struct policy_end from, to;
+	struct policy_verdicts v = { 0 };
+	uint32_t port = 0;
+	assert_int_equal(policy_end_parse(w.s, client, &from, &port, NULL), 0);
+	assert_int_equal(policy_end_parse(w.s, called, &to, &port, NULL), 0);
+	policy_check(w.s, &from, &to, port, &v);
+	bool allowed = v.on.v[0].allowed;
+	policy_verdicts_fini(&v);
+	return allowed;
+}
+
+static void policy_and_encryption_reach_the_route(void **state)
+{
+	char id[MESH_ID_LEN + 1];
+	(void)state;
+	mesh_id_make(&w.rng, id);
+	struct store_tx *tx = store_tx_new(w.s, w.now);
+	struct md_network *n = store_tx_create(tx, STORE_NETWORK, id);
+	n->spec.name = xstrdup("safe");
+	n->spec.scope = xstrdup("swarm");
+	smap_set(&n->spec.driver.options, "encrypted", "");
+	smap_set(&n->spec.driver.options, MD_NETWORK_DEFAULT, "deny");
+	assert_int_equal(world_commit(&w, tx), 0);
+	static const char *const nodes[] = { "n0", "n1", "n2" };
+	for (size_t i = 0; i < ARRAY_SIZE(nodes); i++)
+		WORLD_EDIT(&w, STORE_NODE, world_node(&w, nodes[i])->meta.id, struct md_node, e, {
+			e->description.level = MD_DOOR_LEVEL;
+			e->description.data_plane = xstrdup("ebpf");
+			bytes_set(&e->description.wireguard, "key", 3);
+		});
+	run();
+
+	DONE(try_create("shop", SHOP, on_safe_network));
+	assert_true(route("shop")->encrypted);
+	assert_false(route("shop")->targets.v[0].closed); /* as with published ports */
+	UPDATE("shop", "mesh.allow.from=db,192.0.2.0/24,198.51.100.0/24:3000,203.0.113.0/24:22 mesh.allow.to=outside");
+	assert_true(route("shop")->targets.v[0].closed);
+	assert_int_equal(route("shop")->targets.v[0].clients.n, 1);
+	listens("shop", 3000, 0);
+	const struct str_list *clients = &route("shop")->targets.v[0].clients;
+	assert_int_equal(clients->n, 2);
+	assert_true(strs_has(clients, "192.0.2.0/24") && strs_has(clients, "198.51.100.0/24"));
+	assert_true(policy_allows("198.51.100.7", "shop:3000"));
+	assert_false(policy_allows("203.0.113.7", "shop:3000"));
+	assert_false(policy_allows("192.0.2.7", "shop:22"));
+}
+
+static void a_thousand_names_and_one_change(void **state)
+{
+	(void)state;
+	for (int i = 0; i < 1000; i++) {
+		CLEAN_FREE char *name = xasprintf("s%d", i),
+				*words = xasprintf("mesh.http.host=s%d.test mesh.http.port=80", i);
+		assert_string_equal(try_create(name, words, NULL), "");
+	}
+	run();
+	new_dispatcher();
+	deliver();
+	assert_int_equal(door.routes.count, 1000);
+	assert_string_equal(ports("s999"), "80 ");
+	size_t before = door_changes;
+	UPDATE("s5", "mesh.http.path=/x");
+	assert_int_equal(door_changes, before + 1);
+}
+
+int main(void)
+{
+#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+	const struct CMUnitTest tests[] = {
+		TEST(a_name_reaches_the_nodes_that_know_the_door),
+		TEST(tasks_are_replaced_only_to_join_or_leave_the_ingress_network),
+		TEST(of_several_ports_only_the_usual_one_is_taken),
+		TEST(old_and_new_tasks_of_an_update_keep_their_own_ports),
+		TEST(other_kinds_of_services),
+		TEST(managers_of_the_release_before_take_no_name),
+		TEST(the_proxy_and_published_ports_exclude_each_other),
+		TEST(services_share_a_name_by_paths),
+		TEST(of_two_requests_at_one_moment_the_first_has_the_name),
+		TEST(a_split_follows_the_services_that_it_names),
+		TEST(a_service_that_can_sleep_is_called_at_its_last_port),
+		TEST(policy_and_encryption_reach_the_route),
+		TEST(a_thousand_names_and_one_change),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* "meshctl policy": who may begin a connection with whom, and the rule that decides. */
+#include "tests/support/brain_services.h"
+
+#include "control/features/policy/check.h"
+#include "control/features/policy/row.h"
+
+static void add_network(struct world *w, const char *name, const char *subnet, const char *option, bool internal)
+{
+	struct store_tx *tx = store_tx_new(w->s, w->now);
+	struct md_network *n = store_tx_create(tx, STORE_NETWORK, name);
+	n->spec.name = xstrdup(name);
+	n->spec.internal = internal;
+	n->spec.ipam = sch_new(&md_ipam_options_schema);
+	LIST_ADD(&n->spec.ipam->configs)->subnet = xstrdup(subnet);
+	if (option)
+		smap_set(&n->spec.driver.options, "mesh.default", option);
+	assert_int_equal(world_commit(w, tx), 0);
+}
+
+/* What the next service that is added has. */
+static struct {
+	const char *networks[3], *stack, *from, *to, *sources, *split, *ranges;
+	uint32_t port, published; /* published 0: the same */
+} next;
+
+static void take_next(struct md_service_spec *s)
+{
+	const struct {
+		const char *label, *value;
+	} labels[] = { { "com.docker.stack.namespace", next.stack },
+		       { "mesh.allow.from", next.from },
+		       { "mesh.allow.to", next.to },
+		       { "mesh.publish.sources", next.sources },
+		       { "mesh.split", next.split },
+		       { "mesh.split.from", next.ranges } };
+	for (size_t i = 0; i < ARRAY_SIZE(labels); i++)
+		if (labels[i].value)
+			smap_set(&s->labels, labels[i].label, labels[i].value);
+	for (size_t i = 0; i < ARRAY_SIZE(next.networks) && next.networks[i]; i++)
+		LIST_ADD(&s->task.networks)->target = xstrdup(next.networks[i]);
+	if (next.port) {
+		s->endpoint = sch_new(&md_endpoint_spec_schema);
+		struct md_port *p = LIST_ADD(&s->endpoint->ports);
+		*p = (struct md_port){ .target = next.port,
+			               .published = next.published ? next.published : next.port,
+			               .mode = MD_PUBLISH_INGRESS };
+	}
+}
+
+#define ADD(w, name, ...)                                                                                              \
+	do {                                                                                                           \
+		next = (typeof(next)){ __VA_ARGS__ };                                                                  \
+		assert_non_null(world_add_service((w), (name), 1, take_next));                                         \
+	} while (0)
+
+static void shop(struct world *w)
+{
+	three_nodes(w);
+	WORLD_EDIT(w, STORE_NODE, world_node(w, "n1")->meta.id, struct md_node, n,
+	           strs_add(&n->description.host_addrs, "172.31.0.77/24"));
+	add_network(w, "net", "10.7.0.0/24", NULL, false);
+	add_network(w, "shut", "10.8.0.0/24", "deny", false);
+	add_network(w, "inner", "10.9.0.0/24", NULL, true);
+	ADD(w, "shop_db", .networks = { "net" }, .stack = "shop", .from = "web:5432,192.0.2.0/24", .port = 5432);
+	ADD(w, "shop_web", .networks = { "net" }, .stack = "shop", .to = "db,outside:443");
+	ADD(w, "other", .networks = { "net", "shut" });
+	ADD(w, "cache", .networks = { "shut" });
+	ADD(w, "closed", .networks = { "net", "shut" }, .from = "none", .port = 81);
+	ADD(w, "kept", .networks = { "inner" }, .port = 82, .sources = "192.0.2.0/24");
+	ADD(w, "alone", .networks = { "inner" });
+	ADD(w, "mix", .networks = { "net" }, .split = "other=50,closed=50");
+	ADD(w, "prom", .networks = { "net" }, .stack = "monitoring", .to = "shop_web:9187");
+	ADD(w, "watched", .networks = { "net" }, .from = "@monitoring,shop_web,prom,gone,@gone,cache,10.0.0.0/8",
+	    .to = "shop_web,none_such");
+	ADD(w, "clients", .networks = { "net" }, .from = "outside,203.0.113.0/24", .port = 83, .published = 8083,
+	    .sources = "192.0.2.7");
+	world_run(w);
+	ADD(w, "tried", .port = 84, .ranges = "closed=192.0.2.0/24,tried=192.0.2.7");
+	world_run(w);
+}
+
+/* "yes on net: ...; no on shut: ..." */
+static char *answer(const struct world *w, const char *from, const char *to)
+{
+	struct policy_end a, b;
+	struct policy_verdicts v = { 0 };
+	struct mesh_err err = { 0 };
+	struct buf out = { 0 };
+	uint32_t port = 0, none = 0;
+	if (policy_end_parse(w->s, from, &a, &none, &err) || policy_end_parse(w->s, to, &b, &port, &err))
+		return xstrdup(err.msg);
+	policy_check(w->s, &a, &b, port, &v);
+	for (size_t i = 0; i < v.on.n; i++)
+		buf_printf(&out, "%s%s%s%s: %s", i ? "; " : "", v.on.v[i].allowed ? "yes" : "no",
+		           v.on.v[i].network ? " on " : "", v.on.v[i].network ? v.on.v[i].network : "", v.on.v[i].rule);
+	policy_verdicts_fini(&v);
+	return buf_take_str(&out);
+}
+
+static void the_rule_that_decides(void **state)
+{
+	static const struct {
+		const char *from, *to, *want;
+	} rows[] = {
+		{ "shop_web", "shop_db:5432",
+		  "yes on net: mesh.allow.to=db of shop_web, mesh.allow.from=web:5432 of shop_db" },
+		{ "shop_web", "shop_db:80", "no on net: mesh.allow.from=web:5432,192.0.2.0/24 of shop_db" },
+		{ "shop_web", "shop_db", "no on net: mesh.allow.from=web:5432,192.0.2.0/24 of shop_db" },
+		{ "shop_web", "other", "no on net: mesh.allow.to=db,outside:443 of shop_web" },
+		{ "other", "shop_db:5432", "no on net: mesh.allow.from=web:5432,192.0.2.0/24 of shop_db" },
+		{ "other", "mix:80", "no on net: mesh.allow.from=none of closed" },
+		{ "mix", "other:80", "yes on net: no rule forbids it" },
+		{ "other", "cache:80", "no on shut: mesh.default=deny of network shut" },
+		{ "mix", "cache:80", "no: no common network" },
+		{ "closed", "other", "yes on net: no rule forbids it; no on shut: mesh.default=deny of network shut" },
+		{ "kept", "shop_db:5432", "no on ingress: mesh.allow.from=web:5432,192.0.2.0/24 of shop_db" },
+		{ "192.0.2.9", "shop_db:5432", "yes: mesh.allow.from=192.0.2.0/24 of shop_db" },
+		{ "198.51.100.9", "shop_db:5432", "no: mesh.allow.from=web:5432,192.0.2.0/24 of shop_db" },
+		{ "outside", "shop_db:5432", "no: mesh.allow.from=web:5432,192.0.2.0/24 of shop_db" },
+		{ "outside", "shop_db:80", "no: shop_db does not publish port 80" },
+		{ "outside", "clients:8083",
+		  "no: port 8083 of the nodes leads to port 83 of clients: ask for that one" },
+		{ "outside", "mix", "no: mix publishes no port" },
+		{ "192.0.2.9", "tried:84", "no: mesh.allow.from=none of closed" },
+		{ "192.0.2.7", "tried:84", "yes: no rule forbids it" },
+		{ "198.51.100.9", "tried:84", "yes: no rule forbids it" },
+		{ "192.0.2.9", "kept:82", "yes: no rule forbids it" },
+		{ "198.51.100.9", "kept:82", "no: mesh.publish.sources=192.0.2.0/24 of kept" },
+		{ "shop_web", "198.51.100.9:443", "yes: mesh.allow.to=outside:443 of shop_web" },
+		{ "shop_web", "[2001:db8::1]:443", "yes: mesh.allow.to=outside:443 of shop_web" },
+		{ "shop_web", "outside:80", "no: mesh.allow.to=db,outside:443 of shop_web" },
+		{ "other", "2001:db8::1", "yes: no rule forbids it" },
+		{ "mix", "172.31.0.77:5432",
+		  "no: mesh.allow.from=web:5432,192.0.2.0/24 of shop_db (tasks call published ports with their node's "
+		  "address, 172.31.0.9)" },
+		{ "other", "172.31.0.77:5432",
+		  "no: mesh.allow.from=web:5432,192.0.2.0/24 of shop_db (tasks call published ports with their node's "
+		  "address, 172.31.0.77)" },
+		{ "other", "172.31.0.77:5433", "yes: no rule forbids it" },
+		{ "alone", "outside", "no: alone has only internal networks, which have no way out" },
+		{ "nope", "other", "'nope' is no service, no address and not 'outside'" },
+		{ "other", "shop_db:x", "shop_db:x: 'x' is no port of 1 to 65535" },
+		{ "other", "10.7.0.250:80", "10.7.0.250: no service or task of network 'net' has this address" },
+	};
+	struct world w;
+	(void)state;
+	shop(&w);
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		CLEAN_FREE char *got = answer(&w, rows[i].from, rows[i].to);
+		if (!streq(got, rows[i].want))
+			fail_msg("%s -> %s\nwant %s\ngot  %s", rows[i].from, rows[i].to, rows[i].want, got);
+	}
+	world_close(&w);
+}
+
+/* By an address the answer is the same, but a task's own is not divided by a split. */
+static void addresses_name_services(void **state)
+{
+	struct world w;
+	(void)state;
+	shop(&w);
+	const struct md_service *mix = world_service(&w, "mix");
+	const char *vip = mix->endpoint.vips.v[0].addr, *own = task_of(&w, "mix", 0)->attachments.v[0].addresses.v[0];
+	CLEAN_FREE char *by_vip = xstrndup(vip, strcspn(vip, "/"));
+	CLEAN_FREE char *by_task = xstrndup(own, strcspn(own, "/"));
+	CLEAN_FREE char *a = answer(&w, "other", by_vip);
+	CLEAN_FREE char *b = answer(&w, by_task, by_task);
+	assert_string_equal(a, "no on net: mesh.allow.from=none of closed");
+	assert_string_equal(b, "yes on net: no rule forbids it");
+	world_close(&w);
+}
+
+static char *joined(const struct policy_row *r)
+{
+	const struct str_list *const lists[] = { &r->callers, &r->called, &r->idle };
+	struct buf b = { 0 };
+	buf_puts(&b, r->has_policy ? "policy" : "free");
+	for (size_t k = 0; k < ARRAY_SIZE(lists); k++) {
+		buf_puts(&b, " |");
+		for (size_t i = 0; i < lists[k]->n; i++)
+			buf_printf(&b, " %s", lists[k]->v[i]);
+	}
+	return buf_take_str(&b);
+}
+
+static void a_row_names_who_gets_through(void **state)
+{
+	static const struct {
+		const char *service, *want;
+	} rows[] = {
+		{ "shop_db", "policy | web:5432 192.0.2.0/24 | everybody |" },
+		{ "shop_web", "policy | everybody | db:5432 outside:443 |" },
+		{ "mix", "free | everybody | everybody |" },
+		{ "kept", "free | everybody | everybody |" },
+		{ "cache", "policy | nobody | everybody |" },
+		{ "other", "policy | all on net | everybody |" },
+		{ "closed", "policy | nobody | everybody |" },
+		/* Whom it names, but who would not get through, is told apart. */
+		{ "watched", "policy | nobody | shop_web | "
+		             "@monitoring (mesh.allow.to=shop_web:9187 of prom) "
+		             "shop_web (mesh.allow.to=db,outside:443 of shop_web) "
+		             "prom (mesh.allow.to=shop_web:9187 of prom) gone (no such service) @gone (no such stack) "
+		             "cache (no common network) 10.0.0.0/8 (watched publishes no port) "
+		             "none_such (no such service)" },
+		{ "clients",
+		  "policy | outside | everybody | 203.0.113.0/24 (mesh.publish.sources=192.0.2.7 of clients)" },
+	};
+	struct world w;
+	(void)state;
+	shop(&w);
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		struct policy_row r;
+		policy_row(w.s, world_service(&w, rows[i].service), &r);
+		CLEAN_FREE char *got = joined(&r);
+		if (!streq(got, rows[i].want))
+			fail_msg("%s\nwant %s\ngot  %s", rows[i].service, rows[i].want, got);
+		policy_row_fini(&r);
+	}
+	world_close(&w);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_rule_that_decides),
+		cmocka_unit_test(addresses_name_services),
+		cmocka_unit_test(a_row_names_who_gets_through),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,693 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* A task goes where its volume is, or waits for it; two tasks of a slot never write one volume. */
+#include "tests/support/brain_services.h"
+
+#include "control/doctor/volumes.h"
+#include "control/features/volumes/copies/copies.h"
+#include "control/features/volumes/copies/reports.h"
+#include "control/features/volumes/feature.h"
+
+#define MB (INT64_C(1) << 20)
+
+/* ---- specs ---- */
+
+static void mount_named(struct md_service_spec *s, const char *name)
+{
+	*LIST_ADD(&s->task.container->mounts) =
+		(struct md_mount){ .type = MD_MOUNT_VOLUME, .source = xstrdup(name), .target = xasprintf("/%s", name) };
+}
+
+static void rows(struct md_service_spec *s)
+{
+	mount_named(s, "rows");
+}
+
+static void by_slot(struct md_service_spec *s)
+{
+	mount_named(s, "rows{{.Task.Slot}}");
+}
+
+static void only_wal(struct md_service_spec *s)
+{
+	mount_named(s, "wal");
+}
+
+static void two_volumes(struct md_service_spec *s)
+{
+	rows(s);
+	mount_named(s, "wal");
+}
+
+static void rows_start_first(struct md_service_spec *s)
+{
+	rows(s);
+	start_first(s);
+}
+
+static void disposable(struct md_service_spec *s)
+{
+	rows(s);
+	smap_set(&s->labels, MD_LABEL_VOLUMES, MD_VOLUMES_DISPOSABLE);
+}
+
+static void on_nfs(struct md_service_spec *s)
+{
+	rows_start_first(s);
+	struct md_volume_options *o = s->task.container->mounts.v[0].volume = XNEW(struct md_volume_options);
+	o->driver = XNEW(struct md_driver);
+	smap_set(&o->driver->options, "type", "nfs");
+}
+
+static void only_n2(struct md_service_spec *s)
+{
+	s->task.placement = s->task.placement ? s->task.placement : sch_new(&md_placement_schema);
+	strs_add(&s->task.placement->constraints, "node.hostname==n2");
+}
+
+static void rows_on_n2(struct md_service_spec *s)
+{
+	rows(s);
+	only_n2(s);
+}
+
+static void in_pod(struct md_service_spec *s)
+{
+	smap_set(&s->labels, "mesh.pod", "p");
+}
+
+static void rows_in_pod(struct md_service_spec *s)
+{
+	rows(s);
+	in_pod(s);
+}
+
+static void rows_job(struct md_service_spec *s)
+{
+	rows(s);
+	s->mode.replicated_job = XNEW(struct md_replicated_job);
+}
+
+/* ---- the cluster ---- */
+
+static void set_level(struct world *w, unsigned level, bool upgraded)
+{
+	WORLD_EDIT(w, STORE_CLUSTER, store_cluster(w->s)->meta.id, struct md_cluster, c, {
+		c->level = level;
+		c->volumes_since = upgraded ? w->now : 0;
+	});
+}
+
+static void cluster(struct world *w)
+{
+	three_nodes(w);
+	set_level(w, MD_VOLUMES_LEVEL, false);
+}
+
+static void upgrade(struct world *w)
+{
+	w->now += NS_PER_SEC;
+	set_level(w, MD_VOLUMES_LEVEL, true);
+	world_new_leader(w);
+}
+
+static void node_is(struct world *w, const char *node, int state, int availability)
+{
+	WORLD_EDIT(w, STORE_NODE, world_node(w, node)->meta.id, struct md_node, n, {
+		n->status.state = state;
+		n->spec.availability = availability;
+	});
+	world_run(w);
+}
+
+static void remove_named(struct world *w, enum store_kind k, const char *name)
+{
+	struct store_tx *tx = store_tx_new(w->s, w->now);
+	store_tx_delete(tx, k, ((const struct md_meta *)store_by_name(w->s, k, name))->id);
+	assert_int_equal(world_commit(w, tx), 0);
+}
+
+/* The node has the volume with so many bytes; name NULL: it has none. */
+static void report(struct world *w, const char *node, const char *name, int64_t size, int64_t written)
+{
+	struct wire_volume v = { .name = (char *)(uintptr_t)name, .size = size, .empty = !size, .written_at = written };
+	volumes_report(w->b, world_node(w, node)->meta.id, &(struct wire_volumes){ .volumes = { &v, name != NULL } });
+	world_run(w);
+}
+
+/* Makes the node the scheduler's last choice. */
+static void crowd(struct world *w, const char *node)
+{
+	static const char *const all[] = { "n0", "n1", "n2" };
+	CLEAN_FREE char *name = xasprintf("crowd-%s", node);
+	for (size_t i = 0; i < 3; i++)
+		node_is(w, all[i], MD_NODE_READY, streq(all[i], node) ? MD_AVAIL_ACTIVE : MD_AVAIL_PAUSE);
+	world_add_service(w, name, 5, NULL);
+	world_run(w);
+	for (size_t i = 0; i < 3; i++)
+		node_is(w, all[i], MD_NODE_READY, MD_AVAIL_ACTIVE);
+}
+
+static const struct md_task *wanted(const struct world *w, const char *service, uint64_t slot)
+{
+	const struct md_task *found = NULL, *t;
+	for (size_t i = 0; (t = task_of(w, service, i)); i++)
+		found = md_task_wanted(t) && (!slot || t->slot == slot) ? t : found;
+	assert_non_null(found);
+	return found;
+}
+
+/* The node of the slot's newest task, or why that has none. Slot 0: of any. */
+static const char *where(const struct world *w, const char *service, uint64_t slot)
+{
+	const struct md_task *t = wanted(w, service, slot);
+	const struct md_node *n = store_get(w->s, STORE_NODE, t->node.s);
+	return n ? n->description.hostname : t->status.err ? t->status.err : t->status.message;
+}
+
+static void assert_says(const char *text, const char *part)
+{
+	if (!text || !strstr(text, part))
+		fail_msg("\"%s\" lacks \"%s\"", text ? text : "", part);
+}
+
+static void scale(struct world *w, const char *service, uint64_t n)
+{
+	set_scale(w, service, n);
+	world_run_for(w, 10 * NS_PER_SEC);
+}
+
+static int choose(struct world *w, const char *volume, const char *node)
+{
+	struct store_tx *tx = store_tx_new(w->s, w->now);
+	int rc = node ? volume_use(tx, volume, world_node(w, node), NULL, NULL) : volume_forget(tx, volume, NULL, NULL);
+	if (rc)
+		store_tx_free(tx);
+	else
+		assert_int_equal(world_commit(w, tx), 0);
+	world_run(w);
+	return rc;
+}
+
+/* A service db on n0, which the scheduler would not choose again. */
+static void db_on_n0(struct world *w, void (*set)(struct md_service_spec *))
+{
+	world_add_service(w, "db", 1, set);
+	world_run(w);
+	assert_string_equal(where(w, "db", 0), "n0");
+	crowd(w, "n0");
+}
+
+/* Runs like world_run, and fails if two tasks of a slot are ever told to run, or run, together. */
+static void run_one_writer(struct world *w)
+{
+	do {
+		world_settle(w);
+		STORE_EACH(w->s, STORE_TASK, struct md_task, a)
+			STORE_EACH(w->s, STORE_TASK, struct md_task, b)
+				if (a != b && streq(a->service_name, "db") && streq(b->service_name, "db") &&
+				    a->slot == b->slot && a->status.state == MD_TASK_RUNNING)
+					assert_false(b->desired_state == MD_TASK_RUNNING &&
+					             b->status.state >= MD_TASK_ASSIGNED && !md_task_ended(b));
+	} while (world_obey(w));
+}
+
+/* ---- tests ---- */
+
+static void a_task_stays_with_its_volume(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w);
+	db_on_n0(&w, rows);
+	world_update(&w, "db", image2);
+	world_run_for(&w, 10 * NS_PER_SEC);
+	assert_running(&w, "db", "bb:2", 1);
+	assert_string_equal(where(&w, "db", 0), "n0");
+
+	world_status(&w, wanted(&w, "db", 0)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
+	world_run_for(&w, 10 * NS_PER_SEC);
+	assert_string_equal(where(&w, "db", 0), "n0");
+
+	scale(&w, "db", 0);
+	world_new_leader(&w);
+	scale(&w, "db", 1);
+	assert_string_equal(where(&w, "db", 0), "n0");
+
+	report(&w, "n0", "rows", MB, 1);
+	remove_named(&w, STORE_SERVICE, "db");
+	world_run(&w);
+	world_add_service(&w, "db", 1, rows);
+	world_add_service(&w, "dump", 1, rows_job);
+	world_run(&w);
+	assert_string_equal(where(&w, "db", 0), "n0");
+	assert_string_equal(where(&w, "dump", 0), "n0");
+	assert_null(wanted(&w, "db", 0)->volume_note);
+	assert_int_equal(brain_rebalance((struct md_service *)(uintptr_t)world_service(&w, "db"), NULL),
+	                 MESH_E_INVALID);
+	world_close(&w);
+}
+
+static void it_waits_for_a_lost_node_until_the_user_gives_it_up(void **state)
+{
+	struct world w;
+	struct doctor_findings f = { 0 };
+	(void)state;
+	cluster(&w);
+	db_on_n0(&w, rows);
+	report(&w, "n0", "rows", MB, 1);
+	assert_int_equal(choose(&w, "rows", NULL), MESH_E_CONFLICT);
+	assert_int_equal(choose(&w, "other", NULL), MESH_E_NOT_FOUND);
+	node_is(&w, "n0", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+	world_run_for(&w, 3600 * NS_PER_SEC);
+	assert_string_equal(where(&w, "db", 0),
+	                    "waits for volume rows on n0, which is down. To start empty: meshctl volume forget rows");
+	doctor_volumes_find(w.s, &f);
+	assert_int_equal(f.list.n, 1);
+	assert_string_equal(f.list.v[0].node, "n0");
+	assert_string_equal(f.list.v[0].text, "task db.1 waits for volume rows on n0, which is down");
+	assert_string_equal(f.list.v[0].mend, "to start empty: meshctl volume forget rows");
+	sch_clear(&doctor_findings_schema, &f);
+
+	/* The node comes back with the old task still running. */
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n, n->status.state = MD_NODE_READY);
+	run_one_writer(&w);
+	assert_string_equal(where(&w, "db", 0), "n0");
+
+	node_is(&w, "n0", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+	assert_int_equal(choose(&w, "rows", NULL), 0);
+	assert_running(&w, "db", NULL, 1);
+	assert_says(wanted(&w, "db", 0)->volume_note, "starts empty");
+	CLEAN_FREE char *fresh = xstrdup(where(&w, "db", 0));
+	node_is(&w, "n0", MD_NODE_READY, MD_AVAIL_ACTIVE);
+	report(&w, "n0", "rows", MB, 1);
+	scale(&w, "db", 0);
+	scale(&w, "db", 1);
+	assert_string_equal(where(&w, "db", 0), fresh);
+
+	assert_int_equal(choose(&w, "rows", "n0"), MESH_E_CONFLICT);
+	scale(&w, "db", 0);
+	assert_int_equal(choose(&w, "rows", "n0"), 0);
+	scale(&w, "db", 1);
+	assert_string_equal(where(&w, "db", 0), "n0");
+	world_close(&w);
+}
+
+static void each_reason_to_wait_is_said(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w);
+	db_on_n0(&w, two_volumes);
+	world_update(&w, "db", only_n2);
+	world_run(&w);
+	assert_says(where(&w, "db", 0), "on n0, which does not take the task: constraint node.hostname==n2");
+	assert_running(&w, "db", NULL, 1);
+	scale(&w, "db", 0);
+	node_is(&w, "n0", MD_NODE_READY, MD_AVAIL_PAUSE);
+	scale(&w, "db", 1);
+	assert_says(where(&w, "db", 0),
+	            "volumes rows, wal on n0, which is paused. To take the data elsewhere: meshctl");
+	remove_named(&w, STORE_NODE, "n0");
+	world_run(&w);
+	assert_says(where(&w, "db", 0), "on n0, which was removed. To start empty: meshctl volume forget rows wal");
+	remove_named(&w, STORE_SERVICE, "db");
+	world_run(&w);
+	assert_int_equal(store_count(w.s, STORE_VOLUME), 0);
+	world_close(&w);
+}
+
+static void a_machine_that_joins_again_has_its_volumes(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w);
+	db_on_n0(&w, rows);
+	report(&w, "n0", "rows", MB, 1);
+	remove_named(&w, STORE_NODE, "n0");
+	world_add_node(&w, "n0");
+	world_run(&w);
+	assert_running(&w, "db", NULL, 0);
+	report(&w, "n0", "rows", MB, 1);
+	assert_running(&w, "db", NULL, 1);
+	assert_string_equal(where(&w, "db", 0), "n0");
+	world_close(&w);
+}
+
+static void one_writer_whatever_the_order(void **state)
+{
+	void (*const specs[])(struct md_service_spec *) = { rows_start_first, on_nfs };
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(specs); i++) {
+		struct world w;
+		cluster(&w);
+		db_on_n0(&w, specs[i]);
+		world_update(&w, "db", image2);
+		run_one_writer(&w);
+		assert_running(&w, "db", "bb:2", 1);
+
+		set_scale(&w, "db", 0);
+		world_settle(&w);
+		set_scale(&w, "db", 1);
+		run_one_writer(&w);
+		assert_running(&w, "db", NULL, 1);
+
+		remove_named(&w, STORE_SERVICE, "db");
+		world_add_service(&w, "db", 1, specs[i]);
+		run_one_writer(&w);
+		assert_running(&w, "db", NULL, 1);
+
+		/* A task that does not stop is waited for without a limit. */
+		world_update(&w, "db", image3);
+		world_settle(&w);
+		world_status(&w, wanted(&w, "db", 0)->meta.id, MD_TASK_READY, MD_TRAFFIC_NONE);
+		world_settle(&w);
+		w.now += 3600 * NS_PER_SEC;
+		run_one_writer(&w);
+		assert_running(&w, "db", "bb:3", 1);
+		world_close(&w);
+	}
+}
+
+static void disposable_and_remote_volumes_bind_nobody(void **state)
+{
+	void (*const specs[])(struct md_service_spec *) = { disposable, on_nfs };
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(specs); i++) {
+		struct world w;
+		cluster(&w);
+		db_on_n0(&w, specs[i]);
+		node_is(&w, "n0", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+		assert_running(&w, "db", NULL, 1);
+		assert_string_not_equal(where(&w, "db", 0), "n0");
+		assert_null(wanted(&w, "db", 0)->volume_note);
+		world_close(&w);
+	}
+}
+
+static void slots_keep_their_volumes(void **state)
+{
+	struct world w;
+	char was[4][8];
+	(void)state;
+	cluster(&w);
+	world_add_service(&w, "db", 3, by_slot);
+	world_run(&w);
+	for (uint64_t slot = 1; slot <= 3; slot++)
+		snprintf(was[slot], sizeof(was[slot]), "%s", where(&w, "db", slot));
+	crowd(&w, was[1]);
+	/* Slot 1 stays although it is the one that is not up. */
+	world_status(&w, wanted(&w, "db", 1)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
+	scale(&w, "db", 1);
+	assert_int_equal(wanted(&w, "db", 0)->slot, 1);
+	scale(&w, "db", 0);
+	scale(&w, "db", 3);
+	for (uint64_t slot = 1; slot <= 3; slot++)
+		assert_string_equal(where(&w, "db", slot), was[slot]);
+	node_is(&w, was[2], MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+	assert_says(where(&w, "db", 2), "meshctl volume forget rows2");
+	assert_running(&w, "db", NULL, 2);
+	world_close(&w);
+}
+
+static void replicas_prefer_their_copies(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w);
+	world_add_service(&w, "db", 2, rows_start_first);
+	world_run(&w);
+	report(&w, "n0", "rows", MB, 1);
+	report(&w, "n1", "rows", MB, 1);
+	crowd(&w, "n0");
+	world_update(&w, "db", image2);
+	run_one_writer(&w);
+	world_run_for(&w, 60 * NS_PER_SEC);
+	assert_running(&w, "db", "bb:2", 2);
+	assert_int_equal(on_node(&w, "n2"), 0);
+	scale(&w, "db", 0);
+	scale(&w, "db", 2);
+	assert_int_equal(on_node(&w, "n2"), 0);
+	uint64_t slot = streq(where(&w, "db", 1), "n1") ? 1 : 2;
+	node_is(&w, "n1", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+	assert_string_equal(where(&w, "db", slot), "n2");
+	assert_says(wanted(&w, "db", slot)->volume_note, "volume rows starts empty on n2");
+	world_close(&w);
+}
+
+static void scaling_down_keeps_the_first_copy(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w);
+	db_on_n0(&w, rows);
+	scale(&w, "db", 3);
+	world_status(&w, wanted(&w, "db", 1)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
+	world_run(&w);
+	scale(&w, "db", 1);
+	assert_running(&w, "db", NULL, 1);
+	assert_string_equal(where(&w, "db", 0), "n0");
+	world_close(&w);
+}
+
+static void a_pod_stays_with_a_members_volume(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w);
+	world_add_service(&w, "app", 1, in_pod);
+	db_on_n0(&w, rows_in_pod);
+	scale(&w, "db", 0);
+	scale(&w, "app", 0);
+	scale(&w, "app", 1);
+	scale(&w, "db", 1);
+	assert_string_equal(where(&w, "app", 0), "n0");
+	assert_string_equal(where(&w, "db", 0), "n0");
+	node_is(&w, "n0", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+	assert_says(where(&w, "app", 0), "waits for volume rows on n0");
+	assert_int_equal(choose(&w, "rows", NULL), 0);
+	assert_running(&w, "db", NULL, 1);
+	assert_string_equal(where(&w, "app", 0), where(&w, "db", 0));
+	world_close(&w);
+}
+
+static void constraints_give_two_services_a_copy_each(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w);
+	db_on_n0(&w, rows);
+	world_add_service(&w, "other", 1, rows_on_n2);
+	world_run(&w);
+	assert_string_equal(where(&w, "other", 0), "n2");
+	assert_says(wanted(&w, "other", 0)->volume_note, "starts empty on n2, while n0 has data");
+	scale(&w, "db", 0);
+	scale(&w, "db", 1);
+	assert_string_equal(where(&w, "db", 0), "n0");
+	node_is(&w, "n0", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+	assert_says(where(&w, "db", 0), "meshctl volume forget rows --from n0");
+	world_close(&w);
+}
+
+static void a_node_that_never_made_the_volume_binds_nobody(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w);
+	report(&w, "n0", NULL, 0, 0);
+	world_add_service(&w, "db", 1, rows);
+	world_settle(&w);
+	assert_string_equal(where(&w, "db", 0), "n0");
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n,
+	           n->spec.availability = MD_AVAIL_PAUSE);
+	world_status(&w, wanted(&w, "db", 0)->meta.id, MD_TASK_REJECTED, MD_TRAFFIC_NONE);
+	world_run_for(&w, 10 * NS_PER_SEC);
+	assert_running(&w, "db", NULL, 1);
+	assert_null(wanted(&w, "db", 0)->volume_note);
+	world_close(&w);
+}
+
+static void failures_free_a_task_only_from_an_empty_copy(void **state)
+{
+	(void)state;
+	for (int64_t size = 0; size <= MB; size += MB) {
+		struct world w;
+		cluster(&w);
+		db_on_n0(&w, rows);
+		report(&w, "n0", "rows", size, 0);
+		for (int i = 0; i < 3; i++) {
+			assert_string_equal(where(&w, "db", 0), "n0");
+			world_status(&w, wanted(&w, "db", 0)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
+			world_run_for(&w, 15 * NS_PER_SEC);
+		}
+		assert_running(&w, "db", NULL, 1);
+		assert_int_equal(streq(where(&w, "db", 0), "n0"), size > 0);
+		world_close(&w);
+	}
+}
+
+static void data_that_is_reported_after_the_third_failure_binds(void **state)
+{
+	(void)state;
+	for (int outage = 0; outage < 2; outage++) {
+		struct world w;
+		cluster(&w);
+		db_on_n0(&w, rows);
+		report(&w, "n0", "rows", 0, 0);
+		for (int i = 0; i < 3; i++) {
+			world_run_for(&w, 15 * NS_PER_SEC);
+			world_status(&w, wanted(&w, "db", 0)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
+		}
+		world_settle(&w);
+		if (outage) {
+			w.now += 60 * NS_PER_SEC;
+			world_new_leader(&w);
+		}
+		world_run_for(&w, 10 * NS_PER_SEC);
+		assert_says(where(&w, "db", 0), "if volume rows is still empty");
+		report(&w, "n0", "rows", MB, 0);
+		world_run(&w);
+		assert_string_equal(where(&w, "db", 0), "n0");
+		world_close(&w);
+	}
+}
+
+static void scaling_down_binds_the_replica_that_stays(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w);
+	world_add_service(&w, "db", 3, rows);
+	world_run(&w);
+	node_is(&w, where(&w, "db", 1), MD_NODE_DISCONNECTED, MD_AVAIL_ACTIVE);
+	scale(&w, "db", 1);
+	const struct md_task *t = wanted(&w, "db", 0);
+	assert_int_not_equal(t->slot, 1);
+	assert_string_equal(md_volume_copy_of(store_by_name(w.s, STORE_VOLUME, "rows"), "db")->node.s, t->node.s);
+	world_close(&w);
+}
+
+static void an_old_copy_is_neither_used_nor_passed_over(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w);
+	db_on_n0(&w, rows);
+	report(&w, "n0", "rows", MB, 1);
+	report(&w, "n1", "rows", MB, 1);
+	scale(&w, "db", 0);
+	assert_int_equal(choose(&w, "rows", "n1"), 0);
+	report(&w, "n1", NULL, 0, 0);
+	scale(&w, "db", 1);
+	assert_says(where(&w, "db", 0), "the copy in use is gone, and n0 has an old one");
+	node_is(&w, "n1", MD_NODE_READY, MD_AVAIL_PAUSE);
+	node_is(&w, "n2", MD_NODE_READY, MD_AVAIL_PAUSE);
+	assert_int_equal(choose(&w, "rows", NULL), 0);
+	assert_says(where(&w, "db", 0), "n0 has an old copy");
+	node_is(&w, "n2", MD_NODE_READY, MD_AVAIL_ACTIVE);
+	assert_string_equal(where(&w, "db", 0), "n2");
+	world_close(&w);
+}
+
+static void an_upgrade_keeps_a_running_task_on_its_copy(void **state)
+{
+	struct world w;
+	struct doctor_findings f = { 0 };
+	(void)state;
+	three_nodes(&w);
+	set_level(&w, 5, false);
+	db_on_n0(&w, rows);
+	report(&w, "n1", "rows", 100 * MB, 9);
+	assert_int_equal(store_count(w.s, STORE_VOLUME), 0);
+	assert_false(world_node(&w, "n1")->volumes_known);
+	set_level(&w, MD_VOLUMES_LEVEL, true);
+	world_run(&w);
+	scale(&w, "db", 0);
+	scale(&w, "db", 1);
+	assert_string_equal(where(&w, "db", 0), "n0");
+	doctor_volumes_find(w.s, &f);
+	assert_int_equal(f.list.n, 1);
+	assert_string_equal(f.list.v[0].node, "n1");
+	assert_says(f.list.v[0].mend, "meshctl volume use rows n1");
+	sch_clear(&doctor_findings_schema, &f);
+	world_close(&w);
+}
+
+static void an_upgraded_service_without_tasks_finds_its_data(void **state)
+{
+	struct world w;
+	(void)state;
+	three_nodes(&w);
+	world_add_service(&w, "db", 0, rows);
+	world_add_service(&w, "late", 0, by_slot);
+	upgrade(&w);
+	report(&w, "n0", "rows", 0, 0);
+	world_add_service(&w, "new", 1, only_wal);
+	world_run(&w);
+	assert_says(wanted(&w, "new", 0)->volume_note, "has not reported its volumes since the upgrade");
+	scale(&w, "late", 1);
+	assert_says(where(&w, "late", 0), "may be on a node that is down or not upgraded (n1, n2)");
+	node_is(&w, "n2", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+	report(&w, "n1", "rows", 100 * MB, 1);
+	assert_says(where(&w, "late", 0), "waits for volume rows1 on n2, which is down");
+	node_is(&w, "n2", MD_NODE_READY, MD_AVAIL_ACTIVE);
+	assert_string_equal(where(&w, "late", 0), "n2");
+
+	report(&w, "n2", "rows", MB, 2);
+	scale(&w, "db", 1);
+	assert_string_equal(where(&w, "db", 0), "n2");
+	assert_string_equal(wanted(&w, "db", 0)->volume_note,
+	                    "volume rows is the copy on n2; n1 has another with data");
+	world_close(&w);
+}
+
+static void sizes_cause_few_writes(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w);
+	report(&w, "n0", "rows", 1000 * MB, 0);
+	size_t before = w.commits;
+	int64_t size = 1000 * MB;
+	for (int i = 1; i <= 360; i++) {
+		report(&w, "n0", "rows", size += 1000, i);
+		world_run_for(&w, 10 * NS_PER_SEC);
+	}
+	assert_int_equal(w.commits - before, 1);
+	for (int i = 0; i < 60; i++) {
+		report(&w, "n0", "rows", size = i % 2 ? 1000 * MB : 1500 * MB, i);
+		world_run_for(&w, 10 * NS_PER_SEC);
+	}
+	assert_in_range(w.commits - before, 2, 12);
+	world_run_for(&w, VOLUME_STORE_LATE);
+	const struct md_volume *v = store_by_name(w.s, STORE_VOLUME, "rows");
+	assert_int_equal(v->copies.v[0].size, size);
+	report(&w, "n0", "no/name", MB, 0);
+	assert_int_equal(store_count(w.s, STORE_VOLUME), 0);
+	world_close(&w);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_task_stays_with_its_volume),
+		cmocka_unit_test(it_waits_for_a_lost_node_until_the_user_gives_it_up),
+		cmocka_unit_test(each_reason_to_wait_is_said),
+		cmocka_unit_test(a_machine_that_joins_again_has_its_volumes),
+		cmocka_unit_test(one_writer_whatever_the_order),
+		cmocka_unit_test(disposable_and_remote_volumes_bind_nobody),
+		cmocka_unit_test(slots_keep_their_volumes),
+		cmocka_unit_test(replicas_prefer_their_copies),
+		cmocka_unit_test(scaling_down_keeps_the_first_copy),
+		cmocka_unit_test(a_pod_stays_with_a_members_volume),
+		cmocka_unit_test(constraints_give_two_services_a_copy_each),
+		cmocka_unit_test(a_node_that_never_made_the_volume_binds_nobody),
+		cmocka_unit_test(data_that_is_reported_after_the_third_failure_binds),
+		cmocka_unit_test(failures_free_a_task_only_from_an_empty_copy),
+		cmocka_unit_test(scaling_down_binds_the_replica_that_stays),
+		cmocka_unit_test(an_old_copy_is_neither_used_nor_passed_over),
+		cmocka_unit_test(an_upgrade_keeps_a_running_task_on_its_copy),
+		cmocka_unit_test(an_upgraded_service_without_tasks_finds_its_data),
+		cmocka_unit_test(sizes_cause_few_writes),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
