@@ -8,11 +8,11 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/spawn.h"
 
 static bool is_bpffs(const char *path)
 {
@@ -31,29 +31,31 @@ static char *through_init(const char *dir)
 	return xasprintf("/proc/1/root%s", dir);
 }
 
+static int enter_init(void)
+{
+	CLEAN_CLOSE int ns = open("/proc/1/ns/mnt", O_RDONLY | O_CLOEXEC);
+	return ns < 0 || setns(ns, CLONE_NEWNS) ? errno : 0;
+}
+
+static int enter_and_mount(const void *dir)
+{
+	int rc = enter_init();
+	return !rc && mount("bpf", dir, "bpf", 0, "mode=0700") ? errno : rc;
+}
+
+static int enter_and_unmount(const void *dir)
+{
+	int rc = enter_init();
+	return !rc && umount2(dir, MNT_DETACH) ? errno : rc;
+}
+
 /*
  * Mounts (on) or unmounts in the mount namespace of process 1. By a child: a thread cannot leave a namespace that it
  * shares with others.
  */
 static int mount_at_init(const char *dir, bool on)
 {
-	int status = 0;
-	CLEAN_CLOSE int ns = open("/proc/1/ns/mnt", O_RDONLY | O_CLOEXEC);
-	if (ns < 0)
-		return -errno;
-	pid_t pid = fork();
-	if (pid < 0)
-		return -errno;
-	if (!pid) {
-		int rc = setns(ns, CLONE_NEWNS);
-		if (!rc)
-			rc = on ? mount("bpf", dir, "bpf", 0, "mode=0700") : umount2(dir, MNT_DETACH);
-		_exit(rc ? errno : 0);
-	}
-	while (waitpid(pid, &status, 0) < 0)
-		if (errno != EINTR)
-			return -errno;
-	return WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;
+	return -abs(spawn_call(on ? enter_and_mount : enter_and_unmount, dir));
 }
 
 int pins_mount(const char *dir, char **at, struct mesh_err *err)

@@ -29,6 +29,7 @@
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/model/log/driver.h"
+#include "control/process/child_uv.h"
 
 /* ---- open, close ---- */
 
@@ -165,6 +166,7 @@ void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 	a->close_arg = arg;
 	a->pending++; /* until every handle is being closed */
 	agent_adopt_stop(a);
+	child_cancel_owned(a);
 	copies_close(a);
 	log_folders_close(a);
 	images_cancel(a->images);
@@ -184,7 +186,8 @@ void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 		health_stop(t);
 		atask_close_handle(t, &t->timer, &t->timer_on);
 		atask_close_handle(t, &t->sock, &t->sock_on);
-		atask_close_handle(t, &t->proc, &t->proc_on);
+		if (t->shim)
+			child_release(TAKE(t->shim));
 		t->works--;
 		atask_maybe_gone(t);
 	}

@@ -8,6 +8,7 @@
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/spawn.h"
 #include "control/agent/task/prepare.h"
 
 #define ABI "abi/3.0"
@@ -65,7 +66,8 @@ bool apparmor_load(const char *run_dir)
 	CLEAN_FREE char *text = xasprintf("%s%s", abi ? "abi <" ABI ">,\n" : "", rules);
 	int rc = fs_write(file, text, strlen(text), 0600, FS_CACHED, &err);
 	if (!rc)
-		rc = run_quiet((const char *[]){ "apparmor_parser", "-Kr", file, NULL });
+		rc = spawn_run(&(struct spawn){ .argv = (const char *[]){ "apparmor_parser", "-Kr", file, NULL } },
+		               TOOL_TIMEOUT_MS);
 	(void)unlink(file);
 	if (!rc && loaded())
 		return true;

@@ -5,7 +5,6 @@
  */
 #include <errno.h>
 #include <jansson.h>
-#include <signal.h>
 #include <stdio.h>
 
 #include "base/log.h"
@@ -13,65 +12,32 @@
 #include "control/agent/task/events.h"
 #include "control/agent/task/oci_ctx.h"
 #include "control/agent/task/table.h"
+#include "control/process/child_uv.h"
 
 #define HEAD_MAX (3 * 4096)
-#define QUEUE_FULL (256u << 10)
 
 struct agent_files {
 	struct agent *a;
 	const struct agent_files_ops *ops; /* NULL: closed */
 	void *arg;
 	enum agent_files_verb verb;
-	uv_process_t proc;
-	uv_pipe_t in, out;
-	bool proc_on, in_on, out_on, eof, exited, head_done, full;
-	unsigned handles;
-	int64_t status;
+	struct child *child;
+	bool head_done;
 	struct buf head; /* output until the header is complete */
 	struct mesh_err err;
 	int code;
 };
 
-static void on_closed(uv_handle_t *h)
+static void on_done(void *arg, int status, struct buf *out, struct buf *errout)
 {
-	struct agent_files *f = h->data;
-	struct agent *a = f->a;
-	if (--f->handles)
-		return;
+	CLEAN_FREE struct agent_files *f = arg;
+	(void)out, (void)errout;
+	if (!f->code && status)
+		f->code = mesh_fail(&f->err, MESH_E_RUNTIME, "the container's files cannot be read to their end");
+	if (f->ops)
+		f->ops->on_end(f->arg, f->code, &f->err);
 	buf_fini(&f->head);
-	free(f);
-	agent_unpend(a);
-}
-
-static void shut(void *h, bool *on)
-{
-	if (!*on)
-		return;
-	*on = false;
-	uv_close(h, on_closed);
-}
-
-static void maybe_end(struct agent_files *f)
-{
-	if (!f->exited || f->out_on)
-		return;
-	const struct agent_files_ops *ops = TAKE(f->ops);
-	if (ops) {
-		if (!f->code && f->status)
-			f->code =
-				mesh_fail(&f->err, MESH_E_RUNTIME, "the container's files cannot be read to their end");
-		ops->on_end(f->arg, f->code, &f->err);
-	}
-	shut(&f->in, &f->in_on);
-	shut(&f->proc, &f->proc_on);
-}
-
-static void on_exited(uv_process_t *p, int64_t status, int sig)
-{
-	struct agent_files *f = p->data;
-	f->exited = true;
-	f->status = sig ? 128 + sig : status;
-	maybe_end(f);
+	agent_unpend(f->a);
 }
 
 /* ---- output of mesh-files ---- */
@@ -119,100 +85,45 @@ static size_t take_head(struct agent_files *f)
 	return (size_t)(last + 1 - p);
 }
 
-static void pass_data(struct agent_files *f, const uint8_t *p, size_t n)
+static bool pass_data(struct agent_files *f, const uint8_t *p, size_t n)
 {
-	if (n && f->ops && !f->code && !f->ops->on_data(f->arg, p, n) && f->out_on)
-		(void)uv_read_stop((uv_stream_t *)&f->out);
+	return !n || !f->ops || f->code || f->ops->on_data(f->arg, p, n);
 }
 
-static void on_alloc(uv_handle_t *h, size_t want, uv_buf_t *b)
+static bool on_out(void *arg, const uint8_t *p, size_t n)
 {
-	static char chunk[64 << 10]; /* handed out before the next read */
-	(void)h;
-	(void)want;
-	*b = uv_buf_init(chunk, sizeof(chunk));
-}
-
-static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
-{
-	struct agent_files *f = s->data;
-	if (n < 0) {
-		shut(&f->out, &f->out_on);
-		maybe_end(f);
-	} else if (f->head_done) {
-		pass_data(f, (const uint8_t *)b->base, (size_t)n);
-	} else if (n > 0) {
-		buf_put(&f->head, b->base, (size_t)n);
-		size_t used = take_head(f);
-		if (used)
-			pass_data(f, f->head.data + used, f->head.len - used);
-		else if (f->head.len > HEAD_MAX)
-			shut(&f->out, &f->out_on);
-	}
+	struct agent_files *f = arg;
+	if (f->head_done)
+		return pass_data(f, p, n);
+	buf_put(&f->head, p, n);
+	size_t used = take_head(f);
+	if (!used && f->head.len > HEAD_MAX)
+		child_cancel(f->child);
+	return !used || pass_data(f, f->head.data + used, f->head.len - used);
 }
 
 void agent_files_resume(struct agent_files *f)
 {
-	if (f->out_on)
-		(void)uv_read_start((uv_stream_t *)&f->out, on_alloc, on_read);
+	child_resume(f->child);
 }
 
 /* ---- input of mesh-files ---- */
 
-struct files_write {
-	uv_write_t req;
-	struct agent_files *f;
-	char data[];
-};
-
-static void on_written(uv_write_t *req, int status)
+static void on_room(void *arg)
 {
-	struct files_write *w = CONTAINER_OF(req, struct files_write, req);
-	struct agent_files *f = w->f;
-	(void)status; /* mesh-files reports its own errors */
-	free(w);
-	if (!f->in_on)
-		return;
-	size_t queued = uv_stream_get_write_queue_size((uv_stream_t *)&f->in);
-	if (f->eof && !queued)
-		shut(&f->in, &f->in_on);
-	else if (f->full && queued < QUEUE_FULL / 2) {
-		f->full = false;
-		if (f->ops)
-			f->ops->on_drain(f->arg);
-	}
+	struct agent_files *f = arg;
+	f->ops->on_drain(f->arg);
 }
 
 bool agent_files_write(struct agent_files *f, const void *p, size_t n)
 {
-	if (!f->in_on || f->eof)
-		return true;
-	if (!n) {
-		f->eof = true;
-		if (!uv_stream_get_write_queue_size((uv_stream_t *)&f->in))
-			shut(&f->in, &f->in_on);
-		return true;
-	}
-	struct files_write *w = xcalloc(1, sizeof(*w) + n);
-	w->f = f;
-	memcpy(w->data, p, n);
-	uv_buf_t b = uv_buf_init(w->data, (unsigned)n);
-	if (uv_write(&w->req, (uv_stream_t *)&f->in, &b, 1, on_written)) {
-		free(w);
-		return true; /* mesh-files has exited and reports why */
-	}
-	f->full = uv_stream_get_write_queue_size((uv_stream_t *)&f->in) > QUEUE_FULL;
-	return !f->full;
+	return child_write(f->child, p, n);
 }
 
 void agent_files_close(struct agent_files *f)
 {
 	f->ops = NULL;
-	if (f->proc_on && !f->exited)
-		(void)uv_process_kill(&f->proc, SIGKILL);
-	shut(&f->in, &f->in_on);
-	shut(&f->out, &f->out_on);
-	maybe_end(f);
+	child_cancel(f->child);
 }
 
 /* ---- start ---- */
@@ -301,51 +212,25 @@ static int make_args(struct atask *t, const struct agent_files_spec *spec, struc
 	return spec->owned ? add_owner(t, args, err) : 0;
 }
 
-static void pipe_open(struct agent_files *f, uv_pipe_t *p, bool *on, uv_stdio_container_t *io, unsigned how)
-{
-	(void)uv_pipe_init(f->a->loop, p, 0); /* cannot fail */
-	p->data = f;
-	*on = true;
-	f->handles++;
-	io->flags = UV_CREATE_PIPE | how;
-	io->data.stream = (uv_stream_t *)p;
-}
-
-static int spawn(struct agent_files *f, char **argv, struct mesh_err *err)
-{
-	uv_stdio_container_t io[3] = { { .flags = UV_IGNORE }, { .flags = UV_IGNORE }, { .flags = UV_IGNORE } };
-	uv_process_options_t o = {
-		.file = f->a->shim, .args = argv, .stdio_count = 3, .stdio = io, .exit_cb = on_exited
-	};
-	if (f->verb == FILES_PUT)
-		pipe_open(f, &f->in, &f->in_on, &io[0], UV_READABLE_PIPE);
-	pipe_open(f, &f->out, &f->out_on, &io[1], UV_WRITABLE_PIPE);
-	int rc = uv_spawn(f->a->loop, &f->proc, &o);
-	f->proc.data = f;
-	f->proc_on = true;
-	f->handles++;
-	if (!rc)
-		rc = uv_read_start((uv_stream_t *)&f->out, on_alloc, on_read);
-	return rc ? mesh_fail(err, rc, "%s", f->a->shim) : 0;
-}
-
 /* Takes args. */
 static struct agent_files *start(struct agent *a, enum agent_files_verb verb, struct str_list *args, void *arg,
                                  struct mesh_err *err)
 {
-	struct agent_files *f = XNEW(struct agent_files);
+	CLEAN_FREE struct agent_files *f = XNEW(struct agent_files);
 	*f = (struct agent_files){ .a = a, .verb = verb, .arg = arg };
-	char **argv = xcalloc(args->n + 1, sizeof(*argv));
+	CLEAN_FREE const char **argv = xcalloc(args->n + 1, sizeof(*argv));
 	memcpy(argv, args->v, args->n * sizeof(*argv));
-	a->pending++;
-	int rc = spawn(f, argv, err);
-	free(argv);
+	const struct child_spec spec = { { a->shim, argv }, .owner = a,         .input = verb == FILES_PUT,
+		                         .on_out = on_out,  .on_room = on_room, .on_done = on_done,
+		                         .arg = f };
+	int rc = child_start(a->loop, &spec, &f->child);
 	strs_clear(args);
-	if (!rc)
-		return f;
-	f->exited = true;
-	agent_files_close(f);
-	return NULL;
+	if (rc) {
+		(void)mesh_fail(err, rc, "%s", a->shim);
+		return NULL;
+	}
+	a->pending++;
+	return TAKE(f);
 }
 
 /* Takes args. rc: the result of making them. */

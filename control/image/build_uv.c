@@ -15,42 +15,31 @@
 #include "base/text.h"
 #include "control/image/images_int.h"
 
+#define BUILDAH_GRACE_MS 5000 /* after SIGTERM it unmounts and removes its containers */
+
 struct build {
-	struct images *im;
+	struct job job;
 	struct str_list args, tags, bases; /* arguments of buildah; names of the image; images to copy to buildah */
-	char *context, *file, *tmp, *netns, *auth;
+	char *context, *file, *netns;
 	bool always, pulled;      /* pull each image, also one that is here; the last of bases was */
 	const char *for_buildkit; /* see image_build_for_buildkit */
-	images_progress progress;
-	images_cb cb;
-	void *arg;
 };
 
 static void next_base(struct build *b);
 
-static void build_free(struct build *b)
+static void fini(struct job *j)
 {
-	struct images *im = b->im;
-	image_discard(im, b->tmp);
+	struct build *b = CONTAINER_OF(j, struct build, job);
 	strs_clear(&b->args);
 	strs_clear(&b->tags);
 	strs_clear(&b->bases);
 	free(b->context);
 	free(b->file);
-	free(b->tmp);
 	free(b->netns);
-	if (b->auth)
-		mesh_wipe(b->auth, strlen(b->auth));
-	free(b->auth);
-	free(b);
-	im->builds--;
+	j->im->builds--;
 }
 
-static void build_end(struct build *b, int code, const struct image *i, const struct mesh_err *err)
-{
-	b->cb(b->arg, code, i, err);
-	build_free(b);
-}
+static const struct job_type build_type = { sizeof(struct build), QUEUE_NONE, .fini = fini };
 
 /* Checks the exit of a child. False: it failed, and the build has ended. */
 static bool ok(struct build *b, int code, struct buf *errout, const char *what)
@@ -58,11 +47,9 @@ static bool ok(struct build *b, int code, struct buf *errout, const char *what)
 	const char *text = code ? child_complaint(errout) : "";
 	const char *run = strstr(text, "at STEP \"RUN "), *status = run ? strstr(run, "\": ") : NULL;
 	struct mesh_err err = { 0 };
-	if (!code && !b->im->closing)
+	if (!code)
 		return true;
-	if (b->im->closing)
-		(void)mesh_fail(&err, MESH_E_CLOSED, "meshd is stopping");
-	else if ((code == 127 && !run) || code == UV_ENOENT) /* buildah also ends with the status of a step */
+	if ((code == 127 && !run) || code == UV_ENOENT) /* buildah also ends with the status of a step */
 		(void)mesh_fail(&err, MESH_E_UNSUPPORTED,
 		                "building images needs the package buildah on this node: apt install buildah");
 	else if (!run && strstr(text, "could not find \"netavark\"")) /* Debian 13 only recommends it */
@@ -79,7 +66,7 @@ static bool ok(struct build *b, int code, struct buf *errout, const char *what)
 			what, text, b->for_buildkit);
 	else
 		(void)mesh_fail(&err, MESH_E_INVALID, "%s%s", what, text);
-	build_end(b, err.code, NULL, &err);
+	job_fail(&b->job, err.code, "%s", err.msg);
 	return false;
 }
 
@@ -95,15 +82,15 @@ static void say(void *arg, const char *line)
 		snprintf(text, sizeof(text), "Step %d/%d : %s", step, steps, line + at); /* docker's format */
 	else
 		snprintf(text, sizeof(text), "%s", strncmp(line, "--> Using cache", 15) ? line : " ---> Using cache");
-	if (b->progress)
-		b->progress(b->arg, text);
+	job_say(&b->job, "%s", text);
 }
 
 /* Runs buildah VERB. Its output goes to standard error too, whose lines are passed to line as they arrive. */
 static void buildah(struct build *b, const char *verb, const char *const *more, size_t n, child_line line,
                     child_done done)
 {
-	CLEAN_FREE char *root = xasprintf("%s/.build/root", b->im->dir), *run = xasprintf("%s/.build/run", b->im->dir);
+	CLEAN_FREE char *root = xasprintf("%s/.build/root", b->job.im->dir),
+			*run = xasprintf("%s/.build/run", b->job.im->dir);
 	const char **argv = xcalloc(n + 16, sizeof(*argv));
 	/* Its isolation "chroot" leaves RUN steps in buildah's own network namespace. */
 	const char *netns = streq(verb, "build") ? b->netns : NULL;
@@ -118,7 +105,9 @@ static void buildah(struct build *b, const char *verb, const char *const *more, 
 	};
 	memcpy(argv, begin, sizeof(begin));
 	memcpy(argv + ARRAY_SIZE(begin), more, n * sizeof(*more));
-	child_run(b->im->loop, argv, line, done, b);
+	job_run(&b->job,
+	        (struct child_spec){
+			{ .argv = argv }, .grace_ms = BUILDAH_GRACE_MS, .on_line = line, .on_done = done, .arg = b });
 	free(argv);
 }
 
@@ -130,10 +119,10 @@ static void on_loaded(void *arg, int code, const struct image *i, const struct m
 	char name[512];
 	for (size_t k = 0; !code && i && k < b->tags.n; k++)
 		if (image_name(b->tags.v[k], name) == 0)
-			image_move_tag(b->im, (struct image *)(uintptr_t)i, name);
-	if (!code && image_index_save(b->im, NULL))
+			image_move_tag(b->job.im, (struct image *)(uintptr_t)i, name);
+	if (!code && image_index_save(b->job.im, NULL))
 		code = -EIO;
-	build_end(b, code, i, err);
+	job_end(&b->job, code, i, err);
 }
 
 static void on_pushed(void *arg, int code, struct buf *out, struct buf *errout)
@@ -142,8 +131,8 @@ static void on_pushed(void *arg, int code, struct buf *out, struct buf *errout)
 	(void)out;
 	if (!ok(b, code, errout, ""))
 		return;
-	CLEAN_FREE char *archive = xasprintf("%s/out.tar", b->tmp);
-	images_load(b->im, archive, IMAGES_UPLOAD, NULL, on_loaded, b);
+	CLEAN_FREE char *archive = xasprintf("%s/out.tar", b->job.tmp);
+	images_load(b->job.im, archive, IMAGES_UPLOAD, NULL, on_loaded, b);
 }
 
 /* ---- 3. run buildah build ---- */
@@ -152,7 +141,8 @@ static void on_built(void *arg, int code, struct buf *out, struct buf *errout)
 {
 	struct build *b = arg;
 	struct buf id = { 0 };
-	CLEAN_FREE char *file = xasprintf("%s/id", b->tmp), *to = xasprintf("docker-archive:%s/out.tar", b->tmp);
+	CLEAN_FREE char *file = xasprintf("%s/id", b->job.tmp),
+			*to = xasprintf("docker-archive:%s/out.tar", b->job.tmp);
 	(void)out;
 	if (!ok(b, code, errout, ""))
 		return;
@@ -168,8 +158,8 @@ static void on_built(void *arg, int code, struct buf *out, struct buf *errout)
  */
 static char *ignore_file(const struct build *b)
 {
-	CLEAN_FREE char *from = xasprintf("%s/context/.dockerignore", b->tmp);
-	char *to = xasprintf("%s/ignore", b->tmp), *save = NULL;
+	CLEAN_FREE char *from = xasprintf("%s/context/.dockerignore", b->job.tmp);
+	char *to = xasprintf("%s/ignore", b->job.tmp), *save = NULL;
 	struct buf in = { 0 }, out = { 0 };
 	struct stat st;
 	int rc = lstat(from, &st) || !S_ISREG(st.st_mode) ? -ENOENT : fs_read(from, 1 << 20, &in, NULL);
@@ -195,8 +185,8 @@ static char *ignore_file(const struct build *b)
 
 static void build(struct build *b)
 {
-	CLEAN_FREE char *context = xasprintf("%s/context", b->tmp), *file = xasprintf("%s/%s", context, b->file),
-			*id = xasprintf("%s/id", b->tmp);
+	CLEAN_FREE char *context = xasprintf("%s/context", b->job.tmp), *file = xasprintf("%s/%s", context, b->file),
+			*id = xasprintf("%s/id", b->job.tmp);
 	CLEAN_FREE char *ignore = ignore_file(b);
 	/* The capabilities of docker's containers that buildah does not give by itself. */
 	const char *const last[] = { "--isolation",
@@ -224,7 +214,7 @@ static char *marker(const struct build *b, const char *name)
 {
 	char digest[72];
 	sha256_text(name, strlen(name), digest);
-	return xasprintf("%s/.build/%s", b->im->dir, digest + 7);
+	return xasprintf("%s/.build/%s", b->job.im->dir, digest + 7);
 }
 
 static bool has(const struct build *b, const char *name, const struct image *i)
@@ -245,7 +235,7 @@ static void base_done(struct build *b)
 static void on_copied(void *arg, int code, struct buf *out, struct buf *errout)
 {
 	struct build *b = arg;
-	const struct image *i = images_find(b->im, b->bases.v[b->bases.n - 1]);
+	const struct image *i = images_find(b->job.im, b->bases.v[b->bases.n - 1]);
 	(void)out;
 	if (!ok(b, code, errout, ""))
 		return;
@@ -263,7 +253,7 @@ static void on_saved(void *arg, int code, struct buf *out, struct buf *errout)
 	(void)out;
 	if (!ok(b, code, errout, ""))
 		return;
-	CLEAN_FREE char *from = xasprintf("docker-archive:%s/base.tar", b->tmp);
+	CLEAN_FREE char *from = xasprintf("docker-archive:%s/base.tar", b->job.tmp);
 	const char *more[] = { from };
 	buildah(b, "pull", more, 1, NULL, on_copied);
 }
@@ -282,24 +272,22 @@ static void on_base(void *arg, int code, const struct image *i, const struct mes
 	struct build *b = arg;
 	(void)i;
 	/* A build that ends at one of the stages may not need the images of later ones. */
-	if (code && (b->im->closing || !option(b, "--target")))
-		build_end(b, code, NULL, err);
+	if (code && (b->job.im->closing || b->job.abandoned || !option(b, "--target")))
+		job_end(&b->job, code, NULL, err);
 	else
 		next_base(b);
 }
 
 static void on_pulling(void *arg, const char *line)
 {
-	struct build *b = arg;
-	if (b->progress)
-		b->progress(b->arg, line);
+	job_say(arg, "%s", line);
 }
 
 static void pull_base(struct build *b, const char *ref)
 {
-	char *auth = image_auth_of(b->auth, ref);
+	char *auth = image_auth_of(b->job.auth, ref);
 	b->pulled = true;
-	images_pull(b->im, ref, option(b, "--platform"), auth, b->always, on_pulling, on_base, b);
+	images_pull(b->job.im, ref, option(b, "--platform"), auth, b->always, on_pulling, on_base, b);
 	if (auth)
 		mesh_wipe(auth, strlen(auth));
 	free(auth);
@@ -308,8 +296,8 @@ static void pull_base(struct build *b, const char *ref)
 static void next_base(struct build *b)
 {
 	for (; b->bases.n; base_done(b)) {
-		const struct image *i = images_find(b->im, b->bases.v[b->bases.n - 1]);
-		CLEAN_FREE char *to = xasprintf("%s/base.tar", b->tmp);
+		const struct image *i = images_find(b->job.im, b->bases.v[b->bases.n - 1]);
+		CLEAN_FREE char *to = xasprintf("%s/base.tar", b->job.tmp);
 		struct str_list args = { 0 }, ref = { &b->bases.v[b->bases.n - 1], 1 };
 		if ((!i || b->always) && !b->pulled) {
 			pull_base(b, b->bases.v[b->bases.n - 1]);
@@ -317,9 +305,9 @@ static void next_base(struct build *b)
 		}
 		if (!i || has(b, b->bases.v[b->bases.n - 1], i))
 			continue;
-		int rc = images_save_args(b->im, &ref, to, &args, NULL);
+		int rc = images_save_args(b->job.im, &ref, to, &args, NULL);
 		if (!rc)
-			image_run(b->im, b->im->shim, &args, NULL, on_saved, b);
+			job_run_list(&b->job, b->job.im->shim, &args, NULL, on_saved);
 		strs_clear(&args);
 		if (!rc)
 			return;
@@ -333,13 +321,13 @@ static void on_unpacked(void *arg, int code, struct buf *out, struct buf *errout
 {
 	struct build *b = arg;
 	struct buf text = { 0 };
-	CLEAN_FREE char *path = xasprintf("%s/context/%s", b->tmp, b->file);
+	CLEAN_FREE char *path = xasprintf("%s/context/%s", b->job.tmp, b->file);
 	(void)out;
 	(void)unlink(b->context);
 	if (!ok(b, code, errout, "the context cannot be read: "))
 		return;
 	/* A link in the context may lead out of it. */
-	CLEAN_FREE char *context = xasprintf("%s/context", b->tmp), *root = realpath(context, NULL),
+	CLEAN_FREE char *context = xasprintf("%s/context", b->job.tmp), *root = realpath(context, NULL),
 			*real = realpath(path, NULL);
 	size_t n = root ? strlen(root) : 0;
 	struct mesh_err err = { 0 };
@@ -350,7 +338,7 @@ static void on_unpacked(void *arg, int code, struct buf *out, struct buf *errout
 		rc = mesh_fail(&err, MESH_E_INVALID, "Cannot locate specified Dockerfile: %s", b->file);
 	if (rc) {
 		buf_fini(&text);
-		build_end(b, rc, NULL, &err);
+		job_end(&b->job, rc, NULL, &err);
 		return;
 	}
 	image_build_bases(buf_str(&text), &b->args, &b->bases);
@@ -362,35 +350,35 @@ static void on_unpacked(void *arg, int code, struct buf *out, struct buf *errout
 static void on_probed(void *arg, int code, struct buf *out, struct buf *errout)
 {
 	struct build *b = arg;
-	CLEAN_FREE char *to = xasprintf("%s/context", b->tmp);
+	CLEAN_FREE char *to = xasprintf("%s/context", b->job.tmp);
 	const char *argv[] = { "mesh-layer", "extract", b->context, to, NULL };
 	(void)out;
-	if (code || b->im->closing)
+	if (code)
 		(void)unlink(b->context);
 	if (ok(b, code, errout, ""))
-		child_run_as(b->im->loop, b->im->shim, argv, NULL, on_unpacked, b);
+		job_run_shim(&b->job, argv, on_unpacked, b);
 }
 
 void images_build(struct images *im, const struct images_build *spec, images_progress progress, images_cb cb, void *arg)
 {
-	struct build *b = XNEW(struct build);
-	*b = (struct build){ .im = im, .progress = progress, .cb = cb, .arg = arg };
+	struct build *b = job_new(im, &build_type, progress, cb, arg);
+	vec_push(&im->running, &b->job);
 	im->builds++;
 	b->context = xstrdup(spec->context);
 	b->file = xstrdup(spec->file);
 	b->netns = spec->netns ? xstrdup(spec->netns) : NULL;
-	b->auth = spec->auth ? xstrdup(spec->auth) : NULL;
+	b->job.auth = spec->auth ? xstrdup(spec->auth) : NULL;
 	b->always = spec->pull;
 	for (size_t i = 0; i < spec->args.n; i++)
 		strs_add(&b->args, spec->args.v[i]);
 	for (size_t i = 0; i < spec->tags.n; i++)
 		strs_add(&b->tags, spec->tags.v[i]);
-	b->tmp = xasprintf("%s/.tmp-build-%u", im->dir, ++im->discards);
-	CLEAN_FREE char *to = xasprintf("%s/context", b->tmp), *store = xasprintf("%s/.build", im->dir);
+	b->job.tmp = xasprintf("%s/.tmp-build-%u", im->dir, ++im->discards);
+	CLEAN_FREE char *to = xasprintf("%s/context", b->job.tmp), *store = xasprintf("%s/.build", im->dir);
 	(void)!fs_make_dirs(to, 0700, NULL); /* if it fails, mesh-layer reports the error */
 	(void)!fs_make_dirs(store, 0700, NULL);
 	(void)utimensat(AT_FDCWD, store, NULL, 0); /* for images_cache_idle_since */
 	/* Without buildah nothing is worth pulling. */
 	const char *argv[] = { "sh", "-c", "command -v buildah >/dev/null || exit 127", NULL };
-	child_run(im->loop, argv, NULL, on_probed, b);
+	job_run(&b->job, (struct child_spec){ { .argv = argv }, .on_done = on_probed, .arg = b });
 }

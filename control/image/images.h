@@ -54,7 +54,7 @@ const char *image_rootfs(const struct image *i, struct mesh_err *err);
 int images_open(uv_loop_t *loop, const char *dir, const char *shim, struct images **out,
                 struct mesh_err *err) MESH_MUST_CHECK;
 /*
- * Kills all child processes of the loop. Pulls, loads and other requests fail with MESH_E_CLOSED, and no new one
+ * Kills the children of all jobs. Pulls, loads and other requests fail with MESH_E_CLOSED, and no new one
  * starts. images_close does this too.
  */
 void images_cancel(struct images *im);
@@ -94,8 +94,8 @@ typedef void (*images_progress)(void *arg, const char *line);
 void images_pull(struct images *im, const char *ref, const char *platform, const char *auth, bool policy_always,
                  images_progress progress, images_cb cb, void *arg);
 /*
- * The caller of images_pull or images_push that gave arg does not wait any more. If no one else does, the transfer is
- * stopped. cb still comes, possibly before this returns.
+ * The caller that gave arg to a pull, push, load, make, build or login does not wait any more. If no one else does, the job is
+ * stopped, and adds no image and no name. cb still comes, possibly before this returns.
  */
 void images_abandon(struct images *im, void *arg);
 #define IMAGES_MIRRORS_MAX 8

@@ -20,7 +20,8 @@ struct waiter {
 	void *arg;
 };
 
-#define DOCUMENT_MAX (4u << 20) /* bytes of a manifest */
+#define DOCUMENT_MAX (4u << 20)   /* bytes of a manifest */
+#define STORE_FILE_MAX (4u << 20) /* bytes of the index, or of a file of settings */
 #define NO_SPACE "no space left on the device of '%s'; nothing was kept"
 
 #ifdef __aarch64__
@@ -61,10 +62,7 @@ struct job {
 	enum job_queue queue;
 	uint64_t started_ms; /* time of the loop */
 	bool told_to_wait;
-	bool abandoned;         /* it is being stopped, and takes no new waiters */
-	struct child *transfer; /* mesh-registry, while it runs */
-	child_line transfer_line;
-	child_done transfer_done;
+	bool abandoned; /* it is being stopped, and takes no new waiters */
 };
 /* Each function may be NULL. */
 struct job_type {
@@ -142,9 +140,12 @@ void job_say(struct job *j, const char *fmt, ...) MESH_PRINTF(2, 3); /* sends a 
 /* Renames a directory at once, then deletes it on a thread. */
 void image_discard(struct images *im, const char *dir);
 
-/* Like child_run_as, with the arguments in a list. */
-struct child *image_run(struct images *im, const char *program, const struct str_list *args, child_line line,
-                        child_done done, void *arg);
+/* Runs a child that the job owns. If the job is being stopped, the child is cancelled at once. */
+void job_run(struct job *j, struct child_spec spec);
+/* The same for a mode of mesh-shim. */
+void job_run_shim(struct job *j, const char *const *argv, child_done done, void *arg);
+/* The same with the arguments in a list. The callbacks get j. */
+void job_run_list(struct job *j, const char *program, const struct str_list *args, child_line line, child_done done);
 /* Checks the exit of mesh-layer. False: it failed, and the job has too, with a message that begins with what. */
 bool job_step_ok(struct job *j, int code, struct buf *errout, const char *what);
 /* Creates a new directory j->tmp. Nonzero: it cannot, and the job has failed. */

@@ -28,6 +28,8 @@ static const struct {
 	[QUEUE_QUESTIONS] = { 8, 32 },
 };
 
+static const struct mesh_err gone = { MESH_E_CLOSED, "it is not wanted any more" };
+
 /* ---- jobs ---- */
 
 static void start_more(struct images *im);
@@ -75,12 +77,24 @@ void image_discard(struct images *im, const char *dir)
 	work_group_start(&im->work, &d->w, WORK_DISK, discard_run, on_discarded);
 }
 
-struct child *image_run(struct images *im, const char *program, const struct str_list *args, child_line line,
-                        child_done done, void *arg)
+void job_run(struct job *j, struct child_spec spec)
+{
+	spec.owner = j;
+	struct child *c = child_run(j->im->loop, &spec);
+	if (j->abandoned || j->im->closing)
+		child_cancel(c);
+}
+
+void job_run_shim(struct job *j, const char *const *argv, child_done done, void *arg)
+{
+	job_run(j, (struct child_spec){ { j->im->shim, argv }, .on_done = done, .arg = arg });
+}
+
+void job_run_list(struct job *j, const char *program, const struct str_list *args, child_line line, child_done done)
 {
 	CLEAN_FREE const char **argv = xcalloc(args->n + 1, sizeof(*argv));
 	memcpy(argv, args->v, args->n * sizeof(*argv));
-	return child_run_as(im->loop, program, argv, line, done, arg);
+	job_run(j, (struct child_spec){ { program, argv }, .on_line = line, .on_done = done, .arg = j });
 }
 
 static void job_free(struct job *j)
@@ -124,13 +138,17 @@ void job_fail(struct job *j, int code, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(err.msg, sizeof(err.msg), fmt, ap);
 	va_end(ap);
+	if (j->im->closing)
+		err = (struct mesh_err){ MESH_E_CLOSED, "meshd is stopping" };
+	else if (j->abandoned)
+		err = gone;
 	if (!j->type->failing || !j->type->failing(j, &err))
-		job_end(j, code, NULL, &err);
+		job_end(j, err.code, NULL, &err);
 }
 
 void job_say(struct job *j, const char *fmt, ...)
 {
-	char line[600];
+	char line[2000];
 	va_list ap;
 	va_start(ap, fmt);
 	vsnprintf(line, sizeof(line), fmt, ap);
@@ -142,12 +160,10 @@ void job_say(struct job *j, const char *fmt, ...)
 
 bool job_step_ok(struct job *j, int code, struct buf *errout, const char *what)
 {
-	if (!code && !j->im->closing)
+	if (!code)
 		return true;
 	const char *text = child_complaint(errout);
-	if (j->im->closing)
-		job_fail(j, MESH_E_CLOSED, "meshd is stopping");
-	else if (code < 0)
+	if (code < 0)
 		job_fail(j, MESH_E_RUNTIME, "%s", text);
 	else if (strcasestr(text, "no space left on device"))
 		job_fail(j, -ENOSPC, NO_SPACE, j->im->dir);
@@ -261,11 +277,11 @@ void job_queue_remote(struct job *j, const char *ref, const char *auth, void (*s
 		job_queue(j, start);
 }
 
-/* Returns the pull or push in v for which arg waits, and the waiter's place in *at. */
+/* Returns the job in v for which arg waits, and the waiter's place in *at. */
 static struct job *job_of_waiter(struct job *const *v, size_t n, const void *arg, size_t *at)
 {
 	for (size_t i = 0; i < n; i++)
-		for (*at = 0; v[i]->ref && *at < v[i]->waiters.len; ++*at)
+		for (*at = 0; *at < v[i]->waiters.len; ++*at)
 			if (v[i]->waiters.data[*at].arg == arg)
 				return v[i];
 	return NULL;
@@ -273,7 +289,6 @@ static struct job *job_of_waiter(struct job *const *v, size_t n, const void *arg
 
 void images_abandon(struct images *im, void *arg)
 {
-	static const struct mesh_err gone = { MESH_E_CLOSED, "it is not wanted any more" };
 	size_t at;
 	struct job *waiting = job_of_waiter(im->waiting.data, im->waiting.len, arg, &at);
 	struct job *j = waiting ? waiting : job_of_waiter(im->running.data, im->running.len, arg, &at);
@@ -284,9 +299,10 @@ void images_abandon(struct images *im, void *arg)
 	} else if (waiting) {
 		vec_remove_item(&im->waiting, j);
 		job_end(j, gone.code, NULL, &gone);
-	} else if (j && j->transfer) {
+	} else if (j) {
 		j->abandoned = true;
-		child_cancel(j->transfer);
+		child_cancel_owned(j);
+		images_abandon(im, j); /* a build waits for pulls and a load */
 	}
 }
 
@@ -353,7 +369,7 @@ static void on_soon_closed(uv_handle_t *h)
 /* Frees the store when all work has ended. */
 static void maybe_closed(struct images *im)
 {
-	if (im->gone && !im->running.len && !im->ready.len && !im->work.pending && !im->builds &&
+	if (im->gone && !im->running.len && !im->ready.len && !im->work.pending &&
 	    !uv_is_closing((uv_handle_t *)&im->soon))
 		uv_close((uv_handle_t *)&im->soon, on_soon_closed);
 }
@@ -367,7 +383,8 @@ void images_cancel(struct images *im)
 		vec_remove(&im->waiting, 0);
 		job_fail(j, MESH_E_CLOSED, "meshd is stopping");
 	}
-	child_kill_all(im->loop);
+	for (size_t i = 0; i < im->running.len; i++)
+		child_cancel_owned(im->running.data[i]);
 }
 
 void images_close(struct images *im, void (*cb)(void *arg), void *arg)

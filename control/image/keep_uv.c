@@ -164,6 +164,8 @@ static void on_synced(struct work *w, int status)
 	vec_fini(&s->layers);
 	strs_clear(&s->paths);
 	free(s);
+	if (j->abandoned)
+		rc = -ECANCELED;
 	if (rc) {
 		job_fail(j, rc, "cannot write the image to '%s': %s", j->im->dir, mesh_code_text(rc));
 		return;

@@ -101,5 +101,5 @@ void unpack_archive(struct unpack *u)
 {
 	u->archive.path = xasprintf("%s/in", u->job.tmp);
 	const char *argv[] = { "mesh-layer", "list", u->archive.path, NULL };
-	child_run_as(u->job.im->loop, u->job.im->shim, argv, NULL, on_listed, u);
+	job_run_shim(&u->job, argv, on_listed, u);
 }

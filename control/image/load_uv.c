@@ -52,7 +52,7 @@ static void start(struct job *j)
 	CLEAN_FREE char *in = xasprintf("%s/in", j->tmp);
 	if (!S_ISDIR(st.st_mode) && is_compressed(l->path)) {
 		const char *argv[] = { "mesh-layer", "decompress", l->path, in, NULL };
-		child_run_as(j->im->loop, j->im->shim, argv, NULL, on_decompressed, l);
+		job_run_shim(j, argv, on_decompressed, l);
 		return;
 	}
 	/*

@@ -76,7 +76,7 @@ static void unpack(struct make *m, const char *archive)
 	CLEAN_FREE char *dir = layer_path(im, m->unpacking, ""), *recipe = layer_path(im, m->unpacking, ".recipe");
 	const char *argv[] = { "mesh-layer", "unpack", archive, "0", "-1", dir, recipe, "-", NULL };
 	(void)mkdir(dir, 0755); /* if it fails, the child reports the error */
-	child_run_as(im->loop, im->shim, argv, NULL, on_unpacked, m);
+	job_run_shim(&m->job, argv, on_unpacked, m);
 }
 
 static void on_packed(void *arg, int code, struct buf *out, struct buf *errout)
@@ -106,7 +106,7 @@ static void start(struct job *j)
 	memcpy(argv, (const char *[]){ "mesh-layer", "changes", m->upper, in }, 4 * sizeof(*argv));
 	for (size_t i = 0; i < m->mounts.n; i++)
 		argv[4 + i] = m->mounts.v[i];
-	child_run_as(j->im->loop, j->im->shim, argv, NULL, on_packed, m);
+	job_run_shim(j, argv, on_packed, m);
 }
 
 static void fini(struct job *j)

@@ -129,7 +129,7 @@ static bool failing(struct job *j, struct mesh_err *err)
 {
 	struct pull *p = pull_of(j);
 	struct unpack *u = &p->unpack;
-	if (p->from == FROM_NODE && !p->nodes_only && !j->im->closing && err->code != -ENOSPC) {
+	if (p->from == FROM_NODE && !p->nodes_only && !j->im->closing && !j->abandoned && err->code != -ENOSPC) {
 		log_warn("another node's image is of no use, asking the registry image=%s reason=\"%s\"", j->ref,
 		         err->msg);
 		pull_from_registry(j);

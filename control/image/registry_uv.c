@@ -30,7 +30,7 @@ static bool is_insecure(const char *normalized)
 	struct buf b = { 0 };
 	bool yes =
 		image_ref_on_loopback(normalized) || list_has_host(getenv("MESH_INSECURE_REGISTRIES"), normalized, n);
-	if (!yes && fs_read(INSECURE_FILE, CHILD_OUT_MAX, &b, NULL) == 0)
+	if (!yes && fs_read(INSECURE_FILE, STORE_FILE_MAX, &b, NULL) == 0)
 		yes = list_has_host(buf_str(&b), normalized, n);
 	buf_fini(&b);
 	return yes;
@@ -56,20 +56,6 @@ static void add_sources(const struct job *j, struct str_list *args)
 		strs_add(args, is_insecure(strstr(mirrors->v[i], "://") + 3) ? "-I" : "-M");
 		strs_add(args, mirrors->v[i]);
 	}
-}
-
-static void on_transfer_line(void *job, const char *line)
-{
-	struct job *j = job;
-	if (j->transfer_line)
-		j->transfer_line(j, line);
-}
-
-static void on_transfer_done(void *job, int code, struct buf *out, struct buf *errout)
-{
-	struct job *j = job;
-	j->transfer = NULL;
-	j->transfer_done(j, code, out, errout);
 }
 
 /* Writes X-Registry-Auth as an authfile for one registry. */
@@ -104,9 +90,7 @@ int registry_run(struct job *j, const char *verb, const struct str_list *more, c
 		add_sources(j, &args);
 	for (size_t i = 0; i < more->n; i++)
 		strs_add(&args, more->v[i]);
-	j->transfer_line = line;
-	j->transfer_done = done;
-	j->transfer = image_run(j->im, program, &args, on_transfer_line, on_transfer_done, j);
+	job_run_list(j, program, &args, line, done);
 	strs_clear(&args);
 	return 0;
 }
@@ -123,11 +107,7 @@ void registry_failed(struct job *j, int code, struct buf *errout)
 	long said = strncmp(text, REGISTRY_ERROR " ", sizeof(REGISTRY_ERROR))
 	                    ? 0
 	                    : strtol(text + sizeof(REGISTRY_ERROR), &end, 10);
-	if (j->im->closing)
-		job_fail(j, MESH_E_CLOSED, "meshd is stopping");
-	else if (j->abandoned)
-		job_fail(j, MESH_E_CLOSED, "it is not wanted any more");
-	else if (said == -ENOSPC)
+	if (said == -ENOSPC)
 		job_fail(j, -ENOSPC, NO_SPACE, j->im->dir);
 	else if (said < 0)
 		job_fail(j, (int)said, "%s", end + strspn(end, " "));

@@ -148,7 +148,7 @@ struct image *image_open(struct images *im, const char *id, struct mesh_err *err
 static bool read_index(const char *path, struct buf *b)
 {
 	struct index_file f = { 0 };
-	bool whole = !fs_read(path, CHILD_OUT_MAX, b, NULL) && !sch_decode(&index_schema, &f, b->data, b->len);
+	bool whole = !fs_read(path, STORE_FILE_MAX, b, NULL) && !sch_decode(&index_schema, &f, b->data, b->len);
 	sch_clear(&index_schema, &f);
 	return whole;
 }
@@ -181,7 +181,7 @@ int image_index_load(struct images *im, struct mesh_err *err)
 	char path[PATH_MAX];
 	snprintf(path, sizeof(path), "%s/index", im->dir);
 	mend_index(im, path);
-	int rc = fs_read(path, CHILD_OUT_MAX, &b, NULL);
+	int rc = fs_read(path, STORE_FILE_MAX, &b, NULL);
 	if (rc == -ENOENT)
 		rc = 0;
 	else if (rc)

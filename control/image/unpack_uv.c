@@ -80,7 +80,8 @@ static void resume_all(struct images *im)
 		struct job *j = im->running.data[i];
 		if (j->type->resume)
 			j->type->resume(j);
-		i += i < im->running.len && im->running.data[i] == j; /* otherwise j has ended */
+		/* A job that has ended may have ended an earlier one, too. */
+		i = i < im->running.len && im->running.data[i] == j ? i + 1 : 0;
 	}
 }
 
@@ -158,7 +159,7 @@ static void unpack_layer(struct unpack *u, const struct need *n)
 	const char *argv[] = { "mesh-layer", "unpack", path, offset, size, dir, recipe, n->hash + 7, lock, NULL };
 	u->children++;
 	(void)mkdir(dir, 0755); /* if it fails, the child reports the error */
-	child_run_as(im->loop, im->shim, argv, NULL, on_unpacked, c);
+	job_run_shim(&u->job, argv, on_unpacked, c);
 }
 
 void unpack_resume(struct job *j)

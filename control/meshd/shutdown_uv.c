@@ -4,11 +4,12 @@
  * came), managers first move this node's tasks elsewhere, for at most LEAVE_MS. In both cases other nodes
  * first take the cluster's addresses, and a manager that leads hands leadership over last.
  */
-#include <stdio.h>
+#include <sys/mman.h>
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/spawn.h"
 #include "control/meshd/door/door.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/shutdown.h"
@@ -16,7 +17,6 @@
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
 
-#define ASK "exec timeout -s KILL 2 systemctl is-system-running 2>/dev/null"
 #define ASK_MS 2000
 #define LOOK_MS 50
 #define LEAVE_MS 60000 /* systemd kills a unit after 90 s by default */
@@ -137,12 +137,12 @@ static void leave(struct shutdown *s, bool machine)
 static void ask(uv_work_t *w)
 {
 	struct shutdown *s = CONTAINER_OF(w, struct shutdown, work);
-	FILE *f = popen(ASK, "r");
+	const char *argv[] = { "systemctl", "is-system-running", NULL };
+	CLEAN_CLOSE int out = memfd_create("systemctl", MFD_CLOEXEC);
 	char said[16] = "";
-	if (!f)
-		return;
-	s->stopping = fgets(said, sizeof(said), f) && strcmp(said, "stopping\n") == 0;
-	(void)pclose(f); /* its status is nonzero for every state but "running" */
+	/* Its status is nonzero for every state but "running". */
+	(void)spawn_run(&(struct spawn){ .argv = argv, .fds = (int[]){ -1, out }, .n_fds = 2 }, ASK_MS);
+	s->stopping = pread(out, said, sizeof(said) - 1, 0) > 0 && streq(said, "stopping\n");
 }
 
 static void on_said(uv_work_t *w, int status)

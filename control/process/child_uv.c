@@ -3,141 +3,312 @@
 
 #include <signal.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
+#include "base/map.h"
 #include "base/mem.h"
 
+#define DRAIN_MS 1000 /* after the exit: wait for the end of output that another process holds open */
+#define DRAIN_MORE_MS 50
+#define INPUT_FULL (256u << 10)
+#define CHUNK_BYTES (128 << 10)
+
+enum { IN, OUT, ERR, STREAMS };
+
 struct child {
-	uv_process_t process;
-	uv_pipe_t out, err;
-	uv_timer_t failed; /* reports a start that failed from the loop */
-	uv_timer_t deadline;
-	struct child_limits limits; /* all zero: none */
-	int killed;                 /* the code that says why we killed it */
-	struct buf outbuf, errbuf;
-	size_t line_from; /* start of the incomplete last line */
-	int handles, code;
-	child_line line;
-	child_done done;
-	void *arg;
-	struct child **at, *next; /* in running */
+	struct child_spec spec;
+	pid_t pid; /* it is reaped last, so that no other group can get this id */
+	int pidfd;
+	uv_poll_t exit;
+	uv_timer_t timer;           /* the deadline, the grace period, or the drain */
+	uv_pipe_t *stream[STREAMS]; /* NULL: closed */
+	unsigned handles, writes;
+	int status, error; /* error: why it was killed or has not started */
+	bool exited, closing, paused, full, eof;
+	int64_t unread; /* bytes that were in the pipes at the exit */
+	struct buf out, tail, line;
 };
 
-static struct child *running; /* of every loop */
+struct input {
+	uv_write_t req;
+	size_t n;
+	char data[];
+};
 
-static void enlist(struct child *c)
-{
-	c->at = &running;
-	c->next = running;
-	if (running)
-		running->at = &c->next;
-	running = c;
-}
+static _Thread_local struct VEC(struct child *) owned;
 
-static void delist(struct child *c)
-{
-	*c->at = c->next;
-	if (c->next)
-		c->next->at = c->at;
-}
+/* ---- the end ---- */
 
 static void on_closed(uv_handle_t *h)
 {
 	struct child *c = h->data;
-	if (--c->handles == 1 && c->limits.timeout_ms)
-		uv_close((uv_handle_t *)&c->deadline, on_closed); /* the last handle */
-	if (c->handles)
+	if (h->type == UV_NAMED_PIPE)
+		free(h);
+	if (--c->handles)
 		return;
-	delist(c);
-	c->done(c->arg, c->killed ? c->killed : c->code, &c->outbuf, &c->errbuf);
-	buf_fini(&c->outbuf);
-	buf_fini(&c->errbuf);
+	if (c->spec.owner)
+		vec_remove_item(&owned, c);
+	if (!owned.len)
+		vec_fini(&owned);
+	if (c->spec.on_done)
+		c->spec.on_done(c->spec.arg, c->error ? c->error : c->status, &c->out, &c->tail);
+	buf_fini(&c->out);
+	buf_fini(&c->tail);
+	buf_fini(&c->line);
 	free(c);
 }
 
-static void kill_for(struct child *c, int why)
+static void stream_close(struct child *c, int i)
 {
-	uv_handle_t *pipes[] = { (uv_handle_t *)&c->out, (uv_handle_t *)&c->err };
-	if (c->killed || c->code < 0)
+	if (c->stream[i])
+		uv_close((uv_handle_t *)TAKE(c->stream[i]), on_closed);
+}
+
+static void signal_group(const struct child *c, int sig)
+{
+	(void)kill(-c->pid, sig); /* all its processes may have ended */
+}
+
+static void finish(struct child *c)
+{
+	if (c->closing)
 		return;
-	c->killed = why;
-	if (uv_is_active((uv_handle_t *)&c->process))
-		(void)uv_process_kill(&c->process, SIGKILL); /* it may have ended just now */
-	/* A process that the child has started may keep the pipes open. */
-	for (size_t i = 0; i < ARRAY_SIZE(pipes); i++)
-		if (!uv_is_closing(pipes[i]))
-			uv_close(pipes[i], on_closed);
+	c->closing = true;
+	if (c->exited && c->error)
+		signal_group(c, SIGKILL);
+	if (c->exited)
+		c->status = spawn_reap(c->pid);
+	for (int i = 0; i < STREAMS; i++)
+		stream_close(c, i);
+	uv_close((uv_handle_t *)&c->timer, on_closed);
+	if (c->exit.data)
+		uv_close((uv_handle_t *)&c->exit, on_closed);
+	if (c->pidfd >= 0)
+		close(c->pidfd);
+}
+
+static void maybe_finish(struct child *c)
+{
+	if (c->exited && (c->error || (!c->stream[OUT] && !c->stream[ERR])))
+		finish(c);
+}
+
+/* A slow reader gets all that the child wrote. */
+static void on_drain(uv_timer_t *t)
+{
+	struct child *c = t->data;
+	if (!c->paused && c->unread <= 0)
+		finish(c);
+}
+
+static void on_exited(uv_poll_t *p, int status, int events)
+{
+	struct child *c = p->data;
+	(void)status, (void)events;
+	uv_poll_stop(p);
+	if (c->spec.on_exit && !c->error)
+		c->spec.on_exit(c->spec.arg);
+	c->exited = true;
+	c->unread = 0;
+	for (int i = OUT; i < STREAMS; i++) {
+		int fd = -1, n = 0;
+		if (c->stream[i] && !uv_fileno((uv_handle_t *)c->stream[i], &fd) && !ioctl(fd, FIONREAD, &n))
+			c->unread += n;
+	}
+	stream_close(c, IN);
+	uv_timer_start(&c->timer, on_drain, DRAIN_MS, DRAIN_MORE_MS);
+	maybe_finish(c);
+}
+
+static void on_grace_over(uv_timer_t *t)
+{
+	signal_group(t->data, SIGKILL);
+}
+
+static void stop(struct child *c, int why)
+{
+	if (c->error)
+		return;
+	c->error = why;
+	if (c->closing)
+		return;
+	signal_group(c, c->spec.grace_ms ? SIGTERM : SIGKILL);
+	uv_timer_start(&c->timer, on_grace_over, c->spec.grace_ms, 0);
+	child_resume(c);
+	maybe_finish(c);
+}
+
+static void on_deadline(uv_timer_t *t)
+{
+	stop(t->data, UV_ETIMEDOUT);
+}
+
+void child_cancel(struct child *c)
+{
+	stop(c, UV_ECANCELED);
+}
+
+void child_cancel_owned(const void *owner)
+{
+	for (size_t i = 0; i < owned.len; i++)
+		if (owned.data[i]->spec.owner == owner)
+			child_cancel(owned.data[i]);
+}
+
+void child_release(struct child *c)
+{
+	c->spec = (struct child_spec){ .owner = c->spec.owner };
+	finish(c);
+}
+
+/* ---- output ---- */
+
+static void take_errout(struct child *c, const char *p, size_t n)
+{
+	buf_put(&c->tail, p, n);
+	if (c->tail.len > CHILD_TAIL_BYTES)
+		buf_consume(&c->tail, c->tail.len - CHILD_TAIL_BYTES);
+	for (size_t i = 0; i < n && c->spec.on_line && !c->error; i++) {
+		if (p[i] == '\n' || c->line.len == CHILD_TAIL_BYTES) {
+			c->spec.on_line(c->spec.arg, buf_str(&c->line));
+			buf_clear(&c->line);
+		}
+		if (p[i] != '\n')
+			buf_put(&c->line, p + i, 1);
+	}
+}
+
+static void pass_on(struct child *c, child_data fn, const char *p, size_t n)
+{
+	if (fn(c->spec.arg, (const uint8_t *)p, n) || c->error)
+		return;
+	c->paused = true;
+	for (int i = OUT; i < STREAMS; i++)
+		if (c->stream[i])
+			uv_read_stop((uv_stream_t *)c->stream[i]);
 }
 
 static void on_alloc(uv_handle_t *h, size_t hint, uv_buf_t *b)
 {
-	struct child *c = h->data;
-	struct buf *to = h == (uv_handle_t *)&c->out ? &c->outbuf : &c->errbuf;
-	(void)hint;
-	/* Output beyond CHILD_OUT_MAX is read and dropped, so that the child does not block. */
-	if (to->len >= CHILD_OUT_MAX && !(to == &c->outbuf && c->limits.out_bytes))
-		to->len = CHILD_OUT_MAX / 2;
-	b->base = (char *)buf_reserve(to, 4096);
-	b->len = 4096;
-}
-
-static void tell_lines(struct child *c)
-{
-	for (size_t i = c->line_from; c->line && i < c->errbuf.len; i++) {
-		if (c->errbuf.data[i] != '\n')
-			continue;
-		char *text = xstrndup((char *)c->errbuf.data + c->line_from, i - c->line_from);
-		c->line(c->arg, text);
-		free(text);
-		c->line_from = i + 1;
-	}
+	static char chunk[CHUNK_BYTES]; /* consumed before the next read */
+	(void)h, (void)hint;
+	*b = uv_buf_init(chunk, sizeof(chunk));
 }
 
 static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 {
 	struct child *c = s->data;
-	(void)b;
+	int i = s == (uv_stream_t *)c->stream[OUT] ? OUT : ERR;
+	child_data fn = i == OUT ? c->spec.on_out : c->spec.on_err;
 	if (n < 0) {
-		uv_close((uv_handle_t *)s, on_closed);
-		return;
+		stream_close(c, i);
+		maybe_finish(c);
 	}
-	if (s == (uv_stream_t *)&c->out) {
-		c->outbuf.len += (size_t)n;
-		if (c->limits.out_bytes && c->outbuf.len > c->limits.out_bytes)
-			kill_for(c, UV_EFBIG);
+	if (n <= 0 || c->error)
 		return;
-	}
-	c->errbuf.len += (size_t)n;
-	tell_lines(c);
+	c->unread -= n;
+	if (fn)
+		pass_on(c, fn, b->base, (size_t)n);
+	else if (i == ERR)
+		take_errout(c, b->base, (size_t)n);
+	else if (c->out.len + (size_t)n > (c->spec.out_bytes ? c->spec.out_bytes : CHILD_OUT_BYTES))
+		stop(c, UV_EFBIG);
+	else
+		buf_put(&c->out, b->base, (size_t)n);
 }
 
-static void on_child_exit(uv_process_t *p, int64_t status, int sig)
+void child_resume(struct child *c)
 {
-	struct child *c = p->data;
-	c->code = sig ? 128 + sig : (int)status;
-	uv_close((uv_handle_t *)p, on_closed);
+	c->paused = false;
+	for (int i = OUT; i < STREAMS; i++)
+		if (c->stream[i])
+			(void)uv_read_start((uv_stream_t *)c->stream[i], on_alloc, on_read); /* or it reads already */
 }
 
-static void on_start_failed(uv_timer_t *t)
+/* ---- input ---- */
+
+static size_t queued_bytes(const struct child *c)
 {
-	struct child *c = t->data;
-	uv_close((uv_handle_t *)&c->process, on_closed);
-	uv_close((uv_handle_t *)&c->out, on_closed);
-	uv_close((uv_handle_t *)&c->err, on_closed);
-	uv_close((uv_handle_t *)t, on_closed);
+	return c->stream[IN] ? uv_stream_get_write_queue_size((uv_stream_t *)c->stream[IN]) : 0;
+}
+
+static void on_written(uv_write_t *req, int status)
+{
+	CLEAN_FREE struct input *in = CONTAINER_OF(req, struct input, req);
+	struct child *c = req->handle->data;
+	if ((!--c->writes && c->eof) || status)
+		stream_close(c, IN);
+	if (c->spec.on_written && !c->error)
+		c->spec.on_written(c->spec.arg, in->n);
+	if (!c->full || queued_bytes(c) > INPUT_FULL / 2)
+		return;
+	c->full = false;
+	if (c->spec.on_room && !c->error)
+		c->spec.on_room(c->spec.arg);
+}
+
+bool child_write(struct child *c, const void *p, size_t n)
+{
+	c->eof |= !n;
+	if (c->eof && !c->writes)
+		stream_close(c, IN);
+	if (c->eof || !c->stream[IN])
+		return true;
+	struct input *in = xrealloc(NULL, sizeof(*in) + n);
+	in->n = n;
+	uv_buf_t b = uv_buf_init(memcpy(in->data, p, n), (unsigned)n);
+	if (uv_write(&in->req, (uv_stream_t *)c->stream[IN], &b, 1, on_written)) {
+		free(in);
+		return true;
+	}
+	c->writes++;
+	c->full |= queued_bytes(c) > INPUT_FULL;
+	return !c->full;
+}
+
+/* ---- the start ---- */
+
+static void stream_open(struct child *c, int i, int fd)
+{
+	if (fd < 0)
+		return;
+	c->stream[i] = XNEW(uv_pipe_t);
+	uv_pipe_init(c->timer.loop, c->stream[i], 0);
+	c->stream[i]->data = c;
+	c->handles++;
+	if (uv_pipe_open(c->stream[i], fd)) {
+		close(fd);
+		stream_close(c, i);
+	}
+}
+
+void child_set_terminal(struct child *c, int fd)
+{
+	stream_open(c, IN, fcntl(fd, F_DUPFD_CLOEXEC, STREAMS));
+	stream_open(c, OUT, fd);
+	child_resume(c);
+}
+
+void child_resize_terminal(struct child *c, uint16_t rows, uint16_t cols)
+{
+	int fd = -1;
+	if (c->stream[OUT] && !uv_fileno((uv_handle_t *)c->stream[OUT], &fd))
+		(void)ioctl(fd, TIOCSWINSZ,
+		            &(struct winsize){ .ws_row = rows, .ws_col = cols }); /* a pipe has no size */
 }
 
 /*
  * The environment without the home directory of the user who runs meshd: buildah would use the credentials
  * there. If HOME were unset, it would look the directory up.
  */
-static char **tool_env(void)
+static const char **tool_env(void)
 {
 	static const char *const drop[] = { "HOME=", "DOCKER_CONFIG=", "REGISTRY_AUTH_FILE=", "XDG_CONFIG_HOME=",
 		                            "XDG_RUNTIME_DIR=" };
 	size_t n = 0, kept = 0;
 	while (environ[n])
 		n++;
-	char **env = xcalloc(n + 2, sizeof(*env));
+	const char **env = xcalloc(n + 2, sizeof(*env));
 	for (size_t i = 0; i < n; i++) {
 		bool keep = true;
 		for (size_t k = 0; k < ARRAY_SIZE(drop); k++)
@@ -145,87 +316,87 @@ static char **tool_env(void)
 		if (keep)
 			env[kept++] = environ[i];
 	}
-	env[kept] = (char *)(uintptr_t) "HOME=/nonexistent";
+	env[kept] = "HOME=/nonexistent";
 	return env;
 }
 
-static struct child *start(uv_loop_t *loop, const char *file, const char *const *argv, child_line line, child_done done,
-                           void *arg)
+/* Returns the child's end of the pipe, or -errno. */
+static int pipe_open(struct child *c, int i)
 {
+	int ends[2];
+	if (pipe2(ends, O_CLOEXEC))
+		return -errno;
+	(void)fcntl(ends[0], F_SETPIPE_SZ, CHUNK_BYTES); /* a smaller pipe is only slower */
+	stream_open(c, i, ends[i == IN]);
+	return ends[i != IN];
+}
+
+/* The input is a pipe also if there is none: crun gives the streams to a container's user, and /dev/null is the host's. */
+static int spawn_with_pipes(struct child *c, struct spawn program)
+{
+	CLEAN_CLOSE int in = pipe_open(c, IN), out = pipe_open(c, OUT), err = pipe_open(c, ERR);
+	CLEAN_FREE const char **env = tool_env();
+	const int fds[STREAMS] = { in, out, err };
+	for (int i = 0; i < STREAMS; i++)
+		if (fds[i] < 0)
+			return fds[i];
+	if (!c->spec.input)
+		stream_close(c, IN);
+	program.fds = fds;
+	program.n_fds = STREAMS;
+	if (!program.env)
+		program.env = env;
+	return spawn_start(&program, &c->pid);
+}
+
+struct child *child_run(uv_loop_t *loop, const struct child_spec *spec)
+{
+	const struct spawn *p = &spec->program;
 	struct child *c = XNEW(struct child);
-	uv_stdio_container_t stdio[3];
-	*c = (struct child){ .line = line, .done = done, .arg = arg, .handles = 3 };
-	enlist(c);
-	uv_pipe_init(loop, &c->out, 0);
-	uv_pipe_init(loop, &c->err, 0);
-	c->process.data = c->out.data = c->err.data = c;
-	stdio[0].flags = UV_IGNORE;
-	stdio[1].flags = stdio[2].flags = (uv_stdio_flags)(UV_CREATE_PIPE | UV_WRITABLE_PIPE);
-	stdio[1].data.stream = (uv_stream_t *)&c->out;
-	stdio[2].data.stream = (uv_stream_t *)&c->err;
-	char **env = tool_env();
-	uv_process_options_t o = { .exit_cb = on_child_exit,
-		                   .file = file,
-		                   .args = (char **)(uintptr_t)argv,
-		                   .env = env,
-		                   .stdio = stdio,
-		                   .stdio_count = 3 };
-	int rc = uv_spawn(loop, &c->process, &o);
-	free(env);
-	if (rc) {
-		c->code = rc;
-		buf_printf(&c->errbuf, "%s: %s", file, rc == UV_ENOENT ? "not found; install it" : uv_strerror(rc));
-		c->handles = 4;
-		c->failed.data = c;
-		uv_timer_init(loop, &c->failed);
-		uv_timer_start(&c->failed, on_start_failed, 0, 0);
+	*c = (struct child){ .spec = *spec, .handles = 1 };
+	uv_timer_init(loop, &c->timer);
+	c->timer.data = c;
+	if (spec->owner)
+		vec_push(&owned, c);
+	c->pidfd = p->fds ? spawn_start(p, &c->pid) : spawn_with_pipes(c, *p);
+	c->error = c->pidfd < 0 ? c->pidfd : uv_poll_init(loop, &c->exit, c->pidfd);
+	if (c->error) {
+		buf_printf(&c->tail, "%s: %s", p->file ? p->file : p->argv[0],
+		           c->error == UV_ENOENT ? "not found; install it" : uv_strerror(c->error));
+		c->exited = c->pidfd >= 0; /* finish kills and reaps a process that cannot be watched */
+		finish(c);
 		return c;
 	}
-	uv_read_start((uv_stream_t *)&c->out, on_alloc, on_read);
-	uv_read_start((uv_stream_t *)&c->err, on_alloc, on_read);
+	c->exit.data = c;
+	c->handles++;
+	uv_poll_start(&c->exit, UV_READABLE, on_exited);
+	if (spec->timeout_ms)
+		uv_timer_start(&c->timer, on_deadline, spec->timeout_ms, 0);
+	child_resume(c);
 	return c;
 }
 
-void child_run(uv_loop_t *loop, const char *const *argv, child_line line, child_done done, void *arg)
+int child_start(uv_loop_t *loop, const struct child_spec *spec, struct child **out)
 {
-	start(loop, argv[0], argv, line, done, arg);
+	struct child *c = child_run(loop, spec);
+	if (c->error)
+		child_release(c);
+	else
+		*out = c;
+	return c->error;
 }
 
-struct child *child_run_as(uv_loop_t *loop, const char *file, const char *const *argv, child_line line, child_done done,
-                           void *arg)
+int child_start_detached(uv_loop_t *loop, const struct spawn *program)
 {
-	return start(loop, file, argv, line, done, arg);
+	struct child *c = child_run(loop, &(struct child_spec){ .program = *program });
+	if (!c->error)
+		uv_unref((uv_handle_t *)&c->exit);
+	return c->error;
 }
 
-static void on_deadline(uv_timer_t *t)
+pid_t child_pid(const struct child *c)
 {
-	kill_for(t->data, UV_ETIMEDOUT);
-}
-
-struct child *child_run_limited(uv_loop_t *loop, const char *const *argv, struct child_limits limits, child_done done,
-                                void *arg)
-{
-	struct child *c = start(loop, argv[0], argv, NULL, done, arg);
-	c->limits = limits;
-	if (limits.timeout_ms) {
-		c->handles++;
-		c->deadline.data = c;
-		uv_timer_init(loop, &c->deadline);
-		uv_timer_start(&c->deadline, on_deadline, limits.timeout_ms, 0);
-	}
-	return c;
-}
-
-void child_cancel(struct child *c)
-{
-	kill_for(c, UV_ECANCELED);
-}
-
-void child_kill_all(const uv_loop_t *loop)
-{
-	for (struct child *c = running; c; c = c->next)
-		if (c->out.loop == loop && uv_is_active((uv_handle_t *)&c->process))
-			(void)uv_process_kill(&c->process, SIGKILL); /* it may have ended just now */
+	return c->pid;
 }
 
 const char *child_complaint(struct buf *errout)

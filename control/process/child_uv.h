@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: runs a child process on the loop, collects its output up to a limit, and reports its exit once.
- * Loop: libuv; the output is freed when done returns.
+ * Role:  runs the daemon's child programs, each in a process group of its own. Code off the loop uses spawn_run.
+ * Life:  a child is valid until its on_done is called. That is the last callback, and the only one after a cancel.
+ * Loop:  libuv. No function calls back before it returns, and a callback may call any of them.
  */
 #pragma once
 
@@ -9,36 +10,59 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/spawn.h"
 
-#define CHILD_OUT_MAX (4u << 20)
+#define CHILD_OUT_BYTES (64u << 20)
+#define CHILD_TAIL_BYTES (64u << 10)
 
-/* code: exit status, 128 + signal, or negative when it could not be started. out and errout are borrowed. */
-typedef void (*child_done)(void *arg, int code, struct buf *out, struct buf *errout);
-/* One line of its standard error as it comes; may be NULL. */
-typedef void (*child_line)(void *arg, const char *line);
-
-/* argv ends with NULL; argv[0] is searched in PATH. done is called from the loop, never from inside this call. */
-void child_run(uv_loop_t *loop, const char *const *argv, child_line line, child_done done, void *arg);
-
-/* The same with the program named by itself, for one that looks at argv[0]. The result is valid until done is called. */
-struct child *child_run_as(uv_loop_t *loop, const char *file, const char *const *argv, child_line line, child_done done,
-                           void *arg);
-
-struct child_limits {
-	uint64_t timeout_ms;
-	size_t out_bytes;
-};
+struct child;
 /*
- * Like child_run, but kills a child that exceeds a limit; code is then UV_ETIMEDOUT or UV_EFBIG. The result is valid
- * until done is called.
+ * code: the exit status, 128 + signal, or a negative errno: UV_ECANCELED, UV_ETIMEDOUT, UV_EFBIG, or why it could not start.
+ * out: the standard output, unless on_out took it. errout: the last CHILD_TAIL_BYTES of standard error. Both are borrowed.
  */
-struct child *child_run_limited(uv_loop_t *loop, const char *const *argv, struct child_limits limits, child_done done,
-                                void *arg);
-/* Kills the child and stops reading its output. done still comes. */
-void child_cancel(struct child *c);
+typedef void (*child_done)(void *arg, int code, struct buf *out, struct buf *errout);
+/* A line of standard error. One of more than CHILD_TAIL_BYTES comes in parts. */
+typedef void (*child_line)(void *arg, const char *line);
+/* Output as it comes. False: no more is read until child_resume. */
+typedef bool (*child_data)(void *arg, const uint8_t *p, size_t n);
 
-/* Kills every child that child_run started on loop; their done still comes. */
-void child_kill_all(const uv_loop_t *loop);
+struct child_spec {
+	struct spawn program; /* without fds it gets pipes, and an environment without the user's home directory */
+	const void *owner;    /* for child_cancel_owned; NULL: the caller keeps the child and cancels it */
+	uint64_t timeout_ms;  /* 0: it may run as long as its owner wants it */
+	uint64_t grace_ms;    /* between SIGTERM and SIGKILL; 0: SIGKILL at once */
+	size_t out_bytes;     /* it is killed if more is collected; 0: CHILD_OUT_BYTES */
+	bool input;           /* its standard input stays open for child_write */
+	/* Each may be NULL. */
+	child_data on_out, on_err;
+	child_line on_line;
+	void (*on_written)(void *arg, size_t n); /* these bytes of child_write have left the queue */
+	void (*on_room)(void *arg);              /* after child_write returned false */
+	void (*on_exit)(void *arg);              /* the process has ended; output may follow */
+	child_done on_done;
+	void *arg;
+};
+
+/* Returns a negative errno if the program cannot start; then no callback comes. */
+int child_start(uv_loop_t *loop, const struct child_spec *spec, struct child **out) MESH_MUST_CHECK;
+/* The same, but on_done gets that error, with a text in errout. */
+struct child *child_run(uv_loop_t *loop, const struct child_spec *spec);
+/* Starts a program with its own fds that outlives the daemon. It does not keep the loop alive. */
+int child_start_detached(uv_loop_t *loop, const struct spawn *program) MESH_MUST_CHECK;
+pid_t child_pid(const struct child *c);
+
+/* Takes fd, a terminal's master, as the input and output of a child without pipes. */
+void child_set_terminal(struct child *c, int fd);
+void child_resize_terminal(struct child *c, uint16_t rows, uint16_t cols);
+/* Queues input; n = 0 ends it. False: the queue is long, wait for on_room. Input that nobody reads is dropped. */
+bool child_write(struct child *c, const void *p, size_t n);
+void child_resume(struct child *c);
+
+/* Kills the process group. on_done comes when the child has ended. */
+void child_cancel(struct child *c);
+void child_cancel_owned(const void *owner);
+/* Lets the process run on when the daemon stops. No callback follows. */
+void child_release(struct child *c);
 
 /*
  * The reason in a tool's output: the text of "level=fatal msg=..." (buildah), otherwise the last line. Never NULL;

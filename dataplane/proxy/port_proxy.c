@@ -6,12 +6,11 @@
 #include <linux/filter.h>
 #include <netinet/in.h>
 #include <netinet/udp.h>
-#include <spawn.h>
 #include <stddef.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 
 #include "base/mem.h"
+#include "base/spawn.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nft/redirect.h"
 #include "dataplane/state/proxy_fds.h"
@@ -86,26 +85,19 @@ static int open_raw(void)
 	return TAKE_FD(fd);
 }
 
+#define START_MS 30000
+
 /* fds: from PROXY_FD_TCP on. Returns when the process has left a child behind. */
 static int spawn(const struct port_proxy_task *t, const int *fds)
 {
-	char name[] = PROXY_PROGRAM, ip[IP_ADDR_TEXT_MAX], *argv[] = { name, ip, NULL }, *env[] = { NULL };
-	posix_spawn_file_actions_t moves;
-	int status = 0, rc = 0;
-	pid_t pid;
+	char ip[IP_ADDR_TEXT_MAX];
+	const char *argv[] = { PROXY_PROGRAM, ip, NULL }, *env[] = { NULL };
+	int all[PROXY_FD_MAX] = { -1, -1, -1 };
+	memcpy(all + PROXY_FD_TCP, fds, (PROXY_FD_MAX - PROXY_FD_TCP) * sizeof(*fds));
 	ip_addr_format(&t->ip, ip);
-	posix_spawn_file_actions_init(&moves);
-	/* The data plane has more descriptors than PROXY_FD_MAX open, so no move overwrites one of fds. */
-	for (int to = PROXY_FD_TCP; to < PROXY_FD_MAX && !rc; to++)
-		rc = posix_spawn_file_actions_adddup2(&moves, fds[to - PROXY_FD_TCP], to);
-	for (int to = 0; to < PROXY_FD_TCP && !rc; to++)
-		rc = posix_spawn_file_actions_addopen(&moves, to, "/dev/null", O_RDWR, 0);
-	rc = rc ? rc : posix_spawn_file_actions_addclosefrom_np(&moves, PROXY_FD_MAX);
-	rc = rc ? rc : posix_spawn(&pid, t->program, &moves, NULL, argv, env);
-	posix_spawn_file_actions_destroy(&moves);
-	if (rc)
-		return -rc;
-	return waitpid(pid, &status, 0) < 0 ? -errno : status ? MESH_E_RUNTIME : 0;
+	const struct spawn s = { t->program, argv, env, .fds = all, .n_fds = PROXY_FD_MAX, .close_others = true };
+	int rc = spawn_run(&s, START_MS);
+	return rc > 0 ? MESH_E_RUNTIME : rc;
 }
 
 /* The calling thread is in the task's namespace, which the process inherits. */

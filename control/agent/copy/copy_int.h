@@ -8,7 +8,6 @@
 
 /* Deletes what backups and restores of an earlier daemon have left. */
 void copies_open(struct agent *a);
-/* Kills all jobs; their on_end still comes. */
 void copies_close(struct agent *a);
 
 /* ---- job_uv.c ---- */
@@ -18,7 +17,6 @@ int volume_job_start(struct agent *a, const char *const *args, const struct volu
                      struct volume_job **out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Sends last as the end of its input, and lets it end by itself. No callback follows. */
 void volume_job_dismiss(struct volume_job *j, const char *last);
-void volume_jobs_kill(struct agent *a);
 
 /* ---- staging_uv.c ---- */
 

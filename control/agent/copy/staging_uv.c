@@ -212,6 +212,5 @@ void copies_open(struct agent *a)
 
 void copies_close(struct agent *a)
 {
-	volume_jobs_kill(a);
 	volume_holds_drop(a, &a->volume_holds);
 }

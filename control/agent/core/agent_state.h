@@ -95,7 +95,6 @@ struct agent {
 	struct VEC(struct agent_exec *) execs;
 	struct VEC(struct agent_attach *) attaches;
 	struct VEC(struct volume_hold *) volume_holds;
-	struct VEC(struct volume_job *) volume_jobs;
 	struct VEC(struct volume_mount *) mounts;  /* in progress */
 	struct str_list kept_volumes, old_volumes; /* agent_volumes_keep */
 	struct { /* the last removed containers, for clients that ask for their exit code afterwards */
@@ -124,9 +123,8 @@ struct atask {
 	bool files_set;
 	uv_timer_t timer;
 	uv_pipe_t sock;
-	uv_poll_t proc; /* the shim's pidfd */
-	int pidfd;
-	bool sock_on, proc_on, timer_on; /* handles that are open */
+	struct child *shim;     /* NULL: it has ended, or an earlier daemon started it */
+	bool sock_on, timer_on; /* handles that are open */
 	int shim_pid;
 	char in[1024];
 	size_t in_len;

@@ -19,7 +19,6 @@ void agent_free(struct agent *a)
 	vec_fini(&a->execs);
 	vec_fini(&a->attaches);
 	vec_fini(&a->volume_holds);
-	vec_fini(&a->volume_jobs);
 	vec_fini(&a->mounts);
 	strs_clear(&a->kept_volumes);
 	strs_clear(&a->old_volumes);

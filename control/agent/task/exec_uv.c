@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -17,9 +16,9 @@
 #include "control/agent/task/oci_ctx.h"
 #include "control/agent/task/table.h"
 #include "control/helpers/shared/crun.h"
+#include "control/process/child_uv.h"
 
-#define DRAIN_MS 1000 /* after the exit: wait for the end of output that another process holds open */
-#define DRAIN_MORE_MS 50
+#define RUNTIME_GRACE_MS 1000   /* the runtime passes SIGTERM on to a process that has just started */
 #define INPUT_FULL (256u << 10) /* unread input, above which the writer must wait */
 #define KILL_EVERY_MS 20
 #define BEGUN_EVERY_MS 5
@@ -42,8 +41,6 @@ static const struct sch_field agent_exec_spec_fields[] = {
 #undef T
 SCHEMA(agent_exec_spec_schema, agent_exec_spec, agent_exec_spec_fields);
 
-enum { IN, OUT, ERR, N_STREAM };
-
 struct agent_exec {
 	struct agent *a;
 	const struct agent_exec_ops *ops; /* NULL: no more callbacks */
@@ -51,20 +48,15 @@ struct agent_exec {
 	char *dir, *cg, *program;
 	bool tty;
 	uint16_t rows, cols;
-	uv_process_t proc;
-	uv_timer_t timer; /* look for the process, kill again, or drain */
+	struct child *child; /* the runtime; NULL: it has ended, and its output too */
+	uv_timer_t timer;    /* looks for the process, or kills again */
 	uv_poll_t console;
-	uv_pipe_t stream[N_STREAM]; /* with a terminal OUT also carries input */
-	bool proc_on, timer_on, console_on, stream_on[N_STREAM];
+	bool timer_on, console_on;
 	int console_fd;
 	int root; /* pid and session of the started process, once known */
-	unsigned handles, writes;
-	bool exited, killing, finished, eof;
-	bool paused;    /* reading is stopped; the process blocks when its pipe is full */
-	bool full;      /* the writer waits for on_taken */
-	int64_t unread; /* bytes that were in the pipes at the exit and are not read yet */
-	int64_t status;
-	int sig;
+	unsigned handles;
+	bool exited, killing, finished;
+	int status;
 	struct buf early;       /* input that came before the terminal */
 	struct buf runtime_err; /* stderr before the process has started: the runtime's own messages */
 };
@@ -98,15 +90,6 @@ static void shut(void *h, bool *on)
 	uv_close(h, on_closed);
 }
 
-static void shut_all(struct agent_exec *e)
-{
-	shut(&e->proc, &e->proc_on);
-	shut(&e->timer, &e->timer_on);
-	shut(&e->console, &e->console_on);
-	for (int i = 0; i < N_STREAM; i++)
-		shut(&e->stream[i], &e->stream_on[i]);
-}
-
 int agent_exec_pid(const struct agent_exec *e)
 {
 	CLEAN_FREE char *text = text_read(e->dir, "pid");
@@ -118,11 +101,9 @@ int agent_exec_pid(const struct agent_exec *e)
 /* crun exits with 255 where docker reports 126 or 127. Its log tells which. */
 static int exit_code(const struct agent_exec *e, struct mesh_err *err)
 {
-	if (e->sig)
-		return 128 + e->sig;
 	CLEAN_FREE char *text = text_read(e->dir, "log");
 	if (!text || (e->status != 255 && e->status != 1 && e->status != 127))
-		return (int)e->status;
+		return e->status;
 	text[strcspn(text, "\n")] = 0;
 	if (strstr(text, "chdir `") || strstr(text, "chdir to `")) {
 		(void)mesh_fail(err, MESH_E_RUNTIME,
@@ -141,7 +122,7 @@ static int exit_code(const struct agent_exec *e, struct mesh_err *err)
 		"OCI runtime exec failed: exec failed: unable to start container process: exec: \"%.200s\": %s: "
 		"unknown",
 		e->program, why);
-	return absent ? 127 : denied || e->status == 255 ? 126 : (int)e->status;
+	return absent ? 127 : denied || e->status == 255 ? 126 : e->status;
 }
 
 static void finish(struct agent_exec *e)
@@ -156,107 +137,45 @@ static void finish(struct agent_exec *e)
 	fs_remove_tree(e->dir);
 	vec_remove_item(&e->a->execs, e);
 	const struct agent_exec_ops *ops = TAKE(e->ops);
-	shut_all(e);
+	shut(&e->timer, &e->timer_on);
+	shut(&e->console, &e->console_on);
 	if (ops)
 		ops->on_exit(e->arg, code, &err);
 }
 
-static void maybe_finish(struct agent_exec *e)
-{
-	if (e->exited && !e->stream_on[OUT] && !e->stream_on[ERR])
-		finish(e);
-}
-
 /* ---- data ---- */
-
-static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b);
-
-static void on_alloc(uv_handle_t *h, size_t want, uv_buf_t *b)
-{
-	static char chunk[64 << 10]; /* consumed before the next read */
-	(void)h;
-	(void)want;
-	*b = uv_buf_init(chunk, sizeof(chunk));
-}
-
-static void update_reading(struct agent_exec *e)
-{
-	static const int from[] = { OUT, ERR };
-	for (size_t i = 0; i < ARRAY_SIZE(from); i++) {
-		uv_stream_t *s = (uv_stream_t *)&e->stream[from[i]];
-		if (e->stream_on[from[i]] && e->paused)
-			(void)uv_read_stop(s);
-		else if (e->stream_on[from[i]])
-			(void)uv_read_start(s, on_alloc, on_read); /* it succeeded before */
-	}
-}
 
 void agent_exec_resume(struct agent_exec *e)
 {
-	if (!e->paused)
-		return;
-	e->paused = false;
-	update_reading(e);
+	if (e->child)
+		child_resume(e->child);
 }
 
-static void deliver(struct agent_exec *e, int stream, const void *p, size_t n)
+static bool deliver(struct agent_exec *e, int stream, const void *p, size_t n)
 {
-	if (!e->ops || e->ops->on_data(e->arg, stream, p, n) || e->paused)
-		return;
-	e->paused = true;
-	update_reading(e);
+	return !n || !e->ops || e->ops->on_data(e->arg, stream, p, n);
 }
 
-static void pass_output(struct agent_exec *e, int stream, const char *p, size_t n)
+static bool on_out(void *arg, const uint8_t *p, size_t n)
 {
-	if (stream == ERR && e->runtime_err.len + n < RUNTIME_ERR_MAX && !agent_exec_pid(e)) {
+	return deliver(arg, STDOUT_FILENO, p, n);
+}
+
+static bool on_err(void *arg, const uint8_t *p, size_t n)
+{
+	struct agent_exec *e = arg;
+	if (e->runtime_err.len + n < RUNTIME_ERR_MAX && !agent_exec_pid(e)) {
 		buf_put(&e->runtime_err, p, n);
-		return;
+		return true;
 	}
-	if (stream == ERR && e->runtime_err.len) {
-		deliver(e, 2, e->runtime_err.data, e->runtime_err.len);
-		buf_clear(&e->runtime_err);
-	}
-	deliver(e, stream, p, n);
+	bool more = deliver(e, STDERR_FILENO, e->runtime_err.data, e->runtime_err.len);
+	buf_clear(&e->runtime_err);
+	return deliver(e, STDERR_FILENO, p, n) && more;
 }
 
-static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
+static void on_room(void *arg)
 {
-	struct agent_exec *e = s->data;
-	int which = s == (uv_stream_t *)&e->stream[ERR] ? ERR : OUT;
-	if (n > 0) {
-		e->unread -= n;
-		pass_output(e, which, b->base, (size_t)n);
-	} else if (n < 0) {
-		shut(&e->stream[which], &e->stream_on[which]);
-		maybe_finish(e);
-	}
-}
-
-struct exec_write {
-	uv_write_t req;
-	struct agent_exec *e;
-	char data[];
-};
-
-static uv_stream_t *input_of(struct agent_exec *e)
-{
-	return (uv_stream_t *)&e->stream[e->tty ? OUT : IN];
-}
-
-static void on_written(uv_write_t *req, int status)
-{
-	struct exec_write *w = CONTAINER_OF(req, struct exec_write, req);
-	struct agent_exec *e = w->e;
-	free(w);
-	e->writes--;
-	if (status && !e->tty) /* the process reads no more: drops further input */
-		shut(&e->stream[IN], &e->stream_on[IN]);
-	if (!e->writes && e->eof)
-		shut(&e->stream[IN], &e->stream_on[IN]);
-	if (!e->full || (!status && uv_stream_get_write_queue_size(input_of(e)) > INPUT_FULL / 2))
-		return;
-	e->full = false;
+	struct agent_exec *e = arg;
 	if (e->ops && e->ops->on_taken)
 		e->ops->on_taken(e->arg);
 }
@@ -265,56 +184,19 @@ bool agent_exec_write(struct agent_exec *e, const void *p, size_t n)
 {
 	if (e->console_on) {
 		buf_put(&e->early, p, n);
-		e->full = e->early.len > INPUT_FULL;
-		return !e->full;
+		return e->early.len <= INPUT_FULL;
 	}
-	if (!e->stream_on[e->tty ? OUT : IN] || e->eof)
-		return true;
-	if (!n) {
-		e->eof = !e->tty;
-		if (e->eof && !e->writes)
-			shut(&e->stream[IN], &e->stream_on[IN]);
-		return true;
-	}
-	struct exec_write *w = xcalloc(1, sizeof(*w) + n);
-	w->e = e;
-	memcpy(w->data, p, n);
-	uv_buf_t b = uv_buf_init(w->data, (unsigned)n);
-	e->writes++;
-	if (uv_write(&w->req, input_of(e), &b, 1, on_written)) {
-		e->writes--;
-		free(w);
-		return true;
-	}
-	e->full = uv_stream_get_write_queue_size(input_of(e)) > INPUT_FULL;
-	return !e->full;
+	return !e->child || (e->tty && !n) || child_write(e->child, p, n);
 }
 
 /* ---- tty ---- */
 
 void agent_exec_resize(struct agent_exec *e, uint16_t rows, uint16_t cols)
 {
-	uv_os_fd_t fd;
-	struct winsize ws = { .ws_row = rows, .ws_col = cols };
 	e->rows = rows;
 	e->cols = cols;
-	if (e->tty && e->stream_on[OUT] && !uv_fileno((uv_handle_t *)&e->stream[OUT], &fd))
-		(void)ioctl(fd, TIOCSWINSZ, &ws);
-}
-
-static void stream_open(struct agent_exec *e, int i, int fd)
-{
-	uv_pipe_init(e->a->loop, &e->stream[i], 0);
-	e->stream[i].data = e;
-	e->stream_on[i] = true;
-	e->handles++;
-	if (uv_pipe_open(&e->stream[i], fd)) {
-		close(fd);
-		shut(&e->stream[i], &e->stream_on[i]);
-		return;
-	}
-	if (i != IN && !e->paused)
-		uv_read_start((uv_stream_t *)&e->stream[i], on_alloc, on_read);
+	if (e->child)
+		child_resize_terminal(e->child, rows, cols);
 }
 
 static int take_fd(int conn)
@@ -343,14 +225,11 @@ static void on_console(uv_poll_t *p, int status, int events)
 	shut(&e->console, &e->console_on);
 	if (fd < 0)
 		return;
-	fcntl(fd, F_SETFL, O_NONBLOCK);
-	stream_open(e, OUT, fd);
+	child_set_terminal(e->child, fd);
 	if (e->rows && e->cols)
 		agent_exec_resize(e, e->rows, e->cols);
-	bool waits = e->full;
-	if (e->early.len)
-		(void)agent_exec_write(e, e->early.data, e->early.len);
-	e->full |= waits; /* on_written lets the writer go on */
+	if (agent_exec_write(e, e->early.data, e->early.len) && e->early.len > INPUT_FULL)
+		on_room(e);
 	buf_fini(&e->early);
 }
 
@@ -437,54 +316,34 @@ static size_t kill_tree(struct agent_exec *e)
 	return killed;
 }
 
-/* ---- output after the exit ---- */
-
-/* Waits for a slow reader: it gets all output. */
-static void on_drained(uv_timer_t *timer)
-{
-	struct agent_exec *e = timer->data;
-	if (e->paused || e->unread > 0)
-		uv_timer_start(timer, on_drained, DRAIN_MORE_MS, 0);
-	else
-		finish(e);
-}
-
-static void drain(struct agent_exec *e)
-{
-	static const int from[] = { OUT, ERR };
-	e->unread = 0;
-	for (size_t i = 0; i < ARRAY_SIZE(from); i++) {
-		uv_os_fd_t fd;
-		int n = 0;
-		if (e->stream_on[from[i]] && !uv_fileno((uv_handle_t *)&e->stream[from[i]], &fd) &&
-		    !ioctl(fd, FIONREAD, &n))
-			e->unread += n;
-	}
-	uv_timer_start(&e->timer, on_drained, DRAIN_MS, 0);
-	maybe_finish(e);
-}
-
 static void kill_tick(uv_timer_t *timer)
 {
 	struct agent_exec *e = timer->data;
-	if (!kill_tree(e) && e->exited)
-		drain(e);
+	if (!kill_tree(e) && !e->child)
+		finish(e);
 }
 
-static void on_exited(uv_process_t *p, int64_t status, int sig)
+static void on_exited(void *arg)
 {
-	struct agent_exec *e = p->data;
+	struct agent_exec *e = arg;
 	e->exited = true;
-	e->status = status;
-	e->sig = sig;
-	shut(&e->proc, &e->proc_on);
-	shut(&e->stream[IN], &e->stream_on[IN]);
 	if (e->console_on) /* a short command may end before its terminal was accepted, which has its output */
 		on_console(&e->console, 0, UV_READABLE);
 	shut(&e->console, &e->console_on);
-	if (e->finished || (e->killing && kill_tree(e)))
-		return; /* kill_tick continues until all are killed */
-	drain(e);
+	if (!e->killing)
+		uv_timer_stop(&e->timer);
+}
+
+static void on_done(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct agent_exec *e = arg;
+	(void)out, (void)errout;
+	e->child = NULL;
+	e->exited = true;
+	e->status = code;
+	if (!e->killing || !kill_tree(e)) /* otherwise kill_tick continues until all are killed */
+		finish(e);
+	exec_unhandle(e);
 }
 
 /* Kills what the runtime's exec command started; that command then exits. It could not forward a SIGKILL. */
@@ -499,8 +358,9 @@ void agent_exec_kill(struct agent_exec *e)
 
 void agent_exec_drop(struct agent_exec *e)
 {
-	if (!kill_tree(e) && e->proc_on)
-		uv_process_kill(&e->proc, SIGTERM);
+	(void)kill_tree(e);
+	if (e->child)
+		child_cancel(e->child);
 	const struct agent_exec_ops *ops = TAKE(e->ops);
 	void *arg = e->arg;
 	finish(e);
@@ -562,25 +422,9 @@ int agent_exec_check(struct agent *a, const char *container, struct mesh_err *er
 	return running_task(a, container, err) ? 0 : err->code;
 }
 
-static int pipes_open(int fds[N_STREAM][2], struct mesh_err *err)
-{
-	for (int i = 0; i < N_STREAM; i++)
-		if (pipe2(fds[i], O_CLOEXEC))
-			return mesh_fail(err, -errno, "pipe");
-	return 0;
-}
-
-static void pipes_close(int fds[N_STREAM][2])
-{
-	for (int i = 0; i < N_STREAM; i++)
-		for (int k = 0; k < 2; k++)
-			if (fds[i][k] >= 0)
-				close(fds[i][k]);
-}
-
 static int spawn(struct agent_exec *e, const char *id, bool want_stdin, struct mesh_err *err)
 {
-	int fds[N_STREAM][2] = { { -1, -1 }, { -1, -1 }, { -1, -1 } };
+	static const int no_pipes[] = { -1 };
 	const char *args[16] = { e->a->runtime, "--root", e->a->crun_root, "--log", "log" };
 	int n = 5;
 	const char *more[] = { "exec", "--process", "process.json", "--pid-file", "pid" };
@@ -591,38 +435,23 @@ static int spawn(struct agent_exec *e, const char *id, bool want_stdin, struct m
 		args[n++] = "console";
 	}
 	args[n] = id;
-	/* Also without input it gets a pipe: the runtime gives the streams to its user, and /dev/null would be the host's. */
-	int rc = e->tty ? 0 : pipes_open(fds, err);
-	uv_stdio_container_t io[N_STREAM] = { 0 };
-	for (int i = 0; i < N_STREAM && !e->tty; i++) {
-		io[i].flags = UV_INHERIT_FD;
-		io[i].data.fd = fds[i][i == IN ? 0 : 1];
-	}
 	char link[32];
 	CLEAN_CLOSE int fd = strstr(e->a->runtime, "crun") ? crun_open(e->a->runtime, link) : -1;
-	uv_process_options_t o = { .file = fd >= 0 ? link : e->a->runtime,
-		                   .args = (char **)args,
-		                   .cwd = e->dir,
-		                   .stdio_count = N_STREAM,
-		                   .stdio = io,
-		                   .exit_cb = on_exited };
-	if (!rc) {
-		rc = uv_spawn(e->a->loop, &e->proc, &o);
-		e->proc.data = e;
-		e->proc_on = true;
-		e->handles++;
-		if (rc)
-			(void)mesh_fail(err, rc, "%s", e->a->runtime);
-	}
-	for (int i = 0; i < N_STREAM && !rc && !e->tty; i++) {
-		int k = i == IN ? 1 : 0;
-		if (i != IN || want_stdin) {
-			stream_open(e, i, fds[i][k]);
-			fds[i][k] = -1;
-		}
-	}
-	pipes_close(fds);
-	return rc;
+	const struct child_spec spec = { { fd >= 0 ? link : NULL, args, .cwd = e->dir,
+		                           .fds = e->tty ? no_pipes : NULL },
+		                         .grace_ms = RUNTIME_GRACE_MS,
+		                         .input = want_stdin,
+		                         .on_out = on_out,
+		                         .on_err = on_err,
+		                         .on_room = on_room,
+		                         .on_exit = on_exited,
+		                         .on_done = on_done,
+		                         .arg = e };
+	int rc = child_start(e->a->loop, &spec, &e->child);
+	if (rc)
+		return mesh_fail(err, rc, "%s", e->a->runtime);
+	e->handles++;
+	return 0;
 }
 
 int agent_exec_start(struct agent *a, const char *container, const struct agent_exec_spec *spec,

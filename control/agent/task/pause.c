@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "base/spawn.h"
 #include "control/agent/core/record.h"
 #include "control/agent/core/work.h"
 #include "control/agent/task/events.h"
@@ -137,7 +138,7 @@ static void update_run(struct agent_work *w)
 	const char *argv[] = {
 		w->a->runtime, "--root", w->a->crun_root, "update", "--resources", u->path, u->id, NULL
 	};
-	u->rc = run_quiet(argv);
+	u->rc = spawn_run(&(struct spawn){ .argv = argv }, TOOL_TIMEOUT_MS);
 	if (!u->rc) /* the runtime has no word for "none" */
 		u->rc = cgroup_lift(&w->a->cg, u->cg, !u->want.limits.nano_cpus, !u->want.limits.pids);
 }

@@ -3,17 +3,16 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/spawn.h"
 #include "control/agent/oci/user.h"
 #include "control/agent/task/mount_check.h"
 #include "control/agent/volume/volume_disk.h"
@@ -21,31 +20,12 @@
 #include "control/helpers/shared/crun.h"
 #include "control/helpers/shared/subpath.h"
 
-extern char **environ;
-
-int run_quiet(const char *const *argv)
-{
-	posix_spawn_file_actions_t fa;
-	posix_spawn_file_actions_init(&fa);
-	for (int fd = 0; fd < 3; fd++)
-		posix_spawn_file_actions_addopen(&fa, fd, "/dev/null", O_RDWR, 0);
-	pid_t pid;
-	int rc = posix_spawnp(&pid, argv[0], &fa, NULL, (char *const *)argv, environ);
-	posix_spawn_file_actions_destroy(&fa);
-	if (rc)
-		return -rc;
-	int status;
-	while (waitpid(pid, &status, 0) < 0)
-		if (errno != EINTR)
-			return -errno;
-	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-}
-
 void orphan_clean(const struct agent *a, const char *cg, const char *id)
 {
 	if (cgroup_kill_wait(&a->cg, cg, 10000))
 		log_warn("cgroup of a dead supervisor does not empty cgroup=%s", cg);
-	int rc = run_quiet((const char *[]){ a->runtime, "--root", a->crun_root, "delete", "-f", id, NULL });
+	const char *argv[] = { a->runtime, "--root", a->crun_root, "delete", "-f", id, NULL };
+	int rc = spawn_run(&(struct spawn){ .argv = argv }, TOOL_TIMEOUT_MS);
 	if (rc)
 		log_debug("runtime delete failed container=%s rc=%d", id, rc);
 	cgroup_remove(&a->cg, cg);
@@ -77,7 +57,7 @@ static int copy_up(const struct prep *p, const struct oci_copy *c, struct mesh_e
 		return mesh_fail(err, -errno, "%s (volume-nocopy leaves it as it is)", c->path);
 	if (p->awaits_move && !volume_empty(from) && mark_placeholder(p, c->path, err))
 		return err->code;
-	int rc = run_quiet((const char *[]){ "cp", "-a", "--", from, to, NULL });
+	int rc = spawn_run(&(struct spawn){ .argv = (const char *[]){ "cp", "-a", "--", from, to, NULL } }, -1);
 	return rc ? mesh_fail(err, MESH_E_RUNTIME,
 	                      "volume %s: copy from the image failed (cp: %d; volume-nocopy goes without)", c->path, rc)
 	          : 0;

@@ -8,6 +8,8 @@
 #include "control/agent/core/agent_state.h"
 #include "control/agent/volume/volume.h"
 
+#define TOOL_TIMEOUT_MS 60000 /* for a short command of the runtime or of AppArmor */
+
 struct prep {
 	char *dir, *rootfs, *cg, *volumes_dir; /* rootfs: the image's files */
 	const struct cgroup_host *host;
@@ -21,5 +23,3 @@ struct prep {
 void prep_run(struct prep *p);
 /* The shim was killed: kills and deletes what is left of its container. */
 void orphan_clean(const struct agent *a, const char *cg, const char *id);
-/* Runs argv and waits for it; its output goes to /dev/null. Exit status, or negative when it could not run. */
-int run_quiet(const char *const *argv);

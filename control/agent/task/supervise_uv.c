@@ -4,14 +4,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -30,6 +27,7 @@
 #include "control/agent/volume/holds.h"
 #include "control/helpers/shim/shim.h"
 #include "control/model/pod.h"
+#include "control/process/child_uv.h"
 #include "dataplane/dp.h"
 
 void shim_order(struct atask *t, const char *fmt, ...)
@@ -47,17 +45,13 @@ void shim_order(struct atask *t, const char *fmt, ...)
 		log_warn("order to a shim failed task=%s order=%.*s", t->rec.task.meta.id, n - 1, line);
 }
 
-static void on_shim_exit(uv_poll_t *p, int rc, int events)
+static void on_shim_exit(void *arg, int code, struct buf *out, struct buf *errout)
 {
-	struct atask *t = p->data;
-	int status = 0;
-	(void)rc;
-	(void)events;
-	(void)waitpid(t->shim_pid, &status, 0);
-	log_debug("shim ended task=%s status=%d", t->rec.task.meta.id, status);
-	atask_close_handle(t, &t->proc, &t->proc_on);
-	close(t->pidfd);
-	t->pidfd = -1;
+	struct atask *t = arg;
+	(void)out, (void)errout;
+	log_debug("shim ended task=%s status=%d", t->rec.task.meta.id, code);
+	t->shim = NULL;
+	atask_maybe_gone(t);
 }
 
 static void next_spawn(struct agent *a);
@@ -341,45 +335,18 @@ static int conf_fd(struct atask *t, const struct image *im, bool join, const str
 	return fd;
 }
 
-/*
- * Starts the shim with these as its descriptors 3 to 5; net may be -1. uv_spawn would copy the daemon's page tables, which takes longer
- * than the start itself.
- */
+/* net may be -1. */
 static int start_shim(struct atask *t, int sock, int conf, int net)
 {
-	char *args[] = { t->a->shim, t->rec.task.meta.id, NULL };
-	posix_spawn_file_actions_t fa;
-	posix_spawnattr_t at;
-	sigset_t none, all;
-	pid_t pid;
-	sigemptyset(&none);
-	sigfillset(&all);
-	posix_spawn_file_actions_init(&fa);
-	posix_spawnattr_init(&at);
-	for (int fd = 0; fd < 3; fd++)
-		posix_spawn_file_actions_addopen(&fa, fd, "/dev/null", O_RDWR, 0);
-	posix_spawn_file_actions_adddup2(&fa, sock, SHIM_SOCK_FD);
-	posix_spawn_file_actions_adddup2(&fa, conf, SHIM_CONF_FD);
-	if (net >= 0)
-		posix_spawn_file_actions_adddup2(&fa, net, SHIM_NET_FD);
-	posix_spawnattr_setsigmask(&at, &none);
-	posix_spawnattr_setsigdefault(&at, &all);
-	posix_spawnattr_setflags(&at, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSID);
-	int rc = posix_spawn(&pid, t->a->shim, &fa, &at, args, environ);
-	posix_spawn_file_actions_destroy(&fa);
-	posix_spawnattr_destroy(&at);
-	if (rc)
-		return -rc;
-	t->shim_pid = pid;
-	t->pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
-	if (t->pidfd < 0 || uv_poll_init(t->a->loop, &t->proc, t->pidfd)) {
-		log_warn("a shim's process will stay as a zombie task=%s", t->rec.task.meta.id);
-		return 0;
-	}
-	t->proc.data = t;
-	t->proc_on = true;
-	uv_poll_start(&t->proc, UV_READABLE, on_shim_exit);
-	return 0;
+	const char *argv[] = { t->a->shim, t->rec.task.meta.id, NULL };
+	const int fds[] = { -1, -1, -1, [SHIM_SOCK_FD] = sock, [SHIM_CONF_FD] = conf, [SHIM_NET_FD] = net };
+	const struct child_spec spec = { { .argv = argv, .fds = fds, .n_fds = ARRAY_SIZE(fds) },
+		                         .on_done = on_shim_exit,
+		                         .arg = t };
+	int rc = child_start(t->a->loop, &spec, &t->shim);
+	if (!rc)
+		t->shim_pid = child_pid(t->shim);
+	return rc;
 }
 
 static int spawn_shim(struct atask *t, struct mesh_err *err)

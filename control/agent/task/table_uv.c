@@ -12,7 +12,6 @@ struct atask *atask_new(struct agent *a, const char *id)
 	t->a = a;
 	t->dir = xasprintf("%s/%s", a->tasks_dir, id);
 	t->cg = xasprintf("%s/%s", a->cgroup, id);
-	t->pidfd = -1;
 	map_put(&a->tasks, id, t);
 	return t;
 }
@@ -24,8 +23,6 @@ void atask_free(struct atask *t)
 	buf_fini(&t->files);
 	for (size_t i = 0; i < t->probes.n; i++)
 		free(t->probes.v[i].output);
-	if (t->pidfd >= 0)
-		close(t->pidfd);
 	free(t->dir);
 	free(t->cg);
 	free(t->name);
@@ -134,7 +131,7 @@ static void forget_done(struct agent_work *w)
 void atask_maybe_gone(struct atask *t)
 {
 	struct agent *a = t->a;
-	bool idle = !t->works && !t->sock_on && !t->proc_on && !t->timer_on && !t->closing_handles && !t->health;
+	bool idle = !t->works && !t->sock_on && !t->shim && !t->timer_on && !t->closing_handles && !t->health;
 	if (!idle || !(t->forget || a->closing))
 		return;
 	map_del(&a->tasks, t->rec.task.meta.id);

@@ -9,7 +9,7 @@
 #include "control/agent/volume/volume_options.h"
 #include "control/process/child_uv.h"
 
-#define MOUNT_SECONDS "60"
+#define MOUNT_MS 60000
 
 struct mount_waiter {
 	agent_done_fn cb;
@@ -46,13 +46,13 @@ static void on_mounted(void *arg, int code, struct buf *out, struct buf *errout)
 	/* When access is denied, mount tries again read-only, and reports only that this failed. */
 	bool denied = why && strstr(why, "cannot mount ") && strstr(why, " read-only.");
 	if (code)
-		(void)mesh_fail(&err, code > 0 ? MESH_E_RUNTIME : code,
+		(void)mesh_fail(&err, code > 0 || code == UV_ETIMEDOUT ? MESH_E_RUNTIME : code,
 		                "volume %s: cannot mount %s (%s) on this node: %s", m->v.name,
 		                smap_get(&m->v.options, "device"), smap_get(&m->v.options, "type"),
-		                code == 124 ? "no answer within " MOUNT_SECONDS " s"
-		                : denied    ? "permission denied"
-		                : why       ? why + 7
-		                            : text);
+		                code == UV_ETIMEDOUT ? "no answer within 60 s"
+		                : denied             ? "permission denied"
+		                : why                ? why + 7
+		                                     : text);
 	finish(m, code ? err.code : 0, &err);
 }
 
@@ -69,9 +69,11 @@ static void run_mount(struct volume_mount *m, const char *address)
 		finish(m, rc, &err);
 		return;
 	}
-	const char *argv[] = { "timeout", "-k", "5",  MOUNT_SECONDS, "mount",         "-i",
-		               "-c",      "-n", "-T", m->fstab,      m->v.mountpoint, NULL };
-	child_run(m->a->loop, argv, NULL, on_mounted, m);
+	const char *argv[] = { "mount", "-i", "-c", "-n", "-T", m->fstab, m->v.mountpoint, NULL };
+	const struct child_spec spec = {
+		{ .argv = argv }, .owner = m->a, .timeout_ms = MOUNT_MS, .on_done = on_mounted, .arg = m
+	};
+	child_run(m->a->loop, &spec);
 }
 
 static void on_looked_up(uv_getaddrinfo_t *req, int status, struct addrinfo *found)

@@ -114,7 +114,10 @@ static void answer_usual(struct req *r, const struct str_list *pids)
 
 /* ---- with arguments for ps ---- */
 
+#define PS_TIMEOUT_MS 30000
+
 struct asking {
+	struct child *ps;
 	struct req *r;
 	struct str_list pids;
 	bool all; /* ps lists what the arguments select, not only the container's processes */
@@ -175,7 +178,9 @@ static void on_ps(void *arg, int code, struct buf *out, struct buf *errout)
 		return;
 	}
 	CLEAN_FREE char *text = xstrdup(buf_str(code ? errout : out));
-	if (req_live(a->r) && code < 0)
+	if (req_live(a->r) && code < 0 && code != UV_ENOENT)
+		req_error(a->r, 500, "ps: %s", uv_strerror(code));
+	else if (req_live(a->r) && code < 0)
 		req_error(a->r, 501, "arguments of top need the program ps on the node: apt install procps");
 	else if (req_live(a->r) && code)
 		req_error(a->r, 400, "ps: %.*s", (int)strcspn(text, "\n"), text);
@@ -197,9 +202,17 @@ static void ask(struct asking *a)
 	for (size_t i = 0; i < a->pids.n; i++)
 		buf_printf(&only, "%s%s", i ? "," : "-q", a->pids.v[i]);
 	argv[1 + args.n] = a->all || !only.len ? NULL : buf_str(&only);
-	child_run(a->r->api->loop, argv, NULL, on_ps, a);
+	const struct child_spec spec = {
+		{ .argv = argv }, .owner = api_agent(a->r->api), .timeout_ms = PS_TIMEOUT_MS, .on_done = on_ps, .arg = a
+	};
+	a->ps = child_run(a->r->api->loop, &spec);
 	strs_clear(&args);
 	buf_fini(&only);
+}
+
+static void on_client_gone(void *arg)
+{
+	child_cancel(((struct asking *)arg)->ps);
 }
 
 void api_container_top(struct req *r)
@@ -227,5 +240,6 @@ void api_container_top(struct req *r)
 	}
 	struct asking *a = XNEW(struct asking);
 	*a = (struct asking){ .r = req_ref(r), .pids = pids };
+	req_watch(r, on_client_gone, a);
 	ask(a);
 }

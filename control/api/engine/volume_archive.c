@@ -160,6 +160,13 @@ static void on_backup_end(void *arg, int code, const struct mesh_err *err)
 	}
 }
 
+/* Tasks may be frozen long before the stream begins. */
+static void on_backup_client_gone(void *arg)
+{
+	volume_backup_cancel(((struct backup *)arg)->backup);
+	on_backup_end(arg, MESH_E_CLOSED, NULL);
+}
+
 void api_volume_backup(struct req *r)
 {
 	static const struct volume_backup_ops ops = { on_begin, on_data, on_backup_end };
@@ -178,6 +185,7 @@ void api_volume_backup(struct req *r)
 	const struct volume_backup_spec spec = { r->arg[0], req_flag(r, "noSnapshot"), (int)max_s };
 	struct backup *b = XNEW(struct backup);
 	b->r = req_ref(r);
+	req_watch(r, on_backup_client_gone, b);
 	if (agent_volume_backup(api_agent(r->api), &spec, &ops, b, &b->backup, &err))
 		on_backup_end(b, err.code, &err);
 }

@@ -16,6 +16,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "control/process/child_uv.h"
 
 #define KEEPERS_MAX 10 /* for one daemon: no endless loop when keepers cannot run */
 
@@ -114,40 +115,17 @@ static int keeper_ask(const char *keep, int *conn)
 	return fd;
 }
 
-static void on_keeper_closed(uv_handle_t *h)
-{
-	free(h);
-}
-
-static void on_keeper_exit(uv_process_t *p, int64_t status, int sig)
-{
-	log_debug("the API socket's keeper ended status=%lld signal=%d", (long long)status, sig);
-	uv_close((uv_handle_t *)p, on_keeper_closed);
-}
-
 static int keeper_spawn(struct listener *l, uv_loop_t *loop, struct mesh_err *err)
 {
 	CLEAN_CLOSE int control = listen_on(l->keep, 0177, err);
 	if (control < 0)
 		return control;
-	char *args[] = { (char *)(uintptr_t) "mesh-socket", l->keep, NULL };
-	uv_stdio_container_t io[5] = {
-		[3] = { .flags = UV_INHERIT_FD, .data.fd = l->fd }, [4] = { .flags = UV_INHERIT_FD, .data.fd = control }
-	};
-	uv_process_options_t o = { .file = l->shim,
-		                   .args = args,
-		                   .cwd = "/",
-		                   .flags = UV_PROCESS_DETACHED,
-		                   .stdio_count = 5,
-		                   .stdio = io,
-		                   .exit_cb = on_keeper_exit };
-	uv_process_t *proc = XNEW(uv_process_t);
-	int rc = uv_spawn(loop, proc, &o);
-	if (rc) {
-		uv_close((uv_handle_t *)proc, on_keeper_closed);
+	const char *argv[] = { "mesh-socket", l->keep, NULL };
+	const int fds[] = { -1, -1, -1, l->fd, control };
+	int rc = child_start_detached(
+		loop, &(struct spawn){ l->shim, argv, .cwd = "/", .fds = fds, .n_fds = ARRAY_SIZE(fds) });
+	if (rc)
 		return mesh_fail(err, rc, "%s", l->shim);
-	}
-	uv_unref((uv_handle_t *)proc); /* the keeper outlives this process */
 	CLEAN_CLOSE int same = keeper_ask(l->keep, &l->conn);
 	l->keepers++;
 	return same >= 0 ? 0 : mesh_fail(err, MESH_E_RUNTIME, "%s does not answer", l->keep);

@@ -15,6 +15,7 @@
 
 struct building {
 	struct req *r; /* a reference, which keeps the uploaded context */
+	struct images *images;
 	struct stream *stream;
 	bool began, done, quiet, buildkit;
 	struct str_list tags;
@@ -29,11 +30,19 @@ static void building_free(struct building *b)
 	free(b);
 }
 
+static void on_client_gone(void *arg)
+{
+	images_abandon(((struct building *)arg)->images, arg);
+}
+
 static void on_closed(void *arg)
 {
 	struct building *b = arg;
 	b->stream = NULL;
-	building_free(b);
+	if (b->done)
+		building_free(b);
+	else
+		on_client_gone(b);
 }
 
 static void say(struct building *b, json_t *o)
@@ -263,8 +272,8 @@ static void add_switches(struct req *r, struct str_list *args)
 	strs_add(args, "--identity-label=false");
 	if (req_flag(r, "squash"))
 		strs_add(args, "--squash");
-	if (req_flag(r, "forcerm"))
-		strs_add(args, "--force-rm");
+	strs_add(args,
+	         "--force-rm"); /* the container of a failed step would stay mounted, and no client can reach it */
 }
 
 /* outputs: [{"Type": "local", "Attrs": {}}]. The type "moby" is an image of this node. */
@@ -348,7 +357,9 @@ void api_build(struct req *r)
 		add_switches(r, &spec.args);
 		spec.context = r->upload_path;
 		spec.file = file && *file ? file : "Dockerfile";
-		images_build(api_images(r->api), &spec, on_line, on_built, b);
+		b->images = api_images(r->api);
+		req_watch(r, on_client_gone, b);
+		images_build(b->images, &spec, on_line, on_built, b);
 		if (one)
 			mesh_wipe(one, strlen(one));
 		free(one);

@@ -211,7 +211,7 @@ struct image_reply {
 	char name[512];
 	char before[72];       /* id of the image that had the name before */
 	struct images *images; /* has the job */
-	void *job_arg;         /* for images_abandon; NULL: the job goes on without its client */
+	void *job_arg;         /* for images_abandon */
 };
 
 static void image_reply_end(struct image_reply *b)
@@ -226,8 +226,7 @@ static void image_reply_end(struct image_reply *b)
 static void on_client_gone(void *arg)
 {
 	struct image_reply *b = arg;
-	if (b->job_arg)
-		images_abandon(b->images, b->job_arg);
+	images_abandon(b->images, b->job_arg);
 }
 
 void image_reply_watch(struct image_reply *b, void *job_arg)
@@ -403,6 +402,13 @@ void api_image_create(struct req *r)
 	free(ref);
 }
 
+void image_load_reply(struct req *r, const char *path, enum images_origin origin)
+{
+	struct image_reply *b = image_reply_new(r, "stream", NULL, false);
+	image_reply_watch(b, b);
+	images_load(b->images, path, origin, image_reply_progress, image_reply_done, b);
+}
+
 void api_image_load(struct req *r)
 {
 	if (r->upload_error)
@@ -410,8 +416,7 @@ void api_image_load(struct req *r)
 	else if (!r->upload_path)
 		req_error(r, 400, "the request has no archive");
 	else if (need_images(r))
-		images_load(api_images(r->api), r->upload_path, IMAGES_UPLOAD, image_reply_progress, image_reply_done,
-		            image_reply_new(r, "stream", NULL, false));
+		image_load_reply(r, r->upload_path, IMAGES_UPLOAD);
 }
 
 /* ---- names and removal ------------------------------------------------------------------------ */

@@ -38,6 +38,8 @@ struct image_reply *image_reply_new(struct req *r, const char *key, const char *
 void image_reply_watch(struct image_reply *b, void *job_arg);
 void image_reply_progress(void *arg, const char *line);
 void image_reply_done(void *arg, int code, const struct image *i, const struct mesh_err *err);
+/* Loads the archive and answers r. */
+void image_load_reply(struct req *r, const char *path, enum images_origin origin);
 /* False: this node has no image store, and r was answered with that error. */
 bool need_images(struct req *r);
 

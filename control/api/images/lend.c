@@ -56,6 +56,5 @@ void api_mesh_image_load(struct req *r)
 	if (r->upload_fd < 0 || !identity || !is_meant(r->upload_fd, identity) || access(path, R_OK))
 		req_error(r, 409, "this daemon cannot read the client's file: send it to /images/load");
 	else if (need_images(r))
-		images_load(api_images(r->api), path, IMAGES_LENT, image_reply_progress, image_reply_done,
-		            image_reply_new(r, "stream", NULL, false));
+		image_load_reply(r, path, IMAGES_LENT);
 }

@@ -27,6 +27,11 @@ static void on_ended(void *arg, int code, const struct image *none, const struct
 	req_unref(r);
 }
 
+static void on_client_gone(void *arg)
+{
+	images_abandon(api_images(((struct req *)arg)->api), arg);
+}
+
 static bool has(const json_t *body, const char *key)
 {
 	return json_string_length(json_object_get(body, key)) > 0;
@@ -48,5 +53,6 @@ void api_auth(struct req *r)
 		req_error(r, 501, "this daemon has no images");
 	else
 		images_login(im, host, buf_str(&r->body), on_accepted, on_ended, req_ref(r));
+	req_watch(r, on_client_gone, r);
 	json_decref(body);
 }

@@ -57,6 +57,11 @@ static void on_made(void *arg, int code, const struct image *i, const struct mes
 	free(m);
 }
 
+static void on_client_gone(void *arg)
+{
+	images_abandon(api_images(((struct making *)arg)->r->api), arg);
+}
+
 /* Applies the lines of a Dockerfile in the query's "changes". */
 static int apply_changes(struct req *r, json_t *config, struct mesh_err *err)
 {
@@ -94,6 +99,7 @@ static void commit(struct commit *c, struct mesh_err *err)
 	struct agent_container found;
 	bool live = req_live(r); /* the client may have left while the container was paused */
 	int rc = live && req_container(r, &found) ? 0 : -1;
+	req_watch(r, on_client_gone, c->m);
 	if (!live) {
 		on_made(c->m, MESH_E_CLOSED, NULL, err);
 	} else if (!rc && agent_container_commit(api_agent(r->api), found.id, &n, on_made, c->m, err)) {
@@ -205,6 +211,7 @@ void api_image_import(struct req *r)
 			                .platform = platform && *platform ? platform : NULL };
 		struct making *m = XNEW(struct making);
 		m->r = req_ref(r);
+		req_watch(r, on_client_gone, m);
 		images_make(api_images(r->api), &n, on_made, m);
 	}
 	free(text);

@@ -48,7 +48,6 @@ static int thaw(int seconds, char **pairs)
 {
 	struct pollfd in = { .fd = 0, .events = POLLIN };
 	char byte;
-	(void)setsid();
 	(void)signal(SIGTERM, SIG_IGN);
 	(void)signal(SIGINT, SIG_IGN);
 	(void)signal(SIGHUP, SIG_IGN);

@@ -13,6 +13,7 @@
 
 #include "base/mem.h"
 #include "control/helpers/door/door.h"
+#include "control/process/child_uv.h"
 
 #define END_MS 3000 /* for each of two signals */
 
@@ -41,52 +42,24 @@ static int control_socket(const char *dir, bool listens)
 	return TAKE_FD(fd);
 }
 
-static void on_process_closed(uv_handle_t *h)
-{
-	free(h);
-}
-
-static void on_process_exit(uv_process_t *p, int64_t status, int signal)
-{
-	(void)status;
-	(void)signal;
-	uv_close((uv_handle_t *)p, on_process_closed);
-}
-
-static uv_stdio_container_t inherited(int fd)
-{
-	return (uv_stdio_container_t){ .flags = fd < 0 ? UV_IGNORE : UV_INHERIT_FD, .data.fd = fd };
-}
-
 int supervisor_spawn(uv_loop_t *loop, const struct supervisor_setup *s, struct mesh_err *err)
 {
-	static char name[] = DOOR_PROGRAM, path[] = "PATH=/usr/sbin:/usr/bin:/sbin:/bin";
 	CLEAN_CLOSE int control = control_socket(s->dir, true);
 	if (control < 0)
 		return mesh_fail(err, control, "%s/" DOOR_CONTROL ": %s", s->dir, strerror(-control));
 	CLEAN_FREE char *dir = realpath(s->dir, NULL), *uid = xasprintf("%u", s->user.uid),
 			*gid = xasprintf("%u", s->user.gid);
-	char *args[] = { name, dir, uid, gid, NULL }, *env[] = { path, NULL };
-	uv_stdio_container_t io[DOOR_FD_CONTROL + 1] = {
-		[STDOUT_FILENO] = inherited(s->requests), [DOOR_FD_CONTROL] = inherited(control)
-	};
+	const char *argv[] = { DOOR_PROGRAM, dir, uid, gid, NULL },
+		   *env[] = { "PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL };
+	int fds[DOOR_FD_CONTROL + 1];
+	memset(fds, -1, sizeof(fds));
+	fds[STDOUT_FILENO] = s->requests;
+	fds[DOOR_FD_CONTROL] = control;
 	for (int i = 0; i < DOOR_PORT_SOCKETS; i++)
-		io[DOOR_FD_HTTP + i] = inherited(s->ports[i]);
-	uv_process_options_t o = { .file = s->shim,
-		                   .args = args,
-		                   .env = env,
-		                   .flags = UV_PROCESS_DETACHED,
-		                   .stdio_count = ARRAY_SIZE(io),
-		                   .stdio = io,
-		                   .exit_cb = on_process_exit };
-	uv_process_t *proc = XNEW(uv_process_t);
-	int rc = uv_spawn(loop, proc, &o);
-	if (rc) {
-		uv_close((uv_handle_t *)proc, on_process_closed);
-		return mesh_fail(err, rc, "cannot start %s: %s", s->shim, uv_strerror(rc));
-	}
-	uv_unref((uv_handle_t *)proc);
-	return 0;
+		fds[DOOR_FD_HTTP + i] = s->ports[i];
+	int rc =
+		child_start_detached(loop, &(struct spawn){ s->shim, argv, env, .fds = fds, .n_fds = ARRAY_SIZE(fds) });
+	return rc ? mesh_fail(err, rc, "cannot start %s: %s", s->shim, uv_strerror(rc)) : 0;
 }
 
 pid_t supervisor_pid(const char *dir)

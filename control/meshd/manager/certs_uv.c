@@ -17,8 +17,7 @@ struct order {
 	struct certs *owner; /* NULL after certs_close, until the child has ended */
 	char *host, *directory, *folder;
 	struct child *child; /* NULL: it has ended */
-	uv_timer_t deadline;
-	bool late, obsolete;
+	bool obsolete;
 	struct bytes key;
 	struct bytes pem; /* the result, or: */
 	char *words;
@@ -38,9 +37,8 @@ struct certs {
 
 /* ---- one order ---- */
 
-static void on_order_closed(uv_handle_t *h)
+static void order_free(struct order *o)
 {
-	struct order *o = h->data;
 	authority_wipe(&o->key);
 	authority_wipe(&o->pem);
 	free(o->host);
@@ -51,18 +49,12 @@ static void on_order_closed(uv_handle_t *h)
 	free(o);
 }
 
-static void order_close(struct order *o)
-{
-	uv_close((uv_handle_t *)&o->deadline, on_order_closed);
-}
-
 static void order_ended(struct order *o)
 {
 	o->child = NULL;
-	uv_timer_stop(&o->deadline);
 	fs_remove_tree(o->folder);
 	if (!o->owner) {
-		order_close(o);
+		order_free(o);
 		return;
 	}
 	o->owner->at = 0;
@@ -77,7 +69,7 @@ static void on_child_done(void *arg, int code, struct buf *out, struct buf *erro
 		memcpy(o->pem.p, buf_str(out), out->len);
 		o->pem.p[out->len] = '\n';
 		memcpy(o->pem.p + out->len + 1, o->key.p, o->key.n);
-	} else if (o->late) {
+	} else if (code == UV_ETIMEDOUT) {
 		o->words = xasprintf("the order had no result within %d minutes", ORDER_MINUTES);
 	} else {
 		o->words = xstrdup(buf_str(errout));
@@ -89,13 +81,6 @@ static void on_child_done(void *arg, int code, struct buf *out, struct buf *erro
 static void on_line(void *arg, const char *line)
 {
 	log_info("an order of a certificate says name=%s text=\"%.300s\"", ((struct order *)arg)->host, line);
-}
-
-static void on_deadline(uv_timer_t *t)
-{
-	struct order *o = t->data;
-	o->late = true;
-	child_cancel(o->child);
 }
 
 static int put_file(const struct order *o, const char *name, const void *p, size_t n, struct mesh_err *err)
@@ -149,8 +134,6 @@ static void order_begin(struct certs *c, const char *host)
 		             .host = xstrdup(host),
 		             .directory = xstrdup(certs_directory(c->mgr->store, m->opt->public_acme)),
 		             .folder = new_folder(c) };
-	uv_timer_init(m->loop, &o->deadline);
-	o->deadline.data = o;
 	map_put(&c->orders, host, o);
 	if (prepare(o, c->mgr->store, &err)) {
 		o->words = xstrdup(err.msg);
@@ -160,8 +143,12 @@ static void order_begin(struct certs *c, const char *host)
 	const char *dns_program = *host == '*' ? m->opt->acme_dns_program : "";
 	const char *argv[] = { ACME_PROGRAM, o->folder, host, o->directory, email ? email : "", dns_program, NULL };
 	log_info("ordering a certificate name=%s directory=%s", host, o->directory);
-	o->child = child_run_as(m->loop, m->opt->shim, argv, on_line, on_child_done, o);
-	uv_timer_start(&o->deadline, on_deadline, ORDER_MINUTES * 60 * 1000, 0);
+	const struct child_spec spec = { { m->opt->shim, argv },
+		                         .timeout_ms = ORDER_MINUTES * 60 * 1000,
+		                         .on_line = on_line,
+		                         .on_done = on_child_done,
+		                         .arg = o };
+	o->child = child_run(m->loop, &spec);
 }
 
 /* ---- the leader's passes ---- */
@@ -212,7 +199,7 @@ static void forget_stored(struct certs *c, bool applied)
 		else
 			log_info("the order of a certificate has ended name=%s", o->host);
 		map_del(&c->orders, o->host);
-		order_close(o);
+		order_free(o);
 		c->at = 0;
 	}
 }
@@ -279,7 +266,7 @@ void certs_close(struct certs *c)
 		if (o->child)
 			child_cancel(o->child);
 		else
-			order_close(o);
+			order_free(o);
 	}
 	map_fini(&c->orders);
 	strs_clear(&c->begin);

@@ -115,8 +115,10 @@ static void call(struct addresses *a, struct entry *e)
 		e->failures = 0;
 	e->told = e->is;
 	a->users++;
-	e->call =
-		child_run_limited(a->retry.loop, argv, (struct child_limits){ CALL_MS, CALL_OUT_BYTES }, on_called, e);
+	const struct child_spec spec = {
+		{ .argv = argv }, .timeout_ms = CALL_MS, .out_bytes = CALL_OUT_BYTES, .on_done = on_called, .arg = e
+	};
+	e->call = child_run(a->retry.loop, &spec);
 }
 
 static void on_retry(uv_timer_t *t)

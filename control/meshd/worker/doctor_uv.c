@@ -475,8 +475,12 @@ static void list_ruleset(struct doctor *d)
 {
 	static const char *const argv[] = { "nft", "--json", "--terse", "--handle", "list", "ruleset", NULL };
 	d->handles++;
-	d->nft = child_run_limited(d->m->loop, argv, (struct child_limits){ RULESET_S * 1000, RULESET_MIB << 20 },
-	                           on_ruleset, d);
+	const struct child_spec spec = { { .argv = argv },
+		                         .timeout_ms = RULESET_S * 1000,
+		                         .out_bytes = RULESET_MIB << 20,
+		                         .on_done = on_ruleset,
+		                         .arg = d };
+	d->nft = child_run(d->m->loop, &spec);
 }
 
 static void look_at_self(struct doctor *d, const char *self, const struct sockaddr_storage *addr)

@@ -442,6 +442,34 @@ static void what_runs_keeps_its_files(void **state)
 	assert_int_equal(access(file, F_OK), 0);
 }
 
+/* Each round abandons the job one turn of the loop later, until it is faster. */
+static void abandon_at_each_turn(struct fixture *f, bool loads, const char *name)
+{
+	for (int turns = 0;; turns++) {
+		if (loads)
+			images_load(f->im, f->archive, IMAGES_FILE, NULL, on_done, f);
+		else
+			images_make(f->im, &(struct images_new){ .archive = f->archive, .name = name }, on_done, f);
+		for (int i = 0; i < turns && !f->done; i++)
+			uv_run(&f->loop, UV_RUN_ONCE);
+		if (f->done)
+			break;
+		images_abandon(f->im, f);
+		wait_done(f);
+		assert_int_equal(f->code, MESH_E_CLOSED);
+		assert_null(images_find(f->im, name));
+		uv_run(&f->loop, UV_RUN_DEFAULT);
+	}
+	wait_done(f);
+	assert_non_null(images_find(f->im, name));
+}
+
+static void an_abandoned_job_takes_no_name(void **state)
+{
+	abandon_at_each_turn(*state, true, "mesh-demo:1");
+	abandon_at_each_turn(*state, false, "imported:1");
+}
+
 static void a_build_names_the_missing_package(void **state)
 {
 	struct fixture *f = *state;
@@ -486,6 +514,7 @@ int main(void)
 		T(leftovers_of_a_crash_go_at_open),
 		T(names_come_and_go),
 		T(what_runs_keeps_its_files),
+		T(an_abandoned_job_takes_no_name),
 		T(a_build_names_the_missing_package),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
