@@ -1,11 +1,13 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Checks that the calls between folders form no circle. It reads the symbols of the built objects, so no header can hide a call.
+"""Checks that the calls between folders form no circle, and that only their owners call the functions in ONLY.
+It reads the symbols of the built objects, so no header can hide a call.
 
   tests/calls.py OBJ_DIR PROGRAM...     PROGRAM: the sources of one program, as one argument
 
 A name is looked up within its program, because two programs may define the same one. A subfolder counts as a folder of its own.
 """
+import re
 import subprocess
 import sys
 from collections import defaultdict
@@ -15,8 +17,14 @@ FEATURE_TABLE = "features"  # the core calls upwards through it, and in no other
 
 Calls = dict[tuple[str, str], set[str]]  # (calling folder, called folder) -> "file: symbol"
 
+# (symbols, the files of control/ that may call them, what the others use)
+ONLY = [
+    (r"mux_(open|open_encoded|accept|send|forward)", r"control/rpc/", "rpc_ask, or a row in the table of calls (control/rpc/call.h)"),
+    (r"net_connect", r"control/(net|rpc)/|control/meshd/.*/(session|peers|probe)_uv\.c", "rpc_dial (control/rpc/port.h)"),
+]
 
-def add_calls(objects: Path, sources: list[str], calls: Calls) -> None:
+
+def add_calls(objects: Path, sources: list[str], calls: Calls, refused: set[str]) -> None:
     source_of = {str(Path(s).with_suffix(".o")): Path(s) for s in sources}
     defined, used = {}, []
     for line in subprocess.check_output(["nm", "--extern-only", "--portability", "--print-file-name", *source_of], cwd=objects, text=True).splitlines():
@@ -26,6 +34,9 @@ def add_calls(objects: Path, sources: list[str], calls: Calls) -> None:
         else:
             defined[symbol] = source_of[name[:-1]].parent
     for source, symbol in used:
+        for symbols, owners, instead in ONLY:
+            if source.parts[0] == "control" and re.fullmatch(symbols, symbol) and not re.match(owners, str(source)):
+                refused.add(f"{source} may not call {symbol}: use {instead}")
         if symbol != FEATURE_TABLE and defined.get(symbol, source.parent) != source.parent:
             calls[str(source.parent), str(defined[symbol])].add(f"{source.name}: {symbol}")
 
@@ -47,8 +58,11 @@ def shortest_circle(calls: Calls) -> list[tuple[str, str]]:
 
 def main() -> int:
     calls: Calls = defaultdict(set)
+    refused: set[str] = set()
     for program in sys.argv[2:]:
-        add_calls(Path(sys.argv[1]), program.split(), calls)
+        add_calls(Path(sys.argv[1]), program.split(), calls, refused)
+    for line in sorted(refused):
+        print(line)
     circles = 0
     while circle := sorted(shortest_circle(calls), key=lambda step: len(calls[step])):
         circles += 1
@@ -58,9 +72,9 @@ def main() -> int:
             shown = names if step == circle[0] else names[:3]
             print(f"  {step[0]} -> {step[1]}: {', '.join(shown)}" + (f" and {len(names) - len(shown)} more" if shown != names else ""))
         del calls[circle[0]]
-    if not circles:
+    if not circles and not refused:
         print(f"calls between folders: ok ({len(calls)} arrows)")
-    return 1 if circles else 0
+    return 1 if circles or refused else 0
 
 
 if __name__ == "__main__":
