@@ -16,6 +16,7 @@
 #include "base/thread.h"
 #include "dataplane/address/statuses.h"
 #include "dataplane/dp_int.h"
+#include "dataplane/forwarding.h"
 #include "dataplane/plan/local.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/pins.h"
@@ -295,6 +296,7 @@ static void release(struct dp *d)
 	vec_fini(&d->waiting);
 	vec_fini(&d->attached);
 	nft_close(d->nft);
+	forwarding_close(d->wire.forwarding);
 	nfnl_close(d->foreign);
 	dp_zones_fini(d);
 	plan_table_fini(&d->have);
@@ -331,6 +333,7 @@ static void release(struct dp *d)
 	free(d->cgroup);
 	free(d->data_path_addr);
 	free(d->want_driver);
+	free(d->forwarding_mode);
 	free(d->local_subnet);
 	free(d->shim);
 	free(d->pin_dir);
@@ -349,6 +352,7 @@ static struct dp *dp_new(const struct dp_config *c)
 	if (c->public_addr && ip_addr_parse(c->public_addr, &d->public_addr, NULL))
 		d->public_addr = (struct ip_addr){ 0 };
 	d->want_driver = xstrdup(c->driver);
+	d->forwarding_mode = xstrdup(c->forwarding ? c->forwarding : "auto");
 	d->local_subnet = xstrdup(c->local_subnet);
 	d->shim = xstrdup(c->shim);
 	d->pin_dir = xasprintf("%s/bpf", c->run_dir);
@@ -409,6 +413,17 @@ static int open_driver(struct dp *d, struct mesh_err *err)
 	return rc;
 }
 
+static int open_forwarding(struct dp *d, struct mesh_err *err)
+{
+	const struct forwarding_config c = { .mark = d->name,
+		                             .nat_name = d->wire.nat_name,
+		                             .run_dir = d->run_dir,
+		                             .mode = d->forwarding_mode,
+		                             .k = d->wire.k,
+		                             .nfnl = d->foreign };
+	return forwarding_open(&c, &d->wire.forwarding, err);
+}
+
 static int open_all(struct dp *d, struct mesh_err *err)
 {
 	int rc = local_parse(d->local_subnet ? d->local_subnet : "172.18.0.0/16", &d->local, err);
@@ -433,6 +448,8 @@ static int open_all(struct dp *d, struct mesh_err *err)
 		rc = dp_find_underlay(d, err);
 	if (!rc)
 		rc = choose_local(d);
+	if (!rc)
+		rc = open_forwarding(d, err);
 	if (rc)
 		return rc;
 	rc = wire_node(&d->wire, d->vxlan_port, dp_device_mtu(d), err);
@@ -580,6 +597,7 @@ void dp_destroy(struct dp *d)
 	dp_remove_shared_rule(d);
 	dp_outside_remove(d);
 	task_net_remove(d);
+	forwarding_remove(d->wire.forwarding);
 	snprintf(path, sizeof(path), "%s/bpf", d->run_dir);
 	rc = pins_unmount(path);
 	if (rc)

@@ -163,10 +163,11 @@ struct dp_config {
 	const char *driver;         /* "auto", "ebpf", "nft" */
 	uint32_t flows_max;         /* entries of each flow table, 0 = default */
 	int64_t key_lifetime_s;     /* after which WireGuard's keys are renewed, 0 = never */
-	bool xdp;                   /* ebpf driver: run XDP on uplinks whose driver can */
-	const char *local_subnet;   /* "172.18.0.0/16": for tasks on no network, if it is free */
-	const char *shim;           /* path of mesh-shim; NULL: programs on IPv4 only get no IPv6 clients */
-	struct bytes hello_key;     /* private; signs what this node tells others about the cluster's addresses */
+	const char *forwarding; /* "all": as a router; "own": only for containers; "auto", NULL: "own" if it was off */
+	bool xdp;               /* ebpf driver: run XDP on uplinks whose driver can */
+	const char *local_subnet; /* "172.18.0.0/16": for tasks on no network, if it is free */
+	const char *shim;         /* path of mesh-shim; NULL: programs on IPv4 only get no IPv6 clients */
+	struct bytes hello_key;   /* private; signs what this node tells others about the cluster's addresses */
 	dp_pair_secret_fn pair_secret;
 	void (*report)(void *arg, struct dp_report *r);
 	void *arg;

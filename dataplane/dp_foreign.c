@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "dataplane/dp_int.h"
+#include "dataplane/forwarding.h"
 #include "dataplane/pins.h"
 #include "dataplane/netlink/legacy.h"
 #include "dataplane/netlink/netns.h"
@@ -30,7 +31,7 @@ void dp_keep_forwarding(struct dp *d)
 	keep_forwarding6(d);
 	if (sysctl_get("net/ipv4/ip_forward", on, sizeof(on)) || strcmp(on, "0") != 0)
 		return;
-	int rc = sysctl_set("net/ipv4/ip_forward", "1");
+	int rc = forwarding_enable(d->wire.forwarding, false, NULL);
 	d->forwarding_lost++;
 	if (rc)
 		log_error("somebody turned net.ipv4.ip_forward off, and it cannot be turned on again: published ports "
@@ -81,7 +82,10 @@ static void keep_shared_rule(struct dp *d, bool six)
 void dp_check_ruleset(struct dp *d)
 {
 	uint32_t now;
-	if (foreign_generation(d->foreign, &now) || now == d->ruleset)
+	if (foreign_generation(d->foreign, &now))
+		return;
+	forwarding_keep(d->wire.forwarding, now != d->ruleset);
+	if (now == d->ruleset)
 		return;
 	keep_tables(d);
 	d->dirty |= !task_net_stands(d);

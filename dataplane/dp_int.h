@@ -196,6 +196,7 @@ struct dp {
 	uint16_t vxlan_port;
 	uint32_t flows_max;
 	bool xdp;
+	char *forwarding_mode;
 	struct ebpf_network local;
 	void (*report)(void *arg, struct dp_report *r);
 	void *arg;

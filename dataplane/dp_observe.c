@@ -2,6 +2,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "dataplane/dp_int.h"
+#include "dataplane/forwarding.h"
 #include "dataplane/netlink/held.h"
 
 /* One look at the node's namespace. */
@@ -147,7 +148,7 @@ static bool is_uplink(const struct dp *d, const struct look *l, const struct ker
 {
 	if (!k->up || strcmp(k->name, "lo") == 0 || wire_is_own(&d->wire, k->name))
 		return false;
-	return has_clients(l, k->ifindex) || (!k->is_port && strncmp(k->name, d->name, strlen(d->name)) != 0);
+	return has_clients(l, k->ifindex) || (!k->master && strncmp(k->name, d->name, strlen(d->name)) != 0);
 }
 
 static void update_uplinks(struct dp *d, const struct look *l)
@@ -297,6 +298,7 @@ void dp_observe(struct dp *d)
 		look_fini(&l);
 		return;
 	}
+	forwarding_observe(d->wire.forwarding, &l.links, &l.routes);
 	dp_keep_forwarding(d);
 	repair_vxlan(d, &l);
 	repair_wireguard(d, &l);

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "dataplane/forwarding.h"
 #include "dataplane/netlink/netns.h"
 
 #define HASH_DIGITS 7
@@ -160,9 +161,9 @@ static int vxlan(struct wire *w, uint16_t port, uint32_t mtu, struct mesh_err *e
 int wire_node(struct wire *w, uint16_t port, uint32_t mtu, struct mesh_err *err)
 {
 	wire_name(w);
-	int rc = sysctl_set("net/ipv4/ip_forward", "1");
+	int rc = forwarding_enable(w->forwarding, false, err);
 	if (rc)
-		return mesh_fail(err, rc, "sysctl net.ipv4.ip_forward");
+		return rc;
 	/* Replies of tasks to this host come in through lo, with addresses of this host on both ends. */
 	conf("ipv4", "lo", "accept_local", "1");
 	conf("ipv4", "lo", "route_localnet", "1");
@@ -372,7 +373,8 @@ int wire_forward6(struct wire *w)
 	int rc = sysctl_get("net/ipv6/conf/all/forwarding", on, sizeof(on));
 	if (!rc && !streq(on, "1"))
 		rc = keep_hearing_routers();
-	rc = rc ? rc : sysctl_set("net/ipv6/conf/all/forwarding", "1");
+	if (!rc)
+		rc = forwarding_enable(w->forwarding, true, NULL);
 	w->forwards6 = !rc;
 	return rc;
 }

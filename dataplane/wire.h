@@ -15,6 +15,7 @@
 
 struct wire {
 	struct kern *k; /* in the node's namespace */
+	struct forwarding *forwarding;
 	const char *mark;
 	char vxlan_name[IFNAMSIZ], wireguard_name[2][IFNAMSIZ];
 	char firewall_name[2][IFNAMSIZ]; /* a veth pair: out, and in again (dp_firewall.c) */

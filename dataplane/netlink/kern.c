@@ -139,7 +139,7 @@ static void link_of(struct rtnl_link *l, struct kern_link *out)
 		                   .mtu = rtnl_link_get_mtu(l),
 		                   .up = rtnl_link_get_flags(l) & IFF_UP,
 		                   .carrier = rtnl_link_get_flags(l) & IFF_LOWER_UP,
-		                   .is_port = rtnl_link_get_master(l) != 0 };
+		                   .master = rtnl_link_get_master(l) };
 	const char *name = rtnl_link_get_name(l), *kind = rtnl_link_get_type(l);
 	snprintf(out->name, sizeof(out->name), "%s", name ? name : "");
 	snprintf(out->kind, sizeof(out->kind), "%s", kind ? kind : "");

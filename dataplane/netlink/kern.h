@@ -24,7 +24,7 @@ struct kern_link {
 	char name[IFNAMSIZ], kind[16];
 	uint32_t mtu;
 	bool up, carrier;
-	bool is_port; /* of a bridge, a bond or a VRF */
+	int master; /* the bridge, bond or VRF whose port it is; 0: none */
 	uint8_t mac[6];
 };
 struct kern_addr {

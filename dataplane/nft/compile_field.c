@@ -33,6 +33,7 @@ static const struct field fields[] = {
 	{ "icmpv6 type", TRANSPORT, { VALUE_ICMP6, 1 }, 0, IPPROTO_ICMPV6 },
 	{ "iifname", FIELD_META, NFT_META_IIFNAME, { VALUE_IFNAME, 16, true } },
 	{ "oifname", FIELD_META, NFT_META_OIFNAME, { VALUE_IFNAME, 16, true } },
+	{ "meta iifkind", FIELD_META, NFT_META_IIFKIND, { VALUE_IFNAME, 16, true } },
 	{ "meta iif", FIELD_META, NFT_META_IIF, { VALUE_INTEGER, 4, true } },
 	{ "meta mark", FIELD_META, NFT_META_MARK, { VALUE_MARK, 4, true } },
 	{ "meta priority", FIELD_META, NFT_META_PRIORITY, { VALUE_CLASS, 4, true } },

@@ -116,6 +116,14 @@ static int take_data_plane(struct options *o, const char *text, struct mesh_err 
 	return 0;
 }
 
+static int take_forwarding(struct options *o, const char *text, struct mesh_err *err)
+{
+	if (strcmp(text, "auto") && strcmp(text, "own") && strcmp(text, "all"))
+		return mesh_fail(err, MESH_E_USAGE, "--forwarding '%s': must be auto, own or all", text);
+	o->forwarding = text;
+	return 0;
+}
+
 static int take_xdp(struct options *o, const char *text, struct mesh_err *err)
 {
 	o->xdp = strcmp(text, "on") == 0;
@@ -258,6 +266,9 @@ const struct option_row option_rows[] = {
 	  "address other nodes reach this one at (default: found from the default route)", TEXT(advertise_addr) },
 	{ "data-plane", "DRIVER", "auto", "auto, ebpf or nft", 0, take_data_plane },
 	{ "xdp", "MODE", "off", "on: links whose driver can take published ports in by XDP; off", 0, take_xdp },
+	{ "forwarding", "MODE", "auto",
+	  "all: the machine is a router; own: it forwards only for containers; auto: own if forwarding was off", 0,
+	  take_forwarding },
 	{ "flows", "N", "65536", "most connections a node remembers, in each of its tables", 0, take_flows },
 	{ "key-lifetime", "TIME", "720h",
 	  "after which all nodes get new keys for encrypted networks, if this node's is the first to be so old; 0: "

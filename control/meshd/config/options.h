@@ -15,7 +15,7 @@
 #include "control/model/model.h"
 
 #define CONFIG_FILE "/etc/mesh/meshd.conf"
-#define OPTION_ROWS 28
+#define OPTION_ROWS 29
 
 /* With less free space than this, a disk is nearly full. */
 struct min_free {
@@ -32,6 +32,7 @@ struct options {
 	const char *hostname;
 	const char *advertise_addr; /* NULL: the address of the default route's link */
 	const char *data_plane;     /* "auto", "ebpf", "nft" */
+	const char *forwarding;     /* "auto", "own", "all" */
 	bool xdp;                   /* also use XDP on links whose driver has it */
 	uint32_t flows;             /* entries of each flow table, 0 = default */
 	int64_t key_lifetime_s;     /* of WireGuard's keys; 0: they stay */

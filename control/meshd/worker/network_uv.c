@@ -367,6 +367,7 @@ static void configure(struct network *n, uint16_t port)
 		.driver = o->data_plane,
 		.key_lifetime_s = o->key_lifetime_s,
 		.xdp = o->xdp,
+		.forwarding = o->forwarding,
 		.flows_max = o->flows,
 		.local_subnet = "172.18.0.0/16",
 		.shim = o->shim,
