@@ -17,11 +17,14 @@ FEATURE_TABLE = "features"  # the core calls upwards through it, and in no other
 
 Calls = dict[tuple[str, str], set[str]]  # (calling folder, called folder) -> "file: symbol"
 
-# (symbols, the files of control/ that may call them, what the others use)
+# (symbols, the daemon's files that may call them, what the others use)
 ONLY = [
     (r"mux_(open|open_encoded|accept|send|forward)", r"control/rpc/", "rpc_ask, or a row in the table of calls (control/rpc/call.h)"),
     (r"net_connect", r"control/(net|rpc)/|control/meshd/.*/(session|peers|probe)_uv\.c", "rpc_dial (control/rpc/port.h)"),
+    (r"uv_spawn|posix_spawnp?|popen|system|v?fork|forkpty|clone", r"base/spawn\.c", "child_run (control/process/child_uv.h)"),
+    (r"spawn_(start|reap)", r"control/process/", "child_run, or spawn_run off the loop"),
 ]
+OTHER_PROGRAMS = ("cli/", "control/helpers/")
 
 
 def add_calls(objects: Path, sources: list[str], calls: Calls, refused: set[str]) -> None:
@@ -35,7 +38,7 @@ def add_calls(objects: Path, sources: list[str], calls: Calls, refused: set[str]
             defined[symbol] = source_of[name[:-1]].parent
     for source, symbol in used:
         for symbols, owners, instead in ONLY:
-            if source.parts[0] == "control" and re.fullmatch(symbols, symbol) and not re.match(owners, str(source)):
+            if re.fullmatch(symbols, symbol) and not re.match(owners, str(source)) and not str(source).startswith(OTHER_PROGRAMS):
                 refused.add(f"{source} may not call {symbol}: use {instead}")
         if symbol != FEATURE_TABLE and defined.get(symbol, source.parent) != source.parent:
             calls[str(source.parent), str(defined[symbol])].add(f"{source.name}: {symbol}")

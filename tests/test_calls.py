@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""tests/calls.py on three small objects, of which each calls the next."""
+"""tests/calls.py on small objects, of which each calls one function."""
 import subprocess
 import sys
 from pathlib import Path
 
 SOURCES = {"a/x.c": ("x", "y"), "a/sub/y.c": ("y", "z"), "b/z.c": ("z", "x")}
+SOURCES |= {name: ("start", "popen") for name in ("dataplane/p.c", "base/spawn.c", "cli/p.c")}
 
 
 def check(top: Path, *programs: str) -> subprocess.CompletedProcess[str]:
@@ -20,6 +21,11 @@ def test_a_circle_fails_and_its_calls_are_named(tmp_path: Path) -> None:
     r = check(tmp_path, "a/x.c a/sub/y.c b/z.c")
     assert r.returncode == 1
     assert sorted(r.stdout.splitlines()[1:]) == ["  a -> a/sub: x.c: y", "  a/sub -> b: y.c: z", "  b -> a: z.c: x"]
+
+
+def test_only_its_owner_starts_a_program_of_the_daemon(tmp_path: Path) -> None:
+    r = check(tmp_path, "dataplane/p.c base/spawn.c", "cli/p.c")
+    assert (r.returncode, r.stdout) == (1, "dataplane/p.c may not call popen: use child_run (control/process/child_uv.h)\n")
 
 
 def test_a_name_in_another_program_is_not_called(tmp_path: Path) -> None:
