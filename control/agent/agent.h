@@ -3,7 +3,7 @@
  * Role:       runs this node's containers: image, root filesystem, shim, runtime, network, log, exit code. agent_assign
  *             and agent_remove set which tasks should run; ops.on_status reports their states. The caller talks to the
  *             managers.
- * Loop:       libuv. Slow work (pulls, crun, mounts) runs in child processes or on the thread pool.
+ * Loop:       libuv. Slow work (pulls, crun, mounts) runs in child processes or on a thread.
  * Files:      state_dir/tasks/<id>/, called TASK in comments: task (encoded struct task_rec), config.json, exit,
  *             lock, pid. Beside it state_dir/images/, state_dir/volumes/ and state_dir/containers/ (logs/folders.h).
  * Restart:    containers keep running while meshd is down. agent_open takes over each task whose shim still holds
@@ -279,7 +279,7 @@ int agent_image_share(struct agent *a, const struct images_share *want, const st
 int agent_container_commit(struct agent *a, const char *container, struct images_new *n, images_cb cb, void *arg,
                            struct mesh_err *err) MESH_MUST_CHECK;
 
-/* docker diff: changes are borrowed. */
+/* docker diff: changes are borrowed; NULL: they were not read. */
 typedef void (*agent_changes_fn)(void *arg, const struct agent_changes *c);
 int agent_container_changes(struct agent *a, const char *container, agent_changes_fn fn, void *arg,
                             struct mesh_err *err) MESH_MUST_CHECK;

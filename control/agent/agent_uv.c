@@ -82,11 +82,17 @@ static void log_lack(void *arg, const struct oci_lack *l)
 	log_warn("this machine cannot confine containers fully reason=\"%s\" mend=\"%s\"", l->text, l->mend);
 }
 
+static void on_work_idle(struct work_group *g)
+{
+	agent_maybe_closed(CONTAINER_OF(g, struct agent, work));
+}
+
 int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent_ops *ops, void *arg,
                struct agent **out, struct mesh_err *err)
 {
 	struct agent *a = XNEW(struct agent);
 	a->loop = loop;
+	a->work = (struct work_group){ loop, on_work_idle };
 	a->ops = ops;
 	a->arg = arg;
 	a->standalone = &standalone_hooks;
@@ -165,6 +171,7 @@ void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 	a->close_cb = cb;
 	a->close_arg = arg;
 	a->pending++; /* until every handle is being closed */
+	work_group_cancel(&a->work);
 	agent_adopt_stop(a);
 	child_cancel_owned(a);
 	copies_close(a);
@@ -230,14 +237,15 @@ void agent_assign_only(struct agent *a, const char *const *tasks, size_t n)
 	map_fini(&keep);
 }
 
-static void nothing_run(struct agent_work *w)
+static void nothing_run(struct work *w)
 {
 	(void)w;
 }
 
-static void purge_free(struct agent_work *w)
+static void purge_free(struct work *w, int status)
 {
-	agent_check_purged(w->a);
+	(void)status; /* nothing was to be done */
+	agent_check_purged(agent_of(w));
 	free(w);
 }
 
@@ -250,10 +258,8 @@ void agent_purge(struct agent *a, void (*cb)(void *arg), void *arg)
 			standalone_leave(e->value);
 	agent_assign_only(a, NULL, 0);
 	agent_volumes_keep(a, NULL, NULL);
-	struct agent_work *w = XNEW(struct agent_work); /* so that cb is not called before this returns */
-	w->run = nothing_run;
-	w->done = purge_free;
-	agent_work_start(a, w);
+	struct work *w = XNEW(struct work); /* so that cb is not called before this returns */
+	work_group_start(&a->work, w, WORK_DISK, nothing_run, purge_free);
 }
 
 struct images *agent_images(struct agent *a)

@@ -200,23 +200,23 @@ bool agent_gone_exit(const struct agent *a, const char *id, int *code)
 }
 
 struct changes_work {
-	struct agent_work w;
+	struct work w;
 	char *dir, *rootfs;
 	struct agent_changes found;
 	agent_changes_fn fn;
 	void *arg;
 };
 
-static void changes_run(struct agent_work *w)
+static void changes_run(struct work *w)
 {
 	struct changes_work *c = CONTAINER_OF(w, struct changes_work, w);
 	agent_changes_read(c->dir, c->rootfs, &c->found);
 }
 
-static void changes_done(struct agent_work *w)
+static void changes_done(struct work *w, int status)
 {
 	struct changes_work *c = CONTAINER_OF(w, struct changes_work, w);
-	c->fn(c->arg, &c->found);
+	c->fn(c->arg, status ? NULL : &c->found);
 	agent_changes_clear(&c->found);
 	free(c->dir);
 	free(c->rootfs);
@@ -238,12 +238,8 @@ int agent_container_changes(struct agent *a, const char *container, agent_change
 	if (!rootfs)
 		return err->code;
 	struct changes_work *c = XNEW(struct changes_work);
-	*c = (struct changes_work){ .w = { .run = changes_run, .done = changes_done },
-		                    .dir = xstrdup(t->dir),
-		                    .rootfs = xstrdup(rootfs),
-		                    .fn = fn,
-		                    .arg = arg };
-	agent_work_start(a, &c->w);
+	*c = (struct changes_work){ .dir = xstrdup(t->dir), .rootfs = xstrdup(rootfs), .fn = fn, .arg = arg };
+	work_group_start(&a->work, &c->w, WORK_DISK, changes_run, changes_done);
 	return 0;
 }
 

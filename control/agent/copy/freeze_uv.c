@@ -17,11 +17,11 @@
 #define FREEZE_WAIT_MS 10000
 
 struct freeze {
-	struct agent_work w;
+	struct work w;
 	struct str_list tasks, cgroups;
 	struct volume_job *guard;
 	int max_s;
-	agent_done_fn cb; /* NULL: freeze_end was called while the pool worked */
+	agent_done_fn cb; /* NULL: freeze_end was called while the thread worked */
 	void *arg;
 	bool working;
 	int rc;
@@ -34,28 +34,30 @@ static bool is_at_rest(const struct cgroup_host *h, const char *cg)
 	return cgroup_frozen(h, cg) || !cgroup_pids(h, cg, &one, 1);
 }
 
-static void freeze_run(struct agent_work *w)
+static void freeze_run(struct work *w)
 {
 	struct freeze *f = CONTAINER_OF(w, struct freeze, w);
 	int64_t until = clock_mono_ns() + FREEZE_WAIT_MS * NS_PER_MS;
 	for (size_t i = 0; i < f->cgroups.n && !f->rc; i++) {
-		int rc = cgroup_freeze(&w->a->cg, f->cgroups.v[i], true, 0);
-		if (rc && !is_at_rest(&w->a->cg, f->cgroups.v[i]))
+		int rc = cgroup_freeze(&agent_of(w)->cg, f->cgroups.v[i], true, 0);
+		if (rc && !is_at_rest(&agent_of(w)->cg, f->cgroups.v[i]))
 			f->rc = mesh_fail(&f->err, rc, "cannot freeze task %s", f->tasks.v[i]);
 	}
 	for (size_t i = 0; i < f->cgroups.n && !f->rc;) {
-		if (is_at_rest(&w->a->cg, f->cgroups.v[i]))
+		if (is_at_rest(&agent_of(w)->cg, f->cgroups.v[i]))
 			i++;
-		else if (clock_mono_ns() > until)
+		else if (clock_mono_ns() > until || work_cancelled(w))
 			f->rc = mesh_fail(&f->err, -ETIMEDOUT, "cannot freeze task %s", f->tasks.v[i]);
 		else
 			(void)poll(NULL, 0, 1);
 	}
 }
 
-static void freeze_done(struct agent_work *w)
+static void freeze_done(struct work *w, int status)
 {
 	struct freeze *f = CONTAINER_OF(w, struct freeze, w);
+	if (status)
+		f->rc = work_fail(&f->err, status, "freezing its tasks");
 	f->working = false;
 	if (!f->cb)
 		freeze_end(f);
@@ -71,8 +73,8 @@ static void on_guard_end(void *arg, int code, const struct mesh_err *err)
 	struct mesh_err late = { 0 };
 	f->guard = NULL;
 	if (!f->tasks.n) { /* tasks may start now; the backup fails only if they change a file that it has yet to read */
-		volume_holds_drop(f->w.a, f);
-		shim_spawn_waiting(f->w.a);
+		volume_holds_drop(agent_of(&f->w), f);
+		shim_spawn_waiting(agent_of(&f->w));
 		return;
 	}
 	(void)mesh_fail(&late, MESH_E_TIMEOUT,
@@ -106,9 +108,7 @@ static int start_guard(struct agent *a, struct freeze *f)
 struct freeze *freeze_start(struct agent *a, const char *volume, int max_s, agent_done_fn cb, void *arg)
 {
 	struct freeze *f = XNEW(struct freeze);
-	*f = (struct freeze){
-		.w = { .run = freeze_run, .done = freeze_done }, .max_s = max_s, .cb = cb, .arg = arg, .working = true
-	};
+	*f = (struct freeze){ .max_s = max_s, .cb = cb, .arg = arg, .working = true };
 	volume_hold(a, f, volume, "is being backed up", true);
 	MAP_FOREACH(&a->tasks, e) {
 		struct atask *t = e->value;
@@ -119,7 +119,7 @@ struct freeze *freeze_start(struct agent *a, const char *volume, int max_s, agen
 		strs_add(&f->cgroups, t->cg);
 	}
 	f->rc = start_guard(a, f);
-	agent_work_start(a, &f->w);
+	work_group_start(&a->work, &f->w, WORK_USER, freeze_run, freeze_done);
 	return f;
 }
 
@@ -131,18 +131,21 @@ unsigned freeze_count(const struct freeze *f)
 bool freeze_intact(const struct freeze *f)
 {
 	for (size_t i = 0; i < f->cgroups.n; i++)
-		if (!cgroup_frozen(&f->w.a->cg, f->cgroups.v[i]))
+		if (!cgroup_frozen(&agent_of(&f->w)->cg, f->cgroups.v[i]))
 			return false;
 	return true;
 }
 
 void freeze_end(struct freeze *f)
 {
-	if (f && f->working)
-		f->cb = NULL;
-	if (!f || f->working)
+	if (!f)
 		return;
-	struct agent *a = f->w.a;
+	if (f->working) {
+		f->cb = NULL;
+		work_cancel(&f->w);
+		return;
+	}
+	struct agent *a = agent_of(&f->w);
 	for (size_t i = 0; i < f->tasks.n; i++) {
 		struct atask *t = map_get(&a->tasks, f->tasks.v[i]);
 		if (t)

@@ -82,10 +82,10 @@ int staging_may_install(struct agent *a, const struct agent_volume *copy, enum r
 	return rc;
 }
 
-/* ---- installing: the thread pool prepares, the loop renames, and the pool syncs ---- */
+/* ---- installing: a thread prepares, the loop renames, and a thread syncs ---- */
 
 struct volume_install {
-	struct agent_work w;
+	struct work w;
 	char *folder;
 	struct volume_needs volumes;
 	enum replace replace;
@@ -116,7 +116,7 @@ static int prepare_one(const char *folder, const struct agent_volume *v, struct 
 	return chmod(own, 0755) ? mesh_fail(err, -errno, "%s", own) : volume_rewrite(folder, v, err);
 }
 
-static void prepare_run(struct agent_work *w)
+static void prepare_run(struct work *w)
 {
 	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
 	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++)
@@ -142,18 +142,20 @@ static int rename_one(struct agent *a, const char *folder, const char *name, str
 	return !rc && rename(from, to) ? mesh_fail(err, -errno, "cannot make the volume '%s'", to) : rc;
 }
 
-static void sync_run(struct agent_work *w)
+static void sync_run(struct work *w)
 {
 	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
-	in->rc = sync_dir(w->a->volumes_dir, &in->err);
+	in->rc = sync_dir(agent_of(w)->volumes_dir, &in->err);
 }
 
-static void install_end(struct agent_work *w)
+static void install_end(struct work *w, int status)
 {
 	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
+	if (status)
+		in->rc = work_fail(&in->err, status, "syncing the volumes");
 	if (!in->rc) {
-		staging_discard(w->a, in->folder);
-		volumes_made(w->a, &in->volumes);
+		staging_discard(agent_of(w), in->folder);
+		volumes_made(agent_of(w), &in->volumes);
 	}
 	in->cb(in->arg, in->rc, &in->err);
 	volume_needs_clear(&in->volumes);
@@ -162,38 +164,34 @@ static void install_end(struct agent_work *w)
 }
 
 /* No container starts between the checks and the renames, because both are in one turn of the loop. */
-static void prepare_done(struct agent_work *w)
+static void prepare_done(struct work *w, int status)
 {
 	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
+	if (status)
+		in->rc = work_fail(&in->err, status, "installing the volumes");
 	if (in->cancelled)
 		in->rc = mesh_fail(&in->err, MESH_E_CLOSED, "it was cancelled");
 	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++)
-		in->rc = staging_may_install(w->a, &in->volumes.make.v[i], in->replace, &in->err);
+		in->rc = staging_may_install(agent_of(w), &in->volumes.make.v[i], in->replace, &in->err);
 	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++)
-		in->rc = rename_one(w->a, in->folder, in->volumes.make.v[i].name, &in->err);
+		in->rc = rename_one(agent_of(w), in->folder, in->volumes.make.v[i].name, &in->err);
 	if (in->rc) {
-		install_end(w);
+		install_end(w, 0);
 		return;
 	}
-	w->run = sync_run;
-	w->done = install_end;
-	agent_work_start(w->a, w);
+	work_group_start(&agent_of(w)->work, w, WORK_DISK, sync_run, install_end);
 }
 
 struct volume_install *staging_install(struct agent *a, const char *folder, const struct agent_volume *metas, size_t n,
                                        enum replace replace, agent_done_fn cb, void *arg)
 {
 	struct volume_install *in = XNEW(struct volume_install);
-	*in = (struct volume_install){ .w = { .run = prepare_run, .done = prepare_done },
-		                       .folder = xstrdup(folder),
-		                       .replace = replace,
-		                       .cb = cb,
-		                       .arg = arg };
+	*in = (struct volume_install){ .folder = xstrdup(folder), .replace = replace, .cb = cb, .arg = arg };
 	for (size_t i = 0; i < n; i++) {
 		struct agent_volume *v = LIST_ADD(&in->volumes.make);
 		sch_copy(&agent_volume_schema, v, &metas[i]);
 	}
-	agent_work_start(a, &in->w);
+	work_group_start(&a->work, &in->w, WORK_DISK, prepare_run, prepare_done);
 	return in;
 }
 

@@ -2,8 +2,8 @@
 /*
  * Role: the state that the agent's files share: the agent, and each task with its record and handles. Calls between the
  *       folders go one way: control/agent, standalone, task, volume, core.
- * Loop: everything runs on the agent's loop; work.h carries blocking steps to the thread pool.
- * Life: agent.pending counts open handles and running work; agent_close calls back when it is zero.
+ * Loop: everything runs on the agent's loop; blocking steps are requests of agent.work.
+ * Life: agent.pending counts open handles; agent_close calls back when they and the requests have ended.
  */
 #pragma once
 
@@ -13,9 +13,10 @@
 #include "base/map.h"
 #include "control/agent/agent.h"
 #include "control/agent/core/cgroup.h"
-#include "control/image/images.h"
-#include "control/agent/oci/spec.h"
 #include "control/agent/core/task_state.h"
+#include "control/agent/oci/spec.h"
+#include "control/image/images.h"
+#include "control/work/work_uv.h"
 
 #define AGENT_CREATES_MAX 4
 
@@ -72,6 +73,7 @@ struct overlays {
 
 struct agent {
 	uv_loop_t *loop;
+	struct work_group work;
 	const struct agent_ops *ops;
 	void *arg;
 	const struct standalone_hooks *standalone;

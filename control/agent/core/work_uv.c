@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/core/work.h"
 
-/* ---- closing ---- */
-
 static void images_gone(void *arg)
 {
 	struct agent *a = arg;
@@ -37,7 +35,7 @@ void agent_free(struct agent *a)
 
 void agent_maybe_closed(struct agent *a)
 {
-	if (!a->closing || a->pending || a->tasks.count)
+	if (!a->closing || a->pending || a->work.pending || a->tasks.count)
 		return;
 	if (a->images && !a->images_closed) {
 		struct images *im = TAKE(a->images);
@@ -53,33 +51,8 @@ void agent_maybe_closed(struct agent *a)
 		cb(arg);
 }
 
-/* ---- thread pool ---- */
-
 void agent_unpend(struct agent *a)
 {
 	a->pending--;
 	agent_maybe_closed(a);
-}
-
-static void work_run(uv_work_t *req)
-{
-	struct agent_work *w = CONTAINER_OF(req, struct agent_work, req);
-	w->run(w);
-}
-
-static void work_done(uv_work_t *req, int status)
-{
-	(void)status;
-	struct agent_work *w = CONTAINER_OF(req, struct agent_work, req);
-	struct agent *a = w->a;
-	w->done(w);
-	agent_unpend(a);
-}
-
-void agent_work_start(struct agent *a, struct agent_work *w)
-{
-	w->a = a;
-	a->pending++;
-	if (uv_queue_work(a->loop, &w->req, work_run, work_done))
-		abort(); /* fails only for a NULL callback */
 }

@@ -30,7 +30,7 @@ struct sending {
 	struct sender *sender;
 	enum sender_phase phase;
 	bool again; /* another run has begun since the thread was told to finish */
-	uv_async_t ended;
+	struct work w;
 	uv_fs_event_t watch;
 	uv_timer_t poll;
 	unsigned handles;
@@ -86,18 +86,19 @@ int log_folder_describe(const struct agent *a, const struct md_log_source *s, co
 /* ---- removal ---- */
 
 struct removal {
-	struct agent_work w;
+	struct work w;
 	char *dir;
 };
 
-static void removal_run(struct agent_work *w)
+static void removal_run(struct work *w)
 {
 	fs_remove_tree(CONTAINER_OF(w, struct removal, w)->dir);
 }
 
-static void removal_done(struct agent_work *w)
+static void removal_done(struct work *w, int status)
 {
 	struct removal *r = CONTAINER_OF(w, struct removal, w);
+	(void)status; /* the next daemon deletes what is left */
 	free(r->dir);
 	free(r);
 }
@@ -105,8 +106,8 @@ static void removal_done(struct agent_work *w)
 static void remove_folder(struct agent *a, const char *id)
 {
 	struct removal *r = XNEW(struct removal);
-	*r = (struct removal){ .w = { .run = removal_run, .done = removal_done }, .dir = log_folder_path(a, id) };
-	agent_work_start(a, &r->w);
+	*r = (struct removal){ .dir = log_folder_path(a, id) };
+	work_group_start(&a->work, &r->w, WORK_DISK, removal_run, removal_done);
 }
 
 static bool has_task(const struct agent *a, const char *id)
@@ -179,28 +180,26 @@ static void sending_close(struct sending *s)
 {
 	map_del(&s->a->log_folders->sending, s->id);
 	sender_free(s->sender);
-	uv_close((uv_handle_t *)&s->ended, on_closed);
 	uv_close((uv_handle_t *)&s->watch, on_closed);
 	uv_close((uv_handle_t *)&s->poll, on_closed);
 	free_if_closed(s->a);
 }
 
-static void on_thread_end(void *arg)
+static void sending_run(struct work *w)
 {
-	uv_async_send(&((struct sending *)arg)->ended);
+	sender_run(CONTAINER_OF(w, struct sending, w)->sender);
 }
 
-static void on_ended(uv_async_t *h)
+static void on_ended(struct work *w, int status)
 {
-	struct sending *s = h->data;
-	struct mesh_err err = { 0 };
-	bool again = s->again && !s->a->closing;
-	s->again = false;
-	sender_join(s->sender);
-	if (again && !sender_start(s->sender, &err))
+	struct sending *s = CONTAINER_OF(w, struct sending, w);
+	if (s->again && !s->a->closing) {
+		s->again = false;
+		work_group_start(&s->a->work, w, WORK_STREAM, sending_run, on_ended);
 		return;
-	if (again)
-		log_error("a log is not sent container=%.12s reason=\"%s\"", s->id, err.msg);
+	}
+	if (status)
+		log_error("a log is not sent container=%.12s reason=\"%s\"", s->id, mesh_code_text(status));
 	if (s->phase == SENDER_REMOVED)
 		remove_folder(s->a, s->id);
 	sending_close(s);
@@ -223,11 +222,10 @@ static void sending_open(struct sending *s)
 {
 	struct agent *a = s->a;
 	CLEAN_FREE char *dir = log_folder_path(a, s->id);
-	uv_async_init(a->loop, &s->ended, on_ended);
 	uv_fs_event_init(a->loop, &s->watch);
 	uv_timer_init(a->loop, &s->poll);
-	s->ended.data = s->watch.data = s->poll.data = s;
-	s->handles = 3;
+	s->watch.data = s->poll.data = s;
+	s->handles = 2;
 	a->pending++;
 	map_put(&a->log_folders->sending, s->id, s);
 	if (uv_fs_event_start(&s->watch, on_change, dir, 0))
@@ -252,19 +250,15 @@ int log_folder_send(struct agent *a, const struct md_driver *d, const struct md_
 		                       .source = source,
 		                       .counts = &f->counts[md_log_kind_of(d)],
 		                       .stop_fd = f->stop_fd,
-		                       .give_up_ns = GIVE_UP_NS,
-		                       .on_end = on_thread_end,
-		                       .arg = s };
+		                       .give_up_ns = GIVE_UP_NS };
 	int rc = sender_new(&c, &s->sender, err);
 	if (rc) {
 		free(s);
 		return rc;
 	}
 	sending_open(s);
-	rc = sender_start(s->sender, err);
-	if (rc)
-		sending_close(s);
-	return rc;
+	work_group_start(&a->work, &s->w, WORK_STREAM, sending_run, on_ended);
+	return 0;
 }
 
 void log_folder_ended(struct agent *a, const char *container_id)

@@ -4,13 +4,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <sys/eventfd.h>
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/thread.h"
 #include "control/agent/logs/connection.h"
 
 #define BATCH_BYTES (64u << 10)
@@ -34,7 +34,6 @@ struct sender {
 	struct md_driver driver;
 	struct md_log_receiver to; /* borrows from driver */
 	struct message_format format;
-	pthread_t thread;
 	int wake_fd;
 	atomic_int phase;
 	pthread_mutex_t lock;
@@ -316,9 +315,8 @@ static void send_all(struct sender *s)
 	}
 }
 
-static void *run(void *arg)
+void sender_run(struct sender *s)
 {
-	struct sender *s = arg;
 	s->batch.last = s->done = s->saved = position_read(s->file);
 	s->has_next = false;
 	log_reader_open(&s->reader, NULL, s->file, s->done ? (int64_t)sender_unsent(s->file) + 100 : -1);
@@ -334,8 +332,6 @@ static void *run(void *arg)
 	set_trouble(s, NULL);
 	connection_close(TAKE(s->connection));
 	log_reader_close(&s->reader);
-	s->conf.on_end(s->conf.arg);
-	return NULL;
 }
 
 /* ---- for the owner ---- */
@@ -364,12 +360,6 @@ int sender_new(const struct sender_conf *c, struct sender **out, struct mesh_err
 	return 0;
 }
 
-int sender_start(struct sender *s, struct mesh_err *err)
-{
-	int rc = thread_start(&s->thread, run, s);
-	return rc ? mesh_fail(err, rc, "a thread for the log") : 0;
-}
-
 void sender_wake(struct sender *s)
 {
 	(void)eventfd_write(s->wake_fd, 1);
@@ -379,11 +369,6 @@ void sender_set_phase(struct sender *s, enum sender_phase phase)
 {
 	s->phase = phase;
 	sender_wake(s);
-}
-
-void sender_join(struct sender *s)
-{
-	pthread_join(s->thread, NULL);
 }
 
 void sender_free(struct sender *s)

@@ -3,7 +3,7 @@
  * Role:   sends a container's log from its files to the receiver of its driver (docs/decisions/0056-log-drivers.md). The
  *         files are the only queue: records that are rotated away before they are sent are counted, and reported to the
  *         receiver. A file beside the log has the number of the last record sent, so that another sender can go on.
- * Thread: each sender has one. The functions are called by one other thread.
+ * Thread: sender_run needs one of its own. The other functions are called by one other thread.
  */
 #pragma once
 
@@ -30,22 +30,18 @@ struct sender_conf {
 	struct sender_counts *counts;
 	int stop_fd; /* once it is readable the sender ends, and keeps the rest for the next */
 	int64_t give_up_ns;
-	void (*on_end)(void *arg); /* on the sender's thread */
-	void *arg;
 };
 struct sender;
 /* Copies what it needs of c, except counts. */
 int sender_new(const struct sender_conf *c, struct sender **out, struct mesh_err *err) MESH_MUST_CHECK;
-/* Starts its thread: at first, or again after sender_join. */
-int sender_start(struct sender *s, struct mesh_err *err) MESH_MUST_CHECK;
+/* Blocks until its phase or stop_fd ends it. It may be called again. */
+void sender_run(struct sender *s);
 void sender_set_phase(struct sender *s, enum sender_phase phase);
 /* The log has grown. */
 void sender_wake(struct sender *s);
-/* After on_end. */
-void sender_join(struct sender *s);
 /* Why the receiver takes nothing now; NULL: it does. The caller frees. */
 char *sender_trouble(struct sender *s);
-/* No thread may run. */
+/* Not during sender_run. */
 void sender_free(struct sender *s);
 
 /* How many records of a log have not been sent? */

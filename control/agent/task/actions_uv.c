@@ -101,12 +101,12 @@ static void report_status(struct atask *t, const struct tk_action *act)
 /* ---- actions ---- */
 
 struct prep_work {
-	struct agent_work w;
+	struct work w;
 	struct atask *t;
 	struct prep p;
 };
 
-static void prep_work_run(struct agent_work *w)
+static void prep_work_run(struct work *w)
 {
 	prep_run(&CONTAINER_OF(w, struct prep_work, w)->p);
 }
@@ -118,11 +118,13 @@ static bool runs_again(const struct atask *t)
 	return at && at->previous && *at->previous;
 }
 
-static void prep_work_done(struct agent_work *w)
+static void prep_work_done(struct work *w, int status)
 {
 	struct prep_work *pw = CONTAINER_OF(w, struct prep_work, w);
 	struct atask *t = pw->t;
 	struct tk_event e = { .kind = TK_PREPARED };
+	if (status)
+		pw->p.rc = work_fail(&pw->p.err, status, "preparing");
 	t->learn_seccomp = pw->p.out.learn_seccomp;
 	t->caps = pw->p.out.caps;
 	if (pw->p.rc)
@@ -147,13 +149,13 @@ static void on_volumes(void *arg, int code, const struct mesh_err *err)
 {
 	struct prep_work *pw = arg;
 	if (!code && !pw->t->a->closing) {
-		agent_work_start(pw->t->a, &pw->w);
+		work_group_start(&pw->t->a->work, &pw->w, WORK_DISK, prep_work_run, prep_work_done);
 		return;
 	}
 	pw->p.rc = code ? code : MESH_E_CLOSED;
 	if (err)
 		pw->p.err = *err;
-	prep_work_done(&pw->w);
+	prep_work_done(&pw->w, 0);
 }
 
 static void do_prepare(struct atask *t)
@@ -204,9 +206,6 @@ static void do_prepare(struct atask *t)
 	pw->p.check_subpaths = pw->p.check_kinds && !smap_get(&t->rec.task.service_labels, MD_LABEL_POD_AFTER);
 	pw->p.awaits_move = *t->rec.task.move;
 	pw->p.check_subpaths = pw->p.check_subpaths && !pw->p.awaits_move; /* its data has yet to arrive */
-	pw->w.a = t->a;
-	pw->w.run = prep_work_run;
-	pw->w.done = prep_work_done;
 	strs_clear(&t->rec.volumes);
 	for (size_t i = 0; i < pw->p.volumes.names.n; i++)
 		strs_add(&t->rec.volumes, pw->p.volumes.names.v[i]);

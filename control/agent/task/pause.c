@@ -17,7 +17,7 @@
 /* ---- pause, unpause --------------------------------------------------------------------------- */
 
 struct pause_work {
-	struct agent_work w;
+	struct work w;
 	struct atask *t;
 	char *cg;
 	bool on;
@@ -27,17 +27,19 @@ struct pause_work {
 };
 
 /* Waits until all processes are frozen: files copied after that are consistent. */
-static void pause_run(struct agent_work *w)
+static void pause_run(struct work *w)
 {
 	struct pause_work *p = CONTAINER_OF(w, struct pause_work, w);
-	p->rc = cgroup_freeze(&w->a->cg, p->cg, p->on, FREEZE_MS);
+	p->rc = cgroup_freeze(&agent_of(w)->cg, p->cg, p->on, FREEZE_MS);
 }
 
-static void pause_done(struct agent_work *w)
+static void pause_done(struct work *w, int status)
 {
 	struct pause_work *p = CONTAINER_OF(w, struct pause_work, w);
 	struct atask *t = p->t;
 	struct mesh_err err = { 0 };
+	if (status)
+		p->rc = status;
 	if (p->rc)
 		(void)mesh_fail(&err, p->rc, "cannot %s container %s", p->on ? "pause" : "unpause",
 		                t->rec.container_id);
@@ -65,14 +67,9 @@ void agent_pause_container(struct agent *a, const char *id, bool on, agent_done_
 		return;
 	}
 	struct pause_work *p = XNEW(struct pause_work);
-	*p = (struct pause_work){ .w = { .run = pause_run, .done = pause_done },
-		                  .t = t,
-		                  .cg = xstrdup(t->cg),
-		                  .on = on,
-		                  .cb = cb,
-		                  .arg = arg };
+	*p = (struct pause_work){ .t = t, .cg = xstrdup(t->cg), .on = on, .cb = cb, .arg = arg };
 	t->works++;
-	agent_work_start(a, &p->w);
+	work_group_start(&a->work, &p->w, WORK_USER, pause_run, pause_done);
 }
 
 void atask_thaw(struct atask *t)
@@ -122,7 +119,7 @@ void atask_adopt_pause(struct atask *t)
 /* ---- update ----------------------------------------------------------------------------------- */
 
 struct update_work {
-	struct agent_work w;
+	struct work w;
 	struct atask *t;
 	struct agent_update want;
 	struct md_privilege_spec more; /* a copy of want.more */
@@ -132,15 +129,15 @@ struct update_work {
 	void *arg;
 };
 
-static void update_run(struct agent_work *w)
+static void update_run(struct work *w)
 {
 	struct update_work *u = CONTAINER_OF(w, struct update_work, w);
 	const char *argv[] = {
-		w->a->runtime, "--root", w->a->crun_root, "update", "--resources", u->path, u->id, NULL
+		agent_of(w)->runtime, "--root", agent_of(w)->crun_root, "update", "--resources", u->path, u->id, NULL
 	};
 	u->rc = spawn_run(&(struct spawn){ .argv = argv }, TOOL_TIMEOUT_MS);
 	if (!u->rc) /* the runtime has no word for "none" */
-		u->rc = cgroup_lift(&w->a->cg, u->cg, !u->want.limits.nano_cpus, !u->want.limits.pids);
+		u->rc = cgroup_lift(&agent_of(w)->cg, u->cg, !u->want.limits.nano_cpus, !u->want.limits.pids);
 }
 
 static void set_more(struct md_privilege_spec *p, const struct md_privilege_spec *want)
@@ -163,12 +160,14 @@ static void update_free(struct update_work *u)
 	free(u);
 }
 
-static void update_done(struct agent_work *w)
+static void update_done(struct work *w, int status)
 {
 	struct update_work *u = CONTAINER_OF(w, struct update_work, w);
 	struct atask *t = u->t;
 	struct mesh_err err = { 0 };
-	if (u->rc) {
+	if (status) {
+		u->rc = work_fail(&err, status, "updating the container");
+	} else if (u->rc) {
 		u->rc = mesh_fail(&err, MESH_E_RUNTIME, "Cannot update container %s: the runtime refused the limits",
 		                  u->id);
 	} else {
@@ -211,10 +210,9 @@ void agent_update_container(struct agent *a, const char *id, const struct agent_
 	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
 	u->host_config = md_host_config_with_cpu(at ? at->host_config : NULL, want->cpu_quota, want->cpu_period);
 	t->works++;
-	u->w.a = a;
 	if (!tk_running(&t->sm)) { /* the limits apply from its next start */
 		a->pending++;
-		update_done(&u->w);
+		update_done(&u->w, 0);
 		agent_unpend(a);
 		return;
 	}
@@ -230,7 +228,5 @@ void agent_update_container(struct agent *a, const char *id, const struct agent_
 		update_free(u);
 		return;
 	}
-	u->w.run = update_run;
-	u->w.done = update_done;
-	agent_work_start(a, &u->w);
+	work_group_start(&a->work, &u->w, WORK_DISK, update_run, update_done);
 }

@@ -129,26 +129,27 @@ static void shim_line(struct atask *t, const char *line)
 }
 
 struct orphan_work {
-	struct agent_work w;
+	struct work w;
 	struct atask *t;
 	char *cg, *id;
 };
 
-static void orphan_run(struct agent_work *w)
+static void orphan_run(struct work *w)
 {
 	struct orphan_work *o = CONTAINER_OF(w, struct orphan_work, w);
-	orphan_clean(w->a, o->cg, o->id);
+	orphan_clean(agent_of(w), o->cg, o->id);
 }
 
-static void orphan_done(struct agent_work *w)
+static void orphan_done(struct work *w, int status)
 {
 	struct orphan_work *o = CONTAINER_OF(w, struct orphan_work, w);
 	struct atask *t = o->t;
 	char line[128];
-	bool rebooted = t->rec.boot_id && strcmp(t->rec.boot_id, w->a->boot_id);
+	bool rebooted = t->rec.boot_id && strcmp(t->rec.boot_id, agent_of(w)->boot_id);
 	snprintf(line, sizeof(line), "exit -1 0 %lld %lld %s", (long long)t->rec.started_at, (long long)clock_wall_ns(),
 	         rebooted ? "the node was restarted" : "supervisor died");
-	shim_exit(t, line);
+	if (status != MESH_E_CLOSED) /* else the next daemon cleans up */
+		shim_exit(t, line);
 	t->works--;
 	atask_maybe_gone(t);
 	free(o->cg);
@@ -163,14 +164,14 @@ void shim_gone(struct atask *t)
 	if (line)
 		shim_exit(t, line);
 	if (!t->exit_seen && t->rec.spawned && !t->a->closing) {
+		int pid; /* A process that waits for a file server may outlast SIGKILL. */
+		enum work_queue queue = cgroup_pids(&t->a->cg, t->cg, &pid, 1) ? WORK_USER : WORK_DISK;
 		struct orphan_work *o = XNEW(struct orphan_work);
 		o->t = t;
 		o->cg = xstrdup(t->cg);
 		o->id = xstrdup(t->rec.container_id);
-		o->w.run = orphan_run;
-		o->w.done = orphan_done;
 		t->works++;
-		agent_work_start(t->a, &o->w);
+		work_group_start(&t->a->work, &o->w, queue, orphan_run, orphan_done);
 	}
 	t->works--;
 	next_spawn(t->a); /* the container's next run may wait for this shim */

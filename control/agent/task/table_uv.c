@@ -90,14 +90,14 @@ void waiters_run(struct waiters *all, const struct mesh_err *err)
 }
 
 struct forget_work {
-	struct agent_work w;
+	struct work w;
 	char *dir, *cg;
 };
 
-static void forget_run(struct agent_work *w)
+static void forget_run(struct work *w)
 {
 	struct forget_work *f = CONTAINER_OF(w, struct forget_work, w);
-	cgroup_remove(&w->a->cg, f->cg);
+	cgroup_remove(&agent_of(w)->cg, f->cg);
 	fs_remove_tree(f->dir);
 }
 
@@ -118,11 +118,12 @@ void agent_check_purged(struct agent *a)
 	cb(a->purge_arg);
 }
 
-static void forget_done(struct agent_work *w)
+static void forget_done(struct work *w, int status)
 {
 	struct forget_work *f = CONTAINER_OF(w, struct forget_work, w);
-	w->a->forgetting--;
-	agent_check_purged(w->a);
+	(void)status; /* the next daemon deletes what is left */
+	agent_of(w)->forgetting--;
+	agent_check_purged(agent_of(w));
 	free(f->dir);
 	free(f->cg);
 	free(f);
@@ -151,10 +152,8 @@ void atask_maybe_gone(struct atask *t)
 		struct forget_work *f = XNEW(struct forget_work);
 		f->dir = xstrdup(t->dir);
 		f->cg = xstrdup(t->cg);
-		f->w.run = forget_run;
-		f->w.done = forget_done;
 		a->forgetting++;
-		agent_work_start(a, &f->w);
+		work_group_start(&a->work, &f->w, WORK_DISK, forget_run, forget_done);
 	}
 	waiters_run(&t->removers, why);
 	atask_free(t);

@@ -16,7 +16,7 @@
 #define LOOK_EVERY 256 /* files between two looks at the clock */
 
 struct survey {
-	struct agent_work w;
+	struct work w;
 	int64_t patience_ns, until;
 	struct wire_volumes found;
 	struct map of_services; /* names of the volumes of services' tasks */
@@ -28,7 +28,7 @@ struct survey {
 /* A daemon that stops does not wait for millions of files to be counted. */
 static bool must_end(const struct survey *s)
 {
-	return clock_mono_ns() >= s->until || __atomic_load_n(&s->w.a->closing, __ATOMIC_RELAXED);
+	return clock_mono_ns() >= s->until || work_cancelled(&s->w);
 }
 
 static void measure(const struct survey *s, char *path, struct wire_volume *out)
@@ -93,11 +93,11 @@ static int by_name(const void *a, const void *b)
 	return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-static void run(struct agent_work *w)
+static void run(struct work *w)
 {
 	struct survey *s = CONTAINER_OF(w, struct survey, w);
 	struct str_list names = { 0 };
-	DIR *d = opendir(w->a->volumes_dir);
+	DIR *d = opendir(agent_of(w)->volumes_dir);
 	s->failed = !d && errno != ENOENT;
 	s->until = clock_mono_ns() + s->patience_ns;
 	for (struct dirent *e; d && (e = readdir(d));)
@@ -109,7 +109,7 @@ static void run(struct agent_work *w)
 		qsort(names.v, names.n, sizeof(*names.v), by_name);
 	for (size_t i = 0; i < names.n; i++) {
 		struct agent_volume v;
-		if (s->found.volumes.n == WIRE_VOLUMES_MAX || volume_read(w->a->volumes_dir, names.v[i], &v)) {
+		if (s->found.volumes.n == WIRE_VOLUMES_MAX || volume_read(agent_of(w)->volumes_dir, names.v[i], &v)) {
 			s->found.partial = true;
 			continue;
 		}
@@ -138,10 +138,11 @@ static void add_containers(const struct agent *a, struct wire_volumes *found)
 	map_fini(&by);
 }
 
-static void done(struct agent_work *w)
+static void done(struct work *w, int status)
 {
 	struct survey *s = CONTAINER_OF(w, struct survey, w);
-	add_containers(w->a, &s->found);
+	s->failed |= status != 0;
+	add_containers(agent_of(w), &s->found);
 	s->cb(s->arg, s->failed ? NULL : &s->found);
 	sch_clear(&wire_volumes_schema, &s->found);
 	map_fini(&s->of_services);
@@ -151,7 +152,7 @@ static void done(struct agent_work *w)
 void agent_survey_volumes(struct agent *a, int64_t patience_ns, agent_survey_fn cb, void *arg)
 {
 	struct survey *s = XNEW(struct survey);
-	*s = (struct survey){ .w = { .run = run, .done = done }, .patience_ns = patience_ns, .cb = cb, .arg = arg };
+	*s = (struct survey){ .patience_ns = patience_ns, .cb = cb, .arg = arg };
 	MAP_FOREACH(&a->tasks, e) {
 		const struct atask *t = e->value;
 		for (size_t i = 0; !atask_standalone(t) && i < t->rec.volumes.n; i++)
@@ -162,5 +163,5 @@ void agent_survey_volumes(struct agent *a, int64_t patience_ns, agent_survey_fn 
 		map_put(&s->of_services, a->kept_volumes.v[i], s);
 	for (size_t i = 0; i < a->old_volumes.n; i++)
 		map_put(&s->of_services, a->old_volumes.v[i], s);
-	agent_work_start(a, &s->w);
+	work_group_start(&a->work, &s->w, WORK_DISK, run, done);
 }

@@ -133,7 +133,7 @@ static void complete(struct agent *a, const struct agent_volume *spec, struct ag
 }
 
 struct making {
-	struct agent_work w;
+	struct work w;
 	struct agent_volume v;
 	agent_volume_fn cb;
 	void *arg;
@@ -141,18 +141,20 @@ struct making {
 	struct mesh_err err;
 };
 
-static void make_run(struct agent_work *w)
+static void make_run(struct work *w)
 {
 	struct making *m = CONTAINER_OF(w, struct making, w);
-	m->rc = volume_make(w->a->volumes_dir, &m->v, &m->err);
+	m->rc = volume_make(agent_of(w)->volumes_dir, &m->v, &m->err);
 }
 
-static void make_done(struct agent_work *w)
+static void make_done(struct work *w, int status)
 {
 	struct making *m = CONTAINER_OF(w, struct making, w);
+	if (status)
+		m->rc = work_fail(&m->err, status, "creating the volume");
 	if (!m->rc) {
-		m->v.mountpoint = xasprintf("%s/%s/_data", w->a->volumes_dir, m->v.name);
-		emit(w->a, "create", &m->v);
+		m->v.mountpoint = xasprintf("%s/%s/_data", agent_of(w)->volumes_dir, m->v.name);
+		emit(agent_of(w), "create", &m->v);
 	}
 	m->cb(m->arg, m->rc, m->rc ? NULL : &m->v, &m->err);
 	sch_clear(&agent_volume_schema, &m->v);
@@ -181,29 +183,28 @@ void agent_volume_create(struct agent *a, const struct agent_volume *spec, agent
 		cb(arg, rc, NULL, &err);
 	} else {
 		struct making *m = XNEW(struct making);
-		*m = (struct making){ .w = { .run = make_run, .done = make_done }, .v = v, .cb = cb, .arg = arg };
-		agent_work_start(a, &m->w);
+		*m = (struct making){ .v = v, .cb = cb, .arg = arg };
+		work_group_start(&a->work, &m->w, WORK_DISK, make_run, make_done);
 		return;
 	}
 	sch_clear(&agent_volume_schema, &v);
 }
 
-static void sweep_run(struct agent_work *w)
+static void sweep_run(struct work *w)
 {
-	volumes_sweep(w->a->volumes_dir);
+	volumes_sweep(agent_of(w)->volumes_dir);
 }
 
-static void sweep_done(struct agent_work *w)
+static void sweep_done(struct work *w, int status)
 {
+	(void)status; /* the next daemon deletes what is left */
 	free(w);
 }
 
 void volumes_sweep_soon(struct agent *a)
 {
-	struct agent_work *w = XNEW(struct agent_work);
-	w->run = sweep_run;
-	w->done = sweep_done;
-	agent_work_start(a, w);
+	struct work *w = XNEW(struct work);
+	work_group_start(&a->work, w, WORK_DISK, sweep_run, sweep_done);
 }
 
 int agent_volume_remove(struct agent *a, const char *name, bool force, struct mesh_err *err)

@@ -220,6 +220,11 @@ static void on_changes(void *arg, const struct agent_changes *found)
 {
 	struct req *r = arg;
 	struct jw w = { 0 };
+	if (!found) {
+		req_error(r, 503, "the container's changes were not read: the node is overloaded or stops");
+		req_unref(r);
+		return;
+	}
 	if (!found->n)
 		jw_null(&w); /* like the engine */
 	else

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/agent/logs/sender.h"
+#include "control/work/thread.h"
 #include "tests/support/log_fixture.h"
 
 #define PATIENCE_MS 60000
@@ -26,10 +27,11 @@ static struct sender_counts counts;
 static atomic_bool ended;
 static int stop_fd;
 
-static void on_end(void *arg)
+static void *run_sender(void *arg)
 {
-	(void)arg;
+	sender_run(arg);
 	ended = true;
+	return NULL;
 }
 
 /* option: one more of fluentd that is true; NULL: the driver is syslog. */
@@ -46,16 +48,15 @@ static void begin(const char *option)
 	counts = (struct sender_counts){ 0 };
 	ended = false;
 	stop_fd = eventfd(0, EFD_CLOEXEC);
-	const struct sender_conf c = { json, &d, &source, &counts, stop_fd, 0, on_end, NULL };
+	const struct sender_conf c = { json, &d, &source, &counts, stop_fd, 0 };
 	assert_int_equal(sender_new(&c, &sender, NULL), 0);
-	assert_int_equal(sender_start(sender, NULL), 0);
+	assert_int_equal(work_thread_detach(run_sender, sender), 0);
 	sch_clear(&md_driver_schema, &d);
 }
 
 static void await_end(void)
 {
 	UNTIL(ended);
-	sender_join(sender);
 	sender_free(sender);
 	close(stop_fd);
 	assert_int_equal(counts.failing, 0);
