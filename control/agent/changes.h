@@ -2,7 +2,7 @@
 /*
  * Role:   docker diff: which of its image's files a container has added, changed and deleted, read from the upper
  *         directory of its overlay. Mount points that the runtime created there are left out.
- * Blocks: reads directories; for the thread pool.
+ * Blocks: reads directories; for a thread.
  */
 #pragma once
 

@@ -160,10 +160,11 @@ static int add_owner(struct atask *t, struct str_list *args, struct mesh_err *er
 	user = user && *user ? user : im ? im->config.user : NULL;
 	if (!user || !*user) /* the owners are those of the archive */
 		return 0;
-	const char *rootfs = t->rec.pid > 0 || !im ? "/nonexistent" : image_rootfs(im, err);
+	bool live = t->rec.pid > 0 && !atask_users_remote(t); /* else the image tells, as it did at the start */
+	const char *rootfs = live || !im ? "/nonexistent" : image_rootfs(im, err);
 	if (!rootfs)
 		return err->code;
-	CLEAN_FREE char *root = t->rec.pid > 0 ? xasprintf("/proc/%d/root", (int)t->rec.pid) : xstrdup(rootfs);
+	CLEAN_FREE char *root = live ? xasprintf("/proc/%d/root", (int)t->rec.pid) : xstrdup(rootfs);
 	oci_ctx_init(&c, t, im, root);
 	int rc = oci_user_resolve(user, NULL, c.passwd, c.group, &u, err);
 	oci_ctx_fini(&c);

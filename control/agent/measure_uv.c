@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: disk usage of directories, counted on a thread: they may have millions of files. */
 #include "control/agent/core/work.h"
+#include "control/agent/volume/volume.h"
 
 struct measuring {
 	struct work w;
@@ -13,8 +14,11 @@ struct measuring {
 static void measure_run(struct work *w)
 {
 	struct measuring *m = CONTAINER_OF(w, struct measuring, w);
-	for (size_t i = 0; i < m->dirs.n; i++)
-		m->bytes[i] = *m->dirs.v[i] && !work_cancelled(w) ? fs_tree_bytes(m->dirs.v[i]) : -1;
+	for (size_t i = 0; i < m->dirs.n; i++) {
+		const char *dir = m->dirs.v[i];
+		bool skip = !*dir || work_cancelled(w) || volume_remote(agent_of(w), dir);
+		m->bytes[i] = skip ? -1 : fs_tree_bytes(dir);
+	}
 }
 
 static void measure_done(struct work *w, int status)

@@ -13,7 +13,7 @@
  * Upgrade: an earlier release unpacked all layers of an image into dir/<config digest>/rootfs. Such images stay as they
  *          are.
  * Names:   as in Docker: "nginx" means docker.io/library/nginx:latest, and is shown as "nginx:latest".
- * Loop:    libuv. Slow work runs in child processes or on the thread pool; callbacks run on the loop's thread.
+ * Loop:    libuv. Slow work runs in child processes or on a thread; callbacks run on the loop's thread.
  */
 #pragma once
 

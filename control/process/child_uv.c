@@ -9,6 +9,7 @@
 #include "base/mem.h"
 
 #define DRAIN_MS 1000 /* after the exit: wait for the end of output that another process holds open */
+#define KILL_MS 2000  /* from SIGKILL until the owner no longer waits */
 #define DRAIN_MORE_MS 50
 #define INPUT_FULL (256u << 10)
 #define CHUNK_BYTES (128 << 10)
@@ -120,9 +121,28 @@ static void on_exited(uv_poll_t *p, int status, int events)
 	maybe_finish(c);
 }
 
+/* A process that waits for a file server may outlast SIGKILL. A struct without callbacks takes over, to reap it. */
+static void on_kill_over(uv_timer_t *t)
+{
+	struct child *c = t->data, *heir = XNEW(struct child);
+	*heir = (struct child){ .pid = c->pid, .pidfd = fcntl(c->pidfd, F_DUPFD_CLOEXEC, STREAMS), .handles = 1 };
+	finish(c);
+	uv_timer_init(t->loop, &heir->timer);
+	heir->timer.data = heir;
+	if (heir->pidfd < 0 || uv_poll_init(t->loop, &heir->exit, heir->pidfd)) {
+		finish(heir);
+		return;
+	}
+	heir->exit.data = heir;
+	heir->handles++;
+	uv_poll_start(&heir->exit, UV_READABLE, on_exited);
+	uv_unref((uv_handle_t *)&heir->exit);
+}
+
 static void on_grace_over(uv_timer_t *t)
 {
 	signal_group(t->data, SIGKILL);
+	uv_timer_start(t, on_kill_over, KILL_MS, 0);
 }
 
 static void stop(struct child *c, int why)

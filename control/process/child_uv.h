@@ -58,7 +58,7 @@ void child_resize_terminal(struct child *c, uint16_t rows, uint16_t cols);
 bool child_write(struct child *c, const void *p, size_t n);
 void child_resume(struct child *c);
 
-/* Kills the process group. on_done comes when the child has ended. */
+/* Kills the process group. on_done comes when the child has ended, or has outlasted SIGKILL for 2 s. */
 void child_cancel(struct child *c);
 void child_cancel_owned(const void *owner);
 /* Lets the process run on when the daemon stops. No callback follows. */

@@ -69,6 +69,9 @@ int staging_may_install(struct agent *a, const struct agent_volume *copy, enum r
 		rc = mesh_fail(err, MESH_E_CONFLICT,
 		               "volume %s has driver options: its files are in %s, which is not replaced", name,
 		               smap_get(&v.options, "device"));
+	else if (volume_remote(a, v.mountpoint))
+		rc = mesh_fail(err, MESH_E_CONFLICT, "volume %s has a share mounted in it, which is not replaced",
+		               name);
 	else if (replace == REPLACE_LEFT_BY_MOVE && !volume_empty(v.mountpoint) && !is_left_by_move(a, &v, copy))
 		rc = mesh_fail(err, MESH_E_CONFLICT,
 		               "the node has a volume %s with other data: cancel the move, and remove that volume "

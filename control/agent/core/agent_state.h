@@ -123,14 +123,18 @@ struct atask {
 	char *dir, *cg, *name;
 	struct buf files; /* secrets and configs for the shim, wiped once sent; without files_set: why there are none */
 	bool files_set;
-	uv_timer_t timer;
+	char *paths;   /* those of its user that it mounts, as a text; NULL: none */
+	char *awaited; /* see atask_await */
+	struct work *preparing;
+	uv_timer_t timer, slow;
 	uv_pipe_t sock;
-	struct child *shim;     /* NULL: it has ended, or an earlier daemon started it */
-	bool sock_on, timer_on; /* handles that are open */
+	struct child *shim;              /* NULL: it has ended, or an earlier daemon started it */
+	bool sock_on, timer_on, slow_on; /* handles that are open */
 	int shim_pid;
 	char in[1024];
 	size_t in_len;
 	bool creating, queued, forget, exit_seen, adopted;
+	bool counted;      /* in agent.creating */
 	bool attaching;    /* the data plane has yet to answer its last ops.network_attach */
 	bool killed;       /* the event of its SIGKILL was emitted */
 	int stop_signal;   /* for the next stop; 0: that of the spec or image */

@@ -339,6 +339,11 @@ void tk_step(struct tk *t, const struct tk_event *e, struct tk_actions *out)
 		if (t->phase == TK_PREPARE)
 			reject(t, out, e->text);
 		break;
+	case TK_SLOW:
+		if (!t->standalone && (t->phase == TK_PREPARE || t->phase == TK_CREATE))
+			status(t, out, t->state, t->phase == TK_CREATE ? "starting" : "preparing", "waiting for %s",
+			       e->text ? e->text : "");
+		break;
 	case TK_CREATED:
 		if (t->phase != TK_CREATE)
 			break;

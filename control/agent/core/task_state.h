@@ -37,6 +37,7 @@ enum tk_event_kind {
 	TK_IMAGE_FAILED,
 	TK_PREPARED,
 	TK_PREPARE_FAILED,
+	TK_SLOW, /* text: the paths that it waits for */
 	TK_CREATED,
 	TK_ATTACHED,
 	TK_ATTACH_FAILED,

@@ -132,6 +132,34 @@ static int of_service(const struct md_task *t, struct oci_joined *out, struct st
 	return rc;
 }
 
+bool devices_wanted(const struct md_task *t)
+{
+	const struct md_attachment_spec *at = t->spec.attachment;
+	if (at)
+		return at->privileges && (at->privileges->privileged || at->privileges->devices.n);
+	return t->generic.n || smap_get(&t->spec.container->labels, DEVICE_LABEL);
+}
+
+void devices_paths(const struct md_task *t, struct str_list *out)
+{
+	const struct md_attachment_spec *at = t->spec.attachment;
+	struct str_list texts = { 0 };
+	for (size_t i = 0; at && at->privileges && i < at->privileges->devices.n; i++) {
+		const char *host = at->privileges->devices.v[i].host;
+		if (host && *host == '/')
+			strs_add(out, host);
+	}
+	if (!at)
+		device_list_split(smap_get(&t->spec.container->labels, DEVICE_LABEL), &texts);
+	for (size_t i = 0; i < texts.n; i++) {
+		struct device d;
+		if (!device_parse(texts.v[i], &d, NULL) && *d.name == '/')
+			strs_add(out, d.name);
+		device_fini(&d);
+	}
+	strs_clear(&texts);
+}
+
 int devices_find(const struct md_task *t, const struct str_list *cdi_dirs, struct oci_joined *out, struct mesh_err *err)
 {
 	const struct md_attachment_spec *at = t->spec.attachment;

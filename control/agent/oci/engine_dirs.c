@@ -6,10 +6,13 @@
 
 #include "base/mem.h"
 #include "base/path.h"
+#include "control/work/remote.h"
 
-/* An empty directory does not count: "docker run -v" creates its source. */
+/* An empty directory does not count: "docker run -v" creates its source. A share is not asked. */
 static bool has_data(const char *path)
 {
+	if (remote_path(getpid(), "", path))
+		return true;
 	DIR *d = opendir(path);
 	int entries = 0;
 	if (!d)
@@ -54,7 +57,9 @@ char *engine_dirs_source(const struct engine_dirs *d, const struct md_container_
 		return xstrdup(source);
 	CLEAN_FREE char *own = xasprintf("%s%s", d->own, rest), *host = xasprintf("%s%s", d->host, rest);
 	bool always = streq(rest, "/containers") || (streq(rest, "/volumes") && mounts_socket(c));
-	return always || (!has_data(host) && !access(own, F_OK)) ? TAKE(own) : xstrdup(source);
+	return always || (!has_data(host) && (remote_path(getpid(), d->own, own) || !access(own, F_OK)))
+	               ? TAKE(own)
+	               : xstrdup(source);
 }
 
 bool engine_dirs_is_root(const struct engine_dirs *d, const char *source)

@@ -7,3 +7,5 @@
 /* Steps the task's state machine and performs its actions. */
 void atask_event(struct atask *t, const struct tk_event *e);
 void atask_network_attach(struct atask *t);
+/* t now waits for these paths of its user; NULL: for none. If that takes seconds, its status says so. */
+void atask_await(struct atask *t, const char *paths);

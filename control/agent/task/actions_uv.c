@@ -6,26 +6,24 @@
 
 #include "base/clock.h"
 #include "control/agent/core/record.h"
-#include "control/agent/core/work.h"
 #include "control/agent/task/attach.h"
-#include "control/agent/task/container_refs.h"
 #include "control/agent/task/events.h"
 #include "control/agent/task/health_uv.h"
 #include "control/agent/task/log.h"
-#include "control/agent/task/oci_ctx.h"
 #include "control/agent/task/pause.h"
 #include "control/agent/task/ports.h"
-#include "control/agent/task/prepare.h"
+#include "control/agent/task/prepare_uv.h"
 #include "control/agent/task/supervise.h"
 #include "control/agent/task/table.h"
 #include "control/agent/task/task_image.h"
 #include "control/agent/volume/volume.h"
-#include "control/agent/volume/volume_mount.h"
 #include "control/helpers/shim/shim.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
 
-/* ---- timer ---- */
+#define SLOW_MS 3000
+
+/* ---- timers ---- */
 
 static void on_timer(uv_timer_t *timer)
 {
@@ -45,6 +43,27 @@ static void set_timer(struct atask *t, int64_t ms)
 	uv_timer_stop(&t->timer);
 	if (ms)
 		uv_timer_start(&t->timer, on_timer, (uint64_t)ms, 0);
+}
+
+static void on_slow(uv_timer_t *timer)
+{
+	struct atask *t = timer->data;
+	shim_make_room(t);
+	atask_event(t, &(struct tk_event){ .kind = TK_SLOW, .text = t->awaited });
+}
+
+void atask_await(struct atask *t, const char *paths)
+{
+	str_set(&t->awaited, paths);
+	if (t->slow_on)
+		uv_timer_stop(&t->slow);
+	if (!paths || t->a->closing || t->sm.phase == TK_END)
+		return;
+	if (!t->slow_on)
+		uv_timer_init(t->a->loop, &t->slow);
+	t->slow.data = t;
+	t->slow_on = true;
+	uv_timer_start(&t->slow, on_slow, SLOW_MS, 0);
 }
 
 /* ---- status ---- */
@@ -99,119 +118,6 @@ static void report_status(struct atask *t, const struct tk_action *act)
 }
 
 /* ---- actions ---- */
-
-struct prep_work {
-	struct work w;
-	struct atask *t;
-	struct prep p;
-};
-
-static void prep_work_run(struct work *w)
-{
-	prep_run(&CONTAINER_OF(w, struct prep_work, w)->p);
-}
-
-/* Is it another run of a container that was made before? */
-static bool runs_again(const struct atask *t)
-{
-	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
-	return at && at->previous && *at->previous;
-}
-
-static void prep_work_done(struct work *w, int status)
-{
-	struct prep_work *pw = CONTAINER_OF(w, struct prep_work, w);
-	struct atask *t = pw->t;
-	struct tk_event e = { .kind = TK_PREPARED };
-	if (status)
-		pw->p.rc = work_fail(&pw->p.err, status, "preparing");
-	t->learn_seccomp = pw->p.out.learn_seccomp;
-	t->caps = pw->p.out.caps;
-	if (pw->p.rc)
-		e = (struct tk_event){ .kind = TK_PREPARE_FAILED, .text = mesh_err_text(&pw->p.err, pw->p.rc) };
-	else if (t->rec.task.status.state < MD_TASK_READY && !runs_again(t))
-		agent_emit(t, "create", NULL, NULL);
-	if (!pw->p.rc)
-		volumes_made(t->a, &pw->p.volumes);
-	atask_event(t, &e);
-	t->works--; /* not earlier: atask_event would free a removed task */
-	atask_maybe_gone(t);
-	free(pw->p.dir);
-	free(pw->p.rootfs);
-	free(pw->p.cg);
-	free(pw->p.volumes_dir);
-	volume_needs_clear(&pw->p.volumes);
-	oci_out_fini(&pw->p.out);
-	free(pw);
-}
-
-static void on_volumes(void *arg, int code, const struct mesh_err *err)
-{
-	struct prep_work *pw = arg;
-	if (!code && !pw->t->a->closing) {
-		work_group_start(&pw->t->a->work, &pw->w, WORK_DISK, prep_work_run, prep_work_done);
-		return;
-	}
-	pw->p.rc = code ? code : MESH_E_CLOSED;
-	if (err)
-		pw->p.err = *err;
-	prep_work_done(&pw->w, 0);
-}
-
-static void do_prepare(struct atask *t)
-{
-	const struct image *im = atask_image(t);
-	struct mesh_err err = { 0 };
-	struct tk_event failed = { .kind = TK_PREPARE_FAILED, .text = err.msg };
-	if (!im) {
-		failed.text = "the image was removed meanwhile";
-		atask_event(t, &failed);
-		return;
-	}
-	struct prep_work *pw = XNEW(struct prep_work);
-	struct oci_ctx c;
-	struct oci_joined joined = { 0 };
-	const char *rootfs = image_rootfs(im, &err);
-	oci_ctx_init(&c, t, im, rootfs ? rootfs : "/nonexistent");
-	CLEAN_FREE char *resolv_conf = oci_read_in_root("/", "/etc/resolv.conf");
-	CLEAN_FREE char *hosts = oci_read_in_root("/", "/etc/hosts");
-	c.in.resolv_conf = resolv_conf;
-	c.in.hosts = hosts;
-	c.in.joined = &joined;
-	int rc = rootfs ? 0 : err.code;
-	if (!rc && !t->files_set)
-		rc = mesh_fail(&err, MESH_E_NOT_FOUND, "%s", (const char *)buf_str(&t->files));
-	if (!rc)
-		rc = joined_find(t, &joined, &err);
-	if (!rc)
-		rc = oci_spec_make(&c.in, &pw->p.out, &err);
-	pw->p.volumes = c.volumes;
-	c.volumes = (struct volume_needs){ 0 };
-	oci_joined_fini(&joined);
-	oci_ctx_fini(&c);
-	if (rc) {
-		volume_needs_clear(&pw->p.volumes);
-		free(pw);
-		atask_event(t, &failed);
-		return;
-	}
-	pw->t = t;
-	pw->p.dir = xstrdup(t->dir);
-	pw->p.rootfs = xstrdup(rootfs);
-	pw->p.cg = xstrdup(t->cg);
-	pw->p.host = &t->a->cg;
-	pw->p.volumes_dir = xstrdup(t->a->volumes_dir);
-	/* A task that starts at once fails by itself. In a pod, the tasks that start earlier may still make a subpath. */
-	pw->p.check_kinds = !md_task_standalone(&t->rec.task) && t->sm.desired < MD_TASK_RUNNING;
-	pw->p.check_subpaths = pw->p.check_kinds && !smap_get(&t->rec.task.service_labels, MD_LABEL_POD_AFTER);
-	pw->p.awaits_move = *t->rec.task.move;
-	pw->p.check_subpaths = pw->p.check_subpaths && !pw->p.awaits_move; /* its data has yet to arrive */
-	strs_clear(&t->rec.volumes);
-	for (size_t i = 0; i < pw->p.volumes.names.n; i++)
-		strs_add(&t->rec.volumes, pw->p.volumes.names.v[i]);
-	t->works++;
-	volumes_mount(t->a, &pw->p.volumes.mount, on_volumes, pw);
-}
 
 /* Has the task nothing to attach: the host's network, or loopback alone? */
 static bool no_wiring(const struct atask *t)
@@ -283,6 +189,9 @@ static void do_health(struct atask *t)
 
 static void on_end(struct atask *t)
 {
+	if (t->preparing)
+		work_cancel(t->preparing);
+	atask_close_handle(t, &t->slow, &t->slow_on);
 	volumes_release(t);
 	waiters_run(&t->waiters, NULL);
 	agent_attaches_end(t);
@@ -314,7 +223,7 @@ static void act_on(struct atask *t, const struct tk_action *act)
 		task_image_get(t);
 		break;
 	case TK_A_PREPARE:
-		do_prepare(t);
+		atask_prepare(t);
 		break;
 	case TK_A_SPAWN:
 		shim_spawn(t);

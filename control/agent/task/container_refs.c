@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "control/agent/device/devices.h"
 #include "control/agent/task/table.h"
 
 #define DEPTH_MAX 8
@@ -170,11 +169,8 @@ int joined_find(const struct atask *t, struct oci_joined *out, struct mesh_err *
 {
 	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
 	/* A container that is only created is prepared again when it starts. */
-	if (t->sm.late)
+	if (t->sm.late || !at || !at->privileges)
 		return 0;
-	int rc = devices_find(&t->rec.task, &t->a->cdi_dirs, out, err);
-	if (rc || !at || !at->privileges)
-		return rc;
-	rc = join_namespaces(t->a, at->privileges, out, err);
+	int rc = join_namespaces(t->a, at->privileges, out, err);
 	return rc ? rc : joined_links(t, out, err);
 }

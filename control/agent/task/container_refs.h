@@ -1,15 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * Role: what a container uses of other containers and of the host (namespaces, links, devices), looked up
- *       when it starts.
- */
+/* Role: what a container uses of other containers (namespaces, links), looked up when it starts. */
 #pragma once
 
 #include "control/agent/core/agent_state.h"
 
-/*
- * Finds what t uses of other containers and of the host. out must be zeroed; call oci_joined_fini also after an error.
- */
+/* Adds what t uses of other containers to out. Call oci_joined_fini also after an error. */
 int joined_find(const struct atask *t, struct oci_joined *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* The same for its links alone. */
 int joined_links(const struct atask *t, struct oci_joined *out, struct mesh_err *err);

@@ -12,8 +12,10 @@
 #include "base/log.h"
 #include "control/agent/core/task_dir.h"
 #include "control/agent/core/work.h"
+#include "control/agent/oci/user.h"
 #include "control/agent/task/container_refs.h"
 #include "control/agent/task/oci_ctx.h"
+#include "control/agent/task/prepare.h"
 #include "control/agent/task/table.h"
 #include "control/helpers/shared/crun.h"
 #include "control/process/child_uv.h"
@@ -41,7 +43,18 @@ static const struct sch_field agent_exec_spec_fields[] = {
 #undef T
 SCHEMA(agent_exec_spec_schema, agent_exec_spec, agent_exec_spec_fields);
 
+/* Reads the container's users from a share, before the runtime starts. */
+struct users {
+	struct work w;
+	struct agent_exec *e;
+	struct agent_exec_spec spec;
+	char *container, *root, *passwd, *group;
+	bool eof; /* of the input, meanwhile */
+	int rc;
+};
+
 struct agent_exec {
+	struct users *users; /* while they are read */
 	struct agent *a;
 	const struct agent_exec_ops *ops; /* NULL: no more callbacks */
 	void *arg;
@@ -131,6 +144,8 @@ static void finish(struct agent_exec *e)
 	if (e->finished)
 		return;
 	e->finished = true;
+	if (e->users)
+		work_cancel(&e->users->w);
 	int code = exit_code(e, &err);
 	if (e->ops && e->runtime_err.len && !err.code)
 		e->ops->on_data(e->arg, 2, e->runtime_err.data, e->runtime_err.len);
@@ -182,11 +197,20 @@ static void on_room(void *arg)
 
 bool agent_exec_write(struct agent_exec *e, const void *p, size_t n)
 {
-	if (e->console_on) {
+	if (e->users && !n)
+		e->users->eof = true;
+	if (e->console_on || e->users) {
 		buf_put(&e->early, p, n);
 		return e->early.len <= INPUT_FULL;
 	}
 	return !e->child || (e->tty && !n) || child_write(e->child, p, n);
+}
+
+static void write_early(struct agent_exec *e)
+{
+	if (e->early.len && agent_exec_write(e, e->early.data, e->early.len) && e->early.len > INPUT_FULL)
+		on_room(e);
+	buf_fini(&e->early);
 }
 
 /* ---- tty ---- */
@@ -228,9 +252,7 @@ static void on_console(uv_poll_t *p, int status, int events)
 	child_set_terminal(e->child, fd);
 	if (e->rows && e->cols)
 		agent_exec_resize(e, e->rows, e->cols);
-	if (agent_exec_write(e, e->early.data, e->early.len) && e->early.len > INPUT_FULL)
-		on_room(e);
-	buf_fini(&e->early);
+	write_early(e);
 }
 
 static int console_open(struct agent_exec *e, struct mesh_err *err)
@@ -352,6 +374,8 @@ void agent_exec_kill(struct agent_exec *e)
 	if (e->exited || e->killing)
 		return;
 	e->killing = true;
+	if (e->users)
+		e->status = 128 + SIGKILL;
 	(void)kill_tree(e);
 	uv_timer_start(&e->timer, kill_tick, KILL_EVERY_MS, KILL_EVERY_MS);
 }
@@ -395,7 +419,11 @@ static int write_process(struct agent_exec *e, struct atask *t, const struct age
 	CLEAN_FREE char *root = xasprintf("/proc/%d/root", (int)t->rec.pid);
 	CLEAN_FREE char *json = NULL;
 	CLEAN_FREE char *path = xasprintf("%s/process.json", e->dir);
-	oci_ctx_init(&c, t, im, root);
+	oci_ctx_init(&c, t, im, e->users ? "/nonexistent" : root);
+	if (e->users) {
+		c.in.passwd = e->users->passwd;
+		c.in.group = e->users->group;
+	}
 	(void)joined_links(t, &links, &gone); /* a container that has ended since gives no variables */
 	c.in.joined = &links;
 	int rc = oci_exec_make(&c.in, spec, &json, err);
@@ -454,6 +482,76 @@ static int spawn(struct agent_exec *e, const char *id, bool want_stdin, struct m
 	return 0;
 }
 
+static int launch(struct agent_exec *e, struct atask *t, const struct agent_exec_spec *spec, struct mesh_err *err)
+{
+	if (fs_make_dirs(e->dir, 0700, err) || write_process(e, t, spec, err) || (e->tty && console_open(e, err)))
+		return err->code;
+	return spawn(e, t->rec.container_id, spec->stdin_, err);
+}
+
+static void users_run(struct work *w)
+{
+	struct users *u = CONTAINER_OF(w, struct users, w);
+	CLEAN_FREE char *passwd = xasprintf("%s/etc/passwd", u->root), *group = xasprintf("%s/etc/group", u->root);
+	if ((u->rc = prep_await_path(passwd)) || (u->rc = prep_await_path(group)))
+		return;
+	u->passwd = oci_read_in_root(u->root, "/etc/passwd");
+	u->group = oci_read_in_root(u->root, "/etc/group");
+}
+
+static int launch_late(struct users *u, int status, struct mesh_err *err)
+{
+	if (u->e->finished || u->e->killing)
+		status = MESH_E_CLOSED;
+	if (status || (status = u->rc))
+		return work_fail(err, status, "reading the container's /etc/passwd and /etc/group from a share");
+	struct atask *t = running_task(u->e->a, u->container, err);
+	return t ? launch(u->e, t, &u->spec, err) : err->code;
+}
+
+static void on_users(struct work *w, int status)
+{
+	struct users *u = CONTAINER_OF(w, struct users, w);
+	struct agent_exec *e = u->e;
+	struct mesh_err err = { 0 };
+	int rc = launch_late(u, status, &err);
+	e->users = NULL;
+	if (rc) {
+		const struct agent_exec_ops *ops = TAKE(e->ops);
+		finish(e);
+		if (ops)
+			ops->on_exit(e->arg, 126, &err);
+	} else if (!e->tty) {
+		write_early(e);
+		if (u->eof)
+			(void)agent_exec_write(e, NULL, 0); /* nothing follows */
+	}
+	exec_unhandle(e);
+}
+
+static void users_free(struct work *w)
+{
+	struct users *u = CONTAINER_OF(w, struct users, w);
+	sch_clear(&agent_exec_spec_schema, &u->spec);
+	free(u->container);
+	free(u->root);
+	free(u->passwd);
+	free(u->group);
+	free(u);
+}
+
+static void users_start(struct agent_exec *e, const struct atask *t, const struct agent_exec_spec *spec)
+{
+	struct users *u = e->users = XNEW(struct users);
+	u->e = e;
+	u->container = xstrdup(t->rec.container_id);
+	u->w.key = u->root = xasprintf("/proc/%d/root", (int)t->rec.pid);
+	u->w.release = users_free;
+	sch_copy(&agent_exec_spec_schema, &u->spec, spec);
+	e->handles++;
+	work_group_start(&e->a->work, &u->w, WORK_USER, users_run, on_users);
+}
+
 int agent_exec_start(struct agent *a, const char *container, const struct agent_exec_spec *spec,
                      const struct agent_exec_ops *ops, void *arg, struct agent_exec **out, struct mesh_err *err)
 {
@@ -478,13 +576,11 @@ int agent_exec_start(struct agent *a, const char *container, const struct agent_
 	e->timer_on = true;
 	e->handles = 1;
 	vec_push(&a->execs, e);
-	int rc = fs_make_dirs(e->dir, 0700, err);
-	if (!rc)
-		rc = write_process(e, t, spec, err);
-	if (!rc && e->tty)
-		rc = console_open(e, err);
-	if (!rc)
-		rc = spawn(e, t->rec.container_id, spec->stdin_, err);
+	int rc = 0;
+	if (atask_users_remote(t))
+		users_start(e, t, spec);
+	else
+		rc = launch(e, t, spec, err);
 	if (rc) {
 		finish(e); /* e->ops is not set: no callbacks */
 		return rc;

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/task/oci_ctx.h"
 
+#include <linux/openat2.h>
 #include <stdio.h>
+#include <sys/syscall.h>
 #include <sys/utsname.h>
 
 #include "control/agent/volume/volume.h"
+#include "control/work/remote.h"
 
 static int volume_cb(void *arg, const struct md_mount *m, struct oci_volume *out, struct mesh_err *err)
 {
@@ -80,6 +83,21 @@ static bool is_accepted(const struct atask *t)
 			return true;
 	}
 	return false;
+}
+
+static bool crosses_mount(int root, const char *path)
+{
+	struct open_how how = { .flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT | RESOLVE_NO_XDEV };
+	CLEAN_CLOSE int fd = (int)syscall(SYS_openat2, root, path, &how, sizeof(how));
+	return fd < 0 && errno == EXDEV;
+}
+
+bool atask_users_remote(const struct atask *t)
+{
+	CLEAN_FREE char *path = xasprintf("/proc/%d/root", (int)t->rec.pid);
+	CLEAN_CLOSE int root = open(path, O_PATH | O_CLOEXEC);
+	return (crosses_mount(root, "/etc/passwd") || crosses_mount(root, "/etc/group")) &&
+	       remote_path((int)t->rec.pid, "", "");
 }
 
 void oci_ctx_init(struct oci_ctx *c, struct atask *t, const struct image *im, const char *root)

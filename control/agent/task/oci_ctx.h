@@ -16,6 +16,8 @@ struct oci_ctx {
 	struct volume_needs volumes;
 };
 void oci_ctx_init(struct oci_ctx *c, struct atask *t, const struct image *im, const char *root);
+/* May a read of the running container's /etc/passwd or /etc/group wait for a file server? */
+bool atask_users_remote(const struct atask *t);
 void oci_ctx_fini(struct oci_ctx *c);
 /* Containers get this node's directories where they get its socket. */
 struct engine_dirs agent_engine_dirs(const struct agent *a);

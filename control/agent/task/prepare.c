@@ -3,9 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/openat2.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -148,7 +151,30 @@ static int write_subpaths(const struct prep *p, struct mesh_err *err)
 	return rc;
 }
 
-void prep_run(struct prep *p)
+/* Does the kernel know, without asking any file system, that path is on a block device? */
+static bool is_on_disk(const char *path)
+{
+	struct open_how how = { .flags = O_PATH | O_CLOEXEC, .resolve = RESOLVE_CACHED };
+	struct statx st;
+	CLEAN_CLOSE int fd = (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof(how));
+	return fd >= 0 && !statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &st) && st.stx_dev_major;
+}
+
+/*
+ * A child asks, because no signal ends the wait for a request that a FUSE server has read: with such a thread the daemon
+ * could not exit. Unlike stat(2), statfs(2) is not answered from a cache. timeout(1) ends even if its child
+ * cannot, and also after the daemon.
+ */
+int prep_await_path(const char *path)
+{
+	if (is_on_disk(path))
+		return 0;
+	const char *argv[] = { "timeout", "-s", "KILL", "60", "stat", "-f", "--", path, NULL };
+	int rc = spawn_run(&(struct spawn){ .argv = argv }, -1);
+	return rc == 128 + SIGKILL ? MESH_E_TIMEOUT : 0;
+}
+
+void prep_run(struct prep *p, const struct work *w)
 {
 	for (size_t i = 0; i < p->volumes.make.n && !p->rc; i++)
 		p->rc = volume_make(p->volumes_dir, &p->volumes.make.v[i], &p->err);
@@ -163,13 +189,13 @@ void prep_run(struct prep *p)
 		p->rc = write_files(p, &p->err);
 	}
 	for (size_t i = 0; i < p->out.copies.n && !p->rc; i++)
-		p->rc = copy_up(p, &p->out.copies.v[i], &p->err);
+		p->rc = work_cancelled(w) ? MESH_E_CLOSED : copy_up(p, &p->out.copies.v[i], &p->err);
 	if (!p->rc && p->check_kinds)
 		p->rc = mount_check_kinds(p->out.json, p->dir, p->rootfs, &p->err);
 	if (!p->rc && p->check_subpaths)
 		p->rc = mount_check_subpaths(&p->out.subpaths, &p->err);
 	/* Kill processes of an earlier run that are still in the cgroup. */
 	int one;
-	if (!p->rc && cgroup_pids(p->host, p->cg, &one, 1) && cgroup_kill_wait(p->host, p->cg, 10000))
+	if (!p->rc && cgroup_pids(&p->host, p->cg, &one, 1) && cgroup_kill_wait(&p->host, p->cg, 10000))
 		p->rc = mesh_fail(&p->err, -EBUSY, "cgroup %s", p->cg);
 }

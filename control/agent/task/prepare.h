@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: blocking steps of a task on the thread pool: its directories, files and volumes, and cleaning up after a killed
+ * Role: blocking steps of a task on a thread: its directories, files and volumes, and cleaning up after a killed
  *       shim.
  */
 #pragma once
@@ -12,7 +12,7 @@
 
 struct prep {
 	char *dir, *rootfs, *cg, *volumes_dir; /* rootfs: the image's files */
-	const struct cgroup_host *host;
+	struct cgroup_host host;
 	struct volume_needs volumes;
 	struct oci_out out;
 	bool check_kinds, check_subpaths; /* see mount_check.h */
@@ -20,6 +20,9 @@ struct prep {
 	int rc;
 	struct mesh_err err;
 };
-void prep_run(struct prep *p);
+/* w: the request that runs it. */
+void prep_run(struct prep *p, const struct work *w);
+/* Waits until the file system of path answers, if only with an error. MESH_E_TIMEOUT after a minute. */
+int prep_await_path(const char *path);
 /* The shim was killed: kills and deletes what is left of its container. */
 void orphan_clean(const struct agent *a, const char *cg, const char *id);

@@ -15,3 +15,5 @@ void shim_spawn_waiting(struct agent *a);
  * container.
  */
 void shim_gone(struct atask *t);
+/* If t's container is being created, that no longer holds up tasks with other paths. */
+void shim_make_room(struct atask *t);

@@ -56,13 +56,20 @@ static void on_shim_exit(void *arg, int code, struct buf *out, struct buf *errou
 
 static void next_spawn(struct agent *a);
 
+void shim_make_room(struct atask *t)
+{
+	t->a->creating -= t->counted;
+	t->counted = false;
+	next_spawn(t->a);
+}
+
 static void creation_done(struct atask *t)
 {
 	if (!t->creating)
 		return;
 	t->creating = false;
-	t->a->creating--;
-	next_spawn(t->a);
+	atask_await(t, NULL);
+	shim_make_room(t);
 }
 
 /* "exit CODE OOM START END TEXT", from the socket or TASK/exit. */
@@ -385,7 +392,8 @@ static int spawn_shim(struct atask *t, struct mesh_err *err)
 static void spawn_now(struct atask *t)
 {
 	struct mesh_err err = { 0 };
-	t->creating = true;
+	t->creating = t->counted = true;
+	atask_await(t, t->paths);
 	t->a->creating++;
 	if (!spawn_shim(t, &err))
 		return;
@@ -393,6 +401,19 @@ static void spawn_now(struct atask *t)
 	long long now = clock_wall_ns();
 	snprintf(line, sizeof(line), "exit -1 0 0 %lld %s", now, err.msg);
 	shim_exit(t, line);
+}
+
+/* Are enough containers being created with t's paths? If these hang, t would take the place of another task. */
+static bool paths_busy(const struct atask *t)
+{
+	int n = 0;
+	if (!t->paths)
+		return false;
+	MAP_FOREACH(&t->a->tasks, e) {
+		const struct atask *o = e->value;
+		n += o->creating && streq(o->paths, t->paths);
+	}
+	return n >= AGENT_CREATES_MAX;
 }
 
 /*
@@ -403,7 +424,7 @@ static bool may_spawn(const struct atask *t)
 {
 	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
 	const struct atask *old = at && at->previous ? map_get(&t->a->tasks, at->previous) : NULL;
-	return t->a->creating < AGENT_CREATES_MAX && (!old || !old->sock_on) && !pod_in_making(t) &&
+	return t->a->creating < AGENT_CREATES_MAX && (!old || !old->sock_on) && !pod_in_making(t) && !paths_busy(t) &&
 	       !volumes_hold_start(t);
 }
 

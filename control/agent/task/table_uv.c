@@ -26,6 +26,8 @@ void atask_free(struct atask *t)
 	free(t->dir);
 	free(t->cg);
 	free(t->name);
+	free(t->paths);
+	free(t->awaited);
 	free(t);
 }
 
@@ -132,7 +134,8 @@ static void forget_done(struct work *w, int status)
 void atask_maybe_gone(struct atask *t)
 {
 	struct agent *a = t->a;
-	bool idle = !t->works && !t->sock_on && !t->shim && !t->timer_on && !t->closing_handles && !t->health;
+	bool idle = !t->works && !t->sock_on && !t->shim && !t->timer_on && !t->slow_on && !t->closing_handles &&
+	            !t->health;
 	if (!idle || !(t->forget || a->closing))
 		return;
 	map_del(&a->tasks, t->rec.task.meta.id);

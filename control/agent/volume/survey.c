@@ -79,7 +79,7 @@ static void describe(struct survey *s, const struct agent_volume *v)
 	w->shared = md_volume_options_shared(&v->options);
 	w->anonymous = smap_get(&v->labels, VOLUME_ANONYMOUS) != NULL;
 	w->size = -1;
-	if (volume_kind_of(&v->options) != VOLUME_PLAIN)
+	if (volume_kind_of(&v->options) != VOLUME_PLAIN || volume_remote(agent_of(&s->w), v->mountpoint))
 		return;
 	w->empty = surely_empty(v->mountpoint);
 	if (w->empty)

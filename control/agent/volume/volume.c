@@ -2,7 +2,9 @@
 #include "control/agent/volume/volume.h"
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <stdio.h>
+#include <sys/mount.h>
 
 #include "base/clock.h"
 #include "base/log.h"
@@ -10,6 +12,7 @@
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
+#include "control/work/remote.h"
 
 /* ---- users ------------------------------------------------------------------------------------ */
 
@@ -53,6 +56,56 @@ static const struct atask *holder_of(struct agent *a, const char *name)
 bool agent_volume_in_use(struct agent *a, const char *name)
 {
 	return volume_held(a, name) || strs_has(&a->kept_volumes, name) || holder_of(a, name);
+}
+
+/* ---- mounts ----------------------------------------------------------------------------------- */
+
+bool volume_remote(const struct agent *a, const char *path)
+{
+	return remote_path(getpid(), a->volumes_dir, path);
+}
+
+struct detached {
+	struct work w;
+	int fd;
+};
+
+static void detached_close(struct work *w)
+{
+	close(TAKE_FD(CONTAINER_OF(w, struct detached, w)->fd));
+}
+
+static void on_detached(struct work *w, int status)
+{
+	(void)w;
+	if (status == MESH_E_TIMEOUT)
+		log_warn("the file system of a volume that was unmounted does not answer");
+}
+
+static void detached_free(struct work *w)
+{
+	struct detached *d = CONTAINER_OF(w, struct detached, w);
+	mesh_clean_close(&d->fd);
+	free(d);
+}
+
+/*
+ * Running containers have their own mount of the volume. Whoever drops the last reference to a file system waits until it
+ * has written its data, even with MNT_DETACH. So a descriptor keeps a reference, and a thread closes it.
+ */
+static int unmount(struct agent *a, const char *path, struct mesh_err *err)
+{
+	while (volume_mounted(path)) {
+		CLEAN_CLOSE int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+		if (umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW))
+			return mesh_fail(err, -errno, "cannot unmount '%s'", path);
+		if (fd < 0)
+			continue;
+		struct detached *d = XNEW(struct detached);
+		*d = (struct detached){ .w.release = detached_free, .fd = TAKE_FD(fd) };
+		work_group_start(&a->work, &d->w, WORK_USER, detached_close, on_detached);
+	}
+	return 0;
 }
 
 /* ---- Engine API ------------------------------------------------------------------------------- */
@@ -220,7 +273,10 @@ int agent_volume_remove(struct agent *a, const char *name, bool force, struct me
 	if (!rc && volume_held(a, name))
 		rc = mesh_fail(err, MESH_E_CONFLICT, "remove %s: volume %s", name, volume_held(a, name));
 	if (!rc)
-		rc = volume_unmount(v.mountpoint, err);
+		rc = unmount(a, v.mountpoint, err);
+	if (!rc && volume_remote(a, v.mountpoint))
+		rc = mesh_fail(err, MESH_E_CONFLICT, "remove %s: a share is mounted in %s: unmount it first", name,
+		               v.mountpoint);
 	if (!rc)
 		rc = volume_hide(a->volumes_dir, name, err);
 	if (!rc) {
@@ -240,7 +296,7 @@ int agent_volume_remove(struct agent *a, const char *name, bool force, struct me
 static int renew(struct agent *a, struct agent_volume *v, const struct str_map *options, struct mesh_err *err)
 {
 	enum volume_kind kind = volume_kind_of(&v->options);
-	bool hides = kind == VOLUME_PLAIN && !volume_empty(v->mountpoint),
+	bool hides = kind == VOLUME_PLAIN && (volume_remote(a, v->mountpoint) || !volume_empty(v->mountpoint)),
 	     loses = volume_is_tmpfs(&v->options) && user_of(a, v->name, true) && volume_mounted(v->mountpoint);
 	if (hides || loses)
 		return mesh_fail(
@@ -248,7 +304,7 @@ static int renew(struct agent *a, struct agent_volume *v, const struct str_map *
 			"volume %s exists on this node with other driver options, and %s: remove it there first "
 			"(docker volume rm %s), or give the new one another name",
 			v->name, hides ? "has data of its own" : "a running task has data in it", v->name);
-	int rc = kind == VOLUME_MOUNTED ? volume_unmount(v->mountpoint, err) : 0;
+	int rc = kind == VOLUME_MOUNTED ? unmount(a, v->mountpoint, err) : 0;
 	if (rc)
 		return rc;
 	smap_clear(&v->options);
@@ -276,6 +332,8 @@ static int locate(struct agent *a, const struct agent_volume *v, bool there, str
 	else
 		snprintf(out->path, sizeof(out->path), "%s/%s/_data", a->volumes_dir, v->name);
 	strs_add(&needs->names, v->name);
+	if (kind == VOLUME_MOUNTED || (kind == VOLUME_PLAIN && there))
+		strs_add(&needs->paths, out->path);
 	if (kind == VOLUME_MOUNTED) {
 		strs_add(&needs->mount, v->name);
 		if (!there) { /* the mount needs its directory */
@@ -320,6 +378,7 @@ void volume_needs_clear(struct volume_needs *n)
 	free(n->make.v);
 	strs_clear(&n->mount);
 	strs_clear(&n->names);
+	strs_clear(&n->paths);
 	*n = (struct volume_needs){ 0 };
 }
 
@@ -338,7 +397,7 @@ void volumes_release(const struct atask *t)
 		const char *name = t->rec.volumes.v[i];
 		if (user_of(a, name, true) || volume_read(a->volumes_dir, name, &v))
 			continue;
-		if (volume_kind_of(&v.options) == VOLUME_MOUNTED && volume_unmount(v.mountpoint, &err))
+		if (volume_kind_of(&v.options) == VOLUME_MOUNTED && unmount(a, v.mountpoint, &err))
 			log_warn("a volume stays mounted volume=%s reason=\"%s\"", name, err.msg);
 		sch_clear(&agent_volume_schema, &v);
 	}

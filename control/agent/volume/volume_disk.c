@@ -7,7 +7,6 @@
 #include <fcntl.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -145,18 +144,19 @@ static void recover_one(const char *dir, const char *name)
 	CLEAN_FREE char *data = xasprintf("%s/_data", path);
 	struct agent_volume v = { 0 };
 	struct mesh_err err = { 0 };
-	struct stat st;
+	struct statx st;
 	if (strncmp(name, ".new-", 5) == 0)
 		fs_remove_tree(path);
-	if (!volume_name_ok(name) || stat(data, &st) || !S_ISDIR(st.st_mode))
+	if (!volume_name_ok(name))
 		return;
 	int rc = volume_read(dir, name, &v);
 	sch_clear(&agent_volume_schema, &v);
-	if (!rc)
+	/* A share that is mounted there may not answer. */
+	if (!rc || statx(AT_FDCWD, data, AT_STATX_DONT_SYNC, STATX_TYPE | STATX_MTIME, &st) || !S_ISDIR(st.stx_mode))
 		return;
 	struct agent_volume again = { .name = (char *)(uintptr_t)name,
 		                      .driver = (char *)(uintptr_t) "local",
-		                      .created_at = st.st_mtim.tv_sec * NS_PER_SEC };
+		                      .created_at = st.stx_mtime.tv_sec * NS_PER_SEC };
 	rc = volume_rewrite(dir, &again, &err);
 	log_warn("the description of a volume was lost: it has its data, but no labels and options volume=%s%s%s", name,
 	         rc ? " reason=" : "", rc ? err.msg : "");
@@ -197,13 +197,4 @@ bool volume_mounted(const char *path)
 	if (f)
 		fclose(f);
 	return found;
-}
-
-int volume_unmount(const char *path, struct mesh_err *err)
-{
-	/* MNT_DETACH does not wait for a dead server. Running containers have their own mount of the volume. */
-	while (volume_mounted(path))
-		if (umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW))
-			return mesh_fail(err, -errno, "cannot unmount '%s'", path);
-	return 0;
 }

@@ -34,5 +34,3 @@ void volumes_recover(const char *dir);
 bool volume_empty(const char *path);
 /* Is a file system mounted at path? */
 bool volume_mounted(const char *path);
-/* 0 also when nothing is mounted there. */
-int volume_unmount(const char *path, struct mesh_err *err) MESH_MUST_CHECK;

@@ -19,7 +19,6 @@ struct volume_mount {
 	struct agent *a;
 	struct agent_volume v;
 	char *fstab;
-	uv_getaddrinfo_t lookup;
 	struct VEC(struct mount_waiter) waiters;
 };
 
@@ -76,30 +75,46 @@ static void run_mount(struct volume_mount *m, const char *address)
 	child_run(m->a->loop, &spec);
 }
 
-static void on_looked_up(uv_getaddrinfo_t *req, int status, struct addrinfo *found)
+struct lookup {
+	struct work w;
+	struct volume_mount *m;
+	char name[256], address[64];
+	int rc;
+};
+
+static void lookup_run(struct work *w)
 {
-	struct volume_mount *m = CONTAINER_OF(req, struct volume_mount, lookup);
+	struct lookup *l = CONTAINER_OF(w, struct lookup, w);
+	struct addrinfo *found;
+	l->rc = getaddrinfo(l->name, NULL, &(struct addrinfo){ .ai_socktype = SOCK_STREAM }, &found);
+	if (l->rc)
+		return;
+	const struct addrinfo *best = found;
+	for (const struct addrinfo *i = found; i; i = i->ai_next)
+		if (i->ai_family == AF_INET && best->ai_family != AF_INET) /* docker prefers IPv4 too */
+			best = i;
+	l->rc = getnameinfo(best->ai_addr, best->ai_addrlen, l->address, sizeof(l->address), NULL, 0, NI_NUMERICHOST);
+	freeaddrinfo(found);
+}
+
+static void on_looked_up(struct work *w, int status)
+{
+	struct lookup *l = CONTAINER_OF(w, struct lookup, w);
 	struct mesh_err err = { 0 };
-	char name[256], address[64] = "";
-	/* IPv4 addresses first, as docker prefers them. */
-	for (int family = AF_INET; !*address && found; family = AF_INET6) {
-		for (struct addrinfo *i = found; i && !*address; i = i->ai_next)
-			if (i->ai_family == family)
-				(void)getnameinfo(i->ai_addr, i->ai_addrlen, address, sizeof(address), NULL, 0,
-				                  NI_NUMERICHOST);
-		if (family == AF_INET6)
-			break;
-	}
-	if (found)
-		uv_freeaddrinfo(found);
-	if (*address && !m->a->closing) {
-		run_mount(m, address);
+	if (l->m->a->closing)
+		status = MESH_E_CLOSED;
+	if (!status && !l->rc) {
+		run_mount(l->m, l->address);
 		return;
 	}
-	(void)volume_server(&m->v.options, name);
-	int rc = mesh_fail(&err, MESH_E_NOT_FOUND, "volume %s: cannot find the address of its server %s: %s", m->v.name,
-	                   name, status ? uv_strerror(status) : "there is none");
-	finish(m, rc, &err);
+	int rc = mesh_fail(&err, MESH_E_NOT_FOUND, "volume %s: cannot find the address of its server %s: %s",
+	                   l->m->v.name, l->name, status ? mesh_code_text(status) : gai_strerror(l->rc));
+	finish(l->m, rc, &err);
+}
+
+static void lookup_free(struct work *w)
+{
+	free(CONTAINER_OF(w, struct lookup, w));
 }
 
 static void mount_one(struct agent *a, const char *name, agent_done_fn cb, void *arg)
@@ -129,10 +144,10 @@ static void mount_one(struct agent *a, const char *name, agent_done_fn cb, void 
 		run_mount(m, "");
 		return;
 	}
-	const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
-	rc = uv_getaddrinfo(a->loop, &m->lookup, on_looked_up, server, NULL, &hints);
-	if (rc)
-		finish(m, mesh_fail(&err, rc, "volume %s: cannot look up %s", name, server), &err);
+	struct lookup *l = XNEW(struct lookup);
+	*l = (struct lookup){ .w.release = lookup_free, .m = m };
+	strcpy(l->name, server);
+	work_group_start(&a->work, &l->w, WORK_USER, lookup_run, on_looked_up);
 }
 
 struct mounting {

@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <sys/pidfd.h>
 #include <sys/socket.h>
@@ -15,6 +16,15 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "control/api/images/images.h"
+#include "control/work/remote.h"
+
+/* The loop reads the file, so it must not be on a share. */
+static bool is_local(int pid, int number)
+{
+	CLEAN_FREE char *link = xasprintf("/proc/%d/fd/%d", pid, number);
+	char path[PATH_MAX] = "";
+	return readlink(link, path, sizeof(path) - 1) > 0 && !remote_path(pid, "", path);
+}
 
 /* Returns a copy of the descriptor that the process at the other end of the connection has as number. */
 static int copy_from(struct MHD_Connection *conn, int number)
@@ -24,7 +34,7 @@ static int copy_from(struct MHD_Connection *conn, int number)
 	socklen_t n = sizeof(peer);
 	if (!i || getsockopt(i->connect_fd, SOL_SOCKET, SO_PEERCRED, &peer, &n))
 		return -1;
-	CLEAN_CLOSE int process = peer.pid > 0 ? pidfd_open(peer.pid, 0) : -1;
+	CLEAN_CLOSE int process = peer.pid > 0 && is_local(peer.pid, number) ? pidfd_open(peer.pid, 0) : -1;
 	return process < 0 ? -1 : pidfd_getfd(process, number, 0);
 }
 

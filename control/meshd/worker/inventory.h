@@ -2,7 +2,7 @@
 /*
  * Role:     tells the leader which named volumes this node has (WIRE_VOLUMES): after each welcome and after each change.
  *           Measuring their sizes takes a two-hundredth of the time at most.
- * Lifetime: that of the session. The memory is freed when the work on the thread pool has ended.
+ * Lifetime: that of the session. The memory is freed when the work on a thread has ended.
  */
 #pragma once
 

@@ -24,7 +24,7 @@ struct inventory {
 	struct wire_volumes last;
 	bool listed;             /* last is valid */
 	bool told;               /* the leader has last */
-	bool listing, measuring; /* on the thread pool */
+	bool listing, measuring; /* on a thread */
 	bool again;              /* something has changed since the listing began */
 	bool wanted;             /* a leader has asked for reports */
 	bool closing, closed;

@@ -1,0 +1,277 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/agent/task/prepare_uv.h"
+
+#include <fcntl.h>
+
+#include "control/agent/device/devices.h"
+#include "control/agent/task/actions.h"
+#include "control/agent/task/container_refs.h"
+#include "control/agent/task/events.h"
+#include "control/agent/task/oci_ctx.h"
+#include "control/agent/task/prepare.h"
+#include "control/agent/task/table.h"
+#include "control/agent/volume/volume_mount.h"
+#include "control/model/labels.h"
+#include "control/model/pod.h"
+
+#define FILES_MS (60 * 60000) /* a volume may get many files of the image */
+#define FILES_GRACE_MS 5000
+
+/* A step may be abandoned while it runs. So threads use only this struct, and each step holds a reference to it. */
+struct preparation {
+	atomic_uint refs;
+	struct atask *t;     /* for the loop */
+	struct md_task task; /* a copy, if it has devices */
+	struct str_list cdi_dirs;
+	struct oci_joined joined;
+	struct str_list paths; /* the user's */
+	size_t answered;       /* so many of them */
+	void (*on_answered)(struct preparation *pr);
+	int rootfs_fd;
+	struct prep p;
+};
+
+struct step {
+	struct work w;
+	struct preparation *of;
+	void (*next)(struct preparation *pr);
+};
+
+static void unref(struct preparation *pr)
+{
+	if (--pr->refs)
+		return;
+	sch_clear(&md_task_schema, &pr->task);
+	strs_clear(&pr->cdi_dirs);
+	oci_joined_fini(&pr->joined);
+	strs_clear(&pr->paths);
+	mesh_clean_close(&pr->rootfs_fd);
+	free(pr->p.dir);
+	free(pr->p.rootfs);
+	free(pr->p.cg);
+	free(pr->p.volumes_dir);
+	volume_needs_clear(&pr->p.volumes);
+	oci_out_fini(&pr->p.out);
+	free(pr);
+}
+
+/* why: NULL after success. */
+static void finish(struct preparation *pr, const char *why)
+{
+	struct atask *t = pr->t;
+	atask_await(t, NULL);
+	atask_event(t, &(struct tk_event){ .kind = why ? TK_PREPARE_FAILED : TK_PREPARED, .text = why });
+	t->works--; /* not earlier: atask_event would free a removed task */
+	atask_maybe_gone(t);
+	unref(pr);
+}
+
+/* ---- steps ---- */
+
+static struct preparation *preparation_of(struct work *w)
+{
+	return CONTAINER_OF(w, struct step, w)->of;
+}
+
+static void step_release(struct work *w)
+{
+	unref(preparation_of(w));
+	free(CONTAINER_OF(w, struct step, w));
+}
+
+static void on_step(struct work *w, int status)
+{
+	struct preparation *pr = preparation_of(w);
+	struct mesh_err err = { 0 };
+	int rc = status ? status : pr->p.rc;
+	pr->t->preparing = NULL;
+	if (rc == MESH_E_TIMEOUT && pr->t->awaited)
+		(void)mesh_fail(&err, rc,
+		                "cannot mount %.300s: no answer on this node; check the file server or disk behind it",
+		                pr->t->awaited);
+	else if (status)
+		(void)work_fail(&err, rc, "preparing the task");
+	else
+		err = pr->p.err;
+	if (rc)
+		finish(pr, mesh_err_text(&err, rc));
+	else
+		CONTAINER_OF(w, struct step, w)->next(pr);
+}
+
+static bool is_wanted(const struct atask *t)
+{
+	return !t->a->closing && t->sm.phase == TK_PREPARE;
+}
+
+/* awaited: the user's paths that it touches, or NULL. */
+static void step_start(struct preparation *pr, struct step settings, work_fn run, const char *awaited)
+{
+	struct atask *t = pr->t;
+	if (!is_wanted(t)) {
+		finish(pr, "cancelled");
+		return;
+	}
+	struct step *s = xmemdup(&settings, sizeof(settings));
+	s->of = pr;
+	s->w.release = step_release;
+	pr->refs++;
+	t->preparing = &s->w;
+	atask_await(t, awaited);
+	work_group_start(&t->a->work, &s->w, awaited ? WORK_USER : WORK_DISK, run, on_step);
+}
+
+/* ---- files ---- */
+
+static void files_run(struct work *w)
+{
+	prep_run(&preparation_of(w)->p, w);
+}
+
+static void on_files(struct preparation *pr)
+{
+	struct atask *t = pr->t;
+	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
+	bool runs_again = at && at->previous && *at->previous;
+	t->learn_seccomp = pr->p.out.learn_seccomp;
+	t->caps = pr->p.out.caps;
+	if (t->rec.task.status.state < MD_TASK_READY && !runs_again)
+		agent_emit(t, "create", NULL, NULL);
+	volumes_made(t->a, &pr->p.volumes);
+	finish(pr, NULL);
+}
+
+static void write_files(struct preparation *pr)
+{
+	const struct step files = { .w = { .timeout_ms = FILES_MS, .grace_ms = FILES_GRACE_MS }, .next = on_files };
+	step_start(pr, files, files_run, pr->t->paths);
+}
+
+/* ---- the user's paths ---- */
+
+static void path_run(struct work *w)
+{
+	preparation_of(w)->p.rc = prep_await_path(w->key);
+}
+
+static void next_path(struct preparation *pr)
+{
+	if (pr->answered == pr->paths.n) {
+		pr->on_answered(pr);
+		return;
+	}
+	const char *path = pr->paths.v[pr->answered++];
+	step_start(pr, (struct step){ .w.key = path, .next = next_path }, path_run, path);
+}
+
+static void on_mounted(void *arg, int code, const struct mesh_err *err)
+{
+	if (code)
+		finish(arg, mesh_err_text(err, code));
+	else
+		next_path(arg);
+}
+
+static void list_paths(struct preparation *pr)
+{
+	const struct str_list *lists[] = { &pr->p.out.sources, &pr->p.out.mkdirs, &pr->p.volumes.paths };
+	struct buf text = { 0 };
+	for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+		for (size_t k = 0; k < lists[i]->n; k++) {
+			strs_add(&pr->paths, lists[i]->v[k]);
+			buf_printf(&text, "%s%s", text.len ? ", " : "", lists[i]->v[k]);
+		}
+	str_set(&pr->t->paths, text.len ? buf_str(&text) : NULL);
+	buf_fini(&text);
+}
+
+/* ---- the runtime's configuration ---- */
+
+static int make_spec(struct preparation *pr, struct mesh_err *err)
+{
+	struct atask *t = pr->t;
+	const struct image *im = atask_image(t);
+	struct oci_ctx c;
+	if (!im)
+		return mesh_fail(err, MESH_E_NOT_FOUND, "the image was removed meanwhile");
+	const char *rootfs = image_rootfs(im, err);
+	if (!rootfs)
+		return err->code;
+	if (!t->files_set)
+		return mesh_fail(err, MESH_E_NOT_FOUND, "%s", (const char *)buf_str(&t->files));
+	int rc = joined_find(t, &pr->joined, err);
+	if (rc)
+		return rc;
+	pr->rootfs_fd = open(rootfs, O_PATH | O_CLOEXEC);
+	if (pr->rootfs_fd < 0)
+		return mesh_fail(err, -errno, "image %s", rootfs);
+	CLEAN_FREE char *resolv_conf = oci_read_in_root("/", "/etc/resolv.conf");
+	CLEAN_FREE char *hosts = oci_read_in_root("/", "/etc/hosts");
+	oci_ctx_init(&c, t, im, rootfs);
+	c.in.resolv_conf = resolv_conf;
+	c.in.hosts = hosts;
+	c.in.joined = &pr->joined;
+	rc = oci_spec_make(&c.in, &pr->p.out, err);
+	pr->p.volumes = c.volumes;
+	c.volumes = (struct volume_needs){ 0 };
+	oci_ctx_fini(&c);
+	return rc;
+}
+
+static void configure(struct preparation *pr)
+{
+	struct atask *t = pr->t;
+	struct prep *p = &pr->p;
+	if (!is_wanted(t) || make_spec(pr, &p->err)) {
+		finish(pr, p->err.msg);
+		return;
+	}
+	p->dir = xstrdup(t->dir);
+	p->rootfs = xasprintf("/proc/%d/fd/%d", getpid(), pr->rootfs_fd);
+	p->cg = xstrdup(t->cg);
+	p->host = t->a->cg;
+	p->volumes_dir = xstrdup(t->a->volumes_dir);
+	/* A task that starts at once fails by itself. In a pod, the tasks that start earlier may still make a subpath. */
+	p->check_kinds = !md_task_standalone(&t->rec.task) && t->sm.desired < MD_TASK_RUNNING;
+	p->check_subpaths = p->check_kinds && !smap_get(&t->rec.task.service_labels, MD_LABEL_POD_AFTER);
+	p->awaits_move = *t->rec.task.move;
+	p->check_subpaths = p->check_subpaths && !p->awaits_move; /* its data has yet to arrive */
+	strs_clear(&t->rec.volumes);
+	for (size_t i = 0; i < p->volumes.names.n; i++)
+		strs_add(&t->rec.volumes, p->volumes.names.v[i]);
+	list_paths(pr);
+	pr->on_answered = write_files;
+	atask_await(t, t->paths);
+	volumes_mount(t->a, &p->volumes.mount, on_mounted, pr);
+}
+
+/* ---- devices ---- */
+
+static void devices_run(struct work *w)
+{
+	struct preparation *pr = preparation_of(w);
+	pr->p.rc = devices_find(&pr->task, &pr->cdi_dirs, &pr->joined, &pr->p.err);
+}
+
+static void find_devices(struct preparation *pr)
+{
+	step_start(pr, (struct step){ .next = configure }, devices_run, "its devices");
+}
+
+void atask_prepare(struct atask *t)
+{
+	struct preparation *pr = XNEW(struct preparation);
+	*pr = (struct preparation){ .refs = 1, .t = t, .rootfs_fd = -1 };
+	t->works++;
+	/* A container that is only created is prepared again when it starts. */
+	if (t->sm.late || !devices_wanted(&t->rec.task)) {
+		configure(pr);
+		return;
+	}
+	sch_copy(&md_task_schema, &pr->task, &t->rec.task);
+	for (size_t i = 0; i < t->a->cdi_dirs.n; i++)
+		strs_add(&pr->cdi_dirs, t->a->cdi_dirs.v[i]);
+	devices_paths(&pr->task, &pr->paths);
+	pr->on_answered = find_devices;
+	next_path(pr);
+}

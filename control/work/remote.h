@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   tells from the table of mounts whether a path depends on a server (NFS, CIFS, FUSE and the like), which may not
+ *         answer. The path itself is not touched, so symbolic links in it are not followed.
+ * Thread: any.
+ */
+#pragma once
+
+#include <stdbool.h>
+
+/* Is such a file system mounted at, above or below path, as process pid sees it? Only mounts below top count; "": all but "/". */
+bool remote_path(int pid, const char *top, const char *path);
