@@ -250,6 +250,11 @@ static void judge_slow(struct inquiry *q)
 		const char *after = smap_get(&t->service_labels, "mesh.pod.after");
 		int64_t waited = q->now - t->meta.created_at;
 		bool pulls = t->status.state <= MD_TASK_PREPARING;
+		if (waited >= SLOW_NS && t->status.err && !strncmp(t->status.err, "waiting for /", 13)) {
+			why_mend(why_add(q, DOCTOR_WARNING, "slow", "%s is %s", why_task_name(q, t), t->status.err),
+			         "check the file server or disk behind it");
+			return;
+		}
 		if (waited < SLOW_NS || q->failed.len || (!pulls && !(after && t->status.state == MD_TASK_READY)))
 			continue;
 		struct why_finding *f = why_add(q, DOCTOR_WARNING, "slow", "%s has been %s for %s", why_task_name(q, t),

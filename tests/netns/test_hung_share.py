@@ -69,6 +69,8 @@ def test_a_hung_share_holds_up_only_its_own_tasks(share: Share, tmp_path: Path) 
 
     lab.docker(1, "run", "-d", "--name", "reader", "--mount", bind, "-v", f"{share.path}/passwd:/etc/passwd", IMAGE)
     assert lab.docker(1, "exec", "-i", "reader", "cat", stdin="early input").stdout == "early input"
+    lab.docker(1, "run", "-d", "--name", "checked", "--mount", bind, "--health-cmd", "ls /m", "--health-interval", "500ms",
+               "--health-timeout", "1s", "--health-retries", "1", IMAGE)
 
     # The runtime hangs while it creates these containers.
     create("nested", "--replicas", "5", "--mount", bind, "--mount", "type=tmpfs,dst=/m/stuck")
@@ -83,6 +85,7 @@ def test_a_hung_share_holds_up_only_its_own_tasks(share: Share, tmp_path: Path) 
     wait_for(lambda: waiting("media", "preparing", share.path) == 5 and waiting("remote", "preparing", "remote/_data") and
              waiting("device", "preparing", "gpu"), 30, "the tasks to say what they wait for")
     others_work()
+    wait_for(lambda: lab.get(1, "/containers/checked/json")["State"]["Health"]["Status"] == "unhealthy", 30, "the hung check to fail")
 
     share.restart_daemon()
     others_work()

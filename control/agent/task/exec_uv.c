@@ -23,6 +23,7 @@
 #define RUNTIME_GRACE_MS 1000   /* the runtime passes SIGTERM on to a process that has just started */
 #define INPUT_FULL (256u << 10) /* unread input, above which the writer must wait */
 #define KILL_EVERY_MS 20
+#define KILLS_MAX 250 /* a process that waits for a file server may outlast them all */
 #define BEGUN_EVERY_MS 5
 #define RUNTIME_ERR_MAX 4096
 
@@ -67,7 +68,7 @@ struct agent_exec {
 	bool timer_on, console_on;
 	int console_fd;
 	int root; /* pid and session of the started process, once known */
-	unsigned handles;
+	unsigned handles, kills;
 	bool exited, killing, finished;
 	int status;
 	struct buf early;       /* input that came before the terminal */
@@ -341,8 +342,11 @@ static size_t kill_tree(struct agent_exec *e)
 static void kill_tick(uv_timer_t *timer)
 {
 	struct agent_exec *e = timer->data;
-	if (!kill_tree(e) && !e->child)
-		finish(e);
+	if ((kill_tree(e) || e->child) && ++e->kills < KILLS_MAX)
+		return;
+	if (e->child)
+		child_cancel(e->child);
+	finish(e);
 }
 
 static void on_exited(void *arg)
@@ -374,8 +378,7 @@ void agent_exec_kill(struct agent_exec *e)
 	if (e->exited || e->killing)
 		return;
 	e->killing = true;
-	if (e->users)
-		e->status = 128 + SIGKILL;
+	e->status = 128 + SIGKILL; /* until the runtime tells */
 	(void)kill_tree(e);
 	uv_timer_start(&e->timer, kill_tick, KILL_EVERY_MS, KILL_EVERY_MS);
 }
