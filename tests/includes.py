@@ -46,7 +46,7 @@ MAY = {
     "control/helpers": ["base/io.h", "base/utf8.h", "control/helpers/", "dataplane/state/proxy_fds.h", "control/door/layout.h"],  # what the static mesh-shim has
     "control/helpers/registry": ["base/", "control/distribution/", "control/helpers/registry/"],
     "control/door": ["base/", "control/model/", "control/door/", "dataplane/state/state.h", "dataplane/state/bans.h"],
-    "control/work": ["base/", "control/process/", "control/work/"],
+    "control/work": ["base/", "control/work/"],
     "control/process": ["base/", "control/process/"],
     "control/image": ["base/", "control/model/", "control/distribution/", "control/helpers/", "control/process/", "control/work/", "control/image/"],
     "control/doctor": ["base/", "control/model/", "control/manager/", "control/features/", "control/doctor/", "dataplane/dp.h", "dataplane/state/substitutes.h"],

@@ -16,6 +16,7 @@
 #include "control/meshd/worker/addresses.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
+#include "control/work/work_uv.h"
 
 #define ASK_MS 2000
 #define LOOK_MS 50
@@ -28,7 +29,7 @@ struct shutdown {
 	int64_t until;
 	int64_t resigned; /* when it began to give addresses away; 0: not yet */
 	void (*then)(struct meshd *m);
-	uv_work_t work;
+	struct work work;
 	bool over, asks; /* asks: the thread has not ended */
 	bool stopping;   /* so says systemd */
 	bool machine;    /* it shuts down */
@@ -134,7 +135,7 @@ static void leave(struct shutdown *s, bool machine)
  * systemctl(1) prints "stopping" while the system shuts down. It is started by a thread: the loop would stand still until
  * the child runs, and a leader's clients with it.
  */
-static void ask(uv_work_t *w)
+static void ask(struct work *w)
 {
 	struct shutdown *s = CONTAINER_OF(w, struct shutdown, work);
 	const char *argv[] = { "systemctl", "is-system-running", NULL };
@@ -145,7 +146,7 @@ static void ask(uv_work_t *w)
 	s->stopping = pread(out, said, sizeof(said) - 1, 0) > 0 && streq(said, "stopping\n");
 }
 
-static void on_said(uv_work_t *w, int status)
+static void on_said(struct work *w, int status)
 {
 	struct shutdown *s = CONTAINER_OF(w, struct shutdown, work);
 	(void)status; /* cancelled: no thread was free */
@@ -159,7 +160,7 @@ static void on_said(uv_work_t *w, int status)
 static void on_silence(uv_timer_t *t)
 {
 	struct shutdown *s = CONTAINER_OF(t, struct shutdown, timer);
-	(void)uv_cancel((uv_req_t *)&s->work); /* fails if it has begun, and then it ends soon */
+	work_cancel(&s->work); /* if it has begun, it ends soon */
 	leave(s, false);
 }
 
@@ -175,7 +176,7 @@ void shutdown_begin(struct meshd *m, bool certain, void (*then)(struct meshd *m)
 	}
 	s->asks = true;
 	uv_timer_start(&s->timer, on_silence, ASK_MS, 0);
-	(void)uv_queue_work(m->loop, &s->work, ask, on_said); /* fails only for NULL */
+	work_start(m->loop, &s->work, WORK_CPU, ask, on_said);
 }
 
 void shutdown_hurry(struct meshd *m)
