@@ -66,21 +66,16 @@ static int attach_link(struct ebpf *e, enum ebpf_prog p, unsigned ifindex)
 	return bpf_obj_pin(fd, path) ? -errno : 0;
 }
 
-static struct bpf_tc_hook hook_of(enum ebpf_prog p, unsigned ifindex)
-{
-	return (struct bpf_tc_hook){ .sz = sizeof(struct bpf_tc_hook),
-		                     .ifindex = (int)ifindex,
-		                     .attach_point = p == PROG_LO ? BPF_TC_EGRESS : BPF_TC_INGRESS };
-}
+/* libbpf refuses options whose padding is not zero. LIBBPF_OPTS clears it; an initialiser or a copy need not. */
+#define TC_HOOK(name, p, device)                                                                                       \
+	LIBBPF_OPTS(bpf_tc_hook, name, .ifindex = (int)(device),                                                       \
+	            .attach_point = (p) == PROG_LO ? BPF_TC_EGRESS : BPF_TC_INGRESS)
 
 static int attach_clsact(struct ebpf *e, enum ebpf_prog p, unsigned ifindex)
 {
-	struct bpf_tc_hook hook = hook_of(p, ifindex);
-	struct bpf_tc_opts opts = { .sz = sizeof(opts),
-		                    .prog_fd = e->prog_fd[p],
-		                    .flags = BPF_TC_F_REPLACE,
-		                    .handle = FILTER_HANDLE,
-		                    .priority = FILTER_PRIORITY };
+	TC_HOOK(hook, p, ifindex);
+	LIBBPF_OPTS(bpf_tc_opts, opts, .prog_fd = e->prog_fd[p], .flags = BPF_TC_F_REPLACE, .handle = FILTER_HANDLE,
+	            .priority = FILTER_PRIORITY);
 	int rc = bpf_tc_hook_create(&hook);
 
 	if (rc && rc != -EEXIST)
@@ -88,10 +83,19 @@ static int attach_clsact(struct ebpf *e, enum ebpf_prog p, unsigned ifindex)
 	return bpf_tc_attach(&hook, &opts);
 }
 
+/* The id of the program in our filter on p's side of the device; 0 if there is none. */
+static uint32_t filter_program(enum ebpf_prog p, unsigned ifindex)
+{
+	TC_HOOK(hook, p, ifindex);
+	LIBBPF_OPTS(bpf_tc_opts, opts, .handle = FILTER_HANDLE, .priority = FILTER_PRIORITY);
+
+	return bpf_tc_query(&hook, &opts) ? 0 : opts.prog_id;
+}
+
 static void detach_clsact(enum ebpf_prog p, unsigned ifindex)
 {
-	struct bpf_tc_hook hook = hook_of(p, ifindex);
-	struct bpf_tc_opts opts = { .sz = sizeof(opts), .handle = FILTER_HANDLE, .priority = FILTER_PRIORITY };
+	TC_HOOK(hook, p, ifindex);
+	LIBBPF_OPTS(bpf_tc_opts, opts, .handle = FILTER_HANDLE, .priority = FILTER_PRIORITY);
 
 	/* Fails when there is none, which is what we want. */
 	(void)bpf_tc_detach(&hook, &opts);
@@ -223,17 +227,14 @@ static void sweep_filters(struct ebpf *e)
 	struct if_nameindex *all = if_nameindex();
 
 	for (struct if_nameindex *i = all; i && i->if_index; i++) {
-		struct bpf_tc_opts opts = { .sz = sizeof(opts), .handle = FILTER_HANDLE, .priority = FILTER_PRIORITY };
-		struct bpf_tc_hook in = hook_of(PROG_TASK, i->if_index), out = hook_of(PROG_LO, i->if_index);
 		bool wanted = false;
 		for (size_t a = 0; a < e->attached.len; a++)
 			wanted |= e->attached.data[a].ifindex == i->if_index && !by_link(e, e->attached.data[a].prog);
 		if (wanted)
 			continue;
-		if (bpf_tc_query(&in, &opts) == 0)
+		if (filter_program(PROG_TASK, i->if_index))
 			detach_clsact(PROG_TASK, i->if_index);
-		opts = (struct bpf_tc_opts){ .sz = sizeof(opts), .handle = FILTER_HANDLE, .priority = FILTER_PRIORITY };
-		if (bpf_tc_query(&out, &opts) == 0)
+		if (filter_program(PROG_LO, i->if_index))
 			detach_clsact(PROG_LO, i->if_index);
 	}
 	if_freenameindex(all);
@@ -344,12 +345,9 @@ static void find_filters(struct hooks *all)
 
 	for (struct if_nameindex *i = ifs; i && i->if_index; i++)
 		for (size_t s = 0; s < ARRAY_SIZE(sides); s++) {
-			struct bpf_tc_opts opts = { .sz = sizeof(opts),
-				                    .handle = FILTER_HANDLE,
-				                    .priority = FILTER_PRIORITY };
-			struct bpf_tc_hook hook = hook_of(sides[s], i->if_index);
-			if (bpf_tc_query(&hook, &opts) == 0)
-				add_hook(all, i->if_index, -1, opts.prog_id);
+			uint32_t id = filter_program(sides[s], i->if_index);
+			if (id)
+				add_hook(all, i->if_index, -1, id);
 		}
 	if_freenameindex(ifs);
 }
