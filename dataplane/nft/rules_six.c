@@ -108,7 +108,8 @@ void rules_six_text(const char *text, struct buf *out)
 {
 	while (*text) {
 		size_t i = 0;
-		while (i < ARRAY_SIZE(words) && strncmp(text, words[i].four, strlen(words[i].four)) != 0)
+		while (i < ARRAY_SIZE(words) &&
+		       (*text != *words[i].four || strncmp(text, words[i].four, strlen(words[i].four)) != 0))
 			i++;
 		if (i < ARRAY_SIZE(words)) {
 			buf_puts(out, words[i].six);
