@@ -1,7 +1,8 @@
 #!/bin/sh
 # SPDX-License-Identifier: GPL-2.0-or-later
-# `make check-vm`: runs stock.sh in one guest and systemd.sh in another or, with VM_TESTS=all, all tests, with a guest for each part.
+# `make check-vm`: runs each part of stock.sh, and systemd.sh, in a guest of its own. SECONDS is the limit of one guest.
 #   tests/vm/check.sh BUILD_DIR [SECONDS]    exit status: 0 all passed, or skipped without qemu; 1 otherwise
+#   VM_PARTS   some of: tables handover path auto nft volumes netns systemd
 #   VM_TESTS   "systemd": only systemd.sh; "all": every mode of the bpf ring and the whole netns ring
 #   VM_ALL     which parts of "all": bpf auto nft volumes netns
 # An interrupted "all" can be continued: parts, and tests of the netns ring, that have passed are not run again until the programs or
@@ -10,6 +11,7 @@ set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 build=$1 limit=${2:-}
 all="$build/vm/all"
+STOCK="tables handover path auto nft volumes netns"
 # The package in a guest that boots with systemd, and once more after a reboot.
 systemd() {
 	export VM_DISK="$build/vm/disk" VM_PHASE
@@ -26,13 +28,26 @@ systemd() {
 	return $status
 }
 if [ "${VM_TESTS:-}" != all ]; then
-	rc=0
-	[ "${VM_TESTS:-}" = systemd ] || "$here/boot.sh" "$build" "$here/stock.sh" "${limit:-2400}" || rc=$?
-	[ $rc = 77 ] && exit 0
 	case ${VM_TESTS:-} in
-	"" | systemd) systemd || rc=$? ;;
+	"") parts="$STOCK systemd" ;;
+	systemd) parts=systemd ;;
+	*) parts=$STOCK ;;
 	esac
-	exit $rc
+	parts=${VM_PARTS:-$parts} failed=""
+	for part in $parts; do
+		echo "== $part"
+		rc=0
+		if [ "$part" = systemd ]; then
+			systemd || rc=$?
+		else
+			VM_PARTS=$part "$here/boot.sh" "$build" "$here/stock.sh" "${limit:-2400}" || rc=$?
+		fi
+		[ $rc != 77 ] || exit 0
+		[ $rc = 0 ] || failed="$failed $part"
+	done
+	[ -z "$failed" ] || { echo "failed parts:$failed"; exit 1; }
+	echo "passed parts: $parts"
+	exit 0
 fi
 
 # A hash of the programs and the tests.
@@ -43,7 +58,7 @@ tested() {
 }
 run_part() { # NAME
 	VM_PARTS=$1
-	[ "$1" != bpf ] || VM_PARTS="tables path"
+	[ "$1" != bpf ] || VM_PARTS="tables handover path"
 	export VM_PARTS
 	rc=0
 	"$here/boot.sh" "$build" "$here/stock.sh" "${limit:-7200}" || rc=$?

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Runs in the guest, a stock kernel with pure cgroup v2: all BPF programs (packet tables, hand-over, random packets compared with the
 # model, two nodes), a cluster of three with each driver, volumes on file servers, and the netns ring.
-#   VM_PARTS   some of: tables path auto nft volumes netns
+#   VM_PARTS   some of: tables handover path auto nft volumes netns
 #   VM_TESTS   of netns: an argument of pytest's -k, or a file (test_mesh.py); "all": the whole ring except tests that check.sh has
 #              recorded as passed, and the slow modes of path, too
 set -u
@@ -162,13 +162,13 @@ NETNS=$(echo $NETNS)
 modprobe -qa tun wireguard 8021q bonding
 mountpoint -q /sys/kernel/security || mount -t securityfs s /sys/kernel/security
 echo "kernel $(uname -r), cgroup v2 with $(cat /sys/fs/cgroup/cgroup.controllers)"
-for part in ${VM_PARTS:-tables path auto nft volumes netns}; do
+for part in ${VM_PARTS:-tables handover path auto nft volumes netns}; do
 	case $part in
 	tables)
 		table "packet tables" "$MESH_BUILD/tests/bpf/test_programs"
-		table "maps of another layout are taken over" "$MESH_BUILD/tests/bpf/test_handover"
 		table "random packets against the model" env MESH_SEEDS="${VM_SEEDS:-3}" "$MESH_BUILD/tests/bpf/test_differential"
 		;;
+	handover) table "maps of another layout are taken over" "$MESH_BUILD/tests/bpf/test_handover" ;;
 	path) # one mode a word, see tests/bpf/test_path.c
 		skip "real path, tcx" "this kernel has none: it would be clsact once more"
 		for mode in 1 2 3 6 7 ${ALL:+4 5}; do table "real path, mode $mode" "$MESH_BUILD/tests/bpf/test_path" "$mode"; done
@@ -181,6 +181,7 @@ for part in ${VM_PARTS:-tables path auto nft volumes netns}; do
 		if [ "$ALL" ]; then ring ''; else ring "${VM_TESTS:-$NETNS}"; fi
 		[ "${VM_TESTS:-}" ] || skip "the rest of the netns ring" "VM_TESTS=all runs it, or a file or word of its tests"
 		;;
+	*) check "$part is the name of a part" false ;;
 	esac
 done
 echo "$ok passed, $bad failed, $skipped skipped"
