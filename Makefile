@@ -64,7 +64,9 @@ cflags_of = $(shell pkg-config --cflags $(1) 2>/dev/null)
 libs_of   = $(shell pkg-config --libs $(1) 2>/dev/null)
 # libnl's headers stand in a folder of their own.
 ALL_CFLAGS += $(call cflags_of,libnl-3.0)
-LIBS_ALL  = $(call libs_of,$(PKGS_CONTROL) $(PKGS_DP)) -lm
+LIBS_ALL  := $(call libs_of,$(PKGS_CONTROL) $(PKGS_DP)) -lm
+LIBS_SHIM := -lnettle -lz -lzstd
+LIBS_TEST := -lcmocka -lldns -lyaml
 
 # Packages that only some targets need; daemons that come with one do not start.
 install_missing = for p in $(1); do dpkg-query -W -f='$${Status}' $$p 2>/dev/null | grep -q 'ok installed' || missing="$$missing $$p"; done; \
@@ -90,9 +92,11 @@ $(B)/meshctl: $(call obj,$(CLI_SRC)) $(B)/libbase.a
 	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) $(B)/libbase.a -l:libnettle.a $(call libs_of,$(PKGS_CLI)) -lm
 
 # Static: twenty of them must weigh nothing, and they outlive the libraries of their time.
-$(B)/mesh-shim: $(SHIM_SRC) $(call under,control/helpers,*.h)
+# A static program cannot have the sanitizers, so a build with SAN takes the sources instead of its objects.
+$(call obj,$(SHIM_SRC)): ALL_CFLAGS += -ffunction-sections
+$(B)/mesh-shim: $(call obj,$(SHIM_SRC))
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) -std=gnu11 -D_GNU_SOURCE -O2 -g $(WARN) -I. -static -pthread -Wl,--gc-sections -ffunction-sections -o $@ $(SHIM_SRC) -lnettle -lz -lzstd
+	$(Q)$(CC) -static -pthread -Wl,--gc-sections -o $@ $(if $(SAN),-std=gnu11 -D_GNU_SOURCE -O2 -g -I. $(SHIM_SRC),$^) $(LIBS_SHIM)
 
 $(B)/mesh-registry: $(call obj,$(REGISTRY_SRC)) $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
@@ -184,33 +188,60 @@ $(B)/images/mesh-demo.tar: tests/images/build.sh tests/images/echo.c
 
 # ---- tests ---------------------------------------------------------------------------------------
 $(foreach s,$(TEST_SRC),$(eval $(call program,$(s)): $(call obj,$(s))))
+# Every change links all tests again, and lld is the faster linker.
+$(TESTS): private LDFLAGS += $(if $(CROSS),,$(if $(wildcard /usr/bin/ld.lld),-fuse-ld=lld))
 $(TESTS): $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL) -lcmocka -lldns -lyaml
+	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL) $(LIBS_TEST)
 $(BENCHES) $(TOOLS): $(B)/%: $(B)/obj/%.o $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $< -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
 tests: $(TESTS) $(TOOLS)
 # Whole daemons in one process: the test's own loop, network, disk and agent come before the libraries' (tests/sim/loop.h).
 SIM_LDFLAGS := -Wl,-z,muldefs $(patsubst %,-Wl$(comma)--wrap=%,raft_node_open raft_new raft_free _exit)
-$(B)/tests/sim/test_managers $(B)/tests/sim/test_features: private LDFLAGS += $(SIM_LDFLAGS)
+%/tests/sim/test_managers %/tests/sim/test_features: private LDFLAGS += $(SIM_LDFLAGS)
+include tests/sanitized.mk
 
+# CHECK has options and rings for tests/run.py. That builds the tests in C while the live rings wait.
+RUN_TESTS := /usr/bin/python3 tests/run.py --build $(B)
+.PHONY: quick live-programs c-programs
+live-programs: all images $(TOOLS) $(B)/bench/loadgen $(N)/meshd $(B)/before/meshd
+c-programs: $(filter $(B)/tests/sim/%,$(TESTS)) $(call sanitized,$(TESTS))
+quick: all images includes $(filter-out $(B)/tests/fuzz/%,$(TESTS)) ## includes, unit, golden, most of bpf, and a few seeds of the simulators
+	$(Q)MESH_SIM_SEEDS=10 MESH_SEEDS=20 $(RUN_TESTS) --quick $(or $(CHECK),unit golden bpf sim)
 check: deps ## install what is missing, build, run every test ring
-	$(THEN) run-check
-run-check: all tests images $(B)/bench/loadgen $(N)/meshd $(B)/before/meshd
-	$(THEN) includes
+	$(THEN) $(if $(filter -j%,$(MAKEFLAGS)),,-j"$$(nproc)") run-check SINCE="$$(date +%s)"
+run-check: live-programs includes
 	@# Only the tests load the other layout, so it meets Linux 6.1 only with the clang of Debian 12.
 	$(Q)/usr/bin/python3 tests/bpf_stack.py $(B)/bpf/*.bpf.o $(if $(filter 14.%,$(shell $(CLANG) -dumpversion)),$(N)/bpf/*.bpf.o)
-	$(Q)/usr/bin/python3 tests/run.py --build $(B) $(CHECK)
-# Every ring but api; of netns what goes through most of the daemon. A report of any process that a test began is a failure.
+	$(Q)$(RUN_TESTS) --sanitized --make c-programs -m 'not long' $(SINCE:%=--since %) $(CHECK)
+
+PARTS ?= wide ebpf seeds san clients vm distros
+.PHONY: check-long $(foreach part,wide ebpf seeds,check-$(part) run-check-$(part))
+check-long: ## takes hours: check-PART for each of PARTS (wide ebpf seeds san clients vm distros)
+	+$(Q)rc=0; for part in $(PARTS); do began=$$(date +%s) how=passed; \
+	  $(MAKE) --no-print-directory check-$$part || how=FAILED rc=1; \
+	  set -- "$$@" "check-$$part: $$how, $$(($$(date +%s) - began)) s"; done; printf '%s\n' "$$@"; exit $$rc
+check-wide: deps ## the live tests marked long, and the tests in C as gcc builds them
+	$(THEN) run-check-wide
+run-check-wide: live-programs
+	$(Q)$(RUN_TESTS) --make tests -m long $(CHECK)
+check-ebpf: deps ## the tests marked any_plane, with the ebpf driver on all nodes
+	$(THEN) run-check-ebpf
+run-check-ebpf: live-programs
+	$(Q)MESH_ANY_PLANE=auto $(RUN_TESTS) -m any_plane $(CHECK) netns api
+check-seeds: deps ## MESH_SIM_SEEDS (5000) schedules in each simulator
+	$(THEN) run-check-seeds
+run-check-seeds: $(filter $(B)/tests/sim/%,$(TESTS))
+	$(Q)MESH_SIM_SEEDS=$(or $(MESH_SIM_SEEDS),5000) $(RUN_TESTS) --hung 14400 $(CHECK) sim
+# These go through most of the daemon. A report of any process that a test began is a failure.
 SAN_TESTS ?= test_metrics or test_trace or test_doctor or test_scale_in or test_exit_codes or test_images
-check-san: deps ## the rings under AddressSanitizer and UBSan (SAN_TESTS: pytest's -k for netns)
+check-san: deps ## real daemons under AddressSanitizer and UBSan (SAN_TESTS: pytest's -k for netns)
 	$(THEN) SAN=address,undefined run-check-san
-run-check-san: all tests images $(B)/bench/loadgen
+run-check-san: all $(TOOLS) images $(B)/bench/loadgen
 	$(Q)rm -f $(B)/report.[0-9]*
 	$(Q)export ASAN_OPTIONS=log_path=$(abspath $(B))/report UBSAN_OPTIONS=log_path=$(abspath $(B))/report:print_stacktrace=1; \
-	  MESH_SIM_SEEDS=40 MESH_SEEDS=10 /usr/bin/python3 tests/run.py --build $(B) unit golden sim bpf fuzz; rc=$$?; \
-	  MESH_TEST_SLOW=3 /usr/bin/python3 tests/run.py --build $(B) -k '$(SAN_TESTS)' netns || rc=1; \
+	  MESH_TEST_SLOW=3 $(RUN_TESTS) -k '$(SAN_TESTS)' netns; rc=$$?; \
 	  ! cat $(B)/report.[0-9]* 2>/dev/null && exit $$rc
 CLIENTS ?= $(B)/clients
 .PHONY: check-clients run-check-clients
@@ -218,7 +249,7 @@ check-clients: deps ## Traefik, OpenTofu, Compose and buildx against real daemon
 	$(Q)tests/clients/install.sh $(abspath $(CLIENTS))
 	$(THEN) run-check-clients
 run-check-clients: all images $(B)/bench/loadgen
-	$(Q)MESH_CLIENTS=$(abspath $(CLIENTS)) /usr/bin/python3 tests/run.py --build $(B) -k '$(WORD)' clients
+	$(Q)MESH_CLIENTS=$(abspath $(CLIENTS)) $(RUN_TESTS) -k '$(WORD)' clients
 SEEDS ?= 2000
 sim: $(patsubst %.c,$(B)/%,$(wildcard tests/sim/test_*.c)) ## simulated clusters with faults, SEEDS schedules (default 2000)
 	$(Q)for t in $^; do MESH_SIM_SEEDS=$(SEEDS) $$t || exit 1; done
@@ -228,23 +259,23 @@ SECONDS ?= 600
 soak: deps ## SECONDS (default 600) of random changes under load, then of failing managers
 	$(THEN) run-soak
 run-soak: all images $(B)/bench/loadgen
-	$(Q)SOAK_SECONDS=$(SECONDS) /usr/bin/python3 tests/run.py --build $(B) -k soak netns
+	$(Q)SOAK_SECONDS=$(SECONDS) $(RUN_TESTS) -k soak netns
 model: $(B)/tests/bpf/test_differential ## the packet path against a naive model of it, SEEDS random sequences (default 2000)
 	$(Q)MESH_SEEDS=$(SEEDS) $<
 # Only what the guest needs; where it cannot be had, tests/vm/boot.sh says so and skips.
 vm-deps:
 	$(Q)$(call install_missing,qemu-system-x86 kmod cpio busybox-static) || echo "qemu, kmod or cpio cannot be installed here"
-check-vm: deps vm-deps ## on Debian's stock kernel in qemu: 15 minutes; VM_TESTS=all or a pytest word for more (skips where qemu is missing)
+check-vm: deps vm-deps ## on Debian's stock kernel in qemu, a guest for each of VM_PARTS; VM_TESTS=all or a pytest word for more (skips where qemu is missing)
 	$(THEN) run-check-vm
-run-check-vm: all tests images $(B)/bench/loadgen $(N)/meshd $(B)/before/meshd run-deb-before
+run-check-vm: live-programs $(filter $(B)/tests/bpf/%,$(TESTS)) run-deb-before
 	$(Q)tests/vm/check.sh $(B) $(VM_SECONDS)
 MESHD_SRC := control/meshd/main.c $(CONTROL_SRC) $(DP_SRC) $(BASE_SRC)
 includes: $(call obj,$(MESHD_SRC) $(CLI_SRC) $(SHIM_SRC) $(REGISTRY_SRC)) ## check that includes and calls only point where docs/architecture.md says they may
-	$(Q)/usr/bin/python3 -B -m pytest -qq --noconftest -p no:cacheprovider tests/test_calls.py
+	$(Q)/usr/bin/python3 -B -m pytest -qq --noconftest -p no:cacheprovider tests/test_calls.py tests/test_runner.py
 	$(Q)/usr/bin/python3 tests/calls.py $(B)/obj '$(MESHD_SRC)' '$(CLI_SRC) $(BASE_SRC)' '$(SHIM_SRC)' '$(REGISTRY_SRC) $(CONTROL_SRC) $(BASE_SRC)'
 	$(Q)/usr/bin/python3 tests/includes.py && /usr/bin/python3 tests/tags.py && /usr/bin/python3 tests/layouts.py && /usr/bin/python3 tests/mutations.py --check
 golden-update: all tests ## rewrite the golden files from what the code says now
-	$(Q)GOLDEN_UPDATE=1 /usr/bin/python3 tests/run.py --build $(B) golden
+	$(Q)GOLDEN_UPDATE=1 $(RUN_TESTS) golden
 lint: deps ## formatting, cppcheck, shellcheck, pyflakes, mypy, include arrows: on all code, tests too
 	$(THEN) -j"$$(nproc)" run-lint
 .PHONY: lint-scripts lint-c

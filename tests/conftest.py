@@ -4,16 +4,17 @@
     lab         a lab of three nodes with demo images, one for the whole session; each test leaves it empty.
                 A test marked each_plane runs in three such labs: all nodes with the ebpf driver, all with nft, mixed
     door        the front door of the mixed lab (n2 has the nft driver), which is door.lab: support/door.py
-    managers    a lab of three managers, one for the whole session
+    managers    a lab of three managers (n1 has the ebpf driver), one for the whole session
     alone       two nodes without a cluster, with demo images, one pair for the whole session
     fresh_lab   creates a lab for a single test that breaks things:  l = fresh_lab(nodes=2)
-                In a test marked any_plane its nodes have the nft driver: the verifier takes seconds for each with ebpf
+                In a test marked any_plane the test's name chooses the driver: support/matrix.py
     network     an empty network, for machines, links and daemons of the test's own: support/machines.py
     deb         the file of the Debian package
     cli         "docker" and "meshctl": cli(lab, node, *args), for commands that both have
 
 Labs are named t<pid>[x]; the next run removes those of a killed one. Methods of a lab: support/meshlab.py.
 """
+import collections
 import fcntl
 import glob
 import os
@@ -22,12 +23,15 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 import uuid
 
 import pytest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "support"))
 import machines  # noqa: E402
+import matrix  # noqa: E402
+from costs import CpuClock  # noqa: E402
 from door import Door  # noqa: E402
 from meshlab import BUILD, IMAGES, MESHCTL, MESHD, ROOT, Lab  # noqa: E402
 
@@ -43,6 +47,7 @@ def pytest_configure(config):
 
 
 LABS = []
+CPU = pytest.StashKey()
 
 
 def sweep_dead():
@@ -89,7 +94,7 @@ def machine():
 
 @pytest.fixture(scope="session")
 def deb(machine):
-    """The Debian package of this build; lintian has checked it."""
+    """The Debian package of this build, hardly compressed. test_package.py runs lintian on it."""
     if os.path.basename(BUILD) != "build":
         pytest.skip("packages are made of the ordinary build")
     # It is made once for all workers of a run: a second time would delete the files that the first worker uses.
@@ -98,7 +103,8 @@ def deb(machine):
         fcntl.flock(made_for, fcntl.LOCK_EX)
         made_for.seek(0)
         if made_for.read() != this_run:
-            p = subprocess.run(["make", "-s", "run-deb"], cwd=ROOT, env={k: v for k, v in os.environ.items() if not k.startswith("MAKE")},
+            p = subprocess.run(["make", "-s", "run-deb", "LINTIAN=:", "DPKG_DEB_COMPRESSOR_LEVEL=0"], cwd=ROOT,
+                               env={k: v for k, v in os.environ.items() if not k.startswith("MAKE")},
                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
             assert p.returncode == 0, p.stdout[-6000:]
             made_for.truncate(0)
@@ -142,7 +148,7 @@ def door(plane_labs):
 
 @pytest.fixture(scope="session")
 def managers_lab(machine):
-    return new_lab("m", managers=3)
+    return new_lab("m", managers=3, plane="nft,n1=auto")
 
 
 @pytest.fixture
@@ -174,7 +180,7 @@ def fresh_lab(machine, request):
 
     def make(**kw):
         if request.node.get_closest_marker("any_plane"):
-            kw.setdefault("plane", "nft")
+            kw.setdefault("plane", matrix.any_plane(request.node.name, kw.get("nodes", 3)))
         l = new_lab("abcdefgh"[len(made)], **kw)
         made.append(l)
         return l
@@ -207,7 +213,16 @@ def cli(request):
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_setup(item):
     item.mesh_log_sizes = {l.name: l.log_sizes() for l in LABS}
+    item.mesh_began = time.time(), item.session.stash[CPU].seconds()
     yield
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_teardown(item):
+    """Notes the test's cost in the report, from which run.py makes the profile."""
+    yield
+    start, cpu = item.mesh_began
+    item.user_properties += [("start", start), ("cpu", item.session.stash[CPU].seconds() - cpu), ("worker", os.environ.get("PYTEST_XDIST_WORKER", "-"))]
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -223,8 +238,32 @@ def pytest_runtest_makereport(item, call):
         record(item)
 
 
+def order_files(items):
+    """Files with only labs of their own come first: they are long, and no shared lab idles beside them yet. Those without daemons are
+    short, and fill the end."""
+    fixtures = collections.defaultdict(set)
+    for item in items:
+        fixtures[item.path].update(item.fixturenames)
+    items.sort(key=lambda item: (not item.get_closest_marker("early"), item.path.parent.name == "api" and "machine" not in fixtures[item.path],
+                                 "plane_labs" in fixtures[item.path], item.path.parent.name == "api"))
+
+
+def mark_redundant(items):
+    tests = collections.defaultdict(list)
+    for item in items:
+        if hasattr(item, "callspec") and not item.get_closest_marker("every_cell"):
+            tests[item.function].append(item)
+    for test, its in tests.items():
+        cells = [item.callspec.params for item in its]
+        for item in its:
+            if matrix.is_redundant(test.__name__, item.callspec.params, cells):
+                item.add_marker("long")
+
+
+@pytest.hookimpl(tryfirst=True)  # before -m selects by the marks
 def pytest_collection_modifyitems(config, items):
-    items.sort(key=lambda item: not item.get_closest_marker("early"))
+    mark_redundant(items)
+    order_files(items)
     leave_out_done(config, items)
 
 
@@ -254,3 +293,4 @@ def record(item):
 def pytest_sessionstart(session):
     """A terminated run removes its labs."""
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    session.stash[CPU] = CpuClock()

@@ -1,171 +1,236 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Runs the test rings, cheapest first, and prints `N passed, N failed, N skipped`.
+"""Runs test rings, writes what each test has cost to BUILD/profile.txt, and prints `N passed, N failed, N skipped`.
 
-  tests/run.py [--build DIR] [-k WORD] [RING ...]     rings: unit golden sim bpf fuzz netns api; only if named: clients
-  WORD: part of a C test's path; for netns and api what pytest's -k takes, or a file of the ring (test_mesh.py)
+Rings: unit golden sim bpf fuzz netns api; only if named: clients.
 """
 import argparse
+import contextlib
 import glob
 import os
 import re
 import shutil
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 import xml.etree.ElementTree as ET
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+from pathlib import Path
 
+sys.dont_write_bytecode = True
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-C_RINGS = ["unit", "golden", "sim", "bpf", "fuzz"]
-LANES = [["unit"], ["bpf"], ["golden", "sim", "fuzz"]]  # run beside each other
+sys.path.insert(0, os.path.join(ROOT, "tests", "support"))
+from costs import Cost, CpuClock, profile  # noqa: E402
+
+C_RINGS = ["bpf", "sim", "unit", "golden", "fuzz"]  # those with long programs start first
+TIMELESS = ["sim", "golden"]  # no test of these has a deadline, so they can run beside the live rings
 PY_RINGS = ["netns", "api"]
 ON_REQUEST = ["clients"]  # needs programs that Debian does not have: make check-clients
-HUNG_S = 900  # a C test that takes longer hangs, also on a busy or emulated machine
+ASAN = "malloc_context_size=6:quarantine_size_mb=64"  # cheaper than the defaults, which a program has when it is run by hand
+CPUS = len(os.sched_getaffinity(0))
+
+
+@dataclass
+class Program:
+    path: str
+    env: dict[str, str] = field(default_factory=dict)
+    args: list[str] = field(default_factory=list)
 
 
 class Tally:
-    def __init__(self):
-        self.passed = self.failed = self.skipped = 0
-        self.failures, self.skips = [], []
+    def __init__(self) -> None:
+        self.began = time.time()
+        self.passed = 0
+        self.failures: list[str] = []
+        self.skips: list[str] = []
+        self.costs: list[Cost] = []
+        self.phases: list[str] = []
         self.lock = threading.Lock()
 
-    def add(self, passed, failed, skipped):
+    def add_passed(self, n: int) -> None:
         with self.lock:
-            self.passed += passed
-            self.failed += failed
-            self.skipped += skipped
+            self.passed += n
+
+    @contextlib.contextmanager
+    def phase(self, name: str) -> Iterator[None]:
+        def ticks() -> list[int]:
+            with open("/proc/stat") as f:
+                return [int(n) for n in f.readline().split()[1:9]]
+
+        print(f"== {name}", flush=True)
+        start, before = time.time(), ticks()
+        yield
+        spent = [b - a for a, b in zip(before, ticks())]
+        nice, idle = (100 * n // max(sum(spent), 1) for n in (spent[1], spent[3] + spent[4]))
+        self.phases.append(f"{time.time() - start:5.0f} s  {name} (processors: {idle} % idle, {nice} % at low priority)")
 
 
-def run_c(path, tally):
-    """Runs a cmocka program and counts the results in its TAP output. A crash or a timeout is a failure."""
-    name = os.path.relpath(path, ROOT)
-    if not os.path.exists(path):
-        tally.add(0, 1, 0)
-        tally.failures.append(f"{name}: was not built")
-        return
-    env = dict(os.environ, CMOCKA_MESSAGE_OUTPUT="TAP")
-    start = time.monotonic()
-    try:
-        p = subprocess.run([path], env=env, cwd=ROOT, timeout=HUNG_S, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        out, rc = p.stdout.decode(errors="replace"), p.returncode
-    except subprocess.TimeoutExpired as e:
-        out, rc = (e.stdout or b"").decode(errors="replace"), "timeout"
-    ok = bad = skip = 0
-    for line in out.splitlines():
-        if re.match(r"(not )?ok \d+.*# *SKIP", line, re.I):  # cmocka 1.1.5 says "not ok"
-            skip += 1
-            tally.skips.append(f"{name}: {line}")
-        elif re.match(r"ok \d+", line):
-            ok += 1
-        elif re.match(r"not ok \d+", line):
-            bad += 1
-            tally.failures.append(f"{name}: {line}")
-    if rc != 0 and not bad:
-        bad = 1
-        tally.failures.append(f"{name}: ended with {rc}")
-    tally.add(ok, bad, skip)
-    print(f"  {'ok  ' if not bad else 'FAIL'} {name}  {ok} passed, {bad} failed, {skip} skipped  {time.monotonic() - start:.1f} s",
-          flush=True)
-    if bad:
-        print("\n".join("      " + l for l in out.splitlines()[-60:]), flush=True)
+def programs(a: argparse.Namespace, rings: list[str], tally: Tally) -> Iterator[Program]:
+    top = os.path.abspath(os.path.join(a.build, "san") if a.sanitized else a.build)
+    for ring in rings:
+        for source in sorted(glob.glob(os.path.join(ROOT, "tests", ring, "**", "test_*.c"), recursive=True)):
+            name = os.path.join("tests", ring, os.path.basename(source)[:-2])
+            if a.word not in source or (a.quick and name == "tests/bpf/test_handover"):
+                continue
+            if ring == "sim" and a.sanitized:  # a seed takes ten times as long there
+                yield Program(os.path.abspath(os.path.join(a.build, name)))
+                yield Program(os.path.join(top, name), {"MESH_SIM_SEEDS": str(a.sanitized_seeds), "SEEDS": "1"})
+            else:
+                yield Program(os.path.join(top, name), args=["0"] * (a.quick and name == "tests/bpf/test_path"))
+        if ring == "bpf" and not a.quick:
+            yield from of_other_compilers(a, tally)
 
 
-def run_other_compilers(a, tally):
-    """Runs the tests that have the programs of another clang (tests/bpf/compilers.mk)."""
+def of_other_compilers(a: argparse.Namespace, tally: Tally) -> Iterator[Program]:
+    """The tests that have the BPF programs of another clang (tests/bpf/compilers.mk)."""
+    tests = ["test_programs"] if a.sanitized else ["test_programs", "test_handover"]  # as in the targets c-programs and tests
     for clang in "clang-14", "clang-19":
         found, usual = shutil.which(clang), shutil.which("clang")
-        for path in (os.path.abspath(os.path.join(a.build, clang, test)) for test in ("test_programs", "test_handover")):
+        for path in (os.path.abspath(os.path.join(a.build, clang, test)) for test in tests):
             if a.word not in path or (found and usual and os.path.samefile(found, usual)):
                 continue
             if found:
-                run_c(path, tally)
+                yield Program(path)
             else:
-                tally.add(0, 0, 1)
                 tally.skips.append(f"{os.path.relpath(path, ROOT)}: probed for {clang}: not installed")
 
 
-def run_lane(rings, a, tally):
-    for ring in rings:
-        for src in sorted(glob.glob(os.path.join(ROOT, "tests", ring, "**", "test_*.c"), recursive=True)):
-            if a.word in src:
-                run_c(os.path.abspath(os.path.join(a.build, "tests", ring, os.path.basename(src)[:-2])), tally)
-        if ring == "bpf":
-            run_other_compilers(a, tally)
+def run_c(a: argparse.Namespace, program: Program, tally: Tally) -> None:
+    """Runs a cmocka program and counts the results in its TAP output. A crash, a timeout, and a sanitizer's report of any of its processes are failures."""
+    name = os.path.relpath(program.path, ROOT)
+    if not os.path.exists(program.path):
+        tally.failures.append(f"{name}: was not built")
+        return
+    start = time.time()
+    with tempfile.TemporaryDirectory() as folder, contextlib.closing(CpuClock()) as cpu:
+        env = {"ASAN_OPTIONS": f"log_path={folder}/report:{ASAN}", "UBSAN_OPTIONS": f"log_path={folder}/report:print_stacktrace=1",
+               **os.environ, **program.env, "CMOCKA_MESSAGE_OUTPUT": "TAP"}
+        try:
+            p = subprocess.run([program.path, *program.args], env=env, cwd=ROOT, timeout=a.hung, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+            out, end = p.stdout, str(p.returncode)
+        except subprocess.TimeoutExpired as e:
+            out, end = e.stdout or b"", "timeout"
+        tally.costs.append(Cost(name, start - tally.began, time.time() - start, cpu.seconds()))
+        reports = [line for path in Path(folder).iterdir() for line in path.read_text(errors="replace").splitlines()[:40]]
+    lines = out.decode(errors="replace").splitlines()
+    results = [line for line in lines if re.match(r"(not )?ok \d+", line)]
+    skips = [line for line in results if re.search("# *SKIP", line, re.I)]  # cmocka 1.1.5 says "not ok"
+    failures = [line for line in results if line.startswith("not") and line not in skips]
+    passed = len(results) - len(skips) - len(failures)
+    if any(re.search("ERROR: |runtime error: ", line) for line in reports):
+        failures.append("a sanitizer has reported an error")
+    if end != "0" and not failures:
+        failures.append(f"ended with {end}")
+    tally.add_passed(passed)
+    tally.skips.extend([f"{name}: {line}" for line in skips])
+    tally.failures.extend([f"{name}: {line}" for line in failures])
+    said = f"  {'FAIL' if failures else 'ok  '} {name}  {passed} passed, {len(failures)} failed, {len(skips)} skipped  {time.time() - start:.1f} s"
+    print("\n      ".join([said, *(lines[-60:] + reports[:120] if failures else [])]) + "\n", end="", flush=True)
 
 
-def run_pytest(rings, a, tally):
-    """Runs the rings in one pytest. Without a word four processes share its files, since most tests wait for most of their time."""
-    dirs = [d for d in (os.path.join(ROOT, "tests", ring) for ring in rings) if glob.glob(os.path.join(d, "test_*.py"))]
-    cmd = ["/usr/bin/python3", "-m", "pytest", "-q", "-p", "no:cacheprovider", "--tb=short"]
-    report = os.path.join(a.build, "report.xml")
-    cmd += [f"--junitxml={report}"]
+def run_c_rings(a: argparse.Namespace, rings: list[str], jobs: int, tally: Tally) -> None:
+    if rings:
+        with tally.phase(", ".join(rings)), ThreadPoolExecutor(jobs) as pool:
+            list(pool.map(lambda program: run_c(a, program, tally), programs(a, rings, tally)))
+
+
+def count_report(report: str, tally: Tally) -> None:
+    for case in ET.parse(report).iter("testcase"):
+        file, name = f"tests/{case.get('classname', '').replace('.', '/')}.py", case.get("name")
+        skip = case.find("skipped")
+        if case.find("failure") is not None or case.find("error") is not None:
+            tally.failures.append(f"{file}: {name}")
+        elif skip is not None:
+            tally.skips.append(f"{file}: {name}: {skip.get('message')}")
+        else:
+            tally.add_passed(1)
+        noted = {p.attrib["name"]: p.attrib["value"] for p in case.iter("property")}
+        if "cpu" in noted:
+            tally.costs.append(Cost(f"{file}::{name}", float(noted["start"]) - tally.began, float(case.attrib["time"]), float(noted["cpu"]), noted["worker"]))
+
+
+def run_pytest(a: argparse.Namespace, rings: list[str], tally: Tally) -> None:
+    """Runs the rings in one pytest. Without a word several processes share its files, since most tests wait for most of their time."""
+    paths = [os.path.join(ROOT, "tests", ring) for ring in rings]
+    report = os.path.abspath(os.path.join(a.build, "report.xml"))
+    cmd = ["/usr/bin/python3", "-m", "pytest", "-q", "-p", "no:cacheprovider", "--tb=short", f"--junitxml={report}", "-m", a.marks]
     if a.word.endswith(".py"):
-        dirs = [f for f in (os.path.join(d, a.word) for d in dirs) if os.path.exists(f)]
+        paths = [f for f in (os.path.join(d, a.word) for d in paths) if os.path.exists(f)]
     elif a.word:
         cmd += ["-k", a.word]
     else:
-        cmd += ["-n", "4", "--dist", "loadfile"]
-    if not dirs:
+        cmd += ["-n", str(a.workers), "--dist", "loadfile"]
+    if not paths:
         return
-    env = dict(os.environ, MESH_BUILD=os.path.abspath(a.build), PYTHONDONTWRITEBYTECODE="1")
-    rc = subprocess.run(cmd + dirs, cwd=ROOT, env=env).returncode
-    if rc == 5:
-        return
-    if rc not in (0, 1):
-        tally.add(0, 1, 0)
+    Path(report).unlink(missing_ok=True)
+    with tally.phase(", ".join(rings)):
+        rc = subprocess.run(cmd + paths, cwd=ROOT, env=dict(os.environ, MESH_BUILD=os.path.abspath(a.build), PYTHONDONTWRITEBYTECODE="1")).returncode
+    if rc not in (0, 1, 5):  # 5: no test has the word
         tally.failures.append(f"{' '.join(rings)}: pytest ended with {rc}")
         return
     try:
-        suite = ET.parse(report).getroot().find("testsuite")
+        count_report(report, tally)
     except (OSError, ET.ParseError):
-        tally.add(0, 1, 0)
         tally.failures.append(f"{' '.join(rings)}: pytest ended with {rc} and left no report")
-        return
-    total, failed, skipped = (int(suite.get(k, 0)) for k in ("tests", "failures", "skipped"))
-    failed += int(suite.get("errors", 0))
-    tally.add(total - failed - skipped, failed, skipped)
-    for case in suite.iter("testcase"):
-        where = f"tests/{case.get('classname').replace('.', '/')}.py: {case.get('name')}"
-        if case.find("failure") is not None or case.find("error") is not None:
-            tally.failures.append(where)
-        skip = case.find("skipped")
-        if skip is not None:
-            tally.skips.append(f"{where}: {skip.get('message')}")
 
 
-def main():
+def run_in_background(a: argparse.Namespace, rings: list[str], tally: Tally) -> bool:
+    """Uses the time in which the live tests wait. Returns whether the tests in C are built."""
+    os.nice(19)  # on Linux, of this thread and what it starts
+    if a.make:
+        with tally.phase(f"make {a.make}"):
+            # The jobs of the make that has started the tests are not available here; its variables are.
+            env = dict(os.environ, MAKEFLAGS=re.sub(r" (-j|--jobserver)\S*", "", os.environ.get("MAKEFLAGS", "")))
+            p = subprocess.run(["make", f"-j{CPUS}", f"B={a.build}", a.make], cwd=ROOT, env=env, stdout=subprocess.DEVNULL)
+        if p.returncode:
+            tally.failures.append(f"make {a.make}: ended with {p.returncode}")
+            return False
+    run_c_rings(a, rings, CPUS, tally)
+    return True
+
+
+def arguments() -> argparse.Namespace:
     ap = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     ap.add_argument("--build", default="build")
-    ap.add_argument("-k", dest="word", default="")
-    ap.add_argument("rings", nargs="*")
-    a = ap.parse_args()
-    rings = a.rings or C_RINGS + PY_RINGS
-    tally = Tally()
-    start = time.monotonic()
-    for ring in rings:
-        if ring not in C_RINGS + PY_RINGS + ON_REQUEST:
-            sys.exit(f"tests/run.py: no ring named '{ring}'")
-    in_c = [ring for ring in rings if ring in C_RINGS]
-    if in_c:
-        print(f"== {', '.join(in_c)}", flush=True)
-        lanes = [threading.Thread(target=run_lane, args=([r for r in in_c if r in lane], a, tally)) for lane in LANES]
-        for lane in lanes:
-            lane.start()
-        for lane in lanes:
-            lane.join()
-    in_python = [ring for ring in rings if ring in PY_RINGS + ON_REQUEST]
-    if in_python:
-        print(f"== {', '.join(in_python)}", flush=True)
-        run_pytest(in_python, a, tally)
-    for line in tally.skips:
-        print("skipped:", line)
-    for line in tally.failures:
-        print("failed:", line)
-    print(f"{time.monotonic() - start:.0f} s")
-    print(f"{tally.passed} passed, {tally.failed} failed, {tally.skipped} skipped")
-    sys.exit(1 if tally.failed else 0)
+    ap.add_argument("-k", dest="word", default="", help="part of a C test's path; for netns and api what pytest's -k takes, or a file (test_mesh.py)")
+    ap.add_argument("-m", dest="marks", default="", help="what pytest's -m takes: 'not long'")
+    ap.add_argument("--workers", type=int, default=6, help="files of the live rings that run at a time (%(default)s)")
+    ap.add_argument("--jobs", type=int, default=CPUS + 2, help="tests in C that run at a time (%(default)s)")
+    ap.add_argument("--hung", type=int, default=900, metavar="SECONDS", help="a test in C that takes longer has failed (%(default)s)")
+    ap.add_argument("--quick", action="store_true", help="leave out what keeps the verifier busy: hand-overs, other compilers, test_path's other modes")
+    ap.add_argument("--sanitized", action="store_true", help="take the tests in C from BUILD/san; the simulators run from both builds")
+    ap.add_argument("--sanitized-seeds", type=int, default=3, metavar="N", help="seeds of each sanitized simulator (%(default)s)")
+    ap.add_argument("--make", metavar="TARGET", help="builds the tests in C, beside the live rings")
+    ap.add_argument("--since", type=int, metavar="TIME", help="when the build began, as `date +%%s` prints it")
+    ap.add_argument("rings", nargs="*", default=C_RINGS + PY_RINGS)
+    a = ap.parse_intermixed_args()
+    for ring in set(a.rings) - {*C_RINGS, *PY_RINGS, *ON_REQUEST}:
+        sys.exit(f"tests/run.py: no ring named '{ring}'")
+    return a
+
+
+def main() -> int:
+    a, tally = arguments(), Tally()
+    if a.since:
+        tally.phases.append(f"{tally.began - a.since:5.0f} s  build, includes")
+    live = [ring for ring in a.rings if ring not in C_RINGS]
+    beside = [ring for ring in TIMELESS if ring in a.rings and live]
+    with ThreadPoolExecutor(1) as background:
+        built = background.submit(run_in_background, a, beside, tally)
+        run_pytest(a, live, tally)
+    if built.result():
+        run_c_rings(a, [ring for ring in C_RINGS if ring in a.rings and ring not in beside], a.jobs, tally)
+    path = Path(a.build, "profile.txt")
+    path.write_text("\n".join([*tally.phases, "", profile(tally.costs)]))
+    print(*(f"skipped: {line}" for line in tally.skips), *(f"failed: {line}" for line in tally.failures), *tally.phases,
+          f"{time.time() - (a.since or tally.began):5.0f} s  in all; each test is in {path}",
+          f"{tally.passed} passed, {len(tally.failures)} failed, {len(tally.skips)} skipped", sep="\n")
+    return 1 if tally.failures else 0
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

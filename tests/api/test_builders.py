@@ -14,6 +14,8 @@ import pytest
 
 from meshlab import IMAGE, Lab, wait_for
 
+pytestmark = pytest.mark.any_plane
+
 needs_buildah = pytest.mark.skipif(not shutil.which("buildah"), reason="probed for buildah: not installed")
 
 

@@ -20,6 +20,8 @@ import pytest
 from meshlab import IMAGE, MESHD, wait_for
 from nshttp import socket_in
 
+pytestmark = pytest.mark.any_plane
+
 TALK = "echo out; sleep 0.1; echo 'err é' >&2"
 
 

@@ -17,6 +17,8 @@ import pytest
 from docker_client import client_version
 from meshlab import IMAGE, IMAGE2, IMAGES, wait_for
 
+pytestmark = pytest.mark.any_plane
+
 CONFIG = """version: 0.1
 log: {{level: error}}
 storage: {{filesystem: {{rootdirectory: {0}/images}}}}

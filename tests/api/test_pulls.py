@@ -19,6 +19,8 @@ import pytest
 from meshlab import IMAGES, Lab, UnixHTTP, wait_for
 from mock_registry import Descriptor, Request, Site, entry, layer
 
+pytestmark = pytest.mark.any_plane
+
 MINE = "arm64" if platform.machine() == "aarch64" else "amd64"
 BASE = layer(entry("bin"), entry("bin/busybox", Path("/bin/busybox").read_bytes()),
              *[entry(f"bin/{name}", type=SYMTYPE, linkname="busybox") for name in ("sh", "stat", "sleep", "ls", "cat")])

@@ -9,6 +9,8 @@ import pytest
 
 from meshlab import IMAGE, MESHCTL, wait_for
 
+pytestmark = pytest.mark.any_plane
+
 
 def start_with(lab: Any, source: pathlib.Path, target: str) -> None:
     """Starts the node again, in a mount namespace where source hides target."""

@@ -11,6 +11,8 @@ import pytest
 from meshlab import IMAGE, MESHD, wait_for
 from services import overlay
 
+pytestmark = pytest.mark.any_plane
+
 
 def one_line(p):
     """Returns the error, which must be short and without a stack trace."""

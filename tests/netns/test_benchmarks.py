@@ -18,6 +18,7 @@ from meshlab import BUILD, MESHCTL, PATIENCE, ROOT, SLOW
 
 Check = Callable[[Any, str], None]
 SHORT: dict[str, tuple[dict[str, object], Check]] = {}
+CHEAP = {"scheduler", "maglev", "packet", "replace"}  # make check leaves the others to check-long
 LAB = f"t{os.getpid()}z"  # the next run removes it after a killed one
 
 
@@ -210,7 +211,7 @@ def volumes(r: Any, out: str) -> None:
 
 
 @pytest.mark.usefixtures("machine")
-@pytest.mark.parametrize("name", targets())
+@pytest.mark.parametrize("name", [name if name in CHEAP else pytest.param(name, marks=pytest.mark.long) for name in targets()])
 def test_a_benchmark_measures_something(name: str, tmp_path: Path) -> None:
     if name == "vm":
         pytest.skip("bench-vm needs a qemu guest, which takes minutes: only its load runs here")
@@ -224,6 +225,7 @@ def test_a_benchmark_measures_something(name: str, tmp_path: Path) -> None:
     check(json.loads((tmp_path / f"bench-{name}.json").read_text()), out)
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("machine")
 def test_the_load_of_bench_vm_runs_without_its_guest(tmp_path: Path) -> None:
     run(f"{BUILD}/bench/path", "-g", "-r", "1", "-p", "task on the node dialled", "-o", f"{tmp_path}/vm.json")

@@ -67,7 +67,7 @@ def nodes(name):
 @pytest.fixture
 def lab():
     try:
-        meshctl("lab", "up", "--name", NAME, "--nodes", "2")
+        meshctl("lab", "up", "--name", NAME, "--nodes", "2", "--data-plane", "nft")
         yield NAME
     finally:
         for name in (NAME, OTHER):

@@ -164,6 +164,7 @@ def test_vip_from_outside_the_cgroup(lab):
 
 # ---- published ports ----
 
+@pytest.mark.every_cell
 def test_ingress_everywhere(lab):
     """On every node's address, from outside, from each node itself, and through 127.0.0.1. The task sees the client's
     address."""
@@ -222,6 +223,7 @@ def test_port_without_a_number_gets_one(lab):
 
 # ---- drivers ----
 
+@pytest.mark.every_cell
 def test_driver_is_said(lab):
     """The node's driver, its reason and its limits are in node inspect, and in the log once."""
     for k in lab.nodes:
@@ -240,6 +242,7 @@ def everywhere(lab):
     lab.wait_published(8080)
 
 
+@pytest.mark.every_cell
 def test_all_directions(lab):
     """From tasks, nodes and a client to a task on each node."""
     everywhere(lab)
@@ -317,6 +320,7 @@ class Kept:
         return [line.split() for line in iter(self.p.stdout.readline, "asked\n")]
 
 
+@pytest.mark.every_cell
 def test_connections_keep_their_task(lab):
     """Connections keep their task while the set of tasks changes and daemons restart. When a task ends, its datagram
     flows move to another one at once."""

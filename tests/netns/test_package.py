@@ -49,6 +49,11 @@ def test_the_package_has_the_manual(deb: str, tmp_path: Path) -> None:
     assert not [(p.name, to) for p, text in pages.items() for to in re.findall(r"\]\((?!https?:)([^)#]+)", text) if not (p.parent / to).exists()]
 
 
+@pytest.mark.long
+def test_lintian_finds_nothing(deb: str) -> None:
+    run("lintian", "--allow-root", "--fail-on", "error,warning", deb)
+
+
 def test_install_upgrade_remove_purge(built, firewalls):
     print(run(f"{SUPPORT}/package.sh", f"{ROOT}/tests/netns/package_walk.sh", f"mpkg{os.getpid()}", *built, BUILD, firewalls))
 

@@ -17,7 +17,7 @@ from rawapi import written
 def far(machine):
     """Two managers and a worker that listen for users, a service "web", and a container "db" on n1."""
     from conftest import LABS, new_lab
-    lab = new_lab("r", managers=2, env={"MESHD_API": "tcp://0.0.0.0:2376,http://127.0.0.1"})
+    lab = new_lab("r", managers=2, plane="nft,n1=auto", env={"MESHD_API": "tcp://0.0.0.0:2376,http://127.0.0.1"})
     lab.create("--name", "web", "--constraint", "node.hostname==n3", IMAGE, "sh", "-c", "echo begun; exec sleep 1000")
     lab.cid = lab.docker(1, "run", "-d", "--name", "db", IMAGE, "sh", "-c", "echo begun; exec sleep 1000").stdout.strip()
     yield lab

@@ -19,6 +19,8 @@ import pytest
 from meshlab import IMAGE, MESHD, SLOW, SUPPORT, wait_for
 from test_managers import assert_kept, leader, reachable
 
+pytestmark = pytest.mark.any_plane
+
 SECONDS = float(os.environ.get("SOAK_SECONDS", "0"))
 SEED = int(os.environ.get("SOAK_SEED") or random.randrange(1 << 30))
 REGISTERS = 3

@@ -514,9 +514,8 @@ def remove(name: str) -> None:
         wait_for(kill_all, 20, f"the processes of {short} to end")
         node = folder / short.removeprefix(f"{name}-")
         if (node / "run").exists():
-            # With the driver auto, a purge loads all BPF programs, which takes seconds.
-            driver = "auto" if [p for p in (node / "run/bpf").glob("*") if p.suffix != ".debug"] else "nft"
-            run("nsenter", f"--net={netns}", *meshd(node), "--data-plane", driver, "--purge", rc=None, env={**os.environ, "MESHD_CONFIG": ""})
+            # The nft driver also removes what the ebpf driver has left. That one would first load its programs, which takes seconds.
+            run("nsenter", f"--net={netns}", *meshd(node), "--data-plane", "nft", "--purge", rc=None, env={**os.environ, "MESHD_CONFIG": ""})
             run("umount", "-l", f"{node}/run/bpf", rc=None)
         run("ip", "netns", "del", short, rc=None)
     shutil.rmtree(folder, ignore_errors=True)

@@ -100,6 +100,7 @@ run-tarball: man
 	$(Q)tar -C build/tarball --owner=0 --group=0 -czf build/$(TARBALL).tar.gz $(TARBALL) && ls build/$(TARBALL).tar.gz
 
 DEB := build/deb/meshd-$(VERSION)
+LINTIAN ?= lintian
 run-deb: man
 	$(Q)rm -rf build/deb; mkdir -p $(DEB); cp -r $(PACKAGE)/debian $(DEB)
 	$(Q)sed -i 's|@MAINTAINER@|$(MAINTAINER)|; s|@BUILT_USING@|'"$$(dpkg-query -W -f '$${source:Package} (= $${source:Version}), ' busybox-static libjs-codemirror node-xterm)"'|; s|, $$||' $(DEB)/debian/control
@@ -107,7 +108,7 @@ run-deb: man
 	  "$$(date -R -r $(B)/version)" >$(DEB)/debian/changelog
 	$(Q)cd $(DEB) && MESH_SOURCE=$(CURDIR) MESH_BUILD=$(abspath $(B)) dpkg-buildpackage $(if $(CROSS),-a $(CROSS)) -b -us -uc >../log 2>&1 || { tail -n 30 ../log; exit 1; }
 	$(Q)rm -f build/meshd_*.deb; mv build/deb/meshd_$(VERSION)_*.deb build/ && ls build/meshd_$(VERSION)_*.deb
-	$(Q)lintian --allow-root --fail-on error,warning build/meshd_$(VERSION)_*.deb
+	$(Q)$(LINTIAN) --allow-root --fail-on error,warning build/meshd_$(VERSION)_*.deb
 # What the tests upgrade: the release before, with a stored state of a lower level, maps of another layout, and units below /lib.
 run-deb-before: run-deb $(B)/before/packaged
 	$(Q)rm -rf build/deb/before && dpkg-deb -R build/meshd_$(VERSION)_*.deb build/deb/before

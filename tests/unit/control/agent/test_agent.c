@@ -402,6 +402,10 @@ static void test_init_reaps_and_forwards(void **state)
 {
 	NEED(f);
 	struct md_task *t = task_new(f, "trap 'echo got; exit 3' TERM; echo up; while :; do sleep 0.02; done");
+#ifdef STATIC_SHIM /* The shim is the container's init, and the sanitized one needs libraries. */
+	free(f->a->shim);
+	f->a->shim = realpath(STATIC_SHIM, NULL);
+#endif
 	t->spec.container->init = (struct opt_bool){ true, true };
 	t->spec.container->tty = false;
 	struct seen *s = assign(f, t);

@@ -149,7 +149,7 @@ static void a_long_history(void **state)
 	assert_non_null(strstr(line, "\"Type\":\"daemon\",\"Action\":\"forgotten\""));
 	int last = 0, n = 0;
 	while ((line = strchr(line, '\n')) && *++line) {
-		const char *at = strstr(line, "\"Actor\":{\"ID\":\"");
+		const char *at = memmem(line, strcspn(line, "\n"), "\"Actor\":{\"ID\":\"", 15);
 		assert_non_null(at);
 		int now = atoi(at + 15);
 		assert_true(!n || now == last + 1);

@@ -111,11 +111,9 @@ static void the_most_bans_fit_one_entry_of_the_log(void **state)
 	struct buf cmd = { 0 };
 	(void)state;
 	world_open(&w, 1);
-	for (unsigned i = 0; i < BANS_MAX; i++) {
-		CLEAN_FREE char *text =
-			xasprintf("2001:1db8:1111:1111:1111:%x:%x:1110/127", 0x1000 + i / 256, 0x1000 + i % 256);
-		strs_add(&l, text);
-	}
+	l.v = xcalloc(BANS_MAX, sizeof(*l.v)); /* AddressSanitizer would copy the list for each strs_add */
+	for (unsigned i = 0; i < BANS_MAX; i++)
+		l.v[l.n++] = xasprintf("2001:1db8:1111:1111:1111:%x:%x:1110/127", 0x1000 + i / 256, 0x1000 + i % 256);
 	struct store_tx *tx = store_tx_new(w.s, w.now);
 	assert_int_equal(bans_add(tx, &l, INT64_MAX / 2, NULL), 0);
 	store_tx_encode(tx, &cmd);

@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The runner counts what has failed, and `make check` keeps a cell of every test."""
+import itertools
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+TESTS = Path(__file__).resolve().parent
+sys.path.insert(0, str(TESTS / "support"))
+import matrix  # noqa: E402
+
+
+@pytest.mark.parametrize("script, counts", [
+    ("echo ok 1; echo 'not ok 2 # SKIP'", "1 passed, 0 failed, 1 skipped"),
+    ("echo ok 1; echo not ok 2", "1 passed, 1 failed, 0 skipped"),
+    ("echo ok 1; exit 3", "1 passed, 1 failed, 0 skipped"),
+    ('echo ok 1; log=${ASAN_OPTIONS#*=}; echo "ERROR: of a child" >"${log%%:*}.7"', "1 passed, 1 failed, 0 skipped")])
+def test_the_last_line_counts(script: str, counts: str, tmp_path: Path) -> None:
+    program = tmp_path / "tests/unit/test_cron"
+    program.parent.mkdir(parents=True)
+    program.write_text(f"#!/bin/sh\n{script}\n")
+    program.chmod(0o755)
+    p = subprocess.run([sys.executable, TESTS / "run.py", "--build", tmp_path, "-k", "/test_cron.c", "unit"], env={"PATH": "/bin"}, capture_output=True, text=True)
+    assert (p.stdout.splitlines()[-1], p.returncode) == (counts, int(" 0 failed" not in counts))
+    assert "test_cron" in (tmp_path / "profile.txt").read_text()
+
+
+@pytest.mark.parametrize("test, client", [("test_a", "docker"), ("test_d", "meshctl")])
+def test_both_drivers_and_one_client_stay(test: str, client: str) -> None:
+    cells = [{"lab": plane, "cli": cli} for plane, cli in itertools.product(["ebpf", "nft", "mixed"], ["docker", "meshctl"])]
+    assert [c for c in cells if not matrix.is_redundant(test, c, cells)] == [{"lab": "ebpf", "cli": client}, {"lab": "nft", "cli": client}]
+    assert not any(matrix.is_redundant(test, only, [only]) for only in cells)
