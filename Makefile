@@ -284,6 +284,7 @@ lint-scripts:
 	$(Q)/usr/bin/python3 tests/includes.py && /usr/bin/python3 tests/tags.py && /usr/bin/python3 tests/layouts.py
 	$(Q)shellcheck $(shell git ls-files '*.sh' .ci/run)
 	$(Q)pyflakes3 $(shell git ls-files '*.py')
+	$(Q)/usr/bin/python3 tests/links.py
 	$(Q)/usr/bin/python3 tests/typecheck.py
 lint-c:
 	$(Q)clang-format --dry-run -Werror $(shell git ls-files '*.c' '*.h')
