@@ -314,9 +314,9 @@ static bool occupies(struct look *l, struct slot *s)
 
 /*
  * Does no task serve in the slot, while its next one will have the new spec? Such slots remain from an earlier update
- * that this one replaced.
+ * that this one replaced, or their node has just come back.
  */
-static bool vacant(const struct look *l, const struct slot *s)
+static bool vacant(struct look *l, const struct slot *s)
 {
 	if (s->good || s->stranded || !s->live)
 		return false;
@@ -324,7 +324,9 @@ static bool vacant(const struct look *l, const struct slot *s)
 		return false; /* it gets no task */
 	if (s->outdated)
 		return !task_up(l->svc, s->outdated->t);
-	return s->last && !brain_task_current(l->b, l->svc, s->last->t);
+	if (!s->last || !brain_task_current(l->b, l->svc, s->last->t))
+		return true;
+	return !ended_by_itself(s->last->t) && !lost_ends_slot(l, s);
 }
 
 void update_count(struct look *l)
@@ -345,9 +347,10 @@ void update_count(struct look *l)
 		free += vacant(l, s);
 	}
 	long limit = l->config->parallelism ? (long)l->config->parallelism : (long)l->slots.len + busy + free;
-	l->allowed_vacant = limit - busy;
+	/* With stop-first, prepared successors wait for the vacant slots, so these must not wait for them. */
+	l->allowed_vacant = limit - busy + (free && !update_starts_first(l->svc) ? waiting : 0);
 	l->allowed = limit - busy - free; /* vacant slots go first */
-	l->allowed_stops = limit - (busy - waiting);
+	l->allowed_stops = limit - (busy - waiting) - free;
 }
 
 /* ---- completion ---- */

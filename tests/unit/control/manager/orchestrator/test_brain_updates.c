@@ -621,6 +621,30 @@ static void a_rollback_waits_for_the_replicas_that_it_adds(void **state)
 	world_close(&w);
 }
 
+/* The node comes back in the step in which the successor in the other slot is prepared. */
+static void the_empty_slot_of_a_node_that_is_back_goes_first(void **state)
+{
+	struct world w;
+	(void)state;
+	world_open(&w, 1);
+	world_add_node(&w, "n1");
+	world_add_service(&w, "web", 0, on_every_node);
+	world_run(&w);
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n,
+	           n->spec.availability = MD_AVAIL_DRAIN);
+	world_run_for(&w, NS_PER_SEC);
+	world_update(&w, "web", image2);
+	world_settle(&w);
+	world_status(&w, newest(&w, "web")->meta.id, MD_TASK_READY, 0);
+	WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n0")->meta.id, struct md_node, n,
+	           n->spec.availability = MD_AVAIL_ACTIVE);
+	world_settle(&w);
+	assert_running(&w, "web", "bb:1", 1);
+	world_run_for(&w, 60 * NS_PER_SEC);
+	assert_running(&w, "web", "bb:2", 2);
+	world_close(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -629,6 +653,7 @@ int main(void)
 		cmocka_unit_test(a_retried_release_costs_no_further_replica),
 		cmocka_unit_test(a_resumed_update_does_not_wait_for_a_task_that_has_stayed_up),
 		cmocka_unit_test(a_rollback_waits_for_the_replicas_that_it_adds),
+		cmocka_unit_test(the_empty_slot_of_a_node_that_is_back_goes_first),
 		cmocka_unit_test(rolling_update),
 		cmocka_unit_test(start_first_waits_for_traffic),
 		cmocka_unit_test(failure_pauses),
