@@ -33,8 +33,10 @@ struct program {
 	bool failed;          /* as stored */
 	uint64_t complete_at; /* index of the command that stored its success */
 	int64_t served_at, heard_at;
-	uint64_t open;      /* connections */
-	int64_t updated_at; /* when an update ordered it to stop while it was the only one to serve in its slot */
+	uint64_t open;       /* connections */
+	int64_t updated_at;  /* when an update ordered it to stop while it was the only one to serve in its slot */
+	unsigned updated_to; /* the release of that update */
+	int64_t away_at;     /* when its node was last absent or drained after that */
 };
 
 static struct {

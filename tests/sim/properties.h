@@ -70,6 +70,7 @@ static void check_one_writer(const struct program *p)
 static void check_data(const struct program *p)
 {
 	const struct file *f = p->file;
+	/* Only a node knows the volumes of an image, so tasks from before its first report cannot take one over. */
 	CHECK(!f->kept || p->born <= f->kept_at || p->volume == f->kept || f->kept->forgotten,
 	      "lost data: %s.%llu begins with another anonymous volume", SLOT(p));
 	if (!binds(f) || given_up(p) || !p->volume->newest)
@@ -106,16 +107,17 @@ static void check_completed(const struct file *f, const struct md_service *v)
 {
 	unsigned release = release_of(&v->spec.task);
 	struct store_list l = store_tasks_of_service(truth.s, v->meta.id);
-	CHECK(has_served(f, release, 0) || f->zeroed >= release,
-	      "not run: %s is completed, and release %u never served", f->name, release);
+	bool no_replicas = f->kind == REPLICATED && !sleeps(f) && !md_service_wanted(v); /* it has nothing to run */
+	CHECK(has_served(f, release, 0) || no_replicas, "not run: %s is completed, and release %u never served",
+	      f->name, release);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
 		const struct program *p = map_get(&real.by_task, t->meta.id);
 		const struct md_node *n = store_get(truth.s, STORE_NODE, t->node.s);
-		if (!md_task_wanted(t) || !p || p->born == truth.index)
+		if (!md_task_wanted(t))
 			continue;
 		if (f->kind == GLOBAL && n->status.state != MD_NODE_READY)
-			continue; /* no other task can take its place */
+			continue; /* an update does not wait for an absent node; another one follows when it is back */
 		CHECK(has_served(f, release, p->slot),
 		      "not run: %s is completed, and release %u never served in slot %llu", f->name, release,
 		      (unsigned long long)p->slot);
@@ -126,8 +128,8 @@ static void check_completed(const struct file *f, const struct md_service *v)
 static void check_tried(const struct file *f, const struct md_service *v)
 {
 	unsigned release = release_of(&v->spec.task);
-	CHECK(f->untried != release || f->zeroed >= release,
-	      "not run: release %u of %s came while it slept, and no update has tried it", release, f->name);
+	CHECK(f->untried != release, "not run: release %u of %s came while it slept, and no update has tried it",
+	      release, f->name);
 }
 
 /* ---- 4: an unchanged deploy changes nothing ---- */
@@ -190,14 +192,19 @@ static bool stopped_by_update(const struct program *p, const struct md_task *t)
 	       !slot_has_task(p, true);
 }
 
-/* With the failure action continue, the user has allowed the update to leave a slot whose new task fails. */
-static bool down_by_update(const struct program *p)
+/* Does the slot of p count against the limit of the update that stops `next`? */
+static bool down_by_update(const struct program *p, const struct program *next)
 {
 	if (!p->updated_at || !p->signalled || !slot_has_task(p, false) || stopped_by_move(p))
 		return false;
+	/* No other node can take the slot of a global service, so the update goes on while its node is away. */
+	if (p->file->kind == GLOBAL && (!is_ready(p->box->mc) || p->away_at >= next->updated_at))
+		return false;
 	EACH_PROGRAM(o)
 	{
-		bool left = o->failed && o->born > p->born && p->file->update.failure_action == MD_FAILURE_CONTINUE;
+		/* With the failure action continue, the user lets the update leave a slot whose new task fails. */
+		bool left = o->failed && o->born > p->born && o->release == next->updated_to &&
+		            p->file->update.failure_action == MD_FAILURE_CONTINUE;
 		if (o != p && same_slot(o, p) && (left || o->served_at >= p->updated_at))
 			return false;
 	}
@@ -208,10 +215,10 @@ static void check_signal(const struct program *p)
 {
 	const struct file *f = p->file;
 	uint64_t down = 0;
-	if (!down_by_update(p))
+	if (!down_by_update(p, p))
 		return;
 	EACH_PROGRAM(o)
-	down += o->file == f && down_by_update(o);
+	down += o->file == f && down_by_update(o, p);
 	/* The old task stops first all the same where both could write one volume. */
 	bool first = f->update.order == MD_ORDER_START_FIRST && !f->data;
 	uint64_t allowed = first ? 0 : f->update.parallelism;
@@ -306,8 +313,10 @@ static void on_task(const struct md_task *was, const struct md_task *t)
 	p->failed |= t->status.state == MD_TASK_FAILED || t->status.state == MD_TASK_REJECTED;
 	if (!was || was->desired_state > MD_TASK_RUNNING || t->desired_state <= MD_TASK_RUNNING)
 		return;
-	if (stopped_by_update(p, t))
+	if (stopped_by_update(p, t)) {
 		p->updated_at = sim.now;
+		p->updated_to = release_of(&service_of(truth.s, p->file)->spec.task);
+	}
 	/* A slot that comes back after scaling in or sleep is a new one. */
 	if ((t->desired_state == MD_TASK_REMOVE && !*t->move) || !md_service_wanted(service_of(truth.s, p->file)))
 		EACH_PROGRAM(o)
@@ -356,6 +365,7 @@ static void on_service(const struct md_service *was, const struct md_service *v)
 		f->untried = release;
 		reached.updates_asleep++;
 	}
+	/* A rollback by hand can lead to a later release, and tries it as an update does. */
 	if ((state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED) && f->untried == release)
 		f->untried = 0;
 	if (state == update_state(was) && release == release_of(&was->spec.task))
@@ -370,10 +380,10 @@ static void on_service(const struct md_service *was, const struct md_service *v)
 
 static void on_node(const struct md_node *was, const struct md_node *n)
 {
-	/* No other node can take the slot of a global service, so from now on its node keeps it down. */
+	bool was_away = was->status.state != MD_NODE_READY || was->spec.availability != MD_AVAIL_ACTIVE;
 	EACH_PROGRAM(p)
-	if (p->updated_at && p->file->kind == GLOBAL && !is_ready(p->box->mc))
-		p->updated_at = 0;
+	if (was_away && p->updated_at && p->box->mc->host == host_of(n->meta.id))
+		p->away_at = sim.now;
 	if (was->status.state != MD_NODE_DOWN && n->status.state == MD_NODE_DOWN)
 		EACH_PROGRAM(p)
 	reached.jobs_lost += is_job(p->file) && p->alive && p->box->mc->host == host_of(n->meta.id);

@@ -161,7 +161,7 @@ static const char *unrest(void)
 			return text;
 	}
 	STORE_EACH(truth.s, STORE_MOVE, struct md_move, m)
-		if (m->state != MD_MOVE_PAUSED && m->state < MD_MOVE_DONE)
+		if (m->state != MD_MOVE_PAUSED && m->state < MD_MOVE_DONE) /* a paused one waits for the user */
 			return "a move does not end";
 	return sim.now - real.changed_at < AT_REST ? "tasks begin and end" : NULL;
 }
@@ -270,7 +270,7 @@ static void test_seeds(void **state)
 /* Each of these has found a fault that the first hundred miss. */
 static void test_seeds_that_found_faults(void **state)
 {
-	static const uint64_t seeds[] = { 796, 1039 };
+	static const uint64_t seeds[] = { 342, 796, 1039, 2018, 2280 };
 	(void)state;
 	if (getenv("MESH_SIM_SEED"))
 		skip();
