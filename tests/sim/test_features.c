@@ -139,6 +139,20 @@ static const char *unrest_of(const struct file *f)
 	                                                                               : NULL;
 }
 
+/* A task cannot start empty while every machine has an old copy. The user removes one, as the task's error advises. */
+static void remove_old_copy(struct volume *v)
+{
+	if (!v->forgotten || v->newest)
+		return;
+	for (int i = 0; i < n_machines; i++)
+		if (!v->at[i])
+			return;
+	tell("the user removes %s on %s", v->name, machines[0].name);
+	v->on[0] = false;
+	v->at[0] = 0;
+	report_volumes(&machines[0]);
+}
+
 /* Says what is not at rest, and asks again for what the faults have lost. NULL: all is at rest. */
 static const char *unrest(void)
 {
@@ -147,6 +161,8 @@ static const char *unrest(void)
 		if (odd_machine(&machines[i]))
 			return "a machine is not back";
 	request(drain_none, NULL);
+	MAP_FOREACH(&real.volumes, e)
+		remove_old_copy(e->value);
 	for (size_t i = 0; i < n_files; i++) {
 		struct file *f = &files[i];
 		const struct md_service *v = service_of(truth.s, f);
