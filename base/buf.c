@@ -14,6 +14,13 @@ void buf_fini(struct buf *b)
 	*b = (struct buf){ 0 };
 }
 
+void buf_fini_secret(struct buf *b)
+{
+	if (b->data)
+		mesh_wipe(b->data, b->cap);
+	buf_fini(b);
+}
+
 void buf_clear(struct buf *b)
 {
 	b->len = 0;

@@ -20,6 +20,9 @@ struct buf {
 };
 
 void buf_fini(struct buf *b);
+#define CLEAN_BUF __attribute__((cleanup(buf_fini)))
+/* Overwrites the whole allocation before it is freed. */
+void buf_fini_secret(struct buf *b);
 void buf_clear(struct buf *b);
 /* Makes room for n more bytes and returns a pointer to it. The caller then adds to len. */
 uint8_t *buf_reserve(struct buf *b, size_t n);

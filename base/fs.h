@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include <dirent.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/stat.h>
@@ -36,3 +37,11 @@ int64_t fs_tree_bytes(const char *path);
 /* Writes what tells this state of a file from all others of the machine: device, inode, size and time of change. */
 #define FS_IDENTITY 96
 void fs_identity(const struct stat *st, char out[FS_IDENTITY]);
+
+/* A directory that is closed at the end of its scope: CLEAN_DIR DIR *d = opendir(path); */
+static inline void fs_clean_dir(DIR **d)
+{
+	if (*d)
+		closedir(*d);
+}
+#define CLEAN_DIR __attribute__((cleanup(fs_clean_dir)))

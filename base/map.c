@@ -44,6 +44,13 @@ void map_fini(struct map *m)
 	*m = (struct map){ 0 };
 }
 
+void map_free_values(struct map *m)
+{
+	MAP_FOREACH(m, e)
+		free(e->value);
+	map_fini(m);
+}
+
 /* The index slot that holds key, or the free slot where it belongs. */
 static size_t slot_of(const struct map *m, const char *key, uint32_t hash)
 {

@@ -30,6 +30,9 @@ struct map {
 };
 
 void map_fini(struct map *m);
+#define CLEAN_MAP __attribute__((cleanup(map_fini)))
+/* Calls free() on each value, then map_fini. */
+void map_free_values(struct map *m);
 /* NULL when absent. */
 void *map_get(const struct map *m, const char *key);
 bool map_has(const struct map *m, const char *key);

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include <stdarg.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,8 +21,11 @@ char *xstrdup(const char *s);
 char *xstrndup(const char *s, size_t n);
 void *xmemdup(const void *p, size_t n);
 char *xasprintf(const char *fmt, ...) MESH_PRINTF(1, 2);
+char *xvasprintf(const char *fmt, va_list ap) MESH_PRINTF(1, 0);
 /* Overwrites a key or token. The compiler cannot optimise this away. */
 void mesh_wipe(void *p, size_t n);
+/* Overwrites a string and frees it. NULL is allowed. */
+void free_secret(char *s);
 
 #define XNEW(type) ((type *)xcalloc(1, sizeof(type)))
 #define ARRAY_SIZE(a) (sizeof(a) / sizeof((a)[0]))
@@ -55,4 +59,9 @@ static inline void mesh_clean_close(int *fd)
 static inline int streq(const char *a, const char *b)
 {
 	return strcmp(a ? a : "", b ? b : "") == 0;
+}
+
+static inline int starts_with(const char *s, const char *prefix)
+{
+	return strncmp(s, prefix, strlen(prefix)) == 0;
 }

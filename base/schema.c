@@ -618,6 +618,46 @@ void strs_add(struct str_list *l, const char *s)
 	l->v[l->n++] = xstrdup(s ? s : "");
 }
 
+void strs_addf(struct str_list *l, const char *fmt, ...)
+{
+	va_list ap;
+	va_start(ap, fmt);
+	CLEAN_FREE char *s = xvasprintf(fmt, ap);
+	va_end(ap);
+	strs_add(l, s);
+}
+
+void strs_add_all(struct str_list *l, const struct str_list *from)
+{
+	for (size_t i = 0; i < from->n; i++)
+		strs_add(l, from->v[i]);
+}
+
+void strs_add_once(struct str_list *l, const char *s)
+{
+	if (!strs_has(l, s))
+		strs_add(l, s);
+}
+
+bool strs_same_set(const struct str_list *a, const struct str_list *b)
+{
+	for (size_t i = 0; i < a->n; i++)
+		if (!strs_has(b, a->v[i]))
+			return false;
+	return a->n == b->n;
+}
+
+static int by_text(const void *a, const void *b)
+{
+	return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+void strs_sort(struct str_list *l)
+{
+	if (l->n)
+		qsort(l->v, l->n, sizeof(*l->v), by_text);
+}
+
 void strs_clear(struct str_list *l)
 {
 	for (size_t i = 0; i < l->n; i++)
@@ -652,6 +692,12 @@ void smap_set(struct str_map *m, const char *key, const char *value)
 	}
 	m->v = xrealloc(m->v, (m->n + 1) * sizeof(*m->v));
 	m->v[m->n++] = (struct str_pair){ xstrdup(key), xstrdup(value ? value : "") };
+}
+
+void smap_set_all(struct str_map *m, const struct str_map *from)
+{
+	for (size_t i = 0; i < from->n; i++)
+		smap_set(m, from->v[i].key, from->v[i].value);
 }
 
 void smap_clear(struct str_map *m)

@@ -161,12 +161,23 @@ void *sch_list_add(void *list, size_t size);
 #define LIST_ADD(l) ((__typeof__((l)->v))sch_list_add((l), sizeof(*(l)->v)))
 
 void strs_add(struct str_list *l, const char *s);
+void strs_addf(struct str_list *l, const char *fmt, ...) MESH_PRINTF(2, 3);
+void strs_add_all(struct str_list *l, const struct str_list *from);
+/* Adds s unless the list has it. */
+void strs_add_once(struct str_list *l, const char *s);
 void strs_clear(struct str_list *l);
+#define CLEAN_STRS __attribute__((cleanup(strs_clear)))
 bool strs_has(const struct str_list *l, const char *s);
+/* Do two lists without duplicates have the same strings, in any order? */
+bool strs_same_set(const struct str_list *a, const struct str_list *b);
+/* Sorts in byte order. */
+void strs_sort(struct str_list *l);
 /* NULL when absent. */
 const char *smap_get(const struct str_map *m, const char *key);
 void smap_set(struct str_map *m, const char *key, const char *value);
+void smap_set_all(struct str_map *m, const struct str_map *from);
 void smap_clear(struct str_map *m);
+#define CLEAN_SMAP __attribute__((cleanup(smap_clear)))
 void bytes_set(struct bytes *b, const void *p, size_t n);
 bool bytes_equal(const struct bytes *a, const struct bytes *b);
 /* Frees the old string and stores a copy of s. */

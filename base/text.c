@@ -7,7 +7,7 @@
 
 #include "base/utf8.h"
 
-static bool starts_with(const struct buf *b, const char *mark, size_t n)
+static bool has_mark(const struct buf *b, const char *mark, size_t n)
 {
 	return b->len >= n && !memcmp(b->data, mark, n);
 }
@@ -21,9 +21,9 @@ static const char *wide_encoding(const struct buf *b, size_t *mark)
 	const uint8_t *p = b->data;
 
 	*mark = 2;
-	if (starts_with(b, "\xff\xfe", 2))
+	if (has_mark(b, "\xff\xfe", 2))
 		return "UTF-16LE";
-	if (starts_with(b, "\xfe\xff", 2))
+	if (has_mark(b, "\xfe\xff", 2))
 		return "UTF-16BE";
 	*mark = 0;
 	if (b->len >= 2 && !(b->len % 2) && !p[0] != !p[1])
@@ -80,7 +80,7 @@ int text_plain_bytes(struct buf *text, const char *name, struct mesh_err *err)
 
 	if (rc < 0)
 		return rc;
-	if (starts_with(text, "\xef\xbb\xbf", 3))
+	if (has_mark(text, "\xef\xbb\xbf", 3))
 		buf_consume(text, 3);
 	plain_line_ends(text);
 	const uint8_t *nul = text->len ? memchr(text->data, 0, text->len) : NULL;

@@ -135,3 +135,16 @@ bool md_task_slot_named(const struct md_task *t, const char *name, const char *r
 	size_t n = strlen(ref);
 	return t->slot && n && !strncmp(name, ref, n) && name[n] == '.' && streq(name + n + 1, t->meta.id);
 }
+
+const char *md_node_name(const struct md_node *n)
+{
+	return n->description.hostname ? n->description.hostname : n->meta.id;
+}
+
+struct md_user *md_cluster_user(const struct md_cluster *c, const char *name)
+{
+	for (size_t i = 0; i < c->users.n; i++)
+		if (streq(c->users.v[i].name, name))
+			return &c->users.v[i];
+	return NULL;
+}

@@ -209,6 +209,37 @@ void jw_kraw(struct jw *w, const char *key, const char *json)
 	jw_raw(w, json);
 }
 
+void jw_kstrs(struct jw *w, const char *key, const struct str_list *l)
+{
+	jw_key(w, key);
+	jw_strs(w, l);
+}
+
+void jw_kmap(struct jw *w, const char *key, const struct str_map *m)
+{
+	jw_key(w, key);
+	jw_map(w, m);
+}
+
+void jw_kopen(struct jw *w, const char *key, char bracket)
+{
+	jw_key(w, key);
+	jw_open(w, bracket);
+}
+
+void jw_kset(struct jw *w, const char *key, const struct str_list *l)
+{
+	jw_key(w, key);
+	if (!l || !l->n) {
+		jw_null(w);
+		return;
+	}
+	jw_open(w, '{');
+	for (size_t i = 0; i < l->n; i++)
+		jw_kraw(w, l->v[i], "{}");
+	jw_close(w, '}');
+}
+
 /* Every SCH_LIST has this layout whatever its element type. */
 struct any_list {
 	char *v;
@@ -720,6 +751,12 @@ int md_json_parse(const void *p, size_t n, json_t **out, struct mesh_err *err)
 	if (*out)
 		return 0;
 	return mesh_fail(err, MESH_E_INVALID, "invalid JSON at line %d column %d: %s", e.line, e.column, e.text);
+}
+
+const char *md_json_text(const json_t *o, const char *key)
+{
+	const char *text = json_string_value(json_object_get(o, key));
+	return text ? text : "";
 }
 
 int md_json_read(const struct schema *s, void *obj, const json_t *j, const char *at, struct str_list *unknown,

@@ -46,6 +46,11 @@ void jw_kint(struct jw *w, const char *key, int64_t v);
 void jw_kbool(struct jw *w, const char *key, bool v);
 void jw_ktime(struct jw *w, const char *key, int64_t ns);
 void jw_kraw(struct jw *w, const char *key, const char *json);
+void jw_kstrs(struct jw *w, const char *key, const struct str_list *l);
+void jw_kmap(struct jw *w, const char *key, const struct str_map *m);
+void jw_kopen(struct jw *w, const char *key, char bracket);
+/* A set as Go writes it, {"a":{},"b":{}}; null if l is NULL or empty. */
+void jw_kset(struct jw *w, const char *key, const struct str_list *l);
 
 /* A whole object with its braces; and only its members from field index lo up to (not including) hi. */
 void md_json_write(struct jw *w, const struct schema *s, const void *obj);
@@ -57,6 +62,8 @@ size_t md_json_field(const struct schema *s, const char *name);
 
 /* One document: no duplicate keys, nothing after it. MESH_E_INVALID with line and column. Caller json_decrefs. */
 int md_json_parse(const void *p, size_t n, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+/* Borrows the string at key; "" if there is none. */
+const char *md_json_text(const json_t *o, const char *key);
 /*
  * obj must be zeroed; on error it holds what was read and must still be cleared. at: path to start from, may be "".
  * unknown (may be NULL) collects the paths of non-empty members that s does not know.

@@ -797,6 +797,10 @@ static inline int md_node_available(const struct md_node *n)
 char *md_task_container_name(const struct md_task *t);
 /* Is ref the short form "web.1" that service ps prints? name: the container's. */
 bool md_task_slot_named(const struct md_task *t, const char *name, const char *ref);
+/* The hostname of a node, or its id if it has reported none. */
+const char *md_node_name(const struct md_node *n);
+/* NULL when no user has this name. */
+struct md_user *md_cluster_user(const struct md_cluster *c, const char *name);
 
 /* Set unset fields to docker's defaults. */
 void md_service_spec_defaults(struct md_service_spec *s);

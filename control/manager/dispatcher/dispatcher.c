@@ -29,13 +29,6 @@ static struct session *session_of(const struct disp *d, const char *node)
 	return map_get(&d->sessions, node);
 }
 
-static void map_free_values(struct map *m)
-{
-	MAP_FOREACH(m, e)
-		free(e->value);
-	map_fini(m);
-}
-
 static void item_free(struct item *i)
 {
 	if (!i)

@@ -285,6 +285,12 @@ const void *store_get(const struct store *s, enum store_kind k, const char *id)
 	return row ? row->obj : NULL;
 }
 
+const char *store_node_name(const struct store *s, const char *id)
+{
+	const struct md_node *n = store_get(s, STORE_NODE, id);
+	return n ? md_node_name(n) : id;
+}
+
 const struct store_olist *store_name_holders(const struct store *s, enum store_kind k, const char *name)
 {
 	return map_get(&s->tables[k].names, name);

@@ -51,6 +51,8 @@ unsigned store_level(const struct store *s);
 
 /* By exact id; NULL when absent. Cast to the kind's struct; all start with struct md_meta. */
 const void *store_get(const struct store *s, enum store_kind k, const char *id);
+/* md_node_name of the node with this id, or the id if the store has no such node. */
+const char *store_node_name(const struct store *s, const char *id);
 /*
  * By name; NULL when absent. A node's name is its hostname. If several nodes share it, the only one that is not DOWN is
  * meant; NULL if that does not decide.

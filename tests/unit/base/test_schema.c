@@ -142,6 +142,26 @@ static void tags_are_unique(void **state)
 		check_tags(all[i]);
 }
 
+static void lists_are_merged_sorted_and_compared(void **state)
+{
+	(void)state;
+	CLEAN_STRS struct str_list a = { 0 }, b = { 0 };
+	strs_sort(&a);
+	strs_addf(&a, "web.%d", 2);
+	strs_add_once(&a, "web.2");
+	strs_add_once(&a, "db");
+	strs_add_all(&b, &a);
+	strs_sort(&b);
+	assert_int_equal(b.n, 2);
+	assert_string_equal(b.v[0], "db");
+	assert_string_equal(b.v[1], "web.2");
+	assert_true(strs_same_set(&a, &b));
+	strs_add(&b, "cache");
+	assert_false(strs_same_set(&a, &b));
+	strs_add(&a, "queue");
+	assert_false(strs_same_set(&a, &b));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -151,6 +171,7 @@ int main(void)
 		cmocka_unit_test(every_truncation_is_refused_or_harmless),
 		cmocka_unit_test(unknown_tags_are_skipped),
 		cmocka_unit_test(tags_are_unique),
+		cmocka_unit_test(lists_are_merged_sorted_and_compared),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
