@@ -28,6 +28,7 @@
 #include "control/agent/task/table.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
+#include "control/agent/volume/volume_keep.h"
 #include "control/model/log/driver.h"
 #include "control/process/child_uv.h"
 

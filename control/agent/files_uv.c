@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "control/agent/core/work.h"
+#include "control/agent/files.h"
 #include "control/agent/task/events.h"
 #include "control/agent/task/oci_ctx.h"
 #include "control/agent/task/table.h"

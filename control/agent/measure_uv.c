@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: disk usage of directories, counted on a thread: they may have millions of files. */
 #include "control/agent/core/work.h"
+#include "control/agent/measure.h"
 #include "control/agent/volume/volume.h"
 
 struct measuring {

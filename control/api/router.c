@@ -2,8 +2,9 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "base/mem.h"
 #include "base/loop_time.h"
+#include "base/mem.h"
+#include "control/agent/containers.h"
 #include "control/api/access/mask.h"
 #include "control/api/api.h"
 #include "control/api/engine/handlers.h"

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/spawn.h"
+#include "control/agent/containers.h"
 #include "control/meshd/door/door.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/shutdown.h"

@@ -6,8 +6,10 @@
  */
 #pragma once
 
+#include "control/agent/containers.h"
 #include "control/agent/core/task_state.h"
 #include "control/agent/volume/survey.h"
+#include "control/agent/volume/volume_keep.h"
 #include "control/manager/orchestrator/members.h"
 #include "control/manager/raft/raft_node.h"
 #include "control/meshd/cluster/certificate.h"

@@ -17,8 +17,12 @@
 
 #include "base/clock.h"
 #include "base/map.h"
+#include "control/agent/containers.h"
 #include "control/agent/standalone/containers.h"
 #include "control/agent/task/actions.h"
+#include "control/agent/task/log.h"
+#include "control/agent/volume/volume.h"
+#include "control/agent/volume/volume_keep.h"
 #include "tests/support/test.h"
 
 #define PATIENCE_MS 30000

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "control/agent/copy/copy_int.h"
 #include "control/agent/volume/holds.h"
+#include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
 

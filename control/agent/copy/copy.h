@@ -9,6 +9,7 @@
 #pragma once
 
 #include "control/agent/agent.h"
+#include "control/agent/volume/volume_disk.h"
 
 /* ---- a run of mesh-volume (job_uv.c) ---- */
 

@@ -3,6 +3,7 @@
 #include "control/agent/copy/copy_int.h"
 #include "control/agent/task/supervise.h"
 #include "control/agent/volume/holds.h"
+#include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
 

@@ -15,6 +15,7 @@
 #include "control/agent/core/cgroup.h"
 #include "control/agent/core/task_state.h"
 #include "control/agent/oci/spec.h"
+#include "control/agent/task/view.h"
 #include "control/image/images.h"
 #include "control/work/work_uv.h"
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "control/agent/agent.h"
+#include "control/agent/task/view.h"
 
 /* The container's LogPath: "" if its driver keeps no file for others. The caller frees. */
 char *agent_log_path(struct agent *a, const struct agent_container *c);

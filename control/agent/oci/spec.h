@@ -9,9 +9,10 @@
 #pragma once
 
 #include "control/agent/agent.h"
-#include "control/image/images.h"
 #include "control/agent/oci/engine_dirs.h"
 #include "control/agent/oci/user.h"
+#include "control/agent/task/exec.h"
+#include "control/image/images.h"
 #include "control/model/host_config.h"
 #include "control/model/tmpl.h"
 

@@ -10,6 +10,7 @@
 #include "control/agent/task/events.h"
 #include "control/agent/task/health_uv.h"
 #include "control/agent/task/log.h"
+#include "control/agent/task/oci_ctx.h"
 #include "control/agent/task/pause.h"
 #include "control/agent/task/ports.h"
 #include "control/agent/task/prepare_uv.h"

@@ -6,6 +6,7 @@
 #include <sys/syscall.h>
 #include <sys/utsname.h>
 
+#include "control/agent/core/agent_state.h"
 #include "control/agent/volume/volume.h"
 #include "control/work/remote.h"
 

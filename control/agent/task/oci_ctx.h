@@ -2,8 +2,16 @@
 /* Role: gathers the input of oci/spec.h for a task. */
 #pragma once
 
-#include "control/agent/core/agent_state.h"
+#include "control/agent/core/callback.h"
+#include "control/agent/oci/spec.h"
+#include "control/agent/task/view.h"
 #include "control/agent/volume/volume.h"
+
+/*
+ * A text of its spec with the placeholders filled in, as its process has it. env: "NAME=value", where only the value has
+ * them. The caller frees.
+ */
+char *agent_expand(struct agent *a, const struct agent_container *c, const char *text, bool env);
 
 /* The input of oci/spec.h for t; borrows from t and im. */
 #define SLOT_TEXT 64

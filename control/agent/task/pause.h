@@ -2,7 +2,22 @@
 /* Role: pausing containers, and changing their limits while they run. */
 #pragma once
 
-#include "control/agent/core/agent_state.h"
+#include "control/agent/core/callback.h"
+#include "control/model/model.h"
+
+/* Freezes all processes of a container, or lets them run again, then calls cb. */
+void agent_pause_container(struct agent *a, const char *id, bool on, agent_done_fn cb, void *arg);
+struct agent_update {
+	struct md_limit limits;
+	/* Of more, only the limits of memory and CPUs apply; borrowed. */
+	const struct md_privilege_spec *more;
+	int again; /* enum md_again; < 0: the policy stays */
+	uint32_t again_max;
+	int64_t cpu_quota, cpu_period; /* of md_host_config */
+};
+/* Changes a container's limits, at once and for later starts, and its restart policy. */
+void agent_update_container(struct agent *a, const char *id, const struct agent_update *want, agent_done_fn cb,
+                            void *arg);
 
 /* Unpauses the task: frozen processes do not react to signals. */
 void atask_thaw(struct atask *t);

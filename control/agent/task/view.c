@@ -2,6 +2,8 @@
 #include "control/agent/task/view.h"
 
 #include "base/path.h"
+#include "control/agent/core/agent_state.h"
+#include "control/agent/task/oci_ctx.h"
 
 void atask_container(const struct atask *t, struct agent_container *c)
 {

@@ -11,6 +11,7 @@
 #include "control/agent/core/work.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/volume_disk.h"
+#include "control/agent/volume/volume_keep.h"
 #include "control/agent/volume/volume_options.h"
 #include "control/work/remote.h"
 

@@ -5,7 +5,24 @@
  */
 #pragma once
 
-#include "control/agent/core/agent_state.h"
+#include "control/agent/core/callback.h"
+#include "control/agent/oci/spec.h"
+#include "control/agent/volume/volume_disk.h"
+
+/* In the order of their names; v is borrowed. */
+void agent_each_volume(struct agent *a, bool (*fn)(void *arg, const struct agent_volume *v), void *arg);
+/* out is cleared by the caller (agent_volume_schema). MESH_E_NOT_FOUND "get x: no such volume". */
+int agent_volume_get(struct agent *a, const char *name, struct agent_volume *out, struct mesh_err *err) MESH_MUST_CHECK;
+typedef void (*agent_volume_fn)(void *arg, int code, const struct agent_volume *v, const struct mesh_err *err);
+/*
+ * Without a name, one is generated. An existing volume is returned unchanged; MESH_E_CONFLICT: it has other options.
+ * Calls cb once, possibly before it returns; v is borrowed.
+ */
+void agent_volume_create(struct agent *a, const struct agent_volume *spec, agent_volume_fn cb, void *arg);
+/* MESH_E_CONFLICT: a container uses it, even with force. force: a volume that does not exist is no error. */
+int agent_volume_remove(struct agent *a, const char *name, bool force, struct mesh_err *err) MESH_MUST_CHECK;
+/* Does a container have it, or a service need it? Then no prune takes it. */
+bool agent_volume_in_use(struct agent *a, const char *name);
 
 #define VOLUME_ANONYMOUS "com.docker.volume.anonymous" /* label */
 /* Volumes to create (make) and to mount (by name) before a task can start. */
@@ -27,5 +44,3 @@ void volumes_release(const struct atask *t);
 void volumes_forget(const struct atask *t);
 /* Deletes the files of removed volumes on a thread. */
 void volumes_sweep_soon(struct agent *a);
-/* At start: reads which volumes services needed when the daemon last ran. */
-void volumes_keep_open(struct agent *a);

@@ -8,7 +8,15 @@
  */
 #pragma once
 
-#include "control/agent/agent.h"
+#include "control/agent/core/callback.h"
+
+struct agent_volume {
+	char *name, *driver; /* driver: only "local" */
+	struct str_map labels, options;
+	int64_t created_at;
+	char *mountpoint;
+};
+extern const struct schema agent_volume_schema;
 
 /* An empty file beside _data: the volume has the image's files, for a task that waits for a move to replace them. */
 #define VOLUME_PLACEHOLDER "placeholder"

@@ -5,8 +5,10 @@
  */
 #include "base/fs.h"
 #include "base/log.h"
+#include "control/agent/core/agent_state.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
+#include "control/agent/volume/volume_keep.h"
 
 #define FILE_MAX (4u << 20)
 

@@ -6,6 +6,8 @@
  */
 #pragma once
 
+#include "control/agent/task/log.h"
+#include "control/agent/task/view.h"
 #include "control/api/common/handler.h"
 
 struct log_request {

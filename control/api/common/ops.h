@@ -7,6 +7,7 @@
 #pragma once
 
 #include "control/agent/agent.h"
+#include "control/agent/task/log.h"
 #include "control/image/images.h"
 #include "control/manager/store/store.h"
 #include "control/model/wire.h"

@@ -7,6 +7,8 @@
 #include "base/base64.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "control/agent/containers.h"
+#include "control/agent/files.h"
 #include "control/api/engine/containers.h"
 
 struct copy {

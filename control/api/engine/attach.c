@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "control/agent/task/attach.h"
+#include "control/agent/task/events.h"
 #include "control/api/engine/containers.h"
 #include "control/api/http/duplex.h"
 

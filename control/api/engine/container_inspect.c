@@ -4,8 +4,11 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "control/agent/containers.h"
 #include "control/agent/logs/status.h"
+#include "control/agent/measure.h"
 #include "control/agent/standalone/networks.h"
+#include "control/agent/task/oci_ctx.h"
 #include "control/api/engine/containers.h"
 #include "control/model/host_config.h"
 

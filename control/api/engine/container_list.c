@@ -4,10 +4,12 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "control/agent/containers.h"
+#include "control/agent/measure.h"
 #include "control/agent/standalone/leases.h"
 #include "control/agent/standalone/networks.h"
-#include "control/api/engine/containers.h"
 #include "control/api/common/filters.h"
+#include "control/api/engine/containers.h"
 #include "control/model/builtin_networks.h"
 #include "control/model/host_config.h"
 

@@ -7,12 +7,14 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/path.h"
-#include "control/api/engine/containers.h"
+#include "control/agent/containers.h"
 #include "control/agent/standalone/leases.h"
 #include "control/agent/standalone/networks.h"
-#include "control/model/host_config.h"
+#include "control/agent/task/pause.h"
 #include "control/api/common/logs.h"
+#include "control/api/engine/containers.h"
 #include "control/api/engine/standalone_networks.h"
+#include "control/model/host_config.h"
 
 bool req_container(struct req *r, struct agent_container *out)
 {

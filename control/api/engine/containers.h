@@ -3,6 +3,8 @@
 #pragma once
 
 #include "control/agent/procfs.h"
+#include "control/agent/task/view.h"
+#include "control/agent/volume/volume_disk.h"
 #include "control/api/engine/handlers.h"
 #include "control/api/engine/standalone_networks.h"
 

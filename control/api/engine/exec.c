@@ -3,6 +3,9 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "control/agent/containers.h"
+#include "control/agent/task/events.h"
+#include "control/agent/task/exec.h"
 #include "control/api/common/body.h"
 #include "control/api/engine/containers.h"
 #include "control/api/http/duplex.h"

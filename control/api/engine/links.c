@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "control/agent/containers.h"
 #include "control/agent/standalone/networks.h"
 #include "control/api/engine/containers.h"
 

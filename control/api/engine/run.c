@@ -6,8 +6,10 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "control/agent/containers.h"
 #include "control/agent/procfs.h"
 #include "control/agent/standalone/containers.h"
+#include "control/agent/task/events.h"
 #include "control/agent/task/ports.h"
 #include "control/api/common/body.h"
 #include "control/api/common/buildkit.h"
@@ -15,8 +17,8 @@
 #include "control/api/engine/run_limits.h"
 #include "control/api/engine/run_more.h"
 #include "control/api/engine/run_spec.h"
-#include "control/model/host_config.h"
 #include "control/manager/scheduler/constraint.h"
+#include "control/model/host_config.h"
 
 #define SETTLE_STEP_MS 10
 #define SETTLE_MS 3000

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/path.h"
+#include "control/agent/containers.h"
 #include "control/agent/oci/spec.h"
 #include "control/api/engine/run_limits.h"
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "control/agent/containers.h"
 #include "control/agent/overlays.h"
 #include "control/agent/standalone/networks.h"
 #include "control/api/swarm/view.h"

@@ -8,8 +8,9 @@
 #include <time.h>
 
 #include "base/mem.h"
-#include "control/process/child_uv.h"
+#include "control/agent/task/events.h"
 #include "control/api/engine/containers.h"
+#include "control/process/child_uv.h"
 
 #define ARGS_MAX 32
 

@@ -2,8 +2,10 @@
 /* Named volumes of this node. */
 
 #include "base/mem.h"
-#include "control/api/engine/containers.h"
+#include "control/agent/measure.h"
+#include "control/agent/volume/volume.h"
 #include "control/api/common/filters.h"
+#include "control/api/engine/containers.h"
 #include "control/api/engine/handlers.h"
 
 static void write_map_or_null(struct jw *w, const char *key, const struct str_map *m)

@@ -6,6 +6,7 @@
 
 #include "base/fs.h"
 #include "base/mem.h"
+#include "control/agent/containers.h"
 #include "control/agent/oci/spec.h"
 #include "control/api/common/body.h"
 #include "control/api/common/buildkit.h"

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "control/agent/containers.h"
 #include "control/api/common/buildkit.h"
 #include "control/api/engine/containers.h"
 #include "control/api/images/images.h"

@@ -3,6 +3,10 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "control/agent/containers.h"
+#include "control/agent/files.h"
+#include "control/agent/task/events.h"
+#include "control/agent/task/pause.h"
 #include "control/api/common/body.h"
 #include "control/api/engine/containers.h"
 #include "control/api/images/images.h"

@@ -2,8 +2,11 @@
 /* docker system df, and the prune of the build cache. */
 #include "base/clock.h"
 #include "base/mem.h"
-#include "control/api/engine/containers.h"
+#include "control/agent/containers.h"
+#include "control/agent/measure.h"
+#include "control/agent/volume/volume.h"
 #include "control/api/common/filters.h"
+#include "control/api/engine/containers.h"
 #include "control/api/images/images.h"
 #include "control/api/system/handlers.h"
 #include "control/image/build_cache.h"

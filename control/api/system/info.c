@@ -8,9 +8,10 @@
 #include "base/mem.h"
 #include "base/prom.h"
 #include "base/version.h"
+#include "control/agent/containers.h"
 #include "control/agent/oci/spec.h"
-#include "control/api/system/handlers.h"
 #include "control/api/swarm/view.h"
+#include "control/api/system/handlers.h"
 #include "control/api/system/info_registry.h"
 
 /* Clients compare the server's version with Docker's releases. This is the last one whose API is API_VERSION. */

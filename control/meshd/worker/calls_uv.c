@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "control/agent/containers.h"
 #include "control/meshd/node/meshd.h"
 #include "control/model/json.h"
 #include "control/work/work_uv.h"

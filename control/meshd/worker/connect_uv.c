@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "control/agent/containers.h"
 #include "control/meshd/worker/network.h"
 
 #define TICK_MS 20

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/prom.h"
+#include "control/agent/containers.h"
 #include "control/agent/procfs.h"
 #include "control/meshd/worker/load.h"
 #include "control/meshd/worker/requests.h"

@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "control/agent/adopt.h"
 #include "control/agent/overlays.h"
 #include "control/agent/standalone/containers.h"
 #include "control/agent/standalone/endpoints.h"

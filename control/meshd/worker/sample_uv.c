@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/map.h"
+#include "control/agent/containers.h"
 #include "control/agent/procfs.h"
 #include "control/meshd/node/meshd.h"
 #include "control/meshd/worker/disk.h"

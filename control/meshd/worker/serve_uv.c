@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/clock.h"
 #include "base/mem.h"
+#include "control/agent/volume/volume.h"
+#include "control/agent/volume/volume_keep.h"
 #include "control/api/images/images.h"
 #include "control/api/mesh/handlers.h"
 #include "control/meshd/manager/clones.h"
 #include "control/meshd/manager/spares.h"
 #include "control/meshd/transfer/transfer.h"
-#include "control/rpc/streams/logs.h"
-#include "control/rpc/streams/pipe.h"
 #include "control/meshd/worker/busy.h"
 #include "control/meshd/worker/calls.h"
 #include "control/meshd/worker/connect.h"
@@ -23,6 +23,8 @@
 #include "control/meshd/worker/share.h"
 #include "control/meshd/worker/why.h"
 #include "control/model/json.h"
+#include "control/rpc/streams/logs.h"
+#include "control/rpc/streams/pipe.h"
 
 static void serve_ping(struct rpc_call *call)
 {

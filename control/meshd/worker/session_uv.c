@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "control/agent/volume/volume_keep.h"
 #include "control/manager/store/store.h"
 #include "control/meshd/door/door.h"
 #include "control/meshd/manager/manager.h"

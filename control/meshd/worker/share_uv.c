@@ -19,6 +19,7 @@
 #include "base/mem.h"
 #include "base/net/underlay.h"
 #include "base/sha256.h"
+#include "control/agent/files.h"
 #include "control/image/images.h"
 #include "control/image/packed.h"
 #include "control/meshd/worker/share.h"

@@ -4,6 +4,7 @@
 #include <netinet/in.h>
 
 #include "base/clock.h"
+#include "control/agent/containers.h"
 #include "control/agent/logs/status.h"
 #include "control/agent/task/programs.h"
 #include "control/meshd/worker/network.h"
