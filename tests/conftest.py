@@ -238,6 +238,19 @@ def pytest_runtest_makereport(item, call):
         record(item)
 
 
+@pytest.hookimpl(hookwrapper=True)
+def pytest_make_collect_report(collector):
+    """One worker compiles a file of tests, and the others load the result. Compiling all files takes seconds."""
+    if not isinstance(collector, pytest.Module):
+        yield
+        return
+    with open(collector.path) as source, pytest.MonkeyPatch.context() as patch:
+        fcntl.flock(source, fcntl.LOCK_EX)
+        patch.setattr(sys, "pycache_prefix", os.path.join(BUILD, "pycache"))
+        patch.setattr(sys, "dont_write_bytecode", False)
+        yield
+
+
 def order_files(items):
     """Files with only labs of their own come first: they are long, and no shared lab idles beside them yet. Those without daemons are
     short, and fill the end."""
