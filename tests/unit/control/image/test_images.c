@@ -449,7 +449,7 @@ static void abandon_at_each_turn(struct fixture *f, bool loads, const char *name
 		if (loads)
 			images_load(f->im, f->archive, IMAGES_FILE, NULL, on_done, f);
 		else
-			images_make(f->im, &(struct images_new){ .archive = f->archive, .name = name }, on_done, f);
+			images_make(f->im, &(struct images_new){ .archive = "/dev/null", .name = name }, on_done, f);
 		for (int i = 0; i < turns && !f->done; i++)
 			uv_run(&f->loop, UV_RUN_ONCE);
 		if (f->done)
