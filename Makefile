@@ -208,13 +208,13 @@ RUN_TESTS := /usr/bin/python3 tests/run.py --build $(B)
 live-programs: all images $(TOOLS) $(B)/bench/loadgen $(N)/meshd $(B)/before/meshd
 c-programs: $(filter $(B)/tests/sim/%,$(TESTS)) $(call sanitized,$(TESTS))
 quick: all images includes $(filter-out $(B)/tests/fuzz/%,$(TESTS)) ## includes, unit, golden, most of bpf, and a few seeds of the simulators
-	$(Q)MESH_SIM_SEEDS=10 MESH_SEEDS=20 $(RUN_TESTS) --quick $(or $(CHECK),unit golden bpf sim)
+	$(Q)$(RUN_TESTS) --scope quick $(or $(CHECK),unit golden bpf sim)
 check: deps ## install what is missing, build, run every test ring
 	$(THEN) $(if $(filter -j%,$(MAKEFLAGS)),,-j"$$(nproc)") run-check SINCE="$$(date +%s)"
 run-check: live-programs includes
 	@# Only the tests load the other layout, so it meets Linux 6.1 only with the clang of Debian 12.
 	$(Q)/usr/bin/python3 tests/bpf_stack.py $(B)/bpf/*.bpf.o $(if $(filter 14.%,$(shell $(CLANG) -dumpversion)),$(N)/bpf/*.bpf.o)
-	$(Q)$(RUN_TESTS) --sanitized --make c-programs -m 'not long' $(SINCE:%=--since %) $(CHECK)
+	$(Q)$(RUN_TESTS) --scope check --sanitized --make c-programs -m 'not long' $(SINCE:%=--since %) $(CHECK)
 
 PARTS ?= wide ebpf seeds san clients vm distros
 .PHONY: check-long $(foreach part,wide ebpf seeds,check-$(part) run-check-$(part))
@@ -236,7 +236,8 @@ run-check-seeds: $(filter $(B)/tests/sim/%,$(TESTS))
 	$(Q)MESH_SIM_SEEDS=$(or $(MESH_SIM_SEEDS),5000) $(RUN_TESTS) --hung 14400 $(CHECK) sim
 # These go through most of the daemon. A report of any process that a test began is a failure.
 SAN_TESTS ?= test_metrics or test_trace or test_doctor or test_scale_in or test_exit_codes or test_images
-check-san: deps ## real daemons under AddressSanitizer and UBSan (SAN_TESTS: pytest's -k for netns)
+check-san: deps ## more seeds and mutations, and real daemons, under AddressSanitizer and UBSan (SAN_TESTS: pytest's -k for netns)
+	$(Q)$(RUN_TESTS) --sanitized --sanitized-seeds 40 --make c-programs sim fuzz
 	$(THEN) SAN=address,undefined run-check-san
 run-check-san: all $(TOOLS) images $(B)/bench/loadgen
 	$(Q)rm -f $(B)/report.[0-9]*

@@ -35,6 +35,20 @@ CPUS = len(os.sched_getaffinity(0))
 
 
 @dataclass
+class Scope:
+    env: dict[str, str]  # defaults
+    runs: dict[str, list[list[str]]]  # the arguments of each run of a program; test_path takes the number of a mode
+    other_compilers: list[str]  # tests that also run with the BPF programs of another clang (tests/bpf/compilers.mk)
+
+
+SCOPES = {
+    "quick": Scope({"MESH_SIM_SEEDS": "10", "MESH_SEEDS": "20"}, {"bpf/test_path": [["0"]], "bpf/test_handover": []}, []),
+    "check": Scope({"MESH_FUZZ_PERCENT": "10", "MESH_SEEDS": "60"}, {"bpf/test_path": [["0"], ["1"], ["3"], ["7"]]}, ["test_programs"]),
+    "all": Scope({}, {}, ["test_programs", "test_handover"]),
+}
+
+
+@dataclass
 class Program:
     path: str
     env: dict[str, str] = field(default_factory=dict)
@@ -70,24 +84,23 @@ class Tally:
 
 
 def programs(a: argparse.Namespace, rings: list[str], tally: Tally) -> Iterator[Program]:
-    top = os.path.abspath(os.path.join(a.build, "san") if a.sanitized else a.build)
+    scope = SCOPES[a.scope]
     for ring in rings:
         for source in sorted(glob.glob(os.path.join(ROOT, "tests", ring, "**", "test_*.c"), recursive=True)):
-            name = os.path.join("tests", ring, os.path.basename(source)[:-2])
-            if a.word not in source or (a.quick and name == "tests/bpf/test_handover"):
+            name = f"{ring}/{Path(source).stem}"
+            plain, sanitized = (os.path.abspath(os.path.join(a.build, top, name)) for top in ("tests", "san/tests"))
+            if a.word not in source:
                 continue
-            if ring == "sim" and a.sanitized:  # a seed takes ten times as long there
-                yield Program(os.path.abspath(os.path.join(a.build, name)))
-                yield Program(os.path.join(top, name), {"MESH_SIM_SEEDS": str(a.sanitized_seeds), "SEEDS": "1"})
+            if ring == "sim" and a.sanitized:  # a seed takes many times as long there
+                yield Program(plain)
+                yield Program(sanitized, {"MESH_SIM_SEEDS": str(a.sanitized_seeds), "SEEDS": "1"})
             else:
-                yield Program(os.path.join(top, name), args=["0"] * (a.quick and name == "tests/bpf/test_path"))
-        if ring == "bpf" and not a.quick:
-            yield from of_other_compilers(a, tally)
+                yield from (Program(sanitized if a.sanitized else plain, args=args) for args in scope.runs.get(name, [[]]))
+        if ring == "bpf":
+            yield from of_other_compilers(a, scope.other_compilers, tally)
 
 
-def of_other_compilers(a: argparse.Namespace, tally: Tally) -> Iterator[Program]:
-    """The tests that have the BPF programs of another clang (tests/bpf/compilers.mk)."""
-    tests = ["test_programs"] if a.sanitized else ["test_programs", "test_handover"]  # as in the targets c-programs and tests
+def of_other_compilers(a: argparse.Namespace, tests: list[str], tally: Tally) -> Iterator[Program]:
     for clang in "clang-14", "clang-19":
         found, usual = shutil.which(clang), shutil.which("clang")
         for path in (os.path.abspath(os.path.join(a.build, clang, test)) for test in tests):
@@ -101,14 +114,14 @@ def of_other_compilers(a: argparse.Namespace, tally: Tally) -> Iterator[Program]
 
 def run_c(a: argparse.Namespace, program: Program, tally: Tally) -> None:
     """Runs a cmocka program and counts the results in its TAP output. A crash, a timeout, and a sanitizer's report of any of its processes are failures."""
-    name = os.path.relpath(program.path, ROOT)
+    name = " ".join([os.path.relpath(program.path, ROOT), *program.args])
     if not os.path.exists(program.path):
         tally.failures.append(f"{name}: was not built")
         return
     start = time.time()
     with tempfile.TemporaryDirectory() as folder, contextlib.closing(CpuClock()) as cpu:
         env = {"ASAN_OPTIONS": f"log_path={folder}/report:{ASAN}", "UBSAN_OPTIONS": f"log_path={folder}/report:print_stacktrace=1",
-               **os.environ, **program.env, "CMOCKA_MESSAGE_OUTPUT": "TAP"}
+               **SCOPES[a.scope].env, **os.environ, **program.env, "CMOCKA_MESSAGE_OUTPUT": "TAP"}
         try:
             p = subprocess.run([program.path, *program.args], env=env, cwd=ROOT, timeout=a.hung, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
             out, end = p.stdout, str(p.returncode)
@@ -201,7 +214,7 @@ def arguments() -> argparse.Namespace:
     ap.add_argument("--workers", type=int, default=6, help="files of the live rings that run at a time (%(default)s)")
     ap.add_argument("--jobs", type=int, default=CPUS + 2, help="tests in C that run at a time (%(default)s)")
     ap.add_argument("--hung", type=int, default=900, metavar="SECONDS", help="a test in C that takes longer has failed (%(default)s)")
-    ap.add_argument("--quick", action="store_true", help="leave out what keeps the verifier busy: hand-overs, other compilers, test_path's other modes")
+    ap.add_argument("--scope", choices=SCOPES, default="all", help="how much of the tests in C (%(default)s)")
     ap.add_argument("--sanitized", action="store_true", help="take the tests in C from BUILD/san; the simulators run from both builds")
     ap.add_argument("--sanitized-seeds", type=int, default=3, metavar="N", help="seeds of each sanitized simulator (%(default)s)")
     ap.add_argument("--make", metavar="TARGET", help="builds the tests in C, beside the live rings")

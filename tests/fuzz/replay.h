@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Runs a fuzz target with a corpus directory, and with mutations of it from a fixed seed. */
+/* Runs a fuzz target with a corpus directory, and with mutations of it from a fixed seed. MESH_FUZZ_PERCENT scales their number. */
 #pragma once
 
 #include <dirent.h>
@@ -45,6 +45,9 @@ static inline size_t replay_file(const char *path, unsigned mutations)
 /* Returns the number of files. dir is relative to the source's top directory. */
 static inline size_t replay_corpus(const char *dir, unsigned mutations)
 {
+	const char *percent = getenv("MESH_FUZZ_PERCENT");
+	if (percent)
+		mutations = (mutations * (unsigned)atoi(percent) + 99) / 100;
 	size_t files = 0;
 	DIR *d = opendir(dir);
 	if (!d)
