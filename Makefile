@@ -41,9 +41,10 @@ endif
 under = $(sort $(shell find $(1) -name '$(2)'))
 BASE_SRC    := $(call under,base,*.c)
 DP_SRC      := $(call under,dataplane,*.c)
-CONTROL_SRC := $(filter-out control/meshd/main.c control/helpers/%,$(call under,control,*.c)) $(wildcard control/helpers/shared/*.c)
+HELPER_SRC  := $(call under,control/helpers $(wildcard control/features/*/helpers),*.c)
+CONTROL_SRC := $(filter-out control/meshd/main.c $(HELPER_SRC),$(call under,control,*.c)) $(wildcard control/helpers/shared/*.c)
 REGISTRY_SRC := $(wildcard control/helpers/registry/*.c)
-SHIM_SRC    := $(filter-out control/helpers/registry/%,$(call under,control/helpers,*.c)) base/io.c base/utf8.c
+SHIM_SRC    := $(filter-out control/helpers/registry/%,$(HELPER_SRC)) base/io.c base/utf8.c
 CLI_SRC     := $(call under,cli,*.c)
 BPF_SRC     := $(wildcard bpf/*.bpf.c)
 TEST_SRC    := $(call under,tests,test_*.c)

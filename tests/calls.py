@@ -26,7 +26,7 @@ ONLY = [
     (r"uv_queue_work|uv_thread_create(_ex)?|pthread_create|thrd_create|thread_start", r"control/(work|helpers)/|base/|dataplane/",
      "work_start (control/work/work_uv.h)"),
 ]
-OTHER_PROGRAMS = ("cli/", "control/helpers/")
+OTHER_PROGRAMS = r"cli/|control/(features/\w+/)?helpers/"
 
 
 def add_calls(objects: Path, sources: list[str], calls: Calls, refused: set[str]) -> None:
@@ -40,7 +40,7 @@ def add_calls(objects: Path, sources: list[str], calls: Calls, refused: set[str]
             defined[symbol] = source_of[name[:-1]].parent
     for source, symbol in used:
         for symbols, owners, instead in ONLY:
-            if re.fullmatch(symbols, symbol) and not re.match(owners, str(source)) and not str(source).startswith(OTHER_PROGRAMS):
+            if re.fullmatch(symbols, symbol) and not re.match(owners, str(source)) and not re.match(OTHER_PROGRAMS, str(source)):
                 refused.add(f"{source} may not call {symbol}: use {instead}")
         if symbol != FEATURE_TABLE and defined.get(symbol, source.parent) != source.parent:
             calls[str(source.parent), str(defined[symbol])].add(f"{source.name}: {symbol}")

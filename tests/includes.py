@@ -25,9 +25,13 @@ API = ["http/", "access/", "common/", "swarm/", "mesh/", "engine/", "images/", "
 BELOW_API = ["base/", "control/rpc/ask.h", "control/model/", "control/manager/", "control/features/", "control/process/", "control/work/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
 
 # What each feature needs of the others. None includes the daemon or the API's handlers.
-FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": [], "door": [], "images": [], "policy": ["control/features/door/routes/port.h"],
-                                  "splits": [], "usage": [], "volumes": []}
-BELOW_FEATURES = ["base/", "dataplane/state/", "control/model/", "control/net/", "control/manager/"]
+FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": ["control/features/door/meter/"], "door": [], "images": ["control/doctor/findings.h"],
+                                  "policy": ["control/features/door/routes/port.h"], "splits": [], "usage": [], "volumes": []}
+BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
+                  *(f"control/{d}/" for d in ("model", "net", "manager", "rpc", "work", "process", "distribution", "image", "agent"))]
+# What the static mesh-shim has.
+SHIM_FOLDERS = ["control/helpers", "control/features/door/helpers", "control/features/volumes/helpers"]
+SHIM = ["base/io.h", "base/utf8.h", "dataplane/state/proxy_fds.h", "control/features/door/haproxy/layout.h", *SHIM_FOLDERS]
 
 # Folder -> prefixes that its files may include. The longest matching folder counts.
 MAY = {
@@ -43,9 +47,8 @@ MAY = {
     "control/rpc": ["base/", "control/model/", "control/net/", "control/rpc/", "control/manager/store/store.h"],
     "control/rpc/streams": ["base/", "control/rpc/", "control/api/common/ops.h"],
     "control/distribution": ["base/", "control/model/", "control/distribution/"],
-    "control/helpers": ["base/io.h", "base/utf8.h", "control/helpers/", "dataplane/state/proxy_fds.h", "control/door/layout.h"],  # what the static mesh-shim has
+    **{folder: SHIM for folder in SHIM_FOLDERS},
     "control/helpers/registry": ["base/", "control/distribution/", "control/helpers/registry/"],
-    "control/door": ["base/", "control/model/", "control/door/", "dataplane/state/state.h", "dataplane/state/bans.h"],
     "control/work": ["base/", "control/work/"],
     "control/process": ["base/", "control/process/"],
     "control/image": ["base/", "control/model/", "control/distribution/", "control/helpers/", "control/process/", "control/work/", "control/image/"],
@@ -54,25 +57,23 @@ MAY = {
     "control/agent": ["base/", "control/model/", "control/helpers/", "control/process/", "control/work/", "control/image/", "control/agent/", "dataplane/dp.h"],
     **{f"control/api/{folder}".rstrip("/"): [*BELOW_API, *(f"control/api/{f}" for f in API[:i + 1])] for i, folder in enumerate(API)},
     "control/meshd/config": meshd("config/"),
-    "control/meshd/door": meshd("door/"),
     "control/meshd/node": meshd("config/", "node/"),
-    "control/meshd/transfer": meshd("transfer/"),
     "control/meshd/manager": meshd("config/", "node/", "manager/"),
-    "control/meshd/worker": meshd("config/", "door/", "node/", "transfer/", "manager/", "worker/"),
+    "control/meshd/worker": meshd("config/", "node/", "manager/", "worker/"),
     "control/meshd/cluster": meshd("config/", "node/", "manager/", "worker/", "cluster/"),
     "control/meshd": meshd(""),
     "cli": ["base/", "cli/"],
 }
 # A library's headers may only be included by its owners.
 OWNER = {
-    r"uv\.h": r"control/(.*_uv\.[ch]|meshd/|api/|agent/|image/|net/|rpc/|manager/raft/raft_node\.h)|dataplane/dns/.*_uv\.[ch]",
+    r"uv\.h": r"control/(.*_uv\.[ch]|meshd/|api/|agent/|image/|net/|features/\w+/(node|transfer)/|rpc/|manager/raft/raft_node\.h)|dataplane/dns/.*_uv\.[ch]",
     r"netlink/.*": r"dataplane/netlink/",
     r"libmnl/.*|libnftnl/.*": r"dataplane/(netlink|nft)/",
     r"nftables/.*": r"(?!)",  # nobody: docs/decisions/0033-own-rules-by-libnftnl.md
     r"bpf/(libbpf|bpf|btf)\.h": r"dataplane/ebpf/",
-    r"wolfssl/.*": r"control/net/|control/agent/logs/connection\.c|cli/core/tls\.c",
-    r"nettle/.*": r"base/(sha256|net/websocket)\.c|control/helpers/",
-    r"z(lib|std)\.h": r"control/(image|helpers|distribution)/|control/agent/logs/message\.c",
+    r"wolfssl/.*": r"control/net/|control/features/door/x509/|control/agent/logs/connection\.c|cli/core/tls\.c",
+    r"nettle/.*": r"base/(sha256|net/websocket)\.c|control/(features/\w+/)?helpers/",
+    r"z(lib|std)\.h": r"control/(image|helpers|features/volumes/helpers|distribution)/|control/agent/logs/message\.c",
     r"curl/.*": r"control/helpers/registry/",
     r"microhttpd\.h": r"control/api/|cli/dashboard/server\.c",
     r"jansson\.h": r"control/(api|agent|image|distribution|doctor)/|control/model/(json\.[ch]|tmpl\.c|log/source\.c)|cli/|base/spec/|base/go",
@@ -82,6 +83,7 @@ OWNER = {
 # Pure folders must not include headers for I/O, time or randomness.
 PURE = ["base/schema", "control/model/model", "control/manager/store/", "control/manager/admission/", "control/manager/allocator/", "control/manager/scheduler/",
         "control/manager/orchestrator/", "control/manager/dispatcher/", "control/manager/feature/", "control/features/", "control/why/", "control/manager/raft/raft.", "dataplane/state/"]
+EFFECTS = r".*_uv\.[ch]|control/features/\w+/(node|transfer|helpers|haproxy|meter|x509)/.*"  # the exceptions in them
 IMPURE = r"uv\.h|sys/socket\.h|time\.h|sys/random\.h|jansson\.h|unistd\.h|sys/epoll\.h"
 
 
@@ -111,7 +113,7 @@ def main():
                         for lib, owner in OWNER.items():
                             if re.fullmatch(lib, inc) and not re.match(owner, path):
                                 bad.append(f"{path}:{n}: <{inc}> belongs to {owner}")
-                    if any(path.startswith(p) for p in PURE) and not path.endswith(("_uv.c", "_uv.h")) and \
+                    if any(path.startswith(p) for p in PURE) and not re.fullmatch(EFFECTS, path) and \
                             not quoted and re.fullmatch(IMPURE, inc):
                         bad.append(f"{path}:{n}: a pure file includes <{inc}>")
     print("\n".join(bad) if bad else "include arrows: ok")

@@ -8,7 +8,6 @@
 #include "control/agent/adopt.h"
 #include "control/agent/apparmor.h"
 #include "control/agent/containers.h"
-#include "control/agent/copy/copy_int.h"
 #include "control/agent/core/task_dir.h"
 #include "control/agent/core/work.h"
 #include "control/agent/logs/folders.h"
@@ -26,6 +25,7 @@
 #include "control/agent/task/health_uv.h"
 #include "control/agent/task/ports.h"
 #include "control/agent/task/table.h"
+#include "control/agent/volume/holds.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_keep.h"
@@ -154,7 +154,6 @@ int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent
 	if (access(a->shim, X_OK))
 		log_error("the task shim is missing: tasks will fail path=%s", a->shim);
 	volumes_recover(a->volumes_dir);
-	copies_open(a);
 	volumes_keep_open(a);
 	again_open(a);
 	agent_adopt(a);
@@ -175,7 +174,7 @@ void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 	work_group_cancel(&a->work);
 	agent_adopt_stop(a);
 	child_cancel_owned(a);
-	copies_close(a);
+	volume_holds_drop(a, &a->volume_holds);
 	log_folders_close(a);
 	images_cancel(a->images);
 	again_close(a);

@@ -2,15 +2,15 @@
 /* The static binary mesh-shim is several programs, chosen by argv[0]. mesh-registry is a binary of its own. */
 #include <string.h>
 
-#include "control/helpers/acme/acme.h"
-#include "control/helpers/door/door.h"
+#include "control/features/door/helpers/acme/acme.h"
+#include "control/features/door/helpers/supervisor/door.h"
 #include "control/helpers/files/files.h"
 #include "control/helpers/init/init.h"
 #include "control/helpers/layer/layer.h"
 #include "control/helpers/proxy/proxy.h"
 #include "control/helpers/shim/shim.h"
 #include "control/helpers/socket/keep.h"
-#include "control/helpers/volume/program.h"
+#include "control/features/volumes/helpers/program.h"
 #include "dataplane/state/proxy_fds.h"
 
 int main(int argc, char **argv)

@@ -13,14 +13,15 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "control/features/volumes/node/copy.h"
 #include "control/meshd/cluster/certificate.h"
 #include "control/meshd/cluster/cluster.h"
 #include "control/meshd/cluster/move.h"
 #include "control/meshd/cluster/tls_listeners.h"
-#include "control/meshd/door/door.h"
+#include "control/features/door/node/door.h"
 #include "control/meshd/loop_time.h"
 #include "control/meshd/manager/manager.h"
-#include "control/meshd/manager/sampler.h"
+#include "control/features/usage/sampler_uv.h"
 #include "control/meshd/metrics.h"
 #include "control/meshd/node/address.h"
 #include "control/meshd/node/mend.h"
@@ -29,13 +30,13 @@
 #include "control/meshd/scrape.h"
 #include "control/meshd/shutdown.h"
 #include "control/meshd/systemd.h"
-#include "control/meshd/transfer/transfer.h"
+#include "control/features/volumes/transfer/transfer.h"
 #include "control/meshd/worker/disk.h"
-#include "control/meshd/worker/inventory.h"
+#include "control/features/volumes/node/inventory.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/port.h"
 #include "control/meshd/worker/session.h"
-#include "control/meshd/worker/share.h"
+#include "control/features/images/node/share.h"
 
 static struct meshd daemon_;
 /* A stop that takes longer than this ends the process without waiting. */
@@ -261,6 +262,14 @@ static void lead_docker_here(const char *socket_path)
 		log_info("another engine has " ENGINE_SOCKET ": tasks that mount it get that engine");
 }
 
+static struct sampler_manager present_manager(void *arg)
+{
+struct manager *mgr = ((struct meshd *)arg)->manager;
+if (!mgr)
+return (struct sampler_manager){ 0 };
+return (struct sampler_manager){ manager_store(mgr), manager_mux(mgr) };
+}
+
 static int start(struct meshd *m, struct mesh_err *err)
 {
 	const struct options *o = m->opt;
@@ -307,6 +316,7 @@ static int start(struct meshd *m, struct mesh_err *err)
 	if (!rc)
 		rc = agent_open(m->loop, &ac, &agent_ops_, m, &m->agent, err);
 	if (!rc) {
+copies_discard_leftovers(m->agent);
 		images_set_mirrors(agent_images(m->agent), &o->mirrors);
 		m->share = share_new(&(struct share_env){ m->loop, m->agent, &m->rng, &m->leader, &m->port });
 		m->transfers = transfers_new(&(struct transfers_env){ m->loop, m->agent, &m->leader, &m->port });
@@ -328,7 +338,7 @@ static int start(struct meshd *m, struct mesh_err *err)
 	if (!rc)
 		m->disk = disk_open(m);
 	if (!rc)
-		m->sampler = sampler_open(m);
+		m->sampler = sampler_open(m->loop, present_manager, m);
 	return rc;
 }
 

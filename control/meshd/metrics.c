@@ -9,9 +9,9 @@
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/metrics.h"
-#include "control/meshd/worker/addresses.h"
+#include "control/features/addresses/node/addresses.h"
 #include "control/meshd/worker/disk.h"
-#include "control/meshd/worker/load.h"
+#include "control/features/autoscale/node/load.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
 

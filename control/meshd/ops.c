@@ -7,7 +7,7 @@
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/manager/lost_log.h"
 #include "control/meshd/manager/manager.h"
-#include "control/meshd/manager/sampler.h"
+#include "control/features/usage/sampler_uv.h"
 #include "control/meshd/manager/update.h"
 #include "control/meshd/metrics.h"
 #include "control/meshd/ops.h"

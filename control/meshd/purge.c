@@ -17,7 +17,7 @@
 #include "control/agent/core/cgroup.h"
 #include "control/agent/core/record.h"
 #include "control/model/host_config.h"
-#include "control/meshd/door/door.h"
+#include "control/features/door/node/door.h"
 #include "control/meshd/purge.h"
 #include "control/meshd/worker/network.h"
 

@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "control/model/door/delta.h"
+#include "control/model/routes/delta.h"
 #include "control/model/model.h"
 #include "dataplane/state/state.h"
 

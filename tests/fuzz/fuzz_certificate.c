@@ -2,7 +2,7 @@
 /* What users and ACME servers give as certificates, and what uacme says: only PEM and one printable line come out. */
 #include "base/mem.h"
 #include "control/features/door/certs/failure.h"
-#include "control/net/door/bundle.h"
+#include "control/features/door/x509/bundle.h"
 #include "control/net/x509.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -6,8 +6,8 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "control/door/config.h"
-#include "control/door/plan.h"
+#include "control/features/door/haproxy/config.h"
+#include "control/features/door/haproxy/plan.h"
 #include "control/model/json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);

@@ -2,7 +2,7 @@
 /* What the proxy writes into the daemon's pipe. The proxy talks to strangers, so its lines are not trusted. */
 #include <assert.h>
 
-#include "control/door/meter/tally.h"
+#include "control/features/door/meter/tally.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)

@@ -2,9 +2,9 @@
 /* What another node sends during a move of a volume, and the ACLs of an archive. The first byte says what it is. */
 #include <stdlib.h>
 
-#include "control/helpers/volume/acl.c"
-#include "control/helpers/volume/index.c"
-#include "control/helpers/volume/message.c"
+#include "control/features/volumes/helpers/acl.c"
+#include "control/features/volumes/helpers/index.c"
+#include "control/features/volumes/helpers/message.c"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

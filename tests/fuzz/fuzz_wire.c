@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "control/model/busy.h"
-#include "control/model/door/state.h"
+#include "control/model/routes/state.h"
 #include "control/model/usage.h"
 #include "control/model/wire.h"
 #include "control/model/peer.h"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What HAProxy does with the configuration and the commands of control/door. support/bare_proxy.py has the picture."""
+"""What HAProxy does with the configuration and the commands of control/features/door/haproxy. support/bare_proxy.py has the picture."""
 import collections
 import hashlib
 import http.client

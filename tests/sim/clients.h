@@ -2,7 +2,7 @@
 /* The clients of the services, and what nodes tell the leader of them: calls for sleeping services, and loads. */
 #pragma once
 
-#include "control/meshd/worker/load.h"
+#include "control/features/autoscale/node/load.h"
 #include "tests/sim/properties.h"
 
 /* Takes the place of the daemon's own, which would look for processes. */

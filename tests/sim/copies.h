@@ -2,7 +2,7 @@
 /* The simulated nodes list their volumes for the leader, and carry out its orders to move them (control/model/move.h). */
 #pragma once
 
-#include "control/meshd/worker/inventory.h"
+#include "control/features/volumes/node/inventory.h"
 #include "tests/sim/clients.h"
 
 #define PASS_STEP (200 * MS)

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A real HAProxy under control/door, without a daemon or a lab. Everything is on the loopback device of one namespace.
+"""A real HAProxy under control/features/door/haproxy, without a daemon or a lab. Everything is on the loopback device of one namespace.
 
     clients 192.0.2.x, 2001:db8::x ──► HAProxy 198.51.100.x:80, :443 ──► tasks 10.0.0.x:8000, threads of the test
                                           ▲ runtime API
     Proxy.routes, .certs, .bans ──► door_driver
 
-This class starts and stops HAProxy as a node does (control/door/layout.h). It runs the first haproxy in PATH.
+This class starts and stops HAProxy as a node does (control/features/door/haproxy/layout.h). It runs the first haproxy in PATH.
 """
 import base64
 import contextlib

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * control/door/proxy_uv.h without a daemon, for tests/support/bare_proxy.py.
+ * control/features/door/haproxy/proxy_uv.h without a daemon, for tests/support/bare_proxy.py.
  *   door_driver DIRECTORY
  * Each line of the input is a struct order as JSON. Each callback prints a line: "reload", "applied N", "problem TEXT".
  */
 #include <signal.h>
 #include <stdio.h>
 
-#include "control/door/proxy_uv.h"
+#include "control/features/door/haproxy/proxy_uv.h"
 #include "control/model/json.h"
 
 struct order {

@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "control/agent/copy/copy.h"
+#include "control/features/volumes/node/copy.h"
 #include "control/api/engine/handlers.h"
 #include "control/model/replace.h"
 #include "control/model/volumes.h"

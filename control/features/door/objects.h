@@ -7,7 +7,7 @@
 #pragma once
 
 #include "control/manager/dispatcher/world.h"
-#include "control/model/door/delta.h"
+#include "control/model/routes/delta.h"
 
 extern const struct world_kind door_kinds[];
 /* The route of a service; NULL: it has no name, or there is no ingress network. Free it with sch_free. */

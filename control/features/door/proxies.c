@@ -2,7 +2,7 @@
 #include "control/features/door/proxies.h"
 
 #include "control/manager/orchestrator/brain_impl.h"
-#include "control/model/door/route.h"
+#include "control/model/routes/route.h"
 
 static bool has_names(const struct md_service *s)
 {

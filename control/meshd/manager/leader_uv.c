@@ -8,12 +8,12 @@
 #include "base/log.h"
 #include "base/loop_time.h"
 #include "base/mem.h"
-#include "control/meshd/manager/certs.h"
+#include "control/features/door/orders_uv.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/roots.h"
 #include "control/meshd/manager/run_requests.h"
-#include "control/meshd/manager/spares.h"
+#include "control/features/images/spares_uv.h"
 
 #define RETRY_MS 200
 #define PIECE 500            /* tasks */
@@ -255,6 +255,11 @@ bool manager_network_usage(const struct manager *mgr, const char *id, size_t *us
 	return mgr->brain && brain_network_usage(mgr->brain, id, used, total);
 }
 
+const struct spares *manager_spares(const struct manager *mgr)
+{
+	return mgr ? mgr->spares : NULL;
+}
+
 struct listing {
 	void (*fn)(void *arg, const char *node, bool connected, uint64_t sent, uint64_t acked);
 	void *arg;
@@ -287,6 +292,17 @@ static int load_zone(const char *name, struct zone **out, struct mesh_err *err)
 	return rc ? mesh_fail(err, rc, "%s", why.msg) : 0;
 }
 
+static void on_certs_due(void *mgr, int64_t at)
+{
+	manager_wake_at(mgr, at);
+}
+
+static struct certs *open_certs(struct manager *mgr)
+{
+	const struct options *opt = mgr->m->opt;
+	return certs_open(&(struct certs_config){ mgr->m->loop, mgr->store, mgr->disp, &mgr->m->rng, opt->run, opt->shim, opt->acme_dns_program, opt->public_acme, on_certs_due, mgr });
+}
+
 void leader_set(struct manager *mgr, bool leads)
 {
 	if (leads && !mgr->brain) {
@@ -297,8 +313,8 @@ void leader_set(struct manager *mgr, bool leads)
 		brain_may_ask(mgr->brain);
 		mgr->knows = mgr->tells = false;
 		store_watch(mgr->store, on_store, mgr);
-		mgr->spares = spares_open(mgr);
-		mgr->certs = certs_open(mgr);
+		mgr->spares = spares_open(mgr->m->loop, mgr->store, mgr->mux);
+		mgr->certs = open_certs(mgr);
 		manager_set_synced(mgr);
 		mgr->members_at = 0;
 		mgr->silent.len = 0;

@@ -14,8 +14,8 @@
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/manager/run_requests.h"
-#include "control/meshd/manager/certs.h"
-#include "control/meshd/manager/spares.h"
+#include "control/features/door/orders_uv.h"
+#include "control/features/images/spares_uv.h"
 #include "control/meshd/manager/trust.h"
 #include "control/net/seal.h"
 
@@ -411,6 +411,7 @@ void manager_close(struct manager *mgr, void (*cb)(void *arg), void *arg)
 	mgr->closed_arg = arg;
 	uv_timer_stop(&mgr->timer);
 	tours_close(mgr);
+	spares_close(TAKE(mgr->spares));
 	mgr->m->manager_ops->on_closing(mgr->m);
 	for (size_t i = mgr->open.len; i-- > 0;)
 		if (mgr->open.data[i]->conn)

@@ -8,7 +8,7 @@
 #include "control/api/common/events.h"
 #include "control/api/images/images.h"
 #include "control/meshd/worker/disk.h"
-#include "control/meshd/worker/old_images.h"
+#include "control/features/images/node/old_images.h"
 #include "control/meshd/worker/session.h"
 
 #define EVERY_MS 2000

@@ -6,21 +6,22 @@
 #include "control/api/images/images.h"
 #include "control/api/mesh/handlers.h"
 #include "control/meshd/manager/clones.h"
-#include "control/meshd/manager/spares.h"
-#include "control/meshd/transfer/transfer.h"
+#include "control/features/images/spares_uv.h"
+#include "control/features/volumes/transfer/transfer.h"
+#include "control/meshd/manager/manager.h"
 #include "control/meshd/worker/busy.h"
 #include "control/meshd/worker/calls.h"
 #include "control/meshd/worker/connect.h"
 #include "control/meshd/worker/discover.h"
 #include "control/meshd/worker/disk.h"
 #include "control/meshd/worker/doctor.h"
-#include "control/meshd/worker/holdings.h"
-#include "control/meshd/worker/inventory.h"
-#include "control/meshd/worker/load.h"
+#include "control/features/images/node/holdings.h"
+#include "control/features/volumes/node/inventory.h"
+#include "control/features/autoscale/node/load.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/sample.h"
 #include "control/meshd/worker/serve.h"
-#include "control/meshd/worker/share.h"
+#include "control/features/images/node/share.h"
 #include "control/meshd/worker/why.h"
 #include "control/model/json.h"
 #include "control/rpc/streams/logs.h"
@@ -248,7 +249,7 @@ static void on_checked(void *arg, const struct doctor_report *r)
 	struct doctor_report *all = sch_dup(&doctor_report_schema, r);
 	clones_report(m, all);
 	disk_report(m->disk, all);
-	spares_report(m->manager, all);
+	spares_report(manager_spares(m->manager), all);
 	rpc_answer(call, all);
 	sch_free(&doctor_report_schema, all);
 }

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
-#include "control/net/door/bundle.h"
+#include "control/features/door/x509/bundle.h"
 
 /* The first has a certificate. The second, which may be NULL, has the rest. */
 struct own_secrets {

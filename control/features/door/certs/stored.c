@@ -2,7 +2,7 @@
 #include "control/features/door/certs/stored.h"
 
 #include "base/clock.h"
-#include "control/net/door/authority.h"
+#include "control/features/door/x509/authority.h"
 
 #define LETS_ENCRYPT "https://acme-v02.api.letsencrypt.org/directory"
 #define SOON_NS (14 * 86400 * NS_PER_SEC)

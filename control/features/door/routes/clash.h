@@ -7,7 +7,7 @@
 #pragma once
 
 #include "control/manager/store/store.h"
-#include "control/model/door/route.h"
+#include "control/model/routes/route.h"
 
 /*
  * A service whose labels do not go with mine on this host; NULL: none. self: the id of the service that mine is of, ""

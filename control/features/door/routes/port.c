@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/routes/port.h"
 
-#include "control/model/door/route.h"
+#include "control/model/routes/route.h"
 
 /* A task stays when only its placement or the registry's credentials change. */
 static bool runs_spec(const struct md_task *t, const struct md_service_spec *spec, const struct md_version *version)

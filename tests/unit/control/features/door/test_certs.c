@@ -10,7 +10,7 @@
 #include "control/features/door/certs/wishes.h"
 #include "control/features/door/objects.h"
 #include "control/model/labels.h"
-#include "control/net/door/authority.h"
+#include "control/features/door/x509/authority.h"
 #include "control/why/why.h"
 #include "tests/support/commit.h"
 

@@ -4,7 +4,7 @@
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/features/policy/check.h"
 #include "control/features/door/route_list.h"
-#include "control/model/door/state.h"
+#include "control/model/routes/state.h"
 #include "control/model/labels.h"
 #include "tests/support/brain_services.h"
 

@@ -6,7 +6,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "control/meshd/manager/finds.h"
-#include "control/meshd/worker/share.h"
+#include "control/features/images/node/share.h"
 #include "tests/support/test.h"
 
 #define ID_ONE "sha256:1"

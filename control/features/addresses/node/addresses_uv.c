@@ -1,0 +1,244 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/prom.h"
+#include "control/features/addresses/node/addresses.h"
+#include "control/process/child_uv.h"
+
+#define CALL_MS 30000
+#define CALL_OUT_BYTES (1u << 20)
+#define PAUSE_MIN_MS 1000
+#define PAUSE_MAX_MS 60000
+#define RELEASE_TRIES 5
+
+/* What the program is told about an address. */
+struct word {
+	bool held;
+	uint64_t claims; /* 0 unless held */
+};
+
+struct entry {
+	struct addresses *all;
+	char *addr;
+	struct word is, told; /* told: by the last call, which may run or have failed */
+	struct child *call;
+	unsigned failures; /* of the calls that said told */
+	uint64_t retry_at; /* uv_now */
+	char *error;
+};
+
+struct addresses {
+	const char *program;
+	SCH_LIST(struct dp_address_status) states;
+	struct map entries; /* address -> struct entry; only with a program */
+	uv_timer_t retry;
+	bool closing;
+	unsigned users; /* the timer, and calls that run */
+	void (*changed)(void *arg);
+	void *arg;
+};
+
+static void entry_free(struct entry *e)
+{
+	free(e->addr);
+	free(e->error);
+	free(e);
+}
+
+static void clear_states(struct addresses *a)
+{
+	while (a->states.n)
+		sch_clear(&dp_address_status_schema, &a->states.v[--a->states.n]);
+	free(TAKE(a->states.v));
+}
+
+static void unref(struct addresses *a)
+{
+	if (--a->users)
+		return;
+	MAP_FOREACH(&a->entries, x)
+		entry_free(x->value);
+	map_fini(&a->entries);
+	clear_states(a);
+	free(a);
+}
+
+/* ---- the program ---- */
+
+static void advance(struct addresses *a);
+
+static char *failure_text(const struct entry *e, int code, struct buf *errout)
+{
+	const char *verb = e->told.held ? "take" : "release", *said = child_complaint(errout);
+	if (code == UV_ETIMEDOUT)
+		return xasprintf("%s: it did not end within %d s", verb, CALL_MS / 1000);
+	if (code < 0)
+		return xasprintf("%s: %.100s: %s", verb, e->all->program, uv_strerror(code));
+	return xasprintf("%s: exit status %d%s%.200s", verb, code, *said ? ": " : "", said);
+}
+
+static void on_called(void *arg, int code, struct buf *out, struct buf *errout)
+{
+	struct entry *e = arg;
+	struct addresses *a = e->all;
+	(void)out;
+	e->call = NULL;
+	free(e->error);
+	e->error = code ? failure_text(e, code, errout) : NULL;
+	e->failures = code ? e->failures + 1 : 0;
+	if (code && !a->closing) {
+		uint64_t pause = (uint64_t)PAUSE_MIN_MS << (e->failures < 8 ? e->failures - 1 : 7);
+		e->retry_at = uv_now(a->retry.loop) + (pause < PAUSE_MAX_MS ? pause : PAUSE_MAX_MS);
+		log_warn("the address-program has failed address=%s reason=\"%s\"", e->addr, e->error);
+	}
+	if (!a->closing) {
+		advance(a);
+		a->changed(a->arg);
+	}
+	unref(a);
+}
+
+static bool is_news(const struct entry *e)
+{
+	return e->is.held != e->told.held || e->is.claims != e->told.claims;
+}
+
+static bool is_owed(const struct entry *e)
+{
+	return is_news(e) || (e->failures && (e->is.held || e->failures < RELEASE_TRIES));
+}
+
+static void call(struct addresses *a, struct entry *e)
+{
+	const char *const argv[] = { a->program, e->is.held ? "take" : "release", e->addr, NULL };
+	if (is_news(e))
+		e->failures = 0;
+	e->told = e->is;
+	a->users++;
+	const struct child_spec spec = {
+		{ .argv = argv }, .timeout_ms = CALL_MS, .out_bytes = CALL_OUT_BYTES, .on_done = on_called, .arg = e
+	};
+	e->call = child_run(a->retry.loop, &spec);
+}
+
+static void on_retry(uv_timer_t *t)
+{
+	advance(t->data);
+}
+
+/* Begins the calls that are due, and forgets the addresses that need none any more. */
+static void advance(struct addresses *a)
+{
+	uint64_t now = uv_now(a->retry.loop), next = UINT64_MAX;
+	MAP_FOREACH(&a->entries, x) {
+		struct entry *e = x->value;
+		if (e->call)
+			continue;
+		if (is_owed(e) && (is_news(e) || e->retry_at <= now))
+			call(a, e);
+		else if (is_owed(e))
+			next = e->retry_at < next ? e->retry_at : next;
+		else if (!e->is.held)
+			entry_free(map_del(&a->entries, e->addr));
+	}
+	if (next != UINT64_MAX)
+		uv_timer_start(&a->retry, on_retry, next - now, 0);
+}
+
+static void follow_program(struct addresses *a)
+{
+	MAP_FOREACH(&a->entries, x)
+		((struct entry *)x->value)->is = (struct word){ 0 };
+	for (size_t i = 0; i < a->states.n; i++) {
+		const struct dp_address_status *st = &a->states.v[i];
+		if (st->state != DP_ADDRESS_HELD || !st->addr)
+			continue;
+		struct entry *e = map_get(&a->entries, st->addr);
+		if (!e) {
+			e = XNEW(struct entry);
+			*e = (struct entry){ .all = a, .addr = xstrdup(st->addr) };
+			map_put(&a->entries, st->addr, e);
+		}
+		e->is = (struct word){ true, st->claims };
+	}
+	advance(a);
+}
+
+/* ---- the states ---- */
+
+struct addresses *addresses_open(uv_loop_t *loop, const char *program, void (*changed)(void *arg), void *arg)
+{
+	struct addresses *a = XNEW(struct addresses);
+	*a = (struct addresses){ .program = program, .users = 1, .changed = changed, .arg = arg };
+	uv_timer_init(loop, &a->retry);
+	a->retry.data = a;
+	return a;
+}
+
+static void on_closed(uv_handle_t *h)
+{
+	unref(h->data);
+}
+
+void addresses_close(struct addresses *a)
+{
+	a->closing = true;
+	MAP_FOREACH(&a->entries, x) {
+		const struct entry *e = x->value;
+		if (e->call)
+			child_cancel(e->call);
+	}
+	uv_close((uv_handle_t *)&a->retry, on_closed);
+}
+
+void addresses_follow(struct addresses *a, const struct dp_address_status *v, size_t n)
+{
+	clear_states(a);
+	for (size_t i = 0; i < n; i++)
+		sch_copy(&dp_address_status_schema, LIST_ADD(&a->states), &v[i]);
+	if (a->program)
+		follow_program(a);
+}
+
+void addresses_describe(const struct addresses *a, struct md_node_description *d)
+{
+	for (size_t i = 0; i < a->states.n; i++) {
+		const struct dp_address_status *st = &a->states.v[i];
+		const struct entry *e = st->addr ? map_get(&a->entries, st->addr) : NULL;
+		sch_copy(&dp_address_status_schema, LIST_ADD(&d->addresses), st);
+		if (e && e->error)
+			smap_set(&d->address_errors, e->addr, e->error);
+	}
+}
+
+void addresses_prom(const struct addresses *a, struct buf *out)
+{
+	prom_family(out, "mesh_address_held", "gauge", "Does this node hold this address of the cluster?");
+	for (size_t i = 0; i < a->states.n; i++)
+		prom_u64(out, "mesh_address_held", a->states.v[i].state == DP_ADDRESS_HELD, "address",
+		         a->states.v[i].addr, PROM_END);
+}
+
+static bool any_in(const struct addresses *a, enum dp_address_state state)
+{
+	for (size_t i = 0; i < a->states.n; i++)
+		if (a->states.v[i].state == (int)state)
+			return true;
+	return false;
+}
+
+bool addresses_passed(const struct addresses *a)
+{
+	return any_in(a, DP_ADDRESS_PASSING) && !any_in(a, DP_ADDRESS_HELD);
+}
+
+bool addresses_awaited(const struct addresses *a, bool machine, int64_t ms)
+{
+	bool held = any_in(a, DP_ADDRESS_HELD), passing = any_in(a, DP_ADDRESS_PASSING), routed = false;
+	for (size_t i = 0; i < a->states.n; i++)
+		routed |= a->states.v[i].routed;
+	if ((held || a->users > 1) && ms < ADDRESSES_HAND_OVER_MS)
+		return true;
+	return machine &&
+	       (passing || (routed && !held && ms < (a->program ? ADDRESSES_CLOUD_MS : ADDRESSES_ROUTER_MS)));
+}

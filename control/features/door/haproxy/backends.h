@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: which tasks of a service get the proxy's requests. The choice is that of the data plane for published ports
+ *       (dataplane/plan/services.c). Pure.
+ */
+#pragma once
+
+#include "control/features/door/haproxy/want.h"
+
+/* How well a service can answer; a split leaves out those that are worse than the best. */
+enum door_fitness {
+	DOOR_UNFIT,       /* it has no task */
+	DOOR_STARTING,    /* none serves, and requests wait for one that starts */
+	DOOR_LAST_RESORT, /* its tasks drain, or their nodes are silent */
+	DOOR_FIT,         /* a task serves, or a request wakes one */
+};
+
+/*
+ * Adds the backends of one target of a route, whose service must be a valid id. stem gets their name without ".http",
+ * ".h2c" or ".tls".
+ */
+enum door_fitness door_backends_add(struct map *backends, const struct door_state *s, const struct door_node *node,
+                                    const struct door_route *r, const struct door_target *t, char stem[DOOR_NAME_MAX]);
+void door_backends_fini(struct map *backends);

@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/haproxy/certs.h"
+
+#include "control/features/door/haproxy/layout.h"
+
+#define BASE64 "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+/="
+#define EC_KEY_MAX 600  /* characters of base64; an RSA key has more */
+#define FILTER_MAX 8000 /* characters; HAProxy takes 2048 words in a line */
+
+struct candidate {
+	const struct door_cert *of;
+	struct door_pem *pem;
+	bool rsa;
+};
+struct candidates VEC(struct candidate);
+
+static bool is_line(struct rd line, const char *edge, const char *label)
+{
+	CLEAN_FREE char *text = xasprintf("-----%s %s-----", edge, label);
+	return rd_left(&line) == strlen(text) && memcmp(line.p, text, rd_left(&line)) == 0;
+}
+
+static const char *block_begun_by(struct rd line)
+{
+	static const char *const labels[] = { "CERTIFICATE", "PRIVATE KEY", "EC PRIVATE KEY", "RSA PRIVATE KEY" };
+	for (size_t i = 0; i < ARRAY_SIZE(labels); i++)
+		if (is_line(line, "BEGIN", labels[i]))
+			return labels[i];
+	return NULL;
+}
+
+static bool is_base64(struct rd line)
+{
+	for (const uint8_t *c = line.p; c < line.end; c++)
+		if (!*c || !strchr(BASE64, *c))
+			return false;
+	return true;
+}
+
+/*
+ * Copies the certificates and the key, and nothing else: an empty line would end the runtime command that carries them.
+ * Returns the length of the key's text; 0: key or certificate is missing, or a block is damaged.
+ */
+static size_t copy_blocks(const struct bytes *pem, struct buf *out)
+{
+	const char *block = NULL;
+	size_t key = 0, certificate = 0;
+	if (!pem->n)
+		return 0;
+	buf_reserve(out, pem->n + 2); /* no copy of the key stays behind when the buffer grows */
+	for (struct rd all = rd_of(pem->p, pem->n), line; door_next_line(&all, &line);) {
+		while (rd_left(&line) && (line.end[-1] == '\r' || line.end[-1] == ' '))
+			line.end--;
+		if (!block) {
+			if (!(block = block_begun_by(line)))
+				continue;
+		} else if (!rd_left(&line)) {
+			continue;
+		} else if (is_base64(line)) {
+			*(streq(block, "CERTIFICATE") ? &certificate : &key) += rd_left(&line);
+		} else if (is_line(line, "END", block)) {
+			block = NULL;
+		} else {
+			return 0;
+		}
+		buf_put(out, line.p, rd_left(&line));
+		buf_put_u8(out, '\n');
+	}
+	return certificate && !block ? key : 0;
+}
+
+static void pem_free(struct door_pem *p)
+{
+	if (p->pem.text.data)
+		mesh_wipe(p->pem.text.data, p->pem.text.len);
+	buf_fini(&p->pem.text);
+	free(p->file);
+	free(p->names);
+	free(p->host);
+	free(p);
+}
+
+static bool hosts_are_valid(const struct str_list *hosts)
+{
+	for (size_t i = 0; i < hosts->n; i++)
+		if (!hosts->v[i] || !door_host_is_valid(hosts->v[i]))
+			return false;
+	return hosts->n && hosts->n <= DOOR_HOSTS_MAX;
+}
+
+static void consider(struct door_want *w, const struct door_cert *c, const struct map *refused, struct candidates *out)
+{
+	if (!hosts_are_valid(&c->hosts)) {
+		if (!w->cert_problem)
+			w->cert_problem = xstrdup("a certificate is for a name that is not valid");
+		return;
+	}
+	struct door_pem *p = XNEW(struct door_pem);
+	size_t key = copy_blocks(&c->pem, &p->pem.text);
+	door_mark(p->pem.text.data, p->pem.text.len, p->pem.mark);
+	p->host = xstrdup(c->hosts.v[0]);
+	const char *reason = key ? map_get(refused, p->pem.mark) : "it is not a chain and a key in PEM";
+	if (!reason) {
+		vec_push(out, ((struct candidate){ c, p, key > EC_KEY_MAX }));
+		return;
+	}
+	if (!w->cert_problem)
+		w->cert_problem = xasprintf("HAProxy does not load the certificate of %s: %s", p->host, reason);
+	pem_free(p);
+}
+
+/* HAProxy prefers a wildcard with an EC key to the name's own certificate with an RSA key, unless the filter forbids it. */
+static void except_others(const struct candidate *c, const char *wildcard, const struct candidates *all,
+                          struct str_list *out)
+{
+	for (size_t i = 0; i < all->len; i++) {
+		const struct candidate *other = &all->data[i];
+		for (size_t k = 0; other->rsa && !c->rsa && k < other->of->hosts.n; k++) {
+			const char *host = other->of->hosts.v[k];
+			if (host[0] != '*' && door_host_matches(wildcard, host))
+				strs_add(out, host);
+		}
+	}
+}
+
+static void name_file(const struct candidate *c, const struct candidates *all)
+{
+	struct str_list others = { 0 };
+	struct buf names = { 0 };
+	char mark[DOOR_MARK_MAX];
+	for (size_t i = 0; i < c->of->hosts.n; i++) {
+		const char *host = c->of->hosts.v[i];
+		buf_printf(&names, "%s%s", i ? " " : "", host);
+		if (host[0] == '*')
+			except_others(c, host, all, &others);
+	}
+	door_sort(&others);
+	for (size_t i = 0; i < others.n && names.len < FILTER_MAX; i++)
+		buf_printf(&names, " !%s", others.v[i]);
+	strs_clear(&others);
+	door_mark(names.data, names.len, mark);
+	c->pem->names = buf_take_str(&names);
+	c->pem->file = xasprintf(DOOR_CERTS_DIR "/%s.pem", mark);
+}
+
+void door_certs_plan(struct door_want *w, const struct door_state *s, const struct map *refused)
+{
+	struct candidates all = { 0 };
+	MAP_FOREACH(&s->certs, e)
+		consider(w, e->value, refused, &all);
+	for (size_t i = 0; i < all.len; i++)
+		name_file(&all.data[i], &all);
+	for (size_t i = 0; i < all.len; i++) {
+		struct door_pem *same_names = map_put(&w->certs, all.data[i].pem->file, all.data[i].pem);
+		if (same_names)
+			pem_free(same_names);
+	}
+	vec_fini(&all);
+}
+
+void door_certs_fini(struct map *certs)
+{
+	MAP_FOREACH(certs, e)
+		pem_free(e->value);
+	map_fini(certs);
+	*certs = (struct map){ 0 };
+}

@@ -1,0 +1,363 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/haproxy/config.h"
+
+#include "control/features/door/haproxy/layout.h"
+#include "control/features/door/meter/line.h"
+#include "control/features/door/haproxy/routes.h"
+
+#define THREADS_MAX 8    /* each has memory of its own for every server */
+#define WAIT_S 30        /* of a request, for a task that starts */
+#define WAITING_MAX 2000 /* requests of one backend; each keeps a buffer and a descriptor */
+#define HELLO_S 10       /* for the first message of TLS */
+
+#define LOOKUP "map_beg(" DOOR_ROUTES_FILE ")"
+#define HAS(flag) "{ var(txn.flags) -m sub " flag " }"
+#define IS_TLS "var(sess.scheme) -m str https"
+#define MATCHED "{ var(txn.match) -m found }"
+#define ANSWER(status, text) "return status " #status " content-type text/plain string \"" text "\\n\""
+#define NOT_FOUND ANSWER(404, "No service answers at this name and path.")
+#define FORBIDDEN ANSWER(403, "This service does not accept your address.")
+#define AMBIGUOUS ANSWER(400, "A path must not contain '..', or spell the path of a route in another way.")
+#define BANNED "{ src,map_ip(" DOOR_BANS_FILE ") -m found }"
+/* Without these, all servers find the same segments in a path, as far as routes can name them. */
+#define UNUSUAL_PATH "'//|/[.]+(/|$)|[;#\\\\]|%(00|2[5d-fD-F]|[3-7])'"
+
+static void rule(struct buf *out, const char *kind, const char *text)
+{
+	buf_printf(out, "\t%s %s\n", kind, text);
+}
+
+/* The tasks need CPUs too, and a request costs less where fewer threads share the work. */
+static unsigned threads_for(unsigned cpus)
+{
+	return cpus < 2 ? 1 : cpus / 2 < THREADS_MAX ? cpus / 2 : THREADS_MAX;
+}
+
+static void put_global(struct buf *out, unsigned cpus)
+{
+	buf_printf(out,
+	           "# meshd writes this file, and undoes changes to it.\n"
+	           "global\n"
+	           "\tstats socket fd@%d level admin\n"
+	           "\tstats timeout 1m\n"
+	           "\tnbthread %u\n",
+	           DOOR_FD_RUNTIME, threads_for(cpus));
+	buf_puts(out, "\tfd-hard-limit 131072\n"
+	              "\thard-stop-after 12h\n"
+	              "\ttune.pattern.cache-size 0\n"
+	              "\ttune.ssl.cachesize 2000\n"
+	              "\ttune.h2.initial-window-size 262144\n"
+	              "\tssl-load-extra-files none\n"
+	              "\tssl-default-bind-options ssl-min-ver TLSv1.2\n"
+	              "\tssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20\n");
+}
+
+/* Backends use "tasks" or "streams"; HAProxy lets no frontend share defaults that have rules. */
+static void put_defaults(struct buf *out)
+{
+	static const char backend[] = "\tbalance roundrobin\n"
+				      "\ttimeout connect 2s\n"
+				      "\ttimeout server 10m\n"
+				      "\ttimeout tunnel 12h\n"
+				      "\toption srvtcpka # ends the requests whose task's node has died\n"
+				      "\tsrvtcpka-idle 10s\n"
+				      "\tsrvtcpka-intvl 5s\n"
+				      "\tsrvtcpka-cnt 4\n"
+				      "\tretries 3\n"
+				      "\toption redispatch 1\n";
+	buf_puts(out, "\ndefaults clients\n"
+	              "\ttimeout client 10m\n"
+	              "\ttimeout client-fin 30s\n"
+	              "\toption clitcpka\n"
+	              "\tclitcpka-idle 2m\n"
+	              "\toption dontlognull\n");
+	buf_printf(out, "\ndefaults streams\n\tmode tcp\n%s", backend);
+	buf_printf(out, "\ndefaults tasks\n\tmode http\n%s", backend);
+	buf_puts(out, "\thttp-reuse always\n"
+	              "\toption abortonclose\n"
+	              "\tretry-on conn-failure empty-response\n"
+	              "\thttp-request disable-l7-retry unless { method GET HEAD OPTIONS }\n");
+}
+
+/* A node always reaches its own ports. */
+static void put_bans(struct buf *out, const char *kind)
+{
+	rule(out, kind, "reject if " BANNED " { dst,set-var(sess.node) -m found } !{ src,strcmp(sess.node) eq 0 }");
+}
+
+static void put_fields(struct buf *out, const char *kind)
+{
+	rule(out, kind, "set-var(txn.flags) var(txn.match),field(1,|)");
+	rule(out, kind, "set-var(txn.name) var(txn.match),field(2,|)");
+}
+
+/* Keeps the rule with the lowest number in txn.rule. A lookup that finds nothing leaves its variable as it is. */
+static void put_named_rules(struct buf *out, const char *table, const char *fetch, const struct str_list *names)
+{
+	for (size_t i = 0; i < names->n; i++) {
+		const char *name = names->v[i];
+		buf_printf(out,
+		           "\thttp-request set-var(txn.other) "
+		           "str(=%s/),concat(,txn.service,/%s/),concat(,txn.value,/)," LOOKUP
+		           " if { %s(%s),hex,set-var(txn.value) -m found }\n",
+		           table, name, fetch, name);
+		rule(out, "http-request",
+		     "set-var(txn.rule) var(txn.other) if { var(txn.other),strcmp(txn.rule) lt 0 }");
+	}
+}
+
+/* Only a request that had to wait comes to the rules after these. */
+static void put_wait(struct buf *out, const char *kind, const char *done)
+{
+	buf_printf(out, "\t%s %s unless { str(=wait/),concat(,txn.backend,/),set-var(txn.wait)," LOOKUP " -m found }\n",
+	           kind, done);
+	rule(out, kind, "track-sc0 var(txn.backend) table waiting");
+	buf_printf(out, ".if feature(LUA)\n\t%s lua.wait %d if { sc0_conn_cur le %d }\n.endif\n", kind, WAIT_S,
+	           WAITING_MAX);
+}
+
+static void put_policy(struct buf *out, const char *kind, const char *forbidden)
+{
+	buf_printf(out, "\t%s %s if { str(=client/),concat(,txn.backend),concat(,txn.client)," LOOKUP " -m str no }\n",
+	           kind, forbidden);
+}
+
+/* Sets txn.backend for a route with the flag DOOR_FLAG_RULES. w is NULL for TLS that is passed through. */
+static void put_rules(struct buf *out, const char *kind, const struct door_want *w)
+{
+	const char *absent = w ? NOT_FOUND : "reject", *forbidden = w ? FORBIDDEN : "reject";
+	rule(out, kind, "set-var(txn.service) var(txn.match),field(3,|)");
+	rule(out, kind, "set-var-fmt(txn.node) /%[dst,hex,length]/%[dst,hex]");
+	rule(out, kind, "set-var-fmt(txn.client) /%[src,hex,length]/%[src,hex]");
+	buf_printf(out, "\t%s %s if { str(=address/),concat(,txn.service),concat(,txn.node)," LOOKUP " -m str no }\n",
+	           kind, absent);
+	buf_printf(out, "\t%s %s if { str(=source/),concat(,txn.service),concat(,txn.client)," LOOKUP " -m str no }\n",
+	           kind, forbidden);
+
+	buf_printf(out, "\t%s set-var(txn.number) rand(%d),hex\n", kind, DOOR_SHARES);
+	buf_printf(out, "\t%s set-var(txn.number) src,crc32(1),mod(%d),hex if " HAS(DOOR_FLAG_AFFINITY) "\n", kind,
+	           DOOR_SHARES);
+	rule(out, kind, "set-var(txn.backend) str(=share/),concat(,txn.service,/),concat(,txn.number)," LOOKUP);
+
+	rule(out, kind, "set-var(txn.rule) str(none|-)");
+	rule(out, kind, "set-var(txn.rule) str(=range/),concat(,txn.service),concat(,txn.client)," LOOKUP);
+	if (w) {
+		put_named_rules(out, "header", "req.fhdr", &w->headers);
+		put_named_rules(out, "cookie", "req.cook", &w->cookies);
+	}
+	rule(out, kind, "set-var(txn.backend) var(txn.rule),field(2,|) unless { var(txn.rule) -m end |- }");
+	put_policy(out, kind, forbidden);
+	put_wait(out, kind, w ? "allow" : "accept");
+	put_policy(out, kind, forbidden); /* it may have changed meanwhile */
+}
+
+/* While a name is passed through, port 443 first reads the name that the client asks for. */
+static void put_sni_frontend(struct buf *out)
+{
+	static const char kind[] = "tcp-request content";
+	buf_printf(out, "\nfrontend sni from clients\n\tmode tcp\n\tbind fd@%d,fd@%d\n", DOOR_FD_HTTPS, DOOR_FD_HTTPS6);
+	rule(out, "log", "stdout format raw local0");
+	rule(out, "log-format", "'" DOOR_LINE_PASSED("%[var(txn.name,-)]", "%b") "'");
+	put_bans(out, "tcp-request connection");
+	buf_printf(out, "\ttcp-request inspect-delay %ds\n", HELLO_S + WAIT_S);
+	rule(out, kind, "reject unless { req.ssl_sni -m reg ^[A-Za-z0-9_.-]+$ }");
+	rule(out, kind, "set-var(txn.host) req.ssl_sni,lower,rtrim(.)");
+	rule(out, kind, "set-var(txn.match) str(=sni/),concat(,txn.host,/)," LOOKUP);
+	rule(out, kind, "set-var(txn.parent) var(txn.host),field(2,.,0) unless " MATCHED);
+	rule(out, kind, "set-var(txn.match) str(=sni/*.),concat(,txn.parent,/)," LOOKUP " unless " MATCHED);
+	put_fields(out, kind);
+	rule(out, kind, "set-log-level silent unless " HAS(DOOR_FLAG_PASSED));
+	rule(out, kind, "accept unless " HAS(DOOR_FLAG_PASSED));
+	rule(out, kind, "set-var(txn.backend) var(txn.match),field(4,|)");
+	rule(out, kind, "accept unless " HAS(DOOR_FLAG_RULES));
+	put_rules(out, kind, NULL);
+	rule(out, "use_backend", "%[var(txn.backend)].tls if " HAS(DOOR_FLAG_PASSED));
+	rule(out, "default_backend", "tls");
+	buf_puts(out, "\nbackend tls from streams\n\tno option srvtcpka\n\tserver tls unix@" DOOR_TLS_SOCKET
+	              " send-proxy-v2\n");
+}
+
+static void put_listeners(struct buf *out, const struct door_want *w, bool tls)
+{
+	static const char session[] = "tcp-request session";
+	static const char ssl[] = "ssl crt-list " DOOR_CERTS_FILE " strict-sni alpn h2,http/1.1";
+	if (!tls)
+		buf_printf(out, "\tbind fd@%d,fd@%d\n\tbind fd@%d accept-proxy name next\n", DOOR_FD_HTTP,
+		           DOOR_FD_HTTP6, DOOR_FD_NEXT);
+	else if (w->passthrough)
+		buf_printf(out, "\tbind fd@%d accept-proxy %s\n", DOOR_FD_TLS, ssl);
+	else
+		buf_printf(out, "\tbind fd@%d,fd@%d %s\n", DOOR_FD_HTTPS, DOOR_FD_HTTPS6, ssl);
+	put_bans(out, "tcp-request connection");
+	rule(out, session, "set-var-fmt(sess.address) %[src]"); /* as text, for all its requests */
+	rule(out, session, "set-var(sess.scheme) ssl_fc,iif(https,http)");
+	rule(out, session, "set-var(sess.scheme) str(https) if { so_name next } { dst_port 443 }");
+	rule(out, "acl", "tls " IS_TLS);
+}
+
+/*
+ * The runtime API no longer reaches a process that stops, so its routes and servers grow old. It leaves idle connections
+ * open, because a request may be on its way, and passes that request to the newest process.
+ */
+static void put_stopping(struct buf *out)
+{
+	rule(out, "http-request",
+	     "allow if { stopping } { str(next),set-var(txn.backend) -m found } "
+	     "{ fc_http_major,sub(2),iif(http,h2c),set-var(txn.mode) -m found }");
+}
+
+static void put_next_backend(struct buf *out, const char *name, const char *options)
+{
+	buf_printf(out, "\nbackend %s from tasks\n", name);
+	rule(out, "http-reuse", "never");
+	rule(out, "no option", "srvtcpka");
+	rule(out, "retry-on", "conn-failure");
+	rule(out, "http-request", "set-log-level silent");
+	rule(out, "http-request", "set-dst-port int(80)");
+	rule(out, "http-request", "set-dst-port int(443) if { " IS_TLS " }");
+	buf_printf(out, "\tserver next unix@" DOOR_NEXT_SOCKET " send-proxy-v2%s\n", options);
+}
+
+/* Most requests are for a name that has one service and no rules. They skip all that follows, an eighth of their CPU time. */
+static void put_shortcut(struct buf *out, bool tls)
+{
+	buf_printf(out,
+	           "\thttp-request allow if %s{ req.fhdr(host),set-var(txn.name),concat(%s),"
+	           "map_str(" DOOR_ROUTES_FILE "),set-var(txn.backend) -m found }\n",
+	           tls ? "" : "!{ path_beg /.well-known/ } ", tls ? "=https" : "=,sess.scheme");
+	rule(out, "http-request", "unset-var(txn.name)");
+}
+
+/* Tasks get the path as it was sent, so it must not be another spelling of a path that has another route. */
+static void put_path_check(struct buf *out)
+{
+	static const char refuse[] = "http-request " AMBIGUOUS " if " HAS(DOOR_FLAG_PATH) " unusual";
+	rule(out, "acl", "unusual var(txn.path,//) -m reg " UNUSUAL_PATH); /* also a target without a path */
+	buf_printf(out, ".if feature(LUA)\n\t%s !{ lua.one_route -m str yes }\n.else\n\t%s\n.endif\n", refuse, refuse);
+}
+
+static void put_lookup(struct buf *out)
+{
+	static const char kind[] = "http-request";
+	rule(out, kind, NOT_FOUND " unless { req.fhdr(host) -m reg ^[A-Za-z0-9_.-]+(:[0-9]*)?$ }");
+	rule(out, kind, "set-var(txn.host) req.fhdr(host),field(1,:),lower,rtrim(.)");
+	rule(out, kind, "set-var(txn.path) path");
+	rule(out, kind,
+	     "return status 200 content-type text/plain lf-string "
+	     "%[path,field(4,/)].%[str(=acme/),concat(,txn.host,/)," LOOKUP "] if !tls "
+	     "{ path_beg /.well-known/ } { path_reg ^/[.]well-known/acme-challenge/[A-Za-z0-9_-]{1,128}$ } "
+	     "{ str(=acme/),concat(,txn.host,/)," LOOKUP " -m found }");
+	rule(out, kind, "set-var(txn.match) var(txn.host),concat(,txn.path,/)," LOOKUP);
+	rule(out, kind, "set-var(txn.parent) var(txn.host),field(2,.,0) unless " MATCHED);
+	rule(out, kind,
+	     "set-var(txn.match) str(*.),concat(,txn.parent),concat(,txn.path,/)," LOOKUP " unless " MATCHED);
+	rule(out, kind, NOT_FOUND " unless " MATCHED);
+	put_fields(out, kind);
+	rule(out, kind, "redirect prefix https://%[var(txn.host)] code 308 if !tls " HAS(DOOR_FLAG_REDIRECT));
+	/* A browser sends a name on the connection of another one that the certificate covers. After 421 it connects anew. */
+	rule(out, kind, ANSWER(421, "This name needs a connection of its own.") " if tls " HAS(DOOR_FLAG_PASSED));
+	rule(out, kind, NOT_FOUND " if tls " HAS(DOOR_FLAG_PLAIN));
+	put_path_check(out);
+}
+
+/* CGI and its heirs read "_" in a header's name as "-". The condition spares most requests a regex for each header. */
+static void put_forwarded(struct buf *out, bool tls)
+{
+	static const char kind[] = "http-request";
+	rule(out, kind,
+	     "del-header ^(x.forwarded|x.real.ip$|forwarded$) -m reg if { req.hdr_names -m sub forwarded real }");
+	rule(out, kind, "add-header X-Forwarded-For %[var(sess.address)]");
+	rule(out, kind, "add-header X-Real-IP %[var(sess.address)]");
+	rule(out, "http-request add-header X-Forwarded-Proto", tls ? "https" : "%[var(sess.scheme)]");
+}
+
+/* Sets txn.backend, and txn.mode if that is not "http". */
+static void put_choice(struct buf *out, const struct door_want *w)
+{
+	static const char kind[] = "http-request";
+	rule(out, kind, "set-var(txn.backend) var(txn.match),field(4,|)");
+	rule(out, kind, "set-var(txn.mode) str(h2c) if " HAS(DOOR_FLAG_H2C));
+	rule(out, kind, "allow unless " HAS(DOOR_FLAG_RULES));
+	put_rules(out, kind, w);
+	put_stopping(out);
+	rule(out, "acl", "grpc req.fhdr(content-type) -m reg ^application/grpc($|[+;])");
+	rule(out, "use_backend", "%[var(txn.backend)].h2c if { fc_http_major 2 } grpc");
+	rule(out, "use_backend", "%[var(txn.backend)].%[var(txn.mode,http)]");
+}
+
+/* TLS has a frontend of its own, whose rules need not ask for the scheme or look for an ACME challenge. */
+static void put_http_frontend(struct buf *out, const struct door_want *w, bool tls)
+{
+	buf_printf(out, "\nfrontend %s from clients\n", tls ? "https" : "http");
+	buf_puts(out, "\tmode http\n"
+	              "\ttimeout http-request 30s\n"
+	              "\ttimeout http-keep-alive 2m\n"
+	              "\toption http-no-delay # or each part of a stream waits 200 ms for the next\n"
+	              "\toption http-ignore-probes\n");
+	rule(out, "log", "stdout format raw local0");
+	rule(out, "log-format", "'" DOOR_LINE_REQUEST("%[var(txn.name,-)]", "%b") "'");
+	put_listeners(out, w, tls);
+	rule(out, "option", "idle-close-on-response");
+	put_stopping(out);
+	put_bans(out, "http-request");
+	put_forwarded(out, tls);
+	put_shortcut(out, tls);
+	put_lookup(out);
+	put_choice(out, w);
+}
+
+void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
+{
+	put_global(out, cpus);
+	put_defaults(out);
+	/* HAProxy keeps a map only if a rule names it. It reads this one first, so no mark is newer than its file. */
+	buf_puts(out, "\nbackend marks from streams\n\tacl marks str(config),map(" DOOR_MARKS_FILE ") -m found\n");
+	buf_puts(out, "\n.if feature(LUA)\nglobal\n\tlua-load " DOOR_SCRIPT_FILE "\n.endif\n");
+	buf_printf(
+		out,
+		"\nbackend waiting from streams\n\tstick-table type string len %d size 64k expire 1m store conn_cur\n",
+		DOOR_NAME_MAX);
+	if (w->passthrough)
+		put_sni_frontend(out);
+	put_http_frontend(out, w, false);
+	put_http_frontend(out, w, true);
+	put_next_backend(out, "next.http", "");
+	put_next_backend(out, "next.h2c", " proto h2 ws h1");
+}
+
+/* A hash of clients spreads evenly only over servers with some weight. */
+void door_config_server(const struct door_backend *b, const struct door_server *s, struct buf *out)
+{
+	buf_printf(out, "%s:%u id %u%s", s->addr, s->port, s->id, b->affinity_s ? " weight 16" : "");
+	if (b->mode != DOOR_MODE_TLS)
+		buf_puts(out, " pool-max-conn -1 pool-purge-delay 1s");
+	if (b->mode == DOOR_MODE_H2C)
+		buf_puts(out, " proto h2 ws h1");
+}
+
+static void put_backend(struct buf *out, const struct door_backend *b)
+{
+	buf_printf(out, "\nbackend %s from %s\n", b->name, b->mode == DOOR_MODE_TLS ? "streams" : "tasks");
+	if (b->mode == DOOR_MODE_H2C) /* a client that reads slowly would hold up the others on its connection */
+		rule(out, "http-reuse", "safe");
+	if (b->sleeps)
+		buf_puts(out, "\ttimeout connect 15s\n\tno option srvtcpka # probes would keep it awake\n");
+	if (b->affinity_s)
+		buf_printf(out,
+		           "\tbalance source\n"
+		           "\thash-type consistent\n"
+		           "\tstick-table type ipv6 size 64k expire %us\n"
+		           "\tstick on src\n",
+		           b->affinity_s);
+	for (size_t i = 0; i < b->servers.len; i++) {
+		buf_printf(out, "\tserver %s ", b->servers.data[i].name);
+		door_config_server(b, &b->servers.data[i], out);
+		buf_put_u8(out, '\n');
+	}
+}
+
+void door_config_backends(const struct door_want *w, struct buf *out)
+{
+	MAP_FOREACH(&w->backends, e)
+		put_backend(out, e->value);
+}

@@ -1,0 +1,371 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/haproxy/routes.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "control/features/door/haproxy/backends.h"
+
+#define KEY_MAX 640
+#define RULES_MAX 1000 /* their numbers have three digits */
+#define RULE_NAME_MAX 64
+#define RULE_VALUE_MAX 128
+#define THUMBPRINT_MAX 128
+#define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+#define V4_BITS 96 /* of the prefix of ::ffff:a.b.c.d */
+
+struct target {
+	const struct door_target *of;
+	char stem[DOOR_NAME_MAX];
+	enum door_fitness fitness;
+};
+
+struct build {
+	struct door_want *w;
+	const struct door_state *state;
+	const struct door_node *node;
+	struct map entries; /* key -> its value */
+	struct map divided; /* hosts of which some route has only a path, and the wildcards that cover them */
+	const struct door_route *route;
+	struct VEC(struct target) targets; /* of that route */
+};
+
+static void leave_out(struct build *b, const char *what)
+{
+	if (!b->w->problem)
+		b->w->problem = xasprintf("service %s has %s that is not valid",
+		                          mesh_id_valid(b->route->service.s) ? b->route->service.s : "?", what);
+}
+
+static bool is_word(const char *s, const char *characters, size_t max)
+{
+	size_t n = s ? strlen(s) : 0;
+	return n && n <= max && strspn(s, characters) == n;
+}
+
+/* False: the key has a value already, which stays. */
+static MESH_PRINTF(3, 4) bool put(struct build *b, const char *value, const char *fmt, ...)
+{
+	char key[KEY_MAX];
+	va_list ap;
+	va_start(ap, fmt);
+	vsnprintf(key, sizeof(key), fmt, ap);
+	va_end(ap);
+	if (map_has(&b->entries, key))
+		return false;
+	map_put(&b->entries, key, xstrdup(value));
+	return true;
+}
+
+/* Adds table + rest, unless an earlier key of that table covers it. So the first match is also the longest. */
+static void put_first(struct build *b, const char *table, const char *rest, const char *value)
+{
+	char key[KEY_MAX];
+	snprintf(key, sizeof(key), "%s%s", table, rest);
+	for (size_t n = strlen(key); n >= strlen(table); n--) {
+		key[n] = '\0';
+		if (map_has(&b->entries, key))
+			return;
+	}
+	put(b, value, "%s%s", table, rest);
+}
+
+/* A prefix that ends within a hex digit takes a key for each digit that it allows. */
+static void put_prefix(struct build *b, const char *table, const uint8_t *addr, unsigned bytes, unsigned bits,
+                       const char *value)
+{
+	static const char hex[] = "0123456789ABCDEF";
+	char rest[40];
+	unsigned digits = (bits + 3) / 4, choices = 1u << (4 * digits - bits), digit = 0;
+	size_t n = (size_t)snprintf(rest, sizeof(rest), "%u/", 2 * bytes);
+	for (unsigned i = 0; i < digits; i++) {
+		digit = addr[i / 2] >> (i % 2 ? 0 : 4) & 15;
+		rest[n++] = hex[digit];
+	}
+	rest[n] = '\0';
+	for (unsigned i = 0; i < choices; i++) {
+		if (digits)
+			rest[n - 1] = hex[(digit & ~(choices - 1)) + i];
+		put_first(b, table, rest, value);
+	}
+}
+
+/* mapped: a range of IPv6 that has ::ffff:0:0/96 in it, such as ::/0, also has all of IPv4. */
+static void put_range(struct build *b, const char *table, const char *range, bool mapped, const char *value)
+{
+	static const struct ip_addr any4 = { .b = { [10] = 0xff, 0xff } };
+	struct ip_addr net;
+	unsigned bits;
+	if (!range || ip_addr_parse(range, &net, &bits) || (bits += strchr(range, ':') ? 0 : V4_BITS) > 128) {
+		leave_out(b, "an address range");
+		return;
+	}
+	if (bits >= V4_BITS && ip_addr_is_v4(&net)) {
+		put_prefix(b, table, net.b + 12, 4, bits - V4_BITS, value);
+		return;
+	}
+	put_prefix(b, table, net.b, 16, bits, value);
+	if (mapped && ip_addr_same_prefix(&net, &any4, bits))
+		put_prefix(b, table, any4.b + 12, 4, 0, value);
+}
+
+/* also: one more range, or NULL. */
+static void put_allowed(struct build *b, const char *kind, const char *whose, const struct str_list *ranges,
+                        const char *also)
+{
+	char table[KEY_MAX];
+	snprintf(table, sizeof(table), "=%s/%s/", kind, whose);
+	for (size_t i = 0; i < ranges->n; i++)
+		put_range(b, table, ranges->v[i], true, "yes");
+	if (also)
+		put_range(b, table, also, true, "yes");
+	put(b, "no", "%s", table);
+}
+
+/* Returns whether anybody is kept out. */
+static bool put_limits(struct build *b)
+{
+	const struct door_route *r = b->route;
+	bool any = r->addresses.n || r->sources.n;
+	if (r->addresses.n)
+		put_allowed(b, "address", r->service.s, &r->addresses, NULL);
+	if (r->sources.n)
+		put_allowed(b, "source", r->service.s, &r->sources, "127.0.0.1");
+	for (size_t i = 0; i < b->targets.len; i++) {
+		const struct target *t = &b->targets.data[i];
+		if (t->of->closed)
+			put_allowed(b, "client", t->stem, &t->of->clients, NULL);
+		any |= t->of->closed;
+	}
+	return any;
+}
+
+/* Covers the numbers from begin to before end with the fewest prefixes. HAProxy writes a number as 16 digits. */
+static void put_share(struct build *b, uint32_t begin, uint32_t end, const char *stem)
+{
+	while (begin < end) {
+		unsigned open = 0; /* digits */
+		while (begin % (16u << 4 * open) == 0 && begin + (16u << 4 * open) <= end)
+			open++;
+		put(b, stem, "=share/%s/%0*X", b->route->service.s, 16 - (int)open, begin >> 4 * open);
+		begin += 1u << 4 * open;
+	}
+}
+
+/* Divides the numbers among the fittest targets that have a weight. Returns the first of them, and their count. */
+static const struct target *put_shares(struct build *b, size_t *count)
+{
+	const struct target *first = &b->targets.data[0];
+	uint64_t total = 0, sum = 0;
+	*count = 0;
+	for (size_t i = 0; i < b->targets.len; i++) {
+		const struct target *t = &b->targets.data[i];
+		if (!t->of->weight || (*count && t->fitness < first->fitness))
+			continue;
+		if (!*count || t->fitness > first->fitness) {
+			first = t;
+			total = *count = 0;
+		}
+		total += t->of->weight;
+		++*count;
+	}
+	for (size_t i = 0; i<b->targets.len && * count> 1; i++) {
+		const struct target *t = &b->targets.data[i];
+		if (t->fitness != first->fitness)
+			continue;
+		uint32_t begin = (uint32_t)(sum * DOOR_SHARES / total);
+		sum += t->of->weight;
+		put_share(b, begin, (uint32_t)(sum * DOOR_SHARES / total), t->stem);
+	}
+	return first;
+}
+
+/* The name of a header or cookie is the one part of a label that stands in the configuration itself. */
+static void put_named_rule(struct build *b, const struct door_rule *rule, const char *value)
+{
+	bool header = rule->match == DOOR_MATCH_HEADER;
+	char name[RULE_NAME_MAX + 1], table[KEY_MAX], rest[2 * RULE_VALUE_MAX + 2] = "";
+	if ((!header && rule->match != DOOR_MATCH_COOKIE) || !is_word(rule->name, ALPHANUMERIC "_.-", RULE_NAME_MAX) ||
+	    (rule->value && strlen(rule->value) > RULE_VALUE_MAX)) {
+		leave_out(b, "a rule of its split");
+		return;
+	}
+	snprintf(name, sizeof(name), "%s", rule->name);
+	for (char *c = name; header && *c; c++)
+		*c = (char)tolower((unsigned char)*c);
+	for (size_t i = 0; rule->value && rule->value[i]; i++)
+		snprintf(rest + 2 * i, 4, "%02X/", (unsigned char)rule->value[i]);
+	snprintf(table, sizeof(table), "=%s/%s/%s/", header ? "header" : "cookie", b->route->service.s, name);
+	put_first(b, table, rest, value);
+	strs_add(header ? &b->w->headers : &b->w->cookies, name);
+}
+
+static void put_rule(struct build *b, size_t number)
+{
+	const struct door_rule *rule = &b->route->rules.v[number];
+	const char *stem = "-";
+	char value[DOOR_NAME_MAX + 8], table[KEY_MAX];
+	for (size_t i = 0; i < b->targets.len; i++)
+		if (ID_EQ(b->targets.data[i].of->service, rule->service) && b->targets.data[i].fitness == DOOR_FIT)
+			stem = b->targets.data[i].stem;
+	snprintf(value, sizeof(value), "%03zu|%s", number, stem);
+	snprintf(table, sizeof(table), "=range/%s/", b->route->service.s);
+	if (rule->match == DOOR_MATCH_RANGE)
+		put_range(b, table, rule->value, false, value);
+	else
+		put_named_rule(b, rule, value);
+}
+
+/* Browsers leave the usual port out of Host, but gRPC's clients and some proxies name it. */
+static void put_shortcut(struct build *b, const char *host, const char *stem)
+{
+	int tls = b->route->tls;
+	if (door_tls_ends_here(tls)) {
+		put(b, stem, "%s=https", host);
+		put(b, stem, "%s:443=https", host);
+	}
+	if (tls == DOOR_TLS_OPTIONAL || tls == DOOR_TLS_OFF) {
+		put(b, stem, "%s=http", host);
+		put(b, stem, "%s:80=http", host);
+	}
+}
+
+static void put_path(struct build *b, const char *host, const char *path)
+{
+	CLEAN_FREE char *key = xasprintf("=path/%s%s//", host, path);
+	free(map_put(&b->entries, key, xstrdup("route")));
+	for (const char *end = path; (end = strchr(end + 1, '/'));)
+		put(b, "above", "=path/%s%.*s//", host, (int)(end - path), path);
+}
+
+/* simple: no flag but that of its TLS applies. */
+static void put_host(struct build *b, const char *host, const char *flags, bool simple, const char *stem)
+{
+	const struct door_route *r = b->route;
+	const char *thumbprint = b->state->settings.thumbprint;
+	for (size_t i = 0; i < r->paths.n; i++) {
+		const char *path = r->paths.v[i];
+		if (!path || !door_path_is_valid(path)) {
+			leave_out(b, "a path");
+			continue;
+		}
+		bool whole = streq(path, "/"), divided = map_has(&b->divided, host);
+		CLEAN_FREE char *value =
+			xasprintf("%s%s|%s|%s|%s", flags, divided ? "," DOOR_FLAG_PATH : "", host, r->service.s, stem);
+		bool first = put(b, value, "%s%s/", host, whole ? "" : path);
+		if (!whole)
+			put_path(b, host, path);
+		if (first && simple && host[0] != '*' && !divided)
+			put_shortcut(b, host, stem);
+		if (b->w->passthrough)
+			put(b, r->tls == DOOR_TLS_PASSTHROUGH ? value : "ends", "=sni/%s/", host);
+	}
+	if (door_tls_ends_here(r->tls) && host[0] != '*' && is_word(thumbprint, ALPHANUMERIC "_-", THUMBPRINT_MAX))
+		put(b, thumbprint, "=acme/%s/", host);
+}
+
+static bool find_targets(struct build *b)
+{
+	const struct door_route *r = b->route;
+	b->targets.len = 0;
+	if (!mesh_id_valid(r->service.s) || r->tls < 0 || r->tls >= DOOR_TLS_MAX || r->rules.n > RULES_MAX)
+		return false;
+	for (size_t i = 0; i < r->targets.n; i++) {
+		struct target t = { .of = &r->targets.v[i] };
+		if (!mesh_id_valid(t.of->service.s))
+			continue;
+		t.fitness = door_backends_add(&b->w->backends, b->state, b->node, r, t.of, t.stem);
+		if (t.fitness == DOOR_STARTING)
+			put(b, "yes", "=wait/%s/", t.stem);
+		vec_push(&b->targets, t);
+	}
+	return b->targets.len;
+}
+
+static void put_route(struct build *b)
+{
+	static const char *const by_tls[DOOR_TLS_MAX] = {
+		[DOOR_TLS_ON] = DOOR_FLAG_REDIRECT,
+		[DOOR_TLS_OPTIONAL] = "both",
+		[DOOR_TLS_OFF] = DOOR_FLAG_PLAIN,
+		[DOOR_TLS_PASSTHROUGH] = DOOR_FLAG_REDIRECT "," DOOR_FLAG_PASSED,
+	};
+	const struct door_route *r = b->route;
+	char flags[64];
+	size_t shares;
+	if (!find_targets(b)) {
+		leave_out(b, "a route");
+		return;
+	}
+	const struct target *first = put_shares(b, &shares);
+	bool rules = put_limits(b) || shares > 1 || r->rules.n || first->fitness == DOOR_STARTING;
+	for (size_t i = 0; i < r->rules.n; i++)
+		put_rule(b, i);
+	snprintf(flags, sizeof(flags), "%s%s%s%s", by_tls[r->tls], r->protocol == DOOR_H2C ? "," DOOR_FLAG_H2C : "",
+	         rules ? "," DOOR_FLAG_RULES : "", r->affinity_s ? "," DOOR_FLAG_AFFINITY : "");
+	for (size_t i = 0; i < r->hosts.n; i++)
+		if (r->hosts.v[i] && door_host_is_valid(r->hosts.v[i]))
+			put_host(b, r->hosts.v[i], flags, !rules && r->protocol != DOOR_H2C, first->stem);
+		else
+			leave_out(b, "a name");
+}
+
+static void survey(struct build *b, const struct door_route *r)
+{
+	b->w->passthrough |= r->tls == DOOR_TLS_PASSTHROUGH;
+	bool whole = r->paths.n == 1 && streq(r->paths.v[0], "/");
+	for (size_t i = 0; !whole && i < r->hosts.n; i++) {
+		const char *host = r->hosts.v[i];
+		if (!host)
+			continue;
+		CLEAN_FREE char *wildcard = xasprintf("*%s", host + strcspn(host, "."));
+		map_put(&b->divided, host, NULL);
+		map_put(&b->divided, wildcard, NULL);
+	}
+}
+
+void door_routes_plan(struct door_want *w, const struct door_state *s, const struct door_node *node)
+{
+	struct build b = { .w = w, .state = s, .node = node };
+	struct str_list ids = { 0 }, lines = { 0 };
+	MAP_FOREACH(&s->routes, e) {
+		strs_add(&ids, e->key);
+		survey(&b, e->value);
+	}
+	door_sort(&ids); /* of two routes that clash, every node takes the same */
+	for (size_t i = 0; i < ids.n; i++) {
+		b.route = map_get(&s->routes, ids.v[i]);
+		put_route(&b);
+	}
+	MAP_FOREACH(&b.entries, e) {
+		CLEAN_FREE char *value = e->value, *line = xasprintf("%s %s", e->key, value);
+		strs_add(&lines, line);
+		if (strncmp(e->key, "=client/", strlen("=client/")) == 0)
+			map_put(&w->clients, e->key, streq(value, "yes") ? w : NULL);
+	}
+	door_text_of_lines(&w->routes, &lines);
+	door_sort(&w->headers);
+	door_sort(&w->cookies);
+	strs_clear(&ids);
+	map_fini(&b.entries);
+	map_fini(&b.divided);
+	vec_fini(&b.targets);
+}
+
+bool door_routes_accept(const struct door_want *w, const char *backend, const struct ip_addr *client)
+{
+	const char *ending = strrchr(backend, '.');
+	size_t skipped = ip_addr_is_v4(client) ? V4_BITS / 8 : 0;
+	char key[KEY_MAX];
+	if (!ending || ending - backend >= DOOR_NAME_MAX)
+		return true;
+	int n = snprintf(key, sizeof(key), "=client/%.*s/%zu/", (int)(ending - backend), backend,
+	                 2 * (sizeof(client->b) - skipped));
+	for (size_t i = skipped; i < sizeof(client->b); i++)
+		n += snprintf(key + n, 3, "%02X", client->b[i]);
+	for (; n; key[--n] = '\0')
+		if (map_has(&w->clients, key))
+			return map_get(&w->clients, key) != NULL;
+	return true;
+}

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/haproxy/script.h"
+
+#include "control/features/door/haproxy/layout.h"
+
+/* Pauses grow with the wait, so that many waiting requests cost little CPU time. */
+static const char wait_action[] = "core.register_action('wait', { 'tcp-req', 'http-req' }, function(txn, seconds)\n"
+				  "\tlocal key, ms = txn:get_var('txn.wait'), 0\n"
+				  "\twhile ms < 1000 * seconds and routes:lookup(key) and txn.sf:stopping() == '0' do\n"
+				  "\t\tlocal pause = 10 + ms // 32\n"
+				  "\t\tcore.msleep(pause)\n"
+				  "\t\tms = ms + pause\n"
+				  "\tend\n"
+				  "end, 1)\n";
+
+/* Decodes a path as far as any server does: twice, with \ for /, and with ";" for all that ends a segment's name. */
+static const char decode[] = "local function byte(hex) return string.char(tonumber(hex, 16)) end\n"
+			     "local function decode(path)\n"
+			     "\treturn path:gsub('#', ';'):gsub('%%(%x%x)', byte):gsub('%%(%x%x)', byte):gsub('\\\\', "
+                             "'/'):gsub('\\0', ';') .. '/'\n"
+			     "end\n";
+
+/*
+ * Could a server read the path as that of a route which it does not begin with, or as leaving its route by ".."?
+ * Servers disagree about which segments ".." removes, where parameters end, and whether "//" begins a host's name. So
+ * after one of these, any segment may be left out. A path that takes too many lookups is refused.
+ */
+static const char is_ambiguous[] =
+	"local function is_ambiguous(host, sent, path)\n"
+	"\tlocal climbs = path:find('/%.%.[/;]')\n"
+	"\tlocal skips, reached, lookups = climbs or path:find('^//'), { '/' }, 0\n"
+	"\tfor name, parameters in path:gmatch('([^/;]*)([^/]*)/') do\n"
+	"\t\tif name ~= '' and name ~= '.' then\n"
+	"\t\t\tlocal further = skips and reached or {}\n"
+	"\t\t\tfor i = 1, #reached do\n"
+	"\t\t\t\tlocal prefix = reached[i] .. name .. '/'\n"
+	"\t\t\t\tlocal kind = routes:lookup('=path/' .. host .. prefix .. '/')\n"
+	"\t\t\t\tif kind == 'route' and (climbs or sent:sub(1, #prefix) ~= prefix) then return true end\n"
+	"\t\t\t\tif kind then further[#further + 1] = prefix end\n"
+	"\t\t\t\tlookups = lookups + 1\n"
+	"\t\t\tend\n"
+	"\t\t\tif lookups > 256 then return true end\n"
+	"\t\t\tif #further == 0 then return false end\n"
+	"\t\t\treached = further\n"
+	"\t\tend\n"
+	"\t\tskips = skips or parameters ~= ''\n"
+	"\tend\n"
+	"\treturn false\n"
+	"end\n";
+
+/* The name differs from the host if a wildcard has matched. HAProxy finds no path in a target such as "admin/". */
+static const char one_route[] = "core.register_fetches('one_route', function(txn)\n"
+				"\tlocal host, name = txn:get_var('txn.host'), txn:get_var('txn.name')\n"
+				"\tlocal sent = (txn:get_var('txn.path') or '//' .. txn.sf:url()) .. '/'\n"
+				"\tlocal path = decode(sent)\n"
+				"\tif is_ambiguous(host, sent, path) then return 'no' end\n"
+				"\treturn name ~= host and is_ambiguous(name, sent, path) and 'no' or 'yes'\n"
+				"end)\n";
+
+void door_script(struct buf *out)
+{
+	buf_puts(out, "-- meshd writes this file, and undoes changes to it.\n"
+	              "local routes = Map.new('" DOOR_ROUTES_FILE "', Map._beg)\n");
+	buf_puts(out, wait_action);
+	buf_puts(out, decode);
+	buf_puts(out, is_ambiguous);
+	buf_puts(out, one_route);
+}

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/haproxy/text.h"
+
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "base/sha256.h"
+
+void door_mark(const void *p, size_t n, char out[DOOR_MARK_MAX])
+{
+	char digest[72];
+	sha256_text(n ? p : "", n, digest);
+	snprintf(out, DOOR_MARK_MAX, "%s", digest + strlen("sha256:"));
+}
+
+static int by_text(const void *a, const void *b)
+{
+	return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+void door_sort(struct str_list *l)
+{
+	size_t n = 0;
+	if (l->n > 1)
+		qsort(l->v, l->n, sizeof(*l->v), by_text);
+	for (size_t i = 0; i < l->n; i++)
+		if (n && streq(l->v[n - 1], l->v[i]))
+			free(l->v[i]);
+		else
+			l->v[n++] = l->v[i];
+	l->n = n;
+}
+
+void door_text_of_lines(struct door_text *t, struct str_list *lines)
+{
+	door_sort(lines);
+	buf_clear(&t->text);
+	for (size_t i = 0; i < lines->n; i++) {
+		buf_puts(&t->text, lines->v[i]);
+		buf_put_u8(&t->text, '\n');
+	}
+	door_mark(t->text.data, t->text.len, t->mark);
+	strs_clear(lines);
+}
+
+bool door_next_line(struct rd *r, struct rd *line)
+{
+	if (!rd_left(r))
+		return false;
+	const uint8_t *end = memchr(r->p, '\n', rd_left(r));
+	*line = (struct rd){ .p = r->p, .end = end ? end : r->end };
+	r->p = end ? end + 1 : r->end;
+	return true;
+}

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/haproxy/want.h"
+
+#include <stdio.h>
+
+#include "control/features/door/haproxy/backends.h"
+#include "control/features/door/haproxy/certs.h"
+#include "control/features/door/haproxy/routes.h"
+#include "dataplane/state/bans.h"
+
+static void plan_bans(struct door_text *out, const struct door_state *s)
+{
+	struct str_list lines = { 0 };
+	MAP_FOREACH(&s->bans, e) {
+		const struct dp_bans *list = e->value;
+		for (size_t i = 0; i < list->addresses.n; i++) {
+			char text[BAN_TEXT_MAX], line[BAN_TEXT_MAX + 2];
+			struct ban ban;
+			if (ban_parse(list->addresses.v[i], &ban, NULL))
+				continue;
+			snprintf(line, sizeof(line), "%s 1", ban_format(&ban, text));
+			strs_add(&lines, line);
+		}
+	}
+	door_text_of_lines(out, &lines);
+}
+
+static void clear_routes(struct door_want *w)
+{
+	door_backends_fini(&w->backends);
+	strs_clear(&w->headers);
+	strs_clear(&w->cookies);
+	map_fini(&w->clients);
+	w->passthrough = false;
+	free(TAKE(w->problem));
+}
+
+static void clear_certs(struct door_want *w)
+{
+	door_certs_fini(&w->certs);
+	free(TAKE(w->cert_problem));
+}
+
+void door_want_update(struct door_want *w, const struct door_state *s, unsigned changed, const struct door_node *node,
+                      const struct map *refused)
+{
+	clear_routes(w);
+	door_routes_plan(w, s, node);
+	if ((changed & DOOR_CHANGED_BANS) || !w->bans.mark[0])
+		plan_bans(&w->bans, s);
+	if (changed & DOOR_CHANGED_CERTS) {
+		clear_certs(w);
+		door_certs_plan(w, s, refused);
+	}
+}
+
+void door_want_fini(struct door_want *w)
+{
+	clear_routes(w);
+	clear_certs(w);
+	buf_fini(&w->routes.text);
+	buf_fini(&w->bans.text);
+	*w = (struct door_want){ 0 };
+}

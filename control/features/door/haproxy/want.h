@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:  what a node's proxy should have, in HAProxy's terms: backends with servers, one map with all routes and rules,
+ *        bans and certificates. Pure.
+ * Trust: every text of the state is checked or encoded here. What fails is left out, and named in problem.
+ * Owner: a struct door_want owns all of it; a zeroed one is empty.
+ */
+#pragma once
+
+#include "control/features/door/haproxy/text.h"
+#include "control/model/routes/state.h"
+
+/* What the state does not say about this node. */
+struct door_node {
+	node_id self;
+	const struct map *silent; /* ids of the nodes that do not answer probes; may be NULL */
+	bool encrypts;            /* it can encrypt packets to other nodes */
+};
+
+/* What the proxy speaks to the servers of a backend. */
+enum door_mode { DOOR_MODE_HTTP, DOOR_MODE_H2C, DOOR_MODE_TLS };
+
+#define DOOR_NAME_MAX 96 /* of a backend or server, with the NUL */
+struct door_server {
+	char name[DOOR_NAME_MAX]; /* "TASK:ADDRESS:PORT"; "vip" or "none" in place of a task */
+	char addr[IP_ADDR_TEXT_MAX];
+	uint32_t port;
+	uint32_t id; /* the same on every node, so that all hash a client to one task */
+};
+
+/* The tasks of one service. The name begins with the service's id, and follows from all that a reload must change. */
+struct door_backend {
+	char name[DOOR_NAME_MAX];
+	enum door_mode mode;
+	bool sleeps;
+	uint32_t affinity_s;
+	struct VEC(struct door_server) servers; /* those that take requests; never none */
+};
+
+struct door_pem {
+	char *file;  /* below the working directory; another one when the filter changes */
+	char *names; /* the SNI filter of its line in the crt-list */
+	char *host;  /* the first of them, for messages */
+	struct door_text pem;
+};
+
+struct door_want {
+	struct map backends;              /* name -> struct door_backend */
+	struct door_text routes;          /* control/features/door/haproxy/routes.h */
+	struct str_list headers, cookies; /* the names that rules read; sorted */
+	struct map clients;               /* the keys "=client/..." of routes -> NULL for "no" */
+	bool passthrough;                 /* some name's TLS is passed through */
+	struct door_text bans;            /* lines "RANGE 1", sorted by strcmp */
+	struct map certs;                 /* file -> struct door_pem */
+	char *problem, *cert_problem;     /* the first thing that was left out; NULL: nothing */
+};
+
+/*
+ * Makes w follow the state. changed (enum door_changed) spares the work for bans and certificates. refused has the
+ * marks of certificates that HAProxy does not load, each with the reason.
+ */
+void door_want_update(struct door_want *w, const struct door_state *s, unsigned changed, const struct door_node *node,
+                      const struct map *refused);
+/* Wipes the keys. */
+void door_want_fini(struct door_want *w);

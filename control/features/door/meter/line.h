@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:  the line that the proxy writes when a request has ended, and how it is read.
+ * Rules: a line has nothing that a client has chosen.
+ * Pure:  no state.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/id.h"
+#include "control/model/routes/route.h"
+
+/*
+ * HAProxy's log-format for a request. name gives the host of the route as its label has it, such as *.example.com; a
+ * port or a path may follow, and "-" means no route. service gives a word that begins with the id of the service that was to answer; any other word
+ * means that the proxy has answered by itself.
+ */
+#define DOOR_LINE_REQUEST(name, service) "%ST %Tw %Tc %Tr %Ta " name " " service
+/* The same for a connection whose TLS is passed through. */
+#define DOOR_LINE_PASSED(name, service) "1 -1 -1 -1 -1 " name " " service
+#define DOOR_LINE_MAX 1024 /* bytes; HAProxy cuts longer ones */
+
+/* Besides the status codes of HTTP. */
+#define DOOR_CODE_NONE 0   /* the client has left before an answer */
+#define DOOR_CODE_PASSED 1 /* a connection whose TLS was passed through */
+
+struct door_line {
+	uint32_t code;
+	bool forwarded;               /* the proxy has called a task, or tried to */
+	uint32_t ms;                  /* of a forwarded one: until the answer's headers came, or the request failed */
+	char name[DOOR_HOST_MAX + 1]; /* empty: no route has the request's host */
+	service_id service;           /* empty: none was chosen */
+};
+/* text has no newline. False: it is no such line. */
+bool door_line_parse(const char *text, size_t n, struct door_line *out);

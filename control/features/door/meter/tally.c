@@ -1,0 +1,331 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/meter/tally.h"
+
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "base/prom.h"
+
+#define RATE_MIN 20 /* thousandths a second; less counts as none */
+
+/* The proxy's clock has whole milliseconds, so a limit of 1 ms would say little. */
+static const uint32_t limits_ms[] = { 2, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 30000 };
+#define LIMITS ARRAY_SIZE(limits_ms)
+
+struct code_count {
+	uint32_t code;
+	uint64_t count;
+};
+struct row {
+	char *name;
+	service_id service;
+	char *service_name;                  /* NULL: not known */
+	struct VEC(struct code_count) codes; /* sorted */
+	uint64_t within[LIMITS + 1], ms;     /* of forwarded requests; the last: longer than all limits */
+	bool routed;
+};
+struct demand {
+	uint64_t count, ms; /* since the last look */
+	double rate, busy;  /* requests a second, and how many are under way on average */
+};
+
+static void row_free(struct row *r)
+{
+	free(r->name);
+	free(r->service_name);
+	vec_fini(&r->codes);
+	free(r);
+}
+
+static void forget_routes(struct tally *t)
+{
+	MAP_FOREACH(&t->routes, e)
+		sch_free(&door_route_schema, e->value);
+	map_fini(&t->routes);
+}
+
+void tally_fini(struct tally *t)
+{
+	MAP_FOREACH(&t->rows, e)
+		row_free(e->value);
+	MAP_FOREACH(&t->demands, e)
+		free(e->value);
+	forget_routes(t);
+	map_fini(&t->rows);
+	map_fini(&t->demands);
+	buf_fini(&t->rest);
+	*t = (struct tally){ 0 };
+}
+
+/* ---- rows and routes ---- */
+
+#define KEY_MAX (DOOR_HOST_MAX + MESH_ID_LEN + 2)
+
+static const char *key_of(const char *name, const service_id *service, char key[KEY_MAX])
+{
+	size_t n = strnlen(name, DOOR_HOST_MAX);
+	memcpy(key, name, n);
+	key[n] = ' ';
+	memcpy(key + n + 1, service->s, sizeof(service->s));
+	return key;
+}
+
+void tally_follow(struct tally *t, bool snapshot, const struct door_delta *d)
+{
+	if (snapshot) {
+		forget_routes(t);
+		t->whole = t->changed = true;
+	}
+	for (size_t i = 0; i < d->changes.n; i++) {
+		const struct door_change *c = &d->changes.v[i];
+		if (c->kind != DOOR_ROUTE || !c->route)
+			continue;
+		sch_free(&door_route_schema, map_del(&t->routes, c->route->service.s));
+		if (!c->del)
+			map_put(&t->routes, c->route->service.s, sch_dup(&door_route_schema, c->route));
+		t->changed = true;
+	}
+}
+
+static void mark(struct tally *t, const char *host, const service_id *service, const char *service_name)
+{
+	char key[KEY_MAX];
+	struct row *r = map_get(&t->rows, key_of(host, service, key));
+	if (!r)
+		return;
+	r->routed = true;
+	if (service_name && !streq(r->service_name, service_name)) {
+		free(r->service_name);
+		r->service_name = xstrdup(service_name);
+	}
+}
+
+static void match_routes(struct tally *t)
+{
+	const service_id none = { { 0 } };
+	if (!t->whole || !t->changed)
+		return;
+	t->changed = false;
+	MAP_FOREACH(&t->routes, e) {
+		const struct door_route *route = e->value;
+		for (size_t i = 0; i < route->hosts.n; i++) {
+			mark(t, route->hosts.v[i], &none, NULL);
+			mark(t, route->hosts.v[i], &route->service, route->name);
+			for (size_t k = 0; k < route->targets.n; k++)
+				mark(t, route->hosts.v[i], &route->targets.v[k].service, route->targets.v[k].name);
+		}
+	}
+	if (t->routes.count)
+		mark(t, "", &none, NULL);
+	MAP_FOREACH(&t->rows, e) {
+		struct row *r = e->value;
+		if (r->routed)
+			r->routed = false;
+		else
+			row_free(map_del(&t->rows, e->key));
+	}
+}
+
+static struct row *row_of(struct tally *t, const struct door_line *l)
+{
+	char key[KEY_MAX];
+	struct row *r = map_get(&t->rows, key_of(l->name, &l->service, key));
+	if (r)
+		return r;
+	bool named = door_host_is_valid(l->name) && t->rows.count < TALLY_ROWS_MAX;
+	const service_id service = named ? l->service : (service_id){ { 0 } };
+	r = map_get(&t->rows, key_of(named ? l->name : "", &service, key));
+	if (r)
+		return r;
+	r = XNEW(struct row);
+	*r = (struct row){ .name = xstrdup(named ? l->name : ""), .service = service };
+	map_put(&t->rows, key, r);
+	t->changed = true;
+	return r;
+}
+
+/* ---- counting ---- */
+
+static void count_code(struct row *r, uint32_t code)
+{
+	size_t i = 0;
+	while (i < r->codes.len && r->codes.data[i].code < code)
+		i++;
+	if (i == r->codes.len || r->codes.data[i].code != code) {
+		vec_push(&r->codes, (struct code_count){ 0 });
+		memmove(&r->codes.data[i + 1], &r->codes.data[i], (r->codes.len - 1 - i) * sizeof(*r->codes.data));
+		r->codes.data[i] = (struct code_count){ .code = code };
+	}
+	r->codes.data[i].count++;
+}
+
+static void count_demand(struct tally *t, const struct row *r, uint32_t ms)
+{
+	struct demand *d = map_get(&t->demands, r->service.s);
+	if (!d) {
+		d = XNEW(struct demand);
+		map_put(&t->demands, r->service.s, d);
+	}
+	d->count++;
+	d->ms += ms;
+}
+
+static void count_line(struct tally *t, const char *text, size_t n)
+{
+	struct door_line l;
+	if (!door_line_parse(text, n, &l))
+		return;
+	struct row *r = row_of(t, &l);
+	count_code(r, l.code);
+	if (!l.forwarded)
+		return;
+	size_t i = 0;
+	while (i < LIMITS && l.ms > limits_ms[i])
+		i++;
+	r->within[i]++;
+	r->ms += l.ms;
+	if (!ID_EMPTY(r->service))
+		count_demand(t, r, l.ms);
+}
+
+/* The beginning of a line that is too long is enough to refuse it. */
+static void keep(struct buf *rest, const char *p, size_t n)
+{
+	size_t room = DOOR_LINE_MAX + 1 - rest->len;
+	buf_put(rest, p, n < room ? n : room);
+}
+
+void tally_feed(struct tally *t, const char *p, size_t n)
+{
+	const char *end = p + n;
+	for (const char *newline; p < end && (newline = memchr(p, '\n', (size_t)(end - p))); p = newline + 1) {
+		const char *text = p;
+		size_t len = (size_t)(newline - p);
+		if (t->rest.len) {
+			keep(&t->rest, p, len);
+			text = (const char *)t->rest.data;
+			len = t->rest.len;
+		}
+		if (len <= DOOR_LINE_MAX)
+			count_line(t, text, len);
+		t->rest.len = 0;
+	}
+	if (p < end)
+		keep(&t->rest, p, (size_t)(end - p));
+	match_routes(t);
+}
+
+/* Half of each rate comes from the last look, half from before. */
+static void update_rates(struct demand *d, double seconds)
+{
+	double rate = (double)d->count / seconds, busy = (double)d->ms / 1000 / seconds;
+	bool known = d->rate > 0;
+	d->rate = known ? (d->rate + rate) / 2 : rate;
+	d->busy = known ? (d->busy + busy) / 2 : busy;
+	d->count = d->ms = 0;
+}
+
+void tally_look(struct tally *t, int64_t now, struct wire_loads *out)
+{
+	bool measured = t->looked_at && now > t->looked_at;
+	match_routes(t);
+	MAP_FOREACH(&t->demands, e) {
+		struct demand *d = e->value;
+		if (measured) {
+			struct wire_requests *r = LIST_ADD(&out->requests);
+			mesh_id_set(r->service.s, e->key);
+			update_rates(d, (double)(now - t->looked_at) / NS_PER_SEC);
+			if (d->rate * 1000 >= RATE_MIN) {
+				r->rate = (uint64_t)(d->rate * 1000);
+				r->answer_ns = (uint64_t)(d->busy / d->rate * NS_PER_SEC);
+				continue;
+			}
+		}
+		free(map_del(&t->demands, e->key));
+	}
+	t->looked_at = now;
+}
+
+/* ---- output ---- */
+
+static const char *code_text(uint32_t code, char text[12])
+{
+	snprintf(text, 12, "%u", code);
+	return code == DOOR_CODE_NONE ? "none" : code == DOOR_CODE_PASSED ? "passthrough" : text;
+}
+
+/* Until the routes have come, the id stands for the name. */
+static const char *service_text(const struct row *r)
+{
+	return r->service_name ? r->service_name : r->service.s;
+}
+
+static void write_row(const struct row *r, struct jw *w)
+{
+	char text[12];
+	jw_open(w, '{');
+	jw_kstr(w, "Name", r->name);
+	jw_kstr(w, "ServiceID", r->service.s);
+	jw_kstr(w, "Service", service_text(r));
+	jw_key(w, "Codes");
+	jw_open(w, '{');
+	for (size_t i = 0; i < r->codes.len; i++)
+		jw_kint(w, code_text(r->codes.data[i].code, text), (int64_t)r->codes.data[i].count);
+	jw_close(w, '}');
+	jw_kint(w, "Milliseconds", (int64_t)r->ms);
+	jw_key(w, "Within");
+	jw_open(w, '{');
+	for (size_t i = 0; i <= LIMITS; i++) {
+		snprintf(text, sizeof(text), "%u", i < LIMITS ? limits_ms[i] : 0);
+		if (r->within[i])
+			jw_kint(w, i < LIMITS ? text : "+Inf", (int64_t)r->within[i]);
+	}
+	jw_close(w, '}');
+	jw_close(w, '}');
+}
+
+void tally_write(const struct tally *t, struct jw *w)
+{
+	jw_open(w, '[');
+	MAP_FOREACH(&t->rows, e)
+		write_row(e->value, w);
+	jw_close(w, ']');
+}
+
+#define REQUESTS "mesh_http_requests_total"
+#define SECONDS "mesh_http_response_seconds"
+
+static void prom_histogram(const struct row *r, struct buf *out)
+{
+	const char *service = service_text(r);
+	uint64_t all = 0, count = 0;
+	char le[16];
+	for (size_t i = 0; i <= LIMITS; i++)
+		all += r->within[i];
+	if (!all)
+		return;
+	for (size_t i = 0; i <= LIMITS; i++) {
+		count += r->within[i];
+		snprintf(le, sizeof(le), "%g", i < LIMITS ? limits_ms[i] / 1000.0 : 0);
+		prom_u64(out, SECONDS "_bucket", count, "name", r->name, "service", service, "le",
+		         i < LIMITS ? le : "+Inf", PROM_END);
+	}
+	prom_f64(out, SECONDS "_sum", (double)r->ms / 1000, "name", r->name, "service", service, PROM_END);
+	prom_u64(out, SECONDS "_count", all, "name", r->name, "service", service, PROM_END);
+}
+
+void tally_prom(const struct tally *t, struct buf *out)
+{
+	char text[12];
+	prom_family(out, REQUESTS, "counter", "Requests that have ended at this node's proxy.");
+	MAP_FOREACH(&t->rows, e) {
+		const struct row *r = e->value;
+		for (size_t i = 0; i < r->codes.len; i++)
+			prom_u64(out, REQUESTS, r->codes.data[i].count, "name", r->name, "service", service_text(r),
+			         "code", code_text(r->codes.data[i].code, text), PROM_END);
+	}
+	prom_family(out, SECONDS, "histogram", "Time until a task's answer began, of those that went to a task.");
+	MAP_FOREACH(&t->rows, e)
+		prom_histogram(e->value, out);
+}

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:  the requests that one node's proxy has answered, counted for each name and service.
+ * Owner: a tally owns everything in it; a zeroed one is empty.
+ * Pure:  the time is a parameter.
+ */
+#pragma once
+
+#include "base/buf.h"
+#include "base/map.h"
+#include "control/features/door/meter/line.h"
+#include "control/model/json.h"
+#include "control/model/wire.h"
+
+/* Further pairs of name and service are counted as requests for no name. */
+#define TALLY_ROWS_MAX 50000
+
+struct tally {
+	struct map rows;    /* "NAME SERVICE" -> its counts */
+	struct map routes;  /* service id -> struct door_route */
+	struct map demands; /* service id -> its rates */
+	struct buf rest;    /* the beginning of a line */
+	bool whole;         /* routes has all of the cluster */
+	bool changed;       /* a row may belong to no route */
+	int64_t looked_at;  /* the last tally_look */
+};
+
+void tally_fini(struct tally *t);
+/* Follows the routes. They give the names of services, and say which rows have ended. */
+void tally_follow(struct tally *t, bool snapshot, const struct door_delta *d);
+/* Counts the lines among these bytes. One that is cut off is completed by the next call. */
+void tally_feed(struct tally *t, const char *p, size_t n);
+/*
+ * Is called about once a second. Appends the rates of the services that have had requests lately, and once more those
+ * whose requests have ended. The first call only begins the measurement. Forgets the rows of routes that are gone.
+ */
+void tally_look(struct tally *t, int64_t now, struct wire_loads *out);
+/* An array, as docs/api.md describes it under Names. */
+void tally_write(const struct tally *t, struct jw *w);
+void tally_prom(const struct tally *t, struct buf *out);

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: this node's front door. It keeps the door's state, has a proxy run while that has a route, and says which
+ *       version of the leader's messages is in force (docs/decisions/0067-where-the-proxy-runs.md).
+ * Life: the proxy outlives door_close, and the next door_open adopts it. door_end and door_purge end it.
+ * Loop: libuv. The callbacks may come from inside the calls.
+ */
+#pragma once
+
+#include <uv.h>
+
+#include "control/features/door/node/saved.h"
+#include "dataplane/dp.h"
+
+struct door_config {
+	const char *run_dir, *shim;
+	const char *haproxy; /* a path, or a name to look for */
+};
+
+struct door_ops {
+	/* Connects the network namespace of pid to the ingress network. Answered by door_attached. */
+	void (*attach)(void *arg, const struct door_place *at, pid_t pid);
+	void (*detach)(void *arg, const struct door_place *at);
+	/* The kernel has this version, and the proxy is not to be waited for any more. */
+	void (*applied)(void *arg, uint64_t version);
+	/* door_problem or door_has_port has changed. */
+	void (*changed)(void *arg);
+	/* The name of the machine's process that listens on a TCP port; NULL: not known. */
+	const char *(*listener)(void *arg, unsigned port);
+};
+
+/* The texts of c are borrowed until door_close. No callback comes from inside this call. */
+struct door *door_open(uv_loop_t *loop, const struct door_config *c, const struct door_ops *ops, void *arg);
+void door_close(struct door *d);
+/* Makes clients with kept connections connect again, without a failed request. */
+void door_dismiss_clients(struct door *d);
+/* The node is in no cluster: ends the proxy and removes its files. */
+void door_end(struct door *d);
+/* The same without a daemon. Blocks. */
+void door_purge(const char *run_dir);
+
+/* A whole message of the leader, before the data plane gets net. */
+void door_follow(struct door *d, const struct dp_delta *net, const struct door_delta *changes);
+/* The data plane has applied a version. */
+void door_kernel_applied(struct door *d, uint64_t version);
+
+/* A new data plane opens. It has to hear of the proxy before it removes the interfaces that nobody has. */
+void door_network_opens(struct door *d);
+/* False: the task is not the proxy. why: NULL, or what went wrong. */
+bool door_attached(struct door *d, const char *task, const char *why);
+void door_node_silent(struct door *d, const node_id *node, bool silent);
+void door_node_encrypts(struct door *d, bool encrypts);
+
+/* Is the proxy what listens there, or did when the port was seen? */
+bool door_has_port(const struct door *d, const struct dp_host_port *p);
+/* Why the proxy does not answer as it should, and what to do; NULL: it does, or no service has a route. */
+const char *door_problem(const struct door *d);
+/* Valid until the next message. */
+const struct door_state *door_state_get(const struct door *d);

@@ -1,0 +1,494 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The steps to a running proxy: the ports are opened and given to mesh-door, its network namespace is attached, and
+ * control/features/door/haproxy/proxy_uv.h writes the files and asks for a process. What fails is tried again at each look.
+ */
+#include "control/features/door/node/door.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <unistd.h>
+
+#include "base/fs.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "control/features/door/meter/pipe.h"
+#include "control/features/door/haproxy/proxy_uv.h"
+#include "control/features/door/helpers/supervisor/door.h"
+#include "control/features/door/node/ack.h"
+#include "control/features/door/node/supervisor.h"
+
+#define LOOK_MS 1000
+
+enum wiring { WIRING_NONE, WIRING_ASKED, WIRING_DONE };
+
+/* The first that has a text is the door's problem. */
+enum problem { PROBLEM_START, PROBLEM_NETWORK, PROBLEM_PROCESS, PROBLEM_STATE, PROBLEM_LATE, PROBLEM_MAX };
+
+struct door {
+	uv_loop_t *loop;
+	struct door_config config;
+	const struct door_ops *ops;
+	void *arg;
+	char *dir;
+	struct door_state state;
+	bool saved; /* the directory has this state */
+	struct door_node node;
+	struct map silent;
+	struct door_ack ack;
+	uint64_t acknowledged;
+	uint64_t bans_version;         /* of the last change of bans, until the proxy has it; else 0 */
+	struct supervisor *supervisor; /* NULL: none runs */
+	struct door_place place;       /* of the supervisor */
+	pid_t pid;                     /* of the supervisor; 0: its namespace may not exist yet */
+	enum wiring wiring;
+	bool heard;               /* the supervisor has said whether a process runs */
+	bool runs;                /* one does */
+	bool ever_ran;            /* in this supervisor */
+	struct door_proxy *proxy; /* exists once the supervisor is attached and heard, and the state is known */
+	char *problems[PROBLEM_MAX];
+	uv_timer_t look;
+};
+
+static void reconcile(struct door *d);
+
+/* ---- what the daemon is told ---- */
+
+const char *door_problem(const struct door *d)
+{
+	for (size_t i = 0; i < PROBLEM_MAX; i++)
+		if (d->problems[i])
+			return d->problems[i];
+	return NULL;
+}
+
+bool door_has_port(const struct door *d, const struct dp_host_port *p)
+{
+	return p->protocol == IPPROTO_TCP && (p->port == DOOR_HTTP_PORT || p->port == DOOR_HTTPS_PORT) &&
+	       (d->supervisor || streq(p->process, DOOR_PROGRAM));
+}
+
+const struct door_state *door_state_get(const struct door *d)
+{
+	return &d->state;
+}
+
+static void set_problem(struct door *d, enum problem kind, const char *text)
+{
+	CLEAN_FREE char *line = xstrdup(text);
+	for (size_t i = 0; line && line[i]; i++)
+		line[i] = line[i] == '\n' ? ' ' : line[i];
+	if (streq(line, d->problems[kind]))
+		return;
+	str_set(&d->problems[kind], line);
+	if (line)
+		log_error("the front door has a problem on this node reason=\"%s\"", line);
+	else if (!door_problem(d) && d->runs)
+		log_info("the front door works again");
+	d->ops->changed(d->arg);
+}
+
+/* Can this node's proxy send requests to tasks, now or in a moment? */
+static bool is_awaited(const struct door *d)
+{
+	return d->supervisor && (d->runs || (!d->problems[PROBLEM_NETWORK] && !d->problems[PROBLEM_PROCESS]));
+}
+
+static void acknowledge(struct door *d)
+{
+	if (!is_awaited(d))
+		door_ack_proxy(&d->ack, d->ack.received, uv_now(d->loop));
+	uint64_t version = door_ack_due(&d->ack, uv_now(d->loop));
+	set_problem(d, PROBLEM_LATE,
+	            d->ack.late ? "HAProxy does not take changes, and updates of services no longer wait for it"
+	                        : NULL);
+	if (version <= d->acknowledged)
+		return;
+	d->acknowledged = version;
+	d->ops->applied(d->arg, version);
+}
+
+/* ---- what HAProxy is told ---- */
+
+static void on_reload(void *arg)
+{
+	struct door *d = arg;
+	CLEAN_FREE char *program = door_program_find(d->config.haproxy, NULL);
+	/* The supervisor refuses a program that was removed, and says so. */
+	supervisor_load(d->supervisor, program ? program : d->config.haproxy);
+}
+
+/* HAProxy refuses new connections and requests. This ends the others, such as WebSockets, in old processes too. */
+static void close_banned(struct door *d)
+{
+	static const uint16_t ports[] = { DOOR_HTTP_PORT, DOOR_HTTPS_PORT };
+	d->bans_version = 0;
+	int rc = d->state.bans.count ? dp_close_banned(&d->state.bans, ports, ARRAY_SIZE(ports)) : 0;
+	if (rc)
+		log_warn("open connections of banned clients to the front door stay reason=\"%s\"", mesh_code_text(rc));
+}
+
+static void on_proxy_applied(void *arg, uint64_t version)
+{
+	struct door *d = arg;
+	if (d->bans_version && version >= d->bans_version)
+		close_banned(d);
+	door_ack_proxy(&d->ack, version, uv_now(d->loop));
+	acknowledge(d);
+}
+
+static void on_proxy_problem(void *arg, const char *text)
+{
+	set_problem(arg, PROBLEM_STATE, text);
+}
+
+static void update_proxy(struct door *d, unsigned changed)
+{
+	if (changed & DOOR_CHANGED_BANS)
+		d->bans_version = d->state.version;
+	if (d->proxy)
+		door_proxy_update(d->proxy, &d->state, changed, &d->node);
+}
+
+static void open_proxy(struct door *d)
+{
+	const struct door_proxy_opts o = { .loop = d->loop,
+		                           .dir = d->dir,
+		                           .reload = on_reload,
+		                           .applied = on_proxy_applied,
+		                           .problem = on_proxy_problem,
+		                           .arg = d };
+	d->proxy = door_proxy_new(&o);
+	update_proxy(d, DOOR_CHANGED_ALL);
+}
+
+/* ---- the supervisor ---- */
+
+/* Leaves the files and the problems. */
+static void stop(struct door *d)
+{
+	if (!d->supervisor)
+		return;
+	door_proxy_close(TAKE(d->proxy));
+	supervisor_close(TAKE(d->supervisor));
+	supervisor_end(d->dir);
+	if (d->pid)
+		d->ops->detach(d->arg, &d->place);
+	d->pid = 0;
+	d->wiring = WIRING_NONE;
+	d->heard = d->runs = d->ever_ran = false;
+	d->ops->changed(d->arg);
+}
+
+static void on_gone(struct door *d)
+{
+	bool worked = d->ever_ran;
+	stop(d);
+	set_problem(d, PROBLEM_PROCESS, "the proxy's supervisor, mesh-door, has ended; it is started again");
+	if (worked)
+		reconcile(d);
+}
+
+static void on_down(struct door *d, const char *why)
+{
+	CLEAN_FREE char *text = *why ? xasprintf("HAProxy does not run, and is started again: %s", why) : NULL;
+	d->runs = false;
+	if (text)
+		set_problem(d, PROBLEM_PROCESS, text);
+}
+
+static void on_up(struct door *d)
+{
+	if (!d->ever_ran)
+		log_info("the front door is open address=%s", d->place.addr);
+	d->runs = d->ever_ran = true;
+	set_problem(d, PROBLEM_PROCESS, NULL);
+}
+
+static void on_supervisor(void *arg, enum supervisor_event what, const char *text)
+{
+	struct door *d = arg;
+	if (what == SUPERVISOR_GONE) {
+		on_gone(d);
+		acknowledge(d);
+		return;
+	}
+	if (what == SUPERVISOR_DOWN)
+		on_down(d, text);
+	else if (what != SUPERVISOR_REFUSED)
+		on_up(d);
+	if (d->proxy && what == SUPERVISOR_UP)
+		door_proxy_started(d->proxy);
+	else if (d->proxy && what != SUPERVISOR_DOWN)
+		door_proxy_reloaded(d->proxy, what == SUPERVISOR_REFUSED ? text : NULL);
+	if (!d->heard) {
+		d->heard = true;
+		d->pid = supervisor_pid(d->dir);
+		reconcile(d);
+	}
+	acknowledge(d);
+}
+
+static int open_ports(const struct door *d, int ports[DOOR_PORT_SOCKETS], struct mesh_err *err)
+{
+	unsigned port;
+	int rc = door_ports_open(ports, &port, err);
+	if (rc != -EADDRINUSE)
+		return rc;
+	const char *who = d->ops->listener(d->arg, port);
+	*err = (struct mesh_err){ 0 };
+	return mesh_fail(err, MESH_E_IN_USE, "port %u is in use by %s on this node: stop it, or give it another port",
+	                 port, who ? who : "another program");
+}
+
+static int start(struct door *d, const struct door_place *at, struct mesh_err *err)
+{
+	int ports[DOOR_PORT_SOCKETS];
+	struct supervisor_setup s = { .dir = d->dir, .shim = d->config.shim, .ports = ports };
+	CLEAN_FREE char *program = door_program_find(d->config.haproxy, err);
+	if (!program)
+		return MESH_E_NOT_FOUND;
+	supervisor_end(d->dir); /* one that could not be adopted */
+	s.user = door_user_find();
+	int rc = door_dir_make(d->dir, s.user, err);
+	rc = rc ? rc : door_place_save(d->dir, at, err);
+	rc = rc ? rc : open_ports(d, ports, err);
+	if (rc)
+		return rc;
+	CLEAN_CLOSE int requests = s.requests = door_requests_open(d->config.run_dir);
+	rc = supervisor_spawn(d->loop, &s, err);
+	door_ports_close(ports);
+	if (rc)
+		return rc;
+	d->place = *at;
+	d->supervisor = supervisor_open(d->loop, d->dir, on_supervisor, d);
+	if (!d->supervisor)
+		return mesh_fail(err, MESH_E_RUNTIME, "the proxy's supervisor, mesh-door, has ended at once");
+	d->ops->changed(d->arg);
+	return 0;
+}
+
+static void attach(struct door *d)
+{
+	d->wiring = WIRING_ASKED;
+	d->ops->attach(d->arg, &d->place, d->pid);
+}
+
+/* ---- want and have ---- */
+
+/* False: the leader has given the proxy no address. */
+static bool wanted_place(const struct door *d, struct door_place *out)
+{
+	if (!d->state.ingress || !d->state.address)
+		return false;
+	*out = (struct door_place){ .node = d->node.self, .network = d->state.ingress->id };
+	snprintf(out->addr, sizeof(out->addr), "%s", d->state.address);
+	return true;
+}
+
+static bool same_place(const struct door_place *a, const struct door_place *b)
+{
+	return ID_EQ(a->node, b->node) && ID_EQ(a->network, b->network) && streq(a->addr, b->addr);
+}
+
+static void shut(struct door *d)
+{
+	if (d->ever_ran)
+		log_info("the front door is closed");
+	stop(d);
+	fs_remove_tree(d->dir);
+	d->saved = false;
+	for (int i = 0; i < PROBLEM_MAX; i++)
+		set_problem(d, i, NULL);
+}
+
+static void follow_place(struct door *d)
+{
+	struct mesh_err err = { 0 };
+	struct door_place at;
+	bool placed = wanted_place(d, &at);
+	if (!placed || !same_place(&at, &d->place))
+		stop(d);
+	if (placed && !d->supervisor)
+		set_problem(d, PROBLEM_START, start(d, &at, &err) ? err.msg : NULL);
+}
+
+static void reconcile(struct door *d)
+{
+	if (d->state.whole && !d->state.routes.count) {
+		shut(d);
+		return;
+	}
+	if (d->state.whole)
+		follow_place(d);
+	if (d->pid && d->wiring == WIRING_NONE)
+		attach(d);
+	if (d->state.whole && d->heard && d->wiring == WIRING_DONE && !d->proxy)
+		open_proxy(d);
+}
+
+static void save(struct door *d)
+{
+	struct mesh_err err = { 0 };
+	if (d->saved || !d->supervisor || !d->state.whole)
+		return;
+	d->saved = true; /* after a failure, the next change tries again */
+	if (door_state_save(d->dir, &d->state, &d->node.self, &err))
+		log_warn("cannot save the front door's state for a restart reason=\"%s\"", err.msg);
+}
+
+static void on_look(uv_timer_t *t)
+{
+	struct door *d = t->data;
+	struct door_place at;
+	reconcile(d);
+	save(d);
+	/* The address comes a moment after the first route, so only a look calls its absence a problem. */
+	if (d->state.routes.count && !wanted_place(d, &at))
+		set_problem(d, PROBLEM_START, "the proxy has no address: the ingress network has no free one");
+	acknowledge(d);
+	if (!d->supervisor && !d->state.routes.count)
+		uv_timer_stop(t);
+}
+
+static void keep_looking(struct door *d)
+{
+	if ((d->supervisor || d->state.routes.count) && !uv_is_active((uv_handle_t *)&d->look))
+		uv_timer_start(&d->look, on_look, LOOK_MS, LOOK_MS);
+}
+
+/* ---- news ---- */
+
+void door_follow(struct door *d, const struct dp_delta *net, const struct door_delta *changes)
+{
+	unsigned changed = door_state_apply(&d->state, net, changes);
+	d->node.self = net->self;
+	if (net->snapshot)
+		d->acknowledged = 0;
+	door_ack_received(&d->ack, net->version, net->snapshot, changed, uv_now(d->loop));
+	if (changed && d->saved) {
+		door_state_forget(d->dir);
+		d->saved = false;
+	}
+	if (changed & (DOOR_CHANGED_ROUTES | DOOR_CHANGED_ADDRESS))
+		reconcile(d);
+	if (changed)
+		update_proxy(d, changed);
+	keep_looking(d);
+	acknowledge(d);
+}
+
+void door_kernel_applied(struct door *d, uint64_t version)
+{
+	door_ack_kernel(&d->ack, version);
+	acknowledge(d);
+}
+
+void door_network_opens(struct door *d)
+{
+	if (d->silent.count) {
+		map_fini(&d->silent);
+		update_proxy(d, 0);
+	}
+	if (d->pid)
+		attach(d);
+}
+
+bool door_attached(struct door *d, const char *task, const char *why)
+{
+	if (!streq(task, d->place.node.s))
+		return false;
+	if (!d->pid)
+		return true;
+	CLEAN_FREE char *text = why ? xasprintf("the proxy has no way to tasks: %s", why) : NULL;
+	d->wiring = why ? WIRING_NONE : WIRING_DONE;
+	set_problem(d, PROBLEM_NETWORK, text);
+	/* Clients would wait in vain. A proxy that runs may still have the interface that an earlier daemon gave it. */
+	if (why && d->heard && !d->runs)
+		stop(d);
+	if (!why)
+		reconcile(d);
+	acknowledge(d);
+	return true;
+}
+
+void door_node_silent(struct door *d, const node_id *node, bool silent)
+{
+	if (silent)
+		map_put(&d->silent, node->s, d);
+	else
+		map_del(&d->silent, node->s);
+	update_proxy(d, 0);
+}
+
+void door_dismiss_clients(struct door *d)
+{
+	if (d->proxy)
+		door_proxy_renew(d->proxy);
+}
+
+void door_node_encrypts(struct door *d, bool encrypts)
+{
+	if (encrypts == d->node.encrypts)
+		return;
+	d->node.encrypts = encrypts;
+	update_proxy(d, 0);
+}
+
+/* ---- life ---- */
+
+static char *dir_of(const char *run_dir)
+{
+	return xasprintf("%s/door", run_dir);
+}
+
+struct door *door_open(uv_loop_t *loop, const struct door_config *c, const struct door_ops *ops, void *arg)
+{
+	struct door *d = XNEW(struct door);
+	*d = (struct door){ .loop = loop, .config = *c, .ops = ops, .arg = arg, .dir = dir_of(c->run_dir) };
+	/* Until the data plane says otherwise, no task is left out. The kernel sends nothing in clear that must not be. */
+	d->node = (struct door_node){ .silent = &d->silent, .encrypts = true };
+	uv_timer_init(loop, &d->look);
+	d->look.data = d;
+	d->saved = door_state_load(d->dir, &d->state, &d->node.self);
+	if (door_place_load(d->dir, &d->place))
+		d->supervisor = supervisor_open(loop, d->dir, on_supervisor, d);
+	if (d->supervisor)
+		d->pid = supervisor_pid(d->dir);
+	keep_looking(d);
+	return d;
+}
+
+void door_end(struct door *d)
+{
+	shut(d);
+	door_state_fini(&d->state);
+	d->ack = (struct door_ack){ 0 };
+}
+
+void door_purge(const char *run_dir)
+{
+	CLEAN_FREE char *dir = dir_of(run_dir), *requests = xasprintf("%s/" DOOR_REQUESTS_FILE, run_dir);
+	supervisor_end(dir);
+	fs_remove_tree(dir);
+	(void)unlink(requests); /* no proxy may have run */
+}
+
+static void on_closed(uv_handle_t *h)
+{
+	struct door *d = h->data;
+	door_state_fini(&d->state);
+	map_fini(&d->silent);
+	for (size_t i = 0; i < PROBLEM_MAX; i++)
+		free(d->problems[i]);
+	free(d->dir);
+	free(d);
+}
+
+void door_close(struct door *d)
+{
+	save(d);
+	door_proxy_close(d->proxy);
+	supervisor_close(d->supervisor);
+	uv_close((uv_handle_t *)&d->look, on_closed);
+}

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/node/machine.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <netinet/in.h>
+#include <pwd.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/fs.h"
+#include "base/mem.h"
+#include "control/model/routes/route.h"
+
+#define SBIN "/usr/local/sbin:/usr/sbin:/sbin"
+#define ACCOUNT "haproxy"
+#define SPARE_ID 65529 /* Debian and systemd give it to nobody */
+
+static bool is_program(const char *path)
+{
+	struct stat st;
+	return !stat(path, &st) && S_ISREG(st.st_mode) && (st.st_mode & S_IXOTH);
+}
+
+char *door_program_find(const char *name, struct mesh_err *err)
+{
+	if (strchr(name, '/')) {
+		if (*name == '/' && is_program(name))
+			return xstrdup(name);
+		(void)mesh_fail(
+			err, MESH_E_NOT_FOUND,
+			"HAProxy is not installed as %.200s: --haproxy needs the whole path of a program that all "
+			"users may run",
+			name);
+		return NULL;
+	}
+	const char *path = getenv("PATH");
+	CLEAN_FREE char *dirs = xasprintf("%s:" SBIN, path ? path : "");
+	for (char *rest = dirs, *dir; (dir = strsep(&rest, ":"));) {
+		CLEAN_FREE char *file = xasprintf("%s/%s", dir, name);
+		if (*dir == '/' && is_program(file))
+			return TAKE(file);
+	}
+	(void)mesh_fail(err, MESH_E_NOT_FOUND, "HAProxy is not installed: run 'apt install haproxy' on this node");
+	return NULL;
+}
+
+struct door_user door_user_find(void)
+{
+	char text[4096];
+	struct passwd entry, *found = NULL;
+	if (getpwnam_r(ACCOUNT, &entry, text, sizeof(text), &found) || !found || !entry.pw_uid || !entry.pw_gid)
+		return (struct door_user){ SPARE_ID, SPARE_ID };
+	return (struct door_user){ entry.pw_uid, entry.pw_gid };
+}
+
+int door_dir_make(const char *dir, struct door_user user, struct mesh_err *err)
+{
+	int rc = fs_make_dirs(dir, 0700, err);
+	if (!rc && (chown(dir, 0, user.gid) || chmod(dir, S_ISGID | 0750)))
+		return mesh_fail(err, -errno, "%s: %s", dir, strerror(errno));
+	return rc;
+}
+
+/* Stands in for a socket of IPv6 on a kernel without it. It gets a random abstract name, and no clients. */
+static int listen_unused(void)
+{
+	const struct sockaddr_un unnamed = { AF_UNIX };
+	CLEAN_CLOSE int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	if (fd < 0 || bind(fd, (const struct sockaddr *)&unnamed, sizeof(sa_family_t)) || listen(fd, 0) ||
+	    shutdown(fd, SHUT_WR))
+		return -errno;
+	return TAKE_FD(fd);
+}
+
+static int listen_on(int family, uint16_t port)
+{
+	const struct sockaddr_in any4 = { .sin_family = AF_INET, .sin_port = htons(port) };
+	const struct sockaddr_in6 any6 = { .sin6_family = AF_INET6, .sin6_port = htons(port) };
+	const int on = 1;
+	bool six = family == AF_INET6;
+	CLEAN_CLOSE int fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (fd < 0)
+		return six && errno == EAFNOSUPPORT ? listen_unused() : -errno;
+	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) ||
+	    (six && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on))) ||
+	    (six ? bind(fd, (const struct sockaddr *)&any6, sizeof(any6))
+	         : bind(fd, (const struct sockaddr *)&any4, sizeof(any4))) ||
+	    listen(fd, INT_MAX))
+		return -errno;
+	return TAKE_FD(fd);
+}
+
+int door_ports_open(int fds[DOOR_PORT_SOCKETS], unsigned *taken, struct mesh_err *err)
+{
+	for (size_t i = 0; i < DOOR_PORT_SOCKETS; i++)
+		fds[i] = -1;
+	for (size_t i = 0; i < DOOR_PORT_SOCKETS; i++) {
+		*taken = i % 2 ? DOOR_HTTPS_PORT : DOOR_HTTP_PORT;
+		int rc = fds[i] = listen_on(i < 2 ? AF_INET : AF_INET6, (uint16_t)*taken);
+		if (rc >= 0)
+			continue;
+		door_ports_close(fds);
+		return mesh_fail(err, rc, "cannot listen on port %u: %s", *taken, strerror(-rc));
+	}
+	return 0;
+}
+
+void door_ports_close(int fds[DOOR_PORT_SOCKETS])
+{
+	for (size_t i = 0; i < DOOR_PORT_SOCKETS; i++) {
+		if (fds[i] >= 0)
+			close(fds[i]);
+		fds[i] = -1;
+	}
+}

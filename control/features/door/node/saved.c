@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/node/saved.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/fs.h"
+#include "base/mem.h"
+#include "control/model/wire.h"
+
+#define PLACE "%s/place"
+#define STATE "%s/state" /* a wire_assign that is a snapshot */
+#define STATE_MAX (256u << 20)
+
+int door_place_save(const char *dir, const struct door_place *p, struct mesh_err *err)
+{
+	CLEAN_FREE char *path = xasprintf(PLACE, dir),
+			*text = xasprintf("%s %s %s\n", p->node.s, p->network.s, p->addr);
+	return fs_write(path, text, strlen(text), 0600, FS_CACHED, err);
+}
+
+bool door_place_load(const char *dir, struct door_place *out)
+{
+	CLEAN_FREE char *path = xasprintf(PLACE, dir);
+	struct buf b = { 0 };
+	*out = (struct door_place){ 0 };
+	bool whole = !fs_read(path, 256, &b, NULL) &&
+	             sscanf(buf_str(&b), "%25s %25s %15s", out->node.s, out->network.s, out->addr) == 3;
+	buf_fini(&b);
+	return whole;
+}
+
+static void wipe(struct buf *b)
+{
+	if (b->len)
+		mesh_wipe(b->data, b->len);
+	buf_fini(b);
+}
+
+static void add_net(struct wire_assign *a, struct dp_change c)
+{
+	struct dp_change *last = LIST_ADD(&a->net.changes);
+	*last = c;
+}
+
+static void add_door(struct wire_assign *a, struct door_change c)
+{
+	struct door_change *last = LIST_ADD(&a->door.changes);
+	*last = c;
+}
+
+int door_state_save(const char *dir, const struct door_state *s, const node_id *self, struct mesh_err *err)
+{
+	struct wire_assign a = { .snapshot = true, .net.self = *self }; /* borrows the objects */
+	struct door_settings settings = s->settings;
+	struct buf b = { 0 };
+	if (s->ingress)
+		add_net(&a, (struct dp_change){ .kind = DP_NETWORK, .network = s->ingress });
+	MAP_FOREACH(&s->endpoints, e)
+		add_net(&a, (struct dp_change){ .kind = DP_ENDPOINT, .endpoint = e->value });
+	MAP_FOREACH(&s->bans, e)
+		add_net(&a, (struct dp_change){ .kind = DP_BANS, .bans = e->value });
+	MAP_FOREACH(&s->routes, e)
+		add_door(&a, (struct door_change){ .kind = DOOR_ROUTE, .route = e->value });
+	MAP_FOREACH(&s->certs, e)
+		add_door(&a, (struct door_change){ .kind = DOOR_CERT, .cert = e->value });
+	add_door(&a, (struct door_change){ .kind = DOOR_SETTINGS, .settings = &settings });
+	sch_encode(&wire_assign_schema, &a, &b);
+	free(a.net.changes.v);
+	free(a.door.changes.v);
+	CLEAN_FREE char *path = xasprintf(STATE, dir);
+	int rc = fs_write(path, b.data, b.len, 0600, FS_CACHED, err);
+	wipe(&b);
+	return rc;
+}
+
+bool door_state_load(const char *dir, struct door_state *s, node_id *self)
+{
+	CLEAN_FREE char *path = xasprintf(STATE, dir);
+	struct wire_assign a = { 0 };
+	struct buf b = { 0 };
+	bool whole = !fs_read(path, STATE_MAX, &b, NULL) && !sch_decode(&wire_assign_schema, &a, b.data, b.len) &&
+	             a.snapshot;
+	if (whole) {
+		a.net.snapshot = true;
+		*self = a.net.self;
+		(void)door_state_apply(s, &a.net, &a.door); /* all has changed */
+	}
+	sch_clear(&wire_assign_schema, &a);
+	wipe(&b);
+	return whole;
+}
+
+void door_state_forget(const char *dir)
+{
+	CLEAN_FREE char *path = xasprintf(STATE, dir);
+	(void)unlink(path); /* there may be none */
+}

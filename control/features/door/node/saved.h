@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   what a daemon leaves in the door's directory for the next one, which may have no leader. The state has private
+ *         keys: the directory is below the run directory, and only root reads these files.
+ * Errors: a file that is missing or damaged counts as none.
+ */
+#pragma once
+
+#include "control/model/routes/state.h"
+
+/* Where the proxy is on the ingress network. */
+struct door_place {
+	node_id node; /* its task, to the data plane */
+	network_id network;
+	char addr[IP_ADDR_TEXT_MAX];
+};
+int door_place_save(const char *dir, const struct door_place *p, struct mesh_err *err) MESH_MUST_CHECK;
+bool door_place_load(const char *dir, struct door_place *out);
+
+int door_state_save(const char *dir, const struct door_state *s, const node_id *self,
+                    struct mesh_err *err) MESH_MUST_CHECK;
+/* s is empty before. Its version stays 0. */
+bool door_state_load(const char *dir, struct door_state *s, node_id *self);
+/* Removes the saved state. None is better than one that is older than the proxy's. */
+void door_state_forget(const char *dir);

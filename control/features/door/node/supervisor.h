@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: the daemon's side of mesh-door (control/features/door/helpers/supervisor/door.h): starts it, finds the one that an earlier daemon
+ *       left, speaks with it, and ends it.
+ * Loop: libuv. Events come from the loop, and never after supervisor_close.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <uv.h>
+
+#include "control/features/door/node/machine.h"
+
+enum supervisor_event {
+	SUPERVISOR_UP,      /* a process runs that nobody has asked for now: at the first event, or after a crash */
+	SUPERVISOR_DOWN,    /* none runs; text says why, and is empty before the first start */
+	SUPERVISOR_LOADED,  /* the answer to supervisor_load */
+	SUPERVISOR_REFUSED, /* the other answer; text says why */
+	SUPERVISOR_GONE,    /* the connection has ended; the last event */
+};
+typedef void (*supervisor_fn)(void *arg, enum supervisor_event what, const char *text);
+
+struct supervisor_setup {
+	const char *dir, *shim;
+	struct door_user user;
+	const int *ports; /* DOOR_PORT_SOCKETS; the caller closes them */
+	int requests;     /* HAProxy's standard output; -1: none */
+};
+/* It outlives the daemon. Its network namespace exists from the first event on. */
+int supervisor_spawn(uv_loop_t *loop, const struct supervisor_setup *s, struct mesh_err *err) MESH_MUST_CHECK;
+/* The process that runs for dir, or 0. */
+pid_t supervisor_pid(const char *dir);
+/* Ends it with its HAProxy. Blocks until the ports are free, which takes some milliseconds. */
+void supervisor_end(const char *dir);
+
+/* Connects to the one of dir. NULL: none runs. */
+struct supervisor *supervisor_open(uv_loop_t *loop, const char *dir, supervisor_fn fn, void *arg);
+/* Asks for a new process of program. */
+void supervisor_load(struct supervisor *s, const char *program);
+/* Leaves it running. s may be NULL. */
+void supervisor_close(struct supervisor *s);

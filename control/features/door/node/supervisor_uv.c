@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/node/supervisor.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "control/features/door/helpers/supervisor/door.h"
+#include "control/process/child_uv.h"
+
+#define END_MS 3000 /* for each of two signals */
+
+struct supervisor {
+	uv_poll_t poll;
+	int fd;
+	supervisor_fn fn;
+	void *arg;
+};
+
+/* ---- the process ---- */
+
+/* A new control socket, listening or connected; or -errno. */
+static int control_socket(const char *dir, bool listens)
+{
+	struct sockaddr_un at = { AF_UNIX };
+	const struct sockaddr *sa = (const struct sockaddr *)&at;
+	if (snprintf(at.sun_path, sizeof(at.sun_path), "%s/" DOOR_CONTROL, dir) >= (int)sizeof(at.sun_path))
+		return -ENAMETOOLONG;
+	CLEAN_CLOSE int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (listens)
+		(void)unlink(at.sun_path); /* of one that has ended */
+	if (fd < 0 || (listens ? bind(fd, sa, sizeof(at)) || chmod(at.sun_path, 0600) || listen(fd, 4)
+	                       : connect(fd, sa, sizeof(at))))
+		return -errno;
+	return TAKE_FD(fd);
+}
+
+int supervisor_spawn(uv_loop_t *loop, const struct supervisor_setup *s, struct mesh_err *err)
+{
+	CLEAN_CLOSE int control = control_socket(s->dir, true);
+	if (control < 0)
+		return mesh_fail(err, control, "%s/" DOOR_CONTROL ": %s", s->dir, strerror(-control));
+	CLEAN_FREE char *dir = realpath(s->dir, NULL), *uid = xasprintf("%u", s->user.uid),
+			*gid = xasprintf("%u", s->user.gid);
+	const char *argv[] = { DOOR_PROGRAM, dir, uid, gid, NULL },
+		   *env[] = { "PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL };
+	int fds[DOOR_FD_CONTROL + 1];
+	memset(fds, -1, sizeof(fds));
+	fds[STDOUT_FILENO] = s->requests;
+	fds[DOOR_FD_CONTROL] = control;
+	for (int i = 0; i < DOOR_PORT_SOCKETS; i++)
+		fds[DOOR_FD_HTTP + i] = s->ports[i];
+	int rc =
+		child_start_detached(loop, &(struct spawn){ s->shim, argv, env, .fds = fds, .n_fds = ARRAY_SIZE(fds) });
+	return rc ? mesh_fail(err, rc, "cannot start %s: %s", s->shim, uv_strerror(rc)) : 0;
+}
+
+pid_t supervisor_pid(const char *dir)
+{
+	struct flock lock = { .l_type = F_WRLCK };
+	CLEAN_FREE char *path = xasprintf("%s/" DOOR_LOCK, dir);
+	CLEAN_CLOSE int fd = open(path, O_RDWR | O_CLOEXEC);
+	return fd >= 0 && !fcntl(fd, F_GETLK, &lock) && lock.l_type != F_UNLCK && lock.l_pid > 0 ? lock.l_pid : 0;
+}
+
+static bool ends_by(int pidfd, int signal)
+{
+	struct pollfd p = { pidfd, POLLIN, 0 };
+	int n = syscall(SYS_pidfd_send_signal, pidfd, signal, NULL, 0) ? 1 : -1;
+	while (n < 0 && (n = poll(&p, 1, END_MS)) < 0 && errno == EINTR)
+		continue;
+	return n > 0;
+}
+
+void supervisor_end(const char *dir)
+{
+	pid_t pid = supervisor_pid(dir);
+	CLEAN_CLOSE int pidfd = pid ? (int)syscall(SYS_pidfd_open, pid, 0) : -1;
+	/* The second look proves that the id was not given to another process in between. */
+	if (pidfd >= 0 && supervisor_pid(dir) == pid && !ends_by(pidfd, SIGTERM))
+		(void)ends_by(pidfd, SIGKILL); /* nothing else can be done */
+}
+
+/* ---- the connection ---- */
+
+static void take_message(struct supervisor *s, char *message)
+{
+	static const char *const words[] = { [SUPERVISOR_UP] = "up",
+		                             [SUPERVISOR_DOWN] = "down",
+		                             [SUPERVISOR_LOADED] = "loaded",
+		                             [SUPERVISOR_REFUSED] = "refused" };
+	const char *word = strsep(&message, " ");
+	for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+		if (streq(word, words[i]))
+			s->fn(s->arg, (enum supervisor_event)i, message ? message : "");
+}
+
+static void on_readable(uv_poll_t *p, int status, int events)
+{
+	struct supervisor *s = CONTAINER_OF(p, struct supervisor, poll);
+	char message[DOOR_MESSAGE_MAX + 1];
+	(void)events;
+	ssize_t n = status < 0 ? 0 : recv(s->fd, message, DOOR_MESSAGE_MAX, 0);
+	if (n > 0) {
+		message[n] = '\0';
+		take_message(s, message);
+	} else if (!n || errno != EAGAIN) {
+		uv_poll_stop(p);
+		s->fn(s->arg, SUPERVISOR_GONE, "");
+	}
+}
+
+struct supervisor *supervisor_open(uv_loop_t *loop, const char *dir, supervisor_fn fn, void *arg)
+{
+	CLEAN_CLOSE int fd = control_socket(dir, false);
+	CLEAN_FREE struct supervisor *s = XNEW(struct supervisor);
+	if (fd < 0 || uv_poll_init(loop, &s->poll, fd))
+		return NULL;
+	s->fd = TAKE_FD(fd);
+	s->fn = fn;
+	s->arg = arg;
+	uv_poll_start(&s->poll, UV_READABLE, on_readable);
+	return TAKE(s);
+}
+
+void supervisor_load(struct supervisor *s, const char *program)
+{
+	CLEAN_FREE char *message = xasprintf("load %s", program);
+	if (send(s->fd, message, strlen(message), MSG_NOSIGNAL) < 0)
+		(void)shutdown(s->fd, SHUT_RDWR); /* SUPERVISOR_GONE follows */
+}
+
+static void on_closed(uv_handle_t *h)
+{
+	struct supervisor *s = CONTAINER_OF((uv_poll_t *)h, struct supervisor, poll);
+	close(s->fd);
+	free(s);
+}
+
+void supervisor_close(struct supervisor *s)
+{
+	if (s)
+		uv_close((uv_handle_t *)&s->poll, on_closed);
+}

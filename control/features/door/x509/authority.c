@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/x509/authority.h"
+
+#include "base/base64.h"
+#include "base/mem.h"
+#include "control/net/certify.h"
+#include "control/features/door/x509/pem.h"
+
+#define COMMON_NAME_MAX 64
+#define COORDINATE_BYTES 32
+
+/* Appends the key to pem, and moves all of that to out. */
+static int finish_with_key(struct buf *pem, struct certify_key *key, struct bytes *out, struct mesh_err *err)
+{
+	struct bytes der = { 0 };
+	int rc = crypto_key_save(&key->k, &der, err);
+	if (!rc) {
+		pem_put(pem, PEM_EC_KEY, &der);
+		bytes_set(out, pem->data, pem->len);
+	}
+	crypto_secret_clear(&der);
+	pem_wipe(pem);
+	return rc;
+}
+
+/* The certificate and its key as PEM. Frees der. */
+static int finish_certificate(struct bytes *der, struct certify_key *key, struct bytes *out, struct mesh_err *err)
+{
+	struct buf pem = { 0 };
+	pem_put(&pem, PEM_CERTIFICATE, der);
+	bytes_set(der, NULL, 0);
+	return finish_with_key(&pem, key, out, err);
+}
+
+/* ---- certificates ---- */
+
+int authority_make(const char *cluster, int64_t now, struct bytes *out, struct mesh_err *err)
+{
+	struct certify_key key = { 0 };
+	int rc = certify_key_make(&key, err);
+	/* A new root has a new name, so that clients can trust two of them at once. */
+	CLEAN_FREE char *name =
+		xasprintf("meshd front door %.25s %02x%02x%02x", cluster, key.digest[0], key.digest[1], key.digest[2]);
+	struct bytes der = { 0 };
+	if (!rc)
+		rc = certify_root(name, now, &key, &der, err);
+	if (!rc)
+		rc = finish_certificate(&der, &key, out, err);
+	crypto_key_fini(&key.k);
+	crypto_trim();
+	return rc;
+}
+
+char *authority_root(const struct bytes *authority)
+{
+	struct pem_blocks blocks;
+	struct buf pem = { 0 };
+	const struct pem_block *cert =
+		pem_read(authority->p, authority->n, &blocks, NULL) ? NULL : pem_find(&blocks, PEM_CERTIFICATE);
+	if (cert)
+		pem_put(&pem, PEM_CERTIFICATE, &cert->der);
+	pem_fini(&blocks);
+	return pem.len ? buf_take_str(&pem) : NULL;
+}
+
+static int load_authority(const struct pem_blocks *blocks, struct certify_key *key, struct x509_span *subject,
+                          struct mesh_err *err)
+{
+	const struct pem_block *cert = pem_find(blocks, PEM_CERTIFICATE), *secret = pem_find(blocks, PEM_EC_KEY);
+	struct x509_info info;
+	if (!cert || !secret || x509_parse_foreign(cert->der.p, cert->der.n, &info, NULL))
+		return mesh_fail(err, MESH_E_CORRUPT, "the root of the cluster's authority is damaged");
+	*subject = info.subject;
+	return certify_key_load(key, &secret->der, err);
+}
+
+int authority_sign(const struct bytes *authority, const char *host, int64_t not_before, int64_t not_after,
+                   struct bytes *out, struct mesh_err *err)
+{
+	struct pem_blocks blocks;
+	struct certify_key signer = { 0 }, key = { 0 };
+	struct certify_draft d = { .common_name = strlen(host) <= COMMON_NAME_MAX ? host : "meshd front door",
+		                   .host = host,
+		                   .not_before = not_before,
+		                   .not_after = not_after };
+	struct bytes der = { 0 };
+	int rc = pem_read(authority->p, authority->n, &blocks, err);
+	if (!rc)
+		rc = load_authority(&blocks, &signer, &d.issuer, err);
+	if (!rc)
+		rc = certify_key_make(&key, err);
+	if (!rc)
+		rc = certify(&d, &key, &signer, &der, err);
+	if (!rc)
+		rc = finish_certificate(&der, &key, out, err);
+	crypto_key_fini(&key.k);
+	crypto_key_fini(&signer.k);
+	pem_fini(&blocks);
+	return rc;
+}
+
+void authority_rest(void)
+{
+	crypto_trim();
+}
+
+/* ---- ACME ---- */
+
+int authority_request(const char *host, struct bytes *key_pem, struct bytes *request, struct mesh_err *err)
+{
+	struct certify_key key = { 0 };
+	struct buf pem = { 0 };
+	struct bytes der = { 0 };
+	int rc = certify_key_make(&key, err);
+	if (!rc)
+		rc = certify_request(strlen(host) <= COMMON_NAME_MAX ? host : NULL, host, &key, &der, err);
+	if (!rc) {
+		pem_put(&pem, "CERTIFICATE REQUEST", &der);
+		bytes_set(&der, NULL, 0);
+		bytes_set(request, pem.data, pem.len);
+		buf_clear(&pem);
+		rc = finish_with_key(&pem, &key, key_pem, err);
+	}
+	crypto_key_fini(&key.k);
+	crypto_trim();
+	return rc;
+}
+
+static char *base64url(const uint8_t *p, size_t n)
+{
+	char *text = base64_dup(p, n, true);
+	text[strcspn(text, "=")] = '\0';
+	return text;
+}
+
+static int thumbprint_of(const struct certify_key *key, char **out, struct mesh_err *err)
+{
+	/* The coordinates of the public key are the end of its encoding. */
+	const uint8_t *point = key->spki + key->spki_bytes - 2 * COORDINATE_BYTES;
+	CLEAN_FREE char *x = base64url(point, COORDINATE_BYTES);
+	CLEAN_FREE char *y = base64url(point + COORDINATE_BYTES, COORDINATE_BYTES);
+	CLEAN_FREE char *jwk = xasprintf("{\"crv\":\"P-256\",\"kty\":\"EC\",\"x\":\"%s\",\"y\":\"%s\"}", x, y);
+	uint8_t digest[WC_SHA256_DIGEST_SIZE];
+	int rc = wc_Sha256Hash((const byte *)jwk, (word32)strlen(jwk), digest);
+	if (rc)
+		return crypto_fail(err, rc, "thumbprint");
+	*out = base64url(digest, sizeof(digest));
+	return 0;
+}
+
+int authority_account(struct bytes *key_pem, char **thumbprint, struct mesh_err *err)
+{
+	struct certify_key key = { 0 };
+	struct buf pem = { 0 };
+	int rc = certify_key_make(&key, err);
+	if (!rc)
+		rc = thumbprint_of(&key, thumbprint, err);
+	if (!rc)
+		rc = finish_with_key(&pem, &key, key_pem, err);
+	crypto_key_fini(&key.k);
+	crypto_trim();
+	return rc;
+}
+
+void authority_wipe(struct bytes *b)
+{
+	crypto_secret_clear(b);
+}

@@ -1,0 +1,248 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/x509/bundle.h"
+
+#include "base/mem.h"
+#include "control/net/crypto.h"
+#include "control/features/door/x509/pem.h"
+#include "control/net/x509.h"
+#include <wolfssl/wolfcrypt/asn.h>
+#include <wolfssl/wolfcrypt/rsa.h>
+
+#define CERTS_MAX 10
+#define SPKI_MAX 1200
+#define RSA_BYTES_MIN 256 /* 2048 bits: Debian's OpenSSL refuses less */
+
+#define INVALID(err, ...) mesh_fail(err, MESH_E_INVALID, __VA_ARGS__)
+
+struct cert {
+	const struct bytes *der;
+	struct x509_info info;
+	bool written;
+};
+struct certs {
+	struct cert v[CERTS_MAX];
+	size_t n;
+};
+/* A public key as certificates have it. */
+struct spki {
+	uint8_t p[SPKI_MAX];
+	size_t n;
+};
+
+static bool span_equal(struct x509_span a, struct x509_span b)
+{
+	return a.n == b.n && !memcmp(a.p, b.p, a.n);
+}
+
+/* ---- the key ---- */
+
+static bool is_key(const struct pem_block *b)
+{
+	return strstr(b->label, "PRIVATE KEY");
+}
+
+static int find_key(const struct pem_blocks *all, const struct pem_block **out, struct mesh_err *err)
+{
+	*out = NULL;
+	for (size_t i = 0; i < all->list.n; i++) {
+		const struct pem_block *b = &all->list.v[i];
+		if (is_key(b) && *out && !bytes_equal(&b->der, &(*out)->der))
+			return INVALID(err, "it has more than one private key");
+		if (is_key(b))
+			*out = b;
+	}
+	if (!*out)
+		return INVALID(err, "it has no private key: put the key's PEM text behind the certificates");
+	if (!(*out)->der.n)
+		return INVALID(err, "its private key has a password: remove that with openssl pkey");
+	return 0;
+}
+
+static bool ecc_public(const struct bytes *der, struct spki *out)
+{
+	ecc_key k;
+	word32 at = 0;
+	int n = 0;
+	if (wc_ecc_init(&k))
+		return false;
+	if (!wc_EccPrivateKeyDecode(der->p, &at, &k, (word32)der->n)) {
+		int curve = wc_ecc_get_curve_id(k.idx);
+		/* The public half in the file is not believed. */
+		if ((curve == ECC_SECP256R1 || curve == ECC_SECP384R1 || curve == ECC_SECP521R1) &&
+		    !wc_ecc_make_pub(&k, NULL))
+			n = wc_EccPublicKeyToDer(&k, out->p, sizeof(out->p), 1);
+	}
+	wc_ecc_free(&k);
+	out->n = n > 0 ? (size_t)n : 0;
+	return n > 0;
+}
+
+static bool rsa_public(const struct bytes *der, struct spki *out)
+{
+	CLEAN_FREE RsaKey *k = XNEW(RsaKey);
+	word32 at = 0;
+	int n = 0;
+	if (wc_InitRsaKey(k, NULL))
+		return false;
+	if (!wc_RsaPrivateKeyDecode(der->p, &at, k, (word32)der->n) && wc_RsaEncryptSize(k) >= RSA_BYTES_MIN)
+		n = wc_RsaKeyToPublicDer(k, out->p, sizeof(out->p));
+	wc_FreeRsaKey(k);
+	out->n = n > 0 ? (size_t)n : 0;
+	return n > 0;
+}
+
+static int public_of(const struct pem_block *key, struct spki *out, struct mesh_err *err)
+{
+	bool any = streq(key->label, "PRIVATE KEY");
+	if (((any || streq(key->label, PEM_EC_KEY)) && ecc_public(&key->der, out)) ||
+	    ((any || streq(key->label, "RSA PRIVATE KEY")) && rsa_public(&key->der, out)))
+		return 0;
+	return INVALID(err, "its private key is neither RSA of 2048 to 4096 bits nor ECDSA of P-256, P-384 or P-521");
+}
+
+/* ---- the certificates ---- */
+
+static int read_certs(const struct pem_blocks *all, struct certs *out, struct mesh_err *err)
+{
+	for (size_t i = 0; i < all->list.n; i++) {
+		const struct pem_block *b = &all->list.v[i];
+		if (!streq(b->label, PEM_CERTIFICATE))
+			continue;
+		if (out->n == CERTS_MAX)
+			return INVALID(err, "it has more than %d certificates", CERTS_MAX);
+		struct cert *c = &out->v[out->n++];
+		c->der = &b->der;
+		if (x509_parse_foreign(b->der.p, b->der.n, &c->info, NULL))
+			return INVALID(err, "its certificate number %zu is damaged, or has more than %d bytes", out->n,
+			               X509_MAX_BYTES);
+	}
+	return out->n ? 0 : INVALID(err, "it has no certificate in PEM, which begins with -----BEGIN CERTIFICATE-----");
+}
+
+/* MD2, MD4, MD5 and SHA-1 with RSA; SHA-1 with ECDSA. */
+static bool has_weak_signature(const struct x509_info *c)
+{
+	static const uint8_t rsa[] = { 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01 };
+	static const uint8_t ecdsa_sha1[] = { 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x04, 0x01 };
+	struct x509_span a = c->algorithm;
+	return span_equal(a, (struct x509_span){ ecdsa_sha1, sizeof(ecdsa_sha1) }) ||
+	       (a.n == sizeof(rsa) + 1 && !memcmp(a.p, rsa, sizeof(rsa)) && a.p[sizeof(rsa)] <= 5);
+}
+
+/* wolfSSL reads the parts that x509_parse_foreign skips. Its other objections, as to unknown extensions, do not count. */
+static int check_cert(const struct cert *c, struct mesh_err *err)
+{
+	CLEAN_FREE DecodedCert *dc = XNEW(DecodedCert);
+	wc_InitDecodedCert(dc, c->der->p, (word32)c->der->n, NULL);
+	int rc = wc_ParseCert(dc, CERT_TYPE, NO_VERIFY, NULL);
+	bool small = dc->keyOID == RSAk && c->info.spki.n < RSA_BYTES_MIN + 32;
+	wc_FreeDecodedCert(dc);
+	if (rc == ASN_PARSE_E || rc == ASN_OBJECT_ID_E || rc == BUFFER_E)
+		return INVALID(err, "one of its certificates is damaged");
+	if (small || has_weak_signature(&c->info))
+		return INVALID(err,
+		               "one of its certificates is too weak: it is signed with SHA-1 or MD5, or has an RSA "
+		               "key of less than 2048 bits");
+	return 0;
+}
+
+/* Of several certificates for the key, the one that lasts longest. */
+static struct cert *leaf_of(struct certs *all, const struct spki *key)
+{
+	struct cert *best = NULL;
+	for (struct cert *c = all->v; c < all->v + all->n; c++)
+		if (span_equal(c->info.spki, (struct x509_span){ key->p, key->n }) &&
+		    (!best || c->info.not_after > best->info.not_after))
+			best = c;
+	return best;
+}
+
+/* Roots are left out: a client uses only its own. */
+static struct cert *issuer_of(struct certs *all, const struct cert *of)
+{
+	for (struct cert *c = all->v; c < all->v + all->n; c++)
+		if (!c->written && span_equal(c->info.subject, of->info.issuer) &&
+		    !span_equal(c->info.subject, c->info.issuer))
+			return c;
+	return NULL;
+}
+
+static int write_chain(struct certs *all, struct cert *leaf, struct buf *out, struct mesh_err *err)
+{
+	for (struct cert *c = leaf; c; c = issuer_of(all, c)) {
+		int rc = check_cert(c, err);
+		if (rc)
+			return rc;
+		pem_put(out, PEM_CERTIFICATE, c->der);
+		c->written = true;
+	}
+	return 0;
+}
+
+static int assemble(const struct pem_blocks *blocks, struct bundle *out, struct mesh_err *err)
+{
+	struct certs certs = { 0 };
+	const struct pem_block *key;
+	struct spki spki;
+	struct buf pem = { 0 };
+	int rc;
+	if ((rc = read_certs(blocks, &certs, err)) || (rc = find_key(blocks, &key, err)) ||
+	    (rc = public_of(key, &spki, err)))
+		return rc;
+	struct cert *leaf = leaf_of(&certs, &spki);
+	if (!leaf)
+		return INVALID(err, "its private key belongs to none of its certificates");
+	rc = write_chain(&certs, leaf, &pem, err);
+	if (!rc) {
+		pem_put(&pem, key->label, &key->der);
+		bytes_set(&out->pem, pem.data, pem.len);
+		x509_dns_names(&leaf->info, &out->names);
+		out->not_before = leaf->info.not_before;
+		out->not_after = leaf->info.not_after;
+	}
+	pem_wipe(&pem);
+	return rc;
+}
+
+int bundle_read(const void *text, size_t n, struct bundle *out, struct mesh_err *err)
+{
+	struct pem_blocks blocks;
+	*out = (struct bundle){ 0 };
+	crypto_init();
+	int rc = pem_read(text, n, &blocks, err);
+	if (!rc)
+		rc = assemble(&blocks, out, err);
+	pem_fini(&blocks);
+	crypto_trim();
+	return rc;
+}
+
+void bundle_fini(struct bundle *b)
+{
+	crypto_secret_clear(&b->pem);
+	strs_clear(&b->names);
+}
+
+int bundle_read_roots(const char *text, char **out, struct mesh_err *err)
+{
+	struct pem_blocks blocks;
+	struct buf pem = { 0 };
+	int rc = pem_read(text, strlen(text), &blocks, err);
+	for (size_t i = 0; !rc && i < blocks.list.n; i++) {
+		const struct pem_block *b = &blocks.list.v[i];
+		struct x509_info info;
+		if (is_key(b))
+			rc = INVALID(err, "it has a private key: give the certificate alone");
+		else if (!streq(b->label, PEM_CERTIFICATE) || x509_parse_foreign(b->der.p, b->der.n, &info, NULL))
+			rc = INVALID(err, "its PEM block number %zu is no certificate", i + 1);
+		else
+			pem_put(&pem, PEM_CERTIFICATE, &b->der);
+	}
+	if (!rc && !pem.len)
+		rc = INVALID(err, "it has no certificate in PEM, which begins with -----BEGIN CERTIFICATE-----");
+	if (!rc)
+		*out = buf_take_str(&pem);
+	buf_fini(&pem);
+	pem_fini(&blocks);
+	return rc;
+}

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/door/x509/pem.h"
+
+#include "base/base64.h"
+#include "base/mem.h"
+
+#define BEGIN "-----BEGIN "
+#define DASHES "-----"
+#define BLOCKS_MAX 500
+#define LABEL_MAX 40
+#define LINE_BYTES 48 /* they make 64 characters */
+
+static int damaged(struct mesh_err *err, size_t number)
+{
+	return mesh_fail(err, MESH_E_INVALID, "its PEM block number %zu is damaged or cut off", number);
+}
+
+static void remove_spaces(char *text)
+{
+	char *to = text;
+	for (; *text; text++)
+		if (!strchr(" \t\r\n", *text))
+			*to++ = *text;
+	*to = '\0';
+}
+
+/* Adds a block. *at is behind BEGIN, and afterwards behind the block. The text is changed. */
+static bool read_block(char **at, struct pem_blocks *all)
+{
+	struct pem_block *out = LIST_ADD(&all->list);
+	size_t n = strspn(*at, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789 ");
+	if (!n || n > LABEL_MAX || strncmp(*at + n, DASHES, strlen(DASHES)))
+		return false;
+	out->label = xstrndup(*at, n);
+	CLEAN_FREE char *last_line = xasprintf(DASHES "END %s" DASHES, out->label);
+	char *body = *at + n + strlen(DASHES), *end = strstr(body, last_line);
+	if (!end)
+		return false;
+	*at = end + strlen(last_line);
+	*end = '\0';
+	if (strstr(out->label, "ENCRYPTED") || strstr(body, ",ENCRYPTED"))
+		return true;
+	remove_spaces(body);
+	return !base64_decode(body, &out->der) && out->der.n;
+}
+
+int pem_read(const void *text, size_t n, struct pem_blocks *out, struct mesh_err *err)
+{
+	CLEAN_FREE char *copy = xcalloc(1, n + 1);
+	int rc = 0;
+	*out = (struct pem_blocks){ 0 };
+	if (n)
+		memcpy(copy, text, n);
+	for (char *at = copy; !rc && (at = strstr(at, BEGIN));) {
+		at += strlen(BEGIN);
+		if (out->list.n == BLOCKS_MAX)
+			rc = mesh_fail(err, MESH_E_INVALID, "it has more than %d PEM blocks", BLOCKS_MAX);
+		else if (!read_block(&at, out))
+			rc = damaged(err, out->list.n);
+	}
+	mesh_wipe(copy, n);
+	return rc;
+}
+
+void pem_fini(struct pem_blocks *b)
+{
+	for (size_t i = 0; i < b->list.n; i++) {
+		struct pem_block *one = &b->list.v[i];
+		if (one->der.p)
+			mesh_wipe(one->der.p, one->der.n);
+		free(one->der.p);
+		free(one->label);
+	}
+	free(b->list.v);
+	*b = (struct pem_blocks){ 0 };
+}
+
+const struct pem_block *pem_find(const struct pem_blocks *b, const char *label)
+{
+	for (size_t i = 0; i < b->list.n; i++)
+		if (streq(b->list.v[i].label, label))
+			return &b->list.v[i];
+	return NULL;
+}
+
+void pem_put(struct buf *out, const char *label, const struct bytes *der)
+{
+	/* A buffer that grows later would leave a part of a key in freed memory. */
+	buf_reserve(out, 2 * (der->n + LABEL_MAX + LINE_BYTES));
+	buf_printf(out, BEGIN "%s" DASHES "\n", label);
+	for (size_t at = 0; at < der->n; at += LINE_BYTES) {
+		base64_encode(out, der->p + at, der->n - at < LINE_BYTES ? der->n - at : LINE_BYTES);
+		buf_puts(out, "\n");
+	}
+	buf_printf(out, DASHES "END %s" DASHES "\n", label);
+}
+
+void pem_wipe(struct buf *b)
+{
+	if (b->data)
+		mesh_wipe(b->data, b->len);
+	buf_fini(b);
+}

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include <string.h>
+#include <unistd.h>
+
+#include "base/io.h"
+#include "control/features/volumes/helpers/message.h"
+#include "control/features/volumes/helpers/tree.h"
+
+#define FLUSH_BYTES (128 << 10)
+
+static struct {
+	uint8_t buf[FLUSH_BYTES + sizeof(struct message_head) + MESSAGE_MAX];
+	size_t len;
+} out;
+static struct {
+	uint8_t buf[2 * MESSAGE_MAX];
+	size_t at, len;
+} in;
+
+static _Noreturn void cut(void)
+{
+	tree_stop(VOLUME_EXIT_CUT, "the other end of the copy has gone");
+}
+
+void channel_refuse(void)
+{
+	tree_stop(VOLUME_EXIT_FAILED, "the other node sent a message that this one cannot read");
+}
+
+void channel_flush(void)
+{
+	if (write_all(1, out.buf, out.len))
+		cut();
+	out.len = 0;
+}
+
+static void append(const void *p, size_t n)
+{
+	if (n)
+		memcpy(out.buf + out.len, p, n);
+	out.len += n;
+}
+
+void channel_put(enum message_type type, const void *fixed, size_t n, const void *rest, size_t rest_size)
+{
+	struct message_head head = { type, (uint32_t)(n + rest_size) };
+	append(&head, sizeof(head));
+	append(fixed, n);
+	append(rest, rest_size);
+	if (out.len >= FLUSH_BYTES)
+		channel_flush();
+}
+
+static const uint8_t *take(size_t n)
+{
+	if (in.len - in.at < n) {
+		memmove(in.buf, in.buf + in.at, in.len - in.at);
+		in.len -= in.at;
+		in.at = 0;
+	}
+	while (in.len - in.at < n) {
+		ssize_t got = read(0, in.buf + in.len, sizeof(in.buf) - in.len);
+		if (got <= 0)
+			cut();
+		in.len += (size_t)got;
+	}
+	in.at += n;
+	return in.buf + in.at - n;
+}
+
+void channel_get(struct message *m)
+{
+	struct message_head head;
+	memcpy(&head, take(sizeof(head)), sizeof(head));
+	if (head.size > MESSAGE_MAX || !message_decode(head.type, take(head.size), head.size, m))
+		channel_refuse();
+}

@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/volumes/helpers/scan.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "control/features/volumes/helpers/blocks.h"
+#include "control/features/volumes/helpers/tree.h"
+
+static struct {
+	uint8_t buf[64 << 10];
+	size_t len;
+	uint64_t bytes, total_bytes;
+} scan;
+
+void pool_name(struct index_key key, char out[POOL_NAME])
+{
+	snprintf(out, POOL_NAME, "%016" PRIx64 "%016" PRIx64, key.a, key.b);
+}
+
+static void flush(void)
+{
+	channel_put(MESSAGE_INDEX, NULL, 0, scan.buf, scan.len);
+	scan.len = 0;
+}
+
+static void note(const void *p, size_t n)
+{
+	if (scan.len + n > sizeof(scan.buf))
+		flush();
+	memcpy(scan.buf + scan.len, p, n);
+	scan.len += n;
+}
+
+static void on_block(void *arg, const struct block *b)
+{
+	(void)arg;
+	scan.bytes += b->n;
+	if (!b->zeros)
+		note(&b->hash, sizeof(b->hash));
+	if (tree_progress_due())
+		tree_progress(0, scan.total_bytes, 0);
+}
+
+static void scan_file(int found, const struct stat *st, struct index_key key)
+{
+	uint8_t sum[32];
+	int fd = tree_open(found, O_RDONLY);
+	note(&(struct index_file){ .key = key, .size = st->st_size }, sizeof(struct index_file));
+	blocks_read(fd, st->st_size, on_block, NULL, sum);
+	note(&(struct index_block){ .number = INDEX_END }, sizeof(struct index_block));
+	close(fd);
+}
+
+/* A file with several names is in the pool, and is found there. */
+static void scan_dir(int dir, struct index_key key, bool pool)
+{
+	struct tree_names names = tree_list(dir);
+	for (size_t i = 0; i < names.n; i++) {
+		struct stat st;
+		struct index_key own = index_key_of(key, names.v[i]);
+		size_t mark = tree_enter(names.v[i]);
+		int found = tree_find(dir, names.v[i], &st);
+		if (found < 0)
+			tree_fail("open");
+		if (S_ISDIR(st.st_mode)) {
+			int fd = tree_open(found, O_RDONLY | O_DIRECTORY);
+			scan_dir(fd, own, false);
+			close(fd);
+		} else if (S_ISREG(st.st_mode) &&
+		           (pool ? sscanf(names.v[i], "%16" SCNx64 "%16" SCNx64, &own.a, &own.b) == 2
+		                 : st.st_nlink == 1)) {
+			scan_file(found, &st, own);
+		}
+		close(found);
+		tree_leave(mark);
+	}
+	tree_names_free(&names);
+}
+
+uint64_t scan_send(int top, int pool, uint64_t total_bytes)
+{
+	scan.total_bytes = total_bytes;
+	scan_dir(pool, (struct index_key){ 0 }, true);
+	scan_dir(top, (struct index_key){ 0 }, false);
+	if (scan.len)
+		flush();
+	flush();
+	channel_flush();
+	return scan.bytes;
+}

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the receiver of a copy makes an index (index.h) of the files that it has, and sends it. Errors end the process. */
+#pragma once
+
+#include "control/features/volumes/helpers/index.h"
+
+#define POOL_NAME 33
+
+void pool_name(struct index_key key, char out[POOL_NAME]);
+/* Returns the bytes of data in the files. total_bytes: the sender's, for progress. */
+uint64_t scan_send(int top, int pool, uint64_t total_bytes);

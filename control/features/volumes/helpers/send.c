@@ -1,0 +1,351 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The sender of a copy compares its files with the index, sends what differs, and writes the next index. */
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/random.h>
+#include <sys/sysmacros.h>
+#include <sys/vfs.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "control/features/volumes/helpers/blocks.h"
+#include "control/features/volumes/helpers/tree.h"
+#include "control/features/volumes/helpers/verbs.h"
+
+#define SETTLED_SECONDS 3 /* more than a tick of any file system's times */
+#define PAGE 4096
+
+static struct {
+	struct index_table old, seen; /* seen: pooled files of this pass */
+	FILE *index;                  /* the next one */
+	dev_t device;                 /* of the top directory; its number may change with a reboot */
+	uint64_t done_bytes;
+	bool still;
+} pass;
+
+/* ---- the index ---- */
+
+static FILE *create(int work, const char *name)
+{
+	tree_remove(work, name);
+	int fd = openat(work, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	FILE *f = fd < 0 ? NULL : fdopen(fd, "w");
+	if (!f)
+		tree_fail("write the index of the copy");
+	return f;
+}
+
+static void note(FILE *index, const void *p, size_t n)
+{
+	if (fwrite(p, 1, n, index) != n)
+		tree_fail("write the index of the copy");
+}
+
+static void finish(FILE *index)
+{
+	if (fclose(index))
+		tree_fail("write the index of the copy");
+}
+
+/* The receiver has at most what fitted on this disk, so a much larger index is refused. */
+static void fetch_index(int work, int top)
+{
+	struct statfs fs;
+	struct message m;
+	FILE *index = create(work, "index");
+	uint64_t left = (64u << 20) + (fstatfs(top, &fs) ? 0 : (uint64_t)fs.f_blocks * (uint64_t)fs.f_bsize / 64);
+	do {
+		channel_get(&m);
+		if (m.type != MESSAGE_INDEX || m.rest_size > left)
+			channel_refuse();
+		left -= m.rest_size;
+		note(index, m.rest, m.rest_size);
+	} while (m.rest_size);
+	finish(index);
+}
+
+static void load_index(int work)
+{
+	struct stat st;
+	int fd = openat(work, "index", O_RDONLY | O_CLOEXEC);
+	if (fd < 0 || fstat(fd, &st))
+		tree_fail("read the index of the copy");
+	const void *p = st.st_size ? mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0) : NULL;
+	if (p == MAP_FAILED)
+		tree_fail("read the index of the copy");
+	if (!index_decode(&pass.old, p, (size_t)st.st_size))
+		tree_stop(VOLUME_EXIT_FAILED, "the index of the copy is damaged");
+	close(fd);
+}
+
+/* ---- whether a file has changed ---- */
+
+static struct index_stamp stamp_of(const struct stat *st)
+{
+	return (struct index_stamp){ st->st_dev, st->st_ino, st->st_ctim.tv_sec, st->st_ctim.tv_nsec };
+}
+
+/*
+ * Will every change from now on give the file another ctime? Not within the tick of its last change. And a write
+ * through mmap sets the time only if its page is clean, so the pages are written back first. That is known to work on
+ * these file systems, and it does not on tmpfs.
+ */
+static bool make_changes_visible(int fd, const struct stat *st)
+{
+	struct statfs fs;
+	if (time(NULL) - st->st_ctim.tv_sec < SETTLED_SECONDS || fstatfs(fd, &fs))
+		return false;
+	uint32_t kind = (uint32_t)fs.f_type;
+	if (kind != EXT4_SUPER_MAGIC && kind != XFS_SUPER_MAGIC && kind != BTRFS_SUPER_MAGIC)
+		return false;
+	const unsigned all = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+	return !S_ISREG(st->st_mode) || !sync_file_range(fd, 0, 0, all);
+}
+
+/* ---- data ---- */
+
+static void advance(uint64_t bytes)
+{
+	pass.done_bytes += bytes;
+	if (!tree_progress_due())
+		return;
+	channel_put(MESSAGE_PROGRESS, &pass.done_bytes, sizeof(pass.done_bytes), NULL, 0);
+	channel_flush();
+}
+
+struct file {
+	const struct index_block *old; /* the next block that the receiver has */
+	int64_t size, old_size;
+	struct message_range run; /* adjacent blocks go in one message */
+};
+static uint8_t run_data[16 * INDEX_BLOCK];
+
+static void flush_run(struct file *f)
+{
+	if (f->run.size)
+		channel_put(MESSAGE_DATA, &f->run, sizeof(f->run), run_data, (size_t)f->run.size);
+	f->run.size = 0;
+}
+
+static void send_data(struct file *f, int64_t offset, const uint8_t *p, size_t n)
+{
+	if (offset != f->run.offset + f->run.size || (size_t)f->run.size + n > sizeof(run_data))
+		flush_run(f);
+	if (!f->run.size)
+		f->run.offset = offset;
+	memcpy(run_data + f->run.size, p, n);
+	f->run.size += (int64_t)n;
+}
+
+static void send_hole(const struct file *f, uint32_t first, uint32_t last)
+{
+	int64_t from = (int64_t)first * INDEX_BLOCK, to = ((int64_t)last + 1) * INDEX_BLOCK;
+	struct message_range hole = { from, (to < f->size ? to : f->size) - from };
+	if (hole.size > 0)
+		channel_put(MESSAGE_HOLE, &hole, sizeof(hole), NULL, 0);
+}
+
+/* The receiver's blocks before this one are holes now. */
+static void drop_before(struct file *f, uint32_t number)
+{
+	uint32_t first = f->old->number;
+	while (f->old->number < number)
+		f->old++;
+	if (first < number)
+		send_hole(f, first, f->old[-1].number);
+}
+
+static void on_block(void *arg, const struct block *b)
+{
+	struct file *f = arg;
+	drop_before(f, b->hash.number);
+	const struct index_block *had = f->old->number == b->hash.number ? f->old++ : NULL;
+	if (!b->zeros)
+		note(pass.index, &b->hash, sizeof(b->hash));
+	advance(b->n);
+	/* Zeros that are new to the receiver are sent, so that space which a program has reserved stays reserved. */
+	if (b->zeros ? !had && b->offset < f->old_size : had && !memcmp(had, &b->hash, sizeof(*had)))
+		return;
+	if (b->holes && had)
+		send_hole(f, had->number, had->number);
+	for (size_t at = 0; at < b->n; at += PAGE) {
+		size_t n = b->n - at < PAGE ? b->n - at : PAGE;
+		if (!b->holes || !index_zeros(b->p + at, n))
+			send_data(f, b->offset + (int64_t)at, b->p + at, n);
+	}
+}
+
+static const struct index_block no_more = { .number = INDEX_END };
+
+static void send_blocks(int fd, int64_t size, const struct index_file *old)
+{
+	struct file f = { .old = old ? index_blocks(old) : &no_more, .size = size, .old_size = old ? old->size : 0 };
+	struct message_close end;
+	blocks_read(fd, size, on_block, &f, end.sum);
+	drop_before(&f, INDEX_END);
+	flush_run(&f);
+	channel_put(MESSAGE_CLOSE, &end, sizeof(end), NULL, 0);
+}
+
+/* ---- names ---- */
+
+/* fd: the file whose link and attributes are sent too; -1: none. */
+static void send_entry(const char *name, const struct stat *st, struct index_key key, uint32_t flags, int fd)
+{
+	static uint8_t rest[NAME_MAX + 1 + PATH_MAX + TREE_XATTRS_MAX];
+	struct message_entry e = { .key = key,
+		                   .size = S_ISREG(st->st_mode) ? st->st_size : 0,
+		                   .mtime = st->st_mtim.tv_sec,
+		                   .mtime_nsec = (uint32_t)st->st_mtim.tv_nsec,
+		                   .mode = st->st_mode,
+		                   .uid = st->st_uid,
+		                   .gid = st->st_gid,
+		                   .major = major(st->st_rdev),
+		                   .minor = minor(st->st_rdev),
+		                   .flags = flags };
+	size_t n = strlen(name) + 1;
+	memcpy(rest, name, n);
+	ssize_t link = fd >= 0 && S_ISLNK(st->st_mode) ? readlinkat(fd, "", (char *)rest + n, PATH_MAX - 1) : 0;
+	if (link < 0)
+		tree_fail("read");
+	n += (size_t)link;
+	rest[n++] = 0;
+	if (fd >= 0)
+		n += tree_xattrs_get(fd, rest + n);
+	channel_put(MESSAGE_ENTRY, &e, sizeof(e), rest, n);
+}
+
+static void check_still(int fd)
+{
+	struct stat st;
+	if (!pass.still)
+		return;
+	if (fstat(fd, &st))
+		tree_fail("stat");
+	tree_check_still(&st);
+}
+
+static void send_same(const char *name, const struct stat *st, const struct index_file *old, uint32_t flags)
+{
+	size_t n = 0;
+	while (index_blocks(old)[n].number != INDEX_END)
+		n++;
+	send_entry(name, st, old->key, flags | ENTRY_SAME, -1);
+	note(pass.index, old, sizeof(*old) + (n + 1) * sizeof(no_more));
+	if (S_ISREG(st->st_mode))
+		advance((uint64_t)(st->st_blocks * 512 < st->st_size ? st->st_blocks * 512 : st->st_size));
+}
+
+static void send_file(int found, const char *name, const struct stat *st, struct index_key key)
+{
+	bool regular = S_ISREG(st->st_mode);
+	uint32_t flags = st->st_nlink > 1 || (regular && st->st_size >= INDEX_POOLED_BYTES) ? ENTRY_POOLED : 0;
+	if (flags) {
+		key = (struct index_key){ st->st_dev ^ pass.device, st->st_ino };
+		if (index_get(&pass.seen, key)) {
+			send_entry(name, st, key, flags | ENTRY_AGAIN, -1);
+			return;
+		}
+		if (!index_put(&pass.seen, key, &pass))
+			tree_fail("memory");
+	}
+	struct index_file now = { key, stamp_of(st), regular ? st->st_size : -1 };
+	const struct index_file *old = index_get(&pass.old, key);
+	if (old && !memcmp(old, &now, sizeof(now))) {
+		send_same(name, st, old, flags);
+		return;
+	}
+	if (old && (!regular || old->size < 0))
+		old = NULL;
+	int fd = regular ? tree_open(found, O_RDONLY) : found;
+	if (pass.still || !make_changes_visible(fd, st))
+		now.stamp = (struct index_stamp){ 0 };
+	note(pass.index, &now, sizeof(now));
+	send_entry(name, st, key, flags | (old ? 0 : ENTRY_FRESH), fd);
+	if (regular) {
+		send_blocks(fd, st->st_size, old);
+		close(fd);
+	}
+	note(pass.index, &no_more, sizeof(no_more));
+}
+
+static void send_dir(int dir, const char *name, const struct stat *own, struct index_key key, int depth)
+{
+	if (depth == TREE_DEPTH_MAX)
+		tree_stop(VOLUME_EXIT_FAILED, "%.300s: is more than %d directories deep", tree_path(), TREE_DEPTH_MAX);
+	struct tree_names names = tree_list(dir);
+	send_entry(name, own, key, 0, dir);
+	for (size_t i = 0; i < names.n; i++) {
+		struct stat st;
+		size_t mark = tree_enter(names.v[i]);
+		int fd = tree_find(dir, names.v[i], &st);
+		if (fd < 0) {
+			tree_vanished();
+		} else if (S_ISDIR(st.st_mode)) {
+			int found = fd;
+			fd = tree_open(found, O_RDONLY | O_DIRECTORY);
+			close(found);
+			send_dir(fd, names.v[i], &st, index_key_of(key, names.v[i]), depth + 1);
+		} else {
+			send_file(fd, names.v[i], &st, index_key_of(key, names.v[i]));
+			check_still(fd);
+		}
+		if (fd >= 0)
+			close(fd);
+		tree_leave(mark);
+		advance(0);
+	}
+	check_still(dir);
+	tree_names_free(&names);
+	channel_put(MESSAGE_UP, NULL, 0, NULL, 0);
+}
+
+static void fill_randomly(uint8_t p[16])
+{
+	if (getrandom(p, 16, 0) != 16)
+		tree_fail("getrandom");
+}
+
+void copy_send(const char *data, const char *work_path, bool still)
+{
+	struct message hello;
+	struct pass last;
+	struct stat st;
+	int work = tree_open_work(work_path), top = open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (top < 0)
+		tree_fail(data);
+	pass.still = still;
+	if (still)
+		tree_begin_still();
+	channel_get(&hello);
+	if (hello.type != MESSAGE_HELLO || hello.hello.version < MESSAGE_VERSION)
+		channel_refuse();
+	bool scan = !pass_take(work, &last) || memcmp(last.token, hello.hello.token, MESSAGE_TOKEN);
+	if (scan) {
+		fill_randomly(last.secret);
+		last.total_bytes = tree_bytes(top);
+	}
+	struct message_begin begin = { .total_bytes = last.total_bytes, .scan = scan };
+	memcpy(begin.secret, last.secret, sizeof(begin.secret));
+	index_hash_init(last.secret);
+	channel_put(MESSAGE_BEGIN, &begin, sizeof(begin), NULL, 0);
+	channel_flush();
+	if (scan)
+		fetch_index(work, top);
+	load_index(work);
+	pass.index = create(work, "index"); /* the old one stays mapped */
+	if (fstat(top, &st))
+		tree_fail(data);
+	pass.device = st.st_dev;
+	send_dir(top, "", &st, (struct index_key){ 0 }, 0);
+	finish(pass.index);
+	fill_randomly(last.token);
+	last.total_bytes = pass.done_bytes;
+	pass_save(work, &last);
+	channel_put(MESSAGE_PROGRESS, &pass.done_bytes, sizeof(pass.done_bytes), NULL, 0);
+	channel_put(MESSAGE_END, last.token, sizeof(last.token), NULL, 0);
+	channel_flush();
+}

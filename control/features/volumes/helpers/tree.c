@@ -1,0 +1,357 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/volumes/helpers/tree.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/statvfs.h>
+#include <sys/wait.h>
+#include <sys/xattr.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "control/features/volumes/helpers/xattrs.h"
+
+#define RESERVE_MAX (1ull << 30)
+
+static char path[PATH_MAX] = ".";
+static pid_t other_end;
+
+/* ---- errors ---- */
+
+void tree_stop(enum volume_exit status, const char *format, ...)
+{
+	char text[600];
+	int child;
+	va_list ap;
+	if (status == VOLUME_EXIT_CUT && other_end && waitpid(other_end, &child, 0) > 0 && WIFEXITED(child) &&
+	    WEXITSTATUS(child))
+		_exit(WEXITSTATUS(child));
+	va_start(ap, format);
+	vsnprintf(text, sizeof(text), format, ap);
+	va_end(ap);
+	for (char *p = text; *p; p++) /* names of files may have any bytes */
+		if ((unsigned char)*p < ' ' || *p == 0x7f)
+			*p = '?';
+	dprintf(2, "error %s\n", text);
+	_exit((int)status);
+}
+
+void tree_fail(const char *what)
+{
+	tree_stop(errno == ENOSPC || errno == EDQUOT ? VOLUME_EXIT_FULL : VOLUME_EXIT_FAILED, "%.300s: %s: %s", path,
+	          what, strerror(errno));
+}
+
+void tree_wait_for(pid_t child)
+{
+	other_end = child;
+}
+
+void *tree_alloc(void *old, size_t bytes)
+{
+	void *p = realloc(old, bytes);
+	if (!p)
+		tree_fail("memory");
+	return p;
+}
+
+size_t tree_enter(const char *name)
+{
+	size_t mark = strlen(path);
+	snprintf(path + mark, sizeof(path) - mark, "/%s", name);
+	return mark;
+}
+
+void tree_leave(size_t mark)
+{
+	path[mark] = 0;
+}
+
+const char *tree_path(void)
+{
+	return path;
+}
+
+/* ---- directories ---- */
+
+int tree_make_dir(int dir, const char *name)
+{
+	if (mkdirat(dir, name, 0700) && errno != EEXIST)
+		tree_fail(name);
+	int fd = openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (fd < 0)
+		tree_fail(name);
+	return fd;
+}
+
+int tree_open_work(const char *work)
+{
+	int fd = tree_make_dir(AT_FDCWD, work);
+	if (flock(fd, LOCK_EX))
+		tree_fail(work);
+	return fd;
+}
+
+static int by_name(const void *a, const void *b)
+{
+	return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+struct tree_names tree_list(int dir)
+{
+	struct tree_names names = { 0 };
+	size_t cap = 0;
+	int fd = dup(dir);
+	DIR *d = fd < 0 ? NULL : fdopendir(fd);
+	if (!d)
+		tree_fail("open");
+	rewinddir(d);
+	for (const struct dirent *e; (errno = 0, e = readdir(d));) {
+		size_t size = strlen(e->d_name) + 1;
+		if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, ".."))
+			continue;
+		if (names.n == cap)
+			names.v = tree_alloc(names.v, (cap = 2 * cap + 16) * sizeof(*names.v));
+		names.v[names.n++] = memcpy(tree_alloc(NULL, size), e->d_name, size);
+	}
+	if (errno && errno != ENOENT)
+		tree_fail("read");
+	closedir(d);
+	if (names.n)
+		qsort(names.v, names.n, sizeof(*names.v), by_name);
+	return names;
+}
+
+void tree_names_free(struct tree_names *names)
+{
+	for (size_t i = 0; i < names->n; i++)
+		free(names->v[i]);
+	free(names->v);
+}
+
+int tree_find(int dir, const char *name, struct stat *st)
+{
+	int fd = openat(dir, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	if (fd < 0 && errno == ENOENT)
+		return -1;
+	if (fd < 0 || fstat(fd, st))
+		tree_fail("open");
+	return fd;
+}
+
+const char *tree_fd_path(int fd)
+{
+	static char text[32];
+	snprintf(text, sizeof(text), "/proc/self/fd/%d", fd);
+	return text;
+}
+
+int tree_open(int found, int flags)
+{
+	int fd = open(tree_fd_path(found), flags | O_CLOEXEC | O_NOATIME);
+	if (fd < 0)
+		tree_fail("open");
+	return fd;
+}
+
+void tree_remove(int dir, const char *name)
+{
+	if (!unlinkat(dir, name, 0) || errno == ENOENT)
+		return;
+	int fd = errno == EISDIR ? openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
+	if (fd < 0)
+		tree_fail("remove");
+	struct tree_names names = tree_list(fd);
+	for (size_t i = 0; i < names.n; i++)
+		tree_remove(fd, names.v[i]);
+	tree_names_free(&names);
+	close(fd);
+	if (unlinkat(dir, name, AT_REMOVEDIR))
+		tree_fail("remove");
+}
+
+static uint64_t bytes_below(int dir, int depth)
+{
+	struct tree_names names = tree_list(dir);
+	uint64_t sum = 0;
+	for (size_t i = 0; i < names.n; i++) {
+		struct stat st;
+		if (fstatat(dir, names.v[i], &st, AT_SYMLINK_NOFOLLOW))
+			continue;
+		if (S_ISREG(st.st_mode) && st.st_nlink)
+			sum += (uint64_t)(st.st_blocks * 512 < st.st_size ? st.st_blocks * 512 : st.st_size) /
+			       st.st_nlink;
+		if (!S_ISDIR(st.st_mode) || depth == TREE_DEPTH_MAX)
+			continue;
+		int fd = openat(dir, names.v[i], O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+		if (fd >= 0) {
+			sum += bytes_below(fd, depth + 1);
+			close(fd);
+		}
+	}
+	tree_names_free(&names);
+	return sum;
+}
+
+uint64_t tree_bytes(int dir)
+{
+	return bytes_below(dir, 0);
+}
+
+/* ---- data ---- */
+
+bool tree_extent(int fd, int64_t size, int64_t *from, int64_t *to)
+{
+	if (*from >= size)
+		return false;
+	*from = lseek(fd, *from, SEEK_DATA);
+	*to = *from < 0 ? -1 : lseek(fd, *from, SEEK_HOLE);
+	if (*to < 0 && errno != ENXIO)
+		tree_fail("seek");
+	if (*to < 0 || *from >= size)
+		return false;
+	if (*to > size)
+		*to = size;
+	if (*to <= *from) /* a hole was punched between the two calls */
+		*to = *from + 1;
+	return true;
+}
+
+void tree_read(int fd, void *to, size_t n, int64_t offset)
+{
+	for (char *p = to; n;) {
+		ssize_t got = pread(fd, p, n, offset);
+		if (got < 0)
+			tree_fail("read");
+		if (!got) {
+			memset(p, 0, n);
+			return;
+		}
+		p += got;
+		n -= (size_t)got;
+		offset += got;
+	}
+}
+
+/* ---- extended attributes ---- */
+
+size_t tree_xattrs_get(int fd, uint8_t out[TREE_XATTRS_MAX])
+{
+	static char names[XATTR_LIST_MAX];
+	static uint8_t value[XATTR_SIZE_MAX];
+	const char *file = tree_fd_path(fd);
+	size_t used = 0;
+	ssize_t n = listxattr(file, NULL, 0);
+	if (n > 0)
+		n = listxattr(file, names, sizeof(names));
+	if (n < 0 && errno != ENOTSUP)
+		tree_fail("list extended attributes");
+	for (const char *name = names; n > 0 && name < names + n; name += strlen(name) + 1) {
+		if (!xattr_travels(name))
+			continue;
+		ssize_t size = getxattr(file, name, value, sizeof(value));
+		if (size < 0 && errno == ENODATA)
+			continue;
+		if (size < 0)
+			tree_fail(name);
+		if (!xattr_add(out, &used, TREE_XATTRS_MAX, &(struct xattr){ name, value, (uint32_t)size }))
+			tree_stop(VOLUME_EXIT_FAILED, "%.300s: has more than %d kB of extended attributes", path,
+			          TREE_XATTRS_MAX >> 10);
+	}
+	return used;
+}
+
+bool tree_xattrs_set(int fd, const uint8_t *list, size_t n)
+{
+	static uint8_t had[TREE_XATTRS_MAX];
+	size_t had_n = tree_xattrs_get(fd, had);
+	const char *file = tree_fd_path(fd);
+	struct xattr x, other;
+	bool changed = false;
+	for (size_t at = 0; xattr_next(had, had_n, &at, &x);) {
+		if (xattr_find(list, n, x.name, &other))
+			continue;
+		if (removexattr(file, x.name))
+			tree_fail(x.name);
+		changed = true;
+	}
+	for (size_t at = 0; xattr_next(list, n, &at, &x);) {
+		if (xattr_find(had, had_n, x.name, &other) && other.size == x.size &&
+		    !memcmp(other.value, x.value, x.size))
+			continue;
+		if (setxattr(file, x.name, x.value, x.size, 0))
+			tree_fail(x.name);
+		changed = true;
+	}
+	return changed;
+}
+
+/* ---- a tree that must not change ---- */
+
+static int64_t ns_of(struct timespec t)
+{
+	return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
+}
+
+static int64_t now_ns(clockid_t clock)
+{
+	struct timespec t;
+	(void)clock_gettime(clock, &t);
+	return ns_of(t);
+}
+
+static int64_t still_since; /* 0: the tree may change */
+
+/* Files get their times from a clock that moves in ticks. After the next tick, later changes differ from earlier ones. */
+void tree_begin_still(void)
+{
+	int64_t begin = now_ns(CLOCK_REALTIME);
+	for (int i = 0; i < 100 && (still_since = now_ns(CLOCK_REALTIME_COARSE)) <= begin; i++)
+		(void)usleep(1000);
+}
+
+void tree_vanished(void)
+{
+	if (still_since)
+		tree_stop(VOLUME_EXIT_CHANGED, "%.300s: something has changed it while it was read", path);
+}
+
+void tree_check_still(const struct stat *st)
+{
+	/* A time in the future is from before the clock was set back. */
+	if (still_since && ns_of(st->st_ctim) >= still_since && ns_of(st->st_ctim) <= now_ns(CLOCK_REALTIME))
+		tree_vanished();
+}
+
+/* ---- room and progress ---- */
+
+void tree_check_room(int dir, uint64_t bytes)
+{
+	struct statvfs fs;
+	if (fstatvfs(dir, &fs) || !fs.f_blocks)
+		return;
+	uint64_t has = (uint64_t)fs.f_bavail * fs.f_frsize, reserve = (uint64_t)fs.f_blocks * fs.f_frsize / 50;
+	reserve = reserve < RESERVE_MAX ? reserve : RESERVE_MAX;
+	if (has < reserve || has - reserve < bytes)
+		tree_stop(VOLUME_EXIT_FULL, "no space on the disk: %.1f MB are free, and %.1f MB more are needed",
+		          (double)has / 1e6, ((double)bytes + (double)reserve - (double)has) / 1e6);
+}
+
+bool tree_progress_due(void)
+{
+	static int64_t last;
+	int64_t now = now_ns(CLOCK_MONOTONIC_COARSE);
+	if (now - last < 200000000)
+		return false;
+	last = now;
+	return true;
+}
+
+void tree_progress(uint64_t done, uint64_t total, uint64_t sent)
+{
+	dprintf(2, "progress %llu %llu %llu\n", (unsigned long long)done,
+	        (unsigned long long)(total > done ? total : done), (unsigned long long)sent);
+}

@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Freezes the tasks that write a volume. Three things thaw them: freeze_end; a process of its own, when the daemon has
+ * died or the time is over; and the next daemon, by a mark in the task's directory, if that process has died too.
+ */
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "control/features/volumes/node/copy_int.h"
+#include "control/agent/core/work.h"
+#include "control/agent/task/pause.h"
+#include "control/agent/task/supervise.h"
+#include "control/agent/volume/holds.h"
+
+#define FREEZE_WAIT_MS 10000
+
+struct freeze {
+	struct work w;
+	struct str_list tasks, cgroups;
+	struct volume_job *guard;
+	int max_s;
+	agent_done_fn cb; /* NULL: freeze_end was called while the thread worked */
+	void *arg;
+	bool working;
+	int rc;
+	struct mesh_err err;
+};
+
+static bool is_at_rest(const struct cgroup_host *h, const char *cg)
+{
+	int one;
+	return cgroup_frozen(h, cg) || !cgroup_pids(h, cg, &one, 1);
+}
+
+static void freeze_run(struct work *w)
+{
+	struct freeze *f = CONTAINER_OF(w, struct freeze, w);
+	int64_t until = clock_mono_ns() + FREEZE_WAIT_MS * NS_PER_MS;
+	for (size_t i = 0; i < f->cgroups.n && !f->rc; i++) {
+		int rc = cgroup_freeze(&agent_of(w)->cg, f->cgroups.v[i], true, 0);
+		if (rc && !is_at_rest(&agent_of(w)->cg, f->cgroups.v[i]))
+			f->rc = mesh_fail(&f->err, rc, "cannot freeze task %s", f->tasks.v[i]);
+	}
+	for (size_t i = 0; i < f->cgroups.n && !f->rc;) {
+		if (is_at_rest(&agent_of(w)->cg, f->cgroups.v[i]))
+			i++;
+		else if (clock_mono_ns() > until || work_cancelled(w))
+			f->rc = mesh_fail(&f->err, -ETIMEDOUT, "cannot freeze task %s", f->tasks.v[i]);
+		else
+			(void)poll(NULL, 0, 1);
+	}
+}
+
+static void freeze_done(struct work *w, int status)
+{
+	struct freeze *f = CONTAINER_OF(w, struct freeze, w);
+	if (status)
+		f->rc = work_fail(&f->err, status, "freezing its tasks");
+	f->working = false;
+	if (!f->cb)
+		freeze_end(f);
+	else if (!f->rc && f->tasks.n && !f->guard)
+		f->cb(f->arg, mesh_fail(&f->err, MESH_E_TIMEOUT, "its tasks were thawed too early"), &f->err);
+	else
+		f->cb(f->arg, f->rc, &f->err);
+}
+
+static void on_guard_end(void *arg, int code, const struct mesh_err *err)
+{
+	struct freeze *f = arg;
+	struct mesh_err late = { 0 };
+	f->guard = NULL;
+	if (!f->tasks.n) { /* tasks may start now; the backup fails only if they change a file that it has yet to read */
+		volume_holds_drop(agent_of(&f->w), f);
+		shim_spawn_waiting(agent_of(&f->w));
+		return;
+	}
+	(void)mesh_fail(&late, MESH_E_TIMEOUT,
+	                "its tasks were thawed after %d s, before all was read: --max-freeze allows more", f->max_s);
+	if (code == MESH_E_TIMEOUT || !code)
+		err = &late;
+	if (!f->working && f->cb)
+		f->cb(f->arg, err->code, err);
+}
+
+static int start_guard(struct agent *a, struct freeze *f)
+{
+	static const struct volume_job_ops ops = { .on_end = on_guard_end };
+	struct str_list args = { 0 };
+	char text[512];
+	snprintf(text, sizeof(text), "%d", f->max_s);
+	strs_add(&args, "thaw");
+	strs_add(&args, text);
+	for (size_t i = 0; i < f->cgroups.n; i++) {
+		const char *word = cgroup_thaw_path(&a->cg, f->cgroups.v[i], text, sizeof(text));
+		strs_add(&args, text);
+		strs_add(&args, word);
+	}
+	CLEAN_FREE const char **argv = xcalloc(args.n + 1, sizeof(*argv));
+	memcpy(argv, args.v, args.n * sizeof(*argv));
+	int rc = volume_job_start(a, argv, &ops, f, &f->guard, &f->err);
+	strs_clear(&args);
+	return rc;
+}
+
+struct freeze *freeze_start(struct agent *a, const char *volume, int max_s, agent_done_fn cb, void *arg)
+{
+	struct freeze *f = XNEW(struct freeze);
+	*f = (struct freeze){ .max_s = max_s, .cb = cb, .arg = arg, .working = true };
+	volume_hold(a, f, volume, "is being backed up", true);
+	MAP_FOREACH(&a->tasks, e) {
+		struct atask *t = e->value;
+		if (!tk_running(&t->sm) || t->paused || !volume_written_by(t, volume))
+			continue;
+		atask_freeze_begin(t);
+		strs_add(&f->tasks, e->key);
+		strs_add(&f->cgroups, t->cg);
+	}
+	f->rc = start_guard(a, f);
+	work_group_start(&a->work, &f->w, WORK_USER, freeze_run, freeze_done);
+	return f;
+}
+
+unsigned freeze_count(const struct freeze *f)
+{
+	return (unsigned)f->tasks.n;
+}
+
+bool freeze_intact(const struct freeze *f)
+{
+	for (size_t i = 0; i < f->cgroups.n; i++)
+		if (!cgroup_frozen(&agent_of(&f->w)->cg, f->cgroups.v[i]))
+			return false;
+	return true;
+}
+
+void freeze_end(struct freeze *f)
+{
+	if (!f)
+		return;
+	if (f->working) {
+		f->cb = NULL;
+		work_cancel(&f->w);
+		return;
+	}
+	struct agent *a = agent_of(&f->w);
+	for (size_t i = 0; i < f->tasks.n; i++) {
+		struct atask *t = map_get(&a->tasks, f->tasks.v[i]);
+		if (t)
+			atask_freeze_end(t);
+		else /* a closing agent has forgotten its tasks; otherwise the cgroup is gone */
+			(void)!cgroup_freeze(&a->cg, f->cgroups.v[i], false, 0);
+	}
+	if (f->guard)
+		volume_job_dismiss(f->guard, "\n");
+	volume_holds_drop(a, f);
+	shim_spawn_waiting(a);
+	strs_clear(&f->tasks);
+	strs_clear(&f->cgroups);
+	free(f);
+}

@@ -1,0 +1,210 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/volumes/node/inventory.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "control/agent/volume/survey.h"
+
+#define EVERY_MS 10000
+#define SOON_MS 50
+#define LIST_REST 10     /* a pause of so many times its duration follows a listing ... */
+#define MEASURE_REST 200 /* ... and a measurement */
+#define ASK_NS (500 * NS_PER_MS)
+#define MEASURE_NS (3600 * NS_PER_SEC)
+
+struct question {
+	struct inventory *inventory;
+	struct rpc_call *call;
+};
+
+/* Listing goes on while a measurement takes minutes, so the two are separate surveys. */
+struct inventory {
+	struct inventory_env env;
+	uv_timer_t timer;
+	struct wire_volumes last;
+	bool listed;             /* last is valid */
+	bool told;               /* the leader has last */
+	bool listing, measuring; /* on a thread */
+	bool again;              /* something has changed since the listing began */
+	bool wanted;             /* a leader has asked for reports */
+	bool closing, closed;
+	uint64_t list_began, list_after, measure_began, measure_after; /* uv_now */
+	struct VEC(struct question *) questions;
+};
+
+static void on_timer(uv_timer_t *t);
+
+static void free_when_done(struct inventory *v)
+{
+	if (!v->closed || v->listing || v->measuring)
+		return;
+	sch_clear(&wire_volumes_schema, &v->last);
+	vec_fini(&v->questions);
+	free(v);
+}
+
+static void list_soon(struct inventory *v)
+{
+	uint64_t now = uv_now(v->env.loop), wait = v->list_after > now + SOON_MS ? v->list_after - now : SOON_MS;
+	if (v->listing)
+		v->again = true;
+	else if (!uv_is_active((uv_handle_t *)&v->timer) || uv_timer_get_due_in(&v->timer) > wait)
+		uv_timer_start(&v->timer, on_timer, wait, 0);
+}
+
+static int by_name(const void *name, const void *volume)
+{
+	return strcmp(name, ((const struct wire_volume *)volume)->name);
+}
+
+/* Gives the volumes of `to` that have data the sizes in `from`. all: also those that have a size. */
+static void take_sizes(struct wire_volumes *to, const struct wire_volumes *from, bool all)
+{
+	for (size_t i = 0; from->volumes.n && i < to->volumes.n; i++) {
+		struct wire_volume *w = &to->volumes.v[i];
+		const struct wire_volume *f = bsearch(w->name, from->volumes.v, from->volumes.n, sizeof(*f), by_name);
+		if (!f || f->size < 0 || f->empty || w->empty || f->created_at != w->created_at ||
+		    (w->size >= 0 && !all))
+			continue;
+		w->size = f->size;
+		w->written_at = f->written_at;
+	}
+}
+
+/* Takes next, and tells the leader if it is news. */
+static void publish(struct inventory *v, struct wire_volumes *next)
+{
+	v->told = v->told && sch_equal(&wire_volumes_schema, next, &v->last);
+	sch_clear(&wire_volumes_schema, &v->last);
+	v->last = *next;
+	v->listed = true;
+	v->told = v->told || rpc_leader_send(v->env.leader, WIRE_VOLUMES, &v->last);
+}
+
+static void on_measured(void *arg, const struct wire_volumes *found)
+{
+	struct inventory *v = arg;
+	v->measuring = false;
+	if (v->closing) {
+		free_when_done(v);
+		return;
+	}
+	uint64_t now = uv_now(v->env.loop);
+	v->measure_after = now + (now - v->measure_began) * MEASURE_REST;
+	if (!found)
+		return;
+	struct wire_volumes next;
+	sch_copy(&wire_volumes_schema, &next, &v->last);
+	take_sizes(&next, found, true);
+	publish(v, &next);
+}
+
+static void measure_if_due(struct inventory *v)
+{
+	if (v->measuring || !v->last.volumes.n || uv_now(v->env.loop) < v->measure_after)
+		return;
+	v->measuring = true;
+	v->measure_began = uv_now(v->env.loop);
+	agent_survey_volumes(v->env.agent, MEASURE_NS, on_measured, v);
+}
+
+static void question_free(void *job)
+{
+	struct question *q = job;
+	vec_remove_item(&q->inventory->questions, q);
+	free(q);
+}
+
+static void answer_all(struct inventory *v)
+{
+	while (v->questions.len) {
+		if (v->listed)
+			rpc_answer(v->questions.data[0]->call, &v->last);
+		else
+			rpc_fail(v->questions.data[0]->call, MESH_E_CORRUPT, "it cannot read its volumes");
+		question_free(v->questions.data[0]);
+	}
+}
+
+static void on_listed(void *arg, const struct wire_volumes *found)
+{
+	struct inventory *v = arg;
+	v->listing = false;
+	if (v->closing) {
+		free_when_done(v);
+		return;
+	}
+	if (found) {
+		struct wire_volumes next;
+		sch_copy(&wire_volumes_schema, &next, found);
+		take_sizes(&next, &v->last, false);
+		publish(v, &next);
+	}
+	answer_all(v);
+	uint64_t now = uv_now(v->env.loop), rest = (now - v->list_began) * LIST_REST;
+	v->list_after = now + (rest < EVERY_MS ? rest : EVERY_MS);
+	uv_timer_start(&v->timer, on_timer, EVERY_MS, 0);
+	if (v->again)
+		list_soon(v);
+	measure_if_due(v);
+}
+
+static void on_timer(uv_timer_t *t)
+{
+	struct inventory *v = CONTAINER_OF(t, struct inventory, timer);
+	v->listing = true;
+	v->again = false;
+	v->list_began = uv_now(t->loop);
+	agent_survey_volumes(v->env.agent, v->questions.len ? ASK_NS : 0, on_listed, v);
+}
+
+void inventory_changed(struct inventory *v)
+{
+	if (v && v->wanted)
+		list_soon(v);
+}
+
+static void list_now(struct inventory *v)
+{
+	if (v->listing)
+		v->again = true;
+	else
+		uv_timer_start(&v->timer, on_timer, 0, 0);
+}
+
+void inventory_welcomed(struct inventory *v)
+{
+	v->wanted = true;
+	v->told = false;
+	list_now(v);
+}
+
+void inventory_serve(struct inventory *v, struct rpc_call *call)
+{
+	struct question *q = XNEW(struct question);
+	*q = (struct question){ v, call };
+	vec_push(&v->questions, q);
+	rpc_defer(call, question_free, q);
+	list_now(v);
+}
+
+struct inventory *inventory_open(const struct inventory_env *env)
+{
+	struct inventory *v = XNEW(struct inventory);
+	v->env = *env;
+	uv_timer_init(env->loop, &v->timer);
+	return v;
+}
+
+static void on_closed(uv_handle_t *h)
+{
+	struct inventory *v = CONTAINER_OF((uv_timer_t *)h, struct inventory, timer);
+	v->closed = true;
+	free_when_done(v);
+}
+
+void inventory_close(struct inventory *v)
+{
+	v->closing = true;
+	uv_close((uv_handle_t *)&v->timer, on_closed);
+}

@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* A restore unpacks the archive beside the volume, and exchanges the two when the new one is whole and on disk. */
+#include <errno.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "control/features/volumes/node/copy_int.h"
+#include "control/agent/volume/holds.h"
+#include "control/agent/volume/volume_disk.h"
+
+#define QUEUE_FULL (512u << 10)
+
+struct volume_restore {
+	struct agent *a;
+	const struct volume_restore_ops *ops;
+	void *arg;
+	struct agent_volume meta;
+	char *folder;
+	struct volume_job *job;
+	enum replace replace;
+	bool full;
+	size_t queued;
+	uint64_t bytes;
+};
+
+void volume_restore_cancel(struct volume_restore *r)
+{
+	if (r->job)
+		volume_job_cancel(r->job);
+	volume_holds_drop(r->a, r);
+	staging_discard(r->a, r->folder);
+	sch_clear(&agent_volume_schema, &r->meta);
+	free(r->folder);
+	free(r);
+}
+
+static void end(void *arg, int code, const struct mesh_err *err)
+{
+	struct volume_restore *r = arg;
+	struct mesh_err why = *err;
+	if (code)
+		(void)mesh_wrap(&why, code, "restore of volume %s", r->meta.name);
+	else
+		log_info("a volume was restored volume=%s bytes=%llu", r->meta.name, (unsigned long long)r->bytes);
+	r->ops->on_end(r->arg, code, r->bytes, &why);
+	volume_restore_cancel(r);
+}
+
+/* A move or a backup would go on with the old files. */
+static int check_free(struct agent *a, const char *name, struct mesh_err *err)
+{
+	const char *why = volume_held(a, name);
+	return why ? mesh_fail(err, MESH_E_CONFLICT, "volume %s %s: try again when that has ended", name, why) : 0;
+}
+
+static void on_unpacked(void *arg, int code, const struct mesh_err *err)
+{
+	struct volume_restore *r = arg;
+	struct mesh_err why = *err;
+	r->job = NULL;
+	volume_holds_drop(r->a, r);
+	if (code || (code = check_free(r->a, r->meta.name, &why))) {
+		end(r, code, &why);
+		return;
+	}
+	volume_hold(r->a, r, r->meta.name, "is being restored", false);
+	(void)staging_install(r->a, r->folder, &r->meta, 1, r->replace, end, r);
+}
+
+static void on_progress(void *arg, const struct volume_progress *p)
+{
+	((struct volume_restore *)arg)->bytes = p->done_bytes;
+}
+
+static void on_written(void *arg, size_t n)
+{
+	struct volume_restore *r = arg;
+	r->queued -= n;
+	if (!r->full || r->queued > QUEUE_FULL / 2)
+		return;
+	r->full = false;
+	r->ops->on_room(r->arg);
+}
+
+bool volume_restore_write(struct volume_restore *r, const void *p, size_t n)
+{
+	if (!r->job)
+		return true;
+	volume_job_write(r->job, p, n);
+	r->queued += n;
+	r->full = r->queued > QUEUE_FULL;
+	return !r->full;
+}
+
+/* If the archive has no entry for the top directory, that keeps its owner and mode. */
+static int make_top(const char *work, const char *old, struct mesh_err *err)
+{
+	struct stat st;
+	CLEAN_FREE char *top = xasprintf("%s/" VOLUME_TREE, work);
+	int rc = fs_make_dirs(top, 0755, err);
+	if (!rc && old && !stat(old, &st) && (chown(top, st.st_uid, st.st_gid) || chmod(top, st.st_mode & 07777)))
+		rc = mesh_fail(err, -errno, "%s", top);
+	return rc;
+}
+
+static int start(struct volume_restore *r, struct mesh_err *err)
+{
+	static const struct volume_job_ops ops = { NULL, on_written, on_progress, on_unpacked };
+	r->folder = staging_make(r->a, STAGING_RESTORE, NULL, err);
+	if (!r->folder)
+		return err->code;
+	CLEAN_FREE char *work = xasprintf("%s/%s", r->folder, r->meta.name);
+	int rc = make_top(work, r->meta.mountpoint, err);
+	return rc ? rc : volume_job_start(r->a, (const char *[]){ "unpack", work, NULL }, &ops, r, &r->job, err);
+}
+
+int agent_volume_restore(struct agent *a, const char *name, bool replace, const struct volume_restore_ops *ops,
+                         void *arg, struct volume_restore **out, struct mesh_err *err)
+{
+	if (!volume_name_ok(name))
+		return mesh_fail(err, MESH_E_INVALID, "\"%.64s\" is not the name of a volume", name);
+	if (check_free(a, name, err))
+		return err->code;
+	struct volume_restore *r = XNEW(struct volume_restore);
+	*r = (struct volume_restore){ .a = a, .ops = ops, .arg = arg, .replace = replace ? REPLACE_ALL : REPLACE_NONE };
+	if (volume_read(a->volumes_dir, name, &r->meta))
+		r->meta = (struct agent_volume){ .name = xstrdup(name),
+			                         .driver = xstrdup("local"),
+			                         .created_at = clock_wall_ns() };
+	if (staging_may_install(a, &r->meta, r->replace, err) || start(r, err)) {
+		volume_restore_cancel(r);
+		return err->code;
+	}
+	volume_hold(a, r, name, "is being restored", false);
+	*out = r;
+	return 0;
+}

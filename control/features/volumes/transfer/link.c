@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Each direction has a window, so a program that is busy for minutes never keeps its daemon from reading. */
+#include "control/features/volumes/transfer/transfer_int.h"
+
+#define WINDOW (4u << 20)
+#define WINDOW_SLACK (1u << 20) /* a sender stops after the frame that has filled the window */
+#define SILENT_TICKS 15
+
+static void tell_taken(struct link *l)
+{
+	struct buf b = { 0 };
+	buf_put_u32(&b, (uint32_t)l->taken);
+	(void)net_send(l->conn, NET_WINDOW, 1, b.data, b.len);
+	buf_fini(&b);
+	l->taken = 0;
+}
+
+bool link_send(struct link *l, const uint8_t *p, size_t n)
+{
+	if (l->conn)
+		(void)net_send(l->conn, NET_DATA, 1, p, n); /* the window limits the queue */
+	l->in_flight += n;
+	return l->in_flight < WINDOW;
+}
+
+void link_written(struct link *l, size_t n)
+{
+	l->queued -= n;
+	l->taken += n;
+	if (l->conn && l->taken >= WINDOW / 8)
+		tell_taken(l);
+}
+
+bool link_frame(struct link *l, uint16_t type, const uint8_t *p, size_t n)
+{
+	l->silent_ticks = 0;
+	if (type == NET_DATA && n && l->queued + n <= WINDOW + WINDOW_SLACK) {
+		if (l->job) {
+			l->queued += n;
+			volume_job_write(l->job, p, n);
+		}
+		return true;
+	}
+	if (type != NET_WINDOW || n != 4)
+		return false;
+	struct rd r = rd_of(p, n);
+	size_t taken = rd_u32(&r);
+	if (taken > l->in_flight)
+		return false;
+	l->in_flight -= taken;
+	if (l->job && l->in_flight < WINDOW)
+		volume_job_resume(l->job);
+	return true;
+}
+
+bool link_tick(struct link *l)
+{
+	if (l->conn)
+		tell_taken(l);
+	return ++l->silent_ticks <= SILENT_TICKS;
+}

@@ -1,0 +1,337 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Runs one pass of a move: fetches its volumes one after the other, and after the last pass makes them volumes. */
+#include "base/log.h"
+#include "control/features/volumes/transfer/transfer_int.h"
+
+#define AGAIN_MS 50      /* doubled up to a tick; the sender may get its order later than this node */
+#define CALLING_MS 10000 /* for a connection that the sender accepts */
+#define DIAL_MS 60000    /* the limits of the connection and of the link come first */
+
+enum state {
+	WAITING, /* for the pass before it to end */
+	CALLING,
+	COPYING,
+	INSTALLING,
+	OVER, /* its report is final */
+};
+
+struct receiver {
+	struct transfers *t;
+	struct wire_move order;
+	enum state state;
+	bool dropped; /* its order is gone: it is freed when nothing runs */
+	struct link link;
+	struct rpc_dial *dial;
+	bool sent, received;                 /* the sender's and this node's program have succeeded */
+	SCH_LIST(struct agent_volume) metas; /* of the volumes that were begun */
+	size_t at;                           /* the volume that is being fetched */
+	struct volume_progress before, now;  /* of the earlier volumes, and of that one */
+	struct volume_install *install;
+	uint64_t calling_since, again_ms;
+	char *error;
+	uv_timer_t tick, again;
+	int handles;
+};
+
+static void call(struct receiver *r);
+
+static void report(const struct receiver *r)
+{
+	struct wire_moved m = { .pass = r->order.pass,
+		                .done = r->state == OVER && !r->error,
+		                .total_bytes = r->before.total_bytes + r->now.total_bytes,
+		                .done_bytes = r->before.done_bytes + r->now.done_bytes,
+		                .sent_bytes = r->before.sent_bytes + r->now.sent_bytes,
+		                .error = r->error };
+	mesh_id_set(m.id, r->order.id);
+	if (!r->dropped)
+		(void)rpc_leader_send(r->t->env.leader, WIRE_MOVED, &m); /* the next leader is told anew */
+}
+
+/* ---- the end ---- */
+
+static void start_waiting(struct transfers *t);
+
+static void on_timer_closed(uv_handle_t *h)
+{
+	struct receiver *r = h->data;
+	struct transfers *t = r->t;
+	if (--r->handles)
+		return;
+	vec_remove_item(&t->receivers, r);
+	for (size_t i = 0; i < r->metas.n; i++)
+		sch_clear(&agent_volume_schema, &r->metas.v[i]);
+	free(r->metas.v);
+	sch_clear(&wire_move_schema, &r->order);
+	free(r->error);
+	free(r);
+	start_waiting(t);
+	transfers_check_stopped(t);
+}
+
+static void maybe_free(struct receiver *r)
+{
+	if (!r->dropped || r->install || uv_is_closing((uv_handle_t *)&r->tick))
+		return;
+	uv_close((uv_handle_t *)&r->tick, on_timer_closed);
+	uv_close((uv_handle_t *)&r->again, on_timer_closed);
+}
+
+static void stop(struct receiver *r)
+{
+	r->state = OVER;
+	uv_timer_stop(&r->tick);
+	uv_timer_stop(&r->again);
+	r->link.conn = NULL;
+	if (r->link.job)
+		volume_job_cancel(TAKE(r->link.job));
+	rpc_dial_cancel(TAKE(r->dial));
+}
+
+/* node: where it has happened. */
+static void fail(struct receiver *r, const node_id *node, const char *why)
+{
+	const char *name = rpc_port_name(r->t->env.port, node->s);
+	r->error = r->at < r->order.volumes.n ? xasprintf("volume %s on %s: %s", r->order.volumes.v[r->at], name, why)
+	                                      : xasprintf("%s: %s", name, why);
+	log_warn("a pass of a move has failed move=%s pass=%u reason=\"%s\"", r->order.id, r->order.pass, r->error);
+	stop(r);
+	report(r);
+}
+
+static void succeed(struct receiver *r)
+{
+	log_info("volumes came from another node move=%s pass=%u last=%d bytes=%llu sent=%llu", r->order.id,
+	         r->order.pass, r->order.last, (unsigned long long)r->before.total_bytes,
+	         (unsigned long long)r->before.sent_bytes);
+	stop(r);
+	report(r);
+}
+
+static void on_installed(void *arg, int code, const struct mesh_err *err)
+{
+	struct receiver *r = arg;
+	r->install = NULL;
+	if (r->dropped) {
+		maybe_free(r);
+	} else if (code) {
+		fail(r, &r->order.to, mesh_err_text(err, code));
+	} else {
+		succeed(r);
+		transfers_hold(r->t);
+	}
+}
+
+/* ---- one volume ---- */
+
+static void next_volume(struct receiver *r)
+{
+	if (r->at < r->order.volumes.n) {
+		r->state = CALLING;
+		r->calling_since = uv_now(r->t->env.loop);
+		r->again_ms = AGAIN_MS;
+		call(r);
+	} else if (r->order.last) {
+		r->state = INSTALLING;
+		r->install = agent_move_install(r->t->env.agent, r->order.id, r->metas.v, r->metas.n, on_installed, r);
+	} else {
+		succeed(r);
+	}
+}
+
+static void maybe_whole(struct receiver *r)
+{
+	if (!r->sent || !r->received)
+		return;
+	r->before.done_bytes += r->now.done_bytes;
+	r->before.total_bytes += r->now.total_bytes;
+	r->before.sent_bytes += r->now.sent_bytes;
+	r->now = (struct volume_progress){ 0 };
+	r->at++;
+	next_volume(r);
+}
+
+static bool on_data(void *arg, const uint8_t *p, size_t n)
+{
+	return link_send(&((struct receiver *)arg)->link, p, n);
+}
+
+static void on_written(void *arg, size_t n)
+{
+	link_written(&((struct receiver *)arg)->link, n);
+}
+
+static void on_progress(void *arg, const struct volume_progress *p)
+{
+	((struct receiver *)arg)->now = *p;
+}
+
+static void on_job_end(void *arg, int code, const struct mesh_err *err)
+{
+	struct receiver *r = arg;
+	r->link.job = NULL;
+	r->received = !code;
+	if (code)
+		fail(r, &r->order.to, mesh_err_text(err, code));
+	else
+		maybe_whole(r);
+}
+
+/* Only labels and the time are taken over: options from another node could make this one mount anything. */
+static void take_meta(struct receiver *r, const uint8_t *p, size_t n)
+{
+	static const struct volume_job_ops ops = { on_data, on_written, on_progress, on_job_end };
+	struct agent_volume *meta = LIST_ADD(&r->metas);
+	struct mesh_err err = { 0 };
+	r->state = COPYING;
+	if (sch_decode(&agent_volume_schema, meta, p, n)) {
+		fail(r, &r->order.from, "its description cannot be read");
+		return;
+	}
+	smap_clear(&meta->options);
+	str_set(&meta->name, r->order.volumes.v[r->at]);
+	str_set(&meta->driver, "local");
+	if (agent_move_receive(r->t->env.agent, r->order.id, meta, &ops, r, &r->link.job, &err))
+		fail(r, &r->order.to, err.msg);
+}
+
+static bool may_call_again(const struct receiver *r)
+{
+	return r->state == CALLING && uv_now(r->t->env.loop) - r->calling_since < CALLING_MS;
+}
+
+static void on_frame(void *arg, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)
+{
+	struct receiver *r = arg;
+	(void)stream;
+	if (type == NET_CALL && r->state == CALLING)
+		take_meta(r, p, n);
+	else if (!link_frame(&r->link, type, p, n))
+		fail(r, &r->order.from, "it sent a frame that does not belong to a copy");
+}
+
+static void on_again(uv_timer_t *timer)
+{
+	call(timer->data);
+}
+
+static void call_failed(struct receiver *r, const struct mesh_err *err)
+{
+	if (may_call_again(r)) {
+		uv_timer_start(&r->again, on_again, r->again_ms, 0);
+		r->again_ms = 2 * r->again_ms < LINK_TICK_MS ? 2 * r->again_ms : LINK_TICK_MS;
+		return;
+	}
+	CLEAN_FREE char *why =
+		xasprintf("%s: %s", r->state == CALLING ? "the node cannot be reached" : "the connection was lost",
+	                  mesh_err_text(err, MESH_E_CLOSED));
+	fail(r, &r->order.from, why);
+}
+
+static void on_end(void *arg, enum rpc_dial_state state, const struct mesh_err *err)
+{
+	struct receiver *r = arg;
+	r->dial = NULL;
+	r->link.conn = NULL;
+	if (state != RPC_ANSWERED || (err->code == MESH_E_FORBIDDEN && may_call_again(r))) {
+		call_failed(r, err);
+	} else if (err->code || r->state != COPYING) {
+		fail(r, &r->order.from, mesh_err_text(err, MESH_E_PROTOCOL));
+	} else {
+		r->sent = true;
+		if (r->link.job)
+			volume_job_write(r->link.job, NULL, 0);
+		maybe_whole(r);
+	}
+}
+
+static void call(struct receiver *r)
+{
+	static const struct rpc_dial_ops ops = { on_frame, on_end, DIAL_MS, DIAL_MS };
+	char *args[] = { r->order.id, r->order.volumes.v[r->at] };
+	struct wire_call want = { (char *)(uintptr_t)TRANSFER_CALL, .since = r->order.pass,
+		                  .args = { .v = args, .n = 2 } };
+	struct mesh_err err = { 0 };
+	r->sent = r->received = false;
+	r->dial = rpc_dial(r->t->env.port, r->order.from.s, NULL, &want, &ops, r, &err);
+	if (r->dial)
+		r->link = (struct link){ .conn = r->dial->conn };
+	else
+		call_failed(r, &err);
+}
+
+static void on_tick(uv_timer_t *timer)
+{
+	struct receiver *r = timer->data;
+	if (r->link.conn && !link_tick(&r->link))
+		fail(r, &r->order.from, "the node is silent");
+	else
+		report(r);
+}
+
+/* ---- orders ---- */
+
+static struct receiver *find(const struct transfers *t, const struct wire_move *o)
+{
+	for (size_t i = 0; i < t->receivers.len; i++) {
+		struct receiver *r = t->receivers.data[i];
+		if (!r->dropped && streq(r->order.id, o->id) && r->order.pass == o->pass)
+			return r;
+	}
+	return NULL;
+}
+
+bool receiver_is_done(const struct transfers *t, const struct wire_move *order)
+{
+	const struct receiver *r = find(t, order);
+	return r && r->state == OVER && !r->error;
+}
+
+/* The passes of a move work in one folder. */
+static void start_waiting(struct transfers *t)
+{
+	for (size_t i = 0; i < t->receivers.len; i++) {
+		struct receiver *r = t->receivers.data[i];
+		bool waits = false;
+		for (size_t k = 0; k < i; k++)
+			waits |= streq(t->receivers.data[k]->order.id, r->order.id);
+		if (r->state == WAITING && !waits)
+			next_volume(r);
+	}
+}
+
+static void add(struct transfers *t, const struct wire_move *o)
+{
+	struct receiver *r = XNEW(struct receiver);
+	*r = (struct receiver){ .t = t, .handles = 2 };
+	sch_copy(&wire_move_schema, &r->order, o);
+	(void)uv_timer_init(t->env.loop, &r->tick); /* neither can fail */
+	(void)uv_timer_init(t->env.loop, &r->again);
+	r->tick.data = r->again.data = r;
+	uv_timer_start(&r->tick, on_tick, LINK_TICK_MS, LINK_TICK_MS);
+	vec_push(&t->receivers, r);
+}
+
+void receivers_follow(struct transfers *t)
+{
+	for (size_t i = 0; i < t->receivers.len; i++) {
+		struct receiver *r = t->receivers.data[i];
+		const struct wire_move *o = transfers_order(t, r->order.id);
+		if (r->dropped || (o && o->pass == r->order.pass))
+			continue;
+		r->dropped = true;
+		stop(r);
+		if (r->install)
+			volume_install_cancel(r->install);
+		maybe_free(r);
+	}
+	for (size_t i = 0; i < t->orders.moves.n; i++) {
+		const struct wire_move *o = &t->orders.moves.v[i];
+		const struct receiver *r = find(t, o);
+		if (r) /* a new leader has not heard it */
+			report(r);
+		else if (o->pass && ID_EQ(o->to, rpc_port_self(t->env.port)))
+			add(t, o);
+	}
+	start_waiting(t);
+}

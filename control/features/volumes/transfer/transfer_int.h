@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: what the files of this folder share. */
+#pragma once
+
+#include "control/features/volumes/node/copy.h"
+#include "control/features/volumes/transfer/transfer.h"
+
+struct transfers {
+	struct transfers_env env;
+	void (*stopped)(void *arg);
+	void *stopped_arg;
+	struct wire_moves orders;
+	struct VEC(struct sender *) senders;
+	struct VEC(struct receiver *) receivers;
+};
+/* Ends a stop if no sender or receiver is left; t may be freed then. */
+void transfers_check_stopped(struct transfers *t);
+/* NULL: there is none. */
+const struct wire_move *transfers_order(const struct transfers *t, const char *id);
+/* Tells the agent which volumes are being moved, and which of them no container may start with. */
+void transfers_hold(struct transfers *t);
+
+/* ---- link.c: carries the bytes between a connection and a program ---- */
+
+#define LINK_TICK_MS 1000
+
+struct link {
+	struct net_conn *conn;
+	struct volume_job *job;
+	size_t in_flight; /* sent, and not yet taken by the other end's program */
+	size_t queued;    /* received, and not yet taken by this end's */
+	size_t taken;     /* of which the other end has not been told */
+	unsigned silent_ticks;
+};
+/* As volume_job_ops.on_data and on_written. */
+bool link_send(struct link *l, const uint8_t *p, size_t n);
+void link_written(struct link *l, size_t n);
+/* Takes NET_DATA or NET_WINDOW. False: it is another frame, or the other end exceeds its window. */
+bool link_frame(struct link *l, uint16_t type, const uint8_t *p, size_t n);
+/* Tells the other end that this one is alive. False: the other one has been silent for too long. */
+bool link_tick(struct link *l);
+
+/* ---- sender_uv.c, receiver_uv.c: start and end what the orders say ---- */
+
+void senders_follow(struct transfers *t);
+void receivers_follow(struct transfers *t);
+/* Has this node made the copies of the order's pass volumes? */
+bool receiver_is_done(const struct transfers *t, const struct wire_move *order);

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/model/routes/delta.h"
+
+#include "dataplane/state/state.h"
+
+static const char *const match_text[] = { "header", "cookie", "range" };
+const struct sch_enum door_match_names = { match_text, DOOR_MATCH_MAX };
+static const char *const kind_text[] = { "route", "cert", "settings" };
+static const struct sch_enum kind_names = { kind_text, DOOR_KIND_MAX };
+
+#define T struct door_target
+static const struct sch_field target_fields[] = {
+	SF(1, ID, "service", service, 0), SF(2, STR, "name", name, 0),        SF(3, U32, "weight", weight, 0),
+	SF(4, STR, "vip", vip, 0),        SF(5, BOOL, "sleeps", sleeps, 0),   SF(6, U32, "port", port, 0),
+	SF(7, BOOL, "closed", closed, 0), SF(8, STRS, "clients", clients, 0),
+};
+SCHEMA(door_target_schema, door_target, target_fields);
+#undef T
+#define T struct door_rule
+static const struct sch_field rule_fields[] = {
+	SF_ENUM(1, "match", match, &door_match_names, 0),
+	SF(2, STR, "name", name, 0),
+	SF(3, STR, "value", value, 0),
+	SF(4, ID, "service", service, 0),
+};
+SCHEMA(door_rule_schema, door_rule, rule_fields);
+#undef T
+#define T struct door_route
+static const struct sch_field route_fields[] = {
+	SF(1, ID, "service", service, 0),
+	SF(2, STR, "name", name, 0),
+	SF(3, STRS, "hosts", hosts, 0),
+	SF(4, STRS, "paths", paths, 0),
+	SF_ENUM(5, "protocol", protocol, &door_protocol_names, 0),
+	SF_ENUM(6, "tls", tls, &door_tls_names, 0),
+	SF_LIST(7, "targets", targets, &door_target_schema, 0),
+	SF_LIST(8, "rules", rules, &door_rule_schema, 0),
+	SF(9, U32, "affinity_s", affinity_s, 0),
+	SF(10, STRS, "sources", sources, 0),
+	SF(11, STRS, "addresses", addresses, 0),
+	SF(12, BOOL, "encrypted", encrypted, 0),
+	SF_ENUM(13, "local", local, &dp_local_names, 0),
+};
+SCHEMA(door_route_schema, door_route, route_fields);
+#undef T
+#define T struct door_cert
+static const struct sch_field cert_fields[] = {
+	SF(1, ID, "id", id, 0),
+	SF(2, STRS, "hosts", hosts, 0),
+	SF(3, BYTES, "pem", pem, SCH_SECRET),
+};
+SCHEMA(door_cert_schema, door_cert, cert_fields);
+#undef T
+#define T struct door_settings
+static const struct sch_field settings_fields[] = { SF(1, STR, "thumbprint", thumbprint, 0) };
+SCHEMA(door_settings_schema, door_settings, settings_fields);
+#undef T
+#define T struct door_change
+static const struct sch_field change_fields[] = {
+	SF_ENUM(1, "kind", kind, &kind_names, 0),
+	SF(2, BOOL, "del", del, 0),
+	SF_PTR(3, "route", route, &door_route_schema, 0),
+	SF_PTR(4, "cert", cert, &door_cert_schema, 0),
+	SF_PTR(5, "settings", settings, &door_settings_schema, 0),
+};
+SCHEMA(door_change_schema, door_change, change_fields);
+#undef T
+#define T struct door_delta
+static const struct sch_field delta_fields[] = { SF_LIST(1, "changes", changes, &door_change_schema, 0) };
+SCHEMA(door_delta_schema, door_delta, delta_fields);
+#undef T

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:   what the proxy of every node needs besides endpoints and bans, as plain objects. They travel in a wire_assign,
+ *         with the changes of the data plane, to nodes of MD_DOOR_LEVEL.
+ * Owner:  a struct door_change owns its object.
+ * Secret: a door_cert has a private key, so none of this is written to a node's state directory.
+ */
+#pragma once
+
+#include "base/id.h"
+#include "control/model/routes/route.h"
+
+/* A service whose tasks answer requests of a route. They are its endpoints on the ingress network. */
+struct door_target {
+	service_id service;
+	char *name;
+	uint32_t weight; /* of all its tasks together; 0: it gets only what a rule gives it */
+	char *vip;       /* its virtual IP on the ingress network; NULL: it has none */
+	bool sleeps;     /* while no task serves, a connection to vip and port wakes it */
+	uint32_t port;   /* for vip: of its label or its last tasks; 0: not known yet. Each endpoint has its own */
+	bool closed;     /* its policy admits only the clients below, which may be none */
+	struct str_list clients; /* addresses or ranges of mesh.allow.from; "::/0": all, also of IPv4 */
+};
+
+enum door_match { DOOR_MATCH_HEADER, DOOR_MATCH_COOKIE, DOOR_MATCH_RANGE, DOOR_MATCH_MAX };
+extern const struct sch_enum door_match_names; /* "header", "cookie", "range" */
+/* Requests that match go to one target. If that is missing, or has no task and does not sleep, the weights decide. */
+struct door_rule {
+	int match;          /* enum door_match */
+	char *name;         /* of the header or cookie; NULL for a range */
+	char *value;        /* an address or range, or the exact value; NULL: any value */
+	service_id service; /* one of the route's targets; empty: it does not exist */
+};
+
+/* A service with names. Each host with each path leads to it. An exact host goes before a wildcard, then the longest path. */
+struct door_route {
+	service_id service;           /* the key */
+	char *name;                   /* of the service */
+	struct str_list hosts, paths; /* as in struct md_http; at least one of each */
+	int protocol;                 /* enum door_protocol; for all targets */
+	int tls;                      /* enum door_tls; routes of one host agree on whether it is passed through */
+	SCH_LIST(struct door_target) targets; /* the service alone, or those of its split; one at least has a weight */
+	SCH_LIST(struct door_rule) rules;     /* the first one that matches decides */
+	uint32_t affinity_s;                  /* how long a client's address keeps its task; 0: not at all */
+	struct str_list sources;              /* addresses or ranges of the clients that may use it; none: all */
+	struct str_list addresses;            /* addresses or ranges of the node on which it answers; none: all */
+	bool encrypted;                       /* packets to its tasks must be encrypted between nodes */
+	int local;                            /* enum dp_local: may requests go to tasks on other nodes? */
+};
+
+struct door_cert {
+	char id[MESH_ID_LEN + 1]; /* the key */
+	struct str_list hosts;    /* of routes: the names for which the proxy presents it */
+	struct bytes pem;         /* the chain, leaf first, and the private key */
+};
+
+/* There is one for the cluster. */
+struct door_settings {
+	char *thumbprint; /* of the ACME account's key, base64url; NULL: there is no account */
+};
+
+enum door_kind { DOOR_ROUTE, DOOR_CERT, DOOR_SETTINGS, DOOR_KIND_MAX };
+
+/* One change. For a removal only the key of the object is set. */
+struct door_change {
+	int kind; /* enum door_kind */
+	bool del;
+	struct door_route *route; /* the one that kind names, others NULL */
+	struct door_cert *cert;
+	struct door_settings *settings;
+};
+struct door_delta {
+	SCH_LIST(struct door_change) changes;
+};
+
+extern const struct schema door_target_schema, door_rule_schema, door_route_schema, door_cert_schema,
+	door_settings_schema, door_change_schema, door_delta_schema;

@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/model/routes/route.h"
+
+#include "base/mem.h"
+
+#define LOWER "abcdefghijklmnopqrstuvwxyz"
+#define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+#define DIGITS "0123456789"
+#define PART_MAX 63 /* characters between two dots of a name */
+#define SEPARATORS ", "
+
+static const char *const protocol_text[] = { "http", "h2c" };
+const struct sch_enum door_protocol_names = { protocol_text, DOOR_PROTOCOL_MAX };
+static const char *const tls_text[] = { "on", "optional", "off", "passthrough" };
+const struct sch_enum door_tls_names = { tls_text, DOOR_TLS_MAX };
+static const char *const issuer_text[] = { "auto", "acme", "cluster" };
+const struct sch_enum md_issuer_names = { issuer_text, MD_ISSUER_MAX };
+
+/* ---- names and paths ---- */
+
+bool door_host_is_valid(const char *host)
+{
+	if (!host || strlen(host) > DOOR_HOST_MAX)
+		return false;
+	for (const char *p = strncmp(host, "*.", 2) ? host : host + 2;;) {
+		size_t n = strspn(p, LOWER DIGITS "-_");
+		if (!n || n > PART_MAX || p[0] == '-' || p[n - 1] == '-')
+			return false;
+		if (p[n] != '.')
+			return !p[n] && strspn(p, DIGITS) < n;
+		p += n + 1;
+	}
+}
+
+bool door_host_matches(const char *host, const char *name)
+{
+	const char *dot = strchr(name, '.');
+	return streq(host, name) || (host[0] == '*' && dot && dot != name && streq(host + 1, dot));
+}
+
+bool door_path_is_valid(const char *path)
+{
+	if (!path || *path != '/' || strlen(path) > DOOR_PATH_MAX)
+		return false;
+	for (const char *p = path; *p && path[1];) {
+		size_t n = strspn(++p, LOWER UPPER DIGITS "-._~");
+		if (!n || (p[n] && p[n] != '/') || (n <= 2 && strspn(p, ".") >= n))
+			return false;
+		p += n;
+	}
+	return true;
+}
+
+/* ---- labels ---- */
+
+static bool is_ascii(const char *s)
+{
+	while (*s && !(*s & 0x80))
+		s++;
+	return !*s;
+}
+
+/* Says what is wrong with a name that is not valid. */
+static const char *host_fault(const char *host)
+{
+	if (!is_ascii(host))
+		return "write a name with other than English letters in its ASCII form, which begins with xn-- (the "
+		       "program idn2 prints it)";
+	if (strstr(host, "://"))
+		return "give the name alone, without http:// or https://";
+	if (strchr(host, '/'))
+		return "a path belongs in " MD_LABEL_HTTP_PATH;
+	if (strspn(host, DIGITS ".") == strlen(host) || strchr(host, ':') != strrchr(host, ':'))
+		return "an address cannot have a route: publish a port instead";
+	if (strchr(host, ':'))
+		return "names answer on the ports 80 and 443; the task's port belongs in " MD_LABEL_HTTP_PORT;
+	if (strchr(strncmp(host, "*.", 2) ? host : host + 2, '*'))
+		return "a wildcard is the whole first part of a name, as in *.example.com";
+	if (strlen(host) > DOOR_HOST_MAX)
+		return "a name has at most 253 characters";
+	return "a name has parts of 1 to 63 letters, digits and '-' between dots, as in shop.example.com";
+}
+
+static int tidy_host(char *host, const char *given, struct mesh_err *err)
+{
+	size_t n = strlen(host);
+	if (n > 1 && host[n - 1] == '.')
+		host[n - 1] = '\0';
+	for (char *c = host; *c; c++)
+		if (*c >= 'A' && *c <= 'Z')
+			*c = (char)(*c - 'A' + 'a');
+	return door_host_is_valid(host)
+	               ? 0
+	               : mesh_fail(err, MESH_E_INVALID, "'%.300s' is no name: %s", given, host_fault(host));
+}
+
+static int tidy_path(char *path, const char *given, struct mesh_err *err)
+{
+	size_t n = strlen(path);
+	if (n > 2 && path[n - 1] == '/')
+		path[n - 1] = '\0';
+	if (door_path_is_valid(path))
+		return 0;
+	return mesh_fail(err, MESH_E_INVALID,
+	                 "'%.300s' is not the beginning of a path, such as /api: at most %d letters, digits and -._~ "
+	                 "after slashes, without patterns",
+	                 given, DOOR_PATH_MAX);
+}
+
+static int tidy_secret(char *name, const char *given, struct mesh_err *err)
+{
+	if (name[strspn(name, LOWER UPPER DIGITS "-_.")] == '\0')
+		return 0;
+	return mesh_fail(err, MESH_E_INVALID, "'%.40s' is not the name of a secret (meshctl secret create NAME FILE)",
+	                 given);
+}
+
+/* Reads "a,b c", which has at most max parts. tidy checks a part and gives it its one spelling. */
+static int read_list(const struct str_map *labels, const char *label, size_t max,
+                     int (*tidy)(char *part, const char *given, struct mesh_err *err), struct str_list *out,
+                     struct mesh_err *err)
+{
+	const char *p = smap_get(labels, label);
+	if (!p)
+		return 0;
+	for (size_t n = 1; *(p += strspn(p, SEPARATORS)); n++) {
+		CLEAN_FREE char *given = xstrndup(p, strcspn(p, SEPARATORS));
+		CLEAN_FREE char *part = xstrdup(given);
+		if (n > max)
+			return mesh_fail(err, MESH_E_INVALID, "label %s: more than %zu parts", label, max);
+		if (tidy(part, given, err))
+			return mesh_wrap(err, MESH_E_INVALID, "label %s", label);
+		if (!strs_has(out, part))
+			strs_add(out, part);
+		p += strlen(given);
+	}
+	return out->n ? 0 : mesh_fail(err, MESH_E_INVALID, "label %s: empty: remove it instead", label);
+}
+
+static int read_choice(const struct str_map *labels, const char *label, const struct sch_enum *names,
+                       const char *allowed, int *out, struct mesh_err *err)
+{
+	const char *value = smap_get(labels, label);
+	for (size_t i = 0; value && i < names->n; i++)
+		if (streq(value, names->names[i])) {
+			*out = (int)i;
+			return 0;
+		}
+	return value ? mesh_fail(err, MESH_E_INVALID, "label %s: '%s' is none of %s", label, value, allowed) : 0;
+}
+
+uint32_t md_http_port(const struct str_map *labels)
+{
+	const char *value = smap_get(labels, MD_LABEL_HTTP_PORT);
+	unsigned long port = value && !value[strspn(value, DIGITS)] ? strtoul(value, NULL, 10) : 0;
+	return port <= UINT16_MAX ? (uint32_t)port : 0;
+}
+
+static int read_port(const struct str_map *labels, uint32_t *out, struct mesh_err *err)
+{
+	const char *value = smap_get(labels, MD_LABEL_HTTP_PORT);
+	*out = md_http_port(labels);
+	if (!value || *out || streq(value, "auto"))
+		return 0;
+	return mesh_fail(err, MESH_E_INVALID,
+	                 "label " MD_LABEL_HTTP_PORT ": '%s' is neither a port of 1 to 65535 nor auto", value);
+}
+
+/* The first of these labels that is there, or NULL. */
+static const char *any_of(const struct str_map *labels, const char *const *keys)
+{
+	while (*keys && !smap_get(labels, *keys))
+		keys++;
+	return *keys;
+}
+#define ANY_OF(labels, ...) any_of(labels, (const char *const[]){ __VA_ARGS__, NULL })
+
+static int check_together(const struct str_map *labels, const struct md_http *h, struct mesh_err *err)
+{
+	const char *key = ANY_OF(labels, MD_LABEL_HTTP_PATH, MD_LABEL_HTTP_PROTOCOL, MD_LABEL_HTTP_TLS,
+	                         MD_LABEL_HTTP_CERTIFICATE, MD_LABEL_HTTP_ISSUER);
+	if (key && !h->hosts.n)
+		return mesh_fail(err, MESH_E_INVALID, "label %s: means nothing without " MD_LABEL_HTTP_HOST "=NAME",
+		                 key);
+	key = ANY_OF(labels, MD_LABEL_HTTP_PATH, MD_LABEL_HTTP_PROTOCOL);
+	if (key && h->tls == DOOR_TLS_PASSTHROUGH)
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "label %s: with " MD_LABEL_HTTP_TLS "=passthrough the proxy cannot read requests",
+		                 key);
+	key = ANY_OF(labels, MD_LABEL_HTTP_CERTIFICATE, MD_LABEL_HTTP_ISSUER);
+	if (key && !door_tls_ends_here(h->tls))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "label %s: with " MD_LABEL_HTTP_TLS "=%s the proxy needs no certificate", key,
+		                 tls_text[h->tls]);
+	if (h->secrets.n && smap_get(labels, MD_LABEL_HTTP_ISSUER))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "labels " MD_LABEL_HTTP_CERTIFICATE " and " MD_LABEL_HTTP_ISSUER
+		                 ": both say where the certificate comes from: remove one");
+	return 0;
+}
+
+int md_http_parse(const struct str_map *labels, struct md_http *out, struct mesh_err *err)
+{
+	*out = (struct md_http){ 0 };
+	if (read_list(labels, MD_LABEL_HTTP_HOST, DOOR_HOSTS_MAX, tidy_host, &out->hosts, err) ||
+	    read_list(labels, MD_LABEL_HTTP_PATH, DOOR_PATHS_MAX, tidy_path, &out->paths, err) ||
+	    read_list(labels, MD_LABEL_HTTP_CERTIFICATE, 2, tidy_secret, &out->secrets, err) ||
+	    read_port(labels, &out->port, err) ||
+	    read_choice(labels, MD_LABEL_HTTP_PROTOCOL, &door_protocol_names, "http, h2c", &out->protocol, err) ||
+	    read_choice(labels, MD_LABEL_HTTP_TLS, &door_tls_names, "on, optional, off, passthrough", &out->tls, err) ||
+	    read_choice(labels, MD_LABEL_HTTP_ISSUER, &md_issuer_names, "auto, acme, cluster", &out->issuer, err))
+		return MESH_E_INVALID;
+	if (out->hosts.n && !out->paths.n)
+		strs_add(&out->paths, "/");
+	return check_together(labels, out, err);
+}
+
+void md_http_fini(struct md_http *h)
+{
+	strs_clear(&h->hosts);
+	strs_clear(&h->paths);
+	strs_clear(&h->secrets);
+	*h = (struct md_http){ 0 };
+}

@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The proxy's lines become counts for each name, and rates for each service. */
+#include "base/clock.h"
+#include "base/mem.h"
+#include "control/features/door/meter/tally.h"
+#include "tests/support/test.h"
+
+#define SHOP "sssssssssssssssssssssssss"
+#define CANARY "ccccccccccccccccccccccccc"
+
+static void feed(struct tally *t, const char *text)
+{
+	tally_feed(t, text, strlen(text));
+}
+
+/* host NULL: the route is removed. */
+static void route(struct tally *t, bool snapshot, const char *id, const char *host, bool canary)
+{
+	struct door_delta d = { 0 };
+	struct door_route *r = XNEW(struct door_route);
+	*LIST_ADD(&d.changes) = (struct door_change){ .kind = DOOR_ROUTE, .del = !host, .route = r };
+	mesh_id_set(r->service.s, id);
+	r->name = xstrdup("shop");
+	if (host)
+		strs_add(&r->hosts, host);
+	if (canary)
+		*LIST_ADD(&r->targets) = (struct door_target){ .service = { CANARY }, .name = xstrdup("canary") };
+	tally_follow(t, snapshot, &d);
+	sch_clear(&door_delta_schema, &d);
+}
+
+static bool exports(const struct tally *t, const char *line)
+{
+	struct buf b = { 0 };
+	tally_prom(t, &b);
+	bool has = strstr(buf_str(&b), line);
+	buf_fini(&b);
+	return has;
+}
+
+static void lines(void **state)
+{
+	static const struct {
+		const char *text;
+		int code, ms; /* code -1: no line; ms -1: not forwarded */
+		const char *name, *service;
+	} rows[] = {
+		{ "200 1 2 30 9000 shop.test " SHOP ".h1", 200, 33, "shop.test", SHOP }, /* a long download */
+		{ "504 0 0 -1 60001 *.shop.test/api " SHOP, 504, 60001, "*.shop.test", SHOP },
+		{ "200 0 0 1 1 shop.test:443 " SHOP, 200, 1, "shop.test", SHOP },
+		{ "-1 0 0 -1 70 shop.test " SHOP, DOOR_CODE_NONE, 70, "shop.test", SHOP },
+		{ "308 -1 -1 -1 0 shop.test http", 308, -1, "shop.test", "" },
+		{ "404 -1 -1 -1 0 - a-frontend-with-a-very-long-name", 404, -1, "", "" },
+		{ DOOR_LINE_PASSED("db.test", SHOP), DOOR_CODE_PASSED, -1, "db.test", SHOP },
+		{ "200 0 0 99999999999999999999999 0 a b", 200, 999999999, "a", "" },
+		{ "", -1 },
+		{ "200 0 0 1 1 shop.test", -1 },
+		{ "1000 0 0 1 1 a b", -1 },
+		{ "Proxy http stopped (cumulated conns: FE: 8, BE: 0).", -1 },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		struct door_line l;
+		assert_int_equal(door_line_parse(rows[i].text, strlen(rows[i].text), &l), rows[i].code >= 0);
+		if (rows[i].code < 0)
+			continue;
+		assert_int_equal(l.code, rows[i].code);
+		assert_int_equal(l.forwarded ? (int)l.ms : -1, rows[i].ms);
+		assert_string_equal(l.name, rows[i].name);
+		assert_string_equal(l.service.s, rows[i].service);
+	}
+}
+
+static const char some[] = "503 0 -1 -1 40000 shop.test " SHOP "\n200 0 0 2 2 shop.test " SHOP "\n"
+			   "200 0 1 2 3 shop.test/api " SHOP "\n200 0 0 7 7 shop.test " CANARY "\n"
+			   "308 -1 -1 -1 0 shop.test http\n404 -1 -1 -1 0 - https\n";
+
+static void counts_wherever_a_read_ends(void **state)
+{
+	(void)state;
+	for (size_t cut = 0; cut < sizeof(some); cut++) {
+		struct tally t = { 0 };
+		struct jw w = { 0 };
+		route(&t, true, SHOP, "shop.test", true);
+		tally_feed(&t, some, cut);
+		feed(&t, some + cut);
+		tally_write(&t, &w);
+		assert_string_equal(buf_str(&w.b),
+		                    "[{\"Name\":\"shop.test\",\"ServiceID\":\"" SHOP "\",\"Service\":\"shop\","
+		                    "\"Codes\":{\"200\":2,\"503\":1},\"Milliseconds\":40005,\"Within\":{\"2\":1,\"5\":"
+		                    "1,\"+Inf\":1}},"
+		                    "{\"Name\":\"shop.test\",\"ServiceID\":\"" CANARY "\",\"Service\":\"canary\","
+		                    "\"Codes\":{\"200\":1},\"Milliseconds\":7,\"Within\":{\"10\":1}},"
+		                    "{\"Name\":\"shop.test\",\"ServiceID\":\"\",\"Service\":\"\","
+		                    "\"Codes\":{\"308\":1},\"Milliseconds\":0,\"Within\":{}},"
+		                    "{\"Name\":\"\",\"ServiceID\":\"\",\"Service\":\"\","
+		                    "\"Codes\":{\"404\":1},\"Milliseconds\":0,\"Within\":{}}]");
+		buf_fini(&w.b);
+		tally_fini(&t);
+	}
+}
+
+static void metrics(void **state)
+{
+	struct tally t = { 0 };
+	(void)state;
+	feed(&t, some); /* a restarted daemon that has no manager yet */
+	assert_true(exports(&t, "mesh_http_requests_total{name=\"shop.test\",service=\"" SHOP "\",code=\"200\"} 2\n"));
+	route(&t, true, SHOP, "shop.test", true);
+	feed(&t, "");
+	assert_true(exports(&t, "mesh_http_requests_total{name=\"shop.test\",service=\"shop\",code=\"200\"} 2\n"));
+	assert_true(exports(&t, "_bucket{name=\"shop.test\",service=\"shop\",le=\"0.002\"} 1\n"));
+	assert_true(exports(&t, "_bucket{name=\"shop.test\",service=\"shop\",le=\"30\"} 2\n"));
+	assert_true(exports(&t, "_bucket{name=\"shop.test\",service=\"shop\",le=\"+Inf\"} 3\n"));
+	assert_true(exports(&t, "mesh_http_response_seconds_sum{name=\"shop.test\",service=\"shop\"} 40.005\n"));
+	assert_false(exports(&t, "_count{name=\"\""));
+	tally_fini(&t);
+}
+
+static void rows_end_with_their_routes(void **state)
+{
+	struct tally t = { 0 };
+	struct wire_loads l = { 0 };
+	(void)state;
+	route(&t, true, SHOP, "shop.test", true);
+	feed(&t, some);
+	route(&t, true, SHOP, "shop.test", true); /* a new leader */
+	tally_look(&t, 1, &l);
+	assert_int_equal(t.rows.count, 4);
+	route(&t, false, SHOP, "shop.test", false);
+	feed(&t, "200 0 0 7 7 shop.test " CANARY "\n200 0 0 7 7 other.test " SHOP "\n");
+	assert_int_equal(t.rows.count, 3);
+	assert_true(exports(&t, "service=\"shop\",code=\"200\"} 2\n"));
+	route(&t, false, SHOP, NULL, false);
+	tally_look(&t, 2, &l);
+	assert_int_equal(t.rows.count, 0);
+	sch_clear(&wire_loads_schema, &l);
+	tally_fini(&t);
+}
+
+static void memory_is_bounded_without_routes(void **state)
+{
+	struct tally t = { 0 };
+	(void)state;
+	for (int i = 0; i < TALLY_ROWS_MAX + 7; i++) {
+		CLEAN_FREE char *line = xasprintf("200 -1 -1 -1 0 h%d.test x\n", i);
+		feed(&t, line);
+	}
+	feed(&t, "200 -1 -1 -1 0 \"{no}name x\n");
+	assert_int_equal(t.rows.count, TALLY_ROWS_MAX + 1);
+	assert_true(exports(&t, "{name=\"\",service=\"\",code=\"200\"} 8\n"));
+	for (int i = 0; i < 1000; i++)
+		feed(&t, "500 0 0 0 0 a.test a line without an end");
+	assert_true(t.rest.len <= DOOR_LINE_MAX + 1);
+	feed(&t, "\n");
+	assert_false(exports(&t, "code=\"500\""));
+	tally_fini(&t);
+}
+
+/* One second with so many requests of 20 ms, and one that the proxy refuses. */
+static struct wire_loads look(struct tally *t, int64_t second, int requests)
+{
+	struct wire_loads l = { 0 };
+	while (requests--)
+		feed(t, "200 0 0 20 20 shop.test " CANARY "\n");
+	feed(t, "403 -1 -1 -1 0 shop.test " CANARY "\n");
+	tally_look(t, second * NS_PER_SEC, &l);
+	return l;
+}
+
+static void rates_belong_to_the_service_that_answers(void **state)
+{
+	struct tally t = { 0 };
+	int64_t s = 1;
+	(void)state;
+	route(&t, true, SHOP, "shop.test", true);
+	assert_int_equal(look(&t, s++, 5000).requests.n, 0); /* these have waited for the daemon */
+	static const int requests[] = { 100, 100, 0 }, rates[] = { 100000, 100000, 50000 };
+	for (size_t i = 0; i < ARRAY_SIZE(rates); i++) {
+		struct wire_loads l = look(&t, s++, requests[i]);
+		assert_int_equal(l.requests.n, 1);
+		assert_string_equal(l.requests.v[0].service.s, CANARY);
+		assert_int_equal(l.requests.v[0].rate, rates[i]);
+		assert_in_range(l.requests.v[0].answer_ns, 20 * NS_PER_MS - 1, 20 * NS_PER_MS + 1);
+		sch_clear(&wire_loads_schema, &l);
+	}
+	int ends = 0;
+	while (s < 30) {
+		struct wire_loads l = look(&t, s++, 0);
+		ends += l.requests.n && !l.requests.v[0].rate;
+		sch_clear(&wire_loads_schema, &l);
+	}
+	assert_int_equal(ends, 1);
+	assert_int_equal(t.demands.count, 0);
+	tally_fini(&t);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(lines),
+		cmocka_unit_test(counts_wherever_a_read_ends),
+		cmocka_unit_test(metrics),
+		cmocka_unit_test(rows_end_with_their_routes),
+		cmocka_unit_test(memory_is_bounded_without_routes),
+		cmocka_unit_test(rates_belong_to_the_service_that_answers),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
