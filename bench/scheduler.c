@@ -13,7 +13,8 @@
 
 #include "base/clock.h"
 #include "bench/measure.h"
-#include "control/manager/orchestrator/brain.h"
+#include "control/manager/orchestrator/bootstrap.h"
+#include "control/manager/orchestrator/orchestrator.h"
 #include "control/manager/scheduler/scheduler.h"
 
 #define TASKS_PER_SERVICE 150
@@ -21,12 +22,12 @@
 
 struct bench {
 	struct store *s;
-	struct brain *b;
+	struct orch *b;
 	struct mesh_rng rng;
 	int64_t now, wake;
 	uint64_t index;
 	size_t largest, commands;
-	double brain_s, encode_s, apply_s;
+	double orch_s, encode_s, apply_s;
 };
 
 static void commit(struct bench *w, struct store_tx *tx)
@@ -47,12 +48,12 @@ static void commit(struct bench *w, struct store_tx *tx)
 
 static void settle(struct bench *w)
 {
-	while (brain_pending(w->b) || w->wake <= w->now) {
+	while (orch_pending(w->b) || w->wake <= w->now) {
 		double t0 = cpu_s();
 		struct store_tx *tx = store_tx_new(w->s, w->now);
-		w->wake = brain_step(w->b, tx);
+		w->wake = orch_step(w->b, tx);
 		bool any = store_tx_changes(tx);
-		w->brain_s += cpu_s() - t0;
+		w->orch_s += cpu_s() - t0;
 		if (any)
 			commit(w, tx);
 		else
@@ -84,7 +85,7 @@ static void begin(struct bench *w, size_t nodes)
 	struct md_node first = { 0 };
 	fill_node(&first, 0);
 	struct store_tx *tx = store_tx_new(w->s, w->now);
-	brain_bootstrap(tx, &c, &first, &w->rng);
+	orch_bootstrap(tx, &c, &first, &w->rng);
 	for (size_t i = 1; i < nodes; i++) {
 		char id[MESH_ID_LEN + 1];
 		mesh_id_make(&w->rng, id);
@@ -92,8 +93,8 @@ static void begin(struct bench *w, size_t nodes)
 	}
 	commit(w, tx);
 	sch_clear(&md_node_schema, &first);
-	w->b = brain_new(w->s, &w->rng);
-	(void)brain_learn(w->b, SIZE_MAX);
+	w->b = orch_new(w->s, &w->rng);
+	(void)orch_learn(w->b, SIZE_MAX);
 	settle(w);
 }
 
@@ -237,7 +238,7 @@ static void choices(struct bench *w, double us[KIND_MAX])
 
 struct row {
 	size_t nodes, tasks, services, bytes, moved, command;
-	double placed, place_s, brain, encode, apply, moved_s, single, us[KIND_MAX];
+	double placed, place_s, orch, encode, apply, moved_s, single, us[KIND_MAX];
 };
 
 static struct row measure(size_t nodes, size_t tasks)
@@ -246,13 +247,13 @@ static struct row measure(size_t nodes, size_t tasks)
 	struct row r = { .nodes = nodes, .services = tasks / TASKS_PER_SERVICE };
 	begin(&w, nodes);
 	size_t mem0 = mallinfo2().uordblks;
-	w.brain_s = w.encode_s = w.apply_s = 0;
+	w.orch_s = w.encode_s = w.apply_s = 0;
 	double t0 = cpu_s();
 	add_services(&w, r.services, TASKS_PER_SERVICE);
 	r.place_s = cpu_s() - t0;
 	r.tasks = placed(&w);
 	r.placed = (double)r.tasks / r.place_s;
-	r.brain = w.brain_s, r.encode = w.encode_s, r.apply = w.apply_s;
+	r.orch = w.orch_s, r.encode = w.encode_s, r.apply = w.apply_s;
 	r.bytes = (mallinfo2().uordblks - mem0) / r.tasks;
 	choices(&w, r.us);
 	t0 = cpu_s();
@@ -264,7 +265,7 @@ static struct row measure(size_t nodes, size_t tasks)
 		exit(1);
 	}
 	r.command = w.largest;
-	brain_free(w.b);
+	orch_free(w.b);
 	store_free(w.s);
 	return r;
 }
@@ -272,7 +273,7 @@ static struct row measure(size_t nodes, size_t tasks)
 static void show(const struct row *r, FILE *json, bool first)
 {
 	printf("%6zu %8zu %5zu %9.0f %6.1f %5.2f %5.2f %5.2f %7zu %7zu %6.2f %8.0f %9.0f %6.1f %6zu ", r->nodes,
-	       r->tasks, r->services, r->placed, r->placed / NOMAD_C1M, r->brain, r->encode, r->apply, r->bytes,
+	       r->tasks, r->services, r->placed, r->placed / NOMAD_C1M, r->orch, r->encode, r->apply, r->bytes,
 	       r->moved, r->moved_s, (double)r->moved / r->moved_s, r->single, r->single / NOMAD_C1M, r->command >> 10);
 	for (enum kind k = 0; k < KIND_MAX; k++)
 		printf(" %10.1f", r->us[k]);

@@ -99,7 +99,7 @@ void dp_host_free(struct dp_host *h);
  * The host's links and routes as they are now, without a data plane; ports stay empty. Any thread. name: as in
  * dp_config.
  */
-int dp_host_look(const char *name, struct dp_host **out, struct mesh_err *err) MESH_MUST_CHECK;
+int dp_host_read(const char *name, struct dp_host **out, struct mesh_err *err) MESH_MUST_CHECK;
 
 /*
  * The open TCP connections to the programs in the network namespace of pid. Any thread; blocks for a walk over all
@@ -283,7 +283,7 @@ struct dp_secret {
 	bool agreed;         /* within the last three minutes, after which a session ends */
 };
 struct dp_secrets VEC(struct dp_secret);
-int dp_secrets_look(const char *name, bool call, struct dp_secrets *out) MESH_MUST_CHECK;
+int dp_secrets_read(const char *name, bool call, struct dp_secrets *out) MESH_MUST_CHECK;
 
 /* A prober for the caller's thread, of an open data plane. */
 int dp_prober_open(const struct dp *d, struct prober **out, struct mesh_err *err) MESH_MUST_CHECK;

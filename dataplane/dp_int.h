@@ -338,7 +338,7 @@ void dp_ipv6_resolve(const struct dp *d, struct dp_task *t);
 int dp_ipv6_follow(struct dp *d, struct str_list *problems) MESH_MUST_CHECK;
 /* Begins to look at a task's listeners, if IPv6 clients can reach it; looks now, and sets t->proxy_at. */
 void dp_proxy_watch(struct dp_task *t);
-void dp_proxy_look(struct dp *d, struct dp_task *t, int64_t now);
+void dp_proxy_check(struct dp *d, struct dp_task *t, int64_t now);
 
 /* dp_tasks.c */
 /* Makes the interfaces of t, whose namespace is ns, as t->nets has them, and attaches the driver. */

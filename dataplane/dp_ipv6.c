@@ -212,7 +212,7 @@ void dp_proxy_watch(struct dp_task *t)
 }
 
 /* The interval is an eighth of the time since the watch began, so programs that start fast are seen soon. */
-void dp_proxy_look(struct dp *d, struct dp_task *t, int64_t now)
+void dp_proxy_check(struct dp *d, struct dp_task *t, int64_t now)
 {
 	const struct dp_tnet *n = d->shim ? client_net(t) : NULL;
 	int64_t wait = LOOK_MIN_NS + (now - t->proxy_since) / 8;

@@ -5,13 +5,13 @@
 #include "dataplane/forwarding.h"
 #include "dataplane/netlink/held.h"
 
-/* One look at the node's namespace. */
-struct look {
+/* A dump of the node's namespace. */
+struct dump {
 	struct kern_links links;
 	struct kern_addrs addrs, held; /* held: those of the cluster */
 	struct kern_routes routes, local;
 };
-static void look_fini(struct look *l)
+static void dump_fini(struct dump *l)
 {
 	vec_fini(&l->links);
 	vec_fini(&l->addrs);
@@ -19,7 +19,7 @@ static void look_fini(struct look *l)
 	vec_fini(&l->routes);
 	vec_fini(&l->local);
 }
-static int look_read(struct dp *d, struct look *l)
+static int dump_read(struct dp *d, struct dump *l)
 {
 	struct kern_routes all = { 0 };
 	int rc = kern_links(d->wire.k, &l->links);
@@ -36,7 +36,7 @@ static int look_read(struct dp *d, struct look *l)
 	return rc;
 }
 
-static const struct kern_link *link_of(const struct look *l, int ifindex)
+static const struct kern_link *link_of(const struct dump *l, int ifindex)
 {
 	for (size_t i = 0; i < l->links.len; i++)
 		if (l->links.data[i].ifindex == ifindex)
@@ -52,7 +52,7 @@ static bool is_loopback(const struct ip_addr *ip)
 }
 
 /* The first address of a link, IPv4. */
-static const struct kern_addr *addr_on(const struct look *l, int ifindex)
+static const struct kern_addr *addr_on(const struct dump *l, int ifindex)
 {
 	for (size_t i = 0; i < l->addrs.len; i++)
 		if (l->addrs.data[i].ifindex == ifindex && ip_addr_is_v4(&l->addrs.data[i].ip))
@@ -61,7 +61,7 @@ static const struct kern_addr *addr_on(const struct look *l, int ifindex)
 }
 
 /* data_path_addr may be an address or the name of a link. */
-static const struct kern_addr *configured_addr(const struct look *l, const char *text)
+static const struct kern_addr *configured_addr(const struct dump *l, const char *text)
 {
 	struct ip_addr ip;
 	if (ip_addr_parse(text, &ip, NULL) == 0) {
@@ -76,7 +76,7 @@ static const struct kern_addr *configured_addr(const struct look *l, const char 
 	return NULL;
 }
 
-static const struct kern_addr *default_addr(const struct dp *d, const struct look *l)
+static const struct kern_addr *default_addr(const struct dp *d, const struct dump *l)
 {
 	for (size_t i = 0; i < l->routes.len; i++) {
 		const struct kern_route *r = &l->routes.data[i];
@@ -96,10 +96,10 @@ static const struct kern_addr *default_addr(const struct dp *d, const struct loo
 
 int dp_find_underlay(struct dp *d, struct mesh_err *err)
 {
-	struct look l = { 0 };
-	int rc = look_read(d, &l);
+	struct dump l = { 0 };
+	int rc = dump_read(d, &l);
 	if (rc) {
-		look_fini(&l);
+		dump_fini(&l);
 		return mesh_fail(err, rc, "reading links and addresses");
 	}
 	bool configured = d->data_path_addr && *d->data_path_addr;
@@ -118,7 +118,7 @@ int dp_find_underlay(struct dp *d, struct mesh_err *err)
 		               "this machine has no IPv4 address to reach other nodes by: "
 		               "add one or name it with the data path address");
 	}
-	look_fini(&l);
+	dump_fini(&l);
 	return rc;
 }
 
@@ -132,7 +132,7 @@ static bool has_int(const int *v, size_t n, int x)
 	return false;
 }
 
-static bool has_clients(const struct look *l, int ifindex)
+static bool has_clients(const struct dump *l, int ifindex)
 {
 	for (size_t i = 0; i < l->addrs.len; i++)
 		if (l->addrs.data[i].ifindex == ifindex && own_is_for_clients(&l->addrs.data[i].ip))
@@ -144,14 +144,14 @@ static bool has_clients(const struct look *l, int ifindex)
  * Clients may come in by any link, whichever has the address that they dial. What a port of a bridge or bond receives
  * comes in again by its master. The pair for packets that wait (dp_hold.c) has our mark and no address.
  */
-static bool is_uplink(const struct dp *d, const struct look *l, const struct kern_link *k)
+static bool is_uplink(const struct dp *d, const struct dump *l, const struct kern_link *k)
 {
 	if (!k->up || strcmp(k->name, "lo") == 0 || wire_is_own(&d->wire, k->name))
 		return false;
 	return has_clients(l, k->ifindex) || (!k->master && strncmp(k->name, d->name, strlen(d->name)) != 0);
 }
 
-static void update_uplinks(struct dp *d, const struct look *l)
+static void update_uplinks(struct dp *d, const struct dump *l)
 {
 	struct VEC(int) want = { 0 };
 	for (size_t i = 0; i < l->links.len; i++) {
@@ -182,13 +182,13 @@ static void update_uplinks(struct dp *d, const struct look *l)
 	d->uplinks.cap = want.cap;
 }
 
-static bool is_of_host(const struct dp *d, const struct look *l, int ifindex)
+static bool is_of_host(const struct dp *d, const struct dump *l, int ifindex)
 {
 	const struct kern_link *link = link_of(l, ifindex);
 	return link && !wire_is_own(&d->wire, link->name);
 }
 
-static void update_host_addrs(struct dp *d, const struct look *l)
+static void update_host_addrs(struct dp *d, const struct dump *l)
 {
 	struct own_ranges want = { 0 };
 	for (size_t i = 0; i < l->addrs.len; i++) {
@@ -209,7 +209,7 @@ static void update_host_addrs(struct dp *d, const struct look *l)
 
 /* ---- our own devices and routes ------------------------------------------------------------------ */
 
-static bool route_stands(const struct look *l, const struct wire_iface *i)
+static bool route_stands(const struct dump *l, const struct wire_iface *i)
 {
 	for (size_t r = 0; r < l->routes.len; r++) {
 		const struct kern_route *k = &l->routes.data[r];
@@ -219,7 +219,7 @@ static bool route_stands(const struct look *l, const struct wire_iface *i)
 	return false;
 }
 
-static void repair_routes(struct dp *d, const struct look *l)
+static void repair_routes(struct dp *d, const struct dump *l)
 {
 	MAP_FOREACH(&d->tasks, e) {
 		struct dp_task *t = e->value;
@@ -233,7 +233,7 @@ static void repair_routes(struct dp *d, const struct look *l)
 	}
 }
 
-static void repair_vxlan(struct dp *d, const struct look *l)
+static void repair_vxlan(struct dp *d, const struct dump *l)
 {
 	struct mesh_err err = { 0 };
 	if (link_of(l, d->vxlan_ifindex))
@@ -253,7 +253,7 @@ static void repair_vxlan(struct dp *d, const struct look *l)
 }
 
 /* The other nodes learn the new key from the cluster. */
-static void repair_wireguard(struct dp *d, const struct look *l)
+static void repair_wireguard(struct dp *d, const struct dump *l)
 {
 	const struct dp_secret_link *w = d->wireguard.link;
 	bool second = w[1].ifindex && !link_of(l, w[1].ifindex);
@@ -268,7 +268,7 @@ static void repair_wireguard(struct dp *d, const struct look *l)
 		log_error("the WireGuard device is gone and cannot be made again error=%s", d->host.clear_why);
 }
 
-static void follow_mtu(struct dp *d, const struct look *l)
+static void follow_mtu(struct dp *d, const struct dump *l)
 {
 	for (size_t i = 0; i < l->addrs.len; i++) {
 		const struct kern_link *link = link_of(l, l->addrs.data[i].ifindex);
@@ -290,12 +290,12 @@ void dp_report_host(struct dp *d)
 
 void dp_observe(struct dp *d)
 {
-	struct look l = { 0 };
+	struct dump l = { 0 };
 	d->observe_again = false;
-	int rc = look_read(d, &l);
+	int rc = dump_read(d, &l);
 	if (rc) {
 		d->observe_again = true; /* interrupted by a change: look again */
-		look_fini(&l);
+		dump_fini(&l);
 		return;
 	}
 	forwarding_observe(d->wire.forwarding, &l.links, &l.routes);
@@ -304,7 +304,7 @@ void dp_observe(struct dp *d)
 	repair_wireguard(d, &l);
 	follow_mtu(d, &l);
 	update_uplinks(d, &l);
-	dp_addresses_observe(d, &(struct addresses_look){ &l.links, &l.addrs, &l.held, &l.routes, &l.local });
+	dp_addresses_observe(d, &(struct addresses_dump){ &l.links, &l.addrs, &l.held, &l.routes, &l.local });
 	update_host_addrs(d, &l);
 	repair_routes(d, &l);
 	if (d->leaving.routed.len) { /* a link that was down has lost its neighbour proxies */
@@ -314,7 +314,7 @@ void dp_observe(struct dp *d)
 	if (d->drv->rerouted)
 		d->drv->rerouted(d);
 	host_links(&d->wire, &l.links, &l.addrs, &l.routes, &d->host);
-	look_fini(&l);
+	dump_fini(&l);
 	if (d->host_reported)
 		dp_report_host(d);
 }

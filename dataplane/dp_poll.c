@@ -145,7 +145,7 @@ static void poll_listen(struct dp *d, struct dp_task *t, int64_t now)
 	if (!other_ports && (!news || !(r.serves || r.late)))
 		return;
 	if (t->proxy_at) /* before its first client comes */
-		dp_proxy_look(d, t, now);
+		dp_proxy_check(d, t, now);
 	t->serves = r.serves;
 	t->late = r.late;
 	t->listens = r.listens;
@@ -252,7 +252,7 @@ void dp_poll_tasks(struct dp *d, int64_t now)
 	MAP_FOREACH(&d->tasks, e) {
 		struct dp_task *t = e->value;
 		if (t->proxy_at && now >= t->proxy_at)
-			dp_proxy_look(d, t, now);
+			dp_proxy_check(d, t, now);
 		if (!t->watch_listen || now < t->poll_at)
 			continue;
 		poll_listen(d, t, now);

@@ -66,7 +66,7 @@ void dp_rekey_tell(struct dp *d)
 	put_keys(&w->rekey, w->link[0].key, w->link[1].key, &d->host.keys);
 }
 
-void dp_keys_look(const struct wire *w, struct dp_keys *out)
+void dp_keys_read(const struct wire *w, struct dp_keys *out)
 {
 	struct wg_device now[2] = { 0 };
 	struct kern_link link;

@@ -118,7 +118,7 @@ void dp_wireguard_close(struct dp *d)
 
 /* ---- for "meshctl doctor" ------------------------------------------------------------------------ */
 
-int dp_secrets_look(const char *name, bool call, struct dp_secrets *out)
+int dp_secrets_read(const char *name, bool call, struct dp_secrets *out)
 {
 	char device[IFNAMSIZ];
 	struct wg_device now = { 0 };

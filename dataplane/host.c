@@ -232,7 +232,7 @@ void host_links(const struct wire *w, const struct kern_links *links, const stru
 	}
 }
 
-int dp_host_look(const char *name, struct dp_host **out, struct mesh_err *err)
+int dp_host_read(const char *name, struct dp_host **out, struct mesh_err *err)
 {
 	struct wire w = { .mark = name };
 	struct kern_links links = { 0 };
@@ -254,7 +254,7 @@ int dp_host_look(const char *name, struct dp_host **out, struct mesh_err *err)
 	} else {
 		*out = XNEW(struct dp_host);
 		host_links(&w, &links, &addrs, &routes, *out);
-		dp_keys_look(&w, &(*out)->keys);
+		dp_keys_read(&w, &(*out)->keys);
 	}
 	vec_fini(&links);
 	vec_fini(&addrs);

@@ -31,4 +31,4 @@ const struct dp_host_port *host_listens(const struct dp_host *h, uint8_t proto, 
  * dp_rekey.c: the keys of the devices that an earlier daemon left; out stays as it is if there are none. Else the others
  * would forget this node's keys while its data plane opens.
  */
-void dp_keys_look(const struct wire *w, struct dp_keys *out);
+void dp_keys_read(const struct wire *w, struct dp_keys *out);

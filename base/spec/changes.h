@@ -19,5 +19,5 @@ enum spec_restart {
 	SPEC_RESTARTS_MISPLACED, /* only tasks whose node does not fit the new placement */
 	SPEC_RESTARTS_ALL,
 };
-/* Which running tasks the changes between two specs replace. It must agree with brain_task_current in the orchestrator. */
+/* Which running tasks the changes between two specs replace. It must agree with orch_task_current in the orchestrator. */
 enum spec_restart spec_changes_restart(const json_t *from, const json_t *to);

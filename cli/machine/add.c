@@ -91,7 +91,7 @@ static json_t *names_taken(const struct fleet *f, const struct cluster *cl, cons
 	return names;
 }
 
-static void judge(struct fleet *f, const struct cluster *cl, bool keep_firewall)
+static void assess(struct fleet *f, const struct cluster *cl, bool keep_firewall)
 {
 	JSON_CLEAN ids = cl->c ? json_object() : NULL;
 	const struct machine *first = &f->all.data[0];
@@ -116,7 +116,7 @@ static void judge(struct fleet *f, const struct cluster *cl, bool keep_firewall)
 			            .networks = cl->networks,
 			            .offset = m->ahead - (cl->c ? cl->ahead : first->ahead),
 			            .error = m->error + (cl->c ? cl->error : first->error) };
-		bool ok = facts_judge(m->facts, &w, m->findings);
+		bool ok = facts_assess(m->facts, &w, m->findings);
 		m->work = facts_work(m->facts, &w);
 		if (cl->c && !(m->work & WORK_JOIN))
 			m->node = xstrdup(facts_word(js(m->facts, "node"), 1, id));
@@ -347,7 +347,7 @@ static int make_members(struct fleet *f, struct cluster *cl, struct machine *beg
 	manager_addresses(cl, f->managers);
 	for (size_t i = 0; begins && i < f->all.len; i++) { /* the new cluster's networks were not known before */
 		struct machine *m = &f->all.data[i];
-		if (m != begins && m->rc >= 0 && !facts_judge_networks(m->facts, cl->networks, m->findings)) {
+		if (m != begins && m->rc >= 0 && !facts_assess_networks(m->facts, cl->networks, m->findings)) {
 			const json_t *last = json_array_get(m->findings, json_array_size(m->findings) - 1);
 			m->rc = mesh_fail(&m->why, MESH_E_INVALID, "%s", js(last, "Text"));
 			machine_say(m, "failed: %s", m->why.msg);
@@ -407,7 +407,7 @@ static int work(struct cli *c, struct fleet *f, struct cluster *cl, bool json, s
 	fleet_each(f, machine_check);
 	f->tells_later = false;
 	look_for_cluster(f, cl);
-	judge(f, cl, flag_bool(c, "keep-firewall"));
+	assess(f, cl, flag_bool(c, "keep-firewall"));
 	struct machine *begins = founder(f, cl);
 	if (!json)
 		printf("\n");

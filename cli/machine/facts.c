@@ -154,7 +154,7 @@ static bool is_member(const json_t *facts, const struct wanted *w)
 	return *node_id(facts, id) && json_object_get(w->nodes, id);
 }
 
-static bool judge_system(const json_t *f, json_t *out)
+static bool assess_system(const json_t *f, json_t *out)
 {
 	int major = 0, minor = 0;
 	const char *container = js(f, "container");
@@ -184,7 +184,7 @@ static bool judge_system(const json_t *f, json_t *out)
 	return ok;
 }
 
-static bool judge_disk(const json_t *f, json_t *out)
+static bool assess_disk(const json_t *f, json_t *out)
 {
 	long long kb = strtoll(js(f, "disk"), NULL, 10);
 	static const char mend[] = "free some space: images and volumes are there";
@@ -195,7 +195,7 @@ static bool judge_disk(const json_t *f, json_t *out)
 	return true;
 }
 
-static bool judge_clock(const struct wanted *w, json_t *out)
+static bool assess_clock(const struct wanted *w, json_t *out)
 {
 	int64_t off = (w->offset < 0 ? -w->offset : w->offset) - w->error;
 
@@ -207,7 +207,7 @@ static bool judge_clock(const struct wanted *w, json_t *out)
 	           w->offset < 0 ? "behind" : "ahead of");
 }
 
-static bool judge_ports(const json_t *f, const struct wanted *w, json_t *out)
+static bool assess_ports(const json_t *f, const struct wanted *w, json_t *out)
 {
 	char port[FACT_WORD], by[FACT_WORD];
 	bool ok = true;
@@ -226,7 +226,7 @@ static bool judge_ports(const json_t *f, const struct wanted *w, json_t *out)
 	return ok;
 }
 
-static bool judge_others(const json_t *f, json_t *out)
+static bool assess_others(const json_t *f, json_t *out)
 {
 	bool swarm = false;
 	json_t *v;
@@ -242,7 +242,7 @@ static bool judge_others(const json_t *f, json_t *out)
 	return true;
 }
 
-static void judge_firewall(const json_t *f, const struct wanted *w, json_t *out)
+static void assess_firewall(const json_t *f, const struct wanted *w, json_t *out)
 {
 	char name[FACT_WORD], open[FACT_WORD];
 	static const char mend[] = "let " PORTS " in from the other machines";
@@ -259,7 +259,7 @@ static void judge_firewall(const json_t *f, const struct wanted *w, json_t *out)
 		add(out, "ok", "firewall", NULL, "%s is active: " PORTS " will be opened", name);
 }
 
-static bool judge_reach(const json_t *f, json_t *out)
+static bool assess_reach(const json_t *f, json_t *out)
 {
 	char to[FACT_WORD], how[FACT_WORD], lost[FACT_WORD] = "";
 	size_t n = 0, i;
@@ -288,7 +288,7 @@ static bool hides(const char *route, struct cidr network, struct cidr *own)
 	return !strcmp(facts_word(route, 1, kind), "link") || own->bits >= network.bits;
 }
 
-bool facts_judge_networks(const json_t *facts, const json_t *networks, json_t *findings)
+bool facts_assess_networks(const json_t *facts, const json_t *networks, json_t *findings)
 {
 	char own_text[CIDR_TEXT_MAX];
 	struct cidr own, range;
@@ -314,7 +314,7 @@ bool facts_judge_networks(const json_t *facts, const json_t *networks, json_t *f
 	return ok;
 }
 
-static bool judge_membership(const json_t *f, const struct wanted *w, json_t *out)
+static bool assess_membership(const json_t *f, const struct wanted *w, json_t *out)
 {
 	char state[FACT_WORD], id[FACT_WORD];
 
@@ -330,7 +330,7 @@ static bool judge_membership(const json_t *f, const struct wanted *w, json_t *ou
 	           "it belongs to another cluster");
 }
 
-static void judge_name(const json_t *f, const struct wanted *w, json_t *out)
+static void assess_name(const json_t *f, const struct wanted *w, json_t *out)
 {
 	char id[FACT_WORD];
 	const char *host = js(f, "host"), *owner = js(w->names, host);
@@ -340,7 +340,7 @@ static void judge_name(const json_t *f, const struct wanted *w, json_t *out)
 		    "another machine is called %s, too", host);
 }
 
-static void judge_release(const json_t *f, const struct wanted *w, json_t *out)
+static void assess_release(const json_t *f, const struct wanted *w, json_t *out)
 {
 	int cmp = release_cmp(f, w);
 
@@ -352,27 +352,27 @@ static void judge_release(const json_t *f, const struct wanted *w, json_t *out)
 		              : "");
 }
 
-bool facts_judge(const json_t *facts, const struct wanted *w, json_t *findings)
+bool facts_assess(const json_t *facts, const struct wanted *w, json_t *findings)
 {
-	bool ok = judge_system(facts, findings);
+	bool ok = assess_system(facts, findings);
 
-	judge_release(facts, w, findings);
-	ok &= judge_membership(facts, w, findings);
-	ok &= judge_disk(facts, findings);
-	ok &= judge_clock(w, findings);
-	judge_firewall(facts, w, findings);
+	assess_release(facts, w, findings);
+	ok &= assess_membership(facts, w, findings);
+	ok &= assess_disk(facts, findings);
+	ok &= assess_clock(w, findings);
+	assess_firewall(facts, w, findings);
 	if (is_member(facts, w))
 		return ok;
-	judge_name(facts, w, findings);
-	ok &= judge_ports(facts, w, findings);
-	ok &= judge_others(facts, findings);
-	ok &= judge_reach(facts, findings);
-	ok &= facts_judge_networks(facts, w->networks, findings);
+	assess_name(facts, w, findings);
+	ok &= assess_ports(facts, w, findings);
+	ok &= assess_others(facts, findings);
+	ok &= assess_reach(facts, findings);
+	ok &= facts_assess_networks(facts, w->networks, findings);
 	return ok;
 }
 
 /* dataplane/dp_choose.c writes "nft: eBPF does not start (REASON); cannot ...". */
-int facts_judge_driver(const char *driver, struct mesh_err *err)
+int facts_assess_driver(const char *driver, struct mesh_err *err)
 {
 	const char *why = strchr(driver, '(');
 

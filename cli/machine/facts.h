@@ -35,17 +35,17 @@ struct wanted {
 	int64_t offset, error;  /* its clock is ahead of the cluster's by offset +- error */
 };
 /* Appends {"Severity","Check","Text","Mend"} for each finding. Returns false when one is an error. */
-bool facts_judge(const json_t *facts, const struct wanted *w, json_t *findings);
+bool facts_assess(const json_t *facts, const struct wanted *w, json_t *findings);
 /* Appends one. Returns false when it is an error. mend may be NULL. */
 bool facts_add(json_t *findings, const char *severity, const char *check, const char *mend, const char *fmt, ...)
 	MESH_PRINTF(5, 6);
 /* Appends an error for each network of the cluster that hides one of the machine's. Returns false when there is one. */
-bool facts_judge_networks(const json_t *facts, const json_t *networks, json_t *findings);
+bool facts_assess_networks(const json_t *facts, const json_t *networks, json_t *findings);
 /*
  * driver: what a node says of its data plane. Fails if it has none, or has nft because the verifier refuses our programs.
  * A kernel without eBPF is no failure.
  */
-int facts_judge_driver(const char *driver, struct mesh_err *err) MESH_MUST_CHECK;
+int facts_assess_driver(const char *driver, struct mesh_err *err) MESH_MUST_CHECK;
 
 enum work {
 	WORK_INSTALL = 1,

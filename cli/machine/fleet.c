@@ -192,7 +192,7 @@ int machine_await_driver(struct machine *m, struct mesh_err *err)
 		JSON_CLEAN node = NULL;
 		rc = api_get(&there, &node, err, "/_mesh/node");
 		if (!rc && *js(node, "DataPlane")) {
-			rc = facts_judge_driver(js(node, "DataPlane"), err);
+			rc = facts_assess_driver(js(node, "DataPlane"), err);
 			break;
 		}
 		if (!rc && clock_wall_ns() > end)

@@ -50,5 +50,5 @@ void machine_say(struct machine *m, const char *fmt, ...) MESH_PRINTF(2, 3);
 int machine_greet(struct machine *m, struct mesh_err *err) MESH_MUST_CHECK;
 int machine_check(struct machine *m, struct mesh_err *err) MESH_MUST_CHECK;
 int machine_install(struct machine *m, struct mesh_err *err) MESH_MUST_CHECK;
-/* Waits until the node's daemon has chosen its driver; then facts_judge_driver decides. */
+/* Waits until the node's daemon has chosen its driver; then facts_assess_driver decides. */
 int machine_await_driver(struct machine *m, struct mesh_err *err) MESH_MUST_CHECK;

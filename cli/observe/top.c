@@ -151,13 +151,13 @@ static char *task_name(const json_t *b)
 }
 
 /* Two answers of one node. */
-struct node_look {
+struct node_samples {
 	double seconds;           /* between them; 0: one is missing */
 	struct map before, after; /* "SERVICE NETWORK" -> its statistics */
 };
-struct look {
+struct samples {
 	const json_t *after; /* the array of nodes */
-	struct node_look *nodes;
+	struct node_samples *nodes;
 	size_t n;
 	const char *service, *network, *key;
 };
@@ -173,10 +173,10 @@ static void index_services(struct map *to, const json_t *node)
 }
 
 /* The sum of a task's figures over all nodes. Its index differs between the nodes' answers. */
-static struct traffic task_traffic(const struct look *l, const char *task)
+static struct traffic task_traffic(const struct samples *l, const char *task)
 {
 	struct traffic t = { 0 };
-	for (const struct node_look *n = l->nodes; n < l->nodes + l->n; n++) {
+	for (const struct node_samples *n = l->nodes; n < l->nodes + l->n; n++) {
 		const json_t *was = named(jo(map_get(&n->before, l->key), "Backends"), "TaskID", task);
 		const json_t *is = named(jo(map_get(&n->after, l->key), "Backends"), "TaskID", task);
 		if (n->seconds > 0 && is)
@@ -185,10 +185,10 @@ static struct traffic task_traffic(const struct look *l, const char *task)
 	return t;
 }
 
-static double refusals(const struct look *l)
+static double refusals(const struct samples *l)
 {
 	double v = 0;
-	for (const struct node_look *n = l->nodes; n < l->nodes + l->n; n++)
+	for (const struct node_samples *n = l->nodes; n < l->nodes + l->n; n++)
 		if (n->seconds > 0)
 			v += grown(ji(map_get(&n->before, l->key), "Refused"),
 			           ji(map_get(&n->after, l->key), "Refused")) /
@@ -196,14 +196,14 @@ static double refusals(const struct look *l)
 	return v;
 }
 
-static void place(json_t *row, const struct look *l)
+static void place(json_t *row, const struct samples *l)
 {
 	json_object_set_new(row, "Service", json_string(l->service));
 	json_object_set_new(row, "Network", json_string(l->network));
 }
 
 /* Adds the rows of a service. backends: all its tasks that any node knows, without duplicates. */
-static void service_rows(json_t *rows, const struct look *l, const json_t *backends, bool services_only)
+static void service_rows(json_t *rows, const struct samples *l, const json_t *backends, bool services_only)
 {
 	struct traffic sum = { 0 };
 	json_t *head = row_new(rows, "service");
@@ -228,11 +228,11 @@ static void service_rows(json_t *rows, const struct look *l, const json_t *backe
 	set_traffic(head, &sum);
 }
 
-static json_t *backends_of(const struct look *l)
+static json_t *backends_of(const struct samples *l)
 {
 	json_t *all = json_array(), *b;
 	size_t i;
-	for (const struct node_look *n = l->nodes; n < l->nodes + l->n; n++)
+	for (const struct node_samples *n = l->nodes; n < l->nodes + l->n; n++)
 		json_array_foreach(jo(map_get(&n->after, l->key), "Backends"), i, b)
 			if (!named(all, "TaskID", js(b, "TaskID")))
 				json_array_append(all, b);
@@ -323,7 +323,7 @@ static int by_key(const void *a, const void *b)
 
 static void traffic_rows(json_t *rows, const json_t *before, const json_t *after, bool services_only)
 {
-	struct look l = { .after = after, .n = json_array_size(after) };
+	struct samples l = { .after = after, .n = json_array_size(after) };
 	struct map services = { 0 };
 	l.nodes = xcalloc(l.n + 1, sizeof(*l.nodes));
 	for (size_t i = 0; i < l.n; i++) {

@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "control/agent/oci/spec.h"
 
-struct look {
+struct diff {
 	const char *upper, *lower;
 	struct str_list made; /* mount points, which the runtime created */
 	struct agent_changes *out;
@@ -31,7 +31,7 @@ bool agent_mounts_read(const char *config_path, struct str_list *out)
 	return config != NULL;
 }
 
-static void add(struct look *l, const char *path, enum agent_change_kind kind)
+static void add(struct diff *l, const char *path, enum agent_change_kind kind)
 {
 	struct agent_change *c = LIST_ADD(l->out);
 	c->path = xstrdup(path);
@@ -56,7 +56,7 @@ static bool exists(const char *root, const char *path, struct stat *st)
 }
 
 /* Reports as deleted whatever the lower directory has and the opaque upper one lacks. */
-static void add_hidden(struct look *l, const char *path)
+static void add_hidden(struct diff *l, const char *path)
 {
 	CLEAN_FREE char *dir = xasprintf("%s%s", l->lower, path);
 	DIR *d = opendir(dir);
@@ -71,7 +71,7 @@ static void add_hidden(struct look *l, const char *path)
 }
 
 /* itself: is path a mount point? Otherwise: is there a mount point below it? */
-static bool for_mount(const struct look *l, const char *path, bool itself)
+static bool for_mount(const struct diff *l, const char *path, bool itself)
 {
 	size_t n = strlen(path);
 	for (size_t i = 0; i < l->made.n; i++) {
@@ -82,9 +82,9 @@ static bool for_mount(const struct look *l, const char *path, bool itself)
 	return false;
 }
 
-static void walk(struct look *l, const char *path, bool in_lower);
+static void walk(struct diff *l, const char *path, bool in_lower);
 
-static void look_at(struct look *l, const char *path, bool parent_in_lower)
+static void look_at(struct diff *l, const char *path, bool parent_in_lower)
 {
 	struct stat now, before;
 	if (!exists(l->upper, path, &now))
@@ -109,7 +109,7 @@ static void look_at(struct look *l, const char *path, bool parent_in_lower)
 	}
 }
 
-static void walk(struct look *l, const char *path, bool in_lower)
+static void walk(struct diff *l, const char *path, bool in_lower)
 {
 	struct dirent **list;
 	CLEAN_FREE char *dir = xasprintf("%s%s", l->upper, path);
@@ -130,7 +130,7 @@ void agent_changes_read(const char *task_dir, const char *lower, struct agent_ch
 {
 	CLEAN_FREE char *config = xasprintf("%s/config.json", task_dir);
 	CLEAN_FREE char *upper = xasprintf("%s/upper", task_dir);
-	struct look l = { .upper = upper, .lower = lower, .out = out };
+	struct diff l = { .upper = upper, .lower = lower, .out = out };
 	(void)agent_mounts_read(config, &l.made); /* without config.json, mount points are reported too */
 	walk(&l, "", true);
 	strs_clear(&l.made);

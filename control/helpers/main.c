@@ -4,13 +4,13 @@
 
 #include "control/features/door/helpers/acme/acme.h"
 #include "control/features/door/helpers/supervisor/door.h"
+#include "control/features/volumes/helpers/program.h"
 #include "control/helpers/files/files.h"
 #include "control/helpers/init/init.h"
 #include "control/helpers/layer/layer.h"
 #include "control/helpers/proxy/proxy.h"
 #include "control/helpers/shim/shim.h"
 #include "control/helpers/socket/keep.h"
-#include "control/features/volumes/helpers/program.h"
 #include "dataplane/state/proxy_fds.h"
 
 int main(int argc, char **argv)

@@ -13,15 +13,18 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "control/features/door/node/door.h"
+#include "control/features/images/node/share.h"
+#include "control/features/usage/sampler_uv.h"
 #include "control/features/volumes/node/copy.h"
+#include "control/features/volumes/node/inventory.h"
+#include "control/features/volumes/transfer/transfer.h"
 #include "control/meshd/cluster/certificate.h"
 #include "control/meshd/cluster/cluster.h"
 #include "control/meshd/cluster/move.h"
 #include "control/meshd/cluster/tls_listeners.h"
-#include "control/features/door/node/door.h"
 #include "control/meshd/loop_time.h"
 #include "control/meshd/manager/manager.h"
-#include "control/features/usage/sampler_uv.h"
 #include "control/meshd/metrics.h"
 #include "control/meshd/node/address.h"
 #include "control/meshd/node/mend.h"
@@ -30,13 +33,10 @@
 #include "control/meshd/scrape.h"
 #include "control/meshd/shutdown.h"
 #include "control/meshd/systemd.h"
-#include "control/features/volumes/transfer/transfer.h"
 #include "control/meshd/worker/disk.h"
-#include "control/features/volumes/node/inventory.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/port.h"
 #include "control/meshd/worker/session.h"
-#include "control/features/images/node/share.h"
 
 static struct meshd daemon_;
 /* A stop that takes longer than this ends the process without waiting. */
@@ -264,10 +264,10 @@ static void lead_docker_here(const char *socket_path)
 
 static struct sampler_manager present_manager(void *arg)
 {
-struct manager *mgr = ((struct meshd *)arg)->manager;
-if (!mgr)
-return (struct sampler_manager){ 0 };
-return (struct sampler_manager){ manager_store(mgr), manager_mux(mgr) };
+	struct manager *mgr = ((struct meshd *)arg)->manager;
+	if (!mgr)
+		return (struct sampler_manager){ 0 };
+	return (struct sampler_manager){ manager_store(mgr), manager_mux(mgr) };
 }
 
 static int start(struct meshd *m, struct mesh_err *err)
@@ -316,7 +316,7 @@ static int start(struct meshd *m, struct mesh_err *err)
 	if (!rc)
 		rc = agent_open(m->loop, &ac, &agent_ops_, m, &m->agent, err);
 	if (!rc) {
-copies_discard_leftovers(m->agent);
+		copies_discard_leftovers(m->agent);
 		images_set_mirrors(agent_images(m->agent), &o->mirrors);
 		m->share = share_new(&(struct share_env){ m->loop, m->agent, &m->rng, &m->leader, &m->port });
 		m->transfers = transfers_new(&(struct transfers_env){ m->loop, m->agent, &m->leader, &m->port });

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/mem.h"
+#include "control/features/usage/sampler_uv.h"
 #include "control/meshd/cluster/cluster.h"
 #include "control/meshd/cluster/lock.h"
 #include "control/meshd/cluster/restore.h"
@@ -7,18 +8,17 @@
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/manager/lost_log.h"
 #include "control/meshd/manager/manager.h"
-#include "control/features/usage/sampler_uv.h"
 #include "control/meshd/manager/update.h"
 #include "control/meshd/metrics.h"
 #include "control/meshd/ops.h"
-#include "control/rpc/streams/logs.h"
-#include "control/rpc/streams/pipe.h"
 #include "control/meshd/worker/disk.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
 #include "control/model/publish.h"
 #include "control/model/replace.h"
 #include "control/net/users/users.h"
+#include "control/rpc/streams/logs.h"
+#include "control/rpc/streams/pipe.h"
 
 static struct store *op_store(void *arg)
 {

@@ -16,10 +16,10 @@
 #include "base/mem.h"
 #include "control/agent/core/cgroup.h"
 #include "control/agent/core/record.h"
-#include "control/model/host_config.h"
 #include "control/features/door/node/door.h"
 #include "control/meshd/purge.h"
 #include "control/meshd/worker/network.h"
+#include "control/model/host_config.h"
 
 #define KILL_MS 10000
 #define SHIM_WAIT_S 10

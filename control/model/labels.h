@@ -11,9 +11,9 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/schema.h"
+#include "control/model/model.h"
 #include "control/model/routes/route.h"
 #include "control/model/routes/split.h"
-#include "control/model/model.h"
 
 #define MD_LABEL_STACK "com.docker.stack.namespace" /* the stack of a service, network, volume or secret */
 #define MD_LABEL_SPLIT "mesh.split"

@@ -177,13 +177,13 @@ static bool is_exclusive(const struct md_service_spec *s, const struct md_mount 
 	return own || !md_volume_options_shared(options_of(m));
 }
 
-static enum md_tie tie_of(const struct md_service_spec *s, const struct md_mount *m, bool own)
+static enum md_affinity affinity_of(const struct md_service_spec *s, const struct md_mount *m, bool own)
 {
 	const char *label = smap_get(&s->labels, MD_LABEL_VOLUMES);
 	if (s->mode.global || s->mode.global_job || md_volume_options_shared(options_of(m)) ||
 	    streq(label, MD_VOLUMES_SHARED))
-		return MD_TIE_NONE;
-	return own && !streq(label, MD_VOLUMES_DISPOSABLE) ? MD_TIE_BINDS : MD_TIE_PREFERS;
+		return MD_AFFINITY_NONE;
+	return own && !streq(label, MD_VOLUMES_DISPOSABLE) ? MD_AFFINITY_REQUIRED : MD_AFFINITY_PREFERRED;
 }
 
 static struct md_volume_use *use_named(struct md_volume_uses *u, const char *name)
@@ -193,7 +193,7 @@ static struct md_volume_use *use_named(struct md_volume_uses *u, const char *nam
 			return &u->use.v[i];
 	struct md_volume_use *use = LIST_ADD(&u->use);
 	use->name = xstrdup(name);
-	use->tie = MD_TIE_BINDS;
+	use->affinity = MD_AFFINITY_REQUIRED;
 	return use;
 }
 
@@ -210,9 +210,9 @@ static void list_uses(const struct md_service_spec *s, const struct owner *o, co
 		struct md_volume_use *use = use_named(out, name);
 		use->by_slot = slot && !streq(name, next);
 		bool own = use->own = use->by_slot || md_service_runs_alone(s);
-		enum md_tie tie = tie_of(s, m, own);
+		enum md_affinity affinity = affinity_of(s, m, own);
 		/* One mount with the options of a server is enough to make the volume one. */
-		use->tie = tie < use->tie ? tie : use->tie;
+		use->affinity = affinity < use->affinity ? affinity : use->affinity;
 		use->exclusive = use->exclusive || is_exclusive(s, m, own);
 	}
 }
@@ -271,7 +271,7 @@ static struct md_volume_use strongest(const struct md_service *s)
 	uint64_t slot = s->slot_volumes.n ? s->slot_volumes.v[0].slot : 1;
 	md_volume_uses(s, s->spec.mode.global || s->spec.mode.global_job ? 0 : slot, &u);
 	for (size_t i = 0; i < u.use.n; i++) {
-		all.tie = u.use.v[i].tie > all.tie ? u.use.v[i].tie : all.tie;
+		all.affinity = u.use.v[i].affinity > all.affinity ? u.use.v[i].affinity : all.affinity;
 		all.own = all.own || (u.use.v[i].own && u.use.v[i].exclusive);
 		all.by_slot = all.by_slot || u.use.v[i].by_slot;
 		all.exclusive = all.exclusive || u.use.v[i].exclusive;
@@ -282,7 +282,7 @@ static struct md_volume_use strongest(const struct md_service *s)
 
 bool md_service_bound(const struct md_service *s)
 {
-	return strongest(s).tie == MD_TIE_BINDS;
+	return strongest(s).affinity == MD_AFFINITY_REQUIRED;
 }
 
 bool md_service_by_slot(const struct md_service *s)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   named volumes as managers know them, and which of them tie a task to a node (docs/volumes.md). One stored object
+ * Role:   named volumes as managers know them, and which of them bind a task to a node (docs/volumes.md). One stored object
  *         has all copies of a name. Anonymous volumes are in it only if a slot keeps them (md_service.slot_volumes).
  * Pure:   no state. Pointers that are returned are borrowed from the arguments.
  */
@@ -51,14 +51,14 @@ bool md_volume_copy_has_data(const struct md_volume_copy *c);
 
 /* ---- the volumes of a service ---- */
 
-enum md_tie {
-	MD_TIE_NONE,    /* the task may run anywhere */
-	MD_TIE_PREFERS, /* a node with a copy comes first: replicas have a copy each, or the data is disposable */
-	MD_TIE_BINDS,   /* the task runs only where the volume is: of a single replica, or named by slot */
+enum md_affinity {
+	MD_AFFINITY_NONE,      /* the task may run anywhere */
+	MD_AFFINITY_PREFERRED, /* a node with a copy comes first: replicas have a copy each, or the data is disposable */
+	MD_AFFINITY_REQUIRED,  /* the task runs only where the volume is: of a single replica, or named by slot */
 };
 struct md_volume_use {
 	char *name; /* with its placeholders filled in */
-	enum md_tie tie;
+	enum md_affinity affinity;
 	bool own;       /* the tasks of other slots do not use it at the same time */
 	bool by_slot;   /* each slot has another name */
 	bool exclusive; /* the task writes it, so no other task of its slot may run with it */

@@ -7,8 +7,8 @@
  */
 #pragma once
 
-#include "control/model/routes/delta.h"
 #include "control/model/model.h"
+#include "control/model/routes/delta.h"
 #include "dataplane/state/state.h"
 
 enum wire_kind {

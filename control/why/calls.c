@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Judges the calls of a service to others. Two things show whom it calls: names that its tasks have asked for in vain,
+ * Assesses the calls of a service to others. Two things show whom it calls: names that its tasks have asked for in vain,
  * and "db:5432" in its variables or arguments.
  */
 #include <ctype.h>
@@ -206,7 +206,7 @@ static struct why_finding *tell_apart(struct inquiry *q, int severity, const cha
 }
 
 /* Returns whether it has added a finding. Names that no service has are told only if the log or the spec has them too. */
-static bool judge_name(struct inquiry *q, const struct md_task *t, const struct why_name *asked, int severity)
+static bool assess_name(struct inquiry *q, const struct md_task *t, const struct why_name *asked, int severity)
 {
 	const char *name = asked->name + (strncmp(asked->name, "tasks.", 6) ? 0 : 6);
 	const char *logged = line_with(&why_facts_of(q, t)->log, name), *similar = NULL;
@@ -242,7 +242,7 @@ static bool is_failing(const struct inquiry *q)
 	return false;
 }
 
-static void judge_names(struct inquiry *q, bool failing, struct str_list *told)
+static void assess_names(struct inquiry *q, bool failing, struct str_list *told)
 {
 	/* Tasks whose log is known come first. */
 	for (int logs = 1; logs >= 0; logs--)
@@ -258,7 +258,7 @@ static void judge_names(struct inquiry *q, bool failing, struct str_list *told)
 			                                 t->desired_state != MD_TASK_SHUTDOWN &&
 			                                 asked->age_ns < ASKED_NS;
 			if (current &&
-			    judge_name(q, t, asked, failing && !q->running.len ? DOCTOR_ERROR : DOCTOR_WARNING))
+			    assess_name(q, t, asked, failing && !q->running.len ? DOCTOR_ERROR : DOCTOR_WARNING))
 				strs_add(told, asked->name);
 		}
 }
@@ -295,8 +295,8 @@ static const char *forbids(struct inquiry *q, const struct md_service *callee, u
 }
 
 /* A call without a port is forbidden if it is so to every port on which the callee listens. */
-static struct why_finding *judge_rules(struct inquiry *q, const struct why_callee *c, const struct why_task *facts,
-                                       int severity)
+static struct why_finding *assess_rules(struct inquiry *q, const struct why_callee *c, const struct why_task *facts,
+                                        int severity)
 {
 	const char *rule = c->port ? forbids(q, c->service, c->port) : NULL;
 	for (size_t i = 0; !c->port && facts && i < facts->sockets.n && (!i || rule); i++)
@@ -309,8 +309,8 @@ static struct why_finding *judge_rules(struct inquiry *q, const struct why_calle
 	return f;
 }
 
-static struct why_finding *judge_port(struct inquiry *q, const struct why_callee *c, const struct why_task *facts,
-                                      int severity)
+static struct why_finding *assess_port(struct inquiry *q, const struct why_callee *c, const struct why_task *facts,
+                                       int severity)
 {
 	const char *other = c->service->spec.name;
 	if (!c->port || !facts->sockets_known || why_socket_at(facts, MD_PROTO_TCP, c->port, false) ||
@@ -335,7 +335,7 @@ static struct why_finding *judge_port(struct inquiry *q, const struct why_callee
 }
 
 /* severity: warning if something shows that calls fail, else info. */
-static struct why_finding *judge_callee(struct inquiry *q, const struct why_callee *c, int severity)
+static struct why_finding *assess_callee(struct inquiry *q, const struct why_callee *c, int severity)
 {
 	struct owner o = owner_of(q, c->name);
 	struct inquiry other;
@@ -346,9 +346,9 @@ static struct why_finding *judge_callee(struct inquiry *q, const struct why_call
 	inquiry_init(&other, q->s, q->facts, q->now, NULL);
 	inquiry_of_service(&other, c->service, NULL);
 	const struct why_task *facts = other.running.len ? why_facts_of(q, other.running.data[0]) : NULL;
-	struct why_finding *f = judge_rules(q, c, facts, c->sure ? DOCTOR_WARNING : severity);
+	struct why_finding *f = assess_rules(q, c, facts, c->sure ? DOCTOR_WARNING : severity);
 	if (!f && facts) {
-		f = judge_port(q, c, facts, c->sure && facts->ran_ns > SETTLED_NS ? DOCTOR_WARNING : severity);
+		f = assess_port(q, c, facts, c->sure && facts->ran_ns > SETTLED_NS ? DOCTOR_WARNING : severity);
 	} else if (!f && (!c->service->scale || other.wanted)) {
 		f = why_add(q, severity, "callee", "it calls %s, but no task of %s runs", callee_text(q, c),
 		            c->service->spec.name);
@@ -360,7 +360,7 @@ static struct why_finding *judge_callee(struct inquiry *q, const struct why_call
 }
 
 /* The resolver of a task on internal networks knows no name of the internet, so no packet is dropped for such a call. */
-static void judge_way_out(struct inquiry *q, bool failing)
+static void assess_way_out(struct inquiry *q, bool failing)
 {
 	struct why_networks all = { 0 };
 	why_networks_of(q->s, q->service, &all);
@@ -381,16 +381,16 @@ static void judge_way_out(struct inquiry *q, bool failing)
 	why_update(q, f, "--network-add NETWORK");
 }
 
-void why_judge_calls(struct inquiry *q)
+void why_assess_calls(struct inquiry *q)
 {
 	struct why_callees callees = { 0 };
 	struct str_list told = { 0 };
 	bool failing = is_failing(q);
 	if (!q->wanted || (q->job && q->complete >= q->wanted))
 		return;
-	judge_names(q, failing, &told);
+	assess_names(q, failing, &told);
 	if (!told.n)
-		judge_way_out(q, failing);
+		assess_way_out(q, failing);
 	why_callees_of(q, &callees);
 	const char *logged = callees.len ? logged_call(q, FAILED_CALL) : NULL;
 	for (size_t i = 0; i < callees.len; i++) {
@@ -398,7 +398,7 @@ void why_judge_calls(struct inquiry *q)
 		struct why_finding *f =
 			strs_has(&told, callees.data[i].name)
 				? NULL
-				: judge_callee(q, &callees.data[i], logged || failing ? DOCTOR_WARNING : DOCTOR_INFO);
+				: assess_callee(q, &callees.data[i], logged || failing ? DOCTOR_WARNING : DOCTOR_INFO);
 		if (f && logged)
 			why_evidence(f, "log: %s", logged);
 	}

@@ -94,7 +94,7 @@ static struct why_finding *finding_of(struct inquiry *q, const struct md_secret 
 	}
 }
 
-static bool judge_name(struct inquiry *q, const char *host)
+static bool assess_name(struct inquiry *q, const char *host)
 {
 	const struct md_secret *secret = certs_of(q->s, host);
 	struct why_finding *f = secret ? finding_of(q, secret) : NULL;
@@ -105,11 +105,11 @@ static bool judge_name(struct inquiry *q, const char *host)
 	return f && f->severity >= DOCTOR_WARNING;
 }
 
-void why_judge_certificates(struct inquiry *q)
+void why_assess_certificates(struct inquiry *q)
 {
 	struct md_http http;
 	bool needs = !md_http_parse(&q->service->spec.labels, &http, NULL) && door_tls_ends_here(http.tls);
 	for (size_t i = 0, told = 0; needs && i < http.hosts.n && told < NAMES_TOLD; i++)
-		told += judge_name(q, http.hosts.v[i]);
+		told += assess_name(q, http.hosts.v[i]);
 	md_http_fini(&http);
 }

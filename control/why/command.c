@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Judges the command line of a task: a program that cannot be run, and flags of meshctl that stand behind the image. */
+/* Assesses the command line of a task: a program that cannot be run, and flags of meshctl that stand behind the image. */
 #include <ctype.h>
 
 #include "control/why/inquiry.h"
@@ -198,7 +198,7 @@ struct why_finding *why_bad_command(struct inquiry *q, int severity, const struc
 }
 
 /* An entrypoint may ignore its arguments, so that the task runs without the port that was meant to be published. */
-void why_judge_arguments(struct inquiry *q)
+void why_assess_arguments(struct inquiry *q)
 {
 	const char *value;
 	size_t used;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Judges the packets that nodes have dropped while they watched. */
+/* Assesses the packets that nodes have dropped while they watched. */
 #include "control/features/policy/check.h"
 #include "control/model/labels.h"
 #include "control/why/inquiry.h"
@@ -127,7 +127,7 @@ static bool was_seen(const struct inquiry *q, const char *reason)
 }
 
 /* Nodes count their drops by reason alone, so earlier ones may be those of other services. */
-static void judge_totals(struct inquiry *q, const char *node)
+static void assess_totals(struct inquiry *q, const char *node)
 {
 	struct str_list told = { 0 };
 	for (size_t i = 0; i < q->facts->totals.n && told.n < TOLD_MAX; i++) {
@@ -147,7 +147,7 @@ static void judge_totals(struct inquiry *q, const char *node)
 	strs_clear(&told);
 }
 
-void why_judge_drops(struct inquiry *q, const char *node)
+void why_assess_drops(struct inquiry *q, const char *node)
 {
 	struct str_list told = { 0 };
 	for (size_t i = 0; i < q->facts->drops.n && told.n < TOLD_MAX; i++) {
@@ -174,6 +174,6 @@ void why_judge_drops(struct inquiry *q, const char *node)
 		mend_drop(q, f, d, from, to);
 	}
 	if (!told.n)
-		judge_totals(q, node);
+		assess_totals(q, node);
 	strs_clear(&told);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Judges a program that has ended, by its exit code and by what its log says about the service's settings. */
+/* Assesses a program that has ended, by its exit code and by what its log says about the service's settings. */
 #include <ctype.h>
 
 #include "control/why/inquiry.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Judges a service by its tasks that have failed: do they still fail, since when, and what has that done to an update? */
+/* Assesses a service by its tasks that have failed: do they still fail, since when, and what has that done to an update? */
 #include "control/model/pod.h"
 #include "control/why/inquiry.h"
 
@@ -220,7 +220,7 @@ static const struct md_task *with_facts(const struct inquiry *q, const struct md
 	return last;
 }
 
-void why_judge_failures(struct inquiry *q)
+void why_assess_failures(struct inquiry *q)
 {
 	struct slot worst;
 	enum course course = worst_slot(q, &worst);
@@ -287,7 +287,7 @@ static void tell_rolled_back(struct inquiry *q, const struct md_update_status *u
 		why_command(f, "meshctl service ps --no-trunc %s", q->service->spec.name);
 }
 
-void why_judge_update(struct inquiry *q)
+void why_assess_update(struct inquiry *q)
 {
 	const struct md_update_status *u = q->service->update_status;
 	int state = u ? u->state : MD_UPDATE_NONE;

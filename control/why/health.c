@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Judges the result of a health check by its exit code, its output and the task's sockets. */
+/* Assesses the result of a health check by its exit code, its output and the task's sockets. */
 #include <ctype.h>
 
 #include "control/why/inquiry.h"
@@ -117,7 +117,7 @@ static bool has_health_finding(const struct inquiry *q)
 	return false;
 }
 
-void why_judge_health(struct inquiry *q)
+void why_assess_health(struct inquiry *q)
 {
 	const struct why_tasks *lists[] = { &q->starting, &q->running };
 	for (size_t i = 0; i < ARRAY_SIZE(lists); i++)

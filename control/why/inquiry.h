@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:  what the parts of control/why share: one service with its tasks sorted by state, and how to write a finding.
- *        Each part judges one kind of evidence.
+ *        Each part assesses one kind of evidence.
  * Owner: texts of why_text live as long as the inquiry. A finding's pointer is valid until the next why_add.
  */
 #pragma once
@@ -81,15 +81,15 @@ const char *why_network_names(struct inquiry *q, const struct md_service *v);
 const char *why_sockets(struct inquiry *q, const struct why_task *t);
 /* The socket that takes connections of other tasks to a port; loopback: one that takes only its own. NULL: none. */
 const struct why_socket *why_socket_at(const struct why_task *t, int protocol, uint32_t port, bool loopback);
-void why_judge_sockets(struct inquiry *q);
+void why_assess_sockets(struct inquiry *q);
 
 /* health.c */
 struct why_finding *why_unhealthy(struct inquiry *q, int severity, const struct md_task *t);
-void why_judge_health(struct inquiry *q);
+void why_assess_health(struct inquiry *q);
 
 /* command.c: NULL if the task has not failed for its command line. */
 struct why_finding *why_bad_command(struct inquiry *q, int severity, const struct md_task *t);
-void why_judge_arguments(struct inquiry *q);
+void why_assess_arguments(struct inquiry *q);
 
 /* start.c: a task whose program never ran. */
 struct why_finding *why_not_started(struct inquiry *q, int severity, const struct md_task *t);
@@ -99,17 +99,17 @@ struct why_finding *why_exited(struct inquiry *q, int severity, const struct md_
 
 /* failures.c */
 struct why_finding *why_failed(struct inquiry *q, int severity, const struct md_task *t);
-/* The task that why_judge_failures explains, and the newest that failed with a spec that was rolled back. NULL: none. */
+/* The task that why_assess_failures explains, and the newest that failed with a spec that was rolled back. NULL: none. */
 const struct md_task *why_worst_failure(struct inquiry *q);
 const struct md_task *why_failure_rolled_back(const struct inquiry *q);
-void why_judge_failures(struct inquiry *q);
-void why_judge_update(struct inquiry *q);
+void why_assess_failures(struct inquiry *q);
+void why_assess_update(struct inquiry *q);
 
 /* placement.c */
-void why_judge_placement(struct inquiry *q);
+void why_assess_placement(struct inquiry *q);
 
 /* drops.c: those of the inquiry's service, or else of the node. */
-void why_judge_drops(struct inquiry *q, const char *node);
+void why_assess_drops(struct inquiry *q, const char *node);
 /* Sets the remedy for a call that mesh.allow.to (outbound) or another rule forbids. from and to may be NULL. */
 void why_allow(struct inquiry *q, struct why_finding *f, const struct md_service *from, const struct md_service *to,
                bool outbound);
@@ -123,21 +123,21 @@ struct why_callee {
 };
 struct why_callees VEC(struct why_callee);
 void why_callees_of(struct inquiry *q, struct why_callees *out);
-void why_judge_calls(struct inquiry *q);
+void why_assess_calls(struct inquiry *q);
 
 /* certificates.c */
-void why_judge_certificates(struct inquiry *q);
+void why_assess_certificates(struct inquiry *q);
 
 /* routes.c */
-void why_judge_routes(struct inquiry *q);
+void why_assess_routes(struct inquiry *q);
 /* Returns how many routes lead to the service. */
 size_t why_tell_routes(struct inquiry *q);
 
 /* traffic.c */
-void why_judge_paths(struct inquiry *q);
+void why_assess_paths(struct inquiry *q);
 void why_tell_traffic(struct inquiry *q);
 /* The same in one line, for a stack. */
 void why_tell_entries(struct inquiry *q, struct str_list *out);
 
 /* node.c */
-void why_judge_node(struct inquiry *q, const struct md_node *n, const struct doctor_findings *doctor);
+void why_assess_node(struct inquiry *q, const struct md_node *n, const struct doctor_findings *doctor);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Judges a node by its state in the store and by the doctor's findings about it. */
+/* Assesses a node by its state in the store and by the doctor's findings about it. */
 #include "control/model/replace.h"
 #include "control/why/inquiry.h"
 
-static void judge_presence(struct inquiry *q, const struct md_node *n)
+static void assess_presence(struct inquiry *q, const struct md_node *n)
 {
 	const char *host = why_quote(q, q->name);
 	struct why_finding *f;
@@ -50,7 +50,7 @@ static void take_from_doctor(struct inquiry *q, const struct doctor_findings *do
 	}
 }
 
-void why_judge_node(struct inquiry *q, const struct md_node *n, const struct doctor_findings *doctor)
+void why_assess_node(struct inquiry *q, const struct md_node *n, const struct doctor_findings *doctor)
 {
 	struct store_list l = store_tasks_of_node(q->s, n->meta.id);
 	size_t running = 0;
@@ -62,8 +62,8 @@ void why_judge_node(struct inquiry *q, const struct md_node *n, const struct doc
 		"%s, %s%s", n->manager && n->manager->leader ? "leader" : md_node_role_names.names[n->spec.role],
 		md_node_state_names.names[n->status.state],
 		md_node_absent(n) ? "" : why_text(q, ", runs %zu task%s", running, running == 1 ? "" : "s"));
-	judge_presence(q, n);
+	assess_presence(q, n);
 	if (!md_node_absent(n))
 		take_from_doctor(q, doctor);
-	why_judge_drops(q, n->meta.id);
+	why_assess_drops(q, n->meta.id);
 }

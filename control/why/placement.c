@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Judges tasks that have no node, or whose node does not get on with them. For each node it says what rules it out. */
+/* Assesses tasks that have no node, or whose node does not get on with them. For each node it says what rules it out. */
 #include "control/manager/scheduler/constraint.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/replace.h"
@@ -71,7 +71,7 @@ static enum sched_filter try_node(struct inquiry *q, const struct md_task *t, co
 	return f;
 }
 
-static void judge_node(struct inquiry *q, const struct md_task *t, const struct md_node *n, struct refusals *r)
+static void assess_node(struct inquiry *q, const struct md_task *t, const struct md_node *n, struct refusals *r)
 {
 	const struct md_task_spec *spec = t ? &t->spec : &q->service->spec.task;
 	const char *constraint = unmet(spec, n), *reason = NULL;
@@ -172,7 +172,7 @@ static void tell_nodes(struct inquiry *q, struct why_finding *f, const struct md
 	size_t shown = 0;
 	STORE_EACH(q->s, STORE_NODE, struct md_node, n)
 		if (!t || ID_EMPTY(t->node) || streq(t->node.s, n->meta.id))
-			judge_node(q, t, n, &r);
+			assess_node(q, t, n, &r);
 	MAP_FOREACH(&r.hosts, e) {
 		if (shown++ < REASONS_MAX)
 			why_evidence(f, "%s: %s", why_join(q, e->value), e->key);
@@ -214,7 +214,7 @@ static void tell_pending(struct inquiry *q, const struct md_task *t, size_t coun
 	}
 }
 
-static void judge_pending(struct inquiry *q)
+static void assess_pending(struct inquiry *q)
 {
 	const struct md_task *first = NULL;
 	size_t count = 0;
@@ -229,7 +229,7 @@ static void judge_pending(struct inquiry *q)
 		tell_pending(q, first, count);
 }
 
-static void judge_away(struct inquiry *q)
+static void assess_away(struct inquiry *q)
 {
 	const struct md_task *t = q->away.len ? q->away.data[0] : NULL;
 	const struct md_node *n = t ? store_get(q->s, STORE_NODE, t->node.s) : NULL;
@@ -243,7 +243,7 @@ static void judge_away(struct inquiry *q)
 	why_command(f, "meshctl why %s", why_quote(q, why_host(q, t->node.s)));
 }
 
-static void judge_slow(struct inquiry *q)
+static void assess_slow(struct inquiry *q)
 {
 	for (size_t i = 0; i < q->starting.len; i++) {
 		const struct md_task *t = q->starting.data[i];
@@ -282,14 +282,14 @@ static bool any_node_fits(const struct inquiry *q)
 	return false;
 }
 
-void why_judge_placement(struct inquiry *q)
+void why_assess_placement(struct inquiry *q)
 {
 	if (md_service_mode_of(&q->service->spec) == MD_MODE_GLOBAL && !q->wanted && !any_node_fits(q))
 		tell_nodes(
 			q,
 			why_add(q, DOCTOR_WARNING, "placement", "no node fits this global service, so it has no task"),
 			NULL);
-	judge_pending(q);
-	judge_away(q);
-	judge_slow(q);
+	assess_pending(q);
+	assess_away(q);
+	assess_slow(q);
 }

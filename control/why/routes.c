@@ -6,7 +6,7 @@
 
 #define URLS_MAX 6
 
-static void judge_taken(struct inquiry *q, const struct route_list *l)
+static void assess_taken(struct inquiry *q, const struct route_list *l)
 {
 	for (size_t i = 0; i < l->routes.n; i++) {
 		const struct route_row *row = &l->routes.v[i];
@@ -22,7 +22,7 @@ static void judge_taken(struct inquiry *q, const struct route_list *l)
 }
 
 /* Admission cannot refuse a service that is created or changed after the split that names it. */
-static bool judge_target(struct inquiry *q, const char *name)
+static bool assess_target(struct inquiry *q, const char *name)
 {
 	const struct md_service *other = store_service_named(q->s, &q->service->spec.labels, name);
 	if (!other || md_behind_door(&other->spec.labels))
@@ -35,18 +35,18 @@ static bool judge_target(struct inquiry *q, const char *name)
 	return true;
 }
 
-static void judge_targets(struct inquiry *q)
+static void assess_targets(struct inquiry *q)
 {
 	struct md_labels l;
 	bool done = md_labels_parse(&q->service->spec.labels, &l, NULL);
 	for (size_t i = 0; i < l.split.n && !done; i++)
-		done = judge_target(q, l.split.v[i].service);
+		done = assess_target(q, l.split.v[i].service);
 	for (size_t i = 0; i < l.split_rules.part.n && !done; i++)
-		done = judge_target(q, l.split_rules.part.v[i].service);
+		done = assess_target(q, l.split_rules.part.v[i].service);
 	md_labels_fini(&l);
 }
 
-static void judge_clients(struct inquiry *q)
+static void assess_clients(struct inquiry *q)
 {
 	struct door_route *r = door_route_of(q->s, q->service);
 	for (size_t i = 0; r && i < r->targets.n; i++) {
@@ -72,7 +72,7 @@ static void judge_clients(struct inquiry *q)
 	sch_free(&door_route_schema, r);
 }
 
-static void judge_proxies(struct inquiry *q, const struct route_list *l)
+static void assess_proxies(struct inquiry *q, const struct route_list *l)
 {
 	size_t ready = 0;
 	if (!l->problems.n)
@@ -88,16 +88,16 @@ static void judge_proxies(struct inquiry *q, const struct route_list *l)
 	why_command(f, "meshctl doctor");
 }
 
-void why_judge_routes(struct inquiry *q)
+void why_assess_routes(struct inquiry *q)
 {
 	struct route_list l;
 	if (!md_has_names(&q->service->spec.labels))
 		return;
 	route_list_make(q->s, q->service, &l);
-	judge_taken(q, &l);
-	judge_targets(q);
-	judge_clients(q);
-	judge_proxies(q, &l);
+	assess_taken(q, &l);
+	assess_targets(q);
+	assess_clients(q);
+	assess_proxies(q, &l);
 	sch_clear(&route_list_schema, &l);
 }
 

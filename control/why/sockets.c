@@ -261,7 +261,7 @@ static bool is_called(struct inquiry *q)
 }
 
 /* A service without published ports may be a client with a port for debugging, unless its image or a caller says otherwise. */
-static void judge_unpublished(struct inquiry *q, const struct md_task *t)
+static void assess_unpublished(struct inquiry *q, const struct md_task *t)
 {
 	const struct why_task *facts = why_facts_of(q, t);
 	const struct why_socket *local = NULL;
@@ -339,7 +339,7 @@ static struct why_finding *tell_http_port(struct inquiry *q, const struct md_tas
 }
 
 /* False: the proxy of the front door finds a listener in the task, or that is not known. */
-static bool judge_http_port(struct inquiry *q, const struct md_task *t)
+static bool assess_http_port(struct inquiry *q, const struct md_task *t)
 {
 	const struct why_task *facts = why_facts_of(q, t);
 	bool known = facts->sockets_known && facts->sockets.n < WHY_SOCKETS_MAX;
@@ -355,12 +355,12 @@ static bool judge_http_port(struct inquiry *q, const struct md_task *t)
 	return true;
 }
 
-static bool judge_http_ports(struct inquiry *q, const struct md_task *starting)
+static bool assess_http_ports(struct inquiry *q, const struct md_task *starting)
 {
 	for (size_t i = 0; i < q->running.len; i++)
-		if (judge_http_port(q, q->running.data[i]))
+		if (assess_http_port(q, q->running.data[i]))
 			return true;
-	return starting && judge_http_port(q, starting);
+	return starting && assess_http_port(q, starting);
 }
 
 /* A task that follows others is starting until it listens as they did. */
@@ -395,7 +395,7 @@ static bool passes_clients_on(const struct inquiry *q)
 	return !own;
 }
 
-void why_judge_sockets(struct inquiry *q)
+void why_assess_sockets(struct inquiry *q)
 {
 	const struct md_task *worst = NULL, *awaited = NULL;
 	const struct md_port *port = NULL;
@@ -418,10 +418,10 @@ void why_judge_sockets(struct inquiry *q)
 	}
 	if (worst)
 		tell_silent(q, worst, port, none);
-	else if (judge_http_ports(q, awaited))
+	else if (assess_http_ports(q, awaited))
 		return;
 	else if (awaited)
 		tell_awaited(q, awaited);
 	else if (q->running.len && !q->running.data[0]->endpoint.ports.n)
-		judge_unpublished(q, q->running.data[0]);
+		assess_unpublished(q, q->running.data[0]);
 }

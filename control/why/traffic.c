@@ -11,7 +11,7 @@ static const char *protocol_name(const struct md_port *p)
 	return md_protocol_names.names[p->protocol ? p->protocol : MD_PROTO_TCP];
 }
 
-static void judge_taken_ports(struct inquiry *q)
+static void assess_taken_ports(struct inquiry *q)
 {
 	for (size_t i = 0; i < q->service->endpoint.ports.n; i++) {
 		const struct md_port *p = &q->service->endpoint.ports.v[i];
@@ -33,7 +33,7 @@ static void judge_taken_ports(struct inquiry *q)
 	}
 }
 
-static void judge_log_driver(struct inquiry *q)
+static void assess_log_driver(struct inquiry *q)
 {
 	for (size_t i = 0; i < q->running.len; i++) {
 		const char *trouble = why_facts_of(q, q->running.data[i])->log_trouble;
@@ -49,11 +49,11 @@ static void judge_log_driver(struct inquiry *q)
 	}
 }
 
-void why_judge_paths(struct inquiry *q)
+void why_assess_paths(struct inquiry *q)
 {
 	bool paused = false, silent = false;
-	judge_taken_ports(q);
-	judge_log_driver(q);
+	assess_taken_ports(q);
+	assess_log_driver(q);
 	for (size_t i = 0; i < q->running.len; i++) {
 		const struct md_task *t = q->running.data[i];
 		if (!paused && why_facts_of(q, t)->paused && t->status.container) {

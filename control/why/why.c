@@ -54,7 +54,7 @@ static void sort_findings(struct why_answer *a)
 	a->well = !n || a->findings.v[0].severity < DOCTOR_WARNING;
 }
 
-static void judge_job(struct inquiry *q)
+static void assess_job(struct inquiry *q)
 {
 	const struct md_job_status *j = q->service->job_status;
 	struct why_finding *f;
@@ -75,7 +75,7 @@ static bool sleeps(const struct inquiry *q)
 	return q->service->scale && !q->wanted;
 }
 
-static void judge_count(struct inquiry *q)
+static void assess_count(struct inquiry *q)
 {
 	if (q->wanted || sleeps(q) || md_service_mode_of(&q->service->spec) != MD_MODE_REPLICATED ||
 	    smap_get(&q->service->spec.labels, MD_LABEL_SPLIT))
@@ -85,7 +85,7 @@ static void judge_count(struct inquiry *q)
 	why_command(f, "meshctl service scale %s=1", q->service->spec.name);
 }
 
-static void judge_withheld(struct inquiry *q)
+static void assess_withheld(struct inquiry *q)
 {
 	const struct md_scale *scale = q->service->scale;
 	if (!scale || !scale->withheld)
@@ -127,26 +127,26 @@ static void mention_stack(struct inquiry *q)
 	}
 }
 
-static void judge_service(struct inquiry *q)
+static void assess_service(struct inquiry *q)
 {
-	why_judge_failures(q);
-	why_judge_placement(q);
-	why_judge_health(q);
-	why_judge_arguments(q);
-	why_judge_sockets(q);
-	why_judge_calls(q);
-	why_judge_drops(q, NULL);
-	why_judge_paths(q);
-	why_judge_routes(q);
-	why_judge_certificates(q);
-	why_judge_update(q);
-	judge_job(q);
-	judge_count(q);
-	judge_withheld(q);
+	why_assess_failures(q);
+	why_assess_placement(q);
+	why_assess_health(q);
+	why_assess_arguments(q);
+	why_assess_sockets(q);
+	why_assess_calls(q);
+	why_assess_drops(q, NULL);
+	why_assess_paths(q);
+	why_assess_routes(q);
+	why_assess_certificates(q);
+	why_assess_update(q);
+	assess_job(q);
+	assess_count(q);
+	assess_withheld(q);
 }
 
 /* A task that has ended is explained by its own end, and one that has not by the state of its slot. */
-static char *judge_task(struct inquiry *q, const struct md_task *t)
+static char *assess_task(struct inquiry *q, const struct md_task *t)
 {
 	const char *state = md_task_state_names.names[t->status.state];
 	if (why_has_failed(t)) {
@@ -163,7 +163,7 @@ static char *judge_task(struct inquiry *q, const struct md_task *t)
 		if (t->status.err && *t->status.err)
 			why_evidence(f, "error: %s", t->status.err);
 	} else if (!md_task_ended(t)) {
-		judge_service(q);
+		assess_service(q);
 	}
 	return ID_EMPTY(t->node) ? xstrdup(state) : xasprintf("%s, on %s", state, why_host(q, t->node.s));
 }
@@ -198,13 +198,13 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 	inquiry_init(&q, all->s, all->facts, all->now, &one);
 	inquiry_of_service(&q, v, only);
 	if (only) {
-		all->out->summary = judge_task(&q, only);
+		all->out->summary = assess_task(&q, only);
 	} else if (subject->kind == WHY_NODE) {
 		const struct md_task *t = why_worst_failure(&q);
 		if (t && streq(t->node.s, subject->id))
-			why_judge_failures(&q);
+			why_assess_failures(&q);
 	} else {
-		judge_service(&q);
+		assess_service(&q);
 	}
 	mention_stack(&q);
 	sort_findings(&one);
@@ -223,8 +223,8 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 	return well;
 }
 
-void why_judge(const struct store *s, const struct why_subject *subject, const struct why_facts *facts,
-               const struct doctor_findings *doctor, int64_t now, struct why_answer *out)
+void why_assess(const struct store *s, const struct why_subject *subject, const struct why_facts *facts,
+                const struct doctor_findings *doctor, int64_t now, struct why_answer *out)
 {
 	const struct md_node *node = subject->kind == WHY_NODE ? store_get(s, STORE_NODE, subject->id) : NULL;
 	size_t count = 0, well = 0;
@@ -232,7 +232,7 @@ void why_judge(const struct store *s, const struct why_subject *subject, const s
 	*out = (struct why_answer){ .kind = subject->kind, .name = xstrdup(subject->name), .id = xstrdup(subject->id) };
 	inquiry_init(&q, s, facts, now, out);
 	if (node)
-		why_judge_node(&q, node, doctor);
+		why_assess_node(&q, node, doctor);
 	for (size_t i = 0; i < subject->services.n; i++) {
 		const struct md_service *v = store_get(s, STORE_SERVICE, subject->services.v[i]);
 		count += v != NULL;

@@ -53,8 +53,8 @@ void why_subject_fini(struct why_subject *subject);
 void why_choose_tasks(const struct store *s, const struct why_subject *subject, int64_t now, struct map *out);
 
 /* doctor: the findings of the doctor, of which those about the subject's node are taken over; may be NULL. */
-void why_judge(const struct store *s, const struct why_subject *subject, const struct why_facts *facts,
-               const struct doctor_findings *doctor, int64_t now, struct why_answer *out);
+void why_assess(const struct store *s, const struct why_subject *subject, const struct why_facts *facts,
+                const struct doctor_findings *doctor, int64_t now, struct why_answer *out);
 
 /* The oldest failure of the service's present spec in the store. False: there is none. The caller frees out->text. */
 bool why_first_failure(const struct store *s, const struct md_service *service, const struct why_facts *facts,

@@ -65,7 +65,7 @@ static bool is_taken(const struct holder_addresses *all, const struct ip_addr *i
 }
 
 /* The route is what marks an address as ours, so it goes last. */
-static void remove_others(const struct addresses_look *l, const struct holder_addresses *want)
+static void remove_others(const struct addresses_dump *l, const struct holder_addresses *want)
 {
 	char text[IP_ADDR_TEXT_MAX];
 	for (size_t i = l->local->len; i-- > 0;) {
@@ -85,7 +85,7 @@ static void remove_others(const struct addresses_look *l, const struct holder_ad
 	}
 }
 
-static void add_route(const struct dp *d, const struct addresses_look *l, struct holder_address *x)
+static void add_route(const struct dp *d, const struct addresses_dump *l, struct holder_address *x)
 {
 	const struct ip_addr *ip = &x->a.ip;
 	if (!takes_packets(x) || route_index(l->local, ip) < l->local->len)
@@ -101,7 +101,7 @@ static void add_route(const struct dp *d, const struct addresses_look *l, struct
 }
 
 /* Without these settings every node would answer ARP. */
-static void keep_quiet(const struct dp *d, const struct addresses_look *l, struct holder_addresses *all)
+static void keep_quiet(const struct dp *d, const struct addresses_dump *l, struct holder_addresses *all)
 {
 	struct str_list links = { 0 };
 	bool needed = false;
@@ -130,7 +130,7 @@ static void find_outside(const struct dp *d, struct ip_addrs *out)
 	}
 }
 
-static void find_sites(const struct dp *d, const struct addresses_look *l, struct holder_addresses *out)
+static void find_sites(const struct dp *d, const struct addresses_dump *l, struct holder_addresses *out)
 {
 	struct ip_addrs outside = { 0 };
 	const struct site_in in = { l->links, l->addrs, l->routes, d->uplinks.data, d->uplinks.len, &outside };
@@ -159,7 +159,7 @@ static bool looks_same(const struct holder_addresses *a, const struct holder_add
 	return a->len == b->len;
 }
 
-void dp_addresses_observe(struct dp *d, const struct addresses_look *l)
+void dp_addresses_observe(struct dp *d, const struct addresses_dump *l)
 {
 	struct holder_addresses seen = { 0 };
 	bool left = false;
@@ -376,7 +376,7 @@ void dp_addresses_remove(struct dp *d)
 	int rc = kern_addrs(d->wire.k, &addrs);
 	rc = rc ? rc : kern_routes_with_local(d->wire.k, &local);
 	held_split(&local, &addrs, &held);
-	remove_others(&(struct addresses_look){ .held = &held, .local = &local }, &(struct holder_addresses){ 0 });
+	remove_others(&(struct addresses_dump){ .held = &held, .local = &local }, &(struct holder_addresses){ 0 });
 	rc = rc ? rc : quiet_apply(d->run_dir, &(struct str_list){ 0 });
 	rc = rc ? rc : announced_set(&(struct ip_addrs){ 0 });
 	if (rc)

@@ -12,13 +12,13 @@
 struct dp;
 
 /* One look at the machine, borrowed. */
-struct addresses_look {
+struct addresses_dump {
 	const struct kern_links *links;
 	const struct kern_addrs *addrs, *held; /* as held_split() divides them */
 	const struct kern_routes *routes;
 	struct kern_routes *local; /* is made to agree with the routes that are added and removed */
 };
-void dp_addresses_observe(struct dp *d, const struct addresses_look *l);
+void dp_addresses_observe(struct dp *d, const struct addresses_dump *l);
 /* At the start of a pass. True: the addresses have changed, and need a look at the machine first. */
 bool dp_addresses_prepare(struct dp *d);
 /* At its end, when the driver's tables have the addresses. */

@@ -25,60 +25,60 @@ void election_init(struct election *e, uint32_t self, uint64_t offset)
 	*e = (struct election){ .contacts = { .self = self, .offset = offset } };
 }
 
-static void seats_fini(struct election *e)
+static void instances_fini(struct election *e)
 {
-	for (size_t i = 0; i < e->seats.len; i++)
-		vec_fini(&e->seats.data[i].a.nodes);
-	vec_fini(&e->seats);
+	for (size_t i = 0; i < e->instances.len; i++)
+		vec_fini(&e->instances.data[i].a.nodes);
+	vec_fini(&e->instances);
 }
 
 void election_fini(struct election *e)
 {
-	seats_fini(e);
+	instances_fini(e);
 	contacts_fini(&e->contacts);
 	vec_fini(&e->redirects);
 }
 
-struct seat *election_seat(const struct election *e, const struct ip_addr *ip)
+struct instance *election_instance(const struct election *e, const struct ip_addr *ip)
 {
-	for (size_t i = 0; i < e->seats.len; i++)
-		if (memcmp(&e->seats.data[i].a.ip, ip, sizeof(*ip)) == 0)
-			return &e->seats.data[i];
+	for (size_t i = 0; i < e->instances.len; i++)
+		if (memcmp(&e->instances.data[i].a.ip, ip, sizeof(*ip)) == 0)
+			return &e->instances.data[i];
 	return NULL;
 }
 
-static struct seat seat_new(const struct election_address *a, int64_t now)
+static struct instance instance_new(const struct election_address *a, int64_t now)
 {
-	return (struct seat){ .key = heartbeat_key(&a->ip),
-		              .holds = a->held,
-		              .term = a->held && !a->term ? 1 : a->term,
-		              .keeps = a->term && !a->held && !a->routed,
-		              .took_at = now,
-		              .announce_at = now + LISTEN_NS };
+	return (struct instance){ .key = heartbeat_key(&a->ip),
+		                  .holds = a->held,
+		                  .term = a->held && !a->term ? 1 : a->term,
+		                  .keeps = a->term && !a->held && !a->routed,
+		                  .took_at = now,
+		                  .announce_at = now + LISTEN_NS };
 }
 
 void election_set(struct election *e, const struct election_address *v, size_t n, int64_t now)
 {
-	struct election before = { .seats = e->seats };
-	memset(&e->seats, 0, sizeof(e->seats));
+	struct election before = { .instances = e->instances };
+	memset(&e->instances, 0, sizeof(e->instances));
 	for (size_t i = 0; i < n && i < HEARTBEAT_ENTRIES; i++) {
-		const struct seat *old = election_seat(&before, &v[i].ip);
+		const struct instance *old = election_instance(&before, &v[i].ip);
 		if (old && v[i].checking && !old->a.checking) /* it was removed and created again */
 			old = NULL;
-		struct seat s = old ? *old : seat_new(&v[i], now);
+		struct instance s = old ? *old : instance_new(&v[i], now);
 		if (!old || old->a.turn != v[i].turn)
 			s.turn_at = now;
 		s.a = v[i];
 		s.a.nodes = (struct election_names){ 0 };
 		for (size_t k = 0; k < v[i].nodes.len; k++)
 			vec_push(&s.a.nodes, v[i].nodes.data[k]);
-		vec_push(&e->seats, s);
+		vec_push(&e->instances, s);
 	}
-	if (!before.seats.len) {
+	if (!before.instances.len) {
 		e->stepped_at = now;
 		e->listens_until = now + LISTEN_NS;
 	}
-	seats_fini(&before);
+	instances_fini(&before);
 }
 
 bool election_listens(const struct election *e, int64_t now)
@@ -88,12 +88,12 @@ bool election_listens(const struct election *e, int64_t now)
 
 /* ---- who is there -------------------------------------------------------------------------------- */
 
-static bool is_able(const struct seat *s)
+static bool is_able(const struct instance *s)
 {
 	return s->a.able && !s->failed;
 }
 
-static bool is_listed(const struct seat *s, uint32_t name)
+static bool is_listed(const struct instance *s, uint32_t name)
 {
 	for (size_t i = 0; i < s->a.nodes.len; i++)
 		if (s->a.nodes.data[i] == name)
@@ -101,20 +101,20 @@ static bool is_listed(const struct seat *s, uint32_t name)
 	return false;
 }
 
-static bool is_willing(const struct election *e, const struct seat *s)
+static bool is_willing(const struct election *e, const struct instance *s)
 {
 	return is_able(s) && !e->resigned && is_listed(s, e->contacts.self);
 }
 
 /* NULL: that node would not take the address, or does not run. */
-static struct contact *candidate(const struct election *e, const struct seat *s, uint32_t name, int64_t now)
+static struct contact *candidate(const struct election *e, const struct instance *s, uint32_t name, int64_t now)
 {
 	struct contact *p = contacts_find(&e->contacts, name);
 	const struct contact_entry *x = p && contact_is_fresh(p, now) ? contact_entry(p, s->key) : NULL;
 	return x && x->is.willing && p->heard_at > p->refused_at ? p : NULL;
 }
 
-static uint32_t first_candidate(const struct election *e, const struct seat *s, int64_t now)
+static uint32_t first_candidate(const struct election *e, const struct instance *s, int64_t now)
 {
 	for (size_t i = 0; i < s->a.nodes.len; i++)
 		if (candidate(e, s, s->a.nodes.data[i], now))
@@ -122,7 +122,7 @@ static uint32_t first_candidate(const struct election *e, const struct seat *s, 
 	return 0;
 }
 
-static unsigned candidates_before(const struct election *e, const struct seat *s, int64_t now)
+static unsigned candidates_before(const struct election *e, const struct instance *s, int64_t now)
 {
 	unsigned n = 0;
 	for (size_t i = 0; i < s->a.nodes.len && s->a.nodes.data[i] != e->contacts.self; i++)
@@ -165,7 +165,7 @@ struct survey {
 };
 
 /* From when on this node does not hear the other. */
-static int64_t lost_at(const struct election *e, const struct seat *s, uint32_t name)
+static int64_t lost_at(const struct election *e, const struct instance *s, uint32_t name)
 {
 	const struct contact *p = contacts_find(&e->contacts, name);
 	if (!p || !p->heard_at || p->silent_at)
@@ -174,8 +174,8 @@ static int64_t lost_at(const struct election *e, const struct seat *s, uint32_t 
 	return p->heard_at + (x && x->is.holds ? ELECTION_ABSENT_NS : CONTACTS_FRESH_NS);
 }
 
-static void survey_follower(const struct election *e, const struct seat *s, const struct contact *p, uint32_t follows,
-                            struct survey *out)
+static void survey_follower(const struct election *e, const struct instance *s, const struct contact *p,
+                            uint32_t follows, struct survey *out)
 {
 	int64_t since = lost_at(e, s, follows);
 	if (s->holds && s->took_at > since)
@@ -186,7 +186,7 @@ static void survey_follower(const struct election *e, const struct seat *s, cons
 		out->vouched = follows;
 }
 
-static struct survey survey(const struct election *e, const struct seat *s, int64_t now)
+static struct survey survey(const struct election *e, const struct instance *s, int64_t now)
 {
 	struct survey out = { 0 };
 	for (size_t i = 0; i < e->contacts.all.len; i++) {
@@ -209,13 +209,13 @@ static struct survey survey(const struct election *e, const struct seat *s, int6
 
 /* ---- holding ------------------------------------------------------------------------------------- */
 
-static void announce_anew(struct seat *s)
+static void announce_anew(struct instance *s)
 {
 	s->announce_at = 0;
 	s->announced = 0;
 }
 
-static void take(struct seat *s, uint32_t highest, bool witnessed, int64_t now)
+static void take(struct instance *s, uint32_t highest, bool witnessed, int64_t now)
 {
 	s->holds = true;
 	s->witnessed = witnessed;
@@ -229,29 +229,29 @@ static void take(struct seat *s, uint32_t highest, bool witnessed, int64_t now)
 	announce_anew(s);
 }
 
-static void release(struct seat *s)
+static void release(struct instance *s)
 {
 	s->holds = s->witnessed = s->leased = false;
 	s->keeps = !s->a.routed;
 	s->offer = 0;
 }
 
-bool seat_is_contested(const struct seat *s)
+bool instance_is_contested(const struct instance *s)
 {
 	int64_t since = s->holds && s->took_at > s->rival_since ? s->took_at : s->rival_since;
 	return s->rival && s->rival_at - since >= SETTLE_NS;
 }
 
-static bool must_release(const struct election *e, const struct seat *s, const struct survey *v, int64_t now)
+static bool must_release(const struct election *e, const struct instance *s, const struct survey *v, int64_t now)
 {
 	struct claim own = { e->contacts.self, s->term, 0, s->witnessed };
 	if (!is_able(s) || v->vouched || (v->best.node && is_better(v->best, own)))
 		return true;
 	/* The link tells of a holder that no heartbeat comes from. */
-	return seat_is_contested(s) && !v->best.node && (!s->witnessed || is_cut_off(e, now));
+	return instance_is_contested(s) && !v->best.node && (!s->witnessed || is_cut_off(e, now));
 }
 
-static void choose_offer(struct election *e, struct seat *s, int64_t now)
+static void choose_offer(struct election *e, struct instance *s, int64_t now)
 {
 	struct contact *asked = s->offer ? contacts_find(&e->contacts, s->offer) : NULL;
 	if (asked && now - s->offered_at >= OFFER_NS)
@@ -266,7 +266,7 @@ static void choose_offer(struct election *e, struct seat *s, int64_t now)
 	s->offer = to;
 }
 
-static void go_on_holding(struct election *e, struct seat *s, const struct survey *v, int64_t now)
+static void go_on_holding(struct election *e, struct instance *s, const struct survey *v, int64_t now)
 {
 	s->witnessed |= v->agrees;
 	/* The holder from which this node has just taken over is no second one. */
@@ -281,14 +281,14 @@ static void go_on_holding(struct election *e, struct seat *s, const struct surve
 	s->leased = s->a.routed || first_candidate(e, s, now);
 }
 
-static bool may_fill(const struct election *e, const struct seat *s, const struct survey *v, int64_t now)
+static bool may_fill(const struct election *e, const struct instance *s, const struct survey *v, int64_t now)
 {
 	int64_t stagger = v->term || s->term ? STAGGER_NS : STAGGER_NEW_NS;
 	return !election_listens(e, now) && (s->a.routed || (s->checked && !s->rival)) &&
 	       now - s->vacant_at >= stagger * candidates_before(e, s, now);
 }
 
-static void stand_by(struct election *e, struct seat *s, const struct survey *v, int64_t now)
+static void stand_by(struct election *e, struct instance *s, const struct survey *v, int64_t now)
 {
 	bool vacant = !v->best.node && !v->vouched && !s->a.checking;
 	if (!vacant || !s->vacant_at || election_listens(e, now) || !(s->checked || s->a.routed))
@@ -311,7 +311,7 @@ static void stand_by(struct election *e, struct seat *s, const struct survey *v,
 
 /* ---- what follows from the holder ---------------------------------------------------------------- */
 
-void election_keepers(const struct election *e, const struct seat *s, struct ip_addrs *out)
+void election_keepers(const struct election *e, const struct instance *s, struct ip_addrs *out)
 {
 	for (size_t i = 0; i < e->contacts.all.len && s->term && s->a.able && !s->a.routed; i++) {
 		const struct contact *p = e->contacts.all.data[i];
@@ -321,7 +321,7 @@ void election_keepers(const struct election *e, const struct seat *s, struct ip_
 	}
 }
 
-static void redirect(struct election *e, const struct seat *s)
+static void redirect(struct election *e, const struct instance *s)
 {
 	for (size_t i = 0; i < e->contacts.all.len && s->holder; i++) {
 		const struct contact *p = e->contacts.all.data[i];
@@ -333,7 +333,7 @@ static void redirect(struct election *e, const struct seat *s)
 	}
 }
 
-static void ask_link(struct seat *s, int64_t now)
+static void ask_link(struct instance *s, int64_t now)
 {
 	if (s->a.routed || !s->a.able || (s->holder && !s->holds)) {
 		s->checked = s->a.able && s->holder;
@@ -356,7 +356,7 @@ static void ask_link(struct seat *s, int64_t now)
 	s->ask_at = now + (s->unanswered == ASKS ? ASK_CALM_NS : ASK_NS);
 }
 
-static void announce(struct seat *s, int64_t now)
+static void announce(struct instance *s, int64_t now)
 {
 	if (!s->holds || s->a.routed || now < s->announce_at)
 		return;
@@ -365,7 +365,7 @@ static void announce(struct seat *s, int64_t now)
 	s->announced += s->announced + 1 < ARRAY_SIZE(announce_gaps);
 }
 
-static void step_seat(struct election *e, struct seat *s, int64_t now)
+static void step_instance(struct election *e, struct instance *s, int64_t now)
 {
 	struct survey v = survey(e, s, now);
 	if (s->holds && must_release(e, s, &v, now))
@@ -394,13 +394,13 @@ void election_hear(struct election *e, const uint8_t *p, size_t n, int64_t now)
 {
 	if (!contacts_hear(&e->contacts, p, n, now) || election_listens(e, now))
 		return;
-	for (size_t i = 0; i < e->seats.len; i++)
-		announce_anew(&e->seats.data[i]);
+	for (size_t i = 0; i < e->instances.len; i++)
+		announce_anew(&e->instances.data[i]);
 }
 
 void election_rival(struct election *e, const struct ip_addr *ip, const uint8_t mac[6], int64_t now)
 {
-	struct seat *s = election_seat(e, ip);
+	struct instance *s = election_instance(e, ip);
 	if (!s || s->a.routed || !s->a.able || (s->holder && !s->holds))
 		return;
 	if (!s->rival && s->ask_at > now + ASK_NS)
@@ -416,7 +416,7 @@ void election_rival(struct election *e, const struct ip_addr *ip, const uint8_t 
 void election_step(struct election *e, const struct contacts_io *io, int64_t now)
 {
 	int64_t gap = now - e->stepped_at;
-	if (!e->seats.len)
+	if (!e->instances.len)
 		return;
 	if (gap > PAUSE_NS) {
 		contacts_paused(&e->contacts, gap, now);
@@ -426,8 +426,8 @@ void election_step(struct election *e, const struct contacts_io *io, int64_t now
 	}
 	e->stepped_at = now;
 	contacts_probe(&e->contacts, io, now);
-	for (size_t i = 0; i < e->seats.len; i++)
-		step_seat(e, &e->seats.data[i], now);
+	for (size_t i = 0; i < e->instances.len; i++)
+		step_instance(e, &e->instances.data[i], now);
 }
 
 static bool is_same_entry(const struct heartbeat_entry *a, const struct heartbeat_entry *b)
@@ -439,12 +439,12 @@ static bool is_same_entry(const struct heartbeat_entry *a, const struct heartbea
 
 void election_send(struct election *e, const struct contacts_io *io, int64_t now)
 {
-	bool same = e->told.n == e->seats.len;
-	if (!e->seats.len)
+	bool same = e->told.n == e->instances.len;
+	if (!e->instances.len)
 		return;
-	e->told.n = e->seats.len;
-	for (size_t i = 0; i < e->seats.len; i++) {
-		const struct seat *s = &e->seats.data[i];
+	e->told.n = e->instances.len;
+	for (size_t i = 0; i < e->instances.len; i++) {
+		const struct instance *s = &e->instances.data[i];
 		struct heartbeat_entry is = { .address = s->key,
 			                      .term = s->term,
 			                      .node = s->holds ? s->offer : s->follows,
@@ -464,8 +464,8 @@ void election_send(struct election *e, const struct contacts_io *io, int64_t now
 
 void election_quit(struct election *e, const struct contacts_io *io, int64_t now)
 {
-	for (size_t i = 0; i < e->seats.len; i++) {
-		struct seat *s = &e->seats.data[i];
+	for (size_t i = 0; i < e->instances.len; i++) {
+		struct instance *s = &e->instances.data[i];
 		release(s);
 		s->a.able = s->keeps = false;
 		s->follows = 0;
@@ -480,9 +480,9 @@ static int64_t earlier(int64_t a, int64_t b)
 
 int64_t election_due(const struct election *e, int64_t now)
 {
-	int64_t at = e->seats.len ? earlier(now + TICK_NS, contacts_due(&e->contacts)) : INT64_MAX;
-	for (size_t i = 0; i < e->seats.len; i++) {
-		const struct seat *s = &e->seats.data[i];
+	int64_t at = e->instances.len ? earlier(now + TICK_NS, contacts_due(&e->contacts)) : INT64_MAX;
+	for (size_t i = 0; i < e->instances.len; i++) {
+		const struct instance *s = &e->instances.data[i];
 		if (s->vacant_at && is_willing(e, s) && !s->rival)
 			at = earlier(at, now + WAITING_NS);
 		if (s->ask_at)

@@ -2,8 +2,8 @@
 /*
  * Role:  decides whether this node holds each address of the cluster, without a leader
  *        (docs/decisions/0064-address-holder.md). Pure.
- * Use:   pass in what has arrived, call election_step(), make the kernel match the seats, call election_send(), and then
- *        announce and ask where the seats say so.
+ * Use:   pass in what has arrived, call election_step(), make the kernel match the instances, call election_send(), and then
+ *        announce and ask where the instances say so.
  * Rule:  a holder stays until it is silent, a better claim appears, or it hands the address over. A claim that another
  *        node has witnessed is better than one without; then the higher term decides.
  * Units: nanoseconds of a monotonic clock, above 0.
@@ -32,8 +32,8 @@ struct election_address {
 	uint32_t term;
 };
 
-/* This node's part in one address. */
-struct seat {
+/* This node's part in one address, like an instance of VRRP. */
+struct instance {
 	struct election_address a;
 	uint64_t key;
 
@@ -68,7 +68,7 @@ struct election_redirects VEC(struct election_redirect);
 
 struct election {
 	struct contacts contacts;
-	struct VEC(struct seat) seats;
+	struct VEC(struct instance) instances;
 	struct election_redirects redirects; /* the caller empties it */
 	bool resigned;                       /* the caller's: it takes nothing, and hands over what it holds */
 	int64_t stepped_at, listens_until;
@@ -78,9 +78,9 @@ struct election {
 /* offset: random. */
 void election_init(struct election *e, uint32_t self, uint64_t offset);
 void election_fini(struct election *e);
-/* Copies the first HEARTBEAT_ENTRIES. Seats of addresses that stay keep their state. */
+/* Copies the first HEARTBEAT_ENTRIES. Instances of addresses that stay keep their state. */
 void election_set(struct election *e, const struct election_address *v, size_t n, int64_t now);
-struct seat *election_seat(const struct election *e, const struct ip_addr *ip);
+struct instance *election_instance(const struct election *e, const struct ip_addr *ip);
 
 /* A datagram of another node; foreign bytes. */
 void election_hear(struct election *e, const uint8_t *p, size_t n, int64_t now);
@@ -95,8 +95,8 @@ void election_quit(struct election *e, const struct contacts_io *io, int64_t now
 /* When to step again, if nothing arrives. */
 int64_t election_due(const struct election *e, int64_t now);
 /* Appends the other nodes that may have connections to the address, if this one may get packets for it. */
-void election_keepers(const struct election *e, const struct seat *s, struct ip_addrs *out);
+void election_keepers(const struct election *e, const struct instance *s, struct ip_addrs *out);
 /* After a start or a pause the others may know better: the caller renews no lease that may have ended. */
 bool election_listens(const struct election *e, int64_t now);
 /* Does another machine go on answering? A node that has just taken or lost the address does so for a moment. */
-bool seat_is_contested(const struct seat *s);
+bool instance_is_contested(const struct instance *s);

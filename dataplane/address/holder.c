@@ -45,7 +45,7 @@ struct holder {
 	struct dp_address_statuses statuses;
 	struct election_redirects redirects;
 
-	struct holder_view *view; /* its addresses, the election's seats and applied have the same order */
+	struct holder_view *view; /* its addresses, the election's instances and applied have the same order */
 	struct election e;
 	struct VEC(struct applied) applied;
 	struct prober *prober;
@@ -127,13 +127,13 @@ static void open_prober(struct holder *h)
 static void on_claim(void *arg, int ifindex, const struct neighbour_claim *c)
 {
 	struct holder *h = arg;
-	const struct seat *s = election_seat(&h->e, &c->ip);
-	const struct site *site = s ? &h->view->addresses.data[s - h->e.seats.data].site : NULL;
+	const struct instance *s = election_instance(&h->e, &c->ip);
+	const struct site *site = s ? &h->view->addresses.data[s - h->e.instances.data].site : NULL;
 	if (site && site->ifindex == ifindex && memcmp(c->mac, site->mac, sizeof(c->mac)) != 0)
 		election_rival(&h->e, &c->ip, c->mac, clock_mono_ns());
 }
 
-static void tell_link(struct holder *h, struct seat *s, const struct site *site)
+static void tell_link(struct holder *h, struct instance *s, const struct site *site)
 {
 	struct buf frame = { 0 };
 	if (s->announce && !s->failed) {
@@ -161,7 +161,7 @@ static void drop(struct applied *k)
 	k->ifindex = 0;
 }
 
-static void put(struct holder *h, struct seat *s, struct applied *k, int ifindex, int64_t now)
+static void put(struct holder *h, struct instance *s, struct applied *k, int ifindex, int64_t now)
 {
 	char ip[IP_ADDR_TEXT_MAX];
 	bool stands = k->ifindex == ifindex;
@@ -185,10 +185,10 @@ static void put(struct holder *h, struct seat *s, struct applied *k, int ifindex
 	k->renewed_at = now;
 }
 
-static void narrate(const struct seat *s, struct applied *k)
+static void narrate(const struct instance *s, struct applied *k)
 {
 	char ip[IP_ADDR_TEXT_MAX], mac[18];
-	bool contested = !s->a.checking && seat_is_contested(s);
+	bool contested = !s->a.checking && instance_is_contested(s);
 	if (s->holds != k->holds)
 		log_info(s->holds ? "this node holds an address of the cluster address=%s term=%u"
 		                  : "this node has given up an address of the cluster address=%s term=%u",
@@ -202,9 +202,9 @@ static void narrate(const struct seat *s, struct applied *k)
 	k->contested = contested;
 }
 
-static void apply_seat(struct holder *h, size_t i, int64_t now)
+static void apply_instance(struct holder *h, size_t i, int64_t now)
 {
-	struct seat *s = &h->e.seats.data[i];
+	struct instance *s = &h->e.instances.data[i];
 	struct applied *k = &h->applied.data[i];
 	if (s->holds && !s->a.routed)
 		put(h, s, k, h->view->addresses.data[i].site.ifindex, now);
@@ -220,8 +220,8 @@ static void apply_passing(struct holder *h)
 {
 	struct passing_rules rules = { 0 };
 	struct mesh_err err = { 0 };
-	for (size_t i = 0; i < h->e.seats.len; i++) {
-		const struct seat *s = &h->e.seats.data[i];
+	for (size_t i = 0; i < h->e.instances.len; i++) {
+		const struct instance *s = &h->e.instances.data[i];
 		const struct site *site = &h->view->addresses.data[i].site;
 		struct passing_rule r = { s->a.ip };
 		if (site->kind != SITE_ON_LINK || s->a.routed)
@@ -245,12 +245,12 @@ static void save_terms(struct holder *h, bool always)
 	char ip[IP_ADDR_TEXT_MAX];
 	struct memo terms = { 0 };
 	bool same = !always;
-	for (size_t i = 0; i < h->e.seats.len; i++)
-		same &= h->applied.data[i].term == h->e.seats.data[i].term;
+	for (size_t i = 0; i < h->e.instances.len; i++)
+		same &= h->applied.data[i].term == h->e.instances.data[i].term;
 	if (same)
 		return;
-	for (size_t i = 0; i < h->e.seats.len; i++)
-		if ((h->applied.data[i].term = h->e.seats.data[i].term))
+	for (size_t i = 0; i < h->e.instances.len; i++)
+		if ((h->applied.data[i].term = h->e.instances.data[i].term))
 			memo_add(&terms, ip_addr_format(&h->applied.data[i].ip, ip), h->applied.data[i].term);
 	int rc = memo_save(h->c.run_dir, TERMS_FILE, &terms);
 	if (rc)
@@ -261,7 +261,7 @@ static void save_terms(struct holder *h, bool always)
 
 static bool may_stop_keeping(const struct holder *h, size_t i, int64_t now)
 {
-	const struct seat *s = &h->e.seats.data[i];
+	const struct instance *s = &h->e.instances.data[i];
 	return s->keeps && !s->holds && now - h->applied.data[i].held_at >= HOLDER_KEEP_MIN_NS;
 }
 
@@ -269,13 +269,13 @@ static void look_at_sockets(struct holder *h, int64_t now)
 {
 	struct sd_socks socks = { 0 };
 	bool needed = false;
-	for (size_t i = 0; i < h->e.seats.len; i++)
+	for (size_t i = 0; i < h->e.instances.len; i++)
 		needed |= may_stop_keeping(h, i, now);
 	if (!needed || !h->tasks_done || now < h->walk_at)
 		return;
 	int rc = sd_dump(h->sd, IPPROTO_TCP, HOLDER_OPEN_STATES, &socks);
-	for (size_t i = 0; i < h->e.seats.len && !rc; i++) {
-		struct seat *s = &h->e.seats.data[i];
+	for (size_t i = 0; i < h->e.instances.len && !rc; i++) {
+		struct instance *s = &h->e.instances.data[i];
 		size_t k = 0;
 		while (k < socks.len && memcmp(&socks.data[k].local, &s->a.ip, sizeof(s->a.ip)) != 0)
 			k++;
@@ -296,7 +296,7 @@ static struct applied applied_of(const struct holder *h, const struct holder_add
 	return (struct applied){ .ip = x->a.ip, .ifindex = x->held_on, .held_at = now };
 }
 
-static void set_seats(struct holder *h, const struct holder_view *v, int64_t now)
+static void set_instances(struct holder *h, const struct holder_view *v, int64_t now)
 {
 	char ip[IP_ADDR_TEXT_MAX];
 	struct VEC(struct election_address) all = { 0 };
@@ -316,9 +316,9 @@ static void set_seats(struct holder *h, const struct holder_view *v, int64_t now
 static void take_view(struct holder *h, struct holder_view *v, int64_t now)
 {
 	__typeof__(h->applied) applied = { 0 };
-	set_seats(h, v, now);
+	set_instances(h, v, now);
 	contacts_set(&h->e.contacts, v->contacts.data, v->contacts.len);
-	for (size_t i = 0; i < h->e.seats.len; i++) {
+	for (size_t i = 0; i < h->e.instances.len; i++) {
 		struct applied k = applied_of(h, &v->addresses.data[i], now);
 		/* The link may have lost the address. */
 		if (k.ifindex && !v->addresses.data[i].held_on)
@@ -326,7 +326,7 @@ static void take_view(struct holder *h, struct holder_view *v, int64_t now)
 		vec_push(&applied, k);
 	}
 	for (size_t i = 0; i < h->applied.len; i++)
-		if (!election_seat(&h->e, &h->applied.data[i].ip))
+		if (!election_instance(&h->e, &h->applied.data[i].ip))
 			drop(&h->applied.data[i]);
 	vec_fini(&h->applied);
 	h->applied = applied;
@@ -340,7 +340,7 @@ static void take_view(struct holder *h, struct holder_view *v, int64_t now)
 
 /* ---- statuses ------------------------------------------------------------------------------------ */
 
-static const char *why_unable(const struct holder_address *x, const struct seat *s, const struct applied *k)
+static const char *why_unable(const struct holder_address *x, const struct instance *s, const struct applied *k)
 {
 	if (*x->problem)
 		return x->problem;
@@ -353,13 +353,13 @@ static const char *why_unable(const struct holder_address *x, const struct seat 
 	return x->site.ethernet ? "the link has no carrier" : "the link has no ARP or neighbour discovery";
 }
 
-static int state_of(const struct seat *s)
+static int state_of(const struct instance *s)
 {
 	if (s->holds)
 		return DP_ADDRESS_HELD;
 	if (!s->a.able || s->failed)
 		return DP_ADDRESS_OFF_LINK;
-	if (seat_is_contested(s))
+	if (instance_is_contested(s))
 		return DP_ADDRESS_CONFLICT;
 	if (s->a.checking && (!s->checked || s->rival) && !s->a.routed)
 		return DP_ADDRESS_CHECKING;
@@ -369,7 +369,7 @@ static int state_of(const struct seat *s)
 static struct dp_address_status describe(const struct holder *h, size_t i)
 {
 	const struct holder_address *x = &h->view->addresses.data[i];
-	const struct seat *s = &h->e.seats.data[i];
+	const struct instance *s = &h->e.instances.data[i];
 	char ip[IP_ADDR_TEXT_MAX], mac[18];
 	struct dp_address_status out = { .state = state_of(s), .turn = s->turn, .routed = s->a.routed };
 	out.claims = s->claims;
@@ -382,7 +382,7 @@ static struct dp_address_status describe(const struct holder *h, size_t i)
 		out.detail = xstrdup(x->site.kind == SITE_OWN ? "this node" : "the subnet itself");
 	} else if (out.state == DP_ADDRESS_OFF_LINK) {
 		out.detail = xstrdup(why_unable(x, s, &h->applied.data[i]));
-	} else if (seat_is_contested(s)) {
+	} else if (instance_is_contested(s)) {
 		out.detail = xstrdup(mac);
 	}
 	return out;
@@ -390,7 +390,7 @@ static struct dp_address_status describe(const struct holder *h, size_t i)
 
 static void describe_all(const struct holder *h, struct dp_address_statuses *out)
 {
-	for (size_t i = 0; i < h->e.seats.len; i++)
+	for (size_t i = 0; i < h->e.instances.len; i++)
 		*LIST_ADD(out) = describe(h, i);
 }
 
@@ -419,7 +419,7 @@ static void step(struct holder *h)
 	const struct contacts_io io = { send_probe, send_heartbeat, h };
 	int64_t now = clock_mono_ns();
 	bool chores = now >= h->chores_at;
-	if (chores && h->e.seats.len) {
+	if (chores && h->e.instances.len) {
 		open_prober(h);
 		passing_check(h->passing);
 		look_at_sockets(h, now);
@@ -433,12 +433,12 @@ static void step(struct holder *h)
 	/* The former holder must get its packets before the first client sends them here. */
 	if (!h->passing_failed || chores)
 		apply_passing(h);
-	for (size_t i = 0; i < h->e.seats.len; i++)
-		apply_seat(h, i, now);
+	for (size_t i = 0; i < h->e.instances.len; i++)
+		apply_instance(h, i, now);
 	save_terms(h, false);
 	election_send(&h->e, &io, now);
-	for (size_t i = 0; i < h->e.seats.len; i++)
-		tell_link(h, &h->e.seats.data[i], &h->view->addresses.data[i].site);
+	for (size_t i = 0; i < h->e.instances.len; i++)
+		tell_link(h, &h->e.instances.data[i], &h->view->addresses.data[i].site);
 	publish(h);
 }
 
@@ -454,7 +454,7 @@ static void wait_for_work(struct holder *h)
 	/* The answers to the data plane's own probes come here too, so a large cluster has packets all the time. */
 	if (ms && h->e.contacts.all.len > 32)
 		(void)poll(fds, 1, 2);
-	if (poll(fds, h->e.seats.len ? ARRAY_SIZE(fds) : 1, ms) > 0 && fds[0].revents)
+	if (poll(fds, h->e.instances.len ? ARRAY_SIZE(fds) : 1, ms) > 0 && fds[0].revents)
 		(void)!read(h->wake_fd, &count, sizeof(count)); /* only empties it */
 }
 

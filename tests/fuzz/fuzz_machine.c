@@ -32,7 +32,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		                  .nodes = nodes,
 		                  .networks = networks,
 		                  .offset = facts_time(facts, "begin") };
-	bool ok = facts_judge(facts, &w, findings);
+	bool ok = facts_assess(facts, &w, findings);
 	json_array_foreach(findings, i, o) {
 		assert(*js(o, "Severity") && *js(o, "Check") && *js(o, "Text"));
 		error |= !strcmp(js(o, "Severity"), "error");

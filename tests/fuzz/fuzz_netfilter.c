@@ -21,7 +21,7 @@
 
 #define SEQ 7
 
-static void judge(struct fw_tables *all)
+static void assess(struct fw_tables *all)
 {
 	const struct fw_wanted wanted = { "mesh", "meshfw", true, true };
 	for (size_t i = 0; i < all->len; i++) {
@@ -49,7 +49,7 @@ static void legacy(const uint8_t *p, size_t n)
 		(void)legacy_table_drops(&t, 0x6d000000);
 		fw_legacy_decode(&t, &all);
 	}
-	judge(&all);
+	assess(&all);
 	legacy_table_fini(&t);
 }
 
@@ -59,7 +59,7 @@ static void outline(const uint8_t *p, size_t n)
 	struct fw_nft_reading r = { "mesh", NFPROTO_IPV4, &all };
 	struct nfnl_answer a = { .subsystem = NFNL_SUBSYS_NFTABLES, .seq = SEQ, .fn = fw_nft_take, .arg = &r };
 	(void)!nfnl_decode(p, n, &a);
-	judge(&all);
+	assess(&all);
 }
 
 static void found(const uint8_t *p, size_t n)

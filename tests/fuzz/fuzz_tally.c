@@ -13,10 +13,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	struct jw w = { 0 };
 	json_t *parsed = NULL;
 
-	tally_look(&t, 1, &loads);
+	tally_report(&t, 1, &loads);
 	tally_feed(&t, (const char *)p, n / 2);
 	tally_feed(&t, (const char *)p + n / 2, n - n / 2);
-	tally_look(&t, 1000000000, &loads);
+	tally_report(&t, 1000000000, &loads);
 	for (size_t i = 0; i < loads.requests.n; i++)
 		assert(mesh_id_valid(loads.requests.v[i].service.s));
 	tally_prom(&t, &text);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* A node's record for "meshctl why", judged for a task in the state that the first byte selects. */
+/* A node's record for "meshctl why", assessed for a task in the state that the first byte selects. */
 #include <stdint.h>
 #include <stdlib.h>
 
@@ -52,7 +52,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	(void)!why_facts_add(&facts, &asked, ID, (const char *)p + 1, n - 1);
 	if (why_subject_find(s, "web", WHY_CLUSTER, &subject, NULL))
 		abort();
-	why_judge(s, &subject, &facts, NULL, 2, &answer);
+	why_assess(s, &subject, &facts, NULL, 2, &answer);
 	md_json_write(&w, &why_answer_schema, &answer);
 	if (md_json_parse(w.b.data, w.b.len, &j, NULL) || (p[0] % 4 && answer.well))
 		abort(); /* whatever a node says, a failed task is a finding */

@@ -5,10 +5,10 @@
 
 #include "base/mem.h"
 #include "control/model/busy.h"
+#include "control/model/peer.h"
 #include "control/model/routes/state.h"
 #include "control/model/usage.h"
 #include "control/model/wire.h"
-#include "control/model/peer.h"
 
 /* The second time, each change meets the objects of the first. */
 static void follow(const struct wire_assign *a)

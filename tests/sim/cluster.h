@@ -2,7 +2,8 @@
 /* Makes a cluster of simulated daemons from a seed, and ends it. */
 #pragma once
 
-#include "control/manager/orchestrator/brain.h"
+#include "control/manager/orchestrator/bootstrap.h"
+#include "control/manager/orchestrator/orchestrator.h"
 #include "tests/sim/orders.h"
 
 static bool calm, over;
@@ -48,7 +49,7 @@ static void put_first_objects(struct daemon *d, struct store_tx *tx, uint64_t ma
 	first.description.hostname = xstrdup(d->mc->name);
 	first.manager = XNEW(struct md_manager_status);
 	*first.manager = (struct md_manager_status){ true, MD_REACH_REACHABLE, xstrdup(d->m.st.announced), 1 };
-	brain_bootstrap(tx, &cluster, &first, &d->m.rng);
+	orch_bootstrap(tx, &cluster, &first, &d->m.rng);
 	sch_clear(&md_node_schema, &first);
 	sch_clear(&md_cluster_schema, &cluster);
 	for (int i = 1; i < n_machines; i++) {

@@ -259,13 +259,13 @@ static void share(struct sim *s, struct store_tx *tx)
 
 static void lead(struct sim *s)
 {
-	if (s->in_flight || !(brain_pending(s->w.b) || s->w.wake <= s->w.now))
+	if (s->in_flight || !(orch_pending(s->w.b) || s->w.wake <= s->w.now))
 		return;
 	struct store_tx *tx = store_tx_new(s->w.s, s->w.now);
 	s->decided = s->w.index;
 	if (!s->quiet)
 		share(s, tx);
-	s->w.wake = brain_step(s->w.b, tx);
+	s->w.wake = orch_step(s->w.b, tx);
 	if (store_tx_changes(tx)) {
 		buf_clear(&s->proposal);
 		store_tx_encode(tx, &s->proposal);
@@ -286,7 +286,7 @@ static void apply(struct sim *s)
 	s->steps++;
 	if (rc) {
 		s->refused++;
-		brain_retry(s->w.b);
+		orch_retry(s->w.b);
 	}
 }
 

@@ -8,7 +8,7 @@
 #include "control/manager/scheduler/scheduler.h"
 #include "tests/sim/holdings.h"
 #include "tests/sim/queue.h"
-#include "tests/support/brain_world.h"
+#include "tests/support/orch_world.h"
 #include "tests/support/test.h"
 
 #define MS NS_PER_MS

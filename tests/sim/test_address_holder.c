@@ -72,9 +72,9 @@ static bool has(const struct node *n)
 	return !n->dead && n->w->now < n->has_until;
 }
 
-static struct seat *seat(const struct world *w, int i)
+static struct instance *instance(const struct world *w, int i)
 {
-	return election_seat(&w->nodes[i].e, &address);
+	return election_instance(&w->nodes[i].e, &address);
 }
 
 /* ---- the network --------------------------------------------------------------------------------- */
@@ -116,7 +116,7 @@ static void on_send(void *arg, const struct contact_config *to, const uint8_t *b
 		deliver(other, p);
 }
 
-static void use_link(struct node *n, const struct seat *s)
+static void use_link(struct node *n, const struct instance *s)
 {
 	struct world *w = n->w;
 	if (s->announce && !n->side)
@@ -192,7 +192,7 @@ static void die(struct node *n)
 }
 
 /* As holder.c does. */
-static void apply(struct node *n, const struct seat *s)
+static void apply(struct node *n, const struct instance *s)
 {
 	int64_t now = n->w->now, age = now - n->renewed_at;
 	n->term = s->term;
@@ -211,7 +211,7 @@ static void step(struct node *n)
 {
 	const struct contacts_io io = { on_probe, on_send, n };
 	struct world *w = n->w;
-	struct seat *s = seat(w, n->index);
+	struct instance *s = instance(w, n->index);
 	bool held = s->holds;
 	for (; n->inbox.len && n->inbox.data[0].at <= w->now;) {
 		const struct packet *p = &n->inbox.data[0];
@@ -269,14 +269,14 @@ static int holder(const struct world *w)
 {
 	int found = NOBODY;
 	for (int i = 0; i < w->n; i++)
-		if (w->nodes[i].runs && seat(w, i)->holds && !w->nodes[i].side) {
+		if (w->nodes[i].runs && instance(w, i)->holds && !w->nodes[i].side) {
 			assert_int_equal(found, NOBODY);
 			found = i;
 		}
 	assert_int_not_equal(found, NOBODY);
 	for (int i = 0; i < w->n; i++)
 		if (w->nodes[i].runs && !w->nodes[i].side && !w->nodes[i].unheard && w->now >= w->nodes[i].pause)
-			assert_int_equal(seat(w, i)->holder, name_of(found));
+			assert_int_equal(instance(w, i)->holder, name_of(found));
 	assert_int_equal(answering(w), !w->routed);
 	assert_int_equal(w->client_goes_to, w->routed ? NOBODY : found);
 	return found;
@@ -432,9 +432,9 @@ static void test_a_daemon_that_stays_away_loses_it(void **state)
 			w.nodes[0].pause = w.now + 20 * NS_PER_SEC;
 		for (int i = 0; i < 160; i++) {
 			run(&w, 100 * MS);
-			assert_false(seat_is_contested(seat(&w, 1)));
+			assert_false(instance_is_contested(instance(&w, 1)));
 		}
-		assert_true(seat(&w, 1)->holds && answering(&w) == 1 && w.client_goes_to == 1);
+		assert_true(instance(&w, 1)->holds && answering(&w) == 1 && w.client_goes_to == 1);
 		if (!w.nodes[0].runs)
 			start(&w.nodes[0]);
 		run(&w, 10 * NS_PER_SEC);
@@ -453,13 +453,13 @@ static void test_the_last_daemon_leaves_it_in_its_kernel(void **state)
 		w.nodes[i].e.resigned = true;
 		w.nodes[i].due = 0;
 		run(&w, 100 * MS);
-		assert_int_equal(seat(&w, i)->holds, i == 2);
+		assert_int_equal(instance(&w, i)->holds, i == 2);
 		stop(&w.nodes[i]);
 	}
 	run(&w, 60 * NS_PER_SEC);
 	start(&w.nodes[0]);
 	run(&w, 30 * NS_PER_SEC);
-	assert_true(!seat(&w, 0)->holds && seat(&w, 0)->rival && !w.unanswered);
+	assert_true(!instance(&w, 0)->holds && instance(&w, 0)->rival && !w.unanswered);
 	die(&w.nodes[2]);
 	run(&w, 2 * NS_PER_SEC);
 	assert_int_equal(holder(&w), 0);
@@ -503,7 +503,7 @@ static unsigned keepers(const struct world *w, int i)
 {
 	struct ip_addrs all = { 0 };
 	unsigned bits = 0;
-	election_keepers(&w->nodes[i].e, seat(w, i), &all);
+	election_keepers(&w->nodes[i].e, instance(w, i), &all);
 	for (size_t k = 0; k < all.len; k++)
 		bits |= 1u << (all.data[k].b[15] - via_of(0).b[15]);
 	vec_fini(&all);
@@ -519,10 +519,10 @@ static void test_a_move_has_no_gap_and_former_holders_get_their_packets(void **s
 		move_to(&w, to);
 		for (int ms = 0; ms < 10; ms++) {
 			run(&w, MS);
-			assert_int_equal(keepers(&w, to), seat(&w, to)->holds ? (1u << to) - 1 : 0);
+			assert_int_equal(keepers(&w, to), instance(&w, to)->holds ? (1u << to) - 1 : 0);
 		}
 		assert_int_equal(holder(&w), to);
-		assert_int_equal(seat(&w, 0)->turn, w.turn);
+		assert_int_equal(instance(&w, 0)->turn, w.turn);
 	}
 	assert_int_equal(keepers(&w, 0), 2 | 4); /* for a client that has missed the announcements */
 	stop(&w.nodes[1]);                       /* an upgrade */
@@ -531,7 +531,7 @@ static void test_a_move_has_no_gap_and_former_holders_get_their_packets(void **s
 	start(&w.nodes[1]);
 	run(&w, NS_PER_SEC);
 	assert_int_equal(keepers(&w, 2), 1 | 2);
-	seat(&w, 1)->keeps = false;
+	instance(&w, 1)->keeps = false;
 	run(&w, NS_PER_SEC);
 	assert_int_equal(keepers(&w, 2), 1);
 	die(&w.nodes[0]);
@@ -628,7 +628,7 @@ static void test_an_address_of_another_machine_is_never_taken(void **state)
 	make(&w, 2, 1);
 	w.checking = w.stranger = true;
 	start_all(&w);
-	assert_true(seat_is_contested(seat(&w, 0)) && seat(&w, 0)->rival_mac[5] == NODES_MAX);
+	assert_true(instance_is_contested(instance(&w, 0)) && instance(&w, 0)->rival_mac[5] == NODES_MAX);
 	w.checking = false;
 	tell_all(&w);
 	run(&w, 20 * NS_PER_SEC);
@@ -638,7 +638,7 @@ static void test_an_address_of_another_machine_is_never_taken(void **state)
 	assert_int_equal(w.takes, 1);
 	w.stranger = true;
 	run(&w, 20 * NS_PER_SEC);
-	assert_true(seat_is_contested(seat(&w, holder(&w))));
+	assert_true(instance_is_contested(instance(&w, holder(&w))));
 	end(&w);
 }
 
@@ -654,9 +654,9 @@ static void test_an_address_that_is_created_again_is_free(void **state)
 	tell(&w.nodes[0]);
 	for (int i = 0; i < 200; i++) {
 		run(&w, 10 * MS);
-		assert_false(seat(&w, 0)->holds || seat_is_contested(seat(&w, 1)));
+		assert_false(instance(&w, 0)->holds || instance_is_contested(instance(&w, 1)));
 	}
-	assert_true(seat(&w, 0)->checked && seat(&w, 1)->checked && !seat(&w, 1)->rival);
+	assert_true(instance(&w, 0)->checked && instance(&w, 1)->checked && !instance(&w, 1)->rival);
 	end(&w);
 }
 
@@ -671,7 +671,7 @@ static void test_nobody_takes_an_address_that_is_being_removed(void **state)
 	stop(&w.nodes[0]);
 	w.nodes[0].has_until = 0;
 	run(&w, 900 * MS);
-	assert_true(!w.takes && !seat(&w, 1)->holder);
+	assert_true(!w.takes && !instance(&w, 1)->holder);
 	end(&w);
 }
 
@@ -683,7 +683,7 @@ static void test_a_routed_address_has_a_holder_and_no_arp(void **state)
 	w.routed = true;
 	start_all(&w);
 	assert_int_equal(holder(&w), 0);
-	assert_int_equal(seat(&w, 0)->claims, 1);
+	assert_int_equal(instance(&w, 0)->claims, 1);
 	die(&w.nodes[2]); /* the router has sent clients to it, too */
 	run(&w, 400 * MS);
 	const struct election_redirects *r = &w.nodes[1].e.redirects;

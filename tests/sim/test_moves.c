@@ -505,9 +505,9 @@ static void force_update(struct md_service_spec *s)
 static void refuse_a_step(struct moves *x)
 {
 	struct store_tx *tx = store_tx_new(x->w.s, x->w.now);
-	(void)brain_step(x->w.b, tx);
+	(void)orch_step(x->w.b, tx);
 	store_tx_free(tx);
-	brain_retry(x->w.b);
+	orch_retry(x->w.b);
 }
 
 static void crash_a_task(struct moves *x, const char *service)

@@ -3,7 +3,7 @@
 #include "control/manager/admission/checks.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/model/pod.h"
-#include "tests/support/brain_services.h"
+#include "tests/support/orch_services.h"
 #include "tests/support/test.h"
 
 #define GB (1LL << 30)

@@ -4,7 +4,7 @@
  * transactions, clocks that are set, and hours without any manager.
  */
 #include "control/model/cron.h"
-#include "tests/support/brain_services.h"
+#include "tests/support/orch_services.h"
 #include "tests/support/test.h"
 
 #define MINUTE (60 * NS_PER_SEC)
@@ -64,7 +64,7 @@ static void begin(struct world *w, const char *time)
 {
 	world_open(w, 1);
 	w->now = at(time);
-	brain_zones(w->b, berlin);
+	orch_zones(w->b, berlin);
 	set_level(w, MD_JOB_MISSED_LEVEL);
 	world_add_node(w, "n1");
 	world_add_node(w, "n2");
@@ -75,7 +75,7 @@ static void begin(struct world *w, const char *time)
 static void new_leader(struct world *w)
 {
 	world_new_leader(w);
-	brain_zones(w->b, berlin);
+	orch_zones(w->b, berlin);
 }
 
 static const struct md_job_status *status(const struct world *w)
@@ -241,7 +241,7 @@ static void leaders_change(void **state)
 	begin(&w, "2026-12-20T12:00:00Z");
 	w.now = at("2026-12-21T03:00:00Z");
 	struct store_tx *lost = store_tx_new(w.s, w.now);
-	(void)brain_step(w.b, lost); /* decided, but never in the log */
+	(void)orch_step(w.b, lost); /* decided, but never in the log */
 	assert_int_not_equal(store_tx_changes(lost), 0);
 	new_leader(&w);
 	assert_true(world_step(&w));
@@ -387,7 +387,7 @@ static void the_leader_lacks_the_zone(void **state)
 	size_t commits = w.commits;
 	go_to(&w, "2026-12-23T12:00:00Z");
 	assert_int_equal(w.commits, commits);
-	brain_zones(w.b, berlin);
+	orch_zones(w.b, berlin);
 	world_run_for(&w, MINUTE);
 	assert_int_equal(status(&w)->iteration.index, 2);
 	assert_null(status(&w)->error);
@@ -434,9 +434,9 @@ static void at_random(void **state)
 			want += w.now / HOUR > before / HOUR;
 			if (mesh_rng_below(&rng, 3) == 0) {
 				struct store_tx *tx = store_tx_new(w.s, w.now);
-				(void)brain_step(w.b, tx);
+				(void)orch_step(w.b, tx);
 				store_tx_free(tx);
-				brain_retry(w.b);
+				orch_retry(w.b);
 			}
 			if (mesh_rng_below(&rng, 3) == 0)
 				new_leader(&w);

@@ -9,7 +9,7 @@
 #include <uv.h>
 
 #include "control/api/api.h"
-#include "tests/support/brain_world.h"
+#include "tests/support/orch_world.h"
 
 #define TICK_MS 5
 

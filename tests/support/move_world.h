@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * For tests of moves: a world (brain_world.h) whose nodes have volumes and carry out the orders of moves. The content of a copy
+ * For tests of moves: a world (orch_world.h) whose nodes have volumes and carry out the orders of moves. The content of a copy
  * is the number of writes that it has, and every running task writes. So a task that finds fewer than were made has lost data.
  */
 #pragma once
 
+#include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/feature.h"
 #include "control/features/volumes/moves/orders.h"
 #include "control/features/volumes/moves/requests.h"
-#include "control/features/volumes/copies/copies.h"
 #include "control/model/pod.h"
-#include "tests/support/brain_services.h"
+#include "tests/support/orch_services.h"
 
 #define NODES 4
 #define VOLUMES 8
@@ -223,7 +223,7 @@ static inline void tick(struct moves *x)
 {
 	x->w.now += TICK;
 	world_settle(&x->w);
-	assert_that(x, !brain_pending(x->w.b));
+	assert_that(x, !orch_pending(x->w.b));
 	nodes_obey(x);
 	tasks_write(x);
 	nodes_copy(x);

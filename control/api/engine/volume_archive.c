@@ -4,8 +4,8 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "control/features/volumes/node/copy.h"
 #include "control/api/engine/handlers.h"
+#include "control/features/volumes/node/copy.h"
 #include "control/model/replace.h"
 #include "control/model/volumes.h"
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Addresses of the cluster. */
-#include "control/features/addresses/addresses.h"
 #include "base/mem.h"
 #include "control/api/mesh/handlers.h"
 #include "control/doctor/addresses.h"
+#include "control/features/addresses/addresses.h"
 #include "control/model/replace.h"
 
 static void write_node(struct jw *w, const struct store *s, const struct md_address *a, const struct md_node *n)

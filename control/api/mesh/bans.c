@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Clients that may use no published port. */
-#include "control/features/policy/bans.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/api/mesh/handlers.h"
+#include "control/features/policy/bans.h"
 
 #define LONGEST_NS (NS_PER_SEC * 86400 * 365 * 100)
 

@@ -15,13 +15,13 @@ typedef void (*why_asked)(void *arg, const struct store *s, struct why_facts *fa
 /* Calls done once, within a few seconds. watch: all nodes also watch for dropped packets, which takes a second. */
 void why_ask_start(struct api *a, const struct store *s, const struct why_subject *subject, bool watch, why_asked done,
                    void *arg);
-/* why_judge for a client: with the first failures that this manager remembers, and without passwords. */
+/* why_assess for a client: with the first failures that this manager remembers, and without passwords. */
 void why_answer_of(struct api *a, const struct store *s, const struct why_subject *subject, struct why_facts *facts,
                    const struct doctor_findings *doctor, struct why_answer *out);
 
 /* ---- why_events.c ---- */
 
-/* Has the service that a change is about judged soon, which may give an event. */
+/* Has the service that a change is about assessed soon, which may give an event. */
 void api_why_on_store_event(struct api *a, const struct store_event *ev);
 /* Before the API closes. */
 void why_events_close(struct api *a);

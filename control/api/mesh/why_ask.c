@@ -125,7 +125,7 @@ void why_answer_of(struct api *a, const struct store *s, const struct why_subjec
                    const struct doctor_findings *doctor, struct why_answer *out)
 {
 	facts->firsts = why_events_firsts(a);
-	why_judge(s, subject, facts, doctor, clock_wall_ns(), out);
+	why_assess(s, subject, facts, doctor, clock_wall_ns(), out);
 	for (size_t i = 0; i < out->findings.n; i++)
 		hide_passwords(&out->findings.v[i]);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The events "problem" and "well" of services. A service is judged soon after one of its tasks has failed, once when its
+ * The events "problem" and "well" of services. A service is assessed soon after one of its tasks has failed, once when its
  * tasks have run for a while, and again and again while it has a problem. A cluster at rest is asked nothing.
  */
 #include "base/clock.h"
@@ -14,7 +14,7 @@
 #define ROUND_MAX 64 /* services in one question to the nodes */
 
 struct watched {
-	uint64_t due; /* loop time; 0: it is being judged */
+	uint64_t due; /* loop time; 0: it is being assessed */
 	uint64_t again_ms;
 	char *cause; /* of the last event "problem"; NULL: it is well */
 };
@@ -75,7 +75,7 @@ static void emit(struct api *a, const struct md_service *v, const struct why_fin
 	smap_clear(&attrs);
 }
 
-static void judge(struct why_events *e, const struct store *s, const struct md_service *v, struct why_facts *facts)
+static void assess(struct why_events *e, const struct store *s, const struct md_service *v, struct why_facts *facts)
 {
 	struct watched *w = map_get(&e->services, v->meta.id);
 	char *id = (char *)(uintptr_t)v->meta.id;
@@ -111,7 +111,7 @@ static void on_facts(void *arg, const struct store *s, struct why_facts *facts)
 	for (size_t i = 0; i < e->round.services.n; i++) {
 		const struct md_service *v = s ? store_get(s, STORE_SERVICE, e->round.services.v[i]) : NULL;
 		if (v)
-			judge(e, s, v, facts);
+			assess(e, s, v, facts);
 		else
 			forget(e, e->round.services.v[i]);
 	}
@@ -152,7 +152,7 @@ static void look_within(struct api *a, const char *service, uint64_t ms)
 	if (!map_has(&e->services, service))
 		map_put(&e->services, service, XNEW(struct watched));
 	struct watched *w = map_get(&e->services, service);
-	/* A service that is known to have a problem need not be judged at each failure. */
+	/* A service that is known to have a problem need not be assessed at each failure. */
 	uint64_t due = uv_now(a->loop) + (w->cause && ms < AGAIN_MS ? AGAIN_MS : ms);
 	if (!w->due || due < w->due)
 		w->due = due;

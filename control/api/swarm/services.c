@@ -2,11 +2,11 @@
 #include "base/mem.h"
 #include "control/api/common/filters.h"
 #include "control/api/swarm/handlers.h"
+#include "control/api/swarm/view.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
-#include "control/api/swarm/view.h"
-#include "control/manager/orchestrator/brain.h"
+#include "control/manager/orchestrator/rebalance.h"
 
 /* ---- reading ---------------------------------------------------------------------------------- */
 
@@ -212,7 +212,7 @@ static int build_rebalance(struct req *r, struct store_tx *tx, struct mesh_err *
 {
 	const void *sv;
 	int rc = api_find(r, STORE_SERVICE, &sv, err);
-	return rc ? rc : brain_rebalance(store_tx_edit(tx, STORE_SERVICE, ((const struct md_meta *)sv)->id), err);
+	return rc ? rc : orch_rebalance(store_tx_edit(tx, STORE_SERVICE, ((const struct md_meta *)sv)->id), err);
 }
 
 static void reply_rebalancing(struct req *r)

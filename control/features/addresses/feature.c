@@ -3,23 +3,23 @@
 #include "control/features/addresses/addresses.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/dispatcher/world.h"
-#include "control/manager/orchestrator/brain_impl.h"
+#include "control/manager/orchestrator/state.h"
 
 static void on_event(struct feature_ctx *c, const struct store_event *ev)
 {
-	if (ev->object == STORE_NODE && store_count(c->brain->s, STORE_ADDRESS))
+	if (ev->object == STORE_NODE && store_count(c->orch->s, STORE_ADDRESS))
 		c->due = 0;
 	if (ev->object != STORE_ADDRESS)
 		return;
 	const struct md_address *a = ev->new, *any = a ? a : ev->old;
-	alloc_address_put(c->brain->alloc, any->meta.id, a && a->routed ? a->addr : NULL);
+	alloc_address_put(c->orch->alloc, any->meta.id, a && a->routed ? a->addr : NULL);
 	c->due = 0;
 }
 
 static void step(struct feature_ctx *c)
 {
-	if (c->due <= c->brain->now)
-		c->due = addresses_step(c->brain->tx);
+	if (c->due <= c->orch->now)
+		c->due = addresses_step(c->orch->tx);
 }
 
 static void name_address(const struct world_ref *ref, bool del, void *change)

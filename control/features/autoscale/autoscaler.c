@@ -5,7 +5,10 @@
 
 #include "control/features/autoscale/scale.h"
 #include "control/features/autoscale/sleep.h"
+#include "control/manager/orchestrator/agenda.h"
+#include "control/manager/orchestrator/edit.h"
 #include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/tasks.h"
 
 #define WAITS_IN_VAIN (10 * NS_PER_SEC)   /* a task that found no place for so long has no room */
 #define WITHHELD_STAYS (600 * NS_PER_SEC) /* its numbers are not renewed sooner: each write outdates clients' copies */
@@ -35,9 +38,9 @@ struct scaled {
 	int64_t called;   /* when a node had clients for it and no task; 0: never */
 };
 
-static struct autoscaler *autoscaler_of(struct brain *b)
+static struct autoscaler *autoscaler_of(struct orch *orch)
 {
-	return brain_feature(b, &autoscale_feature)->data;
+	return orch_feature(orch, &autoscale_feature)->data;
 }
 
 /* ---- following the store ---- */
@@ -113,10 +116,10 @@ static void note(struct scaled *m, const char *node, const struct wire_load *l, 
 }
 
 /* A client wanted the service at this time. Returns when to decide about it. */
-static int64_t call(struct brain *b, const char *id, int64_t when, int64_t now)
+static int64_t call(struct orch *orch, const char *id, int64_t when, int64_t now)
 {
-	const struct md_service *svc = store_get(b->s, STORE_SERVICE, id);
-	struct scaled *m = map_get(&autoscaler_of(b)->services, id);
+	const struct md_service *svc = store_get(orch->s, STORE_SERVICE, id);
+	struct scaled *m = map_get(&autoscaler_of(orch)->services, id);
 	if (!svc || !m)
 		return NEVER;
 	if (when > m->called || m->called > now)
@@ -124,18 +127,19 @@ static int64_t call(struct brain *b, const char *id, int64_t when, int64_t now)
 	if (when < now && !(scale_asleep(svc) && when > svc->scale->since))
 		return NEVER;
 	m->scale_at = 0;
-	brain_dirty(b, m->id);
+	orch_dirty(orch, m->id);
 	return now;
 }
 
 /* The ids of the services that get new clients of this one: those with a weight in its split, or else its own. */
-static void takers(struct brain *b, const char *id, struct str_list *out)
+static void takers(struct orch *orch, const char *id, struct str_list *out)
 {
-	const struct md_service *svc = store_get(b->s, STORE_SERVICE, id);
+	const struct md_service *svc = store_get(orch->s, STORE_SERVICE, id);
 	struct md_labels t = { 0 };
-	if (svc && map_has(&autoscaler_of(b)->splits, id) && !md_labels_parse(&svc->spec.labels, &t, NULL))
+	if (svc && map_has(&autoscaler_of(orch)->splits, id) && !md_labels_parse(&svc->spec.labels, &t, NULL))
 		for (size_t i = 0; i < t.split.n; i++) {
-			const struct md_service *s = store_service_named(b->s, &svc->spec.labels, t.split.v[i].service);
+			const struct md_service *s =
+				store_service_named(orch->s, &svc->spec.labels, t.split.v[i].service);
 			if (s && t.split.v[i].weight)
 				strs_add(out, s->meta.id);
 		}
@@ -148,17 +152,17 @@ static void takers(struct brain *b, const char *id, struct str_list *out)
  * Nodes give the share of a sleeping service to the other services of a split, and hold no packet. So a packet that one
  * of those has received counts as a client of all the others.
  */
-static int64_t call_sharers(struct brain *b, const struct wire_load *load, int64_t now)
+static int64_t call_sharers(struct orch *orch, const struct wire_load *load, int64_t now)
 {
 	int64_t at = NEVER;
 	if (!load->quiet_ns || load->quiet_ns >= (uint64_t)now)
 		return at;
-	MAP_FOREACH(&autoscaler_of(b)->splits, e) {
+	MAP_FOREACH(&autoscaler_of(orch)->splits, e) {
 		struct str_list ids = { 0 };
-		takers(b, e->key, &ids);
+		takers(orch, e->key, &ids);
 		for (size_t i = 0; i < ids.n && strs_has(&ids, load->service.s); i++)
 			if (!streq(ids.v[i], load->service.s) &&
-			    call(b, ids.v[i], now - (int64_t)load->quiet_ns, now) == now)
+			    call(orch, ids.v[i], now - (int64_t)load->quiet_ns, now) == now)
 				at = now;
 		strs_clear(&ids);
 	}
@@ -166,10 +170,10 @@ static int64_t call_sharers(struct brain *b, const struct wire_load *load, int64
 }
 
 /* Every node has a proxy, so every node has a say about a service behind it. Returns when to decide. */
-static int64_t note_requests(struct brain *b, const char *node, const struct wire_requests *r, int64_t now)
+static int64_t note_requests(struct orch *orch, const char *node, const struct wire_requests *r, int64_t now)
 {
-	const struct md_service *svc = store_get(b->s, STORE_SERVICE, r->service.s);
-	struct scaled *m = map_get(&autoscaler_of(b)->services, r->service.s);
+	const struct md_service *svc = store_get(orch->s, STORE_SERVICE, r->service.s);
+	struct scaled *m = map_get(&autoscaler_of(orch)->services, r->service.s);
 	if (!svc || !m || !md_behind_door(&svc->spec.labels))
 		return NEVER;
 	struct node_requests new = { .at = now, .last = *r };
@@ -188,21 +192,21 @@ static int64_t note_requests(struct brain *b, const char *node, const struct wir
 	return soon;
 }
 
-int64_t autoscaler_report(struct brain *b, const char *node, const struct wire_loads *l, int64_t now)
+int64_t autoscaler_report(struct orch *orch, const char *node, const struct wire_loads *l, int64_t now)
 {
 	int64_t at = NEVER;
 	for (size_t i = 0; i < l->requests.n; i++) {
-		int64_t soon = note_requests(b, node, &l->requests.v[i], now);
+		int64_t soon = note_requests(orch, node, &l->requests.v[i], now);
 		at = soon < at ? soon : at;
 	}
 	for (size_t i = 0; i < l->services.n; i++) {
 		const struct wire_load *load = &l->services.v[i];
 		/* Only the nodes that run a service's tasks have a say. */
-		if (!sched_count(b->sched, load->service.s, node))
+		if (!sched_count(orch->sched, load->service.s, node))
 			continue;
-		if (call_sharers(b, load, now) == now)
+		if (call_sharers(orch, load, now) == now)
 			at = now;
-		struct scaled *m = map_get(&autoscaler_of(b)->services, load->service.s);
+		struct scaled *m = map_get(&autoscaler_of(orch)->services, load->service.s);
 		if (!m)
 			continue;
 		note(m, node, load, now);
@@ -213,13 +217,13 @@ int64_t autoscaler_report(struct brain *b, const char *node, const struct wire_l
 	return at;
 }
 
-void autoscaler_wake(struct brain *b, const struct str_list *services, int64_t now)
+void autoscaler_wake(struct orch *orch, const struct str_list *services, int64_t now)
 {
 	for (size_t i = 0; i < services->n; i++) {
 		struct str_list ids = { 0 };
-		takers(b, services->v[i], &ids);
+		takers(orch, services->v[i], &ids);
 		for (size_t k = 0; k < ids.n; k++)
-			(void)call(b, ids.v[k], now, now);
+			(void)call(orch, ids.v[k], now, now);
 		strs_clear(&ids);
 	}
 }
@@ -227,30 +231,30 @@ void autoscaler_wake(struct brain *b, const struct str_list *services, int64_t n
 /* ---- decisions ---- */
 
 /* The reports of nodes that run tasks of it now. Caller frees. */
-static struct autoscale_load *present_loads(struct brain *b, struct scaled *m, size_t *n)
+static struct autoscale_load *present_loads(struct orch *orch, struct scaled *m, size_t *n)
 {
 	struct autoscale_load *v = xcalloc(m->loads.len + 1, sizeof(*v));
 	*n = 0;
 	for (size_t i = m->loads.len; i-- > 0;) {
-		if (!sched_count(b->sched, m->id, m->loads.data[i].node.s)) {
+		if (!sched_count(orch->sched, m->id, m->loads.data[i].node.s)) {
 			vec_remove(&m->loads, i);
 			continue;
 		}
 		v[*n] = m->loads.data[i].last;
-		if (v[*n].at > b->now)
-			v[*n].at = b->now; /* the clock was set back */
+		if (v[*n].at > orch->now)
+			v[*n].at = orch->now; /* the clock was set back */
 		(*n)++;
 	}
 	return v;
 }
 
 /* Forgets the reports that are not fresh. */
-static void add_up_requests(const struct brain *b, struct scaled *m, struct autoscale_now *in)
+static void add_up_requests(const struct orch *orch, struct scaled *m, struct autoscale_now *in)
 {
 	double ns = 0;
 	for (size_t i = m->requests.len; i-- > 0;) {
 		const struct node_requests *r = &m->requests.data[i];
-		if (llabs(b->now - r->at) > AUTOSCALE_FRESH) {
+		if (llabs(orch->now - r->at) > AUTOSCALE_FRESH) {
 			vec_remove(&m->requests, i);
 			continue;
 		}
@@ -261,21 +265,21 @@ static void add_up_requests(const struct brain *b, struct scaled *m, struct auto
 }
 
 /* Counts tasks that run, and those that have waited in vain for a place. */
-static void count_tasks(const struct brain *b, const struct md_service *svc, struct autoscale_now *in)
+static void count_tasks(const struct orch *orch, const struct md_service *svc, struct autoscale_now *in)
 {
-	struct store_list l = store_tasks_of_service(b->s, svc->meta.id);
+	struct store_list l = store_tasks_of_service(orch->s, svc->meta.id);
 	uint64_t placed = 0, waiting = 0;
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
 		if (!md_task_wanted(t) || *t->move)
 			continue;
 		/* The update of a spec that has just changed begins later in this step. */
-		in->updating |= !svc->update_status && !brain_task_current(b, svc, t);
+		in->updating |= !svc->update_status && !orch_task_current(orch, svc, t);
 		in->running += t->status.state == MD_TASK_RUNNING;
 		in->serving += task_up(NULL, t);
 		placed += t->status.state >= MD_TASK_ASSIGNED;
 		if (t->status.state < MD_TASK_ASSIGNED && t->status.err && *t->status.err &&
-		    llabs(b->now - t->meta.created_at) > WAITS_IN_VAIN) {
+		    llabs(orch->now - t->meta.created_at) > WAITS_IN_VAIN) {
 			waiting++;
 			in->full = t->status.err;
 		}
@@ -285,7 +289,7 @@ static void count_tasks(const struct brain *b, const struct md_service *svc, str
 }
 
 /* How many of n more tasks would find a node. why: what the others would lack. */
-static uint64_t room_for(struct brain *b, const struct md_service *svc, uint64_t n, char why[SCHED_TEXT_MAX])
+static uint64_t room_for(struct orch *orch, const struct md_service *svc, uint64_t n, char why[SCHED_TEXT_MAX])
 {
 	struct md_task like = { .spec = svc->spec.task, .service_labels = svc->spec.labels };
 	char detail[SCHED_TEXT_MAX];
@@ -293,7 +297,7 @@ static uint64_t room_for(struct brain *b, const struct md_service *svc, uint64_t
 	if (svc->spec.endpoint)
 		like.endpoint = *svc->spec.endpoint;
 	mesh_id_set(like.service.s, svc->meta.id);
-	struct sched_batch *batch = sched_batch_new(b->sched, &like, b->now);
+	struct sched_batch *batch = sched_batch_new(orch->sched, &like, orch->now);
 	for (; placed < n; placed++) {
 		struct md_task t = like;
 		snprintf(t.meta.id, sizeof(t.meta.id), "room%llu", (unsigned long long)placed);
@@ -304,12 +308,12 @@ static uint64_t room_for(struct brain *b, const struct md_service *svc, uint64_t
 		free(t.generic.v);
 	}
 	if (placed < n)
-		sched_explain(b->sched, &like, why, detail);
+		sched_explain(orch->sched, &like, why, detail);
 	sched_batch_free(batch);
 	for (uint64_t i = 0; i < placed; i++) {
 		char id[MESH_ID_LEN + 1];
 		snprintf(id, sizeof(id), "room%llu", (unsigned long long)i);
-		sched_task_del(b->sched, id);
+		sched_task_del(orch->sched, id);
 	}
 	return placed;
 }
@@ -324,66 +328,67 @@ static uint64_t cpu_limit(const struct md_service_spec *s)
  * Times from a clock that was ahead would keep a service asleep, awake or at its floor until then. The last choice counts
  * as a second old, so that a client who has just called wakes the service.
  */
-static const struct md_service *in_time(struct brain *b, struct scaled *m, const struct md_service *svc)
+static const struct md_service *in_time(struct orch *orch, struct scaled *m, const struct md_service *svc)
 {
-	int64_t soon = b->now + NS_PER_SEC;
+	int64_t soon = orch->now + NS_PER_SEC;
 	if (m->called > soon)
 		m->called = 0;
 	if (svc->scale->since <= soon && svc->scale->floor_until <= soon + SCALE_HELD)
 		return svc;
-	struct md_service *e = brain_edit_service(b, m->id);
+	struct md_service *e = orch_edit_service(orch, m->id);
 	if (e->scale->since > soon)
-		e->scale->since = b->now - NS_PER_SEC;
+		e->scale->since = orch->now - NS_PER_SEC;
 	if (e->scale->floor_until > soon + SCALE_HELD)
-		e->scale->floor_until = b->now + SCALE_HELD;
+		e->scale->floor_until = orch->now + SCALE_HELD;
 	return e;
 }
 
-static void note_withheld(struct brain *b, struct scaled *m, const struct md_scale *s, const struct autoscale_choice *c)
+static void note_withheld(struct orch *orch, struct scaled *m, const struct md_scale *s,
+                          const struct autoscale_choice *c)
 {
 	bool ends = c->withheld == AUTOSCALE_NOT_WITHHELD && s->withheld;
 	bool news = c->withheld == AUTOSCALE_WITHHELD && !streq(s->withheld, c->why) &&
-	            (!s->withheld || llabs(b->now - m->withheld_at) > WITHHELD_STAYS);
+	            (!s->withheld || llabs(orch->now - m->withheld_at) > WITHHELD_STAYS);
 	if (!ends && !news)
 		return;
-	struct md_scale *e = brain_edit_service(b, m->id)->scale;
+	struct md_scale *e = orch_edit_service(orch, m->id)->scale;
 	free(e->withheld);
 	e->withheld = ends ? NULL : xstrdup(c->why);
-	m->withheld_at = b->now;
+	m->withheld_at = orch->now;
 }
 
-static int64_t decide(struct brain *b, struct scaled *m, const struct md_service *svc)
+static int64_t decide(struct orch *orch, struct scaled *m, const struct md_service *svc)
 {
-	svc = in_time(b, m, svc);
+	svc = in_time(orch, m, svc);
 	struct autoscale_now in = { .target = svc->scale->target,
 		                    .since = svc->scale->since,
 		                    .cpu_limit = cpu_limit(&svc->spec),
 		                    .fits = UINT64_MAX,
-		                    .now = b->now };
+		                    .now = orch->now };
 	struct autoscale_memory before = m->scale;
 	struct autoscale_choice c;
 	char why[SCHED_TEXT_MAX] = "";
 	if (!md_autoscale_of(&svc->spec, &in.want))
 		return NEVER;
-	bool held = svc->scale->floor && svc->scale->floor_until > b->now;
+	bool held = svc->scale->floor && svc->scale->floor_until > orch->now;
 	in.floor = held ? svc->scale->floor : 0;
-	count_tasks(b, svc, &in);
-	CLEAN_FREE struct autoscale_load *loads = present_loads(b, m, &in.n);
+	count_tasks(orch, svc, &in);
+	CLEAN_FREE struct autoscale_load *loads = present_loads(orch, m, &in.n);
 	in.loads = loads;
-	add_up_requests(b, m, &in);
-	in.want.balanced |= store_level(b->s) < SCALE_WITHHELD_LEVEL; /* no task is withheld without a word */
+	add_up_requests(orch, m, &in);
+	in.want.balanced |= store_level(orch->s) < SCALE_WITHHELD_LEVEL; /* no task is withheld without a word */
 	int update = svc->update_status ? svc->update_status->state : MD_UPDATE_NONE;
 	in.updating |= update == MD_UPDATE_UPDATING || update == MD_UPDATE_ROLLBACK_STARTED;
 	if (sleep_choose(&in, svc->scale->since, m->called, &c)) {
 		m->scale = (struct autoscale_memory){ 0 };
-		scale_set(brain_edit_service(b, m->id)->scale, c.target, b->now, c.why);
-		brain_dirty(b, m->id);
+		scale_set(orch_edit_service(orch, m->id)->scale, c.target, orch->now, c.why);
+		orch_dirty(orch, m->id);
 		return NEVER;
 	}
 	int64_t rests = c.again;
 	autoscale_choose(&in, &m->scale, &c);
 	if (c.target > in.target) {
-		uint64_t more = c.target - in.target, room = room_for(b, svc, more, why);
+		uint64_t more = c.target - in.target, room = room_for(orch, svc, more, why);
 		if (room < more) {
 			in.fits = in.target + room;
 			in.full = why;
@@ -392,23 +397,23 @@ static int64_t decide(struct brain *b, struct scaled *m, const struct md_service
 		}
 	}
 	if (c.target != in.target) {
-		scale_set(brain_edit_service(b, m->id)->scale, c.target, b->now, c.why);
-		brain_dirty(b, m->id);
+		scale_set(orch_edit_service(orch, m->id)->scale, c.target, orch->now, c.why);
+		orch_dirty(orch, m->id);
 	} else {
-		note_withheld(b, m, svc->scale, &c);
+		note_withheld(orch, m, svc->scale, &c);
 	}
 	rests = rests < c.again ? rests : c.again;
 	return held && svc->scale->floor_until < rests ? svc->scale->floor_until : rests;
 }
 
-static void step_service(struct brain *b, struct scaled *m)
+static void step_service(struct orch *orch, struct scaled *m)
 {
-	const struct md_service *svc = store_tx_get(b->tx, STORE_SERVICE, m->id);
+	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, m->id);
 	/* The change that gives a service its struct md_scale leads to another step. */
-	m->scale_at = svc && svc->scale ? decide(b, m, svc) : NEVER;
-	svc = store_tx_get(b->tx, STORE_SERVICE, m->id);
-	if (svc && !scale_follows(svc) && store_level(b->s) >= SCALE_LEVEL)
-		scale_follow(brain_edit_service(b, m->id), b->now);
+	m->scale_at = svc && svc->scale ? decide(orch, m, svc) : NEVER;
+	svc = store_tx_get(orch->tx, STORE_SERVICE, m->id);
+	if (svc && !scale_follows(svc) && store_level(orch->s) >= SCALE_LEVEL)
+		scale_follow(orch_edit_service(orch, m->id), orch->now);
 }
 
 void autoscaler_step(struct feature_ctx *c)
@@ -417,19 +422,19 @@ void autoscaler_step(struct feature_ctx *c)
 	c->due = NEVER;
 	MAP_FOREACH(&a->services, e) {
 		struct scaled *m = e->value;
-		if (m->scale_at <= c->brain->now)
-			step_service(c->brain, m);
+		if (m->scale_at <= c->orch->now)
+			step_service(c->orch, m);
 		c->due = MIN(c->due, m->scale_at);
 	}
 }
 
 /* A task that a client has woken is waited for even if nothing is known of its ports. */
-void autoscaler_new_task(struct feature_ctx *c, const struct md_service *svc, const struct blistened *earlier,
+void autoscaler_new_task(struct feature_ctx *c, const struct md_service *svc, const struct listened *earlier,
                          struct md_task *t)
 {
 	const struct autoscaler *a = c->data;
 	const struct scaled *m = map_get(&a->services, svc->meta.id);
-	bool woken = m && m->called && c->brain->now - m->called < CALLED_NS;
+	bool woken = m && m->called && c->orch->now - m->called < CALLED_NS;
 	if (!woken || !earlier || earlier->known || t->awaited.n)
 		return;
 	(void)LIST_ADD(&t->awaited);

@@ -15,14 +15,14 @@ struct autoscaler {
 extern const struct feature autoscale_feature;
 
 /* What a node's tasks have to do. Returns when a step is due, at the latest. */
-int64_t autoscaler_report(struct brain *b, const char *node, const struct wire_loads *l, int64_t now);
+int64_t autoscaler_report(struct orch *orch, const char *node, const struct wire_loads *l, int64_t now);
 /* A node has clients for these sleeping services: the next step, which is due now, wakes them. */
-void autoscaler_wake(struct brain *b, const struct str_list *services, int64_t now);
+void autoscaler_wake(struct orch *orch, const struct str_list *services, int64_t now);
 
 /* Hooks of struct feature. */
 void autoscaler_close(struct feature_ctx *c);
 void autoscaler_on_event(struct feature_ctx *c, const struct store_event *ev);
 void autoscaler_retry(struct feature_ctx *c);
 void autoscaler_step(struct feature_ctx *c);
-void autoscaler_new_task(struct feature_ctx *c, const struct md_service *svc, const struct blistened *earlier,
+void autoscaler_new_task(struct feature_ctx *c, const struct md_service *svc, const struct listened *earlier,
                          struct md_task *t);

@@ -8,4 +8,4 @@
 #include "control/manager/orchestrator/slots.h"
 
 /* Stops the tasks of a service that sleeps, and says which slots wake. */
-void resting_choose(struct feature_ctx *c, struct look *l);
+void resting_choose(struct feature_ctx *c, struct reconcile *rec);

@@ -7,7 +7,7 @@
 #include "control/features/door/objects.h"
 #include "control/features/door/proxies.h"
 #include "control/features/door/routes/port.h"
-#include "control/manager/orchestrator/brain_impl.h"
+#include "control/manager/orchestrator/tasks.h"
 #include "control/model/labels.h"
 
 static bool has_tcp_port(const struct dp_listeners *l, uint32_t port)
@@ -19,7 +19,7 @@ static bool has_tcp_port(const struct dp_listeners *l, uint32_t port)
 }
 
 /* A task behind the front door is waited for even if earlier tasks did not have its port. */
-static void new_task(struct feature_ctx *c, const struct md_service *svc, const struct blistened *earlier,
+static void new_task(struct feature_ctx *c, const struct md_service *svc, const struct listened *earlier,
                      struct md_task *t)
 {
 	(void)c;

@@ -2,9 +2,9 @@
 #include "control/features/door/objects.h"
 
 #include "control/features/door/certs/stored.h"
-#include "control/manager/feature/feature.h"
 #include "control/features/door/routes/clash.h"
 #include "control/features/door/routes/port.h"
+#include "control/manager/feature/feature.h"
 #include "control/model/labels.h"
 
 /* A service as the data plane has it on the ingress network; NULL: it is not there. Free it with sch_free. */

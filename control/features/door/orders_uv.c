@@ -3,10 +3,10 @@
 
 #include "base/fs.h"
 #include "base/log.h"
-#include "control/features/door/marks.h"
-#include "control/features/door/helpers/acme/acme.h"
 #include "control/features/door/certs/certs.h"
 #include "control/features/door/certs/stored.h"
+#include "control/features/door/helpers/acme/acme.h"
+#include "control/features/door/marks.h"
 #include "control/features/door/x509/authority.h"
 #include "control/process/child_uv.h"
 
@@ -163,7 +163,7 @@ static void put_result(struct order *o, struct store_tx *tx)
 	o->in_tx = true;
 }
 
-int64_t certs_look(struct certs *c, struct store_tx *tx)
+int64_t certs_pass(struct certs *c, struct store_tx *tx)
 {
 	int64_t now = store_tx_now(tx);
 	if (c->at > now && now >= c->stepped)

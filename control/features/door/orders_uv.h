@@ -26,6 +26,6 @@ struct certs *certs_open(const struct certs_config *config);
 /* Ends the orders that run; the next leader repeats them. c may be NULL. */
 void certs_close(struct certs *c);
 /* The leader's part of each pass. Returns when it wants the next one; wall clock. certs_settled must follow. */
-int64_t certs_look(struct certs *c, struct store_tx *tx);
+int64_t certs_pass(struct certs *c, struct store_tx *tx);
 /* Whether the transaction of the last pass was applied. */
 void certs_settled(struct certs *c, bool applied);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/proxies.h"
 
-#include "control/manager/orchestrator/brain_impl.h"
+#include "control/manager/orchestrator/state.h"
 #include "control/model/routes/route.h"
 
 static bool has_names(const struct md_service *s)
@@ -36,7 +36,7 @@ static bool concerns_proxies(const struct store_event *ev)
 static bool may_find_room(const struct feature_ctx *c)
 {
 	const struct proxies *p = c->data;
-	return p->lack && p->seen != alloc_changes(c->brain->alloc);
+	return p->lack && p->seen != alloc_changes(c->orch->alloc);
 }
 
 void proxies_on_event(struct feature_ctx *c, const struct store_event *ev)
@@ -84,8 +84,8 @@ void proxies_step(struct feature_ctx *c)
 	if (c->due && !may_find_room(c))
 		return;
 	struct proxies *p = c->data;
-	struct alloc *a = c->brain->alloc;
-	struct store_tx *tx = c->brain->tx;
+	struct alloc *a = c->orch->alloc;
+	struct store_tx *tx = c->orch->tx;
 	const struct store *s = store_tx_base(tx);
 	const char *net = network_of_proxies(a, s);
 	c->due = NEVER;

@@ -102,7 +102,8 @@ static void send_orders(struct spares *s, const struct str_list *orders)
 {
 	static const struct rpc_ask_ops ops = { .on_end = on_ordered };
 	rpc_ask_cancel(s->order);
-	s->order = rpc_ask(s->timer.loop, s->mux, s->store, &(struct rpc_question){ "spare", *orders, ANSWERS_MS }, &ops, s);
+	s->order = rpc_ask(s->timer.loop, s->mux, s->store, &(struct rpc_question){ "spare", *orders, ANSWERS_MS },
+	                   &ops, s);
 }
 
 /* Returns whether a copy is under way. */
@@ -172,7 +173,7 @@ static void on_end(void *arg)
 {
 	struct spares *s = arg;
 	s->ask = NULL;
-		conclude(s);
+	conclude(s);
 }
 
 static void ask_all(struct spares *s)
@@ -186,7 +187,8 @@ static void ask_all(struct spares *s)
 	s->due = 0;
 	s->weight = images.n * store_count(s->store, STORE_NODE);
 	if (images.n) {
-		s->ask = rpc_ask(s->timer.loop, s->mux, s->store, &(struct rpc_question){ "holdings", images, ANSWERS_MS }, &ops, s);
+		s->ask = rpc_ask(s->timer.loop, s->mux, s->store,
+		                 &(struct rpc_question){ "holdings", images, ANSWERS_MS }, &ops, s);
 	} else {
 		problems_fini(&s->alone); /* the next service starts the timer again */
 	}
@@ -196,7 +198,7 @@ static void ask_all(struct spares *s)
 static void on_timer(uv_timer_t *t)
 {
 	struct spares *s = CONTAINER_OF(t, struct spares, timer);
-		ask_all(s);
+	ask_all(s);
 }
 
 static const char *image_of(const struct md_service *v)
@@ -227,7 +229,7 @@ struct spares *spares_open(uv_loop_t *loop, struct store *store, struct mux *mux
 {
 	struct spares *s = XNEW(struct spares);
 	s->store = store;
-s->mux = mux;
+	s->mux = mux;
 	(void)uv_timer_init(loop, &s->timer); /* cannot fail */
 	store_watch(s->store, on_store, s);
 	wait_for(s, 3 * SOON_MS); /* nodes connect to a new leader first */

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "control/features/door/routes/port.h"
 #include "control/features/policy/rules.h"
 #include "control/model/address.h"
-#include "control/features/door/routes/port.h"
 #include "control/model/labels.h"
 #include "control/model/publish.h"
 

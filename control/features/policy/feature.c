@@ -5,7 +5,7 @@
 #include "control/features/policy/rules.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/dispatcher/dispatcher.h"
-#include "control/manager/orchestrator/brain_impl.h"
+#include "control/manager/orchestrator/state.h"
 #include "control/model/pod.h"
 
 /* ---- rules ---- */
@@ -127,8 +127,8 @@ static void on_event(struct feature_ctx *c, const struct store_event *ev)
 
 static void step(struct feature_ctx *c)
 {
-	if (c->due <= c->brain->now)
-		c->due = bans_expire(c->brain->tx);
+	if (c->due <= c->orch->now)
+		c->due = bans_expire(c->orch->tx);
 }
 
 static void name_bans(const struct world_ref *ref, bool del, void *change)

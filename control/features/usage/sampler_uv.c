@@ -24,8 +24,8 @@ static void on_record(void *arg, const char *node, const char *p, size_t n)
 {
 	struct sampler *s = arg;
 	struct wire_usage answer = { 0 };
-const struct store *store = s->manager(s->arg).store;
-if (store && !sch_decode(&wire_usage_schema, &answer, p, n))
+	const struct store *store = s->manager(s->arg).store;
+	if (store && !sch_decode(&wire_usage_schema, &answer, p, n))
 		usage_heard(&s->usage, store, node, &answer, clock_mono_ns());
 	sch_clear(&wire_usage_schema, &answer);
 	s->to_record = true;
@@ -41,7 +41,7 @@ static void ask(struct sampler *s, const struct md_node *n)
 {
 	static const struct rpc_ask_ops ops = { on_record, on_node_end };
 	const struct rpc_question q = { WIRE_USAGE, .timeout_ms = ANSWER_MS, .node = n->meta.id };
-struct sampler_manager m = s->manager(s->arg);
+	struct sampler_manager m = s->manager(s->arg);
 	if (n->description.level >= WIRE_USAGE_LEVEL && !md_node_absent(n) && !map_has(&s->open, q.node))
 		map_put(&s->open, q.node, rpc_ask(s->timer.loop, m.mux, m.store, &q, &ops, s));
 }
@@ -74,7 +74,7 @@ struct sampler *sampler_open(uv_loop_t *loop, sampler_manager_fn manager, void *
 {
 	struct sampler *s = XNEW(struct sampler);
 	s->manager = manager;
-s->arg = arg;
+	s->arg = arg;
 	(void)uv_timer_init(loop, &s->timer); /* cannot fail */
 	(void)uv_timer_start(&s->timer, on_tick, TICK_MS, TICK_MS);
 	return s;

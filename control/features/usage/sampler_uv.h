@@ -9,8 +9,8 @@
 
 /* Both are NULL while the node is a worker. */
 struct sampler_manager {
-const struct store *store;
-struct mux *mux;
+	const struct store *store;
+	struct mux *mux;
 };
 typedef struct sampler_manager (*sampler_manager_fn)(void *arg);
 struct sampler *sampler_open(uv_loop_t *loop, sampler_manager_fn manager, void *arg);

@@ -5,4 +5,4 @@
 #include "control/manager/orchestrator/slots.h"
 
 /* Notes and drops them, and keeps the tasks that have them in the history. True: it has noted a new one. */
-bool anonymous_reconcile(struct look *l);
+bool anonymous_reconcile(struct reconcile *rec);

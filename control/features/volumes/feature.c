@@ -7,6 +7,9 @@
 #include "control/features/volumes/moves/mover.h"
 #include "control/features/volumes/placement.h"
 #include "control/manager/admission/admission.h"
+#include "control/manager/orchestrator/agenda.h"
+#include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/place.h"
 #include "control/model/volumes.h"
 
 struct volumes {
@@ -36,8 +39,8 @@ static void volumes_open(struct feature_ctx *c)
 {
 	struct volumes *v = c->data;
 	v->reports = volume_reports_new();
-	v->placement = (struct placement){ .brain = c->brain, .leads_since = NEVER, .retry_at = NEVER };
-	v->mover.brain = c->brain;
+	v->placement = (struct placement){ .orch = c->orch, .leads_since = NEVER, .retry_at = NEVER };
+	v->mover.orch = c->orch;
 	mover_retry(&v->mover);
 }
 
@@ -65,49 +68,50 @@ static void update_due(struct feature_ctx *c)
 }
 
 /* The state of a move decides which tasks may run on its source, and which must wait. */
-static void on_move(struct brain *b, const struct md_move *old, const struct md_move *m)
+static void on_move(struct orch *orch, const struct md_move *old, const struct md_move *m)
 {
 	if (!m || (old && old->state == m->state))
 		return;
-	struct store_list tasks = store_tasks_of_node(b->s, m->from.s);
+	struct store_list tasks = store_tasks_of_node(orch->s, m->from.s);
 	for (size_t i = 0; i < tasks.n; i++)
-		brain_dirty(b, ((const struct md_task *)tasks.v[i])->service.s);
-	b->retry_waiting = true;
+		orch_dirty(orch, ((const struct md_task *)tasks.v[i])->service.s);
+	orch->retry_waiting = true;
 }
 
 static void on_event(struct feature_ctx *c, const struct store_event *ev)
 {
 	struct volumes *v = c->data;
-	struct brain *b = c->brain;
+	struct orch *orch = c->orch;
 	const struct md_cluster *was = ev->old, *is = ev->new;
 	mover_event(&v->mover, ev);
 	if (ev->object == STORE_MOVE)
-		on_move(b, ev->old, ev->new);
+		on_move(orch, ev->old, ev->new);
 	if (ev->object == STORE_TASK)
 		placement_on_task(&v->placement, ev->old, ev->new);
 	if (ev->object == STORE_CLUSTER && was && is && was->level != is->level)
 		volume_reports_again(v->reports);
 	if ((ev->object == STORE_NODE || ev->object == STORE_SERVICE) && ev->kind == STORE_DELETED &&
-	    store_count(b->s, STORE_VOLUME))
+	    store_count(orch->s, STORE_VOLUME))
 		volume_reports_sweep(v->reports);
 	/* The node for which a task waits, or the reason that it gives, may be another now. */
 	if (ev->object == STORE_VOLUME || ev->object == STORE_NODE || (ev->object == STORE_SERVICE && ev->old))
-		b->retry_waiting = b->retry_waiting || store_count(b->s, STORE_VOLUME) || v->placement.users.count ||
-		                   (store_cluster(b->s) && store_cluster(b->s)->volumes_since);
+		orch->retry_waiting = orch->retry_waiting || store_count(orch->s, STORE_VOLUME) ||
+		                      v->placement.users.count ||
+		                      (store_cluster(orch->s) && store_cluster(orch->s)->volumes_since);
 	update_due(c);
 }
 
-void volumes_report(struct brain *b, const char *node, const struct wire_volumes *report)
+void volumes_report(struct orch *orch, const char *node, const struct wire_volumes *report)
 {
-	struct feature_ctx *c = brain_feature(b, &volumes_feature);
+	struct feature_ctx *c = orch_feature(orch, &volumes_feature);
 	volume_reports_put(((struct volumes *)c->data)->reports, node, report);
 	update_due(c);
 }
 
-void volumes_moved(struct brain *b, const char *node, const struct wire_moved *r, int64_t now)
+void volumes_moved(struct orch *orch, const char *node, const struct wire_moved *r, int64_t now)
 {
-	struct feature_ctx *c = brain_feature(b, &volumes_feature);
-	mover_report(&((struct volumes *)c->data)->mover, b->s, node, r, now);
+	struct feature_ctx *c = orch_feature(orch, &volumes_feature);
+	mover_report(&((struct volumes *)c->data)->mover, orch->s, node, r, now);
 	update_due(c);
 }
 
@@ -117,15 +121,15 @@ static void step(struct feature_ctx *c)
 {
 	struct volumes *v = c->data;
 	placement_begin(&v->placement);
-	c->due = volume_reports_store(v->reports, c->brain->tx);
-	mover_begin(&v->mover, c->brain->tx);
+	c->due = volume_reports_store(v->reports, c->orch->tx);
+	mover_begin(&v->mover, c->orch->tx);
 }
 
-static void reconcile(struct feature_ctx *c, struct look *l)
+static void reconcile(struct feature_ctx *c, struct reconcile *rec)
 {
 	struct volumes *v = c->data;
-	placement_adopt(&v->placement, l);
-	if (l->mode == MD_MODE_REPLICATED && anonymous_reconcile(l))
+	placement_adopt(&v->placement, rec);
+	if (rec->mode == MD_MODE_REPLICATED && anonymous_reconcile(rec))
 		volume_reports_again(v->reports); /* the node's report of the new one was passed over so far */
 }
 
@@ -136,7 +140,7 @@ static void after_services(struct feature_ctx *c)
 	update_due(c);
 }
 
-static void new_task(struct feature_ctx *c, const struct md_service *svc, const struct blistened *earlier,
+static void new_task(struct feature_ctx *c, const struct md_service *svc, const struct listened *earlier,
                      struct md_task *t)
 {
 	(void)c, (void)earlier;
@@ -175,62 +179,62 @@ static bool task_has(struct feature_ctx *c, const struct md_service *svc, const 
 	case TASK_OUTLASTS_DRAIN:
 		return *t->move || mover_keeps(&v->mover, t);
 	case TASK_HAS_DATA:
-		return placement_at_home(c->brain->tx, svc, t);
+		return placement_at_home(c->orch->tx, svc, t);
 	case TASK_BOUND:
-		return placement_bound(c->brain->s, svc, t);
+		return placement_bound(c->orch->s, svc, t);
 	}
 	return false;
 }
 
-static bool waits_for_move(struct brain *b, struct volumes *v, const struct md_task *t)
+static bool waits_for_move(struct orch *orch, struct volumes *v, const struct md_task *t)
 {
 	const struct md_move *m = mover_holds(&v->mover, t);
 	if (!m)
 		return false;
-	CLEAN_FREE char *why =
-		xasprintf("waits for volume %s, which is moving to %s", m->volumes.v[0], move_hostname(b->s, m->to.s));
-	place_wait(b, t, MD_TASK_PENDING, "pending task scheduling", why);
+	CLEAN_FREE char *why = xasprintf("waits for volume %s, which is moving to %s", m->volumes.v[0],
+	                                 move_hostname(orch->s, m->to.s));
+	place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", why);
 	return true;
 }
 
 /* A task that would start at once gets its node when no earlier one writes its volume any more. */
-static bool waits_for_writer(struct brain *b, struct volumes *v, const struct md_task *t)
+static bool waits_for_writer(struct orch *orch, struct volumes *v, const struct md_task *t)
 {
 	const struct md_task *writer = t->desired_state == MD_TASK_RUNNING ? placement_writer(&v->placement, t) : NULL;
 	if (!writer)
 		return false;
 	CLEAN_FREE char *message = xasprintf("pending task scheduling: task %s still has its volume", writer->meta.id);
-	place_wait(b, t, MD_TASK_PENDING, message, NULL);
+	place_wait(orch, t, MD_TASK_PENDING, message, NULL);
 	return true;
 }
 
 /* A drained node counts as active for a task whose data is still being copied from it. */
-static void place_near_data(struct brain *b, struct volumes *v, struct md_task *t)
+static void place_near_data(struct orch *orch, struct volumes *v, struct md_task *t)
 {
 	CLEAN_FREE char *why = NULL;
 	const struct md_move *m = mover_keeps(&v->mover, t);
-	const struct md_node *drained = m ? store_get(b->s, STORE_NODE, m->from.s) : NULL;
+	const struct md_node *drained = m ? store_get(orch->s, STORE_NODE, m->from.s) : NULL;
 	if (drained) {
 		struct md_node active = *drained;
 		active.spec.availability = MD_AVAIL_ACTIVE;
-		sched_node_put(b->sched, &active);
+		sched_node_put(orch->sched, &active);
 	}
 	if (placement_assign(&v->placement, t, &why))
-		place_assigned(b, t, "scheduler assigned task to node");
+		place_assigned(orch, t, "scheduler assigned task to node");
 	else
-		place_wait(b, t, MD_TASK_PENDING, "pending task scheduling", why);
+		place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", why);
 	if (drained)
-		sched_node_put(b->sched, drained);
+		sched_node_put(orch->sched, drained);
 }
 
 static bool place(struct feature_ctx *c, const struct md_task *t)
 {
-	struct brain *b = c->brain;
-	if (waits_for_move(b, c->data, t) || (!*t->move && waits_for_writer(b, c->data, t)))
+	struct orch *orch = c->orch;
+	if (waits_for_move(orch, c->data, t) || (!*t->move && waits_for_writer(orch, c->data, t)))
 		return true;
-	if (!ID_EMPTY(t->node) || !placement_matters(b, t))
+	if (!ID_EMPTY(t->node) || !placement_matters(orch, t))
 		return false;
-	place_near_data(b, c->data, brain_edit_task(b, t->meta.id));
+	place_near_data(orch, c->data, orch_edit_task(orch, t->meta.id));
 	update_due(c);
 	return true;
 }

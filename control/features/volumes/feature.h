@@ -9,6 +9,6 @@
 extern const struct feature volumes_feature;
 
 /* All named volumes of a node. */
-void volumes_report(struct brain *b, const char *node, const struct wire_volumes *report);
+void volumes_report(struct orch *orch, const char *node, const struct wire_volumes *report);
 /* A pass of a move. now: on the clock of the steps. */
-void volumes_moved(struct brain *b, const char *node, const struct wire_moved *r, int64_t now);
+void volumes_moved(struct orch *orch, const char *node, const struct wire_moved *r, int64_t now);

@@ -4,6 +4,8 @@
 #include <stdio.h>
 
 #include "control/features/volumes/copies/plan.h"
+#include "control/manager/orchestrator/agenda.h"
+#include "control/manager/orchestrator/pods.h"
 #include "control/model/pod.h"
 
 /* Nodes list their volumes when a task ends and every 10 s, and report only changes (meshd/worker/inventory_uv.c). */
@@ -33,7 +35,7 @@ void placement_fini(struct placement *pl)
 
 void placement_on_task(struct placement *pl, const struct md_task *old, const struct md_task *t)
 {
-	struct brain *b = pl->brain;
+	struct orch *orch = pl->orch;
 	const struct md_task *any = t ? t : old;
 	if (!any->service_name || !md_task_has_volumes(any))
 		return;
@@ -47,9 +49,9 @@ void placement_on_task(struct placement *pl, const struct md_task *old, const st
 	if (!users || !map_del(users, any->meta.id))
 		return;
 	/* The task may be of a removed service, and one that was created under its name waits for it. */
-	const struct md_service *heir = store_by_name(b->s, STORE_SERVICE, any->service_name);
+	const struct md_service *heir = store_by_name(orch->s, STORE_SERVICE, any->service_name);
 	if (heir)
-		brain_dirty(b, heir->meta.id);
+		orch_dirty(orch, heir->meta.id);
 	if (users->count)
 		return;
 	map_fini(users);
@@ -58,13 +60,13 @@ void placement_on_task(struct placement *pl, const struct md_task *old, const st
 
 void placement_begin(struct placement *pl)
 {
-	struct brain *b = pl->brain;
-	bool set_back = pl->retry_at != NEVER && pl->retry_at > b->now + REPORT_WAIT;
-	if (set_back || pl->leads_since > b->now)
-		pl->leads_since = b->now;
-	if (set_back || pl->retry_at <= b->now) {
+	struct orch *orch = pl->orch;
+	bool set_back = pl->retry_at != NEVER && pl->retry_at > orch->now + REPORT_WAIT;
+	if (set_back || pl->leads_since > orch->now)
+		pl->leads_since = orch->now;
+	if (set_back || pl->retry_at <= orch->now) {
 		pl->retry_at = NEVER;
-		b->retry_waiting = true;
+		orch->retry_waiting = true;
 	}
 	forget_slots(pl);
 }
@@ -72,32 +74,33 @@ void placement_begin(struct placement *pl)
 /* ---- one writer ---- */
 
 /* Is the volume the same on all nodes? */
-static bool is_everywhere(struct brain *b, const struct md_volume_use *use, const struct md_task *o)
+static bool is_everywhere(struct orch *orch, const struct md_volume_use *use, const struct md_task *o)
 {
-	const struct md_volume_copy *c = md_volume_copy_on(volume_get(b->tx, use->name), o->node.s);
-	return o->slot && use->own && (use->tie == MD_TIE_NONE || (c && c->shared));
+	const struct md_volume_copy *c = md_volume_copy_on(volume_get(orch->tx, use->name), o->node.s);
+	return o->slot && use->own && (use->affinity == MD_AFFINITY_NONE || (c && c->shared));
 }
 
 /* Could o write the volume while t does? */
-static bool collides(struct brain *b, const struct md_task *t, const struct md_task *o, const struct md_volume_use *use)
+static bool collides(struct orch *orch, const struct md_task *t, const struct md_task *o,
+                     const struct md_volume_use *use)
 {
 	if (o->desired_state < MD_TASK_RUNNING || *o->move || !md_task_mounts(o, use->name, true))
 		return false;
 	if (ID_EQ(o->node, t->node))
 		return true;
 	/* The restart policy and mesh.replace.after decide how long a task on an absent node is waited for. */
-	const struct md_node *n = sched_node(b->sched, o->node.s);
+	const struct md_node *n = sched_node(orch->sched, o->node.s);
 	if (!n || n->status.state != MD_NODE_READY)
 		return false;
 	/* A task that is moving stays until its successor, which avoids its node, is up. */
-	return ID_EMPTY(t->node) ? !(o->moving && md_task_wanted(o)) : is_everywhere(b, use, o);
+	return ID_EMPTY(t->node) ? !(o->moving && md_task_wanted(o)) : is_everywhere(orch, use, o);
 }
 
 const struct md_task *placement_writer(struct placement *pl, const struct md_task *t)
 {
-	struct brain *b = pl->brain;
+	struct orch *orch = pl->orch;
 	const struct map *users = t->service_name ? map_get(&pl->users, t->service_name) : NULL;
-	const struct md_service *svc = users ? store_tx_get(b->tx, STORE_SERVICE, t->service.s) : NULL;
+	const struct md_service *svc = users ? store_tx_get(orch->tx, STORE_SERVICE, t->service.s) : NULL;
 	const struct md_task *found = NULL;
 	struct md_volume_uses u;
 	if (!svc)
@@ -109,8 +112,8 @@ const struct md_task *placement_writer(struct placement *pl, const struct md_tas
 		MAP_FOREACH(users, e) {
 			if (!use->exclusive || (!any_slot && (uintptr_t)e->value != t->slot + 1))
 				continue;
-			const struct md_task *o = store_tx_get(b->tx, STORE_TASK, e->key);
-			if (o && !md_task_ended(o) && !streq(e->key, t->meta.id) && collides(b, t, o, use))
+			const struct md_task *o = store_tx_get(orch->tx, STORE_TASK, e->key);
+			if (o && !md_task_ended(o) && !streq(e->key, t->meta.id) && collides(orch, t, o, use))
 				found = o;
 		}
 	}
@@ -123,8 +126,8 @@ const struct md_task *placement_writer(struct placement *pl, const struct md_tas
 /* The stored tasks that may have had the volumes of this slot. */
 static struct store_list earlier_tasks(struct placement *pl, const struct md_service *svc, uint64_t slot)
 {
-	struct brain *b = pl->brain;
-	struct store_list all = store_tasks_of_service(b->s, svc->meta.id);
+	struct orch *orch = pl->orch;
+	struct store_list all = store_tasks_of_service(orch->s, svc->meta.id);
 	char key[SLOT_KEY_MAX];
 	if (md_service_runs_alone(&svc->spec))
 		return all;
@@ -149,14 +152,14 @@ static bool is_mate(const struct md_service *s, const struct md_task *t)
 	       md_spec_has_volumes(&s->spec.task);
 }
 
-bool placement_matters(struct brain *b, const struct md_task *t)
+bool placement_matters(struct orch *orch, const struct md_task *t)
 {
-	if (!t->slot || !store_tx_get(b->tx, STORE_SERVICE, t->service.s))
+	if (!t->slot || !store_tx_get(orch->tx, STORE_SERVICE, t->service.s))
 		return false;
 	if (md_task_has_volumes(t))
 		return true;
 	if (md_pod_name(&t->service_labels))
-		STORE_EACH(b->s, STORE_SERVICE, struct md_service, s)
+		STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s)
 			if (is_mate(s, t))
 				return true;
 	return false;
@@ -165,8 +168,8 @@ bool placement_matters(struct brain *b, const struct md_task *t)
 /* A member that sleeps counts too, because the pod must be where its data is when it wakes. */
 static void plan_mates(struct placement *pl, const struct md_task *t, struct volume_plan *p)
 {
-	struct brain *b = pl->brain;
-	STORE_EACH(b->s, STORE_SERVICE, struct md_service, s) {
+	struct orch *orch = pl->orch;
+	STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s) {
 		if (!is_mate(s, t) || (md_service_wanted(s) < t->slot && t->slot > 1))
 			continue;
 		struct md_task mate = { .spec = s->spec.task,
@@ -174,17 +177,17 @@ static void plan_mates(struct placement *pl, const struct md_task *t, struct vol
 			                .service_name = s->spec.name,
 			                .service_labels = s->spec.labels };
 		mesh_id_set(mate.service.s, s->meta.id);
-		volume_plan_add(p, b->tx, &(struct volume_claim){ s, &mate, earlier_tasks(pl, s, t->slot) });
+		volume_plan_add(p, orch->tx, &(struct volume_claim){ s, &mate, earlier_tasks(pl, s, t->slot) });
 	}
 }
 
 /* The slot's task that is being moved to another node, or NULL. */
 static const struct md_task *moving_task(struct placement *pl, const struct md_service *svc, const struct md_task *t)
 {
-	struct brain *b = pl->brain;
+	struct orch *orch = pl->orch;
 	struct store_list l = earlier_tasks(pl, svc, t->slot);
 	for (size_t i = 0; i < l.n; i++) {
-		const struct md_task *o = store_tx_get(b->tx, STORE_TASK, ((const struct md_meta *)l.v[i])->id);
+		const struct md_task *o = store_tx_get(orch->tx, STORE_TASK, ((const struct md_meta *)l.v[i])->id);
 		if (o && o->slot == t->slot && o->moving && !md_task_ended(o))
 			return o;
 	}
@@ -194,7 +197,7 @@ static const struct md_task *moving_task(struct placement *pl, const struct md_s
 /* ---- placing ---- */
 
 /* Places t as if it had no volumes, but only on `node` (nullable) and on none of `avoid`. False: why has the reason. */
-static bool place_among(struct brain *b, struct md_task *t, const char *node, const struct str_list *avoid,
+static bool place_among(struct orch *orch, struct md_task *t, const char *node, const struct str_list *avoid,
                         char why[SCHED_TEXT_MAX])
 {
 	char detail[SCHED_TEXT_MAX], rule[MESH_ID_LEN + 16];
@@ -207,13 +210,13 @@ static bool place_among(struct brain *b, struct md_task *t, const char *node, co
 	}
 	bool placed;
 	if (md_pod_name(&t->service_labels)) {
-		placed = pod_place(b, t, why);
+		placed = pod_place(orch, t, why);
 	} else {
-		struct sched_batch *batch = sched_batch_new(b->sched, t, b->now);
+		struct sched_batch *batch = sched_batch_new(orch->sched, t, orch->now);
 		placed = sched_place(batch, t);
 		sched_batch_free(batch);
 		if (!placed)
-			sched_explain(b->sched, t, why, detail);
+			sched_explain(orch->sched, t, why, detail);
 	}
 	sch_free(&md_placement_schema, t->spec.placement);
 	t->spec.placement = own;
@@ -221,16 +224,16 @@ static bool place_among(struct brain *b, struct md_task *t, const char *node, co
 }
 
 /* False: why has the reason. */
-static bool place_on(struct brain *b, struct md_task *t, const char *node, char why[SCHED_TEXT_MAX])
+static bool place_on(struct orch *orch, struct md_task *t, const char *node, char why[SCHED_TEXT_MAX])
 {
 	char text[SCHED_TEXT_MAX], detail[SCHED_TEXT_MAX];
 	bool pod = md_pod_name(&t->service_labels);
-	if (pod && place_among(b, t, node, &(struct str_list){ 0 }, why))
+	if (pod && place_among(orch, t, node, &(struct str_list){ 0 }, why))
 		return true;
 	mesh_id_set(t->node.s, node);
-	if (!pod && sched_confirm(b->sched, t) == SCHED_OK)
+	if (!pod && sched_confirm(orch->sched, t) == SCHED_OK)
 		return true;
-	sched_explain(b->sched, t, text, detail);
+	sched_explain(orch->sched, t, text, detail);
 	const char *reason = detail[0] ? detail : strchr(text, '(') ? text : "not all tasks of its pod fit there";
 	snprintf(why, SCHED_TEXT_MAX, "%s", reason);
 	t->node = (node_id){ 0 };
@@ -238,17 +241,17 @@ static bool place_on(struct brain *b, struct md_task *t, const char *node, char 
 }
 
 /* A second replica on a node would share the copy of the first, so a copy that none has comes first. */
-static bool place_preferred(struct brain *b, struct md_task *t, const struct volume_plan *p)
+static bool place_preferred(struct orch *orch, struct md_task *t, const struct volume_plan *p)
 {
 	char why[SCHED_TEXT_MAX];
-	if (md_pod_name(&t->service_labels) && pod_has_node(b, t))
+	if (md_pod_name(&t->service_labels) && pod_has_node(orch, t))
 		return false;
-	if (!ID_EMPTY(p->last) && !strs_has(&p->avoid, p->last.s) && place_on(b, t, p->last.s, why))
+	if (!ID_EMPTY(p->last) && !strs_has(&p->avoid, p->last.s) && place_on(orch, t, p->last.s, why))
 		return true;
 	for (size_t i = 0; i < p->prefer.n; i++) {
 		const char *node = p->prefer.v[i];
-		if (!strs_has(&p->avoid, node) && !sched_count(b->sched, t->service.s, node) &&
-		    place_on(b, t, node, why))
+		if (!strs_has(&p->avoid, node) && !sched_count(orch->sched, t->service.s, node) &&
+		    place_on(orch, t, node, why))
 			return true;
 	}
 	return false;
@@ -257,20 +260,20 @@ static bool place_preferred(struct brain *b, struct md_task *t, const struct vol
 /* May the report of what the task before t has written still be on its way? Then t is tried again later. */
 static bool awaits_report(struct placement *pl, const struct md_task *t)
 {
-	struct brain *b = pl->brain;
+	struct orch *orch = pl->orch;
 	int64_t since = pl->leads_since;
-	if (t->meta.created_at > since && t->meta.created_at <= b->now)
+	if (t->meta.created_at > since && t->meta.created_at <= orch->now)
 		since = t->meta.created_at;
 	int64_t until = since + REPORT_WAIT;
-	if (until > b->now && until < pl->retry_at)
+	if (until > orch->now && until < pl->retry_at)
 		pl->retry_at = until;
-	return until > b->now;
+	return until > orch->now;
 }
 
 static bool place_by_plan(struct placement *pl, struct md_task *t, struct volume_plan *p, const struct md_task *moving,
                           char **why)
 {
-	struct brain *b = pl->brain;
+	struct orch *orch = pl->orch;
 	char refusal[SCHED_TEXT_MAX] = "";
 	if (p->why) {
 		*why = TAKE(p->why);
@@ -279,27 +282,27 @@ static bool place_by_plan(struct placement *pl, struct md_task *t, struct volume
 	} else if (!ID_EMPTY(p->node) && strs_has(&p->avoid, p->node.s)) {
 		strs_clear(&p->avoid);
 		strs_add(&p->avoid, p->node.s);
-		*why = volume_plan_why_avoided(p, b->tx, "none with its other volumes");
+		*why = volume_plan_why_avoided(p, orch->tx, "none with its other volumes");
 	} else if (!ID_EMPTY(p->node)) {
-		if (!place_on(b, t, p->node.s, refusal))
-			*why = volume_plan_why(p, b->tx, refusal);
-	} else if (moving || !place_preferred(b, t, p)) {
+		if (!place_on(orch, t, p->node.s, refusal))
+			*why = volume_plan_why(p, orch->tx, refusal);
+	} else if (moving || !place_preferred(orch, t, p)) {
 		if (moving && md_task_wanted(moving))
 			strs_add(&p->avoid, moving->node.s);
-		if (!place_among(b, t, NULL, &p->avoid, refusal))
-			*why = p->old ? volume_plan_why_avoided(p, b->tx, "no suitable node") : xstrdup(refusal);
+		if (!place_among(orch, t, NULL, &p->avoid, refusal))
+			*why = p->old ? volume_plan_why_avoided(p, orch->tx, "no suitable node") : xstrdup(refusal);
 	}
 	return !*why;
 }
 
 bool placement_assign(struct placement *pl, struct md_task *t, char **why)
 {
-	struct brain *b = pl->brain;
-	const struct md_service *svc = store_tx_get(b->tx, STORE_SERVICE, t->service.s);
-	bool stored = store_level(b->s) >= MD_VOLUMES_LEVEL;
+	struct orch *orch = pl->orch;
+	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, t->service.s);
+	bool stored = store_level(orch->s) >= MD_VOLUMES_LEVEL;
 	struct volume_plan p = { 0 };
 	if (stored)
-		volume_plan_add(&p, b->tx, &(struct volume_claim){ svc, t, earlier_tasks(pl, svc, t->slot) });
+		volume_plan_add(&p, orch->tx, &(struct volume_claim){ svc, t, earlier_tasks(pl, svc, t->slot) });
 	if (stored && md_pod_name(&t->service_labels))
 		plan_mates(pl, t, &p);
 	bool placed = place_by_plan(pl, t, &p, moving_task(pl, svc, t), why);
@@ -307,28 +310,28 @@ bool placement_assign(struct placement *pl, struct md_task *t, char **why)
 	if (!placed || !stored)
 		return placed;
 	free(t->volume_note);
-	t->volume_note = volume_plan_note(b->tx, &(struct volume_claim){ svc, t, earlier_tasks(pl, svc, t->slot) });
-	volume_plan_take(b->tx, svc, t);
+	t->volume_note = volume_plan_note(orch->tx, &(struct volume_claim){ svc, t, earlier_tasks(pl, svc, t->slot) });
+	volume_plan_take(orch->tx, svc, t);
 	return true;
 }
 
 /* ---- running tasks ---- */
 
-void placement_adopt(struct placement *pl, struct look *l)
+void placement_adopt(struct placement *pl, struct reconcile *rec)
 {
-	if (store_level(l->b->s) < MD_VOLUMES_LEVEL || !map_has(&pl->users, l->svc->spec.name))
+	if (store_level(rec->orch->s) < MD_VOLUMES_LEVEL || !map_has(&pl->users, rec->svc->spec.name))
 		return;
 	/* While it is scaled down, it is not known which replica stays. */
 	size_t live = 0;
-	for (size_t i = 0; i < l->slots.len; i++)
-		live += l->slots.data[i].live;
-	if (l->mode == MD_MODE_REPLICATED && live > 1 && live > md_service_wanted(l->svc) &&
-	    !md_service_by_slot(l->svc))
+	for (size_t i = 0; i < rec->slots.len; i++)
+		live += rec->slots.data[i].live;
+	if (rec->mode == MD_MODE_REPLICATED && live > 1 && live > md_service_wanted(rec->svc) &&
+	    !md_service_by_slot(rec->svc))
 		return;
-	for (size_t i = 0; i < l->views.len; i++) {
-		const struct view *v = &l->views.data[i];
+	for (size_t i = 0; i < rec->views.len; i++) {
+		const struct view *v = &rec->views.data[i];
 		if (!v->deleted && v->t->slot && !*v->t->move && task_started(v->t))
-			volume_plan_take(l->b->tx, l->svc, v->t);
+			volume_plan_take(rec->orch->tx, rec->svc, v->t);
 	}
 }
 
@@ -339,7 +342,7 @@ bool placement_at_home(const struct store_tx *tx, const struct md_service *svc, 
 	md_task_volume_uses(svc, t, &u);
 	for (size_t i = 0; i < u.use.n && !home; i++) {
 		const struct md_volume_copy *c = md_volume_copy_of(volume_get(tx, u.use.v[i].name), svc->spec.name);
-		home = u.use.v[i].tie != MD_TIE_NONE && c && ID_EQ(c->node, t->node);
+		home = u.use.v[i].affinity != MD_AFFINITY_NONE && c && ID_EQ(c->node, t->node);
 	}
 	md_volume_uses_fini(&u);
 	return home;
@@ -351,7 +354,7 @@ bool placement_bound(const struct store *s, const struct md_service *svc, const 
 	bool bound = false;
 	md_task_volume_uses(svc, t, &uses);
 	for (size_t i = 0; i < uses.use.n; i++)
-		bound |= uses.use.v[i].tie == MD_TIE_BINDS &&
+		bound |= uses.use.v[i].affinity == MD_AFFINITY_REQUIRED &&
 		         md_volume_current(store_by_name(s, STORE_VOLUME, uses.use.v[i].name));
 	md_volume_uses_fini(&uses);
 	return bound;

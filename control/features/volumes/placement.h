@@ -5,7 +5,7 @@
 #include "control/manager/orchestrator/slots.h"
 
 struct placement {
-	struct brain *brain;
+	struct orch *orch;
 	int64_t leads_since; /* reports reach this leader from then on; NEVER at first */
 	int64_t retry_at;    /* when the first wait for a report ends; NEVER: there is none */
 	/* Service name -> map of task id -> slot + 1: the tasks with volumes that have a node and have not ended. */
@@ -24,11 +24,11 @@ void placement_begin(struct placement *pl);
 /* A task that must end before t may start, because both would write one volume; or NULL. */
 const struct md_task *placement_writer(struct placement *pl, const struct md_task *t);
 /* Does a volume of the task, or of its pod, have a say in where it runs? */
-bool placement_matters(struct brain *b, const struct md_task *t);
+bool placement_matters(struct orch *orch, const struct md_task *t);
 /* Gives such a task its node and records it. False: *why says what it waits for; the caller frees it. */
 bool placement_assign(struct placement *pl, struct md_task *t, char **why);
 /* Binds the service to the copies that its running tasks have: after an upgrade, or after it was scaled down to one. */
-void placement_adopt(struct placement *pl, struct look *l);
+void placement_adopt(struct placement *pl, struct reconcile *rec);
 /* Is the task on a copy that its service is bound to? */
 bool placement_at_home(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t);
 /* Is it bound to a volume that exists? */

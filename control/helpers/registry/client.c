@@ -461,7 +461,7 @@ static void token_query(const struct token_request *t, struct buf *query)
 	}
 }
 
-static int judge_token(struct attempt *a, CURL *h, CURLcode rc, struct token_request *t, struct mesh_err *err)
+static int assess_token(struct attempt *a, CURL *h, CURLcode rc, struct token_request *t, struct mesh_err *err)
 {
 	CLEAN_FREE char *who = xasprintf("the token server of registry %s", a->client->host);
 	long status = status_of(h);
@@ -491,7 +491,7 @@ static int try_token(struct attempt *a, const char *url, const char *form, struc
 		t->token = challenge_token((char *)answer.data, answer.len);
 		t->identity = challenge_identity((char *)answer.data, answer.len);
 	}
-	int rc = judge_token(a, h, code, t, err);
+	int rc = assess_token(a, h, code, t, err);
 	curl_easy_cleanup(h);
 	if (answer.data)
 		mesh_wipe(answer.data, answer.len);
@@ -500,7 +500,7 @@ static int try_token(struct attempt *a, const char *url, const char *form, struc
 }
 
 /*
- * Gets an access token for the request a from the server that its challenge names. Returns as client_judge does: if the
+ * Gets an access token for the request a from the server that its challenge names. Returns as client_assess does: if the
  * server fails for the moment, a is tried again, and asks for a token again.
  */
 static int fetch_token(struct attempt *a, struct token_request *t, struct mesh_err *err)
@@ -532,7 +532,7 @@ static char *scope_of(const struct client *c)
 	return *c->repo ? xasprintf("repository:%s:pull%s", c->repo, c->pushes ? ",push" : "") : xstrdup("");
 }
 
-/* The registry asks for credentials. Returns as client_judge does. */
+/* The registry asks for credentials. Returns as client_assess does. */
 static int log_in(struct attempt *a, struct mesh_err *err)
 {
 	struct client *c = a->client;
@@ -568,7 +568,7 @@ static void add_guest(struct client *c, char *origin, char *token)
 	c->guests[0].token = token;
 }
 
-/* url, where a redirect has led to, refuses the request; it may take an anonymous token. Returns as client_judge does. */
+/* url, where a redirect has led to, refuses the request; it may take an anonymous token. Returns as client_assess does. */
 static int enter_as_guest(struct attempt *a, const char *url, long status, struct mesh_err *err)
 {
 	struct client *c = a->client;
@@ -604,7 +604,7 @@ static int missing(const struct attempt *a, struct mesh_err *err)
 	return CLIENT_MISSING;
 }
 
-int client_judge(struct attempt *a, CURL *h, CURLcode rc, struct mesh_err *err)
+int client_assess(struct attempt *a, CURL *h, CURLcode rc, struct mesh_err *err)
 {
 	struct client *c = a->client;
 	const char *url = NULL;
@@ -686,7 +686,7 @@ static void set_body(CURL *h, const struct exchange *x)
 	curl_easy_setopt(h, CURLOPT_LOW_SPEED_TIME, x->size ? STORING_S : STALLED_S);
 }
 
-/* Makes one try, and returns as client_judge does. */
+/* Makes one try, and returns as client_assess does. */
 static int try_once(struct client *c, struct attempt *a, const char *url, struct exchange *x, struct mesh_err *err)
 {
 	struct curl_slist *headers = x->header ? curl_slist_append(NULL, x->header) : NULL;
@@ -710,7 +710,7 @@ static int try_once(struct client *c, struct attempt *a, const char *url, struct
 	else if (x->body && x->status == 404)
 		rc = failure(a, h, code, who, err);
 	else if (!head || (x->status != 405 && x->status != 501)) /* not every registry knows HEAD */
-		rc = client_judge(a, h, code, err);
+		rc = client_assess(a, h, code, err);
 	if (!rc && x->status / 100 == 2)
 		read_headers(h, x);
 	curl_easy_cleanup(h);

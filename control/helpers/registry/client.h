@@ -99,11 +99,11 @@ bool client_leave_mirror(struct client *c, struct mesh_err *err);
 /* Creates a request for path in the repository ("manifests/latest"). The caller sets what becomes of the answer. */
 CURL *client_request(struct client *c, struct attempt *a, const char *path);
 /*
- * Judges a request that has ended. 0: the answer is good. 1: the caller shall try again after a->after_ms. Negative: it
+ * Assesses a request that has ended. 0: the answer is good. 1: the caller shall try again after a->after_ms. Negative: it
  * has failed, and err has the cause. CLIENT_MISSING: the registry does not have what was asked for; err has its words, if any.
  * MESH_E_NOT_FOUND: it cannot be reached. MESH_E_EXHAUSTED: it limits the requests.
  */
-int client_judge(struct attempt *a, CURL *curl, CURLcode rc, struct mesh_err *err) MESH_MUST_CHECK;
+int client_assess(struct attempt *a, CURL *curl, CURLcode rc, struct mesh_err *err) MESH_MUST_CHECK;
 
 /* Gets a document of at most max bytes. header: a line such as "Accept: ...", or NULL. type: its media type, or NULL. */
 int client_get(struct client *c, const char *path, const char *header, size_t max, struct buf *out, char type[96],

@@ -28,7 +28,7 @@ struct download {
 	int fd;
 	struct sha256_ctx sha;
 	int64_t have, skip; /* bytes written; bytes of this answer that are here already */
-	bool done, judged;  /* judged: the answer's status was looked at */
+	bool done, judged;  /* assessed: the answer's status was looked at */
 	bool locked;        /* this pull holds the file's lock, so it is the one to download the layer */
 	int error;          /* of a write */
 	CURL *running;
@@ -220,7 +220,7 @@ static int layer_ended(struct client *c, struct download *l, CURLcode code, stru
 	curl_easy_getinfo(l->running, CURLINFO_RESPONSE_CODE, &status);
 	if (!code && status / 100 == 2 && l->have < l->want->size)
 		code = CURLE_PARTIAL_FILE;
-	int rc = l->error ? layer_failed(c, l, err) : client_judge(&l->attempt, l->running, code, err);
+	int rc = l->error ? layer_failed(c, l, err) : client_assess(&l->attempt, l->running, code, err);
 	curl_multi_remove_handle(c->multi, l->running);
 	curl_easy_cleanup(TAKE(l->running));
 	l->next_ms = now_ms() + l->attempt.after_ms;

@@ -9,19 +9,19 @@
 #include "control/manager/store/store.h"
 
 struct admission;
-struct blistened;
-struct brain;
+struct listened;
+struct orch;
 struct disp;
 struct dp_endpoint;
 struct dp_service;
-struct look;
+struct reconcile;
 struct md_labels;
 struct world_kind;
 
 /* A feature on the leader. It begins anew with each leader. */
 struct feature_ctx {
 	const struct feature *feature;
-	struct brain *brain;
+	struct orch *orch;
 	/* When it needs a step; the feature sets it. 0: now, as at first, after a refusal and when the clock is set back. */
 	int64_t due;
 	void *data; /* its own state: feature.size bytes, zero at first */
@@ -66,10 +66,10 @@ struct feature {
 
 	/* Step. Every step calls these: before the services, for each one whose slots are sorted, and before tasks are placed. */
 	void (*step)(struct feature_ctx *c);
-	void (*reconcile)(struct feature_ctx *c, struct look *l);
+	void (*reconcile)(struct feature_ctx *c, struct reconcile *rec);
 	void (*after_services)(struct feature_ctx *c);
 	/* earlier: where the tasks before it listened; NULL: it must await no port. */
-	void (*new_task)(struct feature_ctx *c, const struct md_service *svc, const struct blistened *earlier,
+	void (*new_task)(struct feature_ctx *c, const struct md_service *svc, const struct listened *earlier,
 	                 struct md_task *t);
 
 	/* Constrain a placement. place returns true if it has assigned the task or has it wait. */

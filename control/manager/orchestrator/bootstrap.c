@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The first objects of a new cluster. */
+#include "control/manager/orchestrator/bootstrap.h"
+
 #include "base/mem.h"
 #include "control/manager/allocator/allocator.h"
-#include "control/manager/orchestrator/brain.h"
 #include "dataplane/state/state.h"
 
 /* Creates an object with the contents of from, except its id, versions and times. */
@@ -22,8 +22,8 @@ static bool announces_ipv6(const struct md_node *n)
 	return n->status.addr && !ip_addr_parse(n->status.addr, &addr, NULL) && !ip_addr_is_v4(&addr);
 }
 
-void brain_bootstrap(struct store_tx *tx, const struct md_cluster *cluster, const struct md_node *first,
-                     struct mesh_rng *rng)
+void orch_bootstrap(struct store_tx *tx, const struct md_cluster *cluster, const struct md_node *first,
+                    struct mesh_rng *rng)
 {
 	char id[MESH_ID_LEN + 1];
 	mesh_id_make(rng, id);
@@ -50,7 +50,7 @@ void brain_bootstrap(struct store_tx *tx, const struct md_cluster *cluster, cons
 	struct alloc *a = alloc_new();
 	alloc_cluster_put(a, c);
 	alloc_node_put(a, n);
-	/* If the pool has no room, the network has no subnet yet, and the brain tries again when nodes change. */
+	/* If the pool has no room, the network has no subnet yet, and the orchestrator tries again when nodes change. */
 	(void)!alloc_network(a, net, NULL);
 	alloc_free(a);
 }

@@ -1,55 +1,56 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Before a service loses some of its running tasks, the nodes are asked which of them are at work. */
+#include "control/manager/orchestrator/agenda.h"
+#include "control/manager/orchestrator/busy.h"
 #include "control/manager/orchestrator/slots.h"
 
 #define ANSWERS_NS (2 * NS_PER_SEC) /* tasks of nodes that answer later count as idle */
 
-struct bquestion {
+struct busy_question {
 	int64_t at;
 	bool sent, answered;
 	struct map busy; /* task id -> enum md_busy, as a pointer */
 };
 
-void brain_may_ask(struct brain *b)
+void orch_may_ask(struct orch *orch)
 {
-	b->may_ask = true;
+	orch->may_ask = true;
 }
 
-void busy_forget(struct brain *b, const char *service)
+void busy_forget(struct orch *orch, const char *service)
 {
-	struct bquestion *q = map_del(&b->questions, service);
+	struct busy_question *q = map_del(&orch->questions, service);
 	if (q)
 		map_fini(&q->busy);
 	free(q);
 }
 
-bool busy_known(struct look *l)
+bool busy_known(struct reconcile *rec)
 {
-	struct brain *b = l->b;
-	if (!b->may_ask)
+	struct orch *orch = rec->orch;
+	if (!orch->may_ask)
 		return true;
-	struct bquestion *q = map_get(&b->questions, l->m->id);
+	struct busy_question *q = map_get(&orch->questions, rec->m->id);
 	if (!q) {
-		q = XNEW(struct bquestion);
-		q->at = b->now;
-		map_put(&b->questions, l->m->id, q);
+		q = XNEW(struct busy_question);
+		q->at = orch->now;
+		map_put(&orch->questions, rec->m->id, q);
 	}
-	if (q->answered || b->now < q->at || b->now >= q->at + ANSWERS_NS)
+	if (q->answered || orch->now < q->at || orch->now >= q->at + ANSWERS_NS)
 		return true;
-	wake_at(l, q->at + ANSWERS_NS);
+	wake_at(rec, q->at + ANSWERS_NS);
 	return false;
 }
 
-enum md_busy busy_of(const struct look *l, const struct md_task *t)
+enum md_busy busy_of(const struct reconcile *rec, const struct md_task *t)
 {
-	const struct bquestion *q = map_get(&l->b->questions, l->m->id);
+	const struct busy_question *q = map_get(&rec->orch->questions, rec->m->id);
 	return q ? (enum md_busy)(uintptr_t)map_get(&q->busy, t->meta.id) : MD_BUSY_IDLE;
 }
 
-bool brain_next_question(struct brain *b, service_id *service)
+bool orch_next_question(struct orch *orch, service_id *service)
 {
-	MAP_FOREACH(&b->questions, e) {
-		struct bquestion *q = e->value;
+	MAP_FOREACH(&orch->questions, e) {
+		struct busy_question *q = e->value;
 		if (q->sent)
 			continue;
 		q->sent = true;
@@ -59,23 +60,23 @@ bool brain_next_question(struct brain *b, service_id *service)
 	return false;
 }
 
-void brain_busy(struct brain *b, const char *service, const char *node, const struct wire_busy *answer)
+void orch_busy(struct orch *orch, const char *service, const char *node, const struct wire_busy *answer)
 {
-	struct bquestion *q = map_get(&b->questions, service);
+	struct busy_question *q = map_get(&orch->questions, service);
 	for (size_t i = 0; q && i < answer->tasks.n; i++) {
 		const struct wire_busy_task *x = &answer->tasks.v[i];
-		const struct md_task *t = store_get(b->s, STORE_TASK, x->task.s);
+		const struct md_task *t = store_get(orch->s, STORE_TASK, x->task.s);
 		/* A node speaks for its own tasks only. */
 		if (t && streq(t->node.s, node) && x->busy && x->busy <= MD_BUSY_WORKS)
 			map_put(&q->busy, t->meta.id, (void *)(uintptr_t)x->busy);
 	}
 }
 
-void brain_answered(struct brain *b, const char *service)
+void orch_answered(struct orch *orch, const char *service)
 {
-	struct bquestion *q = map_get(&b->questions, service);
+	struct busy_question *q = map_get(&orch->questions, service);
 	if (!q)
 		return;
 	q->answered = true;
-	brain_dirty(b, service);
+	orch_dirty(orch, service);
 }

@@ -1,7 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Which slots a service has, in each of the four modes. */
+#include "control/manager/orchestrator/modes.h"
+
+#include "control/manager/orchestrator/agenda.h"
+#include "control/manager/orchestrator/busy.h"
+#include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/lost.h"
+#include "control/manager/orchestrator/rebalance.h"
 #include "control/manager/orchestrator/recovery.h"
-#include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/restart.h"
+#include "control/manager/orchestrator/tasks.h"
+#include "control/manager/orchestrator/timed.h"
+#include "control/manager/orchestrator/updater.h"
 #include "control/model/pod.h"
 
 /* ---- replicated ---- */
@@ -42,10 +51,10 @@ static int by_number(const void *x, const void *y)
 	return a->s->num < b->s->num ? -1 : a->s->num > b->s->num;
 }
 
-static void remove_slot(struct look *l, struct slot *s)
+static void remove_slot(struct reconcile *rec, struct slot *s)
 {
 	for (size_t i = 0; i < s->n; i++)
-		view_set_desired(l, &s->v[i], MD_TASK_REMOVE);
+		view_set_desired(rec, &s->v[i], MD_TASK_REMOVE);
 	s->live = false;
 	s->last = s->good = s->outdated = s->stranded = NULL;
 }
@@ -54,21 +63,21 @@ static void remove_slot(struct look *l, struct slot *s)
  * Keeps the slot with the service's data first, then those with a running task, then those at work, then those on nodes with
  * few tasks of the service, then the oldest.
  */
-static void scale_down(struct look *l, struct rank *r, size_t n, size_t keep)
+static void scale_down(struct reconcile *rec, struct rank *r, size_t n, size_t keep)
 {
 	struct map on_node = { 0 };
 	size_t up = 0;
 	/* The members of a pod must keep the same slots. */
-	bool in_order = md_pod_name(&l->svc->spec.labels) || service_is(l->svc, SERVICE_NUMBERED);
+	bool in_order = md_pod_name(&rec->svc->spec.labels) || service_is(rec->svc, SERVICE_NUMBERED);
 	for (size_t i = 0; i < n; i++) {
 		const struct view *v = face(r[i].s);
-		r[i].up = v && task_up(l->svc, v->t) && v->node && !md_node_absent(v->node);
-		r[i].home = v && task_is(l->b, l->svc, v->t, TASK_HAS_DATA);
+		r[i].up = v && task_up(rec->svc, v->t) && v->node && !md_node_absent(v->node);
+		r[i].home = v && task_is(rec->orch, rec->svc, v->t, TASK_HAS_DATA);
 		r[i].since = v ? v->t->meta.created_at : INT64_MAX;
-		r[i].busy = r[i].up ? busy_of(l, v->t) : MD_BUSY_IDLE;
+		r[i].busy = r[i].up ? busy_of(rec, v->t) : MD_BUSY_IDLE;
 		up += r[i].up;
 	}
-	if (keep && up > keep && !in_order && !busy_known(l))
+	if (keep && up > keep && !in_order && !busy_known(rec))
 		return;
 	qsort(r, n, sizeof(*r), by_worth);
 	for (size_t i = 0; i < n; i++) {
@@ -82,71 +91,72 @@ static void scale_down(struct look *l, struct rank *r, size_t n, size_t keep)
 	map_fini(&on_node);
 	qsort(r, n, sizeof(*r), in_order ? by_number : by_worth);
 	for (size_t i = keep; i < n; i++) {
-		if (l->b->budget <= 0) {
-			brain_dirty(l->b, l->m->id);
+		if (rec->orch->budget <= 0) {
+			orch_dirty(rec->orch, rec->m->id);
 			return;
 		}
-		remove_slot(l, r[i].s);
+		remove_slot(rec, r[i].s);
 	}
-	busy_forget(l->b, l->m->id);
+	busy_forget(rec->orch, rec->m->id);
 }
 
-/* New slots get the lowest free numbers. l->slots is sorted by number. */
-static void scale_up(struct look *l, size_t missing)
+/* New slots get the lowest free numbers. rec->slots is sorted by number. */
+static void scale_up(struct reconcile *rec, size_t missing)
 {
 	size_t i = 0;
 	for (uint64_t num = 1; missing; num++) {
-		while (i < l->slots.len && l->slots.data[i].num < num)
+		while (i < rec->slots.len && rec->slots.data[i].num < num)
 			i++;
-		if (i < l->slots.len && l->slots.data[i].num == num && l->slots.data[i].live)
+		if (i < rec->slots.len && rec->slots.data[i].num == num && rec->slots.data[i].live)
 			continue;
-		if (l->b->budget <= 0) {
-			brain_dirty(l->b, l->m->id);
+		if (rec->orch->budget <= 0) {
+			orch_dirty(rec->orch, rec->m->id);
 			return;
 		}
 		struct slot fresh = { .num = num, .node = "" };
-		bool wait = i < l->slots.len && l->slots.data[i].num == num && still_stopping(l, &l->slots.data[i]);
-		slot_create(l, &fresh, wait ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
+		bool wait =
+			i < rec->slots.len && rec->slots.data[i].num == num && still_stopping(rec, &rec->slots.data[i]);
+		slot_create(rec, &fresh, wait ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
 		missing--;
 	}
 }
 
-void replicated_decide(struct look *l)
+void replicated_decide(struct reconcile *rec)
 {
-	size_t want = (size_t)md_service_wanted(l->svc), n = 0;
-	CLEAN_FREE struct rank *r = xcalloc(l->slots.len + 1, sizeof(*r));
-	for (size_t i = 0; i < l->slots.len; i++) {
-		struct slot *s = &l->slots.data[i];
+	size_t want = (size_t)md_service_wanted(rec->svc), n = 0;
+	CLEAN_FREE struct rank *r = xcalloc(rec->slots.len + 1, sizeof(*r));
+	for (size_t i = 0; i < rec->slots.len; i++) {
+		struct slot *s = &rec->slots.data[i];
 		if (!s->num) /* from when the service was global */
-			remove_slot(l, s);
+			remove_slot(rec, s);
 		else if (s->live)
 			r[n++].s = s;
 	}
 	if (n > want)
-		scale_down(l, r, n, want);
+		scale_down(rec, r, n, want);
 	else
-		busy_forget(l->b, l->m->id);
-	update_count(l);
-	for (size_t i = 0; i < l->slots.len; i++)
-		if (l->slots.data[i].live)
-			slot_decide(l, &l->slots.data[i]);
+		busy_forget(rec->orch, rec->m->id);
+	update_count(rec);
+	for (size_t i = 0; i < rec->slots.len; i++)
+		if (rec->slots.data[i].live)
+			slot_decide(rec, &rec->slots.data[i]);
 	if (n < want)
-		scale_up(l, want - n);
+		scale_up(rec, want - n);
 	else if (n == want)
-		rebalance_decide(l);
+		rebalance_decide(rec);
 }
 
 /* ---- global ---- */
 
-static struct slot *slot_of_node(struct look *l, const char *node)
+static struct slot *slot_of_node(struct reconcile *rec, const char *node)
 {
-	size_t lo = 0, hi = l->slots.len; /* sorted: slots of nodes by id, then numbered ones */
+	size_t lo = 0, hi = rec->slots.len; /* sorted: slots of nodes by id, then numbered ones */
 	while (lo < hi) {
 		size_t mid = (lo + hi) / 2;
-		const struct slot *s = &l->slots.data[mid];
+		const struct slot *s = &rec->slots.data[mid];
 		int d = s->num ? 1 : strcmp(s->node, node);
 		if (!d)
-			return &l->slots.data[mid];
+			return &rec->slots.data[mid];
 		if (d < 0)
 			lo = mid + 1;
 		else
@@ -155,65 +165,65 @@ static struct slot *slot_of_node(struct look *l, const char *node)
 	return NULL;
 }
 
-bool node_takes(const struct look *l, const struct md_node *n)
+bool node_takes(const struct reconcile *rec, const struct md_node *n)
 {
 	return n && n->status.state == MD_NODE_READY && md_node_available(n) == MD_AVAIL_ACTIVE &&
-	       (l->match ? sched_matcher_ok(l->match, n) : sched_node_matches(&l->svc->spec.task, n));
+	       (rec->match ? sched_matcher_ok(rec->match, n) : sched_node_matches(&rec->svc->spec.task, n));
 }
 
-static void leave_node(struct look *l, struct slot *s)
+static void leave_node(struct reconcile *rec, struct slot *s)
 {
 	for (size_t i = 0; i < s->n; i++)
 		if (!s->v[i].deleted && md_task_wanted(s->v[i].t))
-			view_set_desired(l, &s->v[i], MD_TASK_SHUTDOWN);
+			view_set_desired(rec, &s->v[i], MD_TASK_SHUTDOWN);
 }
 
-static void decide_node(struct look *l, struct slot *s)
+static void decide_node(struct reconcile *rec, struct slot *s)
 {
-	const struct md_node *n = sched_node(l->b->sched, s->node);
-	if (lost_awaited(s->good) || lost_awaited(s->outdated) || lost_decide(l, s) == LOST_KEEP) {
-		s->finished = l->mode == MD_MODE_GLOBAL; /* an update does not wait for the node; a job's run does */
-	} else if (s->down || !node_keeps_tasks(n) || !sched_matcher_ok(l->match, n)) {
-		leave_node(l, s);
+	const struct md_node *n = sched_node(rec->orch->sched, s->node);
+	if (lost_awaited(s->good) || lost_awaited(s->outdated) || lost_decide(rec, s) == LOST_KEEP) {
+		s->finished = rec->mode == MD_MODE_GLOBAL; /* an update does not wait for the node; a job's run does */
+	} else if (s->down || !node_keeps_tasks(n) || !sched_matcher_ok(rec->match, n)) {
+		leave_node(rec, s);
 		s->good = s->outdated = s->stranded = NULL;
 		s->finished = true;
-	} else if (node_takes(l, n) || s->good) {
-		slot_decide(l, s);
+	} else if (node_takes(rec, n) || s->good) {
+		slot_decide(rec, s);
 	} else {
 		s->finished = true; /* a paused node keeps its tasks and gets no new ones */
 	}
 }
 
 /* Creates tasks on nodes without a slot, and counts them. job: also in slots whose tasks are all of earlier runs. */
-static size_t new_nodes(struct look *l, bool job)
+static size_t new_nodes(struct reconcile *rec, bool job)
 {
 	size_t n_new = 0;
-	for (size_t i = 0; i < sched_node_slots(l->b->sched); i++) {
-		const struct md_node *n = sched_node_at(l->b->sched, i);
-		const struct slot *s = n ? slot_of_node(l, n->meta.id) : NULL;
-		if (!node_takes(l, n) || (s && (s->live || !job)))
+	for (size_t i = 0; i < sched_node_slots(rec->orch->sched); i++) {
+		const struct md_node *n = sched_node_at(rec->orch->sched, i);
+		const struct slot *s = n ? slot_of_node(rec, n->meta.id) : NULL;
+		if (!node_takes(rec, n) || (s && (s->live || !job)))
 			continue;
-		if (l->b->budget <= 0) {
-			brain_dirty(l->b, l->m->id);
+		if (rec->orch->budget <= 0) {
+			orch_dirty(rec->orch, rec->m->id);
 			return n_new;
 		}
 		struct slot fresh = { .node = n->meta.id };
-		slot_create(l, &fresh, s && still_stopping(l, s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
+		slot_create(rec, &fresh, s && still_stopping(rec, s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
 		n_new++;
 	}
 	return n_new;
 }
 
-void global_decide(struct look *l)
+void global_decide(struct reconcile *rec)
 {
-	for (size_t i = 0; i < l->slots.len; i++)
-		if (l->slots.data[i].num)
-			remove_slot(l, &l->slots.data[i]);
-	update_count(l);
-	for (size_t i = 0; i < l->slots.len; i++)
-		if (!l->slots.data[i].num)
-			decide_node(l, &l->slots.data[i]);
-	(void)new_nodes(l, false);
+	for (size_t i = 0; i < rec->slots.len; i++)
+		if (rec->slots.data[i].num)
+			remove_slot(rec, &rec->slots.data[i]);
+	update_count(rec);
+	for (size_t i = 0; i < rec->slots.len; i++)
+		if (!rec->slots.data[i].num)
+			decide_node(rec, &rec->slots.data[i]);
+	(void)new_nodes(rec, false);
 }
 
 /* ---- jobs ---- */
@@ -224,46 +234,46 @@ static uint64_t iteration_of(const struct md_task *t)
 }
 
 /* Does the newest task of the slot belong to the current run of the job? */
-static bool this_run(const struct look *l, const struct slot *s)
+static bool this_run(const struct reconcile *rec, const struct slot *s)
 {
-	return s->last && iteration_of(s->last->t) == l->svc->job_status->iteration.index;
+	return s->last && iteration_of(s->last->t) == rec->svc->job_status->iteration.index;
 }
 
 /* A changed template starts a new run, even if the API did not count one. */
-static void check_iteration(struct look *l)
+static void check_iteration(struct reconcile *rec)
 {
-	const struct md_service *s = l->svc;
+	const struct md_service *s = rec->svc;
 	bool stale = !s->job_status;
-	for (size_t i = 0; i < l->views.len && !stale; i++) {
-		if (l->views.data[i].deleted)
+	for (size_t i = 0; i < rec->views.len && !stale; i++) {
+		if (rec->views.data[i].deleted)
 			continue;
-		const struct md_task *t = l->views.data[i].t;
+		const struct md_task *t = rec->views.data[i].t;
 		stale = t->desired_state < MD_TASK_REMOVE && iteration_of(t) == s->job_status->iteration.index &&
-		        !brain_task_current(l->b, s, t);
+		        !orch_task_current(rec->orch, s, t);
 	}
 	if (!stale)
 		return;
-	struct md_service *e = brain_edit_service(l->b, s->meta.id);
-	md_job_renew(e, e->job_status ? e->job_status->iteration.index + 1 : 0, l->b->now, false);
-	l->svc = e;
+	struct md_service *e = orch_edit_service(rec->orch, s->meta.id);
+	md_job_renew(e, e->job_status ? e->job_status->iteration.index + 1 : 0, rec->orch->now, false);
+	rec->svc = e;
 }
 
 /* timed: earlier runs are kept as history, and one that still goes on ends by itself unless a new one has begun. */
-static void drop_old_runs(struct look *l, bool timed)
+static void drop_old_runs(struct reconcile *rec, bool timed)
 {
-	const struct md_job_status *j = l->svc->job_status;
-	for (size_t i = 0; i < l->slots.len; i++) {
-		struct slot *s = &l->slots.data[i];
+	const struct md_job_status *j = rec->svc->job_status;
+	for (size_t i = 0; i < rec->slots.len; i++) {
+		struct slot *s = &rec->slots.data[i];
 		for (size_t k = 0; k < s->n; k++) {
 			struct view *v = &s->v[k];
 			if (v->deleted || iteration_of(v->t) == j->iteration.index)
 				continue;
 			if (!timed)
-				view_set_desired(l, v, MD_TASK_REMOVE);
+				view_set_desired(rec, v, MD_TASK_REMOVE);
 			else if (j->clock == MD_JOB_RUNS && md_task_wanted(v->t))
-				view_set_desired(l, v, MD_TASK_SHUTDOWN);
+				view_set_desired(rec, v, MD_TASK_SHUTDOWN);
 		}
-		s->live = s->live && (!s->last || this_run(l, s));
+		s->live = s->live && (!s->last || this_run(rec, s));
 		if (!s->live)
 			s->last = s->good = s->outdated = s->stranded = NULL;
 	}
@@ -283,87 +293,87 @@ static bool slot_complete(const struct slot *s)
 }
 
 /* Is it unknown how the slot's task ended? Then the job does not repeat it. */
-static bool slot_unknown(struct look *l, struct slot *s)
+static bool slot_unknown(struct reconcile *rec, struct slot *s)
 {
 	struct view *v = s->last;
 	if (!v)
 		return false;
 	if (md_task_wanted(v->t) && streq(v->t->status.message, ALONE_UNREPORTED) && v->node &&
 	    v->node->status.state == MD_NODE_DOWN) {
-		struct md_task *e = brain_edit_task(l->b, v->t->meta.id);
-		alone_orphan(e, l->b->now);
+		struct md_task *e = orch_edit_task(rec->orch, v->t->meta.id);
+		alone_orphan(e, rec->orch->now);
 		v->t = e;
-		view_set_desired(l, v, MD_TASK_SHUTDOWN);
+		view_set_desired(rec, v, MD_TASK_SHUTDOWN);
 	}
 	return v->t->status.state == MD_TASK_ORPHANED && !lost_with_node(v->t);
 }
 
 /* These two say whether the run still goes on. */
-static bool replicated_job(struct look *l)
+static bool replicated_job(struct reconcile *rec)
 {
-	const struct md_replicated_job *j = l->svc->spec.mode.replicated_job;
+	const struct md_replicated_job *j = rec->svc->spec.mode.replicated_job;
 	uint64_t total = j->total_completions.set ? j->total_completions.v
 	                 : j->max_concurrent.set  ? j->max_concurrent.v
 	                                          : 1;
 	uint64_t at_once = j->max_concurrent.set && j->max_concurrent.v ? j->max_concurrent.v : total;
 	uint64_t taken = 0, active = 0;
 	bool unknown = false; /* so are the completions that would have followed */
-	for (size_t i = 0; i < l->slots.len; i++) {
-		struct slot *s = &l->slots.data[i];
+	for (size_t i = 0; i < rec->slots.len; i++) {
+		struct slot *s = &rec->slots.data[i];
 		if (!s->live)
 			continue;
 		taken++;
-		if (slot_unknown(l, s)) {
+		if (slot_unknown(rec, s)) {
 			unknown = true;
 			continue;
 		}
 		if (slot_complete(s)) {
-			leave_node(l, s); /* stops other tasks of the slot */
+			leave_node(rec, s); /* stops other tasks of the slot */
 			continue;
 		}
-		slot_decide(l, s); /* restarts it, or replaces it if its node is gone */
+		slot_decide(rec, s); /* restarts it, or replaces it if its node is gone */
 		active += !s->finished;
 	}
 	uint64_t room = at_once > active ? at_once - active : 0, left = total > taken && !unknown ? total - taken : 0;
-	scale_up(l, (size_t)(room < left ? room : left));
+	scale_up(rec, (size_t)(room < left ? room : left));
 	return active || (room && left);
 }
 
-static bool global_job(struct look *l)
+static bool global_job(struct reconcile *rec)
 {
 	bool active = false;
-	for (size_t i = 0; i < l->slots.len; i++) {
-		struct slot *s = &l->slots.data[i];
-		if (slot_complete(s) || slot_unknown(l, s)) {
-			leave_node(l, s);
+	for (size_t i = 0; i < rec->slots.len; i++) {
+		struct slot *s = &rec->slots.data[i];
+		if (slot_complete(s) || slot_unknown(rec, s)) {
+			leave_node(rec, s);
 		} else if (s->live) {
-			decide_node(l, s);
+			decide_node(rec, s);
 			active = active || !s->finished;
 		}
 	}
-	return new_nodes(l, true) || active;
+	return new_nodes(rec, true) || active;
 }
 
-static bool any_wanted(const struct look *l)
+static bool any_wanted(const struct reconcile *rec)
 {
-	for (size_t i = 0; i < l->views.len; i++)
-		if (!l->views.data[i].deleted && md_task_wanted(l->views.data[i].t))
+	for (size_t i = 0; i < rec->views.len; i++)
+		if (!rec->views.data[i].deleted && md_task_wanted(rec->views.data[i].t))
 			return true;
 	return false;
 }
 
-void job_decide(struct look *l)
+void job_decide(struct reconcile *rec)
 {
 	struct md_cron c;
-	bool timed = !md_cron_parse(&l->svc->spec.labels, &c, NULL) && c.timed, busy;
-	check_iteration(l);
-	drop_old_runs(l, timed);
-	if (timed && l->svc->job_status->clock != MD_JOB_RUNS)
-		busy = any_wanted(l);
-	else if (l->mode == MD_MODE_REPLICATED_JOB)
-		busy = replicated_job(l);
+	bool timed = !md_cron_parse(&rec->svc->spec.labels, &c, NULL) && c.timed, busy;
+	check_iteration(rec);
+	drop_old_runs(rec, timed);
+	if (timed && rec->svc->job_status->clock != MD_JOB_RUNS)
+		busy = any_wanted(rec);
+	else if (rec->mode == MD_MODE_REPLICATED_JOB)
+		busy = replicated_job(rec);
 	else
-		busy = global_job(l);
+		busy = global_job(rec);
 	if (timed)
-		timed_decide(l, &c, busy);
+		timed_decide(rec, &c, busy);
 }

@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Gives new tasks addresses, then nodes; all tasks of one spec together. */
+#include "control/manager/orchestrator/place.h"
+
+#include "control/manager/orchestrator/agenda.h"
+#include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/pods.h"
 #include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/tasks.h"
+#include "control/manager/orchestrator/updater.h"
 #include "control/manager/scheduler/last_resort.h"
 #include "control/model/pod.h"
 
@@ -12,10 +18,10 @@ struct pick {
 	bool pod;
 };
 
-static int by_spec(const void *x, const void *y, void *brain)
+static int by_spec(const void *x, const void *y, void *orch)
 {
 	const struct pick *a = x, *b = y;
-	int d = a->pod || b->pod ? pod_order(brain, a->t, b->t) : 0;
+	int d = a->pod || b->pod ? pod_order(orch, a->t, b->t) : 0;
 	if (!d)
 		d = strcmp(a->t->service.s, b->t->service.s);
 	if (d)
@@ -31,132 +37,132 @@ static bool same_group(const struct md_task *a, const struct md_task *b)
 }
 
 /* It goes behind the others that wait. */
-static void set_waiting(struct brain *b, const char *id)
+static void set_waiting(struct orch *orch, const char *id)
 {
-	map_del(&b->fresh, id);
-	map_del(&b->waiting, id);
-	ids_add(&b->waiting, id);
+	map_del(&orch->fresh, id);
+	map_del(&orch->waiting, id);
+	ids_add(&orch->waiting, id);
 }
 
-void place_wait(struct brain *b, const struct md_task *t, int state, const char *message, const char *why)
+void place_wait(struct orch *orch, const struct md_task *t, int state, const char *message, const char *why)
 {
-	set_waiting(b, t->meta.id);
+	set_waiting(orch, t->meta.id);
 	if (t->status.state >= state && streq(t->status.err, why) && streq(t->status.message, message))
 		return;
 	CLEAN_FREE char *said = xstrdup(message); /* a copy: message may be the task's own */
-	struct md_task *e = brain_edit_task(b, t->meta.id);
+	struct md_task *e = orch_edit_task(orch, t->meta.id);
 	if (e->status.state < state)
 		e->status.state = state;
 	str_set(&e->status.err, why);
 	str_set(&e->status.message, said);
-	e->status.timestamp = b->now;
+	e->status.timestamp = orch->now;
 }
 
-void place_assigned(struct brain *b, struct md_task *t, const char *message)
+void place_assigned(struct orch *orch, struct md_task *t, const char *message)
 {
 	t->status.state = MD_TASK_ASSIGNED;
-	t->status.timestamp = b->now;
+	t->status.timestamp = orch->now;
 	str_set(&t->status.err, NULL);
 	str_set(&t->status.message, message);
-	map_del(&b->fresh, t->meta.id);
-	map_del(&b->waiting, t->meta.id);
+	map_del(&orch->fresh, t->meta.id);
+	map_del(&orch->waiting, t->meta.id);
 }
 
 /* Allocates addresses; false when the task has to wait. */
-static bool allocate(struct brain *b, const struct md_task *t)
+static bool allocate(struct orch *orch, const struct md_task *t)
 {
-	struct bservice *v = brain_service(b, t->service.s);
+	struct service_state *v = orch_service(orch, t->service.s);
 	if (v->alloc_error) {
-		place_wait(b, t, MD_TASK_NEW, t->status.message, v->alloc_error);
+		place_wait(orch, t, MD_TASK_NEW, t->status.message, v->alloc_error);
 		return false;
 	}
 	if (t->status.state >= MD_TASK_PENDING)
 		return true;
 	/* Its status says already that the network is full. */
-	if (t->status.err && *t->status.err && !alloc_task_room(b->alloc, t)) {
-		set_waiting(b, t->meta.id);
+	if (t->status.err && *t->status.err && !alloc_task_room(orch->alloc, t)) {
+		set_waiting(orch, t->meta.id);
 		return false;
 	}
 	struct mesh_err err = { 0 };
-	struct md_task *e = brain_edit_task(b, t->meta.id);
-	if (alloc_task(b->alloc, e, &err)) {
-		place_wait(b, e, MD_TASK_NEW, e->status.message, err.msg);
+	struct md_task *e = orch_edit_task(orch, t->meta.id);
+	if (alloc_task(orch->alloc, e, &err)) {
+		place_wait(orch, e, MD_TASK_NEW, e->status.message, err.msg);
 		return false;
 	}
 	e->status.state = MD_TASK_PENDING;
-	e->status.timestamp = b->now;
+	e->status.timestamp = orch->now;
 	str_set(&e->status.message, "pending task scheduling");
 	str_set(&e->status.err, NULL);
 	return true;
 }
 
-static void explain_node(struct brain *b, const struct md_task *t)
+static void explain_node(struct orch *orch, const struct md_task *t)
 {
 	char text[SCHED_TEXT_MAX], detail[SCHED_TEXT_MAX];
-	sched_explain(b->sched, t, text, detail);
+	sched_explain(orch->sched, t, text, detail);
 	CLEAN_FREE char *message = xasprintf("pending task scheduling%s%s", detail[0] ? ": " : "", detail);
-	place_wait(b, t, MD_TASK_PENDING, message, text);
+	place_wait(orch, t, MD_TASK_PENDING, message, text);
 }
 
-static void confirm(struct brain *b, const struct md_task *t)
+static void confirm(struct orch *orch, const struct md_task *t)
 {
-	struct md_task *e = brain_edit_task(b, t->meta.id);
-	if (sched_confirm(b->sched, e) == SCHED_OK)
-		place_assigned(b, e, "scheduler confirmed task can run on preassigned node");
+	struct md_task *e = orch_edit_task(orch, t->meta.id);
+	if (sched_confirm(orch->sched, e) == SCHED_OK)
+		place_assigned(orch, e, "scheduler confirmed task can run on preassigned node");
 	else
-		explain_node(b, e);
+		explain_node(orch, e);
 }
 
-static bool placed_by_feature(struct brain *b, const struct md_task *t)
+static bool placed_by_feature(struct orch *orch, const struct md_task *t)
 {
-	CONTEXT_EACH(b, c, place)
+	CONTEXT_EACH(orch, c, place)
 		if (c->feature->place(c, t))
 			return true;
 	return false;
 }
 
 /* Places v[0..n), tasks of one spec. */
-static void place_group(struct brain *b, const struct pick *v, size_t n)
+static void place_group(struct orch *orch, const struct pick *v, size_t n)
 {
 	struct sched_batch *batch = NULL;
 	bool full = false;
 	char text[SCHED_TEXT_MAX] = "", detail[SCHED_TEXT_MAX] = "";
 	CLEAN_FREE char *message = NULL;
-	for (size_t i = 0; i < n && b->budget > 0; i++) {
+	for (size_t i = 0; i < n && orch->budget > 0; i++) {
 		const char *id = v[i].t->meta.id;
-		if (!allocate(b, store_tx_get(b->tx, STORE_TASK, id)))
+		if (!allocate(orch, store_tx_get(orch->tx, STORE_TASK, id)))
 			continue;
-		const struct md_task *t = store_tx_get(b->tx, STORE_TASK, id);
-		if (placed_by_feature(b, t)) {
+		const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, id);
+		if (placed_by_feature(orch, t)) {
 			sched_batch_free(TAKE(batch)); /* its counts of tasks are out of date */
 			continue;
 		}
 		if (!ID_EMPTY(t->node)) {
-			confirm(b, t);
+			confirm(orch, t);
 			continue;
 		}
 		if (md_pod_name(&t->service_labels)) {
-			struct md_task *e = brain_edit_task(b, id);
-			if (pod_place(b, e, text))
-				place_assigned(b, e, "scheduler assigned task to the node of its pod");
+			struct md_task *e = orch_edit_task(orch, id);
+			if (pod_place(orch, e, text))
+				place_assigned(orch, e, "scheduler assigned task to the node of its pod");
 			else
-				place_wait(b, e, MD_TASK_PENDING,
+				place_wait(orch, e, MD_TASK_PENDING,
 				           "pending task scheduling: all tasks of a pod need one node", text);
 			continue;
 		}
 		if (!full) {
-			struct md_task *e = brain_edit_task(b, id);
+			struct md_task *e = orch_edit_task(orch, id);
 			if (!batch)
-				batch = sched_batch_new(b->sched, v[0].t, b->now);
+				batch = sched_batch_new(orch->sched, v[0].t, orch->now);
 			if (sched_place(batch, e)) {
-				place_assigned(b, e, "scheduler assigned task to node");
+				place_assigned(orch, e, "scheduler assigned task to node");
 				continue;
 			}
 			full = true;
-			sched_explain(b->sched, e, text, detail);
+			sched_explain(orch->sched, e, text, detail);
 			message = xasprintf("pending task scheduling%s%s", detail[0] ? ": " : "", detail);
 		}
-		place_wait(b, store_tx_get(b->tx, STORE_TASK, id), MD_TASK_PENDING, message, text);
+		place_wait(orch, store_tx_get(orch->tx, STORE_TASK, id), MD_TASK_PENDING, message, text);
 	}
 	sched_batch_free(batch);
 }
@@ -172,22 +178,23 @@ static void note_waiting(struct map *slots, const struct md_task *t)
 }
 
 /* The outdated tasks of v's service that stop before their successors start, by slot. The tasks are borrowed. */
-static void find_predecessors(struct brain *b, const struct pick *v, size_t n, struct map *out)
+static void find_predecessors(struct orch *orch, const struct pick *v, size_t n, struct map *out)
 {
 	struct map waiting = { 0 };
 	char key[SLOT_KEY_MAX];
-	const struct md_service *svc = store_tx_get(b->tx, STORE_SERVICE, v[0].t->service.s);
+	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, v[0].t->service.s);
 	if (!svc || update_starts_first(svc))
 		return;
 	for (size_t i = 0; i < n; i++)
 		note_waiting(&waiting, v[i].t);
-	struct store_list all = waiting.count ? store_tasks_of_service(b->s, svc->meta.id) : (struct store_list){ 0 };
+	struct store_list all =
+		waiting.count ? store_tasks_of_service(orch->s, svc->meta.id) : (struct store_list){ 0 };
 	for (size_t i = 0; i < all.n; i++)
 		note_waiting(&waiting, all.v[i]);
 	for (size_t i = 0; i < all.n; i++) {
-		const struct md_task *t = store_tx_get(b->tx, STORE_TASK, ((const struct md_meta *)all.v[i])->id);
+		const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, ((const struct md_meta *)all.v[i])->id);
 		if (t && task_started(t) && map_has(&waiting, slot_key(t->slot, t->node.s, key)) &&
-		    !brain_task_current(b, svc, t))
+		    !orch_task_current(orch, svc, t))
 			map_put(out, key, (void *)t);
 	}
 	map_fini(&waiting);
@@ -209,72 +216,72 @@ static bool needs_room(const struct md_task *t)
 }
 
 /* Records old as if it were stopping, so that like is spread as after the update. A limit for each node still counts it. */
-static void put_leaving(struct brain *b, const struct md_task *old, const struct md_task *like)
+static void put_leaving(struct orch *orch, const struct md_task *old, const struct md_task *like)
 {
 	struct md_task leaving = *old;
 	if (!limited_per_node(like))
 		leaving.desired_state = MD_TASK_SHUTDOWN;
-	sched_task_put(b->sched, &leaving);
+	sched_task_put(orch->sched, &leaving);
 }
 
 /* Places tasks of one spec. A successor may take the room of its own predecessor, since the two never run together. */
-static void place_spec(struct brain *b, const struct pick *v, size_t n)
+static void place_spec(struct orch *orch, const struct pick *v, size_t n)
 {
 	struct map olds = { 0 };
 	char key[SLOT_KEY_MAX];
 	const struct md_task *like = v[0].t;
-	find_predecessors(b, v, n, &olds);
+	find_predecessors(orch, v, n, &olds);
 	MAP_FOREACH(&olds, e)
-		put_leaving(b, e->value, like);
+		put_leaving(orch, e->value, like);
 	if (!olds.count || !needs_room(like))
-		place_group(b, v, n);
+		place_group(orch, v, n);
 	else
 		for (size_t i = 0; i < n; i++) {
 			const struct md_task *old = map_get(&olds, slot_key(v[i].t->slot, v[i].t->node.s, key));
 			if (old)
-				sched_task_del(b->sched, old->meta.id);
-			place_group(b, v + i, 1);
+				sched_task_del(orch->sched, old->meta.id);
+			place_group(orch, v + i, 1);
 			if (old)
-				put_leaving(b, old, like);
+				put_leaving(orch, old, like);
 		}
 	MAP_FOREACH(&olds, e)
-		sched_task_put(b->sched, e->value);
+		sched_task_put(orch->sched, e->value);
 	map_fini(&olds);
 }
 
 /* Tries tasks of one spec that have found no node again, with the nodes whose disks are nearly full. */
-static void place_last_resort(struct brain *b, const struct pick *v, size_t n)
+static void place_last_resort(struct orch *orch, const struct pick *v, size_t n)
 {
-	const struct md_service *svc = store_get(b->s, STORE_SERVICE, v[0].t->service.s);
-	if (!svc || !sched_has_last_resort(b->sched) || b->pods_move)
+	const struct md_service *svc = store_get(orch->s, STORE_SERVICE, v[0].t->service.s);
+	if (!svc || !sched_has_last_resort(orch->sched) || orch->pods_move)
 		return;
 	CLEAN_FREE struct pick *left = xcalloc(n, sizeof(*left));
 	struct map slots = { 0 };
 	size_t count = 0;
-	last_resort_slots(b->s, v[0].t->service.s, &slots);
+	last_resort_slots(orch->s, v[0].t->service.s, &slots);
 	for (size_t i = 0; i < n; i++) {
-		const struct md_task *t = store_tx_get(b->tx, STORE_TASK, v[i].t->meta.id);
+		const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, v[i].t->meta.id);
 		if (t && t->status.state == MD_TASK_PENDING &&
-		    (last_resort_follows(svc, t, &slots) || task_is(b, svc, t, TASK_BOUND)))
+		    (last_resort_follows(svc, t, &slots) || task_is(orch, svc, t, TASK_BOUND)))
 			left[count++] = v[i];
 	}
 	map_fini(&slots);
-	sched_last_resort(b->sched, true);
+	sched_last_resort(orch->sched, true);
 	if (count)
-		place_spec(b, left, count);
-	sched_last_resort(b->sched, false);
+		place_spec(orch, left, count);
+	sched_last_resort(orch->sched, false);
 }
 
 /* ---- a step ---- */
 
 /* Adds the first tasks of the set to v, at most max. */
-static void collect(struct brain *b, struct map *from, size_t max, struct pick *v, size_t *n)
+static void collect(struct orch *orch, struct map *from, size_t max, struct pick *v, size_t *n)
 {
 	size_t end = *n + max;
 	MAP_FOREACH(from, e) {
 		if (*n == end)
 			return;
-		const struct md_task *t = store_tx_get(b->tx, STORE_TASK, e->key);
+		const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, e->key);
 		if (!t || t->desired_state > MD_TASK_RUNNING || t->status.state >= MD_TASK_ASSIGNED) {
 			map_del(from, e->key);
 			continue;
@@ -284,31 +291,31 @@ static void collect(struct brain *b, struct map *from, size_t max, struct pick *
 	}
 }
 
-void brain_place(struct brain *b)
+void orch_place(struct orch *orch)
 {
-	bool asked = b->retry_waiting;
-	b->retry_waiting = false;
+	bool asked = orch->retry_waiting;
+	orch->retry_waiting = false;
 	if (asked)
-		b->retries = b->waiting.count;
-	size_t fresh = MIN(b->fresh.count, TRIES), again = MIN(b->retries, TRIES - fresh), n = 0;
-	bool all = asked && again == b->waiting.count;
-	b->retries -= again;
+		orch->retries = orch->waiting.count;
+	size_t fresh = MIN(orch->fresh.count, TRIES), again = MIN(orch->retries, TRIES - fresh), n = 0;
+	bool all = asked && again == orch->waiting.count;
+	orch->retries -= again;
 	if (!fresh && !again)
 		return;
 	CLEAN_FREE struct pick *v = xcalloc(fresh + again, sizeof(*v));
-	b->budget = STEP_BUDGET; /* a new budget, so that tasks created in this step are placed in it */
-	collect(b, &b->fresh, fresh, v, &n);
-	collect(b, &b->waiting, again, v, &n);
-	qsort_r(v, n, sizeof(*v), by_spec, b);
-	for (size_t i = 0, j; i < n && b->budget > 0; i = j) {
+	orch->budget = STEP_BUDGET; /* a new budget, so that tasks created in this step are placed in it */
+	collect(orch, &orch->fresh, fresh, v, &n);
+	collect(orch, &orch->waiting, again, v, &n);
+	qsort_r(v, n, sizeof(*v), by_spec, orch);
+	for (size_t i = 0, j; i < n && orch->budget > 0; i = j) {
 		for (j = i + 1; j < n && same_group(v[i].t, v[j].t); j++)
 			;
-		place_spec(b, v + i, j - i);
-		place_last_resort(b, v + i, j - i);
+		place_spec(orch, v + i, j - i);
+		place_last_resort(orch, v + i, j - i);
 	}
-	bool pods = b->pods.count > 0;
-	map_fini(&b->pods);
+	bool pods = orch->pods.count > 0;
+	map_fini(&orch->pods);
 	/* Tasks beyond the budget are tried in the next step, and those that a pod's first task has left behind. */
-	b->retry_waiting = (again && b->budget <= 0) || (pods && !all) || b->pods_move;
-	b->pods_move = false;
+	orch->retry_waiting = (again && orch->budget <= 0) || (pods && !all) || orch->pods_move;
+	orch->pods_move = false;
 }

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * Pods (control/model/pod.h). The first task of a pod's slot to be placed needs a node with room for all of them; the
- * others follow it. If one cannot, all move, provided that some node takes them together.
- */
-#include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/pods.h"
+
+#include "control/manager/orchestrator/agenda.h"
+#include "control/manager/orchestrator/edit.h"
 #include "control/model/pod.h"
 
 #include "base/mem.h"
@@ -14,7 +13,7 @@ static bool in_pod(const struct md_service *s, const struct md_task *t)
 	return !streq(s->meta.id, t->service.s) && md_pod_same(&s->spec.labels, &t->service_labels);
 }
 
-/* A slot's key in brain.pods. Caller frees. */
+/* A slot's key in orch.pods. Caller frees. */
 static char *pod_key(const struct md_task *t)
 {
 	const char *stack = smap_get(&t->service_labels, MD_LABEL_STACK);
@@ -24,35 +23,36 @@ static char *pod_key(const struct md_task *t)
 
 /* ---- where the others are --------------------------------------------------------------------- */
 
-typedef void (*mate_fn)(struct brain *b, const struct md_task *mate, void *arg);
+typedef void (*mate_fn)(struct orch *orch, const struct md_task *mate, void *arg);
 
 /* Calls fn for the tasks that t must be with, unless they are about to leave their node. */
-static void each_mate(struct brain *b, const struct md_task *t, mate_fn fn, void *arg)
+static void each_mate(struct orch *orch, const struct md_task *t, mate_fn fn, void *arg)
 {
-	STORE_EACH(b->s, STORE_SERVICE, struct md_service, s) {
+	STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s) {
 		if (!in_pod(s, t))
 			continue;
-		struct store_list l = store_tasks_of_service(b->s, s->meta.id);
+		struct store_list l = store_tasks_of_service(orch->s, s->meta.id);
 		for (size_t i = 0; i < l.n; i++) {
-			const struct md_task *m = store_tx_get(b->tx, STORE_TASK, ((const struct md_meta *)l.v[i])->id);
+			const struct md_task *m =
+				store_tx_get(orch->tx, STORE_TASK, ((const struct md_meta *)l.v[i])->id);
 			if (m && m->slot == t->slot && md_task_wanted(m) && !m->moving && !*m->move &&
-			    !ID_EMPTY(m->node) && node_keeps_tasks(sched_node(b->sched, m->node.s)))
-				fn(b, m, arg);
+			    !ID_EMPTY(m->node) && node_keeps_tasks(sched_node(orch->sched, m->node.s)))
+				fn(orch, m, arg);
 		}
 	}
 }
 
-static void take_node(struct brain *b, const struct md_task *mate, void *arg)
+static void take_node(struct orch *orch, const struct md_task *mate, void *arg)
 {
-	(void)b;
+	(void)orch;
 	mesh_id_set(((node_id *)arg)->s, mate->node.s);
 }
 
-static void set_moving(struct brain *b, const struct md_task *mate, void *arg)
+static void set_moving(struct orch *orch, const struct md_task *mate, void *arg)
 {
 	(void)arg;
-	brain_edit_task(b, mate->meta.id)->moving = true;
-	brain_dirty(b, mate->service.s);
+	orch_edit_task(orch, mate->meta.id)->moving = true;
+	orch_dirty(orch, mate->service.s);
 }
 
 /* ---- all of them together --------------------------------------------------------------------- */
@@ -118,71 +118,71 @@ void pod_add_needs(struct md_task *sum, const struct md_service *s)
 }
 
 /* A task that needs what all tasks of the slot need. */
-static struct md_task *whole(struct brain *b, const struct md_task *t)
+static struct md_task *whole(struct orch *orch, const struct md_task *t)
 {
 	struct md_task *sum = sch_dup(&md_task_schema, t);
-	STORE_EACH(b->s, STORE_SERVICE, struct md_service, s)
+	STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s)
 		if (in_pod(s, t) && md_service_wanted(s) >= t->slot)
 			pod_add_needs(sum, s);
 	return sum;
 }
 
 /* Finds a node for the whole slot. False: why has the reason. */
-static bool find_node(struct brain *b, const struct md_task *t, node_id *node, char why[SCHED_TEXT_MAX])
+static bool find_node(struct orch *orch, const struct md_task *t, node_id *node, char why[SCHED_TEXT_MAX])
 {
 	char detail[SCHED_TEXT_MAX];
-	struct md_task *sum = whole(b, t);
-	struct sched_batch *batch = sched_batch_new(b->sched, sum, b->now);
+	struct md_task *sum = whole(orch, t);
+	struct sched_batch *batch = sched_batch_new(orch->sched, sum, orch->now);
 	bool found = sched_place(batch, sum);
 	sched_batch_free(batch);
 	if (found)
 		*node = sum->node;
 	else
-		sched_explain(b->sched, sum, why, detail);
-	sched_task_del(b->sched, t->meta.id);
+		sched_explain(orch->sched, sum, why, detail);
+	sched_task_del(orch->sched, t->meta.id);
 	sch_free(&md_task_schema, sum);
 	return found;
 }
 
-bool pod_has_node(struct brain *b, const struct md_task *t)
+bool pod_has_node(struct orch *orch, const struct md_task *t)
 {
 	CLEAN_FREE char *key = pod_key(t);
 	node_id node = { 0 };
-	each_mate(b, t, take_node, &node);
-	return map_has(&b->pods, key) || !ID_EMPTY(node);
+	each_mate(orch, t, take_node, &node);
+	return map_has(&orch->pods, key) || !ID_EMPTY(node);
 }
 
-bool pod_place(struct brain *b, struct md_task *t, char why[SCHED_TEXT_MAX])
+bool pod_place(struct orch *orch, struct md_task *t, char why[SCHED_TEXT_MAX])
 {
 	CLEAN_FREE char *key = pod_key(t);
-	const struct md_task *first = map_get(&b->pods, key);
+	const struct md_task *first = map_get(&orch->pods, key);
 	node_id node = { 0 };
 	if (first)
 		node = first->node;
 	else
-		each_mate(b, t, take_node, &node);
+		each_mate(orch, t, take_node, &node);
 	bool follows = !ID_EMPTY(node);
-	if (!follows && !find_node(b, t, &node, why))
+	if (!follows && !find_node(orch, t, &node, why))
 		return false;
 	t->node = node;
-	enum sched_filter f = sched_confirm(b->sched, t);
+	enum sched_filter f = sched_confirm(orch->sched, t);
 	if (f == SCHED_OK) {
-		map_put(&b->pods, key, t);
+		map_put(&orch->pods, key, t);
 		return true;
 	}
 	char detail[SCHED_TEXT_MAX];
-	sched_explain(b->sched, t, why, detail);
+	sched_explain(orch->sched, t, why, detail);
 	t->node = (node_id){ 0 };
 	/* A paused node takes nothing new, and keeps what it has. */
-	if (follows && !first && f != SCHED_NOT_READY && find_node(b, t, &node, why)) {
-		each_mate(b, t, set_moving, NULL);
-		b->pods_move = true; /* the next step places t and the successors of the others together */
+	if (follows && !first && f != SCHED_NOT_READY && find_node(orch, t, &node, why)) {
+		each_mate(orch, t, set_moving, NULL);
+		orch->pods_move = true; /* the next step places t and the successors of the others together */
 	}
 	return false;
 }
 
 /* Does t belong to a pod, and is it placed before others of its slot? Those that waited know best what the pod needs. */
-int pod_order(const struct brain *b, const struct md_task *x, const struct md_task *y)
+int pod_order(const struct orch *orch, const struct md_task *x, const struct md_task *y)
 {
 	const char *p = md_pod_name(&x->service_labels), *q = md_pod_name(&y->service_labels);
 	if (!p || !q)
@@ -192,14 +192,14 @@ int pod_order(const struct brain *b, const struct md_task *x, const struct md_ta
 		d = strcmp(x->service.s, y->service.s);
 	if (!d)
 		d = x->slot < y->slot ? -1 : x->slot > y->slot;
-	return d ? d : map_has(&b->waiting, y->meta.id) - map_has(&b->waiting, x->meta.id);
+	return d ? d : map_has(&orch->waiting, y->meta.id) - map_has(&orch->waiting, x->meta.id);
 }
 
 /* ---- the order of their start ----------------------------------------------------------------- */
 
-static bool runs_in(struct brain *b, const struct md_service *s, const struct slot *slot)
+static bool runs_in(struct orch *orch, const struct md_service *s, const struct slot *slot)
 {
-	struct store_list l = store_tasks_of_service(b->s, s->meta.id);
+	struct store_list l = store_tasks_of_service(orch->s, s->meta.id);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
 		if (t->slot == slot->num && (t->slot || streq(t->node.s, slot->node)) && md_task_wanted(t) &&
@@ -209,32 +209,32 @@ static bool runs_in(struct brain *b, const struct md_service *s, const struct sl
 	return false;
 }
 
-bool pod_may_start(struct brain *b, const struct md_service *s, const struct slot *slot)
+bool pod_may_start(struct orch *orch, const struct md_service *s, const struct slot *slot)
 {
 	const char *after = smap_get(&s->spec.labels, MD_LABEL_POD_AFTER);
 	for (const char *p = after ? after : ""; *p;) {
 		size_t n = strcspn(p, ",");
 		CLEAN_FREE char *name = xstrndup(p, n);
-		const struct md_service *other = store_service_named(b->s, &s->spec.labels, name);
+		const struct md_service *other = store_service_named(orch->s, &s->spec.labels, name);
 		if (other && md_pod_same(&other->spec.labels, &s->spec.labels) &&
-		    md_service_wanted(other) >= slot->num && !runs_in(b, other, slot))
+		    md_service_wanted(other) >= slot->num && !runs_in(orch, other, slot))
 			return false;
 		p += n + (p[n] == ',');
 	}
 	return true;
 }
 
-bool pod_has_followers(const struct brain *b, const struct md_task *t)
+bool pod_has_followers(const struct orch *orch, const struct md_task *t)
 {
-	STORE_EACH(b->s, STORE_SERVICE, struct md_service, s)
+	STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s)
 		if (in_pod(s, t) && smap_get(&s->spec.labels, MD_LABEL_POD_AFTER))
 			return true;
 	return false;
 }
 
-void pod_started(struct brain *b, const struct md_task *t)
+void pod_started(struct orch *orch, const struct md_task *t)
 {
-	STORE_EACH(b->s, STORE_SERVICE, struct md_service, s)
+	STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s)
 		if (in_pod(s, t) && smap_get(&s->spec.labels, MD_LABEL_POD_AFTER))
-			brain_dirty(b, s->meta.id);
+			orch_dirty(orch, s->meta.id);
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * Rebalancing a replicated service, on request: marks one task at a time as moving. Its slot starts another task on a
- * better node, and stops the old one once the new one is up.
- */
-#include "control/manager/orchestrator/brain.h"
+#include "control/manager/orchestrator/rebalance.h"
+
+#include "control/manager/orchestrator/agenda.h"
+#include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/modes.h"
 #include "control/manager/orchestrator/slots.h"
 #include "control/model/pod.h"
 
@@ -13,9 +13,9 @@ struct place {
 	size_t all;    /* all wanted tasks */
 };
 
-static size_t wanted_on(const struct look *l, const char *node)
+static size_t wanted_on(const struct reconcile *rec, const char *node)
 {
-	struct store_list t = store_tasks_of_node(l->b->s, node);
+	struct store_list t = store_tasks_of_node(rec->orch->s, node);
 	size_t n = 0;
 	for (size_t i = 0; i < t.n; i++)
 		n += md_task_wanted(t.v[i]);
@@ -23,14 +23,14 @@ static size_t wanted_on(const struct look *l, const char *node)
 }
 
 /* Is there exactly one task in each slot, and is it up? */
-static bool settled(const struct look *l)
+static bool settled(const struct reconcile *rec)
 {
-	for (size_t i = 0; i < l->slots.len; i++) {
-		const struct slot *s = &l->slots.data[i];
+	for (size_t i = 0; i < rec->slots.len; i++) {
+		const struct slot *s = &rec->slots.data[i];
 		if (!s->live)
 			continue;
 		if (s->moving || s->outdated || s->stranded || !s->good || s->good->deleted ||
-		    !task_up(l->svc, s->good->t))
+		    !task_up(rec->svc, s->good->t))
 			return false;
 		for (size_t k = 0; k < s->n; k++)
 			if (!s->v[k].deleted && s->v[k].node && !md_task_ended(s->v[k].t) && &s->v[k] != s->good)
@@ -49,32 +49,33 @@ static bool in_vain(const struct slot *s)
 	return unplaced || ID_EQ(t->node, s->stranded->t->node);
 }
 
-static void stop(struct look *l)
+static void stop(struct reconcile *rec)
 {
-	struct md_service *e = brain_edit_service(l->b, l->svc->meta.id);
+	struct md_service *e = orch_edit_service(rec->orch, rec->svc->meta.id);
 	e->rebalance = 0;
-	l->svc = e;
-	for (size_t i = 0; i < l->slots.len; i++)
-		for (size_t k = 0; k < l->slots.data[i].n; k++) {
-			struct view *v = &l->slots.data[i].v[k];
+	rec->svc = e;
+	for (size_t i = 0; i < rec->slots.len; i++)
+		for (size_t k = 0; k < rec->slots.data[i].n; k++) {
+			struct view *v = &rec->slots.data[i].v[k];
 			if (!v->deleted && v->t->moving) {
-				struct md_task *t = brain_edit_task(l->b, v->t->meta.id);
+				struct md_task *t = orch_edit_task(rec->orch, v->t->meta.id);
 				t->moving = false;
 				v->t = t;
 			}
 		}
-	brain_dirty(l->b, l->m->id);
+	orch_dirty(rec->orch, rec->m->id);
 }
 
 /* The nodes with the most and the fewest tasks; false if moving one would not improve the balance. */
-static bool find_move(const struct look *l, struct place *from, struct place *to)
+static bool find_move(const struct reconcile *rec, struct place *from, struct place *to)
 {
 	bool first = true;
-	for (size_t i = 0; i < sched_node_slots(l->b->sched); i++) {
-		const struct md_node *n = sched_node_at(l->b->sched, i);
-		if (!n || !node_takes(l, n))
+	for (size_t i = 0; i < sched_node_slots(rec->orch->sched); i++) {
+		const struct md_node *n = sched_node_at(rec->orch->sched, i);
+		if (!n || !node_takes(rec, n))
 			continue;
-		struct place p = { n, sched_count(l->b->sched, l->m->id, n->meta.id), wanted_on(l, n->meta.id) };
+		struct place p = { n, sched_count(rec->orch->sched, rec->m->id, n->meta.id),
+			           wanted_on(rec, n->meta.id) };
 		if (first || p.here > from->here || (p.here == from->here && p.all > from->all))
 			*from = p;
 		if (first || p.here < to->here || (p.here == to->here && p.all < to->all))
@@ -86,39 +87,39 @@ static bool find_move(const struct look *l, struct place *from, struct place *to
 	return from->here - to->here >= 2 || from->all >= to->all + 2;
 }
 
-void rebalance_decide(struct look *l)
+void rebalance_decide(struct reconcile *rec)
 {
 	struct place from = { 0 }, to = { 0 };
-	if (!l->svc->rebalance)
+	if (!rec->svc->rebalance)
 		return;
-	for (size_t i = 0; i < l->slots.len; i++)
-		if (in_vain(&l->slots.data[i])) {
-			stop(l);
+	for (size_t i = 0; i < rec->slots.len; i++)
+		if (in_vain(&rec->slots.data[i])) {
+			stop(rec);
 			return;
 		}
-	if (l->updating || !settled(l))
+	if (rec->updating || !settled(rec))
 		return;
-	if (service_is(l->svc, SERVICE_BOUND) || !find_move(l, &from, &to)) {
-		stop(l);
+	if (service_is(rec->svc, SERVICE_BOUND) || !find_move(rec, &from, &to)) {
+		stop(rec);
 		return;
 	}
-	for (size_t i = l->slots.len; i-- > 0;) {
-		struct slot *s = &l->slots.data[i];
+	for (size_t i = rec->slots.len; i-- > 0;) {
+		struct slot *s = &rec->slots.data[i];
 		if (!s->live || !streq(s->good->t->node.s, from.node->meta.id))
 			continue;
-		struct md_service *e = brain_edit_service(l->b, l->svc->meta.id);
+		struct md_service *e = orch_edit_service(rec->orch, rec->svc->meta.id);
 		e->rebalance--;
-		l->svc = e;
-		struct md_task *t = brain_edit_task(l->b, s->good->t->meta.id);
+		rec->svc = e;
+		struct md_task *t = orch_edit_task(rec->orch, s->good->t->meta.id);
 		t->moving = true;
 		s->good->t = t;
-		brain_dirty(l->b, l->m->id);
+		orch_dirty(rec->orch, rec->m->id);
 		return;
 	}
-	stop(l);
+	stop(rec);
 }
 
-int brain_rebalance(struct md_service *s, struct mesh_err *err)
+int orch_rebalance(struct md_service *s, struct mesh_err *err)
 {
 	const char *strategy = smap_get(&s->spec.labels, "mesh.strategy");
 	if (md_service_mode_of(&s->spec) != MD_MODE_REPLICATED)

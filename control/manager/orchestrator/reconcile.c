@@ -1,30 +1,35 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Checks one service and decides about its tasks. */
+#include "control/manager/orchestrator/reconcile.h"
+
+#include "control/manager/orchestrator/agenda.h"
+#include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/modes.h"
 #include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/updater.h"
 
 /* The service is deleted: removes its tasks without keeping any as history. */
-static void remove_all(struct look *l, const char *id)
+static void remove_all(struct reconcile *rec, const char *id)
 {
 	size_t left = 0;
-	for (size_t i = 0; i < l->views.len; i++) {
-		struct view *v = &l->views.data[i];
-		if (l->b->budget <= 0) {
-			brain_dirty(l->b, id);
+	for (size_t i = 0; i < rec->views.len; i++) {
+		struct view *v = &rec->views.data[i];
+		if (rec->orch->budget <= 0) {
+			orch_dirty(rec->orch, id);
 			return;
 		}
 		const struct md_task *t = v->t;
 		bool over = md_task_ended(t) || t->status.state < MD_TASK_ASSIGNED || !v->node;
 		if (over) {
-			brain_delete_task(l->b, t->meta.id);
+			orch_delete_task(rec->orch, t->meta.id);
 			continue;
 		}
 		left++;
-		view_set_desired(l, v, MD_TASK_REMOVE);
+		view_set_desired(rec, v, MD_TASK_REMOVE);
 	}
-	if (!left && l->svc) {
-		brain_touch(l->b, STORE_SERVICE, id, "");
-		store_tx_delete(l->b->tx, STORE_SERVICE, id);
-		alloc_service_del(l->b->alloc, id);
+	if (!left && rec->svc) {
+		orch_touch(rec->orch, STORE_SERVICE, id, "");
+		store_tx_delete(rec->orch->tx, STORE_SERVICE, id);
+		alloc_service_del(rec->orch->alloc, id);
 	}
 }
 
@@ -32,92 +37,92 @@ static void remove_all(struct look *l, const char *id)
  * Tasks of different templates need different versions. If the API did not set a new spec_version for a changed
  * template, this does.
  */
-static const struct md_service *check_version(struct look *l, const struct md_service *svc)
+static const struct md_service *check_version(struct reconcile *rec, const struct md_service *svc)
 {
-	if (svc->spec_version.index && !l->m->spec_moved)
+	if (svc->spec_version.index && !rec->m->spec_moved)
 		return svc;
-	struct md_service *e = brain_edit_service(l->b, svc->meta.id);
+	struct md_service *e = orch_edit_service(rec->orch, svc->meta.id);
 	uint64_t next = svc->meta.version.index > svc->spec_version.index ? svc->meta.version.index
 	                                                                  : svc->spec_version.index + 1;
 	e->spec_version.index = next ? next : 1;
-	l->m->spec_moved = false;
+	rec->m->spec_moved = false;
 	return e;
 }
 
-static void allocate_service(struct look *l)
+static void allocate_service(struct reconcile *rec)
 {
-	free(TAKE(l->m->alloc_error));
-	map_del(&l->b->unallocated, l->m->id);
-	if (alloc_service_done(l->b->alloc, l->svc))
+	free(TAKE(rec->m->alloc_error));
+	map_del(&rec->orch->unallocated, rec->m->id);
+	if (alloc_service_done(rec->orch->alloc, rec->svc))
 		return;
 	struct mesh_err err = { 0 };
-	struct md_service *e = brain_edit_service(l->b, l->svc->meta.id);
-	l->svc = e;
-	if (alloc_service(l->b->alloc, e, &err)) {
-		l->m->alloc_error = xstrdup(err.msg);
-		map_put(&l->b->unallocated, l->m->id, l->m);
+	struct md_service *e = orch_edit_service(rec->orch, rec->svc->meta.id);
+	rec->svc = e;
+	if (alloc_service(rec->orch->alloc, e, &err)) {
+		rec->m->alloc_error = xstrdup(err.msg);
+		map_put(&rec->orch->unallocated, rec->m->id, rec->m);
 		return;
 	}
-	l->b->retry_waiting = true; /* its tasks may wait for this */
+	rec->orch->retry_waiting = true; /* its tasks may wait for this */
 }
 
 /* Gives tasks that match the spec its version, which clients compare. */
-static void restamp(struct look *l)
+static void restamp(struct reconcile *rec)
 {
-	for (size_t i = 0; i < l->slots.len && l->b->budget > 0; i++) {
-		struct view *v = l->slots.data[i].good;
-		if (v && !v->deleted && v->t->spec_version.index != l->svc->spec_version.index) {
-			struct md_task *t = brain_edit_task(l->b, v->t->meta.id);
-			t->spec_version = l->svc->spec_version;
+	for (size_t i = 0; i < rec->slots.len && rec->orch->budget > 0; i++) {
+		struct view *v = rec->slots.data[i].good;
+		if (v && !v->deleted && v->t->spec_version.index != rec->svc->spec_version.index) {
+			struct md_task *t = orch_edit_task(rec->orch, v->t->meta.id);
+			t->spec_version = rec->svc->spec_version;
 			v->t = t;
 		}
 	}
 }
 
-static void decide(struct look *l)
+static void decide(struct reconcile *rec)
 {
-	switch (l->mode) {
+	switch (rec->mode) {
 	case MD_MODE_REPLICATED:
-		replicated_decide(l);
+		replicated_decide(rec);
 		break;
 	case MD_MODE_GLOBAL:
-		global_decide(l);
+		global_decide(rec);
 		break;
 	default:
-		job_decide(l);
+		job_decide(rec);
 	}
 }
 
-void brain_reconcile(struct brain *b, const char *id)
+void orch_reconcile(struct orch *orch, const char *id)
 {
-	struct bservice *m = brain_service(b, id);
-	const struct md_service *svc = store_tx_get(b->tx, STORE_SERVICE, id);
-	struct look l;
+	struct service_state *m = orch_service(orch, id);
+	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, id);
+	struct reconcile rec;
 	m->wake = NEVER;
-	look_open(&l, b, m, svc, id);
+	reconcile_init(&rec, orch, m, svc, id);
 	if (!svc) {
-		remove_all(&l, id);
-		look_close(&l);
+		remove_all(&rec, id);
+		reconcile_fini(&rec);
 		return;
 	}
-	l.svc = check_version(&l, svc);
-	l.one_version = l.one_version && l.svc == svc;
-	allocate_service(&l);
-	bool job = l.mode == MD_MODE_REPLICATED_JOB || l.mode == MD_MODE_GLOBAL_JOB;
+	rec.svc = check_version(&rec, svc);
+	rec.one_version = rec.one_version && rec.svc == svc;
+	allocate_service(&rec);
+	bool job = rec.mode == MD_MODE_REPLICATED_JOB || rec.mode == MD_MODE_GLOBAL_JOB;
 	if (!job)
-		update_before(&l);
-	uint64_t version = l.svc->spec_version.index;
-	slots_sort_out(&l);
+		update_before(&rec);
+	uint64_t version = rec.svc->spec_version.index;
+	slots_sort_out(&rec);
 	/* If a failure has just rolled the service back, the next step decides with the previous spec. */
-	if (l.svc->spec_version.index == version) {
-		CONTEXT_EACH(b, c, reconcile)
-			c->feature->reconcile(c, &l);
-		decide(&l);
+	if (rec.svc->spec_version.index == version) {
+		CONTEXT_EACH(orch, c, reconcile)
+			c->feature->reconcile(c, &rec);
+		decide(&rec);
 		if (!job)
-			update_after(&l);
-		restamp(&l);
-		reap_history(&l);
+			update_after(&rec);
+		restamp(&rec);
+		reap_history(&rec);
 	}
-	brain_alarm(b, m, l.wake);
-	look_close(&l);
+	orch_alarm(orch, m, rec.wake);
+	reconcile_fini(&rec);
 }

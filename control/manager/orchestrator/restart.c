@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The restart policy: condition, delay, attempts within a window. */
-#include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/lost.h"
+#include "control/manager/orchestrator/restart.h"
+#include "control/model/cron.h"
 
 bool ended_by_itself(const struct md_task *t)
 {
@@ -8,7 +9,7 @@ bool ended_by_itself(const struct md_task *t)
 	return s == MD_TASK_COMPLETE || s == MD_TASK_FAILED || s == MD_TASK_REJECTED;
 }
 
-int64_t brain_task_ended_at(const struct md_task *t)
+int64_t orch_task_ended_at(const struct md_task *t)
 {
 	int64_t said = t->status.timestamp;
 	return said >= t->meta.created_at && said <= t->meta.updated_at ? said : t->meta.updated_at;
@@ -19,16 +20,16 @@ static uint64_t run_of(const struct md_version *iteration)
 	return iteration ? iteration->index : 0;
 }
 
-static struct bslot *bslot_of(struct look *l, const struct slot *s)
+static struct slot_restarts *restarts_of(struct reconcile *rec, const struct slot *s)
 {
 	char key[SLOT_KEY_MAX];
-	uint64_t run = l->svc->job_status ? l->svc->job_status->iteration.index : 0;
-	struct bslot *m = map_get(&l->m->slots, slot_key(s->num, s->node, key));
+	uint64_t run = rec->svc->job_status ? rec->svc->job_status->iteration.index : 0;
+	struct slot_restarts *m = map_get(&rec->m->slots, slot_key(s->num, s->node, key));
 	if (!m) {
-		m = XNEW(struct bslot);
-		m->version = l->svc->spec_version.index;
+		m = XNEW(struct slot_restarts);
+		m->version = rec->svc->spec_version.index;
 		m->run = run;
-		map_put(&l->m->slots, key, m);
+		map_put(&rec->m->slots, key, m);
 		/* A new leader takes past restarts from the slot's history. */
 		const struct md_task *before = NULL;
 		for (size_t i = 0; i < s->n; i++) {
@@ -36,15 +37,15 @@ static struct bslot *bslot_of(struct look *l, const struct slot *s)
 			if (s->v[i].deleted || t->spec_version.index != m->version || run_of(t->job_iteration) != run)
 				continue;
 			if (before && (ended_by_itself(before) ||
-			               !service_is(l->svc, SERVICE_SLEEPS))) { /* a wake is no restart */
-				struct brestart r = { hash64(before->meta.id, MESH_ID_LEN), t->meta.created_at };
+			               !service_is(rec->svc, SERVICE_SLEEPS))) { /* a wake is no restart */
+				struct restart r = { hash64(before->meta.id, MESH_ID_LEN), t->meta.created_at };
 				vec_push(&m->restarts, r);
 			}
 			before = t;
 		}
 	}
-	if (m->version != l->svc->spec_version.index || m->run != run) { /* attempts of others do not count */
-		m->version = l->svc->spec_version.index;
+	if (m->version != rec->svc->spec_version.index || m->run != run) { /* attempts of others do not count */
+		m->version = rec->svc->spec_version.index;
 		m->run = run;
 		m->restarts.len = 0;
 	}
@@ -60,13 +61,13 @@ uint64_t restart_attempts(const struct md_task *t)
 	return t->job_iteration && smap_get(&t->service_labels, MD_LABEL_CRON) ? MD_CRON_RESTARTS : 0;
 }
 
-void restart_note(struct look *l, const struct slot *s, const struct md_task *replaced)
+void restart_note(struct reconcile *rec, const struct slot *s, const struct md_task *replaced)
 {
 	uint64_t attempts = restart_attempts(replaced);
 	if (!attempts)
 		return;
-	struct bslot *m = bslot_of(l, s);
-	struct brestart r = { hash64(replaced->meta.id, MESH_ID_LEN), l->b->now };
+	struct slot_restarts *m = restarts_of(rec, s);
+	struct restart r = { hash64(replaced->meta.id, MESH_ID_LEN), rec->orch->now };
 	for (size_t i = 0; i < m->restarts.len; i++)
 		if (m->restarts.data[i].replaced == r.replaced)
 			return; /* recorded already, by a step that was refused */
@@ -75,12 +76,12 @@ void restart_note(struct look *l, const struct slot *s, const struct md_task *re
 	vec_push(&m->restarts, r);
 }
 
-bool restart_allowed(struct look *l, const struct slot *s)
+bool restart_allowed(struct reconcile *rec, const struct slot *s)
 {
-	return restart_follows(l, s, s->last->t);
+	return restart_follows(rec, s, s->last->t);
 }
 
-bool restart_follows(struct look *l, const struct slot *s, const struct md_task *t)
+bool restart_follows(struct reconcile *rec, const struct slot *s, const struct md_task *t)
 {
 	const struct md_restart_policy *p = t->spec.restart;
 	int condition = p ? p->condition : MD_RESTART_ANY;
@@ -89,10 +90,10 @@ bool restart_follows(struct look *l, const struct slot *s, const struct md_task 
 	uint64_t attempts = restart_attempts(t);
 	if (!attempts)
 		return true;
-	const struct bslot *m = bslot_of(l, s);
+	const struct slot_restarts *m = restarts_of(rec, s);
 	bool windowed = p && p->max_attempts.v && p->window.set && p->window.v > 0;
 	int64_t window = windowed ? p->window.v : INT64_MAX;
-	int64_t ended = md_task_ended(t) ? brain_task_ended_at(t) : l->b->now;
+	int64_t ended = md_task_ended(t) ? orch_task_ended_at(t) : rec->orch->now;
 	uint64_t count = 0;
 	/* A restart long after the task's end was timed by a clock that was ahead. */
 	for (size_t i = 0; i < m->restarts.len; i++)
@@ -113,24 +114,24 @@ static int64_t patience(const struct md_task *t)
 	return OLD_TASK_PATIENCE + 2 * grace;
 }
 
-int64_t restart_time(const struct look *l, const struct slot *s, const struct view *v)
+int64_t restart_time(const struct reconcile *rec, const struct slot *s, const struct view *v)
 {
 	/* Created before the clock was set back: how long it has waited is unknown, so it waits no longer. */
-	if (v->t->meta.created_at > l->b->now)
-		return l->b->now;
+	if (v->t->meta.created_at > rec->orch->now)
+		return rec->orch->now;
 	const struct md_task *before = NULL;
 	for (const struct view *o = s->v; o < v; o++)
 		if (!o->deleted && o->t->desired_state < MD_TASK_REMOVE)
 			before = o->t;
-	const struct md_node *n = before ? sched_node(l->b->sched, before->node.s) : NULL;
+	const struct md_node *n = before ? sched_node(rec->orch->sched, before->node.s) : NULL;
 	bool restarts = before && ended_by_itself(before) && before->spec_version.index == v->t->spec_version.index &&
 	                !(n && md_node_available(n) == MD_AVAIL_DRAIN);
 	return v->t->meta.created_at + (restarts ? delay_of(before) : 0);
 }
 
-int64_t release_time(const struct look *l, const struct slot *s, const struct view *v)
+int64_t release_time(const struct reconcile *rec, const struct slot *s, const struct view *v)
 {
-	int64_t at = restart_time(l, s, v);
+	int64_t at = restart_time(rec, s, v);
 	for (const struct view *o = s->v; o < v; o++) {
 		const struct md_task *t = o->t;
 		if (o->deleted || md_task_ended(t) || t->desired_state <= MD_TASK_RUNNING ||

@@ -1,25 +1,26 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* A network whose addresses run out says so before the last one is taken. */
+#include "control/manager/orchestrator/room.h"
+
 #include "control/manager/allocator/allocator.h"
-#include "control/manager/orchestrator/brain_impl.h"
+#include "control/manager/orchestrator/state.h"
 
 #define FILLING 90 /* percent of the addresses in use */
 #define ROOMY 80
 
-void brain_networks_fill(struct brain *b)
+void orch_networks_fill(struct orch *orch)
 {
-	if (b->alloc_seen == alloc_changes(b->alloc) || store_level(b->s) < 3)
+	if (orch->alloc_seen == alloc_changes(orch->alloc) || store_level(orch->s) < 3)
 		return;
-	b->alloc_seen = alloc_changes(b->alloc);
-	STORE_EACH(b->s, STORE_NETWORK, struct md_network, n) {
+	orch->alloc_seen = alloc_changes(orch->alloc);
+	STORE_EACH(orch->s, STORE_NETWORK, struct md_network, n) {
 		size_t used, total;
-		if (!n->ipam.configs.n || !brain_network_usage(b, n->meta.id, &used, &total) ||
-		    !store_tx_get(b->tx, STORE_NETWORK, n->meta.id))
+		if (!n->ipam.configs.n || !orch_network_usage(orch, n->meta.id, &used, &total) ||
+		    !store_tx_get(orch->tx, STORE_NETWORK, n->meta.id))
 			continue;
 		size_t percent = used * 100 / total;
 		if (n->filling ? percent > ROOMY : percent < FILLING)
 			continue;
-		struct md_network *e = store_tx_edit(b->tx, STORE_NETWORK, n->meta.id);
+		struct md_network *e = store_tx_edit(orch->tx, STORE_NETWORK, n->meta.id);
 		free(TAKE(e->filling));
 		if (percent >= FILLING)
 			e->filling =
@@ -27,7 +28,7 @@ void brain_networks_fill(struct brain *b)
 	}
 }
 
-bool brain_network_usage(const struct brain *b, const char *id, size_t *used, size_t *total)
+bool orch_network_usage(const struct orch *orch, const char *id, size_t *used, size_t *total)
 {
-	return b->knows && alloc_network_usage(b->alloc, id, used, total) && *total;
+	return orch->knows && alloc_network_usage(orch->alloc, id, used, total) && *total;
 }

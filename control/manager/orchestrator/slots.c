@@ -3,6 +3,15 @@
 
 #include <stdio.h>
 
+#include "control/manager/orchestrator/agenda.h"
+#include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/lost.h"
+#include "control/manager/orchestrator/pods.h"
+#include "control/manager/orchestrator/restart.h"
+#include "control/manager/orchestrator/room.h"
+#include "control/manager/orchestrator/tasks.h"
+#include "control/manager/orchestrator/updater.h"
+
 const char *slot_key(uint64_t num, const char *node, char out[SLOT_KEY_MAX])
 {
 	if (num)
@@ -12,10 +21,10 @@ const char *slot_key(uint64_t num, const char *node, char out[SLOT_KEY_MAX])
 	return out;
 }
 
-void wake_at(struct look *l, int64_t when)
+void wake_at(struct reconcile *rec, int64_t when)
 {
-	if (when < l->wake)
-		l->wake = when;
+	if (when < rec->wake)
+		rec->wake = when;
 }
 
 bool node_keeps_tasks(const struct md_node *n)
@@ -54,82 +63,83 @@ static bool same_slot(const struct md_task *a, const struct md_task *b)
 	return a->slot == b->slot && (a->slot || ID_EQ(a->node, b->node));
 }
 
-void look_open(struct look *l, struct brain *b, struct bservice *m, const struct md_service *svc, const char *id)
+void reconcile_init(struct reconcile *rec, struct orch *orch, struct service_state *m, const struct md_service *svc,
+                    const char *id)
 {
-	*l = (struct look){ .b = b, .m = m, .svc = svc, .wake = NEVER };
+	*rec = (struct reconcile){ .orch = orch, .m = m, .svc = svc, .wake = NEVER };
 	if (svc)
-		l->mode = md_service_mode_of(&svc->spec);
+		rec->mode = md_service_mode_of(&svc->spec);
 	/*
 	 * From the store, without the changes of this transaction. That is enough: a step checks a service before it
 	 * changes any of its tasks, and changes by the dispatcher in the same transaction arrive as events.
 	 */
-	struct store_list tasks = store_tasks_of_service(b->s, id);
-	l->one_version = true;
+	struct store_list tasks = store_tasks_of_service(orch->s, id);
+	rec->one_version = true;
 	bool sorted = true;
 	for (size_t i = 0; i < tasks.n; i++) {
 		const struct md_task *t = tasks.v[i];
 		struct view v = { .t = t, .order = i };
-		if (svc && task_is(b, svc, t, TASK_HIDDEN))
+		if (svc && task_is(orch, svc, t, TASK_HIDDEN))
 			continue;
-		sorted = sorted && (!l->views.len || by_slot(&l->views.data[l->views.len - 1], &v) < 0);
-		v.node = ID_EMPTY(t->node) ? NULL : sched_node(b->sched, t->node.s);
-		l->one_version = l->one_version && svc && t->spec_version.index == svc->spec_version.index;
-		vec_push(&l->views, v);
+		sorted = sorted && (!rec->views.len || by_slot(&rec->views.data[rec->views.len - 1], &v) < 0);
+		v.node = ID_EMPTY(t->node) ? NULL : sched_node(orch->sched, t->node.s);
+		rec->one_version = rec->one_version && svc && t->spec_version.index == svc->spec_version.index;
+		vec_push(&rec->views, v);
 	}
 	if (!sorted)
-		qsort(l->views.data, l->views.len, sizeof(struct view), by_slot);
-	for (size_t i = 0, j; i < l->views.len; i = j) {
-		for (j = i + 1; j < l->views.len && same_slot(l->views.data[i].t, l->views.data[j].t); j++)
+		qsort(rec->views.data, rec->views.len, sizeof(struct view), by_slot);
+	for (size_t i = 0, j; i < rec->views.len; i = j) {
+		for (j = i + 1; j < rec->views.len && same_slot(rec->views.data[i].t, rec->views.data[j].t); j++)
 			;
-		const struct md_task *t = l->views.data[i].t;
+		const struct md_task *t = rec->views.data[i].t;
 		struct slot s = {
-			.v = &l->views.data[i], .n = j - i, .num = t->slot, .node = t->slot ? "" : t->node.s
+			.v = &rec->views.data[i], .n = j - i, .num = t->slot, .node = t->slot ? "" : t->node.s
 		};
-		vec_push(&l->slots, s);
+		vec_push(&rec->slots, s);
 	}
 }
 
-void look_close(struct look *l)
+void reconcile_fini(struct reconcile *rec)
 {
-	vec_fini(&l->views);
-	vec_fini(&l->slots);
-	sched_matcher_free(l->match);
+	vec_fini(&rec->views);
+	vec_fini(&rec->slots);
+	sched_matcher_free(rec->match);
 }
 
 /* ---- changes to tasks ---- */
 
-void view_set_desired(struct look *l, struct view *v, int desired)
+void view_set_desired(struct reconcile *rec, struct view *v, int desired)
 {
 	if (v->deleted || v->t->desired_state >= desired)
 		return;
-	struct md_task *t = brain_edit_task(l->b, v->t->meta.id);
+	struct md_task *t = orch_edit_task(rec->orch, v->t->meta.id);
 	v->t = t;
 	t->desired_state = desired;
-	t->meta.updated_at = l->b->now; /* release_time reads it in this step already */
-	sched_task_put(l->b->sched, t);
+	t->meta.updated_at = rec->orch->now; /* release_time reads it in this step already */
+	sched_task_put(rec->orch->sched, t);
 	if (desired > MD_TASK_RUNNING) {
-		map_del(&l->b->fresh, t->meta.id);
-		map_del(&l->b->waiting, t->meta.id);
+		map_del(&rec->orch->fresh, t->meta.id);
+		map_del(&rec->orch->waiting, t->meta.id);
 	}
 }
 
-static void view_delete(struct look *l, struct view *v)
+static void view_delete(struct reconcile *rec, struct view *v)
 {
-	brain_delete_task(l->b, v->t->meta.id);
+	orch_delete_task(rec->orch, v->t->meta.id);
 	v->deleted = true;
 }
 
-void slot_create(struct look *l, struct slot *s, int desired, const struct md_task *replaced)
+void slot_create(struct reconcile *rec, struct slot *s, int desired, const struct md_task *replaced)
 {
 	/* Each further task in a run of a job is an attempt, whatever has ended the one before. */
 	if (!replaced && s->last && s->last->t->job_iteration)
 		replaced = s->last->t;
 	if (replaced)
-		restart_note(l, s, replaced);
-	if (desired == MD_TASK_RUNNING && !pod_may_start(l->b, l->svc, s))
+		restart_note(rec, s, replaced);
+	if (desired == MD_TASK_RUNNING && !pod_may_start(rec->orch, rec->svc, s))
 		desired = MD_TASK_READY;
-	(void)brain_new_task(l->b, l->svc, s->num, s->node, desired);
-	l->created = true;
+	(void)orch_new_task(rec->orch, rec->svc, s->num, s->node, desired);
+	rec->created = true;
 }
 
 /* ---- sorting ---- */
@@ -144,71 +154,72 @@ static bool over(const struct view *v)
 	return !v->node;
 }
 
-static void retire_dead(struct look *l, struct slot *s, struct view *v)
+static void retire_dead(struct reconcile *rec, struct slot *s, struct view *v)
 {
 	const struct md_task *t = v->t;
-	update_saw_end(l, t);
+	update_saw_end(rec, t);
 	/*
 	 * A task that waits for its restart delay may end before it should run, for example without its image. It is
 	 * replaced only when the delay is over, or the spec has changed.
 	 */
-	if (t->desired_state < MD_TASK_RUNNING && brain_task_current(l->b, l->svc, t)) {
-		int64_t at = restart_time(l, s, v);
-		if (at > l->b->now) {
-			wake_at(l, at);
+	if (t->desired_state < MD_TASK_RUNNING && orch_task_current(rec->orch, rec->svc, t)) {
+		int64_t at = restart_time(rec, s, v);
+		if (at > rec->orch->now) {
+			wake_at(rec, at);
 			return;
 		}
 	}
-	view_set_desired(l, v,
-	                 t->status.state == MD_TASK_COMPLETE && l->mode >= MD_MODE_REPLICATED_JOB ? MD_TASK_COMPLETE
-	                                                                                          : MD_TASK_SHUTDOWN);
+	view_set_desired(rec, v,
+	                 t->status.state == MD_TASK_COMPLETE && rec->mode >= MD_MODE_REPLICATED_JOB ? MD_TASK_COMPLETE
+	                                                                                            : MD_TASK_SHUTDOWN);
 }
 
 /* Of two tasks of the same kind, the one that is up, else the older one. */
-static struct view *better(const struct look *l, struct view *a, struct view *b)
+static struct view *better(const struct reconcile *rec, struct view *a, struct view *b)
 {
-	return !a || (!task_up(l->svc, a->t) && task_up(l->svc, b->t)) ? b : a;
+	return !a || (!task_up(rec->svc, a->t) && task_up(rec->svc, b->t)) ? b : a;
 }
 
-static void file_wanted(struct look *l, struct slot *s, struct view *v)
+static void file_wanted(struct reconcile *rec, struct slot *s, struct view *v)
 {
 	const struct md_task *t = v->t;
 	const struct md_node *n = v->node;
 	bool placed = !ID_EMPTY(t->node);
-	bool current = brain_task_current(l->b, l->svc, t);
-	bool drained = n && md_node_available(n) == MD_AVAIL_DRAIN && !task_is(l->b, l->svc, t, TASK_OUTLASTS_DRAIN);
-	if (placed && (v->lost || drained || (current && !sched_matcher_ok(l->match, n)))) {
-		s->stranded = better(l, s->stranded, v);
+	bool current = orch_task_current(rec->orch, rec->svc, t);
+	bool drained =
+		n && md_node_available(n) == MD_AVAIL_DRAIN && !task_is(rec->orch, rec->svc, t, TASK_OUTLASTS_DRAIN);
+	if (placed && (v->lost || drained || (current && !sched_matcher_ok(rec->match, n)))) {
+		s->stranded = better(rec, s->stranded, v);
 		s->down = s->down || v->lost;
 	} else if (current && placed && t->moving) {
-		s->stranded = better(l, s->stranded, v);
+		s->stranded = better(rec, s->stranded, v);
 		s->moving = true;
 	} else if (!current) {
-		s->outdated = better(l, s->outdated, v);
+		s->outdated = better(rec, s->outdated, v);
 	} else {
-		s->good = better(l, s->good, v);
+		s->good = better(rec, s->good, v);
 	}
 }
 
-static void slot_sort_out(struct look *l, struct slot *s)
+static void slot_sort_out(struct reconcile *rec, struct slot *s)
 {
 	for (size_t i = 0; i < s->n; i++) {
 		struct view *v = &s->v[i];
 		if (v->t->desired_state <= MD_TASK_RUNNING && md_task_ended(v->t))
-			retire_dead(l, s, v);
+			retire_dead(rec, s, v);
 		/* After the clock was set back, the wait for a task that stops begins again (release_time). */
-		if (v->t->desired_state > MD_TASK_RUNNING && !over(v) && v->t->meta.updated_at > l->b->now) {
-			struct md_task *e = brain_edit_task(l->b, v->t->meta.id);
-			e->meta.updated_at = l->b->now;
+		if (v->t->desired_state > MD_TASK_RUNNING && !over(v) && v->t->meta.updated_at > rec->orch->now) {
+			struct md_task *e = orch_edit_task(rec->orch, v->t->meta.id);
+			e->meta.updated_at = rec->orch->now;
 			v->t = e;
 		}
 		/* Tasks of removed nodes, and tasks to be removed, are not kept as history. */
 		bool lost = v->t->status.state >= MD_TASK_ASSIGNED && !md_task_ended(v->t) && over(v) &&
-		            !lost_keep_history(l, s, v);
+		            !lost_keep_history(rec, s, v);
 		bool unborn = v->t->status.state < MD_TASK_ASSIGNED && over(v);
 		if (lost || unborn || (v->t->desired_state >= MD_TASK_REMOVE && over(v))) {
 			s->live = s->live || v->t->desired_state < MD_TASK_REMOVE;
-			view_delete(l, v);
+			view_delete(rec, v);
 			continue;
 		}
 		if (v->t->desired_state < MD_TASK_REMOVE) {
@@ -216,23 +227,23 @@ static void slot_sort_out(struct look *l, struct slot *s)
 			s->last = v;
 		}
 		if (md_task_wanted(v->t))
-			file_wanted(l, s, v);
+			file_wanted(rec, s, v);
 	}
 }
 
-void slots_sort_out(struct look *l)
+void slots_sort_out(struct reconcile *rec)
 {
-	l->match = sched_matcher_new(&l->svc->spec.task);
-	lost_mark(l);
-	for (size_t i = 0; i < l->slots.len; i++)
-		slot_sort_out(l, &l->slots.data[i]);
+	rec->match = sched_matcher_new(&rec->svc->spec.task);
+	lost_mark(rec);
+	for (size_t i = 0; i < rec->slots.len; i++)
+		slot_sort_out(rec, &rec->slots.data[i]);
 }
 
 /* ---- decisions ---- */
 
-bool still_stopping(const struct look *l, const struct slot *s)
+bool still_stopping(const struct reconcile *rec, const struct slot *s)
 {
-	(void)l;
+	(void)rec;
 	for (size_t i = 0; i < s->n; i++) {
 		const struct md_task *t = s->v[i].t;
 		if (s->v[i].deleted || md_task_ended(t) || t->desired_state <= MD_TASK_RUNNING ||
@@ -245,19 +256,19 @@ bool still_stopping(const struct look *l, const struct slot *s)
 }
 
 /* Stops all wanted tasks of the slot except these. */
-static void retire_others(struct look *l, struct slot *s, const struct view *keep, const struct view *keep2)
+static void retire_others(struct reconcile *rec, struct slot *s, const struct view *keep, const struct view *keep2)
 {
 	for (size_t i = 0; i < s->n; i++)
 		if (&s->v[i] != keep && &s->v[i] != keep2 && !s->v[i].deleted && md_task_wanted(s->v[i].t))
-			view_set_desired(l, &s->v[i], MD_TASK_SHUTDOWN);
+			view_set_desired(rec, &s->v[i], MD_TASK_SHUTDOWN);
 }
 
 /* The old task that keeps running until its successor is up, or NULL. */
-static struct view *elder(const struct look *l, const struct slot *s)
+static struct view *elder(const struct reconcile *rec, const struct slot *s)
 {
 	struct view *stays = s->down ? NULL : s->stranded;
 	if (s->outdated && stays)
-		return task_up(l->svc, s->outdated->t) ? s->outdated : better(l, s->outdated, stays);
+		return task_up(rec->svc, s->outdated->t) ? s->outdated : better(rec, s->outdated, stays);
 	return s->outdated ? s->outdated : stays;
 }
 
@@ -267,139 +278,140 @@ static struct view *predecessor(const struct slot *s)
 	return s->outdated && task_started(s->outdated->t) ? s->outdated : NULL;
 }
 
-static bool start_first(const struct look *l, const struct slot *s)
+static bool start_first(const struct reconcile *rec, const struct slot *s)
 {
-	return (s->moving && !service_is(l->svc, SERVICE_ONE_WRITER)) || update_starts_first(l->svc);
+	return (s->moving && !service_is(rec->svc, SERVICE_ONE_WRITER)) || update_starts_first(rec->svc);
 }
 
 /* The slot has no wanted task. */
-static void decide_empty(struct look *l, struct slot *s)
+static void decide_empty(struct reconcile *rec, struct slot *s)
 {
 	const struct md_task *last = s->last ? s->last->t : NULL;
 	if (last && last->desired_state <= MD_TASK_RUNNING)
 		return; /* ended before it should run; see retire_dead */
 	if (s->wakes) {
-		slot_create(l, s, s->wakes, NULL);
+		slot_create(rec, s, s->wakes, NULL);
 		return;
 	}
-	if (lost_ends_slot(l, s)) {
+	if (lost_ends_slot(rec, s)) {
 		s->finished = true;
 		return;
 	}
-	if (last && ended_by_itself(last) && brain_task_current(l->b, l->svc, last)) {
-		if (!update_retries(l, s) && !restart_allowed(l, s)) {
+	if (last && ended_by_itself(last) && orch_task_current(rec->orch, rec->svc, last)) {
+		if (!update_retries(rec, s) && !restart_allowed(rec, s)) {
 			s->finished = s->given_up = true;
 			return;
 		}
-		slot_create(l, s, MD_TASK_READY, last);
+		slot_create(rec, s, MD_TASK_READY, last);
 		return;
 	}
-	slot_create(l, s, still_stopping(l, s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
+	slot_create(rec, s, still_stopping(rec, s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
 }
 
 /*
  * Gives the slot's task a successor. first: the old one stays until the new one is up; otherwise an outdated one stays
  * until the new one is prepared. If an earlier successor has failed, the restart policy decides about the next.
  */
-static void replace(struct look *l, struct slot *s, bool first)
+static void replace(struct reconcile *rec, struct slot *s, bool first)
 {
-	struct view *stays = first ? elder(l, s) : predecessor(s);
-	retire_others(l, s, stays, NULL);
+	struct view *stays = first ? elder(rec, s) : predecessor(s);
+	retire_others(rec, s, stays, NULL);
 	if (!first && !stays) {
-		slot_create(l, s, still_stopping(l, s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
+		slot_create(rec, s, still_stopping(rec, s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
 		return;
 	}
 	const struct md_task *last = s->last ? s->last->t : NULL;
 	if (last && md_task_ended(last) && last->desired_state <= MD_TASK_RUNNING)
 		return; /* ended before it should run; see retire_dead */
 	/* An update that is resumed gets a new attempt, whatever the restart policy says. */
-	bool again =
-		last && ended_by_itself(last) && brain_task_current(l->b, l->svc, last) && (s->failed || !l->updating);
-	if (again && !restart_allowed(l, s)) {
+	bool again = last && ended_by_itself(last) && orch_task_current(rec->orch, rec->svc, last) &&
+	             (s->failed || !rec->updating);
+	if (again && !restart_allowed(rec, s)) {
 		s->finished = s->given_up = true;
 		return;
 	}
-	slot_create(l, s, again || !first ? MD_TASK_READY : MD_TASK_RUNNING, again ? last : NULL);
+	slot_create(rec, s, again || !first ? MD_TASK_READY : MD_TASK_RUNNING, again ? last : NULL);
 }
 
 /* Does the successor wait for an address that only the end of the old task can free? */
-static bool needs_its_address(const struct look *l, const struct md_task *successor, const struct md_task *old)
+static bool needs_its_address(const struct reconcile *rec, const struct md_task *successor, const struct md_task *old)
 {
-	if (successor->status.state >= MD_TASK_PENDING || l->m->alloc_error || alloc_task_room(l->b->alloc, successor))
+	if (successor->status.state >= MD_TASK_PENDING || rec->m->alloc_error ||
+	    alloc_task_room(rec->orch->alloc, successor))
 		return false;
 	for (size_t i = 0; i < old->attachments.n; i++) {
 		size_t used, total;
-		if (brain_network_usage(l->b, old->attachments.v[i].network.s, &used, &total) && used >= total)
+		if (orch_network_usage(rec->orch, old->attachments.v[i].network.s, &used, &total) && used >= total)
 			return true;
 	}
 	return false;
 }
 
 /* With stop-first the old task stops when the successor's node has the image and has checked the mounts. */
-static void hand_over(struct look *l, struct slot *s, struct view *old)
+static void hand_over(struct reconcile *rec, struct slot *s, struct view *old)
 {
 	const struct md_task *t = s->good->t;
-	if (l->paused) {
-		retire_others(l, s, old, NULL);
+	if (rec->paused) {
+		retire_others(rec, s, old, NULL);
 		return;
 	}
-	int64_t at = restart_time(l, s, s->good);
-	if (at > l->b->now)
-		wake_at(l, at);
-	bool prepared = t->status.state >= MD_TASK_READY || needs_its_address(l, t, old->t);
-	bool serves = task_up(l->svc, old->t);
-	bool stops = prepared && at <= l->b->now && (!serves || l->allowed_stops > 0);
-	l->allowed_stops -= stops && serves;
-	retire_others(l, s, s->good, stops ? NULL : old);
+	int64_t at = restart_time(rec, s, s->good);
+	if (at > rec->orch->now)
+		wake_at(rec, at);
+	bool prepared = t->status.state >= MD_TASK_READY || needs_its_address(rec, t, old->t);
+	bool serves = task_up(rec->svc, old->t);
+	bool stops = prepared && at <= rec->orch->now && (!serves || rec->allowed_stops > 0);
+	rec->allowed_stops -= stops && serves;
+	retire_others(rec, s, s->good, stops ? NULL : old);
 }
 
-static void decide_good(struct look *l, struct slot *s)
+static void decide_good(struct reconcile *rec, struct slot *s)
 {
 	const struct md_task *t = s->good->t;
-	bool first = start_first(l, s), waits = t->desired_state < MD_TASK_RUNNING;
+	bool first = start_first(rec, s), waits = t->desired_state < MD_TASK_RUNNING;
 	if (waits && !first && predecessor(s)) {
-		hand_over(l, s, predecessor(s));
+		hand_over(rec, s, predecessor(s));
 		return;
 	}
-	retire_others(l, s, s->good, task_up(l->svc, t) || !first ? NULL : elder(l, s));
+	retire_others(rec, s, s->good, task_up(rec->svc, t) || !first ? NULL : elder(rec, s));
 	if (!waits)
 		return;
-	int64_t at = release_time(l, s, s->good);
-	if (at > l->b->now)
-		wake_at(l, at);
+	int64_t at = release_time(rec, s, s->good);
+	if (at > rec->orch->now)
+		wake_at(rec, at);
 	/* If it may not start, a step follows when the others of its pod run, or when it is blocked no more. */
-	else if (pod_may_start(l->b, l->svc, s) && !task_is(l->b, l->svc, t, TASK_BLOCKED))
-		view_set_desired(l, s->good, MD_TASK_RUNNING);
+	else if (pod_may_start(rec->orch, rec->svc, s) && !task_is(rec->orch, rec->svc, t, TASK_BLOCKED))
+		view_set_desired(rec, s->good, MD_TASK_RUNNING);
 }
 
-static void decide_outdated(struct look *l, struct slot *s)
+static void decide_outdated(struct reconcile *rec, struct slot *s)
 {
 	if (lost_awaited(s->outdated))
 		return; /* its node cannot stop it */
 	/* A task that should not run yet serves nobody, so the update's limit does not apply. */
 	bool idle = s->outdated->t->desired_state < MD_TASK_RUNNING;
 	/* The update has tolerated a failure here and gone on, so further attempts do not count for its limit. */
-	bool again = l->updating && s->failed;
-	long *allowed = task_up(l->svc, s->outdated->t) ? &l->allowed : &l->allowed_vacant;
+	bool again = rec->updating && s->failed;
+	long *allowed = task_up(rec->svc, s->outdated->t) ? &rec->allowed : &rec->allowed_vacant;
 	if (!idle && !again && *allowed <= 0) {
 		/* If an earlier update left several tasks, one is enough. */
-		retire_others(l, s, elder(l, s), NULL);
+		retire_others(rec, s, elder(rec, s), NULL);
 		return;
 	}
 	*allowed -= !again;
 	if (s->stranded && s->down)
-		view_set_desired(l, s->stranded, MD_TASK_SHUTDOWN);
-	replace(l, s, start_first(l, s));
+		view_set_desired(rec, s->stranded, MD_TASK_SHUTDOWN);
+	replace(rec, s, start_first(rec, s));
 }
 
-static void decide_stranded(struct look *l, struct slot *s)
+static void decide_stranded(struct reconcile *rec, struct slot *s)
 {
-	switch (lost_decide(l, s)) {
+	switch (lost_decide(rec, s)) {
 	case LOST_KEEP:
-		s->finished = l->mode < MD_MODE_REPLICATED_JOB; /* a job's run goes on */
+		s->finished = rec->mode < MD_MODE_REPLICATED_JOB; /* a job's run goes on */
 		return;
 	case LOST_STOP:
-		retire_others(l, s, NULL, NULL);
+		retire_others(rec, s, NULL, NULL);
 		s->finished = true;
 		return;
 	case LOST_REPLACE:
@@ -407,27 +419,27 @@ static void decide_stranded(struct look *l, struct slot *s)
 	}
 	if (s->down) {
 		if (s->stranded->t->desired_state == MD_TASK_RUNNING &&
-		    brain_task_current(l->b, l->svc, s->stranded->t))
-			restart_note(l, s, s->stranded->t);
-		lost_tell_pod(l);
+		    orch_task_current(rec->orch, rec->svc, s->stranded->t))
+			restart_note(rec, s, s->stranded->t);
+		lost_tell_pod(rec);
 	}
-	replace(l, s, start_first(l, s) && !s->down);
+	replace(rec, s, start_first(rec, s) && !s->down);
 }
 
-void slot_decide(struct look *l, struct slot *s)
+void slot_decide(struct reconcile *rec, struct slot *s)
 {
-	if (l->b->budget < SLOT_BUDGET) {
-		brain_dirty(l->b, l->m->id);
+	if (rec->orch->budget < SLOT_BUDGET) {
+		orch_dirty(rec->orch, rec->m->id);
 		return;
 	}
 	if (s->good)
-		decide_good(l, s);
+		decide_good(rec, s);
 	else if (s->outdated)
-		decide_outdated(l, s);
+		decide_outdated(rec, s);
 	else if (s->stranded)
-		decide_stranded(l, s);
+		decide_stranded(rec, s);
 	else
-		decide_empty(l, s);
+		decide_empty(rec, s);
 }
 
 /* ---- history ---- */
@@ -443,7 +455,7 @@ static bool times_restart(const struct slot *s, const struct view *v)
 	return next == s->last;
 }
 
-static void reap_slot(struct look *l, struct slot *s, size_t keep)
+static void reap_slot(struct reconcile *rec, struct slot *s, size_t keep)
 {
 	size_t have = 0;
 	for (size_t i = 0; i < s->n; i++)
@@ -458,19 +470,19 @@ static void reap_slot(struct look *l, struct slot *s, size_t keep)
 		if (v->deleted || v == s->last || v->t->desired_state <= MD_TASK_RUNNING || !over(v) || v->kept ||
 		    times_restart(s, v))
 			continue;
-		view_delete(l, v);
+		view_delete(rec, v);
 		have--;
 	}
 }
 
-void reap_history(struct look *l)
+void reap_history(struct reconcile *rec)
 {
-	const struct md_cluster *c = store_cluster(l->b->s);
+	const struct md_cluster *c = store_cluster(rec->orch->s);
 	struct opt_i64 limit = c ? c->spec.orchestration.task_history : (struct opt_i64){ 0 };
 	int64_t keep = limit.set ? limit.v : 5;
 	if (keep < 0)
 		return;
-	for (size_t i = 0; i < l->slots.len && l->b->budget > 0; i++)
-		if (l->slots.data[i].n > (size_t)keep)
-			reap_slot(l, &l->slots.data[i], (size_t)keep);
+	for (size_t i = 0; i < rec->slots.len && rec->orch->budget > 0; i++)
+		if (rec->slots.data[i].n > (size_t)keep)
+			reap_slot(rec, &rec->slots.data[i], (size_t)keep);
 }

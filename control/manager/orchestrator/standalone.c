@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * Tasks without a service, which only their node may change: the address leases of standalone containers, and whole
- * containers of nodes with an earlier release.
- */
-#include "control/manager/orchestrator/brain.h"
-#include "control/manager/orchestrator/brain_impl.h"
+#include "control/manager/orchestrator/standalone.h"
+
+#include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/state.h"
 #include "control/model/labels.h"
 
 #define CONTAINERS_MAX 5000 /* on one node */
@@ -64,8 +62,8 @@ static int create(struct store_tx *tx, const char *node, const struct md_task *w
 	return rc;
 }
 
-int brain_run(struct store_tx *tx, enum wire_run_op op, const char *node, const struct md_task *want,
-              struct mesh_err *err)
+int orch_run(struct store_tx *tx, enum wire_run_op op, const char *node, const struct md_task *want,
+             struct mesh_err *err)
 {
 	if (op == WIRE_RUN_CREATE)
 		return create(tx, node, want, err);
@@ -97,21 +95,21 @@ int brain_run(struct store_tx *tx, enum wire_run_op op, const char *node, const 
 }
 
 /* Has it ended with auto-remove set, or was its node removed? */
-static bool must_go(const struct brain *b, const struct md_task *t)
+static bool must_go(const struct orch *orch, const struct md_task *t)
 {
 	if (!md_task_standalone(t))
 		return false;
-	return (md_task_ended(t) && t->spec.attachment->auto_remove) || !store_tx_get(b->tx, STORE_NODE, t->node.s);
+	return (md_task_ended(t) && t->spec.attachment->auto_remove) || !store_tx_get(orch->tx, STORE_NODE, t->node.s);
 }
 
-void brain_standalone(struct brain *b)
+void orch_standalone(struct orch *orch)
 {
-	struct map loose = b->loose;
-	b->loose = (struct map){ 0 };
+	struct map loose = orch->loose;
+	orch->loose = (struct map){ 0 };
 	MAP_FOREACH(&loose, e) {
-		const struct md_task *t = store_tx_get(b->tx, STORE_TASK, e->key);
-		if (t && must_go(b, t))
-			brain_delete_task(b, e->key);
+		const struct md_task *t = store_tx_get(orch->tx, STORE_TASK, e->key);
+		if (t && must_go(orch, t))
+			orch_delete_task(orch, e->key);
 	}
 	map_fini(&loose);
 }

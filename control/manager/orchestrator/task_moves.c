@@ -6,7 +6,7 @@
 
 /* The states that each writer may set, from each state. A node's report may skip states. */
 static const struct {
-	uint32_t brain, node;
+	uint32_t orch, node;
 } moves[MD_TASK_STATE_MAX] = {
 	[MD_TASK_NEW] = { B(ALLOCATED) | B(PENDING) | B(ASSIGNED) | B(SHUTDOWN), 0 },
 	[MD_TASK_ALLOCATED] = { B(PENDING) | B(ASSIGNED) | B(SHUTDOWN), 0 },
@@ -23,7 +23,7 @@ bool task_move_ok(enum task_writer who, int from, int to)
 {
 	if (from < 0 || from >= MD_TASK_STATE_MAX || to < 0 || to >= MD_TASK_STATE_MAX)
 		return false;
-	uint32_t may = who == TASK_BY_BRAIN ? moves[from].brain : moves[from].node;
+	uint32_t may = who == TASK_BY_LEADER ? moves[from].orch : moves[from].node;
 	return from == to || (may & 1u << to);
 }
 

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  which states a task may move to, and who may set them. Status only moves forward: the brain sets it up to
- *        ASSIGNED, then the task's node; either may end it (the brain with ORPHANED, when the node is gone). The
+ * Role:  which states a task may move to, and who may set them. Status only moves forward: the orchestrator sets it up to
+ *        ASSIGNED, then the task's node; either may end it (the orchestrator with ORPHANED, when the node is gone). The
  *        desired state only moves forward too.
  */
 #pragma once
 
 #include "control/model/model.h"
 
-enum task_writer { TASK_BY_BRAIN, TASK_BY_NODE };
+enum task_writer { TASK_BY_LEADER, TASK_BY_NODE };
 
 /* May status change like this? The same state again is allowed, since the message may change. */
 bool task_move_ok(enum task_writer who, int from, int to);

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Creates tasks from services, and compares tasks with their service's spec. */
-#include "control/manager/orchestrator/brain_impl.h"
+#include "control/manager/orchestrator/tasks.h"
 
 #include <netinet/in.h>
 
+#include "control/manager/orchestrator/agenda.h"
+#include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/pods.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
 
@@ -22,15 +24,15 @@ static uint64_t command_of(const struct md_task *t)
 	return h;
 }
 
-void brain_note_listeners(struct brain *b, const struct md_task *t)
+void orch_note_listeners(struct orch *orch, const struct md_task *t)
 {
 	bool in_vain = t->awaited.n && t->known;
 	if ((!t->status.listens.n && !in_vain) || ID_EMPTY(t->service))
 		return;
-	struct blistened *l = &brain_service(b, t->service.s)->listened;
+	struct listened *l = &orch_service(orch, t->service.s)->listened;
 	if (l->known && t->meta.created_at < l->created_at)
 		return;
-	*l = (struct blistened){ .known = true, .created_at = t->meta.created_at, .command = command_of(t) };
+	*l = (struct listened){ .known = true, .created_at = t->meta.created_at, .command = command_of(t) };
 	for (size_t i = 0; i < t->status.listens.n && i < DP_LISTENERS_MAX; i++) {
 		const struct md_port *p = &t->status.listens.v[i];
 		l->ports.v[l->ports.n++] =
@@ -39,15 +41,15 @@ void brain_note_listeners(struct brain *b, const struct md_task *t)
 }
 
 /* NULL: t awaits no port. A pod's tasks share their ports, and those of a task that starts after this one cannot come. */
-static const struct blistened *earlier_listeners(struct brain *b, const struct md_task *t)
+static const struct listened *earlier_listeners(struct orch *orch, const struct md_task *t)
 {
-	if (t->job_iteration || store_level(b->s) < MD_LISTENS_LEVEL ||
-	    (md_pod_name(&t->service_labels) && pod_has_followers(b, t)))
+	if (t->job_iteration || store_level(orch->s) < MD_LISTENS_LEVEL ||
+	    (md_pod_name(&t->service_labels) && pod_has_followers(orch, t)))
 		return NULL;
-	return &brain_service(b, t->service.s)->listened;
+	return &orch_service(orch, t->service.s)->listened;
 }
 
-static void await_listeners(const struct blistened *l, struct md_task *t)
+static void await_listeners(const struct listened *l, struct md_task *t)
 {
 	for (size_t i = 0; i < l->ports.n; i++)
 		*LIST_ADD(&t->awaited) =
@@ -59,9 +61,9 @@ static void await_listeners(const struct blistened *l, struct md_task *t)
 
 /* ---- tasks ---- */
 
-bool task_is(struct brain *b, const struct md_service *svc, const struct md_task *t, enum task_trait trait)
+bool task_is(struct orch *orch, const struct md_service *svc, const struct md_task *t, enum task_trait trait)
 {
-	CONTEXT_EACH(b, c, task_is)
+	CONTEXT_EACH(orch, c, task_is)
 		if (c->feature->task_is(c, svc, t, trait))
 			return true;
 	return false;
@@ -77,13 +79,13 @@ static void copy_networks(struct md_task_spec *dst, const struct md_service_spec
 	}
 }
 
-struct md_task *brain_new_task(struct brain *b, const struct md_service *svc, uint64_t slot, const char *node,
-                               int desired)
+struct md_task *orch_new_task(struct orch *orch, const struct md_service *svc, uint64_t slot, const char *node,
+                              int desired)
 {
 	char id[MESH_ID_LEN + 1];
-	mesh_id_make(b->rng, id);
-	struct md_task *t = store_tx_create(b->tx, STORE_TASK, id);
-	brain_touch(b, STORE_TASK, id, svc->meta.id);
+	mesh_id_make(orch->rng, id);
+	struct md_task *t = store_tx_create(orch->tx, STORE_TASK, id);
+	orch_touch(orch, STORE_TASK, id, svc->meta.id);
 	sch_copy(&md_task_spec_schema, &t->spec, &svc->spec.task);
 	copy_networks(&t->spec, &svc->spec);
 	mesh_id_set(t->service.s, svc->meta.id);
@@ -97,18 +99,18 @@ struct md_task *brain_new_task(struct brain *b, const struct md_service *svc, ui
 	t->spec_version = svc->spec_version;
 	t->desired_state = desired;
 	t->status.state = MD_TASK_NEW;
-	t->status.timestamp = b->now;
+	t->status.timestamp = orch->now;
 	t->status.message = xstrdup("created");
 	if (svc->job_status) {
 		t->job_iteration = XNEW(struct md_version);
 		*t->job_iteration = svc->job_status->iteration;
 	}
-	const struct blistened *earlier = earlier_listeners(b, t);
-	CONTEXT_EACH(b, c, new_task)
+	const struct listened *earlier = earlier_listeners(orch, t);
+	CONTEXT_EACH(orch, c, new_task)
 		c->feature->new_task(c, svc, earlier, t);
 	if (earlier && earlier->ports.n && !t->awaited.n)
 		await_listeners(earlier, t);
-	ids_add(&b->fresh, id);
+	ids_add(&orch->fresh, id);
 	return t;
 }
 
@@ -120,7 +122,7 @@ static bool same_but_placement(const struct md_task_spec *a, const struct md_tas
 	return sch_equal(&md_task_spec_schema, &x, b);
 }
 
-bool brain_task_current(const struct brain *b, const struct md_service *svc, const struct md_task *t)
+bool orch_task_current(const struct orch *orch, const struct md_service *svc, const struct md_task *t)
 {
 	if (svc->spec_version.index && t->spec_version.index == svc->spec_version.index)
 		return true;
@@ -144,6 +146,6 @@ bool brain_task_current(const struct brain *b, const struct md_service *svc, con
 		return true;
 	if (!same_but_placement(&want, &t->spec))
 		return false;
-	const struct md_node *n = sched_node(b->sched, t->node.s);
+	const struct md_node *n = sched_node(orch->sched, t->node.s);
 	return n && sched_node_matches(&want, n);
 }

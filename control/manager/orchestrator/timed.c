@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * Jobs that run by the clock. A run and the time of the next one are stored together. So each time counts once,
- * whoever leads, and times that passed without a leader make one run. Times without a run are counted as missed.
- */
-#include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/timed.h"
 
 #include "base/mem.h"
+#include "control/manager/orchestrator/agenda.h"
+#include "control/manager/orchestrator/edit.h"
 
 #define NO_ZONE_RETRY (60 * NS_PER_SEC)
 /* If the clock is set back by more than this, it was wrong before, and the time counted with it is too. */
@@ -22,14 +20,14 @@ struct passed {
 	int64_t next; /* the first one that has not come; NEVER: the time zone cannot be read */
 };
 
-static struct zone *zone_of(const struct look *l, const struct md_cron *c, struct mesh_err *err)
+static struct zone *zone_of(const struct reconcile *rec, const struct md_cron *c, struct mesh_err *err)
 {
 	struct zone *z = NULL;
 	if (streq(c->zone, "UTC"))
 		return zone_of_rule("UTC0");
-	if (!l->b->load_zone)
+	if (!rec->orch->load_zone)
 		(void)mesh_fail(err, MESH_E_INVALID, "time zone '%s' is unknown", c->zone);
-	else if (l->b->load_zone(c->zone, &z, err))
+	else if (rec->orch->load_zone(c->zone, &z, err))
 		return NULL;
 	return z;
 }
@@ -41,14 +39,15 @@ static int64_t time_after(const struct md_cron *c, const struct zone *z, int64_t
 }
 
 /* fresh: the schedule begins now. Without a zone, only the stored time can have come. */
-static struct passed passed_times(const struct look *l, const struct md_cron *c, bool fresh, struct mesh_err *err)
+static struct passed passed_times(const struct reconcile *rec, const struct md_cron *c, bool fresh,
+                                  struct mesh_err *err)
 {
-	const struct md_job_status *j = l->svc->job_status;
-	int64_t now = l->b->now;
+	const struct md_job_status *j = rec->svc->job_status;
+	int64_t now = rec->orch->now;
 	struct passed p = { .next = fresh ? 0 : j->next_execution };
 	if (p.next > now)
 		return p;
-	struct zone *z = zone_of(l, c, err);
+	struct zone *z = zone_of(rec, c, err);
 	if (!p.next)
 		p.next = time_after(c, z, fresh ? now : j->counted);
 	while (p.next <= now) {
@@ -60,17 +59,17 @@ static struct passed passed_times(const struct look *l, const struct md_cron *c,
 	return p;
 }
 
-static char *schedule_text(const struct look *l, const struct md_cron *c)
+static char *schedule_text(const struct reconcile *rec, const struct md_cron *c)
 {
-	return xasprintf("%s %s", c->zone, smap_get(&l->svc->spec.labels, MD_LABEL_CRON));
+	return xasprintf("%s %s", c->zone, smap_get(&rec->svc->spec.labels, MD_LABEL_CRON));
 }
 
-static void start_run(struct look *l, struct md_job_status *j)
+static void start_run(struct reconcile *rec, struct md_job_status *j)
 {
 	j->iteration.index++;
-	j->last_execution = l->b->now;
+	j->last_execution = rec->orch->now;
 	j->clock = MD_JOB_RUNS;
-	brain_dirty(l->b, l->m->id); /* the next step creates its tasks */
+	orch_dirty(rec->orch, rec->m->id); /* the next step creates its tasks */
 }
 
 /* skips: the last of the times gets no run either. */
@@ -85,29 +84,29 @@ static void note_missed(struct md_job_status *j, const struct passed *p, bool bu
 	                                      : "there was no leader, or its clock jumped");
 }
 
-void timed_decide(struct look *l, const struct md_cron *c, bool busy)
+void timed_decide(struct reconcile *rec, const struct md_cron *c, bool busy)
 {
-	const struct md_job_status *j = l->svc->job_status;
-	CLEAN_FREE char *schedule = schedule_text(l, c);
+	const struct md_job_status *j = rec->svc->job_status;
+	CLEAN_FREE char *schedule = schedule_text(rec, c);
 	struct mesh_err err = { 0 };
-	int64_t now = l->b->now;
+	int64_t now = rec->orch->now;
 	int64_t wrong = c->at.hours == EVERY_HOUR ? CLOCK_WRONG_HOURLY : CLOCK_WRONG;
 	bool fresh = !streq(j->schedule, schedule) || j->counted - wrong > now;
 	bool ended = !busy && j->clock == MD_JOB_RUNS; /* nodes that come later wait for the next run */
-	bool tells = store_level(l->b->s) >= MD_JOB_MISSED_LEVEL;
-	struct passed p = passed_times(l, c, fresh, &err);
+	bool tells = store_level(rec->orch->s) >= MD_JOB_MISSED_LEVEL;
+	struct passed p = passed_times(rec, c, fresh, &err);
 	bool stuck = p.next == NEVER, queued = p.n && busy && c->overlap == MD_OVERLAP_QUEUE;
-	wake_at(l, stuck ? now + NO_ZONE_RETRY : p.next);
+	wake_at(rec, stuck ? now + NO_ZONE_RETRY : p.next);
 	if (stuck && !tells)
 		return; /* earlier releases would take a missing next time for one that has come */
 	if (queued && (p.n == 1 || !tells))
 		return; /* the end of the last run leads here again */
 	if (!fresh && !p.n && !ended && stuck == (j->error != NULL))
 		return;
-	struct md_service *svc = brain_edit_service(l->b, l->svc->meta.id);
+	struct md_service *svc = orch_edit_service(rec->orch, rec->svc->meta.id);
 	struct md_job_status *e = svc->job_status;
 	bool skips = busy && c->overlap == MD_OVERLAP_SKIP;
-	l->svc = svc;
+	rec->svc = svc;
 	if (ended)
 		e->clock = MD_JOB_RESTS;
 	if (tells)
@@ -119,5 +118,5 @@ void timed_decide(struct look *l, const struct md_cron *c, bool busy)
 	if (fresh || p.n)
 		e->counted = stuck && p.n ? p.last : now;
 	if (p.n && !skips && !queued)
-		start_run(l, e);
+		start_run(rec, e);
 }

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * Rolling updates and rollbacks. Their state is the service's update_status; which slots are done is read from the
- * tasks each time.
- */
-#include "control/manager/orchestrator/slots.h"
+#include "control/manager/orchestrator/updater.h"
+
+#include "control/manager/orchestrator/agenda.h"
+#include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/lost.h"
+#include "control/manager/orchestrator/modes.h"
+#include "control/manager/orchestrator/restart.h"
+#include "control/manager/orchestrator/tasks.h"
 #include "control/model/history.h"
 
 static const struct md_update_config defaults = {
@@ -27,10 +30,10 @@ bool update_starts_first(const struct md_service *s)
 	       !service_is(s, SERVICE_EXCLUSIVE);
 }
 
-static struct md_update_status *edit_status(struct look *l, int state, const char *message)
+static struct md_update_status *edit_status(struct reconcile *rec, int state, const char *message)
 {
-	struct md_service *s = brain_edit_service(l->b, l->svc->meta.id);
-	l->svc = s;
+	struct md_service *s = orch_edit_service(rec->orch, rec->svc->meta.id);
+	rec->svc = s;
 	if (!s->update_status)
 		s->update_status = XNEW(struct md_update_status);
 	s->update_status->state = state;
@@ -38,33 +41,33 @@ static struct md_update_status *edit_status(struct look *l, int state, const cha
 	return s->update_status;
 }
 
-static void forget_progress(struct bservice *m)
+static void forget_progress(struct service_state *m)
 {
 	map_fini(&m->up);
 	map_fini(&m->failed);
 	m->update_total = 0;
 }
 
-void brain_forget_update(struct bservice *m)
+void orch_forget_update(struct service_state *m)
 {
 	forget_progress(m);
 	m->update_version = 0;
 }
 
-static int64_t started_at(const struct look *l)
+static int64_t started_at(const struct reconcile *rec)
 {
-	return l->svc->update_status ? l->svc->update_status->started_at : 0;
+	return rec->svc->update_status ? rec->svc->update_status->started_at : 0;
 }
 
-static bool of_this_update(const struct look *l, const struct md_task *t)
+static bool of_this_update(const struct reconcile *rec, const struct md_task *t)
 {
-	return t->meta.created_at >= started_at(l);
+	return t->meta.created_at >= started_at(rec);
 }
 
 /* A resumed update also monitors the tasks of its earlier attempts. A rollback trusts the tasks that were never replaced. */
-static bool is_monitored(const struct look *l, const struct md_task *t)
+static bool is_monitored(const struct reconcile *rec, const struct md_task *t)
 {
-	return !l->rolling_back || of_this_update(l, t);
+	return !rec->rolling_back || of_this_update(rec, t);
 }
 
 static int64_t monitor_of(const struct md_update_config *c)
@@ -74,25 +77,25 @@ static int64_t monitor_of(const struct md_update_config *c)
 
 /* ---- failures ---- */
 
-static void pause_update(struct look *l, const char *task)
+static void pause_update(struct reconcile *rec, const char *task)
 {
 	CLEAN_FREE char *text = xasprintf("%s paused due to failure or early termination of task %s",
-	                                  l->rolling_back ? "rollback" : "update", task);
-	edit_status(l, l->rolling_back ? MD_UPDATE_ROLLBACK_PAUSED : MD_UPDATE_PAUSED, text);
-	l->m->paused_version = l->svc->spec_version.index;
-	l->updating = false;
-	l->paused = true;
-	l->allowed = 0;
+	                                  rec->rolling_back ? "rollback" : "update", task);
+	edit_status(rec, rec->rolling_back ? MD_UPDATE_ROLLBACK_PAUSED : MD_UPDATE_PAUSED, text);
+	rec->m->paused_version = rec->svc->spec_version.index;
+	rec->updating = false;
+	rec->paused = true;
+	rec->allowed = 0;
 }
 
-static void roll_back(struct look *l, const char *task)
+static void roll_back(struct reconcile *rec, const char *task)
 {
 	CLEAN_FREE char *text = xasprintf("update rolled back due to failure or early termination of task %s", task);
-	struct md_update_status *u = edit_status(l, MD_UPDATE_ROLLBACK_STARTED, text);
-	u->started_at = l->b->now;
+	struct md_update_status *u = edit_status(rec, MD_UPDATE_ROLLBACK_STARTED, text);
+	u->started_at = rec->orch->now;
 	u->completed_at = 0;
-	struct md_service *s = brain_edit_service(l->b, l->svc->meta.id);
-	md_history_keep(s, s->previous_spec, store_level(l->b->s), l->b->now);
+	struct md_service *s = orch_edit_service(rec->orch, rec->svc->meta.id);
+	md_history_keep(s, s->previous_spec, store_level(rec->orch->s), rec->orch->now);
 	struct md_service_spec *before = TAKE(s->previous_spec);
 	sch_clear(&md_service_spec_schema, &s->spec);
 	s->spec = *before;
@@ -103,146 +106,146 @@ static void roll_back(struct look *l, const char *task)
 		s->spec_version.index++;
 	free(s->previous_spec_version);
 	s->previous_spec_version = NULL;
-	store_tx_touch_version(l->b->tx, s);
-	forget_progress(l->m);
-	l->m->update_version = s->spec_version.index;
-	l->svc = s;
+	store_tx_touch_version(rec->orch->tx, s);
+	forget_progress(rec->m);
+	rec->m->update_version = s->spec_version.index;
+	rec->svc = s;
 	/* The slots were sorted for the other spec, so everything else waits for the next step. */
-	l->updating = false;
-	l->allowed = 0;
-	brain_dirty(l->b, l->m->id);
+	rec->updating = false;
+	rec->allowed = 0;
+	orch_dirty(rec->orch, rec->m->id);
 }
 
-static void act_on_failure(struct look *l, const char *task)
+static void act_on_failure(struct reconcile *rec, const char *task)
 {
-	size_t total = l->m->update_total ? l->m->update_total : l->slots.len;
-	double ratio = total ? (double)l->m->failed.count / (double)total : 1;
-	if (ratio <= l->config->max_failure_ratio)
+	size_t total = rec->m->update_total ? rec->m->update_total : rec->slots.len;
+	double ratio = total ? (double)rec->m->failed.count / (double)total : 1;
+	if (ratio <= rec->config->max_failure_ratio)
 		return;
-	switch (l->config->failure_action) {
+	switch (rec->config->failure_action) {
 	case MD_FAILURE_CONTINUE:
 		return;
 	case MD_FAILURE_ROLLBACK:
 		/* A rollback that fails is paused. */
-		if (!l->rolling_back && l->svc->previous_spec) {
-			roll_back(l, task);
+		if (!rec->rolling_back && rec->svc->previous_spec) {
+			roll_back(rec, task);
 			return;
 		}
-		pause_update(l, task);
+		pause_update(rec, task);
 		return;
 	default:
-		pause_update(l, task);
+		pause_update(rec, task);
 	}
 }
 
-void update_saw_end(struct look *l, const struct md_task *t)
+void update_saw_end(struct reconcile *rec, const struct md_task *t)
 {
-	if (!l->updating || !brain_task_current(l->b, l->svc, t))
+	if (!rec->updating || !orch_task_current(rec->orch, rec->svc, t))
 		return;
-	int64_t up = (int64_t)(intptr_t)map_get(&l->m->up, t->meta.id);
-	if (up ? l->b->now - up > monitor_of(l->config) : !of_this_update(l, t))
+	int64_t up = (int64_t)(intptr_t)map_get(&rec->m->up, t->meta.id);
+	if (up ? rec->orch->now - up > monitor_of(rec->config) : !of_this_update(rec, t))
 		return;
 	/* May be the second time: if a step was refused, so was its reaction to the failure. */
-	ids_add(&l->m->failed, t->meta.id);
-	act_on_failure(l, t->meta.id);
+	ids_add(&rec->m->failed, t->meta.id);
+	act_on_failure(rec, t->meta.id);
 }
 
 /* ---- start and progress ---- */
 
-static void read_state(struct look *l)
+static void read_state(struct reconcile *rec)
 {
-	int state = state_of(l->svc);
-	uint64_t version = l->svc->spec_version.index;
-	struct bservice *m = l->m;
+	int state = state_of(rec->svc);
+	uint64_t version = rec->svc->spec_version.index;
+	struct service_state *m = rec->m;
 	/* A client changed the spec while an update was paused, and left the status as it was. */
 	if ((state == MD_UPDATE_PAUSED || state == MD_UPDATE_ROLLBACK_PAUSED) && m->paused_version &&
 	    m->paused_version != version)
 		state = MD_UPDATE_NONE;
-	l->rolling_back = rolls_back(state);
-	l->updating = state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED;
-	const struct md_update_config *c = l->rolling_back ? l->svc->spec.rollback : l->svc->spec.update;
-	l->config = c ? c : &defaults;
+	rec->rolling_back = rolls_back(state);
+	rec->updating = state == MD_UPDATE_UPDATING || state == MD_UPDATE_ROLLBACK_STARTED;
+	const struct md_update_config *c = rec->rolling_back ? rec->svc->spec.rollback : rec->svc->spec.update;
+	rec->config = c ? c : &defaults;
 	if (state == MD_UPDATE_PAUSED || state == MD_UPDATE_ROLLBACK_PAUSED)
 		m->paused_version = version;
-	if (l->updating && m->update_version != version) {
+	if (rec->updating && m->update_version != version) {
 		/* Either the spec changed during an update, or this leader is new. */
 		bool known = m->update_version != 0;
 		forget_progress(m);
 		m->update_version = version;
-		if (known && !l->rolling_back)
-			edit_status(l, MD_UPDATE_UPDATING, "update in progress")->started_at = l->b->now;
+		if (known && !rec->rolling_back)
+			edit_status(rec, MD_UPDATE_UPDATING, "update in progress")->started_at = rec->orch->now;
 	}
-	if (state == MD_UPDATE_ROLLBACK_STARTED && !l->svc->update_status->started_at)
-		edit_status(l, state, l->svc->update_status->message)->started_at = l->b->now;
+	if (state == MD_UPDATE_ROLLBACK_STARTED && !rec->svc->update_status->started_at)
+		edit_status(rec, state, rec->svc->update_status->message)->started_at = rec->orch->now;
 	/* After the clock was set back, the update's next tasks would seem older than the update. */
-	if (l->updating && started_at(l) > l->b->now)
-		edit_status(l, state, l->svc->update_status->message)->started_at = l->b->now;
+	if (rec->updating && started_at(rec) > rec->orch->now)
+		edit_status(rec, state, rec->svc->update_status->message)->started_at = rec->orch->now;
 }
 
 /* Number of slots with an outdated task. Called before any task is stopped. */
-static size_t outdated_slots(const struct look *l)
+static size_t outdated_slots(const struct reconcile *rec)
 {
 	size_t n = 0;
-	if (l->one_version)
+	if (rec->one_version)
 		return 0;
-	for (size_t i = 0; i < l->slots.len; i++) {
-		const struct slot *s = &l->slots.data[i];
+	for (size_t i = 0; i < rec->slots.len; i++) {
+		const struct slot *s = &rec->slots.data[i];
 		bool old = false;
-		if (l->mode == MD_MODE_GLOBAL && !node_takes(l, sched_node(l->b->sched, s->node)))
+		if (rec->mode == MD_MODE_GLOBAL && !node_takes(rec, sched_node(rec->orch->sched, s->node)))
 			continue; /* no replacement can run there */
 		for (size_t j = 0; j < s->n && !old; j++)
-			old = md_task_wanted(s->v[j].t) && !brain_task_current(l->b, l->svc, s->v[j].t);
+			old = md_task_wanted(s->v[j].t) && !orch_task_current(rec->orch, rec->svc, s->v[j].t);
 		n += old;
 	}
 	return n;
 }
 
-static bool paused(const struct look *l)
+static bool paused(const struct reconcile *rec)
 {
-	int state = state_of(l->svc);
+	int state = state_of(rec->svc);
 	return (state == MD_UPDATE_PAUSED || state == MD_UPDATE_ROLLBACK_PAUSED) &&
-	       (!l->m->paused_version || l->m->paused_version == l->svc->spec_version.index);
+	       (!rec->m->paused_version || rec->m->paused_version == rec->svc->spec_version.index);
 }
 
-static void start_update(struct look *l, size_t outdated)
+static void start_update(struct reconcile *rec, size_t outdated)
 {
-	forget_progress(l->m);
-	struct md_update_status *u = edit_status(l, MD_UPDATE_UPDATING, "update in progress");
-	u->started_at = l->b->now;
+	forget_progress(rec->m);
+	struct md_update_status *u = edit_status(rec, MD_UPDATE_UPDATING, "update in progress");
+	u->started_at = rec->orch->now;
 	u->completed_at = 0;
-	l->m->update_version = l->svc->spec_version.index;
-	l->m->update_total = outdated;
-	l->m->paused_version = 0;
-	l->updating = true;
+	rec->m->update_version = rec->svc->spec_version.index;
+	rec->m->update_total = outdated;
+	rec->m->paused_version = 0;
+	rec->updating = true;
 }
 
-void update_before(struct look *l)
+void update_before(struct reconcile *rec)
 {
-	read_state(l);
-	l->paused = paused(l);
-	if (l->paused)
+	read_state(rec);
+	rec->paused = paused(rec);
+	if (rec->paused)
 		return;
-	if (!l->updating) {
-		size_t outdated = outdated_slots(l);
+	if (!rec->updating) {
+		size_t outdated = outdated_slots(rec);
 		if (!outdated)
 			return;
-		start_update(l, outdated);
-	} else if (!l->m->update_total) {
-		size_t outdated = outdated_slots(l);
-		l->m->update_total = outdated ? outdated : l->slots.len;
+		start_update(rec, outdated);
+	} else if (!rec->m->update_total) {
+		size_t outdated = outdated_slots(rec);
+		rec->m->update_total = outdated ? outdated : rec->slots.len;
 	}
 }
 
 /* ---- how many slots may be replaced ---- */
 
 /* The newest task of this update that ended by itself in the slot, or NULL. ran: only one that was not rejected. */
-static const struct md_task *failure_in(const struct look *l, const struct slot *s, bool ran)
+static const struct md_task *failure_in(const struct reconcile *rec, const struct slot *s, bool ran)
 {
 	for (size_t i = s->n; i-- > 0;) {
 		const struct md_task *t = s->v[i].t;
 		if (s->v[i].deleted)
 			continue;
-		if (!brain_task_current(l->b, l->svc, t) || !of_this_update(l, t))
+		if (!orch_task_current(rec->orch, rec->svc, t) || !of_this_update(rec, t))
 			break; /* the tasks before it are older than the update, whatever their times say */
 		if (ended_by_itself(t) && !(ran && t->status.state == MD_TASK_REJECTED))
 			return t;
@@ -250,169 +253,169 @@ static const struct md_task *failure_in(const struct look *l, const struct slot 
 	return NULL;
 }
 
-bool update_retries(const struct look *l, const struct slot *s)
+bool update_retries(const struct reconcile *rec, const struct slot *s)
 {
 	const struct md_task *t = s->last->t;
-	return l->updating && !l->rolling_back && !s->failed && !map_has(&l->m->up, t->meta.id);
+	return rec->updating && !rec->rolling_back && !s->failed && !map_has(&rec->m->up, t->meta.id);
 }
 
 /* Is the slot between two tasks of the new spec, of which the first is older than this update? A resumed update finds such. */
-static bool restarts_from_before(struct look *l, const struct slot *s)
+static bool restarts_from_before(struct reconcile *rec, const struct slot *s)
 {
 	const struct md_task *t = s->last ? s->last->t : NULL;
 	if (!t || s->failed || s->outdated || s->stranded || !s->live || !ended_by_itself(t))
 		return false;
-	if (l->mode == MD_MODE_GLOBAL && !node_takes(l, sched_node(l->b->sched, s->node)))
+	if (rec->mode == MD_MODE_GLOBAL && !node_takes(rec, sched_node(rec->orch->sched, s->node)))
 		return false; /* it gets no task */
-	return brain_task_current(l->b, l->svc, t) && (update_retries(l, s) || restart_allowed(l, s));
+	return orch_task_current(rec->orch, rec->svc, t) && (update_retries(rec, s) || restart_allowed(rec, s));
 }
 
 /* Does the slot's task follow one with the new spec that crashed in an earlier attempt of the update? */
-static bool follows_crash(const struct look *l, const struct slot *s)
+static bool follows_crash(const struct reconcile *rec, const struct slot *s)
 {
 	if (s->failed || s->good == s->v || s->good[-1].deleted)
 		return false;
 	const struct md_task *t = s->good[-1].t;
-	return ended_by_itself(t) && t->status.state != MD_TASK_REJECTED && brain_task_current(l->b, l->svc, t);
+	return ended_by_itself(t) && t->status.state != MD_TASK_REJECTED && orch_task_current(rec->orch, rec->svc, t);
 }
 
 /* When the task came up. For one that was up before the update, that is the time of its last change. */
-static int64_t up_since(struct look *l, const struct md_task *t)
+static int64_t up_since(struct reconcile *rec, const struct md_task *t)
 {
-	int64_t up = (int64_t)(intptr_t)map_get(&l->m->up, t->meta.id);
+	int64_t up = (int64_t)(intptr_t)map_get(&rec->m->up, t->meta.id);
 	if (up)
 		return up;
-	up = (t->meta.updated_at < started_at(l) ? t->meta.updated_at : l->b->now) | 1;
-	map_put(&l->m->up, t->meta.id, (void *)(intptr_t)up);
+	up = (t->meta.updated_at < started_at(rec) ? t->meta.updated_at : rec->orch->now) | 1;
+	map_put(&rec->m->up, t->meta.id, (void *)(intptr_t)up);
 	return up;
 }
 
 /* Has the slot a task with the new spec that the update waits for, until it has been up for the update's delay? */
-static bool occupies(struct look *l, struct slot *s)
+static bool occupies(struct reconcile *rec, struct slot *s)
 {
 	if (!s->good)
-		return restarts_from_before(l, s);
+		return restarts_from_before(rec, s);
 	const struct md_task *t = s->good->t;
-	if (!task_up(l->svc, t)) {
+	if (!task_up(rec->svc, t)) {
 		/* A task that waited for a node before the update began may wait for ever. */
-		if (!of_this_update(l, t) && !s->outdated && t->status.state < MD_TASK_ASSIGNED)
+		if (!of_this_update(rec, t) && !s->outdated && t->status.state < MD_TASK_ASSIGNED)
 			return false;
 		/* After a failure the restart policy takes over. A task that is prepared has overcome a rejection. */
-		return !s->failed || (t->status.state >= MD_TASK_READY && !failure_in(l, s, true));
+		return !s->failed || (t->status.state >= MD_TASK_READY && !failure_in(rec, s, true));
 	}
-	if (!is_monitored(l, t))
+	if (!is_monitored(rec, t))
 		return false;
-	int64_t wait = l->config->delay;
+	int64_t wait = rec->config->delay;
 	/* With a short delay, each attempt would stop another replica before the crash repeats. */
-	if (wait < monitor_of(l->config) && follows_crash(l, s))
-		wait = monitor_of(l->config);
-	int64_t until = up_since(l, t) + wait;
-	if (until > l->b->now)
-		wake_at(l, until);
-	return until > l->b->now;
+	if (wait < monitor_of(rec->config) && follows_crash(rec, s))
+		wait = monitor_of(rec->config);
+	int64_t until = up_since(rec, t) + wait;
+	if (until > rec->orch->now)
+		wake_at(rec, until);
+	return until > rec->orch->now;
 }
 
 /*
  * Does no task serve in the slot, while its next one will have the new spec? Such slots remain from an earlier update
  * that this one replaced, or their node has just come back.
  */
-static bool vacant(struct look *l, const struct slot *s)
+static bool vacant(struct reconcile *rec, const struct slot *s)
 {
 	if (s->good || s->stranded || !s->live)
 		return false;
-	if (l->mode == MD_MODE_GLOBAL && !node_takes(l, sched_node(l->b->sched, s->node)))
+	if (rec->mode == MD_MODE_GLOBAL && !node_takes(rec, sched_node(rec->orch->sched, s->node)))
 		return false; /* it gets no task */
 	if (s->outdated)
-		return !task_up(l->svc, s->outdated->t);
-	if (!s->last || !brain_task_current(l->b, l->svc, s->last->t))
+		return !task_up(rec->svc, s->outdated->t);
+	if (!s->last || !orch_task_current(rec->orch, rec->svc, s->last->t))
 		return true;
-	return !ended_by_itself(s->last->t) && !lost_ends_slot(l, s);
+	return !ended_by_itself(s->last->t) && !lost_ends_slot(rec, s);
 }
 
-void update_count(struct look *l)
+void update_count(struct reconcile *rec)
 {
-	l->allowed = l->allowed_vacant = 0;
-	l->allowed_stops = (long)l->slots.len;
-	if (!l->updating)
+	rec->allowed = rec->allowed_vacant = 0;
+	rec->allowed_stops = (long)rec->slots.len;
+	if (!rec->updating)
 		return;
 	long busy = 0, waiting = 0, free = 0;
-	for (size_t i = 0; i < l->slots.len; i++) {
-		struct slot *s = &l->slots.data[i];
-		const struct md_task *failure = failure_in(l, s, false);
+	for (size_t i = 0; i < rec->slots.len; i++) {
+		struct slot *s = &rec->slots.data[i];
+		const struct md_task *failure = failure_in(rec, s, false);
 		/* A failure from before the clock was set back may be of an earlier update. */
-		s->failed = failure && failure->meta.created_at <= l->b->now;
-		bool occupied = occupies(l, s);
+		s->failed = failure && failure->meta.created_at <= rec->orch->now;
+		bool occupied = occupies(rec, s);
 		busy += occupied;
-		waiting += occupied && s->outdated && task_up(l->svc, s->outdated->t);
-		free += vacant(l, s);
+		waiting += occupied && s->outdated && task_up(rec->svc, s->outdated->t);
+		free += vacant(rec, s);
 	}
-	long limit = l->config->parallelism ? (long)l->config->parallelism : (long)l->slots.len + busy + free;
+	long limit = rec->config->parallelism ? (long)rec->config->parallelism : (long)rec->slots.len + busy + free;
 	/* With stop-first, prepared successors wait for the vacant slots, so these must not wait for them. */
-	l->allowed_vacant = limit - busy + (free && !update_starts_first(l->svc) ? waiting : 0);
-	l->allowed = limit - busy - free; /* vacant slots go first */
-	l->allowed_stops = limit - (busy - waiting) - free;
+	rec->allowed_vacant = limit - busy + (free && !update_starts_first(rec->svc) ? waiting : 0);
+	rec->allowed = limit - busy - free; /* vacant slots go first */
+	rec->allowed_stops = limit - (busy - waiting) - free;
 }
 
 /* ---- completion ---- */
 
 /* Does the slot run the new spec, and has its task been watched for the monitor period? */
-static bool slot_done(struct look *l, const struct slot *s)
+static bool slot_done(struct reconcile *rec, const struct slot *s)
 {
-	if (!s->good || !task_up(l->svc, s->good->t))
+	if (!s->good || !task_up(rec->svc, s->good->t))
 		return false;
-	if (!of_this_update(l, s->good->t) || (l->config->failure_action == MD_FAILURE_CONTINUE && !s->failed))
+	if (!of_this_update(rec, s->good->t) || (rec->config->failure_action == MD_FAILURE_CONTINUE && !s->failed))
 		return true;
-	int64_t until = (int64_t)(intptr_t)map_get(&l->m->up, s->good->t->meta.id) + monitor_of(l->config);
-	if (until > l->b->now)
-		wake_at(l, until);
-	return until <= l->b->now;
+	int64_t until = (int64_t)(intptr_t)map_get(&rec->m->up, s->good->t->meta.id) + monitor_of(rec->config);
+	if (until > rec->orch->now)
+		wake_at(rec, until);
+	return until <= rec->orch->now;
 }
 
 /* Does a service that can sleep lack slots? Then its next tasks have to show that the new spec runs. */
-static bool lacks_slots(const struct look *l)
+static bool lacks_slots(const struct reconcile *rec)
 {
 	size_t live = 0;
-	for (size_t i = 0; i < l->slots.len; i++)
-		live += l->slots.data[i].live;
-	return (!live || live < md_service_wanted(l->svc)) && service_is(l->svc, SERVICE_SLEEPS);
+	for (size_t i = 0; i < rec->slots.len; i++)
+		live += rec->slots.data[i].live;
+	return (!live || live < md_service_wanted(rec->svc)) && service_is(rec->svc, SERVICE_SLEEPS);
 }
 
 /* Does the slot lack a task only because its node is absent, drained or paused? */
-static bool is_away(const struct look *l, const struct slot *s)
+static bool is_away(const struct reconcile *rec, const struct slot *s)
 {
 	if (!s->live || !s->finished || s->given_up)
 		return false;
-	const struct md_node *n = s->num ? NULL : sched_node(l->b->sched, s->node);
-	return s->num ? s->stranded != NULL : n && sched_matcher_ok(l->match, n);
+	const struct md_node *n = s->num ? NULL : sched_node(rec->orch->sched, s->node);
+	return s->num ? s->stranded != NULL : n && sched_matcher_ok(rec->match, n);
 }
 
-void update_after(struct look *l)
+void update_after(struct reconcile *rec)
 {
-	if (!l->updating || l->created || lacks_slots(l))
+	if (!rec->updating || rec->created || lacks_slots(rec))
 		return;
 	const struct md_task *given_up = NULL;
 	bool ran = false, away = false;
-	for (size_t i = 0; i < l->slots.len; i++) {
-		const struct slot *s = &l->slots.data[i];
-		if (s->live && !s->finished && !slot_done(l, s))
+	for (size_t i = 0; i < rec->slots.len; i++) {
+		const struct slot *s = &rec->slots.data[i];
+		if (s->live && !s->finished && !slot_done(rec, s))
 			return;
 		ran = ran || (s->live && (!s->finished || s->given_up));
-		away = away || is_away(l, s);
+		away = away || is_away(rec, s);
 		/* The restart policy has ended the slot. A task that exited with 0 has run the new spec. */
-		const struct md_task *t = s->given_up ? failure_in(l, s, false) : NULL;
+		const struct md_task *t = s->given_up ? failure_in(rec, s, false) : NULL;
 		if (t && (t->status.state != MD_TASK_COMPLETE || s->outdated))
 			given_up = t;
 	}
 	if (away && !ran)
 		return; /* no task has shown that the new spec runs */
 	if (given_up) {
-		pause_update(l, given_up->meta.id);
+		pause_update(rec, given_up->meta.id);
 		return;
 	}
 	struct md_update_status *u =
-		edit_status(l, l->rolling_back ? MD_UPDATE_ROLLBACK_COMPLETED : MD_UPDATE_COMPLETED,
-	                    l->rolling_back ? "rollback completed" : "update completed");
-	u->completed_at = l->b->now;
-	forget_progress(l->m);
-	l->m->update_version = 0;
+		edit_status(rec, rec->rolling_back ? MD_UPDATE_ROLLBACK_COMPLETED : MD_UPDATE_COMPLETED,
+	                    rec->rolling_back ? "rollback completed" : "update completed");
+	u->completed_at = rec->orch->now;
+	forget_progress(rec->m);
+	rec->m->update_version = 0;
 }

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/net/underlay.h"
 #include "base/unsure.h"
-#include "control/manager/orchestrator/brain.h"
+#include "control/manager/orchestrator/bootstrap.h"
 #include "control/meshd/cluster/certificate.h"
 #include "control/meshd/cluster/cluster.h"
 #include "control/meshd/cluster/force_new_cluster.h"
@@ -229,7 +229,7 @@ void cluster_leads(struct meshd *m)
 	if (!s)
 		return;
 	struct store_tx *tx = store_tx_new(manager_store(m->manager), clock_wall_ns());
-	brain_bootstrap(tx, &s->cluster, &s->node, &m->rng);
+	orch_bootstrap(tx, &s->cluster, &s->node, &m->rng);
 	manager_commit(m->manager, tx, on_bootstrapped, s);
 }
 

@@ -32,7 +32,7 @@ enum mux_sent agents_send(void *arg, const char *node, uint16_t type, uint32_t i
 	struct agent_session *s = map_get(&mgr->sessions, node);
 	if (s)
 		return mux_send_conn(s->conn, node, type, id, p, n);
-	if (mgr->brain || !mgr->raft)
+	if (mgr->orch || !mgr->raft)
 		return MUX_UNREACHABLE;
 	/* Only the leader has sessions with nodes; it relays the frame. */
 	struct peer_relay f = { .type = type, .stream = id, .data = { (uint8_t *)(uintptr_t)p, n } };
@@ -200,7 +200,7 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 			disp_status(mgr->disp, s->node.s, &msg.status);
 			disp_probed(mgr->disp, s->node.s, &msg.status, now);
 			if (msg.status.called.n) {
-				autoscaler_wake(mgr->brain, &msg.status.called, clock_wall_ns());
+				autoscaler_wake(mgr->orch, &msg.status.called, clock_wall_ns());
 				manager_kick(mgr);
 			}
 			break;
@@ -218,15 +218,15 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 			finds_ask(mgr, s->node.s, &msg.find);
 			break;
 		case WIRE_VOLUMES:
-			volumes_report(mgr->brain, s->node.s, &msg.volumes);
+			volumes_report(mgr->orch, s->node.s, &msg.volumes);
 			manager_kick(mgr);
 			break;
 		case WIRE_MOVED:
-			volumes_moved(mgr->brain, s->node.s, &msg.moved, clock_wall_ns());
+			volumes_moved(mgr->orch, s->node.s, &msg.moved, clock_wall_ns());
 			manager_kick(mgr);
 			break;
 		case WIRE_LOAD:
-			manager_wake_at(mgr, autoscaler_report(mgr->brain, s->node.s, &msg.loads, clock_wall_ns()));
+			manager_wake_at(mgr, autoscaler_report(mgr->orch, s->node.s, &msg.loads, clock_wall_ns()));
 			break;
 		default:
 			break;

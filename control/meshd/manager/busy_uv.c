@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Asks the nodes which tasks of a service are at work, for the brain (control/model/busy.h). */
+/* Asks the nodes which tasks of a service are at work, for the orchestrator (control/model/busy.h). */
 #include "base/mem.h"
+#include "control/manager/orchestrator/busy.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/rpc/ask.h"
@@ -17,16 +18,16 @@ static void on_record(void *arg, const char *node, const char *record, size_t le
 {
 	const struct question *q = arg;
 	struct wire_busy answer = { 0 };
-	if (q->mgr->brain && !sch_decode(&wire_busy_schema, &answer, (const uint8_t *)record, len))
-		brain_busy(q->mgr->brain, q->service.s, node, &answer);
+	if (q->mgr->orch && !sch_decode(&wire_busy_schema, &answer, (const uint8_t *)record, len))
+		orch_busy(q->mgr->orch, q->service.s, node, &answer);
 	sch_clear(&wire_busy_schema, &answer);
 }
 
 static void on_end(void *arg)
 {
 	struct question *q = arg;
-	if (q->mgr->brain)
-		brain_answered(q->mgr->brain, q->service.s);
+	if (q->mgr->orch)
+		orch_answered(q->mgr->orch, q->service.s);
 	manager_kick(q->mgr);
 	free(map_del(&q->mgr->questions, q->service.s));
 }
@@ -41,7 +42,7 @@ static void cancel(struct question *q)
 void busy_ask(struct manager *mgr)
 {
 	static const struct rpc_ask_ops ops = { on_record, NULL, on_end };
-	for (service_id service; brain_next_question(mgr->brain, &service);) {
+	for (service_id service; orch_next_question(mgr->orch, &service);) {
 		struct question *q = XNEW(struct question);
 		struct str_list args = { 0 };
 		*q = (struct question){ .mgr = mgr, .service = service };

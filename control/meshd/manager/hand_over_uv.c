@@ -85,7 +85,7 @@ bool manager_hand_over(struct manager *mgr)
 	const struct raft_conf *c = raft_node_members(mgr->raft);
 	uint64_t others[RAFT_MEMBERS_MAX];
 	unsigned n = 0;
-	if (!mgr->brain || mgr->hands_over)
+	if (!mgr->orch || mgr->hands_over)
 		return true;
 	for (unsigned i = 0; i < c->n; i++) {
 		if (!c->m[i].voter || c->m[i].id == mgr->member)

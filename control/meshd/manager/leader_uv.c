@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * What only the leader does. It works in passes: the dispatcher and the brain put what changed or came due into one
+ * What only the leader does. It works in passes: the dispatcher and the orchestrator put what changed or came due into one
  * transaction, Raft commits it, and each node is sent the changes it needs. Before the first pass, both learn of all tasks, in
  * pieces: clients' writes and heartbeats go on meanwhile.
  */
@@ -9,16 +9,19 @@
 #include "base/loop_time.h"
 #include "base/mem.h"
 #include "control/features/door/orders_uv.h"
+#include "control/features/images/spares_uv.h"
+#include "control/manager/orchestrator/busy.h"
+#include "control/manager/orchestrator/lost.h"
+#include "control/manager/orchestrator/room.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/roots.h"
 #include "control/meshd/manager/run_requests.h"
-#include "control/features/images/spares_uv.h"
 
 #define RETRY_MS 200
 #define PIECE 500            /* tasks */
 #define BUSY (5 * NS_PER_MS) /* in one turn of the loop, with what can go on in the next one */
-#define CLOCK_LOOK (30 * NS_PER_SEC)
+#define CLOCK_CHECK (30 * NS_PER_SEC)
 
 static void on_timer(uv_timer_t *t);
 
@@ -26,13 +29,13 @@ static void on_timer(uv_timer_t *t);
 
 void manager_kick(struct manager *mgr)
 {
-	if (mgr->brain && !mgr->closing)
+	if (mgr->orch && !mgr->closing)
 		uv_timer_start(&mgr->timer, on_timer, 0, 0);
 }
 
 static bool has_work(const struct manager *mgr)
 {
-	return !mgr->knows || mgr->tells || disp_pending(mgr->disp) || brain_pending(mgr->brain);
+	return !mgr->knows || mgr->tells || disp_pending(mgr->disp) || orch_pending(mgr->orch);
 }
 
 /* Starts the timer for the next deadline, or at once when there is work. */
@@ -49,11 +52,11 @@ static void arm(struct manager *mgr)
 		wait = mgr->disp_at - turns_now();
 	if (mgr->members_at != INT64_MAX && mgr->members_at - turns_now() < wait)
 		wait = mgr->members_at - turns_now();
-	if (mgr->brain_at != INT64_MAX && mgr->brain_at - clock_wall_ns() < wait)
-		wait = mgr->brain_at - clock_wall_ns();
+	if (mgr->orch_at != INT64_MAX && mgr->orch_at - clock_wall_ns() < wait)
+		wait = mgr->orch_at - clock_wall_ns();
 	/* The timer does not see that the wall clock is set. */
-	if (mgr->brain_at != INT64_MAX && wait > CLOCK_LOOK)
-		wait = CLOCK_LOOK;
+	if (mgr->orch_at != INT64_MAX && wait > CLOCK_CHECK)
+		wait = CLOCK_CHECK;
 	if (wait == INT64_MAX)
 		uv_timer_stop(&mgr->timer);
 	else
@@ -62,9 +65,9 @@ static void arm(struct manager *mgr)
 
 void manager_wake_at(struct manager *mgr, int64_t at)
 {
-	if (!mgr->brain || at >= mgr->brain_at)
+	if (!mgr->orch || at >= mgr->orch_at)
 		return;
-	mgr->brain_at = at;
+	mgr->orch_at = at;
 	arm(mgr);
 }
 
@@ -98,7 +101,7 @@ static void on_committed(void *arg, int status, uint64_t index, const struct mes
 		arm(mgr);
 		return;
 	}
-	brain_retry(mgr->brain);
+	orch_retry(mgr->orch);
 	if (status == MESH_E_OUT_OF_SEQUENCE || status == MESH_E_CONFLICT) {
 		manager_kick(mgr);
 		return;
@@ -114,7 +117,7 @@ static void learn(struct manager *mgr)
 	turn_begin(&piece, "learn", NULL);
 	bool all;
 	do {
-		all = brain_learn(mgr->brain, PIECE);
+		all = orch_learn(mgr->orch, PIECE);
 		all = disp_learn(mgr->disp, PIECE) && all;
 	} while (!all && turns_busy() < BUSY);
 	mgr->knows = all;
@@ -123,23 +126,23 @@ static void learn(struct manager *mgr)
 }
 
 struct absences {
-	struct brain *brain;
-	int64_t now; /* by the brain's clock */
+	struct orch *orch;
+	int64_t now; /* by the orchestrator's clock */
 };
 
 static void on_absent(void *arg, const char *node, const struct md_absence *a)
 {
 	const struct absences *to = arg;
-	brain_absent(to->brain, node, a, to->now);
+	orch_absent(to->orch, node, a, to->now);
 }
 
-/* The brain counts silences by the dispatcher's clock, so a pause of the leader does not count for it either. */
+/* The orchestrator counts silences by the dispatcher's clock, so a pause of the leader does not count for it either. */
 static void step_dispatcher(struct manager *mgr, struct store_tx *tx)
 {
 	int64_t now = turns_now();
 	bool doubted = disp_doubts(mgr->disp);
 	mgr->disp_at = disp_step(mgr->disp, tx, now);
-	disp_each_absent(mgr->disp, now, on_absent, &(struct absences){ mgr->brain, store_tx_now(tx) });
+	disp_each_absent(mgr->disp, now, on_absent, &(struct absences){ mgr->orch, store_tx_now(tx) });
 	if (!doubted && disp_doubts(mgr->disp))
 		log_warn("most nodes are silent; this leader suspects its own network and replaces no task for now "
 		         "seconds=%lld",
@@ -152,14 +155,14 @@ static void decide(struct manager *mgr)
 	turn_begin(&piece, "decide", NULL);
 	struct store_tx *tx = store_tx_new(mgr->store, clock_wall_ns());
 	step_dispatcher(mgr, tx);
-	mgr->brain_at = brain_step(mgr->brain, tx);
+	mgr->orch_at = orch_step(mgr->orch, tx);
 	busy_ask(mgr);
 	if (mgr->members_at <= turns_now())
-		members_look(mgr, tx);
-	roots_look(mgr, tx);
-	int64_t certs_at = certs_look(mgr->certs, tx);
-	if (certs_at < mgr->brain_at)
-		mgr->brain_at = certs_at;
+		members_pass(mgr, tx);
+	roots_pass(mgr, tx);
+	int64_t certs_at = certs_pass(mgr->certs, tx);
+	if (certs_at < mgr->orch_at)
+		mgr->orch_at = certs_at;
 	if (store_tx_changes(tx)) {
 		struct buf cmd = { 0 };
 		store_tx_encode(tx, &cmd);
@@ -192,7 +195,7 @@ static void rest(struct manager *mgr)
 static void on_timer(uv_timer_t *t)
 {
 	struct manager *mgr = CONTAINER_OF(t, struct manager, timer);
-	if (!mgr->brain || mgr->in_flight)
+	if (!mgr->orch || mgr->in_flight)
 		return;
 	if (mgr->knows)
 		decide(mgr);
@@ -252,7 +255,7 @@ static void on_store(void *arg, const struct store_event *ev)
 
 bool manager_network_usage(const struct manager *mgr, const char *id, size_t *used, size_t *total)
 {
-	return mgr->brain && brain_network_usage(mgr->brain, id, used, total);
+	return mgr->orch && orch_network_usage(mgr->orch, id, used, total);
 }
 
 const struct spares *manager_spares(const struct manager *mgr)
@@ -300,17 +303,19 @@ static void on_certs_due(void *mgr, int64_t at)
 static struct certs *open_certs(struct manager *mgr)
 {
 	const struct options *opt = mgr->m->opt;
-	return certs_open(&(struct certs_config){ mgr->m->loop, mgr->store, mgr->disp, &mgr->m->rng, opt->run, opt->shim, opt->acme_dns_program, opt->public_acme, on_certs_due, mgr });
+	return certs_open(&(struct certs_config){ mgr->m->loop, mgr->store, mgr->disp, &mgr->m->rng, opt->run,
+	                                          opt->shim, opt->acme_dns_program, opt->public_acme, on_certs_due,
+	                                          mgr });
 }
 
 void leader_set(struct manager *mgr, bool leads)
 {
-	if (leads && !mgr->brain) {
+	if (leads && !mgr->orch) {
 		struct disp_config c = disp_config_of(manager_heartbeat_ns(mgr));
 		mgr->disp = disp_new(mgr->store, &c, turns_now());
-		mgr->brain = brain_new(mgr->store, &mgr->m->rng);
-		brain_zones(mgr->brain, load_zone);
-		brain_may_ask(mgr->brain);
+		mgr->orch = orch_new(mgr->store, &mgr->m->rng);
+		orch_zones(mgr->orch, load_zone);
+		orch_may_ask(mgr->orch);
 		mgr->knows = mgr->tells = false;
 		store_watch(mgr->store, on_store, mgr);
 		mgr->spares = spares_open(mgr->m->loop, mgr->store, mgr->mux);
@@ -323,11 +328,11 @@ void leader_set(struct manager *mgr, bool leads)
 		manager_kick(mgr);
 		if (mgr->m->manager) /* NULL while manager_open runs; cluster_init checks afterwards */
 			mgr->m->manager_ops->on_leads(mgr->m);
-	} else if (!leads && mgr->brain) {
+	} else if (!leads && mgr->orch) {
 		store_unwatch(mgr->store, on_store, mgr);
 		spares_close(TAKE(mgr->spares));
 		certs_close(TAKE(mgr->certs));
-		brain_free(TAKE(mgr->brain));
+		orch_free(TAKE(mgr->orch));
 		disp_free(TAKE(mgr->disp));
 		log_warn("this node does not lead the swarm any more");
 		agents_send_elsewhere(mgr);

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "control/manager/dispatcher/dispatcher.h"
+#include "control/manager/orchestrator/orchestrator.h"
 #include "control/meshd/manager/peers.h"
-#include "control/manager/orchestrator/brain.h"
 #include "control/rpc/relay.h"
 
 struct agent_session {
@@ -29,7 +29,7 @@ struct manager {
 	struct store *store;
 	struct raft_node *raft;
 	struct seal_key *key;  /* seals the log */
-	struct brain *brain;   /* while leading */
+	struct orch *orch;     /* while leading */
 	struct disp *disp;     /* while leading */
 	struct spares *spares; /* while leading */
 	struct certs *certs;   /* while leading */
@@ -52,11 +52,11 @@ struct manager {
 	struct map rate_limits;                  /* trust.c: node id -> struct rate_limit */
 	uv_timer_t timer;
 	bool in_flight, closing;
-	bool knows;                              /* brain and disp know all tasks */
+	bool knows;                              /* orchestrator and disp know all tasks */
 	bool tells;                              /* there are more messages for nodes */
 	bool moves_changed;                      /* so may have the lists of moves */
-	int64_t disp_at, brain_at;               /* next deadlines: turns_now, wall clock */
-	int64_t members_at;                      /* next call of members_look: turns_now */
+	int64_t disp_at, orch_at;                /* next deadlines: turns_now, wall clock */
+	int64_t members_at;                      /* next call of members_pass: turns_now */
 	bool member_changes;                     /* a change of Raft's members is under way */
 	bool hands_over;                         /* leadership is on its way to another manager */
 	struct VEC(struct silent_member) silent; /* managers that do not answer this leader */
@@ -68,7 +68,7 @@ struct manager {
 };
 
 /* ---- busy_uv.c ---- */
-/* Sends the questions of the brain's last step. */
+/* Sends the questions of the orchestrator's last step. */
 void busy_ask(struct manager *mgr);
 void busy_close(struct manager *mgr);
 
@@ -109,7 +109,7 @@ bool members_known(const struct manager *mgr);
 /* A node left the swarm: if it was a manager, its role becomes worker. */
 void members_left(struct manager *mgr, const char *node);
 /* On the leader: updates the managers' status in tx, and starts the next change of Raft's members. */
-void members_look(struct manager *mgr, struct store_tx *tx);
+void members_pass(struct manager *mgr, struct store_tx *tx);
 /* MESH_E_VERSION: tx has something that a manager does not understand yet, and err names it. */
 int members_all_know(const struct manager *mgr, struct store_tx *tx, struct mesh_err *err) MESH_MUST_CHECK;
 /* A manager below the cluster's level would lose some of the state, so it must not become a member. err says so. */

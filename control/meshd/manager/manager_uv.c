@@ -6,6 +6,8 @@
 #include "base/loop_time.h"
 #include "base/mem.h"
 #include "control/api/mesh/why.h"
+#include "control/features/door/orders_uv.h"
+#include "control/features/images/spares_uv.h"
 #include "control/manager/orchestrator/tuning.h"
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/manager/finds.h"
@@ -14,8 +16,6 @@
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/peers.h"
 #include "control/meshd/manager/run_requests.h"
-#include "control/features/door/orders_uv.h"
-#include "control/features/images/spares_uv.h"
 #include "control/meshd/manager/trust.h"
 #include "control/net/seal.h"
 
@@ -26,7 +26,7 @@ struct store *manager_store(struct manager *mgr)
 
 bool manager_leads(const struct manager *mgr)
 {
-	return mgr->brain != NULL;
+	return mgr->orch != NULL;
 }
 
 size_t manager_sessions(const struct manager *mgr)
@@ -278,7 +278,7 @@ int manager_open(struct meshd *m, bool bootstrap, struct manager **out, struct m
 	snprintf(keys, sizeof(keys), "%s/identity", m->opt->state);
 	mgr->m = m;
 	mgr->store = store_new();
-	mgr->disp_at = mgr->brain_at = INT64_MAX;
+	mgr->disp_at = mgr->orch_at = INT64_MAX;
 	mgr->member = m->st.member ? m->st.member : 1;
 	store_watch(mgr->store, on_store, mgr);
 	uv_timer_init(m->loop, &mgr->timer);
@@ -357,7 +357,7 @@ static void on_timer_closed(uv_handle_t *h)
 	busy_close(mgr);
 	mux_free(mgr->mux, "this node is no manager any more");
 	backups_manager_gone(mgr);
-	brain_free(mgr->brain);
+	orch_free(mgr->orch);
 	disp_free(mgr->disp);
 	ca_server_free(mgr->ca);
 	store_free(mgr->store);

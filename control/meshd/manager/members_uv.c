@@ -160,7 +160,7 @@ static void renew_lost(struct manager *mgr, struct store_tx *tx)
 	}
 }
 
-void members_look(struct manager *mgr, struct store_tx *tx)
+void members_pass(struct manager *mgr, struct store_tx *tx)
 {
 	struct members_view v = { raft_node_members(mgr->raft), mgr->member, where, heard, connected, mgr };
 	struct members_change c = members_step(tx, &v, &mgr->m->rng);
@@ -233,7 +233,7 @@ void manager_on_peer(struct manager *mgr, uint64_t member, bool answers)
 		forward_lost(mgr->forward, member);
 	if (mgr->forward)
 		forward_kick(mgr->forward);
-	if (answers || mgr->brain || member != mgr->relayed_by)
+	if (answers || mgr->orch || member != mgr->relayed_by)
 		return;
 	/* This node's streams to agents were relayed by that leader and ended with it. */
 	mux_lost(mgr->mux, NULL);
@@ -396,7 +396,7 @@ static int on_peer_frame(struct agent_session *s, const uint8_t *p, size_t n)
 		answer(s, msg, p[0] == PEER_READ);
 	else if (p[0] == PEER_TOUR)
 		tours_pass(mgr, msg);
-	else if (p[0] == PEER_RELAY && mgr->brain)
+	else if (p[0] == PEER_RELAY && mgr->orch)
 		relay_from_manager(&mgr->relay, s->conn, msg);
 	sch_free(schema, msg);
 	return rc;

@@ -85,7 +85,7 @@ static void end_users(struct md_cluster *c, int64_t now_ns)
 	}
 }
 
-void roots_look(struct manager *mgr, struct store_tx *tx)
+void roots_pass(struct manager *mgr, struct store_tx *tx)
 {
 	const struct md_cluster *now = store_cluster(mgr->store);
 	if (!now || !now->root_rotation_in_progress)

@@ -10,4 +10,4 @@ int roots_show(struct md_cluster *c, const struct bytes *root) MESH_MUST_CHECK;
 int roots_begin(struct md_cluster *c, const struct bytes *cert, const struct bytes *key,
                 struct mesh_err *err) MESH_MUST_CHECK;
 /* On the leader: puts the next step of a rotation of the root into tx, if there is one. */
-void roots_look(struct manager *mgr, struct store_tx *tx);
+void roots_pass(struct manager *mgr, struct store_tx *tx);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* brain_run decides; this file commits the result, retries when objects changed meanwhile, and answers. */
+/* orch_run decides; this file commits the result, retries when objects changed meanwhile, and answers. */
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/manager/orchestrator/brain.h"
+#include "control/manager/orchestrator/standalone.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 #include "control/meshd/manager/run_requests.h"
@@ -57,7 +57,7 @@ static void try_it(struct run_request *q)
 		return;
 	}
 	struct store_tx *tx = store_tx_new(manager_store(q->mgr), clock_wall_ns());
-	int rc = brain_run(tx, (enum wire_run_op)q->op, q->node.s, &q->task, &err);
+	int rc = orch_run(tx, (enum wire_run_op)q->op, q->node.s, &q->task, &err);
 	q->tries++;
 	if (!rc && store_tx_changes(tx)) {
 		manager_commit(q->mgr, tx, on_committed, q);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: the nodes' requests about address leases (enum wire_run_op). brain_run decides; this commits the result, tries
+ * Role: the nodes' requests about address leases (enum wire_run_op). orch_run decides; this commits the result, tries
  *       again when objects have changed meanwhile, and answers.
  */
 #pragma once

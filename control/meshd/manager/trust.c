@@ -3,8 +3,8 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "base/loop_time.h"
+#include "base/mem.h"
 #include "control/manager/orchestrator/members.h"
 #include "control/meshd/manager/rate_limit.h"
 

@@ -20,7 +20,7 @@ struct watched {
 	enum md_busy busy;
 };
 
-struct busy_look {
+struct busy_probe {
 	struct work work;
 	struct rpc_call *call; /* NULL: cancelled */
 	service_id service;
@@ -29,7 +29,7 @@ struct busy_look {
 
 static bool on_container(void *arg, const struct agent_container *c)
 {
-	struct busy_look *l = arg;
+	struct busy_probe *l = arg;
 	const struct md_task *t = c->task;
 	if (!ID_EQ(t->service, l->service) || c->state != MD_TASK_RUNNING || !c->pid)
 		return true;
@@ -45,7 +45,7 @@ static bool on_container(void *arg, const struct agent_container *c)
 }
 
 /* Connections count if there were some at both looks: a drain ends the short ones without loss. */
-static enum md_busy judge(const struct watched *w, int64_t ns)
+static enum md_busy assess(const struct watched *w, int64_t ns)
 {
 	struct proc_load now;
 	struct dp_accepted a;
@@ -61,18 +61,19 @@ static enum md_busy judge(const struct watched *w, int64_t ns)
 
 static void on_work(struct work *work)
 {
-	struct busy_look *l = CONTAINER_OF(work, struct busy_look, work);
+	struct busy_probe *l = CONTAINER_OF(work, struct busy_probe, work);
 	int64_t began = clock_mono_ns();
 	for (size_t i = 0; i < l->tasks.len; i++)
-		(void)!proc_load_read(l->tasks.data[i].pid, &l->tasks.data[i].first); /* judge sees that it has ended */
+		(void)!proc_load_read(l->tasks.data[i].pid,
+		                      &l->tasks.data[i].first); /* assess sees that it has ended */
 	uv_sleep(WATCH_MS);
 	for (size_t i = 0; i < l->tasks.len; i++)
-		l->tasks.data[i].busy = judge(&l->tasks.data[i], clock_mono_ns() - began);
+		l->tasks.data[i].busy = assess(&l->tasks.data[i], clock_mono_ns() - began);
 }
 
 static void on_worked(struct work *work, int status)
 {
-	struct busy_look *l = CONTAINER_OF(work, struct busy_look, work);
+	struct busy_probe *l = CONTAINER_OF(work, struct busy_probe, work);
 	struct wire_busy answer = { 0 };
 	(void)status; /* a task that was not watched counts as idle */
 	for (size_t i = 0; i < l->tasks.len; i++) {
@@ -93,7 +94,7 @@ static void on_worked(struct work *work, int status)
 
 static void cancel(void *job)
 {
-	struct busy_look *l = job;
+	struct busy_probe *l = job;
 	l->call = NULL;
 	work_cancel(&l->work);
 }
@@ -102,8 +103,8 @@ void busy_serve(struct rpc_call *call)
 {
 	struct meshd *m = call->context;
 	const char *service = call->request->args.n ? call->request->args.v[0] : "";
-	struct busy_look *l = XNEW(struct busy_look);
-	*l = (struct busy_look){ .call = call };
+	struct busy_probe *l = XNEW(struct busy_probe);
+	*l = (struct busy_probe){ .call = call };
 	if (m->agent && mesh_id_valid(service)) {
 		mesh_id_set(l->service.s, service);
 		agent_each_container(m->agent, false, on_container, l);

@@ -22,7 +22,7 @@ static uint64_t reserve_of(const struct disk_usage *u, const struct min_free *mi
 	return min->percent ? share(u->bytes, min->percent, UINT64_MAX) : min->bytes;
 }
 
-struct disk_verdict disk_judge(const struct disk_usage *u, const struct min_free *min, enum md_disk_state was)
+struct disk_verdict disk_assess(const struct disk_usage *u, const struct min_free *min, enum md_disk_state was)
 {
 	uint64_t reserve = reserve_of(u, min), inodes = share(u->inodes, 5, 100000);
 	struct disk_verdict v = { .room = u->free > reserve ? u->free - reserve : 0 };

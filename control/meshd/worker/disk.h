@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: how full the disks of this node are. disk.c judges and is pure; disk_uv.c measures every two seconds, tells the
+ * Role: how full the disks of this node are. disk.c assesses and is pure; disk_uv.c measures every two seconds, tells the
  *       leader, and has old images removed (old_images.h).
  */
 #pragma once
@@ -21,7 +21,7 @@ struct disk_verdict {
 	uint64_t wanted; /* bytes that old images should give back; UINT64_MAX: inodes run out, so all of them */
 };
 /* was: the state before. A disk leaves a state only with some more room than it entered it with. */
-struct disk_verdict disk_judge(const struct disk_usage *u, const struct min_free *min, enum md_disk_state was);
+struct disk_verdict disk_assess(const struct disk_usage *u, const struct min_free *min, enum md_disk_state was);
 /* "120MB of 40GB are free in /var/lib/mesh". The caller frees it. */
 char *disk_explain(const struct disk_usage *u, const struct disk_verdict *v, const char *path);
 /* "1.5GB" */

@@ -7,8 +7,8 @@
 #include "base/prom.h"
 #include "control/api/common/events.h"
 #include "control/api/images/images.h"
-#include "control/meshd/worker/disk.h"
 #include "control/features/images/node/old_images.h"
+#include "control/meshd/worker/disk.h"
 #include "control/meshd/worker/session.h"
 
 #define EVERY_MS 2000
@@ -54,7 +54,7 @@ static void measure_all(struct disk *d)
 		struct place *p = &d->places[i];
 		p->own = measure(p->path, &p->usage, &devices[i]);
 		/* A directory that does not exist yet will be on the file system of the state. */
-		p->verdict = p->own ? disk_judge(&p->usage, &d->m->opt->min_free, p->verdict.state)
+		p->verdict = p->own ? disk_assess(&p->usage, &d->m->opt->min_free, p->verdict.state)
 		                    : d->places[STATE].verdict;
 		for (size_t k = 0; k < i; k++)
 			p->own = p->own && devices[k] != devices[i];
@@ -119,7 +119,7 @@ static void on_timer(uv_timer_t *t)
 {
 	struct disk *d = CONTAINER_OF(t, struct disk, timer);
 	look(d);
-	old_images_look(d->old, d->places[IMAGES].verdict.wanted);
+	old_images_check(d->old, d->places[IMAGES].verdict.wanted);
 }
 
 static void on_images_removed(void *arg, const struct images_gone *gone)

@@ -6,8 +6,8 @@
 
 #include "base/mem.h"
 #include "control/agent/oci/spec.h"
-#include "control/meshd/manager/lost_log.h"
 #include "control/features/door/node/door.h"
+#include "control/meshd/manager/lost_log.h"
 #include "control/meshd/worker/doctor.h"
 #include "control/meshd/worker/network.h"
 

@@ -13,9 +13,9 @@
 #include "control/agent/standalone/containers.h"
 #include "control/agent/standalone/endpoints.h"
 #include "control/agent/standalone/leases.h"
+#include "control/features/addresses/node/addresses.h"
 #include "control/features/door/node/door.h"
 #include "control/meshd/node/address.h"
-#include "control/features/addresses/node/addresses.h"
 #include "control/meshd/worker/behind_nat.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
@@ -723,7 +723,7 @@ void network_describe(struct network *n, struct md_node_description *d)
 	addresses_describe(n->addresses, d);
 	str_set(&d->proxy_problem, door_problem(n->m->door));
 	/* At init the data plane is not open yet, but the ingress subnet must avoid this host's subnets. */
-	int rc = n->host ? 0 : dp_host_look(NETWORK_MARK, &n->host, &err);
+	int rc = n->host ? 0 : dp_host_read(NETWORK_MARK, &n->host, &err);
 	if (rc) {
 		log_warn("this node is described without its subnets reason=\"%s\"", mesh_err_text(&err, rc));
 		return;

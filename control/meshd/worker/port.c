@@ -5,9 +5,9 @@
 
 #include "base/log.h"
 #include "base/net/underlay.h"
+#include "control/features/images/node/share.h"
 #include "control/features/volumes/transfer/transfer.h"
 #include "control/meshd/worker/serve.h"
-#include "control/features/images/node/share.h"
 
 /* Before its first session a daemon knows only the managers. */
 static bool knows(void *context, const struct net_peer *peer)

@@ -11,13 +11,13 @@
 #include "control/work/work_uv.h"
 
 struct seen {
-	struct why_look *look;
+	struct why_probe *look;
 	struct why_task facts;
 	int pid;
 	struct agent_log *log; /* while it is read */
 	bool line_open;        /* the next piece continues a long line */
 };
-struct why_look {
+struct why_probe {
 	struct meshd *m;
 	struct rpc_call *call; /* NULL: cancelled */
 	struct VEC(struct seen *) tasks;
@@ -31,7 +31,7 @@ struct why_look {
 
 /* ---- the end ---- */
 
-static void add_names(struct why_look *l)
+static void add_names(struct why_probe *l)
 {
 	struct dp_unknown_names all = { 0 };
 	network_unknown_names(l->m->network, &all);
@@ -46,7 +46,7 @@ static bool is_harmless(const char *reason)
 	return strstr(" multicast ipv6 ipv6_nd ethertype no_iface icmp ", word);
 }
 
-static void add_counters(struct why_look *l)
+static void add_counters(struct why_probe *l)
 {
 	struct dp_stats st;
 	(void)network_stats(l->m->network, &st); /* without a data plane it is empty */
@@ -60,7 +60,7 @@ static void add_counters(struct why_look *l)
 	sch_clear(&dp_stats_schema, &st);
 }
 
-static void send_all(struct why_look *l)
+static void send_all(struct why_probe *l)
 {
 	if (l->names)
 		add_names(l);
@@ -71,7 +71,7 @@ static void send_all(struct why_look *l)
 	rpc_answer(l->call, &l->own);
 }
 
-static void release(struct why_look *l)
+static void release(struct why_probe *l)
 {
 	if (--l->pending)
 		return;
@@ -93,7 +93,7 @@ static void on_timer_closed(uv_handle_t *h)
 
 static void end_watch(uv_timer_t *timer)
 {
-	struct why_look *l = timer->data;
+	struct why_probe *l = timer->data;
 	if (l->watcher >= 0)
 		network_unwatch(l->m->network, l->watcher);
 	l->watcher = -1;
@@ -103,7 +103,7 @@ static void end_watch(uv_timer_t *timer)
 
 static void cancel(void *job)
 {
-	struct why_look *l = job;
+	struct why_probe *l = job;
 	l->call = NULL;
 	l->pending++;
 	for (size_t i = 0; i < l->tasks.len; i++)
@@ -151,7 +151,7 @@ static void on_log_end(void *arg, int code, const struct mesh_err *err)
 
 static void on_work(struct work *w)
 {
-	struct why_look *l = CONTAINER_OF(w, struct why_look, work);
+	struct why_probe *l = CONTAINER_OF(w, struct why_probe, work);
 	for (size_t i = 0; i < l->tasks.len; i++) {
 		struct seen *s = l->tasks.data[i];
 		struct dp_listen_sockets all = { 0 };
@@ -169,14 +169,14 @@ static void on_work(struct work *w)
 static void on_worked(struct work *w, int status)
 {
 	(void)status; /* sockets_known stays false */
-	release(CONTAINER_OF(w, struct why_look, work));
+	release(CONTAINER_OF(w, struct why_probe, work));
 }
 
 /* ---- drops ---- */
 
 static void on_drop(void *arg, const struct dp_event *e, const struct mesh_err *err)
 {
-	struct why_look *l = arg;
+	struct why_probe *l = arg;
 	if (err || streq(e->verdict, "lost") || streq(e->verdict, "probe") || !e->reason || !*e->reason)
 		return;
 	for (size_t i = 0; i < l->own.drops.n; i++) {
@@ -215,7 +215,7 @@ static void describe_image(struct why_task *t, const struct agent_container *c, 
 		t->similar = program_similar(c->task->spec.container, im, c->started_at);
 }
 
-static void add_task(struct why_look *l, const char *id)
+static void add_task(struct why_probe *l, const char *id)
 {
 	static const struct agent_log_opts tail = { .out = true, .err = true, .tail = WHY_LOG_LINES };
 	struct agent *a = l->m->agent;
@@ -250,13 +250,13 @@ void why_serve(struct rpc_call *call)
 	struct meshd *m = call->context;
 	const struct str_list *args = &call->request->args;
 	struct dp_filter drops = { .drops = true };
-	struct why_look *l = XNEW(struct why_look);
-	*l = (struct why_look){ .m = m,
-		                .call = call,
-		                .watcher = -1,
-		                .pending = 1,
-		                .names = strs_has(args, "names"),
-		                .watches = strs_has(args, "watch") };
+	struct why_probe *l = XNEW(struct why_probe);
+	*l = (struct why_probe){ .m = m,
+		                 .call = call,
+		                 .watcher = -1,
+		                 .pending = 1,
+		                 .names = strs_has(args, "names"),
+		                 .watches = strs_has(args, "watch") };
 	for (size_t i = 0; i < args->n; i++)
 		if (!strncmp(args->v[i], "task=", 5))
 			add_task(l, args->v[i] + 5);

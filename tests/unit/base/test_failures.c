@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Failing tasks of a service: restart attempts within a window, and the failure ratio of updates. */
 #include "control/manager/admission/admission.h"
-#include "tests/support/brain_services.h"
+#include "tests/support/orch_services.h"
 #include "tests/support/test.h"
 
 /* Finds the task that should run and has this image (NULL: any); NULL when there is none. */

@@ -4,10 +4,10 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/features/door/meter/pipe.h"
-#include "control/features/door/meter/tally.h"
 #include "control/features/autoscale/node/load.h"
 #include "control/features/autoscale/node/requests.h"
+#include "control/features/door/meter/pipe.h"
+#include "control/features/door/meter/tally.h"
 
 /* While lines come, a timer reads them: a wake-up for each line would cost as much as its request. */
 #define READ_EVERY_MS 50
@@ -100,7 +100,7 @@ static void on_look(uv_timer_t *t)
 	struct wire_loads all = { 0 };
 	int64_t now = clock_mono_ns();
 	(void)read_lines(r);
-	tally_look(&r->tally, now, &all);
+	tally_report(&r->tally, now, &all);
 	sch_clear(&wire_loads_schema, &r->last);
 	for (size_t i = 0; i < all.requests.n; i++) {
 		const char *service = all.requests.v[i].service.s;

@@ -5,9 +5,9 @@
 #include "control/features/door/certs/failure.h"
 #include "control/features/door/certs/stored.h"
 #include "control/features/door/certs/wishes.h"
-#include "control/model/routes/route.h"
-#include "control/model/labels.h"
 #include "control/features/door/x509/authority.h"
+#include "control/model/labels.h"
+#include "control/model/routes/route.h"
 
 #define MINUTE (60 * NS_PER_SEC)
 #define HOUR (60 * MINUTE)

@@ -2,9 +2,9 @@
 #include "control/features/door/certs/own.h"
 
 #include "base/clock.h"
-#include "control/model/routes/route.h"
-#include "control/model/labels.h"
 #include "control/features/door/x509/pem.h"
+#include "control/model/labels.h"
+#include "control/model/routes/route.h"
 
 #define NAMES_SHOWN 5
 

@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "control/manager/store/store.h"
 #include "control/features/door/x509/bundle.h"
+#include "control/manager/store/store.h"
 
 /* The first has a certificate. The second, which may be NULL, has the rest. */
 struct own_secrets {

@@ -2,8 +2,8 @@
 #include "control/features/door/certs/requests.h"
 
 #include "control/features/door/certs/stored.h"
-#include "control/model/routes/route.h"
 #include "control/features/door/x509/bundle.h"
+#include "control/model/routes/route.h"
 
 #define ALNUM "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 #define HTTPS "https://"

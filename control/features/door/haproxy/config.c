@@ -2,8 +2,8 @@
 #include "control/features/door/haproxy/config.h"
 
 #include "control/features/door/haproxy/layout.h"
-#include "control/features/door/meter/line.h"
 #include "control/features/door/haproxy/routes.h"
+#include "control/features/door/meter/line.h"
 
 #define THREADS_MAX 8    /* each has memory of its own for every server */
 #define WAIT_S 30        /* of a request, for a task that starts */

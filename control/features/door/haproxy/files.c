@@ -7,8 +7,8 @@
 #include "base/fs.h"
 #include "control/features/door/haproxy/config.h"
 #include "control/features/door/haproxy/layout.h"
-#include "control/features/door/haproxy/script.h"
 #include "control/features/door/haproxy/plan.h"
+#include "control/features/door/haproxy/script.h"
 
 /* HAProxy reads the files by their group, which they get from the directory. */
 #define FILE_MODE 0640

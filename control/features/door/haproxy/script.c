@@ -17,7 +17,7 @@ static const char wait_action[] = "core.register_action('wait', { 'tcp-req', 'ht
 static const char decode[] = "local function byte(hex) return string.char(tonumber(hex, 16)) end\n"
 			     "local function decode(path)\n"
 			     "\treturn path:gsub('#', ';'):gsub('%%(%x%x)', byte):gsub('%%(%x%x)', byte):gsub('\\\\', "
-                             "'/'):gsub('\\0', ';') .. '/'\n"
+			     "'/'):gsub('\\0', ';') .. '/'\n"
 			     "end\n";
 
 /*

@@ -226,7 +226,7 @@ static void update_rates(struct demand *d, double seconds)
 	d->count = d->ms = 0;
 }
 
-void tally_look(struct tally *t, int64_t now, struct wire_loads *out)
+void tally_report(struct tally *t, int64_t now, struct wire_loads *out)
 {
 	bool measured = t->looked_at && now > t->looked_at;
 	match_routes(t);

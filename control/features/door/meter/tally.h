@@ -22,7 +22,7 @@ struct tally {
 	struct buf rest;    /* the beginning of a line */
 	bool whole;         /* routes has all of the cluster */
 	bool changed;       /* a row may belong to no route */
-	int64_t looked_at;  /* the last tally_look */
+	int64_t looked_at;  /* the last tally_report */
 };
 
 void tally_fini(struct tally *t);
@@ -34,7 +34,7 @@ void tally_feed(struct tally *t, const char *p, size_t n);
  * Is called about once a second. Appends the rates of the services that have had requests lately, and once more those
  * whose requests have ended. The first call only begins the measurement. Forgets the rows of routes that are gone.
  */
-void tally_look(struct tally *t, int64_t now, struct wire_loads *out);
+void tally_report(struct tally *t, int64_t now, struct wire_loads *out);
 /* An array, as docs/api.md describes it under Names. */
 void tally_write(const struct tally *t, struct jw *w);
 void tally_prom(const struct tally *t, struct buf *out);

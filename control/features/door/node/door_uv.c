@@ -12,9 +12,9 @@
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/features/door/meter/pipe.h"
 #include "control/features/door/haproxy/proxy_uv.h"
 #include "control/features/door/helpers/supervisor/door.h"
+#include "control/features/door/meter/pipe.h"
 #include "control/features/door/node/ack.h"
 #include "control/features/door/node/supervisor.h"
 

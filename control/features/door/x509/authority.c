@@ -3,8 +3,8 @@
 
 #include "base/base64.h"
 #include "base/mem.h"
-#include "control/net/certify.h"
 #include "control/features/door/x509/pem.h"
+#include "control/net/certify.h"
 
 #define COMMON_NAME_MAX 64
 #define COORDINATE_BYTES 32

@@ -2,8 +2,8 @@
 #include "control/features/door/x509/bundle.h"
 
 #include "base/mem.h"
-#include "control/net/crypto.h"
 #include "control/features/door/x509/pem.h"
+#include "control/net/crypto.h"
 #include "control/net/x509.h"
 #include <wolfssl/wolfcrypt/asn.h>
 #include <wolfssl/wolfcrypt/rsa.h>

@@ -78,7 +78,7 @@ static void on_needs(void *arg, const struct wire_needs *needs)
 	strs_clear(&ids);
 }
 
-void old_images_look(struct old_images *o, uint64_t wanted)
+void old_images_check(struct old_images *o, uint64_t wanted)
 {
 	struct str_list ids = { 0 };
 	uint64_t now = uv_now(o->env.loop), every = wanted ? FILLING_MS : EVERY_MS;

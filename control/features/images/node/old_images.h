@@ -17,5 +17,5 @@ struct old_images_env {
 struct old_images *old_images_new(const struct old_images_env *env);
 void old_images_free(struct old_images *o);
 /* Call it every few seconds. wanted: as in struct disk_verdict. */
-void old_images_look(struct old_images *o, uint64_t wanted);
+void old_images_check(struct old_images *o, uint64_t wanted);
 void old_images_prom(const struct old_images *o, struct buf *out);

@@ -20,9 +20,9 @@
 #include "base/net/underlay.h"
 #include "base/sha256.h"
 #include "control/agent/files.h"
+#include "control/features/images/node/share.h"
 #include "control/image/images.h"
 #include "control/image/packed.h"
-#include "control/features/images/node/share.h"
 
 #define OPEN_MS 3000
 #define SILENT_MS 300000 /* a holder sends nothing while it skips to the rest of a large archive */

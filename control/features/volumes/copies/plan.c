@@ -339,17 +339,18 @@ void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const str
 	for (size_t i = 0; i < u.use.n; i++) {
 		const struct md_volume_use *use = &u.use.v[i];
 		const struct ask a = { tx, c, use->name, volume_get(tx, use->name) };
-		const char *home = use->tie == MD_TIE_BINDS ? home_of(&a) : NULL;
+		const char *home = use->affinity == MD_AFFINITY_REQUIRED ? home_of(&a) : NULL;
 		const struct md_volume_copy *bound = md_volume_copy_of(a.v, c->service->spec.name);
-		if (use->tie == MD_TIE_BINDS && bound && bound->reported && !bound->shared && never_filled(&a, bound))
+		if (use->affinity == MD_AFFINITY_REQUIRED && bound && bound->reported && !bound->shared &&
+		    never_filled(&a, bound))
 			str_set(&p->left_empty, use->name);
 		if (home) {
 			require(p, &a, home);
-		} else if (use->tie == MD_TIE_BINDS) {
+		} else if (use->affinity == MD_AFFINITY_REQUIRED) {
 			mind_old_copies(p, &a);
 			mind_unknown_nodes(p, &a);
 			prefer_copies(p, &a);
-		} else if (use->tie == MD_TIE_PREFERS) {
+		} else if (use->affinity == MD_AFFINITY_PREFERRED) {
 			prefer_last(p, &a);
 			prefer_copies(p, &a);
 		}
@@ -428,8 +429,8 @@ char *volume_plan_note(const struct store_tx *tx, const struct volume_claim *c)
 	md_task_volume_uses(c->service, c->task, &u);
 	for (size_t i = 0; i < u.use.n && !note; i++) {
 		const struct ask a = { tx, c, u.use.v[i].name, volume_get(tx, u.use.v[i].name) };
-		if (u.use.v[i].tie != MD_TIE_NONE)
-			note = note_of(&a, u.use.v[i].tie == MD_TIE_BINDS);
+		if (u.use.v[i].affinity != MD_AFFINITY_NONE)
+			note = note_of(&a, u.use.v[i].affinity == MD_AFFINITY_REQUIRED);
 	}
 	md_volume_uses_fini(&u);
 	return note;
@@ -457,8 +458,8 @@ void volume_plan_take(struct store_tx *tx, const struct md_service *s, const str
 		const struct md_volume *v = volume_get(tx, name);
 		const struct md_volume_copy *bound = md_volume_copy_of(v, s->spec.name),
 					    *here = md_volume_copy_on(v, t->node.s);
-		if (!u.use.v[i].own || u.use.v[i].tie == MD_TIE_NONE || (here && (here == bound || here->shared)) ||
-		    (bound && stays_in_use(tx, t, name, bound->node.s)))
+		if (!u.use.v[i].own || u.use.v[i].affinity == MD_AFFINITY_NONE ||
+		    (here && (here == bound || here->shared)) || (bound && stays_in_use(tx, t, name, bound->node.s)))
 			continue;
 		volume_bind(volume_edit(tx, name), s->spec.name, n);
 	}

@@ -5,12 +5,12 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "control/helpers/tar/tar.h"
 #include "control/features/volumes/helpers/acl.h"
 #include "control/features/volumes/helpers/index.h"
 #include "control/features/volumes/helpers/tree.h"
 #include "control/features/volumes/helpers/verbs.h"
 #include "control/features/volumes/helpers/xattrs.h"
+#include "control/helpers/tar/tar.h"
 
 _Static_assert(TAR_XATTRS_MAX >= TREE_XATTRS_MAX, "an entry has room for all attributes of a file");
 

@@ -5,12 +5,12 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "control/helpers/layer/feed.h"
-#include "control/helpers/tar/put.h"
 #include "control/features/volumes/helpers/acl.h"
 #include "control/features/volumes/helpers/tree.h"
 #include "control/features/volumes/helpers/verbs.h"
 #include "control/features/volumes/helpers/xattrs.h"
+#include "control/helpers/layer/feed.h"
+#include "control/helpers/tar/put.h"
 
 static int top;
 static FILE *users, *groups; /* of this node, for names in ACLs; NULL: it has no such file */

@@ -4,9 +4,10 @@
  * keeps its data. If no node can take a group, its tasks stop and wait, and it moves when one can.
  */
 #include "base/mem.h"
+#include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/moves/mover.h"
 #include "control/features/volumes/moves/requests.h"
-#include "control/features/volumes/copies/copies.h"
+#include "control/manager/orchestrator/pods.h"
 
 #define NEW_MAX 200 /* moves that one step begins; the tasks of further ones stop, and wait for their data */
 #define FAILURES 5  /* in a row, after which another target is tried */
@@ -37,7 +38,7 @@ static struct md_task *sum_of(struct mover *mv, const struct move_group *g)
 {
 	struct md_task *sum = sch_new(&md_task_schema);
 	const struct md_service *first = g->slots.data[0].service;
-	mesh_id_make(mv->brain->rng, sum->meta.id);
+	mesh_id_make(mv->orch->rng, sum->meta.id);
 	mesh_id_set(sum->service.s, first->meta.id);
 	sum->desired_state = MD_TASK_READY;
 	for (size_t i = 0; i < first->spec.labels.n; i++)
@@ -60,7 +61,7 @@ struct load {
 
 static struct load load_of(const struct mover *mv, const struct md_task *sum, const struct md_node *n)
 {
-	struct load l = { .same = sched_count(mv->brain->sched, sum->service.s, n->meta.id) };
+	struct load l = { .same = sched_count(mv->orch->sched, sum->service.s, n->meta.id) };
 	struct store_list tasks = store_tasks_of_node(mv->s, n->meta.id);
 	for (size_t i = 0; i < mv->ids.len; i++)
 		l.arriving += md_move_open(mover_move(mv, i)) && streq(mover_move(mv, i)->to.s, n->meta.id);
@@ -79,7 +80,7 @@ static bool is_less(const struct load *a, const struct load *b)
 static bool has_room(struct mover *mv, struct md_task *sum, const struct md_node *n)
 {
 	mesh_id_set(sum->node.s, n->meta.id);
-	return sched_confirm(mv->brain->sched, sum) == SCHED_OK;
+	return sched_confirm(mv->orch->sched, sum) == SCHED_OK;
 }
 
 static bool has_space(const struct mover *mv, const struct move_group *g, const struct md_node *n)
@@ -107,7 +108,7 @@ static const struct md_node *choose(struct plan *p, const struct move_group *g, 
 			best = n;
 			least = l;
 		}
-		sched_task_del(mv->brain->sched, sum->meta.id);
+		sched_task_del(mv->orch->sched, sum->meta.id);
 	}
 	if (best && has_room(mv, sum, best)) {
 		struct mover_id id = { 0 };
@@ -121,7 +122,7 @@ static const struct md_node *choose(struct plan *p, const struct move_group *g, 
 static void begin(struct mover *mv, const struct move_group *g, const struct md_node *to)
 {
 	struct mover_id id = { 0 };
-	mesh_id_make(mv->brain->rng, id.s);
+	mesh_id_make(mv->orch->rng, id.s);
 	move_create(mv->tx, id.s, g, to)->drain = true;
 	vec_push(&mv->ids, id);
 }
@@ -197,6 +198,6 @@ void drain_decide(struct mover *mv)
 			if (is_drained(n) && n->status.state == MD_NODE_READY && !n->description.leaving)
 				drain_node(&p, n);
 	for (size_t i = 0; i < p.sums.len; i++)
-		sched_task_del(mv->brain->sched, p.sums.data[i].s);
+		sched_task_del(mv->orch->sched, p.sums.data[i].s);
 	vec_fini(&p.sums);
 }

@@ -2,8 +2,8 @@
 #include "control/features/volumes/moves/group.h"
 
 #include "base/mem.h"
-#include "control/manager/scheduler/scheduler.h"
 #include "control/features/volumes/copies/copies.h"
+#include "control/manager/scheduler/scheduler.h"
 #include "control/model/pod.h"
 
 static bool is_global(const struct md_service *s)
@@ -43,7 +43,7 @@ static bool binds_any(struct md_volume_uses *u, const struct str_list *volumes)
 {
 	bool any = false;
 	for (size_t i = 0; i < u->use.n && !any; i++)
-		any = u->use.v[i].tie == MD_TIE_BINDS && strs_has(volumes, u->use.v[i].name);
+		any = u->use.v[i].affinity == MD_AFFINITY_REQUIRED && strs_has(volumes, u->use.v[i].name);
 	md_volume_uses_fini(u);
 	return any;
 }
@@ -88,8 +88,8 @@ static void add_volumes(struct move_group *g, const struct store_tx *tx, const s
 	for (size_t i = 0; i < u->use.n; i++) {
 		const char *name = u->use.v[i].name;
 		const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, name), g->from.s);
-		if (u->use.v[i].tie == MD_TIE_BINDS && c && !c->shared && strs_has(&c->services, s->spec.name) &&
-		    !strs_has(&g->volumes, name))
+		if (u->use.v[i].affinity == MD_AFFINITY_REQUIRED && c && !c->shared &&
+		    strs_has(&c->services, s->spec.name) && !strs_has(&g->volumes, name))
 			strs_add(&g->volumes, name);
 	}
 	md_volume_uses_fini(u);

@@ -17,9 +17,11 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/moves/mover.h"
 #include "control/features/volumes/moves/requests.h"
-#include "control/features/volumes/copies/copies.h"
+#include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/tasks.h"
 
 #define SHORT_PASS_BYTES (4u << 20)
 #define ROUNDS_MAX 8                /* passes, after which the tasks stop however much they write */
@@ -119,7 +121,7 @@ static void find_tasks(struct run *r)
 static void drop_successors(struct run *r)
 {
 	for (size_t i = 0; i < r->successors.len; i++)
-		brain_stop_task(r->mv->brain, r->successors.data[i]->meta.id, MD_TASK_REMOVE);
+		orch_stop_task(r->mv->orch, r->successors.data[i]->meta.id, MD_TASK_REMOVE);
 	r->successors.len = 0;
 }
 
@@ -261,7 +263,7 @@ static void sort_out_successors(struct run *r)
 			continue;
 		if (no_room || (md_task_ended(t) && t->desired_state <= MD_TASK_RUNNING))
 			successor_failed(r, t);
-		brain_stop_task(r->mv->brain, t->meta.id, MD_TASK_REMOVE);
+		orch_stop_task(r->mv->orch, t->meta.id, MD_TASK_REMOVE);
 		vec_remove(&r->successors, i);
 	}
 }
@@ -276,7 +278,7 @@ static void prepare_successors(struct run *r)
 		if (!s && t->job_iteration && t->desired_state == MD_TASK_RUNNING)
 			wait_for(r, "the run of job %s to end", t->service_name);
 		if (s && !next && is_due(r, r->m->retry_at)) {
-			struct md_task *made = brain_new_task(r->mv->brain, s, t->slot, r->m->to.s, MD_TASK_READY);
+			struct md_task *made = orch_new_task(r->mv->orch, s, t->slot, r->m->to.s, MD_TASK_READY);
 			mesh_id_set(made->move, r->m->meta.id);
 			vec_push(&r->successors, next = made);
 		}
@@ -366,7 +368,7 @@ static void stop_tasks(struct run *r)
 	edit(r)->stopped_at = r->successors.len ? r->mv->now : 0;
 	for (size_t i = 0; i < r->users.len; i++)
 		if (md_task_wanted(r->users.data[i]))
-			brain_stop_task(r->mv->brain, r->users.data[i]->meta.id, MD_TASK_SHUTDOWN);
+			orch_stop_task(r->mv->orch, r->users.data[i]->meta.id, MD_TASK_SHUTDOWN);
 }
 
 static void copying(struct run *r)
@@ -449,7 +451,7 @@ static void switch_copies(struct run *r)
 		volume_copy_add(v, r->from)->moved = true;
 	}
 	for (size_t i = 0; i < r->successors.len; i++)
-		*brain_edit_task(mv->brain, r->successors.data[i]->meta.id)->move = '\0';
+		*orch_edit_task(mv->orch, r->successors.data[i]->meta.id)->move = '\0';
 	enter(r, MD_MOVE_STARTING);
 	str_set(&edit(r)->error, NULL);
 	edit(r)->failures = 0;

@@ -114,7 +114,7 @@ const struct md_move *mover_keeps(const struct mover *mv, const struct md_task *
 		const struct md_move *m = mover_move(mv, i);
 		if (!m || !md_move_open(m) || (!ID_EMPTY(t->node) && !ID_EQ(t->node, m->from)))
 			continue;
-		const struct md_node *n = sched_node(mv->brain->sched, m->from.s);
+		const struct md_node *n = sched_node(mv->orch->sched, m->from.s);
 		if (n && n->spec.availability == MD_AVAIL_DRAIN && n->status.state != MD_NODE_DOWN &&
 		    !n->description.leaving && move_binds(mv->s, m, t))
 			return m;

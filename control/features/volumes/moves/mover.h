@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:  the leader's decisions about moves of volumes: it begins those of a drain (drain.c), and takes each through its
- *        states (machine.c). It is part of the brain's step, and changes tasks through the brain.
+ *        states (machine.c). It is part of the orchestrator's step, and changes tasks through the orchestrator.
  * Pure:  (store, reports, now) -> changes in a transaction. Losing what is only in memory can delay a move.
  * Tasks: a move gives each of its tasks a successor on the target, marked by md_task.move. The orchestrator does not see
  *        it while the old task should run, and does not start it while it has the mark.
  */
 #pragma once
 
-#include "control/manager/orchestrator/brain_impl.h"
+#include "control/manager/orchestrator/state.h"
 #include "control/model/move.h"
 
 struct mover_id {
 	char s[MESH_ID_LEN + 1];
 };
 struct mover {
-	struct brain *brain;
+	struct orch *orch;
 	struct map heard; /* id of a move -> struct mover_heard */
 	bool pending;     /* a step is due */
 	bool drains;      /* the next step looks for data on drained nodes */

@@ -5,11 +5,11 @@
  */
 #include "base/clock.h"
 #include "base/log.h"
-#include "control/features/volumes/node/copy_int.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
+#include "control/features/volumes/node/copy_int.h"
 
 #define QUICK_NS (500 * NS_PER_MS) /* after a pass that took longer, another one catches up first */
 #define LIVE_PASSES_MAX 3

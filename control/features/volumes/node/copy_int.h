@@ -2,9 +2,9 @@
 /* Role: what the files of this folder share, and the agent's calls at its start and end. */
 #pragma once
 
-#include "control/features/volumes/node/copy.h"
 #include "control/agent/core/agent_state.h"
 #include "control/features/volumes/helpers/program.h"
+#include "control/features/volumes/node/copy.h"
 
 /* ---- job_uv.c ---- */
 

@@ -8,11 +8,11 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "control/features/volumes/node/copy_int.h"
 #include "control/agent/core/work.h"
 #include "control/agent/task/pause.h"
 #include "control/agent/task/supervise.h"
 #include "control/agent/volume/holds.h"
+#include "control/features/volumes/node/copy_int.h"
 
 #define FREEZE_WAIT_MS 10000
 

@@ -2,9 +2,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "control/features/volumes/node/copy_int.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/volume.h"
+#include "control/features/volumes/node/copy_int.h"
 #include "control/process/child_uv.h"
 
 struct volume_job {

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The folders and programs of both ends of a move. control/features/volumes/transfer carries their bytes. */
-#include "control/features/volumes/node/copy_int.h"
 #include "control/agent/task/supervise.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
+#include "control/features/volumes/node/copy_int.h"
 
 #define STAGING_MOVE ".move-" /* with a folder for each volume: the sender's index, or the receiver's copy */
 

@@ -4,9 +4,9 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "control/features/volumes/node/copy_int.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/volume_disk.h"
+#include "control/features/volumes/node/copy_int.h"
 
 #define QUEUE_FULL (512u << 10)
 

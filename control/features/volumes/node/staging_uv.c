@@ -6,12 +6,12 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "control/features/volumes/node/copy_int.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
+#include "control/features/volumes/node/copy_int.h"
 
 char *staging_make(struct agent *a, const char *prefix, const char *id, struct mesh_err *err)
 {

@@ -56,7 +56,7 @@ static void judged(const char *more, const struct wanted *w, const char *expecte
 	JSON_CLEAN f = facts_of(more);
 	JSON_CLEAN findings = json_array();
 	struct buf said = { 0 };
-	bool ok = facts_judge(f, w, findings), any = false;
+	bool ok = facts_assess(f, w, findings), any = false;
 	const json_t *o;
 	size_t i;
 
@@ -253,7 +253,7 @@ static void drivers(void **state)
 	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
 		struct mesh_err err = { 0 };
-		assert_int_equal(facts_judge_driver(rows[i][0], &err), rows[i][1] ? MESH_E_RUNTIME : 0);
+		assert_int_equal(facts_assess_driver(rows[i][0], &err), rows[i][1] ? MESH_E_RUNTIME : 0);
 		assert_non_null(strstr(err.msg, rows[i][1] ? rows[i][1] : ""));
 	}
 }

@@ -116,7 +116,7 @@ static void anew(void)
 }
 
 /* Returns the findings, one in each line: "error crash: text|evidence|mend|commands". */
-static const char *judge(const char *name)
+static const char *assess(const char *name)
 {
 	static const char *const severities[] = { "ok", "info", "warning", "error" };
 	static struct buf text;
@@ -127,7 +127,7 @@ static const char *judge(const char *name)
 	}
 	assert_int_equal(why_subject_find(store, name, WHY_CLUSTER, &subject, NULL), 0);
 	sch_clear(&why_answer_schema, &answer);
-	why_judge(store, &subject, &facts, NULL, NOW, &answer);
+	why_assess(store, &subject, &facts, NULL, NOW, &answer);
 	why_subject_fini(&subject);
 	buf_clear(&text);
 	for (const struct why_finding *f = answer.findings.v; f < answer.findings.v + answer.findings.n; f++) {
@@ -145,7 +145,7 @@ static const char *judge(const char *name)
 /* The findings begin with first, and contain part. */
 static void expect(const char *name, const char *first, const char *part)
 {
-	const char *text = judge(name);
+	const char *text = assess(name);
 	if (strncmp(text, first, strlen(first)) || !strstr(text, part))
 		fail_msg("want \"%s\" and \"%s\", got: %s", first, part, text);
 }
@@ -221,7 +221,7 @@ static void a_program_that_an_entrypoint_misses(void **state)
 	       "'Entrypoint':['/start.sh'],'Similar':'nginx','Log':['/start.sh: 47: exec: ngnix: not found']");
 	expect("web", "error command: the image has no program `ngnix`", "--args 'nginx -t' web");
 	why_facts_hide_files(&facts);
-	assert_null(strstr(judge("web"), "nginx"));
+	assert_null(strstr(assess("web"), "nginx"));
 }
 
 static void a_task_that_fails_while_its_node_answers_does_not_hide_the_log(void **state)
@@ -271,7 +271,7 @@ static void the_first_error_outlasts_its_task(void **state)
 	expect("web", "error crash: the program fails with exit code 4",
 	       "first error, 4 min ago: task: non-zero exit (5); log: the import");
 	first.spec_version++;
-	assert_null(strstr(judge("web"), "import"));
+	assert_null(strstr(assess("web"), "import"));
 	free(first.text);
 	map_fini(&firsts);
 }
@@ -287,9 +287,9 @@ static void failures_of_another_spec_or_a_finished_job_do_not_count(void **state
 	job->spec.mode.replicated_job = XNEW(struct md_replicated_job);
 	add_exit(job, 1, 50)->job_iteration = XNEW(struct md_version);
 	add_task(job, MD_TASK_COMPLETE, 40)->job_iteration = XNEW(struct md_version);
-	assert_string_equal(judge("web"), "");
-	assert_string_equal(judge("job"), "");
-	assert_string_equal(judge(""), "");
+	assert_string_equal(assess("web"), "");
+	assert_string_equal(assess("job"), "");
+	assert_string_equal(assess(""), "");
 	assert_string_equal(answer.summary, "2 of 2 services are well");
 }
 
@@ -321,7 +321,7 @@ static void sockets_are_compared_with_published_ports(void **state)
 		report(t, members);
 		expect("web", rows[i].first, rows[i].part);
 		assert_int_equal(answer.findings.n, *rows[i].first != 0);
-		assert_null(strstr(judge("web"), "DB_HOST"));
+		assert_null(strstr(assess("web"), "DB_HOST"));
 	}
 }
 
@@ -462,7 +462,7 @@ static void names_count_while_they_are_on_another_network(void **state)
 	       "--network-add net2 web");
 	assert_int_equal(answer.findings.n, 1); /* a name that is in no log and no spec is nobody's business */
 	attach(store_tx_edit(tx, STORE_SERVICE, id('s', 2)), 1, "db");
-	assert_string_equal(judge("web"), "");
+	assert_string_equal(assess("web"), "");
 }
 
 static void hosts_in_the_spec_are_followed(void **state)
@@ -500,7 +500,7 @@ static void earlier_drops_are_told_of_services_with_such_a_rule(void **state)
 	struct md_task *t = add_task(add_service(2, "db", ""), MD_TASK_RUNNING, 9);
 	assert_int_equal(send_record(t->node.s, t, "{'Totals':[{'Reason':'source','Count':7}]}"), 0);
 	expect("web", "info drops: n1 has dropped 7 packets earlier", "mesh.publish.sources=10.1.0.0/16,ADDRESS web");
-	assert_string_equal(judge("db"), "");
+	assert_string_equal(assess("db"), "");
 }
 
 static void a_node_speaks_only_of_its_own_tasks(void **state)
@@ -510,7 +510,7 @@ static void a_node_speaks_only_of_its_own_tasks(void **state)
 	CLEAN_FREE char *json = xasprintf("{'Task':{'ID':'%s','Log':['forged']}}", t->meta.id);
 	assert_int_equal(send_record(id('n', 2), t, json), 0);
 	assert_int_equal(send_record(id('n', 1), t, "{'Task':7}"), MESH_E_INVALID);
-	assert_null(strstr(judge("web"), "forged"));
+	assert_null(strstr(assess("web"), "forged"));
 }
 
 static void names_mean_services_stacks_nodes_and_tasks(void **state)
@@ -527,7 +527,7 @@ static void names_mean_services_stacks_nodes_and_tasks(void **state)
 	expect("shop_web.1", "error crash", "");
 	assert_string_equal(answer.id, id('t', tasks));
 	expect("n1", "error crash", "");
-	assert_string_equal(judge("n2"), "");
+	assert_string_equal(assess("n2"), "");
 	assert_int_equal(why_subject_find(store, "web", WHY_CLUSTER, &subject, &err), MESH_E_NOT_FOUND);
 	assert_non_null(strstr(err.msg, "Did you mean shop_web?"));
 	assert_int_equal(why_subject_find(store, "shop_web.10", WHY_CLUSTER, &subject, &err), MESH_E_NOT_FOUND);

@@ -4,7 +4,7 @@
 #include "control/features/addresses/addresses.h"
 #include "control/manager/admission/checks.h"
 #include "control/model/publish.h"
-#include "tests/support/brain_services.h"
+#include "tests/support/orch_services.h"
 
 #define VIP "192.0.2.50"
 

@@ -3,11 +3,11 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "control/manager/admission/checks.h"
 #include "control/features/autoscale/autoscale.h"
 #include "control/features/autoscale/scale.h"
-#include "tests/support/brain_world.h"
+#include "control/manager/admission/checks.h"
 #include "tests/support/check_spec.h"
+#include "tests/support/orch_world.h"
 #include "tests/support/test.h"
 
 /* A service with these labels: "label=value label=value". */

@@ -6,7 +6,7 @@
 #include "control/features/autoscale/autoscale.h"
 #include "control/features/autoscale/autoscaler.h"
 #include "control/features/autoscale/scale.h"
-#include "tests/support/brain_world.h"
+#include "tests/support/orch_world.h"
 #include "tests/support/test.h"
 
 static void autoscaled(struct md_service_spec *s)

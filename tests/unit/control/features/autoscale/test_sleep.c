@@ -2,12 +2,12 @@
 /* When a service goes to sleep, and what wakes it. */
 
 #include "control/features/autoscale/autoscaler.h"
-#include "control/features/volumes/feature.h"
-#include "control/manager/admission/admission.h"
 #include "control/features/autoscale/scale.h"
 #include "control/features/autoscale/sleep.h"
+#include "control/features/volumes/feature.h"
+#include "control/manager/admission/admission.h"
 #include "control/model/volumes.h"
-#include "tests/support/brain_world.h"
+#include "tests/support/orch_world.h"
 #include "tests/support/test.h"
 
 #define S NS_PER_SEC
@@ -106,7 +106,7 @@ static void the_leader_wakes_it_in_one_step(void **state)
 	strs_add(&called, "unknown");
 	size_t commits = w.commits;
 	autoscaler_wake(w.b, &called, w.now);
-	assert_true(brain_pending(w.b));
+	assert_true(orch_pending(w.b));
 	(void)world_step(&w);
 	assert_int_equal(w.commits, commits + 1);
 	struct store_list tasks = store_tasks_of_service(w.s, called.v[0]);

@@ -9,8 +9,8 @@
 #include "control/features/door/certs/stored.h"
 #include "control/features/door/certs/wishes.h"
 #include "control/features/door/objects.h"
-#include "control/model/labels.h"
 #include "control/features/door/x509/authority.h"
+#include "control/model/labels.h"
 #include "control/why/why.h"
 #include "tests/support/commit.h"
 
@@ -243,7 +243,7 @@ static void assert_why(const char *service, int severity, const char *text, cons
 	struct why_answer a;
 	size_t i = 0;
 	assert_int_equal(why_subject_find(w.s, service, WHY_SERVICE, &subject, NULL), 0);
-	why_judge(w.s, &subject, NULL, NULL, w.now, &a);
+	why_assess(w.s, &subject, NULL, NULL, w.now, &a);
 	while (i < a.findings.n && !streq(a.findings.v[i].cause, "certificate"))
 		i++;
 	assert_int_equal(i < a.findings.n ? a.findings.v[i].severity : DOCTOR_OK, severity);

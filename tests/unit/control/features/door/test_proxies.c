@@ -4,7 +4,7 @@
 #include "control/features/policy/check.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/model/labels.h"
-#include "tests/support/brain_world.h"
+#include "tests/support/orch_world.h"
 #include "tests/support/test.h"
 
 static void named(struct md_service_spec *s)
@@ -128,7 +128,7 @@ static void kept_by_a_new_leader_and_waited_for_in_a_full_network(void **state)
 	set_level(&w, "old", MD_DOOR_LEVEL);
 	world_run(&w);
 	assert_null(world_node(&w, "old")->proxy_addr);
-	assert_false(brain_pending(w.b));
+	assert_false(orch_pending(w.b));
 	remove_object(&w, STORE_SERVICE, "plain");
 	assert_non_null(world_node(&w, "old")->proxy_addr);
 	assert_int_equal(addresses(&w), 5);

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Routes from a request to a node's state: admission, orchestrator and dispatcher over one store. */
+#include "control/features/door/route_list.h"
+#include "control/features/policy/check.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/dispatcher/dispatcher.h"
-#include "control/features/policy/check.h"
-#include "control/features/door/route_list.h"
-#include "control/model/routes/state.h"
 #include "control/model/labels.h"
-#include "tests/support/brain_services.h"
+#include "control/model/routes/state.h"
+#include "tests/support/orch_services.h"
 
 #define SHOP "mesh.http.host=shop.test"
 

@@ -2,7 +2,7 @@
 /* Which node gets the second copy of an image, and which images the cluster needs. */
 #include "control/features/images/needed.h"
 #include "control/features/images/spare.h"
-#include "tests/support/brain_services.h"
+#include "tests/support/orch_services.h"
 
 #define PINNED "app:1@sha256:1"
 #define N 4

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Bans in the store, and what a node makes of the lists that it gets. */
-#include "control/manager/dispatcher/world.h"
 #include "control/features/policy/bans.h"
+#include "control/manager/dispatcher/world.h"
 #include "control/manager/raft/raft.h"
 #include "dataplane/nft/rules.h"
-#include "tests/support/brain_world.h"
+#include "tests/support/orch_world.h"
 #include "tests/support/test.h"
 
 /* words: separated by spaces. */

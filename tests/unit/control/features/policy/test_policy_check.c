@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* "meshctl policy": who may begin a connection with whom, and the rule that decides. */
-#include "tests/support/brain_services.h"
+#include "tests/support/orch_services.h"
 
 #include "control/features/policy/check.h"
 #include "control/features/policy/row.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which splits are refused, and what nodes get of their ranges. */
-#include "tests/support/brain_services.h"
+#include "tests/support/orch_services.h"
 
 #include "control/features/splits/admit.h"
 #include "control/manager/dispatcher/world.h"

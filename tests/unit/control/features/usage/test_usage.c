@@ -3,7 +3,7 @@
 #include <math.h>
 
 #include "control/features/usage/usage.h"
-#include "tests/support/brain_services.h"
+#include "tests/support/orch_services.h"
 
 #define assert_near(a, b) assert_true(fabs((double)(a) - (double)(b)) < 1e-3)
 

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A task goes where its volume is, or waits for it; two tasks of a slot never write one volume. */
-#include "tests/support/brain_services.h"
+#include "tests/support/orch_services.h"
 
 #include "control/doctor/volumes.h"
 #include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/copies/reports.h"
 #include "control/features/volumes/feature.h"
+#include "control/manager/orchestrator/rebalance.h"
 
 #define MB (INT64_C(1) << 20)
 
@@ -242,8 +243,7 @@ static void a_task_stays_with_its_volume(void **state)
 	assert_string_equal(where(&w, "db", 0), "n0");
 	assert_string_equal(where(&w, "dump", 0), "n0");
 	assert_null(wanted(&w, "db", 0)->volume_note);
-	assert_int_equal(brain_rebalance((struct md_service *)(uintptr_t)world_service(&w, "db"), NULL),
-	                 MESH_E_INVALID);
+	assert_int_equal(orch_rebalance((struct md_service *)(uintptr_t)world_service(&w, "db"), NULL), MESH_E_INVALID);
 	world_close(&w);
 }
 

@@ -2,8 +2,8 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "base/mem.h"
 #include "base/loop_time.h"
+#include "base/mem.h"
 #include "control/features/door/marks.h"
 #include "control/features/policy/rules.h"
 #include "control/manager/dispatcher/dispatcher.h"

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The dispatcher and the brain together, when nodes fall silent. The heartbeat period is 5 s. */
+/* The dispatcher and the orchestrator together, when nodes fall silent. The heartbeat period is 5 s. */
 #include "control/manager/dispatcher/dispatcher.h"
-#include "tests/support/brain_services.h"
+#include "control/manager/orchestrator/lost.h"
+#include "tests/support/orch_services.h"
 
 #define SEC NS_PER_SEC
 #define TICK (100 * NS_PER_MS)
@@ -41,7 +42,7 @@ static int number_of(const struct cluster *c, const char *node)
 static void on_absent(void *arg, const char *node, const struct md_absence *a)
 {
 	struct cluster *c = arg;
-	brain_absent(c->w.b, node, a, c->w.now);
+	orch_absent(c->w.b, node, a, c->w.now);
 }
 
 static void take_change(struct cluster *c, const struct dp_change *x)
@@ -58,7 +59,7 @@ static void pass(struct cluster *c)
 	struct store_tx *tx = store_tx_new(c->w.s, c->w.now);
 	(void)disp_step(c->d, tx, leader_now(c));
 	disp_each_absent(c->d, leader_now(c), on_absent, c);
-	(void)brain_step(c->w.b, tx);
+	(void)orch_step(c->w.b, tx);
 	if (store_tx_changes(tx))
 		assert_int_equal(world_commit(&c->w, tx), 0);
 	else
@@ -90,7 +91,7 @@ static void run(struct cluster *c, int64_t ns)
 				beat(c, k);
 		do
 			pass(c);
-		while (world_obey(&c->w) || brain_pending(c->w.b) || disp_pending(c->d));
+		while (world_obey(&c->w) || orch_pending(c->w.b) || disp_pending(c->d));
 	}
 }
 

@@ -2,7 +2,7 @@
 /* The last specs of a service, and the way back to one of them. */
 #include "control/manager/admission/admission.h"
 #include "control/model/history.h"
-#include "tests/support/brain_services.h"
+#include "tests/support/orch_services.h"
 
 static void open_at(struct world *w, unsigned level)
 {

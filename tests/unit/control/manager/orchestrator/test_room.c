@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A network says that its addresses run out before they have. */
-#include "tests/support/brain_world.h"
+#include "tests/support/orch_world.h"
 #include "tests/support/test.h"
 
 static void on_net(struct md_service_spec *s)

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which tasks go when a service needs fewer. */
-#include "tests/support/brain_services.h"
+#include "control/manager/orchestrator/busy.h"
+#include "tests/support/orch_services.h"
 
 static void start(struct world *w, uint64_t replicas, uint64_t then)
 {
 	three_nodes(w);
-	brain_may_ask(w->b);
+	orch_may_ask(w->b);
 	world_add_service(w, "web", replicas, NULL);
 	world_run(w);
 	set_scale(w, "web", then);
@@ -25,8 +26,8 @@ static void say(struct world *w, uint64_t by, uint64_t of, enum md_busy busy)
 {
 	struct wire_busy_task x = { .busy = busy };
 	mesh_id_set(x.task.s, in_slot(w, of)->meta.id);
-	brain_busy(w->b, world_service(w, "web")->meta.id, in_slot(w, by)->node.s,
-	           &(struct wire_busy){ .tasks = { .v = &x, .n = 1 } });
+	orch_busy(w->b, world_service(w, "web")->meta.id, in_slot(w, by)->node.s,
+	          &(struct wire_busy){ .tasks = { .v = &x, .n = 1 } });
 }
 
 static void idle_tasks_go_first(void **state)
@@ -35,23 +36,23 @@ static void idle_tasks_go_first(void **state)
 	service_id asked;
 	(void)state;
 	start(&w, 3, 2);
-	assert_true(brain_next_question(w.b, &asked));
-	assert_false(brain_next_question(w.b, &(service_id){ 0 }));
+	assert_true(orch_next_question(w.b, &asked));
+	assert_false(orch_next_question(w.b, &(service_id){ 0 }));
 	assert_running(&w, "web", NULL, 3);
 	say(&w, 3, 3, MD_BUSY_WORKS);
 	say(&w, 2, 2, MD_BUSY_CONNECTED);
 	say(&w, 2, 1, MD_BUSY_WORKS); /* not its own */
-	brain_answered(w.b, asked.s);
+	orch_answered(w.b, asked.s);
 	world_run(&w);
 	assert_running(&w, "web", NULL, 2);
 	assert_null(in_slot(&w, 1));
 	/* The next time it asks again. */
 	set_scale(&w, "web", 1);
 	world_run(&w);
-	assert_true(brain_next_question(w.b, &asked));
+	assert_true(orch_next_question(w.b, &asked));
 	say(&w, 3, 3, MD_BUSY_WORKS);
 	say(&w, 2, 2, MD_BUSY_CONNECTED);
-	brain_answered(w.b, asked.s);
+	orch_answered(w.b, asked.s);
 	world_run(&w);
 	assert_null(in_slot(&w, 2));
 	assert_non_null(in_slot(&w, 3));
@@ -84,7 +85,7 @@ static void nobody_is_asked_without_a_choice(void **state)
 	set_scale(&w, "web", 2);
 	world_run(&w);
 	assert_false(md_task_wanted(in_slot(&w, 1)));
-	assert_false(brain_next_question(w.b, &(service_id){ 0 }));
+	assert_false(orch_next_question(w.b, &(service_id){ 0 }));
 	world_close(&w);
 }
 

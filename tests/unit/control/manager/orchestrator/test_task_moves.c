@@ -8,21 +8,21 @@ static void test_only_forward(void **state)
 	(void)state;
 	for (int from = 0; from < MD_TASK_STATE_MAX; from++)
 		for (int to = 0; to < MD_TASK_STATE_MAX; to++) {
-			bool brain = task_move_ok(TASK_BY_BRAIN, from, to), node = task_move_ok(TASK_BY_NODE, from, to);
+			bool orch = task_move_ok(TASK_BY_LEADER, from, to), node = task_move_ok(TASK_BY_NODE, from, to);
 			if (to < from)
-				assert_false(brain || node);
+				assert_false(orch || node);
 			if (from == to)
-				assert_true(brain && node);
+				assert_true(orch && node);
 			if (from > MD_TASK_RUNNING && from != to) /* a final state does not change */
-				assert_false(brain || node);
+				assert_false(orch || node);
 			if (from < MD_TASK_ASSIGNED && from != to) /* the task has no node yet */
 				assert_false(node);
 			if (from >= MD_TASK_ASSIGNED && from != to &&
 			    to != MD_TASK_ORPHANED) /* only its node may change it */
-				assert_false(brain);
+				assert_false(orch);
 		}
-	assert_true(task_move_ok(TASK_BY_BRAIN, MD_TASK_NEW, MD_TASK_ASSIGNED));
-	assert_true(task_move_ok(TASK_BY_BRAIN, MD_TASK_RUNNING, MD_TASK_ORPHANED));
+	assert_true(task_move_ok(TASK_BY_LEADER, MD_TASK_NEW, MD_TASK_ASSIGNED));
+	assert_true(task_move_ok(TASK_BY_LEADER, MD_TASK_RUNNING, MD_TASK_ORPHANED));
 	assert_true(task_move_ok(TASK_BY_NODE, MD_TASK_ASSIGNED, MD_TASK_REJECTED));
 	assert_false(task_move_ok(TASK_BY_NODE, -1, MD_TASK_READY));
 	assert_false(task_move_ok(TASK_BY_NODE, MD_TASK_READY, MD_TASK_STATE_MAX));

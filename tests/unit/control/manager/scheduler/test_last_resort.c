@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which tasks go to a node whose disk is nearly full. */
 #include "control/model/volumes.h"
-#include "tests/support/brain_services.h"
+#include "tests/support/orch_services.h"
 
 static void set_disk(struct world *w, const char *node, enum md_disk_state state)
 {

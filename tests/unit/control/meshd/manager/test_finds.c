@@ -5,8 +5,8 @@
 #include "base/id.h"
 #include "base/map.h"
 #include "base/mem.h"
-#include "control/meshd/manager/finds.h"
 #include "control/features/images/node/share.h"
+#include "control/meshd/manager/finds.h"
 #include "tests/support/test.h"
 
 #define ID_ONE "sha256:1"

@@ -125,14 +125,14 @@ static void rows_end_with_their_routes(void **state)
 	route(&t, true, SHOP, "shop.test", true);
 	feed(&t, some);
 	route(&t, true, SHOP, "shop.test", true); /* a new leader */
-	tally_look(&t, 1, &l);
+	tally_report(&t, 1, &l);
 	assert_int_equal(t.rows.count, 4);
 	route(&t, false, SHOP, "shop.test", false);
 	feed(&t, "200 0 0 7 7 shop.test " CANARY "\n200 0 0 7 7 other.test " SHOP "\n");
 	assert_int_equal(t.rows.count, 3);
 	assert_true(exports(&t, "service=\"shop\",code=\"200\"} 2\n"));
 	route(&t, false, SHOP, NULL, false);
-	tally_look(&t, 2, &l);
+	tally_report(&t, 2, &l);
 	assert_int_equal(t.rows.count, 0);
 	sch_clear(&wire_loads_schema, &l);
 	tally_fini(&t);
@@ -164,7 +164,7 @@ static struct wire_loads look(struct tally *t, int64_t second, int requests)
 	while (requests--)
 		feed(t, "200 0 0 20 20 shop.test " CANARY "\n");
 	feed(t, "403 -1 -1 -1 0 shop.test " CANARY "\n");
-	tally_look(t, second * NS_PER_SEC, &l);
+	tally_report(t, second * NS_PER_SEC, &l);
 	return l;
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The orchestrator: global services and jobs. */
-#include "tests/support/brain_services.h"
+#include "tests/support/orch_services.h"
 
 static void is_global(struct md_service_spec *s)
 {

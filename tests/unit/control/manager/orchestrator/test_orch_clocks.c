@@ -2,7 +2,7 @@
 /* The orchestrator with times in the store that are not to be trusted: from a wrong clock, or from before a restore. */
 #include "control/manager/orchestrator/recovery.h"
 #include "control/model/cron.h"
-#include "tests/support/brain_services.h"
+#include "tests/support/orch_services.h"
 
 #define SEC NS_PER_SEC
 #define DAY (24 * 3600 * SEC)

@@ -9,12 +9,13 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "control/manager/orchestrator/brain.h"
+#include "control/manager/orchestrator/bootstrap.h"
+#include "control/manager/orchestrator/orchestrator.h"
 #include "control/manager/orchestrator/task_moves.h"
 
 struct world {
 	struct store *s;
-	struct brain *b;
+	struct orch *b;
 	struct mesh_rng rng;
 	int64_t now, wake;
 	uint64_t index;
@@ -40,20 +41,20 @@ WORLD_UNUSED static int world_commit(struct world *w, struct store_tx *tx)
 WORLD_UNUSED static bool world_step(struct world *w)
 {
 	struct store_tx *tx = store_tx_new(w->s, w->now);
-	w->wake = brain_step(w->b, tx);
+	w->wake = orch_step(w->b, tx);
 	if (!store_tx_changes(tx)) {
 		store_tx_free(tx);
 		return false;
 	}
 	if (world_commit(w, tx))
-		brain_retry(w->b);
+		orch_retry(w->b);
 	return true;
 }
 
 /* Steps until nothing is left to do at this time. */
 WORLD_UNUSED static void world_settle(struct world *w)
 {
-	for (int i = 0; i < 1000 && (brain_pending(w->b) || w->wake <= w->now); i++)
+	for (int i = 0; i < 1000 && (orch_pending(w->b) || w->wake <= w->now); i++)
 		(void)world_step(w);
 }
 
@@ -74,27 +75,27 @@ WORLD_UNUSED static void world_open(struct world *w, uint64_t seed)
 	n.description.resources.nano_cpus = 4000000000;
 	n.description.resources.memory_bytes = 8LL << 30;
 	struct store_tx *tx = store_tx_new(w->s, w->now);
-	brain_bootstrap(tx, &c, &n, &w->rng);
+	orch_bootstrap(tx, &c, &n, &w->rng);
 	(void)!world_commit(w, tx);
 	sch_clear(&md_node_schema, &n);
-	w->b = brain_new(w->s, &w->rng);
-	while (!brain_learn(w->b, 3))
+	w->b = orch_new(w->s, &w->rng);
+	while (!orch_learn(w->b, 3))
 		;
 	world_settle(w);
 }
 
 WORLD_UNUSED static void world_close(struct world *w)
 {
-	brain_free(w->b);
+	orch_free(w->b);
 	store_free(w->s);
 }
 
 /* Replaces the orchestrator, as with a new leader: it only knows the store. */
 WORLD_UNUSED static void world_new_leader(struct world *w)
 {
-	brain_free(w->b);
-	w->b = brain_new(w->s, &w->rng);
-	while (!brain_learn(w->b, 3))
+	orch_free(w->b);
+	w->b = orch_new(w->s, &w->rng);
+	while (!orch_learn(w->b, 3))
 		;
 	w->wake = w->now;
 }

@@ -12,7 +12,7 @@ struct row {
 	uint64_t n;
 	bool read_only;
 	const char *name; /* of slot 2; NULL: it is not listed */
-	enum md_tie tie;
+	enum md_affinity affinity;
 	bool exclusive;
 };
 
@@ -45,34 +45,36 @@ static struct md_service *service_of(const struct row *r)
 static void ties(void **state)
 {
 	static const struct row rows[] = {
-		{ "rows", NULL, NULL, REPLICAS, 1, false, "rows", MD_TIE_BINDS, true },
-		{ "rows", NULL, NULL, REPLICAS, 1, true, "rows", MD_TIE_BINDS, false },
-		{ "rows", NULL, NULL, REPLICAS, 3, false, "rows", MD_TIE_PREFERS, true },
-		{ "rows", "ext4", NULL, REPLICAS, 1, false, "rows", MD_TIE_BINDS, true },
-		{ "{{.Service.Name}}-{{.Task.Slot}}", NULL, NULL, REPLICAS, 3, false, "db-2", MD_TIE_BINDS, true },
-		{ "rows", NULL, "disposable", REPLICAS, 1, false, "rows", MD_TIE_PREFERS, true },
-		{ "rows", NULL, "shared", REPLICAS, 1, false, "rows", MD_TIE_NONE, false },
-		{ "rows", NULL, "0-1", REPLICAS, 1, false, "rows", MD_TIE_BINDS, true },
-		{ "rows", NULL, "0-4", REPLICAS, 1, false, "rows", MD_TIE_PREFERS, true },
-		{ "rows", "nfs", NULL, REPLICAS, 1, false, "rows", MD_TIE_NONE, true },
-		{ "rows", "cifs", NULL, REPLICAS, 3, false, "rows", MD_TIE_NONE, false },
-		{ "rows", "tmpfs", NULL, REPLICAS, 1, false, "rows", MD_TIE_NONE, false },
-		{ "rows", NULL, NULL, GLOBAL, 0, false, "rows", MD_TIE_NONE, true },
-		{ "rows", NULL, NULL, JOB, 1, false, "rows", MD_TIE_BINDS, true },
-		{ "rows", NULL, NULL, JOB, 2, false, "rows", MD_TIE_PREFERS, true },
-		{ "", NULL, NULL, REPLICAS, 1, false, NULL, MD_TIE_NONE, false },
-		{ "tmp-{{.Task.ID}}", NULL, NULL, REPLICAS, 1, false, NULL, MD_TIE_NONE, false },
-		{ "of-{{.Node.Hostname}}", NULL, NULL, REPLICAS, 1, false, NULL, MD_TIE_NONE, true },
+		{ "rows", NULL, NULL, REPLICAS, 1, false, "rows", MD_AFFINITY_REQUIRED, true },
+		{ "rows", NULL, NULL, REPLICAS, 1, true, "rows", MD_AFFINITY_REQUIRED, false },
+		{ "rows", NULL, NULL, REPLICAS, 3, false, "rows", MD_AFFINITY_PREFERRED, true },
+		{ "rows", "ext4", NULL, REPLICAS, 1, false, "rows", MD_AFFINITY_REQUIRED, true },
+		{ "{{.Service.Name}}-{{.Task.Slot}}", NULL, NULL, REPLICAS, 3, false, "db-2", MD_AFFINITY_REQUIRED,
+		  true },
+		{ "rows", NULL, "disposable", REPLICAS, 1, false, "rows", MD_AFFINITY_PREFERRED, true },
+		{ "rows", NULL, "shared", REPLICAS, 1, false, "rows", MD_AFFINITY_NONE, false },
+		{ "rows", NULL, "0-1", REPLICAS, 1, false, "rows", MD_AFFINITY_REQUIRED, true },
+		{ "rows", NULL, "0-4", REPLICAS, 1, false, "rows", MD_AFFINITY_PREFERRED, true },
+		{ "rows", "nfs", NULL, REPLICAS, 1, false, "rows", MD_AFFINITY_NONE, true },
+		{ "rows", "cifs", NULL, REPLICAS, 3, false, "rows", MD_AFFINITY_NONE, false },
+		{ "rows", "tmpfs", NULL, REPLICAS, 1, false, "rows", MD_AFFINITY_NONE, false },
+		{ "rows", NULL, NULL, GLOBAL, 0, false, "rows", MD_AFFINITY_NONE, true },
+		{ "rows", NULL, NULL, JOB, 1, false, "rows", MD_AFFINITY_REQUIRED, true },
+		{ "rows", NULL, NULL, JOB, 2, false, "rows", MD_AFFINITY_PREFERRED, true },
+		{ "", NULL, NULL, REPLICAS, 1, false, NULL, MD_AFFINITY_NONE, false },
+		{ "tmp-{{.Task.ID}}", NULL, NULL, REPLICAS, 1, false, NULL, MD_AFFINITY_NONE, false },
+		{ "of-{{.Node.Hostname}}", NULL, NULL, REPLICAS, 1, false, NULL, MD_AFFINITY_NONE, true },
 	};
 	(void)state;
 	for (const struct row *r = rows; r < rows + ARRAY_SIZE(rows); r++) {
 		struct md_service *s = service_of(r);
 		struct md_volume_uses u;
 		md_volume_uses(s, r->mode == GLOBAL ? 0 : 2, &u);
-		bool listed = r->name ? u.use.n == 1 && streq(u.use.v[0].name, r->name) && u.use.v[0].tie == r->tie
-		                      : !u.use.n;
+		bool listed =
+			r->name ? u.use.n == 1 && streq(u.use.v[0].name, r->name) && u.use.v[0].affinity == r->affinity
+				: !u.use.n;
 		if (!listed || md_service_exclusive(s) != r->exclusive ||
-		    md_service_bound(s) != (r->tie == MD_TIE_BINDS))
+		    md_service_bound(s) != (r->affinity == MD_AFFINITY_REQUIRED))
 			fail_msg("row %td", r - rows);
 		md_volume_uses_fini(&u);
 		sch_free(&md_service_schema, s);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The orchestrator: services are made, scaled and removed; tasks fail, and nodes are lost and drained. */
-#include "tests/support/brain_services.h"
+#include "control/manager/orchestrator/bootstrap.h"
+#include "control/manager/orchestrator/room.h"
+#include "tests/support/orch_services.h"
 
 static void create_scale_remove(void **state)
 {
@@ -274,10 +276,10 @@ static void refused_steps_leave_no_trace(void **state)
 	world_add_service(&w, "web", 4, publish);
 	for (int i = 0; i < 3; i++) {
 		struct store_tx *tx = store_tx_new(w.s, w.now);
-		(void)brain_step(w.b, tx);
+		(void)orch_step(w.b, tx);
 		assert_true(store_tx_changes(tx) > 0);
 		store_tx_free(tx);
-		brain_retry(w.b);
+		orch_retry(w.b);
 	}
 	world_run(&w);
 	assert_running(&w, "web", NULL, 4);
@@ -311,7 +313,7 @@ static void one_task_waits_behind_many(void **state)
 	world_settle(&w);
 	world_add_service(&w, "one", 1, on_ssd);
 	world_settle(&w);
-	assert_false(brain_pending(w.b));
+	assert_false(orch_pending(w.b));
 	for (int leaders = 0; leaders < 2; leaders++) {
 		assert_running(&w, "one", NULL, 0);
 		WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n1")->meta.id, struct md_node, n,
@@ -319,7 +321,7 @@ static void one_task_waits_behind_many(void **state)
 		if (leaders)
 			world_new_leader(&w);
 		world_run(&w);
-		assert_false(brain_pending(w.b));
+		assert_false(orch_pending(w.b));
 		assert_running(&w, "one", NULL, 1);
 		WORLD_EDIT(&w, STORE_NODE, world_node(&w, "n1")->meta.id, struct md_node, n,
 		           smap_set(&n->spec.labels, "disk", "hdd"));
@@ -340,21 +342,21 @@ static void tasks_change_while_it_learns_of_them(void **state)
 	const char *net = id.s;
 	for (size_t pause = 0; pause < 6; pause++) {
 		size_t used, used_after, total;
-		struct brain *b = brain_new(w.s, &w.rng);
-		(void)brain_learn(b, pause);
-		assert_false(brain_network_usage(b, net, &used, &total));
+		struct orch *b = orch_new(w.s, &w.rng);
+		(void)orch_learn(b, pause);
+		assert_false(orch_network_usage(b, net, &used, &total));
 		world_status(&w, task_of(&w, "web", pause)->meta.id, MD_TASK_FAILED, 0);
 		set_scale(&w, "web", 6 + pause % 4);
 		world_run_for(&w, 10 * NS_PER_SEC);
-		assert_true(brain_learn(b, SIZE_MAX));
-		struct brain *after = brain_new(w.s, &w.rng);
-		assert_true(brain_learn(after, SIZE_MAX));
-		assert_true(brain_network_usage(b, net, &used, &total));
-		assert_true(brain_network_usage(after, net, &used_after, &total));
+		assert_true(orch_learn(b, SIZE_MAX));
+		struct orch *after = orch_new(w.s, &w.rng);
+		assert_true(orch_learn(after, SIZE_MAX));
+		assert_true(orch_network_usage(b, net, &used, &total));
+		assert_true(orch_network_usage(after, net, &used_after, &total));
 		assert_int_equal(used, used_after);
 		assert_true(used >= 6 + pause % 4);
-		brain_free(after);
-		brain_free(b);
+		orch_free(after);
+		orch_free(b);
 	}
 	world_close(&w);
 }
@@ -373,7 +375,7 @@ static void the_first_ingress_network_has_ipv6_where_nodes_do(void **state)
 		struct md_node n = { .spec.role = MD_ROLE_MANAGER, .status.addr = xstrdup(rows[i].addr) };
 		struct store_tx *tx = store_tx_new(w.s, 1);
 		mesh_rng_seed(&w.rng, 1);
-		brain_bootstrap(tx, &c, &n, &w.rng);
+		orch_bootstrap(tx, &c, &n, &w.rng);
 		assert_int_equal(world_commit(&w, tx), 0);
 		const struct md_network *net = store_by_name(w.s, STORE_NETWORK, "ingress");
 		assert_non_null(net);

@@ -4,7 +4,7 @@
 
 #include <time.h>
 
-#include "tests/support/brain_world.h"
+#include "tests/support/orch_world.h"
 #include "tests/support/test.h"
 
 #define assert_running(w, name, image, n)                                                                              \

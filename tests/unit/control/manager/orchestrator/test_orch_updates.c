@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The orchestrator: updates of services, and the way back. */
 #include "control/manager/admission/admission.h"
-#include "tests/support/brain_services.h"
+#include "control/manager/orchestrator/room.h"
+#include "tests/support/orch_services.h"
 
 static void by_two(struct md_service_spec *s)
 {
@@ -459,7 +460,7 @@ static void on_a_full_network_the_old_task_gives_its_address_up(void **state)
 	assert_int_equal(world_commit(&w, tx), 0);
 	world_add_service(&w, "web", 4, on_small);
 	world_run_for(&w, NS_PER_SEC);
-	assert_true(brain_network_usage(w.b, id, &used, &total));
+	assert_true(orch_network_usage(w.b, id, &used, &total));
 	assert_int_equal(used, total);
 	world_update(&w, "web", image2);
 	world_run_for(&w, 120 * NS_PER_SEC);

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The orchestrator: what cannot be placed, has no address or asks for too much, and what users are told. */
 #include "control/manager/admission/checks.h"
-#include "tests/support/brain_services.h"
+#include "control/manager/orchestrator/standalone.h"
 #include "tests/support/check_spec.h"
+#include "tests/support/orch_services.h"
 
 static void wants_ssd(struct md_service_spec *s)
 {
@@ -288,7 +289,7 @@ static void rules_need_somebody_who_enforces_them(void **state)
 		           (str_set(&on->description.data_plane, nodes[i].data_plane),
 		            on->description.level = nodes[i].level));
 		tx = store_tx_new(w.s, w.now);
-		assert_int_equal(brain_run(tx, WIRE_RUN_CREATE, node, &want, &err), nodes[i].rc);
+		assert_int_equal(orch_run(tx, WIRE_RUN_CREATE, node, &want, &err), nodes[i].rc);
 		store_tx_free(tx);
 	}
 	sch_clear(&md_task_schema, &want);
@@ -374,7 +375,7 @@ static void a_port_has_one_owner(void **state)
 		want.spec.attachment->name = xstrdup("byhand");
 		*LIST_ADD(&want.endpoint.ports) = (struct md_port){ .target = 80, .published = cases[i].port };
 		struct store_tx *tx = store_tx_new(w.s, w.now);
-		assert_int_equal(brain_run(tx, WIRE_RUN_CREATE, node, &want, &err), 0);
+		assert_int_equal(orch_run(tx, WIRE_RUN_CREATE, node, &want, &err), 0);
 		assert_int_equal(world_commit(&w, tx), 0);
 		world_run(&w);
 		const struct md_task *t = store_get(w.s, STORE_TASK, id);

@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: which slots a service has, in each of the four modes. */
+#pragma once
+
+#include "control/manager/orchestrator/slots.h"
+
+/* May the node get a new task of the service? */
+bool node_takes(const struct reconcile *rec, const struct md_node *n);
+void replicated_decide(struct reconcile *rec);
+void global_decide(struct reconcile *rec);
+void job_decide(struct reconcile *rec);

@@ -1,0 +1,499 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Follows the store's events, remembers which objects need a decision, and runs the steps. */
+#include "control/manager/allocator/former.h"
+#include "control/manager/orchestrator/agenda.h"
+#include "control/manager/orchestrator/busy.h"
+#include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/orchestrator.h"
+#include "control/manager/orchestrator/place.h"
+#include "control/manager/orchestrator/pods.h"
+#include "control/manager/orchestrator/reconcile.h"
+#include "control/manager/orchestrator/restart.h"
+#include "control/manager/orchestrator/room.h"
+#include "control/manager/orchestrator/standalone.h"
+#include "control/manager/orchestrator/tasks.h"
+#include "control/manager/orchestrator/updater.h"
+#include "control/model/labels.h"
+#include "control/model/pod.h"
+#include "control/model/replace.h"
+
+/* ---- following the store ---- */
+
+static bool failed(const struct md_task *t)
+{
+	return t->status.state == MD_TASK_FAILED || t->status.state == MD_TASK_REJECTED;
+}
+
+static void on_task(struct orch *orch, const struct md_task *old, const struct md_task *t)
+{
+	const struct md_task *any = t ? t : old;
+	if (t)
+		orch_put_task(orch, t);
+	else
+		orch_drop_task(orch, any->meta.id);
+	if (t)
+		orch_note_listeners(orch, t);
+	if (t && failed(t) && (!old || !failed(old)) && !ID_EMPTY(t->node))
+		sched_failed(orch->sched, t->service.s, t->node.s, orch_task_ended_at(t));
+	if (t && md_task_standalone(t) && md_task_ended(t) && t->spec.attachment->auto_remove)
+		ids_add(&orch->loose, t->meta.id);
+	if (t && md_pod_name(&t->service_labels) && t->status.state == MD_TASK_RUNNING &&
+	    (!old || old->status.state != MD_TASK_RUNNING))
+		pod_started(orch, t);
+	/* Waiting tasks may find room now. */
+	if (old && !md_task_ended(old) && (!t || md_task_ended(t) || md_task_wanted(old) != md_task_wanted(t)))
+		orch->retry_waiting = true;
+	orch_dirty(orch, any->service.s);
+}
+
+static void on_service(struct orch *orch, const char *id, const struct md_service *old, const struct md_service *s)
+{
+	if (!s) {
+		alloc_service_del(orch->alloc, id);
+		orch->retry_waiting = true;
+		orch_dirty(orch, id);
+		return;
+	}
+	alloc_service_put(orch->alloc, s);
+	struct service_state *v = orch_service(orch, s->meta.id);
+	enum md_service_mode mode = md_service_mode_of(&s->spec);
+	v->global = mode == MD_MODE_GLOBAL || mode == MD_MODE_GLOBAL_JOB;
+	if (old && old->spec_version.index == s->spec_version.index && !md_template_equal(&old->spec, &s->spec))
+		v->spec_moved = true;
+	orch_dirty(orch, s->meta.id);
+}
+
+static bool node_usable(const struct md_node *n)
+{
+	return n && n->status.state == MD_NODE_READY && md_node_available(n) == MD_AVAIL_ACTIVE;
+}
+
+/* Did anything change that constraints or the scheduler read? */
+static bool node_differs(const struct md_node *a, const struct md_node *b)
+{
+	return a->status.state != b->status.state || !streq(a->status.addr, b->status.addr) ||
+	       !sch_equal(&md_node_spec_schema, &a->spec, &b->spec) ||
+	       !sch_equal(&md_node_description_schema, &a->description, &b->description);
+}
+
+static void on_node(struct orch *orch, const char *id, const struct md_node *old, const struct md_node *n)
+{
+	if (old && n && !node_differs(old, n))
+		return;
+	if (n) {
+		sched_node_put(orch->sched, n);
+		alloc_node_put(orch->alloc, n);
+	} else {
+		sched_node_del(orch->sched, id);
+		alloc_node_del(orch->alloc, id);
+	}
+	if (!n || !md_node_absent(n))
+		free(map_del(&orch->absent, id));
+	/* A task of a pod may wait until the node of the others is down. */
+	orch->retry_waiting = orch->retry_waiting || node_usable(n) || (n && n->status.state == MD_NODE_DOWN);
+	struct store_list tasks = store_tasks_of_node(orch->s, id);
+	for (size_t i = 0; i < tasks.n; i++) {
+		const struct md_task *t = tasks.v[i];
+		orch_dirty(orch, t->service.s);
+		if (!n && md_task_standalone(t))
+			ids_add(&orch->loose, t->meta.id);
+	}
+	MAP_FOREACH(&orch->services, e)
+		if (((struct service_state *)e->value)->global)
+			orch_dirty(orch, e->key);
+}
+
+static void services_on_network(struct orch *orch, const struct md_network *n)
+{
+	STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s) {
+		const struct md_service_spec *p = &s->spec;
+		bool hit = n->spec.ingress && md_service_on_ingress(p);
+		for (size_t i = 0; i < p->task.networks.n && !hit; i++)
+			hit = streq(p->task.networks.v[i].target, n->meta.id) ||
+			      streq(p->task.networks.v[i].target, n->spec.name);
+		for (size_t i = 0; i < p->networks.n && !hit; i++)
+			hit = streq(p->networks.v[i].target, n->meta.id) ||
+			      streq(p->networks.v[i].target, n->spec.name);
+		if (hit)
+			orch_dirty(orch, s->meta.id);
+	}
+}
+
+static void on_network(struct orch *orch, const char *id, const struct md_network *n)
+{
+	if (!n) {
+		alloc_network_del(orch->alloc, id);
+		map_del(&orch->nets, id);
+		sched_network_put(orch->sched, id, false);
+		return;
+	}
+	alloc_network_put(orch->alloc, n);
+	sched_network_put(orch->sched, n->meta.id, md_network_closed(&n->spec));
+	ids_add(&orch->nets, n->meta.id);
+	orch->retry_waiting = true;
+	services_on_network(orch, n);
+}
+
+static void on_former(struct orch *orch, const struct md_former *old, const struct md_former *f)
+{
+	if (old)
+		alloc_former_del(orch->alloc, old);
+	if (f)
+		alloc_former_put(orch->alloc, f);
+	if (f && f->until < orch->formers_at)
+		orch->formers_at = 0;
+}
+
+static void on_event(void *arg, const struct store_event *ev)
+{
+	struct orch *orch = arg;
+	const struct md_meta *meta = ev->new ? ev->new : ev->old;
+	switch (ev->object) {
+	case STORE_TASK:
+		if (!orch->knows && ev->nth > orch->learnt)
+			return;
+		on_task(orch, ev->old, ev->new);
+		break;
+	case STORE_SERVICE:
+		on_service(orch, meta->id, ev->old, ev->new);
+		break;
+	case STORE_NODE:
+		on_node(orch, meta->id, ev->old, ev->new);
+		break;
+	case STORE_NETWORK:
+		on_network(orch, meta->id, ev->new);
+		break;
+	case STORE_FORMER:
+		on_former(orch, ev->old, ev->new);
+		break;
+	case STORE_CLUSTER:
+		if (ev->new) {
+			alloc_cluster_put(orch->alloc, ev->new);
+			STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s)
+				orch_dirty(orch, s->meta.id);
+		}
+		break;
+	default:
+		break;
+	}
+	CONTEXT_EACH(orch, c, on_event)
+		c->feature->on_event(c, ev);
+}
+
+static void learn_all(struct orch *orch, enum store_kind kind)
+{
+	STORE_EACH(orch->s, kind, struct md_meta, o)
+		on_event(orch, &(struct store_event){ STORE_CREATED, kind, NULL, o });
+}
+
+static void features_open(struct orch *orch)
+{
+	for (const struct feature *const *f = features; *f; f++) {
+		struct feature_ctx c = { .feature = *f,
+			                 .orch = orch,
+			                 .data = (*f)->size ? xcalloc(1, (*f)->size) : NULL };
+		vec_push(&orch->features, c);
+	}
+	CONTEXT_EACH(orch, c, open)
+		c->feature->open(c);
+}
+
+static void features_close(struct orch *orch)
+{
+	CONTEXT_EACH(orch, c, close)
+		c->feature->close(c);
+	for (size_t i = 0; i < orch->features.len; i++)
+		free(orch->features.data[i].data);
+	vec_fini(&orch->features);
+}
+
+static void features_retry(struct orch *orch)
+{
+	CONTEXT_EACH(orch, c, step)
+		c->due = 0;
+	CONTEXT_EACH(orch, c, retry)
+		c->feature->retry(c);
+}
+
+/* The earliest time at which something other than a service needs a step. */
+static int64_t next_due(const struct orch *orch)
+{
+	int64_t next = orch->formers_at;
+	CONTEXT_EACH(orch, c, step)
+		next = MIN(next, c->due);
+	return next;
+}
+
+static const char *publisher(void *alloc, uint32_t port)
+{
+	return alloc_publisher(alloc, port);
+}
+
+static bool is_encrypted(void *store, const char *network)
+{
+	const struct md_network *n = store_get(store, STORE_NETWORK, network);
+	return n && md_network_encrypted(&n->spec);
+}
+
+struct orch *orch_new(struct store *s, struct mesh_rng *rng)
+{
+	struct orch *orch = XNEW(struct orch);
+	orch->s = s;
+	orch->rng = rng;
+	orch->formers_at = NEVER;
+	orch->sched = sched_new(rng);
+	orch->alloc = alloc_new();
+	sched_published_by(orch->sched, publisher, orch->alloc);
+	sched_encrypted_by(orch->sched, is_encrypted, s);
+	alloc_resume(orch->alloc, true);
+	alloc_cluster_put(orch->alloc, store_cluster(s));
+	features_open(orch);
+	/* Services hold addresses of networks, and subnets keep clear of those of nodes. */
+	learn_all(orch, STORE_NODE);
+	learn_all(orch, STORE_NETWORK);
+	for (enum store_kind k = STORE_SERVICE; k < STORE_KIND_MAX; k++)
+		if (k != STORE_NETWORK && k != STORE_TASK)
+			learn_all(orch, k);
+	store_watch(s, on_event, orch);
+	return orch;
+}
+
+bool orch_learn(struct orch *orch, size_t n)
+{
+	const struct md_task *t;
+	for (size_t i = 0; i < n && !orch->knows; i++) {
+		t = store_next(orch->s, STORE_TASK, &orch->learnt);
+		orch->knows = !t;
+		if (t)
+			on_event(orch, &(struct store_event){ STORE_CREATED, STORE_TASK, NULL, t });
+		else
+			alloc_resume(orch->alloc, false);
+	}
+	return orch->knows;
+}
+
+void orch_zones(struct orch *orch, orch_zone_fn load)
+{
+	orch->load_zone = load;
+}
+
+void orch_free(struct orch *orch)
+{
+	if (!orch)
+		return;
+	store_unwatch(orch->s, on_event, orch);
+	features_close(orch);
+	MAP_FOREACH(&orch->services, e)
+		orch_service_free(e->value);
+	map_fini(&orch->services);
+	map_fini(&orch->dirty);
+	map_fini(&orch->nets);
+	map_fini(&orch->fresh);
+	map_fini(&orch->waiting);
+	map_fini(&orch->loose);
+	MAP_FOREACH(&orch->absent, e)
+		free(e->value);
+	map_fini(&orch->absent);
+	MAP_FOREACH(&orch->questions, e)
+		busy_forget(orch, e->key);
+	map_fini(&orch->questions);
+	map_fini(&orch->unallocated);
+	vec_fini(&orch->alarms);
+	vec_fini(&orch->touched);
+	map_fini(&orch->touched_ids);
+	sched_free(orch->sched);
+	alloc_free(orch->alloc);
+	free(orch);
+}
+
+bool orch_pending(const struct orch *orch)
+{
+	return orch->dirty.count || orch->nets.count || orch->fresh.count || orch->loose.count || !next_due(orch) ||
+	       ((orch->retry_waiting || orch->retries) && orch->waiting.count);
+}
+
+/* ---- networks ---- */
+
+static void check_network(struct orch *orch, const char *id)
+{
+	const struct md_network *n = store_tx_get(orch->tx, STORE_NETWORK, id);
+	if (!n || !alloc_network_ours(&n->spec))
+		return;
+	if (n->vni && n->ipam.configs.n)
+		return;
+	orch_touch(orch, STORE_NETWORK, id, "");
+	struct mesh_err err = { 0 };
+	/* On failure the network stays without a subnet, and the tasks that use it show the error. */
+	if (!alloc_network(orch->alloc, store_tx_edit(orch->tx, STORE_NETWORK, id), &err))
+		orch->retry_waiting = true;
+}
+
+static void check_networks(struct orch *orch)
+{
+	struct map nets = orch->nets;
+	orch->nets = (struct map){ 0 };
+	MAP_FOREACH(&nets, e)
+		check_network(orch, e->key);
+	map_fini(&nets);
+}
+
+/* ---- a step ---- */
+
+static bool service_gone(struct orch *orch, const char *id)
+{
+	return !store_tx_get(orch->tx, STORE_SERVICE, id) && !store_get(orch->s, STORE_SERVICE, id) &&
+	       !store_tasks_of_service(orch->s, id).n;
+}
+
+static void check_service(struct orch *orch, const char *id)
+{
+	if (orch->budget < SLOT_BUDGET) {
+		orch_dirty(orch, id);
+		return;
+	}
+	orch_reconcile(orch, id);
+	if (!service_gone(orch, id))
+		return;
+	struct service_state *v = map_del(&orch->services, id);
+	map_del(&orch->unallocated, id);
+	busy_forget(orch, id);
+	sched_service_del(orch->sched, id);
+	if (v)
+		orch_service_free(v);
+}
+
+/*
+ * Tries services again that found no free port or address. Room is checked before each, as the one before may have
+ * taken the last.
+ */
+static void check_unallocated(struct orch *orch, const struct map *checked)
+{
+	struct VEC(service_id) ids = { 0 };
+	MAP_FOREACH(&orch->unallocated, e) {
+		service_id id = { 0 };
+		mesh_id_set(id.s, e->key);
+		vec_push(&ids, id);
+	}
+	for (size_t i = 0; i < ids.len; i++) {
+		const char *id = ids.data[i].s;
+		const struct md_service *s = store_tx_get(orch->tx, STORE_SERVICE, id);
+		if (s && !map_has(checked, id) && alloc_service_room(orch->alloc, s))
+			check_service(orch, id);
+	}
+	vec_fini(&ids);
+}
+
+static void check_services(struct orch *orch)
+{
+	struct map dirty = orch->dirty;
+	orch->dirty = (struct map){ 0 };
+	while (orch->alarms.len && orch->alarms.data[0].at <= orch->now) {
+		struct alarm due = orch_alarm_pop(orch);
+		struct service_state *v = map_get(&orch->services, due.id);
+		if (!v || due.at != v->queued)
+			continue;
+		v->queued = NEVER;
+		if (v->wake <= orch->now)
+			ids_add(&dirty, v->id);
+		else
+			orch_alarm(orch, v, v->wake);
+	}
+	MAP_FOREACH(&dirty, e)
+		check_service(orch, e->key);
+	if (orch->retry_waiting)
+		check_unallocated(orch, &dirty);
+	map_fini(&dirty);
+}
+
+/* Alarms set by the former clock would be late, so all services are checked now. */
+static void clock_set_back(struct orch *orch)
+{
+	orch->alarms.len = 0;
+	orch->formers_at = 0;
+	features_retry(orch);
+	MAP_FOREACH(&orch->services, e) {
+		struct service_state *v = e->value;
+		v->wake = v->queued = NEVER;
+		MAP_FOREACH(&v->up, up)
+			if ((int64_t)(intptr_t)up->value > orch->now)
+				up->value = (void *)(intptr_t)orch->now;
+		orch_dirty(orch, e->key);
+	}
+}
+
+int64_t orch_step(struct orch *orch, struct store_tx *tx)
+{
+	int64_t before = orch->now;
+	orch->tx = tx;
+	orch->now = store_tx_now(tx);
+	if (orch->now < before)
+		clock_set_back(orch);
+	orch->budget = STEP_BUDGET;
+	orch->touched.len = 0;
+	map_fini(&orch->touched_ids);
+	CONTEXT_EACH(orch, c, step)
+		c->feature->step(c);
+	check_networks(orch);
+	check_services(orch);
+	orch_standalone(orch);
+	CONTEXT_EACH(orch, c, after_services)
+		c->feature->after_services(c);
+	orch_place(orch);
+	orch_networks_fill(orch);
+	if (orch->formers_at <= orch->now)
+		orch->formers_at = former_expire(tx, STEP_BUDGET);
+	orch->tx = NULL;
+	int64_t next = next_due(orch);
+	return orch->alarms.len ? MIN(next, orch->alarms.data[0].at) : next;
+}
+
+static void put_back(struct orch *orch, const struct touched *t)
+{
+	const void *o = store_get(orch->s, t->kind, t->id);
+	switch (t->kind) {
+	case STORE_TASK:
+		if (o)
+			orch_put_task(orch, o);
+		else
+			orch_drop_task(orch, t->id);
+		orch_dirty(orch, t->service);
+		if (!t->service[0])
+			ids_add(&orch->loose, t->id);
+		break;
+	case STORE_SERVICE:
+		if (o)
+			alloc_service_put(orch->alloc, o);
+		else
+			alloc_service_del(orch->alloc, t->id);
+		if (map_has(&orch->services, t->id))
+			orch_forget_update(map_get(&orch->services, t->id));
+		orch_dirty(orch, t->id);
+		break;
+	case STORE_NETWORK:
+		alloc_network_del(orch->alloc, t->id);
+		if (o)
+			alloc_network_put(orch->alloc, o);
+		ids_add(&orch->nets, t->id);
+		break;
+	default:
+		break;
+	}
+}
+
+void orch_retry(struct orch *orch)
+{
+	/* Networks first, because they hold the records of addresses. */
+	for (size_t i = 0; i < orch->touched.len; i++)
+		if (orch->touched.data[i].kind == STORE_NETWORK)
+			put_back(orch, &orch->touched.data[i]);
+	for (size_t i = 0; i < orch->touched.len; i++)
+		if (orch->touched.data[i].kind != STORE_NETWORK)
+			put_back(orch, &orch->touched.data[i]);
+	orch->touched.len = 0;
+	orch->retry_waiting = true;
+	orch->formers_at = 0;
+	features_retry(orch);
+	/* Check all services again: struct service_state may reflect changes that were refused. */
+	STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s)
+		orch_dirty(orch, s->meta.id);
+}
