@@ -2,7 +2,7 @@
 /*
  * Role:   allocation, and cleanup at the end of a scope.
  * Errors: the x* allocators never return NULL. Without memory the process logs that and aborts. Tasks, maps and
- *         programs go on without meshd, and its supervisor starts it again (docs/decisions/0002).
+ *         programs go on without meshd, and its supervisor starts it again (docs/internals/contributing.md).
  */
 #pragma once
 

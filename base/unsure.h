@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: the error of a change that ended without a known outcome. Every other error of a change means that it had no effect
- *       (docs/reliability.md).
+ *       (docs/reference/reliability.md).
  */
 #pragma once
 

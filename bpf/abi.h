@@ -8,7 +8,7 @@
  *         So a field is renamed when its meaning or kind changes, and only then (tests/layouts.py).
  * IPv6:   addresses take 16 bytes, IPv4 as ::ffff:a.b.c.d. On a network with IPv6 a task's IPv6 address is the
  *         network's prefix and then its IPv4 address. So the last 4 bytes name a task for both protocols, in these
- *         tables and in the flow tables, which hold no more (docs/decisions/0027-ipv6.md).
+ *         tables and in the flow tables, which hold no more (docs/internals/ipv6.md).
  */
 #ifndef BPF_ABI_H
 #define BPF_ABI_H

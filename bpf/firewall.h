@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: lets the machine's firewall decide about clients of published ports (docs/decisions/0043-firewall.md). The
+ * Role: lets the machine's firewall decide about clients of published ports (docs/internals/filtering.md). The
  *       first packet of a flow is left to the stack, which forwards it through the rules to a veth pair of ours.
  *       from_uplink runs at the pair's other end, and notes the flow in "admitted".
  * TCP:  a packet in the middle of an unknown flow has the flags of a SYN on that way, so the rules answer whether its

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:  IPv6 between tasks of a network. An IPv6 address is the network's prefix and then the IPv4 address of the same
- *        task or service, so the tables of IPv4 serve both (docs/decisions/0027-ipv6.md): here struct packet holds the
+ *        task or service, so the tables of IPv4 serve both (docs/internals/ipv6.md): here struct packet holds the
  *        last 4 bytes of each address.
  * Scope: bpf/outside6.h has what leaves a network. Behind an extension header no ports are looked for.
  */

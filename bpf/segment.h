@@ -2,7 +2,7 @@
 /*
  * Role: IPv4 packets whose MAC address names the task that gets them, as on an Ethernet segment: to and from a task that
  *       is the gateway of others, and the copies of a multicast or broadcast
- *       (docs/decisions/0046-programs-in-tasks.md).
+ *       (docs/internals/packet-path.md).
  * Cost: none for other packets. The main paths come here only where they would drop, or leave a packet to the host.
  */
 #pragma once

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: tables that grow (docs/decisions/0048-tables-grow.md). Programs reach a table NAME through NAME_ref, a map of
+ * Role: tables that grow (docs/internals/bpf-tables.md). Programs reach a table NAME through NAME_ref, a map of
  *       maps in which userspace replaces it by a larger one. NAME_def is never created: it gives the loader the types
  *       and the largest size.
  * LRU:  while userspace copies an LRU table, the smaller one is at ABI_REF_BEFORE. Programs change entries in the

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Follows the machine's firewall, and has the driver lead the first packets of clients through it while it has rules
- * that could concern them (docs/decisions/0043-firewall.md).
+ * that could concern them (docs/internals/filtering.md).
  */
 #include <errno.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * IPv6 of tasks: their addresses and default route, which follow the networks while they run, and the proxy for
- * programs that listen on IPv4 only (docs/decisions/0042-ports-on-ipv6-and-on-addresses.md).
+ * programs that listen on IPv4 only (docs/internals/ipv6.md).
  */
 #include <netinet/in.h>
 #include <netinet/tcp.h>

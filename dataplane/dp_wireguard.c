@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The WireGuard device (docs/decisions/0030): made when the data plane opens, because the cluster has to know this
+ * The WireGuard device (docs/internals/encryption.md): made when the data plane opens, because the cluster has to know this
  * node's public key before a task comes. It has peers, and is up, only while an encrypted network is known here. The
  * device outlives the daemon, with its key: tasks go on without one. While keys are renewed there is a second device.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  when a node gets a new WireGuard key, and how none of its packets is lost by that (docs/decisions/0030). Pure.
+ * Role:  when a node gets a new WireGuard key, and how none of its packets is lost by that (docs/internals/encryption.md). Pure.
  * Steps: the nodes take each of them together. They send by a second device while the first one gets its new key.
  *        Whether two nodes can exchange packets by a device is not believed but tried: they have agreed on a session.
  * Turns: once around is a turn, and turns have numbers. So what a node said in an earlier one is not taken for news.

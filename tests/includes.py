@@ -69,7 +69,7 @@ OWNER = {
     r"uv\.h": r"control/(.*_uv\.[ch]|meshd/|api/|agent/|image/|net/|features/\w+/(node|transfer)/|rpc/|manager/raft/raft_node\.h)|dataplane/dns/.*_uv\.[ch]",
     r"netlink/.*": r"dataplane/netlink/",
     r"libmnl/.*|libnftnl/.*": r"dataplane/(netlink|nft)/",
-    r"nftables/.*": r"(?!)",  # nobody: docs/decisions/0033-own-rules-by-libnftnl.md
+    r"nftables/.*": r"(?!)",  # nobody: docs/decisions/dependencies.md
     r"bpf/(libbpf|bpf|btf)\.h": r"dataplane/ebpf/",
     r"wolfssl/.*": r"control/net/|control/features/door/x509/|control/agent/logs/connection\.c|cli/core/tls\.c",
     r"nettle/.*": r"base/(sha256|net/websocket)\.c|control/(features/\w+/)?helpers/",

@@ -9,7 +9,7 @@
 
 #include "base/schema.h"
 
-/* The container label in which a service lists them, with commas (docs/decisions/0062-devices.md). */
+/* The container label in which a service lists them, with commas (docs/internals/containers.md). */
 #define DEVICE_LABEL "mesh.devices"
 
 enum device_kind { DEVICE_FILE, DEVICE_CDI, DEVICE_RULE };

@@ -2,7 +2,7 @@
 /*
  * Role: names of nodes that others reach by IPv6. Where programs, tables and frames between nodes have room for a node's
  *       IPv4 address, an IPv6 address is replaced by its name, from 240.0.0.0/5. Every node derives the same one
- *       (docs/decisions/0027-ipv6.md). Pure.
+ *       (docs/internals/ipv6.md). Pure.
  */
 #pragma once
 
@@ -19,7 +19,7 @@ int underlay_parse(const char *text, struct ip_addr *name, struct ip_addr *addr)
 
 /*
  * A node behind NAT has no address that others can send to. Its data path address is a name from 0.64.0.0/10, which
- * follows from its id (docs/decisions/0044-nat.md). No network has that range, and Linux routes it since 5.3.
+ * follows from its id (docs/internals/nat.md). No network has that range, and Linux routes it since 5.3.
  */
 #define UNDERLAY_NAT_RANGE 0x00400000u
 #define UNDERLAY_NAT_PREFIX 10

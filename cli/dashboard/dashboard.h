@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   what the parts of "meshctl dashboard" share (docs/decisions/0059-dashboard-in-meshctl.md).
+ * Role:   what the parts of "meshctl dashboard" share (docs/internals/dashboard.md).
  * Life:   struct dashboard is filled before the server starts, and lives until the process ends.
  * Thread: any, unless a function says otherwise.
  */

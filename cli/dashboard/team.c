@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* A user of the cluster enters with a ticket that a manager has signed (docs/decisions/0060-dashboard-entry.md). */
+/* A user of the cluster enters with a ticket that a manager has signed (docs/internals/dashboard.md). */
 #include <ctype.h>
 #include <stdio.h>
 

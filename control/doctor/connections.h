@@ -2,7 +2,7 @@
 /*
  * Role:  the real connections of "meshctl doctor" on the manager: which ones the nodes open (plan.c), and at which step
  *        a failed one ends (steps.c). Connections of different kinds share parts of their way, so those that succeed
- *        tell where the others end (docs/decisions/0047-doctor-connects.md). Pure.
+ *        tell where the others end (docs/internals/diagnosis.md). Pure.
  * Owner: struct doctor_plan owns everything in it (doctor_plan_fini).
  */
 #pragma once

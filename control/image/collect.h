@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: chooses the images that a node removes by itself (docs/decisions/0054-old-images.md). Pure. The caller leaves
+ * Role: chooses the images that a node removes by itself (docs/internals/images.md). Pure. The caller leaves
  *       out those that containers use and those that services need.
  */
 #pragma once

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Follows a tag that has moved in its registry (docs/decisions/0038). The image is pulled by its digest, so that other
+ * Follows a tag that has moved in its registry (docs/internals/images.md). The image is pulled by its digest, so that other
  * nodes can give it.
  */
 #include "control/image/images_int.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  the secrets in which the leader keeps the certificates of the front door (docs/certificates.md). Their names have
+ * Role:  the secrets in which the leader keeps the certificates of the front door (docs/guides/certificates.md). Their names have
  *        a colon, which those of users cannot have.
  * Units: times ns since 1970.
  */

@@ -64,7 +64,7 @@ enum md_mount_type {
 	MD_MOUNT_TYPE_MAX
 };
 enum md_service_mode { MD_MODE_REPLICATED, MD_MODE_GLOBAL, MD_MODE_REPLICATED_JOB, MD_MODE_GLOBAL_JOB, MD_MODE_MAX };
-/* internal: is a task ready for traffic (docs/architecture.md, "Drain")? */
+/* internal: is a task ready for traffic (docs/internals/tasks.md#drain)? */
 enum md_traffic { MD_TRAFFIC_NONE, MD_TRAFFIC_STARTING, MD_TRAFFIC_SERVING, MD_TRAFFIC_MAX };
 
 extern const struct sch_enum md_task_state_names, md_node_role_names, md_availability_names, md_node_state_names,

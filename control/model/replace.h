@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  nodes that the leader does not hear, and how long their tasks wait for them (docs/decisions/0049-two-clocks.md).
+ * Role:  nodes that the leader does not hear, and how long their tasks wait for them (docs/internals/liveness.md).
  * Pure:  no state.
  * Units: ns.
  */

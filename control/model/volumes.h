@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   named volumes as managers know them, and which of them bind a task to a node (docs/volumes.md). One stored object
+ * Role:   named volumes as managers know them, and which of them bind a task to a node (docs/guides/volumes.md). One stored object
  *         has all copies of a name. Anonymous volumes are in it only if a slot keeps them (md_service.slot_volumes).
  * Pure:   no state. Pointers that are returned are borrowed from the arguments.
  */

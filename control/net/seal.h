@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:    encrypts what a manager stores on disk: the node's data key, and boxes encrypted with it
- *          (docs/decisions/0016).
+ *          (docs/internals/stored-state.md).
  * Cipher:  XChaCha20-Poly1305. A box is nonce (24 bytes), encrypted data, tag (16).
  * Nonces:  16 random bytes per struct seal_nonce, and a counter. Among 2^48 such structs two have the same random bytes
  *          with a probability of 2^-33, so no nonce is stored.

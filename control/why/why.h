@@ -16,7 +16,7 @@ extern const struct sch_enum why_kind_names;
 
 struct why_finding {
 	int severity; /* enum doctor_severity */
-	char *cause;  /* a word for programs: "crash", "port" ... (docs/why.md) */
+	char *cause;  /* a word for programs: "crash", "port" ... (docs/operations/why.md) */
 	int kind;     /* enum why_kind, of what it is about ... */
 	char *name;   /* ... and its name */
 	char *text;

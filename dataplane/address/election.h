@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:  decides whether this node holds each address of the cluster, without a leader
- *        (docs/decisions/0064-address-holder.md). Pure.
+ *        (docs/internals/addresses.md). Pure.
  * Use:   pass in what has arrived, call election_step(), make the kernel match the instances, call election_send(), and then
  *        announce and ask where the instances say so.
  * Rule:  a holder stays until it is silent, a better claim appears, or it hands the address over. A claim that another

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  decides when another node is probed, and whether it is silent (docs/decisions/0045-probes.md). Pure.
+ * Role:  decides when another node is probed, and whether it is silent (docs/internals/liveness.md). Pure.
  * Rule:  a node is silent when LIVENESS_TRIES probes in a row are unanswered. Time alone proves nothing, because the
  *        prober itself may not have run.
  * Units: nanoseconds of a monotonic clock.

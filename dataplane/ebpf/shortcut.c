@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-/* Copies of tables, in arrays that the programs read for every packet instead of a lookup: docs/decisions/0018. */
+/* Copies of tables, in arrays that the programs read for every packet instead of a lookup: docs/internals/bpf-tables.md. */
 #include <netinet/in.h>
 #include <string.h>
 

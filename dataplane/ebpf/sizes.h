@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: how large the tables that grow are (docs/decisions/0048-tables-grow.md). Pure; sizes are in entries. */
+/* Role: how large the tables that grow are (docs/internals/bpf-tables.md). Pure; sizes are in entries. */
 #pragma once
 
 #include <stdbool.h>

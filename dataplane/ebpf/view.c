@@ -75,7 +75,7 @@ static bool grow_services(struct ebpf *e)
 	if (growing_resize(g, size < g->limit / 8 ? size * 8 : g->limit) && g->size == size)
 		return false;
 	if (view_open(&v, g->fd, g->size * sizeof(*e->services)))
-		abort(); /* as for all memory (docs/decisions/0002): the old view writes to a map that no program reads */
+		abort(); /* as for all memory (docs/internals/contributing.md): the old view writes to a map that no program reads */
 	view_close(&e->services_view);
 	e->services_view = v;
 	e->services = (struct abi_service *)v.base;

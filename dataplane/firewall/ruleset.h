@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   an outline of the rules that others have made on this machine, in nftables and iptables-legacy, and what
- *         follows from it for published ports (docs/decisions/0043-firewall.md). Pure.
+ *         follows from it for published ports (docs/internals/filtering.md). Pure.
  * Shared: the tables "filter" of iptables, in which dockerd, ufw and fail2ban have their rules. Their chain FORWARD may
  *         end with a default that refuses everything. dockerd's ports are exempt from that, and so are ours.
  * Owner:  a struct fw_tables owns all that it points to.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   the datagram by which two nodes find a path to each other (docs/decisions/0044-nat.md). It has a fixed size and
+ * Role:   the datagram by which two nodes find a path to each other (docs/internals/nat.md). It has a fixed size and
  *         ends with an HMAC by a secret of the two. Pure.
  * Order:  addresses and ports in these structs are in host order.
  */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   makes the names of nodes behind NAT (base/net/underlay.h) addresses that the kernel routes to, through a device
- *         of their own (docs/decisions/0044-nat.md). Both drivers send over it as over any link. Nothing of it exists
+ *         of their own (docs/internals/nat.md). Both drivers send over it as over any link. Nothing of it exists
  *         while no node of the cluster is behind NAT.
  * Life:   the device, its routes and its filter outlive nat_close. The next daemon finds the paths in RUN/nat.paths.
  * Thread: the data plane's.

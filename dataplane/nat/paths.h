@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:  finds and keeps the path between two nodes of which at least one is behind NAT: directly, else through a node
- *        that is not (docs/decisions/0044-nat.md). Pure: time is a parameter, and hellos are put into an outbox.
+ *        that is not (docs/internals/nat.md). Pure: time is a parameter, and hellos are put into an outbox.
  * Trust: a path counts when a signed answer repeats a stamp that was sent by it just before. So a hello that somebody
  *        has copied moves no traffic.
  * Loss:  a path stays until another one answers, because a kernel forwards without its daemon.

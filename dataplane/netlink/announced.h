@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   the routes that a routing daemon announces for this node (docs/addresses.md). They are in a table that no rule
+ * Role:   the routes that a routing daemon announces for this node (docs/operations/addresses.md). They are in a table that no rule
  *         names, so they steer no packet.
  * Thread, errors: as in dataplane/netlink/kern.h.
  */

@@ -2,7 +2,7 @@
 /*
  * Role:   turns the text of a transaction (rules.h) into netlink messages, with libnftnl. The text is the part of the
  *         language of nft(8) that our rules use, and the kernel gets what nft would make of it
- *         (docs/decisions/0033-own-rules-by-libnftnl.md). Nothing is read from the kernel.
+ *         (docs/decisions/dependencies.md). Nothing is read from the kernel.
  * Owner:  a struct compiler remembers the sets that earlier texts declared. All zero but ifindex is a new one.
  * Errors: MESH_E_INVALID for other text, with its line; -ENODEV for a device that is not there.
  */

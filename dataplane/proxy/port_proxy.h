@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   IPv6 clients of a program that listens on IPv4 only. Rules in the task's network namespace give them to a
- *         process mesh-proxy there (docs/decisions/0042-ports-on-ipv6-and-on-addresses.md).
+ *         process mesh-proxy there (docs/internals/ipv6.md).
  * Life:   the rules stay with the namespace, and the process with the task. A daemon that starts finds the process by
  *         its listening socket.
  * Thread: the data plane's. A change blocks for some milliseconds.

@@ -193,7 +193,7 @@ struct dp_former {
 };
 extern const struct schema dp_former_schema;
 
-/* An address of the cluster (docs/addresses.md). Only nodes that know this kind get it. */
+/* An address of the cluster (docs/operations/addresses.md). Only nodes that know this kind get it. */
 struct dp_address {
 	char id[MESH_ID_LEN + 1];
 	char *addr; /* "192.0.2.50", no prefix */

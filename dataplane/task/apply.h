@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   applies what the other files of this folder decide, for both drivers, and gives the machine the addresses of
- *         the gateways of bridge networks (docs/decisions/0046-programs-in-tasks.md).
+ *         the gateways of bridge networks (docs/internals/packet-path.md).
  * Owner:  the nftables tables "<mark>_udp" and "<mark>_seg", which exist only while they have content; the IPv4
  *         addresses of scope host on the tunnel device; fixed neighbour entries for routers, inside tasks.
  * Thread: the data plane's; blocks.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""What a release stored, later ones open. tests/state/ has the state of a swarm's only manager for each level (docs/decisions/0026).
+"""What a release stored, later ones open. tests/state/ has the state of a swarm's only manager for each level (docs/internals/stored-state.md).
 
 To add one, as root, with the programs of the release that first has the level:  MESH_BUILD=BUILD python3 tests/netns/test_state.py LEVEL
 """

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """One set of assertions over networks of different kinds, with each driver.
 
-    routed, cloud, nat, vpn   the topologies of `meshctl lab up` (docs/networks.md), with three nodes
+    routed, cloud, nat, vpn   the topologies of `meshctl lab up` (docs/start/lab.md), with three nodes
     wireguard                 n1, n2 and the client have addresses on WireGuard devices
     vlan                      n1, n2 and the client are on VLAN 7 of a switch
     bond                      n1 and n2 have two cables each to a switch, one of them active

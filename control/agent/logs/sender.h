@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   sends a container's log from its files to the receiver of its driver (docs/decisions/0056-log-drivers.md). The
+ * Role:   sends a container's log from its files to the receiver of its driver (docs/internals/containers.md). The
  *         files are the only queue: records that are rotated away before they are sent are counted, and reported to the
  *         receiver. A file beside the log has the number of the last record sent, so that another sender can go on.
  * Thread: sender_run needs one of its own. The other functions are called by one other thread.

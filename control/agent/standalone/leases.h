@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:  address leases: the addresses of standalone containers on networks of the cluster, which the managers choose
- *        (docs/decisions/0040-address-leases.md). A lease belongs to a container's id, so it outlives a run.
+ *        (docs/internals/containers.md). A lease belongs to a container's id, so it outlives a run.
  * Form:  a task with one network and no process, also at the managers. Its attachment has the network's id, and the
  *        addresses while it is granted.
  * Files: STATE/ties/<id>, an encoded md_task.

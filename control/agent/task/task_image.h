@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: gets the image of a task: this node's copy, or what its registry has under the tag now (docs/decisions/0038). */
+/* Role: gets the image of a task: this node's copy, or what its registry has under the tag now (docs/internals/images.md). */
 #pragma once
 
 #include "control/agent/core/agent_state.h"

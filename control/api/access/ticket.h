@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   tickets, with which a user shows a dashboard who it is (docs/decisions/0060-dashboard-entry.md). A ticket is
+ * Role:   tickets, with which a user shows a dashboard who it is (docs/internals/dashboard.md). A ticket is
  *         signed with a key that follows from the cluster's root key, and nothing is stored. The API itself takes none.
  * Errors: MESH_E_NOT_FOUND for an unknown user; MESH_E_UNAUTHORIZED with the reason why a ticket is not valid.
  * Pure:   no state.

@@ -17,7 +17,7 @@ void api_socket_release(const char *keep);
 /* Who sends requests over a connection that did not come through the unix socket. */
 struct api_client {
 	char name[65];  /* of a user with a certificate; "" for anybody on this machine */
-	bool read_only; /* may only look (docs/api.md) */
+	bool read_only; /* may only look (docs/reference/api.md) */
 };
 /* Serves a connection: fd is a stream socket, and the API's from now on. */
 void api_serve(struct api *a, int fd, const struct api_client *who);

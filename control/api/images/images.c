@@ -607,7 +607,7 @@ void api_distribution_inspect(struct req *r)
 	const struct image *here = images_find(api_images(r->api), r->arg[0]);
 	/*
 	 * An image that was loaded from a file is not in a registry. Its id pins it on every node
-	 * (docs/decisions/0005).
+	 * (docs/internals/images.md).
 	 */
 	bool local = here && !image_registry_digest(here, normal) && !strchr(r->arg[0], '@');
 	if (local && is_go_program(r))

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: the routes under /_mesh/, which Docker does not have (docs/api.md). */
+/* Role: the routes under /_mesh/, which Docker does not have (docs/reference/api.md). */
 #pragma once
 
 #include "control/api/common/handler.h"

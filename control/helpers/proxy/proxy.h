@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:  mesh-proxy, which passes IPv6 clients on to a program that listens on IPv4 only. It runs in the network
- *        namespace of one task, without privileges (docs/decisions/0042-ports-on-ipv6-and-on-addresses.md).
+ *        namespace of one task, without privileges (docs/internals/ipv6.md).
  * Life:  it ends with the task's shim, and outlives the daemon.
  * Order: proxy.c has the loop and calls stream.c (TCP) and datagram.c (UDP).
  */

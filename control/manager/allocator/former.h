@@ -2,7 +2,7 @@
 /*
  * Role: the former addresses of tasks, in the store. A proxy dials the addresses that it has read for some time after
  *       their tasks have gone, so those of a task that was stopped on purpose are kept for a minute
- *       (docs/decisions/0055-former-addresses.md). Pure.
+ *       (docs/internals/tasks.md). Pure.
  */
 #pragma once
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  what follows from the silence of a node (docs/decisions/0049-two-clocks.md). Private to the dispatcher.
+ * Role:  what follows from the silence of a node (docs/internals/liveness.md). Private to the dispatcher.
  * Pure:  the caller passes heartbeats, the other nodes' words and the time.
  * Units: ns, of the dispatcher's clock.
  */

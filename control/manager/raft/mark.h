@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   a small file beside the log's directory that says how far the log has come. A log that ends before its mark has lost
- *         something that this member may have acknowledged (docs/decisions/0035).
+ *         something that this member may have acknowledged (docs/internals/raft.md).
  * Order:  the mark is written after a batch is durable and before it is acknowledged, without a sync. So it is never ahead of a
  *         whole log, and behind it only after a power cut.
  * Format: "MSHMARK\0", u32 crc of the rest, u32 batch, u64 last, term, vote, cluster, member, former[], u8 lost.

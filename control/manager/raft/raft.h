@@ -8,7 +8,7 @@
  * Safety:  a leader counts replicas only for entries of its own term (the paper's Figure 8). Entries are applied
  *          when they are committed and durable here. A candidate's own vote counts when it is durable.
  * Lost:    a member that has forgotten entries or votes takes part in no majority again under its id. It may follow the log
- *          (docs/decisions/0035).
+ *          (docs/internals/raft.md).
  * Extras:  pre-vote, check-quorum, followers' lease, learners, one membership change at a time, leadership transfer,
  *          read index, snapshots in chunks.
  * Thread:  one. Units: milliseconds of any monotonic clock; indexes and terms start at 1, 0 is none.

@@ -8,9 +8,9 @@
  *            record: u32 payload length, u32 crc of the rest, u64 term, u64 index, u32 batch, u8 kind, u8 entry
  *                    type, u8 flags, u8 0, payload, padding
  *          A batch is what one fdatasync makes durable. A flag marks its last record: an incomplete last batch was
- *          interrupted by a power loss, anything else is damage (docs/decisions/0007).
+ *          interrupted by a power loss, anything else is damage (docs/internals/raft.md).
  * Sealed:  every payload, and a snapshot in pieces, is encrypted and bound to its header, position and file
- *          (control/net/seal.h, docs/decisions/0016). Files of layout 1 are not sealed and name no key; wal_open
+ *          (control/net/seal.h, docs/internals/stored-state.md). Files of layout 1 are not sealed and name no key; wal_open
  *          replaces them by sealed ones.
  * Blocks:  every function. One thread at a time, except that a snapshot and a batch may be written at once.
  * Errors:  name the file and the offset.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Autolock (docs/decisions/0016). While it is on, data.key is encrypted with the cluster's unlock key and also has the node's manager
+ * Autolock (docs/internals/stored-state.md). While it is on, data.key is encrypted with the cluster's unlock key and also has the node's manager
  * certificate; node.key has a worker certificate. After a restart such a manager is locked: it has no cluster state in memory and
  * takes no part in Raft until an operator gives the unlock key. Its agent continues as a worker.
  */

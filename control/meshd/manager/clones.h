@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  on the leader: decides which of two machines with one node's identity is the node (docs/decisions/0037).
+ * Role:  on the leader: decides which of two machines with one node's identity is the node (docs/internals/identity.md).
  * Owner: a hello that waits is copied; it ends with its connection (clones_closed).
  */
 #pragma once

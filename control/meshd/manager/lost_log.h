@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: a manager whose log is gone, short or damaged. Its id in Raft never votes again; the others give the node a new one, with
- *       which it joins like a promoted worker (docs/decisions/0035).
+ *       which it joins like a promoted worker (docs/internals/raft.md).
  */
 #pragma once
 

@@ -131,7 +131,7 @@ static void check_links(struct doctor_report *r)
 	freeifaddrs(all);
 }
 
-/* Only the places count whose rules hold for published ports (docs/networks.md). */
+/* Only the places count whose rules hold for published ports (docs/operations/firewall.md). */
 void check_client(const struct meshd *m, const json_t *ruleset, const char *arg, struct doctor_report *r)
 {
 	char from[IP_ADDR_TEXT_MAX], known[IP_ADDR_TEXT_MAX], own[64];

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-// The parts of the API's answers that the page reads. Docker's reference and docs/api.md describe them.
+// The parts of the API's answers that the page reads. Docker's reference and docs/reference/api.md describe them.
 
 /**
  * @typedef {'ok' | 'info' | 'warning' | 'error' | 'idle'} Tone

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   what the daemon does with the data plane's reports about addresses of the cluster: it passes them to the managers
- *         and to /metrics, calls --address-program, and tells whether the daemon may stop (docs/addresses.md).
+ *         and to /metrics, calls --address-program, and tells whether the daemon may stop (docs/operations/addresses.md).
  * Thread: the main loop.
  */
 #pragma once

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  the leader's decisions about certificates (docs/certificates.md): which name gets one from where, when it is
+ * Role:  the leader's decisions about certificates (docs/guides/certificates.md): which name gets one from where, when it is
  *        renewed, and when a failed order is repeated. All that a next leader must know is in the store.
  * Pure:  (store, now) -> changes in a transaction. Only the bytes of new keys are random.
  * Units: times ns since 1970.

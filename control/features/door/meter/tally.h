@@ -35,6 +35,6 @@ void tally_feed(struct tally *t, const char *p, size_t n);
  * whose requests have ended. The first call only begins the measurement. Forgets the rows of routes that are gone.
  */
 void tally_report(struct tally *t, int64_t now, struct wire_loads *out);
-/* An array, as docs/api.md describes it under Names. */
+/* An array, as docs/reference/api.md describes it under Names. */
 void tally_write(const struct tally *t, struct jw *w);
 void tally_prom(const struct tally *t, struct buf *out);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: this node's front door. It keeps the door's state, has a proxy run while that has a route, and says which
- *       version of the leader's messages is in force (docs/decisions/0067-where-the-proxy-runs.md).
+ *       version of the leader's messages is in force (docs/internals/front-door.md).
  * Life: the proxy outlives door_close, and the next door_open adopts it. door_end and door_purge end it.
  * Loop: libuv. The callbacks may come from inside the calls.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   where a task's volumes let it run, and what to tell the user if that is nowhere (docs/volumes.md).
+ * Role:   where a task's volumes let it run, and what to tell the user if that is nowhere (docs/guides/volumes.md).
  * Pure:   reads a transaction; only volume_plan_take changes it.
  * Owner:  a plan starts zeroed, and volume_plan_fini frees what it has.
  */

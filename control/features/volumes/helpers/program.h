@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: the program mesh-volume, which reads and writes the files of volumes (docs/decisions/0052-volume-copies.md).
+ * Role: the program mesh-volume, which reads and writes the files of volumes (docs/internals/volumes.md).
  *       It is run as one of:
  *
  *   send DATA WORK live|still      one pass of a copy: talks to "receive" on standard input and output (message.h)
