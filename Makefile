@@ -201,6 +201,10 @@ tests: $(TESTS) $(TOOLS)
 # Whole daemons in one process: the test's own loop, network, disk and agent come before the libraries' (tests/sim/loop.h).
 SIM_LDFLAGS := -Wl,-z,muldefs $(patsubst %,-Wl$(comma)--wrap=%,raft_node_open raft_new raft_free _exit)
 %/tests/sim/test_managers %/tests/sim/test_features: private LDFLAGS += $(SIM_LDFLAGS)
+# The manager's core links with what is below it, and without any feature.
+$(B)/libbelow.a: $(call obj,$(call under,$(addprefix control/,model net work distribution),*.c))
+$(B)/tests/sim/test_core: $(call obj,$(call under,control/manager,*.c)) $(B)/libbelow.a
+$(B)/tests/sim/test_core: private LIBS := $(B)/libbelow.a $(B)/libdataplane.a $(B)/libbase.a
 include tests/sanitized.mk
 
 # CHECK has options and rings for tests/run.py. That builds the tests in C while the live rings wait.
