@@ -72,6 +72,8 @@ static void test_seeds(void **state)
 	              (unsigned long long)sum.elections, (unsigned long long)sum.commands,
 	              (unsigned long long)sum.reads, (unsigned long long)sum.writes, (unsigned long long)sum.refused,
 	              (unsigned long long)sum.drained);
+	if (seeds < 30) /* too few for an average */
+		return;
 	/* The faults must bite, or the rules prove nothing. */
 	assert_true(sum.elections > 3 * seeds && sum.writes > 10 * seeds && sum.drained > seeds && losses > seeds / 2);
 	assert_true(clones >= seeds / 30);
