@@ -107,8 +107,7 @@ int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent
 		rc = fs_make_dirs(c->run_dir, 0711, err);
 	a->state_dir = absolute(c->state_dir);
 	a->run_dir = absolute(c->run_dir);
-	for (size_t i = 0; i < c->cdi_dirs.n; i++)
-		strs_add(&a->cdi_dirs, c->cdi_dirs.v[i]);
+	strs_add_all(&a->cdi_dirs, &c->cdi_dirs);
 	if (!a->cdi_dirs.n) {
 		strs_add(&a->cdi_dirs, "/etc/cdi");
 		strs_add(&a->cdi_dirs, "/var/run/cdi");

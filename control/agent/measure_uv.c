@@ -37,7 +37,6 @@ void agent_measure(struct agent *a, const struct str_list *dirs, agent_bytes_fn 
 	struct measuring *m = XNEW(struct measuring);
 	*m = (struct measuring){ .cb = cb, .arg = arg };
 	m->bytes = xcalloc(dirs->n + 1, sizeof(*m->bytes));
-	for (size_t i = 0; i < dirs->n; i++)
-		strs_add(&m->dirs, dirs->v[i]);
+	strs_add_all(&m->dirs, dirs);
 	work_group_start(&a->work, &m->w, WORK_DISK, measure_run, measure_done);
 }

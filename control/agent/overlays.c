@@ -150,7 +150,7 @@ const struct md_network *agent_find_overlay(struct agent *a, const char *ref)
 			return n;
 		if (streq(n->spec.name, ref))
 			named = n;
-		if (!strncmp(n->meta.id, ref, strlen(ref))) {
+		if (starts_with(n->meta.id, ref)) {
 			begun = n;
 			several++;
 		}

@@ -195,7 +195,7 @@ int api_path_split(const char *url, int *minor, const char **path, struct mesh_e
 {
 	*minor = 0;
 	*path = url;
-	if (strncmp(url, "/v1.", 4) != 0 || !isdigit((unsigned char)url[4]))
+	if (!starts_with(url, "/v1.") || !isdigit((unsigned char)url[4]))
 		return 0;
 	char *end;
 	unsigned long n = strtoul(url + 4, &end, 10);

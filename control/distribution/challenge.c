@@ -207,9 +207,7 @@ int credentials_read(const char *json, size_t n, struct credentials *out, struct
 			out->user = xstrndup(text, (size_t)(colon - text));
 			out->password = xstrdup(colon + 1);
 		}
-		if (b.data)
-			mesh_wipe(b.data, b.len);
-		buf_fini(&b);
+		buf_fini_secret(&b);
 	}
 	if (token && *token)
 		out->token = xstrdup(token);
@@ -221,9 +219,7 @@ void credentials_wipe(struct credentials *c)
 {
 	char *all[] = { c->user, c->password, c->token };
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
-		if (all[i])
-			mesh_wipe(all[i], strlen(all[i]));
-		free(all[i]);
+		free_secret(all[i]);
 	}
 	*c = (struct credentials){ 0 };
 }

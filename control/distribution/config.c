@@ -181,13 +181,6 @@ void image_config_clear(struct image_config *c)
 	*c = (struct image_config){ 0 };
 }
 
-static void wipe(struct buf *b)
-{
-	if (b->data)
-		mesh_wipe(b->data, b->len);
-	buf_fini(b);
-}
-
 /*
  * An authfile's entry for one registry; NULL: no credentials. An identity token needs no user name: "<token>" stands
  * for it.
@@ -203,12 +196,11 @@ static json_t *auth_entry(const json_t *given)
 		return NULL;
 	char *pair = xasprintf("%s:%s", user && *user ? user : "<token>", password ? password : "");
 	base64_encode(&b, pair, strlen(pair));
-	mesh_wipe(pair, strlen(pair));
-	free(pair);
+	free_secret(pair);
 	json_t *entry = json_pack("{s:s}", "auth", buf_str(&b));
 	if (by_token)
 		(void)json_object_set_new(entry, "identitytoken", json_string(token));
-	wipe(&b);
+	buf_fini_secret(&b);
 	return entry;
 }
 
@@ -220,8 +212,7 @@ static char *auth_encode(const json_t *value)
 	if (!text)
 		return NULL;
 	base64_encode(&out, text, strlen(text));
-	mesh_wipe(text, strlen(text));
-	free(text);
+	free_secret(text);
 	return buf_take_str(&out);
 }
 
@@ -241,7 +232,7 @@ char *image_auth_of(const char *config, const char *ref)
 		one = !one && *address && streq(theirs, host) ? v : one;
 	}
 	char *auth = auth_encode(one);
-	wipe(&b);
+	buf_fini_secret(&b);
 	json_decref(all);
 	return auth;
 }
@@ -254,7 +245,7 @@ char *image_auth_as_config(const char *auth)
 	const char *address = json_string_value(json_object_get(one, "serveraddress"));
 	json_t *all = address && *address ? json_pack("{s:O}", address, one) : NULL;
 	char *config = auth_encode(all);
-	wipe(&b);
+	buf_fini_secret(&b);
 	json_decref(all);
 	json_decref(one);
 	return config;
@@ -295,7 +286,7 @@ int image_auth_file(const char *host, const char *header, char **out, struct mes
 	base64_decode_lenient(header ? header : "", &b);
 	json_t *given = gojson_tree((char *)b.data, b.len, GO_OF(GO_STRUCT, image_auth_fields)), *root = json_object();
 	const char *registry = json_string_value(json_object_get(given, "registrytoken"));
-	wipe(&b);
+	buf_fini_secret(&b);
 	int rc =
 		!registry || !*registry
 			? 0

@@ -103,7 +103,7 @@ int image_manifest_docker(const char *json, size_t n, struct image_parts_list *o
 static char *member_of(const json_t *descriptor)
 {
 	const char *digest = json_string_value(json_object_get(descriptor, "digest"));
-	if (!digest || strncmp(digest, "sha256:", 7) || strlen(digest) != 71 ||
+	if (!digest || !starts_with(digest, "sha256:") || strlen(digest) != 71 ||
 	    strspn(digest + 7, "0123456789abcdef") != 64)
 		return NULL;
 	return xasprintf("blobs/sha256/%s", digest + 7);

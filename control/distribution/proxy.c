@@ -31,7 +31,7 @@ static bool in_network(const char *network, const char *host)
 
 static bool in_domain(const char *domain, const char *host)
 {
-	domain += !strncmp(domain, "*.", 2);
+	domain += starts_with(domain, "*.");
 	size_t n = strlen(domain), len = strlen(host);
 	if (!n || n > len || strcasecmp(host + len - n, domain))
 		return false;

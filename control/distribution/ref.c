@@ -42,7 +42,7 @@ static bool tag_ok(const char *s)
 
 static bool digest_ok(const char *s)
 {
-	if (strncmp(s, "sha256:", 7) != 0)
+	if (!starts_with(s, "sha256:"))
 		return false;
 	return strlen(s + 7) == 64 && strspn(s + 7, "0123456789abcdef") == 64;
 }
@@ -77,7 +77,7 @@ int image_ref_normalize(const char *ref, char out[512], struct mesh_err *err)
 	for (size_t i = 0; i < first; i++)
 		upper |= isupper((unsigned char)copy[i]) != 0;
 	if (slash &&
-	    (memchr(copy, '.', first) || memchr(copy, ':', first) || strncmp(copy, "localhost/", 10) == 0 || upper)) {
+	    (memchr(copy, '.', first) || memchr(copy, ':', first) || starts_with(copy, "localhost/") || upper)) {
 		*slash = '\0';
 		domain = copy;
 		path = slash + 1;

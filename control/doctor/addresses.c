@@ -31,8 +31,8 @@ static void find_holders(const struct store *s, const struct md_address *a, int6
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		if (n != holder && now - a->since >= SETTLED_NS && address_held_by(a, n) && !md_node_absent(n))
 			add(out, DOCTOR_WARNING, n,
-			    xasprintf("%s has last said that it holds %s, as does %s", address_node_name(s, n->meta.id),
-			              a->addr, address_node_name(s, a->holder.s)),
+			    xasprintf("%s has last said that it holds %s, as does %s", store_node_name(s, n->meta.id),
+			              a->addr, store_node_name(s, a->holder.s)),
 			    xstrdup("unless one of them has just failed, they do not hear each other: mend their "
 			            "link"));
 }
@@ -46,7 +46,7 @@ static void find_conflict(const struct store *s, const struct md_address *a, str
 		if (md_node_absent(n) || !(own || shared))
 			continue;
 		add(out, DOCTOR_ERROR, n,
-		    own ? xasprintf("%s has %s as an address of its own", address_node_name(s, n->meta.id), a->addr)
+		    own ? xasprintf("%s has %s as an address of its own", store_node_name(s, n->meta.id), a->addr)
 		        : xasprintf("another machine (%.40s) answers for %s", st->detail ? st->detail : "unknown",
 		                    a->addr),
 		    xasprintf("take it from that machine and from the pool of DHCP, or meshctl address rm %s",
@@ -61,8 +61,8 @@ static void find_program(const struct store *s, const struct md_address *a, stru
 		const char *why = smap_get(&n->description.address_errors, a->addr);
 		if (why && !md_node_absent(n))
 			add(out, address_held_by(a, n) ? DOCTOR_ERROR : DOCTOR_WARNING, n,
-			    xasprintf("the address-program of %s fails for %s: %.300s",
-			              address_node_name(s, n->meta.id), a->addr, why),
+			    xasprintf("the address-program of %s fails for %s: %.300s", store_node_name(s, n->meta.id),
+			              a->addr, why),
 			    xstrdup("mend the program that meshd.conf names there; it is called again within a "
 			            "minute"));
 	}

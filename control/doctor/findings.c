@@ -126,7 +126,7 @@ static const char *mend_of_nft(const char *driver)
 		{ "nft: no eBPF (eBPF needs CAP", "start meshd as root, or with these capabilities" },
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
-		if (strncmp(driver, all[i][0], strlen(all[i][0])) == 0)
+		if (starts_with(driver, all[i][0]))
 			return all[i][1];
 	return "a kernel that has it (Debian 12's 6.1 does)";
 }
@@ -214,17 +214,17 @@ static void itself(struct survey *sv, const struct doctor_node *d)
 		add(sv, DOCTOR_WARNING, "version", d, "upgrade the older one; versions mix while you do",
 		    "meshd %s, the manager runs %s", r->version, sv->v[0].report.version);
 	clock_of(sv, d);
-	if (r->driver && strncmp(r->driver, "nft", 3) == 0 && strstr(r->driver, "(the verifier refuses "))
+	if (r->driver && starts_with(r->driver, "nft") && strstr(r->driver, "(the verifier refuses "))
 		add(sv, DOCTOR_ERROR, "driver", d,
 		    "this is a fault of this build of meshd: install another build, and report the verifier's line",
 		    "our eBPF programs were refused, so the fallback driver runs: %s", r->driver);
-	else if (r->driver && strncmp(r->driver, "nft", 3) == 0)
+	else if (r->driver && starts_with(r->driver, "nft"))
 		add(sv, DOCTOR_WARNING, "driver", d, mend_of_nft(r->driver),
 		    "the fallback driver runs, on kernel %s: %s", r->kernel, r->driver);
 	else if (!r->driver || !*r->driver)
 		add(sv, DOCTOR_WARNING, "driver", d,
 		    "ask again in some seconds; if it stays, see the log of meshd there", "its data plane is starting");
-	else if (strncmp(r->driver, "ebpf", 4) != 0)
+	else if (!starts_with(r->driver, "ebpf"))
 		add(sv, DOCTOR_ERROR, "driver", d, "see the log of meshd there", "no data plane: %s", r->driver);
 	for (size_t i = 0; i < r->leftovers.n; i++)
 		add(sv, DOCTOR_WARNING, "leftover", d, NULL, "%s", r->leftovers.v[i]);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "control/model/json.h"
 
 #define DEPTH_MAX 8
 
@@ -20,12 +21,6 @@ struct walk {
 	struct fw_finding *out;
 	bool unsure; /* an earlier rule may have matched */
 };
-
-static const char *text_of(const json_t *o, const char *key)
-{
-	const char *s = json_string_value(json_object_get(o, key));
-	return s ? s : "";
-}
 
 static bool is_v6(const struct fw_packet *p)
 {
@@ -47,7 +42,7 @@ static bool mark_of(const json_t *left, const struct fw_packet *p, uint32_t *num
 {
 	const json_t *and = json_object_get(left, "&"), *mask = json_array_get(and, 1);
 	const json_t *meta = json_object_get(and? json_array_get(and, 0) : left, "meta");
-	if (!p->mark || !streq(text_of(meta, "key"), "mark") || (and&&!json_is_integer(mask)))
+	if (!p->mark || !streq(md_json_text(meta, "key"), "mark") || (and&&!json_is_integer(mask)))
 		return false;
 	*number = p->mark & (and? (uint32_t)json_integer_value(mask) : 0xffffffffu);
 	return true;
@@ -58,7 +53,7 @@ static bool left_of(const json_t *left, const struct fw_packet *p, const char **
 {
 	const json_t *payload = json_object_get(left, "payload"), *meta = json_object_get(left, "meta"),
 		     *ct = json_object_get(left, "ct");
-	const char *protocol = text_of(payload, "protocol"), *field = text_of(payload, "field");
+	const char *protocol = md_json_text(payload, "protocol"), *field = md_json_text(payload, "field");
 	*word = NULL;
 	*is_addr = false;
 	*number = p->dport;
@@ -69,21 +64,23 @@ static bool left_of(const json_t *left, const struct fw_packet *p, const char **
 		return addr_of(streq(field, "saddr") ? p->saddr : p->daddr, number);
 	}
 	if ((payload && streq(protocol, "ip") && streq(field, "protocol")) ||
-	    (meta && streq(text_of(meta, "key"), "l4proto")))
+	    (meta && streq(md_json_text(meta, "key"), "l4proto")))
 		*word = p->protocol;
-	else if (meta && (streq(text_of(meta, "key"), "nfproto") || streq(text_of(meta, "key"), "protocol")))
-		*word = streq(text_of(meta, "key"), "nfproto") ? (is_v6(p) ? "ipv6" : "ipv4") : is_v6(p) ? "ip6" : "ip";
-	else if (meta && (streq(text_of(meta, "key"), "iifname") || streq(text_of(meta, "key"), "oifname")))
-		*word = streq(text_of(meta, "key"), "iifname") ? p->iifname : p->oifname;
-	else if (ct && (streq(text_of(ct, "key"), "state") || streq(text_of(ct, "key"), "status")))
-		*word = streq(text_of(ct, "key"), "state") ? "new" : p->dnat ? "dnat" : "none";
+	else if (meta && (streq(md_json_text(meta, "key"), "nfproto") || streq(md_json_text(meta, "key"), "protocol")))
+		*word = streq(md_json_text(meta, "key"), "nfproto") ? (is_v6(p) ? "ipv6" : "ipv4")
+		        : is_v6(p)                                  ? "ip6"
+		                                                    : "ip";
+	else if (meta && (streq(md_json_text(meta, "key"), "iifname") || streq(md_json_text(meta, "key"), "oifname")))
+		*word = streq(md_json_text(meta, "key"), "iifname") ? p->iifname : p->oifname;
+	else if (ct && (streq(md_json_text(ct, "key"), "state") || streq(md_json_text(ct, "key"), "status")))
+		*word = streq(md_json_text(ct, "key"), "state") ? "new" : p->dnat ? "dnat" : "none";
 	return *word != NULL;
 }
 
 /* A rule about a field of another protocol than the packet's cannot match. */
 static bool other_protocol(const json_t *left, const struct fw_packet *p)
 {
-	const char *protocol = text_of(json_object_get(left, "payload"), "protocol");
+	const char *protocol = md_json_text(json_object_get(left, "payload"), "protocol");
 	return *protocol && !streq(protocol, is_v6(p) ? "ip6" : "ip") && !streq(protocol, "th") &&
 	       !streq(protocol, p->protocol);
 }
@@ -122,7 +119,7 @@ static enum answer in_prefix(const json_t *prefix, uint32_t number)
 {
 	json_int_t len = json_integer_value(json_object_get(prefix, "len"));
 	uint32_t net;
-	if (!addr_of(text_of(prefix, "addr"), &net) || len < 0 || len > 32)
+	if (!addr_of(md_json_text(prefix, "addr"), &net) || len < 0 || len > 32)
 		return UNKNOWN;
 	uint32_t mask = len ? 0xffffffffu << (32 - len) : 0;
 	return (number & mask) == (net & mask) ? YES : NO;
@@ -157,7 +154,7 @@ static enum answer equals(const json_t *right, const char *word, uint32_t number
 static enum answer match(const json_t *m, const struct fw_packet *p)
 {
 	const json_t *left = json_object_get(m, "left");
-	const char *op = text_of(m, "op"), *word;
+	const char *op = md_json_text(m, "op"), *word;
 	uint32_t number;
 	bool is_addr;
 	if (other_protocol(left, p))
@@ -191,13 +188,13 @@ static void put_expr(struct buf *b, const json_t *e)
 		return;
 	}
 	if (payload)
-		buf_printf(b, "%s %s ", text_of(payload, "protocol"), text_of(payload, "field"));
+		buf_printf(b, "%s %s ", md_json_text(payload, "protocol"), md_json_text(payload, "field"));
 	else if (json_object_get(left, "meta"))
-		buf_printf(b, "meta %s ", text_of(json_object_get(left, "meta"), "key"));
+		buf_printf(b, "meta %s ", md_json_text(json_object_get(left, "meta"), "key"));
 	else
 		put_value(b, left);
-	if (!streq(text_of(m, "op"), "=="))
-		buf_printf(b, " %s ", text_of(m, "op"));
+	if (!streq(md_json_text(m, "op"), "=="))
+		buf_printf(b, " %s ", md_json_text(m, "op"));
 	put_value(b, json_object_get(m, "right"));
 }
 
@@ -234,7 +231,7 @@ static enum verdict decide(struct walk *w, const json_t *e, const char *chain, c
 		return GO_ON;
 	bool was = w->unsure;
 	w->unsure |= sure == UNKNOWN;
-	enum verdict v = walk_chain(w, text_of(jump ? jump : go, "target"), depth + 1);
+	enum verdict v = walk_chain(w, md_json_text(jump ? jump : go, "target"), depth + 1);
 	w->unsure = was || (sure == UNKNOWN && v == ACCEPTED);
 	if (v == RETURNED || (v == ACCEPTED && sure == UNKNOWN))
 		return GO_ON;
@@ -273,8 +270,8 @@ static enum verdict walk_chain(struct walk *w, const char *chain, unsigned depth
 		return GO_ON;
 	json_array_foreach(w->list, i, o) {
 		const json_t *r = json_object_get(o, "rule");
-		if (!r || !streq(text_of(r, "family"), w->family) || !streq(text_of(r, "table"), w->table) ||
-		    !streq(text_of(r, "chain"), chain))
+		if (!r || !streq(md_json_text(r, "family"), w->family) || !streq(md_json_text(r, "table"), w->table) ||
+		    !streq(md_json_text(r, "chain"), chain))
 			continue;
 		enum verdict v = walk_rule(w, r, chain, depth);
 		if (v != GO_ON)
@@ -298,17 +295,18 @@ bool firewall_drops(const json_t *ruleset, const struct fw_packet *p, const char
 	size_t i;
 	json_array_foreach(w.list, i, o) {
 		const json_t *c = json_object_get(o, "chain");
-		const char *family = text_of(c, "family");
-		if (!c || !(p->chain ? streq(text_of(c, "name"), p->chain) : streq(text_of(c, "hook"), p->hook)) ||
-		    is_ours(text_of(c, "table"), mark) ||
+		const char *family = md_json_text(c, "family");
+		if (!c ||
+		    !(p->chain ? streq(md_json_text(c, "name"), p->chain) : streq(md_json_text(c, "hook"), p->hook)) ||
+		    is_ours(md_json_text(c, "table"), mark) ||
 		    (!streq(family, is_v6(p) ? "ip6" : "ip") && !streq(family, "inet") && !streq(family, "netdev")))
 			continue;
 		w.family = family;
-		w.table = text_of(c, "table");
+		w.table = md_json_text(c, "table");
 		w.unsure = false;
-		enum verdict v = walk_chain(&w, text_of(c, "name"), 0);
-		if (v != DROPPED && v != ACCEPTED && streq(text_of(c, "policy"), "drop")) {
-			found(&w, text_of(c, "name"), NULL, w.unsure);
+		enum verdict v = walk_chain(&w, md_json_text(c, "name"), 0);
+		if (v != DROPPED && v != ACCEPTED && streq(md_json_text(c, "policy"), "drop")) {
+			found(&w, md_json_text(c, "name"), NULL, w.unsure);
 			v = DROPPED;
 		}
 		if (v != DROPPED)

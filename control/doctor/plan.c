@@ -344,8 +344,7 @@ static void add_containers(struct planner *pl, size_t k)
 	for (size_t i = 0, found = 0; i < n->host_ports.n; i++) {
 		const struct md_host_port *h = &n->host_ports.v[(pl->turn + i) % n->host_ports.n];
 		struct door d = { .owner = h->process, .order = { .verb = DOCTOR_OPEN, .port = h->port } };
-		if (h->protocol != MD_PROTO_TCP || !h->process ||
-		    strncmp(h->process, CONTAINER, strlen(CONTAINER)) != 0)
+		if (h->protocol != MD_PROTO_TCP || !h->process || !starts_with(h->process, CONTAINER))
 			continue;
 		if (at_most(pl, found + 1, DOCTOR_CONTAINER_PORTS_MAX) == found)
 			return;
@@ -387,8 +386,7 @@ static void add_port(struct planner *pl, const struct offer *o)
 			continue;
 		if (serving++ < DOCTOR_CALLED_MAX)
 			add_program(pl, o, t);
-		if (!strs_has(nodes, t->node.s))
-			strs_add(nodes, t->node.s);
+		strs_add_once(nodes, t->node.s);
 	}
 	if (serving)
 		add_doors(pl, o);

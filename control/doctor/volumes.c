@@ -37,8 +37,7 @@ static void find_waiting(const struct store *s, struct doctor_findings *out)
 	size_t n = 0;
 	STORE_EACH(s, STORE_TASK, struct md_task, t) {
 		const char *why = t->status.err;
-		if (!md_task_wanted(t) || !why || strncmp(why, MD_VOLUME_WAITS, strlen(MD_VOLUME_WAITS)) != 0 ||
-		    n++ >= SAID_MAX)
+		if (!md_task_wanted(t) || !why || !starts_with(why, MD_VOLUME_WAITS) || n++ >= SAID_MAX)
 			continue;
 		const char *mend = strstr(why, ". To ");
 		int fact = (int)(mend ? (size_t)(mend - why) : strlen(why));
@@ -99,8 +98,8 @@ static void find_failing_moves(const struct store *s, struct doctor_findings *ou
 	STORE_EACH(s, STORE_MOVE, struct md_move, m) {
 		if (!md_move_open(m) || !m->error || n++ >= SAID_MAX)
 			continue;
-		const char *to = move_hostname(s, m->to.s);
-		add(out, DOCTOR_WARNING, move_hostname(s, m->from.s),
+		const char *to = store_node_name(s, m->to.s);
+		add(out, DOCTOR_WARNING, store_node_name(s, m->from.s),
 		    xasprintf("volume %s has not moved to %s: %s", m->volumes.v[0], to, m->error),
 		    xasprintf("mend that, and go on with meshctl volume move %s %s", m->volumes.v[0], to));
 	}

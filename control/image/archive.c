@@ -27,7 +27,7 @@ void archive_clear(struct archive *b)
 /* Strips "./" at the beginning and "/" at the end. */
 static char *plain(const char *name)
 {
-	while (!strncmp(name, "./", 2))
+	while (starts_with(name, "./"))
 		name += 2;
 	size_t n = strlen(name);
 	while (n && name[n - 1] == '/')
@@ -40,7 +40,7 @@ static char *beside(const char *name, const char *link)
 {
 	const char *slash = strrchr(name, '/');
 	size_t dir = slash ? (size_t)(slash - name) : 0;
-	while (!strncmp(link, "../", 3)) {
+	while (starts_with(link, "../")) {
 		while (dir && name[--dir] != '/')
 			;
 		link += 3;

@@ -81,7 +81,7 @@ static void say(void *arg, const char *line)
 	if (sscanf(line, "STEP %d/%d: %n", &step, &steps, &at) == 2 && at)
 		snprintf(text, sizeof(text), "Step %d/%d : %s", step, steps, line + at); /* docker's format */
 	else
-		snprintf(text, sizeof(text), "%s", strncmp(line, "--> Using cache", 15) ? line : " ---> Using cache");
+		snprintf(text, sizeof(text), "%s", !starts_with(line, "--> Using cache") ? line : " ---> Using cache");
 	job_say(&b->job, "%s", text);
 }
 
@@ -288,9 +288,7 @@ static void pull_base(struct build *b, const char *ref)
 	char *auth = image_auth_of(b->job.auth, ref);
 	b->pulled = true;
 	images_pull(b->job.im, ref, option(b, "--platform"), auth, b->always, on_pulling, on_base, b);
-	if (auth)
-		mesh_wipe(auth, strlen(auth));
-	free(auth);
+	free_secret(auth);
 }
 
 static void next_base(struct build *b)
@@ -369,10 +367,8 @@ void images_build(struct images *im, const struct images_build *spec, images_pro
 	b->netns = spec->netns ? xstrdup(spec->netns) : NULL;
 	b->job.auth = spec->auth ? xstrdup(spec->auth) : NULL;
 	b->always = spec->pull;
-	for (size_t i = 0; i < spec->args.n; i++)
-		strs_add(&b->args, spec->args.v[i]);
-	for (size_t i = 0; i < spec->tags.n; i++)
-		strs_add(&b->tags, spec->tags.v[i]);
+	strs_add_all(&b->args, &spec->args);
+	strs_add_all(&b->tags, &spec->tags);
 	b->job.tmp = xasprintf("%s/.tmp-build-%u", im->dir, ++im->discards);
 	CLEAN_FREE char *to = xasprintf("%s/context", b->job.tmp), *store = xasprintf("%s/.build", im->dir);
 	(void)!fs_make_dirs(to, 0700, NULL); /* if it fails, mesh-layer reports the error */

@@ -76,7 +76,7 @@ static void skip_texts(const char *line, const char **at)
 	size_t n;
 	for (const char *w = word(&line, &n); n; w = word(&line, &n)) {
 		size_t digits = strspn(w, "0123456789");
-		if (n < digits + 3 || strncmp(w + digits, "<<", 2) != 0)
+		if (n < digits + 3 || !starts_with(w + digits, "<<"))
 			continue;
 		const char *name = w + digits + 2 + (w[digits + 2] == '-');
 		name += *name == '"' || *name == '\'';
@@ -130,7 +130,7 @@ static void read_from(struct dockerfile *d, const char *at)
 {
 	size_t n;
 	const char *w = word(&at, &n);
-	while (n > 2 && !strncmp(w, "--", 2))
+	while (n > 2 && starts_with(w, "--"))
 		w = word(&at, &n);
 	take_image(d, w, n);
 	w = word(&at, &n);
@@ -144,8 +144,8 @@ static void read_from(struct dockerfile *d, const char *at)
 static void read_copy(struct dockerfile *d, const char *at)
 {
 	size_t n;
-	for (const char *w = word(&at, &n); n > 2 && !strncmp(w, "--", 2); w = word(&at, &n))
-		if (n > 7 && !strncmp(w, "--from=", 7))
+	for (const char *w = word(&at, &n); n > 2 && starts_with(w, "--"); w = word(&at, &n))
+		if (n > 7 && starts_with(w, "--from="))
 			take_image(d, w + 7, n - 7);
 }
 
@@ -185,7 +185,7 @@ static const char *buildkit_flag(const char *at)
 	static const char *const flags[] = { "--link",    "--parents",  "--exclude", "--checksum", "--keep-git-dir",
 		                             "--network", "--security", "--device",  "--unpack",   "--start-interval" };
 	size_t n;
-	for (const char *w = word(&at, &n); n > 2 && !strncmp(w, "--", 2); w = word(&at, &n))
+	for (const char *w = word(&at, &n); n > 2 && starts_with(w, "--"); w = word(&at, &n))
 		for (size_t i = 0; i < ARRAY_SIZE(flags); i++)
 			if (is(w, strcspn(w, "= \t\r"), flags[i]))
 				return flags[i];

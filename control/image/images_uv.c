@@ -103,9 +103,7 @@ static void job_free(struct job *j)
 		j->type->fini(j);
 	if (j->tmp)
 		image_discard(j->im, j->tmp);
-	if (j->auth)
-		mesh_wipe(j->auth, strlen(j->auth));
-	free(j->auth);
+	free_secret(j->auth);
 	free(j->tmp);
 	free(j->ref);
 	strs_clear(&j->hold);

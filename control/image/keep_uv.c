@@ -91,8 +91,7 @@ void image_add_digest(struct image *img, const char *ref, const char *digest)
 	if (colon && (!slash || colon > slash))
 		*colon = '\0';
 	CLEAN_FREE char *full = xasprintf("%s@%s", repo, digest);
-	if (!strs_has(&img->digests, full))
-		strs_add(&img->digests, full);
+	strs_add_once(&img->digests, full);
 }
 
 static struct image *keep_files(struct images *im, const struct new_image *b, struct mesh_err *err)

@@ -135,8 +135,7 @@ void images_make(struct images *im, const struct images_new *n, images_cb cb, vo
 	m->author = xstrdup(n->author);
 	m->comment = xstrdup(n->comment);
 	m->created_by = xstrdup(n->created_by);
-	for (size_t i = 0; i < n->mounts.n; i++)
-		strs_add(&m->mounts, n->mounts.v[i]);
+	strs_add_all(&m->mounts, &n->mounts);
 	if (n->name)
 		strs_add(&m->image.tags, n->name);
 	if (n->platform)

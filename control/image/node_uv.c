@@ -97,7 +97,7 @@ int node_check_list(struct pull *p, struct mesh_err *err)
 	for (size_t i = 0; i < a->n && !rc; i++) {
 		const char *name = a->v[i].name;
 		struct buf b = { 0 };
-		if (strncmp(name, "manifests/", 10) || strspn(name + 10, "0123456789abcdef") != 64 || name[74])
+		if (!starts_with(name, "manifests/") || strspn(name + 10, "0123456789abcdef") != 64 || name[74])
 			continue;
 		CLEAN_FREE char *path = xasprintf("%s/%s", dir, name + 10);
 		if (mkdir(dir, 0700) && errno != EEXIST)

@@ -92,7 +92,7 @@ static int copy_attributes(int from, int to)
 	ssize_t len = flistxattr(from, names, XATTR_LIST_MAX);
 	int count = 0;
 	for (const char *name = names; len > 0 && name < names + len; name += strlen(name) + 1) {
-		if (!strncmp(name, OVERLAY_ATTRIBUTES, strlen(OVERLAY_ATTRIBUTES)))
+		if (starts_with(name, OVERLAY_ATTRIBUTES))
 			continue;
 		ssize_t n = to < 0 ? 0 : fgetxattr(from, name, value, XATTR_SIZE_MAX);
 		if (n < 0 || (to >= 0 && fsetxattr(to, name, value, (size_t)n, 0)))

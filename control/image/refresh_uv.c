@@ -39,9 +39,7 @@ static void refresh_end(struct refresh *r, int code, const struct image *image, 
 	for (size_t i = 0; i < r->waiters.len; i++)
 		r->waiters.data[i].cb(r->waiters.data[i].arg, code, image, err);
 	vec_fini(&r->waiters);
-	if (r->auth)
-		mesh_wipe(r->auth, strlen(r->auth));
-	free(r->auth);
+	free_secret(r->auth);
 	free(r);
 }
 

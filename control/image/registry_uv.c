@@ -52,7 +52,7 @@ static void add_sources(const struct job *j, struct str_list *args)
 	const struct str_list *mirrors = &j->im->mirrors;
 	strs_add(args, "-s");
 	strs_add(args, j->im->dir);
-	for (size_t i = 0; i < mirrors->n && !strncmp(j->ref, "docker.io/", 10); i++) {
+	for (size_t i = 0; i < mirrors->n && starts_with(j->ref, "docker.io/"); i++) {
 		strs_add(args, is_insecure(strstr(mirrors->v[i], "://") + 3) ? "-I" : "-M");
 		strs_add(args, mirrors->v[i]);
 	}
@@ -88,8 +88,7 @@ int registry_run(struct job *j, const char *verb, const struct str_list *more, c
 		strs_add(&args, "-i");
 	if (!streq(verb, "push") && !streq(verb, "login"))
 		add_sources(j, &args);
-	for (size_t i = 0; i < more->n; i++)
-		strs_add(&args, more->v[i]);
+	strs_add_all(&args, more);
 	job_run_list(j, program, &args, line, done);
 	strs_clear(&args);
 	return 0;

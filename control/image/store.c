@@ -91,10 +91,8 @@ int image_index_save(struct images *im, struct mesh_err *err)
 		r->origin = img->origin;
 		r->spare_of = xstrdup(img->spare_of);
 		r->needed_at = img->needed_saved = img->needed_at;
-		for (size_t k = 0; k < img->tags.n; k++)
-			strs_add(&r->tags, img->tags.v[k]);
-		for (size_t k = 0; k < img->digests.n; k++)
-			strs_add(&r->digests, img->digests.v[k]);
+		strs_add_all(&r->tags, &img->tags);
+		strs_add_all(&r->digests, &img->digests);
 	}
 	for (size_t i = 0; i < im->layers.len; i++) {
 		const struct layer *l = im->layers.data[i];
@@ -234,7 +232,7 @@ void image_sweep(struct images *im)
 		bool known = e->d_name[0] == '.' || streq(e->d_name, "index") || streq(e->d_name, "layers");
 		for (size_t i = 0; i < im->all.len && !known; i++)
 			known = streq(strchr(im->all.data[i]->id, ':') + 1, e->d_name);
-		if (known && strncmp(e->d_name, ".tmp", 4) != 0)
+		if (known && !starts_with(e->d_name, ".tmp"))
 			continue;
 		snprintf(path, sizeof(path), "%s/%s", im->dir, e->d_name);
 		fs_remove_tree(path);
@@ -281,7 +279,7 @@ const struct image *images_find(struct images *im, const char *ref)
 			if (!im->all.data[i]->removed &&
 			    (strchr(name, '@') ? has_digest(im->all.data[i], name) : has_tag(im->all.data[i], name)))
 				return im->all.data[i];
-	const char *hex = strncmp(ref, "sha256:", 7) == 0 ? ref + 7 : ref;
+	const char *hex = starts_with(ref, "sha256:") ? ref + 7 : ref;
 	size_t n = strlen(hex);
 	if (n < 4 || strspn(hex, "0123456789abcdef") != n)
 		return NULL;
@@ -409,10 +407,8 @@ static int remove_name(const struct images *im, struct image *i, const char *ref
 /* Marks an image as removed; images_settle deletes its files once no container uses it. */
 static void remove_whole(struct images *im, struct image *i, struct images_gone *out)
 {
-	for (size_t k = 0; k < i->tags.n; k++)
-		strs_add(&out->untagged, i->tags.v[k]);
-	for (size_t k = 0; k < i->digests.n; k++)
-		strs_add(&out->untagged, i->digests.v[k]);
+	strs_add_all(&out->untagged, &i->tags);
+	strs_add_all(&out->untagged, &i->digests);
 	strs_clear(&i->tags);
 	strs_clear(&i->digests);
 	strs_add(&out->deleted, i->id);

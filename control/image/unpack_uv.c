@@ -204,7 +204,7 @@ static int begin(struct unpack *u, const struct buf *json, const struct image_co
 		                 "cannot load the archive: an image's configuration has %zu layers, its manifest %zu",
 		                 c->layers.n, p->layers.n);
 	for (size_t i = 0; i < c->layers.n; i++) {
-		if (strncmp(c->layers.v[i], "sha256:", 7) || strlen(c->layers.v[i]) != 71)
+		if (!starts_with(c->layers.v[i], "sha256:") || strlen(c->layers.v[i]) != 71)
 			return mesh_fail(err, MESH_E_INVALID, "cannot load the archive: a layer has no sha256 digest");
 		struct need n = { xstrdup(c->layers.v[i]), xstrdup(p->layers.v[i]), p->sizes ? p->sizes[i] : -1,
 			          false };

@@ -17,7 +17,7 @@ static json_t *read_document(const char *dir, const char *digest)
 	struct buf b = { 0 };
 	char is[72];
 	json_t *doc = NULL;
-	if (strncmp(digest, "sha256:", 7) || strspn(digest + 7, "0123456789abcdef") != 64 || digest[71])
+	if (!starts_with(digest, "sha256:") || strspn(digest + 7, "0123456789abcdef") != 64 || digest[71])
 		return NULL;
 	CLEAN_FREE char *path = xasprintf("%s/%s", dir, digest + 7);
 	if (!fs_read(path, DOCUMENT_MAX, &b, NULL)) {

@@ -157,8 +157,7 @@ static int op_check_published(void *arg, const struct md_port *p, struct mesh_er
 			return mesh_fail(err, MESH_E_IN_USE,
 			                 "port %u/%s is already in use on node %s by %s; stop it there, or "
 			                 "publish another port",
-			                 p->published, md_protocol_names.names[h->protocol],
-			                 n->description.hostname ? n->description.hostname : n->meta.id,
+			                 p->published, md_protocol_names.names[h->protocol], md_node_name(n),
 			                 h->process && *h->process ? h->process : "a process of the host");
 	}
 	return 0;

@@ -87,7 +87,7 @@ static int find_shim(const struct cgroup_host *h, const char *cg, char dir[PATH_
 		const char *at = strstr(dir, task);
 		if (at && streq(at, task))
 			return parent;
-		if (at && !strncmp(at, task, strlen(task)) && streq(at + strlen(task), deleted)) {
+		if (at && starts_with(at, task) && streq(at + strlen(task), deleted)) {
 			dir[0] = '\0';
 			return parent;
 		}
@@ -123,8 +123,7 @@ static int end_strays(const struct cgroup_host *h, const char *all, struct mesh_
 			char *tail = strstr(dir, "/tasks/");
 			if (tail)
 				*tail = '\0';
-			if (!strs_has(&others, dir))
-				strs_add(&others, dir);
+			strs_add_once(&others, dir);
 			continue;
 		}
 		rc = end_container(h, cg, "/nonexistent", err);
@@ -181,8 +180,7 @@ static int end_containers(const struct options *o, struct mesh_err *err)
 		rc = end_container(&host, cg, dir, err);
 		if (found && !has_parent(dir)) {
 			*strrchr(found, '/') = '\0';
-			if (!strs_has(&all, found))
-				strs_add(&all, found);
+			strs_add_once(&all, found);
 		}
 	}
 	if (d)

@@ -13,7 +13,7 @@
 static const char *take_zone(const char *text, struct md_cron *out)
 {
 	const char *p = text + strspn(text, " \t");
-	size_t skip = strncmp(p, "CRON_TZ=", 8) == 0 ? 8 : strncmp(p, "TZ=", 3) == 0 ? 3 : 0;
+	size_t skip = starts_with(p, "CRON_TZ=") ? 8 : starts_with(p, "TZ=") ? 3 : 0;
 	if (!skip)
 		return p;
 	size_t n = strcspn(p + skip, " \t");

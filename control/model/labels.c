@@ -492,7 +492,7 @@ static int refuse_unknown(const struct str_map *labels, struct mesh_err *err)
 		size_t k = 0;
 		while (k < ARRAY_SIZE(known) && !streq(known[k].label, key))
 			k++;
-		if (strncmp(key, "mesh.", 5) == 0 && k == ARRAY_SIZE(known))
+		if (starts_with(key, "mesh.") && k == ARRAY_SIZE(known))
 			return fail_unknown(key, err);
 	}
 	return 0;
@@ -544,7 +544,7 @@ static bool clients_know_tasks(const struct md_service_spec *s)
 	const struct str_map *l = &s->labels;
 	bool traefik = false;
 	for (size_t i = 0; i < l->n; i++)
-		traefik |= !strncmp(l->v[i].key, "traefik.", strlen("traefik."));
+		traefik |= starts_with(l->v[i].key, "traefik.");
 	if (streq(smap_get(l, "traefik.enable"), "false") || streq(smap_get(l, "traefik.swarm.lbswarm"), "true") ||
 	    streq(smap_get(l, "traefik.docker.lbswarm"), "true"))
 		traefik = false;

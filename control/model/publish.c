@@ -68,12 +68,6 @@ int md_bound_ports_check(const char *value, struct mesh_err *err)
 	return 0;
 }
 
-static void add_once(struct str_list *out, const char *text)
-{
-	if (!strs_has(out, text))
-		strs_add(out, text);
-}
-
 static void add_named(const char *value, const struct md_port *p, struct str_list *out)
 {
 	struct bound_port b;
@@ -81,7 +75,7 @@ static void add_named(const char *value, const struct md_port *p, struct str_lis
 	for (size_t len = 0; (len = next_part(&value, len));)
 		if (bound_port_parse(value, len, &b) && b.published == p->published &&
 		    md_port_key(b.protocol, b.target) == md_port_key(p->protocol, p->target))
-			add_once(out, ip_addr_format(&b.at, text));
+			strs_add_once(out, ip_addr_format(&b.at, text));
 }
 
 /* A range of one address loses its prefix. In this label "0.0.0.0" is such a range, and not all of IPv4. */
@@ -98,7 +92,7 @@ static void add_ranges(const char *value, struct str_list *out)
 		     zero = streq(ip_addr_format(&ip, text), DP_ALL_IPV4) || ip_addr_is_none(&ip);
 		bool plain = zero ? v4 && !bits : bits == (v4 ? 32 : 128);
 		CLEAN_FREE char *range = xasprintf("%s/%u", text, bits);
-		add_once(out, plain ? text : range);
+		strs_add_once(out, plain ? text : range);
 	}
 }
 

@@ -173,7 +173,7 @@ static int parse_parts(const char *text, struct pem_parts *out)
 			break;
 		if (!stop)
 			return MESH_E_CORRUPT;
-		bool cert = !strncmp(begin, "-----BEGIN CERTIFICATE-----", 27);
+		bool cert = starts_with(begin, "-----BEGIN CERTIFICATE-----");
 		size_t n = (size_t)(stop + 1 - begin);
 		int rc = cert ? take_cert(out, begin, n) : take_key(out, begin, n);
 		if (rc)
@@ -200,9 +200,7 @@ int net_identity_decode(const struct bytes *text, struct net_identity **out, str
 {
 	char *copy = xstrndup((const char *)text->p, text->n);
 	int rc = text->n ? parse(copy, out, err) : mesh_fail(err, MESH_E_CORRUPT, "no identity");
-	if (copy)
-		mesh_wipe(copy, strlen(copy));
-	free(copy);
+	free_secret(copy);
 	return rc;
 }
 
@@ -214,7 +212,6 @@ int net_identity_load(const char *dir, struct net_identity **out, struct mesh_er
 	if (rc)
 		return rc;
 	rc = parse(text, out, err);
-	mesh_wipe(text, strlen(text));
-	free(text);
+	free_secret(text);
 	return rc ? mesh_wrap(err, rc, "%s", path) : 0;
 }

@@ -101,8 +101,7 @@ static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 	struct buf b = { 0 };
 	sch_encode(&ca_csr_msg_schema, &m, &b);
 	(void)net_send(c, j->token ? NET_JOIN_CSR : NET_RENEW_CSR, STREAM, b.data, b.len);
-	mesh_wipe(b.data, b.len);
-	buf_fini(&b);
+	buf_fini_secret(&b);
 }
 
 static int take_root(struct join *j, const uint8_t *p, size_t n)

@@ -100,8 +100,7 @@ static int save(const struct seal_key *k, const char *dir, struct mesh_err *err)
 	buf_put(&b, magic, sizeof(magic));
 	sch_encode(&seal_key_schema, &file, &b);
 	int rc = fs_write(path, b.data, b.len, 0600, FS_SYNC, err);
-	mesh_wipe(b.data, b.len);
-	buf_fini(&b);
+	buf_fini_secret(&b);
 	if (k->unlock.n)
 		free(file.key.p);
 	if (k->kept.n)
@@ -149,9 +148,7 @@ int seal_key_load(const char *dir, const struct bytes *unlock, struct seal_key *
 	int rc = fs_read(path, FILE_MAX_BYTES, &b, err);
 	if (!rc)
 		rc = decode(path, &b, unlock, k, err);
-	if (b.data)
-		mesh_wipe(b.data, b.len);
-	buf_fini(&b);
+	buf_fini_secret(&b);
 	if (rc) {
 		seal_key_free(k);
 		return rc;

@@ -63,7 +63,7 @@ int ca_token_check_form(const char *token, struct mesh_err *err)
 	size_t n = token ? strnlen(token, TOKEN_CHARS + 1) : 0;
 	if (!n)
 		return mesh_fail(err, MESH_E_INVALID, "invalid join token: it is empty");
-	if (strncmp(token, "SWMTKN-", 7))
+	if (!starts_with(token, "SWMTKN-"))
 		return mesh_fail(err, MESH_E_INVALID, "invalid join token: it does not begin with SWMTKN-1-");
 	if (strncmp(token, PREFIX, PREFIX_CHARS))
 		return mesh_fail(err, MESH_E_INVALID, "invalid join token: only version 1 (SWMTKN-1-) is supported");

@@ -332,7 +332,7 @@ static const char **tool_env(void)
 	for (size_t i = 0; i < n; i++) {
 		bool keep = true;
 		for (size_t k = 0; k < ARRAY_SIZE(drop); k++)
-			keep = keep && strncmp(environ[i], drop[k], strlen(drop[k]));
+			keep = keep && !starts_with(environ[i], drop[k]);
 		if (keep)
 			env[kept++] = environ[i];
 	}

@@ -130,7 +130,7 @@ static const char *line_with(const struct str_list *lines, const char *name)
 static bool is_host(struct inquiry *q, const char *text, const char *at, bool variable)
 {
 	size_t before = (size_t)(at - text), key = strcspn(text, "=");
-	if ((before >= 3 && !strncmp(at - 3, "://", 3)) || (before && at[-1] == '@' && memmem(text, before, "://", 3)))
+	if ((before >= 3 && starts_with(at - 3, "://")) || (before && at[-1] == '@' && memmem(text, before, "://", 3)))
 		return true;
 	return variable && before == key + 1 &&
 	       why_says(why_text(q, "%.*s", (int)key, text), "host|addr|server|peer|upstream|backend");
@@ -141,8 +141,8 @@ static uint32_t port_of(const char *text, const char *at, const char *end)
 	size_t before = (size_t)(at - text);
 	char *after;
 	if (*end != ':')
-		return before >= 7 && !strncmp(at - 7, "http://", 7)    ? 80
-		       : before >= 8 && !strncmp(at - 8, "https://", 8) ? 443
+		return before >= 7 && starts_with(at - 7, "http://")    ? 80
+		       : before >= 8 && starts_with(at - 8, "https://") ? 443
 		                                                        : 0;
 	unsigned long port = isdigit((unsigned char)end[1]) ? strtoul(end + 1, &after, 10) : 0;
 	return port && port <= 65535 && !is_name_char(*after) ? (uint32_t)port : 0;
@@ -208,7 +208,7 @@ static struct why_finding *tell_apart(struct inquiry *q, int severity, const cha
 /* Returns whether it has added a finding. Names that no service has are told only if the log or the spec has them too. */
 static bool assess_name(struct inquiry *q, const struct md_task *t, const struct why_name *asked, int severity)
 {
-	const char *name = asked->name + (strncmp(asked->name, "tasks.", 6) ? 0 : 6);
+	const char *name = asked->name + (!starts_with(asked->name, "tasks.") ? 0 : 6);
 	const char *logged = line_with(&why_facts_of(q, t)->log, name), *similar = NULL;
 	bool named = line_with(&q->spec->env, name) || line_with(&q->spec->args, name);
 	struct owner o = owner_of(q, name);

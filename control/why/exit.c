@@ -86,8 +86,8 @@ static const char *variable_in(struct inquiry *q, const char *line)
 	for (const char *p = line; *p;) {
 		size_t n = strspn(p, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_");
 		bool alone = n >= 3 && isupper((unsigned char)*p) && !islower((unsigned char)p[n]);
-		if (alone && (memchr(p, '_', n) || !strncmp(p + n, " is ", 4) || !strncmp(p + n, " must ", 6) ||
-		              !strncmp(p + n, ": parameter", 11)))
+		if (alone && (memchr(p, '_', n) || starts_with(p + n, " is ") || starts_with(p + n, " must ") ||
+		              starts_with(p + n, ": parameter")))
 			return why_text(q, "%.*s", (int)n, p);
 		p += n ? n : 1;
 	}
@@ -178,7 +178,7 @@ static bool needs_file(struct inquiry *q, struct why_finding *f, const struct md
 	int64_t code = t->status.container ? t->status.container->exit_code : 0;
 	if (!path || code == 127)
 		return false;
-	if (!strncmp(path, "/run/secrets/", 13)) {
+	if (starts_with(path, "/run/secrets/")) {
 		why_mend(f, "it reads a secret that the service does not have: add it");
 		why_update(q, f, "--secret-add %s", why_quote(q, path + 13));
 	} else {

@@ -10,7 +10,7 @@
 struct why_finding *why_failed(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const char *err = t->status.err;
-	bool exited = t->status.state == MD_TASK_COMPLETE || (err && !strncmp(err, "task: non-zero exit", 19));
+	bool exited = t->status.state == MD_TASK_COMPLETE || (err && starts_with(err, "task: non-zero exit"));
 	if (t->status.state == MD_TASK_FAILED && why_says(err, "unhealthy container"))
 		return why_unhealthy(q, severity, t);
 	struct why_finding *f = why_bad_command(q, severity, t);

@@ -218,8 +218,7 @@ const char *why_span(struct inquiry *q, int64_t ns)
 
 const char *why_host(const struct inquiry *q, const char *node)
 {
-	const struct md_node *n = store_get(q->s, STORE_NODE, node);
-	return n && n->description.hostname ? n->description.hostname : node;
+	return store_node_name(q->s, node);
 }
 
 const char *why_task_name(struct inquiry *q, const struct md_task *t)
@@ -278,8 +277,7 @@ struct why_finding *why_add(struct inquiry *q, int severity, const char *cause, 
 
 static void add_once(struct str_list *l, char *text)
 {
-	if (!strs_has(l, text))
-		strs_add(l, text);
+	strs_add_once(l, text);
 	free(text);
 }
 

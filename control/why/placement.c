@@ -112,7 +112,7 @@ static void assess_node(struct inquiry *q, const struct md_task *t, const struct
 static void mend_constraint(struct inquiry *q, struct why_finding *f, const struct refusals *r)
 {
 	const char *key = key_of(q, r->constraint), *equals = strstr(r->constraint, "==");
-	bool label = equals && !strncmp(key, "node.labels.", 12);
+	bool label = equals && starts_with(key, "node.labels.");
 	why_mend(f, "%sremove or correct the constraint", label ? "give a node the label, or " : "");
 	if (label)
 		why_command(f, "meshctl node update --label-add %s %s",
@@ -201,7 +201,7 @@ static void tell_pending(struct inquiry *q, const struct md_task *t, size_t coun
 	const char *err = t->status.err;
 	const char *who = count > 1 ? why_text(q, "%zu tasks", count) : why_task_name(q, t);
 	int severity = q->running.len ? DOCTOR_WARNING : DOCTOR_ERROR;
-	if (!strncmp(err, MD_VOLUME_WAITS, strlen(MD_VOLUME_WAITS))) {
+	if (starts_with(err, MD_VOLUME_WAITS)) {
 		tell_volume(q, why_says(err, "which is moving") ? DOCTOR_INFO : severity, t);
 	} else if (t->status.state == MD_TASK_PENDING) {
 		tell_nodes(q, why_add(q, severity, "placement", "no node can take %s", who), t);
@@ -250,7 +250,7 @@ static void assess_slow(struct inquiry *q)
 		const char *after = smap_get(&t->service_labels, "mesh.pod.after");
 		int64_t waited = q->now - t->meta.created_at;
 		bool pulls = t->status.state <= MD_TASK_PREPARING;
-		if (waited >= SLOW_NS && t->status.err && !strncmp(t->status.err, "waiting for /", 13)) {
+		if (waited >= SLOW_NS && t->status.err && starts_with(t->status.err, "waiting for /")) {
 			why_mend(why_add(q, DOCTOR_WARNING, "slow", "%s is %s", why_task_name(q, t), t->status.err),
 			         "check the file server or disk behind it");
 			return;

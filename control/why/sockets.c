@@ -35,8 +35,7 @@ const char *why_sockets(struct inquiry *q, const struct why_task *t)
 {
 	struct str_list all = { 0 };
 	for (size_t i = 0; i < t->sockets.n; i++)
-		if (!strs_has(&all, socket_text(q, &t->sockets.v[i])))
-			strs_add(&all, socket_text(q, &t->sockets.v[i]));
+		strs_add_once(&all, socket_text(q, &t->sockets.v[i]));
 	const char *text = all.n ? why_join(q, &all) : "nothing";
 	strs_clear(&all);
 	return text;
@@ -126,7 +125,7 @@ static void mend_address(struct inquiry *q, struct why_finding *f, const struct 
 			const char *key = why_text(q, "%.*s", (int)strcspn(line, "="), line);
 			bool own = why_says(key, "listen|bind") || streq(key, "HOST") || streq(key, "HOSTNAME") ||
 			           streq(key, "ADDR");
-			if (value && own && !strncmp(value + 1, names[k], strlen(names[k])))
+			if (value && own && starts_with(value + 1, names[k]))
 				why_update(
 					q, f, "--env-add %s",
 					why_quote(q, why_text(q, "%s=0.0.0.0%s", key, value + 1 + strlen(names[k]))));

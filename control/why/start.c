@@ -14,7 +14,7 @@ static const char *image_of(struct inquiry *q, const struct md_task *t)
 static const char *registry_of(struct inquiry *q, const char *image)
 {
 	size_t n = strcspn(image, "/");
-	return image[n] && (strcspn(image, ".:") < n || !strncmp(image, "localhost/", 10))
+	return image[n] && (strcspn(image, ".:") < n || starts_with(image, "localhost/"))
 	               ? why_text(q, "%.*s", (int)n, image)
 	               : "";
 }
@@ -145,7 +145,7 @@ struct why_finding *why_not_started(struct inquiry *q, int severity, const struc
 	const char *err = t->status.err ? t->status.err : "", *host = why_host(q, t->node.s);
 	bool full = why_says(err, "no space left");
 	if (!full &&
-	    (why_says(err, "invalid mount|cannot mount|mounts of type|subpath") || !strncmp(err, "volume ", 7)))
+	    (why_says(err, "invalid mount|cannot mount|mounts of type|subpath") || starts_with(err, "volume ")))
 		return no_mount(q, severity, t);
 	if (!full && t->status.state == MD_TASK_REJECTED &&
 	    why_says(err, "no such image|registry|manifest|unauthorized|pull |reference|toomanyrequests"))

@@ -65,9 +65,8 @@ static const struct md_task *task_named(const struct store *s, const char *name,
 		const struct md_task *t = l.v[i];
 		const char *id = t->status.container ? t->status.container->container_id : NULL;
 		CLEAN_FREE char *whole = v ? md_task_container_name(t) : NULL;
-		bool meant =
-			v ? !strncmp(whole, name, strlen(name)) && (whole[strlen(name)] == '.' || !whole[strlen(name)])
-			  : id && !strncmp(id, name, strlen(name));
+		bool meant = v ? starts_with(whole, name) && (whole[strlen(name)] == '.' || !whole[strlen(name)])
+		               : id && starts_with(id, name);
 		if (meant && strchr(name, '.') == (v ? name + strlen(service) : NULL) &&
 		    (!newest || t->meta.created_at >= newest->meta.created_at))
 			newest = t;

@@ -214,8 +214,7 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 		all->out->summary = summary_of(&q);
 	if (subject->kind == WHY_STACK)
 		why_tell_entries(&q, &all->out->traffic);
-	for (size_t i = 0; i < one.traffic.n; i++)
-		strs_add(&all->out->traffic, one.traffic.v[i]);
+	strs_add_all(&all->out->traffic, &one.traffic);
 	take_findings(all->out, &one, single || subject->kind == WHY_STACK ? DOCTOR_INFO : DOCTOR_WARNING);
 	bool well = one.well;
 	sch_clear(&why_answer_schema, &one);

@@ -11,7 +11,7 @@ static bool has_server(const char *type)
 	static const char *const prefixes[] = { "nfs", "cifs",   "smb",    "fuse", "ceph", "9p",   "virtiofs",
 		                                "afs", "lustre", "beegfs", "gpfs", "gfs2", "ocfs2" };
 	for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
-		if (!strncmp(type, prefixes[i], strlen(prefixes[i])))
+		if (starts_with(type, prefixes[i]))
 			return true;
 	return false;
 }

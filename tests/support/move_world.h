@@ -75,8 +75,8 @@ static inline void moves_dump(const struct moves *x)
 	world_dump(&x->w, stderr);
 	STORE_EACH(x->w.s, STORE_MOVE, struct md_move, m)
 		fprintf(stderr, "move %s %s+%zu %s -> %s %s pass %u%s waits '%s' error '%s'\n", m->meta.id,
-		        m->volumes.v[0], m->volumes.n - 1, move_hostname(x->w.s, m->from.s),
-		        move_hostname(x->w.s, m->to.s), md_move_state_names.names[m->state], m->pass,
+		        m->volumes.v[0], m->volumes.n - 1, store_node_name(x->w.s, m->from.s),
+		        store_node_name(x->w.s, m->to.s), md_move_state_names.names[m->state], m->pass,
 		        m->passed ? " ended" : "", m->waits ? m->waits : "", m->error ? m->error : "");
 	STORE_EACH(x->w.s, STORE_VOLUME, struct md_volume, v)
 		for (size_t i = 0; i < v->copies.n; i++)
@@ -184,7 +184,7 @@ static inline void nodes_obey(struct moves *x)
 		if (t->desired_state > MD_TASK_RUNNING) {
 			world_status(&x->w, ids.v[i], MD_TASK_SHUTDOWN, 0);
 		} else if (t->status.state < MD_TASK_READY && x->rejects &&
-		           streq(move_hostname(x->w.s, n->id), x->rejects)) {
+		           streq(store_node_name(x->w.s, n->id), x->rejects)) {
 			WORLD_EDIT(&x->w, STORE_TASK, ids.v[i], struct md_task, e, {
 				e->status.state = MD_TASK_REJECTED;
 				str_set(&e->status.err, "No such image: bb:1");

@@ -222,7 +222,7 @@ bool cgroup_frozen(const struct cgroup_host *h, const char *cg)
 	else
 		snprintf(path, sizeof(path), TOP "/freezer%s/freezer.state", cg);
 	read_text(path, text, sizeof(text));
-	return strstr(text, "frozen 1") || !strncmp(text, "FROZEN", 6);
+	return strstr(text, "frozen 1") || starts_with(text, "FROZEN");
 }
 
 static int write_text(const char *path, const char *text)

@@ -87,7 +87,7 @@ static int unresolvable(const struct str_list *dirs, const struct files *fs, con
 	else
 		rc = mesh_fail(err, rc, "unresolvable CDI device %s: no file in %s describes it%s", name,
 		               buf_str(&where),
-		               strncmp(name, "nvidia.com/", 11) ? "" : "; 'nvidia-ctk cdi generate' writes one");
+		               !starts_with(name, "nvidia.com/") ? "" : "; 'nvidia-ctk cdi generate' writes one");
 	buf_fini(&others);
 	buf_fini(&where);
 	return rc;

@@ -84,12 +84,6 @@ static int add_files(struct oci_joined *out, const char *host, const char *conta
 	return 0;
 }
 
-static void add_name(struct str_list *cdi, const char *name)
-{
-	if (!strs_has(cdi, name))
-		strs_add(cdi, name);
-}
-
 static int of_container(const struct md_privilege_spec *p, struct oci_joined *out, struct str_list *cdi,
                         struct mesh_err *err)
 {
@@ -99,7 +93,7 @@ static int of_container(const struct md_privilege_spec *p, struct oci_joined *ou
 	for (size_t i = 0; i < p->devices.n && !rc; i++) {
 		const struct md_device *d = &p->devices.v[i];
 		if (d->host && device_is_cdi(d->host))
-			add_name(cdi, d->host);
+			strs_add_once(cdi, d->host);
 		else
 			rc = add_files(out, d->host ? d->host : "", d->container, d->access, err);
 	}
@@ -116,7 +110,7 @@ static int of_service(const struct md_task *t, struct oci_joined *out, struct st
 		struct device d;
 		rc = device_parse(texts.v[i], &d, err);
 		if (!rc && d.kind == DEVICE_CDI)
-			add_name(cdi, d.name);
+			strs_add_once(cdi, d.name);
 		else if (!rc && d.kind == DEVICE_RULE)
 			strs_add(&out->device_rules, d.name);
 		else if (!rc)
@@ -127,7 +121,7 @@ static int of_service(const struct md_task *t, struct oci_joined *out, struct st
 	for (size_t i = 0; i < t->generic.n; i++) {
 		const struct md_named_resource *r = t->generic.v[i].named;
 		if (r && r->value && device_is_cdi(r->value))
-			add_name(cdi, r->value);
+			strs_add_once(cdi, r->value);
 	}
 	return rc;
 }

@@ -7,14 +7,9 @@
 
 #include "base/device/device.h"
 #include "base/mem.h"
+#include "control/model/json.h"
 
 #define INVALID(err, ...) mesh_fail(err, MESH_E_INVALID, __VA_ARGS__)
-
-static const char *text_at(const json_t *o, const char *key)
-{
-	const char *text = json_string_value(json_object_get(o, key));
-	return text ? text : "";
-}
 
 static int append(json_t *edits, const char *key, json_t *v)
 {
@@ -38,8 +33,8 @@ static int number_of(const json_t *v, const char *what, json_int_t *out, struct 
 static int copy_number(json_t *to, const json_t *from, const char *key, struct mesh_err *err)
 {
 	json_int_t n = 0;
-	int rc = *text_at(from, key) ? number_of(json_object_get(from, key), key, &n, err) : 0;
-	if (!rc && *text_at(from, key))
+	int rc = *md_json_text(from, key) ? number_of(json_object_get(from, key), key, &n, err) : 0;
+	if (!rc && *md_json_text(from, key))
 		json_object_set_new(to, key, json_integer(n));
 	return rc;
 }
@@ -77,10 +72,10 @@ static int add_group(const json_t *v, json_t *edits, struct mesh_err *err)
 static int add_node(const json_t *v, json_t *edits, struct mesh_err *err)
 {
 	static const char *const numbers[] = { "major", "minor", "fileMode", "uid", "gid" };
-	const char *path = text_at(v, "path"), *type = text_at(v, "type");
-	const char *host = *text_at(v, "hostPath") ? text_at(v, "hostPath") : path;
-	const char *access = *text_at(v, "permissions") ? text_at(v, "permissions") : "rwm";
-	bool described = streq(type, "p") || (*type && *text_at(v, "major"));
+	const char *path = md_json_text(v, "path"), *type = md_json_text(v, "type");
+	const char *host = *md_json_text(v, "hostPath") ? md_json_text(v, "hostPath") : path;
+	const char *access = *md_json_text(v, "permissions") ? md_json_text(v, "permissions") : "rwm";
+	bool described = streq(type, "p") || (*type && *md_json_text(v, "major"));
 	struct stat st = { .st_mode = 0666 };
 	if (*path != '/')
 		return INVALID(err, "device node \"%.200s\" has no absolute path", path);
@@ -103,7 +98,8 @@ static int add_node(const json_t *v, json_t *edits, struct mesh_err *err)
 
 static int add_mount(const json_t *v, json_t *edits, struct mesh_err *err)
 {
-	const char *source = text_at(v, "hostPath"), *target = text_at(v, "containerPath"), *type = text_at(v, "type");
+	const char *source = md_json_text(v, "hostPath"), *target = md_json_text(v, "containerPath"),
+		   *type = md_json_text(v, "type");
 	bool bind = !*type || streq(type, "bind");
 	if (!*source || *target != '/')
 		return INVALID(err, "the mount at \"%.200s\" needs hostPath and an absolute containerPath", target);
@@ -120,7 +116,7 @@ static int add_hook(const json_t *v, json_t *edits, struct mesh_err *err)
 {
 	static const char *const names[] = { "prestart",       "createRuntime", "createContainer",
 		                             "startContainer", "poststart",     "poststop" };
-	const char *name = text_at(v, "hookName"), *path = text_at(v, "path");
+	const char *name = md_json_text(v, "hookName"), *path = md_json_text(v, "path");
 	size_t i = 0;
 	while (i < ARRAY_SIZE(names) && !streq(names[i], name))
 		i++;

@@ -2,12 +2,7 @@
 /* Role: applies the edits of CDI devices to a finished config.json. */
 #include "base/mem.h"
 #include "control/agent/oci/parts.h"
-
-static const char *text_at(const json_t *o, const char *key)
-{
-	const char *text = json_string_value(json_object_get(o, key));
-	return text ? text : "";
-}
+#include "control/model/json.h"
 
 /* Returns the list, borrowed; a missing one is made. */
 static json_t *list_at(json_t *o, const char *key)
@@ -20,7 +15,7 @@ static json_t *list_at(json_t *o, const char *key)
 static void remove_same(json_t *list, const json_t *item, const char *key)
 {
 	for (size_t i = json_array_size(list); i-- > 0;)
-		if (streq(text_at(json_array_get(list, i), key), text_at(item, key)))
+		if (streq(md_json_text(json_array_get(list, i), key), md_json_text(item, key)))
 			json_array_remove(list, i);
 }
 
@@ -44,21 +39,22 @@ static void put_device(json_t *lin, const json_t *user, const json_t *device)
 		json_object_set(node, "gid", json_object_get(user, "gid"));
 	remove_same(list_at(lin, "devices"), node, "path");
 	json_array_append_new(list_at(lin, "devices"), node);
-	if (*text_at(device, "access") && !streq(text_at(device, "type"), "p"))
+	if (*md_json_text(device, "access") && !streq(md_json_text(device, "type"), "p"))
 		json_array_append_new(list_at(json_object_get(lin, "resources"), "devices"),
-		                      json_pack("{s:b,s:s,s:O,s:O,s:s}", "allow", 1, "type", text_at(device, "type"),
-		                                "major", json_object_get(device, "major"), "minor",
-		                                json_object_get(device, "minor"), "access", text_at(device, "access")));
+		                      json_pack("{s:b,s:s,s:O,s:O,s:s}", "allow", 1, "type",
+		                                md_json_text(device, "type"), "major", json_object_get(device, "major"),
+		                                "minor", json_object_get(device, "minor"), "access",
+		                                md_json_text(device, "access")));
 }
 
 /* A mount comes before the first one that is below it. */
 static void put_mount(json_t *mounts, json_t *mount)
 {
-	CLEAN_FREE char *below = xasprintf("%s/", text_at(mount, "destination"));
+	CLEAN_FREE char *below = xasprintf("%s/", md_json_text(mount, "destination"));
 	size_t at = 0;
 	remove_same(mounts, mount, "destination");
 	while (at < json_array_size(mounts) &&
-	       strncmp(text_at(json_array_get(mounts, at), "destination"), below, strlen(below)))
+	       strncmp(md_json_text(json_array_get(mounts, at), "destination"), below, strlen(below)))
 		at++;
 	json_array_insert(mounts, at, mount);
 }
@@ -69,7 +65,7 @@ static void put_hook(json_t *root, const json_t *hook)
 	json_object_del(copy, "name");
 	if (!json_object_get(root, "hooks"))
 		json_object_set_new(root, "hooks", json_object());
-	json_array_append_new(list_at(json_object_get(root, "hooks"), text_at(hook, "name")), copy);
+	json_array_append_new(list_at(json_object_get(root, "hooks"), md_json_text(hook, "name")), copy);
 }
 
 bool oci_edits_apply(json_t *root, const json_t *edits)

@@ -151,7 +151,7 @@ static int mount_volume(struct mounts *ms, const struct md_mount *m, const char 
 	const char *given = m->volume && m->volume->subpath ? m->volume->subpath : "";
 	CLEAN_FREE char *subpath = path_clean(given + strspn(given, "/"));
 	bool whole = streq(subpath, ".");
-	if (streq(subpath, "..") || !strncmp(subpath, "../", 3))
+	if (streq(subpath, "..") || starts_with(subpath, "../"))
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "invalid mount config for type \"volume\": subpath must be a relative path within the "
 		                 "volume: '%.200s'",
@@ -376,7 +376,7 @@ int oci_mounts_make(const struct oci_in *in, struct oci_out *out, json_t **list,
 	/* A user's mount at one of the base paths replaces it; one at /dev also replaces those below. */
 	for (size_t i = json_array_size(all); i-- > 0;) {
 		const char *at = json_string_value(json_object_get(json_array_get(all, i), "destination"));
-		if (has_mount(ms.list, at) || (strncmp(at, "/dev/", 5) == 0 && has_mount(ms.list, "/dev")))
+		if (has_mount(ms.list, at) || (starts_with(at, "/dev/") && has_mount(ms.list, "/dev")))
 			json_array_remove(all, i);
 	}
 	json_array_extend(all, ms.list);

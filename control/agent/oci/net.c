@@ -157,10 +157,9 @@ char *oci_resolv_text(const struct oci_in *in)
 		buf_puts(&b, "nameserver 127.0.0.11\n");
 	if (d->options.n)
 		strs_clear(&options);
-	for (size_t i = 0; i < d->options.n; i++)
-		strs_add(&options, d->options.v[i]);
+	strs_add_all(&options, &d->options);
 	for (size_t i = 0; i < options.n; i++)
-		ndots |= !strncmp(options.v[i], "ndots:", 6);
+		ndots |= starts_with(options.v[i], "ndots:");
 	if (!ndots && !direct)
 		strs_add(&options, "ndots:0");
 	put_words(&b, "options", &options);

@@ -147,8 +147,7 @@ static int env_make(const struct oci_in *in, const char *hostname, const char *h
 	struct str_list l = { 0 };
 	int rc = 0;
 	strs_add(&l, DEFAULT_PATH);
-	CLEAN_FREE char *host_entry = xasprintf("HOSTNAME=%s", hostname);
-	strs_add(&l, host_entry);
+	strs_addf(&l, "HOSTNAME=%s", hostname);
 	if (tty)
 		strs_add(&l, "TERM=xterm");
 	for (size_t i = 0; in->image && i < in->image->env.n; i++)

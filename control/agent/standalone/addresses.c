@@ -150,8 +150,7 @@ int address_take(struct agent *a, const struct md_network_config *c, const struc
 	struct md_attachment *at = LIST_ADD(&out->attachments);
 	mesh_id_set(at->network.s, n->meta.id);
 	strs_add(&at->addresses, addr);
-	for (size_t k = 0; k < c->aliases.n; k++)
-		strs_add(&at->aliases, c->aliases.v[k]);
+	strs_add_all(&at->aliases, &c->aliases);
 	return 0;
 }
 

@@ -54,7 +54,7 @@ static int resolve_others(struct agent *a, struct md_privilege_spec *p, struct m
 	struct mesh_err local = { 0 };
 	for (size_t i = 0; p && i < ARRAY_SIZE(refs); i++) {
 		const char *prefix = i < 2 ? "container:" : "", *mode = *refs[i];
-		if (!mode || !*mode || strncmp(mode, prefix, strlen(prefix)) != 0)
+		if (!mode || !*mode || !starts_with(mode, prefix))
 			continue;
 		const struct atask *t = agent_task_of(a, mode + strlen(prefix), &local);
 		if (!t) /* not 404: docker create would take that for a missing image */

@@ -78,8 +78,7 @@ static void put_endpoint(const struct atask *t, const struct md_attachment *at, 
 	CLEAN_FREE char *short_id = xstrndup(t->rec.container_id, 12);
 	strs_add(&c->endpoint->names, t->name);
 	strs_add(&c->endpoint->names, short_id);
-	for (size_t i = 0; i < at->aliases.n; i++)
-		strs_add(&c->endpoint->names, at->aliases.v[i]);
+	strs_add_all(&c->endpoint->names, &at->aliases);
 	str_set(&c->endpoint->hostname, t->rec.task.spec.container->hostname);
 }
 

@@ -126,8 +126,7 @@ static int put_contents(struct atask *t, size_t index, const struct md_file_targ
 	oci_ctx_fini(&ctx);
 	if (!rc)
 		put_file(&t->files, index, f, text.data, text.len);
-	mesh_wipe(text.data, text.cap);
-	buf_fini(&text);
+	buf_fini_secret(&text);
 	return rc;
 }
 
@@ -200,7 +199,7 @@ static void take_over(struct atask *t)
 		return;
 	DIR *d = opendir(old->dir);
 	for (const struct dirent *e; d && (e = readdir(d));) {
-		if (!streq(e->d_name, "upper") && !streq(e->d_name, "log") && strncmp(e->d_name, "log.", 4) != 0)
+		if (!streq(e->d_name, "upper") && !streq(e->d_name, "log") && !starts_with(e->d_name, "log."))
 			continue;
 		CLEAN_FREE char *to = xasprintf("%s/%s", t->dir, e->d_name);
 		if (renameat(dirfd(d), e->d_name, AT_FDCWD, to))

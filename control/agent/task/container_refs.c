@@ -26,7 +26,7 @@ static int running(struct agent *a, const char *ref, const char *what, struct at
 static int join_namespace(struct agent *a, const char *mode, const char *what, int *pid, struct mesh_err *err)
 {
 	struct atask *t = NULL;
-	if (!mode || strncmp(mode, "container:", 10) != 0)
+	if (!mode || !starts_with(mode, "container:"))
 		return 0;
 	int rc = running(a, mode + 10, what, &t, err);
 	*pid = rc ? 0 : (int)t->rec.pid;
@@ -36,7 +36,7 @@ static int join_namespace(struct agent *a, const char *mode, const char *what, i
 /* A container created with --ipc private or none keeps its namespace to itself. */
 static int check_shareable(struct agent *a, const char *mode, struct mesh_err *err)
 {
-	const struct atask *t = mode && !strncmp(mode, "container:", 10) ? agent_task_of(a, mode + 10, NULL) : NULL;
+	const struct atask *t = mode && starts_with(mode, "container:") ? agent_task_of(a, mode + 10, NULL) : NULL;
 	const struct md_attachment_spec *at = t ? t->rec.task.spec.attachment : NULL;
 	const char *own = at && at->privileges ? at->privileges->ipc_mode : NULL;
 	if (!own || (strcmp(own, "private") && strcmp(own, "none")))

@@ -8,12 +8,7 @@
 #include "base/path.h"
 #include "control/agent/oci/user.h"
 #include "control/helpers/shared/subpath.h"
-
-static const char *text_of(const json_t *mount, const char *key)
-{
-	const char *text = json_string_value(json_object_get(mount, key));
-	return text ? text : "";
-}
+#include "control/model/json.h"
 
 static bool is_at_or_below(const char *path, const char *dir)
 {
@@ -24,9 +19,9 @@ static bool is_at_or_below(const char *path, const char *dir)
 /* Does an earlier mount hide what the image has at the target of the nth? */
 static bool covered(const json_t *mounts, size_t nth)
 {
-	CLEAN_FREE char *target = path_in_root(text_of(json_array_get(mounts, nth), "destination"));
+	CLEAN_FREE char *target = path_in_root(md_json_text(json_array_get(mounts, nth), "destination"));
 	for (size_t i = 0; i < nth; i++) {
-		CLEAN_FREE char *other = path_in_root(text_of(json_array_get(mounts, i), "destination"));
+		CLEAN_FREE char *other = path_in_root(md_json_text(json_array_get(mounts, i), "destination"));
 		if (is_at_or_below(target, other))
 			return true;
 	}
@@ -35,7 +30,7 @@ static bool covered(const json_t *mounts, size_t nth)
 
 static int check_kind(const json_t *mount, const char *files, const char *rootfs, struct mesh_err *err)
 {
-	const char *source = text_of(mount, "source"), *target = text_of(mount, "destination");
+	const char *source = md_json_text(mount, "source"), *target = md_json_text(mount, "destination");
 	bool secret = is_at_or_below(source, files); /* the shim writes secrets and configs at the start */
 	struct stat from = { .st_mode = S_IFREG }, to;
 	CLEAN_CLOSE int fd = oci_open_in_root(rootfs, target, O_PATH);
@@ -54,7 +49,7 @@ int mount_check_kinds(const char *json, const char *dir, const char *rootfs, str
 	json_t *config = json_loads(json, 0, NULL), *mounts = json_object_get(config, "mounts");
 	int rc = 0;
 	for (size_t i = 0; i < json_array_size(mounts) && !rc; i++)
-		if (streq(text_of(json_array_get(mounts, i), "type"), "bind") && !covered(mounts, i))
+		if (streq(md_json_text(json_array_get(mounts, i), "type"), "bind") && !covered(mounts, i))
 			rc = check_kind(json_array_get(mounts, i), files, rootfs, err);
 	json_decref(config);
 	return rc;

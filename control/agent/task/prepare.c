@@ -38,7 +38,7 @@ static int mark_placeholder(const struct prep *p, const char *data, struct mesh_
 {
 	CLEAN_FREE char *inside = xasprintf("%s/", p->volumes_dir),
 			*mark = xasprintf("%s/../" VOLUME_PLACEHOLDER, data);
-	if (strncmp(data, inside, strlen(inside)) || !volume_empty(data))
+	if (!starts_with(data, inside) || !volume_empty(data))
 		return 0;
 	return fs_write(mark, "", 0, 0600, FS_SYNC, err);
 }

@@ -237,8 +237,7 @@ static void configure(struct preparation *pr)
 	p->awaits_move = *t->rec.task.move;
 	p->check_subpaths = p->check_subpaths && !p->awaits_move; /* its data has yet to arrive */
 	strs_clear(&t->rec.volumes);
-	for (size_t i = 0; i < p->volumes.names.n; i++)
-		strs_add(&t->rec.volumes, p->volumes.names.v[i]);
+	strs_add_all(&t->rec.volumes, &p->volumes.names);
 	list_paths(pr);
 	pr->on_answered = write_files;
 	atask_await(t, t->paths);
@@ -269,8 +268,7 @@ void atask_prepare(struct atask *t)
 		return;
 	}
 	sch_copy(&md_task_schema, &pr->task, &t->rec.task);
-	for (size_t i = 0; i < t->a->cdi_dirs.n; i++)
-		strs_add(&pr->cdi_dirs, t->a->cdi_dirs.v[i]);
+	strs_add_all(&pr->cdi_dirs, &t->a->cdi_dirs);
 	devices_paths(&pr->task, &pr->paths);
 	pr->on_answered = find_devices;
 	next_path(pr);

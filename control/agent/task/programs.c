@@ -37,7 +37,7 @@ static void search_in(struct search *s, const char *root, const char *dir)
 static const char *path_of(const struct str_list *env, const char *otherwise)
 {
 	for (size_t i = env->n; i-- > 0;)
-		if (!strncmp(env->v[i], "PATH=", 5))
+		if (starts_with(env->v[i], "PATH="))
 			return env->v[i] + 5;
 	return otherwise;
 }

@@ -130,7 +130,7 @@ static void shim_line(struct atask *t, const char *line)
 			agent_emit(t, "start", NULL, NULL);
 		}
 		atask_event(t, &(struct tk_event){ .kind = TK_STARTED });
-	} else if (!strncmp(line, "exit ", 5)) {
+	} else if (starts_with(line, "exit ")) {
 		shim_exit(t, line);
 	}
 }
@@ -285,7 +285,7 @@ static const struct atask *shares_ipc_with(const struct atask *t)
 {
 	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
 	const char *mode = at && at->privileges && at->privileges->ipc_mode ? at->privileges->ipc_mode : "";
-	const struct atask *other = strncmp(mode, "container:", 10) == 0 ? agent_task_of(t->a, mode + 10, NULL) : NULL;
+	const struct atask *other = starts_with(mode, "container:") ? agent_task_of(t->a, mode + 10, NULL) : NULL;
 	return other && other->rec.pid > 0 ? other : NULL;
 }
 
@@ -336,10 +336,8 @@ static int conf_fd(struct atask *t, const struct image *im, bool join, const str
 		close(fd);
 		fd = -1;
 	}
-	mesh_wipe(b.data, b.cap);
-	buf_fini(&b);
-	mesh_wipe(t->files.data, t->files.cap);
-	buf_fini(&t->files);
+	buf_fini_secret(&b);
+	buf_fini_secret(&t->files);
 	return fd;
 }
 

@@ -19,8 +19,7 @@ struct atask *atask_new(struct agent *a, const char *id)
 void atask_free(struct atask *t)
 {
 	sch_clear(&task_rec_schema, &t->rec);
-	mesh_wipe(t->files.data, t->files.cap);
-	buf_fini(&t->files);
+	buf_fini_secret(&t->files);
 	for (size_t i = 0; i < t->probes.n; i++)
 		free(t->probes.v[i].output);
 	free(t->dir);

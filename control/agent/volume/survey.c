@@ -88,11 +88,6 @@ static void describe(struct survey *s, const struct agent_volume *v)
 		measure(s, v->mountpoint, w);
 }
 
-static int by_name(const void *a, const void *b)
-{
-	return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static void run(struct work *w)
 {
 	struct survey *s = CONTAINER_OF(w, struct survey, w);
@@ -105,8 +100,7 @@ static void run(struct work *w)
 			strs_add(&names, e->d_name);
 	if (d)
 		closedir(d);
-	if (names.n)
-		qsort(names.v, names.n, sizeof(*names.v), by_name);
+	strs_sort(&names);
 	for (size_t i = 0; i < names.n; i++) {
 		struct agent_volume v;
 		if (s->found.volumes.n == WIRE_VOLUMES_MAX || volume_read(agent_of(w)->volumes_dir, names.v[i], &v)) {

@@ -111,11 +111,6 @@ static int unmount(struct agent *a, const char *path, struct mesh_err *err)
 
 /* ---- Engine API ------------------------------------------------------------------------------- */
 
-static int by_name(const void *pa, const void *pb)
-{
-	return strcmp(*(char *const *)pa, *(char *const *)pb);
-}
-
 void agent_each_volume(struct agent *a, bool (*fn)(void *arg, const struct agent_volume *v), void *arg)
 {
 	struct str_list names = { 0 };
@@ -125,8 +120,7 @@ void agent_each_volume(struct agent *a, bool (*fn)(void *arg, const struct agent
 			strs_add(&names, e->d_name);
 	if (d)
 		closedir(d);
-	if (names.n)
-		qsort(names.v, names.n, sizeof(*names.v), by_name);
+	strs_sort(&names);
 	bool more = true;
 	for (size_t i = 0; i < names.n && more; i++) {
 		struct agent_volume v;
@@ -309,8 +303,7 @@ static int renew(struct agent *a, struct agent_volume *v, const struct str_map *
 	if (rc)
 		return rc;
 	smap_clear(&v->options);
-	for (size_t i = 0; i < options->n; i++)
-		smap_set(&v->options, options->v[i].key, options->v[i].value);
+	smap_set_all(&v->options, options);
 	log_info("other driver options of a volume are in force for tasks that start volume=%s device=%s", v->name,
 	         smap_get(options, "device"));
 	return volume_rewrite(a->volumes_dir, v, err);

@@ -130,7 +130,7 @@ static void each_folder(const char *dir, void (*fn)(const char *dir, const char 
 static void sweep_one(const char *dir, const char *name)
 {
 	CLEAN_FREE char *path = xasprintf("%s/%s", dir, name);
-	if (strncmp(name, ".gone-", 6) == 0)
+	if (starts_with(name, ".gone-"))
 		fs_remove_tree(path);
 }
 
@@ -146,7 +146,7 @@ static void recover_one(const char *dir, const char *name)
 	struct agent_volume v = { 0 };
 	struct mesh_err err = { 0 };
 	struct statx st;
-	if (strncmp(name, ".new-", 5) == 0)
+	if (starts_with(name, ".new-"))
 		fs_remove_tree(path);
 	if (!volume_name_ok(name))
 		return;

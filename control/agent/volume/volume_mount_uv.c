@@ -63,8 +63,7 @@ static void run_mount(struct volume_mount *m, const char *address)
 	m->fstab = xasprintf("%s/mount-%s", m->a->run_dir, m->v.name);
 	/* In a file, not on the command line, which all users can read: options may have passwords. */
 	int rc = fs_write(m->fstab, line, strlen(line), 0600, FS_CACHED, &err);
-	mesh_wipe(line, strlen(line));
-	free(line);
+	free_secret(line);
 	if (rc) {
 		finish(m, rc, &err);
 		return;
@@ -175,7 +174,6 @@ void volumes_mount(struct agent *a, const struct str_list *names, agent_done_fn 
 {
 	struct mounting *m = XNEW(struct mounting);
 	*m = (struct mounting){ .a = a, .cb = cb, .arg = arg };
-	for (size_t i = 0; i < names->n; i++)
-		strs_add(&m->names, names->v[i]);
+	strs_add_all(&m->names, names);
 	next(m, 0, NULL);
 }

@@ -82,7 +82,7 @@ static bool is_address(const char *s)
 static const char *family(const struct str_map *options)
 {
 	const char *type = get(options, "type");
-	return strncmp(type, "nfs", 3) == 0 ? "nfs" : streq(type, "cifs") || streq(type, "smb3") ? "cifs" : "";
+	return starts_with(type, "nfs") ? "nfs" : streq(type, "cifs") || streq(type, "smb3") ? "cifs" : "";
 }
 
 /* The server that the device names: "//server/share", "server:/export". */
@@ -90,7 +90,7 @@ static size_t device_server(const struct str_map *options, const char **at)
 {
 	const char *device = get(options, "device");
 	bool cifs = streq(family(options), "cifs");
-	*at = device + (cifs && strncmp(device, "//", 2) == 0 ? 2 : 0);
+	*at = device + (cifs && starts_with(device, "//") ? 2 : 0);
 	const char *end = cifs ? strchr(*at, '/') : strstr(*at, ":/");
 	if (!cifs && end && *device == '[' && end[-1] == ']') /* "[fd00::1]:/export" */
 		return (size_t)(end - 1 - ++*at);
@@ -148,7 +148,6 @@ char *volume_fstab(const struct str_map *options, const char *target, const char
 	}
 	buf_puts(&b, " 0 0\n");
 	char *line = xstrdup(buf_str(&b));
-	mesh_wipe(b.data, b.len); /* it may have passwords */
-	buf_fini(&b);
+	buf_fini_secret(&b); /* it may have passwords */
 	return line;
 }

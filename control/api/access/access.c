@@ -10,9 +10,9 @@ static bool names_loopback(const char *host)
 {
 	size_t n = strcspn(host, ":");
 	if (*host == '[')
-		return strncmp(host, "[::1]", 5) == 0;
+		return starts_with(host, "[::1]");
 	return (n >= 9 && strncasecmp(host + n - 9, "localhost", 9) == 0 && (n == 9 || host[n - 10] == '.')) ||
-	       (strncmp(host, "127.", 4) == 0 && strspn(host, "0123456789.") == n);
+	       (starts_with(host, "127.") && strspn(host, "0123456789.") == n);
 }
 
 bool api_refuse_client(struct req *r)

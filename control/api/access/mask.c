@@ -105,8 +105,8 @@ static void put_option(struct buf *out, const char *key, const char *value)
 				    "labels-regex env env-regex ";
 	if (streq(key, "o"))
 		put_mount_options(out, value);
-	else if (streq(key, "device") || names(plain, key) || !strncmp(key, "mesh.", 5) ||
-	         !strncmp(key, "com.docker.network.", 19))
+	else if (streq(key, "device") || names(plain, key) || starts_with(key, "mesh.") ||
+	         starts_with(key, "com.docker.network."))
 		put_address(out, value, strlen(value));
 	else
 		buf_puts(out, *value ? MASK : "");

@@ -20,14 +20,6 @@ void ticket_clear(struct ticket *t)
 	sch_clear(&ticket_schema, t);
 }
 
-static const struct md_user *user_named(const struct md_cluster *c, const char *name)
-{
-	for (size_t i = 0; i < c->users.n; i++)
-		if (streq(c->users.v[i].name, name))
-			return &c->users.v[i];
-	return NULL;
-}
-
 static char *url_text(const void *p, size_t n)
 {
 	char *text = base64_dup(p, n, true);
@@ -54,12 +46,12 @@ static char *signed_text(const struct md_cluster *c, const char *fields, const s
 
 int ticket_sign(const struct md_cluster *c, const struct ticket *t, char **out, struct mesh_err *err)
 {
-	const struct md_user *user = user_named(c, t->user);
+	const struct md_user *user = md_cluster_user(c, t->user);
 	struct ticket own = *t;
 	struct buf b = { 0 };
 	if (!user && !streq(t->user, ""))
 		return mesh_fail(err, MESH_E_NOT_FOUND, "no such user: %.64s (meshctl user add)", t->user);
-	if (!t->dashboard || strlen(t->dashboard) > TICKET_DASHBOARD_MAX || strncmp(t->dashboard, "https://", 8))
+	if (!t->dashboard || strlen(t->dashboard) > TICKET_DASHBOARD_MAX || !starts_with(t->dashboard, "https://"))
 		return mesh_fail(err, MESH_E_INVALID, "Dashboard must be an address such as https://HOST:PORT");
 	own.read_only |= user && user->read_only;
 	sch_encode(&ticket_schema, &own, &b);
@@ -85,7 +77,7 @@ int ticket_check(const struct md_cluster *c, const char *text, int64_t now, stru
 	bool readable = *fields && strlen(text) <= TEXT_MAX && !base64url_decode(fields, &raw) &&
 	                !sch_decode(&ticket_schema, out, raw.p, raw.n);
 	bytes_set(&raw, NULL, 0);
-	const struct md_user *user = user_named(c, out->user);
+	const struct md_user *user = md_cluster_user(c, out->user);
 	CLEAN_FREE char *expected = signed_text(c, fields, user);
 	if (!readable || !c->root_key.n || (!user && !streq(out->user, "")) || !same_text(expected, text))
 		return mesh_fail(err, MESH_E_UNAUTHORIZED,

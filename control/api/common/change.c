@@ -121,6 +121,26 @@ int api_check_version(struct req *r, const struct md_meta *meta, struct mesh_err
 	return 0;
 }
 
+void req_reply_ok(struct req *r)
+{
+	req_reply_empty(r, 200);
+}
+
+void req_reply_no_content(struct req *r)
+{
+	req_reply_empty(r, 204);
+}
+
+const void *need_object(struct req *r, enum store_kind k)
+{
+	struct mesh_err err = { 0 };
+	const void *found = NULL;
+	int rc = api_find(r, k, &found, &err);
+	if (rc)
+		req_fail(r, rc, &err);
+	return rc ? NULL : found;
+}
+
 int api_find(struct req *r, enum store_kind k, const void **out, struct mesh_err *err)
 {
 	return store_find(r->store, k, r->arg[0], out, err);

@@ -127,11 +127,9 @@ static void event_write(struct buf *out, const struct event *ev)
 	}
 	jw_kstr(&w, "Type", ev->type);
 	jw_kstr(&w, "Action", ev->action);
-	jw_key(&w, "Actor");
-	jw_open(&w, '{');
+	jw_kopen(&w, "Actor", '{');
 	jw_kstr(&w, "ID", ev->id);
-	jw_key(&w, "Attributes");
-	jw_map(&w, &ev->attrs);
+	jw_kmap(&w, "Attributes", &ev->attrs);
 	jw_close(&w, '}');
 	jw_kstr(&w, "scope", ev->scope);
 	jw_kint(&w, "time", ev->time_ns / NS_PER_SEC);

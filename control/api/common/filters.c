@@ -305,7 +305,7 @@ static bool fits(const struct filter *f, size_t i, const char *s)
 	switch (f->def->how) {
 	case FILTER_PREFIX:
 	case FILTER_STARTS:
-		return strncmp(s, v, strlen(v)) == 0;
+		return starts_with(s, v);
 	case FILTER_PATTERN:
 	case FILTER_PATTERNS:
 		return streq(s, v) || regexec((const regex_t *)f->patterns + i, s, 0, NULL, 0) == 0;

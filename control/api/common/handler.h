@@ -22,8 +22,13 @@ api_handler api_events, api_service_logs, api_task_logs;
 /* Puts changes into tx. Called again when another change came first. Nonzero: the request fails with this error. */
 typedef int (*change_fn)(struct req *r, struct store_tx *tx, struct mesh_err *err);
 void req_change(struct req *r, change_fn build, void (*finish)(struct req *r));
+/* For finish: 200 and 204 without a body. */
+void req_reply_ok(struct req *r);
+void req_reply_no_content(struct req *r);
 /* Compares ?version=N with the object's version. */
 int api_check_version(struct req *r, const struct md_meta *meta, struct mesh_err *err) MESH_MUST_CHECK;
+/* The object that api_find finds. NULL: it has answered with the error. */
+const void *need_object(struct req *r, enum store_kind k);
 /* Finds the object that the request's first argument names. */
 int api_find(struct req *r, enum store_kind k, const void **out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Sets the engine's error text for a node that is not a manager. */

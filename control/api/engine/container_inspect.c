@@ -21,28 +21,12 @@ static void list_or_null(struct jw *w, const char *key, const struct str_list *l
 		jw_null(w);
 }
 
-/* {"8000/tcp":{}} */
-static void write_set(struct jw *w, const char *key, const struct str_list *l)
-{
-	jw_key(w, key);
-	if (!l || !l->n) {
-		jw_null(w);
-		return;
-	}
-	jw_open(w, '{');
-	for (size_t i = 0; i < l->n; i++)
-		jw_kraw(w, l->v[i], "{}");
-	jw_close(w, '}');
-}
-
 static void write_health(struct jw *w, const struct agent_container *c)
 {
-	jw_key(w, "Health");
-	jw_open(w, '{');
+	jw_kopen(w, "Health", '{');
 	jw_kstr(w, "Status", c->health);
 	jw_kint(w, "FailingStreak", c->probes ? c->probes->failing : 0);
-	jw_key(w, "Log");
-	jw_open(w, '[');
+	jw_kopen(w, "Log", '[');
 	for (size_t i = 0; c->probes && i < c->probes->n; i++) {
 		const struct agent_probe *p = &c->probes->v[i];
 		jw_open(w, '{');
@@ -60,13 +44,12 @@ static void write_health(struct jw *w, const struct agent_container *c)
 static const char *start_error(const struct agent_container *c)
 {
 	const char *err = c->task->status.err;
-	return c->pid > 0 || !err || strncmp(err, "task: non-zero exit", 19) == 0 ? "" : err;
+	return c->pid > 0 || !err || starts_with(err, "task: non-zero exit") ? "" : err;
 }
 
 static void write_state(struct jw *w, const struct agent_container *c)
 {
-	jw_key(w, "State");
-	jw_open(w, '{');
+	jw_kopen(w, "State", '{');
 	jw_kstr(w, "Status", container_state(c));
 	jw_kbool(w, "Running", c->pid > 0);
 	jw_kbool(w, "Paused", c->paused);
@@ -85,8 +68,7 @@ static void write_state(struct jw *w, const struct agent_container *c)
 
 static void write_restart_policy(struct jw *w, const struct md_attachment_spec *at)
 {
-	jw_key(w, "RestartPolicy");
-	jw_open(w, '{');
+	jw_kopen(w, "RestartPolicy", '{');
 	jw_kstr(w, "Name", md_again_names.names[at ? at->again : MD_AGAIN_NO]);
 	jw_kint(w, "MaximumRetryCount", at ? at->again_max : 0);
 	jw_close(w, '}');
@@ -95,11 +77,9 @@ static void write_restart_policy(struct jw *w, const struct md_attachment_spec *
 static void write_log_config(struct jw *w, const struct md_driver *d)
 {
 	static const struct str_map none;
-	jw_key(w, "LogConfig");
-	jw_open(w, '{');
+	jw_kopen(w, "LogConfig", '{');
 	jw_kstr(w, "Type", d && d->name && *d->name ? d->name : "json-file");
-	jw_key(w, "Config");
-	jw_map(w, d ? &d->options : &none);
+	jw_kmap(w, "Config", d ? &d->options : &none);
 	jw_close(w, '}');
 }
 
@@ -113,8 +93,7 @@ static void write_tmpfs(struct jw *w, const struct md_container_spec *sp)
 		if (m->type != MD_MOUNT_TMPFS)
 			continue;
 		if (!any) {
-			jw_key(w, "Tmpfs");
-			jw_open(w, '{');
+			jw_kopen(w, "Tmpfs", '{');
 			any = true;
 		}
 		if (m->tmpfs && m->tmpfs->size_bytes)
@@ -131,8 +110,7 @@ static void write_asked_mounts(struct jw *w, struct agent *a, const struct agent
 	const struct md_container_spec *sp = c->task->spec.container;
 	if (!sp || !sp->mounts.n)
 		return;
-	jw_key(w, "Mounts");
-	jw_open(w, '[');
+	jw_kopen(w, "Mounts", '[');
 	for (size_t i = 0; i < sp->mounts.n; i++) {
 		struct md_mount m = sp->mounts.v[i];
 		CLEAN_FREE char *source = m.source ? agent_expand(a, c, m.source, false) : NULL;
@@ -170,8 +148,7 @@ static void write_from_spec(struct jw *w, struct agent *a, const struct agent_co
 	write_tmpfs(w, sp);
 	write_asked_mounts(w, a, c);
 	if (sp && sp->sysctls.n) {
-		jw_key(w, "Sysctls");
-		jw_map(w, &sp->sysctls);
+		jw_kmap(w, "Sysctls", &sp->sysctls);
 	}
 	jw_kbool(w, "Init", sp && sp->init.set && sp->init.v);
 	const char *ns = at && at->privileges ? at->privileges->cgroupns_mode : NULL;
@@ -235,11 +212,10 @@ static void write_asked(struct jw *w, const struct agent_container *c, const str
 	jw_kbool(w, "AttachStdout", hc.config.attach_out);
 	jw_kbool(w, "AttachStderr", hc.config.attach_err);
 	if (exposed.n)
-		write_set(w, "ExposedPorts", &exposed);
+		jw_kset(w, "ExposedPorts", &exposed);
 	for (size_t i = 0; im && i < im->volumes.n; i++)
-		if (!strs_has(&hc.config.volumes, im->volumes.v[i]))
-			strs_add(&hc.config.volumes, im->volumes.v[i]);
-	write_set(w, "Volumes", &hc.config.volumes);
+		strs_add_once(&hc.config.volumes, im->volumes.v[i]);
+	jw_kset(w, "Volumes", &hc.config.volumes);
 	strs_clear(&exposed);
 }
 
@@ -252,8 +228,7 @@ void view_container_config(struct jw *w, struct api *a, const struct agent_conta
 	char short_id[13];
 	merged_env(a, c, im, &env);
 	snprintf(short_id, sizeof(short_id), "%.12s", c->id);
-	jw_key(w, "Config");
-	jw_open(w, '{');
+	jw_kopen(w, "Config", '{');
 	const struct md_attachment_spec *at = c->task->spec.attachment;
 	const char *usual = md_task_network(c->task, "host") ? "{{.Node.Hostname}}" : "";
 	CLEAN_FREE char *hostname = agent_expand(api_agent(a), c, either(sp->hostname, usual), false);
@@ -264,8 +239,7 @@ void view_container_config(struct jw *w, struct api *a, const struct agent_conta
 	jw_kbool(w, "Tty", sp->tty);
 	jw_kbool(w, "OpenStdin", sp->open_stdin);
 	jw_kbool(w, "StdinOnce", c->task->spec.attachment && c->task->spec.attachment->stdin_once);
-	jw_key(w, "Env");
-	jw_strs(w, &env);
+	jw_kstrs(w, "Env", &env);
 	list_or_null(w, "Cmd", sp->args.n || sp->command.n ? &sp->args : im ? &im->cmd : NULL);
 	jw_kstr(w, "Image", container_image(c));
 	jw_kstr(w, "WorkingDir", either(sp->dir, im ? im->dir : ""));
@@ -292,8 +266,7 @@ static void write_network_settings(struct jw *w, struct api *a, const struct age
 	struct str_list exposed = { 0 };
 	md_exposed_ports(c->task, im ? &im->exposed : NULL, &exposed);
 	snprintf(key, sizeof(key), "/proc/%d/ns/net", c->pid);
-	jw_key(w, "NetworkSettings");
-	jw_open(w, '{');
+	jw_kopen(w, "NetworkSettings", '{');
 	jw_kstr(w, "Bridge", "");
 	jw_kstr(w, "SandboxID", c->pid > 0 ? c->id : "");
 	jw_kstr(w, "SandboxKey", c->pid > 0 ? key : "");
@@ -342,8 +315,7 @@ static void answer(void *arg, const int64_t *bytes)
 	jw_kstr(&w, "Id", c.id);
 	jw_ktime(&w, "Created", c.created_at);
 	jw_kstr(&w, "Path", argv.n ? argv.v[0] : "");
-	jw_key(&w, "Args");
-	jw_open(&w, '[');
+	jw_kopen(&w, "Args", '[');
 	for (size_t i = 1; i < argv.n; i++)
 		jw_str(&w, argv.v[i]);
 	jw_close(&w, ']');

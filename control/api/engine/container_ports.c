@@ -16,16 +16,14 @@ void view_port_bindings(struct jw *w, const char *key, const struct md_endpoint_
 {
 	struct str_list said = { 0 };
 	char port[32];
-	jw_key(w, key);
-	jw_open(w, '{');
+	jw_kopen(w, key, '{');
 	for (size_t i = 0; i < e->ports.n; i++) {
 		const struct md_port *p = &e->ports.v[i];
 		snprintf(port, sizeof(port), "%u/%s", p->target, proto(p));
 		if (p->mode != MD_PUBLISH_HOST || strs_has(&said, port))
 			continue;
 		strs_add(&said, port);
-		jw_key(w, port);
-		jw_open(w, '[');
+		jw_kopen(w, port, '[');
 		for (size_t k = i; k < e->ports.n; k++) {
 			const struct md_port *q = &e->ports.v[k];
 			if (q->target != p->target || q->protocol != p->protocol || q->mode != MD_PUBLISH_HOST)
@@ -58,8 +56,7 @@ void view_container_ports(struct jw *w, const struct agent_container *c, const s
 	const struct md_port_status *e = &c->task->status.ports;
 	struct str_list exposed = { 0 };
 	md_exposed_ports(c->task, im ? &im->config.exposed : NULL, &exposed);
-	jw_key(w, "Ports");
-	jw_open(w, '[');
+	jw_kopen(w, "Ports", '[');
 	for (size_t i = 0; c->pid > 0 && i < exposed.n; i++) {
 		const char *text = exposed.v[i], *type = strchr(text, '/') + 1;
 		int port = atoi(text);

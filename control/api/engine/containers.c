@@ -105,8 +105,7 @@ void view_container_labels(struct jw *w, const struct agent_container *c, const 
 	for (size_t i = 0; image && i < image->n; i++)
 		smap_set(&labels, image->v[i].key, image->v[i].value);
 	container_labels(c, &labels);
-	jw_key(w, "Labels");
-	jw_map(w, &labels);
+	jw_kmap(w, "Labels", &labels);
 	smap_clear(&labels);
 }
 
@@ -194,8 +193,7 @@ static void write_names(struct jw *w, const struct agent_container *of, const st
 	}
 	strs_add(&all, of->name);
 	for (size_t i = 0; aliases && i < aliases->n; i++)
-		if (!strs_has(&all, aliases->v[i]))
-			strs_add(&all, aliases->v[i]);
+		strs_add_once(&all, aliases->v[i]);
 	strs_add(&all, id);
 	const char *host = of->task->spec.container ? of->task->spec.container->hostname : NULL;
 	if (host && *host && !strs_has(&all, host))
@@ -295,8 +293,7 @@ void view_container_networks(struct jw *w, struct api *a, const struct agent_con
 {
 	const struct md_task *t = c->task;
 	struct network_name n = { 0 };
-	jw_key(w, "Networks");
-	jw_open(w, '{');
+	jw_kopen(w, "Networks", '{');
 	for (size_t i = 0; i < t->attachments.n; i++) {
 		const struct md_attachment *at = &t->attachments.v[i];
 		const struct md_task *lease = lease_task(lease_find(api_agent(a), c->id, at->network.s));
@@ -355,8 +352,7 @@ static void write_mount(void *arg, const struct agent_mount *m)
 void view_container_mounts(struct jw *w, struct api *a, const struct agent_container *c)
 {
 	struct mounts all = { w, c };
-	jw_key(w, "Mounts");
-	jw_open(w, '[');
+	jw_kopen(w, "Mounts", '[');
 	agent_each_mount(api_agent(a), c, write_mount, &all);
 	jw_close(w, ']');
 }
@@ -374,12 +370,10 @@ static void write_host_summary(struct jw *w, const struct md_task *t, int minor)
 {
 	const struct md_attachment_spec *at = t->spec.attachment;
 	CLEAN_HOST_CONFIG struct md_host_config hc = md_host_config_of(t);
-	jw_key(w, "HostConfig");
-	jw_open(w, '{');
+	jw_kopen(w, "HostConfig", '{');
 	jw_kstr(w, "NetworkMode", streq(hc.network_mode, "") ? "default" : hc.network_mode);
 	if (at && at->privileges && at->privileges->annotations.n && (!minor || minor >= 46)) {
-		jw_key(w, "Annotations");
-		jw_map(w, &at->privileges->annotations);
+		jw_kmap(w, "Annotations", &at->privileges->annotations);
 	}
 	jw_close(w, '}');
 }
@@ -406,8 +400,7 @@ void view_container_summary(struct jw *w, struct api *a, const struct agent_cont
 	container_status(c, now, status);
 	jw_open(w, '{');
 	jw_kstr(w, "Id", c->id);
-	jw_key(w, "Names");
-	jw_open(w, '[');
+	jw_kopen(w, "Names", '[');
 	jw_str(w, name);
 	view_link_names(w, a, c);
 	jw_close(w, ']');
@@ -422,8 +415,7 @@ void view_container_summary(struct jw *w, struct api *a, const struct agent_cont
 	jw_kstr(w, "State", container_state(c));
 	jw_kstr(w, "Status", status);
 	write_host_summary(w, c->task, minor);
-	jw_key(w, "NetworkSettings");
-	jw_open(w, '{');
+	jw_kopen(w, "NetworkSettings", '{');
 	view_container_networks(w, a, c, 0);
 	jw_close(w, '}');
 	view_container_mounts(w, a, c);

@@ -60,9 +60,7 @@ void execs_free(struct execs *all)
 			exec_free(e);
 	}
 	map_fini(&all->by_id);
-	MAP_FOREACH(&all->elsewhere, entry)
-		free(entry->value);
-	map_fini(&all->elsewhere);
+	map_free_values(&all->elsewhere);
 	free(all);
 }
 
@@ -276,12 +274,10 @@ void api_exec_inspect(struct req *r)
 		jw_int(&w, e->exit_code);
 	else
 		jw_null(&w);
-	jw_key(&w, "ProcessConfig");
-	jw_open(&w, '{');
+	jw_kopen(&w, "ProcessConfig", '{');
 	jw_kbool(&w, "tty", e->spec.tty);
 	jw_kstr(&w, "entrypoint", e->spec.cmd.n ? e->spec.cmd.v[0] : "");
-	jw_key(&w, "arguments");
-	jw_open(&w, '[');
+	jw_kopen(&w, "arguments", '[');
 	for (size_t i = 1; i < e->spec.cmd.n; i++)
 		jw_str(&w, e->spec.cmd.v[i]);
 	jw_close(&w, ']');

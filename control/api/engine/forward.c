@@ -475,7 +475,7 @@ bool forward_container(struct req *r)
 	struct api_local_state local;
 	size_t n = strlen(ref);
 	api_local(r->api, &local);
-	if (!s || !n || strncmp(path, "/containers/", 12) != 0)
+	if (!s || !n || !starts_with(path, "/containers/"))
 		return false;
 	STORE_EACH(s, STORE_TASK, struct md_task, t) {
 		const struct md_container_status *c = t->status.container;

@@ -295,11 +295,6 @@ static const struct sch_field create_fields[] = {
 static SCHEMA(create_schema, net_create, create_fields);
 #undef T
 
-static void free_create(void *q)
-{
-	sch_free(&create_schema, q);
-}
-
 /* A network of this node alone. Like in the engine, that is the default. */
 static bool is_own(const struct net_create *q)
 {
@@ -355,26 +350,19 @@ static void warn_create(const struct net_create *q, struct str_list *warnings)
 			continue;
 		if (streq(key, is_own(q) ? AGENT_NETWORK_SOURCE : MD_NETWORK_MULTICAST))
 			continue;
-		CLEAN_FREE char *w = xasprintf("Options.%.100s: not supported, ignored", key);
-		strs_add(warnings, w);
+		strs_addf(warnings, "Options.%.100s: not supported, ignored", key);
 	}
 	if (q->ipam &&
 	    q->ipam->options.n > !!smap_get(&q->ipam->options, MD_IPAM_SERIAL)) /* others are kept and shown */
 		strs_add(warnings, "IPAM.Options: not supported, ignored");
 }
 
-static void copy_pairs(struct str_map *to, const struct str_map *from)
-{
-	for (size_t i = 0; i < from->n; i++)
-		smap_set(to, from->v[i].key, from->v[i].value);
-}
-
 static void fill_spec(struct md_network_spec *s, const struct net_create *q)
 {
 	str_set(&s->name, q->name);
-	copy_pairs(&s->labels, &q->labels);
+	smap_set_all(&s->labels, &q->labels);
 	str_set(&s->driver.name, "overlay");
-	copy_pairs(&s->driver.options, &q->options);
+	smap_set_all(&s->driver.options, &q->options);
 	s->ipv6_enabled = q->ipv6;
 	s->ipv4_disabled = q->ipv4.set && !q->ipv4.v;
 	s->internal = q->internal;
@@ -384,14 +372,14 @@ static void fill_spec(struct md_network_spec *s, const struct net_create *q)
 	s->ipam = sch_new(&md_ipam_options_schema);
 	str_set(&s->ipam->driver.name, "default");
 	if (q->ipam)
-		copy_pairs(&s->ipam->driver.options, &q->ipam->options);
+		smap_set_all(&s->ipam->driver.options, &q->ipam->options);
 	for (size_t i = 0; q->ipam && i < q->ipam->config.n; i++) {
 		const struct net_ipam_config *c = &q->ipam->config.v[i];
 		struct md_ipam_config *to = LIST_ADD(&s->ipam->configs);
 		str_set(&to->subnet, c->subnet);
 		str_set(&to->ip_range, c->ip_range);
 		str_set(&to->gateway, c->gateway);
-		copy_pairs(&to->reserved, &c->aux);
+		smap_set_all(&to->reserved, &c->aux);
 	}
 }
 
@@ -448,10 +436,10 @@ static void warn_clear(const struct store *s, const struct net_create *q, struct
 	}
 	if (!first)
 		return;
-	CLEAN_FREE char *w = xasprintf("no node can encrypt, so tasks on this network will wait (%s: %s). 'meshctl "
-	                               "doctor' says what to do",
-	                               first->description.hostname, first->description.clear_why);
-	strs_add(warnings, w);
+	strs_addf(warnings,
+	          "no node can encrypt, so tasks on this network will wait (%s: %s). 'meshctl "
+	          "doctor' says what to do",
+	          first->description.hostname, first->description.clear_why);
 }
 
 static void reply_created(struct req *r)
@@ -520,9 +508,8 @@ static int check_free(struct req *r, const struct net_create *q, struct mesh_err
 void api_network_create(struct req *r)
 {
 	struct mesh_err err = { 0 };
-	struct net_create *q = sch_new(&create_schema);
-	req_keep(r, q, free_create);
-	if (req_decode(r, &create_schema, q))
+	struct net_create *q = req_decode_data(r, &create_schema);
+	if (!q)
 		return;
 	warn_create(q, &r->warnings);
 	int rc = check_create(q, &err);
@@ -596,11 +583,6 @@ static int build_remove(struct req *r, struct store_tx *tx, struct mesh_err *err
 	return 0;
 }
 
-static void reply_gone(struct req *r)
-{
-	req_reply_empty(r, 204);
-}
-
 void api_network_remove(struct req *r)
 {
 	const struct local_network *l = find_local(r->arg[0], false);
@@ -615,9 +597,9 @@ void api_network_remove(struct req *r)
 		if (rc)
 			req_fail(r, rc, &err);
 		else
-			reply_gone(r);
+			req_reply_no_content(r);
 	} else if (need_manager(r))
-		req_change(r, build_remove, reply_gone);
+		req_change(r, build_remove, req_reply_no_content);
 }
 
 static void free_names(void *names)

@@ -48,8 +48,7 @@ static void on_created(void *arg, int code, const struct mesh_err *err)
 		first_size(api_agent(r->api), r->data);
 		jw_open(&w, '{');
 		jw_kstr(&w, "Id", r->data);
-		jw_key(&w, "Warnings");
-		jw_strs(&w, &r->warnings);
+		jw_kstrs(&w, "Warnings", &r->warnings);
 		jw_close(&w, '}');
 		req_reply_json(r, 201, &w);
 	}

@@ -84,7 +84,7 @@ static json_int_t size_of(const char *s)
 static int tmpfs_word(json_t *m, json_t *options, const char *word, struct mesh_err *err)
 {
 	unsigned mode;
-	if (strncmp(word, "size=", 5) == 0 && size_of(word + 5) > 0)
+	if (starts_with(word, "size=") && size_of(word + 5) > 0)
 		(void)json_object_set_new(options, "SizeBytes", json_integer(size_of(word + 5)));
 	else if (sscanf(word, "mode=%o", &mode) == 1 && mode < 010000)
 		(void)json_object_set_new(options, "Mode", json_integer(mode));

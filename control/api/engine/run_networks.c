@@ -85,7 +85,7 @@ static int networks(struct md_task *t, const json_t *body, const json_t *host, s
 	const char *mode = body_text(host, "NetworkMode"), *key;
 	json_t *eps = json_object_get(json_object_get(body, "NetworkingConfig"), "EndpointsConfig"), *v;
 	const char *local = md_builtin_network(*mode && !streq(mode, "default") ? mode : "bridge");
-	if (strncmp(mode, "container:", 10) == 0) {
+	if (starts_with(mode, "container:")) {
 		if (body_given(eps))
 			return mesh_fail(
 				err, MESH_E_INVALID,

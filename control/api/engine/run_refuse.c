@@ -134,8 +134,7 @@ static int keys(const json_t *o, const char *at, const char *const *known, const
 		int rc = twice ? 0 : spec_refuse_unknown(path, err);
 		if (rc)
 			return rc;
-		CLEAN_FREE char *w = xasprintf("%s is not supported and was ignored", path);
-		strs_add(warnings, w);
+		strs_addf(warnings, "%s is not supported and was ignored", path);
 	}
 	return 0;
 }
@@ -176,7 +175,7 @@ static int spaces(const json_t *host, struct mesh_err *err)
 	for (size_t i = 0; i < ARRAY_SIZE(modes); i++) {
 		const char *mode = body_text(host, modes[i].name), *at = *mode ? strstr(modes[i].words, mode) : NULL;
 		bool word = at && (at == modes[i].words || at[-1] == ' ') && strchr(" ", at[strlen(mode)]);
-		bool other = modes[i].shared && strncmp(mode, "container:", 10) == 0 && mode[10];
+		bool other = modes[i].shared && starts_with(mode, "container:") && mode[10];
 		if (*mode && !streq(mode, "private") && !word && !other)
 			return mesh_fail(err, MESH_E_INVALID, "invalid %s mode: %.60s", modes[i].what, mode);
 	}
@@ -237,7 +236,7 @@ static int conflicts(const json_t *cfg, const json_t *host, struct mesh_err *err
 		return mesh_fail(err, MESH_E_INVALID, "invalid container format container:<name|id>");
 	for (size_t i = 0; i < ARRAY_SIZE(pairs); i++) {
 		const char *mode = body_text(host, pairs[i].mode), *begins = pairs[i].begins;
-		bool in = strchr(begins, ':') ? !strncmp(mode, begins, strlen(begins)) : streq(mode, begins);
+		bool in = strchr(begins, ':') ? starts_with(mode, begins) : streq(mode, begins);
 		if (in && (body_has(cfg, pairs[i].key) || body_has(host, pairs[i].key)))
 			return mesh_fail(err, MESH_E_INVALID, "conflicting options: %s", pairs[i].text);
 	}

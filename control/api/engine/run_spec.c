@@ -117,13 +117,13 @@ static int put_security(json_t *spec, const json_t *host, struct mesh_err *err)
 			(void)json_object_set_new(privileges, "Seccomp", json_pack("{s:s}", "Mode", "unconfined"));
 		else if (streq(o, "seccomp=builtin"))
 			(void)json_object_set_new(privileges, "Seccomp", json_pack("{s:s}", "Mode", "default"));
-		else if (strncmp(o, "seccomp=", 8) == 0)
+		else if (starts_with(o, "seccomp="))
 			(void)json_object_set_new(privileges, "Seccomp", own_seccomp(o + 8));
 		else if (streq(o, "apparmor=unconfined"))
 			(void)json_object_set_new(privileges, "AppArmor", json_pack("{s:s}", "Mode", "disabled"));
 		else if (is_usual(o) || oci_writable_cgroups(s))
 			continue;
-		else if (!strncmp(o, "label=", 6) || !strncmp(o, "apparmor=", 9))
+		else if (starts_with(o, "label=") || starts_with(o, "apparmor="))
 			return mesh_fail(err, MESH_E_UNSUPPORTED, "security option \"%.100s\" is not supported", s);
 		else
 			return mesh_fail(err, MESH_E_INVALID, "invalid --security-opt %d: \"%.100s\"", sep ? 2 : 1,
@@ -327,8 +327,7 @@ static int task_spec(const json_t *body, struct md_task_spec *out, struct str_li
 	if (!rc)
 		rc = md_json_read(&md_task_spec_schema, out, task, "", &unknown, err);
 	for (size_t i = 0; i < unknown.n; i++) {
-		CLEAN_FREE char *w = xasprintf("%s is not supported and was ignored", unknown.v[i]);
-		strs_add(warnings, w);
+		strs_addf(warnings, "%s is not supported and was ignored", unknown.v[i]);
 		rc = rc ? rc : spec_refuse_unknown(unknown.v[i], err);
 	}
 	strs_clear(&unknown);

@@ -33,8 +33,7 @@ static bool write_container(void *arg, const struct agent_container *c)
 		if (ip_addr_parse(v4, &ip, NULL) == 0)
 			dp_mac_of(&ip, mac);
 		dp_mac_format(mac, text);
-		jw_key(on->w, c->id);
-		jw_open(on->w, '{');
+		jw_kopen(on->w, c->id, '{');
 		jw_kstr(on->w, "Name", c->name);
 		agent_endpoint_id(c->task, at, id);
 		jw_kstr(on->w, "EndpointID", id);
@@ -60,16 +59,14 @@ void view_standalone_network(struct jw *w, struct agent *a, const struct md_netw
 	jw_kstr(w, "Driver", "bridge");
 	jw_kbool(w, "EnableIPv4", true);
 	jw_kbool(w, "EnableIPv6", false);
-	jw_key(w, "IPAM");
-	jw_open(w, '{');
+	jw_kopen(w, "IPAM", '{');
 	jw_kstr(w, "Driver", "default");
 	jw_key(w, "Options");
 	if (sp->ipam && sp->ipam->driver.options.n)
 		jw_map(w, &sp->ipam->driver.options);
 	else
 		jw_null(w);
-	jw_key(w, "Config");
-	jw_open(w, '[');
+	jw_kopen(w, "Config", '[');
 	for (size_t i = 0; i < n->ipam.configs.n; i++)
 		md_json_write(w, &md_ipam_config_schema, &n->ipam.configs.v[i]);
 	jw_close(w, ']');
@@ -79,15 +76,12 @@ void view_standalone_network(struct jw *w, struct agent *a, const struct md_netw
 	jw_kbool(w, "Ingress", false);
 	jw_kraw(w, "ConfigFrom", "{\"Network\":\"\"}");
 	jw_kbool(w, "ConfigOnly", false);
-	jw_key(w, "Containers");
-	jw_open(w, '{');
+	jw_kopen(w, "Containers", '{');
 	if (containers)
 		agent_each_container(a, false, write_container, &on);
 	jw_close(w, '}');
-	jw_key(w, "Options");
-	jw_map(w, &sp->driver.options);
-	jw_key(w, "Labels");
-	jw_map(w, &sp->labels);
+	jw_kmap(w, "Options", &sp->driver.options);
+	jw_kmap(w, "Labels", &sp->labels);
 	jw_close(w, '}');
 }
 

@@ -7,10 +7,8 @@
 
 static void write_cpu(struct jw *w, const char *key, const struct proc_stats *s)
 {
-	jw_key(w, key);
-	jw_open(w, '{');
-	jw_key(w, "cpu_usage");
-	jw_open(w, '{');
+	jw_kopen(w, key, '{');
+	jw_kopen(w, "cpu_usage", '{');
 	jw_kint(w, "total_usage", (int64_t)s->cpu_ns);
 	jw_kint(w, "usage_in_kernelmode", (int64_t)s->cpu_system_ns);
 	jw_kint(w, "usage_in_usermode", (int64_t)s->cpu_user_ns);
@@ -19,8 +17,7 @@ static void write_cpu(struct jw *w, const char *key, const struct proc_stats *s)
 		jw_kint(w, "system_cpu_usage", (int64_t)s->host_cpu_ns);
 		jw_kint(w, "online_cpus", sysconf(_SC_NPROCESSORS_ONLN));
 	}
-	jw_key(w, "throttling_data");
-	jw_open(w, '{');
+	jw_kopen(w, "throttling_data", '{');
 	jw_kint(w, "periods", (int64_t)s->periods);
 	jw_kint(w, "throttled_periods", (int64_t)s->throttled_periods);
 	jw_kint(w, "throttled_time", (int64_t)s->throttled_ns);
@@ -30,10 +27,8 @@ static void write_cpu(struct jw *w, const char *key, const struct proc_stats *s)
 
 static void write_disks(struct jw *w, const struct proc_stats *s)
 {
-	jw_key(w, "blkio_stats");
-	jw_open(w, '{');
-	jw_key(w, "io_service_bytes_recursive");
-	jw_open(w, '[');
+	jw_kopen(w, "blkio_stats", '{');
+	jw_kopen(w, "io_service_bytes_recursive", '[');
 	for (size_t i = 0; i < 2 * s->n_disks; i++) {
 		const struct proc_disk *d = &s->disks[i / 2];
 		jw_open(w, '{');
@@ -59,8 +54,7 @@ static void write_interfaces(struct jw *w, int pid)
 		                             "tx_bytes", "tx_packets", "tx_errors", "tx_dropped" };
 	static const int column[] = { 0, 1, 2, 3, 8, 9, 10, 11 };
 	char text[16384];
-	jw_key(w, "networks");
-	jw_open(w, '{');
+	jw_kopen(w, "networks", '{');
 	char *save;
 	for (char *line = strtok_r((char *)proc_text(text, sizeof(text), "/proc/%d/net/dev", pid), "\n", &save); line;
 	     line = strtok_r(NULL, "\n", &save)) {
@@ -70,8 +64,7 @@ static void write_interfaces(struct jw *w, int pid)
 		           &v[1], &v[2], &v[3], &v[4], &v[5], &v[6], &v[7], &v[8], &v[9], &v[10], &v[11]) != 13 ||
 		    streq(name, "lo"))
 			continue;
-		jw_key(w, name);
-		jw_open(w, '{');
+		jw_kopen(w, name, '{');
 		for (size_t i = 0; i < ARRAY_SIZE(names); i++)
 			jw_kint(w, names[i], (int64_t)v[column[i]]);
 		jw_close(w, '}');
@@ -84,8 +77,7 @@ static void write_memory_stat(struct jw *w, int pid, const struct proc_stats *s)
 	char text[8192], key[64];
 	unsigned long long value;
 	int used;
-	jw_key(w, "stats");
-	jw_open(w, '{');
+	jw_kopen(w, "stats", '{');
 	/* Both names are given: clients read the one of their cgroup version. */
 	jw_kint(w, "inactive_file", (int64_t)s->inactive_file);
 	jw_kint(w, "total_inactive_file", (int64_t)s->inactive_file);
@@ -106,8 +98,7 @@ void view_stats(struct jw *w, const struct agent_container *c, const struct proc
 	jw_open(w, '{');
 	jw_ktime(w, "read", now->read_ns);
 	jw_ktime(w, "preread", before->read_ns);
-	jw_key(w, "pids_stats");
-	jw_open(w, '{');
+	jw_kopen(w, "pids_stats", '{');
 	jw_kint(w, "current", (int64_t)now->pids);
 	jw_close(w, '}');
 	write_disks(w, now);
@@ -115,8 +106,7 @@ void view_stats(struct jw *w, const struct agent_container *c, const struct proc
 	jw_kraw(w, "storage_stats", "{}");
 	write_cpu(w, "cpu_stats", now);
 	write_cpu(w, "precpu_stats", before);
-	jw_key(w, "memory_stats");
-	jw_open(w, '{');
+	jw_kopen(w, "memory_stats", '{');
 	jw_kint(w, "usage", (int64_t)now->memory);
 	jw_kint(w, "max_usage", (int64_t)now->memory_max);
 	write_memory_stat(w, c->pid, now);

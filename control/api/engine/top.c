@@ -102,8 +102,7 @@ static void answer_usual(struct req *r, const struct str_list *pids)
 	clock_gettime(CLOCK_REALTIME, &now);
 	clock_gettime(CLOCK_BOOTTIME, &up);
 	jw_open(&w, '{');
-	jw_key(&w, "Processes");
-	jw_open(&w, '[');
+	jw_kopen(&w, "Processes", '[');
 	for (size_t i = 0; i < pids->n; i++)
 		if (read_proc(atoi(pids->v[i]), &p))
 			write_proc(&w, &p, sysconf(_SC_CLK_TCK), now.tv_sec - up.tv_sec);
@@ -151,8 +150,7 @@ static void answer_table(struct asking *a, char *text)
 		return;
 	}
 	jw_open(&w, '{');
-	jw_key(&w, "Processes");
-	jw_open(&w, '[');
+	jw_kopen(&w, "Processes", '[');
 	for (; (line = strtok_r(NULL, "\n", &save)); strs_clear(&row)) {
 		split(line, titles.n, &row);
 		if (column < row.n && !streq(row.v[column], "-")) /* "-" is a thread of the line before */
@@ -161,8 +159,7 @@ static void answer_table(struct asking *a, char *text)
 			jw_strs(&w, &row);
 	}
 	jw_close(&w, ']');
-	jw_key(&w, "Titles");
-	jw_strs(&w, &titles);
+	jw_kstrs(&w, "Titles", &titles);
 	jw_close(&w, '}');
 	req_reply_json(a->r, 200, &w);
 	strs_clear(&titles);

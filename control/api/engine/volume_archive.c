@@ -13,11 +13,6 @@
 
 /* ---- which node ---- */
 
-static const char *hostname_of(const struct md_node *n)
-{
-	return n->description.hostname ? n->description.hostname : n->meta.id;
-}
-
 static int refuse_unclear(const struct md_volume *v, struct mesh_err *err)
 {
 	struct buf nodes = { 0 };
@@ -56,10 +51,10 @@ static int check_node(const struct md_node *n, const char *volume, struct mesh_e
 {
 	if (md_node_absent(n))
 		return mesh_fail(err, MESH_E_NO_LEADER, "volume %.200s: its node %s cannot be reached", volume,
-		                 hostname_of(n));
+		                 md_node_name(n));
 	if (n->description.level < MD_VOLUMES_LEVEL)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "node %s runs a meshd without backups of volumes: upgrade it",
-		                 hostname_of(n));
+		                 md_node_name(n));
 	return 0;
 }
 
@@ -76,7 +71,7 @@ static bool is_for_this_node(struct req *r)
 	ref = ref && *ref ? ref : NULL;
 	if (s && store_cluster(s))
 		rc = find_node(r, s, ref, &n, &err);
-	else if (ref && !streq(ref, local.hostname) && (!local.node_id || strncmp(local.node_id, ref, strlen(ref))))
+	else if (ref && !streq(ref, local.hostname) && (!local.node_id || !starts_with(local.node_id, ref)))
 		rc = api_not_manager(r->api, &err);
 	if (n && !streq(n->meta.id, local.node_id) && !(rc = check_node(n, r->arg[0], &err))) {
 		forward_to(r, n->meta.id, r->path);

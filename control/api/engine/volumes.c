@@ -39,8 +39,7 @@ void view_volume_usage(struct jw *w, const struct agent_volume *v, int64_t size,
 {
 	jw_open(w, '{');
 	write_fields(w, v);
-	jw_key(w, "UsageData");
-	jw_open(w, '{');
+	jw_kopen(w, "UsageData", '{');
 	jw_kint(w, "Size", size);
 	jw_kint(w, "RefCount", users);
 	jw_close(w, '}');
@@ -225,8 +224,7 @@ static void on_measured(void *arg, const int64_t *bytes)
 	struct jw w = { 0 };
 	int64_t freed = 0;
 	jw_open(&w, '{');
-	jw_key(&w, "VolumesDeleted");
-	jw_open(&w, '[');
+	jw_kopen(&w, "VolumesDeleted", '[');
 	for (size_t i = 0; agent && i < p->names.n; i++) {
 		if (agent_volume_remove(agent, p->names.v[i], false, NULL)) /* a task uses it by now */
 			continue;

@@ -117,7 +117,8 @@ struct req {
 	struct hijack *hijack; /* answered with 101, but not open yet */
 	void *data;            /* the handler's own */
 	void (*data_free)(void *data);
-	void (*cancel)(void *job); /* see req_own */
+	const struct schema *data_schema; /* of req_decode_data */
+	void (*cancel)(void *job);        /* see req_own */
 	void *job;
 	struct str_list warnings;
 };
@@ -152,6 +153,8 @@ bool req_flag(struct req *r, const char *key);
 int req_number(struct req *r, const char *key, int64_t def, int64_t *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Decodes the body into obj. Unknown members go to r->warnings and the log. Nonzero: it has answered 400. */
 int req_decode(struct req *r, const struct schema *s, void *obj) MESH_MUST_CHECK;
+/* The same into a new object, which r owns as r->data. NULL: it has answered 400. */
+void *req_decode_data(struct req *r, const struct schema *s);
 /* The body as a JSON tree, {} when it is empty. NULL: it has answered 400. The caller calls json_decref. */
 json_t *req_json(struct req *r);
 /* For a handler with R_BODY: ops receives the body. A handler that answers without calling this drops it. */

@@ -79,6 +79,8 @@ void req_unref(struct req *r)
 		return;
 	if (r->data_free)
 		r->data_free(r->data);
+	else if (r->data_schema)
+		sch_free(r->data_schema, r->data);
 	if (r->response)
 		MHD_destroy_response(r->response);
 	drop_upload(r);
@@ -225,6 +227,13 @@ json_t *req_json(struct req *r)
 	return NULL;
 }
 
+void *req_decode_data(struct req *r, const struct schema *s)
+{
+	r->data = sch_new(s);
+	r->data_schema = s;
+	return req_decode(r, s, r->data) ? NULL : r->data;
+}
+
 void req_keep(struct req *r, void *data, void (*data_free)(void *))
 {
 	r->data = data;
@@ -309,8 +318,7 @@ void req_reply_id(struct req *r, unsigned status, const char *key, const char *i
 	jw_open(&w, '{');
 	jw_kstr(&w, key, id);
 	if (r->warnings.n) {
-		jw_key(&w, "Warnings");
-		jw_strs(&w, &r->warnings);
+		jw_kstrs(&w, "Warnings", &r->warnings);
 	}
 	jw_close(&w, '}');
 	req_reply_json(r, status, &w);

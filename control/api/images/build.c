@@ -218,7 +218,7 @@ static int refuse_limits(struct req *r, struct mesh_err *err)
 		                            "cpusetcpus", "cpusetmems", "cgroupparent", "securityopt" };
 	for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
 		const char *v = req_query(r, keys[i]);
-		bool unset = !v || !*v || streq(v, "-1") || (streq(v, "0") && strncmp(keys[i], "cpuset", 6));
+		bool unset = !v || !*v || streq(v, "-1") || (streq(v, "0") && !starts_with(keys[i], "cpuset"));
 		if (!unset)
 			return mesh_fail(
 				err, MESH_E_UNSUPPORTED,
@@ -253,7 +253,7 @@ static int take_network(struct req *r, char **netns, struct mesh_err *err)
 		*netns = xstrdup("");
 		return 0;
 	}
-	if (strncmp(mode, "container:", 10))
+	if (!starts_with(mode, "container:"))
 		return mesh_fail(err, MESH_E_UNSUPPORTED,
 		                 "network %.100s: a build has the network host, none or container:NAME", mode);
 	int rc = agent_find_container(api_agent(r->api), mode + 10, &c, err);
@@ -344,8 +344,7 @@ void api_build(struct req *r)
 		b->r = req_ref(r);
 		b->quiet = req_flag(r, "q");
 		b->buildkit = streq(req_query(r, "version"), "2");
-		for (size_t i = 0; i < spec.tags.n; i++)
-			strs_add(&b->tags, spec.tags.v[i]);
+		strs_add_all(&b->tags, &spec.tags);
 		add_texts(r, &spec.args);
 		if (netns && *netns) { /* the resolver of the cluster's tasks and of containers */
 			strs_add(&spec.args, "--dns");
@@ -361,9 +360,7 @@ void api_build(struct req *r)
 		b->images = api_images(r->api);
 		req_watch(r, on_client_gone, b);
 		images_build(b->images, &spec, on_line, on_built, b);
-		if (one)
-			mesh_wipe(one, strlen(one));
-		free(one);
+		free_secret(one);
 	}
 	strs_clear(&spec.args);
 	strs_clear(&spec.tags);

@@ -58,10 +58,8 @@ void view_image_summary(struct jw *w, const struct image *i, const struct str_li
 		jw_kraw(w, "RepoDigests", "[\"<none>@<none>\"]");
 		jw_kraw(w, "RepoTags", "[\"<none>:<none>\"]");
 	} else {
-		jw_key(w, "RepoDigests");
-		jw_strs(w, &i->digests);
-		jw_key(w, "RepoTags");
-		jw_strs(w, tags);
+		jw_kstrs(w, "RepoDigests", &i->digests);
+		jw_kstrs(w, "RepoTags", tags);
 	}
 	jw_kint(w, "SharedSize", shared);
 	jw_kint(w, "Size", i->size_bytes);
@@ -78,32 +76,17 @@ static void write_list_or_null(struct jw *w, const char *key, const struct str_l
 		jw_null(w);
 }
 
-/* Exposed ports and volumes are sets, which Go writes as {"80/tcp":{}}. */
-static void write_set(struct jw *w, const char *key, const struct str_list *l)
-{
-	jw_key(w, key);
-	if (!l->n) {
-		jw_null(w);
-		return;
-	}
-	jw_open(w, '{');
-	for (size_t i = 0; i < l->n; i++)
-		jw_kraw(w, l->v[i], "{}");
-	jw_close(w, '}');
-}
-
 static void write_image_config(struct jw *w, const char *key, const struct image_config *c)
 {
-	jw_key(w, key);
-	jw_open(w, '{');
+	jw_kopen(w, key, '{');
 	jw_kstr(w, "Hostname", "");
 	jw_kstr(w, "Domainname", "");
 	jw_kstr(w, "User", c->user);
-	write_set(w, "ExposedPorts", &c->exposed);
+	jw_kset(w, "ExposedPorts", &c->exposed);
 	write_list_or_null(w, "Env", &c->env);
 	write_list_or_null(w, "Cmd", &c->cmd);
 	jw_kstr(w, "Image", "");
-	write_set(w, "Volumes", &c->volumes);
+	jw_kset(w, "Volumes", &c->volumes);
 	jw_kstr(w, "WorkingDir", c->dir);
 	write_list_or_null(w, "Entrypoint", &c->entrypoint);
 	write_list_or_null(w, "OnBuild", &c->on_build);
@@ -131,10 +114,8 @@ void api_image_inspect(struct req *r)
 		return;
 	jw_open(&w, '{');
 	jw_kstr(&w, "Id", i->id);
-	jw_key(&w, "RepoTags");
-	jw_strs(&w, &i->tags);
-	jw_key(&w, "RepoDigests");
-	jw_strs(&w, &i->digests);
+	jw_kstrs(&w, "RepoTags", &i->tags);
+	jw_kstrs(&w, "RepoDigests", &i->digests);
 	const char *parent = i->config.parent;
 	jw_kstr(&w, "Parent", parent && images_kept(api_images(r->api), parent) ? parent : "");
 	jw_kstr(&w, "Comment", i->config.comment);
@@ -149,11 +130,9 @@ void api_image_inspect(struct req *r)
 	jw_kint(&w, "Size", i->size_bytes);
 	jw_kint(&w, "VirtualSize", i->size_bytes);
 	jw_kraw(&w, "GraphDriver", "{\"Data\":null,\"Name\":\"overlay2\"}");
-	jw_key(&w, "RootFS");
-	jw_open(&w, '{');
+	jw_kopen(&w, "RootFS", '{');
 	jw_kstr(&w, "Type", "layers");
-	jw_key(&w, "Layers");
-	jw_strs(&w, &i->config.layers);
+	jw_kstrs(&w, "Layers", &i->config.layers);
 	jw_close(&w, '}');
 	jw_kraw(&w, "Metadata", "{\"LastTagTime\":\"0001-01-01T00:00:00Z\"}");
 	jw_close(&w, '}');
@@ -281,8 +260,7 @@ static void say_pushed(struct image_reply *b, const char *line)
 		return;
 	jw_open(&w, '{');
 	jw_kraw(&w, "progressDetail", "{}");
-	jw_key(&w, "aux");
-	jw_open(&w, '{');
+	jw_kopen(&w, "aux", '{');
 	jw_kstr(&w, "Tag", tag);
 	jw_kstr(&w, "Digest", digest);
 	jw_kint(&w, "Size", size);
@@ -294,7 +272,7 @@ static void say_pushed(struct image_reply *b, const char *line)
 void image_reply_progress(void *arg, const char *line)
 {
 	struct image_reply *b = arg;
-	if (b->quiet && strncmp(line, "Loaded image", 12) != 0)
+	if (b->quiet && !starts_with(line, "Loaded image"))
 		return;
 	say_line(b, line, streq(b->key, "stream") ? "\n" : "");
 	if (b->push)
@@ -305,8 +283,7 @@ static void say_error(struct image_reply *b, const char *text)
 {
 	struct jw w = { 0 };
 	jw_open(&w, '{');
-	jw_key(&w, "errorDetail");
-	jw_open(&w, '{');
+	jw_kopen(&w, "errorDetail", '{');
 	jw_kstr(&w, "message", text);
 	jw_close(&w, '}');
 	jw_kstr(&w, "error", text);
@@ -522,14 +499,12 @@ static void on_remote(void *arg, int code, const struct image_remote *i, const s
 	} else if (req_live(r)) {
 		struct jw w = { 0 };
 		jw_open(&w, '{');
-		jw_key(&w, "Descriptor");
-		jw_open(&w, '{');
+		jw_kopen(&w, "Descriptor", '{');
 		jw_kstr(&w, "mediaType", i->media_type);
 		jw_kstr(&w, "digest", i->digest);
 		jw_kint(&w, "size", i->size);
 		jw_close(&w, '}');
-		jw_key(&w, "Platforms");
-		jw_open(&w, '[');
+		jw_kopen(&w, "Platforms", '[');
 		for (size_t k = 0; k < i->platforms.n; k++) {
 			jw_open(&w, '{');
 			jw_kstr(&w, "architecture", i->platforms.v[k].architecture);
@@ -590,7 +565,7 @@ static void answer_local(struct req *r, const struct image *here)
 static bool is_go_program(struct req *r)
 {
 	const char *agent = req_header(r, "User-Agent");
-	return agent && (!strncmp(agent, "Go-http-client/", 15) || !strncmp(agent, "moby-client/", 12));
+	return agent && (starts_with(agent, "Go-http-client/") || starts_with(agent, "moby-client/"));
 }
 
 void api_distribution_inspect(struct req *r)

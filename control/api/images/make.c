@@ -363,7 +363,7 @@ struct pushing {
 static void on_push_line(void *arg, const char *line)
 {
 	struct pushing *p = arg;
-	if (!p->at || strncmp(line, "The push refers", 15) != 0) /* the repository is named once */
+	if (!p->at || !starts_with(line, "The push refers")) /* the repository is named once */
 		image_reply_progress(p->b, line);
 }
 

@@ -126,11 +126,11 @@ int api_images_prune_call(struct api *a, const struct str_list *args, struct jw 
 	const char *filters = NULL;
 	for (size_t i = 0; i < args->n; i++) {
 		const char *arg = args->v[i];
-		if (!strncmp(arg, "image=", 6))
+		if (starts_with(arg, "image="))
 			strs_add(&needs.images, arg + 6);
-		else if (!strncmp(arg, "node=", 5))
+		else if (starts_with(arg, "node="))
 			strs_add(&needs.nodes, arg + 5);
-		else if (!strncmp(arg, "filters=", 8))
+		else if (starts_with(arg, "filters="))
 			filters = arg + 8;
 	}
 	int rc = filters_parse(filters, prune_filters, clock_wall_ns(), &p.filters, err);
@@ -148,10 +148,8 @@ static void write_nodes(struct jw *w, const struct store *s, const struct map *r
 
 static void add_args(struct str_list *args, const char *key, const struct str_list *values)
 {
-	for (size_t i = 0; i < values->n; i++) {
-		CLEAN_FREE char *arg = xasprintf("%s=%s", key, values->v[i]);
-		strs_add(args, arg);
-	}
+	for (size_t i = 0; i < values->n; i++)
+		strs_addf(args, "%s=%s", key, values->v[i]);
 }
 
 void api_mesh_image_prune(struct req *r)
@@ -163,8 +161,7 @@ void api_mesh_image_prune(struct req *r)
 		return;
 	filters_clear(&f);
 	const char *given = req_query(r, "filters");
-	CLEAN_FREE char *filters = xasprintf("filters=%s", given ? given : "");
-	strs_add(&args, filters);
+	strs_addf(&args, "filters=%s", given ? given : "");
 	if (req_flag(r, "all"))
 		strs_add(&args, "all");
 	needed_images_tell(r->store, &needs);

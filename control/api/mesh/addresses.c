@@ -12,7 +12,7 @@ static void write_node(struct jw *w, const struct store *s, const struct md_addr
 	const char *why = address_unfit(a, n);
 	jw_open(w, '{');
 	jw_kstr(w, "NodeID", n->meta.id);
-	jw_kstr(w, "Hostname", address_node_name(s, n->meta.id));
+	jw_kstr(w, "Hostname", store_node_name(s, n->meta.id));
 	jw_kbool(w, "Serves", strs_has(&a->nodes, n->meta.id) && !address_unable(a, n));
 	jw_kstr(w, "State", st ? dp_address_state_names.names[st->state] : "unknown");
 	jw_kstr(w, "Link", st ? st->link : NULL);
@@ -27,8 +27,7 @@ static void write_problems(struct jw *w, const struct store *s, const struct md_
 {
 	struct doctor_findings found = { 0 };
 	doctor_address_find(s, a, clock_wall_ns(), &found);
-	jw_key(w, "Problems");
-	jw_open(w, '[');
+	jw_kopen(w, "Problems", '[');
 	for (size_t i = 0; i < found.list.n; i++)
 		jw_str(w, found.list.v[i].text);
 	jw_close(w, ']');
@@ -41,15 +40,13 @@ static void write_address(struct jw *w, const struct store *s, const struct md_a
 	struct str_list services = { 0 };
 	jw_open(w, '{');
 	md_json_members(w, &md_address_schema, a, 0, md_address_schema.n);
-	jw_kstr(w, "Hostname", address_node_name(s, a->holder.s));
+	jw_kstr(w, "Hostname", store_node_name(s, a->holder.s));
 	jw_kbool(w, "Held", address_held_by(a, holder) && !md_node_absent(holder));
 	address_services(s, a, &services);
-	jw_key(w, "Services");
-	jw_strs(w, &services);
+	jw_kstrs(w, "Services", &services);
 	strs_clear(&services);
 	write_problems(w, s, a);
-	jw_key(w, "Nodes");
-	jw_open(w, '[');
+	jw_kopen(w, "Nodes", '[');
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		write_node(w, s, a, n);
 	jw_close(w, ']');
@@ -117,8 +114,7 @@ static void created(struct req *r)
 	struct jw w = { 0 };
 	jw_open(&w, '{');
 	jw_kstr(&w, "ID", q->id);
-	jw_key(&w, "Warnings");
-	jw_strs(&w, &q->warnings);
+	jw_kstrs(&w, "Warnings", &q->warnings);
 	jw_close(&w, '}');
 	req_reply_json(r, 201, &w);
 }
@@ -172,12 +168,7 @@ static int drop(struct req *r, struct store_tx *tx, struct mesh_err *err)
 	return rc ? rc : address_remove(tx, a, req_flag(r, "force"), err);
 }
 
-static void dropped(struct req *r)
-{
-	req_reply_empty(r, 204);
-}
-
 void api_mesh_address_remove(struct req *r)
 {
-	req_change(r, drop, dropped);
+	req_change(r, drop, req_reply_no_content);
 }

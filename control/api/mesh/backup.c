@@ -24,8 +24,7 @@ static char *take_passphrase(struct req *r)
 
 static void drop_passphrase(char *p)
 {
-	mesh_wipe(p, strlen(p));
-	free(p);
+	free_secret(p);
 }
 
 /* ---- out -------------------------------------------------------------------------------------- */

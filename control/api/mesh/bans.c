@@ -32,16 +32,10 @@ static const struct sch_field request_fields[] = {
 #undef T
 static const SCHEMA(request_schema, request, request_fields);
 
-static void request_free(void *data)
-{
-	sch_free(&request_schema, data);
-}
-
 static void change(struct req *r, change_fn build, void (*finish)(struct req *r))
 {
-	struct request *q = sch_new(&request_schema);
-	req_keep(r, q, request_free);
-	if (req_decode(r, &request_schema, q))
+	struct request *q = req_decode_data(r, &request_schema);
+	if (!q)
 		return;
 	if (!q->addresses.n)
 		req_error(r, 400, "the request has no Addresses");
@@ -56,8 +50,7 @@ static void answer(struct req *r, const char *key)
 	const struct request *q = r->data;
 	struct jw w = { 0 };
 	jw_open(&w, '{');
-	jw_key(&w, key);
-	jw_strs(&w, &q->notes);
+	jw_kstrs(&w, key, &q->notes);
 	jw_close(&w, '}');
 	req_reply_json(r, 200, &w);
 }
@@ -69,10 +62,8 @@ static int add(struct req *r, struct store_tx *tx, struct mesh_err *err)
 	STORE_EACH(r->store, STORE_NODE, struct md_node, n) {
 		if (n->description.level >= MD_BANS_LEVEL || n->status.state != MD_NODE_READY)
 			continue;
-		CLEAN_FREE char *text =
-			xasprintf("node %s runs a version without bans, and lets these clients in: upgrade it",
-		                  n->description.hostname ? n->description.hostname : n->meta.id);
-		strs_add(&q->notes, text);
+		strs_addf(&q->notes, "node %s runs a version without bans, and lets these clients in: upgrade it",
+		          md_node_name(n));
 	}
 	return bans_add(tx, &q->addresses, q->duration_ns ? store_tx_now(tx) + q->duration_ns : 0, err);
 }

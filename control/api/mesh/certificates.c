@@ -7,11 +7,6 @@
 #include "control/features/door/certs/requests.h"
 #include "control/features/door/certs/stored.h"
 
-static void reply_done(struct req *r)
-{
-	req_reply_empty(r, 204);
-}
-
 /* ---- certificates ---- */
 
 struct row {
@@ -50,11 +45,6 @@ static const struct sch_field renewal_fields[] = { SF(1, STRS, "Hosts", hosts, 0
 #undef T
 static const SCHEMA(renewal_schema, renewal, renewal_fields);
 
-static void renewal_free(void *data)
-{
-	sch_free(&renewal_schema, data);
-}
-
 static int renew(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	const struct renewal *q = r->data;
@@ -70,10 +60,8 @@ static int renew(struct req *r, struct store_tx *tx, struct mesh_err *err)
 
 void api_mesh_certificate_renew(struct req *r)
 {
-	struct renewal *q = sch_new(&renewal_schema);
-	req_keep(r, q, renewal_free);
-	if (!req_decode(r, &renewal_schema, q))
-		req_change(r, renew, reply_done);
+	if (req_decode_data(r, &renewal_schema))
+		req_change(r, renew, req_reply_no_content);
 }
 
 /* ---- the authority ---- */
@@ -87,8 +75,7 @@ void api_mesh_certificate_root(struct req *r)
 		return;
 	}
 	jw_open(&w, '{');
-	jw_key(&w, "Root");
-	jw_str(&w, pem);
+	jw_kstr(&w, "Root", pem);
 	jw_close(&w, '}');
 	req_reply_json(r, 200, &w);
 }
@@ -101,7 +88,7 @@ static int rotate(struct req *r, struct store_tx *tx, struct mesh_err *err)
 
 void api_mesh_certificate_rotate(struct req *r)
 {
-	req_change(r, rotate, reply_done);
+	req_change(r, rotate, req_reply_no_content);
 }
 
 /* ---- ACME ---- */
@@ -129,11 +116,6 @@ void api_mesh_acme_inspect(struct req *r)
 	req_reply_json(r, 200, &w);
 }
 
-static void settings_free(void *data)
-{
-	sch_free(&md_acme_settings_schema, data);
-}
-
 static int configure(struct req *r, struct store_tx *tx, struct mesh_err *err)
 {
 	return certs_configure(tx, r->data, err);
@@ -141,8 +123,6 @@ static int configure(struct req *r, struct store_tx *tx, struct mesh_err *err)
 
 void api_mesh_acme_update(struct req *r)
 {
-	struct md_acme_settings *settings = sch_new(&md_acme_settings_schema);
-	req_keep(r, settings, settings_free);
-	if (!req_decode(r, &md_acme_settings_schema, settings))
-		req_change(r, configure, reply_done);
+	if (req_decode_data(r, &md_acme_settings_schema))
+		req_change(r, configure, req_reply_no_content);
 }

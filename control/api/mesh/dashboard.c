@@ -19,19 +19,6 @@ static const struct sch_field asked_fields[] = {
 #undef T
 static const SCHEMA(asked_schema, asked, asked_fields);
 
-static void asked_free(void *data)
-{
-	sch_free(&asked_schema, data);
-}
-
-/* NULL: it has answered. */
-static const struct asked *take_body(struct req *r)
-{
-	struct asked *a = XNEW(struct asked);
-	req_keep(r, a, asked_free);
-	return req_decode(r, &asked_schema, a) ? NULL : a;
-}
-
 static void reply_text(struct req *r, const char *key, const char *text)
 {
 	struct jw w = { 0 };
@@ -43,7 +30,7 @@ static void reply_text(struct req *r, const char *key, const char *text)
 
 void api_mesh_ticket_create(struct req *r)
 {
-	const struct asked *a = take_body(r);
+	const struct asked *a = req_decode_data(r, &asked_schema);
 	const char *self = r->client ? r->client->name : "";
 	struct mesh_err err = { 0 };
 	CLEAN_FREE char *text = NULL;
@@ -69,7 +56,7 @@ void api_mesh_ticket_create(struct req *r)
 
 void api_mesh_ticket_check(struct req *r)
 {
-	const struct asked *a = take_body(r);
+	const struct asked *a = req_decode_data(r, &asked_schema);
 	struct mesh_err err = { 0 };
 	struct ticket t = { 0 };
 	struct jw w = { 0 };
@@ -94,7 +81,7 @@ void api_mesh_ticket_check(struct req *r)
 void api_mesh_dashboard_certificate(struct req *r)
 {
 	const struct api_ops *ops = r->api->ops;
-	const struct asked *a = take_body(r);
+	const struct asked *a = req_decode_data(r, &asked_schema);
 	struct mesh_err err = { 0 };
 	CLEAN_FREE char *pem = NULL;
 	if (!a)

@@ -97,8 +97,7 @@ static void answer(struct visit *v)
 	jw_open(&w, '{');
 	jw_kbool(&w, "Well", well);
 	md_json_members(&w, &doctor_findings_schema, &all, 0, doctor_findings_schema.n);
-	jw_key(&w, "Reports");
-	jw_open(&w, '[');
+	jw_kopen(&w, "Reports", '[');
 	for (size_t i = 0; i < v->nodes.len; i++) {
 		jw_open(&w, '{');
 		jw_kstr(&w, "NodeID", v->nodes.data[i].id.s);
@@ -223,11 +222,9 @@ static void add_shadowed(struct store *s, struct doctor_node *d, const struct md
 			if (p->published != h->port || (p->protocol ? p->protocol : MD_PROTO_TCP) != h->protocol ||
 			    p->mode == MD_PUBLISH_HOST)
 				continue;
-			CLEAN_FREE char *text =
-				xasprintf("%u/%s of service %s is listened on by %s", h->port,
-			                  md_protocol_names.names[h->protocol], v->spec.name,
-			                  h->process && *h->process ? h->process : "a process of the host");
-			strs_add(&d->shadowed, text);
+			strs_addf(&d->shadowed, "%u/%s of service %s is listened on by %s", h->port,
+			          md_protocol_names.names[h->protocol], v->spec.name,
+			          h->process && *h->process ? h->process : "a process of the host");
 		}
 }
 
@@ -243,8 +240,7 @@ static void add_silent(struct store *s, struct doctor_node *d)
 		CLEAN_FREE char *text = ID_EMPTY(t->service)
 		                                ? xasprintf("container %s: %s", name, t->status.err)
 		                                : xasprintf("service %s: %s", t->service_name, t->status.err);
-		if (!strs_has(&d->silent, text))
-			strs_add(&d->silent, text);
+		strs_add_once(&d->silent, text);
 	}
 }
 
@@ -322,10 +318,8 @@ static void add_peer(struct str_list *args, const struct md_node *n)
 	const char *addr = n->description.data_path_addr;
 	if (md_node_absent(n) || !addr || !*addr)
 		return;
-	CLEAN_FREE char *text =
-		xasprintf("peer=%s %s %.*s %s", n->meta.id, addr, (int)strcspn(driver, ":"), *driver ? driver : "none",
-	                  n->manager && n->manager->addr && *n->manager->addr ? n->manager->addr : "-");
-	strs_add(args, text);
+	strs_addf(args, "peer=%s %s %.*s %s", n->meta.id, addr, (int)strcspn(driver, ":"), *driver ? driver : "none",
+	          n->manager && n->manager->addr && *n->manager->addr ? n->manager->addr : "-");
 }
 
 /* Takes services, which may be NULL. */

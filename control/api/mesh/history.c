@@ -67,15 +67,11 @@ static void write_entry(struct jw *w, const struct req *r, const struct md_histo
 
 void api_mesh_service_history(struct req *r)
 {
-	struct mesh_err err = { 0 };
 	struct md_history h;
 	struct jw w = { 0 };
-	const void *sv;
-	int rc = api_find(r, STORE_SERVICE, &sv, &err);
-	if (rc) {
-		req_fail(r, rc, &err);
+	const void *sv = need_object(r, STORE_SERVICE);
+	if (!sv)
 		return;
-	}
 	md_history_read(sv, &h);
 	jw_open(&w, '[');
 	for (size_t i = h.n; i--;)

@@ -29,14 +29,9 @@ void api_mesh_node(struct req *r)
 
 void api_mesh_node_inspect(struct req *r)
 {
-	struct mesh_err err = { 0 };
-	const void *found;
-	int rc = api_find(r, STORE_NODE, &found, &err);
-	if (rc) {
-		req_fail(r, rc, &err);
+	const struct md_node *n = need_object(r, STORE_NODE);
+	if (!n)
 		return;
-	}
-	const struct md_node *n = found;
 	const struct md_node_description *d = &n->description;
 	struct jw w = { 0 };
 	jw_open(&w, '{');
@@ -49,12 +44,9 @@ void api_mesh_node_inspect(struct req *r)
 	jw_kstr(&w, "NoEncryption", d->clear_why);
 	jw_ktime(&w, "KeyCreatedAt", d->key_made);
 	jw_kbool(&w, "KeyRenewing", d->key_step > 1);
-	jw_key(&w, "HostAddrs");
-	jw_strs(&w, &d->host_addrs);
-	jw_key(&w, "Underlay");
-	jw_strs(&w, &d->underlay);
-	jw_key(&w, "HostPorts");
-	jw_open(&w, '[');
+	jw_kstrs(&w, "HostAddrs", &d->host_addrs);
+	jw_kstrs(&w, "Underlay", &d->underlay);
+	jw_kopen(&w, "HostPorts", '[');
 	for (size_t i = 0; i < d->host_ports.n; i++)
 		md_json_write(&w, &md_host_port_schema, &d->host_ports.v[i]);
 	jw_close(&w, ']');
@@ -66,8 +58,7 @@ static void put_ports(struct jw *w, const char *key, const struct md_port *v, si
 {
 	if (!n)
 		return;
-	jw_key(w, key);
-	jw_open(w, '[');
+	jw_kopen(w, key, '[');
 	for (size_t i = 0; i < n; i++) {
 		CLEAN_FREE char *text = xasprintf("%u/%s", v[i].target, v[i].protocol == MD_PROTO_UDP ? "udp" : "tcp");
 		jw_str(w, v[i].target ? text : "any");
@@ -98,14 +89,9 @@ static void write_task_traffic(struct jw *w, const struct md_task *t)
 
 void api_mesh_service_inspect(struct req *r)
 {
-	struct mesh_err err = { 0 };
-	const void *found;
-	int rc = api_find(r, STORE_SERVICE, &found, &err);
-	if (rc) {
-		req_fail(r, rc, &err);
+	const struct md_service *sv = need_object(r, STORE_SERVICE);
+	if (!sv)
 		return;
-	}
-	const struct md_service *sv = found;
 	struct store_list l = store_tasks_of_service(r->store, sv->meta.id);
 	struct jw w = { 0 };
 	jw_open(&w, '{');
@@ -117,8 +103,7 @@ void api_mesh_service_inspect(struct req *r)
 	for (size_t i = 0; i < l.n; i++)
 		left += md_task_wanted(l.v[i]) && ((const struct md_task *)l.v[i])->moving;
 	jw_kint(&w, "Rebalance", left);
-	jw_key(&w, "Tasks");
-	jw_open(&w, '[');
+	jw_kopen(&w, "Tasks", '[');
 	for (size_t i = 0; i < l.n; i++)
 		write_task_traffic(&w, l.v[i]);
 	jw_close(&w, ']');

@@ -31,8 +31,7 @@ void api_images_tell(struct images *im, struct jw *w)
 	for (size_t i = 0; i < n; i++) {
 		jw_open(w, '{');
 		jw_kstr(w, "ID", all[i]->id);
-		jw_key(w, "Names");
-		jw_strs(w, &all[i]->tags);
+		jw_kstrs(w, "Names", &all[i]->tags);
 		jw_kint(w, "Size", all[i]->size_bytes);
 		jw_close(w, '}');
 	}

@@ -8,8 +8,8 @@ static void write_move(struct jw *w, const struct store *s, const struct md_move
 {
 	jw_open(w, '{');
 	md_json_members(w, &md_move_schema, m, 0, md_move_schema.n);
-	jw_kstr(w, "FromHostname", move_hostname(s, m->from.s));
-	jw_kstr(w, "ToHostname", move_hostname(s, m->to.s));
+	jw_kstr(w, "FromHostname", store_node_name(s, m->from.s));
+	jw_kstr(w, "ToHostname", store_node_name(s, m->to.s));
 	jw_close(w, '}');
 }
 

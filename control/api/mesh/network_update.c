@@ -12,11 +12,6 @@ static const struct sch_field update_fields[] = { SF(1, OPT_BOOL, "EnableIPv6", 
 static SCHEMA(update_schema, network_update, update_fields);
 #undef T
 
-static void free_update(void *q)
-{
-	sch_free(&update_schema, q);
-}
-
 static void set_ipv6(const struct store *s, struct md_network *n, bool on)
 {
 	struct alloc *a = alloc_new();
@@ -48,15 +43,8 @@ static int build(struct req *r, struct store_tx *tx, struct mesh_err *err)
 	return 0;
 }
 
-static void reply(struct req *r)
-{
-	req_reply_empty(r, 200);
-}
-
 void api_mesh_network_update(struct req *r)
 {
-	struct network_update *q = sch_new(&update_schema);
-	req_keep(r, q, free_update);
-	if (!req_decode(r, &update_schema, q))
-		req_change(r, build, reply);
+	if (req_decode_data(r, &update_schema))
+		req_change(r, build, req_reply_ok);
 }

@@ -15,8 +15,7 @@ static void write_node(struct jw *w, const struct store *s, const struct md_node
 	jw_kstr(w, "Hostname", n->description.hostname);
 	if (error) {
 		jw_kstr(w, "Error", error);
-		jw_key(w, "Left");
-		jw_open(w, '[');
+		jw_kopen(w, "Left", '[');
 		STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
 			if (move_copy_spare(s, v, md_volume_copy_on(v, n->meta.id)))
 				jw_str(w, v->name);
@@ -30,8 +29,7 @@ static void write_node(struct jw *w, const struct store *s, const struct md_node
 static void write_nodes(struct jw *w, const struct store *s, const struct map *records, const struct map *errors)
 {
 	jw_open(w, '{');
-	jw_key(w, "Nodes");
-	jw_open(w, '[');
+	jw_kopen(w, "Nodes", '[');
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		write_node(w, s, n, records, errors);
 	jw_close(w, ']');

@@ -7,8 +7,7 @@
 
 static void write_strs(struct jw *w, const char *key, const struct str_list *l)
 {
-	jw_key(w, key);
-	jw_strs(w, l);
+	jw_kstrs(w, key, l);
 }
 
 static void write_row(struct jw *w, const struct store *s, const void *service, uint64_t how)
@@ -72,8 +71,7 @@ void api_mesh_policy_test(struct req *r)
 		allowed |= v.on.v[i].allowed;
 	jw_open(&w, '{');
 	jw_kbool(&w, "Allowed", allowed);
-	jw_key(&w, "Verdicts");
-	jw_open(&w, '[');
+	jw_kopen(&w, "Verdicts", '[');
 	for (size_t i = 0; i < v.on.n; i++) {
 		jw_open(&w, '{');
 		jw_kbool(&w, "Allowed", v.on.v[i].allowed);
@@ -88,12 +86,6 @@ void api_mesh_policy_test(struct req *r)
 }
 
 /* ---- drops ---------------------------------------------------------------------------------------- */
-
-static const char *text_of(const json_t *event, const char *key)
-{
-	const char *text = json_string_value(json_object_get(event, key));
-	return text ? text : "";
-}
 
 /* name: "shop_db" or "shop_db.1". Names of services have no dot. */
 static const struct md_service *service_of(const struct store *s, const char *name)
@@ -117,10 +109,10 @@ static const struct md_service *publisher(const struct store *s, const char *pla
 /* Clients of published ports call a node. */
 static const struct md_service *called_service(const struct store *s, const json_t *event)
 {
-	const char *target = text_of(event, "Target"), *to = text_of(event, "ToName");
+	const char *target = md_json_text(event, "Target"), *to = md_json_text(event, "ToName");
 	if (*target)
 		return service_of(s, target);
-	return !*to || store_by_name(s, STORE_NODE, to) ? publisher(s, text_of(event, "To")) : service_of(s, to);
+	return !*to || store_by_name(s, STORE_NODE, to) ? publisher(s, md_json_text(event, "To")) : service_of(s, to);
 }
 
 char *api_policy_rule(const struct store *s, const json_t *event)
@@ -129,11 +121,11 @@ char *api_policy_rule(const struct store *s, const json_t *event)
 		[DP_DENY_FROM] = "allow_from", [DP_DENY_TO] = "allow_to", [DP_DENY_DEFAULT] = "default_deny"
 	};
 	enum dp_verdict why = ARRAY_SIZE(reasons) - 1;
-	while (why != DP_ALLOW && !streq(reasons[why], text_of(event, "Reason")))
+	while (why != DP_ALLOW && !streq(reasons[why], md_json_text(event, "Reason")))
 		why--;
 	if (why == DP_ALLOW)
 		return NULL;
 	const struct md_service *own =
-		why == DP_DENY_TO ? service_of(s, text_of(event, "FromName")) : called_service(s, event);
-	return policy_denying_rule(s, why, own, store_by_name(s, STORE_NETWORK, text_of(event, "Network")));
+		why == DP_DENY_TO ? service_of(s, md_json_text(event, "FromName")) : called_service(s, event);
+	return policy_denying_rule(s, why, own, store_by_name(s, STORE_NETWORK, md_json_text(event, "Network")));
 }

@@ -54,12 +54,6 @@ static const char *name_at(const struct owners *o, const char *addr)
 	return !*addr ? "outside" : svc == &standalone ? addr : svc ? svc->spec.name : NULL;
 }
 
-static const char *text_of(const json_t *o, const char *key)
-{
-	const char *text = json_string_value(json_object_get(o, key));
-	return text ? text : "";
-}
-
 /* Adds a node's calls to seen. A key is a call as JSON without the closing brace; its value is the number of sockets. */
 static void add_calls(const struct owners *o, const json_t *calls, struct map *seen)
 {
@@ -67,7 +61,7 @@ static void add_calls(const struct owners *o, const json_t *calls, struct map *s
 	size_t i;
 	json_array_foreach(calls, i, c) {
 		struct jw w = { 0 };
-		const char *from = name_at(o, text_of(c, "From")), *to = name_at(o, text_of(c, "To"));
+		const char *from = name_at(o, md_json_text(c, "From")), *to = name_at(o, md_json_text(c, "To"));
 		if (!from || !to)
 			continue;
 		jw_open(&w, '{');
@@ -89,8 +83,7 @@ static void write_calls(struct jw *w, const struct store *s, const struct map *r
 	struct map seen = { 0 };
 	find_owners(&o);
 	jw_open(w, '{');
-	jw_key(w, "Errors");
-	jw_open(w, '[');
+	jw_kopen(w, "Errors", '[');
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
 		const char *error = api_collect_error(records, errors, n->meta.id),
 			   *text = map_get(records, n->meta.id);
@@ -109,8 +102,7 @@ static void write_calls(struct jw *w, const struct store *s, const struct map *r
 		jw_close(w, '}');
 	}
 	jw_close(w, ']');
-	jw_key(w, "Calls");
-	jw_open(w, '[');
+	jw_kopen(w, "Calls", '[');
 	MAP_FOREACH(&seen, e) {
 		CLEAN_FREE char *call = counted ? xasprintf("%s,\"Sockets\":%zu}", e->key, (size_t)(uintptr_t)e->value)
 		                                : xasprintf("%s}", e->key);

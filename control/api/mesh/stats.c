@@ -99,8 +99,7 @@ void api_collect_write(struct jw *w, const struct store *s, const struct map *re
                        const char *key)
 {
 	jw_open(w, '{');
-	jw_key(w, "Nodes");
-	jw_open(w, '[');
+	jw_kopen(w, "Nodes", '[');
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
 		const char *error = api_collect_error(records, errors, n->meta.id);
 		jw_open(w, '{');

@@ -28,8 +28,7 @@ static void add_place(struct str_list *out, const char *role, const char *addr, 
 	if (inet_pton(AF_INET6, host, &six) == 1)
 		str_set(&host, inet_ntop(AF_INET, six.s6_addr + 12, last, sizeof(last)));
 	CLEAN_FREE char *text = xasprintf("%s=%s%s%s", role, host, *port ? ":" : "", port);
-	if (!strs_has(out, text))
-		strs_add(out, text);
+	strs_add_once(out, text);
 }
 
 static void add_node(struct str_list *out, const char *role, const struct md_node *n, const char *port)
@@ -90,7 +89,7 @@ static const struct md_task *find_task(struct store *s, const char *word)
 	STORE_EACH(s, STORE_TASK, struct md_task, t) {
 		const struct md_service *v = store_get(s, STORE_SERVICE, t->service.s);
 		CLEAN_FREE char *name = v ? xasprintf("%s.%llu", v->spec.name, (unsigned long long)t->slot) : NULL;
-		if (strncmp(t->meta.id, word, strlen(word)) == 0 && strlen(word) >= 8)
+		if (starts_with(t->meta.id, word) && strlen(word) >= 8)
 			return t;
 		if (name && streq(name, word) && md_task_wanted(t))
 			return t;

@@ -75,8 +75,7 @@ static void write_service(struct jw *w, const struct md_service *stored, const s
 
 static void write_tasks(struct jw *w, const struct usage *u, const char *service)
 {
-	jw_key(w, "Tasks");
-	jw_open(w, '[');
+	jw_kopen(w, "Tasks", '[');
 	MAP_FOREACH(&u->nodes, e) {
 		const struct usage_node *n = e->value;
 		for (size_t i = 0; n->fresh && i < n->tasks.len; i++) {
@@ -100,13 +99,11 @@ void api_mesh_usage(struct req *r)
 	struct jw w = { 0 };
 	jw_open(&w, '{');
 	jw_ktime(&w, "Time", clock_wall_ns());
-	jw_key(&w, "Nodes");
-	jw_open(&w, '[');
+	jw_kopen(&w, "Nodes", '[');
 	STORE_EACH(r->store, STORE_NODE, struct md_node, n)
 		write_node(&w, n, map_get(&u->nodes, n->meta.id));
 	jw_close(&w, ']');
-	jw_key(&w, "Services");
-	jw_open(&w, '[');
+	jw_kopen(&w, "Services", '[');
 	STORE_EACH(r->store, STORE_SERVICE, struct md_service, sv)
 		write_service(&w, sv, map_get(&u->services, sv->meta.id));
 	jw_close(&w, ']');
@@ -128,11 +125,9 @@ static void reply_hour(struct req *r, const struct series *s, const char *const 
 	jw_open(&w, '{');
 	jw_kint(&w, "Start", (clock_wall_ns() - now + first * SERIES_STEP) / NS_PER_SEC);
 	jw_kint(&w, "Step", SERIES_STEP / NS_PER_SEC);
-	jw_key(&w, "Series");
-	jw_open(&w, '{');
+	jw_kopen(&w, "Series", '{');
 	for (size_t k = 0; k < width; k++) {
-		jw_key(&w, names[k]);
-		jw_open(&w, '[');
+		jw_kopen(&w, names[k], '[');
 		for (int64_t i = first - oldest; i <= last - oldest; i++)
 			write_figure(&w, i < n ? s->points[(size_t)i * width + k] : NAN);
 		jw_close(&w, ']');
@@ -145,12 +140,8 @@ static void reply_hour(struct req *r, const struct series *s, const char *const 
 /* The id of the object that the request names. NULL: it has answered. */
 static const char *id_of(struct req *r, enum store_kind kind)
 {
-	struct mesh_err err = { 0 };
-	const void *found;
-	int rc = api_find(r, kind, &found, &err);
-	if (rc)
-		req_fail(r, rc, &err);
-	return rc ? NULL : ((const struct md_meta *)found)->id;
+	const struct md_meta *found = need_object(r, kind);
+	return found ? found->id : NULL;
 }
 
 void api_mesh_node_usage(struct req *r)

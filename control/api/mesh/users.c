@@ -92,12 +92,7 @@ static int drop(struct req *r, struct store_tx *tx, struct mesh_err *err)
 	               : mesh_fail(err, MESH_E_NOT_FOUND, "no such user: %s", r->arg[0]);
 }
 
-static void dropped(struct req *r)
-{
-	req_reply_empty(r, 204);
-}
-
 void api_mesh_user_remove(struct req *r)
 {
-	req_change(r, drop, dropped);
+	req_change(r, drop, req_reply_no_content);
 }

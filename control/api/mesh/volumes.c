@@ -27,8 +27,7 @@ static void note_user(struct listing *l, const struct md_task *t, const char *vo
 	struct str_list *names = map_get(&l->users, key);
 	if (!names)
 		map_put(&l->users, key, names = XNEW(struct str_list));
-	if (!strs_has(names, t->service_name))
-		strs_add(names, t->service_name);
+	strs_add_once(names, t->service_name);
 }
 
 static void listing_open(struct listing *l, const struct map *records)
@@ -101,25 +100,21 @@ static void write_copy(struct jw *w, const struct listing *l, const char *volume
 	jw_kint(w, "Size", fresh && fresh->size >= 0 ? fresh->size : c->size);
 	jw_kbool(w, "Empty", fresh ? fresh->empty : c->empty);
 	jw_kbool(w, "Shared", c->shared);
-	jw_key(w, "Services");
-	jw_strs(w, &services);
-	jw_key(w, "Containers");
-	jw_strs(w, containers);
+	jw_kstrs(w, "Services", &services);
+	jw_kstrs(w, "Containers", containers);
 	jw_close(w, '}');
 	strs_clear(&services);
 }
 
 static void write_warnings(struct jw *w, const struct listing *l)
 {
-	jw_key(w, "Warnings");
-	jw_open(w, '[');
+	jw_kopen(w, "Warnings", '[');
 	STORE_EACH(l->s, STORE_NODE, struct md_node, n) {
 		const struct wire_volumes *fresh = map_get(&l->fresh, n->meta.id);
 		bool old = n->description.level < MD_VOLUMES_LEVEL;
 		if (fresh ? !fresh->partial : n->volumes_known)
 			continue;
-		CLEAN_FREE char *text = xasprintf("Volumes of node %s may be missing: %s.",
-		                                  n->description.hostname ? n->description.hostname : n->meta.id,
+		CLEAN_FREE char *text = xasprintf("Volumes of node %s may be missing: %s.", md_node_name(n),
 		                                  fresh ? "it has too many to list, or cannot read one"
 		                                  : old ? "it is not upgraded yet"
 		                                        : "it has not reported them yet");
@@ -135,15 +130,13 @@ static void write_list(struct jw *w, const struct store *s, const struct map *re
 	(void)errors;
 	listing_open(&l, records);
 	jw_open(w, '{');
-	jw_key(w, "Volumes");
-	jw_open(w, '[');
+	jw_kopen(w, "Volumes", '[');
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
 		if (!v->copies.n)
 			continue;
 		jw_open(w, '{');
 		jw_kstr(w, "Name", v->name);
-		jw_key(w, "Copies");
-		jw_open(w, '[');
+		jw_kopen(w, "Copies", '[');
 		for (size_t i = 0; i < v->copies.n; i++)
 			write_copy(w, &l, v->name, &v->copies.v[i]);
 		jw_close(w, ']');
@@ -196,19 +189,14 @@ static int use(struct req *r, struct store_tx *tx, struct mesh_err *err)
 	return rc ? rc : volume_use(tx, r->arg[0], node, from_of(r), err);
 }
 
-static void done(struct req *r)
-{
-	req_reply_empty(r, 204);
-}
-
 void api_mesh_volume_forget(struct req *r)
 {
 	if (has_volumes(r))
-		req_change(r, forget, done);
+		req_change(r, forget, req_reply_no_content);
 }
 
 void api_mesh_volume_use(struct req *r)
 {
 	if (has_volumes(r))
-		req_change(r, use, done);
+		req_change(r, use, req_reply_no_content);
 }

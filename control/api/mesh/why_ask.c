@@ -21,9 +21,7 @@ static void on_closed(uv_handle_t *h)
 {
 	struct why_ask *w = h->data;
 	struct api *a = w->api;
-	MAP_FOREACH(&w->tasks, e)
-		free(e->value);
-	map_fini(&w->tasks);
+	map_free_values(&w->tasks);
 	map_fini(&w->awaited);
 	why_facts_fini(&w->facts);
 	free(w);
@@ -73,8 +71,7 @@ static void on_end(void *arg)
 
 static void tell_node(struct str_list *args, const char *node, const char *what, const char *value)
 {
-	CLEAN_FREE char *text = xasprintf("@%s %s%s", node, what, value);
-	strs_add(args, text);
+	strs_addf(args, "@%s %s%s", node, what, value);
 }
 
 static void await_node(struct why_ask *w, const struct store *s, const char *id, struct str_list *args)

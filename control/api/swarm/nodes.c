@@ -59,23 +59,14 @@ void api_node_list(struct req *r)
 
 void api_node_inspect(struct req *r)
 {
-	struct mesh_err err = { 0 };
-	const void *n;
 	struct jw w = { 0 };
-	int rc = api_find(r, STORE_NODE, &n, &err);
-	if (rc) {
-		req_fail(r, rc, &err);
+	const void *n = need_object(r, STORE_NODE);
+	if (!n)
 		return;
-	}
 	struct api_local_state local;
 	api_local(r->api, &local);
 	write_node(&w, r->store, n, local.leader);
 	req_reply_json(r, 200, &w);
-}
-
-static void free_spec(void *spec)
-{
-	sch_free(&md_node_spec_schema, spec);
 }
 
 static int build_update(struct req *r, struct store_tx *tx, struct mesh_err *err)
@@ -101,17 +92,10 @@ static int build_update(struct req *r, struct store_tx *tx, struct mesh_err *err
 	return 0;
 }
 
-static void reply_ok(struct req *r)
-{
-	req_reply_empty(r, 200);
-}
-
 void api_node_update(struct req *r)
 {
-	struct md_node_spec *spec = sch_new(&md_node_spec_schema);
-	req_keep(r, spec, free_spec);
-	if (!req_decode(r, &md_node_spec_schema, spec))
-		req_change(r, build_update, reply_ok);
+	if (req_decode_data(r, &md_node_spec_schema))
+		req_change(r, build_update, req_reply_ok);
 }
 
 static int build_remove(struct req *r, struct store_tx *tx, struct mesh_err *err)
@@ -135,5 +119,5 @@ static int build_remove(struct req *r, struct store_tx *tx, struct mesh_err *err
 
 void api_node_remove(struct req *r)
 {
-	req_change(r, build_remove, reply_ok);
+	req_change(r, build_remove, req_reply_ok);
 }

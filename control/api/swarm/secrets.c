@@ -73,14 +73,10 @@ static void list(struct req *r, enum store_kind k)
 
 static void inspect(struct req *r, enum store_kind k)
 {
-	struct mesh_err err = { 0 };
-	const void *o;
 	struct jw w = { 0 };
-	int rc = api_find(r, k, &o, &err);
-	if (rc) {
-		req_fail(r, rc, &err);
+	const void *o = need_object(r, k);
+	if (!o)
 		return;
-	}
 	md_json_write(&w, store_kind_schema(k), o);
 	req_reply_json(r, 200, &w);
 }
@@ -198,22 +194,16 @@ static int build_update(struct req *r, struct store_tx *tx, struct mesh_err *err
 		return api_rpc_fail(err, MESH_E_INVALID, "InvalidArgument", "only updates to Labels are allowed");
 	struct md_secret *o = store_tx_edit(tx, p->kind, old->meta.id);
 	smap_clear(&o->spec.labels);
-	for (size_t i = 0; i < spec->labels.n; i++)
-		smap_set(&o->spec.labels, spec->labels.v[i].key, spec->labels.v[i].value);
+	smap_set_all(&o->spec.labels, &spec->labels);
 	store_tx_touch_version(tx, o);
 	return 0;
-}
-
-static void reply_ok(struct req *r)
-{
-	req_reply_empty(r, 200);
 }
 
 static void update(struct req *r, enum store_kind k)
 {
 	struct pending *p = pending_new(r, k);
 	if (!req_decode(r, spec_schema(k), p->spec))
-		req_change(r, build_update, reply_ok);
+		req_change(r, build_update, req_reply_ok);
 }
 
 static bool service_uses(const struct md_service *sv, enum store_kind k, const char *id)
@@ -267,11 +257,6 @@ static int build_config_remove(struct req *r, struct store_tx *tx, struct mesh_e
 	return remove_object(r, tx, STORE_CONFIG, err);
 }
 
-static void reply_gone(struct req *r)
-{
-	req_reply_empty(r, 204);
-}
-
 void api_secret_list(struct req *r)
 {
 	list(r, STORE_SECRET);
@@ -294,7 +279,7 @@ void api_secret_update(struct req *r)
 
 void api_secret_remove(struct req *r)
 {
-	req_change(r, build_secret_remove, reply_gone);
+	req_change(r, build_secret_remove, req_reply_no_content);
 }
 
 void api_config_list(struct req *r)
@@ -319,5 +304,5 @@ void api_config_update(struct req *r)
 
 void api_config_remove(struct req *r)
 {
-	req_change(r, build_config_remove, reply_gone);
+	req_change(r, build_config_remove, req_reply_no_content);
 }

@@ -57,14 +57,10 @@ void api_service_list(struct req *r)
 
 void api_service_inspect(struct req *r)
 {
-	struct mesh_err err = { 0 };
-	const void *sv;
 	struct jw w = { 0 };
-	int rc = api_find(r, STORE_SERVICE, &sv, &err);
-	if (rc) {
-		req_fail(r, rc, &err);
+	const void *sv = need_object(r, STORE_SERVICE);
+	if (!sv)
 		return;
-	}
 	view_service(&w, r->store, sv, false, req_flag(r, "insertDefaults"));
 	req_reply_json(r, 200, &w);
 }
@@ -237,12 +233,7 @@ static int build_remove(struct req *r, struct store_tx *tx, struct mesh_err *err
 	return rc;
 }
 
-static void reply_removed(struct req *r)
-{
-	req_reply_empty(r, 200);
-}
-
 void api_service_remove(struct req *r)
 {
-	req_change(r, build_remove, reply_removed);
+	req_change(r, build_remove, req_reply_ok);
 }

@@ -252,8 +252,7 @@ void api_swarm_unlockkey(struct req *r)
 			key.len--;
 	}
 	req_reply_id(r, 200, "UnlockKey", buf_str(&key));
-	mesh_wipe(key.data, key.len);
-	buf_fini(&key);
+	buf_fini_secret(&key);
 }
 
 void api_swarm_unlock(struct req *r)

@@ -116,14 +116,10 @@ void api_task_list(struct req *r)
 
 void api_task_inspect(struct req *r)
 {
-	struct mesh_err err = { 0 };
-	const void *t;
 	struct jw w = { 0 };
-	int rc = api_find(r, STORE_TASK, &t, &err);
-	if (rc) {
-		req_fail(r, rc, &err);
+	const void *t = need_object(r, STORE_TASK);
+	if (!t)
 		return;
-	}
 	view_task(&w, r->store, t);
 	req_reply_json(r, 200, &w);
 }

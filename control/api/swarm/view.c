@@ -53,8 +53,7 @@ struct view_counts view_service_counts(const struct store *s, const struct md_se
 static void write_status(struct jw *w, const struct store *s, const struct md_service *sv)
 {
 	struct view_counts c = view_service_counts(s, sv);
-	jw_key(w, "ServiceStatus");
-	jw_open(w, '{');
+	jw_kopen(w, "ServiceStatus", '{');
 	jw_kint(w, "RunningTasks", (int64_t)c.running);
 	jw_kint(w, "DesiredTasks", (int64_t)c.desired);
 	jw_kint(w, "CompletedTasks", (int64_t)c.completed);
@@ -64,8 +63,7 @@ static void write_status(struct jw *w, const struct store *s, const struct md_se
 /* Why it has as many tasks as it has, and for how long. */
 static void write_scale(struct jw *w, const struct md_scale *s, const struct md_autoscale *a, uint64_t replicas)
 {
-	jw_key(w, "Autoscale");
-	jw_open(w, '{');
+	jw_kopen(w, "Autoscale", '{');
 	jw_kint(w, "Min", a->min);
 	jw_kint(w, "Max", a->max);
 	jw_kint(w, "Replicas", (int64_t)replicas);
@@ -119,12 +117,10 @@ static void write_options(struct jw *w, const struct md_network *n)
 	struct str_map all = { 0 };
 	char vni[16];
 	snprintf(vni, sizeof(vni), "%u", n->vni);
-	for (size_t i = 0; i < n->spec.driver.options.n; i++)
-		smap_set(&all, n->spec.driver.options.v[i].key, n->spec.driver.options.v[i].value);
+	smap_set_all(&all, &n->spec.driver.options);
 	if (n->vni)
 		smap_set(&all, VXLAN_ID_OPTION, vni);
-	jw_key(w, "Options");
-	jw_map(w, &all);
+	jw_kmap(w, "Options", &all);
 	smap_clear(&all);
 }
 
@@ -163,15 +159,13 @@ static void write_network_object(struct jw *w, const struct store *s, const char
 
 static void write_attachments(struct jw *w, const struct store *s, const struct md_task *t)
 {
-	jw_key(w, "NetworksAttachments");
-	jw_open(w, '[');
+	jw_kopen(w, "NetworksAttachments", '[');
 	for (size_t i = 0; i < t->attachments.n; i++) {
 		const struct md_attachment *a = &t->attachments.v[i];
 		jw_open(w, '{');
 		jw_key(w, "Network");
 		write_network_object(w, s, a->network.s);
-		jw_key(w, "Addresses");
-		jw_strs(w, &a->addresses);
+		jw_kstrs(w, "Addresses", &a->addresses);
 		jw_close(w, '}');
 	}
 	jw_close(w, ']');
@@ -288,28 +282,18 @@ static void write_ipam_options(struct jw *w, const struct str_map *options)
 static void write_ipam(struct jw *w, const struct md_network *n)
 {
 	const struct md_ipam_options *o = n->ipam.configs.n || !n->spec.ipam ? &n->ipam : n->spec.ipam;
-	jw_key(w, "IPAM");
-	jw_open(w, '{');
+	jw_kopen(w, "IPAM", '{');
 	jw_kstr(w, "Driver", o->driver.name ? o->driver.name : "default");
 	jw_key(w, "Options");
 	if (n->spec.ipam && n->spec.ipam->driver.options.n)
 		write_ipam_options(w, &n->spec.ipam->driver.options);
 	else
 		jw_null(w);
-	jw_key(w, "Config");
-	jw_open(w, '[');
+	jw_kopen(w, "Config", '[');
 	for (size_t i = o == &n->ipam ? md_network_shown(n) : 0; i < o->configs.n; i++)
 		md_json_write(w, &md_ipam_config_schema, &o->configs.v[i]);
 	jw_close(w, ']');
 	jw_close(w, '}');
-}
-
-static const struct md_attachment *attachment_on(const struct md_task *t, const char *network)
-{
-	for (size_t i = 0; i < t->attachments.n; i++)
-		if (streq(t->attachments.v[i].network.s, network))
-			return &t->attachments.v[i];
-	return NULL;
 }
 
 static void write_container(struct jw *w, const struct md_task *t, const struct md_attachment *a)
@@ -329,8 +313,7 @@ static void write_container(struct jw *w, const struct md_task *t, const struct 
 		dp_mac_of(&ip, m);
 		dp_mac_format(m, mac);
 	}
-	jw_key(w, t->status.container->container_id);
-	jw_open(w, '{');
+	jw_kopen(w, t->status.container->container_id, '{');
 	jw_kstr(w, "Name", name);
 	jw_kstr(w, "EndpointID", t->meta.id);
 	jw_kstr(w, "MacAddress", mac);
@@ -354,7 +337,7 @@ static void write_containers(void *arg)
 	bool any = false;
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
-		const struct md_attachment *a = attachment_on(t, on->network);
+		const struct md_attachment *a = md_task_attachment(t, on->network);
 		if (!a || md_task_ended(t) || !t->status.container || !t->status.container->container_id)
 			continue;
 		if (!any)
@@ -372,7 +355,7 @@ static bool node_is_on(const struct store *s, const char *node, const char *netw
 {
 	struct store_list l = store_tasks_of_node(s, node);
 	for (size_t i = 0; i < l.n; i++)
-		if (!md_task_ended(l.v[i]) && attachment_on(l.v[i], network))
+		if (!md_task_ended(l.v[i]) && md_task_attachment(l.v[i], network))
 			return true;
 	return false;
 }
@@ -384,8 +367,7 @@ static void write_peers(struct jw *w, const struct store *s, const char *network
 		if (!node_is_on(s, n->meta.id, network))
 			continue;
 		if (!any) {
-			jw_key(w, "Peers");
-			jw_open(w, '[');
+			jw_kopen(w, "Peers", '[');
 		}
 		any = true;
 		jw_open(w, '{');
@@ -407,8 +389,7 @@ static void write_task_on(struct jw *w, const struct store *s, const struct md_t
 	jw_kstr(w, "Name", name);
 	jw_kstr(w, "EndpointID", "");
 	jw_kstr(w, "EndpointIP", ip);
-	jw_key(w, "Info");
-	jw_open(w, '{');
+	jw_kopen(w, "Info", '{');
 	jw_kstr(w, "Host IP", node ? node->status.addr : "");
 	jw_close(w, '}');
 	jw_close(w, '}');
@@ -422,11 +403,9 @@ static void write_service_on(struct jw *w, const struct store *s, const struct m
 		if (streq(sv->endpoint.vips.v[i].network.s, network))
 			vip = sv->endpoint.vips.v[i].addr;
 	CLEAN_FREE char *ip = xstrndup(vip ? vip : "", vip ? strcspn(vip, "/") : 0);
-	jw_key(w, sv->spec.name);
-	jw_open(w, '{');
+	jw_kopen(w, sv->spec.name, '{');
 	jw_kstr(w, "VIP", ip);
-	jw_key(w, "Ports");
-	jw_open(w, '[');
+	jw_kopen(w, "Ports", '[');
 	for (size_t i = 0; i < sv->endpoint.ports.n; i++) {
 		const struct md_port *p = &sv->endpoint.ports.v[i];
 		CLEAN_FREE char *text = xasprintf("Target: %u, Publish: %u", p->target, p->published);
@@ -434,10 +413,9 @@ static void write_service_on(struct jw *w, const struct store *s, const struct m
 	}
 	jw_close(w, ']');
 	jw_kint(w, "LocalLBIndex", 0);
-	jw_key(w, "Tasks");
-	jw_open(w, '[');
+	jw_kopen(w, "Tasks", '[');
 	for (size_t i = 0; i < l.n; i++) {
-		const struct md_attachment *a = attachment_on(l.v[i], network);
+		const struct md_attachment *a = md_task_attachment(l.v[i], network);
 		if (a && !md_task_ended(l.v[i]))
 			write_task_on(w, s, l.v[i], a);
 	}
@@ -448,13 +426,12 @@ static void write_service_on(struct jw *w, const struct store *s, const struct m
 /* docker network inspect --verbose: services and their tasks on the network, on all nodes. */
 static void write_services(struct jw *w, const struct store *s, const char *network)
 {
-	jw_key(w, "Services");
-	jw_open(w, '{');
+	jw_kopen(w, "Services", '{');
 	STORE_EACH(s, STORE_SERVICE, struct md_service, sv) {
 		struct store_list l = store_tasks_of_service(s, sv->meta.id);
 		bool on = false;
 		for (size_t i = 0; i < l.n && !on; i++)
-			on = !md_task_ended(l.v[i]) && attachment_on(l.v[i], network);
+			on = !md_task_ended(l.v[i]) && md_task_attachment(l.v[i], network);
 		if (on)
 			write_service_on(w, s, sv, network);
 	}
@@ -470,20 +447,16 @@ static void write_addresses_left(struct jw *w, const struct store *s, const stru
 	STORE_EACH(s, STORE_SERVICE, struct md_service, v)
 		alloc_service_put(a, v);
 	STORE_EACH(s, STORE_TASK, struct md_task, t)
-		if (attachment_on(t, n->meta.id))
+		if (md_task_attachment(t, n->meta.id))
 			alloc_task_put(a, t);
 	bool known = alloc_network_usage(a, n->meta.id, &used, &total) && total;
 	alloc_free(a);
 	if (!known)
 		return;
-	jw_key(w, "Status");
-	jw_open(w, '{');
-	jw_key(w, "IPAM");
-	jw_open(w, '{');
-	jw_key(w, "Subnets");
-	jw_open(w, '{');
-	jw_key(w, md_network_subnet(n));
-	jw_open(w, '{');
+	jw_kopen(w, "Status", '{');
+	jw_kopen(w, "IPAM", '{');
+	jw_kopen(w, "Subnets", '{');
+	jw_kopen(w, md_network_subnet(n), '{');
 	jw_kint(w, "IPsInUse", (int64_t)used + 3); /* and the network's own, the gateway's, and the broadcast one */
 	jw_kint(w, "DynamicIPsAvailable", (int64_t)(total - used));
 	for (int i = 0; i < 4; i++)

@@ -48,8 +48,7 @@ static void write_images(struct jw *w, struct api *a, int minor)
 	jw_kint(w, "LayersSize", im ? images_bytes(im, all, n) : 0);
 	jw_kint(w, "LayersInUse", im ? images_bytes(im, used, n_used) : 0); /* for meshctl */
 	free(used);
-	jw_key(w, "Images");
-	jw_open(w, '[');
+	jw_kopen(w, "Images", '[');
 	for (size_t i = 0; i < n; i++)
 		view_image_summary(w, all[i], &all[i]->tags, api_image_containers(a, all[i]->id),
 		                   images_shared_bytes(im, all[i]), minor);
@@ -60,8 +59,7 @@ static void write_containers(struct jw *w, struct api *a, const struct df *d, co
 {
 	struct agent_container c;
 	int64_t now = clock_wall_ns();
-	jw_key(w, "Containers");
-	jw_open(w, '[');
+	jw_kopen(w, "Containers", '[');
 	for (size_t i = 0; i < d->ids.n; i++)
 		if (agent_find_container(api_agent(a), d->ids.v[i], &c, NULL) == 0)
 			view_container_summary(w, a, &c, now, bytes[i], 0);
@@ -71,8 +69,7 @@ static void write_containers(struct jw *w, struct api *a, const struct df *d, co
 static void write_volumes(struct jw *w, struct api *a, const struct df *d, const int64_t *bytes)
 {
 	struct agent_volume v;
-	jw_key(w, "Volumes");
-	jw_open(w, '[');
+	jw_kopen(w, "Volumes", '[');
 	for (size_t i = 0; i < d->names.n; i++) {
 		if (agent_volume_get(api_agent(a), d->names.v[i], &v, NULL))
 			continue;

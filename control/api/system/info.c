@@ -81,17 +81,14 @@ void api_version(struct req *r)
 	CLEAN_FREE char *platform = xasprintf("meshd %s", mesh_version);
 	struct jw w = { 0 };
 	jw_open(&w, '{');
-	jw_key(&w, "Platform");
-	jw_open(&w, '{');
+	jw_kopen(&w, "Platform", '{');
 	jw_kstr(&w, "Name", platform);
 	jw_close(&w, '}');
-	jw_key(&w, "Components");
-	jw_open(&w, '[');
+	jw_kopen(&w, "Components", '[');
 	jw_open(&w, '{');
 	jw_kstr(&w, "Name", "Engine");
 	jw_kstr(&w, "Version", ENGINE_VERSION);
-	jw_key(&w, "Details");
-	jw_open(&w, '{');
+	jw_kopen(&w, "Details", '{');
 	jw_kstr(&w, "ApiVersion", API_VERSION);
 	jw_kstr(&w, "Arch", go_arch(h->uts.machine));
 	write_build_time(&w);
@@ -169,8 +166,7 @@ static void write_swarm(struct jw *w, struct api *a, const struct api_local_stat
 {
 	struct store *s = a->ops->store(a->arg);
 	const struct md_cluster *c = s ? store_cluster(s) : NULL;
-	jw_key(w, "Swarm");
-	jw_open(w, '{');
+	jw_kopen(w, "Swarm", '{');
 	jw_kstr(w, "NodeID", l->node_id);
 	jw_kstr(w, "NodeAddr", l->node_addr);
 	jw_kstr(w, "LocalNodeState", l->state);
@@ -191,8 +187,7 @@ static void write_swarm(struct jw *w, struct api *a, const struct api_local_stat
 
 static void write_labels(struct jw *w, const struct str_map *labels)
 {
-	jw_key(w, "Labels");
-	jw_open(w, '[');
+	jw_kopen(w, "Labels", '[');
 	for (size_t i = 0; labels && i < labels->n; i++) {
 		CLEAN_FREE char *text = xasprintf("%s=%s", labels->v[i].key, labels->v[i].value);
 		jw_str(w, text);
@@ -237,15 +232,13 @@ static void write_limits(struct jw *w, const struct agent *agent)
 
 static void add_warning(void *warnings, const struct oci_lack *l)
 {
-	CLEAN_FREE char *text = xasprintf("WARNING: %s: %s", l->text, l->mend);
-	strs_add(warnings, text);
+	strs_addf(warnings, "WARNING: %s: %s", l->text, l->mend);
 }
 
 static void write_security(struct jw *w, const struct agent *agent)
 {
 	struct str_list warnings = { 0 };
-	jw_key(w, "SecurityOptions");
-	jw_open(w, '[');
+	jw_kopen(w, "SecurityOptions", '[');
 	if (agent && agent_host(agent)->apparmor)
 		jw_str(w, "name=apparmor");
 	if (!oci_seccomp_check(NULL))
@@ -288,8 +281,7 @@ void api_info(struct req *r)
 	jw_kstr(&w, "ID", l.node_id && *l.node_id ? l.node_id : l.hostname);
 	write_counts(&w, r->api);
 	jw_kstr(&w, "Driver", "overlay2");
-	jw_key(&w, "DriverStatus");
-	jw_open(&w, '[');
+	jw_kopen(&w, "DriverStatus", '[');
 	if (l.data_plane && *l.data_plane) {
 		jw_open(&w, '[');
 		jw_str(&w, "Data plane");
@@ -316,8 +308,7 @@ void api_info(struct req *r)
 	jw_kbool(&w, "LiveRestoreEnabled", true); /* tasks go on while the daemon is stopped */
 	jw_kstr(&w, "Isolation", "");
 	jw_kstr(&w, "InitBinary", "docker-init");
-	jw_key(&w, "CDISpecDirs");
-	jw_strs(&w, api_agent(r->api) ? agent_cdi_dirs(api_agent(r->api)) : &(struct str_list){ 0 });
+	jw_kstrs(&w, "CDISpecDirs", api_agent(r->api) ? agent_cdi_dirs(api_agent(r->api)) : &(struct str_list){ 0 });
 	write_security(&w, api_agent(r->api));
 	jw_close(&w, '}');
 	req_reply_json(r, 200, &w);

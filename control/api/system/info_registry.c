@@ -6,8 +6,7 @@
 static void write_mirrors(struct jw *w, struct api *a)
 {
 	const struct str_list *mirrors = api_images(a) ? images_mirrors(api_images(a)) : NULL;
-	jw_key(w, "Mirrors");
-	jw_open(w, '[');
+	jw_kopen(w, "Mirrors", '[');
 	for (size_t i = 0; mirrors && i < mirrors->n; i++) {
 		CLEAN_FREE char *url = xasprintf("%s/", mirrors->v[i]);
 		jw_str(w, url);
@@ -28,15 +27,12 @@ static void write_variable(struct jw *w, const char *key, const char *name, cons
 void info_write_registries(struct jw *w, struct api *a)
 {
 	jw_kstr(w, "IndexServerAddress", "https://index.docker.io/v1/");
-	jw_key(w, "RegistryConfig");
-	jw_open(w, '{');
+	jw_kopen(w, "RegistryConfig", '{');
 	jw_kraw(w, "AllowNondistributableArtifactsCIDRs", "[]");
 	jw_kraw(w, "AllowNondistributableArtifactsHostnames", "[]");
 	jw_kraw(w, "InsecureRegistryCIDRs", "[\"127.0.0.0/8\"]");
-	jw_key(w, "IndexConfigs");
-	jw_open(w, '{');
-	jw_key(w, "docker.io");
-	jw_open(w, '{');
+	jw_kopen(w, "IndexConfigs", '{');
+	jw_kopen(w, "docker.io", '{');
 	jw_kstr(w, "Name", "docker.io");
 	write_mirrors(w, a);
 	jw_kbool(w, "Secure", true);

@@ -39,7 +39,6 @@ int address_check_network(const struct store *s, const struct md_network_spec *s
 
 /* ---- nodes.c ---- */
 
-const char *address_node_name(const struct store *s, const char *node);
 /* Does a subnet such as "192.0.2.11/24" contain addr? False for NULL and for a text that is no subnet. */
 bool address_within(const char *addr, const char *subnet);
 /* Is addr an address of n's own? */

@@ -71,7 +71,7 @@ static void check(struct step *p)
 		if (n->status.state != MD_NODE_READY)
 			continue;
 		if (st && st->state == DP_ADDRESS_CONFLICT) {
-			set_state(p, MD_ADDRESS_REFUSED, conflict_text(st, address_node_name(p->s, n->meta.id)));
+			set_state(p, MD_ADDRESS_REFUSED, conflict_text(st, store_node_name(p->s, n->meta.id)));
 			return;
 		}
 		awaited += !st || st->state == DP_ADDRESS_CHECKING;
@@ -130,7 +130,7 @@ static void follow_holder(struct step *p)
 	if (n && !streq(n->meta.id, a->target.s))
 		set_reason(p, ID_EMPTY(a->holder)
 		                      ? NULL
-		                      : xasprintf("taken over from %s", address_node_name(p->s, a->holder.s)));
+		                      : xasprintf("taken over from %s", store_node_name(p->s, a->holder.s)));
 	if (n) {
 		strs_add(&a->superseded, a->holder.s);
 		mesh_id_set(a->holder.s, n->meta.id);
@@ -168,7 +168,7 @@ static void follow_move(struct step *p)
 	}
 	if (to && strs_has(&a->nodes, to->meta.id) && !address_unable(a, to) && !waited(p, ADDRESS_MOVE_NS))
 		return;
-	CLEAN_FREE char *why = xasprintf("%s did not take it", address_node_name(p->s, a->target.s));
+	CLEAN_FREE char *why = xasprintf("%s did not take it", store_node_name(p->s, a->target.s));
 	put_last(&a->nodes, a->target.s);
 	/* A new turn keeps the target from taking it later. */
 	if (strs_has(&a->nodes, a->holder.s))
@@ -185,7 +185,7 @@ static void relieve_holder(struct step *p)
 		return;
 	const char *unfit = address_unfit(a, from);
 	CLEAN_FREE char *why =
-		xasprintf("%s %s", address_node_name(p->s, from->meta.id), unfit ? unfit : "is not needed");
+		xasprintf("%s %s", store_node_name(p->s, from->meta.id), unfit ? unfit : "is not needed");
 	address_begin_move(p->s, a, to->meta.id, why);
 }
 

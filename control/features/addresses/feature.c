@@ -36,8 +36,7 @@ static bool fill_address(const struct store *s, const struct world_ref *ref, voi
 	if (!a || a->state == MD_ADDRESS_REFUSED)
 		return false;
 	o->addr = xstrdup(a->addr);
-	for (size_t i = 0; i < a->nodes.n; i++)
-		strs_add(&o->nodes, a->nodes.v[i]);
+	strs_add_all(&o->nodes, &a->nodes);
 	o->turn = a->turn;
 	o->checking = a->state == MD_ADDRESS_CHECKING;
 	o->routed = a->routed;

@@ -5,12 +5,6 @@
 #include "control/manager/scheduler/constraint.h"
 #include "control/model/replace.h"
 
-const char *address_node_name(const struct store *s, const char *node)
-{
-	const struct md_node *n = store_get(s, STORE_NODE, node);
-	return n && n->description.hostname ? n->description.hostname : node;
-}
-
 static bool matches(const char *addr, const char *other, bool whole_subnet)
 {
 	struct ip_addr a, b;

@@ -62,12 +62,12 @@ static int check_node(const struct store *s, const struct md_node *n, const char
 	const struct str_list *own = &n->description.host_addrs;
 	if (address_is_own(n, addr))
 		return mesh_fail(err, MESH_E_IN_USE, "%s is an address of node %s: choose one that no machine has",
-		                 addr, address_node_name(s, n->meta.id));
+		                 addr, store_node_name(s, n->meta.id));
 	for (size_t i = 0; i < own->n; i++)
 		if (is_edge(addr, own->v[i]))
 			return mesh_fail(err, MESH_E_INVALID,
 			                 "%s is the network or broadcast address of the link on which node %s has %s",
-			                 addr, address_node_name(s, n->meta.id), own->v[i]);
+			                 addr, store_node_name(s, n->meta.id), own->v[i]);
 	return 0;
 }
 
@@ -91,10 +91,12 @@ static int check_free(const struct store *s, const char *addr, struct mesh_err *
 				"the nodes' own network",
 				addr, subnet, n->spec.name);
 	}
-	int rc = 0;
-	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		rc = rc ? rc : check_node(s, n, addr, err);
-	return rc;
+	STORE_EACH(s, STORE_NODE, struct md_node, n) {
+		int rc = check_node(s, n, addr, err);
+		if (rc)
+			return rc;
+	}
+	return 0;
 }
 
 int address_check_network(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err)
@@ -141,7 +143,7 @@ static char *reasons_of(const struct store *s, const struct md_address *a, const
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
 		const char *why = streq(n->meta.id, but) ? NULL : address_unfit(a, n);
 		if (why && said++ < 4)
-			buf_printf(&b, "%s%s %s", b.len ? ", " : "", address_node_name(s, n->meta.id), why);
+			buf_printf(&b, "%s%s %s", b.len ? ", " : "", store_node_name(s, n->meta.id), why);
 	}
 	buf_puts(&b, said > 4 ? ", ..." : said ? "" : "there is no other node");
 	return buf_take_str(&b);
@@ -186,12 +188,19 @@ int address_create(struct store_tx *tx, const char *id, const struct md_address 
 	const struct store *s = store_tx_base(tx);
 	char addr[IP_ADDR_TEXT_MAX];
 	int rc = parse(asked->addr, addr, err);
-	if (!rc && store_level(s) < MD_ADDRESS_LEVEL)
-		rc = mesh_fail(err, MESH_E_UNSUPPORTED,
-		               "a manager runs a version without addresses of the cluster: upgrade all managers first");
-	rc = rc ? rc : check_constraints(&asked->constraints, err);
-	rc = rc ? rc : make_room(tx, addr, err);
-	rc = rc ? rc : check_free(s, addr, err);
+	if (rc)
+		return rc;
+	if (store_level(s) < MD_ADDRESS_LEVEL)
+		return mesh_fail(
+			err, MESH_E_UNSUPPORTED,
+			"a manager runs a version without addresses of the cluster: upgrade all managers first");
+	rc = check_constraints(&asked->constraints, err);
+	if (rc)
+		return rc;
+	rc = make_room(tx, addr, err);
+	if (rc)
+		return rc;
+	rc = check_free(s, addr, err);
 	if (rc)
 		return rc;
 	struct md_address *a = store_tx_create(tx, STORE_ADDRESS, id);
@@ -200,8 +209,7 @@ int address_create(struct store_tx *tx, const char *id, const struct md_address 
 	/* A routed one waits too, or the first node that hears of it would take it before the best one. */
 	a->state = MD_ADDRESS_CHECKING;
 	a->since = store_tx_now(tx);
-	for (size_t i = 0; i < asked->constraints.n; i++)
-		strs_add(&a->constraints, asked->constraints.v[i]);
+	strs_add_all(&a->constraints, &asked->constraints);
 	struct str_list nodes = { 0 };
 	address_nodes(s, a, &nodes);
 	a->nodes = nodes;
@@ -233,7 +241,7 @@ int address_move(struct store_tx *tx, const struct md_address *a, const struct m
 	const char *why = strs_has(&a->nodes, to->meta.id) ? address_unable(a, to) : address_unfit(a, to);
 	if (why)
 		return mesh_fail(err, MESH_E_INVALID, "%s cannot move to node %s, which %s", a->addr,
-		                 address_node_name(s, to->meta.id), why);
+		                 store_node_name(s, to->meta.id), why);
 	address_begin_move(s, store_tx_edit(tx, STORE_ADDRESS, a->meta.id), to->meta.id, "moved on request");
 	return 0;
 }

@@ -77,8 +77,7 @@ void scale_try_update(struct md_service *s, int64_t now)
 
 static void say(struct str_list *warnings, char *text)
 {
-	if (!strs_has(warnings, text))
-		strs_add(warnings, text);
+	strs_add_once(warnings, text);
 	free(text);
 }
 

@@ -77,12 +77,12 @@ static int check_ports_free(const struct admission *a, const char *self, struct 
 			const struct md_host_port *h =
 				md_host_port_find(&n->description, md_port_key(MD_PROTO_TCP, door_ports[i]));
 			if (h)
-				return mesh_fail(
-					err, MESH_E_IN_USE,
-					"label " MD_LABEL_HTTP_HOST ": " NEEDS_PORTS ", and port %u is in use on "
-					"node %s by %s: stop it there",
-					door_ports[i], n->description.hostname ? n->description.hostname : n->meta.id,
-					h->process && *h->process ? h->process : "a process of the host");
+				return mesh_fail(err, MESH_E_IN_USE,
+				                 "label " MD_LABEL_HTTP_HOST ": " NEEDS_PORTS
+				                 ", and port %u is in use on "
+				                 "node %s by %s: stop it there",
+				                 door_ports[i], md_node_name(n),
+				                 h->process && *h->process ? h->process : "a process of the host");
 		}
 	return 0;
 }
@@ -126,8 +126,7 @@ static int check_rivals(const struct store *s, const struct md_service_spec *spe
 
 static void warn(const struct admission *a, char *text)
 {
-	if (!strs_has(a->warnings, text))
-		strs_add(a->warnings, text);
+	strs_add_once(a->warnings, text);
 	free(text);
 }
 
@@ -137,7 +136,7 @@ static void warn_of_nodes(const struct admission *a)
 		if (n->status.state == MD_NODE_READY && n->description.level && n->description.level < MD_DOOR_LEVEL)
 			warn(a, xasprintf("node %s runs a version without the front door, and answers for no name: "
 			                  "upgrade it",
-			                  n->description.hostname ? n->description.hostname : n->meta.id));
+			                  md_node_name(n)));
 }
 
 static void warn_of_container_label(const struct admission *a, const struct md_service_spec *spec)

@@ -172,8 +172,7 @@ static bool fill_proxy(const struct store *s, const struct world_ref *ref, void 
 	o->state = DP_STARTING; /* no client is sent to a proxy over the ingress network */
 	o->proxy = true;
 	mesh_id_set(o->node.s, n->meta.id);
-	CLEAN_FREE char *name = xasprintf("proxy.%s", n->description.hostname ? n->description.hostname : n->meta.id);
-	strs_add(&o->names, name); /* for traces */
+	strs_addf(&o->names, "proxy.%s", md_node_name(n)); /* for traces */
 	return true;
 }
 

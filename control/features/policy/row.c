@@ -34,8 +34,7 @@ static bool connects(const struct side *x, const struct policy_end *peer, uint32
 
 static void name(const struct side *x, const char *text)
 {
-	if (!strs_has(x->named, text))
-		strs_add(x->named, text);
+	strs_add_once(x->named, text);
 }
 
 /* The peer's own label may consent to some ports only: names it with these. */
@@ -86,10 +85,8 @@ static void put_part(const struct side *x, const struct md_policy_rule *a)
 		name(x, a->text);
 	for (size_t i = 0; i < o->rules.n && !yes && !a->port && !a->stack; i++)
 		yes = peer_of(x->s, &o->rules.v[i], &peer) && connects_by_port(x, &peer, a->text);
-	if (!yes) {
-		CLEAN_FREE char *idle = xasprintf("%s (%s)", a->text, why_not);
-		strs_add(x->idle, idle);
-	}
+	if (!yes)
+		strs_addf(x->idle, "%s (%s)", a->text, why_not);
 	sch_free(&dp_service_schema, o);
 }
 

@@ -99,9 +99,8 @@ static void warn_of_nodes(const struct admission *a)
 			continue;
 		CLEAN_FREE char *text = xasprintf("node %s runs a version without " MD_LABEL_SPLIT_FROM
 		                                  ", and sends all its clients by the weights: upgrade it",
-		                                  n->description.hostname ? n->description.hostname : n->meta.id);
-		if (!strs_has(a->warnings, text))
-			strs_add(a->warnings, text);
+		                                  md_node_name(n));
+		strs_add_once(a->warnings, text);
 	}
 }
 

@@ -192,7 +192,7 @@ static bool waits_for_move(struct orch *orch, struct volumes *v, const struct md
 	if (!m)
 		return false;
 	CLEAN_FREE char *why = xasprintf("waits for volume %s, which is moving to %s", m->volumes.v[0],
-	                                 move_hostname(orch->s, m->to.s));
+	                                 store_node_name(orch->s, m->to.s));
 	place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", why);
 	return true;
 }

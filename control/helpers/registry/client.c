@@ -34,9 +34,7 @@ static const struct credentials *login_of(const struct client *c)
 
 static void secret_drop(char **text)
 {
-	if (*text)
-		mesh_wipe(*text, strlen(*text));
-	free(TAKE(*text));
+	free_secret(TAKE(*text));
 }
 
 static void drop_token(struct client *c)
@@ -51,7 +49,7 @@ static void server_init(struct client *c)
 	const char *scheme = m ? strstr(m->url, "://") : NULL, *host = scheme ? scheme + 3 : c->registry;
 	c->prefix = host + strcspn(host, "/");
 	snprintf(c->host, sizeof(c->host), "%.*s", (int)(c->prefix - host), host);
-	c->plain = m && !strncmp(m->url, "http://", 7);
+	c->plain = m && starts_with(m->url, "http://");
 	c->insecure = m ? m->insecure || c->plain : c->config->insecure;
 	c->reached = c->withheld = false;
 	c->scheme = CHALLENGE_NONE;
@@ -89,9 +87,7 @@ int client_init(struct client *c, const char *ref, const struct client_config *c
 	int rc = fs_read(config->authfile, MAX_ANSWER, &b, err);
 	if (!rc)
 		rc = credentials_read((char *)b.data, b.len, &c->login, err);
-	if (b.data)
-		mesh_wipe(b.data, b.len);
-	buf_fini(&b);
+	buf_fini_secret(&b);
 	return rc;
 }
 
@@ -153,7 +149,7 @@ static size_t on_header(char *line, size_t one, size_t n, void *arg)
 	static const char ask[] = "www-authenticate:", later[] = "retry-after:";
 	struct attempt *a = arg;
 	(void)one;
-	if (n > 5 && !strncmp(line, "HTTP/", 5))
+	if (n > 5 && starts_with(line, "HTTP/"))
 		a->client->reached = true;
 	else if (n > sizeof(ask) && !strncasecmp(line, ask, sizeof(ask) - 1))
 		challenge_read(line + sizeof(ask) - 1, n - sizeof(ask) + 1, &a->challenge);
@@ -368,7 +364,7 @@ static int failure(const struct attempt *a, CURL *h, CURLcode rc, const char *wh
 	if (status_of(h) != 429)
 		return mesh_fail(err, MESH_E_RUNTIME, "%s: HTTP status %ld%s%s%s", who, status_of(h), words ? ": " : "",
 		                 words ? words : "", later);
-	bool has_code = words && !strncmp(words, limit, strlen(limit));
+	bool has_code = words && starts_with(words, limit);
 	return mesh_fail(err, MESH_E_EXHAUSTED, "%s%s%s (%s%s)", has_code ? "" : limit, has_code || !words ? "" : ": ",
 	                 words ? words : "", who, later);
 }
@@ -493,9 +489,7 @@ static int try_token(struct attempt *a, const char *url, const char *form, struc
 	}
 	int rc = assess_token(a, h, code, t, err);
 	curl_easy_cleanup(h);
-	if (answer.data)
-		mesh_wipe(answer.data, answer.len);
-	buf_fini(&answer);
+	buf_fini_secret(&answer);
 	return rc;
 }
 
@@ -519,8 +513,7 @@ static int fetch_token(struct attempt *a, struct token_request *t, struct mesh_e
 	while (rc == 1);
 	a->retry_after_s = own.retry_after_s;
 	attempt_fini(&own);
-	mesh_wipe(query.data, query.len);
-	buf_fini(&query);
+	buf_fini_secret(&query);
 	if (!rc)
 		return 1;
 	a->logged_in = false;
@@ -668,7 +661,7 @@ static void read_headers(CURL *h, struct exchange *x)
 	const char *type = header_of(h, "Content-Type"), *url = NULL;
 	snprintf(x->type, sizeof(x->type), "%.*s", (int)strcspn(type, "; "), type);
 	const char *v = header_of(h, "Docker-Content-Digest");
-	if (!strncmp(v, "sha256:", 7) && strspn(v + 7, "0123456789abcdef") == 64 && !v[71])
+	if (starts_with(v, "sha256:") && strspn(v + 7, "0123456789abcdef") == 64 && !v[71])
 		memcpy(x->digest, v, 72);
 	/* Location may be relative to the URL that has answered. If it is missing or invalid, x->location is empty. */
 	const char *location = header_of(h, "Location");

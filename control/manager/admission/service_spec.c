@@ -307,8 +307,7 @@ int service_spec_check(struct md_service_spec *s, struct mesh_err *err)
 
 static void warn(struct str_list *warnings, const char *at, const char *key)
 {
-	CLEAN_FREE char *w = xasprintf("%s%.100s: not supported, ignored", at, key);
-	strs_add(warnings, w);
+	strs_addf(warnings, "%s%.100s: not supported, ignored", at, key);
 }
 
 void service_spec_warn(const struct md_service_spec *s, struct str_list *warnings)

@@ -26,9 +26,7 @@ static void holder_free(struct aholder *h)
 
 static void net_free(struct anet *n)
 {
-	MAP_FOREACH(&n->formers, e)
-		free(e->value);
-	map_fini(&n->formers);
+	map_free_values(&n->formers);
 	free(n->name);
 	free(n->holders);
 	free(n);
@@ -58,12 +56,8 @@ void alloc_free(struct alloc *a)
 		strs_clear(e->value);
 		free(e->value);
 	}
-	MAP_FOREACH(&a->left, e)
-		free(e->value);
-	map_fini(&a->left);
-	MAP_FOREACH(&a->routed, e)
-		free(e->value);
-	map_fini(&a->routed);
+	map_free_values(&a->left);
+	map_free_values(&a->routed);
 	map_fini(&a->nets);
 	map_fini(&a->by_name);
 	map_fini(&a->services);

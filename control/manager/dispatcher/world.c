@@ -236,8 +236,7 @@ static void add_for_earlier_nodes(struct dp_service *o, const struct str_list *a
 {
 	for (size_t i = 0; i < addresses->n; i++) {
 		const char *range = streq(addresses->v[i], DP_ALL_IPV4) ? DP_ALL_IPV4 "/0" : addresses->v[i];
-		if (!strs_has(&o->addresses, range))
-			strs_add(&o->addresses, range);
+		strs_add_once(&o->addresses, range);
 	}
 }
 
@@ -367,8 +366,7 @@ static bool fill_endpoint(const struct store *s, const struct world_ref *ref, vo
 		strs_add(&o->names, short_id);
 	}
 	if (ID_EMPTY(t->service)) {
-		for (size_t i = 0; i < att->aliases.n; i++)
-			strs_add(&o->names, att->aliases.v[i]);
+		strs_add_all(&o->names, &att->aliases);
 		if (t->spec.container)
 			str_set(&o->hostname, t->spec.container->hostname);
 	} else {

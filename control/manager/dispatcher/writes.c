@@ -87,7 +87,7 @@ static void write_node(const struct disp *d, struct session *s, struct store_tx 
 	if (s->is.heard_at == PRESENCE_NEVER)
 		want = n->status.state; /* joined, but never connected: its state stays as created */
 	/* A message of others, such as why the node was demoted, stays while its state does. */
-	bool ours = n->status.message && !strncmp(n->status.message, NO_HEARTBEAT, strlen(NO_HEARTBEAT));
+	bool ours = n->status.message && starts_with(n->status.message, NO_HEARTBEAT);
 	CLEAN_FREE char *message = want != n->status.state || ours ? message_of(d, want) : NULL;
 	/* Fields that managers decide stay; the node's address, state and description are replaced. */
 	bool news = want != n->status.state || (message && !streq(message, n->status.message)) ||

@@ -10,7 +10,7 @@
 bool sched_enforces_policy(const struct md_node *node)
 {
 	const struct md_node_description *d = &node->description;
-	return d->level >= 3 && d->data_plane && strncmp(d->data_plane, "ebpf", 4) == 0;
+	return d->level >= 3 && d->data_plane && starts_with(d->data_plane, "ebpf");
 }
 
 static bool has_policy(const struct sched *s, const struct md_task *t)

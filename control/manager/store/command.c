@@ -19,8 +19,7 @@ void store_change_encode(const struct store_change *c, struct buf *out)
 	sch_encode(store_kind_schema(c->kind), c->obj, &body);
 	buf_put_varint(out, body.len);
 	buf_put(out, body.data, body.len);
-	mesh_wipe(body.data, body.len);
-	buf_fini(&body);
+	buf_fini_secret(&body);
 }
 
 /* Decodes one change. Returns what is wrong with it, or NULL. */

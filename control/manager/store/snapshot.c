@@ -77,9 +77,7 @@ bool store_picture_piece(const struct store_picture *p, size_t *at, size_t enoug
 		buf_put_varint(out, body.len);
 		buf_put(out, body.data, body.len);
 	}
-	if (body.cap)
-		mesh_wipe(body.data, body.cap);
-	buf_fini(&body);
+	buf_fini_secret(&body);
 	return *at <= p->all.len;
 }
 

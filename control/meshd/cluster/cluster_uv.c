@@ -123,7 +123,7 @@ int cluster_addresses(struct meshd *m, const char *advertise, const char *listen
 	str_set(&m->st.advertise_addr, addr);
 	state_note_translated(&m->st, addr);
 	/* 0.0.0.0 is every client's default. For a node that others find by IPv6 it means all addresses, not all of IPv4. */
-	if (strchr(addr, ':') && strncmp(m->st.listen_addr, "0.0.0.0:", 8) == 0)
+	if (strchr(addr, ':') && starts_with(m->st.listen_addr, "0.0.0.0:"))
 		str_set(&m->st.listen_addr, net_addr_format("::", bound, text, sizeof(text)));
 	(void)net_addr_format(addr, port, text, sizeof(text));
 	if (data_path && *data_path) {
@@ -175,8 +175,7 @@ static void fill_cluster(struct meshd *m, const struct api_init_request *r, stru
 	c->subnet_size = r->subnet_size ? r->subnet_size : 24;
 	c->level = store_level_known;
 	c->data_path_port = r->data_path_port ? r->data_path_port : MESH_VXLAN_PORT;
-	for (size_t i = 0; i < r->default_addr_pool.n; i++)
-		strs_add(&c->default_addr_pool, r->default_addr_pool.v[i]);
+	strs_add_all(&c->default_addr_pool, &r->default_addr_pool);
 }
 
 static void fill_first_node(struct meshd *m, const struct api_init_request *r, struct md_node *n)

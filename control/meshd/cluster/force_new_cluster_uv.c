@@ -38,8 +38,7 @@ static int begin_epoch(struct meshd *m, struct store *s, uint64_t index, struct 
 	store_tx_encode(tx, &cmd);
 	store_tx_free(tx);
 	int rc = store_apply(s, index, cmd.data, cmd.len, err);
-	mesh_wipe(cmd.data, cmd.len);
-	buf_fini(&cmd);
+	buf_fini_secret(&cmd);
 	return rc;
 }
 

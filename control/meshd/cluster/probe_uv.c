@@ -89,8 +89,7 @@ void probe_managers(struct meshd *m, struct net_identity *id, const struct store
 		    address_resolve(n->manager->addr, MESH_PORT, false, host, &port, NULL))
 			continue;
 		one->all = p;
-		one->what = xasprintf("%s (%s)", n->description.hostname ? n->description.hostname : n->meta.id,
-		                      n->manager->addr);
+		one->what = xasprintf("%s (%s)", md_node_name(n), n->manager->addr);
 		p->n++;
 		p->left++;
 		if (net_connect(m->loop, id, host, port, NET_EXPECT_MANAGER, &conn_ops, one, &one->conn, NULL))

@@ -38,27 +38,19 @@ struct api_restore {
 	struct store *store;
 };
 
-static void wipe(struct buf *b)
-{
-	if (b->cap)
-		mesh_wipe(b->data, b->cap);
-	buf_fini(b);
-}
-
 static void release(struct api_restore *r)
 {
 	r->closed = true;
 	work_cancel(&r->work);
 	if (r->working)
 		return; /* the thread has the passphrase still */
-	mesh_wipe(r->passphrase, strlen(r->passphrase));
-	free(r->passphrase);
+	free_secret(r->passphrase);
 	free(r->advertise);
 	free(r->listen);
 	free(r->data_path);
 	seal_key_free(r->key);
 	sealed_reader_fini(&r->file);
-	wipe(&r->clear);
+	buf_fini_secret(&r->clear);
 	sch_clear(&backup_about_schema, &r->about);
 	store_free(r->store);
 	free(r);
@@ -84,7 +76,7 @@ static int apply(struct store *s, struct store_tx *tx, struct mesh_err *err)
 	store_tx_encode(tx, &cmd);
 	store_tx_free(tx);
 	int rc = store_apply(s, store_index(s) + 1, cmd.data, cmd.len, err);
-	wipe(&cmd);
+	buf_fini_secret(&cmd);
 	return rc;
 }
 
@@ -212,7 +204,7 @@ static int read_swarm(struct api_restore *r, struct mesh_err *err)
 	int rc = backup_about_take(&r->about, &r->clear, err);
 	if (!rc)
 		rc = store_snapshot_decode(r->store, r->clear.data, r->clear.len, err);
-	wipe(&r->clear);
+	buf_fini_secret(&r->clear);
 	const struct md_cluster *c = store_cluster(r->store);
 	if (!rc && (!c || !c->root_key.n))
 		rc = mesh_fail(err, MESH_E_CORRUPT, "the backup holds no swarm");

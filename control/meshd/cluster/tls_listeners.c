@@ -32,8 +32,7 @@ int tls_listeners_open(struct meshd *m, struct mesh_err *err)
 	const struct options *o = m->opt;
 	int rc = 0;
 	strs_add(&m->api_names, o->hostname);
-	for (size_t i = 0; i < o->api_names.n; i++)
-		strs_add(&m->api_names, o->api_names.v[i]);
+	strs_add_all(&m->api_names, &o->api_names);
 	m->listeners = xcalloc(o->api.n + 1, sizeof(struct tls_listener *));
 	for (size_t i = 0; i < o->api.n && !rc; i++)
 		rc = tls_listener_open(m->loop, o->api.v[i], &m->api_names, &ops, m, &m->listeners[i], err);

@@ -63,8 +63,7 @@ static int parse_flows(const char *text, uint32_t *out)
 void options_describe(const struct options *o, struct md_node_description *d)
 {
 	str_set(&d->hostname, o->hostname);
-	for (size_t i = 0; i < o->labels.n; i++)
-		smap_set(&d->engine.labels, o->labels.v[i].key, o->labels.v[i].value);
+	smap_set_all(&d->engine.labels, &o->labels);
 	for (size_t i = 0; i < o->offers.generic.n; i++)
 		sch_copy(&md_generic_schema, LIST_ADD(&d->resources.generic), &o->offers.generic.v[i]);
 }
@@ -192,7 +191,7 @@ static int take_keep_images(struct options *o, const char *text, struct mesh_err
 static int take_mirror(struct options *o, const char *text, struct mesh_err *err)
 {
 	static const char good[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_~:/[]";
-	const char *host = !strncmp(text, "https://", 8) ? text + 8 : !strncmp(text, "http://", 7) ? text + 7 : "";
+	const char *host = starts_with(text, "https://") ? text + 8 : starts_with(text, "http://") ? text + 7 : "";
 	size_t n = strlen(text);
 	if (strchr(text, '@')) /* the text is not shown, since it has a password */
 		return mesh_fail(err, MESH_E_USAGE, "--registry-mirror: must not have a user or a password");

@@ -85,7 +85,7 @@ static int check_underlay(const struct store *s, const char *addr, struct mesh_e
 	if (underlay_parse(addr, &own_name, &own))
 		return 0; /* a node of an older release, which has IPv4 */
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
-		const char *who = n->description.hostname ? n->description.hostname : n->meta.id;
+		const char *who = md_node_name(n);
 		if (underlay_parse(n->description.data_path_addr, &name, &other) ||
 		    memcmp(&own, &other, sizeof(own)) == 0)
 			continue;

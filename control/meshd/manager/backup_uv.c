@@ -89,9 +89,7 @@ static void release(struct api_backup *b)
 	work_cancel(&b->work);
 	if (b->working)
 		return; /* the thread has the passphrase still */
-	if (b->passphrase)
-		mesh_wipe(b->passphrase, strlen(b->passphrase));
-	free(TAKE(b->passphrase));
+	free_secret(TAKE(b->passphrase));
 	sealed_writer_fini(&b->file);
 	uv_close((uv_handle_t *)&b->timer, on_timer_closed);
 }
@@ -122,8 +120,7 @@ static void produce(struct api_backup *b)
 	}
 	bool more = store_picture_piece(b->picture, &b->at, PIECES_BYTES, &clear);
 	sealed_write(&b->file, clear.data, clear.len, !more, &sealed);
-	mesh_wipe(clear.data, clear.cap);
-	buf_fini(&clear);
+	buf_fini_secret(&clear);
 	b->waits = !b->ops->on_data(b->arg, sealed.data, sealed.len);
 	buf_fini(&sealed);
 	if (!more)

@@ -106,8 +106,7 @@ static int no_leader(const struct forward *f, struct mesh_err *err)
 			continue;
 		}
 		size_t used = strlen(missing);
-		snprintf(missing + used, sizeof(missing) - used, "%s%s (%s%s)", used ? ", " : "",
-		         n->description.hostname ? n->description.hostname : n->meta.id,
+		snprintf(missing + used, sizeof(missing) - used, "%s%s (%s%s)", used ? ", " : "", md_node_name(n),
 		         n->manager->addr ? n->manager->addr : "?",
 		         peers_log_lost(manager_peers(f->mgr), n->manager->raft_id)
 		                 ? ", which has lost its log and cannot vote"

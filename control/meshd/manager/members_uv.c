@@ -138,8 +138,7 @@ int members_all_know(const struct manager *mgr, struct store_tx *tx, struct mesh
 		    peers_level(mgr->peers, n->manager->raft_id) >= store_level_known)
 			continue;
 		size_t used = strlen(who);
-		snprintf(who + used, sizeof(who) - used, "%s%s", used ? ", " : "",
-		         n->description.hostname ? n->description.hostname : n->meta.id);
+		snprintf(who + used, sizeof(who) - used, "%s%s", used ? ", " : "", md_node_name(n));
 	}
 	return mesh_fail(
 		err, MESH_E_VERSION,

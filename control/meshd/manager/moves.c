@@ -41,7 +41,7 @@ void moves_on_store(struct manager *mgr, const struct store_event *ev)
 	mgr->moves_changed = mgr->moves_changed || move_orders_affected(ev);
 	if (ev->object != STORE_MOVE || !m || !m->volumes.n)
 		return;
-	const char *from = move_hostname(mgr->store, m->from.s), *to = move_hostname(mgr->store, m->to.s);
+	const char *from = store_node_name(mgr->store, m->from.s), *to = store_node_name(mgr->store, m->to.s);
 	if (was && m->failures > was->failures)
 		log_warn("a move of a volume has failed; the data stays where it is volume=%s from=%s to=%s "
 		         "reason=\"%s\"",

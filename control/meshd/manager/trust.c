@@ -100,7 +100,5 @@ void trust_on_node(struct manager *mgr, const struct md_node *was, const struct 
 
 void trust_fini(struct manager *mgr)
 {
-	MAP_FOREACH(&mgr->rate_limits, e)
-		free(e->value);
-	map_fini(&mgr->rate_limits);
+	map_free_values(&mgr->rate_limits);
 }

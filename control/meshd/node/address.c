@@ -140,7 +140,7 @@ bool address_is_usable(const char *addr)
 {
 	struct ip_addr ip;
 	return !ip_addr_parse(addr, &ip, NULL) && !address_is_any(addr) && !ip_addr_is_loopback(&ip) &&
-	       strncmp(addr, "169.254.", 8) != 0;
+	       !starts_with(addr, "169.254.");
 }
 
 bool address_is_any(const char *addr)

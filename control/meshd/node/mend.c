@@ -52,13 +52,6 @@ static bool whole_identity(const struct buf *b)
 	return true;
 }
 
-static void forget_bytes(struct buf *b)
-{
-	if (b->len)
-		mesh_wipe(b->data, b->len);
-	buf_fini(b);
-}
-
 /* The file counts while it is whole: an earlier version of meshd may have written it and not the copy. */
 static void mend_pair(const char *dir, const char *name, const char *copy_name, bool (*whole)(const struct buf *b))
 {
@@ -77,8 +70,8 @@ static void mend_pair(const char *dir, const char *name, const char *copy_name, 
 	}
 	if (rc)
 		log_warn("a file and its copy differ reason=\"%s\"", mesh_err_text(&err, rc));
-	forget_bytes(&file);
-	forget_bytes(&copy);
+	buf_fini_secret(&file);
+	buf_fini_secret(&copy);
 }
 
 int mend_files(const char *dir, struct mesh_err *err)

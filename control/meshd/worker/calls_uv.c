@@ -95,8 +95,7 @@ static void on_worked(struct work *work, int status)
 	struct calls *c = CONTAINER_OF(work, struct calls, work);
 	struct jw w = { 0 };
 	jw_open(&w, '{');
-	jw_key(&w, "Calls");
-	jw_open(&w, '[');
+	jw_kopen(&w, "Calls", '[');
 	for (size_t i = 0; c->call && i < c->found.len && i < CALLS_MAX; i++) {
 		jw_open(&w, '{');
 		write_end(&w, "From", &c->found.data[i].from);

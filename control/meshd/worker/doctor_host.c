@@ -56,7 +56,7 @@ static void check_ports(struct doctor_report *r, const struct dp_machine *k)
 /* The fix depends on whose table drops the packets. */
 static void mend_forward(const char *where, const char *mark, char *out, size_t n)
 {
-	if (strncmp(where, "table ip filter,", 16) == 0)
+	if (starts_with(where, "table ip filter,"))
 		snprintf(out, n, "iptables -I FORWARD -m mark --mark 0x%x/0x%x -j ACCEPT", DP_FORWARD_MARK,
 		         DP_FORWARD_MASK);
 	else if (strstr(where, " firewalld,"))

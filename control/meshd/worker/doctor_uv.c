@@ -363,14 +363,12 @@ static void find_leftovers(struct doctor *d)
 	DIR *p = opendir(dir);
 	unsigned maps = 0;
 	for (struct dirent *e; p && (e = readdir(p));)
-		maps += strncmp(e->d_name, "maps", 4) == 0 && e->d_name[4] >= '0' && e->d_name[4] <= '9';
+		maps += starts_with(e->d_name, "maps") && e->d_name[4] >= '0' && e->d_name[4] <= '9';
 	if (p)
 		closedir(p);
-	if (maps > 1) {
-		CLEAN_FREE char *text =
-			xasprintf("%u sets of BPF maps in %s, one is in use: the rest is of other builds", maps, dir);
-		strs_add(&d->report.leftovers, text);
-	}
+	if (maps > 1)
+		strs_addf(&d->report.leftovers, "%u sets of BPF maps in %s, one is in use: the rest is of other builds",
+		          maps, dir);
 }
 
 static void add_rule(struct way *w, const json_t *ruleset, const struct fw_packet *p, unsigned port, const char *way)
@@ -573,7 +571,7 @@ struct doctor *doctor_run(struct meshd *m, const struct str_list *args, doctor_d
 	if (place_of(self ? self : "", 0, &sa))
 		open_probes(d);
 	for (size_t i = 0; i < args->n; i++)
-		if (strncmp(args->v[i], "client=", 7) == 0)
+		if (starts_with(args->v[i], "client="))
 			strs_add(&d->clients, args->v[i]);
 		else
 			add_way(d, args->v[i]);

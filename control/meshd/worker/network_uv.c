@@ -738,10 +738,8 @@ void network_describe(struct network *n, struct md_node_description *d)
 	d->key_made = k->made;
 	d->key_since = k->since;
 	str_set(&d->clear_why, n->host->clear_why);
-	for (size_t i = 0; i < n->host->addrs.n; i++)
-		strs_add(&d->host_addrs, n->host->addrs.v[i]);
-	for (size_t i = 0; i < n->host->subnets.n; i++)
-		strs_add(&d->underlay, n->host->subnets.v[i]);
+	strs_add_all(&d->host_addrs, &n->host->addrs);
+	strs_add_all(&d->underlay, &n->host->subnets);
 	for (size_t i = 0; i < n->host->ports.len; i++) {
 		const struct dp_host_port *p = &n->host->ports.data[i];
 		if (door_has_port(n->m->door, p))

@@ -134,8 +134,7 @@ static void serve_prune_volumes(struct rpc_call *call)
 	const struct str_list *names = &call->request->args;
 	struct jw w = { 0 };
 	jw_open(&w, '{');
-	jw_key(&w, "Volumes");
-	jw_open(&w, '[');
+	jw_kopen(&w, "Volumes", '[');
 	for (size_t i = 0; i < names->n; i++) {
 		struct mesh_err err = { 0 };
 		jw_open(&w, '{');
@@ -206,11 +205,11 @@ static int read_filter(const struct str_list *args, struct dp_filter *f, struct 
 			f->drops = true;
 		else if (streq(a, "packets"))
 			f->packets = true;
-		else if (strncmp(a, "protocol=", 9) == 0 && protocol > 0)
+		else if (starts_with(a, "protocol=") && protocol > 0)
 			f->protocol = protocol;
-		else if (strncmp(a, "from=", 5) == 0 && dp_place_parse(a + 5, &p) == 0)
+		else if (starts_with(a, "from=") && dp_place_parse(a + 5, &p) == 0)
 			vec_push(&f->from, p);
-		else if (strncmp(a, "to=", 3) == 0 && dp_place_parse(a + 3, &p) == 0)
+		else if (starts_with(a, "to=") && dp_place_parse(a + 3, &p) == 0)
 			vec_push(&f->to, p);
 		else
 			return mesh_fail(err, MESH_E_INVALID, "filter \"%.64s\" is not known here", a);

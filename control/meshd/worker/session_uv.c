@@ -242,8 +242,7 @@ static int on_assign(struct session *s, struct wire_assign *part)
 	MOVE_LIST(&s->pending.tasks, &part->tasks);
 	MOVE_LIST(&s->pending.net.changes, &part->net.changes);
 	MOVE_LIST(&s->pending.door.changes, &part->door.changes);
-	for (size_t i = 0; i < part->removed.n; i++)
-		strs_add(&s->pending.removed, part->removed.v[i]);
+	strs_add_all(&s->pending.removed, &part->removed);
 	if (!part->more)
 		finish_assign(s);
 	return 0;

@@ -258,7 +258,7 @@ void why_serve(struct rpc_call *call)
 		                 .names = strs_has(args, "names"),
 		                 .watches = strs_has(args, "watch") };
 	for (size_t i = 0; i < args->n; i++)
-		if (!strncmp(args->v[i], "task=", 5))
+		if (starts_with(args->v[i], "task="))
 			add_task(l, args->v[i] + 5);
 	(void)uv_timer_init(m->loop, &l->timer); /* cannot fail */
 	l->timer.data = l;

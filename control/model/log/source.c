@@ -37,7 +37,7 @@ static char *posix_pattern(const char *p)
 		} else if (*p == '\\' && p[1]) {
 			buf_put(&b, p + inside, 2u - inside);
 			p++;
-		} else if (!inside && !strncmp(p, "(?:", 3)) {
+		} else if (!inside && starts_with(p, "(?:")) {
 			buf_puts(&b, "(");
 			p += 2;
 		} else {
@@ -64,7 +64,7 @@ static int choose_matching(const struct md_driver *d, const char *key, const str
                            struct mesh_err *err)
 {
 	const char *given = option(d, key);
-	bool any_case = !strncmp(given, "(?i)", 4);
+	bool any_case = starts_with(given, "(?i)");
 	regex_t re;
 	if (!*given)
 		return 0;

@@ -22,7 +22,7 @@ bool door_host_is_valid(const char *host)
 {
 	if (!host || strlen(host) > DOOR_HOST_MAX)
 		return false;
-	for (const char *p = strncmp(host, "*.", 2) ? host : host + 2;;) {
+	for (const char *p = !starts_with(host, "*.") ? host : host + 2;;) {
 		size_t n = strspn(p, LOWER DIGITS "-_");
 		if (!n || n > PART_MAX || p[0] == '-' || p[n - 1] == '-')
 			return false;
@@ -74,7 +74,7 @@ static const char *host_fault(const char *host)
 		return "an address cannot have a route: publish a port instead";
 	if (strchr(host, ':'))
 		return "names answer on the ports 80 and 443; the task's port belongs in " MD_LABEL_HTTP_PORT;
-	if (strchr(strncmp(host, "*.", 2) ? host : host + 2, '*'))
+	if (strchr(!starts_with(host, "*.") ? host : host + 2, '*'))
 		return "a wildcard is the whole first part of a name, as in *.example.com";
 	if (strlen(host) > DOOR_HOST_MAX)
 		return "a name has at most 253 characters";
@@ -130,8 +130,7 @@ static int read_list(const struct str_map *labels, const char *label, size_t max
 			return mesh_fail(err, MESH_E_INVALID, "label %s: more than %zu parts", label, max);
 		if (tidy(part, given, err))
 			return mesh_wrap(err, MESH_E_INVALID, "label %s", label);
-		if (!strs_has(out, part))
-			strs_add(out, part);
+		strs_add_once(out, part);
 		p += strlen(given);
 	}
 	return out->n ? 0 : mesh_fail(err, MESH_E_INVALID, "label %s: empty: remove it instead", label);

@@ -440,9 +440,9 @@ int tls_listener_parse(const char *url, bool *plain, struct sockaddr_storage *ou
 	char host[256];
 	uint16_t port;
 	const char *at = strstr(url, "://");
-	*plain = strncmp(url, "http://", 7) == 0;
+	*plain = starts_with(url, "http://");
 	*out = (struct sockaddr_storage){ 0 };
-	if ((!*plain && strncmp(url, "tcp://", 6) != 0) ||
+	if ((!*plain && !starts_with(url, "tcp://")) ||
 	    net_addr_parse(at + 3, *plain ? 2375 : 2376, host, sizeof(host), &port, NULL) ||
 	    (uv_ip4_addr(host, port, (struct sockaddr_in *)out) && uv_ip6_addr(host, port, (struct sockaddr_in6 *)out)))
 		return mesh_fail(err, MESH_E_USAGE,

@@ -67,8 +67,7 @@ static int make_cert(const struct tls_server_keys *k, const struct md_cluster *c
 	strs_add(&what.names, addr);
 	for (size_t i = 0; i < ARRAY_SIZE(local); i++)
 		strs_add(&what.names, local[i]);
-	for (size_t i = 0; i < k->names->n; i++)
-		strs_add(&what.names, k->names->v[i]);
+	strs_add_all(&what.names, k->names);
 	int rc = crypto_key_make(&own, err);
 	if (!rc)
 		rc = issue_sign(&c->root_cert, &c->root_key, &own.ecc, &what, cert, err);

@@ -30,14 +30,6 @@ static int check_request(const struct user_request *r, struct mesh_err *err)
 	return 0;
 }
 
-static struct md_user *user_named(const struct md_cluster *c, const char *name)
-{
-	for (size_t i = 0; i < c->users.n; i++)
-		if (streq(c->users.v[i].name, name))
-			return &c->users.v[i];
-	return NULL;
-}
-
 static int sign_key(const struct md_cluster *c, const struct bytes *key, const struct issue *what, struct bytes *cert,
                     struct mesh_err *err)
 {
@@ -91,7 +83,7 @@ int users_add(struct md_cluster *c, const struct user_request *r, int64_t now_ns
 	int rc = check_request(r, err);
 	if (rc)
 		return rc;
-	struct md_user *p = user_named(c, r->name);
+	struct md_user *p = md_cluster_user(c, r->name);
 	if (!p && c->users.n >= USERS_MAX)
 		return mesh_fail(err, MESH_E_EXHAUSTED, "there are %d users already", USERS_MAX);
 	if (!p) {
@@ -115,7 +107,7 @@ int users_add(struct md_cluster *c, const struct user_request *r, int64_t now_ns
 
 bool users_remove(struct md_cluster *c, const char *name)
 {
-	struct md_user *p = user_named(c, name);
+	struct md_user *p = md_cluster_user(c, name);
 	if (!p)
 		return false;
 	sch_clear(&md_user_schema, p);

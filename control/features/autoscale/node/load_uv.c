@@ -228,9 +228,7 @@ static void look_at_connects(struct loads *l)
 			if (measured(l, st.services.v[i].id.s) & DP_MEASURE_CONNECT)
 				count_connects(l, &st.services.v[i], &sums);
 	sch_clear(&dp_stats_schema, &st);
-	MAP_FOREACH(&l->connects, e)
-		free(e->value);
-	map_fini(&l->connects);
+	map_free_values(&l->connects);
 	l->connects = sums;
 }
 
@@ -362,8 +360,7 @@ static void add_up(struct loads *l)
 
 void loads_write(const struct loads *l, struct jw *w)
 {
-	jw_key(w, "Loads");
-	jw_open(w, '[');
+	jw_kopen(w, "Loads", '[');
 	for (size_t i = 0; i < l->last.services.n; i++)
 		md_json_write(w, &wire_load_schema, &l->last.services.v[i]);
 	jw_close(w, ']');
@@ -402,9 +399,7 @@ static void free_when_done(struct loads *l)
 		free(e->value);
 	MAP_FOREACH(&l->sent, e)
 		free(e->value);
-	MAP_FOREACH(&l->names, e)
-		free(e->value);
-	map_fini(&l->names);
+	map_free_values(&l->names);
 	map_fini(&l->connects);
 	map_fini(&l->sent);
 	map_fini(&l->services);

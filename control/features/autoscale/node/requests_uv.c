@@ -151,8 +151,7 @@ void requests_write(struct requests *r, struct jw *w)
 	(void)read_lines(r);
 	jw_key(w, "Names");
 	tally_write(&r->tally, w);
-	jw_key(w, "Requests");
-	jw_open(w, '[');
+	jw_kopen(w, "Requests", '[');
 	for (size_t i = 0; i < r->last.requests.n; i++)
 		md_json_write(w, &wire_requests_schema, &r->last.requests.v[i]);
 	jw_close(w, ']');
@@ -183,9 +182,7 @@ static void on_closed(uv_handle_t *h)
 		return;
 	if (r->fd >= 0)
 		close(r->fd);
-	MAP_FOREACH(&r->sent, e)
-		free(e->value);
-	map_fini(&r->sent);
+	map_free_values(&r->sent);
 	sch_clear(&wire_loads_schema, &r->last);
 	tally_fini(&r->tally);
 	free(r);

@@ -49,7 +49,7 @@ static const char *last_line(const char *words)
 	for (const char *p = words; *p; p++)
 		if (*p == '\n' && p[1] && p[1] != '\n')
 			last = p + 1;
-	return strncmp(last, "uacme: ", strlen("uacme: ")) ? last : last + strlen("uacme: ");
+	return !starts_with(last, "uacme: ") ? last : last + strlen("uacme: ");
 }
 
 void failure_read(const char *words, struct failure *out)

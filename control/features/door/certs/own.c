@@ -45,7 +45,7 @@ int own_read(const struct own_secrets *secrets, struct bundle *out, struct mesh_
 		buf_puts(&text, "\n");
 	}
 	int rc = bundle_read(text.data, text.len, out, err);
-	pem_wipe(&text);
+	buf_fini_secret(&text);
 	return rc ? blame(secrets, err) : 0;
 }
 

@@ -21,8 +21,7 @@ static bool consists_of(const char *text, const char *allowed)
 
 static bool is_directory(const char *url)
 {
-	return !strncmp(url, HTTPS, strlen(HTTPS)) && !strchr(":/", url[strlen(HTTPS)]) &&
-	       consists_of(url, ALNUM "-._~:/[]%?=&+");
+	return starts_with(url, HTTPS) && !strchr(":/", url[strlen(HTTPS)]) && consists_of(url, ALNUM "-._~:/[]%?=&+");
 }
 
 static bool is_email(const char *text)

@@ -71,9 +71,7 @@ static size_t copy_blocks(const struct bytes *pem, struct buf *out)
 
 static void pem_free(struct door_pem *p)
 {
-	if (p->pem.text.data)
-		mesh_wipe(p->pem.text.data, p->pem.text.len);
-	buf_fini(&p->pem.text);
+	buf_fini_secret(&p->pem.text);
 	free(p->file);
 	free(p->names);
 	free(p->host);

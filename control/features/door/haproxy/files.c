@@ -104,8 +104,6 @@ bool door_files_exist(const struct door_files *f)
 
 void door_files_forget(struct door_files *f)
 {
-	MAP_FOREACH(&f->marks, e)
-		free(e->value);
-	map_fini(&f->marks);
+	map_free_values(&f->marks);
 	f->marks = (struct map){ 0 };
 }

@@ -58,18 +58,11 @@ void door_have_parse(struct door_have *h, enum door_question q, const char *answ
 	}
 }
 
-static void free_values(struct map *m)
-{
-	MAP_FOREACH(m, e)
-		free(e->value);
-	map_fini(m);
-}
-
 void door_have_fini(struct door_have *h)
 {
 	MAP_FOREACH(&h->backends, e)
-		free_values(e->value);
-	free_values(&h->backends);
-	free_values(&h->marks);
+		map_free_values(e->value);
+	map_free_values(&h->backends);
+	map_free_values(&h->marks);
 	*h = (struct door_have){ 0 };
 }

@@ -23,8 +23,7 @@ struct door_command *door_plan_add(struct door_plan *p, const char *expect, char
 void door_plan_fini(struct door_plan *p)
 {
 	for (size_t i = 0; i < p->commands.len; i++) {
-		mesh_wipe(p->commands.data[i].text, strlen(p->commands.data[i].text));
-		free(p->commands.data[i].text);
+		free_secret(p->commands.data[i].text);
 	}
 	vec_fini(&p->commands);
 	p->reload = false;
@@ -162,7 +161,7 @@ static void load_cert(struct door_plan *p, const struct door_pem *c, bool known)
 
 static bool is_stale_cert(const struct door_want *w, const char *key)
 {
-	return strncmp(key, DOOR_CERTS_DIR "/", strlen(DOOR_CERTS_DIR "/")) == 0 && !map_has(&w->certs, key);
+	return starts_with(key, DOOR_CERTS_DIR "/") && !map_has(&w->certs, key);
 }
 
 static void remove_certs(struct door_plan *p, const struct door_want *w, const struct door_have *h)
@@ -249,7 +248,7 @@ bool door_plan_idle(const char *answer, size_t n, struct door_plan *out)
 static char *field(struct door_words *w, const char *name)
 {
 	size_t i = 0;
-	while (i < DOOR_WORDS_MAX - 1 && strncmp(w->v[i], name, strlen(name)) != 0)
+	while (i < DOOR_WORDS_MAX - 1 && !starts_with(w->v[i], name))
 		i++;
 	return w->v[i] + (i < DOOR_WORDS_MAX - 1 ? strlen(name) : strlen(w->v[i]));
 }

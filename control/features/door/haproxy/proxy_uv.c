@@ -112,9 +112,7 @@ static void reload(struct door_proxy *p)
 
 static void clear_refused(struct door_proxy *p)
 {
-	MAP_FOREACH(&p->refused, e)
-		free(e->value);
-	map_fini(&p->refused);
+	map_free_values(&p->refused);
 	p->refused = (struct map){ 0 };
 }
 

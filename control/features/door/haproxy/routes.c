@@ -341,7 +341,7 @@ void door_routes_plan(struct door_want *w, const struct door_state *s, const str
 	MAP_FOREACH(&b.entries, e) {
 		CLEAN_FREE char *value = e->value, *line = xasprintf("%s %s", e->key, value);
 		strs_add(&lines, line);
-		if (strncmp(e->key, "=client/", strlen("=client/")) == 0)
+		if (starts_with(e->key, "=client/"))
 			map_put(&w->clients, e->key, streq(value, "yes") ? w : NULL);
 	}
 	door_text_of_lines(&w->routes, &lines);

@@ -58,8 +58,7 @@ static void on_written(uv_write_t *req, int status)
 {
 	struct write *w = CONTAINER_OF(req, struct write, req);
 	(void)status;
-	mesh_wipe(w->text.data, w->text.len);
-	buf_fini(&w->text);
+	buf_fini_secret(&w->text);
 	free(w);
 }
 
@@ -112,7 +111,7 @@ static void take_answer(struct door_runtime *r, const char *text)
 		refuse(r, c, text);
 		return;
 	}
-	if (strncmp(text, prepared, strlen(prepared)) == 0)
+	if (starts_with(text, prepared))
 		r->version = strtoul(text + strlen(prepared), NULL, 10);
 	if (r->calls.answer)
 		r->calls.answer(r->arg, r->answered, text, strlen(text));

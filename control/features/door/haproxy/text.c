@@ -13,16 +13,10 @@ void door_mark(const void *p, size_t n, char out[DOOR_MARK_MAX])
 	snprintf(out, DOOR_MARK_MAX, "%s", digest + strlen("sha256:"));
 }
 
-static int by_text(const void *a, const void *b)
-{
-	return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 void door_sort(struct str_list *l)
 {
 	size_t n = 0;
-	if (l->n > 1)
-		qsort(l->v, l->n, sizeof(*l->v), by_text);
+	strs_sort(l);
 	for (size_t i = 0; i < l->n; i++)
 		if (n && streq(l->v[n - 1], l->v[i]))
 			free(l->v[i]);

@@ -268,14 +268,12 @@ static void write_row(const struct row *r, struct jw *w)
 	jw_kstr(w, "Name", r->name);
 	jw_kstr(w, "ServiceID", r->service.s);
 	jw_kstr(w, "Service", service_text(r));
-	jw_key(w, "Codes");
-	jw_open(w, '{');
+	jw_kopen(w, "Codes", '{');
 	for (size_t i = 0; i < r->codes.len; i++)
 		jw_kint(w, code_text(r->codes.data[i].code, text), (int64_t)r->codes.data[i].count);
 	jw_close(w, '}');
 	jw_kint(w, "Milliseconds", (int64_t)r->ms);
-	jw_key(w, "Within");
-	jw_open(w, '{');
+	jw_kopen(w, "Within", '{');
 	for (size_t i = 0; i <= LIMITS; i++) {
 		snprintf(text, sizeof(text), "%u", i < LIMITS ? limits_ms[i] : 0);
 		if (r->within[i])

@@ -251,8 +251,12 @@ static int start(struct door *d, const struct door_place *at, struct mesh_err *e
 	supervisor_end(d->dir); /* one that could not be adopted */
 	s.user = door_user_find();
 	int rc = door_dir_make(d->dir, s.user, err);
-	rc = rc ? rc : door_place_save(d->dir, at, err);
-	rc = rc ? rc : open_ports(d, ports, err);
+	if (rc)
+		return rc;
+	rc = door_place_save(d->dir, at, err);
+	if (rc)
+		return rc;
+	rc = open_ports(d, ports, err);
 	if (rc)
 		return rc;
 	CLEAN_CLOSE int requests = s.requests = door_requests_open(d->config.run_dir);

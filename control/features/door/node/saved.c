@@ -30,13 +30,6 @@ bool door_place_load(const char *dir, struct door_place *out)
 	return whole;
 }
 
-static void wipe(struct buf *b)
-{
-	if (b->len)
-		mesh_wipe(b->data, b->len);
-	buf_fini(b);
-}
-
 static void add_net(struct wire_assign *a, struct dp_change c)
 {
 	struct dp_change *last = LIST_ADD(&a->net.changes);
@@ -70,7 +63,7 @@ int door_state_save(const char *dir, const struct door_state *s, const node_id *
 	free(a.door.changes.v);
 	CLEAN_FREE char *path = xasprintf(STATE, dir);
 	int rc = fs_write(path, b.data, b.len, 0600, FS_CACHED, err);
-	wipe(&b);
+	buf_fini_secret(&b);
 	return rc;
 }
 
@@ -87,7 +80,7 @@ bool door_state_load(const char *dir, struct door_state *s, node_id *self)
 		(void)door_state_apply(s, &a.net, &a.door); /* all has changed */
 	}
 	sch_clear(&wire_assign_schema, &a);
-	wipe(&b);
+	buf_fini_secret(&b);
 	return whole;
 }
 

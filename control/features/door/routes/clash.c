@@ -7,19 +7,11 @@ bool route_may_have(const struct md_service *svc, const char *host)
 	return hosts && strcasestr(hosts, host);
 }
 
-static bool same_list(const struct str_list *a, const struct str_list *b)
-{
-	for (size_t i = 0; i < a->n; i++)
-		if (!strs_has(b, a->v[i]))
-			return false;
-	return a->n == b->n;
-}
-
 /* A service that says nothing about the certificate takes that of the others. */
 static bool want_other_certificates(const struct md_http *a, const struct md_http *b)
 {
 	bool both_say = (a->secrets.n || a->issuer) && (b->secrets.n || b->issuer);
-	return both_say && (a->issuer != b->issuer || !same_list(&a->secrets, &b->secrets));
+	return both_say && (a->issuer != b->issuer || !strs_same_set(&a->secrets, &b->secrets));
 }
 
 /* NULL: they go together. */

@@ -19,7 +19,7 @@ static int finish_with_key(struct buf *pem, struct certify_key *key, struct byte
 		bytes_set(out, pem->data, pem->len);
 	}
 	crypto_secret_clear(&der);
-	pem_wipe(pem);
+	buf_fini_secret(pem);
 	return rc;
 }
 

@@ -200,7 +200,7 @@ static int assemble(const struct pem_blocks *blocks, struct bundle *out, struct 
 		out->not_before = leaf->info.not_before;
 		out->not_after = leaf->info.not_after;
 	}
-	pem_wipe(&pem);
+	buf_fini_secret(&pem);
 	return rc;
 }
 

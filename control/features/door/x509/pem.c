@@ -29,7 +29,7 @@ static bool read_block(char **at, struct pem_blocks *all)
 {
 	struct pem_block *out = LIST_ADD(&all->list);
 	size_t n = strspn(*at, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789 ");
-	if (!n || n > LABEL_MAX || strncmp(*at + n, DASHES, strlen(DASHES)))
+	if (!n || n > LABEL_MAX || !starts_with(*at + n, DASHES))
 		return false;
 	out->label = xstrndup(*at, n);
 	CLEAN_FREE char *last_line = xasprintf(DASHES "END %s" DASHES, out->label);
@@ -93,11 +93,4 @@ void pem_put(struct buf *out, const char *label, const struct bytes *der)
 		buf_puts(out, "\n");
 	}
 	buf_printf(out, DASHES "END %s" DASHES "\n", label);
-}
-
-void pem_wipe(struct buf *b)
-{
-	if (b->data)
-		mesh_wipe(b->data, b->len);
-	buf_fini(b);
 }

@@ -23,5 +23,3 @@ void pem_fini(struct pem_blocks *b);
 /* The first block with this label, or NULL. */
 const struct pem_block *pem_find(const struct pem_blocks *b, const char *label);
 void pem_put(struct buf *out, const char *label, const struct bytes *der);
-/* Wipes and frees a buffer that has held a key. */
-void pem_wipe(struct buf *b);

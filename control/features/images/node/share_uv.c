@@ -222,8 +222,7 @@ static void on_found(void *arg, const struct wire_found *found)
 	struct fetch *x = arg;
 	x->find = NULL;
 	strs_clear(&x->nodes);
-	for (size_t i = 0; i < found->nodes.n; i++)
-		strs_add(&x->nodes, found->nodes.v[i]);
+	strs_add_all(&x->nodes, &found->nodes);
 	/* The managers may have another image under that name by now. */
 	bool same = !found->id || streq(found->id, x->id) || drop_bytes(x);
 	str_set(&x->id, found->id);
@@ -326,8 +325,7 @@ static bool dial(struct fetch *x, const char *node)
 	strs_add(&call.args, x->id ? x->id : x->f->ref);
 	if (x->rest)
 		strs_add(&call.args, tail);
-	for (size_t i = 0; i < x->f->have.n; i++)
-		strs_add(&call.args, x->f->have.v[i]);
+	strs_add_all(&call.args, &x->f->have);
 	x->before = x->bytes;
 	image_packed_free(x->packed);
 	x->packed = x->rest ? NULL : image_packed_new();

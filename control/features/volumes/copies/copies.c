@@ -71,8 +71,7 @@ void volume_bind(struct md_volume *v, const char *service, const struct md_node 
 	for (size_t i = 0; i < v->copies.n; i++)
 		if (&v->copies.v[i] != to)
 			unbind(&v->copies.v[i], service);
-	if (!strs_has(&to->services, service))
-		strs_add(&to->services, service);
+	strs_add_once(&to->services, service);
 	to->old = to->moved = false;
 	v->forgotten = false;
 }
@@ -92,8 +91,7 @@ void volume_switch(struct md_volume *v, const char *from, const struct md_node *
 	if (!last || last == next)
 		return;
 	for (size_t i = 0; i < last->services.n; i++)
-		if (!strs_has(&next->services, last->services.v[i]))
-			strs_add(&next->services, last->services.v[i]);
+		strs_add_once(&next->services, last->services.v[i]);
 	give_up(last);
 }
 

@@ -33,12 +33,6 @@ static size_t n_copies(const struct ask *a)
 	return a->v ? a->v->copies.n : 0;
 }
 
-static void add_once(struct str_list *l, const char *s)
-{
-	if (!strs_has(l, s))
-		strs_add(l, s);
-}
-
 /* ---- earlier tasks ---- */
 
 /* The newest earlier task that had the volume on a node, or NULL. ran: one that its node rejected does not count. */
@@ -223,7 +217,7 @@ static void require(struct volume_plan *p, const struct ask *a, const char *node
 	}
 	mesh_id_set(p->node.s, node);
 	str_set(&p->hostname, host);
-	add_once(&p->volumes, a->name);
+	strs_add_once(&p->volumes, a->name);
 	if (several_in_use(a))
 		str_set(&p->from, host);
 }
@@ -239,7 +233,7 @@ static void mind_old_copies(struct volume_plan *p, const struct ask *a)
 		const struct md_volume_copy *c = &a->v->copies.v[i];
 		if (!c->old || !md_volume_copy_has_data(c) || !node_of(a->tx, c->node.s))
 			continue;
-		add_once(&p->avoid, c->node.s);
+		strs_add_once(&p->avoid, c->node.s);
 		if (!p->old)
 			p->old = xstrdup(a->name);
 		if (!a->v->forgotten && !allowed)

@@ -99,14 +99,6 @@ bool volume_reports_pending(const struct volume_reports *r)
 
 /* ---- what a node lists ---- */
 
-static bool same_names(const struct str_list *a, const struct str_list *b)
-{
-	for (size_t i = 0; i < a->n; i++)
-		if (!strs_has(b, a->v[i]))
-			return false;
-	return a->n == b->n;
-}
-
 /* When the report of a copy is to be stored; INT64_MAX: it has nothing new. */
 static int64_t store_time(const struct md_volume_copy *c, const struct wire_volume *w, const struct md_node *n,
                           int64_t now)
@@ -119,7 +111,7 @@ static int64_t store_time(const struct md_volume_copy *c, const struct wire_volu
 	if (change >= SIZE_STEP && w->size / 2 >= c->size)
 		return now;
 	if ((change >= SIZE_STEP && change >= c->size / 8) || c->empty != w->empty ||
-	    !same_names(&c->containers, &w->containers))
+	    !strs_same_set(&c->containers, &w->containers))
 		return last + VOLUME_STORE_SOON;
 	return change || (w->size >= 0 && w->written_at != c->written_at) ? last + VOLUME_STORE_LATE : INT64_MAX;
 }
@@ -159,8 +151,7 @@ static void store_copy(struct store_tx *tx, const struct wire_volume *w, const s
 		c->written_at = w->written_at;
 	}
 	strs_clear(&c->containers);
-	for (size_t i = 0; i < w->containers.n; i++)
-		strs_add(&c->containers, w->containers.v[i]);
+	strs_add_all(&c->containers, &w->containers);
 }
 
 /* Returns how many copies it has changed. */

@@ -41,8 +41,7 @@ static struct md_task *sum_of(struct mover *mv, const struct move_group *g)
 	mesh_id_make(mv->orch->rng, sum->meta.id);
 	mesh_id_set(sum->service.s, first->meta.id);
 	sum->desired_state = MD_TASK_READY;
-	for (size_t i = 0; i < first->spec.labels.n; i++)
-		smap_set(&sum->service_labels, first->spec.labels.v[i].key, first->spec.labels.v[i].value);
+	smap_set_all(&sum->service_labels, &first->spec.labels);
 	for (size_t i = 0; i < g->slots.len; i++) {
 		const struct md_task_spec *t = &g->slots.data[i].service->spec.task;
 		pod_add_needs(sum, g->slots.data[i].service);

@@ -11,12 +11,6 @@ static bool is_global(const struct md_service *s)
 	return s->spec.mode.global || s->spec.mode.global_job;
 }
 
-const char *move_hostname(const struct store *s, const char *node)
-{
-	const struct md_node *n = store_get(s, STORE_NODE, node);
-	return n && n->description.hostname ? n->description.hostname : node;
-}
-
 const struct md_move *move_of(const struct store *s, const char *volume, const char *from)
 {
 	STORE_EACH(s, STORE_MOVE, struct md_move, m)
@@ -162,8 +156,7 @@ void move_group_init(struct move_group *g, const struct store_tx *tx, const char
 {
 	*g = (struct move_group){ 0 };
 	mesh_id_set(g->from.s, from);
-	for (size_t i = 0; i < volumes->n; i++)
-		strs_add(&g->volumes, volumes->v[i]);
+	strs_add_all(&g->volumes, volumes);
 	for (size_t i = 0; i < g->volumes.n; i++)
 		add_users(g, tx, g->volumes.v[i]);
 }

@@ -44,5 +44,3 @@ bool move_binds(const struct store *s, const struct md_move *m, const struct md_
 const struct md_move *move_of(const struct store *s, const char *volume, const char *from);
 /* Bytes of the volumes' copies on a node, as far as they are measured. */
 int64_t move_bytes(const struct store_tx *tx, const struct str_list *volumes, const char *node);
-/* For messages; also of a node that was removed. */
-const char *move_hostname(const struct store *s, const char *node);

@@ -240,7 +240,7 @@ static void successor_failed(struct run *r, const struct md_task *t)
 {
 	CLEAN_FREE char *why =
 		xasprintf("%s.%llu cannot run on %s: %s", t->service_name, (unsigned long long)t->slot,
-	                  move_hostname(r->mv->s, t->node.s), t->status.err ? t->status.err : "it has ended");
+	                  store_node_name(r->mv->s, t->node.s), t->status.err ? t->status.err : "it has ended");
 	fail(r, why);
 }
 

@@ -46,8 +46,7 @@ static bool is_needed(const struct store *s, const char *volume, const struct md
 static void keep(struct map *orders, const char *node, const char *volume)
 {
 	struct wire_moves *l = list_of(orders, node);
-	if (!strs_has(&l->kept, volume))
-		strs_add(&l->kept, volume);
+	strs_add_once(&l->kept, volume);
 }
 
 void move_orders_init(struct map *out, const struct store *s)

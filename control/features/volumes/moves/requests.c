@@ -58,7 +58,7 @@ static int make_way(struct store_tx *tx, const struct move_group *g, struct mesh
 			return mesh_fail(
 				err, MESH_E_CONFLICT,
 				"%s is moving to %s. Wait for that, or end it: meshctl volume move --cancel %s",
-				g->volumes.v[i], move_hostname(s, m->to.s), g->volumes.v[i]);
+				g->volumes.v[i], store_node_name(s, m->to.s), g->volumes.v[i]);
 		if (m)
 			move_cancel(tx, m->meta.id, "a user has chosen another node");
 	}

@@ -59,7 +59,7 @@ static void on_line(void *arg, const char *line)
 {
 	struct volume_job *j = arg;
 	struct volume_progress p;
-	if (!strncmp(line, "error ", 6) && !*j->why)
+	if (starts_with(line, "error ") && !*j->why)
 		snprintf(j->why, sizeof(j->why), "%s", line + 6);
 	else if (j->ops->on_progress && sscanf(line, "progress %" SCNu64 " %" SCNu64 " %" SCNu64, &p.done_bytes,
 	                                       &p.total_bytes, &p.sent_bytes) == 3)

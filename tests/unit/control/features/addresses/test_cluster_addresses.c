@@ -124,7 +124,7 @@ static void create_held(const char *addr)
 	report_on(addr, "n1", DP_ADDRESS_STANDBY);
 	report_on(addr, "n2", DP_ADDRESS_STANDBY);
 	report_on(addr, "n3", DP_ADDRESS_STANDBY);
-	report_on(addr, address_node_name(w.s, get(addr)->nodes.v[0]), DP_ADDRESS_HELD);
+	report_on(addr, store_node_name(w.s, get(addr)->nodes.v[0]), DP_ADDRESS_HELD);
 }
 
 static void create_routed(const char *addr)
@@ -142,9 +142,9 @@ static const char *picture(const char *addr)
 	const struct md_address *a = get(addr);
 	struct buf b = { 0 };
 	for (size_t i = 0; i < a->nodes.n; i++)
-		buf_printf(&b, "%s%s", i ? " " : "", address_node_name(w.s, a->nodes.v[i]));
-	snprintf(text, sizeof(text), "%s, held by %s, turn %llu%s%s", buf_str(&b), address_node_name(w.s, a->holder.s),
-	         (unsigned long long)a->turn, ID_EMPTY(a->target) ? "" : " to ", address_node_name(w.s, a->target.s));
+		buf_printf(&b, "%s%s", i ? " " : "", store_node_name(w.s, a->nodes.v[i]));
+	snprintf(text, sizeof(text), "%s, held by %s, turn %llu%s%s", buf_str(&b), store_node_name(w.s, a->holder.s),
+	         (unsigned long long)a->turn, ID_EMPTY(a->target) ? "" : " to ", store_node_name(w.s, a->target.s));
 	buf_fini(&b);
 	return text;
 }
