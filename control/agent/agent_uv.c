@@ -223,8 +223,8 @@ void agent_remove(struct agent *a, const char *task)
 
 void agent_assign_only(struct agent *a, const char *const *tasks, size_t n)
 {
-	struct map keep = { 0 };
-	struct str_list gone = { 0 };
+	CLEAN_MAP struct map keep = { 0 };
+	CLEAN_STRS struct str_list gone = { 0 };
 	for (size_t i = 0; i < n; i++)
 		map_put(&keep, tasks[i], &keep);
 	MAP_FOREACH(&a->tasks, e)
@@ -233,8 +233,6 @@ void agent_assign_only(struct agent *a, const char *const *tasks, size_t n)
 	for (size_t i = 0; i < gone.n; i++)
 		agent_remove(a, gone.v[i]);
 	leases_on_snapshot(a, &keep);
-	strs_clear(&gone);
-	map_fini(&keep);
 }
 
 static void nothing_run(struct work *w)

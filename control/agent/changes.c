@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "control/agent/oci/spec.h"
+#include "base/fs.h"
 
 struct diff {
 	const char *upper, *lower;
@@ -59,15 +60,13 @@ static bool exists(const char *root, const char *path, struct stat *st)
 static void add_hidden(struct diff *l, const char *path)
 {
 	CLEAN_FREE char *dir = xasprintf("%s%s", l->lower, path);
-	DIR *d = opendir(dir);
+	CLEAN_DIR DIR *d = opendir(dir);
 	for (struct dirent *e; d && (e = readdir(d));) {
 		struct stat st;
 		CLEAN_FREE char *at = xasprintf("%s/%s", path, e->d_name);
 		if (strcmp(e->d_name, ".") && strcmp(e->d_name, "..") && !exists(l->upper, at, &st))
 			add(l, at, CHANGE_DELETED);
 	}
-	if (d)
-		closedir(d);
 }
 
 /* itself: is path a mount point? Otherwise: is there a mount point below it? */

@@ -21,11 +21,10 @@ static SCHEMA(overlays_schema, overlays, overlays_fields);
 void overlays_open(struct agent *a)
 {
 	CLEAN_FREE char *path = xasprintf("%s/overlays", a->run_dir);
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	/* Without the file, the names come with the manager's next message. */
 	if (!fs_read(path, FILE_MAX, &b, NULL) && sch_decode(&overlays_schema, &a->overlays, b.data, b.len))
 		sch_clear(&overlays_schema, &a->overlays);
-	buf_fini(&b);
 }
 
 void overlays_close(struct agent *a)
@@ -37,14 +36,13 @@ static void save(const struct agent *a)
 {
 	CLEAN_FREE char *path = xasprintf("%s/overlays", a->run_dir);
 	struct mesh_err err = { 0 };
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	sch_encode(&overlays_schema, &a->overlays, &b);
 	if (!b.len)
 		(void)unlink(path); /* there may be none */
 	else if (fs_write(path, b.data, b.len, 0600, FS_CACHED, &err))
 		log_warn("the names of networks will be missing after a restart, until a manager answers reason=\"%s\"",
 		         err.msg);
-	buf_fini(&b);
 }
 
 static struct overlay *find_id(const struct overlays *o, const char *id)

@@ -98,10 +98,8 @@ json_t *image_json_parse(const char *json, size_t n, const struct go_field *type
 
 json_t *image_config_tree(const char *path)
 {
-	struct buf b = { 0 };
-	json_t *root = fs_read(path, MAX_JSON, &b, NULL) ? NULL : gojson_tree((char *)b.data, b.len, config_type);
-	buf_fini(&b);
-	return root;
+	CLEAN_BUF struct buf b = { 0 };
+	return fs_read(path, MAX_JSON, &b, NULL) ? NULL : gojson_tree((char *)b.data, b.len, config_type);
 }
 
 /* Takes all that can be read, also after an error. */

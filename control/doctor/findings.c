@@ -309,7 +309,7 @@ static void blame_control(struct buf *b, const struct doctor_node *d, const stru
 static void control_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to,
                         const struct doctor_peer *p)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	if (!p->control || !*p->control || streq(p->control, "ok"))
 		return;
 	blame_control(&b, d, to, is_refusal(p->control));
@@ -320,7 +320,6 @@ static void control_way(struct survey *sv, const struct doctor_node *d, const st
 	                                       : "open the port (2377/tcp unless chosen otherwise) between all nodes",
 	                               "cannot reach the manager's control port: %s%s", p->control, buf_str(&b));
 	str_set(&f->peer, to->hostname);
-	buf_fini(&b);
 }
 
 static void images_way(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to,
@@ -349,7 +348,7 @@ const struct doctor_peer *doctor_peer_of(const struct doctor_node *d, const node
 static void closed_port(struct survey *sv, const char *check, const struct doctor_node *d, const struct doctor_node *to,
                         uint32_t port, const char *effect)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	char mend[160], what[32];
 	snprintf(what, sizeof(what), "UDP port %u", port);
 	doctor_blame(&b, d, to, what);
@@ -358,7 +357,6 @@ static void closed_port(struct survey *sv, const char *check, const struct docto
 	struct doctor_finding *f = add(sv, DOCTOR_ERROR, check, d, mend,
 	                               "no packet to UDP port %u gets there and back: %s%s", port, effect, buf_str(&b));
 	str_set(&f->peer, to->hostname);
-	buf_fini(&b);
 }
 
 /* Reports that from's packets reach d with another source than from's address. False: nothing says so. */
@@ -388,7 +386,7 @@ static bool wrong_source(struct survey *sv, const struct doctor_node *d, const s
 /* The tunnel of a node behind NAT runs inside another one, which has a port of its own. */
 static void no_path(struct survey *sv, const struct doctor_node *d, const struct doctor_node *to)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	CLEAN_FREE char *what = xasprintf("UDP port %u", sv->port + DOCTOR_NAT_PORT);
 	CLEAN_FREE char *mend = xasprintf("let %s in at the nodes that are not behind NAT, and out at the routers; "
 	                                  "upgrade nodes of older releases",
@@ -399,7 +397,6 @@ static void no_path(struct survey *sv, const struct doctor_node *d, const struct
 	                               "%s, neither directly nor through another node%s",
 	                               d->hostname, what, to->hostname, buf_str(&b));
 	str_set(&f->peer, to->hostname);
-	buf_fini(&b);
 }
 
 /* A probe needs both directions, so a lost one does not tell which direction fails: report a pair once. */
@@ -413,13 +410,12 @@ static void tunnel_way(struct survey *sv, const struct doctor_node *d, const str
 		no_path(sv, own ? d : to, own ? to : d);
 		return;
 	}
-	struct buf rules = { 0 };
+	CLEAN_BUF struct buf rules = { 0 };
 	CLEAN_FREE char *what = xasprintf("UDP port %u", sv->port);
 	blame(&rules, d, to, what, false);
 	blame(&rules, to, d, what, false);
 	if (rules.len || (!wrong_source(sv, d, to) && !wrong_source(sv, to, d)))
 		closed_port(sv, "tunnel", d, to, sv->port, "tasks of the two cannot talk");
-	buf_fini(&rules);
 }
 
 /* Only a pair of which both have something to encrypt for the other can agree on a key. */

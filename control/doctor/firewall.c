@@ -200,7 +200,7 @@ static void put_expr(struct buf *b, const json_t *e)
 
 static void found(struct walk *w, const char *chain, const json_t *exprs, bool maybe)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	const json_t *e;
 	size_t i;
 	json_array_foreach(exprs, i, e)
@@ -208,7 +208,6 @@ static void found(struct walk *w, const char *chain, const json_t *exprs, bool m
 	snprintf(w->out->where, sizeof(w->out->where), "table %s %s, chain %s", w->family, w->table, chain);
 	snprintf(w->out->text, sizeof(w->out->text), "%s", exprs ? buf_str(&b) : "policy drop");
 	w->out->maybe = maybe;
-	buf_fini(&b);
 }
 
 static enum verdict walk_chain(struct walk *w, const char *chain, unsigned depth);

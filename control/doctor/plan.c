@@ -583,7 +583,7 @@ void doctor_plan_fini(struct doctor_plan *p)
 
 void doctor_plan_args(const struct doctor_plan *p, struct str_list *connect, struct str_list *check)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	char from[IP_ADDR_TEXT_MAX], to[IP_ADDR_TEXT_MAX];
 	for (size_t i = 0; i < p->attempts.len; i++) {
 		const struct doctor_attempt *a = &p->attempts.data[i];
@@ -598,7 +598,6 @@ void doctor_plan_args(const struct doctor_plan *p, struct str_list *connect, str
 		strs_add(check, buf_str(&b));
 		buf_clear(&b);
 	}
-	buf_fini(&b);
 }
 
 void doctor_plan_note(struct doctor_plan *p, const char *node, const struct doctor_news *news)

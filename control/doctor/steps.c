@@ -357,7 +357,7 @@ static void put_names(struct buf *b, const char *why, const struct str_list *nam
 /* A node's own connection does not come in by a link, so these addresses are checked less. */
 static void put_own_only(const struct inquiry *q, struct buf *b)
 {
-	struct str_list names = { 0 };
+	CLEAN_STRS struct str_list names = { 0 };
 	char text[IP_ADDR_TEXT_MAX];
 	for (size_t i = 0; i < q->plan->attempts.len && names.n < ADDRESSES_SHOWN; i++) {
 		const struct doctor_attempt *a = &q->plan->attempts.data[i];
@@ -369,13 +369,12 @@ static void put_own_only(const struct inquiry *q, struct buf *b)
 	}
 	put_names(b, "; tried only from their own node: ", &names);
 	buf_puts(b, names.n == ADDRESSES_SHOWN ? ", ..." : "");
-	strs_clear(&names);
 }
 
 static void report_counts(const struct inquiry *q, bool well, struct doctor_findings *out)
 {
 	size_t ports = 0, tasks = 0, untried = 0;
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	for (size_t i = 0; i < q->plan->attempts.len; i++) {
 		const struct doctor_attempt *a = &q->plan->attempts.data[i];
 		bool port = a->kind == DOCTOR_OWN || a->kind == DOCTOR_OTHER,
@@ -402,7 +401,6 @@ static void report_counts(const struct inquiry *q, bool well, struct doctor_find
 		add_finding(out, severity, q->nodes[0].hostname, "", "",
 		            xasprintf("connections that were opened: %zu to published TCP ports, %zu between tasks%s",
 		                      ports, tasks, buf_str(&b)));
-	buf_fini(&b);
 }
 
 void doctor_plan_find(const struct doctor_plan *p, const struct doctor_node *nodes, size_t n, uint32_t port,

@@ -220,10 +220,8 @@ static char *marker(const struct build *b, const char *name)
 static bool has(const struct build *b, const char *name, const struct image *i)
 {
 	CLEAN_FREE char *path = marker(b, name);
-	struct buf id = { 0 };
-	bool yes = fs_read(path, 100, &id, NULL) == 0 && streq(buf_str(&id), i->id);
-	buf_fini(&id);
-	return yes;
+	CLEAN_BUF struct buf id = { 0 };
+	return fs_read(path, 100, &id, NULL) == 0 && streq(buf_str(&id), i->id);
 }
 
 static void base_done(struct build *b)

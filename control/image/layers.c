@@ -167,7 +167,7 @@ void layers_sweep(struct images *im)
 		vec_remove(&im->layers, i);
 	}
 	snprintf(path, sizeof(path), "%s/layers", im->dir);
-	DIR *d = opendir(path);
+	CLEAN_DIR DIR *d = opendir(path);
 	for (struct dirent *e; d && (e = readdir(d));) {
 		unsigned long number = strtoul(e->d_name, NULL, 10);
 		bool known = e->d_name[0] == '.' || !number;
@@ -177,8 +177,6 @@ void layers_sweep(struct images *im)
 		if (!known)
 			fs_remove_tree(path);
 	}
-	if (d)
-		closedir(d);
 }
 
 int image_need_layers(const struct images *im, const struct image *img, struct str_list *hold, struct mesh_err *err)

@@ -9,7 +9,7 @@ static int read_manifest(struct unpack *u, const struct image_pointer *p, int de
                          struct mesh_err *err)
 {
 	struct image_index x = { 0 };
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	char want[3][32];
 	memcpy(want, u->want, sizeof(want));
 	if (!want[1][0])
@@ -26,14 +26,13 @@ static int read_manifest(struct unpack *u, const struct image_pointer *p, int de
 			                 : read_manifest(u, next, depth + 1, out, err);
 	}
 	image_index_clear(&x);
-	buf_fini(&b);
 	return rc;
 }
 
 static int read_index(struct unpack *u, struct mesh_err *err)
 {
 	struct image_index x = { 0 };
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	int rc = archive_read(&u->archive, "index.json", &b, err);
 	if (!rc)
 		rc = image_index_read((char *)b.data, b.len, &x, err);
@@ -51,7 +50,6 @@ static int read_index(struct unpack *u, struct mesh_err *err)
 			strs_add(&p->tags, name);
 	}
 	image_index_clear(&x);
-	buf_fini(&b);
 	return rc;
 }
 

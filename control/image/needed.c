@@ -52,7 +52,7 @@ struct image_facts images_facts(const struct images *im, const struct image *i)
 
 size_t images_unneeded(struct images *im, const struct str_list *refs, const struct image ***out)
 {
-	struct map needed = { 0 };
+	CLEAN_MAP struct map needed = { 0 };
 	char container[65];
 	size_t n = 0;
 	for (size_t k = 0; refs && k < refs->n; k++) {
@@ -67,6 +67,5 @@ size_t images_unneeded(struct images *im, const struct str_list *refs, const str
 		    (!im->use || im->use(im->use_arg, i->id, container) == IMAGE_UNUSED))
 			(*out)[n++] = i;
 	}
-	map_fini(&needed);
 	return n;
 }

@@ -96,7 +96,7 @@ int node_check_list(struct pull *p, struct mesh_err *err)
 	int rc = 0;
 	for (size_t i = 0; i < a->n && !rc; i++) {
 		const char *name = a->v[i].name;
-		struct buf b = { 0 };
+		CLEAN_BUF struct buf b = { 0 };
 		if (!starts_with(name, "manifests/") || strspn(name + 10, "0123456789abcdef") != 64 || name[74])
 			continue;
 		CLEAN_FREE char *path = xasprintf("%s/%s", dir, name + 10);
@@ -106,7 +106,6 @@ int node_check_list(struct pull *p, struct mesh_err *err)
 			rc = archive_read(a, name, &b, err);
 		if (!rc)
 			rc = fs_write(path, b.data, b.len, 0600, FS_CACHED, err);
-		buf_fini(&b);
 	}
 	return rc;
 }

@@ -26,12 +26,11 @@ struct stack {
 static int read_implied(const char *layer, struct map *out)
 {
 	CLEAN_FREE char *path = xasprintf("%s" LAYER_IMPLIED, layer);
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	int rc = fs_read(path, LIST_MAX, &b, NULL);
 	const char *all = buf_str(&b);
 	for (size_t at = 0; !rc && at < b.len; at += strlen(all + at) + 1)
 		(void)map_put(out, all + at, NULL);
-	buf_fini(&b);
 	return rc == -ENOENT ? 0 : rc;
 }
 

@@ -148,18 +148,15 @@ static bool failing(struct job *j, struct mesh_err *err)
 static void add_documents(const struct images *im, const char *from, const struct image *img)
 {
 	CLEAN_FREE char *dir = image_dir(im, img->id), *to = xasprintf("%s/manifests", dir);
-	DIR *d = opendir(from);
+	CLEAN_DIR DIR *d = opendir(from);
 	if (d)
 		(void)mkdir(to, 0700);
 	for (struct dirent *e; d && (e = readdir(d));) {
 		CLEAN_FREE char *path = xasprintf("%s/%s", from, e->d_name), *new = xasprintf("%s/%s", to, e->d_name);
-		struct buf b = { 0 };
+		CLEAN_BUF struct buf b = { 0 };
 		if (e->d_name[0] != '.' && access(new, F_OK) && !fs_read(path, DOCUMENT_MAX, &b, NULL))
 			(void)!fs_write(new, b.data, b.len, 0600, FS_SYNC, NULL);
-		buf_fini(&b);
 	}
-	if (d)
-		closedir(d);
 }
 
 static void stored(struct job *j, const struct new_image *n, struct image *img)

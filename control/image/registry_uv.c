@@ -27,12 +27,11 @@ static bool list_has_host(const char *list, const char *host, size_t n)
 static bool is_insecure(const char *normalized)
 {
 	size_t n = strcspn(normalized, "/");
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	bool yes =
 		image_ref_on_loopback(normalized) || list_has_host(getenv("MESH_INSECURE_REGISTRIES"), normalized, n);
 	if (!yes && fs_read(INSECURE_FILE, STORE_FILE_MAX, &b, NULL) == 0)
 		yes = list_has_host(buf_str(&b), normalized, n);
-	buf_fini(&b);
 	return yes;
 }
 
@@ -75,7 +74,7 @@ int registry_run(struct job *j, const char *verb, const struct str_list *more, c
 	CLEAN_FREE char *shim = xstrdup(j->im->shim), *program = xasprintf("%s/mesh-registry", dirname(shim)),
 			*auth = xasprintf("%s/auth.json", j->tmp);
 	const char *const first[] = { "mesh-registry", verb, "-a", auth };
-	struct str_list args = { 0 };
+	CLEAN_STRS struct str_list args = { 0 };
 	struct mesh_err err = { 0 };
 	int rc = write_auth(j, auth, &err);
 	if (rc) {
@@ -90,7 +89,6 @@ int registry_run(struct job *j, const char *verb, const struct str_list *more, c
 		add_sources(j, &args);
 	strs_add_all(&args, more);
 	job_run_list(j, program, &args, line, done);
-	strs_clear(&args);
 	return 0;
 }
 

@@ -49,7 +49,7 @@ static void add_image(struct images *im, const struct leaving *l, const struct s
 /* With it the archive is an OCI layout too, as the engine's is since version 25. */
 static void add_oci_manifest(const struct leaving *l, struct str_list *args)
 {
-	struct buf blobs = { 0 }, refs = { 0 };
+	CLEAN_BUF struct buf blobs = { 0 }, refs = { 0 };
 	char full[512];
 	const json_t *tag;
 	size_t k;
@@ -62,8 +62,6 @@ static void add_oci_manifest(const struct leaving *l, struct str_list *args)
 	strs_add(args, "manifest");
 	strs_add(args, buf_str(&blobs));
 	strs_add(args, buf_str(&refs));
-	buf_fini(&blobs);
-	buf_fini(&refs);
 }
 
 /* Takes manifest. */

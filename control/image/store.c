@@ -79,7 +79,7 @@ void image_free(struct image *i)
 int image_index_save(struct images *im, struct mesh_err *err)
 {
 	struct index_file f = { 0 };
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	char path[PATH_MAX];
 	for (size_t i = 0; i < im->all.len; i++) {
 		struct image *img = im->all.data[i];
@@ -107,7 +107,6 @@ int image_index_save(struct images *im, struct mesh_err *err)
 		(void)unlink(copy); /* the next start makes it again */
 	snprintf(path, sizeof(path), "%s/index", im->dir);
 	int rc = fs_write(path, b.data, b.len, 0600, FS_SYNC, err);
-	buf_fini(&b);
 	sch_clear(&index_schema, &f);
 	return rc;
 }
@@ -155,7 +154,7 @@ static bool read_index(const char *path, struct buf *b)
 static void mend_index(const struct images *im, const char *path)
 {
 	CLEAN_FREE char *copy_path = xasprintf("%s/" INDEX_COPY, im->dir);
-	struct buf index = { 0 }, copy = { 0 };
+	CLEAN_BUF struct buf index = { 0 }, copy = { 0 };
 	struct mesh_err err = { 0 };
 	bool has_index = read_index(path, &index), has_copy = read_index(copy_path, &copy);
 	bool begins = has_copy && index.len <= copy.len && (!index.len || !memcmp(index.data, copy.data, index.len));
@@ -168,14 +167,12 @@ static void mend_index(const struct images *im, const char *path)
 	}
 	if (rc)
 		log_warn("a file and its copy differ reason=\"%s\"", mesh_err_text(&err, rc));
-	buf_fini(&index);
-	buf_fini(&copy);
 }
 
 int image_index_load(struct images *im, struct mesh_err *err)
 {
 	struct index_file f = { 0 };
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	char path[PATH_MAX];
 	snprintf(path, sizeof(path), "%s/index", im->dir);
 	mend_index(im, path);
@@ -219,14 +216,13 @@ int image_index_load(struct images *im, struct mesh_err *err)
 		r->tags = r->digests = (struct str_list){ 0 };
 		vec_push(&im->all, img);
 	}
-	buf_fini(&b);
 	sch_clear(&index_schema, &f);
 	return rc;
 }
 
 void image_sweep(struct images *im)
 {
-	DIR *d = opendir(im->dir);
+	CLEAN_DIR DIR *d = opendir(im->dir);
 	for (struct dirent *e; d && (e = readdir(d));) {
 		char path[PATH_MAX];
 		bool known = e->d_name[0] == '.' || streq(e->d_name, "index") || streq(e->d_name, "layers");
@@ -237,8 +233,6 @@ void image_sweep(struct images *im)
 		snprintf(path, sizeof(path), "%s/%s", im->dir, e->d_name);
 		fs_remove_tree(path);
 	}
-	if (d)
-		closedir(d);
 }
 
 /* ---- lookup ---- */

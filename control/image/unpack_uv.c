@@ -223,7 +223,7 @@ static int begin(struct unpack *u, const struct buf *json, const struct image_co
 static int add_image(struct unpack *u, struct mesh_err *err)
 {
 	struct image_config c = { 0 };
-	struct buf json = { 0 };
+	CLEAN_BUF struct buf json = { 0 };
 	int rc = archive_read(&u->archive, u->parts.v[u->new_images.len].config, &json, err);
 	if (!rc)
 		rc = image_config_parse((char *)json.data, json.len, &c, err);
@@ -239,7 +239,6 @@ static int add_image(struct unpack *u, struct mesh_err *err)
 		rc = 1;
 	}
 	image_config_clear(&c);
-	buf_fini(&json);
 	return rc;
 }
 

@@ -14,7 +14,7 @@
 
 static json_t *read_document(const char *dir, const char *digest)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	char is[72];
 	json_t *doc = NULL;
 	if (!starts_with(digest, "sha256:") || strspn(digest + 7, "0123456789abcdef") != 64 || digest[71])
@@ -25,7 +25,6 @@ static json_t *read_document(const char *dir, const char *digest)
 		if (streq(is, digest))
 			doc = image_document_tree((char *)b.data, b.len);
 	}
-	buf_fini(&b);
 	return doc;
 }
 

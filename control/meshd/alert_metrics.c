@@ -23,14 +23,13 @@ static const char *slot_key(const struct md_task *t, char text[24])
 static uint64_t nodes_wanted(const struct store *s, const struct md_service *v)
 {
 	struct store_list l = store_tasks_of_service(s, v->meta.id);
-	struct map nodes = { 0 };
+	CLEAN_MAP struct map nodes = { 0 };
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
 		if (t->desired_state <= MD_TASK_RUNNING)
 			map_put(&nodes, t->node.s, &nodes);
 	}
 	uint64_t n = nodes.count;
-	map_fini(&nodes);
 	return n;
 }
 
@@ -56,7 +55,7 @@ static uint64_t run_of(const struct md_task *t)
 static uint64_t job_failures(const struct store *s, const struct md_service *v)
 {
 	struct store_list l = store_tasks_of_service(s, v->meta.id);
-	struct map best = { 0 };
+	CLEAN_MAP struct map best = { 0 };
 	uint64_t run = 0, failed = 0;
 	for (size_t i = 0; i < l.n; i++)
 		if (has_result(l.v[i]) && run_of(l.v[i]) > run)
@@ -70,7 +69,6 @@ static uint64_t job_failures(const struct store *s, const struct md_service *v)
 	}
 	MAP_FOREACH(&best, e)
 		failed += ((const struct md_task *)e->value)->status.state != MD_TASK_COMPLETE;
-	map_fini(&best);
 	return failed;
 }
 

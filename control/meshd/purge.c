@@ -110,7 +110,7 @@ static void wait_for_exit(int pid)
  */
 static int end_strays(const struct cgroup_host *h, const char *all, struct mesh_err *err)
 {
-	struct str_list tasks = { 0 }, others = { 0 };
+	CLEAN_STRS struct str_list tasks = { 0 }, others = { 0 };
 	int rc = 0;
 	cgroup_children(h, all, &tasks);
 	for (size_t i = 0; i < tasks.n && !rc; i++) {
@@ -133,8 +133,6 @@ static int end_strays(const struct cgroup_host *h, const char *all, struct mesh_
 	}
 	for (size_t i = 0; i < others.n; i++)
 		log_warn("containers of another state directory run on mend=\"meshd --purge --state %s\"", others.v[i]);
-	strs_clear(&tasks);
-	strs_clear(&others);
 	return rc;
 }
 
@@ -167,9 +165,9 @@ static bool has_parent(char *dir)
 static int end_containers(const struct options *o, struct mesh_err *err)
 {
 	struct cgroup_host host;
-	struct str_list all = { 0 }; /* the cgroups of daemons: the tasks' one may have had another name */
+	CLEAN_STRS struct str_list all = { 0 }; /* the cgroups of daemons: the tasks' one may have had another name */
 	CLEAN_FREE char *tasks = xasprintf("%s/tasks", o->state), *own = xasprintf("/%s", o->name);
-	DIR *d = opendir(tasks);
+	CLEAN_DIR DIR *d = opendir(tasks);
 	int rc = 0;
 	cgroup_probe(&host);
 	for (struct dirent *e; !rc && d && (e = readdir(d));) {
@@ -183,8 +181,6 @@ static int end_containers(const struct options *o, struct mesh_err *err)
 			strs_add_once(&all, found);
 		}
 	}
-	if (d)
-		closedir(d);
 	if (!all.n)
 		strs_add(&all, own);
 	for (size_t i = 0; i < all.n; i++) {
@@ -192,7 +188,6 @@ static int end_containers(const struct options *o, struct mesh_err *err)
 			rc = end_strays(&host, all.v[i], err);
 		cgroup_remove(&host, all.v[i]);
 	}
-	strs_clear(&all);
 	return rc;
 }
 

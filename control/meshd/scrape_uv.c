@@ -79,7 +79,7 @@ static void answer(struct scrape_conn *c, unsigned status, struct buf *body, boo
 
 static void serve(struct scrape_conn *c, const struct scrape_request *r)
 {
-	struct buf body = { 0 };
+	CLEAN_BUF struct buf body = { 0 };
 	unsigned status = 200;
 	switch (r->what) {
 	case SCRAPE_METRICS:
@@ -98,7 +98,6 @@ static void serve(struct scrape_conn *c, const struct scrape_request *r)
 		buf_puts(&body, "GET only\n");
 	}
 	answer(c, status, &body, r->head);
-	buf_fini(&body);
 }
 
 static void on_alloc(uv_handle_t *h, size_t n, uv_buf_t *out)

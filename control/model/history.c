@@ -27,12 +27,11 @@ static bool same_but_credentials(const struct md_service_spec *a, const struct m
 
 static void append(struct md_service *s, const struct md_service_spec *spec, uint64_t number, int64_t since)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	sch_encode(&md_service_spec_schema, spec, &b);
 	struct md_earlier_spec *e = LIST_ADD(&s->earlier);
 	*e = (struct md_earlier_spec){ .number = number, .since = since };
 	bytes_set(&e->spec, b.data, b.len);
-	buf_fini(&b);
 }
 
 static void drop_oldest(struct md_service *s)

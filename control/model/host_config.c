@@ -111,8 +111,7 @@ static void add_ports(struct str_list *out, struct map *seen, const struct str_l
 void md_exposed_ports(const struct md_task *t, const struct str_list *of_image, struct str_list *out)
 {
 	CLEAN_HOST_CONFIG struct md_host_config hc = md_host_config_of(t);
-	struct map seen = { 0 };
+	CLEAN_MAP struct map seen = { 0 };
 	add_ports(out, &seen, of_image);
 	add_ports(out, &seen, &hc.config.exposed);
-	map_fini(&seen);
 }

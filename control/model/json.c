@@ -398,7 +398,7 @@ static void put_path(const struct reader *r, const struct path *p, struct buf *o
 static int fail(const struct reader *r, const struct path *p, const char *fmt, ...) MESH_PRINTF(3, 4);
 static int fail(const struct reader *r, const struct path *p, const char *fmt, ...)
 {
-	struct buf where = { 0 };
+	CLEAN_BUF struct buf where = { 0 };
 	char text[400];
 	va_list ap;
 	va_start(ap, fmt);
@@ -406,9 +406,7 @@ static int fail(const struct reader *r, const struct path *p, const char *fmt, .
 	va_end(ap);
 	put_path(r, p, &where);
 	const char *at = buf_str(&where);
-	int rc = mesh_fail(r->err, MESH_E_INVALID, "%.300s%s%s", at, *at ? ": " : "", text);
-	buf_fini(&where);
-	return rc;
+	return mesh_fail(r->err, MESH_E_INVALID, "%.300s%s%s", at, *at ? ": " : "", text);
 }
 
 static const char *kind_of(const json_t *j)
@@ -516,13 +514,11 @@ static int read_enum(const struct reader *r, const struct path *at, const struct
 			return 0;
 		}
 	}
-	struct buf names = { 0 };
+	CLEAN_BUF struct buf names = { 0 };
 	for (size_t i = 0; i < e->n; i++)
 		if (e->names[i] && e->names[i][0])
 			buf_printf(&names, "%s%s", names.len ? ", " : "", e->names[i]);
-	int rc = fail(r, at, "\"%.64s\" is not one of: %s", text, buf_str(&names));
-	buf_fini(&names);
-	return rc;
+	return fail(r, at, "\"%.64s\" is not one of: %s", text, buf_str(&names));
 }
 
 static int read_text(const struct reader *r, const struct path *at, const struct sch_field *f, void *p, const json_t *j)
@@ -710,11 +706,10 @@ static void note_unknown(const struct reader *r, const struct path *at, const js
 {
 	if (!r->unknown || r->unknown->n >= MAX_UNKNOWN || json_empty(j))
 		return;
-	struct buf where = { 0 };
+	CLEAN_BUF struct buf where = { 0 };
 	put_path(r, at, &where);
 	if (where.len <= 300)
 		strs_add(r->unknown, buf_str(&where));
-	buf_fini(&where);
 }
 
 static int read_object(const struct reader *r, const struct path *at, const struct schema *s, void *obj,

@@ -466,7 +466,7 @@ static bool same_group(const char *a, const char *b)
 /* All labels would not fit into a message. It names those of the key's group, or else the first of each group. */
 static int fail_unknown(const char *key, struct mesh_err *err)
 {
-	struct buf near = { 0 }, groups = { 0 };
+	CLEAN_BUF struct buf near = { 0 }, groups = { 0 };
 	for (size_t k = 0; k < ARRAY_SIZE(known); k++) {
 		const char *label = known[k].label;
 		bool first = !k || !same_group(known[k - 1].label, label);
@@ -478,11 +478,8 @@ static int fail_unknown(const char *key, struct mesh_err *err)
 			           label, more ? "*" : "");
 	}
 	const struct buf *list = near.len ? &near : &groups;
-	int rc = mesh_fail(err, MESH_E_INVALID, "label %.200s: unknown; labels that begin with %.*s are %.*s", key,
-	                   (int)(near.len ? group_len(key) : strlen("mesh.")), key, (int)list->len, list->data);
-	buf_fini(&near);
-	buf_fini(&groups);
-	return rc;
+	return mesh_fail(err, MESH_E_INVALID, "label %.200s: unknown; labels that begin with %.*s are %.*s", key,
+	                 (int)(near.len ? group_len(key) : strlen("mesh.")), key, (int)list->len, list->data);
 }
 
 static int refuse_unknown(const struct str_map *labels, struct mesh_err *err)

@@ -116,11 +116,9 @@ void md_service_port_addresses(const struct md_service *s, size_t i, struct str_
 
 bool md_port_meets(const struct str_map *labels, const struct md_port *p, const struct str_list *addresses)
 {
-	struct str_list own = { 0 };
+	CLEAN_STRS struct str_list own = { 0 };
 	md_port_addresses(labels, p, &own);
-	bool meets = dp_addresses_meet(&own, addresses);
-	strs_clear(&own);
-	return meets;
+	return dp_addresses_meet(&own, addresses);
 }
 
 bool md_port_is_bound(const struct md_port *p)

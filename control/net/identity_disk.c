@@ -77,7 +77,7 @@ void net_identity_encode(const struct net_identity *id, struct bytes *out)
 int net_identity_save(const struct net_identity *id, const char *dir, struct mesh_err *err)
 {
 	const struct bytes *cert = net_identity_cert(id);
-	struct buf root_pem = { 0 }, cert_pem = { 0 };
+	CLEAN_BUF struct buf root_pem = { 0 }, cert_pem = { 0 };
 	struct bytes all = { 0 };
 	if (mkdir(dir, 0700) && errno != EEXIST)
 		return mesh_fail(err, -errno, "%s", dir);
@@ -94,8 +94,6 @@ int net_identity_save(const struct net_identity *id, const char *dir, struct mes
 	if (!rc)
 		rc = sync_dir(dir, err);
 	crypto_secret_clear(&all);
-	buf_fini(&cert_pem);
-	buf_fini(&root_pem);
 	return rc;
 }
 

@@ -56,12 +56,11 @@ void ca_server_free(struct ca_server *s)
 /* Logs the refusal for the manager's operator, and sends it to the client. */
 static void send_refusal(struct net_conn *c, uint32_t stream, bool renew, const struct mesh_err *err)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	log_warn("%s refused peer=%s reason=\"%s\"", renew ? "certificate renewal" : "join", net_peer_of(c)->addr,
 	         mesh_err_text(err, err->code));
 	net_error_encode(&b, err);
 	(void)net_send(c, NET_ERROR, stream, b.data, b.len); /* the last frame: a full queue does not matter */
-	buf_fini(&b);
 }
 
 static void reply(struct ca_join_pending *p, const struct ca_issue *what, const struct bytes *cert)
@@ -69,7 +68,7 @@ static void reply(struct ca_join_pending *p, const struct ca_issue *what, const 
 	struct ca_cert_msg m = {
 		.node = what->node, .cluster = what->cluster, .manager = what->manager, .cert = *cert
 	};
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	char seen[64];
 	uint16_t port;
 	if (p->server->ops->data_path &&
@@ -80,7 +79,6 @@ static void reply(struct ca_join_pending *p, const struct ca_issue *what, const 
 	p->server->ops->root(p->server->arg, &m.root);
 	sch_encode(&ca_cert_msg_schema, &m, &b);
 	(void)net_send(p->conn, NET_JOIN_CERT, p->stream, b.data, b.len);
-	buf_fini(&b);
 	free(m.root.p);
 }
 

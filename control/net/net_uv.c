@@ -182,10 +182,9 @@ static void drain(struct net_conn *c)
 
 static void put_error(struct net_conn *c, const struct mesh_err *why)
 {
-	struct buf body = { 0 };
+	CLEAN_BUF struct buf body = { 0 };
 	net_error_encode(&body, why);
 	frame_wr_put(&c->plain, FRAME_BULK, NET_ERROR, 0, body.data, body.len); /* behind all queued data */
-	buf_fini(&body);
 }
 
 /* Closes the connection because of an error found here, and sends the reason to the other end. */
@@ -442,13 +441,12 @@ static void verify(struct net_conn *c)
 		return;
 	}
 	frame_rd_init(&c->frames, c->peer.anonymous ? ANONYMOUS_FRAME_MAX : NET_FRAME_MAX);
-	struct buf hello = { 0 };
+	CLEAN_BUF struct buf hello = { 0 };
 	buf_put_u16(&hello, HELLO_MIN);
 	buf_put_u16(&hello, HELLO_MAX);
 	if (between_managers(c))
 		buf_put_u64(&hello, (uint64_t)(clock_wall_ns() / NS_PER_SEC));
 	frame_wr_put(&c->plain, FRAME_URGENT, NET_HELLO, 0, hello.data, hello.len);
-	buf_fini(&hello);
 }
 
 static void got_error(struct net_conn *c, const struct frame *f)

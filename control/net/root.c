@@ -22,7 +22,7 @@ int ca_root_make(int64_t now_ns, struct bytes *cert, struct bytes *key, struct m
 
 char *ca_pem_of(const struct bytes *der)
 {
-	struct buf all = { 0 };
+	CLEAN_BUF struct buf all = { 0 };
 	for (size_t i = 0;; i++) {
 		struct bytes one = ca_root_at(der, i);
 		if (!one.n)
@@ -32,9 +32,7 @@ char *ca_pem_of(const struct bytes *der)
 		int n = wc_DerToPem(one.p, (word32)one.n, at, (word32)cap, CERT_TYPE);
 		all.len += n > 0 ? (size_t)n : 0;
 	}
-	char *pem = xstrdup(buf_str(&all));
-	buf_fini(&all);
-	return pem;
+	return xstrdup(buf_str(&all));
 }
 
 struct bytes ca_root_at(const struct bytes *roots, size_t i)

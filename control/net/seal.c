@@ -60,13 +60,12 @@ static void close_box(const struct seal_key *with, const struct seal_key *k, con
                       struct bytes *box)
 {
 	struct seal_nonce nonce;
-	struct buf ad = { 0 };
+	CLEAN_BUF struct buf ad = { 0 };
 	buf_put(&ad, k->id.p, k->id.n);
 	buf_puts(&ad, what);
 	seal_nonce_init(&nonce);
 	*box = (struct bytes){ xcalloc(1, p->n + SEAL_BYTES), p->n + SEAL_BYTES };
 	seal_close(with, &nonce, ad.data, ad.len, p->p, p->n, box->p);
-	buf_fini(&ad);
 }
 
 static bool open_box(const struct seal_key *with, const struct seal_key *k, const char *what, struct bytes *in_place)
@@ -74,14 +73,13 @@ static bool open_box(const struct seal_key *with, const struct seal_key *k, cons
 	if (in_place->n <= SEAL_BYTES)
 		return false;
 	struct bytes p = { xcalloc(1, in_place->n), in_place->n - SEAL_BYTES };
-	struct buf ad = { 0 };
+	CLEAN_BUF struct buf ad = { 0 };
 	buf_put(&ad, k->id.p, k->id.n);
 	buf_puts(&ad, what);
 	bool ok = seal_open(with, ad.data, ad.len, in_place->p, in_place->n, p.p);
 	if (ok)
 		bytes_set(in_place, p.p, p.n);
 	crypto_secret_clear(&p);
-	buf_fini(&ad);
 	return ok;
 }
 

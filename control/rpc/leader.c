@@ -22,10 +22,9 @@ static const struct mesh_err no_leader = { MESH_E_NO_LEADER, "no manager of the 
 
 void rpc_session_send(struct net_conn *conn, enum wire_kind kind, const void *msg)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	wire_encode(kind, wire_schema(kind), msg, &b);
 	(void)net_send(conn, NET_SESSION, 0, b.data, b.len); /* it overtakes a full queue */
-	buf_fini(&b);
 }
 
 static bool takes(const struct rpc_leader *l, enum wire_kind kind)

@@ -44,14 +44,13 @@ void mux_forward(struct rpc_call *s, uint16_t type, const void *p, size_t n)
 
 void mux_consumed(struct rpc_call *s, size_t cost)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	s->consumed += cost;
 	if (s->paused || s->consumed < WINDOW_MIN)
 		return;
 	buf_put_u32(&b, (uint32_t)s->consumed);
 	s->consumed = 0;
 	(void)send_frame(s, NET_WINDOW, b.data, b.len); /* it overtakes a full queue */
-	buf_fini(&b);
 }
 
 void mux_resume(struct rpc_call *s)
@@ -182,10 +181,9 @@ struct rpc_call *mux_open_encoded(struct mux *t, const char *node, const void *c
 struct rpc_call *mux_open(struct mux *t, const char *node, const struct wire_call *call, uint64_t timeout_ms,
                           const struct rpc_call_ops *ops, void *arg)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	sch_encode(&wire_call_schema, call, &b);
 	struct rpc_call *s = mux_open_encoded(t, node, b.data, b.len, timeout_ms, ops, arg);
-	buf_fini(&b);
 	return s;
 }
 

@@ -15,10 +15,9 @@ static void to_manager(void *arg, uint16_t type, const uint8_t *p, size_t n)
 	struct peer_relay f = {
 		.node = r->node, .type = type, .stream = r->id, .data = { (uint8_t *)(uintptr_t)p, n }
 	};
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	peer_encode(PEER_RELAY, &f, &b);
 	(void)net_send(r->manager, NET_PEER, 0, b.data, b.len); /* the stream's credit limits the queue */
-	buf_fini(&b);
 }
 
 static void route_free(struct relay_route *r)
@@ -35,10 +34,9 @@ static void route_close(struct relay_route *r)
 
 static void on_end(void *arg, int code, const struct mesh_err *err)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	mux_end_encode(code, err, &b);
 	to_manager(arg, NET_END, b.data, b.len);
-	buf_fini(&b);
 	route_free(arg);
 }
 

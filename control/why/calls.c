@@ -384,7 +384,7 @@ static void assess_way_out(struct inquiry *q, bool failing)
 void why_assess_calls(struct inquiry *q)
 {
 	struct why_callees callees = { 0 };
-	struct str_list told = { 0 };
+	CLEAN_STRS struct str_list told = { 0 };
 	bool failing = is_failing(q);
 	if (!q->wanted || (q->job && q->complete >= q->wanted))
 		return;
@@ -402,6 +402,5 @@ void why_assess_calls(struct inquiry *q)
 		if (f && logged)
 			why_evidence(f, "log: %s", logged);
 	}
-	strs_clear(&told);
 	vec_fini(&callees);
 }

@@ -55,7 +55,7 @@ static const struct flag *flag_at(struct inquiry *q, const struct str_list *args
 /* Returns NULL if no flag is in the wrong place. sure: the first argument was taken for the program. */
 static struct why_finding *misplaced_flags(struct inquiry *q, int severity, const struct str_list *args, bool sure)
 {
-	struct str_list rest = { 0 };
+	CLEAN_STRS struct str_list rest = { 0 };
 	const char *moved = "", *first = sure ? args->v[0] : NULL, *value;
 	for (size_t i = 0, used; i < args->n; i += used) {
 		const struct flag *f = flag_at(q, args, i, &value, &used);
@@ -81,7 +81,6 @@ static struct why_finding *misplaced_flags(struct inquiry *q, int severity, cons
 		else
 			why_update(q, f, "%s--args %s", moved, why_quote(q, why_words(q, &rest, 0)));
 	}
-	strs_clear(&rest);
 	return f;
 }
 

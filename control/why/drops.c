@@ -129,7 +129,7 @@ static bool was_seen(const struct inquiry *q, const char *reason)
 /* Nodes count their drops by reason alone, so earlier ones may be those of other services. */
 static void assess_totals(struct inquiry *q, const char *node)
 {
-	struct str_list told = { 0 };
+	CLEAN_STRS struct str_list told = { 0 };
 	for (size_t i = 0; i < q->facts->totals.n && told.n < TOLD_MAX; i++) {
 		const struct why_drop *d = &q->facts->totals.v[i];
 		if (strs_has(&told, d->reason) || was_seen(q, d->reason) ||
@@ -144,12 +144,11 @@ static void assess_totals(struct inquiry *q, const char *node)
 		why_evidence(f, "to see whose they are, repeat the call that fails while this command runs");
 		mend_drop(q, f, d, outbound ? q->service : NULL, outbound ? NULL : q->service);
 	}
-	strs_clear(&told);
 }
 
 void why_assess_drops(struct inquiry *q, const char *node)
 {
-	struct str_list told = { 0 };
+	CLEAN_STRS struct str_list told = { 0 };
 	for (size_t i = 0; i < q->facts->drops.n && told.n < TOLD_MAX; i++) {
 		const struct why_drop *d = &q->facts->drops.v[i];
 		const struct md_service *from = service_of(q, d->from_name), *to = called_service(q, d);
@@ -175,5 +174,4 @@ void why_assess_drops(struct inquiry *q, const char *node)
 	}
 	if (!told.n)
 		assess_totals(q, node);
-	strs_clear(&told);
 }

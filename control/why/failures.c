@@ -184,7 +184,7 @@ static void tell_recovered(struct inquiry *q, const struct md_task *t)
 /* The slot that is worst off; of several, the one that failed last. */
 static enum course worst_slot(struct inquiry *q, struct slot *worst)
 {
-	struct map slots = { 0 };
+	CLEAN_MAP struct map slots = { 0 };
 	enum course course = RECOVERED;
 	*worst = (struct slot){ 0 };
 	if (q->failed.len)
@@ -198,7 +198,6 @@ static enum course worst_slot(struct inquiry *q, struct slot *worst)
 		}
 		free(s);
 	}
-	map_fini(&slots);
 	return course;
 }
 

@@ -51,7 +51,7 @@ static void sort_task(struct inquiry *q, const struct md_task *t)
 static uint64_t count_nodes(const struct inquiry *q)
 {
 	const struct why_tasks *all[] = { &q->running, &q->starting, &q->pending, &q->away, &q->failed };
-	struct map nodes = { 0 };
+	CLEAN_MAP struct map nodes = { 0 };
 	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
 		for (size_t k = 0; k < all[i]->len; k++)
 			map_put(&nodes, all[i]->data[k]->node.s, NULL);
@@ -62,7 +62,6 @@ static uint64_t count_nodes(const struct inquiry *q)
 			map_put(&nodes, t->node.s, NULL);
 	}
 	uint64_t n = nodes.count;
-	map_fini(&nodes);
 	return n;
 }
 
@@ -231,12 +230,11 @@ const char *why_task_name(struct inquiry *q, const struct md_task *t)
 const char *why_network_names(struct inquiry *q, const struct md_service *v)
 {
 	struct why_networks all = { 0 };
-	struct str_list names = { 0 };
+	CLEAN_STRS struct str_list names = { 0 };
 	why_networks_of(q->s, v, &all);
 	for (size_t i = 0; i < all.len; i++)
 		strs_add(&names, all.data[i]->spec.name);
 	const char *text = names.n ? why_join(q, &names) : "no overlay network";
-	strs_clear(&names);
 	vec_fini(&all);
 	return text;
 }

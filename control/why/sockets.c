@@ -33,11 +33,10 @@ static const char *socket_text(struct inquiry *q, const struct why_socket *s)
 
 const char *why_sockets(struct inquiry *q, const struct why_task *t)
 {
-	struct str_list all = { 0 };
+	CLEAN_STRS struct str_list all = { 0 };
 	for (size_t i = 0; i < t->sockets.n; i++)
 		strs_add_once(&all, socket_text(q, &t->sockets.v[i]));
 	const char *text = all.n ? why_join(q, &all) : "nothing";
-	strs_clear(&all);
 	return text;
 }
 
@@ -150,7 +149,7 @@ static const char *new_port_flag(struct inquiry *q, const struct md_port *old, c
 {
 	const struct md_endpoint *e = &q->service->endpoint;
 	const char *flag = port_flag(q, p, s->protocol, s->port);
-	struct str_list only = { 0 };
+	CLEAN_STRS struct str_list only = { 0 };
 	for (size_t i = 0; i < e->ports.n && !only.n; i++)
 		if (md_port_key(e->ports.v[i].protocol, e->ports.v[i].target) ==
 		    md_port_key(old->protocol, old->target))
@@ -163,7 +162,6 @@ static const char *new_port_flag(struct inquiry *q, const struct md_port *old, c
 		                             p->published ? why_text(q, "%u", p->published) : "", s->port,
 		                             protocol_name(s->protocol)));
 	}
-	strs_clear(&only);
 	return flag;
 }
 

@@ -107,7 +107,7 @@ static void tell_port(struct inquiry *q, const struct md_labels *l, size_t i)
 	const struct md_port *p = &q->service->endpoint.ports.v[i];
 	bool own = p->mode == MD_PUBLISH_HOST || l->local == MD_LOCAL_REQUIRE;
 	const char *addr = l->local == MD_LOCAL_REQUIRE || !p->published ? NULL : some_address(q, p), *where = "";
-	struct str_list only = { 0 };
+	CLEAN_STRS struct str_list only = { 0 };
 	md_service_port_addresses(q->service, i, &only);
 	if (only.n)
 		where = why_text(q, ", only at %s,", why_join(q, &only));
@@ -116,7 +116,6 @@ static void tell_port(struct inquiry *q, const struct md_labels *l, size_t i)
 	tell(q, why_text(q, "from outside: %s/%s of %s%s leads to port %u of %s",
 	                 p->published ? why_text(q, "port %u", p->published) : "a free port", protocol_name(p),
 	                 own ? "each node with a task" : "every node", where, p->target, own ? "that task" : "a task"));
-	strs_clear(&only);
 }
 
 static void tell_ports(struct inquiry *q, const struct md_labels *l)
@@ -167,7 +166,7 @@ static void tell_networks(struct inquiry *q)
 
 static void tell_tasks(struct inquiry *q)
 {
-	struct str_list serving = { 0 };
+	CLEAN_STRS struct str_list serving = { 0 };
 	for (size_t i = 0; i < q->running.len; i++)
 		if (q->running.data[i]->status.traffic == MD_TRAFFIC_SERVING)
 			strs_add(&serving, why_task_name(q, q->running.data[i]));
@@ -175,7 +174,6 @@ static void tell_tasks(struct inquiry *q)
 		tell(q, why_text(q, "to %s", why_join(q, &serving)));
 	if (q->running.len && why_facts_of(q, q->running.data[0])->sockets_known)
 		tell(q, why_text(q, "the program listens on %s", why_sockets(q, why_facts_of(q, q->running.data[0]))));
-	strs_clear(&serving);
 }
 
 void why_tell_traffic(struct inquiry *q)
@@ -208,7 +206,7 @@ void why_tell_traffic(struct inquiry *q)
 void why_tell_entries(struct inquiry *q, struct str_list *out)
 {
 	const struct md_endpoint *e = &q->service->endpoint;
-	struct str_list ports = { 0 };
+	CLEAN_STRS struct str_list ports = { 0 };
 	for (size_t i = 0; i < e->ports.n; i++)
 		strs_add(&ports, why_text(q, "%u/%s", e->ports.v[i].published, protocol_name(&e->ports.v[i])));
 	const char *hosts = smap_get(&q->service->spec.labels, MD_LABEL_HTTP_HOST);
@@ -216,5 +214,4 @@ void why_tell_entries(struct inquiry *q, struct str_list *out)
 	if (hosts)
 		entries = why_text(q, "named %s%s%s", hosts, ports.n ? ", " : "", ports.n ? entries : "");
 	strs_add(out, why_text(q, "%s: %s, on %s", q->service->spec.name, entries, why_network_names(q, q->service)));
-	strs_clear(&ports);
 }

@@ -258,7 +258,7 @@ bool why_is_starting(const struct store *s, const struct md_service *service)
 
 void why_tell_doctor(const struct why_answer *a, struct doctor_findings *out)
 {
-	struct map told = { 0 };
+	CLEAN_MAP struct map told = { 0 };
 	for (size_t i = 0; i < a->findings.n; i++) {
 		const struct why_finding *f = &a->findings.v[i];
 		/* The doctor's own checks tell these. */
@@ -274,5 +274,4 @@ void why_tell_doctor(const struct why_answer *a, struct doctor_findings *out)
 			.mend = xasprintf("%s; more: meshctl why %s", f->mend ? f->mend : "", f->name),
 		};
 	}
-	map_fini(&told);
 }

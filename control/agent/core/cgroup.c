@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/id.h"
 #include "base/mem.h"
+#include "base/fs.h"
 
 #define TOP "/sys/fs/cgroup"
 
@@ -106,12 +107,10 @@ void cgroup_children(const struct cgroup_host *h, const char *cg, struct str_lis
 {
 	char path[512];
 	snprintf(path, sizeof(path), "%s%s", h->unified[0] ? h->unified : TOP "/pids", cg);
-	DIR *d = opendir(path);
+	CLEAN_DIR DIR *d = opendir(path);
 	for (struct dirent *e; d && (e = readdir(d));)
 		if (e->d_type == DT_DIR && e->d_name[0] != '.')
 			strs_add(out, e->d_name);
-	if (d)
-		closedir(d);
 }
 
 static void each_hierarchy(const struct cgroup_host *h, const char *cg, void (*fn)(const char *path, void *arg),
@@ -123,15 +122,13 @@ static void each_hierarchy(const struct cgroup_host *h, const char *cg, void (*f
 		fn(path, arg);
 		return;
 	}
-	DIR *d = opendir(TOP);
+	CLEAN_DIR DIR *d = opendir(TOP);
 	for (struct dirent *e; d && (e = readdir(d));) {
 		if (e->d_name[0] == '.')
 			continue;
 		snprintf(path, sizeof(path), TOP "/%s%s", e->d_name, cg);
 		fn(path, arg);
 	}
-	if (d)
-		closedir(d);
 }
 
 static void remove_one(const char *path, void *arg)

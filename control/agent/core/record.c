@@ -40,7 +40,7 @@ SCHEMA(task_rec_schema, task_rec, task_rec_fields);
 
 void atask_save(struct atask *t)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	struct mesh_err err = { 0 };
 	struct md_container_spec *c = t->rec.task.spec.container;
 	t->save_due = false;
@@ -53,7 +53,6 @@ void atask_save(struct atask *t)
 	if (fs_write(path, b.data, b.len, 0600, FS_OFTEN, &err))
 		log_error("cannot record a task; a restart of meshd will not know it task=%s reason=%s",
 		          t->rec.task.meta.id, err.msg);
-	buf_fini(&b);
 }
 
 bool atask_load(struct atask *t)

@@ -30,7 +30,7 @@ static int is_cdi_file(const struct dirent *e)
 static void read_file(struct files *fs, size_t dir, char *path)
 {
 	struct mesh_err err = { 0 };
-	struct buf text = { 0 };
+	CLEAN_BUF struct buf text = { 0 };
 	json_t *root = NULL;
 	int rc = fs_read(path, FILE_MAX, &text, &err);
 	if (!rc && (rc = document_parse(text.data, text.len, &root, &err)))
@@ -38,7 +38,6 @@ static void read_file(struct files *fs, size_t dir, char *path)
 	if (rc && !fs->fault)
 		fs->fault = xstrdup(err.msg);
 	*LIST_ADD(&fs->all) = (struct file){ .path = path, .dir = dir, .root = root };
-	buf_fini(&text);
 }
 
 static void read_files(const struct str_list *dirs, struct files *fs)
@@ -70,7 +69,7 @@ static const char *name_of(const json_t *device)
 
 static int unresolvable(const struct str_list *dirs, const struct files *fs, const char *name, struct mesh_err *err)
 {
-	struct buf others = { 0 }, where = { 0 };
+	CLEAN_BUF struct buf others = { 0 }, where = { 0 };
 	for (size_t i = 0; i < fs->all.n; i++) {
 		const json_t *devices = devices_of(&fs->all.v[i], name);
 		for (size_t k = 0; k < json_array_size(devices) && others.len < 120; k++)
@@ -88,8 +87,6 @@ static int unresolvable(const struct str_list *dirs, const struct files *fs, con
 		rc = mesh_fail(err, rc, "unresolvable CDI device %s: no file in %s describes it%s", name,
 		               buf_str(&where),
 		               !starts_with(name, "nvidia.com/") ? "" : "; 'nvidia-ctk cdi generate' writes one");
-	buf_fini(&others);
-	buf_fini(&where);
 	return rc;
 }
 

@@ -9,6 +9,7 @@
 #include "base/device/device.h"
 #include "base/mem.h"
 #include "control/agent/device/cdi.h"
+#include "base/fs.h"
 
 #define DEPTH_MAX 8
 
@@ -47,7 +48,7 @@ static bool is_own(const char *name)
 static size_t walk(struct oci_joined *out, const char *from, const char *to, const char *access, int depth)
 {
 	size_t found = 0;
-	DIR *d = depth < DEPTH_MAX ? opendir(from) : NULL;
+	CLEAN_DIR DIR *d = depth < DEPTH_MAX ? opendir(from) : NULL;
 	for (struct dirent *e; d && (e = readdir(d));) {
 		CLEAN_FREE char *host = xasprintf("%s/%s", from, e->d_name);
 		CLEAN_FREE char *inside = xasprintf("%s/%s", to, e->d_name);
@@ -61,8 +62,6 @@ static size_t walk(struct oci_joined *out, const char *from, const char *to, con
 		add_device(out, inside, &st, access);
 		found++;
 	}
-	if (d)
-		closedir(d);
 	return found;
 }
 
@@ -137,7 +136,7 @@ bool devices_wanted(const struct md_task *t)
 void devices_paths(const struct md_task *t, struct str_list *out)
 {
 	const struct md_attachment_spec *at = t->spec.attachment;
-	struct str_list texts = { 0 };
+	CLEAN_STRS struct str_list texts = { 0 };
 	for (size_t i = 0; at && at->privileges && i < at->privileges->devices.n; i++) {
 		const char *host = at->privileges->devices.v[i].host;
 		if (host && *host == '/')
@@ -151,18 +150,16 @@ void devices_paths(const struct md_task *t, struct str_list *out)
 			strs_add(out, d.name);
 		device_fini(&d);
 	}
-	strs_clear(&texts);
 }
 
 int devices_find(const struct md_task *t, const struct str_list *cdi_dirs, struct oci_joined *out, struct mesh_err *err)
 {
 	const struct md_attachment_spec *at = t->spec.attachment;
-	struct str_list cdi = { 0 };
+	CLEAN_STRS struct str_list cdi = { 0 };
 	int rc = !at              ? of_service(t, out, &cdi, err)
 	         : at->privileges ? of_container(at->privileges, out, &cdi, err)
 	                          : 0;
 	if (!rc && cdi.n)
 		rc = cdi_resolve(cdi_dirs, &cdi, &out->edits, err);
-	strs_clear(&cdi);
 	return rc;
 }

@@ -12,6 +12,7 @@
 #include "control/agent/logs/sender.h"
 #include "control/agent/logs/status.h"
 #include "control/helpers/shim/shim.h"
+#include "base/fs.h"
 
 #define GIVE_UP_NS (10 * NS_PER_SEC)
 #define POLL_MS 250 /* when there is no inotify watch left */
@@ -65,7 +66,7 @@ int log_folder_describe(const struct agent *a, const struct md_log_source *s, co
 	CLEAN_FREE char *dir = log_folder_path(a, s->id), *path = xasprintf("%s/config.v2.json", dir);
 	CLEAN_FREE char *name = xasprintf("/%s", s->name);
 	struct str_map m = { 0 };
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	smap_set(&m, "ID", s->id);
 	smap_set(&m, "Name", name);
 	smap_set(&m, "Created", clock_format(s->created_ns, created));
@@ -78,9 +79,7 @@ int log_folder_describe(const struct agent *a, const struct md_log_source *s, co
 	buf_puts(&b, ",\"Labels\":");
 	message_put_object(&b, s->labels);
 	buf_puts(&b, "}}\n");
-	int rc = fs_write(path, b.data, b.len, 0600, FS_CACHED, err);
-	buf_fini(&b);
-	return rc;
+	return fs_write(path, b.data, b.len, 0600, FS_CACHED, err);
 }
 
 /* ---- removal ---- */
@@ -139,7 +138,7 @@ void log_folder_remove(struct agent *a, const char *container_id)
 void log_folders_sweep(struct agent *a)
 {
 	CLEAN_FREE char *all = log_folder_path(a, "");
-	DIR *d = opendir(all);
+	CLEAN_DIR DIR *d = opendir(all);
 	for (const struct dirent *e; d && (e = readdir(d));) {
 		if (strlen(e->d_name) != 64 || has_task(a, e->d_name))
 			continue;
@@ -150,8 +149,6 @@ void log_folders_sweep(struct agent *a)
 			         e->d_name, (unsigned long long)unsent);
 		remove_folder(a, e->d_name);
 	}
-	if (d)
-		closedir(d);
 }
 
 /* ---- senders ---- */

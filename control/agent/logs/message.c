@@ -48,7 +48,7 @@ static void journal_text(struct buf *out, const char *key, const char *value)
 
 static void journal_fields(struct message_format *f, const struct md_log_source *s, const struct str_map *chosen)
 {
-	struct str_map all = { 0 };
+	CLEAN_SMAP struct str_map all = { 0 };
 	CLEAN_FREE char *id = xstrndup(f->id, 12);
 	smap_set(&all, "CONTAINER_ID", id);
 	smap_set(&all, "CONTAINER_ID_FULL", f->id);
@@ -65,7 +65,6 @@ static void journal_fields(struct message_format *f, const struct md_log_source 
 	}
 	for (size_t i = 0; i < all.n; i++)
 		journal_text(&f->fields, all.v[i].key, all.v[i].value);
-	smap_clear(&all);
 }
 
 static void put_journald(const struct message_format *f, const struct log_rec *r, struct message_piece piece,
@@ -106,7 +105,7 @@ static void put_syslog_time(enum md_syslog_format format, int64_t ns, struct buf
 static void put_syslog(const struct message_format *f, const struct log_rec *r, struct buf *out)
 {
 	bool modern = f->to.format >= MD_SYSLOG_RFC5424;
-	struct buf head = { 0 };
+	CLEAN_BUF struct buf head = { 0 };
 	buf_printf(&head, "<%d>%s", f->to.facility * 8 + severity(r), modern ? "1 " : "");
 	put_syslog_time(f->to.format, r->time_ns, &head);
 	if (f->to.format != MD_SYSLOG_LOCAL)
@@ -120,7 +119,6 @@ static void put_syslog(const struct message_format *f, const struct log_rec *r, 
 	buf_put(out, head.data, head.len);
 	buf_put(out, r->text, r->n);
 	buf_put_u8(out, '\n');
-	buf_fini(&head);
 }
 
 /* ---- gelf: version 1.1 ---- */
@@ -149,7 +147,7 @@ void message_put_object(struct buf *out, const struct str_map *m)
 static void gelf_fields(struct message_format *f, const struct md_log_source *s, const struct str_map *chosen)
 {
 	char created[CLOCK_TEXT_MAX];
-	struct str_map all = { 0 };
+	CLEAN_SMAP struct str_map all = { 0 };
 	smap_set(&all, "version", "1.1");
 	smap_set(&all, "host", f->hostname);
 	smap_set(&all, "_container_id", f->id);
@@ -165,7 +163,6 @@ static void gelf_fields(struct message_format *f, const struct md_log_source *s,
 	}
 	message_put_object(&f->fields, &all);
 	f->fields.len--; /* each message adds members, and closes the object */
-	smap_clear(&all);
 }
 
 /* If zlib fails, the message goes as it is: receivers tell the three forms by their first bytes. */
@@ -187,7 +184,7 @@ static void put_compressed(const struct md_log_receiver *to, const struct buf *p
 
 static void put_gelf(const struct message_format *f, const struct log_rec *r, struct buf *out)
 {
-	struct buf json = { 0 };
+	CLEAN_BUF struct buf json = { 0 };
 	buf_put(&json, f->fields.data, f->fields.len);
 	buf_printf(&json,
 	           ",\"timestamp\":%lld.%03lld,\"level\":%d,\"short_message\":", (long long)(r->time_ns / NS_PER_SEC),
@@ -197,7 +194,6 @@ static void put_gelf(const struct message_format *f, const struct log_rec *r, st
 	put_compressed(&f->to, &json, out);
 	if (f->to.transport == MD_LOG_TCP)
 		buf_put_u8(out, 0);
-	buf_fini(&json);
 }
 
 bool message_datagram(const struct message_format *f, const struct buf *message, uint64_t id, size_t index,
@@ -255,7 +251,7 @@ static void pack_pair(struct buf *out, const char *key, const char *value)
 
 static void fluentd_fields(struct message_format *f, const struct md_log_source *s, const struct str_map *chosen)
 {
-	struct str_map all = { 0 };
+	CLEAN_SMAP struct str_map all = { 0 };
 	CLEAN_FREE char *name = xasprintf("/%s", s->name);
 	smap_set(&all, "container_id", f->id);
 	smap_set(&all, "container_name", name);
@@ -265,7 +261,6 @@ static void fluentd_fields(struct message_format *f, const struct md_log_source 
 	for (size_t i = 0; i < all.n; i++)
 		pack_pair(&f->fields, all.v[i].key, all.v[i].value);
 	f->n_fields = all.n;
-	smap_clear(&all);
 }
 
 static void put_fluentd(const struct message_format *f, const struct log_rec *r, struct message_piece piece,

@@ -231,12 +231,11 @@ static bool patience_ended(void *arg)
 
 static int write_datagrams(struct sender *s, struct mesh_err *err)
 {
-	struct buf datagram = { 0 };
+	CLEAN_BUF struct buf datagram = { 0 };
 	size_t i = 0;
 	int rc = 0;
 	for (; !rc && message_datagram(&s->format, &s->batch.bytes, s->batch.last, i, &datagram); i++)
 		rc = connection_write(s->connection, datagram.data, datagram.len, err);
-	buf_fini(&datagram);
 	return i ? rc : -EMSGSIZE;
 }
 

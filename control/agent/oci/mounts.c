@@ -123,7 +123,7 @@ static int find_volume(struct mounts *ms, const struct md_mount *m, const char *
 	struct md_mount named = *m;
 	struct md_volume_options o = m->volume ? *m->volume : (struct md_volume_options){ 0 };
 	struct md_driver driver = o.driver ? *o.driver : (struct md_driver){ 0 };
-	struct str_map labels = { 0 }, options = { 0 };
+	CLEAN_SMAP struct str_map labels = { 0 }, options = { 0 };
 	int rc = expand_map(ms->in->vars, &o.labels, &labels, err);
 	if (!rc)
 		rc = expand_map(ms->in->vars, &driver.options, &options, err);
@@ -139,8 +139,6 @@ static int find_volume(struct mounts *ms, const struct md_mount *m, const char *
 	named.volume = &o;
 	if (!rc)
 		rc = ms->in->volume(ms->in->arg, &named, v, err);
-	smap_clear(&labels);
-	smap_clear(&options);
 	return rc;
 }
 
@@ -208,7 +206,7 @@ static void tmpfs_options(const char *asked, struct str_list *out)
 
 static void mount_tmpfs(struct mounts *ms, const struct md_mount *m, const char *target)
 {
-	struct buf options = { 0 };
+	CLEAN_BUF struct buf options = { 0 };
 	struct str_list asked = { 0 };
 	tmpfs_options(smap_get(&ms->hc.tmpfs, m->target), &asked);
 	buf_printf(&options, "%ssuid,%sdev,%sexec%s", strs_has(&asked, "suid") ? "" : "no",
@@ -222,7 +220,6 @@ static void mount_tmpfs(struct mounts *ms, const struct md_mount *m, const char 
 		buf_printf(&options, ",%s", asked.v[i]);
 	strs_clear(&asked);
 	add_mount(ms->list, "tmpfs", streq(target, "/dev/shm") ? "shm" : "tmpfs", target, buf_str(&options));
-	buf_fini(&options);
 }
 
 static int mount_one(struct mounts *ms, const struct md_mount *m, struct mesh_err *err)

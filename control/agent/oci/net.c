@@ -132,12 +132,11 @@ static bool asks_directly(const struct oci_in *in, const struct str_list *server
 
 static void put_servers(struct buf *b, const struct oci_in *in, const struct str_list *own)
 {
-	struct str_list machine = { 0 };
+	CLEAN_STRS struct str_list machine = { 0 };
 	words_of(in->resolv_conf, "nameserver", &machine);
 	const struct str_list *servers = own->n ? own : &machine;
 	for (size_t i = 0; i < servers->n; i++)
 		put_text(b, "nameserver ", servers->v[i], "\n");
-	strs_clear(&machine);
 }
 
 /* The machine's search domains and options, where the task has none of its own. */

@@ -256,14 +256,13 @@ void leases_serve(const struct atask *t)
 
 static void emit(const struct lease *x, const char *action)
 {
-	struct str_map m = { 0 };
+	CLEAN_SMAP struct str_map m = { 0 };
 	if (!x->a->ops->on_event || !*network_of(x))
 		return;
 	smap_set(&m, "container", container_of(x));
 	smap_set(&m, "name", config_of(x)->target);
 	smap_set(&m, "type", "overlay");
 	x->a->ops->on_event(x->a->arg, "network", action, network_of(x), &m);
-	smap_clear(&m);
 }
 
 void leases_emit(const struct atask *t, const char *action)

@@ -165,7 +165,7 @@ static uint32_t free_vni(const struct agent *a)
 
 void network_event(struct agent *a, const struct md_network *n, const char *action, const char *container_id)
 {
-	struct str_map m = { 0 };
+	CLEAN_SMAP struct str_map m = { 0 };
 	char id[65];
 	if (!a->ops->on_event)
 		return;
@@ -175,7 +175,6 @@ void network_event(struct agent *a, const struct md_network *n, const char *acti
 	smap_set(&m, "name", n->spec.name);
 	smap_set(&m, "type", "bridge");
 	a->ops->on_event(a->arg, "network", action, id, &m);
-	smap_clear(&m);
 }
 
 /* Adds the network to the data plane, or deletes it there. */

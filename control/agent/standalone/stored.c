@@ -17,12 +17,10 @@ char *stored_path(const struct agent *a, const char *folder, const char *id)
 int stored_write(const struct agent *a, const char *folder, const char *id, const struct schema *s, const void *object,
                  struct mesh_err *err)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	CLEAN_FREE char *path = stored_path(a, folder, id);
 	sch_encode(s, object, &b);
-	int rc = fs_write(path, b.data, b.len, 0600, FS_SYNC, err);
-	buf_fini(&b);
-	return rc;
+	return fs_write(path, b.data, b.len, 0600, FS_SYNC, err);
 }
 
 int stored_load(struct agent *a, const char *folder, const struct schema *s,
@@ -36,7 +34,7 @@ int stored_load(struct agent *a, const char *folder, const struct schema *s,
 	for (struct dirent *e; (e = readdir(d));) {
 		if (!mesh_id_valid(e->d_name))
 			continue;
-		struct buf b = { 0 };
+		CLEAN_BUF struct buf b = { 0 };
 		struct mesh_err why = { 0 };
 		CLEAN_FREE char *path = stored_path(a, folder, e->d_name);
 		void *object = sch_new(s);
@@ -47,7 +45,6 @@ int stored_load(struct agent *a, const char *folder, const struct schema *s,
 				path, mesh_err_text(&why, MESH_E_CORRUPT));
 			sch_free(s, object);
 		}
-		buf_fini(&b);
 	}
 	closedir(d);
 	return 0;

@@ -18,6 +18,7 @@
 #include "control/agent/task/table.h"
 #include "control/helpers/shim/shim.h"
 #include "control/model/host_config.h"
+#include "base/fs.h"
 
 static void make_ids(struct atask *t)
 {
@@ -197,7 +198,7 @@ static void take_over(struct atask *t)
 	struct atask *old = at && at->previous ? map_get(&t->a->tasks, at->previous) : NULL;
 	if (!old || old->replaced || old->sm.phase != TK_END || !streq(old->rec.container_id, t->rec.container_id))
 		return;
-	DIR *d = opendir(old->dir);
+	CLEAN_DIR DIR *d = opendir(old->dir);
 	for (const struct dirent *e; d && (e = readdir(d));) {
 		if (!streq(e->d_name, "upper") && !streq(e->d_name, "log") && !starts_with(e->d_name, "log."))
 			continue;
@@ -206,8 +207,6 @@ static void take_over(struct atask *t)
 			log_warn("a container starts without what it wrote before task=%s file=%s", t->rec.task.meta.id,
 			         e->d_name);
 	}
-	if (d)
-		closedir(d);
 	t->rec.created_at = old->rec.created_at;
 	old->replaced = old->rec.removed = true;
 	atask_save(old);

@@ -84,7 +84,7 @@ static void link_env(const struct atask *t, const struct atask *to, const char *
 		strs_add(env, line);
 		free(line);
 	}
-	struct str_list exposed = { 0 };
+	CLEAN_STRS struct str_list exposed = { 0 };
 	md_exposed_ports(&to->rec.task, im ? &im->config.exposed : NULL, &exposed);
 	for (size_t i = 0; i < exposed.n; i++) {
 		unsigned port = 0;
@@ -108,7 +108,6 @@ static void link_env(const struct atask *t, const struct atask *to, const char *
 			free(line);
 		}
 	}
-	strs_clear(&exposed);
 }
 
 /* A container in the network of another one has that one's address. */

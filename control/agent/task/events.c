@@ -27,23 +27,21 @@ static void emit(struct atask *t, const char *action, const struct str_map *more
 	const struct md_container_spec *c = t->rec.task.spec.container;
 	if (!t->a->ops->on_event || !t->rec.container_id)
 		return;
-	struct str_map m = { 0 };
+	CLEAN_SMAP struct str_map m = { 0 };
 	atask_labels(t, &m);
 	for (size_t i = 0; more && i < more->n; i++)
 		smap_set(&m, more->v[i].key, more->v[i].value);
 	smap_set(&m, "image", c && c->image ? c->image : "");
 	smap_set(&m, "name", t->name);
 	t->a->ops->on_event(t->a->arg, "container", action, t->rec.container_id, &m);
-	smap_clear(&m);
 }
 
 void agent_emit(struct atask *t, const char *action, const char *key, const char *value)
 {
-	struct str_map more = { 0 };
+	CLEAN_SMAP struct str_map more = { 0 };
 	if (key)
 		smap_set(&more, key, value);
 	emit(t, action, &more);
-	smap_clear(&more);
 }
 
 void agent_container_event(struct agent *a, const char *id, const char *action, const struct str_map *more)
@@ -62,7 +60,7 @@ static void emit_mount(void *arg, const struct agent_mount *m)
 {
 	const struct use *u = arg;
 	struct agent *a = u->t->a;
-	struct str_map more = { 0 };
+	CLEAN_SMAP struct str_map more = { 0 };
 	if (m->type != MD_MOUNT_VOLUME)
 		return;
 	smap_set(&more, "container", u->t->rec.container_id);
@@ -73,7 +71,6 @@ static void emit_mount(void *arg, const struct agent_mount *m)
 		smap_set(&more, "read/write", m->read_only ? "false" : "true");
 	}
 	a->ops->on_event(a->arg, "volume", u->on ? "mount" : "unmount", m->name, &more);
-	smap_clear(&more);
 }
 
 void agent_emit_uses(struct atask *t, bool on)

@@ -83,8 +83,8 @@ static void put_attrs(struct buf *conf, const struct md_driver *d, const struct 
 {
 	const char *template = d ? smap_get(&d->options, "tag") : NULL;
 	struct mesh_err err = { 0 };
-	struct str_map attrs = { 0 };
-	struct buf json = { 0 };
+	CLEAN_SMAP struct str_map attrs = { 0 };
+	CLEAN_BUF struct buf json = { 0 };
 	CLEAN_FREE char *tag = NULL;
 	int rc = md_log_attributes(d, s, &attrs, &err);
 	if (!rc && template && *template)
@@ -99,8 +99,6 @@ static void put_attrs(struct buf *conf, const struct md_driver *d, const struct 
 	if (rc)
 		log_warn("a log lacks attributes that its options ask for container=%s reason=\"%s\"", s->name,
 		         err.msg);
-	smap_clear(&attrs);
-	buf_fini(&json);
 }
 
 int task_log_begin(struct atask *t, struct buf *conf, struct mesh_err *err)

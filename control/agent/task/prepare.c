@@ -142,13 +142,11 @@ static int write_marker(const struct prep *p, struct mesh_err *err)
 /* The shim mounts them when the container starts: until then other containers may still make them. */
 static int write_subpaths(const struct prep *p, struct mesh_err *err)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	CLEAN_FREE char *path = xasprintf("%s/" SUBPATH_LIST, p->dir);
 	for (size_t i = 0; i < p->out.subpaths.n; i++)
 		buf_put(&b, p->out.subpaths.v[i], strlen(p->out.subpaths.v[i]) + 1);
-	int rc = b.len ? fs_write(path, b.data, b.len, 0600, FS_CACHED, err) : 0;
-	buf_fini(&b);
-	return rc;
+	return b.len ? fs_write(path, b.data, b.len, 0600, FS_CACHED, err) : 0;
 }
 
 /* Does the kernel know, without asking any file system, that path is on a block device? */

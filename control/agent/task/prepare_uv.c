@@ -175,14 +175,13 @@ static void on_mounted(void *arg, int code, const struct mesh_err *err)
 static void list_paths(struct preparation *pr)
 {
 	const struct str_list *lists[] = { &pr->p.out.sources, &pr->p.out.mkdirs, &pr->p.volumes.paths };
-	struct buf text = { 0 };
+	CLEAN_BUF struct buf text = { 0 };
 	for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
 		for (size_t k = 0; k < lists[i]->n; k++) {
 			strs_add(&pr->paths, lists[i]->v[k]);
 			buf_printf(&text, "%s%s", text.len ? ", " : "", lists[i]->v[k]);
 		}
 	str_set(&pr->t->paths, text.len ? buf_str(&text) : NULL);
-	buf_fini(&text);
 }
 
 /* ---- the runtime's configuration ---- */

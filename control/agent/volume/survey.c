@@ -12,6 +12,7 @@
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
 #include "control/model/volumes.h"
+#include "base/fs.h"
 
 #define LOOK_EVERY 256 /* files between two looks at the clock */
 
@@ -91,15 +92,13 @@ static void describe(struct survey *s, const struct agent_volume *v)
 static void run(struct work *w)
 {
 	struct survey *s = CONTAINER_OF(w, struct survey, w);
-	struct str_list names = { 0 };
-	DIR *d = opendir(agent_of(w)->volumes_dir);
+	CLEAN_STRS struct str_list names = { 0 };
+	CLEAN_DIR DIR *d = opendir(agent_of(w)->volumes_dir);
 	s->failed = !d && errno != ENOENT;
 	s->until = clock_mono_ns() + s->patience_ns;
 	for (struct dirent *e; d && (e = readdir(d));)
 		if (volume_name_ok(e->d_name))
 			strs_add(&names, e->d_name);
-	if (d)
-		closedir(d);
 	strs_sort(&names);
 	for (size_t i = 0; i < names.n; i++) {
 		struct agent_volume v;
@@ -111,12 +110,11 @@ static void run(struct work *w)
 			describe(s, &v);
 		sch_clear(&agent_volume_schema, &v);
 	}
-	strs_clear(&names);
 }
 
 static void add_containers(const struct agent *a, struct wire_volumes *found)
 {
-	struct map by = { 0 };
+	CLEAN_MAP struct map by = { 0 };
 	for (size_t i = 0; i < found->volumes.n; i++)
 		map_put(&by, found->volumes.v[i].name, &found->volumes.v[i]);
 	MAP_FOREACH(&a->tasks, e) {
@@ -129,7 +127,6 @@ static void add_containers(const struct agent *a, struct wire_volumes *found)
 				strs_add(&w->containers, t->name);
 		}
 	}
-	map_fini(&by);
 }
 
 static void done(struct work *w, int status)

@@ -113,7 +113,7 @@ static int unmount(struct agent *a, const char *path, struct mesh_err *err)
 
 void agent_each_volume(struct agent *a, bool (*fn)(void *arg, const struct agent_volume *v), void *arg)
 {
-	struct str_list names = { 0 };
+	CLEAN_STRS struct str_list names = { 0 };
 	DIR *d = opendir(a->volumes_dir);
 	for (struct dirent *e; d && (e = readdir(d));)
 		if (volume_name_ok(e->d_name))
@@ -129,7 +129,6 @@ void agent_each_volume(struct agent *a, bool (*fn)(void *arg, const struct agent
 		more = fn(arg, &v);
 		sch_clear(&agent_volume_schema, &v);
 	}
-	strs_clear(&names);
 }
 
 int agent_volume_get(struct agent *a, const char *name, struct agent_volume *out, struct mesh_err *err)
@@ -141,12 +140,11 @@ int agent_volume_get(struct agent *a, const char *name, struct agent_volume *out
 
 static void emit(struct agent *a, const char *action, const struct agent_volume *v)
 {
-	struct str_map m = { 0 };
+	CLEAN_SMAP struct str_map m = { 0 };
 	if (!a->ops->on_event)
 		return;
 	smap_set(&m, "driver", "local");
 	a->ops->on_event(a->arg, "volume", action, v->name, &m);
-	smap_clear(&m);
 }
 
 static int check(const struct agent_volume *v, struct mesh_err *err)

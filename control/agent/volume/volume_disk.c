@@ -62,15 +62,13 @@ int volume_read(const char *dir, const char *name, struct agent_volume *out)
 static int write_meta(const char *dir, const char *folder, const struct agent_volume *v, struct mesh_err *err)
 {
 	struct agent_volume copy;
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	CLEAN_FREE char *path = xasprintf("%s/%s/meta", dir, folder);
 	sch_copy(&agent_volume_schema, &copy, v);
 	str_set(&copy.mountpoint, NULL);
 	sch_encode(&agent_volume_schema, &copy, &b);
 	sch_clear(&agent_volume_schema, &copy);
-	int rc = fs_write(path, b.data, b.len, 0600, FS_SYNC, err);
-	buf_fini(&b);
-	return rc;
+	return fs_write(path, b.data, b.len, 0600, FS_SYNC, err);
 }
 
 int volume_rewrite(const char *dir, const struct agent_volume *v, struct mesh_err *err)
@@ -116,7 +114,7 @@ int volume_hide(const char *dir, const char *name, struct mesh_err *err)
 
 static void each_folder(const char *dir, void (*fn)(const char *dir, const char *name))
 {
-	struct str_list names = { 0 };
+	CLEAN_STRS struct str_list names = { 0 };
 	DIR *d = opendir(dir);
 	for (struct dirent *e; d && (e = readdir(d));)
 		strs_add(&names, e->d_name);
@@ -124,7 +122,6 @@ static void each_folder(const char *dir, void (*fn)(const char *dir, const char 
 		closedir(d);
 	for (size_t i = 0; i < names.n; i++)
 		fn(dir, names.v[i]);
-	strs_clear(&names);
 }
 
 static void sweep_one(const char *dir, const char *name)
@@ -172,12 +169,10 @@ void volumes_recover(const char *dir)
 
 bool volume_empty(const char *path)
 {
-	DIR *d = opendir(path);
+	CLEAN_DIR DIR *d = opendir(path);
 	int n = 0;
 	while (d && n < 3 && readdir(d))
 		n++;
-	if (d)
-		closedir(d);
 	return n < 3;
 }
 

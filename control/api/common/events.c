@@ -186,11 +186,9 @@ static bool matches(const struct filters *f, const struct event *ev)
 /* Returns false when the reader must drain first. */
 static bool give(struct listener *l, const struct event *ev)
 {
-	struct buf out = { 0 };
+	CLEAN_BUF struct buf out = { 0 };
 	event_write(&out, ev);
-	bool room = stream_write(l->stream, out.data, out.len);
-	buf_fini(&out);
-	return room;
+	return stream_write(l->stream, out.data, out.len);
 }
 
 /* Tells a listener that events it asked for are dropped already. */
@@ -430,11 +428,10 @@ static void on_filling(struct api *a, const struct md_network *old, const struct
 {
 	if (!n || !n->filling || (old && old->filling))
 		return;
-	struct str_map attrs = { 0 };
+	CLEAN_SMAP struct str_map attrs = { 0 };
 	smap_set(&attrs, "name", n->spec.name);
 	smap_set(&attrs, "reason", n->filling);
 	api_event(a, "swarm", "network", "nearly_full", n->meta.id, &attrs);
-	smap_clear(&attrs);
 }
 
 /* missed: times of a job by the clock have passed without a run. unscheduled: it has no next time. */
@@ -442,7 +439,7 @@ static void on_job(struct api *a, const struct md_service *old, const struct md_
 {
 	const struct md_job_status *was = old->job_status, *is = s->job_status;
 	char text[CLOCK_TEXT_MAX];
-	struct str_map attrs = { 0 };
+	CLEAN_SMAP struct str_map attrs = { 0 };
 	if (!was || !is)
 		return;
 	smap_set(&attrs, "name", s->spec.name);
@@ -457,7 +454,6 @@ static void on_job(struct api *a, const struct md_service *old, const struct md_
 		smap_set(&attrs, "count", text);
 		api_event(a, "swarm", "service", "missed", s->meta.id, &attrs);
 	}
-	smap_clear(&attrs);
 }
 
 /* The disk of a node has become nearly full or full, or has room again. */
@@ -468,12 +464,11 @@ static void on_disk(struct api *a, const struct md_node *old, const struct md_no
 	int state = is ? is->state : MD_DISK_OK;
 	if (!n || state == (was ? was->state : MD_DISK_OK))
 		return;
-	struct str_map attrs = { 0 };
+	CLEAN_SMAP struct str_map attrs = { 0 };
 	smap_set(&attrs, "name", n->description.hostname);
 	if (is)
 		smap_set(&attrs, "reason", is->why);
 	api_event(a, "swarm", "node", actions[state], n->meta.id, &attrs);
-	smap_clear(&attrs);
 }
 
 static const char *name_of(enum store_kind k, const void *o)
@@ -498,12 +493,11 @@ static const char *name_of(enum store_kind k, const void *o)
 
 static void say_waiting(struct api *a, const struct md_task *t, const char *why)
 {
-	struct str_map attrs = { 0 };
+	CLEAN_SMAP struct str_map attrs = { 0 };
 	smap_set(&attrs, "name", t->service_name);
 	smap_set(&attrs, "reason", why);
 	smap_set(&attrs, "task", t->meta.id);
 	api_event(a, "swarm", "service", "waiting", t->service.s, &attrs);
-	smap_clear(&attrs);
 }
 
 /* A task has a new reason to wait. Several tasks of a service that begin to wait for the same reason give one event. */
@@ -524,7 +518,7 @@ static void on_waiting(struct api *a, const struct md_task *old, const struct md
 void api_on_node_down(struct api *a, const struct store *s, const struct md_node *n)
 {
 	struct store_list l = store_tasks_of_node(s, n->meta.id);
-	struct map said = { 0 };
+	CLEAN_MAP struct map said = { 0 };
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
 		const struct md_service *sv = md_task_wanted(t) ? store_get(s, STORE_SERVICE, t->service.s) : NULL;
@@ -534,7 +528,6 @@ void api_on_node_down(struct api *a, const struct store *s, const struct md_node
 		CLEAN_FREE char *why = md_replace_why(sv, t, n);
 		say_waiting(a, t, why);
 	}
-	map_fini(&said);
 }
 
 /* A move has a new state or has failed: one event for each of its volumes. */
@@ -542,7 +535,7 @@ static void on_move(struct api *a, const struct md_move *old, const struct md_mo
 {
 	if (!m || (old && old->state == m->state && old->failures >= m->failures))
 		return;
-	struct str_map attrs = { 0 };
+	CLEAN_SMAP struct str_map attrs = { 0 };
 	smap_set(&attrs, "state", md_move_state_names.names[m->state]);
 	smap_set(&attrs, "from", m->from.s);
 	smap_set(&attrs, "to", m->to.s);
@@ -550,7 +543,6 @@ static void on_move(struct api *a, const struct md_move *old, const struct md_mo
 		smap_set(&attrs, "reason", m->error);
 	for (size_t i = 0; i < m->volumes.n; i++)
 		api_event(a, "swarm", "volume", "move", m->volumes.v[i], &attrs);
-	smap_clear(&attrs);
 }
 
 static void set_node(struct str_map *attrs, const char *key, const node_id *node)
@@ -565,14 +557,13 @@ static void on_address(struct api *a, const struct md_address *old, const struct
 	bool refused = is->state == MD_ADDRESS_REFUSED && old->state != is->state;
 	if (!refused && ID_EQ(old->holder, is->holder))
 		return;
-	struct str_map attrs = { 0 };
+	CLEAN_SMAP struct str_map attrs = { 0 };
 	smap_set(&attrs, "name", is->addr);
 	set_node(&attrs, "from", &old->holder);
 	set_node(&attrs, "to", &is->holder);
 	if (is->reason)
 		smap_set(&attrs, "reason", is->reason);
 	api_event(a, "swarm", "address", refused ? "refuse" : "move", is->meta.id, &attrs);
-	smap_clear(&attrs);
 }
 
 /* volume: a task starts on an empty volume although another node has data, or on one of several copies. */
@@ -580,12 +571,11 @@ static void on_volume_note(struct api *a, const struct md_task *old, const struc
 {
 	if (!t || !t->volume_note || (old && old->volume_note))
 		return;
-	struct str_map attrs = { 0 };
+	CLEAN_SMAP struct str_map attrs = { 0 };
 	smap_set(&attrs, "name", t->service_name);
 	smap_set(&attrs, "reason", t->volume_note);
 	smap_set(&attrs, "task", t->meta.id);
 	api_event(a, "swarm", "service", "volume", t->service.s, &attrs);
-	smap_clear(&attrs);
 }
 
 static void on_task_change(struct api *a)
@@ -619,7 +609,7 @@ void api_on_store_event(void *api, const struct store_event *ev)
 	if (ev->object == STORE_CLUSTER || ev->object == STORE_TASK || ev->object == STORE_BANS ||
 	    ev->object == STORE_VOLUME || ev->object == STORE_FORMER)
 		return;
-	struct str_map attrs = { 0 };
+	CLEAN_SMAP struct str_map attrs = { 0 };
 	smap_set(&attrs, "name", name_of(ev->object, o));
 	if (ev->kind == STORE_UPDATED && ev->object == STORE_SERVICE)
 		service_changes(&attrs, ev->old, ev->new);
@@ -628,5 +618,4 @@ void api_on_store_event(void *api, const struct store_event *ev)
 	/* Changes made by the allocator and by heartbeats are no events. */
 	if (ev->kind != STORE_UPDATED || attrs.n > 1 || was->version.index != o->version.index)
 		api_event(api, "swarm", store_kind_name(ev->object), actions[ev->kind], o->id, &attrs);
-	smap_clear(&attrs);
 }

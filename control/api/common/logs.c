@@ -53,16 +53,15 @@ void log_chosen(struct buf *out, const struct md_task *t)
 {
 	const struct md_container_spec *c = t->spec.container;
 	const struct md_log_source source = { .labels = c ? &c->labels : NULL, .env = c ? &c->env : NULL };
-	struct str_map chosen = { 0 };
+	CLEAN_SMAP struct str_map chosen = { 0 };
 	(void)!md_log_attributes(t->spec.log_driver, &source, &chosen, NULL); /* a bad expression chooses nothing */
 	for (size_t i = 0; i < chosen.n; i++)
 		put_pair(out, chosen.v[i].key, chosen.v[i].value);
-	smap_clear(&chosen);
 }
 
 void log_line_format(struct buf *out, const struct log_request *q, const struct api_log_line *l)
 {
-	struct buf line = { 0 };
+	CLEAN_BUF struct buf line = { 0 };
 	if (q->timestamps) {
 		/* Always nine digits, so that columns are aligned. */
 		char t[CLOCK_TEXT_MAX];
@@ -86,7 +85,6 @@ void log_line_format(struct buf *out, const struct log_request *q, const struct 
 	if (!q->tty)
 		put_header(out, l->stream, line.len);
 	buf_put(out, line.data, line.len);
-	buf_fini(&line);
 }
 
 /* ---- request ---------------------------------------------------------------------------------- */
@@ -192,7 +190,7 @@ static void source_ended(struct log_source *s, int code, const struct mesh_err *
 {
 	struct logread *lr = s->lr;
 	if (code && lr->stream) {
-		struct buf out = { 0 };
+		CLEAN_BUF struct buf out = { 0 };
 		const char *text = mesh_err_text(err, code);
 		if (!lr->q.tty)
 			put_header(&out, 3, strlen(text));
@@ -200,7 +198,6 @@ static void source_ended(struct log_source *s, int code, const struct mesh_err *
 		if (lr->q.tty)
 			buf_puts(&out, "\r\n");
 		(void)stream_write(lr->stream, out.data, out.len);
-		buf_fini(&out);
 	}
 	source_drop(s);
 	check_end(lr);

@@ -52,7 +52,7 @@ static uint32_t go_mode(unsigned mode)
 static void set_stat(struct req *r, const struct agent_files_head *h)
 {
 	struct jw w = { 0 };
-	struct buf text = { 0 };
+	CLEAN_BUF struct buf text = { 0 };
 	jw_open(&w, '{');
 	jw_kstr(&w, "name", h->name);
 	jw_kint(&w, "size", h->size);
@@ -62,7 +62,6 @@ static void set_stat(struct req *r, const struct agent_files_head *h)
 	jw_close(&w, '}');
 	base64_encode(&text, w.b.data, w.b.len);
 	smap_set(&r->headers, "X-Docker-Container-Path-Stat", buf_str(&text));
-	buf_fini(&text);
 	buf_fini(&w.b);
 }
 

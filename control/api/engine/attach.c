@@ -29,13 +29,11 @@ static void end(struct attach *at)
 static bool on_line(void *arg, const struct agent_log_line *l)
 {
 	struct attach *at = arg;
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	buf_put(&b, l->text, l->n);
 	if (!l->open)
 		buf_put_u8(&b, '\n');
-	bool room = duplex_write(at->client, l->stream, b.data, b.len);
-	buf_fini(&b);
-	return room;
+	return duplex_write(at->client, l->stream, b.data, b.len);
 }
 
 static void on_log_end(void *arg, int code, const struct mesh_err *err)

@@ -206,7 +206,7 @@ static const char *either(const char *own, const char *image)
 static void write_asked(struct jw *w, const struct agent_container *c, const struct image_config *im)
 {
 	CLEAN_HOST_CONFIG struct md_host_config hc = md_host_config_of(c->task);
-	struct str_list exposed = { 0 };
+	CLEAN_STRS struct str_list exposed = { 0 };
 	md_exposed_ports(c->task, im ? &im->exposed : NULL, &exposed);
 	jw_kbool(w, "AttachStdin", hc.config.attach_in);
 	jw_kbool(w, "AttachStdout", hc.config.attach_out);
@@ -216,7 +216,6 @@ static void write_asked(struct jw *w, const struct agent_container *c, const str
 	for (size_t i = 0; im && i < im->volumes.n; i++)
 		strs_add_once(&hc.config.volumes, im->volumes.v[i]);
 	jw_kset(w, "Volumes", &hc.config.volumes);
-	strs_clear(&exposed);
 }
 
 void view_container_config(struct jw *w, struct api *a, const struct agent_container *c, const struct image_config *im)
@@ -224,7 +223,7 @@ void view_container_config(struct jw *w, struct api *a, const struct agent_conta
 	static const struct md_container_spec none;
 	const struct md_container_spec *sp = c->task->spec.container ? c->task->spec.container : &none;
 	bool reset = sp->command.n == 1 && !*sp->command.v[0];
-	struct str_list env = { 0 };
+	CLEAN_STRS struct str_list env = { 0 };
 	char short_id[13];
 	merged_env(a, c, im, &env);
 	snprintf(short_id, sizeof(short_id), "%.12s", c->id);
@@ -256,7 +255,6 @@ void view_container_config(struct jw *w, struct api *a, const struct agent_conta
 	if (*stop)
 		jw_kstr(w, "StopSignal", stop);
 	jw_close(w, '}');
-	strs_clear(&env);
 }
 
 static void write_network_settings(struct jw *w, struct api *a, const struct agent_container *c,

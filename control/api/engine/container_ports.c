@@ -14,7 +14,7 @@ static const char *proto(const struct md_port *p)
 
 void view_port_bindings(struct jw *w, const char *key, const struct md_endpoint_spec *e, const struct str_list *exposed)
 {
-	struct str_list said = { 0 };
+	CLEAN_STRS struct str_list said = { 0 };
 	char port[32];
 	jw_kopen(w, key, '{');
 	for (size_t i = 0; i < e->ports.n; i++) {
@@ -40,7 +40,6 @@ void view_port_bindings(struct jw *w, const char *key, const struct md_endpoint_
 		if (!strs_has(&said, exposed->v[i]))
 			jw_kraw(w, exposed->v[i], "null");
 	jw_close(w, '}');
-	strs_clear(&said);
 }
 
 static bool is_published(const struct md_port_status *e, int port, const char *type)
@@ -54,7 +53,7 @@ static bool is_published(const struct md_port_status *e, int port, const char *t
 void view_container_ports(struct jw *w, const struct agent_container *c, const struct image *im)
 {
 	const struct md_port_status *e = &c->task->status.ports;
-	struct str_list exposed = { 0 };
+	CLEAN_STRS struct str_list exposed = { 0 };
 	md_exposed_ports(c->task, im ? &im->config.exposed : NULL, &exposed);
 	jw_kopen(w, "Ports", '[');
 	for (size_t i = 0; c->pid > 0 && i < exposed.n; i++) {
@@ -77,5 +76,4 @@ void view_container_ports(struct jw *w, const struct agent_container *c, const s
 		jw_close(w, '}');
 	}
 	jw_close(w, ']');
-	strs_clear(&exposed);
 }

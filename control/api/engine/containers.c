@@ -101,12 +101,11 @@ void container_labels(const struct agent_container *c, struct str_map *out)
 
 void view_container_labels(struct jw *w, const struct agent_container *c, const struct str_map *image)
 {
-	struct str_map labels = { 0 };
+	CLEAN_SMAP struct str_map labels = { 0 };
 	for (size_t i = 0; image && i < image->n; i++)
 		smap_set(&labels, image->v[i].key, image->v[i].value);
 	container_labels(c, &labels);
 	jw_kmap(w, "Labels", &labels);
-	smap_clear(&labels);
 }
 
 static void write_labels(struct jw *w, const struct agent_container *c)
@@ -391,8 +390,8 @@ void view_container_summary(struct jw *w, struct api *a, const struct agent_cont
                             int minor)
 {
 	char status[96];
-	struct str_list argv = { 0 };
-	struct buf cmd = { 0 };
+	CLEAN_STRS struct str_list argv = { 0 };
+	CLEAN_BUF struct buf cmd = { 0 };
 	char *name = xasprintf("/%s", c->name);
 	container_argv(a, c, &argv);
 	for (size_t i = 0; i < argv.n; i++)
@@ -420,8 +419,6 @@ void view_container_summary(struct jw *w, struct api *a, const struct agent_cont
 	jw_close(w, '}');
 	view_container_mounts(w, a, c);
 	jw_close(w, '}');
-	strs_clear(&argv);
-	buf_fini(&cmd);
 	free(name);
 }
 

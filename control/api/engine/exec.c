@@ -105,7 +105,7 @@ static bool is_over(const struct exec *e)
 
 void view_exec_ids(struct jw *w, struct api *a, const struct agent_container *c)
 {
-	struct str_list ids = { 0 };
+	CLEAN_STRS struct str_list ids = { 0 };
 	MAP_FOREACH(&a->execs->by_id, entry) {
 		const struct exec *e = entry->value;
 		if (!e->exited && c->pid > 0 && streq(e->task.s, c->task->meta.id))
@@ -116,7 +116,6 @@ void view_exec_ids(struct jw *w, struct api *a, const struct agent_container *c)
 		jw_strs(w, &ids);
 	else
 		jw_null(w);
-	strs_clear(&ids);
 }
 
 static struct exec *req_exec(struct req *r)
@@ -136,20 +135,18 @@ static struct exec *req_exec(struct req *r)
 
 static void emit_command(const struct exec *e, const char *action)
 {
-	struct str_map more = { 0 };
-	struct buf b = { 0 };
+	CLEAN_SMAP struct str_map more = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	buf_printf(&b, "%s:", action);
 	for (size_t i = 0; i < e->spec.cmd.n && b.len < EVENT_COMMAND_MAX; i++)
 		buf_printf(&b, " %.*s", EVENT_COMMAND_MAX, e->spec.cmd.v[i]);
 	smap_set(&more, "execID", e->id);
 	agent_container_event(api_agent(e->api), e->container, buf_str(&b), &more);
-	buf_fini(&b);
-	smap_clear(&more);
 }
 
 static void emit_end(const struct exec *e)
 {
-	struct str_map more = { 0 };
+	CLEAN_SMAP struct str_map more = { 0 };
 	char code[12];
 	if (!e->all || !api_agent(e->api))
 		return;
@@ -157,7 +154,6 @@ static void emit_end(const struct exec *e)
 	smap_set(&more, "execID", e->id);
 	smap_set(&more, "exitCode", code);
 	agent_container_event(api_agent(e->api), e->container, "exec_die", &more);
-	smap_clear(&more);
 }
 
 /* ---- create, inspect, resize ------------------------------------------------------------------ */

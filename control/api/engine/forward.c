@@ -407,14 +407,13 @@ static bool has_route(const struct req *r, const char *path)
 static size_t body_data(void *arg, const char *p, size_t n)
 {
 	struct forward *f = arg;
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	if (f->full)
 		return 0;
 	buf_printf(&b, "%zx\r\n", n);
 	buf_put(&b, p, n);
 	buf_puts(&b, "\r\n");
 	f->full = f->pipe && !f->api->ops->pipe_write(f->pipe, b.data, b.len);
-	buf_fini(&b);
 	return n;
 }
 
@@ -437,14 +436,13 @@ void forward_to(struct req *r, const char *node, const char *path)
 	static const struct api_pipe_ops ops = { on_data, on_room, on_end };
 	static const struct body_ops body = { body_data, body_end, body_gone };
 	struct api *a = r->api;
-	struct buf request = { 0 };
+	CLEAN_BUF struct buf request = { 0 };
 	if (!has_route(r, path)) {
 		req_error(r, 502, "node %s has reported a malformed id of this container", node);
 		return;
 	}
 	if (!put_request(r, path, &request)) {
 		req_error(r, 400, "a header of the request has a malformed name, or a control character in its value");
-		buf_fini(&request);
 		return;
 	}
 	struct forward *f = XNEW(struct forward);
@@ -456,7 +454,6 @@ void forward_to(struct req *r, const char *node, const char *path)
 	if (!f->pipe) {
 		req_error(r, 503, "the container's node %s is not connected to this manager", node);
 		let_go(f);
-		buf_fini(&request);
 		return;
 	}
 	f->r = req_ref(r);
@@ -464,7 +461,6 @@ void forward_to(struct req *r, const char *node, const char *path)
 		req_take_body(r, &body, f);
 	(void)a->ops->pipe_write(f->pipe, request.data,
 	                         request.len); /* the pipe takes it all; a body's size is limited */
-	buf_fini(&request);
 }
 
 bool forward_container(struct req *r)

@@ -182,7 +182,7 @@ static void append(json_t *all, const char *key, json_t *v)
 
 static void add_devices(json_t *all, const struct md_task_spec *t)
 {
-	struct str_list list = { 0 };
+	CLEAN_STRS struct str_list list = { 0 };
 	device_list_split(md_devices(t), &list);
 	for (size_t i = 0; i < list.n; i++) {
 		struct device d;
@@ -197,7 +197,6 @@ static void add_devices(json_t *all, const struct md_task_spec *t)
 			                 "CgroupPermissions", d.access));
 		device_fini(&d);
 	}
-	strs_clear(&list);
 }
 
 static void add_restrictions(json_t *all, const struct md_container_spec *sp)

@@ -93,11 +93,9 @@ static bool is_usual(const char *option)
 /* Clients send the text of the profile's file. */
 static json_t *own_seccomp(const char *profile)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	base64_encode(&b, profile, strlen(profile));
-	json_t *seccomp = json_pack("{s:s,s:s}", "Mode", "custom", "Profile", buf_str(&b));
-	buf_fini(&b);
-	return seccomp;
+	return json_pack("{s:s,s:s}", "Mode", "custom", "Profile", buf_str(&b));
 }
 
 static int put_security(json_t *spec, const json_t *host, struct mesh_err *err)
@@ -204,7 +202,7 @@ static bool asks_for_gpu(const json_t *request)
 static int device_requests(struct md_privilege_spec *p, const json_t *host, struct mesh_err *err)
 {
 	const json_t *list = json_object_get(host, "DeviceRequests");
-	struct str_list names = { 0 };
+	CLEAN_STRS struct str_list names = { 0 };
 	int rc = 0;
 	for (size_t i = 0; i < json_array_size(list) && !rc; i++) {
 		const json_t *v = json_array_get(list, i);
@@ -215,7 +213,6 @@ static int device_requests(struct md_privilege_spec *p, const json_t *host, stru
 	}
 	for (size_t i = 0; i < names.n; i++)
 		*LIST_ADD(&p->devices) = (struct md_device){ .host = xstrdup(names.v[i]), .access = xstrdup("rwm") };
-	strs_clear(&names);
 	return rc;
 }
 
@@ -318,7 +315,7 @@ static int task_spec(const json_t *body, struct md_task_spec *out, struct str_li
 {
 	const json_t *host = json_object_get(body, "HostConfig");
 	json_int_t pids = body_number(host, "PidsLimit");
-	struct str_list unknown = { 0 };
+	CLEAN_STRS struct str_list unknown = { 0 };
 	AUTO task = json_pack("{s:{},s:{s:{s:I,s:I,s:I}}}", "ContainerSpec", "Resources", "Limits", "NanoCPUs",
 	                      (json_int_t)run_limits_cpus(host), "MemoryBytes", (json_int_t)body_number(host, "Memory"),
 	                      "Pids", pids > 0 ? pids : 0);
@@ -330,7 +327,6 @@ static int task_spec(const json_t *body, struct md_task_spec *out, struct str_li
 		strs_addf(warnings, "%s is not supported and was ignored", unknown.v[i]);
 		rc = rc ? rc : spec_refuse_unknown(unknown.v[i], err);
 	}
-	strs_clear(&unknown);
 	return rc;
 }
 

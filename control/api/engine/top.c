@@ -11,6 +11,7 @@
 #include "control/agent/task/events.h"
 #include "control/api/engine/containers.h"
 #include "control/process/child_uv.h"
+#include "base/fs.h"
 
 #define ARGS_MAX 32
 
@@ -18,13 +19,11 @@
 static void find_pids(const struct agent_container *c, struct str_list *out)
 {
 	char text[4096];
-	DIR *d = opendir("/proc");
+	CLEAN_DIR DIR *d = opendir("/proc");
 	for (const struct dirent *e; d && (e = readdir(d));)
 		if (isdigit((unsigned char)e->d_name[0]) &&
 		    strstr(proc_text(text, sizeof(text), "/proc/%s/cgroup", e->d_name), c->task->meta.id))
 			strs_add(out, e->d_name);
-	if (d)
-		closedir(d);
 }
 
 /* ---- the usual table, as of ps -ef ---- */
@@ -192,8 +191,8 @@ static void on_ps(void *arg, int code, struct buf *out, struct buf *errout)
 static void ask(struct asking *a)
 {
 	const char *argv[ARGS_MAX + 3] = { "ps" };
-	struct str_list args = { 0 };
-	struct buf only = { 0 };
+	CLEAN_STRS struct str_list args = { 0 };
+	CLEAN_BUF struct buf only = { 0 };
 	split(req_query(a->r, "ps_args"), ARGS_MAX, &args);
 	for (size_t i = 0; i < args.n; i++)
 		argv[1 + i] = args.v[i];
@@ -204,8 +203,6 @@ static void ask(struct asking *a)
 		{ .argv = argv }, .owner = api_agent(a->r->api), .timeout_ms = PS_TIMEOUT_MS, .on_done = on_ps, .arg = a
 	};
 	a->ps = child_run(a->r->api->loop, &spec);
-	strs_clear(&args);
-	buf_fini(&only);
 }
 
 static void on_client_gone(void *arg)

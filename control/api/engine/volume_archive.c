@@ -15,15 +15,13 @@
 
 static int refuse_unclear(const struct md_volume *v, struct mesh_err *err)
 {
-	struct buf nodes = { 0 };
+	CLEAN_BUF struct buf nodes = { 0 };
 	for (size_t i = 0; i < v->copies.n; i++)
 		buf_printf(&nodes, "%s%s%s", i ? ", " : "", v->copies.v[i].hostname ? v->copies.v[i].hostname : "?",
 		           v->copies.v[i].old ? " (old)" : "");
-	int rc = mesh_fail(err, MESH_E_CONFLICT,
-	                   "no single copy of volume %s is in use: choose a node with --node; it is on %s", v->name,
-	                   buf_str(&nodes));
-	buf_fini(&nodes);
-	return rc;
+	return mesh_fail(err, MESH_E_CONFLICT,
+	                 "no single copy of volume %s is in use: choose a node with --node; it is on %s", v->name,
+	                 buf_str(&nodes));
 }
 
 /* *out stays NULL if managers know no such volume: it may be this node's own, or new. */

@@ -61,11 +61,9 @@ static bool put_message(struct duplex *d, const void *p, size_t n)
 		return true;
 	if (!d->spec.websocket)
 		return put(d, p, n);
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	ws_frame(&b, WS_BINARY, p, n);
-	bool room = put(d, b.data, b.len);
-	buf_fini(&b);
-	return room;
+	return put(d, b.data, b.len);
 }
 
 bool duplex_write(struct duplex *d, int stream, const void *p, size_t n)
@@ -273,7 +271,7 @@ static bool upgrade(struct req *r, struct duplex *d)
 	static const struct hijack_ops raw = {
 		.open = on_open, .data = on_data, .drained = on_drained, .closed = on_closed
 	};
-	struct str_map headers = { 0 };
+	CLEAN_SMAP struct str_map headers = { 0 };
 	char accept[29];
 	/* From API 1.42 on, the content type tells clients whether there are frames. */
 	bool tell = d->spec.framed && (!r->minor || r->minor >= 42);
@@ -286,9 +284,7 @@ static bool upgrade(struct req *r, struct duplex *d)
 		         tell ? "application/vnd.docker.multiplexed-stream" : "application/vnd.docker.raw-stream");
 		smap_set(&headers, "Upgrade", "tcp");
 	}
-	bool ok = req_hijack(r, &headers, &raw, d);
-	smap_clear(&headers);
-	return ok;
+	return req_hijack(r, &headers, &raw, d);
 }
 
 struct duplex *req_duplex(struct req *r, const struct duplex_spec *spec, const struct duplex_ops *ops, void *arg)

@@ -154,7 +154,7 @@ static void add_texts(struct req *r, struct str_list *args)
 
 static int add_hosts(struct req *r, struct str_list *args, struct mesh_err *err)
 {
-	struct str_list hosts = { 0 };
+	CLEAN_STRS struct str_list hosts = { 0 };
 	int rc = 0;
 	req_query_all(r, "extrahosts", &hosts);
 	for (size_t i = 0; i < hosts.n && !rc; i++) {
@@ -162,7 +162,6 @@ static int add_hosts(struct req *r, struct str_list *args, struct mesh_err *err)
 		strs_add(args, "--add-host");
 		strs_add(args, hosts.v[i]);
 	}
-	strs_clear(&hosts);
 	return rc;
 }
 
@@ -181,9 +180,8 @@ static void add_own_limit(struct str_list *args, const char *name, int resource,
 /* buildah 1.28 lowers its own limit of processes to this. */
 static rlim_t pid_max(void)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	rlim_t n = fs_read("/proc/sys/kernel/pid_max", 32, &b, NULL) ? RLIM_INFINITY : strtoul(buf_str(&b), NULL, 10);
-	buf_fini(&b);
 	return n;
 }
 

@@ -174,13 +174,12 @@ void api_image_history(struct req *r)
 void image_event(struct api *a, const char *action, const char *id, const char *name)
 {
 	const struct image *i = api_images(a) ? images_find(api_images(a), id) : NULL;
-	struct str_map attrs = { 0 };
+	CLEAN_SMAP struct str_map attrs = { 0 };
 	char shown[512];
 	for (size_t k = 0; i && k < i->config.labels.n; k++)
 		smap_set(&attrs, i->config.labels.v[k].key, i->config.labels.v[k].value);
 	smap_set(&attrs, "name", streq(action, "tag") ? familiar(name, shown) : name);
 	api_event(a, "local", "image", action, id, &attrs);
-	smap_clear(&attrs);
 }
 
 struct image_reply {

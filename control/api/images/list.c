@@ -46,15 +46,13 @@ static void names_that_fit(const struct filters *f, const struct image *i, const
 
 static void list_one(struct jw *w, const struct filters *f, const struct image *i, int64_t shared, int minor)
 {
-	struct str_list tags = { 0 }, digests = { 0 };
+	CLEAN_STRS struct str_list tags = { 0 }, digests = { 0 };
 	struct facts facts = facts_of(i);
 	bool named = filters_get(f, "reference") != NULL;
 	names_that_fit(f, i, &i->tags, &tags);
 	names_that_fit(f, i, &i->digests, &digests);
 	if (named ? tags.n || digests.n : filters_match(f, &facts))
 		view_image_summary(w, i, named ? &tags : &i->tags, -1, shared, minor);
-	strs_clear(&tags);
-	strs_clear(&digests);
 }
 
 void api_image_list(struct req *r)

@@ -69,7 +69,7 @@ static void on_client_gone(void *arg)
 /* Applies the lines of a Dockerfile in the query's "changes". */
 static int apply_changes(struct req *r, json_t *config, struct mesh_err *err)
 {
-	struct str_list lines = { 0 };
+	CLEAN_STRS struct str_list lines = { 0 };
 	int rc = 0;
 	req_query_all(r, "changes", &lines);
 	for (size_t i = 0; i < lines.n && !rc; i++) {
@@ -77,7 +77,6 @@ static int apply_changes(struct req *r, json_t *config, struct mesh_err *err)
 		for (char *l = strtok_r(lines.v[i], "\n", &save); l && !rc; l = strtok_r(NULL, "\n", &save))
 			rc = image_config_change(config, l, err);
 	}
-	strs_clear(&lines);
 	return rc;
 }
 
@@ -311,7 +310,7 @@ static void add_saved(struct images *images, const char *ref, struct str_list *o
 
 static void emit_saved(struct api *a, const struct str_list *refs)
 {
-	struct str_list said = { 0 };
+	CLEAN_STRS struct str_list said = { 0 };
 	for (size_t k = 0; k < refs->n; k++) {
 		const struct image *i = images_find(api_images(a), refs->v[k]);
 		if (i && !strs_has(&said, i->id)) {
@@ -319,7 +318,6 @@ static void emit_saved(struct api *a, const struct str_list *refs)
 			image_event(a, "save", i->id, i->id);
 		}
 	}
-	strs_clear(&said);
 }
 
 void api_image_save(struct req *r)

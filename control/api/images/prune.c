@@ -156,7 +156,7 @@ void api_mesh_image_prune(struct req *r)
 {
 	struct filters f = { 0 };
 	struct wire_needs needs = { 0 };
-	struct str_list args = { 0 };
+	CLEAN_STRS struct str_list args = { 0 };
 	if (req_filters(r, prune_filters, &f))
 		return;
 	filters_clear(&f);
@@ -169,5 +169,4 @@ void api_mesh_image_prune(struct req *r)
 	add_args(&args, "node", &needs.nodes);
 	api_collect_for(r, NODES_MS, "prune-images", &args, write_nodes);
 	sch_clear(&wire_needs_schema, &needs);
-	strs_clear(&args);
 }

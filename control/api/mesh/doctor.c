@@ -328,7 +328,7 @@ static void start_visit(struct req *r, struct store *s, struct why_answer *servi
 {
 	static const struct rpc_ask_ops ops = { on_record, on_node_end, on_end };
 	struct api_local_state l;
-	struct str_list args = { 0 }, orders = { 0 };
+	CLEAN_STRS struct str_list args = { 0 }, orders = { 0 };
 	struct api *a = r->api;
 	struct visit *v = XNEW(struct visit);
 	const struct md_cluster *c = store_cluster(s);
@@ -349,8 +349,6 @@ static void start_visit(struct req *r, struct store *s, struct why_answer *servi
 	v->asked_wall = clock_wall_ns();
 	v->ask = a->ops->ask(a->arg, &(struct rpc_question){ "check", args, DOCTOR_MS }, &ops, v);
 	ask_to_connect(v, &orders);
-	strs_clear(&args);
-	strs_clear(&orders);
 }
 
 void doctor_visit(struct req *r, void (*done)(struct req *r, const struct doctor_findings *all))

@@ -38,10 +38,9 @@ static json_t *with_network_names(const struct store *s, const json_t *spec)
 
 static void write_json(struct jw *w, const char *key, const json_t *v)
 {
-	struct buf text = { 0 };
+	CLEAN_BUF struct buf text = { 0 };
 	json_put(&text, v, 0, false, false);
 	jw_kraw(w, key, buf_str(&text));
-	buf_fini(&text);
 }
 
 static void write_entry(struct jw *w, const struct req *r, const struct md_history *h, size_t i)

@@ -47,7 +47,7 @@ static void add_copies(struct str_list *args, const struct store *s, const struc
 
 void api_mesh_volume_prune(struct req *r)
 {
-	struct str_list names = { 0 }, args = { 0 };
+	CLEAN_STRS struct str_list names = { 0 }, args = { 0 };
 	const char *unknown = NULL;
 	req_query_all(r, "name", &names);
 	for (size_t i = 0; i < names.n; i++)
@@ -59,6 +59,4 @@ void api_mesh_volume_prune(struct req *r)
 		req_error(r, 404, "volume %.200s not found", unknown);
 	else
 		api_collect_for(r, NODES_MS, "prune-volumes", &args, write_nodes);
-	strs_clear(&names);
-	strs_clear(&args);
 }

@@ -80,7 +80,7 @@ static void write_calls(struct jw *w, const struct store *s, const struct map *r
                         bool counted)
 {
 	struct owners o = { .s = s };
-	struct map seen = { 0 };
+	CLEAN_MAP struct map seen = { 0 };
 	find_owners(&o);
 	jw_open(w, '{');
 	jw_kopen(w, "Errors", '[');
@@ -110,7 +110,6 @@ static void write_calls(struct jw *w, const struct store *s, const struct map *r
 	}
 	jw_close(w, ']');
 	jw_close(w, '}');
-	map_fini(&seen);
 	map_fini(&o.by_addr);
 }
 
@@ -126,7 +125,7 @@ static void write_counted(struct jw *w, const struct store *s, const struct map 
 
 void api_mesh_policy_seen(struct req *r)
 {
-	struct str_list subnets = { 0 };
+	CLEAN_STRS struct str_list subnets = { 0 };
 	STORE_EACH(r->store, STORE_NETWORK, struct md_network, n) {
 		const char *six = md_network_subnet6(n);
 		if (n->ipam.configs.n)
@@ -135,5 +134,4 @@ void api_mesh_policy_seen(struct req *r)
 			strs_add(&subnets, six);
 	}
 	api_collect(r, "calls", &subnets, req_flag(r, "count") ? write_counted : write_seen);
-	strs_clear(&subnets);
 }

@@ -90,7 +90,7 @@ static void write_copy(struct jw *w, const struct listing *l, const char *volume
 	const struct md_node *n = store_get(l->s, STORE_NODE, c->node.s);
 	const struct wire_volume *fresh = fresh_of(l, c->node.s, volume);
 	const struct str_list *containers = fresh ? &fresh->containers : &c->containers;
-	struct str_list services = { 0 };
+	CLEAN_STRS struct str_list services = { 0 };
 	services_of(l, volume, c, &services);
 	jw_open(w, '{');
 	jw_kstr(w, "NodeID", c->node.s);
@@ -103,7 +103,6 @@ static void write_copy(struct jw *w, const struct listing *l, const char *volume
 	jw_kstrs(w, "Services", &services);
 	jw_kstrs(w, "Containers", containers);
 	jw_close(w, '}');
-	strs_clear(&services);
 }
 
 static void write_warnings(struct jw *w, const struct listing *l)

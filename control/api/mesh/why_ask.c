@@ -85,7 +85,7 @@ void why_ask_start(struct api *a, const struct store *s, const struct why_subjec
                    void *arg)
 {
 	static const struct rpc_ask_ops ops = { on_record, on_node_end, on_end };
-	struct str_list args = { 0 };
+	CLEAN_STRS struct str_list args = { 0 };
 	struct why_ask *w = XNEW(struct why_ask);
 	*w = (struct why_ask){ .api = a, .done = done, .arg = arg };
 	why_choose_tasks(s, subject, clock_wall_ns(), &w->tasks);
@@ -106,7 +106,6 @@ void why_ask_start(struct api *a, const struct store *s, const struct why_subjec
 		w->ask = a->ops->ask(a->arg, &q, &ops, w);
 	else
 		finish_soon(w);
-	strs_clear(&args);
 }
 
 /* Errors of tasks may repeat an address with a password. Events have no user, so nobody is shown those. */

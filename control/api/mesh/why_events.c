@@ -63,7 +63,7 @@ static void remember_first(struct why_events *e, const struct store *s, const st
 /* f: NULL if the service is well. */
 static void emit(struct api *a, const struct md_service *v, const struct why_finding *f)
 {
-	struct str_map attrs = { 0 };
+	CLEAN_SMAP struct str_map attrs = { 0 };
 	smap_set(&attrs, "name", v->spec.name);
 	if (f) {
 		smap_set(&attrs, "cause", f->cause);
@@ -72,7 +72,6 @@ static void emit(struct api *a, const struct md_service *v, const struct why_fin
 		smap_set(&attrs, "mend", f->mend ? f->mend : "");
 	}
 	api_event(a, "swarm", "service", f ? "problem" : "well", v->meta.id, &attrs);
-	smap_clear(&attrs);
 }
 
 static void assess(struct why_events *e, const struct store *s, const struct md_service *v, struct why_facts *facts)

@@ -220,7 +220,7 @@ static bool service_uses(const struct md_service *sv, enum store_kind k, const c
 
 static int check_unused(const struct store *s, enum store_kind k, const struct md_secret *o, struct mesh_err *err)
 {
-	struct buf names = { 0 };
+	CLEAN_BUF struct buf names = { 0 };
 	size_t n = 0;
 	STORE_EACH(s, STORE_SERVICE, struct md_service, sv)
 		if ((service_uses(sv, k, o->meta.id) || (is_secret(k) && own_is_used(s, sv, o->meta.id))) && n++ < 20)
@@ -230,7 +230,6 @@ static int check_unused(const struct store *s, enum store_kind k, const struct m
 		rc = api_rpc_fail(err, MESH_E_IN_USE, "InvalidArgument",
 		                  "%s '%s' is in use by the following service%s: %s", kind_text(k), o->spec.name,
 		                  n > 1 ? "s" : "", buf_str(&names));
-	buf_fini(&names);
 	return rc;
 }
 

@@ -114,14 +114,13 @@ void view_service(struct jw *w, const struct store *s, const struct md_service *
 
 static void write_options(struct jw *w, const struct md_network *n)
 {
-	struct str_map all = { 0 };
+	CLEAN_SMAP struct str_map all = { 0 };
 	char vni[16];
 	snprintf(vni, sizeof(vni), "%u", n->vni);
 	smap_set_all(&all, &n->spec.driver.options);
 	if (n->vni)
 		smap_set(&all, VXLAN_ID_OPTION, vni);
 	jw_kmap(w, "Options", &all);
-	smap_clear(&all);
 }
 
 static void write_driver_state(struct jw *w, const struct md_network *n)

@@ -107,7 +107,7 @@ static void on_measured(void *arg, const int64_t *bytes)
 /* ?type= can be repeated. Without it all sections are answered. */
 static bool kinds(struct req *r, struct df *d)
 {
-	struct str_list types = { 0 };
+	CLEAN_STRS struct str_list types = { 0 };
 	const char *odd = NULL;
 	req_query_all(r, "type", &types);
 	d->images = d->containers = d->volumes = d->cache = !types.n;
@@ -125,7 +125,6 @@ static bool kinds(struct req *r, struct df *d)
 	}
 	if (odd)
 		req_error(r, 400, "unknown object type: %.60s", odd);
-	strs_clear(&types);
 	return !odd;
 }
 

@@ -237,7 +237,7 @@ static void add_warning(void *warnings, const struct oci_lack *l)
 
 static void write_security(struct jw *w, const struct agent *agent)
 {
-	struct str_list warnings = { 0 };
+	CLEAN_STRS struct str_list warnings = { 0 };
 	jw_kopen(w, "SecurityOptions", '[');
 	if (agent && agent_host(agent)->apparmor)
 		jw_str(w, "name=apparmor");
@@ -251,7 +251,6 @@ static void write_security(struct jw *w, const struct agent *agent)
 		jw_strs(w, &warnings);
 	else
 		jw_null(w);
-	strs_clear(&warnings);
 }
 
 static void write_host(struct jw *w)

@@ -193,7 +193,7 @@ static void relieve_holder(struct step *p)
 static void avoid_broken_proxies(struct step *p)
 {
 	struct md_address *a = p->a;
-	struct str_list others = { 0 };
+	CLEAN_STRS struct str_list others = { 0 };
 	bool sound = false;
 	for (size_t i = 0; i < a->nodes.n; i++) {
 		const struct md_node *n = node_of(p, a->nodes.v[i]);
@@ -209,7 +209,6 @@ static void avoid_broken_proxies(struct step *p)
 		a->nodes = others;
 		others = all;
 	}
-	strs_clear(&others);
 }
 
 static void keep(struct step *p)

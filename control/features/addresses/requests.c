@@ -268,12 +268,10 @@ static bool has_names_on(const struct md_service *v, const struct md_address *a)
 
 static bool has_ports_on(const struct md_service *v, const struct md_address *a)
 {
-	struct str_list on = { 0 };
+	CLEAN_STRS struct str_list on = { 0 };
 	for (size_t i = 0; v->spec.endpoint && i < v->spec.endpoint->ports.n; i++)
 		md_port_addresses(&v->spec.labels, &v->spec.endpoint->ports.v[i], &on);
-	bool named = strs_has(&on, a->addr);
-	strs_clear(&on);
-	return named;
+	return strs_has(&on, a->addr);
 }
 
 void address_services(const struct store *s, const struct md_address *a, struct str_list *out)
@@ -285,7 +283,7 @@ void address_services(const struct store *s, const struct md_address *a, struct 
 
 int address_remove(struct store_tx *tx, const struct md_address *a, bool force, struct mesh_err *err)
 {
-	struct str_list users = { 0 };
+	CLEAN_STRS struct str_list users = { 0 };
 	int rc = 0;
 	if (!force && a->state == MD_ADDRESS_ACTIVE)
 		address_services(store_tx_base(tx), a, &users);
@@ -296,6 +294,5 @@ int address_remove(struct store_tx *tx, const struct md_address *a, bool force, 
 		               users.v[0], users.n > 1 ? ", among others," : "", a->addr);
 	else
 		store_tx_delete(tx, STORE_ADDRESS, a->meta.id);
-	strs_clear(&users);
 	return rc;
 }

@@ -158,13 +158,12 @@ static int64_t call_sharers(struct orch *orch, const struct wire_load *load, int
 	if (!load->quiet_ns || load->quiet_ns >= (uint64_t)now)
 		return at;
 	MAP_FOREACH(&autoscaler_of(orch)->splits, e) {
-		struct str_list ids = { 0 };
+		CLEAN_STRS struct str_list ids = { 0 };
 		takers(orch, e->key, &ids);
 		for (size_t i = 0; i < ids.n && strs_has(&ids, load->service.s); i++)
 			if (!streq(ids.v[i], load->service.s) &&
 			    call(orch, ids.v[i], now - (int64_t)load->quiet_ns, now) == now)
 				at = now;
-		strs_clear(&ids);
 	}
 	return at;
 }
@@ -220,11 +219,10 @@ int64_t autoscaler_report(struct orch *orch, const char *node, const struct wire
 void autoscaler_wake(struct orch *orch, const struct str_list *services, int64_t now)
 {
 	for (size_t i = 0; i < services->n; i++) {
-		struct str_list ids = { 0 };
+		CLEAN_STRS struct str_list ids = { 0 };
 		takers(orch, services->v[i], &ids);
 		for (size_t k = 0; k < ids.n; k++)
 			(void)call(orch, ids.v[k], now, now);
-		strs_clear(&ids);
 	}
 }
 

@@ -268,7 +268,7 @@ static bool check_takers(struct question *q, const struct md_network *net, char 
 {
 	const struct md_service *svc = q->to->service;
 	struct dp_service *called = svc && !q->to->task && is_divided(svc) ? world_service_on(q->s, svc, net) : NULL;
-	struct str_list shares = { 0 };
+	CLEAN_STRS struct str_list shares = { 0 };
 	bool allowed = true;
 	if (called)
 		takers(q, called, &shares);
@@ -278,7 +278,6 @@ static bool check_takers(struct question *q, const struct md_network *net, char 
 	}
 	if (!shares.n)
 		allowed = check_pair(q, svc, net, rule);
-	strs_clear(&shares);
 	sch_free(&dp_service_schema, called);
 	return allowed;
 }
@@ -411,12 +410,10 @@ static void check_client(struct question *q)
 static bool is_open_at(const struct md_service *svc, size_t port, const struct ip_addr *addr)
 {
 	char text[IP_ADDR_TEXT_MAX], *one = text;
-	struct str_list addresses = { 0 };
+	CLEAN_STRS struct str_list addresses = { 0 };
 	ip_addr_format(addr, text);
 	md_service_port_addresses(svc, port, &addresses);
-	bool open = dp_addresses_meet(&addresses, &(struct str_list){ .v = &one, .n = 1 });
-	strs_clear(&addresses);
-	return open;
+	return dp_addresses_meet(&addresses, &(struct str_list){ .v = &one, .n = 1 });
 }
 
 /* The service that publishes this port, if the address is a node's or the cluster's. */

@@ -29,7 +29,7 @@ static void note_tasks(struct usage_node *n, const struct store *s, const char *
                        double seconds)
 {
 	struct usage_task *old = TAKE(n->tasks.data);
-	struct map before = { 0 }, seen = { 0 };
+	CLEAN_MAP struct map before = { 0 }, seen = { 0 };
 	for (size_t i = 0; seconds > 0 && i < n->tasks.len; i++)
 		map_put(&before, old[i].counted.task.s, &old[i].counted);
 	n->tasks.len = n->tasks.cap = 0;
@@ -42,8 +42,6 @@ static void note_tasks(struct usage_node *n, const struct store *s, const char *
 		set_figures(&t, map_get(&before, id), seconds);
 		vec_push(&n->tasks, t);
 	}
-	map_fini(&before);
-	map_fini(&seen);
 	free(old);
 }
 

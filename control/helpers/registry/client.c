@@ -683,7 +683,7 @@ static void set_body(CURL *h, const struct exchange *x)
 static int try_once(struct client *c, struct attempt *a, const char *url, struct exchange *x, struct mesh_err *err)
 {
 	struct curl_slist *headers = x->header ? curl_slist_append(NULL, x->header) : NULL;
-	struct buf unwanted = { 0 };
+	CLEAN_BUF struct buf unwanted = { 0 };
 	struct sink sink = { x->answer ? x->answer : &unwanted, x->answer ? x->max : MAX_ANSWER };
 	bool head = streq(x->method, "HEAD");
 	buf_clear(sink.to);
@@ -708,7 +708,6 @@ static int try_once(struct client *c, struct attempt *a, const char *url, struct
 		read_headers(h, x);
 	curl_easy_cleanup(h);
 	curl_slist_free_all(headers);
-	buf_fini(&unwanted);
 	return rc;
 }
 

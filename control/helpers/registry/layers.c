@@ -62,14 +62,12 @@ static void say_progress(struct download *l, int64_t now)
 
 static void remove_old(const char *keep)
 {
-	DIR *d = opendir(keep);
+	CLEAN_DIR DIR *d = opendir(keep);
 	for (struct dirent *e; d && (e = readdir(d));) {
 		struct stat st;
 		if (e->d_name[0] != '.' && !fstatat(dirfd(d), e->d_name, &st, 0) && time(NULL) - st.st_mtime > KEEP_S)
 			(void)unlinkat(dirfd(d), e->d_name, 0); /* another pull may have removed it */
 	}
-	if (d)
-		closedir(d);
 }
 
 static int64_t started_s(void) /* the machine */

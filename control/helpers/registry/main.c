@@ -159,20 +159,19 @@ static int find_manifest(const char *digest, const char *tag, struct buf *out, c
 
 static void read_have(struct str_list *out)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	char *save = NULL;
 	if (opt.have && !fs_read(opt.have, 64u << 20, &b, NULL))
 		for (char *s = strtok_r((char *)(uintptr_t)buf_str(&b), "\n", &save); s;
 		     s = strtok_r(NULL, "\n", &save))
 			strs_add(out, s);
-	buf_fini(&b);
 }
 
 /* The layers of an image that the node lacks, each once. */
 static int missing(const struct image_parts *p, const struct image_config *c, const char *id, struct fetch *out,
                    size_t *n, struct mesh_err *err)
 {
-	struct str_list have = { 0 };
+	CLEAN_STRS struct str_list have = { 0 };
 	if (c->layers.n != p->layers.n)
 		return mesh_fail(err, MESH_E_INVALID, "the image's configuration has %zu layers, its manifest %zu",
 		                 c->layers.n, p->layers.n);
@@ -190,7 +189,6 @@ static int missing(const struct image_parts *p, const struct image_config *c, co
 			out[(*n)++].size = p->sizes[i];
 		}
 	}
-	strs_clear(&have);
 	return 0;
 }
 
@@ -213,7 +211,7 @@ static int write_index(const char *hex, const struct buf *manifest, struct mesh_
 static int fetch_image(const struct image_parts *p, struct mesh_err *err)
 {
 	struct image_config c = { 0 };
-	struct buf config = { 0 };
+	CLEAN_BUF struct buf config = { 0 };
 	struct fetch *v = xcalloc(p->layers.n + 1, sizeof(*v));
 	char id[72];
 	size_t n = 0;
@@ -228,7 +226,6 @@ static int fetch_image(const struct image_parts *p, struct mesh_err *err)
 	if (!rc && n)
 		rc = layers_fetch(&client, dir, opt.keep, v, n, on_begun, err);
 	image_config_clear(&c);
-	buf_fini(&config);
 	free(v);
 	return rc;
 }
@@ -236,7 +233,7 @@ static int fetch_image(const struct image_parts *p, struct mesh_err *err)
 static int pull(const char *digest, const char *tag, struct mesh_err *err)
 {
 	struct image_parts parts = { 0 };
-	struct buf manifest = { 0 };
+	CLEAN_BUF struct buf manifest = { 0 };
 	char hex[72];
 	CLEAN_FREE char *blobs = xasprintf("%s/blobs/sha256", dir), *documents = xasprintf("%s/manifests", dir),
 			*lock = xasprintf("%s/" REGISTRY_LOCK, dir);
@@ -255,7 +252,6 @@ static int pull(const char *digest, const char *tag, struct mesh_err *err)
 	if (!rc)
 		rc = fetch_image(&parts, err);
 	image_parts_clear(&parts);
-	buf_fini(&manifest);
 	return rc;
 }
 
@@ -265,7 +261,7 @@ static int image_platform(const struct buf *manifest, struct mesh_err *err)
 {
 	struct image_parts parts = { 0 };
 	struct image_config c = { 0 };
-	struct buf config = { 0 };
+	CLEAN_BUF struct buf config = { 0 };
 	char id[72];
 	int rc = image_manifest_oci((char *)manifest->data, manifest->len, &parts, err);
 	CLEAN_FREE char *digest = rc ? NULL : digest_of(parts.config);
@@ -277,14 +273,13 @@ static int image_platform(const struct buf *manifest, struct mesh_err *err)
 		printf("%s %s\n", c.os, c.architecture);
 	image_config_clear(&c);
 	image_parts_clear(&parts);
-	buf_fini(&config);
 	return rc;
 }
 
 static int inspect(const char *digest, const char *tag, struct mesh_err *err)
 {
 	struct image_index x = { 0 };
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	char hex[72], type[96];
 	bool index;
 	int rc = get_first(digest, tag, &b, hex, type, err);
@@ -298,7 +293,6 @@ static int inspect(const char *digest, const char *tag, struct mesh_err *err)
 		if (x.v[i].os && x.v[i].architecture && !streq(x.v[i].os, "unknown"))
 			printf("%s %s\n", x.v[i].os, x.v[i].architecture);
 	image_index_clear(&x);
-	buf_fini(&b);
 	return rc;
 }
 
@@ -316,7 +310,7 @@ static void on_alarm(int sig)
 /* The alarm bounds all steps together: name lookup, token, redirects and further tries. */
 static int print_digest(const char *digest, const char *tag, struct mesh_err *err)
 {
-	struct buf manifest = { 0 };
+	CLEAN_BUF struct buf manifest = { 0 };
 	char hex[72], type[96];
 	int rc;
 	CLEAN_FREE char *path = xasprintf("manifests/%s", digest ? digest : tag);
@@ -331,7 +325,6 @@ static int print_digest(const char *digest, const char *tag, struct mesh_err *er
 	} while (rc && client_leave_mirror(&client, err));
 	if (!rc)
 		printf("%s\n", hex);
-	buf_fini(&manifest);
 	return rc;
 }
 

@@ -97,11 +97,9 @@ static int put_file(struct client *c, const char *path, struct blob *out, struct
 static bool has_as_gzip(struct client *c, const char *digest)
 {
 	CLEAN_FREE char *path = xasprintf("blobs/%s", digest);
-	struct buf b = { 0 };
-	bool yes = !client_get(c, path, "Range: bytes=0-1", MAX_REFUSAL, &b, NULL, NULL) &&
-	           !strncmp(buf_str(&b), "\x1f\x8b", 2);
-	buf_fini(&b);
-	return yes;
+	CLEAN_BUF struct buf b = { 0 };
+	return !client_get(c, path, "Range: bytes=0-1", MAX_REFUSAL, &b, NULL, NULL) &&
+	       !strncmp(buf_str(&b), "\x1f\x8b", 2);
 }
 
 static int put_layer(struct client *c, char *const *args, char *const *layer, struct blob *out, struct mesh_err *err)
@@ -136,7 +134,7 @@ static void write_manifest(struct buf *to, const struct format *f, const struct 
 static int put_manifest(struct client *c, const char *reference, const struct blob *blobs, size_t n,
                         struct mesh_err *err)
 {
-	struct buf manifest = { 0 };
+	CLEAN_BUF struct buf manifest = { 0 };
 	char digest[72];
 	int rc = MESH_E_UNSUPPORTED;
 	for (size_t i = 0; i < ARRAY_SIZE(formats) && rc == MESH_E_UNSUPPORTED; i++) {
@@ -145,7 +143,6 @@ static int put_manifest(struct client *c, const char *reference, const struct bl
 	}
 	sha256_text(manifest.data, manifest.len, digest);
 	printf("%s %zu\n", digest, manifest.len);
-	buf_fini(&manifest);
 	return rc == MESH_E_UNSUPPORTED ? MESH_E_NOT_FOUND : rc;
 }
 

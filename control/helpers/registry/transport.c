@@ -39,16 +39,15 @@ static const char *find_bundle(void)
 
 static void add_file(struct trust *t, const char *path)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	if (!fs_read(path, MAX_BUNDLE, &b, NULL) && strstr(buf_str(&b), "CERTIFICATE-----"))
 		buf_printf(&t->roots, "%s\n", buf_str(&b));
-	buf_fini(&b);
 }
 
 /* Adds the files of a directory. For a registry's own, these are *.crt, and a client's *.cert with its *.key. */
 static void add_directory(struct trust *t, const char *dir, bool of_registry)
 {
-	DIR *d = opendir(dir);
+	CLEAN_DIR DIR *d = opendir(dir);
 	for (struct dirent *e; d && (e = readdir(d));) {
 		const char *end = strrchr(e->d_name, '.');
 		CLEAN_FREE char *path = xasprintf("%s/%s", dir, e->d_name);
@@ -59,8 +58,6 @@ static void add_directory(struct trust *t, const char *dir, bool of_registry)
 			t->cert = TAKE(path);
 		}
 	}
-	if (d)
-		closedir(d);
 }
 
 void trust_init(struct trust *t, const char *host)

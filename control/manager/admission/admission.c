@@ -33,10 +33,9 @@ static bool publishes(const struct md_service_spec *old, const struct md_port *p
 		const struct md_port *q = &old->endpoint->ports.v[i];
 		if (q->mode == MD_PUBLISH_HOST || q->published != p->published || q->protocol != p->protocol)
 			continue;
-		struct str_list had = { 0 };
+		CLEAN_STRS struct str_list had = { 0 };
 		md_port_addresses(&old->labels, q, &had);
 		bool has = !had.n || (address && strs_has(&had, address));
-		strs_clear(&had);
 		return has;
 	}
 	return false;
@@ -46,7 +45,7 @@ static bool publishes(const struct md_service_spec *old, const struct md_port *p
 static int check_free(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                       const struct md_port *p, struct mesh_err *err)
 {
-	struct str_list addresses = { 0 };
+	CLEAN_STRS struct str_list addresses = { 0 };
 	struct md_port one = *p;
 	int rc = 0;
 	md_port_addresses(&spec->labels, p, &addresses);
@@ -55,7 +54,6 @@ static int check_free(const struct admission *a, const struct md_service_spec *s
 		if (!publishes(old ? &old->spec : NULL, p, one.host_ip))
 			rc = a->check_published(a->arg, &one, err);
 	}
-	strs_clear(&addresses);
 	return rc;
 }
 

@@ -72,14 +72,12 @@ static const struct md_port *ports_of(const struct md_service *s, size_t *n)
 static bool are_apart(const struct store *s, const struct md_service_spec *spec, const struct md_port *p,
                       const struct md_service *other, size_t i)
 {
-	struct str_list theirs = { 0 };
+	CLEAN_STRS struct str_list theirs = { 0 };
 	if (other->endpoint.ports.n)
 		md_service_port_addresses(other, i, &theirs);
 	else
 		md_port_addresses(&other->spec.labels, &other->spec.endpoint->ports.v[i], &theirs);
-	bool apart = store_level(s) >= 5 && !md_port_meets(&spec->labels, p, &theirs);
-	strs_clear(&theirs);
-	return apart;
+	return store_level(s) >= 5 && !md_port_meets(&spec->labels, p, &theirs);
 }
 
 static int check_against(const struct store *s, const struct md_service *other, const struct md_service_spec *spec,
@@ -216,7 +214,7 @@ static int check_host_ports(const struct store *s, const struct md_service_spec 
 
 static int check_devices(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err)
 {
-	struct str_list texts = { 0 };
+	CLEAN_STRS struct str_list texts = { 0 };
 	int rc = 0;
 	if (smap_get(&spec->labels, DEVICE_LABEL))
 		return mesh_fail(err, MESH_E_INVALID,
@@ -232,7 +230,6 @@ static int check_devices(const struct store *s, const struct md_service_spec *sp
 		rc = device_parse(texts.v[i], &d, err);
 		device_fini(&d);
 	}
-	strs_clear(&texts);
 	return rc;
 }
 

@@ -537,11 +537,9 @@ static int pick_port(struct alloc *a, int protocol, uint32_t *out, struct mesh_e
 /* Such ports may have the same number. Admission has compared their addresses. */
 static bool has_addresses(const struct md_service *s, const struct md_port *p)
 {
-	struct str_list addresses = { 0 };
+	CLEAN_STRS struct str_list addresses = { 0 };
 	md_port_addresses(&s->spec.labels, p, &addresses);
-	bool has = addresses.n;
-	strs_clear(&addresses);
-	return has;
+	return addresses.n;
 }
 
 static int give_ports(struct alloc *a, const struct md_service *s, struct aholder *h, struct md_endpoint *e,

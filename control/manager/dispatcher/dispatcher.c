@@ -385,10 +385,9 @@ static struct item *item_new(const struct disp *d, const char *key)
 	if (s)
 		c->node->missed = s->probed;
 	i->serves = key[0] == 'e' && c->endpoint->state == DP_SERVING;
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	sch_encode(i->list->schema, i->change, &b);
 	i->sig = hash64(b.data, b.len);
-	buf_fini(&b);
 	return i;
 }
 

@@ -93,10 +93,9 @@ static void put_object(const struct md_network *n, struct bytes *out)
 	struct md_network shown = {
 		.meta.created_at = n->meta.created_at, .spec = n->spec, .vni = n->vni, .ipam = n->ipam
 	};
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	sch_encode(&md_network_schema, &shown, &b);
 	bytes_set(out, b.data, b.len);
-	buf_fini(&b);
 }
 
 static bool fill_network(const struct store *s, const struct world_ref *ref, void *change)

@@ -49,7 +49,7 @@ void raft_mark_take(struct raft_mark *m, uint64_t cluster, uint64_t member)
 
 void raft_mark_encode(const struct raft_mark *m, struct buf *out)
 {
-	struct buf body = { 0 };
+	CLEAN_BUF struct buf body = { 0 };
 	buf_put_u32(&body, m->end.batch);
 	buf_put_u64(&body, m->end.last);
 	buf_put_u64(&body, m->end.term);
@@ -62,7 +62,6 @@ void raft_mark_encode(const struct raft_mark *m, struct buf *out)
 	buf_put(out, magic, sizeof(magic));
 	buf_put_u32(out, crc32c(0, body.data, body.len));
 	buf_put(out, body.data, body.len);
-	buf_fini(&body);
 }
 
 struct raft_mark raft_mark_decode(const void *p, size_t n)
@@ -111,11 +110,9 @@ static int put(const char *dir, int *fd, const struct buf *b, bool sync, struct 
 
 int raft_mark_write(const char *dir, int *fd, const struct raft_mark *m, bool sync, struct mesh_err *err)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	raft_mark_encode(m, &b);
-	int rc = put(dir, fd, &b, sync, err);
-	buf_fini(&b);
-	return rc;
+	return put(dir, fd, &b, sync, err);
 }
 
 void raft_mark_remove(const char *dir)

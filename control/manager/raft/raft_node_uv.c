@@ -250,7 +250,7 @@ static int check_config(const struct raft_node_config *c, struct mesh_err *err)
 static int write_bootstrap(struct raft_node *n, struct wal_content *w, struct mesh_err *err)
 {
 	struct raft_conf conf = { .n = 1, .m = { { n->c.id, true } } };
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	struct wal_batch batch = { 0 };
 	raft_conf_encode(&conf, &b);
 	struct raft_entry *e = raft_entry_new(1, 1, RAFT_CONFIG, b.data, b.len);
@@ -260,7 +260,6 @@ static int write_bootstrap(struct raft_node *n, struct wal_content *w, struct me
 	vec_push(&w->entries, e);
 	w->term = 1;
 	wal_batch_fini(&batch);
-	buf_fini(&b);
 	return rc;
 }
 

@@ -201,7 +201,7 @@ static int load_snapshot(struct wal *w, struct wal_content *c, struct mesh_err *
 		return rc ? mesh_fail(err, rc, "%s", w->dir) : 0;
 	}
 	char name[NAME_MAX_];
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	rc = read_file(w, snap_name(n.data[n.len - 1], name), &b, err);
 	if (!rc)
 		rc = wal_snapshot_decode(&(struct wal_file){ name, b.data, b.len, w->cluster, w->sealer.key }, &c->snap,
@@ -210,7 +210,6 @@ static int load_snapshot(struct wal *w, struct wal_content *c, struct mesh_err *
 		(void)mesh_wrap(err, rc, "%s", w->dir);
 	if (!rc && wal_file_version(b.data, b.len) == WAL_CLEAR_VERSION)
 		w->clear = true;
-	buf_fini(&b);
 	vec_fini(&n);
 	return rc;
 }
@@ -538,7 +537,7 @@ static int undo(struct wal *w, int rc, struct mesh_err *err)
 
 int wal_write(struct wal *w, struct wal_batch *b, struct mesh_err *err)
 {
-	struct buf clear = { 0 }, whole = { 0 };
+	CLEAN_BUF struct buf clear = { 0 }, whole = { 0 };
 	size_t last = b->last;
 	bool first = w->fd < 0;
 	if (first || (w->off > WAL_HEADER_BYTES && w->off + b->b.len > WAL_SEGMENT_BYTES)) {
@@ -575,8 +574,6 @@ int wal_write(struct wal *w, struct wal_batch *b, struct mesh_err *err)
 		w->sync_ns = clock_mono_ns() - begun;
 		note_end(w, &clear);
 	}
-	buf_fini(&clear);
-	buf_fini(&whole);
 	return rc;
 }
 

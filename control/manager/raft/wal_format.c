@@ -361,7 +361,7 @@ static int take_records(const struct wal_file *f, size_t from, size_t good, stru
                         struct mesh_err *err)
 {
 	uint32_t seed = crc32c(0, f->p, from);
-	struct buf scratch = { 0 };
+	CLEAN_BUF struct buf scratch = { 0 };
 	struct record r;
 	int rc = 0;
 	for (size_t off = from; !rc && off < good; off += r.size) {
@@ -375,7 +375,6 @@ static int take_records(const struct wal_file *f, size_t from, size_t good, stru
 		if (wrong)
 			rc = wal_damaged(err, f->name, off, wrong);
 	}
-	buf_fini(&scratch);
 	return rc;
 }
 

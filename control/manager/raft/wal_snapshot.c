@@ -87,7 +87,7 @@ static bool snapshot_size_right(const struct wal_snap_layout *l, size_t n)
 static int open_snapshot(const struct wal_file *f, struct wal_snapshot *s, struct mesh_err *err)
 {
 	struct wal_snap_layout l;
-	struct buf conf = { 0 };
+	CLEAN_BUF struct buf conf = { 0 };
 	size_t size;
 	if (wal_snap_layout(f->p, f->n, &l) || !snapshot_size_right(&l, f->n))
 		return wal_damaged(err, f->name, 16, "snapshot header");
@@ -104,7 +104,6 @@ static int open_snapshot(const struct wal_file *f, struct wal_snapshot *s, struc
 		else
 			s->data.len += size - SEAL_BYTES;
 	}
-	buf_fini(&conf);
 	return rc;
 }
 

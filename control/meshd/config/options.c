@@ -422,12 +422,10 @@ static bool has_data(const char *dir)
 	bool found = false;
 	for (size_t i = 0; i < ARRAY_SIZE(parts) && !found; i++) {
 		CLEAN_FREE char *path = xasprintf("%s/%s", dir, parts[i]);
-		DIR *d = opendir(path);
+		CLEAN_DIR DIR *d = opendir(path);
 		found = !d && access(path, F_OK) == 0;
 		for (const struct dirent *e; d && !found && (e = readdir(d));)
 			found = e->d_name[0] != '.';
-		if (d)
-			closedir(d);
 	}
 	return found;
 }

@@ -55,7 +55,7 @@ int backup_about_take(struct backup_about *a, struct buf *b, struct mesh_err *er
 static void put_about(struct api_backup *b, struct buf *out)
 {
 	struct manager *mgr = b->mgr;
-	struct buf body = { 0 };
+	CLEAN_BUF struct buf body = { 0 };
 	struct backup_about a = { .cluster = mgr->m->st.cluster,
 		                  .index = store_index(mgr->store),
 		                  .term = manager_term(mgr),
@@ -65,7 +65,6 @@ static void put_about(struct api_backup *b, struct buf *out)
 	sch_encode(&backup_about_schema, &a, &body);
 	buf_put_u32(out, (uint32_t)body.len);
 	buf_put(out, body.data, body.len);
-	buf_fini(&body);
 }
 
 /* ---- the end ---- */

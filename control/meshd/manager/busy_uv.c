@@ -44,12 +44,11 @@ void busy_ask(struct manager *mgr)
 	static const struct rpc_ask_ops ops = { on_record, NULL, on_end };
 	for (service_id service; orch_next_question(mgr->orch, &service);) {
 		struct question *q = XNEW(struct question);
-		struct str_list args = { 0 };
+		CLEAN_STRS struct str_list args = { 0 };
 		*q = (struct question){ .mgr = mgr, .service = service };
 		strs_add(&args, service.s);
 		cancel(map_put(&mgr->questions, service.s, q));
 		q->ask = manager_ask(mgr, &(struct rpc_question){ WIRE_BUSY, args, ANSWERS_MS }, &ops, q);
-		strs_clear(&args);
 	}
 }
 

@@ -215,11 +215,10 @@ void peers_say_hello(struct manager *mgr, struct net_conn *c)
 		                .meshd_version = (char *)(uintptr_t)mesh_version,
 		                .level = store_level_known,
 		                .log_lost = lost_log(mgr) };
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	replaced_fill_hello(mgr, &h);
 	peer_encode(PEER_HELLO, &h, &b);
 	(void)net_send(c, NET_PEER, 0, b.data, b.len);
-	buf_fini(&b);
 }
 
 void manager_on_peer(struct manager *mgr, uint64_t member, bool answers)

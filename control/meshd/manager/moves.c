@@ -9,13 +9,12 @@
 
 static void tell(struct agent_session *s, const struct wire_moves *list)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	wire_encode(WIRE_MOVES, &wire_moves_schema, list, &b);
 	uint64_t hash = hash64(b.data, b.len) | 1;
 	if (hash != s->moves_told)
 		(void)net_send(s->conn, NET_SESSION, 0, b.data, b.len); /* it is queued even if that is full */
 	s->moves_told = hash;
-	buf_fini(&b);
 }
 
 void moves_tell(struct manager *mgr)

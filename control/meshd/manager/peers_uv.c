@@ -361,12 +361,11 @@ unsigned peers_level(const struct peers *ps, uint64_t member)
 bool peers_send(struct peers *ps, uint64_t member, enum peer_kind kind, const void *msg)
 {
 	struct peer *p = of_member(ps, member);
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	if (!p)
 		return false;
 	peer_encode(kind, msg, &b);
 	p->full = !net_send(p->conn, NET_PEER, 0, b.data, b.len);
-	buf_fini(&b);
 	return true;
 }
 

@@ -28,7 +28,7 @@ int roots_show(struct md_cluster *c, const struct bytes *root)
 
 int roots_begin(struct md_cluster *c, const struct bytes *cert, const struct bytes *key, struct mesh_err *err)
 {
-	struct buf list = { 0 };
+	CLEAN_BUF struct buf list = { 0 };
 	struct bytes first = ca_root_at(&c->root_cert, 0);
 	size_t n = count(&c->root_cert);
 	/* A root that has not started to sign is replaced by the new one. */
@@ -54,14 +54,13 @@ int roots_begin(struct md_cluster *c, const struct bytes *cert, const struct byt
 		bytes_set(&c->root_cert, all.p, all.n);
 		c->root_rotation_in_progress = count(&c->root_cert) > 1;
 	}
-	buf_fini(&list);
 	return rc;
 }
 
 /* Moves the new root to the front, where it signs, and makes join tokens for it. */
 static void switch_root(struct md_cluster *c)
 {
-	struct buf list = { 0 };
+	CLEAN_BUF struct buf list = { 0 };
 	size_t n = count(&c->root_cert);
 	for (size_t i = 0; i < n; i++) {
 		struct bytes one = ca_root_at(&c->root_cert, i ? i - 1 : n - 1);
@@ -72,7 +71,6 @@ static void switch_root(struct md_cluster *c)
 	bytes_set(&c->next_root_key, NULL, 0);
 	update_token(&c->root_cert, &c->tokens.worker);
 	update_token(&c->root_cert, &c->tokens.manager);
-	buf_fini(&list);
 }
 
 /* The certificates that the old root has signed for users, and their copies of that root, are of no use any more. */

@@ -160,13 +160,12 @@ int state_open(const char *dir, struct mesh_err *err)
 	rc = take_lock(dir, err);
 	if (rc)
 		return rc;
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	rc = read_file(dir, "format", &b, err);
 	if (rc == MESH_E_NOT_FOUND)
 		rc = state_mark(dir, 1, err);
 	else if (!rc)
 		rc = check_format(dir, buf_str(&b), err);
-	buf_fini(&b);
 	return rc;
 }
 
@@ -217,17 +216,16 @@ int state_decode(const void *p, size_t n, struct node_state *out)
 
 int state_load(const char *dir, struct node_state *out, struct mesh_err *err)
 {
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	int rc = read_file(dir, "swarm", &b, err);
 	if (!rc && state_decode(b.data, b.len, out))
 		rc = mesh_fail(err, MESH_E_CORRUPT, "'%s/swarm' is damaged", dir);
-	buf_fini(&b);
 	return rc;
 }
 
 int state_save(const char *dir, const struct node_state *st, struct mesh_err *err)
 {
-	struct buf body = { 0 }, file = { 0 };
+	CLEAN_BUF struct buf body = { 0 }, file = { 0 };
 	sch_encode(&node_state_schema, st, &body);
 	buf_put_u32(&file, MAGIC);
 	buf_put_u32(&file, hash32(body.data, body.len));
@@ -238,8 +236,6 @@ int state_save(const char *dir, const struct node_state *st, struct mesh_err *er
 		CLEAN_FREE char *copy = xasprintf("%s/" STATE_SWARM_COPY, dir);
 		(void)unlink(copy);
 	}
-	buf_fini(&body);
-	buf_fini(&file);
 	return rc;
 }
 

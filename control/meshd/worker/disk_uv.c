@@ -78,11 +78,10 @@ struct disk_usage disk_usage_get(const struct disk *d)
 /* A manager with a full disk may be unable to store that, so its event cannot come from the store. */
 static void tell_locally(const struct disk *d)
 {
-	struct str_map attrs = { 0 };
+	CLEAN_SMAP struct str_map attrs = { 0 };
 	smap_set(&attrs, "name", d->m->opt->hostname);
 	smap_set(&attrs, "reason", d->said.why);
 	api_event(d->m->api, "local", "daemon", "disk_full", d->m->opt->hostname, &attrs);
-	smap_clear(&attrs);
 }
 
 static void change_state(struct disk *d, const struct place *p)

@@ -150,7 +150,7 @@ static json_t *fields_of(const struct md_driver *d, const struct md_log_source *
 		{ "ContainerImageName", s->image },
 		{ "ContainerCreated", clock_format(s->created_ns, created) },
 	};
-	struct str_map chosen = { 0 };
+	CLEAN_SMAP struct str_map chosen = { 0 };
 	json_t *o = json_object(), *env = json_array();
 	for (size_t i = 0; i < ARRAY_SIZE(pairs); i++)
 		json_object_set_new(o, pairs[i][0], json_string_nocheck(text(pairs[i][1])));
@@ -161,7 +161,6 @@ static json_t *fields_of(const struct md_driver *d, const struct md_log_source *
 	json_object_set_new(o, "ContainerLabels", object_of(s->labels));
 	json_object_set_new(o, "ExtraAttributes", object_of(&chosen));
 	json_object_set_new(o, "Config", object_of(d ? &d->options : NULL));
-	smap_clear(&chosen);
 	return o;
 }
 

@@ -25,10 +25,9 @@ static bool on_line(void *arg, const struct agent_log_line *l)
 		                      .time_ns = l->time_ns,
 		                      .text = { (uint8_t *)(uintptr_t)l->text, l->n },
 		                      .open = l->open };
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	sch_encode(&wire_log_line_schema, &line, &b);
 	s->waits = !mux_send(s->call->stream, b.data, b.len, LOGS_COST(l->n));
-	buf_fini(&b);
 	return !s->waits;
 }
 

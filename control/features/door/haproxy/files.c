@@ -44,7 +44,7 @@ static void write_made(struct writing *x, const char *name, struct buf *text)
 
 static void remove_other_certs(struct door_files *f, const char *dir, const struct door_want *w)
 {
-	DIR *d = opendir(dir);
+	CLEAN_DIR DIR *d = opendir(dir);
 	for (const struct dirent *e; d && (e = readdir(d));) {
 		CLEAN_FREE char *name = xasprintf(DOOR_CERTS_DIR "/%s", e->d_name);
 		if (e->d_name[0] == '.' || map_has(&w->certs, name))
@@ -52,8 +52,6 @@ static void remove_other_certs(struct door_files *f, const char *dir, const stru
 		(void)unlinkat(dirfd(d), e->d_name, 0); /* the next change of certificates tries again */
 		free(map_del(&f->marks, name));
 	}
-	if (d)
-		closedir(d);
 }
 
 /* A file comes before those that name it, and the marks come last, for a process that starts meanwhile. */

@@ -51,7 +51,7 @@ static void add_servers(struct door_plan *p, const struct door_backend *b, const
 static size_t retire_servers(struct door_plan *p, const char *name, const struct door_backend *b,
                              const struct map *have)
 {
-	struct map wanted = { 0 };
+	CLEAN_MAP struct map wanted = { 0 };
 	size_t n = 0;
 	for (size_t i = 0; b && i < b->servers.len; i++)
 		map_put(&wanted, b->servers.data[i].name, NULL);
@@ -65,7 +65,6 @@ static size_t retire_servers(struct door_plan *p, const char *name, const struct
 		if (!s->retired)
 			COMMAND(p, "changed from", "set server %s/%s addr " DOOR_RETIRED_ADDR, name, e->key);
 	}
-	map_fini(&wanted);
 	return n;
 }
 
@@ -116,7 +115,7 @@ static void missing_keys(const struct buf *a, const struct buf *b, struct str_li
 
 static bool change_few_bans(struct door_plan *p, const struct buf *before, const struct buf *now)
 {
-	struct str_list added = { 0 }, gone = { 0 };
+	CLEAN_STRS struct str_list added = { 0 }, gone = { 0 };
 	missing_keys(now, before, &added);
 	missing_keys(before, now, &gone);
 	bool few = added.n + gone.n <= BAN_CHANGES_MAX;
@@ -124,8 +123,6 @@ static bool change_few_bans(struct door_plan *p, const struct buf *before, const
 		COMMAND(p, NULL, "add map " DOOR_BANS_FILE " %s 1", added.v[i]);
 	for (size_t i = 0; few && i < gone.n; i++)
 		COMMAND(p, NULL, "del map " DOOR_BANS_FILE " %s", gone.v[i]);
-	strs_clear(&added);
-	strs_clear(&gone);
 	return few;
 }
 

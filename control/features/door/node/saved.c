@@ -22,12 +22,10 @@ int door_place_save(const char *dir, const struct door_place *p, struct mesh_err
 bool door_place_load(const char *dir, struct door_place *out)
 {
 	CLEAN_FREE char *path = xasprintf(PLACE, dir);
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	*out = (struct door_place){ 0 };
-	bool whole = !fs_read(path, 256, &b, NULL) &&
-	             sscanf(buf_str(&b), "%25s %25s %15s", out->node.s, out->network.s, out->addr) == 3;
-	buf_fini(&b);
-	return whole;
+	return !fs_read(path, 256, &b, NULL) &&
+	       sscanf(buf_str(&b), "%25s %25s %15s", out->node.s, out->network.s, out->addr) == 3;
 }
 
 static void add_net(struct wire_assign *a, struct dp_change c)

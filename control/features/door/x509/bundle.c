@@ -226,7 +226,7 @@ void bundle_fini(struct bundle *b)
 int bundle_read_roots(const char *text, char **out, struct mesh_err *err)
 {
 	struct pem_blocks blocks;
-	struct buf pem = { 0 };
+	CLEAN_BUF struct buf pem = { 0 };
 	int rc = pem_read(text, strlen(text), &blocks, err);
 	for (size_t i = 0; !rc && i < blocks.list.n; i++) {
 		const struct pem_block *b = &blocks.list.v[i];
@@ -242,7 +242,6 @@ int bundle_read_roots(const char *text, char **out, struct mesh_err *err)
 		rc = INVALID(err, "it has no certificate in PEM, which begins with -----BEGIN CERTIFICATE-----");
 	if (!rc)
 		*out = buf_take_str(&pem);
-	buf_fini(&pem);
 	pem_fini(&blocks);
 	return rc;
 }

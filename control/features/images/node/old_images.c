@@ -68,19 +68,18 @@ static void remove_all(struct old_images *o, const struct str_list *ids)
 static void on_needs(void *arg, const struct wire_needs *needs)
 {
 	struct old_images *o = arg;
-	struct str_list ids = { 0 };
+	CLEAN_STRS struct str_list ids = { 0 };
 	o->asking = NULL;
 	if (!needs)
 		return;
 	images_note_needed(agent_images(o->env.agent), &needs->images);
 	choose(o, needs, &ids);
 	remove_all(o, &ids);
-	strs_clear(&ids);
 }
 
 void old_images_check(struct old_images *o, uint64_t wanted)
 {
-	struct str_list ids = { 0 };
+	CLEAN_STRS struct str_list ids = { 0 };
 	uint64_t now = uv_now(o->env.loop), every = wanted ? FILLING_MS : EVERY_MS;
 	uint64_t half = (uint64_t)o->env.keep_ns / NS_PER_MS / 2;
 	o->wanted = wanted;
@@ -91,7 +90,6 @@ void old_images_check(struct old_images *o, uint64_t wanted)
 	choose(o, NULL, &ids);
 	if (ids.n)
 		o->asking = rpc_leader_needs(o->env.leader, on_needs, o);
-	strs_clear(&ids);
 }
 
 void old_images_prom(const struct old_images *o, struct buf *out)

@@ -263,7 +263,7 @@ static void mind_unknown_nodes(struct volume_plan *p, const struct ask *a)
 		if (t->slot == a->c->task->slot && t->status.state >= MD_TASK_ASSIGNED)
 			return;
 	}
-	struct str_list hosts = { 0 };
+	CLEAN_STRS struct str_list hosts = { 0 };
 	const char *node = NULL;
 	STORE_EACH(s, STORE_NODE, struct md_node, stored) {
 		const struct md_node *n = node_of(a->tx, stored->meta.id);
@@ -284,7 +284,6 @@ static void mind_unknown_nodes(struct volume_plan *p, const struct ask *a)
 		           a->name, a->name);
 		set_why(p, buf_take_str(&b));
 	}
-	strs_clear(&hosts);
 }
 
 /* ---- volumes that give a preference ---- */

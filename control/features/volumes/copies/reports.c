@@ -247,7 +247,7 @@ int64_t volume_reports_store(struct volume_reports *r, struct store_tx *tx)
 		r->due = INT64_MAX;
 	if (r->due > now)
 		return r->due;
-	struct map compared = { 0 };
+	CLEAN_MAP struct map compared = { 0 };
 	size_t changed = 0;
 	r->due = INT64_MAX;
 	MAP_FOREACH(&r->nodes, e) {
@@ -266,6 +266,5 @@ int64_t volume_reports_store(struct volume_reports *r, struct store_tx *tx)
 	if (compared.count || r->sweep)
 		drop_gone(tx, &compared, r->sweep);
 	r->sweep = false;
-	map_fini(&compared);
 	return r->due ? r->due : now;
 }

@@ -153,7 +153,7 @@ static void review(struct plan *p, const struct md_move *m)
 static void leave(struct plan *p, const struct md_node *from, const char *volume, struct map *seen)
 {
 	struct mover *mv = p->mv;
-	struct str_list one = { 0 };
+	CLEAN_STRS struct str_list one = { 0 };
 	struct move_group g;
 	bool moving = false;
 	strs_add(&one, volume);
@@ -166,13 +166,12 @@ static void leave(struct plan *p, const struct md_node *from, const char *volume
 	if (to)
 		begin(mv, &g, to);
 	move_group_fini(&g);
-	strs_clear(&one);
 }
 
 static void drain_node(struct plan *p, const struct md_node *n)
 {
 	struct mover *mv = p->mv;
-	struct map seen = { 0 };
+	CLEAN_MAP struct map seen = { 0 };
 	STORE_EACH(mv->s, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *c = md_volume_copy_on(v, n->meta.id);
 		if (!c || !c->services.n || c->shared || map_has(&seen, v->name) || p->sums.len >= NEW_MAX)
@@ -181,7 +180,6 @@ static void drain_node(struct plan *p, const struct md_node *n)
 		if ((c->reported || volume_user(mv->s, v->name, n->meta.id)) && !is_moving(mv, v->name))
 			leave(p, n, v->name, &seen);
 	}
-	map_fini(&seen);
 }
 
 void drain_decide(struct mover *mv)

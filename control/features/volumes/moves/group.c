@@ -128,7 +128,7 @@ static void add_users(struct move_group *g, const struct store_tx *tx, const cha
 	const struct store *store = store_tx_base(tx);
 	const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, name), g->from.s);
 	struct store_list tasks = store_tasks_of_node(store, g->from.s);
-	struct str_list seen = { 0 };
+	CLEAN_STRS struct str_list seen = { 0 };
 	for (size_t i = tasks.n; i-- > 0;) {
 		const struct md_task *t = tasks.v[i];
 		const struct md_service *s = store_get(store, STORE_SERVICE, t->service.s);
@@ -149,7 +149,6 @@ static void add_users(struct move_group *g, const struct store_tx *tx, const cha
 		if (slot)
 			add_slot(g, tx, s, slot);
 	}
-	strs_clear(&seen);
 }
 
 void move_group_init(struct move_group *g, const struct store_tx *tx, const char *from, const struct str_list *volumes)

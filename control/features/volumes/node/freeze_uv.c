@@ -88,7 +88,7 @@ static void on_guard_end(void *arg, int code, const struct mesh_err *err)
 static int start_guard(struct agent *a, struct freeze *f)
 {
 	static const struct volume_job_ops ops = { .on_end = on_guard_end };
-	struct str_list args = { 0 };
+	CLEAN_STRS struct str_list args = { 0 };
 	char text[512];
 	snprintf(text, sizeof(text), "%d", f->max_s);
 	strs_add(&args, "thaw");
@@ -100,9 +100,7 @@ static int start_guard(struct agent *a, struct freeze *f)
 	}
 	CLEAN_FREE const char **argv = xcalloc(args.n + 1, sizeof(*argv));
 	memcpy(argv, args.v, args.n * sizeof(*argv));
-	int rc = volume_job_start(a, argv, &ops, f, &f->guard, &f->err);
-	strs_clear(&args);
-	return rc;
+	return volume_job_start(a, argv, &ops, f, &f->guard, &f->err);
 }
 
 struct freeze *freeze_start(struct agent *a, const char *volume, int max_s, agent_done_fn cb, void *arg)

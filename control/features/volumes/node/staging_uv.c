@@ -12,6 +12,7 @@
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
 #include "control/features/volumes/node/copy_int.h"
+#include "base/fs.h"
 
 char *staging_make(struct agent *a, const char *prefix, const char *id, struct mesh_err *err)
 {
@@ -35,7 +36,7 @@ void staging_discard(struct agent *a, const char *path)
 
 void staging_discard_all(struct agent *a, const char *prefix, const struct str_list *keep)
 {
-	DIR *d = opendir(a->volumes_dir);
+	CLEAN_DIR DIR *d = opendir(a->volumes_dir);
 	size_t n = strlen(prefix);
 	for (struct dirent *e; d && (e = readdir(d));) {
 		if (strncmp(e->d_name, prefix, n) || (keep && strs_has(keep, e->d_name + n)))
@@ -43,8 +44,6 @@ void staging_discard_all(struct agent *a, const char *prefix, const struct str_l
 		CLEAN_FREE char *path = xasprintf("%s/%s", a->volumes_dir, e->d_name);
 		staging_discard(a, path);
 	}
-	if (d)
-		closedir(d);
 }
 
 /* A move keeps a volume's time of creation, so all its earlier copies have that time. */
