@@ -7,7 +7,6 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "base/log.h"
 #include "control/agent/core/work.h"
 #include "control/agent/files.h"
 #include "control/agent/task/events.h"

@@ -6,7 +6,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/fs.h"
 #include "control/helpers/layer/compression.h"
 #include "control/image/unpack.h"
 

@@ -2,7 +2,6 @@
 /* The arguments with which mesh-layer writes images as a docker archive. */
 #include <dirent.h>
 #include <jansson.h>
-#include <stdio.h>
 
 #include "control/image/images_int.h"
 

@@ -4,7 +4,6 @@
  * documents between the two prove that they belong together, whoever sent them.
  */
 #include <jansson.h>
-#include <stdio.h>
 
 #include "base/fs.h"
 #include "base/sha256.h"

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/loop_time.h"
-#include "base/mem.h"
 #include "base/prom.h"
 #include "base/version.h"
 #include "control/agent/logs/status.h"
 #include "control/features/addresses/node/addresses.h"
 #include "control/features/autoscale/node/load.h"
-#include "control/manager/dispatcher/dispatcher.h"
 #include "control/meshd/alert_metrics.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/peers.h"

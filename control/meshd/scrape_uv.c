@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <stdio.h>
 
-#include "base/log.h"
 #include "base/mem.h"
 #include "control/meshd/scrape.h"
 #include "control/net/net.h"

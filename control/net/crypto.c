@@ -2,7 +2,6 @@
 #include "control/net/crypto.h"
 
 #include <pthread.h>
-#include <stdio.h>
 #include <time.h>
 
 #include "base/clock.h"

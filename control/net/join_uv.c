@@ -8,7 +8,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/net/ca.h"
-#include "control/net/identity.h"
 #include "control/net/join_msg.h"
 #include "control/net/x509.h"
 

@@ -4,7 +4,6 @@
 #include <endian.h>
 
 #include "base/map.h"
-#include "base/mem.h"
 
 #define COST_LOG2_N 16
 #define COST_R 8

@@ -13,7 +13,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/agent/oci/parts.h"
-#include "control/model/json.h"
 
 #define PROFILE "/usr/share/containers/seccomp.json"
 #define CACHE_MAX 16

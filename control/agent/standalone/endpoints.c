@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/standalone/endpoints.h"
 
-#include <stdio.h>
-
 #include "control/agent/core/record.h"
 #include "control/agent/standalone/networks.h"
 #include "control/agent/task/actions.h"

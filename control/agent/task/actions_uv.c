@@ -20,7 +20,6 @@
 #include "control/agent/volume/volume.h"
 #include "control/helpers/shim/shim.h"
 #include "control/model/labels.h"
-#include "control/model/pod.h"
 
 #define SLOW_MS 3000
 

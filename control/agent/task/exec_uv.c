@@ -9,7 +9,6 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "base/log.h"
 #include "control/agent/core/task_dir.h"
 #include "control/agent/core/work.h"
 #include "control/agent/oci/user.h"

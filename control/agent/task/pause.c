@@ -2,7 +2,6 @@
 #include "control/agent/task/pause.h"
 
 #include <errno.h>
-#include <stdio.h>
 
 #include "base/log.h"
 #include "base/spawn.h"

@@ -6,7 +6,6 @@
 #include "base/fs.h"
 #include "base/log.h"
 #include "control/agent/core/agent_state.h"
-#include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_keep.h"
 

@@ -2,7 +2,6 @@
 #include "control/agent/volume/volume_mount.h"
 
 #include <netdb.h>
-#include <stdio.h>
 #include <unistd.h>
 
 #include "control/agent/volume/volume.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/api/common/buildkit.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "control/image/images.h"

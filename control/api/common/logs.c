@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/api/common/logs.h"
 
-#include <stdio.h>
-
 #include "base/clock.h"
 #include "base/net/http.h"
 #include "base/mem.h"

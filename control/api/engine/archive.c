@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* docker cp and docker export: a container's files as tar archives, passed on at the speed of the slower side. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <sys/stat.h>
 
 #include "base/base64.h"
-#include "base/clock.h"
 #include "base/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/files.h"

@@ -5,7 +5,6 @@
  * Memory: 256 kB each way (MUX_CREDIT), and the buffer of the client's connection (hijack_uv.c, stream_uv.c).
  */
 #include <ctype.h>
-#include <stdio.h>
 
 #include "base/net/http.h"
 #include "base/mem.h"

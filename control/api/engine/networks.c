@@ -21,7 +21,6 @@
 #include "control/manager/admission/checks.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
-#include "control/manager/orchestrator/orchestrator.h"
 #include "control/model/builtin_networks.h"
 #include "control/model/ipam.h"
 #include "control/model/labels.h"

@@ -4,7 +4,6 @@
 #include <strings.h>
 #include <sys/utsname.h>
 
-#include "base/clock.h"
 #include "base/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/procfs.h"

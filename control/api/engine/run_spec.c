@@ -3,7 +3,6 @@
 #include "control/api/engine/run_spec.h"
 
 #include <ctype.h>
-#include <stdio.h>
 
 #include "base/base64.h"
 #include "base/device/device.h"

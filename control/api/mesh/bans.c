@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Clients that may use no published port. */
 #include "base/clock.h"
-#include "base/mem.h"
 #include "control/api/mesh/handlers.h"
 #include "control/features/policy/bans.h"
 

@@ -2,8 +2,6 @@
 /* /_mesh/doctor: asks every node to check itself and its connections to the others, and makes findings of all reports. */
 #include "control/doctor/connections.h"
 
-#include <stdio.h>
-
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/net/underlay.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The last specs of a service, each with what it changed. */
 #include "base/go/gojson.h"
-#include "base/mem.h"
 #include "base/spec/changes.h"
 #include "control/api/access/mask.h"
 #include "control/api/mesh/handlers.h"

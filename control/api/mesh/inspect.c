@@ -3,7 +3,6 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "control/api/mesh/handlers.h"
-#include "control/api/swarm/view.h"
 
 void api_mesh_node(struct req *r)
 {

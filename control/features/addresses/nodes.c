@@ -3,7 +3,6 @@
 #include "base/mem.h"
 #include "control/features/addresses/addresses.h"
 #include "control/manager/scheduler/constraint.h"
-#include "control/model/replace.h"
 
 static bool matches(const char *addr, const char *other, bool whole_subnet)
 {

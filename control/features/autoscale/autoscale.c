@@ -4,8 +4,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "base/mem.h"
-
 #define SPARE 110         /* percent of the load for which fewer tasks must be enough */
 #define SATURATED 95      /* percent of its limit at which a task would use more CPU if it could */
 #define BUSY 75           /* percent, on average over some seconds, if clients wait for it */

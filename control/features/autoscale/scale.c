@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/autoscale/scale.h"
 
-#include <stdio.h>
-
 #include "base/mem.h"
 
 void scale_set(struct md_scale *s, uint64_t target, int64_t now, const char *why)

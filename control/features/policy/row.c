@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/policy/row.h"
 
-#include <stdio.h>
-
 #include "base/mem.h"
 #include "control/features/policy/check.h"
 #include "control/features/policy/rules.h"

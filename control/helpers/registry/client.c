@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/helpers/registry/client.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <time.h>
 

@@ -2,7 +2,6 @@
 #include "control/helpers/registry/transport.h"
 
 #include <dirent.h>
-#include <stdio.h>
 
 #include "base/fs.h"
 #include "base/mem.h"

@@ -3,14 +3,12 @@
 
 #include "base/device/device.h"
 #include "base/mem.h"
-#include "base/net/ip_addr.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/manager/feature/feature.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/model/container_values.h"
 #include "control/model/cron.h"
 #include "control/model/labels.h"
-#include "control/model/pod.h"
 #include "control/model/publish.h"
 #include "control/model/replace.h"
 

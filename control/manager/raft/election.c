@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/raft/raft_impl.h"
 
-#include "base/mem.h"
-
 #define GAP_ELECTIONS 20
 #define PATIENCE_ELECTIONS 2
 

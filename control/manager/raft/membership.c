@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/raft/raft_impl.h"
 
-#include <assert.h>
-
-#include "base/mem.h"
-
 /* A learner may become a voter when it lacks at most so many entries. */
 #define CAUGHT_UP 64
 #define PROMOTE_WAIT_ELECTIONS 20

@@ -5,7 +5,6 @@
 #include <errno.h>
 
 #include "base/log.h"
-#include "base/mem.h"
 
 #define SENDING_ENTRIES 30000 /* by so many a snapshot may be late while the last one is being sent */
 

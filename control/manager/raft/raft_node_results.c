@@ -6,7 +6,6 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "base/mem.h"
 #include "base/unsure.h"
 
 void node_later(struct raft_node *n, raft_propose_cb cb, void *arg, int status, uint64_t index,

@@ -12,7 +12,6 @@
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "control/manager/raft/crc32c.h"
 #include "control/manager/raft/wal_impl.h"
 
 #define SYNC_BYTES (1u << 20)

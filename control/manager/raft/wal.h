@@ -78,7 +78,6 @@ struct wal_batch {
 	struct buf b;
 	size_t last; /* offset of the last record in b */
 	uint64_t max_index;
-	bool full_log; /* has a WAL_RESET record */
 };
 void wal_batch_fini(struct wal_batch *b);
 bool wal_batch_empty(const struct wal_batch *b);

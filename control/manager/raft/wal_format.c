@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "base/mem.h"
 #include "control/manager/raft/crc32c.h"
 #include "control/manager/raft/wal_impl.h"
 
@@ -69,7 +68,6 @@ void wal_batch_entry(struct wal_batch *b, const struct raft_entry *e)
 void wal_batch_reset(struct wal_batch *b, uint64_t index, uint64_t term)
 {
 	put_record(b, WAL_RESET, 0, term, index, NULL, 0);
-	b->full_log = true;
 	if (index > b->max_index)
 		b->max_index = index;
 }

@@ -2,7 +2,6 @@
 #include "control/manager/store/store_impl.h"
 
 #include <assert.h>
-#include <stdio.h>
 
 #include "base/mem.h"
 

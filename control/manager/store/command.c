@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/store/store_impl.h"
 
-#include "base/mem.h"
-
 void store_change_encode(const struct store_change *c, struct buf *out)
 {
 	buf_put_u8(out, (uint8_t)c->op);

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/store/store_impl.h"
 
-#include <stdio.h>
-
 #include "base/mem.h"
 #include "control/model/address.h"
 #include "control/model/labels.h"

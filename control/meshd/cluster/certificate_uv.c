@@ -8,7 +8,6 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "control/meshd/cluster/certificate.h"
 #include "control/meshd/cluster/lock.h"
 #include "control/meshd/manager/manager_int.h"

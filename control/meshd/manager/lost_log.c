@@ -8,7 +8,6 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/mem.h"
 #include "control/manager/orchestrator/members.h"
 
 static bool knows_others(const struct node_state *st)

@@ -237,10 +237,9 @@ void manager_on_peer(struct manager *mgr, uint64_t member, bool answers)
 	mux_lost(mgr->mux, NULL);
 }
 
-void manager_on_peer_message(struct manager *mgr, struct net_conn *c, unsigned kind, const void *msg)
+void manager_on_peer_message(struct manager *mgr, unsigned kind, const void *msg)
 {
 	const struct peer_relay *r = msg;
-	(void)c;
 	if (kind == PEER_DONE && mgr->forward)
 		forward_done(mgr->forward, msg);
 	else if (kind == PEER_RELAY)

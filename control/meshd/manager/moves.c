@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Sends nodes their lists of moves (control/model/move.h) when these change, and logs what becomes of moves. */
 #include "base/log.h"
-#include "base/mem.h"
 #include "control/features/volumes/moves/group.h"
 #include "control/features/volumes/moves/orders.h"
-#include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 
 static void tell(struct agent_session *s, const struct wire_moves *list)

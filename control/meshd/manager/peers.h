@@ -77,4 +77,4 @@ struct peers *manager_peers(struct manager *mgr);
 /* A manager said hello, or its connection ended. */
 void manager_on_peer(struct manager *mgr, uint64_t member, bool answers);
 /* A message over this manager's own connection to another one. */
-void manager_on_peer_message(struct manager *mgr, struct net_conn *c, unsigned kind, const void *msg);
+void manager_on_peer_message(struct manager *mgr, unsigned kind, const void *msg);

@@ -111,7 +111,7 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 		p->known = true;
 		set_answers(p, true);
 	} else {
-		manager_on_peer_message(p->all->mgr, c, bytes[0], msg);
+		manager_on_peer_message(p->all->mgr, bytes[0], msg);
 	}
 	sch_free(s, msg);
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* orch_run decides; this file commits the result, retries when objects changed meanwhile, and answers. */
 #include "base/clock.h"
-#include "base/log.h"
 #include "base/mem.h"
 #include "control/manager/orchestrator/standalone.h"
 #include "control/meshd/manager/manager.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/meshd/manager/trust.h"
 
-#include "base/clock.h"
 #include "base/log.h"
 #include "base/loop_time.h"
 #include "base/mem.h"

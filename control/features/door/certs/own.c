@@ -2,7 +2,6 @@
 #include "control/features/door/certs/own.h"
 
 #include "base/clock.h"
-#include "control/features/door/x509/pem.h"
 #include "control/model/labels.h"
 #include "control/model/routes/route.h"
 

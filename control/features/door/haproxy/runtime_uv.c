@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/haproxy/runtime_uv.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 
