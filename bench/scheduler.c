@@ -299,7 +299,7 @@ int main(int argc, char **argv)
 	for (int c; (c = getopt(argc, argv, "o:")) != -1;)
 		json = c == 'o' ? fopen(optarg, "we") : json;
 	printf("%6s %8s %5s %9s %6s %5s %5s %5s %7s %7s %6s %8s %9s %6s %6s ", "nodes", "tasks", "svcs", "placed/s",
-	       "ratio", "brain", "enc", "apply", "B/task", "moved", "cpu s", "moved/s", "single/s", "ratio", "maxKiB");
+	       "ratio", "orch", "enc", "apply", "B/task", "moved", "cpu s", "moved/s", "single/s", "ratio", "maxKiB");
 	for (enum kind k = 0; k < KIND_MAX; k++)
 		printf(" %7s us", kind_name[k]);
 	printf("\n");

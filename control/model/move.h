@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:  a move of volumes from one node to another: the stored object, the leader's orders to both nodes, and the
- *        reports of the receiving one. control/manager/orchestrator/moves.c has the state machine.
+ *        reports of the receiving one. control/features/volumes/moves/machine.c has the state machine.
  * Order: a node gets its whole list of orders in each new session and after each change, and stores nothing of it.
  *        Only nodes of level MD_MOVES_LEVEL get one.
  */

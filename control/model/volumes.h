@@ -20,7 +20,7 @@ struct md_volume_copy {
 	struct str_list services; /* names of the services that are bound to this copy; they stay after service rm */
 	bool old;                 /* another copy has taken its place, so no task is sent to it */
 	bool moved; /* it is old because of a move, so the copy in use has all its data, and a move may replace it */
-	/* What its node has reported. Size, time and containers are stored only now and then (manager/volumes/reports.h). */
+	/* What its node has reported. Size, time and containers are stored only now and then (features/volumes/copies/reports.h). */
 	bool reported; /* false: a task was sent there, and the node has not listed the volume yet */
 	bool empty;
 	bool shared;                /* its data is not on the node's disks: NFS, CIFS, tmpfs */

@@ -8,7 +8,7 @@
 #include "control/manager/orchestrator/pods.h"
 #include "control/model/pod.h"
 
-/* Nodes list their volumes when a task ends and every 10 s, and report only changes (meshd/worker/inventory_uv.c). */
+/* Nodes list their volumes when a task ends and every 10 s, and report only changes (node/inventory_uv.c). */
 #define REPORT_WAIT (12 * NS_PER_SEC)
 
 struct tasks VEC(const void *);

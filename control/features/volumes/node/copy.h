@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  copies of volumes: both ends of a move, backups, and restores. The program mesh-volume (helpers/volume/program.h)
+ * Role:  copies of volumes: both ends of a move, backups, and restores. The program mesh-volume (../helpers/program.h)
  *        handles the files.
  * Disk:  all work is done in folders of volumes/ whose names begin with a dot, which no volume's name does. A copy becomes
  *        a volume by one rename, when it is whole and on disk.
