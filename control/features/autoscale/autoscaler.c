@@ -274,7 +274,7 @@ static void count_tasks(const struct orch *orch, const struct md_service *svc, s
 		/* The update of a spec that has just changed begins later in this step. */
 		in->updating |= !svc->update_status && !orch_task_current(orch, svc, t);
 		in->running += t->status.state == MD_TASK_RUNNING;
-		in->serving += task_up(NULL, t);
+		in->serving += task_up(t);
 		placed += t->status.state >= MD_TASK_ASSIGNED;
 		if (t->status.state < MD_TASK_ASSIGNED && t->status.err && *t->status.err &&
 		    llabs(orch->now - t->meta.created_at) > WAITS_IN_VAIN) {

@@ -69,6 +69,6 @@ void resting_choose(struct feature_ctx *c, struct reconcile *rec)
 		if (taken++ >= want)
 			rest(rec, s);
 		else if (is_woken(rec, s))
-			s->wakes = still_stopping(rec, s) && !starts_beside(rec, s) ? MD_TASK_READY : MD_TASK_RUNNING;
+			s->wakes = still_stopping(s) && !starts_beside(rec, s) ? MD_TASK_READY : MD_TASK_RUNNING;
 	}
 }

@@ -16,7 +16,7 @@ static const struct slot *slot_numbered(const struct reconcile *rec, uint64_t nu
 static bool is_needed(const struct reconcile *rec, const struct md_slot_volume *v, bool keeps)
 {
 	const struct slot *s = slot_numbered(rec, v->slot);
-	if (!s || !s->good || !task_up(rec->svc, s->good->t))
+	if (!s || !s->good || !task_up(s->good->t))
 		return s;
 	/* The image or the spec may have dropped it, but a rollback would need it again. */
 	return keeps &&
@@ -48,7 +48,7 @@ static void add_volumes(struct reconcile *rec, const struct slot *s)
 	for (size_t i = 0; i < s->n; i++)
 		if (!s->v[i].deleted && s->v[i].t->desired_state < MD_TASK_REMOVE && s->v[i].t->status.container)
 			v = &s->v[i];
-	if (s->good && task_up(rec->svc, s->good->t))
+	if (s->good && task_up(s->good->t))
 		v = s->good;
 	for (size_t i = 0; v && v->node && i < v->t->status.anonymous.n; i++) {
 		const char *target = v->t->status.anonymous.v[i].key, *name = v->t->status.anonymous.v[i].value;

@@ -71,7 +71,7 @@ static void scale_down(struct reconcile *rec, struct rank *r, size_t n, size_t k
 	bool in_order = md_pod_name(&rec->svc->spec.labels) || service_is(rec->svc, SERVICE_NUMBERED);
 	for (size_t i = 0; i < n; i++) {
 		const struct view *v = face(r[i].s);
-		r[i].up = v && task_up(rec->svc, v->t) && v->node && !md_node_absent(v->node);
+		r[i].up = v && task_up(v->t) && v->node && !md_node_absent(v->node);
 		r[i].home = v && task_is(rec->orch, rec->svc, v->t, TASK_HAS_DATA);
 		r[i].since = v ? v->t->meta.created_at : INT64_MAX;
 		r[i].busy = r[i].up ? busy_of(rec, v->t) : MD_BUSY_IDLE;
@@ -114,8 +114,7 @@ static void scale_up(struct reconcile *rec, size_t missing)
 			return;
 		}
 		struct slot fresh = { .num = num, .node = "" };
-		bool wait =
-			i < rec->slots.len && rec->slots.data[i].num == num && still_stopping(rec, &rec->slots.data[i]);
+		bool wait = i < rec->slots.len && rec->slots.data[i].num == num && still_stopping(&rec->slots.data[i]);
 		slot_create(rec, &fresh, wait ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
 		missing--;
 	}
@@ -208,7 +207,7 @@ static size_t new_nodes(struct reconcile *rec, bool job)
 			return n_new;
 		}
 		struct slot fresh = { .node = n->meta.id };
-		slot_create(rec, &fresh, s && still_stopping(rec, s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
+		slot_create(rec, &fresh, s && still_stopping(s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
 		n_new++;
 	}
 	return n_new;

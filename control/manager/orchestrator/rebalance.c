@@ -29,8 +29,7 @@ static bool settled(const struct reconcile *rec)
 		const struct slot *s = &rec->slots.data[i];
 		if (!s->live)
 			continue;
-		if (s->moving || s->outdated || s->stranded || !s->good || s->good->deleted ||
-		    !task_up(rec->svc, s->good->t))
+		if (s->moving || s->outdated || s->stranded || !s->good || s->good->deleted || !task_up(s->good->t))
 			return false;
 		for (size_t k = 0; k < s->n; k++)
 			if (!s->v[k].deleted && s->v[k].node && !md_task_ended(s->v[k].t) && &s->v[k] != s->good)

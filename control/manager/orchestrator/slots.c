@@ -32,11 +32,10 @@ bool node_keeps_tasks(const struct md_node *n)
 	return n && n->status.state != MD_NODE_DOWN && md_node_available(n) != MD_AVAIL_DRAIN;
 }
 
-bool task_up(const struct md_service *svc, const struct md_task *t)
+bool task_up(const struct md_task *t)
 {
 	if (t->status.state != MD_TASK_RUNNING || t->desired_state > MD_TASK_RUNNING)
 		return false;
-	(void)svc;
 	return t->status.traffic >= MD_TRAFFIC_SERVING ? t->known : !t->endpoint.ports.n;
 }
 
@@ -175,9 +174,9 @@ static void retire_dead(struct reconcile *rec, struct slot *s, struct view *v)
 }
 
 /* Of two tasks of the same kind, the one that is up, else the older one. */
-static struct view *better(const struct reconcile *rec, struct view *a, struct view *b)
+static struct view *better(struct view *a, struct view *b)
 {
-	return !a || (!task_up(rec->svc, a->t) && task_up(rec->svc, b->t)) ? b : a;
+	return !a || (!task_up(a->t) && task_up(b->t)) ? b : a;
 }
 
 static void file_wanted(struct reconcile *rec, struct slot *s, struct view *v)
@@ -189,15 +188,15 @@ static void file_wanted(struct reconcile *rec, struct slot *s, struct view *v)
 	bool drained =
 		n && md_node_available(n) == MD_AVAIL_DRAIN && !task_is(rec->orch, rec->svc, t, TASK_OUTLASTS_DRAIN);
 	if (placed && (v->lost || drained || (current && !sched_matcher_ok(rec->match, n)))) {
-		s->stranded = better(rec, s->stranded, v);
+		s->stranded = better(s->stranded, v);
 		s->down = s->down || v->lost;
 	} else if (current && placed && t->moving) {
-		s->stranded = better(rec, s->stranded, v);
+		s->stranded = better(s->stranded, v);
 		s->moving = true;
 	} else if (!current) {
-		s->outdated = better(rec, s->outdated, v);
+		s->outdated = better(s->outdated, v);
 	} else {
-		s->good = better(rec, s->good, v);
+		s->good = better(s->good, v);
 	}
 }
 
@@ -241,9 +240,8 @@ void slots_sort_out(struct reconcile *rec)
 
 /* ---- decisions ---- */
 
-bool still_stopping(const struct reconcile *rec, const struct slot *s)
+bool still_stopping(const struct slot *s)
 {
-	(void)rec;
 	for (size_t i = 0; i < s->n; i++) {
 		const struct md_task *t = s->v[i].t;
 		if (s->v[i].deleted || md_task_ended(t) || t->desired_state <= MD_TASK_RUNNING ||
@@ -264,11 +262,11 @@ static void retire_others(struct reconcile *rec, struct slot *s, const struct vi
 }
 
 /* The old task that keeps running until its successor is up, or NULL. */
-static struct view *elder(const struct reconcile *rec, const struct slot *s)
+static struct view *elder(const struct slot *s)
 {
 	struct view *stays = s->down ? NULL : s->stranded;
 	if (s->outdated && stays)
-		return task_up(rec->svc, s->outdated->t) ? s->outdated : better(rec, s->outdated, stays);
+		return task_up(s->outdated->t) ? s->outdated : better(s->outdated, stays);
 	return s->outdated ? s->outdated : stays;
 }
 
@@ -305,7 +303,7 @@ static void decide_empty(struct reconcile *rec, struct slot *s)
 		slot_create(rec, s, MD_TASK_READY, last);
 		return;
 	}
-	slot_create(rec, s, still_stopping(rec, s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
+	slot_create(rec, s, still_stopping(s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
 }
 
 /*
@@ -314,10 +312,10 @@ static void decide_empty(struct reconcile *rec, struct slot *s)
  */
 static void replace(struct reconcile *rec, struct slot *s, bool first)
 {
-	struct view *stays = first ? elder(rec, s) : predecessor(s);
+	struct view *stays = first ? elder(s) : predecessor(s);
 	retire_others(rec, s, stays, NULL);
 	if (!first && !stays) {
-		slot_create(rec, s, still_stopping(rec, s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
+		slot_create(rec, s, still_stopping(s) ? MD_TASK_READY : MD_TASK_RUNNING, NULL);
 		return;
 	}
 	const struct md_task *last = s->last ? s->last->t : NULL;
@@ -359,7 +357,7 @@ static void hand_over(struct reconcile *rec, struct slot *s, struct view *old)
 	if (at > rec->orch->now)
 		wake_at(rec, at);
 	bool prepared = t->status.state >= MD_TASK_READY || needs_its_address(rec, t, old->t);
-	bool serves = task_up(rec->svc, old->t);
+	bool serves = task_up(old->t);
 	bool stops = prepared && at <= rec->orch->now && (!serves || rec->allowed_stops > 0);
 	rec->allowed_stops -= stops && serves;
 	retire_others(rec, s, s->good, stops ? NULL : old);
@@ -373,7 +371,7 @@ static void decide_good(struct reconcile *rec, struct slot *s)
 		hand_over(rec, s, predecessor(s));
 		return;
 	}
-	retire_others(rec, s, s->good, task_up(rec->svc, t) || !first ? NULL : elder(rec, s));
+	retire_others(rec, s, s->good, task_up(t) || !first ? NULL : elder(s));
 	if (!waits)
 		return;
 	int64_t at = release_time(rec, s, s->good);
@@ -392,10 +390,10 @@ static void decide_outdated(struct reconcile *rec, struct slot *s)
 	bool idle = s->outdated->t->desired_state < MD_TASK_RUNNING;
 	/* The update has tolerated a failure here and gone on, so further attempts do not count for its limit. */
 	bool again = rec->updating && s->failed;
-	long *allowed = task_up(rec->svc, s->outdated->t) ? &rec->allowed : &rec->allowed_vacant;
+	long *allowed = task_up(s->outdated->t) ? &rec->allowed : &rec->allowed_vacant;
 	if (!idle && !again && *allowed <= 0) {
 		/* If an earlier update left several tasks, one is enough. */
-		retire_others(rec, s, elder(rec, s), NULL);
+		retire_others(rec, s, elder(s), NULL);
 		return;
 	}
 	*allowed -= !again;

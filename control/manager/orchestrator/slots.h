@@ -72,12 +72,12 @@ void slots_sort_out(struct reconcile *rec);
 /* Creates, starts and stops tasks of one slot. */
 void slot_decide(struct reconcile *rec, struct slot *s);
 void view_set_desired(struct reconcile *rec, struct view *v, int desired);
-bool task_up(const struct md_service *svc, const struct md_task *t);
+bool task_up(const struct md_task *t);
 /* Should it run, and has its node begun to start it? */
 bool task_started(const struct md_task *t);
 bool node_keeps_tasks(const struct md_node *n);
 /* Does an earlier task of the slot, which must stop, still run? */
-bool still_stopping(const struct reconcile *rec, const struct slot *s);
+bool still_stopping(const struct slot *s);
 /* Creates a task in the slot. replaced: the task that it restarts, which counts as an attempt, or NULL. */
 void slot_create(struct reconcile *rec, struct slot *s, int desired, const struct md_task *replaced);
 void reap_history(struct reconcile *rec);

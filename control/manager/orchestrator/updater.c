@@ -296,7 +296,7 @@ static bool occupies(struct reconcile *rec, struct slot *s)
 	if (!s->good)
 		return restarts_from_before(rec, s);
 	const struct md_task *t = s->good->t;
-	if (!task_up(rec->svc, t)) {
+	if (!task_up(t)) {
 		/* A task that waited for a node before the update began may wait for ever. */
 		if (!of_this_update(rec, t) && !s->outdated && t->status.state < MD_TASK_ASSIGNED)
 			return false;
@@ -326,7 +326,7 @@ static bool vacant(struct reconcile *rec, const struct slot *s)
 	if (rec->mode == MD_MODE_GLOBAL && !node_takes(rec, sched_node(rec->orch->sched, s->node)))
 		return false; /* it gets no task */
 	if (s->outdated)
-		return !task_up(rec->svc, s->outdated->t);
+		return !task_up(s->outdated->t);
 	if (!s->last || !orch_task_current(rec->orch, rec->svc, s->last->t))
 		return true;
 	return !ended_by_itself(s->last->t) && !lost_ends_slot(rec, s);
@@ -346,7 +346,7 @@ void update_count(struct reconcile *rec)
 		s->failed = failure && failure->meta.created_at <= rec->orch->now;
 		bool occupied = occupies(rec, s);
 		busy += occupied;
-		waiting += occupied && s->outdated && task_up(rec->svc, s->outdated->t);
+		waiting += occupied && s->outdated && task_up(s->outdated->t);
 		free += vacant(rec, s);
 	}
 	long limit = rec->config->parallelism ? (long)rec->config->parallelism : (long)rec->slots.len + busy + free;
@@ -361,7 +361,7 @@ void update_count(struct reconcile *rec)
 /* Does the slot run the new spec, and has its task been watched for the monitor period? */
 static bool slot_done(struct reconcile *rec, const struct slot *s)
 {
-	if (!s->good || !task_up(rec->svc, s->good->t))
+	if (!s->good || !task_up(s->good->t))
 		return false;
 	if (!of_this_update(rec, s->good->t) || (rec->config->failure_action == MD_FAILURE_CONTINUE && !s->failed))
 		return true;
