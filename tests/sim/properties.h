@@ -192,6 +192,14 @@ static bool stopped_by_update(const struct program *p, const struct md_task *t)
 	       !slot_has_task(p, true);
 }
 
+/* A task that had no node when the update began may never get one, so the update does not wait for it. */
+static bool waits_from_before(const struct program *p, const struct md_service *v)
+{
+	const struct md_task *t = store_get(truth.s, STORE_TASK, p->id);
+	return t && md_task_wanted(t) && ID_EMPTY(t->node) && v->update_status &&
+	       t->meta.created_at < v->update_status->started_at;
+}
+
 /* Does the slot of p count against the limit of the update that stops `next`? */
 static bool down_by_update(const struct program *p, const struct program *next)
 {
@@ -200,12 +208,15 @@ static bool down_by_update(const struct program *p, const struct program *next)
 	/* No other node can take the slot of a global service, so the update goes on while its node is away. */
 	if (p->file->kind == GLOBAL && (!is_ready(p->box->mc) || p->away_at >= next->updated_at))
 		return false;
+	const struct md_service *v = service_of(truth.s, p->file);
 	EACH_PROGRAM(o)
 	{
+		/* A second update may have begun between the order to stop and the signal. */
+		bool is_new = o->release == next->updated_to || o->release == release_of(&v->spec.task);
 		/* With the failure action continue, the user lets the update leave a slot whose new task fails. */
-		bool left = o->failed && o->born > p->born && o->release == next->updated_to &&
+		bool left = o->failed && o->born > p->born && is_new &&
 		            p->file->update.failure_action == MD_FAILURE_CONTINUE;
-		if (o != p && same_slot(o, p) && (left || o->served_at >= p->updated_at))
+		if (o != p && same_slot(o, p) && (left || o->served_at >= p->updated_at || waits_from_before(o, v)))
 			return false;
 	}
 	return true;

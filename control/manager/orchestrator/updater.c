@@ -259,11 +259,17 @@ bool update_retries(const struct reconcile *rec, const struct slot *s)
 	return rec->updating && !rec->rolling_back && !s->failed && !map_has(&rec->m->up, t->meta.id);
 }
 
+/* Does the update go on without the slot? If it tolerates no failure, one that it has not counted frees nothing. */
+static bool is_left(const struct reconcile *rec, const struct slot *s)
+{
+	return s->failed && (rec->config->failure_action == MD_FAILURE_CONTINUE || rec->config->max_failure_ratio > 0);
+}
+
 /* Is the slot between two tasks of the new spec, of which the first is older than this update? A resumed update finds such. */
 static bool restarts_from_before(struct reconcile *rec, const struct slot *s)
 {
 	const struct md_task *t = s->last ? s->last->t : NULL;
-	if (!t || s->failed || s->outdated || s->stranded || !s->live || !ended_by_itself(t))
+	if (!t || is_left(rec, s) || s->outdated || s->stranded || !s->live || !ended_by_itself(t))
 		return false;
 	if (rec->mode == MD_MODE_GLOBAL && !node_takes(rec, sched_node(rec->orch->sched, s->node)))
 		return false; /* it gets no task */
@@ -301,7 +307,7 @@ static bool occupies(struct reconcile *rec, struct slot *s)
 		if (!of_this_update(rec, t) && !s->outdated && t->status.state < MD_TASK_ASSIGNED)
 			return false;
 		/* After a failure the restart policy takes over. A task that is prepared has overcome a rejection. */
-		return !s->failed || (t->status.state >= MD_TASK_READY && !failure_in(rec, s, true));
+		return !is_left(rec, s) || (t->status.state >= MD_TASK_READY && !failure_in(rec, s, true));
 	}
 	if (!is_monitored(rec, t))
 		return false;
@@ -317,14 +323,16 @@ static bool occupies(struct reconcile *rec, struct slot *s)
 
 /*
  * Does no task serve in the slot, while its next one will have the new spec? Such slots remain from an earlier update
- * that this one replaced, or their node has just come back.
+ * that this one replaced, or their node has just gone or come back.
  */
 static bool vacant(struct reconcile *rec, const struct slot *s)
 {
-	if (s->good || s->stranded || !s->live)
+	if (s->good || !s->live)
 		return false;
 	if (rec->mode == MD_MODE_GLOBAL && !node_takes(rec, sched_node(rec->orch->sched, s->node)))
 		return false; /* it gets no task */
+	if (s->stranded)
+		return !s->outdated && !task_up(s->stranded->t) && lost_decide(rec, s) == LOST_REPLACE;
 	if (s->outdated)
 		return !task_up(s->outdated->t);
 	if (!s->last || !orch_task_current(rec->orch, rec->svc, s->last->t))

@@ -646,6 +646,46 @@ static void the_empty_slot_of_a_node_that_is_back_goes_first(void **state)
 	world_close(&w);
 }
 
+static void long_delay(struct md_service_spec *s)
+{
+	md_service_spec_defaults(s);
+	s->update->delay = 30 * NS_PER_SEC;
+}
+
+static void a_crash_after_the_monitor_period_frees_no_slot(void **state)
+{
+	struct world w;
+	(void)state;
+	three_run(&w, long_delay);
+	world_update(&w, "web", image2);
+	world_run_for(&w, 10 * NS_PER_SEC);
+	world_status(&w, newest(&w, "web")->meta.id, MD_TASK_FAILED, 0);
+	world_run_for(&w, NS_PER_SEC);
+	assert_int_equal(update_state(&w, "web"), MD_UPDATE_UPDATING);
+	assert_running(&w, "web", "bb:1", 2);
+	world_run_for(&w, 120 * NS_PER_SEC);
+	assert_running(&w, "web", "bb:2", 3);
+	world_close(&w);
+}
+
+static void a_slot_whose_new_task_loses_its_node_goes_first(void **state)
+{
+	struct world w;
+	(void)state;
+	three_run(&w, long_delay);
+	world_update(&w, "web", image2);
+	world_settle(&w);
+	world_status(&w, newest(&w, "web")->meta.id, MD_TASK_READY, 0);
+	world_settle(&w);
+	size_t before = store_count(w.s, STORE_TASK);
+	WORLD_EDIT(&w, STORE_NODE, newest(&w, "web")->node.s, struct md_node, n, n->spec.availability = MD_AVAIL_DRAIN);
+	world_settle(&w);
+	assert_int_equal(store_count(w.s, STORE_TASK), before + 1);
+	world_run_for(&w, 120 * NS_PER_SEC);
+	assert_running(&w, "web", "bb:2", 3);
+	world_close(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -655,6 +695,8 @@ int main(void)
 		cmocka_unit_test(a_resumed_update_does_not_wait_for_a_task_that_has_stayed_up),
 		cmocka_unit_test(a_rollback_waits_for_the_replicas_that_it_adds),
 		cmocka_unit_test(the_empty_slot_of_a_node_that_is_back_goes_first),
+		cmocka_unit_test(a_crash_after_the_monitor_period_frees_no_slot),
+		cmocka_unit_test(a_slot_whose_new_task_loses_its_node_goes_first),
 		cmocka_unit_test(rolling_update),
 		cmocka_unit_test(start_first_waits_for_traffic),
 		cmocka_unit_test(failure_pauses),
