@@ -74,7 +74,7 @@ def test_import_makes_an_image_of_files(lab, made):
     assert "not supported" in lab.docker(1, "import", "http://127.0.0.1/x.tar", rc=1).stderr
 
 
-def test_push_and_pull_move_what_is_missing(lab, made, registry):
+def test_push_and_pull_move_what_is_missing(lab, made, registry, tmp_path):
     name = "127.0.0.1:5000/made/app:1"
     lab.docker(1, "run", "--name", "work", IMAGE, "sh", "-c", "echo more >/etc/more")
     lab.docker(1, "commit", "work", name)
@@ -99,7 +99,7 @@ def test_push_and_pull_move_what_is_missing(lab, made, registry):
         said = pipe(lab, "build", "-t", "made:built", "--build-arg", "TAG=1", "-", data=dockerfile)
         assert b"1: Pulling from made/app" in said and b"Successfully tagged made:built" in said, said
         lab.docker(1, "rmi", "-f", name)
-        stack = f"services: {{a: {{image: 'made:stack', build: {{dockerfile_inline: 'FROM {name}'}}, deploy: {{replicas: 0}}}}}}"
+        stack = f"services: {{a: {{image: 'made:stack', build: {{context: '{tmp_path}', dockerfile_inline: 'FROM {name}'}}, deploy: {{replicas: 0}}}}}}"
         assert "1: Pulling from made/app" in lab.meshctl(1, "stack", "deploy", "--build", "-c", "-", "b", stdin=stack).stdout
         lab.meshctl(1, "stack", "rm", "b")
         lab.docker(1, "rmi", "-f", name)
