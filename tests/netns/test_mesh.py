@@ -285,7 +285,7 @@ def test_sources_and_addresses(lab):
     lab.create("--name", "web", "-p", "8080:8000", *on_node(2), "--label", "mesh.publish.sources=203.0.113.0/24", IMAGE)
     before = lab.drops(1, "source")
     assert lab.dial(lab.addr(1), 8080) == "dropped"
-    assert lab.drops(1, "source") > before
+    wait_for(lambda: lab.drops(1, "source") > before, 10, "the drop to be counted")
     assert lab.fields("http://127.0.0.1:8080/", where=1)["version"] == "1"
     label_in_force(lab, "web", f"mesh.publish.sources=203.0.113.0/24,{lab.client_addr}")
     wait_for(lambda: lab.curl(f"http://{lab.addr(1)}:8080/", rc=None, m=1).returncode == 0, 10, "the client to be let in")

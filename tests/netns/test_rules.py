@@ -8,6 +8,7 @@ import json
 import re
 import subprocess
 import sys
+import time
 from typing import Any
 
 from meshlab import IMAGE, MESHCTL, wait_for
@@ -40,9 +41,14 @@ def reaches(lab, task, to, m=1):
 
 
 def kept_out(lab: Any, caller: Any, host: str, port: int, k: int, reason: str) -> bool:
-    """The connection is not answered, and node k counts a drop for that reason meanwhile."""
-    before = lab.drops(k, reason)
-    return bool(lab.dial(host, port, caller) == "dropped" and lab.drops(k, reason) > before)
+    """No connection is answered until node k has counted a drop for that reason. A busy node shows its counters late."""
+    before, end = lab.drops(k, reason), time.monotonic() + 10
+    while time.monotonic() < end:
+        outcome = lab.dial(host, port, caller)
+        assert outcome == "dropped", f"the connection to {host} port {port} was {outcome}"
+        if lab.drops(k, reason) > before:
+            return True
+    return False
 
 
 def test_who_may_connect(lab):
