@@ -211,7 +211,7 @@ def arguments() -> argparse.Namespace:
     ap.add_argument("--build", default="build")
     ap.add_argument("-k", dest="word", default="", help="part of a C test's path; for netns and api what pytest's -k takes, or a file (test_mesh.py)")
     ap.add_argument("-m", dest="marks", default="", help="what pytest's -m takes: 'not long'")
-    ap.add_argument("--workers", type=int, default=6, help="files of the live rings that run at a time (%(default)s)")
+    ap.add_argument("--workers", type=int, default=4, help="files of the live rings that run at a time (%(default)s)")
     ap.add_argument("--jobs", type=int, default=CPUS + 2, help="tests in C that run at a time (%(default)s)")
     ap.add_argument("--hung", type=int, default=900, metavar="SECONDS", help="a test in C that takes longer has failed (%(default)s)")
     ap.add_argument("--scope", choices=SCOPES, default="all", help="how much of the tests in C (%(default)s)")

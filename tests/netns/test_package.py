@@ -70,6 +70,7 @@ def git_url():
     return f"file://{path}"
 
 
+@pytest.mark.long
 def test_a_git_url_is_installed_and_runs_the_demo(git_url):
     env = {k: v for k, v in os.environ.items() if not k.startswith(("MAKE", "MFLAGS"))}
     out = run(f"{SUPPORT}/package.sh", f"{ROOT}/tests/netns/git_walk.sh", git_url, BUILD, f"git{os.getpid()}", env=env)

@@ -146,6 +146,7 @@ def test_restart(world, verb):
     check_nothing_failed({path: l.stop(100) for path, l in running.items()})
 
 
+@pytest.mark.long
 def test_upgrade_to_another_layout_and_back(world):
     assert os.path.exists(NEXT), f"{NEXT} was not built: make {os.path.relpath(NEXT)}"
     running = loads(world, world.ask)

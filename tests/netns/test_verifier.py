@@ -57,6 +57,7 @@ def test_refused_programs_end_the_demo(machine: None, refused_meshd: str) -> Non
     assert p.returncode == 1 and re.search(f"^demo: n1 has fallen back .*{LINE}$", p.stderr, re.M), p
 
 
+@pytest.mark.long
 def test_refused_programs_fail_add_and_upgrade(deb: str, far: Any, spoiler: Path) -> None:
     add = ["machine", "add", "--yes", "--package", deb, "root@10.0.0.1"]
     upgrade = ["machine", "upgrade", "--package", deb, "m1"]
