@@ -4,7 +4,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-SOURCES = {"control/t.c": ("t", "uv_queue_work"), "control/work/t.c": ("w", "thread_start"),
+SOURCES = {"control/t.c": ("t", "uv_queue_work"), "control/blocking/t.c": ("w", "thread_start"),
            "a/x.c": ("x", "y"), "a/sub/y.c": ("y", "z"), "b/z.c": ("z", "x")}
 SOURCES |= {name: ("start", "popen") for name in ("dataplane/p.c", "base/spawn.c", "cli/p.c")}
 
@@ -30,8 +30,8 @@ def test_only_its_owner_starts_a_program_of_the_daemon(tmp_path: Path) -> None:
 
 
 def test_only_its_owner_starts_a_thread(tmp_path: Path) -> None:
-    r = check(tmp_path, "control/t.c control/work/t.c")
-    assert (r.returncode, r.stdout) == (1, "control/t.c may not call uv_queue_work: use work_start (control/work/work_uv.h)\n")
+    r = check(tmp_path, "control/t.c control/blocking/t.c")
+    assert (r.returncode, r.stdout) == (1, "control/t.c may not call uv_queue_work: use work_start (control/blocking/work_uv.h)\n")
 
 
 def test_a_name_in_another_program_is_not_called(tmp_path: Path) -> None:

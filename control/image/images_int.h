@@ -9,10 +9,10 @@
 
 #include "base/map.h"
 #include "base/mem.h"
+#include "control/blocking/work_uv.h"
 #include "control/distribution/manifest.h"
 #include "control/image/images.h"
 #include "control/process/child_uv.h"
-#include "control/work/work_uv.h"
 
 struct waiter {
 	images_cb cb;

@@ -11,9 +11,9 @@
 #include <sys/stat.h>
 
 #include "base/mem.h"
+#include "control/blocking/thread.h"
 #include "control/helpers/shared/overlay.h"
 #include "control/image/images.h"
-#include "control/work/thread.h"
 
 struct view {
 	const char *lower;

@@ -11,13 +11,13 @@
 #include "base/mem.h"
 #include "base/spawn.h"
 #include "control/agent/containers.h"
+#include "control/blocking/work_uv.h"
 #include "control/features/addresses/node/addresses.h"
 #include "control/features/door/node/door.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/shutdown.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
-#include "control/work/work_uv.h"
 
 #define ASK_MS 2000
 #define LOOK_MS 50

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * control/manager/raft/wal.h and control/work/work_uv.h in virtual time. A batch is durable as a whole once the writer has written it; of
+ * control/manager/raft/wal.h and control/blocking/work_uv.h in virtual time. A batch is durable as a whole once the writer has written it; of
  * one that is on its way when the power goes, all or nothing is there. A batch is read from the records that the product made.
  */
 #pragma once
 
 #include "control/manager/raft/mark.h"
 #include "control/manager/raft/wal_impl.h"
-#include "control/work/work_uv.h"
+#include "control/blocking/work_uv.h"
 #include "tests/sim/loop.h"
 
 struct disk {

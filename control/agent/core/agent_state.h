@@ -16,8 +16,8 @@
 #include "control/agent/core/task_state.h"
 #include "control/agent/oci/spec.h"
 #include "control/agent/task/view.h"
+#include "control/blocking/work_uv.h"
 #include "control/image/images.h"
-#include "control/work/work_uv.h"
 
 #define AGENT_CREATES_MAX 4
 

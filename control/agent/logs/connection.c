@@ -16,7 +16,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "control/work/thread.h"
+#include "control/blocking/thread.h"
 
 #define CONNECT_NS (10 * NS_PER_SEC)
 #define ANSWER_NS (60 * NS_PER_SEC)

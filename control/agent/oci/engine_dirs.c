@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "base/path.h"
-#include "control/work/remote.h"
+#include "control/blocking/remote.h"
 
 /* An empty directory does not count: "docker run -v" creates its source. A share is not asked. */
 static bool has_data(const char *path)

@@ -13,7 +13,7 @@
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_keep.h"
 #include "control/agent/volume/volume_options.h"
-#include "control/work/remote.h"
+#include "control/blocking/remote.h"
 
 /* ---- users ------------------------------------------------------------------------------------ */
 

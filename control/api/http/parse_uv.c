@@ -5,7 +5,7 @@
  */
 #include "base/mem.h"
 #include "control/api/http/http.h"
-#include "control/work/work_uv.h"
+#include "control/blocking/work_uv.h"
 
 #define PARSED_HERE_MAX (64u << 10)
 

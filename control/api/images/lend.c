@@ -16,7 +16,7 @@
 #include "base/fs.h"
 #include "base/mem.h"
 #include "control/api/images/images.h"
-#include "control/work/remote.h"
+#include "control/blocking/remote.h"
 
 /* The loop reads the file, so it must not be on a share. */
 static bool is_local(int pid, int number)

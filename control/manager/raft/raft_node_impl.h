@@ -3,11 +3,11 @@
 #pragma once
 
 #include "base/map.h"
+#include "control/blocking/work_uv.h"
 #include "control/manager/raft/mark.h"
 #include "control/manager/raft/raft.h"
 #include "control/manager/raft/raft_node.h"
 #include "control/manager/raft/wal.h"
-#include "control/work/work_uv.h"
 
 /* One write: an optional snapshot, then records. */
 struct step {

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "control/blocking/work_uv.h"
 #include "control/manager/orchestrator/recovery.h"
 #include "control/manager/raft/seed.h"
 #include "control/meshd/cluster/certificate.h"
@@ -18,7 +19,6 @@
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/worker/network.h"
 #include "control/net/sealed_file.h"
-#include "control/work/work_uv.h"
 
 struct api_restore {
 	struct meshd *m;

@@ -11,8 +11,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "control/blocking/work_uv.h"
 #include "control/net/sealed_file.h"
-#include "control/work/work_uv.h"
 
 #define PIECES_BYTES (2 * SEALED_PIECE_BYTES) /* encoded in one go */
 #define PATIENCE_MS 30000

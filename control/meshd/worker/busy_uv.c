@@ -5,8 +5,8 @@
 #include "base/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/procfs.h"
+#include "control/blocking/work_uv.h"
 #include "control/meshd/node/meshd.h"
-#include "control/work/work_uv.h"
 
 #define WATCH_MS 100
 #define COMPUTES 25 /* percent of a CPU, or of the task's limit */

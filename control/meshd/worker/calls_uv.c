@@ -5,9 +5,9 @@
 
 #include "base/mem.h"
 #include "control/agent/containers.h"
+#include "control/blocking/work_uv.h"
 #include "control/meshd/node/meshd.h"
 #include "control/model/json.h"
-#include "control/work/work_uv.h"
 
 /* More would be a long answer, and no rules that a person reads. */
 #define CALLS_MAX 20000

@@ -5,9 +5,9 @@
 #include "base/map.h"
 #include "control/agent/containers.h"
 #include "control/agent/procfs.h"
+#include "control/blocking/work_uv.h"
 #include "control/meshd/node/meshd.h"
 #include "control/meshd/worker/disk.h"
-#include "control/work/work_uv.h"
 
 struct sampled {
 	task_id task;

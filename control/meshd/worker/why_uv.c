@@ -7,8 +7,8 @@
 #include "control/agent/containers.h"
 #include "control/agent/logs/status.h"
 #include "control/agent/task/programs.h"
+#include "control/blocking/work_uv.h"
 #include "control/meshd/worker/network.h"
-#include "control/work/work_uv.h"
 
 struct seen {
 	struct why_probe *look;

@@ -9,10 +9,10 @@
 #include "base/prom.h"
 #include "control/agent/containers.h"
 #include "control/agent/procfs.h"
+#include "control/blocking/work_uv.h"
 #include "control/features/autoscale/node/load.h"
 #include "control/features/autoscale/node/requests.h"
 #include "control/model/labels.h"
-#include "control/work/work_uv.h"
 
 #define EVERY_MS 1000
 #define COUNT_EVERY (3 * NS_PER_SEC)

@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/agent/logs/sender.h"
-#include "control/work/thread.h"
+#include "control/blocking/thread.h"
 #include "tests/support/log_fixture.h"
 
 #define PATIENCE_MS 60000

@@ -11,9 +11,9 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "control/blocking/work_uv.h"
 #include "control/manager/raft/raft_node_impl.h"
 #include "control/manager/raft/wal.h"
-#include "control/work/work_uv.h"
 #include "tests/support/test.h"
 
 #define MEMBERS 3

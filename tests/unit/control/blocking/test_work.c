@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Requests whose run blocks until the test lets it return. */
-#include "control/work/work_uv.h"
+#include "control/blocking/work_uv.h"
 #include "tests/support/test.h"
 
 struct request {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/work/remote.h"
+#include "control/blocking/remote.h"
 
 #include <mntent.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/work/thread.h"
+#include "control/blocking/thread.h"
 
 #include "base/thread.h"
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/work/work_uv.h"
+#include "control/blocking/work_uv.h"
 
 #include <assert.h>
 #include <pthread.h>
 
-#include "control/work/thread.h"
+#include "control/blocking/thread.h"
 
 #define MINUTE_MS 60000
 #define IDLE_S 10 /* after this a thread ends, unless it is the last of its queue */
