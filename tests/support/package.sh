@@ -17,9 +17,10 @@ shift 3
 mount --make-rprivate /
 mount -t tmpfs top "$top"
 mkdir "$top/upper" "$top/work" "$top/root"
-mkdir -p "$top/upper/var/lib"
-mknod "$top/upper/var/lib/mesh" c 0 0 # overlayfs: removed. Labs may run on this machine
-mount -t overlay copy -o "lowerdir=/,upperdir=$top/upper,workdir=$top/work" "$top/root"
+# A whiteout hides the labs of this machine. It has a layer of its own, because mkdir and rmdir in the copy can remove one from the upper layer.
+mkdir -p "$top/hidden/var/lib"
+mknod "$top/hidden/var/lib/mesh" c 0 0
+mount -t overlay copy -o "lowerdir=$top/hidden:/,upperdir=$top/upper,workdir=$top/work" "$top/root"
 cd "$top/root"
 mount -t proc proc proc
 mount --rbind /sys sys
