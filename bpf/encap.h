@@ -23,7 +23,7 @@
  */
 #define FOR_DEVICE (-2)
 #define SECRET_MAX (0xffff - OUTER_LEN + ETH_HLEN)
-static __attribute__((noinline, unused)) int encapsulate(struct __sk_buff *skb, __be32 node, __u32 vni)
+GLOBAL_SUBPROG int encapsulate(struct __sk_buff *skb, __be32 node, __u32 vni)
 {
 	struct bpf_redir_neigh nh = { .nh_family = AF_INET };
 	struct abi_runtime *rt = runtime_of();
