@@ -202,7 +202,7 @@ tests: $(TESTS) $(TOOLS)
 SIM_LDFLAGS := -Wl,-z,muldefs $(patsubst %,-Wl$(comma)--wrap=%,raft_node_open raft_new raft_free _exit)
 %/tests/sim/test_managers %/tests/sim/test_features: private LDFLAGS += $(SIM_LDFLAGS)
 # The manager's core links with what is below it, and without any feature.
-$(B)/libbelow.a: $(call obj,$(call under,$(addprefix control/,model net blocking distribution),*.c))
+$(B)/libbelow.a: $(call obj,$(call under,$(addprefix control/,model loop net blocking distribution),*.c))
 $(B)/tests/sim/test_core: $(call obj,$(call under,control/manager,*.c)) $(B)/libbelow.a
 $(B)/tests/sim/test_core: private LIBS := $(B)/libbelow.a $(B)/libdataplane.a $(B)/libbase.a
 include tests/sanitized.mk

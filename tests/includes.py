@@ -22,13 +22,13 @@ def meshd(*folders: str) -> list[str]:
 
 # Each folder of control/api may include those before it; "" is the router.
 API = ["http/", "access/", "common/", "swarm/", "mesh/", "engine/", "images/", "system/", ""]
-BELOW_API = ["base/", "control/rpc/ask.h", "control/model/", "control/manager/", "control/features/", "control/process/", "control/blocking/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
+BELOW_API = ["base/", "control/rpc/ask.h", "control/model/", "control/manager/", "control/features/", "control/process/", "control/blocking/", "control/loop/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
 
 # What each feature needs of the others. None includes the daemon or the API's handlers.
 FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": ["control/features/door/meter/"], "door": [], "images": ["control/doctor/findings.h"],
                                   "policy": ["control/features/door/routes/port.h"], "splits": [], "usage": [], "volumes": []}
 BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
-                  *(f"control/{d}/" for d in ("model", "net", "manager", "rpc", "blocking", "process", "distribution", "image", "agent"))]
+                  *(f"control/{d}/" for d in ("model", "net", "manager", "rpc", "loop", "blocking", "process", "distribution", "image", "agent"))]
 # What the static mesh-shim has.
 SHIM_FOLDERS = ["control/helpers", "control/features/door/helpers", "control/features/volumes/helpers"]
 SHIM = ["base/io.h", "base/utf8.h", "dataplane/state/proxy_fds.h", "control/features/door/haproxy/layout.h", *SHIM_FOLDERS]
@@ -39,22 +39,23 @@ MAY = {
     "bpf": ["bpf/"],
     "dataplane": ["base/", "dataplane/", "bpf/abi.h"],
     "control/model": ["base/", "control/model/", "dataplane/state/state.h"],
-    "control/net": ["base/", "control/model/", "control/net/"],
+    "control/net": ["base/", "control/loop/", "control/model/", "control/net/"],
     "control/manager": ["base/", "control/model/", "control/net/", "control/blocking/", "control/manager/", "dataplane/state/state.h"],
     "control/manager/admission": ["base/", "control/model/", "control/manager/", "control/distribution/ref.h"],
     "control/features": ["control/manager/feature/"],
     **{f"control/features/{name}": [*BELOW_FEATURES, f"control/features/{name}/", *more] for name, more in FEATURES.items()},
-    "control/rpc": ["base/", "control/model/", "control/net/", "control/rpc/", "control/manager/store/store.h"],
-    "control/rpc/streams": ["base/", "control/rpc/", "control/api/common/ops.h"],
+    "control/rpc": ["base/", "control/loop/", "control/model/", "control/net/", "control/rpc/", "control/manager/store/store.h"],
+    "control/rpc/streams": ["base/", "control/loop/", "control/rpc/", "control/api/common/ops.h"],
     "control/distribution": ["base/", "control/model/", "control/distribution/"],
     **{folder: SHIM for folder in SHIM_FOLDERS},
     "control/helpers/registry": ["base/", "control/distribution/", "control/helpers/registry/"],
     "control/blocking": ["base/", "control/blocking/"],
-    "control/process": ["base/", "control/process/"],
+    "control/loop": ["base/", "control/loop/"],
+    "control/process": ["base/", "control/loop/", "control/process/"],
     "control/image": ["base/", "control/model/", "control/distribution/", "control/helpers/", "control/process/", "control/blocking/", "control/image/"],
     "control/doctor": ["base/", "control/model/", "control/manager/", "control/features/", "control/doctor/", "dataplane/dp.h", "dataplane/state/substitutes.h"],
     "control/why": ["base/", "control/model/", "control/manager/", "control/features/", "control/doctor/findings.h", "control/why/"],
-    "control/agent": ["base/", "control/model/", "control/helpers/", "control/process/", "control/blocking/", "control/image/", "control/agent/", "dataplane/dp.h"],
+    "control/agent": ["base/", "control/loop/", "control/model/", "control/helpers/", "control/process/", "control/blocking/", "control/image/", "control/agent/", "dataplane/dp.h"],
     **{f"control/api/{folder}".rstrip("/"): [*BELOW_API, *(f"control/api/{f}" for f in API[:i + 1])] for i, folder in enumerate(API)},
     "control/meshd/config": meshd("config/"),
     "control/meshd/node": meshd("config/", "node/"),

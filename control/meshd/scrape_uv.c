@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "control/loop/handle_uv.h"
 #include "control/meshd/scrape.h"
 #include "control/net/net.h"
 
@@ -146,11 +147,6 @@ static void on_connection(uv_stream_t *h, int status)
 		(void)uv_timer_start(&c->timer, on_timeout, TIMEOUT_MS, 0);
 }
 
-static void on_listener_closed(uv_handle_t *h)
-{
-	free(h->data);
-}
-
 int scrape_open(uv_loop_t *loop, const char *addr, const struct scrape_ops *ops, void *arg, struct scrape **out,
                 struct mesh_err *err)
 {
@@ -170,7 +166,7 @@ int scrape_open(uv_loop_t *loop, const char *addr, const struct scrape_ops *ops,
 	if (!rc)
 		rc = uv_listen((uv_stream_t *)&s->listener, 64, on_connection);
 	if (rc) {
-		uv_close((uv_handle_t *)&s->listener, on_listener_closed);
+		handle_close_free(&s->listener, s);
 		return mesh_fail(err, rc, "--metrics-addr %s", addr);
 	}
 	*out = s;
@@ -186,5 +182,5 @@ void scrape_close(struct scrape *s)
 		conn_close(c);
 		c->s = NULL;
 	}
-	uv_close((uv_handle_t *)&s->listener, on_listener_closed);
+	handle_close_free(&s->listener, s);
 }

@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "control/loop/handle_uv.h"
 #include "control/net/conn_uv.h"
 #include "control/net/frame.h"
 #include "control/net/tls.h"
@@ -32,7 +33,6 @@
 /* Limit of encrypted bytes that the kernel has not taken yet. */
 #define CIPHER_MAX_BYTES (256u << 10)
 #define RECORD_BYTES (16u << 10)
-#define READ_BYTES (64u << 10)
 /* A client without a certificate cannot make this node allocate NET_FRAME_MAX. */
 #define ANONYMOUS_FRAME_MAX (64u << 10)
 #define ADDRS_MAX 4
@@ -84,7 +84,6 @@ struct net_conn {
 	void *arg;
 };
 
-static void on_alloc(uv_handle_t *h, size_t hint, uv_buf_t *out);
 static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b);
 static void advance(struct net_conn *c);
 static void flush(struct net_conn *c);
@@ -174,7 +173,7 @@ static void drain(struct net_conn *c)
 	c->state = CONN_DRAINING;
 	/* Keep reading, to notice when the other end closes. If that fails, the timer ends it. */
 	if (c->paused)
-		(void)uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read);
+		(void)uv_read_start((uv_stream_t *)&c->tcp, handle_read_buffer, on_read);
 	uv_timer_start(&c->timer, on_timer, DRAIN_MS, 0);
 	kick(c);
 }
@@ -362,15 +361,6 @@ bool net_send(struct net_conn *c, uint16_t type, uint32_t stream, const void *p,
 }
 
 /* ---- reading ----------------------------------------------------------------------------------- */
-
-static void on_alloc(uv_handle_t *h, size_t hint, uv_buf_t *out)
-{
-	/* Consumed before the next read, so one per thread is enough. */
-	static _Thread_local char block[READ_BYTES];
-	(void)h;
-	(void)hint;
-	*out = uv_buf_init(block, sizeof(block));
-}
 
 static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 {
@@ -591,7 +581,7 @@ void net_resume(struct net_conn *c)
 	if (!c->paused || c->state >= CONN_DRAINING)
 		return;
 	c->paused = false;
-	int rc = uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read);
+	int rc = uv_read_start((uv_stream_t *)&c->tcp, handle_read_buffer, on_read);
 	if (rc)
 		lost_uv(c, rc);
 	/* Handle data that was received before the pause. */
@@ -675,7 +665,7 @@ static void start_tls(struct net_conn *c)
 		lost(c, &e);
 		return;
 	}
-	rc = uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read);
+	rc = uv_read_start((uv_stream_t *)&c->tcp, handle_read_buffer, on_read);
 	if (rc) {
 		lost_uv(c, rc);
 		return;

@@ -7,6 +7,7 @@
 
 #include "base/map.h"
 #include "base/mem.h"
+#include "control/loop/handle_uv.h"
 
 #define DRAIN_MS 1000 /* after the exit: wait for the end of output that another process holds open */
 #define KILL_MS 2000  /* from SIGKILL until the owner no longer waits */
@@ -28,12 +29,6 @@ struct child {
 	bool exited, closing, paused, full, eof;
 	int64_t unread; /* bytes that were in the pipes at the exit */
 	struct buf out, tail, line;
-};
-
-struct input {
-	uv_write_t req;
-	size_t n;
-	char data[];
 };
 
 static _Thread_local struct VEC(struct child *) owned;
@@ -252,14 +247,13 @@ static size_t queued_bytes(const struct child *c)
 	return c->stream[IN] ? uv_stream_get_write_queue_size((uv_stream_t *)c->stream[IN]) : 0;
 }
 
-static void on_written(uv_write_t *req, int status)
+static void on_written(uv_stream_t *s, size_t n, int status)
 {
-	CLEAN_FREE struct input *in = CONTAINER_OF(req, struct input, req);
-	struct child *c = req->handle->data;
+	struct child *c = s->data;
 	if ((!--c->writes && c->eof) || status)
 		stream_close(c, IN);
 	if (c->spec.on_written && !c->error)
-		c->spec.on_written(c->spec.arg, in->n);
+		c->spec.on_written(c->spec.arg, n);
 	if (!c->full || queued_bytes(c) > INPUT_FULL / 2)
 		return;
 	c->full = false;
@@ -274,13 +268,8 @@ bool child_write(struct child *c, const void *p, size_t n)
 		stream_close(c, IN);
 	if (c->eof || !c->stream[IN])
 		return true;
-	struct input *in = xrealloc(NULL, sizeof(*in) + n);
-	in->n = n;
-	uv_buf_t b = uv_buf_init(memcpy(in->data, p, n), (unsigned)n);
-	if (uv_write(&in->req, (uv_stream_t *)c->stream[IN], &b, 1, on_written)) {
-		free(in);
+	if (handle_write(c->stream[IN], p, n, on_written))
 		return true;
-	}
 	c->writes++;
 	c->full |= queued_bytes(c) > INPUT_FULL;
 	return !c->full;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/rpc/ask.h"
 
+#include "control/loop/handle_uv.h"
 #include "control/rpc/mux.h"
 
 struct part {
@@ -17,11 +18,6 @@ struct rpc_ask {
 	uv_timer_t report; /* calls on_node_end and on_end from the loop, never from inside rpc_ask */
 };
 
-static void on_closed(uv_handle_t *h)
-{
-	free(h->data);
-}
-
 void rpc_ask_cancel(struct rpc_ask *a)
 {
 	if (!a)
@@ -32,7 +28,7 @@ void rpc_ask_cancel(struct rpc_ask *a)
 		free(a->parts.data[i]);
 	}
 	vec_fini(&a->parts);
-	uv_close((uv_handle_t *)&a->report, on_closed);
+	handle_close_free(&a->report, a);
 }
 
 static void on_report(uv_timer_t *t)

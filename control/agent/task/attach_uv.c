@@ -6,6 +6,7 @@
 #include "control/agent/core/task_dir.h"
 #include "control/agent/core/work.h"
 #include "control/agent/task/table.h"
+#include "control/loop/handle_uv.h"
 
 #define INPUT_FULL (256u << 10) /* unread input, above which the writer must wait */
 
@@ -23,13 +24,6 @@ struct agent_attach {
 	bool paused;  /* reading is stopped; the container blocks when its pipe is full */
 	bool full;    /* the writer waits for on_taken */
 	bool lingers; /* closed by its owner; queued input is still sent */
-	uint8_t chunk[16384];
-};
-
-struct out {
-	uv_write_t req;
-	struct agent_attach *at;
-	char data[];
 };
 
 static void client_free(struct agent_attach *at)
@@ -60,20 +54,12 @@ static void finish(struct agent_attach *at)
 		client_free(at);
 }
 
-static void on_alloc(uv_handle_t *h, size_t want, uv_buf_t *b)
-{
-	struct agent_attach *at = h->data;
-	(void)want;
-	*b = uv_buf_init((char *)at->chunk, sizeof(at->chunk));
-}
-
 static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 {
 	struct agent_attach *at = s->data;
-	(void)b;
 	if (n < 0) {
 		finish(at);
-	} else if (n > 0 && at->ops && !at->ops->on_data(at->arg, at->chunk, (size_t)n) && !at->over) {
+	} else if (n > 0 && at->ops && !at->ops->on_data(at->arg, (uint8_t *)b->base, (size_t)n) && !at->over) {
 		at->paused = true;
 		(void)uv_read_stop(s);
 	}
@@ -84,14 +70,13 @@ void agent_attach_resume(struct agent_attach *at)
 	if (!at->paused || at->over)
 		return;
 	at->paused = false;
-	(void)uv_read_start((uv_stream_t *)&at->pipe, on_alloc, on_read); /* it succeeded before */
+	(void)uv_read_start((uv_stream_t *)&at->pipe, handle_read_buffer, on_read); /* it succeeded before */
 }
 
-static void on_written(uv_write_t *req, int status)
+static void on_written(uv_stream_t *s, size_t n, int status)
 {
-	struct out *o = CONTAINER_OF(req, struct out, req);
-	struct agent_attach *at = o->at;
-	free(o);
+	struct agent_attach *at = s->data;
+	(void)n;
 	at->writes--;
 	if (at->over)
 		return;
@@ -106,15 +91,8 @@ static void on_written(uv_write_t *req, int status)
 
 static void put(struct agent_attach *at, const void *p, size_t n)
 {
-	struct out *o = xcalloc(1, sizeof(*o) + n);
-	o->at = at;
-	at->writes++;
-	memcpy(o->data, p, n);
-	uv_buf_t b = uv_buf_init(o->data, (unsigned)n);
-	if (uv_write(&o->req, (uv_stream_t *)&at->pipe, &b, 1, on_written)) {
-		at->writes--;
-		free(o);
-	}
+	if (!handle_write(&at->pipe, p, n, on_written))
+		at->writes++;
 	at->full = uv_stream_get_write_queue_size((uv_stream_t *)&at->pipe) > INPUT_FULL;
 }
 
@@ -148,7 +126,7 @@ static void connect_client(struct agent_attach *at, const char *dir)
 		finish(at);
 		return;
 	}
-	uv_read_start((uv_stream_t *)&at->pipe, on_alloc, on_read);
+	uv_read_start((uv_stream_t *)&at->pipe, handle_read_buffer, on_read);
 	if (at->early.len)
 		put(at, at->early.data, at->early.len);
 	bool waits = at->early.len > INPUT_FULL && !at->full;

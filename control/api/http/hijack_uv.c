@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "control/api/http/http.h"
+#include "control/loop/handle_uv.h"
 
 #define HIJACK_FULL (256u << 10)
 
@@ -30,11 +31,6 @@ struct hijack {
 	struct hijack_ops ops;
 	void *arg;
 };
-struct out {
-	uv_write_t req;
-	uint8_t data[];
-};
-
 static void on_closed(uv_handle_t *handle)
 {
 	struct hijack *h = CONTAINER_OF((uv_pipe_t *)handle, struct hijack, pipe);
@@ -92,10 +88,10 @@ static void watch_end(struct hijack *h)
 		h->gone = gone_watch(h->api, fd, on_gone, h);
 }
 
-static void on_written(uv_write_t *req, int status)
+static void on_written(uv_stream_t *s, size_t n, int status)
 {
-	struct hijack *h = req->data;
-	free(CONTAINER_OF(req, struct out, req));
+	struct hijack *h = CONTAINER_OF(s, struct hijack, pipe);
+	(void)n;
 	if (h->closing || h->deaf)
 		return;
 	if (status)
@@ -108,17 +104,7 @@ bool hijack_write(struct hijack *h, const void *p, size_t n)
 {
 	if (h->closing || h->ending || h->deaf || !n)
 		return true;
-	uv_buf_t b = uv_buf_init((char *)(uintptr_t)p, (unsigned)n);
-	int sent = uv_try_write((uv_stream_t *)&h->pipe, &b, 1);
-	size_t done = sent > 0 ? (size_t)sent : 0;
-	if (done == n)
-		return !h->full;
-	struct out *w = xcalloc(1, sizeof(*w) + n - done);
-	memcpy(w->data, (const uint8_t *)p + done, n - done);
-	w->req.data = h;
-	b = uv_buf_init((char *)w->data, (unsigned)(n - done));
-	if (uv_write(&w->req, (uv_stream_t *)&h->pipe, &b, 1, on_written)) {
-		free(w);
+	if (handle_write_rest(&h->pipe, p, n, on_written)) {
 		hijack_close(h);
 		return true;
 	}
@@ -156,14 +142,6 @@ int hijack_unread(struct hijack *h)
 
 /* ---- from the client ---- */
 
-static void give_room(uv_handle_t *handle, size_t hint, uv_buf_t *b)
-{
-	static char room[64 << 10]; /* one buffer for all: each read is consumed before the next */
-	(void)handle;
-	(void)hint;
-	*b = uv_buf_init(room, sizeof(room));
-}
-
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *b)
 {
 	struct hijack *h = CONTAINER_OF((uv_pipe_t *)stream, struct hijack, pipe);
@@ -187,7 +165,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *b)
 
 static void read_on(struct hijack *h)
 {
-	if (!h->closing && !h->held && !h->eof && uv_read_start((uv_stream_t *)&h->pipe, give_room, on_read))
+	if (!h->closing && !h->held && !h->eof && uv_read_start((uv_stream_t *)&h->pipe, handle_read_buffer, on_read))
 		hijack_close(h);
 }
 

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "control/features/images/needed.h"
 #include "control/features/images/spare.h"
+#include "control/loop/handle_uv.h"
 #include "control/rpc/ask.h"
 
 #define SOON_MS 3000 /* tasks fetch their images first, and that may be the second copy */
@@ -236,11 +237,6 @@ struct spares *spares_open(uv_loop_t *loop, struct store *store, struct mux *mux
 	return s;
 }
 
-static void on_closed(uv_handle_t *h)
-{
-	free(CONTAINER_OF((uv_timer_t *)h, struct spares, timer));
-}
-
 void spares_close(struct spares *s)
 {
 	if (!s)
@@ -250,7 +246,7 @@ void spares_close(struct spares *s)
 	rpc_ask_cancel(s->order);
 	forget_answers(s);
 	problems_fini(&s->alone);
-	uv_close((uv_handle_t *)&s->timer, on_closed);
+	handle_close_free(&s->timer, s);
 }
 
 void spares_report(const struct spares *s, struct doctor_report *r)

@@ -2,6 +2,7 @@
 #include "control/features/usage/sampler_uv.h"
 
 #include "control/features/usage/usage.h"
+#include "control/loop/handle_uv.h"
 #include "control/model/replace.h"
 
 #define TICK_MS 2000
@@ -80,11 +81,6 @@ struct sampler *sampler_open(uv_loop_t *loop, sampler_manager_fn manager, void *
 	return s;
 }
 
-static void on_closed(uv_handle_t *h)
-{
-	free(CONTAINER_OF((uv_timer_t *)h, struct sampler, timer));
-}
-
 void sampler_close(struct sampler *s)
 {
 	if (!s)
@@ -93,7 +89,7 @@ void sampler_close(struct sampler *s)
 		rpc_ask_cancel(e->value);
 	map_fini(&s->open);
 	usage_fini(&s->usage);
-	uv_close((uv_handle_t *)&s->timer, on_closed);
+	handle_close_free(&s->timer, s);
 }
 
 const struct usage *sampler_watch(struct sampler *s)

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/net/underlay.h"
 #include "base/unsure.h"
+#include "control/loop/handle_uv.h"
 #include "control/manager/orchestrator/bootstrap.h"
 #include "control/meshd/cluster/certificate.h"
 #include "control/meshd/cluster/cluster.h"
@@ -52,11 +53,6 @@ static struct step *step_new(struct meshd *m, api_done done, void *arg)
 	return s;
 }
 
-static void step_free(uv_handle_t *h)
-{
-	free(CONTAINER_OF(h, struct step, timeout));
-}
-
 static void step_end(struct step *s, int code, const char *text, const struct mesh_err *err)
 {
 	s->m->busy = false;
@@ -64,7 +60,7 @@ static void step_end(struct step *s, int code, const char *text, const struct me
 	sch_clear(&md_node_schema, &s->node);
 	s->done(s->arg, code, text, err);
 	if (s->timed)
-		uv_close((uv_handle_t *)&s->timeout, step_free);
+		handle_close_free(&s->timeout, s);
 	else
 		free(s);
 }

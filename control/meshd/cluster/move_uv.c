@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "control/loop/handle_uv.h"
 #include "control/meshd/cluster/move.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
@@ -187,14 +188,9 @@ struct move *move_open(struct meshd *m)
 	return mv;
 }
 
-static void on_timer_closed(uv_handle_t *h)
-{
-	free(h->data);
-}
-
 void move_close(struct move *mv)
 {
 	for (size_t i = 0; i < CALLS; i++)
 		discover_close(&mv->calls[i]);
-	uv_close((uv_handle_t *)&mv->timer, on_timer_closed);
+	handle_close_free(&mv->timer, mv);
 }

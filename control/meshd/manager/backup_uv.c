@@ -3,6 +3,7 @@
  * A picture of the store, sealed as fast as the client takes it. While it lasts, the store keeps what it lets go: so a client that
  * takes nothing for long is given up.
  */
+#include "control/loop/handle_uv.h"
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
@@ -69,11 +70,6 @@ static void put_about(struct api_backup *b, struct buf *out)
 
 /* ---- the end ---- */
 
-static void on_timer_closed(uv_handle_t *h)
-{
-	free(CONTAINER_OF((uv_timer_t *)h, struct api_backup, timer));
-}
-
 static void release(struct api_backup *b)
 {
 	if (b->mgr && b->picture)
@@ -90,7 +86,7 @@ static void release(struct api_backup *b)
 		return; /* the thread has the passphrase still */
 	free_secret(TAKE(b->passphrase));
 	sealed_writer_fini(&b->file);
-	uv_close((uv_handle_t *)&b->timer, on_timer_closed);
+	handle_close_free(&b->timer, b);
 }
 
 static void finish(struct api_backup *b, int code, const struct mesh_err *err)

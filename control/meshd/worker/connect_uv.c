@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/agent/containers.h"
+#include "control/loop/handle_uv.h"
 #include "control/meshd/worker/network.h"
 
 #define TICK_MS 20
@@ -237,11 +238,6 @@ static void on_event(void *arg, const struct dp_event *e, const struct mesh_err 
 
 /* ---- start and end ------------------------------------------------------------------------------- */
 
-static void on_closed(uv_handle_t *h)
-{
-	free(h->data);
-}
-
 static void cancel(void *job)
 {
 	struct connector *c = job;
@@ -252,7 +248,7 @@ static void cancel(void *job)
 	vec_fini(&c->attempts);
 	map_fini(&c->drops);
 	sch_clear(&doctor_news_schema, &c->news);
-	uv_close((uv_handle_t *)&c->timer, on_closed);
+	handle_close_free(&c->timer, c);
 }
 
 void connect_serve(struct rpc_call *call)

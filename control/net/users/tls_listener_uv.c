@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/map.h"
+#include "control/loop/handle_uv.h"
 #include "control/net/users/tls_server.h"
 #include "control/net/net.h"
 #include "control/net/users/users.h"
@@ -19,7 +20,6 @@
 /* How long the client may take to close after the last byte. Closing first could reset what it has not read yet. */
 #define LINGER_MS 5000
 #define FULL_BYTES (256u << 10)
-#define READ_BYTES (64u << 10)
 #define RECORD_BYTES (16u << 10)
 #define KEEPALIVE_S 30
 
@@ -51,12 +51,6 @@ struct tls_listener {
 	void *arg;
 	struct VEC(struct visit *) visits;
 };
-struct out {
-	uv_write_t req;
-	struct visit *v;
-	uint8_t data[];
-};
-
 /* ---- closing ---- */
 
 static void on_handle_closed(uv_handle_t *h)
@@ -92,13 +86,6 @@ static void on_timer(uv_timer_t *t)
 static void on_outside_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b);
 static void on_inside_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b);
 
-static void give_room(uv_handle_t *h, size_t hint, uv_buf_t *out)
-{
-	static char room[READ_BYTES]; /* one for all: each read is consumed before the next */
-	(void)h, (void)hint;
-	*out = uv_buf_init(room, sizeof(room));
-}
-
 static uv_stream_t *outside(struct visit *v)
 {
 	return (uv_stream_t *)&v->outside;
@@ -121,48 +108,31 @@ static void read_on(struct visit *v)
 	if (v->closing)
 		return;
 	if (v->entered && !v->ending && uv_stream_get_write_queue_size(outside(v)) <= FULL_BYTES)
-		(void)uv_read_start(inside(v), give_room, on_inside_read); /* or it reads already */
+		(void)uv_read_start(inside(v), handle_read_buffer, on_inside_read); /* or it reads already */
 	else if (v->entered)
 		(void)uv_read_stop(inside(v));
 	if (!input_is_over(v) && (!v->entered || v->ending || uv_stream_get_write_queue_size(inside(v)) <= FULL_BYTES))
-		(void)uv_read_start(outside(v), give_room, on_outside_read);
+		(void)uv_read_start(outside(v), handle_read_buffer, on_outside_read);
 	else
 		(void)uv_read_stop(outside(v));
 }
 
-static void on_written(uv_write_t *req, int status)
+static void on_written(uv_stream_t *s, size_t n, int status)
 {
-	struct out *o = CONTAINER_OF(req, struct out, req);
-	struct visit *v = o->v;
-	bool to_client = req->handle == outside(v);
-	free(o);
+	struct visit *v = s->data;
+	(void)n;
 	if (v->closing)
 		return;
 	/* When the HTTP server reads no more, its answer may still be on the way. */
-	if (status && to_client)
+	if (status && s == outside(v))
 		visit_close(v);
 	else
 		read_on(v);
 }
 
-static void pass(struct visit *v, uv_stream_t *to, const void *p, size_t n)
-{
-	uv_buf_t b = uv_buf_init((char *)(uintptr_t)p, (unsigned)n);
-	int sent = n ? uv_try_write(to, &b, 1) : 0;
-	size_t done = sent > 0 ? (size_t)sent : 0;
-	if (done == n)
-		return;
-	struct out *o = xcalloc(1, sizeof(*o) + n - done);
-	memcpy(o->data, (const uint8_t *)p + done, n - done);
-	o->v = v;
-	b = uv_buf_init((char *)o->data, (unsigned)(n - done));
-	if (uv_write(&o->req, to, &b, 1, on_written))
-		free(o); /* the other end is gone, which reading from it says */
-}
-
 static void flush(struct visit *v)
 {
-	pass(v, outside(v), v->tls.out.data, v->tls.out.len);
+	handle_write_rest(outside(v), v->tls.out.data, v->tls.out.len, on_written);
 	if (v->tls.out.cap > RECORD_BYTES)
 		buf_fini(&v->tls.out);
 	else
@@ -200,7 +170,7 @@ static void on_inside_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 			tls_shutdown(&v->tls);
 		end(v);
 	} else if (n && !v->tls.ssl) {
-		pass(v, outside(v), b->base, (size_t)n);
+		handle_write_rest(outside(v), b->base, (size_t)n, on_written);
 		read_on(v);
 	} else if (n && tls_write(&v->tls, (const uint8_t *)b->base, (size_t)n, &err)) {
 		visit_close(v);
@@ -310,7 +280,7 @@ static void decrypt(struct visit *v)
 	struct mesh_err err = { 0 };
 	int n;
 	while ((n = tls_read(&v->tls, text, sizeof(text), &err)) > 0)
-		pass(v, inside(v), text, (size_t)n);
+		handle_write_rest(inside(v), text, (size_t)n, on_written);
 	if (n == MESH_E_CLOSED)
 		input_ended(v);
 	else if (n < 0)
@@ -332,7 +302,7 @@ static void on_outside_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 	} else if (!n || v->ending || v->no_input) {
 		return; /* nothing more is expected: this read only waits for the end */
 	} else if (v->listener->plain) {
-		pass(v, inside(v), b->base, (size_t)n);
+		handle_write_rest(inside(v), b->base, (size_t)n, on_written);
 		read_on(v);
 	} else {
 		buf_put(&v->tls.in, b->base, (size_t)n);

@@ -3,6 +3,7 @@
 #include "control/rpc/streams/pipe.h"
 
 #include "base/mem.h"
+#include "control/loop/handle_uv.h"
 
 struct served {
 	struct rpc_call *stream; /* NULL once it has ended; buffered bytes still go to the API */
@@ -13,12 +14,6 @@ struct served {
 	unsigned writes;
 	bool up, eof;
 };
-struct write {
-	uv_write_t req;
-	size_t n;
-	uint8_t data[];
-};
-
 static void on_closed(uv_handle_t *h)
 {
 	struct served *p = h->data;
@@ -61,14 +56,13 @@ static void read_on(void *arg)
 		served_close(p, rc);
 }
 
-static void on_written(uv_write_t *req, int status)
+static void on_written(uv_stream_t *s, size_t n, int status)
 {
-	CLEAN_FREE struct write *w = CONTAINER_OF(req, struct write, req);
-	struct served *p = req->handle->data;
+	struct served *p = s->data;
 	(void)status; /* after a failed write the API may still send an answer, so only reading ends the stream */
 	p->writes--;
 	if (p->stream)
-		mux_consumed(p->stream, w->n);
+		mux_consumed(p->stream, n);
 	else if (!p->writes)
 		served_close(p, 0);
 }
@@ -82,17 +76,9 @@ static void on_shutdown(uv_shutdown_t *req, int status)
 /* n 0: the end of the request's bytes. If a write fails, the socket has ended, and on_read reports it. */
 static void served_write(struct served *p, const uint8_t *data, size_t n)
 {
-	if (!n) {
+	if (!n)
 		(void)uv_shutdown(&p->shutdown, (uv_stream_t *)&p->sock, on_shutdown);
-		return;
-	}
-	struct write *w = xcalloc(1, sizeof(*w) + n);
-	w->n = n;
-	memcpy(w->data, data, n);
-	uv_buf_t b = uv_buf_init((char *)w->data, (unsigned)n);
-	if (uv_write(&w->req, (uv_stream_t *)&p->sock, &b, 1, on_written))
-		free(w);
-	else
+	else if (!handle_write(&p->sock, data, n, on_written))
 		p->writes++;
 }
 
