@@ -16,6 +16,10 @@
 /* Only code with side effects reads the clocks; decisions get the time as a parameter. */
 int64_t clock_wall_ns(void);
 int64_t clock_mono_ns(void);
+static inline int64_t clock_mono_ms(void)
+{
+	return clock_mono_ns() / NS_PER_MS;
+}
 
 #define CLOCK_TEXT_MAX 40
 /* RFC 3339 with nanoseconds, trailing zeros cut, "Z". 0 gives "0001-01-01T00:00:00Z" as Go does. */

@@ -16,12 +16,17 @@
 
 #define CHUNK 65536
 
+int fs_sync_dir(const char *path, struct mesh_err *err)
+{
+	CLEAN_CLOSE int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	return fd < 0 || fsync(fd) ? mesh_fail(err, -errno, "cannot write '%s'", path) : 0;
+}
+
 /* Syncs the directory of path, so that the file's name is on disk too. */
 static int sync_dir_of(const char *path)
 {
 	CLEAN_FREE char *copy = xstrdup(path);
-	CLEAN_CLOSE int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	return fd < 0 || fsync(fd) ? -errno : 0;
+	return fs_sync_dir(dirname(copy), NULL);
 }
 
 /* Replacing a file by a rename makes ext4 write the new one to disk and free the old one; exchanging them does not. */

@@ -21,6 +21,8 @@ enum fs_sync {
 /* Replaces path atomically, through "<path>.tmp". */
 int fs_write(const char *path, const void *p, size_t n, unsigned mode, enum fs_sync sync,
              struct mesh_err *err) MESH_MUST_CHECK;
+/* Writes the names in a directory to the disk. */
+int fs_sync_dir(const char *path, struct mesh_err *err);
 /* Appends the file to out. -ENOENT when it is missing, -EFBIG when it is larger than max bytes. */
 int fs_read(const char *path, size_t max, struct buf *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Creates path with mode, and missing parents with 0755. Existing directories keep their mode. */

@@ -2,7 +2,11 @@
 #include "base/io.h"
 
 #include <errno.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
+
+#include "base/mem.h"
 
 int write_all(int fd, const void *p, size_t n)
 {
@@ -16,4 +20,26 @@ int write_all(int fd, const void *p, size_t n)
 			return -errno;
 	}
 	return 0;
+}
+
+int listen_unix(const char *path, int backlog)
+{
+	struct sockaddr_un at = { .sun_family = AF_UNIX };
+	if (snprintf(at.sun_path, sizeof(at.sun_path), "%s", path) >= (int)sizeof(at.sun_path)) {
+		errno = ENAMETOOLONG;
+		return -1;
+	}
+	(void)unlink(path); /* if the file stays, bind fails */
+	CLEAN_CLOSE int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (fd < 0 || bind(fd, (struct sockaddr *)&at, sizeof(at)) || listen(fd, backlog))
+		return -1;
+	return TAKE_FD(fd);
+}
+
+char *hex_format(const void *p, size_t n, char *out)
+{
+	*out = 0;
+	for (size_t i = 0; i < n; i++)
+		snprintf(out + 2 * i, 3, "%02x", ((const unsigned char *)p)[i]);
+	return out;
 }

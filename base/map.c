@@ -132,6 +132,14 @@ void *map_put(struct map *m, const char *key, void *value)
 	return NULL;
 }
 
+void *map_ensure(struct map *m, const char *key, size_t size)
+{
+	void *value = map_get(m, key);
+	if (!value)
+		map_put(m, key, value = xcalloc(1, size));
+	return value;
+}
+
 void *map_del(struct map *m, const char *key)
 {
 	struct map_entry *e = find(m, key);

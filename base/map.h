@@ -41,10 +41,37 @@ void *map_put(struct map *m, const char *key, void *value);
 /* Removes the key. Returns its value or NULL. Allowed in MAP_FOREACH for the current entry. */
 void *map_del(struct map *m, const char *key);
 
+/* The value of key. If there is none, it gets a new, zeroed one of that type. */
+#define MAP_ENSURE(m, key, type) ((type *)map_ensure(m, key, sizeof(type)))
+void *map_ensure(struct map *m, const char *key, size_t size);
+
 /* MAP_FOREACH(m, e) { use e->key, e->value; }  Inserting during iteration is not allowed. */
 #define MAP_FOREACH(m, e)                                                                                              \
 	for (struct map_entry *e = (m)->entries, *e##_end = (m)->entries + (m)->len; e < e##_end; e++)                 \
 		if (e->key)
+
+/* Calls fn on each value, then map_fini. */
+#define map_fini_with(m, fn)                                                                                           \
+	do {                                                                                                           \
+		MAP_FOREACH(m, map_at)                                                                                 \
+			fn(map_at->value);                                                                             \
+		map_fini(m);                                                                                           \
+	} while (0)
+
+/* A doubly linked list of structs with the members prev and next. head points to the first. */
+#define dlist_push(head, x)                                                                                            \
+	do {                                                                                                           \
+		(x)->next = (head);                                                                                    \
+		if (head)                                                                                              \
+			(head)->prev = (x);                                                                            \
+		(head) = (x);                                                                                          \
+	} while (0)
+#define dlist_remove(head, x)                                                                                          \
+	do {                                                                                                           \
+		*((x)->prev ? &(x)->prev->next : &(head)) = (x)->next;                                                 \
+		if ((x)->next)                                                                                         \
+			(x)->next->prev = (x)->prev;                                                                   \
+	} while (0)
 
 /* A typed array: struct VEC(int) v = {0}; vec_push(&v, 3); v.data[0]; vec_fini(&v). */
 #define VEC(type)                                                                                                      \
@@ -52,6 +79,7 @@ void *map_del(struct map *m, const char *key);
 		type *data;                                                                                            \
 		size_t len, cap;                                                                                       \
 	}
+#define CLEAN_VEC CLEAN_FREE /* data is the first member */
 #define vec_push(v, item)                                                                                              \
 	do {                                                                                                           \
 		if ((v)->len == (v)->cap) {                                                                            \

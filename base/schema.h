@@ -185,3 +185,19 @@ void str_set(char **dst, const char *s);
 
 /* Index of text in an enum, or -1. The empty string is value 0 when allow_empty. */
 int sch_enum_parse(const struct sch_enum *e, const char *text);
+
+/* Declares a zeroed struct that is cleared at the end of its scope: SCH_LOCAL(md_node, n). */
+#define SCH_LOCAL(type, name)                                                                                          \
+	struct type name = { 0 };                                                                                      \
+	__attribute__((cleanup(sch_clean_local), unused)) struct sch_local name##_local = { &type##_schema, &name }
+struct sch_local {
+	const struct schema *schema;
+	void *obj;
+};
+static inline void sch_clean_local(struct sch_local *l)
+{
+	sch_clear(l->schema, l->obj);
+}
+
+/* Visits the elements of a list by their addresses. The list must not change meanwhile. */
+#define LIST_EACH(l, type, x) for (type *x = (l)->v, *x##_end = x + (l)->n; x != x##_end; x++)

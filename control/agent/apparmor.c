@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/fs.h"
+#include "base/io.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/spawn.h"
@@ -48,11 +49,9 @@ static bool loaded(void)
 {
 	char line[512];
 	bool found = false;
-	FILE *f = fopen("/sys/kernel/security/apparmor/profiles", "re");
+	CLEAN_FILE FILE *f = fopen("/sys/kernel/security/apparmor/profiles", "re");
 	while (f && !found && fgets(line, sizeof(line), f))
 		found = !strncmp(line, APPARMOR_PROFILE " ", sizeof(APPARMOR_PROFILE));
-	if (f)
-		fclose(f);
 	return found;
 }
 

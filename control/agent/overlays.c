@@ -112,8 +112,7 @@ void agent_overlays_take(struct agent *a, const struct dp_delta *d)
 	bool changed = d->snapshot;
 	for (size_t i = 0; d->snapshot && i < a->overlays.all.n; i++)
 		a->overlays.all.v[i].left = true;
-	for (size_t i = 0; i < d->changes.n; i++) {
-		const struct dp_change *c = &d->changes.v[i];
+	LIST_EACH(&d->changes, const struct dp_change, c) {
 		if (c->kind != DP_NETWORK || !c->network)
 			continue;
 		struct overlay *o = find_id(&a->overlays, c->network->id.s);

@@ -10,15 +10,13 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/io.h"
 #include "base/mem.h"
 
 const char *proc_text(char *out, size_t n, const char *fmt, ...)
 {
 	char path[512];
-	va_list ap;
-	va_start(ap, fmt);
-	vsnprintf(path, sizeof(path), fmt, ap);
-	va_end(ap);
+	FORMAT_ARGS(path, fmt);
 	CLEAN_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
 	ssize_t got = fd >= 0 ? read(fd, out, n - 1) : -1;
 	out[got > 0 ? got : 0] = 0;

@@ -110,11 +110,9 @@ static bool token_ok(const char *s)
 
 static char *token_at(const char *json, size_t n, const char *key)
 {
-	json_t *root = gojson_tree(json, n, answer_type);
+	json_auto_t *root = gojson_tree(json, n, answer_type);
 	const char *s = json_string_value(json_object_get(root, key));
-	char *out = s && token_ok(s) ? xstrdup(s) : NULL;
-	json_decref(root);
-	return out;
+	return s && token_ok(s) ? xstrdup(s) : NULL;
 }
 
 char *challenge_token(const char *json, size_t n)

@@ -239,13 +239,11 @@ char *image_auth_as_config(const char *auth)
 {
 	struct buf b = { 0 };
 	base64_decode_lenient(auth ? auth : "", &b);
-	json_t *one = json_loadb(buf_str(&b), b.len, 0, NULL);
+	json_auto_t *one = json_loadb(buf_str(&b), b.len, 0, NULL);
 	const char *address = json_string_value(json_object_get(one, "serveraddress"));
-	json_t *all = address && *address ? json_pack("{s:O}", address, one) : NULL;
+	json_auto_t *all = address && *address ? json_pack("{s:O}", address, one) : NULL;
 	char *config = auth_encode(all);
 	buf_fini_secret(&b);
-	json_decref(all);
-	json_decref(one);
 	return config;
 }
 

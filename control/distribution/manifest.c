@@ -150,8 +150,7 @@ const struct image_pointer *image_index_pick(const struct image_index *x, const 
 	const struct image_pointer *best = NULL;
 	char has[200] = "";
 	int lowest = 0;
-	for (size_t i = 0; i < x->n; i++) {
-		const struct image_pointer *p = &x->v[i];
+	LIST_EACH(x, const struct image_pointer, p) {
 		size_t len = strlen(has);
 		int rank = image_platform_rank(want, p->os, p->architecture, p->variant);
 		if (rank >= 0 && (!best || rank < lowest)) {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/io.h"
 #include "base/mem.h"
 #include "control/doctor/findings.h"
 
@@ -88,10 +89,7 @@ static struct doctor_finding *add(struct survey *sv, int severity, const char *c
 {
 	struct doctor_finding *f = LIST_ADD(&sv->out->list);
 	char text[1024];
-	va_list ap;
-	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	va_end(ap);
+	FORMAT_ARGS(text, fmt);
 	*f = (struct doctor_finding){ .severity = severity,
 		                      .check = xstrdup(check),
 		                      .node = xstrdup(node->hostname),
@@ -137,8 +135,7 @@ static const char *mend_of_nft(const char *driver)
  */
 static void subnets_of(struct survey *sv, const struct doctor_node *d)
 {
-	for (size_t i = 0; i < d->overlaps.n; i++) {
-		const struct doctor_overlap *o = &d->overlaps.v[i];
+	LIST_EACH(&d->overlaps, const struct doctor_overlap, o) {
 		char mend[400];
 		if (o->ingress)
 			snprintf(mend, sizeof(mend),
@@ -264,8 +261,7 @@ static void blame(struct buf *b, const struct doctor_node *d, const struct docto
                   bool maybe)
 {
 	size_t len = strlen(what);
-	for (size_t i = 0; i < d->report.rules.n; i++) {
-		const struct doctor_rule *r = &d->report.rules.v[i];
+	LIST_EACH(&d->report.rules, const struct doctor_rule, r) {
 		if (r->what && strncmp(r->what, what, len) == 0 && (r->what[len] == ' ' || r->what[len] == '\0') &&
 		    r->maybe == maybe && (!r->peers.n || strs_has(&r->peers, other->id.s)))
 			buf_printf(b, "; on %s %s %s: %s (%s)", d->hostname, r->where,
@@ -447,8 +443,7 @@ static void mtu_way(struct survey *sv, const struct doctor_node *d, const struct
 
 static void ways(struct survey *sv, const struct doctor_node *d)
 {
-	for (size_t i = 0; i < d->report.peers.n; i++) {
-		const struct doctor_peer *p = &d->report.peers.v[i];
+	LIST_EACH(&d->report.peers, const struct doctor_peer, p) {
 		const struct doctor_node *to = node_of(sv, &p->node);
 		if (!to || to->down)
 			continue;

@@ -255,12 +255,10 @@ static uint32_t number_on(const struct planner *pl, const struct offer *o, const
 			continue;
 		if (!host)
 			return o->port->published;
-		for (size_t k = 0; k < t->status.ports.ports.n; k++) {
-			const struct md_port *p = &t->status.ports.ports.v[k];
+		LIST_EACH(&t->status.ports.ports, const struct md_port, p)
 			if (md_port_key(p->protocol, p->target) == md_port_key(MD_PROTO_TCP, o->port->target) &&
 			    (!o->port->published || p->published == o->port->published))
 				return p->published;
-		}
 	}
 	return 0;
 }
@@ -602,8 +600,7 @@ void doctor_plan_args(const struct doctor_plan *p, struct str_list *connect, str
 
 void doctor_plan_note(struct doctor_plan *p, const char *node, const struct doctor_news *news)
 {
-	for (size_t i = 0; i < news->results.n; i++) {
-		const struct doctor_result *r = &news->results.v[i];
+	LIST_EACH(&news->results, const struct doctor_result, r) {
 		struct doctor_attempt *a = r->number < p->attempts.len ? &p->attempts.data[r->number] : NULL;
 		if (!a || !streq(a->from.s, node))
 			continue;

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "base/fs.h"
+#include "base/io.h"
 #include "base/log.h"
 
 #define SLOW_MS 2000
@@ -70,10 +71,8 @@ void image_discard(struct images *im, const char *dir)
 {
 	struct discard *d = XNEW(struct discard);
 	d->dir = xasprintf("%s/.tmp-gone-%u", im->dir, ++im->discards);
-	if (rename(dir, d->dir)) {
-		free(d->dir);
-		d->dir = xstrdup(dir);
-	}
+	if (rename(dir, d->dir))
+		str_set(&d->dir, dir);
 	work_group_start(&im->work, &d->w, WORK_DISK, discard_run, on_discarded);
 }
 
@@ -132,10 +131,7 @@ void job_end(struct job *j, int code, const struct image *image, const struct me
 void job_fail(struct job *j, int code, const char *fmt, ...)
 {
 	struct mesh_err err = { .code = code };
-	va_list ap;
-	va_start(ap, fmt);
-	vsnprintf(err.msg, sizeof(err.msg), fmt, ap);
-	va_end(ap);
+	FORMAT_ARGS(err.msg, fmt);
 	if (j->im->closing)
 		err = (struct mesh_err){ MESH_E_CLOSED, "meshd is stopping" };
 	else if (j->abandoned)
@@ -147,10 +143,7 @@ void job_fail(struct job *j, int code, const char *fmt, ...)
 void job_say(struct job *j, const char *fmt, ...)
 {
 	char line[2000];
-	va_list ap;
-	va_start(ap, fmt);
-	vsnprintf(line, sizeof(line), fmt, ap);
-	va_end(ap);
+	FORMAT_ARGS(line, fmt);
 	for (size_t i = 0; i < j->waiters.len; i++)
 		if (j->waiters.data[i].progress)
 			j->waiters.data[i].progress(j->waiters.data[i].arg, line);

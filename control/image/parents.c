@@ -156,7 +156,8 @@ int parents_make(const char *image, const struct str_list *layers)
 				rc = make_path(&s, e->key);
 	/* This comes last, because new directories change the time of their parent and inherit from it. */
 	MAP_FOREACH(&s.made, e)
-		rc = rc ? rc : dress(&s, e->key);
+		if (!rc)
+			rc = dress(&s, e->key);
 	for (size_t i = 0; i < layers->n; i++)
 		map_fini(&s.implied[i]);
 	map_fini(&s.made);

@@ -104,7 +104,5 @@ bool images_fetching(struct images *im, const char *ref, const char **error)
 
 void image_spares_fini(struct images *im)
 {
-	MAP_FOREACH(&im->spares, e)
-		spare_free(e->value);
-	map_fini(&im->spares);
+	map_fini_with(&im->spares, spare_free);
 }

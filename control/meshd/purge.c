@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/fs.h"
+#include "base/io.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/agent/core/cgroup.h"
@@ -60,11 +61,9 @@ static int parent_of(int pid)
 	char path[64], line[256];
 	int parent = 0;
 	snprintf(path, sizeof(path), "/proc/%d/status", pid);
-	FILE *f = fopen(path, "re");
+	CLEAN_FILE FILE *f = fopen(path, "re");
 	while (f && !parent && fgets(line, sizeof(line), f))
 		(void)sscanf(line, "PPid: %d", &parent);
-	if (f)
-		fclose(f);
 	return parent;
 }
 

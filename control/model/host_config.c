@@ -51,14 +51,13 @@ static void read_unchecked(struct md_host_config *h, const json_t *j)
 struct md_host_config md_host_config_parse(const char *text)
 {
 	struct md_host_config h = { 0 };
-	json_t *j = text ? json_loads(text, 0, NULL) : NULL;
+	json_auto_t *j = text ? json_loads(text, 0, NULL) : NULL;
 	if (!j)
 		return h;
 	if (md_json_read(&md_host_config_schema, &h, j, "", NULL, NULL))
 		md_host_config_fini(&h);
 	read_unchecked(&h, j);
 	h.stored = true;
-	json_decref(j);
 	return h;
 }
 
@@ -74,14 +73,12 @@ void md_host_config_fini(struct md_host_config *h)
 
 char *md_host_config_with_cpu(const char *text, int64_t quota, int64_t period)
 {
-	json_t *j = text ? json_loads(text, 0, NULL) : NULL;
+	json_auto_t *j = text ? json_loads(text, 0, NULL) : NULL;
 	if (!j)
 		return NULL;
 	(void)json_object_set_new(j, "CpuQuota", json_integer(quota));
 	(void)json_object_set_new(j, "CpuPeriod", json_integer(period));
-	char *out = json_dumps(j, JSON_COMPACT);
-	json_decref(j);
-	return out;
+	return json_dumps(j, JSON_COMPACT);
 }
 
 bool md_cgroup_parent_valid(const char *parent)

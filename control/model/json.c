@@ -10,6 +10,7 @@
 #include "base/base64.h"
 #include "base/clock.h"
 #include "base/id.h"
+#include "base/io.h"
 #include "base/mem.h"
 #include "base/utf8.h"
 
@@ -400,10 +401,7 @@ static int fail(const struct reader *r, const struct path *p, const char *fmt, .
 {
 	CLEAN_BUF struct buf where = { 0 };
 	char text[400];
-	va_list ap;
-	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	va_end(ap);
+	FORMAT_ARGS(text, fmt);
 	put_path(r, p, &where);
 	const char *at = buf_str(&where);
 	return mesh_fail(r->err, MESH_E_INVALID, "%.300s%s%s", at, *at ? ": " : "", text);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "base/fs.h"
 #include "base/io.h"
 #include "base/mem.h"
 #include "control/net/crypto.h"
@@ -18,29 +19,7 @@
 static int write_file(const char *dir, const char *name, const struct buf *b, struct mesh_err *err)
 {
 	CLEAN_FREE char *path = xasprintf("%s/%s", dir, name);
-	CLEAN_FREE char *tmp = xasprintf("%s/.%s.new", dir, name);
-	int fd = open(tmp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-	if (fd < 0)
-		return mesh_fail(err, -errno, "%s", tmp);
-	int rc = fchmod(fd, 0600) ? -errno : write_all(fd, b->data, b->len);
-	if (!rc && fsync(fd))
-		rc = -errno;
-	if (close(fd) && !rc)
-		rc = -errno;
-	if (!rc && rename(tmp, path))
-		rc = -errno;
-	if (!rc)
-		return 0;
-	(void)unlink(tmp); /* the first error is reported */
-	return mesh_fail(err, rc, "%s", path);
-}
-
-static int sync_dir(const char *dir, struct mesh_err *err)
-{
-	CLEAN_CLOSE int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (fd < 0 || fsync(fd))
-		return mesh_fail(err, -errno, "%s", dir);
-	return 0;
+	return fs_write(path, b->data, b->len, 0600, FS_SYNC, err);
 }
 
 static void put_pem(struct buf *out, const struct bytes *der, size_t off, size_t n, int type)
@@ -91,8 +70,6 @@ int net_identity_save(const struct net_identity *id, const char *dir, struct mes
 		rc = write_file(dir, "node.crt", &cert_pem, err);
 	if (!rc)
 		rc = write_file(dir, "root.crt", &root_pem, err);
-	if (!rc)
-		rc = sync_dir(dir, err);
 	crypto_secret_clear(&all);
 	return rc;
 }

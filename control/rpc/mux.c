@@ -87,11 +87,10 @@ void mux_end_encode(int code, const struct mesh_err *err, struct buf *out)
 
 int mux_end_decode(const uint8_t *p, size_t n, struct mesh_err *err)
 {
-	struct wire_end e = { 0 };
+	SCH_LOCAL(wire_end, e);
 	*err = (struct mesh_err){ sch_decode(&wire_end_schema, &e, p, n) ? MESH_E_PROTOCOL : wire_code(e.code) };
 	if (err->code)
 		snprintf(err->msg, sizeof(err->msg), "%s", e.text && *e.text ? e.text : mesh_code_text(err->code));
-	sch_clear(&wire_end_schema, &e);
 	return err->code;
 }
 

@@ -36,8 +36,7 @@ void rpc_port_follow(struct rpc_port *p, const struct dp_delta *d)
 	bool gone = d->snapshot;
 	if (d->snapshot)
 		forget_nodes(p);
-	for (size_t i = 0; i < d->changes.n; i++) {
-		const struct dp_change *c = &d->changes.v[i];
+	LIST_EACH(&d->changes, const struct dp_change, c) {
 		if (c->kind != DP_NODE)
 			continue;
 		sch_free(&dp_node_schema, map_del(&p->nodes, c->node->id.s));

@@ -88,8 +88,7 @@ static struct owner owner_of(const struct inquiry *q, const char *name)
 static const char *similar_name(const struct inquiry *q, const char *name)
 {
 	STORE_EACH(q->s, STORE_SERVICE, struct md_service, v)
-		for (size_t i = 0; i < v->spec.task.networks.n; i++) {
-			const struct md_network_config *on = &v->spec.task.networks.v[i];
+		LIST_EACH(&v->spec.task.networks, const struct md_network_config, on) {
 			if (v == q->service || !is_on(q->service, on->target))
 				continue;
 			for (size_t k = 0; k < on->aliases.n; k++)

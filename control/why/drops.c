@@ -93,11 +93,9 @@ static void mend_drop(struct inquiry *q, struct why_finding *f, const struct why
 static bool was_told(const struct inquiry *q, const struct why_drop *d)
 {
 	bool rule = why_says(d->reason, "allow_|default_deny");
-	for (size_t i = 0; i < q->out->findings.n; i++) {
-		const struct why_finding *f = &q->out->findings.v[i];
+	LIST_EACH(&q->out->findings, const struct why_finding, f)
 		if (f->severity > DOCTOR_INFO && rule && streq(f->cause, "policy"))
 			return true;
-	}
 	return false;
 }
 

@@ -98,11 +98,9 @@ static void copy_drop(struct why_drop *d, const char *node, const struct why_dro
 
 int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node, const char *json, size_t n)
 {
-	struct why_record r = { 0 };
-	if (n > RECORD_MAX || md_json_decode(&why_record_schema, &r, json, n, NULL, NULL)) {
-		sch_clear(&why_record_schema, &r);
+	SCH_LOCAL(why_record, r);
+	if (n > RECORD_MAX || md_json_decode(&why_record_schema, &r, json, n, NULL, NULL))
 		return MESH_E_INVALID;
-	}
 	add_task(f, tasks, node, &r);
 	for (size_t i = 0; i < r.names.n && i < WHY_NAMES_MAX && f->names.n < ALL_MAX; i++)
 		if (r.names.v[i].name)
@@ -118,7 +116,6 @@ int why_facts_add(struct why_facts *f, const struct map *tasks, const char *node
 		mesh_id_set(s->from.s, node);
 		mesh_id_set(s->to.s, r.silent.v[i]);
 	}
-	sch_clear(&why_record_schema, &r);
 	return 0;
 }
 

@@ -8,8 +8,7 @@
 
 static void assess_taken(struct inquiry *q, const struct route_list *l)
 {
-	for (size_t i = 0; i < l->routes.n; i++) {
-		const struct route_row *row = &l->routes.v[i];
+	LIST_EACH(&l->routes, const struct route_row, row) {
 		if (row->state != ROUTE_TAKEN)
 			continue;
 		struct why_finding *f = why_add(q, DOCTOR_ERROR, "route",
@@ -113,12 +112,10 @@ size_t why_tell_routes(struct inquiry *q)
 	struct route_list l;
 	size_t told = 0;
 	route_list_make(q->s, q->service, &l);
-	for (size_t i = 0; i < l.routes.n; i++) {
-		const struct route_row *row = &l.routes.v[i];
+	LIST_EACH(&l.routes, const struct route_row, row)
 		if (row->state != ROUTE_TAKEN && told++ < URLS_MAX)
 			strs_add(&q->out->traffic,
 			         why_text(q, "from outside: %s on every node leads to %s", row->url, where_to(q, row)));
-	}
 	if (told > URLS_MAX)
 		strs_add(&q->out->traffic, why_text(q, "from outside: %zu more routes", told - URLS_MAX));
 	sch_clear(&route_list_schema, &l);

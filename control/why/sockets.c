@@ -43,12 +43,10 @@ const char *why_sockets(struct inquiry *q, const struct why_task *t)
 const struct why_socket *why_socket_at(const struct why_task *t, int protocol, uint32_t port, bool loopback)
 {
 	const struct why_socket *found = NULL;
-	for (size_t i = 0; i < t->sockets.n; i++) {
-		const struct why_socket *s = &t->sockets.v[i];
+	LIST_EACH(&t->sockets, const struct why_socket, s)
 		if (protocol_of(s->protocol) == protocol_of(protocol) && s->port == port &&
 		    ip_text_is_loopback(s->addr) == loopback && (!found || found->v6only))
 			found = s;
-	}
 	return found;
 }
 
@@ -93,8 +91,7 @@ static const struct why_socket *meant_socket(const struct md_task *t, const stru
                                              const struct md_port *p)
 {
 	const struct why_socket *best = NULL;
-	for (size_t i = 0; i < facts->sockets.n; i++) {
-		const struct why_socket *s = &facts->sockets.v[i];
+	LIST_EACH(&facts->sockets, const struct why_socket, s) {
 		if (is_target(t, s->protocol, s->port))
 			continue;
 		if (s->port == p->target && !ip_text_is_loopback(s->addr))
@@ -233,8 +230,7 @@ static const struct md_port *silent_port(const struct inquiry *q, const struct m
 {
 	const struct md_port *first = NULL;
 	*all = true;
-	for (size_t i = 0; i < t->endpoint.ports.n; i++) {
-		const struct md_port *p = &t->endpoint.ports.v[i];
+	LIST_EACH(&t->endpoint.ports, const struct md_port, p) {
 		bool silent = is_silent(q, t, p);
 		*all &= silent;
 		first = first || !silent ? first : p;
@@ -262,8 +258,7 @@ static void assess_unpublished(struct inquiry *q, const struct md_task *t)
 {
 	const struct why_task *facts = why_facts_of(q, t);
 	const struct why_socket *local = NULL;
-	for (size_t i = 0; i < facts->sockets.n; i++) {
-		const struct why_socket *s = &facts->sockets.v[i];
+	LIST_EACH(&facts->sockets, const struct why_socket, s) {
 		if (s->protocol == MD_PROTO_UDP)
 			continue;
 		if (!ip_text_is_loopback(s->addr))
@@ -284,12 +279,10 @@ static void assess_unpublished(struct inquiry *q, const struct md_task *t)
 static const struct why_socket *first_tcp_socket(const struct why_task *facts)
 {
 	const struct why_socket *found = NULL;
-	for (size_t i = 0; i < facts->sockets.n; i++) {
-		const struct why_socket *s = &facts->sockets.v[i];
+	LIST_EACH(&facts->sockets, const struct why_socket, s)
 		if (s->protocol != MD_PROTO_UDP &&
 		    (!found || (ip_text_is_loopback(found->addr) && !ip_text_is_loopback(s->addr))))
 			found = s;
-	}
 	return found;
 }
 

@@ -13,8 +13,7 @@ static const char *protocol_name(const struct md_port *p)
 
 static void assess_taken_ports(struct inquiry *q)
 {
-	for (size_t i = 0; i < q->service->endpoint.ports.n; i++) {
-		const struct md_port *p = &q->service->endpoint.ports.v[i];
+	LIST_EACH(&q->service->endpoint.ports, const struct md_port, p) {
 		STORE_EACH(q->s, STORE_NODE, struct md_node, n) {
 			const struct md_host_port *h =
 				md_host_port_find(&n->description, md_port_key(p->protocol, p->published));
@@ -148,8 +147,7 @@ static const char *virtual_ip(struct inquiry *q, const char *network)
 static void tell_networks(struct inquiry *q)
 {
 	size_t told = 0;
-	for (size_t i = 0; i < q->service->spec.task.networks.n; i++) {
-		const struct md_network_config *on = &q->service->spec.task.networks.v[i];
+	LIST_EACH(&q->service->spec.task.networks, const struct md_network_config, on) {
 		const struct md_network *n = on->target ? store_get(q->s, STORE_NETWORK, on->target) : NULL;
 		told++;
 		if (!n)

@@ -193,7 +193,7 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 {
 	const struct md_task *only = subject->kind == WHY_TASK ? store_get(all->s, STORE_TASK, subject->id) : NULL;
 	bool single = subject->kind == WHY_SERVICE || subject->kind == WHY_TASK;
-	struct why_answer one = { 0 };
+	SCH_LOCAL(why_answer, one);
 	struct inquiry q;
 	inquiry_init(&q, all->s, all->facts, all->now, &one);
 	inquiry_of_service(&q, v, only);
@@ -217,7 +217,6 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 	strs_add_all(&all->out->traffic, &one.traffic);
 	take_findings(all->out, &one, single || subject->kind == WHY_STACK ? DOCTOR_INFO : DOCTOR_WARNING);
 	bool well = one.well;
-	sch_clear(&why_answer_schema, &one);
 	inquiry_fini(&q);
 	return well;
 }
@@ -259,8 +258,7 @@ bool why_is_starting(const struct store *s, const struct md_service *service)
 void why_tell_doctor(const struct why_answer *a, struct doctor_findings *out)
 {
 	CLEAN_MAP struct map told = { 0 };
-	for (size_t i = 0; i < a->findings.n; i++) {
-		const struct why_finding *f = &a->findings.v[i];
+	LIST_EACH(&a->findings, const struct why_finding, f) {
 		/* The doctor's own checks tell these. */
 		if (streq(f->cause, "volume") || streq(f->cause, "port-taken") || streq(f->cause, "proxy") ||
 		    map_has(&told, f->name))

@@ -16,6 +16,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/id.h"
+#include "base/io.h"
 #include "base/mem.h"
 #include "base/fs.h"
 
@@ -95,11 +96,9 @@ size_t cgroup_pids(const struct cgroup_host *h, const char *cg, int *out, size_t
 		snprintf(path, sizeof(path), "%s%s/cgroup.procs", h->unified, cg);
 	else
 		snprintf(path, sizeof(path), TOP "/pids%s/cgroup.procs", cg);
-	FILE *f = fopen(path, "re");
+	CLEAN_FILE FILE *f = fopen(path, "re");
 	while (f && n < max && fscanf(f, "%d", &out[n]) == 1)
 		n++;
-	if (f)
-		fclose(f);
 	return n;
 }
 

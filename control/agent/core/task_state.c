@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/io.h"
 #include "base/mem.h"
 
 static struct tk_action *act(struct tk_actions *out, enum tk_action_kind kind)
@@ -34,10 +35,7 @@ static void status(struct tk *t, struct tk_actions *out, int state, const char *
 	a->state = state;
 	a->traffic = t->traffic;
 	snprintf(a->msg, sizeof(a->msg), "%s", msg);
-	va_list ap;
-	va_start(ap, fmt);
-	vsnprintf(a->err, sizeof(a->err), fmt, ap);
-	va_end(ap);
+	FORMAT_ARGS(a->err, fmt);
 }
 
 static void end(struct tk *t, struct tk_actions *out)

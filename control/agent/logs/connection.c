@@ -147,7 +147,8 @@ static int dial_host(struct connection *c, struct mesh_err *err)
 	c->type = c->to->transport == MD_LOG_UDP ? SOCK_DGRAM : SOCK_STREAM;
 	int rc = look_up(c, l, err);
 	const struct addrinfo *found = rc ? NULL : l->found;
-	rc = rc ? rc : -EHOSTUNREACH;
+	if (!rc)
+		rc = -EHOSTUNREACH;
 	for (int v4 = 1; v4 >= 0; v4--)
 		for (const struct addrinfo *a = found; a && rc && rc != MESH_E_CLOSED; a = a->ai_next)
 			if ((a->ai_family == AF_INET) == v4)

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 
+#include "base/fs.h"
 #include "base/mem.h"
 #include "base/path.h"
 #include "control/blocking/remote.h"
@@ -13,13 +14,12 @@ static bool has_data(const char *path)
 {
 	if (remote_path(getpid(), "", path))
 		return true;
-	DIR *d = opendir(path);
+	CLEAN_DIR DIR *d = opendir(path);
 	int entries = 0;
 	if (!d)
 		return errno != ENOENT;
 	while (entries < 3 && readdir(d))
 		entries++;
-	closedir(d);
 	return entries > 2;
 }
 

@@ -389,7 +389,7 @@ void oci_read_only_files(char **json)
 	json_t *m, *option;
 	if (!strstr(*json, "\"rro\""))
 		return;
-	json_t *config = json_loads(*json, 0, NULL);
+	json_auto_t *config = json_loads(*json, 0, NULL);
 	json_array_foreach(json_object_get(config, "mounts"), i, m) {
 		const char *source = json_string_value(json_object_get(m, "source"));
 		if (!source || stat(source, &st) || S_ISDIR(st.st_mode))
@@ -400,5 +400,4 @@ void oci_read_only_files(char **json)
 	}
 	free(*json);
 	*json = json_dumps(config, JSON_COMPACT);
-	json_decref(config);
 }

@@ -11,6 +11,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/io.h"
 #include "base/mem.h"
 #include "control/agent/oci/spec.h"
 
@@ -107,10 +108,8 @@ static uint64_t rlimit_hard(int resource)
 
 static bool apparmor_enabled(void)
 {
-	FILE *f = fopen("/sys/module/apparmor/parameters/enabled", "re");
+	CLEAN_FILE FILE *f = fopen("/sys/module/apparmor/parameters/enabled", "re");
 	int c = f ? fgetc(f) : EOF;
-	if (f)
-		fclose(f);
 	return c == 'Y';
 }
 

@@ -113,8 +113,7 @@ static bool env_has(const struct str_list *l, const char *key)
 /* The generic resources assigned to the task, as docker names them: "DOCKER_RESOURCE_GPU=uuid-1,uuid-2". */
 static void put_resources(struct str_list *l, const struct md_task *t)
 {
-	for (size_t i = 0; i < t->generic.n; i++) {
-		const struct md_generic *g = &t->generic.v[i];
+	LIST_EACH(&t->generic, const struct md_generic, g) {
 		const char *kind = g->named ? g->named->kind : g->discrete ? g->discrete->kind : NULL;
 		if (!kind)
 			continue;
@@ -212,8 +211,7 @@ static json_t *rlimits_json(const struct oci_in *in)
 	const struct md_container_spec *c = in->task->spec.container;
 	bool may_raise = in->host->caps >> oci_cap_parse("SYS_RESOURCE") & 1;
 	json_t *a = json_array();
-	for (size_t i = 0; i < c->ulimits.n; i++) {
-		const struct md_ulimit *u = &c->ulimits.v[i];
+	LIST_EACH(&c->ulimits, const struct md_ulimit, u) {
 		const struct md_rlimit *known = md_rlimit_find(u->name);
 		if (!known)
 			continue;

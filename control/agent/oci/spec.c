@@ -236,11 +236,10 @@ static int seccomp_make(const struct oci_in *in, uint64_t caps, json_t **out, st
 		return 0;
 	if (s && streq(s->mode, "custom")) {
 		json_error_t e;
-		json_t *profile = json_loadb((const char *)s->profile.p, s->profile.n, 0, &e);
+		json_auto_t *profile = json_loadb((const char *)s->profile.p, s->profile.n, 0, &e);
 		if (!profile)
 			return mesh_fail(err, MESH_E_INVALID, "seccomp profile: %s", e.text);
 		*out = oci_seccomp_convert(profile, caps, err);
-		json_decref(profile);
 		return *out ? 0 : MESH_E_INVALID;
 	}
 	struct mesh_err why = { 0 };

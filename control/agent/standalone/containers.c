@@ -98,7 +98,8 @@ static int next_run(const struct atask *old, struct md_task *t, struct mesh_err 
 	str_set(&t->spec.attachment->previous, old->rec.task.meta.id);
 	t->desired_state = MD_TASK_RUNNING;
 	int rc = resolve_others(old->a, t->spec.attachment->privileges, err);
-	rc = rc ? rc : resolve_networks(old->a, t, err);
+	if (!rc)
+		rc = resolve_networks(old->a, t, err);
 	return rc ? rc : addresses_take(old->a, t, &old->rec.task, err);
 }
 
@@ -111,7 +112,7 @@ static void run_next(struct atask *old, const struct md_task *task)
 
 int standalone_restart(struct atask *old, struct mesh_err *err)
 {
-	struct md_task task = { 0 };
+	SCH_LOCAL(md_task, task);
 	int rc = next_run(old, &task, err);
 	if (!rc) {
 		struct atask *t = atask_new(old->a, task.meta.id);
@@ -119,7 +120,6 @@ int standalone_restart(struct atask *old, struct mesh_err *err)
 		t->again_ms = old->again_ms;
 		run_next(old, &task);
 	}
-	sch_clear(&md_task_schema, &task);
 	return rc;
 }
 
@@ -250,7 +250,8 @@ static int check_new(struct agent *a, struct md_task *t, struct mesh_err *err)
 	if (md_task_network(t, "host") && lease_missing(a, t->spec.attachment->container_id))
 		return mesh_fail(err, MESH_E_INVALID, "conflicting options: network host and other networks");
 	int rc = standalone_check_name(a, t->spec.attachment->name, err);
-	rc = rc ? rc : resolve_others(a, t->spec.attachment->privileges, err);
+	if (!rc)
+		rc = resolve_others(a, t->spec.attachment->privileges, err);
 	return rc ? rc : resolve_networks(a, t, err);
 }
 
@@ -320,7 +321,8 @@ static void on_started(void *arg, int code, const struct mesh_err *err)
 static int run_first(struct atask *t, struct pending *p, struct mesh_err *err)
 {
 	int rc = resolve_networks(t->a, &t->rec.task, err);
-	rc = rc ? rc : addresses_take(t->a, &t->rec.task, NULL, err);
+	if (!rc)
+		rc = addresses_take(t->a, &t->rec.task, NULL, err);
 	str_set(&t->rec.task.status.err, rc ? mesh_err_text(err, rc) : NULL);
 	if (rc)
 		return rc;
@@ -334,14 +336,13 @@ static int run_first(struct atask *t, struct pending *p, struct mesh_err *err)
 
 static int run_again(struct atask *old, struct pending *p, struct mesh_err *err)
 {
-	struct md_task task = { 0 };
+	SCH_LOCAL(md_task, task);
 	int rc = next_run(old, &task, err);
 	if (!rc) {
 		p->t = atask_new(old->a, task.meta.id);
 		vec_push(&p->t->settlers, ((struct waiter){ on_started, p }));
 		run_next(old, &task);
 	}
-	sch_clear(&md_task_schema, &task);
 	return rc;
 }
 

@@ -23,8 +23,7 @@ static void put_service(const struct atask *t, const char *network, bool present
 {
 	const struct md_endpoint_spec *e = &t->rec.task.endpoint;
 	struct dp_service *s = XNEW(struct dp_service);
-	for (size_t i = 0; i < e->ports.n; i++) {
-		const struct md_port *p = &e->ports.v[i];
+	LIST_EACH(&e->ports, const struct md_port, p) {
 		struct dp_port *port = md_port_is_bound(p) ? port_like(s, p) : NULL;
 		if (port && !strs_has(&port->addresses, p->host_ip))
 			strs_add(&port->addresses, p->host_ip);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/io.h"
 #include "base/net/cidr.h"
 #include "control/agent/core/record.h"
 #include "control/agent/standalone/addresses.h"
@@ -75,15 +76,13 @@ static bool is_routed(struct cidr c)
 	char line[256];
 	unsigned dst, mask;
 	bool hit = false;
-	FILE *f = fopen("/proc/net/route", "re");
+	CLEAN_FILE FILE *f = fopen("/proc/net/route", "re");
 	while (f && !hit && fgets(line, sizeof(line), f)) {
 		if (sscanf(line, "%*s %x %*x %*x %*d %*d %*d %x", &dst, &mask) != 2 || !mask)
 			continue;
 		struct cidr r = { __builtin_bswap32(dst), (unsigned)__builtin_popcount(mask) };
 		hit = cidr_overlap(c, r);
 	}
-	if (f)
-		fclose(f);
 	return hit;
 }
 

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 
+#include "base/fs.h"
 #include "base/log.h"
 #include "control/agent/core/agent_state.h"
 
@@ -28,7 +29,7 @@ int stored_load(struct agent *a, const char *folder, const struct schema *s,
 {
 	CLEAN_FREE char *dir = stored_path(a, folder, "");
 	int rc = fs_make_dirs(dir, 0700, err);
-	DIR *d = rc ? NULL : opendir(dir);
+	CLEAN_DIR DIR *d = rc ? NULL : opendir(dir);
 	if (!d)
 		return rc ? rc : mesh_fail(err, -errno, "cannot read '%s'", dir);
 	for (struct dirent *e; (e = readdir(d));) {
@@ -46,6 +47,5 @@ int stored_load(struct agent *a, const char *folder, const struct schema *s,
 			sch_free(s, object);
 		}
 	}
-	closedir(d);
 	return 0;
 }

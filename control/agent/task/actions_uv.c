@@ -167,7 +167,7 @@ static void do_watch_listen(struct atask *t)
 	/* With a health check, awaited ports only have the data plane look often: the proxy needs the port in time. */
 	bool watched = !tk_gated(&t->sm) || md_behind_door(&t->rec.task.service_labels);
 	size_t awaited = t->sm.awaited_ms && watched ? t->rec.task.awaited.n : 0;
-	struct dp_port *ports = xcalloc(e->ports.n + awaited + 1, sizeof(*ports));
+	CLEAN_FREE struct dp_port *ports = xcalloc(e->ports.n + awaited + 1, sizeof(*ports));
 	for (size_t i = 0; i < e->ports.n; i++)
 		ports[i] = (struct dp_port){ md_ip_protocol(e->ports.v[i].protocol), e->ports.v[i].published,
 			                     e->ports.v[i].target };
@@ -176,7 +176,6 @@ static void do_watch_listen(struct atask *t)
 		ports[e->ports.n + i] = (struct dp_port){ md_ip_protocol(p->protocol), 0, p->target, .awaited = true };
 	}
 	t->a->ops->watch_listen(t->a->arg, t->rec.task.meta.id, ports, e->ports.n + awaited);
-	free(ports);
 }
 
 static void do_health(struct atask *t)

@@ -9,6 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/io.h"
 #include "control/agent/core/task_dir.h"
 #include "control/agent/core/work.h"
 #include "control/agent/oci/user.h"
@@ -257,12 +258,10 @@ static void on_console(uv_poll_t *p, int status, int events)
 
 static int console_open(struct agent_exec *e, struct mesh_err *err)
 {
-	struct sockaddr_un a = { .sun_family = AF_UNIX };
 	CLEAN_CLOSE int dir = open(e->dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	snprintf(a.sun_path, sizeof(a.sun_path), "/proc/self/fd/%d/console", dir);
-	e->console_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	if (dir < 0 || e->console_fd < 0 || bind(e->console_fd, (struct sockaddr *)&a, sizeof(a)) ||
-	    listen(e->console_fd, 1))
+	CLEAN_FREE char *path = xasprintf("/proc/self/fd/%d/console", dir);
+	e->console_fd = listen_unix(path, 1);
+	if (e->console_fd < 0)
 		return mesh_fail(err, -errno, "console socket");
 	uv_poll_init(e->a->loop, &e->console, e->console_fd);
 	e->console.data = e;

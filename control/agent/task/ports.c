@@ -110,8 +110,7 @@ void agent_ports_describe(const struct agent *a, struct md_node_description *out
 		if (!atask_active(t) || t->rec.ended) /* "die" is reported before its phase ends */
 			continue;
 		const struct md_endpoint_spec *held = atask_standalone(t) ? &t->rec.task.endpoint : &t->rec.chosen;
-		for (size_t i = 0; i < held->ports.n; i++) {
-			const struct md_port *p = &held->ports.v[i];
+		LIST_EACH(&held->ports, const struct md_port, p) {
 			struct md_host_port *h = LIST_ADD(&out->host_ports);
 			*h = (struct md_host_port){ .port = p->published,
 				                    .protocol = p->protocol ? p->protocol : MD_PROTO_TCP,

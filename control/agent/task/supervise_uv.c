@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/io.h"
 #include "base/log.h"
 #include "control/agent/core/record.h"
 #include "control/agent/core/task_dir.h"
@@ -35,10 +36,7 @@ void shim_order(struct atask *t, const char *fmt, ...)
 	char line[128];
 	if (!t->sock_on)
 		return;
-	va_list ap;
-	va_start(ap, fmt);
-	int n = vsnprintf(line, sizeof(line), fmt, ap);
-	va_end(ap);
+	int n = FORMAT_ARGS(line, fmt);
 	uv_buf_t b = uv_buf_init(line, (unsigned)n);
 	int rc = uv_try_write((uv_stream_t *)&t->sock, &b, 1);
 	if (rc != n)
@@ -235,10 +233,7 @@ static void put_key(struct buf *b, const char *key, const char *fmt, ...) MESH_P
 static void put_key(struct buf *b, const char *key, const char *fmt, ...)
 {
 	char value[4096];
-	va_list ap;
-	va_start(ap, fmt);
-	vsnprintf(value, sizeof(value), fmt, ap);
-	va_end(ap);
+	FORMAT_ARGS(value, fmt);
 	buf_put(b, key, strlen(key) + 1);
 	buf_put(b, value, strlen(value) + 1);
 }

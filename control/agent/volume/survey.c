@@ -59,16 +59,14 @@ static void measure(const struct survey *s, char *path, struct wire_volume *out)
 /* A directory that cannot be read may have data. */
 static bool surely_empty(const char *path)
 {
-	DIR *d = opendir(path);
+	CLEAN_DIR DIR *d = opendir(path);
 	int n = 0;
 	if (!d)
 		return false;
 	errno = 0;
 	while (n < 3 && readdir(d))
 		n++;
-	bool empty = n < 3 && !errno;
-	closedir(d);
-	return empty;
+	return n < 3 && !errno;
 }
 
 /* A file system of a server is never touched, because it may not answer. */

@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "base/fs.h"
+#include "base/io.h"
 #include "base/log.h"
 #include "base/mem.h"
 
@@ -76,12 +77,6 @@ int volume_rewrite(const char *dir, const struct agent_volume *v, struct mesh_er
 	return write_meta(dir, v->name, v, err);
 }
 
-static int sync_dir(const char *dir)
-{
-	CLEAN_CLOSE int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	return fd < 0 || fsync(fd) ? -errno : 0;
-}
-
 int volume_make(const char *dir, const struct agent_volume *v, struct mesh_err *err)
 {
 	static atomic_uint made;
@@ -98,7 +93,7 @@ int volume_make(const char *dir, const struct agent_volume *v, struct mesh_err *
 	if (!rc && rename(tmp, final) && errno != EEXIST && errno != ENOTEMPTY)
 		rc = mesh_fail(err, -errno, "cannot make the volume '%s'", final);
 	fs_remove_tree(tmp); /* after an error, or if the volume was created meanwhile */
-	if (!rc && (rc = sync_dir(dir)))
+	if (!rc && (rc = fs_sync_dir(dir, NULL)))
 		(void)mesh_fail(err, rc, "cannot write '%s'", dir);
 	return rc;
 }
@@ -178,7 +173,7 @@ bool volume_empty(const char *path)
 
 bool volume_mounted(const char *path)
 {
-	FILE *f = fopen("/proc/self/mountinfo", "re");
+	CLEAN_FILE FILE *f = fopen("/proc/self/mountinfo", "re");
 	char *line = NULL;
 	size_t cap = 0;
 	bool found = false;
@@ -190,7 +185,5 @@ bool volume_mounted(const char *path)
 		found = streq(word, path);
 	}
 	free(line);
-	if (f)
-		fclose(f);
 	return found;
 }

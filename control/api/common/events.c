@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/map.h"
 #include "base/mem.h"
 #include "base/loop_time.h"
 #include "control/api/common/filters.h"
@@ -290,12 +291,7 @@ static void on_handle_closed(uv_handle_t *h)
 	struct listener *l = h->data;
 	struct api *a = l->events->api;
 	if (--l->handles == 0) {
-		if (l->prev)
-			l->prev->next = l->next;
-		else
-			l->events->listeners = l->next;
-		if (l->next)
-			l->next->prev = l->prev;
+		dlist_remove(l->events->listeners, l);
 		filters_clear(&l->filters);
 		free(l);
 	}
@@ -347,10 +343,8 @@ void api_events(struct req *r)
 		return;
 	struct events *e = a->events;
 	struct listener *l = XNEW(struct listener);
-	*l = (struct listener){ .events = e, .filters = f, .next = e->listeners, .since = since, .until = until };
-	if (l->next)
-		l->next->prev = l;
-	e->listeners = l;
+	*l = (struct listener){ .events = e, .filters = f, .since = since, .until = until };
+	dlist_push(e->listeners, l);
 	l->handles = 2;
 	(void)uv_timer_init(a->loop, &l->timer); /* neither can fail */
 	(void)uv_idle_init(a->loop, &l->more);

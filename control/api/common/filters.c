@@ -368,10 +368,8 @@ static bool one_matches(const struct filter *f, const void *fact)
 
 bool filters_match(const struct filters *f, const void *facts)
 {
-	for (size_t i = 0; i < f->all.n; i++) {
-		const struct filter *x = &f->all.v[i];
+	LIST_EACH(&f->all, const struct filter, x)
 		if (x->values.n && !one_matches(x, (const char *)facts + x->def->fact))
 			return false;
-	}
 	return true;
 }

@@ -371,14 +371,13 @@ void api_service_logs(struct req *r)
 	}
 	const struct md_service *sv = found;
 	struct store_list l = store_tasks_of_service(r->store, sv->meta.id);
-	struct VEC(const char *) ids = { 0 };
+	CLEAN_VEC struct VEC(const char *) ids = { 0 };
 	for (size_t i = 0; i < l.n; i++)
 		if (!ID_EMPTY(((const struct md_task *)l.v[i])->node))
 			vec_push(&ids, ((const struct md_task *)l.v[i])->meta.id);
 	q.tty = is_tty(&sv->spec.task);
 	mesh_id_set(q.service, sv->meta.id);
 	logs_of_tasks(r, &q, ids.data, ids.len);
-	vec_fini(&ids);
 }
 
 void api_task_logs(struct req *r)

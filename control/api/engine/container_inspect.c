@@ -147,9 +147,8 @@ static void write_from_spec(struct jw *w, struct agent *a, const struct agent_co
 	jw_kbool(w, "Privileged", at && at->privileges && at->privileges->privileged);
 	write_tmpfs(w, sp);
 	write_asked_mounts(w, a, c);
-	if (sp && sp->sysctls.n) {
+	if (sp && sp->sysctls.n)
 		jw_kmap(w, "Sysctls", &sp->sysctls);
-	}
 	jw_kbool(w, "Init", sp && sp->init.set && sp->init.v);
 	const char *ns = at && at->privileges ? at->privileges->cgroupns_mode : NULL;
 	jw_kstr(w, "CgroupnsMode", ns && *ns ? ns : "private");

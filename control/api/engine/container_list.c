@@ -72,8 +72,7 @@ static void take_networks(struct facts *f, struct agent *agent, const struct age
 /* A port is published by either number: the engine goes by the host's, its manual by the container's. */
 static void take_ports(struct facts *f, const struct image *im, const struct md_task *t)
 {
-	for (size_t i = 0; i < t->endpoint.ports.n; i++) {
-		const struct md_port *p = &t->endpoint.ports.v[i];
+	LIST_EACH(&t->endpoint.ports, const struct md_port, p) {
 		const char *protocol = p->protocol ? md_protocol_names.names[p->protocol] : "tcp";
 		CLEAN_FREE char *inside = xasprintf("%u/%s", p->target, protocol);
 		CLEAN_FREE char *outside = xasprintf("%u/%s", p->published ? p->published : p->target, protocol);

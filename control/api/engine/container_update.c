@@ -115,7 +115,7 @@ void api_container_update(struct req *r)
 {
 	struct agent_container c;
 	struct mesh_err err = { 0 };
-	json_t *body = req_container(r, &c) ? body_read(r, body_update) : NULL;
+	json_auto_t *body = req_container(r, &c) ? body_read(r, body_update) : NULL;
 	if (!body)
 		return;
 	const struct md_resource_requirements *res = c.task->spec.resources;
@@ -127,9 +127,12 @@ void api_container_update(struct req *r)
 	if (at && at->privileges)
 		more = *at->privileges;
 	int rc = refuse_others(body, &err);
-	rc = rc ? rc : run_limits_check(body, &err);
-	rc = rc ? rc : run_limits_available(body, &err);
-	rc = rc ? rc : run_limits_enforced(api_agent(r->api), body, &err);
+	if (!rc)
+		rc = run_limits_check(body, &err);
+	if (!rc)
+		rc = run_limits_available(body, &err);
+	if (!rc)
+		rc = run_limits_enforced(api_agent(r->api), body, &err);
 	if (!rc) {
 		read_cpus(body, c.task, &want);
 		read_limits(body, r->minor, &want.limits);
@@ -146,5 +149,4 @@ void api_container_update(struct req *r)
 		req_fail(r, rc, &err);
 	else
 		agent_update_container(api_agent(r->api), c.id, &want, on_updated, req_ref(r));
-	json_decref(body);
 }

@@ -293,8 +293,7 @@ void view_container_networks(struct jw *w, struct api *a, const struct agent_con
 	const struct md_task *t = c->task;
 	struct network_name n = { 0 };
 	jw_kopen(w, "Networks", '{');
-	for (size_t i = 0; i < t->attachments.n; i++) {
-		const struct md_attachment *at = &t->attachments.v[i];
+	LIST_EACH(&t->attachments, const struct md_attachment, at) {
 		const struct md_task *lease = lease_task(lease_find(api_agent(a), c->id, at->network.s));
 		const struct md_network_config *own =
 			lease ? &lease->spec.networks.v[0] : md_task_network(t, at->network.s);
@@ -371,9 +370,8 @@ static void write_host_summary(struct jw *w, const struct md_task *t, int minor)
 	CLEAN_HOST_CONFIG struct md_host_config hc = md_host_config_of(t);
 	jw_kopen(w, "HostConfig", '{');
 	jw_kstr(w, "NetworkMode", streq(hc.network_mode, "") ? "default" : hc.network_mode);
-	if (at && at->privileges && at->privileges->annotations.n && (!minor || minor >= 46)) {
+	if (at && at->privileges && at->privileges->annotations.n && (!minor || minor >= 46))
 		jw_kmap(w, "Annotations", &at->privileges->annotations);
-	}
 	jw_close(w, '}');
 }
 
@@ -392,7 +390,7 @@ void view_container_summary(struct jw *w, struct api *a, const struct agent_cont
 	char status[96];
 	CLEAN_STRS struct str_list argv = { 0 };
 	CLEAN_BUF struct buf cmd = { 0 };
-	char *name = xasprintf("/%s", c->name);
+	CLEAN_FREE char *name = xasprintf("/%s", c->name);
 	container_argv(a, c, &argv);
 	for (size_t i = 0; i < argv.n; i++)
 		buf_printf(&cmd, "%s%s", i ? " " : "", argv.v[i]);
@@ -419,7 +417,6 @@ void view_container_summary(struct jw *w, struct api *a, const struct agent_cont
 	jw_close(w, '}');
 	view_container_mounts(w, a, c);
 	jw_close(w, '}');
-	free(name);
 }
 
 /* ---- output ---------------------------------------------------------------------------------- */
@@ -440,16 +437,16 @@ void api_container_logs(struct req *r)
 	logs_of_container(r, &q, &c);
 }
 
-/* ---- stats and wait: look at a container at intervals ---------------------------------------------------- */
+/* ---- stats and wait: poll a container at intervals ---------------------------------------------------- */
 
-/* A stream that looks at one container on a timer, and ends when look returns false. */
-struct looker {
+/* A stream that polls one container on a timer, and ends when poll returns false. */
+struct poller {
 	struct api *api;
 	struct stream *stream; /* NULL once closed */
 	uv_timer_t timer;
 	bool timed;
 	char id[65];
-	bool (*look)(struct looker *l,
+	bool (*poll)(struct poller *l,
 	             const struct agent_container *c); /* c is NULL: the container is gone; false: done */
 	struct proc_stats before;
 	bool forever, removed;
@@ -458,55 +455,55 @@ struct looker {
 	char ran_task[MESH_ID_LEN + 1];   /* wait: the task of the run that is waited for */
 };
 
-static void looker_free(struct looker *l)
+static void poller_free(struct poller *l)
 {
 	if (!l->stream && !l->timed)
 		free(l);
 }
 
-static void on_looker_closed(uv_handle_t *h)
+static void on_poller_closed(uv_handle_t *h)
 {
-	struct looker *l = CONTAINER_OF((uv_timer_t *)h, struct looker, timer);
+	struct poller *l = CONTAINER_OF((uv_timer_t *)h, struct poller, timer);
 	struct api *a = l->api;
 	l->timed = false;
-	looker_free(l);
+	poller_free(l);
 	api_handle_closed(a);
 }
 
-static void looker_stop(struct looker *l)
+static void poller_stop(struct poller *l)
 {
 	if (l->timed && !uv_is_closing((uv_handle_t *)&l->timer))
-		uv_close((uv_handle_t *)&l->timer, on_looker_closed);
+		uv_close((uv_handle_t *)&l->timer, on_poller_closed);
 }
 
-static void on_looker_stream_closed(void *arg)
+static void on_poller_stream_closed(void *arg)
 {
-	struct looker *l = arg;
+	struct poller *l = arg;
 	l->stream = NULL;
-	looker_stop(l);
-	looker_free(l);
+	poller_stop(l);
+	poller_free(l);
 }
 
-static void on_looker_drained(void *arg)
+static void on_poller_drained(void *arg)
 {
-	((struct looker *)arg)->full = false;
+	((struct poller *)arg)->full = false;
 }
 
-static void on_look(uv_timer_t *t)
+static void on_poll(uv_timer_t *t)
 {
-	struct looker *l = CONTAINER_OF(t, struct looker, timer);
+	struct poller *l = CONTAINER_OF(t, struct poller, timer);
 	struct agent_container c = { .pid = 0 };
 	struct agent *agent = api_agent(l->api);
 	bool there = agent && agent_find_container(agent, l->id, &c, NULL) == 0;
-	if (!l->stream || l->look(l, there ? &c : NULL))
+	if (!l->stream || l->poll(l, there ? &c : NULL))
 		return;
 	stream_end(l->stream);
-	looker_stop(l);
+	poller_stop(l);
 }
 
-static void looker_start(struct req *r, struct looker *l, const struct agent_container *c, uint64_t every_ms)
+static void poller_start(struct req *r, struct poller *l, const struct agent_container *c, uint64_t every_ms)
 {
-	static const struct stream_ops ops = { .drained = on_looker_drained, .closed = on_looker_stream_closed };
+	static const struct stream_ops ops = { .drained = on_poller_drained, .closed = on_poller_stream_closed };
 	l->api = r->api;
 	strcpy(l->id, c->id);
 	l->stream = req_stream(r, 200, "application/json", &ops, l);
@@ -516,10 +513,10 @@ static void looker_start(struct req *r, struct looker *l, const struct agent_con
 	}
 	l->timed = true;
 	api_handle_opened(l->api);
-	(void)uv_timer_start(&l->timer, on_look, every_ms, every_ms);
+	(void)uv_timer_start(&l->timer, on_poll, every_ms, every_ms);
 }
 
-static bool look_stats(struct looker *l, const struct agent_container *c)
+static bool poll_stats(struct poller *l, const struct agent_container *c)
 {
 	struct proc_stats now;
 	struct jw w = { 0 };
@@ -555,13 +552,13 @@ void api_container_stats(struct req *r)
 		view_stats(&w, &c, &first, &none);
 		req_reply_json(r, 200, &w);
 	} else {
-		struct looker *l = XNEW(struct looker);
-		*l = (struct looker){ .look = look_stats, .before = first, .forever = forever };
-		looker_start(r, l, &c, 1000);
+		struct poller *l = XNEW(struct poller);
+		*l = (struct poller){ .poll = poll_stats, .before = first, .forever = forever };
+		poller_start(r, l, &c, 1000);
 	}
 }
 
-static bool look_wait(struct looker *l, const struct agent_container *c)
+static bool poll_wait(struct poller *l, const struct agent_container *c)
 {
 	struct jw w = { 0 };
 	int code = 0;
@@ -593,7 +590,7 @@ void api_container_wait(struct req *r)
 	struct agent_container c;
 	if (!req_container(r, &c))
 		return;
-	struct looker *l = XNEW(struct looker);
+	struct poller *l = XNEW(struct poller);
 	const char *condition = req_query(r, "condition");
 	if (condition && *condition && !streq(condition, "not-running") && !streq(condition, "next-exit") &&
 	    !streq(condition, "removed")) {
@@ -601,12 +598,12 @@ void api_container_wait(struct req *r)
 		req_error(r, 400, "invalid condition: \"%.60s\"", condition);
 		return;
 	}
-	*l = (struct looker){ .look = look_wait, .removed = streq(condition, "removed") };
+	*l = (struct poller){ .poll = poll_wait, .removed = streq(condition, "removed") };
 	if (streq(condition, "next-exit") && c.pid <= 0 && c.state > MD_TASK_RUNNING)
 		mesh_id_set(l->ended_task, c.task->meta.id);
 	if (c.pid > 0)
 		mesh_id_set(l->ran_task, c.task->meta.id);
-	looker_start(r, l, &c, 50);
+	poller_start(r, l, &c, 50);
 }
 
 /* ---- acting ----------------------------------------------------------------------------------- */

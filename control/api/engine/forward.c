@@ -195,11 +195,10 @@ static int answer_masked(struct forward *f, const struct buf *body, struct mesh_
 static void note_exec(struct forward *f)
 {
 	json_error_t why;
-	json_t *j = json_loadb((const char *)f->reply.data, f->reply.len, 0, &why);
+	json_auto_t *j = json_loadb((const char *)f->reply.data, f->reply.len, 0, &why);
 	const char *id = json_string_value(json_object_get(j, "Id"));
 	if (id && f->parser.status == 201)
 		execs_elsewhere(f->api->execs, id, f->node);
-	json_decref(j);
 }
 
 static void fail(struct forward *f, int code, const struct mesh_err *err)

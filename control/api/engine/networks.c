@@ -398,12 +398,11 @@ static int build_create(struct req *r, struct store_tx *tx, struct mesh_err *err
 	struct net_create *q = r->data;
 	if (store_by_name(r->store, STORE_NETWORK, q->name))
 		return mesh_fail(err, MESH_E_CONFLICT, "network with name %s already exists", q->name);
-	if (q->ingress) {
+	if (q->ingress)
 		STORE_EACH(r->store, STORE_NETWORK, struct md_network, n)
 			if (n->spec.ingress)
 				return api_rpc_fail(err, MESH_E_CONFLICT, "AlreadyExists",
 				                    "ingress network (%s) is already present", n->meta.id);
-	}
 	struct md_network_spec spec = { 0 };
 	fill_spec(&spec, q);
 	if (store_cluster(r->store)->spec.encryption.networks)
@@ -721,7 +720,7 @@ static const char *network_ref(struct req *r)
 void api_network_connect(struct req *r)
 {
 	struct mesh_err err = { 0 };
-	json_t *body = read_connection(r);
+	json_auto_t *body = read_connection(r);
 	if (!body)
 		return;
 	const struct md_network *overlay = worker_overlay(r->api, r->arg[0]); /* errors are to have its name */
@@ -742,7 +741,6 @@ void api_network_connect(struct req *r)
 	else
 		standalone_connect(api_agent(r->api), body_text(body, "Container"), &c, on_connection, req_ref(r));
 	sch_clear(&md_network_config_schema, &c);
-	json_decref(body);
 }
 
 static bool has_no_network(struct req *r, const char *container)
@@ -754,7 +752,7 @@ static bool has_no_network(struct req *r, const char *container)
 
 void api_network_disconnect(struct req *r)
 {
-	json_t *body = read_connection(r);
+	json_auto_t *body = read_connection(r);
 	if (!body)
 		return;
 	if (streq(md_builtin_network(r->arg[0]), "host"))
@@ -765,5 +763,4 @@ void api_network_disconnect(struct req *r)
 	else
 		standalone_disconnect(api_agent(r->api), body_text(body, "Container"), network_ref(r), on_connection,
 		                      req_ref(r));
-	json_decref(body);
 }

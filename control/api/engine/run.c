@@ -280,7 +280,8 @@ void api_container_rename(struct req *r)
 	         : streq(name, c.name) ? mesh_fail(&err, MESH_E_INVALID,
 	                                           "Renaming a container with the same name as its current name")
 	                               : run_name_check(name, &err);
-	rc = rc ? rc : standalone_rename(api_agent(r->api), c.id, name, &err);
+	if (!rc)
+		rc = standalone_rename(api_agent(r->api), c.id, name, &err);
 	if (rc)
 		req_fail(r, rc, &err);
 	else

@@ -109,8 +109,7 @@ static int check_driver(const json_t *body, const struct image *im, const struct
 /* On the default network a link leads to a container that is there. On others it is a name, also for a later one. */
 static int check_links(struct agent *a, const struct md_task_spec *s, struct mesh_err *err)
 {
-	for (size_t i = 0; i < s->networks.n; i++) {
-		const struct md_network_config *c = &s->networks.v[i];
+	LIST_EACH(&s->networks, const struct md_network_config, c) {
 		for (size_t k = 0; streq(c->target, "bridge") && k < c->links.n; k++) {
 			struct agent_container other;
 			CLEAN_FREE char *ref = xstrndup(c->links.v[k], strcspn(c->links.v[k], ":"));
@@ -154,10 +153,14 @@ int run_more(struct agent *a, const json_t *body, const struct image *im, struct
 	}
 	publish_all(body, im, t);
 	int rc = check_driver(body, im, c, err);
-	rc = rc ? rc : run_limits_available(json_object_get(body, "HostConfig"), err);
-	rc = rc ? rc : run_limits_enforced(a, json_object_get(body, "HostConfig"), err);
-	rc = rc ? rc : check_apparmor(a, t, err);
-	rc = rc ? rc : check_links(a, &t->spec, err);
+	if (!rc)
+		rc = run_limits_available(json_object_get(body, "HostConfig"), err);
+	if (!rc)
+		rc = run_limits_enforced(a, json_object_get(body, "HostConfig"), err);
+	if (!rc)
+		rc = check_apparmor(a, t, err);
+	if (!rc)
+		rc = check_links(a, &t->spec, err);
 	json_array_foreach(json_object_get(json_object_get(body, "HostConfig"), "VolumesFrom"), i, v)
 		if (!rc)
 			rc = take_from(a, &taking, json_is_string(v) ? json_string_value(v) : "", err);

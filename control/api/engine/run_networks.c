@@ -46,7 +46,8 @@ int run_endpoint_read(const json_t *ep, struct md_network_config *c, struct mesh
 	json_object_foreach(json_object_get(ep, "DriverOpts"), key, v)
 		smap_set(&c->driver_opts, key, json_is_string(v) ? json_string_value(v) : "");
 	int rc = check_aliases(c->target, ep, err);
-	rc = rc ? rc : spec_refuse_endpoint(c, err);
+	if (!rc)
+		rc = spec_refuse_endpoint(c, err);
 	return rc ? rc : read_mac(body_text(ep, "MacAddress"), &c->mac, err);
 }
 
@@ -69,7 +70,8 @@ static int container_mac(struct md_task *t, const char *mac, struct mesh_err *er
 	int rc = t->spec.networks.n ? 0 : add_network(t, "bridge", NULL, err);
 	struct md_network_config *c = &t->spec.networks.v[0];
 	CLEAN_FREE char *given = NULL;
-	rc = rc ? rc : read_mac(mac, &given, err);
+	if (!rc)
+		rc = read_mac(mac, &given, err);
 	if (rc)
 		return rc;
 	if (c->mac && !streq(c->mac, given))
@@ -107,7 +109,8 @@ static int networks(struct md_task *t, const json_t *body, const json_t *host, s
 	if (json_is_true(json_object_get(body, "NetworkDisabled")))
 		t->spec.attachment->no_network = true;
 	json_object_foreach(eps, key, v) {
-		rc = rc ? rc : check_aliases(key, v, err);
+		if (!rc)
+			rc = check_aliases(key, v, err);
 		if (rc)
 			return rc;
 		bool bridge = streq(key, "default") || streq(md_builtin_network(key), "bridge");
@@ -116,10 +119,11 @@ static int networks(struct md_task *t, const json_t *body, const json_t *host, s
 		else if (!bridge && !md_builtin_network(key))
 			rc = add_network(t, key, v, err);
 	}
-	rc = rc ? rc : container_mac(t, body_text(body, "MacAddress"), err);
+	if (!rc)
+		rc = container_mac(t, body_text(body, "MacAddress"), err);
 	if (body_has(host, "Links")) {
-		if (!t->spec.networks.n && !t->spec.attachment->no_network)
-			rc = rc ? rc : add_network(t, "bridge", NULL, err);
+		if (!rc && !t->spec.networks.n && !t->spec.attachment->no_network)
+			rc = add_network(t, "bridge", NULL, err);
 		if (t->spec.networks.n)
 			body_texts(host, "Links", &t->spec.networks.v[0].links);
 	}

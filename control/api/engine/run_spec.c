@@ -73,13 +73,12 @@ static int put_hosts(json_t *spec, const json_t *host, struct mesh_err *err)
 
 static void put_dns(json_t *spec, const json_t *host)
 {
-	json_t *dns = json_object();
+	json_auto_t *dns = json_object();
 	copy(dns, "Nameservers", host, "Dns");
 	copy(dns, "Search", host, "DnsSearch");
 	copy(dns, "Options", host, "DnsOptions");
 	if (json_object_size(dns))
 		(void)json_object_set(spec, "DNSConfig", dns);
-	json_decref(dns);
 }
 
 /* Does the option ask for what every container has? */
@@ -324,7 +323,8 @@ static int task_spec(const json_t *body, struct md_task_spec *out, struct str_li
 		rc = md_json_read(&md_task_spec_schema, out, task, "", &unknown, err);
 	for (size_t i = 0; i < unknown.n; i++) {
 		strs_addf(warnings, "%s is not supported and was ignored", unknown.v[i]);
-		rc = rc ? rc : spec_refuse_unknown(unknown.v[i], err);
+		if (!rc)
+			rc = spec_refuse_unknown(unknown.v[i], err);
 	}
 	return rc;
 }

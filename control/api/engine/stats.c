@@ -94,7 +94,7 @@ static void write_memory_stat(struct jw *w, int pid, const struct proc_stats *s)
 void view_stats(struct jw *w, const struct agent_container *c, const struct proc_stats *now,
                 const struct proc_stats *before)
 {
-	char *name = xasprintf("/%s", c->name);
+	CLEAN_FREE char *name = xasprintf("/%s", c->name);
 	jw_open(w, '{');
 	jw_ktime(w, "read", now->read_ns);
 	jw_ktime(w, "preread", before->read_ns);
@@ -116,5 +116,4 @@ void view_stats(struct jw *w, const struct agent_container *c, const struct proc
 	jw_kstr(w, "id", c->id);
 	write_interfaces(w, c->pid);
 	jw_close(w, '}');
-	free(name);
 }

@@ -107,7 +107,7 @@ void api_volume_list(struct req *r)
 void api_volume_inspect(struct req *r)
 {
 	struct agent *agent = api_agent(r->api);
-	struct agent_volume v = { 0 };
+	SCH_LOCAL(agent_volume, v);
 	struct mesh_err err = { 0 };
 	int rc = agent ? agent_volume_get(agent, r->arg[0], &v, &err) : MESH_E_NOT_FOUND;
 	if (rc == MESH_E_NOT_FOUND) {
@@ -119,7 +119,6 @@ void api_volume_inspect(struct req *r)
 		view_volume(&w, &v);
 		req_reply_json(r, 200, &w);
 	}
-	sch_clear(&agent_volume_schema, &v);
 }
 
 struct cluster_volume {

@@ -9,6 +9,7 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include "base/map.h"
 #include "base/mem.h"
 #include "control/api/http/http.h"
 #include "control/loop/handle_uv.h"
@@ -35,12 +36,7 @@ static void on_closed(uv_handle_t *handle)
 {
 	struct hijack *h = CONTAINER_OF((uv_pipe_t *)handle, struct hijack, pipe);
 	struct api *a = h->api;
-	if (h->prev)
-		h->prev->next = h->next;
-	else
-		a->hijacks = h->next;
-	if (h->next)
-		h->next->prev = h->prev;
+	dlist_remove(a->hijacks, h);
 	h->ops.closed(h->arg);
 	if (h->urh)
 		(void)MHD_upgrade_action(h->urh, MHD_UPGRADE_ACTION_CLOSE);
@@ -215,16 +211,14 @@ bool req_hijack(struct req *r, const struct str_map *headers, const struct hijac
 	}
 	struct api *a = r->api;
 	struct hijack *h = XNEW(struct hijack);
-	*h = (struct hijack){ .api = a, .r = r, .ops = *ops, .arg = arg, .next = a->hijacks };
+	*h = (struct hijack){ .api = a, .r = r, .ops = *ops, .arg = arg };
 	if (uv_pipe_init(a->loop, &h->pipe, 0)) {
 		free(h);
 		req_error(r, 500, "cannot take over the connection");
 		return false;
 	}
 	api_handle_opened(a);
-	if (a->hijacks)
-		a->hijacks->prev = h;
-	a->hijacks = h;
+	dlist_push(a->hijacks, h);
 	struct MHD_Response *response = MHD_create_response_for_upgrade(on_upgrade, h);
 	api_response_headers(response, NULL);
 	for (size_t i = 0; i < headers->n; i++)

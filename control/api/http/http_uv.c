@@ -12,6 +12,7 @@
 
 #include "base/io.h"
 #include "base/log.h"
+#include "base/map.h"
 #include "base/mem.h"
 #include "base/unsure.h"
 #include "base/loop_time.h"
@@ -46,12 +47,8 @@ static const struct api_client *client_of(struct MHD_Connection *conn)
 static struct req *req_new(struct api *a, struct MHD_Connection *conn)
 {
 	struct req *r = XNEW(struct req);
-	*r = (struct req){
-		.api = a, .conn = conn, .refs = 1, .upload_fd = -1, .next = a->reqs, .client = client_of(conn)
-	};
-	if (a->reqs)
-		a->reqs->prev = r;
-	a->reqs = r;
+	*r = (struct req){ .api = a, .conn = conn, .refs = 1, .upload_fd = -1, .client = client_of(conn) };
+	dlist_push(a->reqs, r);
 	return r;
 }
 
@@ -112,12 +109,7 @@ static void req_detach(struct req *r)
 		taker->gone(r->taker_arg);
 	if (r->cancel)
 		r->cancel(r->job);
-	if (r->prev)
-		r->prev->next = r->next;
-	else
-		r->api->reqs = r->next;
-	if (r->next)
-		r->next->prev = r->prev;
+	dlist_remove(r->api->reqs, r);
 	r->api = NULL;
 	r->conn = NULL;
 	r->client = NULL;
@@ -316,9 +308,8 @@ void req_reply_id(struct req *r, unsigned status, const char *key, const char *i
 	struct jw w = { 0 };
 	jw_open(&w, '{');
 	jw_kstr(&w, key, id);
-	if (r->warnings.n) {
+	if (r->warnings.n)
 		jw_kstrs(&w, "Warnings", &r->warnings);
-	}
 	jw_close(&w, '}');
 	req_reply_json(r, status, &w);
 }
@@ -340,10 +331,7 @@ void req_fail(struct req *r, int code, const struct mesh_err *err)
 void req_error(struct req *r, unsigned status, const char *fmt, ...)
 {
 	char text[800];
-	va_list ap;
-	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	va_end(ap);
+	FORMAT_ARGS(text, fmt);
 	reply_message(r, status, text);
 }
 
@@ -356,8 +344,7 @@ static void open_upload(struct req *r)
 	r->upload_fd = mkostemp(r->upload_path, O_CLOEXEC);
 	if (r->upload_fd < 0) {
 		r->upload_error = errno;
-		free(r->upload_path);
-		r->upload_path = NULL;
+		free(TAKE(r->upload_path));
 	}
 }
 

@@ -3,6 +3,7 @@
  * Chunked answers of any length. One holds at most STREAM_FULL and one write of its producer. The producer then has to
  * wait until half of it is sent.
  */
+#include "base/map.h"
 #include "base/mem.h"
 #include "control/api/http/http.h"
 
@@ -72,12 +73,7 @@ static ssize_t stream_read(void *cls, uint64_t pos, char *to, size_t max)
 static void stream_free(void *cls)
 {
 	struct stream *s = cls;
-	if (s->prev)
-		s->prev->next = s->next;
-	else
-		s->api->streams = s->next;
-	if (s->next)
-		s->next->prev = s->prev;
+	dlist_remove(s->api->streams, s);
 	gone_forget(s->gone);
 	s->ops.closed(s->arg);
 	buf_fini(&s->out);
@@ -88,10 +84,8 @@ struct stream *req_stream(struct req *r, unsigned status, const char *type, cons
 {
 	struct api *a = r->api;
 	struct stream *s = XNEW(struct stream);
-	*s = (struct stream){ .api = a, .conn = r->conn, .ops = *ops, .arg = arg, .next = a->streams };
-	if (a->streams)
-		a->streams->prev = s;
-	a->streams = s;
+	*s = (struct stream){ .api = a, .conn = r->conn, .ops = *ops, .arg = arg };
+	dlist_push(a->streams, s);
 	struct MHD_Response *response =
 		MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, BLOCK_BYTES, stream_read, s, stream_free);
 	api_response_headers(response, type);

@@ -5,6 +5,7 @@
 #include <sys/resource.h>
 
 #include "base/fs.h"
+#include "base/io.h"
 #include "base/mem.h"
 #include "control/agent/containers.h"
 #include "control/agent/oci/spec.h"
@@ -67,10 +68,7 @@ static void say_text(struct building *b, const char *fmt, ...) MESH_PRINTF(2, 3)
 static void say_text(struct building *b, const char *fmt, ...)
 {
 	char text[2100];
-	va_list ap;
-	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	va_end(ap);
+	FORMAT_ARGS(text, fmt);
 	say(b, json_pack("{s:s}", "stream", text));
 }
 

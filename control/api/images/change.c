@@ -93,7 +93,8 @@ static void set_env(json_t *config, const char *pair)
 static int pairs(json_t *config, const char *rest, bool env, struct mesh_err *err)
 {
 	const char *at = rest;
-	json_t *before = json_copy(json_object_get(config, "Env")); /* one line sees nothing of what it sets itself */
+	json_auto_t *before =
+		json_copy(json_object_get(config, "Env")); /* one line sees nothing of what it sets itself */
 	char *w = word(&at, before);
 	if (w && !strchr(w, '=')) {
 		at += strspn(at, " \t");
@@ -113,7 +114,6 @@ static int pairs(json_t *config, const char *rest, bool env, struct mesh_err *er
 		}
 		free(w);
 	}
-	json_decref(before);
 	return rc;
 }
 

@@ -241,12 +241,11 @@ static void say(struct image_reply *b, struct jw *w)
 static void say_line(struct image_reply *b, const char *text, const char *end)
 {
 	struct jw w = { 0 };
-	char *line = xasprintf("%s%s", text, end);
+	CLEAN_FREE char *line = xasprintf("%s%s", text, end);
 	jw_open(&w, '{');
 	jw_kstr(&w, b->key, line);
 	jw_close(&w, '}');
 	say(b, &w);
-	free(line);
 }
 
 /* SDKs read a pushed image's digest from here. line: "TAG: digest: DIGEST size: BYTES" */

@@ -41,7 +41,7 @@ void api_auth(struct req *r)
 {
 	static const char host_chars[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]";
 	struct images *im = api_images(r->api);
-	json_t *body = body_read(r, image_auth_fields);
+	json_auto_t *body = body_read(r, image_auth_fields);
 	if (!body)
 		return;
 	CLEAN_FREE char *host = image_auth_host(json_string_value(json_object_get(body, "serveraddress")));
@@ -54,5 +54,4 @@ void api_auth(struct req *r)
 	else
 		images_login(im, host, buf_str(&r->body), on_accepted, on_ended, req_ref(r));
 	req_watch(r, on_client_gone, r);
-	json_decref(body);
 }

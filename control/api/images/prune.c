@@ -121,7 +121,7 @@ void api_image_prune(struct req *r)
 
 int api_images_prune_call(struct api *a, const struct str_list *args, struct jw *w, struct mesh_err *err)
 {
-	struct wire_needs needs = { 0 };
+	SCH_LOCAL(wire_needs, needs);
 	struct prune p = { .needs = &needs, .dispensable = !strs_has(args, "all") };
 	const char *filters = NULL;
 	for (size_t i = 0; i < args->n; i++) {
@@ -137,7 +137,6 @@ int api_images_prune_call(struct api *a, const struct str_list *args, struct jw 
 	if (!rc)
 		rc = prune_here(a, &p, w, err);
 	filters_clear(&p.filters);
-	sch_clear(&wire_needs_schema, &needs);
 	return rc;
 }
 

@@ -25,13 +25,12 @@ static void write_node(struct jw *w, const struct store *s, const struct md_addr
 
 static void write_problems(struct jw *w, const struct store *s, const struct md_address *a)
 {
-	struct doctor_findings found = { 0 };
+	SCH_LOCAL(doctor_findings, found);
 	doctor_address_find(s, a, clock_wall_ns(), &found);
 	jw_kopen(w, "Problems", '[');
 	for (size_t i = 0; i < found.list.n; i++)
 		jw_str(w, found.list.v[i].text);
 	jw_close(w, ']');
-	sch_clear(&doctor_findings_schema, &found);
 }
 
 static void write_address(struct jw *w, const struct store *s, const struct md_address *a)

@@ -191,13 +191,12 @@ static void on_connected(void *arg, const char *node, int code, const struct mes
 static void on_news(void *arg, const char *node, const char *json, size_t n)
 {
 	struct visit *v = arg;
-	struct doctor_news news = { 0 };
+	SCH_LOCAL(doctor_news, news);
 	bool valid = md_json_decode(&doctor_news_schema, &news, json, n, NULL, NULL) == 0;
 	if (valid)
 		doctor_plan_note(&v->plan, node, &news);
 	if (!valid || news.done)
 		on_connected(v, node, 0, NULL);
-	sch_clear(&doctor_news_schema, &news);
 }
 
 static void ask_to_connect(struct visit *v, const struct str_list *orders)
@@ -215,8 +214,7 @@ static void ask_to_connect(struct visit *v, const struct str_list *orders)
 static void add_shadowed(struct store *s, struct doctor_node *d, const struct md_host_port *h)
 {
 	STORE_EACH(s, STORE_SERVICE, struct md_service, v)
-		for (size_t i = 0; i < v->endpoint.ports.n; i++) {
-			const struct md_port *p = &v->endpoint.ports.v[i];
+		LIST_EACH(&v->endpoint.ports, const struct md_port, p) {
 			if (p->published != h->port || (p->protocol ? p->protocol : MD_PROTO_TCP) != h->protocol ||
 			    p->mode == MD_PUBLISH_HOST)
 				continue;

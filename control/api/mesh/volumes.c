@@ -24,9 +24,7 @@ struct listing {
 static void note_user(struct listing *l, const struct md_task *t, const char *volume)
 {
 	CLEAN_FREE char *key = xasprintf("%s/%s", t->node.s, volume);
-	struct str_list *names = map_get(&l->users, key);
-	if (!names)
-		map_put(&l->users, key, names = XNEW(struct str_list));
+	struct str_list *names = MAP_ENSURE(&l->users, key, struct str_list);
 	strs_add_once(names, t->service_name);
 }
 

@@ -259,7 +259,7 @@ void api_swarm_unlock(struct req *r)
 {
 	struct api *a = r->api;
 	struct api_local_state l;
-	json_t *j = body_read(r, body_unlock);
+	json_auto_t *j = body_read(r, body_unlock);
 	if (!j)
 		return;
 	const char *key = json_string_value(json_object_get(j, "UnlockKey"));
@@ -273,5 +273,4 @@ void api_swarm_unlock(struct req *r)
 		req_error(r, 501, "unlocking is not supported by this daemon");
 	else
 		a->ops->swarm_unlock(a->arg, key ? key : "", on_done_quiet, req_ref(r));
-	json_decref(j);
 }

@@ -159,8 +159,7 @@ static void write_network_object(struct jw *w, const struct store *s, const char
 static void write_attachments(struct jw *w, const struct store *s, const struct md_task *t)
 {
 	jw_kopen(w, "NetworksAttachments", '[');
-	for (size_t i = 0; i < t->attachments.n; i++) {
-		const struct md_attachment *a = &t->attachments.v[i];
+	LIST_EACH(&t->attachments, const struct md_attachment, a) {
 		jw_open(w, '{');
 		jw_key(w, "Network");
 		write_network_object(w, s, a->network.s);
@@ -365,9 +364,8 @@ static void write_peers(struct jw *w, const struct store *s, const char *network
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
 		if (!node_is_on(s, n->meta.id, network))
 			continue;
-		if (!any) {
+		if (!any)
 			jw_kopen(w, "Peers", '[');
-		}
 		any = true;
 		jw_open(w, '{');
 		jw_kstr(w, "Name", n->description.hostname);
@@ -405,8 +403,7 @@ static void write_service_on(struct jw *w, const struct store *s, const struct m
 	jw_kopen(w, sv->spec.name, '{');
 	jw_kstr(w, "VIP", ip);
 	jw_kopen(w, "Ports", '[');
-	for (size_t i = 0; i < sv->endpoint.ports.n; i++) {
-		const struct md_port *p = &sv->endpoint.ports.v[i];
+	LIST_EACH(&sv->endpoint.ports, const struct md_port, p) {
 		CLEAN_FREE char *text = xasprintf("Target: %u, Publish: %u", p->target, p->published);
 		jw_str(w, text);
 	}

@@ -4,6 +4,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/io.h"
+
 #define SPARE 110         /* percent of the load for which fewer tasks must be enough */
 #define SATURATED 95      /* percent of its limit at which a task would use more CPU if it could */
 #define BUSY 75           /* percent, on average over some seconds, if clients wait for it */
@@ -68,13 +70,10 @@ static struct sum add_up(const struct autoscale_now *in)
 static void consider(struct need *n, uint64_t tasks, const char *fmt, ...) MESH_PRINTF(3, 4);
 static void consider(struct need *n, uint64_t tasks, const char *fmt, ...)
 {
-	va_list ap;
 	if (n->why[0] && tasks <= n->tasks)
 		return;
 	n->tasks = tasks;
-	va_start(ap, fmt);
-	vsnprintf(n->why, sizeof(n->why), fmt, ap);
-	va_end(ap);
+	FORMAT_ARGS(n->why, fmt);
 }
 
 static uint64_t most_of(uint64_t a, uint64_t b)

@@ -57,9 +57,7 @@ static void scaled_free(struct scaled *m)
 void autoscaler_close(struct feature_ctx *c)
 {
 	struct autoscaler *a = c->data;
-	MAP_FOREACH(&a->services, e)
-		scaled_free(e->value);
-	map_fini(&a->services);
+	map_fini_with(&a->services, scaled_free);
 	map_fini(&a->splits);
 }
 
@@ -87,9 +85,7 @@ void autoscaler_on_event(struct feature_ctx *c, const struct store_event *ev)
 		scaled_free(map_del(&a->services, id));
 		return;
 	}
-	struct scaled *m = map_get(&a->services, id);
-	if (!m)
-		map_put(&a->services, id, m = XNEW(struct scaled));
+	struct scaled *m = MAP_ENSURE(&a->services, id, struct scaled);
 	mesh_id_set(m->id, id);
 	m->scale_at = 0; /* a label may have changed, or a number given by hand */
 }
@@ -198,8 +194,7 @@ int64_t autoscaler_report(struct orch *orch, const char *node, const struct wire
 		int64_t soon = note_requests(orch, node, &l->requests.v[i], now);
 		at = soon < at ? soon : at;
 	}
-	for (size_t i = 0; i < l->services.n; i++) {
-		const struct wire_load *load = &l->services.v[i];
+	LIST_EACH(&l->services, const struct wire_load, load) {
 		/* Only the nodes that run a service's tasks have a say. */
 		if (!sched_count(orch->sched, load->service.s, node))
 			continue;

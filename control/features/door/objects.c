@@ -21,11 +21,9 @@ static void put_clients(const struct store *s, const struct md_service *svc, con
                         struct door_target *t)
 {
 	t->closed = there->policy & DP_POLICY_FROM; /* a closed network keeps out only tasks */
-	for (size_t i = 0; i < there->rules.n; i++) {
-		const struct dp_rule *r = &there->rules.v[i];
+	LIST_EACH(&there->rules, const struct dp_rule, r)
 		if (!r->to && r->range && (!r->port || r->port == route_service_port(s, svc)))
 			strs_add(&t->clients, r->range);
-	}
 }
 
 /* The target for a service, which is added if it is new. NULL: the proxy may not call its tasks, or svc is NULL. */
@@ -66,8 +64,7 @@ static void put_shares(const struct store *s, const struct md_service *svc, cons
 static void put_rules(const struct store *s, const struct md_service *svc, const struct md_labels *l,
                       struct door_route *r)
 {
-	for (size_t i = 0; i < l->split_rules.part.n; i++) {
-		const struct md_split_rule *from = &l->split_rules.part.v[i];
+	LIST_EACH(&l->split_rules.part, const struct md_split_rule, from) {
 		const struct door_target *t =
 			target_for(s, store_service_named(s, &svc->spec.labels, from->service), r);
 		*LIST_ADD(&r->rules) = (struct door_rule){ .match = from->match,

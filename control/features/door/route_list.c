@@ -91,8 +91,7 @@ static void put_target(const struct store *s, const struct door_route *r, const 
 static enum route_state state_of(const struct route_row *row)
 {
 	bool portless = false, sleeps = false;
-	for (size_t i = 0; i < row->targets.n; i++) {
-		const struct route_target *t = &row->targets.v[i];
+	LIST_EACH(&row->targets, const struct route_target, t) {
 		if (t->weight && t->tasks)
 			return ROUTE_SERVING;
 		portless |= t->weight && t->portless;

@@ -180,7 +180,7 @@ static void on_end(void *arg)
 static void ask_all(struct spares *s)
 {
 	static const struct rpc_ask_ops ops = { on_record, NULL, on_end };
-	struct str_list images = { 0 };
+	CLEAN_STRS struct str_list images = { 0 };
 	needed_images(s->store, &s->asked);
 	MAP_FOREACH(&s->asked, e)
 		strs_add(&images, e->key);
@@ -193,7 +193,6 @@ static void ask_all(struct spares *s)
 	} else {
 		problems_fini(&s->alone); /* the next service starts the timer again */
 	}
-	strs_clear(&images);
 }
 
 static void on_timer(uv_timer_t *t)

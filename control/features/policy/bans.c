@@ -122,8 +122,7 @@ int64_t bans_expire(struct store_tx *tx)
 	int64_t now = store_tx_now(tx), next = INT64_MAX;
 	STORE_EACH(store_tx_base(tx), STORE_BANS, struct md_bans, l) {
 		bool any = false;
-		for (size_t i = 0; i < l->bans.n; i++) {
-			const struct md_ban *b = &l->bans.v[i];
+		LIST_EACH(&l->bans, const struct md_ban, b) {
 			any |= is_over(b, now);
 			if (b->until > now && b->until < next)
 				next = b->until;

@@ -52,8 +52,7 @@ static bool find_vip(const struct store *s, const struct ip_addr *ip, struct pol
 static bool find_task(const struct store *s, const struct ip_addr *ip, struct policy_end *end)
 {
 	STORE_EACH(s, STORE_TASK, struct md_task, t)
-		for (size_t i = 0; i < t->attachments.n; i++) {
-			const struct md_attachment *a = &t->attachments.v[i];
+		LIST_EACH(&t->attachments, const struct md_attachment, a) {
 			if (!md_task_ended(t) && streq(a->network.s, end->network->meta.id) && a->addresses.n &&
 			    is_at(a->addresses.v[0], ip)) {
 				end->service = store_get(s, STORE_SERVICE, t->service.s);

@@ -37,8 +37,7 @@ static bool has_share(const struct dp_service *o, const service_id *id)
 static void put_split_ranges(const struct store *s, const struct md_service *svc, const struct md_labels *t,
                              struct dp_service *o)
 {
-	for (size_t i = 0; i < t->split_rules.part.n; i++) {
-		const struct md_split_rule *rule = &t->split_rules.part.v[i];
+	LIST_EACH(&t->split_rules.part, const struct md_split_rule, rule) {
 		if (rule->match != DOOR_MATCH_RANGE)
 			continue;
 		const struct md_service *other = store_service_named(s, &svc->spec.labels, rule->service);

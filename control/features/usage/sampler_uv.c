@@ -85,9 +85,7 @@ void sampler_close(struct sampler *s)
 {
 	if (!s)
 		return;
-	MAP_FOREACH(&s->open, e)
-		rpc_ask_cancel(e->value);
-	map_fini(&s->open);
+	map_fini_with(&s->open, rpc_ask_cancel);
 	usage_fini(&s->usage);
 	handle_close_free(&s->timer, s);
 }

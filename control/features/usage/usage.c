@@ -47,9 +47,7 @@ static void note_tasks(struct usage_node *n, const struct store *s, const char *
 
 void usage_heard(struct usage *u, const struct store *s, const char *node, const struct wire_usage *answer, int64_t now)
 {
-	struct usage_node *n = map_get(&u->nodes, node);
-	if (!n)
-		map_put(&u->nodes, node, n = XNEW(struct usage_node));
+	struct usage_node *n = MAP_ENSURE(&u->nodes, node, struct usage_node);
 	double seconds = n->counted.at ? ((double)answer->at - (double)n->counted.at) / NS_PER_SEC : 0;
 	n->v[USAGE_CPU] = seconds > 0 ? rate(n->counted.cpu_ns, answer->cpu_ns, seconds) / NS_PER_SEC : NAN;
 	if (n->v[USAGE_CPU] > (double)answer->cpus) /* the kernel counts in ticks */
@@ -86,9 +84,7 @@ static void follow_store(struct usage *u, const struct store *s)
 		if (!store_get(s, STORE_SERVICE, e->key))
 			service_free(map_del(&u->services, e->key));
 	STORE_EACH(s, STORE_SERVICE, struct md_service, stored) {
-		struct usage_service *sv = map_get(&u->services, stored->meta.id);
-		if (!sv)
-			map_put(&u->services, stored->meta.id, sv = XNEW(struct usage_service));
+		struct usage_service *sv = MAP_ENSURE(&u->services, stored->meta.id, struct usage_service);
 		memset(sv->v, 0, sizeof(sv->v));
 	}
 }

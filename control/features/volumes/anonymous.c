@@ -72,8 +72,7 @@ static bool has_mounted(const struct view *v, const struct md_slot_volume *volum
 /* A node deletes an anonymous volume with the last task that had it. */
 static bool is_last_holder(const struct reconcile *rec, const struct slot *s, const struct view *v)
 {
-	for (size_t i = 0; i < rec->svc->slot_volumes.n; i++) {
-		const struct md_slot_volume *volume = &rec->svc->slot_volumes.v[i];
+	LIST_EACH(&rec->svc->slot_volumes, const struct md_slot_volume, volume) {
 		bool last = has_mounted(v, volume);
 		for (const struct view *o = v + 1; last && o < s->v + s->n; o++)
 			last = !has_mounted(o, volume) || !ID_EQ(o->t->node, v->t->node);

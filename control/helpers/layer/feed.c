@@ -378,8 +378,7 @@ int feed_end(char hash[65], char why[FEED_WHY])
 	pthread_join(from.reads, NULL);
 	pthread_join(from.hashes, NULL);
 	sha256_digest(&from.sha, sizeof(sum), sum);
-	for (size_t i = 0; i < sizeof(sum); i++)
-		sprintf(hash + 2 * i, "%02x", sum[i]);
+	hex_format(sum, sizeof(sum), hash);
 	if (*ring.why)
 		snprintf(why, FEED_WHY, "%s", ring.why);
 	return *ring.why ? EINVAL : 0;

@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/io.h"
 #include "control/helpers/layer/feed.h"
 #include "control/helpers/layer/implied.h"
 #include "control/helpers/layer/oci_index.h"
@@ -153,8 +154,7 @@ static int archive(char **argv)
 		return fail("layer", why);
 	tar_flush();
 	sha256_digest(&sha, sizeof(sum), sum);
-	for (size_t i = 0; i < sizeof(sum); i++)
-		sprintf(hash + 2 * i, "%02x", sum[i]);
+	hex_format(sum, sizeof(sum), hash);
 	return strcmp(hash, argv[2]) ? fail("layer", "its files are not what they were") : 0;
 }
 

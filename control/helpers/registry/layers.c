@@ -28,18 +28,13 @@ struct download {
 	int fd;
 	struct sha256_ctx sha;
 	int64_t have, skip; /* bytes written; bytes of this answer that are here already */
-	bool done, judged;  /* assessed: the answer's status was looked at */
+	bool done, checked; /* checked: the answer's status was looked at */
 	bool locked;        /* this pull holds the file's lock, so it is the one to download the layer */
 	int error;          /* of a write */
 	CURL *running;
 	struct attempt attempt;
 	int64_t next_ms, said_ms, said_percent;
 };
-
-static int64_t now_ms(void)
-{
-	return clock_mono_ns() / 1000000;
-}
 
 static void say(struct download *l, const char *text)
 {
@@ -112,7 +107,7 @@ static int layer_open(const struct client *c, struct download *l, const char *di
 	l->path = xasprintf("%s/blobs/sha256/%s", dir, l->want->hex);
 	/* Each registry has files of its own, so that a slow one holds up no pull from another. */
 	l->kept = keep ? xasprintf("%s/%s@%s", keep, l->want->hex, c->registry) : NULL;
-	l->said_ms = now_ms();
+	l->said_ms = clock_mono_ms();
 	l->attempt = (struct attempt){ .layer = true, .verified = true };
 	sha256_init(&l->sha);
 	say(l, "Pulling fs layer");
@@ -143,9 +138,9 @@ static size_t on_data(char *p, size_t one, size_t n, void *arg)
 	long status = 0;
 	size_t all = n;
 	(void)one;
-	if (!l->judged) {
+	if (!l->checked) {
 		curl_easy_getinfo(l->running, CURLINFO_RESPONSE_CODE, &status);
-		l->judged = true;
+		l->checked = true;
 		l->skip = status == 200 ? l->have : status == 206 ? 0 : INT64_MAX;
 	}
 	if (l->skip == INT64_MAX) {
@@ -173,7 +168,7 @@ static void layer_start(struct client *c, struct download *l)
 	CLEAN_FREE char *path = xasprintf("blobs/sha256:%s", l->want->hex),
 			*range = xasprintf("%lld-", (long long)l->have);
 	l->running = client_request(c, &l->attempt, path);
-	l->judged = false;
+	l->checked = false;
 	curl_easy_setopt(l->running, CURLOPT_WRITEFUNCTION, on_data);
 	curl_easy_setopt(l->running, CURLOPT_WRITEDATA, l);
 	curl_easy_setopt(l->running, CURLOPT_BUFFERSIZE, 512L << 10);
@@ -188,8 +183,7 @@ static int layer_check(const struct client *c, struct download *l, struct mesh_e
 	uint8_t sum[SHA256_DIGEST_SIZE];
 	char hex[65];
 	sha256_digest(&l->sha, sizeof(sum), sum);
-	for (size_t i = 0; i < sizeof(sum); i++)
-		sprintf(hex + 2 * i, "%02x", sum[i]);
+	hex_format(sum, sizeof(sum), hex);
 	if (l->kept)
 		(void)unlink(l->kept);
 	(void)flock(l->fd, LOCK_UN); /* other pulls may be waiting; the end of this process frees them too */
@@ -221,7 +215,7 @@ static int layer_ended(struct client *c, struct download *l, CURLcode code, stru
 	int rc = l->error ? layer_failed(c, l, err) : client_assess(&l->attempt, l->running, code, err);
 	curl_multi_remove_handle(c->multi, l->running);
 	curl_easy_cleanup(TAKE(l->running));
-	l->next_ms = now_ms() + l->attempt.after_ms;
+	l->next_ms = clock_mono_ms() + l->attempt.after_ms;
 	CLEAN_FREE char *pause = attempt_pause_text(&l->attempt),
 			*words = rc == CLIENT_MISSING ? xstrdup(err->msg) : NULL;
 	if (rc == 1 && l->attempt.after_ms)
@@ -280,7 +274,7 @@ static bool all_done(const struct download *v, size_t n)
 /* Returns for how long to wait at most. */
 static int start_some(struct client *c, struct download *v, size_t n)
 {
-	int64_t now = now_ms(), wait = 1000;
+	int64_t now = clock_mono_ms(), wait = 1000;
 	for (struct download *l = v; l < v + n; l++) {
 		if (l->done)
 			continue;

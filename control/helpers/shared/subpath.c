@@ -8,6 +8,8 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
+#include "base/io.h"
+
 /* The mount point is of the kind that the subpath has now: a directory or a file. */
 static int mount_at(int fd, const char *point)
 {
@@ -35,7 +37,7 @@ static bool read_path(FILE *list, char out[PATH_MAX])
 int subpaths_mount(char *why, size_t cap)
 {
 	char volume[PATH_MAX], path[PATH_MAX], point[32];
-	FILE *list = fopen(SUBPATH_LIST, "re");
+	CLEAN_FILE FILE *list = fopen(SUBPATH_LIST, "re");
 	int rc = 0;
 	for (size_t n = 0; list && !rc && read_path(list, volume) && read_path(list, path); n++) {
 		int fd = subpath_open(volume, path);
@@ -46,7 +48,5 @@ int subpaths_mount(char *why, size_t cap)
 		if (fd >= 0)
 			close(fd);
 	}
-	if (list)
-		fclose(list);
 	return rc;
 }

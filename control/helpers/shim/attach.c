@@ -10,6 +10,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/io.h"
+
 enum { WANT_IN = 1, WANT_OUT = 2, WANT_ERR = 4, WANT_LOG = 8 };
 
 struct client {
@@ -30,14 +32,11 @@ static struct {
 
 int attach_open(bool tty)
 {
-	struct sockaddr_un addr = { .sun_family = AF_UNIX, .sun_path = "attach" };
 	a.tty = tty;
 	for (int i = 0; i < N_ATTACH; i++)
 		a.c[i].fd = -1;
-	unlink("attach");
-	a.listen_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	return a.listen_fd < 0 || bind(a.listen_fd, (struct sockaddr *)&addr, sizeof(addr)) ||
-	       listen(a.listen_fd, N_ATTACH);
+	a.listen_fd = listen_unix("attach", N_ATTACH);
+	return a.listen_fd < 0;
 }
 
 void attach_input(int in, bool once)

@@ -19,6 +19,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
+#include "base/io.h"
+
 #define N_CONN 4
 #define DRAIN_MS 1000
 
@@ -40,13 +43,6 @@ static struct {
 	char last[SHIM_LINE_MAX + 64]; /* last line sent */
 } g;
 static struct logw logw;
-
-static int64_t now_ns(void)
-{
-	struct timespec ts;
-	clock_gettime(CLOCK_REALTIME, &ts);
-	return ts.tv_sec * 1000000000LL + ts.tv_nsec;
-}
 
 /* ---- messages to meshd ---- */
 
@@ -79,14 +75,6 @@ static void accept_one(void)
 		return;
 	}
 	close(fd);
-}
-
-static int sock_open(void)
-{
-	struct sockaddr_un a = { .sun_family = AF_UNIX, .sun_path = "sock" };
-	unlink("sock");
-	g.listen_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	return g.listen_fd < 0 || bind(g.listen_fd, (struct sockaddr *)&a, sizeof(a)) || listen(g.listen_fd, 4);
 }
 
 /* ---- exit ---- */
@@ -128,7 +116,7 @@ static void write_exit(const char *text)
 static _Noreturn void give_up(const char *text)
 {
 	g.exit_code = -1;
-	g.end_ns = now_ns();
+	g.end_ns = clock_wall_ns();
 	write_exit(text);
 	exit(1);
 }
@@ -158,18 +146,6 @@ static void last_words(int rc, const char *doing, char why[SHIM_LINE_MAX])
 	char *line = strrchr(text, '\n');
 	line = line ? line + 1 : text;
 	snprintf(why, SHIM_LINE_MAX, "OCI runtime %s failed: %.380s", doing, *line ? line : "no reason given");
-}
-
-static int console_listen(void)
-{
-	struct sockaddr_un a = { .sun_family = AF_UNIX, .sun_path = "console" };
-	unlink("console");
-	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	if (fd >= 0 && (bind(fd, (struct sockaddr *)&a, sizeof(a)) || listen(fd, 1))) {
-		close(fd);
-		fd = -1;
-	}
-	return fd;
 }
 
 static int console_take(int listen_fd)
@@ -238,7 +214,7 @@ static void create(void)
 	const char *args[10] = { "create", "--bundle", ".", "--pid-file", "pid" };
 	int n = 5, console = -1;
 	if (g.c.tty) {
-		console = console_listen();
+		console = listen_unix("console", 1);
 		args[n++] = "--console-socket";
 		args[n++] = "console";
 	}
@@ -269,7 +245,7 @@ static void create(void)
 static void start(void)
 {
 	char why[SHIM_LINE_MAX];
-	g.start_ns = now_ns();
+	g.start_ns = clock_wall_ns();
 	int rc = runtime_start(&g.c);
 	if (rc) {
 		last_words(rc, "start", why);
@@ -352,7 +328,7 @@ static bool pump(int stream)
 			return false;
 		}
 		if (g.c.log)
-			logw_put(&logw, stream, chunk, (size_t)n, now_ns());
+			logw_put(&logw, stream, chunk, (size_t)n, clock_wall_ns());
 		attach_put(stream, chunk, (size_t)n);
 	}
 	if (g.c.log)
@@ -370,7 +346,7 @@ static void reap(void)
 		if (p != g.pid)
 			continue;
 		g.exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-		g.end_ns = now_ns();
+		g.end_ns = clock_wall_ns();
 		g.phase = EXITED;
 	}
 }
@@ -390,7 +366,7 @@ static void wait_events(int timeout_ms)
 		if (f[2 + i].revents && g.out[i] >= 0)
 			pump(i);
 	if (g.c.log && attach_follows_log())
-		logw_end(&logw, now_ns());
+		logw_end(&logw, clock_wall_ns());
 	if (f[0].revents)
 		reap();
 	if (f[1].revents)
@@ -403,9 +379,9 @@ static void wait_events(int timeout_ms)
 /* The container's processes die with its init, which closes the pipes. If another process holds one, waits DRAIN_MS. */
 static void drain(void)
 {
-	int64_t until = now_ns() + DRAIN_MS * 1000000LL;
+	int64_t until = clock_wall_ns() + DRAIN_MS * 1000000LL;
 	attach_last();
-	while ((g.out[0] >= 0 || g.out[1] >= 0) && now_ns() < until) {
+	while ((g.out[0] >= 0 || g.out[1] >= 0) && clock_wall_ns() < until) {
 		struct pollfd f[2] = { { g.out[0], POLLIN, 0 }, { g.out[1], POLLIN, 0 } };
 		if (poll(f, 2, 100) < 0 && errno != EINTR)
 			break;
@@ -442,7 +418,8 @@ static void begin(void)
 	g.sig_fd = signalfd(-1, &chld, SFD_CLOEXEC | SFD_NONBLOCK);
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	prctl(PR_SET_NAME, "mesh-shim");
-	if (g.sig_fd < 0 || sock_open() || attach_open(g.c.tty))
+	g.listen_fd = listen_unix("sock", 4);
+	if (g.sig_fd < 0 || g.listen_fd < 0 || attach_open(g.c.tty))
 		give_up("control socket");
 	if (setup_all(&g.c, why))
 		give_up(why);

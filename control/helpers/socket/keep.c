@@ -15,14 +15,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LOOK_MS 60000
+#include "base/clock.h"
 
-static int64_t now_ms(void)
-{
-	struct timespec t;
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
+#define LOOK_MS 60000
 
 /* Sends 'S' with the API's listening socket. */
 static bool hand_over(int to)
@@ -86,12 +81,12 @@ static int welcome(int daemon)
 int keep_main(const char *control_path)
 {
 	int daemon = -1;
-	int64_t gone = now_ms();
+	int64_t gone = clock_mono_ms();
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGHUP, SIG_IGN);
 	prctl(PR_SET_NAME, "mesh-socket");
 	for (;;) {
-		int64_t left = daemon >= 0 ? -1 : gone + KEEP_PATIENCE_MS - now_ms();
+		int64_t left = daemon >= 0 ? -1 : gone + KEEP_PATIENCE_MS - clock_mono_ms();
 		struct pollfd f[] = { { KEEP_CONTROL_FD, POLLIN, 0 },
 			              { daemon, POLLIN, 0 },
 			              { daemon < 0 && left <= 0 ? KEEP_API_FD : -1, POLLIN, 0 } };
@@ -102,7 +97,7 @@ int keep_main(const char *control_path)
 		if (n > 0 && f[1].revents && recv(daemon, &byte, 1, MSG_DONTWAIT) <= 0) {
 			close(daemon);
 			daemon = -1;
-			gone = now_ms();
+			gone = clock_mono_ms();
 		}
 		if (byte == 'Q')
 			return 0;

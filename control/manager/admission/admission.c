@@ -204,8 +204,7 @@ static void write_spec(const struct store *s, struct md_service *sv, const struc
 	 */
 	if (sv->update_status && (changed || !update_runs(sv))) {
 		free(sv->update_status->message);
-		free(sv->update_status);
-		sv->update_status = NULL;
+		free(TAKE(sv->update_status));
 	}
 }
 

@@ -4,12 +4,11 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/io.h"
+
 int api_rpc_fail(struct mesh_err *err, int code, const char *grpc, const char *fmt, ...)
 {
 	char text[600];
-	va_list ap;
-	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	va_end(ap);
+	FORMAT_ARGS(text, fmt);
 	return mesh_fail(err, code, "rpc error: code = %s desc = %s", grpc, text);
 }

@@ -385,8 +385,7 @@ static int resolve_networks(const struct store *s, struct md_service_spec *spec,
 	}
 	if (old_place)
 		return 0;
-	free(spec->networks.v);
-	spec->networks.v = NULL;
+	free(TAKE(spec->networks.v));
 	spec->networks.n = 0;
 	return 0;
 }

@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "base/device/device.h"
+#include "base/io.h"
 #include "base/mem.h"
 #include "control/model/container_values.h"
 #include "control/model/labels.h"
@@ -19,10 +20,7 @@ static void add(struct str_list *faults, const char *fmt, ...) MESH_PRINTF(2, 3)
 static void add(struct str_list *faults, const char *fmt, ...)
 {
 	char text[400];
-	va_list ap;
-	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	va_end(ap);
+	FORMAT_ARGS(text, fmt);
 	strs_add(faults, text);
 }
 

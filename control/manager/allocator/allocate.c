@@ -704,8 +704,7 @@ static void detach_all(struct md_task *t)
 {
 	for (size_t i = 0; i < t->attachments.n; i++)
 		sch_clear(&md_attachment_schema, &t->attachments.v[i]);
-	free(t->attachments.v);
-	t->attachments.v = NULL;
+	free(TAKE(t->attachments.v));
 	t->attachments.n = 0;
 }
 

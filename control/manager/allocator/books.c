@@ -488,11 +488,9 @@ void alloc_service_put(struct alloc *a, const struct md_service *s)
 	for (size_t i = 0; i < s->endpoint.vips.n; i++)
 		take_text(a, h, map_get(&a->nets, s->endpoint.vips.v[i].network.s), s->endpoint.vips.v[i].addr,
 		          s->meta.created_at);
-	for (size_t i = 0; i < s->endpoint.ports.n; i++) {
-		const struct md_port *p = &s->endpoint.ports.v[i];
+	LIST_EACH(&s->endpoint.ports, const struct md_port, p)
 		if (p->mode != MD_PUBLISH_HOST && p->published)
 			port_take(a, h, s->meta.id, md_port_key(p->protocol, p->published));
-	}
 }
 
 void alloc_service_del(struct alloc *a, const char *id)
@@ -510,8 +508,7 @@ static void take_left(struct alloc *a, struct aholder *h, const char *text)
 
 static void take_attachments(struct alloc *a, struct aholder *h, const struct md_task *t)
 {
-	for (size_t i = 0; i < t->attachments.n; i++) {
-		const struct md_attachment *at = &t->attachments.v[i];
+	LIST_EACH(&t->attachments, const struct md_attachment, at) {
 		struct anet *n = map_get(&a->nets, at->network.s);
 		for (size_t j = 0; j < at->addresses.n; j++)
 			if (h && !n)

@@ -61,11 +61,7 @@ static void session_free(struct session *s)
 
 static struct map *keys_of_network(struct disp *d, const char *net)
 {
-	struct map *keys = map_get(&d->net_keys, net);
-	if (!keys) {
-		keys = XNEW(struct map);
-		map_put(&d->net_keys, net, keys);
-	}
+	struct map *keys = MAP_ENSURE(&d->net_keys, net, struct map);
 	return keys;
 }
 
@@ -337,12 +333,8 @@ void disp_free(struct disp *d)
 	if (!d)
 		return;
 	store_unwatch(d->store, on_store, d);
-	MAP_FOREACH(&d->sessions, e)
-		session_free(e->value);
-	map_fini(&d->sessions);
-	MAP_FOREACH(&d->items, e)
-		item_free(e->value);
-	map_fini(&d->items);
+	map_fini_with(&d->sessions, session_free);
+	map_fini_with(&d->items, item_free);
 	MAP_FOREACH(&d->net_keys, e) {
 		map_fini(e->value);
 		free(e->value);

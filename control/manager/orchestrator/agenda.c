@@ -24,9 +24,7 @@ static void restarts_free(struct slot_restarts *s)
 
 void orch_service_free(struct service_state *v)
 {
-	MAP_FOREACH(&v->slots, e)
-		restarts_free(e->value);
-	map_fini(&v->slots);
+	map_fini_with(&v->slots, restarts_free);
 	map_fini(&v->up);
 	map_fini(&v->failed);
 	free(v->alloc_error);

@@ -109,7 +109,7 @@ void lost_tell_pod(struct reconcile *rec)
 void lost_mark(struct reconcile *rec)
 {
 	static char yes, no;
-	struct map decided = { 0 }; /* node id -> yes or no */
+	CLEAN_MAP struct map decided = { 0 }; /* node id -> yes or no */
 	for (size_t i = 0; i < rec->views.len; i++) {
 		struct view *v = &rec->views.data[i];
 		v->lost = !v->node && !ID_EMPTY(v->t->node);
@@ -119,7 +119,6 @@ void lost_mark(struct reconcile *rec)
 			map_put(&decided, v->t->node.s, gives_up(rec, v->node) ? &yes : &no);
 		v->lost = map_get(&decided, v->t->node.s) == &yes;
 	}
-	map_fini(&decided);
 }
 
 bool lost_awaited(const struct view *v)

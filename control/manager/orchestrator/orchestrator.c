@@ -283,17 +283,13 @@ void orch_free(struct orch *orch)
 		return;
 	store_unwatch(orch->s, on_event, orch);
 	features_close(orch);
-	MAP_FOREACH(&orch->services, e)
-		orch_service_free(e->value);
-	map_fini(&orch->services);
+	map_fini_with(&orch->services, orch_service_free);
 	map_fini(&orch->dirty);
 	map_fini(&orch->nets);
 	map_fini(&orch->fresh);
 	map_fini(&orch->waiting);
 	map_fini(&orch->loose);
-	MAP_FOREACH(&orch->absent, e)
-		free(e->value);
-	map_fini(&orch->absent);
+	map_free_values(&orch->absent);
 	MAP_FOREACH(&orch->questions, e)
 		busy_forget(orch, e->key);
 	map_fini(&orch->questions);
@@ -368,7 +364,7 @@ static void check_service(struct orch *orch, const char *id)
  */
 static void check_unallocated(struct orch *orch, const struct map *checked)
 {
-	struct VEC(service_id) ids = { 0 };
+	CLEAN_VEC struct VEC(service_id) ids = { 0 };
 	MAP_FOREACH(&orch->unallocated, e) {
 		service_id id = { 0 };
 		mesh_id_set(id.s, e->key);
@@ -380,7 +376,6 @@ static void check_unallocated(struct orch *orch, const struct map *checked)
 		if (s && !map_has(checked, id) && alloc_service_room(orch->alloc, s))
 			check_service(orch, id);
 	}
-	vec_fini(&ids);
 }
 
 static void check_services(struct orch *orch)

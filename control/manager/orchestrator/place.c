@@ -227,7 +227,7 @@ static void put_leaving(struct orch *orch, const struct md_task *old, const stru
 /* Places tasks of one spec. A successor may take the room of its own predecessor, since the two never run together. */
 static void place_spec(struct orch *orch, const struct pick *v, size_t n)
 {
-	struct map olds = { 0 };
+	CLEAN_MAP struct map olds = { 0 };
 	char key[SLOT_KEY_MAX];
 	const struct md_task *like = v[0].t;
 	find_predecessors(orch, v, n, &olds);
@@ -246,7 +246,6 @@ static void place_spec(struct orch *orch, const struct pick *v, size_t n)
 		}
 	MAP_FOREACH(&olds, e)
 		sched_task_put(orch->sched, e->value);
-	map_fini(&olds);
 }
 
 /* Tries tasks of one spec that have found no node again, with the nodes whose disks are nearly full. */

@@ -82,8 +82,7 @@ static bool has_platform(const struct md_placement *p, const struct md_platform 
 static void add_platforms(struct md_placement *to, const struct md_placement *from)
 {
 	bool any = !to->platforms.n, common = !from->platforms.n;
-	for (size_t i = 0; i < from->platforms.n; i++) {
-		const struct md_platform *x = &from->platforms.v[i];
+	LIST_EACH(&from->platforms, const struct md_platform, x) {
 		common = common || any || has_platform(to, x);
 		if (any)
 			*LIST_ADD(&to->platforms) = (struct md_platform){ xstrdup(x->architecture), xstrdup(x->os) };

@@ -104,8 +104,7 @@ static void roll_back(struct reconcile *rec, const char *task)
 		s->spec_version = *s->previous_spec_version;
 	else
 		s->spec_version.index++;
-	free(s->previous_spec_version);
-	s->previous_spec_version = NULL;
+	free(TAKE(s->previous_spec_version));
 	store_tx_touch_version(rec->orch->tx, s);
 	forget_progress(rec->m);
 	rec->m->update_version = s->spec_version.index;

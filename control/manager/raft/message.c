@@ -163,7 +163,6 @@ void raft_msg_fini(struct raft_msg *m)
 {
 	for (size_t i = 0; i < m->n_entries; i++)
 		raft_entry_unref(m->entries[i]);
-	free(m->entries);
-	m->entries = NULL;
+	free(TAKE(m->entries));
 	m->n_entries = 0;
 }

@@ -64,7 +64,7 @@ static void fx_send(struct raft_node *n, const struct raft_msg *m)
 static void fx_send_snapshot(struct raft_node *n, struct raft_msg *m)
 {
 	size_t len = RAFT_SNAPSHOT_CHUNK;
-	uint8_t *p = xrealloc(NULL, len);
+	CLEAN_FREE uint8_t *p = xrealloc(NULL, len);
 	int rc = wal_snapshot_read(n->wal, m->index, m->offset, p, &len, &m->total);
 	if (rc) {
 		log_warn("raft: snapshot cannot be sent index=%llu error=%s", (unsigned long long)m->index,
@@ -74,7 +74,6 @@ static void fx_send_snapshot(struct raft_node *n, struct raft_msg *m)
 		m->n_data = len;
 		fx_send(n, m);
 	}
-	free(p);
 }
 
 static void fx_done(struct raft_node *n, const struct raft_fx *fx)

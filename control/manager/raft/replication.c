@@ -48,7 +48,7 @@ bool raft_log_lost(const struct raft *r, uint64_t id)
 void raft_peers_sync(struct raft *r)
 {
 	static const struct raft_peer none;
-	struct raft_peer *now = xcalloc(RAFT_MEMBERS_MAX, sizeof(*now));
+	CLEAN_FREE struct raft_peer *now = xcalloc(RAFT_MEMBERS_MAX, sizeof(*now));
 	unsigned n = 0;
 	for (unsigned i = 0; i < r->conf.n; i++) {
 		const struct raft_member *m = &r->conf.m[i];
@@ -66,7 +66,6 @@ void raft_peers_sync(struct raft *r)
 	}
 	memcpy(r->peers, now, n * sizeof(*now));
 	r->n_peers = n;
-	free(now);
 }
 
 static void inflight_free(struct raft_peer *p, uint64_t match)

@@ -139,7 +139,7 @@ static int list(const char *dir, const char *prefix, const char *suffix, struct 
 
 static void remove_rubbish(struct wal *w)
 {
-	DIR *d = opendir(w->dir);
+	CLEAN_DIR DIR *d = opendir(w->dir);
 	if (!d)
 		return;
 	for (struct dirent *e; (e = readdir(d));) {
@@ -147,7 +147,6 @@ static void remove_rubbish(struct wal *w)
 		if (n > 4 && strcmp(e->d_name + n - 4, ".tmp") == 0)
 			(void)unlinkat(w->dir_fd, e->d_name, 0); /* if it stays, the next start tries again */
 	}
-	closedir(d);
 }
 
 /* ---- opening ---- */
@@ -162,7 +161,7 @@ static bool sealed_file(int dir_fd, const char *name)
 
 bool wal_sealed(const char *dir)
 {
-	DIR *d = opendir(dir);
+	CLEAN_DIR DIR *d = opendir(dir);
 	bool found = false;
 	if (!d)
 		return false;
@@ -171,7 +170,6 @@ bool wal_sealed(const char *dir)
 		if (n > 5 && (strcmp(e->d_name + n - 4, ".log") == 0 || strcmp(e->d_name + n - 5, ".snap") == 0))
 			found = sealed_file(dirfd(d), e->d_name);
 	}
-	closedir(d);
 	return found;
 }
 
@@ -438,7 +436,8 @@ int wal_spare_make(const struct wal *w)
 	int fd = rc ? -1 : openat(w->dir_fd, SPARE_NAME, O_RDWR | O_CLOEXEC);
 	if (fd >= 0)
 		return fd;
-	rc = rc ? rc : -errno;
+	if (!rc)
+		rc = -errno;
 	(void)unlinkat(w->dir_fd, SPARE_NAME, 0); /* as above */
 	return rc;
 }

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/io.h"
 #include "control/manager/raft/crc32c.h"
 #include "control/manager/raft/wal_impl.h"
 
@@ -229,8 +230,7 @@ int wal_other_version(struct mesh_err *err, const struct wal_file *f, uint32_t v
 
 static const char *id_text(const uint8_t *id, char out[2 * SEAL_ID_BYTES + 1])
 {
-	for (size_t i = 0; i < SEAL_ID_BYTES; i++)
-		snprintf(out + 2 * i, 3, "%02x", id[i]);
+	hex_format(id, SEAL_ID_BYTES, out);
 	return out;
 }
 

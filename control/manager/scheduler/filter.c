@@ -68,8 +68,7 @@ bool platform_ok(const struct md_placement *p, const struct md_node *node)
 	if (!p || !p->platforms.n)
 		return true;
 	const struct md_platform *have = &node->description.platform;
-	for (size_t i = 0; i < p->platforms.n; i++) {
-		const struct md_platform *want = &p->platforms.v[i];
+	LIST_EACH(&p->platforms, const struct md_platform, want) {
 		if (want->os && *want->os && strcasecmp(want->os, have->os ? have->os : ""))
 			continue;
 		if (!want->architecture || !*want->architecture ||
@@ -112,8 +111,7 @@ static int64_t generic_free(const struct snode *n, const char *kind)
 {
 	int64_t sum = 0;
 	const struct md_resources *have = &n->node->description.resources;
-	for (size_t i = 0; i < have->generic.n; i++) {
-		const struct md_generic *g = &have->generic.v[i];
+	LIST_EACH(&have->generic, const struct md_generic, g) {
 		if (g->named && streq(g->named->kind, kind))
 			sum += generic_taken(n, kind, g->named->value) == 0;
 		if (g->discrete && streq(g->discrete->kind, kind))
@@ -125,11 +123,9 @@ static int64_t generic_free(const struct snode *n, const char *kind)
 static bool named_free(const struct snode *n, const char *kind, const char *value)
 {
 	const struct md_resources *have = &n->node->description.resources;
-	for (size_t i = 0; i < have->generic.n; i++) {
-		const struct md_generic *g = &have->generic.v[i];
+	LIST_EACH(&have->generic, const struct md_generic, g)
 		if (g->named && streq(g->named->kind, kind) && streq(g->named->value, value))
 			return generic_taken(n, kind, value) == 0;
-	}
 	return false;
 }
 

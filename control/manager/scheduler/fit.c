@@ -163,7 +163,5 @@ void fit_unref(struct fit *f)
 
 void fits_free(struct sched *s)
 {
-	MAP_FOREACH(&s->fits, e)
-		fit_free(e->value);
-	map_fini(&s->fits);
+	map_fini_with(&s->fits, fit_free);
 }

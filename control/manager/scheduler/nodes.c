@@ -237,11 +237,7 @@ const struct md_node *sched_node_at(const struct sched *s, size_t i)
 
 struct sservice *sched_service(struct sched *s, const char *id)
 {
-	struct sservice *v = map_get(&s->services, id);
-	if (!v) {
-		v = XNEW(struct sservice);
-		map_put(&s->services, id, v);
-	}
+	struct sservice *v = MAP_ENSURE(&s->services, id, struct sservice);
 	return v;
 }
 
@@ -333,8 +329,7 @@ static void release(struct sched *s, struct stask *t)
 static size_t host_ports(const struct md_task *t, uint32_t *out)
 {
 	size_t n = 0;
-	for (size_t i = 0; i < t->endpoint.ports.n; i++) {
-		const struct md_port *p = &t->endpoint.ports.v[i];
+	LIST_EACH(&t->endpoint.ports, const struct md_port, p) {
 		if (p->mode != MD_PUBLISH_HOST || !p->published)
 			continue;
 		if (out)

@@ -40,8 +40,7 @@ static bool is_taken(const struct sched *s, const struct snode *n, uint32_t key,
 
 const struct md_port *ports_taken(const struct sched *s, const struct md_task *t, const struct snode *n, char who[96])
 {
-	for (size_t i = 0; i < t->endpoint.ports.n; i++) {
-		const struct md_port *p = &t->endpoint.ports.v[i];
+	LIST_EACH(&t->endpoint.ports, const struct md_port, p) {
 		uint32_t key = md_port_key(p->protocol, p->published);
 		if (p->mode == MD_PUBLISH_HOST && p->published && is_taken(s, n, key, on_host_network(t), who))
 			return p;

@@ -144,11 +144,7 @@ static void index_del(struct map *m, const char *key, uint64_t seq)
 
 static void index_put(struct map *m, const char *key, uint64_t seq, const void *obj)
 {
-	struct store_olist *l = map_get(m, key);
-	if (!l) {
-		l = XNEW(struct store_olist);
-		map_put(m, key, l);
-	}
+	struct store_olist *l = MAP_ENSURE(m, key, struct store_olist);
 	olist_put(l, seq, obj);
 }
 

@@ -180,7 +180,7 @@ const char *store_tx_newer(struct store_tx *tx)
 
 void store_tx_encode(struct store_tx *tx, struct buf *out)
 {
-	struct VEC(struct store_change *) live = { 0 };
+	CLEAN_VEC struct VEC(struct store_change *) live = { 0 };
 	for (size_t i = 0; i < tx->order.len; i++)
 		if (changes_something(tx, tx->order.data[i]))
 			vec_push(&live, tx->order.data[i]);
@@ -193,5 +193,4 @@ void store_tx_encode(struct store_tx *tx, struct buf *out)
 			store_meta(c->obj)->updated_at = tx->now;
 		store_change_encode(c, out);
 	}
-	vec_fini(&live);
 }

@@ -17,10 +17,9 @@ struct question {
 static void on_record(void *arg, const char *node, const char *record, size_t len)
 {
 	const struct question *q = arg;
-	struct wire_busy answer = { 0 };
+	SCH_LOCAL(wire_busy, answer);
 	if (q->mgr->orch && !sch_decode(&wire_busy_schema, &answer, (const uint8_t *)record, len))
 		orch_busy(q->mgr->orch, q->service.s, node, &answer);
-	sch_clear(&wire_busy_schema, &answer);
 }
 
 static void on_end(void *arg)
@@ -54,7 +53,5 @@ void busy_ask(struct manager *mgr)
 
 void busy_close(struct manager *mgr)
 {
-	MAP_FOREACH(&mgr->questions, e)
-		cancel(e->value);
-	map_fini(&mgr->questions);
+	map_fini_with(&mgr->questions, cancel);
 }

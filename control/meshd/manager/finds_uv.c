@@ -49,7 +49,7 @@ static void tell(struct find *f, const struct asker *to, bool first)
 static void on_record(void *arg, const char *node, const char *record, size_t len)
 {
 	struct find *f = arg;
-	struct wire_has has = { 0 };
+	SCH_LOCAL(wire_has, has);
 	struct find_holder h = { 0 };
 	const struct md_node *n = store_get(manager_store(f->mgr), STORE_NODE, node);
 	int rc = sch_decode(&wire_has_schema, &has, (const uint8_t *)record, len);
@@ -60,7 +60,6 @@ static void on_record(void *arg, const char *node, const char *record, size_t le
 	h.origin = has.origin;
 	if (!rc && (*h.id || has.pulling))
 		vec_push(&f->holders, h);
-	sch_clear(&wire_has_schema, &has);
 }
 
 static void on_end(void *arg)
@@ -82,13 +81,12 @@ struct needs_question {
 static void on_synced(void *arg, int code, const char *text, const struct mesh_err *err)
 {
 	CLEAN_FREE struct needs_question *q = arg;
-	struct wire_needs needs = { 0 };
+	SCH_LOCAL(wire_needs, needs);
 	struct wire_found found = { .number = q->asker.number, .needs = code ? NULL : &needs };
 	(void)text, (void)err;
 	if (!code)
 		needed_images_tell(manager_store(q->mgr), &needs);
 	manager_send(q->mgr, q->asker.node.s, WIRE_FOUND, &found);
-	sch_clear(&wire_needs_schema, &needs);
 }
 
 /* A leader that was replaced without knowing it must not answer from its store. */
@@ -126,7 +124,5 @@ void finds_ask(struct manager *mgr, const char *node, const struct wire_find *w)
 
 void finds_close(struct manager *mgr)
 {
-	MAP_FOREACH(&mgr->finds, e)
-		find_free(e->value);
-	map_fini(&mgr->finds);
+	map_fini_with(&mgr->finds, find_free);
 }

@@ -164,11 +164,10 @@ static void decide(struct manager *mgr)
 	if (certs_at < mgr->orch_at)
 		mgr->orch_at = certs_at;
 	if (store_tx_changes(tx)) {
-		struct buf cmd = { 0 };
+		CLEAN_BUF struct buf cmd = { 0 };
 		store_tx_encode(tx, &cmd);
 		mgr->in_flight = true;
 		raft_node_propose(mgr->raft, cmd.data, cmd.len, on_committed, mgr);
-		buf_fini(&cmd);
 	} else {
 		disp_settled(mgr->disp, true);
 		certs_settled(mgr->certs, true);

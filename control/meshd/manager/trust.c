@@ -13,11 +13,7 @@
 
 static struct rate_limit *rate_limit_of(struct agent_session *s)
 {
-	struct rate_limit *r = map_get(&s->mgr->rate_limits, s->node.s);
-	if (!r) {
-		r = XNEW(struct rate_limit);
-		map_put(&s->mgr->rate_limits, s->node.s, r);
-	}
+	struct rate_limit *r = MAP_ENSURE(&s->mgr->rate_limits, s->node.s, struct rate_limit);
 	return r;
 }
 

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <sys/socket.h>
 
+#include "base/io.h"
 #include "base/mem.h"
 #include "base/net/ip_addr.h"
 #include "control/meshd/node/address.h"
@@ -38,15 +39,12 @@ static bool is_unfit(const struct ip_addr *ip)
 	char line[128], hex[33];
 	unsigned flags;
 	bool unfit = false;
-	FILE *f = fopen("/proc/net/if_inet6", "re");
-	for (int i = 0; i < 16; i++)
-		snprintf(hex + 2 * i, 3, "%02x", ip->b[i]);
+	CLEAN_FILE FILE *f = fopen("/proc/net/if_inet6", "re");
+	hex_format(ip->b, 16, hex);
 	/* address, index of the link, length of the prefix, scope, flags, name */
 	while (f && !unfit && fgets(line, sizeof(line), f))
 		unfit = strncmp(line, hex, 32) == 0 && sscanf(line + 32, "%*x %*x %*x %x", &flags) == 1 &&
 		        flags & (IFA_F_TEMPORARY | IFA_F_DEPRECATED | IFA_F_TENTATIVE | IFA_F_DADFAILED);
-	if (f)
-		fclose(f);
 	return unfit;
 }
 
@@ -98,7 +96,7 @@ static bool address_in_hosts(const char *name, char addr[64])
 {
 	char line[1024];
 	bool found = false;
-	FILE *f = fopen("/etc/hosts", "re");
+	CLEAN_FILE FILE *f = fopen("/etc/hosts", "re");
 	while (f && !found && fgets(line, sizeof(line), f)) {
 		char *rest = NULL;
 		struct ip_addr ip;
@@ -113,8 +111,6 @@ static bool address_in_hosts(const char *name, char addr[64])
 			(void)ip_addr_format(&ip, addr);
 		found = same && ip_addr_is_v4(&ip);
 	}
-	if (f)
-		fclose(f);
 	return *addr;
 }
 

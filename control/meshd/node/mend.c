@@ -36,9 +36,8 @@ int mend_way_out(const char *dir, int code, struct mesh_err *err)
 
 static bool whole_swarm(const struct buf *b)
 {
-	struct node_state st = { 0 };
+	SCH_LOCAL(node_state, st);
 	bool whole = !state_decode(b->data, b->len, &st);
-	sch_clear(&node_state_schema, &st);
 	return whole;
 }
 
@@ -107,9 +106,8 @@ static int move_into(const char *dir, const char *const *names, const char *to, 
 			rc = mesh_fail(err, -errno, "cannot move '%s' to '%s'; unmount it or move it by hand", from,
 			               to);
 	}
-	CLEAN_CLOSE int fd = rc ? -1 : open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (!rc && (fd < 0 || fsync(fd)))
-		rc = mesh_fail(err, -errno, "%s", dir);
+	if (!rc)
+		rc = fs_sync_dir(dir, err);
 	return rc;
 }
 

@@ -74,7 +74,7 @@ static void on_work(struct work *work)
 static void on_worked(struct work *work, int status)
 {
 	struct busy_probe *l = CONTAINER_OF(work, struct busy_probe, work);
-	struct wire_busy answer = { 0 };
+	SCH_LOCAL(wire_busy, answer);
 	(void)status; /* a task that was not watched counts as idle */
 	for (size_t i = 0; i < l->tasks.len; i++) {
 		if (!l->tasks.data[i].busy)
@@ -87,7 +87,6 @@ static void on_worked(struct work *work, int status)
 		rpc_send(l->call, &answer);
 	if (l->call)
 		rpc_end(l->call, 0, NULL);
-	sch_clear(&wire_busy_schema, &answer);
 	vec_fini(&l->tasks);
 	free(l);
 }

@@ -4,6 +4,7 @@
 #include <linux/if_arp.h>
 #include <stdio.h>
 
+#include "base/io.h"
 #include "base/mem.h"
 #include "control/agent/oci/spec.h"
 #include "control/features/door/node/door.h"
@@ -19,10 +20,7 @@ static void add(struct doctor_report *r, int severity, const char *check, const 
 static void add(struct doctor_report *r, int severity, const char *check, const char *mend, const char *fmt, ...)
 {
 	char text[512];
-	va_list ap;
-	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	va_end(ap);
+	FORMAT_ARGS(text, fmt);
 	*LIST_ADD(&r->problems) = (struct doctor_problem){ severity, xstrdup(check), xstrdup(text), xstrdup(mend) };
 }
 

@@ -544,8 +544,7 @@ static void note_published(struct network *n, const struct dp_delta *d)
 {
 	if (d->snapshot)
 		forget_published(n);
-	for (size_t i = 0; i < d->changes.n; i++) {
-		const struct dp_change *c = &d->changes.v[i];
+	LIST_EACH(&d->changes, const struct dp_change, c) {
 		if (c->kind != DP_SERVICE || !c->service)
 			continue;
 		CLEAN_FREE char *key = xasprintf("%s %s", c->service->id.s, c->service->network.s);
@@ -635,8 +634,7 @@ void network_attach(struct network *n, const struct md_task *t, int pid, int udp
 	/* A task without networks is attached to the node's local network, which has a route out. */
 	if (!t->spec.networks.n && !(t->spec.attachment && t->spec.attachment->no_network))
 		(void)LIST_ADD(&a->nets);
-	for (size_t i = 0; i < t->endpoint.ports.n; i++) {
-		const struct md_port *p = &t->endpoint.ports.v[i];
+	LIST_EACH(&t->endpoint.ports, const struct md_port, p) {
 		a->publishes |= p->mode == MD_PUBLISH_HOST && (!p->host_ip || strchr(p->host_ip, ':'));
 		if (p->mode != MD_PUBLISH_HOST || md_port_is_bound(p)) /* the agent makes a service for bound ones */
 			continue;

@@ -98,11 +98,9 @@ static void take_leader(struct session *s, const struct wire_welcome *w)
 	s->leader = w->leader;
 	if (!ID_EQ(w->leader, m->st.node) || (m->manager && manager_leads(m->manager)))
 		return;
-	for (size_t i = 0; i < w->managers.n; i++) {
-		const struct wire_manager *x = &w->managers.v[i];
+	LIST_EACH(&w->managers, const struct wire_manager, x)
 		if (ID_EQ(x->node, w->leader) && x->addr && !streq(x->addr, m->st.announced))
 			snprintf(s->original, sizeof(s->original), "%s", x->addr);
-	}
 }
 
 static void on_clone_manager_closed(void *arg)
@@ -164,10 +162,9 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 static void apply_tasks(struct session *s, struct wire_assign *a)
 {
 	struct agent *agent = s->m->agent;
-	for (size_t i = 0; i < a->tasks.n; i++) {
-		const struct wire_task *w = &a->tasks.v[i];
-		const struct md_secret **secrets = xcalloc(w->secrets.n, sizeof(*secrets));
-		const struct md_config **configs = xcalloc(w->configs.n, sizeof(*configs));
+	LIST_EACH(&a->tasks, const struct wire_task, w) {
+		CLEAN_FREE const struct md_secret **secrets = xcalloc(w->secrets.n, sizeof(*secrets));
+		CLEAN_FREE const struct md_config **configs = xcalloc(w->configs.n, sizeof(*configs));
 		for (size_t k = 0; k < w->secrets.n; k++)
 			secrets[k] = &w->secrets.v[k];
 		for (size_t k = 0; k < w->configs.n; k++)
@@ -182,8 +179,6 @@ static void apply_tasks(struct session *s, struct wire_assign *a)
 		for (size_t k = 0; k < w->task.spec.networks.n; k++)
 			deps.host_network |= streq(w->task.spec.networks.v[k].target, "host");
 		agent_assign(agent, &w->task, &deps);
-		free(secrets);
-		free(configs);
 	}
 	for (size_t i = 0; i < a->removed.n; i++) {
 		agent_remove(agent, a->removed.v[i]);
@@ -461,14 +456,13 @@ static void add_probed(struct wire_status *st, const char *node, enum dp_answer 
 /* The leader forgets what the probes said after three heartbeats. */
 static void beat(struct session *s)
 {
-	struct wire_status st = { 0 };
+	SCH_LOCAL(wire_status, st);
 	s->unanswered++;
 	send_message(s, WIRE_HEARTBEAT, NULL);
 	MAP_FOREACH(&s->probed, e)
 		add_probed(&st, e->key, (enum dp_answer)(uintptr_t)e->value);
 	if (s->probed.count)
 		send_message(s, WIRE_STATUS, &st);
-	sch_clear(&wire_status_schema, &st);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -589,21 +583,19 @@ void session_status(struct session *s, const char *task, const struct md_task_st
 	sch_free(&md_task_status_schema, map_put(&s->statuses, task, sch_dup(&md_task_status_schema, st)));
 	if (!s->welcomed)
 		return;
-	struct wire_status one = { 0 };
+	SCH_LOCAL(wire_status, one);
 	struct wire_task_status *t = LIST_ADD(&one.tasks);
 	mesh_id_set(t->task.s, task);
 	sch_copy(&md_task_status_schema, &t->status, st);
 	send_message(s, WIRE_STATUS, &one);
-	sch_clear(&wire_status_schema, &one);
 }
 
 void session_called(struct session *s, const char *service)
 {
-	struct wire_status st = { 0 };
+	SCH_LOCAL(wire_status, st);
 	strs_add(&st.called, service);
 	if (s->welcomed)
 		send_message(s, WIRE_STATUS, &st);
-	sch_clear(&wire_status_schema, &st);
 }
 
 void session_probed(struct session *s, const char *node, enum dp_answer is)
@@ -616,12 +608,11 @@ void session_probed(struct session *s, const char *node, enum dp_answer is)
 		map_del(&s->probed, node);
 		return;
 	}
-	struct wire_status st = { 0 };
+	SCH_LOCAL(wire_status, st);
 	map_put(&s->probed, node, (void *)(uintptr_t)is);
 	add_probed(&st, node, is);
 	if (s->welcomed)
 		send_message(s, WIRE_STATUS, &st);
-	sch_clear(&wire_status_schema, &st);
 }
 
 void session_applied(struct session *s, uint64_t version)

@@ -173,7 +173,7 @@ static bool names_a_map(const char *tag)
 int md_log_tag(const struct md_driver *d, const struct md_log_source *s, char **out, struct mesh_err *err)
 {
 	CLEAN_FREE char *tag = xstrdup(*option(d, "tag") ? option(d, "tag") : "{{.ID}}");
-	struct buf b = { 0 };
+	CLEAN_BUF struct buf b = { 0 };
 	/* Docker's ExtraAttributes is a method with one argument; here it is a field. */
 	for (char *call; (call = strstr(tag, ".ExtraAttributes nil"));)
 		memset(call + strlen(".ExtraAttributes "), ' ', 3);
@@ -181,7 +181,6 @@ int md_log_tag(const struct md_driver *d, const struct md_log_source *s, char **
 	int rc = template_run(tag, fields, !names_a_map(tag), &b, err);
 	json_decref(fields);
 	*out = rc ? NULL : xstrndup(buf_str(&b), b.len < TAG_MAX ? b.len : TAG_MAX);
-	buf_fini(&b);
 	return rc ? mesh_wrap(err, MESH_E_INVALID, "log option tag (it has .ID, .FullID, .Name, .ImageName and others)")
 	          : 0;
 }
@@ -189,9 +188,8 @@ int md_log_tag(const struct md_driver *d, const struct md_log_source *s, char **
 int md_log_source_check(const struct md_driver *d, struct mesh_err *err)
 {
 	const struct md_log_source s = { .id = "0", .name = "web.1.0", .image = "image:1", .image_id = "sha256:0" };
-	struct str_map chosen = { 0 };
+	CLEAN_SMAP struct str_map chosen = { 0 };
 	CLEAN_FREE char *tag = NULL;
 	int rc = md_log_attributes(d, &s, &chosen, err);
-	smap_clear(&chosen);
 	return rc ? rc : md_log_tag(d, &s, &tag, err);
 }

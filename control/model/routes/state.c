@@ -70,11 +70,7 @@ static bool is_own_proxy(const struct dp_endpoint *e, const node_id *self)
 
 static void index_endpoint(struct door_state *s, struct dp_endpoint *e)
 {
-	struct map *tasks = map_get(&s->by_service, e->service.s);
-	if (!tasks) {
-		tasks = XNEW(struct map);
-		map_put(&s->by_service, e->service.s, tasks);
-	}
+	struct map *tasks = MAP_ENSURE(&s->by_service, e->service.s, struct map);
 	map_put(tasks, e->task.s, e);
 }
 
@@ -117,13 +113,10 @@ static void find_address(struct door_state *s, const node_id *self)
 static unsigned follow_net(struct door_state *s, const struct dp_delta *net)
 {
 	unsigned changed = 0;
-	for (size_t i = 0; i < net->changes.n; i++) {
-		const struct dp_change *c = &net->changes.v[i];
+	LIST_EACH(&net->changes, const struct dp_change, c)
 		if (c->kind == DP_NETWORK && c->network)
 			changed |= follow_network(s, c->network, c->del);
-	}
-	for (size_t i = 0; i < net->changes.n; i++) {
-		const struct dp_change *c = &net->changes.v[i];
+	LIST_EACH(&net->changes, const struct dp_change, c) {
 		if (c->kind == DP_ENDPOINT && c->endpoint)
 			changed |= follow_endpoint(s, c->endpoint, c->del, &net->self);
 		if (c->kind == DP_BANS && c->bans) {

@@ -39,9 +39,7 @@ void tls_server_keys_free(struct tls_server_keys *k)
 {
 	if (!k)
 		return;
-	MAP_FOREACH(&k->by_addr, e)
-		key_free(e->value);
-	map_fini(&k->by_addr);
+	map_fini_with(&k->by_addr, key_free);
 	free(k);
 }
 

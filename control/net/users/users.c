@@ -126,8 +126,7 @@ int users_find(const struct md_cluster *c, const void *cert, size_t n, int64_t n
 	int rc = x509_parse(cert, n, &info, err);
 	if (rc)
 		return rc;
-	for (size_t i = 0; i < c->users.n; i++) {
-		const struct md_user *p = &c->users.v[i];
+	LIST_EACH(&c->users, const struct md_user, p) {
 		if (p->key.n != info.spki.n || memcmp(p->key.p, info.spki.p, info.spki.n) != 0)
 			continue;
 		if (p->old_root && !c->root_rotation_in_progress && now_ns < p->expires_at)

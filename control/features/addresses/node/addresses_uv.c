@@ -56,9 +56,7 @@ static void unref(struct addresses *a)
 {
 	if (--a->users)
 		return;
-	MAP_FOREACH(&a->entries, x)
-		entry_free(x->value);
-	map_fini(&a->entries);
+	map_fini_with(&a->entries, entry_free);
 	clear_states(a);
 	free(a);
 }
@@ -149,8 +147,7 @@ static void follow_program(struct addresses *a)
 {
 	MAP_FOREACH(&a->entries, x)
 		((struct entry *)x->value)->is = (struct word){ 0 };
-	for (size_t i = 0; i < a->states.n; i++) {
-		const struct dp_address_status *st = &a->states.v[i];
+	LIST_EACH(&a->states, const struct dp_address_status, st) {
 		if (st->state != DP_ADDRESS_HELD || !st->addr)
 			continue;
 		struct entry *e = map_get(&a->entries, st->addr);
@@ -202,8 +199,7 @@ void addresses_follow(struct addresses *a, const struct dp_address_status *v, si
 
 void addresses_describe(const struct addresses *a, struct md_node_description *d)
 {
-	for (size_t i = 0; i < a->states.n; i++) {
-		const struct dp_address_status *st = &a->states.v[i];
+	LIST_EACH(&a->states, const struct dp_address_status, st) {
 		const struct entry *e = st->addr ? map_get(&a->entries, st->addr) : NULL;
 		sch_copy(&dp_address_status_schema, LIST_ADD(&d->addresses), st);
 		if (e && e->error)

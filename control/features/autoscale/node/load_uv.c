@@ -203,11 +203,7 @@ static bool on_container(void *arg, const struct agent_container *c)
 
 static void count_connects(struct loads *l, const struct dp_service_stats *s, struct map *sums)
 {
-	struct connects *c = map_get(sums, s->id.s);
-	if (!c) {
-		c = XNEW(struct connects);
-		map_put(sums, s->id.s, c);
-	}
+	struct connects *c = MAP_ENSURE(sums, s->id.s, struct connects);
 	for (size_t i = 0; i < s->backends.n; i++) {
 		if (!s->backends.v[i].local)
 			continue;
@@ -274,9 +270,8 @@ static bool worth_saying(const struct sent *s, const struct wire_load *l, int64_
 
 static void report(struct loads *l, int64_t now)
 {
-	struct wire_loads news = { 0 };
-	for (size_t i = 0; i < l->last.services.n; i++) {
-		const struct wire_load *load = &l->last.services.v[i];
+	SCH_LOCAL(wire_loads, news);
+	LIST_EACH(&l->last.services, const struct wire_load, load) {
 		struct sent *s = map_get(&l->sent, load->service.s);
 		if (!worth_saying(s, load, now))
 			continue;
@@ -290,7 +285,6 @@ static void report(struct loads *l, int64_t now)
 	if (news.services.n && !rpc_leader_send(l->env.leader, WIRE_LOAD, &news))
 		MAP_FOREACH(&l->sent, e) /* nobody listens: a new manager is told all */
 			((struct sent *)e->value)->at = 0;
-	sch_clear(&wire_loads_schema, &news);
 }
 
 static struct wire_load *load_of(struct wire_loads *l, const service_id *service)
@@ -370,8 +364,7 @@ void loads_write(const struct loads *l, struct jw *w)
 static void family(struct buf *b, const struct loads *l, const char *name, const char *help, size_t field, double unit)
 {
 	prom_family(b, name, "gauge", help);
-	for (size_t i = 0; i < l->last.services.n; i++) {
-		const struct wire_load *v = &l->last.services.v[i];
+	LIST_EACH(&l->last.services, const struct wire_load, v) {
 		uint64_t n;
 		memcpy(&n, (const char *)v + field, sizeof(n));
 		prom_f64(b, name, (double)n / unit, "service", map_get(&l->names, v->service.s), PROM_END);

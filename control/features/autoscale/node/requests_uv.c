@@ -74,9 +74,8 @@ static bool worth_saying(const struct sent *s, const struct wire_requests *is, i
 
 static void report(struct requests *r, int64_t now)
 {
-	struct wire_loads news = { 0 };
-	for (size_t i = 0; i < r->last.requests.n; i++) {
-		const struct wire_requests *is = &r->last.requests.v[i];
+	SCH_LOCAL(wire_loads, news);
+	LIST_EACH(&r->last.requests, const struct wire_requests, is) {
 		struct sent *s = map_get(&r->sent, is->service.s);
 		if (!worth_saying(s, is, now))
 			continue;
@@ -91,7 +90,6 @@ static void report(struct requests *r, int64_t now)
 	if (news.requests.n && !rpc_leader_send(r->env.leader, WIRE_LOAD, &news))
 		MAP_FOREACH(&r->sent, e) /* nobody listens: a new manager is told all */
 			((struct sent *)e->value)->at = 0;
-	sch_clear(&wire_loads_schema, &news);
 }
 
 static void on_look(uv_timer_t *t)

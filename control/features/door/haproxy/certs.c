@@ -158,8 +158,6 @@ void door_certs_plan(struct door_want *w, const struct door_state *s, const stru
 
 void door_certs_fini(struct map *certs)
 {
-	MAP_FOREACH(certs, e)
-		pem_free(e->value);
-	map_fini(certs);
+	map_fini_with(certs, pem_free);
 	*certs = (struct map){ 0 };
 }

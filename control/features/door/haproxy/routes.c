@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/io.h"
 #include "control/features/door/haproxy/backends.h"
 
 #define KEY_MAX 640
@@ -48,10 +49,7 @@ static bool is_word(const char *s, const char *characters, size_t max)
 static MESH_PRINTF(3, 4) bool put(struct build *b, const char *value, const char *fmt, ...)
 {
 	char key[KEY_MAX];
-	va_list ap;
-	va_start(ap, fmt);
-	vsnprintf(key, sizeof(key), fmt, ap);
-	va_end(ap);
+	FORMAT_ARGS(key, fmt);
 	if (map_has(&b->entries, key))
 		return false;
 	map_put(&b->entries, key, xstrdup(value));

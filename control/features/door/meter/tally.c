@@ -77,8 +77,7 @@ void tally_follow(struct tally *t, bool snapshot, const struct door_delta *d)
 		forget_routes(t);
 		t->whole = t->changed = true;
 	}
-	for (size_t i = 0; i < d->changes.n; i++) {
-		const struct door_change *c = &d->changes.v[i];
+	LIST_EACH(&d->changes, const struct door_change, c) {
 		if (c->kind != DOOR_ROUTE || !c->route)
 			continue;
 		sch_free(&door_route_schema, map_del(&t->routes, c->route->service.s));
@@ -95,10 +94,8 @@ static void mark(struct tally *t, const char *host, const service_id *service, c
 	if (!r)
 		return;
 	r->routed = true;
-	if (service_name && !streq(r->service_name, service_name)) {
-		free(r->service_name);
-		r->service_name = xstrdup(service_name);
-	}
+	if (service_name && !streq(r->service_name, service_name))
+		str_set(&r->service_name, service_name);
 }
 
 static void match_routes(struct tally *t)
@@ -162,11 +159,7 @@ static void count_code(struct row *r, uint32_t code)
 
 static void count_demand(struct tally *t, const struct row *r, uint32_t ms)
 {
-	struct demand *d = map_get(&t->demands, r->service.s);
-	if (!d) {
-		d = XNEW(struct demand);
-		map_put(&t->demands, r->service.s, d);
-	}
+	struct demand *d = MAP_ENSURE(&t->demands, r->service.s, struct demand);
 	d->count++;
 	d->ms += ms;
 }

@@ -29,8 +29,7 @@ static uint32_t listened_port(const struct md_task *t, uint32_t usual)
 {
 	uint32_t port = 0;
 	size_t n = 0;
-	for (size_t i = 0; i < t->status.listens.n; i++) {
-		const struct md_port *p = &t->status.listens.v[i];
+	LIST_EACH(&t->status.listens, const struct md_port, p) {
 		if (p->protocol == MD_PROTO_UDP || p->target > UINT16_MAX)
 			continue;
 		if (p->target == usual)

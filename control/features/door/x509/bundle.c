@@ -44,8 +44,7 @@ static bool is_key(const struct pem_block *b)
 static int find_key(const struct pem_blocks *all, const struct pem_block **out, struct mesh_err *err)
 {
 	*out = NULL;
-	for (size_t i = 0; i < all->list.n; i++) {
-		const struct pem_block *b = &all->list.v[i];
+	LIST_EACH(&all->list, const struct pem_block, b) {
 		if (is_key(b) && *out && !bytes_equal(&b->der, &(*out)->der))
 			return INVALID(err, "it has more than one private key");
 		if (is_key(b))
@@ -104,8 +103,7 @@ static int public_of(const struct pem_block *key, struct spki *out, struct mesh_
 
 static int read_certs(const struct pem_blocks *all, struct certs *out, struct mesh_err *err)
 {
-	for (size_t i = 0; i < all->list.n; i++) {
-		const struct pem_block *b = &all->list.v[i];
+	LIST_EACH(&all->list, const struct pem_block, b) {
 		if (!streq(b->label, PEM_CERTIFICATE))
 			continue;
 		if (out->n == CERTS_MAX)

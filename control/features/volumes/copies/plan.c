@@ -329,8 +329,7 @@ void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const str
 {
 	struct md_volume_uses u;
 	md_task_volume_uses(c->service, c->task, &u);
-	for (size_t i = 0; i < u.use.n; i++) {
-		const struct md_volume_use *use = &u.use.v[i];
+	LIST_EACH(&u.use, const struct md_volume_use, use) {
 		const struct ask a = { tx, c, use->name, volume_get(tx, use->name) };
 		const char *home = use->affinity == MD_AFFINITY_REQUIRED ? home_of(&a) : NULL;
 		const struct md_volume_copy *bound = md_volume_copy_of(a.v, c->service->spec.name);

@@ -41,9 +41,7 @@ static void report_free(struct report *p)
 
 void volume_reports_free(struct volume_reports *r)
 {
-	MAP_FOREACH(&r->nodes, e)
-		report_free(e->value);
-	map_fini(&r->nodes);
+	map_fini_with(&r->nodes, report_free);
 	free(r);
 }
 
@@ -123,8 +121,7 @@ static int64_t store_time(const struct md_volume_copy *c, const struct wire_volu
 static const char *former_self(const struct store_tx *tx, const struct md_volume *v, const struct wire_volume *w,
                                const struct md_node *n)
 {
-	for (size_t i = 0; i < v->copies.n; i++) {
-		const struct md_volume_copy *c = &v->copies.v[i];
+	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
 		const struct md_node *was = store_tx_get(tx, STORE_NODE, c->node.s);
 		if (c->reported && c->created_at == w->created_at && streq(c->hostname, n->description.hostname) &&
 		    (!was || (was->status.state != MD_NODE_READY && was->meta.created_at < n->meta.created_at)))

@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/io.h"
 #include "control/features/volumes/helpers/xattrs.h"
 
 #define RESERVE_MAX (1ull << 30)
@@ -25,13 +26,10 @@ void tree_stop(enum volume_exit status, const char *format, ...)
 {
 	char text[600];
 	int child;
-	va_list ap;
 	if (status == VOLUME_EXIT_CUT && other_end && waitpid(other_end, &child, 0) > 0 && WIFEXITED(child) &&
 	    WEXITSTATUS(child))
 		_exit(WEXITSTATUS(child));
-	va_start(ap, format);
-	vsnprintf(text, sizeof(text), format, ap);
-	va_end(ap);
+	FORMAT_ARGS(text, format);
 	for (char *p = text; *p; p++) /* names of files may have any bytes */
 		if ((unsigned char)*p < ' ' || *p == 0x7f)
 			*p = '?';

@@ -15,9 +15,7 @@ static void heard_free(struct mover_heard *h)
 
 void mover_fini(struct mover *mv)
 {
-	MAP_FOREACH(&mv->heard, e)
-		heard_free(e->value);
-	map_fini(&mv->heard);
+	map_fini_with(&mv->heard, heard_free);
 	vec_fini(&mv->ids);
 }
 

@@ -53,8 +53,7 @@ void move_orders_init(struct map *out, const struct store *s)
 {
 	*out = (struct map){ 0 };
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
-		for (size_t i = 0; i < v->copies.n; i++) {
-			const struct md_volume_copy *c = &v->copies.v[i];
+		LIST_EACH(&v->copies, const struct md_volume_copy, c) {
 			if (is_needed(s, v->name, c))
 				strs_add(&list_of(out, c->node.s)->kept, v->name);
 			else if (c->old)

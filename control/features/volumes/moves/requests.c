@@ -132,12 +132,11 @@ int move_request(struct store_tx *tx, const char *volume, const struct md_node *
 		return 0;
 	}
 	struct move_group g;
-	struct str_list one = { 0 };
+	CLEAN_STRS struct str_list one = { 0 };
 	strs_add(&one, volume);
 	move_group_init(&g, tx, c->node.s, &one);
 	int rc = begin(tx, &g, to, id, err);
 	move_group_fini(&g);
-	strs_clear(&one);
 	return rc ? mesh_wrap(err, rc, "cannot move volume %s", volume) : 0;
 }
 

@@ -98,12 +98,6 @@ struct volume_install {
 	struct mesh_err err;
 };
 
-static int sync_dir(const char *path, struct mesh_err *err)
-{
-	CLEAN_CLOSE int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	return fd < 0 || fsync(fd) ? mesh_fail(err, -errno, "cannot write '%s'", path) : 0;
-}
-
 /* Leaves in the copy's folder what a volume has. The pool's links would count as names of the files. */
 static int prepare_one(const char *folder, const struct agent_volume *v, struct mesh_err *err)
 {
@@ -147,7 +141,7 @@ static int rename_one(struct agent *a, const char *folder, const char *name, str
 static void sync_run(struct work *w)
 {
 	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
-	in->rc = sync_dir(agent_of(w)->volumes_dir, &in->err);
+	in->rc = fs_sync_dir(agent_of(w)->volumes_dir, &in->err);
 }
 
 static void install_end(struct work *w, int status)

@@ -325,8 +325,7 @@ void receivers_follow(struct transfers *t)
 			volume_install_cancel(r->install);
 		maybe_free(r);
 	}
-	for (size_t i = 0; i < t->orders.moves.n; i++) {
-		const struct wire_move *o = &t->orders.moves.v[i];
+	LIST_EACH(&t->orders.moves, const struct wire_move, o) {
 		const struct receiver *r = find(t, o);
 		if (r) /* a new leader has not heard it */
 			report(r);

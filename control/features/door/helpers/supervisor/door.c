@@ -21,6 +21,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
+#include "base/io.h"
 #include "control/features/door/helpers/supervisor/child.h"
 
 #define LOOK_MS 2000    /* between looks at the program's file and the control socket's name */
@@ -49,13 +51,6 @@ struct door {
 	struct child_words words;
 	char why[CHILD_WHY_MAX]; /* none runs */
 };
-
-static int64_t now_ms(void)
-{
-	struct timespec t;
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
 
 static void hang_up(struct door *d)
 {
@@ -93,7 +88,7 @@ static void read_errors(struct door *d)
 static void be_down(struct door *d, const char *why)
 {
 	snprintf(d->why, sizeof(d->why), "%s", why);
-	d->restart_at = now_ms() + d->pause;
+	d->restart_at = clock_mono_ms() + d->pause;
 	d->pause = !d->pause ? PAUSE_MIN_MS : d->pause * 2 > PAUSE_MAX_MS ? PAUSE_MAX_MS : d->pause * 2;
 	tell(d, "down", d->why);
 }
@@ -117,7 +112,7 @@ static void start(struct door *d)
 	d->words = (struct child_words){ 0 };
 	d->asked = d->wanted;
 	d->wanted = false;
-	d->start_limit = now_ms() + START_MS;
+	d->start_limit = clock_mono_ms() + START_MS;
 	if (stat(d->program, &d->next_file))
 		d->next_file = (struct stat){ 0 };
 	d->starting = child_start(&d->setup, &d->ready);
@@ -158,7 +153,7 @@ static void on_ready(struct door *d)
 	d->current = d->starting;
 	d->starting = 0;
 	d->file = d->next_file;
-	d->since = now_ms();
+	d->since = clock_mono_ms();
 	d->generation++;
 	tell_generation(d, d->asked ? "loaded" : "up");
 	d->asked = false;
@@ -173,7 +168,7 @@ static void on_ended(struct door *d, pid_t pid, int status)
 		not_started(d, why);
 	} else if (pid == d->current) {
 		d->current = 0;
-		if (now_ms() - d->since >= STEADY_MS)
+		if (clock_mono_ms() - d->since >= STEADY_MS)
 			d->pause = 0;
 		be_down(d, why);
 	}
@@ -276,12 +271,8 @@ static bool take_lock(void)
 /* A socket for HAProxy's group, which the directory gives it. */
 static bool listen_at(int fd, const char *name)
 {
-	struct sockaddr_un at = { AF_UNIX };
-	snprintf(at.sun_path, sizeof(at.sun_path), "%s", name);
-	(void)unlink(name); /* of an earlier process */
-	int s = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	return s >= 0 && !bind(s, (struct sockaddr *)&at, sizeof(at)) && !chmod(name, 0660) && !listen(s, INT_MAX) &&
-	       dup2(s, fd) == fd && !close(s);
+	int s = listen_unix(name, INT_MAX);
+	return s >= 0 && !chmod(name, 0660) && dup2(s, fd) == fd && !close(s);
 }
 
 static bool set_up(struct door *d, const char *dir)
@@ -311,9 +302,9 @@ static bool set_up(struct door *d, const char *dir)
 static bool is_outdated(struct door *d)
 {
 	struct stat now;
-	if (!d->current || now_ms() < d->look_at)
+	if (!d->current || clock_mono_ms() < d->look_at)
 		return false;
-	d->look_at = now_ms() + LOOK_MS;
+	d->look_at = clock_mono_ms() + LOOK_MS;
 	return !stat(d->program, &now) &&
 	       (now.st_dev != d->file.st_dev || now.st_ino != d->file.st_ino || now.st_mtime != d->file.st_mtime);
 }
@@ -322,13 +313,15 @@ static bool is_outdated(struct door *d)
 static int step(struct door *d)
 {
 	bool restarts = !d->current && d->program[0];
-	if (!d->starting && (d->wanted || (restarts && now_ms() >= d->restart_at) || is_outdated(d)))
+	if (!d->starting && (d->wanted || (restarts && clock_mono_ms() >= d->restart_at) || is_outdated(d)))
 		start(d);
-	if (d->starting && now_ms() >= d->start_limit) {
+	if (d->starting && clock_mono_ms() >= d->start_limit) {
 		kill(d->starting, SIGKILL);
 		not_started(d, "it did not answer within two minutes");
 	}
-	int64_t left = d->starting ? d->start_limit - now_ms() : restarts ? d->restart_at - now_ms() : LOOK_MS;
+	int64_t left = d->starting ? d->start_limit - clock_mono_ms()
+	               : restarts  ? d->restart_at - clock_mono_ms()
+	                           : LOOK_MS;
 	return left < 0 ? 0 : left < LOOK_MS ? (int)left : LOOK_MS;
 }
 
