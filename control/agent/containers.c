@@ -14,7 +14,6 @@
 #include "control/agent/task/pause.h"
 #include "control/agent/task/supervise.h"
 #include "control/agent/task/table.h"
-#include "control/agent/task/view.h"
 
 void agent_each_container(struct agent *a, bool all, bool (*fn)(void *arg, const struct agent_container *c), void *arg)
 {

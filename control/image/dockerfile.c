@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: finds the images that a Dockerfile builds on, and what in it is meant for BuildKit. Pure. */
-#include <ctype.h>
 
 #include "control/image/images_int.h"
 

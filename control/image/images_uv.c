@@ -3,7 +3,6 @@
 #include "control/image/images_int.h"
 
 #include <errno.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <sys/stat.h>
 

@@ -2,7 +2,6 @@
 #include "control/model/json.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <math.h>
 #include <stdio.h>
 #include <strings.h>

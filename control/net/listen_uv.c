@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: listeners: accept connections, and hold them until their certificates are verified. */
-#include <stdio.h>
 
 #include "base/log.h"
 #include "base/mem.h"

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Compares the published ports, and the one that the proxy calls, with the sockets that listen in the tasks. */
-#include <stdio.h>
 
 #include "base/net/ip_addr.h"
 #include "control/features/door/routes/port.h"

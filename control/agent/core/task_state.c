@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/core/task_state.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "base/io.h"

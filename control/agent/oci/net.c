@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Role: a container's /etc/hosts and /etc/resolv.conf, as docker writes them. */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/net/ip_addr.h"

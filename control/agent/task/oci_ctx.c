@@ -7,7 +7,6 @@
 #include <sys/utsname.h>
 
 #include "control/agent/core/agent_state.h"
-#include "control/agent/volume/volume.h"
 #include "control/blocking/remote.h"
 
 static int volume_cb(void *arg, const struct md_mount *m, struct oci_volume *out, struct mesh_err *err)

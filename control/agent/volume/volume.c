@@ -10,7 +10,6 @@
 #include "base/log.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/holds.h"
-#include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_keep.h"
 #include "control/agent/volume/volume_options.h"
 #include "control/blocking/remote.h"

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* docker cp and docker export: a container's files as tar archives, passed on at the speed of the slower side. */
-#include <inttypes.h>
 #include <sys/stat.h>
 
 #include "base/base64.h"

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Filters of the container list and of prune. */
-#include <stdio.h>
 
 #include "base/clock.h"
 #include "base/mem.h"

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* This node's containers: tasks of services and standalone containers. */
-#include <ctype.h>
 #include <stdio.h>
 #include <strings.h>
 
@@ -13,7 +12,6 @@
 #include "control/agent/task/pause.h"
 #include "control/api/common/logs.h"
 #include "control/api/engine/containers.h"
-#include "control/api/engine/standalone_networks.h"
 #include "control/model/host_config.h"
 
 bool req_container(struct req *r, struct agent_container *out)

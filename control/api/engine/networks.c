@@ -3,7 +3,6 @@
  * Networks: overlay networks from the store, this node's own (standalone_networks.c), and the engine's built-in names: host,
  * none.
  */
-#include <stdio.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
@@ -24,7 +23,6 @@
 #include "control/model/builtin_networks.h"
 #include "control/model/ipam.h"
 #include "control/model/labels.h"
-#include "control/model/wire.h"
 
 /* ---- built-in names -------------------------------------------------------------------------- */
 

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The requests that create, start, restart and rename standalone containers. The agent carries them out. */
-#include <stdio.h>
 #include <strings.h>
 #include <sys/utsname.h>
 

@@ -7,7 +7,6 @@
 #include "base/base64.h"
 #include "base/device/device.h"
 #include "base/mem.h"
-#include "control/agent/agent.h"
 #include "control/agent/oci/spec.h"
 #include "control/api/common/body.h"
 #include "control/api/engine/run_limits.h"

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* docker build, for either version of the builder, with the context as an archive: converts the request to arguments of buildah. */
-#include <stdio.h>
 #include <sys/param.h>
 #include <sys/resource.h>
 

@@ -4,7 +4,6 @@
  * the descriptor; which process it is, the kernel knows. The client may talk to us through another process, or from
  * another machine, so it also says which file it means.
  */
-#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>

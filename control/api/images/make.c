@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Answers docker commit, import, save and push. */
-#include <stdio.h>
 
 #include "base/mem.h"
 #include "control/agent/containers.h"

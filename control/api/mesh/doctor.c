@@ -12,7 +12,6 @@
 #include "control/doctor/routes.h"
 #include "control/doctor/volumes.h"
 #include "control/model/replace.h"
-#include "dataplane/dp.h"
 
 #define DOCTOR_MS 20000
 

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* POST /_mesh/networks/{id}/update: turns IPv6 of the ingress network on or off while services run. */
-#include "base/mem.h"
 #include "control/api/mesh/handlers.h"
 #include "control/manager/allocator/allocator.h"
 

@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/mem.h"
 #include "control/api/common/filters.h"
 #include "control/api/swarm/handlers.h"
 #include "control/manager/orchestrator/members.h"

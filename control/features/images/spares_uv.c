@@ -6,7 +6,6 @@
 #include "control/features/images/needed.h"
 #include "control/features/images/spare.h"
 #include "control/loop/handle_uv.h"
-#include "control/rpc/ask.h"
 
 #define SOON_MS 3000 /* tasks fetch their images first, and that may be the second copy */
 #define EVERY_MS 30000

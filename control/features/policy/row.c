@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "control/features/policy/check.h"
 #include "control/features/policy/rules.h"
-#include "control/manager/dispatcher/world.h"
 #include "control/model/labels.h"
 
 /* One direction of a service's rules, and where its words go. */

@@ -3,9 +3,7 @@
 #include "base/io.h"
 #include "control/helpers/tar/tar_int.h"
 
-#include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

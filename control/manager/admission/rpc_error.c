@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/admission/rpc_error.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-
 #include "base/io.h"
 
 int api_rpc_fail(struct mesh_err *err, int code, const char *grpc, const char *fmt, ...)

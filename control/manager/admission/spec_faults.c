@@ -2,8 +2,6 @@
 #include "control/manager/admission/spec_faults.h"
 
 #include <ctype.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <strings.h>
 
 #include "base/device/device.h"

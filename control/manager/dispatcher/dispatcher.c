@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Follows the store and the sessions of nodes, and keeps the objects that nodes are to have. */
-#include <stdio.h>
 
 #include "control/manager/allocator/former.h"
 #include "control/manager/dispatcher/dispatcher_int.h"

@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "base/mem.h"
 #include "control/manager/raft/crc32c.h"
 #include "control/manager/raft/wal_impl.h"
 

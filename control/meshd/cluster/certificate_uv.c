@@ -3,7 +3,6 @@
  * The certificate is renewed when half of its life is over, and when another root signs. Workers learn the
  * trusted roots from the leader's welcome, managers from the store.
  */
-#include <stdio.h>
 #include <sys/param.h>
 
 #include "base/clock.h"

@@ -15,7 +15,6 @@
 #include "control/meshd/cluster/role.h"
 #include "control/meshd/manager/lost_log.h"
 #include "control/meshd/manager/manager_int.h"
-#include "control/net/seal.h"
 
 #define PREFIX "SWMKEY-1-"
 

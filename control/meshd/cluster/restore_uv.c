@@ -3,7 +3,6 @@
  * Nothing changes before the whole backup was read and verified. The new manager takes the place of the one that
  * was at its address, if there was one: other nodes then find it as they found that.
  */
-#include <stdio.h>
 
 #include "base/clock.h"
 #include "base/log.h"

@@ -3,7 +3,6 @@
  * Tells nodes which others have an image. The leader asks all nodes, once for all who want the same image at a time.
  * If none has it, the first who asked gets it from the registry, and the others wait for that node.
  */
-#include "base/log.h"
 #include "base/mem.h"
 #include "control/features/images/needed.h"
 #include "control/meshd/manager/finds.h"

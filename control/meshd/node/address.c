@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include <errno.h>
 #include <ifaddrs.h>
 #include <linux/if_addr.h>
 #include <linux/in6.h>

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A node without tasks of autoscaled services measures nothing. */
-#include <stdio.h>
 #include <time.h>
 #include <unistd.h>
 

@@ -2,7 +2,6 @@
 #include "control/features/door/haproxy/routes.h"
 
 #include <ctype.h>
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "base/io.h"

@@ -2,7 +2,6 @@
 /* The sender of a copy compares its files with the index, sends what differs, and writes the next index. */
 #include <fcntl.h>
 #include <linux/magic.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/random.h>

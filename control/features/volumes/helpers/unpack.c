@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Unpacks a tar archive as the contents of a volume. The new directory is the root meanwhile, so no link leads outside. */
-#include <fcntl.h>
-#include <stdlib.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
