@@ -82,3 +82,10 @@ int base64url_decode(const char *text, struct bytes *out)
 {
 	return decode(text, true, out);
 }
+
+char *base64url_dup(const void *p, size_t n)
+{
+	char *text = base64_dup(p, n, true);
+	text[strcspn(text, "=")] = 0;
+	return text;
+}

@@ -15,3 +15,5 @@ int base64_decode(const char *text, struct bytes *out) MESH_MUST_CHECK;
 int base64url_decode(const char *text, struct bytes *out) MESH_MUST_CHECK;
 /* Appends what text stands for, in either alphabet. It skips white space and stops at any other invalid character. */
 void base64_decode_lenient(const char *text, struct buf *out);
+/* The form for URLs, without padding. */
+char *base64url_dup(const void *p, size_t n);

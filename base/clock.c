@@ -21,6 +21,11 @@ int64_t clock_wall_ns(void)
 	return read_clock(CLOCK_REALTIME);
 }
 
+int64_t clock_thread_ns(void)
+{
+	return read_clock(CLOCK_THREAD_CPUTIME_ID);
+}
+
 int64_t clock_mono_ns(void)
 {
 	return read_clock(CLOCK_MONOTONIC);

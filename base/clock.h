@@ -16,6 +16,7 @@
 /* Only code with side effects reads the clocks; decisions get the time as a parameter. */
 int64_t clock_wall_ns(void);
 int64_t clock_mono_ns(void);
+int64_t clock_thread_ns(void); /* the CPU time of this thread */
 static inline int64_t clock_mono_ms(void)
 {
 	return clock_mono_ns() / NS_PER_MS;

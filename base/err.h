@@ -57,6 +57,13 @@ int mesh_code_exit(int code);
 
 /* Fills err (may be NULL) and returns code. Appends ": <text of code>" for -errno codes only. */
 int mesh_fail(struct mesh_err *err, int code, const char *fmt, ...) MESH_PRINTF(3, 4);
+/* The same as a value: struct mesh_err err = MESH_ERR(MESH_E_TIMEOUT, "no answer from %s", name); */
+#define MESH_ERR(...)                                                                                                  \
+	({                                                                                                             \
+		struct mesh_err _err = { 0 };                                                                          \
+		mesh_fail(&_err, __VA_ARGS__);                                                                         \
+		_err;                                                                                                  \
+	})
 /* Prefixes err->msg with "fmt: ". Returns err->code, or code when err is NULL. */
 int mesh_wrap(struct mesh_err *err, int code, const char *fmt, ...) MESH_PRINTF(3, 4);
 /* The message of err, or the text of code when err is NULL or empty. Never NULL. */

@@ -43,3 +43,17 @@ char *hex_format(const void *p, size_t n, char *out)
 		snprintf(out + 2 * i, 3, "%02x", ((const unsigned char *)p)[i]);
 	return out;
 }
+
+int receive_fd(int conn)
+{
+	int fd = -1;
+	char byte[64], ctl[CMSG_SPACE(sizeof(int))];
+	struct iovec iov = { byte, sizeof(byte) };
+	struct msghdr m = { .msg_iov = &iov, .msg_iovlen = 1, .msg_control = ctl, .msg_controllen = sizeof(ctl) };
+	if (recvmsg(conn, &m, MSG_CMSG_CLOEXEC) <= 0)
+		return -1;
+	struct cmsghdr *h = CMSG_FIRSTHDR(&m);
+	if (h && h->cmsg_level == SOL_SOCKET && h->cmsg_type == SCM_RIGHTS && h->cmsg_len == CMSG_LEN(sizeof(int)))
+		memcpy(&fd, CMSG_DATA(h), sizeof(fd));
+	return fd;
+}

@@ -13,6 +13,8 @@ int write_all(int fd, const void *p, size_t n) MESH_MUST_CHECK;
 
 /* Returns a non-blocking unix stream socket that listens at path, in place of any file there; -1 with errno. */
 int listen_unix(const char *path, int backlog) MESH_MUST_CHECK;
+/* Reads one short message from a unix socket, and returns the descriptor that came with it, or -1. */
+int receive_fd(int conn) MESH_MUST_CHECK;
 /* Writes 2 * n digits and a NUL, and returns out. */
 char *hex_format(const void *p, size_t n, char *out);
 

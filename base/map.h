@@ -88,11 +88,20 @@ void *map_ensure(struct map *m, const char *key, size_t size);
 		}                                                                                                      \
 		(v)->data[(v)->len++] = (item);                                                                        \
 	} while (0)
+/* Visits the elements by their addresses. The array must not change meanwhile. */
+#define VEC_EACH(v, type, x) for (type *x = (v)->data, *x##_end = x + (v)->len; x != x##_end; x++)
 #define vec_fini(v)                                                                                                    \
 	do {                                                                                                           \
 		free((v)->data);                                                                                       \
 		(v)->data = NULL;                                                                                      \
 		(v)->len = (v)->cap = 0;                                                                               \
+	} while (0)
+/* Calls fn with the address of each element, then vec_fini. */
+#define vec_fini_with(v, fn)                                                                                           \
+	do {                                                                                                           \
+		for (size_t vec_at = 0; vec_at < (v)->len; vec_at++)                                                   \
+			fn(&(v)->data[vec_at]);                                                                        \
+		vec_fini(v);                                                                                           \
 	} while (0)
 /* Removes an element and keeps the order of the others. */
 #define vec_remove(v, i)                                                                                               \

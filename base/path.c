@@ -40,3 +40,9 @@ bool path_same(const char *a, const char *b)
 	CLEAN_FREE char *x = path_in_root(a), *y = path_in_root(b);
 	return streq(x, y);
 }
+
+const char *path_below(const char *path, const char *dir)
+{
+	size_t n = strlen(dir);
+	return !strncmp(path, dir, n) && (!path[n] || path[n] == '/') ? path + n : NULL;
+}

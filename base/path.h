@@ -10,3 +10,5 @@ char *path_clean(const char *path);
 char *path_in_root(const char *path);
 /* Are these one path of a container? */
 bool path_same(const char *a, const char *b);
+/* The rest of path after dir: "" or "/...". NULL: path is not at or below dir. */
+const char *path_below(const char *path, const char *dir);

@@ -126,6 +126,21 @@ void sch_copy(const struct schema *s, void *dst, const void *src)
 		copy_field(&s->fields[i], at(dst, &s->fields[i]), at(src, &s->fields[i]));
 }
 
+void sch_replace(const struct schema *s, void *dst, const void *src)
+{
+	sch_clear(s, dst);
+	sch_copy(s, dst, src);
+}
+
+void sch_list_clear(const struct schema *s, void *list)
+{
+	SCH_LIST(char) *l = list;
+	for (size_t i = 0; i < l->n; i++)
+		sch_clear(s, l->v + i * s->size);
+	free(TAKE(l->v));
+	l->n = 0;
+}
+
 void *sch_dup(const struct schema *s, const void *src)
 {
 	if (!src)
@@ -736,4 +751,10 @@ int sch_enum_parse(const struct sch_enum *e, const char *text)
 		if (e->names[i] && strcmp(e->names[i], text) == 0)
 			return (int)i;
 	return -1;
+}
+
+void strs_put(struct buf *b, const struct str_list *l, const char *between)
+{
+	for (size_t i = 0; i < l->n; i++)
+		buf_printf(b, "%s%s", i ? between : "", l->v[i]);
 }

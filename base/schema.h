@@ -143,6 +143,7 @@ void sch_free(const struct schema *s, void *obj);
 void sch_clear(const struct schema *s, void *obj);
 /* Overwrites dst without clearing it first. */
 void sch_copy(const struct schema *s, void *dst, const void *src);
+void sch_replace(const struct schema *s, void *dst, const void *src); /* clears dst first */
 void *sch_dup(const struct schema *s, const void *src);
 bool sch_equal(const struct schema *s, const void *a, const void *b);
 /* Is every field zero or empty? */
@@ -159,6 +160,8 @@ int sch_decode(const struct schema *s, void *obj, const void *p, size_t n) MESH_
 /* Appends a zeroed element to a SCH_LIST and returns it. size: that of an element. */
 void *sch_list_add(void *list, size_t size);
 #define LIST_ADD(l) ((__typeof__((l)->v))sch_list_add((l), sizeof(*(l)->v)))
+/* Frees a list whose elements have this schema, and leaves it empty. */
+void sch_list_clear(const struct schema *s, void *list);
 
 void strs_add(struct str_list *l, const char *s);
 void strs_addf(struct str_list *l, const char *fmt, ...) MESH_PRINTF(2, 3);
@@ -172,6 +175,8 @@ bool strs_has(const struct str_list *l, const char *s);
 bool strs_same_set(const struct str_list *a, const struct str_list *b);
 /* Sorts in byte order. */
 void strs_sort(struct str_list *l);
+/* Appends the strings to b, with between among them. */
+void strs_put(struct buf *b, const struct str_list *l, const char *between);
 /* NULL when absent. */
 const char *smap_get(const struct str_map *m, const char *key);
 void smap_set(struct str_map *m, const char *key, const char *value);

@@ -298,13 +298,10 @@ static void dispatch(struct req *r)
 
 static void on_synced(void *arg, int code, const char *text, const struct mesh_err *err)
 {
-	struct req *r = arg;
+	CLEAN_REQ struct req *r = arg;
 	(void)text;
-	if (req_live(r) && code)
-		req_fail(r, code, err);
-	else if (req_live(r))
+	if (req_goes_on(r, code, err))
 		dispatch(r);
-	req_unref(r);
 }
 
 static void on_started(void *arg, int code, const struct mesh_err *err)

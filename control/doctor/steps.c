@@ -40,13 +40,11 @@ static bool has_failed(const struct doctor_attempt *a)
 static const struct doctor_attempt *sibling(const struct inquiry *q, const struct doctor_attempt *a, int kind,
                                             bool failed, const node_id *node, const struct ip_addr *address)
 {
-	for (size_t i = 0; i < q->plan->attempts.len; i++) {
-		const struct doctor_attempt *b = &q->plan->attempts.data[i];
+	VEC_EACH(&q->plan->attempts, const struct doctor_attempt, b)
 		if (b->kind == kind && b->port == a->port && (failed ? has_failed(b) : b->end == DOCTOR_OPENED) &&
 		    (!node || ID_EQ(b->to, *node)) &&
 		    (!address || !memcmp(address, &b->order.address, sizeof(*address))))
 			return b;
-	}
 	return NULL;
 }
 
@@ -61,11 +59,9 @@ static bool lacks_listener(const struct inquiry *q, const struct doctor_attempt 
 /* Does a task of a's node fail to reach another one by its own address? */
 static bool tasks_fail_there(const struct inquiry *q, const struct doctor_attempt *a)
 {
-	for (size_t i = 0; i < q->plan->attempts.len; i++) {
-		const struct doctor_attempt *b = &q->plan->attempts.data[i];
+	VEC_EACH(&q->plan->attempts, const struct doctor_attempt, b)
 		if (b->kind == DOCTOR_TASKS && ID_EQ(b->from, a->from) && has_failed(b) && !lacks_listener(q, b))
 			return true;
-	}
 	return false;
 }
 
@@ -225,8 +221,7 @@ static enum tunnel tunnel_state(const struct inquiry *q, const struct doctor_nod
 	enum tunnel state = TUNNEL_UNKNOWN;
 	if (streq(tunnel_of(d, to), "ok") || streq(tunnel_of(d, to), "no answer"))
 		return streq(tunnel_of(d, to), "ok") ? TUNNEL_WORKS : TUNNEL_CUT;
-	for (size_t i = 0; i < q->plan->attempts.len; i++) {
-		const struct doctor_attempt *b = &q->plan->attempts.data[i];
+	VEC_EACH(&q->plan->attempts, const struct doctor_attempt, b) {
 		if (b->kind != DOCTOR_TASKS || !ID_EQ(b->from, d->id) || !ID_EQ(b->to, to->id))
 			continue;
 		if (b->end == DOCTOR_OPENED || b->end == DOCTOR_STALLED)
@@ -375,8 +370,7 @@ static void report_counts(const struct inquiry *q, bool well, struct doctor_find
 {
 	size_t ports = 0, tasks = 0, untried = 0;
 	CLEAN_BUF struct buf b = { 0 };
-	for (size_t i = 0; i < q->plan->attempts.len; i++) {
-		const struct doctor_attempt *a = &q->plan->attempts.data[i];
+	VEC_EACH(&q->plan->attempts, const struct doctor_attempt, a) {
 		bool port = a->kind == DOCTOR_OWN || a->kind == DOCTOR_OTHER,
 		     task = a->kind == DOCTOR_TASKS || a->kind == DOCTOR_VIP;
 		ports += port && a->end == DOCTOR_OPENED;

@@ -40,12 +40,6 @@ static uint64_t tasks_missing(const struct store *s, const struct md_service *v)
 	return wanted > c.running ? wanted - c.running : 0;
 }
 
-static bool has_result(const struct md_task *t)
-{
-	int state = t->status.state;
-	return state == MD_TASK_COMPLETE || state == MD_TASK_FAILED || state == MD_TASK_REJECTED;
-}
-
 static uint64_t run_of(const struct md_task *t)
 {
 	return t->job_iteration ? t->job_iteration->index : 0;
@@ -58,13 +52,14 @@ static uint64_t job_failures(const struct store *s, const struct md_service *v)
 	CLEAN_MAP struct map best = { 0 };
 	uint64_t run = 0, failed = 0;
 	for (size_t i = 0; i < l.n; i++)
-		if (has_result(l.v[i]) && run_of(l.v[i]) > run)
+		if (md_task_has_result(l.v[i]) && run_of(l.v[i]) > run)
 			run = run_of(l.v[i]);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
 		char text[24];
 		const char *key = slot_key(t, text);
-		if (has_result(t) && run_of(t) == run && (t->status.state == MD_TASK_COMPLETE || !map_has(&best, key)))
+		if (md_task_has_result(t) && run_of(t) == run &&
+		    (t->status.state == MD_TASK_COMPLETE || !map_has(&best, key)))
 			map_put(&best, key, (void *)t);
 	}
 	MAP_FOREACH(&best, e)

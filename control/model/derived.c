@@ -148,3 +148,27 @@ struct md_user *md_cluster_user(const struct md_cluster *c, const char *name)
 			return &c->users.v[i];
 	return NULL;
 }
+
+bool md_task_has_result(const struct md_task *t)
+{
+	int state = t->status.state;
+	return state == MD_TASK_COMPLETE || state == MD_TASK_FAILED || state == MD_TASK_REJECTED;
+}
+
+bool md_task_same_slot(const struct md_task *a, const struct md_task *b)
+{
+	return a->slot == b->slot && (a->slot || ID_EQ(a->node, b->node));
+}
+
+bool md_task_failed(const struct md_task *t)
+{
+	return t->status.state == MD_TASK_FAILED || t->status.state == MD_TASK_REJECTED;
+}
+
+const struct md_network_config *md_service_network(const struct md_service *svc, const char *network)
+{
+	for (size_t i = 0; i < svc->spec.task.networks.n; i++)
+		if (streq(svc->spec.task.networks.v[i].target, network))
+			return &svc->spec.task.networks.v[i];
+	return NULL;
+}

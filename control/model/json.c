@@ -28,6 +28,13 @@ void jw_open(struct jw *w, char bracket)
 	w->comma = false;
 }
 
+struct jw jw_begin(char bracket)
+{
+	struct jw w = { 0 };
+	jw_open(&w, bracket);
+	return w;
+}
+
 void jw_close(struct jw *w, char bracket)
 {
 	buf_put_u8(&w->b, (uint8_t)bracket);
@@ -213,6 +220,14 @@ void jw_kstrs(struct jw *w, const char *key, const struct str_list *l)
 {
 	jw_key(w, key);
 	jw_strs(w, l);
+}
+
+void jw_kstrs_or_null(struct jw *w, const char *key, const struct str_list *l)
+{
+	if (l && l->n)
+		jw_kstrs(w, key, l);
+	else
+		jw_kraw(w, key, "null");
 }
 
 void jw_kmap(struct jw *w, const char *key, const struct str_map *m)

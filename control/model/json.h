@@ -24,6 +24,7 @@ struct jw {
 	bool comma;
 };
 void jw_open(struct jw *w, char bracket); /* '{' or '[' */
+struct jw jw_begin(char bracket);         /* a new writer, with that open */
 void jw_close(struct jw *w, char bracket);
 void jw_key(struct jw *w, const char *key);
 void jw_str(struct jw *w, const char *s); /* NULL as "" */
@@ -47,6 +48,7 @@ void jw_kbool(struct jw *w, const char *key, bool v);
 void jw_ktime(struct jw *w, const char *key, int64_t ns);
 void jw_kraw(struct jw *w, const char *key, const char *json);
 void jw_kstrs(struct jw *w, const char *key, const struct str_list *l);
+void jw_kstrs_or_null(struct jw *w, const char *key, const struct str_list *l); /* null if l is NULL or empty */
 void jw_kmap(struct jw *w, const char *key, const struct str_map *m);
 void jw_kopen(struct jw *w, const char *key, char bracket);
 /* A set as Go writes it, {"a":{},"b":{}}; null if l is NULL or empty. */

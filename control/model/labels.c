@@ -116,8 +116,7 @@ static int on_addresses(const char *label, const char *value, struct md_labels *
 
 static int on_ports(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
-	(void)label;
-	(void)t;
+	(void)label, (void)t;
 	return md_bound_ports_check(value, err);
 }
 

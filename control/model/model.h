@@ -797,6 +797,13 @@ static inline int md_node_available(const struct md_node *n)
 char *md_task_container_name(const struct md_task *t);
 /* Is ref the short form "web.1" that service ps prints? name: the container's. */
 bool md_task_slot_named(const struct md_task *t, const char *name, const char *ref);
+/* Has the task ended by itself: complete, failed or rejected? */
+bool md_task_has_result(const struct md_task *t);
+/* The slot of a global service's task is its node. */
+bool md_task_same_slot(const struct md_task *a, const struct md_task *b);
+bool md_task_failed(const struct md_task *t);
+/* NULL: the service is not on that network. */
+const struct md_network_config *md_service_network(const struct md_service *svc, const char *network);
 /* The hostname of a node, or its id if it has reported none. */
 const char *md_node_name(const struct md_node *n);
 /* NULL when no user has this name. */

@@ -212,8 +212,7 @@ const struct bytes *net_identity_key(const struct net_identity *id)
  */
 static int verify_later(int ok, WOLFSSL_X509_STORE_CTX *store)
 {
-	(void)ok;
-	(void)store;
+	(void)ok, (void)store;
 	return 1;
 }
 

@@ -160,9 +160,7 @@ static void send_root(struct ca_server *s, struct net_conn *c, uint32_t stream)
 
 static void on_open(void *arg, struct net_conn *c, const struct net_peer *peer)
 {
-	(void)arg;
-	(void)c;
-	(void)peer;
+	(void)arg, (void)c, (void)peer;
 }
 
 static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stream, const uint8_t *p, size_t n)

@@ -682,8 +682,7 @@ static void on_connected(uv_connect_t *r, int status)
 		else if (c->addr_next < c->addrs_n)
 			try_next_addr(c);
 		else {
-			struct mesh_err e = { 0 };
-			(void)mesh_fail(&e, status, "cannot connect");
+			struct mesh_err e = MESH_ERR(status, "cannot connect");
 			lost(c, &e);
 		}
 	}
@@ -698,8 +697,7 @@ static void connect_now(struct net_conn *c)
 	tcp_init(c);
 	int rc = uv_tcp_connect(&c->connect, &c->tcp, sa, on_connected);
 	if (rc) {
-		struct mesh_err e = { 0 };
-		(void)mesh_fail(&e, rc, "cannot connect");
+		struct mesh_err e = MESH_ERR(rc, "cannot connect");
 		lost(c, &e);
 		return;
 	}
@@ -730,8 +728,7 @@ static void on_resolved(uv_getaddrinfo_t *r, int status, struct addrinfo *list)
 				memcpy(&c->addrs[c->addrs_n++], a->ai_addr, a->ai_addrlen);
 		connect_now(c);
 	} else if (c->state == CONN_RESOLVING) {
-		struct mesh_err e = { 0 };
-		(void)mesh_fail(&e, MESH_E_NOT_FOUND, "cannot find the address: %s", uv_strerror(status));
+		struct mesh_err e = MESH_ERR(MESH_E_NOT_FOUND, "cannot find the address: %s", uv_strerror(status));
 		lost(c, &e);
 	}
 	uv_freeaddrinfo(list);

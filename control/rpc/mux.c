@@ -122,8 +122,7 @@ static void on_deadline(struct rpc_request *r, const struct mesh_err *why)
 
 static void lose(struct rpc_call *s, const char *why)
 {
-	struct mesh_err err = { 0 };
-	(void)mesh_fail(&err, MESH_E_CLOSED, "%s", why ? why : "the node's connection ended");
+	struct mesh_err err = MESH_ERR(MESH_E_CLOSED, "%s", why ? why : "the node's connection ended");
 	end(s, &err);
 }
 

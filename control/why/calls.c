@@ -31,14 +31,6 @@ static bool has_name_on(const struct md_service *v, const struct md_network_conf
 	return !strcasecmp(v->spec.name, name);
 }
 
-static bool is_on(const struct md_service *v, const char *network)
-{
-	for (size_t i = 0; i < v->spec.task.networks.n; i++)
-		if (streq(v->spec.task.networks.v[i].target, network))
-			return true;
-	return false;
-}
-
 /* Is the service on a network of each node, such as the host's, where other resolvers answer? */
 static bool on_own_network(const struct inquiry *q)
 {
@@ -78,7 +70,7 @@ static struct owner owner_of(const struct inquiry *q, const char *name)
 			const struct md_network *n =
 				on && on->target ? store_get(q->s, STORE_NETWORK, on->target) : NULL;
 			n = n && !n->spec.ingress ? n : NULL;
-			struct owner o = { v, n, n && is_on(q->service, n->meta.id) };
+			struct owner o = { v, n, n && md_service_network(q->service, n->meta.id) };
 			if (rank_of(q, &o) > rank_of(q, &best))
 				best = o;
 		}
@@ -89,7 +81,7 @@ static const char *similar_name(const struct inquiry *q, const char *name)
 {
 	STORE_EACH(q->s, STORE_SERVICE, struct md_service, v)
 		LIST_EACH(&v->spec.task.networks, const struct md_network_config, on) {
-			if (v == q->service || !is_on(q->service, on->target))
+			if (v == q->service || !md_service_network(q->service, on->target))
 				continue;
 			for (size_t k = 0; k < on->aliases.n; k++)
 				if (text_is_typo(name, on->aliases.v[k]))
@@ -249,7 +241,7 @@ static void assess_names(struct inquiry *q, bool failing, struct str_list *told)
 			const struct why_name *asked = &q->facts->names.v[i];
 			const struct md_task *t = store_get(q->s, STORE_TASK, asked->task.s);
 			if (!t || !streq(t->service.s, q->service->meta.id) || strs_has(told, asked->name) ||
-			    (q->only && !why_same_slot(t, q->only)) || (why_facts_of(q, t)->log.n > 0) != logs)
+			    (q->only && !md_task_same_slot(t, q->only)) || (why_facts_of(q, t)->log.n > 0) != logs)
 				continue;
 			bool current = md_task_ended(t)
 			                       ? failing && t->spec_version.index == q->service->spec_version.index

@@ -137,9 +137,7 @@ void why_facts_fini(struct why_facts *f)
 		sch_clear(&name_schema, &f->names.v[i]);
 	for (size_t i = 0; i < f->drops.n; i++)
 		sch_clear(&drop_schema, &f->drops.v[i]);
-	for (size_t i = 0; i < f->totals.n; i++)
-		sch_clear(&drop_schema, &f->totals.v[i]);
-	free(f->totals.v);
+	sch_list_clear(&drop_schema, &f->totals);
 	free(f->names.v);
 	free(f->drops.v);
 	free(f->silences.v);

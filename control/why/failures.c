@@ -83,7 +83,7 @@ bool why_first_failure(const struct store *s, const struct md_service *service, 
 		mesh_id_set(out->task.s, t->meta.id);
 		int64_t kept = 1; /* its successor */
 		for (size_t i = 0; i < q.failed.len; i++)
-			kept += why_same_slot(q.failed.data[i], t);
+			kept += md_task_same_slot(q.failed.data[i], t);
 		out->sure = kept < history_limit(s);
 	}
 	inquiry_fini(&q);
@@ -129,7 +129,8 @@ static bool was_overcome(const struct inquiry *q, const struct md_task *failed)
 	struct store_list l = store_tasks_of_service(q->s, q->service->meta.id);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
-		if (why_same_slot(t, failed) && t->meta.created_at > failed->meta.created_at && !why_has_failed(t) &&
+		if (md_task_same_slot(t, failed) && t->meta.created_at > failed->meta.created_at &&
+		    !why_has_failed(t) &&
 		    (t->status.state == MD_TASK_COMPLETE ||
 		     (md_task_ended(t) && ended_at(t) - t->meta.created_at > RECOVERED_NS)))
 			return true;

@@ -14,11 +14,6 @@ bool why_has_failed(const struct md_task *t)
 	return state == MD_TASK_FAILED || state == MD_TASK_REJECTED || (state == MD_TASK_COMPLETE && !t->job_iteration);
 }
 
-bool why_same_slot(const struct md_task *a, const struct md_task *b)
-{
-	return a->slot == b->slot && (a->slot || ID_EQ(a->node, b->node));
-}
-
 static bool of_this_run(const struct md_service *v, const struct md_task *t)
 {
 	return !v->job_status || (t->job_iteration ? t->job_iteration->index : 0) == v->job_status->iteration.index;
@@ -93,7 +88,8 @@ void inquiry_of_service(struct inquiry *q, const struct md_service *service, con
 	q->job = mode == MD_MODE_REPLICATED_JOB || mode == MD_MODE_GLOBAL_JOB;
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
-		if (t->desired_state != MD_TASK_REMOVE && of_this_run(service, t) && (!only || why_same_slot(t, only)))
+		if (t->desired_state != MD_TASK_REMOVE && of_this_run(service, t) &&
+		    (!only || md_task_same_slot(t, only)))
 			sort_task(q, t);
 	}
 	if (q->failed.len)
@@ -107,9 +103,7 @@ void inquiry_of_service(struct inquiry *q, const struct md_service *service, con
 
 void inquiry_fini(struct inquiry *q)
 {
-	for (size_t i = 0; i < q->texts.len; i++)
-		free(q->texts.data[i]);
-	vec_fini(&q->texts);
+	vec_fini_with(&q->texts, mesh_clean_free);
 	vec_fini(&q->running);
 	vec_fini(&q->starting);
 	vec_fini(&q->pending);

@@ -65,7 +65,6 @@ const struct why_task *why_facts_of(const struct inquiry *q, const struct md_tas
 int64_t why_uptime(const struct inquiry *q, const struct md_task *t);
 /* Has the task ended without an order to stop, and is that a failure for its kind of service? */
 bool why_has_failed(const struct md_task *t);
-bool why_same_slot(const struct md_task *a, const struct md_task *b);
 /* Does the text contain one of the parts of "a|b|c"? Case does not count. */
 bool why_says(const char *text, const char *parts);
 /* The last line of the task's log that does; NULL: none. */

@@ -75,8 +75,7 @@ static int unresolvable(const struct str_list *dirs, const struct files *fs, con
 		for (size_t k = 0; k < json_array_size(devices) && others.len < 120; k++)
 			buf_printf(&others, "%s%.50s", others.len ? ", " : "", name_of(json_array_get(devices, k)));
 	}
-	for (size_t i = 0; i < dirs->n; i++)
-		buf_printf(&where, "%s%s", i ? " or " : "", dirs->v[i]);
+	strs_put(&where, dirs, " or ");
 	int rc = MESH_E_INVALID;
 	if (others.len)
 		rc = mesh_fail(err, rc, "unresolvable CDI device %s: of its kind this node has %s", name,

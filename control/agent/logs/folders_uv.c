@@ -204,9 +204,7 @@ static void on_ended(struct work *w, int status)
 
 static void on_change(uv_fs_event_t *w, const char *file, int events, int status)
 {
-	(void)file;
-	(void)events;
-	(void)status;
+	(void)file, (void)events, (void)status;
 	sender_wake(((struct sending *)w->data)->sender);
 }
 

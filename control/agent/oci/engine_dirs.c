@@ -23,13 +23,6 @@ static bool has_data(const char *path)
 	return entries > 2;
 }
 
-/* What follows dir in a clean path; NULL: the path is not at or below it. */
-static const char *below(const char *path, const char *dir)
-{
-	size_t n = strlen(dir);
-	return !strncmp(path, dir, n) && (!path[n] || path[n] == '/') ? path + n : NULL;
-}
-
 /* Compose files that also serve Windows write "//var/run/docker.sock". */
 bool engine_dirs_is_socket(const char *source)
 {
@@ -52,8 +45,8 @@ static bool mounts_socket(const struct md_container_spec *c)
 char *engine_dirs_source(const struct engine_dirs *d, const struct md_container_spec *c, const char *source)
 {
 	CLEAN_FREE char *path = path_clean(source);
-	const char *rest = d->own ? below(path, ENGINE_ROOT) : NULL;
-	if (!rest || (!below(rest, "/volumes") && !below(rest, "/containers")))
+	const char *rest = d->own ? path_below(path, ENGINE_ROOT) : NULL;
+	if (!rest || (!path_below(rest, "/volumes") && !path_below(rest, "/containers")))
 		return xstrdup(source);
 	CLEAN_FREE char *own = xasprintf("%s%s", d->own, rest), *host = xasprintf("%s%s", d->host, rest);
 	bool always = streq(rest, "/containers") || (streq(rest, "/volumes") && mounts_socket(c));

@@ -138,8 +138,7 @@ bool standalone_any_runs(const struct agent *a)
 static void on_returned(void *arg, int code, const struct mesh_err *err)
 {
 	struct atask *t = arg;
-	(void)code;
-	(void)err;
+	(void)code, (void)err;
 	if (t->rec.task.spec.attachment->auto_remove && !t->sm.remove)
 		standalone_remove(t, NULL, NULL);
 	t->works--;

@@ -285,9 +285,7 @@ static void detach(struct lease *x)
 
 static void ignore(void *arg, int code, const struct mesh_err *err)
 {
-	(void)arg;
-	(void)code;
-	(void)err;
+	(void)arg, (void)code, (void)err;
 }
 
 /* If the managers miss this, they assign the task again, and leases_on_assigned repeats it. */
@@ -326,8 +324,7 @@ static struct removals *removals_new(agent_done_fn cb, void *arg)
 static void on_removal(void *arg, int code, const struct mesh_err *err)
 {
 	struct removals *r = arg;
-	(void)code;
-	(void)err;
+	(void)code, (void)err;
 	if (--r->open)
 		return;
 	r->cb(r->arg, 0, NULL);
@@ -484,8 +481,7 @@ static void grant(struct lease *x, const struct md_attachment *at)
 	}
 	bool connects = !*network_of(x) && !is_initial(x);
 	struct md_attachment *mine = *network_of(x) ? x->task->attachments.v : LIST_ADD(&x->task->attachments);
-	sch_clear(&md_attachment_schema, mine);
-	sch_copy(&md_attachment_schema, mine, at);
+	sch_replace(&md_attachment_schema, mine, at);
 	lease_save(x);
 	report(x, false);
 	struct atask *t = agent_task_of(x->a, container_of(x), NULL);

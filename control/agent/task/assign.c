@@ -216,8 +216,7 @@ static void take_new(struct atask *t, const struct md_task *task, const struct a
 {
 	struct md_task_status keep = t->rec.task.status;
 	t->rec.task.status = (struct md_task_status){ 0 };
-	sch_clear(&md_task_schema, &t->rec.task);
-	sch_copy(&md_task_schema, &t->rec.task, task);
+	sch_replace(&md_task_schema, &t->rec.task, task);
 	if (keep.state) {
 		struct md_task_status assigned = t->rec.task.status;
 		t->rec.task.status = keep;

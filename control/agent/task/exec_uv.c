@@ -223,29 +223,14 @@ void agent_exec_resize(struct agent_exec *e, uint16_t rows, uint16_t cols)
 		child_resize_terminal(e->child, rows, cols);
 }
 
-static int take_fd(int conn)
-{
-	int fd = -1;
-	char byte[64], ctl[CMSG_SPACE(sizeof(int))];
-	struct iovec iov = { byte, sizeof(byte) };
-	struct msghdr m = { .msg_iov = &iov, .msg_iovlen = 1, .msg_control = ctl, .msg_controllen = sizeof(ctl) };
-	if (recvmsg(conn, &m, MSG_CMSG_CLOEXEC) < 0)
-		return -1;
-	struct cmsghdr *h = CMSG_FIRSTHDR(&m);
-	if (h && h->cmsg_level == SOL_SOCKET && h->cmsg_type == SCM_RIGHTS)
-		memcpy(&fd, CMSG_DATA(h), sizeof(fd));
-	return fd;
-}
-
 static void on_console(uv_poll_t *p, int status, int events)
 {
 	struct agent_exec *e = p->data;
-	(void)status;
-	(void)events;
+	(void)status, (void)events;
 	CLEAN_CLOSE int conn = accept4(e->console_fd, NULL, NULL, SOCK_CLOEXEC);
 	if (conn < 0)
 		return;
-	int fd = take_fd(conn); /* the runtime sends it as soon as it has connected */
+	int fd = receive_fd(conn); /* the runtime sends it as soon as it has connected */
 	shut(&e->console, &e->console_on);
 	if (fd < 0)
 		return;

@@ -111,9 +111,7 @@ static void on_turn(uv_timer_t *timer)
 
 static void on_change(uv_fs_event_t *w, const char *file, int events, int status)
 {
-	(void)file;
-	(void)events;
-	(void)status;
+	(void)file, (void)events, (void)status;
 	struct agent_log *l = w->data;
 	if (!uv_is_active((uv_handle_t *)&l->timer))
 		turn_soon(l, 0);

@@ -12,8 +12,7 @@
 
 static bool is_at_or_below(const char *path, const char *dir)
 {
-	size_t n = strlen(dir);
-	return !strncmp(path, dir, n) && (!path[n] || path[n] == '/' || streq(dir, "/"));
+	return path_below(path, streq(dir, "/") ? "" : dir);
 }
 
 /* Does an earlier mount hide what the image has at the target of the nth? */

@@ -56,19 +56,6 @@ static void measure(const struct survey *s, char *path, struct wire_volume *out)
 	(void)fts_close(tree); /* it was only read */
 }
 
-/* A directory that cannot be read may have data. */
-static bool surely_empty(const char *path)
-{
-	CLEAN_DIR DIR *d = opendir(path);
-	int n = 0;
-	if (!d)
-		return false;
-	errno = 0;
-	while (n < 3 && readdir(d))
-		n++;
-	return n < 3 && !errno;
-}
-
 /* A file system of a server is never touched, because it may not answer. */
 static void describe(struct survey *s, const struct agent_volume *v)
 {
@@ -80,7 +67,7 @@ static void describe(struct survey *s, const struct agent_volume *v)
 	w->size = -1;
 	if (volume_kind_of(&v->options) != VOLUME_PLAIN || volume_remote(agent_of(&s->w), v->mountpoint))
 		return;
-	w->empty = surely_empty(v->mountpoint);
+	w->empty = !access(v->mountpoint, F_OK) && volume_empty(v->mountpoint);
 	if (w->empty)
 		w->size = 0;
 	else

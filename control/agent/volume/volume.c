@@ -364,9 +364,7 @@ int volume_resolve(struct agent *a, struct volume_needs *needs, const struct md_
 
 void volume_needs_clear(struct volume_needs *n)
 {
-	for (size_t i = 0; i < n->make.n; i++)
-		sch_clear(&agent_volume_schema, &n->make.v[i]);
-	free(n->make.v);
+	sch_list_clear(&agent_volume_schema, &n->make);
 	strs_clear(&n->mount);
 	strs_clear(&n->names);
 	strs_clear(&n->paths);

@@ -166,9 +166,12 @@ bool volume_empty(const char *path)
 {
 	CLEAN_DIR DIR *d = opendir(path);
 	int n = 0;
-	while (d && n < 3 && readdir(d))
+	if (!d)
+		return errno == ENOENT;
+	errno = 0;
+	while (n < 3 && readdir(d))
 		n++;
-	return n < 3;
+	return n < 3 && !errno;
 }
 
 bool volume_mounted(const char *path)

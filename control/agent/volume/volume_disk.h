@@ -38,7 +38,7 @@ void volumes_sweep(const char *dir);
  */
 void volumes_recover(const char *dir);
 
-/* Has the directory no entries? */
+/* Is the directory missing, or without entries? One that cannot be read is not empty. */
 bool volume_empty(const char *path);
 /* Is a file system mounted at path? */
 bool volume_mounted(const char *path);

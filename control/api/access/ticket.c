@@ -20,13 +20,6 @@ void ticket_clear(struct ticket *t)
 	sch_clear(&ticket_schema, t);
 }
 
-static char *url_text(const void *p, size_t n)
-{
-	char *text = base64_dup(p, n, true);
-	text[strcspn(text, "=")] = 0;
-	return text;
-}
-
 /* "FIELDS.SIGNATURE". The signature covers the user's key and rights, so a new certificate ends the old one's tickets. */
 static char *signed_text(const struct md_cluster *c, const char *fields, const struct md_user *user)
 {
@@ -40,7 +33,7 @@ static char *signed_text(const struct md_cluster *c, const char *fields, const s
 	sha256_hmac(key, sizeof(key), covered.data, covered.len, mac);
 	mesh_wipe(key, sizeof(key));
 	buf_fini(&covered);
-	CLEAN_FREE char *signature = url_text(mac, sizeof(mac));
+	CLEAN_FREE char *signature = base64url_dup(mac, sizeof(mac));
 	return xasprintf("%s.%s", fields, signature);
 }
 
@@ -55,7 +48,7 @@ int ticket_sign(const struct md_cluster *c, const struct ticket *t, char **out, 
 		return mesh_fail(err, MESH_E_INVALID, "Dashboard must be an address such as https://HOST:PORT");
 	own.read_only |= user && user->read_only;
 	sch_encode(&ticket_schema, &own, &b);
-	CLEAN_FREE char *fields = url_text(b.data, b.len);
+	CLEAN_FREE char *fields = base64url_dup(b.data, b.len);
 	buf_fini(&b);
 	*out = signed_text(c, fields, user);
 	return 0;

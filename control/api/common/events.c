@@ -313,15 +313,6 @@ static void on_until(uv_timer_t *t)
 	advance(l);
 }
 
-static int event_time(struct req *r, const char *key, int64_t *out, struct mesh_err *err)
-{
-	const char *v = req_query(r, key);
-	*out = 0;
-	if (!v || !*v)
-		return 0;
-	return clock_parse(v, out) ? mesh_fail(err, MESH_E_INVALID, "invalid value for \"%s\": %.64s", key, v) : 0;
-}
-
 void api_events(struct req *r)
 {
 	static const struct stream_ops ops = { on_drained, on_stream_closed };
@@ -329,9 +320,9 @@ void api_events(struct req *r)
 	struct mesh_err err = { 0 };
 	struct filters f = { 0 };
 	int64_t since, until, now = clock_wall_ns();
-	int rc = event_time(r, "since", &since, &err);
+	int rc = req_time(r, "since", &since, &err);
 	if (!rc)
-		rc = event_time(r, "until", &until, &err);
+		rc = req_time(r, "until", &until, &err);
 	if (!rc && until && since > until)
 		rc = mesh_fail(&err, MESH_E_INVALID, "`since` time (%.40s) cannot be after `until` time (%.40s)",
 		               req_query(r, "since"), req_query(r, "until"));
@@ -465,26 +456,6 @@ static void on_disk(struct api *a, const struct md_node *old, const struct md_no
 	api_event(a, "swarm", "node", actions[state], n->meta.id, &attrs);
 }
 
-static const char *name_of(enum store_kind k, const void *o)
-{
-	switch (k) {
-	case STORE_NODE:
-		return ((const struct md_node *)o)->description.hostname;
-	case STORE_SERVICE:
-		return ((const struct md_service *)o)->spec.name;
-	case STORE_NETWORK:
-		return ((const struct md_network *)o)->spec.name;
-	case STORE_SECRET:
-		return ((const struct md_secret *)o)->spec.name;
-	case STORE_CONFIG:
-		return ((const struct md_config *)o)->spec.name;
-	case STORE_ADDRESS:
-		return ((const struct md_address *)o)->addr;
-	default:
-		return NULL;
-	}
-}
-
 static void say_waiting(struct api *a, const struct md_task *t, const char *why)
 {
 	CLEAN_SMAP struct str_map attrs = { 0 };
@@ -604,7 +575,7 @@ void api_on_store_event(void *api, const struct store_event *ev)
 	    ev->object == STORE_VOLUME || ev->object == STORE_FORMER)
 		return;
 	CLEAN_SMAP struct str_map attrs = { 0 };
-	smap_set(&attrs, "name", name_of(ev->object, o));
+	smap_set(&attrs, "name", store_name_of(ev->object, o));
 	if (ev->kind == STORE_UPDATED && ev->object == STORE_SERVICE)
 		service_changes(&attrs, ev->old, ev->new);
 	if (ev->kind == STORE_UPDATED && ev->object == STORE_NODE)

@@ -87,15 +87,6 @@ void log_line_format(struct buf *out, const struct log_request *q, const struct 
 
 /* ---- request ---------------------------------------------------------------------------------- */
 
-static int query_time(struct req *r, const char *key, int64_t *out, struct mesh_err *err)
-{
-	const char *v = req_query(r, key);
-	*out = 0;
-	if (!v || !*v || streq(v, "0"))
-		return 0;
-	return clock_parse(v, out) ? mesh_fail(err, MESH_E_INVALID, "invalid value for \"%s\": %.64s", key, v) : 0;
-}
-
 static int query_tail(struct req *r, int64_t *out, struct mesh_err *err)
 {
 	const char *v = req_query(r, "tail");
@@ -116,9 +107,9 @@ int log_request_parse(struct req *r, struct log_request *q, struct mesh_err *err
 	q->opts.follow = req_flag(r, "follow");
 	if (!q->opts.out && !q->opts.err)
 		return mesh_fail(err, MESH_E_INVALID, "Bad parameters: you must choose at least one stream");
-	int rc = query_time(r, "since", &q->opts.since, err);
+	int rc = req_time(r, "since", &q->opts.since, err);
 	if (!rc)
-		rc = query_time(r, "until", &q->opts.until, err);
+		rc = req_time(r, "until", &q->opts.until, err);
 	return rc ? rc : query_tail(r, &q->opts.tail, err);
 }
 

@@ -48,9 +48,8 @@ static uint32_t go_mode(unsigned mode)
 
 static void set_stat(struct req *r, const struct agent_files_head *h)
 {
-	struct jw w = { 0 };
 	CLEAN_BUF struct buf text = { 0 };
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, "name", h->name);
 	jw_kint(&w, "size", h->size);
 	jw_kint(&w, "mode", go_mode(h->mode));

@@ -12,15 +12,6 @@
 #include "control/api/engine/containers.h"
 #include "control/model/host_config.h"
 
-static void list_or_null(struct jw *w, const char *key, const struct str_list *l)
-{
-	jw_key(w, key);
-	if (l && l->n)
-		jw_strs(w, l);
-	else
-		jw_null(w);
-}
-
 static void write_health(struct jw *w, const struct agent_container *c)
 {
 	jw_kopen(w, "Health", '{');
@@ -136,13 +127,13 @@ static void write_from_spec(struct jw *w, struct agent *a, const struct agent_co
 	view_port_bindings(w, "PortBindings", &c->task->endpoint, NULL);
 	write_restart_policy(w, at);
 	jw_kbool(w, "AutoRemove", at && at->auto_remove);
-	list_or_null(w, "CapAdd", sp ? &sp->cap_add : NULL);
-	list_or_null(w, "CapDrop", sp ? &sp->cap_drop : NULL);
-	list_or_null(w, "Dns", sp && sp->dns ? &sp->dns->nameservers : NULL);
-	list_or_null(w, "DnsOptions", sp && sp->dns ? &sp->dns->options : NULL);
-	list_or_null(w, "DnsSearch", sp && sp->dns ? &sp->dns->search : NULL);
-	list_or_null(w, "GroupAdd", sp ? &sp->groups : NULL);
-	list_or_null(w, "ExtraHosts", sp ? &sp->hosts : NULL);
+	jw_kstrs_or_null(w, "CapAdd", sp ? &sp->cap_add : NULL);
+	jw_kstrs_or_null(w, "CapDrop", sp ? &sp->cap_drop : NULL);
+	jw_kstrs_or_null(w, "Dns", sp && sp->dns ? &sp->dns->nameservers : NULL);
+	jw_kstrs_or_null(w, "DnsOptions", sp && sp->dns ? &sp->dns->options : NULL);
+	jw_kstrs_or_null(w, "DnsSearch", sp && sp->dns ? &sp->dns->search : NULL);
+	jw_kstrs_or_null(w, "GroupAdd", sp ? &sp->groups : NULL);
+	jw_kstrs_or_null(w, "ExtraHosts", sp ? &sp->hosts : NULL);
 	jw_kint(w, "OomScoreAdj", sp ? sp->oom_score_adj : 0);
 	jw_kbool(w, "Privileged", at && at->privileges && at->privileges->privileged);
 	write_tmpfs(w, sp);
@@ -238,10 +229,10 @@ void view_container_config(struct jw *w, struct api *a, const struct agent_conta
 	jw_kbool(w, "OpenStdin", sp->open_stdin);
 	jw_kbool(w, "StdinOnce", c->task->spec.attachment && c->task->spec.attachment->stdin_once);
 	jw_kstrs(w, "Env", &env);
-	list_or_null(w, "Cmd", sp->args.n || sp->command.n ? &sp->args : im ? &im->cmd : NULL);
+	jw_kstrs_or_null(w, "Cmd", sp->args.n || sp->command.n ? &sp->args : im ? &im->cmd : NULL);
 	jw_kstr(w, "Image", container_image(c));
 	jw_kstr(w, "WorkingDir", either(sp->dir, im ? im->dir : ""));
-	list_or_null(w, "Entrypoint", reset ? NULL : sp->command.n ? &sp->command : im ? &im->entrypoint : NULL);
+	jw_kstrs_or_null(w, "Entrypoint", reset ? NULL : sp->command.n ? &sp->command : im ? &im->entrypoint : NULL);
 	jw_kraw(w, "OnBuild", "null");
 	view_container_labels(w, c, im ? &im->labels : NULL);
 	if (sp->health || (im && im->health)) {
@@ -295,7 +286,6 @@ static void answer(void *arg, const int64_t *bytes)
 	struct req *r = arg;
 	struct agent_container c;
 	struct str_list argv = { 0 };
-	struct jw w = { 0 };
 	if (!req_live(r) || !req_container(r, &c)) {
 		req_unref(r);
 		return;
@@ -308,7 +298,7 @@ static void answer(void *arg, const int64_t *bytes)
 	CLEAN_FREE char *hostname = xasprintf("%s/hostname", c.log_path);
 	CLEAN_FREE char *hosts = xasprintf("%s/hosts", c.log_path);
 	container_argv(r->api, &c, &argv);
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, "Id", c.id);
 	jw_ktime(&w, "Created", c.created_at);
 	jw_kstr(&w, "Path", argv.n ? argv.v[0] : "");

@@ -196,16 +196,11 @@ static void answer(void *arg, const int64_t *bytes)
 	struct agent *agent = req_live(ls->r) ? api_agent(ls->r->api) : NULL;
 	int64_t now = clock_wall_ns();
 	struct agent_container c;
-	struct jw w = { 0 };
-	jw_open(&w, '[');
+	struct jw w = jw_begin('[');
 	for (size_t i = 0; agent && i < ls->ids.n; i++)
 		if (agent_find_container(agent, ls->ids.v[i], &c, NULL) == 0)
 			view_container_summary(&w, ls->r->api, &c, now, bytes ? bytes[i] : -1, ls->r->minor);
-	jw_close(&w, ']');
-	if (req_live(ls->r))
-		req_reply_json(ls->r, 200, &w);
-	else
-		buf_fini(&w.b);
+	req_reply_close(ls->r, 200, &w);
 	req_unref(ls->r);
 	strs_clear(&ls->ids);
 	strs_clear(&ls->dirs);
@@ -312,16 +307,14 @@ static void prune_next(void *arg, int code, const struct mesh_err *err)
 		return;
 	}
 	if (req_live(p->r)) {
-		struct jw w = { 0 };
-		jw_open(&w, '{');
+		struct jw w = jw_begin('{');
 		jw_key(&w, "ContainersDeleted");
 		if (p->done.n)
 			jw_strs(&w, &p->done);
 		else
 			jw_null(&w);
 		jw_kint(&w, "SpaceReclaimed", p->freed);
-		jw_close(&w, '}');
-		req_reply_json(p->r, 200, &w);
+		req_reply_close(p->r, 200, &w);
 	}
 	req_unref(p->r);
 	strs_clear(&p->ids);

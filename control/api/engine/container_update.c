@@ -10,17 +10,12 @@
 
 static void on_updated(void *arg, int code, const struct mesh_err *err)
 {
-	struct req *r = arg;
-	struct jw w = { 0 };
-	if (req_live(r) && code) {
-		req_fail(r, code, err);
-	} else if (req_live(r)) {
-		jw_open(&w, '{');
-		jw_kraw(&w, "Warnings", "[]");
-		jw_close(&w, '}');
-		req_reply_json(r, 200, &w);
-	}
-	req_unref(r);
+	CLEAN_REQ struct req *r = arg;
+	if (!req_goes_on(r, code, err))
+		return;
+	struct jw w = jw_begin('{');
+	jw_kraw(&w, "Warnings", "[]");
+	req_reply_close(r, 200, &w);
 }
 
 static void take(const json_t *body, const char *key, int64_t *to)

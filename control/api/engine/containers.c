@@ -390,8 +390,7 @@ void view_container_summary(struct jw *w, struct api *a, const struct agent_cont
 	CLEAN_BUF struct buf cmd = { 0 };
 	CLEAN_FREE char *name = xasprintf("/%s", c->name);
 	container_argv(a, c, &argv);
-	for (size_t i = 0; i < argv.n; i++)
-		buf_printf(&cmd, "%s%s", i ? " " : "", argv.v[i]);
+	strs_put(&cmd, &argv, " ");
 	container_status(c, now, status);
 	jw_open(w, '{');
 	jw_kstr(w, "Id", c->id);
@@ -558,7 +557,6 @@ void api_container_stats(struct req *r)
 
 static bool poll_wait(struct poller *l, const struct agent_container *c)
 {
-	struct jw w = { 0 };
 	int code = 0;
 	/* With next-exit, a run that ended before the request does not count. */
 	bool old = c && *l->ended_task && streq(l->ended_task, c->task->meta.id);
@@ -574,7 +572,7 @@ static bool poll_wait(struct poller *l, const struct agent_container *c)
 		code = c->exit_code;
 	else if (api_agent(l->api))
 		(void)agent_gone_exit(api_agent(l->api), l->id, &code);
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kint(&w, "StatusCode", code);
 	jw_close(&w, '}');
 	buf_put_u8(&w.b, '\n');
@@ -608,14 +606,9 @@ void api_container_wait(struct req *r)
 
 static void on_acted(void *arg, int code, const struct mesh_err *err)
 {
-	struct req *r = arg;
-	if (req_live(r)) {
-		if (code)
-			req_fail(r, code, err);
-		else
-			req_reply_empty(r, 204);
-	}
-	req_unref(r);
+	CLEAN_REQ struct req *r = arg;
+	if (req_goes_on(r, code, err))
+		req_reply_empty(r, 204);
 }
 
 static bool is_sigkill(const char *sig)

@@ -258,11 +258,10 @@ void api_exec_create(struct req *r)
 void api_exec_inspect(struct req *r)
 {
 	struct exec *e = req_exec(r);
-	struct jw w = { 0 };
 	if (!e)
 		return;
 	e->told = e->exited;
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, "ID", e->id);
 	jw_kbool(&w, "Running", e->run != NULL);
 	jw_key(&w, "ExitCode");
@@ -286,8 +285,7 @@ void api_exec_inspect(struct req *r)
 	jw_kstr(&w, "ContainerID", e->container);
 	jw_kstr(&w, "DetachKeys", e->detach_keys);
 	jw_kint(&w, "Pid", e->run ? agent_exec_pid(e->run) : e->pid);
-	jw_close(&w, '}');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 void api_exec_resize(struct req *r)

@@ -165,10 +165,9 @@ void api_network_list(struct req *r)
 	struct api *a = r->api;
 	struct store *s = a->ops->store(a->arg);
 	struct filters f = { 0 };
-	struct jw w = { 0 };
 	if (req_filters(r, list_filters, &f))
 		return;
-	jw_open(&w, '[');
+	struct jw w = jw_begin('[');
 	struct own_list own = { &w, api_agent(a), &f };
 	if (s)
 		list_swarm(&w, s, &f);
@@ -442,10 +441,8 @@ static void reply_created(struct req *r)
 {
 	warn_clear(r->api->ops->store(r->api->arg), r->data, &r->warnings);
 	struct buf warning = { 0 };
-	struct jw w = { 0 };
-	for (size_t i = 0; i < r->warnings.n; i++)
-		buf_printf(&warning, "%s%s", i ? "; " : "", r->warnings.v[i]);
-	jw_open(&w, '{');
+	strs_put(&warning, &r->warnings, "; ");
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, "Id", ((struct net_create *)r->data)->id);
 	jw_kstr(&w, "Warning", buf_str(&warning));
 	jw_close(&w, '}');
@@ -658,16 +655,14 @@ static void prune_own(struct req *r, struct str_list *names)
 static void reply_pruned(struct req *r)
 {
 	struct str_list *names = r->data;
-	struct jw w = { 0 };
 	prune_own(r, names);
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_key(&w, "NetworksDeleted");
 	if (names->n)
 		jw_strs(&w, names);
 	else
 		jw_null(&w);
-	jw_close(&w, '}');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 void api_network_prune(struct req *r)
@@ -687,12 +682,9 @@ void api_network_prune(struct req *r)
 
 static void on_connection(void *arg, int code, const struct mesh_err *err)
 {
-	struct req *r = arg;
-	if (req_live(r) && code)
-		req_fail(r, code, err);
-	else if (req_live(r))
+	CLEAN_REQ struct req *r = arg;
+	if (req_goes_on(r, code, err))
 		req_reply_empty(r, 200);
-	req_unref(r);
 }
 
 /* NULL: the request is answered. */

@@ -38,19 +38,14 @@ static void first_size(struct agent *agent, const char *id)
 /* The request keeps the container's id. */
 static void on_created(void *arg, int code, const struct mesh_err *err)
 {
-	struct req *r = arg;
-	struct jw w = { 0 };
-	if (req_live(r) && code) {
-		req_fail(r, code, err);
-	} else if (req_live(r)) {
-		first_size(api_agent(r->api), r->data);
-		jw_open(&w, '{');
-		jw_kstr(&w, "Id", r->data);
-		jw_kstrs(&w, "Warnings", &r->warnings);
-		jw_close(&w, '}');
-		req_reply_json(r, 201, &w);
-	}
-	req_unref(r);
+	CLEAN_REQ struct req *r = arg;
+	if (!req_goes_on(r, code, err))
+		return;
+	first_size(api_agent(r->api), r->data);
+	struct jw w = jw_begin('{');
+	jw_kstr(&w, "Id", r->data);
+	jw_kstrs(&w, "Warnings", &r->warnings);
+	req_reply_close(r, 201, &w);
 }
 
 static void make_name(struct api *a, char out[64])
@@ -185,18 +180,15 @@ static void on_settling(uv_timer_t *timer)
 
 static void on_started(void *arg, int code, const struct mesh_err *err)
 {
-	struct req *r = arg;
-	if (req_live(r) && code) {
-		req_fail(r, code, err);
-	} else if (req_live(r)) {
-		struct settling *s = XNEW(struct settling);
-		*s = (struct settling){ .r = req_ref(r), .api = r->api };
-		(void)uv_timer_init(r->api->loop, &s->timer);
-		s->timer.data = s;
-		api_handle_opened(r->api);
-		(void)uv_timer_start(&s->timer, on_settling, 0, SETTLE_STEP_MS);
-	}
-	req_unref(r);
+	CLEAN_REQ struct req *r = arg;
+	if (!req_goes_on(r, code, err))
+		return;
+	struct settling *s = XNEW(struct settling);
+	*s = (struct settling){ .r = req_ref(r), .api = r->api };
+	(void)uv_timer_init(r->api->loop, &s->timer);
+	s->timer.data = s;
+	api_handle_opened(r->api);
+	(void)uv_timer_start(&s->timer, on_settling, 0, SETTLE_STEP_MS);
 }
 
 static void start(struct req *r, const struct agent_container *c)
@@ -223,7 +215,7 @@ void api_container_start(struct req *r)
 
 static void on_stopped(void *arg, int code, const struct mesh_err *err)
 {
-	struct req *r = arg;
+	CLEAN_REQ struct req *r = arg;
 	struct agent_container c = { .pid = 0 };
 	struct agent *agent = req_live(r) ? api_agent(r->api) : NULL;
 	if (agent && !code && agent_find_container(agent, r->arg[0], &c, NULL) == 0)
@@ -232,7 +224,6 @@ static void on_stopped(void *arg, int code, const struct mesh_err *err)
 		req_fail(r, code, err);
 	else if (agent)
 		req_error(r, 404, "No such container: %.300s", r->arg[0]);
-	req_unref(r);
 }
 
 void api_container_restart(struct req *r)

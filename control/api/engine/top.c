@@ -96,19 +96,17 @@ static void write_proc(struct jw *w, const struct proc *p, long hz, time_t boot)
 static void answer_usual(struct req *r, const struct str_list *pids)
 {
 	struct timespec now, up;
-	struct jw w = { 0 };
 	struct proc p;
 	clock_gettime(CLOCK_REALTIME, &now);
 	clock_gettime(CLOCK_BOOTTIME, &up);
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kopen(&w, "Processes", '[');
 	for (size_t i = 0; i < pids->n; i++)
 		if (read_proc(atoi(pids->v[i]), &p))
 			write_proc(&w, &p, sysconf(_SC_CLK_TCK), now.tv_sec - up.tv_sec);
 	jw_close(&w, ']');
 	jw_kraw(&w, "Titles", "[\"UID\",\"PID\",\"PPID\",\"C\",\"STIME\",\"TTY\",\"TIME\",\"CMD\"]");
-	jw_close(&w, '}');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 /* ---- with arguments for ps ---- */
@@ -136,7 +134,6 @@ static void split(const char *line, size_t most, struct str_list *out)
 static void answer_table(struct asking *a, char *text)
 {
 	struct str_list titles = { 0 }, row = { 0 };
-	struct jw w = { 0 };
 	char *save = NULL, *line = strtok_r(text, "\n", &save);
 	size_t column = 0;
 	bool mine = false;
@@ -148,7 +145,7 @@ static void answer_table(struct asking *a, char *text)
 		strs_clear(&titles);
 		return;
 	}
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kopen(&w, "Processes", '[');
 	for (; (line = strtok_r(NULL, "\n", &save)); strs_clear(&row)) {
 		split(line, titles.n, &row);
@@ -159,8 +156,7 @@ static void answer_table(struct asking *a, char *text)
 	}
 	jw_close(&w, ']');
 	jw_kstrs(&w, "Titles", &titles);
-	jw_close(&w, '}');
-	req_reply_json(a->r, 200, &w);
+	req_reply_close(a->r, 200, &w);
 	strs_clear(&titles);
 }
 

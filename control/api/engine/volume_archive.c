@@ -216,8 +216,7 @@ static void on_restore_end(void *arg, int code, uint64_t bytes, const struct mes
 		jw_kstr(&w, "Name", x->r->arg[0]);
 		jw_kstr(&w, "Node", smap_get(&x->r->headers, "X-Mesh-Node"));
 		jw_kint(&w, "Size", (int64_t)bytes);
-		jw_close(&w, '}');
-		req_reply_json(x->r, 200, &w);
+		req_reply_close(x->r, 200, &w);
 	}
 	restore_free(x);
 }

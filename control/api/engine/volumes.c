@@ -146,15 +146,12 @@ static SCHEMA(create_schema, volume_create, create_fields);
 
 static void on_created(void *arg, int code, const struct agent_volume *v, const struct mesh_err *err)
 {
-	struct req *r = arg;
+	CLEAN_REQ struct req *r = arg;
 	struct jw w = { 0 };
-	if (req_live(r) && code) {
-		req_fail(r, code, err);
-	} else if (req_live(r)) {
-		view_volume(&w, v);
-		req_reply_json(r, 201, &w);
-	}
-	req_unref(r);
+	if (!req_goes_on(r, code, err))
+		return;
+	view_volume(&w, v);
+	req_reply_json(r, 201, &w);
 }
 
 void api_volume_create(struct req *r)
@@ -220,9 +217,8 @@ static void on_measured(void *arg, const int64_t *bytes)
 {
 	struct pruning *p = arg;
 	struct agent *agent = req_live(p->r) ? api_agent(p->r->api) : NULL;
-	struct jw w = { 0 };
 	int64_t freed = 0;
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kopen(&w, "VolumesDeleted", '[');
 	for (size_t i = 0; agent && i < p->names.n; i++) {
 		if (agent_volume_remove(agent, p->names.v[i], false, NULL)) /* a task uses it by now */

@@ -184,8 +184,7 @@ static void on_upgrade(void *cls, struct MHD_Connection *conn, void *con_cls, co
                        MHD_socket sock, struct MHD_UpgradeResponseHandle *urh)
 {
 	struct hijack *h = cls;
-	(void)conn;
-	(void)con_cls;
+	(void)conn, (void)con_cls;
 	h->urh = urh;
 	h->opened = true;
 	h->r->hijack = NULL;

@@ -140,6 +140,9 @@ void api_pump_soon(struct api *a);
 
 struct req *req_ref(struct req *r);
 void req_unref(struct req *r);
+/* Gives up a reference at the end of the scope: CLEAN_REQ struct req *r = arg; */
+#define CLEAN_REQ __attribute__((cleanup(req_clean)))
+void req_clean(struct req **r);
 /* Is the client still waiting for an answer? */
 bool req_live(const struct req *r);
 /* Decoded query parameter or NULL; header or NULL. Valid until answered. */
@@ -151,6 +154,8 @@ void req_query_all(struct req *r, const char *key, struct str_list *out);
 bool req_flag(struct req *r, const char *key);
 /* A number of the query; def when absent. MESH_E_INVALID. */
 int req_number(struct req *r, const char *key, int64_t def, int64_t *out, struct mesh_err *err) MESH_MUST_CHECK;
+/* A time of the query; 0 when absent. MESH_E_INVALID. */
+int req_time(struct req *r, const char *key, int64_t *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Decodes the body into obj. Unknown members go to r->warnings and the log. Nonzero: it has answered 400. */
 int req_decode(struct req *r, const struct schema *s, void *obj) MESH_MUST_CHECK;
 /* The same into a new object, which r owns as r->data. NULL: it has answered 400. */
@@ -169,9 +174,12 @@ void req_own(struct req *r, void (*cancel)(void *job), void *job);
 /* Each takes ownership of the text, body or writer it is given. JSON for a read-only user passes hooks->mask. */
 void req_reply(struct req *r, unsigned status, const char *type, struct buf *body);
 void req_reply_json(struct req *r, unsigned status, struct jw *w);
+void req_reply_close(struct req *r, unsigned status, struct jw *w); /* first closes what jw_begin has opened */
 void req_reply_empty(struct req *r, unsigned status);
 void req_reply_id(struct req *r, unsigned status, const char *key, const char *id);
 void req_fail(struct req *r, int code, const struct mesh_err *err);
+/* For the callback of an operation: answers with its error, if it has one. True: the client still waits. */
+bool req_goes_on(struct req *r, int code, const struct mesh_err *err);
 void req_error(struct req *r, unsigned status, const char *fmt, ...) MESH_PRINTF(3, 4);
 /* An extra header of the coming answer; only between building and queueing, see ping. */
 void req_answer(struct req *r, unsigned status, struct MHD_Response *response);

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
+#include "base/clock.h"
 #include "base/io.h"
 #include "base/log.h"
 #include "base/map.h"
@@ -115,6 +116,11 @@ static void req_detach(struct req *r)
 	if (r->response) /* it was never sent; a stream learns of its end by this */
 		MHD_destroy_response(TAKE(r->response));
 	req_unref(r);
+}
+
+void req_clean(struct req **r)
+{
+	req_unref(*r);
 }
 
 bool req_live(const struct req *r)
@@ -297,6 +303,12 @@ void req_reply_json(struct req *r, unsigned status, struct jw *w)
 	req_reply(r, status, "application/json", &w->b);
 }
 
+void req_reply_close(struct req *r, unsigned status, struct jw *w)
+{
+	jw_close(w, w->b.data[0] == '[' ? ']' : '}');
+	req_reply_json(r, status, w);
+}
+
 void req_reply_empty(struct req *r, unsigned status)
 {
 	req_reply(r, status, NULL, NULL);
@@ -304,27 +316,30 @@ void req_reply_empty(struct req *r, unsigned status)
 
 void req_reply_id(struct req *r, unsigned status, const char *key, const char *id)
 {
-	struct jw w = { 0 };
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, key, id);
 	if (r->warnings.n)
 		jw_kstrs(&w, "Warnings", &r->warnings);
-	jw_close(&w, '}');
-	req_reply_json(r, status, &w);
+	req_reply_close(r, status, &w);
 }
 
 static void reply_message(struct req *r, unsigned status, const char *text)
 {
-	struct jw w = { 0 };
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, "message", text);
-	jw_close(&w, '}');
-	req_reply_json(r, status, &w);
+	req_reply_close(r, status, &w);
 }
 
 void req_fail(struct req *r, int code, const struct mesh_err *err)
 {
 	reply_message(r, (unsigned)mesh_code_http(code), mesh_err_text(err, code));
+}
+
+bool req_goes_on(struct req *r, int code, const struct mesh_err *err)
+{
+	if (code)
+		req_fail(r, code, err);
+	return req_live(r);
 }
 
 void req_error(struct req *r, unsigned status, const char *fmt, ...)
@@ -472,9 +487,7 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *conn, const 
 
 static void on_completed(void *cls, struct MHD_Connection *conn, void **con_cls, enum MHD_RequestTerminationCode why)
 {
-	(void)cls;
-	(void)conn;
-	(void)why;
+	(void)cls, (void)conn, (void)why;
 	struct req *r = *con_cls;
 	*con_cls = NULL;
 	if (!r)
@@ -512,8 +525,7 @@ void api_pump_soon(struct api *a)
 
 static void on_ready(uv_poll_t *p, int status, int events)
 {
-	(void)status;
-	(void)events;
+	(void)status, (void)events;
 	pump(CONTAINER_OF(p, struct api, poll));
 }
 
@@ -628,4 +640,13 @@ void api_close(struct api *a, void (*cb)(void *arg), void *arg)
 	a->poll.data = a->timer.data = a;
 	uv_close((uv_handle_t *)&a->poll, on_own_closed);
 	uv_close((uv_handle_t *)&a->timer, on_own_closed);
+}
+
+int req_time(struct req *r, const char *key, int64_t *out, struct mesh_err *err)
+{
+	const char *v = req_query(r, key);
+	*out = 0;
+	if (!v || !*v)
+		return 0;
+	return clock_parse(v, out) ? mesh_fail(err, MESH_E_INVALID, "invalid value for \"%s\": %.64s", key, v) : 0;
 }

@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/io.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "control/process/child_uv.h"
@@ -101,18 +102,11 @@ static bool listens_at(int fd, const char *path)
 static int keeper_ask(const char *keep, int *conn)
 {
 	struct sockaddr_un sun;
-	int fd = -1;
-	char byte, ctl[CMSG_SPACE(sizeof(int))];
-	struct iovec iov = { &byte, 1 };
-	struct msghdr m = { .msg_iov = &iov, .msg_iovlen = 1, .msg_control = ctl, .msg_controllen = sizeof(ctl) };
 	*conn = address_of(keep, &sun, NULL) ? -1 : connect_to(&sun);
 	struct pollfd p = { *conn, POLLIN, 0 };
-	if (*conn < 0 || poll(&p, 1, 5000) <= 0 || recvmsg(*conn, &m, MSG_CMSG_CLOEXEC) != 1)
+	if (*conn < 0 || poll(&p, 1, 5000) <= 0)
 		return -1;
-	struct cmsghdr *h = CMSG_FIRSTHDR(&m);
-	if (h && h->cmsg_level == SOL_SOCKET && h->cmsg_type == SCM_RIGHTS && h->cmsg_len == CMSG_LEN(sizeof(int)))
-		memcpy(&fd, CMSG_DATA(h), sizeof(fd));
-	return fd;
+	return receive_fd(*conn);
 }
 
 static int keeper_spawn(struct listener *l, uv_loop_t *loop, struct mesh_err *err)
@@ -154,8 +148,7 @@ static void on_unwatched(uv_handle_t *h)
 /* The keeper sends nothing, so a readable connection means that it has ended. */
 static void on_keeper_gone(uv_poll_t *p, int status, int events)
 {
-	(void)status;
-	(void)events;
+	(void)status, (void)events;
 	log_warn("the process that keeps the API socket while meshd restarts has ended; starting another");
 	if (!uv_is_closing((uv_handle_t *)p))
 		uv_close((uv_handle_t *)p, on_unwatched);

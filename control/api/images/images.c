@@ -67,15 +67,6 @@ void view_image_summary(struct jw *w, const struct image *i, const struct str_li
 	jw_close(w, '}');
 }
 
-static void write_list_or_null(struct jw *w, const char *key, const struct str_list *l)
-{
-	jw_key(w, key);
-	if (l->n)
-		jw_strs(w, l);
-	else
-		jw_null(w);
-}
-
 static void write_image_config(struct jw *w, const char *key, const struct image_config *c)
 {
 	jw_kopen(w, key, '{');
@@ -83,13 +74,13 @@ static void write_image_config(struct jw *w, const char *key, const struct image
 	jw_kstr(w, "Domainname", "");
 	jw_kstr(w, "User", c->user);
 	jw_kset(w, "ExposedPorts", &c->exposed);
-	write_list_or_null(w, "Env", &c->env);
-	write_list_or_null(w, "Cmd", &c->cmd);
+	jw_kstrs_or_null(w, "Env", &c->env);
+	jw_kstrs_or_null(w, "Cmd", &c->cmd);
 	jw_kstr(w, "Image", "");
 	jw_kset(w, "Volumes", &c->volumes);
 	jw_kstr(w, "WorkingDir", c->dir);
-	write_list_or_null(w, "Entrypoint", &c->entrypoint);
-	write_list_or_null(w, "OnBuild", &c->on_build);
+	jw_kstrs_or_null(w, "Entrypoint", &c->entrypoint);
+	jw_kstrs_or_null(w, "OnBuild", &c->on_build);
 	jw_key(w, "Labels");
 	if (c->labels.n)
 		jw_map(w, &c->labels);
@@ -107,12 +98,11 @@ static void write_image_config(struct jw *w, const char *key, const struct image
 void api_image_inspect(struct req *r)
 {
 	char prefix[300];
-	struct jw w = { 0 };
 	snprintf(prefix, sizeof(prefix), "no such image: %.250s", r->arg[0]);
 	const struct image *i = req_image(r, prefix);
 	if (!i)
 		return;
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, "Id", i->id);
 	jw_kstrs(&w, "RepoTags", &i->tags);
 	jw_kstrs(&w, "RepoDigests", &i->digests);
@@ -135,20 +125,18 @@ void api_image_inspect(struct req *r)
 	jw_kstrs(&w, "Layers", &i->config.layers);
 	jw_close(&w, '}');
 	jw_kraw(&w, "Metadata", "{\"LastTagTime\":\"0001-01-01T00:00:00Z\"}");
-	jw_close(&w, '}');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 /* The newest step first; only the newest has the image's name. */
 void api_image_history(struct req *r)
 {
-	struct jw w = { 0 };
 	const struct image *i = req_image(r, NULL);
 	if (!i)
 		return;
 	struct image_steps steps = { 0 };
 	images_history(api_images(r->api), i, &steps);
-	jw_open(&w, '[');
+	struct jw w = jw_begin('[');
 	for (size_t k = steps.n; k-- > 0;) {
 		const struct image_step *s = &steps.v[k];
 		jw_open(&w, '{');
@@ -240,9 +228,8 @@ static void say(struct image_reply *b, struct jw *w)
 
 static void say_line(struct image_reply *b, const char *text, const char *end)
 {
-	struct jw w = { 0 };
 	CLEAN_FREE char *line = xasprintf("%s%s", text, end);
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, b->key, line);
 	jw_close(&w, '}');
 	say(b, &w);
@@ -253,10 +240,9 @@ static void say_pushed(struct image_reply *b, const char *line)
 {
 	char tag[129], digest[80];
 	long long size = 0;
-	struct jw w = { 0 };
 	if (sscanf(line, "%128[^:]: digest: %79s size: %lld", tag, digest, &size) < 2)
 		return;
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kraw(&w, "progressDetail", "{}");
 	jw_kopen(&w, "aux", '{');
 	jw_kstr(&w, "Tag", tag);
@@ -279,8 +265,7 @@ void image_reply_progress(void *arg, const char *line)
 
 static void say_error(struct image_reply *b, const char *text)
 {
-	struct jw w = { 0 };
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kopen(&w, "errorDetail", '{');
 	jw_kstr(&w, "message", text);
 	jw_close(&w, '}');
@@ -491,29 +476,24 @@ void api_image_remove(struct req *r)
 
 static void on_remote(void *arg, int code, const struct image_remote *i, const struct mesh_err *err)
 {
-	struct req *r = arg;
-	if (req_live(r) && code) {
-		req_fail(r, code, err);
-	} else if (req_live(r)) {
-		struct jw w = { 0 };
+	CLEAN_REQ struct req *r = arg;
+	if (!req_goes_on(r, code, err))
+		return;
+	struct jw w = jw_begin('{');
+	jw_kopen(&w, "Descriptor", '{');
+	jw_kstr(&w, "mediaType", i->media_type);
+	jw_kstr(&w, "digest", i->digest);
+	jw_kint(&w, "size", i->size);
+	jw_close(&w, '}');
+	jw_kopen(&w, "Platforms", '[');
+	for (size_t k = 0; k < i->platforms.n; k++) {
 		jw_open(&w, '{');
-		jw_kopen(&w, "Descriptor", '{');
-		jw_kstr(&w, "mediaType", i->media_type);
-		jw_kstr(&w, "digest", i->digest);
-		jw_kint(&w, "size", i->size);
+		jw_kstr(&w, "architecture", i->platforms.v[k].architecture);
+		jw_kstr(&w, "os", i->platforms.v[k].os);
 		jw_close(&w, '}');
-		jw_kopen(&w, "Platforms", '[');
-		for (size_t k = 0; k < i->platforms.n; k++) {
-			jw_open(&w, '{');
-			jw_kstr(&w, "architecture", i->platforms.v[k].architecture);
-			jw_kstr(&w, "os", i->platforms.v[k].os);
-			jw_close(&w, '}');
-		}
-		jw_close(&w, ']');
-		jw_close(&w, '}');
-		req_reply_json(r, 200, &w);
 	}
-	req_unref(r);
+	jw_close(&w, ']');
+	req_reply_close(r, 200, &w);
 }
 
 struct unknown { /* a name that its registry does not know */

@@ -60,7 +60,6 @@ void api_image_list(struct req *r)
 	const struct image *const *all = NULL;
 	struct filters f = { 0 };
 	struct mesh_err err = { 0 };
-	struct jw w = { 0 };
 	if (req_filters(r, list_filters, &f))
 		return;
 	int rc = filters_refer(&f, "before", when_made, im, &err);
@@ -72,7 +71,7 @@ void api_image_list(struct req *r)
 		return;
 	}
 	size_t n = im ? images_list(im, &all) : 0;
-	jw_open(&w, '[');
+	struct jw w = jw_begin('[');
 	for (size_t i = 0; i < n; i++)
 		list_one(&w, &f, all[i], req_flag(r, "shared-size") ? images_shared_bytes(im, all[i]) : -1, r->minor);
 	jw_close(&w, ']');

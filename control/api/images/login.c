@@ -8,23 +8,20 @@
 static void on_accepted(void *arg, const char *token)
 {
 	struct req *r = arg;
-	struct jw w = { 0 };
 	if (!req_live(r))
 		return;
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, "IdentityToken", token);
 	jw_kstr(&w, "Status", "Login Succeeded");
-	jw_close(&w, '}');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 static void on_ended(void *arg, int code, const struct image *none, const struct mesh_err *err)
 {
-	struct req *r = arg;
+	CLEAN_REQ struct req *r = arg;
 	(void)none;
 	if (code && req_live(r)) /* after a 401, docker's client asks for another password */
 		req_error(r, code == MESH_E_UNAUTHORIZED ? 401 : 500, "%s", mesh_err_text(err, code));
-	req_unref(r);
 }
 
 static void on_client_gone(void *arg)

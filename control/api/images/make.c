@@ -44,17 +44,11 @@ static void on_made(void *arg, int code, const struct image *i, const struct mes
 	struct making *m = arg;
 	if (m->id[0] && m->r->api)
 		agent_pause_container(api_agent(m->r->api), m->id, false, on_thawed, NULL);
-	if (req_live(m->r)) {
-		struct jw w = { 0 };
-		if (code) {
-			req_fail(m->r, code, err);
-		} else {
-			emit_made(m, i);
-			jw_open(&w, '{');
-			jw_kstr(&w, *m->of ? "Id" : "status", i->id);
-			jw_close(&w, '}');
-			req_reply_json(m->r, *m->of ? 201 : 200, &w);
-		}
+	if (req_goes_on(m->r, code, err)) {
+		emit_made(m, i);
+		struct jw w = jw_begin('{');
+		jw_kstr(&w, *m->of ? "Id" : "status", i->id);
+		req_reply_close(m->r, *m->of ? 201 : 200, &w);
 	}
 	req_unref(m->r);
 	free(m);
@@ -130,7 +124,6 @@ void api_commit(struct req *r)
 	const char *container = req_query(r, "container"), *pause = req_query(r, "pause");
 	struct agent_container found;
 	struct mesh_err err = { 0 };
-	struct jw w = { 0 };
 	r->arg[0] = xstrdup(container ? container : "");
 	if (!need_images(r) || !req_container(r, &found))
 		return;
@@ -141,7 +134,7 @@ void api_commit(struct req *r)
 		return;
 	}
 	const struct image *im = images_kept(api_images(r->api), found.image_id);
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	view_container_config(&w, r->api, &found, im ? &im->config : NULL);
 	jw_close(&w, '}');
 	json_t *all = json_loadb((char *)w.b.data, w.b.len, 0, NULL), *config = json_object_get(all, "Config");

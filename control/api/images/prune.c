@@ -89,7 +89,7 @@ static void prune_free(void *arg)
 
 static void on_needs(void *arg, const struct wire_needs *needs)
 {
-	struct req *r = arg;
+	CLEAN_REQ struct req *r = arg;
 	struct prune *p = r->data;
 	struct mesh_err err = { 0 };
 	struct jw w = { 0 };
@@ -101,7 +101,6 @@ static void on_needs(void *arg, const struct wire_needs *needs)
 		else
 			req_reply_json(r, 200, &w);
 	}
-	req_unref(r);
 }
 
 void api_image_prune(struct req *r)

@@ -54,13 +54,11 @@ static void write_address(struct jw *w, const struct store *s, const struct md_a
 
 void api_mesh_address_list(struct req *r)
 {
-	struct jw w = { 0 };
-	jw_open(&w, '[');
+	struct jw w = jw_begin('[');
 	STORE_EACH(r->store, STORE_ADDRESS, struct md_address, a)
 		if (a->state != MD_ADDRESS_REFUSED)
 			write_address(&w, r->store, a);
-	jw_close(&w, ']');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 void api_mesh_address_inspect(struct req *r)
@@ -110,12 +108,10 @@ static int create(struct req *r, struct store_tx *tx, struct mesh_err *err)
 static void created(struct req *r)
 {
 	const struct request *q = r->data;
-	struct jw w = { 0 };
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, "ID", q->id);
 	jw_kstrs(&w, "Warnings", &q->warnings);
-	jw_close(&w, '}');
-	req_reply_json(r, 201, &w);
+	req_reply_close(r, 201, &w);
 }
 
 void api_mesh_address_create(struct req *r)
@@ -146,12 +142,10 @@ static int move(struct req *r, struct store_tx *tx, struct mesh_err *err)
 static void moving(struct req *r)
 {
 	const struct request *q = r->data;
-	struct jw w = { 0 };
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, "ID", q->id);
 	jw_kstr(&w, "TargetNodeID", q->to.s);
-	jw_close(&w, '}');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 void api_mesh_address_move(struct req *r)

@@ -8,13 +8,11 @@
 
 void api_mesh_ban_list(struct req *r)
 {
-	struct jw w = { 0 };
-	jw_open(&w, '[');
+	struct jw w = jw_begin('[');
 	STORE_EACH(r->store, STORE_BANS, struct md_bans, l)
 		for (size_t i = 0; i < l->bans.n; i++)
 			md_json_write(&w, &md_ban_schema, &l->bans.v[i]);
-	jw_close(&w, ']');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 struct request {
@@ -47,11 +45,9 @@ static void change(struct req *r, change_fn build, void (*finish)(struct req *r)
 static void answer(struct req *r, const char *key)
 {
 	const struct request *q = r->data;
-	struct jw w = { 0 };
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstrs(&w, key, &q->notes);
-	jw_close(&w, '}');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 static int add(struct req *r, struct store_tx *tx, struct mesh_err *err)

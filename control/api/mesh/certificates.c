@@ -27,14 +27,12 @@ void api_mesh_certificate_list(struct req *r)
 {
 	const char *host = req_query(r, "host");
 	int64_t now = clock_wall_ns();
-	struct jw w = { 0 };
-	jw_open(&w, '[');
+	struct jw w = jw_begin('[');
 	STORE_EACH(r->store, STORE_SECRET, struct md_secret, s)
 		if (s->certificate && (!host || !strcasecmp(host, s->certificate->host)))
 			md_json_write(&w, &row_schema,
 			              &(struct row){ *s->certificate, certs_state_of(s, now), s->meta.version.index });
-	jw_close(&w, ']');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 struct renewal {
@@ -69,15 +67,13 @@ void api_mesh_certificate_renew(struct req *r)
 void api_mesh_certificate_root(struct req *r)
 {
 	CLEAN_FREE char *pem = certs_root(r->store);
-	struct jw w = { 0 };
 	if (!pem) {
 		req_error(r, 404, CERTS_NO_AUTHORITY);
 		return;
 	}
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, "Root", pem);
-	jw_close(&w, '}');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 static int rotate(struct req *r, struct store_tx *tx, struct mesh_err *err)

@@ -21,11 +21,9 @@ static const SCHEMA(asked_schema, asked, asked_fields);
 
 static void reply_text(struct req *r, const char *key, const char *text)
 {
-	struct jw w = { 0 };
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, key, text);
-	jw_close(&w, '}');
-	req_reply_json(r, 201, &w);
+	req_reply_close(r, 201, &w);
 }
 
 void api_mesh_ticket_create(struct req *r)
@@ -72,8 +70,7 @@ void api_mesh_ticket_check(struct req *r)
 		jw_kstr(&w, "User", t.user);
 		jw_kbool(&w, "ReadOnly", t.read_only);
 		jw_kint(&w, "AgeNanoseconds", now - t.made_at);
-		jw_close(&w, '}');
-		req_reply_json(r, 200, &w);
+		req_reply_close(r, 200, &w);
 	}
 	ticket_clear(&t);
 }

@@ -73,7 +73,6 @@ static void visit_free(void *arg)
 static void answer(struct visit *v)
 {
 	struct doctor_findings all = { 0 };
-	struct jw w = { 0 };
 	bool well = true;
 	doctor_find(v->nodes.data, v->nodes.len, v->port, &all);
 	doctor_plan_find(&v->plan, v->nodes.data, v->nodes.len, v->port, &all);
@@ -91,7 +90,7 @@ static void answer(struct visit *v)
 	}
 	for (size_t i = 0; i < all.list.n; i++)
 		well &= all.list.v[i].severity < DOCTOR_ERROR;
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kbool(&w, "Well", well);
 	md_json_members(&w, &doctor_findings_schema, &all, 0, doctor_findings_schema.n);
 	jw_kopen(&w, "Reports", '[');
@@ -360,7 +359,7 @@ static void subject_free(void *data)
 /* The services come first, so that the nodes are idle again when their clocks are compared. */
 static void on_services(void *arg, const struct store *s, struct why_facts *facts)
 {
-	struct req *r = arg;
+	CLEAN_REQ struct req *r = arg;
 	struct mesh_err err = { 0 };
 	struct why_answer services;
 	if (req_live(r) && s) {
@@ -371,7 +370,6 @@ static void on_services(void *arg, const struct store *s, struct why_facts *fact
 	} else if (req_live(r)) {
 		req_fail(r, api_not_manager(r->api, &err), &err);
 	}
-	req_unref(r);
 }
 
 void api_mesh_doctor(struct req *r)

@@ -66,12 +66,11 @@ static void write_entry(struct jw *w, const struct req *r, const struct md_histo
 void api_mesh_service_history(struct req *r)
 {
 	struct md_history h;
-	struct jw w = { 0 };
 	const void *sv = need_object(r, STORE_SERVICE);
 	if (!sv)
 		return;
 	md_history_read(sv, &h);
-	jw_open(&w, '[');
+	struct jw w = jw_begin('[');
 	for (size_t i = h.n; i--;)
 		write_entry(&w, r, &h, i);
 	jw_close(&w, ']');

@@ -7,9 +7,8 @@
 void api_mesh_node(struct req *r)
 {
 	struct api_local_state l;
-	struct jw w = { 0 };
 	api_local(r->api, &l);
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, "NodeID", l.node_id);
 	jw_kstr(&w, "Hostname", l.hostname);
 	jw_kstr(&w, "NodeAddr", l.node_addr);
@@ -22,8 +21,7 @@ void api_mesh_node(struct req *r)
 		jw_key(&w, "Disk");
 		md_json_write(&w, &md_disk_schema, l.disk);
 	}
-	jw_close(&w, '}');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 void api_mesh_node_inspect(struct req *r)
@@ -32,8 +30,7 @@ void api_mesh_node_inspect(struct req *r)
 	if (!n)
 		return;
 	const struct md_node_description *d = &n->description;
-	struct jw w = { 0 };
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, "ID", n->meta.id);
 	jw_kstr(&w, "Hostname", d->hostname);
 	jw_kstr(&w, "DataPlane", d->data_plane);
@@ -49,8 +46,7 @@ void api_mesh_node_inspect(struct req *r)
 	for (size_t i = 0; i < d->host_ports.n; i++)
 		md_json_write(&w, &md_host_port_schema, &d->host_ports.v[i]);
 	jw_close(&w, ']');
-	jw_close(&w, '}');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 static void put_ports(struct jw *w, const char *key, const struct md_port *v, size_t n)
@@ -92,8 +88,7 @@ void api_mesh_service_inspect(struct req *r)
 	if (!sv)
 		return;
 	struct store_list l = store_tasks_of_service(r->store, sv->meta.id);
-	struct jw w = { 0 };
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, "ID", sv->meta.id);
 	jw_kstr(&w, "Name", sv->spec.name);
 	jw_kint(&w, "SpecVersion", (int64_t)sv->spec_version.index);
@@ -106,6 +101,5 @@ void api_mesh_service_inspect(struct req *r)
 	for (size_t i = 0; i < l.n; i++)
 		write_task_traffic(&w, l.v[i]);
 	jw_close(&w, ']');
-	jw_close(&w, '}');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }

@@ -4,8 +4,7 @@
 
 void api_mesh_task_list(struct req *r)
 {
-	struct jw w = { 0 };
-	jw_open(&w, '[');
+	struct jw w = jw_begin('[');
 	STORE_EACH(r->store, STORE_TASK, struct md_task, t) {
 		if (ID_EMPTY(t->service) || md_task_ended(t))
 			continue;
@@ -19,8 +18,7 @@ void api_mesh_task_list(struct req *r)
 		jw_kstr(&w, "ContainerID", t->status.container ? t->status.container->container_id : NULL);
 		jw_close(&w, '}');
 	}
-	jw_close(&w, ']');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 void api_images_tell(struct images *im, struct jw *w)

@@ -15,12 +15,10 @@ static void write_move(struct jw *w, const struct store *s, const struct md_move
 
 void api_mesh_move_list(struct req *r)
 {
-	struct jw w = { 0 };
-	jw_open(&w, '[');
+	struct jw w = jw_begin('[');
 	STORE_EACH(r->store, STORE_MOVE, struct md_move, m)
 		write_move(&w, r->store, m);
-	jw_close(&w, ']');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 void api_mesh_move_inspect(struct req *r)

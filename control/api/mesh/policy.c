@@ -60,7 +60,6 @@ void api_mesh_policy_test(struct req *r)
 	struct policy_verdicts v = { 0 };
 	uint32_t port = 0;
 	bool allowed = false;
-	struct jw w = { 0 };
 	int rc = read_ends(r, &from, &to, &port, &err);
 	if (rc) {
 		req_fail(r, rc, &err);
@@ -69,7 +68,7 @@ void api_mesh_policy_test(struct req *r)
 	policy_check(r->store, &from, &to, port, &v);
 	for (size_t i = 0; i < v.on.n; i++)
 		allowed |= v.on.v[i].allowed;
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kbool(&w, "Allowed", allowed);
 	jw_kopen(&w, "Verdicts", '[');
 	for (size_t i = 0; i < v.on.n; i++) {

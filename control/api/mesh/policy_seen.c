@@ -60,11 +60,10 @@ static void add_calls(const struct owners *o, const json_t *calls, struct map *s
 	const json_t *c;
 	size_t i;
 	json_array_foreach(calls, i, c) {
-		struct jw w = { 0 };
 		const char *from = name_at(o, md_json_text(c, "From")), *to = name_at(o, md_json_text(c, "To"));
 		if (!from || !to)
 			continue;
-		jw_open(&w, '{');
+		struct jw w = jw_begin('{');
 		jw_kstr(&w, "From", from);
 		jw_kstr(&w, "To", to);
 		jw_kint(&w, "Port", json_integer_value(json_object_get(c, "Port")));

@@ -202,12 +202,11 @@ static int by_time(const void *a, const void *b)
 static void write_lost(struct trace *t, uint64_t *n, const char *reason, const char *text)
 {
 	struct dp_event e = { 0 };
-	struct jw w = { 0 };
 	if (!*n || !t->stream || t->full)
 		return;
 	dp_event_set_lost(&e, *n, reason, text);
 	*n = 0;
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, "Node", "");
 	jw_kstr(&w, "Hostname", "");
 	jw_key(&w, "Event");

@@ -96,8 +96,7 @@ void api_mesh_usage(struct req *r)
 	const struct usage *u = usage_of(r);
 	const char *wanted = req_query(r, "service");
 	const struct md_service *named = wanted ? store_by_name(r->store, STORE_SERVICE, wanted) : NULL;
-	struct jw w = { 0 };
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_ktime(&w, "Time", clock_wall_ns());
 	jw_kopen(&w, "Nodes", '[');
 	STORE_EACH(r->store, STORE_NODE, struct md_node, n)
@@ -109,8 +108,7 @@ void api_mesh_usage(struct req *r)
 	jw_close(&w, ']');
 	if (wanted)
 		write_tasks(&w, u, named ? named->meta.id : wanted);
-	jw_close(&w, '}');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 /* ---- the last hour ---- */
@@ -121,8 +119,7 @@ static void reply_hour(struct req *r, const struct series *s, const char *const 
 	int64_t now = clock_mono_ns(), step = now / SERIES_STEP, n = s ? (int64_t)s->n : 0;
 	int64_t oldest = n ? s->last - n + 1 : step, last = n && s->last >= step - 1 ? s->last : step - 1;
 	int64_t first = oldest > last - SERIES_POINTS ? oldest : last - SERIES_POINTS + 1;
-	struct jw w = { 0 };
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kint(&w, "Start", (clock_wall_ns() - now + first * SERIES_STEP) / NS_PER_SEC);
 	jw_kint(&w, "Step", SERIES_STEP / NS_PER_SEC);
 	jw_kopen(&w, "Series", '{');
@@ -133,8 +130,7 @@ static void reply_hour(struct req *r, const struct series *s, const char *const 
 		jw_close(&w, ']');
 	}
 	jw_close(&w, '}');
-	jw_close(&w, '}');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 /* The id of the object that the request names. NULL: it has answered. */

@@ -7,12 +7,10 @@
 void api_mesh_user_list(struct req *r)
 {
 	const struct md_cluster *c = store_cluster(r->store);
-	struct jw w = { 0 };
-	jw_open(&w, '[');
+	struct jw w = jw_begin('[');
 	for (size_t i = 0; i < c->users.n; i++)
 		md_json_write(&w, &md_user_schema, &c->users.v[i]);
-	jw_close(&w, ']');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 #define T struct api_user_request
@@ -65,16 +63,14 @@ static int add(struct req *r, struct store_tx *tx, struct mesh_err *err)
 static void added(struct req *r)
 {
 	const struct adding *a = r->data;
-	struct jw w = { 0 };
 	char when[CLOCK_TEXT_MAX];
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, "Certificate", a->made.cert);
 	jw_kstr(&w, "CA", a->made.ca);
 	jw_kstr(&w, "ExpiresAt", clock_format(a->made.expires_at, when));
 	jw_kstr(&w, "Host", a->made.host);
 	jw_kbool(&w, "Replaces", a->replaces);
-	jw_close(&w, '}');
-	req_reply_json(r, 201, &w);
+	req_reply_close(r, 201, &w);
 }
 
 void api_mesh_user_add(struct req *r)

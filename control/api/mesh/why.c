@@ -27,7 +27,7 @@ static void fail_without_store(struct req *r)
 
 static void on_facts(void *arg, const struct store *s, struct why_facts *facts)
 {
-	struct req *r = arg;
+	CLEAN_REQ struct req *r = arg;
 	const struct question *q = r->data;
 	struct why_answer answer;
 	struct jw w = { 0 };
@@ -41,7 +41,6 @@ static void on_facts(void *arg, const struct store *s, struct why_facts *facts)
 	} else if (req_live(r)) {
 		fail_without_store(r);
 	}
-	req_unref(r);
 }
 
 static void ask(struct req *r, const struct doctor_findings *doctor)

@@ -85,8 +85,7 @@ static int build_update(struct req *r, struct store_tx *tx, struct mesh_err *err
 	if (old->spec.role == MD_ROLE_WORKER && spec->role == MD_ROLE_MANAGER && members_may_come(r->store, old, &why))
 		return api_rpc_fail(err, MESH_E_INVALID, "FailedPrecondition", "%s", why.msg);
 	struct md_node *n = store_tx_edit(tx, STORE_NODE, old->meta.id);
-	sch_clear(&md_node_spec_schema, &n->spec);
-	sch_copy(&md_node_spec_schema, &n->spec, spec);
+	sch_replace(&md_node_spec_schema, &n->spec, spec);
 	store_tx_touch_version(tx, n);
 	return 0;
 }

@@ -162,15 +162,13 @@ static int build_rollback(struct req *r, struct store_tx *tx, struct mesh_err *e
 
 static void reply_updated(struct req *r)
 {
-	struct jw w = { 0 };
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_key(&w, "Warnings");
 	if (r->warnings.n)
 		jw_strs(&w, &r->warnings);
 	else
 		jw_null(&w);
-	jw_close(&w, '}');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 void api_service_update(struct req *r)

@@ -49,19 +49,14 @@ void api_swarm_inspect(struct req *r)
 /* Answers a request whose operation returns nothing or a text. */
 static void on_done(void *arg, int code, const char *text, const struct mesh_err *err)
 {
-	struct req *r = arg;
-	if (req_live(r)) {
-		if (code) {
-			req_fail(r, code, err);
-		} else if (text) {
-			struct jw w = { 0 };
-			jw_str(&w, text);
-			req_reply_json(r, 200, &w);
-		} else {
-			req_reply_empty(r, 200);
-		}
-	}
-	req_unref(r);
+	CLEAN_REQ struct req *r = arg;
+	struct jw w = { 0 };
+	if (req_goes_on(r, code, err) && !text)
+		req_reply_empty(r, 200);
+	if (!req_live(r))
+		return;
+	jw_str(&w, text);
+	req_reply_json(r, 200, &w);
 }
 
 static void on_done_quiet(void *arg, int code, const char *text, const struct mesh_err *err)

@@ -94,8 +94,7 @@ static void on_measured(void *arg, const int64_t *bytes)
 			write_volumes(&w, a, d, bytes + d->ids.n);
 		if (d->cache)
 			jw_kraw(&w, "BuildCache", "[]");
-		jw_close(&w, '}');
-		req_reply_json(d->r, 200, &w);
+		req_reply_close(d->r, 200, &w);
 	}
 	req_unref(d->r);
 	strs_clear(&d->dirs);
@@ -149,16 +148,11 @@ void api_df(struct req *r)
 
 static void on_cache_removed(void *arg, int64_t bytes)
 {
-	struct req *r = arg;
-	struct jw w = { 0 };
-	if (req_live(r)) {
-		jw_open(&w, '{');
-		jw_kraw(&w, "CachesDeleted", bytes ? "[\"buildah\"]" : "null");
-		jw_kint(&w, "SpaceReclaimed", bytes);
-		jw_close(&w, '}');
-		req_reply_json(r, 200, &w);
-	}
-	req_unref(r);
+	CLEAN_REQ struct req *r = arg;
+	struct jw w = jw_begin('{');
+	jw_kraw(&w, "CachesDeleted", bytes ? "[\"buildah\"]" : "null");
+	jw_kint(&w, "SpaceReclaimed", bytes);
+	req_reply_close(r, 200, &w);
 }
 
 /* The cache is one object, whose time is that of the last build. It has none of the other properties. */

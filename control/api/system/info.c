@@ -79,8 +79,7 @@ void api_version(struct req *r)
 {
 	const struct host *h = host();
 	CLEAN_FREE char *platform = xasprintf("meshd %s", mesh_version);
-	struct jw w = { 0 };
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kopen(&w, "Platform", '{');
 	jw_kstr(&w, "Name", platform);
 	jw_close(&w, '}');
@@ -114,8 +113,7 @@ void api_version(struct req *r)
 	jw_kstr(&w, "Arch", go_arch(h->uts.machine));
 	jw_kstr(&w, "KernelVersion", h->uts.release);
 	write_build_time(&w);
-	jw_close(&w, '}');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 struct tally {
@@ -274,9 +272,8 @@ static void write_host(struct jw *w)
 void api_info(struct req *r)
 {
 	struct api_local_state l;
-	struct jw w = { 0 };
 	api_local(r->api, &l);
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kstr(&w, "ID", l.node_id && *l.node_id ? l.node_id : l.hostname);
 	write_counts(&w, r->api);
 	jw_kstr(&w, "Driver", "overlay2");
@@ -309,8 +306,7 @@ void api_info(struct req *r)
 	jw_kstr(&w, "InitBinary", "docker-init");
 	jw_kstrs(&w, "CDISpecDirs", api_agent(r->api) ? agent_cdi_dirs(api_agent(r->api)) : &(struct str_list){ 0 });
 	write_security(&w, api_agent(r->api));
-	jw_close(&w, '}');
-	req_reply_json(r, 200, &w);
+	req_reply_close(r, 200, &w);
 }
 
 void api_metrics(struct req *r)
@@ -347,8 +343,6 @@ void api_no_plugin(struct req *r)
 /* Plugins are not supported: the list is empty. */
 void api_plugin_list(struct req *r)
 {
-	struct jw w = { 0 };
-	jw_open(&w, '[');
-	jw_close(&w, ']');
-	req_reply_json(r, 200, &w);
+	struct jw w = jw_begin('[');
+	req_reply_close(r, 200, &w);
 }

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/net/cidr.h"
 #include "control/features/addresses/addresses.h"
+#include "control/manager/admission/checks.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/model/labels.h"
 #include "control/model/publish.h"
@@ -111,14 +112,6 @@ int address_check_network(const struct store *s, const struct md_network_spec *s
 	return 0;
 }
 
-static int check_constraints(const struct str_list *list, struct mesh_err *err)
-{
-	struct constraints c;
-	int rc = constraints_parse(list, &c, err);
-	constraints_fini(&c);
-	return rc;
-}
-
 /* A refused one gives way to a new attempt. */
 static int make_room(struct store_tx *tx, const char *addr, struct mesh_err *err)
 {
@@ -194,7 +187,7 @@ int address_create(struct store_tx *tx, const char *id, const struct md_address 
 		return mesh_fail(
 			err, MESH_E_UNSUPPORTED,
 			"a manager runs a version without addresses of the cluster: upgrade all managers first");
-	rc = check_constraints(&asked->constraints, err);
+	rc = admission_check_constraints(&asked->constraints, err);
 	if (rc)
 		return rc;
 	rc = make_room(tx, addr, err);

@@ -296,9 +296,7 @@ static uint64_t room_for(struct orch *orch, const struct md_service *svc, uint64
 		snprintf(t.meta.id, sizeof(t.meta.id), "room%llu", (unsigned long long)placed);
 		if (!sched_place(batch, &t))
 			break;
-		for (size_t i = 0; i < t.generic.n; i++)
-			sch_clear(&md_generic_schema, &t.generic.v[i]);
-		free(t.generic.v);
+		sch_list_clear(&md_generic_schema, &t.generic);
 	}
 	if (placed < n)
 		sched_explain(orch->sched, &like, why, detail);

@@ -328,11 +328,9 @@ void placement_adopt(struct placement *pl, struct reconcile *rec)
 	if (rec->mode == MD_MODE_REPLICATED && live > 1 && live > md_service_wanted(rec->svc) &&
 	    !md_service_by_slot(rec->svc))
 		return;
-	for (size_t i = 0; i < rec->views.len; i++) {
-		const struct view *v = &rec->views.data[i];
+	VEC_EACH(&rec->views, const struct view, v)
 		if (!v->deleted && v->t->slot && !*v->t->move && task_started(v->t))
 			volume_plan_take(rec->orch->tx, rec->svc, v->t);
-	}
 }
 
 bool placement_at_home(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t)

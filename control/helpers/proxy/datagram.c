@@ -108,8 +108,7 @@ void datagram_receive(struct proxy *p, struct proxy_watch *w, uint32_t events)
 	struct msghdr m = { &client, sizeof(client), &part, 1, control, sizeof(control) };
 	ssize_t n = recvmsg(PROXY_FD_UDP, &m, 0);
 	const struct cmsghdr *c = n < 0 ? NULL : CMSG_FIRSTHDR(&m);
-	(void)w;
-	(void)events;
+	(void)w, (void)events;
 	if (!c || c->cmsg_level != IPPROTO_IPV6 || c->cmsg_type != IPV6_ORIGDSTADDR)
 		return;
 	memcpy(&dialled, CMSG_DATA(c), sizeof(dialled));

@@ -20,9 +20,7 @@
 
 static void on_task_ended(struct proxy *p, struct proxy_watch *w, uint32_t events)
 {
-	(void)p;
-	(void)w;
-	(void)events;
+	(void)p, (void)w, (void)events;
 	_exit(0);
 }
 

@@ -134,8 +134,7 @@ static void begin(const struct proxy *p, int client)
 
 void stream_accept(struct proxy *p, struct proxy_watch *w, uint32_t events)
 {
-	(void)w;
-	(void)events;
+	(void)w, (void)events;
 	if (spare >= 0)
 		close(spare);
 	int client = accept4(PROXY_FD_TCP, NULL, NULL, SOCK_NONBLOCK);

@@ -340,8 +340,7 @@ static int push(const char *digest, const char *tag, struct mesh_err *err)
 static int login(const char *digest, const char *tag, struct mesh_err *err)
 {
 	struct buf answer = { 0 };
-	(void)digest;
-	(void)tag;
+	(void)digest, (void)tag;
 	int rc = client_get(&client, "", NULL, MAX_DOCUMENT, &answer, NULL, err);
 	buf_fini(&answer);
 	if (!rc && client.identity)

@@ -148,19 +148,12 @@ static void last_words(int rc, const char *doing, char why[SHIM_LINE_MAX])
 
 static int console_take(int listen_fd)
 {
-	int fd = -1, conn = accept4(listen_fd, NULL, NULL, SOCK_CLOEXEC);
+	int conn = accept4(listen_fd, NULL, NULL, SOCK_CLOEXEC);
 	close(listen_fd);
 	unlink("console");
 	if (conn < 0)
 		return -1;
-	char byte[64], ctl[CMSG_SPACE(sizeof(int))];
-	struct iovec iov = { byte, sizeof(byte) };
-	struct msghdr m = { .msg_iov = &iov, .msg_iovlen = 1, .msg_control = ctl, .msg_controllen = sizeof(ctl) };
-	if (recvmsg(conn, &m, MSG_CMSG_CLOEXEC) >= 0) {
-		struct cmsghdr *h = CMSG_FIRSTHDR(&m);
-		if (h && h->cmsg_type == SCM_RIGHTS)
-			memcpy(&fd, CMSG_DATA(h), sizeof(fd));
-	}
+	int fd = receive_fd(conn);
 	close(conn);
 	return fd;
 }

@@ -64,9 +64,7 @@ static bool clean(const char *name, char out[PATH_MAX])
 
 static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw)
 {
-	(void)st;
-	(void)type;
-	(void)ftw;
+	(void)st, (void)type, (void)ftw;
 	return remove(path);
 }
 

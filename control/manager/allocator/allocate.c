@@ -35,8 +35,7 @@ static const struct anet *net_in_the_way(const struct alloc *a, struct cidr c)
  */
 static bool covers(const struct anode *n, struct cidr c, bool in_routes, struct cidr *what)
 {
-	for (size_t i = 0; i < n->taken.len; i++) {
-		const struct ataken *t = &n->taken.data[i];
+	VEC_EACH(&n->taken, const struct ataken, t) {
 		if (!cidr_overlap(t->range, c) || (in_routes && !t->link && t->range.bits < c.bits))
 			continue;
 		*what = t->range;
@@ -702,10 +701,7 @@ static int attach(struct md_task *t, struct anet *n, const struct md_network_con
 
 static void detach_all(struct md_task *t)
 {
-	for (size_t i = 0; i < t->attachments.n; i++)
-		sch_clear(&md_attachment_schema, &t->attachments.v[i]);
-	free(TAKE(t->attachments.v));
-	t->attachments.n = 0;
+	sch_list_clear(&md_attachment_schema, &t->attachments);
 }
 
 /* The ingress network comes last: programs expect their peers on the first interface. */

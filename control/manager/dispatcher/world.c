@@ -122,14 +122,6 @@ static bool fill_network(const struct store *s, const struct world_ref *ref, voi
 	return true;
 }
 
-static const struct md_network_config *attachment_of(const struct md_service *svc, const char *network)
-{
-	for (size_t i = 0; i < svc->spec.task.networks.n; i++)
-		if (streq(svc->spec.task.networks.v[i].target, network))
-			return &svc->spec.task.networks.v[i];
-	return NULL;
-}
-
 _Static_assert((int)MD_LOCAL_PREFER == DP_LOCAL_PREFER && (int)MD_LOCAL_REQUIRE == DP_LOCAL_REQUIRE, "same order");
 
 bool world_any_network(const struct store *s, const struct md_service *svc, bool (*is)(const struct md_network_spec *n))
@@ -268,7 +260,7 @@ static bool fill_service(const struct store *s, const struct world_ref *ref, voi
 	for (size_t i = 0; i < svc->endpoint.vips.n; i++)
 		if (streq(svc->endpoint.vips.v[i].network.s, ref->network))
 			vip = svc->endpoint.vips.v[i].addr;
-	const struct md_network_config *att = attachment_of(svc, ref->network);
+	const struct md_network_config *att = md_service_network(svc, ref->network);
 	bool publishes = net->spec.ingress && md_endpoint_has_ingress(svc->spec.endpoint);
 	bool entered = net->spec.ingress && md_service_on_ingress(&svc->spec);
 	if (!vip && !att && !entered)

@@ -100,10 +100,8 @@ static void write_node(const struct disp *d, struct session *s, struct store_tx 
 	e->status.state = want;
 	if (s->addr)
 		str_set(&e->status.addr, s->addr);
-	if (s->desc) {
-		sch_clear(&md_node_description_schema, &e->description);
-		sch_copy(&md_node_description_schema, &e->description, s->desc);
-	}
+	if (s->desc)
+		sch_replace(&md_node_description_schema, &e->description, s->desc);
 }
 
 /* The API reports host-mode ports in the status of a running task. */
@@ -123,8 +121,7 @@ static void write_status(const struct pending_status *p, struct store_tx *tx)
 	if (!t || !ID_EQ(t->node, p->node) || p->status.state < t->status.state || md_task_ended(t))
 		return;
 	struct md_task *e = store_tx_edit(tx, STORE_TASK, p->task.s);
-	sch_clear(&md_task_status_schema, &e->status);
-	sch_copy(&md_task_status_schema, &e->status, &p->status);
+	sch_replace(&md_task_status_schema, &e->status, &p->status);
 	if (store_level(store_tx_base(tx)) < MD_VOLUMES_LEVEL)
 		smap_clear(&e->status.anonymous);
 	while (store_level(store_tx_base(tx)) < MD_LISTENS_LEVEL && e->status.listens.n)

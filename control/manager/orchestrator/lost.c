@@ -164,7 +164,7 @@ bool lost_with_node(const struct md_task *t)
 bool lost_ends_slot(struct reconcile *rec, const struct slot *s)
 {
 	const struct md_task *t = s->last ? s->last->t : NULL;
-	return t && (lost_with_node(t) || (is_job(rec) && !ended_by_itself(t))) && is_final(rec, s, t);
+	return t && (lost_with_node(t) || (is_job(rec) && !md_task_has_result(t))) && is_final(rec, s, t);
 }
 
 enum lost_task lost_decide(struct reconcile *rec, const struct slot *s)

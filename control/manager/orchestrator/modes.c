@@ -284,7 +284,7 @@ static bool slot_complete(const struct slot *s)
 	if (!s->last)
 		return false;
 	const struct md_task *last = s->last->t;
-	bool waits = last->desired_state != MD_TASK_RUNNING && !last->status.container && !ended_by_itself(last);
+	bool waits = last->desired_state != MD_TASK_RUNNING && !last->status.container && !md_task_has_result(last);
 	for (const struct view *v = s->v; waits && v < s->last; v++)
 		if (!v->deleted && v->t->status.state == MD_TASK_COMPLETE && iteration_of(v->t) == iteration_of(last))
 			return true;

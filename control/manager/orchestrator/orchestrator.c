@@ -19,11 +19,6 @@
 
 /* ---- following the store ---- */
 
-static bool failed(const struct md_task *t)
-{
-	return t->status.state == MD_TASK_FAILED || t->status.state == MD_TASK_REJECTED;
-}
-
 static void on_task(struct orch *orch, const struct md_task *old, const struct md_task *t)
 {
 	const struct md_task *any = t ? t : old;
@@ -33,7 +28,7 @@ static void on_task(struct orch *orch, const struct md_task *old, const struct m
 		orch_drop_task(orch, any->meta.id);
 	if (t)
 		orch_note_listeners(orch, t);
-	if (t && failed(t) && (!old || !failed(old)) && !ID_EMPTY(t->node))
+	if (t && md_task_failed(t) && (!old || !md_task_failed(old)) && !ID_EMPTY(t->node))
 		sched_failed(orch->sched, t->service.s, t->node.s, orch_task_ended_at(t));
 	if (t && md_task_standalone(t) && md_task_ended(t) && t->spec.attachment->auto_remove)
 		ids_add(&orch->loose, t->meta.id);

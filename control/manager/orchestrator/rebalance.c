@@ -25,8 +25,7 @@ static size_t wanted_on(const struct reconcile *rec, const char *node)
 /* Is there exactly one task in each slot, and is it up? */
 static bool settled(const struct reconcile *rec)
 {
-	for (size_t i = 0; i < rec->slots.len; i++) {
-		const struct slot *s = &rec->slots.data[i];
+	VEC_EACH(&rec->slots, const struct slot, s) {
 		if (!s->live)
 			continue;
 		if (s->moving || s->outdated || s->stranded || !s->good || s->good->deleted || !task_up(s->good->t))

@@ -3,12 +3,6 @@
 #include "control/manager/orchestrator/restart.h"
 #include "control/model/cron.h"
 
-bool ended_by_itself(const struct md_task *t)
-{
-	int s = t->status.state;
-	return s == MD_TASK_COMPLETE || s == MD_TASK_FAILED || s == MD_TASK_REJECTED;
-}
-
 int64_t orch_task_ended_at(const struct md_task *t)
 {
 	int64_t said = t->status.timestamp;
@@ -36,7 +30,7 @@ static struct slot_restarts *restarts_of(struct reconcile *rec, const struct slo
 			const struct md_task *t = s->v[i].t;
 			if (s->v[i].deleted || t->spec_version.index != m->version || run_of(t->job_iteration) != run)
 				continue;
-			if (before && (ended_by_itself(before) ||
+			if (before && (md_task_has_result(before) ||
 			               !service_is(rec->svc, SERVICE_SLEEPS))) { /* a wake is no restart */
 				struct restart r = { hash64(before->meta.id, MESH_ID_LEN), t->meta.created_at };
 				vec_push(&m->restarts, r);
@@ -124,7 +118,8 @@ int64_t restart_time(const struct reconcile *rec, const struct slot *s, const st
 		if (!o->deleted && o->t->desired_state < MD_TASK_REMOVE)
 			before = o->t;
 	const struct md_node *n = before ? sched_node(rec->orch->sched, before->node.s) : NULL;
-	bool restarts = before && ended_by_itself(before) && before->spec_version.index == v->t->spec_version.index &&
+	bool restarts = before && md_task_has_result(before) &&
+	                before->spec_version.index == v->t->spec_version.index &&
 	                !(n && md_node_available(n) == MD_AVAIL_DRAIN);
 	return v->t->meta.created_at + (restarts ? delay_of(before) : 0);
 }

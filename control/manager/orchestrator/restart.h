@@ -6,8 +6,6 @@
 
 /* When an ended task ended, by the leader's clock. Its node's word counts only if it lies within the task's life. */
 int64_t orch_task_ended_at(const struct md_task *t);
-/* Did it end without being told to? */
-bool ended_by_itself(const struct md_task *t);
 /* May the slot's last task, which ended by itself, be restarted? */
 bool restart_allowed(struct reconcile *rec, const struct slot *s);
 /* How many restarts the task's slot gets; 0: any number. */

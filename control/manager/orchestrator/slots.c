@@ -57,11 +57,6 @@ static int by_slot(const void *x, const void *y)
 	return a->order < b->order ? -1 : a->order > b->order;
 }
 
-static bool same_slot(const struct md_task *a, const struct md_task *b)
-{
-	return a->slot == b->slot && (a->slot || ID_EQ(a->node, b->node));
-}
-
 void reconcile_init(struct reconcile *rec, struct orch *orch, struct service_state *m, const struct md_service *svc,
                     const char *id)
 {
@@ -88,7 +83,8 @@ void reconcile_init(struct reconcile *rec, struct orch *orch, struct service_sta
 	if (!sorted)
 		qsort(rec->views.data, rec->views.len, sizeof(struct view), by_slot);
 	for (size_t i = 0, j; i < rec->views.len; i = j) {
-		for (j = i + 1; j < rec->views.len && same_slot(rec->views.data[i].t, rec->views.data[j].t); j++)
+		for (j = i + 1; j < rec->views.len && md_task_same_slot(rec->views.data[i].t, rec->views.data[j].t);
+		     j++)
 			;
 		const struct md_task *t = rec->views.data[i].t;
 		struct slot s = {
@@ -295,7 +291,7 @@ static void decide_empty(struct reconcile *rec, struct slot *s)
 		s->finished = true;
 		return;
 	}
-	if (last && ended_by_itself(last) && orch_task_current(rec->orch, rec->svc, last)) {
+	if (last && md_task_has_result(last) && orch_task_current(rec->orch, rec->svc, last)) {
 		if (!update_retries(rec, s) && !restart_allowed(rec, s)) {
 			s->finished = s->given_up = true;
 			return;
@@ -322,7 +318,7 @@ static void replace(struct reconcile *rec, struct slot *s, bool first)
 	if (last && md_task_ended(last) && last->desired_state <= MD_TASK_RUNNING)
 		return; /* ended before it should run; see retire_dead */
 	/* An update that is resumed gets a new attempt, whatever the restart policy says. */
-	bool again = last && ended_by_itself(last) && orch_task_current(rec->orch, rec->svc, last) &&
+	bool again = last && md_task_has_result(last) && orch_task_current(rec->orch, rec->svc, last) &&
 	             (s->failed || !rec->updating);
 	if (again && !restart_allowed(rec, s)) {
 		s->finished = s->given_up = true;
@@ -445,7 +441,7 @@ void slot_decide(struct reconcile *rec, struct slot *s)
 /* The restart delay of a task that waits follows from how the one before it ended. */
 static bool times_restart(const struct slot *s, const struct view *v)
 {
-	if (!s->last || s->last->t->desired_state != MD_TASK_READY || !ended_by_itself(v->t))
+	if (!s->last || s->last->t->desired_state != MD_TASK_READY || !md_task_has_result(v->t))
 		return false;
 	const struct view *next = v + 1;
 	while (next < s->last && next->deleted)

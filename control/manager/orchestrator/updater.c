@@ -187,8 +187,7 @@ static size_t outdated_slots(const struct reconcile *rec)
 	size_t n = 0;
 	if (rec->one_version)
 		return 0;
-	for (size_t i = 0; i < rec->slots.len; i++) {
-		const struct slot *s = &rec->slots.data[i];
+	VEC_EACH(&rec->slots, const struct slot, s) {
 		bool old = false;
 		if (rec->mode == MD_MODE_GLOBAL && !node_takes(rec, sched_node(rec->orch->sched, s->node)))
 			continue; /* no replacement can run there */
@@ -246,7 +245,7 @@ static const struct md_task *failure_in(const struct reconcile *rec, const struc
 			continue;
 		if (!orch_task_current(rec->orch, rec->svc, t) || !of_this_update(rec, t))
 			break; /* the tasks before it are older than the update, whatever their times say */
-		if (ended_by_itself(t) && !(ran && t->status.state == MD_TASK_REJECTED))
+		if (md_task_has_result(t) && !(ran && t->status.state == MD_TASK_REJECTED))
 			return t;
 	}
 	return NULL;
@@ -268,7 +267,7 @@ static bool is_left(const struct reconcile *rec, const struct slot *s)
 static bool restarts_from_before(struct reconcile *rec, const struct slot *s)
 {
 	const struct md_task *t = s->last ? s->last->t : NULL;
-	if (!t || is_left(rec, s) || s->outdated || s->stranded || !s->live || !ended_by_itself(t))
+	if (!t || is_left(rec, s) || s->outdated || s->stranded || !s->live || !md_task_has_result(t))
 		return false;
 	if (rec->mode == MD_MODE_GLOBAL && !node_takes(rec, sched_node(rec->orch->sched, s->node)))
 		return false; /* it gets no task */
@@ -281,7 +280,8 @@ static bool follows_crash(const struct reconcile *rec, const struct slot *s)
 	if (s->failed || s->good == s->v || s->good[-1].deleted)
 		return false;
 	const struct md_task *t = s->good[-1].t;
-	return ended_by_itself(t) && t->status.state != MD_TASK_REJECTED && orch_task_current(rec->orch, rec->svc, t);
+	return md_task_has_result(t) && t->status.state != MD_TASK_REJECTED &&
+	       orch_task_current(rec->orch, rec->svc, t);
 }
 
 /* When the task came up. For one that was up before the update, that is the time of its last change. */
@@ -336,7 +336,7 @@ static bool vacant(struct reconcile *rec, const struct slot *s)
 		return !task_up(s->outdated->t);
 	if (!s->last || !orch_task_current(rec->orch, rec->svc, s->last->t))
 		return true;
-	return !ended_by_itself(s->last->t) && !lost_ends_slot(rec, s);
+	return !md_task_has_result(s->last->t) && !lost_ends_slot(rec, s);
 }
 
 void update_count(struct reconcile *rec)
@@ -402,8 +402,7 @@ void update_after(struct reconcile *rec)
 		return;
 	const struct md_task *given_up = NULL;
 	bool ran = false, away = false;
-	for (size_t i = 0; i < rec->slots.len; i++) {
-		const struct slot *s = &rec->slots.data[i];
+	VEC_EACH(&rec->slots, const struct slot, s) {
 		if (s->live && !s->finished && !slot_done(rec, s))
 			return;
 		ran = ran || (s->live && (!s->finished || s->given_up));

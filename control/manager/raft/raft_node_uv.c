@@ -315,9 +315,7 @@ static void node_free(struct raft_node *n)
 	if (n->mark_fd >= 0)
 		close(n->mark_fd);
 	node_step_fini(&n->step);
-	for (size_t i = 0; i < n->queue.len; i++)
-		node_step_fini(&n->queue.data[i]);
-	vec_fini(&n->queue);
+	vec_fini_with(&n->queue, node_step_fini);
 	vec_fini(&n->incoming);
 	vec_fini(&n->waiting);
 	vec_fini(&n->ops);

@@ -103,9 +103,7 @@ void sched_free(struct sched *s)
 		vec_fini(&s->nodes.data[i].generic);
 		vec_fini(&s->nodes.data[i].ports);
 	}
-	for (size_t i = 0; i < s->by_tasks.len; i++)
-		bits_fini(&s->by_tasks.data[i]);
-	vec_fini(&s->by_tasks);
+	vec_fini_with(&s->by_tasks, bits_fini);
 	bits_fini(&s->ready);
 	bits_fini(&s->nearly_full);
 	fits_free(s);

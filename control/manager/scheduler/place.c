@@ -141,9 +141,7 @@ void sched_batch_free(struct sched_batch *b)
 {
 	if (!b)
 		return;
-	for (size_t i = 0; i < b->have.len; i++)
-		bits_fini(&b->have.data[i]);
-	vec_fini(&b->have);
+	vec_fini_with(&b->have, bits_fini);
 	bits_fini(&b->out);
 	bits_fini(&b->bad);
 	ask_fini(&b->ask);
@@ -201,8 +199,7 @@ static bool best_of(struct sched_batch *b, uint32_t *index)
 
 static bool fewest_tasks(struct sched_batch *b, uint32_t *index)
 {
-	for (size_t t = 0; t < b->s->by_tasks.len; t++) {
-		const struct bits *these = &b->s->by_tasks.data[t];
+	VEC_EACH(&b->s->by_tasks, const struct bits, these) {
 		for (size_t w = 0; these->count && w < b->n_words; w++)
 			BITS_EACH(b->set[w] & bits_word(these, w), (uint32_t)w * 64, i)
 				if (takes(b, i)) {

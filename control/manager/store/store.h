@@ -69,6 +69,8 @@ const struct md_service *store_service_named(const struct store *s, const struct
  */
 int store_find(const struct store *s, enum store_kind k, const char *ref, const void **out,
                struct mesh_err *err) MESH_MUST_CHECK;
+/* The name an object holds in its kind. NULL: tasks have none, and objects being deleted give theirs up. */
+const char *store_name_of(enum store_kind k, const void *obj);
 size_t store_count(const struct store *s, enum store_kind k);
 /* All objects of a kind in creation order: for (i = 0; i < n; i++) v[i]. Borrowed. */
 struct store_list {

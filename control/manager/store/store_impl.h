@@ -54,8 +54,6 @@ struct store {
 /* ---- rows and indexes (store.c) ---- */
 
 struct md_meta *store_meta(void *obj);
-/* The name an object holds in its kind. NULL: tasks have none, and objects being deleted give theirs up. */
-const char *store_name_of(enum store_kind k, const void *obj);
 bool store_names_unique(enum store_kind k);
 struct store_row *store_row(const struct store *s, enum store_kind k, const char *id);
 /* Takes obj; bytes: its encoded size. Returns the object it replaced, owned by the caller, or NULL. */

@@ -112,8 +112,7 @@ bool move_choose(struct meshd *m)
 /* Connections of a lost address would only end by their timeouts. */
 static void reconnect(struct meshd *m)
 {
-	struct mesh_err why = { 0 };
-	(void)mesh_fail(&why, MESH_E_CLOSED, "this node has another address");
+	struct mesh_err why = MESH_ERR(MESH_E_CLOSED, "this node has another address");
 	network_start(m->network);
 	port_moved(m);
 	if (m->manager)
@@ -158,10 +157,9 @@ static void call_nodes(struct move *mv, const struct manager *mgr)
 /* A session that began before the node's link was there has another link's address, which the manager takes for the node's. */
 static void await_link(struct meshd *m)
 {
-	struct mesh_err why = { 0 };
 	if (!port_retry(m) || !m->session)
 		return;
-	(void)mesh_fail(&why, MESH_E_CLOSED, "the link with this node's address has come");
+	struct mesh_err why = MESH_ERR(MESH_E_CLOSED, "the link with this node's address has come");
 	session_move(m->session, NULL, &why);
 }
 

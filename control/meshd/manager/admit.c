@@ -120,8 +120,7 @@ static void make_id(struct manager *mgr, node_id *out)
 
 static void refuse(struct ca_join_pending *p, int code, const char *text, const char *from)
 {
-	struct mesh_err err = { 0 };
-	mesh_fail(&err, code, "%s", text);
+	struct mesh_err err = MESH_ERR(code, "%s", text);
 	log_warn("refused a node that wants to join from=%s reason=\"%s\"", from ? from : "?", text);
 	ca_join_answer(p, code, NULL, NULL, &err);
 }

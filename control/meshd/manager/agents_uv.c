@@ -134,8 +134,7 @@ void agents_admit(struct agent_session *s, const struct wire_hello *h)
 	struct manager *mgr = s->mgr;
 	struct agent_session *old = map_put(&mgr->sessions, s->node.s, s);
 	if (old && old != s) {
-		struct mesh_err err = { 0 };
-		mesh_fail(&err, MESH_E_CONFLICT, "a newer session of node %s took over", s->node.s);
+		struct mesh_err err = MESH_ERR(MESH_E_CONFLICT, "a newer session of node %s took over", s->node.s);
 		old->hello = false;
 		mux_lost(mgr->mux, s->node.s);
 		net_close(old->conn, &err);
@@ -241,10 +240,9 @@ static int on_session_message(struct agent_session *s, const uint8_t *p, size_t 
 static void refuse_removed(struct agent_session *s)
 {
 	const struct net_peer *peer = net_peer_of(s->conn);
-	struct mesh_err err = { 0 };
-	(void)mesh_fail(&err, MESH_E_FORBIDDEN,
-	                "node %s was removed from the swarm; leave it (swarm leave --force) and join again",
-	                peer->node.s);
+	struct mesh_err err = MESH_ERR(
+		MESH_E_FORBIDDEN, "node %s was removed from the swarm; leave it (swarm leave --force) and join again",
+		peer->node.s);
 	log_warn("refused a node node=%s addr=%s reason=\"%s\"", peer->node.s, peer->addr, err.msg);
 	net_close(s->conn, &err);
 }

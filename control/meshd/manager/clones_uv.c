@@ -59,7 +59,6 @@ static char *clone_text(const struct clone *t)
 static void refuse(struct agent_session *s, const struct wire_hello *h, const char *holder)
 {
 	struct meshd *m = s->mgr->m;
-	struct mesh_err err = { 0 };
 	char addr[64];
 	agents_host(s, addr);
 	struct clone *known = clone_of(s, addr), *t = known ? known : oldest(m);
@@ -67,7 +66,7 @@ static void refuse(struct agent_session *s, const struct wire_hello *h, const ch
 	snprintf(t->addr, sizeof(t->addr), "%s", addr);
 	snprintf(t->holder, sizeof(t->holder), "%s", holder ? holder : "?");
 	CLEAN_FREE char *text = clone_text(t);
-	(void)mesh_fail(&err, MESH_E_CONFLICT, "%s; " WAY_OUT, text);
+	struct mesh_err err = MESH_ERR(MESH_E_CONFLICT, "%s; " WAY_OUT, text);
 	if (!known)
 		log_error("refused a node reason=\"%s\"", err.msg);
 	if (!h->clone) {

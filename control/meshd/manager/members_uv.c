@@ -315,9 +315,8 @@ static bool may_manage(const struct agent_session *s, uint64_t member)
 /* Sends this manager's hello before closing, so that the other manager also sees that the clusters differ. */
 static void refuse_other_epoch(struct agent_session *s)
 {
-	struct mesh_err err = { 0 };
-	(void)mesh_fail(&err, MESH_E_FORBIDDEN,
-	                "the swarm went on from one manager's copy, and this one is not of the same");
+	struct mesh_err err = MESH_ERR(MESH_E_FORBIDDEN,
+	                               "the swarm went on from one manager's copy, and this one is not of the same");
 	peers_say_hello(s->mgr, s->conn);
 	net_close(s->conn, &err);
 }
@@ -341,8 +340,7 @@ bool members_too_old(const struct manager *mgr, const struct net_peer *peer, con
 /* Connections from a manager's former address would stay until a timeout, and delay the stop of this daemon. */
 static void drop_former(const struct agent_session *s)
 {
-	struct mesh_err why = { 0 };
-	(void)mesh_fail(&why, MESH_E_CLOSED, "the manager has another address");
+	struct mesh_err why = MESH_ERR(MESH_E_CLOSED, "the manager has another address");
 	for (size_t i = 0; i < s->mgr->open.len; i++) {
 		const struct agent_session *other = s->mgr->open.data[i];
 		if (other != s && other->member && ID_EQ(other->node, s->node))
@@ -353,8 +351,7 @@ static void drop_former(const struct agent_session *s)
 /* Raft must not hear two machines as one member. A manager that has moved calls again. */
 static void refuse_second(struct agent_session *s)
 {
-	struct mesh_err err = { 0 };
-	(void)mesh_fail(&err, MESH_E_CONFLICT, "manager %s still answers at another address", s->node.s);
+	struct mesh_err err = MESH_ERR(MESH_E_CONFLICT, "manager %s still answers at another address", s->node.s);
 	net_close(s->conn, &err);
 }
 

@@ -185,8 +185,7 @@ static uint64_t patience(const struct peer *p)
 /* Nothing arrives there, so the next attempt does not wait for what was sent. */
 static void give_up(struct peer *p)
 {
-	struct mesh_err err = { 0 };
-	(void)mesh_fail(&err, MESH_E_TIMEOUT, "no answer");
+	struct mesh_err err = MESH_ERR(MESH_E_TIMEOUT, "no answer");
 	net_give_up(p->conn, &err);
 }
 

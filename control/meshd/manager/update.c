@@ -61,8 +61,7 @@ int manager_update_cluster(struct manager *mgr, const struct api_swarm_update *r
 		store_tx_free(tx);
 		return rc;
 	}
-	sch_clear(&md_cluster_spec_schema, &c->spec);
-	sch_copy(&md_cluster_spec_schema, &c->spec, &r->spec);
+	sch_replace(&md_cluster_spec_schema, &c->spec, &r->spec);
 	md_cluster_spec_defaults(&c->spec);
 	/* Not stored: a client that reads the spec and sends it back would rotate again. */
 	str_set(&c->spec.ca.signing_ca_cert, NULL);

@@ -56,10 +56,7 @@ const char *state_data_path(const struct node_state *st)
 
 bool state_is_translated(const struct node_state *st, const char *addr)
 {
-	for (size_t i = 0; i < st->translated.n; i++)
-		if (streq(st->translated.v[i], addr))
-			return true;
-	return false;
+	return strs_has(&st->translated, addr);
 }
 
 void state_note_translated(struct node_state *st, const char *addr)

@@ -93,8 +93,7 @@ static void write_end(struct jw *w, const char *key, const struct ip_addr *ip)
 static void on_worked(struct work *work, int status)
 {
 	struct calls *c = CONTAINER_OF(work, struct calls, work);
-	struct jw w = { 0 };
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kopen(&w, "Calls", '[');
 	for (size_t i = 0; c->call && i < c->found.len && i < CALLS_MAX; i++) {
 		jw_open(&w, '{');

@@ -243,9 +243,7 @@ static void cancel(void *job)
 	struct connector *c = job;
 	if (c->watcher >= 0)
 		network_unwatch(c->m->network, c->watcher);
-	for (size_t i = 0; i < c->attempts.len; i++)
-		close_socket(&c->attempts.data[i]);
-	vec_fini(&c->attempts);
+	vec_fini_with(&c->attempts, close_socket);
 	map_fini(&c->drops);
 	sch_clear(&doctor_news_schema, &c->news);
 	handle_close_free(&c->timer, c);

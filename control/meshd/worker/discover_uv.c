@@ -122,7 +122,6 @@ void discover_close(struct discovery *s)
 
 static void follow_caller(struct meshd *m, const struct net_peer *by, const struct str_list *args)
 {
-	struct mesh_err why = { 0 };
 	if (args->n != 1 || !by->manager || !m->session || !state_knows_manager(&m->st, &by->node))
 		return;
 	/* The caller is a clone if the manager still answers where it was. One that has moved calls again. */
@@ -131,7 +130,7 @@ static void follow_caller(struct meshd *m, const struct net_peer *by, const stru
 	const struct wire_manager now = { .node = by->node, .addr = args->v[0] };
 	if (!state_take_managers(&m->st, &now, 1, false))
 		return;
-	(void)mesh_fail(&why, MESH_E_CLOSED, "the leader is at %s now", now.addr);
+	struct mesh_err why = MESH_ERR(MESH_E_CLOSED, "the leader is at %s now", now.addr);
 	session_move(m->session, &by->node, &why);
 }
 

@@ -110,9 +110,7 @@ static void release(struct doctor *d)
 {
 	if (--d->handles)
 		return;
-	for (size_t i = 0; i < d->ways.len; i++)
-		free(d->ways.data[i]);
-	vec_fini(&d->ways);
+	vec_fini_with(&d->ways, mesh_clean_free);
 	sch_clear(&doctor_report_schema, &d->report);
 	strs_clear(&d->clients);
 	free(d->self);

@@ -496,9 +496,7 @@ static void on_freed(uv_handle_t *h)
 	struct network *n = CONTAINER_OF(h, struct network, wake);
 	void (*cb)(void *) = n->freed;
 	void *arg = n->freed_arg;
-	for (size_t i = 0; i < n->reports.len; i++)
-		report_fini(&n->reports.data[i]);
-	vec_fini(&n->reports);
+	vec_fini_with(&n->reports, report_fini);
 	if (n->host)
 		dp_host_free(n->host);
 	forget_published(n);
@@ -738,8 +736,7 @@ void network_describe(struct network *n, struct md_node_description *d)
 	str_set(&d->clear_why, n->host->clear_why);
 	strs_add_all(&d->host_addrs, &n->host->addrs);
 	strs_add_all(&d->underlay, &n->host->subnets);
-	for (size_t i = 0; i < n->host->ports.len; i++) {
-		const struct dp_host_port *p = &n->host->ports.data[i];
+	VEC_EACH(&n->host->ports, const struct dp_host_port, p) {
 		if (door_has_port(n->m->door, p))
 			continue;
 		struct md_host_port *out = LIST_ADD(&d->host_ports);

@@ -132,8 +132,7 @@ static void serve_prune_volumes(struct rpc_call *call)
 {
 	struct meshd *m = call->context;
 	const struct str_list *names = &call->request->args;
-	struct jw w = { 0 };
-	jw_open(&w, '{');
+	struct jw w = jw_begin('{');
 	jw_kopen(&w, "Volumes", '[');
 	for (size_t i = 0; i < names->n; i++) {
 		struct mesh_err err = { 0 };

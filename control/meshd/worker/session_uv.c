@@ -443,8 +443,7 @@ static void try_connect(struct session *s)
 
 static void give_up(struct session *s, const char *why)
 {
-	struct mesh_err err = { 0 };
-	(void)mesh_fail(&err, MESH_E_TIMEOUT, "%s", why);
+	struct mesh_err err = MESH_ERR(MESH_E_TIMEOUT, "%s", why);
 	net_give_up(s->conn, &err);
 }
 

@@ -30,9 +30,7 @@ struct api_logs {
 static void on_closed(uv_handle_t *h)
 {
 	struct api_logs *l = h->data;
-	for (size_t i = 0; i < l->parts.len; i++)
-		free(l->parts.data[i]);
-	vec_fini(&l->parts);
+	vec_fini_with(&l->parts, mesh_clean_free);
 	for (size_t i = 0; i < l->queue.len; i++)
 		sch_clear(&wire_log_line_schema, &l->queue.data[i].wire);
 	vec_fini(&l->queue);

@@ -169,8 +169,7 @@ static bool on_container(void *arg, const struct agent_container *c)
 	mesh_id_set(s.task.s, t->meta.id);
 	for (size_t i = 0; i < t->spec.networks.n; i++)
 		s.own_network &= !streq(t->spec.networks.v[i].target, "host");
-	for (size_t i = 0; i < to->l->tasks.len; i++) {
-		const struct sample *old = &to->l->tasks.data[i];
+	VEC_EACH(&to->l->tasks, const struct sample, old) {
 		if (!ID_EQ(old->task, s.task) || old->pid != s.pid)
 			continue;
 		s.known = old->known;
@@ -237,8 +236,7 @@ static uint64_t time_to_connect(const struct loads *l, const service_id *service
 	uint64_t opened = 0, ns = 0;
 	if (c && c->mean_ns)
 		return c->mean_ns;
-	for (size_t i = 0; i < l->tasks.len; i++) {
-		const struct sample *s = &l->tasks.data[i];
+	VEC_EACH(&l->tasks, const struct sample, s) {
 		if (!ID_EQ(s->service, *service) || !s->timed || !s->own_network || !s->at || !s->before_at ||
 		    s->drops < s->drops_before || s->now.accepted < s->before.accepted)
 			continue;
@@ -401,13 +399,6 @@ static void free_when_done(struct loads *l)
 	free(l);
 }
 
-static int64_t thread_cpu_ns(void)
-{
-	struct timespec ts;
-	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts);
-	return ts.tv_sec * NS_PER_SEC + ts.tv_nsec;
-}
-
 /*
  * Leaves out connections that the task opened itself, counts those that wait for a busy one, and sees whether kept ones
  * are the cause of its CPU. This costs more than the rest, so it gets a hundredth of the time.
@@ -417,7 +408,7 @@ static void look_at_connections(struct sample *s)
 	uint64_t now = cpu_now(s), cpu = now > s->cpu ? now : s->cpu;
 	bool busy = cpu * 100 >= s->whole * BUSY;
 	bool kept = s->now.open && cpu * 100 >= s->whole * COMPUTES && s->now.accepted <= s->before.accepted + 1;
-	int64_t pause = 100 * s->count_ns, began = thread_cpu_ns();
+	int64_t pause = 100 * s->count_ns, began = clock_thread_ns();
 	struct dp_accepted a;
 	if (!busy)
 		s->waiting = 0;
@@ -428,7 +419,7 @@ static void look_at_connections(struct sample *s)
 	pause = busy || kept || pause > COUNT_EVERY ? pause : COUNT_EVERY;
 	if (s->now.open && (!s->counted_at || s->at - s->counted_at >= pause) && !dp_accepted(s->pid, &a)) {
 		s->counted_at = s->at;
-		s->count_ns = thread_cpu_ns() - began;
+		s->count_ns = clock_thread_ns() - began;
 		s->own = s->now.dialled && s->now.open > a.open ? s->now.open - a.open : 0;
 		s->waiting = busy ? a.waiting : 0;
 		s->asked_at = a.at_work ? s->at : s->asked_at;

@@ -111,8 +111,7 @@ static void consider(struct door_want *w, const struct door_cert *c, const struc
 static void except_others(const struct candidate *c, const char *wildcard, const struct candidates *all,
                           struct str_list *out)
 {
-	for (size_t i = 0; i < all->len; i++) {
-		const struct candidate *other = &all->data[i];
+	VEC_EACH(all, const struct candidate, other) {
 		for (size_t k = 0; other->rsa && !c->rsa && k < other->of->hosts.n; k++) {
 			const char *host = other->of->hosts.v[k];
 			if (host[0] != '*' && door_host_matches(wildcard, host))

@@ -31,8 +31,7 @@ void door_plan_fini(struct door_plan *p)
 
 static void add_servers(struct door_plan *p, const struct door_backend *b, const struct map *have)
 {
-	for (size_t i = 0; i < b->servers.len; i++) {
-		const struct door_server *s = &b->servers.data[i];
+	VEC_EACH(&b->servers, const struct door_server, s) {
 		const struct door_have_server *old = map_get(have, s->name);
 		if (!old) {
 			struct buf text = { 0 };

@@ -129,8 +129,7 @@ static bool put_limits(struct build *b)
 		put_allowed(b, "address", r->service.s, &r->addresses, NULL);
 	if (r->sources.n)
 		put_allowed(b, "source", r->service.s, &r->sources, "127.0.0.1");
-	for (size_t i = 0; i < b->targets.len; i++) {
-		const struct target *t = &b->targets.data[i];
+	VEC_EACH(&b->targets, const struct target, t) {
 		if (t->of->closed)
 			put_allowed(b, "client", t->stem, &t->of->clients, NULL);
 		any |= t->of->closed;
@@ -156,8 +155,7 @@ static const struct target *put_shares(struct build *b, size_t *count)
 	const struct target *first = &b->targets.data[0];
 	uint64_t total = 0, sum = 0;
 	*count = 0;
-	for (size_t i = 0; i < b->targets.len; i++) {
-		const struct target *t = &b->targets.data[i];
+	VEC_EACH(&b->targets, const struct target, t) {
 		if (!t->of->weight || (*count && t->fitness < first->fitness))
 			continue;
 		if (!*count || t->fitness > first->fitness) {

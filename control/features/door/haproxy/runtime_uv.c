@@ -42,8 +42,7 @@ static void finish(struct door_runtime *r, const struct mesh_err *err, const str
 
 static void fail(struct door_runtime *r, int code, const char *what)
 {
-	struct mesh_err err;
-	(void)mesh_fail(&err, code, "%s", what); /* err has the code */
+	struct mesh_err err = MESH_ERR(code, "%s", what); /* err has the code */
 	finish(r, &err, NULL);
 }
 
@@ -91,8 +90,7 @@ static void send_next(struct door_runtime *r)
 
 static void refuse(struct door_runtime *r, const struct door_command *c, const char *answer)
 {
-	struct mesh_err err;
-	(void)mesh_fail(&err, MESH_E_INVALID, "%.400s", answer); /* err has the code */
+	struct mesh_err err = MESH_ERR(MESH_E_INVALID, "%.400s", answer); /* err has the code */
 	for (char *x = err.msg; *x; x++)
 		if (*x < ' ' || *x > '~')
 			*x = ' ';

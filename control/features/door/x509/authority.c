@@ -126,25 +126,18 @@ int authority_request(const char *host, struct bytes *key_pem, struct bytes *req
 	return rc;
 }
 
-static char *base64url(const uint8_t *p, size_t n)
-{
-	char *text = base64_dup(p, n, true);
-	text[strcspn(text, "=")] = '\0';
-	return text;
-}
-
 static int thumbprint_of(const struct certify_key *key, char **out, struct mesh_err *err)
 {
 	/* The coordinates of the public key are the end of its encoding. */
 	const uint8_t *point = key->spki + key->spki_bytes - 2 * COORDINATE_BYTES;
-	CLEAN_FREE char *x = base64url(point, COORDINATE_BYTES);
-	CLEAN_FREE char *y = base64url(point + COORDINATE_BYTES, COORDINATE_BYTES);
+	CLEAN_FREE char *x = base64url_dup(point, COORDINATE_BYTES);
+	CLEAN_FREE char *y = base64url_dup(point + COORDINATE_BYTES, COORDINATE_BYTES);
 	CLEAN_FREE char *jwk = xasprintf("{\"crv\":\"P-256\",\"kty\":\"EC\",\"x\":\"%s\",\"y\":\"%s\"}", x, y);
 	uint8_t digest[WC_SHA256_DIGEST_SIZE];
 	int rc = wc_Sha256Hash((const byte *)jwk, (word32)strlen(jwk), digest);
 	if (rc)
 		return crypto_fail(err, rc, "thumbprint");
-	*out = base64url(digest, sizeof(digest));
+	*out = base64url_dup(digest, sizeof(digest));
 	return 0;
 }
 

@@ -86,8 +86,7 @@ static void serving_end(struct serving *v, int code, const struct mesh_err *err)
 
 static void on_head(void *arg, const struct agent_files_head *h)
 {
-	(void)arg;
-	(void)h;
+	(void)arg, (void)h;
 }
 
 /* Drops bytes that the other node has. Returns their number, or n if it has ended the call. */

@@ -47,17 +47,12 @@ static const struct md_task *last_user(const struct ask *a, bool ran)
 	return NULL;
 }
 
-static bool has_failed(const struct md_task *t)
-{
-	return t->status.state == MD_TASK_FAILED || t->status.state == MD_TASK_REJECTED;
-}
-
 static size_t failures_on(const struct ask *a, const char *node)
 {
 	size_t n = 0;
 	for (size_t i = 0; i < a->c->earlier.n; i++) {
 		const struct md_task *t = a->c->earlier.v[i];
-		n += streq(t->node.s, node) && has_failed(t);
+		n += streq(t->node.s, node) && md_task_failed(t);
 	}
 	return n;
 }
@@ -77,7 +72,7 @@ static bool never_filled(const struct ask *a, const struct md_volume_copy *c)
 		return false;
 	if (!c->reported)
 		return last->status.state == MD_TASK_REJECTED && !last_user(a, true);
-	return n->status.state == MD_NODE_READY && has_failed(last) && failures_on(a, c->node.s) >= FAILURES_MAX;
+	return n->status.state == MD_NODE_READY && md_task_failed(last) && failures_on(a, c->node.s) >= FAILURES_MAX;
 }
 
 /* The node on which the service last ran with the volume, unless that is known to have no data in it. */
@@ -144,16 +139,10 @@ static const char *home_of(const struct ask *a)
 
 /* ---- messages ---- */
 
-static void put_names(struct buf *b, const struct str_list *names, const char *between)
-{
-	for (size_t i = 0; i < names->n; i++)
-		buf_printf(b, "%s%s", i ? between : "", names->v[i]);
-}
-
 static void put_forget(struct buf *b, const struct str_list *volumes, const char *from)
 {
 	buf_printf(b, ". To start empty: meshctl volume forget ");
-	put_names(b, volumes, " ");
+	strs_put(b, volumes, " ");
 	if (from)
 		buf_printf(b, " --from %s", from);
 }
@@ -171,7 +160,7 @@ char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, co
 	const struct md_node *n = node_of(tx, p->node.s);
 	struct buf b = { 0 };
 	buf_printf(&b, MD_VOLUME_WAITS "%s ", p->volumes.n > 1 ? "s" : "");
-	put_names(&b, &p->volumes, ", ");
+	strs_put(&b, &p->volumes, ", ");
 	buf_printf(&b, " on %s, which ", p->hostname);
 	bool reached = n && n->status.state == MD_NODE_READY && !n->description.leaving;
 	if (!reached)
@@ -278,7 +267,7 @@ static void mind_unknown_nodes(struct volume_plan *p, const struct ask *a)
 	} else if (hosts.n) {
 		struct buf b = { 0 };
 		buf_printf(&b, MD_VOLUME_WAITS " %s: it may be on a node that is down or not upgraded (", a->name);
-		put_names(&b, &hosts, ", ");
+		strs_put(&b, &hosts, ", ");
 		buf_printf(&b,
 		           "). If you know where: meshctl volume use %s NODE. To start empty: meshctl volume forget %s",
 		           a->name, a->name);

@@ -129,8 +129,7 @@ static void punch(int fd, struct message_range r)
 
 static void on_verified(void *arg, const struct block *b)
 {
-	(void)arg;
-	(void)b;
+	(void)arg, (void)b;
 	report();
 }
 

@@ -199,13 +199,11 @@ int move_group_check(const struct move_group *g, const struct store_tx *tx, stru
 			                 "the data of %s is on a server or in memory, not on the disks of %s",
 			                 g->volumes.v[i], host);
 	}
-	for (size_t i = 0; i < g->slots.len; i++) {
-		const struct move_slot *s = &g->slots.data[i];
+	VEC_EACH(&g->slots, const struct move_slot, s)
 		if (device_of(g, s))
 			return mesh_fail(err, MESH_E_CONFLICT,
 			                 "service %s has a volume on %s of node %s, which only you can bring elsewhere",
 			                 s->service->spec.name, device_of(g, s), host);
-	}
 	return 0;
 }
 

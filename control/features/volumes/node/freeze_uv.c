@@ -70,15 +70,15 @@ static void freeze_done(struct work *w, int status)
 static void on_guard_end(void *arg, int code, const struct mesh_err *err)
 {
 	struct freeze *f = arg;
-	struct mesh_err late = { 0 };
 	f->guard = NULL;
 	if (!f->tasks.n) { /* tasks may start now; the backup fails only if they change a file that it has yet to read */
 		volume_holds_drop(agent_of(&f->w), f);
 		shim_spawn_waiting(agent_of(&f->w));
 		return;
 	}
-	(void)mesh_fail(&late, MESH_E_TIMEOUT,
-	                "its tasks were thawed after %d s, before all was read: --max-freeze allows more", f->max_s);
+	struct mesh_err late =
+		MESH_ERR(MESH_E_TIMEOUT,
+	                 "its tasks were thawed after %d s, before all was read: --max-freeze allows more", f->max_s);
 	if (code == MESH_E_TIMEOUT || !code)
 		err = &late;
 	if (!f->working && f->cb)

@@ -59,9 +59,7 @@ static void on_timer_closed(uv_handle_t *h)
 	if (--r->handles)
 		return;
 	vec_remove_item(&t->receivers, r);
-	for (size_t i = 0; i < r->metas.n; i++)
-		sch_clear(&agent_volume_schema, &r->metas.v[i]);
-	free(r->metas.v);
+	sch_list_clear(&agent_volume_schema, &r->metas);
 	sch_clear(&wire_move_schema, &r->order);
 	free(r->error);
 	free(r);

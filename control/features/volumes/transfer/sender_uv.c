@@ -13,8 +13,7 @@ struct sender {
 
 static void give_up(struct sender *s, int code, const char *why)
 {
-	struct mesh_err err = { 0 };
-	(void)mesh_fail(&err, code, "%s", why);
+	struct mesh_err err = MESH_ERR(code, "%s", why);
 	if (s->link.job)
 		volume_job_cancel(TAKE(s->link.job));
 	if (s->link.conn)

@@ -28,8 +28,7 @@ void transfers_hold(struct transfers *t)
 
 static void take(struct transfers *t, const struct wire_moves *orders)
 {
-	sch_clear(&wire_moves_schema, &t->orders);
-	sch_copy(&wire_moves_schema, &t->orders, orders);
+	sch_replace(&wire_moves_schema, &t->orders, orders);
 	senders_follow(t);
 	receivers_follow(t);
 }
