@@ -26,6 +26,12 @@ int64_t clock_thread_ns(void)
 	return read_clock(CLOCK_THREAD_CPUTIME_ID);
 }
 
+int64_t clock_process_ns(int pid)
+{
+	clockid_t id;
+	return clock_getcpuclockid(pid, &id) ? 0 : read_clock(id);
+}
+
 int64_t clock_mono_ns(void)
 {
 	return read_clock(CLOCK_MONOTONIC);

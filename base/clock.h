@@ -16,7 +16,8 @@
 /* Only code with side effects reads the clocks; decisions get the time as a parameter. */
 int64_t clock_wall_ns(void);
 int64_t clock_mono_ns(void);
-int64_t clock_thread_ns(void); /* the CPU time of this thread */
+int64_t clock_thread_ns(void);     /* the CPU time of this thread */
+int64_t clock_process_ns(int pid); /* that of a process; 0: there is none */
 static inline int64_t clock_mono_ms(void)
 {
 	return clock_mono_ns() / NS_PER_MS;

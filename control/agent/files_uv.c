@@ -32,6 +32,8 @@ static void on_done(void *arg, int status, struct buf *out, struct buf *errout)
 {
 	CLEAN_FREE struct agent_files *f = arg;
 	(void)out, (void)errout;
+	if (!f->code && status == UV_ETIMEDOUT)
+		f->code = mesh_fail(&f->err, MESH_E_TIMEOUT, "the container's disk or share does not answer");
 	if (!f->code && status)
 		f->code = mesh_fail(&f->err, MESH_E_RUNTIME, "the container's files cannot be read to their end");
 	if (f->ops)
@@ -221,9 +223,10 @@ static struct agent_files *start(struct agent *a, enum agent_files_verb verb, st
 	*f = (struct agent_files){ .a = a, .verb = verb, .arg = arg };
 	CLEAN_FREE const char **argv = xcalloc(args->n + 1, sizeof(*argv));
 	memcpy(argv, args->v, args->n * sizeof(*argv));
-	const struct child_spec spec = { { a->shim, argv }, .owner = a,         .input = verb == FILES_PUT,
-		                         .on_out = on_out,  .on_room = on_room, .on_done = on_done,
-		                         .arg = f };
+	const struct child_spec spec = {
+		{ a->shim, argv },  .owner = a, .input = verb == FILES_PUT, .on_out = on_out, .on_room = on_room,
+		.on_done = on_done, .arg = f,   .stall_ms = CHILD_STALL_MS
+	};
 	int rc = child_start(a->loop, &spec, &f->child);
 	strs_clear(args);
 	if (rc) {

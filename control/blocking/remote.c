@@ -3,8 +3,10 @@
 
 #include <mntent.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/mem.h"
+#include "base/path.h"
 
 static bool has_server(const char *type)
 {
@@ -36,4 +38,28 @@ bool remote_path(int pid, const char *top, const char *path)
 		        (streq(m.mnt_dir, path) || is_below(m.mnt_dir, path) || is_below(path, m.mnt_dir));
 	endmntent(f);
 	return found;
+}
+
+bool remote_link(const char *path)
+{
+	char target[PATH_MAX];
+	CLEAN_FREE char *at = path_clean(path);
+	for (size_t n = 0, links = 0; at[n] && links < MAXSYMLINKS;) {
+		size_t parent = n;
+		n += 1 + strcspn(at + n + 1, "/");
+		CLEAN_FREE char *part = xstrndup(at, n),
+				*probe = xasprintf("%s/.", part); /* nothing is mounted below probe */
+		if (links && remote_path(getpid(), "", at[n] ? probe : part))
+			return true;
+		int len = (int)readlink(part, target, sizeof(target));
+		if (len <= 0)
+			continue;
+		CLEAN_FREE char *next =
+			xasprintf("%.*s/%.*s%s", *target == '/' ? 0 : (int)parent, at, len, target, at + n);
+		free(at);
+		at = path_clean(next);
+		n = 0;
+		links++;
+	}
+	return false;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
+#include "base/clock.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "control/loop/handle_uv.h"
@@ -28,6 +29,7 @@ struct child {
 	int status, error; /* error: why it was killed or has not started */
 	bool exited, closing, paused, full, eof;
 	int64_t unread; /* bytes that were in the pipes at the exit */
+	int64_t cpu_ns; /* its CPU time at the last check; -1: we have given it work since */
 	struct buf out, tail, line;
 };
 
@@ -158,6 +160,15 @@ static void on_deadline(uv_timer_t *t)
 	stop(t->data, UV_ETIMEDOUT);
 }
 
+static void on_stall_check(uv_timer_t *t)
+{
+	struct child *c = t->data;
+	int64_t before = c->cpu_ns;
+	c->cpu_ns = clock_process_ns(c->pid);
+	if (c->cpu_ns == before && !c->paused && (!c->stream[IN] || c->writes))
+		stop(c, UV_ETIMEDOUT);
+}
+
 void child_cancel(struct child *c)
 {
 	stop(c, UV_ECANCELED);
@@ -235,6 +246,7 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 void child_resume(struct child *c)
 {
 	c->paused = false;
+	c->cpu_ns = -1;
 	for (int i = OUT; i < STREAMS; i++)
 		if (c->stream[i])
 			(void)uv_read_start((uv_stream_t *)c->stream[i], on_alloc, on_read); /* or it reads already */
@@ -264,6 +276,7 @@ static void on_written(uv_stream_t *s, size_t n, int status)
 bool child_write(struct child *c, const void *p, size_t n)
 {
 	c->eof |= !n;
+	c->cpu_ns = -1;
 	if (c->eof && !c->writes)
 		stream_close(c, IN);
 	if (c->eof || !c->stream[IN])
@@ -381,6 +394,8 @@ struct child *child_run(uv_loop_t *loop, const struct child_spec *spec)
 	uv_poll_start(&c->exit, UV_READABLE, on_exited);
 	if (spec->timeout_ms)
 		uv_timer_start(&c->timer, on_deadline, spec->timeout_ms, 0);
+	else if (spec->stall_ms)
+		uv_timer_start(&c->timer, on_stall_check, spec->stall_ms, spec->stall_ms);
 	child_resume(c);
 	return c;
 }

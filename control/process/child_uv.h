@@ -14,6 +14,7 @@
 
 #define CHILD_OUT_BYTES (64u << 20)
 #define CHILD_TAIL_BYTES (64u << 10)
+#define CHILD_STALL_MS 120000 /* for programs that copy users' files */
 
 struct child;
 /*
@@ -30,6 +31,7 @@ struct child_spec {
 	struct spawn program; /* without fds it gets pipes, and an environment without the user's home directory */
 	const void *owner;    /* for child_cancel_owned; NULL: the caller keeps the child and cancels it */
 	uint64_t timeout_ms;  /* 0: it may run as long as its owner wants it */
+	uint64_t stall_ms;    /* instead: it times out if it does not run for so long, and does not wait for us */
 	uint64_t grace_ms;    /* between SIGTERM and SIGKILL; 0: SIGKILL at once */
 	size_t out_bytes;     /* it is killed if more is collected; 0: CHILD_OUT_BYTES */
 	bool input;           /* its standard input stays open for child_write */

@@ -15,13 +15,17 @@ from meshlab import IMAGE, MESHCTL, Lab, wait_for
 
 
 class Share:
-    """It is mounted at path, at the volume "remote", and over the directory of the plain volume "covered"."""
+    """It is mounted at path, at the volume "remote", and over the directory of the plain volume "covered". "linked" links to it."""
 
     def __init__(self, lab: Lab, path: Path):
         self.lab, self.path = lab, path
         path.mkdir()
         lab.docker(1, "volume", "create", "-o", "type=fuse", "-o", "device=share", "remote")
         lab.docker(1, "volume", "create", "covered")
+        lab.docker(1, "volume", "create", "linked")
+        linked = Path(lab.state(1), "volumes/linked/_data")
+        linked.rmdir()
+        linked.symlink_to(path)
         volumes = [f"{lab.state(1)}/volumes/{name}/_data" for name in ("remote", "covered")]
         self.server = lab.spawn(None, "unshare", "--mount", "--propagation", "slave", sys.executable, hung_share.__file__, path, *volumes,
                                 stdin=subprocess.PIPE, stdout=subprocess.PIPE)
@@ -64,7 +68,7 @@ def test_a_hung_share_holds_up_only_its_own_tasks(share: Share, tmp_path: Path) 
     def others_work() -> None:
         lab.docker(1, "run", "--rm", "-v", f"{tmp_path}/local:/l", "-v", "plain:/p", "--entrypoint", "true", IMAGE, timeout=20)
         sizes = {v["Name"]: v["UsageData"]["Size"] for v in lab.get(1, "/system/df")["Volumes"]}
-        assert (sizes["plain"], sizes["covered"]) == (0, -1)
+        assert (sizes["plain"], sizes["covered"], sizes["linked"]) == (0, -1, -1)
         lab.docker(1, "inspect", "--size", "reader")
 
     lab.docker(1, "run", "-d", "--name", "reader", "--mount", bind, "-v", f"{share.path}/passwd:/etc/passwd", IMAGE)

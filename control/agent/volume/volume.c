@@ -62,7 +62,7 @@ bool agent_volume_in_use(struct agent *a, const char *name)
 
 bool volume_remote(const struct agent *a, const char *path)
 {
-	return remote_path(getpid(), a->volumes_dir, path);
+	return remote_path(getpid(), a->volumes_dir, path) || (remote_link(path) && !remote_link(a->volumes_dir));
 }
 
 struct detached {
@@ -266,7 +266,7 @@ int agent_volume_remove(struct agent *a, const char *name, bool force, struct me
 		rc = mesh_fail(err, MESH_E_CONFLICT, "remove %s: volume %s", name, volume_held(a, name));
 	if (!rc)
 		rc = unmount(a, v.mountpoint, err);
-	if (!rc && volume_remote(a, v.mountpoint))
+	if (!rc && remote_path(getpid(), a->volumes_dir, v.mountpoint))
 		rc = mesh_fail(err, MESH_E_CONFLICT, "remove %s: a share is mounted in %s: unmount it first", name,
 		               v.mountpoint);
 	if (!rc)

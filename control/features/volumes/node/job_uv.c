@@ -45,6 +45,8 @@ static void on_done(void *arg, int status, struct buf *out, struct buf *errout)
 	if (status == UV_ECANCELED) {
 		(void)mesh_fail(&err, MESH_E_CLOSED, "the node's daemon stops");
 		volumes_sweep_soon(j->a); /* it may have written into a folder while that was deleted */
+	} else if (status == UV_ETIMEDOUT) {
+		(void)mesh_fail(&err, MESH_E_TIMEOUT, "the volume's disk or share does not answer");
 	} else if (status && *j->why) {
 		(void)mesh_fail(&err, code_of(status), "%s", j->why);
 	} else if (status) {
@@ -115,10 +117,12 @@ int volume_job_start(struct agent *a, const char *const *args, const struct volu
 	memcpy(argv + 1, args, n * sizeof(*argv));
 	CLEAN_FREE struct volume_job *j = XNEW(struct volume_job);
 	*j = (struct volume_job){ .a = a, .ops = ops, .arg = arg };
-	const struct child_spec spec = { { a->shim, argv },  .owner = a,
-		                         .input = true,      .on_out = on_out,
-		                         .on_line = on_line, .on_written = on_written,
-		                         .on_done = on_done, .arg = j };
+	bool backup = streq(*args, "snapshot") || streq(*args, "pack");
+	const struct child_spec spec = {
+		{ a->shim, argv },  .owner = a,         .input = !backup,
+		.on_out = on_out,   .on_line = on_line, .on_written = on_written,
+		.on_done = on_done, .arg = j,           .stall_ms = backup ? CHILD_STALL_MS : 0
+	};
 	int rc = child_start(a->loop, &spec, &j->child);
 	if (rc)
 		return mesh_fail(err, rc, "%s", a->shim);

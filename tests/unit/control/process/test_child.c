@@ -99,6 +99,34 @@ static bool take_and_pause(void *arg, const uint8_t *p, size_t n)
 	return false;
 }
 
+static void resume_and_end_input(uv_timer_t *t)
+{
+	assert_false(seen.done);
+	child_resume(seen.child);
+	child_write(seen.child, NULL, 0);
+	uv_close((uv_handle_t *)t, NULL);
+}
+
+static void only_a_child_that_waits_for_others_stalls(void **state)
+{
+	const struct child_spec waits_for_us[] = {
+		{ { SH("exec sleep 600") }, .input = true, .stall_ms = 20 },
+		{ { SH("echo; exec sleep 600") }, .input = true, .on_out = take_and_pause, .stall_ms = 20 }
+	};
+	uv_timer_t later;
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(waits_for_us); i++) {
+		start(waits_for_us[i]);
+		while (waits_for_us[i].on_out && !seen.paused)
+			uv_run(&loop, UV_RUN_ONCE);
+		if (seen.paused)
+			child_write(seen.child, NULL, 0);
+		uv_timer_init(&loop, &later);
+		uv_timer_start(&later, resume_and_end_input, 300, 0);
+		assert_int_equal(result(), UV_ETIMEDOUT);
+	}
+}
+
 static void count_room(void *arg)
 {
 	(void)arg;
@@ -172,6 +200,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_plain_script_gets_descriptors_that_change_places),
+		cmocka_unit_test(only_a_child_that_waits_for_others_stalls),
 		cmocka_unit_test(each_end_has_its_code),
 		cmocka_unit_test(all_lines_come_and_the_tail_is_bounded),
 		cmocka_unit_test(a_slow_reader_gets_all_input_back),
