@@ -214,12 +214,11 @@ static void changes_run(struct work *w)
 
 static void changes_done(struct work *w, int status)
 {
-	struct changes_work *c = CONTAINER_OF(w, struct changes_work, w);
+	CLEAN_FREE struct changes_work *c = CONTAINER_OF(w, struct changes_work, w);
 	c->fn(c->arg, status ? NULL : &c->found);
 	agent_changes_clear(&c->found);
 	free(c->dir);
 	free(c->rootfs);
-	free(c);
 }
 
 int agent_container_changes(struct agent *a, const char *container, agent_changes_fn fn, void *arg,

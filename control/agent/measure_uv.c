@@ -23,13 +23,12 @@ static void measure_run(struct work *w)
 
 static void measure_done(struct work *w, int status)
 {
-	struct measuring *m = CONTAINER_OF(w, struct measuring, w);
+	CLEAN_FREE struct measuring *m = CONTAINER_OF(w, struct measuring, w);
 	for (size_t i = 0; status && i < m->dirs.n; i++)
 		m->bytes[i] = -1;
 	m->cb(m->arg, m->bytes);
 	strs_clear(&m->dirs);
 	free(m->bytes);
-	free(m);
 }
 
 void agent_measure(struct agent *a, const struct str_list *dirs, agent_bytes_fn cb, void *arg)

@@ -5,7 +5,7 @@
 
 void doctor_routes_find(const struct store *s, struct doctor_findings *out)
 {
-	struct route_list l;
+	SCH_LOCAL(route_list, l);
 	route_list_make(s, NULL, &l);
 	for (size_t i = 0; i < l.problems.n; i++)
 		*LIST_ADD(&out->list) = (struct doctor_finding){
@@ -15,5 +15,4 @@ void doctor_routes_find(const struct store *s, struct doctor_findings *out)
 			.text = xasprintf("its front door: %s", l.problems.v[i].text),
 			.mend = xstrdup("mend that on the node; meshd keeps trying, and needs no restart"),
 		};
-	sch_clear(&route_list_schema, &l);
 }

@@ -170,11 +170,10 @@ struct image_question {
 
 static void on_image_found(void *arg, const struct wire_found *f)
 {
-	struct image_question *q = arg;
+	CLEAN_FREE struct image_question *q = arg;
 	struct mesh_err err = { 0 };
 	int rc = f->id ? 0 : mesh_fail(&err, MESH_E_NOT_FOUND, "no manager has it");
 	q->done(q->arg, rc, f->id, &err);
-	free(q);
 }
 
 static void op_find_image(void *arg, const char *name, api_done done, void *done_arg)

@@ -133,7 +133,7 @@ static int check_token(struct ca_server *s, const char *token, struct mesh_err *
 
 static void on_csr(struct ca_server *s, struct net_conn *c, uint32_t stream, const uint8_t *p, size_t n, bool renew)
 {
-	struct ca_csr_msg m;
+	SCH_LOCAL(ca_csr_msg, m);
 	struct mesh_err e = { 0 };
 	int rc = ca_csr_msg_decode(&m, p, n, renew, &e);
 	if (!rc && s->closed)
@@ -146,7 +146,6 @@ static void on_csr(struct ca_server *s, struct net_conn *c, uint32_t stream, con
 		request_decision(s, c, stream, &m, renew);
 	if (m.token)
 		mesh_wipe(m.token, strlen(m.token));
-	sch_clear(&ca_csr_msg_schema, &m);
 }
 
 static void send_root(struct ca_server *s, struct net_conn *c, uint32_t stream)
@@ -180,13 +179,12 @@ static void on_frame(void *arg, struct net_conn *c, uint16_t type, uint32_t stre
 
 static void on_close(void *arg, struct net_conn *c, const struct mesh_err *err)
 {
-	struct ca_session *session = arg;
+	CLEAN_FREE struct ca_session *session = arg;
 	(void)c;
 	/* A node that has joined just closes the connection. */
 	if (err->code && err->code != MESH_E_CLOSED)
 		log_warn("joining connection ended reason=\"%s\"", err->msg);
 	server_unref(session->server);
-	free(session);
 }
 
 static const struct net_conn_ops session_ops = { .on_open = on_open, .on_frame = on_frame, .on_close = on_close };

@@ -94,12 +94,11 @@ static void on_caller_drain(void *arg, struct net_conn *conn)
 
 static void on_caller_closed(void *arg, struct net_conn *conn, const struct mesh_err *err)
 {
-	struct rpc_caller *c = arg;
+	CLEAN_FREE struct rpc_caller *c = arg;
 	(void)conn, (void)err;
 	vec_remove_item(&c->port->callers, c);
 	if (c->mux)
 		mux_free(c->mux, NULL);
-	free(c);
 }
 
 static int on_accept(void *arg, const struct net_peer *peer, const struct net_conn_ops **ops, void **conn_arg)

@@ -96,10 +96,9 @@ static void removal_run(struct work *w)
 
 static void removal_done(struct work *w, int status)
 {
-	struct removal *r = CONTAINER_OF(w, struct removal, w);
+	CLEAN_FREE struct removal *r = CONTAINER_OF(w, struct removal, w);
 	(void)status; /* the next daemon deletes what is left */
 	free(r->dir);
-	free(r);
 }
 
 static void remove_folder(struct agent *a, const char *id)

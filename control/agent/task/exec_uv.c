@@ -516,13 +516,12 @@ static void on_users(struct work *w, int status)
 
 static void users_free(struct work *w)
 {
-	struct users *u = CONTAINER_OF(w, struct users, w);
+	CLEAN_FREE struct users *u = CONTAINER_OF(w, struct users, w);
 	sch_clear(&agent_exec_spec_schema, &u->spec);
 	free(u->container);
 	free(u->root);
 	free(u->passwd);
 	free(u->group);
-	free(u);
 }
 
 static void users_start(struct agent_exec *e, const struct atask *t, const struct agent_exec_spec *spec)

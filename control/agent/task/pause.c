@@ -34,7 +34,7 @@ static void pause_run(struct work *w)
 
 static void pause_done(struct work *w, int status)
 {
-	struct pause_work *p = CONTAINER_OF(w, struct pause_work, w);
+	CLEAN_FREE struct pause_work *p = CONTAINER_OF(w, struct pause_work, w);
 	struct atask *t = p->t;
 	struct mesh_err err = { 0 };
 	if (status)
@@ -49,7 +49,6 @@ static void pause_done(struct work *w, int status)
 	t->works--;
 	atask_maybe_gone(t);
 	free(p->cg);
-	free(p);
 }
 
 void agent_pause_container(struct agent *a, const char *id, bool on, agent_done_fn cb, void *arg)

@@ -146,7 +146,7 @@ static void orphan_run(struct work *w)
 
 static void orphan_done(struct work *w, int status)
 {
-	struct orphan_work *o = CONTAINER_OF(w, struct orphan_work, w);
+	CLEAN_FREE struct orphan_work *o = CONTAINER_OF(w, struct orphan_work, w);
 	struct atask *t = o->t;
 	char line[128];
 	bool rebooted = t->rec.boot_id && strcmp(t->rec.boot_id, agent_of(w)->boot_id);
@@ -158,7 +158,6 @@ static void orphan_done(struct work *w, int status)
 	atask_maybe_gone(t);
 	free(o->cg);
 	free(o->id);
-	free(o);
 }
 
 void shim_gone(struct atask *t)

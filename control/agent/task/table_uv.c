@@ -121,13 +121,12 @@ void agent_check_purged(struct agent *a)
 
 static void forget_done(struct work *w, int status)
 {
-	struct forget_work *f = CONTAINER_OF(w, struct forget_work, w);
+	CLEAN_FREE struct forget_work *f = CONTAINER_OF(w, struct forget_work, w);
 	(void)status; /* the next daemon deletes what is left */
 	agent_of(w)->forgetting--;
 	agent_check_purged(agent_of(w));
 	free(f->dir);
 	free(f->cg);
-	free(f);
 }
 
 void atask_maybe_gone(struct atask *t)

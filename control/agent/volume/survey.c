@@ -116,13 +116,12 @@ static void add_containers(const struct agent *a, struct wire_volumes *found)
 
 static void done(struct work *w, int status)
 {
-	struct survey *s = CONTAINER_OF(w, struct survey, w);
+	CLEAN_FREE struct survey *s = CONTAINER_OF(w, struct survey, w);
 	s->failed |= status != 0;
 	add_containers(agent_of(w), &s->found);
 	s->cb(s->arg, s->failed ? NULL : &s->found);
 	sch_clear(&wire_volumes_schema, &s->found);
 	map_fini(&s->of_services);
-	free(s);
 }
 
 void agent_survey_volumes(struct agent *a, int64_t patience_ns, agent_survey_fn cb, void *arg)

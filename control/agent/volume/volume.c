@@ -84,9 +84,8 @@ static void on_detached(struct work *w, int status)
 
 static void detached_free(struct work *w)
 {
-	struct detached *d = CONTAINER_OF(w, struct detached, w);
+	CLEAN_FREE struct detached *d = CONTAINER_OF(w, struct detached, w);
 	mesh_clean_close(&d->fd);
-	free(d);
 }
 
 /*
@@ -194,7 +193,7 @@ static void make_run(struct work *w)
 
 static void make_done(struct work *w, int status)
 {
-	struct making *m = CONTAINER_OF(w, struct making, w);
+	CLEAN_FREE struct making *m = CONTAINER_OF(w, struct making, w);
 	if (status)
 		m->rc = work_fail(&m->err, status, "creating the volume");
 	if (!m->rc) {
@@ -203,7 +202,6 @@ static void make_done(struct work *w, int status)
 	}
 	m->cb(m->arg, m->rc, m->rc ? NULL : &m->v, &m->err);
 	sch_clear(&agent_volume_schema, &m->v);
-	free(m);
 }
 
 void agent_volume_create(struct agent *a, const struct agent_volume *spec, agent_volume_fn cb, void *arg)

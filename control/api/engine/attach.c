@@ -88,14 +88,13 @@ static void on_taken(void *arg)
 
 static void on_closed(void *arg, bool detached)
 {
-	struct attach *at = arg;
+	CLEAN_FREE struct attach *at = arg;
 	if (detached && api_agent(at->api))
 		agent_container_event(api_agent(at->api), at->container, "detach", NULL);
 	if (at->log)
 		agent_log_close(at->log);
 	if (at->live)
 		agent_attach_close(at->live);
-	free(at);
 }
 
 /* ---- the request ---- */

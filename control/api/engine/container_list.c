@@ -192,7 +192,7 @@ struct listing {
 
 static void answer(void *arg, const int64_t *bytes)
 {
-	struct listing *ls = arg;
+	CLEAN_FREE struct listing *ls = arg;
 	struct agent *agent = req_live(ls->r) ? api_agent(ls->r->api) : NULL;
 	int64_t now = clock_wall_ns();
 	struct agent_container c;
@@ -204,7 +204,6 @@ static void answer(void *arg, const int64_t *bytes)
 	req_unref(ls->r);
 	strs_clear(&ls->ids);
 	strs_clear(&ls->dirs);
-	free(ls);
 }
 
 static bool take_container(void *arg, const struct agent_container *c)

@@ -215,7 +215,7 @@ static bool take_unused(void *arg, const struct agent_volume *v)
 
 static void on_measured(void *arg, const int64_t *bytes)
 {
-	struct pruning *p = arg;
+	CLEAN_FREE struct pruning *p = arg;
 	struct agent *agent = req_live(p->r) ? api_agent(p->r->api) : NULL;
 	int64_t freed = 0;
 	struct jw w = jw_begin('{');
@@ -236,7 +236,6 @@ static void on_measured(void *arg, const int64_t *bytes)
 	req_unref(p->r);
 	strs_clear(&p->names);
 	strs_clear(&p->dirs);
-	free(p);
 }
 
 void api_volume_prune(struct req *r)

@@ -250,9 +250,8 @@ static void on_open(void *arg, struct hijack *h)
 
 static void on_timer_closed(uv_handle_t *h)
 {
-	struct duplex *d = h->data;
+	CLEAN_FREE struct duplex *d = h->data;
 	api_handle_closed(d->api);
-	free(d);
 }
 
 static void on_closed(void *arg)

@@ -41,7 +41,7 @@ static void emit_made(const struct making *m, const struct image *i)
 
 static void on_made(void *arg, int code, const struct image *i, const struct mesh_err *err)
 {
-	struct making *m = arg;
+	CLEAN_FREE struct making *m = arg;
 	if (m->id[0] && m->r->api)
 		agent_pause_container(api_agent(m->r->api), m->id, false, on_thawed, NULL);
 	if (req_goes_on(m->r, code, err)) {
@@ -51,7 +51,6 @@ static void on_made(void *arg, int code, const struct image *i, const struct mes
 		req_reply_close(m->r, *m->of ? 201 : 200, &w);
 	}
 	req_unref(m->r);
-	free(m);
 }
 
 static void on_client_gone(void *arg)

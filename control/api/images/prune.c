@@ -82,9 +82,8 @@ static int prune_here(struct api *a, const struct prune *p, struct jw *w, struct
 
 static void prune_free(void *arg)
 {
-	struct prune *p = arg;
+	CLEAN_FREE struct prune *p = arg;
 	filters_clear(&p->filters);
-	free(p);
 }
 
 static void on_needs(void *arg, const struct wire_needs *needs)

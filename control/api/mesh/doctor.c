@@ -49,7 +49,7 @@ static void overlaps_free(struct doctor_node *d)
 
 static void visit_free(void *arg)
 {
-	struct visit *v = arg;
+	CLEAN_FREE struct visit *v = arg;
 	req_own(v->r, NULL, NULL);
 	rpc_ask_cancel(v->ask);
 	rpc_ask_cancel(v->connect);
@@ -67,7 +67,6 @@ static void visit_free(void *arg)
 	doctor_plan_fini(&v->plan);
 	sch_clear(&why_answer_schema, &v->services);
 	map_fini(&v->connecting);
-	free(v);
 }
 
 static void answer(struct visit *v)

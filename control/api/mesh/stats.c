@@ -17,7 +17,7 @@ struct collect {
 
 static void collect_free(void *arg)
 {
-	struct collect *c = arg;
+	CLEAN_FREE struct collect *c = arg;
 	req_own(c->r, NULL, NULL);
 	rpc_ask_cancel(c->ask);
 	MAP_FOREACH(&c->records, e)
@@ -26,7 +26,6 @@ static void collect_free(void *arg)
 		free(e->value);
 	map_fini(&c->records);
 	map_fini(&c->errors);
-	free(c);
 }
 
 static void on_end(void *arg)

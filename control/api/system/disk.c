@@ -81,7 +81,7 @@ static void write_volumes(struct jw *w, struct api *a, const struct df *d, const
 
 static void on_measured(void *arg, const int64_t *bytes)
 {
-	struct df *d = arg;
+	CLEAN_FREE struct df *d = arg;
 	struct jw w = { 0 };
 	if (req_live(d->r)) {
 		struct api *a = d->r->api;
@@ -100,7 +100,6 @@ static void on_measured(void *arg, const int64_t *bytes)
 	strs_clear(&d->dirs);
 	strs_clear(&d->ids);
 	strs_clear(&d->names);
-	free(d);
 }
 
 /* ?type= can be repeated. Without it all sections are answered. */

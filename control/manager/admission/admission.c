@@ -226,7 +226,7 @@ static bool is_from_file(const struct md_service_spec *given)
 int admission_update_service(const struct admission *a, const struct md_service *old,
                              const struct md_service_spec *given, bool previous_auth, struct mesh_err *err)
 {
-	struct md_service_spec spec;
+	SCH_LOCAL(md_service_spec, spec);
 	sch_copy(&md_service_spec_schema, &spec, given);
 	if (!spec.name || !*spec.name)
 		str_set(&spec.name, old->spec.name);
@@ -249,7 +249,6 @@ int admission_update_service(const struct admission *a, const struct md_service 
 			f->admitted(a, origin, sv, old);
 		store_tx_touch_version(a->tx, sv);
 	}
-	sch_clear(&md_service_spec_schema, &spec);
 	return rc;
 }
 

@@ -23,11 +23,10 @@ struct probe {
 
 static void on_timer_closed(uv_handle_t *h)
 {
-	struct probe *p = CONTAINER_OF((uv_timer_t *)h, struct probe, timer);
+	CLEAN_FREE struct probe *p = CONTAINER_OF((uv_timer_t *)h, struct probe, timer);
 	for (size_t i = 0; i < p->n; i++)
 		free(p->v[i].what);
 	p->cb(p->arg, p->found[0] ? p->found : NULL);
-	free(p);
 }
 
 static void check_end(struct probe *p)

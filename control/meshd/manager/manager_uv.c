@@ -216,10 +216,9 @@ struct commit {
 
 static void on_committed(void *arg, int status, uint64_t index, const struct mesh_err *err)
 {
-	struct commit *c = arg;
+	CLEAN_FREE struct commit *c = arg;
 	(void)index;
 	c->done(c->arg, status, NULL, err);
-	free(c);
 }
 
 void manager_commit(struct manager *mgr, struct store_tx *tx, api_done done, void *arg)

@@ -255,7 +255,7 @@ struct asked {
 
 static void on_answer(void *arg, int status, uint64_t index, const struct mesh_err *err)
 {
-	struct asked *a = arg;
+	CLEAN_FREE struct asked *a = arg;
 	struct peer_done d = { .number = a->number, .code = status, .index = index };
 	struct buf b = { 0 };
 	if (status)
@@ -266,7 +266,6 @@ static void on_answer(void *arg, int status, uint64_t index, const struct mesh_e
 		(void)net_send(a->from, NET_PEER, 0, b.data, b.len);
 	buf_fini(&b);
 	net_unref(a->from);
-	free(a);
 }
 
 static void answer(struct agent_session *s, const struct peer_request *r, bool read)

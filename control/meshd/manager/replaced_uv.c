@@ -14,9 +14,8 @@ struct replaced {
 
 static void on_timer_closed(uv_handle_t *h)
 {
-	struct replaced *r = CONTAINER_OF((uv_timer_t *)h, struct replaced, soon);
+	CLEAN_FREE struct replaced *r = CONTAINER_OF((uv_timer_t *)h, struct replaced, soon);
 	free(r->by.addr);
-	free(r);
 }
 
 static void on_soon(uv_timer_t *t)

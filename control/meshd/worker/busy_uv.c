@@ -73,7 +73,7 @@ static void on_work(struct work *work)
 
 static void on_worked(struct work *work, int status)
 {
-	struct busy_probe *l = CONTAINER_OF(work, struct busy_probe, work);
+	CLEAN_FREE struct busy_probe *l = CONTAINER_OF(work, struct busy_probe, work);
 	SCH_LOCAL(wire_busy, answer);
 	(void)status; /* a task that was not watched counts as idle */
 	for (size_t i = 0; i < l->tasks.len; i++) {
@@ -88,7 +88,6 @@ static void on_worked(struct work *work, int status)
 	if (l->call)
 		rpc_end(l->call, 0, NULL);
 	vec_fini(&l->tasks);
-	free(l);
 }
 
 static void cancel(void *job)

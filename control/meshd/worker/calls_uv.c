@@ -92,7 +92,7 @@ static void write_end(struct jw *w, const char *key, const struct ip_addr *ip)
 
 static void on_worked(struct work *work, int status)
 {
-	struct calls *c = CONTAINER_OF(work, struct calls, work);
+	CLEAN_FREE struct calls *c = CONTAINER_OF(work, struct calls, work);
 	struct jw w = jw_begin('{');
 	jw_kopen(&w, "Calls", '[');
 	for (size_t i = 0; c->call && i < c->found.len && i < CALLS_MAX; i++) {
@@ -114,7 +114,6 @@ static void on_worked(struct work *work, int status)
 	vec_fini(&c->subnets);
 	vec_fini(&c->found);
 	vec_fini(&c->sockets);
-	free(c);
 }
 
 static void cancel(void *job)

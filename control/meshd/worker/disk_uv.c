@@ -144,11 +144,10 @@ struct disk *disk_open(struct meshd *m)
 
 static void on_closed(uv_handle_t *h)
 {
-	struct disk *d = CONTAINER_OF((uv_timer_t *)h, struct disk, timer);
+	CLEAN_FREE struct disk *d = CONTAINER_OF((uv_timer_t *)h, struct disk, timer);
 	for (size_t i = 0; i < PLACES; i++)
 		free(d->places[i].path);
 	free(d->said.why);
-	free(d);
 }
 
 void disk_close(struct disk *d)

@@ -69,14 +69,13 @@ static void on_work(struct work *work)
 
 static void on_worked(struct work *work, int status)
 {
-	struct sample *s = CONTAINER_OF(work, struct sample, work);
+	CLEAN_FREE struct sample *s = CONTAINER_OF(work, struct sample, work);
 	if (s->stream && status)
 		rpc_end(s->stream, status, NULL);
 	else if (s->stream)
 		rpc_answer(s->stream, &s->answer);
 	sch_clear(&wire_usage_schema, &s->answer);
 	vec_fini(&s->tasks);
-	free(s);
 }
 
 static void cancel(void *arg)

@@ -47,7 +47,7 @@ static void serve_api(struct rpc_call *call)
 static void serve_stats(struct rpc_call *call)
 {
 	struct meshd *m = call->context;
-	struct dp_stats st;
+	SCH_LOCAL(dp_stats, st);
 	struct jw w = { 0 };
 	if (network_stats(m->network, &st)) {
 		jw_open(&w, '{');
@@ -59,7 +59,6 @@ static void serve_stats(struct rpc_call *call)
 	} else {
 		rpc_fail(call, MESH_E_UNSUPPORTED, "no data plane runs there");
 	}
-	sch_clear(&dp_stats_schema, &st);
 }
 
 /* ---- images and volumes ---- */
@@ -160,9 +159,8 @@ struct watch {
 
 static void watch_free(void *arg)
 {
-	struct watch *w = arg;
+	CLEAN_FREE struct watch *w = arg;
 	network_unwatch(w->network, w->watcher);
-	free(w);
 }
 
 static void on_event(void *arg, const struct dp_event *e, const struct mesh_err *err)

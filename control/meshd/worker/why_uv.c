@@ -48,7 +48,7 @@ static bool is_harmless(const char *reason)
 
 static void add_counters(struct why_probe *l)
 {
-	struct dp_stats st;
+	SCH_LOCAL(dp_stats, st);
 	(void)network_stats(l->m->network, &st); /* without a data plane it is empty */
 	for (size_t i = 0; i < st.peers.n; i++)
 		if (st.peers.v[i].silent)
@@ -57,7 +57,6 @@ static void add_counters(struct why_probe *l)
 		if (c->n && !is_harmless(c->id))
 			*LIST_ADD(&l->own.totals) =
 				(struct why_drop){ xstrdup(c->id), xstrdup(c->text), .count = c->n };
-	sch_clear(&dp_stats_schema, &st);
 }
 
 static void send_all(struct why_probe *l)

@@ -65,11 +65,10 @@ static void on_log_done(void *arg, int code, const struct mesh_err *err)
 
 static void cancel(void *arg)
 {
-	struct served *c = arg;
+	CLEAN_FREE struct served *c = arg;
 	for (size_t i = 0; i < c->n; i++)
 		if (c->sources[i].log)
 			agent_log_close(c->sources[i].log);
-	free(c);
 }
 
 void logs_serve(struct rpc_call *stream, struct agent *a)

@@ -29,12 +29,11 @@ struct api_logs {
 
 static void on_closed(uv_handle_t *h)
 {
-	struct api_logs *l = h->data;
+	CLEAN_FREE struct api_logs *l = h->data;
 	vec_fini_with(&l->parts, mesh_clean_free);
 	for (size_t i = 0; i < l->queue.len; i++)
 		sch_clear(&wire_log_line_schema, &l->queue.data[i].wire);
 	vec_fini(&l->queue);
-	free(l);
 }
 
 void logs_close(struct api_logs *l)

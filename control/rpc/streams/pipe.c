@@ -25,9 +25,8 @@ static void on_room(void *arg)
 
 static void on_end(void *arg, int code, const struct mesh_err *err)
 {
-	struct api_pipe *p = arg;
+	CLEAN_FREE struct api_pipe *p = arg;
 	p->ops->on_end(p->arg, code, err);
-	free(p);
 }
 
 struct api_pipe *pipe_open(struct mux *t, const char *node, const struct api_pipe_ops *ops, void *arg)

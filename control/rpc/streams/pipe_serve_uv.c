@@ -16,9 +16,8 @@ struct served {
 };
 static void on_closed(uv_handle_t *h)
 {
-	struct served *p = h->data;
+	CLEAN_FREE struct served *p = h->data;
 	buf_fini(&p->early);
-	free(p);
 }
 
 /* rc 0: the API closed its socket after the whole answer. */

@@ -84,7 +84,7 @@ int certs_configure(struct store_tx *tx, const struct md_acme_settings *given, s
 {
 	const struct store *s = store_tx_base(tx);
 	const struct md_acme_settings *old = certs_settings(s);
-	struct md_acme_settings next;
+	SCH_LOCAL(md_acme_settings, next);
 	int rc = tidy_settings(old, given, &next, err);
 	if (!rc && !sch_equal(&md_acme_settings_schema, old, &next)) {
 		struct md_cluster *c = store_tx_edit(tx, STORE_CLUSTER, store_cluster(s)->meta.id);
@@ -94,7 +94,6 @@ int certs_configure(struct store_tx *tx, const struct md_acme_settings *given, s
 			if (secret->certificate && secret->certificate->attempts)
 				end_pause(tx, secret);
 	}
-	sch_clear(&md_acme_settings_schema, &next);
 	return rc;
 }
 

@@ -336,7 +336,7 @@ void door_proxy_started(struct door_proxy *p)
 
 static void on_closed(uv_handle_t *h)
 {
-	struct door_proxy *p = h->data;
+	CLEAN_FREE struct door_proxy *p = h->data;
 	door_want_fini(&p->want);
 	buf_fini(&p->bans_before.text);
 	clear_refused(p);
@@ -344,7 +344,6 @@ static void on_closed(uv_handle_t *h)
 	free(p->files.dir);
 	free(p->problem);
 	free(p->failure);
-	free(p);
 }
 
 void door_proxy_close(struct door_proxy *p)

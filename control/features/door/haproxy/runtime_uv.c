@@ -54,10 +54,9 @@ static void on_silence(uv_timer_t *t)
 /* A write that fails shows as the end of the input, or as silence. */
 static void on_written(uv_write_t *req, int status)
 {
-	struct write *w = CONTAINER_OF(req, struct write, req);
+	CLEAN_FREE struct write *w = CONTAINER_OF(req, struct write, req);
 	(void)status;
 	buf_fini_secret(&w->text);
-	free(w);
 }
 
 /* Takes text. */

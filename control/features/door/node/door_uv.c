@@ -480,13 +480,12 @@ void door_purge(const char *run_dir)
 
 static void on_closed(uv_handle_t *h)
 {
-	struct door *d = h->data;
+	CLEAN_FREE struct door *d = h->data;
 	door_state_fini(&d->state);
 	map_fini(&d->silent);
 	for (size_t i = 0; i < PROBLEM_MAX; i++)
 		free(d->problems[i]);
 	free(d->dir);
-	free(d);
 }
 
 void door_close(struct door *d)

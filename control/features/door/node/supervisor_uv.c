@@ -139,9 +139,8 @@ void supervisor_load(struct supervisor *s, const char *program)
 
 static void on_closed(uv_handle_t *h)
 {
-	struct supervisor *s = CONTAINER_OF((uv_poll_t *)h, struct supervisor, poll);
+	CLEAN_FREE struct supervisor *s = CONTAINER_OF((uv_poll_t *)h, struct supervisor, poll);
 	close(s->fd);
-	free(s);
 }
 
 void supervisor_close(struct supervisor *s)

@@ -70,12 +70,11 @@ static const struct mesh_err other_archive = { MESH_E_CONFLICT,
 
 static void serving_free(void *arg)
 {
-	struct serving *v = arg;
+	CLEAN_FREE struct serving *v = arg;
 	if (v->files)
 		agent_files_close(v->files);
 	v->s->serving--;
 	buf_fini(&v->tail);
-	free(v);
 }
 
 static void serving_end(struct serving *v, int code, const struct mesh_err *err)
@@ -177,11 +176,10 @@ static void next_node(struct fetch *x);
 
 static void on_timer_closed(uv_handle_t *h)
 {
-	struct fetch *x = h->data;
+	CLEAN_FREE struct fetch *x = h->data;
 	strs_clear(&x->nodes);
 	image_packed_free(x->packed);
 	free(x->id);
-	free(x);
 }
 
 static void fetch_end(struct fetch *x, int code, const struct mesh_err *err)

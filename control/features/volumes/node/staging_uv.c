@@ -146,7 +146,7 @@ static void sync_run(struct work *w)
 
 static void install_end(struct work *w, int status)
 {
-	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
+	CLEAN_FREE struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
 	if (status)
 		in->rc = work_fail(&in->err, status, "syncing the volumes");
 	if (!in->rc) {
@@ -156,7 +156,6 @@ static void install_end(struct work *w, int status)
 	in->cb(in->arg, in->rc, &in->err);
 	volume_needs_clear(&in->volumes);
 	free(in->folder);
-	free(in);
 }
 
 /* No container starts between the checks and the renames, because both are in one turn of the loop. */
