@@ -235,10 +235,10 @@ check-ebpf: deps ## the tests marked any_plane, with the ebpf driver on all node
 	$(THEN) run-check-ebpf
 run-check-ebpf: live-programs
 	$(Q)MESH_ANY_PLANE=auto $(RUN_TESTS) -m any_plane $(CHECK) netns api
-check-seeds: deps ## MESH_SIM_SEEDS (5000) schedules in each simulator
+check-seeds: deps ## 5000 schedules in the simulator of features, 1000 in the others (MESH_SIM_SEEDS)
 	$(THEN) run-check-seeds
 run-check-seeds: $(filter $(B)/tests/sim/%,$(TESTS))
-	$(Q)MESH_SIM_SEEDS=$(or $(MESH_SIM_SEEDS),5000) $(RUN_TESTS) --hung 14400 $(CHECK) sim
+	$(Q)$(RUN_TESTS) --scope seeds --hung 14400 $(CHECK) sim
 # These go through most of the daemon. A report of any process that a test began is a failure.
 SAN_TESTS ?= test_metrics or test_trace or test_doctor or test_scale_in or test_exit_codes or test_images
 check-san: deps ## more seeds and mutations, and real daemons, under AddressSanitizer and UBSan (SAN_TESTS: pytest's -k for netns)

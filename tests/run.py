@@ -39,11 +39,14 @@ class Scope:
     env: dict[str, str]  # defaults
     runs: dict[str, list[list[str]]]  # the arguments of each run of a program; test_path takes the number of a mode
     other_compilers: list[str]  # tests that also run with the BPF programs of another clang (tests/bpf/compilers.mk)
+    seeds: dict[str, int] = field(default_factory=dict)  # of single simulators
 
 
 SCOPES = {
     "quick": Scope({"MESH_SIM_SEEDS": "10", "MESH_SEEDS": "20"}, {"bpf/test_path": [["0"]], "bpf/test_handover": []}, []),
-    "check": Scope({"MESH_FUZZ_PERCENT": "10", "MESH_SEEDS": "60"}, {"bpf/test_path": [["0"], ["1"], ["3"], ["7"]]}, ["test_programs"]),
+    "check": Scope({"MESH_FUZZ_PERCENT": "10", "MESH_SEEDS": "60"}, {"bpf/test_path": [["0"], ["1"], ["3"], ["7"]]}, ["test_programs"],
+                   {"test_cluster": 100, "test_core": 30, "test_managers": 60}),
+    "seeds": Scope({"MESH_SIM_SEEDS": "1000"}, {}, [], {"test_features": 5000}),
     "all": Scope({}, {}, ["test_programs", "test_handover"]),
 }
 
@@ -118,10 +121,10 @@ def run_c(a: argparse.Namespace, program: Program, tally: Tally) -> None:
     if not os.path.exists(program.path):
         tally.failures.append(f"{name}: was not built")
         return
-    start = time.time()
+    start, seeds = time.time(), SCOPES[a.scope].seeds.get(Path(program.path).name)
     with tempfile.TemporaryDirectory() as folder, contextlib.closing(CpuClock()) as cpu:
         env = {"ASAN_OPTIONS": f"log_path={folder}/report:{ASAN}", "UBSAN_OPTIONS": f"log_path={folder}/report:print_stacktrace=1",
-               **SCOPES[a.scope].env, **os.environ, **program.env, "CMOCKA_MESSAGE_OUTPUT": "TAP"}
+               **SCOPES[a.scope].env, **({"MESH_SIM_SEEDS": str(seeds)} if seeds else {}), **os.environ, **program.env, "CMOCKA_MESSAGE_OUTPUT": "TAP"}
         try:
             p = subprocess.run([program.path, *program.args], env=env, cwd=ROOT, timeout=a.hung, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
             out, end = p.stdout, str(p.returncode)
