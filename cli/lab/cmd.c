@@ -17,6 +17,7 @@
 #include "cli/core/units.h"
 
 #define READY_TIMEOUT_S 90
+#define READY_NODE_S 30 /* more for each node: all of them load their BPF programs on the same processors */
 
 static bool verbose = true;
 static void step(const char *fmt, ...) MESH_PRINTF(1, 2);
@@ -122,7 +123,7 @@ static int count_ready(struct cli *s, int *ready, int *managers, struct mesh_err
 static int wait_ready(const struct lab *l, struct mesh_err *err)
 {
 	const struct timespec pause = { .tv_nsec = 50 * 1000000 };
-	int64_t deadline = clock_wall_ns() + READY_TIMEOUT_S * NS_PER_SEC;
+	int64_t deadline = clock_wall_ns() + (READY_TIMEOUT_S + READY_NODE_S * l->nodes) * NS_PER_SEC;
 	struct cli s = session(l, 1);
 	int ready = 0, managers = 0, rc;
 
