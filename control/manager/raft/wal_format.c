@@ -193,10 +193,7 @@ static bool record_at(const uint8_t *p, size_t n, size_t off, uint32_t seed, str
 
 static bool all_zero(const uint8_t *p, size_t n)
 {
-	for (size_t i = 0; i < n; i++)
-		if (p[i])
-			return false;
-	return true;
+	return !n || (!*p && !memcmp(p, p + 1, n - 1));
 }
 
 /* The highest batch number in records after off; false: there are none. */
