@@ -36,6 +36,7 @@ from door import Door  # noqa: E402
 from meshlab import BUILD, IMAGES, MESHCTL, MESHD, ROOT, Lab  # noqa: E402
 
 os.environ["MESHD_PUBLIC_ACME"] = "off"  # also for daemons that no lab starts
+os.environ.setdefault("GOMAXPROCS", "1")  # the docker client starts with less CPU time
 
 
 def pytest_configure(config):

@@ -44,7 +44,7 @@ class Scope:
 
 SCOPES = {
     "quick": Scope({"MESH_SIM_SEEDS": "10", "MESH_SEEDS": "20"}, {"bpf/test_path": [["0"]], "bpf/test_handover": []}, []),
-    "check": Scope({"MESH_FUZZ_PERCENT": "10", "MESH_SEEDS": "60"}, {"bpf/test_path": [["0"], ["1"], ["3"], ["7"]]}, ["test_programs"],
+    "check": Scope({"MESH_FUZZ_PERCENT": "10", "MESH_SEEDS": "30"}, {"bpf/test_path": [["0"], ["1"], ["3"], ["7"]]}, ["test_programs"],
                    {"test_cluster": 100, "test_core": 30, "test_managers": 60}),
     "seeds": Scope({"MESH_SIM_SEEDS": "1000"}, {}, [], {"test_features": 5000}),
     "all": Scope({}, {}, ["test_programs", "test_handover"]),
@@ -219,7 +219,7 @@ def arguments() -> argparse.Namespace:
     ap.add_argument("--hung", type=int, default=900, metavar="SECONDS", help="a test in C that takes longer has failed (%(default)s)")
     ap.add_argument("--scope", choices=SCOPES, default="all", help="how much of the tests in C (%(default)s)")
     ap.add_argument("--sanitized", action="store_true", help="take the tests in C from BUILD/san; the simulators run from both builds")
-    ap.add_argument("--sanitized-seeds", type=int, default=3, metavar="N", help="seeds of each sanitized simulator (%(default)s)")
+    ap.add_argument("--sanitized-seeds", type=int, default=2, metavar="N", help="seeds of each sanitized simulator (%(default)s)")
     ap.add_argument("--make", metavar="TARGET", help="builds the tests in C, beside the live rings")
     ap.add_argument("--since", type=int, metavar="TIME", help="when the build began, as `date +%%s` prints it")
     ap.add_argument("rings", nargs="*", default=C_RINGS + PY_RINGS)

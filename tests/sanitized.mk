@@ -17,7 +17,7 @@ $(S)/obj/%.o: %.c
 	$(Q)$(SAN_CC) $(SAN_CFLAGS) $(if $(filter tests/%,$<),$(SAN_WARN),-w) -c -o $@ $<
 $(call sanitized,$(call obj,$(DP_SRC) $(TEST_SRC))): | $(SKELS)
 # The tests spend more time in these than the optimiser does.
-SAN_HOT ?= base/% %/wal_format.c %/test_scheduler.c
+SAN_HOT ?= base/% %/wal_format.c %/test_scheduler.c %/test_rekey.c %/plan/hold.c control/manager/store/%
 $(call sanitized,$(call obj,$(filter $(SAN_HOT),$(BASE_SRC) $(CONTROL_SRC) $(TEST_SRC)))): SAN_OPT += -O1 -fno-omit-frame-pointer
 
 $(S)/libmesh.a: $(call sanitized,$(call obj,$(CONTROL_SRC) $(DP_SRC) $(filter-out base/version.c,$(BASE_SRC)))) $(call obj,base/version.c)

@@ -281,7 +281,8 @@ static struct held *find(struct hold *h, const struct hold_head *p)
 {
 	for (size_t i = 0; i < h->held.len; i++) {
 		const struct hold_head *x = &h->held.data[i].head;
-		if (x->sport == p->sport && x->dport == p->dport && x->proto == p->proto && memcmp(&x->src, &p->src, sizeof(p->src)) == 0 && memcmp(&x->dst, &p->dst, sizeof(p->dst)) == 0)
+		if (x->sport == p->sport && x->dport == p->dport && x->proto == p->proto &&
+		    memcmp(&x->src, &p->src, sizeof(p->src)) == 0 && memcmp(&x->dst, &p->dst, sizeof(p->dst)) == 0)
 			return &h->held.data[i];
 	}
 	return NULL;

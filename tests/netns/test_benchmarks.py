@@ -18,7 +18,7 @@ from meshlab import BUILD, MESHCTL, PATIENCE, ROOT, SLOW
 
 Check = Callable[[Any, str], None]
 SHORT: dict[str, tuple[dict[str, object], Check]] = {}
-CHEAP = {"scheduler", "maglev", "packet", "replace"}  # make check leaves the others to check-long
+CHEAP = {"scheduler", "maglev", "packet"}  # make check leaves the others to check-long
 LAB = f"t{os.getpid()}z"  # the next run removes it after a killed one
 
 

@@ -7,6 +7,7 @@ import sys
 import time
 
 from conftest import each_plane
+import pytest
 from meshlab import IMAGE, wait_for
 
 # Answers on 8000 at once, on 8001 after a delay.
@@ -96,6 +97,7 @@ def test_a_task_that_nobody_can_replace_stops_soon(lab):
     lab.wait_published(8080)
 
 
+@pytest.mark.any_plane
 def test_a_machine_that_shuts_down_is_drained(fresh_lab, tmp_path):
     """systemd reports that the machine shuts down: tasks move to other nodes before the daemon ends, and the node takes
     tasks again after the start."""

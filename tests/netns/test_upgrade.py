@@ -163,7 +163,8 @@ def test_upgrade_to_another_layout_and_back(world):
     check_nothing_failed({path: l.stop(100) for path, l in running.items()})
 
 
-def test_flow_tables_of_another_size(world, tmp_path):
+@pytest.mark.parametrize("nodes", [pytest.param([2], id="one"), pytest.param([1, 2, 3], id="all", marks=pytest.mark.long)])
+def test_flow_tables_of_another_size(world, tmp_path, nodes):
     """meshd --flows: open connections are copied to tables of the new size."""
     if world.driver == "nft":
         return  # conntrack's table belongs to the host
@@ -172,7 +173,7 @@ def test_flow_tables_of_another_size(world, tmp_path):
     smaller.chmod(0o755)
     running = loads(world, world.ask)
     for meshd, size in ((str(smaller), 32768), (MESHD, 65536)):
-        for k in world.nodes:
+        for k in nodes:
             replace(world, k, meshd)
             running["ingress"].more(50)
             line = f'mesh_table_max_entries{{table="flows"}} {size}\n'

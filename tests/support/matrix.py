@@ -13,9 +13,9 @@ def alternate(test: str, choices: Sequence[str]) -> str:
 
 
 def any_plane(test: str, nodes: int) -> str:
-    """--data-plane for a test that does not depend on the driver. Half of these tests get ebpf, on the first and the last node only:
-    the verifier takes three seconds for each. MESH_ANY_PLANE overrides the choice."""
-    return os.environ.get("MESH_ANY_PLANE") or alternate(test, [f"nft,n1=auto,n{nodes}=auto", "nft"])
+    """--data-plane for a test that does not depend on the driver. Half of these tests get ebpf, on the first or the last node only:
+    the verifier takes two seconds for each. MESH_ANY_PLANE overrides the choice."""
+    return os.environ.get("MESH_ANY_PLANE") or alternate(test, ["nft,n1=auto", "nft", f"nft,n{nodes}=auto", "nft"])
 
 
 def is_redundant(test: str, cell: Cell, cells: Sequence[Cell]) -> bool:

@@ -95,11 +95,12 @@ static void attributes_and_old_times_are_copied_in(void **state)
 	(void)state;
 	need_setns();
 	run("attributes", f,
-	    "rm -rf out; mkdir out && touch -d @-1000 old && python3 -c 'import os; os.setxattr(\"old\", \"user.a\", "
+	    "rm -rf out; mkdir out && touch -d @-1000 old && /usr/bin/python3 -c 'import os; os.setxattr(\"old\", "
+	    "\"user.a\", "
 	    "b\"b\")' && "
 	    "tar --format=gnu -c old | ./mesh-files put $PWD/out pid $$ && test $(stat -c %Y out/old) = -1000 && "
 	    "bsdtar -c old | ./mesh-files put $PWD/out pid $$ && test $(stat -c %Y out/old) = -1000 && "
-	    "python3 -c 'import os; assert os.getxattr(\"out/old\", \"user.a\") == b\"b\"'");
+	    "/usr/bin/python3 -c 'import os; assert os.getxattr(\"out/old\", \"user.a\") == b\"b\"'");
 }
 
 /* ---- compression: with an empty PATH, no program is found ---- */

@@ -159,7 +159,8 @@ static const char three_layers[] =
 	"umoci init --layout box && umoci new --image box:v1 && umoci unpack --image box:v1 b && cd b/rootfs && "
 	"mkdir -p etc old/deep keep && echo one >etc/a && echo gone >etc/b && echo x >old/deep/x && echo k >keep/k && "
 	"ln etc/a etc/a2 && ln -s ../etc/a keep/link && mkfifo keep/fifo && chmod 4755 etc/a && "
-	"python3 -c 'import os; os.setxattr(\"keep/k\", \"user.note\", b\"hi\")' && touch -d @1600000000.5 keep/k && "
+	"/usr/bin/python3 -c 'import os; os.setxattr(\"keep/k\", \"user.note\", b\"hi\")' && touch -d @1600000000.5 "
+        "keep/k && "
 	"cd ../.. && "
 	"umoci repack --refresh-bundle --image box:v2 b && cd b/rootfs && rm etc/b && echo two >etc/a && rm -r old && "
 	"mkdir old && echo new >old/new && chown 7:8 old && cd ../.. && "
@@ -171,7 +172,7 @@ static const char three_layers[] =
 	"find . ! -name . -type d -printf '%%P %%m %%U:%%G\\n' | sort; "                                               \
 	"find . ! -type d -printf '%%P %%y %%m %%U:%%G %%l %%n %%T@\\n' | sort; find . -type f | sort | xargs "        \
 	"md5sum; "                                                                                                     \
-	"python3 -c 'import os; print(os.getxattr(\"keep/k\", \"user.note\"))'"
+	"/usr/bin/python3 -c 'import os; print(os.getxattr(\"keep/k\", \"user.note\"))'"
 
 static void layers_are_kept_once(void **state)
 {
@@ -280,8 +281,9 @@ static void an_archive_of_several_platforms_gives_ours(void **state)
 	assert_non_null(out);
 	fputs(script, out);
 	fclose(out);
-	assert_int_equal(shell("python3 %s %s/box && tar -C %s/box -cf %s/multi.tar .", path, f->dir, f->dir, f->dir),
-	                 0);
+	assert_int_equal(
+		shell("/usr/bin/python3 %s %s/box && tar -C %s/box -cf %s/multi.tar .", path, f->dir, f->dir, f->dir),
+		0);
 	snprintf(path, sizeof(path), "%s/multi.tar", f->dir);
 	images_load(f->im, path, IMAGES_UPLOAD, NULL, on_done, f);
 	wait_done(f);

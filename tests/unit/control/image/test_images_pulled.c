@@ -170,7 +170,7 @@ static void identity_tokens_are_changed_into_access(void **state)
 	f->registry = fork();
 	if (f->registry == 0) {
 		dup2(out[1], 1);
-		execlp("python3", "python3", "tests/support/registry.py", NULL);
+		execlp("/usr/bin/python3", "/usr/bin/python3", "tests/support/registry.py", NULL);
 		_exit(127);
 	}
 	close(out[1]);

@@ -44,7 +44,7 @@ static int setup(void **state)
 	if (f->registry == 0) {
 		dup2(out[1], 1);
 		(void)!freopen("/dev/null", "w", stderr);
-		execlp("python3", "python3", "tests/support/registry.py", NULL);
+		execlp("/usr/bin/python3", "/usr/bin/python3", "tests/support/registry.py", NULL);
 		_exit(127);
 	}
 	close(out[1]);
@@ -329,7 +329,7 @@ static void an_unknown_certificate_is_refused(void **state)
 	static const char script[] =
 		"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=x -addext "
 		"subjectAltName=IP:127.0.0.1 -keyout key -out cert 2>/dev/null; "
-		"python3 $TOP/tests/support/registry.py cert key >port 2>/dev/null & "
+		"/usr/bin/python3 $TOP/tests/support/registry.py cert key >port 2>/dev/null & "
 		"pid=$!; while [ ! -s port ] && kill -0 $pid; do sleep 0.1; done; r=127.0.0.1:$(cat port); "
 		"ask() { $1/mesh-registry inspect $2 $r/public/image:1 2>&1; }; ask $BUILD >unknown; ask $BUILD -i "
 		">any; "
