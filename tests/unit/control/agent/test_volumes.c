@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <cmocka.h>
 
+#include <sys/resource.h>
 #include <sys/stat.h>
 
 #include "base/fs.h"
@@ -118,11 +119,24 @@ static void half_written_ones_are_recovered(void **state)
 	assert_int_equal(rmdir(dir), 0);
 }
 
+static void a_folder_that_cannot_be_read_is_not_empty(void **state)
+{
+	struct rlimit usual;
+	(void)state;
+	assert_int_equal(getrlimit(RLIMIT_NOFILE, &usual), 0);
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 0, usual.rlim_max }), 0);
+	bool empty = volume_empty("/");
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual), 0);
+	assert_false(empty);
+	assert_true(volume_empty("/proc/missing"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(options_become_a_line_of_fstab),
 		cmocka_unit_test(what_is_no_option_is_refused),
+		cmocka_unit_test(a_folder_that_cannot_be_read_is_not_empty),
 		cmocka_unit_test(half_written_ones_are_recovered),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
