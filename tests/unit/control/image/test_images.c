@@ -160,7 +160,7 @@ static const char three_layers[] =
 	"mkdir -p etc old/deep keep && echo one >etc/a && echo gone >etc/b && echo x >old/deep/x && echo k >keep/k && "
 	"ln etc/a etc/a2 && ln -s ../etc/a keep/link && mkfifo keep/fifo && chmod 4755 etc/a && "
 	"/usr/bin/python3 -c 'import os; os.setxattr(\"keep/k\", \"user.note\", b\"hi\")' && touch -d @1600000000.5 "
-        "keep/k && "
+	"keep/k && "
 	"cd ../.. && "
 	"umoci repack --refresh-bundle --image box:v2 b && cd b/rootfs && rm etc/b && echo two >etc/a && rm -r old && "
 	"mkdir old && echo new >old/new && chown 7:8 old && cd ../.. && "
