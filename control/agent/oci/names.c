@@ -11,7 +11,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "base/io.h"
+#include "base/fs.h"
 #include "base/mem.h"
 #include "control/agent/oci/spec.h"
 
@@ -108,9 +108,8 @@ static uint64_t rlimit_hard(int resource)
 
 static bool apparmor_enabled(void)
 {
-	CLEAN_FILE FILE *f = fopen("/sys/module/apparmor/parameters/enabled", "re");
-	int c = f ? fgetc(f) : EOF;
-	return c == 'Y';
+	CLEAN_BUF struct buf text = { 0 };
+	return !fs_read("/sys/module/apparmor/parameters/enabled", 16, &text, NULL) && *buf_str(&text) == 'Y';
 }
 
 void oci_host_probe(struct oci_host *h)
