@@ -11,6 +11,7 @@
 #include "cli/machine/scripts.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
+#include "cli/volume/drain.h"
 
 #define DRAIN_NS (120 * NS_PER_SEC)
 static const struct timespec pause_ = { .tv_nsec = 300000000 };
@@ -62,8 +63,9 @@ static int set_node(struct cluster *cl, const char *node, const char *field, con
 	JSON_CLEAN n = NULL;
 	int rc = api_get(cl->c, &n, err, "/nodes/%s", node);
 
-	if (rc || !strcmp(js(jo(n, "Spec"), field), value))
+	if (rc || (!streq(value, "drain") && streq(js(jo(n, "Spec"), field), value)))
 		return rc;
+	drain_set_stops(jo(n, "Spec"), true); /* the machine goes */
 	json_object_set_new(jo(n, "Spec"), field, json_string(value));
 	return api_post(cl->c, jo(n, "Spec"), NULL, err, "/nodes/%s/update?version=%lld", node,
 	                (long long)ji(n, "Version.Index"));

@@ -10,6 +10,7 @@
 #include "cli/commands.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
+#include "cli/volume/drain.h"
 #include "cli/volume/on_node.h"
 
 #define DEMOTION_NS (20 * NS_PER_SEC)
@@ -326,6 +327,8 @@ static int change_flags(struct cli *c, json_t *spec, struct mesh_err *err)
 	for (size_t i = 0; i < rm->n; i++)
 		if (json_object_del(jo(spec, "Labels"), rm->v[i]) < 0)
 			return mesh_fail(err, MESH_E_NOT_FOUND, "key %s doesn't exist in node's labels", rm->v[i]);
+	if (flag_given(c, "availability"))
+		drain_set_stops(spec, flag_bool(c, "force"));
 	for (size_t i = 0; i < flag_list(c, "label-add")->n; i++) {
 		const char *pair = flag_list(c, "label-add")->v[i], *eq = strchr(pair, '=');
 		CLEAN_FREE char *name = eq ? xstrndup(pair, (size_t)(eq - pair)) : xstrdup(pair);
@@ -339,38 +342,31 @@ static int change_flags(struct cli *c, json_t *spec, struct mesh_err *err)
 	return 0;
 }
 
-/* A drain may take long if services have data on the node. Engines other than meshd do not have this route. */
-static void note_data(struct cli *c, const char *ref)
+static int print_plan(struct cli *c, FILE *to, struct mesh_err *err)
 {
-	JSON_CLEAN node = NULL;
-	JSON_CLEAN all = NULL;
-	CLEAN_FREE char *arg = url_dup(ref);
-	struct mesh_err ignored = { 0 };
-	json_t *v, *copy;
-	size_t i, k, n = 0;
+	CLEAN_FREE char *ref = NULL;
+	int rc = node_ref(c, c->args[0], &ref, err);
 
-	if (api_get(c, &node, &ignored, "/nodes/%s", arg) || api_get(c, &all, &ignored, "/_mesh/volumes"))
-		return;
-	json_array_foreach(jo(all, "Volumes"), i, v)
-		json_array_foreach(jo(v, "Copies"), k, copy)
-			n += streq(js(copy, "NodeID"), js(node, "ID")) && streq(js(copy, "State"), "in use") &&
-			     !jb(copy, "Shared") && json_array_size(jo(copy, "Services"));
-	if (n)
-		fprintf(stderr,
-		        "Services have volumes on %s. Tasks that are bound to one run there until their data has "
-		        "moved: "
-		        "meshctl volume moves\n",
-		        ref);
+	return rc ? rc : drain_print_plan(c, ref, flag_bool(c, "force"), to, err);
 }
 
 static int run_update(struct cli *c, struct mesh_err *err)
 {
-	int rc = node_change(c, c->args[0], change_flags, err);
+	bool drains = streq(flag_str(c, "availability"), "drain");
 
+	if (!drains && (flag_bool(c, "force") || flag_bool(c, "dry-run")))
+		return mesh_fail(err, MESH_E_USAGE, "--force and --dry-run go only with --availability drain");
+	if (flag_bool(c, "dry-run")) {
+		int items = print_plan(c, stdout, err);
+		if (!items)
+			printf("No service has data on %s.\n", c->args[0]);
+		return items < 0 ? items : 0;
+	}
+	if (drains)
+		(void)print_plan(c, stderr, &(struct mesh_err){ 0 }); /* other engines have no plan */
+	int rc = node_change(c, c->args[0], change_flags, err);
 	if (!rc)
 		printf("%s\n", c->args[0]);
-	if (!rc && flag_given(c, "availability") && streq(flag_str(c, "availability"), "drain"))
-		note_data(c, c->args[0]);
 	return rc;
 }
 
@@ -472,6 +468,8 @@ static const struct flag ps_flags[] = {
 static const struct flag update_flags[] = {
 	{ "availability", 0, F_STR, NULL, NULL, "Availability of the node (\"active\", \"pause\", \"drain\")",
 	  "active pause drain" },
+	{ "dry-run", 0, F_BOOL, NULL, NULL, "Only say what a drain would do with the node's data" },
+	{ "force", 0, F_BOOL, NULL, NULL, "Let a drain also stop the tasks whose data no other node can take" },
 	{ "label-add", 0, F_LIST, NULL, NULL, "Add or update a node label (\"key=value\")" },
 	{ "label-rm", 0, F_LIST, NULL, NULL, "Remove a node label if exists" },
 	{ "manager-candidate", 0, F_BOOL, NULL, NULL,

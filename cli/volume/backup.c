@@ -205,6 +205,8 @@ static void print_restored(const struct cli *c, const json_t *answer, const stru
 
 	format_size((double)ji(answer, "Size"), 4, size, sizeof(size));
 	printf("Volume %s restored on node %s (%s).\n", c->args[0], js(answer, "Node"), size);
+	if (*header(headers, "X-Mesh-Warning"))
+		fprintf(stderr, "WARNING: %s\n", header(headers, "X-Mesh-Warning"));
 	if (*header(headers, "X-Mesh-Other-Copy-In-Use"))
 		printf("Its services are bound to another node's copy. To use this one: meshctl volume use %s %s\n",
 		       c->args[0], js(answer, "Node"));

@@ -2,9 +2,11 @@
 /* meshctl volume forget and volume use: the user says which copy a service's next task gets. */
 #include <stdio.h>
 
+#include "base/clock.h"
 #include "cli/core/api.h"
 #include "cli/core/show.h"
 #include "cli/volume/commands.h"
+#include "cli/volume/on_node.h"
 
 static int post(struct cli *c, const char *volume, const char *verb, const char *node, struct mesh_err *err)
 {
@@ -27,9 +29,31 @@ static int run_forget(struct cli *c, struct mesh_err *err)
 	return each_arg(c, forget_one, err);
 }
 
+static void tell_loss(const char *volume, const json_t *copy)
+{
+	char age[CLOCK_TEXT_MAX];
+	if (*js(copy, "TakenAt"))
+		fprintf(stderr,
+		        "The standby on %s has the files of %.19sZ, %s ago. What was written to %s since then is only "
+		        "in the copy that was in use, which is kept.\n",
+		        js(copy, "Hostname"), js(copy, "TakenAt"),
+		        duration_format(ji(copy, "AgeSeconds") * NS_PER_SEC, age), volume);
+	else if (streq(js(copy, "State"), "old"))
+		fprintf(stderr, "The copy on %s lacks what was written to %s since it was last in use.\n",
+		        js(copy, "Hostname"), volume);
+}
+
 static int run_use(struct cli *c, struct mesh_err *err)
 {
-	return post(c, c->args[0], "use", c->args[1], err);
+	JSON_CLEAN copies = volume_copies(c, c->args[0]);
+	json_t *copy;
+	size_t i;
+	int rc = post(c, c->args[0], "use", c->args[1], err);
+	json_array_foreach(rc ? NULL : copies, i, copy)
+		if (streq(js(copy, "Hostname"), c->args[1]) ||
+		    (strlen(c->args[1]) > 3 && starts_with(js(copy, "NodeID"), c->args[1])))
+			tell_loss(c->args[0], copy);
+	return rc;
 }
 
 static const struct flag flags[] = {
@@ -50,7 +74,7 @@ const struct command sub_volume_forget = {
 const struct command sub_volume_use = {
 	.name = "use",
 	.usage = "VOLUME NODE",
-	.summary = "Make a node's copy of a volume the one in use",
+	.summary = "Make a node's copy of a volume, or its standby, the one in use",
 	.more = "No data is copied or deleted. The other copies become old. Scale the volume's services to 0 first.",
 	FLAGS(flags),
 	.run = run_use,

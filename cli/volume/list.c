@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/buf.h"
+#include "base/clock.h"
 #include "cli/core/api.h"
 #include "cli/core/show.h"
 #include "cli/core/units.h"
@@ -63,6 +64,24 @@ static void put_users(struct buf *b, const json_t *names)
 		buf_printf(b, "%s%s", b->len ? ", " : "", json_is_string(name) ? json_string_value(name) : "");
 }
 
+static char *state_of(const json_t *copy)
+{
+	struct buf b = { 0 };
+	char age[CLOCK_TEXT_MAX];
+	buf_puts(&b, js(copy, "State"));
+	if (*js(copy, "TakenAt"))
+		buf_printf(&b, ", %s ago", duration_format(ji(copy, "AgeSeconds") * NS_PER_SEC, age));
+	else if (streq(js(copy, "State"), "standby"))
+		buf_puts(&b, ", first pass");
+	if (*js(copy, "Error"))
+		buf_puts(&b, ", failing");
+	if (jb(copy, "Diverged"))
+		buf_puts(&b, ", diverged");
+	if (!streq(js(copy, "NodeState"), "ready"))
+		buf_printf(&b, ", node %s", js(copy, "NodeState"));
+	return buf_take_str(&b);
+}
+
 static json_t *row_of(const char *name, const json_t *copy)
 {
 	char size[32] = "N/A", bytes[24] = "";
@@ -74,9 +93,7 @@ static json_t *row_of(const char *name, const json_t *copy)
 	put_users(&users, jo(copy, "Services"));
 	put_users(&users, jo(copy, "Containers"));
 	CLEAN_FREE char *used = buf_take_str(&users);
-	bool ready = streq(js(copy, "NodeState"), "ready");
-	CLEAN_FREE char *state =
-		xasprintf("%s%s%s", js(copy, "State"), ready ? "" : ", node ", ready ? "" : js(copy, "NodeState"));
+	CLEAN_FREE char *state = state_of(copy);
 	return json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:s}", "Driver", "local", "Name", name, "Scope", "local",
 	                 "Mountpoint", "", "Node", js(copy, "Hostname"), "NodeID", js(copy, "NodeID"), "Size", size,
 	                 "Bytes", bytes, "State", state, "Users", used);
@@ -114,7 +131,8 @@ static bool matches(const json_t *row, const char *key, const char *value)
 	if (streq(key, "node"))
 		return streq(js(row, "Node"), value) || streq(js(row, "NodeID"), value);
 	/* Nothing is known of the users of an anonymous volume, so it is never called dangling. */
-	return (*js(row, "State") && !*js(row, "Users")) == (parse_bool(value) == 1);
+	return (*js(row, "State") && !starts_with(js(row, "State"), "standby") && !*js(row, "Users")) ==
+	       (parse_bool(value) == 1);
 }
 
 static const char *const keys[] = { "name", "node", "dangling" };

@@ -36,6 +36,20 @@ static size_t print_node(const struct cli *c, const json_t *n, size_t *removed)
 	return left;
 }
 
+static void tell_diverged(const json_t *list)
+{
+	json_t *v, *copy;
+	size_t i, k;
+
+	json_array_foreach(jo(list, "Volumes"), i, v)
+		json_array_foreach(jo(v, "Copies"), k, copy)
+			if (jb(copy, "Diverged"))
+				fprintf(stderr,
+				        "%s stays on %s: it may have writes that no other copy has. To remove it: "
+				        "meshctl volume prune --old %s\n",
+				        js(v, "Name"), js(copy, "Hostname"), js(v, "Name"));
+}
+
 int volume_prune_old(struct cli *c, struct mesh_err *err)
 {
 	JSON_CLEAN answer = NULL;
@@ -57,11 +71,17 @@ int volume_prune_old(struct cli *c, struct mesh_err *err)
 		buf_printf(&b, "%cname=%s", k ? '&' : '?', name);
 	}
 	CLEAN_FREE char *query = buf_take_str(&b);
-	int rc = api_post(c, NULL, &answer, err, "/_mesh/volumes/prune%s", query);
+	JSON_CLEAN list = NULL;
+	/* For the list all nodes look at their disks, so a copy in use that has just gone missing is noticed. */
+	int rc = api_get(c, &list, err, "/_mesh/volumes");
+	if (!rc)
+		rc = api_post(c, NULL, &answer, err, "/_mesh/volumes/prune%s", query);
 	if (rc)
 		return rc;
 	json_array_foreach(jo(answer, "Nodes"), i, n)
 		left += print_node(c, n, &removed);
+	if (!c->nargs)
+		tell_diverged(list);
 	if (!removed && !left)
 		printf("Nothing was removed: no old copy has a copy in use on a node that is ready.\n");
 	return left != 0;

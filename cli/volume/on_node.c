@@ -22,6 +22,21 @@ json_t *volumes_on_node(struct cli *c, const char *node)
 	return copies;
 }
 
+json_t *volume_copies(struct cli *c, const char *name)
+{
+	JSON_CLEAN answer = NULL;
+	struct mesh_err ignored = { 0 };
+	json_t *volume;
+	size_t i;
+
+	if (api_get(c, &answer, &ignored, "/_mesh/volumes") < 0)
+		return NULL;
+	json_array_foreach(jo(answer, "Volumes"), i, volume)
+		if (streq(js(volume, "Name"), name))
+			return json_incref(jo(volume, "Copies"));
+	return NULL;
+}
+
 static void put_users(struct buf *out, const char *kind, const json_t *names)
 {
 	json_t *name;
@@ -43,6 +58,8 @@ void volume_describe(const char *name, int64_t size, const json_t *copy, struct 
 	buf_printf(out, "  volume %s: %s", name, text);
 	if (streq(js(copy, "State"), "old"))
 		buf_puts(out, ", an old copy");
+	if (streq(js(copy, "State"), "standby"))
+		buf_puts(out, ", a standby");
 	put_users(out, "service", jo(copy, "Services"));
 	put_users(out, "container", jo(copy, "Containers"));
 	buf_puts(out, "\n");

@@ -10,6 +10,8 @@
  * It is empty if the engine has no such route. The caller owns it.
  */
 json_t *volumes_on_node(struct cli *c, const char *node);
+/* The same for one volume on all nodes, as an array; NULL: it has none. */
+json_t *volume_copies(struct cli *c, const char *name);
 /* Appends a line for each of these copies that has data. Returns whether a service is bound to one. */
 bool volumes_describe(json_t *copies, struct buf *out);
 /* The same for one volume. copy: NULL if managers know none. size: negative if it is not known. */

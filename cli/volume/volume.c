@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* meshctl volume: the commands that docker has for the volumes of one node. */
+/* meshctl volume: the commands that docker has too. */
 #include <stdio.h>
 
 #include "cli/commands.h"
@@ -8,6 +8,7 @@
 #include "cli/core/spec.h"
 #include "cli/core/units.h"
 #include "cli/volume/commands.h"
+#include "cli/volume/on_node.h"
 
 static int volume_create(struct cli *c, struct mesh_err *err)
 {
@@ -25,36 +26,51 @@ static int volume_create(struct cli *c, struct mesh_err *err)
 	return rc;
 }
 
-/* The list shows all nodes, but rm and inspect act on one. Says where the volumes are that this one lacks. */
-static int tell_where(struct cli *c, int rc)
+static bool is_here(struct cli *c, const char *volume)
 {
 	struct mesh_err ignored = { 0 };
-	JSON_CLEAN all = NULL;
-	json_t *v, *copy;
-	size_t i, k;
-	for (int n = 0; rc && n < c->nargs; n++) {
-		JSON_CLEAN here = NULL;
-		CLEAN_FREE char *name = url_dup(c->args[n]);
-		if (api_get(c, &here, &ignored, "/volumes/%s", name) != MESH_E_NOT_FOUND)
-			continue;
-		if (!all && api_get(c, &all, &ignored, "/_mesh/volumes"))
-			break;
-		json_array_foreach(jo(all, "Volumes"), i, v)
-			json_array_foreach(streq(js(v, "Name"), c->args[n]) ? jo(v, "Copies") : NULL, k, copy)
-				fprintf(stderr, "Node %s has a volume %s: for that one, give this command there.\n",
-				        js(copy, "Hostname"), c->args[n]);
-	}
-	return rc;
+	JSON_CLEAN here = NULL;
+	CLEAN_FREE char *name = url_dup(volume);
+	return api_get(c, &here, &ignored, "/volumes/%s", name) != MESH_E_NOT_FOUND;
+}
+
+/* The list shows all nodes, but nothing is deleted on another one unless the user names it. */
+static void tell_where(struct cli *c, const char *volume)
+{
+	JSON_CLEAN copies = volume_copies(c, volume);
+	json_t *copy;
+	size_t i;
+	json_array_foreach(copies, i, copy)
+		fprintf(stderr, "Node %s has a volume %s. To remove that one: meshctl volume rm --node %s %s\n",
+		        js(copy, "Hostname"), volume, js(copy, "Hostname"), volume);
 }
 
 static int volume_rm(struct cli *c, struct mesh_err *err)
 {
-	return tell_where(c, remove_each(c, "/volumes", flag_bool(c, "force") ? "?force=1" : "", err));
+	CLEAN_STRS struct str_list absent = { 0 };
+	CLEAN_FREE char *node = url_dup(flag_str(c, "node")),
+			*query = xasprintf("?force=%d&node=%s", flag_bool(c, "force"), node);
+	if (flag_given(c, "node"))
+		return remove_each(c, "/_mesh/volumes", query, err);
+	for (int i = 0; i < c->nargs; i++)
+		if (!is_here(c, c->args[i]))
+			strs_add(&absent, c->args[i]);
+	int rc = remove_each(c, "/volumes", flag_bool(c, "force") ? "?force=1" : "", err);
+	for (size_t i = 0; i < absent.n; i++)
+		tell_where(c, absent.v[i]);
+	return rc;
 }
 
 static int volume_inspect(struct cli *c, struct mesh_err *err)
 {
-	return tell_where(c, inspect_each(c, "/volumes", "", NULL, err));
+	CLEAN_FREE char *node = url_dup(flag_str(c, "node")), *query = xasprintf("?node=%s", node);
+	bool elsewhere = flag_given(c, "node");
+	for (int i = 0; i < c->nargs && !elsewhere; i++) {
+		JSON_CLEAN copies = is_here(c, c->args[i]) ? NULL : volume_copies(c, c->args[i]);
+		/* A manager that lists no generations lacks the route. */
+		elsewhere = json_object_get(json_array_get(copies, 0), "Generation");
+	}
+	return inspect_each(c, elsewhere ? "/_mesh/volumes" : "/volumes", elsewhere ? query : "", NULL, err);
 }
 
 static int volume_prune(struct cli *c, struct mesh_err *err)
@@ -91,6 +107,8 @@ static int volume_prune(struct cli *c, struct mesh_err *err)
 		printf("%s\n", json_string_value(v));
 	if (json_array_size(jo(answer, "VolumesDeleted")))
 		printf("\n");
+	if (*js(answer, "Warning"))
+		fprintf(stderr, "WARNING: %s\n", js(answer, "Warning"));
 	char space[32];
 	format_size((double)ji(answer, "SpaceReclaimed"), 4, space, sizeof(space));
 	printf("Total reclaimed space: %s\n", space);
@@ -108,9 +126,15 @@ static const struct flag volume_create_flags[] = {
 	{ "label", 0, F_LIST, NULL, NULL, "Set metadata for a volume" },
 	{ "opt", 'o', F_LIST, "map", NULL, "Set driver specific options" },
 };
-static const struct flag volume_rm_flags[] = { { "force", 'f', F_BOOL, NULL, NULL,
-	                                         "Force the removal of one or more volumes" } };
-static const struct flag format_flags[] = { FORMAT_ITEM_FLAG };
+static const struct flag volume_rm_flags[] = {
+	{ "force", 'f', F_BOOL, NULL, NULL, "Force the removal of one or more volumes" },
+	{ "node", 0, F_STR, "node", NULL, "Node whose copy is removed; without it, this one", "node" },
+};
+static const struct flag inspect_flags[] = {
+	FORMAT_ITEM_FLAG,
+	{ "node", 0, F_STR, "node", NULL, "Node whose copy is shown; without it, this one's, or else the copy in use",
+	  "node" },
+};
 
 static const struct command sub_vcreate = {
 	.name = "create",
@@ -147,7 +171,7 @@ static const struct command sub_vinspect = {
 	.name = "inspect",
 	.usage = "VOLUME [VOLUME...]",
 	.summary = "Display detailed information on one or more volumes",
-	FLAGS(format_flags),
+	FLAGS(inspect_flags),
 	.run = volume_inspect,
 	.min = 1,
 	.max = -1,

@@ -255,7 +255,6 @@ void agent_purge(struct agent *a, void (*cb)(void *arg), void *arg)
 		if (atask_standalone(e->value) && atask_listed(e->value, true))
 			standalone_leave(e->value);
 	agent_assign_only(a, NULL, 0);
-	agent_volumes_keep(a, NULL, NULL);
 	struct work *w = XNEW(struct work); /* so that cb is not called before this returns */
 	work_group_start(&a->work, w, WORK_DISK, nothing_run, purge_free);
 }

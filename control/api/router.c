@@ -65,6 +65,9 @@ static const struct route routes[] = {
 	{ "POST", "/_mesh/volumes/{}/move", api_mesh_volume_move, R_MANAGER },
 	{ "DELETE", "/_mesh/volumes/{}/move", api_mesh_volume_move_cancel, R_MANAGER },
 	{ "POST", "/_mesh/volumes/prune", api_mesh_volume_prune, R_MANAGER },
+	{ "GET", "/_mesh/volumes/{}", api_volume_inspect_anywhere, R_FRESH },
+	{ "DELETE", "/_mesh/volumes/{}", api_volume_remove_anywhere, R_FRESH },
+	{ "GET", "/_mesh/nodes/{}/drain", api_mesh_drain_plan, R_MANAGER | R_READ_ONLY },
 
 	{ "GET", "/_mesh/routes", api_mesh_route_list, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/addresses", api_mesh_address_list, R_MANAGER | R_READ_ONLY },

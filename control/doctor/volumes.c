@@ -2,7 +2,9 @@
 #include "control/doctor/volumes.h"
 
 #include "base/mem.h"
+#include "control/features/volumes/copies/users.h"
 #include "control/features/volumes/moves/group.h"
+#include "control/features/volumes/moves/standby.h"
 #include "control/model/volumes.h"
 
 #define SAID_MAX 20 /* findings of each kind; a lost node may have hundreds of volumes */
@@ -61,16 +63,6 @@ static const char *bound_service(const struct store *s, const struct md_volume_c
 	return NULL;
 }
 
-/* Does a task on the node mount it? Replicas and global services have a copy each. */
-static bool is_mounted(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
-{
-	struct store_list l = store_tasks_of_node(s, c->node.s);
-	for (size_t i = 0; i < l.n; i++)
-		if (md_task_wanted(l.v[i]) && md_task_mounts(l.v[i], v->name, false))
-			return true;
-	return c->containers.n;
-}
-
 /* Returns how many findings it has added. */
 static size_t find_strays(const struct store *s, const struct md_volume *v, struct doctor_findings *out)
 {
@@ -78,9 +70,10 @@ static size_t find_strays(const struct store *s, const struct md_volume *v, stru
 	const char *service = home ? bound_service(s, home) : NULL;
 	for (size_t i = 0; service && i < v->copies.n; i++) {
 		const struct md_volume_copy *c = &v->copies.v[i];
-		if (c == home || c->moved || !c->reported || !md_volume_copy_has_data(c) || is_mounted(s, v, c))
+		if (c == home || c->moved || c->standby || c->missing || !c->reported || !md_volume_copy_has_data(c) ||
+		    c->containers.n || volume_wanted_user(s, v->name, c->node.s))
 			continue;
-		add(out, c->old ? DOCTOR_INFO : DOCTOR_WARNING, c->hostname,
+		add(out, c->old && !c->diverged ? DOCTOR_INFO : DOCTOR_WARNING, c->hostname,
 		    xasprintf("it has data in volume %s that no task sees: service %s uses the copy on %s", v->name,
 		              service, home->hostname),
 		    xasprintf(
@@ -119,11 +112,55 @@ static size_t find_left_behind(const struct store *s, const struct md_volume *v,
 	return 1;
 }
 
-void doctor_volumes_find(const struct store *s, struct doctor_findings *out)
+static size_t find_missing(const struct md_volume *v, struct doctor_findings *out)
+{
+	size_t had = out->list.n;
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (c->missing)
+			add(out, c->old ? DOCTOR_WARNING : DOCTOR_ERROR, c->hostname,
+			    xasprintf("volume %s is missing from its disk, and no command has removed it", v->name),
+			    xasprintf("mount that disk. If the data is gone for good: meshctl volume rm --node %s %s",
+			              c->hostname, v->name));
+	return out->list.n - had;
+}
+
+/* A standby is late if it has missed two passes, and a minute for the third. */
+static void find_standby(const struct store_tx *tx, const struct md_volume *v, bool also_well,
+                         struct doctor_findings *out)
+{
+	const struct md_standby wish = standby_wish(store_tx_base(tx), v);
+	const struct md_volume_copy *c = md_volume_standby(v);
+	int64_t age = c ? MAX(store_tx_now(tx) - c->taken_at, 0) : 0;
+	struct mesh_err err = { 0 };
+	char text[CLOCK_TEXT_MAX];
+	if (!wish.every_ns)
+		return;
+	const char *why = standby_check(tx, v, &err) ? err.msg : NULL;
+	LIST_EACH(&v->copies, const struct md_volume_copy, o)
+		why = o->error ? o->error : why;
+	if (!why && age > 2 * wish.every_ns + 60 * NS_PER_SEC)
+		why = "its passes are late";
+	CLEAN_FREE char *fact = c ? xasprintf("the standby of volume %s is %s old", v->name,
+	                                      duration_format(age - age % NS_PER_SEC, text))
+	                          : xasprintf("volume %s has no whole standby yet", v->name);
+	if (why)
+		add(out, DOCTOR_WARNING, c ? c->hostname : NULL, xasprintf("%s: %s", fact, why),
+		    xstrdup("meshctl volume ls shows its copies; the next pass follows by itself"));
+	else if (also_well)
+		add(out, DOCTOR_INFO, c ? c->hostname : NULL, TAKE(fact), NULL);
+}
+
+void doctor_volumes_find(const struct store *s, int64_t now, struct doctor_findings *out)
 {
 	size_t n = 0;
 	find_waiting(s, out);
 	find_failing_moves(s, out);
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
-		n += n < SAID_MAX ? find_strays(s, v, out) + find_left_behind(s, v, out) : 0;
+		n += n < SAID_MAX ? find_strays(s, v, out) + find_left_behind(s, v, out) + find_missing(v, out) : 0;
+	struct store_tx *tx = store_tx_new(s, now);
+	size_t had = out->list.n;
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+		if (out->list.n - had < 2 * SAID_MAX)
+			find_standby(tx, v, out->list.n - had < SAID_MAX, out);
+	store_tx_free(tx);
 }

@@ -8,4 +8,4 @@
 #include "control/doctor/findings.h"
 #include "control/manager/store/store.h"
 
-void doctor_volumes_find(const struct store *s, struct doctor_findings *out);
+void doctor_volumes_find(const struct store *s, int64_t now, struct doctor_findings *out);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/mem.h"
 #include "control/features/usage/sampler_uv.h"
+#include "control/features/volumes/node/inventory.h"
 #include "control/meshd/cluster/cluster.h"
 #include "control/meshd/cluster/lock.h"
 #include "control/meshd/cluster/restore.h"
@@ -191,6 +192,15 @@ static bool op_needs(void *arg, api_needs_done done, void *done_arg)
 	return (m->in_swarm || m->locked) && rpc_leader_needs(&m->leader, done, done_arg);
 }
 
+static bool op_sync_volumes(void *arg, rpc_ran_fn done, void *done_arg)
+{
+	struct meshd *m = arg;
+	if (!m->in_swarm && !m->locked)
+		return false;
+	inventory_sync(m->inventory, done, done_arg);
+	return true;
+}
+
 static struct rpc_ask *op_ask(void *arg, const struct rpc_question *q, const struct rpc_ask_ops *ops, void *ops_arg)
 {
 	return manager_ask(((struct meshd *)arg)->manager, q, ops, ops_arg);
@@ -248,6 +258,7 @@ const struct api_ops meshd_api_ops = {
 	.usage = op_usage,
 	.find_image = op_find_image,
 	.needs = op_needs,
+	.sync_volumes = op_sync_volumes,
 	.ask = op_ask,
 	.backup_open = op_backup_open,
 	.backup_resume = backup_resume,

@@ -207,6 +207,7 @@ FIELDS(md_node){
 	SF(7, BOOL, "volumes_known", volumes_known, SCH_INTERNAL | SCH_SINCE(6)),
 	SF(8, ID, "proxy_network", proxy_network, SCH_INTERNAL | SCH_SINCE(8)),
 	SF(9, STR, "proxy_addr", proxy_addr, SCH_INTERNAL | SCH_SINCE(8)),
+	SF(10, BOOL, "lost_manager", lost_manager, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
 };
 DONE(md_node);
 #undef T
@@ -708,6 +709,16 @@ FIELDS(md_attachment){
 };
 DONE(md_attachment);
 #undef T
+#define T struct md_stamp
+FIELDS(md_stamp){
+	SF(1, STR, "name", name, 0),          SF(2, I64, "id", id, 0),
+	SF(3, U64, "least", least, 0),        SF(4, U64, "generation", generation, 0),
+	SF(5, ID, "cluster", cluster, 0),     SF(6, BOOL, "old", old, 0),
+	SF(7, BOOL, "moved", moved, 0),       SF(8, BOOL, "standby", standby, 0),
+	SF(9, BOOL, "diverged", diverged, 0), SF(10, STRS, "services", services, 0),
+};
+DONE(md_stamp);
+#undef T
 #define T struct md_task
 FIELDS(md_task){
 	SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
@@ -735,6 +746,7 @@ FIELDS(md_task){
 	SF(26, MAP, "anonymous", anonymous, SCH_INTERNAL | SCH_SINCE(6)),
 	SF_LIST(33, "awaited", awaited, &md_port_schema, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
 	SF(34, U32, "awaited_s", awaited_s, SCH_INTERNAL | SCH_SINCE(MD_LISTENS_LEVEL)),
+	SF_LIST(35, "copies", copies, &md_stamp_schema, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
 };
 DONE(md_task);
 #undef T

@@ -202,6 +202,7 @@ struct md_node {
 	struct md_manager_status *manager; /* managers only */
 	int64_t demoted;                   /* internal: when it stopped being a manager, ns; 0: never */
 	bool volumes_known;                /* internal: it has reported its volumes (volumes.h) */
+	bool lost_manager; /* internal: it was a manager in the state from which the swarm was restored */
 	/* Internal: where its proxy is on the ingress network, while a service has a route. */
 	network_id proxy_network;
 	char *proxy_addr; /* "10.255.240.7" */
@@ -547,6 +548,22 @@ struct md_attachment { /* a task's attachment to one network, from the allocator
 	struct str_list addresses; /* "10.0.2.19/24" */
 	struct str_list aliases;
 };
+/* internal: what the copy of a volume on one node is (stamp.h). */
+struct md_stamp {
+	char *name;
+	int64_t id;          /* the volume's time of creation, which its copies keep; 0: managers do not know it yet */
+	uint64_t least;      /* the generation that the disk was seen to have */
+	uint64_t generation; /* grows with each change of the fields below; 0: no manager has decided anything */
+	cluster_id cluster;
+	bool old, moved, standby, diverged; /* as in struct md_volume_copy */
+	struct str_list services;
+};
+struct md_stamps {
+	struct md_stamp *v;
+	size_t n;
+};
+extern const struct schema md_stamp_schema;
+#define MD_STAMPS_LEVEL 9 /* of the store, and of the nodes that check their disks */
 struct md_task {
 	struct md_meta meta;
 	char *name; /* "web.1.<id>", filled for display */
@@ -574,6 +591,7 @@ struct md_task {
 	/* It is starting until it listens on these ports, for awaited_s at most. Target 0 stands for any port. */
 	SCH_LIST(struct md_port) awaited;
 	uint32_t awaited_s;
+	struct md_stamps copies; /* of its volumes: its node starts it only on these */
 };
 #define MD_VOLUMES_LEVEL 6 /* of the store, and of the nodes that report their volumes */
 #define MD_LISTENS_LEVEL 7 /* of the store */
@@ -703,7 +721,7 @@ struct md_cluster {
 	SCH_LIST(struct md_past_manager) past_managers;
 	uint32_t level; /* store_level() in control/manager/store/store.h; 0 is 1 */
 	SCH_LIST(struct md_user) users;
-	int64_t volumes_since; /* when an upgrade let managers know volumes; 0: they have from the start, or do not yet */
+	int64_t volumes_since;         /* the upgrade or restore before which nodes may have unknown volumes; 0: none */
 	struct md_acme_settings *acme; /* certificate.h; NULL: the defaults */
 };
 

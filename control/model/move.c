@@ -32,14 +32,23 @@ static const struct sch_field md_move_fields[] = {
 	SF(19, U32, "stops", stops, SCH_INTERNAL),
 	SF(20, I64, "stopped_at", stopped_at, SCH_INTERNAL),
 	SF(21, I64, "retry_at", retry_at, SCH_INTERNAL),
+	SF(22, U64, "generation", generation, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
 };
 SCHEMA(md_move_schema, md_move, md_move_fields);
 #undef T
 #define T struct wire_move
 static const struct sch_field wire_move_fields[] = {
-	SF(1, ID, "id", id, 0),      SF(2, STRS, "volumes", volumes, 0),    SF(3, ID, "from", from, 0),
-	SF(4, ID, "to", to, 0),      SF(5, STR, "from_addr", from_addr, 0), SF(6, STR, "to_addr", to_addr, 0),
-	SF(7, U32, "pass", pass, 0), SF(8, BOOL, "last", last, 0),
+	SF(1, ID, "id", id, 0),
+	SF(2, STRS, "volumes", volumes, 0),
+	SF(3, ID, "from", from, 0),
+	SF(4, ID, "to", to, 0),
+	SF(5, STR, "from_addr", from_addr, 0),
+	SF(6, STR, "to_addr", to_addr, 0),
+	SF(7, U32, "pass", pass, 0),
+	SF(8, BOOL, "last", last, 0),
+	SF_LIST(9, "sent", sent, &md_stamp_schema, 0),
+	SF_LIST(10, "received", received, &md_stamp_schema, 0),
+	SF(11, I64, "every_ns", every_ns, 0),
 };
 SCHEMA(wire_move_schema, wire_move, wire_move_fields);
 #undef T
@@ -48,6 +57,7 @@ static const struct sch_field wire_moves_fields[] = {
 	SF_LIST(1, "moves", moves, &wire_move_schema, 0),
 	SF(2, STRS, "kept", kept, 0),
 	SF(3, STRS, "old", old, 0),
+	SF_LIST(4, "stamps", stamps, &md_stamp_schema, 0),
 };
 SCHEMA(wire_moves_schema, wire_moves, wire_moves_fields);
 #undef T

@@ -42,6 +42,7 @@ struct md_move {
 	uint64_t sent_before; /* by the pass before this one */
 	uint32_t stops;       /* how often the tasks were stopped in vain */
 	int64_t stopped_at, retry_at;
+	uint64_t generation; /* of the copies that the pass makes */
 };
 
 /* Does the old copy still count, and may the move go on? */
@@ -66,11 +67,19 @@ struct wire_move {
 	char *from_addr, *to_addr; /* without a port */
 	uint32_t pass;
 	bool last; /* nothing may use the volumes on from; to makes its copies volumes before it reports the end */
+	/* The copies that from must have, and what those on to become. A leader below MD_STAMPS_LEVEL names none. */
+	struct md_stamps sent, received;
+	/*
+	 * Not 0: to keeps standbys, and fetches the files of one moment so often, also without a leader. Such an order has no
+	 * stored move and the pass 1. to reports the end of each pass.
+	 */
+	int64_t every_ns;
 };
 struct wire_moves {
 	SCH_LIST(struct wire_move) moves;
-	struct str_list kept; /* volumes of this node that services need, also those without a task */
-	struct str_list old;  /* volumes of this node that another node's copy has superseded */
+	struct str_list kept;    /* volumes of this node that services need, also those without a task */
+	struct str_list old;     /* volumes of this node that another node's copy has superseded */
+	struct md_stamps stamps; /* those that the node has yet to write to its disk */
 };
 /* About once a second during a pass, and at its end. */
 struct wire_moved {

@@ -24,6 +24,20 @@ static const struct sch_field copy_fields[] = {
 	SF(11, STRS, "Containers", containers, SCH_ALWAYS),
 	SF(12, I64, "stored_at", stored_at, SCH_INTERNAL),
 	SF(20, BOOL, "moved", moved, SCH_INTERNAL),
+	SF(21, BOOL, "standby", standby, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF(22, BOOL, "diverged", diverged, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF(23, U64, "generation", generation, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF(24, STR, "group", group, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF(25, I64, "refresh_ns", refresh_ns, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF(26, STR, "error", error, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF(27, BOOL, "missing", missing, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF(28, BOOL, "anonymous", anonymous, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF(29, U64, "on_disk", on_disk, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF(30, STR, "driver", driver, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF(31, I64, "used", used, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF(32, I64, "taken_at", taken_at, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF(33, I64, "every_ns", every_ns, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF(34, BOOL, "failover", failover, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
 };
 SCHEMA(md_volume_copy_schema, md_volume_copy, copy_fields);
 #undef T
@@ -33,6 +47,7 @@ static const struct sch_field volume_fields[] = {
 	SF(2, STR, "Name", name, SCH_ALWAYS | SCH_SINCE(MD_VOLUMES_LEVEL)),
 	SF_LIST(3, "Copies", copies, &md_volume_copy_schema, SCH_ALWAYS),
 	SF(4, BOOL, "forgotten", forgotten, SCH_INTERNAL),
+	SF(5, BOOL, "chosen", chosen, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
 };
 SCHEMA(md_volume_schema, md_volume, volume_fields);
 #undef T
@@ -81,6 +96,17 @@ const struct md_volume_copy *md_volume_current(const struct md_volume *v)
 		best_rank = rank;
 	}
 	return equals == 1 ? best : NULL;
+}
+
+const struct md_volume_copy *md_volume_standby(const struct md_volume *v)
+{
+	const struct md_volume_copy *best = NULL;
+	for (size_t i = 0; v && i < v->copies.n; i++) {
+		const struct md_volume_copy *c = &v->copies.v[i];
+		if (c->standby && !c->missing && c->taken_at > (best ? best->taken_at : 0))
+			best = c;
+	}
+	return best;
 }
 
 /* ---- mounts ---- */
@@ -311,7 +337,7 @@ bool md_service_exclusive(const struct md_service *s)
 	return strongest(s).exclusive;
 }
 
-bool md_service_names_volume(const struct md_service *s, const struct md_node *node, const char *name)
+const struct md_mount *md_service_mount(const struct md_service *s, const struct md_node *node, const char *name)
 {
 	const struct md_container_spec *c = s->spec.task.container;
 	bool global = s->spec.mode.global || s->spec.mode.global_job;
@@ -332,30 +358,30 @@ bool md_service_names_volume(const struct md_service *s, const struct md_node *n
 		if (!is_named(m) || strncmp(m->source, name, strcspn(m->source, "{")))
 			continue;
 		if (!tmpl_expand_str(&vars, m->source, &pattern, NULL) && !fnmatch(pattern, name, 0))
-			return true;
+			return m;
 	}
-	return false;
+	return NULL;
 }
 
-static bool has_value(const struct str_map *m, const char *value)
+void md_task_volumes(const struct md_task *t, bool writes, struct str_list *out)
 {
-	for (size_t i = 0; i < m->n; i++)
-		if (streq(m->v[i].value, value))
-			return true;
-	return false;
+	const struct owner o = { t->service.s, t->service_name, &t->service_labels };
+	const struct md_container_spec *c = t->spec.container;
+	LIST_EACH(&t->anonymous, const struct str_pair, v)
+		strs_add(out, v->value);
+	LIST_EACH(&t->status.anonymous, const struct str_pair, v)
+		strs_add(out, v->value);
+	for (size_t i = 0; c && i < c->mounts.n; i++) {
+		CLEAN_FREE char *name =
+			writes && c->mounts.v[i].read_only ? NULL : name_of(&o, &c->mounts.v[i], t->slot);
+		if (name)
+			strs_add(out, name);
+	}
 }
 
 bool md_task_mounts(const struct md_task *t, const char *name, bool writes)
 {
-	if (has_value(&t->anonymous, name) || has_value(&t->status.anonymous, name))
-		return true;
-	const struct owner o = { t->service.s, t->service_name, &t->service_labels };
-	const struct md_container_spec *c = t->spec.container;
-	for (size_t i = 0; c && i < c->mounts.n; i++) {
-		CLEAN_FREE char *its =
-			writes && c->mounts.v[i].read_only ? NULL : name_of(&o, &c->mounts.v[i], t->slot);
-		if (its && streq(its, name))
-			return true;
-	}
-	return false;
+	CLEAN_STRS struct str_list names = { 0 };
+	md_task_volumes(t, writes, &names);
+	return strs_has(&names, name);
 }

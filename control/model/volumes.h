@@ -11,6 +11,8 @@
 #define MD_LABEL_VOLUMES "mesh.volumes"
 #define MD_VOLUMES_DISPOSABLE "disposable" /* its tasks may start on empty volumes */
 #define MD_VOLUMES_SHARED "shared"         /* its volumes are the same on all nodes, and several tasks may write them */
+#define MD_LABEL_DRAIN "mesh.drain"        /* of a node */
+#define MD_DRAIN_STOP "stop"               /* a drain also stops the tasks whose data cannot leave */
 #define MD_VOLUME_WAITS "waits for volume" /* how the error of a task begins that waits for its data */
 
 /* What one node has under a volume's name. */
@@ -19,14 +21,28 @@ struct md_volume_copy {
 	char *hostname;           /* of the node; it is kept for messages about a node that was removed */
 	struct str_list services; /* names of the services that are bound to this copy; they stay after service rm */
 	bool old;                 /* another copy has taken its place, so no task is sent to it */
-	bool moved; /* it is old because of a move, so the copy in use has all its data, and a move may replace it */
+	bool moved;    /* it is old because of a move, so the copy in use has all its data, and a move may replace it */
+	bool standby;  /* it is old, and follows the copy in use at intervals */
+	bool diverged; /* it is old without a user's word, and may have writes that no other copy has */
+	uint64_t generation; /* of the fields above (stamp.h) */
+	/* Of a standby that is being refreshed: */
+	char *group; /* those with the same group are taken at one moment */
+	int64_t refresh_ns;
+	char *error; /* of the last pass */
 	/* What its node has reported. Size, time and containers are stored only now and then (features/volumes/copies/reports.h). */
 	bool reported; /* false: a task was sent there, and the node has not listed the volume yet */
-	bool empty;
-	bool shared;                /* its data is not on the node's disks: NFS, CIFS, tmpfs */
-	int64_t size;               /* -1: not measured */
-	int64_t created_at;         /* by the node's clock */
-	int64_t written_at;         /* the last change of a file, by the node's clock; 0: not measured */
+	bool missing;  /* it is not on the disk, although no command has removed it */
+	bool empty, anonymous;
+	uint64_t on_disk; /* the generation */
+	char *driver;     /* NULL: local */
+	int64_t used;     /* the bytes of its blocks; 0: not measured */
+	int64_t taken_at; /* when a standby's files were those of the copy in use, by that node's clock */
+	int64_t every_ns; /* what its labels ask for (standby.h) */
+	bool failover;
+	bool shared;        /* its data is not on the node's disks: NFS, CIFS, tmpfs */
+	int64_t size;       /* -1: not measured */
+	int64_t created_at; /* by the clock of the node that made the volume; its copies keep it, so it is their id */
+	int64_t written_at; /* the last change of a file, by the node's clock; 0: not measured */
 	struct str_list containers; /* names of the standalone containers that use it */
 	int64_t stored_at;          /* when the leader stored the report */
 };
@@ -35,17 +51,20 @@ struct md_volume {
 	char *name;
 	SCH_LIST(struct md_volume_copy) copies;
 	bool forgotten; /* the user has said that the next task starts on an empty volume */
+	bool chosen;    /* the user has said which copy counts, since the swarm was last restored */
 };
 extern const struct schema md_volume_schema, md_volume_copy_schema;
 
 /* The id follows from the name, so a transaction finds a volume that it has created itself. */
 void md_volume_id(const char *name, char out[MESH_ID_LEN + 1]);
-/* These three return NULL if there is no such copy, or if v is NULL. */
+/* These four return NULL if there is no such copy, or if v is NULL. */
 const struct md_volume_copy *md_volume_copy_on(const struct md_volume *v, const char *node);
 /* The copy to which a service is bound, by the service's name. */
 const struct md_volume_copy *md_volume_copy_of(const struct md_volume *v, const char *service);
 /* The copy that the name stands for: the only one in use, else the only one with data, else the only one. Never an old one. */
 const struct md_volume_copy *md_volume_current(const struct md_volume *v);
+/* The whole standby with the latest files. */
+const struct md_volume_copy *md_volume_standby(const struct md_volume *v);
 /* May there be data in it? A copy in use may have got some since its node's last report. */
 bool md_volume_copy_has_data(const struct md_volume_copy *c);
 
@@ -86,8 +105,10 @@ bool md_service_by_slot(const struct md_service *s);
 bool md_service_exclusive(const struct md_service *s);
 /* The same if the next one runs on another node: the slot writes a volume that is its own. */
 bool md_service_one_writer(const struct md_service *s);
-/* Would a task of the service on the node, in any slot, mount the volume of this name? */
-bool md_service_names_volume(const struct md_service *s, const struct md_node *node, const char *name);
+/* The mount by which a task of the service on the node, in any slot, would get the volume of this name; or NULL. */
+const struct md_mount *md_service_mount(const struct md_service *s, const struct md_node *node, const char *name);
+/* Adds the names of the volumes for which md_task_mounts is true. */
+void md_task_volumes(const struct md_task *t, bool writes, struct str_list *out);
 /* Does the task mount the volume of this name? writes: read-only mounts do not count. */
 bool md_task_mounts(const struct md_task *t, const char *name, bool writes);
 /* Do the options of the driver "local" name a file system whose data is not on the node's disks? */

@@ -53,6 +53,7 @@ FIELDS(wire_welcome){
 	SF(10, I64, "cert_life_ns", cert_life_ns, 0),
 	SF(11, BOOL, "clone", clone, 0),
 	SF(15, BOOL, "volumes", volumes, 0),
+	SF(16, BOOL, "confirms", confirms, 0),
 };
 SCHEMA(wire_welcome_schema, wire_welcome, wire_welcome_fields);
 #undef T
@@ -197,11 +198,22 @@ FIELDS(wire_volume){
 	SF(6, TIME, "WrittenAt", written_at, 0),
 	SF(7, STRS, "Containers", containers, 0),
 	SF(8, BOOL, "Anonymous", anonymous, 0),
+	SF(9, BOOL, "Missing", missing, 0),
+	SF(10, I64, "Used", used, 0),
+	SF(11, TIME, "TakenAt", taken_at, 0),
+	SF(12, I64, "Every", every_ns, 0),
+	SF_OBJ(13, "stamp", stamp, &md_stamp_schema, SCH_INTERNAL),
+	SF(14, STR, "Driver", driver, 0),
+	SF(15, BOOL, "Failover", failover, 0),
 };
 SCHEMA(wire_volume_schema, wire_volume, wire_volume_fields);
 #undef T
 #define T struct wire_volumes
-FIELDS(wire_volumes){ SF_LIST(1, "Volumes", volumes, &wire_volume_schema, 0), SF(2, BOOL, "Partial", partial, 0) };
+FIELDS(wire_volumes){
+	SF_LIST(1, "Volumes", volumes, &wire_volume_schema, 0),
+	SF(2, BOOL, "Partial", partial, 0),
+	SF(3, U64, "number", number, SCH_INTERNAL),
+};
 SCHEMA(wire_volumes_schema, wire_volumes, wire_volumes_fields);
 #undef T
 static const struct schema empty_schema = { .name = "empty", .size = 1 };

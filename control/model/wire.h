@@ -71,6 +71,7 @@ struct wire_welcome {
 	bool finds;           /* this manager answers WIRE_FIND */
 	bool loads;           /* this manager wants WIRE_LOAD */
 	bool volumes;         /* this manager wants WIRE_VOLUMES */
+	bool confirms;        /* and answers those that have a number */
 	int64_t cert_life_ns; /* of new certificates; 0: not said */
 	bool clone; /* another machine is this node: an empty assignment follows, then the end of the connection */
 };
@@ -215,14 +216,18 @@ struct wire_loads {
 #define WIRE_VOLUMES_CALL "volumes" /* wire_call.what; answered by the same in JSON */
 struct wire_volume {                /* see struct md_volume_copy */
 	char *name;
-	bool empty, shared;
+	bool empty, shared, failover;
 	bool anonymous; /* of a service's task; managers store it only if a slot keeps it */
-	int64_t size, created_at, written_at;
+	bool missing;   /* no command has removed it, and it is not on the disk; only name is set */
+	int64_t size, used, created_at, written_at, taken_at, every_ns;
 	struct str_list containers;
+	struct md_stamp stamp;
+	char *driver;
 };
 struct wire_volumes {
 	SCH_LIST(struct wire_volume) volumes;
-	bool partial; /* the node has more than these */
+	bool partial;    /* the node has more than these */
+	uint64_t number; /* not 0: the leader answers with WIRE_RAN when it has stored the report and sent WIRE_MOVES */
 };
 
 extern const struct schema wire_volume_schema, wire_volumes_schema;

@@ -109,11 +109,23 @@ static struct rpc_request *start(struct request with, enum wire_kind kind, const
 	static const struct rpc_request_ops ops = { on_fail, try_send, AGAIN_MS };
 	struct request *r = XNEW(struct request);
 	*r = with;
-	rpc_request_start(&r->leader->pending, &r->pending, &ops, r->needs ? NEEDS_MS : ANSWER_MS);
+	rpc_request_start(&r->leader->pending, &r->pending, &ops,
+	                  r->needs || kind == WIRE_VOLUMES ? NEEDS_MS : ANSWER_MS);
 	*number = r->pending.number;
 	wire_encode(kind, wire_schema(kind), msg, &r->message);
 	try_send(&r->pending);
 	return &r->pending;
+}
+
+void rpc_leader_volumes(struct rpc_leader *l, const struct wire_volumes *report, rpc_ran_fn done, void *arg)
+{
+	struct wire_volumes msg = *report;
+	if (!l->conn)
+		done(arg, no_leader.code, &no_leader);
+	else if (!l->confirms)
+		done(arg, 0, &(struct mesh_err){ 0 });
+	else
+		start((struct request){ .leader = l, .ran = done, .arg = arg }, WIRE_VOLUMES, &msg, &msg.number);
 }
 
 void rpc_leader_run(struct rpc_leader *l, const struct wire_run *run, bool wait, rpc_ran_fn done, void *arg)
@@ -144,6 +156,7 @@ struct rpc_request *rpc_leader_needs(struct rpc_leader *l, rpc_needs_fn done, vo
 void rpc_leader_welcomed(struct rpc_leader *l, struct net_conn *conn, const struct wire_welcome *w)
 {
 	l->conn = conn;
+	l->confirms = w->confirms;
 	l->takes |= 1 << WIRE_RUN | w->finds << WIRE_FIND | w->loads << WIRE_LOAD | w->volumes << WIRE_VOLUMES;
 	RPC_EACH(&l->pending, struct rpc_request, r)
 		try_send(r);

@@ -12,6 +12,7 @@ struct rpc_leader {
 	struct rpc_pending pending;
 	struct net_conn *conn; /* NULL: no leader has welcomed this node */
 	uint32_t takes;        /* a bit for each enum wire_kind that this leader takes */
+	bool confirms;         /* as in its welcome */
 };
 
 /* ---- for the session ---- */
@@ -31,6 +32,9 @@ bool rpc_leader_send(struct rpc_leader *l, enum wire_kind kind, const void *msg)
 /* A request about an address lease. Without a leader it fails at once, unless it is to wait for the coming welcome. */
 typedef void (*rpc_ran_fn)(void *arg, int code, const struct mesh_err *err);
 void rpc_leader_run(struct rpc_leader *l, const struct wire_run *run, bool wait, rpc_ran_fn done, void *arg);
+
+/* Sends a report, and waits until it is stored. An earlier leader does not say so: done then gets 0 at once. */
+void rpc_leader_volumes(struct rpc_leader *l, const struct wire_volumes *report, rpc_ran_fn done, void *arg);
 
 /* Which nodes have an image? Without an answer, done gets none. NULL, without a callback: no leader can be asked. */
 typedef void (*rpc_found_fn)(void *arg, const struct wire_found *found);

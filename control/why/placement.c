@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Assesses tasks that have no node, or whose node does not get on with them. For each node it says what rules it out. */
+#include "control/manager/orchestrator/orchestrator.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/replace.h"
@@ -38,12 +39,6 @@ static const char *unmet(const struct md_task_spec *spec, const struct md_node *
 	return i < 0 ? NULL : spec->placement->constraints.v[i];
 }
 
-static bool is_encrypted(void *store, const char *network)
-{
-	const struct md_network *n = network ? store_get(store, STORE_NETWORK, network) : NULL;
-	return n && md_network_encrypted(&n->spec);
-}
-
 /* Asks a scheduler that knows only this node and its tasks. */
 static enum sched_filter try_node(struct inquiry *q, const struct md_task *t, const struct md_node *n,
                                   const char **reason)
@@ -53,7 +48,7 @@ static enum sched_filter try_node(struct inquiry *q, const struct md_task *t, co
 	struct sched *s = sched_new(&rng);
 	struct store_list l = store_tasks_of_node(q->s, n->meta.id);
 	struct md_task *copy = sch_dup(&md_task_schema, t);
-	sched_encrypted_by(s, is_encrypted, (void *)(uintptr_t)q->s);
+	sched_encrypted_by(s, orch_network_encrypted, (void *)(uintptr_t)q->s);
 	sched_node_put(s, n);
 	for (size_t i = 0; i < l.n; i++)
 		if (l.v[i] != t)

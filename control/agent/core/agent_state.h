@@ -139,6 +139,7 @@ struct atask {
 	bool attaching;    /* the data plane has yet to answer its last ops.network_attach */
 	bool killed;       /* the event of its SIGKILL was emitted */
 	int stop_signal;   /* for the next stop; 0: that of the spec or image */
+	bool stamping;     /* its start waits until its volumes have their stamps */
 	bool drop_volumes; /* delete its anonymous volumes with it */
 	bool paused;
 	unsigned frozen; /* by this many backups; clients do not see it as paused */

@@ -19,6 +19,7 @@
 #include "control/helpers/shim/shim.h"
 #include "control/model/host_config.h"
 #include "base/fs.h"
+#include "control/model/stamp.h"
 
 static void make_ids(struct atask *t)
 {
@@ -246,6 +247,7 @@ void atask_assign(struct agent *a, const struct md_task *task, const struct agen
 	} else {
 		t->rec.task.desired_state = task->desired_state;
 		t->rec.task.drained |= task->drained;
+		md_stamps_set(&t->rec.task.copies, &task->copies);
 	}
 	t->save_due = true;
 	atask_event(t, &(struct tk_event){

@@ -12,7 +12,7 @@
 static int volume_cb(void *arg, const struct md_mount *m, struct oci_volume *out, struct mesh_err *err)
 {
 	struct oci_ctx *c = arg;
-	return volume_resolve(c->a, &c->volumes, m, out, err);
+	return volume_resolve(c->t, &c->volumes, m, out, err);
 }
 
 /* What containers get that mount the engine's socket; NULL: the host's own file. */
@@ -103,7 +103,7 @@ bool atask_users_remote(const struct atask *t)
 void oci_ctx_init(struct oci_ctx *c, struct atask *t, const struct image *im, const char *root)
 {
 	const struct md_task *task = &t->rec.task;
-	*c = (struct oci_ctx){ .a = t->a,
+	*c = (struct oci_ctx){ .t = t,
 		               .passwd = oci_read_in_root(root, "/etc/passwd"),
 		               .group = oci_read_in_root(root, "/etc/group") };
 	c->vars = vars_of(t, c->slot);

@@ -20,7 +20,7 @@ struct oci_ctx {
 	struct tmpl_vars vars;
 	char slot[SLOT_TEXT];
 	char *passwd, *group;
-	struct agent *a;
+	const struct atask *t;
 	struct volume_needs volumes;
 };
 void oci_ctx_init(struct oci_ctx *c, struct atask *t, const struct image *im, const char *root);

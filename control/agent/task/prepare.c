@@ -15,8 +15,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/spawn.h"
-#include "control/agent/oci/user.h"
 #include "control/agent/task/mount_check.h"
+#include "control/agent/volume/fill.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/helpers/shared/overlay.h"
 #include "control/helpers/shared/crun.h"
@@ -33,36 +33,12 @@ void orphan_clean(const struct agent *a, const char *cg, const char *id)
 	cgroup_remove(&a->cg, cg);
 }
 
-static int mark_placeholder(const struct prep *p, const char *data, struct mesh_err *err)
-{
-	CLEAN_FREE char *inside = xasprintf("%s/", p->volumes_dir),
-			*mark = xasprintf("%s/../" VOLUME_PLACEHOLDER, data);
-	if (!starts_with(data, inside) || !volume_empty(data))
-		return 0;
-	return fs_write(mark, "", 0, 0600, FS_SYNC, err);
-}
-
-/* An empty volume gets the files that the image has at its mount point, as with docker. */
 static int copy_up(const struct prep *p, const struct oci_copy *c, struct mesh_err *err)
 {
-	CLEAN_CLOSE int part = subpath_open(c->path, c->subpath);
-	CLEAN_FREE char *to = xasprintf("/proc/%d/fd/%d/.", getpid(), part);
-	/* The start of the container says what is wrong with a subpath. */
-	if (part < 0 || access(to, F_OK) || !volume_empty(to))
+	/* A leader below MD_STAMPS_LEVEL does not say which volumes arrive. */
+	if (p->awaits_move && (!p->volumes.arriving.n || strs_has(&p->volumes.arriving, c->path)))
 		return 0;
-	CLEAN_CLOSE int fd = oci_open_in_root(p->rootfs, c->target, O_PATH | O_DIRECTORY);
-	struct stat st;
-	if (fd < 0 || fstat(fd, &st))
-		return 0; /* the image has nothing there */
-	CLEAN_FREE char *from = xasprintf("/proc/%d/fd/%d/.", getpid(), fd);
-	if (chown(to, st.st_uid, st.st_gid) || chmod(to, st.st_mode & 07777))
-		return mesh_fail(err, -errno, "%s (volume-nocopy leaves it as it is)", c->path);
-	if (p->awaits_move && !volume_empty(from) && mark_placeholder(p, c->path, err))
-		return err->code;
-	int rc = spawn_run(&(struct spawn){ .argv = (const char *[]){ "cp", "-a", "--", from, to, NULL } }, -1);
-	return rc ? mesh_fail(err, MESH_E_RUNTIME,
-	                      "volume %s: copy from the image failed (cp: %d; volume-nocopy goes without)", c->path, rc)
-	          : 0;
+	return volume_fill(p->volumes_dir, p->rootfs, c, err);
 }
 
 static int write_files(const struct prep *p, struct mesh_err *err)

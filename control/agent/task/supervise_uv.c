@@ -25,6 +25,7 @@
 #include "control/agent/task/prepare.h"
 #include "control/agent/task/table.h"
 #include "control/agent/volume/holds.h"
+#include "control/agent/volume/stamps.h"
 #include "control/helpers/shim/shim.h"
 #include "control/model/pod.h"
 #include "control/process/child_uv.h"
@@ -354,6 +355,8 @@ static int spawn_shim(struct atask *t, struct mesh_err *err)
 	int sv[2];
 	if (!im)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "the image was removed meanwhile");
+	if (volumes_check_start(t, err))
+		return err->code;
 	struct buf log = { 0 };
 	int rc = task_log_begin(t, &log, err);
 	if (!rc && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, sv))
@@ -416,7 +419,7 @@ static bool may_spawn(const struct atask *t)
 	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
 	const struct atask *old = at && at->previous ? map_get(&t->a->tasks, at->previous) : NULL;
 	return t->a->creating < AGENT_CREATES_MAX && (!old || !old->sock_on) && !pod_in_making(t) && !paths_busy(t) &&
-	       !volumes_hold_start(t);
+	       !t->stamping && !volumes_hold_start(t);
 }
 
 static void next_spawn(struct agent *a)
@@ -439,8 +442,22 @@ void shim_spawn_waiting(struct agent *a)
 	next_spawn(a);
 }
 
+static void on_stamped(struct agent *a, void *arg)
+{
+	struct atask *t = arg;
+	t->stamping = false;
+	next_spawn(a);
+	t->works--;
+	atask_maybe_gone(t);
+}
+
 void shim_spawn(struct atask *t)
 {
+	t->stamping = volumes_need_stamps(t);
+	if (t->stamping) {
+		t->works++;
+		volumes_stamp(t->a, &t->rec.task.copies, on_stamped, t);
+	}
 	if (may_spawn(t)) {
 		spawn_now(t);
 		return;

@@ -5,6 +5,7 @@
 #include "control/agent/logs/folders.h"
 #include "control/agent/task/events.h"
 #include "control/agent/volume/volume.h"
+#include "control/agent/volume/volume_keep.h"
 
 struct atask *atask_new(struct agent *a, const char *id)
 {
@@ -114,6 +115,7 @@ void agent_check_purged(struct agent *a)
 	}
 	if (!alone)
 		cgroup_remove(&a->cg, a->cgroup);
+	agent_volumes_keep(a, NULL, NULL); /* not earlier: a task would take a volume along that its service needs */
 	void (*cb)(void *arg) = a->purge_cb;
 	a->purge_cb = NULL;
 	cb(a->purge_arg);

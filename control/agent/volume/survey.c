@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/volume/survey.h"
 
-#include <dirent.h>
-#include <errno.h>
 #include <fts.h>
 #include <sys/stat.h>
 
@@ -11,8 +9,8 @@
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
+#include "control/model/standby.h"
 #include "control/model/volumes.h"
-#include "base/fs.h"
 
 #define LOOK_EVERY 256 /* files between two looks at the clock */
 
@@ -35,7 +33,7 @@ static bool must_end(const struct survey *s)
 static void measure(const struct survey *s, char *path, struct wire_volume *out)
 {
 	char *paths[] = { path, NULL };
-	int64_t bytes = 0, written = 0;
+	int64_t bytes = 0, used = 0, written = 0;
 	FTS *tree = must_end(s) ? NULL : fts_open(paths, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
 	if (!tree)
 		return;
@@ -48,23 +46,26 @@ static void measure(const struct survey *s, char *path, struct wire_volume *out)
 		written = changed > written ? changed : written;
 		if (e->fts_info == FTS_F && __builtin_add_overflow(bytes, e->fts_statp->st_size, &bytes))
 			bytes = INT64_MAX;
+		used += e->fts_statp->st_blocks * 512 /
+		        (e->fts_info == FTS_F ? (int64_t)MAX(e->fts_statp->st_nlink, 1) : 1);
 	}
 	if (!e) {
 		out->size = bytes;
+		out->used = used;
 		out->written_at = written;
 	}
 	(void)fts_close(tree); /* it was only read */
 }
 
 /* A file system of a server is never touched, because it may not answer. */
-static void describe(struct survey *s, const struct agent_volume *v)
+static void describe(struct survey *s, const struct agent_volume *v, struct wire_volume *w)
 {
-	struct wire_volume *w = LIST_ADD(&s->found.volumes);
-	w->name = xstrdup(v->name);
-	w->created_at = v->created_at;
+	struct md_standby standby;
+	(void)md_standby_parse(&v->labels, &standby, NULL); /* wrong labels are from before they had a meaning */
+	w->every_ns = standby.every_ns;
+	w->failover = standby.failover;
 	w->shared = md_volume_options_shared(&v->options);
 	w->anonymous = smap_get(&v->labels, VOLUME_ANONYMOUS) != NULL;
-	w->size = -1;
 	if (volume_kind_of(&v->options) != VOLUME_PLAIN || volume_remote(agent_of(&s->w), v->mountpoint))
 		return;
 	w->empty = !access(v->mountpoint, F_OK) && volume_empty(v->mountpoint);
@@ -74,27 +75,36 @@ static void describe(struct survey *s, const struct agent_volume *v)
 		measure(s, v->mountpoint, w);
 }
 
+/* The stamp is read before the files, so a report with a generation tells of the files after that was decided. */
+static void add(struct survey *s, const char *name)
+{
+	const char *dir = agent_of(&s->w)->volumes_dir;
+	SCH_LOCAL(wire_volume, w);
+	SCH_LOCAL(agent_volume, v);
+	if (!volume_find(dir, name, &w))
+		return;
+	if (!w.missing && volume_read(dir, name, &v)) {
+		s->found.partial = true;
+		return;
+	}
+	if (smap_get(&v.labels, VOLUME_ANONYMOUS) && !w.stamp.generation && !map_has(&s->of_services, name))
+		return;
+	if (!w.missing)
+		describe(s, &v, &w);
+	sch_copy(&wire_volume_schema, LIST_ADD(&s->found.volumes), &w);
+}
+
 static void run(struct work *w)
 {
 	struct survey *s = CONTAINER_OF(w, struct survey, w);
 	CLEAN_STRS struct str_list names = { 0 };
-	CLEAN_DIR DIR *d = opendir(agent_of(w)->volumes_dir);
-	s->failed = !d && errno != ENOENT;
+	s->failed = !volumes_list(agent_of(w)->volumes_dir, &names);
 	s->until = clock_mono_ns() + s->patience_ns;
-	for (struct dirent *e; d && (e = readdir(d));)
-		if (volume_name_ok(e->d_name))
-			strs_add(&names, e->d_name);
-	strs_sort(&names);
-	for (size_t i = 0; i < names.n; i++) {
-		struct agent_volume v;
-		if (s->found.volumes.n == WIRE_VOLUMES_MAX || volume_read(agent_of(w)->volumes_dir, names.v[i], &v)) {
+	for (size_t i = 0; i < names.n; i++)
+		if (s->found.volumes.n == WIRE_VOLUMES_MAX)
 			s->found.partial = true;
-			continue;
-		}
-		if (!smap_get(&v.labels, VOLUME_ANONYMOUS) || map_has(&s->of_services, v.name))
-			describe(s, &v);
-		sch_clear(&agent_volume_schema, &v);
-	}
+		else
+			add(s, names.v[i]);
 }
 
 static void add_containers(const struct agent *a, struct wire_volumes *found)

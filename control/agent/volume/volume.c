@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/volume/volume.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/mount.h>
@@ -10,9 +9,11 @@
 #include "base/log.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/holds.h"
+#include "control/agent/volume/stamps.h"
 #include "control/agent/volume/volume_keep.h"
 #include "control/agent/volume/volume_options.h"
 #include "control/blocking/remote.h"
+#include "control/model/standby.h"
 
 /* ---- users ------------------------------------------------------------------------------------ */
 
@@ -112,13 +113,7 @@ static int unmount(struct agent *a, const char *path, struct mesh_err *err)
 void agent_each_volume(struct agent *a, bool (*fn)(void *arg, const struct agent_volume *v), void *arg)
 {
 	CLEAN_STRS struct str_list names = { 0 };
-	DIR *d = opendir(a->volumes_dir);
-	for (struct dirent *e; d && (e = readdir(d));)
-		if (volume_name_ok(e->d_name))
-			strs_add(&names, e->d_name);
-	if (d)
-		closedir(d);
-	strs_sort(&names);
+	(void)volumes_list(a->volumes_dir, &names); /* it lists what it can */
 	bool more = true;
 	for (size_t i = 0; i < names.n && more; i++) {
 		struct agent_volume v;
@@ -204,13 +199,29 @@ static void make_done(struct work *w, int status)
 	sch_clear(&agent_volume_schema, &m->v);
 }
 
+static int check_new(const struct agent *a, const struct agent_volume *v, struct mesh_err *err)
+{
+	SCH_LOCAL(wire_volume, found);
+	struct md_standby standby;
+	if (check(v, err))
+		return err->code;
+	if (md_standby_parse(&v->labels, &standby, err))
+		return mesh_wrap(err, err->code, "create %s", v->name);
+	if (standby.every_ns && v->options.n)
+		return mesh_fail(err, MESH_E_INVALID, "create %s: a volume with driver options can have no standby",
+		                 v->name);
+	return volume_find(a->volumes_dir, v->name, &found) && found.missing
+	               ? md_copy_usable(v->name, &found, NULL, err)
+	               : 0;
+}
+
 void agent_volume_create(struct agent *a, const struct agent_volume *spec, agent_volume_fn cb, void *arg)
 {
 	struct agent_volume v, old;
 	struct mesh_err err = { 0 };
 	complete(a, spec, &v);
 	v.driver = (free(v.driver), spec->driver ? xstrdup(spec->driver) : NULL);
-	int rc = check(&v, &err);
+	int rc = check_new(a, &v, &err);
 	str_set(&v.driver, "local");
 	if (!rc && !volume_read(a->volumes_dir, v.name, &old)) {
 		/* As with docker, creating a volume again succeeds, but not with other options. */
@@ -254,6 +265,10 @@ int agent_volume_remove(struct agent *a, const char *name, bool force, struct me
 {
 	struct agent_volume v;
 	int rc = agent_volume_get(a, name, &v, err);
+	if (rc && volume_disown(a->volumes_dir, name)) {
+		emit(a, "destroy", &(struct agent_volume){ .name = (char *)(uintptr_t)name });
+		return 0;
+	}
 	if (rc)
 		return force ? 0 : rc;
 	const struct atask *t = holder_of(a, name);
@@ -267,14 +282,27 @@ int agent_volume_remove(struct agent *a, const char *name, bool force, struct me
 	if (!rc && remote_path(getpid(), a->volumes_dir, v.mountpoint))
 		rc = mesh_fail(err, MESH_E_CONFLICT, "remove %s: a share is mounted in %s: unmount it first", name,
 		               v.mountpoint);
-	if (!rc)
+	if (!rc) {
+		(void)volume_disown(a->volumes_dir, name);
 		rc = volume_hide(a->volumes_dir, name, err);
+	}
 	if (!rc) {
 		volumes_sweep_soon(a);
 		emit(a, "destroy", &v);
 	}
 	sch_clear(&agent_volume_schema, &v);
 	return rc;
+}
+
+int agent_volume_remove_old(struct agent *a, const struct md_stamp *expected, struct mesh_err *err)
+{
+	SCH_LOCAL(wire_volume, found);
+	/* The manager that asks may be behind the leader. One below MD_STAMPS_LEVEL names no id. */
+	if (!agent_volume_old(a, expected->name))
+		return mesh_fail(err, MESH_E_CONFLICT, "the leader has not called this copy old");
+	if (expected->id && md_copy_prunable(volume_find(a->volumes_dir, expected->name, &found), expected, err))
+		return err->code;
+	return agent_volume_remove(a, expected->name, true, err);
 }
 
 /* ---- tasks ------------------------------------------------------------------------------------ */
@@ -301,7 +329,7 @@ static int renew(struct agent *a, struct agent_volume *v, const struct str_map *
 	smap_set_all(&v->options, options);
 	log_info("other driver options of a volume are in force for tasks that start volume=%s device=%s", v->name,
 	         smap_get(options, "device"));
-	return volume_rewrite(a->volumes_dir, v, err);
+	return volume_write_options(a->volumes_dir, v, err);
 }
 
 /* Sets the volume's path in out, and adds to needs what must be created or mounted first. */
@@ -337,9 +365,11 @@ static int locate(struct agent *a, const struct agent_volume *v, bool there, str
 	return 0;
 }
 
-int volume_resolve(struct agent *a, struct volume_needs *needs, const struct md_mount *m, struct oci_volume *out,
+int volume_resolve(const struct atask *t, struct volume_needs *needs, const struct md_mount *m, struct oci_volume *out,
                    struct mesh_err *err)
 {
+	struct agent *a = t->a;
+	const struct md_stamp *expected = md_stamp_named(&t->rec.task.copies, m->source);
 	const struct md_volume_options *o = m->volume;
 	const struct agent_volume spec = { .name = m->source,
 		                           .driver = o && o->driver ? o->driver->name : NULL,
@@ -349,11 +379,21 @@ int volume_resolve(struct agent *a, struct volume_needs *needs, const struct md_
 	int rc = check(&spec, err);
 	if (rc)
 		return rc;
+	if (*t->rec.task.move && expected) {
+		snprintf(out->path, sizeof(out->path), "%s/%s/_data", a->volumes_dir, spec.name);
+		strs_add(&needs->names, spec.name);
+		strs_add(&needs->arriving, out->path);
+		return 0;
+	}
+	if (volume_check(t, spec.name, !m->read_only, err))
+		return err->code;
 	bool there = !volume_read(a->volumes_dir, spec.name, &v);
 	if (!there)
 		complete(a, &spec, &v);
 	else if (spec.options.n && !volume_options_same(&spec.options, &v.options))
 		rc = renew(a, &v, &spec.options, err);
+	if (!there && expected)
+		sch_replace(&md_stamp_schema, &v.stamp, expected);
 	if (!rc)
 		rc = locate(a, &v, there, needs, out, err);
 	sch_clear(&agent_volume_schema, &v);
@@ -366,6 +406,7 @@ void volume_needs_clear(struct volume_needs *n)
 	strs_clear(&n->mount);
 	strs_clear(&n->names);
 	strs_clear(&n->paths);
+	strs_clear(&n->arriving);
 	*n = (struct volume_needs){ 0 };
 }
 
@@ -412,7 +453,8 @@ void volumes_forget(const struct atask *t)
 		if (volume_read(t->a->volumes_dir, t->rec.volumes.v[i], &v))
 			continue;
 		/* Another container may use it by name. */
-		if (smap_get(&v.labels, VOLUME_ANONYMOUS) && !user_of(t->a, v.name, false) && !taken_over(t, v.name) &&
+		if (smap_get(&v.labels, VOLUME_ANONYMOUS) && !agent_volume_in_use(t->a, v.name) &&
+		    !user_of(t->a, v.name, false) && !taken_over(t, v.name) &&
 		    agent_volume_remove(t->a, v.name, false, &err))
 			log_warn("an anonymous volume stays volume=%s reason=\"%s\"", v.name, err.msg);
 		sch_clear(&agent_volume_schema, &v);

@@ -21,18 +21,20 @@ typedef void (*agent_volume_fn)(void *arg, int code, const struct agent_volume *
 void agent_volume_create(struct agent *a, const struct agent_volume *spec, agent_volume_fn cb, void *arg);
 /* MESH_E_CONFLICT: a container uses it, even with force. force: a volume that does not exist is no error. */
 int agent_volume_remove(struct agent *a, const char *name, bool force, struct mesh_err *err) MESH_MUST_CHECK;
+/* Removes an old copy, if the disk has that one. */
+int agent_volume_remove_old(struct agent *a, const struct md_stamp *expected, struct mesh_err *err) MESH_MUST_CHECK;
 /* Does a container have it, or a service need it? Then no prune takes it. */
 bool agent_volume_in_use(struct agent *a, const char *name);
 
-#define VOLUME_ANONYMOUS "com.docker.volume.anonymous" /* label */
 /* Volumes to create (make) and to mount (by name) before a task can start. */
 struct volume_needs {
 	SCH_LIST(struct agent_volume) make;
 	struct str_list mount, names; /* names: all volumes of the task */
-	struct str_list paths;        /* the directories of volumes at which something may be mounted */
+	struct str_list arriving; /* the directories that a move has yet to bring, so nothing is made or filled there */
+	struct str_list paths;    /* the directories of volumes at which something may be mounted */
 };
 void volume_needs_clear(struct volume_needs *n);
-int volume_resolve(struct agent *a, struct volume_needs *needs, const struct md_mount *m, struct oci_volume *out,
+int volume_resolve(const struct atask *t, struct volume_needs *needs, const struct md_mount *m, struct oci_volume *out,
                    struct mesh_err *err);
 /* Is a share mounted at or in this directory of a volume? Then only WORK_USER may touch it. Any thread. */
 bool volume_remote(const struct agent *a, const char *path);

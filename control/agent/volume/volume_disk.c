@@ -15,8 +15,11 @@
 #include "base/io.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "control/agent/volume/lock.h"
 
 #define META_MAX (1u << 20)
+#define BLOCK_MIN 1024
+#define KNOWN ".known"
 
 #define T struct agent_volume
 static const struct sch_field agent_volume_fields[] = {
@@ -26,6 +29,8 @@ static const struct sch_field agent_volume_fields[] = {
 	SF(4, MAP, "Options", options, 0),
 	SF(5, TIME, "CreatedAt", created_at, 0),
 	SF(6, STR, "Mountpoint", mountpoint, SCH_READONLY),
+	SF_OBJ(7, "stamp", stamp, &md_stamp_schema, SCH_INTERNAL),
+	SF(8, I64, "taken_at", taken_at, SCH_INTERNAL),
 };
 #undef T
 SCHEMA(agent_volume_schema, agent_volume, agent_volume_fields);
@@ -60,6 +65,80 @@ int volume_read(const char *dir, const char *name, struct agent_volume *out)
 	return 0;
 }
 
+/* A share that is mounted there may not answer, so the kernel's cache is asked. */
+static bool is_absent(const char *path)
+{
+	struct statx st;
+	return statx(AT_FDCWD, path, AT_STATX_DONT_SYNC | AT_SYMLINK_NOFOLLOW, 0, &st) && errno == ENOENT;
+}
+
+struct wire_volume *volume_find(const char *dir, const char *name, struct wire_volume *out)
+{
+	SCH_LOCAL(agent_volume, v);
+	CLEAN_FREE char *note = xasprintf("%s" KNOWN "/%s", dir, name);
+	*out = (struct wire_volume){ .size = -1 };
+	if (!volume_name_ok(name))
+		return NULL;
+	/* The note is made after the volume and removed before it, and another thread may be doing either. */
+	bool known = !access(note, F_OK);
+	int rc = volume_read(dir, name, &v);
+	if (rc == MESH_E_NOT_FOUND && (!known || access(note, F_OK)))
+		return NULL;
+	out->name = xstrdup(name);
+	out->missing = rc || is_absent(v.mountpoint);
+	if (out->missing)
+		return out;
+	out->created_at = v.created_at;
+	out->taken_at = v.taken_at;
+	sch_copy(&md_stamp_schema, &out->stamp, &v.stamp);
+	return out;
+}
+
+static bool add_names(const char *dir, struct map *names)
+{
+	CLEAN_DIR DIR *d = opendir(dir);
+	if (!d)
+		return errno == ENOENT;
+	for (const struct dirent *e; (e = readdir(d));)
+		if (volume_name_ok(e->d_name))
+			map_put(names, e->d_name, names);
+	return true;
+}
+
+bool volumes_list(const char *dir, struct str_list *out)
+{
+	CLEAN_FREE char *known = xasprintf("%s" KNOWN, dir);
+	CLEAN_MAP struct map names = { 0 };
+	bool whole = add_names(dir, &names) && add_names(known, &names);
+	MAP_FOREACH(&names, e)
+		strs_add(out, e->key);
+	strs_sort(out);
+	return whole;
+}
+
+int volume_remember(const char *dir, const struct agent_volume *v, struct mesh_err *err)
+{
+	CLEAN_FREE char *known = xasprintf("%s" KNOWN, dir), *note = xasprintf("%s/%s", known, v->name);
+	if ((smap_get(&v->labels, VOLUME_ANONYMOUS) && !v->stamp.generation) || !access(note, F_OK))
+		return 0;
+	if ((mkdir(known, 0700) && errno != EEXIST) || (mknod(note, S_IFREG | 0600, 0) && errno != EEXIST))
+		return mesh_fail(err, -errno, "cannot create '%s'", note);
+	return fs_sync_dir(known, err);
+}
+
+bool volume_disown(const char *dir, const char *name)
+{
+	CLEAN_FREE char *note = volume_name_ok(name) ? xasprintf("%s" KNOWN "/%s", dir, name) : NULL;
+	return note && !unlink(note);
+}
+
+/* The file has its block already, so this works on a full disk. */
+static bool overwrite(const char *path, const struct buf *b)
+{
+	CLEAN_CLOSE int fd = b->len <= BLOCK_MIN ? open(path, O_WRONLY | O_CLOEXEC) : -1;
+	return fd >= 0 && !write_all(fd, b->data, b->len) && !ftruncate(fd, (off_t)b->len) && !fdatasync(fd);
+}
+
 static int write_meta(const char *dir, const char *folder, const struct agent_volume *v, struct mesh_err *err)
 {
 	struct agent_volume copy;
@@ -69,12 +148,55 @@ static int write_meta(const char *dir, const char *folder, const struct agent_vo
 	str_set(&copy.mountpoint, NULL);
 	sch_encode(&agent_volume_schema, &copy, &b);
 	sch_clear(&agent_volume_schema, &copy);
-	return fs_write(path, b.data, b.len, 0600, FS_SYNC, err);
+	int rc = fs_write(path, b.data, b.len, 0600, FS_SYNC, err);
+	return (rc == -ENOSPC || rc == -EDQUOT) && overwrite(path, &b) ? 0 : rc;
 }
 
 int volume_rewrite(const char *dir, const struct agent_volume *v, struct mesh_err *err)
 {
 	return write_meta(dir, v->name, v, err);
+}
+
+/* It writes through a descriptor, because the volume may be removed and created again meanwhile. */
+static int write_stamp(const char *dir, const struct md_stamp *stamp, struct mesh_err *err)
+{
+	SCH_LOCAL(wire_volume, found);
+	SCH_LOCAL(agent_volume, v);
+	CLEAN_FREE char *path = xasprintf("%s/%s", dir, stamp->name);
+	CLEAN_CLOSE int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	CLEAN_FREE char *own = xasprintf("/proc/self/fd/%d", fd);
+	bool applies = md_stamp_applies(volume_find(dir, stamp->name, &found), stamp);
+	if (found.missing && stamp->old)
+		(void)volume_disown(dir, stamp->name);
+	if (!applies || fd < 0 || volume_read(dir, stamp->name, &v))
+		return 0;
+	sch_replace(&md_stamp_schema, &v.stamp, stamp);
+	v.taken_at = stamp->old ? v.taken_at : 0;
+	int rc = write_meta(own, ".", &v, err);
+	return rc || found.stamp.generation || is_absent(path) ? rc : volume_remember(dir, &v, err);
+}
+
+int volume_write_stamp(const char *dir, const struct md_stamp *stamp, struct mesh_err *err)
+{
+	if (!volume_name_ok(stamp->name))
+		return 0;
+	volume_lock(&stamp->name, 1);
+	int rc = write_stamp(dir, stamp, err);
+	volume_unlock(&stamp->name, 1);
+	return rc;
+}
+
+int volume_write_options(const char *dir, const struct agent_volume *v, struct mesh_err *err)
+{
+	SCH_LOCAL(agent_volume, now);
+	if (!volume_try_lock(v->name))
+		return mesh_fail(err, MESH_E_CONFLICT, "volume %s is being changed: try again", v->name);
+	struct agent_volume next = *v;
+	if (!volume_read(dir, v->name, &now))
+		next.stamp = now.stamp;
+	int rc = volume_rewrite(dir, &next, err);
+	volume_unlock(&v->name, 1);
+	return rc;
 }
 
 int volume_make(const char *dir, const struct agent_volume *v, struct mesh_err *err)
@@ -95,7 +217,7 @@ int volume_make(const char *dir, const struct agent_volume *v, struct mesh_err *
 	fs_remove_tree(tmp); /* after an error, or if the volume was created meanwhile */
 	if (!rc && (rc = fs_sync_dir(dir, NULL)))
 		(void)mesh_fail(err, rc, "cannot write '%s'", dir);
-	return rc;
+	return rc ? rc : volume_remember(dir, v, err);
 }
 
 int volume_hide(const char *dir, const char *name, struct mesh_err *err)
@@ -143,6 +265,8 @@ static void recover_one(const char *dir, const char *name)
 	if (!volume_name_ok(name))
 		return;
 	int rc = volume_read(dir, name, &v);
+	if (!rc && volume_remember(dir, &v, &err))
+		log_warn("the loss of a volume would not be noticed reason=\"%s\"", err.msg);
 	sch_clear(&agent_volume_schema, &v);
 	/* A share that is mounted there may not answer. */
 	if (!rc || statx(AT_FDCWD, data, AT_STATX_DONT_SYNC, STATX_TYPE | STATX_MTIME, &st) || !S_ISDIR(st.stx_mode))

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   volumes on disk: DIR/<name>/{_data, meta}; meta is the encoded struct agent_volume.
+ * Role:   volumes on disk: DIR/<name>/{_data, meta}; meta is the encoded struct agent_volume. DIR.known has an empty file for
+ *         each named volume. It is outside DIR, so the node notices if the disk of its volumes is not mounted.
  * Crash:  a volume exists completely or not at all: it is created and removed under a temporary name, and synced before
  *         it is renamed.
  * Blocks: on the disk. No loop and no state, so any thread may call. Two threads can create the same volume at once:
@@ -9,25 +10,39 @@
 #pragma once
 
 #include "control/agent/core/callback.h"
+#include "control/model/stamp.h"
 
 struct agent_volume {
 	char *name, *driver; /* driver: only "local" */
 	struct str_map labels, options;
 	int64_t created_at;
 	char *mountpoint;
+	struct md_stamp stamp;
+	int64_t taken_at; /* as in struct md_volume_copy */
 };
 extern const struct schema agent_volume_schema;
 
-/* An empty file beside _data: the volume has the image's files, for a task that waits for a move to replace them. */
-#define VOLUME_PLACEHOLDER "placeholder"
+#define VOLUME_ANONYMOUS "com.docker.volume.anonymous" /* label */
 
 bool volume_name_ok(const char *name);
 /* MESH_E_NOT_FOUND, MESH_E_CORRUPT. The caller clears out (agent_volume_schema), which includes the mountpoint. */
 int volume_read(const char *dir, const char *name, struct agent_volume *out) MESH_MUST_CHECK;
+/* What the disk has under a name, without a look at its files. Returns out, which the caller clears, or NULL for nothing. */
+struct wire_volume *volume_find(const char *dir, const char *name, struct wire_volume *out);
+/* The names of all volumes, also of the missing ones, sorted. False: a directory cannot be read. */
+bool volumes_list(const char *dir, struct str_list *out);
+/* Notes that the node has the volume, which volume_make does by itself. */
+int volume_remember(const char *dir, const struct agent_volume *v, struct mesh_err *err) MESH_MUST_CHECK;
+/* Takes that back. False: it was not noted. */
+bool volume_disown(const char *dir, const char *name);
+/* Writes the stamp if it applies. A missing copy that has become old is disowned. */
+int volume_write_stamp(const char *dir, const struct md_stamp *stamp, struct mesh_err *err) MESH_MUST_CHECK;
 /* Creates a volume from v, which has a name. An existing volume is not changed. */
 int volume_make(const char *dir, const struct agent_volume *v, struct mesh_err *err) MESH_MUST_CHECK;
-/* Replaces the labels and options of an existing volume. */
+/* Replaces the description of an existing volume. */
 int volume_rewrite(const char *dir, const struct agent_volume *v, struct mesh_err *err) MESH_MUST_CHECK;
+/* Replaces its options by those of v. */
+int volume_write_options(const char *dir, const struct agent_volume *v, struct mesh_err *err) MESH_MUST_CHECK;
 /* Removes a volume by renaming it; volumes_sweep deletes its files. */
 int volume_hide(const char *dir, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
 /* Deletes the files of removed volumes. */

@@ -57,5 +57,5 @@ void agent_volumes_keep(struct agent *a, const struct str_list *kept, const stru
 
 bool agent_volume_old(const struct agent *a, const char *name)
 {
-	return strs_has(&a->old_volumes, name) && !strs_has(&a->kept_volumes, name);
+	return strs_has(&a->old_volumes, name);
 }

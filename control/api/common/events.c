@@ -15,6 +15,7 @@
 #include "control/model/replace.h"
 #include "control/model/address.h"
 #include "control/model/move.h"
+#include "control/model/volumes.h"
 
 #define HISTORY_MAX 65536 /* a power of two */
 #define HISTORY_BYTES (8u << 20)
@@ -495,6 +496,19 @@ void api_on_node_down(struct api *a, const struct store *s, const struct md_node
 	}
 }
 
+/* promote: a standby has become the copy in use, by a user's word or by itself. */
+static void on_volume(struct api *a, const struct md_volume *old, const struct md_volume *v)
+{
+	const struct md_volume_copy *was = md_volume_standby(old), *is = was ? md_volume_copy_on(v, was->node.s) : NULL;
+	CLEAN_SMAP struct str_map attrs = { 0 };
+	char when[CLOCK_TEXT_MAX];
+	if (!is || is->old || is->created_at != was->created_at || !is->taken_at)
+		return;
+	smap_set(&attrs, "to", is->node.s);
+	smap_set(&attrs, "taken", clock_format(was->taken_at, when));
+	api_event(a, "swarm", "volume", "promote", v->name, &attrs);
+}
+
 /* A move has a new state or has failed: one event for each of its volumes. */
 static void on_move(struct api *a, const struct md_move *old, const struct md_move *m)
 {
@@ -567,6 +581,8 @@ void api_on_store_event(void *api, const struct store_event *ev)
 		on_job(api, ev->old, ev->new);
 	if (ev->object == STORE_ADDRESS && ev->kind == STORE_UPDATED)
 		on_address(api, ev->old, ev->new);
+	if (ev->object == STORE_VOLUME)
+		on_volume(api, ev->old, ev->new);
 	if (ev->object == STORE_MOVE) {
 		on_move(api, ev->old, ev->new);
 		return;

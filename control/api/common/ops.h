@@ -143,6 +143,8 @@ struct api_ops {
 	void (*find_image)(void *arg, const char *name, api_done done, void *done_arg);
 	/* Asks which images services need. False, without a call of done: this node is in no swarm. May be NULL. */
 	bool (*needs)(void *arg, api_needs_done done, void *done_arg);
+	/* Waits until the managers know this node's volumes, and it knows their users. False, without done: no swarm. */
+	bool (*sync_volumes)(void *arg, void (*done)(void *arg, int code, const struct mesh_err *err), void *done_arg);
 	/* done gets the node id as its text. */
 	void (*swarm_init)(void *arg, const struct api_init_request *r, api_done done, void *done_arg);
 	void (*swarm_join)(void *arg, const struct api_join_request *r, api_done done, void *done_arg);

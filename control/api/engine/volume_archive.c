@@ -4,85 +4,10 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "control/api/engine/handlers.h"
+#include "control/api/engine/volume_node.h"
 #include "control/features/volumes/node/copy.h"
-#include "control/model/replace.h"
-#include "control/model/volumes.h"
 
 #define FREEZE_MAX_S 60
-
-/* ---- which node ---- */
-
-static int refuse_unclear(const struct md_volume *v, struct mesh_err *err)
-{
-	CLEAN_BUF struct buf nodes = { 0 };
-	for (size_t i = 0; i < v->copies.n; i++)
-		buf_printf(&nodes, "%s%s%s", i ? ", " : "", v->copies.v[i].hostname ? v->copies.v[i].hostname : "?",
-		           v->copies.v[i].old ? " (old)" : "");
-	return mesh_fail(err, MESH_E_CONFLICT,
-	                 "no single copy of volume %s is in use: choose a node with --node; it is on %s", v->name,
-	                 buf_str(&nodes));
-}
-
-/* *out stays NULL if managers know no such volume: it may be this node's own, or new. */
-static int find_node(struct req *r, const struct store *s, const char *ref, const struct md_node **out,
-                     struct mesh_err *err)
-{
-	const struct md_volume *v = store_by_name(s, STORE_VOLUME, r->arg[0]);
-	const struct md_volume_copy *current = md_volume_current(v);
-	if (ref) {
-		int rc = store_find(s, STORE_NODE, ref, (const void **)out, err);
-		if (!rc && current && current->services.n && !streq(current->node.s, (*out)->meta.id))
-			smap_set(&r->headers, "X-Mesh-Other-Copy-In-Use", "1");
-		return rc;
-	}
-	if (!current)
-		return v && v->copies.n ? refuse_unclear(v, err) : 0;
-	*out = store_get(s, STORE_NODE, current->node.s);
-	return *out ? 0
-	            : mesh_fail(err, MESH_E_CONFLICT,
-	                        "volume %s was on node %s, which was removed: choose a node with --node", v->name,
-	                        current->hostname ? current->hostname : current->node.s);
-}
-
-static int check_node(const struct md_node *n, const char *volume, struct mesh_err *err)
-{
-	if (md_node_absent(n))
-		return mesh_fail(err, MESH_E_NO_LEADER, "volume %.200s: its node %s cannot be reached", volume,
-		                 md_node_name(n));
-	if (n->description.level < MD_VOLUMES_LEVEL)
-		return mesh_fail(err, MESH_E_UNSUPPORTED, "node %s runs a meshd without backups of volumes: upgrade it",
-		                 md_node_name(n));
-	return 0;
-}
-
-/* False: the request was answered, or passed on. */
-static bool is_for_this_node(struct req *r)
-{
-	const struct store *s = r->api->ops->store(r->api->arg);
-	const char *ref = req_query(r, "node");
-	const struct md_node *n = NULL;
-	struct api_local_state local;
-	struct mesh_err err = { 0 };
-	int rc = 0;
-	api_local(r->api, &local);
-	ref = ref && *ref ? ref : NULL;
-	if (s && store_cluster(s))
-		rc = find_node(r, s, ref, &n, &err);
-	else if (ref && !streq(ref, local.hostname) && (!local.node_id || !starts_with(local.node_id, ref)))
-		rc = api_not_manager(r->api, &err);
-	if (n && !streq(n->meta.id, local.node_id) && !(rc = check_node(n, r->arg[0], &err))) {
-		forward_to(r, n->meta.id, r->path);
-		return false;
-	}
-	if (!rc && !api_agent(r->api))
-		rc = mesh_fail(&err, MESH_E_UNSUPPORTED, "this node has no volumes");
-	if (rc)
-		req_fail(r, rc, &err);
-	else
-		smap_set(&r->headers, "X-Mesh-Node", local.hostname ? local.hostname : "");
-	return !rc;
-}
 
 /* ---- backup ---- */
 
@@ -173,7 +98,7 @@ void api_volume_backup(struct req *r)
 		req_error(r, 405, "a backup has no HEAD");
 		return;
 	}
-	if (!is_for_this_node(r))
+	if (!volume_is_for_this_node(r, MD_VOLUMES_LEVEL))
 		return;
 	const struct volume_backup_spec spec = { r->arg[0], req_flag(r, "noSnapshot"), (int)max_s };
 	struct backup *b = XNEW(struct backup);
@@ -216,7 +141,8 @@ static void on_restore_end(void *arg, int code, uint64_t bytes, const struct mes
 		jw_kstr(&w, "Name", x->r->arg[0]);
 		jw_kstr(&w, "Node", smap_get(&x->r->headers, "X-Mesh-Node"));
 		jw_kint(&w, "Size", (int64_t)bytes);
-		req_reply_close(x->r, 200, &w);
+		jw_close(&w, '}');
+		volume_reply_when_known(x->r, 200, &w);
 	}
 	restore_free(x);
 }
@@ -247,7 +173,7 @@ void api_volume_restore(struct req *r)
 	static const struct volume_restore_ops ops = { on_room, on_restore_end };
 	static const struct body_ops body = { body_data, body_end, body_gone };
 	struct mesh_err err = { 0 };
-	if (!is_for_this_node(r))
+	if (!volume_is_for_this_node(r, MD_VOLUMES_LEVEL))
 		return;
 	struct restore *x = XNEW(struct restore);
 	x->r = req_ref(r);

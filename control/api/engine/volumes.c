@@ -6,7 +6,8 @@
 #include "control/agent/volume/volume.h"
 #include "control/api/common/filters.h"
 #include "control/api/engine/containers.h"
-#include "control/api/engine/handlers.h"
+#include "control/api/engine/volume_node.h"
+#include "control/model/volumes.h"
 
 static void write_map_or_null(struct jw *w, const char *key, const struct str_map *m)
 {
@@ -151,7 +152,7 @@ static void on_created(void *arg, int code, const struct agent_volume *v, const 
 	if (!req_goes_on(r, code, err))
 		return;
 	view_volume(&w, v);
-	req_reply_json(r, 201, &w);
+	volume_reply_when_known(r, 201, &w);
 }
 
 void api_volume_create(struct req *r)
@@ -188,25 +189,62 @@ void api_volume_remove(struct req *r)
 	else if (rc)
 		req_fail(r, rc, &err);
 	else
-		req_reply_empty(r, 204);
+		volume_reply_when_known(r, 204, NULL);
 }
 
-#define ANONYMOUS "com.docker.volume.anonymous"
+/* ---- the same for any node ---- */
+
+static bool names_node(struct req *r)
+{
+	return req_query(r, "node") && *req_query(r, "node");
+}
+
+/* This node's copy comes first, then the one in use, then any. */
+void api_volume_inspect_anywhere(struct req *r)
+{
+	SCH_LOCAL(agent_volume, here);
+	const struct store *s = r->api->ops->store(r->api->arg);
+	const struct md_volume *v = s && !names_node(r) ? store_by_name(s, STORE_VOLUME, r->arg[0]) : NULL;
+	struct api_local_state local;
+	api_local(r->api, &local);
+	if (!names_node(r) && api_agent(r->api) && !agent_volume_get(api_agent(r->api), r->arg[0], &here, NULL))
+		api_volume_inspect(r);
+	else if (v && v->copies.n && !md_volume_current(v) && !streq(v->copies.v[0].node.s, local.node_id))
+		forward_to(r, v->copies.v[0].node.s, r->path);
+	else if (volume_is_for_this_node(r, MD_STAMPS_LEVEL))
+		api_volume_inspect(r);
+}
+
+void api_volume_remove_anywhere(struct req *r)
+{
+	if (!names_node(r))
+		req_error(r, 400, "the request names no node");
+	else if (volume_is_for_this_node(r, MD_STAMPS_LEVEL))
+		api_volume_remove(r);
+}
+
+/* ---- prune ---- */
 
 struct pruning {
 	struct req *r;
 	struct listing l;
 	struct str_list names, dirs;
-	bool all; /* for old clients, whose prune includes named volumes */
+	bool unsure; /* no manager has said which volumes services need */
+	bool all;    /* for old clients, whose prune includes named volumes */
 };
+
+/* One that a sleeping service has kept counts as named, also after the node has left its swarm. */
+static bool is_anonymous(const struct agent_volume *v)
+{
+	return smap_get(&v->labels, VOLUME_ANONYMOUS) && !v->stamp.services.n;
+}
 
 /* Prune removes anonymous volumes; named ones only with all=1. As the engine since 23.0. */
 static bool take_unused(void *arg, const struct agent_volume *v)
 {
 	struct pruning *p = arg;
 	bool elsewhere = smap_get(&v->options, "device") != NULL;
-	if (agent_volume_in_use(p->l.agent, v->name) || !volume_matches(&p->l, v) ||
-	    (!p->all && !smap_get(&v->labels, ANONYMOUS)))
+	if (agent_volume_in_use(p->l.agent, v->name) || !volume_matches(&p->l, v) || (!p->all && !is_anonymous(v)))
 		return true;
 	strs_add(&p->names, v->name);
 	strs_add(&p->dirs, elsewhere ? "" : v->mountpoint);
@@ -221,21 +259,44 @@ static void on_measured(void *arg, const int64_t *bytes)
 	struct jw w = jw_begin('{');
 	jw_kopen(&w, "VolumesDeleted", '[');
 	for (size_t i = 0; agent && i < p->names.n; i++) {
-		if (agent_volume_remove(agent, p->names.v[i], false, NULL)) /* a task uses it by now */
+		/* It may have got a user while it was measured. */
+		if (agent_volume_in_use(agent, p->names.v[i]) || agent_volume_remove(agent, p->names.v[i], false, NULL))
 			continue;
 		jw_str(&w, p->names.v[i]);
 		freed += bytes && bytes[i] > 0 ? bytes[i] : 0;
 	}
 	jw_close(&w, ']');
 	jw_kint(&w, "SpaceReclaimed", freed);
+	if (p->unsure)
+		jw_kstr(&w, "Warning",
+		        "no manager has said which volumes services need, so named ones were kept; `volume rm` removes "
+		        "them");
 	jw_close(&w, '}');
-	if (req_live(p->r))
+	if (req_live(p->r) && p->all && p->names.n)
+		volume_reply_when_known(p->r, 200, &w);
+	else if (req_live(p->r))
 		req_reply_json(p->r, 200, &w);
 	else
 		buf_fini(&w.b);
 	req_unref(p->r);
 	strs_clear(&p->names);
 	strs_clear(&p->dirs);
+}
+
+static void prune(void *arg, int code, const struct mesh_err *err)
+{
+	struct pruning *p = arg;
+	struct agent *agent = req_live(p->r) ? p->l.agent : NULL;
+	(void)err;
+	p->unsure = code;
+	p->all = p->all && !code;
+	if (agent)
+		agent_each_volume(agent, take_unused, p);
+	filters_clear(&p->l.f);
+	if (agent)
+		agent_measure(agent, &p->dirs, on_measured, p);
+	else
+		on_measured(p, NULL);
 }
 
 void api_volume_prune(struct req *r)
@@ -246,11 +307,6 @@ void api_volume_prune(struct req *r)
 	struct pruning *p = XNEW(struct pruning);
 	*p = (struct pruning){ .r = req_ref(r), .l = l };
 	p->all = (r->minor && r->minor < 42) || filters_bool(&l.f, "all", false);
-	if (l.agent)
-		agent_each_volume(l.agent, take_unused, p);
-	filters_clear(&p->l.f);
-	if (l.agent)
-		agent_measure(l.agent, &p->dirs, on_measured, p);
-	else
-		on_measured(p, NULL);
+	if (!p->all || !r->api->ops->sync_volumes || !r->api->ops->sync_volumes(r->api->arg, prune, p))
+		prune(p, 0, NULL);
 }

@@ -77,7 +77,7 @@ static void answer(struct visit *v)
 	doctor_plan_find(&v->plan, v->nodes.data, v->nodes.len, v->port, &all);
 	const struct store *store = v->api->ops->store(v->api->arg);
 	if (store) {
-		doctor_volumes_find(store, &all);
+		doctor_volumes_find(store, clock_wall_ns(), &all);
 		doctor_addresses_find(store, clock_wall_ns(), &all);
 		doctor_routes_find(store, &all);
 	}

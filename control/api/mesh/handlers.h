@@ -15,7 +15,7 @@ api_handler api_mesh_certificate_list, api_mesh_certificate_renew, api_mesh_cert
 	api_mesh_certificate_rotate, api_mesh_acme_inspect, api_mesh_acme_update;
 api_handler api_mesh_dashboard_certificate, api_mesh_ticket_create, api_mesh_ticket_check;
 api_handler api_mesh_service_history, api_mesh_usage, api_mesh_node_usage, api_mesh_service_usage;
-api_handler api_mesh_volume_list, api_mesh_volume_forget, api_mesh_volume_use;
+api_handler api_mesh_volume_list, api_mesh_volume_forget, api_mesh_volume_use, api_mesh_drain_plan;
 api_handler api_mesh_move_list, api_mesh_move_inspect, api_mesh_volume_move, api_mesh_volume_move_cancel,
 	api_mesh_volume_prune;
 

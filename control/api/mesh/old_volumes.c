@@ -6,10 +6,16 @@
 
 #define NODES_MS 10000
 
+static bool can_check(const struct store *s, const struct md_node *n)
+{
+	return n && n->description.level >= MD_STAMPS_LEVEL && store_level(s) >= MD_STAMPS_LEVEL;
+}
+
 static void write_node(struct jw *w, const struct store *s, const struct md_node *n, const struct map *records,
                        const struct map *errors)
 {
-	const char *error = api_collect_error(records, errors, n->meta.id);
+	const char *error = can_check(s, n) ? api_collect_error(records, errors, n->meta.id)
+	                                    : "copies can be checked once that node and all managers are upgraded";
 	jw_open(w, '{');
 	jw_kstr(w, "ID", n->meta.id);
 	jw_kstr(w, "Hostname", n->description.hostname);
@@ -36,11 +42,14 @@ static void write_nodes(struct jw *w, const struct store *s, const struct map *r
 	jw_close(w, '}');
 }
 
-static void add_copies(struct str_list *args, const struct store *s, const struct md_volume *v)
+/* A copy that may have writes which nobody has given up goes only by its name. */
+static void add_copies(struct str_list *args, const struct store *s, const struct md_volume *v, bool named)
 {
-	for (size_t i = 0; i < v->copies.n; i++) {
-		CLEAN_FREE char *arg = xasprintf("@%s %s", v->copies.v[i].node.s, v->name);
-		if (move_copy_spare(s, v, &v->copies.v[i]))
+	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
+		CLEAN_FREE char *arg = xasprintf("@%s %s %lld %llu", c->node.s, v->name, (long long)c->created_at,
+		                                 (unsigned long long)c->generation);
+		if (move_copy_spare(s, v, c) && (named || !c->diverged) &&
+		    can_check(s, store_get(s, STORE_NODE, c->node.s)))
 			strs_add(args, arg);
 	}
 }
@@ -54,7 +63,7 @@ void api_mesh_volume_prune(struct req *r)
 		unknown = store_by_name(r->store, STORE_VOLUME, names.v[i]) ? unknown : names.v[i];
 	STORE_EACH(r->store, STORE_VOLUME, struct md_volume, v)
 		if (!names.n || strs_has(&names, v->name))
-			add_copies(&args, r->store, v);
+			add_copies(&args, r->store, v, names.n);
 	if (unknown)
 		req_error(r, 404, "volume %.200s not found", unknown);
 	else

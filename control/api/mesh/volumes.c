@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The volumes of all nodes, and the user's choice among their copies. */
+#include <sys/param.h>
+
+#include "base/clock.h"
 #include "base/mem.h"
 #include "control/api/mesh/handlers.h"
 #include "control/features/volumes/copies/copies.h"
+#include "control/manager/scheduler/scheduler.h"
 #include "control/model/wire.h"
 
 static bool has_volumes(struct req *r)
@@ -70,7 +74,7 @@ static const struct wire_volume *fresh_of(const struct listing *l, const char *n
 	return NULL;
 }
 
-/* Those with a task on the copy, and those that are bound to it and have none at the moment. */
+/* Those with a task on the copy, those that are bound to it, and those that are bound to none and may come to it. */
 static void services_of(const struct listing *l, const char *volume, const struct md_volume_copy *c,
                         struct str_list *out)
 {
@@ -81,6 +85,25 @@ static void services_of(const struct listing *l, const char *volume, const struc
 	for (size_t i = 0; i < c->services.n; i++)
 		if (!strs_has(out, c->services.v[i]) && store_by_name(l->s, STORE_SERVICE, c->services.v[i]))
 			strs_add(out, c->services.v[i]);
+	const struct md_node *n = store_get(l->s, STORE_NODE, c->node.s);
+	CLEAN_VEC struct volume_services named = { 0 };
+	if (n && !c->old)
+		volume_services(l->s, volume, n, &named);
+	for (size_t i = 0; i < named.len; i++) {
+		const struct md_service_spec *spec = &named.data[i]->spec;
+		if (!md_volume_copy_of(store_by_name(l->s, STORE_VOLUME, volume), spec->name) &&
+		    sched_node_matches(&spec->task, n))
+			strs_add_once(out, spec->name);
+	}
+}
+
+static const char *state_of(const struct md_volume_copy *c, bool missing, bool used)
+{
+	if (missing)
+		return "missing";
+	if (c->old)
+		return c->standby ? "standby" : "old";
+	return used ? "in use" : "unused";
 }
 
 static void write_copy(struct jw *w, const struct listing *l, const char *volume, const struct md_volume_copy *c)
@@ -94,7 +117,16 @@ static void write_copy(struct jw *w, const struct listing *l, const char *volume
 	jw_kstr(w, "NodeID", c->node.s);
 	jw_kstr(w, "Hostname", n ? n->description.hostname : c->hostname);
 	jw_kstr(w, "NodeState", n ? md_node_state_names.names[n->status.state] : "removed");
-	jw_kstr(w, "State", c->old ? "old" : services.n || containers->n ? "in use" : "unused");
+	jw_kstr(w, "State", state_of(c, fresh ? fresh->missing : c->missing, services.n || containers->n));
+	jw_kint(w, "Generation", (int64_t)c->generation);
+	jw_kbool(w, "Diverged", c->diverged);
+	if (c->standby && c->taken_at) {
+		int64_t taken_at = fresh && fresh->taken_at ? fresh->taken_at : c->taken_at;
+		jw_ktime(w, "TakenAt", taken_at);
+		jw_kint(w, "AgeSeconds", MAX(clock_wall_ns() - taken_at, 0) / NS_PER_SEC);
+	}
+	if (c->error)
+		jw_kstr(w, "Error", c->error);
 	jw_kint(w, "Size", fresh && fresh->size >= 0 ? fresh->size : c->size);
 	jw_kbool(w, "Empty", fresh ? fresh->empty : c->empty);
 	jw_kbool(w, "Shared", c->shared);

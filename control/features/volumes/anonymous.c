@@ -60,7 +60,9 @@ static void add_volumes(struct reconcile *rec, const struct slot *s)
 		kept->target = xstrdup(target);
 		kept->name = xstrdup(name);
 		rec->svc = e;
-		volume_bind(volume_edit(rec->orch->tx, name), e->spec.name, v->node);
+		volume_bind(rec->orch->tx, name, e->spec.name, v->node);
+		volume_copy_add(volume_edit(rec->orch->tx, name), v->node)->anonymous =
+			store_level(rec->orch->s) >= MD_STAMPS_LEVEL;
 	}
 }
 

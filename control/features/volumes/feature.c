@@ -2,9 +2,11 @@
 #include "control/features/volumes/feature.h"
 
 #include "control/features/volumes/anonymous.h"
+#include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/copies/reports.h"
-#include "control/features/volumes/moves/group.h"
+#include "control/features/volumes/moves/requests.h"
 #include "control/features/volumes/moves/mover.h"
+#include "control/features/volumes/moves/standby.h"
 #include "control/features/volumes/placement.h"
 #include "control/manager/admission/admission.h"
 #include "control/manager/orchestrator/agenda.h"
@@ -16,13 +18,13 @@ struct volumes {
 	struct volume_reports *reports;
 	struct placement placement;
 	struct mover mover;
+	struct standbys standbys;
 };
 
 /* Says that updates will not keep to their order, unless the request only changes a number or a label. */
 static int admit_service(const struct admission *a, const struct md_service_spec *spec, const struct md_service *old,
                          struct mesh_err *err)
 {
-	(void)err;
 	const struct md_service next = { .spec = *spec };
 	bool said = old && old->spec.update && old->spec.update->order == MD_ORDER_START_FIRST &&
 	            md_template_equal(&old->spec, spec);
@@ -30,7 +32,7 @@ static int admit_service(const struct admission *a, const struct md_service_spec
 		strs_add(a->warnings, "the service is updated stop-first, so that two tasks never write one volume. If "
 		                      "they may: label "
 		                      "mesh.volumes=shared, which also lets it start on any node");
-	return 0;
+	return standby_admit(store_tx_base(a->tx), spec, old, err);
 }
 
 /* ---- following the store and the nodes ---- */
@@ -39,7 +41,7 @@ static void volumes_open(struct feature_ctx *c)
 {
 	struct volumes *v = c->data;
 	v->reports = volume_reports_new();
-	v->placement = (struct placement){ .orch = c->orch, .leads_since = NEVER, .retry_at = NEVER };
+	v->placement = (struct placement){ .orch = c->orch, .mover = &v->mover };
 	v->mover.orch = c->orch;
 	mover_retry(&v->mover);
 }
@@ -50,6 +52,7 @@ static void volumes_close(struct feature_ctx *c)
 	volume_reports_free(v->reports);
 	placement_fini(&v->placement);
 	mover_fini(&v->mover);
+	standbys_fini(&v->standbys);
 }
 
 static void retry(struct feature_ctx *c)
@@ -57,12 +60,13 @@ static void retry(struct feature_ctx *c)
 	struct volumes *v = c->data;
 	volume_reports_again(v->reports);
 	mover_retry(&v->mover);
+	v->standbys.due = 0;
 }
 
 static void update_due(struct feature_ctx *c)
 {
 	const struct volumes *v = c->data;
-	c->due = MIN(c->due, v->placement.retry_at);
+	c->due = MIN(c->due, v->standbys.due);
 	if (v->mover.pending || volume_reports_pending(v->reports))
 		c->due = 0;
 }
@@ -78,12 +82,47 @@ static void on_move(struct orch *orch, const struct md_move *old, const struct m
 	orch->retry_waiting = true;
 }
 
+/* Reports change a volume often, but only what gives a copy another generation concerns its tasks. */
+static void on_volume(struct volumes *v, const struct md_volume *was, const struct md_volume *is)
+{
+	bool changed = !is || !was || was->copies.n != is->copies.n, given_up = false;
+	for (size_t i = 0; is && i < is->copies.n; i++) {
+		const struct md_volume_copy *c = &is->copies.v[i], *before = md_volume_copy_on(was, c->node.s);
+		changed |= !before || before->generation != c->generation;
+		given_up |= before && before->generation != c->generation && c->old && (c->missing || !c->reported);
+	}
+	if (changed)
+		placement_review(&v->placement, (is ? is : was)->name);
+	if (given_up)
+		volume_reports_sweep(v->reports);
+}
+
+/* Tasks stay on a drained node by its label, and on an old copy until all nodes have reported after a restore. */
+static void on_node(struct volumes *v, const struct md_node *was, const struct md_node *is)
+{
+	if (was && (!is || !was->volumes_known || is->spec.availability == MD_AVAIL_DRAIN))
+		placement_review(&v->placement, NULL);
+}
+
+static void restored(struct store_tx *tx, const char *self)
+{
+	generations_doubt(tx, self);
+	STORE_EACH(store_tx_base(tx), STORE_MOVE, struct md_move, m)
+		if (md_move_open(m))
+			move_cancel(tx, m->meta.id, "the swarm was restored");
+}
+
 static void on_event(struct feature_ctx *c, const struct store_event *ev)
 {
 	struct volumes *v = c->data;
 	struct orch *orch = c->orch;
 	const struct md_cluster *was = ev->old, *is = ev->new;
 	mover_event(&v->mover, ev);
+	standbys_event(&v->standbys, ev);
+	if (ev->object == STORE_VOLUME)
+		on_volume(v, ev->old, ev->new);
+	if (ev->object == STORE_NODE)
+		on_node(v, ev->old, ev->new);
 	if (ev->object == STORE_MOVE)
 		on_move(orch, ev->old, ev->new);
 	if (ev->object == STORE_TASK)
@@ -108,10 +147,17 @@ void volumes_report(struct orch *orch, const char *node, const struct wire_volum
 	update_due(c);
 }
 
+void volumes_confirm(struct orch *orch, void (*fn)(void *arg, const char *node, uint64_t number), void *arg)
+{
+	volume_reports_confirm(((struct volumes *)orch_feature(orch, &volumes_feature)->data)->reports, fn, arg);
+}
+
 void volumes_moved(struct orch *orch, const char *node, const struct wire_moved *r, int64_t now)
 {
 	struct feature_ctx *c = orch_feature(orch, &volumes_feature);
-	mover_report(&((struct volumes *)c->data)->mover, orch->s, node, r, now);
+	struct volumes *v = c->data;
+	mover_report(&v->mover, orch->s, node, r, now);
+	standbys_report(&v->standbys, node, r);
 	update_due(c);
 }
 
@@ -123,6 +169,7 @@ static void step(struct feature_ctx *c)
 	placement_begin(&v->placement);
 	c->due = volume_reports_store(v->reports, c->orch->tx);
 	mover_begin(&v->mover, c->orch->tx);
+	standbys_step(&v->standbys, &v->mover);
 }
 
 static void reconcile(struct feature_ctx *c, struct reconcile *rec)
@@ -177,7 +224,9 @@ static bool task_has(struct feature_ctx *c, const struct md_service *svc, const 
 	case TASK_BLOCKED:
 		return *t->move || (!ID_EMPTY(t->node) && placement_writer(&v->placement, t));
 	case TASK_OUTLASTS_DRAIN:
-		return *t->move || mover_keeps(&v->mover, t);
+		return *t->move || mover_keeps(&v->mover, t, store_get(c->orch->s, STORE_NODE, t->node.s));
+	case TASK_MISPLACED:
+		return placement_misplaced(c->orch->tx, svc, t);
 	case TASK_HAS_DATA:
 		return placement_at_home(c->orch->tx, svc, t);
 	case TASK_BOUND:
@@ -208,23 +257,13 @@ static bool waits_for_writer(struct orch *orch, struct volumes *v, const struct 
 	return true;
 }
 
-/* A drained node counts as active for a task whose data is still being copied from it. */
 static void place_near_data(struct orch *orch, struct volumes *v, struct md_task *t)
 {
 	CLEAN_FREE char *why = NULL;
-	const struct md_move *m = mover_keeps(&v->mover, t);
-	const struct md_node *drained = m ? store_get(orch->s, STORE_NODE, m->from.s) : NULL;
-	if (drained) {
-		struct md_node active = *drained;
-		active.spec.availability = MD_AVAIL_ACTIVE;
-		sched_node_put(orch->sched, &active);
-	}
 	if (placement_assign(&v->placement, t, &why))
 		place_assigned(orch, t, "scheduler assigned task to node");
 	else
 		place_wait(orch, t, MD_TASK_PENDING, "pending task scheduling", why);
-	if (drained)
-		sched_node_put(orch->sched, drained);
 }
 
 static bool place(struct feature_ctx *c, const struct md_task *t)
@@ -246,6 +285,7 @@ const struct feature volumes_feature = {
 	.close = volumes_close,
 	.on_event = on_event,
 	.retry = retry,
+	.restored = restored,
 	.step = step,
 	.reconcile = reconcile,
 	.after_services = after_services,

@@ -10,5 +10,7 @@ extern const struct feature volumes_feature;
 
 /* All named volumes of a node. */
 void volumes_report(struct orch *orch, const char *node, const struct wire_volumes *report);
-/* A pass of a move. now: on the clock of the steps. */
+/* As volume_reports_confirm. */
+void volumes_confirm(struct orch *orch, void (*fn)(void *arg, const char *node, uint64_t number), void *arg);
+/* A pass of a move or standby. now: on the clock of the steps. */
 void volumes_moved(struct orch *orch, const char *node, const struct wire_moved *r, int64_t now);

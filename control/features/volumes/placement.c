@@ -3,13 +3,12 @@
 
 #include <stdio.h>
 
+#include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/copies/plan.h"
+#include "control/features/volumes/sharing.h"
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/pods.h"
 #include "control/model/pod.h"
-
-/* Nodes list their volumes when a task ends and every 10 s, and report only changes (node/inventory_uv.c). */
-#define REPORT_WAIT (12 * NS_PER_SEC)
 
 struct tasks VEC(const void *);
 
@@ -30,44 +29,59 @@ void placement_fini(struct placement *pl)
 		free(e->value);
 	}
 	map_fini(&pl->users);
+	map_fini(&pl->left);
 	forget_slots(pl);
+}
+
+static void review_users(struct orch *orch, const struct map *users)
+{
+	MAP_FOREACH(users, e) {
+		const struct md_task *t = store_get(orch->s, STORE_TASK, e->key);
+		if (t)
+			orch_dirty(orch, t->service.s);
+	}
+}
+
+void placement_review(struct placement *pl, const char *volume)
+{
+	if (volume && map_has(&pl->users, volume))
+		review_users(pl->orch, map_get(&pl->users, volume));
+	if (!volume)
+		MAP_FOREACH(&pl->users, e)
+			review_users(pl->orch, e->value);
+}
+
+static void list_volumes(const struct md_task *t, struct str_list *names)
+{
+	if (t && t->service_name && t->status.state >= MD_TASK_ASSIGNED && !md_task_ended(t))
+		md_task_volumes(t, false, names);
 }
 
 void placement_on_task(struct placement *pl, const struct md_task *old, const struct md_task *t)
 {
-	struct orch *orch = pl->orch;
-	const struct md_task *any = t ? t : old;
-	if (!any->service_name || !md_task_has_volumes(any))
-		return;
-	struct map *users = map_get(&pl->users, any->service_name);
-	if (t && t->status.state >= MD_TASK_ASSIGNED && !md_task_ended(t)) {
-		if (!users)
-			map_put(&pl->users, t->service_name, users = XNEW(struct map));
-		map_put(users, t->meta.id, (void *)(uintptr_t)(t->slot + 1));
-		return;
+	CLEAN_STRS struct str_list had = { 0 }, has = { 0 };
+	list_volumes(old, &had);
+	list_volumes(t, &has);
+	for (size_t i = 0; i < has.n; i++)
+		map_put(MAP_ENSURE(&pl->users, has.v[i], struct map), t->meta.id, (void *)(uintptr_t)(t->slot + 1));
+	for (size_t i = 0; i < had.n; i++) {
+		struct map *users = strs_has(&has, had.v[i]) ? NULL : map_get(&pl->users, had.v[i]);
+		if (!users || !map_del(users, old->meta.id))
+			continue;
+		map_put(&pl->left, had.v[i], pl);
+		pl->orch->retry_waiting = true;
+		if (users->count)
+			continue;
+		map_fini(users);
+		free(map_del(&pl->users, had.v[i]));
 	}
-	if (!users || !map_del(users, any->meta.id))
-		return;
-	/* The task may be of a removed service, and one that was created under its name waits for it. */
-	const struct md_service *heir = store_by_name(orch->s, STORE_SERVICE, any->service_name);
-	if (heir)
-		orch_dirty(orch, heir->meta.id);
-	if (users->count)
-		return;
-	map_fini(users);
-	free(map_del(&pl->users, any->service_name));
 }
 
 void placement_begin(struct placement *pl)
 {
-	struct orch *orch = pl->orch;
-	bool set_back = pl->retry_at != NEVER && pl->retry_at > orch->now + REPORT_WAIT;
-	if (set_back || pl->leads_since > orch->now)
-		pl->leads_since = orch->now;
-	if (set_back || pl->retry_at <= orch->now) {
-		pl->retry_at = NEVER;
-		orch->retry_waiting = true;
-	}
+	MAP_FOREACH(&pl->left, e)
+		placement_review(pl, e->key);
+	map_fini(&pl->left);
 	forget_slots(pl);
 }
 
@@ -96,27 +110,39 @@ static bool collides(struct orch *orch, const struct md_task *t, const struct md
 	return ID_EMPTY(t->node) ? !(o->moving && md_task_wanted(o)) : is_everywhere(orch, use, o);
 }
 
+/* Services that run may share a volume. A task that is on its way out may be the same program under its former name. */
+static bool comes_before(struct orch *orch, const struct md_task *t, const struct md_task *o)
+{
+	return streq(o->service_name, t->service_name) || !md_task_wanted(o) ||
+	       !store_tx_get(orch->tx, STORE_SERVICE, o->service.s);
+}
+
+static const struct md_task *writer_of(struct placement *pl, const struct md_task *t, const struct md_volume_use *use)
+{
+	const struct map *users = use->exclusive ? map_get(&pl->users, use->name) : NULL;
+	if (!users)
+		return NULL;
+	MAP_FOREACH(users, e) {
+		if (!use->own && (uintptr_t)e->value != t->slot + 1)
+			continue;
+		const struct md_task *o = store_tx_get(pl->orch->tx, STORE_TASK, e->key);
+		if (o && !md_task_ended(o) && !streq(e->key, t->meta.id) && comes_before(pl->orch, t, o) &&
+		    collides(pl->orch, t, o, use))
+			return o;
+	}
+	return NULL;
+}
+
 const struct md_task *placement_writer(struct placement *pl, const struct md_task *t)
 {
-	struct orch *orch = pl->orch;
-	const struct map *users = t->service_name ? map_get(&pl->users, t->service_name) : NULL;
-	const struct md_service *svc = users ? store_tx_get(orch->tx, STORE_SERVICE, t->service.s) : NULL;
+	const struct md_service *svc = pl->users.count ? store_tx_get(pl->orch->tx, STORE_SERVICE, t->service.s) : NULL;
 	const struct md_task *found = NULL;
 	struct md_volume_uses u;
 	if (!svc)
 		return NULL;
 	md_task_volume_uses(svc, t, &u);
-	for (size_t i = 0; i < u.use.n && !found; i++) {
-		const struct md_volume_use *use = &u.use.v[i];
-		bool any_slot = use->own && !use->by_slot;
-		MAP_FOREACH(users, e) {
-			if (!use->exclusive || (!any_slot && (uintptr_t)e->value != t->slot + 1))
-				continue;
-			const struct md_task *o = store_tx_get(orch->tx, STORE_TASK, e->key);
-			if (o && !md_task_ended(o) && !streq(e->key, t->meta.id) && collides(orch, t, o, use))
-				found = o;
-		}
-	}
+	for (size_t i = 0; i < u.use.n && !found; i++)
+		found = writer_of(pl, t, &u.use.v[i]);
 	md_volume_uses_fini(&u);
 	return found;
 }
@@ -175,7 +201,8 @@ static void plan_mates(struct placement *pl, const struct md_task *t, struct vol
 		struct md_task mate = { .spec = s->spec.task,
 			                .slot = t->slot,
 			                .service_name = s->spec.name,
-			                .service_labels = s->spec.labels };
+			                .service_labels = s->spec.labels,
+			                .copies = t->copies };
 		mesh_id_set(mate.service.s, s->meta.id);
 		volume_plan_add(p, orch->tx, &(struct volume_claim){ s, &mate, earlier_tasks(pl, s, t->slot) });
 	}
@@ -257,17 +284,39 @@ static bool place_preferred(struct orch *orch, struct md_task *t, const struct v
 	return false;
 }
 
-/* May the report of what the task before t has written still be on its way? Then t is tried again later. */
-static bool awaits_report(struct placement *pl, const struct md_task *t)
+/* A drained node counts as active for a task whose data has not left it. */
+static bool place_at_home(struct placement *pl, struct md_task *t, const struct volume_plan *p,
+                          char why[SCHED_TEXT_MAX])
 {
 	struct orch *orch = pl->orch;
-	int64_t since = pl->leads_since;
-	if (t->meta.created_at > since && t->meta.created_at <= orch->now)
-		since = t->meta.created_at;
-	int64_t until = since + REPORT_WAIT;
-	if (until > orch->now && until < pl->retry_at)
-		pl->retry_at = until;
-	return until > orch->now;
+	const struct md_node *n = store_get(orch->s, STORE_NODE, p->node.s);
+	if (!p->bound || !mover_keeps(pl->mover, t, n))
+		return place_on(orch, t, p->node.s, why);
+	struct md_node active = *n;
+	active.spec.availability = MD_AVAIL_ACTIVE;
+	sched_node_put(orch->sched, &active);
+	bool placed = place_on(orch, t, p->node.s, why);
+	sched_node_put(orch->sched, n);
+	return placed;
+}
+
+/* If the task goes to the only unchecked copy, it does not matter what that has. */
+static bool place_unchecked(struct orch *orch, struct md_task *t, const struct volume_plan *p)
+{
+	char why[SCHED_TEXT_MAX];
+	const char *node = p->unchecked_on.v[0];
+	return p->unchecked_on.n == 1 && (ID_EMPTY(p->node) || streq(p->node.s, node)) && strs_has(&p->prefer, node) &&
+	       !strs_has(&p->avoid, node) && !md_pod_name(&t->service_labels) && place_on(orch, t, node, why);
+}
+
+/* A node that suits all users of its volumes comes first. */
+static bool place_anew(struct orch *orch, struct md_task *t, const struct volume_plan *p, char why[SCHED_TEXT_MAX])
+{
+	CLEAN_STRS struct str_list avoid = { 0 };
+	strs_add_all(&avoid, &p->avoid);
+	sharing_unsuited(orch->tx, store_tx_get(orch->tx, STORE_SERVICE, t->service.s), t, &avoid);
+	return (avoid.n > p->avoid.n && place_among(orch, t, NULL, &avoid, why)) ||
+	       place_among(orch, t, NULL, &p->avoid, why);
 }
 
 static bool place_by_plan(struct placement *pl, struct md_task *t, struct volume_plan *p, const struct md_task *moving,
@@ -277,19 +326,23 @@ static bool place_by_plan(struct placement *pl, struct md_task *t, struct volume
 	char refusal[SCHED_TEXT_MAX] = "";
 	if (p->why) {
 		*why = TAKE(p->why);
-	} else if (p->left_empty && awaits_report(pl, t)) {
-		*why = xasprintf("tries another node if volume %s is still empty in a few seconds", p->left_empty);
+	} else if (p->unchecked.n) {
+		if (place_unchecked(orch, t, p))
+			return true;
+		volume_plan_check(p, orch->tx, t);
+		*why = xasprintf("tries another node if %s finds volume %s still empty",
+		                 store_node_name(orch->s, p->unchecked_on.v[0]), p->unchecked.v[0]);
 	} else if (!ID_EMPTY(p->node) && strs_has(&p->avoid, p->node.s)) {
 		strs_clear(&p->avoid);
 		strs_add(&p->avoid, p->node.s);
 		*why = volume_plan_why_avoided(p, orch->tx, "none with its other volumes");
 	} else if (!ID_EMPTY(p->node)) {
-		if (!place_on(orch, t, p->node.s, refusal))
+		if (!place_at_home(pl, t, p, refusal))
 			*why = volume_plan_why(p, orch->tx, refusal);
 	} else if (moving || !place_preferred(orch, t, p)) {
 		if (moving && md_task_wanted(moving))
 			strs_add(&p->avoid, moving->node.s);
-		if (!place_among(orch, t, NULL, &p->avoid, refusal))
+		if (!place_anew(orch, t, p, refusal))
 			*why = p->old ? volume_plan_why_avoided(p, orch->tx, "no suitable node") : xstrdup(refusal);
 	}
 	return !*why;
@@ -301,6 +354,8 @@ bool placement_assign(struct placement *pl, struct md_task *t, char **why)
 	const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, t->service.s);
 	bool stored = store_level(orch->s) >= MD_VOLUMES_LEVEL;
 	struct volume_plan p = { 0 };
+	if ((*why = sharing_gather(pl->mover, svc, t)))
+		return false;
 	if (stored)
 		volume_plan_add(&p, orch->tx, &(struct volume_claim){ svc, t, earlier_tasks(pl, svc, t->slot) });
 	if (stored && md_pod_name(&t->service_labels))
@@ -311,7 +366,8 @@ bool placement_assign(struct placement *pl, struct md_task *t, char **why)
 		return placed;
 	free(t->volume_note);
 	t->volume_note = volume_plan_note(orch->tx, &(struct volume_claim){ svc, t, earlier_tasks(pl, svc, t->slot) });
-	volume_plan_take(orch->tx, svc, t);
+	volume_plan_take(orch->tx, svc, t, true);
+	volume_plan_expect(orch->tx, t);
 	return true;
 }
 
@@ -319,7 +375,7 @@ bool placement_assign(struct placement *pl, struct md_task *t, char **why)
 
 void placement_adopt(struct placement *pl, struct reconcile *rec)
 {
-	if (store_level(rec->orch->s) < MD_VOLUMES_LEVEL || !map_has(&pl->users, rec->svc->spec.name))
+	if (store_level(rec->orch->s) < MD_VOLUMES_LEVEL || !pl->users.count)
 		return;
 	/* While it is scaled down, it is not known which replica stays. */
 	size_t live = 0;
@@ -329,8 +385,8 @@ void placement_adopt(struct placement *pl, struct reconcile *rec)
 	    !md_service_by_slot(rec->svc))
 		return;
 	VEC_EACH(&rec->views, const struct view, v)
-		if (!v->deleted && v->t->slot && !*v->t->move && task_started(v->t))
-			volume_plan_take(rec->orch->tx, rec->svc, v->t);
+		if (!v->deleted && v->t->slot && !*v->t->move && task_started(v->t) && md_task_has_volumes(v->t))
+			volume_plan_take(rec->orch->tx, rec->svc, v->t, false);
 }
 
 bool placement_at_home(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t)
@@ -339,11 +395,32 @@ bool placement_at_home(const struct store_tx *tx, const struct md_service *svc, 
 	bool home = false;
 	md_task_volume_uses(svc, t, &u);
 	for (size_t i = 0; i < u.use.n && !home; i++) {
-		const struct md_volume_copy *c = md_volume_copy_of(volume_get(tx, u.use.v[i].name), svc->spec.name);
-		home = u.use.v[i].affinity != MD_AFFINITY_NONE && c && ID_EQ(c->node, t->node);
+		const struct md_volume *v = volume_get(tx, u.use.v[i].name);
+		const struct md_volume_copy *bound = md_volume_copy_of(v, svc->spec.name),
+					    *here = md_volume_copy_on(v, t->node.s);
+		home = u.use.v[i].affinity != MD_AFFINITY_NONE && here &&
+		       (bound ? here == bound : md_volume_copy_has_data(here));
 	}
 	md_volume_uses_fini(&u);
 	return home;
+}
+
+bool placement_misplaced(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t)
+{
+	struct md_volume_uses u;
+	bool wrong = false;
+	if (!t->slot || *t->move || !md_task_has_volumes(t) || store_level(store_tx_base(tx)) < MD_STAMPS_LEVEL)
+		return false;
+	md_task_volume_uses(svc, t, &u);
+	LIST_EACH(&u.use, const struct md_volume_use, use) {
+		const struct md_volume *v = volume_get(tx, use->name);
+		const struct md_volume_copy *bound = md_volume_copy_of(v, svc->spec.name),
+					    *here = md_volume_copy_on(v, t->node.s);
+		bool away = use->affinity == MD_AFFINITY_REQUIRED && bound && bound != here && !bound->shared;
+		wrong |= (away || (here && here->old)) && !generations_awaited(store_tx_base(tx), v, &t->spec);
+	}
+	md_volume_uses_fini(&u);
+	return wrong;
 }
 
 bool placement_bound(const struct store *s, const struct md_service *svc, const struct md_task *t)

@@ -6,10 +6,10 @@
 
 struct placement {
 	struct orch *orch;
-	int64_t leads_since; /* reports reach this leader from then on; NEVER at first */
-	int64_t retry_at;    /* when the first wait for a report ends; NEVER: there is none */
-	/* Service name -> map of task id -> slot + 1: the tasks with volumes that have a node and have not ended. */
+	struct mover *mover;
+	/* Volume -> map of task id -> slot + 1: the tasks that have a node and have not ended. */
 	struct map users;
+	struct map left; /* the volumes that a task has left since the last step; others may have waited for that */
 	/* During a step: the stored tasks of one service by slot. */
 	service_id sorted;
 	struct map slots;
@@ -18,6 +18,8 @@ struct placement {
 void placement_fini(struct placement *pl);
 /* A task was created, changed or deleted in the store. */
 void placement_on_task(struct placement *pl, const struct md_task *old, const struct md_task *t);
+/* Has the services of the volume's tasks checked again; NULL: of all volumes. */
+void placement_review(struct placement *pl, const char *volume);
 /* A step begins. */
 void placement_begin(struct placement *pl);
 
@@ -29,7 +31,9 @@ bool placement_matters(struct orch *orch, const struct md_task *t);
 bool placement_assign(struct placement *pl, struct md_task *t, char **why);
 /* Binds the service to the copies that its running tasks have: after an upgrade, or after it was scaled down to one. */
 void placement_adopt(struct placement *pl, struct reconcile *rec);
-/* Is the task on a copy that its service is bound to? */
+/* Is the task on a copy that its service is bound to or, if there is none, on one with data? */
 bool placement_at_home(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t);
+/* Is it on an old copy, or away from the one that binds it? */
+bool placement_misplaced(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t);
 /* Is it bound to a volume that exists? */
 bool placement_bound(const struct store *s, const struct md_service *svc, const struct md_task *t);

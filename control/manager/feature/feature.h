@@ -41,6 +41,7 @@ enum task_trait {
 	TASK_HIDDEN,         /* its slot does not count it yet */
 	TASK_BLOCKED,        /* it must not start yet; the feature marks the service dirty when it may */
 	TASK_OUTLASTS_DRAIN, /* it stays on its drained node */
+	TASK_MISPLACED,      /* it must leave its node */
 	TASK_HAS_DATA,       /* scaling down takes it last */
 	TASK_BOUND,          /* only one node will do, even if its disk is nearly full */
 };
@@ -63,6 +64,9 @@ struct feature {
 	void (*on_event)(struct feature_ctx *c, const struct store_event *ev);
 	/* The last step was refused, or the clock was set back: what the feature remembers of its decisions is void. */
 	void (*retry)(struct feature_ctx *c);
+
+	/* The swarm goes on from a state that may be behind its nodes. self: the only manager. */
+	void (*restored)(struct store_tx *tx, const char *self);
 
 	/* Step. Every step calls these: before the services, for each one whose slots are sorted, and before tasks are placed. */
 	void (*step)(struct feature_ctx *c);

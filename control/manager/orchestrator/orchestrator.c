@@ -224,9 +224,9 @@ static const char *publisher(void *alloc, uint32_t port)
 	return alloc_publisher(alloc, port);
 }
 
-static bool is_encrypted(void *store, const char *network)
+bool orch_network_encrypted(void *store, const char *network)
 {
-	const struct md_network *n = store_get(store, STORE_NETWORK, network);
+	const struct md_network *n = network ? store_get(store, STORE_NETWORK, network) : NULL;
 	return n && md_network_encrypted(&n->spec);
 }
 
@@ -239,7 +239,7 @@ struct orch *orch_new(struct store *s, struct mesh_rng *rng)
 	orch->sched = sched_new(rng);
 	orch->alloc = alloc_new();
 	sched_published_by(orch->sched, publisher, orch->alloc);
-	sched_encrypted_by(orch->sched, is_encrypted, s);
+	sched_encrypted_by(orch->sched, orch_network_encrypted, s);
 	alloc_resume(orch->alloc, true);
 	alloc_cluster_put(orch->alloc, store_cluster(s));
 	features_open(orch);

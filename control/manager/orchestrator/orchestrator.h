@@ -30,3 +30,6 @@ bool orch_pending(const struct orch *orch);
 int64_t orch_step(struct orch *orch, struct store_tx *tx);
 /* The last step's transaction was refused: the next one decides about its objects again. */
 void orch_retry(struct orch *orch);
+
+/* For sched_encrypted_by, with the store as its argument. */
+bool orch_network_encrypted(void *store, const char *network);

@@ -183,7 +183,8 @@ static void file_wanted(struct reconcile *rec, struct slot *s, struct view *v)
 	bool current = orch_task_current(rec->orch, rec->svc, t);
 	bool drained =
 		n && md_node_available(n) == MD_AVAIL_DRAIN && !task_is(rec->orch, rec->svc, t, TASK_OUTLASTS_DRAIN);
-	if (placed && (v->lost || drained || (current && !sched_matcher_ok(rec->match, n)))) {
+	if (placed && (v->lost || drained || task_is(rec->orch, rec->svc, t, TASK_MISPLACED) ||
+	               (current && !sched_matcher_ok(rec->match, n)))) {
 		s->stranded = better(s->stranded, v);
 		s->down = s->down || v->lost;
 	} else if (current && placed && t->moving) {

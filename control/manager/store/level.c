@@ -9,11 +9,12 @@
  * 6: volumes, the services that are bound to them, and their moves; the disks of nodes; missed runs of jobs.
  * 7: the earlier specs of services; devices of services; the addresses of stopped tasks; the ports that tasks listen on.
  * 8: addresses of the cluster; names and certificates of the front door; the rules of splits; why autoscaling waits.
+ * 9: the generations of volumes' copies, and standbys.
  */
 #include "control/manager/store/store_impl.h"
 
 #ifndef STORE_LEVEL /* tests build a program of an earlier level */
-#define STORE_LEVEL 8
+#define STORE_LEVEL 9
 #endif
 
 const unsigned store_level_known = STORE_LEVEL;

@@ -55,7 +55,7 @@ static void fill_welcome(struct manager *mgr, struct wire_welcome *w)
 	w->heartbeat_ns = disp_beat_ns(manager_heartbeat_ns(mgr));
 	w->data_path_port = c ? c->data_path_port : MESH_VXLAN_PORT;
 	w->cert_life_ns = c ? c->spec.ca.node_cert_expiry : 0;
-	w->finds = w->loads = w->volumes = true;
+	w->finds = w->loads = w->volumes = w->confirms = true;
 	if (c)
 		bytes_set(&w->roots, c->root_cert.p, c->root_cert.n);
 	STORE_EACH(mgr->store, STORE_NODE, struct md_node, n) {

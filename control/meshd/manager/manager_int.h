@@ -100,7 +100,7 @@ void agents_send_elsewhere(struct manager *mgr);
 
 /* ---- moves.c ---- */
 void moves_on_store(struct manager *mgr, const struct store_event *ev);
-/* Sends the lists of moves that have changed. */
+/* Sends the lists of moves that have changed, and confirms the reports of volumes that are stored. */
 void moves_tell(struct manager *mgr);
 
 /* ---- members_uv.c ---- */

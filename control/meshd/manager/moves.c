@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Sends nodes their lists of moves (control/model/move.h) when these change, and logs what becomes of moves. */
 #include "base/log.h"
+#include "control/features/volumes/feature.h"
 #include "control/features/volumes/moves/group.h"
 #include "control/features/volumes/moves/orders.h"
+#include "control/meshd/manager/manager.h"
 #include "control/meshd/manager/manager_int.h"
 
 static void tell(struct agent_session *s, const struct wire_moves *list)
@@ -15,7 +17,7 @@ static void tell(struct agent_session *s, const struct wire_moves *list)
 	s->moves_told = hash;
 }
 
-void moves_tell(struct manager *mgr)
+static void tell_all(struct manager *mgr)
 {
 	static const struct wire_moves none;
 	struct map orders;
@@ -30,6 +32,18 @@ void moves_tell(struct manager *mgr)
 			tell(s, list ? list : &none);
 	}
 	move_orders_fini(&orders);
+}
+
+static void confirm(void *mgr, const char *node, uint64_t number)
+{
+	manager_send(mgr, node, WIRE_RAN, &(struct wire_ran){ .number = number });
+}
+
+void moves_tell(struct manager *mgr)
+{
+	tell_all(mgr);
+	if (!mgr->in_flight)
+		volumes_confirm(mgr->orch, confirm, mgr);
 }
 
 void moves_on_store(struct manager *mgr, const struct store_event *ev)

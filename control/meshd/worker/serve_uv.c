@@ -2,7 +2,6 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "control/agent/volume/volume.h"
-#include "control/agent/volume/volume_keep.h"
 #include "control/api/images/images.h"
 #include "control/api/mesh/handlers.h"
 #include "control/features/autoscale/node/load.h"
@@ -126,7 +125,7 @@ static void serve_volumes(struct rpc_call *call)
 	inventory_serve(m->inventory, call);
 }
 
-/* The leader must have called them old too, since the manager that asks may be behind. */
+/* Each argument is "NAME ID GENERATION", or from an earlier manager "NAME". */
 static void serve_prune_volumes(struct rpc_call *call)
 {
 	struct meshd *m = call->context;
@@ -136,10 +135,12 @@ static void serve_prune_volumes(struct rpc_call *call)
 	for (size_t i = 0; i < names->n; i++) {
 		struct mesh_err err = { 0 };
 		jw_open(&w, '{');
-		jw_kstr(&w, "Name", names->v[i]);
-		if (!agent_volume_old(m->agent, names->v[i]))
-			jw_kstr(&w, "Error", "the leader has not called this copy old");
-		else if (agent_volume_remove(m->agent, names->v[i], true, &err))
+		CLEAN_FREE char *name = xstrndup(names->v[i], strcspn(names->v[i], " "));
+		char *rest;
+		struct md_stamp expected = { name, .id = strtoll(names->v[i] + strlen(name), &rest, 10) };
+		expected.generation = strtoull(rest, NULL, 10);
+		jw_kstr(&w, "Name", name);
+		if (agent_volume_remove_old(m->agent, &expected, &err))
 			jw_kstr(&w, "Error", err.msg);
 		jw_close(&w, '}');
 	}

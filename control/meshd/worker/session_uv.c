@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/version.h"
+#include "control/agent/volume/stamps.h"
 #include "control/agent/volume/volume_keep.h"
 #include "control/features/autoscale/node/load.h"
 #include "control/features/door/node/door.h"
@@ -243,11 +244,19 @@ static int on_assign(struct session *s, struct wire_assign *part)
 	return 0;
 }
 
+static void on_stamped(struct agent *a, void *arg)
+{
+	(void)a;
+	inventory_hurry(((struct meshd *)arg)->inventory);
+}
+
 static void on_moves(struct session *s, const struct wire_moves *m)
 {
 	s->m->leader.takes |= 1u << WIRE_MOVED;
 	agent_volumes_keep(s->m->agent, &m->kept, &m->old);
 	transfers_follow(s->m->transfers, m);
+	if (m->stamps.n)
+		volumes_stamp(s->m->agent, &m->stamps, on_stamped, s->m);
 }
 
 static int on_message(struct session *s, const uint8_t *p, size_t n)

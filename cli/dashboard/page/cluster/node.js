@@ -47,7 +47,7 @@ function actions(node) {
 	return [
 		Availability !== 'active' && button('Activate', ['update', '--availability', 'active'], 'It takes new tasks again.', 'is active'),
 		Availability === 'active' && button('Pause', ['update', '--availability', 'pause'], 'Its tasks stay, and it gets no new ones.', 'is paused'),
-		Availability !== 'drain' && button('Drain', ['update', '--availability', 'drain'], 'Its tasks stop here and start on other nodes.', 'drains', true),
+		Availability !== 'drain' && button('Drain', ['update', '--availability', 'drain'], 'Its tasks go to other nodes, with their volumes. A task whose volume cannot move stays.', 'drains', true),
 		Role === 'manager' ? button('Demote', ['demote'], 'It becomes a worker. The other managers must still be a majority.', 'is a worker', true)
 			: button('Promote', ['promote'], 'It becomes a manager, with a copy of the cluster\'s state and secrets.', 'is a manager'),
 		actionButton('Labels', () => editLabels(node)),

@@ -11,9 +11,13 @@ import { badge, bar, card, command, empty, finder, heading, loaded, matcher, not
 import { serviceLinks } from '../services/list.js';
 
 /**
- * @typedef {{NodeID: string, Hostname: string, State: string, Size: number, Shared: boolean, Services: string[], Containers: string[]}} Copy
+ * @typedef {{NodeID: string, Hostname: string, State: string, Size: number, Shared: boolean, Services: string[], Containers: string[], AgeSeconds?: number, Error?: string}} Copy
  * @typedef {{ID: string, Volumes: string[], FromHostname: string, ToHostname: string, State: string, TotalBytes: number, DoneBytes: number, Error?: string}} Move
  */
+
+/** @param {Copy} copy */
+const state = ({ State, AgeSeconds, Error }) => row(badge(State === 'missing' || Error ? 'warning' : State === 'in use' ? 'ok' : 'idle', State),
+	AgeSeconds !== undefined && quiet(`${AgeSeconds} s ago`));
 
 /** @param {Move} move */
 const progress = move => h('div.flow', { key: move.ID },
@@ -38,7 +42,7 @@ export function volumesView(_, signal) {
 					c => `${c.Name} ${c.NodeID}`, [
 						{ title: 'Volume', order: c => c.Name, class: 'long', cell: c => row(h('b', null, c.Name), c.Shared && tag('shared')) },
 						{ title: 'Node', order: c => c.Hostname, cell: c => nodeLink(c.NodeID) },
-						{ title: 'State', order: c => c.State, cell: c => badge(c.State === 'in use' ? 'ok' : 'idle', c.State) },
+						{ title: 'State', order: c => c.State, cell: c => state(c) },
 						{ title: 'Services', cell: c => serviceLinks(c.Services.flatMap(name => serviceNamed(name) ?? [])) },
 						{ title: 'Size', class: 'number', order: c => c.Size, cell: c => c.Size >= 0 && bytes(c.Size) },
 						// `volume rm` works on the node that meshctl is connected to.

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/copies/copies.h"
 
+#include <sys/param.h>
+
+#include "base/clock.h"
 #include "base/mem.h"
 
 const struct md_volume *volume_get(const struct store_tx *tx, const char *name)
@@ -22,7 +25,7 @@ struct md_volume *volume_edit(struct store_tx *tx, const char *name)
 	return v;
 }
 
-static struct md_volume_copy *copy_on(struct md_volume *v, const char *node)
+struct md_volume_copy *volume_copy_edit(struct md_volume *v, const char *node)
 {
 	const struct md_volume_copy *c = md_volume_copy_on(v, node);
 	return c ? &v->copies.v[c - v->copies.v] : NULL;
@@ -30,7 +33,7 @@ static struct md_volume_copy *copy_on(struct md_volume *v, const char *node)
 
 struct md_volume_copy *volume_copy_add(struct md_volume *v, const struct md_node *node)
 {
-	struct md_volume_copy *c = copy_on(v, node->meta.id);
+	struct md_volume_copy *c = volume_copy_edit(v, node->meta.id);
 	if (!c) {
 		c = LIST_ADD(&v->copies);
 		mesh_id_set(c->node.s, node->meta.id);
@@ -42,7 +45,7 @@ struct md_volume_copy *volume_copy_add(struct md_volume *v, const struct md_node
 
 void volume_copy_drop(struct store_tx *tx, struct md_volume *v, const char *node)
 {
-	struct md_volume_copy *c = copy_on(v, node);
+	struct md_volume_copy *c = volume_copy_edit(v, node);
 	if (!c)
 		return;
 	sch_clear(&md_volume_copy_schema, c);
@@ -54,76 +57,116 @@ void volume_copy_drop(struct store_tx *tx, struct md_volume *v, const char *node
 	store_tx_delete(tx, STORE_VOLUME, id);
 }
 
-static void unbind(struct md_volume_copy *c, const char *service)
+/* ---- generations ---- */
+
+uint64_t volume_next_generation(const struct store_tx *tx, const struct md_volume *v)
 {
-	size_t kept = 0;
-	for (size_t i = 0; i < c->services.n; i++)
+	uint64_t last = (uint64_t)MAX(store_tx_now(tx), 0) / NS_PER_MS;
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		last = MAX(last, c->generation);
+	return store_level(store_tx_base(tx)) < MD_STAMPS_LEVEL ? 0 : last + 1;
+}
+
+void volume_restamp(const struct store_tx *tx, struct md_volume *v, struct md_volume_copy *c)
+{
+	c->generation = volume_next_generation(tx, v);
+}
+
+void volume_stamp_add(struct md_stamps *l, const struct store *s, const char *name, const struct md_volume_copy *c)
+{
+	struct md_stamp *stamp = LIST_ADD(l);
+	*stamp = (struct md_stamp){ .name = xstrdup(name),
+		                    .id = c->created_at,
+		                    .least = c->on_disk,
+		                    .generation = c->generation,
+		                    .old = c->old,
+		                    .moved = c->moved,
+		                    .standby = c->standby,
+		                    .diverged = c->diverged };
+	mesh_id_set(stamp->cluster.s, store_cluster(s)->meta.id);
+	strs_add_all(&stamp->services, &c->services);
+}
+
+/* ---- what a copy is ---- */
+
+void volume_copy_set(struct md_volume_copy *c, enum copy_role role)
+{
+	c->old = role != COPY_CURRENT;
+	c->moved = role == COPY_MOVED;
+	c->standby = role == COPY_STANDBY;
+	c->diverged = role == COPY_DIVERGED;
+	if (c->old)
+		strs_clear(&c->services);
+	c->refresh_ns = 0;
+	str_set(&c->group, NULL);
+	str_set(&c->error, NULL);
+}
+
+bool volume_unbind(struct md_volume_copy *c, const char *service)
+{
+	size_t kept = 0, had = c->services.n;
+	for (size_t i = 0; i < had; i++)
 		if (streq(c->services.v[i], service))
 			free(c->services.v[i]);
 		else
 			c->services.v[kept++] = c->services.v[i];
 	c->services.n = kept;
+	return kept < had;
 }
 
-void volume_bind(struct md_volume *v, const char *service, const struct md_node *node)
+/* The copy that the service leaves is stamped last. That tells it from one whose place was taken (generations.c). */
+void volume_bind(struct store_tx *tx, const char *name, const char *service, const struct md_node *node)
 {
+	struct md_volume *v = volume_edit(tx, name);
 	struct md_volume_copy *to = volume_copy_add(v, node);
-	for (size_t i = 0; i < v->copies.n; i++)
-		if (&v->copies.v[i] != to)
-			unbind(&v->copies.v[i], service);
 	strs_add_once(&to->services, service);
-	to->old = to->moved = false;
+	volume_restamp(tx, v, to);
+	LIST_EACH(&v->copies, struct md_volume_copy, c)
+		if (c != to && volume_unbind(c, service))
+			volume_restamp(tx, v, c);
 	v->forgotten = false;
 }
 
-static void give_up(struct md_volume_copy *c)
+/* The data of a volume on a server is the same on all nodes, so none has an old copy. */
+static void give_up(const struct store_tx *tx, struct md_volume *v, struct md_volume_copy *c, enum copy_role role)
 {
 	strs_clear(&c->services);
-	c->old = true;
-	c->moved = false;
+	volume_copy_set(c, c->shared ? COPY_CURRENT : c->diverged ? COPY_DIVERGED : role);
+	volume_restamp(tx, v, c);
 }
 
-void volume_switch(struct md_volume *v, const char *from, const struct md_node *to)
+void volume_switch(struct store_tx *tx, const char *name, const char *from, const struct md_node *to,
+                   enum copy_role role)
 {
-	struct md_volume_copy *next = volume_copy_add(v, to), *last = copy_on(v, from);
-	next->old = next->moved = false;
+	struct md_volume *v = volume_edit(tx, name);
+	struct md_volume_copy *next = volume_copy_add(v, to), *last = volume_copy_edit(v, from);
+	bool goes_back = next->old && role != COPY_MOVED;
+	volume_copy_set(next, COPY_CURRENT);
 	v->forgotten = false;
-	if (!last || last == next)
-		return;
-	for (size_t i = 0; i < last->services.n; i++)
-		strs_add_once(&next->services, last->services.v[i]);
-	give_up(last);
-}
-
-const struct md_task *volume_user(const struct store *s, const char *name, const char *node)
-{
-	struct store_list l = store_tasks_of_node(s, node);
-	for (size_t i = 0; i < l.n; i++) {
-		const struct md_task *t = l.v[i];
-		if (!md_task_ended(t) && t->status.state >= MD_TASK_ASSIGNED && md_task_mounts(t, name, false))
-			return t;
+	if (last && last != next) {
+		for (size_t i = 0; i < last->services.n; i++)
+			strs_add_once(&next->services, last->services.v[i]);
+		give_up(tx, v, last, role);
 	}
-	return NULL;
+	/* Earlier copies may have writes that this one lacks, so nothing may replace them any more. */
+	LIST_EACH(&v->copies, struct md_volume_copy, c)
+		if (goes_back && (c->moved || c->standby))
+			give_up(tx, v, c, role);
+	volume_restamp(tx, v, next);
 }
 
 /* ---- requests ---- */
 
-/* A copy may become old unless a task that should go on has it. On a silent node such a task may still run. */
+/* A copy may become old unless a task that should go on has it. */
 static int check_unused(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c,
                         struct mesh_err *err)
 {
-	struct store_list l = store_tasks_of_node(s, c->node.s);
-	for (size_t i = 0; i < l.n && !c->old; i++) {
-		const struct md_task *t = l.v[i];
-		if (store_get(s, STORE_NODE, c->node.s) && md_task_wanted(t) && md_task_mounts(t, v->name, false) &&
-		    !ID_EMPTY(t->service))
-			return mesh_fail(
-				err, MESH_E_CONFLICT,
-				"volume %s: service %s uses the copy on %s. Stop it first: meshctl service scale "
-				"%s=0",
-				v->name, t->service_name, c->hostname, t->service_name);
-	}
-	return 0;
+	const struct md_task *t = c->old ? NULL : volume_wanted_user(s, v->name, c->node.s);
+	if (!t)
+		return 0;
+	return mesh_fail(err, MESH_E_CONFLICT,
+	                 "volume %s: service %s uses the copy on %s. Stop it first: meshctl service scale %s=0",
+	                 v->name, t->service_name, c->hostname, t->service_name);
 }
 
 static size_t copies_in_use(const struct md_volume *v, const char *except)
@@ -159,15 +202,6 @@ static int check_request(const struct store_tx *tx, const struct md_volume *v, c
 	return rc;
 }
 
-/* Does a task wait that would mount the volume? Its copy may be on a node that has not reported yet. */
-static bool is_awaited(const struct store *s, const char *name)
-{
-	STORE_EACH(s, STORE_TASK, struct md_task, t)
-		if (md_task_wanted(t) && ID_EMPTY(t->node) && md_task_mounts(t, name, false))
-			return true;
-	return false;
-}
-
 static int not_found(const char *name, struct mesh_err *err)
 {
 	return mesh_fail(err, MESH_E_NOT_FOUND, "volume %s not found", name);
@@ -175,7 +209,7 @@ static int not_found(const char *name, struct mesh_err *err)
 
 int volume_forget(struct store_tx *tx, const char *name, const char *from, struct mesh_err *err)
 {
-	if (!volume_get(tx, name) && !is_awaited(store_tx_base(tx), name))
+	if (!volume_get(tx, name) && !volume_awaited(store_tx_base(tx), name))
 		return not_found(name, err);
 	struct md_volume *v = volume_edit(tx, name);
 	int rc = check_request(tx, v, from, "", err);
@@ -183,8 +217,9 @@ int volume_forget(struct store_tx *tx, const char *name, const char *from, struc
 		return rc;
 	for (size_t i = 0; i < v->copies.n; i++)
 		if (is_meant(&v->copies.v[i], from, ""))
-			give_up(&v->copies.v[i]);
+			give_up(tx, v, &v->copies.v[i], COPY_GIVEN_UP);
 	v->forgotten = true;
+	v->chosen = store_level(store_tx_base(tx)) >= MD_STAMPS_LEVEL;
 	return 0;
 }
 
@@ -192,7 +227,7 @@ int volume_use(struct store_tx *tx, const char *name, const struct md_node *node
                struct mesh_err *err)
 {
 	const struct md_volume *known = volume_get(tx, name);
-	if (!known && !is_awaited(store_tx_base(tx), name))
+	if (!known && !volume_awaited(store_tx_base(tx), name))
 		return not_found(name, err);
 	/* Of a node that does not report its volumes, only the user knows what it has. */
 	if (node->volumes_known && !md_volume_copy_on(known, node->meta.id))
@@ -200,13 +235,20 @@ int volume_use(struct store_tx *tx, const char *name, const struct md_node *node
 			err, MESH_E_NOT_FOUND,
 			"volume %s: node %s has no copy of it. To bring the data there: meshctl volume move %s %s",
 			name, node->description.hostname, name, node->description.hostname);
+	const struct md_volume_copy *has = md_volume_copy_on(known, node->meta.id);
+	if (has && (has->missing || (has->standby && !has->reported)))
+		return mesh_fail(err, MESH_E_CONFLICT, "volume %s: the copy on %s %s", name, has->hostname,
+		                 has->missing ? "is missing from its disk" : "is not whole yet");
+	enum copy_role role = has && has->standby ? COPY_DIVERGED : COPY_GIVEN_UP;
 	struct md_volume *v = volume_edit(tx, name);
 	int rc = check_request(tx, v, from, node->meta.id, err);
 	if (rc)
 		return rc;
-	volume_switch(v, node->meta.id, node);
-	for (size_t i = 0; i < v->copies.n; i++)
-		if (is_meant(&v->copies.v[i], from, node->meta.id))
-			volume_switch(v, v->copies.v[i].node.s, node);
+	volume_switch(tx, name, node->meta.id, node, role);
+	int64_t id = md_volume_copy_on(v, node->meta.id)->created_at;
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (is_meant(c, from, node->meta.id) && !(c->old && c->created_at == id))
+			volume_switch(tx, name, c->node.s, node, role);
+	v->chosen = store_level(store_tx_base(tx)) >= MD_STAMPS_LEVEL;
 	return 0;
 }

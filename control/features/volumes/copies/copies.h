@@ -6,8 +6,7 @@
  */
 #pragma once
 
-#include "control/manager/store/store.h"
-#include "control/model/volumes.h"
+#include "control/features/volumes/copies/users.h"
 
 /* By name, with the transaction's changes; NULL: managers know no such volume. */
 const struct md_volume *volume_get(const struct store_tx *tx, const char *name);
@@ -18,13 +17,30 @@ struct md_volume *volume_edit(struct store_tx *tx, const char *name);
 struct md_volume_copy *volume_copy_add(struct md_volume *v, const struct md_node *node);
 /* Removes the node's copy, and with the last copy the volume. Then v is invalid. */
 void volume_copy_drop(struct store_tx *tx, struct md_volume *v, const char *node);
-/* Binds the service to the node's copy, and to no other. */
-void volume_bind(struct md_volume *v, const char *service, const struct md_node *node);
-/* The copy on `to` takes the place of the one on `from`: it gets its services, and the one on `from` is old. */
-void volume_switch(struct md_volume *v, const char *from, const struct md_node *to);
+/* The node's copy, or NULL. */
+struct md_volume_copy *volume_copy_edit(struct md_volume *v, const char *node);
 
-/* A task on the node that mounts the volume and has not ended, or NULL. */
-const struct md_task *volume_user(const struct store *s, const char *name, const char *node);
+/* ---- generations (control/model/stamp.h). Below MD_STAMPS_LEVEL they stay 0. ---- */
+
+/* One that is later than those of all copies of v. It counts milliseconds, so it is later than forgotten ones too. */
+uint64_t volume_next_generation(const struct store_tx *tx, const struct md_volume *v);
+/* Gives the copy the next generation, after a change that its node has to write down. */
+void volume_restamp(const struct store_tx *tx, struct md_volume *v, struct md_volume_copy *c);
+/* Adds the copy's stamp to the list. */
+void volume_stamp_add(struct md_stamps *l, const struct store *s, const char *name, const struct md_volume_copy *c);
+
+/* ---- what a copy is ---- */
+
+enum copy_role { COPY_CURRENT, COPY_GIVEN_UP, COPY_MOVED, COPY_STANDBY, COPY_DIVERGED };
+/* It leaves the generation as it is. Only a current copy keeps its services. */
+void volume_copy_set(struct md_volume_copy *c, enum copy_role role);
+/* False: the service was not bound to the copy. */
+bool volume_unbind(struct md_volume_copy *c, const char *service);
+/* Binds the service to the node's copy, and to no other. */
+void volume_bind(struct store_tx *tx, const char *name, const char *service, const struct md_node *node);
+/* The copy on `to` takes the place and the services of the one on `from`, which gets this role. */
+void volume_switch(struct store_tx *tx, const char *name, const char *from, const struct md_node *to,
+                   enum copy_role role);
 
 /* ---- changes that requests make. MESH_E_NOT_FOUND; MESH_E_CONFLICT: a task runs on a copy that would become old. ---- */
 

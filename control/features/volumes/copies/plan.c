@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/copies/plan.h"
 
+#include <sys/param.h>
+
 #include "base/buf.h"
 #include "base/mem.h"
+#include "control/features/volumes/copies/generations.h"
 #include "control/manager/scheduler/scheduler.h"
+#include "control/model/stamp.h"
 
 #define FAILURES_MAX 3 /* of a slot on one node, after which a preference for that node ends */
 
@@ -59,6 +63,12 @@ static size_t failures_on(const struct ask *a, const char *node)
 
 /* ---- the copy that binds ---- */
 
+static bool can_check(const struct store_tx *tx, const struct md_node *n)
+{
+	return n && n->status.state == MD_NODE_READY &&
+	       MIN(n->description.level, store_level(store_tx_base(tx))) >= MD_STAMPS_LEVEL;
+}
+
 /*
  * Is the copy known to be of no use? The node has rejected the task before it made the volume, or tasks keep failing there
  * and have written nothing. Another node may then do better.
@@ -72,7 +82,7 @@ static bool never_filled(const struct ask *a, const struct md_volume_copy *c)
 		return false;
 	if (!c->reported)
 		return last->status.state == MD_TASK_REJECTED && !last_user(a, true);
-	return n->status.state == MD_NODE_READY && md_task_failed(last) && failures_on(a, c->node.s) >= FAILURES_MAX;
+	return can_check(a->tx, n) && md_task_failed(last) && failures_on(a, c->node.s) >= FAILURES_MAX;
 }
 
 /* The node on which the service last ran with the volume, unless that is known to have no data in it. */
@@ -83,7 +93,8 @@ static const char *last_node(const struct ask *a)
 	const struct md_volume_copy *c = n ? md_volume_copy_on(a->v, n->meta.id) : NULL;
 	if (!n || (c && (c->old || c->shared || never_filled(a, c))))
 		return NULL;
-	return !n->volumes_known || !md_task_ended(t) || (c && md_volume_copy_has_data(c)) ? n->meta.id : NULL;
+	bool may_have = c && (md_volume_copy_has_data(c) || !can_check(a->tx, n));
+	return !n->volumes_known || !md_task_ended(t) || may_have ? n->meta.id : NULL;
 }
 
 static bool used_by_another(const struct ask *a, const struct md_volume_copy *c)
@@ -155,6 +166,20 @@ static void set_why(struct volume_plan *p, char *why)
 		p->why = why;
 }
 
+static char *why_missing(const char *name, const char *host)
+{
+	return xasprintf(MD_VOLUME_WAITS " %s, which is missing from the disk of %s. To go on: mount that disk. To "
+	                                 "start empty: meshctl volume forget %s",
+	                 name, host, name);
+}
+
+static void put_standby(struct buf *b, const struct md_volume *v)
+{
+	const struct md_volume_copy *c = md_volume_standby(v);
+	if (c)
+		buf_printf(b, ". To go on with the standby: meshctl volume use %s %s", v->name, c->hostname);
+}
+
 char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
 {
 	const struct md_node *n = node_of(tx, p->node.s);
@@ -171,6 +196,8 @@ char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, co
 		buf_printf(&b, "does not take the task: %s", refusal);
 	if (reached)
 		buf_printf(&b, ". To take the data elsewhere: meshctl volume move %s NODE", p->volumes.v[0]);
+	for (size_t i = 0; !reached && i < p->volumes.n; i++)
+		put_standby(&b, volume_get(tx, p->volumes.v[i]));
 	put_forget(&b, &p->volumes, p->from);
 	return buf_take_str(&b);
 }
@@ -178,6 +205,9 @@ char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, co
 char *volume_plan_why_avoided(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
 {
 	const char *host = hostname_of(tx, volume_get(tx, p->old), p->avoid.v[0]);
+	const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, p->old), p->avoid.v[0]);
+	if (c && c->missing)
+		return why_missing(p->old, host);
 	return xasprintf(MD_VOLUME_WAITS
 	                 " %s: %s has an old copy, and of the others there is %s. To go on with that copy: "
 	                 "meshctl volume use %s %s. To start empty there: meshctl volume rm %s, on %s",
@@ -197,6 +227,9 @@ static bool several_in_use(const struct ask *a)
 static void require(struct volume_plan *p, const struct ask *a, const char *node)
 {
 	const char *host = hostname_of(a->tx, a->v, node);
+	const struct md_volume_copy *c = md_volume_copy_on(a->v, node);
+	if (c && c->missing)
+		set_why(p, why_missing(a->name, host));
 	if (!ID_EMPTY(p->node) && !streq(p->node.s, node)) {
 		set_why(p, xasprintf(MD_VOLUME_WAITS
 		                     " %s: it is on %s, but volume %s is on %s. To bring them together: meshctl volume "
@@ -207,11 +240,52 @@ static void require(struct volume_plan *p, const struct ask *a, const char *node
 	mesh_id_set(p->node.s, node);
 	str_set(&p->hostname, host);
 	strs_add_once(&p->volumes, a->name);
+	p->bound = p->bound || (c && strs_has(&c->services, a->c->service->spec.name));
 	if (several_in_use(a))
 		str_set(&p->from, host);
 }
 
-/* No copy is in use. An old one with data must neither be used nor passed over without the user's word. */
+/* Their nodes would refuse the task. */
+static void avoid_old_copies(struct volume_plan *p, const struct ask *a)
+{
+	for (size_t i = 0; i < n_copies(a); i++) {
+		const struct md_volume_copy *c = &a->v->copies.v[i];
+		if ((!c->old && !c->missing) || !node_of(a->tx, c->node.s))
+			continue;
+		strs_add_once(&p->avoid, c->node.s);
+		if (!p->old)
+			p->old = xstrdup(a->name);
+	}
+}
+
+/* A report is up to ten seconds old, and files may have come since. */
+static void mind_empty_copies(struct volume_plan *p, const struct ask *a)
+{
+	const struct md_stamp *asked = md_stamp_named(&a->c->task->copies, a->name);
+	for (size_t i = 0; i < n_copies(a); i++) {
+		const struct md_volume_copy *c = &a->v->copies.v[i];
+		if (c->old || !c->empty || used_by_another(a, c) || !can_check(a->tx, node_of(a->tx, c->node.s)) ||
+		    (asked && c->on_disk >= asked->generation))
+			continue;
+		strs_add_once(&p->unchecked, a->name);
+		strs_add_once(&p->unchecked_on, c->node.s);
+	}
+}
+
+void volume_plan_check(const struct volume_plan *p, struct store_tx *tx, struct md_task *t)
+{
+	for (size_t i = 0; i < p->unchecked.n; i++) {
+		struct md_volume *v = volume_edit(tx, p->unchecked.v[i]);
+		if (!md_stamp_named(&t->copies, v->name))
+			*LIST_ADD(&t->copies) =
+				(struct md_stamp){ xstrdup(v->name), .generation = volume_next_generation(tx, v) };
+		LIST_EACH(&v->copies, struct md_volume_copy, c)
+			if (!c->old && strs_has(&p->unchecked_on, c->node.s))
+				c->generation = MAX(c->generation, md_stamp_named(&t->copies, v->name)->generation);
+	}
+}
+
+/* No copy is in use. An old one with data must not be passed over without the user's word. */
 static void mind_old_copies(struct volume_plan *p, const struct ask *a)
 {
 	/* A service that is bound to a copy that was never made has been allowed an empty one already. */
@@ -222,9 +296,6 @@ static void mind_old_copies(struct volume_plan *p, const struct ask *a)
 		const struct md_volume_copy *c = &a->v->copies.v[i];
 		if (!c->old || !md_volume_copy_has_data(c) || !node_of(a->tx, c->node.s))
 			continue;
-		strs_add_once(&p->avoid, c->node.s);
-		if (!p->old)
-			p->old = xstrdup(a->name);
 		if (!a->v->forgotten && !allowed)
 			set_why(p, xasprintf(MD_VOLUME_WAITS
 			                     " %s: the copy in use is gone, and %s has an old one. To go on with that: "
@@ -233,11 +304,9 @@ static void mind_old_copies(struct volume_plan *p, const struct ask *a)
 	}
 }
 
-/* Has the node been there since before the upgrade, without reporting its volumes? */
 static bool is_unknown(const struct ask *a, const struct md_node *n)
 {
-	return n && !n->volumes_known && n->meta.created_at < store_cluster(store_tx_base(a->tx))->volumes_since &&
-	       sched_node_matches(&a->c->task->spec, n);
+	return generations_unknown(store_tx_base(a->tx), a->v, n) && sched_node_matches(&a->c->task->spec, n);
 }
 
 /* A service from before the upgrade may have left its data on a node that has not reported since. */
@@ -245,7 +314,7 @@ static void mind_unknown_nodes(struct volume_plan *p, const struct ask *a)
 {
 	const struct store *s = store_tx_base(a->tx);
 	int64_t since = store_cluster(s)->volumes_since;
-	if (a->c->service->meta.created_at >= since || (a->v && a->v->forgotten))
+	if (a->c->service->meta.created_at >= since || (a->v && (a->v->forgotten || a->v->chosen)))
 		return;
 	for (size_t i = 0; i < a->c->earlier.n; i++) {
 		const struct md_task *t = a->c->earlier.v[i];
@@ -262,7 +331,7 @@ static void mind_unknown_nodes(struct volume_plan *p, const struct ask *a)
 		if (hosts.n <= 3)
 			strs_add(&hosts, hosts.n < 3 ? hostname_of(a->tx, NULL, node) : "...");
 	}
-	if (hosts.n == 1) {
+	if (hosts.n == 1 && !best_copy(a)) {
 		require(p, a, node);
 	} else if (hosts.n) {
 		struct buf b = { 0 };
@@ -314,24 +383,42 @@ static void prefer_last(struct volume_plan *p, const struct ask *a)
 		p->last = t->node;
 }
 
+static void add_required(struct volume_plan *p, const struct ask *a)
+{
+	const struct md_node *late = generations_awaited(store_tx_base(a->tx), a->v, &a->c->task->spec);
+	const char *home = home_of(a);
+	if (late)
+		set_why(p, xasprintf(MD_VOLUME_WAITS
+		                     " %s: the swarm was restored, and %s, which may have a later copy, has not "
+		                     "reported since. "
+		                     "To go on without that node: meshctl node rm %s, or meshctl volume %s %s%s",
+		                     a->name, md_node_name(late), md_node_name(late), home ? "use" : "forget", a->name,
+		                     home ? " NODE" : ""));
+	if (home) {
+		require(p, a, home);
+	} else {
+		avoid_old_copies(p, a);
+		mind_old_copies(p, a);
+		mind_empty_copies(p, a);
+		prefer_copies(p, a);
+	}
+	/* A copy that the service is not known to have used may be an earlier state of what another node has. */
+	const struct md_volume_copy *c = home ? md_volume_copy_on(a->v, home) : NULL;
+	if (!c || !c->services.n)
+		mind_unknown_nodes(p, a);
+}
+
 void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const struct volume_claim *c)
 {
 	struct md_volume_uses u;
 	md_task_volume_uses(c->service, c->task, &u);
 	LIST_EACH(&u.use, const struct md_volume_use, use) {
 		const struct ask a = { tx, c, use->name, volume_get(tx, use->name) };
-		const char *home = use->affinity == MD_AFFINITY_REQUIRED ? home_of(&a) : NULL;
-		const struct md_volume_copy *bound = md_volume_copy_of(a.v, c->service->spec.name);
-		if (use->affinity == MD_AFFINITY_REQUIRED && bound && bound->reported && !bound->shared &&
-		    never_filled(&a, bound))
-			str_set(&p->left_empty, use->name);
-		if (home) {
-			require(p, &a, home);
-		} else if (use->affinity == MD_AFFINITY_REQUIRED) {
-			mind_old_copies(p, &a);
-			mind_unknown_nodes(p, &a);
-			prefer_copies(p, &a);
-		} else if (use->affinity == MD_AFFINITY_PREFERRED) {
+		if (use->affinity == MD_AFFINITY_REQUIRED)
+			add_required(p, &a);
+		else
+			avoid_old_copies(p, &a);
+		if (use->affinity == MD_AFFINITY_PREFERRED) {
 			prefer_last(p, &a);
 			prefer_copies(p, &a);
 		}
@@ -347,7 +434,8 @@ void volume_plan_fini(struct volume_plan *p)
 	free(p->from);
 	free(p->hostname);
 	free(p->old);
-	free(p->left_empty);
+	strs_clear(&p->unchecked);
+	strs_clear(&p->unchecked_on);
 	free(p->why);
 	*p = (struct volume_plan){ 0 };
 }
@@ -386,8 +474,6 @@ static char *note_of(const struct ask *a, bool binds)
 	bool again = last && streq(last->node.s, node);
 	if (here && (here->shared || strs_has(&here->services, a->c->service->spec.name)))
 		return NULL;
-	if (here && here->old && !here->empty)
-		return again ? NULL : xasprintf("volume %s on %s is an old copy", a->name, host);
 	bool empty = !again && !(here && md_volume_copy_has_data(here));
 	const char *other = empty || binds ? other_holder(a, empty) : NULL;
 	const char *unknown = !other && empty && binds ? unknown_holder(a) : NULL;
@@ -429,7 +515,7 @@ static bool stays_in_use(const struct store_tx *tx, const struct md_task *t, con
 	return false;
 }
 
-void volume_plan_take(struct store_tx *tx, const struct md_service *s, const struct md_task *t)
+void volume_plan_take(struct store_tx *tx, const struct md_service *s, const struct md_task *t, bool planned)
 {
 	const struct md_node *n = node_of(tx, t->node.s);
 	struct md_volume_uses u;
@@ -440,9 +526,25 @@ void volume_plan_take(struct store_tx *tx, const struct md_service *s, const str
 		const struct md_volume_copy *bound = md_volume_copy_of(v, s->spec.name),
 					    *here = md_volume_copy_on(v, t->node.s);
 		if (!u.use.v[i].own || u.use.v[i].affinity == MD_AFFINITY_NONE ||
-		    (here && (here == bound || here->shared)) || (bound && stays_in_use(tx, t, name, bound->node.s)))
+		    (here && (here == bound || here->shared || here->old)) ||
+		    (bound && stays_in_use(tx, t, name, bound->node.s)))
 			continue;
-		volume_bind(volume_edit(tx, name), s->spec.name, n);
+		bool binds = bound && !bound->shared && u.use.v[i].affinity == MD_AFFINITY_REQUIRED;
+		if (planned || (!binds && !generations_awaited(store_tx_base(tx), v, &t->spec)))
+			volume_bind(tx, name, s->spec.name, n);
 	}
 	md_volume_uses_fini(&u);
+}
+
+void volume_plan_expect(const struct store_tx *tx, struct md_task *t)
+{
+	CLEAN_STRS struct str_list names = { 0 };
+	sch_list_clear(&md_stamp_schema, &t->copies);
+	if (store_level(store_tx_base(tx)) >= MD_STAMPS_LEVEL)
+		md_task_volumes(t, false, &names);
+	for (size_t i = 0; i < names.n; i++) {
+		const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, names.v[i]), t->node.s);
+		if (c && !c->shared)
+			volume_stamp_add(&t->copies, store_tx_base(tx), names.v[i], c);
+	}
 }

@@ -13,12 +13,15 @@ struct volume_plan {
 	struct str_list volumes; /* the volumes that bind it to node */
 	char *from;              /* the hostname of node, if commands must name it because several copies are in use */
 	char *hostname;          /* of node */
-	struct str_list avoid;   /* ids of nodes with an old copy */
+	struct str_list avoid;   /* ids of nodes with an old or missing copy */
 	char *old;               /* the volume of the first of them */
 	struct str_list prefer;  /* ids of nodes with a copy, the best first */
 	node_id last;            /* the node of the slot's last task, if a volume makes it the first choice */
-	char *left_empty;        /* a volume that does not bind the task only because its last report says empty */
-	char *why;               /* no node will do */
+	bool bound;              /* its service, or one of its pod, is bound to a copy on node */
+	/* The volumes with a copy that binds no task because a report says empty, and whose nodes have to look again. */
+	struct str_list unchecked;
+	struct str_list unchecked_on; /* those nodes */
+	char *why;                    /* no node will do */
 };
 
 /* A task to be placed, with the earlier tasks of its service, oldest first. They may be limited to those of its slot. */
@@ -38,5 +41,12 @@ char *volume_plan_why_avoided(const struct volume_plan *p, const struct store_tx
 
 /* What the user should know if the task starts on its node: NULL, or a text that the caller frees. */
 char *volume_plan_note(const struct store_tx *tx, const struct volume_claim *c);
-/* Binds the service to the copies on the task's node, for the volumes that no other slot has. */
-void volume_plan_take(struct store_tx *tx, const struct md_service *s, const struct md_task *t);
+/* Has the nodes look at the unchecked copies, by a new generation that the task notes. */
+void volume_plan_check(const struct volume_plan *p, struct store_tx *tx, struct md_task *t);
+/*
+ * Binds the service to the copies on the task's node, for the volumes that no other slot has. planned: the task has just
+ * got its node by a plan; otherwise the service leaves no copy that binds it.
+ */
+void volume_plan_take(struct store_tx *tx, const struct md_service *s, const struct md_task *t, bool planned);
+/* Names in the task the copies that its node must have. */
+void volume_plan_expect(const struct store_tx *tx, struct md_task *t);

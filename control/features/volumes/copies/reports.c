@@ -1,10 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/copies/reports.h"
 
+#include <sys/param.h>
+
 #include "base/mem.h"
-#include "control/features/volumes/copies/copies.h"
+#include "control/features/volumes/copies/generations.h"
+#include "control/model/standby.h"
 
 #define CHANGES_MAX 1000 /* copies that one transaction changes; a report is never split */
+#define NUMBERS_MAX 1024
+#define SERVICES_MAX 256
+#define GENERATION_MAX (1ull << 53)
 #define SIZE_STEP (1 << 20)
 #define REMOVED_SERVICES_MAX 4 /* names of removed services that a copy keeps */
 
@@ -15,11 +21,18 @@ struct report {
 	int64_t due; /* when to compare it with the store; 0: now */
 };
 
+/* A report whose node waits until it is stored. */
+struct question {
+	node_id node;
+	uint64_t number;
+};
+
 struct volume_reports {
 	struct map nodes; /* id -> struct report */
 	int64_t due;      /* the earliest of the reports' */
 	int64_t now;      /* of the last call */
 	bool sweep;
+	struct VEC(struct question) questions;
 };
 
 struct volume_reports *volume_reports_new(void)
@@ -42,6 +55,7 @@ static void report_free(struct report *p)
 void volume_reports_free(struct volume_reports *r)
 {
 	map_fini_with(&r->nodes, report_free);
+	vec_fini(&r->questions);
 	free(r);
 }
 
@@ -51,23 +65,42 @@ static bool is_name(const char *s)
 	return n && n <= 255 && strspn(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-") == n;
 }
 
+static void add_names(struct str_list *to, const struct str_list *names, size_t max)
+{
+	for (size_t i = 0; i < names->n && i < max; i++)
+		if (is_name(names->v[i]))
+			strs_add_once(to, names->v[i]);
+}
+
+static struct wire_volume *checked_copy(const struct wire_volume *said)
+{
+	struct wire_volume w = *said;
+	w.size = MAX(w.size, -1);
+	w.used = MAX(w.used, 0);
+	w.every_ns = w.every_ns < NS_PER_SEC ? 0 : MIN(w.every_ns, MD_STANDBY_EVERY_MAX);
+	w.taken_at = MAX(w.taken_at, 0);
+	w.driver = w.driver && strlen(w.driver) <= 255 ? w.driver : NULL;
+	w.stamp.generation = MIN(w.stamp.generation, GENERATION_MAX);
+	w.containers = w.stamp.services = (struct str_list){ 0 };
+	struct wire_volume *kept = sch_dup(&wire_volume_schema, &w);
+	add_names(&kept->containers, &said->containers, WIRE_VOLUME_CONTAINERS_MAX);
+	add_names(&kept->stamp.services, &said->stamp.services, SERVICES_MAX);
+	return kept;
+}
+
 void volume_reports_put(struct volume_reports *r, const char *node, const struct wire_volumes *report)
 {
 	struct report *p = XNEW(struct report);
 	p->partial = report->partial || report->volumes.n > WIRE_VOLUMES_MAX;
 	for (size_t i = 0; i < report->volumes.n && i < WIRE_VOLUMES_MAX; i++) {
-		struct wire_volume w = report->volumes.v[i];
-		if (!is_name(w.name))
-			continue;
-		w.size = w.size < 0 ? -1 : w.size;
-		w.containers = (struct str_list){ 0 };
-		struct wire_volume *kept = sch_dup(&wire_volume_schema, &w);
-		const struct str_list *names = &report->volumes.v[i].containers;
-		for (size_t k = 0; k < names->n && k < WIRE_VOLUME_CONTAINERS_MAX; k++)
-			if (is_name(names->v[k]))
-				strs_add(&kept->containers, names->v[k]);
-		sch_free(&wire_volume_schema, map_put(&p->volumes, w.name, kept));
+		const struct wire_volume *w = &report->volumes.v[i];
+		if (is_name(w->name))
+			sch_free(&wire_volume_schema, map_put(&p->volumes, w->name, checked_copy(w)));
 	}
+	struct question q = { .number = report->number };
+	mesh_id_set(q.node.s, node);
+	if (q.number && r->questions.len < NUMBERS_MAX)
+		vec_push(&r->questions, q);
 	struct report *last = map_put(&r->nodes, node, p);
 	p->shrunk = !last || last->shrunk || last->partial;
 	if (last)
@@ -75,6 +108,19 @@ void volume_reports_put(struct volume_reports *r, const char *node, const struct
 			p->shrunk = p->shrunk || !map_has(&p->volumes, e->key);
 	report_free(last);
 	r->due = 0;
+}
+
+void volume_reports_confirm(struct volume_reports *r, void (*fn)(void *arg, const char *node, uint64_t number),
+                            void *arg)
+{
+	for (size_t i = r->questions.len; i-- > 0;) {
+		const struct question q = r->questions.data[i];
+		const struct report *p = map_get(&r->nodes, q.node.s);
+		if (p && !p->due && r->due != INT64_MAX)
+			continue;
+		vec_remove(&r->questions, i);
+		fn(arg, q.node.s, q.number);
+	}
 }
 
 void volume_reports_sweep(struct volume_reports *r)
@@ -97,15 +143,34 @@ bool volume_reports_pending(const struct volume_reports *r)
 
 /* ---- what a node lists ---- */
 
-/* When the report of a copy is to be stored; INT64_MAX: it has nothing new. */
-static int64_t store_time(const struct md_volume_copy *c, const struct wire_volume *w, const struct md_node *n,
-                          int64_t now)
+static bool has_stamps(const struct store_tx *tx)
 {
+	return store_level(store_tx_base(tx)) >= MD_STAMPS_LEVEL;
+}
+
+static bool is_news(const struct md_volume_copy *c, const struct wire_volume *w, const struct md_node *n)
+{
+	return c->missing || (c->on_disk != w->stamp.generation && n->description.level >= MD_STAMPS_LEVEL) ||
+	       c->taken_at != w->taken_at || c->every_ns != w->every_ns || c->failover != w->failover ||
+	       c->anonymous != w->anonymous || (!c->used && w->used && w->size >= 0);
+}
+
+/* When the report of a copy is to be stored; INT64_MAX: it has nothing new. */
+static int64_t store_time(const struct store_tx *tx, const struct wire_volume *w, const struct md_node *n)
+{
+	const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, w->name), n->meta.id);
+	int64_t now = store_tx_now(tx);
+	if (w->missing)
+		return has_stamps(tx) && !(c && c->missing) ? now : INT64_MAX;
+	if (c && has_stamps(tx) && is_news(c, w, n))
+		return now;
 	if (!c || !c->reported || (c->empty && !w->empty) || c->shared != w->shared || c->created_at != w->created_at ||
 	    !streq(c->hostname, n->description.hostname) || (c->size < 0 && w->size >= 0))
 		return now;
 	int64_t last = c->stored_at > now ? now - VOLUME_STORE_LATE : c->stored_at;
 	int64_t change = w->size < 0 ? 0 : llabs(w->size - c->size);
+	if (w->size >= 0 && has_stamps(tx))
+		change = MAX(change, llabs(w->used - c->used));
 	if (change >= SIZE_STEP && w->size / 2 >= c->size)
 		return now;
 	if ((change >= SIZE_STEP && change >= c->size / 8) || c->empty != w->empty ||
@@ -139,6 +204,19 @@ static void store_copy(struct store_tx *tx, const struct wire_volume *w, const s
 	struct md_volume_copy *c = volume_copy_add(v, n);
 	c->reported = true;
 	c->empty = w->empty;
+	c->missing = w->missing;
+	if (w->missing)
+		return;
+	if (has_stamps(tx) && n->description.level >= MD_STAMPS_LEVEL)
+		generations_merge(tx, v, c, w);
+	if (has_stamps(tx)) {
+		c->anonymous = w->anonymous;
+		c->taken_at = w->taken_at;
+		c->every_ns = w->every_ns;
+		c->failover = w->failover;
+		c->used = w->size >= 0 ? w->used : c->used;
+		str_set(&c->driver, w->driver);
+	}
 	c->shared = w->shared;
 	c->created_at = w->created_at;
 	c->stored_at = store_tx_now(tx);
@@ -160,9 +238,9 @@ static size_t store_report(struct store_tx *tx, struct report *p, const char *no
 	p->due = INT64_MAX;
 	MAP_FOREACH(&p->volumes, e) {
 		const struct wire_volume *w = e->value;
-		if (w->anonymous && !md_volume_copy_on(volume_get(tx, w->name), node))
+		if (w->anonymous && !volume_get(tx, w->name))
 			continue;
-		int64_t at = store_time(md_volume_copy_on(volume_get(tx, w->name), node), w, n, now);
+		int64_t at = store_time(tx, w, n);
 		if (at > now) {
 			p->due = at < p->due ? at : p->due;
 			continue;
@@ -170,20 +248,15 @@ static size_t store_report(struct store_tx *tx, struct report *p, const char *no
 		store_copy(tx, w, n);
 		changed++;
 	}
-	if (!n->volumes_known)
-		((struct md_node *)store_tx_edit(tx, STORE_NODE, node))->volumes_known = true;
+	if (!n->volumes_known) {
+		struct md_node *e = store_tx_edit(tx, STORE_NODE, node);
+		e->volumes_known = true;
+		e->lost_manager = false;
+	}
 	return changed;
 }
 
 /* ---- what a node does not list ---- */
-
-static size_t existing_services(const struct store *s, const struct md_volume_copy *c)
-{
-	size_t n = 0;
-	for (size_t i = 0; i < c->services.n; i++)
-		n += store_by_name(s, STORE_SERVICE, c->services.v[i]) != NULL;
-	return n;
-}
 
 /* p: the node's report, NULL if it is not to be compared now. */
 static bool is_gone(const struct store_tx *tx, const struct md_volume *v, const struct md_volume_copy *c,
@@ -191,12 +264,26 @@ static bool is_gone(const struct store_tx *tx, const struct md_volume *v, const 
 {
 	const struct store *s = store_tx_base(tx);
 	if (!store_tx_get(tx, STORE_NODE, c->node.s))
-		return !existing_services(s, c);
+		return !volume_bound_services(s, c);
 	if (!p || (p->partial && (c->services.n || c->old)) || map_has(&p->volumes, v->name) ||
-	    volume_user(s, v->name, c->node.s))
+	    (!c->on_disk && !c->missing && volume_user(s, v->name, c->node.s)))
 		return false;
 	/* A service may be bound to a node before the node has the volume. */
-	return c->reported || !existing_services(s, c);
+	return c->reported || (!volume_bound_services(s, c) && !c->refresh_ns);
+}
+
+/* Only a node that has stamped a copy can tell its removal from its loss. */
+static void drop(struct store_tx *tx, const struct md_volume *v, const struct md_volume_copy *c)
+{
+	node_id node = c->node;
+	if (!has_stamps(tx) || c->on_disk || !c->created_at || c->shared || c->anonymous ||
+	    !volume_bound_services(store_tx_base(tx), c)) {
+		volume_copy_drop(tx, volume_edit(tx, v->name), node.s);
+	} else if (!c->missing) {
+		struct md_volume_copy *e = volume_copy_edit(volume_edit(tx, v->name), node.s);
+		e->missing = true;
+		e->empty = false;
+	}
 }
 
 /* Services that are created under ever new names must not fill the list. The oldest names go first. */
@@ -204,7 +291,7 @@ static void trim_services(struct store_tx *tx, const char *volume, size_t copy)
 {
 	const struct store *s = store_tx_base(tx);
 	const struct md_volume_copy *c = &volume_get(tx, volume)->copies.v[copy];
-	size_t removed = c->services.n - existing_services(s, c), kept = 0;
+	size_t removed = c->services.n - volume_bound_services(s, c), kept = 0;
 	if (removed <= REMOVED_SERVICES_MAX)
 		return;
 	struct str_list *names = &volume_edit(tx, volume)->copies.v[copy].services;
@@ -227,7 +314,7 @@ static void drop_gone(struct store_tx *tx, const struct map *compared, bool swee
 			node_id node = v->copies.v[i].node;
 			const struct report *p = map_get(compared, node.s);
 			if ((p || sweep) && is_gone(tx, v, &v->copies.v[i], p))
-				volume_copy_drop(tx, volume_edit(tx, stored->name), node.s);
+				drop(tx, v, &v->copies.v[i]);
 			else if (sweep)
 				trim_services(tx, stored->name, i);
 		}
@@ -247,6 +334,9 @@ int64_t volume_reports_store(struct volume_reports *r, struct store_tx *tx)
 	CLEAN_MAP struct map compared = { 0 };
 	size_t changed = 0;
 	r->due = INT64_MAX;
+	if (r->sweep && has_stamps(tx))
+		STORE_EACH(store_tx_base(tx), STORE_VOLUME, struct md_volume, v)
+			generations_migrate(tx, v->name);
 	MAP_FOREACH(&r->nodes, e) {
 		struct report *p = e->value;
 		if (!store_tx_get(tx, STORE_NODE, e->key)) {

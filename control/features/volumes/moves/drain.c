@@ -1,36 +1,28 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * A drained node's data goes to other nodes: each group of volumes to which a service is bound. A node that only shuts down
- * keeps its data. If no node can take a group, its tasks stop and wait, and it moves when one can.
- */
+#include "control/features/volumes/moves/drain.h"
+
 #include "base/mem.h"
 #include "control/features/volumes/copies/copies.h"
-#include "control/features/volumes/moves/mover.h"
 #include "control/features/volumes/moves/requests.h"
+#include "control/manager/orchestrator/orchestrator.h"
 #include "control/manager/orchestrator/pods.h"
 
-#define NEW_MAX 200 /* moves that one step begins; the tasks of further ones stop, and wait for their data */
-#define FAILURES 5  /* in a row, after which another target is tried */
+#define NEW_MAX 200 /* moves that one step begins */
+#define REASONS_MAX 3
+#define FAILURES 5 /* in a row, after which another target is tried */
 
 /* The groups that this step has sent somewhere. Each takes its room in the scheduler until the step's successors do. */
 struct plan {
 	struct mover *mv;
 	struct VEC(struct mover_id) sums;
+	drain_plan_fn tell; /* NULL: it is no dry run */
+	void *arg;
+	struct str_list reasons; /* for a dry run: why the last group found no node */
 };
 
 static bool is_drained(const struct md_node *n)
 {
 	return n && n->spec.availability == MD_AVAIL_DRAIN;
-}
-
-static bool is_moving(const struct mover *mv, const char *volume)
-{
-	for (size_t i = 0; i < mv->ids.len; i++) {
-		const struct md_move *m = mover_move(mv, i);
-		if (md_move_open(m) && strs_has(&m->volumes, volume))
-			return true;
-	}
-	return false;
 }
 
 /* A task that needs what all tasks of the group need. */
@@ -82,30 +74,55 @@ static bool has_room(struct mover *mv, struct md_task *sum, const struct md_node
 	return sched_confirm(mv->orch->sched, sum) == SCHED_OK;
 }
 
-static bool has_space(const struct mover *mv, const struct move_group *g, const struct md_node *n)
+static int check_space(const struct mover *mv, const struct move_group *g, const struct md_node *n,
+                       struct mesh_err *err)
 {
 	int64_t arriving = 0;
 	for (size_t i = 0; i < mv->ids.len; i++)
 		arriving += move_arriving(mv->tx, mover_move(mv, i), n->meta.id);
-	return !move_group_space(g, mv->tx, n, arriving, NULL);
+	return move_group_space(g, mv->tx, n, arriving, err);
+}
+
+static void note_reason(struct plan *p, const char *text)
+{
+	if (p->tell && p->reasons.n <= REASONS_MAX)
+		strs_add(&p->reasons, p->reasons.n < REASONS_MAX ? text : "...");
+}
+
+static void note_no_room(struct plan *p, const struct md_task *sum, const struct md_node *n)
+{
+	char text[SCHED_TEXT_MAX], detail[SCHED_TEXT_MAX];
+	sched_explain(p->mv->orch->sched, sum, text, detail);
+	CLEAN_FREE char *reason =
+		xasprintf("node %s does not take the tasks: %s", md_node_name(n), *detail ? detail : text);
+	note_reason(p, reason);
 }
 
 /* The best node for the group other than `except`, or NULL. */
 static const struct md_node *choose(struct plan *p, const struct move_group *g, const char *except)
 {
 	struct mover *mv = p->mv;
-	if (!g->slots.len || move_group_check(g, mv->tx, NULL))
+	struct mesh_err err = { 0 };
+	if (!g->slots.len || move_check_source(mv->tx, g, &err)) {
+		note_reason(p, err.msg);
 		return NULL;
+	}
 	struct md_task *sum = sum_of(mv, g);
 	const struct md_node *best = NULL;
 	struct load least = { 0 };
 	STORE_EACH(mv->s, STORE_NODE, struct md_node, n) {
-		if (streq(n->meta.id, except) || move_group_fits(g, mv->tx, n, NULL) || !has_space(mv, g, n))
+		if (streq(n->meta.id, except))
 			continue;
+		if (move_group_fits(g, mv->tx, n, &err) || check_space(mv, g, n, &err)) {
+			note_reason(p, err.msg);
+			continue;
+		}
 		struct load l = load_of(mv, sum, n);
 		if ((!best || is_less(&l, &least)) && has_room(mv, sum, n)) {
 			best = n;
 			least = l;
+		} else if (!best && p->tell) {
+			note_no_room(p, sum, n);
 		}
 		sched_task_del(mv->orch->sched, sum->meta.id);
 	}
@@ -153,18 +170,22 @@ static void review(struct plan *p, const struct md_move *m)
 static void leave(struct plan *p, const struct md_node *from, const char *volume, struct map *seen)
 {
 	struct mover *mv = p->mv;
-	CLEAN_STRS struct str_list one = { 0 };
+	CLEAN_BUF struct buf why = { 0 };
 	struct move_group g;
-	bool moving = false;
-	strs_add(&one, volume);
-	move_group_init(&g, mv->tx, from->meta.id, &one);
+	const struct md_move *moving = NULL;
+	move_group_of(&g, mv->tx, from->meta.id, volume);
 	for (size_t i = 0; i < g.volumes.n; i++) {
 		map_put(seen, g.volumes.v[i], mv);
-		moving = moving || is_moving(mv, g.volumes.v[i]);
+		moving = moving ? moving : mover_moving(mv, g.volumes.v[i]);
 	}
-	const struct md_node *to = moving ? NULL : choose(p, &g, from->meta.id);
-	if (to)
+	const struct md_node *to = moving ? store_get(mv->s, STORE_NODE, moving->to.s) : choose(p, &g, from->meta.id);
+	if (to && !moving)
 		begin(mv, &g, to);
+	strs_put(&why, &p->reasons, "; ");
+	if (p->tell && g.slots.len)
+		p->tell(p->arg, &g, move_bytes(mv->tx, &g.volumes, from->meta.id), to,
+		        why.len ? buf_str(&why) : "there is no other node");
+	strs_clear(&p->reasons);
 	move_group_fini(&g);
 }
 
@@ -174,10 +195,11 @@ static void drain_node(struct plan *p, const struct md_node *n)
 	CLEAN_MAP struct map seen = { 0 };
 	STORE_EACH(mv->s, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *c = md_volume_copy_on(v, n->meta.id);
-		if (!c || !c->services.n || c->shared || map_has(&seen, v->name) || p->sums.len >= NEW_MAX)
+		if (!c || !c->services.n || c->shared || map_has(&seen, v->name) ||
+		    (p->sums.len >= NEW_MAX && !p->tell))
 			continue;
 		/* A task that was sent there may have failed before it made the volume. */
-		if ((c->reported || volume_user(mv->s, v->name, n->meta.id)) && !is_moving(mv, v->name))
+		if ((c->reported || volume_user(mv->s, v->name, n->meta.id)) && (p->tell || !mover_moving(mv, v->name)))
 			leave(p, n, v->name, &seen);
 	}
 }
@@ -196,5 +218,25 @@ void drain_decide(struct mover *mv)
 				drain_node(&p, n);
 	for (size_t i = 0; i < p.sums.len; i++)
 		sched_task_del(mv->orch->sched, p.sums.data[i].s);
+	vec_fini(&p.sums);
+}
+
+void drain_plan(const struct store *s, const struct md_node *n, int64_t now, drain_plan_fn fn, void *arg)
+{
+	struct mesh_rng rng;
+	mesh_rng_seed(&rng, (uint64_t)now);
+	struct orch orch = { .rng = &rng, .sched = sched_new(&rng) };
+	struct mover mv = { .orch = &orch };
+	struct plan p = { .mv = &mv, .tell = fn, .arg = arg };
+	sched_encrypted_by(orch.sched, orch_network_encrypted, (void *)(uintptr_t)s);
+	STORE_EACH(s, STORE_NODE, struct md_node, node)
+		sched_node_put(orch.sched, node);
+	STORE_EACH(s, STORE_TASK, struct md_task, t)
+		sched_task_put(orch.sched, t);
+	mover_begin(&mv, store_tx_new(s, now));
+	drain_node(&p, n);
+	store_tx_free(mv.tx);
+	mover_fini(&mv);
+	sched_free(orch.sched);
 	vec_fini(&p.sums);
 }

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/moves/group.h"
 
+#include <sys/param.h>
+
 #include "base/mem.h"
-#include "control/features/volumes/copies/copies.h"
+#include "control/features/volumes/copies/generations.h"
 #include "control/manager/scheduler/scheduler.h"
 #include "control/model/pod.h"
 
@@ -19,12 +21,18 @@ const struct md_move *move_of(const struct store *s, const char *volume, const c
 	return NULL;
 }
 
+/* Callers add these up, so they are limited. An earlier release reports only the size of the files. */
+static int64_t bytes_of(const struct md_volume_copy *c)
+{
+	return c ? MIN(c->used ? c->used : MAX(c->size, 0), INT64_MAX >> 16) : 0;
+}
+
 int64_t move_bytes(const struct store_tx *tx, const struct str_list *volumes, const char *node)
 {
 	int64_t sum = 0;
 	for (size_t i = 0; i < volumes->n; i++) {
 		const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, volumes->v[i]), node);
-		if (c && c->size > 0 && __builtin_add_overflow(sum, c->size, &sum))
+		if (__builtin_add_overflow(sum, bytes_of(c), &sum))
 			return INT64_MAX;
 	}
 	return sum;
@@ -42,14 +50,14 @@ static bool binds_any(struct md_volume_uses *u, const struct str_list *volumes)
 	return any;
 }
 
-bool move_binds(const struct store *s, const struct md_move *m, const struct md_task *t)
+bool move_binds(const struct store *s, const struct str_list *volumes, const struct md_task *t)
 {
 	const struct md_service *own = store_get(s, STORE_SERVICE, t->service.s);
 	struct md_volume_uses u;
 	if (!own || is_global(own))
 		return false;
 	md_task_volume_uses(own, t, &u);
-	if (binds_any(&u, &m->volumes))
+	if (binds_any(&u, volumes))
 		return true;
 	if (!md_pod_name(&t->service_labels))
 		return false;
@@ -57,7 +65,7 @@ bool move_binds(const struct store *s, const struct md_move *m, const struct md_
 		if (mate == own || !md_pod_same(&mate->spec.labels, &t->service_labels))
 			continue;
 		md_volume_uses(mate, t->slot, &u);
-		if (binds_any(&u, &m->volumes) && (t->slot == 1 || t->slot <= md_service_wanted(mate)))
+		if (binds_any(&u, volumes) && (t->slot == 1 || t->slot <= md_service_wanted(mate)))
 			return true;
 	}
 	return false;
@@ -70,7 +78,7 @@ bool move_takes(const struct store *s, const struct md_move *m, const struct md_
 	for (size_t i = 0; i < m->volumes.n; i++)
 		if (md_task_mounts(t, m->volumes.v[i], false))
 			return true;
-	return md_pod_name(&t->service_labels) && move_binds(s, m, t);
+	return md_pod_name(&t->service_labels) && move_binds(s, &m->volumes, t);
 }
 
 /* ---- the group ---- */
@@ -160,6 +168,13 @@ void move_group_init(struct move_group *g, const struct store_tx *tx, const char
 		add_users(g, tx, g->volumes.v[i]);
 }
 
+void move_group_of(struct move_group *g, const struct store_tx *tx, const char *from, const char *volume)
+{
+	CLEAN_STRS struct str_list one = { 0 };
+	strs_add(&one, volume);
+	move_group_init(g, tx, from, &one);
+}
+
 void move_group_fini(struct move_group *g)
 {
 	strs_clear(&g->volumes);
@@ -189,11 +204,22 @@ int move_group_check(const struct move_group *g, const struct store_tx *tx, stru
 	if (!from)
 		return mesh_fail(err, MESH_E_CONFLICT, "the node that has it was removed from the swarm");
 	const char *host = from->description.hostname;
-	if (from->description.level < MD_MOVES_LEVEL)
-		return mesh_fail(err, MESH_E_CONFLICT, "node %s runs a version that cannot move volumes: upgrade it",
-		                 host);
+	if (store_level(store_tx_base(tx)) < MD_STAMPS_LEVEL)
+		return mesh_fail(err, MESH_E_CONFLICT, "volumes can move when all managers run this version");
+	if (from->description.level < MD_STAMPS_LEVEL)
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "node %s runs a version that cannot check copies of volumes: upgrade it", host);
 	for (size_t i = 0; i < g->volumes.n; i++) {
 		const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, g->volumes.v[i]), g->from.s);
+		const struct md_node *late =
+			generations_awaited(store_tx_base(tx), volume_get(tx, g->volumes.v[i]), NULL);
+		if (late)
+			return mesh_fail(err, MESH_E_CONFLICT,
+			                 "the swarm was restored, and %s has not reported its volumes since",
+			                 md_node_name(late));
+		if (c && c->missing)
+			return mesh_fail(err, MESH_E_CONFLICT, "%s is missing from the disk of %s", g->volumes.v[i],
+			                 host);
 		if (c && c->shared)
 			return mesh_fail(err, MESH_E_CONFLICT,
 			                 "the data of %s is on a server or in memory, not on the disks of %s",
@@ -207,12 +233,31 @@ int move_group_check(const struct move_group *g, const struct store_tx *tx, stru
 	return 0;
 }
 
+static bool is_earlier_state(const struct md_volume_copy *c, const struct md_volume_copy *of)
+{
+	return c && of && (c->moved || c->standby) && !c->missing && (c->created_at == of->created_at || !of->reported);
+}
+
+int64_t move_group_reused(const struct move_group *g, const struct store_tx *tx, const char *node)
+{
+	int64_t sum = 0;
+	for (size_t i = 0; i < g->volumes.n; i++) {
+		const struct md_volume *v = volume_get(tx, g->volumes.v[i]);
+		if (is_earlier_state(md_volume_copy_on(v, node), md_volume_copy_on(v, g->from.s)))
+			sum += bytes_of(md_volume_copy_on(v, node));
+	}
+	return sum;
+}
+
 /* A move replaces the copy on its target, so that must be empty or an earlier state of the same data. */
-static int check_copy(const struct md_volume *v, const struct md_node *to, struct mesh_err *err)
+static int check_copy(const struct md_volume *v, const char *from, const struct md_node *to, struct mesh_err *err)
 {
 	const struct md_volume_copy *c = md_volume_copy_on(v, to->meta.id);
-	if (!c || (c->old && c->moved) || (!c->shared && !md_volume_copy_has_data(c)))
+	if (!c || is_earlier_state(c, md_volume_copy_on(v, from)) || (!c->shared && !md_volume_copy_has_data(c)))
 		return 0;
+	if (c->missing)
+		return mesh_fail(err, MESH_E_CONFLICT, "node %s has lost its volume %s: is its disk mounted?",
+		                 to->description.hostname, v->name);
 	if (c->services.n)
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "node %s has a volume %s of its own, which belongs to service %s",
@@ -232,9 +277,9 @@ int move_group_fits(const struct move_group *g, const struct store_tx *tx, const
 	if (md_node_available(to) != MD_AVAIL_ACTIVE)
 		return mesh_fail(err, MESH_E_CONFLICT, "node %s takes no tasks: its availability is %s", host,
 		                 md_availability_names.names[md_node_available(to)]);
-	if (to->description.level < MD_MOVES_LEVEL)
-		return mesh_fail(err, MESH_E_CONFLICT, "node %s runs a version that cannot move volumes: upgrade it",
-		                 host);
+	if (to->description.level < MD_STAMPS_LEVEL)
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "node %s runs a version that cannot check copies of volumes: upgrade it", host);
 	if (!to->volumes_known)
 		return mesh_fail(err, MESH_E_CONFLICT, "node %s has not listed its volumes yet", host);
 	for (size_t i = 0; i < g->slots.len; i++) {
@@ -246,7 +291,7 @@ int move_group_fits(const struct move_group *g, const struct store_tx *tx, const
 	}
 	int rc = 0;
 	for (size_t i = 0; i < g->volumes.n && !rc; i++)
-		rc = check_copy(volume_get(tx, g->volumes.v[i]), to, err);
+		rc = check_copy(volume_get(tx, g->volumes.v[i]), g->from.s, to, err);
 	return rc;
 }
 
@@ -254,7 +299,8 @@ int move_group_space(const struct move_group *g, const struct store_tx *tx, cons
                      struct mesh_err *err)
 {
 	const struct md_node_description *d = &to->description;
-	double needed = (double)move_bytes(tx, &g->volumes, g->from.s), room = (double)d->disk_free - (double)arriving;
+	double needed = (double)(move_bytes(tx, &g->volumes, g->from.s) - move_group_reused(g, tx, to->meta.id));
+	double room = (double)d->disk_free - (double)arriving;
 	if (d->disk)
 		return mesh_fail(err, MESH_E_CONFLICT, "the disk of node %s is nearly full", d->hostname);
 	if (d->disk_free && needed > room)

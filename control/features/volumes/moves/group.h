@@ -21,6 +21,7 @@ struct move_group {
 
 /* The group of these volumes' copies on a node. */
 void move_group_init(struct move_group *g, const struct store_tx *tx, const char *from, const struct str_list *volumes);
+void move_group_of(struct move_group *g, const struct store_tx *tx, const char *from, const char *volume);
 void move_group_fini(struct move_group *g);
 /* MESH_E_CONFLICT: it can go nowhere. */
 int move_group_check(const struct move_group *g, const struct store_tx *tx, struct mesh_err *err) MESH_MUST_CHECK;
@@ -33,14 +34,16 @@ int move_group_fits(const struct move_group *g, const struct store_tx *tx, const
 /* MESH_E_CONFLICT: the node's disk has no room for it beside the bytes that are arriving from other moves. */
 int move_group_space(const struct move_group *g, const struct store_tx *tx, const struct md_node *to, int64_t arriving,
                      struct mesh_err *err) MESH_MUST_CHECK;
+/* Bytes of the node's copies that are earlier states of the group's volumes. A move begins with these. */
+int64_t move_group_reused(const struct move_group *g, const struct store_tx *tx, const char *node);
 /* Bytes that a move, which may be NULL, has yet to bring to a node. */
 int64_t move_arriving(const struct store_tx *tx, const struct md_move *m, const char *node);
 
 /* Does the task mount one of the volumes, or belong to a pod whose slot is bound to one? Its node does not matter. */
 bool move_takes(const struct store *s, const struct md_move *m, const struct md_task *t);
 /* Is the task's slot, or its pod's, bound to one of the volumes? Such a task can only run where they are. */
-bool move_binds(const struct store *s, const struct md_move *m, const struct md_task *t);
+bool move_binds(const struct store *s, const struct str_list *volumes, const struct md_task *t);
 /* The open move of a volume away from a node, or NULL. from NULL: from any node. */
 const struct md_move *move_of(const struct store *s, const char *volume, const char *from);
-/* Bytes of the volumes' copies on a node, as far as they are measured. */
+/* Bytes in the blocks of the volumes' copies on a node, as far as they are measured. */
 int64_t move_bytes(const struct store_tx *tx, const struct str_list *volumes, const char *node);

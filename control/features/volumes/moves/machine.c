@@ -17,7 +17,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "control/features/volumes/copies/copies.h"
+#include "control/features/volumes/copies/plan.h"
 #include "control/features/volumes/moves/mover.h"
 #include "control/features/volumes/moves/requests.h"
 #include "control/manager/orchestrator/edit.h"
@@ -89,6 +89,9 @@ static void pass_begin(struct run *r)
 {
 	struct md_move *m = edit(r);
 	m->pass++;
+	for (size_t i = 0; i < m->volumes.n; i++)
+		m->generation = MAX(m->generation + !!m->generation,
+		                    volume_next_generation(r->mv->tx, volume_get(r->mv->tx, m->volumes.v[i])));
 	m->passed = false;
 	m->since = r->mv->now;
 	m->sent_before = m->sent_bytes;
@@ -140,6 +143,18 @@ static const struct md_node *absent_node(const struct run *r)
 
 enum outcome { PASS_RUNS, PASS_FAILED, PASS_DONE };
 
+/* Has the target found the copies of the last pass on its disk? */
+static bool has_arrived(const struct run *r)
+{
+	for (size_t i = 0; i < r->m->volumes.n; i++) {
+		const struct md_volume_copy *c =
+			md_volume_copy_on(volume_get(r->mv->tx, r->m->volumes.v[i]), r->m->to.s);
+		if (!c || c->missing || !c->on_disk || c->on_disk != r->m->generation)
+			return false;
+	}
+	return true;
+}
+
 /* Stores the target's report about the pass that runs. A leader counts silence from when it first looked. */
 static enum outcome pass_follow(struct run *r, int64_t silent_ns)
 {
@@ -160,7 +175,7 @@ static enum outcome pass_follow(struct run *r, int64_t silent_ns)
 		m->done_bytes = said->done_bytes;
 		m->sent_bytes = said->sent_bytes;
 	}
-	bool ended = said && (said->done || said->error);
+	bool ended = said && (said->error || (said->done && (r->m->state != MD_MOVE_FINISHING || has_arrived(r))));
 	if (!ended && !is_due(r, (h->at > r->m->since ? h->at : r->m->since) + silent_ns))
 		return PASS_RUNS;
 	struct md_move *m = edit(r);
@@ -280,6 +295,8 @@ static void prepare_successors(struct run *r)
 		if (s && !next && is_due(r, r->m->retry_at)) {
 			struct md_task *made = orch_new_task(r->mv->orch, s, t->slot, r->m->to.s, MD_TASK_READY);
 			mesh_id_set(made->move, r->m->meta.id);
+			for (size_t k = 0; k < r->m->volumes.n && store_level(r->mv->s) >= MD_STAMPS_LEVEL; k++)
+				LIST_ADD(&made->copies)->name = xstrdup(r->m->volumes.v[k]);
 			vec_push(&r->successors, next = made);
 		}
 		if (!s || (next && next->status.state >= MD_TASK_READY))
@@ -312,7 +329,7 @@ static bool group_is_whole(struct run *r)
 		for (size_t i = r->m->volumes.n; i < g.volumes.n; i++)
 			strs_add(&edit(r)->volumes, g.volumes.v[i]);
 		edit(r)->rounds = 0;
-		move_mark_target(r->mv->tx, r->m, r->to);
+		drop_successors(r); /* they do not know that these volumes arrive */
 	}
 	move_group_fini(&g);
 	return !rc && !grown;
@@ -331,8 +348,6 @@ static bool drop_unmade(struct run *r)
 		    volume_user(mv->s, name, r->m->from.s))
 			continue;
 		volume_copy_drop(mv->tx, volume_edit(mv->tx, name), r->m->from.s);
-		if (!md_volume_copy_on(volume_get(mv->tx, name), r->m->to.s)->reported)
-			volume_copy_drop(mv->tx, volume_edit(mv->tx, name), r->m->to.s);
 		if (r->m->volumes.n == 1) {
 			move_cancel(mv->tx, r->m->meta.id,
 			            "no task has made the volume yet, so there is nothing to move");
@@ -445,13 +460,13 @@ static void stopping(struct run *r)
 static void switch_copies(struct run *r)
 {
 	struct mover *mv = r->mv;
-	for (size_t i = 0; i < r->m->volumes.n; i++) {
-		struct md_volume *v = volume_edit(mv->tx, r->m->volumes.v[i]);
-		volume_switch(v, r->m->from.s, r->to);
-		volume_copy_add(v, r->from)->moved = true;
+	for (size_t i = 0; i < r->m->volumes.n; i++)
+		volume_switch(mv->tx, r->m->volumes.v[i], r->m->from.s, r->to, COPY_MOVED);
+	for (size_t i = 0; i < r->successors.len; i++) {
+		struct md_task *t = orch_edit_task(mv->orch, r->successors.data[i]->meta.id);
+		*t->move = '\0';
+		volume_plan_expect(mv->tx, t);
 	}
-	for (size_t i = 0; i < r->successors.len; i++)
-		*orch_edit_task(mv->orch, r->successors.data[i]->meta.id)->move = '\0';
 	enter(r, MD_MOVE_STARTING);
 	str_set(&edit(r)->error, NULL);
 	edit(r)->failures = 0;
@@ -556,8 +571,6 @@ void machine_decide(struct mover *mv, const struct md_move *m)
 		r.m = store_tx_get(mv->tx, STORE_MOVE, id);
 	}
 	check_times(&r);
-	if (md_move_open(r.m))
-		move_mark_target(mv->tx, r.m, r.to);
 	find_tasks(&r);
 	states[r.m->state](&r);
 	r.m = store_tx_get(mv->tx, STORE_MOVE, id);

@@ -2,7 +2,10 @@
 #include "control/features/volumes/moves/mover.h"
 
 #include "base/mem.h"
+#include "control/features/volumes/moves/drain.h"
 #include "control/features/volumes/moves/group.h"
+#include "control/model/pod.h"
+#include "control/model/volumes.h"
 
 #define ERROR_MAX 400 /* bytes of a node's text that are stored */
 
@@ -48,8 +51,7 @@ void mover_event(struct mover *mv, const struct store_event *ev)
 	}
 }
 
-/* One line of printable text, since it is shown in terminals. */
-static char *clean_text(const char *text)
+char *mover_clean_text(const char *text)
 {
 	size_t n = strnlen(text, ERROR_MAX);
 	while (n && ((unsigned char)text[n] & 0xc0) == 0x80)
@@ -68,7 +70,7 @@ void mover_report(struct mover *mv, const struct store *s, const char *node, con
 		return;
 	struct mover_heard *h = XNEW(struct mover_heard);
 	*h = (struct mover_heard){ *r, now };
-	h->last.error = r->error && *r->error ? clean_text(r->error) : NULL;
+	h->last.error = r->error && *r->error ? mover_clean_text(r->error) : NULL;
 	heard_free(map_put(&mv->heard, r->id, h));
 	mv->pending = true;
 }
@@ -106,18 +108,29 @@ bool mover_hides(const struct mover *mv, const struct md_task *t)
 	return m && !md_move_holds(m);
 }
 
-const struct md_move *mover_keeps(const struct mover *mv, const struct md_task *t)
+const struct md_move *mover_moving(const struct mover *mv, const char *volume)
 {
 	for (size_t i = 0; i < mv->ids.len; i++) {
 		const struct md_move *m = mover_move(mv, i);
-		if (!m || !md_move_open(m) || (!ID_EMPTY(t->node) && !ID_EQ(t->node, m->from)))
-			continue;
-		const struct md_node *n = sched_node(mv->orch->sched, m->from.s);
-		if (n && n->spec.availability == MD_AVAIL_DRAIN && n->status.state != MD_NODE_DOWN &&
-		    !n->description.leaving && move_binds(mv->s, m, t))
+		if (m && md_move_open(m) && strs_has(&m->volumes, volume))
 			return m;
 	}
 	return NULL;
+}
+
+bool mover_keeps(const struct mover *mv, const struct md_task *t, const struct md_node *n)
+{
+	CLEAN_STRS struct str_list here = { 0 };
+	if (!n || n->spec.availability != MD_AVAIL_DRAIN || n->status.state == MD_NODE_DOWN || n->description.leaving ||
+	    (!md_task_has_volumes(t) && !md_pod_name(&t->service_labels)))
+		return false;
+	bool stops = streq(smap_get(&n->spec.labels, MD_LABEL_DRAIN), MD_DRAIN_STOP);
+	STORE_EACH(mv->s, STORE_VOLUME, struct md_volume, v) {
+		const struct md_volume_copy *c = md_volume_copy_on(v, n->meta.id);
+		if (c && c->services.n && !c->shared && (!stops || mover_moving(mv, v->name)))
+			strs_add(&here, v->name);
+	}
+	return move_binds(mv->s, &here, t);
 }
 
 const struct md_move *mover_holds(const struct mover *mv, const struct md_task *t)

@@ -42,8 +42,10 @@ int64_t mover_step(struct mover *mv);
 
 /* Is it a successor that its slot must not count yet? */
 bool mover_hides(const struct mover *mv, const struct md_task *t);
-/* The move that lets the task run on a drained node until its data has left, or NULL. The task may have no node yet. */
-const struct md_move *mover_keeps(const struct mover *mv, const struct md_task *t);
+/* Is the node, which may be NULL, drained, and may the task run there all the same because its data has not left? */
+bool mover_keeps(const struct mover *mv, const struct md_task *t, const struct md_node *n);
+/* The open move of a volume, or NULL. */
+const struct md_move *mover_moving(const struct mover *mv, const char *volume);
 /* The move for whose end a new task has to wait, or NULL. */
 const struct md_move *mover_holds(const struct mover *mv, const struct md_task *t);
 
@@ -57,5 +59,6 @@ static inline const struct md_move *mover_move(const struct mover *mv, size_t i)
 {
 	return store_tx_get(mv->tx, STORE_MOVE, mv->ids.data[i].s);
 }
-void drain_decide(struct mover *mv);
+/* A node's error as one line of limited length, for terminals. Caller frees. */
+char *mover_clean_text(const char *text);
 void machine_decide(struct mover *mv, const struct md_move *m);

@@ -2,7 +2,9 @@
 #include "control/features/volumes/moves/orders.h"
 
 #include "base/mem.h"
+#include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/moves/group.h"
+#include "control/features/volumes/moves/standby.h"
 
 static struct wire_moves *list_of(struct map *orders, const char *node)
 {
@@ -14,7 +16,7 @@ static struct wire_moves *list_of(struct map *orders, const char *node)
 	return l;
 }
 
-static void add_order(struct wire_moves *l, const struct md_move *m, const struct md_node *from,
+static void add_order(struct wire_moves *l, const struct store *s, const struct md_move *m, const struct md_node *from,
                       const struct md_node *to)
 {
 	struct wire_move o = { .volumes = m->volumes,
@@ -25,22 +27,52 @@ static void add_order(struct wire_moves *l, const struct md_move *m, const struc
 		               .pass = m->pass,
 		               .last = m->state == MD_MOVE_FINISHING };
 	mesh_id_set(o.id, m->meta.id);
-	sch_copy(&wire_move_schema, LIST_ADD(&l->moves), &o);
+	struct wire_move *made = LIST_ADD(&l->moves);
+	sch_copy(&wire_move_schema, made, &o);
+	for (size_t i = 0; m->generation && i < m->volumes.n; i++) {
+		const char *name = m->volumes.v[i];
+		const struct md_volume_copy *c = md_volume_copy_on(store_by_name(s, STORE_VOLUME, name), m->from.s);
+		if (c)
+			volume_stamp_add(&made->sent, s, name, c);
+		/* Nobody takes it for the data before the move has ended. */
+		volume_stamp_add(&made->received, s, name,
+		                 &(struct md_volume_copy){ .generation = m->generation, .old = true, .moved = true });
+	}
 }
 
-/* A copy stays bound to a service that was removed, but then a prune may take it. */
-static bool is_needed(const struct store *s, const char *volume, const struct md_volume_copy *c)
+/* A plain prune takes the old copy of a needed volume only if the one in use has all of its data. */
+static bool is_kept(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
 {
-	for (size_t i = 0; i < c->services.n; i++)
-		if (store_by_name(s, STORE_SERVICE, c->services.v[i]))
-			return true;
-	const struct md_node *node = store_get(s, STORE_NODE, c->node.s);
-	if (c->old || !node)
-		return false;
-	STORE_EACH(s, STORE_SERVICE, struct md_service, service)
-		if (md_service_names_volume(service, node, volume))
-			return true;
-	return false;
+	if (c->refresh_ns || c->diverged || generations_awaited(s, v, NULL))
+		return true;
+	return !(c->moved && move_copy_spare(s, v, c)) && volume_needed(s, v->name, c);
+}
+
+static void add_standby(struct map *orders, const struct store *s, const struct md_volume *v,
+                        const struct md_volume_copy *c)
+{
+	const struct md_volume_copy *source = md_volume_current(v);
+	char id[MESH_ID_LEN + 1];
+	if (!source || source->created_at != c->created_at || move_of(s, v->name, NULL) ||
+	    generations_awaited(s, v, NULL))
+		return;
+	standby_order_id(source, c, id);
+	for (int end = 0; end < 2; end++) {
+		struct wire_moves *l = list_of(orders, end ? c->node.s : source->node.s);
+		struct wire_move *o = NULL;
+		LIST_EACH(&l->moves, struct wire_move, has)
+			o = streq(has->id, id) ? has : o;
+		if (!o) {
+			o = LIST_ADD(&l->moves);
+			*o = (struct wire_move){
+				.from = source->node, .to = c->node, .pass = 1, .every_ns = c->refresh_ns
+			};
+			mesh_id_set(o->id, id);
+		}
+		strs_add(&o->volumes, v->name);
+		volume_stamp_add(&o->sent, s, v->name, source);
+		volume_stamp_add(&o->received, s, v->name, c);
+	}
 }
 
 static void keep(struct map *orders, const char *node, const char *volume)
@@ -54,10 +86,14 @@ void move_orders_init(struct map *out, const struct store *s)
 	*out = (struct map){ 0 };
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
 		LIST_EACH(&v->copies, const struct md_volume_copy, c) {
-			if (is_needed(s, v->name, c))
+			if (is_kept(s, v, c))
 				strs_add(&list_of(out, c->node.s)->kept, v->name);
-			else if (c->old)
+			if (c->old)
 				strs_add(&list_of(out, c->node.s)->old, v->name);
+			if (c->on_disk < c->generation && c->reported)
+				volume_stamp_add(&list_of(out, c->node.s)->stamps, s, v->name, c);
+			if (c->refresh_ns)
+				add_standby(out, s, v, c);
 		}
 	STORE_EACH(s, STORE_MOVE, struct md_move, m) {
 		const struct md_node *from = store_get(s, STORE_NODE, m->from.s),
@@ -70,8 +106,8 @@ void move_orders_init(struct map *out, const struct store *s)
 		}
 		if (!m->pass)
 			continue;
-		add_order(list_of(out, m->from.s), m, from, to);
-		add_order(list_of(out, m->to.s), m, from, to);
+		add_order(list_of(out, m->from.s), s, m, from, to);
+		add_order(list_of(out, m->to.s), s, m, from, to);
 	}
 }
 
@@ -84,7 +120,7 @@ void move_orders_fini(struct map *orders)
 
 static bool has_volumes(const struct md_service *s)
 {
-	return md_spec_has_volumes(&s->spec.task);
+	return md_spec_has_volumes(&s->spec.task) || s->slot_volumes.n;
 }
 
 bool move_orders_affected(const struct store_event *ev)
@@ -92,7 +128,8 @@ bool move_orders_affected(const struct store_event *ev)
 	const struct md_node *was = ev->old, *is = ev->new;
 	if (ev->object == STORE_NODE)
 		return !was || !is || !streq(was->status.addr, is->status.addr) ||
-		       was->description.level != is->description.level;
+		       was->description.level != is->description.level || was->status.state != is->status.state ||
+		       was->volumes_known != is->volumes_known;
 	if (ev->object == STORE_SERVICE)
 		return ev->kind != STORE_UPDATED || has_volumes(ev->old) || has_volumes(ev->new);
 	return ev->object == STORE_MOVE || ev->object == STORE_VOLUME;
@@ -100,7 +137,9 @@ bool move_orders_affected(const struct store_event *ev)
 
 bool move_copy_spare(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
 {
-	const struct md_volume_copy *used = c && c->old ? md_volume_current(v) : NULL;
+	const struct md_volume_copy *used = c && c->old && !c->standby ? md_volume_current(v) : NULL;
 	const struct md_node *n = used ? store_get(s, STORE_NODE, used->node.s) : NULL;
-	return n && n->status.state == MD_NODE_READY && used->reported && !move_of(s, v->name, NULL);
+	return n && n->status.state == MD_NODE_READY && used->reported && !used->missing &&
+	       (!c->moved || used->created_at == c->created_at) && !move_of(s, v->name, NULL) &&
+	       !generations_awaited(s, v, NULL);
 }

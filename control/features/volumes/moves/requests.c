@@ -4,29 +4,20 @@
 #include "base/mem.h"
 #include "control/features/volumes/copies/copies.h"
 
-void move_mark_target(struct store_tx *tx, const struct md_move *m, const struct md_node *to)
-{
-	for (size_t i = 0; i < m->volumes.n; i++) {
-		const struct md_volume_copy *is = md_volume_copy_on(volume_get(tx, m->volumes.v[i]), to->meta.id);
-		if (is && is->old && is->moved)
-			continue;
-		struct md_volume_copy *c = volume_copy_add(volume_edit(tx, m->volumes.v[i]), to);
-		c->old = c->moved = true;
-	}
-}
-
 struct md_move *move_create(struct store_tx *tx, const char *id, const struct move_group *g, const struct md_node *to)
 {
 	struct md_move *m = store_tx_create(tx, STORE_MOVE, id);
 	for (size_t i = 0; i < g->volumes.n; i++) {
 		strs_add(&m->volumes, g->volumes.v[i]);
 		/* The volume changes in any case, so that of two transactions that begin its move one is refused. */
-		store_tx_touch_version(tx, volume_edit(tx, g->volumes.v[i]));
+		struct md_volume *v = volume_edit(tx, g->volumes.v[i]);
+		store_tx_touch_version(tx, v);
+		if (!md_volume_copy_on(v, g->from.s)->generation)
+			volume_restamp(tx, v, volume_copy_edit(v, g->from.s));
 	}
 	m->from = g->from;
 	mesh_id_set(m->to.s, to->meta.id);
 	m->since = store_tx_now(tx);
-	move_mark_target(tx, m, to);
 	return m;
 }
 
@@ -81,14 +72,20 @@ static int check_stayers(const struct store_tx *tx, const struct move_group *g, 
 	return 0;
 }
 
-static int begin(struct store_tx *tx, const struct move_group *g, const struct md_node *to, const char *id,
-                 struct mesh_err *err)
+int move_check_source(const struct store_tx *tx, const struct move_group *g, struct mesh_err *err)
 {
 	const struct md_node *from = store_tx_get(tx, STORE_NODE, g->from.s);
 	int rc = move_group_check(g, tx, err);
 	if (!rc && from->status.state != MD_NODE_READY)
 		rc = mesh_fail(err, MESH_E_CONFLICT, "node %s, which has the data, is %s", from->description.hostname,
 		               md_node_state_names.names[from->status.state]);
+	return rc;
+}
+
+static int begin(struct store_tx *tx, const struct move_group *g, const struct md_node *to, const char *id,
+                 struct mesh_err *err)
+{
+	int rc = move_check_source(tx, g, err);
 	if (!rc)
 		rc = check_stayers(tx, g, err);
 	if (!rc)
@@ -109,7 +106,7 @@ int move_request(struct store_tx *tx, const char *volume, const struct md_node *
                  struct mesh_err *err)
 {
 	const struct store *s = store_tx_base(tx);
-	if (store_level(s) < MD_MOVES_LEVEL)
+	if (store_level(s) < MD_STAMPS_LEVEL)
 		return mesh_fail(err, MESH_E_CONFLICT, "volumes can move when all managers run this version");
 	const struct md_volume *v = volume_get(tx, volume);
 	const struct md_volume_copy *c = md_volume_current(v);
@@ -132,9 +129,7 @@ int move_request(struct store_tx *tx, const char *volume, const struct md_node *
 		return 0;
 	}
 	struct move_group g;
-	CLEAN_STRS struct str_list one = { 0 };
-	strs_add(&one, volume);
-	move_group_init(&g, tx, c->node.s, &one);
+	move_group_of(&g, tx, c->node.s, volume);
 	int rc = begin(tx, &g, to, id, err);
 	move_group_fini(&g);
 	return rc ? mesh_wrap(err, rc, "cannot move volume %s", volume) : 0;

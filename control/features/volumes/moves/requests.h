@@ -7,10 +7,10 @@
 
 #include "control/features/volumes/moves/group.h"
 
+/* MESH_E_CONFLICT: the group can go nowhere, or its node does not answer. */
+int move_check_source(const struct store_tx *tx, const struct move_group *g, struct mesh_err *err) MESH_MUST_CHECK;
 /* Creates the move of a group that has passed its checks. id must be new. */
 struct md_move *move_create(struct store_tx *tx, const char *id, const struct move_group *g, const struct md_node *to);
-/* Marks the copies on the target as old ones, so that nobody takes them for the data before the move has ended. */
-void move_mark_target(struct store_tx *tx, const struct md_move *m, const struct md_node *to);
 /* Ends an open move. The copy on its source stays in use. */
 void move_cancel(struct store_tx *tx, const char *id, const char *why);
 

@@ -10,6 +10,7 @@
 
 #include "control/agent/agent.h"
 #include "control/agent/volume/volume_disk.h"
+#include "control/model/move.h"
 
 /* ---- a run of mesh-volume (job_uv.c) ---- */
 
@@ -39,8 +40,8 @@ struct volume_move {
 };
 /* Sets the moves that this node is an end of. Their volumes cannot be removed. What other moves have left is deleted. */
 void agent_moves_follow(struct agent *a, const struct volume_move *moves, size_t n);
-/* Starts the sending end of a pass. last: no container may have the volume. The caller clears meta. */
-int agent_move_send(struct agent *a, const char *id, const char *name, bool last, const struct volume_job_ops *ops,
+/* Starts the sending end of a pass. In the last one, no container may have the volume. The caller clears meta. */
+int agent_move_send(struct agent *a, const struct wire_move *o, const char *name, const struct volume_job_ops *ops,
                     void *arg, struct agent_volume *meta, struct volume_job **out,
                     struct mesh_err *err) MESH_MUST_CHECK;
 int agent_move_receive(struct agent *a, const char *id, const struct agent_volume *meta,

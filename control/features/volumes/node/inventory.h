@@ -21,5 +21,10 @@ void inventory_welcomed(struct inventory *v);
 /* A volume may have been created, removed or written. v may be NULL. */
 void inventory_changed(struct inventory *v);
 
+/* The same if the leader waits for it. */
+void inventory_hurry(struct inventory *v);
+/* Lists the volumes, and calls done once: when the leader has stored that, or after some seconds. v may be NULL. */
+void inventory_sync(struct inventory *v, rpc_ran_fn done, void *arg);
+
 /* Answers WIRE_VOLUMES_CALL, with sizes that are as fresh as half a second of measuring makes them. */
 void inventory_serve(struct inventory *v, struct rpc_call *call);

@@ -7,6 +7,7 @@
 
 #define EVERY_MS 10000
 #define SOON_MS 50
+#define LEADER_MS 3000
 #define LIST_REST 10     /* a pause of so many times its duration follows a listing ... */
 #define MEASURE_REST 200 /* ... and a measurement */
 #define ASK_NS (500 * NS_PER_MS)
@@ -15,6 +16,12 @@
 struct question {
 	struct inventory *inventory;
 	struct rpc_call *call;
+};
+
+struct waiter {
+	rpc_ran_fn done;
+	void *arg;
+	uint64_t until; /* uv_now: so long it waits for a leader */
 };
 
 /* Listing goes on while a measurement takes minutes, so the two are separate surveys. */
@@ -27,10 +34,15 @@ struct inventory {
 	bool listing, measuring; /* on a thread */
 	bool again;              /* something has changed since the listing began */
 	bool wanted;             /* a leader has asked for reports */
+	bool hurry;              /* and somebody waits for that */
 	bool closing, closed;
 	uint64_t list_began, list_after, measure_began, measure_after; /* uv_now */
 	struct VEC(struct question *) questions;
+	struct VEC(struct waiter) waiters;
+	size_t covered; /* so many waiters came before the listing began */
 };
+
+static const struct mesh_err no_report = { MESH_E_NO_LEADER, "this node cannot report its volumes to a manager" };
 
 static void on_timer(uv_timer_t *t);
 
@@ -40,6 +52,7 @@ static void free_when_done(struct inventory *v)
 		return;
 	sch_clear(&wire_volumes_schema, &v->last);
 	vec_fini(&v->questions);
+	vec_fini(&v->waiters);
 	free(v);
 }
 
@@ -67,6 +80,7 @@ static void take_sizes(struct wire_volumes *to, const struct wire_volumes *from,
 		    (w->size >= 0 && !all))
 			continue;
 		w->size = f->size;
+		w->used = f->used;
 		w->written_at = f->written_at;
 	}
 }
@@ -126,6 +140,20 @@ static void answer_all(struct inventory *v)
 	}
 }
 
+static void serve_waiters(struct inventory *v, bool listed)
+{
+	for (; v->covered; v->covered--) {
+		struct waiter w = v->waiters.data[0];
+		if (listed && !v->env.leader->conn && uv_now(v->env.loop) < w.until)
+			return;
+		vec_remove(&v->waiters, 0);
+		if (listed)
+			rpc_leader_volumes(v->env.leader, &v->last, w.done, w.arg);
+		else
+			w.done(w.arg, no_report.code, &no_report);
+	}
+}
+
 static void on_listed(void *arg, const struct wire_volumes *found)
 {
 	struct inventory *v = arg;
@@ -141,9 +169,10 @@ static void on_listed(void *arg, const struct wire_volumes *found)
 		publish(v, &next);
 	}
 	answer_all(v);
+	serve_waiters(v, found);
 	uint64_t now = uv_now(v->env.loop), rest = (now - v->list_began) * LIST_REST;
 	v->list_after = now + (rest < EVERY_MS ? rest : EVERY_MS);
-	uv_timer_start(&v->timer, on_timer, EVERY_MS, 0);
+	uv_timer_start(&v->timer, on_timer, v->hurry ? 0 : v->waiters.len ? LEADER_MS / 4 : EVERY_MS, 0);
 	if (v->again)
 		list_soon(v);
 	measure_if_due(v);
@@ -153,7 +182,8 @@ static void on_timer(uv_timer_t *t)
 {
 	struct inventory *v = CONTAINER_OF(t, struct inventory, timer);
 	v->listing = true;
-	v->again = false;
+	v->again = v->hurry = false;
+	v->covered = v->waiters.len;
 	v->list_began = uv_now(t->loop);
 	agent_survey_volumes(v->env.agent, v->questions.len ? ASK_NS : 0, on_listed, v);
 }
@@ -167,9 +197,25 @@ void inventory_changed(struct inventory *v)
 static void list_now(struct inventory *v)
 {
 	if (v->listing)
-		v->again = true;
+		v->hurry = true;
 	else
 		uv_timer_start(&v->timer, on_timer, 0, 0);
+}
+
+void inventory_hurry(struct inventory *v)
+{
+	if (v && v->wanted)
+		list_now(v);
+}
+
+void inventory_sync(struct inventory *v, rpc_ran_fn done, void *arg)
+{
+	if (!v) {
+		done(arg, no_report.code, &no_report);
+		return;
+	}
+	vec_push(&v->waiters, ((struct waiter){ done, arg, uv_now(v->env.loop) + LEADER_MS }));
+	list_now(v);
 }
 
 void inventory_welcomed(struct inventory *v)
@@ -206,5 +252,7 @@ static void on_closed(uv_handle_t *h)
 void inventory_close(struct inventory *v)
 {
 	v->closing = true;
+	v->covered = v->waiters.len;
+	serve_waiters(v, false);
 	uv_close((uv_handle_t *)&v->timer, on_closed);
 }

@@ -34,10 +34,13 @@ static char *work_of(struct agent *a, const char *id, const char *name, struct m
 	return folder ? xasprintf("%s/%s", folder, name) : NULL;
 }
 
-int agent_move_send(struct agent *a, const char *id, const char *name, bool last, const struct volume_job_ops *ops,
+int agent_move_send(struct agent *a, const struct wire_move *o, const char *name, const struct volume_job_ops *ops,
                     void *arg, struct agent_volume *meta, struct volume_job **out, struct mesh_err *err)
 {
-	const struct atask *t = last ? volume_mounted_by(a, name) : NULL;
+	const struct atask *t = o->last ? volume_mounted_by(a, name) : NULL;
+	SCH_LOCAL(wire_volume, found);
+	if (md_copy_usable(name, volume_find(a->volumes_dir, name, &found), md_stamp_named(&o->sent, name), err))
+		return err->code;
 	int rc = agent_volume_get(a, name, meta, err);
 	if (rc)
 		return rc;
@@ -46,8 +49,8 @@ int agent_move_send(struct agent *a, const char *id, const char *name, bool last
 		                 smap_get(&meta->options, "device"));
 	if (t)
 		return mesh_fail(err, MESH_E_CONFLICT, "the container %s still runs with it", t->name);
-	CLEAN_FREE char *work = work_of(a, id, name, err);
-	const char *args[] = { "send", meta->mountpoint, work, last ? "still" : "live", NULL };
+	CLEAN_FREE char *work = work_of(a, o->id, name, err);
+	const char *args[] = { "send", meta->mountpoint, work, o->last ? "still" : "live", NULL };
 	return work ? volume_job_start(a, args, ops, arg, out, err) : err->code;
 }
 

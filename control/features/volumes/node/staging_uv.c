@@ -5,9 +5,11 @@
 #include <fcntl.h>
 #include <stdio.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/holds.h"
+#include "control/agent/volume/lock.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
@@ -46,11 +48,12 @@ void staging_discard_all(struct agent *a, const char *prefix, const struct str_l
 	}
 }
 
-/* A move keeps a volume's time of creation, so all its earlier copies have that time. */
-static bool is_left_by_move(const struct agent *a, const struct agent_volume *v, const struct agent_volume *copy)
+static int check_left_by_move(const struct agent *a, const struct agent_volume *copy, bool empty, struct mesh_err *err)
 {
-	CLEAN_FREE char *mark = xasprintf("%s/%s/" VOLUME_PLACEHOLDER, a->volumes_dir, v->name);
-	return v->created_at == copy->created_at || !access(mark, F_OK);
+	SCH_LOCAL(wire_volume, disk);
+	const struct wire_volume *found = volume_find(a->volumes_dir, copy->name, &disk);
+	disk.empty = empty;
+	return md_copy_replaceable(found, copy->created_at, &copy->stamp, err);
 }
 
 int staging_may_install(struct agent *a, const struct agent_volume *copy, enum replace replace, struct mesh_err *err)
@@ -63,7 +66,7 @@ int staging_may_install(struct agent *a, const struct agent_volume *copy, enum r
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "volume %s is in use by the running container %s: stop that first", name, t->name);
 	if (volume_read(a->volumes_dir, name, &v))
-		return 0;
+		return replace == REPLACE_LEFT_BY_MOVE ? check_left_by_move(a, copy, false, err) : 0;
 	if (volume_kind_of(&v.options) != VOLUME_PLAIN)
 		rc = mesh_fail(err, MESH_E_CONFLICT,
 		               "volume %s has driver options: its files are in %s, which is not replaced", name,
@@ -71,11 +74,8 @@ int staging_may_install(struct agent *a, const struct agent_volume *copy, enum r
 	else if (volume_remote(a, v.mountpoint))
 		rc = mesh_fail(err, MESH_E_CONFLICT, "volume %s has a share mounted in it, which is not replaced",
 		               name);
-	else if (replace == REPLACE_LEFT_BY_MOVE && !volume_empty(v.mountpoint) && !is_left_by_move(a, &v, copy))
-		rc = mesh_fail(err, MESH_E_CONFLICT,
-		               "the node has a volume %s with other data: cancel the move, and remove that volume "
-		               "there first (docker volume rm %s)",
-		               name, name);
+	else if (replace == REPLACE_LEFT_BY_MOVE)
+		rc = check_left_by_move(a, copy, volume_empty(v.mountpoint), err);
 	else if (replace == REPLACE_NONE && !volume_empty(v.mountpoint))
 		rc = mesh_fail(err, MESH_E_CONFLICT,
 		               "volume %s has files: --force replaces all of them, or restore under another name",
@@ -91,6 +91,7 @@ struct volume_install {
 	char *folder;
 	struct volume_needs volumes;
 	enum replace replace;
+	struct str_list locked;
 	bool cancelled;
 	agent_done_fn cb;
 	void *arg;
@@ -112,11 +113,31 @@ static int prepare_one(const char *folder, const struct agent_volume *v, struct 
 	return chmod(own, 0755) ? mesh_fail(err, -errno, "%s", own) : volume_rewrite(folder, v, err);
 }
 
+/* A restore keeps what the volume is. Over an old copy it makes a new volume, whose files no other copy has. */
+static void take_identity(const char *dir, struct agent_volume *v)
+{
+	SCH_LOCAL(wire_volume, found);
+	bool same = volume_find(dir, v->name, &found) && !found.missing && !found.stamp.old;
+	sch_replace(&md_stamp_schema, &v->stamp, same ? &found.stamp : &(struct md_stamp){ 0 });
+	v->created_at = same ? found.created_at : clock_wall_ns();
+	v->taken_at = 0;
+}
+
 static void prepare_run(struct work *w)
 {
 	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
-	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++)
+	const char *dir = agent_of(w)->volumes_dir;
+	LIST_EACH(&in->volumes.make, const struct agent_volume, v) {
+		CLEAN_FREE char *data = xasprintf("%s/%s/" VOLUME_TREE, dir, v->name);
+		strs_add(&in->locked, v->name);
+		strs_add(&in->locked, data);
+	}
+	volume_lock(in->locked.v, in->locked.n);
+	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++) {
+		if (in->replace != REPLACE_LEFT_BY_MOVE)
+			take_identity(dir, &in->volumes.make.v[i]);
 		in->rc = prepare_one(in->folder, &in->volumes.make.v[i], &in->err);
+	}
 }
 
 static int rename_one(struct agent *a, const char *folder, const char *name, struct mesh_err *err)
@@ -142,6 +163,8 @@ static void sync_run(struct work *w)
 {
 	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
 	in->rc = fs_sync_dir(agent_of(w)->volumes_dir, &in->err);
+	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++)
+		in->rc = volume_remember(agent_of(w)->volumes_dir, &in->volumes.make.v[i], &in->err);
 }
 
 static void install_end(struct work *w, int status)
@@ -170,6 +193,8 @@ static void prepare_done(struct work *w, int status)
 		in->rc = staging_may_install(agent_of(w), &in->volumes.make.v[i], in->replace, &in->err);
 	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++)
 		in->rc = rename_one(agent_of(w), in->folder, in->volumes.make.v[i].name, &in->err);
+	volume_unlock(in->locked.v, in->locked.n);
+	strs_clear(&in->locked);
 	if (in->rc) {
 		install_end(w, 0);
 		return;

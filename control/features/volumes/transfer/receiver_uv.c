@@ -189,6 +189,8 @@ static void take_meta(struct receiver *r, const uint8_t *p, size_t n)
 	smap_clear(&meta->options);
 	str_set(&meta->name, r->order.volumes.v[r->at]);
 	str_set(&meta->driver, "local");
+	const struct md_stamp *stamp = md_stamp_named(&r->order.received, meta->name);
+	sch_replace(&md_stamp_schema, &meta->stamp, stamp ? stamp : &(struct md_stamp){ 0 });
 	if (agent_move_receive(r->t->env.agent, r->order.id, meta, &ops, r, &r->link.job, &err))
 		fail(r, &r->order.to, err.msg);
 }

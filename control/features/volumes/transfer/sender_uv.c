@@ -94,8 +94,7 @@ void transfers_serve(struct transfers *t, struct rpc_call *call)
 	CLEAN_FREE struct sender *s = XNEW(struct sender);
 	*s = (struct sender){ .t = t, .call = call, .link.conn = call->conn, .pass = o->pass };
 	mesh_id_set(s->id, o->id);
-	int rc = agent_move_send(t->env.agent, o->id, call->request->args.v[1], o->last, &ops, s, &meta, &s->link.job,
-	                         &err);
+	int rc = agent_move_send(t->env.agent, o, call->request->args.v[1], &ops, s, &meta, &s->link.job, &err);
 	sch_encode(&agent_volume_schema, &meta, &b);
 	sch_clear(&agent_volume_schema, &meta);
 	if (rc)

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/agent/volume/stamps.h"
+
+#include "base/log.h"
+#include "control/agent/core/work.h"
+#include "control/agent/volume/holds.h"
+#include "control/agent/volume/volume_disk.h"
+
+struct stamping {
+	struct work w;
+	struct md_stamps stamps;
+	void (*done)(struct agent *a, void *arg);
+	void *arg;
+};
+
+static void stamp_run(struct work *w)
+{
+	struct mesh_err err = { 0 };
+	LIST_EACH(&CONTAINER_OF(w, struct stamping, w)->stamps, const struct md_stamp, stamp)
+		if (!work_cancelled(w) && volume_write_stamp(agent_of(w)->volumes_dir, stamp, &err))
+			log_warn("cannot write the generation of a volume volume=%s reason=\"%s\"", stamp->name,
+			         err.msg);
+}
+
+static void stamp_done(struct work *w, int status)
+{
+	CLEAN_FREE struct stamping *s = CONTAINER_OF(w, struct stamping, w);
+	(void)status; /* whoever depends on a stamp reads the disk */
+	s->done(agent_of(w), s->arg);
+	sch_list_clear(&md_stamp_schema, &s->stamps);
+}
+
+void volumes_stamp(struct agent *a, const struct md_stamps *stamps, void (*done)(struct agent *a, void *arg), void *arg)
+{
+	struct stamping *s = XNEW(struct stamping);
+	*s = (struct stamping){ .done = done, .arg = arg };
+	md_stamps_set(&s->stamps, stamps);
+	work_group_start(&a->work, &s->w, WORK_DISK, stamp_run, stamp_done);
+}
+
+bool volumes_need_stamps(const struct atask *t)
+{
+	LIST_EACH(&t->rec.task.copies, const struct md_stamp, stamp) {
+		SCH_LOCAL(wire_volume, found);
+		if (md_stamp_applies(volume_find(t->a->volumes_dir, stamp->name, &found), stamp))
+			return true;
+	}
+	return false;
+}
+
+int volume_check(const struct atask *t, const char *name, bool writes, struct mesh_err *err)
+{
+	SCH_LOCAL(wire_volume, disk);
+	const struct wire_volume *found = volume_find(t->a->volumes_dir, name, &disk);
+	/* That is how a user gets files out of an old copy. */
+	if (disk.stamp.old && !writes && md_task_standalone(&t->rec.task))
+		return 0;
+	return md_copy_usable(name, found, md_stamp_named(&t->rec.task.copies, name), err);
+}
+
+int volumes_check_start(const struct atask *t, struct mesh_err *err)
+{
+	for (size_t i = 0; i < t->rec.volumes.n; i++)
+		if (volume_check(t, t->rec.volumes.v[i], volume_written_by(t, t->rec.volumes.v[i]), err))
+			return err->code;
+	if (volumes_need_stamps(t))
+		return mesh_fail(err, MESH_E_RUNTIME,
+		                 "volume %s: cannot write to the disk of this node (its log says why)",
+		                 t->rec.task.copies.v[0].name);
+	return 0;
+}

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: writes the managers' stamps to the copies of volumes, and checks a task's copies against them (model/stamp.h). */
+#pragma once
+
+#include "control/agent/core/callback.h"
+#include "control/model/stamp.h"
+
+/* Writes them on a thread, and then calls done. */
+void volumes_stamp(struct agent *a, const struct md_stamps *stamps, void (*done)(struct agent *a, void *arg),
+                   void *arg);
+/* Has the task a stamp that is not on the disk yet? */
+bool volumes_need_stamps(const struct atask *t);
+/* May the task have this volume, which is made if the node has none? */
+int volume_check(const struct atask *t, const char *name, bool writes, struct mesh_err *err) MESH_MUST_CHECK;
+/* The same for all its volumes at the moment of its start, when they must have their stamps. */
+int volumes_check_start(const struct atask *t, struct mesh_err *err) MESH_MUST_CHECK;

@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/volumes/copies/generations.h"
+
+#include <sys/param.h>
+
+#include "base/mem.h"
+#include "control/manager/scheduler/scheduler.h"
+
+/* They are earlier than all that a leader gives, so the disks also correct a backup of an earlier level. */
+enum { MIGRATED_OLD = 1, MIGRATED_CURRENT };
+
+/* ---- two copies that claim one place ---- */
+
+static bool is_disposable(const struct store *s, const char *service)
+{
+	const struct md_service *svc = store_by_name(s, STORE_SERVICE, service);
+	return svc && streq(smap_get(&svc->spec.labels, MD_LABEL_VOLUMES), MD_VOLUMES_DISPOSABLE);
+}
+
+/* The earlier one gets no new generation, because its own disk may yet report a later one. */
+static void settle_pair(const struct store *s, const struct md_volume_copy *later, struct md_volume_copy *earlier)
+{
+	bool replaced = earlier->created_at == later->created_at;
+	for (size_t i = 0; i < later->services.n; i++)
+		if (volume_unbind(earlier, later->services.v[i]) && !is_disposable(s, later->services.v[i]))
+			replaced = true;
+	if (!replaced || earlier->shared)
+		return;
+	volume_copy_set(earlier, COPY_DIVERGED);
+	earlier->generation++;
+}
+
+static void settle(const struct store *s, struct md_volume *v, struct md_volume_copy *c)
+{
+	LIST_EACH(&v->copies, struct md_volume_copy, o) {
+		if (o == c || o->old || c->old)
+			continue;
+		if (c->generation > o->generation)
+			settle_pair(s, c, o);
+		else
+			settle_pair(s, o, c);
+	}
+	v->forgotten = v->forgotten && c->old;
+}
+
+/* ---- reports ---- */
+
+static enum copy_role role_of(const struct md_stamp *s)
+{
+	if (!s->old)
+		return COPY_CURRENT;
+	if (s->standby || s->moved)
+		return s->standby ? COPY_STANDBY : COPY_MOVED;
+	return s->diverged ? COPY_DIVERGED : COPY_GIVEN_UP;
+}
+
+/* The services of another cluster have nothing to do with those of the same names in this one. */
+static void take_stamp(const struct store *s, struct md_volume *v, struct md_volume_copy *c,
+                       const struct md_stamp *stamp)
+{
+	bool ours = streq(stamp->cluster.s, store_cluster(s)->meta.id);
+	strs_clear(&c->services);
+	if (ours)
+		strs_add_all(&c->services, &stamp->services);
+	volume_copy_set(c, role_of(stamp));
+	c->generation = stamp->generation;
+	if (ours)
+		settle(s, v, c);
+}
+
+void generations_merge(struct store_tx *tx, struct md_volume *v, struct md_volume_copy *c, const struct wire_volume *w)
+{
+	const struct md_stamp *stamp = &w->stamp;
+	bool known = c->created_at, same = c->created_at == w->created_at;
+	/* Somebody has put back an earlier state of the disk, or mounted another one. */
+	bool earlier = known && (same ? stamp->generation < c->on_disk : w->created_at < c->created_at);
+	bool stranger = known ? !same && !c->services.n : stamp->old;
+	c->created_at = w->created_at;
+	c->on_disk = stamp->generation;
+	if (stamp->generation > c->generation || stranger) {
+		take_stamp(store_tx_base(tx), v, c, stamp);
+	} else if (earlier && !c->old && !w->shared) {
+		volume_copy_set(c, COPY_DIVERGED);
+		volume_restamp(tx, v, c);
+	}
+}
+
+/* ---- earlier levels ---- */
+
+void generations_migrate(struct store_tx *tx, const char *name)
+{
+	for (size_t i = 0; i < volume_get(tx, name)->copies.n; i++) {
+		const struct md_volume_copy *was = &volume_get(tx, name)->copies.v[i];
+		if (was->generation || (!was->old && !was->services.n))
+			continue;
+		struct md_volume *v = volume_edit(tx, name);
+		struct md_volume_copy *c = &v->copies.v[i];
+		const struct md_volume_copy *current = md_volume_current(v);
+		/* Those levels let replicas run on old copies, and called any volume on the target of a move moved. */
+		if (c->old && (c->shared || volume_wanted_user(store_tx_base(tx), name, c->node.s)))
+			volume_copy_set(c, COPY_CURRENT);
+		else if (c->moved && (!current || current->created_at != c->created_at))
+			volume_copy_set(c, COPY_DIVERGED);
+		c->generation = c->old ? MIGRATED_OLD : MIGRATED_CURRENT;
+	}
+}
+
+/* ---- a restored swarm ---- */
+
+void generations_doubt(struct store_tx *tx, const char *self)
+{
+	const struct store *s = store_tx_base(tx);
+	if (store_level(s) < MD_VOLUMES_LEVEL)
+		return;
+	struct md_cluster *cluster = store_tx_edit(tx, STORE_CLUSTER, store_cluster(s)->meta.id);
+	STORE_EACH(s, STORE_NODE, struct md_node, n) {
+		struct md_node *e = store_tx_edit(tx, STORE_NODE, n->meta.id);
+		e->volumes_known = false;
+		e->lost_manager |= n->manager && !streq(n->meta.id, self) && store_level(s) >= MD_STAMPS_LEVEL;
+		cluster->volumes_since = MAX(cluster->volumes_since, n->meta.created_at + 1);
+	}
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+		if (v->chosen)
+			volume_edit(tx, v->name)->chosen = false;
+}
+
+/* By the restore the user has said that the other managers are lost. */
+bool generations_unknown(const struct store *s, const struct md_volume *v, const struct md_node *n)
+{
+	if (!n || n->volumes_known || n->meta.created_at >= store_cluster(s)->volumes_since)
+		return false;
+	return !n->lost_manager || n->status.state != MD_NODE_DOWN || md_volume_copy_on(v, n->meta.id);
+}
+
+const struct md_node *generations_awaited(const struct store *s, const struct md_volume *v,
+                                          const struct md_task_spec *spec)
+{
+	if (!store_cluster(s)->epochs.n || (v && v->chosen))
+		return NULL;
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		if (generations_unknown(s, v, n) && n->description.level >= MD_VOLUMES_LEVEL &&
+		    (!spec || sched_node_matches(spec, n)))
+			return n;
+	return NULL;
+}

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:  corrects the store by the stamps that nodes find on their disks (control/model/stamp.h), and says whose reports
+ *        are lacking after the swarm was restored.
+ * Pure:  changes in a transaction.
+ */
+#pragma once
+
+#include "control/features/volumes/copies/copies.h"
+#include "control/model/wire.h"
+
+/* Takes what the disk says of a copy that is not missing. c has the fields of the last report. */
+void generations_merge(struct store_tx *tx, struct md_volume *v, struct md_volume_copy *c, const struct wire_volume *w);
+/* Gives the copies from before MD_STAMPS_LEVEL their first generations. */
+void generations_migrate(struct store_tx *tx, const char *name);
+
+/* The store may be behind the disks from now on. self: the only manager. */
+void generations_doubt(struct store_tx *tx, const char *self);
+/* Has the node been there since before an upgrade or restore, without reporting its volumes? v may be NULL. */
+bool generations_unknown(const struct store *s, const struct md_volume *v, const struct md_node *n);
+/* A node that may have a later generation than the restored store knows, or NULL. spec, if not NULL, limits the nodes. */
+const struct md_node *generations_awaited(const struct store *s, const struct md_volume *v,
+                                          const struct md_task_spec *spec);

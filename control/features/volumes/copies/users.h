@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:  who uses the copy of a volume on a node, or will. Placement, moves and deletions ask here. The node adds its
+ *        standalone containers: it reports them (md_volume_copy.containers), and looks at them before it deletes or freezes.
+ * Pure:  what is returned is borrowed from the store.
+ */
+#pragma once
+
+#include "control/manager/store/store.h"
+#include "control/model/volumes.h"
+
+struct volume_services VEC(const struct md_service *);
+
+/* Adds the services whose specs would mount it there, whether or not they have a task. */
+void volume_services(const struct store *s, const char *name, const struct md_node *node, struct volume_services *out);
+/* A task on the node that mounts the volume and has not ended, or NULL. Its service may be gone. */
+const struct md_task *volume_user(const struct store *s, const char *name, const char *node);
+/* The same for a task that should go on. On a silent node it may still run. */
+const struct md_task *volume_wanted_user(const struct store *s, const char *name, const char *node);
+/* Does a task without a node want the volume? */
+bool volume_awaited(const struct store *s, const char *name);
+/* How many of the services that are bound to the copy exist. */
+size_t volume_bound_services(const struct store *s, const struct md_volume_copy *c);
+/* Is a service bound to the copy, or does a spec name it? */
+bool volume_needed(const struct store *s, const char *name, const struct md_volume_copy *c);

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: keeps services together that are bound to the same volumes, in whichever order they come. Pure. */
+#pragma once
+
+#include "control/features/volumes/moves/mover.h"
+
+/* For a task that no copy binds yet: adds the ids of the nodes to which the other users of its volumes could not follow. */
+void sharing_unsuited(const struct store_tx *tx, const struct md_service *svc, const struct md_task *t,
+                      struct str_list *out);
+/*
+ * If services that came earlier have put the task's volumes where it cannot use them, moves these to a node that suits
+ * all. Returns what the task waits for, which the caller frees, or NULL.
+ */
+char *sharing_gather(struct mover *mv, const struct md_service *svc, const struct md_task *t);

@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/model/stamp.h"
+
+#include "base/mem.h"
+
+const struct md_stamp *md_stamp_named(const struct md_stamps *l, const char *name)
+{
+	LIST_EACH(l, const struct md_stamp, s)
+		if (streq(s->name, name))
+			return s;
+	return NULL;
+}
+
+void md_stamps_set(struct md_stamps *to, const struct md_stamps *from)
+{
+	if (to == from)
+		return;
+	sch_list_clear(&md_stamp_schema, to);
+	LIST_EACH(from, const struct md_stamp, s)
+		sch_copy(&md_stamp_schema, LIST_ADD(to), s);
+}
+
+/* Managers that have not seen a copy cannot mean that it is no longer old. */
+static bool is_meant(const struct wire_volume *found, const struct md_stamp *s)
+{
+	return s->id ? found->created_at == s->id && found->stamp.generation >= s->least : !found->stamp.old;
+}
+
+bool md_stamp_applies(const struct wire_volume *found, const struct md_stamp *stamp)
+{
+	return found && stamp && !found->missing && is_meant(found, stamp) &&
+	       stamp->generation > found->stamp.generation;
+}
+
+static int refuse_missing(const char *name, struct mesh_err *err)
+{
+	return mesh_fail(
+		err, MESH_E_CONFLICT,
+		"volume %s is missing from this node's disk. Mount the disk, or give up its data: meshctl volume rm %s",
+		name, name);
+}
+
+int md_copy_usable(const char *name, const struct wire_volume *found, const struct md_stamp *expected,
+                   struct mesh_err *err)
+{
+	bool named = expected && expected->id;
+	if (found ? found->missing : named)
+		return refuse_missing(name, err);
+	if (!found)
+		return 0;
+	if (named && !is_meant(found, expected))
+		return mesh_fail(
+			err, MESH_E_CONFLICT,
+			"volume %s on this node's disk is not the copy that the managers know: see meshctl volume ls",
+			name);
+	const struct md_stamp *s = md_stamp_applies(found, expected) ? expected : &found->stamp;
+	if (!s->old)
+		return 0;
+	return mesh_fail(
+		err, MESH_E_CONFLICT,
+		"volume %s on this node is %s, and another node has the one in use. To go on with this one: meshctl "
+		"volume use %s NODE. To delete it: meshctl volume rm %s",
+		name, s->standby ? "a standby" : "an old copy", name, name);
+}
+
+int md_copy_replaceable(const struct wire_volume *found, int64_t id, const struct md_stamp *stamp, struct mesh_err *err)
+{
+	if (!found)
+		return 0;
+	const struct md_stamp *has = &found->stamp;
+	if (found->missing)
+		return refuse_missing(found->name, err);
+	if (has->generation > stamp->generation)
+		return mesh_fail(err, MESH_E_CONFLICT, "the node has a later generation of volume %s", found->name);
+	if (found->empty || (found->created_at == id && (has->moved || has->standby || !stamp->generation)))
+		return 0;
+	return mesh_fail(
+		err, MESH_E_CONFLICT,
+		"the node has a volume %s with other data: remove that volume there first (docker volume rm %s)",
+		found->name, found->name);
+}
+
+int md_copy_prunable(const struct wire_volume *found, const struct md_stamp *expected, struct mesh_err *err)
+{
+	if (!found || (found->created_at == expected->id && found->stamp.generation <= expected->generation))
+		return 0;
+	return mesh_fail(err, MESH_E_CONFLICT, "the disk has another copy than the one that the managers call old");
+}

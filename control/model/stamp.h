@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:  what a node may do with the copy of a volume that it finds on its disk (docs/internals/volumes.md).
+ *        Managers decide what each copy is, and the node writes that stamp beside the data. Of two stamps of one copy the
+ *        higher generation counts, whether the store has it or the disk.
+ * Pure:  found is what the disk has at that moment; NULL: nothing. expected may be NULL.
+ */
+#pragma once
+
+#include "control/model/wire.h"
+
+/* NULL: the list has none for this volume. */
+const struct md_stamp *md_stamp_named(const struct md_stamps *l, const char *name);
+/* Makes to a copy of from. */
+void md_stamps_set(struct md_stamps *to, const struct md_stamps *from);
+/* Is the stamp meant for this copy, and later than the one that it has? */
+bool md_stamp_applies(const struct wire_volume *found, const struct md_stamp *stamp);
+
+/* These return MESH_E_CONFLICT and say what to do. */
+
+/* May a task start on the copy, or a move read it, once expected is written? Without a copy: may an empty one be made? */
+int md_copy_usable(const char *name, const struct wire_volume *found, const struct md_stamp *expected,
+                   struct mesh_err *err) MESH_MUST_CHECK;
+/* May a copy of the volume with this id, which comes from another node with this stamp, take its place? */
+int md_copy_replaceable(const struct wire_volume *found, int64_t id, const struct md_stamp *stamp,
+                        struct mesh_err *err) MESH_MUST_CHECK;
+/* Is it still the old copy that a prune has named? */
+int md_copy_prunable(const struct wire_volume *found, const struct md_stamp *expected,
+                     struct mesh_err *err) MESH_MUST_CHECK;

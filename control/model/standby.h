@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the labels by which a volume asks for a standby on another node (docs/operations/volume-standbys.md). Pure. */
+#pragma once
+
+#include "base/clock.h"
+#include "base/schema.h"
+
+#define MD_LABEL_COPIES "mesh.copies"
+#define MD_LABEL_COPIES_EVERY "mesh.copies.every"
+#define MD_LABEL_COPIES_FAILOVER "mesh.copies.failover"
+#define MD_STANDBY_EVERY_MAX (7 * 86400 * NS_PER_SEC)
+
+struct md_standby {
+	bool given;       /* the labels say how many copies there are */
+	int64_t every_ns; /* 0: one copy */
+	bool failover;
+};
+
+/* MESH_E_INVALID, and out is zeroed. */
+int md_standby_parse(const struct str_map *labels, struct md_standby *out, struct mesh_err *err);
