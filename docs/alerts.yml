@@ -125,6 +125,16 @@ groups:
           summary: The certificate of user {{ $labels.user }} ends within a week.
           description: meshctl user add {{ $labels.user }}, with the flags that the user had
 
+      - alert: MeshVolumeStandbyLate
+        expr: >
+          max by (job, volume) (mesh_volume_standby_interval_seconds) unless
+          min by (job, volume) (mesh_volume_standby_age_seconds) < 2 * max by (job, volume) (mesh_volume_standby_interval_seconds) + 60
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Volume {{ $labels.volume }} has no recent standby.
+          description: meshctl doctor
+
       - alert: MeshNameCertificateFails
         expr: max by (job, name) (mesh_http_certificate_failing and on (job, instance) mesh_raft_leader == 1) > 0
         for: 30m

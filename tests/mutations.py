@@ -22,7 +22,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 TESTS = ["unit/test_raft", "unit/test_wal", "unit/test_wal_sealed", "unit/test_raft_node", "unit/test_store", "unit/test_members", "unit/test_dispatcher",
          "unit/test_presence",
          "unit/test_allocator", "unit/test_orch_clocks", "sim/test_raft", "sim/test_managers", "sim/test_cluster",
-         "sim/test_features"]
+         "sim/test_copies", "sim/test_features"]
 SEEDS = "60"
 
 MUTATIONS = [
@@ -130,8 +130,8 @@ MUTATIONS = [
      "if (o->desired_state < MD_TASK_RUNNING || *o->move ||",
      "if (o->desired_state != MD_TASK_RUNNING || *o->move ||"),
     ("features: a task whose node is lost starts on an empty volume",
-     "if (home) {\n\t\t\trequire(p, &a, home);",
-     "if (home && node_of(tx, home)->status.state == MD_NODE_READY) {\n\t\t\trequire(p, &a, home);"),
+     "if (home) {\n\t\trequire(p, a, home);",
+     "if (home && node_of(a->tx, home)->status.state == MD_NODE_READY) {\n\t\trequire(p, a, home);"),
     ("features: a move's last pass does not wait for the task to end",
      "if (r->users.len) {\n\t\twait_for(r, \"%s.%llu to end\"",
      "if (r->users.len > 8) {\n\t\twait_for(r, \"%s.%llu to end\""),

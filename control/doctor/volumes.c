@@ -124,29 +124,34 @@ static size_t find_missing(const struct md_volume *v, struct doctor_findings *ou
 	return out->list.n - had;
 }
 
+struct standby_search {
+	struct store_tx *tx;
+	struct doctor_findings *out;
+	size_t warnings, notes;
+};
+
 /* A standby is late if it has missed two passes, and a minute for the third. */
-static void find_standby(const struct store_tx *tx, const struct md_volume *v, bool also_well,
-                         struct doctor_findings *out)
+static void find_standby(void *arg, const struct md_volume *v, const struct md_standby *wish)
 {
-	const struct md_standby wish = standby_wish(store_tx_base(tx), v);
+	struct standby_search *search = arg;
+	struct doctor_findings *out = search->out;
+	const struct store_tx *tx = search->tx;
 	const struct md_volume_copy *c = md_volume_standby(v);
 	int64_t age = c ? MAX(store_tx_now(tx) - c->taken_at, 0) : 0;
 	struct mesh_err err = { 0 };
 	char text[CLOCK_TEXT_MAX];
-	if (!wish.every_ns)
-		return;
 	const char *why = standby_check(tx, v, &err) ? err.msg : NULL;
 	LIST_EACH(&v->copies, const struct md_volume_copy, o)
 		why = o->error ? o->error : why;
-	if (!why && age > 2 * wish.every_ns + 60 * NS_PER_SEC)
+	if (!why && age > 2 * wish->every_ns + 60 * NS_PER_SEC)
 		why = "its passes are late";
 	CLEAN_FREE char *fact = c ? xasprintf("the standby of volume %s is %s old", v->name,
 	                                      duration_format(age - age % NS_PER_SEC, text))
 	                          : xasprintf("volume %s has no whole standby yet", v->name);
-	if (why)
+	if (why && search->warnings++ < SAID_MAX)
 		add(out, DOCTOR_WARNING, c ? c->hostname : NULL, xasprintf("%s: %s", fact, why),
 		    xstrdup("meshctl volume ls shows its copies; the next pass follows by itself"));
-	else if (also_well)
+	else if (!why && search->notes++ < SAID_MAX)
 		add(out, DOCTOR_INFO, c ? c->hostname : NULL, TAKE(fact), NULL);
 }
 
@@ -157,10 +162,7 @@ void doctor_volumes_find(const struct store *s, int64_t now, struct doctor_findi
 	find_failing_moves(s, out);
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
 		n += n < SAID_MAX ? find_strays(s, v, out) + find_left_behind(s, v, out) + find_missing(v, out) : 0;
-	struct store_tx *tx = store_tx_new(s, now);
-	size_t had = out->list.n;
-	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
-		if (out->list.n - had < 2 * SAID_MAX)
-			find_standby(tx, v, out->list.n - had < SAID_MAX, out);
-	store_tx_free(tx);
+	struct standby_search search = { store_tx_new(s, now), .out = out };
+	standby_each_wish(s, find_standby, &search);
+	store_tx_free(search.tx);
 }

@@ -6,6 +6,7 @@
 #include "base/map.h"
 #include "base/prom.h"
 #include "control/api/swarm/view.h"
+#include "control/features/volumes/moves/standby.h"
 #include "control/model/certificate.h"
 #include "control/net/ca.h"
 #include "control/net/x509.h"
@@ -151,4 +152,32 @@ void alert_metrics_certificates(struct buf *out, const struct net_peer *self, co
 	for (size_t i = 0; i < cluster->users.n; i++)
 		prom_u64(out, expiry, seconds(cluster->users.v[i].expires_at), "kind", "user", "user",
 		         cluster->users.v[i].name, PROM_END);
+}
+
+/* ---- volumes ---- */
+
+static void put_interval(void *out, const struct md_volume *v, const struct md_standby *wish)
+{
+	prom_u64(out, "mesh_volume_standby_interval_seconds", seconds(wish->every_ns), "volume", v->name, PROM_END);
+}
+
+void alert_metrics_volumes(struct buf *out, const struct store *s, int64_t now)
+{
+	prom_family(out, "mesh_volume_standby_interval_seconds", "gauge",
+	            "How often a volume asks for its standby to be refreshed.");
+	standby_each_wish(s, put_interval, out);
+	prom_family(out, "mesh_volume_standby_age_seconds", "gauge", "The age of the files in a volume's standby.");
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
+		const struct md_volume_copy *c = md_volume_standby(v);
+		if (c)
+			prom_u64(out, "mesh_volume_standby_age_seconds", seconds(MAX(now - c->taken_at, 0)), "volume",
+			         v->name, "node", c->hostname, PROM_END);
+	}
+	prom_family(out, "mesh_volume_missing", "gauge",
+	            "A copy that no command has removed is not on its disk; always 1.");
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+		LIST_EACH(&v->copies, const struct md_volume_copy, c)
+			if (c->missing)
+				prom_u64(out, "mesh_volume_missing", 1, "volume", v->name, "node", c->hostname, "id",
+				         c->node.s, PROM_END);
 }

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "base/clock.h"
 #include "base/loop_time.h"
 #include "base/prom.h"
 #include "base/version.h"
@@ -118,6 +119,7 @@ static void cluster(struct buf *b, struct manager *mgr)
 	alert_metrics_services(b, s);
 	alert_metrics_managers(b, s);
 	alert_metrics_names(b, s);
+	alert_metrics_volumes(b, s, clock_wall_ns());
 	if (!manager_leads(mgr))
 		return;
 	prom_family(b, "mesh_node_version_behind", "gauge",

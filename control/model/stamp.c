@@ -32,6 +32,11 @@ bool md_stamp_applies(const struct wire_volume *found, const struct md_stamp *st
 	       stamp->generation > found->stamp.generation;
 }
 
+bool md_stamp_gives_up(const struct md_stamp *stamp)
+{
+	return stamp->old && !stamp->moved && !stamp->standby && !stamp->diverged;
+}
+
 static int refuse_missing(const char *name, struct mesh_err *err)
 {
 	return mesh_fail(

@@ -15,6 +15,8 @@ const struct md_stamp *md_stamp_named(const struct md_stamps *l, const char *nam
 void md_stamps_set(struct md_stamps *to, const struct md_stamps *from);
 /* Is the stamp meant for this copy, and later than the one that it has? */
 bool md_stamp_applies(const struct wire_volume *found, const struct md_stamp *stamp);
+/* Has the user given the copy up? If it is missing, the node then stops waiting for it. */
+bool md_stamp_gives_up(const struct md_stamp *stamp);
 
 /* These return MESH_E_CONFLICT and say what to do. */
 

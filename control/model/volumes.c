@@ -38,6 +38,7 @@ static const struct sch_field copy_fields[] = {
 	SF(32, I64, "taken_at", taken_at, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
 	SF(33, I64, "every_ns", every_ns, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
 	SF(34, BOOL, "failover", failover, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF(35, BOOL, "unseen", unseen, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
 };
 SCHEMA(md_volume_copy_schema, md_volume_copy, copy_fields);
 #undef T

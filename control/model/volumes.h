@@ -32,6 +32,7 @@ struct md_volume_copy {
 	/* What its node has reported. Size, time and containers are stored only now and then (features/volumes/copies/reports.h). */
 	bool reported; /* false: a task was sent there, and the node has not listed the volume yet */
 	bool missing;  /* it is not on the disk, although no command has removed it */
+	bool unseen;   /* and has not been since the swarm was restored, so its generation is not known */
 	bool empty, anonymous;
 	uint64_t on_disk; /* the generation */
 	char *driver;     /* NULL: local */

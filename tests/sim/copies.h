@@ -35,11 +35,11 @@ static void list_volumes(struct machine *mc, struct wire_volumes *out)
 {
 	MAP_FOREACH(&real.volumes, e) {
 		const struct volume *v = e->value;
-		bool empty = !v->at[mc->host];
-		if (v->on[mc->host])
-			*LIST_ADD(&out->volumes) =
-				(struct wire_volume){ xstrdup(v->name), empty, .anonymous = v->anonymous,
-				                      .size = empty ? 0 : VOLUME_BYTES };
+		if (!v->on[mc->host])
+			continue;
+		struct wire_volume w = *copy_on(v, mc->host);
+		w.size = w.empty ? 0 : VOLUME_BYTES;
+		sch_copy(&wire_volume_schema, LIST_ADD(&out->volumes), &w);
 	}
 	if (out->volumes.n)
 		qsort(out->volumes.v, out->volumes.n, sizeof(*out->volumes.v), by_volume_name);
@@ -78,6 +78,11 @@ static bool held_by_move(const struct program *p)
 	return false;
 }
 
+static bool is_kept(const struct program *p)
+{
+	return strs_has(&movers[p->box->mc->host].orders.kept, p->volume->name);
+}
+
 static bool is_written(const struct volume *v, int host)
 {
 	EACH_PROGRAM(p)
@@ -93,7 +98,7 @@ static const char *pass_begin(struct pass *p, const struct wire_move *m)
 	CHECK(m->volumes.n <= PASS_VOLUMES_MAX, "a move has %zu volumes", m->volumes.n);
 	for (size_t i = 0; i < m->volumes.n; i++) {
 		const struct volume *v = map_get(&real.volumes, m->volumes.v[i]);
-		if (!v->on[from])
+		if (!v->on[from] || md_copy_usable(v->name, copy_on(v, from), md_stamp_named(&m->sent, v->name), NULL))
 			return "the other node has no such volume";
 		CHECK(!m->last || !is_written(v, from), "two writers: the last pass reads %s while a task writes it",
 		      v->name);
@@ -110,6 +115,11 @@ static const char *pass_end(struct pass *p, const struct wire_move *m)
 		struct volume *v = map_get(&real.volumes, m->volumes.v[i]);
 		if (is_written(v, to->host))
 			return "a container uses the volume";
+		const struct md_stamp *stamp = md_stamp_named(&m->received, v->name);
+		if (md_copy_replaceable(copy_on(v, to->host), v->id[host_of(m->from.s)], stamp, NULL))
+			return "the node has other data";
+		v->id[to->host] = v->id[host_of(m->from.s)];
+		sch_replace(&md_stamp_schema, &v->stamp[to->host], stamp);
 		tell("%s gets a copy of %s", to->name, v->name);
 		v->on[to->host] = true;
 		v->at[to->host] = p->read[i];

@@ -8,6 +8,7 @@
 
 #include "control/agent/containers.h"
 #include "control/agent/core/task_state.h"
+#include "control/agent/volume/stamps.h"
 #include "control/agent/volume/survey.h"
 #include "control/agent/volume/volume_keep.h"
 #include "control/manager/orchestrator/members.h"
@@ -88,6 +89,8 @@ static struct programs {
 	void (*is_gone)(struct box *b);                         /* no program runs in it any more */
 	void (*list)(struct machine *mc, struct wire_volumes *out);
 	void (*move)(struct machine *mc, const struct wire_moves *orders);
+	void (*stamp)(struct machine *mc, const struct md_stamps *stamps);
+	void (*assign)(const struct md_task *t);
 } programs;
 
 static struct daemon *daemon_of(struct process *p)
@@ -229,6 +232,8 @@ void agent_assign(struct agent *a, const struct md_task *t, const struct agent_d
 	(void)deps;
 	if (!b)
 		b = box_new(a->mc, t);
+	if (programs.assign)
+		programs.assign(t);
 	box_step(b, &(struct tk_event){ .kind = TK_ASSIGN, .desired = t->desired_state, .drained = t->drained });
 }
 
@@ -394,6 +399,13 @@ void transfers_follow(struct transfers *t, const struct wire_moves *orders)
 	(void)t;
 	if (programs.move && !sim.running->dead)
 		programs.move(daemon_of(sim.running)->mc, orders);
+}
+
+void volumes_stamp(struct agent *a, const struct md_stamps *stamps, void (*done)(struct agent *a, void *arg), void *arg)
+{
+	if (programs.stamp)
+		programs.stamp(a->mc, stamps);
+	done(a, arg);
 }
 
 void agent_volumes_keep(struct agent *a, const struct str_list *kept, const struct str_list *old)

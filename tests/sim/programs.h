@@ -15,6 +15,8 @@ struct volume {
 	unsigned forgotten;     /* how often the user did that */
 	bool on[HOSTS_MAX];     /* the machine has a volume of this name */
 	uint64_t at[HOSTS_MAX]; /* the last write in that copy; 0: it is empty */
+	int64_t id[HOSTS_MAX];
+	struct md_stamp stamp[HOSTS_MAX];
 };
 
 /* One for each task. */
@@ -26,6 +28,8 @@ struct program {
 	unsigned release;
 	enum quality image;
 	struct volume *volume;
+	struct md_stamps copies; /* as its node last heard */
+	bool awaits_move;
 	unsigned forgotten; /* of its volume, when the task got its node */
 	struct box *box;    /* NULL: no machine has heard of it */
 	uint64_t born;      /* index of the command that created the task */
@@ -56,6 +60,7 @@ static void check_signal(const struct program *p);
 /* copies.h */
 static void report_volumes(struct machine *mc);
 static bool held_by_move(const struct program *p);
+static bool is_kept(const struct program *p);
 
 static bool same_slot(const struct program *a, const struct program *b)
 {
@@ -89,6 +94,41 @@ static struct volume *volume_of(const struct file *f, uint64_t slot)
 	char number[24];
 	snprintf(number, sizeof(number), "%llu", (unsigned long long)slot);
 	return volume_named(volume_name(f, number));
+}
+
+/* The copy as its node finds it; NULL: there is none. It is valid until the next call. */
+static const struct wire_volume *copy_on(const struct volume *v, int host)
+{
+	static struct wire_volume found;
+	found = (struct wire_volume){ v->name, .empty = !v->at[host], .anonymous = v->anonymous,
+		                      .created_at = v->id[host], .stamp = v->stamp[host] };
+	return v->on[host] ? &found : NULL;
+}
+
+static void write_stamps(struct machine *mc, const struct md_stamps *stamps)
+{
+	LIST_EACH(stamps, const struct md_stamp, s) {
+		struct volume *v = map_get(&real.volumes, s->name);
+		if (md_stamp_applies(copy_on(v, mc->host), s))
+			sch_replace(&md_stamp_schema, &v->stamp[mc->host], s);
+	}
+}
+
+static void program_assigned(const struct md_task *t)
+{
+	struct program *p = map_get(&real.by_task, t->meta.id);
+	p->awaits_move = p->awaits_move || *t->move;
+	md_stamps_set(&p->copies, &t->copies);
+}
+
+static const struct md_stamp *expected_by(const struct program *p)
+{
+	return md_stamp_named(&p->copies, p->volume->name);
+}
+
+static bool is_refused(const struct program *p)
+{
+	return md_copy_usable(p->volume->name, copy_on(p->volume, p->box->mc->host), expected_by(p), NULL);
 }
 
 /* A task that takes none over gets a new one. */
@@ -169,6 +209,12 @@ static void program_begins(void *arg, uint64_t n)
 		later(NULL, 100 * MS, program_begins, p, 0);
 		return;
 	}
+	write_stamps(p->box->mc, &p->copies);
+	if (p->volume && is_refused(p)) {
+		tell("%s refuses %.6s its copy of %s", p->box->mc->name, p->id, p->volume->name);
+		box_soon(p->box, TK_EXIT);
+		return;
+	}
 	program_changes(p, true);
 	box_soon(p->box, TK_STARTED);
 	if (p->image == CRASHES)
@@ -201,11 +247,11 @@ static void describe_container(const struct program *p, struct md_task_status *s
 		smap_set(&s->anonymous, DATA_PATH, p->volume->name);
 }
 
-/* A node deletes an anonymous volume with the last container that has it. */
+/* A node deletes an anonymous volume with the last container that has it, unless the leader has said to keep it. */
 static void remove_container(const struct program *p)
 {
 	struct machine *mc = p->box->mc;
-	if (!p->prepared || !p->volume || !p->volume->anonymous)
+	if (!p->prepared || !p->volume || !p->volume->anonymous || is_kept(p))
 		return;
 	EACH_PROGRAM(o)
 	if (o != p && o->volume == p->volume && o->prepared && o->box->mc == mc && !o->box->gone)
@@ -236,7 +282,9 @@ static bool program_does(struct box *b, const struct tk_action *a)
 		return p->image == MISSING;
 	case TK_A_PREPARE:
 		p->prepared = true;
-		if (p->volume && !p->volume->on[b->mc->host]) {
+		if (p->volume && !p->volume->on[b->mc->host] && !(p->awaits_move && expected_by(p)) && !is_refused(p)) {
+			p->volume->id[b->mc->host] = sim.now + 1;
+			sch_clear(&md_stamp_schema, &p->volume->stamp[b->mc->host]);
 			p->volume->on[b->mc->host] = true;
 			report_volumes(b->mc);
 		}
@@ -264,6 +312,11 @@ static void program_is_gone(struct box *b)
 
 static void programs_end(void)
 {
+	for (size_t i = 0; i < real.all.len; i++)
+		sch_list_clear(&md_stamp_schema, &real.all.data[i]->copies);
+	MAP_FOREACH(&real.volumes, e)
+		for (int i = 0; i < HOSTS_MAX; i++)
+			sch_clear(&md_stamp_schema, &((struct volume *)e->value)->stamp[i]);
 	vec_fini(&real.all);
 	map_fini(&real.by_task);
 	map_fini(&real.volumes);

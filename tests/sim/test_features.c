@@ -145,7 +145,7 @@ static void remove_old_copy(struct volume *v)
 	if (!v->forgotten || v->newest)
 		return;
 	for (int i = 0; i < n_machines; i++)
-		if (!v->at[i])
+		if (!v->on[i] || !v->stamp[i].old)
 			return;
 	tell("the user removes %s on %s", v->name, machines[0].name);
 	v->on[0] = false;
@@ -220,9 +220,12 @@ static bool all_created(void)
 static void begin(uint64_t seed)
 {
 	cluster_begin_with(seed, seed % 3 ? 3 : 1, seed % 3 ? 1 : 2);
-	programs = (struct programs){
-		.does = program_does, .is_gone = program_is_gone, .list = list_volumes, .move = follow_orders
-	};
+	programs = (struct programs){ .does = program_does,
+		                      .is_gone = program_is_gone,
+		                      .list = list_volumes,
+		                      .move = follow_orders,
+		                      .stamp = write_stamps,
+		                      .assign = program_assigned };
 	store_watch(truth.s, on_stored, NULL);
 	settle(FORM_MAX);
 	CHECK(store_level(truth.s) == store_level_known, "the cluster has level %u", store_level(truth.s));

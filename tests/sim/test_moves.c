@@ -1,18 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Moves of volumes, by request and by a drain. After every step no task has lost a write (tests/support/move_world.h). */
-#include "control/doctor/volumes.h"
 #include "control/features/volumes/feature.h"
 #include "tests/support/move_world.h"
 
 #define GB (1LL << 30)
-
-static void with_database(struct moves *x)
-{
-	moves_open(x, 1);
-	add_service(x, "db", 1, .volumes = { "data" });
-	moves_spread(x);
-	assert_that(x, runs_on(x, "db", 1) == 0);
-}
 
 static size_t marked_tasks(const struct moves *x)
 {
@@ -20,36 +11,6 @@ static size_t marked_tasks(const struct moves *x)
 	STORE_EACH(x->w.s, STORE_TASK, struct md_task, t)
 		n += *t->move != '\0';
 	return n;
-}
-
-static void assert_refused(struct moves *x, const char *volume, int node, const char *text)
-{
-	struct mesh_err err = { 0 };
-	assert_int_not_equal(request(x, volume, node, &err), 0);
-	if (!strstr(err.msg, text))
-		fail_msg("'%s' lacks '%s'", err.msg, text);
-}
-
-/* What the node may do with the volume in a prune: "kept", "old" or "". */
-static const char *told_about(const struct moves *x, int node, const char *volume)
-{
-	struct map orders;
-	move_orders_init(&orders, x->w.s);
-	const struct wire_moves *l = map_get(&orders, x->nodes[node].id);
-	const char *what = !l ? "" : strs_has(&l->kept, volume) ? "kept" : strs_has(&l->old, volume) ? "old" : "";
-	move_orders_fini(&orders);
-	return what;
-}
-
-static bool doctor_says(const struct moves *x, const char *text)
-{
-	struct doctor_findings found = { 0 };
-	bool said = false;
-	doctor_volumes_find(x->w.s, &found);
-	for (size_t i = 0; i < found.list.n; i++)
-		said = said || strstr(found.list.v[i].text, text);
-	sch_clear(&doctor_findings_schema, &found);
-	return said;
 }
 
 static void a_task_stops_only_for_the_last_pass(void **state)
@@ -142,13 +103,13 @@ static void requests_that_cannot_work_are_refused(void **state)
 	assert_refused(&x, "nothing", 2, "volume nothing not found");
 	assert_refused(&x, "data", -1, "volume data is not moving");
 	assert_refused(&x, "data", 1, "node n1 does not meet the constraints or the platform of service db");
-	x.nodes[2].has[0] = 7;
+	make_copy(&x, &x.nodes[2], 0, FOREIGN);
 	run_s(&x, 1);
 	assert_refused(&x, "data", 2, "node n2 has a volume data with other data");
 	EDIT_NODE(&x, 3, n->description.disk_free = 900000000);
 	assert_refused(&x, "data", 3, "it needs 1000 MB, and the disk of node n3 has room for 900 MB");
-	EDIT_NODE(&x, 3, n->description.level = 5);
-	assert_refused(&x, "data", 3, "node n3 runs a version that cannot move volumes");
+	EDIT_NODE(&x, 3, n->description.level = MD_STAMPS_LEVEL - 1);
+	assert_refused(&x, "data", 3, "node n3 runs a version that cannot check copies");
 	EDIT_NODE(&x, 3, n->spec.availability = MD_AVAIL_DRAIN);
 	assert_refused(&x, "data", 3, "its availability is drain");
 	EDIT_NODE(&x, 0, n->status.state = MD_NODE_DOWN);
@@ -167,10 +128,7 @@ static void a_copy_that_was_given_up_is_not_replaced(void **state)
 	run_until(&x, MD_MOVE_DONE);
 	set_scale(&x.w, "db", 0);
 	run_s(&x, 1);
-	struct store_tx *tx = store_tx_new(x.w.s, x.w.now);
-	assert_int_equal(volume_forget(tx, "data", NULL, NULL), 0);
-	assert_int_equal(world_commit(&x.w, tx), 0);
-	x.writes[0] = 0;
+	assert_int_equal(choose(&x, "data", -1), 0);
 	set_scale(&x.w, "db", 1);
 	run_s(&x, 2);
 	assert_that(&x, runs_on(&x, "db", 1) > 1);
@@ -314,7 +272,7 @@ static void a_prune_spares_what_any_service_names(void **state)
 	(void)state;
 	moves_open(&x, 1);
 	for (int v = 0; v < VOLUMES; v++)
-		x.nodes[1].has[v] = 2;
+		make_copy(&x, &x.nodes[1], v, FOREIGN);
 	add_service(&x, "logs", 0, .volumes = { "data", "{{.Service.Name}}" });
 	add_service(&x, "shards", 0, .volumes = { "part-{{.Task.Slot}}", "{{.Task.ID}}" });
 	run_s(&x, 2);
@@ -340,8 +298,8 @@ static void a_volume_that_was_never_made_leaves_the_move(void **state)
 	shape = (struct shape){ .volumes = { "logs" } };
 	world_update(&x.w, "db", with_shape);
 	struct store_tx *tx = store_tx_new(x.w.s, x.w.now);
-	volume_bind(volume_edit(tx, "logs"), "db", world_node(&x.w, "n0"));
-	volume_bind(volume_edit(tx, "spool"), "db", world_node(&x.w, "n0"));
+	volume_bind(tx, "logs", "db", world_node(&x.w, "n0"));
+	volume_bind(tx, "spool", "db", world_node(&x.w, "n0"));
 	assert_int_equal(world_commit(&x.w, tx), 0);
 	assert_int_equal(request(&x, "data", 1, NULL), 0);
 	assert_int_equal(last_move(&x)->volumes.n, 2);
@@ -386,7 +344,7 @@ static void a_drain_moves_the_data_of_services(void **state)
 	add_service(&x, "parts", 3, .volumes = { "part-{{.Task.Slot}}" });
 	add_service(&x, "asleep", 1, .volumes = { "cache", "logs" });
 	add_service(&x, "web", 1, .job = false);
-	x.nodes[0].has[volume_number("other")] = 5;
+	make_copy(&x, &x.nodes[0], volume_number("other"), FOREIGN);
 	moves_spread(&x);
 	set_scale(&x.w, "asleep", 0);
 	x.pass_ticks = 30;
@@ -417,11 +375,14 @@ static void a_drain_respects_room_and_waits_for_it(void **state)
 	moves_spread(&x);
 	EDIT_NODE(&x, 1, n->description.disk_free = 1000);
 	EDIT_NODE(&x, 2, n->description.resources.memory_bytes = 4 * GB);
-	EDIT_NODE(&x, 3, n->description.level = 5);
+	EDIT_NODE(&x, 3, n->description.level = MD_STAMPS_LEVEL - 1);
 	EDIT_NODE(&x, 0, n->spec.availability = MD_AVAIL_DRAIN);
 	run_s(&x, 30);
-	assert_that(&x, runs_on(&x, "db", 1) + runs_on(&x, "cache", 1) == 2 - 1 && store_count(x.w.s, STORE_MOVE) == 1);
+	assert_that(&x, runs_on(&x, "db", 1) + runs_on(&x, "cache", 1) == 2 + 0 && store_count(x.w.s, STORE_MOVE) == 1);
 	assert_true(doctor_says(&x, "cannot leave it"));
+	EDIT_NODE(&x, 0, smap_set(&n->spec.labels, MD_LABEL_DRAIN, MD_DRAIN_STOP));
+	run_s(&x, 1);
+	assert_that(&x, runs_on(&x, "db", 1) + runs_on(&x, "cache", 1) == 2 - 1);
 	EDIT_NODE(&x, 1, n->description.disk_free = 10 * GB);
 	run_s(&x, 10);
 	assert_false(doctor_says(&x, "cannot leave it"));
@@ -496,26 +457,6 @@ static void a_run_of_a_job_ends_first(void **state)
 }
 
 /* ---- random schedules ---- */
-
-static void force_update(struct md_service_spec *s)
-{
-	s->task.force_update++;
-}
-
-static void refuse_a_step(struct moves *x)
-{
-	struct store_tx *tx = store_tx_new(x->w.s, x->w.now);
-	(void)orch_step(x->w.b, tx);
-	store_tx_free(tx);
-	orch_retry(x->w.b);
-}
-
-static void crash_a_task(struct moves *x, const char *service)
-{
-	const struct md_task *t = newest(&x->w, service);
-	if (t && t->status.state >= MD_TASK_ASSIGNED && !md_task_ended(t))
-		world_status(&x->w, t->meta.id, MD_TASK_FAILED, 0);
-}
 
 static void disturb(struct moves *x, struct mesh_rng *rng)
 {

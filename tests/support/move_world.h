@@ -1,16 +1,23 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * For tests of moves: a world (orch_world.h) whose nodes have volumes and carry out the orders of moves. The content of a copy
- * is the number of writes that it has, and every running task writes. So a task that finds fewer than were made has lost data.
+ * For tests of volumes: a world (orch_world.h) whose nodes have disks and containers, and follow the leader's orders by the
+ * rules of control/model/stamp.h. Every running container writes, and write_history.h checks each start and each deletion.
  */
 #pragma once
 
+#include <sys/param.h>
+
+#include "control/doctor/volumes.h"
 #include "control/features/volumes/copies/copies.h"
 #include "control/features/volumes/feature.h"
 #include "control/features/volumes/moves/orders.h"
 #include "control/features/volumes/moves/requests.h"
+#include "control/model/labels.h"
 #include "control/model/pod.h"
+#include "control/model/stamp.h"
+#include "control/model/standby.h"
 #include "tests/support/orch_services.h"
+#include "tests/support/write_history.h"
 
 #define NODES 4
 #define VOLUMES 8
@@ -24,21 +31,40 @@ struct pass {
 	char move[ID_SIZE];
 	uint32_t number;
 	int ticks_left;
+	int64_t began;
 	uint64_t read[VOLUMES]; /* from the source, when the pass began */
 	struct wire_moved said;
 };
+struct copy {
+	uint64_t has; /* write_history.h */
+	int64_t id, taken_at;
+	struct md_stamp stamp;
+};
+struct container {
+	char task[ID_SIZE], service[16];
+	unsigned volumes; /* a bit for each */
+	bool stopping;
+	int stop_ticks;
+};
 struct move_node {
 	char id[ID_SIZE];
-	uint64_t has[VOLUMES]; /* 0: no such volume; 1: an empty one */
-	uint64_t told[VOLUMES];
+	struct copy disk[VOLUMES];
+	struct copy unmounted[VOLUMES]; /* on a disk that is not there */
+	bool known[VOLUMES];            /* no command has removed it */
+	struct wire_volumes told;
 	bool cut;   /* it hears no orders and reports nothing, and the leader has yet to notice */
 	bool fresh; /* it has to list its volumes */
+	bool slow;  /* it follows orders, but its list of volumes is late */
 	struct VEC(struct pass) passes;
+	struct VEC(struct container) running;
 };
 struct moves {
 	struct world w;
 	struct move_node nodes[NODES];
-	uint64_t writes[VOLUMES];
+	struct writes writes;
+	struct heads heads[VOLUMES];
+	size_t starts, refusals, failovers;
+	int stop_ticks;
 	int pass_ticks;
 	uint64_t sent_bytes;
 	const char *error, *last_error; /* of all passes, of last ones */
@@ -70,6 +96,14 @@ static inline bool is_reachable(const struct moves *x, const struct move_node *n
 	return stored && stored->status.state == MD_NODE_READY && !n->cut;
 }
 
+static inline void dump_copy(const char *name, const struct md_volume_copy *c)
+{
+	fprintf(stderr, "volume %s on %s: generation %llu, %zu services%s%s%s%s%s%s%s\n", name, c->hostname,
+	        (unsigned long long)c->generation, c->services.n, c->old ? " old" : "", c->moved ? " moved" : "",
+	        c->standby ? " standby" : "", c->diverged ? " diverged" : "", c->missing ? " missing" : "",
+	        c->empty ? " empty" : "", c->reported ? "" : " unreported");
+}
+
 static inline void moves_dump(const struct moves *x)
 {
 	world_dump(&x->w, stderr);
@@ -80,9 +114,15 @@ static inline void moves_dump(const struct moves *x)
 		        m->passed ? " ended" : "", m->waits ? m->waits : "", m->error ? m->error : "");
 	STORE_EACH(x->w.s, STORE_VOLUME, struct md_volume, v)
 		for (size_t i = 0; i < v->copies.n; i++)
-			fprintf(stderr, "volume %s on %s: %zu services%s%s%s\n", v->name, v->copies.v[i].hostname,
-			        v->copies.v[i].services.n, v->copies.v[i].old ? " old" : "",
-			        v->copies.v[i].moved ? " moved" : "", v->copies.v[i].empty ? " empty" : "");
+			dump_copy(v->name, &v->copies.v[i]);
+	for (int v = 0; v < VOLUMES; v++)
+		for (const struct move_node *n = x->nodes; n < x->nodes + NODES; n++)
+			if (n->disk[v].has || n->unmounted[v].has)
+				fprintf(stderr, "disk of n%d: %s id %lld write %llu generation %llu%s\n",
+				        (int)(n - x->nodes), volume_names[v], (long long)n->disk[v].id,
+				        (unsigned long long)n->disk[v].has,
+				        (unsigned long long)n->disk[v].stamp.generation,
+				        n->disk[v].stamp.old ? " old" : "");
 }
 
 #define assert_that(x, cond)                                                                                           \
@@ -93,137 +133,334 @@ static inline void moves_dump(const struct moves *x)
 		}                                                                                                      \
 	} while (0)
 
-static inline void list_volumes(struct moves *x, struct move_node *n)
+/* ---- disks ---- */
+
+/* NULL: the node has nothing under the name. It is valid until the next call. */
+static inline const struct wire_volume *found_on(const struct move_node *n, int v)
 {
-	struct wire_volumes report = { 0 };
-	for (int v = 0; v < VOLUMES; v++) {
-		uint64_t kind = n->has[v] < 2 ? n->has[v] : 2;
-		n->fresh = n->fresh || kind != n->told[v];
-		n->told[v] = kind;
-		if (kind)
-			*LIST_ADD(&report.volumes) = (struct wire_volume){ .name = xstrdup(volume_names[v]),
-				                                           .empty = kind == 1,
-				                                           .size = kind == 1 ? 0 : 1000000000 };
-	}
-	if (n->fresh)
-		volumes_report(x->w.b, n->id, &report);
-	n->fresh = false;
-	sch_clear(&wire_volumes_schema, &report);
+	static struct wire_volume found;
+	const struct copy *c = &n->disk[v];
+	found = (struct wire_volume){ (char *)(uintptr_t)volume_names[v],
+		                      .empty = c->has == EMPTY,
+		                      .missing = !c->has,
+		                      .size = c->has > EMPTY ? 1000000000 : 0,
+		                      .created_at = c->id,
+		                      .taken_at = c->taken_at,
+		                      .stamp = c->stamp };
+	return c->has || n->known[v] ? &found : NULL;
 }
 
-static inline bool is_running_on(const struct moves *x, const char *node, const char *volume)
+static inline void make_copy(struct moves *x, struct move_node *n, int v, uint64_t has)
 {
-	struct store_list l = store_tasks_of_node(x->w.s, node);
-	for (size_t i = 0; i < l.n; i++) {
-		const struct md_task *t = l.v[i];
-		if (t->status.state == MD_TASK_RUNNING && md_task_mounts(t, volume, false))
-			return true;
+	n->disk[v] = (struct copy){ has, .id = x->w.now + (n - x->nodes) };
+	n->known[v] = true;
+}
+
+/* Puts next in the place of a copy. Its writes must be in another one, unless the user has named it. */
+static inline void replace_copy(struct moves *x, struct move_node *n, int v, struct copy next, bool named)
+{
+	uint64_t had = n->disk[v].has;
+	bool kept = had <= EMPTY;
+	sch_clear(&md_stamp_schema, &n->disk[v].stamp);
+	n->disk[v] = next;
+	n->known[v] = next.has;
+	for (const struct move_node *o = x->nodes; o < x->nodes + NODES; o++)
+		kept = kept || history_contains(&x->writes, o->disk[v].has, had) ||
+		       history_contains(&x->writes, o->unmounted[v].has, had);
+	if (named && !kept)
+		history_delete(&x->writes, &x->heads[v], had);
+	assert_that(x, kept || x->writes.data[had].deleted);
+}
+
+static inline void write_stamps(struct move_node *n, const struct md_stamps *stamps)
+{
+	LIST_EACH(stamps, const struct md_stamp, s) {
+		int v = volume_number(s->name);
+		n->known[v] = n->known[v] && (n->disk[v].has || !md_stamp_gives_up(s));
+		if (!md_stamp_applies(found_on(n, v), s))
+			continue;
+		sch_replace(&md_stamp_schema, &n->disk[v].stamp, s);
+		n->disk[v].taken_at = s->old ? n->disk[v].taken_at : 0;
 	}
+}
+
+static inline void list_volumes(struct moves *x, struct move_node *n)
+{
+	struct wire_volume all[VOLUMES];
+	struct wire_volumes report = { .volumes.v = all };
+	for (int v = 0; v < VOLUMES; v++)
+		if (found_on(n, v))
+			all[report.volumes.n++] = *found_on(n, v);
+	if (!n->fresh && sch_equal(&wire_volumes_schema, &report, &n->told))
+		return;
+	volumes_report(x->w.b, n->id, &report);
+	sch_replace(&wire_volumes_schema, &n->told, &report);
+	n->fresh = false;
+}
+
+static inline bool is_written(const struct move_node *n, int v)
+{
+	VEC_EACH(&n->running, const struct container, c)
+		if (c->volumes & 1u << v)
+			return true;
 	return false;
 }
 
+/* ---- passes ---- */
+
 static inline struct pass *pass_for(struct moves *x, struct move_node *n, const struct wire_move *o)
 {
-	for (size_t i = 0; i < n->passes.len; i++)
-		if (streq(n->passes.data[i].move, o->id) && n->passes.data[i].number == o->pass)
-			return &n->passes.data[i];
-	struct pass p = { .number = o->pass, .ticks_left = x->pass_ticks, .said.pass = o->pass };
+	const struct move_node *from = node_by_id(x, o->from.s);
+	for (size_t i = n->passes.len; i-- > 0;) {
+		struct pass *p = &n->passes.data[i];
+		if (!streq(p->move, o->id))
+			continue;
+		if (p->number == o->pass && (!o->every_ns || x->w.now < p->began + o->every_ns))
+			return p;
+		vec_remove(&n->passes, i);
+	}
+	struct pass p = { .number = o->pass, .ticks_left = x->pass_ticks, .began = x->w.now, .said.pass = o->pass };
 	mesh_id_set(p.move, o->id);
 	mesh_id_set(p.said.id, o->id);
-	memcpy(p.read, node_by_id(x, o->from.s)->has, sizeof(p.read));
+	LIST_EACH(&o->sent, const struct md_stamp, s) {
+		int v = volume_number(s->name);
+		if (!md_copy_usable(s->name, found_on(from, v), s, NULL) && !(o->last && is_written(from, v)))
+			p.read[v] = from->disk[v].has;
+	}
 	vec_push(&n->passes, p);
 	return &n->passes.data[n->passes.len - 1];
+}
+
+/* Returns why it fails, or NULL. */
+static inline const char *pass_end(struct moves *x, struct move_node *n, const struct wire_move *o,
+                                   const struct pass *p)
+{
+	const struct move_node *from = node_by_id(x, o->from.s);
+	if (!is_reachable(x, from))
+		return "no connection to the other node";
+	LIST_EACH(&o->received, const struct md_stamp, s) {
+		int v = volume_number(s->name);
+		if (!p->read[v] || !from->disk[v].has)
+			return "no such volume";
+		if (is_written(n, v) || md_copy_replaceable(found_on(n, v), from->disk[v].id, s, NULL))
+			return "the node has other data";
+	}
+	if (o->last ? x->last_error : x->error)
+		return o->last ? x->last_error : x->error;
+	for (size_t i = 0; i < o->received.n && (o->last || o->every_ns); i++) {
+		int v = volume_number(o->received.v[i].name);
+		struct copy next = { p->read[v], from->disk[v].id, .taken_at = o->every_ns ? p->began : 0 };
+		sch_copy(&md_stamp_schema, &next.stamp, &o->received.v[i]);
+		replace_copy(x, n, v, next, false);
+	}
+	return NULL;
 }
 
 static inline void follow_order(struct moves *x, struct move_node *n, const struct wire_move *o)
 {
 	struct pass *p = pass_for(x, n, o);
-	const char *error = o->last && x->last_error ? x->last_error : x->error;
-	if (!p->said.done && !p->said.error && p->ticks_left-- <= 0) {
-		if (!is_reachable(x, node_by_id(x, o->from.s)))
-			error = "no connection to the other node";
-		for (size_t i = 0; i < o->volumes.n; i++)
-			error = p->read[volume_number(o->volumes.v[i])] ? error : "no such volume";
-		p->said.error = (char *)(uintptr_t)error;
-		p->said.done = !error;
+	bool ends = !p->said.done && !p->said.error && p->ticks_left-- <= 0;
+	if (ends) {
+		p->said.error = (char *)(uintptr_t)pass_end(x, n, o, p);
+		p->said.done = !p->said.error;
 		p->said.sent_bytes = x->sent_bytes;
-		for (size_t i = 0; i < o->volumes.n && o->last && !error; i++) {
-			assert_that(x, !is_running_on(x, n->id, o->volumes.v[i]));
-			n->has[volume_number(o->volumes.v[i])] = p->read[volume_number(o->volumes.v[i])];
-		}
 	}
-	volumes_moved(x->w.b, n->id, &p->said, x->w.now);
+	if (ends || !o->every_ns)
+		volumes_moved(x->w.b, n->id, &p->said, x->w.now);
 }
 
 static inline void nodes_copy(struct moves *x)
 {
+	static const struct wire_moves none;
 	struct map orders;
 	move_orders_init(&orders, x->w.s);
 	for (struct move_node *n = x->nodes; n < x->nodes + NODES; n++) {
-		const struct wire_moves *l = map_get(&orders, n->id);
-		for (size_t i = 0; l && i < l->moves.n && is_reachable(x, n); i++)
-			if (streq(l->moves.v[i].to.s, n->id))
-				follow_order(x, n, &l->moves.v[i]);
-		if (is_reachable(x, n))
+		const struct wire_moves *l = map_has(&orders, n->id) ? map_get(&orders, n->id) : &none;
+		if (!is_reachable(x, n))
+			continue;
+		write_stamps(n, &l->stamps);
+		LIST_EACH(&l->moves, const struct wire_move, o)
+			if (streq(o->to.s, n->id))
+				follow_order(x, n, o);
+		if (!n->slow)
 			list_volumes(x, n);
 	}
 	move_orders_fini(&orders);
 }
 
-/* One step of each task towards its desired state. */
+/* ---- containers ---- */
+
+static inline unsigned volumes_of(const struct md_task *t)
+{
+	CLEAN_STRS struct str_list names = { 0 };
+	unsigned set = 0;
+	md_task_volumes(t, false, &names);
+	for (size_t i = 0; i < names.n; i++)
+		set |= 1u << volume_number(names.v[i]);
+	return set;
+}
+
+static inline void reject(struct moves *x, const struct md_task *t, const char *why)
+{
+	WORLD_EDIT(&x->w, STORE_TASK, t->meta.id, struct md_task, e, {
+		e->status.state = MD_TASK_REJECTED;
+		str_set(&e->status.err, why);
+	});
+}
+
+/* Makes the volumes that the node lacks. False: it has refused the task. */
+static inline bool prepare(struct moves *x, struct move_node *n, const struct md_task *t)
+{
+	struct mesh_err err = { 0 };
+	unsigned volumes = volumes_of(t);
+	for (int v = 0; v < VOLUMES; v++) {
+		const struct md_stamp *expected = md_stamp_named(&t->copies, volume_names[v]);
+		if (!(volumes & 1u << v) || (*t->move && expected))
+			continue;
+		if (md_copy_usable(volume_names[v], found_on(n, v), expected, &err)) {
+			x->refusals++;
+			reject(x, t, err.msg);
+			return false;
+		}
+		if (!n->disk[v].has)
+			make_copy(x, n, v, EMPTY);
+	}
+	write_stamps(n, &t->copies);
+	return true;
+}
+
+/* Services whose names begin alike are one program. The node waits only for tasks that the leader does not know. */
+static inline void start(struct moves *x, struct move_node *n, const struct md_task *t)
+{
+	struct container c = { .volumes = volumes_of(t), .stop_ticks = x->stop_ticks };
+	VEC_EACH(&n->running, const struct container, o) {
+		if (o->volumes & c.volumes && !store_get(x->w.s, STORE_TASK, o->task))
+			return;
+		bool two_writers = o->volumes & c.volumes && !strncmp(o->service, t->service_name, 2);
+		assert_that(x, !two_writers);
+	}
+	if (!prepare(x, n, t))
+		return;
+	for (int v = 0; v < VOLUMES; v++)
+		if (c.volumes & 1u << v && !history_start(&x->heads[v], (int)(n - x->nodes), n->disk[v].has)) {
+			moves_dump(x);
+			fail_msg("%s starts on n%d without the last writes to %s", t->service_name, (int)(n - x->nodes),
+			         volume_names[v]);
+		}
+	mesh_id_set(c.task, t->meta.id);
+	snprintf(c.service, sizeof(c.service), "%s", t->service_name);
+	vec_push(&n->running, c);
+	x->starts++;
+	world_status(&x->w, c.task, MD_TASK_RUNNING, MD_TRAFFIC_SERVING);
+}
+
+/* A test ends a task by giving it a result in the store. */
+static inline void containers_crash(struct moves *x, struct move_node *n)
+{
+	for (size_t i = n->running.len; i-- > 0;) {
+		const struct md_task *t = store_get(x->w.s, STORE_TASK, n->running.data[i].task);
+		if (t && md_task_has_result(t))
+			vec_remove(&n->running, i);
+	}
+}
+
+static inline void containers_stop(struct moves *x, struct move_node *n)
+{
+	for (size_t i = n->running.len; i-- > 0;) {
+		struct container *c = &n->running.data[i];
+		const struct md_task *t = store_get(x->w.s, STORE_TASK, c->task);
+		c->stopping = c->stopping || (is_reachable(x, n) && (!t || !md_task_wanted(t)));
+		if (c->stopping && c->stop_ticks-- <= 0)
+			vec_remove(&n->running, i);
+	}
+}
+
+/* One step of a task towards its desired state. */
+static inline void obey(struct moves *x, struct move_node *n, const char *id)
+{
+	const struct md_task *t = store_get(x->w.s, STORE_TASK, id);
+	VEC_EACH(&n->running, const struct container, c)
+		if (streq(c->task, id))
+			return;
+	if (t->desired_state > MD_TASK_RUNNING || t->status.state > MD_TASK_READY)
+		world_status(&x->w, id, t->desired_state > MD_TASK_RUNNING ? MD_TASK_SHUTDOWN : MD_TASK_FAILED, 0);
+	else if (t->status.state == MD_TASK_READY && t->desired_state == MD_TASK_RUNNING)
+		start(x, n, t);
+	else if (t->status.state == MD_TASK_READY || (x->slow_image && *t->move))
+		return;
+	else if (x->rejects && streq(store_node_name(x->w.s, n->id), x->rejects))
+		reject(x, t, "No such image: bb:1");
+	else if (prepare(x, n, t))
+		world_status(&x->w, id, MD_TASK_READY, 0);
+}
+
 static inline void nodes_obey(struct moves *x)
 {
-	struct str_list ids = { 0 };
-	STORE_EACH(x->w.s, STORE_TASK, struct md_task, t)
-		if (t->status.state >= MD_TASK_ASSIGNED && !md_task_ended(t) &&
-		    is_reachable(x, node_by_id(x, t->node.s)))
-			strs_add(&ids, t->meta.id);
-	for (size_t i = 0; i < ids.n; i++) {
-		const struct md_task *t = store_get(x->w.s, STORE_TASK, ids.v[i]);
-		struct move_node *n = node_by_id(x, t->node.s);
-		if (t->desired_state > MD_TASK_RUNNING) {
-			world_status(&x->w, ids.v[i], MD_TASK_SHUTDOWN, 0);
-		} else if (t->status.state < MD_TASK_READY && x->rejects &&
-		           streq(store_node_name(x->w.s, n->id), x->rejects)) {
-			WORLD_EDIT(&x->w, STORE_TASK, ids.v[i], struct md_task, e, {
-				e->status.state = MD_TASK_REJECTED;
-				str_set(&e->status.err, "No such image: bb:1");
-			});
-		} else if (t->status.state < MD_TASK_READY && !(x->slow_image && *t->move)) {
-			for (int v = 0; v < VOLUMES; v++)
-				n->has[v] += !n->has[v] && md_task_mounts(t, volume_names[v], false);
-			list_volumes(x, n);
-			world_status(&x->w, ids.v[i], MD_TASK_READY, 0);
-		} else if (t->status.state == MD_TASK_READY && t->desired_state == MD_TASK_RUNNING) {
-			world_status(&x->w, ids.v[i], MD_TASK_RUNNING, MD_TRAFFIC_SERVING);
+	for (struct move_node *n = x->nodes; n < x->nodes + NODES; n++) {
+		CLEAN_STRS struct str_list ids = { 0 };
+		struct store_list l = store_tasks_of_node(x->w.s, n->id);
+		for (size_t i = 0; i < l.n && is_reachable(x, n); i++) {
+			const struct md_task *t = l.v[i];
+			if (t->status.state >= MD_TASK_ASSIGNED && !md_task_ended(t))
+				strs_add(&ids, t->meta.id);
 		}
+		containers_stop(x, n);
+		for (size_t i = 0; i < ids.n; i++)
+			obey(x, n, ids.v[i]);
 	}
-	strs_clear(&ids);
 }
 
 /* A task on a node that is away goes on writing. */
 static inline void tasks_write(struct moves *x)
 {
-	for (int v = 0; v < VOLUMES; v++) {
-		size_t nodes = 0;
-		for (struct move_node *n = x->nodes; n < x->nodes + NODES; n++) {
-			if (!is_running_on(x, n->id, volume_names[v]))
-				continue;
-			assert_that(x, n->has[v] == x->writes[v] + 1);
-			n->has[v]++;
-			x->writes[v]++;
-			nodes++;
-		}
-		assert_that(x, nodes <= 1);
-		x->down_ticks += !v && !nodes;
+	bool up = false;
+	for (struct move_node *n = x->nodes; n < x->nodes + NODES; n++) {
+		for (int v = 0; v < VOLUMES; v++)
+			if (is_written(n, v))
+				n->disk[v].has =
+					history_write(&x->writes, &x->heads[v], (int)(n - x->nodes), n->disk[v].has);
+		up = up || is_written(n, 0);
 	}
+	x->down_ticks += !up;
+}
+
+/* ---- time ---- */
+
+/* A standby that the leader puts in use is a choice of the user's labels, but only if the copy in use is lost. */
+static inline void on_failover(void *arg, const struct store_event *ev)
+{
+	struct moves *x = arg;
+	const struct md_volume *v = ev->object == STORE_VOLUME ? ev->new : NULL;
+	const struct md_volume_copy *is = v && ev->old ? md_volume_current(v) : NULL;
+	const struct move_node *n = is ? node_by_id(x, is->node.s) : NULL;
+	if (!n || !n->disk[volume_number(v->name)].stamp.standby || is->generation <= is->on_disk)
+		return;
+	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
+		const struct md_volume_copy *was = md_volume_copy_on(ev->old, c->node.s);
+		if (c->diverged && (!was || was->generation != c->generation) &&
+		    (c->missing || !is_reachable(x, node_by_id(x, c->node.s)))) {
+			history_choose(&x->heads[volume_number(v->name)], (int)(n - x->nodes),
+			               n->disk[volume_number(v->name)].has);
+			x->failovers++;
+			return;
+		}
+	}
+}
+
+static inline void settle(struct moves *x)
+{
+	store_watch(x->w.s, on_failover, x);
+	world_settle(&x->w);
+	store_unwatch(x->w.s, on_failover, x);
+	assert_that(x, !orch_pending(x->w.b));
 }
 
 static inline void tick(struct moves *x)
 {
 	x->w.now += TICK;
-	world_settle(&x->w);
-	assert_that(x, !orch_pending(x->w.b));
+	for (int k = 0; k < NODES; k++)
+		containers_crash(x, &x->nodes[k]);
+	settle(x);
 	nodes_obey(x);
 	tasks_write(x);
 	nodes_copy(x);
@@ -249,15 +486,17 @@ static inline void moves_open(struct moves *x, uint64_t seed)
 {
 	*x = (struct moves){ .pass_ticks = 5 };
 	world_open(&x->w, seed);
+	while (x->writes.len <= FOREIGN)
+		vec_push(&x->writes, (struct write){ 0 });
 	WORLD_EDIT(&x->w, STORE_CLUSTER, store_cluster(x->w.s)->meta.id, struct md_cluster, c,
-	           c->level = MD_MOVES_LEVEL);
+	           c->level = MD_STAMPS_LEVEL);
 	for (int k = 0; k < NODES; k++) {
 		char name[8];
 		snprintf(name, sizeof(name), "n%d", k);
 		mesh_id_set(x->nodes[k].id, k ? world_add_node(&x->w, name) : world_node(&x->w, name)->meta.id);
 		x->nodes[k].fresh = true;
 		EDIT_NODE(x, k, {
-			n->description.level = MD_MOVES_LEVEL;
+			n->description.level = MD_STAMPS_LEVEL;
 			n->spec.availability = k ? MD_AVAIL_PAUSE : MD_AVAIL_ACTIVE;
 		});
 	}
@@ -275,8 +514,18 @@ static inline void moves_spread(struct moves *x)
 
 static inline void moves_close(struct moves *x)
 {
-	for (int k = 0; k < NODES; k++)
-		vec_fini(&x->nodes[k].passes);
+	for (struct move_node *n = x->nodes; n < x->nodes + NODES; n++) {
+		vec_fini(&n->passes);
+		vec_fini(&n->running);
+		sch_clear(&wire_volumes_schema, &n->told);
+		for (int v = 0; v < VOLUMES; v++) {
+			sch_clear(&md_stamp_schema, &n->disk[v].stamp);
+			sch_clear(&md_stamp_schema, &n->unmounted[v].stamp);
+		}
+	}
+	for (int v = 0; v < VOLUMES; v++)
+		vec_fini(&x->heads[v]);
+	vec_fini(&x->writes);
 	world_close(&x->w);
 }
 
@@ -293,6 +542,22 @@ static inline int request(struct moves *x, const char *volume, int node, struct 
 	else
 		assert_int_equal(world_commit(&x->w, tx), 0);
 	return rc;
+}
+
+/* volume use; node < 0: volume forget. */
+static inline int choose(struct moves *x, const char *volume, int node)
+{
+	struct store_tx *tx = store_tx_new(x->w.s, x->w.now);
+	int v = volume_number(volume);
+	int rc = node < 0 ? volume_forget(tx, volume, NULL, NULL)
+	                  : volume_use(tx, volume, store_get(x->w.s, STORE_NODE, x->nodes[node].id), NULL, NULL);
+	if (rc) {
+		store_tx_free(tx);
+		return rc;
+	}
+	uint64_t has = node < 0 ? EMPTY : MAX(x->nodes[node].disk[v].has, x->nodes[node].unmounted[v].has);
+	history_choose(&x->heads[v], node, MAX(has, EMPTY));
+	return world_commit(&x->w, tx);
 }
 
 static inline const struct md_move *last_move(const struct moves *x)
@@ -328,7 +593,8 @@ static inline int runs_on(struct moves *x, const char *service, uint64_t slot)
 }
 
 static struct shape {
-	const char *volumes[2], *pod, *constraint;
+	const char *volumes[2], *pod, *constraint, *stack;
+	const char *failover; /* not NULL: its volumes have a standby */
 	int64_t memory;
 	bool job;
 } shape;
@@ -343,6 +609,14 @@ static inline void with_shape(struct md_service_spec *s)
 		*LIST_ADD(&s->task.container->mounts) = (struct md_mount){ .type = MD_MOUNT_VOLUME,
 			                                                   .source = xstrdup(shape.volumes[i]),
 			                                                   .target = xasprintf("/%zu", i) };
+	for (size_t i = 0; shape.failover && i < s->task.container->mounts.n; i++) {
+		struct md_volume_options *o = s->task.container->mounts.v[i].volume = XNEW(struct md_volume_options);
+		smap_set(&o->labels, MD_LABEL_COPIES, "2");
+		smap_set(&o->labels, MD_LABEL_COPIES_EVERY, "2s");
+		smap_set(&o->labels, MD_LABEL_COPIES_FAILOVER, shape.failover);
+	}
+	if (shape.stack)
+		smap_set(&s->labels, MD_LABEL_STACK, shape.stack);
 	md_service_spec_defaults(s);
 	s->task.resources->reservations->memory_bytes = shape.memory;
 	if (shape.constraint)
@@ -351,3 +625,61 @@ static inline void with_shape(struct md_service_spec *s)
 
 #define add_service(x, name, replicas, ...)                                                                            \
 	(shape = (struct shape){ __VA_ARGS__ }, (void)world_add_service(&(x)->w, (name), (replicas), with_shape))
+
+static inline void with_database(struct moves *x)
+{
+	moves_open(x, 1);
+	add_service(x, "db", 1, .volumes = { "data" });
+	moves_spread(x);
+	assert_that(x, runs_on(x, "db", 1) == 0);
+}
+
+static inline void assert_refused(struct moves *x, const char *volume, int node, const char *text)
+{
+	struct mesh_err err = { 0 };
+	assert_int_not_equal(request(x, volume, node, &err), 0);
+	if (!strstr(err.msg, text))
+		fail_msg("'%s' lacks '%s'", err.msg, text);
+}
+
+/* What the node may do with the volume in a prune: "kept", "old" or "". */
+static inline const char *told_about(const struct moves *x, int node, const char *volume)
+{
+	struct map orders;
+	move_orders_init(&orders, x->w.s);
+	const struct wire_moves *l = map_get(&orders, x->nodes[node].id);
+	const char *what = !l ? "" : strs_has(&l->kept, volume) ? "kept" : strs_has(&l->old, volume) ? "old" : "";
+	move_orders_fini(&orders);
+	return what;
+}
+
+static inline bool doctor_says(const struct moves *x, const char *text)
+{
+	struct doctor_findings found = { 0 };
+	bool said = false;
+	doctor_volumes_find(x->w.s, x->w.now, &found);
+	for (size_t i = 0; i < found.list.n; i++)
+		said = said || strstr(found.list.v[i].text, text);
+	sch_clear(&doctor_findings_schema, &found);
+	return said;
+}
+
+static inline void force_update(struct md_service_spec *s)
+{
+	s->task.force_update++;
+}
+
+static inline void refuse_a_step(struct moves *x)
+{
+	struct store_tx *tx = store_tx_new(x->w.s, x->w.now);
+	(void)orch_step(x->w.b, tx);
+	store_tx_free(tx);
+	orch_retry(x->w.b);
+}
+
+static inline void crash_a_task(struct moves *x, const char *service)
+{
+	const struct md_task *t = newest(&x->w, service);
+	if (t && t->status.state >= MD_TASK_ASSIGNED && !md_task_ended(t))
+		world_status(&x->w, t->meta.id, MD_TASK_FAILED, 0);
+}

@@ -87,6 +87,8 @@ static void shim_exit(struct atask *t, const char *line)
 	t->rec.pid = 0;
 	t->rec.ended = true;
 	creation_done(t);
+	if (t->rec.volumes.n)
+		next_spawn(t->a); /* the next writer may wait for this one */
 	char exit_text[16];
 	snprintf(exit_text, sizeof(exit_text), "%d", code);
 	if (oom > 0)

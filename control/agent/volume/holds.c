@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/agent/volume/holds.h"
+#include "control/model/stamp.h"
 
 struct volume_hold {
 	const void *owner;
@@ -34,8 +35,25 @@ const char *volume_held(const struct agent *a, const char *name)
 	return NULL;
 }
 
+/* Managers that were restored do not know all tasks that still run, so the node keeps the rule of one writer too. */
+static bool has_stopping_writer(const struct atask *t, const struct md_stamp *copy)
+{
+	if (!strs_has(&copy->services, t->rec.task.service_name) || !volume_written_by(t, copy->name))
+		return false;
+	MAP_FOREACH(&t->a->tasks, e) {
+		const struct atask *o = e->value;
+		if (o != t && (o->sm.desired > MD_TASK_RUNNING || o->sm.remove) && !o->exit_seen &&
+		    !atask_standalone(o) && tk_has_shim(&o->sm) && !o->queued && volume_written_by(o, copy->name))
+			return true;
+	}
+	return false;
+}
+
 bool volumes_hold_start(const struct atask *t)
 {
+	LIST_EACH(&t->rec.task.copies, const struct md_stamp, copy)
+		if (has_stopping_writer(t, copy))
+			return true;
 	for (size_t i = 0; i < t->a->volume_holds.len; i++)
 		if (t->a->volume_holds.data[i]->starts && strs_has(&t->rec.volumes, t->a->volume_holds.data[i]->name))
 			return true;

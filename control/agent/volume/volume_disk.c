@@ -166,7 +166,7 @@ static int write_stamp(const char *dir, const struct md_stamp *stamp, struct mes
 	CLEAN_CLOSE int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	CLEAN_FREE char *own = xasprintf("/proc/self/fd/%d", fd);
 	bool applies = md_stamp_applies(volume_find(dir, stamp->name, &found), stamp);
-	if (found.missing && stamp->old)
+	if (found.missing && md_stamp_gives_up(stamp))
 		(void)volume_disown(dir, stamp->name);
 	if (!applies || fd < 0 || volume_read(dir, stamp->name, &v))
 		return 0;

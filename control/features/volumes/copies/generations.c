@@ -137,6 +137,9 @@ const struct md_node *generations_awaited(const struct store *s, const struct md
 {
 	if (!store_cluster(s)->epochs.n || (v && v->chosen))
 		return NULL;
+	for (size_t i = 0; v && i < v->copies.n; i++)
+		if (v->copies.v[i].unseen && store_get(s, STORE_NODE, v->copies.v[i].node.s))
+			return store_get(s, STORE_NODE, v->copies.v[i].node.s);
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		if (generations_unknown(s, v, n) && n->description.level >= MD_VOLUMES_LEVEL &&
 		    (!spec || sched_node_matches(spec, n)))

@@ -161,7 +161,7 @@ static int64_t store_time(const struct store_tx *tx, const struct wire_volume *w
 	const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, w->name), n->meta.id);
 	int64_t now = store_tx_now(tx);
 	if (w->missing)
-		return has_stamps(tx) && !(c && c->missing) ? now : INT64_MAX;
+		return has_stamps(tx) && !(c && c->missing && n->volumes_known) ? now : INT64_MAX;
 	if (c && has_stamps(tx) && is_news(c, w, n))
 		return now;
 	if (!c || !c->reported || (c->empty && !w->empty) || c->shared != w->shared || c->created_at != w->created_at ||
@@ -205,6 +205,7 @@ static void store_copy(struct store_tx *tx, const struct wire_volume *w, const s
 	c->reported = true;
 	c->empty = w->empty;
 	c->missing = w->missing;
+	c->unseen = w->missing && (c->unseen || !n->volumes_known);
 	if (w->missing)
 		return;
 	if (has_stamps(tx) && n->description.level >= MD_STAMPS_LEVEL)

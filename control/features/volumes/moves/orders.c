@@ -90,7 +90,7 @@ void move_orders_init(struct map *out, const struct store *s)
 				strs_add(&list_of(out, c->node.s)->kept, v->name);
 			if (c->old)
 				strs_add(&list_of(out, c->node.s)->old, v->name);
-			if (c->on_disk < c->generation && c->reported)
+			if (c->on_disk < c->generation && c->reported && (!c->unseen || v->chosen))
 				volume_stamp_add(&list_of(out, c->node.s)->stamps, s, v->name, c);
 			if (c->refresh_ns)
 				add_standby(out, s, v, c);

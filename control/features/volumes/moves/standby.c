@@ -41,11 +41,16 @@ static struct md_standby wish_of(const struct volume_services *labelled, const s
 	return (struct md_standby){ 0 };
 }
 
-struct md_standby standby_wish(const struct store *s, const struct md_volume *v)
+void standby_each_wish(const struct store *s,
+                       void (*fn)(void *arg, const struct md_volume *v, const struct md_standby *wish), void *arg)
 {
 	CLEAN_VEC struct volume_services labelled = { 0 };
 	find_labelled(s, &labelled);
-	return wish_of(&labelled, v);
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
+		const struct md_standby wish = wish_of(&labelled, v);
+		if (wish.every_ns)
+			fn(arg, v, &wish);
+	}
 }
 
 static int admit_mount(const struct store *s, const struct md_mount *m, struct mesh_err *err)

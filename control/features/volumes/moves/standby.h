@@ -24,8 +24,9 @@ void standbys_step(struct standbys *b, struct mover *mv);
 
 void standby_order_id(const struct md_volume_copy *source, const struct md_volume_copy *standby,
                       char out[MESH_ID_LEN + 1]);
-/* What the volume's labels ask for. Those in a service's spec count before those that it was created with. */
-struct md_standby standby_wish(const struct store *s, const struct md_volume *v);
+/* Calls fn for each volume that asks for a standby. Labels in a service's spec count before those that it was created with. */
+void standby_each_wish(const struct store *s,
+                       void (*fn)(void *arg, const struct md_volume *v, const struct md_standby *wish), void *arg);
 /* For a volume that asks for a standby. MESH_E_CONFLICT: none can be kept, or it could not take over by itself as asked. */
 int standby_check(const struct store_tx *tx, const struct md_volume *v, struct mesh_err *err) MESH_MUST_CHECK;
 /* Checks the labels of a spec's volumes. Those that old has already are from before they had a meaning. */

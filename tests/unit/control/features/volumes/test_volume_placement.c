@@ -101,7 +101,10 @@ static void set_level(struct world *w, unsigned level, bool upgraded)
 static void cluster(struct world *w)
 {
 	three_nodes(w);
-	set_level(w, MD_VOLUMES_LEVEL, false);
+	set_level(w, MD_STAMPS_LEVEL, false);
+	for (char name[] = "n0"; name[1] < '3'; name[1]++)
+		WORLD_EDIT(w, STORE_NODE, world_node(w, name)->meta.id, struct md_node, n,
+		           n->description.level = MD_STAMPS_LEVEL);
 }
 
 static void upgrade(struct world *w)
@@ -127,10 +130,17 @@ static void remove_named(struct world *w, enum store_kind k, const char *name)
 	assert_int_equal(world_commit(w, tx), 0);
 }
 
-/* The node has the volume with so many bytes; name NULL: it has none. */
+/* The node has the volume with so many bytes, and the generation that it was told; name NULL: it has none. */
 static void report(struct world *w, const char *node, const char *name, int64_t size, int64_t written)
 {
-	struct wire_volume v = { .name = (char *)(uintptr_t)name, .size = size, .empty = !size, .written_at = written };
+	struct wire_volume v = { .name = (char *)(uintptr_t)name,
+		                 .size = size,
+		                 .empty = !size,
+		                 .written_at = written,
+		                 .created_at = node[1] };
+	const struct md_volume_copy *c =
+		name ? md_volume_copy_on(store_by_name(w->s, STORE_VOLUME, name), world_node(w, node)->meta.id) : NULL;
+	v.stamp.generation = c ? c->generation : 0;
 	volumes_report(w->b, world_node(w, node)->meta.id, &(struct wire_volumes){ .volumes = { &v, name != NULL } });
 	world_run(w);
 }
@@ -261,7 +271,7 @@ static void it_waits_for_a_lost_node_until_the_user_gives_it_up(void **state)
 	world_run_for(&w, 3600 * NS_PER_SEC);
 	assert_string_equal(where(&w, "db", 0),
 	                    "waits for volume rows on n0, which is down. To start empty: meshctl volume forget rows");
-	doctor_volumes_find(w.s, &f);
+	doctor_volumes_find(w.s, w.now, &f);
 	assert_int_equal(f.list.n, 1);
 	assert_string_equal(f.list.v[0].node, "n0");
 	assert_string_equal(f.list.v[0].text, "task db.1 waits for volume rows on n0, which is down");
@@ -449,6 +459,22 @@ static void scaling_down_keeps_the_first_copy(void **state)
 	world_close(&w);
 }
 
+static void a_single_replica_goes_back_to_its_copy(void **state)
+{
+	struct world w;
+	(void)state;
+	cluster(&w);
+	db_on_n0(&w, rows);
+	scale(&w, "db", 2);
+	node_is(&w, "n0", MD_NODE_DOWN, MD_AVAIL_ACTIVE);
+	assert_running(&w, "db", NULL, 2);
+	node_is(&w, "n0", MD_NODE_READY, MD_AVAIL_ACTIVE);
+	scale(&w, "db", 1);
+	assert_running(&w, "db", NULL, 1);
+	assert_string_equal(where(&w, "db", 0), "n0");
+	world_close(&w);
+}
+
 static void a_pod_stays_with_a_members_volume(void **state)
 {
 	struct world w;
@@ -476,6 +502,7 @@ static void constraints_give_two_services_a_copy_each(void **state)
 	(void)state;
 	cluster(&w);
 	db_on_n0(&w, rows);
+	report(&w, "n0", "rows", MB, 1);
 	world_add_service(&w, "other", 1, rows_on_n2);
 	world_run(&w);
 	assert_string_equal(where(&w, "other", 0), "n2");
@@ -519,6 +546,7 @@ static void failures_free_a_task_only_from_an_empty_copy(void **state)
 			world_status(&w, wanted(&w, "db", 0)->meta.id, MD_TASK_FAILED, MD_TRAFFIC_NONE);
 			world_run_for(&w, 15 * NS_PER_SEC);
 		}
+		report(&w, "n0", "rows", size, 0);
 		assert_running(&w, "db", NULL, 1);
 		assert_int_equal(streq(where(&w, "db", 0), "n0"), size > 0);
 		world_close(&w);
@@ -543,7 +571,7 @@ static void data_that_is_reported_after_the_third_failure_binds(void **state)
 			world_new_leader(&w);
 		}
 		world_run_for(&w, 10 * NS_PER_SEC);
-		assert_says(where(&w, "db", 0), "if volume rows is still empty");
+		assert_says(where(&w, "db", 0), "if n0 finds volume rows still empty");
 		report(&w, "n0", "rows", MB, 0);
 		world_run(&w);
 		assert_string_equal(where(&w, "db", 0), "n0");
@@ -576,6 +604,7 @@ static void an_old_copy_is_neither_used_nor_passed_over(void **state)
 	report(&w, "n1", "rows", MB, 1);
 	scale(&w, "db", 0);
 	assert_int_equal(choose(&w, "rows", "n1"), 0);
+	report(&w, "n1", "rows", MB, 1);
 	report(&w, "n1", NULL, 0, 0);
 	scale(&w, "db", 1);
 	assert_says(where(&w, "db", 0), "the copy in use is gone, and n0 has an old one");
@@ -604,7 +633,7 @@ static void an_upgrade_keeps_a_running_task_on_its_copy(void **state)
 	scale(&w, "db", 0);
 	scale(&w, "db", 1);
 	assert_string_equal(where(&w, "db", 0), "n0");
-	doctor_volumes_find(w.s, &f);
+	doctor_volumes_find(w.s, w.now, &f);
 	assert_int_equal(f.list.n, 1);
 	assert_string_equal(f.list.v[0].node, "n1");
 	assert_says(f.list.v[0].mend, "meshctl volume use rows n1");
@@ -637,6 +666,50 @@ static void an_upgraded_service_without_tasks_finds_its_data(void **state)
 	assert_string_equal(where(&w, "db", 0), "n2");
 	assert_string_equal(wanted(&w, "db", 0)->volume_note,
 	                    "volume rows is the copy on n2; n1 has another with data");
+	world_close(&w);
+}
+
+static void no_copy_counts_while_an_earlier_release_may_have_a_later_one(void **state)
+{
+	struct world w;
+	(void)state;
+	three_nodes(&w);
+	world_add_service(&w, "db", 0, rows);
+	upgrade(&w);
+	report(&w, "n0", "rows", MB, 1);
+	report(&w, "n1", NULL, 0, 0);
+	scale(&w, "db", 1);
+	assert_says(where(&w, "db", 0), "may be on a node that is down or not upgraded (n2)");
+	world_close(&w);
+}
+
+/* n1 has what a move left. n2 had other files when a move to it was refused. */
+static void copies_of_level_8_get_their_generations(void **state)
+{
+	struct world w;
+	(void)state;
+	three_nodes(&w);
+	set_level(&w, MD_STAMPS_LEVEL - 1, false);
+	db_on_n0(&w, rows);
+	for (char name[] = "n0"; name[1] < '3'; name[1]++)
+		report(&w, name, "rows", MB, 1);
+	const struct md_volume *v = store_by_name(w.s, STORE_VOLUME, "rows");
+	WORLD_EDIT(&w, STORE_VOLUME, v->meta.id, struct md_volume, e, {
+		e->copies.v[1].created_at = e->copies.v[0].created_at;
+		e->copies.v[1].old = e->copies.v[1].moved = e->copies.v[2].old = e->copies.v[2].moved = true;
+	});
+	set_level(&w, MD_STAMPS_LEVEL, false);
+	world_new_leader(&w);
+	world_run(&w);
+	v = store_by_name(w.s, STORE_VOLUME, "rows");
+	const struct md_volume_copy *c = v->copies.v;
+	assert_true(c[0].generation > c[1].generation && c[1].generation && c[1].moved && c[2].diverged);
+	assert_null(task_of(&w, "db", 1));
+	/* Its node cannot tell a removal from a loss yet. */
+	scale(&w, "db", 0);
+	report(&w, "n0", NULL, 0, 0);
+	scale(&w, "db", 1);
+	assert_says(where(&w, "db", 0), "missing from the disk of n0");
 	world_close(&w);
 }
 
@@ -687,6 +760,9 @@ int main(void)
 		cmocka_unit_test(an_old_copy_is_neither_used_nor_passed_over),
 		cmocka_unit_test(an_upgrade_keeps_a_running_task_on_its_copy),
 		cmocka_unit_test(an_upgraded_service_without_tasks_finds_its_data),
+		cmocka_unit_test(a_single_replica_goes_back_to_its_copy),
+		cmocka_unit_test(no_copy_counts_while_an_earlier_release_may_have_a_later_one),
+		cmocka_unit_test(copies_of_level_8_get_their_generations),
 		cmocka_unit_test(sizes_cause_few_writes),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

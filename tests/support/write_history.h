@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The writes to volumes as a tree, and which of them a task has to find. It knows nothing of the managers' model. */
+#pragma once
+
+#include "base/map.h"
+
+/* The content of a copy is the number of its last write. */
+enum { ABSENT, EMPTY, FOREIGN /* files that no task has written */ };
+
+struct write {
+	uint64_t parent;
+	bool deleted; /* the user has deleted a copy that had it */
+};
+struct writes VEC(struct write);
+
+struct head {
+	uint64_t write;
+	int node;  /* whose containers write on */
+	bool left; /* the user has chosen another copy, on which no task has started yet */
+};
+/* Of one volume. Without any, the user has deleted the data, and any content will do. */
+struct heads VEC(struct head);
+
+static inline uint64_t history_write(struct writes *w, struct heads *heads, int node, uint64_t after)
+{
+	vec_push(w, ((struct write){ .parent = after }));
+	VEC_EACH(heads, struct head, h)
+		if (h->node == node && h->write == after)
+			h->write = w->len - 1;
+	return w->len - 1;
+}
+
+static inline bool history_contains(const struct writes *w, uint64_t content, uint64_t write)
+{
+	while (content > write)
+		content = w->data[content].parent;
+	return content == write;
+}
+
+/* False: the task does not find what it has to. */
+static inline bool history_start(struct heads *heads, int node, uint64_t content)
+{
+	bool right = !heads->len;
+	VEC_EACH(heads, const struct head, h)
+		right = right || (h->write == content && !h->left);
+	heads->len = 0;
+	vec_push(heads, ((struct head){ content, node, false }));
+	return right;
+}
+
+/* volume use, volume forget, or a failover that the labels ask for. */
+static inline void history_choose(struct heads *heads, int node, uint64_t content)
+{
+	VEC_EACH(heads, struct head, h)
+		h->left = true;
+	if (heads->len)
+		vec_push(heads, ((struct head){ content, node, false }));
+}
+
+/* A restore takes back commands, and so also a choice that no task has followed. */
+static inline void history_restore(struct heads *heads)
+{
+	VEC_EACH(heads, struct head, h)
+		h->left = false;
+}
+
+/* The user has deleted the last copy with this content. */
+static inline void history_delete(struct writes *w, struct heads *heads, uint64_t content)
+{
+	for (size_t i = 0; i < heads->len; i++)
+		if (heads->data[i].write == content)
+			heads->len = 0;
+	for (; content > EMPTY; content = w->data[content].parent)
+		w->data[content].deleted = true;
+}
