@@ -48,7 +48,7 @@ static const struct sch_field volume_fields[] = {
 	SF(2, STR, "Name", name, SCH_ALWAYS | SCH_SINCE(MD_VOLUMES_LEVEL)),
 	SF_LIST(3, "Copies", copies, &md_volume_copy_schema, SCH_ALWAYS),
 	SF(4, BOOL, "forgotten", forgotten, SCH_INTERNAL),
-	SF(5, BOOL, "chosen", chosen, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF(5, U64, "chosen", chosen, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
 };
 SCHEMA(md_volume_schema, md_volume, volume_fields);
 #undef T

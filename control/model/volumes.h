@@ -52,7 +52,8 @@ struct md_volume {
 	char *name;
 	SCH_LIST(struct md_volume_copy) copies;
 	bool forgotten; /* the user has said that the next task starts on an empty volume */
-	bool chosen;    /* the user has said which copy counts, since the swarm was last restored */
+	uint64_t
+		chosen; /* the generation at which the user last said which copy counts; a restore of the swarm clears it */
 };
 extern const struct schema md_volume_schema, md_volume_copy_schema;
 

@@ -53,6 +53,10 @@ def test_a_volume_moves_with_its_pod_and_the_old_copy_stays(lab: Any) -> None:
     assert [e["Actor"]["Attributes"]["state"] for e in map(json.loads, events.splitlines()) if e["Actor"]["ID"] == "moved"][-5:] == [
         "copying", "stopping", "finishing", "starting", "done"]
 
+    old = ("run", "--rm", "--network", "none", "-v")
+    assert "is an old copy" in lab.meshctl(here, *old, "moved:/d", IMAGE, "true", rc=None).stderr
+    assert lab.meshctl(here, *old, "moved:/d:ro", IMAGE, "head", "-n1", "/d/log").stdout == "1\n"
+
     # No container has the volume of a service without tasks.
     lab.meshctl(1, "service", "scale", "-d", "db=0")
     wait_for(lambda: not lab.tasks("db") and not [c for c in lab.get(there, "/containers/json?all=1") if "/db." in c["Names"][0]], 20, "db to go")
@@ -63,7 +67,6 @@ def test_a_volume_moves_with_its_pod_and_the_old_copy_stays(lab: Any) -> None:
 
 
 def test_a_move_replaces_only_what_a_move_has_left(lab: Any) -> None:
-    # The task that waits on the target fills its volume with the image's /etc.
     here = lab.node_number(lab.create("--name", "db", "--mount", "src=fresh,dst=/etc", IMAGE)[0])
     there, third = (k for k in lab.nodes if k != here)
     assert os.listdir(data(lab, here, "fresh"))
@@ -76,6 +79,8 @@ def test_a_move_replaces_only_what_a_move_has_left(lab: Any) -> None:
     moved = lab.meshctl(1, "volume", "move", "fresh", f"n{third}", rc=1)
     assert "with other data" in moved.stdout + moved.stderr and file.exists()
     lab.meshctl(1, "volume", "move", "--cancel", "fresh", rc=None)
+    lab.meshctl(1, "volume", "prune", "-f", "--old", "fresh")
+    assert file.exists()
 
 
 def test_a_drain_moves_the_data_of_services_that_run_or_sleep(lab: Any) -> None:
@@ -87,10 +92,19 @@ def test_a_drain_moves_the_data_of_services_that_run_or_sleep(lab: Any) -> None:
     lab.meshctl(1, "service", "update", "-d", "--constraint-rm", f"node.hostname==n{here}", "lazy")
     lab.meshctl(1, "service", "scale", "-d", "lazy=0")
     wait_for(lambda: all(t["Status"]["State"] != "running" for t in lab.tasks("lazy")), 20, "it to sleep")
-    assert "meshctl volume moves" in lab.meshctl(1, "node", "update", "--availability", "drain", f"n{here}").stderr
+    pinned = lab.create("--name", "pinned", "--mount", "src=stuck,dst=/d", "--mount", f"type=bind,src={lab.config},dst=/b",
+                        "--constraint", f"node.hostname==n{here}", IMAGE)
+    drain = ("node", "update", "--availability", "drain", f"n{here}")
+    for plan in lab.meshctl(1, *drain, "--dry-run").stdout, lab.meshctl(1, *drain).stderr:
+        assert f"of service db, to n{there}\n" in plan and "blocked: volume stuck of service pinned: node n" in plan
+        assert f"bind mount {lab.config} of service pinned" in plan and "meshctl volume moves" in plan
     wait_for(lambda: copies(lab, "drained").get(here) == copies(lab, "asleep").get(here) == "old", 40, "the data to leave")
     assert_whole(lab, "db", "drained", there)
-    assert not lab.running("lazy")
+    assert not lab.running("lazy") and [t["ID"] for t in lab.running("pinned")] == [pinned[0]["ID"]]
+    assert "Blocked tasks stop" in lab.meshctl(1, *drain, "--force").stderr
+    wait_for(lambda: not lab.running("pinned"), 20, "the blocked task to stop")
+    lab.meshctl(1, "node", "update", "--availability", "pause", f"n{here}")
+    assert not lab.get(1, f"/nodes/n{here}")["Spec"]["Labels"]
     for k in there, barred:
         lab.meshctl(k, "volume", "prune", "-af")
     lab.curl(f"http://{lab.at(1)}:8080/", m=60)

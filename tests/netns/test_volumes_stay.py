@@ -7,6 +7,7 @@
 """
 import json
 import time
+from pathlib import Path
 from typing import Any
 
 from meshlab import IMAGE, Lab, wait_for
@@ -62,8 +63,34 @@ def test_the_list_has_all_nodes(lab: Lab) -> None:
     assert "not a swarm manager" in lab.meshctl(3, "volume", "ls", "--all-nodes", rc=1).stderr
 
     assert "Node n3 has a volume there" in lab.meshctl(1, "volume", "rm", "there", rc=1).stderr
-    lab.meshctl(3, "volume", "rm", "there")
-    wait_for(lambda: listed(lab) == want[:2], 30, "the removed volume to go")
+    assert lab.meshctl(1, "volume", "inspect", "-f", "{{.Name}}", "here", "there").stdout == "here\nthere\n"
+    assert lab.meshctl(1, "volume", "inspect", "--node", "n3", "-f", "{{.Options.type}}", "there").stdout == "tmpfs\n"
+    assert "--node n2" in lab.meshctl(1, "volume", "rm", "-f", "there").stderr and listed(lab) == want
+    lab.meshctl(1, "volume", "rm", "--node", "n3", "there")
+    assert listed(lab) == want[:2]
+
+
+def test_a_missing_volume_is_not_made_anew(lab: Lab) -> None:
+    lab.meshctl(2, "volume", "create", "away")
+    folder = Path(lab.state(2), "volumes/away")
+    (folder / "_data/row").touch()
+    aside = folder.rename(folder.with_name(".aside"))
+    for command in ("run", "--rm", "--network", "none", "-v", "away:/d", IMAGE, "true"), ("volume", "create", "away"):
+        assert "volume away is missing from this node's disk" in lab.meshctl(2, *command, rc=None).stderr
+    lab.meshctl(1, "service", "create", "-d", "--name", "db", "--restart-delay", "1s", "--mount", "source=away,target=/data", IMAGE)
+    assert [row[3] for row in listed(lab)] == ["missing"]
+    wait_for(lambda: "missing from the disk of n2" in lab.meshctl(1, "service", "ps", "db").stderr, 30, "the task to say why it waits")
+    assert 'mesh_volume_missing{volume="away",node="n2"' in lab.raw(1, "GET", "/metrics")[1].decode()
+    aside.rename(folder)
+    assert [row[3] for row in listed(lab)] == ["in use"]
+    assert files(lab, lab.wait_running("db", 1)[0]) == ["row"]
+
+    # After a removal by its name the next task starts empty.
+    lab.meshctl(1, "service", "scale", "db=0")
+    wait_for(lambda: not lab.get(2, "/containers/json?all=1"), 20, "its containers to go")
+    lab.meshctl(2, "volume", "rm", "away")
+    lab.meshctl(1, "service", "scale", "-d", "db=1")
+    assert files(lab, lab.wait_running("db", 1)[0]) == []
 
 
 def test_a_task_stays_with_its_data(lab: Lab) -> None:

@@ -40,6 +40,17 @@ static void boot(struct moves *x, int k, bool with_disk)
 	}
 }
 
+static void trace(void *x, const struct store_event *ev)
+{
+	const struct md_volume *v = ((struct moves *)x)->traces && ev->object == STORE_VOLUME ? ev->new : NULL;
+	for (size_t i = 0; v && i < v->copies.n; i++) {
+		const struct md_volume_copy *c = &v->copies.v[i], *was = md_volume_copy_on(ev->old, c->node.s);
+		if (!was || was->generation != c->generation || was->missing != c->missing ||
+		    was->on_disk != c->on_disk)
+			dump_copy(v->name, c);
+	}
+}
+
 static void back_up(const struct moves *x, struct buf *saved)
 {
 	saved->len = 0;
@@ -55,6 +66,7 @@ static void restore(struct moves *x, const struct buf *saved)
 	STORE_EACH(lost, STORE_NODE, struct md_node, n)
 		((struct md_node *)store_tx_edit(tx, STORE_NODE, n->meta.id))->status.state = n->status.state;
 	x->w.s = s;
+	store_watch(s, trace, x);
 	assert_int_equal(world_commit(&x->w, tx), 0);
 	new_leader(x);
 	store_free(lost);
@@ -377,8 +389,6 @@ static void a_standby_follows_moves_and_waits_for_the_user(void **state)
 #define WALK_VOLUMES 5
 #define WALK_STEPS 120
 
-static bool traces;
-
 static const char *database(const struct moves *x)
 {
 	return world_service(&x->w, "db") ? "db" : "db2";
@@ -499,7 +509,7 @@ static void walk(struct moves *x, uint64_t seed)
 		int k = (int)mesh_rng_below(&rng, NODES), v = (int)mesh_rng_below(&rng, WALK_VOLUMES);
 		const char *did =
 			mesh_rng_below(&rng, 2) ? fault(x, &rng, k, service, &saved) : command(x, &rng, k, v, service);
-		if (traces && did)
+		if (x->traces && did)
 			fprintf(stderr, "%lld ms: %s (n%d, %s, %s)\n", (long long)(x->w.now / NS_PER_MS), did, k,
 			        volume_names[v], service);
 		x->w.now += 10 * NS_PER_MS;
@@ -517,10 +527,11 @@ static void random_walks(void **state)
 	uint64_t first = one ? strtoull(one, NULL, 10) : 1, n = one ? 1 : count ? strtoull(count, NULL, 10) : 40;
 	size_t starts = 0, failovers = 0, refusals = 0;
 	(void)state;
-	traces = one;
 	for (seed_now = first; seed_now < first + n; seed_now++) {
 		struct moves x;
 		moves_open(&x, seed_now);
+		x.traces = one;
+		store_watch(x.w.s, trace, &x);
 		walk(&x, seed_now);
 		starts += x.starts;
 		failovers += x.failovers;

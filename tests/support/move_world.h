@@ -63,6 +63,7 @@ struct moves {
 	struct move_node nodes[NODES];
 	struct writes writes;
 	struct heads heads[VOLUMES];
+	bool traces;
 	size_t starts, refusals, failovers;
 	int stop_ticks;
 	int pass_ticks;
@@ -329,12 +330,13 @@ static inline bool prepare(struct moves *x, struct move_node *n, const struct md
 	return true;
 }
 
-/* Services whose names begin alike are one program. The node waits only for tasks that the leader does not know. */
+/* Services whose names begin alike are one program. The node waits only for tasks whose start a restore has forgotten. */
 static inline void start(struct moves *x, struct move_node *n, const struct md_task *t)
 {
 	struct container c = { .volumes = volumes_of(t), .stop_ticks = x->stop_ticks };
 	VEC_EACH(&n->running, const struct container, o) {
-		if (o->volumes & c.volumes && !store_get(x->w.s, STORE_TASK, o->task))
+		const struct md_task *known = store_get(x->w.s, STORE_TASK, o->task);
+		if (o->volumes & c.volumes && o->stopping && (!known || *known->move))
 			return;
 		bool two_writers = o->volumes & c.volumes && !strncmp(o->service, t->service_name, 2);
 		assert_that(x, !two_writers);
@@ -351,6 +353,8 @@ static inline void start(struct moves *x, struct move_node *n, const struct md_t
 	snprintf(c.service, sizeof(c.service), "%s", t->service_name);
 	vec_push(&n->running, c);
 	x->starts++;
+	if (x->traces)
+		fprintf(stderr, "%s starts on n%d\n", c.service, (int)(n - x->nodes));
 	world_status(&x->w, c.task, MD_TASK_RUNNING, MD_TRAFFIC_SERVING);
 }
 
@@ -433,7 +437,8 @@ static inline void on_failover(void *arg, const struct store_event *ev)
 	const struct md_volume *v = ev->object == STORE_VOLUME ? ev->new : NULL;
 	const struct md_volume_copy *is = v && ev->old ? md_volume_current(v) : NULL;
 	const struct move_node *n = is ? node_by_id(x, is->node.s) : NULL;
-	if (!n || !n->disk[volume_number(v->name)].stamp.standby || is->generation <= is->on_disk)
+	if (!n || !(n->disk[volume_number(v->name)].stamp.standby || n->disk[volume_number(v->name)].stamp.moved) ||
+	    is->generation <= is->on_disk)
 		return;
 	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
 		const struct md_volume_copy *was = md_volume_copy_on(ev->old, c->node.s);

@@ -202,6 +202,13 @@ static int check_request(const struct store_tx *tx, const struct md_volume *v, c
 	return rc;
 }
 
+/* Copies that turn up later with an earlier generation were given up too, unless the user has named a single one. */
+static void note_choice(const struct store_tx *tx, struct md_volume *v, const char *from)
+{
+	uint64_t next = volume_next_generation(tx, v);
+	v->chosen = from ? MIN(next, 1) : next;
+}
+
 static int not_found(const char *name, struct mesh_err *err)
 {
 	return mesh_fail(err, MESH_E_NOT_FOUND, "volume %s not found", name);
@@ -219,7 +226,7 @@ int volume_forget(struct store_tx *tx, const char *name, const char *from, struc
 		if (is_meant(&v->copies.v[i], from, ""))
 			give_up(tx, v, &v->copies.v[i], COPY_GIVEN_UP);
 	v->forgotten = true;
-	v->chosen = store_level(store_tx_base(tx)) >= MD_STAMPS_LEVEL;
+	note_choice(tx, v, from);
 	return 0;
 }
 
@@ -230,7 +237,8 @@ int volume_use(struct store_tx *tx, const char *name, const struct md_node *node
 	if (!known && !volume_awaited(store_tx_base(tx), name))
 		return not_found(name, err);
 	/* Of a node that does not report its volumes, only the user knows what it has. */
-	if (node->volumes_known && !md_volume_copy_on(known, node->meta.id))
+	if ((node->volumes_known || node->description.level >= MD_VOLUMES_LEVEL) &&
+	    !md_volume_copy_on(known, node->meta.id))
 		return mesh_fail(
 			err, MESH_E_NOT_FOUND,
 			"volume %s: node %s has no copy of it. To bring the data there: meshctl volume move %s %s",
@@ -249,6 +257,6 @@ int volume_use(struct store_tx *tx, const char *name, const struct md_node *node
 	LIST_EACH(&v->copies, const struct md_volume_copy, c)
 		if (is_meant(c, from, node->meta.id) && !(c->old && c->created_at == id))
 			volume_switch(tx, name, c->node.s, node, role);
-	v->chosen = store_level(store_tx_base(tx)) >= MD_STAMPS_LEVEL;
+	note_choice(tx, v, from);
 	return 0;
 }

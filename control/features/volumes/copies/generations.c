@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "control/manager/scheduler/scheduler.h"
+#include "control/model/replace.h"
 
 /* They are earlier than all that a leader gives, so the disks also correct a backup of an earlier level. */
 enum { MIGRATED_OLD = 1, MIGRATED_CURRENT };
@@ -77,9 +78,12 @@ void generations_merge(struct store_tx *tx, struct md_volume *v, struct md_volum
 	bool stranger = known ? !same && !c->services.n : stamp->old;
 	c->created_at = w->created_at;
 	c->on_disk = stamp->generation;
-	if (stamp->generation > c->generation || stranger) {
+	bool news = stamp->generation > c->generation || stranger;
+	bool given_up = news && !stamp->old && stamp->services.n && stamp->generation < v->chosen;
+	if (news && !given_up) {
 		take_stamp(store_tx_base(tx), v, c, stamp);
-	} else if (earlier && !c->old && !w->shared) {
+	} else if ((given_up || (earlier && !c->old)) && !w->shared) {
+		c->generation = MAX(c->generation, stamp->generation);
 		volume_copy_set(c, COPY_DIVERGED);
 		volume_restamp(tx, v, c);
 	}
@@ -121,7 +125,7 @@ void generations_doubt(struct store_tx *tx, const char *self)
 	}
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
 		if (v->chosen)
-			volume_edit(tx, v->name)->chosen = false;
+			volume_edit(tx, v->name)->chosen = 0;
 }
 
 /* By the restore the user has said that the other managers are lost. */
@@ -135,14 +139,15 @@ bool generations_unknown(const struct store *s, const struct md_volume *v, const
 const struct md_node *generations_awaited(const struct store *s, const struct md_volume *v,
                                           const struct md_task_spec *spec)
 {
-	if (!store_cluster(s)->epochs.n || (v && v->chosen))
+	if (!store_cluster(s)->epochs.n)
 		return NULL;
-	for (size_t i = 0; v && i < v->copies.n; i++)
+	bool chosen = v && v->chosen;
+	for (size_t i = 0; v && !chosen && i < v->copies.n; i++)
 		if (v->copies.v[i].unseen && store_get(s, STORE_NODE, v->copies.v[i].node.s))
 			return store_get(s, STORE_NODE, v->copies.v[i].node.s);
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
-		if (generations_unknown(s, v, n) && n->description.level >= MD_VOLUMES_LEVEL &&
-		    (!spec || sched_node_matches(spec, n)))
+		if ((!chosen || !md_node_absent(n)) && generations_unknown(s, v, n) &&
+		    n->description.level >= MD_VOLUMES_LEVEL && (!spec || sched_node_matches(spec, n)))
 			return n;
 	return NULL;
 }
