@@ -25,7 +25,10 @@ static void print_move(FILE *to, const json_t *m)
 	if (ji(m, "Bytes"))
 		fprintf(to, " (%s)", size);
 	print_names(to, " of service", jo(m, "Services"));
-	fprintf(to, "%s%s%s\n", *js(m, "To") ? ", to " : ": ", js(m, "To"), js(m, "Blocked"));
+	fprintf(to, "%s%s%s", *js(m, "To") ? ", to " : ": ", js(m, "To"), js(m, "Blocked"));
+	if (json_array_size(jo(m, "Containers")))
+		print_names(to, "; blocked while it is mounted by container", jo(m, "Containers"));
+	fputc('\n', to);
 }
 
 int drain_print_plan(struct cli *c, const char *ref, bool stops, FILE *to, struct mesh_err *err)

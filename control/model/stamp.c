@@ -23,7 +23,9 @@ void md_stamps_set(struct md_stamps *to, const struct md_stamps *from)
 /* Managers that have not seen a copy cannot mean that it is no longer old. */
 static bool is_meant(const struct wire_volume *found, const struct md_stamp *s)
 {
-	return s->id ? found->created_at == s->id && found->stamp.generation >= s->least : !found->stamp.old;
+	if (s->id)
+		return found->created_at == s->id && found->stamp.generation >= s->least;
+	return !found->stamp.old && (!found->stamp.services.n || found->stamp.generation >= s->least);
 }
 
 bool md_stamp_applies(const struct wire_volume *found, const struct md_stamp *stamp)
@@ -53,7 +55,7 @@ int md_copy_usable(const char *name, const struct wire_volume *found, const stru
 		return refuse_missing(name, err);
 	if (!found)
 		return 0;
-	if (named && !is_meant(found, expected))
+	if (expected && (named || !found->stamp.old) && !is_meant(found, expected))
 		return mesh_fail(
 			err, MESH_E_CONFLICT,
 			"volume %s on this node's disk is not the copy that the managers know: see meshctl volume ls",

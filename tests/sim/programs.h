@@ -312,13 +312,18 @@ static void program_is_gone(struct box *b)
 
 static void programs_end(void)
 {
+	vec_fini(&real.all);
+	map_fini(&real.by_task);
+	map_fini(&real.volumes);
+	memset(&real, 0, sizeof(real));
+}
+
+/* Before cluster_end frees the programs and volumes. */
+static void stamps_end(void)
+{
 	for (size_t i = 0; i < real.all.len; i++)
 		sch_list_clear(&md_stamp_schema, &real.all.data[i]->copies);
 	MAP_FOREACH(&real.volumes, e)
 		for (int i = 0; i < HOSTS_MAX; i++)
 			sch_clear(&md_stamp_schema, &((struct volume *)e->value)->stamp[i]);
-	vec_fini(&real.all);
-	map_fini(&real.by_task);
-	map_fini(&real.volumes);
-	memset(&real, 0, sizeof(real));
 }

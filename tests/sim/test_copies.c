@@ -543,6 +543,19 @@ static void random_walks(void **state)
 	assert_true(n < 10 || (starts > 10 * n && failovers && refusals));
 }
 
+static void walks_that_found_faults(void **state)
+{
+	static const uint64_t seeds[] = { 11, 37, 64, 109, 412, 430 };
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(seeds); i++) {
+		struct moves x;
+		moves_open(&x, seed_now = seeds[i]);
+		walk(&x, seed_now);
+		moves_close(&x);
+	}
+	seed_now = 0;
+}
+
 static int name_the_seed(void **state)
 {
 	(void)state;
@@ -566,6 +579,7 @@ int main(void)
 		cmocka_unit_test(no_write_is_given_up_for_a_reboot_or_without_a_task),
 		cmocka_unit_test(a_standby_follows_moves_and_waits_for_the_user),
 		cmocka_unit_test_teardown(random_walks, name_the_seed),
+		cmocka_unit_test_teardown(walks_that_found_faults, name_the_seed),
 	};
 	if (getenv("MESH_SIM_SEED"))
 		cmocka_set_test_filter("random_walks");

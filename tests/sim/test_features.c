@@ -263,6 +263,7 @@ static uint64_t run(uint64_t seed)
 	uint64_t digest = sim.digest;
 	programs = (struct programs){ 0 };
 	store_unwatch(truth.s, on_stored, NULL);
+	stamps_end();
 	cluster_end();
 	programs_end();
 	copies_end();

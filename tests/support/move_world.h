@@ -151,6 +151,11 @@ static inline const struct wire_volume *found_on(const struct move_node *n, int 
 	return c->has || n->known[v] ? &found : NULL;
 }
 
+static inline const struct copy *copy_of(const struct move_node *n, int v)
+{
+	return n->disk[v].has ? &n->disk[v] : &n->unmounted[v];
+}
+
 static inline void make_copy(struct moves *x, struct move_node *n, int v, uint64_t has)
 {
 	n->disk[v] = (struct copy){ has, .id = x->w.now + (n - x->nodes) };
@@ -437,15 +442,14 @@ static inline void on_failover(void *arg, const struct store_event *ev)
 	const struct md_volume *v = ev->object == STORE_VOLUME ? ev->new : NULL;
 	const struct md_volume_copy *is = v && ev->old ? md_volume_current(v) : NULL;
 	const struct move_node *n = is ? node_by_id(x, is->node.s) : NULL;
-	if (!n || !(n->disk[volume_number(v->name)].stamp.standby || n->disk[volume_number(v->name)].stamp.moved) ||
-	    is->generation <= is->on_disk)
+	const struct copy *has = n ? copy_of(n, volume_number(v->name)) : NULL;
+	if (!has || !(has->stamp.standby || has->stamp.moved) || is->generation <= is->on_disk)
 		return;
 	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
 		const struct md_volume_copy *was = md_volume_copy_on(ev->old, c->node.s);
 		if (c->diverged && (!was || was->generation != c->generation) &&
 		    (c->missing || !is_reachable(x, node_by_id(x, c->node.s)))) {
-			history_choose(&x->heads[volume_number(v->name)], (int)(n - x->nodes),
-			               n->disk[volume_number(v->name)].has);
+			history_choose(&x->heads[volume_number(v->name)], (int)(n - x->nodes), has->has);
 			x->failovers++;
 			return;
 		}
@@ -560,7 +564,7 @@ static inline int choose(struct moves *x, const char *volume, int node)
 		store_tx_free(tx);
 		return rc;
 	}
-	uint64_t has = node < 0 ? EMPTY : MAX(x->nodes[node].disk[v].has, x->nodes[node].unmounted[v].has);
+	uint64_t has = node < 0 ? EMPTY : copy_of(&x->nodes[node], v)->has;
 	history_choose(&x->heads[v], node, MAX(has, EMPTY));
 	return world_commit(&x->w, tx);
 }

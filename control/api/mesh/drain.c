@@ -8,6 +8,7 @@
 #include "control/features/volumes/copies/users.h"
 
 struct writing {
+	const struct store *s;
 	struct jw w;
 	struct str_list planned; /* volumes */
 };
@@ -15,13 +16,18 @@ struct writing {
 static void write_group(void *arg, const struct move_group *g, int64_t bytes, const struct md_node *to, const char *why)
 {
 	struct writing *x = arg;
-	CLEAN_STRS struct str_list services = { 0 };
+	CLEAN_STRS struct str_list services = { 0 }, containers = { 0 };
+	for (size_t i = 0; i < g->volumes.n; i++)
+		strs_add_all(
+			&containers,
+			&md_volume_copy_on(store_by_name(x->s, STORE_VOLUME, g->volumes.v[i]), g->from.s)->containers);
 	VEC_EACH(&g->slots, const struct move_slot, s)
 		strs_add_once(&services, s->service->spec.name);
 	strs_add_all(&x->planned, &g->volumes);
 	jw_open(&x->w, '{');
 	jw_kstrs(&x->w, "Volumes", &g->volumes);
 	jw_kstrs(&x->w, "Services", &services);
+	jw_kstrs(&x->w, "Containers", &containers);
 	jw_kint(&x->w, "Bytes", bytes);
 	jw_kstr(&x->w, to ? "To" : "Blocked", to ? md_node_name(to) : why);
 	jw_close(&x->w, '}');
@@ -73,7 +79,7 @@ void api_mesh_drain_plan(struct req *r)
 	if (!req_goes_on(r, api_find(r, STORE_NODE, &found, &err), &err))
 		return;
 	const struct md_node *n = found;
-	struct writing x = { .w = jw_begin('{') };
+	struct writing x = { r->store, .w = jw_begin('{') };
 	jw_kstr(&x.w, "Hostname", md_node_name(n));
 	jw_kopen(&x.w, "Moves", '[');
 	drain_plan(r->store, n, clock_wall_ns(), write_group, &x);

@@ -69,23 +69,42 @@ static void take_stamp(const struct store *s, struct md_volume *v, struct md_vol
 		settle(s, v, c);
 }
 
+/* Has somebody put back an earlier state of the disk, or mounted another one? */
+static bool went_back(const struct md_volume_copy *c, const struct wire_volume *w)
+{
+	if (c->created_at != w->created_at)
+		return w->created_at < c->created_at;
+	/* A new standby was to be made where managers knew no copy. */
+	return w->stamp.generation < (c->standby && !c->on_disk ? c->generation : c->on_disk);
+}
+
+/* Is it not the copy about which the managers have decided? A service goes on with a volume that was made anew. */
+static bool is_another(const struct md_volume_copy *c, const struct wire_volume *w)
+{
+	return c->created_at ? c->created_at != w->created_at && !c->services.n : w->stamp.old;
+}
+
+/* The user may have chosen a copy that its node had yet to report. */
+static bool is_chosen(const struct md_volume *v, const struct md_volume_copy *c)
+{
+	return !c->old && c->generation && c->generation < v->chosen;
+}
+
 void generations_merge(struct store_tx *tx, struct md_volume *v, struct md_volume_copy *c, const struct wire_volume *w)
 {
 	const struct md_stamp *stamp = &w->stamp;
-	bool known = c->created_at, same = c->created_at == w->created_at;
-	/* Somebody has put back an earlier state of the disk, or mounted another one. */
-	bool earlier = known && (same ? stamp->generation < c->on_disk : w->created_at < c->created_at);
-	bool stranger = known ? !same && !c->services.n : stamp->old;
+	bool news = stamp->generation > c->generation || is_another(c, w);
+	bool given_up =
+		(news || !c->created_at) && stamp->services.n && stamp->generation < v->chosen && !is_chosen(v, c);
+	bool suspect = !news && went_back(c, w) && !(c->old && (stamp->moved || stamp->standby));
 	c->created_at = w->created_at;
 	c->on_disk = stamp->generation;
-	bool news = stamp->generation > c->generation || stranger;
-	bool given_up = news && !stamp->old && stamp->services.n && stamp->generation < v->chosen;
-	if (news && !given_up) {
-		take_stamp(store_tx_base(tx), v, c, stamp);
-	} else if ((given_up || (earlier && !c->old)) && !w->shared) {
-		c->generation = MAX(c->generation, stamp->generation);
+	if ((given_up || suspect) && !w->shared) {
 		volume_copy_set(c, COPY_DIVERGED);
+		c->generation = MAX(c->generation, stamp->generation);
 		volume_restamp(tx, v, c);
+	} else if (news) {
+		take_stamp(store_tx_base(tx), v, c, stamp);
 	}
 }
 

@@ -81,6 +81,14 @@ static void keep(struct map *orders, const char *node, const char *volume)
 	strs_add_once(&l->kept, volume);
 }
 
+/* A node deletes the tasks that a restored leader does not know before it has reported their anonymous volumes. */
+static void keep_unreported(struct map *orders, const struct store *s, const struct md_volume *v)
+{
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		if (!n->volumes_known)
+			keep(orders, n->meta.id, v->name);
+}
+
 void move_orders_init(struct map *out, const struct store *s)
 {
 	*out = (struct map){ 0 };
@@ -92,6 +100,8 @@ void move_orders_init(struct map *out, const struct store *s)
 				strs_add(&list_of(out, c->node.s)->old, v->name);
 			if (c->on_disk < c->generation && c->reported && (!c->unseen || v->chosen))
 				volume_stamp_add(&list_of(out, c->node.s)->stamps, s, v->name, c);
+			if (c->anonymous && c->services.n)
+				keep_unreported(out, s, v);
 			if (c->refresh_ns)
 				add_standby(out, s, v, c);
 		}
