@@ -22,6 +22,12 @@ def bindings(lab):
     return {v["Name"]: [{k: c[k] for k in ("NodeID", "State", "Services")} for c in v["Copies"]] for v in lab.get(1, "/_mesh/volumes")["Volumes"]}
 
 
+def is_stamped(lab: Lab, volume: str) -> bool:
+    """A stamp has the cluster's id."""
+    with open(f"{lab.state(1)}/volumes/{volume}/meta", "rb") as f:
+        return lab.get(1, "/swarm")["ID"].encode() in f.read()
+
+
 def front_door(lab):
     """Certificates of names are left out, because the authority renews them."""
     return {"addresses": lab.meshctl(1, "address", "ls", "--format", "{{.Address}} {{.Mode}}").stdout,
@@ -65,6 +71,9 @@ def test_a_state_of_each_level_opens(fresh_lab):
         for kind, objects in want.items():
             assert same(objects, have[kind]), (archive, kind, objects, have[kind])
         lab.meshctl(1, "config", "create", "new", "-", stdin="it can be changed")
+        if want.get("volumes"):
+            wait_for(lambda: all(is_stamped(lab, name) for name in ("rows", "given-up")), 30, f"generations on the disk with {archive}")
+            assert same(want["volumes"], bindings(lab))
 
 
 def make(level):
@@ -112,6 +121,10 @@ def make(level):
             ctl("service", "create", "-q", "-d", "--name", "named", "--replicas", "0", "--label", "mesh.http.host=shop.test", "--label", "mesh.http.path=/api",
                 "--label", "mesh.http.issuer=cluster", "kept:1")
             wait_for(lambda: "valid" in ctl("certificate", "ls").stdout, 30, "a certificate")
+        if level >= 9:
+            ctl("volume", "create", "--label", "mesh.copies=2", "--label", "mesh.copies.every=1m", "twice")
+            ctl("volume", "create", "lost")
+            shutil.rmtree(f"{lab.state(1)}/volumes/lost")
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump(kept(lab), f, indent=1, sort_keys=True)
             f.write("\n")

@@ -30,7 +30,7 @@ static bool can_stage(const char *dir, const struct oci_copy *c)
 {
 	CLEAN_FREE char *inside = xasprintf("%s/", dir);
 	struct statx st;
-	return starts_with(c->path, inside) && (!c->subpath || !*c->subpath) &&
+	return starts_with(c->path, inside) && streq(c->subpath, ".") &&
 	       !statx(AT_FDCWD, c->path, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &st) && S_ISDIR(st.stx_mode) &&
 	       !(st.stx_attributes & STATX_ATTR_MOUNT_ROOT);
 }

@@ -374,7 +374,7 @@ static void test_volumes_that_are_kept_or_old(void **state)
 	agent_volumes_keep(f->a, NULL, &one);
 	assert_false(agent_volume_in_use(f->a, "vol1"));
 	agent_volumes_keep(f->a, &one, &one);
-	assert_false(agent_volume_old(f->a, "vol1"));
+	assert_true(agent_volume_in_use(f->a, "vol1"));
 	/* A service without a task needs it, also after a restart of the daemon. */
 	remove_all(f);
 	close_agent(f);

@@ -117,6 +117,8 @@ static void half_written_ones_are_recovered(void **state)
 	assert_int_equal(volume_hide(dir, "lost", &err), 0);
 	volumes_sweep(dir);
 	assert_int_equal(rmdir(dir), 0);
+	CLEAN_FREE char *known = xasprintf("%s.known", dir);
+	fs_remove_tree(known);
 }
 
 static void a_folder_that_cannot_be_read_is_not_empty(void **state)

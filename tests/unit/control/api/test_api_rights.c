@@ -178,7 +178,8 @@ static void only_these_routes_are_open(void **state)
 	static const char open[] =
 		" /_ping /version /info /system/df /events /plugins /plugins/x /metrics /_mesh/node /_mesh/stats "
 		"/_mesh/trace /_mesh/bans /_mesh/doctor /_mesh/why /_mesh/policy /_mesh/policy/test /_mesh/policy/seen "
-		"/_mesh/tasks /_mesh/images /_mesh/moves /_mesh/moves/x /_mesh/nodes/x /_mesh/volumes "
+		"/_mesh/tasks /_mesh/images /_mesh/moves /_mesh/moves/x /_mesh/nodes/x /_mesh/nodes/x/drain "
+	        "/_mesh/volumes "
 		"/_mesh/addresses /_mesh/addresses/x /_mesh/routes /_mesh/certificates /_mesh/certificates/root "
 		"/_mesh/usage /_mesh/usage/nodes/x /_mesh/usage/services/x /_mesh/services/x/history "
 		"/_mesh/services/x /_mesh/users /nodes /nodes/x /services /services/x /services/x/logs /tasks /tasks/x "

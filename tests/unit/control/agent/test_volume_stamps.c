@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* A copy knows on its disk what it is, and is filled once. The disk is a small tmpfs in this process's own namespace. */
+#include <fcntl.h>
+#include <sched.h>
+#include <sys/mount.h>
+
+#include "base/fs.h"
+#include "base/mem.h"
+#include "control/agent/volume/fill.h"
+#include "control/agent/volume/volume_disk.h"
+#include "control/model/standby.h"
+#include "tests/support/test.h"
+
+#define VOLUMES "volumes"
+#define ID 7
+
+static char rows[] = "rows";
+
+static int on_a_new_disk(void **state)
+{
+	(void)state;
+	return unshare(CLONE_NEWNS) || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) ||
+	       mount("tmpfs", "/mnt", "tmpfs", 0, "size=256k") || chdir("/mnt") ||
+	       volume_make(VOLUMES, &(struct agent_volume){ rows, .created_at = ID }, NULL);
+}
+
+static void put(const char *path)
+{
+	assert_int_equal(fs_write(path, "x", 1, 0644, FS_CACHED, NULL), 0);
+}
+
+/* Returns the generation on the disk. */
+static uint64_t stamp(struct md_stamp s)
+{
+	SCH_LOCAL(wire_volume, found);
+	s.name = rows;
+	assert_int_equal(volume_write_stamp(VOLUMES, &s, NULL), 0);
+	return volume_find(VOLUMES, rows, &found) ? found.stamp.generation : 0;
+}
+
+static bool is_usable(const struct md_stamp *expected)
+{
+	SCH_LOCAL(wire_volume, found);
+	return !md_copy_usable(rows, volume_find(VOLUMES, rows, &found), expected, NULL);
+}
+
+static void only_a_later_stamp_for_this_copy_is_written(void **state)
+{
+	(void)state;
+	assert_int_equal(stamp((struct md_stamp){ .id = ID, .generation = 5, .old = true }), 5);
+	assert_int_equal(stamp((struct md_stamp){ .id = ID, .generation = 4 }), 5);
+	assert_int_equal(stamp((struct md_stamp){ .id = ID + 1, .generation = 9 }), 5);
+	assert_int_equal(stamp((struct md_stamp){ .id = ID, .least = 6, .generation = 9 }), 5);
+	assert_int_equal(stamp((struct md_stamp){ .generation = 9 }), 5);
+	assert_false(is_usable(NULL) || is_usable(&(struct md_stamp){ .id = ID, .generation = 4 }));
+	assert_true(is_usable(&(struct md_stamp){ .id = ID, .generation = 6 }));
+}
+
+static void a_full_disk_takes_a_stamp(void **state)
+{
+	static const char page[4096];
+	CLEAN_CLOSE int fd = open("full", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	(void)state;
+	while (write(fd, page, sizeof(page)) > 0)
+		;
+	assert_int_equal(stamp((struct md_stamp){ .id = ID, .generation = 5, .old = true }), 5);
+}
+
+static void a_volume_of_an_earlier_release_is_missed_too(void **state)
+{
+	(void)state;
+	fs_remove_tree(VOLUMES ".known");
+	volumes_recover(VOLUMES);
+	assert_int_equal(rename(VOLUMES, "unmounted"), 0);
+	(void)stamp((struct md_stamp){ .id = ID, .generation = 5, .old = true, .diverged = true });
+	assert_false(is_usable(NULL));
+	(void)stamp((struct md_stamp){ .id = ID, .generation = 6, .old = true });
+	assert_true(is_usable(NULL));
+	assert_false(is_usable(&(struct md_stamp){ .id = ID }));
+}
+
+static void a_fill_that_was_cut_off_goes_on(void **state)
+{
+	const struct oci_copy copy = { (char[]){ VOLUMES "/rows/_data" }, (char[]){ "." }, (char[]){ "/app" } };
+	(void)state;
+	assert_int_equal(fs_make_dirs("image/app", 0750, NULL) | mkdir(VOLUMES "/rows/filling", 0700), 0);
+	put("image/app/a");
+	put("image/app/b");
+	put(VOLUMES "/rows/filling/half");
+	assert_int_equal(volume_fill(VOLUMES, "image", &copy, NULL), 0);
+	assert_int_equal(fs_tree_bytes(copy.path), 2);
+	assert_int_equal(access(VOLUMES "/rows/filling", F_OK), -1);
+	assert_int_equal(
+		mkdir(VOLUMES "/rows/filled", 0750) || rename(VOLUMES "/rows/_data/b", VOLUMES "/rows/filled/b"), 0);
+	assert_int_equal(volume_fill(VOLUMES, "image", &copy, NULL), 0);
+	assert_int_equal(fs_tree_bytes(copy.path), 2);
+}
+
+static void labels_of_standbys(void **state)
+{
+	static const struct {
+		const char *copies, *every, *failover, *error;
+	} cases[] = {
+		{ "2", "1m", "auto", "" },
+		{ "1", "1m", NULL, "" },
+		{ "2", NULL, NULL, "reserved for synchronous" },
+		{ "3", "1m", NULL, "must be 2" },
+		{ NULL, "1m", NULL, "must be 2" },
+		{ "2", "0s", NULL, "from 1s" },
+		{ "2", "often", NULL, "from 1s" },
+		{ "2", "1m", "yes", "neither" },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		CLEAN_SMAP struct str_map labels = { 0 };
+		struct mesh_err err = { 0 };
+		struct md_standby wish;
+		if (cases[i].copies)
+			smap_set(&labels, MD_LABEL_COPIES, cases[i].copies);
+		if (cases[i].every)
+			smap_set(&labels, MD_LABEL_COPIES_EVERY, cases[i].every);
+		if (cases[i].failover)
+			smap_set(&labels, MD_LABEL_COPIES_FAILOVER, cases[i].failover);
+		assert_int_equal(md_standby_parse(&labels, &wish, &err), *cases[i].error ? MESH_E_INVALID : 0);
+		assert_non_null(strstr(err.msg, cases[i].error));
+		assert_int_equal(wish.every_ns, i ? 0 : 60 * NS_PER_SEC);
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup(only_a_later_stamp_for_this_copy_is_written, on_a_new_disk),
+		cmocka_unit_test_setup(a_full_disk_takes_a_stamp, on_a_new_disk),
+		cmocka_unit_test_setup(a_volume_of_an_earlier_release_is_missed_too, on_a_new_disk),
+		cmocka_unit_test_setup(a_fill_that_was_cut_off_goes_on, on_a_new_disk),
+		cmocka_unit_test(labels_of_standbys),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
