@@ -130,6 +130,9 @@ static _Noreturn void daemon_exec(const struct lab *l, int node, const char *mes
 	(void)setenv("MESHD_CONFIG", "", 1); /* the machine's own daemon has that file */
 	/* No name in a lab is anybody's. A variable, because earlier releases would refuse the flag. */
 	(void)setenv("MESHD_PUBLIC_ACME", "off", 1);
+	/* Each node has its own volume plugins, and none of the machine. */
+	CLEAN_FREE char *plugins = xasprintf("%s/plugins", run);
+	(void)setenv("MESHD_PLUGIN_DIR", plugins, 1);
 	const char *level = getenv("MESH_LOG_LEVEL"), *plane = lab_data_plane(l->data_plane, node);
 	execl(meshd, "meshd", "--name", name, "--state", state, "--run", run, "--socket", sock, "--hostname", host,
 	      "--advertise-addr", addr, "--data-plane", plane ? plane : "auto", "--xdp", l->xdp ? "on" : "off",

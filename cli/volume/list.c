@@ -26,6 +26,15 @@ static const struct list_view cluster_view = {
 
 /* ---- this node ---- */
 
+static void print_warnings(const json_t *answer)
+{
+	json_t *v;
+	size_t i;
+	json_array_foreach(jo(answer, "Warnings"), i, v)
+		if (json_is_string(v))
+			fprintf(stderr, "%s\n", json_string_value(v));
+}
+
 static int local_rows(struct cli *c, const struct str_list *filter, json_t *rows, struct mesh_err *err)
 {
 	JSON_CLEAN answer = NULL;
@@ -38,6 +47,7 @@ static int local_rows(struct cli *c, const struct str_list *filter, json_t *rows
 	int rc = api_get(c, &answer, err, "/volumes%s%s", *filters ? "?" : "", filters);
 	if (rc < 0)
 		return rc;
+	print_warnings(answer);
 	if (jo(answer, "Volumes"))
 		sort_rows(jo(answer, "Volumes"), "Name");
 	json_array_foreach(jo(answer, "Volumes"), i, v)
@@ -94,7 +104,8 @@ static json_t *row_of(const char *name, const json_t *copy)
 	put_users(&users, jo(copy, "Containers"));
 	CLEAN_FREE char *used = buf_take_str(&users);
 	CLEAN_FREE char *state = state_of(copy);
-	return json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:s}", "Driver", "local", "Name", name, "Scope", "local",
+	return json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:s}", "Driver",
+	                 *js(copy, "Driver") ? js(copy, "Driver") : "local", "Name", name, "Scope", "local",
 	                 "Mountpoint", "", "Node", js(copy, "Hostname"), "NodeID", js(copy, "NodeID"), "Size", size,
 	                 "Bytes", bytes, "State", state, "Users", used);
 }
@@ -199,9 +210,7 @@ static int print_cluster(struct cli *c, const json_t *answer, struct mesh_err *e
 		last = js(v, "Name");
 	}
 	rc = list_print(&cluster_view, shown, flag_str(c, "format"), flag_bool(c, "quiet"), err);
-	json_array_foreach(jo(answer, "Warnings"), i, v)
-		if (json_is_string(v))
-			fprintf(stderr, "%s\n", json_string_value(v));
+	print_warnings(answer);
 	return rc;
 }
 

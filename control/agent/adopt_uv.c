@@ -69,12 +69,12 @@ static void adopt(struct atask *t)
 
 static void adopt_one(struct atask *t)
 {
-	struct agent *a = t->a;
-	const struct md_task_status *s = &t->rec.task.status;
 	if (!t->adopted)
 		return; /* newly assigned after the restart */
-	if (s->state > 0 && !atask_standalone(t))
-		a->ops->on_status(a->arg, t->rec.task.meta.id, s);
+	if (t->rec.task.status.state > 0)
+		atask_report(t);
+	if (t->end_withheld)
+		atask_unmount(t);
 	if (atask_standalone(t) &&
 	    t->rec.removed) { /* removed or replaced by its next run, before its files were deleted */
 		standalone_remove(t, NULL, NULL);

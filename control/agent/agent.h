@@ -37,7 +37,9 @@ struct agent_config {
 	 */
 	const char *api_socket;
 	enum engine_socket_mode engine_socket;
-	struct str_list cdi_dirs; /* with the files that describe CDI devices, borrowed; none: the usual ones */
+	struct str_list cdi_dirs;    /* with the files that describe CDI devices, borrowed; none: the usual ones */
+	struct str_list plugin_dirs; /* with the sockets and spec files of volume plugins, borrowed */
+	uint64_t plugin_timeout_ms;
 };
 
 struct agent_ops {
@@ -77,6 +79,8 @@ struct agent_ops {
 	void (*address)(void *arg, char addr[64]);
 	/* Sends a request about an address lease to the managers. Copies t. Calls cb once, possibly before it returns. */
 	void (*lease)(void *arg, enum wire_run_op op, const struct md_task *t, agent_done_fn cb, void *cb_arg);
+	/* Nullable. A volume plugin, or a volume of one, has come or gone. */
+	void (*plugins_changed)(void *arg);
 };
 
 int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent_ops *ops, void *arg,

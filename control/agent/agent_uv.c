@@ -12,6 +12,7 @@
 #include "control/agent/core/work.h"
 #include "control/agent/logs/folders.h"
 #include "control/agent/overlays.h"
+#include "control/agent/plugin/plugins.h"
 #include "control/agent/standalone/connect.h"
 #include "control/agent/standalone/hooks.h"
 #include "control/agent/standalone/leases.h"
@@ -156,6 +157,7 @@ int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent
 	volumes_keep_open(a);
 	again_open(a);
 	agent_adopt(a);
+	plugins_open(a, &c->plugin_dirs, c->plugin_timeout_ms);
 	standalone_upgrade(a);
 	volumes_sweep_soon(a);
 	images_set_use(a->images, agent_image_use, a);
@@ -177,6 +179,7 @@ void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 	log_folders_close(a);
 	images_cancel(a->images);
 	again_close(a);
+	plugins_close(a);
 	while (a->execs.len)
 		agent_exec_drop(a->execs.data[0]);
 	agent_attaches_drop(a);
@@ -309,5 +312,10 @@ void agent_describe(struct agent *a, struct md_node_description *out)
 		p->type = xstrdup(plugins[i][0]);
 		p->name = xstrdup(plugins[i][1]);
 	}
+	CLEAN_STRS struct str_list drivers = { 0 };
+	plugins_names(a, &drivers);
+	for (size_t i = 0; i < drivers.n; i++)
+		*LIST_ADD(&out->engine.plugins) =
+			(struct md_plugin){ .type = xstrdup("Volume"), .name = xstrdup(drivers.v[i]) };
 	agent_ports_describe(a, out);
 }

@@ -7,11 +7,14 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#include "base/path.h"
 #include "control/agent/core/work.h"
 #include "control/agent/files.h"
+#include "control/agent/plugin/tasks.h"
 #include "control/agent/task/events.h"
 #include "control/agent/task/oci_ctx.h"
 #include "control/agent/task/table.h"
+#include "control/model/plugins.h"
 #include "control/process/child_uv.h"
 
 #define HEAD_MAX (3 * 4096)
@@ -130,9 +133,34 @@ void agent_files_close(struct agent_files *f)
 
 /* ---- start ---- */
 
-/* The bind mounts of config.json: volumes, host directories, the container's own hosts and resolv.conf. */
-static void add_binds(const struct atask *t, struct str_list *args)
+static void add_plugin_target(void *arg, const struct agent_mount *m)
 {
+	CLEAN_FREE char *target = path_in_root(m->target);
+	if (md_driver_is_plugin(m->driver))
+		strs_add(arg, target);
+}
+
+/* Lists where a stopped container has plugins' volumes, which are not mounted, and refuses to copy their files. */
+static int list_unmounted(const struct atask *t, const struct agent_files_spec *spec, struct str_list *out,
+                          struct mesh_err *err)
+{
+	CLEAN_FREE char *path = path_in_root(spec->path ? spec->path : "/");
+	struct agent_container c;
+	atask_container(t, &c);
+	agent_each_mount(t->a, &c, add_plugin_target, out);
+	for (size_t i = 0; spec->verb != FILES_STAT && i < out->n; i++)
+		if (path_below(path, out->v[i]) ||
+		    (spec->verb == FILES_GET && (streq(path, "/") || path_below(out->v[i], path))))
+			return mesh_fail(err, MESH_E_CONFLICT,
+			                 "%.200s is a plugin's volume, which is not mounted: start the container first",
+			                 out->v[i]);
+	return 0;
+}
+
+/* The bind mounts of config.json: volumes, host directories, the container's own hosts and resolv.conf. */
+static void add_binds(const struct atask *t, const struct str_list *unmounted, struct str_list *args)
+{
+	CLEAN_FREE char *empty = xasprintf("%s/" PLUGIN_UNMOUNTED, t->dir);
 	CLEAN_FREE char *path = xasprintf("%s/config.json", t->dir);
 	json_t *config = json_load_file(path, JSON_DECODE_INT_AS_REAL, NULL), *m, *o;
 	size_t i, k;
@@ -145,6 +173,11 @@ static void add_binds(const struct atask *t, struct str_list *args)
 			continue;
 		json_array_foreach(json_object_get(m, "options"), k, o)
 			read_only |= streq(json_string_value(o), "ro") || streq(json_string_value(o), "rro");
+		CLEAN_FREE char *at = path_in_root(target);
+		if (strs_has(unmounted, at)) {
+			source = empty;
+			read_only = true;
+		}
 		strs_add(args, "bind");
 		strs_add(args, source);
 		strs_add(args, target);
@@ -183,6 +216,9 @@ static int make_args(struct atask *t, const struct agent_files_spec *spec, struc
 	static const char *const verbs[] = { "stat", "get", "export", "put" };
 	const struct md_container_spec *c = t->rec.task.spec.container;
 	const struct image *im = atask_image(t);
+	CLEAN_STRS struct str_list unmounted = { 0 };
+	if (t->rec.pid <= 0 && list_unmounted(t, spec, &unmounted, err))
+		return MESH_E_CONFLICT;
 	strs_add(args, "mesh-files");
 	strs_add(args, verbs[spec->verb]);
 	strs_add(args, spec->path ? spec->path : "/");
@@ -206,7 +242,7 @@ static int make_args(struct atask *t, const struct agent_files_spec *spec, struc
 			strs_add(args, "1");
 		}
 		if (spec->verb != FILES_EXPORT)
-			add_binds(t, args);
+			add_binds(t, &unmounted, args);
 	}
 	if (spec->keep) {
 		strs_add(args, "keep");

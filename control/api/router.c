@@ -185,8 +185,8 @@ static const struct route routes[] = {
 	{ "GET", "/volumes", api_volume_list, R_READ_ONLY },
 	{ "POST", "/volumes/create", api_volume_create, 0 },
 	{ "POST", "/volumes/prune", api_volume_prune, 0 },
-	{ "GET", "/volumes/{}", api_volume_inspect, R_READ_ONLY },
-	{ "DELETE", "/volumes/{}", api_volume_remove, 0 },
+	{ "GET", "/volumes/{*}", api_volume_inspect, R_READ_ONLY },
+	{ "DELETE", "/volumes/{*}", api_volume_remove, 0 },
 };
 
 const struct route *api_route_at(size_t i)

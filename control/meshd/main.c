@@ -71,6 +71,14 @@ static void agent_event(void *arg, const char *type, const char *action, const c
 		session_describe(m->session);
 }
 
+static void agent_plugins_changed(void *arg)
+{
+	struct meshd *m = arg;
+	inventory_changed(m->inventory);
+	if (m->session)
+		session_describe(m->session);
+}
+
 static void agent_network_attach(void *arg, const struct md_task *t, int pid, int udp_fd, int tcp_fd)
 {
 	network_attach(((struct meshd *)arg)->network, t, pid, udp_fd, tcp_fd);
@@ -132,7 +140,7 @@ static void agent_lease(void *arg, enum wire_run_op op, const struct md_task *t,
 static const struct agent_ops agent_ops_ = { agent_status,         agent_event,        agent_network_attach,
 	                                     agent_network_detach, agent_watch_listen, agent_watch_flows,
 	                                     agent_adopted,        agent_network,      agent_port_taken,
-	                                     agent_address,        agent_lease };
+	                                     agent_address,        agent_lease,        agent_plugins_changed };
 
 static void scrape_metrics(void *arg, struct buf *out)
 {
@@ -301,6 +309,8 @@ static int start(struct meshd *m, struct mesh_err *err)
 	const struct api_socket at = {
 		.path = passed ? socket_path : o->socket, .keep = keep, .shim = o->shim, .passed = passed
 	};
+	char *docker_dirs[] = { (char[]){ "/run/docker/plugins" }, (char[]){ "/etc/docker/plugins" },
+		                (char[]){ "/usr/lib/docker/plugins" } };
 	struct agent_config ac = { .state_dir = o->state,
 		                   .run_dir = o->run,
 		                   .shim_path = o->shim,
@@ -308,6 +318,10 @@ static int start(struct meshd *m, struct mesh_err *err)
 		                   .cgroup = cgroup,
 		                   .api_socket = socket_path,
 		                   .cdi_dirs = o->cdi_dirs,
+		                   .plugin_dirs = o->plugin_dirs.n ? o->plugin_dirs
+		                                                   : (struct str_list){ .v = docker_dirs,
+		                                                                        .n = ARRAY_SIZE(docker_dirs) },
+		                   .plugin_timeout_ms = o->plugin_timeout_ms,
 		                   .engine_socket = o->engine_socket };
 	/* Before agent_open: tasks that still run attach to the swarm's networks. */
 	rc = cluster_resume(m, err);

@@ -26,6 +26,7 @@ static const struct sch_field host_fields[] = {
 	SF(7, STR, "NetworkMode", network_mode, SCH_INTERNAL),
 	SF(8, STRS, "Mounts", mount_targets, SCH_INTERNAL),
 	SF(9, STR, "CgroupParent", cgroup_parent, 0),
+	SF(10, STR, "VolumeDriver", volume_driver, SCH_INTERNAL),
 };
 #undef T
 SCHEMA(md_host_config_schema, md_host_config, host_fields);
@@ -42,6 +43,7 @@ static void read_unchecked(struct md_host_config *h, const json_t *j)
 		h->cols = (uint16_t)cols;
 	}
 	h->network_mode = xstrdup(json_string_value(json_object_get(j, "NetworkMode")));
+	h->volume_driver = xstrdup(json_string_value(json_object_get(j, "VolumeDriver")));
 	h->cpu_quota = json_integer_value(json_object_get(j, "CpuQuota"));
 	json_array_foreach(json_object_get(j, "Mounts"), i, mount)
 		if (json_is_string(json_object_get(mount, "Target")))

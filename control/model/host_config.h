@@ -19,7 +19,7 @@ struct md_run_config {
 struct md_host_config {
 	bool stored; /* false: a service's task, or a container of a release that stored none */
 	struct md_run_config config;
-	char *network_mode, *cgroup_parent;
+	char *network_mode, *cgroup_parent, *volume_driver;
 	struct str_list binds, security;
 	struct str_list mount_targets; /* of --mount, not of -v and --tmpfs */
 	struct str_map tmpfs;          /* path -> options */

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/sha256.h"
 #include "control/model/labels.h"
+#include "control/model/plugins.h"
 #include "control/model/tmpl.h"
 
 #define T struct md_volume_copy
@@ -188,10 +189,11 @@ bool md_service_runs_alone(const struct md_service_spec *s)
 	return md_autoscale_of(s, &scale) ? scale.max <= 1 : md_service_replicas(s) <= 1;
 }
 
+/* Those of the driver "local". */
 static const struct str_map *options_of(const struct md_mount *m)
 {
 	static const struct str_map none;
-	return m->volume && m->volume->driver ? &m->volume->driver->options : &none;
+	return m->volume && m->volume->driver && !md_mount_plugin(m) ? &m->volume->driver->options : &none;
 }
 
 /* own: no other slot has a volume of this name. */
@@ -207,7 +209,7 @@ static bool is_exclusive(const struct md_service_spec *s, const struct md_mount 
 static enum md_affinity affinity_of(const struct md_service_spec *s, const struct md_mount *m, bool own)
 {
 	const char *label = smap_get(&s->labels, MD_LABEL_VOLUMES);
-	if (s->mode.global || s->mode.global_job || md_volume_options_shared(options_of(m)) ||
+	if (s->mode.global || s->mode.global_job || md_mount_plugin(m) || md_volume_options_shared(options_of(m)) ||
 	    streq(label, MD_VOLUMES_SHARED))
 		return MD_AFFINITY_NONE;
 	return own && !streq(label, MD_VOLUMES_DISPOSABLE) ? MD_AFFINITY_REQUIRED : MD_AFFINITY_PREFERRED;
@@ -364,9 +366,14 @@ const struct md_mount *md_service_mount(const struct md_service *s, const struct
 	return NULL;
 }
 
-void md_task_volumes(const struct md_task *t, bool writes, struct str_list *out)
+char *md_task_mount_name(const struct md_task *t, const struct md_mount *m)
 {
 	const struct owner o = { t->service.s, t->service_name, &t->service_labels };
+	return name_of(&o, m, t->slot);
+}
+
+void md_task_volumes(const struct md_task *t, bool writes, struct str_list *out)
+{
 	const struct md_container_spec *c = t->spec.container;
 	LIST_EACH(&t->anonymous, const struct str_pair, v)
 		strs_add(out, v->value);
@@ -374,7 +381,7 @@ void md_task_volumes(const struct md_task *t, bool writes, struct str_list *out)
 		strs_add(out, v->value);
 	for (size_t i = 0; c && i < c->mounts.n; i++) {
 		CLEAN_FREE char *name =
-			writes && c->mounts.v[i].read_only ? NULL : name_of(&o, &c->mounts.v[i], t->slot);
+			writes && c->mounts.v[i].read_only ? NULL : md_task_mount_name(t, &c->mounts.v[i]);
 		if (name)
 			strs_add(out, name);
 	}

@@ -40,7 +40,7 @@ struct md_volume_copy {
 	int64_t taken_at; /* when a standby's files were those of the copy in use, by that node's clock */
 	int64_t every_ns; /* what its labels ask for (standby.h) */
 	bool failover;
-	bool shared;        /* its data is not on the node's disks: NFS, CIFS, tmpfs */
+	bool shared;        /* its data is not on the node's disks: NFS, CIFS, tmpfs, a plugin */
 	int64_t size;       /* -1: not measured */
 	int64_t created_at; /* by the clock of the node that made the volume; its copies keep it, so it is their id */
 	int64_t written_at; /* the last change of a file, by the node's clock; 0: not measured */
@@ -109,6 +109,8 @@ bool md_service_exclusive(const struct md_service *s);
 bool md_service_one_writer(const struct md_service *s);
 /* The mount by which a task of the service on the node, in any slot, would get the volume of this name; or NULL. */
 const struct md_mount *md_service_mount(const struct md_service *s, const struct md_node *node, const char *name);
+/* The name of the volume of one of the task's mounts, if that is the same on all nodes; else NULL. Caller frees. */
+char *md_task_mount_name(const struct md_task *t, const struct md_mount *m);
 /* Adds the names of the volumes for which md_task_mounts is true. */
 void md_task_volumes(const struct md_task *t, bool writes, struct str_list *out);
 /* Does the task mount the volume of this name? writes: read-only mounts do not count. */

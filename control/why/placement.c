@@ -48,7 +48,7 @@ static enum sched_filter try_node(struct inquiry *q, const struct md_task *t, co
 	struct sched *s = sched_new(&rng);
 	struct store_list l = store_tasks_of_node(q->s, n->meta.id);
 	struct md_task *copy = sch_dup(&md_task_schema, t);
-	sched_encrypted_by(s, orch_network_encrypted, (void *)(uintptr_t)q->s);
+	orch_sched_reads(s, q->s);
 	sched_node_put(s, n);
 	for (size_t i = 0; i < l.n; i++)
 		if (l.v[i] != t)
@@ -145,6 +145,12 @@ static void mend_placement(struct inquiry *q, struct why_finding *f, const struc
 	} else if (r->filter == SCHED_PLATFORM) {
 		why_mend(f, "use an image for the nodes' platform");
 		why_update(q, f, "--image IMAGE");
+	} else if (r->filter == SCHED_PLUGIN) {
+		why_mend(f, "start the volume plugin on a node, with its socket in /run/docker/plugins");
+		why_command(f, "meshctl info   # on %s", host);
+	} else if (r->filter == SCHED_PLUGIN_VOLUME) {
+		why_mend(f, "create the volume with its plugin on a node that has no local volume of that name");
+		why_command(f, "meshctl volume ls --all-nodes");
 	} else if (r->filter == SCHED_MAX_REPLICAS) {
 		why_mend(f, "allow more tasks on a node, or ask for fewer");
 		why_update(q, f, "--replicas-max-per-node 0");
@@ -248,6 +254,11 @@ static void assess_slow(struct inquiry *q)
 		if (waited >= SLOW_NS && t->status.err && starts_with(t->status.err, "waiting for /")) {
 			why_mend(why_add(q, DOCTOR_WARNING, "slow", "%s is %s", why_task_name(q, t), t->status.err),
 			         "check the file server or disk behind it");
+			return;
+		}
+		if (streq(t->status.err, "waiting for a volume plugin")) {
+			why_mend(why_add(q, DOCTOR_WARNING, "slow", "%s is %s", why_task_name(q, t), t->status.err),
+			         "read the plugin's log on %s", why_host(q, t->node.s));
 			return;
 		}
 		if (waited < SLOW_NS || q->failed.len || (!pulls && !(after && t->status.state == MD_TASK_READY)))

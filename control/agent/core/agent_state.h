@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role: the state that the agent's files share: the agent, and each task with its record and handles. Calls between the
- *       folders go one way: control/agent, standalone, task, volume, core.
+ *       folders go one way: control/agent, standalone, task, plugin, volume, core.
  * Loop: everything runs on the agent's loop; blocking steps are requests of agent.work.
  * Life: agent.pending counts open handles; agent_close calls back when they and the requests have ended.
  */
@@ -43,6 +43,7 @@ struct atask;
 struct health;
 struct lease;
 struct log_folders;
+struct plugins;
 struct volume_hold;
 struct volume_job;
 struct volume_mount;
@@ -92,6 +93,8 @@ struct agent {
 	struct map cursors;
 	struct overlays overlays;
 	struct str_list cdi_dirs;
+	struct plugins *plugins;
+	struct map plugin_volumes;         /* name -> struct plugin_volume */
 	struct VEC(struct lease *) leases; /* oldest first */
 	struct VEC(struct atask *) spawn_queue;
 	struct VEC(struct agent_log *) logs;
@@ -141,6 +144,7 @@ struct atask {
 	int stop_signal;   /* for the next stop; 0: that of the spec or image */
 	bool stamping;     /* its start waits until its volumes have their stamps */
 	bool drop_volumes; /* delete its anonymous volumes with it */
+	bool end_withheld; /* managers hear of its end when its volumes are unmounted */
 	bool paused;
 	unsigned frozen; /* by this many backups; clients do not see it as paused */
 	struct agent_probes probes;

@@ -53,6 +53,12 @@ static void reject(struct tk *t, struct tk_actions *out, const char *text)
 
 static void begin_start(struct tk *t, struct tk_actions *out)
 {
+	if (t->late) {
+		t->late = false;
+		t->phase = TK_PREPARE;
+		act(out, TK_A_PREPARE);
+		return;
+	}
 	t->phase = TK_CREATE;
 	status(t, out, MD_TASK_STARTING, "starting", "%s", "");
 	timer(out, TK_CREATE_MS);
@@ -132,10 +138,6 @@ static void on_assign(struct tk *t, const struct tk_event *e, struct tk_actions 
 		status(t, out, MD_TASK_ACCEPTED, "accepted", "%s", "");
 		status(t, out, MD_TASK_PREPARING, "preparing", "%s", "");
 		act(out, TK_A_PULL);
-	} else if (t->phase == TK_READY && t->desired == MD_TASK_RUNNING && t->late) {
-		t->late = false;
-		t->phase = TK_PREPARE;
-		act(out, TK_A_PREPARE);
 	} else if (t->phase == TK_READY && t->desired == MD_TASK_RUNNING) {
 		begin_start(t, out);
 	}

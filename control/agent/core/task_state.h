@@ -105,7 +105,7 @@ struct tk {
 	bool on_network;    /* of the cluster: it reports the ports that it listens on */
 	int64_t awaited_ms; /* for so long it is starting unless it listens; 0: nobody expects that */
 	bool standalone;    /* its health is shown, but does not stop it or hold back traffic */
-	bool late;          /* created before it has addresses: prepared again when it starts */
+	bool late;          /* it has no addresses yet, or no plugin's mounts: prepared again when it starts */
 	int64_t grace_ms;
 	/* history */
 	bool ordered;   /* the manager asked for the stop */

@@ -321,6 +321,17 @@ int connection_write(struct connection *c, const void *p, size_t n, struct mesh_
 	return rc;
 }
 
+int connection_read(struct connection *c, char *p, size_t n, struct mesh_err *err)
+{
+	int got;
+	while (!(got = receive(c, p, n))) {
+		int rc = wait_for(c, POLLIN, c->to->read_ns, "receive", err);
+		if (rc)
+			return rc;
+	}
+	return got < 0 ? 0 : got;
+}
+
 int connection_expect(struct connection *c, const char *text, struct mesh_err *err)
 {
 	char answer[256];

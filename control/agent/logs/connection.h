@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   a connection to a receiver of logs: UDP, TCP, TLS or a unix socket, from the node's own network.
+ * Role:   a connection to a receiver of logs, or a volume plugin: UDP, TCP, TLS or a unix socket, from the node's own network.
  * Blocks: each call, until it is done, a limit of the receiver's options is reached, or its patience ends.
  * Thread: one at a time.
  * Errors: MESH_E_CLOSED: the patience has ended. After any error only connection_close may follow.
@@ -29,5 +29,7 @@ bool connection_has_datagrams(const struct connection *c);
 bool connection_stale(struct connection *c);
 /* -EMSGSIZE: too large for a datagram; the connection can still be used. */
 int connection_write(struct connection *c, const void *p, size_t n, struct mesh_err *err) MESH_MUST_CHECK;
+/* Waits for bytes, and returns how many it has read; 0: the peer has closed the connection. */
+int connection_read(struct connection *c, char *p, size_t n, struct mesh_err *err) MESH_MUST_CHECK;
 /* Reads a short answer that ends with text. */
 int connection_expect(struct connection *c, const char *text, struct mesh_err *err) MESH_MUST_CHECK;

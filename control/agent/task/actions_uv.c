@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "control/agent/core/record.h"
+#include "control/agent/plugin/tasks.h"
 #include "control/agent/task/attach.h"
 #include "control/agent/task/events.h"
 #include "control/agent/task/health_uv.h"
@@ -92,9 +93,30 @@ static void list_anonymous(struct atask *t)
 		note_anonymous(t, im->config.volumes.v[i]);
 }
 
+void atask_report(struct atask *t)
+{
+	const struct md_task_status *s = &t->rec.task.status;
+	if (atask_standalone(t)) /* managers do not know standalone containers */
+		return;
+	t->end_withheld = s->state > MD_TASK_RUNNING && plugin_task_mounted(t);
+	if (!t->end_withheld)
+		t->a->ops->on_status(t->a->arg, t->rec.task.meta.id, s);
+}
+
+/* The task gets no traffic meanwhile. */
+static void report_unmounting(struct atask *t)
+{
+	struct md_task_status *s = &t->rec.task.status;
+	s->traffic = MD_TRAFFIC_STARTING;
+	str_set(&s->message, "ended, unmounting its volumes");
+	atask_report(t);
+}
+
 static void report_status(struct atask *t, const struct tk_action *act)
 {
 	struct md_task_status *s = &t->rec.task.status;
+	if (s->state == MD_TASK_RUNNING && act->state > MD_TASK_RUNNING && plugin_task_mounted(t))
+		report_unmounting(t);
 	if (s->state != act->state || !s->timestamp) /* it says since when the task has its state */
 		s->timestamp = clock_wall_ns();
 	s->state = act->state;
@@ -113,8 +135,7 @@ static void report_status(struct atask *t, const struct tk_action *act)
 		atask_ports_report(t);
 	list_anonymous(t);
 	t->save_due = true;
-	if (!atask_standalone(t)) /* managers do not know standalone containers */
-		t->a->ops->on_status(t->a->arg, t->rec.task.meta.id, s);
+	atask_report(t);
 }
 
 /* ---- actions ---- */
@@ -186,13 +207,30 @@ static void do_health(struct atask *t)
 		health_start(t, &h);
 }
 
+static void on_unmounted(void *arg)
+{
+	struct atask *t = arg;
+	if (t->end_withheld && !t->a->closing)
+		t->a->ops->on_status(t->a->arg, t->rec.task.meta.id, &t->rec.task.status);
+	t->end_withheld = false;
+	waiters_run(&t->waiters, NULL);
+	t->works--;
+	atask_maybe_gone(t);
+}
+
+void atask_unmount(struct atask *t)
+{
+	t->works++;
+	plugin_task_unmount(t, on_unmounted);
+}
+
 static void on_end(struct atask *t)
 {
 	if (t->preparing)
 		work_cancel(t->preparing);
 	atask_close_handle(t, &t->slow, &t->slow_on);
 	volumes_release(t);
-	waiters_run(&t->waiters, NULL);
+	atask_unmount(t);
 	agent_attaches_end(t);
 	agent_logs_kick(t->a, t);
 	if (atask_standalone(t))

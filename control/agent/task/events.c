@@ -64,7 +64,7 @@ static void emit_mount(void *arg, const struct agent_mount *m)
 	if (m->type != MD_MOUNT_VOLUME)
 		return;
 	smap_set(&more, "container", u->t->rec.container_id);
-	smap_set(&more, "driver", "local");
+	smap_set(&more, "driver", m->driver);
 	if (u->on) {
 		smap_set(&more, "destination", m->target);
 		smap_set(&more, "propagation", "");

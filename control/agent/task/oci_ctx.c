@@ -7,12 +7,13 @@
 #include <sys/utsname.h>
 
 #include "control/agent/core/agent_state.h"
+#include "control/agent/plugin/tasks.h"
 #include "control/blocking/remote.h"
 
 static int volume_cb(void *arg, const struct md_mount *m, struct oci_volume *out, struct mesh_err *err)
 {
 	struct oci_ctx *c = arg;
-	return volume_resolve(c->t, &c->volumes, m, out, err);
+	return driver_volume_resolve(c->t, c->plugins, &c->volumes, m, out, err);
 }
 
 /* What containers get that mount the engine's socket; NULL: the host's own file. */

@@ -22,6 +22,7 @@ struct oci_ctx {
 	char *passwd, *group;
 	const struct atask *t;
 	struct volume_needs volumes;
+	struct plugin_needs *plugins; /* borrowed; set it before oci_spec_make */
 };
 void oci_ctx_init(struct oci_ctx *c, struct atask *t, const struct image *im, const char *root);
 /* May a read of the running container's /etc/passwd or /etc/group wait for a file server? */

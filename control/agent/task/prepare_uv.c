@@ -4,6 +4,7 @@
 #include <fcntl.h>
 
 #include "control/agent/device/devices.h"
+#include "control/agent/plugin/tasks.h"
 #include "control/agent/task/actions.h"
 #include "control/agent/task/container_refs.h"
 #include "control/agent/task/events.h"
@@ -27,6 +28,7 @@ struct preparation {
 	struct str_list paths; /* the user's */
 	size_t answered;       /* so many of them */
 	void (*on_answered)(struct preparation *pr);
+	struct plugin_needs plugins;
 	int rootfs_fd;
 	struct prep p;
 };
@@ -45,6 +47,7 @@ static void unref(struct preparation *pr)
 	strs_clear(&pr->cdi_dirs);
 	oci_joined_fini(&pr->joined);
 	strs_clear(&pr->paths);
+	plugin_needs_clear(&pr->plugins);
 	mesh_clean_close(&pr->rootfs_fd);
 	free(pr->p.dir);
 	free(pr->p.rootfs);
@@ -198,7 +201,7 @@ static int make_spec(struct preparation *pr, struct mesh_err *err)
 		return err->code;
 	if (!t->files_set)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "%s", (const char *)buf_str(&t->files));
-	int rc = joined_find(t, &pr->joined, err);
+	int rc = pr->plugins.provided ? 0 : joined_find(t, &pr->joined, err);
 	if (rc)
 		return rc;
 	pr->rootfs_fd = open(rootfs, O_PATH | O_CLOEXEC);
@@ -209,12 +212,34 @@ static int make_spec(struct preparation *pr, struct mesh_err *err)
 	oci_ctx_init(&c, t, im, rootfs);
 	c.in.resolv_conf = resolv_conf;
 	c.in.hosts = hosts;
+	c.plugins = &pr->plugins;
 	c.in.joined = &pr->joined;
 	rc = oci_spec_make(&c.in, &pr->p.out, err);
 	pr->p.volumes = c.volumes;
 	c.volumes = (struct volume_needs){ 0 };
 	oci_ctx_fini(&c);
 	return rc;
+}
+
+static void configure(struct preparation *pr);
+
+static void on_provided(void *arg, int code, const struct mesh_err *err)
+{
+	if (code)
+		finish(arg, mesh_err_text(err, code));
+	else
+		configure(arg);
+}
+
+/* The configuration is made again afterwards. */
+static void ask_plugins(struct preparation *pr)
+{
+	close(TAKE_FD(pr->rootfs_fd));
+	volume_needs_clear(&pr->p.volumes);
+	oci_out_fini(&pr->p.out);
+	pr->p.out = (struct oci_out){ 0 };
+	atask_await(pr->t, "a volume plugin");
+	plugin_needs_provide(pr->t, &pr->plugins, on_provided, pr);
 }
 
 static void configure(struct preparation *pr)
@@ -225,6 +250,13 @@ static void configure(struct preparation *pr)
 		finish(pr, p->err.msg);
 		return;
 	}
+	strs_clear(&t->rec.volumes);
+	strs_add_all(&t->rec.volumes, &p->volumes.names);
+	if (pr->plugins.volumes.n && !pr->plugins.provided) {
+		ask_plugins(pr);
+		return;
+	}
+	t->sm.late |= pr->plugins.unmounted;
 	p->dir = xstrdup(t->dir);
 	p->rootfs = xasprintf("/proc/%d/fd/%d", getpid(), pr->rootfs_fd);
 	p->cg = xstrdup(t->cg);
@@ -234,9 +266,7 @@ static void configure(struct preparation *pr)
 	p->check_kinds = !md_task_standalone(&t->rec.task) && t->sm.desired < MD_TASK_RUNNING;
 	p->check_subpaths = p->check_kinds && !smap_get(&t->rec.task.service_labels, MD_LABEL_POD_AFTER);
 	p->awaits_move = *t->rec.task.move;
-	p->check_subpaths = p->check_subpaths && !p->awaits_move; /* its data has yet to arrive */
-	strs_clear(&t->rec.volumes);
-	strs_add_all(&t->rec.volumes, &p->volumes.names);
+	p->check_subpaths = p->check_subpaths && !p->awaits_move && !t->sm.late; /* its data has yet to arrive */
 	list_paths(pr);
 	pr->on_answered = write_files;
 	atask_await(t, t->paths);

@@ -3,6 +3,7 @@
 
 #include "control/agent/core/work.h"
 #include "control/agent/logs/folders.h"
+#include "control/agent/plugin/tasks.h"
 #include "control/agent/task/events.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_keep.h"
@@ -141,8 +142,10 @@ void atask_maybe_gone(struct atask *t)
 	map_del(&a->tasks, t->rec.task.meta.id);
 	if (t->forget && !a->closing) {
 		images_release(a->images);
-		if (!t->replaced)
+		if (!t->replaced) {
+			plugin_task_forget(t);
 			volumes_forget(t);
+		}
 	}
 	vec_remove_item(&a->spawn_queue, t);
 	const struct mesh_err *why = a->closing ? &(struct mesh_err){ MESH_E_CLOSED, "the daemon stops" } : NULL;

@@ -4,6 +4,7 @@
 #include "base/path.h"
 #include "control/agent/core/agent_state.h"
 #include "control/agent/task/oci_ctx.h"
+#include "control/agent/volume/of_plugin.h"
 
 void atask_container(const struct atask *t, struct agent_container *c)
 {
@@ -40,6 +41,10 @@ static void pass_mount(struct agent *a, const struct agent_container *c, size_t 
 		m->type = MD_MOUNT_VOLUME;
 		m->name = *nth < c->volumes->n ? c->volumes->v[*nth] : m->source ? m->source : "";
 		m->source = path = xasprintf("%s/%s/_data", a->volumes_dir, m->name);
+		const struct plugin_volume *v = volume_of_plugin(a, m->name);
+		m->driver = v ? v->v.driver : "local";
+		if (v)
+			m->source = v->v.mountpoint;
 		(*nth)++;
 	}
 	CLEAN_FREE char *source = agent_expand(a, c, m->source ? m->source : "", false);

@@ -42,6 +42,7 @@ struct agent_mount {
 	const struct md_mount *spec; /* NULL: a volume of the image */
 	int type;                    /* enum md_mount_type */
 	const char *name;            /* of the volume; "" for other types */
+	const char *driver;          /* of the volume; NULL for other types */
 	const char *source, *target; /* source: path on this node */
 	bool read_only;
 };

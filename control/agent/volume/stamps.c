@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/holds.h"
+#include "control/agent/volume/of_plugin.h"
 #include "control/agent/volume/volume_disk.h"
 
 struct stamping {
@@ -52,6 +53,8 @@ int volume_check(const struct atask *t, const char *name, bool writes, struct me
 {
 	SCH_LOCAL(wire_volume, disk);
 	const struct wire_volume *found = volume_find(t->a->volumes_dir, name, &disk);
+	if (volume_of_plugin(t->a, name))
+		return 0;
 	/* That is how a user gets files out of an old copy. */
 	if (disk.stamp.old && !writes && md_task_standalone(&t->rec.task))
 		return 0;

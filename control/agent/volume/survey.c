@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "control/agent/core/work.h"
+#include "control/agent/volume/of_plugin.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
@@ -124,10 +125,38 @@ static void add_containers(const struct agent *a, struct wire_volumes *found)
 	}
 }
 
+static int by_name(const void *x, const void *y)
+{
+	return strcmp(((const struct wire_volume *)x)->name, ((const struct wire_volume *)y)->name);
+}
+
+/* The scope does not count, because plugins with the scope local have remote data too. */
+static void add_of_plugins(const struct agent *a, struct wire_volumes *found)
+{
+	size_t local = found->volumes.n;
+	MAP_FOREACH(&a->plugin_volumes, e) {
+		const struct plugin_volume *v = volume_of_plugin(a, e->key);
+		if (v && found->volumes.n == WIRE_VOLUMES_MAX)
+			found->partial = true;
+		else if (v)
+			*LIST_ADD(&found->volumes) = (struct wire_volume){
+				.name = xstrdup(e->key),
+				.driver = xstrdup(v->v.driver),
+				.shared = true,
+				.anonymous = smap_get(&v->v.labels, VOLUME_ANONYMOUS) != NULL,
+				.size = -1,
+				.created_at = v->v.created_at,
+			};
+	}
+	if (found->volumes.n > local)
+		qsort(found->volumes.v, found->volumes.n, sizeof(*found->volumes.v), by_name);
+}
+
 static void done(struct work *w, int status)
 {
 	CLEAN_FREE struct survey *s = CONTAINER_OF(w, struct survey, w);
 	s->failed |= status != 0;
+	add_of_plugins(agent_of(w), &s->found);
 	add_containers(agent_of(w), &s->found);
 	s->cb(s->arg, s->failed ? NULL : &s->found);
 	sch_clear(&wire_volumes_schema, &s->found);

@@ -131,12 +131,12 @@ int agent_volume_get(struct agent *a, const char *name, struct agent_volume *out
 	return mesh_fail(err, MESH_E_NOT_FOUND, "get %s: no such volume", name ? name : "");
 }
 
-static void emit(struct agent *a, const char *action, const struct agent_volume *v)
+void volume_emit(struct agent *a, const char *action, const struct agent_volume *v)
 {
 	CLEAN_SMAP struct str_map m = { 0 };
 	if (!a->ops->on_event)
 		return;
-	smap_set(&m, "driver", "local");
+	smap_set(&m, "driver", v->driver ? v->driver : "local");
 	a->ops->on_event(a->arg, "volume", action, v->name, &m);
 }
 
@@ -147,25 +147,32 @@ static int check(const struct agent_volume *v, struct mesh_err *err)
 		                 "create %.64s: \"%.64s\" includes invalid characters for a local volume name, only "
 		                 "\"[a-zA-Z0-9][a-zA-Z0-9_.-]\" are allowed",
 		                 v->name, v->name);
-	if (v->driver && *v->driver && strcmp(v->driver, "local"))
-		return mesh_fail(err, MESH_E_NOT_FOUND,
-		                 "create %s: error looking up volume plugin %s: plugin \"%s\" not found", v->name,
-		                 v->driver, v->driver);
 	int rc = volume_options_check(&v->options, err);
 	return rc ? mesh_wrap(err, rc, "create %s", v->name) : 0;
+}
+
+char *volume_random_name(struct agent *a)
+{
+	struct buf name = { 0 };
+	for (int i = 0; i < 4; i++)
+		buf_printf(&name, "%016llx", (unsigned long long)mesh_rng_next(&a->rng));
+	return buf_take_str(&name);
+}
+
+void volume_name_anonymous(struct agent *a, struct agent_volume *v)
+{
+	if (v->name && *v->name)
+		return;
+	free(v->name);
+	v->name = volume_random_name(a);
+	smap_set(&v->labels, VOLUME_ANONYMOUS, "");
 }
 
 /* Copies spec and sets name, driver and time of a new volume. */
 static void complete(struct agent *a, const struct agent_volume *spec, struct agent_volume *out)
 {
-	char name[65] = "";
 	sch_copy(&agent_volume_schema, out, spec);
-	if (!spec->name || !*spec->name) {
-		for (int i = 0; i < 4; i++)
-			snprintf(name + 16 * i, 17, "%016llx", (unsigned long long)mesh_rng_next(&a->rng));
-		str_set(&out->name, name);
-		smap_set(&out->labels, VOLUME_ANONYMOUS, "");
-	}
+	volume_name_anonymous(a, out);
 	str_set(&out->driver, "local");
 	str_set(&out->mountpoint, NULL);
 	out->created_at = clock_wall_ns();
@@ -193,7 +200,7 @@ static void make_done(struct work *w, int status)
 		m->rc = work_fail(&m->err, status, "creating the volume");
 	if (!m->rc) {
 		m->v.mountpoint = xasprintf("%s/%s/_data", agent_of(w)->volumes_dir, m->v.name);
-		emit(agent_of(w), "create", &m->v);
+		volume_emit(agent_of(w), "create", &m->v);
 	}
 	m->cb(m->arg, m->rc, m->rc ? NULL : &m->v, &m->err);
 	sch_clear(&agent_volume_schema, &m->v);
@@ -220,9 +227,7 @@ void agent_volume_create(struct agent *a, const struct agent_volume *spec, agent
 	struct agent_volume v, old;
 	struct mesh_err err = { 0 };
 	complete(a, spec, &v);
-	v.driver = (free(v.driver), spec->driver ? xstrdup(spec->driver) : NULL);
 	int rc = check_new(a, &v, &err);
-	str_set(&v.driver, "local");
 	if (!rc && !volume_read(a->volumes_dir, v.name, &old)) {
 		/* As with docker, creating a volume again succeeds, but not with other options. */
 		if (spec->options.n && !volume_options_same(&spec->options, &old.options))
@@ -261,22 +266,28 @@ void volumes_sweep_soon(struct agent *a)
 	work_group_start(&a->work, w, WORK_DISK, sweep_run, sweep_done);
 }
 
+int volume_check_unused(struct agent *a, const char *name, struct mesh_err *err)
+{
+	const struct atask *t = holder_of(a, name);
+	if (t)
+		return mesh_fail(err, MESH_E_CONFLICT, "remove %s: volume is in use - [%s]", name,
+		                 t->rec.container_id ? t->rec.container_id : t->rec.task.meta.id);
+	if (volume_held(a, name))
+		return mesh_fail(err, MESH_E_CONFLICT, "remove %s: volume %s", name, volume_held(a, name));
+	return 0;
+}
+
 int agent_volume_remove(struct agent *a, const char *name, bool force, struct mesh_err *err)
 {
 	struct agent_volume v;
 	int rc = agent_volume_get(a, name, &v, err);
 	if (rc && volume_disown(a->volumes_dir, name)) {
-		emit(a, "destroy", &(struct agent_volume){ .name = (char *)(uintptr_t)name });
+		volume_emit(a, "destroy", &(struct agent_volume){ .name = (char *)(uintptr_t)name });
 		return 0;
 	}
 	if (rc)
 		return force ? 0 : rc;
-	const struct atask *t = holder_of(a, name);
-	if (t)
-		rc = mesh_fail(err, MESH_E_CONFLICT, "remove %s: volume is in use - [%s]", name,
-		               t->rec.container_id ? t->rec.container_id : t->rec.task.meta.id);
-	if (!rc && volume_held(a, name))
-		rc = mesh_fail(err, MESH_E_CONFLICT, "remove %s: volume %s", name, volume_held(a, name));
+	rc = volume_check_unused(a, name, err);
 	if (!rc)
 		rc = unmount(a, v.mountpoint, err);
 	if (!rc && remote_path(getpid(), a->volumes_dir, v.mountpoint))
@@ -288,7 +299,7 @@ int agent_volume_remove(struct agent *a, const char *name, bool force, struct me
 	}
 	if (!rc) {
 		volumes_sweep_soon(a);
-		emit(a, "destroy", &v);
+		volume_emit(a, "destroy", &v);
 	}
 	sch_clear(&agent_volume_schema, &v);
 	return rc;
@@ -357,7 +368,7 @@ static int locate(struct agent *a, const struct agent_volume *v, bool there, str
 			int rc = volume_make(a->volumes_dir, v, err);
 			if (rc)
 				return rc;
-			emit(a, "create", v);
+			volume_emit(a, "create", v);
 		}
 	} else if (!there) {
 		sch_copy(&agent_volume_schema, LIST_ADD(&needs->make), v);
@@ -365,16 +376,21 @@ static int locate(struct agent *a, const struct agent_volume *v, bool there, str
 	return 0;
 }
 
+struct agent_volume volume_spec_of(const struct md_mount *m)
+{
+	const struct md_volume_options *o = m->volume;
+	return (struct agent_volume){ .name = m->source,
+		                      .driver = o && o->driver ? o->driver->name : NULL,
+		                      .labels = o ? o->labels : (struct str_map){ 0 },
+		                      .options = o && o->driver ? o->driver->options : (struct str_map){ 0 } };
+}
+
 int volume_resolve(const struct atask *t, struct volume_needs *needs, const struct md_mount *m, struct oci_volume *out,
                    struct mesh_err *err)
 {
 	struct agent *a = t->a;
 	const struct md_stamp *expected = md_stamp_named(&t->rec.task.copies, m->source);
-	const struct md_volume_options *o = m->volume;
-	const struct agent_volume spec = { .name = m->source,
-		                           .driver = o && o->driver ? o->driver->name : NULL,
-		                           .labels = o ? o->labels : (struct str_map){ 0 },
-		                           .options = o && o->driver ? o->driver->options : (struct str_map){ 0 } };
+	const struct agent_volume spec = volume_spec_of(m);
 	struct agent_volume v = { 0 };
 	int rc = check(&spec, err);
 	if (rc)
@@ -413,7 +429,7 @@ void volume_needs_clear(struct volume_needs *n)
 void volumes_made(struct agent *a, const struct volume_needs *n)
 {
 	for (size_t i = 0; i < n->make.n; i++)
-		emit(a, "create", &n->make.v[i]);
+		volume_emit(a, "create", &n->make.v[i]);
 }
 
 void volumes_release(const struct atask *t)
@@ -443,19 +459,23 @@ static bool taken_over(const struct atask *t, const char *name)
 	return false;
 }
 
-void volumes_forget(const struct atask *t)
+bool volume_goes_with(const struct atask *t, const struct agent_volume *v)
 {
 	const struct md_attachment_spec *at = t->rec.task.spec.attachment;
 	bool go = !md_task_standalone(&t->rec.task) || (at && at->auto_remove) || t->drop_volumes;
+	/* Another container may use it by name. */
+	return go && smap_get(&v->labels, VOLUME_ANONYMOUS) && !agent_volume_in_use(t->a, v->name) &&
+	       !user_of(t->a, v->name, false) && !taken_over(t, v->name);
+}
+
+void volumes_forget(const struct atask *t)
+{
 	struct agent_volume v;
 	struct mesh_err err = { 0 };
-	for (size_t i = 0; go && i < t->rec.volumes.n; i++) {
+	for (size_t i = 0; i < t->rec.volumes.n; i++) {
 		if (volume_read(t->a->volumes_dir, t->rec.volumes.v[i], &v))
 			continue;
-		/* Another container may use it by name. */
-		if (smap_get(&v.labels, VOLUME_ANONYMOUS) && !agent_volume_in_use(t->a, v.name) &&
-		    !user_of(t->a, v.name, false) && !taken_over(t, v.name) &&
-		    agent_volume_remove(t->a, v.name, false, &err))
+		if (volume_goes_with(t, &v) && agent_volume_remove(t->a, v.name, false, &err))
 			log_warn("an anonymous volume stays volume=%s reason=\"%s\"", v.name, err.msg);
 		sch_clear(&agent_volume_schema, &v);
 	}

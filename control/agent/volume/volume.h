@@ -26,6 +26,20 @@ int agent_volume_remove_old(struct agent *a, const struct md_stamp *expected, st
 /* Does a container have it, or a service need it? Then no prune takes it. */
 bool agent_volume_in_use(struct agent *a, const char *name);
 
+/* For the volumes of plugins too: */
+
+/* 64 hex digits, which the caller frees. */
+char *volume_random_name(struct agent *a);
+/* Gives a volume without a name one, and the label of anonymous volumes. */
+void volume_name_anonymous(struct agent *a, struct agent_volume *v);
+/* What the mount asks for; it borrows from m. */
+struct agent_volume volume_spec_of(const struct md_mount *m);
+/* Before a removal. MESH_E_CONFLICT: a container or a hold has it. */
+int volume_check_unused(struct agent *a, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+/* Is it deleted with t? */
+bool volume_goes_with(const struct atask *t, const struct agent_volume *v);
+void volume_emit(struct agent *a, const char *action, const struct agent_volume *v);
+
 /* Volumes to create (make) and to mount (by name) before a task can start. */
 struct volume_needs {
 	SCH_LIST(struct agent_volume) make;

@@ -13,7 +13,7 @@
 #include "control/model/stamp.h"
 
 struct agent_volume {
-	char *name, *driver; /* driver: only "local" */
+	char *name, *driver; /* driver: "local" in these files */
 	struct str_map labels, options;
 	int64_t created_at;
 	char *mountpoint;

@@ -128,7 +128,8 @@ static bool replace(json_t *string, struct buf *text)
 static bool walk(json_t *j, const char *name)
 {
 	bool options = names(" Options DriverOpts ", name), chosen = names(" Labels Networks Services ", name);
-	bool changed = false;
+	/* A plugin may put anything into the status of its volume. */
+	bool changed = !chosen && json_object_get(j, "Mountpoint") && !json_object_del(j, "Status");
 	const char *key;
 	json_t *v;
 	size_t i;

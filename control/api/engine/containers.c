@@ -335,7 +335,7 @@ static void write_mount(void *arg, const struct agent_mount *m)
 	jw_kstr(w, "Type", md_mount_type_names.names[m->type]);
 	if (m->type == MD_MOUNT_VOLUME) {
 		jw_kstr(w, "Name", m->name);
-		jw_kstr(w, "Driver", "local");
+		jw_kstr(w, "Driver", m->driver);
 	}
 	jw_kstr(w, "Source", m->source);
 	jw_kstr(w, "Destination", target);

@@ -80,7 +80,6 @@ void view_exec_ids(struct jw *w, struct api *a, const struct agent_container *c)
 void view_link_names(struct jw *w, struct api *a, const struct agent_container *c);
 
 /* volumes.c */
-void view_volume(struct jw *w, const struct agent_volume *v);
 /* The same with UsageData. size: -1 when the volume's data is not on this disk. */
 void view_volume_usage(struct jw *w, const struct agent_volume *v, int64_t size, int64_t users);
 

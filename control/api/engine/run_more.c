@@ -92,20 +92,6 @@ static int take_from(struct agent *a, struct taking *t, const char *from, struct
 	return rc;
 }
 
-/* --volume-driver is that of volumes which the container would create. */
-static int check_driver(const json_t *body, const struct image *im, const struct md_container_spec *c,
-                        struct mesh_err *err)
-{
-	const char *driver = json_string_value(json_object_get(json_object_get(body, "HostConfig"), "VolumeDriver"));
-	bool volumes = im->config.volumes.n > 0;
-	for (size_t i = 0; i < c->mounts.n; i++)
-		volumes = volumes || c->mounts.v[i].type == MD_MOUNT_VOLUME;
-	if (!volumes || !driver || !*driver || streq(driver, "local"))
-		return 0;
-	return mesh_fail(err, MESH_E_INVALID, "error looking up volume plugin %.60s: plugin \"%.60s\" not found",
-	                 driver, driver);
-}
-
 /* On the default network a link leads to a container that is there. On others it is a name, also for a later one. */
 static int check_links(struct agent *a, const struct md_task_spec *s, struct mesh_err *err)
 {
@@ -152,9 +138,7 @@ int run_more(struct agent *a, const json_t *body, const struct image *im, struct
 			strs_add(&taking.own, path);
 	}
 	publish_all(body, im, t);
-	int rc = check_driver(body, im, c, err);
-	if (!rc)
-		rc = run_limits_available(json_object_get(body, "HostConfig"), err);
+	int rc = run_limits_available(json_object_get(body, "HostConfig"), err);
 	if (!rc)
 		rc = run_limits_enforced(a, json_object_get(body, "HostConfig"), err);
 	if (!rc)

@@ -2,6 +2,7 @@
 #include "control/api/engine/volume_node.h"
 
 #include "base/mem.h"
+#include "control/model/plugins.h"
 #include "control/model/replace.h"
 #include "control/model/volumes.h"
 
@@ -16,6 +17,17 @@ static int refuse_unclear(const struct md_volume *v, struct mesh_err *err)
 	                 buf_str(&nodes));
 }
 
+/* All nodes of a plugin's volume have the same data. */
+static const struct md_volume_copy *any_of_plugin(const struct store *s, const struct md_volume *v)
+{
+	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
+		const struct md_node *n = store_get(s, STORE_NODE, c->node.s);
+		if (c->driver && n && !md_node_absent(n))
+			return c;
+	}
+	return NULL;
+}
+
 /* *out stays NULL if managers know no such volume: it may be this node's own, or new. */
 static int find_node(struct req *r, const struct store *s, const char *ref, const struct md_node **out,
                      struct mesh_err *err)
@@ -28,6 +40,8 @@ static int find_node(struct req *r, const struct store *s, const char *ref, cons
 			smap_set(&r->headers, "X-Mesh-Other-Copy-In-Use", "1");
 		return rc;
 	}
+	if (!current && md_volume_plugin(v, NULL))
+		current = any_of_plugin(s, v);
 	if (!current)
 		return v && v->copies.n ? refuse_unclear(v, err) : 0;
 	*out = store_get(s, STORE_NODE, current->node.s);

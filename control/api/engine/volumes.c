@@ -3,6 +3,8 @@
 
 #include "base/mem.h"
 #include "control/agent/measure.h"
+#include "control/agent/plugin/plugins.h"
+#include "control/agent/plugin/volumes.h"
 #include "control/agent/volume/volume.h"
 #include "control/api/common/filters.h"
 #include "control/api/engine/containers.h"
@@ -18,7 +20,7 @@ static void write_map_or_null(struct jw *w, const char *key, const struct str_ma
 		jw_null(w);
 }
 
-static void write_fields(struct jw *w, const struct agent_volume *v)
+static void write_fields(struct jw *w, const struct agent_volume *v, bool global)
 {
 	jw_ktime(w, "CreatedAt", v->created_at - v->created_at % 1000000000);
 	jw_kstr(w, "Driver", v->driver && *v->driver ? v->driver : "local");
@@ -26,20 +28,24 @@ static void write_fields(struct jw *w, const struct agent_volume *v)
 	jw_kstr(w, "Mountpoint", v->mountpoint);
 	jw_kstr(w, "Name", v->name);
 	write_map_or_null(w, "Options", &v->options);
-	jw_kstr(w, "Scope", "local");
+	jw_kstr(w, "Scope", global ? "global" : "local");
 }
 
-void view_volume(struct jw *w, const struct agent_volume *v)
+/* status may be NULL. */
+static void view_volume(struct jw *w, const struct agent *a, const struct agent_volume *v, const char *status)
 {
+	const struct plugin_volume *of_plugin = volume_of_plugin(a, v->name);
 	jw_open(w, '{');
-	write_fields(w, v);
+	write_fields(w, v, of_plugin && of_plugin->global);
+	if (status)
+		jw_kraw(w, "Status", status);
 	jw_close(w, '}');
 }
 
 void view_volume_usage(struct jw *w, const struct agent_volume *v, int64_t size, int64_t users)
 {
 	jw_open(w, '{');
-	write_fields(w, v);
+	write_fields(w, v, false);
 	jw_kopen(w, "UsageData", '{');
 	jw_kint(w, "Size", size);
 	jw_kint(w, "RefCount", users);
@@ -76,7 +82,7 @@ static const struct filter_def prune_filters[] = {
 
 static bool volume_matches(const struct listing *l, const struct agent_volume *v)
 {
-	struct facts facts = { v->name, "local", &v->labels, !agent_volume_in_use(l->agent, v->name) };
+	struct facts facts = { v->name, v->driver, &v->labels, !agent_volume_in_use(l->agent, v->name) };
 	return filters_match(&l->f, &facts);
 }
 
@@ -84,42 +90,70 @@ static bool list_one(void *arg, const struct agent_volume *v)
 {
 	struct listing *l = arg;
 	if (volume_matches(l, v))
-		view_volume(&l->w, v);
+		view_volume(&l->w, l->agent, v, NULL);
 	return true;
 }
 
-void api_volume_list(struct req *r)
+static void list(void *arg)
 {
+	CLEAN_REQ struct req *r = arg;
+	CLEAN_STRS struct str_list faults = { 0 };
+	if (!req_live(r))
+		return;
 	struct listing l = { .agent = api_agent(r->api) };
 	if (req_filters(r, list_filters, &l.f))
 		return;
 	jw_open(&l.w, '{');
 	jw_key(&l.w, "Volumes");
 	jw_open(&l.w, '[');
-	if (l.agent)
+	if (l.agent) {
 		agent_each_volume(l.agent, list_one, &l);
+		plugin_each_volume(l.agent, list_one, &l);
+		plugins_faults(l.agent, &faults);
+	}
 	jw_close(&l.w, ']');
-	jw_kraw(&l.w, "Warnings", "null");
+	if (faults.n)
+		jw_kstrs(&l.w, "Warnings", &faults);
+	else
+		jw_kraw(&l.w, "Warnings", "null");
 	jw_close(&l.w, '}');
 	filters_clear(&l.f);
 	req_reply_json(r, 200, &l.w);
 }
 
+void api_volume_list(struct req *r)
+{
+	if (api_agent(r->api))
+		plugins_refresh(api_agent(r->api), list, req_ref(r));
+	else
+		list(req_ref(r));
+}
+
+static void reply_no_volume(struct req *r)
+{
+	req_error(r, 404, "get %.300s: no such volume", r->arg[0]);
+}
+
+static void on_inspected(void *arg, const struct agent_volume *v, const char *status)
+{
+	CLEAN_REQ struct req *r = arg;
+	struct jw w = { 0 };
+	if (!req_live(r))
+		return;
+	if (!v) {
+		reply_no_volume(r);
+		return;
+	}
+	view_volume(&w, api_agent(r->api), v, status);
+	req_reply_json(r, 200, &w);
+}
+
 void api_volume_inspect(struct req *r)
 {
-	struct agent *agent = api_agent(r->api);
-	SCH_LOCAL(agent_volume, v);
-	struct mesh_err err = { 0 };
-	int rc = agent ? agent_volume_get(agent, r->arg[0], &v, &err) : MESH_E_NOT_FOUND;
-	if (rc == MESH_E_NOT_FOUND) {
-		req_error(r, 404, "get %.300s: no such volume", r->arg[0]);
-	} else if (rc) {
-		req_fail(r, rc, &err);
-	} else {
-		struct jw w = { 0 };
-		view_volume(&w, &v);
-		req_reply_json(r, 200, &w);
-	}
+	if (api_agent(r->api))
+		driver_volume_inspect(api_agent(r->api), r->arg[0], on_inspected, req_ref(r));
+	else
+		reply_no_volume(r);
 }
 
 struct cluster_volume {
@@ -151,7 +185,7 @@ static void on_created(void *arg, int code, const struct agent_volume *v, const 
 	struct jw w = { 0 };
 	if (!req_goes_on(r, code, err))
 		return;
-	view_volume(&w, v);
+	view_volume(&w, api_agent(r->api), v, NULL);
 	volume_reply_when_known(r, 201, &w);
 }
 
@@ -172,24 +206,53 @@ void api_volume_create(struct req *r)
 		req_error(
 			r, 501,
 			"volume %.200s: cluster volumes (--type, --scope, --sharing and the like ask for one) are not "
-			"supported: a volume belongs to one node and to the driver local",
+			"supported: use a volume plugin without these options",
 			q.name ? q.name : "");
 	else
-		agent_volume_create(agent, &spec, on_created, req_ref(r));
+		driver_volume_create(agent, &spec, on_created, req_ref(r));
 	sch_clear(&create_schema, &q);
+}
+
+static void on_removed(void *arg, int code, const struct mesh_err *err)
+{
+	CLEAN_REQ struct req *r = arg;
+	if (req_goes_on(r, code, err))
+		volume_reply_when_known(r, 204, NULL);
+}
+
+static void remove_volume(void *arg, int code, const struct mesh_err *err)
+{
+	CLEAN_REQ struct req *r = arg;
+	(void)err;
+	if (!req_live(r))
+		return;
+	if (code && !req_flag(r, "force"))
+		req_error(r, 503,
+		          "remove %.200s: no manager has said whether a service uses this volume of a plugin: try "
+		          "again, or use --force",
+		          r->arg[0]);
+	else
+		driver_volume_remove(api_agent(r->api), r->arg[0], req_flag(r, "force"), on_removed, req_ref(r));
+}
+
+/* A plugin deletes the data for all nodes, and only the managers know who uses it there. */
+static void ask_for_users(void *arg)
+{
+	struct req *r = arg;
+	if (!req_live(r) || !volume_of_plugin(api_agent(r->api), r->arg[0]) || !r->api->ops->sync_volumes ||
+	    !r->api->ops->sync_volumes(r->api->arg, remove_volume, r))
+		remove_volume(r, 0, NULL);
 }
 
 void api_volume_remove(struct req *r)
 {
 	struct agent *agent = api_agent(r->api);
-	struct mesh_err err = { 0 };
-	int rc = agent ? agent_volume_remove(agent, r->arg[0], req_flag(r, "force"), &err) : MESH_E_NOT_FOUND;
-	if (rc == MESH_E_NOT_FOUND)
-		req_error(r, 404, "get %.300s: no such volume", r->arg[0]);
-	else if (rc)
-		req_fail(r, rc, &err);
+	if (!agent)
+		reply_no_volume(r);
+	else if (volume_is_local(agent, r->arg[0]))
+		remove_volume(req_ref(r), 0, NULL);
 	else
-		volume_reply_when_known(r, 204, NULL);
+		plugins_refresh(agent, ask_for_users, req_ref(r));
 }
 
 /* ---- the same for any node ---- */
@@ -207,7 +270,9 @@ void api_volume_inspect_anywhere(struct req *r)
 	const struct md_volume *v = s && !names_node(r) ? store_by_name(s, STORE_VOLUME, r->arg[0]) : NULL;
 	struct api_local_state local;
 	api_local(r->api, &local);
-	if (!names_node(r) && api_agent(r->api) && !agent_volume_get(api_agent(r->api), r->arg[0], &here, NULL))
+	if (!names_node(r) && api_agent(r->api) &&
+	    (volume_of_plugin(api_agent(r->api), r->arg[0]) ||
+	     !agent_volume_get(api_agent(r->api), r->arg[0], &here, NULL)))
 		api_volume_inspect(r);
 	else if (v && v->copies.n && !md_volume_current(v) && !streq(v->copies.v[0].node.s, local.node_id))
 		forward_to(r, v->copies.v[0].node.s, r->path);

@@ -129,6 +129,7 @@ static void write_copy(struct jw *w, const struct listing *l, const char *volume
 		jw_kstr(w, "Error", c->error);
 	jw_kint(w, "Size", fresh && fresh->size >= 0 ? fresh->size : c->size);
 	jw_kbool(w, "Empty", fresh ? fresh->empty : c->empty);
+	jw_kstr(w, "Driver", c->driver ? c->driver : "local");
 	jw_kbool(w, "Shared", c->shared);
 	jw_kstrs(w, "Services", &services);
 	jw_kstrs(w, "Containers", containers);

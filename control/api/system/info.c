@@ -10,6 +10,7 @@
 #include "base/version.h"
 #include "control/agent/containers.h"
 #include "control/agent/oci/spec.h"
+#include "control/agent/plugin/plugins.h"
 #include "control/api/swarm/view.h"
 #include "control/api/system/handlers.h"
 #include "control/api/system/info_registry.h"
@@ -269,6 +270,20 @@ static void write_host(struct jw *w)
 	jw_kint(w, "MemTotal", h->memory);
 }
 
+static void write_plugins(struct jw *w, const struct agent *a)
+{
+	CLEAN_STRS struct str_list drivers = { 0 };
+	strs_add(&drivers, "local");
+	if (a)
+		plugins_names(a, &drivers);
+	jw_kopen(w, "Plugins", '{');
+	jw_kstrs(w, "Volume", &drivers);
+	jw_kraw(w, "Network", "[\"bridge\",\"host\",\"null\",\"overlay\"]");
+	jw_kraw(w, "Authorization", "null");
+	jw_kraw(w, "Log", "[\"fluentd\",\"gelf\",\"journald\",\"json-file\",\"local\",\"none\",\"syslog\"]");
+	jw_close(w, '}');
+}
+
 void api_info(struct req *r)
 {
 	struct api_local_state l;
@@ -285,9 +300,7 @@ void api_info(struct req *r)
 		jw_close(&w, ']');
 	}
 	jw_close(&w, ']');
-	jw_kraw(&w, "Plugins",
-	        "{\"Volume\":[\"local\"],\"Network\":[\"bridge\",\"host\",\"null\",\"overlay\"],\"Authorization\":null,"
-	        "\"Log\":[\"fluentd\",\"gelf\",\"journald\",\"json-file\",\"local\",\"none\",\"syslog\"]}");
+	write_plugins(&w, api_agent(r->api));
 	write_limits(&w, api_agent(r->api));
 	write_host(&w);
 	info_write_registries(&w, r->api);
@@ -335,12 +348,14 @@ void api_no_plugin(struct req *r)
 {
 	const char *name = r->arg[0];
 	if (streq(name, "privileges") || streq(name, "pull") || streq(name, "create"))
-		req_error(r, 501, "plugins are not supported: volumes, networks and logs have built-in drivers only");
+		req_error(r, 501,
+		          "managed plugins are not supported: run a volume plugin as a program, with its socket in "
+		          "/run/docker/plugins");
 	else
 		req_error(r, 404, "plugin \"%.*s\" not found", (int)strcspn(name, "/"), name);
 }
 
-/* Plugins are not supported: the list is empty. */
+/* As in Docker, it lacks the plugins that are found by their files, so it is empty. */
 void api_plugin_list(struct req *r)
 {
 	struct jw w = jw_begin('[');

@@ -8,6 +8,7 @@
 #include "control/features/volumes/sharing.h"
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/pods.h"
+#include "control/model/plugins.h"
 #include "control/model/pod.h"
 
 struct tasks VEC(const void *);
@@ -309,12 +310,44 @@ static bool place_unchecked(struct orch *orch, struct md_task *t, const struct v
 	       !strs_has(&p->avoid, node) && !md_pod_name(&t->service_labels) && place_on(orch, t, node, why);
 }
 
+static bool has_unknown_external(const struct store_tx *tx, const struct md_task *t)
+{
+	CLEAN_STRS struct str_list names = { 0 };
+	md_task_volumes(t, false, &names);
+	for (size_t i = 0; i < names.n; i++) {
+		const struct md_volume *v = volume_get(tx, names.v[i]);
+		bool known = false;
+		for (size_t k = 0; v && k < v->copies.n; k++)
+			known |= v->copies.v[k].reported;
+		if (!known && md_task_external(t, names.v[i]))
+			return true;
+	}
+	return false;
+}
+
+/* A plugin may have got an external volume since its node last asked. */
+static void avoid_without_plugins(struct orch *orch, const struct md_task *t, struct str_list *avoid)
+{
+	CLEAN_STRS struct str_list without = { 0 };
+	bool any = false;
+	if (!has_unknown_external(orch->tx, t))
+		return;
+	STORE_EACH(orch->s, STORE_NODE, struct md_node, n)
+		if (!md_node_has_plugin(n, NULL))
+			strs_add(&without, n->meta.id);
+		else if (!strs_has(avoid, n->meta.id) && sched_node_matches(&t->spec, n))
+			any = true;
+	if (any)
+		strs_add_all(avoid, &without);
+}
+
 /* A node that suits all users of its volumes comes first. */
 static bool place_anew(struct orch *orch, struct md_task *t, const struct volume_plan *p, char why[SCHED_TEXT_MAX])
 {
 	CLEAN_STRS struct str_list avoid = { 0 };
 	strs_add_all(&avoid, &p->avoid);
 	sharing_unsuited(orch->tx, store_tx_get(orch->tx, STORE_SERVICE, t->service.s), t, &avoid);
+	avoid_without_plugins(orch, t, &avoid);
 	return (avoid.n > p->avoid.n && place_among(orch, t, NULL, &avoid, why)) ||
 	       place_among(orch, t, NULL, &p->avoid, why);
 }

@@ -224,10 +224,21 @@ static const char *publisher(void *alloc, uint32_t port)
 	return alloc_publisher(alloc, port);
 }
 
-bool orch_network_encrypted(void *store, const char *network)
+static bool network_encrypted(void *store, const char *network)
 {
 	const struct md_network *n = network ? store_get(store, STORE_NETWORK, network) : NULL;
 	return n && md_network_encrypted(&n->spec);
+}
+
+static const struct md_volume *volume_named(void *store, const char *name)
+{
+	return store_by_name(store, STORE_VOLUME, name);
+}
+
+void orch_sched_reads(struct sched *sched, const struct store *s)
+{
+	sched_encrypted_by(sched, network_encrypted, (void *)(uintptr_t)s);
+	sched_volumes_by(sched, volume_named, (void *)(uintptr_t)s);
 }
 
 struct orch *orch_new(struct store *s, struct mesh_rng *rng)
@@ -239,7 +250,7 @@ struct orch *orch_new(struct store *s, struct mesh_rng *rng)
 	orch->sched = sched_new(rng);
 	orch->alloc = alloc_new();
 	sched_published_by(orch->sched, publisher, orch->alloc);
-	sched_encrypted_by(orch->sched, orch_network_encrypted, s);
+	orch_sched_reads(orch->sched, s);
 	alloc_resume(orch->alloc, true);
 	alloc_cluster_put(orch->alloc, store_cluster(s));
 	features_open(orch);

@@ -31,5 +31,6 @@ int64_t orch_step(struct orch *orch, struct store_tx *tx);
 /* The last step's transaction was refused: the next one decides about its objects again. */
 void orch_retry(struct orch *orch);
 
-/* For sched_encrypted_by, with the store as its argument. */
-bool orch_network_encrypted(void *store, const char *network);
+/* Lets a scheduler look up networks and volumes in the store. */
+struct sched;
+void orch_sched_reads(struct sched *sched, const struct store *s);

@@ -27,6 +27,12 @@ void sched_encrypted_by(struct sched *s, sched_encrypted_fn is, void *arg)
 	s->encrypted_arg = arg;
 }
 
+void sched_volumes_by(struct sched *s, sched_volume_fn find, void *arg)
+{
+	s->volume = find;
+	s->volume_arg = arg;
+}
+
 static bool needs_encryption(const struct sched *s, const struct md_task *t)
 {
 	for (size_t i = 0; i < t->spec.networks.n && s->encrypted; i++)
@@ -56,11 +62,13 @@ void ask_init(struct ask *a, struct sched *s, const struct md_task *like)
 		           .disk = (uint8_t)disk_accepted(s, like),
 		           .fit = fit_ref(s, p, has_policy(s, like)),
 		           .service = sched_service(s, like->service.s) };
+	driver_needs_of(like, s->volume, s->volume_arg, &a->drivers);
 }
 
 void ask_fini(struct ask *a)
 {
 	fit_unref(a->fit);
+	vec_fini(&a->drivers);
 }
 
 bool platform_ok(const struct md_placement *p, const struct md_node *node)
@@ -200,6 +208,9 @@ enum sched_filter ask_dynamic(const struct ask *a, const struct snode *n, uint32
 		return SCHED_ENCRYPTION;
 	if (a->devices && n->node->description.level < MD_DEVICES_LEVEL)
 		return SCHED_DEVICES;
+	enum sched_filter lack = a->drivers.len ? driver_needs_check(&a->drivers, n->node, NULL) : SCHED_OK;
+	if (lack != SCHED_OK)
+		return lack;
 	if (a->max_replicas && of_service >= a->max_replicas)
 		return SCHED_MAX_REPLICAS;
 	if (n->disk > a->disk)
@@ -269,6 +280,8 @@ static void phrase(enum sched_filter f, size_t n, char out[96])
 		[SCHED_HOST_PORT] = "host-mode port already in use on",
 		[SCHED_POLICY] = "mesh.allow.* and mesh.default not enforced on",
 		[SCHED_DEVICES] = "meshd is too old for devices on",
+		[SCHED_PLUGIN] = "missing plugin on",
+		[SCHED_PLUGIN_VOLUME] = "volume of a plugin not available on",
 		[SCHED_DISK] = "insufficient disk space on",
 	};
 	const char *s = n == 1 ? "" : "s";
@@ -297,6 +310,10 @@ static void add_detail(const struct ask *a, const struct snode *n, enum sched_fi
 		const char *why = n->node->description.clear_why;
 		snprintf(out + len, SCHED_TEXT_MAX - len, "%s%s: %s", sep, n->node->description.hostname,
 		         why && *why ? why : "its meshd is older");
+	} else if (f == SCHED_PLUGIN || f == SCHED_PLUGIN_VOLUME) {
+		struct mesh_err why = { 0 };
+		(void)driver_needs_check(&a->drivers, n->node, &why);
+		snprintf(out + len, SCHED_TEXT_MAX - len, "%s%.240s", sep, why.msg);
 	} else if (f == SCHED_DISK) {
 		const struct md_disk *disk = n->node->description.disk;
 		snprintf(out + len, SCHED_TEXT_MAX - len, "%sthe disk of %s is %s: %s", sep,

@@ -5,6 +5,7 @@
 #include "base/map.h"
 #include "control/manager/scheduler/bits.h"
 #include "control/manager/scheduler/constraint.h"
+#include "control/manager/scheduler/drivers.h"
 #include "control/manager/scheduler/scheduler.h"
 
 /* A hash table from node index to number of tasks, for one service. */
@@ -71,6 +72,8 @@ struct sched {
 	void *publisher_arg;
 	sched_encrypted_fn encrypted; /* may be NULL */
 	void *encrypted_arg;
+	sched_volume_fn volume;
+	void *volume_arg;
 };
 
 struct snode *sched_snode(const struct sched *s, const char *id, uint32_t *index);
@@ -115,6 +118,7 @@ struct ask {
 	bool devices; /* has the label mesh.devices, which earlier releases ignore */
 	bool secret;  /* is on an encrypted network */
 	uint8_t disk; /* the worst enum md_disk_state that it accepts */
+	struct driver_needs drivers;
 	struct sservice *service;
 };
 bool platform_ok(const struct md_placement *p, const struct md_node *node);

@@ -31,6 +31,10 @@ void sched_published_by(struct sched *s, sched_publisher_fn who, void *arg);
 typedef bool (*sched_encrypted_fn)(void *arg, const char *network);
 void sched_encrypted_by(struct sched *s, sched_encrypted_fn is, void *arg);
 
+/* The volume of a name, or NULL. Without this function only the drivers that mounts name count. */
+typedef const struct md_volume *(*sched_volume_fn)(void *arg, const char *name);
+void sched_volumes_by(struct sched *s, sched_volume_fn find, void *arg);
+
 /* Copies what it needs. */
 void sched_node_put(struct sched *s, const struct md_node *node);
 void sched_node_del(struct sched *s, const char *id);
@@ -74,6 +78,8 @@ enum sched_filter {
 	SCHED_MAX_REPLICAS,
 	SCHED_POLICY,
 	SCHED_DEVICES,
+	SCHED_PLUGIN,
+	SCHED_PLUGIN_VOLUME,
 	SCHED_DISK,
 	SCHED_FILTER_MAX
 };

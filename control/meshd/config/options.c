@@ -230,6 +230,22 @@ static int take_api_name(struct options *o, const char *text, struct mesh_err *e
 	               : mesh_fail(err, MESH_E_USAGE, "--api-name '%.200s': must be a name or an address", text);
 }
 
+static int take_plugin_dir(struct options *o, const char *text, struct mesh_err *err)
+{
+	strs_add(&o->plugin_dirs, text);
+	return *text == '/' ? 0 : mesh_fail(err, MESH_E_USAGE, "--plugin-dir '%.200s': must begin with /", text);
+}
+
+static int take_plugin_timeout(struct options *o, const char *text, struct mesh_err *err)
+{
+	int64_t ns;
+	if (duration_parse(text, &ns, NULL) || ns < NS_PER_SEC)
+		return mesh_fail(err, MESH_E_USAGE, "--plugin-timeout '%s': must be a time such as 2m, 1s at least",
+		                 text);
+	o->plugin_timeout_ms = (uint64_t)(ns / NS_PER_MS);
+	return 0;
+}
+
 static int take_cdi_dir(struct options *o, const char *text, struct mesh_err *err)
 {
 	strs_add(&o->cdi_dirs, text);
@@ -303,6 +319,10 @@ const struct option_row option_rows[] = {
 	{ "cdi-spec-dir", "DIR", NULL,
 	  "where files describe CDI devices such as GPUs (default /etc/cdi and /var/run/cdi); may be repeated", 0,
 	  take_cdi_dir, true },
+	{ "plugin-dir", "DIR", NULL,
+	  "where volume plugins have sockets or spec files (default: as Docker); may be repeated", 0, take_plugin_dir,
+	  true },
+	{ "plugin-timeout", "TIME", "2m", "how long a volume plugin may take to answer", 0, take_plugin_timeout },
 	{ "metrics-addr", "ADDR:PORT", NULL, "/metrics, /health and /health/PORT there too, for anybody (default off)",
 	  TEXT(metrics_addr) },
 	{ "shim", "PATH", NULL, "the task shim (default: beside meshd, or its libexec directory)", TEXT(shim) },

@@ -15,7 +15,7 @@
 #include "control/model/model.h"
 
 #define CONFIG_FILE "/etc/mesh/meshd.conf"
-#define OPTION_ROWS 29
+#define OPTION_ROWS 31
 
 /* With less free space than this, a disk is nearly full. */
 struct min_free {
@@ -46,8 +46,10 @@ struct options {
 	const char *address_program; /* NULL: none */
 	const char *metrics_addr;    /* NULL: off */
 	enum log_level log_level;
-	struct str_list api;        /* where users on other machines reach the API */
-	struct str_list api_names;  /* names of this machine for their clients */
+	struct str_list api;       /* where users on other machines reach the API */
+	struct str_list api_names; /* names of this machine for their clients */
+	struct str_list plugin_dirs;
+	uint64_t plugin_timeout_ms;
 	struct str_list cdi_dirs;   /* none: the usual ones */
 	bool purge;                 /* do not start: remove everything of this node */
 	bool forget_cluster;        /* do not start: move the cluster's files aside */

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/manager/scheduler/scheduler.h"
+#include "control/model/plugins.h"
 #include "control/model/stamp.h"
 
 #define FAILURES_MAX 3 /* of a slot on one node, after which a preference for that node ends */
@@ -414,6 +415,8 @@ void volume_plan_add(struct volume_plan *p, const struct store_tx *tx, const str
 	md_task_volume_uses(c->service, c->task, &u);
 	LIST_EACH(&u.use, const struct md_volume_use, use) {
 		const struct ask a = { tx, c, use->name, volume_get(tx, use->name) };
+		if (md_volume_plugin(a.v, c->service->spec.name))
+			continue; /* the scheduler knows which nodes have it */
 		if (use->affinity == MD_AFFINITY_REQUIRED)
 			add_required(p, &a);
 		else

@@ -152,7 +152,7 @@ static bool is_news(const struct md_volume_copy *c, const struct wire_volume *w,
 {
 	return c->missing || (c->on_disk != w->stamp.generation && n->description.level >= MD_STAMPS_LEVEL) ||
 	       c->taken_at != w->taken_at || c->every_ns != w->every_ns || c->failover != w->failover ||
-	       c->anonymous != w->anonymous || (!c->used && w->used && w->size >= 0);
+	       c->anonymous != w->anonymous || !streq(c->driver, w->driver) || (!c->used && w->used && w->size >= 0);
 }
 
 /* When the report of a copy is to be stored; INT64_MAX: it has nothing new. */
@@ -259,13 +259,23 @@ static size_t store_report(struct store_tx *tx, struct report *p, const char *no
 
 /* ---- what a node does not list ---- */
 
+/* Without the last record of a plugin's volume, a service that names no driver would get an empty local one. */
+static bool keeps_driver(const struct store *s, const struct md_volume *v, const struct md_volume_copy *c)
+{
+	const struct md_node node = { .description.hostname = c->hostname };
+	CLEAN_VEC struct volume_services users = { 0 };
+	if (c->driver && v->copies.n == 1)
+		volume_services(s, v->name, &node, &users);
+	return users.len;
+}
+
 /* p: the node's report, NULL if it is not to be compared now. */
 static bool is_gone(const struct store_tx *tx, const struct md_volume *v, const struct md_volume_copy *c,
                     const struct report *p)
 {
 	const struct store *s = store_tx_base(tx);
 	if (!store_tx_get(tx, STORE_NODE, c->node.s))
-		return !volume_bound_services(s, c);
+		return !volume_bound_services(s, c) && !keeps_driver(s, v, c);
 	if (!p || (p->partial && (c->services.n || c->old)) || map_has(&p->volumes, v->name) ||
 	    (!c->on_disk && !c->missing && volume_user(s, v->name, c->node.s)))
 		return false;

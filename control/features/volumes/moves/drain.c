@@ -228,7 +228,7 @@ void drain_plan(const struct store *s, const struct md_node *n, int64_t now, dra
 	struct orch orch = { .rng = &rng, .sched = sched_new(&rng) };
 	struct mover mv = { .orch = &orch };
 	struct plan p = { .mv = &mv, .tell = fn, .arg = arg };
-	sched_encrypted_by(orch.sched, orch_network_encrypted, (void *)(uintptr_t)s);
+	orch_sched_reads(orch.sched, s);
 	STORE_EACH(s, STORE_NODE, struct md_node, node)
 		sched_node_put(orch.sched, node);
 	STORE_EACH(s, STORE_TASK, struct md_task, t)

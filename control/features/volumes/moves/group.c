@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/manager/scheduler/scheduler.h"
+#include "control/model/plugins.h"
 #include "control/model/pod.h"
 
 static bool is_global(const struct md_service *s)
@@ -190,7 +191,8 @@ static const char *device_of(const struct move_group *g, const struct move_slot 
 	for (size_t i = 0; c && i < c->mounts.n; i++) {
 		const struct md_mount *m = &c->mounts.v[i];
 		const struct md_driver *d = m->volume ? m->volume->driver : NULL;
-		if (!d || !m->source || !smap_get(&d->options, "device") || md_volume_options_shared(&d->options))
+		if (!d || md_mount_plugin(m) || !m->source || !smap_get(&d->options, "device") ||
+		    md_volume_options_shared(&d->options))
 			continue;
 		if (strstr(m->source, "{{") || strs_has(&g->volumes, m->source))
 			return smap_get(&d->options, "device");

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "control/features/volumes/copies/copies.h"
+#include "control/model/plugins.h"
 
 struct md_move *move_create(struct store_tx *tx, const char *id, const struct move_group *g, const struct md_node *to)
 {
@@ -118,6 +119,11 @@ int move_request(struct store_tx *tx, const char *volume, const struct md_node *
 	}
 	if (!v)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "volume %.200s not found", volume);
+	if (md_volume_plugin(v, NULL) && (!c || c->shared))
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "volume %s belongs to the plugin %s and needs no move: its tasks can run on any node "
+		                 "that has it",
+		                 volume, md_volume_plugin(v, NULL));
 	if (!c)
 		return mesh_fail(
 			err, MESH_E_CONFLICT,

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "control/agent/volume/holds.h"
+#include "control/agent/volume/of_plugin.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
@@ -193,7 +194,7 @@ static char *data_of(struct agent *a, const char *name, struct mesh_err *err)
 {
 	struct agent_volume v;
 	char *data = NULL;
-	if (agent_volume_get(a, name, &v, err))
+	if (volume_check_local(a, name, err) || agent_volume_get(a, name, &v, err))
 		return NULL;
 	enum volume_kind kind = volume_kind_of(&v.options);
 	if (kind == VOLUME_MOUNTED && !volume_mounted(v.mountpoint))

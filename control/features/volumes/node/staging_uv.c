@@ -10,6 +10,7 @@
 #include "control/agent/core/work.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/lock.h"
+#include "control/agent/volume/of_plugin.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
@@ -62,6 +63,8 @@ int staging_may_install(struct agent *a, const struct agent_volume *copy, enum r
 	struct agent_volume v;
 	const struct atask *t = volume_mounted_by(a, name);
 	int rc = 0;
+	if (volume_check_local(a, name, err))
+		return MESH_E_CONFLICT;
 	if (t)
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "volume %s is in use by the running container %s: stop that first", name, t->name);
