@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/spawn.h"
 #include "control/agent/containers.h"
+#include "control/agent/plugin/plugins.h"
 #include "control/blocking/work_uv.h"
 #include "control/features/addresses/node/addresses.h"
 #include "control/features/door/node/door.h"
@@ -98,7 +99,8 @@ static void look(uv_timer_t *t)
 		door_dismiss_clients(s->m->door);
 	}
 	bool awaited = addresses_awaited(network_addresses(s->m->network), s->machine, (now - s->resigned) / NS_PER_MS);
-	if ((n || awaited) && now < s->until)
+	bool unmounting = s->m->machine_leaves && plugins_unmounting(s->m->agent);
+	if ((n || awaited || unmounting) && now < s->until)
 		return;
 	if (n)
 		log_warn("the machine shuts down with tasks that had no time to go elsewhere tasks=%zu", n);

@@ -188,6 +188,16 @@ def test_a_plugin_unmounts_before_the_next_node_mounts(lab: Lab, storage: Storag
     assert list(storage.mounts.values()) == [("rows", 3)]
 
 
+def test_replicas_create_a_volume_of_a_plugin_at_once(lab: Lab, storage: Storage) -> None:
+    plugin = disk(lab, storage, 2)
+    plugin.hang("Create")
+    lab.meshctl(1, "service", "create", "-d", "--name", "web", "--replicas", "2", "--mount", DISK, IMAGE)
+    wait_for(lambda: plugin.calls.count("Create") == 2)
+    plugin.resume()
+    lab.wait_running("web", 2)
+    assert len(lab.tasks("web")) == len(storage.mounts) == 2
+
+
 def test_an_external_volume_of_a_plugin_never_becomes_local(lab: Lab, storage: Storage) -> None:
     plugin = disk(lab, storage, 3)
     (storage.root / "rows").mkdir()
@@ -276,6 +286,38 @@ def test_mounts_of_a_plugin_stay_balanced(fresh_lab: Callable[..., Lab], mock: S
 
 
 @pytest.mark.long
+def test_a_machine_that_shuts_down_waits_for_its_plugin(lab: Lab, storage: Storage) -> None:
+    plugin = disk(lab, storage, 2)
+    task = lab.create("--name", "db", "--mount", DISK, IMAGE)[0]
+    disk(lab, storage, 3)
+    plugin.hang("Unmount")
+    os.kill(lab.pid(2), signal.SIGPWR)
+    wait_status(lab, "db", "unmounting")
+    sh(lab, 2, "true")
+    plugin.resume()
+    assert lab.node_number(successor(lab, "db", task)) == 3
+    lab.verb("stop", 2)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("mount", [DISK, "source=rows,target=/data"], ids=["driver", "external"])
+def test_a_volume_of_a_plugin_outlives_its_node(lab: Lab, storage: Storage, mount: str) -> None:
+    plugin = disk(lab, storage, 2)
+    lab.docker(2, "volume", "create", "-d", "disk", "rows")
+    lab.meshctl(1, "volume", "use", "rows", "n2")  # a generation that no disk ever gets
+    task = lab.create("--name", "db", "--mount", mount, IMAGE)[0]
+    lab.exec(task, "touch", "/data/row")
+    disk(lab, storage, 3)
+    lab.verb("cut", 2)
+    storage.mounts.clear()  # the storage fences the node
+    plugin.wrong["Unmount"] = reply({})
+    label(lab, "db", "mesh.replace.after=1s")
+    assert lab.exec(successor(lab, "db", task), "ls", "/data").stdout == "row\n"
+    lab.verb("heal", 2)
+    wait_for(lambda: "Unmount" in plugin.calls, 60)
+
+
+@pytest.mark.long
 def test_a_sleeping_service_leaves_its_plugin(lab: Lab, storage: Storage) -> None:
     disk(lab, storage, 2)
     task = lab.create("--name", "db", "--mount", DISK, "-p", "8080:8000", IMAGE)[0]
@@ -295,20 +337,20 @@ def test_a_sleeping_service_leaves_its_plugin(lab: Lab, storage: Storage) -> Non
 @pytest.mark.long
 def test_rclone_forgets_its_volumes(lab: Lab, rclone: Callable[[int], Any], storage: Storage, tmp_path: Path) -> None:
     plugin, create = rclone(2), ["volume", "create", "-d", "rclone", "-o", f"remote={storage.root}"]
-    for name in "a", "a", "b":
+    for name in "rows", "rows", "logs":
         lab.docker(2, *create, name)
-    assert "other driver options" in lab.docker(2, *create, "-o", "read-only=true", "a", rc=1).stderr
-    sh(lab, 2, "echo one >/data/row", "-v", "a:/data")
+    assert "other driver options" in lab.docker(2, *create, "-o", "read-only=true", "rows", rc=1).stderr
+    sh(lab, 2, "echo one >/data/row", "-v", "rows:/data")
     plugin.terminate()
     plugin.wait()
-    assert "Start the plugin" in lab.docker(2, "volume", "rm", "b", rc=1).stderr
+    assert "Start the plugin" in lab.docker(2, "volume", "rm", "logs", rc=1).stderr
     shutil.rmtree(tmp_path / "n2.cache")
     rclone(2)
-    assert "volume not found" in sh(lab, 2, "true", "-v", "a:/data", rc=125)
-    lab.docker(2, *create, "a")
-    lab.docker(2, "volume", "rm", "b")
-    assert sh(lab, 2, "cat /data/row", "-v", "a:/data") == "one\n"
-    assert volumes(lab, 2) == {"a": "rclone"}
+    assert "volume not found" in sh(lab, 2, "true", "-v", "rows:/data", rc=125)
+    lab.docker(2, *create, "rows")
+    lab.docker(2, "volume", "rm", "logs")
+    assert sh(lab, 2, "cat /data/row", "-v", "rows:/data") == "one\n"
+    assert volumes(lab, 2) == {"rows": "rclone"}
 
 
 @pytest.mark.long

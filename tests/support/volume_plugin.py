@@ -38,6 +38,8 @@ class Storage:
         if method == "List":
             return {"Volumes": [{"Name": v} for v in self.volumes()]}
         if method == "Create":
+            if path.exists():
+                return {"Err": "the volume exists"}
             path.mkdir()
         if not path.exists():
             return {"Err": "no such volume"}

@@ -104,6 +104,31 @@ static bool activate(struct call *c)
 	return c->result.answer.volume_driver;
 }
 
+/* Another task may create the volume at the same time, and then the plugin may refuse this one. */
+static void create(struct call *c, struct plugin_result *r)
+{
+	r->outcome = post(c, methods[PLUGIN_GET]);
+	if (r->outcome < PLUGIN_REFUSED || r->answer.found)
+		return;
+	r->outcome = post(c, methods[PLUGIN_CREATE]);
+	if (r->outcome != PLUGIN_REFUSED)
+		return;
+	const struct mesh_err refusal = r->err;
+	if (post(c, methods[PLUGIN_GET]) == PLUGIN_DONE && r->answer.found)
+		r->outcome = PLUGIN_DONE;
+	else
+		r->err = refusal;
+}
+
+static void mount_volume(struct call *c, struct plugin_result *r)
+{
+	r->outcome = post(c, methods[PLUGIN_MOUNT]);
+	if (r->outcome != PLUGIN_DONE || r->answer.mountpoint)
+		return;
+	if (post(c, "VolumeDriver.Path") != PLUGIN_DONE || !r->answer.mountpoint)
+		(void)mesh_fail(&r->err, MESH_E_RUNTIME, "volume plugin %s names no valid mount point", c->driver);
+}
+
 static void run(struct work *w)
 {
 	struct call *c = CONTAINER_OF(w, struct call, w);
@@ -112,14 +137,12 @@ static void run(struct work *w)
 		return;
 	if (c->verb == PLUGIN_LIST)
 		(void)post(c, "VolumeDriver.Capabilities"); /* it is optional */
-	if (c->verb == PLUGIN_CREATE &&
-	    ((r->outcome = post(c, methods[PLUGIN_GET])) < PLUGIN_REFUSED || r->answer.found))
-		return;
-	r->outcome = post(c, methods[c->verb]);
-	if (c->verb != PLUGIN_MOUNT || r->outcome != PLUGIN_DONE || r->answer.mountpoint)
-		return;
-	if (post(c, "VolumeDriver.Path") != PLUGIN_DONE || !r->answer.mountpoint)
-		(void)mesh_fail(&r->err, MESH_E_RUNTIME, "volume plugin %s names no valid mount point", c->driver);
+	if (c->verb == PLUGIN_CREATE)
+		create(c, r);
+	else if (c->verb == PLUGIN_MOUNT)
+		mount_volume(c, r);
+	else
+		r->outcome = post(c, methods[c->verb]);
 }
 
 static void release(struct work *w)

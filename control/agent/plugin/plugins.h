@@ -11,5 +11,7 @@ void plugins_close(struct agent *a);
 void plugins_names(const struct agent *a, struct str_list *out);
 /* Adds a sentence for each plugin whose volumes are not known for sure. */
 void plugins_faults(const struct agent *a, struct str_list *out);
+/* Do the managers wait for the end of a task whose volumes are being unmounted? */
+bool plugins_unmounting(const struct agent *a);
 /* Asks all plugins for their volumes. Calls then once, after a second at most, and possibly before it returns. */
 void plugins_refresh(struct agent *a, void (*then)(void *arg), void *arg);

@@ -192,6 +192,14 @@ void plugins_refresh(struct agent *a, void (*then)(void *arg), void *arg)
 	plugins_await(a->plugins, is_refreshed, PLUGIN_BRIEF_MS, then, arg);
 }
 
+bool plugins_unmounting(const struct agent *a)
+{
+	MAP_FOREACH(&a->tasks, e)
+		if (((const struct atask *)e->value)->end_withheld)
+			return true;
+	return false;
+}
+
 /* ---- steps ---- */
 
 void plugins_await(struct plugins *ps, bool (*is_over)(struct plugins *ps, void *arg), uint64_t ms,

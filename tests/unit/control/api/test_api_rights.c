@@ -179,7 +179,7 @@ static void only_these_routes_are_open(void **state)
 		" /_ping /version /info /system/df /events /plugins /plugins/x /metrics /_mesh/node /_mesh/stats "
 		"/_mesh/trace /_mesh/bans /_mesh/doctor /_mesh/why /_mesh/policy /_mesh/policy/test /_mesh/policy/seen "
 		"/_mesh/tasks /_mesh/images /_mesh/moves /_mesh/moves/x /_mesh/nodes/x /_mesh/nodes/x/drain "
-	        "/_mesh/volumes "
+		"/_mesh/volumes "
 		"/_mesh/addresses /_mesh/addresses/x /_mesh/routes /_mesh/certificates /_mesh/certificates/root "
 		"/_mesh/usage /_mesh/usage/nodes/x /_mesh/usage/services/x /_mesh/services/x/history "
 		"/_mesh/services/x /_mesh/users /nodes /nodes/x /services /services/x /services/x/logs /tasks /tasks/x "
@@ -234,6 +234,7 @@ static void what_is_masked(void **state)
 		{ O("user=anna%a,rw"), O("user=anna%" MASK ",rw") },
 		{ O("name=admin,secret=QVFE=="), O("name=admin,secret=" MASK) },
 		{ O("addr=nas,nfsvers=4,size=10%"), NULL },
+		{ "{\"Mountpoint\":\"/a\",\"Status\":{\"key\":\"a\"}}", "{\"Mountpoint\":\"/a\"}" },
 		{ "{\"Options\":{\"device\":\"//anna:a@b@nas/x\"}}",
 		  "{\"Options\":{\"device\":\"//anna:" MASK "@nas/x\"}}" },
 		{ "{\"Options\":{\"device\":\"//nas/x@y\",\"mesh.default\":\"deny\"}}", NULL },
