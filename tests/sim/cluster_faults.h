@@ -126,6 +126,11 @@ static void clock_wrong(struct machine *mc)
 	later(NULL, (int64_t)below(15 * SEC), clock_right, mc, 0);
 }
 
+static bool is_cloned(const struct box *b)
+{
+	return b->runs && b->status.state == MD_TASK_RUNNING && b->sm.desired == MD_TASK_RUNNING;
+}
+
 /* A copy of a running machine starts at another address. It is the one after the cluster's machines. */
 static struct machine *clone_start(const struct machine *of)
 {
@@ -144,7 +149,7 @@ static struct machine *clone_start(const struct machine *of)
 	links.id[mc->host] = &mc->id;
 	MAP_FOREACH(&of->boxes, e) {
 		const struct box *b = e->value;
-		if (!b->runs || b->status.state != MD_TASK_RUNNING || b->sm.desired != MD_TASK_RUNNING)
+		if (!is_cloned(b))
 			continue;
 		struct box *copy = keep(XNEW(struct box));
 		*copy = (struct box){ .mc = mc, .sm = b->sm, .runs = true };
@@ -157,13 +162,28 @@ static struct machine *clone_start(const struct machine *of)
 	return mc;
 }
 
-/* Only a node that is connected is told from its clone. */
-SIM_UNUSED static void on_clone(void *arg, uint64_t n)
+static bool has_running_task(const struct machine *mc)
 {
-	struct machine *of = &machines[n_machines - 1], *leads = leader();
-	(void)arg, (void)n;
-	if (leads && !of->st.manager && map_has(&leads->d->m.manager->sessions, of->id.peer.node.s))
-		(void)clone_start(of);
+	MAP_FOREACH(&mc->boxes, e)
+		if (is_cloned(e->value))
+			return true;
+	return false;
+}
+
+/* Only a node that is connected is told from its clone. It waits so many tenths of a second for one with a task. */
+SIM_UNUSED static void on_clone(void *arg, uint64_t tenths)
+{
+	const struct machine *leads = leader();
+	for (int i = n_machines; leads && i-- > 0;) {
+		const struct machine *of = &machines[i];
+		if (!of->st.manager && map_has(&leads->d->m.manager->sessions, of->id.peer.node.s) &&
+		    (!tenths || has_running_task(of))) {
+			(void)clone_start(of);
+			return;
+		}
+	}
+	if (tenths)
+		later(NULL, 100 * MS, on_clone, arg, tenths - 1);
 }
 
 static void fault(void)

@@ -28,7 +28,7 @@ static uint64_t run(uint64_t seed)
 	later(NULL, 0, on_order, NULL, 0);
 	later(NULL, 5 * SEC, on_fault, NULL, 0);
 	if (seed % 3 == 2)
-		later(NULL, 3 * SEC, on_clone, NULL, 0);
+		later(NULL, 2 * SEC, on_clone, NULL, 25);
 	if (seed % 3 != 2)
 		later(NULL, 3 * SEC, on_loss, NULL, 0);
 	run_until(sim.now + 5 * SEC + FAULTS);
