@@ -546,8 +546,13 @@ void volume_plan_expect(const struct store_tx *tx, struct md_task *t)
 	if (store_level(store_tx_base(tx)) >= MD_STAMPS_LEVEL)
 		md_task_volumes(t, false, &names);
 	for (size_t i = 0; i < names.n; i++) {
-		const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, names.v[i]), t->node.s);
-		if (c && !c->shared)
-			volume_stamp_add(&t->copies, store_tx_base(tx), names.v[i], c);
+		const struct md_volume *v = volume_get(tx, names.v[i]);
+		const struct md_volume_copy *c = md_volume_copy_on(v, t->node.s);
+		if (!c || c->shared)
+			continue;
+		volume_stamp_add(&t->copies, store_tx_base(tx), v->name, c);
+		/* A disk may come back with the copy that the user has given up. */
+		if (!c->created_at && c->generation >= v->chosen)
+			t->copies.v[t->copies.n - 1].least = v->chosen;
 	}
 }

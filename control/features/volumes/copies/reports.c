@@ -148,9 +148,11 @@ static bool has_stamps(const struct store_tx *tx)
 	return store_level(store_tx_base(tx)) >= MD_STAMPS_LEVEL;
 }
 
+/* A new container may block the drain of a service's volume. */
 static bool is_news(const struct md_volume_copy *c, const struct wire_volume *w, const struct md_node *n)
 {
-	return c->missing || (c->on_disk != w->stamp.generation && n->description.level >= MD_STAMPS_LEVEL) ||
+	return c->missing || (c->services.n && w->containers.n > c->containers.n) ||
+	       (c->on_disk != w->stamp.generation && n->description.level >= MD_STAMPS_LEVEL) ||
 	       c->taken_at != w->taken_at || c->every_ns != w->every_ns || c->failover != w->failover ||
 	       c->anonymous != w->anonymous || !streq(c->driver, w->driver) || (!c->used && w->used && w->size >= 0);
 }
@@ -316,6 +318,17 @@ static void trim_services(struct store_tx *tx, const char *volume, size_t copy)
 	names->n = kept;
 }
 
+/* An anonymous volume whose service is gone is an ordinary one again, which a prune takes. */
+static void release_anonymous(struct store_tx *tx, const char *volume, size_t copy)
+{
+	const struct md_volume_copy *c = &volume_get(tx, volume)->copies.v[copy];
+	if (!c->anonymous || !c->services.n || volume_bound_services(store_tx_base(tx), c))
+		return;
+	struct md_volume *v = volume_edit(tx, volume);
+	strs_clear(&v->copies.v[copy].services);
+	volume_restamp(tx, v, &v->copies.v[copy]);
+}
+
 /* compared: node id -> struct report. */
 static void drop_gone(struct store_tx *tx, const struct map *compared, bool sweep)
 {
@@ -324,10 +337,12 @@ static void drop_gone(struct store_tx *tx, const struct map *compared, bool swee
 		for (size_t i = v ? v->copies.n : 0; i-- > 0; v = store_tx_get(tx, STORE_VOLUME, stored->meta.id)) {
 			node_id node = v->copies.v[i].node;
 			const struct report *p = map_get(compared, node.s);
-			if ((p || sweep) && is_gone(tx, v, &v->copies.v[i], p))
+			if ((p || sweep) && is_gone(tx, v, &v->copies.v[i], p)) {
 				drop(tx, v, &v->copies.v[i]);
-			else if (sweep)
+			} else if (sweep) {
 				trim_services(tx, stored->name, i);
+				release_anonymous(tx, stored->name, i);
+			}
 		}
 	}
 }
