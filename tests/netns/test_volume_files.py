@@ -34,6 +34,7 @@ class Pass:
     receiver: int
     said: str
     read: int  # by the sender
+    receiver_read: int
 
     @property
     def sent(self) -> int:
@@ -45,6 +46,7 @@ class Copy:
     def __init__(self, folder: Path, to: Path | None = None):
         self.source, self.index, self.work = folder / "source", folder / "index", (to or folder) / "work"
         self.target = self.work / "_data"
+        self.receive: list[str | Path] = ["receive", self.work]
         self.source.mkdir(exist_ok=True)
 
     def run(self, mode: str = "live", wire: Callable[[int, bytes], bytes] = lambda at, data: data) -> Pass:
@@ -53,7 +55,7 @@ class Copy:
         with a, b, c, d:
             sender = subprocess.Popen(["mesh-volume", "send", self.source, self.index, mode], executable=SHIM,
                                       stdin=c.fileno(), stdout=a.fileno(), stderr=subprocess.PIPE)
-            receiver = subprocess.Popen(["mesh-volume", "receive", self.work], executable=SHIM,
+            receiver = subprocess.Popen(["mesh-volume", *self.receive], executable=SHIM,
                                         stdin=subprocess.PIPE, stdout=d.fileno(), stderr=subprocess.PIPE, bufsize=0)
             for s in a, c, d:
                 s.close()
@@ -67,11 +69,31 @@ class Copy:
                 pass
             receiver.stdin.close()
         said = (sender.stderr.read() + receiver.stderr.read()).decode(errors="replace")
-        read = int(Path(f"/proc/{sender.pid}/io").read_text().split()[1])
-        return Pass(sender.wait(), receiver.wait(), said, read)
+        read, receiver_read = (int(Path(f"/proc/{p.pid}/io").read_text().split()[1]) for p in (sender, receiver))
+        return Pass(sender.wait(), receiver.wait(), said, read, receiver_read)
 
     def check(self, holes: bool = True) -> None:
         assert describe(self.target, holes) == describe(self.source, holes)
+
+
+class Standby(Copy):
+    def __init__(self, folder: Path):
+        super().__init__(folder)
+        self.spare, self.current = folder / "spare", folder / "current"
+        self.target = self.current / "_data"
+        self.receive = ["standby", self.work, self.spare, self.target]
+
+    def refresh(self) -> Pass:
+        """A whole pass, and the daemon's exchange of the trees."""
+        done = self.run()
+        assert done.sent >= 0
+        whole = self.spare.rename(self.spare.with_name("whole"))
+        if self.current.exists():
+            self.current.rename(self.spare)
+        whole.rename(self.current)
+        self.check(holes=False)
+        assert all(p.lstat().st_nlink == (self.source / p.relative_to(self.target)).lstat().st_nlink for p in self.target.rglob("*"))
+        return done
 
 
 @pytest.fixture
@@ -148,6 +170,59 @@ def test_random_changes_and_interruptions(tmp_path: Path, seed: int) -> None:
         else:
             assert c.run().sent >= 0
             c.check(holes=False)
+
+
+@pytest.mark.parametrize("seed", range(int(os.environ.get("MESH_SEEDS", "1"))))
+def test_a_standby_stays_whole_under_random_changes_and_faults(tmp_path: Path, seed: int) -> None:
+    c, rng = Standby(tmp_path), random.Random(seed)
+    c.refresh()
+    for _ in range(25):
+        for _ in range(rng.randrange(1, 10)):
+            change_something(rng, c.source)
+        fault, whole = rng.randrange(10), describe(c.target)
+        if fault < 2:
+            cut = rng.choice([50, 500, 20000, 1 << 30])
+            c.run(wire=lambda at, data: data[:max(0, cut - at)])
+            assert describe(c.target) == whole
+        elif fault == 2:
+            shutil.rmtree(rng.choice([c.index, c.work, c.spare, c.current, c.work / "replay"]), ignore_errors=True)
+        c.refresh()
+
+
+def test_a_standby_gets_each_change_once_and_an_idle_pass_reads_no_file(tmp_path: Path) -> None:
+    c = Standby(tmp_path)
+    (c.source / "table").write_bytes(os.urandom(4 << 20))
+    assert [c.refresh().sent for _ in range(2)] == [4 << 20, 0]
+    write_at(c.source / "table", 0, b"a changed row")
+    (c.source / "table").rename(c.source / "renamed")
+    assert [c.refresh().sent for _ in range(2)] == [8192, 0]
+    assert c.refresh().receiver_read < 1 << 16
+
+
+def test_a_copy_begins_with_the_files_of_an_old_one(tmp_path: Path) -> None:
+    c, table = Copy(tmp_path), os.urandom(2 << 20)
+    c.target.mkdir(parents=True)
+    for top in c.source, c.target:
+        (top / "a").write_bytes(table)
+        os.link(top / "a", top / "b")
+    os.link(c.target / "a", c.target / "c")
+    (c.source / "c").write_text("its own")
+    write_at(c.source / "a", 0, b"a changed row")
+    assert c.run().sent == 8192 + 7
+    c.check()
+
+
+def test_a_still_pass_finds_each_change_of_a_large_file(tmp_path: Path) -> None:
+    c, rng = Copy(tmp_path), random.Random(0)
+    (c.source / "table").write_bytes(os.urandom(13 << 20))
+    assert c.run().sent
+    for size in 13 << 20, (12 << 20) + 100, 14 << 20, 9 << 20:
+        os.truncate(c.source / "table", size)
+        for block in 0, 511, 512, rng.randrange(1000), (size - 1) // 8192:
+            write_at(c.source / "table", block * 8192, os.urandom(8))
+        write_at(c.source / "table", rng.randrange(1000) * 8192, bytes(8192))
+        assert c.run("still").sent <= 7 * 8192
+        c.check(holes=False)
 
 
 def test_an_interrupted_copy_goes_on(tmp_path: Path) -> None:
@@ -295,6 +370,22 @@ def test_unpack_reads_what_gnu_tar_writes(tmp_path: Path, flags: str) -> None:
     p = program("unpack", tmp_path / "work", data=archive)
     assert p.returncode == 0, p.stderr
     assert describe(tmp_path / "work" / "_data") == describe(tmp_path / "source")
+
+
+def test_one_folder_of_an_archive(tmp_path: Path) -> None:
+    (tmp_path / "srv/rows2").mkdir(parents=True)
+    fill(tmp_path / "srv/rows")
+    (tmp_path / "srv/rows/file").write_text("row")
+    os.link(tmp_path / "srv/rows/file", tmp_path / "srv/rows2/link")
+    archive = subprocess.run([*GNU, "--sparse", "-C", tmp_path, "-cz", "srv/rows", "srv/rows2"], capture_output=True, check=True).stdout
+    assert program("list", data=archive).stdout == b"srv/rows\0srv/rows2\0"
+    assert program("list", data=archive[:-100]).returncode == INVALID
+    assert program("list", data=program("pack", tmp_path / "srv", "live").stdout).stdout == b""
+    assert program("unpack", tmp_path / "work", "/srv/rows/", data=archive).returncode == 0
+    assert describe(tmp_path / "work/_data") == describe(tmp_path / "srv/rows")
+    for folder, why in ("srv/row", b"has no folder"), ("srv/rows/file", b"has no folder"), ("..", b"cannot be"), ("srv/rows2", b"is left out"):
+        p = program("unpack", tmp_path / "refused", folder, data=archive)
+        assert p.returncode == INVALID and why in p.stderr
 
 
 def test_a_part_of_an_archive_is_refused(tmp_path: Path) -> None:

@@ -36,8 +36,7 @@ static int refuse(char *why, int code, const char *name, const char *text)
 	return code;
 }
 
-/* Makes name a relative path without "." and "..". False: it leads outside. */
-static bool clean(const char *name, char out[PATH_MAX])
+bool put_clean(const char *name, char out[PATH_MAX])
 {
 	size_t len = 0;
 	int depth = 0;
@@ -183,8 +182,10 @@ static int make(struct put_rules *r, const struct tar_entry *e, const char *path
 	case '0':
 		return put_file(r, e, path, why);
 	case '1':
-		if (!clean(e->link, target))
+		if (!put_clean(e->link, target))
 			return refuse(why, EINVAL, e->link, "is outside of the place to copy to");
+		if (r->select && !r->select(NULL, target))
+			return refuse(why, EINVAL, e->name, "is a hard link to a file that is left out");
 		return link(target, path) ? fail(why, path) : 0;
 	case '2':
 		return symlink(e->link, path) ? fail(why, path) : 0;
@@ -294,10 +295,12 @@ static int put_one(struct put_rules *r, const struct tar_entry *e, char *why)
 {
 	char path[PATH_MAX];
 	bool merge;
-	if (!clean(e->name, path))
+	if (!put_clean(e->name, path))
 		return refuse(why, EINVAL, e->name, "is outside of the place to copy to");
 	if (e->type < '0' || e->type > '6')
 		return refuse(why, EINVAL, e->name, "is of a kind that is not supported");
+	if (r->select && !r->select(e, path))
+		return 0;
 	if (!*path)
 		return r->layer || (r->xattrs && e->type == '5') ? dress(r, e, ".", why)
 		                                                 : 0; /* the entry is the working directory */

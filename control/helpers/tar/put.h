@@ -24,11 +24,15 @@ struct put_rules {
 	 * Sets the extended attributes of each entry in place of put_archive; may be NULL. With it, the entry "." counts.
 	 */
 	void (*xattrs)(const struct tar_entry *e, const char *path);
+	/* May shorten the path of an entry, or that of a hard link's target (e is NULL). False: it is left out. May be NULL. */
+	bool (*select)(const struct tar_entry *e, char *path);
 	bool twice;     /* out: an entry replaced a file */
 	size_t entries; /* out */
 	int64_t bytes;  /* out: size of all files, without their holes */
 };
 
+/* Makes name, shorter than PATH_MAX, a relative path without "." and "..". False: it leads outside. */
+bool put_clean(const char *name, char out[PATH_MAX]);
 /* 0 or an errno with why. */
 int put_archive(struct put_rules *r, char why[TAR_WHY]);
 /* Writes the data of the current entry to fd, which must end at base. Holes stay holes. 0 or an errno with why. */

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/io.h"
@@ -11,7 +12,16 @@
 void blocks_init(struct blocks *r)
 {
 	r->at = 0;
+	r->known = NULL;
 	sha256_init(&r->sha);
+}
+
+/* The offset of the first known block at or after at. */
+static int64_t next_known(struct blocks *r, int64_t at)
+{
+	while (r->known && r->known->number < at / INDEX_BLOCK)
+		r->known++;
+	return r->known ? (int64_t)r->known->number * INDEX_BLOCK : INT64_MAX;
 }
 
 void blocks_read_to(struct blocks *r, int fd, int64_t size, void (*fn)(void *arg, const struct block *b), void *arg)
@@ -23,7 +33,14 @@ void blocks_read_to(struct blocks *r, int fd, int64_t size, void (*fn)(void *arg
 		int64_t at = from - from % INDEX_BLOCK, end = (to + INDEX_BLOCK - 1) / INDEX_BLOCK * INDEX_BLOCK;
 		end = end < size ? end : size;
 		while (at < end) {
-			size_t n = end - at < (int64_t)sizeof(chunk) ? (size_t)(end - at) : sizeof(chunk);
+			int64_t known = next_known(r, at);
+			size_t n = (size_t)MIN(MIN(end, known) - at, (int64_t)sizeof(chunk));
+			if (!n) {
+				sha256_update(&r->sha, sizeof(*r->known), (const uint8_t *)r->known);
+				fn(arg, &(struct block){ .hash = *r->known, .offset = at, .n = INDEX_BLOCK });
+				at += INDEX_BLOCK;
+				continue;
+			}
 			tree_read(fd, chunk, n, at);
 			for (size_t i = 0; i < n; i += INDEX_BLOCK) {
 				struct block b = { .offset = at + (int64_t)i, .p = chunk + i };
@@ -56,36 +73,48 @@ void blocks_read(int fd, int64_t size, void (*fn)(void *arg, const struct block 
 	blocks_sum(&r, sum);
 }
 
-static bool read_whole(int dir, const char *name, void *to, size_t n)
+bool state_read(int work, const char *name, void *to, size_t n)
 {
-	int fd = openat(dir, name, O_RDONLY | O_CLOEXEC);
+	int fd = openat(work, name, O_RDONLY | O_CLOEXEC);
 	bool whole = fd >= 0 && read(fd, to, n) == (ssize_t)n;
 	if (fd >= 0)
 		close(fd);
 	return whole;
 }
 
+void state_write(int work, const char *name, const void *p, size_t n)
+{
+	tree_remove(work, name);
+	int fd = openat(work, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	if (fd < 0 || write_all(fd, p, n) || close(fd))
+		tree_fail("write the state of the copy");
+}
+
 static bool read_boot(char boot[40])
 {
 	memset(boot, 0, 40);
-	return read_whole(AT_FDCWD, "/proc/sys/kernel/random/boot_id", boot, 36);
+	return state_read(AT_FDCWD, "/proc/sys/kernel/random/boot_id", boot, 36);
+}
+
+bool pass_read(int work, struct pass *out)
+{
+	char boot[40];
+	bool valid = state_read(work, VOLUME_PASS, out, sizeof(*out)) && read_boot(boot) &&
+	             !memcmp(boot, out->boot, sizeof(boot));
+	if (!valid)
+		*out = (struct pass){ 0 };
+	return valid;
 }
 
 bool pass_take(int work, struct pass *out)
 {
-	char boot[40];
-	bool valid = read_whole(work, VOLUME_PASS, out, sizeof(*out)) && read_boot(boot) &&
-	             !memcmp(boot, out->boot, sizeof(boot));
+	bool valid = pass_read(work, out);
 	tree_remove(work, VOLUME_PASS);
-	if (!valid)
-		*out = (struct pass){ 0 };
 	return valid;
 }
 
 void pass_save(int work, struct pass *p)
 {
 	(void)read_boot(p->boot); /* without it, pass_take finds none */
-	int fd = openat(work, VOLUME_PASS, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	if (fd < 0 || write_all(fd, p, sizeof(*p)) || close(fd))
-		tree_fail("write the state of the copy");
+	state_write(work, VOLUME_PASS, p, sizeof(*p));
 }

@@ -21,6 +21,7 @@ void blocks_read(int fd, int64_t size, void (*fn)(void *arg, const struct block 
 struct blocks {
 	int64_t at; /* the bytes before it were read */
 	struct sha256_ctx sha;
+	const struct index_block *known; /* NULL, or whole blocks that are not read: fn gets only their hashes */
 };
 void blocks_init(struct blocks *r);
 /* size: a multiple of INDEX_BLOCK, or that of the file. */
@@ -33,6 +34,12 @@ struct pass {
 	uint64_t total_bytes;
 	char boot[40];
 };
-/* Reads it from work and deletes it there: it is not true while a pass runs. False: there is none, and out is zeros. */
+/* False: work has none, and out is zeros. */
+bool pass_read(int work, struct pass *out);
+/* Also deletes it there: it is not true while a pass runs. */
 bool pass_take(int work, struct pass *out);
 void pass_save(int work, struct pass *p);
+
+/* Small files in a work folder. False: the file is missing or too short. */
+bool state_read(int work, const char *name, void *to, size_t n);
+void state_write(int work, const char *name, const void *p, size_t n);

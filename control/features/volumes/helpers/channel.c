@@ -7,6 +7,7 @@
 #include "control/features/volumes/helpers/tree.h"
 
 #define FLUSH_BYTES (128 << 10)
+#define RECORD_ROOM (16 << 20)
 
 static struct {
 	uint8_t buf[FLUSH_BYTES + sizeof(struct message_head) + MESSAGE_MAX];
@@ -16,6 +17,25 @@ static struct {
 	uint8_t buf[2 * MESSAGE_MAX];
 	size_t at, len;
 } in;
+static int record = -1;
+
+void channel_record(int fd)
+{
+	record = fd;
+}
+
+bool channel_recorded(void)
+{
+	return record >= 0;
+}
+
+static void add_to_record(const void *p, size_t n)
+{
+	if (record < 0 || (tree_has_room(record, RECORD_ROOM) && !write_all(record, p, n)))
+		return;
+	(void)!ftruncate(record, 0); /* it only frees space */
+	record = -1;
+}
 
 static _Noreturn void cut(void)
 {
@@ -62,6 +82,7 @@ static const uint8_t *take(size_t n)
 		ssize_t got = read(0, in.buf + in.len, sizeof(in.buf) - in.len);
 		if (got <= 0)
 			cut();
+		add_to_record(in.buf + in.len, (size_t)got);
 		in.len += (size_t)got;
 	}
 	in.at += n;

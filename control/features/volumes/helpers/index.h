@@ -57,6 +57,7 @@ bool index_decode(struct index_table *t, const void *p, size_t n);
 
 /* The key of a name in the directory with the key parent. That of the top directory is zeros. */
 struct index_key index_key_of(struct index_key parent, const char *name);
+/* Each thread that hashes calls it. */
 void index_hash_init(const uint8_t secret[16]);
 /* n: at most INDEX_BLOCK. False: the bytes are all zeros, and have no hash. */
 bool index_hash(const uint8_t *p, size_t n, uint32_t number, struct index_block *out);

@@ -21,7 +21,7 @@
 
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "messages are structs as they are in memory");
 
-#define MESSAGE_VERSION 1
+#define MESSAGE_VERSION 2      /* a receiver of version 1 lacks ENTRY_ADOPT */
 #define MESSAGE_MAX (1u << 20) /* of a body */
 #define MESSAGE_TOKEN 16
 
@@ -43,6 +43,7 @@ enum {
 	ENTRY_FRESH = 1 << 1,  /* the receiver's file is replaced by an empty one; otherwise it is changed in place */
 	ENTRY_SAME = 1 << 2,   /* nothing has changed since the last pass */
 	ENTRY_AGAIN = 1 << 3,  /* the file has had another name in this pass */
+	ENTRY_ADOPT = 1 << 4,  /* the file that the receiver has under this name becomes that of the pool */
 };
 
 struct message_head {
@@ -96,3 +97,7 @@ void channel_flush(void);
 /* out is valid until the next call. */
 void channel_get(struct message *out);
 _Noreturn void channel_refuse(void);
+/* Writes all further input also to fd. */
+void channel_record(int fd);
+/* Has all of it been written? A record that would fill the disk is given up. */
+bool channel_recorded(void);

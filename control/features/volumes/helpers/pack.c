@@ -133,13 +133,15 @@ static void put_tree(int dir, const char *name)
 	close(found);
 }
 
-void archive_pack(const char *data, bool still)
+void archive_pack(const char *data, bool still, const char *folder)
 {
 	int top = open(data, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	if (top < 0)
 		tree_fail(data);
 	if (still)
 		tree_begin_still();
+	if (folder)
+		(void)tree_enter(folder);
 	put_tree(top, ".");
 	tar_end();
 }

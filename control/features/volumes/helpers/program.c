@@ -8,40 +8,19 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
-#include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "control/features/volumes/helpers/tree.h"
 #include "control/features/volumes/helpers/verbs.h"
 
-static void talk_on(int fd)
-{
-	if (dup2(fd, 0) < 0 || dup2(fd, 1) < 0)
-		tree_fail("dup");
-}
+#define STILL_NICE (-15)
 
-static int snapshot(const char *data, const char *work, bool still)
+static void snapshot(const char *data, const char *work_path, bool still)
 {
-	char index[PATH_MAX];
-	int pair[2], status;
-	snprintf(index, sizeof(index), "%s/sender", work);
-	if (socketpair(AF_UNIX, SOCK_STREAM, 0, pair) || (mkdir(work, 0700) && errno != EEXIST))
-		tree_fail(work);
-	pid_t child = fork();
-	if (child < 0)
-		tree_fail("fork");
-	talk_on(pair[!child]);
-	close(pair[0]);
-	close(pair[1]);
-	if (!child) {
-		(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-		copy_receive(work, false);
-		_exit(0);
-	}
-	tree_wait_for(child);
-	copy_send(data, index, still);
-	return waitpid(child, &status, 0) == child && WIFEXITED(status) ? WEXITSTATUS(status) : VOLUME_EXIT_FAILED;
+	int work = tree_open_work(work_path);
+	if (still) /* frozen tasks wait for it; without the right it only takes longer */
+		(void)setpriority(PRIO_PROCESS, 0, STILL_NICE);
+	copy_snapshot(data, work, tree_make_dir(work, VOLUME_TREE), still);
 }
 
 static int thaw(int seconds, char **pairs)
@@ -67,9 +46,9 @@ static int thaw(int seconds, char **pairs)
 int volume_main(int argc, char **argv)
 {
 	struct rlimit files;
-	const char *verb = argc > 2 ? argv[1] : "";
+	const char *verb = argc > 1 ? argv[1] : "";
 	bool still = !strcmp(argv[argc - 1], "still");
-	if (!strcmp(verb, "thaw"))
+	if (argc > 2 && !strcmp(verb, "thaw"))
 		return thaw(atoi(argv[2]), argv + 3);
 	(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
 	(void)signal(SIGPIPE, SIG_IGN);
@@ -79,15 +58,19 @@ int volume_main(int argc, char **argv)
 		(void)setrlimit(RLIMIT_NOFILE, &files);
 	}
 	if (argc == 5 && !strcmp(verb, "snapshot"))
-		return snapshot(argv[2], argv[3], still);
-	if (argc == 5 && !strcmp(verb, "send"))
-		copy_send(argv[2], argv[3], still);
-	else if (argc == 3 && !strcmp(verb, "receive"))
-		copy_receive(argv[2], true);
-	else if (argc == 4 && !strcmp(verb, "pack"))
-		archive_pack(argv[2], still);
-	else if (argc == 3 && !strcmp(verb, "unpack"))
-		archive_unpack(argv[2]);
+		snapshot(argv[2], argv[3], still);
+	else if (argc == 5 && !strcmp(verb, "send"))
+		copy_send(argv[2], tree_open_work(argv[3]), still);
+	else if (argc >= 3 && !strcmp(verb, "receive"))
+		copy_receive_move(argv[2], argv[3]);
+	else if (argc == 5 && !strcmp(verb, "standby"))
+		copy_receive_standby(argv[2], argv[3], argv[4]);
+	else if (argc >= 4 && !strcmp(verb, "pack"))
+		archive_pack(argv[2], !strcmp(argv[3], "still"), argv[4]);
+	else if (argc >= 3 && !strcmp(verb, "unpack"))
+		archive_unpack(argv[2], argv[3]);
+	else if (argc == 2 && !strcmp(verb, "list"))
+		archive_list();
 	else
 		tree_stop(VOLUME_EXIT_FAILED, "unknown arguments");
 	return 0;

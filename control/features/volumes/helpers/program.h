@@ -4,10 +4,15 @@
  *       It is run as one of:
  *
  *   send DATA WORK live|still      one pass of a copy: talks to "receive" on standard input and output (message.h)
- *   receive WORK                   makes WORK/_data equal to the sender's DATA, verified and on disk
- *   snapshot DATA WORK live|still  both of them on one machine, without verifying or waiting for the disk
- *   pack DATA live|still           writes a tar archive to standard output
- *   unpack WORK                    unpacks a tar archive from standard input into WORK/_data, and waits for the disk
+ *   receive WORK [SEED]            makes WORK/_data equal to the sender's DATA, verified and on disk. A new one begins
+ *                                  as a copy of the directory SEED.
+ *   standby WORK SPARE CURRENT     the same for SPARE/_data, which first catches up with the directory CURRENT. The
+ *                                  caller may exchange the two after a whole pass.
+ *   snapshot DATA WORK live|still  send and receive on one machine, without verifying or waiting for the disk
+ *   pack DATA live|still [FOLDER]  writes a tar archive to standard output, with all names below FOLDER
+ *   unpack WORK [FOLDER]           unpacks a tar archive from standard input, or that folder of it, into WORK/_data,
+ *                                  and waits for the disk. If all entries are in top folders, it prints these, each with NUL.
+ *   list                           only checks the archive, and prints the same
  *   thaw SECONDS [FILE TEXT]...    writes each TEXT to its FILE when its input ends or the time is over, unless a byte
  *                                  arrives first. It outlives its parent.
  *

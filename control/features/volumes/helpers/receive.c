@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "control/features/volumes/helpers/blocks.h"
+#include "control/features/volumes/helpers/pool.h"
 #include "control/features/volumes/helpers/scan.h"
 #include "control/features/volumes/helpers/tree.h"
 #include "control/features/volumes/helpers/verbs.h"
@@ -16,6 +17,7 @@
 
 static struct {
 	int pool;
+	FILE *list; /* of the pool; NULL: the pool stays */
 	bool durable, sync_all, pool_changed;
 	int unsynced[UNSYNCED_MAX];
 	size_t unsynced_n;
@@ -204,6 +206,13 @@ static void change_file(int found, const struct message *m)
 	close(fd);
 }
 
+static void adopt(int dir, const char *name, const char *pooled)
+{
+	tree_remove(pass.pool, pooled);
+	if (linkat(dir, name, pass.pool, pooled, 0))
+		tree_fail("link");
+}
+
 /* Returns whether dir has changed. */
 static bool take_file(int dir, const char *name, const struct message *m)
 {
@@ -217,6 +226,8 @@ static bool take_file(int dir, const char *name, const struct message *m)
 	const char *at = in_pool ? pooled : name;
 	if (fresh)
 		create(home, at, m);
+	else if (in_pool && e->flags & ENTRY_ADOPT)
+		adopt(dir, name, pooled);
 	pass.pool_changed |= fresh && in_pool;
 	if (fstatat(home, at, &st, AT_SYMLINK_NOFOLLOW))
 		differs();
@@ -250,7 +261,7 @@ static bool remove_before(int dir, const struct tree_names *had, size_t *at, con
 	return removed;
 }
 
-static void take_dir(int dir, const struct message *own, int depth)
+static void take_dir(int dir, const struct message *own, struct index_key key, int depth)
 {
 	char name[NAME_MAX + 1] = "";
 	struct message m;
@@ -270,9 +281,11 @@ static void take_dir(int dir, const struct message *own, int depth)
 				changed = true;
 			}
 			int fd = tree_make_dir(dir, name);
-			take_dir(fd, &m, depth + 1);
+			take_dir(fd, &m, index_key_of(key, name), depth + 1);
 			close(fd);
 		} else {
+			if (pass.list && (m.entry.flags & (ENTRY_POOLED | ENTRY_AGAIN)) == ENTRY_POOLED)
+				pool_list_add(pass.list, index_key_of(key, name), m.entry.key);
 			changed |= take_file(dir, name, &m);
 		}
 		tree_leave(mark);
@@ -296,14 +309,13 @@ static void sweep_pool(void)
 		sync_later(pass.pool);
 }
 
-void copy_receive(const char *work_path, bool durable)
+void copy_receive(int work, int top, enum receive_mode mode)
 {
 	struct message_hello hello = { .version = MESSAGE_VERSION };
 	struct message m;
 	struct pass last;
-	int work = tree_open_work(work_path), top = tree_make_dir(work, VOLUME_TREE);
 	pass.pool = tree_make_dir(work, VOLUME_POOL);
-	pass.durable = durable;
+	pass.durable = mode != RECEIVE_CACHED;
 	(void)pass_take(work, &last); /* without one the token is zeros, which no sender has */
 	memcpy(hello.token, last.token, sizeof(hello.token));
 	channel_put(MESSAGE_HELLO, &hello, sizeof(hello), NULL, 0);
@@ -315,17 +327,25 @@ void copy_receive(const char *work_path, bool durable)
 	pass.total_bytes = m.begin.total_bytes;
 	pass.sync_all = m.begin.scan; /* a pass that was interrupted has synced nothing */
 	if (m.begin.scan) {
+		channel_record(-1); /* such a pass applies to no other tree */
 		uint64_t has = scan_send(top, pass.pool, pass.total_bytes);
 		tree_check_room(work, pass.total_bytes > has ? pass.total_bytes - has : 0);
+	} else if (mode == RECEIVE_STANDBY) {
+		pool_rebuild(work, top, pass.pool);
 	}
+	if (mode == RECEIVE_STANDBY)
+		pass.list = pool_list_open(work);
 	next(&m);
 	if (m.type != MESSAGE_ENTRY || !S_ISDIR(m.entry.mode))
 		channel_refuse();
-	take_dir(top, &m, 0);
+	take_dir(top, &m, (struct index_key){ 0 }, 0);
 	next(&m);
 	if (m.type != MESSAGE_END)
 		channel_refuse();
-	sweep_pool();
+	if (pass.list)
+		pool_list_close(pass.list, work);
+	else
+		sweep_pool();
 	sync_now(work);
 	memcpy(last.token, m.token, sizeof(last.token));
 	pass_save(work, &last);

@@ -13,12 +13,8 @@ static struct {
 	uint8_t buf[64 << 10];
 	size_t len;
 	uint64_t bytes, total_bytes;
+	struct index_table linked; /* the inodes with several names that were seen */
 } scan;
-
-void pool_name(struct index_key key, char out[POOL_NAME])
-{
-	snprintf(out, POOL_NAME, "%016" PRIx64 "%016" PRIx64, key.a, key.b);
-}
 
 static void flush(void)
 {
@@ -54,7 +50,17 @@ static void scan_file(int found, const struct stat *st, struct index_key key)
 	close(fd);
 }
 
-/* A file with several names is in the pool, and is found there. */
+/* A file is listed once, so the sender replaces or removes its other names. */
+static bool is_first_name(const struct stat *st)
+{
+	struct index_key inode = { st->st_dev, st->st_ino };
+	if (index_get(&scan.linked, inode))
+		return false;
+	if (st->st_nlink > 1 && !index_put(&scan.linked, inode, &scan))
+		tree_fail("memory");
+	return true;
+}
+
 static void scan_dir(int dir, struct index_key key, bool pool)
 {
 	struct tree_names names = tree_list(dir);
@@ -69,9 +75,8 @@ static void scan_dir(int dir, struct index_key key, bool pool)
 			int fd = tree_open(found, O_RDONLY | O_DIRECTORY);
 			scan_dir(fd, own, false);
 			close(fd);
-		} else if (S_ISREG(st.st_mode) &&
-		           (pool ? sscanf(names.v[i], "%16" SCNx64 "%16" SCNx64, &own.a, &own.b) == 2
-		                 : st.st_nlink == 1)) {
+		} else if (S_ISREG(st.st_mode) && is_first_name(&st) &&
+		           (!pool || sscanf(names.v[i], "%16" SCNx64 "%16" SCNx64, &own.a, &own.b) == 2)) {
 			scan_file(found, &st, own);
 		}
 		close(found);

@@ -4,8 +4,5 @@
 
 #include "control/features/volumes/helpers/index.h"
 
-#define POOL_NAME 33
-
-void pool_name(struct index_key key, char out[POOL_NAME]);
 /* Returns the bytes of data in the files. total_bytes: the sender's, for progress. */
 uint64_t scan_send(int top, int pool, uint64_t total_bytes);

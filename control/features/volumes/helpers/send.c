@@ -2,6 +2,7 @@
 /* The sender of a copy compares its files with the index, sends what differs, and writes the next index. */
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/random.h>
@@ -12,6 +13,7 @@
 
 #include "control/features/volumes/helpers/blocks.h"
 #include "control/features/volumes/helpers/tree.h"
+#include "control/features/volumes/helpers/unchanged.h"
 #include "control/features/volumes/helpers/verbs.h"
 
 #define SETTLED_SECONDS 3 /* more than a tick of any file system's times */
@@ -22,7 +24,8 @@ static struct {
 	FILE *index;                  /* the next one */
 	dev_t device;                 /* of the top directory; its number may change with a reboot */
 	uint64_t done_bytes;
-	bool still;
+	uint8_t secret[16];
+	bool still, adopts; /* adopts: the receiver knows ENTRY_ADOPT */
 } pass;
 
 /* ---- the index ---- */
@@ -183,7 +186,13 @@ static void send_blocks(int fd, int64_t size, const struct index_file *old)
 {
 	struct file f = { .old = old ? index_blocks(old) : &no_more, .size = size, .old_size = old ? old->size : 0 };
 	struct message_close end;
-	blocks_read(fd, size, on_block, &f, end.sum);
+	struct blocks read;
+	struct index_block *known = old && pass.still ? unchanged_find(fd, size, old, pass.secret) : NULL;
+	blocks_init(&read);
+	read.known = known;
+	blocks_read_to(&read, fd, size, on_block, &f);
+	blocks_sum(&read, end.sum);
+	free(known);
 	drop_before(&f, INDEX_END);
 	flush_run(&f);
 	channel_put(MESSAGE_CLOSE, &end, sizeof(end), NULL, 0);
@@ -238,8 +247,9 @@ static void send_same(const char *name, const struct stat *st, const struct inde
 		advance((uint64_t)(st->st_blocks * 512 < st->st_size ? st->st_blocks * 512 : st->st_size));
 }
 
-static void send_file(int found, const char *name, const struct stat *st, struct index_key key)
+static void send_file(int found, const char *name, const struct stat *st, struct index_key path)
 {
+	struct index_key key = path;
 	bool regular = S_ISREG(st->st_mode);
 	uint32_t flags = st->st_nlink > 1 || (regular && st->st_size >= INDEX_POOLED_BYTES) ? ENTRY_POOLED : 0;
 	if (flags) {
@@ -257,8 +267,12 @@ static void send_file(int found, const char *name, const struct stat *st, struct
 		send_same(name, st, old, flags);
 		return;
 	}
+	if (!old && flags && pass.adopts)
+		old = index_get(&pass.old, path);
 	if (old && (!regular || old->size < 0))
 		old = NULL;
+	if (old && memcmp(&old->key, &key, sizeof(key)))
+		flags |= ENTRY_ADOPT;
 	int fd = regular ? tree_open(found, O_RDONLY) : found;
 	if (pass.still || !make_changes_visible(fd, st))
 		now.stamp = (struct index_stamp){ 0 };
@@ -308,20 +322,21 @@ static void fill_randomly(uint8_t p[16])
 		tree_fail("getrandom");
 }
 
-void copy_send(const char *data, const char *work_path, bool still)
+void copy_send(const char *data, int work, bool still)
 {
 	struct message hello;
 	struct pass last;
 	struct stat st;
-	int work = tree_open_work(work_path), top = open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int top = open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (top < 0)
 		tree_fail(data);
 	pass.still = still;
 	if (still)
 		tree_begin_still();
 	channel_get(&hello);
-	if (hello.type != MESSAGE_HELLO || hello.hello.version < MESSAGE_VERSION)
+	if (hello.type != MESSAGE_HELLO || !hello.hello.version)
 		channel_refuse();
+	pass.adopts = hello.hello.version > 1;
 	bool scan = !pass_take(work, &last) || memcmp(last.token, hello.hello.token, MESSAGE_TOKEN);
 	if (scan) {
 		fill_randomly(last.secret);
@@ -329,6 +344,7 @@ void copy_send(const char *data, const char *work_path, bool still)
 	}
 	struct message_begin begin = { .total_bytes = last.total_bytes, .scan = scan };
 	memcpy(begin.secret, last.secret, sizeof(begin.secret));
+	memcpy(pass.secret, last.secret, sizeof(pass.secret));
 	index_hash_init(last.secret);
 	channel_put(MESSAGE_BEGIN, &begin, sizeof(begin), NULL, 0);
 	channel_flush();

@@ -325,16 +325,29 @@ void tree_check_still(const struct stat *st)
 
 /* ---- room and progress ---- */
 
-void tree_check_room(int dir, uint64_t bytes)
+/* Returns the bytes that are lacking. */
+static double lack(int dir, uint64_t bytes, double *has)
 {
 	struct statvfs fs;
 	if (fstatvfs(dir, &fs) || !fs.f_blocks)
-		return;
-	uint64_t has = (uint64_t)fs.f_bavail * fs.f_frsize, reserve = (uint64_t)fs.f_blocks * fs.f_frsize / 50;
-	reserve = reserve < RESERVE_MAX ? reserve : RESERVE_MAX;
-	if (has < reserve || has - reserve < bytes)
+		return 0;
+	uint64_t reserve = (uint64_t)fs.f_blocks * fs.f_frsize / 50;
+	*has = (double)fs.f_bavail * (double)fs.f_frsize;
+	return (double)bytes + (double)(reserve < RESERVE_MAX ? reserve : RESERVE_MAX) - *has;
+}
+
+bool tree_has_room(int dir, uint64_t bytes)
+{
+	double has = 0;
+	return lack(dir, bytes, &has) <= 0;
+}
+
+void tree_check_room(int dir, uint64_t bytes)
+{
+	double has = 0, more = lack(dir, bytes, &has);
+	if (more > 0)
 		tree_stop(VOLUME_EXIT_FULL, "no space on the disk: %.1f MB are free, and %.1f MB more are needed",
-		          (double)has / 1e6, ((double)bytes + (double)reserve - (double)has) / 1e6);
+		          has / 1e6, more / 1e6);
 }
 
 bool tree_progress_due(void)

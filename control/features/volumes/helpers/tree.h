@@ -78,6 +78,7 @@ void tree_vanished(void);
 
 /* Fails unless the disk of dir has room for this many more bytes, and a reserve for the node's tasks. */
 void tree_check_room(int dir, uint64_t bytes);
+bool tree_has_room(int dir, uint64_t bytes);
 /* True about five times a second. */
 bool tree_progress_due(void);
 void tree_progress(uint64_t done, uint64_t total, uint64_t sent);

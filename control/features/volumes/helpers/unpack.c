@@ -3,12 +3,15 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/io.h"
 #include "control/features/volumes/helpers/acl.h"
 #include "control/features/volumes/helpers/tree.h"
 #include "control/features/volumes/helpers/verbs.h"
 #include "control/features/volumes/helpers/xattrs.h"
 #include "control/helpers/layer/feed.h"
 #include "control/helpers/tar/put.h"
+
+#define FOLDERS_MAX 1000
 
 static int top;
 static FILE *users, *groups; /* of this node, for names in ACLs; NULL: it has no such file */
@@ -84,19 +87,76 @@ static void check_room(const char *path, int64_t offset, int64_t size)
 	tree_check_room(top, (uint64_t)size);
 }
 
-void archive_unpack(const char *work)
+/* ---- top folders ---- */
+
+static struct {
+	char *v[FOLDERS_MAX];
+	size_t n;
+	bool loose; /* an entry is in none of them */
+	char wanted[PATH_MAX];
+	bool found;
+} folders;
+
+/* The part of path below folder; NULL: it is elsewhere. */
+static const char *below(const char *folder, const char *path)
 {
-	char why[TAR_WHY] = "", hash[65];
-	struct put_rules rules = { .stored = check_room, .xattrs = set_xattrs };
-	top = tree_make_dir(tree_open_work(work), VOLUME_TREE);
-	users = fopen("/etc/passwd", "re");
-	groups = fopen("/etc/group", "re");
+	size_t n = strlen(folder);
+	if (strncmp(path, folder, n) || (path[n] && path[n] != '/'))
+		return NULL;
+	return path + n + (path[n] == '/');
+}
+
+/* The archive of /var/lib/data begins with that directory. Some archives have no entries of directories. */
+static void note_folder(const struct tar_entry *e, const char *path)
+{
+	for (size_t i = folders.n; i-- > 0;)
+		if (folders.loose || below(folders.v[i], path))
+			return;
+	size_t n = e->type == '5' ? strlen(path) : strchr(path, '/') ? strcspn(path, "/") : 0;
+	folders.loose |= !n || folders.n == FOLDERS_MAX;
+	if (!folders.loose && !(folders.v[folders.n++] = strndup(path, n)))
+		tree_fail("memory");
+}
+
+static void print_folders(void)
+{
+	for (size_t i = 0; i < folders.n && !folders.loose; i++)
+		if (write_all(1, folders.v[i], strlen(folders.v[i]) + 1))
+			tree_fail("write");
+}
+
+static bool select_none(const struct tar_entry *e, char *path)
+{
+	note_folder(e, path);
+	return false;
+}
+
+static bool select_wanted(const struct tar_entry *e, char *path)
+{
+	if (e)
+		note_folder(e, path);
+	const char *rest = *folders.wanted ? below(folders.wanted, path) : path;
+	if (!rest)
+		return false;
+	folders.found |= *rest || (e && e->type == '5');
+	memmove(path, rest, strlen(rest) + 1);
+	return true;
+}
+
+/* ---- the archive ---- */
+
+static void open_input(void)
+{
+	char why[TAR_WHY] = "";
 	if (feed_start(0, -1, -1, why))
 		tree_stop(VOLUME_EXIT_FAILED, "%s", why);
-	if (fchdir(top) || chroot("."))
-		tree_fail("chroot");
 	tar_from(feed_next, NULL);
-	int rc = put_archive(&rules, why);
+}
+
+static void read_all(struct put_rules *rules)
+{
+	char why[TAR_WHY] = "", hash[65];
+	int rc = put_archive(rules, why);
 	if (rc && rc != EINVAL)
 		tree_stop(rc == ENOSPC ? VOLUME_EXIT_FULL : VOLUME_EXIT_FAILED, "%s", why);
 	if (rc && !strstr(why, "unexpected EOF"))
@@ -109,8 +169,32 @@ void archive_unpack(const char *work)
 	if (!only_padding)
 		tree_stop(VOLUME_EXIT_INVALID, "the archive is damaged: data follows the zeros that end it");
 	/* The backup of an empty volume has the entry ".". */
-	if (!rules.entries)
+	if (!rules->entries)
 		tree_stop(VOLUME_EXIT_INVALID, "the archive has no entries: check the command that made it");
+	print_folders();
+}
+
+void archive_list(void)
+{
+	open_input();
+	read_all(&(struct put_rules){ .select = select_none });
+}
+
+void archive_unpack(const char *work, const char *folder)
+{
+	struct put_rules rules = { .stored = check_room, .xattrs = set_xattrs, .select = select_wanted };
+	if (folder && (strlen(folder) >= PATH_MAX || !put_clean(folder, folders.wanted)))
+		tree_stop(VOLUME_EXIT_INVALID, "\"%.200s\" cannot be a folder of an archive", folder);
+	top = tree_make_dir(tree_open_work(work), VOLUME_TREE);
+	users = fopen("/etc/passwd", "re");
+	groups = fopen("/etc/group", "re");
+	open_input();
+	if (fchdir(top) || chroot("."))
+		tree_fail("chroot");
+	read_all(&rules);
+	if (folder && !folders.found)
+		tree_stop(VOLUME_EXIT_INVALID, "the archive has no folder \"%.200s\": tar -tf lists what it has",
+		          folder);
 	if (syncfs(top))
 		tree_fail("write to the disk");
 	tree_progress((uint64_t)rules.bytes, 0, 0);

@@ -4,8 +4,20 @@
 
 #include <stdbool.h>
 
-void copy_send(const char *data, const char *work, bool still);
-/* durable: verifies what it has written, and waits for the disk. */
-void copy_receive(const char *work, bool durable);
-void archive_pack(const char *data, bool still);
-void archive_unpack(const char *work);
+enum receive_mode {
+	RECEIVE_CACHED,
+	RECEIVE_DURABLE, /* verifies what it has written, and waits for the disk */
+	RECEIVE_STANDBY, /* the same, and leaves a list in place of the pool (pool.h) */
+};
+
+/* A process can call only one of these three, once. work and top are open directories. */
+void copy_send(const char *data, int work, bool still);
+void copy_receive(int work, int top, enum receive_mode mode);
+void copy_snapshot(const char *data, int work, int top, bool still);
+
+/* seed and folder may be NULL. */
+void copy_receive_move(const char *work, const char *seed);
+void copy_receive_standby(const char *work, const char *spare, const char *current);
+void archive_pack(const char *data, bool still, const char *folder);
+void archive_unpack(const char *work, const char *folder);
+void archive_list(void);

@@ -1,0 +1,188 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Copies within one machine: snapshots, and the files with which a receiver begins, so that they need not be sent. */
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "control/features/volumes/helpers/blocks.h"
+#include "control/features/volumes/helpers/pool.h"
+#include "control/features/volumes/helpers/tree.h"
+#include "control/features/volumes/helpers/verbs.h"
+
+/* Names in WORK. */
+#define SCRATCH "local"
+#define SEED "seed"
+#define TREES "trees"
+#define REPLAY "replay" /* a folder with RECORD, and the pool's list from before that pass */
+#define RECORD "record"
+
+static pid_t start_child(void)
+{
+	pid_t parent = getpid(), child = fork();
+	if (child < 0)
+		tree_fail("fork");
+	if (!child && (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != parent))
+		_exit(VOLUME_EXIT_FAILED);
+	return child;
+}
+
+static int status_of(pid_t child)
+{
+	int status;
+	return waitpid(child, &status, 0) == child && WIFEXITED(status) ? WEXITSTATUS(status) : VOLUME_EXIT_FAILED;
+}
+
+/* A child that fails has said why. */
+static void join(pid_t child)
+{
+	int status = status_of(child);
+	if (status)
+		_exit(status);
+}
+
+static void talk_on(int in, int out)
+{
+	if (dup2(in, 0) < 0 || dup2(out, 1) < 0)
+		tree_fail("dup");
+}
+
+void copy_snapshot(const char *data, int work, int top, bool still)
+{
+	int pair[2];
+	if (socketpair(AF_UNIX, SOCK_STREAM, 0, pair))
+		tree_fail("socketpair");
+	pid_t child = start_child();
+	talk_on(pair[!child], pair[!child]);
+	close(pair[0]);
+	close(pair[1]);
+	if (!child) {
+		copy_receive(work, top, RECEIVE_CACHED);
+		_exit(0);
+	}
+	tree_wait_for(child);
+	copy_send(data, tree_make_dir(work, "sender"), still);
+	join(child);
+}
+
+/* Reads both trees, and leaves no pool. */
+static void make_equal(const char *data, int work, int top)
+{
+	pid_t child = start_child();
+	if (!child) {
+		tree_remove(work, SCRATCH);
+		copy_snapshot(data, tree_make_dir(work, SCRATCH), top, false);
+		_exit(0);
+	}
+	join(child);
+	tree_remove(work, SCRATCH);
+	if (syncfs(top))
+		tree_fail("write to the disk");
+}
+
+/* The folder may have been a volume. Its files must not change while a power cut could undo that rename. */
+static void sync_rename(int folder)
+{
+	int parent = tree_make_dir(folder, "..");
+	if (fsync(folder) || fsync(parent))
+		tree_fail("write to the disk");
+	close(parent);
+}
+
+void copy_receive_move(const char *work_path, const char *seed)
+{
+	int work = tree_open_work(work_path);
+	if (seed && faccessat(work, VOLUME_TREE, F_OK, 0)) {
+		make_equal(seed, work, tree_make_dir(work, SEED));
+		if (renameat(work, SEED, work, VOLUME_TREE))
+			tree_fail("rename");
+	}
+	tree_remove(work, SEED);
+	tree_remove(work, SCRATCH);
+	if (faccessat(work, VOLUME_PASS, F_OK, 0))
+		sync_rename(work);
+	copy_receive(work, tree_make_dir(work, VOLUME_TREE), RECEIVE_DURABLE);
+}
+
+/* ---- the two trees of a standby ---- */
+
+/* The daemon exchanges the trees, so they are known by their top directories. 0: none. */
+struct trees {
+	uint64_t newest; /* the last pass wrote to it */
+	uint64_t behind; /* it lacks only the recorded pass */
+};
+
+/* The time of birth tells apart two directories that got the same inode number. */
+static uint64_t identify(int dir, const char *path)
+{
+	struct statx st;
+	if (statx(dir, path, AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &st))
+		return 0;
+	return st.stx_ino ^ (st.stx_mask & STATX_BTIME ? (uint64_t)st.stx_btime.tv_nsec << 34 : 0);
+}
+
+static void note_trees(int work, uint64_t newest, uint64_t behind)
+{
+	state_write(work, TREES, &(struct trees){ newest, behind }, sizeof(struct trees));
+}
+
+static bool replay(int work, int top)
+{
+	pid_t child = start_child();
+	if (child)
+		return !status_of(child);
+	int own = tree_make_dir(work, REPLAY), nowhere = open("/dev/null", O_WRONLY | O_CLOEXEC);
+	(void)dup2(nowhere, 2); /* its failure is not that of the pass */
+	talk_on(openat(own, RECORD, O_RDONLY | O_CLOEXEC), nowhere);
+	copy_receive(own, top, RECEIVE_STANDBY);
+	_exit(0);
+}
+
+/* Gives the spare tree the files of the current one, unless it has later ones. Returns whether the two are equal. */
+static bool catch_up(int work, int top, const char *current_path)
+{
+	struct trees t;
+	struct pass last;
+	uint64_t spare = identify(top, ""), current = identify(AT_FDCWD, current_path);
+	if (!state_read(work, TREES, &t, sizeof(t)))
+		t = (struct trees){ 0 };
+	if (spare == t.newest)
+		return false;
+	if (!current || current != t.newest)
+		tree_remove(work, VOLUME_PASS);
+	tree_remove(work, VOLUME_POOL);
+	note_trees(work, t.newest, 0);
+	if (spare == t.behind && pass_read(work, &last) && replay(work, top))
+		return true;
+	tree_remove(work, REPLAY);
+	if (current)
+		make_equal(current_path, work, top);
+	return current;
+}
+
+/* Without a record, the next pass compares the trees. */
+static void begin_record(int work)
+{
+	int own = tree_make_dir(work, REPLAY);
+	if (!linkat(work, POOL_LIST, own, POOL_LIST, 0))
+		channel_record(openat(own, RECORD, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+	close(own);
+}
+
+void copy_receive_standby(const char *work_path, const char *spare, const char *current)
+{
+	int work = tree_open_work(work_path), folder = tree_make_dir(AT_FDCWD, spare);
+	int top = tree_make_dir(folder, VOLUME_TREE);
+	sync_rename(folder);
+	bool equal = catch_up(work, top, current);
+	uint64_t other = identify(AT_FDCWD, current);
+	note_trees(work, identify(top, ""), 0);
+	tree_remove(work, REPLAY);
+	if (equal)
+		begin_record(work);
+	copy_receive(work, top, RECEIVE_STANDBY);
+	if (channel_recorded())
+		note_trees(work, identify(top, ""), other);
+}
