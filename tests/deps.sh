@@ -10,7 +10,7 @@ build="gcc git make clang llvm pkg-config bpftool linux-libc-dev
 run="crun iproute2 nftables util-linux mount xz-utils bzip2 golang-github-containers-common ca-certificates"
 test="libcmocka-dev libldns-dev libclang-rt-dev lld python3 python3-pytest python3-pytest-xdist python3-docker docker-compose
  docker-registry apache2-utils buildah ethtool openssh-server openssh-client cppcheck clang-format shellcheck pyflakes3
- debhelper lintian build-essential patchelf procps mypy libfaketime libarchive-tools zstd iptables ipset e2fsprogs xfsprogs iperf3 wrk wireguard-tools
+ debhelper lintian build-essential patchelf procps mypy libfaketime libarchive-tools zstd restic iptables ipset e2fsprogs xfsprogs iperf3 wrk wireguard-tools
  chromium fonts-dejavu-core node-typescript eslint fail2ban uacme pebble openssl bird2 python3-msgpack python3-yaml python3-grpcio rclone fuse3"
 # apt would remove another syslog daemon for it.
 [ -e /usr/sbin/syslog-ng ] || [ -e /sbin/syslogd ] || test="$test rsyslog rsyslog-gnutls"

@@ -12,8 +12,10 @@
 #include "cli/core/api.h"
 #include "cli/core/units.h"
 #include "cli/volume/commands.h"
+#include "cli/volume/parts.h"
 
 #define TAR_END_BYTES 1024 /* the zeros that end an archive */
+#define ATTEMPTS_MAX 3
 
 /* ---- progress: on a terminal, a few times a second ---- */
 
@@ -49,12 +51,19 @@ static const char *header(const struct str_map *headers, const char *key)
 	return "";
 }
 
-static char *url_of(const struct cli *c, const char *verb, const char *query)
+static char *url_of(const struct part *p, const char *verb, const char *query)
 {
-	CLEAN_FREE char *name = url_dup(c->args[0]);
-	CLEAN_FREE char *node = url_dup(flag_str(c, "node"));
+	CLEAN_FREE char *name = url_dup(p->volume);
+	CLEAN_FREE char *node = url_dup(p->node);
+	CLEAN_FREE char *folder = url_dup(p->folder);
 
-	return xasprintf("/_mesh/volumes/%s/%s?node=%s&%s", name, verb, node, query);
+	return xasprintf("/_mesh/volumes/%s/%s?node=%s&folder=%s&%s", name, verb, node, folder, query);
+}
+
+static int refuse_old_daemon(const char *flag, struct mesh_err *err)
+{
+	return mesh_fail(err, MESH_E_UNSUPPORTED, "the volume's node runs a meshd that is too old for %s: upgrade it",
+	                 flag);
 }
 
 /* ---- backup ---- */
@@ -126,18 +135,18 @@ static void output_spoil(const struct output *o)
 			return;
 }
 
-/* The end of the archive is written only when the daemon has said that all was well. */
-static int receive(struct cli *c, struct output *o, struct mesh_err *err)
+/* The end of the archive is written only after the last part, when the daemon has said that all was well. */
+static int receive(const struct cli *c, const struct part *p, bool last, struct output *o, struct mesh_err *err)
 {
 	struct buf b = { 0 };
 	int rc = 0;
 
 	for (int more = 1; !rc && more > 0;) {
-		more = http_read(c->http, &b, err);
-		size_t n = !more ? b.len : b.len > TAR_END_BYTES ? b.len - TAR_END_BYTES : 0;
+		more = http_read(p->http, &b, err);
+		size_t n = !more && last ? b.len : b.len > TAR_END_BYTES ? b.len - TAR_END_BYTES : 0;
 		if (more < 0)
 			rc = mesh_wrap(err, more, "the backup of volume %s was broken off%s (the node's log says why)",
-			               c->args[0], flag_bool(c, "no-snapshot") ? ", perhaps after --max-freeze" : "");
+			               p->volume, flag_bool(c, "no-snapshot") ? ", perhaps after --max-freeze" : "");
 		else if ((rc = write_all(o->fd, b.data, n)))
 			(void)mesh_fail(err, rc, "writing %s", o->name);
 		buf_consume(&b, n);
@@ -160,34 +169,102 @@ static void print_saved(const struct cli *c, const struct output *o, const struc
 	fputc('\n', stderr);
 }
 
+static void print_stack_saved(const struct cli *c, const struct output *o, const struct parts *parts, int64_t frozen_ms)
+{
+	char size[32];
+
+	LIST_EACH(parts, const struct part, p)
+		fprintf(stderr, "Volume %s of node %s\n", p->volume, header(&p->headers, "X-Mesh-Node"));
+	format_size((double)o->bytes, 4, size, sizeof(size));
+	fprintf(stderr, "Stack %s saved to %s (%s).", flag_str(c, "stack"), o->name, size);
+	if (frozen_ms)
+		fprintf(stderr, " Its tasks were frozen for %lld ms.", (long long)frozen_ms);
+	fputc('\n', stderr);
+}
+
+/* Each part has a connection of its own. */
+static int begin(struct cli *c, struct part *p, bool steps, struct mesh_err *err)
+{
+	CLEAN_FREE char *query = xasprintf("steps=%d&noSnapshot=%d&maxFreeze=%lld", steps, flag_bool(c, "no-snapshot"),
+	                                   (long long)((flag_int(c, "max-freeze") + NS_PER_SEC - 1) / NS_PER_SEC));
+	CLEAN_FREE char *url = url_of(p, "backup", query);
+	int rc = api_stream(c, &(struct http_request){ .method = "GET", .path = url, .answer = &p->headers }, err);
+
+	p->http = TAKE(c->http);
+	total_bytes += atof(header(&p->headers, "X-Mesh-Bytes"));
+	return !rc && steps && !*header(&p->headers, "X-Mesh-Backup") ? refuse_old_daemon("--stack", err) : rc;
+}
+
+static int step_all(struct cli *c, const struct parts *parts, int64_t *frozen_ms, struct mesh_err *err)
+{
+	LIST_EACH(parts, const struct part, p) {
+		CLEAN_FREE char *id = url_dup(header(&p->headers, "X-Mesh-Backup"));
+		CLEAN_FREE char *url = url_of(p, "backup", "id=");
+		JSON_CLEAN answer = NULL;
+		if (api_post(c, NULL, &answer, err, "%s%s", url, id))
+			return err->code;
+		if (ji(answer, "FrozenTasks") && ji(answer, "FrozenMs") > *frozen_ms)
+			*frozen_ms = ji(answer, "FrozenMs");
+	}
+	return 0;
+}
+
+/* No task is thawed before all are frozen. A task that starts or stops meanwhile spoils the attempt. */
+static int take_together(struct cli *c, struct parts *parts, int64_t *frozen_ms, struct mesh_err *err)
+{
+	for (int attempt = 1;; attempt++) {
+		total_bytes = 0;
+		LIST_EACH(parts, struct part, p)
+			if (begin(c, p, true, err))
+				return err->code;
+		int rc = step_all(c, parts, frozen_ms, err); /* freezes */
+		if (!rc)
+			rc = step_all(c, parts, frozen_ms, err); /* thaws */
+		if (rc != MESH_E_CONFLICT || attempt == ATTEMPTS_MAX)
+			return rc;
+		parts_hang_up(parts);
+	}
+}
+
+static int save(struct cli *c, struct output *o, struct mesh_err *err)
+{
+	const char *stack = flag_str(c, "stack");
+	CLEAN_PARTS struct parts parts = { 0 };
+	int64_t frozen_ms = 0;
+
+	if (!*stack)
+		parts_add(&parts, c->args[0], flag_str(c, "node"), "");
+	else if (parts_of_stack(c, stack, &parts, err))
+		return err->code;
+	if (isatty(2))
+		fprintf(stderr, "Taking a snapshot of %s...", *stack ? stack : c->args[0]);
+	int rc = *stack ? take_together(c, &parts, &frozen_ms, err) : begin(c, parts.v, false, err);
+	for (size_t i = 0; i < parts.n && !rc; i++)
+		rc = receive(c, &parts.v[i], i + 1 == parts.n, o, err);
+	clear_line();
+	if (rc || output_commit(o, err))
+		return err->code;
+	if (*stack)
+		print_stack_saved(c, o, &parts, frozen_ms);
+	else
+		print_saved(c, o, &parts.v->headers);
+	return 0;
+}
+
 static int run_backup(struct cli *c, struct mesh_err *err)
 {
-	CLEAN_FREE char *query = xasprintf("noSnapshot=%d&maxFreeze=%lld", flag_bool(c, "no-snapshot"),
-	                                   (long long)((flag_int(c, "max-freeze") + NS_PER_SEC - 1) / NS_PER_SEC));
-	CLEAN_FREE char *url = url_of(c, "backup", query);
-	struct str_map headers = { 0 };
-	struct http_request req = { .method = "GET", .path = url, .answer = &headers };
+	bool stack = *flag_str(c, "stack");
 	struct output o;
-	int rc = output_open(&o, c->args[1], err);
 
-	if (!rc && isatty(2))
-		fprintf(stderr, "Taking a snapshot of %s...", c->args[0]);
-	if (!rc)
-		rc = api_stream(c, &req, err);
-	total_bytes = atof(header(&headers, "X-Mesh-Bytes"));
-	if (!rc)
-		rc = receive(c, &o, err);
-	if (!rc)
-		rc = output_commit(&o, err);
-	clear_line();
-	if (!rc)
-		print_saved(c, &o, &headers);
-	else if (o.fd >= 0)
+	if (c->nargs != (stack ? 1 : 2))
+		return mesh_fail(err, MESH_E_USAGE, "name a volume and a file, or --stack STACK and a file");
+	if (stack && (*flag_str(c, "node") || flag_bool(c, "no-snapshot")))
+		return mesh_fail(err, MESH_E_USAGE, "--node and --no-snapshot are for one volume, not for --stack");
+	int rc = output_open(&o, c->args[c->nargs - 1], err);
+	if (!rc && (rc = save(c, &o, err)))
 		output_spoil(&o);
 	if (o.fd >= 0)
 		close(o.fd);
-	http_free(TAKE(c->http)); /* it points to headers */
-	smap_clear(&headers);
 	free(o.path);
 	return rc;
 }
@@ -199,22 +276,88 @@ static void on_sent(size_t bytes)
 	show("Sent", bytes);
 }
 
-static void print_restored(const struct cli *c, const json_t *answer, const struct str_map *headers)
+static void print_restored(const struct part *p, const json_t *answer)
 {
+	const struct str_map *headers = &p->headers;
+	const char *top = json_string_value(json_array_get(jo(answer, "Folders"), 0));
 	char size[32];
 
 	format_size((double)ji(answer, "Size"), 4, size, sizeof(size));
-	printf("Volume %s restored on node %s (%s).\n", c->args[0], js(answer, "Node"), size);
+	printf("Volume %s restored on node %s (%s).\n", p->volume, js(answer, "Node"), size);
 	if (*header(headers, "X-Mesh-Warning"))
 		fprintf(stderr, "WARNING: %s\n", header(headers, "X-Mesh-Warning"));
 	if (*header(headers, "X-Mesh-Other-Copy-In-Use"))
 		printf("Its services are bound to another node's copy. To use this one: meshctl volume use %s %s\n",
-		       c->args[0], js(answer, "Node"));
+		       p->volume, js(answer, "Node"));
+	if (top && !*p->folder)
+		fprintf(stderr,
+		        "The archive has a top folder %s, and now the volume has it too. To restore only what is in "
+		        "it: --force --folder %s\n",
+		        top, top);
+}
+
+/* req: its path and where its answer's headers go. in -1: no archive is sent. */
+static int put(struct cli *c, struct http_request req, int in, json_t **answer, struct mesh_err *err)
+{
+	req.method = "PUT";
+	req.type = "application/x-tar";
+	req.body = in < 0 ? "" : NULL;
+	req.body_fd = in < 0 ? 0 : in;
+	req.sent = on_sent;
+	if (flag_bool(c, "all") && in >= 0 && lseek(in, 0, SEEK_SET))
+		return mesh_fail(err, MESH_E_INVALID, "--all reads the archive several times, so it needs a file");
+	int rc = api_call(c, &req, answer, err);
+	clear_line();
+	http_free(TAKE(c->http)); /* it points to the headers */
+	return rc;
+}
+
+/* in -1: only asks whether it could begin. */
+static int restore_part(struct cli *c, struct part *p, int in, struct mesh_err *err)
+{
+	CLEAN_FREE char *query = xasprintf("force=%d&dryRun=%d", flag_bool(c, "force"), in < 0);
+	CLEAN_FREE char *url = url_of(p, "restore", query);
+	JSON_CLEAN answer = NULL;
+
+	smap_clear(&p->headers);
+	if (put(c, (struct http_request){ .path = url, .answer = &p->headers }, in, &answer, err))
+		return err->code;
+	if (*p->folder && !*header(&p->headers, "X-Mesh-Folder"))
+		return refuse_old_daemon("--folder", err);
+	if (in >= 0)
+		print_restored(p, answer);
+	return 0;
+}
+
+static int restore(struct cli *c, int in, struct mesh_err *err)
+{
+	CLEAN_PARTS struct parts parts = { 0 };
+	JSON_CLEAN checked = NULL;
+
+	if (!flag_bool(c, "all"))
+		parts_add(&parts, c->args[0], "", flag_str(c, "folder"));
+	else if (put(c, (struct http_request){ .path = "/_mesh/volumes/archive" }, in, &checked, err) ||
+	         parts_of_folders(jo(checked, "Folders"), &parts, err))
+		return err->code;
+	/* A refusal of the real request would be read only after the whole archive was sent. */
+	LIST_EACH(&parts, struct part, p) {
+		if (!*p->node)
+			str_set(&p->node, flag_str(c, "node"));
+		if (restore_part(c, p, -1, err))
+			return err->code;
+	}
+	for (size_t i = 0; i < parts.n; i++)
+		if (restore_part(c, &parts.v[i], in, err))
+			return i ? mesh_wrap(err, err->code, "only %zu of %zu volumes were restored", i, parts.n)
+			         : err->code;
+	return 0;
 }
 
 static int run_restore(struct cli *c, struct mesh_err *err)
 {
-	const char *path = c->args[1];
+	if (flag_bool(c, "all") ? c->nargs != 1 || *flag_str(c, "folder") : c->nargs != 2)
+		return mesh_fail(err, MESH_E_USAGE, "name a volume and a file, or --all and only a file");
+	const char *path = c->args[c->nargs - 1];
 	/* A descriptor of 0 means "no body" to the client: give it another number. */
 	CLEAN_CLOSE int in = strcmp(path, "-") ? open(path, O_RDONLY | O_CLOEXEC) : fcntl(0, F_DUPFD_CLOEXEC, 3);
 	struct stat st;
@@ -226,27 +369,7 @@ static int run_restore(struct cli *c, struct mesh_err *err)
 		                 strcmp(path, "-") ? path : "the input",
 		                 S_ISDIR(st.st_mode) ? "a directory" : "a terminal");
 	total_bytes = S_ISREG(st.st_mode) ? (double)st.st_size : 0;
-	CLEAN_FREE char *url = url_of(c, "restore", flag_bool(c, "force") ? "force=1" : "force=0");
-	CLEAN_FREE char *dry = xasprintf("%s&dryRun=1", url);
-	JSON_CLEAN answer = NULL;
-	struct str_map headers = { 0 };
-	struct http_request req = { .method = "PUT",
-		                    .path = url,
-		                    .type = "application/x-tar",
-		                    .body_fd = in,
-		                    .sent = on_sent,
-		                    .answer = &headers };
-	/* A refusal of the real request would be read only after the whole archive was sent. */
-	int rc = api_call(c, &(struct http_request){ .method = "PUT", .path = dry, .body = "" }, NULL, err);
-
-	if (!rc)
-		rc = api_call(c, &req, &answer, err);
-	clear_line();
-	if (!rc)
-		print_restored(c, answer, &headers);
-	http_free(TAKE(c->http)); /* it points to headers */
-	smap_clear(&headers);
-	return rc;
+	return restore(c, in, err);
 }
 
 static const struct flag backup_flags[] = {
@@ -254,8 +377,11 @@ static const struct flag backup_flags[] = {
 	{ "no-snapshot", 0, F_BOOL, NULL, NULL,
 	  "Take no room on the node's disk, and keep the tasks frozen until the end" },
 	{ "node", 0, F_STR, "node", NULL, "Node whose copy is saved; without it, the copy in use", "node" },
+	{ "stack", 0, F_STR, "stack", NULL, "Save all volumes of this stack at one moment, each in a folder", "stack" },
 };
 static const struct flag restore_flags[] = {
+	{ "all", 0, F_BOOL, NULL, NULL, "Restore each top folder of the archive into the volume of its name" },
+	{ "folder", 0, F_STR, "path", NULL, "Restore only what is in this folder of the archive" },
 	{ "force", 'f', F_BOOL, NULL, NULL, "Replace the files that the volume has" },
 	{ "node", 0, F_STR, "node", NULL, "Node to restore on; without it, that of the copy in use, or this one",
 	  "node" },
@@ -263,28 +389,31 @@ static const struct flag restore_flags[] = {
 
 const struct command sub_volume_backup = {
 	.name = "backup",
-	.usage = "VOLUME FILE|-",
+	.usage = "[VOLUME] FILE|-",
 	.summary = "Save a volume of any node as a tar archive",
 	.more = "The archive has the files of one moment, as after a power cut. For that, the tasks that write the\n"
 		"volume are frozen briefly. The node needs room for a second copy of the volume meanwhile.",
 	FLAGS(backup_flags),
 	.run = run_backup,
-	.min = 2,
+	.min = 1,
 	.max = 2,
 	.comp = "volume",
-	.example = "  meshctl volume backup shop_db db.tar\n  meshctl volume backup shop_db - | zstd >db.tar.zst",
+	.example = "  meshctl volume backup shop_db db.tar\n  meshctl volume backup shop_db - | zstd >db.tar.zst\n"
+		   "  meshctl volume backup --stack shop shop.tar",
 };
 const struct command sub_volume_restore = {
 	.name = "restore",
-	.usage = "VOLUME FILE|-",
+	.usage = "[VOLUME] FILE|-",
 	.summary = "Fill a volume of any node from a tar archive",
 	.more = "The archive may be compressed. No container may run with the volume. It keeps its old files until "
 		"all\n"
 		"new ones are on the disk. A missing volume is created.",
 	FLAGS(restore_flags),
 	.run = run_restore,
-	.min = 2,
+	.min = 1,
 	.max = 2,
 	.comp = "volume",
-	.example = "  meshctl volume restore --force shop_db db.tar",
+	.example = "  meshctl volume restore --force shop_db db.tar\n  meshctl volume restore --folder data shop_db "
+	           "data.tar\n"
+		   "  meshctl volume restore --all shop.tar",
 };

@@ -54,6 +54,8 @@ static const struct route routes[] = {
 
 	{ "POST", "/_mesh/images/load", api_mesh_image_load, 0 },
 	{ "GET", "/_mesh/volumes/{}/backup", api_volume_backup, R_FRESH },
+	{ "POST", "/_mesh/volumes/{}/backup", api_volume_backup_step, 0 },
+	{ "PUT", "/_mesh/volumes/archive", api_volume_archive_check, R_BODY },
 	{ "PUT", "/_mesh/volumes/{}/restore", api_volume_restore, R_FRESH | R_BODY },
 	{ "POST", "/_mesh/images/prune", api_mesh_image_prune, R_MANAGER },
 

@@ -333,7 +333,8 @@ static int start(struct meshd *m, struct mesh_err *err)
 		copies_discard_leftovers(m->agent);
 		images_set_mirrors(agent_images(m->agent), &o->mirrors);
 		m->share = share_new(&(struct share_env){ m->loop, m->agent, &m->rng, &m->leader, &m->port });
-		m->transfers = transfers_new(&(struct transfers_env){ m->loop, m->agent, &m->leader, &m->port });
+		m->transfers = transfers_new(
+			&(struct transfers_env){ m->loop, m->agent, &m->leader, &m->port, &m->inventory });
 	}
 	if (!rc && m->in_swarm) {
 		port_start(m);

@@ -6,13 +6,15 @@
 import glob
 import io
 import os
+import re
 import signal
 import subprocess
 import tarfile
 from pathlib import Path
 from typing import Any
 
-from meshlab import IMAGE, MESHCTL, Lab, wait_for
+import pytest
+from meshlab import IMAGE, MESHCTL, Lab, UnixHTTP, wait_for
 from trees import describe, fill
 
 # The file "a" is written before "z", so at any moment it is equal to it or one ahead.
@@ -31,8 +33,8 @@ def wait_known(l: Lab, volume: str) -> None:
     wait_for(lambda: volume in l.meshctl(2, "volume", "ls").stdout.split(), 30, "the managers to know the volume")
 
 
-def writer(l: Lab, volume: str) -> Any:
-    task, = l.create("--name", volume, "--constraint", "node.hostname==n3", "--stop-signal", "KILL", "--mount", f"src={volume},dst=/data",
+def writer(l: Lab, volume: str, *flags: str) -> Any:
+    task, = l.create("--name", volume, *flags, "--constraint", "node.hostname==n3", "--stop-signal", "KILL", "--mount", f"src={volume},dst=/data",
                      IMAGE, "sh", "-c", COUNT)
     (data(l, 3, volume) / "m").write_bytes(os.urandom(16 << 20))  # more than all buffers on the way to a client
     wait_for((data(l, 3, volume) / "z").exists, 20, "the task to write")
@@ -164,3 +166,81 @@ def test_a_job_by_the_clock_makes_backups(managers: Lab, tmp_path: Path) -> None
               "/usr/bin/curl -fsS --unix-socket /var/run/docker.sock -o /backups/db.part http://localhost/_mesh/volumes/db/backup\n"
               "mv /backups/db.part /backups/db-$(date +%F).tar")
     check_one_moment(wait_for(lambda: list(tmp_path.glob("db-*.tar")), 60, "the job's backup")[0].read_bytes())
+
+
+def test_an_archive_with_a_top_folder(managers: Lab, tmp_path: Path) -> None:
+    l, rows, file = managers, tmp_path / "rows", str(tmp_path / "rows.tar")
+    rows.mkdir()
+    (rows / "table").write_text("row")
+    l.run(["tar", "-cf", file, str(rows)])
+    said = l.meshctl(2, "volume", "restore", "--node", "n3", "nested", file).stderr
+    assert (data(l, 3, "nested") / rows.relative_to("/") / "table").exists()
+    assert "has no folder" in l.meshctl(2, "volume", "restore", "-f", "--folder", "rows", "nested", file, rc=1).stderr
+    assert l.meshctl(2, "volume", "restore", *said.split(": ")[-1].split(), "nested", file).stderr == ""
+    assert os.listdir(data(l, 3, "nested")) == ["table"]
+
+
+def test_a_stack_on_two_nodes_is_saved_at_one_moment(managers: Lab, tmp_path: Path) -> None:
+    """The two tasks take turns: each writes its next number when it sees the other's, in a directory of the machine."""
+    l, file = managers, tmp_path / "shop.tar"
+    for k, name, other, step in (1, "a", "z", 1), (3, "z", "a", 0):
+        (tmp_path / name).write_text("0\n")
+        l.create("--name", f"shop_{name}", "--label", "com.docker.stack.namespace=shop", "--constraint", f"node.hostname==n{k}", "--stop-signal", "KILL",
+                 "--mount", f"src=shop_{name},dst=/data", "--mount", "src=shop_own,dst=/own", "--mount", f"type=bind,src={tmp_path},dst=/turns", IMAGE, "sh", "-c",
+                 f"echo {name} >/own/name; while usleep 1000; do read i </turns/{other} && for f in /data/n /turns/{name}; do echo $((i+{step})) >$f.new; mv $f.new $f; done; done")
+    wait_for(lambda: int((tmp_path / "z").read_text()) > 3, 30, "the tasks to count")
+    assert "Stack shop saved" in l.meshctl(2, "volume", "backup", "--stack", "shop", str(file)).stderr
+    l.meshctl(2, "volume", "restore", "--folder", "shop_a", "one", str(file))
+    assert "in use by the running" in l.meshctl(2, "volume", "restore", "-f", "--all", str(file), rc=1).stderr
+    l.meshctl(2, "service", "scale", "shop_a=0", "shop_z=0")
+    wait_for(lambda: not l.get(1, "/containers/json") and not l.get(3, "/containers/json"), 30, "the tasks to end")
+    for k in 1, 3:
+        (data(l, k, "shop_own") / "name").unlink()
+    l.meshctl(2, "volume", "restore", "-f", "--all", str(file))
+    a, z, one = (int((data(l, k, name) / "n").read_text()) for k, name in ((1, "shop_a"), (3, "shop_z"), (2, "one")))
+    assert a - z in (0, 1) and a == one
+    assert [(data(l, k, "shop_own") / "name").read_text() for k in (1, 3)] == ["a\n", "z\n"]
+
+
+def test_tasks_stay_frozen_between_the_steps_but_not_without_a_client(managers: Lab) -> None:
+    l = managers
+    task = writer(l, "steps")
+    for max_freeze in 600, 1:
+        client = UnixHTTP(l.sock(2))
+        client.request("GET", f"/_mesh/volumes/steps/backup?steps=1&maxFreeze={max_freeze}")
+        with client.getresponse() as answer:
+            step = "/_mesh/volumes/steps/backup?id=" + answer.headers["X-Mesh-Backup"]
+            assert not frozen(task) and l.raw(2, "POST", step)[1]["FrozenTasks"] == 1
+            if max_freeze == 1:
+                wait_for(lambda: not leftovers(l, 3), 30, "the backup to fail")
+                assert "--max-freeze allows more" in l.raw(2, "POST", step)[1]["message"]
+            else:
+                command = l.spawn(None, MESHCTL, "-H", f"unix://{l.sock(3)}", "exec", task["Status"]["ContainerStatus"]["ContainerID"], "true")
+                l.meshctl(2, "volume", "backup", "steps", "/dev/null")
+                assert frozen(task)
+        client.close()
+        wait_writes(l, "steps")
+        assert l.raw(2, "POST", step)[0] == 404 and command.wait(60) == 0
+
+
+@pytest.mark.long
+def test_the_manuals_scripts_for_restic(managers: Lab, tmp_path: Path) -> None:
+    l = managers
+    page = (Path(__file__).parents[2] / "docs/operations/volume-backups.md").read_text()
+    nightly, restore = (block.replace("/var/tmp", str(tmp_path)).replace("/etc/restic.env", f"{tmp_path}/env")
+                        for block in re.findall("```sh\n(.*?)```", page, re.S))
+    (tmp_path / "env").write_text(f"export RESTIC_REPOSITORY={tmp_path}/repository RESTIC_PASSWORD=test RESTIC_CACHE_DIR={tmp_path}/cache\n"
+                                  f'cd {tmp_path}; meshctl() {{ {os.path.abspath(MESHCTL)} -H unix://{l.sock(2)} "$@"; }}\n')
+    l.run(["sh", "-ec", f". {tmp_path}/env; restic init"])
+    writer(l, "shop_rows", "--label", "com.docker.stack.namespace=shop")
+    saved = (data(l, 3, "shop_rows") / "m").read_bytes()
+    l.run(["sh", "-c", nightly])
+    l.verb("kill", 3)
+    l.run(["sh", "-c", nightly], rc=1)
+    assert len(os.listdir(tmp_path / "repository/snapshots")) == 1
+    l.verb("start", 3)
+    l.wait_nodes()
+    l.meshctl(2, "stack", "rm", "shop")
+    wait_for(lambda: l.meshctl(3, "volume", "rm", "shop_rows", rc=None).returncode == 0, 60, "the volume to be free")
+    l.run(["sh", "-ec", restore])
+    assert (data(l, 2, "shop_rows") / "m").read_bytes() == saved

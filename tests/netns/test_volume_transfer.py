@@ -8,8 +8,9 @@ import os
 import re
 from pathlib import Path
 
+import pytest
 from meshlab import BUILD, Lab, wait_for
-from trees import describe, fill
+from trees import describe, fill, write_at
 
 
 def test_a_broken_pass_goes_on_and_only_the_named_node_may_read(lab: Lab) -> None:
@@ -48,3 +49,28 @@ def test_a_broken_pass_goes_on_and_only_the_named_node_may_read(lab: Lab) -> Non
     assert (target / "tables" / "_data" / "a table").stat().st_nlink == 1 and lab.get(3, "/volumes/tables")["Labels"] == {"kept": "yes"}
     wait_for(lambda: not glob.glob(f"{source}/.*-*") and not glob.glob(f"{target}/.*-*"), 30, "the move's folders to be deleted")
     assert "volume refused" in read_as(3, "tables")
+
+    table = source / "tables" / "_data" / "a table"
+    write_at(target / "tables" / "_data" / "a table", 0, b"a changed row")
+    with open(table, "rb") as old:
+        move = lab.meshctl(1, "volume", "move", "-d", "tables", "n2").stdout.strip()
+        wait_for(lambda: lab.get(1, f"/_mesh/moves/{move}")["State"] == "done", 60, "the move back")
+        assert os.path.samestat(os.fstat(old.fileno()), table.stat()), "the old copy is changed in place"
+    assert sum(map(int, re.findall(f"move={move} .* sent=(\\d+)", lab.log(2)))) == 8192
+    assert describe(target / "tables" / "_data") == describe(source / "tables" / "_data")
+
+
+@pytest.mark.long
+def test_a_volume_leaves_a_full_disk(lab: Lab) -> None:
+    disk = f"{lab.state(2)}/volumes"
+    in_daemon, seen = ["nsenter", "-m", "-t", str(lab.pid(2))], Path(f"/proc/{lab.pid(2)}/root{disk}")
+    lab.run([*in_daemon, "mount", "-t", "tmpfs", "-o", "size=4m", "tmpfs", disk])
+    try:
+        lab.meshctl(2, "volume", "create", "full")
+        with pytest.raises(OSError, match="No space"):
+            (seen / "full/_data/table").write_bytes(os.urandom(5 << 20))
+        lab.meshctl(1, "volume", "move", "full", "n3")
+        assert describe(Path(lab.state(3)) / "volumes/full/_data") == describe(seen / "full/_data")
+    finally:
+        lab.run([*in_daemon, "umount", "-l", disk])
+        lab.meshctl(2, "volume", "rm", "full", rc=None)

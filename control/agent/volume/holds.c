@@ -30,7 +30,7 @@ void volume_holds_drop(struct agent *a, const void *owner)
 const char *volume_held(const struct agent *a, const char *name)
 {
 	for (size_t i = 0; i < a->volume_holds.len; i++)
-		if (streq(a->volume_holds.data[i]->name, name))
+		if (a->volume_holds.data[i]->why && streq(a->volume_holds.data[i]->name, name))
 			return a->volume_holds.data[i]->why;
 	return NULL;
 }

@@ -4,7 +4,7 @@
 
 #include "control/agent/core/agent_state.h"
 
-/* why: "is being moved", a constant. starts: no container starts with the volume. */
+/* why: "is being moved", a constant; NULL: it may still be removed. starts: no container starts with the volume. */
 void volume_hold(struct agent *a, const void *owner, const char *name, const char *why, bool starts);
 /* Afterwards call shim_spawn_waiting, if starts were held. */
 void volume_holds_drop(struct agent *a, const void *owner);

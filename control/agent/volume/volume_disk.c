@@ -225,7 +225,7 @@ int volume_hide(const char *dir, const char *name, struct mesh_err *err)
 	static atomic_uint hidden;
 	CLEAN_FREE char *from = xasprintf("%s/%s", dir, name);
 	CLEAN_FREE char *to = xasprintf("%s/.gone-%lld-%u-%.100s", dir, (long long)clock_wall_ns(),
-	                                atomic_fetch_add(&hidden, 1), name);
+	                                atomic_fetch_add(&hidden, 1), strrchr(from, '/') + 1);
 	return rename(from, to) ? mesh_fail(err, -errno, "cannot remove the volume '%s'", from) : 0;
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  copies of volumes: both ends of a move, backups, and restores. The program mesh-volume (../helpers/program.h)
+ * Role:  copies of volumes: both ends of a move or a standby, backups, and restores. The program mesh-volume (../helpers/program.h)
  *        handles the files.
  * Disk:  all work is done in folders of volumes/ whose names begin with a dot, which no volume's name does. A copy becomes
  *        a volume by one rename, when it is whole and on disk.
@@ -25,6 +25,7 @@ struct volume_job_ops {
 	void (*on_progress)(void *arg, const struct volume_progress *p);
 	/* Last. MESH_E_OUT_OF_SEQUENCE: files changed that had to keep still. MESH_E_EXHAUSTED: the disk is full. */
 	void (*on_end)(void *arg, int code, const struct mesh_err *err);
+	bool no_input; /* it waits only for files, so it fails if it stalls */
 };
 /* Queues input; n = 0 ends it. */
 void volume_job_write(struct volume_job *j, const void *p, size_t n);
@@ -54,11 +55,39 @@ struct volume_install *agent_move_install(struct agent *a, const char *id, const
 /* Replaces no volume any more, unless it has begun to. Unlike after other cancels, cb is still called. */
 void volume_install_cancel(struct volume_install *in);
 
+/* ---- standbys (standby_uv.c) ---- */
+
+/* Deletes the work folders of all standbys but those of these orders. */
+void agent_standbys_follow(struct agent *a, const struct wire_moves *orders);
+
+/* The source's snapshot of all volumes of an order. Its files stay on the disk for the next one. */
+struct standby_snapshot;
+int standby_snapshot_take(struct agent *a, const struct wire_move *o, agent_done_fn cb, void *arg,
+                          struct standby_snapshot **out, struct mesh_err *err) MESH_MUST_CHECK;
+/* When the tasks were frozen; 0: it is not whole. */
+int64_t standby_snapshot_time(const struct standby_snapshot *s);
+/* Has the order still the same volumes? */
+bool standby_snapshot_is_for(const struct standby_snapshot *s, const struct wire_move *o);
+/* Starts the sending end for one of its volumes. The caller clears meta. */
+int standby_snapshot_send(const struct standby_snapshot *s, const char *name, const struct volume_job_ops *ops,
+                          void *arg, struct agent_volume *meta, struct volume_job **out,
+                          struct mesh_err *err) MESH_MUST_CHECK;
+/* Also cancels it. s may be NULL. */
+void standby_snapshot_free(struct standby_snapshot *s);
+
+/* As for a move. The standbys that are replaced become the spare trees, which the next pass changes. */
+int agent_standby_receive(struct agent *a, const char *id, const struct agent_volume *meta,
+                          const struct volume_job_ops *ops, void *arg, struct volume_job **out,
+                          struct mesh_err *err) MESH_MUST_CHECK;
+struct volume_install *agent_standby_install(struct agent *a, const char *id, const struct agent_volume *metas,
+                                             size_t n, agent_done_fn cb, void *arg);
+
 /* ---- backup (backup_uv.c) ---- */
 
 struct volume_backup;
 struct volume_backup_spec {
 	const char *name;
+	const char *top;  /* the archive has all files in this folder; may be NULL */
 	bool direct;      /* no snapshot: tasks stay frozen while the archive is written */
 	int freeze_max_s; /* then they are thawed, and the backup fails */
 };
@@ -71,26 +100,43 @@ struct volume_backup_ops {
 	bool (*on_begin)(void *arg, const struct volume_backup_facts *f); /* before the data; false: nobody wants it */
 	bool (*on_data)(void *arg, const uint8_t *p, size_t n);           /* false: wait for volume_backup_resume */
 	void (*on_end)(void *arg, int code, const struct mesh_err *err);
+	/*
+	 * With it, a backup with a snapshot goes in steps, so that the freezes of several can overlap. It is called when the
+	 * backup is ready to freeze, when the tasks are frozen, and when they are thawed. After the first two calls, the backup
+	 * waits for volume_backup_proceed. It may cancel the backup in the first.
+	 */
+	void (*on_step)(void *arg, const struct volume_backup_facts *f);
 };
 int agent_volume_backup(struct agent *a, const struct volume_backup_spec *spec, const struct volume_backup_ops *ops,
                         void *arg, struct volume_backup **out, struct mesh_err *err) MESH_MUST_CHECK;
+/* It may call back before it returns. */
+void volume_backup_proceed(struct volume_backup *b);
 void volume_backup_resume(struct volume_backup *b);
 void volume_backup_cancel(struct volume_backup *b);
 
 /* ---- restore (restore_uv.c) ---- */
 
 struct volume_restore;
+struct volume_restore_spec {
+	const char *name;   /* NULL: the archive is only checked */
+	const char *folder; /* of the archive; NULL: all of it */
+	bool replace;       /* also if the volume has files */
+};
+struct volume_restore_facts {
+	uint64_t bytes;
+	struct str_list folders; /* the archive's top folders, if all its entries are in these */
+};
 struct volume_restore_ops {
 	void (*on_room)(void *arg); /* after volume_restore_write returned false */
-	void (*on_end)(void *arg, int code, uint64_t bytes, const struct mesh_err *err);
+	void (*on_end)(void *arg, int code, const struct volume_restore_facts *f, const struct mesh_err *err);
 };
-/* Creates the volume if it is missing. replace: also if it has files. */
-int agent_volume_restore(struct agent *a, const char *name, bool replace, const struct volume_restore_ops *ops,
+/* Creates the volume if it is missing. */
+int agent_volume_restore(struct agent *a, const struct volume_restore_spec *spec, const struct volume_restore_ops *ops,
                          void *arg, struct volume_restore **out, struct mesh_err *err) MESH_MUST_CHECK;
 /* The archive; n = 0 ends it. It always takes all bytes; false: wait for on_room. */
 bool volume_restore_write(struct volume_restore *r, const void *p, size_t n);
 /* Only before the end of the archive. */
 void volume_restore_cancel(struct volume_restore *r);
 
-/* Deletes what backups and restores of an earlier daemon have left. */
+/* Deletes what backups and restores of an earlier daemon have left, and completes its exchanges of standbys. */
 void copies_discard_leftovers(struct agent *a);

@@ -18,15 +18,23 @@ void volume_job_dismiss(struct volume_job *j, const char *last);
 
 #define STAGING_BACKUP ".backup-"
 #define STAGING_RESTORE ".restore-"
+#define STAGING_STANDBY ".standby-"
 
 /* Creates a folder of volumes/ that only root may enter; a NULL id gets a new one. The caller frees the path. */
 char *staging_make(struct agent *a, const char *prefix, const char *id, struct mesh_err *err);
-/* Deletes such a folder in the background. path may be NULL. */
+/* MESH_E_INVALID unless the id and the volume of an order are safe in a path. */
+int staging_check_names(const char *id, const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+/* Deletes such a folder, or one in it, in the background. path may be NULL. */
 void staging_discard(struct agent *a, const char *path);
 /* Discards all folders with this prefix, but those whose id is in keep. */
 void staging_discard_all(struct agent *a, const char *prefix, const struct str_list *keep);
 /* The files that a copy may replace. */
-enum replace { REPLACE_NONE, REPLACE_LEFT_BY_MOVE, REPLACE_ALL };
+enum replace {
+	REPLACE_NONE,
+	REPLACE_LEFT_BY_MOVE,
+	REPLACE_STANDBY, /* the same files, but they stay in the folder of the copy */
+	REPLACE_ALL
+};
 /*
  * MESH_E_CONFLICT unless the copy may replace the volume of its name: no container runs with that, its files are in its own
  * directory, and replace covers them. A missing volume may be replaced.
@@ -36,18 +44,31 @@ int staging_may_install(struct agent *a, const struct agent_volume *copy, enum r
 /* Makes each FOLDER/NAME, whose files are on disk, the volume NAME. The volume that it replaces is discarded with folder. */
 struct volume_install *staging_install(struct agent *a, const char *folder, const struct agent_volume *metas, size_t n,
                                        enum replace replace, agent_done_fn cb, void *arg);
+/* Call it before a spare tree changes: no later daemon completes an install of this folder that has failed. */
+int staging_forget_renames(const char *folder, struct mesh_err *err) MESH_MUST_CHECK;
+
+/* ---- move_uv.c ---- */
+
+/* Describes a volume that the order lets this node send, if the disk has the copy that it names. The caller clears meta. */
+int move_source_get(struct agent *a, const struct wire_move *o, const char *name, struct agent_volume *meta,
+                    struct mesh_err *err) MESH_MUST_CHECK;
 
 /* ---- freeze_uv.c ---- */
 
 struct freeze;
+struct freeze_spec {
+	const struct str_list *volumes;
+	int max_s;
+	const char *advice; /* a constant: what to do if that was too short */
+};
 /*
- * Freezes the running tasks that may write the volume, and holds back those that would start with it. cb is called when
+ * Freezes the running tasks that may write the volumes, and holds back those that would start with one. cb is called when
  * they are frozen or cannot be, and again with MESH_E_TIMEOUT if they were thawed after max_s. Starts are held
  * no longer than that.
  */
-struct freeze *freeze_start(struct agent *a, const char *volume, int max_s, agent_done_fn cb, void *arg);
+struct freeze *freeze_start(struct agent *a, const struct freeze_spec *spec, agent_done_fn cb, void *arg);
 unsigned freeze_count(const struct freeze *f);
-/* Has nobody thawed a task, for example to stop it? */
-bool freeze_intact(const struct freeze *f);
+/* MESH_E_OUT_OF_SEQUENCE if somebody has thawed a task, for example to stop it. */
+int freeze_check(const struct freeze *f, struct mesh_err *err) MESH_MUST_CHECK;
 /* Thaws the tasks and frees f, which may be NULL. No callback follows. */
 void freeze_end(struct freeze *f);

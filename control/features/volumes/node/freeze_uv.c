@@ -21,6 +21,7 @@ struct freeze {
 	struct str_list tasks, cgroups;
 	struct volume_job *guard;
 	int max_s;
+	const char *advice;
 	agent_done_fn cb; /* NULL: freeze_end was called while the thread worked */
 	void *arg;
 	bool working;
@@ -76,9 +77,8 @@ static void on_guard_end(void *arg, int code, const struct mesh_err *err)
 		shim_spawn_waiting(agent_of(&f->w));
 		return;
 	}
-	struct mesh_err late =
-		MESH_ERR(MESH_E_TIMEOUT,
-	                 "its tasks were thawed after %d s, before all was read: --max-freeze allows more", f->max_s);
+	struct mesh_err late = MESH_ERR(MESH_E_TIMEOUT, "its tasks were thawed after %d s, before all was read: %s",
+	                                f->max_s, f->advice);
 	if (code == MESH_E_TIMEOUT || !code)
 		err = &late;
 	if (!f->working && f->cb)
@@ -103,14 +103,23 @@ static int start_guard(struct agent *a, struct freeze *f)
 	return volume_job_start(a, argv, &ops, f, &f->guard, &f->err);
 }
 
-struct freeze *freeze_start(struct agent *a, const char *volume, int max_s, agent_done_fn cb, void *arg)
+static bool writes_any(const struct atask *t, const struct str_list *volumes)
+{
+	for (size_t i = 0; i < volumes->n; i++)
+		if (volume_written_by(t, volumes->v[i]))
+			return true;
+	return false;
+}
+
+struct freeze *freeze_start(struct agent *a, const struct freeze_spec *spec, agent_done_fn cb, void *arg)
 {
 	struct freeze *f = XNEW(struct freeze);
-	*f = (struct freeze){ .max_s = max_s, .cb = cb, .arg = arg, .working = true };
-	volume_hold(a, f, volume, "is being backed up", true);
+	*f = (struct freeze){ .max_s = spec->max_s, .advice = spec->advice, .cb = cb, .arg = arg, .working = true };
+	for (size_t i = 0; i < spec->volumes->n; i++)
+		volume_hold(a, f, spec->volumes->v[i], NULL, true);
 	MAP_FOREACH(&a->tasks, e) {
 		struct atask *t = e->value;
-		if (!tk_running(&t->sm) || t->paused || !volume_written_by(t, volume))
+		if (!tk_running(&t->sm) || t->paused || !writes_any(t, spec->volumes))
 			continue;
 		atask_freeze_begin(t);
 		strs_add(&f->tasks, e->key);
@@ -126,12 +135,12 @@ unsigned freeze_count(const struct freeze *f)
 	return (unsigned)f->tasks.n;
 }
 
-bool freeze_intact(const struct freeze *f)
+int freeze_check(const struct freeze *f, struct mesh_err *err)
 {
 	for (size_t i = 0; i < f->cgroups.n; i++)
 		if (!cgroup_frozen(&agent_of(&f->w)->cg, f->cgroups.v[i]))
-			return false;
-	return true;
+			return mesh_fail(err, MESH_E_OUT_OF_SEQUENCE, "a task has run while the files were read");
+	return 0;
 }
 
 void freeze_end(struct freeze *f)

@@ -117,11 +117,10 @@ int volume_job_start(struct agent *a, const char *const *args, const struct volu
 	memcpy(argv + 1, args, n * sizeof(*argv));
 	CLEAN_FREE struct volume_job *j = XNEW(struct volume_job);
 	*j = (struct volume_job){ .a = a, .ops = ops, .arg = arg };
-	bool backup = streq(*args, "snapshot") || streq(*args, "pack");
 	const struct child_spec spec = {
-		{ a->shim, argv },  .owner = a,         .input = !backup,
+		{ a->shim, argv },  .owner = a,         .input = !ops->no_input,
 		.on_out = on_out,   .on_line = on_line, .on_written = on_written,
-		.on_done = on_done, .arg = j,           .stall_ms = backup ? CHILD_STALL_MS : 0
+		.on_done = on_done, .arg = j,           .stall_ms = ops->no_input ? CHILD_STALL_MS : 0
 	};
 	int rc = child_start(a->loop, &spec, &j->child);
 	if (rc)

@@ -21,6 +21,7 @@ struct volume_restore {
 	bool full;
 	size_t queued;
 	uint64_t bytes;
+	struct buf folders; /* the program's output */
 };
 
 void volume_restore_cancel(struct volume_restore *r)
@@ -30,6 +31,7 @@ void volume_restore_cancel(struct volume_restore *r)
 	volume_holds_drop(r->a, r);
 	staging_discard(r->a, r->folder);
 	sch_clear(&agent_volume_schema, &r->meta);
+	buf_fini(&r->folders);
 	free(r->folder);
 	free(r);
 }
@@ -38,11 +40,16 @@ static void end(void *arg, int code, const struct mesh_err *err)
 {
 	struct volume_restore *r = arg;
 	struct mesh_err why = *err;
-	if (code)
+	struct volume_restore_facts facts = { .bytes = r->bytes };
+	const char *folders = buf_str(&r->folders);
+	for (size_t at = 0; at < r->folders.len; at += strlen(folders + at) + 1)
+		strs_add(&facts.folders, folders + at);
+	if (r->meta.name && code)
 		(void)mesh_wrap(&why, code, "restore of volume %s", r->meta.name);
-	else
+	else if (r->meta.name)
 		log_info("a volume was restored volume=%s bytes=%llu", r->meta.name, (unsigned long long)r->bytes);
-	r->ops->on_end(r->arg, code, r->bytes, &why);
+	r->ops->on_end(r->arg, code, &facts, &why);
+	strs_clear(&facts.folders);
 	volume_restore_cancel(r);
 }
 
@@ -59,12 +66,18 @@ static void on_unpacked(void *arg, int code, const struct mesh_err *err)
 	struct mesh_err why = *err;
 	r->job = NULL;
 	volume_holds_drop(r->a, r);
-	if (code || (code = check_free(r->a, r->meta.name, &why))) {
+	if (code || !r->meta.name || (code = check_free(r->a, r->meta.name, &why))) {
 		end(r, code, &why);
 		return;
 	}
 	volume_hold(r->a, r, r->meta.name, "is being restored", false);
 	(void)staging_install(r->a, r->folder, &r->meta, 1, r->replace, end, r);
+}
+
+static bool on_folders(void *arg, const uint8_t *p, size_t n)
+{
+	buf_put(&((struct volume_restore *)arg)->folders, p, n);
+	return true;
 }
 
 static void on_progress(void *arg, const struct volume_progress *p)
@@ -103,35 +116,42 @@ static int make_top(const char *work, const char *old, struct mesh_err *err)
 	return rc;
 }
 
-static int start(struct volume_restore *r, struct mesh_err *err)
+static const struct volume_job_ops job_ops = { on_folders, on_written, on_progress, .on_end = on_unpacked };
+
+static int start(struct volume_restore *r, const struct volume_restore_spec *spec, struct mesh_err *err)
 {
-	static const struct volume_job_ops ops = { NULL, on_written, on_progress, on_unpacked };
+	if (!spec->name)
+		return volume_job_start(r->a, (const char *[]){ "list", NULL }, &job_ops, r, &r->job, err);
+	if (!volume_name_ok(spec->name))
+		return mesh_fail(err, MESH_E_INVALID, "\"%.64s\" is not the name of a volume", spec->name);
+	if (volume_read(r->a->volumes_dir, spec->name, &r->meta))
+		r->meta = (struct agent_volume){ .name = xstrdup(spec->name),
+			                         .driver = xstrdup("local"),
+			                         .created_at = clock_wall_ns() };
+	if (check_free(r->a, spec->name, err) || staging_may_install(r->a, &r->meta, r->replace, err))
+		return err->code;
 	r->folder = staging_make(r->a, STAGING_RESTORE, NULL, err);
 	if (!r->folder)
 		return err->code;
 	CLEAN_FREE char *work = xasprintf("%s/%s", r->folder, r->meta.name);
-	int rc = make_top(work, r->meta.mountpoint, err);
-	return rc ? rc : volume_job_start(r->a, (const char *[]){ "unpack", work, NULL }, &ops, r, &r->job, err);
+	if (make_top(work, r->meta.mountpoint, err))
+		return err->code;
+	volume_hold(r->a, r, spec->name, "is being restored", false);
+	return volume_job_start(r->a, (const char *[]){ "unpack", work, spec->folder, NULL }, &job_ops, r, &r->job,
+	                        err);
 }
 
-int agent_volume_restore(struct agent *a, const char *name, bool replace, const struct volume_restore_ops *ops,
+int agent_volume_restore(struct agent *a, const struct volume_restore_spec *spec, const struct volume_restore_ops *ops,
                          void *arg, struct volume_restore **out, struct mesh_err *err)
 {
-	if (!volume_name_ok(name))
-		return mesh_fail(err, MESH_E_INVALID, "\"%.64s\" is not the name of a volume", name);
-	if (check_free(a, name, err))
-		return err->code;
 	struct volume_restore *r = XNEW(struct volume_restore);
-	*r = (struct volume_restore){ .a = a, .ops = ops, .arg = arg, .replace = replace ? REPLACE_ALL : REPLACE_NONE };
-	if (volume_read(a->volumes_dir, name, &r->meta))
-		r->meta = (struct agent_volume){ .name = xstrdup(name),
-			                         .driver = xstrdup("local"),
-			                         .created_at = clock_wall_ns() };
-	if (staging_may_install(a, &r->meta, r->replace, err) || start(r, err)) {
+	*r = (struct volume_restore){
+		.a = a, .ops = ops, .arg = arg, .replace = spec->replace ? REPLACE_ALL : REPLACE_NONE
+	};
+	if (start(r, spec, err)) {
 		volume_restore_cancel(r);
 		return err->code;
 	}
-	volume_hold(a, r, name, "is being restored", false);
 	*out = r;
 	return 0;
 }

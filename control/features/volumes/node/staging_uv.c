@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/io.h"
 #include "base/log.h"
 #include "control/agent/core/work.h"
 #include "control/agent/volume/holds.h"
@@ -16,6 +17,16 @@
 #include "control/agent/volume/volume_options.h"
 #include "control/features/volumes/node/copy_int.h"
 #include "base/fs.h"
+
+/* In the folder of a standby: "INODE NAME" of each copy that is whole and on disk, until the next pass. */
+#define RENAMES "_renames"
+
+int staging_check_names(const char *id, const char *name, struct mesh_err *err)
+{
+	if (volume_name_ok(id) && volume_name_ok(name))
+		return 0;
+	return mesh_fail(err, MESH_E_INVALID, "\"%.64s\" is not the name of a volume", name ? name : "");
+}
 
 char *staging_make(struct agent *a, const char *prefix, const char *id, struct mesh_err *err)
 {
@@ -30,7 +41,7 @@ void staging_discard(struct agent *a, const char *path)
 	struct mesh_err err = { 0 };
 	if (!path)
 		return;
-	int rc = volume_hide(a->volumes_dir, strrchr(path, '/') + 1, &err);
+	int rc = volume_hide(a->volumes_dir, path + strlen(a->volumes_dir) + 1, &err);
 	if (!rc)
 		volumes_sweep_soon(a);
 	else if (rc != -ENOENT)
@@ -47,6 +58,11 @@ void staging_discard_all(struct agent *a, const char *prefix, const struct str_l
 		CLEAN_FREE char *path = xasprintf("%s/%s", a->volumes_dir, e->d_name);
 		staging_discard(a, path);
 	}
+}
+
+static bool is_from_another_node(enum replace replace)
+{
+	return replace == REPLACE_LEFT_BY_MOVE || replace == REPLACE_STANDBY;
 }
 
 static int check_left_by_move(const struct agent *a, const struct agent_volume *copy, bool empty, struct mesh_err *err)
@@ -68,16 +84,19 @@ int staging_may_install(struct agent *a, const struct agent_volume *copy, enum r
 	if (t)
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "volume %s is in use by the running container %s: stop that first", name, t->name);
+	if (replace == REPLACE_STANDBY && volume_held(a, name))
+		return mesh_fail(err, MESH_E_CONFLICT, "volume %s %s", name, volume_held(a, name));
 	if (volume_read(a->volumes_dir, name, &v))
-		return replace == REPLACE_LEFT_BY_MOVE ? check_left_by_move(a, copy, false, err) : 0;
+		return is_from_another_node(replace) ? check_left_by_move(a, copy, false, err) : 0;
 	if (volume_kind_of(&v.options) != VOLUME_PLAIN)
 		rc = mesh_fail(err, MESH_E_CONFLICT,
 		               "volume %s has driver options: its files are in %s, which is not replaced", name,
 		               smap_get(&v.options, "device"));
 	else if (volume_remote(a, v.mountpoint))
-		rc = mesh_fail(err, MESH_E_CONFLICT, "volume %s has a share mounted in it, which is not replaced",
+		rc = mesh_fail(err, MESH_E_CONFLICT,
+		               "volume %s has files on a share (by a mount or a symbolic link), which is not replaced",
 		               name);
-	else if (replace == REPLACE_LEFT_BY_MOVE)
+	else if (is_from_another_node(replace))
 		rc = check_left_by_move(a, copy, volume_empty(v.mountpoint), err);
 	else if (replace == REPLACE_NONE && !volume_empty(v.mountpoint))
 		rc = mesh_fail(err, MESH_E_CONFLICT,
@@ -96,6 +115,7 @@ struct volume_install {
 	enum replace replace;
 	struct str_list locked;
 	bool cancelled;
+	bool creates; /* users are told of new volumes, which a refreshed standby is not */
 	agent_done_fn cb;
 	void *arg;
 	int rc;
@@ -126,6 +146,29 @@ static void take_identity(const char *dir, struct agent_volume *v)
 	v->taken_at = 0;
 }
 
+static unsigned long long inode_of(const char *folder, const char *name)
+{
+	CLEAN_FREE char *path = xasprintf("%s/%s", folder, name);
+	struct stat st;
+	return lstat(path, &st) ? 0 : st.st_ino;
+}
+
+static int note_renames(struct volume_install *in)
+{
+	CLEAN_FREE char *path = xasprintf("%s/" RENAMES, in->folder);
+	CLEAN_BUF struct buf b = { 0 };
+	LIST_EACH(&in->volumes.make, const struct agent_volume, v)
+		buf_printf(&b, "%llu %s\n", inode_of(in->folder, v->name), v->name);
+	return fs_write(path, b.data, b.len, 0600, FS_SYNC, &in->err);
+}
+
+/* mesh-volume syncs the folder before it changes a tree. */
+int staging_forget_renames(const char *folder, struct mesh_err *err)
+{
+	CLEAN_FREE char *path = xasprintf("%s/" RENAMES, folder);
+	return unlink(path) && errno != ENOENT ? mesh_fail(err, -errno, "cannot remove '%s'", path) : 0;
+}
+
 static void prepare_run(struct work *w)
 {
 	struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
@@ -134,13 +177,16 @@ static void prepare_run(struct work *w)
 		CLEAN_FREE char *data = xasprintf("%s/%s/" VOLUME_TREE, dir, v->name);
 		strs_add(&in->locked, v->name);
 		strs_add(&in->locked, data);
+		in->creates |= in->replace != REPLACE_STANDBY || !inode_of(dir, v->name);
 	}
 	volume_lock(in->locked.v, in->locked.n);
 	for (size_t i = 0; i < in->volumes.make.n && !in->rc; i++) {
-		if (in->replace != REPLACE_LEFT_BY_MOVE)
+		if (!is_from_another_node(in->replace))
 			take_identity(dir, &in->volumes.make.v[i]);
 		in->rc = prepare_one(in->folder, &in->volumes.make.v[i], &in->err);
 	}
+	if (!in->rc && in->replace == REPLACE_STANDBY && in->volumes.make.n > 1)
+		in->rc = note_renames(in);
 }
 
 static int rename_one(struct agent *a, const char *folder, const char *name, struct mesh_err *err)
@@ -175,10 +221,10 @@ static void install_end(struct work *w, int status)
 	CLEAN_FREE struct volume_install *in = CONTAINER_OF(w, struct volume_install, w);
 	if (status)
 		in->rc = work_fail(&in->err, status, "syncing the volumes");
-	if (!in->rc) {
+	if (!in->rc && in->replace != REPLACE_STANDBY)
 		staging_discard(agent_of(w), in->folder);
+	if (!in->rc && in->creates)
 		volumes_made(agent_of(w), &in->volumes);
-	}
 	in->cb(in->arg, in->rc, &in->err);
 	volume_needs_clear(&in->volumes);
 	free(in->folder);
@@ -223,8 +269,51 @@ void volume_install_cancel(struct volume_install *in)
 	in->cancelled = true;
 }
 
+/* ---- after a crash ---- */
+
+static int install_late(struct agent *a, const char *folder, const char *name, struct mesh_err *err)
+{
+	SCH_LOCAL(agent_volume, v);
+	if (volume_read(folder, name, &v))
+		return mesh_fail(err, MESH_E_CORRUPT, "its description in %s cannot be read", folder);
+	if (staging_may_install(a, &v, REPLACE_STANDBY, err) || rename_one(a, folder, name, err) ||
+	    fs_sync_dir(a->volumes_dir, err))
+		return err->code;
+	return volume_remember(a->volumes_dir, &v, err);
+}
+
+/* If one standby of an order was renamed, the others follow, so that all are of one moment. */
+static void roll_forward(struct agent *a, const char *folder)
+{
+	CLEAN_FREE char *path = xasprintf("%s/" RENAMES, folder);
+	CLEAN_FILE FILE *f = fopen(path, "re");
+	CLEAN_STRS struct str_list left = { 0 };
+	struct mesh_err err = { 0 };
+	bool begun = false;
+	char name[256];
+	for (unsigned long long inode; f && fscanf(f, "%llu %255s", &inode, name) == 2 && volume_name_ok(name);) {
+		if (inode_of(folder, name) == inode)
+			strs_add(&left, name);
+		else
+			begun = true;
+	}
+	for (size_t i = 0; begun && i < left.n; i++) {
+		volume_lock(&left.v[i], 1);
+		if (install_late(a, folder, left.v[i], &err))
+			log_warn("a standby is older than the others of its tasks volume=%s reason=\"%s\"", left.v[i],
+			         err.msg);
+		volume_unlock(&left.v[i], 1);
+	}
+}
+
 void copies_discard_leftovers(struct agent *a)
 {
+	CLEAN_DIR DIR *d = opendir(a->volumes_dir);
+	for (const struct dirent *e; d && (e = readdir(d));) {
+		CLEAN_FREE char *folder = xasprintf("%s/%s", a->volumes_dir, e->d_name);
+		if (starts_with(e->d_name, STAGING_STANDBY))
+			roll_forward(a, folder);
+	}
 	staging_discard_all(a, STAGING_BACKUP, NULL);
 	staging_discard_all(a, STAGING_RESTORE, NULL);
 }

@@ -1,18 +1,25 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Runs one pass of a move: fetches its volumes one after the other, and after the last pass makes them volumes. */
+/*
+ * Runs one pass of a move: fetches its volumes one after the other, and after the last pass makes them volumes. For a
+ * standby it repeats such a last pass by a timer.
+ */
+#include <sys/param.h>
+
+#include "base/clock.h"
 #include "base/log.h"
 #include "control/features/volumes/transfer/transfer_int.h"
 
 #define AGAIN_MS 50      /* doubled up to a tick; the sender may get its order later than this node */
 #define CALLING_MS 10000 /* for a connection that the sender accepts */
 #define DIAL_MS 60000    /* the limits of the connection and of the link come first */
+#define RETRY_MS 1000ull /* after a failed pass of a standby; doubled up to its interval */
 
 enum state {
 	WAITING, /* for the pass before it to end */
 	CALLING,
 	COPYING,
 	INSTALLING,
-	OVER, /* its report is final */
+	OVER, /* its report is final, or a standby waits for its next pass */
 };
 
 struct receiver {
@@ -28,12 +35,15 @@ struct receiver {
 	struct volume_progress before, now;  /* of the earlier volumes, and of that one */
 	struct volume_install *install;
 	uint64_t calling_since, again_ms;
+	uint64_t began, ended; /* the pass, by uv_now */
+	unsigned failures;     /* in a row */
 	char *error;
 	uv_timer_t tick, again;
 	int handles;
 };
 
 static void call(struct receiver *r);
+static void on_due(uv_timer_t *timer);
 
 static void report(const struct receiver *r)
 {
@@ -44,7 +54,7 @@ static void report(const struct receiver *r)
 		                .sent_bytes = r->before.sent_bytes + r->now.sent_bytes,
 		                .error = r->error };
 	mesh_id_set(m.id, r->order.id);
-	if (!r->dropped)
+	if (!r->dropped && (!r->order.every_ns || r->state == OVER))
 		(void)rpc_leader_send(r->t->env.leader, WIRE_MOVED, &m); /* the next leader is told anew */
 }
 
@@ -86,30 +96,55 @@ static void stop(struct receiver *r)
 	rpc_dial_cancel(TAKE(r->dial));
 }
 
+static void schedule(struct receiver *r)
+{
+	if (!r->order.every_ns || r->state != OVER)
+		return;
+	uint64_t now = uv_now(r->t->env.loop), every = (uint64_t)r->order.every_ns / NS_PER_MS;
+	uint64_t due = r->failures ? r->ended + MIN(every, RETRY_MS << MIN(r->failures - 1, 20)) : r->began + every;
+	uv_timer_start(&r->again, on_due, due > now ? due - now : 0, 0);
+}
+
+static void end_pass(struct receiver *r)
+{
+	r->ended = uv_now(r->t->env.loop);
+	r->failures = r->error ? r->failures + 1 : 0;
+	stop(r);
+	report(r);
+	schedule(r);
+}
+
 /* node: where it has happened. */
 static void fail(struct receiver *r, const node_id *node, const char *why)
 {
 	const char *name = rpc_port_name(r->t->env.port, node->s);
 	r->error = r->at < r->order.volumes.n ? xasprintf("volume %s on %s: %s", r->order.volumes.v[r->at], name, why)
 	                                      : xasprintf("%s: %s", name, why);
-	log_warn("a pass of a move has failed move=%s pass=%u reason=\"%s\"", r->order.id, r->order.pass, r->error);
-	stop(r);
-	report(r);
+	if (r->order.every_ns)
+		log_warn("a standby was not refreshed reason=\"%s\"", r->error);
+	else
+		log_warn("a pass of a move has failed move=%s pass=%u reason=\"%s\"", r->order.id, r->order.pass,
+		         r->error);
+	end_pass(r);
 }
 
 static void succeed(struct receiver *r)
 {
-	log_info("volumes came from another node move=%s pass=%u last=%d bytes=%llu sent=%llu", r->order.id,
-	         r->order.pass, r->order.last, (unsigned long long)r->before.total_bytes,
-	         (unsigned long long)r->before.sent_bytes);
-	stop(r);
-	report(r);
+	if (r->order.every_ns)
+		log_info("a standby was refreshed volume=%s bytes=%llu sent=%llu", r->order.volumes.v[0],
+		         (unsigned long long)r->before.total_bytes, (unsigned long long)r->before.sent_bytes);
+	else
+		log_info("volumes came from another node move=%s pass=%u last=%d bytes=%llu sent=%llu", r->order.id,
+		         r->order.pass, r->order.last, (unsigned long long)r->before.total_bytes,
+		         (unsigned long long)r->before.sent_bytes);
+	end_pass(r);
 }
 
 static void on_installed(void *arg, int code, const struct mesh_err *err)
 {
 	struct receiver *r = arg;
 	r->install = NULL;
+	inventory_hurry(*r->t->env.inventory);
 	if (r->dropped) {
 		maybe_free(r);
 	} else if (code) {
@@ -129,6 +164,10 @@ static void next_volume(struct receiver *r)
 		r->calling_since = uv_now(r->t->env.loop);
 		r->again_ms = AGAIN_MS;
 		call(r);
+	} else if (r->order.every_ns) {
+		r->state = INSTALLING;
+		r->install =
+			agent_standby_install(r->t->env.agent, r->order.id, r->metas.v, r->metas.n, on_installed, r);
 	} else if (r->order.last) {
 		r->state = INSTALLING;
 		r->install = agent_move_install(r->t->env.agent, r->order.id, r->metas.v, r->metas.n, on_installed, r);
@@ -178,7 +217,7 @@ static void on_job_end(void *arg, int code, const struct mesh_err *err)
 /* Only labels and the time are taken over: options from another node could make this one mount anything. */
 static void take_meta(struct receiver *r, const uint8_t *p, size_t n)
 {
-	static const struct volume_job_ops ops = { on_data, on_written, on_progress, on_job_end };
+	static const struct volume_job_ops ops = { on_data, on_written, on_progress, .on_end = on_job_end };
 	struct agent_volume *meta = LIST_ADD(&r->metas);
 	struct mesh_err err = { 0 };
 	r->state = COPYING;
@@ -191,7 +230,11 @@ static void take_meta(struct receiver *r, const uint8_t *p, size_t n)
 	str_set(&meta->driver, "local");
 	const struct md_stamp *stamp = md_stamp_named(&r->order.received, meta->name);
 	sch_replace(&md_stamp_schema, &meta->stamp, stamp ? stamp : &(struct md_stamp){ 0 });
-	if (agent_move_receive(r->t->env.agent, r->order.id, meta, &ops, r, &r->link.job, &err))
+	meta->taken_at = r->order.every_ns ? r->metas.v[0].taken_at : 0;
+	if (r->order.every_ns && (!stamp || meta->taken_at <= 0 || (stamp->id && stamp->id != meta->created_at)))
+		fail(r, &r->order.from, "it is not the volume that the leader has named");
+	else if ((r->order.every_ns ? agent_standby_receive : agent_move_receive)(r->t->env.agent, r->order.id, meta,
+	                                                                          &ops, r, &r->link.job, &err))
 		fail(r, &r->order.to, err.msg);
 }
 
@@ -250,7 +293,7 @@ static void call(struct receiver *r)
 	static const struct rpc_dial_ops ops = { on_frame, on_end, DIAL_MS, DIAL_MS };
 	char *args[] = { r->order.id, r->order.volumes.v[r->at] };
 	struct wire_call want = { (char *)(uintptr_t)TRANSFER_CALL, .since = r->order.pass,
-		                  .args = { .v = args, .n = 2 } };
+		                  .until = r->at ? r->metas.v[0].taken_at : 0, .args = { .v = args, .n = 2 } };
 	struct mesh_err err = { 0 };
 	r->sent = r->received = false;
 	r->dial = rpc_dial(r->t->env.port, r->order.from.s, NULL, &want, &ops, r, &err);
@@ -267,6 +310,18 @@ static void on_tick(uv_timer_t *timer)
 		fail(r, &r->order.from, "the node is silent");
 	else
 		report(r);
+}
+
+static void on_due(uv_timer_t *timer)
+{
+	struct receiver *r = timer->data;
+	sch_list_clear(&agent_volume_schema, &r->metas);
+	str_set(&r->error, NULL);
+	r->before = r->now = (struct volume_progress){ 0 };
+	r->at = 0;
+	r->began = uv_now(timer->loop);
+	uv_timer_start(&r->tick, on_tick, LINK_TICK_MS, LINK_TICK_MS);
+	next_volume(r);
 }
 
 /* ---- orders ---- */
@@ -303,7 +358,7 @@ static void start_waiting(struct transfers *t)
 static void add(struct transfers *t, const struct wire_move *o)
 {
 	struct receiver *r = XNEW(struct receiver);
-	*r = (struct receiver){ .t = t, .handles = 2 };
+	*r = (struct receiver){ .t = t, .began = uv_now(t->env.loop), .handles = 2 };
 	sch_copy(&wire_move_schema, &r->order, o);
 	(void)uv_timer_init(t->env.loop, &r->tick); /* neither can fail */
 	(void)uv_timer_init(t->env.loop, &r->again);
@@ -312,12 +367,23 @@ static void add(struct transfers *t, const struct wire_move *o)
 	vec_push(&t->receivers, r);
 }
 
+/* The stamps and the interval of a standby change under one id. */
+static void update(struct receiver *r, const struct wire_move *o)
+{
+	report(r); /* a new leader has not heard it */
+	if (!r->order.every_ns || !o->every_ns)
+		return;
+	md_stamps_set(&r->order.received, &o->received);
+	r->order.every_ns = o->every_ns;
+	schedule(r);
+}
+
 void receivers_follow(struct transfers *t)
 {
 	for (size_t i = 0; i < t->receivers.len; i++) {
 		struct receiver *r = t->receivers.data[i];
 		const struct wire_move *o = transfers_order(t, r->order.id);
-		if (r->dropped || (o && o->pass == r->order.pass))
+		if (r->dropped || (o && o->pass == r->order.pass && strs_same_set(&o->volumes, &r->order.volumes)))
 			continue;
 		r->dropped = true;
 		stop(r);
@@ -326,10 +392,10 @@ void receivers_follow(struct transfers *t)
 		maybe_free(r);
 	}
 	LIST_EACH(&t->orders.moves, const struct wire_move, o) {
-		const struct receiver *r = find(t, o);
-		if (r) /* a new leader has not heard it */
-			report(r);
-		else if (o->pass && ID_EQ(o->to, rpc_port_self(t->env.port)))
+		struct receiver *r = find(t, o);
+		if (r)
+			update(r, o);
+		else if (o->pass && o->volumes.n && ID_EQ(o->to, rpc_port_self(t->env.port)))
 			add(t, o);
 	}
 	start_waiting(t);

@@ -8,14 +8,22 @@ struct sender {
 	struct link link;
 	char id[MESH_ID_LEN + 1];
 	uint32_t pass;
+	char *volume;
+	struct standby_snapshot *snapshot; /* while it is taken */
 	uv_timer_t tick;
 };
+
+static void cancel(struct sender *s)
+{
+	standby_snapshot_free(TAKE(s->snapshot));
+	if (s->link.job)
+		volume_job_cancel(TAKE(s->link.job));
+}
 
 static void give_up(struct sender *s, int code, const char *why)
 {
 	struct mesh_err err = MESH_ERR(code, "%s", why);
-	if (s->link.job)
-		volume_job_cancel(TAKE(s->link.job));
+	cancel(s);
 	if (s->link.conn)
 		net_close(TAKE(s->link.conn), &err);
 }
@@ -32,6 +40,7 @@ static void on_tick_closed(uv_handle_t *h)
 	struct sender *s = h->data;
 	struct transfers *t = s->t;
 	vec_remove_item(&t->senders, s);
+	free(s->volume);
 	free(s);
 	transfers_check_stopped(t);
 }
@@ -40,8 +49,7 @@ static void sender_close(void *arg)
 {
 	struct sender *s = arg;
 	s->link.conn = NULL;
-	if (s->link.job)
-		volume_job_cancel(TAKE(s->link.job));
+	cancel(s);
 	uv_close((uv_handle_t *)&s->tick, on_tick_closed);
 }
 
@@ -79,14 +87,53 @@ static const struct wire_move *order_for(struct transfers *t, const node_id *cal
 	return allowed ? o : NULL;
 }
 
+/* snapshot: NULL for a move. */
+static int send_volume(struct sender *s, const struct standby_snapshot *snapshot, struct mesh_err *err)
+{
+	static const struct volume_job_ops ops = { .on_data = on_data, .on_written = on_written, .on_end = on_job_end };
+	SCH_LOCAL(agent_volume, meta);
+	CLEAN_BUF struct buf b = { 0 };
+	int rc = snapshot ? standby_snapshot_send(snapshot, s->volume, &ops, s, &meta, &s->link.job, err)
+	                  : agent_move_send(s->t->env.agent, transfers_order(s->t, s->id), s->volume, &ops, s, &meta,
+	                                    &s->link.job, err);
+	if (rc)
+		return rc;
+	sch_encode(&agent_volume_schema, &meta, &b);
+	(void)net_send(s->link.conn, NET_CALL, 1, b.data, b.len);
+	return 0;
+}
+
+static void on_snapshot(void *arg, int code, const struct mesh_err *err)
+{
+	struct sender *s = arg;
+	struct mesh_err why = *err;
+	if (code || send_volume(s, s->snapshot, &why))
+		on_job_end(s, why.code, &why);
+	else
+		map_put(&s->t->snapshots, s->id, TAKE(s->snapshot));
+}
+
+/* taken_at 0: a new snapshot, which changes the files that earlier calls read. */
+static int send_for_standby(struct sender *s, const struct wire_move *o, int64_t taken_at, struct mesh_err *err)
+{
+	struct transfers *t = s->t;
+	const struct standby_snapshot *last = map_get(&t->snapshots, s->id);
+	if (last && standby_snapshot_time(last) == taken_at)
+		return send_volume(s, last, err);
+	if (taken_at)
+		return mesh_fail(err, MESH_E_CONFLICT, "the snapshot of this pass is gone");
+	for (size_t i = 0; i < t->senders.len; i++)
+		if (streq(t->senders.data[i]->id, s->id))
+			give_up(t->senders.data[i], MESH_E_CLOSED, "the next pass has begun");
+	standby_snapshot_free(map_del(&t->snapshots, s->id));
+	return standby_snapshot_take(t->env.agent, o, on_snapshot, s, &s->snapshot, err);
+}
+
 void transfers_serve(struct transfers *t, struct rpc_call *call)
 {
 	static const struct rpc_call_ops call_ops = { .on_frame = on_frame };
-	static const struct volume_job_ops ops = { .on_data = on_data, .on_written = on_written, .on_end = on_job_end };
 	const struct wire_move *o = order_for(t, &net_peer_of(call->conn)->node, call->request);
-	struct agent_volume meta = { 0 };
 	struct mesh_err err = { 0 };
-	struct buf b = { 0 };
 	if (!o) {
 		rpc_fail(call, MESH_E_FORBIDDEN, "the leader has not told it to send this volume");
 		return;
@@ -94,16 +141,12 @@ void transfers_serve(struct transfers *t, struct rpc_call *call)
 	CLEAN_FREE struct sender *s = XNEW(struct sender);
 	*s = (struct sender){ .t = t, .call = call, .link.conn = call->conn, .pass = o->pass };
 	mesh_id_set(s->id, o->id);
-	int rc = agent_move_send(t->env.agent, o, call->request->args.v[1], &ops, s, &meta, &s->link.job, &err);
-	sch_encode(&agent_volume_schema, &meta, &b);
-	sch_clear(&agent_volume_schema, &meta);
-	if (rc)
-		rpc_end(call, rc, &err);
-	else
-		(void)net_send(call->conn, NET_CALL, 1, b.data, b.len);
-	buf_fini(&b);
-	if (rc)
+	s->volume = xstrdup(call->request->args.v[1]);
+	if (o->every_ns ? send_for_standby(s, o, call->request->until, &err) : send_volume(s, NULL, &err)) {
+		free(s->volume);
+		rpc_end(call, err.code, &err);
 		return;
+	}
 	(void)uv_timer_init(t->env.loop, &s->tick); /* cannot fail */
 	s->tick.data = s;
 	uv_timer_start(&s->tick, on_tick, LINK_TICK_MS, LINK_TICK_MS);
@@ -117,7 +160,13 @@ void senders_follow(struct transfers *t)
 	for (size_t i = 0; i < t->senders.len; i++) {
 		struct sender *s = t->senders.data[i];
 		const struct wire_move *o = transfers_order(t, s->id);
-		if (!o || o->pass != s->pass)
+		if (!o || o->pass != s->pass || !strs_has(&o->volumes, s->volume) ||
+		    (s->snapshot && !standby_snapshot_is_for(s->snapshot, o)))
 			give_up(s, MESH_E_CLOSED, "the pass was ended, or the node's daemon stops");
+	}
+	MAP_FOREACH(&t->snapshots, e) {
+		const struct wire_move *o = transfers_order(t, e->key);
+		if (!o || !standby_snapshot_is_for(e->value, o))
+			standby_snapshot_free(map_del(&t->snapshots, e->key));
 	}
 }

@@ -19,11 +19,14 @@ const struct wire_move *transfers_order(const struct transfers *t, const char *i
 void transfers_hold(struct transfers *t)
 {
 	CLEAN_FREE struct volume_move *moves = xcalloc(t->orders.moves.n + 1, sizeof(*moves));
+	size_t n = 0;
 	for (size_t i = 0; i < t->orders.moves.n; i++) {
 		const struct wire_move *o = &t->orders.moves.v[i];
-		moves[i] = (struct volume_move){ o->id, &o->volumes, o->last && !receiver_is_done(t, o) };
+		if (!o->every_ns)
+			moves[n++] = (struct volume_move){ o->id, &o->volumes, o->last && !receiver_is_done(t, o) };
 	}
-	agent_moves_follow(t->env.agent, moves, t->orders.moves.n);
+	agent_moves_follow(t->env.agent, moves, n);
+	agent_standbys_follow(t->env.agent, &t->orders);
 }
 
 static void take(struct transfers *t, const struct wire_moves *orders)
@@ -60,5 +63,6 @@ void transfers_free(struct transfers *t)
 	sch_clear(&wire_moves_schema, &t->orders);
 	vec_fini(&t->senders);
 	vec_fini(&t->receivers);
+	map_fini(&t->snapshots);
 	free(t);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:  the nodes' side of moves of volumes (control/model/move.h). For each volume of a pass, the receiving node opens a
+ * Role:  the nodes' side of moves and standbys (control/model/move.h). For each volume of a pass, the receiving node opens a
  *        connection to the sending one, at the node port:
  *
  *   receiver -> sender   NET_CALL "volume", with the move's id and the volume; since = the pass
@@ -8,11 +8,14 @@
  *   both ways            NET_DATA between the two mesh-volume programs; NET_WINDOW for bytes that a program has taken
  *   sender -> receiver   NET_END
  *
+ * Standbys: the first call of a pass makes the sender take a snapshot of all volumes of the order. The other calls name that
+ *        snapshot: until = the taken_at of the first answer.
  * Trust: a node sends a volume only while the leader's order names that volume, that pass, and the caller as receiver.
  */
 #pragma once
 
 #include "control/agent/agent.h"
+#include "control/features/volumes/node/inventory.h"
 #include "control/model/move.h"
 #include "control/rpc/leader.h"
 #include "control/rpc/port.h"
@@ -24,6 +27,7 @@ struct transfers_env {
 	struct agent *agent;
 	struct rpc_leader *leader;
 	struct rpc_port *port;
+	struct inventory *const *inventory; /* it changes with the session */
 };
 struct transfers *transfers_new(const struct transfers_env *env);
 /* Answers TRANSFER_CALL. */

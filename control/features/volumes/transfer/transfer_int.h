@@ -12,6 +12,7 @@ struct transfers {
 	struct wire_moves orders;
 	struct VEC(struct sender *) senders;
 	struct VEC(struct receiver *) receivers;
+	struct map snapshots; /* id of an order -> its last whole struct standby_snapshot */
 };
 /* Ends a stop if no sender or receiver is left; t may be freed then. */
 void transfers_check_stopped(struct transfers *t);

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the volumes of an archive that has a folder for each: NAME, or NAME@NODE if several nodes have one of that name. */
+#pragma once
+
+#include "base/schema.h"
+#include "cli/core/api.h"
+
+struct part {
+	char *volume, *node, *folder; /* "": the daemon chooses the node; the whole archive */
+	struct http *http;            /* of its backup */
+	struct str_map headers;       /* of the last answer */
+};
+struct parts {
+	struct part *v;
+	size_t n;
+};
+
+void parts_add(struct parts *l, const char *volume, const char *node, const char *folder);
+/* Adds the copies that the stack's services use, and warns of those that no backup takes. */
+int parts_of_stack(struct cli *c, const char *stack, struct parts *out, struct mesh_err *err) MESH_MUST_CHECK;
+/* Adds the volume for each of an archive's top folders. */
+int parts_of_folders(const json_t *folders, struct parts *out, struct mesh_err *err) MESH_MUST_CHECK;
+/* Closes their connections, which ends their backups. */
+void parts_hang_up(struct parts *l);
+void parts_fini(struct parts *l);
+#define CLEAN_PARTS __attribute__((cleanup(parts_fini)))

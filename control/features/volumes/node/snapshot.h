@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: copies volumes of this node as they are at one moment: in passes while their tasks run, and in a last one while
+ *       those are frozen. If the folder has an earlier snapshot, only the changes are copied.
+ * Loop: the agent's. A callback may free the snapshot.
+ */
+#pragma once
+
+#include "control/features/volumes/node/copy_int.h"
+
+struct snapshot;
+/* What it points to must outlast the snapshot. */
+struct snapshot_spec {
+	struct freeze_spec freeze;
+	const struct str_list *paths; /* the directory of each volume */
+	const char *folder;           /* gets NAME/_data for each */
+	/* May be NULL. Otherwise it is called before and after the freeze, and snapshot_proceed must follow each call. */
+	void (*on_step)(void *arg);
+	agent_done_fn on_end; /* the tasks are thawed; codes as in struct volume_job_ops */
+	void *arg;
+};
+
+int snapshot_start(struct agent *a, const struct snapshot_spec *spec, struct snapshot **out,
+                   struct mesh_err *err) MESH_MUST_CHECK;
+/* It may call on_end before it returns. */
+void snapshot_proceed(struct snapshot *s);
+struct volume_backup_facts snapshot_facts(const struct snapshot *s);
+/* When the tasks were frozen, by the wall clock. */
+int64_t snapshot_time(const struct snapshot *s);
+/* Cancels it if it runs. The files stay. s may be NULL. */
+void snapshot_free(struct snapshot *s);
