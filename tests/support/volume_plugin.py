@@ -86,7 +86,9 @@ class Plugin:
 
         if isinstance(at, Path):
             at.parent.mkdir(parents=True, exist_ok=True)
-        self.server = socketserver.ThreadingUnixStreamServer(str(at), Handler) if isinstance(at, Path) else socketserver.ThreadingTCPServer(at, Handler)
+            self.server: socketserver.BaseServer = socketserver.ThreadingUnixStreamServer(str(at), Handler)
+        else:
+            self.server = socketserver.ThreadingTCPServer(at, Handler)
         self.server.socket.listen(128)
         if tls:
             self.server.socket = tls.wrap_socket(self.server.socket, server_side=True)
