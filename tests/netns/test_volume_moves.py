@@ -42,6 +42,11 @@ def test_a_volume_moves_with_its_pod_and_the_old_copy_stays(lab: Any) -> None:
     lab.create("--name", "side", "-l", "mesh.pod=shop", IMAGE)
     assert "not found" in lab.meshctl(1, "volume", "move", "moved", "nowhere", rc=1).stderr
     assert "is not moving" in lab.meshctl(1, "volume", "move", "--cancel", "moved", rc=1).stderr
+    before = lab.running("db")[0]["ID"]
+    lab.meshctl(here, "run", "-d", "--name", "peek", "--network", "none", "-v", "moved:/d", IMAGE)
+    refused = lab.meshctl(1, "volume", "move", "moved", f"n{there}", rc=1)
+    assert "container peek" in refused.stdout + refused.stderr and lab.running("db")[0]["ID"] == before
+    lab.meshctl(here, "rm", "-f", "peek")
     out = lab.meshctl(1, "volume", "move", "moved", f"n{there}").stdout
     assert f"moved: n{here} -> n{there}: done: its tasks were away for" in out and "meshctl volume prune --old moved" in out
     assert_whole(lab, "db", "moved", there)

@@ -60,11 +60,12 @@ bool volumes_hold_start(const struct atask *t)
 	return false;
 }
 
-const struct atask *volume_mounted_by(struct agent *a, const char *name)
+const struct atask *volume_mounted_by(struct agent *a, const char *name, bool services)
 {
 	MAP_FOREACH(&a->tasks, e) {
 		const struct atask *t = e->value;
-		if (tk_has_shim(&t->sm) && !t->queued && strs_has(&t->rec.volumes, name))
+		if ((services || atask_standalone(t)) && tk_has_shim(&t->sm) && !t->queued &&
+		    strs_has(&t->rec.volumes, name))
 			return t;
 	}
 	return NULL;

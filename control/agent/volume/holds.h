@@ -12,7 +12,7 @@ void volume_holds_drop(struct agent *a, const void *owner);
 const char *volume_held(const struct agent *a, const char *name);
 bool volumes_hold_start(const struct atask *t);
 
-/* A task whose container has the volume mounted, or is about to; NULL: none. */
-const struct atask *volume_mounted_by(struct agent *a, const char *name);
+/* A task whose container has the volume mounted, or is about to; NULL: none. services: their tasks count too. */
+const struct atask *volume_mounted_by(struct agent *a, const char *name, bool services);
 /* Has the task the volume, and not only for reading? */
 bool volume_written_by(const struct atask *t, const char *name);

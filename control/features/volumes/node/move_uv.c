@@ -88,7 +88,7 @@ int move_source_get(struct agent *a, const struct wire_move *o, const char *name
 int agent_move_send(struct agent *a, const struct wire_move *o, const char *name, const struct volume_job_ops *ops,
                     void *arg, struct agent_volume *meta, struct volume_job **out, struct mesh_err *err)
 {
-	const struct atask *t = o->last ? volume_mounted_by(a, name) : NULL;
+	const struct atask *t = volume_mounted_by(a, name, o->last); /* a move stops only tasks of services */
 	if (move_source_get(a, o, name, meta, err))
 		return err->code;
 	if (t)

@@ -77,7 +77,7 @@ int staging_may_install(struct agent *a, const struct agent_volume *copy, enum r
 {
 	const char *name = copy->name;
 	struct agent_volume v;
-	const struct atask *t = volume_mounted_by(a, name);
+	const struct atask *t = volume_mounted_by(a, name, true);
 	int rc = 0;
 	if (volume_check_local(a, name, err))
 		return MESH_E_CONFLICT;
