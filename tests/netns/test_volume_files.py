@@ -197,6 +197,9 @@ def test_a_standby_gets_each_change_once_and_an_idle_pass_reads_no_file(tmp_path
     (c.source / "table").rename(c.source / "renamed")
     assert [c.refresh().sent for _ in range(2)] == [8192, 0]
     assert c.refresh().receiver_read < 1 << 16
+    write_at(c.work / "pass", 40, b"another boot")
+    write_at(c.spare / "_data/renamed", 1 << 20, b"a power cut has lost this block")
+    assert c.refresh().sent == 0
 
 
 def test_a_copy_begins_with_the_files_of_an_old_one(tmp_path: Path) -> None:
@@ -223,6 +226,8 @@ def test_a_still_pass_finds_each_change_of_a_large_file(tmp_path: Path) -> None:
         write_at(c.source / "table", rng.randrange(1000) * 8192, bytes(8192))
         assert c.run("still").sent <= 7 * 8192
         c.check(holes=False)
+        assert program("snapshot", c.source, tmp_path / "snapshot", "still").returncode == 0
+        assert describe(tmp_path / "snapshot/_data", False) == describe(c.source, False)
 
 
 def test_an_interrupted_copy_goes_on(tmp_path: Path) -> None:

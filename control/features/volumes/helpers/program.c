@@ -15,11 +15,22 @@
 
 #define STILL_NICE (-15)
 
+/* With autogroups, a nice value counts only within a session (sched(7)). Without the right, the pass only takes longer. */
+static void raise_priority(void)
+{
+	(void)setpriority(PRIO_PROCESS, 0, STILL_NICE);
+	int fd = getsid(0) == getpid() ? open("/proc/self/autogroup", O_WRONLY | O_CLOEXEC) : -1;
+	if (fd < 0)
+		return;
+	dprintf(fd, "%d", STILL_NICE);
+	close(fd);
+}
+
 static void snapshot(const char *data, const char *work_path, bool still)
 {
 	int work = tree_open_work(work_path);
-	if (still) /* frozen tasks wait for it; without the right it only takes longer */
-		(void)setpriority(PRIO_PROCESS, 0, STILL_NICE);
+	if (still) /* frozen tasks wait for it */
+		raise_priority();
 	copy_snapshot(data, work, tree_make_dir(work, VOLUME_TREE), still);
 }
 
