@@ -4,12 +4,17 @@
 
 MB (1000) is the size of its tables. The client makes RATE (200) transactions a second; each adds a row and changes a random one. The server is this
 machine's, mounted into the task. The peer is what an operator does by hand: rsync twice while it runs, stop, rsync, sync, start. That rsync talks to a
-daemon without encryption, and trusts sizes and times. ROUNDS (3) of each alternate."""
+daemon without encryption, and trusts sizes and times. ROUNDS (3) of each alternate; 0 leaves the moves out.
+
+Then the volume gets a standby, with a pass every EVERY (60) seconds: how long each of PASSES (3) freezes the server, and how long no write succeeds when
+its machine dies. No row that was committed before the last pass may be lost."""
 import glob
 import json
 import os
 import random
+import re
 import select
+import signal
 import socket
 import statistics
 import struct
@@ -17,7 +22,9 @@ import subprocess
 import sys
 import tempfile
 import time
-from typing import Any, Callable
+from contextlib import contextmanager
+from datetime import datetime
+from typing import Any, Callable, Iterator
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from lab import CTL, SLOW, Lab, ctl, installed, machine, table, until, write_json  # noqa: E402
@@ -25,6 +32,8 @@ from lab import CTL, SLOW, Lab, ctl, installed, machine, table, until, write_jso
 MB = int(os.environ.get("MB", "1000"))
 RATE = float(os.environ.get("RATE", "200"))
 ROUNDS = int(os.environ.get("ROUNDS", "3"))
+EVERY = int(os.environ.get("EVERY", "60"))
+PASSES = int(os.environ.get("PASSES", "3"))
 SCALE = max(1, round(MB / 15.7))  # of pgbench: 100 000 rows each
 NOBODY = 65534
 # Without --modify-window rsync compares whole seconds, and misses what was written in the second of its last pass.
@@ -62,10 +71,10 @@ class Database:
         return self.answer()
 
 
-def write(host: str) -> None:
+def write(host: str, patience: float) -> None:
     """The client. It prints a line when it has begun, and its result when its input ends."""
     db: Database | None = None
-    committed: list[int] = []
+    committed: dict[int, float] = {}  # row: when
     row, last, away, ending = time.time_ns(), 0.0, 0.0, False
     limit = time.monotonic() + 3600
     while time.monotonic() < limit:
@@ -73,7 +82,7 @@ def write(host: str) -> None:
             ending, limit = True, time.monotonic() + 120 * SLOW
         row += 1
         try:
-            db = db or Database(host, 60 * SLOW)
+            db = db or Database(host, patience * SLOW)
             db.ask(f"insert into written values ({row}); update pgbench_accounts set abalance = abalance + 1 where aid = {random.randint(1, SCALE * 100000)}")
         except OSError:
             db = None
@@ -81,12 +90,13 @@ def write(host: str) -> None:
             continue
         now = time.monotonic()
         away, last = max(away, now - (last or now)), now
-        committed.append(row)
+        committed[row] = time.time()
         if len(committed) == 20:
             print("writing", flush=True)
         if ending:
-            found = set(map(int, db.ask(f"select id from written where id >= {committed[0]}")))
-            print(json.dumps({"away_s": away, "committed": len(committed), "lost": len(set(committed) - found)}))
+            found = set(map(int, db.ask(f"select id from written where id >= {min(committed)}")))
+            lost = [when for row, when in committed.items() if row not in found]
+            print(json.dumps({"away_s": away, "committed": len(committed), "lost": len(lost), "lost_at": lost}))
             return
         time.sleep(1 / RATE)
     sys.exit("the database has not come back")
@@ -106,6 +116,7 @@ class Bench:
         self.lab, self.manager, self.bin = lab, lab.nodes[0], server_programs()
         self.here, self.there = lab.nodes[1:]
         self.volume, self.made = "", 0
+        self.labels: dict[str, str] = {}
 
     def meshctl(self, *argv: str) -> None:
         ctl("-H", f"unix://{self.manager.socket}", *argv)
@@ -130,7 +141,8 @@ class Bench:
                 "TaskTemplate": {"Placement": {"Constraints": [f"node.hostname=={node.name}"] if node else []},
                                  "ContainerSpec": {"Image": "mesh-demo:1", "Command": ["/bin/sh", "-c", start], "User": f"{NOBODY}:{NOBODY}",
                                                    "StopSignal": "SIGINT", "StopGracePeriod": 120 * 10**9,
-                                                   "Mounts": [*mounts, {"Type": "volume", "Source": self.volume, "Target": "/data"}]}}}
+                                                   "Mounts": [*mounts, {"Type": "volume", "Source": self.volume, "Target": "/data",
+                                                                        "VolumeOptions": {"Labels": self.labels}}]}}}
 
     def update(self, replicas: int, node: Any = None) -> None:
         version = self.manager.call("GET", "/services/db")["Version"]["Index"]
@@ -180,21 +192,54 @@ class Bench:
         self.volume = name
         self.update(1, self.there)
 
+    def megabytes(self) -> float:
+        return int(subprocess.run(["du", "-sb", self.path()], capture_output=True, text=True).stdout.split()[0]) / 1e6
+
+    @contextmanager
+    def writing(self, patience: float) -> Iterator[dict[str, Any]]:
+        """The client's result is added at the end. patience: the seconds after which it gives up a silent connection."""
+        result = {"mb": self.megabytes()}
+        with subprocess.Popen([CTL, "lab", "client", "--name", self.lab.name, "--", sys.executable, "-B", os.path.abspath(__file__), self.manager.address,
+                               str(patience)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
+            try:
+                assert client.stdout and client.stdout.readline() == "writing\n"
+                yield result
+                result.update(json.loads(client.communicate()[0]))
+            finally:
+                client.kill()
+
+    def logged(self, node: Any, pattern: str) -> list[int]:
+        return [int(n) for n in re.findall(pattern, ctl("lab", "logs", "--name", self.lab.name, node.name))]
+
+    def task(self) -> Any:
+        return next((t for t in self.manager.call("GET", "/tasks") if t["Status"]["State"] == "running"), None)
+
+    def fail_over(self) -> dict[str, Any]:
+        for node in self.manager, self.there:  # no pass runs before the client writes
+            self.meshctl("node", "update", "--availability", "pause", node.name)
+        before = self.task()
+        self.labels = {"mesh.copies": "2", "mesh.copies.every": f"{EVERY}s", "mesh.copies.failover": "auto"}
+        self.update(1)
+        task = until(lambda: (t := self.task()) and t["ID"] != before["ID"] and t, 180, "the task with the labels", 0.2)
+        refreshed = r"a standby was refreshed .* sent=(\d+)"
+        with self.writing(3) as result:
+            self.meshctl("node", "update", "--availability", "active", self.there.name)
+            until(lambda: len(self.logged(self.there, refreshed)) >= PASSES, PASSES * (EVERY + 120), "the passes", 0.5)
+            taken, = (c["TakenAt"] for v in self.manager.call("GET", "/_mesh/volumes")["Volumes"] for c in v["Copies"] if "TakenAt" in c)
+            for verb in "cut", "kill":
+                ctl("lab", verb, "--name", self.lab.name, self.here.name)
+            os.kill(task["Status"]["ContainerStatus"]["PID"], signal.SIGKILL)
+        result["lost_of_last_pass"] = sum(when <= datetime.fromisoformat(taken).timestamp() for when in result.pop("lost_at"))
+        return {**result, "frozen_ms": self.logged(self.here, r"for a standby .* frozen_ms=(\d+)"), "sent_bytes": self.logged(self.there, refreshed)}
+
     def measure(self, move: Callable[[], None]) -> dict[str, float]:
         self.update(1)  # a constraint that goes replaces no task
         left = self.volume
-        size = int(subprocess.run(["du", "-sb", self.path()], capture_output=True, text=True).stdout.split()[0])
-        with subprocess.Popen([CTL, "lab", "client", "--name", self.lab.name, "--", sys.executable, "-B", os.path.abspath(__file__), self.manager.address],
-                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
-            try:
-                assert client.stdout and client.stdout.readline() == "writing\n"
-                begin = time.monotonic()
-                move()
-                until(lambda: self.running_on() == [self.there.name], 120, "the database on the other node", 0.05)
-                took = time.monotonic() - begin
-                result = {"total_s": took, "mb": size / 1e6, **json.loads(client.communicate()[0])}
-            finally:
-                client.kill()
+        with self.writing(60) as result:
+            begin = time.monotonic()
+            move()
+            until(lambda: self.running_on() == [self.there.name], 120, "the database on the other node", 0.05)
+            result["total_s"] = time.monotonic() - begin
         until(lambda: self.here.call("DELETE", f"/volumes/{left}", ok=(204, 409)) is None, 60, "the old copy to be free", 0.1)
         self.here, self.there = self.there, self.here
         return result
@@ -211,15 +256,21 @@ def main() -> None:
             rounds.setdefault("meshctl volume move", []).append(bench.measure(bench.by_meshd))
             if peer:
                 rounds.setdefault("rsync by hand", []).append(bench.measure(bench.by_hand))
+        standby = bench.fail_over()
     m = machine()
     print(f"{m['cpu']}, {m['cores']} cores, kernel {m['kernel']}, load {m['load']:.1f}\n")
     table([[who, f"{statistics.median(r['mb'] for r in v):.0f} MB", f"{statistics.median(r['away_s'] for r in v):.2f} s", f"{max(r['away_s'] for r in v):.2f} s",
             f"{statistics.median(r['total_s'] for r in v):.1f} s", sum(r["committed"] for r in v), sum(r["lost"] for r in v)] for who, v in rounds.items()] +
           [["aim", "1000 MB", "", "3 s", "", "", 0]], ["", "volume", "away, median", "longest", "whole move", "rows committed", "lost"])
-    write_json("bench-volumes", {"machine": m, "rounds": rounds})
-    if any(r["lost"] for r in rounds["meshctl volume move"]):
+    print()
+    table([["standby", f"{standby['mb']:.0f} MB", f"{statistics.median(standby['frozen_ms']):.0f} ms", f"{max(standby['frozen_ms'])} ms",
+            f"{standby['sent_bytes'][-1] / 1e6:.0f} MB", f"{standby['away_s']:.1f} s", standby["lost"], standby["lost_of_last_pass"]],
+           ["aim", "1000 MB", "", "500 ms", "", "30 s", "", 0]],
+          ["", "volume", "frozen, median", "longest", "last pass sent", "away after death", "rows lost", "of the last pass"])
+    write_json("bench-volumes", {"machine": m, "rounds": rounds, "standby": standby})
+    if standby["lost_of_last_pass"] or any(r["lost"] for r in rounds.get("meshctl volume move", [])):
         sys.exit("committed rows were lost")
 
 
 if __name__ == "__main__":
-    write(sys.argv[1]) if len(sys.argv) > 1 else main()
+    write(sys.argv[1], float(sys.argv[2])) if len(sys.argv) > 1 else main()

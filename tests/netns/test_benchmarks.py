@@ -202,8 +202,9 @@ def images(r: Any, out: str) -> None:
         measured_or_left_out("podman", "podman" in r["seconds"]["warm: load"], out)
 
 
-@short("volumes", ROUNDS=1, MB=1)
+@short("volumes", ROUNDS=1, MB=1, EVERY=1, PASSES=2)
 def volumes(r: Any, out: str) -> None:
+    assert min(r["standby"]["frozen_ms"]) > 0 and r["standby"]["lost_of_last_pass"] == 0
     for rounds in r["rounds"].values():
         positive(rounds, "away_s", "total_s", "mb", "committed")
     assert [one["lost"] for one in r["rounds"]["meshctl volume move"]] == [0]
