@@ -413,7 +413,7 @@ const struct command sub_volume_restore = {
 	.min = 1,
 	.max = 2,
 	.comp = "volume",
-	.example = "  meshctl volume restore --force shop_db db.tar\n  meshctl volume restore --folder data shop_db "
-	           "data.tar\n"
+	.example = "  meshctl volume restore --force shop_db db.tar\n"
+		   "  meshctl volume restore --folder data shop_db data.tar\n"
 		   "  meshctl volume restore --all shop.tar",
 };
