@@ -111,6 +111,8 @@ def test_a_cluster_in_trouble_exports_what_the_rules_name(managers: Any, tmp_pat
     lab.meshctl(1, "user", "add", "anna", "--expiry", "48h", "--output", str(tmp_path / "anna"))
     lab.meshctl(1, "secret", "create", "tls", "-", stdin="".join(f.read_text() for f in self_signed(tmp_path, "own", "DNS:own.test")))
     lab.meshctl(1, *create, "own", "--replicas", "0", "--label", "mesh.http.host=own.test", "--label", "mesh.http.certificate=tls", IMAGE)
+    lab.meshctl(1, *create, "db", "--mount", "src=twice,dst=/d,volume-label=mesh.copies=2,volume-label=mesh.copies.every=1h", IMAGE)
+    wait_for(lambda: any(s.startswith("mesh_volume_standby_age_seconds") for s in samples(lab)), 60, "the standby", every=0.3)
     want = {'mesh_http_certificate_failing{name="own.test"}': 0, 'mesh_service_tasks_missing{service="nowhere"}': 2, 'mesh_service_tasks_missing{service="crashes"}': 3,
             'mesh_service_tasks_missing{service="rollback"}': 0, 'mesh_job_tasks_failed{service="bad-job"}': 1, 'mesh_job_tasks_failed{service="good-job"}': 0,
             'mesh_service_update_state{service="pause",state="paused"}': 1, 'mesh_service_update_state{service="rollback",state="rollback_completed"}': 1}
