@@ -183,6 +183,39 @@ static void tasks(void **state)
 	store_free(s);
 }
 
+static bool names_its_predecessor(enum md_node_state state)
+{
+	struct store *s = store_new();
+	struct store_tx *tx = store_tx_new(s, 1);
+	struct md_task next = { .service.s = "db", .slot = 1, .desired_state = MD_TASK_READY };
+	struct md_node *n = store_tx_create(tx, STORE_NODE, "n1");
+	struct md_task *old = store_tx_create(tx, STORE_TASK, "old");
+	struct buf cmd = { 0 };
+	struct jw w = { 0 };
+	n->status.state = state;
+	mesh_id_set(old->node.s, "n1");
+	old->service = next.service;
+	old->slot = 1;
+	old->desired_state = MD_TASK_SHUTDOWN;
+	old->status.state = MD_TASK_RUNNING;
+	store_tx_encode(tx, &cmd);
+	assert_int_equal(store_apply(s, 1, cmd.data, cmd.len, NULL), 0);
+	view_task(&w, s, &next);
+	bool named = memmem(w.b.data, w.b.len, "task old", strlen("task old"));
+	buf_fini(&w.b);
+	buf_fini(&cmd);
+	store_tx_free(tx);
+	store_free(s);
+	return named;
+}
+
+static void no_task_waits_for_one_on_a_lost_node(void **state)
+{
+	(void)state;
+	assert_true(names_its_predecessor(MD_NODE_READY));
+	assert_false(names_its_predecessor(MD_NODE_DOWN));
+}
+
 static const json_t *get_any_case(const json_t *j, const char *want)
 {
 	const char *key;
@@ -292,8 +325,13 @@ static void requests(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(services),    cmocka_unit_test(nodes), cmocka_unit_test(secrets_and_configs),
-		cmocka_unit_test(the_cluster), cmocka_unit_test(tasks), cmocka_unit_test(requests),
+		cmocka_unit_test(services),
+		cmocka_unit_test(nodes),
+		cmocka_unit_test(secrets_and_configs),
+		cmocka_unit_test(the_cluster),
+		cmocka_unit_test(tasks),
+		cmocka_unit_test(no_task_waits_for_one_on_a_lost_node),
+		cmocka_unit_test(requests),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

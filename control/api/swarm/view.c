@@ -169,7 +169,7 @@ static void write_attachments(struct jw *w, const struct store *s, const struct 
 	jw_close(w, ']');
 }
 
-/* The task whose place this one takes, if that still stops. */
+/* The task whose place this one takes, if that still stops. Nothing waits for a task on a lost node. */
 static const struct md_task *stops_first(const struct store *s, const struct md_task *t)
 {
 	struct store_list all = { 0 };
@@ -178,8 +178,11 @@ static const struct md_task *stops_first(const struct store *s, const struct md_
 	for (size_t i = 0; i < all.n; i++) {
 		const struct md_task *o = all.v[i];
 		if (o->slot == t->slot && (o->slot || streq(o->node.s, t->node.s)) &&
-		    o->desired_state > MD_TASK_RUNNING && !md_task_ended(o))
-			return o;
+		    o->desired_state > MD_TASK_RUNNING && !md_task_ended(o)) {
+			const struct md_node *n = store_get(s, STORE_NODE, o->node.s);
+			if (n && n->status.state != MD_NODE_DOWN)
+				return o;
+		}
 	}
 	return NULL;
 }
