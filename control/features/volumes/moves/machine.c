@@ -335,6 +335,15 @@ static bool group_is_whole(struct run *r)
 	return !rc && !grown;
 }
 
+/* Was the copy to be the empty one that the user has allowed in place of all others? */
+static bool follows_forget(const struct md_volume *v, const struct md_volume_copy *unmade)
+{
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (c != unmade && (!c->old || c->moved))
+			return false;
+	return v->chosen && !unmade->created_at;
+}
+
 /*
  * A service is bound to a node when a task is sent there, and that task may end before it has made the volume. Such a
  * volume fails every pass, so it leaves the move, and its services are free. False: no volume is left.
@@ -347,7 +356,9 @@ static bool drop_unmade(struct run *r)
 		if (md_volume_copy_on(volume_get(mv->tx, name), r->m->from.s)->reported ||
 		    volume_user(mv->s, name, r->m->from.s))
 			continue;
-		volume_copy_drop(mv->tx, volume_edit(mv->tx, name), r->m->from.s);
+		struct md_volume *v = volume_edit(mv->tx, name);
+		v->forgotten |= follows_forget(v, md_volume_copy_on(v, r->m->from.s));
+		volume_copy_drop(mv->tx, v, r->m->from.s);
 		if (r->m->volumes.n == 1) {
 			move_cancel(mv->tx, r->m->meta.id,
 			            "no task has made the volume yet, so there is nothing to move");
