@@ -218,6 +218,7 @@ struct md_ipam_options {
 	struct md_driver driver;
 	SCH_LIST(struct md_ipam_config) configs;
 };
+#define MD_NETWORKING_LEVEL 10 /* of the store and the nodes that know macvlan, egress, bandwidth and near tasks */
 struct md_network_spec {
 	char *name;
 	struct str_map labels;

@@ -10,11 +10,12 @@
  * 7: the earlier specs of services; devices of services; the addresses of stopped tasks; the ports that tasks listen on.
  * 8: addresses of the cluster; names and certificates of the front door; the rules of splits; why autoscaling waits.
  * 9: the generations of volumes' copies, and standbys.
+ * 10: macvlan and ipvlan networks; addresses for the way out; bandwidth limits; virtual IPs that prefer near tasks.
  */
 #include "control/manager/store/store_impl.h"
 
 #ifndef STORE_LEVEL /* tests build a program of an earlier level */
-#define STORE_LEVEL 9
+#define STORE_LEVEL 10
 #endif
 
 const unsigned store_level_known = STORE_LEVEL;
