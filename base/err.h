@@ -29,7 +29,7 @@
 	X(MESH_E_PROTOCOL, -1010, 400, 1, "protocol error")                                                            \
 	X(MESH_E_CORRUPT, -1011, 500, 1, "data is corrupt")                                                            \
 	X(MESH_E_VERSION, -1012, 500, 1, "unsupported version")                                                        \
-	X(MESH_E_EXHAUSTED, -1013, 500, 1, "pool exhausted")                                                           \
+	X(MESH_E_EXHAUSTED, -1013, 400, 1, "pool exhausted")                                                           \
 	X(MESH_E_UNSUPPORTED, -1014, 501, 1, "not supported")                                                          \
 	X(MESH_E_TLS, -1015, 500, 1, "TLS error")                                                                      \
 	X(MESH_E_TIMEOUT, -1016, 504, 1, "timed out")                                                                  \

@@ -372,6 +372,8 @@ static int complain(const char *ref, bool logs_in, int code, const struct mesh_e
 		snprintf(text, sizeof(text), "cannot pull %s: %s", name, err->msg);
 	else
 		snprintf(text, sizeof(text), "%s", mesh_err_text(err, code));
+	if (code == MESH_E_EXHAUSTED) /* a registry's limit is no fault of the request */
+		code = MESH_E_RUNTIME;
 	fprintf(stderr, REGISTRY_ERROR " %d %s%s%s\n",
 	        code == MESH_E_VERSION || code == CLIENT_MISSING ? MESH_E_NOT_FOUND : code, text,
 	        *client.mirror_failed ? "; before, " : "", client.mirror_failed);
