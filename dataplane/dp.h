@@ -43,8 +43,9 @@ enum dp_report_kind {
 
 struct dp_host_port {
 	uint16_t port;
-	uint8_t protocol; /* IPPROTO_* */
-	char process[32]; /* best effort, may be empty */
+	uint8_t protocol;                   /* IPPROTO_* */
+	char process[32];                   /* best effort, may be empty */
+	char address[IP_ADDR_TEXT_MAX + 1]; /* see dataplane/state/listener.h; the size leaves no padding */
 };
 /* Of WireGuard (rekey.h). */
 struct dp_keys {
@@ -146,8 +147,8 @@ int dp_listening(pid_t pid, struct dp_listen_sockets *out) MESH_MUST_CHECK;
  */
 int dp_close_banned(const struct map *bans, const uint16_t *ports, size_t n_ports) MESH_MUST_CHECK;
 
-/* A non-blocking TCP socket in the network namespace of pid, 0 for the calling thread's; or -errno. Any thread. */
-int dp_socket(pid_t pid, int family) MESH_MUST_CHECK;
+/* A non-blocking socket in the network namespace of pid, 0 for the calling thread's; or -errno. Any thread. */
+int dp_socket(pid_t pid, int family, int type) MESH_MUST_CHECK;
 
 /* Derives the secret of two nodes from one's private key and the other's public one; empty if it cannot. Any thread. */
 typedef void (*dp_pair_secret_fn)(const struct bytes *key, const struct bytes *other_public, struct bytes *out);

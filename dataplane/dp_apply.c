@@ -217,10 +217,19 @@ static void check_self(const struct dp *d, struct str_list *problems)
 
 /* ---- the pass ------------------------------------------------------------------------------------ */
 
-static const char *host_takes(void *arg, uint8_t proto, uint16_t port)
+static const char *host_takes(void *arg, uint8_t proto, uint16_t port, const struct str_list *addresses)
 {
 	struct dp *d = arg;
-	const struct dp_host_port *p = host_listens(&d->host, proto, port);
+	char text[IP_ADDR_TEXT_MAX];
+	CLEAN_STRS struct str_list own = { 0 };
+	for (size_t i = 0; addresses->n && i < d->host_addrs.len; i++) {
+		const struct own_range *r = &d->host_addrs.data[i];
+		if (r->prefix)
+			strs_addf(&own, "%s/%u", ip_addr_format(&r->ip, text), r->prefix);
+		else
+			strs_add(&own, ip_addr_format(&r->ip, text));
+	}
+	const struct dp_host_port *p = host_listens(&d->host, proto, port, addresses, &own);
 	return p ? p->process : NULL;
 }
 

@@ -11,6 +11,7 @@
 #include "dataplane/address/statuses.h"
 #include "dataplane/netlink/held.h"
 #include "dataplane/netlink/netns.h"
+#include "dataplane/state/listener.h"
 
 struct host_seen {
 	char process[32];
@@ -97,7 +98,9 @@ static void scan_processes(struct host_watch *w, size_t unnamed)
 static int port_cmp(const void *a, const void *b)
 {
 	const struct dp_host_port *x = a, *y = b;
-	return x->protocol != y->protocol ? x->protocol - y->protocol : x->port - y->port;
+	if (x->protocol != y->protocol)
+		return x->protocol - y->protocol;
+	return x->port != y->port ? x->port - y->port : strcmp(x->address, y->address);
 }
 
 static void sort_unique(struct dp_host *h)
@@ -176,6 +179,7 @@ int host_ports(struct host_watch *w, struct dp_host *h)
 			memcpy(p.process, seen->process, sizeof(p.process));
 		else if (s->protocol == IPPROTO_UDP && s->port == w->vxlan_port)
 			snprintf(p.process, sizeof(p.process), "vxlan");
+		listener_format(&s->local, s->v6only, p.address);
 		if (s->port)
 			vec_push(&h->ports, p);
 	}
@@ -184,11 +188,12 @@ int host_ports(struct host_watch *w, struct dp_host *h)
 	return 0;
 }
 
-const struct dp_host_port *host_listens(const struct dp_host *h, uint8_t proto, uint16_t port)
+const struct dp_host_port *host_listens(const struct dp_host *h, uint8_t proto, uint16_t port,
+                                        const struct str_list *addresses, const struct str_list *own)
 {
-	for (size_t i = 0; i < h->ports.len; i++)
-		if (h->ports.data[i].protocol == proto && h->ports.data[i].port == port)
-			return &h->ports.data[i];
+	VEC_EACH(&h->ports, const struct dp_host_port, p)
+		if (p->protocol == proto && p->port == port && listener_meets(p->address, addresses, own))
+			return p;
 	return NULL;
 }
 

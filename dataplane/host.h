@@ -24,8 +24,9 @@ void host_links(const struct wire *w, const struct kern_links *links, const stru
                 const struct kern_routes *routes, struct dp_host *h);
 bool host_equal(const struct dp_host *a, const struct dp_host *b);
 struct dp_host *host_dup(const struct dp_host *h);
-/* NULL when the host does not listen there. */
-const struct dp_host_port *host_listens(const struct dp_host *h, uint8_t proto, uint16_t port);
+/* NULL when the host does not listen there. addresses, own: as for listener_meets. */
+const struct dp_host_port *host_listens(const struct dp_host *h, uint8_t proto, uint16_t port,
+                                        const struct str_list *addresses, const struct str_list *own);
 
 /*
  * dp_rekey.c: the keys of the devices that an earlier daemon left; out stays as it is if there are none. Else the others

@@ -245,7 +245,7 @@ static uint32_t number_on(const struct planner *pl, const struct offer *o, const
 {
 	struct store_list tasks = store_tasks_of_node(pl->s, n->meta.id);
 	bool host = o->port->mode == MD_PUBLISH_HOST;
-	if (!host && md_host_port_find(&n->description, md_port_key(MD_PROTO_TCP, o->port->published)))
+	if (!host && md_service_port_listener(&n->description, o->service, o->port))
 		return 0; /* a finding of its own */
 	if (!host && l->local != MD_LOCAL_REQUIRE)
 		return o->port->published;

@@ -136,30 +136,24 @@ static struct api_logs *op_logs_open(void *arg, const char *const *tasks, size_t
 	return logs_open(m->loop, manager_mux(m->manager), manager_store(m->manager), tasks, n, o, ops, ops_arg);
 }
 
-static const struct md_host_port *port_in_the_way(const struct md_node_description *d, const struct md_port *p)
-{
-	for (size_t i = 0; i < d->host_ports.n; i++) {
-		struct md_host_port *h = &d->host_ports.v[i];
-		if (md_port_key(h->protocol, h->port) == md_port_key(p->protocol, p->published) &&
-		    md_port_meets(NULL, p, &(struct str_list){ .v = &h->address, .n = h->address != NULL }))
-			return h;
-	}
-	return NULL;
-}
-
 static int op_check_published(void *arg, const struct md_port *p, struct mesh_err *err)
 {
 	struct meshd *m = arg;
 	if (!m->manager || !p->published)
 		return 0;
+	CLEAN_STRS struct str_list addresses = { 0 };
+	md_port_addresses(NULL, p, &addresses);
 	STORE_EACH(manager_store(m->manager), STORE_NODE, struct md_node, n) {
-		const struct md_host_port *h = port_in_the_way(&n->description, p);
-		if (h && !md_node_absent(n))
-			return mesh_fail(err, MESH_E_IN_USE,
-			                 "port %u/%s is already in use on node %s by %s; stop it there, or "
-			                 "publish another port",
-			                 p->published, md_protocol_names.names[h->protocol], md_node_name(n),
-			                 h->process && *h->process ? h->process : "a process of the host");
+		const struct md_host_port *h = md_port_listener(&n->description, p, &addresses);
+		if (!h || md_node_absent(n))
+			continue;
+		bool single = h->address && !streq(h->address, DP_ALL_IPV4) && !strchr(h->address, '/');
+		return mesh_fail(
+			err, MESH_E_IN_USE,
+			"port %u/%s is already in use on node %s by %s; stop it there, or publish another port%s%s",
+			p->published, md_protocol_names.names[h->protocol], md_node_name(n),
+			h->process && *h->process ? h->process : "a process of the host",
+			single ? ", or this one on another address than " : "", single ? h->address : "");
 	}
 	return 0;
 }

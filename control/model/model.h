@@ -131,7 +131,7 @@ struct md_host_port {
 	uint16_t port;
 	int protocol;  /* enum md_protocol */
 	char *process; /* its name if known, may be NULL */
-	char *address; /* the only one on which a container has it; NULL: any */
+	char *address; /* see dataplane/state/listener.h; NULL: any */
 };
 /* How a node behind NAT reaches another. */
 struct md_path {

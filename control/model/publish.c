@@ -4,7 +4,7 @@
 #include <ctype.h>
 
 #include "base/mem.h"
-#include "dataplane/state/state.h"
+#include "dataplane/state/listener.h"
 
 #define SEPARATORS ", "
 
@@ -119,6 +119,39 @@ bool md_port_meets(const struct str_map *labels, const struct md_port *p, const 
 	CLEAN_STRS struct str_list own = { 0 };
 	md_port_addresses(labels, p, &own);
 	return dp_addresses_meet(&own, addresses);
+}
+
+static void add_node_addresses(const struct md_node_description *d, struct str_list *out)
+{
+	for (size_t i = 0; i < d->host_addrs.n; i++)
+		strs_addf(out, "%.*s", (int)strcspn(d->host_addrs.v[i], "/"), d->host_addrs.v[i]);
+	LIST_EACH(&d->addresses, const struct dp_address_status, a)
+		if (a->addr)
+			strs_add(out, a->addr);
+}
+
+const struct md_host_port *md_port_listener(const struct md_node_description *d, const struct md_port *p,
+                                            const struct str_list *addresses)
+{
+	CLEAN_STRS struct str_list own = { 0 };
+	LIST_EACH(&d->host_ports, const struct md_host_port, h) {
+		if (md_port_key(h->protocol, h->port) != md_port_key(p->protocol, p->published))
+			continue;
+		if (!own.n)
+			add_node_addresses(d, &own);
+		/* A node of an earlier release closes the port, whichever addresses it has. */
+		if (listener_meets(h->address, addresses, d->level >= MD_NETWORKING_LEVEL ? &own : NULL))
+			return h;
+	}
+	return NULL;
+}
+
+const struct md_host_port *md_service_port_listener(const struct md_node_description *d, const struct md_service *s,
+                                                    const struct md_port *p)
+{
+	CLEAN_STRS struct str_list addresses = { 0 };
+	md_service_port_addresses(s, (size_t)(p - s->endpoint.ports.v), &addresses);
+	return md_port_listener(d, p, &addresses);
 }
 
 bool md_port_is_bound(const struct md_port *p)

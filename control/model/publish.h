@@ -21,5 +21,11 @@ void md_port_addresses(const struct str_map *labels, const struct md_port *p, st
 void md_service_port_addresses(const struct md_service *s, size_t i, struct str_list *out);
 /* Would both be open on one address, if they had the same number? */
 bool md_port_meets(const struct str_map *labels, const struct md_port *p, const struct str_list *addresses);
+/* The listener of a node that has p's number on one of these addresses, as md_port_addresses gives them; NULL: none. */
+const struct md_host_port *md_port_listener(const struct md_node_description *d, const struct md_port *p,
+                                            const struct str_list *addresses);
+/* The same for p, which is one of s->endpoint.ports. */
+const struct md_host_port *md_service_port_listener(const struct md_node_description *d, const struct md_service *s,
+                                                    const struct md_port *p);
 /* Does a container's port name one address? Else it is on all of them, or on all of IPv4. */
 bool md_port_is_bound(const struct md_port *p);

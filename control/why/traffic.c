@@ -15,8 +15,7 @@ static void assess_taken_ports(struct inquiry *q)
 {
 	LIST_EACH(&q->service->endpoint.ports, const struct md_port, p) {
 		STORE_EACH(q->s, STORE_NODE, struct md_node, n) {
-			const struct md_host_port *h =
-				md_host_port_find(&n->description, md_port_key(p->protocol, p->published));
+			const struct md_host_port *h = md_service_port_listener(&n->description, q->service, p);
 			if (!h || p->mode == MD_PUBLISH_HOST)
 				continue;
 			struct why_finding *f = why_add(

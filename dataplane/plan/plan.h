@@ -105,12 +105,14 @@ struct plan_in {
 	const struct map *silent; /* ids of nodes that do not answer probes; nullable */
 	struct ebpf_network local;
 	/* Who listens there on the host itself: a process, "" when that is unknown; NULL: nobody. */
-	const char *(*taken)(void *arg, uint8_t proto, uint16_t port);
+	const char *(*taken)(void *arg, uint8_t proto, uint16_t port, const struct str_list *addresses);
 	void *arg;
 	bool only4;    /* the tunnel is too small for IPv6: its clients are left to the host, which refuses them */
 	bool encrypts; /* else encrypted networks are left out: nothing of them may leave this node */
 	const struct plan_table *have; /* a published port that is in force stays so when the host listens later */
 };
+/* Does a port of s name addresses? Then those of s do not count. */
+bool plan_has_bound_port(const struct dp_service *s);
 /* The network's VNI; 0: it has none yet, or it is left out. */
 static inline uint32_t plan_vni(const struct plan_in *in, const struct dp_network *n)
 {

@@ -7,7 +7,8 @@
 struct build {
 	struct plan_run *w;
 	struct item *it;
-	const char *first; /* who got the port first, for messages; NULL: nobody has */
+	const char *first;    /* who got the port first, for messages; NULL: nobody has */
+	const char *listener; /* the process of the host that has the port on one of its addresses; NULL: none */
 };
 
 static bool port_valid(const struct dp_port *p)
@@ -41,6 +42,13 @@ uint64_t plan_port_service(const struct ebpf_port *p, const struct ip_addr *at)
 	return b ? b->service : p->only4 && !ip_addr_is_v4(at) ? 0 : p->service;
 }
 
+static void find_listener(struct build *b, const struct str_list *addresses)
+{
+	const struct plan_in *in = b->w->in;
+	if (in->taken && !b->listener)
+		b->listener = in->taken(in->arg, b->it->port.proto, b->it->port.published, addresses);
+}
+
 /* address: NULL for all. */
 static void add_address(struct build *b, const struct dp_service *s, const struct dp_port *from, const char *address)
 {
@@ -72,6 +80,7 @@ static void add_service(struct build *b, const struct dp_service *s, const struc
 		             s->name ? s->name : s->id.s);
 		return;
 	}
+	find_listener(b, p->addresses.n || plan_has_bound_port(s) ? &p->addresses : &s->addresses);
 	if (!p->addresses.n)
 		add_address(b, s, p, NULL);
 	for (size_t i = 0; i < p->addresses.n; i++)
@@ -85,6 +94,8 @@ static void add_task(struct build *b, const struct plan_host_port *hp)
 		plan_problem(b->w, "port %u: only TCP and UDP can be published", hp->port.published);
 		return;
 	}
+	char all4[] = DP_ALL_IPV4, *address = all4;
+	find_listener(b, &(struct str_list){ .v = &address, .n = hp->only4 });
 	/* A container may name a port once for each protocol. */
 	if (p->host_mode && p->vni == hp->vni && p->target == hp->port.target &&
 	    !memcmp(&p->ip, &hp->ip, sizeof(p->ip))) {
@@ -110,7 +121,7 @@ static void check_host(struct build *b)
 {
 	const struct plan_in *in = b->w->in;
 	struct ebpf_port *p = &b->it->port;
-	const char *process = in->taken ? in->taken(in->arg, p->proto, p->published) : NULL;
+	const char *process = b->listener;
 	if (!process)
 		return;
 	p->closed_here = !in_force(in, b->it);

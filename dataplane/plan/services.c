@@ -297,7 +297,7 @@ static void finish(struct plan_run *w, struct build *b)
 	it->svc.n = it->backends.len;
 }
 
-static bool has_bound_port(const struct dp_service *s)
+bool plan_has_bound_port(const struct dp_service *s)
 {
 	for (size_t i = 0; i < s->ports.n; i++)
 		if (s->ports.v[i].addresses.n)
@@ -317,7 +317,7 @@ struct item *plan_service_item(struct plan_run *w, const struct plan_in *in, con
 		                           .affinity_s = s->affinity_s,
 		                           .wake = (enum dp_wake)s->wake };
 	add_ranges(w, b.it, &s->sources, false, s);
-	if (!has_bound_port(s))
+	if (!plan_has_bound_port(s))
 		add_ranges(w, b.it, &s->addresses, true, s);
 	for (size_t i = 0; i < s->split.n; i++) {
 		own |= ID_EQ(s->split.v[i].service, s->id);

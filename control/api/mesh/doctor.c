@@ -11,6 +11,7 @@
 #include "control/doctor/addresses.h"
 #include "control/doctor/routes.h"
 #include "control/doctor/volumes.h"
+#include "control/model/publish.h"
 #include "control/model/replace.h"
 
 #define DOCTOR_MS 20000
@@ -208,12 +209,12 @@ static void ask_to_connect(struct visit *v, const struct str_list *orders)
 
 /* ---- facts from the store ------------------------------------------------------------------------ */
 
-static void add_shadowed(struct store *s, struct doctor_node *d, const struct md_host_port *h)
+static void add_shadowed(struct store *s, struct doctor_node *d, const struct md_node_description *node)
 {
 	STORE_EACH(s, STORE_SERVICE, struct md_service, v)
 		LIST_EACH(&v->endpoint.ports, const struct md_port, p) {
-			if (p->published != h->port || (p->protocol ? p->protocol : MD_PROTO_TCP) != h->protocol ||
-			    p->mode == MD_PUBLISH_HOST)
+			const struct md_host_port *h = md_service_port_listener(node, v, p);
+			if (!h || p->mode == MD_PUBLISH_HOST)
 				continue;
 			strs_addf(&d->shadowed, "%u/%s of service %s is listened on by %s", h->port,
 			          md_protocol_names.names[h->protocol], v->spec.name,
@@ -284,8 +285,7 @@ static void add_node(struct visit *v, struct store *s, const struct md_node *n, 
 		                 .down = md_node_absent(n),
 		                 .error = "no report in time" };
 	mesh_id_set(d.id.s, n->meta.id);
-	for (size_t i = 0; i < n->description.host_ports.n; i++)
-		add_shadowed(s, &d, &n->description.host_ports.v[i]);
+	add_shadowed(s, &d, &n->description);
 	add_overlaps(s, &d, n);
 	add_silent(s, &d);
 	add_nat(v, &d, n);

@@ -79,7 +79,7 @@ static bool open_socket(const struct connector *c, struct attempt *a)
 	if (*a->order.container &&
 	    (!c->m->agent || agent_find_container(c->m->agent, a->order.container, &task, NULL) || !task.pid))
 		return false;
-	a->fd = dp_socket(task.pid, ip_addr_is_v4(&a->order.address) ? AF_INET : AF_INET6);
+	a->fd = dp_socket(task.pid, ip_addr_is_v4(&a->order.address) ? AF_INET : AF_INET6, SOCK_STREAM);
 	errno = a->fd < 0 ? -a->fd : 0;
 	return a->fd >= 0 && !setsockopt(a->fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
 }

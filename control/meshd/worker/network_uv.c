@@ -22,6 +22,7 @@
 #include "control/model/pod.h"
 #include "control/model/publish.h"
 #include "control/net/pair.h"
+#include "dataplane/state/listener.h"
 
 #define CGROUP2_MAGIC 0x63677270
 #define NOT_YET "it starts with the first container, or when the node joins a swarm"
@@ -569,9 +570,11 @@ bool network_port_taken(const struct network *n, const struct md_port *want, cha
 				return true;
 			}
 	}
+	CLEAN_STRS struct str_list addresses = { 0 };
+	md_port_addresses(NULL, want, &addresses);
 	for (size_t i = 0; n->open && n->host && i < n->host->ports.len; i++) {
 		const struct dp_host_port *p = &n->host->ports.data[i];
-		if (p->port == port && p->protocol == proto) {
+		if (p->port == port && p->protocol == proto && listener_meets(p->address, &addresses, NULL)) {
 			snprintf(who, 96, "%s of the host", p->process[0] ? p->process : "a process");
 			return true;
 		}
@@ -742,7 +745,8 @@ void network_describe(struct network *n, struct md_node_description *d)
 		struct md_host_port *out = LIST_ADD(&d->host_ports);
 		*out = (struct md_host_port){ .port = p->port,
 			                      .protocol = model_protocol(p->protocol),
-			                      .process = p->process[0] ? xstrdup(p->process) : NULL };
+			                      .process = p->process[0] ? xstrdup(p->process) : NULL,
+			                      .address = p->address[0] ? xstrdup(p->address) : NULL };
 	}
 }
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "dataplane/plan/plan.h"
+#include "dataplane/state/listener.h"
 #include "tests/support/ip.h"
 #include "tests/support/test.h"
 
@@ -118,12 +119,14 @@ struct world {
 	size_t n_ifaces;
 	struct plan_host_port host_ports[2];
 	size_t n_host_ports;
+	const char *taken_at;
 };
 
-static inline const char *taken(void *arg, uint8_t proto, uint16_t port)
+static inline const char *taken(void *arg, uint8_t proto, uint16_t port, const struct str_list *addresses)
 {
 	struct world *w = arg;
-	return proto == IPPROTO_TCP && port == w->taken ? "nginx" : NULL;
+	return proto == IPPROTO_TCP && port == w->taken && listener_meets(w->taken_at, addresses, NULL) ? "nginx"
+	                                                                                                : NULL;
 }
 
 static inline void want_of(struct world *w, struct plan *plan)
