@@ -222,6 +222,7 @@ struct dp_host_publish { /* mode=host: this node's port straight to this task */
 
 struct dp_attach {
 	task_id task;
+	service_id service;                  /* empty for standalone containers */
 	pid_t pid;                           /* any process in the task's network namespace: its shim */
 	int dns_udp_fd, dns_tcp_fd;          /* the shim's sockets at 127.0.0.11:DP_DNS_PORT, as fds of pid; -1: none */
 	SCH_LIST(struct dp_attach_net) nets; /* eth0, eth1, ... in this order */

@@ -64,7 +64,8 @@ struct dp_tnet {
 
 struct dp_task {
 	task_id id;
-	uint32_t number; /* identifies it to the driver */
+	service_id service; /* as in dp_attach */
+	uint32_t number;    /* identifies it to the driver */
 	pid_t pid;
 	uint64_t netns; /* cookie of its namespace; 0: the kernel does not tell */
 	int sd;         /* sock_diag of its namespace */
@@ -87,6 +88,8 @@ struct dp_task {
 	char said[SILENT_MAX];
 	bool maybe_stuck;  /* dp_stuck.c has to look at its sockets */
 	bool check_policy; /* also whether its policy forbids them */
+	bool shaped;       /* the queues of its interfaces are known to match bits_per_s */
+	uint64_t bits_per_s[DP_DIRECTION_MAX];
 };
 
 /* An attach that waits for its network to come with a delta. */

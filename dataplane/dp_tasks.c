@@ -196,6 +196,7 @@ static struct dp_task *task_new(struct dp *d, const struct dp_attach *a)
 {
 	struct dp_task *t = XNEW(struct dp_task);
 	t->id = a->task;
+	t->service = a->service;
 	t->pid = a->pid;
 	t->router = a->router;
 	t->sd = -1;

@@ -21,6 +21,10 @@
 #define MD_LABEL_BALANCED "mesh.autoscale.balanced"
 #define MD_LABEL_ALLOW_FROM "mesh.allow.from"
 #define MD_LABEL_ALLOW_TO "mesh.allow.to"
+#define MD_LABEL_BANDWIDTH_IN "mesh.bandwidth.in"
+#define MD_LABEL_BANDWIDTH_OUT "mesh.bandwidth.out"
+#define MD_LABEL_NEAR "mesh.near"
+#define MD_NEAR_LABEL "node.labels." /* begins a part of mesh.near that names a label of nodes */
 #define MD_AFFINITY_DEFAULT_S (3 * 3600)
 #define MD_SHARE_MAX 10000
 #define MD_SCALE_MAX 10000
@@ -71,6 +75,8 @@ struct md_labels {
 		addresses; /* CIDRs: allowed clients, and node addresses on which ports are published; none = all */
 	SCH_LIST(struct md_share) split; /* none: all connections go to the service's own tasks */
 	struct md_split_rules split_rules;
+	struct str_list near; /* "node", "node.labels.zone": what a task should share with its caller, best first */
+	uint64_t bandwidth_in, bandwidth_out; /* of each task, in bit/s; 0: no limit */
 	struct md_autoscale autoscale;
 	struct md_http http;
 	struct md_policy_rules from,
@@ -82,6 +88,8 @@ int md_labels_parse(const struct str_map *labels, struct md_labels *out, struct 
 void md_labels_fini(struct md_labels *t);
 /* Do the labels limit with whom the tasks may connect? */
 bool md_has_policy(const struct str_map *labels);
+/* Do they limit the bandwidth of the tasks? */
+bool md_has_bandwidth(const struct str_map *labels);
 /* Do they name other services, by mesh.split, mesh.split.* or mesh.allow.*? */
 bool md_names_services(const struct str_map *labels);
 /* Does the network deny by default: may nobody call its tasks unless mesh.allow.from names them? */

@@ -8,15 +8,15 @@
 #define ENDED_RANGES_MAX 64 /* of one service */
 
 static const struct schema *const schemas[DP_KIND_MAX] = {
-	[DP_NODE] = &dp_node_schema,         [DP_NETWORK] = &dp_network_schema, [DP_SERVICE] = &dp_service_schema,
-	[DP_ENDPOINT] = &dp_endpoint_schema, [DP_BANS] = &dp_bans_schema,       [DP_FORMER] = &dp_former_schema,
-	[DP_ADDRESS] = &dp_address_schema,
+	[DP_NODE] = &dp_node_schema,         [DP_NETWORK] = &dp_network_schema,     [DP_SERVICE] = &dp_service_schema,
+	[DP_ENDPOINT] = &dp_endpoint_schema, [DP_BANS] = &dp_bans_schema,           [DP_FORMER] = &dp_former_schema,
+	[DP_ADDRESS] = &dp_address_schema,   [DP_BANDWIDTH] = &dp_bandwidth_schema,
 };
 
 static struct map *map_of(struct desired *d, int kind)
 {
-	struct map *maps[DP_KIND_MAX] = { &d->nodes,      &d->networks, &d->services, &d->endpoints,
-		                          &d->bans.lists, &d->formers,  &d->addresses };
+	struct map *maps[DP_KIND_MAX] = { &d->nodes,      &d->networks, &d->services,  &d->endpoints,
+		                          &d->bans.lists, &d->formers,  &d->addresses, &d->bandwidths };
 	return maps[kind];
 }
 
@@ -38,6 +38,8 @@ static void **object_of(struct dp_change *c)
 		return (void **)&c->former;
 	case DP_ADDRESS:
 		return (void **)&c->address;
+	case DP_BANDWIDTH:
+		return (void **)&c->bandwidth;
 	default:
 		return NULL;
 	}
@@ -72,6 +74,8 @@ static const char *key_of(int kind, const void *obj, char out[KEY_MAX])
 		return ((const struct dp_bans *)obj)->id;
 	case DP_ADDRESS:
 		return ((const struct dp_address *)obj)->id;
+	case DP_BANDWIDTH:
+		return ((const struct dp_bandwidth *)obj)->service.s;
 	case DP_SERVICE:
 		snprintf(out, KEY_MAX, "%s/%s", s->id.s, s->network.s);
 		return out;
@@ -213,7 +217,7 @@ static void replace_object(struct desired *d, int kind, const void *obj, const v
 		replace_endpoint(d, obj, old, new);
 	else if (kind == DP_NODE && only_keys_differ(old, new))
 		d->secret_dirty = true;
-	else if (kind != DP_BANS && kind != DP_ADDRESS)
+	else if (kind == DP_NODE || kind == DP_NETWORK)
 		d->all_dirty = true;
 }
 

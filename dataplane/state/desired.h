@@ -25,13 +25,14 @@ struct desired_entry {
 struct desired {
 	uint64_t version;
 	node_id self;
-	bool whole;           /* a snapshot has come */
-	struct map nodes;     /* node id -> struct dp_node */
-	struct map networks;  /* network id -> struct dp_network */
-	struct map services;  /* "service/network" -> struct dp_service */
-	struct map endpoints; /* "task/network" -> struct dp_endpoint */
-	struct map formers;   /* "task/network" -> struct dp_former */
-	struct map addresses; /* id -> struct dp_address */
+	bool whole;            /* a snapshot has come */
+	struct map nodes;      /* node id -> struct dp_node */
+	struct map networks;   /* network id -> struct dp_network */
+	struct map services;   /* "service/network" -> struct dp_service */
+	struct map endpoints;  /* "task/network" -> struct dp_endpoint */
+	struct map formers;    /* "task/network" -> struct dp_former */
+	struct map addresses;  /* id -> struct dp_address */
+	struct map bandwidths; /* service id -> struct dp_bandwidth */
 	struct bans bans;
 	struct map by_network; /* network id -> struct desired_net */
 	struct map entries;    /* key -> struct desired_entry; none is empty */

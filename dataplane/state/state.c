@@ -9,7 +9,8 @@
 
 static const char *const state_text[] = { "starting", "serving", "draining" };
 const struct sch_enum dp_backend_state_names = { state_text, DP_BACKEND_STATE_MAX };
-static const char *const kind_text[] = { "node", "network", "service", "endpoint", "bans", "former", "address" };
+static const char *const kind_text[] = { "node", "network", "service", "endpoint",
+	                                 "bans", "former",  "address", "bandwidth" };
 static const struct sch_enum kind_names = { kind_text, DP_KIND_MAX };
 
 #define T struct dp_node
@@ -24,6 +25,7 @@ static const struct sch_field node_fields[] = {
 	SF(8, BYTES, "hello_key", hello_key, 0),
 	SF(9, BYTES, "secret", secret, SCH_SECRET),
 	SF(10, BOOL, "missed", missed, 0),
+	SF(11, MAP, "labels", labels, 0),
 };
 SCHEMA(dp_node_schema, dp_node, node_fields);
 #undef T
@@ -130,8 +132,17 @@ static const struct sch_field service_fields[] = {
 	SF_LIST(17, "rules", rules, &dp_rule_schema, 0),
 	SF(18, BOOL, "stopped", stopped, 0),
 	SF_LIST(19, "split_ranges", split_ranges, &dp_split_range_schema, 0),
+	SF(20, STRS, "near", near, 0),
 };
 SCHEMA(dp_service_schema, dp_service, service_fields);
+#undef T
+#define T struct dp_bandwidth
+static const struct sch_field bandwidth_fields[] = {
+	SF(1, ID, "service", service, 0),
+	SF(2, U64, "in", bits_per_s[DP_IN], 0),
+	SF(3, U64, "out", bits_per_s[DP_OUT], 0),
+};
+SCHEMA(dp_bandwidth_schema, dp_bandwidth, bandwidth_fields);
 #undef T
 #define T struct dp_bans
 static const struct sch_field bans_fields[] = {
@@ -177,6 +188,7 @@ static const struct sch_field change_fields[] = {
 	SF_PTR(7, "bans", bans, &dp_bans_schema, 0),
 	SF_PTR(8, "former", former, &dp_former_schema, 0),
 	SF_PTR(9, "address", address, &dp_address_schema, 0),
+	SF_PTR(10, "bandwidth", bandwidth, &dp_bandwidth_schema, 0),
 };
 SCHEMA(dp_change_schema, dp_change, change_fields);
 #undef T

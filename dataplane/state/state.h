@@ -43,6 +43,7 @@ struct dp_node {
 	struct bytes hello_key; /* public, for paths through NAT (dataplane/nat/hello.h) */
 	struct bytes secret;    /* of the hellos with this node; the receiving node derives it from hello_key */
 	bool missed;            /* the leader does not hear it, and wants to know whether it answers probes */
+	struct str_map labels;  /* only those that a dp_service.near names, by that name */
 };
 
 /* The part of VNIs that networks have whose packets are encrypted between nodes. */
@@ -171,7 +172,18 @@ struct dp_service {
 	uint32_t policy;                    /* enum dp_policy */
 	SCH_LIST(struct dp_rule) rules;
 	SCH_LIST(struct dp_split_range) split_ranges; /* their services are in split, too */
+	struct str_list
+		near; /* what a task should share with its caller, best first: DP_NEAR_NODE, or a node's label */
 };
+#define DP_NEAR_NODE "node"
+
+enum dp_direction { DP_IN, DP_OUT, DP_DIRECTION_MAX }; /* as a task sees it */
+/* The limits of each task of a service, which may be on no network. Only nodes that know this kind get it. */
+struct dp_bandwidth {
+	service_id service;
+	uint64_t bits_per_s[DP_DIRECTION_MAX]; /* 0: no limit */
+};
+extern const struct schema dp_bandwidth_schema;
 
 /* Some of the clients that may use no published port (bans.h). Only nodes that know this kind get it. */
 struct dp_bans {
@@ -235,7 +247,17 @@ struct dp_listeners {
 	} v[DP_LISTENERS_MAX];
 };
 
-enum dp_kind { DP_NODE, DP_NETWORK, DP_SERVICE, DP_ENDPOINT, DP_BANS, DP_FORMER, DP_ADDRESS, DP_KIND_MAX };
+enum dp_kind {
+	DP_NODE,
+	DP_NETWORK,
+	DP_SERVICE,
+	DP_ENDPOINT,
+	DP_BANS,
+	DP_FORMER,
+	DP_ADDRESS,
+	DP_BANDWIDTH,
+	DP_KIND_MAX
+};
 
 /* One change. For a removal only the key fields of the object are set. */
 struct dp_change {
@@ -248,6 +270,7 @@ struct dp_change {
 	struct dp_bans *bans;
 	struct dp_former *former;
 	struct dp_address *address;
+	struct dp_bandwidth *bandwidth;
 };
 
 struct dp_delta {

@@ -619,6 +619,7 @@ void network_attach(struct network *n, const struct md_task *t, int pid, int udp
 	}
 	struct dp_attach *a = XNEW(struct dp_attach);
 	mesh_id_set(a->task.s, t->meta.id);
+	a->service = t->service;
 	a->pid = pid;
 	a->dns_udp_fd = udp_fd;
 	a->dns_tcp_fd = tcp_fd;
