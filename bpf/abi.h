@@ -22,6 +22,9 @@ struct abi_addr {
 };
 _Static_assert(sizeof(struct abi_addr) == 16, "address");
 
+/* 254.0.0.1 stands for a client whose address lies in a network of its task. By IPv6 it follows the prefix 100::/96. */
+#define ABI_HIDDEN_CLIENT 0xfe000001U
+
 /* Drop reasons, in the order of the per-CPU counters in map "drops": X(name, id, text). The daemon counts WAKE_*. */
 #define ABI_DROPS(X)                                                                                                   \
 	X(MALFORMED, "malformed", "headers are cut short or contradict themselves")                                    \

@@ -149,6 +149,11 @@ int dp_close_banned(const struct map *bans, const uint16_t *ports, size_t n_port
 
 /* A non-blocking socket in the network namespace of pid, 0 for the calling thread's; or -errno. Any thread. */
 int dp_socket(pid_t pid, int family, int type) MESH_MUST_CHECK;
+/*
+ * The same, connecting to the program that listens there on port, at whichever address. -ECONNREFUSED: none does, and
+ * others has the sockets of that protocol.
+ */
+int dp_dial(pid_t pid, int protocol, uint16_t port, struct dp_listen_sockets *others) MESH_MUST_CHECK;
 
 /* Derives the secret of two nodes from one's private key and the other's public one; empty if it cannot. Any thread. */
 typedef void (*dp_pair_secret_fn)(const struct bytes *key, const struct bytes *other_public, struct bytes *out);

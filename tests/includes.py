@@ -17,7 +17,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 def meshd(*folders: str) -> list[str]:
     """All that is below the daemon, and these of its folders."""
     below = [f"control/{d}/" for d in os.listdir(os.path.join(ROOT, "control")) if d != "meshd"]
-    return ["base/", "dataplane/dp.h", "dataplane/state/state.h", *below, *(f"control/meshd/{f}" for f in folders)]
+    return ["base/", "dataplane/dp.h", "dataplane/state/state.h", "dataplane/state/listener.h", *below, *(f"control/meshd/{f}" for f in folders)]
 
 
 # Each folder of control/api may include those before it; "" is the router.
@@ -38,7 +38,7 @@ MAY = {
     "base": ["base/"],
     "bpf": ["bpf/"],
     "dataplane": ["base/", "dataplane/", "bpf/abi.h"],
-    "control/model": ["base/", "control/model/", "dataplane/state/state.h"],
+    "control/model": ["base/", "control/model/", "dataplane/state/state.h", "dataplane/state/listener.h"],
     "control/net": ["base/", "control/loop/", "control/model/", "control/net/"],
     "control/manager": ["base/", "control/model/", "control/net/", "control/blocking/", "control/manager/", "dataplane/state/state.h"],
     "control/manager/admission": ["base/", "control/model/", "control/manager/", "control/distribution/ref.h"],

@@ -492,6 +492,11 @@ static struct rtnl_route *route_of(const struct kern_route *r)
 	if (r->metric)
 		rtnl_route_set_priority(rr, r->metric);
 	rtnl_route_set_scope(rr, r->has_via ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK);
+	if (r->local) {
+		rtnl_route_set_table(rr, RT_TABLE_LOCAL);
+		rtnl_route_set_scope(rr, RT_SCOPE_HOST);
+		(void)rtnl_route_set_type(rr, RTN_LOCAL); /* fails on an unknown type only */
+	}
 	(void)rtnl_route_set_dst(rr, dst); /* fails only on a family mismatch, and we set the family */
 	nl_addr_put(dst);
 	rtnl_route_nh_set_ifindex(nh, r->ifindex);
@@ -525,10 +530,8 @@ int kern_route_del(struct kern *k, const struct kern_route *r)
 
 int kern_loopback6_by(struct kern *k, int ifindex)
 {
-	const struct kern_route to = { .ifindex = ifindex, .dst.b = { [15] = 1 }, .prefix = 128 };
+	const struct kern_route to = { .ifindex = ifindex, .dst.b = { [15] = 1 }, .prefix = 128, .local = true };
 	struct rtnl_route *rr = route_of(&to);
-	rtnl_route_set_table(rr, RT_TABLE_LOCAL);
-	(void)rtnl_route_set_type(rr, RTN_LOCAL);          /* fails on an unknown type only */
 	int nle = rtnl_route_add(k->sk, rr, NLM_F_CREATE); /* one for each device */
 	rtnl_route_put(rr);
 	return nle == -NLE_EXIST ? 0 : errno_of(nle);

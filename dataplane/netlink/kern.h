@@ -41,7 +41,7 @@ struct kern_route {
 	bool has_via;
 	struct ip_addr via;
 	uint32_t metric; /* 0: the kernel's own; of routes to set */
-	bool local;      /* its addresses are this machine's; of routes that were read */
+	bool local;      /* its addresses are this machine's */
 };
 struct kern_neigh {
 	int ifindex;

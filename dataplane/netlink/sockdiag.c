@@ -232,6 +232,11 @@ bool sd_listens(const struct sd_socks *listening, int protocol, uint16_t port)
 	return false;
 }
 
+bool sd_is_inner(const struct sd_sock *s)
+{
+	return !ip_addr_is_loopback(&s->local) && memcmp(&s->local, &s->peer, sizeof(s->local)) == 0;
+}
+
 bool sd_accepts(const struct sd_sock *s, const struct ip_addr *ip, uint16_t port)
 {
 	static const struct ip_addr any6, any4 = { { [10] = 0xff, [11] = 0xff } };

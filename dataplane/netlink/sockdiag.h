@@ -58,8 +58,5 @@ int sd_destroy(int fd, const struct sd_sock *s) MESH_MUST_CHECK;
 uint64_t sd_cookie(const struct sd_sock *s);
 /* Does a packet to ip:port reach this listening socket? */
 bool sd_accepts(const struct sd_sock *s, const struct ip_addr *ip, uint16_t port);
-/* Is it a connection of a task with its own address on a network, as mesh-proxy makes one for each client? */
-static inline bool sd_is_inner(const struct sd_sock *s)
-{
-	return !ip_addr_is_loopback(&s->local) && memcmp(&s->local, &s->peer, sizeof(s->local)) == 0;
-}
+/* Is it a connection of a task with itself on a network, as mesh-proxy makes one for each client? */
+bool sd_is_inner(const struct sd_sock *s);

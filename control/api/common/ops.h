@@ -160,6 +160,8 @@ struct api_ops {
 	 * sshd". Ports of other services are the allocator's to check.
 	 */
 	int (*check_published)(void *arg, const struct md_port *p, struct mesh_err *err);
+	/* Tells the leader that a service has a client, so that it wakes or stays awake. May be NULL. */
+	void (*wake)(void *arg, const char *service);
 	/* Prometheus text for /metrics. */
 	void (*metrics)(void *arg, struct buf *out);
 	/* As rpc_ask, on managers only. NULL: not supported. */

@@ -10,8 +10,8 @@ api_handler api_container_list, api_container_inspect, api_container_inspect_lin
 	api_container_top, api_container_stats, api_container_kill, api_container_stop, api_container_start,
 	api_container_restart, api_container_remove, api_container_wait, api_container_create, api_container_rename,
 	api_container_resize, api_container_archive, api_container_archive_put, api_container_export,
-	api_container_changes, api_container_attach, api_container_attach_ws, api_container_prune, api_container_pause,
-	api_container_unpause, api_container_update;
+	api_container_changes, api_container_attach, api_container_attach_ws, api_container_connect,
+	api_container_prune, api_container_pause, api_container_unpause, api_container_update;
 api_handler api_exec_create, api_exec_start, api_exec_resize, api_exec_inspect;
 api_handler api_volume_list, api_volume_inspect, api_volume_create, api_volume_remove, api_volume_prune;
 

@@ -8,7 +8,7 @@ api_handler api_mesh_stats, api_mesh_trace, api_mesh_doctor, api_mesh_policy, ap
 	api_mesh_policy_seen, api_mesh_network_update, api_mesh_node, api_mesh_node_inspect, api_mesh_service_inspect,
 	api_mesh_backup, api_mesh_restore, api_mesh_user_list, api_mesh_user_add, api_mesh_user_remove,
 	api_mesh_ban_list, api_mesh_ban_add, api_mesh_ban_remove;
-api_handler api_mesh_why, api_mesh_route_list;
+api_handler api_mesh_why, api_mesh_route_list, api_mesh_service_wake;
 api_handler api_mesh_address_list, api_mesh_address_create, api_mesh_address_inspect, api_mesh_address_move,
 	api_mesh_address_remove;
 api_handler api_mesh_certificate_list, api_mesh_certificate_renew, api_mesh_certificate_root,
