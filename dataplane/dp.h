@@ -237,6 +237,8 @@ struct dp_attach {
 	bool publishes;              /* ports of this node lead to it, which are to be open on IPv6 too */
 	bool shared;                 /* other tasks may have interfaces in the same namespace */
 	bool router;                 /* as in dp_endpoint */
+	/* The addresses of the cluster from which it reaches the outside. With one, the other protocol has no way out. */
+	struct dp_egress egress;
 };
 void dp_attach_free(struct dp_attach *a);
 

@@ -73,7 +73,8 @@ struct dp_task {
 	SCH_LIST(struct dp_tnet) nets;
 	size_t way_out; /* index in nets of the one with the default route; nets.n = none */
 	SCH_LIST(struct dp_host_publish) host_ports;
-	bool publishes, shared; /* as in dp_attach */
+	bool publishes, shared;  /* as in dp_attach */
+	struct dp_egress egress; /* as in dp_attach */
 	struct port_proxy proxy;
 	int64_t proxy_since, proxy_at;     /* first and next look at its listeners; 0: there is no next */
 	int proxy_code;                    /* of the last look */
@@ -233,6 +234,7 @@ struct dp {
 	struct dns_server *dns;
 	struct dp_hold *hold; /* NULL: no service has ever slept here */
 	struct dp_alive *alive;
+	struct egress *egress;              /* dataplane/egress/egress.h */
 	struct dp_addresses *addresses;     /* NULL: the cluster has never had any */
 	atomic_bool resigns, machine_stops; /* dp_addresses_resign() */
 	struct nft *nft;

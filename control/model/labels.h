@@ -23,6 +23,7 @@
 #define MD_LABEL_ALLOW_TO "mesh.allow.to"
 #define MD_LABEL_BANDWIDTH_IN "mesh.bandwidth.in"
 #define MD_LABEL_BANDWIDTH_OUT "mesh.bandwidth.out"
+#define MD_LABEL_EGRESS "mesh.egress"
 #define MD_LABEL_NEAR "mesh.near"
 #define MD_NEAR_LABEL "node.labels." /* begins a part of mesh.near that names a label of nodes */
 #define MD_AFFINITY_DEFAULT_S (3 * 3600)

@@ -67,6 +67,7 @@ static const struct sch_field endpoint_fields[] = {
 	SF(14, BOOL, "proxy", proxy, 0),
 	SF(15, BOOL, "proxy_only", proxy_only, 0),
 	SF(16, BOOL, "encrypted", encrypted, 0),
+	SF(20, BOOL, "suspected", suspected, 0),
 };
 SCHEMA(dp_endpoint_schema, dp_endpoint, endpoint_fields);
 #undef T
@@ -160,8 +161,13 @@ SCHEMA(dp_former_schema, dp_former, former_fields);
 #undef T
 #define T struct dp_address
 static const struct sch_field address_fields[] = {
-	SF(1, ID, "id", id, 0),      SF(2, STR, "addr", addr, 0),          SF(3, STRS, "nodes", nodes, 0),
-	SF(4, U64, "turn", turn, 0), SF(5, BOOL, "checking", checking, 0), SF(6, BOOL, "routed", routed, 0),
+	SF(1, ID, "id", id, 0),
+	SF(2, STR, "addr", addr, 0),
+	SF(3, STRS, "nodes", nodes, 0),
+	SF(4, U64, "turn", turn, 0),
+	SF(5, BOOL, "checking", checking, 0),
+	SF(6, BOOL, "routed", routed, 0),
+	SF(7, STRS, "senders", senders, 0),
 };
 SCHEMA(dp_address_schema, dp_address, address_fields);
 #undef T

@@ -89,6 +89,7 @@ struct dp_endpoint {
 	bool proxy;            /* it is no task, but the proxy of its node */
 	bool proxy_only; /* on the ingress network: it publishes no port, and exchanges packets with proxies alone */
 	bool encrypted;  /* on the ingress network: its packets from and to proxies are encrypted between nodes */
+	bool suspected;  /* it drains only because the leader misses its node */
 };
 /* The service of a proxy's endpoint, for rules of the policy. Its task is the id of its node. */
 #define DP_PROXY_SERVICE "00000000000000000000proxy"
@@ -214,6 +215,11 @@ struct dp_address {
 	uint64_t turn; /* grows with each planned move, which gives it to the first of the nodes */
 	bool checking; /* nobody takes it yet: the nodes ask their link whether another machine has it */
 	bool routed;   /* it is on no link: all of its nodes answer for it, and one of them counts as its holder */
+	struct str_list senders; /* ids of the nodes whose tasks reach the outside from it; sorted */
+};
+/* The value of mesh.egress. */
+struct dp_egress {
+	struct ip_addr by[2]; /* IPv4, IPv6; each may be none */
 };
 enum dp_address_state {
 	DP_ADDRESS_OFF_LINK, /* this node cannot hold it */
