@@ -273,7 +273,9 @@ struct dp_machine {
 	bool forwarding;                /* net.ipv4.ip_forward */
 	unsigned forwarding_lost;       /* how often somebody turned it off since the start */
 	bool pins_end;                  /* the eBPF driver's tables go when the daemon ends (dataplane/pins.h) */
-	bool legacy_drops;              /* iptables-legacy's FORWARD drops by default and does not accept our mark */
+	bool legacy_drops;              /* iptables-legacy may drop forwarded packets */
+	bool subnet_taken;              /* another program routes the subnet in which tasks on no network run */
+	pid_t leaves[2];                /* a task that this node's stack leads out, by IPv4 and IPv6; 0: none */
 	unsigned mtu;                   /* of the narrowest route to another node */
 	unsigned ports, ports_reserved; /* ephemeral ports, and how many of them are reserved */
 };

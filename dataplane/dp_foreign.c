@@ -123,6 +123,9 @@ void dp_machine_get(const struct dp *d, struct dp_machine *out)
 	*out = (struct dp_machine){ .mtu = d->underlay_mtu, .forwarding_lost = d->forwarding_lost };
 	CLEAN_FREE char *pins = xasprintf("%s/bpf", d->run_dir);
 	out->pins_end = d->drv && d->drv->pins && !pins_last(pins);
+	out->subnet_taken = d->subnet_taken;
+	out->leaves[0] = d->leaves[0];
+	out->leaves[1] = d->leaves[1];
 	out->legacy_drops = legacy_drops(DP_FORWARD_MARK);
 	out->forwarding = sysctl_get("net/ipv4/ip_forward", text, sizeof(text)) || strcmp(text, "0") != 0;
 	if (sysctl_get("net/ipv4/ip_local_port_range", text, sizeof(text)) == 0)

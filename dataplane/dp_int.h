@@ -240,6 +240,9 @@ struct dp {
 	struct nft *nft;
 	struct nfnl *foreign; /* reads the nftables rules of others */
 	uint32_t ruleset;     /* generation of the nftables ruleset at the last look */
+	struct dp_keep *keep;
+	atomic_bool subnet_taken; /* as in dp_machine */
+	atomic_int leaves[2];     /* the same */
 	struct dp_firewall *firewall;
 	unsigned ruled; /* enum fw_protocols: the machine's firewall decides about their clients */
 	atomic_uint forwarding_lost;
