@@ -512,6 +512,11 @@ int md_labels_parse(const struct str_map *labels, struct md_labels *out, struct 
 	return rc ? rc : check_autoscale(labels, &out->autoscale, err);
 }
 
+bool md_has_bandwidth(const struct str_map *labels)
+{
+	return smap_get(labels, MD_LABEL_BANDWIDTH_IN) || smap_get(labels, MD_LABEL_BANDWIDTH_OUT);
+}
+
 bool md_service_on_ingress(const struct md_service_spec *s)
 {
 	return md_endpoint_has_ingress(s->endpoint) || md_behind_door(&s->labels);

@@ -84,6 +84,8 @@ static bool fill_node(const struct store *s, const struct world_ref *ref, void *
 	bytes_set(&o->hello_key, n->description.hello_key.p, n->description.hello_key.n);
 	o->turn = n->description.key_turn;
 	o->step = n->description.key_step;
+	FEATURE_EACH(f, extend_node)
+		f->extend_node(s, n, o);
 	return true;
 }
 

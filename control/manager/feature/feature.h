@@ -13,6 +13,7 @@ struct listened;
 struct orch;
 struct disp;
 struct dp_endpoint;
+struct dp_node;
 struct dp_service;
 struct reconcile;
 struct md_labels;
@@ -90,6 +91,7 @@ struct feature {
 	void (*extend_service)(const struct store *s, const struct md_service *svc, const struct md_network *net,
 	                       const struct md_labels *labels, struct dp_service *o);
 	void (*extend_endpoint)(const struct store *s, const struct md_task *t, struct dp_endpoint *o);
+	void (*extend_node)(const struct store *s, const struct md_node *n, struct dp_node *o);
 };
 
 /* The program that links the core defines it, and ends it with NULL. meshd's is control/features/table.c. */

@@ -59,6 +59,7 @@ void ask_init(struct ask *a, struct sched *s, const struct md_task *like)
 		           .rare = like->endpoint.ports.n || (r && r->generic.n),
 		           .secret = needs_encryption(s, like),
 		           .devices = md_devices(&like->spec) != NULL,
+		           .networking = md_has_bandwidth(&like->service_labels),
 		           .disk = (uint8_t)disk_accepted(s, like),
 		           .fit = fit_ref(s, p, has_policy(s, like)),
 		           .service = sched_service(s, like->service.s) };
@@ -208,6 +209,8 @@ enum sched_filter ask_dynamic(const struct ask *a, const struct snode *n, uint32
 		return SCHED_ENCRYPTION;
 	if (a->devices && n->node->description.level < MD_DEVICES_LEVEL)
 		return SCHED_DEVICES;
+	if (a->networking && n->node->description.level < MD_NETWORKING_LEVEL)
+		return SCHED_NETWORKING;
 	enum sched_filter lack = a->drivers.len ? driver_needs_check(&a->drivers, n->node, NULL) : SCHED_OK;
 	if (lack != SCHED_OK)
 		return lack;
@@ -280,6 +283,7 @@ static void phrase(enum sched_filter f, size_t n, char out[96])
 		[SCHED_HOST_PORT] = "host-mode port already in use on",
 		[SCHED_POLICY] = "mesh.allow.* and mesh.default not enforced on",
 		[SCHED_DEVICES] = "meshd is too old for devices on",
+		[SCHED_NETWORKING] = "meshd is too old for the network settings on",
 		[SCHED_PLUGIN] = "missing plugin on",
 		[SCHED_PLUGIN_VOLUME] = "volume of a plugin not available on",
 		[SCHED_DISK] = "insufficient disk space on",

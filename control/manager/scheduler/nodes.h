@@ -114,10 +114,11 @@ struct ask {
 	struct fit *fit;
 	int64_t cpu, memory;
 	uint64_t max_replicas;
-	bool rare;    /* needs generic resources or host ports */
-	bool devices; /* has the label mesh.devices, which earlier releases ignore */
-	bool secret;  /* is on an encrypted network */
-	uint8_t disk; /* the worst enum md_disk_state that it accepts */
+	bool rare;       /* needs generic resources or host ports */
+	bool devices;    /* has the label mesh.devices, which earlier releases ignore */
+	bool networking; /* has a setting that nodes below MD_NETWORKING_LEVEL ignore */
+	bool secret;     /* is on an encrypted network */
+	uint8_t disk;    /* the worst enum md_disk_state that it accepts */
 	struct driver_needs drivers;
 	struct sservice *service;
 };
