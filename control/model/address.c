@@ -22,6 +22,7 @@ static const struct sch_field md_address_fields[] = {
 	SF(11, STR, "Reason", reason, SCH_READONLY),
 	SF(12, TIME, "waits_since", waits_since, SCH_INTERNAL),
 	SF(13, STRS, "superseded", superseded, SCH_INTERNAL),
+	SF(14, STRS, "senders", senders, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
 };
 SCHEMA(md_address_schema, md_address, md_address_fields);
 #undef T

@@ -34,6 +34,7 @@ struct md_address {
 	/* internal: */
 	int64_t waits_since;        /* when the leader began to wait for a check or a move; 0: it has not */
 	struct str_list superseded; /* former holders that have not yet reported its loss */
+	struct str_list senders;    /* as in dp_address */
 };
 extern const struct schema md_address_schema;
 
