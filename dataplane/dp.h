@@ -70,10 +70,12 @@ struct dp_address_statuses {
 /* What the machine itself looks like, for "port already in use" and "subnet overlaps the underlay". */
 struct dp_host {
 	struct VEC(struct dp_host_port) ports;
-	struct str_list addrs;   /* "172.31.1.11/24", every address of the host's own links */
-	struct str_list subnets; /* routes of the host that are not ours: "172.31.1.0/24" */
-	struct dp_keys keys;     /* of the devices that encrypt; the first is all zero: this node cannot, */
-	char clear_why[160];     /* and why */
+	struct str_list addrs;       /* "172.31.1.11/24", every address of the host's own links */
+	struct str_list subnets;     /* routes of the host that are not ours: "172.31.1.0/24" */
+	struct str_list links;       /* those that can be parents of macvlan and ipvlan networks */
+	struct str_list lan_drivers; /* which of "macvlan", "ipvlan" and "vlan" the kernel has */
+	struct dp_keys keys;         /* of the devices that encrypt; the first is all zero: this node cannot, */
+	char clear_why[160];         /* and why */
 	struct dp_paths paths;
 	struct dp_address_statuses addresses; /* of the cluster; addrs has none of them */
 };
@@ -213,6 +215,12 @@ struct dp_attach_net {
 	char *addr;         /* "10.0.1.5/24"; empty with an empty network id: one is chosen from local_subnet */
 	uint8_t mac[6];     /* of the task's interface; all zero: follows from the address */
 };
+struct dp_attach_lan {
+	network_id network;
+	struct dp_lan link;
+	struct str_list addrs; /* "192.0.2.5/24", "2001:db8::5/64" */
+	uint8_t mac[6];        /* as in dp_attach_net */
+};
 struct dp_host_publish { /* mode=host: this node's port straight to this task */
 	int protocol;
 	uint32_t published, target;
@@ -231,6 +239,7 @@ struct dp_attach {
 	pid_t pid;                           /* any process in the task's network namespace: its shim */
 	int dns_udp_fd, dns_tcp_fd;          /* the shim's sockets at 127.0.0.11:DP_DNS_PORT, as fds of pid; -1: none */
 	SCH_LIST(struct dp_attach_net) nets; /* eth0, eth1, ... in this order */
+	SCH_LIST(struct dp_attach_lan) lans;
 	SCH_LIST(struct dp_host_publish) host_ports;
 	struct str_list nameservers; /* forwarders instead of the host's, may be empty */
 	struct str_map links;        /* further names for this task alone: alias, name on the network */

@@ -167,6 +167,9 @@ FIELDS(md_node_description){
 	SF_LIST(24, "addresses", addresses, &dp_address_status_schema, SCH_INTERNAL | SCH_SINCE(8)),
 	SF(25, MAP, "address_errors", address_errors, SCH_INTERNAL | SCH_SINCE(8)),
 	SF(26, STR, "proxy_problem", proxy_problem, SCH_INTERNAL | SCH_SINCE(8)),
+	SF(30, STRS, "links", links, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
+	SF_LIST(31, "network_configs", network_configs, &md_network_spec_schema,
+	        SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
 };
 DONE(md_node_description);
 #undef T
@@ -242,6 +245,8 @@ FIELDS(md_network_spec){
 	SF_PTR(8, "IPAMOptions", ipam, &md_ipam_options_schema, 0),
 	SF(9, STR, "Scope", scope, 0),
 	SF(10, BOOL, "ipv4_disabled", ipv4_disabled, SCH_INTERNAL | SCH_SINCE(4)),
+	SF(11, BOOL, "config_only", config_only, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
+	SF(12, STR, "config_from", config_from, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
 };
 DONE(md_network_spec);
 #undef T
@@ -706,6 +711,7 @@ FIELDS(md_attachment){
 	SF(1, ID, "NetworkID", network, 0),
 	SF(2, STRS, "Addresses", addresses, 0),
 	SF(3, STRS, "Aliases", aliases, 0),
+	SF_PTR(4, "lan", lan, &dp_lan_schema, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
 };
 DONE(md_attachment);
 #undef T

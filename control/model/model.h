@@ -150,6 +150,7 @@ extern const struct sch_enum md_disk_state_names;
 extern const struct schema md_disk_schema;
 #define MD_DISK_LEVEL 6 /* of the store */
 struct dp_address_status;
+struct md_network_spec;
 struct md_node_description {
 	char *hostname;
 	struct md_platform platform;
@@ -175,7 +176,9 @@ struct md_node_description {
 	uint64_t disk_free; /* internal: about how many bytes volumes can take until the disk is nearly full */
 	SCH_LIST(struct dp_address_status) addresses; /* internal: those of the cluster (address.h) */
 	struct str_map address_errors;                /* internal: address -> why --address-program has failed for it */
-	char *proxy_problem; /* internal: why its proxy does not answer as it should, and what to do */
+	char *proxy_problem;   /* internal: why its proxy does not answer as it should, and what to do */
+	struct str_list links; /* internal: the links that can be parents of macvlan and ipvlan networks */
+	SCH_LIST(struct md_network_spec) network_configs; /* internal: its config-only networks */
 };
 struct md_node_spec {
 	char *name;
@@ -227,6 +230,8 @@ struct md_network_spec {
 	struct md_ipam_options *ipam;
 	char *scope;        /* "swarm" */
 	bool ipv4_disabled; /* internal; tasks have IPv6 addresses only */
+	bool config_only;   /* internal; it only holds a node's settings for other networks (lan.h) */
+	char *config_from;  /* internal; the name of such a network */
 };
 struct md_network {
 	struct md_meta meta;
@@ -544,10 +549,13 @@ struct md_task_status {
 	struct str_map anonymous;         /* internal: path in the container -> name, of its anonymous volumes */
 	SCH_LIST(struct md_port) listens; /* internal: protocol and target of the ports that it listens on */
 };
+struct dp_lan;
 struct md_attachment { /* a task's attachment to one network, from the allocator */
 	network_id network;
 	struct str_list addresses; /* "10.0.2.19/24" */
 	struct str_list aliases;
+	struct dp_lan *
+		lan; /* internal: of a macvlan or ipvlan network; it comes with the addresses, once the task has a node */
 };
 /* internal: what the copy of a volume on one node is (stamp.h). */
 struct md_stamp {

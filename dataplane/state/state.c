@@ -29,6 +29,14 @@ static const struct sch_field node_fields[] = {
 };
 SCHEMA(dp_node_schema, dp_node, node_fields);
 #undef T
+#define T struct dp_lan
+static const struct sch_field lan_fields[] = {
+	SF(1, STR, "driver", driver, 0),      SF(2, STR, "parent", parent, 0),   SF(3, STR, "mode", mode, 0),
+	SF(4, STR, "flag", flag, 0),          SF(5, STR, "gateway", gateway, 0), SF(6, STR, "gateway6", gateway6, 0),
+	SF(7, BOOL, "internal", internal, 0),
+};
+SCHEMA(dp_lan_schema, dp_lan, lan_fields);
+#undef T
 #define T struct dp_network
 static const struct sch_field network_fields[] = {
 	SF(1, ID, "id", id, 0),
@@ -46,6 +54,7 @@ static const struct sch_field network_fields[] = {
 	SF(13, STR, "source", source, 0),
 	SF(14, BOOL, "multicast", multicast, 0),
 	SF(15, BYTES, "object", object, 0),
+	SF(16, BOOL, "lan", lan, 0),
 };
 SCHEMA(dp_network_schema, dp_network, network_fields);
 #undef T
@@ -68,6 +77,7 @@ static const struct sch_field endpoint_fields[] = {
 	SF(15, BOOL, "proxy_only", proxy_only, 0),
 	SF(16, BOOL, "encrypted", encrypted, 0),
 	SF(20, BOOL, "suspected", suspected, 0),
+	SF(21, STR, "addr6", addr6, 0),
 };
 SCHEMA(dp_endpoint_schema, dp_endpoint, endpoint_fields);
 #undef T

@@ -53,6 +53,16 @@ static inline bool dp_is_encrypted(uint32_t vni)
 	return vni / DP_VNI_ENCRYPTED == 1;
 }
 
+/* A task's interface on a macvlan or ipvlan network. Its packets do not pass the host. */
+struct dp_lan {
+	char *driver;             /* "macvlan", "ipvlan" */
+	char *parent;             /* "eth0"; "eth0.10" is made if it is missing */
+	char *mode, *flag;        /* as in the options macvlan_mode, ipvlan_mode and ipvlan_flag; NULL: the default */
+	char *gateway, *gateway6; /* may be NULL */
+	bool internal;            /* it gives no default route */
+};
+extern const struct schema dp_lan_schema;
+
 struct dp_network {
 	network_id id;
 	char *name;
@@ -68,6 +78,7 @@ struct dp_network {
 	char *source;   /* the host's IPv4 address from which its tasks reach the outside; NULL: that of the route */
 	bool multicast; /* an overlay that carries multicast and broadcast */
 	bool closed;    /* who has no rules of its own (dataplane/state/policy.h) may be called by nobody */
+	bool lan;       /* macvlan or ipvlan: it has no subnet here, and only its names are served */
 	struct bytes object; /* the encoded md_network, which the node's API shows; the data plane does not read it */
 };
 
@@ -78,6 +89,7 @@ struct dp_endpoint {
 	service_id service;    /* empty for standalone containers */
 	node_id node;          /* empty: this node */
 	char *addr;            /* "10.0.1.5", no prefix */
+	char *addr6;           /* on a macvlan or ipvlan network; may be NULL */
 	int state;             /* enum dp_backend_state */
 	uint32_t weight;       /* 0 = 1 */
 	struct str_list names; /* names of this task alone: "web.1.<id>", container id, its own aliases */
