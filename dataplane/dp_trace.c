@@ -22,14 +22,14 @@ static const char *of_endpoint(const struct dp *d, const struct ip_addr *ip)
 	return NULL;
 }
 
-static const char *of_service(const struct dp *d, const struct ip_addr *ip)
+static const struct dp_service *service_at(const struct dp *d, const struct ip_addr *ip)
 {
 	char text[IP_ADDR_TEXT_MAX];
 	ip_addr_format(ip, text);
 	MAP_FOREACH(&d->desired.services, e) {
 		const struct dp_service *s = e->value;
 		if (s->vip && streq(s->vip, text))
-			return s->name;
+			return s;
 	}
 	return NULL;
 }
@@ -81,8 +81,9 @@ static char *name_of(const struct dp *d, const struct ip_addr *addr)
 		return NULL;
 	struct ip_addr ip = ip4_of(d, addr);
 	name = of_endpoint(d, &ip);
-	if (!name)
-		name = of_service(d, &ip);
+	const struct dp_service *service = name ? NULL : service_at(d, &ip);
+	if (service)
+		name = service->name;
 	return short_name(name ? name : of_node(d, &ip));
 }
 
@@ -164,6 +165,30 @@ static void set_names(const struct dp *d, struct dp_event *e, const struct dp_pa
 	}
 }
 
+static bool is_limited(const struct dp *d, uint32_t ifindex, enum dp_direction direction)
+{
+	MAP_FOREACH(&d->tasks, e) {
+		const struct dp_task *t = e->value;
+		for (size_t i = 0; ifindex && t->shaped && t->bits_per_s[direction] && i < t->nets.n; i++)
+			if ((uint32_t)t->nets.v[i].wire.ifindex == ifindex)
+				return true;
+	}
+	return false;
+}
+
+/* The programs know nothing of queues, or of why a task is in a service's table. */
+static void note_settings(const struct dp *d, struct dp_event *e, const struct dp_packet *s)
+{
+	struct ip_addr to = ip4_of(d, &s->to.ip);
+	const struct dp_service *service = *e->new_to ? service_at(d, &to) : NULL;
+	if (service && service->near.n)
+		strs_add(&e->notes, "near");
+	if (is_limited(d, s->ifindex, DP_OUT))
+		strs_add(&e->notes, "bandwidth_out");
+	if (is_limited(d, s->out_ifindex, DP_IN))
+		strs_add(&e->notes, "bandwidth_in");
+}
+
 static void set_event(const struct dp *d, struct dp_event *e, const struct dp_packet *s, int64_t offset)
 {
 	*e = (struct dp_event){ .time = (int64_t)s->mono_ns + offset,
@@ -190,6 +215,7 @@ static void set_event(const struct dp *d, struct dp_event *e, const struct dp_pa
 		str_set(&e->new_to, "");
 	for (size_t i = 0; i < s->n_notes; i++)
 		strs_add(&e->notes, s->notes[i]);
+	note_settings(d, e, s);
 	set_names(d, e, s);
 }
 

@@ -17,16 +17,16 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 def meshd(*folders: str) -> list[str]:
     """All that is below the daemon, and these of its folders."""
     below = [f"control/{d}/" for d in os.listdir(os.path.join(ROOT, "control")) if d != "meshd"]
-    return ["base/", "dataplane/dp.h", "dataplane/state/state.h", "dataplane/state/listener.h", *below, *(f"control/meshd/{f}" for f in folders)]
+    return ["base/", "dataplane/dp.h", "dataplane/queues.h", "dataplane/state/state.h", "dataplane/state/listener.h", *below, *(f"control/meshd/{f}" for f in folders)]
 
 
 # Each folder of control/api may include those before it; "" is the router.
 API = ["http/", "access/", "common/", "swarm/", "mesh/", "engine/", "images/", "system/", ""]
-BELOW_API = ["base/", "control/rpc/ask.h", "control/model/", "control/manager/", "control/features/", "control/process/", "control/blocking/", "control/loop/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h"]
+BELOW_API = ["base/", "control/rpc/ask.h", "control/model/", "control/manager/", "control/features/", "control/process/", "control/blocking/", "control/loop/", "control/image/", "control/doctor/", "control/why/", "control/agent/", "dataplane/dp.h", "dataplane/queues.h"]
 
 # What each feature needs of the others. None includes the daemon or the API's handlers.
 FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": ["control/features/door/meter/"], "door": [], "images": ["control/doctor/findings.h"],
-                                  "policy": ["control/features/door/routes/port.h"], "splits": [], "usage": [], "volumes": []}
+                                  "policy": ["control/features/door/routes/port.h"], "bandwidth": [], "near": [], "splits": [], "usage": [], "volumes": []}
 BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
                   *(f"control/{d}/" for d in ("model", "net", "manager", "rpc", "loop", "blocking", "process", "distribution", "image", "agent"))]
 # What the static mesh-shim has.
@@ -55,7 +55,7 @@ MAY = {
     "control/image": ["base/", "control/model/", "control/distribution/", "control/helpers/", "control/process/", "control/blocking/", "control/image/"],
     "control/doctor": ["base/", "control/model/", "control/manager/", "control/features/", "control/doctor/", "dataplane/dp.h", "dataplane/state/substitutes.h"],
     "control/why": ["base/", "control/model/", "control/manager/", "control/features/", "control/doctor/findings.h", "control/why/"],
-    "control/agent": ["base/", "control/loop/", "control/model/", "control/helpers/", "control/process/", "control/blocking/", "control/image/", "control/agent/", "dataplane/dp.h"],
+    "control/agent": ["base/", "control/loop/", "control/model/", "control/helpers/", "control/process/", "control/blocking/", "control/image/", "control/agent/", "dataplane/dp.h", "dataplane/queues.h"],
     **{f"control/api/{folder}".rstrip("/"): [*BELOW_API, *(f"control/api/{f}" for f in API[:i + 1])] for i, folder in enumerate(API)},
     "control/meshd/config": meshd("config/"),
     "control/meshd/node": meshd("config/", "node/"),

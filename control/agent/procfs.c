@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/io.h"
 #include "base/mem.h"
+#include "dataplane/queues.h"
 
 const char *proc_text(char *out, size_t n, const char *fmt, ...)
 {
@@ -234,7 +235,7 @@ static void read_interfaces(int pid, struct proc_load *out)
 	     line = strtok_r(NULL, "\n", &save)) {
 		if (sscanf(line, " %31[^: ]: %llu %llu %*u %*u %*u %*u %*u %*u %llu", name, &in, &packets, &sent) !=
 		            4 ||
-		    streq(name, "lo"))
+		    streq(name, "lo") || dp_is_queue_device(name))
 			continue;
 		out->received += packets;
 		out->bytes_in += in;

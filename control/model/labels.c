@@ -2,6 +2,7 @@
 #include "control/model/labels.h"
 
 #include <stdlib.h>
+#include <strings.h>
 
 #include "base/mem.h"
 #include "control/model/cron.h"
@@ -13,6 +14,8 @@
 
 #define AFFINITY_MAX_S (30 * 24 * 3600)
 #define LIST_MAX 64
+#define RATE_MIN 1e5 /* bit/s */
+#define RATE_MAX 1e11
 
 typedef int (*label_fn)(const char *label, const char *value, struct md_labels *t, struct mesh_err *err);
 
@@ -368,6 +371,38 @@ static int on_after(const char *label, const char *value, struct md_labels *t, s
 	return *value ? 0 : mesh_fail(err, MESH_E_INVALID, "label %s: empty: remove it instead", label);
 }
 
+/* The units are those of tc(8). It reads "mbps" as bytes and most people as bits, so that one is refused. */
+static int on_bandwidth(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+{
+	char *unit;
+	double rate = strtod(value, &unit);
+	rate *= !strcasecmp(unit, "kbit") ? 1e3 : !strcasecmp(unit, "mbit") ? 1e6 : !strcasecmp(unit, "gbit") ? 1e9 : 0;
+	if (unit != value + strspn(value, "0123456789.") || !(rate >= RATE_MIN && rate <= RATE_MAX))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "label %s: '%.100s' is not a rate of 100kbit to 100gbit, such as 100mbit or 1.5gbit",
+		                 label, value);
+	*(streq(label, MD_LABEL_BANDWIDTH_IN) ? &t->bandwidth_in : &t->bandwidth_out) = (uint64_t)(rate + 0.5);
+	return 0;
+}
+
+static int on_near_part(const char *label, const char *part, struct md_labels *t, struct mesh_err *err)
+{
+	bool node = streq(part, DP_NEAR_NODE);
+	if (!node && (!starts_with(part, MD_NEAR_LABEL) || streq(part, MD_NEAR_LABEL) || strchr(part, '=')))
+		return none_of(label, part, DP_NEAR_NODE ", " MD_NEAR_LABEL "KEY", err);
+	if (strs_has(&t->near, part))
+		return mesh_fail(err, MESH_E_INVALID, "label %s: '%s' is named twice", label, part);
+	if (node && t->near.n)
+		return mesh_fail(err, MESH_E_INVALID, "label %s: '%s' is the nearest, so it comes first", label, part);
+	strs_add(&t->near, part);
+	return 0;
+}
+
+static int on_near(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
+{
+	return each_part(label, value, t, on_near_part, err);
+}
+
 /* md_cron_parse, md_http_parse and md_split_rules_parse check their labels together. */
 static int on_group(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
 {
@@ -389,6 +424,9 @@ static const struct {
 	{ MD_LABEL_PORTS, on_ports },
 	{ "mesh.affinity", on_affinity },
 	{ "mesh.affinity.timeout", on_timeout },
+	{ MD_LABEL_NEAR, on_near },
+	{ MD_LABEL_BANDWIDTH_IN, on_bandwidth },
+	{ MD_LABEL_BANDWIDTH_OUT, on_bandwidth },
 	{ MD_LABEL_SPLIT, on_split },
 	{ MD_LABEL_SPLIT_FROM, on_group },
 	{ MD_LABEL_SPLIT_HEADER, on_group },
@@ -568,6 +606,7 @@ void md_labels_fini(struct md_labels *t)
 {
 	strs_clear(&t->sources);
 	strs_clear(&t->addresses);
+	strs_clear(&t->near);
 	for (size_t i = 0; i < t->split.n; i++)
 		free(t->split.v[i].service);
 	free(t->split.v);

@@ -16,6 +16,15 @@ static const struct sch_field socket_fields[] = {
 static SCHEMA(socket_schema, why_socket, socket_fields);
 #undef T
 
+#define T struct why_queue
+static const struct sch_field queue_fields[] = {
+	SF(1, U64, "BitsPerSecond", bits_per_s, 0),
+	SF(2, U64, "Bytes", bytes, 0),
+	SF(3, U64, "Drops", drops, 0),
+};
+static SCHEMA(queue_schema, why_queue, queue_fields);
+#undef T
+
 #define T struct why_task
 static const struct sch_field task_fields[] = {
 	SF(1, ID, "ID", id, 0),
@@ -35,6 +44,8 @@ static const struct sch_field task_fields[] = {
 	SF_LIST(15, "Sockets", sockets, &socket_schema, 0),
 	SF(16, STR, "LogTrouble", log_trouble, 0),
 	SF(17, BOOL, "Ended", ended, 0),
+	SF_PTR(18, "QueueIn", queue_in, &queue_schema, 0),
+	SF_PTR(19, "QueueOut", queue_out, &queue_schema, 0),
 };
 SCHEMA(why_task_schema, why_task, task_fields);
 #undef T

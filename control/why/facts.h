@@ -25,6 +25,10 @@ struct why_socket {
 	uint16_t port;
 	bool v6only;
 };
+/* As struct dp_queue. */
+struct why_queue {
+	uint64_t bits_per_s, bytes, drops;
+};
 struct why_task {
 	task_id id;
 	int64_t ran_ns; /* how long its program has run, until now or until its end */
@@ -40,7 +44,8 @@ struct why_task {
 	char *check_output;
 	char *log_trouble; /* why the receiver of its log driver takes nothing */
 	bool sockets_known;
-	SCH_LIST(struct why_socket) sockets; /* those that listen */
+	SCH_LIST(struct why_socket) sockets;    /* those that listen */
+	struct why_queue *queue_in, *queue_out; /* NULL: not known */
 };
 /* A name that a task has asked for, and that none of its networks has. */
 struct why_name {

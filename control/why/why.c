@@ -2,6 +2,7 @@
 /* Puts the parts together: the findings of each service of a subject, and a summary. */
 #include "control/model/labels.h"
 #include "control/why/inquiry.h"
+#include "control/why/shaping.h"
 
 static const char *const severities[] = { "ok", "info", "warning", "error" };
 static const struct sch_enum severity_names = { severities, DOCTOR_SEVERITY_MAX };
@@ -137,6 +138,7 @@ static void assess_service(struct inquiry *q)
 	why_assess_calls(q);
 	why_assess_drops(q, NULL);
 	why_assess_paths(q);
+	why_assess_shaping(q);
 	why_assess_routes(q);
 	why_assess_certificates(q);
 	why_assess_update(q);

@@ -12,8 +12,9 @@
 /* A possible backend, of one of the services in the split. */
 struct candidate {
 	struct ebpf_backend b;
-	size_t share; /* whose task: index in the split */
-	bool silent;  /* its node does not answer probes */
+	size_t share;    /* whose task: index in the split */
+	bool silent;     /* its node does not answer probes */
+	size_t nearness; /* higher is nearer; 0: it shares nothing of dp_service.near with this node */
 };
 struct build {
 	const struct dp_service *s;
@@ -63,6 +64,21 @@ static void add_ranges(struct plan_run *w, struct item *it, const struct str_lis
 	it->svc.n_ranges = it->ranges.len;
 }
 
+static bool share_label(const struct desired *d, const node_id *other, const char *label)
+{
+	const struct dp_node *here = map_get(&d->nodes, d->self.s), *there = map_get(&d->nodes, other->s);
+	const char *value = here ? smap_get(&here->labels, label) : NULL;
+	return value && there && streq(value, smap_get(&there->labels, label));
+}
+
+static size_t nearness_of(const struct desired *d, const struct str_list *near, const struct dp_endpoint *e)
+{
+	for (size_t i = 0; i < near->n; i++)
+		if (streq(near->v[i], DP_NEAR_NODE) ? desired_is_here(d, e) : share_label(d, &e->node, near->v[i]))
+			return near->n - i;
+	return 0;
+}
+
 /* Adds the tasks of a service on the network of b->s. */
 static void add_part(struct build *b, const struct plan_in *in, const service_id *whose, size_t share)
 {
@@ -80,6 +96,7 @@ static void add_part(struct build *b, const struct plan_in *in, const service_id
 			                      .weight = ep->weight ? ep->weight : 1,
 			                      .state = (enum dp_backend_state)ep->state },
 			               .share = share,
+			               .nearness = nearness_of(in->desired, &b->s->near, ep),
 			               .silent = in->silent && map_has(in->silent, ep->node.s) };
 		vec_push(&b->found, x);
 	}
@@ -101,6 +118,19 @@ static void keep_local(struct build *b)
 	for (size_t i = 0; i < b->found.len; i++)
 		if (!b->found.data[i].b.local && (here || b->s->local == DP_LOCAL_REQUIRE))
 			b->found.data[i].b.spare = true;
+}
+
+/* Of each service of a split, only the nearest tasks that answer get new flows. So the weights hold. */
+static void keep_near(struct build *b)
+{
+	CLEAN_FREE size_t *best = xcalloc(b->s->split.n + 1, sizeof(*best));
+	for (size_t i = 0; i < b->found.len; i++) {
+		const struct candidate *c = &b->found.data[i];
+		if (c->b.state == DP_SERVING && !c->silent && c->nearness > best[c->share])
+			best[c->share] = c->nearness;
+	}
+	for (size_t i = 0; i < b->found.len; i++)
+		b->found.data[i].b.spare |= b->found.data[i].nearness < best[b->found.data[i].share];
 }
 
 /* Divides a service's weight among those of its tasks that take new flows. */
@@ -284,6 +314,8 @@ static void finish(struct plan_run *w, struct build *b)
 	avoid_silent(b);
 	if (b->s->local != DP_LOCAL_OFF)
 		keep_local(b);
+	if (b->s->near.n)
+		keep_near(b);
 	if (b->s->split.n)
 		weigh(b);
 	add_split_ranges(w, b);

@@ -199,10 +199,19 @@ static void replace_endpoint(struct desired *d, const struct dp_endpoint *e, con
 		touch_formers(d, s);
 }
 
+static bool same_labels(const struct str_map *a, const struct str_map *b)
+{
+	for (size_t i = 0; i < a->n; i++)
+		if (!streq(a->v[i].value, smap_get(b, a->v[i].key)))
+			return false;
+	return a->n == b->n;
+}
+
 /* Only devices that encrypt depend on a node's keys. */
 static bool only_keys_differ(const struct dp_node *a, const struct dp_node *b)
 {
-	return a && b && streq(a->addr, b->addr) && streq(a->hostname, b->hostname);
+	return a && b && streq(a->addr, b->addr) && streq(a->hostname, b->hostname) &&
+	       same_labels(&a->labels, &b->labels);
 }
 
 /* Replaces old by new (either may be NULL) in all entries of obj, which is one of the two. */

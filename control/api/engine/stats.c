@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "control/api/engine/containers.h"
+#include "dataplane/queues.h"
 
 static void write_cpu(struct jw *w, const char *key, const struct proc_stats *s)
 {
@@ -62,7 +63,7 @@ static void write_interfaces(struct jw *w, int pid)
 		unsigned long long v[12];
 		if (sscanf(line, " %31[^: ]: %llu %llu %llu %llu %llu %llu %llu %llu %llu %llu %llu %llu", name, &v[0],
 		           &v[1], &v[2], &v[3], &v[4], &v[5], &v[6], &v[7], &v[8], &v[9], &v[10], &v[11]) != 13 ||
-		    streq(name, "lo"))
+		    streq(name, "lo") || dp_is_queue_device(name))
 			continue;
 		jw_kopen(w, name, '{');
 		for (size_t i = 0; i < ARRAY_SIZE(names); i++)

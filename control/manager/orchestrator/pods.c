@@ -114,6 +114,9 @@ void pod_add_needs(struct md_task *sum, const struct md_service *s)
 	for (size_t i = 0; s->spec.endpoint && i < s->spec.endpoint->ports.n; i++)
 		if (s->spec.endpoint->ports.v[i].mode == MD_PUBLISH_HOST)
 			sch_copy(&md_port_schema, LIST_ADD(&sum->endpoint.ports), &s->spec.endpoint->ports.v[i]);
+	for (size_t i = 0; i < s->spec.labels.n; i++)
+		if (starts_with(s->spec.labels.v[i].key, "mesh.bandwidth."))
+			smap_set(&sum->service_labels, s->spec.labels.v[i].key, s->spec.labels.v[i].value);
 }
 
 /* A task that needs what all tasks of the slot need. */

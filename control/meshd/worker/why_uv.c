@@ -9,6 +9,7 @@
 #include "control/agent/task/programs.h"
 #include "control/blocking/work_uv.h"
 #include "control/meshd/worker/network.h"
+#include "dataplane/queues.h"
 
 struct seen {
 	struct why_probe *look;
@@ -146,7 +147,21 @@ static void on_log_end(void *arg, int code, const struct mesh_err *err)
 	release(s->look);
 }
 
-/* ---- sockets ---- */
+/* ---- sockets and queues ---- */
+
+static struct why_queue *queue_dup(const struct dp_queue *q)
+{
+	return xmemdup(&(struct why_queue){ q->bits_per_s, q->bytes, q->drops }, sizeof(struct why_queue));
+}
+
+static void read_queues(struct seen *s)
+{
+	struct dp_queue queues[DP_DIRECTION_MAX];
+	if (!s->facts.sockets_known || dp_queues(s->pid, queues))
+		return;
+	s->facts.queue_in = queue_dup(&queues[DP_IN]);
+	s->facts.queue_out = queue_dup(&queues[DP_OUT]);
+}
 
 static void on_work(struct work *w)
 {
@@ -162,6 +177,7 @@ static void on_work(struct work *w)
 				                     xstrdup(ip_addr_format(&all.data[k].addr, text)), all.data[k].port,
 				                     all.data[k].v6only };
 		vec_fini(&all);
+		read_queues(s);
 	}
 }
 
