@@ -6,28 +6,25 @@
 #include "cli/commands.h"
 #include "cli/core/api.h"
 #include "cli/core/show.h"
+#include "cli/swarm/blocklist.h"
 
 #define FILE_MAX (64u << 20)
-#define BOM "\xef\xbb\xbf"
 
-/* Appends the first word of each line. Published lists begin their comments with # or ;. */
 static int read_addresses(const char *path, json_t *out, struct mesh_err *err)
 {
+	char text[BAN_TEXT_MAX];
+	struct ban_list bans = { 0 };
 	struct bytes file = { 0 };
 	int rc = read_input(path, FILE_MAX, &file, err);
+
 	if (rc)
 		return rc;
-	CLEAN_FREE char *text = xstrndup(file.n ? (const char *)file.p : "", file.n);
-	bool whole = strlen(text) == file.n;
-	char *rest = text + (strncmp(text, BOM, 3) ? 0 : 3);
-
+	rc = blocklist_parse((const char *)file.p, file.n, &bans, err);
+	for (size_t i = 0; !rc && i < bans.len; i++)
+		json_array_append_new(out, json_string(ban_format(&bans.data[i], text)));
 	bytes_set(&file, NULL, 0);
-	for (char *line; whole && (line = strsep(&rest, "\n\r"));) {
-		line += strspn(line, " \t");
-		line[strcspn(line, " \t#;")] = '\0';
-		whole = !*line || json_array_append_new(out, json_string(line)) == 0;
-	}
-	return whole ? 0 : mesh_fail(err, MESH_E_INVALID, "%s is no text in UTF-8 with an address on each line", path);
+	vec_fini(&bans);
+	return rc ? mesh_wrap(err, rc, "%s", streq(path, "-") ? "standard input" : path) : 0;
 }
 
 /* Sends the addresses of the arguments and of --file. *answer stays NULL if the file has none. */

@@ -144,6 +144,7 @@ def test_wrong_input_bans_nobody(site: Site) -> None:
     assert '"example.com" is no address' in site.ban(CLIENT, "example.com", rc=1)
     assert "above zero" in site.ban(CLIENT, "--for", "0s", rc=1)
     assert "no text" in site.ban("--file", "-", stdin="1\0.\0", rc=1)
+    assert "standard input: line 2: " in site.ban("--file", "-", stdin=f"{CLIENT}\n192.0.2.1 to 192.0.2.9\n", rc=1)
     assert site.ban("ls", "-q") == ""
 
 
