@@ -14,6 +14,7 @@
 #include <sys/socket.h>
 
 #include "base/mem.h"
+#include "dataplane/state/proxy_fds.h"
 
 int sd_open(struct mesh_err *err)
 {
@@ -218,10 +219,23 @@ bool sd_connected(int fd, int tcp)
 	return rc || tcp < 0 || (size_t)tcp != listeners;
 }
 
+static bool is_proxied(const struct ip_addr *ip)
+{
+	return ip_addr_is_v4(ip) && ip->b[12] == PROXY_CLIENTS_NET;
+}
+
+/* mesh-proxy has an unconnected socket for each UDP client, which is no listener. */
 int sd_listening(int fd, struct sd_socks *out)
 {
+	size_t n = 0;
 	int rc = sd_dump(fd, IPPROTO_TCP, 1u << TCP_LISTEN, out);
-	return rc ? rc : sd_dump(fd, IPPROTO_UDP, 1u << TCP_CLOSE, out);
+	if (!rc)
+		rc = sd_dump(fd, IPPROTO_UDP, 1u << TCP_CLOSE, out);
+	for (size_t i = 0; i < out->len; i++)
+		if (!is_proxied(&out->data[i].local))
+			out->data[n++] = out->data[i];
+	out->len = n;
+	return rc;
 }
 
 bool sd_listens(const struct sd_socks *listening, int protocol, uint16_t port)
@@ -234,6 +248,8 @@ bool sd_listens(const struct sd_socks *listening, int protocol, uint16_t port)
 
 bool sd_is_inner(const struct sd_sock *s)
 {
+	if (is_proxied(&s->local) || is_proxied(&s->peer))
+		return true;
 	return !ip_addr_is_loopback(&s->local) && memcmp(&s->local, &s->peer, sizeof(s->local)) == 0;
 }
 

@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "base/spawn.h"
+#include "dataplane/netlink/kern.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nft/redirect.h"
 #include "dataplane/state/proxy_fds.h"
@@ -115,6 +116,22 @@ static int start(const struct port_proxy_task *t, struct mesh_err *err)
 	return rc ? mesh_fail(err, rc, PROXY_PROGRAM " at port %d of the task", PORT_PROXY_PORT) : 0;
 }
 
+/* The calling thread is in the task's namespace. */
+static int route_clients(struct mesh_err *err)
+{
+	const struct kern_route r = { .ifindex = (int)if_nametoindex("lo"),
+		                      .dst.b = { [10] = 0xff, 0xff, PROXY_CLIENTS_NET },
+		                      .prefix = 8,
+		                      .local = true };
+	struct kern *k;
+	int rc = kern_open(&k, err);
+	if (rc)
+		return rc;
+	rc = kern_route_set(k, &r);
+	kern_close(k);
+	return rc ? mesh_fail(err, rc, "the task's route to %d.0.0.0/8", PROXY_CLIENTS_NET) : 0;
+}
+
 static int change(const struct port_proxy_task *t, const struct dp_ports *want, bool starts, struct mesh_err *err)
 {
 	const struct nft_diversion x = { t->table, &t->all6, want->data, want->len, t->ip6, PORT_PROXY_PORT };
@@ -122,8 +139,11 @@ static int change(const struct port_proxy_task *t, const struct dp_ports *want, 
 	int prev = ns < 0 ? ns : netns_enter(ns, err);
 	if (prev < 0)
 		return prev;
-	int rc = starts ? start(t, err) : 0;
-	rc = rc ? rc : nft_divert(&x, err);
+	int rc = want->len ? route_clients(err) : 0;
+	if (!rc && starts)
+		rc = start(t, err);
+	if (!rc)
+		rc = nft_divert(&x, err);
 	netns_leave(prev);
 	return rc;
 }

@@ -21,6 +21,7 @@ N1, N1_OTHER, N2, CLIENT = "192.0.2.11", "192.0.2.21", "192.0.2.12", "203.0.113.
 N1_SIX, N1_OTHER_SIX, CLIENT_SIX = "2001:db8:1::11", "2001:db8:1::21", "2001:db8:2::9"
 OPTIONS = ["--metrics-addr", "0.0.0.0:9323"]
 FOUR = 9000  # where a program listens on IPv4 only
+CLIENT_PROXIED = "253.188.219.129"  # what it sees in place of CLIENT_SIX
 
 
 @dataclass
@@ -46,8 +47,9 @@ def site(request: pytest.FixtureRequest) -> Iterator[Site]:
         yield Site(request.param, network.cluster({n1: N1, n2: N2}, request.param, OPTIONS), n1, n2, client)
 
 
-def echo_on_ipv4(place: Place) -> None:
-    """Sends back what comes to port FOUR: a datagram at once, a stream when it has ended."""
+def echo_on_ipv4(place: Place) -> set[str]:
+    """Sends back what comes to port FOUR: a datagram at once, a stream when it has ended. The result collects the clients."""
+    clients: set[str] = set()
     tcp, udp = place.socket(), place.socket(kind=socket.SOCK_DGRAM)
     for s in tcp, udp:
         s.bind(("0.0.0.0", FOUR))
@@ -55,11 +57,18 @@ def echo_on_ipv4(place: Place) -> None:
 
     def serve(connection: socket.socket) -> None:
         with connection:
+            clients.add(connection.getpeername()[0])
             connection.settimeout(60)
             connection.sendall(b"".join(iter(lambda: connection.recv(65536), b"")))
 
+    def answer() -> None:
+        data, client = udp.recvfrom(65536)
+        clients.add(client[0])
+        udp.sendto(data, client)
+
     place.network.watch({tcp: lambda: threading.Thread(target=serve, args=(tcp.accept()[0],), daemon=True).start(),
-                         udp: lambda: udp.sendto(*udp.recvfrom(65536))})
+                         udp: answer})
+    return clients
 
 
 def finish_echo(s: socket.socket, size: int) -> bool:
@@ -76,8 +85,7 @@ def wait_echoes(client: Place, address: str, port: int) -> None:
 
     def datagram() -> bool:
         with client.connected(address, port, udp=True, seconds=1) as s:
-            s.send(b"ping")
-            return s.recv(100) == b"ping"
+            return all(s.send(word) and s.recv(100) == word for word in (b"ping", b"again"))
 
     wait_for(stream, 15, f"an echo from {address} port {port}")
     wait_for(datagram, 15, f"a datagram from {address} port {port}")
@@ -103,8 +111,9 @@ def test_a_new_cluster_publishes_on_ipv6(site: Site) -> None:
     assert not proxies(task), "its program listens on both protocols"
     assert site.client.dial(N1_SIX, 8002) != "open"
 
-    echo_on_ipv4(task)
+    clients = echo_on_ipv4(task)
     wait_echoes(site.client, N1_SIX, 8002)
+    assert clients == {CLIENT_PROXIED}
     assert site.client.ask(N1_SIX, 8001).client == CLIENT_SIX
     [proxy] = proxies(task)
     assert "Uid:\t65534\t65534" in (proxy / "status").read_text()
@@ -138,13 +147,14 @@ def test_a_new_cluster_publishes_on_ipv6(site: Site) -> None:
 
 def test_ports_of_a_node_are_on_ipv6(site: Site) -> None:
     box = site.run("box", "-p", "8011:8000", "-p", f"8012:{FOUR}", "-p", f"8012:{FOUR}/udp", "-p", "0.0.0.0:8013:8000")
-    echo_on_ipv4(box)
+    clients = echo_on_ipv4(box)
     site.cluster.overlay("plain")
     site.cluster.create("host", site.n1, "--network", "plain", "-p", "mode=host,published=8014,target=8000")
     site.cluster.create("both", site.n1, "-p", "8015:8000", "-p", "mode=host,published=8016,target=8000")
     assert site.client.wait_answer(N1_SIX, 8011).client == CLIENT_SIX
     assert site.n1.ask("::1", 8011).host == "box"
     wait_echoes(site.client, N1_SIX, 8012)
+    assert clients == {CLIENT_PROXIED}
     assert site.client.ask(N1, 8013).host == "box"
     assert site.client.dial(N1_SIX, 8013) == "refused"
     for port in 8014, 8015, 8016:
@@ -261,6 +271,27 @@ def test_services_share_a_port(site: Site) -> None:
     site.n1.meshctl("service", "update", "-d", "--publish-rm", f"{N1}:8041:8000", "one")
     wait_refused(site.client, N1, 8041)
     assert site.client.wait_answer(N1_SIX, 8041).host == site.client.wait_answer(N1, 8041, udp=True).host == "one"
+
+
+def test_a_port_beside_a_listener_on_another_address(site: Site) -> None:
+    with site.n1.socket(kind=socket.SOCK_DGRAM) as udp, site.n1.socket(socket.AF_INET6) as tcp, site.n2.socket() as elsewhere:
+        for s, address in (udp, "127.0.0.53"), (tcp, N1_OTHER_SIX), (elsewhere, "0.0.0.0"):
+            s.bind((address, 53))
+        tcp.listen()
+        elsewhere.listen()
+        wait_for(lambda: sum(p["Port"] == 53 for n in ("n1", "n2") for p in site.n1.get(f"/_mesh/nodes/{n}")["HostPorts"]) == 3, 20, "the listeners")
+        for flag in "53:8000/udp", "127.0.0.53:53:8000/udp", f"[{N1_OTHER_SIX}]:53:8000", f"{N2}:53:8000":
+            assert "already in use" in site.n1.meshctl("service", "create", "-d", "-p", flag, IMAGE, rc=1).stderr
+        site.cluster.create("dns", site.n2, *(f"-p{a}:53:8000/{p}" for a in (N1, f"[{N1_SIX}]") for p in ("tcp", "udp")))
+        site.run("resolver", "-p", f"{N1_OTHER}:53:8000", "-p", f"{N1_OTHER}:53:8000/udp")
+        for address, name in (N1, "dns"), (N1_SIX, "dns"), (N1_OTHER, "resolver"):
+            assert {site.client.wait_answer(address, 53, datagram).host for datagram in (False, True)} == {name}
+        with site.n1.connected("127.0.0.53", 53, udp=True) as s:
+            s.send(b"own")
+        udp.settimeout(10)
+        assert udp.recv(10) == b"own"
+        assert site.client.dial(N1_OTHER_SIX, 53) == site.client.dial(N2, 53) == "open"
+        assert "has the published port" not in site.n1.meshctl("why", "dns", rc=None).stdout
 
 
 def test_containers_share_a_port(site: Site) -> None:

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "control/helpers/proxy/proxy.h"
+#include "control/helpers/proxy/source.h"
 #include "dataplane/state/proxy_fds.h"
 
 #define IDLE_S 120
@@ -27,6 +28,7 @@ struct flow {
 	struct proxy_watch watch;
 	struct ends ends;
 	int fd;
+	struct sockaddr_in program; /* where it last answered from */
 	int64_t used_s;
 	TAILQ_ENTRY(flow) link;
 };
@@ -53,10 +55,13 @@ static void on_answer(struct proxy *p, struct proxy_watch *w, uint32_t events)
 	_Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct in6_pktinfo))] = { 0 };
 	const struct in6_pktinfo from = { .ipi6_addr = f->ends.dialled };
 	struct sockaddr_in6 to = { .sin6_family = AF_INET6, .sin6_addr = f->ends.client };
-	ssize_t n = recv(f->fd, payload, sizeof(payload), 0);
+	struct sockaddr_in program = { 0 };
+	socklen_t len = sizeof(program);
+	ssize_t n = recvfrom(f->fd, payload, sizeof(payload), 0, (struct sockaddr *)&program, &len);
 	(void)events;
-	if (n < 0)
+	if (n < 0 || program.sin_port != f->ends.port)
 		return;
+	f->program = program;
 	struct udphdr udp = { .source = f->ends.port,
 		              .dest = f->ends.client_port,
 		              .len = htons((uint16_t)(sizeof(udp) + (size_t)n)) };
@@ -69,13 +74,21 @@ static void on_answer(struct proxy *p, struct proxy_watch *w, uint32_t events)
 	touch(p, f);
 }
 
+/* A program on all addresses answers a local address from that same address, which a connected socket would not take. */
+static bool set_source(const struct flow *f)
+{
+	if (source_is_task(&f->ends.client, &f->ends.dialled))
+		return !connect(f->fd, (const struct sockaddr *)&f->program, sizeof(f->program));
+	return source_bind(f->fd, &f->ends.client);
+}
+
 static bool dial(const struct proxy *p, struct flow *f)
 {
-	struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = f->ends.port, .sin_addr = p->task };
+	f->program = (struct sockaddr_in){ .sin_family = AF_INET, .sin_port = f->ends.port, .sin_addr = p->task };
 	f->fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK, 0);
 	if (f->fd < 0)
 		return false;
-	if (!connect(f->fd, (struct sockaddr *)&to, sizeof(to)) &&
+	if (set_source(f) &&
 	    !epoll_ctl(p->epoll, EPOLL_CTL_ADD, f->fd, &(struct epoll_event){ EPOLLIN, { .ptr = f } }) &&
 	    tsearch(f, &by_ends, compare))
 		return true;
@@ -116,7 +129,8 @@ void datagram_receive(struct proxy *p, struct proxy_watch *w, uint32_t events)
 		flow_of(p, &(struct ends){ client.sin6_addr, dialled.sin6_addr, client.sin6_port, dialled.sin6_port });
 	if (!f)
 		return;
-	(void)send(f->fd, payload, (size_t)n, 0); /* a datagram may be lost */
+	/* A datagram may be lost. */
+	(void)sendto(f->fd, payload, (size_t)n, 0, (struct sockaddr *)&f->program, sizeof(f->program));
 	touch(p, f);
 }
 

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "control/helpers/proxy/proxy.h"
+#include "control/helpers/proxy/source.h"
 #include "dataplane/state/proxy_fds.h"
 
 #define EVENTS (EPOLLIN | EPOLLOUT | EPOLLET)
@@ -100,13 +101,17 @@ static void on_ready(struct proxy *p, struct proxy_watch *w, uint32_t events)
 /* A socket that connects to the port that the client has dialled; -1: there is none. */
 static int dial(const struct proxy *p, int client)
 {
-	struct sockaddr_in6 dialled = { 0 };
+	struct sockaddr_in6 dialled = { 0 }, from = { 0 };
 	socklen_t len = sizeof(dialled);
-	if (getsockname(client, (struct sockaddr *)&dialled, &len))
+	if (getsockname(client, (struct sockaddr *)&dialled, &len) ||
+	    getpeername(client, (struct sockaddr *)&from, &len))
 		return -1;
 	struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = dialled.sin6_port, .sin_addr = p->task };
 	int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
-	if (fd < 0 || !connect(fd, (struct sockaddr *)&to, sizeof(to)) || errno == EINPROGRESS)
+	if (fd < 0)
+		return -1;
+	bool has_source = source_is_task(&from.sin6_addr, &dialled.sin6_addr) || source_bind(fd, &from.sin6_addr);
+	if (has_source && (!connect(fd, (struct sockaddr *)&to, sizeof(to)) || errno == EINPROGRESS))
 		return fd;
 	close(fd);
 	return -1;

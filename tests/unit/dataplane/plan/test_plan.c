@@ -182,6 +182,22 @@ static void test_host_ports(void **state)
 	world_fini(&w);
 }
 
+static void test_a_listener_closes_only_ports_on_its_address(void **state)
+{
+	(void)state;
+	for (int same = 0; same < 2; same++) {
+		struct world w = { .taken = 53, .taken_at = "127.0.0.53" };
+		struct dp_delta *d = base_state();
+		struct dp_service *s = service(d, "dns", "blue", "10.0.1.3");
+		publish(s, IPPROTO_TCP, 53, 53);
+		strs_add(&s->ports.v[0].addresses, same ? "127.0.0.53" : "192.0.2.11");
+		desired_apply(&w.desired, d);
+		pass(&w);
+		assert_int_equal(port_item(&w, 53)->port.closed_here, same);
+		world_fini(&w);
+	}
+}
+
 static void test_ports_published_twice_and_host_mode(void **state)
 {
 	(void)state;
@@ -292,6 +308,7 @@ int main(void)
 		cmocka_unit_test(test_ranges),
 		cmocka_unit_test(test_dead_task_is_out_before_the_manager_knows),
 		cmocka_unit_test(test_host_ports),
+		cmocka_unit_test(test_a_listener_closes_only_ports_on_its_address),
 		cmocka_unit_test(test_ports_published_twice_and_host_mode),
 		cmocka_unit_test(test_attached_before_the_manager_says),
 		cmocka_unit_test(test_bad_objects_are_said_and_left_out),
