@@ -26,5 +26,6 @@ int complete_words(struct cli *c, int argc, char **argv);
 		&cmd_stack, &cmd_swarm, &cmd_system, &cmd_user, &cmd_volume, &cmd_attach, &cmd_build, &cmd_commit,     \
 		&cmd_completion, &cmd_cp, &cmd_create, &cmd_dashboard, &cmd_doctor, &cmd_drops, &cmd_events,           \
 		&cmd_exec, &cmd_images, &cmd_info, &cmd_inspect, &cmd_kill, &cmd_load, &cmd_login, &cmd_logout,        \
-		&cmd_logs, &cmd_ps, &cmd_pull, &cmd_push, &cmd_restart, &cmd_rm, &cmd_rmi, &cmd_run, &cmd_save,        \
-		&cmd_start, &cmd_stats, &cmd_stop, &cmd_tag, &cmd_top, &cmd_trace, &cmd_version, &cmd_wait, &cmd_why
+		&cmd_logs, &cmd_port_forward, &cmd_ps, &cmd_pull, &cmd_push, &cmd_restart, &cmd_rm, &cmd_rmi,          \
+		&cmd_run, &cmd_save, &cmd_start, &cmd_stats, &cmd_stop, &cmd_tag, &cmd_top, &cmd_trace, &cmd_version,  \
+		&cmd_wait, &cmd_why

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which end of a connection began it: the other one has a socket that listens on its port. */
+#include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <unistd.h>
@@ -8,6 +9,7 @@
 #include "dataplane/dp.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/netlink/sockdiag.h"
+#include "dataplane/proxy/port_proxy.h"
 
 /* States after a handshake. */
 #define OPENED                                                                                                         \
@@ -28,11 +30,11 @@ static int open_in(pid_t pid)
 	return fd;
 }
 
-int dp_listening(pid_t pid, struct dp_listen_sockets *out)
+/* fd: of sock_diag, or an error. */
+static int list_listeners(int fd, struct dp_listen_sockets *out)
 {
 	static const struct ip_addr resolver = { .b = { [10] = 0xff, 0xff, 127, 0, 0, 11 } };
 	struct sd_socks all = { 0 };
-	CLEAN_CLOSE int fd = open_in(pid);
 	int rc = fd < 0 ? fd : sd_listening(fd, &all);
 	for (size_t i = 0; i < all.len; i++) {
 		const struct sd_sock *s = &all.data[i];
@@ -41,6 +43,62 @@ int dp_listening(pid_t pid, struct dp_listen_sockets *out)
 	}
 	vec_fini(&all);
 	return rc;
+}
+
+int dp_listening(pid_t pid, struct dp_listen_sockets *out)
+{
+	CLEAN_CLOSE int fd = open_in(pid);
+	return list_listeners(fd, out);
+}
+
+/* A listener on all addresses is called on loopback, by IPv4 if it can: a task may have IPv6 turned off. */
+static struct ip_addr address_to_call(const struct dp_listen_socket *s)
+{
+	static const struct ip_addr any4 = { { [10] = 0xff, 0xff } }, loopback6 = { { [15] = 1 } };
+	static const struct ip_addr loopback4 = { { [10] = 0xff, 0xff, 127, 0, 0, 1 } };
+	if (ip_addr_is_none(&s->addr))
+		return s->v6only ? loopback6 : loopback4;
+	return memcmp(&s->addr, &any4, sizeof(any4)) == 0 ? loopback4 : s->addr;
+}
+
+static int connect_in(pid_t pid, int protocol, const struct ip_addr *ip, uint16_t port)
+{
+	struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = htons(port) };
+	struct sockaddr_in6 to6 = { .sin6_family = AF_INET6, .sin6_port = htons(port) };
+	bool v4 = ip_addr_is_v4(ip);
+	memcpy(&to.sin_addr, ip->b + 12, sizeof(to.sin_addr));
+	memcpy(&to6.sin6_addr, ip->b, sizeof(to6.sin6_addr));
+	CLEAN_CLOSE int fd =
+		dp_socket(pid, v4 ? AF_INET : AF_INET6, protocol == IPPROTO_UDP ? SOCK_DGRAM : SOCK_STREAM);
+	if (fd < 0)
+		return fd;
+	int rc = v4 ? connect(fd, (struct sockaddr *)&to, sizeof(to))
+	            : connect(fd, (struct sockaddr *)&to6, sizeof(to6));
+	return rc && errno != EINPROGRESS ? -errno : TAKE_FD(fd);
+}
+
+int dp_dial(pid_t pid, int protocol, uint16_t port, struct dp_listen_sockets *others)
+{
+	struct dp_listen_sockets all = { 0 };
+	struct ip_addr best = { 0 };
+	CLEAN_CLOSE int fd = open_in(pid);
+	if (fd == MESH_E_UNSUPPORTED) /* the container is on the host's network */
+		fd = sd_open(NULL);
+	int rc = list_listeners(fd, &all);
+	VEC_EACH(&all, const struct dp_listen_socket, s) {
+		struct ip_addr at = address_to_call(s);
+		if (s->protocol != protocol)
+			continue;
+		if (s->port != port && s->port != PORT_PROXY_PORT)
+			vec_push(others, *s);
+		if (s->port == port &&
+		    (ip_addr_is_none(&best) || ip_addr_is_loopback(&at) > ip_addr_is_loopback(&best)))
+			best = at;
+	}
+	vec_fini(&all);
+	if (rc)
+		return rc;
+	return ip_addr_is_none(&best) ? -ECONNREFUSED : connect_in(pid, protocol, &best, port);
 }
 
 int dp_calls(pid_t pid, struct dp_calls *out)

@@ -212,7 +212,7 @@ static int find_container(struct cli *c, char **name, struct mesh_err *err)
 	int rc = container_or_service(c, c->args[0], &info, &service, err);
 
 	if (rc < 0 || service)
-		return rc < 0 ? rc : container_of_service(c, service, name, err);
+		return rc < 0 ? rc : container_of_service(c, js(service, "Spec.Name"), false, name, err);
 	*name = container_path(info, c->args[0]);
 	return 0;
 }

@@ -59,10 +59,9 @@ int container_or_service(struct cli *c, const char *name, json_t **info, json_t 
 	return rc;
 }
 
-int container_of_service(struct cli *c, const json_t *service, char **id, struct mesh_err *err)
+int container_of_service(struct cli *c, const char *name, bool quiet, char **id, struct mesh_err *err)
 {
-	CLEAN_FREE char *filter = api_filter1("service", js(service, "ID"));
-	const char *name = js(service, "Spec.Name");
+	CLEAN_FREE char *filter = api_filter1("service", name);
 	JSON_CLEAN tasks = NULL;
 	json_t *t, *first = NULL;
 	size_t i, running = 0;
@@ -83,9 +82,11 @@ int container_of_service(struct cli *c, const json_t *service, char **id, struct
 		return mesh_fail(err, MESH_E_CONFLICT, "service %s has no running task. To see why: meshctl why %s",
 		                 name, name);
 	*id = xstrdup(js(first, "Status.ContainerStatus.ContainerID"));
-	if (running > 1 && isatty(2) && ji(first, "Slot"))
+	if (quiet || running == 1 || !isatty(2))
+		return 0;
+	if (ji(first, "Slot"))
 		fprintf(stderr, "Using %s.%lld, one of %zu tasks.\n", name, (long long)ji(first, "Slot"), running);
-	else if (running > 1 && isatty(2))
+	else
 		fprintf(stderr, "Using %s.%s, one of %zu tasks.\n", name, js(first, "NodeID"), running);
 	return 0;
 }

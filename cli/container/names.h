@@ -16,7 +16,7 @@ int container_inspect(struct cli *c, const char *name, json_t **info, struct mes
  */
 int container_or_service(struct cli *c, const char *name, json_t **info, json_t **service,
                          struct mesh_err *err) MESH_MUST_CHECK;
-/* The id of the container of a running task: that of the lowest slot. */
-int container_of_service(struct cli *c, const json_t *service, char **id, struct mesh_err *err) MESH_MUST_CHECK;
+/* The id of the container of a running task: that of the lowest slot. quiet: does not say which of several. */
+int container_of_service(struct cli *c, const char *name, bool quiet, char **id, struct mesh_err *err) MESH_MUST_CHECK;
 /* How the path of a request names a container that was found by this name. */
 char *container_path(const json_t *info, const char *name);

@@ -4,7 +4,9 @@
 #include <errno.h>
 #include <grp.h>
 #include <netdb.h>
+#include <netinet/tcp.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -86,6 +88,7 @@ static int connect_tcp(const char *addr, struct mesh_err *err)
 	freeaddrinfo(list);
 	if (fd < 0)
 		return mesh_fail(err, -saved, "Cannot connect to the mesh daemon at tcp://%s. Is meshd running?", addr);
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int)); /* else small writes wait */
 	return tls_wanted() ? tls_connect(fd, name, err) : fd;
 }
 
@@ -101,6 +104,17 @@ int dial(const char *host, struct mesh_err *err)
 		return connect_unix(host, err);
 	return mesh_fail(err, MESH_E_INVALID,
 	                 "unable to parse host '%s': use unix:///path, tcp://host:port or ssh://[user@]host", host);
+}
+
+/* A stream over TLS in both directions takes six descriptors. */
+void dial_allow_many(void)
+{
+	struct rlimit files;
+
+	if (getrlimit(RLIMIT_NOFILE, &files))
+		return;
+	files.rlim_cur = files.rlim_max < 16384 ? files.rlim_max : 16384;
+	(void)setrlimit(RLIMIT_NOFILE, &files); /* then fewer connections fit */
 }
 
 int dial_lost(const char *host, bool begun, int rc, struct mesh_err *err)

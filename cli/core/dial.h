@@ -8,6 +8,8 @@
 
 /* Returns a socket for the plain bytes, which the caller owns. */
 int dial(const char *host, struct mesh_err *err) MESH_MUST_CHECK;
+/* Raises the limit of open files, for a command that holds many connections. */
+void dial_allow_many(void);
 /* A connection ended too early, with error rc: says why, if it is known. begun: an answer had begun. Returns the code. */
 int dial_lost(const char *host, bool begun, int rc, struct mesh_err *err);
 /* The command that makes this user a member of the group of a unix socket; NULL: that would not help. Caller frees. */

@@ -8,11 +8,11 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
-#include <sys/resource.h>
 
 #include "base/fs.h"
 #include "cli/commands.h"
 #include "cli/context/store.h"
+#include "cli/core/dial.h"
 #include "cli/core/ssh.h"
 #include "cli/core/tls.h"
 
@@ -212,17 +212,6 @@ static void take_signals(void)
 		signal(SIGHUP, SIG_IGN);
 }
 
-/* A stream over TLS in both directions takes six descriptors. */
-static void allow_more_files(void)
-{
-	struct rlimit files;
-
-	if (getrlimit(RLIMIT_NOFILE, &files))
-		return;
-	files.rlim_cur = files.rlim_max < 16384 ? files.rlim_max : 16384;
-	(void)setrlimit(RLIMIT_NOFILE, &files); /* then fewer browsers fit */
-}
-
 /* Configs are closed to read-only users, also at daemons of earlier releases. */
 static int learn_rights(struct cli *c, struct dashboard *d, struct mesh_err *err)
 {
@@ -287,7 +276,7 @@ static int run_dashboard(struct cli *c, struct mesh_err *err)
 		                .since = clock_mono_ns(),
 		                .sessions = sessions_new() };
 	take_signals();
-	allow_more_files();
+	dial_allow_many();
 	ssh_share_begin(c->host);
 	rc = learn_rights(c, &d, err);
 	if (!rc)

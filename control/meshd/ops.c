@@ -228,6 +228,13 @@ static const struct usage *op_usage(void *arg)
 	return sampler_watch(((struct meshd *)arg)->sampler);
 }
 
+static void op_wake(void *arg, const char *service)
+{
+	struct meshd *m = arg;
+	if (m->session)
+		session_called(m->session, service);
+}
+
 const struct api_ops meshd_api_ops = {
 	.store = op_store,
 	.local = op_local,
@@ -248,6 +255,7 @@ const struct api_ops meshd_api_ops = {
 	.logs_resume = logs_resume,
 	.logs_close = logs_close,
 	.check_published = op_check_published,
+	.wake = op_wake,
 	.metrics = op_metrics,
 	.usage = op_usage,
 	.find_image = op_find_image,

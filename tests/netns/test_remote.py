@@ -5,10 +5,13 @@ import os
 import re
 import subprocess
 import time
+from typing import Any
 
 import pytest
 
 from dashboard_client import Served
+from forwarded import Forwarder, listener, send_and_end
+from machines import Network, Place
 from meshlab import BUILD, IMAGE, MESHCTL, wait_for
 from rawapi import written
 
@@ -286,6 +289,24 @@ def test_by_ssh(far, run, ssh):
     assert run(ssh, "exec", "-i", "db", "cat", stdin=dump, text=False).stdout == dump
     assert run(ssh, "exec", "db", "sh", "-c", "exit 7", rc=7)
     assert run(ssh, "logs", "db").stdout == "begun\n"
+
+
+@pytest.mark.parametrize("way", ["ssh", "tls"])
+def test_port_forward_from_a_laptop(far: Any, ssh: dict[str, str], network: Network, way: str) -> None:
+    """The task is on a worker. TLS goes to the manager that does not lead."""
+    laptop = Place(network, "laptop", "/run/netns/" + far.client("ip", "netns", "identify").stdout.strip())
+    task = Place(network, "web", f"/proc/{far.running('web')[0]['Status']['ContainerStatus']['PID']}/ns/net")
+    forwarder = Forwarder(laptop, ssh if way == "ssh" else user(far, "anna")(2), "web", "5432")
+    with listener(task, "127.0.0.1", 5432) as server:
+        for first in 0, 1:
+            with forwarder.ends(server) as ends:
+                send_and_end(ends[first], ends[not first])
+                send_and_end(ends[not first], ends[first])
+    assert forwarder.stop() == ""
+
+
+def test_port_forward_needs_the_rights_of_exec(far: Any) -> None:
+    assert "may only look" in far.client(MESHCTL, "port-forward", "web", "5432", env=user(far, "guest", "--read-only")(), rc=1).stderr
 
 
 def test_a_context_by_ssh(far, ssh):

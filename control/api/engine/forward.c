@@ -461,11 +461,20 @@ void forward_to(struct req *r, const char *node, const char *path)
 	                         request.len); /* the pipe takes it all; a body's size is limited */
 }
 
+static bool refuse_for_older_node(struct req *r, const struct md_node *n)
+{
+	if (r->route->fn != api_container_connect || !n || n->description.level >= MD_NETWORKING_LEVEL)
+		return false;
+	req_error(r, 501, "the container's node %s runs a version without port-forward: upgrade it", md_node_name(n));
+	return true;
+}
+
 bool forward_container(struct req *r)
 {
 	const struct md_task *found = NULL;
 	struct store *s = r->api->ops->store(r->api->arg);
-	const char *ref = r->arg[0], *path = r->path;
+	const char *ref = r->arg[0], *own = starts_with(r->path, "/_mesh/") ? "/_mesh" : "";
+	const char *path = r->path + strlen(own);
 	struct api_local_state local;
 	size_t n = strlen(ref);
 	api_local(r->api, &local);
@@ -491,8 +500,10 @@ bool forward_container(struct req *r)
 	}
 	if (!found)
 		return false;
+	if (refuse_for_older_node(r, store_get(s, STORE_NODE, found->node.s)))
+		return true;
 	const char *verb = strchrnul(path + 12, '/');
-	CLEAN_FREE char *there = xasprintf("/containers/%s%s", found->status.container->container_id, verb);
+	CLEAN_FREE char *there = xasprintf("%s/containers/%s%s", own, found->status.container->container_id, verb);
 	forward_to(r, found->node.s, there);
 	return true;
 }
