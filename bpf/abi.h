@@ -15,7 +15,7 @@
 
 #include <linux/types.h>
 
-#define ABI_LAYOUT 23
+#define ABI_LAYOUT 24
 
 struct abi_addr {
 	__be32 w[4];
@@ -46,7 +46,7 @@ _Static_assert(sizeof(struct abi_addr) == 16, "address");
 	X(NOT_LOCAL, "not_local", "tunnelled here for a task that is not here")                                        \
 	X(NO_IFACE, "no_iface", "device without a task")                                                               \
 	X(NO_PORT, "no_port", "tunnelled for a port that nothing publishes")                                           \
-	X(FLOW_FULL, "flow_full", "no free client port, or the flow table refused")                                    \
+	X(FLOW_FULL, "flow_full", "the table of open connections is full, or no client port is free")                  \
 	X(NO_ROUTE, "no_route", "no route back to the client")                                                         \
 	X(NAT, "nat", "rewriting the packet failed")                                                                   \
 	X(TUNNEL, "tunnel", "no tunnel key")                                                                           \
@@ -125,10 +125,14 @@ struct abi_config {
 	__u32 handover;     /* these programs run during a hand-over, see bpf/handover.h */
 	__be16 tunnel_port; /* VXLAN's; tasks may not send there: other nodes would take it for this node's */
 	__u16 test_room;    /* benchmarks only: make room for outer headers without setting skb->encapsulation */
+	__u32 closed_max;   /* entries of closed connections that a table keeps (bpf/closed.h); an even number */
 };
-_Static_assert(sizeof(struct abi_config) == 72, "config");
+_Static_assert(sizeof(struct abi_config) == 76, "config");
 
-/* LRU tables, in the order of the per-CPU counters in map "inserted". */
+/*
+ * The tables that programs fill, in the order of the per-CPU counters in map "inserted". All but "flows" are LRU tables
+ * that grow. "udp_NAME" has the entries of NAME that are about UDP, so that neither protocol evicts the other's.
+ */
 #define ABI_TABLES(X)                                                                                                  \
 	X(FLOWS, flows, struct abi_flow_key, struct abi_flow)                                                          \
 	X(SYNS, syns, struct abi_flow_key, struct abi_flow)                                                            \
@@ -139,7 +143,11 @@ _Static_assert(sizeof(struct abi_config) == 72, "config");
 	X(AFFINITY, affinity, struct abi_affinity_key, struct abi_affinity)                                            \
 	X(ADMITTED, admitted, struct abi_choice_key, struct abi_admitted)                                              \
 	X(SOCKS, socks, struct abi_sock_key, struct abi_sock)                                                          \
-	X(TALKS, talks, struct abi_flow_key, struct abi_talk)
+	X(TALKS, talks, struct abi_flow_key, struct abi_talk)                                                          \
+	X(UDP_FLOWS, udp_flows, struct abi_flow_key, struct abi_flow)                                                  \
+	X(UDP_VIP_FLOWS, udp_vip_flows, struct abi_flow_key, struct abi_flow)                                          \
+	X(UDP_CHOICES, udp_choices, struct abi_choice_key, struct abi_choice)                                          \
+	X(UDP_SOCKS, udp_socks, struct abi_sock_key, struct abi_sock)
 
 enum abi_table {
 #define X(id, map, key, value) TABLE_##id,
@@ -203,10 +211,10 @@ struct abi_runtime {
 	__u32 rules;             /* raised with every change of "rules"; 0: there has been none */
 	__u64 bans;              /* nonzero: "bans" has entries */
 	__u64 bridges;           /* with firewall: bit (ifindex % 64) of each bridge */
-	__u64 sent_from; /* kernel: bit (port % 64) of the published ports that tasks sent from, see bpf/senders.h */
-	__u32 ipsec;     /* nonzero: the machine has IPsec policies, so the stack sends the answers to clients */
-	__u32 unused;
-	__u64 bare;               /* ABI_BARE_BIT of each entry of "bare_links" */
+	__u64 sent_from;  /* kernel: bit (port % 64) of the published ports that tasks sent from, see bpf/senders.h */
+	__u32 ipsec;      /* nonzero: the machine has IPsec policies, so the stack sends the answers to clients */
+	__u32 flows_full; /* kernel: "flows" had no room when it was last tried */
+	__u64 bare;       /* ABI_BARE_BIT of each entry of "bare_links" */
 	__u64 names[ABI_NAMES];   /* secret random numbers, set once: see bpf/names6.h */
 	__u64 removed[TABLE_MAX]; /* kernel and userspace: entries deleted from the LRU tables */
 };
@@ -240,10 +248,11 @@ struct abi_iface {
 	__u32 backend; /* index in "backends", 0 = in no service */
 	__u8 mac[6], host_mac[6];
 	struct abi_who who;
-	__u32 ruled; /* enum abi_policy */
-	__u32 next;  /* ifindex of the task's next interface; they form a ring */
+	__u32 ruled;    /* enum abi_policy */
+	__u32 next;     /* ifindex of the task's next interface; they form a ring */
+	__u32 netns[2]; /* cookie of the task's network namespace; zero: not known */
 };
-_Static_assert(sizeof(struct abi_iface) == 140, "iface");
+_Static_assert(sizeof(struct abi_iface) == 148, "iface");
 
 /* "endpoints": HASH */
 struct abi_endpoint_key {
@@ -443,9 +452,9 @@ struct abi_subnet_key {
 };
 
 /*
- * "flows": LRU_HASH, on the task's node: flows through published ports. Key: addresses and ports as the task sees them.
- * "syns": the same for connections whose client has sent only its SYN (FLOW_HALF). Its next packet moves them to
- * "flows", so that a SYN flood fills this table alone.
+ * "flows": HASH, on the task's node: connections through published ports. Key: addresses and ports as the task sees them.
+ * "syns": LRU_HASH of the same types, for connections whose client has acknowledged nothing of the task (FLOW_HALF).
+ * So packets with forged addresses fill this table alone.
  * "vip_flows": LRU_HASH of the same types, on the client's node: flows to service addresses that no socket hook
  * translated. Each has two entries: (client, VIP) has the backend in .dst, (client, backend) the VIP.
  * Userspace adds detours (FLOW_DETOUR) there, for connections whose backend died before it answered. (client, dead
@@ -484,10 +493,14 @@ struct abi_flow {
 	__u32 task;
 	__u64 seen_ns; /* CLOCK_MONOTONIC_COARSE: last change of state, for UDP last packet */
 	__u8 state, flags;
-	__u16 tick;           /* kernel, UDP: jiffies when the clock was last read for seen_ns */
+	/*
+	 * Kernel. UDP: jiffies when the clock was last read for seen_ns. With FLOW_HALF: the upper half of the task's
+	 * last sequence number. Other connections: the mark of bpf/closed.h.
+	 */
+	__u16 tick;
 	__u32 answered_by;    /* kernel, UDP: ifindex of the task's interface whose address answered; 0: key.task did */
 	struct abi_addr dst6; /* IPv6: the address the client connected to */
-	__u64 client6;        /* IPv6: tells clients apart that have the same name in .client */
+	__u64 client6; /* IPv6: tells clients apart that have the same name in .client. "udp_vip_flows": the socket */
 };
 _Static_assert(sizeof(struct abi_flow) == 64, "the kernel's 48 bytes and the key before it: two whole cache lines");
 
@@ -503,6 +516,15 @@ struct abi_choice_key {
 };
 struct abi_choice {
 	__u32 backend, uid;
+	__u16 closed; /* the mark of bpf/closed.h */
+	__u16 pad;
+};
+
+/* "closed": ARRAY of these rings, each of abi_config.closed_max keys. "closed_counts": ARRAY, the keys each has got. */
+enum abi_ring { RING_FLOWS, RING_VIP_FLOWS, RING_CHOICES, RING_MAX };
+union abi_closed {
+	struct abi_flow_key flow;
+	struct abi_choice_key choice;
 };
 
 /* "admitted": LRU_HASH, at the ingress node: flows that the machine's firewall has let pass. Keys are as in "choices". */

@@ -12,7 +12,7 @@ struct extension {
 #define EXTENSIONS_MAX 4
 
 /* Finds the transport header behind extension headers. 0; -1: there is none that we know, or not this near. */
-static __noinline int skip_extensions(struct __sk_buff *skb, struct packet *p)
+SUBPROG int skip_extensions(struct __sk_buff *skb, struct packet *p)
 {
 	struct extension h;
 

@@ -6,6 +6,8 @@
  */
 #pragma once
 
+#include <linux/errno.h>
+
 #include "bpf/dial.h"
 #include "bpf/stats.h"
 
@@ -31,12 +33,14 @@ static __always_inline bool same_flow(const struct abi_flow *f, const struct pac
 
 static __always_inline struct abi_flow *flow_at(const struct abi_flow_key *k)
 {
-	struct abi_flow *f = lru_get(flows, k);
+	if (k->proto != IPPROTO_TCP)
+		return lru_get(udp_flows, k);
+	struct abi_flow *f = bpf_map_lookup_elem(&flows, k);
 
-	if (f || k->proto != IPPROTO_TCP)
+	if (f)
 		return f;
 	f = lru_get(syns, k);
-	return f && f->state == FLOW_SYN ? f : 0;
+	return f && (f->flags & FLOW_HALF) ? f : 0;
 }
 
 /* Does any flow have a translated client port? Only then lookups need to probe. */
@@ -66,7 +70,7 @@ static __always_inline void note_other_port(void)
  */
 GLOBAL_SUBPROG int flow_probe(struct abi_flow_key *key, const struct packet *p)
 {
-	__be16 unused = 0, closed = 0;
+	__be16 unused = 0, oldest = 0;
 	__u64 now = 0, closed_ns = ~0ULL;
 
 	if (!key || !p)
@@ -88,11 +92,11 @@ GLOBAL_SUBPROG int flow_probe(struct abi_flow_key *key, const struct packet *p)
 		if (now - f->seen_ns > ABI_FLOW_REUSE_NS)
 			unused = k.pport;
 		if (f->seen_ns < closed_ns) {
-			closed = k.pport;
+			oldest = k.pport;
 			closed_ns = f->seen_ns;
 		}
 	}
-	key->pport = unused ? unused : closed;
+	key->pport = unused ? unused : oldest;
 	return false;
 }
 
@@ -126,18 +130,27 @@ static __always_inline __u8 flow_mark(struct abi_flow *f, __u8 flag)
 	return old.flags | flag;
 }
 
-static __always_inline void flow_state(struct abi_flow *f, const struct packet *p, bool from_task)
+static __always_inline __u32 heard_bit(__be16 port)
+{
+	return 1U << (bpf_ntohs(port) & 31);
+}
+
+static __always_inline void end_handshake(struct abi_flow *f, __u8 state, __be16 port, __u64 now)
+{
+	struct abi_backend *b = state == FLOW_OPEN ? backend_of(f->backend) : 0;
+
+	add_opened(f, state, now);
+	/* Written once only: all CPUs read this cache line. */
+	if (b && !(b->heard & heard_bit(port)))
+		__sync_fetch_and_or(&b->heard, heard_bit(port));
+	if (state == FLOW_CLOSED)
+		f->flags &= ~FLOW_HALF;
+}
+
+static __always_inline void next_state(struct abi_flow *f, const struct packet *p, bool from_task, __be16 port)
 {
 	__u8 state = f->state, flags = f->flags, old = flags, fin = from_task ? FLOW_FIN_TASK : FLOW_FIN_CLIENT;
 
-	if (p->proto == IPPROTO_UDP) {
-		__u16 tick = (__u16)bpf_jiffies64();
-		if ((__u16)(tick - f->tick) < CLOCK_TICKS)
-			return;
-		f->tick = tick;
-		f->seen_ns = bpf_ktime_get_coarse_ns();
-		return;
-	}
 	if (!from_task && is_new(p)) {
 		if (state == FLOW_OPEN)
 			return;
@@ -155,10 +168,107 @@ static __always_inline void flow_state(struct abi_flow *f, const struct packet *
 		return;
 	__u64 now = bpf_ktime_get_coarse_ns();
 	if (f->state == FLOW_SYN && state != FLOW_SYN)
-		add_opened(f, state, now);
+		end_handshake(f, state, port, now);
 	if (state != f->state)
 		f->state = state;
 	f->seen_ns = now;
+}
+
+static __always_inline void note_full(bool full)
+{
+	struct abi_runtime *rt = runtime_of();
+
+	if (rt && rt->flows_full != full)
+		rt->flows_full = full;
+}
+
+/* Moves f from "syns" to "flows", where nothing evicts it. If that is full, its next packet tries again. */
+static __always_inline void settle(const struct abi_flow_key *k, struct abi_flow *f)
+{
+	struct abi_flow settled = *f;
+
+	settled.flags &= ~FLOW_HALF;
+	settled.tick = 0;
+	/* Before Linux 6.4 the result has only 32 bits. */
+	int rc = (int)bpf_map_update_elem(&flows, k, &settled, BPF_NOEXIST);
+
+	if (rc == -E2BIG)
+		note_full(true);
+	if (!rc)
+		f->flags &= ~FLOW_HALF;
+}
+
+static __always_inline struct abi_flow_key key_of_answer(const struct packet *p, __be32 task)
+{
+	return (struct abi_flow_key){
+		.task = task,
+		.peer = p->daddr,
+		.tport = p->sport,
+		.pport = p->dport,
+		.proto = p->proto,
+		.v6 = IS_IPV6,
+	};
+}
+
+/* The upper half of the number at this offset of the TCP header. */
+static __always_inline __u16 upper_half(struct __sk_buff *skb, const struct packet *p, __u32 offset)
+{
+	const __be16 *half = data_of(skb) + L4_OFF(p) + offset;
+
+	return (void *)(half + 1) > end_of(skb) ? 0 : bpf_ntohs(*half);
+}
+
+/* key: that of f for a packet of the client, NULL for one of the task. */
+GLOBAL_SUBPROG int track(struct __sk_buff *skb, struct abi_flow *f, const struct packet *p,
+                         const struct abi_flow_key *key)
+{
+	if (!f || !p)
+		return 0;
+	struct abi_flow_key k = key ? *key : key_of_answer(p, p->saddr);
+	bool half = f->flags & FLOW_HALF;
+
+	next_state(f, p, !key, k.tport);
+	if (!half && f->state != FLOW_OPEN)
+		close_flow(&k, f);
+	if (!half || f->state == FLOW_CLOSED)
+		return 0;
+	if (!key)
+		f->tick = upper_half(skb, p, offsetof(struct tcphdr, seq));
+	else if (f->state == FLOW_OPEN && (__u16)(upper_half(skb, p, offsetof(struct tcphdr, ack_seq)) - f->tick) <= 1)
+		settle(&k, f);
+	return 0;
+}
+
+/* Follows the state of f. k: as for track(). */
+static __always_inline void flow_state(struct __sk_buff *skb, struct abi_flow *f, const struct packet *p,
+                                       const struct abi_flow_key *k)
+{
+	if (p->proto != IPPROTO_UDP) {
+		if (f->state != FLOW_OPEN || (f->flags & FLOW_HALF) || closes(p))
+			track(skb, f, p, k);
+		return;
+	}
+	__u16 tick = (__u16)bpf_jiffies64();
+
+	if ((__u16)(tick - f->tick) < CLOCK_TICKS)
+		return;
+	f->tick = tick;
+	f->seen_ns = bpf_ktime_get_coarse_ns();
+}
+
+/* Only an insertion tells whether a table has room, so a full one is tried with a key that no connection has. */
+static __always_inline bool has_room(const struct abi_flow *f)
+{
+	static const struct abi_flow_key none = { .proto = IPPROTO_RAW };
+	const struct abi_runtime *rt = runtime_of();
+
+	if (!rt || !rt->flows_full)
+		return true;
+	if ((int)bpf_map_update_elem(&flows, &none, f, BPF_NOEXIST) == -E2BIG)
+		return false;
+	bpf_map_delete_elem(&flows, &none);
+	note_full(false);
+	return true;
 }
 
 /* Does the task see the ingress node's address in place of the client's? */
@@ -167,9 +277,12 @@ static __always_inline bool is_masked(const struct origin *o)
 	return (o->mac_flags & MAC_MASQ) || o->hidden;
 }
 
-static __always_inline int flow_begin(struct abi_flow_key *k, const struct packet *p, const struct target *t,
-                                      const struct origin *o, __u32 service_flags)
+GLOBAL_SUBPROG int flow_begin(const struct abi_flow_key *key, const struct packet *p, const struct target *t,
+                              const struct origin *o, __u32 service_flags)
 {
+	if (!key || !p || !t || !o)
+		return -1;
+	struct abi_flow_key k = *key;
 	struct abi_endpoint *ep;
 	struct abi_flow f = {
 		.dst = p->daddr,
@@ -183,13 +296,13 @@ static __always_inline int flow_begin(struct abi_flow_key *k, const struct packe
 		.seen_ns = bpf_ktime_get_coarse_ns(),
 	};
 
-	if (!k->pport)
+	if (!k.pport || (f.state == FLOW_SYN && !has_room(&f)))
 		return -1;
 #ifdef MESH_IPV6
 	__builtin_memcpy(&f.dst6, &p->dst, sizeof(f.dst6));
 	f.client6 = mark_of6(&p->src);
 #endif
-	if (k->pport != p->sport)
+	if (k.pport != p->sport)
 		note_other_port();
 	if ((service_flags & SERVICE_DIRECT) && !is_masked(o))
 		f.flags = FLOW_DIRECT;
@@ -201,33 +314,14 @@ static __always_inline int flow_begin(struct abi_flow_key *k, const struct packe
 		f.task = ep ? ep->task : 0;
 	}
 	event(FLOW_NEW);
-	/*
-	 * A closed connection in "flows" is replaced there: that evicts nothing, and answers do not find the old one.
-	 */
-	if (f.state != FLOW_SYN || lru_get(flows, k))
-		return lru_put(flows, TABLE_FLOWS, k, &f) ? -1 : 0;
+	if (p->proto == IPPROTO_UDP)
+		return lru_put(udp_flows, TABLE_UDP_FLOWS, &k, &f) ? -1 : 0;
+	/* Answers must not find the closed connection that had this key. */
+	if (bpf_map_lookup_elem(&flows, &k))
+		bpf_map_delete_elem(&flows, &k);
 	f.flags |= FLOW_HALF;
-	return lru_put(syns, TABLE_SYNS, k, &f) ? -1 : 0;
-}
-
-static __always_inline __u32 heard_bit(__be16 port)
-{
-	return 1U << (bpf_ntohs(port) & 31);
-}
-
-/* The handshake is complete: moves the flow from "syns" to "flows", where a SYN flood cannot evict it. */
-static __noinline int flow_settle(const struct abi_flow_key *k, struct abi_flow *f)
-{
-	struct abi_flow settled = *f;
-
-	struct abi_backend *b = backend_of(f->backend);
-
-	/* Written once only: all CPUs read this cache line. */
-	if (b && !(b->heard & heard_bit(k->tport)))
-		__sync_fetch_and_or(&b->heard, heard_bit(k->tport));
-	settled.flags &= ~FLOW_HALF;
-	f->state = FLOW_CLOSED;
-	return lru_put(flows, TABLE_FLOWS, k, &settled) ? -1 : 0;
+	f.tick = (__u16)bpf_get_prandom_u32();
+	return lru_put(syns, TABLE_SYNS, &k, &f) ? -1 : 0;
 }
 
 static __always_inline void key_of_target(struct abi_flow_key *k, const struct packet *p, const struct target *t,
@@ -247,21 +341,9 @@ static __always_inline void key_of_target(struct abi_flow_key *k, const struct p
 
 static __always_inline struct abi_flow *flow_of_answer(const struct packet *p, __be32 task)
 {
-	struct abi_flow_key k = {
-		.task = task,
-		.peer = p->daddr,
-		.tport = p->sport,
-		.pport = p->dport,
-		.proto = p->proto,
-		.v6 = IS_IPV6,
-	};
-	struct abi_flow *f = lru_get(flows, &k);
+	struct abi_flow_key k = key_of_answer(p, task);
 
-	/* Only a SYN-ACK or RST answers a flow in "syns". */
-	if (f || p->proto != IPPROTO_TCP || !(p->tcp & (TCP_SYN | TCP_RST)))
-		return f;
-	f = lru_get(syns, &k);
-	return f && f->state == FLOW_SYN ? f : 0;
+	return flow_at(&k);
 }
 
 /* A UDP socket that is bound to no address answers from that of its route's interface i, not from the published one. */

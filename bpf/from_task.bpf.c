@@ -4,6 +4,7 @@
 #include "bpf/outside6.h"
 #include "bpf/overlay6.h"
 #include "bpf/segment.h"
+#include "bpf/vip.h"
 
 static __always_inline struct abi_vip *vip_of(__be32 a)
 {
@@ -11,17 +12,6 @@ static __always_inline struct abi_vip *vip_of(__be32 a)
 	struct abi_vip *vip = table_get(vips, &key);
 
 	return vip && vip->service ? vip : 0;
-}
-
-static __always_inline struct abi_flow *detour_of(const struct abi_iface *i, __be32 dead, __be16 sport, __be16 dport,
-                                                  __u8 proto, bool v6)
-{
-	struct abi_flow_key k = {
-		.task = i->ip.w[3], .peer = dead, .tport = sport, .pport = dport, .proto = proto, .v6 = v6
-	};
-	struct abi_flow *f = lru_get(vip_flows, &k);
-
-	return f && (f->flags & FLOW_DETOUR) ? f : 0;
 }
 
 /* The gateway and service addresses resolve to the host end's MAC, endpoints to their task's. */
@@ -140,99 +130,6 @@ static __always_inline int to_peer(struct __sk_buff *skb, struct packet *p, cons
 	return to_node(skb, ep->node.w[3], vni_between(i, ep));
 }
 
-/* The backend of this hash; 0 if that is the client itself, because no stack takes a packet from its own address. */
-SUBPROG __u32 slot_unless(const struct abi_service *s, __u32 hash, __be32 client)
-{
-	__u32 i = slot_of(s->cur, hash);
-	struct abi_backend *b = backend_of(i);
-
-	return b && b->ip.w[3] != client ? i : 0;
-}
-
-/*
- * Of two backends, 16 tries miss the other once in 65536. Were this function static, Linux 6.1 would verify all that
- * follows it once for each try, and reach its limit.
- */
-GLOBAL_SUBPROG __u32 slot_of_another(struct abi_service *s, __u32 hash, __be32 client)
-{
-	__u32 i = 0;
-
-	if (!s)
-		return 0;
-	for (int n = 0; n < 16 && !i; n++)
-		i = slot_unless(s, hash + n * 0x9e3779b1U, client);
-	return i;
-}
-
-/* A VIP flow has an entry for each direction, and a full table may have evicted that of the answers alone. */
-GLOBAL_SUBPROG int restore_way_back(const struct abi_flow_key *key, const struct abi_flow *f)
-{
-	if (!key || !f)
-		return 0;
-	struct abi_flow_key k = *key;
-
-	k.peer = f->dst;
-	if (lru_get(vip_flows, &k))
-		return 0;
-	struct abi_flow v = { .dst = key->peer, .backend = f->backend, .task = f->task };
-
-	return lru_put(vip_flows, TABLE_VIP_FLOWS, &k, &v);
-}
-
-/* The address of a VIP flow's backend, chosen now for a new flow; 0 = none, NOT_KNOWN: the old program may know it. */
-static __always_inline __be32 vip_backend(const struct packet *p, struct abi_vip *vip, bool v6)
-{
-	struct abi_flow_key k = {
-		.task = p->saddr,
-		.peer = p->daddr,
-		.tport = p->sport,
-		.pport = p->dport,
-		.proto = p->proto,
-		.v6 = v6,
-	};
-	struct abi_flow *f = lru_get(vip_flows, &k);
-	struct abi_service *s;
-	struct abi_backend *b = 0;
-	struct abi_flow v = {};
-	__u32 i;
-
-	if (f && !(p->proto == IPPROTO_TCP && is_new(p))) {
-		b = backend_of(f->backend);
-		if (b && b->uid == f->task && keeps(b, p->proto)) {
-			if (p->proto == IPPROTO_UDP)
-				restore_way_back(&k, f);
-			return f->dst;
-		}
-	}
-	if (!f && may_be_older_connection(p))
-		return (__be32)NOT_KNOWN;
-	s = service_of(vip->service);
-	if (!s)
-		return 0;
-	i = slot_of_another(s, flow_hash(p, s->flags), p->saddr);
-	b = backend_of(i);
-	if (i && (s->flags & SERVICE_AFFINITY)) {
-		__u32 own = affine(s, p->saddr, i);
-		struct abi_backend *mine = backend_of(own);
-		if (mine && mine->ip.w[3] != p->saddr) {
-			i = own;
-			b = mine;
-		}
-	}
-	if (!b || b->ip.w[3] == p->saddr)
-		return 0;
-	v.dst = b->ip.w[3];
-	v.backend = i;
-	v.task = b->uid;
-	if (lru_put(vip_flows, TABLE_VIP_FLOWS, &k, &v))
-		return 0;
-	v.dst = k.peer;
-	k.peer = b->ip.w[3];
-	if (lru_put(vip_flows, TABLE_VIP_FLOWS, &k, &v))
-		return 0;
-	return b->ip.w[3];
-}
-
 static __always_inline int to_vip(struct __sk_buff *skb, struct packet *p, const struct abi_iface *i,
                                   struct abi_vip *vip)
 {
@@ -245,7 +142,7 @@ static __always_inline int to_vip(struct __sk_buff *skb, struct packet *p, const
 		return drop(DROP_FRAGMENT);
 	if (!has_ports(p))
 		return drop(DROP_PROTOCOL);
-	r.daddr = vip_backend(p, vip, false);
+	r.daddr = vip_backend(skb, p, i, service_of(vip->service), false);
 	if (r.daddr == (__be32)NOT_KNOWN)
 		return NOT_KNOWN;
 	if (!r.daddr) {
@@ -265,29 +162,6 @@ static __always_inline int to_vip(struct __sk_buff *skb, struct packet *p, const
 		fragment_note(skb, p, ep->ifindex, ep->node.w[3], i->vni);
 	p->daddr = r.daddr;
 	return to_peer(skb, p, i, ep);
-}
-
-/*
- * For a new connection to a task's own address. An earlier one from the same port may have gone there through a service
- * address. Deletes its entry, or the answers would get the service address as source.
- */
-static __always_inline void forget_vip_flow(const struct abi_iface *i, const struct packet *p, bool v6)
-{
-	struct abi_endpoint *me = endpoint_of(i->vni, i->ip.w[3]);
-	struct abi_flow_key k = {
-		.task = p->saddr,
-		.peer = p->daddr,
-		.tport = p->sport,
-		.pport = p->dport,
-		.proto = p->proto,
-		.v6 = v6,
-	};
-
-	if (!me || !(me->flags & ENDPOINT_VIP_FLOWS))
-		return;
-	/* A detour stays for repeated SYNs until the address has a new owner. */
-	if (!detour_of(i, p->daddr, p->sport, p->dport, p->proto, v6) || endpoint_of(i->vni, p->daddr))
-		lru_del(vip_flows, TABLE_VIP_FLOWS, &k);
 }
 
 static __always_inline bool is_own(const struct packet *p, const struct abi_iface *i)
@@ -378,7 +252,7 @@ static __noinline int on_packet(struct __sk_buff *skb)
 			return to_vip(skb, &p, i, vip);
 		ep = endpoint_of(i->vni, p.daddr);
 	}
-	if (p.proto == IPPROTO_TCP && is_new(&p))
+	if (has_ports(&p) && is_new(&p))
 		forget_vip_flow(i, &p, false);
 	return to_peer(skb, &p, i, ep);
 }
@@ -492,9 +366,11 @@ static __always_inline int to_vip6(struct __sk_buff *skb, struct packet *p, cons
 
 	if (p->proto == IPPROTO_ICMPV6)
 		return on_echo6(skb, p);
+	if (p->proto == IPPROTO_FRAGMENT)
+		find_ports6(skb, p);
 	if (!has_ports(p))
 		return drop(DROP_PROTOCOL);
-	to = vip_backend(p, vip, true);
+	to = vip_backend(skb, p, i, service_of(vip->service), true);
 	if (to == (__be32)NOT_KNOWN)
 		return NOT_KNOWN;
 	if (!to) {
@@ -569,7 +445,7 @@ static __noinline int on_packet6(struct __sk_buff *skb)
 			return to_vip6(skb, &p, i, vip);
 		ep = endpoint_of(i->vni, p.daddr);
 	}
-	if (p.proto == IPPROTO_TCP && is_new(&p))
+	if (has_ports(&p) && is_new(&p))
 		forget_vip_flow(i, &p, true);
 	return to_peer6(skb, &p, i, ep);
 }

@@ -144,14 +144,12 @@ static __always_inline int serve_or_pass_on(struct __sk_buff *skb, const struct 
 	if (begins && !takes_client(p, t, o, port))
 		return drop(DROP_ALLOW_FROM);
 	if (f) {
-		flow_state(f, p, false);
 		if (f->node != o->node)
 			f->node = o->node;
 		/* The service has been encrypted since: its ingress nodes take no other answers. */
 		if (o->secret && !(f->flags & FLOW_ENCRYPTED))
 			(void)flow_mark(f, FLOW_ENCRYPTED);
-		if ((f->flags & FLOW_HALF) && f->state == FLOW_OPEN && flow_settle(&k, f))
-			return drop(DROP_FLOW_FULL);
+		flow_state(skb, f, p, &k);
 		/* Fragments from another node keep the address that task_of_fragment() finds. */
 		if (f->answered_by && !(p->first && o->node))
 			follow_answer(t, f);
@@ -285,7 +283,7 @@ static __always_inline int answer(struct __sk_buff *skb, const struct packet *p,
 			return drop(DROP_NAT);
 		break;
 	case REFUSAL_TELL:
-		flow_state(f, p, true);
+		flow_state(skb, f, p, NULL);
 	}
 	add_stats(skb, p, f->backend, true, false);
 	return give_back(skb, p, f);

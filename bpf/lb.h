@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "bpf/closed.h"
 #include "bpf/handover.h"
 
 #ifdef MESH_IPV6
@@ -119,7 +120,7 @@ static __always_inline void remember(const struct abi_choice_key *k, __u32 i, bo
 		return;
 	struct abi_choice c = { .backend = i, .uid = b->uid };
 	if (!begins) {
-		lru_put(choices, TABLE_CHOICES, k, &c);
+		proto_put(choices, CHOICES, k->proto == IPPROTO_UDP, k, &c);
 		return;
 	}
 	if (lru_get(choices, k))
@@ -151,17 +152,19 @@ static __always_inline bool keeps(const struct abi_backend *b, __u8 proto)
  * The stored backend of p's flow, if it still takes the flow's packets; else 0. p is no SYN. *settles: only the SYN was
  * seen until now.
  */
-static __always_inline __u32 recall(const struct abi_choice_key *k, bool *settles)
+static __always_inline __u32 recall(const struct abi_choice_key *k, const struct packet *p, bool *settles)
 {
-	struct abi_choice *c = lru_get(choices, k);
+	struct abi_choice *c = proto_get(choices, k->proto == IPPROTO_UDP, k);
 	struct abi_choice *syn = c || k->proto != IPPROTO_TCP ? 0 : lru_get(syn_choices, k);
 	struct abi_backend *b;
 
+	if (c && (c->closed || closes(p)))
+		close_choice(k, c);
 	c = c ? c : syn;
 	b = c ? backend_of(c->backend) : 0;
 	if (!b || b->uid != c->uid || !keeps(b, k->proto))
 		return 0;
-	*settles = syn != 0;
+	*settles = syn && !closes(p);
 	return c->backend;
 }
 
@@ -193,7 +196,7 @@ GLOBAL_SUBPROG int choose_changing(struct abi_service *s, const struct packet *p
 		return 0;
 	struct abi_choice_key k = choice_key(p);
 	bool begins = p->proto == IPPROTO_TCP && is_new(p), settles = false;
-	__u32 cur = c->backend, known = begins ? 0 : recall(&k, &settles);
+	__u32 cur = c->backend, known = begins ? 0 : recall(&k, p, &settles);
 
 	if (known) {
 		c->backend = known;
@@ -254,6 +257,13 @@ static __attribute__((noinline, unused)) __u32 affine(struct abi_service *s, __u
 	return backend_of(i) ? i : 0;
 }
 
+/* The same for a task, by the cookie of its network namespace. */
+static __always_inline __u32 affine_for_task(struct abi_service *s, __u64 netns)
+{
+	return affine(s, netns | AFFINITY_NETNS,
+	              slot_of(*(volatile __u64 *)&s->cur, (__u32)((netns * 0x9e3779b97f4a7c15ULL) >> 32)));
+}
+
 /*
  * Chooses the backend of a service with client affinity. False: none is known for this flow, so the tables decide. A
  * flow is stored if its backend is not that of the table. The client is stored when its handshake is complete, because
@@ -268,7 +278,7 @@ GLOBAL_SUBPROG int choose_affine(struct abi_service *s, const struct packet *p, 
 	__u32 i;
 
 	if (!is_new(p)) {
-		i = recall(&k, &settles);
+		i = recall(&k, p, &settles);
 		if (settles)
 			c->keep = i == c->backend && !s->prev ? KEEP_AFFINE : KEEP_FLOW;
 		c->affine = settles;
@@ -288,13 +298,20 @@ GLOBAL_SUBPROG int choose_affine(struct abi_service *s, const struct packet *p, 
 	return true;
 }
 
-/* During a hand-over: is the backend of this flow perhaps stored in the old maps only? */
-static __always_inline bool remembered_before(const struct abi_service *s, const struct packet *p)
+GLOBAL_SUBPROG int is_recalled(const struct packet *p)
 {
+	if (!p)
+		return false;
 	struct abi_choice_key k = choice_key(p);
 	bool settles;
 
-	return config.handover && s->prev && may_be_older_connection(p) && !recall(&k, &settles);
+	return recall(&k, p, &settles) != 0;
+}
+
+/* During a hand-over: is the backend of this flow perhaps stored in the old maps only? */
+static __always_inline bool remembered_before(const struct abi_service *s, const struct packet *p)
+{
+	return config.handover && s->prev && may_be_older_connection(p) && !is_recalled(p);
 }
 
 /* Chooses the backend of a packet at the ingress node. c is zero. */
@@ -353,7 +370,7 @@ GLOBAL_SUBPROG __u32 pick_other(struct abi_service *s, const struct packet *p, _
 	struct abi_choice_key k = choice_key(p);
 	/* Not for UDP: the previous backend would not know the datagram either, and it is passed on only once. */
 	bool datagram = p->proto == IPPROTO_UDP, old = !datagram && !is_new(p), settles = false;
-	__u32 known = old || datagram ? recall(&k, &settles) : 0;
+	__u32 known = old || datagram ? recall(&k, p, &settles) : 0;
 	struct abi_backend *b = backend_of(known);
 
 	if (settles)

@@ -135,7 +135,7 @@ struct {
 	__type(key, struct abi_subnet_key);
 	__type(value, __u32);
 } bans SEC(".maps");
-GROWING_LRU(flows, struct abi_flow_key, struct abi_flow, 65536);
+HASH_MAP(flows, struct abi_flow_key, struct abi_flow, 65536);
 GROWING_LRU(syns, struct abi_flow_key, struct abi_flow, 16384);
 GROWING_LRU(vip_flows, struct abi_flow_key, struct abi_flow, 16384);
 GROWING_LRU(choices, struct abi_choice_key, struct abi_choice, 65536);
@@ -145,6 +145,12 @@ GROWING_LRU(affinity, struct abi_affinity_key, struct abi_affinity, 65536);
 GROWING_LRU(admitted, struct abi_choice_key, struct abi_admitted, 65536);
 GROWING_LRU(socks, struct abi_sock_key, struct abi_sock, 65536);
 GROWING_LRU(talks, struct abi_flow_key, struct abi_talk, 16384);
+GROWING_LRU(udp_flows, struct abi_flow_key, struct abi_flow, 65536);
+GROWING_LRU(udp_vip_flows, struct abi_flow_key, struct abi_flow, 65536);
+GROWING_LRU(udp_choices, struct abi_choice_key, struct abi_choice, 65536);
+GROWING_LRU(udp_socks, struct abi_sock_key, struct abi_sock, 65536);
+SHARED_ARRAY(closed, union abi_closed, RING_MAX * 16384);
+SHARED_ARRAY(closed_counts, __u64, RING_MAX);
 PERCPU_COUNTERS(drops, __u64, DROP_MAX);
 PERCPU_COUNTERS(events, struct abi_events, 1);
 PERCPU_COUNTERS(trace, struct abi_trace, 1);
@@ -176,6 +182,9 @@ const volatile struct {
 	struct abi_backend backend;
 	struct abi_stats stats;
 	struct abi_chunk chunk;
+	/* Clang 14 leaves the types of a table incomplete if a global function is the first to name it. */
+	struct abi_fragment_key fragment_key;
+	struct abi_fragment fragment;
 } abi_types = {};
 
 static __always_inline struct abi_addr addr4(__be32 v4)
@@ -201,6 +210,11 @@ static __always_inline bool forget(void *ref, enum abi_table table, const void *
 	return true;
 }
 #define lru_del(name, table, key) forget(&name##_ref, table, key)
+
+/* As lru_get() and lru_put(), in NAME or in udp_NAME. */
+#define proto_get(name, udp, key) ((udp) ? lru_get(udp_##name, key) : lru_get(name, key))
+#define proto_put(name, id, udp, key, value)                                                                           \
+	((udp) ? lru_put(udp_##name, TABLE_UDP_##id, key, value) : lru_put(name, TABLE_##id, key, value))
 
 /* Element i of a map of segments. */
 #define SEGMENT_ELEM(map, per, i)                                                                                      \

@@ -15,7 +15,7 @@ static __noinline int undo_vip(struct __sk_buff *skb, struct packet *p)
 		.pport = p->sport,
 		.proto = p->proto,
 	};
-	struct abi_flow *f = lru_get(vip_flows, &k);
+	struct abi_flow *f = proto_get(vip_flows, k.proto == IPPROTO_UDP, &k);
 	struct rewrite r = rewrite_of(p);
 
 	if (!f)

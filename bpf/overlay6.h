@@ -3,12 +3,14 @@
  * Role:  IPv6 between tasks of a network. An IPv6 address is the network's prefix and then the IPv4 address of the same
  *        task or service, so the tables of IPv4 serve both (docs/internals/ipv6.md): here struct packet holds the
  *        last 4 bytes of each address.
- * Scope: bpf/outside6.h has what leaves a network. Behind an extension header no ports are looked for.
+ * Scope: bpf/outside6.h has what leaves a network. Behind an extension header, ports are looked for only in
+ *        fragments of UDP from and to a service address.
  */
 #pragma once
 
 #include <linux/ipv6.h>
 
+#include "bpf/extension6.h"
 #include "bpf/overlay.h"
 #include "bpf/proxy.h"
 
@@ -64,13 +66,40 @@ static __always_inline int parse6(struct __sk_buff *skb, struct packet *p)
 	return parse_ports(skb, p);
 }
 
+/* Makes p a packet of UDP with its ports, if it is a fragment of one. "fragments" has the ports for the later ones. */
+GLOBAL_SUBPROG int find_ports6(struct __sk_buff *skb, struct packet *p)
+{
+	const __u32 at = IP_OFF + sizeof(struct ipv6hdr);
+	struct abi_fragment v = {};
+	struct extension h;
+
+	if (!p || bpf_skb_load_bytes(skb, at, &h, sizeof(h)) || h.next != IPPROTO_UDP)
+		return 0;
+	struct abi_fragment_key k = {
+		.saddr = p->saddr, .daddr = p->daddr, .ifindex = h.id, .proto = IPPROTO_FRAGMENT
+	};
+	bool later = h.at & bpf_htons(0xfff8);
+	const struct abi_fragment *first = later ? lru_get(fragments, &k) : &v;
+
+	if (!first)
+		return 0;
+	if (!later &&
+	    (bpf_skb_load_bytes(skb, at + sizeof(h), &v.saddr, 4) || lru_put(fragments, TABLE_FRAGMENTS, &k, &v)))
+		return 0;
+	__builtin_memcpy(&p->sport, &first->saddr, 4);
+	p->proto = IPPROTO_UDP;
+	p->fragment = later;
+	p->first = !later;
+	return 0;
+}
+
 /* Changes the last 4 bytes of the addresses. 0 or -1. p stays as parsed, and has ports. */
 static __noinline int rewrite6(struct __sk_buff *skb, const struct packet *p, __be32 saddr, __be32 daddr)
 {
 	void *data = data_of(skb), *end = end_of(skb);
 	struct ipv6hdr *ip = data + IP_OFF;
 	__u32 diff = fold32((__u64)(__u32)~p->saddr + saddr + (__u32)~p->daddr + daddr);
-	__u32 off = IP_OFF + sizeof(*ip) + CHECK_OFF(p->proto);
+	__u32 off = IP_OFF + sizeof(*ip) + (p->first ? sizeof(struct extension) : 0) + CHECK_OFF(p->proto);
 	__u16 *check = data + off;
 
 	if ((void *)(ip + 1) > end || (void *)(check + 1) > end)
@@ -78,6 +107,8 @@ static __noinline int rewrite6(struct __sk_buff *skb, const struct packet *p, __
 	bool unfinished = segment_of(skb) || is_unfinished6(ip, *check);
 	words_of(&ip->saddr)[3] = saddr;
 	words_of(&ip->daddr)[3] = daddr;
+	if (p->fragment)
+		return 0;
 	if (unfinished)
 		return (int)bpf_l4_csum_replace(skb, off, 0, diff, BPF_F_PSEUDO_HDR);
 	/* CHECKSUM_COMPLETE stays right: the addresses and the checksum balance each other. */
@@ -86,20 +117,30 @@ static __noinline int rewrite6(struct __sk_buff *skb, const struct packet *p, __
 	return 0;
 }
 
-static __always_inline struct abi_flow_key vip_key6(__be32 task, __be32 peer, __be16 tport, __be16 pport, __u8 proto)
+/* As undo_vip(), and for ICMP errors, too. 0 or -1. */
+GLOBAL_SUBPROG int undo_vip6(struct __sk_buff *skb, struct packet *p)
 {
-	return (struct abi_flow_key){
-		.task = task, .peer = peer, .tport = tport, .pport = pport, .proto = proto, .v6 = 1
+	if (!p)
+		return 0;
+	if (p->proto == IPPROTO_ICMPV6)
+		(void)error_from_backend6(skb, p); /* other ICMP passes as it is */
+	if (p->proto == IPPROTO_FRAGMENT)
+		find_ports6(skb, p);
+	if (!has_ports(p))
+		return 0;
+	struct abi_flow_key k = {
+		.task = p->daddr, .peer = p->saddr, .tport = p->dport, .pport = p->sport, .proto = p->proto, .v6 = 1
 	};
+	const struct abi_flow *f = proto_get(vip_flows, k.proto == IPPROTO_UDP, &k);
+
+	return f ? rewrite6(skb, p, f->dst, p->daddr) : 0;
 }
 
 /* Delivers to a task of this node, from a task of who. */
-static __always_inline int to_endpoint6(struct __sk_buff *skb, const struct packet *p, const struct abi_endpoint *ep,
+static __always_inline int to_endpoint6(struct __sk_buff *skb, struct packet *p, const struct abi_endpoint *ep,
                                         const struct abi_who *who)
 {
-	struct abi_flow_key k = vip_key6(p->daddr, p->saddr, p->dport, p->sport, p->proto);
 	__u32 ifindex = ep->ifindex;
-	struct abi_flow *f = 0;
 	__u8 mac[ETH_ALEN] MAC;
 
 	if (!ifindex)
@@ -111,11 +152,7 @@ static __always_inline int to_endpoint6(struct __sk_buff *skb, const struct pack
 	}
 	copy_mac(mac, ep->mac);
 	add_net_stats(skb, p, ep->backend, false);
-	if ((ep->flags & ENDPOINT_VIP_FLOWS) && has_ports(p))
-		f = lru_get(vip_flows, &k);
-	else if ((ep->flags & ENDPOINT_VIP_FLOWS) && p->proto == IPPROTO_ICMPV6)
-		(void)error_from_backend6(skb, p); /* other ICMP passes as it is */
-	if (f && rewrite6(skb, p, f->dst, p->daddr))
+	if ((ep->flags & ENDPOINT_VIP_FLOWS) && undo_vip6(skb, p))
 		return drop(DROP_NAT);
 	return to_task(skb, ifindex, mac, false);
 }

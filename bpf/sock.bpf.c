@@ -34,13 +34,9 @@ static __always_inline struct abi_sock_key key_of(struct bpf_sock_addr *ctx, enu
 
 static __always_inline __u32 pick(struct bpf_sock_addr *ctx, struct abi_service *s)
 {
-	__u64 ns;
-
 	if (!(s->flags & SERVICE_AFFINITY))
 		return slot_of(*(volatile __u64 *)&s->cur, bpf_get_prandom_u32());
-	ns = bpf_get_netns_cookie(ctx);
-	return affine(s, ns | AFFINITY_NETNS,
-	              slot_of(*(volatile __u64 *)&s->cur, (__u32)((ns * 0x9e3779b97f4a7c15ULL) >> 32)));
+	return affine_for_task(s, bpf_get_netns_cookie(ctx));
 }
 
 static __always_inline void count_conn(__u32 backend)
@@ -60,7 +56,7 @@ static __always_inline void remember_reverse(struct bpf_sock_addr *ctx, enum abi
 	struct abi_sock_key k = key_of(ctx, kind, to, port);
 	struct abi_sock v = { .addr = *vip, .backend = i, .uid = uid };
 
-	lru_put(socks, TABLE_SOCKS, &k, &v);
+	proto_put(socks, SOCKS, kind != SOCK_PEER, &k, &v);
 }
 
 /* The socket has no source address yet: its network namespace identifies the task. */
@@ -148,7 +144,7 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 	}
 	if (!connect) {
 		struct abi_sock_key k = key_of(ctx, SOCK_FORWARD, a, port);
-		struct abi_sock *known = lru_get(socks, &k);
+		struct abi_sock *known = lru_get(udp_socks, &k);
 		if (known) {
 			b = backend_of(known->backend);
 			if (b && b->uid == known->uid && keeps(b, IPPROTO_UDP)) {
@@ -171,11 +167,17 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 			report_socket(ctx, &dialled, a, VERDICT_REFUSE);
 		return 0;
 	}
+	/*
+	 * A connected UDP socket outlives backends, so bpf/vip.h translates its packets. That cannot send a task's
+	 * packets to the task itself.
+	 */
+	if (connect && ctx->protocol == SOCK_PROTO_UDP && a->w[3] == dialled.w[3] && !is_member(ctx, a->w[3]))
+		return 1;
 	a->w[3] = b->ip.w[3];
 	if (!connect) {
 		struct abi_sock_key k = key_of(ctx, SOCK_FORWARD, &dialled, port);
 		struct abi_sock v = { .addr = *a, .backend = i, .uid = b->uid };
-		lru_put(socks, TABLE_SOCKS, &k, &v);
+		lru_put(udp_socks, TABLE_UDP_SOCKS, &k, &v);
 	}
 	if (connect)
 		remember_reverse(ctx, SOCK_PEER, &dialled, i, b->uid, a, port);
@@ -190,7 +192,7 @@ static __noinline int to_backend(struct bpf_sock_addr *ctx, struct abi_addr *a, 
 static __always_inline bool to_dialled(struct bpf_sock_addr *ctx, struct abi_addr *a, enum abi_sock_kind kind)
 {
 	struct abi_sock_key k = key_of(ctx, kind, a, (__be16)ctx->user_port);
-	struct abi_sock *s = lru_get(socks, &k);
+	struct abi_sock *s = proto_get(socks, kind != SOCK_PEER, &k);
 
 	if (!s)
 		return false;

@@ -58,7 +58,7 @@ static __always_inline __be32 translate_error(struct __sk_buff *skb, const struc
 		return 0;
 	if (k.task != (out ? p->saddr : p->daddr) || k.peer != (out ? p->daddr : p->saddr))
 		return 0;
-	struct abi_flow *f = lru_get(vip_flows, &k);
+	struct abi_flow *f = proto_get(vip_flows, k.proto == IPPROTO_UDP, &k);
 	if (!f)
 		return 0;
 	/* Over IPv4 the checksum of each IP header balances its address, over IPv6 that of ICMP balances both. */

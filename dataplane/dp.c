@@ -413,6 +413,36 @@ static int open_driver(struct dp *d, struct mesh_err *err)
 	return rc;
 }
 
+static void *resolve_waiting(void *arg)
+{
+	struct dp *d = arg;
+	for (const struct cmd *c = NULL; (c = dp_peek(d, c));)
+		if (c->kind == CMD_ATTACH)
+			dp_resolve_early(d, c->attach);
+	return NULL;
+}
+
+/* The verifier takes seconds for the programs of a new build. Meanwhile tasks get the names of the saved state. */
+static int open_names_and_driver(struct dp *d, struct mesh_err *err)
+{
+	pthread_t thread;
+	int rc = dns_server_start("/etc/resolv.conf", &d->dns, err);
+	if (rc)
+		return rc;
+	dp_state_load(d);
+	dp_apply_names(d);
+	rc = thread_start(&thread, resolve_waiting, d);
+	if (rc)
+		return mesh_fail(err, rc, "thread");
+	rc = open_driver(d, err);
+	pthread_mutex_lock(&d->lock);
+	d->is_loaded = true;
+	pthread_cond_broadcast(&d->changed);
+	pthread_mutex_unlock(&d->lock);
+	pthread_join(thread, NULL);
+	return rc;
+}
+
 static int open_forwarding(struct dp *d, struct mesh_err *err)
 {
 	const struct forwarding_config c = { .mark = d->name,
@@ -456,13 +486,11 @@ static int open_all(struct dp *d, struct mesh_err *err)
 	if (rc < 0)
 		return rc;
 	d->vxlan_ifindex = rc;
-	rc = open_driver(d, err);
+	rc = open_names_and_driver(d, err);
 	if (!rc && d->drv->tunnel_mtu)
 		d->drv->tunnel_mtu(d, dp_tunnel_mtu(d));
 	if (!rc)
 		rc = dp_read_reserved(d);
-	if (!rc)
-		rc = dns_server_start("/etc/resolv.conf", &d->dns, err);
 	if (!rc)
 		dns_server_wakes(d->dns, dp_hold_lookup, d);
 	return rc;
@@ -489,9 +517,7 @@ static void *run(void *arg)
 	struct mesh_err err = { 0 };
 	struct dp_report r = { .kind = DP_OPENED };
 	int rc = open_all(d, &err);
-	if (!rc)
-		dp_state_load(d);
-	else
+	if (rc)
 		rc = mesh_wrap(&err, rc, "data plane");
 	malloc_trim(0); /* loading programs takes megabytes for a moment */
 	pthread_mutex_lock(&d->lock);

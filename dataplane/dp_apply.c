@@ -124,8 +124,7 @@ static void drop_unseen(struct dp *d)
 	}
 }
 
-/* Builds the zones of the networks that changed, and swaps them under the resolver. */
-static void apply_names(struct dp *d)
+void dp_apply_names(struct dp *d)
 {
 	drop_unseen(d);
 	size_t n = 0, max = d->desired.dirty_nets.count;
@@ -333,6 +332,9 @@ static void add_problems(const struct dp *d, struct str_list *problems)
 {
 	MAP_FOREACH(&d->problems, e)
 		strs_add(problems, e->value);
+	if (d->flows_full)
+		strs_add(problems, "the table of open connections is full, and new ones to tasks here are refused: "
+		                   "raise meshd --flows");
 }
 
 static void plan_pass(struct dp *d, const struct inputs *in, struct plan *plan, struct plan_ops *ops)
@@ -401,7 +403,7 @@ void dp_pass(struct dp *d)
 	/* A full commit now would drop tasks that are not attached again yet: the tables of before stay. */
 	bool held = d->drv->commit && dp_tasks_missing(d);
 	int rc = apply_sets(d, &ops, &problems), committed = held ? 0 : commit(d, &problems);
-	apply_names(d);
+	dp_apply_names(d);
 	(void)apply_ops(d, &ops, true, &problems); /* removals cannot fail */
 	if (!committed && !held)
 		committed = commit(d, &problems);

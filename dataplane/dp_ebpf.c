@@ -3,8 +3,10 @@
 #include <netinet/in.h>
 #include <stdio.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "dataplane/dp_int.h"
+#include "dataplane/ebpf/ended.h"
 #include "dataplane/ebpf/tasks.h"
 
 /* Adds to the node's status how programs are attached and who encapsulates: known once something has been attached. */
@@ -127,6 +129,7 @@ static int attach_task(struct dp *d, const struct dp_task *t, const struct dp_tn
 		                .ip6 = n->wire.ip6,
 		                .serves6 = t->publishes && !ip_addr_is_none(&n->wire.ip6),
 		                .task = t->number,
+		                .netns = t->netns,
 		                .internal = n->internal || n->ingress,
 		                .router = t->router && n->vni && !n->ingress,
 		                .out6 = n->wire.out6 };
@@ -176,8 +179,18 @@ static void check_ipsec(struct dp *d)
 		log_debug("IPv6 forwarding stays off error=%s", mesh_code_text(rc));
 }
 
+static void check_flows(struct dp *d)
+{
+	if (d->swept) /* before that, tasks may run that are not attached again yet */
+		ebpf_delete_ended(d->ebpf, clock_mono_ns(), dp_connections_of, d);
+	bool full = ebpf_flows_full(d->ebpf);
+	d->dirty |= full != d->flows_full;
+	d->flows_full = full;
+}
+
 static void poll_kernel(struct dp *d)
 {
+	check_flows(d);
 	check_ipsec(d);
 	dp_xdp_check(d, false);
 	stale_confirm(&d->stale, d->uplinks.data, d->uplinks.len);

@@ -210,10 +210,11 @@ struct dp {
 
 	pthread_t thread;
 	pthread_mutex_t lock;
-	pthread_cond_t changed; /* is_open, stats_round */
+	pthread_cond_t changed; /* is_open, is_loaded, stats_round, tail */
 	struct cmd *head, *tail;
 	bool stop;
-	bool is_open; /* or it could not be opened: open_code, open_err */
+	bool is_loaded; /* the driver has opened, or failed to */
+	bool is_open;   /* or it could not be opened: open_code, open_err */
 	int open_code;
 	struct mesh_err open_err;
 	unsigned watchers; /* bits */
@@ -225,6 +226,7 @@ struct dp {
 	const struct dp_driver *drv;
 	struct ebpf *ebpf; /* of the ebpf driver */
 	struct fib *fib;   /* the same */
+	bool flows_full;   /* as last said */
 	bool ipsec;        /* there are IPsec policies: the VXLAN device encapsulates */
 	struct VEC(struct xdp_uplink) xdp_uplinks;
 	struct stale_watch stale; /* of the ebpf driver */
@@ -297,6 +299,8 @@ struct dp {
 struct cmd *dp_pop(struct dp *d, bool *stop);
 /* Takes the detaches at the front of the queue, so that their devices are deleted together. */
 size_t dp_pop_detaches(struct dp *d, task_id *out, size_t n);
+/* The command after c (NULL: the first), which stays in the queue. It waits for one; NULL: d->is_loaded. */
+const struct cmd *dp_peek(struct dp *d, const struct cmd *c);
 void dp_cmd_free(struct cmd *c);
 /* Takes c. Answers it for a data plane that could not be opened. */
 void dp_refuse(struct dp *d, struct cmd *c, const char *why);
@@ -304,6 +308,8 @@ void dp_report_task(struct dp *d, enum dp_report_kind kind, const task_id *task,
 
 /* dp_apply.c: makes the kernel and DNS match desired and tasks; reports the version. */
 void dp_pass(struct dp *d);
+/* Builds the zones of the networks that changed, and swaps them under the resolver. */
+void dp_apply_names(struct dp *d);
 void dp_zones_fini(struct dp *d);
 /* The task's zones, in the order of its interfaces; at most n. Returns how many. */
 size_t dp_task_zones(struct dp *d, const struct dp_task *t, struct dns_zone **out, size_t n);
@@ -349,6 +355,8 @@ void dp_proxy_watch(struct dp_task *t);
 void dp_proxy_check(struct dp *d, struct dp_task *t, int64_t now);
 
 /* dp_tasks.c */
+/* Answers the queries of a task that waits to be attached, if its shim has the sockets and its networks are known. */
+void dp_resolve_early(struct dp *d, const struct dp_attach *a);
 /* Makes the interfaces of t, whose namespace is ns, as t->nets has them, and attaches the driver. */
 int dp_wire_nets(struct dp *d, int ns, struct dp_task *t, struct mesh_err *err) MESH_MUST_CHECK;
 void dp_do_attach(struct dp *d, struct dp_attach *a, int64_t now); /* takes a */
@@ -389,15 +397,16 @@ bool dp_nobody_has(const struct dp *d, const struct dp_nets *nets, const struct 
 /* VNI of t's network on which this address has no owner; 0 = none. */
 uint32_t dp_stuck_in(const struct dp *d, const struct dp_task *t, const struct ip_addr *peer);
 /*
- * Finds the socket of a task here that a conntrack entry belongs to. The sockets at an address are read once, when
+ * Finds the TCP socket of a task here that a conntrack entry belongs to. The sockets at an address are read once, when
  * first needed. On a kernel that cannot close sockets none is found.
  */
 struct dp_socks {
-	struct map from; /* protocol and address -> sockets */
+	struct map from; /* address -> sockets */
 };
-bool dp_has_socket(const struct dp *d, struct dp_socks *s, const struct ct_flow *f);
 void dp_close_socket(struct dp *d, struct dp_socks *s, const struct ct_flow *f);
 void dp_socks_fini(struct dp_socks *s);
+/* An ebpf_sockets_fn. */
+bool dp_connections_of(void *dp, const struct ip_addr *task, struct sd_socks *out);
 
 /*
  * dp_hold.c: clients of sleeping services (dataplane/plan/hold.h). dp_hold_want() makes the device that the driver sends

@@ -174,17 +174,6 @@ static void del_item(struct dp *d, const struct item *i)
 	(void)i;
 }
 
-struct holders {
-	const struct dp *d;
-	struct dp_socks socks;
-};
-
-static bool is_held(void *arg, const struct ct_flow *f)
-{
-	struct holders *h = arg;
-	return dp_has_socket(h->d, &h->socks, f);
-}
-
 struct ifaces VEC(struct rules_iface);
 
 /* The interface by which a task answers clients from outside; own if it has none. */
@@ -242,7 +231,6 @@ static int want_six(struct dp *d, struct mesh_err *err)
 
 static int commit(struct dp *d, const struct nft_tasks *leaving, struct mesh_err *err)
 {
-	struct holders holders = { .d = d };
 	char hold[IFNAMSIZ];
 	struct rules_in in = { .mark = d->name,
 		               .vxlan = d->wire.vxlan_name,
@@ -253,9 +241,7 @@ static int commit(struct dp *d, const struct nft_tasks *leaving, struct mesh_err
 		               .underlay6 = dp_is_underlay6(d) ? d->underlay : (struct ip_addr){ 0 },
 		               .have = &d->have,
 		               .leaving = *leaving,
-		               .flows_max = d->flows_max,
-		               .is_held = is_held,
-		               .arg = &holders };
+		               .flows_max = d->flows_max };
 	gone_list(&d->task_net.gone, &in.gone);
 	int opened = want_six(d, err), rc = 0; /* IPv4 works even if that fails */
 	for (int six = 0; six < 1 + (d->steer6 != NULL) && !rc; six++) {
@@ -268,7 +254,6 @@ static int commit(struct dp *d, const struct nft_tasks *leaving, struct mesh_err
 		rc = steer_commit(six ? d->steer6 : d->steer, &in, d->vxlan_ifindex, err);
 		vec_fini(&ifaces);
 	}
-	dp_socks_fini(&holders.socks);
 	vec_fini(&in.gone);
 	return rc ? rc : opened;
 }

@@ -21,6 +21,7 @@ static void push(struct dp *d, struct cmd c)
 	pthread_mutex_lock(&d->lock);
 	*(d->tail ? &d->tail->next : &d->head) = p;
 	d->tail = p;
+	pthread_cond_broadcast(&d->changed);
 	pthread_mutex_unlock(&d->lock);
 	(void)!write(d->wakefd, &one, sizeof(one)); /* a full counter wakes as well */
 }
@@ -37,6 +38,16 @@ struct cmd *dp_pop(struct dp *d, bool *stop)
 	*stop = d->stop;
 	pthread_mutex_unlock(&d->lock);
 	return c;
+}
+
+const struct cmd *dp_peek(struct dp *d, const struct cmd *c)
+{
+	pthread_mutex_lock(&d->lock);
+	while (d->tail == c && !d->is_loaded)
+		pthread_cond_wait(&d->changed, &d->lock);
+	const struct cmd *next = c ? c->next : d->head;
+	pthread_mutex_unlock(&d->lock);
+	return next;
 }
 
 size_t dp_pop_detaches(struct dp *d, task_id *out, size_t n)

@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <stdio.h>
 
 #include "base/clock.h"
 #include "base/log.h"
@@ -118,10 +117,10 @@ struct held {
 };
 struct held_list VEC(struct held);
 
-static void read_held(const struct dp_task *t, uint8_t protocol, struct held_list *out)
+static void read_held(const struct dp_task *t, struct held_list *out)
 {
 	struct sd_socks socks = { 0 };
-	int rc = sd_dump(t->sd, protocol, protocol == IPPROTO_TCP ? WAITING_STATES : 1u << TCP_ESTABLISHED, &socks);
+	int rc = sd_dump(t->sd, IPPROTO_TCP, WAITING_STATES, &socks);
 	if (rc)
 		log_debug("sock_diag task=%s error=%s", t->id.s, mesh_code_text(rc));
 	for (size_t i = 0; i < socks.len; i++) {
@@ -134,8 +133,8 @@ static void read_held(const struct dp_task *t, uint8_t protocol, struct held_lis
 /* The connected sockets of the task with f's source address. */
 static const struct held_list *held_from(const struct dp *d, struct dp_socks *s, const struct ct_flow *f)
 {
-	char key[IP_ADDR_TEXT_MAX + 8], ip[IP_ADDR_TEXT_MAX];
-	snprintf(key, sizeof(key), "%u %s", f->protocol, ip_addr_format(&f->src, ip));
+	char key[IP_ADDR_TEXT_MAX];
+	ip_addr_format(&f->src, key);
 	struct held_list *list = map_get(&s->from, key);
 	if (list)
 		return list;
@@ -144,7 +143,7 @@ static const struct held_list *held_from(const struct dp *d, struct dp_socks *s,
 	MAP_FOREACH(&d->tasks, e) {
 		const struct dp_task *t = e->value;
 		if (t->sd >= 0 && has_address(t, &f->src))
-			read_held(t, f->protocol, list);
+			read_held(t, list);
 	}
 	return list;
 }
@@ -154,18 +153,9 @@ static bool is_of(const struct sd_sock *s, const struct ct_flow *f)
 	return s->port == f->sport && s->peer_port == f->dport && memcmp(&s->peer, &f->dst, sizeof(s->peer)) == 0;
 }
 
-bool dp_has_socket(const struct dp *d, struct dp_socks *s, const struct ct_flow *f)
-{
-	const struct held_list *list = d->no_destroy ? NULL : held_from(d, s, f);
-	for (size_t i = 0; list && i < list->len; i++)
-		if (is_of(&list->data[i].sock, f))
-			return true;
-	return false;
-}
-
 void dp_close_socket(struct dp *d, struct dp_socks *s, const struct ct_flow *f)
 {
-	const struct held_list *list = d->no_destroy ? NULL : held_from(d, s, f);
+	const struct held_list *list = d->no_destroy || f->protocol != IPPROTO_TCP ? NULL : held_from(d, s, f);
 	for (size_t i = 0; list && i < list->len && !d->no_destroy; i++)
 		if (is_of(&list->data[i].sock, f))
 			close_one(d, list->data[i].task, &list->data[i].sock, "its peer is gone");
@@ -179,6 +169,34 @@ void dp_socks_fini(struct dp_socks *s)
 		free(list);
 	}
 	map_fini(&s->from);
+}
+
+/* A task with NET_ADMIN may pass connections on, or change their ports. The tasks of a pod share that. */
+static bool may_translate(const struct dp *d, const struct dp_task *t)
+{
+	MAP_FOREACH(&d->tasks, e) {
+		const struct dp_task *other = e->value;
+		if (other->router && other->netns == t->netns)
+			return true;
+	}
+	return false;
+}
+
+bool dp_connections_of(void *dp, const struct ip_addr *task, struct sd_socks *out)
+{
+	const uint32_t states = ~(1u << TCP_LISTEN | 1u << TCP_TIME_WAIT);
+	const struct dp *d = dp;
+	MAP_FOREACH(&d->tasks, e) {
+		const struct dp_task *t = e->value;
+		if (!has_address(t, task))
+			continue;
+		/* A dump can miss a socket while others come and go. */
+		for (int i = 0; i < 2; i++)
+			if (sd_dump(t->sd, IPPROTO_TCP, states, out))
+				return false;
+		return !may_translate(d, t);
+	}
+	return false;
 }
 
 /* ---- the search ---------------------------------------------------------------------------------- */

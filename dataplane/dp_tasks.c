@@ -119,6 +119,25 @@ static int attach_resolver(struct dp *d, const struct dp_attach *a, const struct
 	return 0;
 }
 
+void dp_resolve_early(struct dp *d, const struct dp_attach *a)
+{
+	struct dns_zone *zones[NETS_MAX];
+	size_t n = 0;
+	uint16_t port;
+	if (!d->desired.whole || !networks_known(d, a))
+		return;
+	CLEAN_CLOSE int udp = borrow_fd(a->pid, a->dns_udp_fd, SOCK_DGRAM, &port);
+	CLEAN_CLOSE int tcp = borrow_fd(a->pid, a->dns_tcp_fd, SOCK_STREAM, &port);
+	if (udp < 0 || tcp < 0)
+		return;
+	for (size_t i = 0; i < a->nets.n && n < NETS_MAX; i++) {
+		zones[n] = map_get(&d->zones, a->nets.v[i].network.s);
+		n += zones[n] != NULL;
+	}
+	dns_server_add(d->dns, a->task.s, TAKE_FD(udp), TAKE_FD(tcp), &a->nameservers, zones, n);
+	dns_server_link(d->dns, a->task.s, &a->links);
+}
+
 /* ---- attach -------------------------------------------------------------------------------------- */
 
 static int open_diag(int ns, struct mesh_err *err)
@@ -178,13 +197,13 @@ static int wire_up(struct dp *d, const struct dp_attach *a, struct dp_task *t, s
 	if (netns_is_current(ns))
 		return mesh_fail(err, MESH_E_INVALID, "process %d is in the host's own network namespace", (int)a->pid);
 	int rc = dp_resolve_nets(d, ns, a, t, err);
-	if (!rc)
-		rc = dp_wire_nets(d, ns, t, err);
 	if (!rc) {
 		t->sd = open_diag(ns, err);
 		rc = t->sd < 0 ? t->sd : 0;
 		t->netns = rc ? 0 : sd_netns(t->sd);
 	}
+	if (!rc)
+		rc = dp_wire_nets(d, ns, t, err);
 	if (!rc)
 		rc = attach_resolver(d, a, t, ns, err);
 	if (rc)
@@ -242,7 +261,9 @@ static bool same_nets(const struct dp_task *t, const struct dp_attach *a)
 /* Moves a running task to other networks. Interfaces on networks that it keeps are not touched. */
 static int rewire(struct dp *d, const struct dp_attach *a, struct dp_task *t, struct mesh_err *err)
 {
-	struct dp_task now = { .id = t->id, .number = t->number, .pid = t->pid, .router = t->router };
+	struct dp_task now = {
+		.id = t->id, .number = t->number, .pid = t->pid, .netns = t->netns, .router = t->router
+	};
 	struct dns_zone *zones[NETS_MAX];
 	struct wire_iface ifaces[NETS_MAX];
 	struct VEC(int) gone = { 0 };
@@ -306,6 +327,7 @@ static void attach_now(struct dp *d, struct dp_attach *a)
 	t = task_new(d, a);
 	int rc = wire_up(d, a, t, &err);
 	if (rc) {
+		dns_server_del(d->dns, t->id.s);
 		dp_task_free(t);
 		dp_report_task(d, DP_ATTACHED, &a->task, rc, mesh_err_text(&err, rc));
 		return;
@@ -383,12 +405,12 @@ void dp_do_detach(struct dp *d, const task_id *tasks, size_t n)
 		struct dp_task *t = map_del(&d->tasks, tasks[i].s);
 		map_put(&d->down, tasks[i].s, d);
 		touch_named(d, &tasks[i]);
+		dns_server_del(d->dns, tasks[i].s);
 		if (!t)
 			continue;
 		touch_wired(d, t);
 		for (size_t k = 0; k < t->nets.n; k++)
 			map_put(&d->desired.dirty_nets, t->nets.v[k].network.s, d);
-		dns_server_del(d->dns, t->id.s);
 		vec_push(&gone, t);
 	}
 	dp_pass(d);

@@ -212,6 +212,8 @@ int ebpf_attach_task(struct ebpf *e, const struct ebpf_iface *w, struct mesh_err
 	}
 	if (!n)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "network with VNI %u", w->vni);
+	i.netns[0] = (uint32_t)w->netns;
+	i.netns[1] = (uint32_t)(w->netns >> 32);
 	i.gateway = ebpf_addr(&n->gateway);
 	i.mask = addr_mask(addr_prefix(&n->subnet, n->prefix));
 	i.net = subnet_key(n).net;

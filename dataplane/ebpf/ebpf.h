@@ -117,6 +117,7 @@ struct ebpf_iface {
 	bool router;         /* it may be the gateway of other tasks of the network */
 	struct ip_addr ip6;  /* the task's, also where the network has no IPv6; none: it follows from the network */
 	bool serves6;        /* ports of this node lead to it by IPv6 */
+	uint64_t netns;      /* cookie of the task's network namespace; 0: not known */
 };
 int ebpf_attach_task(struct ebpf *e, const struct ebpf_iface *i, struct mesh_err *err) MESH_MUST_CHECK;
 /* Before or after the device is deleted. The endpoint's own entry is removed with ebpf_del_endpoint. */
@@ -244,6 +245,7 @@ struct ebpf_backend {
 	uint32_t weight;             /* 0 = 1 */
 	enum dp_backend_state state; /* only serving ones are in the table */
 	bool spare;                  /* gets no new flows from this node, even if it serves */
+	bool suspected;              /* it drains only because its node is silent */
 	uint64_t group; /* nonzero: it serves, and gets the new flows of the split ranges with this group */
 };
 /* Of IPv4 or IPv6 addresses, prefix as in ebpf_network. */

@@ -17,6 +17,7 @@
 #include "dataplane/ebpf/internal.h"
 
 #define RETRY_MS 1000
+#define FIRST_LRU (TABLE_FLOWS + 1)
 
 static unsigned cpus(void)
 {
@@ -32,7 +33,7 @@ static bool is_brief(enum abi_table t)
 
 static uint32_t first_size(enum abi_table t, uint32_t limit)
 {
-	return sizes_first(t == TABLE_FLOWS ? 8192 : is_brief(t) ? 2048 : 4096, cpus(), limit);
+	return sizes_first(is_brief(t) ? 2048 : 4096, cpus(), limit);
 }
 
 /* ---- opening ---- */
@@ -88,7 +89,7 @@ int growth_open_tables(struct ebpf *e, const struct bpf_object *o, struct growin
 	};
 	CLEAN_FREE struct opening *all = xcalloc(TABLE_MAX + n, sizeof(*all));
 
-	for (enum abi_table t = 0; t < TABLE_MAX; t++) {
+	for (enum abi_table t = FIRST_LRU; t < TABLE_MAX; t++) {
 		struct growing *g = &e->lru[t];
 		if (!growing_init(g, o, e->map_dir, names[t]))
 			return MESH_E_NOT_FOUND;
@@ -97,8 +98,9 @@ int growth_open_tables(struct ebpf *e, const struct bpf_object *o, struct growin
 	for (size_t i = 0; i < n; i++)
 		all[TABLE_MAX + i] =
 			(struct opening){ .table = others[i], .first = others[i]->limit / 32, .shrinks = e->grows };
-	int rc = open_at_once(all, TABLE_MAX + n);
-	for (enum abi_table t = 0; t < TABLE_MAX; t++)
+	int rc = open_at_once(all + FIRST_LRU, TABLE_MAX - FIRST_LRU + n);
+	e->table_fd[TABLE_FLOWS] = bpf_object__find_map_fd_by_name(o, "flows");
+	for (enum abi_table t = FIRST_LRU; t < TABLE_MAX; t++)
 		e->table_fd[t] = e->lru[t].fd;
 	return rc;
 }
@@ -126,7 +128,7 @@ static int review(struct growth *g, enum abi_table t, uint64_t inserted)
 	struct lru_size *s = &g->sizes[t];
 	int64_t now = clock_mono_ns();
 	uint64_t used = 0;
-	int rc = s->brief ? 0 : lru_expire(g->e, t, &used);
+	int rc = s->brief ? 0 : growing_used(table, &used);
 	uint32_t size = sizes_next(s, used, now);
 
 	if (!rc && size != s->size) {
@@ -149,7 +151,7 @@ static bool review_tables(struct growth *g, bool all, bool quiet)
 {
 	bool ok = true;
 
-	for (enum abi_table t = 0; t < TABLE_MAX; t++) {
+	for (enum abi_table t = FIRST_LRU; t < TABLE_MAX; t++) {
 		uint64_t inserted = counters_sum(g->e->inserted_fd, t);
 		if (!sizes_is_due(&g->sizes[t], inserted) && !(all && !g->sizes[t].brief))
 			continue;
@@ -205,7 +207,7 @@ int growth_start(struct ebpf *e, const struct bpf_object *o)
 	                  ? NULL
 	                  : ring_buffer__new(bpf_object__find_map_fd_by_name(o, "growth_ring"), on_wake, g, NULL);
 	int rc = g->ring ? 0 : -errno;
-	for (enum abi_table t = 0; t < TABLE_MAX && !rc; t++) {
+	for (enum abi_table t = FIRST_LRU; t < TABLE_MAX && !rc; t++) {
 		g->sizes[t] = (struct lru_size){ .size = e->lru[t].size,
 			                         .limit = e->lru[t].limit,
 			                         .brief = is_brief(t),

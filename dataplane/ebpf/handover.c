@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 #include <dirent.h>
 #include <errno.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
 #include <bpf/bpf.h>
 #include <bpf/btf.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "dataplane/ebpf/handover.h"
 
@@ -212,6 +214,8 @@ static void take_notes(struct ebpf *h, const char *old, const char *new)
 
 struct copy {
 	struct lmap from, to;
+	struct lmap udp; /* with has_udp: the new table for the entries about UDP */
+	bool has_udp, of_flows;
 	const struct renumber *r;
 	uint8_t *key, *value, *there;
 	size_t n, full;
@@ -230,6 +234,24 @@ static bool is_younger(const struct copy *c)
 	return a > b;
 }
 
+/* Up to layout 23, both protocols shared their tables. */
+static bool is_udp(const struct copy *c)
+{
+	uint32_t at;
+
+	if (btype_member(c->to.key, "proto", &at).id)
+		return c->key[at] == IPPROTO_UDP;
+	return ((const struct abi_sock_key *)c->key)->kind != SOCK_PEER;
+}
+
+/* No ring of the new maps has the key of a closed connection, so it is copied only for its last packets. */
+static bool has_ended(const struct copy *c)
+{
+	const struct abi_flow *f = (const void *)c->value;
+
+	return c->of_flows && f->state == FLOW_CLOSED && f->seen_ns + NS_PER_SEC < lb_now_ns();
+}
+
 static int copy_entry(void *arg, const void *key, const void *value)
 {
 	struct copy *c = arg;
@@ -241,10 +263,11 @@ static int copy_entry(void *arg, const void *key, const void *value)
 	renumber_field(c->to.key, "service", c->r->service, c->r->n_services, c->key);
 	renumber_field(c->to.value, "backend", c->r->backend, c->r->n_backends, c->value);
 	renumber_field(c->to.value, "service", c->r->service, c->r->n_services, c->value);
-	if (!bpf_map_lookup_elem(c->to.fd, c->key, c->there) && !is_younger(c))
+	int fd = c->has_udp && is_udp(c) ? c->udp.fd : c->to.fd;
+	if (bpf_map_lookup_elem(fd, c->key, c->there) ? has_ended(c) : !is_younger(c))
 		return 0;
 	/* The new table may be smaller, and full: copy_map() logs that. */
-	if (bpf_map_update_elem(c->to.fd, c->key, c->value, BPF_ANY))
+	if (bpf_map_update_elem(fd, c->key, c->value, BPF_ANY))
 		c->full++;
 	else
 		c->n++;
@@ -253,9 +276,11 @@ static int copy_entry(void *arg, const void *key, const void *value)
 
 static int copy_map(const char *name, const char *old, const char *new, const struct renumber *r, size_t *n)
 {
-	struct copy c = { .r = r };
+	CLEAN_FREE char *udp = xasprintf("udp_%s", name);
+	struct copy c = { .r = r, .of_flows = streq(name, "flows") };
 	int rc = lmap_open(&c.from, old, name, NULL), to = lmap_open(&c.to, new, name, NULL);
 
+	c.has_udp = !lmap_open(&c.udp, new, udp, NULL);
 	rc = rc ? rc : to;
 	if (!rc) {
 		c.key = xcalloc(1, c.to.key_size + 8);
@@ -268,6 +293,7 @@ static int copy_map(const char *name, const char *old, const char *new, const st
 	*n += c.n;
 	lmap_close(&c.from);
 	lmap_close(&c.to);
+	lmap_close(&c.udp);
 	free(c.key);
 	free(c.value);
 	free(c.there);

@@ -157,6 +157,8 @@ struct ebpf {
 	struct growing lru[TABLE_MAX];
 	int table_fd[TABLE_MAX];  /* theirs */
 	pthread_mutex_t lru_lock; /* held while one of them is replaced, and by whoever reads or writes them */
+	int64_t ended_at;         /* ended.c: the earliest time of its next look, and the task with which that begins */
+	__be32 ended_task;
 	bool grows;
 	struct growth *growth; /* the thread that enlarges them */
 	int drops_fd, events_fd, inserted_fd;
@@ -296,8 +298,11 @@ void lru_stats(struct ebpf *e, struct dp_stats *out);
 /* Forgets the datagrams that clients exchange with a task address. */
 void lru_purge_datagrams(struct ebpf *e, const struct abi_addr *task);
 
-/* Deletes the entries that the programs would use again for other flows, and counts the rest. Needs lru_lock. */
-int lru_expire(struct ebpf *e, enum abi_table t, uint64_t *used) MESH_MUST_CHECK;
+/* "flows" has room for closed connections beside the open ones. */
+static inline uint32_t flows_size(const struct ebpf *e)
+{
+	return e->flows_max + e->config.closed_max;
+}
 
 /* growth.c. Opens the LRU tables and the others, after growing_init() of these. With e->grows, empty room is freed. */
 int growth_open_tables(struct ebpf *e, const struct bpf_object *o, struct growing *const *others,

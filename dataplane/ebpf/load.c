@@ -103,10 +103,17 @@ int ebpf_probe(struct mesh_err *err)
 	return 0;
 }
 
-static bool takes_flows_max(const struct bpf_map *m)
+/* The size of a map that depends on --flows; 0: it does not. */
+static uint32_t size_by_flows(const struct ebpf *e, const struct bpf_map *m)
 {
-	return growing_is_definition(m) && bpf_map__type(m) == BPF_MAP_TYPE_LRU_HASH &&
-	       strncmp(bpf_map__name(m), "syn", 3) != 0 && !streq(bpf_map__name(m), "talks_def");
+	const char *name = bpf_map__name(m);
+
+	if (streq(name, "flows"))
+		return flows_size(e);
+	if (streq(name, "closed"))
+		return RING_MAX * e->config.closed_max;
+	bool lru = growing_is_definition(m) && bpf_map__type(m) == BPF_MAP_TYPE_LRU_HASH;
+	return lru && strncmp(name, "syn", 3) != 0 && !streq(name, "talks_def") ? e->flows_max : 0;
 }
 
 static int pin_maps(struct ebpf *e, struct bpf_object *o)
@@ -119,8 +126,8 @@ static int pin_maps(struct ebpf *e, struct bpf_object *o)
 		int rc = 0;
 		if (bpf_map__is_internal(m) || streq(bpf_map__name(m), "before"))
 			continue;
-		if (takes_flows_max(m))
-			rc = bpf_map__set_max_entries(m, e->flows_max);
+		if (size_by_flows(e, m))
+			rc = bpf_map__set_max_entries(m, size_by_flows(e, m));
 		if (!rc)
 			rc = growing_is_definition(m) ? bpf_map__set_autocreate(m, false)
 			                              : bpf_map__set_pin_path(m, path);
@@ -442,6 +449,7 @@ int ebpf_load(struct ebpf *e, const struct ebpf_config *c, struct mesh_err *err)
 	    (mkdir(e->link_dir, 0700) && errno != EEXIST))
 		return mesh_fail(err, -errno, "bpf pin directory '%s'", c->pin_dir);
 	e->config = abi_config_of(c, e->handover);
+	e->config.closed_max = e->flows_max / 8 * 2;
 	rc = load_all(e, c);
 	if (rc)
 		return mesh_fail(err, rc, "loading the BPF programs (%s)", first_warning);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-/* The LRU tables, for flows, choices, sockets. The programs fill them; here they are read and purged. */
+/* The tables of flows, choices and sockets. The programs fill them; here they are read and purged. */
 #include <errno.h>
 #include <netinet/in.h>
 #include <time.h>
@@ -43,6 +43,7 @@ static uint64_t coarse_ns(void)
 struct flow_count {
 	__be32 task;
 	uint64_t now_ns;
+	uint8_t flags; /* that an entry needs */
 	size_t n;
 };
 
@@ -53,7 +54,7 @@ static void on_count(void *arg, const void *key, const void *value)
 	struct flow_count *c = arg;
 	uint64_t idle = c->now_ns > f->seen_ns ? c->now_ns - f->seen_ns : 0;
 
-	if (k->task != c->task || k->proto != IPPROTO_TCP || f->state == FLOW_CLOSED)
+	if (k->task != c->task || (f->flags & c->flags) != c->flags || f->state == FLOW_CLOSED)
 		return;
 	if (f->state == FLOW_SYN && (idle > SYN_IDLE_NS || (f->flags & FLOW_REFUSED)))
 		return;
@@ -65,6 +66,7 @@ int ebpf_flow_count(struct ebpf *e, const struct ip_addr *task, size_t *out)
 	struct flow_count c = { .task = ebpf_addr(task).w[3], .now_ns = coarse_ns() };
 	int rc = each(e, TABLE_FLOWS, on_count, &c);
 
+	c.flags = FLOW_HALF;
 	rc = rc ? rc : each(e, TABLE_SYNS, on_count, &c);
 	*out = c.n;
 	return rc;
@@ -72,7 +74,6 @@ int ebpf_flow_count(struct ebpf *e, const struct ip_addr *task, size_t *out)
 
 struct flow_purge {
 	__be32 task;
-	uint8_t proto; /* 0: all */
 	int fd;
 	uint64_t n;
 };
@@ -83,21 +84,25 @@ static void on_purge(void *arg, const void *key, const void *value)
 	struct flow_purge *p = arg;
 
 	(void)value;
-	if (k->task == p->task && (!p->proto || k->proto == p->proto))
+	if (k->task == p->task)
 		p->n += !bpf_map_delete_elem(p->fd, key);
+}
+
+static void purge(struct ebpf *e, enum abi_table t, __be32 task)
+{
+	struct flow_purge p = { .task = task, .fd = e->table_fd[t] };
+
+	(void)each(e, t, on_purge, &p); /* what stays is deleted when its room is needed */
+	__atomic_fetch_add(&e->runtime->removed[t], p.n, __ATOMIC_RELAXED);
 }
 
 void ebpf_flow_purge(struct ebpf *e, const struct ip_addr *task)
 {
-	static const enum abi_table of_flows[] = { TABLE_FLOWS, TABLE_SYNS, TABLE_VIP_FLOWS };
+	static const enum abi_table all[] = { TABLE_FLOWS, TABLE_SYNS, TABLE_UDP_FLOWS, TABLE_VIP_FLOWS,
+		                              TABLE_UDP_VIP_FLOWS };
 
-	for (size_t i = 0; i < ARRAY_SIZE(of_flows); i++) {
-		enum abi_table t = of_flows[i];
-		struct flow_purge p = { .task = ebpf_addr(task).w[3], .fd = e->table_fd[t] };
-		/* A table that cannot be read ages out by itself. */
-		(void)each(e, t, on_purge, &p);
-		__atomic_fetch_add(&e->runtime->removed[t], p.n, __ATOMIC_RELAXED);
-	}
+	for (size_t i = 0; i < ARRAY_SIZE(all); i++)
+		purge(e, all[i], ebpf_addr(task).w[3]);
 }
 
 struct flow_redirect {
@@ -131,55 +136,21 @@ void ebpf_flow_redirect(struct ebpf *e, const struct ip_addr *address, const str
 	struct flow_redirect r = { .address = ebpf_addr(address),
 		                   .six = !ip_addr_is_v4(address),
 		                   .from = ebpf_addr(from).w[3],
-		                   .to = to ? ebpf_addr(to).w[3] : 0,
-		                   .fd = e->table_fd[TABLE_FLOWS] };
+		                   .to = to ? ebpf_addr(to).w[3] : 0 };
+	static const enum abi_table published[] = { TABLE_SYNS, TABLE_FLOWS, TABLE_UDP_FLOWS };
 
-	(void)each(e, TABLE_FLOWS, on_redirect, &r); /* else each flow follows its client's next packet */
+	for (size_t i = 0; i < ARRAY_SIZE(published); i++) {
+		r.fd = e->table_fd[published[i]];
+		(void)each(e, published[i], on_redirect, &r); /* else each flow follows its client's next packet */
+	}
 }
 
 void lru_purge_datagrams(struct ebpf *e, const struct abi_addr *task)
 {
-	struct flow_purge p = { .task = task->w[3], .proto = IPPROTO_UDP, .fd = e->table_fd[TABLE_FLOWS] };
-
-	(void)each(e, TABLE_FLOWS, on_purge, &p);
-	__atomic_fetch_add(&e->runtime->removed[TABLE_FLOWS], p.n, __ATOMIC_RELAXED);
+	purge(e, TABLE_UDP_FLOWS, task->w[3]);
 }
 
 /* ---- occupancy ---- */
-
-struct expiry {
-	int fd;
-	bool of_flows;
-	uint64_t now_ns, used, deleted;
-};
-
-static bool has_expired(const struct abi_flow *f, uint64_t now_ns)
-{
-	return f->state == FLOW_CLOSED && now_ns > f->seen_ns + ABI_FLOW_REUSE_NS;
-}
-
-static void on_expire(void *arg, const void *key, const void *value)
-{
-	struct expiry *x = arg;
-	struct abi_flow f;
-
-	/* The entry is read again, because a new connection may have taken it since the batch was read. */
-	if (x->of_flows && has_expired(value, x->now_ns) && !bpf_map_lookup_elem(x->fd, key, &f) &&
-	    has_expired(&f, x->now_ns))
-		x->deleted += !bpf_map_delete_elem(x->fd, key);
-	else
-		x->used++;
-}
-
-int lru_expire(struct ebpf *e, enum abi_table t, uint64_t *used)
-{
-	struct expiry x = { .fd = e->table_fd[t], .of_flows = t == TABLE_FLOWS, .now_ns = coarse_ns() };
-	int rc = map_each(x.fd, tables[t].key, tables[t].value, on_expire, &x);
-
-	__atomic_fetch_add(&e->runtime->removed[t], x.deleted, __ATOMIC_RELAXED);
-	*used = x.used;
-	return rc;
-}
 
 static void on_any(void *arg, const void *key, const void *value)
 {
@@ -188,18 +159,24 @@ static void on_any(void *arg, const void *key, const void *value)
 	++*(uint64_t *)arg;
 }
 
+static void on_open(void *arg, const void *key, const void *value)
+{
+	(void)key;
+	*(uint64_t *)arg += ((const struct abi_flow *)value)->state == FLOW_OPEN;
+}
+
 /* Evicted: what was inserted, is not there any more and was not deleted. */
 void lru_stats(struct ebpf *e, struct dp_stats *out)
 {
 	for (enum abi_table t = 0; t < TABLE_MAX; t++) {
 		uint64_t used = 0, in = counters_sum(e->inserted_fd, t);
-		if (each(e, t, on_any, &used))
+		if (each(e, t, t == TABLE_FLOWS ? on_open : on_any, &used))
 			continue;
 		uint64_t gone = e->runtime->removed[t];
 		struct dp_table_stats *s = LIST_ADD(&out->tables);
 		*s = (struct dp_table_stats){ .name = xstrdup(tables[t].name),
 			                      .used = used,
-			                      .max = e->lru[t].limit,
+			                      .max = t == TABLE_FLOWS ? e->flows_max : e->lru[t].limit,
 			                      .evicted = in > used + gone ? in - used - gone : 0 };
 	}
 }

@@ -117,15 +117,11 @@ static void nothing(void *arg, int type, const void *p, size_t n)
 	(void)n;
 }
 
-/* Begins a request about one connection. */
-static struct nlmsghdr *request_for(struct nfnl *l, void *buf, int type, const struct ct_flow *f)
+static void put_tuple(struct nlmsghdr *h, uint16_t type, const struct ct_flow *f)
 {
-	struct nlmsghdr *h = nfnl_request(l, buf, NFNL_SUBSYS_CTNETLINK, type, NLM_F_ACK);
 	const bool six = !ip_addr_is_v4(&f->src);
 	const size_t at = six ? 0 : 12;
-	if (six)
-		nfnl_six(h);
-	struct nlattr *tuple = mnl_attr_nest_start(h, CTA_TUPLE_ORIG);
+	struct nlattr *tuple = mnl_attr_nest_start(h, type);
 	struct nlattr *ip = mnl_attr_nest_start(h, CTA_TUPLE_IP);
 	mnl_attr_put(h, six ? CTA_IP_V6_SRC : CTA_IP_V4_SRC, 16 - at, f->src.b + at);
 	mnl_attr_put(h, six ? CTA_IP_V6_DST : CTA_IP_V4_DST, 16 - at, f->dst.b + at);
@@ -138,6 +134,15 @@ static struct nlmsghdr *request_for(struct nfnl *l, void *buf, int type, const s
 	if (f->zone_of_tuple)
 		mnl_attr_put_u16(h, CTA_TUPLE_ZONE, htons(f->zone));
 	mnl_attr_nest_end(h, tuple);
+}
+
+/* Begins a request about one connection. */
+static struct nlmsghdr *request_for(struct nfnl *l, void *buf, int type, const struct ct_flow *f)
+{
+	struct nlmsghdr *h = nfnl_request(l, buf, NFNL_SUBSYS_CTNETLINK, type, NLM_F_ACK);
+	if (!ip_addr_is_v4(&f->src))
+		nfnl_six(h);
+	put_tuple(h, CTA_TUPLE_ORIG, f);
 	if (f->zoned && !f->zone_of_tuple)
 		mnl_attr_put_u16(h, CTA_ZONE, htons(f->zone));
 	return h;
@@ -150,6 +155,24 @@ int ct_forget(struct nfnl *l, const struct ct_flow *f)
 	mnl_attr_put_u32(h, CTA_ID, f->id);
 	int rc = nfnl_talk(l, h, nothing, NULL);
 	return rc == -ENOENT ? 0 : rc;
+}
+
+int ct_await_answers(struct nfnl *l, const struct ct_flow *f, uint32_t seconds)
+{
+	char buf[NFNL_REQUEST_MAX] __attribute__((aligned(NLMSG_ALIGNTO)));
+	const struct ct_flow back = { f->protocol, f->dst, f->src, f->dport, f->sport };
+	const size_t at = ip_addr_is_v4(&f->src) ? 12 : 0;
+	struct ct_flow apart = *f;
+	apart.zoned = apart.zone_of_tuple = true;
+	apart.zone = CT_ZONE_ANSWERS;
+	struct nlmsghdr *h = request_for(l, buf, IPCTNL_MSG_CT_NEW, &apart);
+	h->nlmsg_flags |= NLM_F_CREATE | NLM_F_EXCL;
+	put_tuple(h, CTA_TUPLE_REPLY, &back);
+	mnl_attr_put_u32(h, CTA_TIMEOUT, htonl(seconds));
+	struct nlattr *nat = mnl_attr_nest_start(h, CTA_NAT_DST);
+	mnl_attr_put(h, at ? CTA_NAT_V4_MINIP : CTA_NAT_V6_MINIP, 16 - at, f->answers.b + at);
+	mnl_attr_nest_end(h, nat);
+	return nfnl_talk(l, h, nothing, NULL);
 }
 
 int ct_set_mark(struct nfnl *l, const struct ct_flow *f, uint32_t mark)

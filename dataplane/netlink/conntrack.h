@@ -32,6 +32,12 @@ int ct_translated(struct nfnl *l, bool six, struct ct_flows *out) MESH_MUST_CHEC
 int ct_datagrams(struct nfnl *l, bool six, struct ct_flows *out) MESH_MUST_CHECK;
 /* Its next packet begins a new connection. One that is gone is fine. */
 int ct_forget(struct nfnl *l, const struct ct_flow *f) MESH_MUST_CHECK;
+/*
+ * After ct_forget() of a flow whose destination address alone was translated: its answers are still translated. Its
+ * client's packets do not find the entry, which has their direction in this zone.
+ */
+#define CT_ZONE_ANSWERS 0x6d61
+int ct_await_answers(struct nfnl *l, const struct ct_flow *f, uint32_t seconds) MESH_MUST_CHECK;
 /* One that is gone is fine. */
 int ct_set_mark(struct nfnl *l, const struct ct_flow *f, uint32_t mark) MESH_MUST_CHECK;
 

@@ -430,13 +430,20 @@ void rules_build(const struct rules_in *in, struct rules *out)
 	plan_table_fini(&have);
 }
 
-/* A flow that is idle for so long has its answer. Streams and unanswered requests keep their task. */
+/* A flow that is idle for so long has its answer. */
 #define RESTS_S 2
+
+bool rules_is_vip(const struct rules *r, const struct ip_addr *ip)
+{
+	CLEAN_FREE char *key = xasprintf("vips\n%s", IP(ip));
+	return map_has(&r->elems, key);
+}
 
 bool rules_moves(const struct rules *a, const struct rules *b, const struct ct_flow *f, uint32_t quiet_s)
 {
-	return f->protocol == IPPROTO_UDP && f->answered && quiet_s >= RESTS_S && map_has(&a->takes, IP(&f->answers)) &&
-	       !map_has(&b->takes, IP(&f->answers));
+	if (f->protocol != IPPROTO_UDP || !map_has(&a->takes, IP(&f->answers)) || map_has(&b->takes, IP(&f->answers)))
+		return false;
+	return (f->answered && quiet_s >= RESTS_S) || rules_is_vip(b, &f->dst);
 }
 
 void rules_fini(struct rules *r)

@@ -55,12 +55,6 @@ struct rules_in {
 	struct nft_tasks leaving; /* borrowed */
 	struct ip_addrs gone;     /* borrowed; addresses that tasks have left, which refuse */
 	uint32_t flows_max;       /* size of each map of flows passed on; 0: RULES_FLOWS_MAX */
-	/*
-	 * Has a connected socket of a task here this flow? It keeps its task until that is gone, and is closed then.
-	 * NULL: none has.
-	 */
-	bool (*is_held)(void *arg, const struct ct_flow *f);
-	void *arg;
 };
 #define RULES_FLOWS_MAX 65536
 /* On IPv6 packets that answer a client of another node, until they are routed: they leave by the tunnel device. */
@@ -150,9 +144,11 @@ void rules_change_text(const char *table, const struct rules *a, const struct ru
 /* A transaction with the changes of b or, with all, one that replaces all bans; the first and the last ban need that. Empty when there is nothing to do. */
 void rules_bans_text(const char *table, bool six, const struct bans *b, bool all, struct buf *out);
 /*
- * Is UDP flow f to be deleted after the change from a to b? If it was answered, is idle, and its task gets no new flows
- * any more. quiet_s: seconds since its last packet.
+ * Is UDP flow f to be deleted after the change from a to b, because its task gets no new flows any more? One to a published
+ * port only if it was answered and is idle. quiet_s: seconds since its last packet.
  */
 bool rules_moves(const struct rules *a, const struct rules *b, const struct ct_flow *f, uint32_t quiet_s);
 /* To be called once that is in force: marks what only a has as stale in b. */
 void rules_changed(const struct rules *a, struct rules *b);
+
+bool rules_is_vip(const struct rules *r, const struct ip_addr *ip);

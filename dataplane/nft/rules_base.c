@@ -265,7 +265,15 @@ static const char base[] =
 	" meta l4proto udp " RULES_HOLD_DATAGRAM " return\n"
 	" tcp flags & (fin | syn | rst | ack) == syn update @syns { @K timeout 60s : meta mark } return\n"
 	" tcp flags & (fin | rst) != 0 update @ended { @K timeout 60s : meta mark } return\n"
-	" tcp flags & (fin | syn | rst) == 0 update @flows { @K timeout 3h : meta mark } return\n"
+	" tcp flags syn @E(unheld) return\n"
+	" meta mark set @K map @syns goto store_open\n"
+	/* A single ACK may be the last one of a connection for which "ended" had no room. */
+	" tcp flags == ack update @syns { @K timeout 2s : meta mark } return\n"
+	" goto store_open\n"
+	"}\n"
+	"chain store_open {\n"
+	" delete @syns { @K : meta mark }\n"
+	" tcp flags & (fin | rst) == 0 update @flows { @K timeout 3h : meta mark } return\n"
 	" @E(unheld)\n"
 	"}\n"
 	/*

@@ -105,12 +105,12 @@ static void backend_rules(struct rules *r, const struct rules_in *in, const stru
 	}
 }
 
-/* For packets that find no serving task. reject: a task gets an error, as from a socket. Without it a client outside sends again. */
+/* For packets that find no serving task. reject: a task's connection is refused. Other senders try again. */
 static void refuse(struct rules *r, struct buf *body, uint64_t service, bool reject)
 {
 	char name[32];
 	buf_printf(body, "counter name \"drop_no_backend\" counter name \"%s\"%s", rules_refused(r, service, name),
-	           reject ? "\nmeta l4proto tcp reject with tcp reset\nmeta l4proto udp reject\ndrop" : " drop");
+	           reject ? "\nmeta l4proto tcp reject with tcp reset\ndrop" : " drop");
 }
 
 /* Packets that may wake a sleeping service, or prove that their client is there, go to the daemon. */

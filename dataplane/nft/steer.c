@@ -280,11 +280,13 @@ static uint32_t life_s(bool stream)
 	return rc ? 0 : (uint32_t)strtoul(text, NULL, 10);
 }
 
+#define ANSWER_S 5 /* for so long a task can still answer a flow that has left it */
+
 /*
- * Deletes idle UDP flows to tasks that get no new ones any more: a later datagram from the same client port would go
+ * Deletes UDP flows to tasks that get no new ones any more: a later datagram from the same client port would go
  * there, too.
  */
-static void forget_resting(struct steer *l, const struct rules_in *in, const struct rules *want)
+static void move_datagrams(struct steer *l, const struct rules *want)
 {
 	struct ct_flows flows = { 0 };
 	bool any = false;
@@ -297,9 +299,11 @@ static void forget_resting(struct steer *l, const struct rules_in *in, const str
 	for (size_t i = 0; i < flows.len; i++) {
 		const struct ct_flow *f = &flows.data[i];
 		uint32_t quiet = life[f->stream] > f->left_s ? life[f->stream] - f->left_s : 0;
-		if (!rules_moves(&l->now, want, f, quiet) || (in->is_held && in->is_held(in->arg, f)))
+		if (!rules_moves(&l->now, want, f, quiet))
 			continue;
 		int failed = ct_forget(l->nfnl, f);
+		if (!failed && quiet < ANSWER_S && !f->masqueraded && rules_is_vip(want, &f->dst))
+			failed = ct_await_answers(l->nfnl, f, ANSWER_S);
 		rc = rc ? rc : failed;
 	}
 	if (rc)
@@ -317,7 +321,7 @@ int steer_commit(struct steer *l, const struct rules_in *in, int vxlan_ifindex, 
 	if (!rc)
 		del_routes(l, &want, vxlan_ifindex);
 	if (!rc)
-		forget_resting(l, in, &want);
+		move_datagrams(l, &want);
 	l->stands = !rc;
 	rules_fini(rc ? &want : &l->now);
 	if (!rc)

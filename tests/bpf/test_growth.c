@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-/* Tables that grow, on the node of programs/node.h. The tests run in order: connection i comes from 11.0.0.0 + i. */
+/* Tables that grow, on the node of programs/node.h. The tests run in order: flow i comes from 11.0.0.0 + i. */
 #pragma GCC diagnostic ignored "-Wunused-function" /* of node.h */
 #include <bpf/libbpf.h>
 
 #include "tests/bpf/programs/flood.h"
 
 #define LIMIT 65536
-#define CONNECTIONS 20000
+#define CLIENTS 20000
 #define FIRST_CLIENT (11u << 24)
 
 static void reopen(uint32_t flows_max)
@@ -44,31 +44,16 @@ static uint32_t size_for_programs(enum abi_table t)
 	for (int waited = 0; !(condition); waited++, usleep(1000))                                                     \
 	assert_true(waited < 60000)
 
-static void send_from(uint32_t client, uint8_t tcp)
+static void send_from(uint32_t client)
 {
 	_Alignas(8) uint8_t in[2 + 256], out[512];
-	struct pk p = { C(8081), .proto = TCP, .tcp = tcp };
+	struct pk p = { C(8081), .proto = UDP };
 	struct row r = { .dev = UP0 };
 	size_t n = build(&p, in + 2), out_len;
 	uint32_t saddr = htonl(FIRST_CLIENT + client);
 
 	memcpy(in + 2 + ETH_HLEN + offsetof(struct iphdr, saddr), &saddr, sizeof(saddr));
 	assert_int_equal(run_tc(&r, PROG_UPLINK, in + 2, n, out, &out_len), TC_ACT_REDIRECT);
-}
-
-static void connect_from(uint32_t client)
-{
-	send_from(client, SYN);
-	send_from(client, ACK);
-}
-
-static size_t open_connections(void)
-{
-	struct ip_addr task = ip_of("10.0.0.11");
-	size_t n;
-
-	assert_int_equal(ebpf_flow_count(e, &task, &n), 0);
-	return n;
 }
 
 static uint64_t begun(void)
@@ -80,73 +65,39 @@ static uint64_t begun(void)
 static void tables_are_small_after_a_hand_over(void **state)
 {
 	(void)state;
-	connect_from(0);
+	send_from(0);
 	reopen(LIMIT);
-	assert_int_equal(size_of(TABLE_FLOWS), sizes_first(8192, (unsigned)sysconf(_SC_NPROCESSORS_ONLN), LIMIT));
+	assert_int_equal(size_of(TABLE_UDP_FLOWS), sizes_first(4096, (unsigned)sysconf(_SC_NPROCESSORS_ONLN), LIMIT));
 	assert_true(e->endpoints.growing.size < e->endpoints.max);
-	assert_int_equal(open_connections(), 1);
+	assert_int_equal(table_stats("udp_flows").used, 1);
 }
 
 /* As a daemon leaves it that is killed before it has copied the table. */
 static void a_copy_that_was_cut_short_is_finished(void **state)
 {
-	LIBBPF_OPTS(bpf_map_create_opts, o, .btf_fd = (uint32_t)e->lru[TABLE_FLOWS].btf_fd,
-	            .btf_key_type_id = bpf_map__btf_key_type_id(e->lru[TABLE_FLOWS].def),
-	            .btf_value_type_id = bpf_map__btf_value_type_id(e->lru[TABLE_FLOWS].def));
+	LIBBPF_OPTS(bpf_map_create_opts, o, .btf_fd = (uint32_t)e->lru[TABLE_UDP_FLOWS].btf_fd,
+	            .btf_key_type_id = bpf_map__btf_key_type_id(e->lru[TABLE_UDP_FLOWS].def),
+	            .btf_value_type_id = bpf_map__btf_value_type_id(e->lru[TABLE_UDP_FLOWS].def));
 	CLEAN_CLOSE int next = bpf_map_create(BPF_MAP_TYPE_LRU_HASH, NULL, sizeof(struct abi_flow_key),
-	                                      sizeof(struct abi_flow), size_of(TABLE_FLOWS), &o);
+	                                      sizeof(struct abi_flow), size_of(TABLE_UDP_FLOWS), &o);
 	const uint32_t places[] = { ABI_REF_BEFORE, ABI_REF_NOW };
-	const int fds[] = { e->table_fd[TABLE_FLOWS], next };
+	const int fds[] = { e->table_fd[TABLE_UDP_FLOWS], next };
 
 	(void)state;
 	growth_stop(e);
-	connect_from(1);
-	connect_from(2);
+	send_from(1);
+	send_from(2);
 	uint64_t before = begun();
-	assert_int_equal(map_put_maps(e->lru[TABLE_FLOWS].ref_fd, places, fds, 2), 0);
-	send_from(1, ACK);
-	send_from(2, RST | ACK);
+	assert_int_equal(map_put_maps(e->lru[TABLE_UDP_FLOWS].ref_fd, places, fds, 2), 0);
+	send_from(1);
 	assert_int_equal(begun(), before);
 	reopen(LIMIT);
-	assert_int_equal(open_connections(), 2);
-}
-
-static void on_closed(void *arg, const void *key, const void *value)
-{
-	struct abi_flow f = *(const struct abi_flow *)value;
-
-	f.seen_ns = 0;
-	if (f.state == FLOW_CLOSED)
-		assert_int_equal(bpf_map_update_elem(*(int *)arg, key, &f, BPF_EXIST), 0);
-}
-
-static void connections_that_ended_long_ago_need_no_room(void **state)
-{
-	uint32_t size = size_of(TABLE_FLOWS);
-	int fd = e->table_fd[TABLE_FLOWS];
-
-	(void)state;
-	if (size == LIMIT || lb_now_ns() < ABI_FLOW_REUSE_NS + 1000000000) {
-		print_message("needs at most 32 CPUs, and a machine that has been up for two minutes\n");
-		skip();
-	}
-	for (uint32_t i = 0; i < size; i++) {
-		connect_from(1000000 + i);
-		send_from(1000000 + i, RST | ACK);
-		if (i % (size / 8))
-			continue;
-		pthread_mutex_lock(&e->lru_lock);
-		assert_int_equal(map_each(fd, sizeof(struct abi_flow_key), sizeof(struct abi_flow), on_closed, &fd), 0);
-		pthread_mutex_unlock(&e->lru_lock);
-		WAIT_FOR(table_stats("flows").used < size * 5 / 8);
-	}
-	assert_int_equal(size_of(TABLE_FLOWS), size);
-	assert_int_equal(open_connections(), 2);
+	assert_int_equal(table_stats("udp_flows").used, 3);
 }
 
 static void a_flood_of_syns_ends_at_the_limit_of_its_table(void **state)
 {
-	uint32_t flows = size_of(TABLE_FLOWS);
+	uint32_t flows = size_of(TABLE_UDP_FLOWS);
 
 	(void)state;
 	for (int i = 0; size_of(TABLE_SYNS) < e->lru[TABLE_SYNS].limit; i++) {
@@ -155,37 +106,24 @@ static void a_flood_of_syns_ends_at_the_limit_of_its_table(void **state)
 	}
 	flood(8081);
 	assert_int_equal(size_of(TABLE_SYNS), 16384);
-	assert_int_equal(size_of(TABLE_FLOWS), flows);
+	assert_int_equal(size_of(TABLE_UDP_FLOWS), flows);
 }
 
-static void on_open(void *arg, const void *key, const void *value)
+static void no_flow_is_lost_while_the_table_grows(void **state)
 {
-	(void)key;
-	*(size_t *)arg += ((const struct abi_flow *)value)->state == FLOW_OPEN;
-}
-
-/* Every fourth connection closes a while after it began, so entries change while they are copied. */
-static void no_connection_is_lost_while_the_table_grows(void **state)
-{
-	size_t open = 0;
-
 	(void)state;
-	for (uint32_t i = 4; i < CONNECTIONS; i++) {
+	for (uint32_t i = 4; i < CLIENTS; i++) {
 		if (i % 128 == 0) /* a busy machine may keep the thread from running */
-			WAIT_FOR(i < size_for_programs(TABLE_FLOWS) * 5 / 8);
-		connect_from(i);
+			WAIT_FOR(i < size_for_programs(TABLE_UDP_FLOWS) * 5 / 8);
+		send_from(i);
 		if (i % 8 == 0)
-			send_from(i / 2, RST | ACK);
+			send_from(i / 2);
 	}
 	uint64_t before = begun();
-	for (uint32_t i = 5; i < CONNECTIONS; i += 2)
-		send_from(i, ACK);
+	for (uint32_t i = 4; i < CLIENTS; i++)
+		send_from(i);
 	assert_int_equal(begun(), before);
-	assert_true(size_of(TABLE_FLOWS) > CONNECTIONS);
-	assert_int_equal(map_each(e->table_fd[TABLE_FLOWS], sizeof(struct abi_flow_key), sizeof(struct abi_flow),
-	                          on_open, &open),
-	                 0);
-	assert_int_equal(open, 2 + (CONNECTIONS - 4) - (CONNECTIONS / 8 - 1));
+	assert_true(size_of(TABLE_UDP_FLOWS) > CLIENTS);
 }
 
 static void a_full_table_of_endpoints_grows(void **state)
@@ -270,11 +208,11 @@ static void a_full_array_of_services_grows(void **state)
 	for (uint32_t i = 0; i < size; i++)
 		set_backend(1000 + i, INGRESS_VNI, "10.0.0.11", NULL, DP_SERVING);
 	assert_true(e->services_map.size > size);
-	connect_from(2000000);
+	send_from(2000000);
 	set_port(8081, 1000 + size - 1, false);
-	connect_from(2000001);
+	send_from(2000001);
 	reopen(LIMIT);
-	connect_from(2000002);
+	send_from(2000002);
 }
 
 int main(void)
@@ -282,9 +220,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(tables_are_small_after_a_hand_over),
 		cmocka_unit_test(a_copy_that_was_cut_short_is_finished),
-		cmocka_unit_test(connections_that_ended_long_ago_need_no_room),
 		cmocka_unit_test(a_flood_of_syns_ends_at_the_limit_of_its_table),
-		cmocka_unit_test(no_connection_is_lost_while_the_table_grows),
+		cmocka_unit_test(no_flow_is_lost_while_the_table_grows),
 		cmocka_unit_test(a_full_table_of_endpoints_grows),
 		cmocka_unit_test(queued_endpoints_are_written_before_a_packet_can_need_them),
 		cmocka_unit_test(a_full_array_of_services_grows),

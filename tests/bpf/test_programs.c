@@ -4,6 +4,7 @@
 #include "tests/bpf/programs/changes.h"
 #include "tests/bpf/programs/edges.h"
 #include "tests/bpf/programs/encrypted.h"
+#include "tests/bpf/programs/open.h"
 #include "tests/bpf/programs/translated.h"
 #include "tests/bpf/programs/flood.h"
 #include "tests/bpf/programs/fragments.h"
@@ -120,6 +121,10 @@ int main(void)
 		cmocka_unit_test(many_addresses),
 		cmocka_unit_test(many_nodes),
 		cmocka_unit_test(syn_flood),
+		cmocka_unit_test(quiet_flows_outlive_others),
+		cmocka_unit_test(a_full_table_refuses),
+		cmocka_unit_test(choices_outlive_others),
+		cmocka_unit_test(flows_to_a_service_outlive_others),
 		cmocka_unit_test(outer_received),
 		cmocka_unit_test(outer_cut_short),
 		cmocka_unit_test(outer_sent),

@@ -13,6 +13,8 @@ import contextlib
 import itertools
 import select
 import socket
+import subprocess
+import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
 from ipaddress import ip_address
@@ -20,6 +22,7 @@ from ipaddress import ip_address
 import pytest
 from machines import DRIVERS, ECHO_PORT, Answer, Cluster, Machine, Network, Place, Socket, Task
 from meshlab import IMAGE, SLOW, wait_for
+from test_upgrade import inside
 
 CLIENT, CLIENT6 = "203.0.113.9", "2001:db8:2::9"
 GROUP = "239.255.0.3"
@@ -96,6 +99,59 @@ def assert_only_marker(sender: Socket, receiver: Socket, address: str) -> None:
     """A datagram that passes is sent after those that must not: it has to be the first to arrive."""
     sender.sendto(b"marker", (address, receiver.getsockname()[1]))
     assert receiver.recv(100) == b"marker"
+
+
+# ---- UDP to a service ----
+
+# Sends datagrams in fragments, and prints each version that has answered on all of its sockets. An error ends it.
+SENDER = """
+import re, select, socket, sys, time
+heard, said = {}, None
+for a in sys.argv[1:]:
+    s = socket.socket(socket.AF_INET6 if ":" in a else socket.AF_INET, socket.SOCK_DGRAM)
+    s.connect((a, 8000))
+    heard[s] = None
+while True:
+    for s in heard:
+        s.send(b"x" * 2000)
+        while select.select([s], [], [], 0)[0]:
+            heard[s] = re.search(rb"version=(\\w+)", s.recv(9999))[1].decode()
+    if set(heard.values()) == {heard[s]} != {said}:
+        print(said := heard[s], flush=True)
+    time.sleep(0.005)
+"""
+
+
+def test_a_connected_socket_follows_its_service(worlds: dict[str, World]) -> None:
+    w = worlds["ebpf"]
+    w.cluster.service("stats", w.there.node, "--network", "net", "-e", "VERSION=1", "-p", "8125:8000/udp", command=["echo-server"])
+    vips = [w.cluster.vip("stats", "net", six) for six in (False, True)]
+    senders = []
+    for side in w.here, w.there:
+        side.app.wait_answer(vips[0], 8000, udp=True)
+        senders.append(side.app.spawn(*inside(side.app.json, True), "timeout", str(90 * SLOW), sys.executable, "-c", SENDER, *vips, stdout=subprocess.PIPE))
+    for version, order in enumerate(["", "start-first", "stop-first"], 1):
+        if order:
+            w.cluster.manager.meshctl("service", "update", "-d", "--update-order", order, "--env-add", f"VERSION={version}", "stats")
+        assert [p.stdout and p.stdout.readline() for p in senders] == [f"{version}\n"] * 2
+    for p in senders:
+        p.terminate()
+    w.cluster.manager.meshctl("service", "rm", "stats")
+
+
+def test_a_task_that_drains_can_still_answer_a_datagram(w: World) -> None:
+    name = f"slow-{w.here.node}"
+    server = w.cluster.service(name, w.there.node, "--network", "net", "--stop-grace-period", "5m", "--stop-signal", "SIGWINCH")
+    vip = w.cluster.vip(name, "net")
+    w.here.app.wait_answer(vip, 8000)
+    with listen(server, 9000) as s, w.here.app.connected(vip, 9000, udp=True) as client:
+        client.send(b"question")
+        peer, dropped = s.recvfrom(99)[1], w.here.node.drops("no_backend")
+        w.cluster.manager.meshctl("service", "scale", "-d", f"{name}=0")
+        wait_for(lambda: client.send(b"again") and w.here.node.drops("no_backend") > dropped, 10, "the flow to leave its task")
+        s.sendto(b"answer", peer)
+        assert client.recv(99) == b"answer"
+    server.node.meshctl("kill", server.container)
 
 
 # ---- UDP from a published port ----

@@ -1,19 +1,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""The ebpf driver's table of flows grows under a real daemon. The nft driver's sets take memory for each entry, and need not grow.
+"""The ebpf driver's table of open connections is full, under a real daemon.
 
     client ── router ── n1 ── task
 """
-import os
+import contextlib
 import re
-import signal
+import resource
 import socket
 
-import pytest
 from machines import Machine, Network
 from meshlab import wait_for
 
-NODE, PORT = "192.0.2.11", 8080
-FIRST_SIZE = 8192
+NODE, NODE6, PORT = "192.0.2.11", "2001:db8:1::11", 8080
+ROOM = 1280  # of --flows 1024
 
 
 def metric(node: Machine, name: str) -> int:
@@ -25,26 +24,26 @@ def answers(s: socket.socket) -> bool:
     return s.recv(4096).startswith(b"HTTP/1.1 200")
 
 
-@pytest.mark.skipif((os.cpu_count() or 1) > 8, reason="with more than 8 CPUs the table begins larger")
-def test_more_connections_than_the_first_table_holds_evict_none(network: Network) -> None:
-    n1, _, client = network.lan(nodes=1)
-    network.cluster({n1: NODE}).service("web", n1, "-p", f"{PORT}:8000")
-    client.wait_answer(NODE, PORT)
-    ports = iter(range(10000, 30000))
+def test_a_full_table_refuses_until_the_task_has_lost_its_sockets(network: Network) -> None:
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    n1, _, client = network.lan(nodes=1, six=True)
+    web = network.cluster({n1: NODE}, options=["--flows", "1024"]).service("web", n1, "-p", f"{PORT}:8000", "--ulimit", "nofile=4096")
+    client.wait_answer(NODE6, PORT)
+    with contextlib.ExitStack() as sockets:
+        kept = [sockets.enter_context(client.connected(a, PORT)) for a in (NODE, NODE6)]
+        ports = iter(range(10000, 30000))
 
-    def connect(times: int) -> None:
-        for _ in range(times):
-            client.ask(NODE, PORT, source_port=next(ports), seconds=10)
+        def fill() -> bool:
+            with contextlib.suppress(TimeoutError):
+                for _ in range(ROOM):
+                    assert answers(sockets.enter_context(client.connected(NODE, PORT, source_port=next(ports), seconds=1.5)))
+            return "table of open connections is full" in n1.get("/info")["Swarm"]["Error"]
 
-    with client.connected(NODE, PORT, seconds=10) as idle:
-        assert answers(idle)
-        connect(1000)
-        assert "table=flows" not in n1.log()
-        n1.stop(signal.SIGKILL)
-        connect(FIRST_SIZE // 2)
-        n1.start()
-        wait_for(lambda: "a table has grown table=flows" in n1.log(), 10, "the table to grow")
-        connect(FIRST_SIZE // 2)
-        wait_for(lambda: metric(n1, "entries") > FIRST_SIZE, 10, "all connections to be counted")
-        assert metric(n1, "evicted_total") == 0
-        assert answers(idle)
+        wait_for(fill, 20, "the node to say that its table is full")
+        assert n1.drops("flow_full") and metric(n1, "entries") > 1024 and all(map(answers, kept))
+        # As after a timeout, the node sees no end of these connections.
+        web.nft("table ip t { chain out { type filter hook output priority 0; tcp dport 10000-30000 drop; }; }")
+        web.run("ss", "-Kt", "dport < :30000")
+        client.wait_answer(NODE, PORT)
+        assert all(map(answers, kept))
+        wait_for(lambda: not n1.get("/info")["Swarm"]["Error"], 10, "the error to end")

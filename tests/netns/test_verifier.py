@@ -1,14 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""A node whose programs the kernel's verifier refuses: each command that sets one up or checks it fails with the verifier's line."""
+"""A node whose programs the kernel's verifier refuses: each command that sets one up or checks it fails with the verifier's line.
+A node that waits for the verifier answers names."""
 import json
 import os
 import re
+import socket
 import subprocess
 from pathlib import Path
 from typing import Any, Iterator
 
 import pytest
 
+from machines import Network
 from meshlab import MESHCTL, MESHD, PATIENCE, SLOW, SUPPORT, wait_for
 from test_machine import Machines
 
@@ -45,6 +48,19 @@ def test_refused_programs_are_an_error(fresh_lab: Any, refused_meshd: str) -> No
     assert re.search(f"Data plane: nft: .*{LINE}", lab.meshctl(1, "info").stdout)
     found = [json.loads(line) for line in lab.meshctl(1, "doctor", "--format", "json", rc=1).stdout.splitlines()]
     assert [(f["Severity"], "R5 !read_ok" in f["Text"]) for f in found if f["Check"] == "driver"] == [("error", True)]
+
+
+def test_names_are_answered_while_programs_load(network: Network, spoiler: Path) -> None:
+    n1 = network.lan(nodes=1)[0]
+    cluster = network.cluster({n1: "192.0.2.11"}, driver="nft")
+    cluster.overlay("net")
+    web = cluster.service("web", n1, "--network", "net")
+    n1.stop()
+    n1.start(env={"LD_PRELOAD": str(spoiler), "NEVER_LOADS": "1"})
+    with web.connected("127.0.0.11", 53, udp=True, seconds=10 * PATIENCE) as s:
+        s.send(b"\0\1\1\0\0\1\0\0\0\0\0\0\3web\0\0\1\0\1")
+        assert socket.inet_ntoa(s.recv(512)[-4:]) == cluster.vip("web", "net")
+    assert n1.log().count("data plane is up") == 1
 
 
 def test_refused_programs_end_the_demo(machine: None, refused_meshd: str) -> None:

@@ -215,6 +215,7 @@ class Machine(Place):
         self.folder = network.folder / name
         self.sock = str(self.folder / "mesh.sock")
         self.logfile = self.folder / "meshd.log"
+        self.program = MESHD
         self.daemon: subprocess.Popen[str] | None = None
 
     def set_up(self, link: str, addresses: str = "", mtu: int = 1500) -> None:
@@ -248,7 +249,7 @@ class Machine(Place):
             run("mount", "-t", "bpf", "bpf", str(bpffs))
         with open(self.logfile, "a") as log:
             self.daemon = self.spawn("unshare", "-m", "--propagation", "slave", "sh", "-c", 'mount --bind "$0" /etc/resolv.conf && exec "$@"',
-                                     str(self.network.folder / "resolv.conf"), *meshd(self.folder), "--hostname", self.name,
+                                     str(self.network.folder / "resolv.conf"), self.program, *meshd(self.folder)[1:], "--hostname", self.name,
                                      "--data-plane", driver, *options, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                      env={**self.network.env, **(env or {})})
         if wait:

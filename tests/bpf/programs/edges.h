@@ -106,12 +106,12 @@ static void datagrams_are_seen(void **state)
 	inet_pton(AF_INET, "10.0.0.11", &k.task);
 	inet_pton(AF_INET, CLIENT, &k.peer);
 	run_row(&r);
-	assert_int_equal(bpf_map_lookup_elem(e->table_fd[TABLE_FLOWS], &k, &f), 0);
+	assert_int_equal(bpf_map_lookup_elem(e->table_fd[TABLE_UDP_FLOWS], &k, &f), 0);
 	f.seen_ns = 1;
 	f.tick -= 1024;
-	assert_int_equal(bpf_map_update_elem(e->table_fd[TABLE_FLOWS], &k, &f, BPF_ANY), 0);
+	assert_int_equal(bpf_map_update_elem(e->table_fd[TABLE_UDP_FLOWS], &k, &f, BPF_ANY), 0);
 	run_row(&r);
-	assert_int_equal(bpf_map_lookup_elem(e->table_fd[TABLE_FLOWS], &k, &f), 0);
+	assert_int_equal(bpf_map_lookup_elem(e->table_fd[TABLE_UDP_FLOWS], &k, &f), 0);
 	clock_gettime(CLOCK_MONOTONIC, &now);
 	assert_true(f.seen_ns + 60000000000ULL > (uint64_t)now.tv_sec * 1000000000ULL);
 }
@@ -131,7 +131,9 @@ static void take_ports_in(uint8_t proto, enum abi_flow_state flow_state, const c
 		f.seen_ns = (uint64_t)now.tv_sec * 1000000000 - (i == 2 ? 2 : 1) * 1000000000ULL;
 		inet_pton(AF_INET, "10.0.0.11", &k.task);
 		inet_pton(AF_INET, peer, &k.peer);
-		assert_int_equal(bpf_map_update_elem(e->table_fd[TABLE_FLOWS], &k, &f, BPF_ANY), 0);
+		assert_int_equal(
+			bpf_map_update_elem(e->table_fd[proto == UDP ? TABLE_UDP_FLOWS : TABLE_FLOWS], &k, &f, BPF_ANY),
+			0);
 	}
 }
 

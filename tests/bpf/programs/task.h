@@ -369,6 +369,6 @@ static void a_datagram_restores_the_evicted_entry_of_its_answer(void **state)
 	(void)state;
 	RUN_OVER_BOTH(rows);
 	for (back.v6 = 0; back.v6 < 2; back.v6++)
-		assert_int_equal(bpf_map_delete_elem(e->table_fd[TABLE_VIP_FLOWS], &back), 0);
+		assert_int_equal(bpf_map_delete_elem(e->table_fd[TABLE_UDP_VIP_FLOWS], &back), 0);
 	RUN_OVER_BOTH(rows);
 }

@@ -176,6 +176,8 @@ static void empty_choices(void)
 
 	while (!bpf_map_get_next_key(e->table_fd[TABLE_CHOICES], NULL, &k))
 		assert_int_equal(bpf_map_delete_elem(e->table_fd[TABLE_CHOICES], &k), 0);
+	while (!bpf_map_get_next_key(e->table_fd[TABLE_UDP_CHOICES], NULL, &k))
+		assert_int_equal(bpf_map_delete_elem(e->table_fd[TABLE_UDP_CHOICES], &k), 0);
 }
 
 /* Clears the table of choices, and lets the first n of the backends serve. */

@@ -1,0 +1,160 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: the entries of open connections stay, whatever else comes. Connections differ by their client's port. */
+#pragma once
+
+#include "base/clock.h"
+#include "dataplane/ebpf/ended.h"
+#include "tests/bpf/programs/traffic.h"
+
+#define QUIET 2000 /* the first port of connections that stay open */
+#define SHORT 10000
+#define OTHERS 5000 /* five times the size of a table */
+
+static void client_sends(int port, uint8_t proto, uint8_t flags, uint32_t ack)
+{
+	struct row r = {
+		"to the task", PROG_UPLINK, UP0, { C(8081), .proto = proto, .tcp = flags, .ack = ack }, TC_ACT_REDIRECT
+	};
+
+	r.in.sport = (uint16_t)port;
+	run_row(&r);
+}
+
+static void task_sends(int port, uint8_t proto, uint8_t flags)
+{
+	run_row(&(struct row){ "to the client",
+	                       PROG_TASK,
+	                       H1,
+	                       { T1_TO(CLIENT, 80, (uint16_t)port), .proto = proto, .tcp = flags },
+	                       TC_ACT_REDIRECT,
+	                       .out = { N1_TO_CLIENT(8081, (uint16_t)port), .proto = proto, .ttl = 63 } });
+}
+
+static void shake_hands(int port, uint32_t ack)
+{
+	client_sends(port, TCP, SYN, 0);
+	task_sends(port, TCP, SYN | ACK);
+	client_sends(port, TCP, ACK, ack);
+}
+
+static void forget_flows(void)
+{
+	struct ip_addr task = ip_of("10.0.0.11");
+
+	ebpf_flow_purge(e, &task);
+}
+
+static void quiet_flows_outlive_others(void **state)
+{
+	(void)state;
+	forget_flows();
+	shake_hands(QUIET, 1);
+	client_sends(QUIET, UDP, 0, 0);
+	for (int port = SHORT; port < SHORT + OTHERS; port++) {
+		shake_hands(port, 1);
+		task_sends(port, TCP, FIN | ACK);
+		client_sends(port, TCP, FIN | ACK, 1);
+		task_sends(port, TCP, ACK);
+	}
+	task_sends(QUIET, UDP, 0);
+	/* A client with a forged address does not know the task's sequence number. */
+	for (int port = SHORT + OTHERS; port < SHORT + 2 * OTHERS; port++) {
+		shake_hands(port, 1u << 20);
+		client_sends(port, UDP, 0, 0);
+	}
+	assert_int_equal(table_stats("flows").used, 1);
+	task_sends(QUIET, TCP, ACK);
+	forget_flows();
+}
+
+static bool first_has_socket(void *known, const struct ip_addr *task, struct sd_socks *out)
+{
+	(void)task;
+	vec_push(out, ((struct sd_sock){ .port = 80, .peer_port = QUIET, .peer = ip_of(CLIENT) }));
+	return *(bool *)known;
+}
+
+static void a_full_table_refuses(void **state)
+{
+	static const struct row refused = {
+		"one more", PROG_UPLINK, UP0, { C(8081), .proto = TCP, .tcp = SYN }, DROPS(FLOW_FULL)
+	};
+	int64_t now = clock_mono_ns();
+	int end = QUIET;
+
+	(void)state;
+	for (; !ebpf_flows_full(e) && end < QUIET + OTHERS; end++)
+		shake_hands(end, 1);
+	assert_in_range(end - QUIET, e->flows_max, flows_size(e) + 1);
+	run_row(&refused);
+	for (int port = QUIET; port < end; port++)
+		task_sends(port, TCP, ACK);
+	ebpf_delete_ended(e, now, first_has_socket, &(bool){ true });
+	ebpf_delete_ended(e, now + 600 * NS_PER_SEC, first_has_socket, &(bool){ false });
+	assert_true(table_stats("flows").used >= e->flows_max);
+	ebpf_delete_ended(e, now + 1200 * NS_PER_SEC, first_has_socket, &(bool){ true });
+	assert_int_equal(table_stats("flows").used, 1);
+	task_sends(QUIET, TCP, ACK);
+	/* Without a daemon, the programs find out that there is room. */
+	e->runtime->flows_full = 1;
+	shake_hands(SHORT, 1);
+	assert_false(ebpf_flows_full(e));
+	forget_flows();
+}
+
+static void choices_outlive_others(void **state)
+{
+	enum dp_backend_state states[CROWD];
+	int owner[100];
+
+	(void)state;
+	begin_crowd(states, 1);
+	states[1] = states[2] = DP_SERVING;
+	set_crowd(states);
+	for (int f = 0; f < 100; f++) {
+		owner[f] = goes_to(QUIET + f, SYN);
+		goes_to(QUIET + f, ACK);
+	}
+	for (int port = SHORT; port < SHORT + OTHERS; port++) {
+		int task = goes_to(port, SYN);
+		goes_to(port, ACK);
+		goes_to(port, FIN | ACK);
+		assert_int_equal(goes_to(port, ACK), task);
+		packet_goes_to(UDP, port, 0);
+	}
+	for (int f = 0; f < 100; f++)
+		assert_int_equal(goes_to(QUIET + f, ACK), owner[f]);
+	ebpf_del_service(e, 77);
+}
+
+static void task_calls(int port, uint8_t proto, uint8_t flags)
+{
+	run_row(&(struct row){
+		"to the service",
+		PROG_TASK,
+		H0,
+		{ O1_TO("10.0.1.2", (uint16_t)port, 200), .dmac = HOST_MAC, .proto = proto, .tcp = flags },
+		TC_ACT_REDIRECT });
+}
+
+static void flows_to_a_service_outlive_others(void **state)
+{
+	static const struct row back = {
+		"back",          PROG_VXLAN, VX,         { O2_TO_O1(200, QUIET), .proto = TCP, .tcp = ACK },
+		TC_ACT_REDIRECT, .vni = VNI, .from = N2, .out = { .dmac = O1_MAC, VIP_TO_O1(200, QUIET), .proto = TCP }
+	};
+
+	(void)state;
+	task_calls(QUIET, TCP, SYN);
+	task_calls(QUIET, TCP, ACK);
+	for (int port = SHORT; port < SHORT + OTHERS; port++) {
+		task_calls(port, UDP, 0);
+		task_calls(port, TCP, SYN);
+		if (port % 2)
+			continue;
+		task_calls(port, TCP, ACK);
+		task_calls(port, TCP, FIN | ACK);
+		task_calls(port, TCP, ACK);
+	}
+	run_row(&back);
+}
