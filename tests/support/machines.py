@@ -26,6 +26,7 @@ import subprocess
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from ipaddress import ip_interface
 from pathlib import Path
 from typing import Any
 
@@ -339,9 +340,9 @@ class Cluster:
         return self.task(name)
 
     def vip(self, service: str, network: str, six: bool = False) -> str:
-        wanted = self.manager.get(f"/networks/{network}")["Id"]
-        return next(str(v["Addr"]).split("/")[0] for v in self.manager.get(f"/services/{service}")["Endpoint"]["VirtualIPs"]
-                    if v["NetworkID"] == wanted and (":" in v["Addr"]) == six)
+        net = self.manager.get(f"/networks/{network}")
+        four = next(ip_interface(v["Addr"]).ip for v in self.manager.get(f"/services/{service}")["Endpoint"]["VirtualIPs"] if v["NetworkID"] == net["Id"])
+        return str(next(ip_interface(c["Subnet"]).ip + int(four) for c in net["IPAM"]["Config"] if ":" in c["Subnet"]) if six else four)
 
 
 class Network:

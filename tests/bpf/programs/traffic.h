@@ -309,7 +309,7 @@ static void datagrams_leave_who_drains(void **state)
 	for (int f = 0; f < 100; f++)
 		there += datagram_goes_to(f) == 0;
 	assert_in_range(there, 25, 75);
-	assert_in_range(table_stats("choices").used, 10, 100);
+	assert_in_range(table_stats("udp_choices").used, 10, 100);
 	states[0] = DP_DRAINING;
 	set_affine(states, NULL, 0);
 	for (int f = 0; f < 100; f++)
