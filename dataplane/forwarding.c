@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/schema.h"
 #include "dataplane/netlink/netns.h"
+#include "dataplane/nft/compare.h"
 #include "dataplane/nft/compile.h"
 #include "dataplane/nft/read.h"
 
@@ -96,32 +97,15 @@ static char *rules_text(const struct forwarding *f, const struct family *p)
 	return buf_take_str(&out);
 }
 
-static size_t count_lines(const char *text)
-{
-	size_t n = 0;
-	for (; *text; text++)
-		n += *text == '\n';
-	return n;
-}
-
 /* ---- the table ----------------------------------------------------------------------------------- */
 
-static size_t count_rules(const struct forwarding *f, const struct family *p)
+/* A copy of the table may be from an earlier boot, so it does not say what the machine is. */
+static bool has_table(const struct forwarding *f, const struct family *p)
 {
 	struct nft_found found = { 0 };
-	int rc = nft_read_rules(f->c.nfnl, p->six, f->table, &found);
-	const size_t *rules = map_get(&found.rules, "forward");
-	size_t n = !rc && rules ? *rules : 0;
+	bool written = nft_read_rules(f->c.nfnl, p->six, f->table, &found) == 0 && found.stamped;
 	nft_found_fini(&found);
-	return n;
-}
-
-static int commit(const struct forwarding *f, const char *text, struct mesh_err *err)
-{
-	struct compiler compiler = { 0 };
-	int rc = compile_run(&compiler, f->c.nfnl, text, err);
-	compiler_fini(&compiler);
-	return rc;
+	return written;
 }
 
 /* The chain comes after those of the drivers, which count their drops by reason. */
@@ -133,10 +117,10 @@ static int apply(const struct forwarding *f, struct family *p, struct mesh_err *
 	if (p->rules && streq(rules, p->rules))
 		return 0;
 	CLEAN_FREE char *table = xasprintf("table %s %s", p->ip, f->table);
-	CLEAN_FREE char *text = xasprintf("add %s\nflush %s\n%s {\ncounter dropped { }\nchain forward {\n"
+	CLEAN_FREE char *text = xasprintf("add %s\ndelete %s\n%s {\ncounter dropped { }\nchain forward {\n"
 	                                  " type filter hook forward priority 100; policy accept;\n%s}\n}\n",
 	                                  table, table, table, rules);
-	int rc = commit(f, text, err);
+	int rc = nft_text_stands(f->c.nfnl, text) ? 0 : compile_once(f->c.nfnl, text, err);
 	if (!rc)
 		str_set(&p->rules, rules);
 	return rc;
@@ -148,7 +132,9 @@ void forwarding_keep(struct forwarding *f, bool ruleset_changed)
 	bool failed = false;
 	for (int six = 0; six < 2; six++) {
 		struct family *p = &f->families[six];
-		if (ruleset_changed && p->rules && count_rules(f, p) != count_lines(p->rules))
+		if (ruleset_changed && !p->limited)
+			(void)nft_discard(f->c.nfnl, p->ip, f->table);
+		if (ruleset_changed)
 			free(TAKE(p->rules));
 		failed |= apply(f, p, &err) != 0;
 	}
@@ -209,7 +195,7 @@ static int lift(const struct forwarding *f, struct family *p, struct mesh_err *e
 	CLEAN_FREE char *text = xasprintf("add table %s %s\ndelete table %s %s\n", p->ip, f->table, p->ip, f->table);
 	(void)unlink(p->record); /* may not be there */
 	p->limited = false;
-	return commit(f, text, err);
+	return compile_once(f->c.nfnl, text, err);
 }
 
 static int find_routing(const struct forwarding *f, struct family *p)
@@ -260,7 +246,7 @@ static int read_bridges(struct forwarding *f)
 
 static int adopt(struct forwarding *f, struct family *p, struct mesh_err *err)
 {
-	bool limited = load(p) || count_rules(f, p);
+	bool limited = load(p) || has_table(f, p);
 	if (streq(f->c.mode, "all"))
 		return limited ? lift(f, p, err) : 0;
 	if (limited || (streq(f->c.mode, "own") && is_on(p->sysctl)))

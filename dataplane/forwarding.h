@@ -30,7 +30,7 @@ void forwarding_close(struct forwarding *f);
 int forwarding_enable(struct forwarding *f, bool six, struct mesh_err *err) MESH_MUST_CHECK;
 /* Follows the machine's bridges. */
 void forwarding_observe(struct forwarding *f, const struct kern_links *links, const struct kern_routes *routes);
-/* Writes the rules again after a failure, or if the ruleset has changed and lacks some. */
+/* Writes the rules again after a failure, or if the ruleset has changed and they differ. */
 void forwarding_keep(struct forwarding *f, bool ruleset_changed);
 /* Turns off what meshd has turned on. Switches and tables stay if the machine has a bridge of guests. */
 void forwarding_remove(struct forwarding *f);

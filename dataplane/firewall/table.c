@@ -5,6 +5,7 @@
 
 #include "bpf/abi.h"
 #include "dataplane/dp.h"
+#include "dataplane/nft/compare.h"
 #include "dataplane/nft/compile.h"
 #include "dataplane/nft/read.h"
 
@@ -15,7 +16,6 @@ struct names {
 	bool six;
 	const char *ip; /* "ip" or "ip6" */
 	char table[32], stand_in[IP_ADDR_TEXT_MAX];
-	char version[24]; /* a chain that is named by a hash of the text */
 };
 
 static struct names names_of(const char *mark, bool six)
@@ -78,31 +78,28 @@ static char *table_text(const struct names *n, const char *device, bool timeouts
 {
 	struct buf out = { 0 };
 	put_removal(&out, n);
-	buf_printf(&out, "table %s %s {\nchain %s {\n return\n}\n", n->ip, n->table, n->version);
+	buf_printf(&out, "table %s %s {\n", n->ip, n->table);
 	put_way_in(&out, n, device);
 	put_way_out(&out, n, device, timeouts);
 	buf_puts(&out, "}\n");
 	return buf_take_str(&out);
 }
 
-static bool stands(struct nfnl *l, const struct names *n)
+/* The map keeps the targets of earlier runs, and add_targets() restores the others. */
+static bool stands(struct nfnl *l, const char *text)
 {
-	const char *const chains[] = { n->version, "separate", "translate", "let", "restore" };
-	struct nft_found found = { 0 };
-	bool whole = nft_read_rules(l, n->six, n->table, &found) == 0;
-	for (size_t i = 0; i < ARRAY_SIZE(chains); i++)
-		whole &= map_has(&found.rules, chains[i]);
-	nft_found_fini(&found);
-	return whole;
+	CLEAN_MAP struct map ignored = { 0 };
+	map_put(&ignored, "targets", l);
+	return nft_compare_text(l, text, &ignored) == NFT_SAME;
 }
 
 /* A table that stands is not replaced: a packet that came meanwhile would be refused by the host. */
-static int keep_table(struct compiler *c, struct nfnl *l, struct names *n, const char *device, struct mesh_err *err)
+static int keep_table(struct compiler *c, struct nfnl *l, const struct names *n, const char *device,
+                      struct mesh_err *err)
 {
-	CLEAN_FREE char *unnamed = table_text(n, device, true);
-	snprintf(n->version, sizeof(n->version), "version_%08x", (uint32_t)hash64(unnamed, strlen(unnamed)));
 	CLEAN_FREE char *text = table_text(n, device, true);
-	if (stands(l, n)) {
+	CLEAN_FREE char *plain = table_text(n, device, false); /* for kernels without CONFIG_NF_CONNTRACK_TIMEOUT */
+	if (stands(l, text) || stands(l, plain)) {
 		struct compiled unused = { 0 };
 		int rc = compile(c, text, &unused, err); /* the compiler learns the type of the map */
 		compiled_fini(&unused);
@@ -110,7 +107,6 @@ static int keep_table(struct compiler *c, struct nfnl *l, struct names *n, const
 	}
 	if (compile_run(c, l, text, NULL) == 0)
 		return 0;
-	CLEAN_FREE char *plain = table_text(n, device, false); /* for kernels without CONFIG_NF_CONNTRACK_TIMEOUT */
 	return compile_run(c, l, plain, err);
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "dataplane/netlink/nfnl.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <linux/genetlink.h>
 #include <linux/netfilter/nfnetlink.h>
@@ -77,9 +78,9 @@ void nfnl_close(struct nfnl *l)
 	free(l);
 }
 
-int nfnl_monitor_open(void)
+static int listen_to(int group)
 {
-	struct sockaddr_nl at = { .nl_family = AF_NETLINK, .nl_groups = 1 << (NFNLGRP_NFTABLES - 1) };
+	struct sockaddr_nl at = { .nl_family = AF_NETLINK, .nl_groups = 1 << (group - 1) };
 	CLEAN_CLOSE int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_NETFILTER);
 	int on = 1;
 	/* Without the option, the overflow of a large transaction would be an error. */
@@ -87,6 +88,16 @@ int nfnl_monitor_open(void)
 	    bind(fd, (struct sockaddr *)&at, sizeof(at)))
 		return -errno;
 	return TAKE_FD(fd);
+}
+
+int nfnl_monitor_open(void)
+{
+	return listen_to(NFNLGRP_NFTABLES);
+}
+
+int nfnl_trace_open(void)
+{
+	return listen_to(NFNLGRP_NFTRACE);
 }
 
 void nfnl_monitor_drain(int fd)
@@ -209,4 +220,10 @@ bool nfnl_value(const struct nlattr *a, void *out, size_t n)
 		return false;
 	memcpy(out, mnl_attr_get_payload(a), n);
 	return true;
+}
+
+uint32_t nfnl_number(const struct nlattr *a)
+{
+	uint32_t n;
+	return nfnl_value(a, &n, sizeof(n)) ? be32toh(n) : 0;
 }

@@ -23,6 +23,8 @@ void nfnl_close(struct nfnl *l);
 /* A non-blocking socket that wakes when the nftables ruleset changes, or -errno. nfnl_monitor_drain empties it. */
 int nfnl_monitor_open(void) MESH_MUST_CHECK;
 void nfnl_monitor_drain(int fd);
+/* The same kind of socket for the events of packets that nftables traces. */
+int nfnl_trace_open(void) MESH_MUST_CHECK;
 
 #define NFNL_REQUEST_MAX 512
 /* Begins a request of IPv4 in buf, NFNL_REQUEST_MAX bytes, aligned as netlink is. */
@@ -69,3 +71,5 @@ const struct nlattr *nfnl_in(const struct nlattr *a, uint16_t type);
 const char *nfnl_text(const struct nlattr *a);
 /* False when it has another length. */
 bool nfnl_value(const struct nlattr *a, void *out, size_t n);
+/* A big-endian number of 32 bits; 0 when it has another length. */
+uint32_t nfnl_number(const struct nlattr *a);

@@ -2,6 +2,8 @@
 /* The commands of a transaction, and the tables, chains and counters that they name. */
 #include "dataplane/nft/compile_int.h"
 
+#include <net/if.h>
+#include <stdatomic.h>
 #include <linux/netfilter/nfnetlink_cttimeout.h>
 #include <linux/netfilter_ipv4.h>
 
@@ -11,6 +13,8 @@
 #include <libnftnl/table.h>
 
 #define QUOTED_MAX 200 /* of a line in an error */
+
+static atomic_uint commits;
 
 void compiler_fini(struct compiler *c)
 {
@@ -58,6 +62,8 @@ static void put_table(struct parser *p, int type)
 {
 	struct nftnl_table *t = compile_allocated(nftnl_table_alloc());
 	nftnl_table_set_str(t, NFTNL_TABLE_NAME, p->table.s);
+	if (scan_take(p, "{ flags owner ; }"))
+		nftnl_table_set_u32(t, NFTNL_TABLE_FLAGS, NFT_TABLE_F_OWNER);
 	nftnl_table_nlmsg_build_payload(compile_message(p, type, type == NFT_MSG_NEWTABLE ? NLM_F_CREATE : 0), t);
 	nftnl_table_free(t);
 }
@@ -310,6 +316,20 @@ int compile_run(struct compiler *c, struct nfnl *l, const char *text, struct mes
 		size_t n = strcspn(line, "\n");
 		mesh_fail(err, rc, "nftables refuses %.*s", n < QUOTED_MAX ? (int)n : QUOTED_MAX, line);
 	}
+	commits += !rc;
 	compiled_fini(&out);
 	return rc;
+}
+
+int compile_once(struct nfnl *l, const char *text, struct mesh_err *err)
+{
+	struct compiler c = { .ifindex = if_nametoindex };
+	int rc = compile_run(&c, l, text, err);
+	compiler_fini(&c);
+	return rc;
+}
+
+uint32_t compile_commits(void)
+{
+	return commits;
 }

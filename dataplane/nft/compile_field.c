@@ -38,6 +38,7 @@ static const struct field fields[] = {
 	{ "meta mark", FIELD_META, NFT_META_MARK, { VALUE_MARK, 4, true } },
 	{ "meta priority", FIELD_META, NFT_META_PRIORITY, { VALUE_CLASS, 4, true } },
 	{ "meta l4proto", FIELD_META, NFT_META_L4PROTO, { VALUE_PROTOCOL, 1 } },
+	{ "meta nftrace", FIELD_META, NFT_META_NFTRACE, { VALUE_INTEGER, 1 } },
 	{ "meta pkttype", FIELD_META, NFT_META_PKTTYPE, { VALUE_PACKET_TYPE, 1 } },
 	{ "ct state", FIELD_CT, NFT_CT_STATE, { VALUE_CT_STATE, 4, true } },
 	{ "ct status", FIELD_CT, NFT_CT_STATUS, { VALUE_CT_STATUS, 4, true } },

@@ -18,8 +18,11 @@
 
 #include <libnftnl/expr.h>
 #include <libnftnl/rule.h>
+#include <libnftnl/udata.h>
 
+#include "dataplane/nft/compare.h"
 #include "dataplane/nft/compile_int.h"
+#include "dataplane/nft/foreign.h"
 
 #define EXPRS_MAX 128       /* the kernel takes no more */
 #define SECOND NFT_REG_SIZE /* the place of the second register */
@@ -29,6 +32,8 @@ struct rule {
 	struct parser *p;
 	struct nftnl_rule *r;
 	unsigned exprs;
+	uint64_t stamp;         /* compare.h */
+	size_t key_at;          /* the place of the fields that the next lookup takes */
 	uint8_t protocol;       /* that a match has established, or 0 */
 	bool ethernet, network; /* the same for the kind of device, and for the IP version in a table netdev */
 };
@@ -69,14 +74,19 @@ static void compare(struct rule *r, uint32_t op, const void *value, uint32_t len
 static const uint8_t zero[VALUE_MAX];
 
 /* value = (value & mask) ^ flip */
-static void bitwise(struct rule *r, const uint8_t *mask, const uint8_t *flip, uint32_t len)
+static void bitwise_at(struct rule *r, size_t at, const uint8_t *mask, const uint8_t *flip, uint32_t len)
 {
 	struct nftnl_expr *e = expr(r, "bitwise");
-	nftnl_expr_set_u32(e, NFTNL_EXPR_BITWISE_SREG, NFT_REG_1);
-	nftnl_expr_set_u32(e, NFTNL_EXPR_BITWISE_DREG, NFT_REG_1);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_BITWISE_SREG, reg(at));
+	nftnl_expr_set_u32(e, NFTNL_EXPR_BITWISE_DREG, reg(at));
 	nftnl_expr_set_u32(e, NFTNL_EXPR_BITWISE_LEN, len);
 	nftnl_expr_set(e, NFTNL_EXPR_BITWISE_MASK, mask, len);
 	nftnl_expr_set(e, NFTNL_EXPR_BITWISE_XOR, flip, len);
+}
+
+static void bitwise(struct rule *r, const uint8_t *mask, const uint8_t *flip, uint32_t len)
+{
+	bitwise_at(r, 0, mask, flip, len);
 }
 
 /* Reads the field into the registers at a place, or writes it from there. */
@@ -146,7 +156,8 @@ static struct nftnl_expr *lookup(struct rule *r, const struct set_ref *set)
 		nftnl_expr_set_u32(e, NFTNL_EXPR_BYTEORDER_SIZE, 4);
 	}
 	e = expr(r, "lookup");
-	nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_SREG, NFT_REG_1);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_SREG, reg(r->key_at));
+	r->key_at = 0;
 	nftnl_expr_set_str(e, NFTNL_EXPR_LOOKUP_SET, set->name.s);
 	if (set->id)
 		nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_SET_ID, set->id);
@@ -160,6 +171,27 @@ struct loaded {
 	struct tuple type;
 	struct field first;
 };
+
+static bool is_raw_address(const struct rule *r, const struct field *f)
+{
+	return r->p->family == NFPROTO_IPV4 && !f->name && f->type.len == 4 &&
+	       (f->offset == offsetof(struct iphdr, saddr) || f->offset == offsetof(struct iphdr, daddr));
+}
+
+/*
+ * nft(8) lists "@nh,96,32" as "ip saddr", and refuses that in a key of numbers when it loads the listing. It lists the
+ * last load that began at a register. So that load takes three bytes, and one from the register before takes all four.
+ */
+static void load_raw_address(struct rule *r, const struct field *f, size_t at)
+{
+	struct field listed = *f, wide = *f;
+	listed.offset++;
+	listed.type.len--;
+	transfer(r, &listed, at, false);
+	wide.offset -= NFT_REG32_SIZE;
+	wide.type.len += NFT_REG32_SIZE;
+	transfer(r, &wide, at - NFT_REG32_SIZE, false);
+}
 
 /* "FIELD . FIELD . MARK", whose first field has been read. */
 static struct loaded load_fields(struct rule *r, const struct field *first, size_t at)
@@ -175,17 +207,24 @@ static struct loaded load_fields(struct rule *r, const struct field *first, size
 		if (!is_field[t.n])
 			constant[t.n] = scan_value(r->p, mark);
 	}
+	bool raw = !at && t.n > 1 && is_raw_address(r, first);
+	if (raw)
+		at = r->key_at = SECOND;
 	if (at + tuple_len(&t) > REGISTERS)
 		scan_fail(r->p, "a shorter key");
 	/* These matches use the first register, so they come before all loads. */
 	for (size_t i = 0; i < t.n; i++)
 		if (is_field[i])
 			need_header(r, &f[i]);
-	for (size_t i = 0; i < t.n; i++)
-		if (is_field[i])
-			transfer(r, &f[i], at + tuple_offset(&t, i), false);
-		else
+	for (size_t k = 0; k < t.n; k++) {
+		size_t i = raw ? t.n - 1 - k : k; /* load_raw_address() overwrites the part before */
+		if (!is_field[i])
 			immediate(r, at + tuple_offset(&t, i), constant[i].low, mark.len);
+		else if (raw && is_raw_address(r, &f[i]))
+			load_raw_address(r, &f[i], at + tuple_offset(&t, i));
+		else
+			transfer(r, &f[i], at + tuple_offset(&t, i), false);
+	}
 	if (first->mask)
 		bitwise(r, &first->mask, zero, 1);
 	return (struct loaded){ t, *first };
@@ -413,7 +452,10 @@ static void duplicate(struct rule *r)
 		p->code = mesh_fail(p->err, -ENODEV, "nftables: device '%s'", device.s);
 		scan_fail(p, "a device");
 	}
-	immediate(r, SECOND, &ifindex, sizeof(ifindex));
+	/* nft(8) would list a constant as the device's name, and refuse that at boot, before the device exists. */
+	transfer(r, &(struct field){ .kind = FIELD_META, .key = NFT_META_LEN }, SECOND, false);
+	bitwise_at(r, SECOND, zero, (const uint8_t *)&ifindex, sizeof(ifindex));
+	r->stamp += ifindex;
 	struct nftnl_expr *e = expr(r, "dup");
 	nftnl_expr_set_u32(e, NFTNL_EXPR_DUP_SREG_ADDR, NFT_REG_1);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_DUP_SREG_DEV, reg(SECOND));
@@ -454,13 +496,15 @@ static void change_map(struct rule *r, uint32_t op)
 		scan_fail(p, "a key of one register");
 	uint64_t timeout_ms = scan_take(p, "timeout") ? scan_duration_ms(p) : 0;
 	scan_need(p, ":");
-	(void)need_fields(r, SECOND); /* the kernel checks the length */
+	size_t key_at = r->key_at;
+	r->key_at = 0;
+	(void)need_fields(r, key_at + SECOND); /* the kernel checks the length */
 	scan_need(p, "}");
 	struct nftnl_expr *e = expr(r, "dynset");
 	nftnl_expr_set_u32(e, NFTNL_EXPR_DYNSET_OP, op);
 	nftnl_expr_set_str(e, NFTNL_EXPR_DYNSET_SET_NAME, map.name.s);
-	nftnl_expr_set_u32(e, NFTNL_EXPR_DYNSET_SREG_KEY, NFT_REG_1);
-	nftnl_expr_set_u32(e, NFTNL_EXPR_DYNSET_SREG_DATA, reg(SECOND));
+	nftnl_expr_set_u32(e, NFTNL_EXPR_DYNSET_SREG_KEY, reg(key_at));
+	nftnl_expr_set_u32(e, NFTNL_EXPR_DYNSET_SREG_DATA, reg(key_at + SECOND));
 	if (timeout_ms)
 		nftnl_expr_set_u64(e, NFTNL_EXPR_DYNSET_TIMEOUT, timeout_ms);
 }
@@ -479,6 +523,14 @@ static void decide(struct rule *r, const struct verdict *v)
 	nftnl_expr_set_u32(e, NFTNL_EXPR_IMM_VERDICT, (uint32_t)v->code);
 	if (*v->chain.s)
 		nftnl_expr_set_str(e, NFTNL_EXPR_IMM_CHAIN, v->chain.s);
+}
+
+static void comment(struct rule *r)
+{
+	struct nftnl_udata_buf *b = compile_allocated(nftnl_udata_buf_alloc(NFT_USERDATA_MAXLEN));
+	nftnl_udata_put_strz(b, NFTNL_UDATA_RULE_COMMENT, scan_name(r->p).s);
+	nftnl_rule_set_data(r->r, NFTNL_RULE_USERDATA, nftnl_udata_buf_data(b), nftnl_udata_buf_len(b));
+	nftnl_udata_buf_free(b);
 }
 
 static void field_statement(struct rule *r, const struct field *f)
@@ -505,6 +557,10 @@ static void statement(struct rule *r)
 		match(r, &l);
 	else if (scan_take(p, "counter name"))
 		use_object(r, NFT_OBJECT_COUNTER);
+	else if (scan_take(p, "counter"))
+		expr(r, "counter");
+	else if (scan_take(p, "comment"))
+		comment(r);
 	else if (scan_take(p, "ct timeout set"))
 		use_object(r, NFT_OBJECT_CT_TIMEOUT);
 	else if (scan_take(p, "dnat"))
@@ -530,6 +586,7 @@ static void statement(struct rule *r)
 void compile_rule(struct parser *p, const char *chain, uint64_t before)
 {
 	struct rule r = { p, compile_allocated(nftnl_rule_alloc()) };
+	r.stamp = hash64(p->word.s, strlen(p->word.s)) ^ hash64(p->rest, strcspn(p->rest, "\n"));
 	nftnl_rule_set_str(r.r, NFTNL_RULE_TABLE, p->table.s);
 	nftnl_rule_set_str(r.r, NFTNL_RULE_CHAIN, chain);
 	if (before)
@@ -537,8 +594,11 @@ void compile_rule(struct parser *p, const char *chain, uint64_t before)
 	do
 		statement(&r);
 	while (!p->code && !scan_at(p, "\n"));
-	if (!p->code)
-		nftnl_rule_nlmsg_build_payload(
-			compile_message(p, NFT_MSG_NEWRULE, NLM_F_CREATE | (before ? 0 : NLM_F_APPEND)), r.r);
+	if (!p->code) {
+		struct nlmsghdr *h = compile_message(p, NFT_MSG_NEWRULE, NLM_F_CREATE | (before ? 0 : NLM_F_APPEND));
+		nftnl_rule_nlmsg_build_payload(h, r.r);
+		if (!streq(p->table.s, SHARED_TABLE))
+			nft_stamp(h, r.stamp);
+	}
 	nftnl_rule_free(r.r);
 }

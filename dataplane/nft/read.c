@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "dataplane/nft/compare.h"
 
 #define TRIES 4 /* of a dump during which the table changed */
 
@@ -62,6 +63,7 @@ static void take_rule(const void *p, size_t n, struct nft_found *out)
 	if (!count)
 		map_put(&out->rules, chain, count = XNEW(size_t));
 	(*count)++;
+	out->stamped |= nft_stamp_of(p, n) != 0;
 }
 
 static void take_counter(const void *p, size_t n, struct nft_found *out)

@@ -19,6 +19,7 @@ struct nft_found {
 	struct map counters; /* name -> struct nft_count */
 	struct map elems;    /* "set\naddress" -> struct nft_count */
 	struct map devices;  /* those on which a chain has its hook */
+	bool stamped;        /* a rule was written by meshd, and is no copy (compare.h) */
 };
 void nft_found_fini(struct nft_found *f);
 

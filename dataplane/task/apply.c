@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "dataplane/ebpf/tasks.h"
+#include "dataplane/nft/compare.h"
 #include "dataplane/nft/compile.h"
 #include "dataplane/task/next_hops.h"
 
@@ -48,15 +49,20 @@ static const struct {
 	[TASK_FRAMES] = { "netdev", "seg" },
 };
 
-static bool has_rules(struct dp *d, enum task_table t)
+static bool has_frames(struct dp *d)
 {
 	struct nft_found found = { 0 };
-	CLEAN_FREE char *name = xasprintf("%s_%s", d->name, tables[t].suffix);
-	int rc = t == TASK_FRAMES ? nft_read_netdev(d->foreign, name, &found)
-	                          : nft_read_rules(d->foreign, t == TASK_UDP6, name, &found);
+	CLEAN_FREE char *name = xasprintf("%s_%s", d->name, tables[TASK_FRAMES].suffix);
+	int rc = nft_read_netdev(d->foreign, name, &found);
 	bool any = !rc && found.rules.count;
 	nft_found_fini(&found);
 	return any;
+}
+
+static char *replacement(const struct dp *d, enum task_table t, const char *content)
+{
+	CLEAN_FREE char *table = xasprintf("table %s %s_%s", tables[t].family, d->name, tables[t].suffix);
+	return xasprintf("add %s\ndelete %s\n%s", table, table, content);
 }
 
 /* Replaces a table by content, or deletes it if that is empty. */
@@ -66,13 +72,9 @@ static int set_table(struct dp *d, enum task_table t, const char *content, struc
 	int rc = 0;
 	if (*have && streq(*have, content))
 		return 0;
-	if (*content || *have || has_rules(d, t)) {
-		struct compiler c = { .ifindex = if_nametoindex };
-		CLEAN_FREE char *table = xasprintf("table %s %s_%s", tables[t].family, d->name, tables[t].suffix);
-		CLEAN_FREE char *text = xasprintf("add %s\ndelete %s\n%s", table, table, content);
-		rc = compile_run(&c, d->foreign, text, err);
-		compiler_fini(&c);
-	}
+	CLEAN_FREE char *text = replacement(d, t, content);
+	if (*content || *have || !nft_text_stands(d->foreign, text))
+		rc = compile_once(d->foreign, text, err);
 	if (!rc) {
 		free(*have);
 		*have = xstrdup(content);
@@ -93,7 +95,8 @@ bool task_net_stands(struct dp *d)
 	bool stands = true;
 	for (enum task_table t = 0; t < TASK_TABLE_MAX; t++) {
 		char **have = &d->task_net.texts[t];
-		if (!*have || !**have || has_rules(d, t))
+		CLEAN_FREE char *text = *have ? replacement(d, t, *have) : NULL;
+		if (!text || nft_text_stands(d->foreign, text))
 			continue;
 		free(TAKE(*have));
 		if (t == TASK_UDP || t == TASK_UDP6) /* meanwhile the senders may have got other ports */
@@ -206,7 +209,7 @@ static int set_segment_tables(struct dp *d, const struct segment_list *all, stru
 {
 	struct buf text = { 0 }, frames = { 0 };
 	struct subnets inside = { 0 };
-	bool left = !d->task_net.texts[TASK_FRAMES] && has_rules(d, TASK_FRAMES);
+	bool left = !d->task_net.texts[TASK_FRAMES] && has_frames(d);
 	if (all->len)
 		want_addresses(d, NULL, &inside);
 	segments_text(all, &inside, d->name, d->wire.vxlan_name, &text);

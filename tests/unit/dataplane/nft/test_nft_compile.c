@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <sys/resource.h>
 
+#include "dataplane/nft/compare.h"
 #include "dataplane/nft/compile.h"
 #include "dataplane/nft/rules.h"
 #include "tests/support/ip.h"
@@ -155,10 +156,13 @@ static void by_nft(const char *text)
 	assert_int_equal(pclose(nft), 0);
 }
 
+/* Two forms of ours differ from nft's, so that a listing can be loaded (compile_rule.c). */
 static char *listing(void)
 {
 	struct buf out = { 0 };
-	FILE *nft = popen("nft list ruleset", "r");
+	FILE *nft = popen("all=$(nft list ruleset) && printf %s \"${all:+$all\n}\" | sed 's/@nh,104,24/ip saddr/g; "
+	                  "s/@nh,136,24/ip daddr/g; s/device meta length & 1 | 1/device \"lo\"/'",
+	                  "r");
 	assert_non_null(nft);
 	for (size_t n; (n = fread(buf_reserve(&out, 4096), 1, 4096, nft));)
 		out.len += n;
@@ -309,6 +313,40 @@ static void test_many_elements_on_a_high_descriptor(void **state)
 	vec_fini(&held);
 }
 
+static void test_each_change_by_others_is_noticed(void **state)
+{
+	static const char *const changes[] = {
+		"nft flush ruleset",
+		"(echo flush ruleset; nft list ruleset) | nft -f -",
+		"nft flush chain $T shield",
+		"nft insert rule $T shield accept",
+		"nft add chain $T shield '{ policy drop; }'",
+		"nft add chain $T other",
+		"nft flush set $T overlay",
+		"nft add element $T open '{ tcp . 1 }'",
+		"nft \"delete element $T published { tcp . 8081 }; add element $T published { tcp . 8081 : drop }\"",
+		"nft add table $T '{ flags dormant; }'",
+	};
+	(void)state;
+	for (int six = 0; six < 2; six++) {
+		struct node n;
+		CLEAN_BUF struct buf text = { 0 };
+		enter();
+		node_init(&n, six, 5, 3);
+		rules_load_text(&n.in, &n.rules, &text);
+		setenv("T", rules_table("mesh", six).s, 1);
+		for (size_t i = 0; i < ARRAY_SIZE(changes); i++) {
+			by_us(buf_str(&text));
+			assert_true(nft_text_stands(nfnl, buf_str(&text)));
+			if (system(changes[i]) || nft_text_stands(nfnl, buf_str(&text)))
+				fail_msg("%s", changes[i]);
+		}
+		by_us(buf_str(&text));
+		assert_true(nft_text_stands(nfnl, buf_str(&text)));
+		node_fini(&n);
+	}
+}
+
 static void test_ranges_that_overlap_are_joined(void **state)
 {
 	(void)state;
@@ -350,6 +388,7 @@ int main(void)
 		cmocka_unit_test(test_the_kernel_gets_what_nft_would_give_it),
 		cmocka_unit_test(test_tables_that_nft_wrote_are_taken_over),
 		cmocka_unit_test(test_many_elements_on_a_high_descriptor),
+		cmocka_unit_test(test_each_change_by_others_is_noticed),
 		cmocka_unit_test(test_ranges_that_overlap_are_joined),
 		cmocka_unit_test(test_an_error_has_its_line_and_changes_nothing),
 	};
