@@ -3,6 +3,7 @@
 
     laptop ── n1 (manager, eBPF) ── n2 (nft; the task of "db", on an internal network)
 """
+import os
 import select
 import socket
 import struct
@@ -50,10 +51,14 @@ def test_a_program_is_found_at_any_address(site: Site) -> None:
 
 
 def test_many_clients_of_several_ports(site: Site) -> None:
-    forwarder = site.forward("db", "8000", "8000/udp")
+    def files() -> int:
+        return sum(len(os.listdir(f"/proc/{n.daemon.pid}/fd")) for n in (site.n1, site.n2) if n.daemon)
+
+    forwarder, before = site.forward("db", "8000", "8000/udp"), files()
     with ThreadPoolExecutor(50) as pool:
         assert set(pool.map(forwarder.host, ["8000", "8000/udp"] * 50)) == {"db"}
     assert forwarder.stop() == ""
+    wait_for(lambda: files() < before + 10, 10, "the daemons to close the connections")
     assert site.forward("db", "8000", via=site.n2).host() == "db"
 
 

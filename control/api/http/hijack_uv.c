@@ -40,6 +40,7 @@ static void on_closed(uv_handle_t *handle)
 	h->ops.closed(h->arg);
 	if (h->urh)
 		(void)MHD_upgrade_action(h->urh, MHD_UPGRADE_ACTION_CLOSE);
+	api_pump_soon(a); /* the library closes its own descriptor only when it runs */
 	free(h);
 	api_handle_closed(a);
 }
