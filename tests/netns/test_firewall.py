@@ -15,6 +15,7 @@ import struct
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from pathlib import Path
 
 import pytest
 
@@ -138,6 +139,18 @@ def test_raw(site: Site, tool: str) -> None:
     site.wait_unasked()
     site.iptables(tool, "-t raw -A PREROUTING -i eth0 -s BAD -j DROP")
     site.wait_banned()
+
+
+@each_driver
+def test_the_manuals_example_closes_both_protocols(site: Site) -> None:
+    """The router is in the ranges that the example lets in."""
+    manual = (Path(__file__).parents[2] / "docs/operations/firewall.md").read_text()
+    [example] = [block for block in manual.split("```")[1::2] if "--ctorigdstport 5432" in block]
+    router = next(m for m in site.node.network.machines if m.name == "router")
+    site.node.run("sh", "-ec", example.replace("5432", str(FAR)))
+    wait_for(lambda: set(WAYS) - site.answered(BAD) == {(4, FAR, False), (6, FAR, False)}, 15, "that port alone to close")
+    for address in NODE.values():
+        assert router.wait_answer(address, FAR).host == "far"
 
 
 @each_driver
