@@ -74,10 +74,6 @@ static int send_all(int fd, const void *p, size_t n)
 	return 0;
 }
 
-/*
- * The daemon may answer and close before everything is sent, for example with an error. So a failed write is no error
- * here.
- */
 static int send_fd(int sock, int fd, void (*sent)(size_t n))
 {
 	char chunk[65536 + 32];
@@ -164,11 +160,12 @@ static int try_begin(struct http *h, const struct http_request *req, struct mesh
 	request_head(req, &head);
 	rc = send_all(h->fd, head.data, head.len);
 	buf_fini(&head);
-	if (!rc && req->body_fd > 0) {
+	bool has_body = req->body || (!rc && req->body_fd > 0);
+	if (!rc && req->body_fd > 0)
 		rc = send_fd(h->fd, req->body_fd, req->sent);
-		if (rc == -EPIPE || rc == -ECONNRESET)
-			rc = 0;
-	}
+	/* The daemon may answer and close before the body is sent, as with 413. */
+	if (has_body && (rc == -EPIPE || rc == -ECONNRESET))
+		rc = 0;
 	if (rc < 0)
 		return dial_lost(h->host, false, mesh_fail(err, rc, "sending to %s", h->host), err);
 	h->timeout_ms = req->timeout_ms;

@@ -5,6 +5,7 @@ import re
 import shutil
 import subprocess
 import sys
+from typing import Any
 
 import pytest
 
@@ -19,6 +20,16 @@ def one_line(p):
     lines = [line for line in p.stderr.splitlines() if line.strip() and not line.startswith("See ")]
     assert lines and len(lines) <= 6, p.stderr
     return p.stderr
+
+
+def test_input_over_a_limit_is_a_4xx(lab: Any) -> None:
+    labels = {"Name": "large", "Labels": {"a": "x" * (1 << 20)}}
+    bans = {"Addresses": [f"100.{64 + (i >> 16)}.{i >> 8 & 255}.{i & 255}" for i in range(131_073)]}
+    for path, body, limit in ("/volumes/create", labels, "1048576"), ("/networks/create", labels, "1048576"), ("/_mesh/bans", bans, "131072"):
+        status, answer = lab.raw(1, "POST", path, body)
+        assert status == 400 and limit in answer["message"], path
+    assert lab.raw(1, "GET", "/volumes/large")[0] == lab.raw(1, "GET", "/networks/large")[0] == 404
+    assert "16777216" in lab.meshctl(1, "ban", "--file", "-", stdin="2001:db8:aaaa:bbbb:cccc:dddd:eeee:ffff\n" * 420_000, rc=1).stderr
 
 
 def test_unknown_flags_and_values(lab, cli):

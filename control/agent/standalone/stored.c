@@ -21,6 +21,9 @@ int stored_write(const struct agent *a, const char *folder, const char *id, cons
 	CLEAN_BUF struct buf b = { 0 };
 	CLEAN_FREE char *path = stored_path(a, folder, id);
 	sch_encode(s, object, &b);
+	if (b.len > OBJECT_MAX)
+		return mesh_fail(err, MESH_E_INVALID, "name, labels and options take %zu bytes; at most %u are stored",
+		                 b.len, OBJECT_MAX);
 	return fs_write(path, b.data, b.len, 0600, FS_SYNC, err);
 }
 

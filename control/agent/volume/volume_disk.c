@@ -148,6 +148,10 @@ static int write_meta(const char *dir, const char *folder, const struct agent_vo
 	str_set(&copy.mountpoint, NULL);
 	sch_encode(&agent_volume_schema, &copy, &b);
 	sch_clear(&agent_volume_schema, &copy);
+	if (b.len > META_MAX)
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "labels and options of volume %s take %zu bytes; at most %u are stored", v->name,
+		                 b.len, META_MAX);
 	int rc = fs_write(path, b.data, b.len, 0600, FS_SYNC, err);
 	return (rc == -ENOSPC || rc == -EDQUOT) && overwrite(path, &b) ? 0 : rc;
 }
