@@ -38,7 +38,7 @@ GLOBAL_SUBPROG int encapsulate(struct __sk_buff *skb, __be32 node, __u32 vni)
 	if (!ifindex || read_inner(skb, &in) || (secret ? skb->len > SECRET_MAX : !fits(skb, route, in.heads)))
 		return FOR_DEVICE;
 	if (secret)
-		in.ecn = 0;
+		in.tos = 0;
 	nh.ipv4_nh = route->next_hop;
 	if (bpf_skb_adjust_room(skb, OUTER_LEN, BPF_ADJ_ROOM_MAC, config.test_room ? DECAP_FLAGS : ENCAP_FLAGS))
 		return FOR_DEVICE;
@@ -60,12 +60,25 @@ static __always_inline int ends_of_tunnel6(struct bpf_tunnel_key *key, __be32 no
 }
 
 /*
+ * The DSCP of an IPv4 or IPv6 packet, in the upper bits of a byte; the device adds ECN. The function is global, so the
+ * verifier follows its branches only once.
+ */
+GLOBAL_SUBPROG int dscp_of(struct __sk_buff *skb)
+{
+	const __u8 *ip = data_of(skb) + IP_OFF;
+
+	if ((const void *)(ip + 2) > end_of(skb))
+		return 0;
+	return (ip[0] >> 4 == 6 ? ip[0] << 4 | ip[1] >> 4 : ip[1]) & 0xfc;
+}
+
+/*
  * Never a packet of an encrypted network: the device sends in clear. Over IPv6 the outer UDP header has a checksum, as
  * receivers ask for one.
  */
-static __attribute__((noinline, unused)) int to_device(struct __sk_buff *skb, __be32 node, __u32 vni)
+static __attribute__((noinline, unused)) int to_device(struct __sk_buff *skb, __be32 node, __u32 vni, __u8 tos)
 {
-	struct bpf_tunnel_key key = { .tunnel_id = vni, .tunnel_ttl = 64 };
+	struct bpf_tunnel_key key = { .tunnel_id = vni, .tunnel_tos = tos, .tunnel_ttl = 64 };
 	__u64 flags = config.zero_csum ? BPF_F_ZERO_CSUM_TX : 0;
 
 	if (vni & ABI_VNI_ENCRYPTED)
@@ -99,7 +112,7 @@ static __always_inline int to_node(struct __sk_buff *skb, __be32 node, __u32 vni
 	trace_node(skb, node, vni);
 	rc = encapsulate(skb, node, vni);
 	if (rc == FOR_DEVICE)
-		rc = to_device(skb, node, vni);
+		rc = to_device(skb, node, vni, (__u8)dscp_of(skb));
 	return rc < 0 ? no_way(vni) : rc;
 }
 

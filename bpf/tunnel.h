@@ -72,7 +72,7 @@ static __always_inline bool is_translated(void)
 /* What write_outer() needs of the inner frame. */
 struct inner {
 	half_mac eth[ETH_HLEN / 2];
-	__u8 ecn;
+	__u8 tos;    /* DSCP and ECN */
 	__u16 heads; /* length of the headers that GSO repeats in every segment */
 	__u32 hash;
 };
@@ -85,7 +85,7 @@ static __always_inline int read_inner6(const struct ipv6hdr *ip, const void *end
 
 	if ((const void *)l4 > end)
 		return -1;
-	in->ecn = bpf_ntohl(*(const __be32 *)ip) >> 20 & ECN_MASK;
+	in->tos = (__u8)(bpf_ntohl(*(const __be32 *)ip) >> 20);
 	in->hash = (w[0] ^ w[1] ^ w[2] ^ w[3]) * 0x9e3779b1U ^ (w[4] ^ w[5] ^ w[6] ^ w[7]) * 0x85ebca77U;
 	in->heads = IP_OFF + sizeof(*ip) + sizeof(struct udphdr);
 	if ((ip->nexthdr == IPPROTO_TCP || ip->nexthdr == IPPROTO_UDP) && (const void *)(l4 + 13) <= end) {
@@ -109,7 +109,7 @@ static __always_inline int read_inner(ctx_t *ctx, struct inner *in)
 		copy_eth(in->eth, data);
 	if (ip->version == 6)
 		return read_inner6((const void *)ip, end, in);
-	in->ecn = ip->tos & ECN_MASK;
+	in->tos = ip->tos;
 	in->hash = ip->saddr * 0x9e3779b1U ^ ip->daddr * 0x85ebca77U;
 	in->heads = IP_OFF + ip->ihl * 4 + sizeof(struct udphdr);
 	if (ip->ihl == 5 && (ip->protocol == IPPROTO_TCP || ip->protocol == IPPROTO_UDP) &&
@@ -159,7 +159,8 @@ static __always_inline int write_outer(ctx_t *ctx, const struct inner *in, __be3
 
 	if (data + OUTER_LEN + ETH_HLEN > end)
 		return -1;
-	__u8 tos = in->ecn == ECN_CE ? ECN_ECT0 : in->ecn;
+	/* A congestion mark stays inside, as with the VXLAN device (RFC 3168, 9.1.1). */
+	__u8 tos = (in->tos & ECN_MASK) == ECN_CE ? (in->tos & ~ECN_MASK) | ECN_ECT0 : in->tos;
 	*(__be32 *)ip = bpf_htonl(0x45000000U | (__u32)tos << 16 | len);
 	*((__be32 *)ip + 1) = bpf_htonl((__u32)id << 16);
 	*((__be32 *)ip + 2) = bpf_htonl(64U << 24 | IPPROTO_UDP << 16);

@@ -145,7 +145,8 @@ static void set_way(unsigned ifindex, uint32_t mtu)
 
 static void outer_sent(void **state)
 {
-	static const uint8_t ecn[][2] = { { 0, 0 }, { 1, 1 }, { 2, 2 }, { 3, 2 }, { 0xb8 | 2, 2 } };
+	static const uint8_t ecn[][2] = { { 0, 0 },       { 1, 1 },       { 2, 2 },      { 3, 2 },
+		                          { 0xb8, 0xb8 }, { 0xb9, 0xb9 }, { 0xff, 0xfe } };
 	struct sent a = send_one(1000, 0), b = send_one(1000, 0);
 	int differ = 0;
 
