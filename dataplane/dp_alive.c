@@ -11,6 +11,7 @@
 #include "dataplane/alive/liveness.h"
 #include "dataplane/alive/probe.h"
 #include "dataplane/dp_int.h"
+#include "dataplane/state/silence.h"
 
 #define JOIN_NS (1 * NS_PER_SEC) /* for the others to learn of a new node; they count a stranger's probes as drops */
 #define REOPEN_NS (1 * NS_PER_SEC)
@@ -67,22 +68,24 @@ static void publish(struct dp *d, struct peer *p)
 {
 	char addr[IP_ADDR_TEXT_MAX];
 	bool silent = p->l.silent && (p->l.answered || d->alive->expects);
-	report(d, p, silent);
-	if (silent == map_has(&d->silent, p->id.s))
+	enum silence was = silence_of(&d->silent, &p->id), is = SILENCE_NONE;
+	if (silent)
+		is = p->l.lost ? SILENCE_LONG : SILENCE_SHORT;
+	/* The leader replaces tasks, so it hears of the first answer. */
+	report(d, p, silent && !p->l.answers_at);
+	if (is == was)
 		return;
-	if (silent) {
-		map_put(&d->silent, p->id.s, d);
+	silence_set(&d->silent, &p->id, is);
+	if (was == SILENCE_NONE)
 		log_warn("a node does not answer probes, new connections avoid its tasks node=%s address=%s",
 		         hostname_of(d, p), ip_addr_format(&p->addr, addr));
-	} else {
-		map_del(&d->silent, p->id.s);
-		if (p->l.back_at)
-			log_info("a node answers probes again node=%s", hostname_of(d, p));
-	}
+	else if (!silent && p->l.back_at)
+		log_info("a node answers probes again node=%s", hostname_of(d, p));
 	map_put(&d->alive->changed, p->id.s, d);
 	d->report(d->arg, &(struct dp_report){ .kind = DP_SILENT,
 	                                       .node = p->id,
-	                                       .probed = silent ? DP_ANSWER_NONE : DP_ANSWER_COMES });
+	                                       .probed = silent ? DP_ANSWER_NONE : DP_ANSWER_COMES,
+	                                       .late = is == SILENCE_LONG });
 }
 
 /* Plans again what depends on the changed nodes. That looks at every endpoint, once for all of them. */
@@ -262,10 +265,9 @@ static int64_t step_peers(struct dp *d, int64_t now)
 	dp_alive_read(d);
 	for (size_t i = 0; i < a->slots.len; i++) {
 		struct peer *p = a->slots.data[i];
-		bool silent = p->l.silent;
 		if (p->used && liveness_step(&p->l, now))
 			probe(d, p);
-		if (silent != p->l.silent)
+		if (p->l.silent)
 			publish(d, p);
 	}
 	dp_alive_read(d);

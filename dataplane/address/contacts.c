@@ -67,6 +67,11 @@ bool contact_is_fresh(const struct contact *p, int64_t now)
 	return p->heard_at && !p->silent_at && now - p->heard_at < CONTACTS_FRESH_NS;
 }
 
+bool contact_is_suspected(const struct contact *p, int64_t now)
+{
+	return p->silent_at && now - p->silent_at < LIVENESS_LOST_NS;
+}
+
 /* ---- what arrives -------------------------------------------------------------------------------- */
 
 /* True: the node has taken or released an address. */

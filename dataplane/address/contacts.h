@@ -53,6 +53,8 @@ struct contact *contacts_find(const struct contacts *p, uint32_t name);
 /* NULL: it has said nothing about this address. */
 struct contact_entry *contact_entry(const struct contact *p, uint64_t address);
 bool contact_is_fresh(const struct contact *p, int64_t now);
+/* Is it silent, but not for long enough to give up its connections? */
+bool contact_is_suspected(const struct contact *p, int64_t now);
 
 /* Foreign bytes. True: a node is back, or has taken or released an address. */
 bool contacts_hear(struct contacts *p, const uint8_t *bytes, size_t n, int64_t now);

@@ -233,7 +233,7 @@ static void release(struct instance *s)
 {
 	s->holds = s->witnessed = s->leased = false;
 	s->keeps = !s->a.routed;
-	s->offer = 0;
+	s->offer = s->returns_to = 0;
 }
 
 bool instance_is_contested(const struct instance *s)
@@ -259,11 +259,21 @@ static void choose_offer(struct election *e, struct instance *s, int64_t now)
 	uint32_t first = s->a.nodes.len ? s->a.nodes.data[0] : 0, to = 0;
 	if (s->turn != s->a.turn && candidate(e, s, first, now))
 		to = first;
+	else if (is_listed(s, s->returns_to) && candidate(e, s, s->returns_to, now))
+		to = s->returns_to;
 	else if (!is_willing(e, s))
 		to = s->offer && candidate(e, s, s->offer, now) ? s->offer : first_candidate(e, s, now);
 	if (to != s->offer)
 		s->offered_at = now;
 	s->offer = to;
+}
+
+/* A holder that is cut off learns it from the silence of the node that takes its place. */
+static void watch_successor(struct election *e, const struct instance *s, int64_t now)
+{
+	struct contact *p = s->holds ? contacts_find(&e->contacts, first_candidate(e, s, now)) : NULL;
+	if (p)
+		p->watched = true;
 }
 
 static void go_on_holding(struct election *e, struct instance *s, const struct survey *v, int64_t now)
@@ -277,6 +287,8 @@ static void go_on_holding(struct election *e, struct instance *s, const struct s
 		s->disputed = false;
 		s->claims++;
 	}
+	if (now - s->took_at >= LIVENESS_LOST_NS)
+		s->returns_to = 0;
 	choose_offer(e, s, now);
 	s->leased = s->a.routed || first_candidate(e, s, now);
 }
@@ -304,6 +316,9 @@ static void stand_by(struct election *e, struct instance *s, const struct survey
 	} else if (vacant && may_fill(e, s, v, now)) {
 		/* A kernel that answers proves that this node is not the one that is cut off. */
 		take(s, v->term, v->outlived, now);
+		/* That node remembers the tasks of its clients. */
+		const struct contact *former = contacts_find(&e->contacts, s->former);
+		s->returns_to = former && contact_is_suspected(former, now) ? s->former : 0;
 		if (v->outlived) /* until its lease ends, that kernel is no rival */
 			s->took_at += ELECTION_LEASE_S * NS_PER_SEC - ELECTION_ABSENT_NS;
 	}
@@ -315,10 +330,23 @@ void election_keepers(const struct election *e, const struct instance *s, struct
 {
 	for (size_t i = 0; i < e->contacts.all.len && s->term && s->a.able && !s->a.routed; i++) {
 		const struct contact *p = e->contacts.all.data[i];
-		const struct contact_entry *x = p->silent_at ? NULL : contact_entry(p, s->key);
+		bool lost = p->silent_at && !contact_is_suspected(p, e->stepped_at);
+		const struct contact_entry *x = lost ? NULL : contact_entry(p, s->key);
 		if (x && !ip_addr_is_none(&x->is.via) && ip_addr_is_v4(&x->is.via) == ip_addr_is_v4(&s->a.ip))
 			vec_push(out, x->is.via);
 	}
+}
+
+bool election_doubts(const struct election *e, const struct instance *s)
+{
+	for (size_t i = 0; i < e->contacts.all.len; i++) {
+		const struct contact *p = e->contacts.all.data[i];
+		const struct contact_entry *x =
+			contact_is_suspected(p, e->stepped_at) ? contact_entry(p, s->key) : NULL;
+		if (x && (x->is.term || x->is.willing))
+			return true;
+	}
+	return false;
 }
 
 static void redirect(struct election *e, const struct instance *s)
@@ -377,6 +405,8 @@ static void step_instance(struct election *e, struct instance *s, int64_t now)
 		go_on_holding(e, s, &v, now);
 	}
 	s->follows = s->holds ? 0 : v.best.node;
+	if (s->follows)
+		s->former = s->follows;
 	s->holder = s->holds ? e->contacts.self : v.best.node ? v.best.node : v.vouched;
 	if ((s->a.nodes.len && s->holder == s->a.nodes.data[0]) || now - s->turn_at >= TURN_NS)
 		s->turn = s->a.turn;
@@ -425,6 +455,8 @@ void election_step(struct election *e, const struct contacts_io *io, int64_t now
 			e->listens_until = now + LISTEN_NS;
 	}
 	e->stepped_at = now;
+	for (size_t i = 0; i < e->instances.len; i++)
+		watch_successor(e, &e->instances.data[i], now);
 	contacts_probe(&e->contacts, io, now);
 	for (size_t i = 0; i < e->instances.len; i++)
 		step_instance(e, &e->instances.data[i], now);

@@ -6,6 +6,7 @@
  *        announce and ask where the instances say so.
  * Rule:  a holder stays until it is silent, a better claim appears, or it hands the address over. A claim that another
  *        node has witnessed is better than one without; then the higher term decides.
+ *        A holder that was silent for a short time gets the address back.
  * Units: nanoseconds of a monotonic clock, above 0.
  */
 #pragma once
@@ -52,9 +53,11 @@ struct instance {
 
 	/* The election's own. */
 	bool witnessed;
-	bool disputed;    /* another node claims it too */
-	uint32_t follows; /* the holder that this node hears itself */
-	uint32_t offer;   /* the node that shall take it */
+	bool disputed;       /* another node claims it too */
+	uint32_t follows;    /* the holder that this node hears itself */
+	uint32_t offer;      /* the node that shall take it */
+	uint32_t former;     /* the last other holder that this node has heard */
+	uint32_t returns_to; /* the silent node from which it was taken, until that is lost; else 0 */
 	int64_t took_at, vacant_at, offered_at, turn_at, rival_since, rival_at, ask_at, announce_at;
 	unsigned unanswered, announced;
 };
@@ -96,6 +99,8 @@ void election_quit(struct election *e, const struct contacts_io *io, int64_t now
 int64_t election_due(const struct election *e, int64_t now);
 /* Appends the other nodes that may have connections to the address, if this one may get packets for it. */
 void election_keepers(const struct election *e, const struct instance *s, struct ip_addrs *out);
+/* May a silent node have connections to the address? Then this one must refuse none that it does not know. */
+bool election_doubts(const struct election *e, const struct instance *s);
 /* After a start or a pause the others may know better: the caller renews no lease that may have ended. */
 bool election_listens(const struct election *e, int64_t now);
 /* Does another machine go on answering? A node that has just taken or lost the address does so for a moment. */

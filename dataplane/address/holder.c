@@ -223,8 +223,8 @@ static void apply_passing(struct holder *h)
 	for (size_t i = 0; i < h->e.instances.len; i++) {
 		const struct instance *s = &h->e.instances.data[i];
 		const struct site *site = &h->view->addresses.data[i].site;
-		struct passing_rule r = { s->a.ip };
-		if (site->kind != SITE_ON_LINK || s->a.routed)
+		struct passing_rule r = { s->a.ip, .doubts = election_doubts(&h->e, s) };
+		if (site->kind != SITE_ON_LINK && !s->a.routed)
 			continue;
 		memcpy(r.link, site->link, sizeof(r.link));
 		election_keepers(&h->e, s, &r.to);

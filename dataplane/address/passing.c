@@ -8,6 +8,8 @@
 /* Sending takes one off. The nft driver raises what is below 3. */
 #define TTL_COPY 4 /* one of several copies: a node that does not know the connection is silent */
 #define TTL_ONLY 6 /* the only one: that node resets the connection */
+#define PORT_UNREACHABLE "icmp type 3 @nh,168,8 3"
+#define PORT_UNREACHABLE6 "icmpv6 type 1 @nh,328,8 4"
 
 struct passing {
 	char *mark;
@@ -24,9 +26,12 @@ static void put_rule(struct buf *out, const char *table, const struct passing_ru
 	CLEAN_FREE char *head =
 		xasprintf("add rule %s pass %s daddr %s", table, four ? "ip" : "ip6", ip_addr_format(&r->address, ip));
 	buf_printf(out, "%s %s < %d drop\n%s %s < %d accept\n", head, ttl, TTL_COPY + 1, head, ttl, TTL_ONLY + 1);
-	if (!r->to.len)
+	if (r->doubts)
+		buf_printf(out, "add rule %s output %s saddr %s %s drop\n", table, four ? "ip" : "ip6", ip,
+		           four ? PORT_UNREACHABLE : PORT_UNREACHABLE6);
+	if (!r->to.len && !r->doubts)
 		return;
-	buf_printf(out, "%s %s set %d\n", head, ttl, r->to.len > 1 ? TTL_COPY : TTL_ONLY);
+	buf_printf(out, "%s %s set %d\n", head, ttl, r->to.len > 1 || r->doubts ? TTL_COPY : TTL_ONLY);
 	for (size_t i = 0; i < r->to.len; i++)
 		buf_printf(out, "%s dup to %s device \"%s\"\n", head, ip_addr_format(&r->to.data[i], ip), r->link);
 	buf_printf(out, "%s drop\n", head);
@@ -48,7 +53,8 @@ void passing_text(const char *mark, bool six, const struct passing_rules *rules,
 	           " iifname \"lo\" accept\n"
 	           " ct state untracked accept\n"
 	           " tcp flags & (syn | ack) != syn goto pass\n"
-	           " ct state invalid %s goto pass\n}\n}\n",
+	           " ct state invalid %s goto pass\n}\n"
+	           "chain output {\n type filter hook output priority -160; policy accept;\n}\n}\n",
 	           table, six ? "icmpv6 type < 5" : "icmp type != 8");
 	for (size_t i = 0; i < rules->len; i++)
 		if (ip_addr_is_v4(&rules->data[i].address) != six)

@@ -4,8 +4,8 @@
  *         proxy do, or at its port in host mode. A packet that begins no connection and is unknown to conntrack is
  *         copied to all other nodes that may have its connection. Its TTL tells them not to pass it on, so nothing
  *         circles while nodes disagree.
- * Owner:  the nftables tables "ip <mark>_addr" and "ip6 <mark>_addr". They exist as long as there is an address on a
- *         link, because conntrack must have seen this machine's own connections begin.
+ * Owner:  the nftables tables "ip <mark>_addr" and "ip6 <mark>_addr". They exist as long as there is an address,
+ *         because conntrack must have seen this machine's own connections begin.
  * Thread: one at a time; passing_apply() blocks for a few round trips to the kernel.
  */
 #pragma once
@@ -19,6 +19,7 @@ struct passing_rule {
 	struct ip_addr address;
 	struct ip_addrs to; /* on the link; may be empty */
 	char link[IFNAMSIZ];
+	bool doubts; /* a silent node may have the connection, so nobody refuses the packet */
 };
 struct passing_rules VEC(struct passing_rule);
 

@@ -63,6 +63,8 @@ bool liveness_step(struct liveness *l, int64_t now)
 void liveness_sent(struct liveness *l, int64_t now, bool counts)
 {
 	l->sent_at = now;
+	if (counts && l->silent && !l->lost)
+		l->lost = ++l->rounds >= LIVENESS_LOST_NS / LIVENESS_ROUND_NS;
 	if (!counts || l->unanswered == LIVENESS_TRIES)
 		return;
 	if (!l->unanswered++)
@@ -76,7 +78,7 @@ void liveness_heard(struct liveness *l, int64_t now, int64_t rtt)
 	if (!l->answered) /* it has only just come up */
 		l->hold = 0;
 	l->answered = true;
-	l->unanswered = 0;
+	l->unanswered = l->rounds = 0;
 	l->excused = false;
 	if (!l->silent)
 		return;
@@ -84,7 +86,7 @@ void liveness_heard(struct liveness *l, int64_t now, int64_t rtt)
 		l->answers_at = now;
 	if (now - l->answers_at < l->hold)
 		return;
-	l->silent = false;
+	l->silent = l->lost = false;
 	l->answers_at = 0;
 	l->back_at = now;
 }

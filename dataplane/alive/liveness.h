@@ -19,12 +19,15 @@
 	(500 * NS_PER_MS) /* a silent node must answer for so long, and twice as long after each relapse */
 #define LIVENESS_HOLD_MAX_NS (8 * NS_PER_SEC)
 #define LIVENESS_RELAPSE_NS (30 * NS_PER_SEC)
+#define LIVENESS_LOST_NS (6 * NS_PER_SEC) /* nothing that cannot be undone follows from a shorter silence */
 
 /* All zero: a node that has never been probed. */
 struct liveness {
 	int64_t phase; /* the caller's: rounds begin at this offset */
 	bool answered; /* ever */
 	bool silent;
+	bool lost;           /* it is silent, and no probe of LIVENESS_LOST_NS was answered */
+	unsigned rounds;     /* unanswered probes since it fell silent or last answered */
 	bool excused;        /* a verdict was put off, because the prober ran late */
 	unsigned unanswered; /* probes since the last answer, up to LIVENESS_TRIES */
 	int64_t sent_at;     /* of the last probe */

@@ -8,5 +8,5 @@
 
 #include "dataplane/ebpf/ebpf.h"
 
-/* Where node self passes a packet. b: the tasks on nodes that answer, in any order. */
+/* Where node self passes a packet. b: the tasks on nodes that are not lost, in any order. */
 struct ebpf_search search_from(const struct ip_addr *self, const struct ebpf_backend *b, size_t n);

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+#include <netinet/in.h>
 #include <stdarg.h>
 #include <stdio.h>
 
 #include "base/mem.h"
 #include "dataplane/plan/plan.h"
 #include "dataplane/plan/search.h"
+#include "dataplane/state/silence.h"
 
 /* Scales the weights of a split, which are divided among the tasks of each service: keeps rounding errors small. */
 #define SHARE_SCALE 1000
@@ -13,7 +15,8 @@
 struct candidate {
 	struct ebpf_backend b;
 	size_t share;    /* whose task: index in the split */
-	bool silent;     /* its node does not answer probes */
+	bool silent;     /* new flows avoid it, because its node does not answer */
+	bool lost;       /* that has lasted, so its flows may get other tasks */
 	size_t nearness; /* higher is nearer; 0: it shares nothing of dp_service.near with this node */
 };
 struct build {
@@ -79,6 +82,18 @@ static size_t nearness_of(const struct desired *d, const struct str_list *near, 
 	return 0;
 }
 
+/*
+ * The silence from which on new flows avoid a node. A client with affinity would lose its task by that, and a datagram
+ * does not say whether its flow is new.
+ */
+static enum silence avoided_from(const struct dp_service *s)
+{
+	bool only_udp = s->ports.n > 0;
+	for (size_t i = 0; i < s->ports.n; i++)
+		only_udp &= s->ports.v[i].protocol == IPPROTO_UDP;
+	return s->affinity_s || only_udp ? SILENCE_LONG : SILENCE_SHORT;
+}
+
 /* Adds the tasks of a service on the network of b->s. */
 static void add_part(struct build *b, const struct plan_in *in, const service_id *whose, size_t share)
 {
@@ -90,14 +105,16 @@ static void add_part(struct build *b, const struct plan_in *in, const service_id
 		const struct dp_endpoint *ep = entry->by[i];
 		if (!plan_place_of(in, ep, &p) || (!p.local && b->s->encrypted && !in->encrypts))
 			continue;
+		enum silence silence = p.local ? SILENCE_NONE : silence_at(in->silent, ep);
 		struct candidate x = { .b = { .ip = p.ip,
 			                      .node = p.node,
 			                      .local = p.local,
 			                      .weight = ep->weight ? ep->weight : 1,
-			                      .state = (enum dp_backend_state)ep->state },
+			                      .state = silence_own_state(ep) },
 			               .share = share,
 			               .nearness = nearness_of(in->desired, &b->s->near, ep),
-			               .silent = in->silent && map_has(in->silent, ep->node.s) };
+			               .silent = silence && silence >= avoided_from(b->s),
+			               .lost = silence == SILENCE_LONG };
 		vec_push(&b->found, x);
 	}
 }
@@ -295,11 +312,12 @@ static int backend_cmp(const void *a, const void *b)
 	              sizeof(struct ip_addr));
 }
 
+/* A search that left out the node of a connection would end in a reset. */
 static void add_search(const struct plan_in *in, struct build *b)
 {
 	struct VEC(struct ebpf_backend) answering = { 0 };
 	for (size_t i = 0; i < b->found.len; i++)
-		if (!b->found.data[i].silent)
+		if (!b->found.data[i].lost)
 			vec_push(&answering, b->found.data[i].b);
 	b->it->svc.search = search_from(&in->self, answering.data, answering.len);
 	vec_fini(&answering);

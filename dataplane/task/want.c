@@ -4,6 +4,8 @@
 #include <netinet/in.h>
 #include <stdio.h>
 
+#include "dataplane/state/silence.h"
+
 static const void *on_network(const struct map *objects, const char *id, const network_id *network)
 {
 	char key[2 * (MESH_ID_LEN + 1)];
@@ -74,7 +76,7 @@ static void candidates_of(const struct dp *d, const struct dp_task *t, struct se
 		const struct dp_service *s = e ? on_network(&d->desired.services, e->service.s, &e->network) : NULL;
 		for (size_t k = 0; s && k < s->ports.n; k++)
 			add_candidates(d, t, &s->ports.v[k], out);
-		state = s ? e->state : state;
+		state = s ? (int)silence_own_state(e) : state;
 	}
 	for (size_t i = first; i < out->len; i++) {
 		out->data[i].state = state;

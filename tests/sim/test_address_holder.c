@@ -535,8 +535,9 @@ static void test_a_move_has_no_gap_and_former_holders_get_their_packets(void **s
 	run(&w, NS_PER_SEC);
 	assert_int_equal(keepers(&w, 2), 1);
 	die(&w.nodes[0]);
-	run(&w, NS_PER_SEC);
+	run(&w, 7 * NS_PER_SEC);
 	assert_int_equal(keepers(&w, 2), 0);
+	assert_false(election_doubts(&w.nodes[2].e, instance(&w, 2)));
 	assert_true(w.takes == 2 && !w.unanswered);
 	end(&w);
 }
@@ -577,7 +578,7 @@ static void test_after_a_split_the_side_with_a_witness_keeps_it(void **state)
 		int cut = (int)(seed % 3);
 		begin(&w, 3, seed);
 		w.nodes[cut].side = 1;
-		run(&w, (seed % 2 ? 600 : 30000) * MS);
+		run(&w, (seed % 2 ? 7000 : 30000) * MS);
 		assert_true(has(&w.nodes[cut]));
 		w.nodes[cut].side = 0;
 		run(&w, 200 * MS);
@@ -585,6 +586,34 @@ static void test_after_a_split_the_side_with_a_witness_keeps_it(void **state)
 		count_anew(&w);
 		run(&w, 20 * NS_PER_SEC);
 		assert_int_equal(w.takes + w.unanswered, 0);
+		end(&w);
+	}
+}
+
+/* Would the node that gets the client's packets reset a connection of node i? */
+static bool resets(const struct world *w, int i)
+{
+	int at = w->client_goes_to;
+	return at != i && !w->nodes[at].side && !(keepers(w, at) & 1u << i) &&
+	       !election_doubts(&w->nodes[at].e, instance(w, at));
+}
+
+static void test_a_short_loss_resets_nothing_and_the_holder_stays(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 1; seed <= 120; seed++) {
+		struct world w;
+		begin(&w, 2 + (int)(seed % 3), seed);
+		int cut = seed % 4 ? 0 : 1, ms = seed % 5 ? 400 + (int)mesh_rng_below(&w.rng, 4600) : 5000;
+		for (int t = 0; t < ms + 8000; t++) {
+			w.nodes[cut].side = t < ms;
+			if (t == ms) /* it answers ARP before it has heard any node */
+				w.client_goes_to = cut;
+			run(&w, MS);
+			assert_false(resets(&w, 0));
+			assert_false(t >= ms && resets(&w, 1));
+		}
+		assert_int_equal(holder(&w), 0);
 		end(&w);
 	}
 }
@@ -837,6 +866,7 @@ int main(void)
 		cmocka_unit_test(test_a_node_that_leaves_the_cluster_says_so),
 		cmocka_unit_test(test_an_offer_that_nobody_takes_goes_to_the_next),
 		cmocka_unit_test(test_after_a_split_the_side_with_a_witness_keeps_it),
+		cmocka_unit_test(test_a_short_loss_resets_nothing_and_the_holder_stays),
 		cmocka_unit_test(test_a_node_that_cannot_reach_the_holder_believes_the_others),
 		cmocka_unit_test(test_a_node_without_the_others_gives_way_on_the_link),
 		cmocka_unit_test(test_an_address_of_another_machine_is_never_taken),

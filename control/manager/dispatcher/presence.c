@@ -68,10 +68,14 @@ int64_t presence_step(struct presence *p, const struct disp_config *c, const str
 	p->excused = !p->left && (in->doubts || in->now < p->excused_until);
 	int64_t away_at = p->heard_at + away_after(p, c, in->patience), down_at = p->heard_at + c->down_ns;
 	reach(p, in->now >= away_at ? PRESENCE_AWAY : PRESENCE_MISSED);
+	/* By default that is 7 s: a loss of 5 s, the gap before it, and the time for a word of the node's return. */
+	int64_t lasts_at = p->heard_at + 2 * c->away_ns;
+	p->lasting |= in->now >= lasts_at;
+	p->hurried |= in->patience < 2 * c->away_ns;
 	if (p->left || (in->now >= down_at && !p->excused))
 		reach(p, PRESENCE_DOWN);
 	const int64_t times[] = {
-		away_at, down_at, p->excused_until, p->reached_until, p->missed_until, p->seconded_until,
+		away_at, lasts_at, down_at, p->excused_until, p->reached_until, p->missed_until, p->seconded_until,
 	};
 	int64_t next = PRESENCE_NEVER;
 	for (size_t i = 0; i < ARRAY_SIZE(times); i++)
@@ -88,7 +92,7 @@ enum world_node presence_traffic(const struct presence *p)
 		return WORLD_NODE_DOWN;
 	if (p->closed && !p->unreached)
 		return WORLD_NODE_UP; /* only its daemon is known to have stopped */
-	return p->stage == PRESENCE_AWAY ? WORLD_NODE_AWAY : WORLD_NODE_SUSPECT;
+	return p->stage == PRESENCE_AWAY && (p->lasting || p->hurried) ? WORLD_NODE_AWAY : WORLD_NODE_SUSPECT;
 }
 
 enum doubt_state doubt_step(struct doubt *d, const struct disp_config *c, size_t nodes, size_t missed, int64_t now)

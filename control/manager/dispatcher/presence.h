@@ -31,6 +31,8 @@ struct presence {
 	int64_t missed_until;   /* that word counts until then */
 	int64_t seconded_until; /* the same for the last such word of another node */
 	bool reached, unreached;
+	bool lasting; /* it is longer than a loss that connections must survive */
+	bool hurried; /* a service asks for new tasks before that */
 	bool was_unreached, came_back;
 	int64_t excused_until;
 	bool excused;

@@ -344,6 +344,8 @@ static bool fill_endpoint(const struct store *s, const struct world_ref *ref, vo
 	o->node = t->node;
 	o->addr = md_addr4(att->addresses.v[0]);
 	o->state = state;
+	o->suspected = ref->node_state == WORLD_NODE_SUSPECT && backend_state(t, WORLD_NODE_UP) == DP_SERVING &&
+	               pod_runs(s, t);
 	o->runs = t->status.state >= MD_TASK_STARTING;
 	o->router = md_task_is_router(t);
 	FEATURE_EACH(f, extend_endpoint)

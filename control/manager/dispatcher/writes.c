@@ -229,7 +229,7 @@ void disp_each_absent(const struct disp *d, int64_t now,
 		const struct presence *p = &s->is;
 		if (p->stage >= PRESENCE_AWAY && p->heard_at != PRESENCE_NEVER)
 			fn(arg, s->node.s,
-			   &(struct md_absence){ now - p->heard_at, p->unreached, p->excused, p->left });
+			   &(struct md_absence){ now - p->heard_at, p->unreached && p->lasting, p->excused, p->left });
 		else if (s->stored_absent)
 			fn(arg, s->node.s, &(struct md_absence){ .excused = true }); /* it has just come back */
 	}

@@ -214,7 +214,10 @@ static void on_report(struct network *n, struct dp_report *r)
 			session_probed(m->session, r->node.s, r->probed);
 		break;
 	case DP_SILENT:
-		door_node_silent(m->door, &r->node, r->probed == DP_ANSWER_NONE);
+		if (r->probed == DP_ANSWER_NONE)
+			door_node_silent(m->door, &r->node, r->late ? SILENCE_LONG : SILENCE_SHORT);
+		else
+			door_node_silent(m->door, &r->node, SILENCE_NONE);
 		break;
 	case DP_HOST:
 		on_host(n, r->host);

@@ -2,6 +2,7 @@
 #include "control/features/door/haproxy/backends.h"
 
 #include <stdio.h>
+#include "dataplane/state/silence.h"
 
 /* Nothing listens there. HAProxy tries again each second, so a request waits 3 s for a task to come. */
 #define NOWHERE_ADDR "127.0.0.1"
@@ -16,15 +17,18 @@ static bool is_here(const struct dp_endpoint *e, const struct door_node *node)
 	return ID_EMPTY(e->node) || ID_EQ(e->node, node->self);
 }
 
-static enum rank rank_of(const struct dp_endpoint *e, const struct door_node *node, int local, bool sleeps)
+static enum rank rank_of(const struct dp_endpoint *e, const struct door_node *node, int local,
+                         const struct door_backend *b)
 {
 	bool here = is_here(e, node);
-	bool silent = !here && node->silent && map_has(node->silent, e->node.s);
+	enum dp_backend_state state = silence_own_state(e);
+	/* The proxy would store another task for a client with affinity. */
+	bool silent = !here && silence_at(node->silent, e) >= (b->affinity_s ? SILENCE_LONG : SILENCE_SHORT);
 	if (!here && local == DP_LOCAL_REQUIRE)
 		return RANK_NEVER;
-	if (e->state == DP_DRAINING && !sleeps)
+	if (state == DP_DRAINING && !b->sleeps)
 		return silent ? RANK_DRAINING_SILENT : RANK_DRAINING;
-	if (e->state != DP_SERVING)
+	if (state != DP_SERVING)
 		return RANK_NEVER;
 	return silent ? RANK_SILENT : here && local == DP_LOCAL_PREFER ? RANK_PREFERRED : RANK_SERVING;
 }
@@ -49,7 +53,7 @@ static enum door_fitness choose_servers(struct door_backend *b, const struct doo
 	bool starts = false;
 	MAP_FOREACH(door_state_tasks(s, &t->service), entry) {
 		const struct dp_endpoint *e = entry->value;
-		enum rank rank = rank_of(e, node, local, t->sleeps);
+		enum rank rank = rank_of(e, node, local, b);
 		starts |= e->state == DP_STARTING && (local != DP_LOCAL_REQUIRE || is_here(e, node));
 		if (rank == RANK_NEVER || rank < best || !mesh_id_valid(e->task.s) ||
 		    !server_of(e->task.s, e->addr, e->http_port, &one))

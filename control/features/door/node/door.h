@@ -11,6 +11,7 @@
 
 #include "control/features/door/node/saved.h"
 #include "dataplane/dp.h"
+#include "dataplane/state/silence.h"
 
 struct door_config {
 	const char *run_dir, *shim;
@@ -48,7 +49,7 @@ void door_kernel_applied(struct door *d, uint64_t version);
 void door_network_opens(struct door *d);
 /* False: the task is not the proxy. why: NULL, or what went wrong. */
 bool door_attached(struct door *d, const char *task, const char *why);
-void door_node_silent(struct door *d, const node_id *node, bool silent);
+void door_node_silent(struct door *d, const node_id *node, enum silence how);
 void door_node_encrypts(struct door *d, bool encrypts);
 
 /* Is the proxy what listens there, or did when the port was seen? */

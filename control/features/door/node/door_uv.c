@@ -416,12 +416,9 @@ bool door_attached(struct door *d, const char *task, const char *why)
 	return true;
 }
 
-void door_node_silent(struct door *d, const node_id *node, bool silent)
+void door_node_silent(struct door *d, const node_id *node, enum silence how)
 {
-	if (silent)
-		map_put(&d->silent, node->s, d);
-	else
-		map_del(&d->silent, node->s);
+	silence_set(&d->silent, node, how);
 	update_proxy(d, 0);
 }
 

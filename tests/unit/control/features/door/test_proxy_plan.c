@@ -5,6 +5,7 @@
 #include "control/features/door/haproxy/layout.h"
 #include "control/features/door/haproxy/plan.h"
 #include "control/features/door/haproxy/routes.h"
+#include "dataplane/state/silence.h"
 #include "tests/support/test.h"
 
 #define WEB "webwebwebwebwebwebwebwebw"
@@ -116,8 +117,13 @@ static void the_best_tasks_get_the_requests(void **unused)
 	task(WEB, 3, "far", DP_SERVING);
 	task(WEB, 4, "near", DP_SERVING);
 	assert_string_equal(servers(), "10.0.0.3 10.0.0.4");
+	silence_set(&silent, &(node_id){ "far" }, SILENCE_SHORT);
+	assert_string_equal(servers(), "10.0.0.4");
+	r->affinity_s = 60;
+	assert_string_equal(servers(), "10.0.0.3 10.0.0.4");
 	map_put(&silent, "far", NULL);
 	assert_string_equal(servers(), "10.0.0.4");
+	r->affinity_s = 0;
 	task(WEB, 4, "near", DP_DRAINING);
 	assert_string_equal(servers(), "10.0.0.4"); /* it still answers */
 	map_put(&silent, "near", NULL);

@@ -311,9 +311,9 @@ static void the_last_task_without_data_is_replaced_sooner(void **state)
 	start(c, "web", 1, reads);
 	start(c, "db", 1, writes);
 	c->link[1] = CUT;
-	assert_replaced_after(c, "web", 3500 * NS_PER_MS);
+	assert_replaced_after(c, "web", 7 * SEC);
 	assert_running(&c->w, "web", NULL, 1);
-	assert_replaced_after(c, "db", 10500 * NS_PER_MS);
+	assert_replaced_after(c, "db", 7 * SEC);
 }
 
 static void a_task_that_others_reach_keeps_its_traffic_and_its_time(void **state)
@@ -521,7 +521,7 @@ static void half_of_the_nodes_are_not_most(void **state)
 	(void)state;
 	start(c, "web", 1, NULL);
 	c->link[1] = CUT;
-	assert_replaced_after(c, "web", 3500 * NS_PER_MS);
+	assert_replaced_after(c, "web", 7 * SEC);
 }
 
 /* ---- the restart policy ---- */
