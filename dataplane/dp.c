@@ -15,7 +15,8 @@
 #include "base/log.h"
 #include "base/thread.h"
 #include "dataplane/address/statuses.h"
-#include "dataplane/dp_int.h"
+#include "dataplane/dp_keep.h"
+#include "dataplane/dp_subnets.h"
 #include "dataplane/forwarding.h"
 #include "dataplane/plan/local.h"
 #include "dataplane/netlink/netns.h"
@@ -128,7 +129,7 @@ static void run_timers(struct dp *d, int64_t now)
 		dp_observe_ports(d);
 		if (d->drv->poll)
 			d->drv->poll(d);
-		dp_check_ruleset(d);
+		dp_keep(d);
 		d->host_at = now + HOST_EVERY_NS;
 	}
 	if (now >= dp_firewall_at(d))
@@ -154,7 +155,7 @@ static void loop(struct dp *d)
 	dp_firewall_follow(d);
 	if (d->desired.whole) /* else what an earlier daemon left in the kernel stays */
 		dp_pass(d);
-	dp_check_ruleset(d);
+	dp_keep(d);
 	while (!stop) {
 		for (struct cmd *c; !stop && (c = dp_pop(d, &stop));)
 			stop ? dp_cmd_free(c) : run_cmd(d, c);
@@ -214,22 +215,6 @@ static int mount_bpffs(struct dp *d, struct mesh_err *err)
 		free(d->pin_dir);
 		d->pin_dir = at;
 	}
-	return rc;
-}
-
-/* Chooses a local subnet that overlaps no route of others. */
-static int choose_local(struct dp *d)
-{
-	struct kern_routes routes = { 0 };
-	struct ebpf_network was = d->local;
-	char ip[IP_ADDR_TEXT_MAX];
-	int rc = kern_routes(d->wire.k, &routes);
-	if (!rc)
-		local_choose(&routes, WIRE_PROTOCOL, &d->local);
-	vec_fini(&routes);
-	if (memcmp(&was.subnet, &d->local.subnet, sizeof(was.subnet)) != 0)
-		log_info("somebody else has the usual addresses of tasks on no network, they get others subnet=%s/%u",
-		         ip_addr_format(&d->local.subnet, ip), d->local.prefix);
 	return rc;
 }
 
@@ -319,6 +304,7 @@ static void release(struct dp *d)
 	task_net_fini(&d->task_net);
 	sch_clear(&dp_stats_schema, &d->stats);
 	kern_close(d->wire.k);
+	dp_keep_close(d);
 	if (d->wire.conf6 > 0)
 		close(d->wire.conf6);
 	int fds[] = { d->monitor, d->wakefd, d->epfd, d->journal };
@@ -385,6 +371,7 @@ static int open_fds(struct dp *d, struct mesh_err *err)
 	int rc = kern_open(&d->wire.k, err);
 	if (rc)
 		return rc;
+	dp_keep_open(d);
 	d->monitor = kern_monitor_open(err);
 	if (d->monitor < 0)
 		return d->monitor;
@@ -477,7 +464,7 @@ static int open_all(struct dp *d, struct mesh_err *err)
 	if (!rc)
 		rc = dp_find_underlay(d, err);
 	if (!rc)
-		rc = choose_local(d);
+		rc = dp_subnets_choose(d);
 	if (!rc)
 		rc = open_forwarding(d, err);
 	if (rc)
@@ -620,7 +607,7 @@ void dp_destroy(struct dp *d)
 	if (rc)
 		log_warn("cannot give reserved ports back error=%s", mesh_code_text(rc));
 	dp_firewall_remove(d);
-	dp_remove_shared_rule(d);
+	dp_subnets_release(d);
 	dp_outside_remove(d);
 	task_net_remove(d);
 	forwarding_remove(d->wire.forwarding);

@@ -12,12 +12,13 @@
 #include "dataplane/dp_int.h"
 #include "dataplane/firewall/survey.h"
 #include "dataplane/firewall/table.h"
+#include "dataplane/firewall/zone.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/nft/foreign.h"
 
 #define EVERY_NS NS_PER_SEC /* iptables-legacy sends no notifications */
 #define PAUSE_NS (20 * NS_PER_MS)
-#define STEPS_MAX 8 /* in one look */
+#define STEPS_MAX 16 /* in one look */
 #define DEVICE_MTU 65535
 
 struct dp_firewall {
@@ -28,6 +29,7 @@ struct dp_firewall {
 	bool unused[2];          /* by protocol: no packet is on its way through our table */
 	int ifindex, in_ifindex; /* of the two devices */
 	struct port_set targets;
+	struct zone zone;
 	int monitor;            /* -1: none */
 	int64_t at, not_before; /* the next look */
 	char problem[256];      /* "": none */
@@ -79,32 +81,42 @@ static unsigned concerned(const struct dp *d)
 }
 
 /* Takes one step in a shared table, and returns 1; 0: none is needed. accept: enum fw_protocols. */
-static int mend_one(struct dp *d, unsigned accept, bool jump, struct mesh_err *err)
+static int mend_one(struct dp *d, unsigned accept, bool serving, struct mesh_err *err)
 {
 	const struct fw_table *t;
 	/* Each driver forwards first packets to a device of its own. The other one's rule is of an earlier run. */
 	for (size_t i = 0; (t = table_at(d->firewall, i / 2)); i++) {
 		bool ebpf = i % 2;
 		struct fw_wanted w = { d->name, ebpf ? d->wire.firewall_name[0] : d->wire.vxlan_name,
-			               ebpf == is_ebpf(d) && (accept & t->protocols), jump };
+			               ebpf == is_ebpf(d) && (accept & t->protocols), serving, serving };
 		struct fw_step step = fw_step_plan(t, &w);
 		if (step.kind == FW_DONE)
 			continue;
 		int rc = t->legacy ? fw_step_apply_legacy(t->protocols == FW_IPV6, &w, err)
-		                   : fw_step_apply_nft(d->foreign, t, &step, err);
+		                   : fw_step_apply_nft(d->foreign, t, &step, d->name, err);
 		return rc ? rc : 1;
 	}
 	return 0;
 }
 
-static int mend_shared(struct dp *d, unsigned accept, bool jump, struct mesh_err *err)
+static int mend_shared(struct dp *d, unsigned accept, bool serving, struct mesh_err *err)
 {
 	for (int i = 0; i < STEPS_MAX; i++) {
-		int rc = mend_one(d, accept, jump, err);
+		int rc = mend_one(d, accept, serving, err);
 		if (rc != 1 || (rc = survey(d, err)))
 			return rc;
 	}
 	return -EAGAIN;
+}
+
+/* A zone for the links <mark>* would also open a link of the machine that has such a name. */
+static bool has_namesake(const struct dp *d)
+{
+	char name[IF_NAMESIZE];
+	for (size_t i = 0; i < d->uplinks.len; i++)
+		if (if_indextoname((unsigned)d->uplinks.data[i], name) && starts_with(name, d->name))
+			return true;
+	return false;
 }
 
 /* ---- the ebpf driver's way through them ---------------------------------------------------------- */
@@ -177,7 +189,7 @@ static int keep_table(struct dp *d, bool six, bool wanted, struct mesh_err *err)
 	f->unused[six] = !wanted && !(d->ruled & protocol_bit(six));
 	if (wanted)
 		return f->tables ? 0 : fw_own_apply(d->foreign, &own, err);
-	return f->unused[six] && !was_unused ? fw_own_remove(d->foreign, d->name, six, err) : 0;
+	return f->unused[six] && (!was_unused || !f->tables) ? fw_own_remove(d->foreign, d->name, six, err) : 0;
 }
 
 static int prepare_ebpf(struct dp *d, unsigned protocols, struct mesh_err *err)
@@ -215,6 +227,7 @@ static int follow(struct dp *d, struct mesh_err *err)
 	if (rc)
 		return rc;
 	unsigned protocols = concerned(d);
+	zone_keep(&d->firewall->zone, &d->firewall->nft, d->name, protocols && !has_namesake(d));
 	int prepared = rc = is_ebpf(d) ? prepare_ebpf(d, protocols, err) : 0;
 	if (rc && protocols == (FW_IPV4 | FW_IPV6)) {
 		protocols = FW_IPV4; /* a kernel may lack NAT for IPv6 */
@@ -290,7 +303,7 @@ void dp_firewall_rerouted(struct dp *d)
 {
 	if (!d->firewall || !d->ruled)
 		return;
-	d->firewall->wired = false;
+	d->firewall->wired = d->firewall->tables = false; /* the stand-in follows the local subnet */
 	d->firewall->at = 0;
 }
 
@@ -312,6 +325,7 @@ void dp_firewall_close(struct dp *d)
 		return;
 	if (f->monitor >= 0)
 		close(f->monitor);
+	zone_fini(&f->zone);
 	fw_tables_fini(&f->nft);
 	fw_tables_fini(&f->legacy);
 	free(f);
@@ -334,6 +348,7 @@ void dp_firewall_remove(struct dp *d)
 	int rc = dp_firewall_unwire(d, &err);
 	rc = rc ? rc : survey(d, &err);
 	rc = rc ? rc : mend_shared(d, 0, false, &err);
+	zone_leave(&d->firewall->zone, &d->firewall->nft, d->name);
 	if (rc)
 		log_warn("cannot remove our way through the machine's firewall error=%s", mesh_err_text(&err, rc));
 }

@@ -241,7 +241,6 @@ struct dp {
 	atomic_bool resigns, machine_stops; /* dp_addresses_resign() */
 	struct nft *nft;
 	struct nfnl *foreign; /* reads the nftables rules of others */
-	uint32_t ruleset;     /* generation of the nftables ruleset at the last look */
 	struct dp_keep *keep;
 	atomic_bool subnet_taken; /* as in dp_machine */
 	atomic_int leaves[2];     /* the same */
@@ -484,11 +483,6 @@ void dp_xdp_detach(struct dp *d, int ifindex); /* forgets the uplink; ebpf_detac
 void dp_xdp_check(struct dp *d, bool all);
 /* "; XDP on eth0": the state of each uplink so far. As snprintf. */
 size_t dp_xdp_format(const struct dp *d, char *out, size_t size);
-
-/* dp_foreign.c: turns net.ipv4.ip_forward on again; restores our nftables rules when the ruleset has changed. */
-void dp_keep_forwarding(struct dp *d);
-void dp_check_ruleset(struct dp *d);
-void dp_remove_shared_rule(struct dp *d); /* removes our rule from the shared table */
 
 /*
  * dp_firewall.c: the machine's rules hold for published ports. dp_firewall_follow() is called before the first pass,

@@ -57,6 +57,9 @@ static int set_six(struct dp *d, struct mesh_err *err)
 static void loosen_filter(struct dp *d)
 {
 	conf("conf", d->wire.vxlan_name, "rp_filter", "2");
+	/* Answers to clients of this node come in by this device, with one of our addresses as source. */
+	conf("conf", d->wire.vxlan_name, "accept_local", "1");
+	conf("conf", d->wire.vxlan_name, "route_localnet", "1"); /* answers to 127.0.0.1 */
 }
 
 /* The device's MAC tells other nodes at which node a client's packet came in (bpf/dial.h). */
@@ -64,9 +67,6 @@ static int attach_vxlan(struct dp *d, struct mesh_err *err)
 {
 	uint8_t mac[6] = { 0x02, 0x4c };
 	memcpy(mac + 2, d->self.b + 12, 4);
-	/* Answers to clients of this node come in by this device, with one of our addresses as source. */
-	conf("conf", d->wire.vxlan_name, "accept_local", "1");
-	conf("conf", d->wire.vxlan_name, "route_localnet", "1"); /* answers to 127.0.0.1 */
 	loosen_filter(d);
 	steer_reload(d->steer);
 	struct ip_addr own = rules_node_alias(&d->self, false);
@@ -260,7 +260,8 @@ static int commit(struct dp *d, const struct nft_tasks *leaving, struct mesh_err
 
 static bool stands(struct dp *d)
 {
-	return steer_stands(d->steer) && (!d->steer6 || steer_stands(d->steer6));
+	bool six = !d->steer6 || steer_stands(d->steer6);
+	return steer_stands(d->steer) && six;
 }
 
 static int ban(struct dp *d, struct mesh_err *err)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/clock.h"
 #include "base/log.h"
-#include "dataplane/dp_int.h"
+#include "dataplane/dp_keep.h"
+#include "dataplane/dp_subnets.h"
 #include "dataplane/forwarding.h"
 #include "dataplane/netlink/held.h"
 
@@ -307,6 +308,7 @@ void dp_observe(struct dp *d)
 	dp_addresses_observe(d, &(struct addresses_dump){ &l.links, &l.addrs, &l.held, &l.routes, &l.local });
 	update_host_addrs(d, &l);
 	repair_routes(d, &l);
+	dp_subnets_follow(d, &l.routes);
 	if (d->leaving.routed.len) { /* a link that was down has lost its neighbour proxies */
 		d->proxies_stand = false;
 		d->dirty = true;

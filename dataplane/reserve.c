@@ -51,8 +51,11 @@ void port_set_format(const struct port_set *s, struct buf *out)
 
 int reserve_apply(struct port_set *ours, const struct port_set *want)
 {
-	if (memcmp(ours, want, sizeof(*want)) == 0)
-		return 0;
+	return memcmp(ours, want, sizeof(*want)) == 0 ? 0 : reserve_keep(ours, want);
+}
+
+int reserve_keep(struct port_set *ours, const struct port_set *want)
+{
 	CLEAN_FREE char *text = xcalloc(1, PORT_SET_TEXT_MAX);
 	struct port_set all;
 	struct buf b = { 0 };
@@ -61,12 +64,16 @@ int reserve_apply(struct port_set *ours, const struct port_set *want)
 		rc = port_set_parse(text, &all);
 	if (rc)
 		return rc;
-	struct port_set added = *ours;
+	struct port_set added = *ours, before = all;
 	for (size_t i = 0; i < sizeof(all.bits); i++) {
 		all.bits[i] &= (uint8_t)~ours->bits[i];
 		/* What an operator reserved as well is not ours to take away later. */
 		added.bits[i] = want->bits[i] & (uint8_t)~all.bits[i];
 		all.bits[i] |= want->bits[i];
+	}
+	if (memcmp(&all, &before, sizeof(all)) == 0) {
+		*ours = added;
+		return 0;
 	}
 	port_set_format(&all, &b);
 	buf_puts(&b, "\n");

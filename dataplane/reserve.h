@@ -40,3 +40,5 @@ void port_set_format(const struct port_set *s, struct buf *out);
 
 /* Makes want reserved beside what others reserved. ours is what we added so far; updated. */
 int reserve_apply(struct port_set *ours, const struct port_set *want) MESH_MUST_CHECK;
+/* The same, but it reads the kernel's list even if the ports are those of the last call. */
+int reserve_keep(struct port_set *ours, const struct port_set *want) MESH_MUST_CHECK;

@@ -135,6 +135,17 @@ void wire_tunnel6(struct wire *w, bool on)
 	conf("ipv6", w->vxlan_name, "disable_ipv6", on ? "0" : "1");
 }
 
+void wire_sysctls(const struct wire *w)
+{
+	/* Replies of tasks to this host come in through lo, with addresses of this host on both ends. */
+	conf("ipv4", "lo", "accept_local", "1");
+	conf("ipv4", "lo", "route_localnet", "1");
+	conf("ipv4", "lo", "rp_filter", "2");
+	conf("ipv4", "lo", "forwarding", "1"); /* bpf/route.h looks up routes with it, and hands answers in there */
+	conf("ipv6", w->vxlan_name, "forwarding", "1"); /* to_client6() in bpf/route.h looks up routes with it */
+	conf("ipv4", w->vxlan_name, "rp_filter", "2");
+}
+
 static int vxlan(struct wire *w, uint16_t port, uint32_t mtu, struct mesh_err *err)
 {
 	struct kern_link l;
@@ -150,8 +161,7 @@ static int vxlan(struct wire *w, uint16_t port, uint32_t mtu, struct mesh_err *e
 		return mesh_fail(err, rc, "vxlan device %s", w->vxlan_name);
 	if (strcmp(l.kind, "vxlan") != 0)
 		return mesh_fail(err, MESH_E_CONFLICT, "link %s exists and is no vxlan device", w->vxlan_name);
-	conf("ipv6", w->vxlan_name, "forwarding", "1"); /* to_client6() in bpf/route.h looks up routes with it */
-	conf("ipv4", w->vxlan_name, "rp_filter", "2");
+	wire_sysctls(w);
 	rc = kern_link_up(w->k, l.ifindex, mtu);
 	if (rc)
 		return mesh_fail(err, rc, "vxlan device %s: up", w->vxlan_name);
@@ -164,11 +174,6 @@ int wire_node(struct wire *w, uint16_t port, uint32_t mtu, struct mesh_err *err)
 	int rc = forwarding_enable(w->forwarding, false, err);
 	if (rc)
 		return rc;
-	/* Replies of tasks to this host come in through lo, with addresses of this host on both ends. */
-	conf("ipv4", "lo", "accept_local", "1");
-	conf("ipv4", "lo", "route_localnet", "1");
-	conf("ipv4", "lo", "rp_filter", "2");
-	conf("ipv4", "lo", "forwarding", "1"); /* bpf/route.h looks up routes with it, and hands answers in there */
 	struct kern_link lo;
 	rc = kern_link_get(w->k, "lo", &lo);
 	if (!rc && !lo.up)

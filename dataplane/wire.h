@@ -52,6 +52,8 @@ bool wire_is_own(const struct wire *w, const char *link_name);
 
 /* The VXLAN device, made when absent, up; and the node's sysctls. Returns its ifindex or an error. */
 int wire_node(struct wire *w, uint16_t port, uint32_t mtu, struct mesh_err *err) MESH_MUST_CHECK;
+/* Sets those of lo and of the VXLAN device that differ. */
+void wire_sysctls(const struct wire *w);
 /*
  * A veth pair within the node's namespace, made when absent, up. The kernel can route both protocols out of the first
  * end; neither end has an address.

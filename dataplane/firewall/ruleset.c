@@ -51,6 +51,23 @@ enum fw_action fw_target_action(const char *target)
 	return streq(target, "LOG") || streq(target, "NFLOG") || streq(target, "SET") ? FW_LOG : FW_REFUSE;
 }
 
+bool fw_is_tag(const char *comment)
+{
+	const char *colon = comment ? strchr(comment, ':') : NULL;
+	return colon && streq(colon, FW_TAG);
+}
+
+bool fw_names(const struct fw_table *t, const char *out)
+{
+	MAP_FOREACH(&t->chains, e) {
+		const struct fw_chain *c = e->value;
+		for (size_t i = 0; i < c->rules.len; i++)
+			if (streq(c->rules.data[i].out, out))
+				return true;
+	}
+	return false;
+}
+
 bool fw_is_own_table(const char *name, const char *mark)
 {
 	static const char *const ends[] = { "", "_lb", "_lb6", "_fw", "_fwd", "_nat", "_seg", "_udp", "_addr" };
@@ -58,7 +75,7 @@ bool fw_is_own_table(const char *name, const char *mark)
 	for (size_t i = 0; i < ARRAY_SIZE(ends); i++)
 		if (strncmp(name, mark, n) == 0 && streq(name + n, ends[i]))
 			return true;
-	return false;
+	return strncmp(name, mark, n) == 0 && starts_with(name + n, "_trace");
 }
 
 /* ---- the shared chain ---------------------------------------------------------------------------- */
@@ -160,6 +177,8 @@ bool fw_concerns(const struct fw_table *t, const char *mark)
 
 static bool is_like(const struct fw_rule *r, const struct fw_rule *ours)
 {
+	if (ours->tagged)
+		return r->tagged;
 	return r->action == ours->action && !r->conditional && streq(r->out, ours->out) &&
 	       (r->action != FW_JUMP || streq(r->chain, ours->chain));
 }
@@ -211,5 +230,10 @@ struct fw_step fw_step_plan(const struct fw_table *t, const struct fw_wanted *w)
 	struct fw_step step = place(c, &jump, w->jump && lacks_jump(t, w->mark, &jump), (size_t[]){ 0, end }, 0);
 	if (step.kind != FW_DONE)
 		return step;
-	return place(c, &accept, w->accept && (c->drops || end < c->rules.len), (size_t[]){ user_end(c), end }, end);
+	bool refuses = c->drops || end < c->rules.len;
+	const size_t between[] = { user_end(c), end };
+	step = place(c, &accept, w->accept && refuses, between, end);
+	if (step.kind != FW_DONE)
+		return step;
+	return place(c, &(struct fw_rule){ FW_ACCEPT, .tagged = true }, w->tasks && refuses, between, end);
 }

@@ -13,6 +13,7 @@
 #include "base/map.h"
 
 #define FW_USER_CHAIN "DOCKER-USER"
+#define FW_TAG ": tasks of meshd" /* follows the mark in the comment of our rule for DP_FORWARD_MARK */
 
 enum fw_action { FW_NOTHING, FW_ACCEPT, FW_LOG, FW_REFUSE, FW_JUMP };
 struct fw_rule {
@@ -20,6 +21,7 @@ struct fw_rule {
 	bool conditional;       /* it has other matches than out */
 	char out[IFNAMSIZ + 1]; /* the device that a packet must leave by, "eth+" for a prefix; "": any */
 	char *chain;            /* of FW_JUMP */
+	bool tagged;            /* its comment ends with FW_TAG */
 	uint64_t at;            /* nftables: its handle; legacy: its offset */
 };
 struct fw_chain {
@@ -42,17 +44,21 @@ struct fw_chain *fw_chain_of(struct fw_table *t, const char *name);
 
 /* What a target of iptables does, other than a verdict or a jump. */
 enum fw_action fw_target_action(const char *target);
+bool fw_is_tag(const char *comment);
+/* Has a rule of the table this device as its out? */
+bool fw_names(const struct fw_table *t, const char *out);
 /* Is it a table of the daemon whose names begin with mark? */
 bool fw_is_own_table(const char *name, const char *mark);
 /* Could a rule of the table refuse or log a client's packet on its way to a device whose name begins with mark? */
 bool fw_concerns(const struct fw_table *t, const char *mark);
 
-/* Our rules in a shared table. They are known by the device that they name. */
+/* Our rules in a shared table. They are known by the device that they name, or by their comment. */
 struct fw_wanted {
 	const char *mark;
 	const char *device;
 	bool accept; /* "-o DEVICE -j ACCEPT" before the default, if that refuses */
 	bool jump;   /* "-o MARK+ -j DOCKER-USER" first, if that chain has rules and nobody jumps to it */
+	bool tasks;  /* "-m mark --mark DP_FORWARD_MARK -j ACCEPT" before the default, if that refuses */
 };
 enum fw_step_kind { FW_DONE, FW_ADD, FW_DELETE };
 struct fw_step {

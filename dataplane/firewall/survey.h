@@ -16,7 +16,7 @@ int fw_survey_nft(struct nfnl *l, const char *mark, struct fw_tables *out) MESH_
 int fw_survey_legacy(struct fw_tables *out) MESH_MUST_CHECK;
 
 /* Takes a step that was planned for t. */
-int fw_step_apply_nft(struct nfnl *l, const struct fw_table *t, const struct fw_step *s,
+int fw_step_apply_nft(struct nfnl *l, const struct fw_table *t, const struct fw_step *s, const char *mark,
                       struct mesh_err *err) MESH_MUST_CHECK;
 /* Takes the next step in the shared legacy table of a protocol, which it reads again under iptables' lock. */
 int fw_step_apply_legacy(bool six, const struct fw_wanted *w, struct mesh_err *err) MESH_MUST_CHECK;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <linux/netfilter.h>
 
+#include "dataplane/dp.h"
 #include "dataplane/firewall/survey.h"
 #include "dataplane/nft/foreign.h"
 
@@ -28,7 +29,7 @@ static bool begins_chain(const struct legacy_entry *e)
 /* names: the offset of a chain's first rule -> its name. */
 static struct fw_rule rule_of(const struct legacy_entry *e, size_t at, const struct map *names)
 {
-	struct fw_rule r = { .conditional = e->conditional, .at = at };
+	struct fw_rule r = { .conditional = e->conditional, .tagged = fw_is_tag(e->comment), .at = at };
 	memcpy(r.out, e->out, sizeof(r.out));
 	if (*e->target)
 		r.action = fw_target_action(e->target);
@@ -93,14 +94,16 @@ int fw_survey_legacy(struct fw_tables *out)
 	return 0;
 }
 
-static int apply(const struct legacy_table *in, const struct fw_table *t, const struct fw_step *s)
+static int apply(const struct legacy_table *in, const struct fw_table *t, const struct fw_step *s, const char *mark)
 {
 	if (s->kind != FW_ADD)
 		return s->kind == FW_DELETE ? legacy_delete(in, s->rule.at) : 0;
 	/* A chain has a rule at least: the one that returns. */
 	const struct fw_chain *to = s->rule.chain ? map_get(&t->chains, s->rule.chain) : NULL;
-	return legacy_insert(in, s->last ? in->last[NF_INET_FORWARD] : s->rule.at, s->rule.out,
-	                     to ? (int)to->rules.data[0].at : LEGACY_VERDICT(NF_ACCEPT));
+	CLEAN_FREE char *tag = s->rule.tagged ? xasprintf("%s" FW_TAG, mark) : NULL;
+	const struct legacy_rule rule = { s->rule.out, tag, DP_FORWARD_MARK, DP_FORWARD_MASK,
+		                          to ? (int)to->rules.data[0].at : LEGACY_VERDICT(NF_ACCEPT) };
+	return legacy_insert(in, s->last ? in->last[NF_INET_FORWARD] : s->rule.at, &rule);
 }
 
 int fw_step_apply_legacy(bool six, const struct fw_wanted *w, struct mesh_err *err)
@@ -112,7 +115,7 @@ int fw_step_apply_legacy(bool six, const struct fw_wanted *w, struct mesh_err *e
 	if (!rc) {
 		fw_legacy_decode(&in, &all);
 		struct fw_step step = fw_step_plan(all.data[0], w);
-		rc = apply(&in, all.data[0], &step);
+		rc = apply(&in, all.data[0], &step, w->mark);
 	}
 	fw_tables_fini(&all);
 	legacy_table_fini(&in);

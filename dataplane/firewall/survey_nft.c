@@ -10,6 +10,7 @@
 #include <linux/netfilter/nf_tables_compat.h>
 #include <linux/netfilter/nfnetlink.h>
 
+#include "dataplane/dp.h"
 #include "dataplane/firewall/survey.h"
 #include "dataplane/nft/compile.h"
 #include "dataplane/nft/foreign.h"
@@ -74,8 +75,10 @@ static void take_expression(struct fw_rule *r, const char *name, const struct nl
 	} else if (streq(name, "lookup") && is_number(nfnl_in(data, NFTA_LOOKUP_DREG), NFT_REG_VERDICT)) {
 		act(r, FW_REFUSE); /* the verdicts of a map are not read */
 		r->conditional = true;
+	} else if (streq(name, "match") && is_text(nfnl_in(data, NFTA_MATCH_NAME), "comment")) {
+		r->tagged |= fw_is_tag(nfnl_text(nfnl_in(data, NFTA_MATCH_INFO)));
 	} else if (!streq(name, "counter")) {
-		r->conditional |= !streq(name, "match") || !is_text(nfnl_in(data, NFTA_MATCH_NAME), "comment");
+		r->conditional = true;
 	}
 }
 
@@ -94,6 +97,14 @@ static void take_expressions(struct fw_rule *r, const struct nlattr *all)
 	}
 }
 
+/* nft keeps a comment in a rule's user data: the type 0, a length, and the text. */
+static const char *comment_in(const struct nlattr *a)
+{
+	size_t n = a ? mnl_attr_get_payload_len(a) : 0;
+	const char *data = a ? mnl_attr_get_payload(a) : NULL;
+	return n > 2 && !data[0] && memchr(data + 2, 0, n - 2) ? data + 2 : NULL;
+}
+
 static void take_rule(struct fw_table *t, const void *p, size_t n)
 {
 	const char *chain = nfnl_text(nfnl_find(p, n, NFTA_RULE_CHAIN));
@@ -101,6 +112,7 @@ static void take_rule(struct fw_table *t, const void *p, size_t n)
 	if (!chain || !nfnl_value(nfnl_find(p, n, NFTA_RULE_HANDLE), &r.at, sizeof(r.at)))
 		return;
 	r.at = be64toh(r.at);
+	r.tagged = fw_is_tag(comment_in(nfnl_find(p, n, NFTA_RULE_USERDATA)));
 	take_expressions(&r, nfnl_find(p, n, NFTA_RULE_EXPRESSIONS));
 	struct fw_chain *c = fw_chain_of(t, chain);
 	vec_push(&c->rules, r);
@@ -181,18 +193,21 @@ int fw_survey_nft(struct nfnl *l, const char *mark, struct fw_tables *out)
 
 /* ---- our rules ----------------------------------------------------------------------------------- */
 
-static void put_statements(struct buf *out, const struct fw_rule *r)
+static void put_statements(struct buf *out, const struct fw_rule *r, const char *mark)
 {
-	if (r->action == FW_JUMP)
+	if (r->tagged)
+		buf_printf(out, "meta mark & 0x%x == 0x%x counter accept comment \"%s" FW_TAG "\"\n", DP_FORWARD_MASK,
+		           DP_FORWARD_MARK, mark);
+	else if (r->action == FW_JUMP)
 		buf_printf(out, "oifname \"%.*s*\" jump %s\n", (int)strlen(r->out) - 1, r->out, r->chain);
 	else
 		buf_printf(out, "oifname \"%s\" accept\n", r->out);
 }
 
-int fw_step_apply_nft(struct nfnl *l, const struct fw_table *t, const struct fw_step *s, struct mesh_err *err)
+int fw_step_apply_nft(struct nfnl *l, const struct fw_table *t, const struct fw_step *s, const char *mark,
+                      struct mesh_err *err)
 {
 	const char *table = t->protocols == FW_IPV6 ? "ip6 " SHARED_TABLE : "ip " SHARED_TABLE;
-	struct compiler compiler = { 0 };
 	struct buf text = { 0 };
 	/* iptables-nft makes a built-in chain only when that gets a rule. */
 	if (!map_has(&t->chains, SHARED_CHAIN))
@@ -207,9 +222,8 @@ int fw_step_apply_nft(struct nfnl *l, const struct fw_table *t, const struct fw_
 	else
 		buf_printf(&text, "insert rule %s " SHARED_CHAIN " handle %" PRIu64 " ", table, s->rule.at);
 	if (s->kind == FW_ADD)
-		put_statements(&text, &s->rule);
-	int rc = compile_run(&compiler, l, buf_str(&text), err);
-	compiler_fini(&compiler);
+		put_statements(&text, &s->rule, mark);
+	int rc = compile_once(l, buf_str(&text), err);
 	buf_fini(&text);
 	return rc;
 }

@@ -13,6 +13,7 @@
 #include "dataplane/nat/port.h"
 #include "dataplane/netlink/nat_link.h"
 #include "dataplane/netlink/netns.h"
+#include "dataplane/nft/compare.h"
 #include "dataplane/nft/compile.h"
 #include "dataplane/nft/read.h"
 
@@ -193,7 +194,7 @@ static int open_port(struct nat *n, struct mesh_err *err)
 
 /* ---- the filter ---------------------------------------------------------------------------------- */
 
-static int apply_filter(struct nat *n, struct mesh_err *err)
+static void put_table(const struct nat *n, struct buf *out)
 {
 	const struct filter f = { .table = n->table,
 		                  .device = n->wire->nat_name,
@@ -203,11 +204,16 @@ static int apply_filter(struct nat *n, struct mesh_err *err)
 		                  .node_port = DP_NODE_PORT,
 		                  .self = n->paths.self,
 		                  .source = n->source };
+	filter_table_text(&f, out);
+}
+
+static int apply_filter(struct nat *n, struct mesh_err *err)
+{
 	struct map want = { 0 };
 	struct buf text = { 0 };
 	filter_elements(&n->paths, &want);
 	if (!n->elements.count)
-		filter_table_text(&f, &text);
+		put_table(n, &text);
 	filter_change_text(n->table, &n->elements, &want, &text);
 	int rc = text.len ? compile_run(&n->compiler, n->nfnl, buf_str(&text), err) : 0;
 	map_fini(&n->elements);
@@ -218,13 +224,18 @@ static int apply_filter(struct nat *n, struct mesh_err *err)
 	return rc;
 }
 
-/* A firewall that starts may flush the whole ruleset. */
-static void check_filter(struct nat *n)
+bool nat_stands(struct nat *n, struct nfnl *l)
 {
-	struct nft_found found = { 0 };
-	if (n->elements.count && !nft_read_rules(n->nfnl, false, n->table, &found) && !map_has(&found.rules, "input"))
-		map_fini(&n->elements);
-	nft_found_fini(&found);
+	CLEAN_BUF struct buf text = { 0 };
+	if (!n->active)
+		return !n->looked || !nft_discard(l, "ip", n->table);
+	put_table(n, &text);
+	filter_change_text(n->table, &(struct map){ 0 }, &n->elements, &text);
+	if (!n->elements.count || nft_text_stands(l, buf_str(&text)))
+		return true;
+	map_fini(&n->elements);
+	n->check_at = clock_mono_ns();
+	return false;
 }
 
 /* ---- routes -------------------------------------------------------------------------------------- */
@@ -365,7 +376,6 @@ static int apply(struct nat *n, int64_t now, struct mesh_err *err)
 	if (!rc && check) {
 		n->check_at = now + CHECK_NS;
 		n->paths.inside = is_hidden(n) ? find_inside(n) : 0;
-		check_filter(n);
 	}
 	if (!rc && (n->paths.changed || !n->elements.count))
 		rc = apply_filter(n, err);

@@ -13,6 +13,7 @@
 #include "dataplane/wire.h"
 
 struct nat;
+struct nfnl;
 struct nat_config {
 	const struct wire *wire; /* borrowed */
 	const char *run_dir;
@@ -35,6 +36,8 @@ int64_t nat_at(const struct nat *n);
 bool nat_has_fd(const struct nat *n, int fd);
 /* Reads and sends hellos, and repairs what others have removed. True: nat_problem() has changed. */
 bool nat_step(struct nat *n, int64_t now);
+/* Is the table as it should be? If not, the next nat_step writes it. */
+bool nat_stands(struct nat *n, struct nfnl *l);
 /* What does not work; empty: nothing. */
 const char *nat_problem(const struct nat *n);
 /* Replaces out by this node's paths to the others, if it is behind NAT. */

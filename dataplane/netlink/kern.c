@@ -24,12 +24,14 @@
 #include <sys/socket.h>
 
 #include "base/mem.h"
+#include "dataplane/netlink/kept.h"
 
 /* A link group nothing else uses; links in it live only until the next message. */
 #define DOOMED_GROUP 0x6d657368u
 
 struct kern {
 	struct nl_sock *sk;
+	struct map *kept; /* nullable */
 };
 
 static int errno_of(int nle)
@@ -87,6 +89,11 @@ int kern_open(struct kern **out, struct mesh_err *err)
 	*out = XNEW(struct kern);
 	(*out)->sk = sk;
 	return 0;
+}
+
+void kern_keep_in(struct kern *k, struct map *all)
+{
+	k->kept = all;
 }
 
 void kern_close(struct kern *k)
@@ -449,6 +456,7 @@ static int addr_set(struct kern *k, int ifindex, const struct ip_addr *ip, unsig
 
 int kern_addr_set(struct kern *k, int ifindex, const struct ip_addr *ip, unsigned prefix)
 {
+	kept_note(k->kept, &(struct kept){ KEPT_ADDR, { ifindex, *ip, prefix } }, true);
 	/* Nobody else has an IPv6 address of ours: no second of waiting until it can be used. */
 	return addr_set(k, ifindex, ip, prefix, ip_addr_is_v4(ip) ? 0 : IFA_F_NODAD, false);
 }
@@ -460,6 +468,7 @@ int kern_addr_set_alone(struct kern *k, int ifindex, const struct ip_addr *ip, u
 
 int kern_host_addr(struct kern *k, int ifindex, const struct ip_addr *ip, bool add)
 {
+	kept_note(k->kept, &(struct kept){ KEPT_HOST_ADDR, { ifindex, *ip, 32 } }, add);
 	struct rtnl_addr *a = rtnl_addr_alloc();
 	if (!a)
 		return -ENOMEM;
@@ -476,6 +485,7 @@ int kern_host_addr(struct kern *k, int ifindex, const struct ip_addr *ip, bool a
 
 int kern_addr_set_last(struct kern *k, int ifindex, const struct ip_addr *ip)
 {
+	kept_note(k->kept, &(struct kept){ KEPT_LAST_ADDR, { ifindex, *ip, 128 } }, true);
 	return addr_set(k, ifindex, ip, 128, IFA_F_NODAD, true);
 }
 
@@ -513,6 +523,7 @@ static struct rtnl_route *route_of(const struct kern_route *r)
 
 int kern_route_set(struct kern *k, const struct kern_route *r)
 {
+	kept_note(k->kept, &(struct kept){ KEPT_ROUTE, *r }, !r->local);
 	struct rtnl_route *rr = route_of(r);
 	int nle = rtnl_route_add(k->sk, rr, NLM_F_CREATE | NLM_F_REPLACE);
 	rtnl_route_put(rr);
@@ -521,6 +532,7 @@ int kern_route_set(struct kern *k, const struct kern_route *r)
 
 int kern_route_del(struct kern *k, const struct kern_route *r)
 {
+	kept_note(k->kept, &(struct kept){ KEPT_ROUTE, *r }, false);
 	struct rtnl_route *rr = route_of(r);
 	int nle = rtnl_route_delete(k->sk, rr, 0);
 	rtnl_route_put(rr);
@@ -559,6 +571,7 @@ static void put_tunnel(struct nl_msg *m, uint32_t vni, const struct ip_addr *fro
 int kern_route_tunnel_set(struct kern *k, const struct kern_route *r, uint32_t vni, const struct ip_addr *from,
                           const struct ip_addr *to)
 {
+	kept_note(k->kept, &(struct kept){ KEPT_TUNNEL, *r, .vni = vni, .from = *from, .to = *to }, true);
 	struct nl_msg *m = nlmsg_alloc_simple(RTM_NEWROUTE, NLM_F_CREATE | NLM_F_REPLACE);
 	const size_t at = ip_addr_is_v4(&r->dst) ? 12 : 0;
 	struct rtmsg rt = { .rtm_family = at ? AF_INET : AF_INET6,
@@ -622,6 +635,9 @@ static struct rtnl_neigh *neigh_of(const struct kern_neigh *n)
 
 int kern_neigh_set(struct kern *k, const struct kern_neigh *n)
 {
+	struct kept kept = { KEPT_NEIGH, { n->ifindex, n->ip } };
+	memcpy(kept.mac, n->mac, sizeof(kept.mac));
+	kept_note(k->kept, &kept, true);
 	struct rtnl_neigh *rn = neigh_of(n);
 	int nle = rtnl_neigh_add(k->sk, rn, NLM_F_CREATE | NLM_F_REPLACE);
 	rtnl_neigh_put(rn);
@@ -630,6 +646,7 @@ int kern_neigh_set(struct kern *k, const struct kern_neigh *n)
 
 int kern_neigh_del(struct kern *k, const struct kern_neigh *n)
 {
+	kept_note(k->kept, &(struct kept){ KEPT_NEIGH, { n->ifindex, n->ip } }, false);
 	struct rtnl_neigh *rn = neigh_of(n);
 	int rc = errno_of(rtnl_neigh_delete(k->sk, rn, 0));
 	rtnl_neigh_put(rn);

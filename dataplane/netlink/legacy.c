@@ -9,6 +9,7 @@
 #include <sys/file.h>
 #include <sys/socket.h>
 #include <linux/netfilter.h>
+#include <linux/netfilter/xt_comment.h>
 #include <linux/netfilter/xt_mark.h>
 #include <linux/netfilter_ipv4/ip_tables.h>
 #include <linux/netfilter_ipv6/ip6_tables.h>
@@ -16,6 +17,7 @@
 #include "base/mem.h"
 
 #define ENTRIES_MAX (64u << 20)
+#define ENTRY_MAX 1024 /* of one that legacy_insert writes */
 #define LOCK "/run/xtables.lock"
 
 /* The protocols differ in their entries alone. The numbers of the socket options are the same, too. */
@@ -59,17 +61,18 @@ static void take_out(const struct layout *l, uint8_t *head, struct legacy_entry 
 	memset(head + l->out_mask, 0, IFNAMSIZ);
 }
 
-static bool has_matches(const uint8_t *p, size_t n)
+static void take_matches(const uint8_t *p, size_t n, struct legacy_entry *out)
 {
-	for (struct xt_entry_match m; n; p += m.u.match_size, n -= m.u.match_size) {
-		if (n < sizeof(m))
-			return true;
+	for (struct xt_entry_match m; n >= sizeof(m); p += m.u.match_size, n -= m.u.match_size) {
 		memcpy(&m, p, sizeof(m));
-		if (m.u.match_size < sizeof(m) || m.u.match_size > n ||
-		    strncmp(m.u.user.name, "comment", sizeof(m.u.user.name)) != 0)
-			return true;
+		if (m.u.match_size < sizeof(m) || m.u.match_size > n)
+			break;
+		if (strncmp(m.u.user.name, "comment", sizeof(m.u.user.name)) != 0)
+			out->conditional = true;
+		else if (m.u.match_size >= sizeof(m) + sizeof(out->comment))
+			memcpy(out->comment, p + sizeof(m), sizeof(out->comment) - 1);
 	}
-	return false;
+	out->conditional |= n != 0;
 }
 
 bool legacy_entry_get(const struct legacy_table *t, size_t at, struct legacy_entry *out)
@@ -87,7 +90,8 @@ bool legacy_entry_get(const struct legacy_table *t, size_t at, struct legacy_ent
 	*out = (struct legacy_entry){ .next = at + size };
 	memcpy(head, e, l->head);
 	take_out(l, head, out);
-	out->conditional = memcmp(head, any, l->head) != 0 || has_matches(e + l->size, target_at - l->size);
+	out->conditional = memcmp(head, any, l->head) != 0;
+	take_matches(e + l->size, target_at - l->size, out);
 	memcpy(&target, e + target_at, sizeof(target));
 	memcpy(out->target, target.u.user.name, sizeof(target.u.user.name));
 	if (streq(out->target, XT_ERROR_TARGET))
@@ -110,7 +114,7 @@ void legacy_table_fini(struct legacy_table *t)
 }
 
 /* Asking for a table that is not there would make one. */
-static bool is_there(bool six, const char *table)
+bool legacy_has(bool six, const char *table)
 {
 	char name[XT_TABLE_MAXNAMELEN + 2];
 	bool found = false;
@@ -133,7 +137,7 @@ int legacy_read(bool six, const char *name, struct legacy_table *out)
 {
 	struct ipt_getinfo info = { 0 };
 	socklen_t len = sizeof(info);
-	if (!is_there(six, name))
+	if (!legacy_has(six, name))
 		return -ENOENT;
 	snprintf(info.name, sizeof(info.name), "%s", name);
 	CLEAN_CLOSE int fd = open_socket(six);
@@ -234,17 +238,39 @@ static int replace(const struct legacy_table *t, const struct splice *s)
 	return keep_counters(fd, t, r, before);
 }
 
-int legacy_insert(const struct legacy_table *t, size_t at, const char *out, int verdict)
+/* Returns its size. */
+static size_t put_match(uint8_t *to, const char *name, uint8_t revision, const void *info, size_t n)
+{
+	struct xt_entry_match m = { .u.user = { .match_size = (uint16_t)XT_ALIGN(sizeof(m) + n),
+		                                .revision = revision } };
+	snprintf(m.u.user.name, sizeof(m.u.user.name), "%s", name);
+	memcpy(to, &m, sizeof(m));
+	memcpy(to + sizeof(m), info, n);
+	return m.u.match_size;
+}
+
+static size_t put_matches(uint8_t *to, const struct legacy_rule *r)
+{
+	const struct xt_mark_mtinfo1 mark = { r->mark, r->mask };
+	struct xt_comment_info comment = { 0 };
+	snprintf(comment.comment, sizeof(comment.comment), "%s", r->comment);
+	size_t n = put_match(to, "mark", 1, &mark, sizeof(mark));
+	return n + put_match(to + n, "comment", 0, &comment, sizeof(comment));
+}
+
+int legacy_insert(const struct legacy_table *t, size_t at, const struct legacy_rule *r)
 {
 	const struct layout *l = &layouts[t->six];
-	const struct xt_standard_target target = { .target.u.target_size = sizeof(target), .verdict = verdict };
-	uint8_t e[sizeof(struct ip6t_entry) + sizeof(target)] = { 0 };
-	uint16_t target_at = (uint16_t)l->size, size = (uint16_t)(l->size + sizeof(target));
-	size_t n = strlen(out);
-	if (!n || n >= IFNAMSIZ || at >= t->size)
+	const struct xt_standard_target target = { .target.u.target_size = sizeof(target), .verdict = r->verdict };
+	uint8_t e[ENTRY_MAX] = { 0 };
+	size_t n = strlen(r->out);
+	if ((!n && !r->comment) || n >= IFNAMSIZ || at >= t->size)
 		return -EINVAL;
-	memcpy(e + l->out, out, n);
-	memset(e + l->out_mask, 0xff, out[n - 1] == '+' ? n - 1 : n + 1);
+	uint16_t target_at = (uint16_t)(l->size + (r->comment ? put_matches(e + l->size, r) : 0));
+	uint16_t size = (uint16_t)(target_at + sizeof(target));
+	memcpy(e + l->out, r->out, n);
+	if (n)
+		memset(e + l->out_mask, 0xff, r->out[n - 1] == '+' ? n - 1 : n + 1);
 	memcpy(e + l->target_at, &target_at, sizeof(target_at));
 	memcpy(e + l->next_at, &size, sizeof(size));
 	memcpy(e + target_at, &target, sizeof(target));
@@ -255,43 +281,4 @@ int legacy_delete(const struct legacy_table *t, size_t at)
 {
 	struct legacy_entry e;
 	return legacy_entry_get(t, at, &e) ? replace(t, &(struct splice){ .at = at, .removed = e.next - at }) : -EINVAL;
-}
-
-/* ---- the tasks' way out -------------------------------------------------------------------------- */
-
-/* Does the whole entry at an offset match all packets with this mark, by its only match? */
-static bool takes_mark(const struct legacy_table *t, size_t at, uint32_t mark)
-{
-	static const uint8_t any[sizeof(struct ip6t_entry)];
-	const struct layout *l = &layouts[t->six];
-	const uint8_t *e = t->entries + at;
-	size_t n = u16_at(e + l->target_at) - l->size;
-	struct xt_entry_match m;
-	struct xt_mark_mtinfo1 info;
-	if (memcmp(e, any, l->head) != 0 || n < sizeof(m) + sizeof(info))
-		return false;
-	memcpy(&m, e + l->size, sizeof(m));
-	memcpy(&info, e + l->size + sizeof(m), sizeof(info));
-	return m.u.user.match_size == n && strncmp(m.u.user.name, "mark", sizeof(m.u.user.name)) == 0 &&
-	       m.u.user.revision == 1 && ((mark & info.mask) == info.mark) != info.invert;
-}
-
-bool legacy_table_drops(const struct legacy_table *t, uint32_t mark)
-{
-	size_t last = t->last[NF_INET_FORWARD];
-	struct legacy_entry e;
-	if (!legacy_entry_get(t, last, &e) || e.verdict != LEGACY_VERDICT(NF_DROP))
-		return false;
-	for (size_t at = t->first[NF_INET_FORWARD]; at < last && legacy_entry_get(t, at, &e); at = e.next)
-		if (e.verdict == LEGACY_VERDICT(NF_ACCEPT) && ((!e.conditional && !*e.out) || takes_mark(t, at, mark)))
-			return false;
-	return true;
-}
-
-bool legacy_drops(uint32_t mark)
-{
-	struct legacy_table t = { 0 };
-	bool drops = legacy_read(false, "filter", &t) == 0 && legacy_table_drops(&t, mark);
-	legacy_table_fini(&t);
-	return drops;
 }

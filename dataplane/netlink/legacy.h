@@ -31,26 +31,31 @@ int legacy_read(bool six, const char *name, struct legacy_table *out) MESH_MUST_
 
 #define LEGACY_VERDICT(code) (-(code)-1) /* of NF_ACCEPT or NF_DROP */
 struct legacy_entry {
-	size_t next;                  /* offset of the next one */
-	bool conditional;             /* it has other matches than out and comments */
-	char out[IFNAMSIZ + 1];       /* as in "-o eth+" */
-	char target[LEGACY_NAME_MAX]; /* "": a verdict or a jump; "ERROR": a chain begins, or the table ends */
-	char chain[LEGACY_NAME_MAX];  /* the one that begins */
-	int verdict;                  /* LEGACY_VERDICT(), or the offset to jump to */
+	size_t next;                   /* offset of the next one */
+	bool conditional;              /* it has other matches than out and comments */
+	char out[IFNAMSIZ + 1];        /* as in "-o eth+" */
+	char target[LEGACY_NAME_MAX];  /* "": a verdict or a jump; "ERROR": a chain begins, or the table ends */
+	char chain[LEGACY_NAME_MAX];   /* the one that begins */
+	char comment[LEGACY_NAME_MAX]; /* its beginning */
+	int verdict;                   /* LEGACY_VERDICT(), or the offset to jump to */
 };
 /* Decodes the entry at an offset. False: it is not whole. Pure; the entries are not trusted. */
 bool legacy_entry_get(const struct legacy_table *t, size_t at, struct legacy_entry *out);
 
 /* Takes the lock of iptables, and returns its descriptor. -EAGAIN: somebody has it. */
 int legacy_lock(void) MESH_MUST_CHECK;
+/* "-o OUT", or with a comment "-m mark --mark MARK/MASK -m comment --comment COMMENT". */
+struct legacy_rule {
+	const char *out, *comment;
+	uint32_t mark, mask;
+	int verdict; /* as in struct legacy_entry */
+};
 /*
- * Writes t back to the kernel with the rule "-o OUT" before the entry at an offset of a built-in chain; verdict: as in
- * t. Or without the entry there. Counters are kept. The caller has had the lock since it read t.
+ * Writes t back to the kernel with a rule before the entry at an offset of a built-in chain, or without the entry
+ * there. Counters are kept. The caller has had the lock since it read t.
  */
-int legacy_insert(const struct legacy_table *t, size_t at, const char *out, int verdict) MESH_MUST_CHECK;
+int legacy_insert(const struct legacy_table *t, size_t at, const struct legacy_rule *r) MESH_MUST_CHECK;
 int legacy_delete(const struct legacy_table *t, size_t at) MESH_MUST_CHECK;
 
-/* Has the chain FORWARD of this namespace the policy DROP, and no rule that accepts what carries this mark? */
-bool legacy_drops(uint32_t mark);
-/* The same for a table that is not trusted. Pure. */
-bool legacy_table_drops(const struct legacy_table *t, uint32_t mark);
+/* Has this namespace a table of that name? */
+bool legacy_has(bool six, const char *table);

@@ -61,7 +61,12 @@ static int talk(struct nl_msg *m, int known)
 int marked_set(uint32_t mark, int ifindex)
 {
 	int rc = talk(route(ifindex), NLE_EXIST);
-	return rc ? rc : talk(rule(RTM_NEWRULE, NLM_F_CREATE | NLM_F_EXCL, mark), NLE_EXIST);
+	return rc ? rc : marked_keep(mark);
+}
+
+int marked_keep(uint32_t mark)
+{
+	return talk(rule(RTM_NEWRULE, NLM_F_CREATE | NLM_F_EXCL, mark), NLE_EXIST);
 }
 
 int marked_del(uint32_t mark)

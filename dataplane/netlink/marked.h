@@ -16,3 +16,5 @@
 int marked_set(uint32_t mark, int ifindex) MESH_MUST_CHECK;
 /* The route goes with its device. It is no error if there is no rule. */
 int marked_del(uint32_t mark) MESH_MUST_CHECK;
+/* Adds the rule again if it is gone: systemd-networkd removes the rules of others. */
+int marked_keep(uint32_t mark) MESH_MUST_CHECK;

@@ -13,7 +13,6 @@
 #include <linux/netfilter/nf_nat.h>
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
-#include <linux/netfilter/xt_comment.h>
 #include <libnftnl/chain.h>
 #include <libnftnl/expr.h>
 #include <libnftnl/rule.h>
@@ -24,7 +23,7 @@
 #include "bpf/abi.h"
 #include "dataplane/dp.h"
 #include "dataplane/nft/batch.h"
-#include "dataplane/nft/foreign.h"
+#include "dataplane/nft/compare.h"
 #include "dataplane/nft/sources.h"
 
 enum set { TASKS = 1, SOURCES, ROUTED, SNATS }; /* their ids within a transaction */
@@ -47,7 +46,7 @@ _Static_assert(ABI_STACK_MARK == DP_FORWARD_MARK, "rules of others accept it");
 /* One transaction being written. */
 struct writer {
 	struct batch batch;
-	const char *mark, *tag;
+	const char *mark;
 	bool six; /* for table ip6 */
 };
 
@@ -319,24 +318,21 @@ static void verdict(struct nftnl_rule *r, uint32_t code)
 	nftnl_expr_set_u32(e, NFTNL_EXPR_IMM_VERDICT, code);
 }
 
-static struct nftnl_rule *rule_of(const char *table, const char *chain)
+static struct nftnl_rule *rule_new(const struct writer *b, const char *chain)
 {
 	struct nftnl_rule *r = nftnl_rule_alloc();
 	if (!r)
 		abort();
-	nftnl_rule_set_str(r, NFTNL_RULE_TABLE, table);
+	nftnl_rule_set_str(r, NFTNL_RULE_TABLE, b->mark);
 	nftnl_rule_set_str(r, NFTNL_RULE_CHAIN, chain);
 	return r;
 }
 
-static struct nftnl_rule *rule_new(struct writer *b, const char *chain)
-{
-	return rule_of(b->mark, chain);
-}
-
 static void put_rule(struct writer *b, struct nftnl_rule *r)
 {
-	nftnl_rule_nlmsg_build_payload(message(b, NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND), r);
+	struct nlmsghdr *h = message(b, NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND);
+	nftnl_rule_nlmsg_build_payload(h, r);
+	nft_stamp(h, 1); /* each daemon writes these rules anew, and never changes them */
 	nftnl_rule_free(r);
 }
 
@@ -409,29 +405,6 @@ static void put_mark(struct writer *b, enum side side)
 	put_rule(b, r);
 }
 
-/*
- * -m mark --mark DP_FORWARD_MARK/DP_FORWARD_MASK -m comment --comment TAG -j ACCEPT: in a form that iptables can read.
- */
-static void put_let(struct writer *b)
-{
-	struct nftnl_rule *r = rule_of(SHARED_TABLE, SHARED_CHAIN);
-	uint32_t mark = DP_FORWARD_MARK;
-	load_mark(r, DP_FORWARD_MASK, 0);
-	struct nftnl_expr *e = expr(r, "cmp");
-	nftnl_expr_set_u32(e, NFTNL_EXPR_CMP_SREG, NFT_REG_1);
-	nftnl_expr_set_u32(e, NFTNL_EXPR_CMP_OP, NFT_CMP_EQ);
-	nftnl_expr_set(e, NFTNL_EXPR_CMP_DATA, &mark, 4);
-	e = expr(r, "match");
-	struct xt_comment_info *info = xcalloc(1, sizeof(*info)); /* the expression frees it */
-	snprintf(info->comment, sizeof(info->comment), "%s", b->tag);
-	nftnl_expr_set_str(e, NFTNL_EXPR_MT_NAME, "comment");
-	nftnl_expr_set_u32(e, NFTNL_EXPR_MT_REV, 0);
-	nftnl_expr_set(e, NFTNL_EXPR_MT_INFO, info, sizeof(*info));
-	(void)expr(r, "counter");
-	verdict(r, NF_ACCEPT);
-	put_rule(b, r);
-}
-
 /* meta KEY VALUE, of a key with 32 bits */
 static void match_meta(struct nftnl_rule *r, uint32_t key, uint32_t value)
 {
@@ -480,7 +453,7 @@ static void put_shield(struct writer *b)
 /* ---- the transaction ----------------------------------------------------------------------------- */
 
 struct nft {
-	char *mark, *tag;
+	char *mark;
 	struct nfnl *nl;
 	bool six; /* table ip6 stands */
 };
@@ -493,7 +466,6 @@ int nft_open(const char *mark, struct nft **out, struct mesh_err *err)
 		return rc;
 	*out = XNEW(struct nft);
 	(*out)->mark = xstrdup(mark);
-	(*out)->tag = xasprintf("%s: tasks of meshd", mark);
 	(*out)->nl = nl;
 	return 0;
 }
@@ -504,7 +476,6 @@ void nft_close(struct nft *n)
 		return;
 	nfnl_close(n->nl);
 	free(n->mark);
-	free(n->tag);
 	free(n);
 }
 
@@ -512,7 +483,6 @@ void nft_close(struct nft *n)
 struct change {
 	struct nft_tasks add, del; /* borrowed */
 	const struct source_ranges *sources;
-	uint64_t handle;
 };
 typedef void (*fill_fn)(struct writer *b, const struct change *c);
 
@@ -524,7 +494,7 @@ static size_t addresses(const struct change *c)
 
 static int transact(struct nft *n, bool six, fill_fn fill, const struct change *c)
 {
-	struct writer w = { .mark = n->mark, .tag = n->tag, .six = six };
+	struct writer w = { .mark = n->mark, .six = six };
 	fill(&w, c);
 	int rc = batch_commit(&w.batch, n->nl, NULL);
 	batch_fini(&w.batch);
@@ -560,20 +530,6 @@ static void fill_sources(struct writer *b, const struct change *c)
 {
 	flush_sources(b);
 	put_sources(b, c->sources);
-}
-
-static void fill_let(struct writer *b, const struct change *c)
-{
-	(void)c;
-	put_let(b);
-}
-
-static void fill_unlet(struct writer *b, const struct change *c)
-{
-	struct nftnl_rule *r = rule_of(SHARED_TABLE, SHARED_CHAIN);
-	nftnl_rule_set_u64(r, NFTNL_RULE_HANDLE, c->handle);
-	nftnl_rule_nlmsg_build_payload(message(b, NFT_MSG_DELRULE, 0), r);
-	nftnl_rule_free(r);
 }
 
 static void fill_update(struct writer *b, const struct change *c)
@@ -628,19 +584,19 @@ int nft_set_sources(struct nft *n, const struct source_ranges *sources, struct m
 	return rc || !n->six ? rc : run6(n, fill_sources, &c, err);
 }
 
-const char *nft_tag(const struct nft *n)
+bool nft_stands(struct nft *n, const struct nft_tasks *tasks, const struct source_ranges *sources)
 {
-	return n->tag;
-}
-
-int nft_add_shared_rule(struct nft *n, bool six, struct mesh_err *err)
-{
-	return (six ? run6 : run)(n, fill_let, &(struct change){ 0 }, err);
-}
-
-int nft_del_shared_rule(struct nft *n, bool six, uint64_t handle, struct mesh_err *err)
-{
-	return (six ? run6 : run)(n, fill_unlet, &(struct change){ .handle = handle }, err);
+	const struct change c = { .add = *tasks, .sources = sources };
+	struct writer w = { .mark = n->mark };
+	fill_table(&w, &c);
+	w.six = true;
+	if (n->six)
+		fill_table(&w, &c);
+	else
+		(void)nft_discard(n->nl, "ip6", n->mark);
+	bool same = nft_compare(n->nl, &w.batch, NULL) == NFT_SAME;
+	batch_fini(&w.batch);
+	return same;
 }
 
 int nft_update(struct nft *n, const struct nft_tasks *add, const struct nft_tasks *del, struct mesh_err *err)

@@ -6,7 +6,7 @@
  * Marks:  accepted packets of tasks carry DP_FORWARD_MARK, so that rules in later tables can accept them, too. An
  *         accept of ours does not overrule a drop there.
  *         Answers to clients that the programs leave to the stack have the mark, too, and are not tracked.
- * Owner:  only these tables are touched, each always in one transaction; and one rule of the shared table (foreign.h).
+ * Owner:  only these tables are touched, each always in one transaction.
  * Thread: the data plane's; blocks for one kernel round trip.
  */
 #pragma once
@@ -48,10 +48,7 @@ int nft_set_sources(struct nft *n, const struct source_ranges *sources, struct m
 /* Changes only the addresses, in a table that nft_apply made. */
 int nft_update(struct nft *n, const struct nft_tasks *add, const struct nft_tasks *del,
                struct mesh_err *err) MESH_MUST_CHECK;
-/* Adds a rule that accepts our mark to the end of the shared chain; removes it. */
-int nft_add_shared_rule(struct nft *n, bool six, struct mesh_err *err) MESH_MUST_CHECK;
-int nft_del_shared_rule(struct nft *n, bool six, uint64_t handle, struct mesh_err *err) MESH_MUST_CHECK;
-/* The comment it carries. */
-const char *nft_tag(const struct nft *n);
+/* Are the tables as nft_apply would make them? */
+bool nft_stands(struct nft *n, const struct nft_tasks *tasks, const struct source_ranges *sources);
 /* A table that is not there is fine. */
 int nft_remove(struct nft *n, struct mesh_err *err) MESH_MUST_CHECK;

@@ -29,15 +29,20 @@ static void replace_set(const char *table, bool six, bool ranges, const struct b
 }
 
 /* The chain that reads the sets exists only while there are bans, so packets pay nothing otherwise. */
-static void replace_chain(const char *table, bool six, bool wanted, struct buf *out)
+void rules_bans_chain_text(const char *table, bool six, struct buf *out)
 {
 	const char *ip = six ? "ip6" : "ip";
+	buf_printf(out,
+	           "table %s {\nchain bans {\n type filter hook prerouting priority -151; policy accept;\n"
+	           " %s saddr @banned jump ban\n %s saddr @banned_ranges jump ban\n}\n}\n",
+	           table, ip, ip);
+}
+
+static void replace_chain(const char *table, bool six, bool wanted, struct buf *out)
+{
 	buf_printf(out, "add chain %s bans\nflush chain %s bans\ndelete chain %s bans\n", table, table, table);
 	if (wanted)
-		buf_printf(out,
-		           "table %s {\nchain bans {\n type filter hook prerouting priority -151; policy accept;\n"
-		           " %s saddr @banned jump ban\n %s saddr @banned_ranges jump ban\n}\n}\n",
-		           table, ip, ip);
+		rules_bans_chain_text(table, six, out);
 }
 
 void rules_bans_text(const char *table, bool six, const struct bans *b, bool all, struct buf *out)

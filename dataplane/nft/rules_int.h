@@ -89,3 +89,6 @@ void rules_published(struct rules *r, const struct rules_in *in, const struct it
  * another node. Returns name; NULL: there is no other node to try.
  */
 const char *rules_search(struct rules *r, const struct item *svc, char name[32]);
+
+/* ---- rules_bans.c ---- */
+void rules_bans_chain_text(const char *table, bool six, struct buf *out);

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "dataplane/netlink/marked.h"
 #include "dataplane/netlink/netns.h"
+#include "dataplane/nft/compare.h"
 #include "dataplane/nft/compile.h"
 #include "dataplane/nft/rules_int.h"
 #include "dataplane/wire.h"
@@ -17,9 +18,11 @@ struct steer {
 	struct compiler compiler;
 	struct nfnl *nfnl;
 	bool six;
-	char *mark, *name;        /* name: of the tables */
-	struct rules_table table; /* as nft's commands name ours */
-	struct rules now;         /* in force, as far as we know */
+	char *mark, *name;          /* name: of the tables */
+	struct rules_table table;   /* as nft's commands name ours */
+	struct rules now;           /* in force, as far as we know */
+	struct buf base;            /* the text that makes the tables without those rules */
+	enum nft_likeness likeness; /* at the last comparison, until the tables are loaded again */
 	bool stands, bans_stand, has_bans;
 	struct nft_found counted; /* as of the last steer_count */
 };
@@ -55,6 +58,7 @@ void steer_close(struct steer *l)
 	nfnl_close(l->nfnl);
 	nft_found_fini(&l->counted);
 	rules_fini(&l->now);
+	buf_fini(&l->base);
 	free(l->mark);
 	free(l->name);
 	free(l);
@@ -79,15 +83,27 @@ void steer_reload(struct steer *l)
 	l->stands = false;
 }
 
+/* The elements of bans are not compared: the kernel takes seconds to list a large set. */
 bool steer_stands(struct steer *l)
 {
-	struct nft_found found = { 0 };
-	int rc = nft_read_chains(l->nfnl, l->six, l->name, &found);
-	if (!rc)
-		rc = nft_read_rules(l->nfnl, l->six, l->name, &found);
-	/* If the rules cannot be read, they are taken to be complete. */
-	l->stands &= rc || rules_base_is_whole(l->six, &found);
-	nft_found_fini(&found);
+	static const struct rules none;
+	CLEAN_BUF struct buf text = { 0 };
+	CLEAN_MAP struct map ignored = { 0 };
+	if (!l->stands)
+		return false;
+	buf_puts(&text, buf_str(&l->base));
+	rules_prepare_text(l->table.s, &none, &l->now, &text);
+	rules_change_text(l->table.s, &none, &l->now, &text);
+	if (!l->bans_stand)
+		map_put(&ignored, "bans", l);
+	else if (l->has_bans)
+		rules_bans_chain_text(l->table.s, l->six, &text);
+	map_put(&ignored, "banned", l);
+	map_put(&ignored, "banned_ranges", l);
+	MAP_FOREACH(&l->now.stale_chains, e)
+		map_put(&ignored, e->key, l);
+	l->likeness = nft_compare_text(l->nfnl, buf_str(&text), &ignored);
+	l->stands = l->likeness == NFT_SAME;
 	return l->stands;
 }
 
@@ -235,12 +251,15 @@ static int load_all(struct steer *l, const struct rules_in *in, struct rules *wa
 	struct nft_found found = { 0 };
 	struct buf text = { 0 };
 	l->bans_stand = false;
-	int rc = nft_read_chains(l->nfnl, l->six, l->name, &found);
+	buf_clear(&l->base);
+	rules_load_text(in, &(struct rules){ 0 }, &l->base);
+	int rc = l->likeness == NFT_DORMANT ? mesh_fail(err, MESH_E_CONFLICT, "somebody has made them dormant")
+	                                    : nft_read_chains(l->nfnl, l->six, l->name, &found);
 	if (!rc)
 		rc = nft_read_rules(l->nfnl, l->six, l->name, &found);
 	if (!rc)
 		rc = read_all(l, &found);
-	if (!rc && !(found.chains.count && change_left(l, in, want, &found))) {
+	if (!rc && !(found.stamped && l->likeness == NFT_SAME && change_left(l, in, want, &found))) {
 		rules_adopt_text(in, want, &found, &text);
 		rc = run(l, buf_str(&text), err);
 	}
@@ -253,6 +272,8 @@ static int load_all(struct steer *l, const struct rules_in *in, struct rules *wa
 		rules_load_text(in, want, &text);
 		rc = run(l, buf_str(&text), err);
 	}
+	if (!rc)
+		l->likeness = NFT_SAME;
 	buf_fini(&text);
 	nft_found_fini(&found);
 	return rc;

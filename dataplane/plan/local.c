@@ -72,3 +72,11 @@ void local_choose(const struct kern_routes *routes, uint8_t own, struct ebpf_net
 	}
 	*n = best;
 }
+
+bool local_is_taken(const struct kern_routes *routes, uint8_t own, const struct ebpf_network *n)
+{
+	VEC_EACH(routes, const struct kern_route, r)
+		if (r->protocol != own && r->prefix >= n->prefix && overlap(n, r))
+			return true;
+	return false;
+}

@@ -15,3 +15,5 @@ int local_parse(const char *subnet, struct ebpf_network *out, struct mesh_err *e
  * addresses stays. own: the protocol of our routes.
  */
 void local_choose(const struct kern_routes *routes, uint8_t own, struct ebpf_network *n);
+/* Has another program a route within n? A wider one, such as a VPN's 128.0.0.0/1, does not count. */
+bool local_is_taken(const struct kern_routes *routes, uint8_t own, const struct ebpf_network *n);

@@ -16,6 +16,7 @@
 #include "dataplane/netlink/fib.h"
 #include "dataplane/netlink/wireguard.h"
 #include "dataplane/nft/batch.h"
+#include "dataplane/nft/compare.h"
 #include "dataplane/nft/foreign.h"
 #include "dataplane/nft/read.h"
 
@@ -23,7 +24,7 @@
 
 static void assess(struct fw_tables *all)
 {
-	const struct fw_wanted wanted = { "mesh", "meshfw", true, true };
+	const struct fw_wanted wanted = { "mesh", "meshfw", true, true, true };
 	for (size_t i = 0; i < all->len; i++) {
 		(void)fw_concerns(all->data[i], "mesh");
 		if (fw_step_plan(all->data[i], &wanted).kind != FW_DONE && !streq(all->data[i]->name, SHARED_TABLE))
@@ -46,7 +47,6 @@ static void legacy(const uint8_t *p, size_t n)
 	t.entries = xmemdup(p + sizeof(last), t.size);
 	for (int six = 0; six < 2; six++) {
 		t.six = six;
-		(void)legacy_table_drops(&t, 0x6d000000);
 		fw_legacy_decode(&t, &all);
 	}
 	assess(&all);
@@ -72,9 +72,13 @@ static void found(const uint8_t *p, size_t n)
 		if (!strchr(e->key, '\n') || !e->value)
 			abort();
 	nft_found_fini(&f);
-	struct foreign b = { .tag = "mesh: tasks of meshd" };
-	a = (struct nfnl_answer){ .subsystem = NFNL_SUBSYS_NFTABLES, .seq = SEQ, .fn = foreign_parse, .arg = &b };
+	char name[] = "mesh_lb";
+	struct nft_content content = { .name = name };
+	a = (struct nfnl_answer){
+		.subsystem = NFNL_SUBSYS_NFTABLES, .seq = SEQ, .fn = nft_content_take, .arg = &content
+	};
 	(void)!nfnl_decode(p, n, &a);
+	nft_content_clear(&content);
 	outline(p, n);
 	legacy(p, n);
 }

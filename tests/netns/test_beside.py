@@ -173,7 +173,7 @@ table inet firewalld {
 
 
 def test_doctor_names_what_others_did(lab):
-    """Doctor reports a firewall that meshd cannot change, an old one, exhausted source ports, and a program that keeps
+    """Doctor reports a firewall that meshd cannot change, exhausted source ports, and a program that keeps
     turning forwarding off."""
     wait_data_planes(lab)
     asker = lab.create("--name", "cli", *on_node(2), *with_python())[0]
@@ -184,27 +184,19 @@ def test_doctor_names_what_others_did(lab):
         lab.node_exec(2, "nft", "-f", "-", stdin=FIREWALLD)
         assert "got" not in get_out(lab, asker)
         sysctl(1, "ip_local_reserved_ports=32768-60990")
-        if shutil.which("iptables-legacy"):
-            lab.node_exec(1, "iptables-legacy", "-P", "FORWARD", "DROP")
         for _ in range(3):
             sysctl(3, "ip_forward=0")
             wait_for(lambda: lab.node_exec(3, "sysctl", "-n", "net.ipv4.ip_forward").stdout == "1\n", 5, "n3 to forward")
         got = named()
-        assert set(got) == {("way_out", "n2"), ("source_ports", "n1"), ("forwarding", "n3"),
-                            *([("way_out", "n1")] if shutil.which("iptables-legacy") else [])}
+        assert set(got) == {("way_out", "n2"), ("source_ports", "n1"), ("forwarding", "n3")}
         assert "table inet firewalld, chain filter_FWD_public drops it" in got["way_out", "n2"]["Text"]
         # Follows the advice, in firewalld's form.
         mine = re.search(r"--zone=trusted --add-interface=(\w+)\+", got["way_out", "n2"]["Mend"])[1]
         lab.node_exec(2, "nft", f'insert rule inet firewalld filter_FORWARD_ZONES iifname "{mine}*" goto filter_FWD_trusted')
-        if shutil.which("iptables-legacy"):
-            lab.node_exec(1, *got["way_out", "n1"]["Mend"].split())
         assert get_out(lab, asker) == "got 10 lost 0\n"
         assert not {k for k in named() if k[0] == "way_out"}
     finally:
         lab.node_exec(2, "nft", "delete", "table", "inet", "firewalld", rc=None)
         sysctl(1, "ip_local_reserved_ports=")
-        if shutil.which("iptables-legacy"):
-            lab.node_exec(1, "iptables-legacy", "-P", "FORWARD", "ACCEPT")
-            lab.node_exec(1, "iptables-legacy", "-F", "FORWARD")
         lab.verb("kill", 3)
         lab.verb("start", 3)

@@ -214,7 +214,7 @@ def test_beside_dockerd_and_ufw(site: Site, tool: str) -> None:
     site.wait_open(GOOD)
     for name in "iptables", "ip6tables":
         rules = site.node.run(f"{name}-{tool}", "-w", "-v", "-S").stdout
-        assert re.findall(r"-A FORWARD .*-j (\S+)", rules)[:3] == ["DOCKER-USER", "ACCEPT", "ufw-after-logging-forward"]
+        assert re.findall(r"-A FORWARD .*-j (\S+)", rules)[:4] == ["DOCKER-USER", "ACCEPT", "ACCEPT", "ufw-after-logging-forward"]
         assert tool == "nft" or "-A ufw-reject-forward -c 7 77" in rules  # a legacy table is replaced as a whole
 
 

@@ -154,14 +154,13 @@ void check_client(const struct meshd *m, const json_t *ruleset, const char *arg,
 	}
 }
 
-static void check_legacy(struct doctor_report *r, const struct dp_machine *k)
+static void check_subnet(struct doctor_report *r, const struct dp_machine *k)
 {
-	char mend[160];
-	snprintf(mend, sizeof(mend), "iptables-legacy -A FORWARD -m mark --mark 0x%x/0x%x -j ACCEPT", DP_FORWARD_MARK,
-	         DP_FORWARD_MASK);
-	if (k->legacy_drops)
-		add(r, DOCTOR_ERROR, "way_out", mend,
-		    "tasks have no way out: the chain FORWARD of iptables-legacy drops what no rule lets through");
+	if (k->subnet_taken)
+		add(r, DOCTOR_WARNING, "subnet",
+		    "give the other network another subnet; or drain the node for a moment, then its tasks get another",
+		    "another program has a route within the subnet of the tasks that are on no network: an address "
+		    "that both use leads to the task");
 }
 
 static void check_pins(struct doctor_report *r, const struct dp_machine *k)
@@ -193,7 +192,7 @@ void checks_run(const struct meshd *m, const json_t *ruleset, struct doctor_repo
 		return;
 	check_forwarding(r, &k);
 	check_ports(r, &k);
-	check_legacy(r, &k);
+	check_subnet(r, &k);
 	check_pins(r, &k);
 	if (runs_ebpf(m))
 		check_links(r);

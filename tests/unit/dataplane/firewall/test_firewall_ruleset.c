@@ -12,10 +12,11 @@ static struct fw_rule rule_of(char *word, uint64_t handle)
 	word += r.conditional;
 	if (strchr(word, '>'))
 		snprintf(r.out, sizeof(r.out), "%s", strsep(&word, ">"));
-	r.action = streq(word, "accept") ? FW_ACCEPT
-	           : streq(word, "drop") ? FW_REFUSE
-	           : streq(word, "log")  ? FW_LOG
-	                                 : FW_JUMP;
+	r.tagged = streq(word, "tasks");
+	r.action = streq(word, "accept") || r.tagged ? FW_ACCEPT
+	           : streq(word, "drop")             ? FW_REFUSE
+	           : streq(word, "log")              ? FW_LOG
+	                                             : FW_JUMP;
 	r.chain = r.action == FW_JUMP ? xstrdup(word) : NULL;
 	return r;
 }
@@ -111,6 +112,33 @@ static void test_where_our_rules_belong(void **state)
 	}
 }
 
+static void test_the_rule_for_tasks_comes_before_the_default(void **state)
+{
+	static const struct {
+		const char *text;
+		enum fw_step_kind kind;
+		uint64_t at;
+	} rows[] = {
+		{ "FORWARD: ?drop", FW_DONE },
+		{ "FORWARD!: ?drop", FW_ADD },
+		{ "FORWARD: ?drop drop", FW_ADD, 2 },
+		{ "FORWARD: drop ?tasks", FW_ADD, 1 },
+		{ "FORWARD: ?tasks drop ?tasks", FW_DELETE, 3 },
+		{ "FORWARD!: ?tasks DOCKER-USER", FW_ADD },
+		{ "FORWARD!: DOCKER-USER ?tasks", FW_DONE },
+		{ "FORWARD: ?tasks", FW_DELETE, 1 },
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
+		struct fw_tables all = { 0 };
+		struct fw_step s = fw_step_plan(table_of(&all, "filter", rows[i].text),
+		                                &(struct fw_wanted){ "mesh", "meshfw", .tasks = true });
+		if (s.kind != rows[i].kind || s.rule.at != rows[i].at || s.rule.tagged != (s.kind == FW_ADD))
+			fail_msg("%s", rows[i].text);
+		fw_tables_fini(&all);
+	}
+}
+
 static void test_tables_with_names_like_ours(void **state)
 {
 	(void)state;
@@ -123,6 +151,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_what_concerns_clients),
 		cmocka_unit_test(test_where_our_rules_belong),
+		cmocka_unit_test(test_the_rule_for_tasks_comes_before_the_default),
 		cmocka_unit_test(test_tables_with_names_like_ours),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
