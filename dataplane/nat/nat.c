@@ -172,6 +172,8 @@ static int keep_device(struct nat *n, struct mesh_err *err)
 	int rc = find_device(n, &device);
 	if (!rc && device.ifindex == n->ifindex && device.up)
 		return 0;
+	if (!rc)
+		rc = nat_link_inherit_dscp(n->link, device.ifindex);
 	if (!rc && is_hidden(n))
 		rc = kern_addr_set(n->wire->k, device.ifindex, &self, 32);
 	rc = rc ? rc : kern_link_up(n->wire->k, device.ifindex, MTU);

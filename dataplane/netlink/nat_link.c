@@ -94,6 +94,19 @@ int nat_link_add(struct nat_link *l, const struct nat_device *d)
 	return talk(l, h, 0);
 }
 
+int nat_link_inherit_dscp(struct nat_link *l, int ifindex)
+{
+	const struct ifinfomsg head = { .ifi_index = ifindex };
+	struct nlmsghdr *h = request(l, RTM_NEWLINK, 0, &head, sizeof(head));
+	struct nlattr *info = mnl_attr_nest_start(h, IFLA_LINKINFO);
+	mnl_attr_put_strz(h, IFLA_INFO_KIND, "vxlan");
+	struct nlattr *data = mnl_attr_nest_start(h, IFLA_INFO_DATA);
+	mnl_attr_put_u8(h, IFLA_VXLAN_TOS, 1); /* "tos inherit" of ip-link(8) */
+	mnl_attr_nest_end(h, data);
+	mnl_attr_nest_end(h, info);
+	return talk(l, h, 0);
+}
+
 int nat_link_place(struct nat_link *l, int ifindex, const uint8_t mac[6], const struct ip_addr *to, uint16_t port)
 {
 	const struct ndmsg head = {

@@ -24,6 +24,8 @@ struct nat_device {
  * all versions of Linux.
  */
 int nat_link_add(struct nat_link *l, const struct nat_device *d) MESH_MUST_CHECK;
+/* Makes the device copy DSCP to its outer header, also one that is in use. */
+int nat_link_inherit_dscp(struct nat_link *l, int ifindex) MESH_MUST_CHECK;
 
 /* Frames to mac go to this address and port. to NULL: nowhere. */
 int nat_link_place(struct nat_link *l, int ifindex, const uint8_t mac[6], const struct ip_addr *to,

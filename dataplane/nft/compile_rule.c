@@ -382,6 +382,24 @@ static void assign_ttl(struct rule *r, struct field word)
 	correct_sum(transfer(r, &word, 0, true), offsetof(struct iphdr, check));
 }
 
+/* DSCP is in the header's first 16 bits, of which IPv4 has 2 behind it and IPv6 has 6. */
+static void assign_dscp(struct rule *r, bool six)
+{
+	const struct field word = {
+		six ? "ip6 dscp" : "ip dscp", FIELD_PAYLOAD, NFT_PAYLOAD_NETWORK_HEADER, { VALUE_INTEGER, 2 }
+	};
+	uint32_t dscp = scan_number(r->p), shift = six ? 6 : 2;
+	if (dscp > 0x3f)
+		scan_fail(r->p, "a DSCP of 0 to 63");
+	const uint16_t keep = htons((uint16_t) ~(0x3fu << shift)), set = htons((uint16_t)(dscp << shift));
+	need_header(r, &word);
+	transfer(r, &word, 0, false);
+	bitwise(r, (const uint8_t *)&keep, (const uint8_t *)&set, 2);
+	struct nftnl_expr *write = transfer(r, &word, 0, true);
+	if (!six)
+		correct_sum(write, offsetof(struct iphdr, check));
+}
+
 static void assign(struct rule *r, const struct field *f)
 {
 	need_header(r, f);
@@ -563,6 +581,10 @@ static void statement(struct rule *r)
 		comment(r);
 	else if (scan_take(p, "ct timeout set"))
 		use_object(r, NFT_OBJECT_CT_TIMEOUT);
+	else if (scan_take(p, "ip dscp set"))
+		assign_dscp(r, false);
+	else if (scan_take(p, "ip6 dscp set"))
+		assign_dscp(r, true);
 	else if (scan_take(p, "dnat"))
 		translate(r, NFT_NAT_DNAT);
 	else if (scan_take(p, "snat"))

@@ -106,7 +106,7 @@ const char *rules_fixed_counter(size_t i, const char **text)
  * Placeholders: @V the tunnel device, @M the prefix of all our devices, @S this node's address (of IPv6: what stands for it), @P the tunnel's port,
  * @K the key of a flow, @Q that of the flow an ICMP error is about, @F DP_FORWARD_MARK, @N the bits outside
  * DP_FORWARD_MASK; @D(id) counts a drop and drops, @E(id) counts an event; @B RULES_MARK_BACK. Rules that begin with @4 or @6 are for table
- * ip or ip6 alone.
+ * ip or ip6 alone. A line @*4 or @*6 stands for the rules that copy the DSCP of an inner packet of that version.
  *
  * A rule has its cheapest match first: a field of the packet or of conntrack, then a device's name, then a set.
  */
@@ -207,9 +207,23 @@ static const char base[] =
 	"chain send_error {\n"
 	" dup to meta mark map @live_at device \"@V\" @E(passed_on) drop\n"
 	"}\n"
+	/* The tunnel device takes DSCP from the route, not from the inner IP header, which begins at bit 400. */
+	"chain dscp_of4 {\n"
+	"@*4\n"
+	"}\n"
+	"chain dscp_of6 {\n"
+	"@*6\n"
+	"}\n"
+	"chain to_tunnel {\n"
+	" @nh,400,16 & 0xf0fc == 0x4000 return\n"
+	" @nh,400,16 & 0xffc0 == 0x6000 return\n"
+	" ip daddr != @nodes return\n"
+	" @nh,400,4 6 goto dscp_of6\n"
+	" goto dscp_of4\n"
+	"}\n"
 	"chain choose_here {\n"
 	" type filter hook output priority mangle; policy accept;\n"
-	" udp dport @P return\n"
+	" udp dport @P goto to_tunnel\n"
 	" ct status dnat return\n"
 	" oifname \"@M*\" return\n"
 	" ip daddr 127.0.0.0/8 meta l4proto . th dport vmap @published_lo\n"
@@ -451,13 +465,23 @@ static const char *put_counted(struct buf *out, char word, const char *p)
 	return p + 1 + n;
 }
 
+/* nft 1.0.6 can set DSCP only to a constant, and has to read our rules from a saved ruleset. */
+static void put_dscp_rules(struct buf *out, bool inner6)
+{
+	for (unsigned dscp = 1; dscp < 64; dscp++)
+		buf_printf(out, " @nh,400,16 & 0x%x == 0x%x ip dscp set %u return\n", inner6 ? 0xffc0u : 0xf0fcu,
+		           inner6 ? 0x6000 | dscp << 6 : 0x4000 | dscp << 2, dscp);
+}
+
 /* The chains of table ip or ip6, with placeholders. */
 static char *base_of(bool six)
 {
 	struct buf out = { 0 };
 	for (const char *p = base; *p;) {
 		size_t n = strcspn(p, "\n") + 1, one = *p == '@' ? 2 : 0;
-		if (!one || p[1] == (six ? '6' : '4'))
+		if (one && p[1] == '*')
+			put_dscp_rules(&out, p[2] == '6');
+		else if (!one || p[1] == (six ? '6' : '4'))
 			buf_put(&out, p + one, n - one);
 		p += n;
 	}

@@ -96,6 +96,8 @@ static const struct {
 	{ "icmp type", "icmpv6 type" },
 	{ "ip hdrlength != 5", "ip6 nexthdr != { 6, 17 }" },
 	{ "ip hdrlength 5", "ip6 nexthdr { 6, 17 }" },
+	{ "@nh,400,", "@nh,560," },
+	{ "ip dscp", "ip6 dscp" },
 	{ "ip ttl", "ip6 hoplimit" },
 	{ "ip saddr", "ip6 saddr" },
 	{ "ip daddr", "ip6 daddr" },

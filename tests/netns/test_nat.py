@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
+from dscp import assert_outer_tos
 from machines import ECHO_PORT, Cluster, Machine, Network, Task
 from meshlab import SLOW, wait_for
 
@@ -205,6 +206,11 @@ def test_encrypted_network_through_nat(network: Network) -> None:
     homes.wait_paths("c1", a1="n1")
     for g in homes.routers.values():
         assert "packets 0 " in g.nft("list counter ip count clear") and "packets 0 " not in g.nft("list counter ip count secret")
+
+
+def test_dscp_through_nat(homes: Homes) -> None:
+    for name in "a1", "b1":
+        assert_outer_tos(homes[name], homes["n1"].address("net"), 8000, homes["n1"].node)
 
 
 def test_workers_behind_routers_are_full_nodes(homes: Homes) -> None:
