@@ -83,6 +83,12 @@ bench-silence: deps ## until new flows avoid a node that is cut off, and the CPU
 run-bench-silence: all images $(B)/bench/probes
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/silence.py
 
+.PHONY: bench-bandwidth
+bench-bandwidth: deps ## how close a connection comes to a task's bandwidth limit (MBITS="10 100")
+	$(THEN) run-bench-bandwidth
+run-bench-bandwidth: all images
+	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/bandwidth.py
+
 .PHONY: bench-address
 bench-address: deps ## how long an address of the cluster is silent when its node dies or stops, beside keepalived (ROUNDS=5)
 	$(Q)$(call install_missing,keepalived)

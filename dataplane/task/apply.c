@@ -8,6 +8,7 @@
 #include "dataplane/nft/compare.h"
 #include "dataplane/nft/compile.h"
 #include "dataplane/task/next_hops.h"
+#include "dataplane/task/shaping.h"
 
 void task_net_fini(struct task_net *n)
 {
@@ -269,7 +270,8 @@ static int apply_gateways(struct dp *d, struct mesh_err *err)
 
 int task_net_pass(struct dp *d, struct str_list *problems)
 {
-	int (*const steps[])(struct dp * d, struct mesh_err * err) = { apply_gateways, apply_senders, apply_segments };
+	int (*const steps[])(struct dp * d, struct mesh_err * err) = { apply_gateways, apply_senders, apply_segments,
+		                                                       shaping_apply };
 	int first = 0;
 	/* After a restart, all stays as it is for the tasks that are not attached again yet. */
 	for (size_t i = 0; d->attach_done && i < ARRAY_SIZE(steps); i++) {

@@ -160,6 +160,11 @@ def silence(r: Any, out: str) -> None:
     assert all(len(r["seconds"][plane]) == 1 and r["seconds"][plane][0] > 0 and r["cpu"][plane] > 0 for plane in ("ebpf", "nft"))
 
 
+@short("bandwidth", MBITS=20, MEASURE_S=0.1)
+def bandwidth(r: Any, out: str) -> None:
+    assert all(min(r["shares"][plane][f"20mbit {direction}"]) > 0 for plane in ("ebpf", "nft") for direction in ("in", "out"))
+
+
 @short("address", ROUNDS=1, EVENTS="dies", PLANES="nft")
 def address(r: Any, out: str) -> None:
     ours, *peers = r["rows"]
