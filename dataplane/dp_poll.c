@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "dataplane/dp_int.h"
 #include "dataplane/task/ready.h"
+#include "dataplane/task/stopping.h"
 
 #define POLL_MIN_NS (10 * NS_PER_MS)
 #define POLL_MAX_NS (200 * NS_PER_MS)
@@ -50,6 +51,7 @@ void dp_do_watch_flows(struct dp *d, const task_id *task, int64_t now)
 		dp_report_task(d, DP_FLOWS_ENDED, task, 0, "");
 		return;
 	}
+	stopping_refuse_nothing(d, t);
 	t->watch_flows = true;
 	t->flows_at = now;
 	start_polling(t, now);

@@ -124,7 +124,7 @@ while True:
 
 def test_a_connected_socket_follows_its_service(worlds: dict[str, World]) -> None:
     w = worlds["ebpf"]
-    w.cluster.service("stats", w.there.node, "--network", "net", "-e", "VERSION=1", "-p", "8125:8000/udp", command=["echo-server"])
+    w.cluster.service("stats", w.there.node, "--network", "net", "-e", "VERSION=1", "-e", "LISTEN_DELAY_MS=200", command=["echo-server"])
     vips = [w.cluster.vip("stats", "net", six) for six in (False, True)]
     senders = []
     for side in w.here, w.there:
@@ -146,12 +146,14 @@ def test_a_task_that_drains_can_still_answer_a_datagram(w: World) -> None:
     w.here.app.wait_answer(vip, 8000)
     with listen(server, 9000) as s, w.here.app.connected(vip, 9000, udp=True) as client:
         client.send(b"question")
-        peer, dropped = s.recvfrom(99)[1], w.here.node.drops("no_backend")
-        w.cluster.manager.meshctl("service", "scale", "-d", f"{name}=0")
-        wait_for(lambda: client.send(b"again") and w.here.node.drops("no_backend") > dropped, 10, "the flow to leave its task")
+        peer = s.recvfrom(99)[1]
+        w.cluster.manager.meshctl("service", "update", "-d", "--update-order", "start-first", "--force", "--stop-signal", "SIGKILL", name)
+        # The successor has no socket at this port.
+        wait_for(lambda: client.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) or not client.send(b"again"), 20, "the flow to leave its task")
         s.sendto(b"answer", peer)
         assert client.recv(99) == b"answer"
     server.node.meshctl("kill", server.container)
+    w.cluster.manager.meshctl("service", "rm", name)
 
 
 # ---- UDP from a published port ----
