@@ -129,6 +129,10 @@ static int on_line(struct tracing *t, const json_t *line, struct mesh_err *err)
 		t->silent++;
 		return 0;
 	}
+	if (*js(line, "Note")) {
+		fprintf(stderr, "node %s: %s\n", js(line, "Hostname"), js(line, "Note"));
+		return 0;
+	}
 	if (jb(line, "Watching")) {
 		t->watching++;
 		fprintf(stderr, "watching on %s\n", js(line, "Hostname"));

@@ -318,4 +318,5 @@ void agent_describe(struct agent *a, struct md_node_description *out)
 		*LIST_ADD(&out->engine.plugins) =
 			(struct md_plugin){ .type = xstrdup("Volume"), .name = xstrdup(drivers.v[i]) };
 	agent_ports_describe(a, out);
+	agent_networks_describe(a, out);
 }

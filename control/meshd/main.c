@@ -69,6 +69,9 @@ static void agent_event(void *arg, const char *type, const char *action, const c
 	if (m->session && streq(type, "container") &&
 	    (streq(action, "start") || streq(action, "die") || streq(action, "destroy")))
 		session_describe(m->session);
+	/* So are config-only networks. */
+	if (m->session && streq(type, "network") && (streq(action, "create") || streq(action, "destroy")))
+		session_describe(m->session);
 }
 
 static void agent_plugins_changed(void *arg)

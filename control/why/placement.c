@@ -151,6 +151,10 @@ static void mend_placement(struct inquiry *q, struct why_finding *f, const struc
 	} else if (r->filter == SCHED_PLUGIN_VOLUME) {
 		why_mend(f, "create the volume with its plugin on a node that has no local volume of that name");
 		why_command(f, "meshctl volume ls --all-nodes");
+	} else if (r->filter == SCHED_LAN) {
+		why_mend(f, "give a node what the network needs: its parent link, its config-only network, the "
+		            "kernel's driver and a current meshd");
+		why_command(f, "meshctl network ls   # on %s", host);
 	} else if (r->filter == SCHED_MAX_REPLICAS) {
 		why_mend(f, "allow more tasks on a node, or ask for fewer");
 		why_update(q, f, "--replicas-max-per-node 0");
@@ -197,6 +201,23 @@ static void tell_volume(struct inquiry *q, int severity, const struct md_task *t
 		why_command(f, "meshctl volume ls --all-nodes");
 }
 
+static void tell_lan_full(struct inquiry *q, struct why_finding *f, const struct md_task *t)
+{
+	struct store_list all = store_tasks_of_service(q->s, t->service.s);
+	why_evidence(f, "%s", t->status.message ? t->status.message : t->status.err);
+	for (size_t i = 0; i < all.n; i++) {
+		const struct md_task *old = all.v[i];
+		const struct md_node *n = store_get(q->s, STORE_NODE, old->node.s);
+		if (!n || !md_node_absent(n) || md_task_ended(old) || old->status.state < MD_TASK_ASSIGNED)
+			continue;
+		why_evidence(f, "%s may still run, and keeps its address", why_task_name(q, old));
+		why_mend(f, "bring its node back, or remove the node once you know that it is off");
+		why_command(f, "meshctl node rm %s", why_quote(q, why_host(q, n->meta.id)));
+		return;
+	}
+	why_mend(f, "ask for fewer tasks, update with the order stop-first, or use a network with a wider --ip-range");
+}
+
 static void tell_pending(struct inquiry *q, const struct md_task *t, size_t count)
 {
 	const char *err = t->status.err;
@@ -204,6 +225,8 @@ static void tell_pending(struct inquiry *q, const struct md_task *t, size_t coun
 	int severity = q->running.len ? DOCTOR_WARNING : DOCTOR_ERROR;
 	if (starts_with(err, MD_VOLUME_WAITS)) {
 		tell_volume(q, why_says(err, "which is moving") ? DOCTOR_INFO : severity, t);
+	} else if (t->status.state == MD_TASK_PENDING && why_says(err, "no free address")) {
+		tell_lan_full(q, why_add(q, severity, "addresses", "there is no address for %s", who), t);
 	} else if (t->status.state == MD_TASK_PENDING) {
 		tell_nodes(q, why_add(q, severity, "placement", "no node can take %s", who), t);
 	} else {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Says how traffic reaches a service, and what is in its way on the nodes. */
 #include "control/model/labels.h"
+#include "control/model/lan.h"
 #include "control/model/publish.h"
 #include "control/why/inquiry.h"
 
@@ -143,6 +144,20 @@ static const char *virtual_ip(struct inquiry *q, const char *network)
 	return "the addresses of its tasks";
 }
 
+static void tell_lan(struct inquiry *q, const struct md_network *n)
+{
+	CLEAN_STRS struct str_list places = { 0 };
+	for (size_t i = 0; i < q->running.len; i++) {
+		const struct md_task *t = q->running.data[i];
+		const struct md_attachment *at = md_task_attachment(t, n->meta.id);
+		if (at && at->lan && at->addresses.n)
+			strs_addf(&places, "%s on %s of %s", at->addresses.v[0], at->lan->parent,
+			          why_host(q, t->node.s));
+	}
+	tell(q, why_text(q, "on %s network %s: all ports, from the LAN but not from a task's own node%s%s",
+	                 n->spec.driver.name, n->spec.name, places.n ? ", at " : "", why_join(q, &places)));
+}
+
 static void tell_networks(struct inquiry *q)
 {
 	size_t told = 0;
@@ -151,6 +166,8 @@ static void tell_networks(struct inquiry *q)
 		told++;
 		if (!n)
 			tell(q, "on a network of each node, such as the host's: at that node's addresses");
+		else if (md_network_lan(&n->spec))
+			tell_lan(q, n);
 		else if (!n->spec.ingress)
 			tell(q,
 			     why_text(q, "on network %s: as %s%s%s (%s)%s", n->spec.name, q->service->spec.name,

@@ -371,7 +371,7 @@ def test_volume_create(things):
 
 NETWORK_REFUSED = {
     "--aux-address": (["h=10.218.0.9", "--subnet", "10.219.0.0/24"], "no matching subnet for aux-address 10.218.0.9"),
-    "--config-from": (["x"], "config-only networks are not supported"), "--config-only": ([], "config-only networks are not supported"),
+    "--config-from": (["x"], "only supported with the drivers macvlan and ipvlan"), "--config-only": ([], "-o parent=eth0"),
     "--ingress": ([], "is already present"), "--ipam-driver": (["odd"], 'IPAM driver "odd" is not supported'),
     "--ipv4=false": ([], "without IPv4 it needs IPv6 (--ipv6)"),
     "--scope": (["local"], "a network of driver overlay has swarm scope"), "--driver": (["odd"], 'could not find plugin odd'),

@@ -7,6 +7,7 @@
 #include "control/agent/core/agent_state.h"
 #include "control/agent/standalone/leases.h"
 #include "control/model/ipam.h"
+#include "control/model/lan.h"
 #include "control/model/publish.h"
 
 /* ---- ports ---- */
@@ -98,11 +99,11 @@ static bool in_use(const struct agent *a, const struct md_network *n, uint32_t a
 }
 
 /*
- * An unused address of n, as "172.17.0.2/16". want (nullable): this one or an error; like (nullable): preferred if
+ * Adds an unused address of n, as "172.17.0.2/16". want (nullable): this one or an error; like (nullable): preferred if
  * unused.
  */
-static int choose_address(struct agent *a, const struct md_network *n, const char *want, const char *like, char out[24],
-                          struct mesh_err *err)
+static int choose_address(struct agent *a, const struct md_network *n, const char *want, const char *like,
+                          struct md_attachment *out, struct mesh_err *err)
 {
 	const struct md_ipam_config *c = n->ipam.configs.v;
 	struct cidr subnet, range;
@@ -133,8 +134,34 @@ static int choose_address(struct agent *a, const struct md_network *n, const cha
 		if (md_ipam_serial(&n->spec, false))
 			map_put(&a->cursors, n->meta.id, (void *)(uintptr_t)(addr - range.base + 1));
 	}
-	snprintf(out, 24, "%s/%u", cidr_format_addr(addr, text), subnet.bits);
+	strs_addf(&out->addresses, "%s/%u", cidr_format_addr(addr, text), subnet.bits);
 	return 0;
+}
+
+struct lan_users {
+	const struct agent *a;
+	const struct md_task *own;
+};
+
+static bool in_use_on_lan(void *arg, const struct ip_addr *ip)
+{
+	const struct lan_users *u = arg;
+	MAP_FOREACH(&u->a->tasks, e) {
+		const struct atask *t = e->value;
+		if ((atask_holds(t) || tk_has_shim(&t->sm)) && md_task_has_lan_address(&t->rec.task, ip))
+			return true;
+	}
+	return md_task_has_lan_address(u->own, ip);
+}
+
+/* The same on a macvlan or ipvlan network. */
+static int choose_on_lan(struct lan_users *u, const struct md_network *n, const char *want, const char *like,
+                         struct md_attachment *out, struct mesh_err *err)
+{
+	struct md_lan_request q = { &n->spec, &n->spec, want, 0, in_use_on_lan, u };
+	if (like && cidr_parse_addr(like, &q.first))
+		q.first = 0;
+	return md_lan_attach(&q, out, err);
 }
 
 int address_take(struct agent *a, const struct md_network_config *c, const struct md_task *before, struct md_task *out,
@@ -142,15 +169,21 @@ int address_take(struct agent *a, const struct md_network_config *c, const struc
 {
 	const struct md_network *n = map_get(&a->networks, c->target);
 	const struct md_attachment *had = before ? md_task_attachment(before, c->target) : NULL;
-	char addr[24];
-	int rc = n ? choose_address(a, n, c->ipv4, had && had->addresses.n ? had->addresses.v[0] : NULL, addr, err)
-	           : mesh_fail(err, MESH_E_NOT_FOUND, "network %s not found", c->target);
+	const char *like = had && had->addresses.n ? had->addresses.v[0] : NULL;
+	struct md_attachment at = { 0 };
+	if (!n)
+		return mesh_fail(err, MESH_E_NOT_FOUND, "network %s not found", c->target);
+	if (n->spec.config_only)
+		return mesh_fail(err, MESH_E_FORBIDDEN,
+		                 "network %s is config-only: use one that was created from it with --config-from",
+		                 n->spec.name);
+	int rc = md_network_lan(&n->spec) ? choose_on_lan(&(struct lan_users){ a, out }, n, c->ipv4, like, &at, err)
+	                                  : choose_address(a, n, c->ipv4, like, &at, err);
 	if (rc)
 		return rc;
-	struct md_attachment *at = LIST_ADD(&out->attachments);
-	mesh_id_set(at->network.s, n->meta.id);
-	strs_add(&at->addresses, addr);
-	strs_add_all(&at->aliases, &c->aliases);
+	mesh_id_set(at.network.s, n->meta.id);
+	strs_add_all(&at.aliases, &c->aliases);
+	*LIST_ADD(&out->attachments) = at;
 	return 0;
 }
 

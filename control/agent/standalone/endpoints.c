@@ -4,6 +4,7 @@
 #include "control/agent/core/record.h"
 #include "control/agent/standalone/networks.h"
 #include "control/agent/task/actions.h"
+#include "control/model/lan.h"
 #include "control/model/publish.h"
 
 /* The port of s with the number of p; a new one if it has none. */
@@ -41,13 +42,16 @@ static void put_service(const struct atask *t, const char *network, bool present
 /* Published ports lead to the container's first network that is not internal, or else to its first network. */
 static bool takes_ports(const struct atask *t, const struct md_attachment *at)
 {
-	const struct md_task *task = &t->rec.task;
-	for (size_t i = 0; i < task->attachments.n; i++) {
-		const struct md_network *n = map_get(&t->a->networks, task->attachments.v[i].network.s);
+	const struct md_attachment *first = NULL;
+	LIST_EACH(&t->rec.task.attachments, const struct md_attachment, x) {
+		const struct md_network *n = map_get(&t->a->networks, x->network.s);
+		if (x->lan) /* the node does not reach it there */
+			continue;
 		if (n && !n->spec.internal)
-			return at == &task->attachments.v[i];
+			return at == x;
+		first = first ? first : x;
 	}
-	return at == task->attachments.v;
+	return at == first;
 }
 
 static void put_endpoint(const struct atask *t, const struct md_attachment *at, bool present, struct dp_delta *d)
@@ -67,8 +71,7 @@ static void put_endpoint(const struct atask *t, const struct md_attachment *at, 
 	mesh_id_set(c->endpoint->network.s, at->network.s);
 	if (!present)
 		return;
-	const char *addr = at->addresses.v[0];
-	c->endpoint->addr = md_addr4(addr);
+	md_endpoint_addresses(at, c->endpoint);
 	c->endpoint->state = DP_SERVING;
 	if (n && streq(n->spec.name, "bridge")) /* as with docker, "bridge" has no DNS names */
 		return;

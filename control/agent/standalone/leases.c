@@ -464,7 +464,7 @@ static int check_grant(const struct lease *x, const struct md_attachment *at, st
 	CLEAN_FREE char *addr = md_addr4(at->addresses.v[0]);
 	if (same && same != x)
 		return lease_refuse_second(x->task->spec.attachment->name, c->target, err);
-	if (c->mac)
+	if (c->mac && !at->lan)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "a MAC address is not supported on a network of the cluster");
 	if (c->ipv4 && !streq(c->ipv4, addr))
 		return mesh_fail(err, MESH_E_UNSUPPORTED,

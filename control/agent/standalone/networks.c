@@ -9,11 +9,17 @@
 #include "control/agent/core/record.h"
 #include "control/agent/standalone/addresses.h"
 #include "control/agent/standalone/stored.h"
+#include "control/model/lan.h"
 
 #define BRIDGE "bridge"
 #define FOLDER "networks"
 
 /* ---- lookup ---- */
+
+static bool is_bridge(const struct md_network *n)
+{
+	return !n->spec.config_only && !md_network_lan(&n->spec);
+}
 
 /* Fills out up to 64 hex digits, derived from text. */
 static void fill_id(const char *text, char out[65])
@@ -68,6 +74,15 @@ const struct md_network *agent_find_network(struct agent *a, const char *ref)
 	return named ? named : several == 1 ? found : NULL;
 }
 
+void agent_networks_describe(const struct agent *a, struct md_node_description *out)
+{
+	MAP_FOREACH(&a->networks, e) {
+		const struct md_network *n = e->value;
+		if (n->spec.config_only)
+			sch_copy(&md_network_spec_schema, LIST_ADD(&out->network_configs), &n->spec);
+	}
+}
+
 /* ---- subnets ---- */
 
 /* Does c overlap with a route of this machine? Its destinations could not be reached any more. */
@@ -91,7 +106,7 @@ static const struct md_network *overlapping(const struct agent *a, struct cidr c
 	MAP_FOREACH(&a->networks, e) {
 		const struct md_network *n = e->value;
 		struct cidr x;
-		if (cidr_parse(n->ipam.configs.v[0].subnet, &x) == 0 && cidr_overlap(x, c))
+		if ((cidr_parse(md_network_subnet(n), &x) == 0 || md_lan_subnet(&n->spec, &x)) && cidr_overlap(x, c))
 			return n;
 	}
 	return NULL;
@@ -172,7 +187,7 @@ void network_event(struct agent *a, const struct md_network *n, const char *acti
 	if (container_id)
 		smap_set(&m, "container", container_id);
 	smap_set(&m, "name", n->spec.name);
-	smap_set(&m, "type", "bridge");
+	smap_set(&m, "type", n->spec.driver.name);
 	a->ops->on_event(a->arg, "network", action, id, &m);
 }
 
@@ -198,10 +213,13 @@ void network_object(const struct md_network *n, struct dp_network *o)
 	const char *mtu = smap_get(&n->spec.driver.options, "com.docker.network.driver.mtu");
 	mesh_id_set(o->id.s, n->meta.id);
 	o->name = xstrdup(n->spec.name);
+	o->internal = n->spec.internal;
+	o->lan = !is_bridge(n);
+	if (o->lan)
+		return;
 	o->vni = n->vni;
 	o->subnet = xstrdup(n->ipam.configs.v[0].subnet);
 	o->gateway = xstrdup(n->ipam.configs.v[0].gateway);
-	o->internal = n->spec.internal;
 	str_set(&o->source, smap_get(&n->spec.driver.options, AGENT_NETWORK_SOURCE));
 	o->mtu = mtu ? (uint32_t)strtoul(mtu, NULL, 10) : 0;
 }
@@ -214,17 +232,33 @@ static void make_id(struct agent *a, const char *name, char out[MESH_ID_LEN + 1]
 	snprintf(out, MESH_ID_LEN + 1, "%016llx%09llx", (unsigned long long)x, (unsigned long long)(y >> 28));
 }
 
+/* Copies the settings of the config-only network that spec names, if it names one. */
+static int copy_config(struct agent *a, struct md_network_spec *spec, struct mesh_err *err)
+{
+	if (!spec->config_from)
+		return 0;
+	const struct md_network *from = agent_find_network(a, spec->config_from);
+	if (!from || !from->spec.config_only)
+		return mesh_fail(err, MESH_E_NOT_FOUND, "config-only network %.200s not found", spec->config_from);
+	smap_set_all(&spec->driver.options, &from->spec.driver.options);
+	sch_free(&md_ipam_options_schema, spec->ipam);
+	spec->ipam = sch_dup(&md_ipam_options_schema, from->spec.ipam);
+	spec->ipv6_enabled = from->spec.ipv6_enabled;
+	return 0;
+}
+
 static int make(struct agent *a, const struct md_network_spec *spec, struct md_network **out, struct mesh_err *err)
 {
 	struct md_network *n = sch_new(&md_network_schema);
 	sch_copy(&md_network_spec_schema, &n->spec, spec);
-	str_set(&n->spec.driver.name, "bridge");
+	if (is_bridge(n))
+		str_set(&n->spec.driver.name, "bridge");
 	str_set(&n->spec.scope, "local");
 	make_id(a, spec->name, n->meta.id);
 	n->meta.created_at = n->meta.updated_at = clock_wall_ns();
 	n->vni = free_vni(a);
 	str_set(&n->ipam.driver.name, "default");
-	int rc = read_ipam(a, spec, n, err);
+	int rc = is_bridge(n) ? read_ipam(a, spec, n, err) : copy_config(a, &n->spec, err);
 	if (!rc)
 		rc = stored_write(a, FOLDER, n->meta.id, &md_network_schema, n, err);
 	if (rc) {
@@ -267,6 +301,18 @@ static void refer_by_name(struct agent *a, const struct md_network *n)
 	}
 }
 
+/* A network on this node that has its settings from config; NULL: there is none. */
+static const struct md_network *user_of(const struct agent *a, const struct md_network *config)
+{
+	MAP_FOREACH(&a->networks, e)
+		if (streq(((const struct md_network *)e->value)->spec.config_from, config->spec.name))
+			return e->value;
+	LIST_EACH(&a->overlays.all, const struct overlay, o)
+		if (!o->left && streq(o->network.spec.config_from, config->spec.name))
+			return &o->network;
+	return NULL;
+}
+
 int agent_network_remove(struct agent *a, const char *ref, struct mesh_err *err)
 {
 	const struct md_network *n = agent_find_network(a, ref);
@@ -274,6 +320,10 @@ int agent_network_remove(struct agent *a, const char *ref, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "network %.300s not found", ref);
 	if (streq(n->spec.name, BRIDGE))
 		return mesh_fail(err, MESH_E_FORBIDDEN, "%s is a pre-defined network and cannot be removed", BRIDGE);
+	const struct md_network *user = n->spec.config_only ? user_of(a, n) : NULL;
+	if (user)
+		return mesh_fail(err, MESH_E_FORBIDDEN, "config-only network %s is in use by network %s", n->spec.name,
+		                 user->spec.name);
 	MAP_FOREACH(&a->tasks, e) {
 		const struct atask *t = e->value;
 		if (atask_holds(t) && md_task_attachment(&t->rec.task, n->meta.id))
@@ -299,7 +349,8 @@ int agent_network_remove(struct agent *a, const char *ref, struct mesh_err *err)
 static bool load(struct agent *a, const char *id, void *object)
 {
 	struct md_network *n = object;
-	bool whole = streq(n->meta.id, id) && n->spec.name && n->ipam.configs.n && n->vni >= AGENT_VNI_FIRST;
+	bool whole = streq(n->meta.id, id) && n->spec.name && (n->ipam.configs.n || !is_bridge(n)) &&
+	             n->vni >= AGENT_VNI_FIRST;
 	if (whole)
 		map_put(&a->networks, id, n);
 	return whole;

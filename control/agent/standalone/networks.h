@@ -16,6 +16,8 @@ void networks_close(struct agent *a);
 void agent_each_network(struct agent *a, bool (*fn)(void *arg, const struct md_network *n), void *arg);
 /* ref: name, id, or unique prefix of an id (4 digits or more). NULL: not found. */
 const struct md_network *agent_find_network(struct agent *a, const char *ref);
+/* Adds the config-only networks. */
+void agent_networks_describe(const struct agent *a, struct md_node_description *out);
 /* The id in the Engine API: 64 digits, of which n->meta.id is the beginning. */
 void agent_network_id(const struct md_network *n, char out[65]);
 /* The id in the Engine API of a container's endpoint on a network, 64 digits. */

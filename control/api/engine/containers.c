@@ -13,6 +13,7 @@
 #include "control/api/common/logs.h"
 #include "control/api/engine/containers.h"
 #include "control/model/host_config.h"
+#include "control/model/lan.h"
 
 bool req_container(struct req *r, struct agent_container *out)
 {
@@ -150,15 +151,17 @@ void view_addresses(struct jw *w, const struct network_name *network, const stru
 		         (int)(slash ? (size_t)(slash - addresses->v[i]) : strlen(addresses->v[i])), addresses->v[i]);
 		*(six ? &bits6 : &bits) = slash ? atoi(slash + 1) : 0;
 		CLEAN_FREE char *v4 = md_addr4(addresses->v[i]);
-		if (!*mac && !ip_addr_parse(v4, &ip, NULL)) {
+		if (!*mac && !md_has_parents_mac(at) && !ip_addr_parse(v4, &ip, NULL)) {
 			dp_mac_of(&ip, m);
 			dp_mac_format(m, mac);
 		}
 	}
-	jw_kstr(w, "Gateway", *addr && network->gateway ? network->gateway : "");
+	const struct dp_lan *lan = at ? at->lan : NULL;
+	const char *gateway = lan ? lan->gateway : *addr ? network->gateway : NULL;
+	jw_kstr(w, "Gateway", gateway ? gateway : "");
 	jw_kstr(w, "IPAddress", addr);
 	jw_kint(w, "IPPrefixLen", bits);
-	jw_kstr(w, "IPv6Gateway", "");
+	jw_kstr(w, "IPv6Gateway", lan && lan->gateway6 ? lan->gateway6 : "");
 	jw_kstr(w, "GlobalIPv6Address", addr6);
 	jw_kint(w, "GlobalIPv6PrefixLen", bits6);
 	jw_kstr(w, "MacAddress", c && c->mac ? c->mac : mac);

@@ -23,6 +23,7 @@
 #include "control/model/builtin_networks.h"
 #include "control/model/ipam.h"
 #include "control/model/labels.h"
+#include "control/model/lan.h"
 
 /* ---- built-in names -------------------------------------------------------------------------- */
 
@@ -126,11 +127,11 @@ static struct facts own_facts(struct agent *a, const struct md_network *n, char 
 	agent_network_id(n, id);
 	return (struct facts){ .id = id,
 		               .name = n->spec.name,
-		               .driver = "bridge",
+		               .driver = n->spec.driver.name,
 		               .scope = "local",
 		               .type = builtin ? "builtin" : "custom",
 		               .labels = &n->spec.labels,
-		               .dangling = !builtin && !standalone_network_used(a, n),
+		               .dangling = !builtin && !n->spec.config_only && !standalone_network_used(a, n),
 		               .created = n->meta.created_at };
 }
 
@@ -291,10 +292,37 @@ static const struct sch_field create_fields[] = {
 static SCHEMA(create_schema, net_create, create_fields);
 #undef T
 
-/* A network of this node alone. Like in the engine, that is the default. */
+/* Has it the settings of a macvlan or ipvlan network? */
+static bool is_lan(const struct net_create *q)
+{
+	return q->config_only || md_lan_driver(q->driver);
+}
+
+/* Like in the engine, that is the default. */
+static bool is_bridge(const struct net_create *q)
+{
+	return !q->config_only && (!q->driver || !*q->driver || streq(q->driver, "bridge"));
+}
+
+/* A network of this node alone. */
 static bool is_own(const struct net_create *q)
 {
-	return !q->driver || !*q->driver || streq(q->driver, "bridge");
+	return is_bridge(q) || q->config_only || (is_lan(q) && !streq(q->scope, "swarm"));
+}
+
+static const char *config_from(const struct net_create *q)
+{
+	const char *name = q->config_from ? q->config_from->network : NULL;
+	return name && *name ? name : NULL;
+}
+
+/* A stack's file cannot name a scope. Others who name none expect the network to take standalone containers. */
+static void choose_scope(struct net_create *q, const struct store *s)
+{
+	if (q->config_only || !is_lan(q) || (q->scope && *q->scope) || !s || !store_cluster(s))
+		return;
+	str_set(&q->scope, "swarm");
+	q->attachable |= !smap_get(&q->labels, MD_LABEL_STACK);
 }
 
 static int check_create(const struct net_create *q, struct mesh_err *err)
@@ -305,19 +333,21 @@ static int check_create(const struct net_create *q, struct mesh_err *err)
 		if (streq(q->name, locals[i].name) || (streq(q->name, "default") && is_own(q)))
 			return mesh_fail(err, MESH_E_FORBIDDEN, "operation is not permitted on predefined %s network",
 			                 q->name);
-	if (!streq(q->driver, "overlay") && !is_own(q))
+	if (!streq(q->driver, "overlay") && !is_own(q) && !is_lan(q))
 		return mesh_fail(err, MESH_E_NOT_FOUND,
 		                 "could not find plugin %.64s in v1 plugin registry: plugin not found", q->driver);
 	int rc = is_own(q) ? 0 : admission_check_name(q->name, err);
 	if (rc)
 		return rc;
+	if (q->config_only && streq(q->scope, "swarm"))
+		return mesh_fail(err, MESH_E_INVALID, "a config-only network has local scope: create it on each node");
 	if (streq(q->scope, is_own(q) ? "swarm" : "local"))
 		return mesh_fail(err, MESH_E_INVALID, "a network of driver %s has %s scope", q->driver,
 		                 is_own(q) ? "local" : "swarm");
-	if (is_own(q) && (q->ingress || q->ipv6))
+	if (is_bridge(q) && (q->ingress || q->ipv6))
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "a network of driver bridge has no %s here",
 		                 q->ingress ? "ingress" : "IPv6");
-	if (is_own(q) && q->ipv4.set && !q->ipv4.v)
+	if (is_bridge(q) && q->ipv4.set && !q->ipv4.v)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "a network of driver bridge needs IPv4 here");
 	if (is_own(q) && smap_get(&q->options, MD_NETWORK_DEFAULT))
 		return mesh_fail(err, MESH_E_UNSUPPORTED,
@@ -329,11 +359,21 @@ static int check_create(const struct net_create *q, struct mesh_err *err)
 			return mesh_fail(err, MESH_E_INVALID, "option %s: %.60s is no IPv4 address", addresses[i],
 			                 text);
 	}
-	if (q->config_only || (q->config_from && q->config_from->network && *q->config_from->network))
-		return mesh_fail(err, MESH_E_UNSUPPORTED, "config-only networks are not supported");
+	if (config_from(q) && !is_lan(q))
+		return mesh_fail(err, MESH_E_UNSUPPORTED,
+		                 "--config-from is only supported with the drivers macvlan and ipvlan");
 	if (q->ipam && q->ipam->driver && !streq(q->ipam->driver, "default") && *q->ipam->driver)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "IPAM driver \"%.64s\" is not supported", q->ipam->driver);
 	return spec_refuse_network(&q->options, is_own(q), err);
+}
+
+static bool is_known_option(const struct net_create *q, const char *key)
+{
+	if (is_lan(q))
+		return md_lan_option(key);
+	return streq(key, "encrypted") || streq(key, "com.docker.network.driver.mtu") ||
+	       streq(key, MD_NETWORK_DEFAULT) || streq(key, is_own(q) ? AGENT_NETWORK_HOST_IP : MD_NETWORK_ROUTED) ||
+	       streq(key, is_own(q) ? AGENT_NETWORK_SOURCE : MD_NETWORK_MULTICAST);
 }
 
 /* The engine passes options on to its drivers. Options that ours ignores are named in a warning. */
@@ -341,12 +381,8 @@ static void warn_create(const struct net_create *q, struct str_list *warnings)
 {
 	for (size_t i = 0; i < q->options.n; i++) {
 		const char *key = q->options.v[i].key;
-		if (streq(key, "encrypted") || streq(key, "com.docker.network.driver.mtu") ||
-		    streq(key, MD_NETWORK_DEFAULT) || streq(key, is_own(q) ? AGENT_NETWORK_HOST_IP : MD_NETWORK_ROUTED))
-			continue;
-		if (streq(key, is_own(q) ? AGENT_NETWORK_SOURCE : MD_NETWORK_MULTICAST))
-			continue;
-		strs_addf(warnings, "Options.%.100s: not supported, ignored", key);
+		if (!is_known_option(q, key))
+			strs_addf(warnings, "Options.%.100s: not supported, ignored", key);
 	}
 	if (q->ipam &&
 	    q->ipam->options.n > !!smap_get(&q->ipam->options, MD_IPAM_SERIAL)) /* others are kept and shown */
@@ -357,7 +393,9 @@ static void fill_spec(struct md_network_spec *s, const struct net_create *q)
 {
 	str_set(&s->name, q->name);
 	smap_set_all(&s->labels, &q->labels);
-	str_set(&s->driver.name, "overlay");
+	str_set(&s->driver.name, q->config_only ? "null" : is_bridge(q) ? "bridge" : q->driver);
+	s->config_only = q->config_only;
+	str_set(&s->config_from, config_from(q));
 	smap_set_all(&s->driver.options, &q->options);
 	s->ipv6_enabled = q->ipv6;
 	s->ipv4_disabled = q->ipv4.set && !q->ipv4.v;
@@ -402,7 +440,7 @@ static int build_create(struct req *r, struct store_tx *tx, struct mesh_err *err
 				                    "ingress network (%s) is already present", n->meta.id);
 	struct md_network_spec spec = { 0 };
 	fill_spec(&spec, q);
-	if (store_cluster(r->store)->spec.encryption.networks)
+	if (store_cluster(r->store)->spec.encryption.networks && !is_lan(q))
 		smap_set(&spec.driver.options, "encrypted", "");
 	int rc = md_network_encrypted(&spec) ? check_encrypted(r->store, &spec, err) : 0;
 	if (!rc)
@@ -421,7 +459,9 @@ static int build_create(struct req *r, struct store_tx *tx, struct mesh_err *err
 static void warn_clear(const struct store *s, const struct net_create *q, struct str_list *warnings)
 {
 	const struct md_node *first = NULL;
-	if (is_own(q) || !s || !store_cluster(s) ||
+	if (is_lan(q) && !is_own(q) && s && store_cluster(s) && store_cluster(s)->spec.encryption.networks)
+		strs_addf(warnings, "the cluster encrypts overlay networks only, not %s", q->driver);
+	if (is_own(q) || is_lan(q) || !s || !store_cluster(s) ||
 	    !(smap_get(&q->options, "encrypted") || store_cluster(s)->spec.encryption.networks))
 		return;
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
@@ -457,7 +497,6 @@ static void create_own(struct req *r)
 	struct mesh_err err = { 0 };
 	const struct md_network *n;
 	fill_spec(&spec, q);
-	str_set(&spec.driver.name, "bridge");
 	int rc = agent_network_create(api_agent(r->api), &spec, &n, &err);
 	sch_clear(&md_network_spec_schema, &spec);
 	if (rc) {
@@ -498,14 +537,24 @@ static int check_free(struct req *r, const struct net_create *q, struct mesh_err
 	return name ? 0 : mesh_fail(err, MESH_E_CONFLICT, "network with name %s already exists", q->name);
 }
 
+static int check_lan(const struct net_create *q, struct mesh_err *err)
+{
+	SCH_LOCAL(md_network_spec, spec);
+	fill_spec(&spec, q);
+	return md_lan_check(&spec, err);
+}
+
 void api_network_create(struct req *r)
 {
 	struct mesh_err err = { 0 };
 	struct net_create *q = req_decode_data(r, &create_schema);
 	if (!q)
 		return;
+	choose_scope(q, r->api->ops->store(r->api->arg));
 	warn_create(q, &r->warnings);
 	int rc = check_create(q, &err);
+	if (!rc && is_lan(q))
+		rc = check_lan(q, &err);
 	if (!rc)
 		rc = check_free(r, q, &err);
 	if (rc)

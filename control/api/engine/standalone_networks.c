@@ -8,6 +8,7 @@
 #include "control/agent/overlays.h"
 #include "control/agent/standalone/networks.h"
 #include "control/api/swarm/view.h"
+#include "control/model/lan.h"
 
 struct on {
 	struct jw *w;
@@ -37,7 +38,7 @@ static bool write_container(void *arg, const struct agent_container *c)
 		jw_kstr(on->w, "Name", c->name);
 		agent_endpoint_id(c->task, at, id);
 		jw_kstr(on->w, "EndpointID", id);
-		jw_kstr(on->w, "MacAddress", given && given->mac ? given->mac : text);
+		jw_kstr(on->w, "MacAddress", given && given->mac ? given->mac : md_has_parents_mac(at) ? "" : text);
 		jw_kstr(on->w, "IPv4Address", strchr(first, ':') ? "" : first);
 		jw_kstr(on->w, "IPv6Address", strchr(last, ':') ? last : "");
 		jw_close(on->w, '}');
@@ -56,9 +57,9 @@ void view_standalone_network(struct jw *w, struct agent *a, const struct md_netw
 	jw_kstr(w, "Id", id);
 	jw_ktime(w, "Created", n->meta.created_at);
 	jw_kstr(w, "Scope", "local");
-	jw_kstr(w, "Driver", "bridge");
+	jw_kstr(w, "Driver", sp->driver.name);
 	jw_kbool(w, "EnableIPv4", true);
-	jw_kbool(w, "EnableIPv6", false);
+	jw_kbool(w, "EnableIPv6", sp->ipv6_enabled);
 	jw_kopen(w, "IPAM", '{');
 	jw_kstr(w, "Driver", "default");
 	jw_key(w, "Options");
@@ -67,15 +68,15 @@ void view_standalone_network(struct jw *w, struct agent *a, const struct md_netw
 	else
 		jw_null(w);
 	jw_kopen(w, "Config", '[');
-	for (size_t i = 0; i < n->ipam.configs.n; i++)
-		md_json_write(w, &md_ipam_config_schema, &n->ipam.configs.v[i]);
+	const struct md_ipam_options *ipam = n->ipam.configs.n || !sp->ipam ? &n->ipam : sp->ipam;
+	for (size_t i = 0; i < ipam->configs.n; i++)
+		md_json_write(w, &md_ipam_config_schema, &ipam->configs.v[i]);
 	jw_close(w, ']');
 	jw_close(w, '}');
 	jw_kbool(w, "Internal", sp->internal);
 	jw_kbool(w, "Attachable", sp->attachable);
 	jw_kbool(w, "Ingress", false);
-	jw_kraw(w, "ConfigFrom", "{\"Network\":\"\"}");
-	jw_kbool(w, "ConfigOnly", false);
+	view_network_config(w, sp);
 	jw_kopen(w, "Containers", '{');
 	if (containers)
 		agent_each_container(a, false, write_container, &on);

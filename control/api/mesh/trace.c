@@ -2,7 +2,7 @@
 /*
  * /_mesh/trace: packets at the hooks of all nodes, one JSON object a line, merged by time. A node's first line has
  * "Node", "Hostname" and "Watching": true. A node that cannot watch, or stops, sends "Error". Lost events are reported
- * by an event with the verdict "lost" and their number in "Lost".
+ * by an event with the verdict "lost" and their number in "Lost". A line with "Note" names packets that no hook sees.
  */
 #include <arpa/inet.h>
 #include <ctype.h>
@@ -349,6 +349,33 @@ static void on_closed(void *arg)
 	trace_end(t);
 }
 
+static bool is_watched(const struct str_list *args, const char *addr)
+{
+	size_t len = strcspn(addr, "/");
+	for (size_t i = 0; i < args->n; i++) {
+		const char *place = strchr(args->v[i], '=');
+		if (place && strcspn(place + 1, ":") == len && !strncmp(place + 1, addr, len))
+			return true;
+	}
+	return false;
+}
+
+/* Packets of macvlan and ipvlan interfaces pass no hook. */
+static void note_lans(struct trace *t, const struct md_task *task, const struct str_list *args)
+{
+	LIST_EACH(&task->attachments, const struct md_attachment, at) {
+		if (!at->lan || !at->addresses.n || !is_watched(args, at->addresses.v[0]))
+			continue;
+		struct jw w = { 0 };
+		CLEAN_FREE char *text =
+			xasprintf("packets of %s go straight to the LAN by %s and are not shown: use tcpdump -i %s",
+		                  at->addresses.v[0], at->lan->driver, at->lan->parent);
+		begin_line(t, &w, task->node.s);
+		jw_kstr(&w, "Note", text);
+		hold(t, &w, -1, 0);
+	}
+}
+
 void api_mesh_trace(struct req *r)
 {
 	static const struct rpc_ask_ops ops = { on_record, on_node_end, on_ask_end };
@@ -367,6 +394,9 @@ void api_mesh_trace(struct req *r)
 	(void)uv_timer_init(t->api->loop, &t->timer); /* cannot fail */
 	api_handle_opened(t->api);
 	(void)uv_timer_start(&t->timer, on_tick, EVERY_MS, EVERY_MS);
+	STORE_EACH(r->store, STORE_TASK, struct md_task, task)
+		if (md_task_wanted(task))
+			note_lans(t, task, &args);
 	t->ask = t->api->ops->ask(t->api->arg, &(struct rpc_question){ "seen", args, RPC_NO_DEADLINE }, &ops, t);
 	t->stream = req_stream(r, 200, "application/x-ndjson", &stream_ops, t);
 	strs_clear(&args);

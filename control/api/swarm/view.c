@@ -462,6 +462,14 @@ static void write_addresses_left(struct jw *w, const struct store *s, const stru
 		jw_close(w, '}');
 }
 
+void view_network_config(struct jw *w, const struct md_network_spec *spec)
+{
+	jw_kopen(w, "ConfigFrom", '{');
+	jw_kstr(w, "Network", spec->config_from ? spec->config_from : "");
+	jw_close(w, '}');
+	jw_kbool(w, "ConfigOnly", spec->config_only);
+}
+
 void view_network_members(struct jw *w, const struct md_network *n, void (*containers)(void *arg), void *arg)
 {
 	const struct md_network_spec *sp = &n->spec;
@@ -476,8 +484,7 @@ void view_network_members(struct jw *w, const struct md_network *n, void (*conta
 	jw_kbool(w, "Internal", sp->internal);
 	jw_kbool(w, "Attachable", sp->attachable);
 	jw_kbool(w, "Ingress", sp->ingress);
-	jw_kraw(w, "ConfigFrom", "{\"Network\":\"\"}");
-	jw_kbool(w, "ConfigOnly", false);
+	view_network_config(w, sp);
 	jw_key(w, "Containers");
 	if (containers)
 		containers(arg);

@@ -19,3 +19,5 @@ void view_cluster(struct jw *w, const struct md_cluster *c, bool tokens);
 void view_network(struct jw *w, const struct store *s, const struct md_network *n, const char *node, bool verbose);
 /* The members that need no store, into the open object. containers writes the value of "Containers"; NULL: null. */
 void view_network_members(struct jw *w, const struct md_network *n, void (*containers)(void *arg), void *arg);
+/* The members ConfigFrom and ConfigOnly. */
+void view_network_config(struct jw *w, const struct md_network_spec *spec);

@@ -278,7 +278,7 @@ static void write_plugins(struct jw *w, const struct agent *a)
 		plugins_names(a, &drivers);
 	jw_kopen(w, "Plugins", '{');
 	jw_kstrs(w, "Volume", &drivers);
-	jw_kraw(w, "Network", "[\"bridge\",\"host\",\"null\",\"overlay\"]");
+	jw_kraw(w, "Network", "[\"bridge\",\"host\",\"ipvlan\",\"macvlan\",\"null\",\"overlay\"]");
 	jw_kraw(w, "Authorization", "null");
 	jw_kraw(w, "Log", "[\"fluentd\",\"gelf\",\"journald\",\"json-file\",\"local\",\"none\",\"syslog\"]");
 	jw_close(w, '}');

@@ -12,7 +12,7 @@ static void on_event(struct feature_ctx *c, const struct store_event *ev)
 	if (ev->object != STORE_ADDRESS)
 		return;
 	const struct md_address *a = ev->new, *any = a ? a : ev->old;
-	alloc_address_put(c->orch->alloc, any->meta.id, a && a->routed ? a->addr : NULL);
+	alloc_address_put(c->orch->alloc, any->meta.id, a ? a->addr : NULL, a && a->routed);
 	c->due = 0;
 }
 

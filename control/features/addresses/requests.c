@@ -6,6 +6,7 @@
 #include "control/manager/admission/checks.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/model/labels.h"
+#include "control/model/lan.h"
 #include "control/model/publish.h"
 
 int address_find(const struct store *s, const char *ref, const struct md_address **out, struct mesh_err *err)
@@ -83,9 +84,15 @@ static const char *subnet_with(const struct md_ipam_options *ipam, const char *a
 
 static int check_free(const struct store *s, const char *addr, struct mesh_err *err)
 {
+	struct ip_addr ip;
+	if (!ip_addr_parse(addr, &ip, NULL))
+		STORE_EACH(s, STORE_TASK, struct md_task, t)
+			if (!md_task_ended(t) && md_task_has_lan_address(t, &ip))
+				return mesh_fail(err, MESH_E_IN_USE, "%s is the address of task %s: choose a free one",
+				                 addr, t->meta.id);
 	STORE_EACH(s, STORE_NETWORK, struct md_network, n) {
 		const char *subnet = subnet_with(n->ipam.configs.n ? &n->ipam : n->spec.ipam, addr);
-		if (subnet)
+		if (subnet && !md_network_lan(&n->spec))
 			return mesh_fail(
 				err, MESH_E_IN_USE,
 				"%s is inside %s of network '%s', which only tasks reach: choose a free address of "
@@ -104,7 +111,7 @@ int address_check_network(const struct store *s, const struct md_network_spec *s
 {
 	STORE_EACH(s, STORE_ADDRESS, struct md_address, a) {
 		const char *subnet = a->state == MD_ADDRESS_REFUSED ? NULL : subnet_with(spec->ipam, a->addr);
-		if (subnet)
+		if (subnet && !md_network_lan(spec))
 			return mesh_fail(err, MESH_E_CONFLICT,
 			                 "network '%s': subnet %s contains %s, an address of the cluster", spec->name,
 			                 subnet, a->addr);

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "control/manager/admission/checks.h"
+#include "control/manager/admission/lan.h"
 #include "control/manager/admission/rpc_error.h"
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
@@ -80,6 +81,8 @@ static int check_all(const struct admission *a, struct md_service_spec *spec, co
 		rc = admission_check_constraints(&spec->task.placement->constraints, err);
 	if (!rc)
 		rc = admission_check_service(a->store, spec, self, err);
+	if (!rc)
+		rc = admission_check_lan_service(a->store, spec, a->warnings, err);
 	if (!rc)
 		rc = admission_check_features(a, spec, old, err);
 	if (!rc)

@@ -3,12 +3,14 @@
 
 #include "base/device/device.h"
 #include "base/mem.h"
+#include "control/manager/admission/lan.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/manager/feature/feature.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/model/container_values.h"
 #include "control/model/cron.h"
 #include "control/model/labels.h"
+#include "control/model/lan.h"
 #include "control/model/publish.h"
 #include "control/model/replace.h"
 
@@ -306,10 +308,12 @@ int admission_check_network(const struct store *s, const struct md_network_spec 
 	int rc = check_routed(spec, err);
 	if (!rc)
 		rc = check_multicast(spec, err);
+	if (!rc)
+		rc = admission_check_lan(s, spec, err);
 	FEATURE_EACH(f, admit_network)
 		if (!rc)
 			rc = f->admit_network(s, spec, err);
-	if (rc)
+	if (rc || md_network_lan(spec))
 		return rc;
 	struct alloc *a = alloc_new();
 	STORE_EACH(s, STORE_NODE, struct md_node, n)

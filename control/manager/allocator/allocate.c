@@ -421,7 +421,7 @@ static int find_net(const struct alloc *a, const char *target, struct anet **out
 	*out = anet_of(a, target);
 	if (!*out)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "network '%s': not found", target);
-	if (!(*out)->subnet.bits)
+	if (!(*out)->subnet.bits && !(*out)->lan)
 		return mesh_fail(err, MESH_E_EXHAUSTED, "network '%s': has no subnet yet", (*out)->name);
 	return 0;
 }
@@ -447,7 +447,7 @@ static int vip_nets(const struct alloc *a, const struct md_service *s, struct an
 		int rc = find_net(a, nets[i].target, &net, err);
 		if (rc)
 			return rc;
-		if (net != a->ingress || !have)
+		if (!net->lan && (net != a->ingress || !have))
 			out[have++] = net;
 	}
 	*n_out = have;
@@ -715,7 +715,7 @@ static int attach_all(struct alloc *a, struct md_task *t, struct aholder *h, str
 		if (!c->target || local_network(c->target))
 			continue;
 		rc = find_net(a, c->target, &n, err);
-		if (!rc && !(n == a->ingress && entered))
+		if (!rc && !n->lan && !(n == a->ingress && entered))
 			rc = attach(t, n, c, h, err);
 	}
 	if (rc || !entered)

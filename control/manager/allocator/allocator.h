@@ -31,8 +31,8 @@ void alloc_free(struct alloc *a);
 void alloc_resume(struct alloc *a, bool on);
 /* NULL: there is none yet, and the defaults hold. */
 void alloc_cluster_put(struct alloc *a, const struct md_cluster *c);
-/* No subnet is chosen that contains this address of the cluster. addr NULL: it is gone. */
-void alloc_address_put(struct alloc *a, const char *id, const char *addr);
+/* No task gets this address of the cluster, and no subnet is chosen that contains a routed one. addr NULL: it is gone. */
+void alloc_address_put(struct alloc *a, const char *id, const char *addr, bool routed);
 void alloc_node_put(struct alloc *a, const struct md_node *n);
 void alloc_node_del(struct alloc *a, const char *id);
 void alloc_network_put(struct alloc *a, const struct md_network *n);
@@ -56,7 +56,7 @@ void alloc_network_ipv6(const struct alloc *a, struct md_network *n, bool on);
 bool alloc_service_done(const struct alloc *a, const struct md_service *s);
 /* Makes endpoint match the spec. Keeps ports and VIPs that still fit. */
 int alloc_service(struct alloc *a, struct md_service *s, struct mesh_err *err) MESH_MUST_CHECK;
-/* Adds an address on each network of the spec and, if the task publishes ports there, on the ingress network. */
+/* Adds an address on each overlay of the spec and, if the task publishes ports there, on the ingress network. */
 int alloc_task(struct alloc *a, struct md_task *t, struct mesh_err *err) MESH_MUST_CHECK;
 
 /* ---- addresses of the ingress network that no service and no task holds ---- */

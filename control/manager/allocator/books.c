@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "control/model/ipam.h"
+#include "control/model/lan.h"
 
 struct alloc *alloc_new(void)
 {
@@ -19,6 +20,7 @@ static void holder_free(struct aholder *h)
 {
 	vec_fini(&h->places);
 	vec_fini(&h->left);
+	vec_fini(&h->lan);
 	vec_fini(&h->ports);
 	free(h->name);
 	free(h);
@@ -27,6 +29,7 @@ static void holder_free(struct aholder *h)
 static void net_free(struct anet *n)
 {
 	map_free_values(&n->formers);
+	sch_free(&md_network_spec_schema, n->lan);
 	free(n->name);
 	free(n->holders);
 	free(n);
@@ -38,6 +41,13 @@ static void node_free(struct anode *n)
 	vec_fini(&n->taken);
 	vec_fini(&n->listening);
 	free(n);
+}
+
+static void alan_free(void *p)
+{
+	struct alan *l = p;
+	free(l->slot);
+	free(l);
 }
 
 void alloc_free(struct alloc *a)
@@ -56,6 +66,10 @@ void alloc_free(struct alloc *a)
 		strs_clear(e->value);
 		free(e->value);
 	}
+	MAP_FOREACH(&a->hosts, e)
+		holder_free(e->value);
+	map_fini(&a->hosts);
+	map_fini_with(&a->lan, alan_free);
 	map_free_values(&a->left);
 	map_free_values(&a->routed);
 	map_fini(&a->nets);
@@ -101,6 +115,44 @@ static void left_release(struct alloc *a, uint32_t addr)
 		return;
 	free(map_del(&a->left, key));
 	a->changes++;
+}
+
+/* ---- addresses on LANs ---- */
+
+const struct alan *alan_of(const struct alloc *a, const struct ip_addr *ip)
+{
+	char key[IP_ADDR_TEXT_MAX];
+	return map_get(&a->lan, ip_addr_format(ip, key));
+}
+
+char *alan_slot(const struct md_task *t)
+{
+	if (ID_EMPTY(t->service))
+		return NULL;
+	return xasprintf("%s/%llu/%s", t->service.s, (unsigned long long)t->slot, t->slot ? "" : t->node.s);
+}
+
+/* t: NULL if h is no task. */
+static void alan_take(struct alloc *a, struct aholder *h, const char *text, const struct md_task *t)
+{
+	char key[IP_ADDR_TEXT_MAX];
+	struct ip_addr ip;
+	if (ip_addr_parse(text, &ip, NULL))
+		return;
+	ip_addr_format(&ip, key);
+	struct alan *l = MAP_ENSURE(&a->lan, key, struct alan);
+	CLEAN_FREE char *slot = t ? alan_slot(t) : NULL;
+	str_set(&l->slot, !l->holders || streq(l->slot, slot) ? slot : NULL);
+	l->holders++;
+	vec_push(&h->lan, ip);
+}
+
+static void alan_release(struct alloc *a, const struct ip_addr *ip)
+{
+	char key[IP_ADDR_TEXT_MAX];
+	struct alan *l = map_get(&a->lan, ip_addr_format(ip, key));
+	if (--l->holders == 0)
+		alan_free(map_del(&a->lan, key));
 }
 
 /* ---- addresses of a network ---- */
@@ -274,6 +326,9 @@ void holder_release(struct alloc *a, struct aholder *h)
 		port_release(a, &h->ports.data[i]);
 	for (size_t i = 0; i < h->left.len; i++)
 		left_release(a, h->left.data[i]);
+	for (size_t i = 0; i < h->lan.len; i++)
+		alan_release(a, &h->lan.data[i]);
+	vec_fini(&h->lan);
 	h->left.len = 0;
 	h->places.len = 0;
 	h->ports.len = 0;
@@ -340,20 +395,33 @@ void alloc_node_put(struct alloc *a, const struct md_node *node)
 		uint32_t key = md_port_key(d->host_ports.v[i].protocol, d->host_ports.v[i].port);
 		vec_push(&n->listening, key);
 	}
+	LIST_EACH(&d->network_configs, const struct md_network_spec, c) {
+		struct ataken t = { .link = true };
+		if (md_lan_subnet(c, &t.range))
+			vec_push(&n->taken, t);
+	}
+	struct aholder *h = holder_of(a, &a->hosts, node->meta.id);
+	for (size_t i = 0; i < d->host_addrs.n; i++)
+		alan_take(a, h, d->host_addrs.v[i], NULL);
 	map_put(&a->nodes, node->meta.id, n);
 }
 
-void alloc_address_put(struct alloc *a, const char *id, const char *addr)
+void alloc_address_put(struct alloc *a, const char *id, const char *addr, bool routed)
 {
 	struct cidr c;
 	free(map_del(&a->routed, id));
-	if (addr && !cidr_parse(addr, &c))
+	holder_del(a, &a->hosts, id);
+	if (!addr)
+		return;
+	alan_take(a, holder_of(a, &a->hosts, id), addr, NULL);
+	if (routed && !cidr_parse(addr, &c))
 		map_put(&a->routed, id, xmemdup(&c, sizeof(c)));
 }
 
 void alloc_node_del(struct alloc *a, const char *id)
 {
 	struct anode *n = map_del(&a->nodes, id);
+	holder_del(a, &a->hosts, id);
 	if (n)
 		node_free(n);
 }
@@ -393,7 +461,8 @@ static void net_shape(struct anet *n, const struct md_network *o)
 
 void alloc_network_put(struct alloc *a, const struct md_network *o)
 {
-	if (!alloc_network_ours(&o->spec))
+	struct cidr subnet;
+	if (!alloc_network_ours(&o->spec) && !md_network_lan(&o->spec))
 		return;
 	struct anet *n = map_get(&a->nets, o->meta.id);
 	if (!n) {
@@ -404,6 +473,9 @@ void alloc_network_put(struct alloc *a, const struct md_network *o)
 		n->left = &a->left;
 		map_put(&a->nets, n->id, n);
 		map_put(&a->by_name, n->name, n);
+		n->lan = md_network_lan(&o->spec) ? sch_dup(&md_network_spec_schema, &o->spec) : NULL;
+		if (n->lan && md_lan_subnet(n->lan, &subnet))
+			map_put(&a->routed, n->id, xmemdup(&subnet, sizeof(subnet)));
 	}
 	n->vni = o->vni;
 	n->lowest = !md_ipam_serial(&o->spec, true);
@@ -436,6 +508,7 @@ void alloc_network_del(struct alloc *a, const char *id)
 	struct anet *n = map_del(&a->nets, id);
 	if (!n)
 		return;
+	free(map_del(&a->routed, id));
 	if (map_get(&a->by_name, n->name) == n)
 		map_del(&a->by_name, n->name);
 	if (a->ingress == n)
@@ -511,7 +584,9 @@ static void take_attachments(struct alloc *a, struct aholder *h, const struct md
 	LIST_EACH(&t->attachments, const struct md_attachment, at) {
 		struct anet *n = map_get(&a->nets, at->network.s);
 		for (size_t j = 0; j < at->addresses.n; j++)
-			if (h && !n)
+			if (h && at->lan)
+				alan_take(a, h, at->addresses.v[j], t);
+			else if (h && !n)
 				take_left(a, h, at->addresses.v[j]);
 			else
 				take_text(a, h, n, at->addresses.v[j], t->meta.created_at);

@@ -37,19 +37,27 @@ struct anet {
 	 */
 	uint32_t freed[FREED_MAX];
 	uint32_t n_freed;
-	struct map formers;     /* address -> int64_t, until when it is the former address of a task */
-	size_t users;           /* number of addresses that objects hold */
-	uint64_t *changes;      /* struct alloc.changes */
-	const struct map *left; /* struct alloc.left */
+	struct map formers;          /* address -> int64_t, until when it is the former address of a task */
+	size_t users;                /* number of addresses that objects hold */
+	uint64_t *changes;           /* struct alloc.changes */
+	const struct map *left;      /* struct alloc.left */
+	struct md_network_spec *lan; /* of a macvlan or ipvlan network, which has no subnet here; else NULL */
+	uint32_t lan_next;           /* next-fit, an address */
 };
 struct aplace {
 	struct anet *net;
 	uint32_t addr;
 };
+/* An address that is in use on a LAN. */
+struct alan {
+	size_t holders;
+	char *slot; /* of all its holders (alan_slot); NULL: they have none in common */
+};
 /* What a service or task holds. */
 struct aholder {
 	struct VEC(struct aplace) places;
 	struct VEC(uint32_t) left; /* a task's addresses on networks that were removed */
+	struct ip_addrs lan;       /* its entries of alloc.lan */
 	struct VEC(struct aport) ports;
 	char *name; /* name of a service */
 };
@@ -69,13 +77,15 @@ struct alloc {
 	struct map services; /* id -> struct aholder */
 	struct map tasks;    /* id -> struct aholder */
 	struct map nodes;    /* id -> struct anode */
-	struct map routed;   /* id of a routed address of the cluster -> struct cidr */
-	struct map ports;    /* "protocol/port" -> struct str_list of service ids, never empty */
+	struct map routed; /* id of a routed address of the cluster, or of a macvlan or ipvlan network -> struct cidr */
+	struct map ports;  /* "protocol/port" -> struct str_list of service ids, never empty */
 	/*
 	 * Address -> size_t, how many tasks have it on a network that was removed while they stop. No other network
 	 * gives it out meanwhile: that may have the same subnet and VNI, and nodes know a task by these.
 	 */
 	struct map left;
+	struct map lan;   /* address -> struct alan */
+	struct map hosts; /* id of a node, or of an address of the cluster -> struct aholder */
 	struct anet *ingress;
 	struct aholder reserved; /* see alloc_reserve */
 	struct VEC(struct cidr) pools;
@@ -93,6 +103,10 @@ size_t anet_total(const struct anet *n);
 bool anet_next(struct anet *n, uint32_t *addr);
 /* Is addr held, reserved or outside the range? */
 bool anet_held(const struct anet *n, uint32_t addr);
+/* NULL: nobody has it. */
+const struct alan *alan_of(const struct alloc *a, const struct ip_addr *ip);
+/* A text that the tasks of one slot have in common; NULL without a service. The caller frees it. */
+char *alan_slot(const struct md_task *t);
 void holder_take(struct aholder *h, struct anet *n, uint32_t addr);
 void holder_release(struct alloc *a, struct aholder *h);
 const char *port_owner(const struct alloc *a, uint32_t key);

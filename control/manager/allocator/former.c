@@ -4,7 +4,7 @@
 static bool is_kept(const struct store *s, const struct md_attachment *a)
 {
 	const struct md_network *n = store_get(s, STORE_NETWORK, a->network.s);
-	return n && !n->spec.ingress && a->addresses.n;
+	return n && !n->spec.ingress && !a->lan && a->addresses.n;
 }
 
 void former_keep(struct store_tx *tx, const struct md_task *t)

@@ -513,9 +513,13 @@ void disp_describe(struct disp *d, const char *node, const struct md_node_descri
 	s->desc = sch_dup(&md_node_description_schema, desc);
 	s->news_in_flight = false;
 	d->wake = true;
-	if (!s->desc || store_level(d->store) >= MD_DISK_LEVEL)
+	if (!s->desc || store_level(d->store) >= MD_NETWORKING_LEVEL)
 		return;
 	/* The node describes itself again when the level rises. */
+	strs_clear(&s->desc->links);
+	sch_list_clear(&md_network_spec_schema, &s->desc->network_configs);
+	if (store_level(d->store) >= MD_DISK_LEVEL)
+		return;
 	sch_free(&md_disk_schema, TAKE(s->desc->disk));
 	s->desc->disk_free = 0;
 }

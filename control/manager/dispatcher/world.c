@@ -8,6 +8,7 @@
 #include "control/manager/allocator/former.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/labels.h"
+#include "control/model/lan.h"
 #include "control/model/pod.h"
 #include "control/model/publish.h"
 #include "control/model/tmpl.h"
@@ -104,9 +105,14 @@ static bool fill_network(const struct store *s, const struct world_ref *ref, voi
 {
 	struct dp_network *o = ((struct dp_change *)change)->network;
 	const struct md_network *n = store_get(s, STORE_NETWORK, ref->id);
-	if (!n || !n->vni || !n->ipam.configs.n)
+	if (!n)
 		return false;
 	o->name = xstrdup(n->spec.name);
+	o->internal = n->spec.internal;
+	o->lan = md_network_lan(&n->spec);
+	put_object(n, &o->object);
+	if (!n->vni || !n->ipam.configs.n)
+		return o->lan;
 	o->vni = n->vni;
 	o->subnet = xstrdup(n->ipam.configs.v[0].subnet);
 	o->gateway = xstrdup(n->ipam.configs.v[0].gateway);
@@ -116,11 +122,9 @@ static bool fill_network(const struct store *s, const struct world_ref *ref, voi
 	o->closed = md_network_closed(&n->spec);
 	o->routed = md_network_routed(&n->spec);
 	o->multicast = md_network_multicast(&n->spec);
-	o->internal = n->spec.internal;
 	o->ingress = n->spec.ingress;
 	const char *mtu = smap_get(&n->spec.driver.options, "com.docker.network.driver.mtu");
 	o->mtu = mtu ? (uint32_t)strtoul(mtu, NULL, 10) : 0;
-	put_object(n, &o->object);
 	return true;
 }
 
@@ -342,7 +346,7 @@ static bool fill_endpoint(const struct store *s, const struct world_ref *ref, vo
 		state = t->known ? DP_DRAINING : DP_STARTING;
 	o->service = t->service;
 	o->node = t->node;
-	o->addr = md_addr4(att->addresses.v[0]);
+	md_endpoint_addresses(att, o);
 	o->state = state;
 	o->suspected = ref->node_state == WORLD_NODE_SUSPECT && backend_state(t, WORLD_NODE_UP) == DP_SERVING &&
 	               pod_runs(s, t);
@@ -378,7 +382,7 @@ static bool fill_former(const struct store *s, const struct world_ref *ref, void
 	const struct md_task *t = f ? NULL : store_get(s, STORE_TASK, ref->id);
 	const struct md_network *net = store_get(s, STORE_NETWORK, ref->network);
 	bool stops = t && former_is_due(t) && backend_state(t, ref->node_state) == DP_DRAINING;
-	if ((!f && !stops) || !net || net->spec.ingress)
+	if ((!f && !stops) || !net || net->spec.ingress || md_network_lan(&net->spec))
 		return false;
 	for (size_t i = 0; i < (f ? f->attachments.n : t->attachments.n); i++) {
 		const struct md_attachment *att = f ? &f->attachments.v[i] : &t->attachments.v[i];

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Follows the store's events, remembers which objects need a decision, and runs the steps. */
 #include "control/manager/allocator/former.h"
+#include "control/manager/allocator/lan.h"
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/busy.h"
 #include "control/manager/orchestrator/edit.h"
@@ -224,10 +225,14 @@ static const char *publisher(void *alloc, uint32_t port)
 	return alloc_publisher(alloc, port);
 }
 
-static bool network_encrypted(void *store, const char *network)
+static bool has_addresses(void *alloc, const struct md_task *t, const struct md_node *node, struct mesh_err *why)
 {
-	const struct md_network *n = network ? store_get(store, STORE_NETWORK, network) : NULL;
-	return n && md_network_encrypted(&n->spec);
+	return alloc_lan_room(alloc, t, node, why);
+}
+
+static const struct md_network *network_of(void *store, const char *id)
+{
+	return id ? store_get(store, STORE_NETWORK, id) : NULL;
 }
 
 static const struct md_volume *volume_named(void *store, const char *name)
@@ -237,7 +242,7 @@ static const struct md_volume *volume_named(void *store, const char *name)
 
 void orch_sched_reads(struct sched *sched, const struct store *s)
 {
-	sched_encrypted_by(sched, network_encrypted, (void *)(uintptr_t)s);
+	sched_networks_by(sched, network_of, (void *)(uintptr_t)s);
 	sched_volumes_by(sched, volume_named, (void *)(uintptr_t)s);
 }
 
@@ -250,6 +255,7 @@ struct orch *orch_new(struct store *s, struct mesh_rng *rng)
 	orch->sched = sched_new(rng);
 	orch->alloc = alloc_new();
 	sched_published_by(orch->sched, publisher, orch->alloc);
+	sched_addresses_by(orch->sched, has_addresses, orch->alloc);
 	orch_sched_reads(orch->sched, s);
 	alloc_resume(orch->alloc, true);
 	alloc_cluster_put(orch->alloc, store_cluster(s));

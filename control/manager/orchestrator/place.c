@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/orchestrator/place.h"
 
+#include "control/manager/allocator/lan.h"
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/edit.h"
 #include "control/manager/orchestrator/pods.h"
@@ -31,8 +32,11 @@ static int by_spec(const void *x, const void *y, void *orch)
 	return a->order < b->order ? -1 : a->order > b->order;
 }
 
-static bool same_group(const struct md_task *a, const struct md_task *b)
+static bool same_group(const struct orch *orch, const struct md_task *a, const struct md_task *b)
 {
+	/* Which LAN addresses a task can get before it is to run depends on its slot. */
+	if (MIN(a->desired_state, b->desired_state) < MD_TASK_RUNNING && alloc_lan_wanted(orch->alloc, a))
+		return false;
 	return ID_EQ(a->service, b->service) && a->spec_version.index == b->spec_version.index;
 }
 
@@ -60,6 +64,8 @@ void place_wait(struct orch *orch, const struct md_task *t, int state, const cha
 
 void place_assigned(struct orch *orch, struct md_task *t, const char *message)
 {
+	if (alloc_lan_wanted(orch->alloc, t))
+		alloc_lan(orch->alloc, t, sched_node(orch->sched, t->node.s));
 	t->status.state = MD_TASK_ASSIGNED;
 	t->status.timestamp = orch->now;
 	str_set(&t->status.err, NULL);
@@ -307,7 +313,7 @@ void orch_place(struct orch *orch)
 	collect(orch, &orch->waiting, again, v, &n);
 	qsort_r(v, n, sizeof(*v), by_spec, orch);
 	for (size_t i = 0, j; i < n && orch->budget > 0; i = j) {
-		for (j = i + 1; j < n && same_group(v[i].t, v[j].t); j++)
+		for (j = i + 1; j < n && same_group(orch, v[i].t, v[j].t); j++)
 			;
 		place_spec(orch, v + i, j - i);
 		place_last_resort(orch, v + i, j - i);

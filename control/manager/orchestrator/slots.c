@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "control/manager/allocator/lan.h"
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/edit.h"
 #include "control/manager/orchestrator/lost.h"
@@ -369,7 +370,7 @@ static void decide_good(struct reconcile *rec, struct slot *s)
 		return;
 	}
 	retire_others(rec, s, s->good, task_up(t) || !first ? NULL : elder(s));
-	if (!waits)
+	if (!waits || alloc_lan_shared(rec->orch->alloc, t))
 		return;
 	int64_t at = release_time(rec, s, s->good);
 	if (at > rec->orch->now)

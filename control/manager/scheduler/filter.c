@@ -6,6 +6,7 @@
 #include "control/manager/scheduler/nodes.h"
 #include "control/model/container_values.h"
 #include "control/model/labels.h"
+#include "control/model/lan.h"
 
 bool sched_enforces_policy(const struct md_node *node)
 {
@@ -21,10 +22,16 @@ static bool has_policy(const struct sched *s, const struct md_task *t)
 	return md_has_policy(&t->service_labels);
 }
 
-void sched_encrypted_by(struct sched *s, sched_encrypted_fn is, void *arg)
+void sched_networks_by(struct sched *s, sched_network_fn find, void *arg)
 {
-	s->encrypted = is;
-	s->encrypted_arg = arg;
+	s->network = find;
+	s->network_arg = arg;
+}
+
+void sched_addresses_by(struct sched *s, sched_room_fn has_room, void *arg)
+{
+	s->has_room = has_room;
+	s->room_arg = arg;
 }
 
 void sched_volumes_by(struct sched *s, sched_volume_fn find, void *arg)
@@ -33,11 +40,13 @@ void sched_volumes_by(struct sched *s, sched_volume_fn find, void *arg)
 	s->volume_arg = arg;
 }
 
-static bool needs_encryption(const struct sched *s, const struct md_task *t)
+static bool any_network(const struct sched *s, const struct md_task *t, bool (*is)(const struct md_network_spec *n))
 {
-	for (size_t i = 0; i < t->spec.networks.n && s->encrypted; i++)
-		if (s->encrypted(s->encrypted_arg, t->spec.networks.v[i].target))
+	for (size_t i = 0; i < t->spec.networks.n && s->network; i++) {
+		const struct md_network *n = s->network(s->network_arg, t->spec.networks.v[i].target);
+		if (n && is(&n->spec))
 			return true;
+	}
 	return false;
 }
 
@@ -57,7 +66,8 @@ void ask_init(struct ask *a, struct sched *s, const struct md_task *like)
 		           .memory = r ? r->memory_bytes : 0,
 		           .max_replicas = p ? p->max_replicas : 0,
 		           .rare = like->endpoint.ports.n || (r && r->generic.n),
-		           .secret = needs_encryption(s, like),
+		           .secret = any_network(s, like, md_network_encrypted),
+		           .lan = any_network(s, like, md_network_lan),
 		           .devices = md_devices(&like->spec) != NULL,
 		           .networking = md_has_bandwidth(&like->service_labels),
 		           .disk = (uint8_t)disk_accepted(s, like),
@@ -194,6 +204,17 @@ void ask_take_generic(const struct ask *a, const struct snode *n, struct md_task
 
 /* ---- filters that depend on the tasks placed so far ---- */
 
+static enum sched_filter check_lans(const struct ask *a, const struct md_node *node, struct mesh_err *why)
+{
+	const struct sched *s = a->sched;
+	LIST_EACH(&a->like->spec.networks, const struct md_network_config, c) {
+		const struct md_network *n = s->network(s->network_arg, c->target);
+		if (n && md_network_lan(&n->spec) && !md_lan_settings(&n->spec, &node->description, why))
+			return SCHED_LAN;
+	}
+	return !s->has_room || s->has_room(s->room_arg, a->like, node, why) ? SCHED_OK : SCHED_ADDRESSES;
+}
+
 enum sched_filter ask_dynamic(const struct ask *a, const struct snode *n, uint32_t of_service)
 {
 	if (a->cpu && n->cpu_used + a->cpu > n->cpu)
@@ -218,7 +239,7 @@ enum sched_filter ask_dynamic(const struct ask *a, const struct snode *n, uint32
 		return SCHED_MAX_REPLICAS;
 	if (n->disk > a->disk)
 		return SCHED_DISK;
-	return SCHED_OK;
+	return a->lan ? check_lans(a, n->node, NULL) : SCHED_OK;
 }
 
 struct sched_matcher {
@@ -284,6 +305,8 @@ static void phrase(enum sched_filter f, size_t n, char out[96])
 		[SCHED_POLICY] = "mesh.allow.* and mesh.default not enforced on",
 		[SCHED_DEVICES] = "meshd is too old for devices on",
 		[SCHED_NETWORKING] = "meshd is too old for the network settings on",
+		[SCHED_LAN] = "network not available on",
+		[SCHED_ADDRESSES] = "no free address on",
 		[SCHED_PLUGIN] = "missing plugin on",
 		[SCHED_PLUGIN_VOLUME] = "volume of a plugin not available on",
 		[SCHED_DISK] = "insufficient disk space on",
@@ -317,6 +340,10 @@ static void add_detail(const struct ask *a, const struct snode *n, enum sched_fi
 	} else if (f == SCHED_PLUGIN || f == SCHED_PLUGIN_VOLUME) {
 		struct mesh_err why = { 0 };
 		(void)driver_needs_check(&a->drivers, n->node, &why);
+		snprintf(out + len, SCHED_TEXT_MAX - len, "%s%.240s", sep, why.msg);
+	} else if (f == SCHED_LAN || f == SCHED_ADDRESSES) {
+		struct mesh_err why = { 0 };
+		(void)check_lans(a, n->node, &why);
 		snprintf(out + len, SCHED_TEXT_MAX - len, "%s%.240s", sep, why.msg);
 	} else if (f == SCHED_DISK) {
 		const struct md_disk *disk = n->node->description.disk;

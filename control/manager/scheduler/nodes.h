@@ -70,8 +70,10 @@ struct sched {
 	struct map tasks;                 /* id -> struct stask */
 	sched_publisher_fn publisher;     /* may be NULL */
 	void *publisher_arg;
-	sched_encrypted_fn encrypted; /* may be NULL */
-	void *encrypted_arg;
+	sched_network_fn network; /* may be NULL */
+	void *network_arg;
+	sched_room_fn has_room; /* may be NULL */
+	void *room_arg;
 	sched_volume_fn volume;
 	void *volume_arg;
 };
@@ -117,6 +119,7 @@ struct ask {
 	bool rare;       /* needs generic resources or host ports */
 	bool devices;    /* has the label mesh.devices, which earlier releases ignore */
 	bool networking; /* has a setting that nodes below MD_NETWORKING_LEVEL ignore */
+	bool lan;        /* is on a macvlan or ipvlan network */
 	bool secret;     /* is on an encrypted network */
 	uint8_t disk;    /* the worst enum md_disk_state that it accepts */
 	struct driver_needs drivers;

@@ -27,9 +27,13 @@ void sched_free(struct sched *s);
 typedef const char *(*sched_publisher_fn)(void *arg, uint32_t port);
 void sched_published_by(struct sched *s, sched_publisher_fn who, void *arg);
 
-/* Is a network, by its id, encrypted? Its tasks need a node that can do that. Without this function none is. */
-typedef bool (*sched_encrypted_fn)(void *arg, const char *network);
-void sched_encrypted_by(struct sched *s, sched_encrypted_fn is, void *arg);
+/* The network of an id, or NULL. Without this function no network needs anything of a node. */
+typedef const struct md_network *(*sched_network_fn)(void *arg, const char *id);
+void sched_networks_by(struct sched *s, sched_network_fn find, void *arg);
+
+/* Has the node addresses for a task on macvlan or ipvlan networks? why may be NULL. Without this function it has. */
+typedef bool (*sched_room_fn)(void *arg, const struct md_task *t, const struct md_node *node, struct mesh_err *why);
+void sched_addresses_by(struct sched *s, sched_room_fn has_room, void *arg);
 
 /* The volume of a name, or NULL. Without this function only the drivers that mounts name count. */
 typedef const struct md_volume *(*sched_volume_fn)(void *arg, const char *name);
@@ -79,6 +83,8 @@ enum sched_filter {
 	SCHED_POLICY,
 	SCHED_DEVICES,
 	SCHED_NETWORKING,
+	SCHED_LAN,
+	SCHED_ADDRESSES,
 	SCHED_PLUGIN,
 	SCHED_PLUGIN_VOLUME,
 	SCHED_DISK,

@@ -32,6 +32,7 @@ static struct md_task *sum_of(struct mover *mv, const struct move_group *g)
 	const struct md_service *first = g->slots.data[0].service;
 	mesh_id_make(mv->orch->rng, sum->meta.id);
 	mesh_id_set(sum->service.s, first->meta.id);
+	sum->slot = g->slots.data[0].slot;
 	sum->desired_state = MD_TASK_READY;
 	smap_set_all(&sum->service_labels, &first->spec.labels);
 	for (size_t i = 0; i < g->slots.len; i++) {

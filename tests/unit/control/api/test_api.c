@@ -446,7 +446,7 @@ static void networks_refused(void **state)
 {
 	(void)state;
 	expect_message(501, "POST", "/networks/create", "{\"Name\":\"a\",\"Driver\":\"bridge\"}", "runs no containers");
-	expect_message(404, "POST", "/networks/create", "{\"Name\":\"a\",\"Driver\":\"macvlan\"}", "plugin macvlan");
+	expect_message(404, "POST", "/networks/create", "{\"Name\":\"a\",\"Driver\":\"weave\"}", "plugin weave");
 	expect_message(403, "POST", "/networks/create", "{\"Name\":\"host\",\"Driver\":\"overlay\"}",
 	               "predefined host network");
 	expect_message(403, "DELETE", "/networks/bridge", NULL, "pre-defined network");

@@ -539,10 +539,9 @@ static void test_explanations(void **state)
 	sched_free(s);
 }
 
-static bool is_safe(void *arg, const char *network)
+static const struct md_network *find_safe(void *safe, const char *network)
 {
-	(void)arg;
-	return strcmp(network, "safe") == 0;
+	return strcmp(network, "safe") == 0 ? safe : NULL;
 }
 
 /* A task of an encrypted network goes where a key is, however full that node is. */
@@ -578,7 +577,9 @@ static void test_encrypted(void **state)
 	(void)state;
 	mesh_rng_seed(&r, 1);
 	struct sched *s = sched_new(&r);
-	sched_encrypted_by(s, is_safe, NULL);
+	SCH_LOCAL(md_network, safe);
+	smap_set(&safe.spec.driver.options, "encrypted", "");
+	sched_networks_by(s, find_safe, &safe);
 	struct md_node *n = new_node("n0", 8, 8 * GIB, NULL);
 	str_set(&n->description.clear_why, "this kernel has no WireGuard");
 	sched_node_put(s, n);

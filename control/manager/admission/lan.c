@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/manager/admission/lan.h"
+
+#include "base/mem.h"
+#include "control/model/labels.h"
+#include "control/model/lan.h"
+
+int admission_check_lan(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err)
+{
+	struct cidr own, other;
+	char text[CIDR_TEXT_MAX];
+	if (md_network_lan(spec) && store_level(s) < MD_NETWORKING_LEVEL)
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "network '%s': driver %s needs a version of meshd that not all managers run yet",
+		                 spec->name, spec->driver.name);
+	if (!md_lan_subnet(spec, &own))
+		return 0;
+	STORE_EACH(s, STORE_NETWORK, struct md_network, n) {
+		if (md_network_lan(&n->spec) == md_network_lan(spec))
+			continue;
+		if ((!cidr_parse(md_network_subnet(n), &other) || md_lan_subnet(&n->spec, &other)) &&
+		    cidr_overlap(own, other))
+			return mesh_fail(err, MESH_E_CONFLICT, "network '%s': its subnet overlaps %s of network '%s'",
+			                 spec->name, cidr_format(other, text), n->spec.name);
+	}
+	return 0;
+}
+
+/* The first label that cannot hold for a service on a LAN, or NULL. balanced: it is on another network too. */
+static const char *label_in_the_way(const struct md_service_spec *spec, bool balanced)
+{
+	static const char *const limits[] = { MD_LABEL_ALLOW_FROM,    MD_LABEL_ALLOW_TO, MD_LABEL_BANDWIDTH_IN,
+		                              MD_LABEL_BANDWIDTH_OUT, MD_LABEL_EGRESS,   "mesh.publish.sources" };
+	static const char *const balancing[] = { MD_LABEL_SPLIT, MD_LABEL_NEAR, "mesh.affinity" };
+	struct md_autoscale scale;
+	for (size_t i = 0; i < ARRAY_SIZE(limits); i++)
+		if (smap_get(&spec->labels, limits[i]))
+			return limits[i];
+	for (size_t i = 0; i < ARRAY_SIZE(balancing) && !balanced; i++)
+		if (smap_get(&spec->labels, balancing[i]))
+			return balancing[i];
+	return md_autoscale_of(spec, &scale) && !scale.min ? MD_LABEL_AUTOSCALE " with a minimum of 0" : NULL;
+}
+
+static bool publishes_udp(const struct md_endpoint_spec *e)
+{
+	for (size_t i = 0; e && i < e->ports.n; i++)
+		if (e->ports.v[i].protocol == MD_PROTO_UDP)
+			return true;
+	return false;
+}
+
+int admission_check_lan_service(const struct store *s, const struct md_service_spec *spec, struct str_list *warnings,
+                                struct mesh_err *err)
+{
+	const struct md_network_spec *lan = NULL;
+	bool balanced = md_service_on_ingress(spec);
+	LIST_EACH(&spec->task.networks, const struct md_network_config, c) {
+		const struct md_network *n = store_get(s, STORE_NETWORK, c->target);
+		if (n && md_network_lan(&n->spec))
+			lan = &n->spec;
+		else
+			balanced = true;
+	}
+	if (!lan)
+		return 0;
+	const char *label = label_in_the_way(spec, balanced);
+	if (label)
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "label %s cannot hold on %s network '%s', whose packets go straight to the LAN: "
+		                 "remove the label or the network",
+		                 label, lan->driver.name, lan->name);
+	if (warnings && publishes_udp(spec->endpoint))
+		strs_addf(warnings,
+		          "answers of a published UDP port may leave by network '%s', from another address: let "
+		          "clients call the task's address there",
+		          lan->name);
+	return 0;
+}
