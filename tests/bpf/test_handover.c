@@ -472,7 +472,7 @@ static int count_entry(void *n, const void *key, const void *value)
 /* The entries of a pinned table, after one was added if add is set. 0: the map is no table. */
 static size_t entries_of(const char *dir, const char *name, bool add)
 {
-	uint32_t key[32] = { 32, 0xeeeeeeee }; /* 32: a length of a prefix */
+	_Alignas(8) uint32_t key[32] = { 32, 0xeeeeeeee }; /* 32: a length of a prefix */
 	struct lmap m;
 	size_t n = 0;
 
@@ -480,6 +480,8 @@ static size_t entries_of(const char *dir, const char *name, bool add)
 	    (m.type == BPF_MAP_TYPE_HASH || m.type == BPF_MAP_TYPE_LRU_HASH || m.type == BPF_MAP_TYPE_LPM_TRIE)) {
 		CLEAN_FREE void *value = xcalloc(1, m.value_size);
 		assert_true(m.key_size <= sizeof(key));
+		if (streq(name, "socks")) /* the other kinds move to "udp_socks" */
+			((struct abi_sock_key *)key)->kind = SOCK_PEER;
 		assert_int_equal(add ? bpf_map_update_elem(m.fd, key, value, BPF_ANY) : 0, 0);
 		OK(lmap_each(&m, count_entry, &n));
 	}
