@@ -76,6 +76,38 @@ static bool has_policy(const struct dp *d, const task_id *task, const struct dp_
 	return net->closed || (s && s->policy);
 }
 
+/* A policy or a fixed address for the way out would decide about a probe before the machine's firewall does. */
+static bool leaves_plainly(const struct dp *d, const struct dp_task *t)
+{
+	if (t->way_out >= t->nets.n || t->nets.v[t->way_out].ingress || t->router || t->shared ||
+	    !ip_addr_is_none(&t->egress.by[0]) || !ip_addr_is_none(&t->egress.by[1]))
+		return false;
+	for (size_t i = 0; i < t->nets.n; i++) {
+		const struct dp_network *net = map_get(&d->desired.networks, t->nets.v[i].network.s);
+		if (net && has_policy(d, &t->id, net))
+			return false;
+	}
+	return true;
+}
+
+void dp_find_leaving(struct dp *d)
+{
+	pid_t found[2] = { 0 };
+	MAP_FOREACH(&d->tasks, e) {
+		const struct dp_task *t = e->value;
+		if ((found[0] && found[1]) || !leaves_plainly(d, t))
+			continue;
+		for (size_t i = 0; i < t->nets.n; i++) {
+			if (t->nets.v[i].wire.default_route)
+				found[0] = t->pid;
+			if (t->nets.v[i].wire.default6 && t->nets.v[i].wire.out6)
+				found[1] = t->pid;
+		}
+	}
+	d->leaves[0] = found[0];
+	d->leaves[1] = found[1];
+}
+
 static int resolve_overlay(struct dp *d, const struct dp_task *t, const struct dp_attach_net *n, struct dp_tnet *out,
                            struct mesh_err *err)
 {

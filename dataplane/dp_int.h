@@ -337,6 +337,7 @@ static inline struct dp_tnet *dp_port_net(const struct dp_task *t)
 {
 	return t->way_out < t->nets.n ? &t->nets.v[t->way_out] : t->nets.n ? t->nets.v : NULL;
 }
+void dp_find_leaving(struct dp *d); /* sets d->leaves */
 bool dp_is_wired(const struct dp *d, int ifindex);
 /* After a restart: are there interfaces of tasks that have not been attached again? */
 bool dp_tasks_missing(struct dp *d);

@@ -102,6 +102,7 @@ void dp_outside_pass(struct dp *d, struct str_list *problems)
 	struct nft_tasks add = tasks_minus(&want, &d->leaving), del = tasks_minus(&d->leaving, &want);
 	nft_tasks_fini(&d->leaving);
 	d->leaving = want;
+	dp_find_leaving(d);
 	int rc = d->drv->commit ? 0 : set_table(d, &add, &del, &err); /* such a driver has a table of its own */
 	if (rc)
 		strs_add(problems, mesh_err_text(&err, rc));

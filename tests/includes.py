@@ -17,7 +17,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 def meshd(*folders: str) -> list[str]:
     """All that is below the daemon, and these of its folders."""
     below = [f"control/{d}/" for d in os.listdir(os.path.join(ROOT, "control")) if d != "meshd"]
-    return ["base/", "dataplane/dp.h", "dataplane/queues.h", "dataplane/state/state.h", "dataplane/state/listener.h", *below, *(f"control/meshd/{f}" for f in folders)]
+    return ["base/", "dataplane/dp.h", "dataplane/queues.h", "dataplane/state/state.h", "dataplane/state/listener.h", "dataplane/firewall/tracer.h", *below, *(f"control/meshd/{f}" for f in folders)]
 
 
 # Each folder of control/api may include those before it; "" is the router.

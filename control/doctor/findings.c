@@ -297,7 +297,7 @@ static void blame_control(struct buf *b, const struct doctor_node *d, const stru
 	CLEAN_FREE char *out = xasprintf("TCP port %.5s out", port ? port + 1 : "2377");
 	CLEAN_FREE char *in = xasprintf("TCP port %.5s in", port ? port + 1 : "2377");
 	blame_both(b, d, to, out, in);
-	if (refused && !strstr(buf_str(b), "reject"))
+	if (refused && !strcasestr(buf_str(b), "reject"))
 		buf_clear(b);
 }
 
@@ -323,11 +323,14 @@ static void images_way(struct survey *sv, const struct doctor_node *d, const str
 	bool cut = streq(p->tunnel, "no answer") || (p->control && *p->control && !streq(p->control, "ok"));
 	if (!p->images || !*p->images || streq(p->images, "ok") || cut)
 		return; /* cut: reported as such */
-	struct doctor_finding *f = add(sv, DOCTOR_WARNING, "images", d,
-	                               is_refusal(p->images) ? "see in the other node's log whether meshd listens on "
-	                                                       "port 7946/tcp; a router before it must forward the port"
-	                                                     : "open port 7946/tcp between all nodes",
-	                               "cannot fetch images from the other node, only from registries: %s", p->images);
+	CLEAN_BUF struct buf b = { 0 };
+	blame_both(&b, d, to, "TCP port 7946 out", "TCP port 7946 in");
+	struct doctor_finding *f =
+		add(sv, DOCTOR_WARNING, "images", d,
+	            is_refusal(p->images) && !b.len ? "see in the other node's log whether meshd listens on "
+	                                              "port 7946/tcp; a router before it must forward the port"
+	                                            : "open port 7946/tcp between all nodes",
+	            "cannot fetch images from the other node, only from registries: %s%s", p->images, buf_str(&b));
 	str_set(&f->peer, to->hostname);
 }
 

@@ -21,12 +21,12 @@ struct doctor_peer {
 	uint64_t rtt_ns;     /* the shortest of all probes */
 	char *encryption;    /* "ok", "no answer", or "" if this node has nothing to encrypt for it */
 };
-/* A firewall rule of the node that would drop our traffic. */
+/* A firewall rule of the node that has dropped a packet of ours. */
 struct doctor_rule {
 	char *what;            /* "UDP port 4789 in"; "client 7" for that attempt of connections.h */
 	char *where;           /* "table inet filter, chain input" */
 	char *text;            /* "udp dport 4789 drop", "policy drop" */
-	bool maybe;            /* the rule also has conditions that this check cannot evaluate */
+	bool maybe;            /* only from older nodes, which guess from the text of rules */
 	struct str_list peers; /* ids of the nodes whose packets it drops; none: not known */
 };
 enum doctor_severity { DOCTOR_OK, DOCTOR_INFO, DOCTOR_WARNING, DOCTOR_ERROR, DOCTOR_SEVERITY_MAX };

@@ -142,7 +142,7 @@ static bool in_firewall(const struct inquiry *q, const struct doctor_attempt *a,
 	for (size_t i = 0; a->kind == DOCTOR_OTHER && i < to->report.rules.n; i++) {
 		const struct doctor_rule *r = &to->report.rules.v[i];
 		/* A rule that drops sends no refusal. */
-		if (!streq(r->what, what) || r->maybe || (a->end != DOCTOR_SILENT && !strstr(r->text, "reject")))
+		if (!streq(r->what, what) || r->maybe || (a->end != DOCTOR_SILENT && !strcasestr(r->text, "reject")))
 			continue;
 		buf_printf(&s->text, "in the firewall of %s, %s: %s", to->hostname, r->where, r->text);
 		s->mend = "nothing, if that client is meant to be kept out; else change the rule";

@@ -46,6 +46,8 @@ static const struct sch_field task_fields[] = {
 	SF(17, BOOL, "Ended", ended, 0),
 	SF_PTR(18, "QueueIn", queue_in, &queue_schema, 0),
 	SF_PTR(19, "QueueOut", queue_out, &queue_schema, 0),
+	SF(20, STR, "Blocked", blocked, 0),
+	SF(21, STR, "Unblock", unblock, 0),
 };
 SCHEMA(why_task_schema, why_task, task_fields);
 #undef T

@@ -42,7 +42,8 @@ struct why_task {
 	uint32_t failed_checks; /* in a row */
 	int64_t check_code;     /* -1: it took too long, or did not start */
 	char *check_output;
-	char *log_trouble; /* why the receiver of its log driver takes nothing */
+	char *log_trouble;       /* why the receiver of its log driver takes nothing */
+	char *blocked, *unblock; /* the firewall rule that closes its node's way out, and the remedy */
 	bool sockets_known;
 	SCH_LIST(struct why_socket) sockets;    /* those that listen */
 	struct why_queue *queue_in, *queue_out; /* NULL: not known */

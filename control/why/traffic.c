@@ -48,11 +48,26 @@ static void assess_log_driver(struct inquiry *q)
 	}
 }
 
+static void assess_firewall(struct inquiry *q)
+{
+	for (size_t i = 0; i < q->running.len; i++) {
+		const struct md_task *t = q->running.data[i];
+		const struct why_task *facts = why_facts_of(q, t);
+		if (!facts->blocked || !facts->unblock)
+			continue;
+		struct why_finding *f =
+			why_add(q, DOCTOR_WARNING, "firewall", "%s: %s", why_host(q, t->node.s), facts->blocked);
+		why_mend(f, "%s", facts->unblock);
+		return;
+	}
+}
+
 void why_assess_paths(struct inquiry *q)
 {
 	bool paused = false, silent = false;
 	assess_taken_ports(q);
 	assess_log_driver(q);
+	assess_firewall(q);
 	for (size_t i = 0; i < q->running.len; i++) {
 		const struct md_task *t = q->running.data[i];
 		if (!paused && why_facts_of(q, t)->paused && t->status.container) {

@@ -3,7 +3,7 @@
 
 #include "dataplane/nft/compile.h"
 #include "dataplane/nft/foreign.h"
-#include "dataplane/nft/read.h"
+#include "dataplane/nft/compare.h"
 
 /* Sending takes one off. The nft driver raises what is below 3. */
 #define TTL_COPY 4 /* one of several copies: a node that does not know the connection is silent */
@@ -114,10 +114,9 @@ void passing_check(struct passing *p)
 		return;
 	p->generation = now;
 	for (int six = 0; six < 2; six++) {
-		struct nft_found found = { 0 };
-		if (p->texts[six] && strstr(p->texts[six], "chain") && !nft_read_rules(p->l, six, table, &found) &&
-		    !map_has(&found.rules, "input"))
-			free(TAKE(p->texts[six]));
-		nft_found_fini(&found);
+		if (!p->texts[six] || nft_text_stands(p->l, p->texts[six]))
+			continue;
+		(void)nft_discard(p->l, six ? "ip6" : "ip", table);
+		free(TAKE(p->texts[six]));
 	}
 }

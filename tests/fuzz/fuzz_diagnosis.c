@@ -68,12 +68,10 @@ static void results(const uint8_t *p, size_t n)
 
 static void ruleset(const uint8_t *p, size_t n)
 {
-	const struct fw_packet packet = { "input", "udp", 4789, "10.0.0.2", "10.0.0.1" };
-	struct fw_finding f = { 0 };
-	json_t *j = json_loadb((const char *)p, n, 0, NULL);
-	if (j && firewall_drops(j, &packet, "mesh", &f) && !f.where[0])
+	CLEAN_FREE char *listing = xstrndup((const char *)p, n);
+	CLEAN_FREE char *rule = firewall_rule_text(listing, "inet filter", 4);
+	if (rule && strlen(rule) > FIREWALL_RULE_MAX)
 		abort();
-	json_decref(j);
 	results(p, n);
 }
 

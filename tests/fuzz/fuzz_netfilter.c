@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "dataplane/firewall/survey.h"
+#include "dataplane/firewall/traced.h"
 #include "dataplane/netlink/conntrack.h"
 #include "dataplane/netlink/kern.h"
 #include "dataplane/netlink/legacy.h"
@@ -79,6 +80,10 @@ static void found(const uint8_t *p, size_t n)
 	};
 	(void)!nfnl_decode(p, n, &a);
 	nft_content_clear(&content);
+	struct traced traced = { "mesh" };
+	traced_take(&traced, p, n);
+	traced_end(&traced);
+	traced_fini(&traced);
 	outline(p, n);
 	legacy(p, n);
 }

@@ -69,6 +69,7 @@ class Site:
                 assert task.wait_answer(other.address("net", six), 8000).host == other.name
         for address in "192.0.2.11", "192.0.2.12", "2001:db8:1::11", "2001:db8:1::12":
             assert [self.client.wait_answer(address, port).host for port in (8001, 8002)] == ["a", "b"]
+            assert [m.wait_answer(address, port).host for m in self.nodes for port in (8001, 8002)] == ["a", "b"] * 2
 
     def more_tasks(self, name: str) -> list[Task]:
         """One on each node, on no network."""
@@ -103,6 +104,7 @@ def test_the_manual_lists_all_changes(site: Site) -> None:
 
 def test_a_saved_ruleset_is_loaded_later(site: Site) -> None:
     saved = ["flush ruleset\n" + m.nft("list ruleset") for m in site.nodes]
+    filters = [(m, tool, m.run(f"{tool}-nft-save").stdout) for m in site.nodes for tool in ("iptables", "ip6tables")]
     later = site.more_tasks("later")
     for m, text in zip(site.nodes, saved):
         run("unshare", "-n", "nft", "-f", "-", stdin=re.sub(r"(?ms)^table netdev .*?^}", "", text))  # as at boot
@@ -112,7 +114,50 @@ def test_a_saved_ruleset_is_loaded_later(site: Site) -> None:
         wait_for(lambda: "mesh_nat" not in task.node.nft("list tables"), 15, "the unused table to go")
         assert task.node.nft("list table ip filter").count("tasks of meshd") == 1
     site.wait_working()
+    for m, tool, text in filters:
+        m.nft(f"delete table {tool.removesuffix('tables')} filter")
+        m.run(f"{tool}-nft-restore", stdin=text)
+    site.wait_working()
     site.remove(later)
+    assert all(m.run(f"{tool}-nft-save").stdout.count("tasks of meshd") == 1 for m, tool, _ in filters)
+
+
+def test_doctor_and_why_name_the_rule_that_drops(site: Site) -> None:
+    """Only a packet can tell which of the two sets has the port."""
+    for m in site.nodes:
+        m.nft("""table inet wall { set mail { type inet_service; elements = { 25 }; }; set web { type inet_service; elements = { 443, 7946 }; }
+            chain through { type filter hook forward priority 5; tcp dport @mail drop; tcp dport @web counter drop; }
+            chain in { type filter hook input priority 5; tcp dport @web reject with tcp reset; }; }""")
+    try:
+        found = site.problems()
+        why = site.cluster.manager.meshctl("why", "b", rc=1).stdout
+    finally:
+        for m in site.nodes:
+            m.nft("delete table inet wall")
+    rules = {"way_out": "chain through drops it: tcp dport @web drop", "images": "chain in drops it: tcp dport @web reject with tcp reset"}
+    assert sorted((f["Node"], f["Check"], "IPv6" in f["Text"]) for f in found) == [
+        (n, *what) for n in ("n1", "n2") for what in (("images", False), ("way_out", False), ("way_out", True))], found
+    assert all(f"table inet wall, {rules[f['Check']]}" in f["Text"] for f in found), found
+    assert rules["way_out"] in " ".join(why.split())
+
+
+@pytest.mark.long
+def test_probes_stay_on_the_machine(site: Site) -> None:
+    """The front door's probe has the machine's own link as its way in."""
+    n1 = site.nodes[0]
+    switch = next(m for m in n1.network.machines if m.name == "switch")
+    switch.nft("table bridge seen { counter probes {}; chain frames { type filter hook prerouting priority 0; "
+               "th sport 8 counter name probes; ip daddr 198.51.100.1 counter name probes; }; }")
+    door = site.cluster.service("door", n1, "--label", "mesh.http.host=web.test", "--label", "mesh.http.port=8000")
+    wait_for(lambda: site.client.dial("192.0.2.11", 80) == "open", 30, "the front door")
+    n1.nft('table inet wall { chain in { type filter hook input priority 0; iifname "eth0" ct state new tcp dport 80 reject with tcp reset; }; }')
+    try:
+        found = [f for f in site.problems() if f["Check"] in ("door_firewall", "way_out")]
+    finally:
+        n1.nft("delete table inet wall")
+        site.remove([door])
+    assert [f["Node"] for f in found] == ["n1"] and "at port 80: on the node table inet wall, chain in drops them" in found[0]["Text"]
+    assert "packets 0 " in switch.nft("list counters") and "_trace" not in n1.nft("list tables")
 
 
 @pytest.mark.long
@@ -143,6 +188,8 @@ def test_beside_a_last_reject_of_iptables_legacy(site: Site) -> None:
         site.wait_working()
         rules = site.nodes[0].run("ip6tables-legacy", "-w", "-S", "FORWARD").stdout
         assert rules.count(documented("In the firewalls of others")[0]) == 1 and "REJECT" in rules.splitlines()[-1]
+        site.nodes[0].run("iptables-legacy", "-w", "-I", "FORWARD", "-p", "udp", "--dport", "53", "-j", "DROP")
+        assert [(f["Node"], "iptables-legacy drops it" in f["Text"]) for f in site.problems()] == [("n1", True)]
     finally:
         for m in site.nodes:
             iptables(m, "legacy", "-F FORWARD")

@@ -7,7 +7,8 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from meshlab import MESHD
+import pytest
+from meshlab import IMAGE, MESHD
 
 
 def test_the_daemon_has_no_libnftables() -> None:
@@ -15,15 +16,19 @@ def test_the_daemon_has_no_libnftables() -> None:
     assert "libnftnl" in libraries and "libnftables" not in libraries
 
 
+@pytest.mark.long
 def test_doctor_says_why_it_has_no_rules(fresh_lab: Any, tmp_path: Path) -> None:
     nft = tmp_path / "nft"
     real = f'exec {shutil.which("nft")} "$@"'
     nft.write_text(f"#!/bin/sh\n{real}\n")
     nft.chmod(0o755)
-    lab = fresh_lab(nodes=1, images=False, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"})
+    lab = fresh_lab(nodes=1, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"})
+    lab.create("--name", "web", IMAGE)
+    lab.node_exec(1, "nft", "table ip wall { chain out { type filter hook forward priority 0; tcp dport 443 drop; }; }")
     for script, why in [("ulimit -c 0; kill -SEGV $$", "nft crashed"), ("exec cat /dev/zero", "more than 32 MiB"),
-                        ("echo no memory >&2; exit 1", "nft failed: no memory"), ("echo {", "no JSON"), (real, "")]:
-        nft.write_text(f'#!/bin/sh\n[ "$1" = --json ] || {real}\n{script}\n')
-        found = [json.loads(line) for line in lab.meshctl(1, "doctor", "--format", "json").stdout.splitlines()]
+                        ("echo no memory >&2; exit 1", "nft failed: no memory"), (real, "")]:
+        nft.write_text(f'#!/bin/sh\n[ "$1" = --terse ] || {real}\n{script}\n')
+        found = [json.loads(line) for line in lab.meshctl(1, "doctor", "--format", "json", rc=1).stdout.splitlines()]
         said = [(f["Severity"], why in f["Text"]) for f in found if f["Check"] == "firewall"]
         assert said == ([("warning", True)] if why else []), found
+        assert [f["Text"].split("drops it: ")[1] for f in found if f["Check"] == "way_out"] == ["the rule with the handle 2" if why else "tcp dport 443 drop"]

@@ -16,6 +16,7 @@
 #define STARTS_A_TICK 8 /* all nodes connect to the same programs, whose queues may be short */
 #define ACCEPTS_A_TICK 16
 #define AGAIN_NS (200 * NS_PER_MS)
+#define TRACED_NS (700 * NS_PER_MS) /* by then the called node traces, and sees the rule that rejects */
 #define LISTEN_NS (20 * NS_PER_SEC) /* if the manager does not end the question */
 
 struct attempt {
@@ -145,8 +146,9 @@ static void on_error(struct attempt *a, int error, int64_t now)
 	close_socket(a);
 	a->open = false;
 	a->got = 0;
-	a->again = now + AGAIN_NS;
-	a->over = a->order.verb == DOCTOR_OPEN || a->again - a->began > DOCTOR_WAIT_S * NS_PER_SEC;
+	bool once_more = a->order.verb == DOCTOR_OPEN;
+	a->again = now + (once_more ? TRACED_NS : AGAIN_NS);
+	a->over = a->again - a->began >= (once_more ? 2 * TRACED_NS : DOCTOR_WAIT_S * NS_PER_SEC);
 }
 
 static void dial(const struct connector *c, struct attempt *a, int64_t now)

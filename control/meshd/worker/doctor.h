@@ -3,7 +3,6 @@
 #pragma once
 
 #include "control/doctor/findings.h"
-#include "control/doctor/firewall.h"
 
 struct meshd;
 struct doctor;
@@ -11,13 +10,11 @@ struct doctor;
 /* r is borrowed. The doctor is freed after the call. */
 typedef void (*doctor_done)(void *arg, const struct doctor_report *r);
 /*
- * args: "peer=ID ADDRESS DRIVER MANAGER" for each node; MANAGER is its control address, "-" for workers. And those of
- * check_client.
+ * args: "peer=ID ADDRESS DRIVER MANAGER" for each node; MANAGER is its control address, "-" for workers. And
+ * "client=NUMBER SOURCE ADDRESS PORT TARGET" for each connection that another node opens to a published port here.
  */
 struct doctor *doctor_run(struct meshd *m, const struct str_list *args, doctor_done done, void *arg);
 void doctor_cancel(struct doctor *d);
 
-/* doctor_host.c: adds the problems of this host to r. ruleset: output of nft -j, NULL if unknown. */
-void checks_run(const struct meshd *m, const json_t *ruleset, struct doctor_report *r);
-/* arg: "client=NUMBER SOURCE ADDRESS PORT TARGET". Adds the rule that keeps this client from a published port to r. */
-void check_client(const struct meshd *m, const json_t *ruleset, const char *arg, struct doctor_report *r);
+/* doctor_host.c: adds the problems of this host to r. */
+void checks_run(const struct meshd *m, struct doctor_report *r);

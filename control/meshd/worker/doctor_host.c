@@ -4,14 +4,15 @@
 #include <linux/if_arp.h>
 #include <stdio.h>
 
+#include "base/fs.h"
 #include "base/io.h"
 #include "base/mem.h"
 #include "control/agent/oci/spec.h"
-#include "control/features/door/node/door.h"
 #include "control/meshd/manager/lost_log.h"
 #include "control/meshd/worker/doctor.h"
 #include "control/meshd/worker/network.h"
 
+#define SAVED_MAX (8 << 20)
 #define FIGHT 3             /* ip_forward turned off this often: another program keeps doing it */
 #define PORTS_LEFT_MIN 4096 /* ephemeral ports the host itself needs */
 
@@ -51,60 +52,6 @@ static void check_ports(struct doctor_report *r, const struct dp_machine *k)
 	    k->ports, k->ports_reserved);
 }
 
-/* The fix depends on whose table drops the packets. */
-static void mend_forward(const char *where, const char *mark, char *out, size_t n)
-{
-	if (starts_with(where, "table ip filter,"))
-		snprintf(out, n, "iptables -I FORWARD -m mark --mark 0x%x/0x%x -j ACCEPT", DP_FORWARD_MARK,
-		         DP_FORWARD_MASK);
-	else if (strstr(where, " firewalld,"))
-		snprintf(out, n, "firewall-cmd --permanent --zone=trusted --add-interface=%s+ && firewall-cmd --reload",
-		         mark);
-	else
-		snprintf(out, n, "let pass there what has this mark: meta mark & 0x%x == 0x%x accept", DP_FORWARD_MASK,
-		         DP_FORWARD_MARK);
-}
-
-static void check_way_out(struct doctor_report *r, const json_t *ruleset, const char *mark)
-{
-	CLEAN_FREE char *task = xasprintf("%s0000000", mark); /* named like a task's interface */
-	/* Addresses reserved for documentation: hardly any rule names them. */
-	const struct fw_packet ways[] = {
-		{ "forward", "tcp", 443, "198.51.100.1", "192.0.2.1", task, r->device, DP_FORWARD_MARK },
-		{ "forward", "udp", 53, "198.51.100.1", "192.0.2.1", task, r->device, DP_FORWARD_MARK },
-	};
-	for (size_t i = 0; i < ARRAY_SIZE(ways); i++) {
-		struct fw_finding f = { 0 };
-		char mend[200];
-		if (!firewall_drops(ruleset, &ways[i], mark, &f))
-			continue;
-		mend_forward(f.where, mark, mend, sizeof(mend));
-		add(r, f.maybe ? DOCTOR_WARNING : DOCTOR_ERROR, "way_out", mend,
-		    "tasks %s no way out (tried: %s port %u): on it %s %s: %s", f.maybe ? "may have" : "have",
-		    ways[i].protocol, ways[i].dport, f.where, f.maybe ? "may drop it" : "drops it", f.text);
-		return;
-	}
-}
-
-/* Unlike published ports, the proxy is a program of the machine, so the rules of the input hook hold for it. */
-static void check_door(struct doctor_report *r, const json_t *ruleset)
-{
-	static const unsigned ports[] = { DOOR_HTTPS_PORT, DOOR_HTTP_PORT };
-	for (size_t i = 0; i < ARRAY_SIZE(ports); i++) {
-		const struct fw_packet client = { "input", "tcp", ports[i], "198.51.100.1", NULL, r->device };
-		struct fw_finding f = { 0 };
-		if (!firewall_drops(ruleset, &client, NETWORK_MARK, &f) || f.maybe)
-			continue;
-		add(r, DOCTOR_WARNING, "door_firewall",
-		    strstr(f.where, " firewalld,")
-		            ? "firewall-cmd --permanent --add-service=http --add-service=https && firewall-cmd --reload"
-		            : "open the TCP ports 80 and 443 for your clients; with ufw: ufw allow mesh-door",
-		    "clients do not reach the front door at port %u: on the node %s drops them: %s", ports[i], f.where,
-		    f.text);
-		return;
-	}
-}
-
 static bool runs_ebpf(const struct meshd *m)
 {
 	return strncmp(network_driver(m->network), "ebpf", 4) == 0;
@@ -129,28 +76,18 @@ static void check_links(struct doctor_report *r)
 	freeifaddrs(all);
 }
 
-/* Only the places count whose rules hold for published ports (docs/operations/firewall.md). */
-void check_client(const struct meshd *m, const json_t *ruleset, const char *arg, struct doctor_report *r)
+/* Before Linux 6.16, a chain cannot have its hook on a device that does not exist yet, and nft loads all or nothing. */
+static void check_saved(struct doctor_report *r)
 {
-	char from[IP_ADDR_TEXT_MAX], known[IP_ADDR_TEXT_MAX], own[64];
-	unsigned number, port, target;
-	if (sscanf(arg, "client=%9u %45s %45s %5u %5u", &number, from, known, &port, &target) != 5)
-		return;
-	const char *to = state_on_link(&m->st, known, own);
-	/* The task's address is not known, nor with the nft driver the link to it. */
-	const char *task = strchr(to, ':') ? "::" : NULL, *out = runs_ebpf(m) ? NETWORK_MARK "fw" : NULL;
-	const struct fw_packet ways[] = {
-		{ "prerouting", "tcp", port, from, to },
-		{ "forward", "tcp", target, from, task, NULL, out, .chain = "DOCKER-USER", .dnat = true },
-		{ "forward", "tcp", target, from, task, NULL, out, .dnat = true },
-	};
-	for (size_t i = 0; i < ARRAY_SIZE(ways); i++) {
-		struct fw_finding f = { 0 };
-		if (firewall_drops(ruleset, &ways[i], NETWORK_MARK, &f) && !f.maybe) {
-			*LIST_ADD(&r->rules) = (struct doctor_rule){ xasprintf("client %u", number), xstrdup(f.where),
-				                                     xstrdup(f.text) };
-			return;
-		}
+	static const char *const files[] = { "/etc/nftables.conf", "/etc/sysconfig/nftables.conf" };
+	for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
+		CLEAN_BUF struct buf text = { 0 };
+		if (!fs_read(files[i], SAVED_MAX, &text, NULL) &&
+		    strstr(buf_str(&text), "table netdev " NETWORK_MARK "_"))
+			add(r, DOCTOR_WARNING, "firewall",
+			    "remove the tables 'netdev " NETWORK_MARK "_*' from the file",
+			    "%s has tables for links of meshd: before Linux 6.16 the whole file does not load at boot",
+			    files[i]);
 	}
 }
 
@@ -178,7 +115,7 @@ static void add_lack(void *report, const struct oci_lack *l)
 	add(report, l->fatal ? DOCTOR_ERROR : DOCTOR_WARNING, l->check, l->mend, "%s", l->text);
 }
 
-void checks_run(const struct meshd *m, const json_t *ruleset, struct doctor_report *r)
+void checks_run(const struct meshd *m, struct doctor_report *r)
 {
 	struct dp_machine k;
 	if (lost_log_uncertified(m))
@@ -196,8 +133,5 @@ void checks_run(const struct meshd *m, const json_t *ruleset, struct doctor_repo
 	check_pins(r, &k);
 	if (runs_ebpf(m))
 		check_links(r);
-	if (ruleset)
-		check_way_out(r, ruleset, NETWORK_MARK);
-	if (ruleset && door_state_get(m->door)->routes.count)
-		check_door(r, ruleset);
+	check_saved(r);
 }

@@ -17,13 +17,11 @@
 #include "base/mem.h"
 #include "base/net/underlay.h"
 #include "base/version.h"
-#include "control/doctor/firewall.h"
 #include "control/doctor/mtu.h"
 #include "control/meshd/worker/doctor.h"
 #include "control/meshd/worker/network.h"
+#include "control/meshd/worker/rule_search.h"
 #include "control/meshd/worker/session.h"
-#include "control/model/json.h"
-#include "control/process/child_uv.h"
 
 #define TICK_MS 25
 /*
@@ -34,10 +32,10 @@
 #define SILENT_NS (200 * NS_PER_MS)
 #define CONNECT_NS (3 * NS_PER_SEC)
 #define DEADLINE_NS (15 * NS_PER_SEC)
-#define AGREE_NS (8 * NS_PER_SEC) /* WireGuard asks again after five seconds */
-#define AGREE_TICKS 10            /* between two looks at what it has reached */
-#define RULESET_S 10              /* for nft to list the rules; less than DEADLINE_NS */
-#define RULESET_MIB 32
+#define AGREE_NS (8 * NS_PER_SEC)   /* WireGuard asks again after five seconds */
+#define AGREE_TICKS 10              /* between two looks at what it has reached */
+#define TRACE_NS (2500 * NS_PER_MS) /* other nodes may begin earlier, and repeat a lost SYN after a second */
+#define REDIAL_NS NS_PER_SEC        /* the same for a refused one */
 #define STRANGERS_MAX 4
 #define PROBE_PORT 9 /* ABI_PROBE_PORT */
 #define PROBE_VNI 1  /* ABI_PROBE_VNI */
@@ -55,20 +53,27 @@ struct way {
 	struct dial {
 		struct way *w; /* NULL: not tried */
 		bool connecting;
+		bool again; /* it has failed early, perhaps before the other node traced */
+		struct sockaddr_storage to;
 		uv_tcp_t tcp;
 		uv_connect_t connect;
 	} control, images; /* to the node's ports for managers and for images */
+};
+/* Another node's connection to a published port here. */
+struct client {
+	unsigned number, port;
+	struct ip_addr from, to;
 };
 struct doctor {
 	struct meshd *m;
 	struct doctor_report report;
 	struct VEC(struct way *) ways;
 	uv_timer_t timer;
-	struct child *nft;              /* while it lists the ruleset */
-	char *self;                     /* this node's address in the tunnels */
-	struct sockaddr_storage source; /* the same */
-	struct str_list clients;        /* the arguments "client=" */
-	struct prober *prober;          /* NULL: there is no data plane */
+	struct rule_search *search;     /* NULL: none runs */
+	struct sockaddr_storage source; /* this node's address in the tunnels */
+	struct VEC(struct client) clients;
+	struct str_list ports; /* of TCP, to trace */
+	struct prober *prober; /* NULL: there is no data plane */
 	uv_poll_t answers;
 	int watcher; /* of drops; negative: none */
 	unsigned ticks;
@@ -112,8 +117,8 @@ static void release(struct doctor *d)
 		return;
 	vec_fini_with(&d->ways, mesh_clean_free);
 	sch_clear(&doctor_report_schema, &d->report);
-	strs_clear(&d->clients);
-	free(d->self);
+	vec_fini(&d->clients);
+	strs_clear(&d->ports);
 	free(d);
 }
 
@@ -133,8 +138,8 @@ static void stop(struct doctor *d)
 	if (d->over)
 		return;
 	d->over = true;
-	if (d->nft)
-		child_cancel(d->nft);
+	if (d->search)
+		rule_search_cancel(d->search);
 	if (d->watcher >= 0)
 		network_unwatch(d->m->network, d->watcher);
 	if (d->prober)
@@ -156,6 +161,7 @@ static bool is_busy(const struct doctor *d, int64_t now)
 {
 	for (size_t i = 0; i < d->ways.len; i++)
 		if (d->ways.data[i]->control.connecting || d->ways.data[i]->images.connecting ||
+		    d->ways.data[i]->control.again || d->ways.data[i]->images.again ||
 		    mtu_next(&d->ways.data[i]->search) ||
 		    (now - d->began < AGREE_NS && is_silent(peer_of(d->ways.data[i]))))
 			return true;
@@ -270,6 +276,7 @@ static void on_connect(uv_connect_t *c, int status)
 		return;
 	struct doctor_peer *p = peer_of(t->w);
 	t->connecting = false;
+	t->again = status && clock_mono_ns() - t->w->d->began < REDIAL_NS;
 	str_set(t == &t->w->control ? &p->control : &p->images, status == 0 ? "ok" : uv_strerror(status));
 	close_dial(t);
 }
@@ -284,6 +291,7 @@ static void try_port(struct way *w, struct dial *t, const char *addr, uint16_t u
 	(void)uv_tcp_init(w->d->m->loop, &t->tcp); /* cannot fail */
 	t->tcp.data = t->connect.data = t;
 	t->w = w;
+	t->to = sa;
 	t->connecting = true;
 	w->d->handles++;
 	int rc = uv_tcp_connect(&t->connect, &t->tcp, (struct sockaddr *)&sa, on_connect);
@@ -291,10 +299,23 @@ static void try_port(struct way *w, struct dial *t, const char *addr, uint16_t u
 		on_connect(&t->connect, rc);
 }
 
+/* Sends one more SYN, for the other node to trace. */
+static void redial(struct dial *t)
+{
+	CLEAN_CLOSE int fd = t->again ? socket(t->to.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0) : -1;
+	if (fd >= 0)
+		(void)!connect(fd, (const struct sockaddr *)&t->to, sizeof(t->to)); /* the first result counts */
+	t->again = false;
+}
+
 /* ---- timer --------------------------------------------------------------------------------------- */
 
 static void tick_way(struct way *w, int64_t now)
 {
+	if (now - w->d->began > REDIAL_NS) {
+		redial(&w->control);
+		redial(&w->images);
+	}
 	if (now - w->d->began > CONNECT_NS) {
 		on_connect(&w->control.connect, UV_ETIMEDOUT);
 		on_connect(&w->images.connect, UV_ETIMEDOUT);
@@ -317,7 +338,11 @@ static void on_tick(uv_timer_t *t)
 	}
 	if (silent && ++d->ticks % AGREE_TICKS == 0)
 		look_at_secrets(d, false);
-	if (d->nft || (is_busy(d, now) && now - d->began < DEADLINE_NS))
+	if (is_busy(d, now) && now - d->began < DEADLINE_NS)
+		return;
+	if (d->search && now - d->began > TRACE_NS)
+		rule_search_finish(d->search);
+	if (d->search)
 		return;
 	for (size_t i = 0; i < d->ways.len; i++)
 		finish_way(d->ways.data[i]);
@@ -369,117 +394,7 @@ static void find_leftovers(struct doctor *d)
 		          maps, dir);
 }
 
-static void add_rule(struct way *w, const json_t *ruleset, const struct fw_packet *p, unsigned port, const char *way)
-{
-	struct doctor_report *all = &w->d->report;
-	struct fw_finding f = { 0 };
-	CLEAN_FREE char *what = xasprintf("%s port %u %s", streq(p->protocol, "udp") ? "UDP" : "TCP", port, way);
-	if (!firewall_drops(ruleset, p, NETWORK_MARK, &f))
-		return;
-	size_t i = 0;
-	while (i < all->rules.n && !(streq(all->rules.v[i].what, what) && streq(all->rules.v[i].text, f.text) &&
-	                             all->rules.v[i].maybe == f.maybe))
-		i++;
-	if (i == all->rules.n)
-		*LIST_ADD(&all->rules) =
-			(struct doctor_rule){ xstrdup(what), xstrdup(f.where), xstrdup(f.text), f.maybe };
-	strs_add(&all->rules.v[i].peers, peer_of(w)->node.s);
-}
-
-/* j: NULL if the ruleset is not known. */
-static void find_rules(struct doctor *d, const json_t *j)
-{
-	unsigned port = d->m->st.data_path_port ? d->m->st.data_path_port : MESH_VXLAN_PORT;
-	const char *self = d->self;
-	for (size_t i = 0; j && i < d->ways.len; i++) {
-		const struct sockaddr_storage *to = &d->ways.data[i]->tunnel;
-		char peer[INET6_ADDRSTRLEN];
-		if (to->ss_family == AF_INET6)
-			uv_ip6_name((const struct sockaddr_in6 *)to, peer, sizeof(peer));
-		else
-			uv_ip4_name((const struct sockaddr_in *)to, peer, sizeof(peer));
-		const struct fw_packet in[] = { { "input", "udp", port, peer, self },
-			                        { "prerouting", "udp", port, peer, self },
-			                        { "ingress", "udp", port, peer, self },
-			                        { "input", "udp", port + 1, peer, self },
-			                        { "input", "udp", port + DOCTOR_NAT_PORT, NULL, self },
-			                        { "input", "tcp", MESH_PORT, peer, self } };
-		const struct fw_packet out[] = { { "output", "udp", port, self, peer },
-			                         { "postrouting", "udp", port, self, peer },
-			                         { "egress", "udp", port, self, peer },
-			                         { "output", "udp", port + 1, self, peer },
-			                         { "output", "udp", port + DOCTOR_NAT_PORT, self, NULL },
-			                         { "output", "tcp", MESH_PORT, self, peer } };
-		for (size_t k = 0; k < ARRAY_SIZE(in); k++) {
-			add_rule(d->ways.data[i], j, &in[k], in[k].dport, "in");
-			add_rule(d->ways.data[i], j, &out[k], out[k].dport, "out");
-		}
-		/* The nft driver forwards what comes out of the tunnel, probes too. */
-		const struct fw_packet inner = { "forward", "udp", PROBE_PORT };
-		if (strncmp(network_driver(d->m->network), "nft", 3) == 0)
-			add_rule(d->ways.data[i], j, &inner, port, "forwarded");
-	}
-	for (size_t i = 0; j && i < d->clients.n; i++)
-		check_client(d->m, j, d->clients.v[i], &d->report);
-	checks_run(d->m, j, &d->report);
-}
-
-/* Why nft gave no ruleset. The caller frees the text. */
-static char *nft_failure(int code, struct buf *errout)
-{
-	if (code == UV_ENOENT)
-		return xstrdup("the program nft is not installed");
-	if (code == UV_ETIMEDOUT)
-		return xasprintf("nft did not list them within %d s", RULESET_S);
-	if (code == UV_EFBIG)
-		return xasprintf("nft lists more than %d MiB of them", RULESET_MIB);
-	if (code > 128)
-		return xasprintf("nft crashed (%s)", strsignal(code - 128));
-	return code ? xasprintf("nft failed: %.200s", child_complaint(errout)) : xstrdup("what nft printed is no JSON");
-}
-
-static void report_no_ruleset(struct doctor *d, int code, struct buf *errout)
-{
-	CLEAN_FREE char *why = nft_failure(code, errout);
-	*LIST_ADD(&d->report.problems) = (struct doctor_problem){
-		DOCTOR_WARNING, xstrdup("firewall"),
-		xasprintf("its firewall rules were not checked, only the paths to other nodes: %s", why),
-		xstrdup(code == UV_ENOENT ? "install the package nftables"
-		        : code > 128 ? "upgrade nftables: older versions crash on sets that newer ones have written"
-		                     : "see what 'nft list ruleset' says there")
-	};
-}
-
-static void on_ruleset(void *arg, int code, struct buf *out, struct buf *errout)
-{
-	struct doctor *d = arg;
-	json_t *j = NULL;
-	d->nft = NULL;
-	if (!d->over) {
-		if (code || md_json_parse(out->data, out->len, &j, NULL)) {
-			j = NULL;
-			report_no_ruleset(d, code, errout);
-		}
-		find_rules(d, j);
-	}
-	json_decref(j);
-	release(d);
-}
-
-/* The machine's own nft reads the rules of other programs, because any version may crash on those of a later one. */
-static void list_ruleset(struct doctor *d)
-{
-	static const char *const argv[] = { "nft", "--json", "--terse", "--handle", "list", "ruleset", NULL };
-	d->handles++;
-	const struct child_spec spec = { { .argv = argv },
-		                         .timeout_ms = RULESET_S * 1000,
-		                         .out_bytes = RULESET_MIB << 20,
-		                         .on_done = on_ruleset,
-		                         .arg = d };
-	d->nft = child_run(d->m->loop, &spec);
-}
-
-static void look_at_self(struct doctor *d, const char *self, const struct sockaddr_storage *addr)
+static void look_at_self(struct doctor *d, const struct sockaddr_storage *addr)
 {
 	struct doctor_report *r = &d->report;
 	struct utsname u = { 0 };
@@ -493,9 +408,120 @@ static void look_at_self(struct doctor *d, const char *self, const struct sockad
 		str_set(&r->listen, d->m->st.listen_addr);
 	find_device(r, addr);
 	find_leftovers(d);
-	d->self = xstrdup(self);
 	d->source = *addr;
-	list_ruleset(d);
+	checks_run(d->m, r);
+}
+
+/* ---- firewall rules ------------------------------------------------------------------------------ */
+
+static uint16_t tunnel_port(const struct doctor *d)
+{
+	return d->m->st.data_path_port ? (uint16_t)d->m->st.data_path_port : MESH_VXLAN_PORT;
+}
+
+/* w: the way whose packets the rule drops; NULL: not known. */
+static void add_rule(struct doctor *d, const struct way *w, const char *what, const char *where, const char *text)
+{
+	struct doctor_rule *r = NULL;
+	LIST_EACH(&d->report.rules, struct doctor_rule, x)
+		if (streq(x->what, what) && streq(x->where, where) && streq(x->text, text))
+			r = x;
+	if (!r) {
+		r = LIST_ADD(&d->report.rules);
+		*r = (struct doctor_rule){ xstrdup(what), xstrdup(where), xstrdup(text) };
+	}
+	if (w)
+		strs_add_once(&r->peers, peer_of(w)->node.s);
+}
+
+/* A node may have its control port at another address than its tunnels. */
+static void add_addresses(const struct way *w, struct str_list *out)
+{
+	char text[IP_ADDR_TEXT_MAX];
+	strs_add(out, ip_addr_format(&w->addr, text));
+	if (w->control.w && !uv_ip_name((const struct sockaddr *)&w->control.to, text, sizeof(text)))
+		strs_add(out, text);
+}
+
+static const struct way *way_at(const struct doctor *d, const struct ip_addr *ip)
+{
+	char text[IP_ADDR_TEXT_MAX];
+	ip_addr_format(ip, text);
+	for (size_t i = 0; i < d->ways.len; i++) {
+		CLEAN_STRS struct str_list known = { 0 };
+		add_addresses(d->ways.data[i], &known);
+		if (strs_has(&known, text))
+			return d->ways.data[i];
+	}
+	return NULL;
+}
+
+static void on_rule(void *arg, const struct traced_packet *p, const char *where, const char *text)
+{
+	struct doctor *d = arg;
+	bool tcp = p->protocol == IPPROTO_TCP, inner = !tcp && p->port == PROBE_PORT;
+	char what[32];
+	VEC_EACH(&d->clients, const struct client, c) {
+		snprintf(what, sizeof(what), "client %u", c->number);
+		if (tcp && c->port == p->port && !memcmp(&c->from, &p->from, sizeof(p->from)) &&
+		    !memcmp(&c->to, &p->to, sizeof(p->to)))
+			add_rule(d, NULL, what, where, text);
+	}
+	const struct way *to = way_at(d, &p->to), *w = to ? to : way_at(d, &p->from);
+	/* The nft driver forwards what comes out of the tunnel, probes too. */
+	snprintf(what, sizeof(what), "%s port %u %s", tcp ? "TCP" : "UDP", inner ? tunnel_port(d) : p->port,
+	         inner ? "forwarded"
+	         : to  ? "out"
+	               : "in");
+	if (w || inner || p->port == tunnel_port(d) + DOCTOR_NAT_PORT)
+		add_rule(d, inner ? NULL : w, what, where, text);
+}
+
+static void on_problem(void *arg, int severity, const char *check, const char *text, const char *mend)
+{
+	struct doctor *d = arg;
+	*LIST_ADD(&d->report.problems) =
+		(struct doctor_problem){ severity, xstrdup(check), xstrdup(text), xstrdup(mend) };
+}
+
+static void on_searched(void *arg)
+{
+	struct doctor *d = arg;
+	d->search = NULL;
+	release(d);
+}
+
+static void trace_port(struct doctor *d, unsigned port)
+{
+	CLEAN_FREE char *text = xasprintf("%u", port);
+	strs_add_once(&d->ports, text);
+}
+
+static void search_rules(struct doctor *d)
+{
+	static const struct rule_search_ops ops = { on_rule, on_problem, on_searched };
+	struct tracer_config c = { .device = d->report.device, .tunnel_port = tunnel_port(d) };
+	char text[IP_ADDR_TEXT_MAX];
+	for (size_t i = 0; i < d->ways.len; i++)
+		add_addresses(d->ways.data[i], &c.peers);
+	VEC_EACH(&d->clients, const struct client, x)
+		strs_add_once(&c.peers, ip_addr_format(&x->from, text));
+	trace_port(d, DP_NODE_PORT);
+	c.ports = d->ports;
+	d->search = rule_search_start(d->m, &c, &ops, d);
+	d->handles += d->search != NULL;
+	strs_clear(&c.peers);
+}
+
+static void add_client(struct doctor *d, const char *arg)
+{
+	char from[IP_ADDR_TEXT_MAX], to[IP_ADDR_TEXT_MAX], own[64];
+	struct client c = { 0 };
+	if (sscanf(arg, "client=%9u %45s %45s %5u", &c.number, from, to, &c.port) != 4 || c.port > UINT16_MAX ||
+	    ip_addr_parse(from, &c.from, NULL) || ip_addr_parse(state_on_link(&d->m->st, to, own), &c.to, NULL))
+		return;
+	vec_push(&d->clients, c);
+	trace_port(d, c.port);
 }
 
 /* ---- start --------------------------------------------------------------------------------------- */
@@ -509,11 +535,16 @@ static bool talks_to(const struct meshd *m, const char *node)
 static void add_way(struct doctor *d, const char *arg)
 {
 	char id[MESH_ID_LEN + 1], addr[64], driver[16], manager[80];
+	char host[256];
+	uint16_t port;
+	if (sscanf(arg, "peer=%25s %63s %15s %79s", id, addr, driver, manager) != 4)
+		return;
+	if (!net_addr_parse(manager, MESH_PORT, host, sizeof(host), &port, NULL))
+		trace_port(d, port);
 	struct way *w = XNEW(struct way);
 	w->d = d;
-	if (sscanf(arg, "peer=%25s %63s %15s %79s", id, addr, driver, manager) != 4 || streq(id, d->m->st.node.s) ||
-	    underlay_parse(addr, &w->name, &w->addr) ||
-	    !place_of(addr, d->m->st.data_path_port ? d->m->st.data_path_port : MESH_VXLAN_PORT, &w->tunnel)) {
+	if (streq(id, d->m->st.node.s) || underlay_parse(addr, &w->name, &w->addr) ||
+	    !place_of(addr, tunnel_port(d), &w->tunnel)) {
 		free(w);
 		return;
 	}
@@ -570,10 +601,11 @@ struct doctor *doctor_run(struct meshd *m, const struct str_list *args, doctor_d
 		open_probes(d);
 	for (size_t i = 0; i < args->n; i++)
 		if (starts_with(args->v[i], "client="))
-			strs_add(&d->clients, args->v[i]);
+			add_client(d, args->v[i]);
 		else
 			add_way(d, args->v[i]);
-	look_at_self(d, self ? self : "", &sa);
+	look_at_self(d, &sa);
+	search_rules(d);
 	look_at_secrets(d, true);
 	struct dp_machine machine;
 	if (network_machine(d->m->network, &machine) && machine.mtu < d->report.mtu)

@@ -9,6 +9,7 @@
 #include "control/agent/task/programs.h"
 #include "control/blocking/work_uv.h"
 #include "control/meshd/worker/network.h"
+#include "control/meshd/worker/rule_search.h"
 #include "dataplane/queues.h"
 
 struct seen {
@@ -24,8 +25,9 @@ struct why_probe {
 	struct VEC(struct seen *) tasks;
 	struct why_record own;
 	bool names, watches;
-	int watcher;      /* of drops; negative: none */
-	unsigned pending; /* logs, the work on the thread, and the timer */
+	int watcher;                /* of drops; negative: none */
+	unsigned pending;           /* logs, the work on the thread, the search, and the timer */
+	struct rule_search *search; /* NULL: none runs */
 	struct work work;
 	uv_timer_t timer;
 };
@@ -111,6 +113,8 @@ static void cancel(void *job)
 			agent_log_close(TAKE(l->tasks.data[i]->log));
 			l->pending--;
 		}
+	if (l->search)
+		rule_search_cancel(l->search);
 	work_cancel(&l->work);
 	end_watch(&l->timer);
 	release(l);
@@ -208,6 +212,35 @@ static void on_drop(void *arg, const struct dp_event *e, const struct mesh_err *
 			                   xstrdup(e->target),    xstrdup(e->network), .count = 1 };
 }
 
+/* ---- the firewall ---- */
+
+static void on_problem(void *arg, int severity, const char *check, const char *text, const char *mend)
+{
+	struct why_probe *l = arg;
+	(void)severity;
+	for (size_t i = 0; i < l->tasks.len && streq(check, "way_out") && !l->tasks.data[i]->facts.blocked; i++) {
+		str_set(&l->tasks.data[i]->facts.blocked, text);
+		str_set(&l->tasks.data[i]->facts.unblock, mend);
+	}
+}
+
+static void on_searched(void *arg)
+{
+	struct why_probe *l = arg;
+	l->search = NULL;
+	release(l);
+}
+
+static void search_rules(struct why_probe *l)
+{
+	static const struct rule_search_ops ops = { .on_problem = on_problem, .done = on_searched };
+	l->search = rule_search_start(l->m, &(struct tracer_config){ 0 }, &ops, l);
+	if (!l->search)
+		return;
+	l->pending++;
+	rule_search_finish(l->search);
+}
+
 /* ---- the start ---- */
 
 static void copy_some(struct str_list *to, const struct str_list *from)
@@ -284,5 +317,7 @@ void why_serve(struct rpc_call *call)
 		l->pending++;
 		work_start(m->loop, &l->work, WORK_CPU, on_work, on_worked);
 	}
+	if (l->watches && l->tasks.len)
+		search_rules(l);
 	rpc_defer(call, cancel, l);
 }

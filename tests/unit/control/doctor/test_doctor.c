@@ -361,160 +361,18 @@ static void sizes(void **state)
 	assert_int_equal(s.passed, 1500);
 }
 
-/* ---- rulesets, as nft -j prints them ---- */
-
-#define CHAIN(table, name, more)                                                                                       \
-	"{\"chain\":{\"family\":\"inet\",\"table\":\"" table "\",\"name\":\"" name "\"" more "}},"
-#define INPUT CHAIN("filter", "input", ",\"hook\":\"input\",\"prio\":0,\"policy\":\"accept\"")
-#define RULE(chain, exprs)                                                                                             \
-	"{\"rule\":{\"family\":\"inet\",\"table\":\"filter\",\"chain\":\"" chain "\",\"expr\":[" exprs "]}},"
-#define MATCH(left, op, right) "{\"match\":{\"op\":\"" op "\",\"left\":{" left "},\"right\":" right "}}"
-#define DPORT(right) MATCH("\"payload\":{\"protocol\":\"udp\",\"field\":\"dport\"}", "==", right)
-#define SADDR(right) MATCH("\"payload\":{\"protocol\":\"ip\",\"field\":\"saddr\"}", "==", right)
-#define IIF(right) MATCH("\"meta\":{\"key\":\"iifname\"}", "==", right)
-#define DROP ",{\"drop\":null}"
-
+/* Handles repeat from table to table, and tables have their own. */
 static void rulesets(void **state)
 {
-	static const struct {
-		const char *rules;
-		int drops; /* 0 no, 1 yes, 2 maybe */
-		const char *text;
-	} all[] = {
-		{ "", 0, NULL },
-		{ INPUT RULE("input", DPORT("4789") DROP), 1, "udp dport 4789 drop" },
-		{ INPUT RULE("input", DPORT("4789") ",{\"counter\":{\"packets\":1}}" DROP), 1, "counter drop" },
-		{ INPUT RULE("input", DPORT("4790") DROP), 0, NULL },
-		{ INPUT RULE("input", DPORT("{\"set\":[53,4789]}") DROP), 1, NULL },
-		{ INPUT RULE("input", DPORT("{\"set\":[53,{\"range\":[4000,5000]}]}") DROP), 1, NULL },
-		{ INPUT RULE("input", DPORT("{\"range\":[1,1000]}") DROP), 0, NULL },
-		{ INPUT RULE("input", "{\"xt\":null}" DROP), 2, NULL }, /* iptables -m conntrack --ctstate INVALID */
-		{ INPUT RULE("input", DPORT("\"@ports\"") DROP), 2, NULL },
-		{ INPUT RULE("input", IIF("\"eth9\"") DROP), 2, NULL },
-		{ INPUT RULE("input", SADDR("{\"prefix\":{\"addr\":\"10.0.0.0\",\"len\":8}}") DROP), 1, NULL },
-		{ INPUT RULE("input", SADDR("{\"prefix\":{\"addr\":\"11.0.0.0\",\"len\":8}}") DROP), 0, NULL },
-		{ INPUT RULE("input", SADDR("\"10.0.0.2\"") ",{\"reject\":{}}"), 1, NULL },
-		{ INPUT RULE("input", MATCH("\"payload\":{\"protocol\":\"tcp\",\"field\":\"flags\"}", "==", "2") DROP),
-		  0, NULL },
-		{ INPUT RULE("input", DPORT("4789") ",{\"accept\":null}") RULE("input", DPORT("4789") DROP), 0, NULL },
-		{ INPUT RULE("input", IIF("\"x\"") ",{\"accept\":null}") RULE("input", DPORT("4789") DROP), 2, NULL },
-		{ CHAIN("filter", "input", ",\"hook\":\"input\",\"policy\":\"drop\""), 1, "policy drop" },
-		{ CHAIN("filter", "input", ",\"hook\":\"input\",\"policy\":\"drop\"")
-		          RULE("input", DPORT("4789") ",{\"accept\":null}"),
-		  0, NULL },
-		{ CHAIN("filter", "output", ",\"hook\":\"output\",\"policy\":\"drop\""), 0, NULL },
-		{ INPUT CHAIN("filter", "sub", "") RULE("input", "{\"jump\":{\"target\":\"sub\"}}")
-		          RULE("sub", DPORT("4789") DROP),
-		  1, NULL },
-		{ INPUT CHAIN("filter", "sub", "") RULE("input", "{\"jump\":{\"target\":\"sub\"}}")
-		          RULE("sub", "{\"return\":null}") RULE("sub", DPORT("4789") DROP),
-		  0, NULL },
-		{ INPUT CHAIN("filter", "a", "") RULE("input", "{\"jump\":{\"target\":\"a\"}}")
-		          RULE("a", "{\"jump\":{\"target\":\"a\"}}"),
-		  0, NULL },
-		{ CHAIN("mesh_lb", "input", ",\"hook\":\"input\",\"policy\":\"drop\""), 0, NULL }, /* our own table */
-	};
-	const struct fw_packet p = {
-		.hook = "input", .protocol = "udp", .dport = 4789, .saddr = "10.0.0.2", .daddr = "10.0.0.1"
-	};
+	static const char listing[] =
+		"table ip filter2 { # handle 1\n\tchain a { # handle 1\n\t\taccept # handle 4\n\t}\n}\n"
+		"table ip filter { # handle 4\n\tchain a { # handle 1\n\t\treject # handle 44\n"
+		"\t\tudp dport 4789 counter packets 3 bytes 90 drop # handle 4\n\t}\n}\n";
 	(void)state;
-	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
-		CLEAN_FREE char *text = xasprintf("{\"nftables\":[%s{\"metainfo\":{}}]}", all[i].rules);
-		json_t *j = json_loads(text, 0, NULL);
-		struct fw_finding f = { 0 };
-		assert_non_null(j);
-		bool drops = firewall_drops(j, &p, "mesh", &f);
-		if (drops != (all[i].drops != 0) || (drops && f.maybe != (all[i].drops == 2)))
-			fail_msg("%s: drops %d maybe %d (%s)", text, drops, f.maybe, f.text);
-		if (all[i].text && !strstr(f.text, all[i].text))
-			fail_msg("\"%s\" is not in \"%s\"", all[i].text, f.text);
-		json_decref(j);
-	}
-}
-
-/* Rules for the other protocol do not count. */
-static void ruleset6(void **state)
-{
-	static const char *const rules[][2] = {
-		{ INPUT RULE("input", DPORT("4789") DROP), "drops" },
-		{ INPUT RULE("input", SADDR("\"10.0.0.2\"") DROP), "" },
-		{ INPUT RULE("input", MATCH("\"meta\":{\"key\":\"nfproto\"}", "==", "\"ipv6\"") DROP), "drops" },
-		{ INPUT RULE("input", MATCH("\"meta\":{\"key\":\"nfproto\"}", "==", "\"ipv4\"") DROP), "" },
-	};
-	const struct fw_packet p = {
-		.hook = "input", .protocol = "udp", .dport = 4789, .saddr = "fd00::2", .daddr = "fd00::1"
-	};
-	(void)state;
-	for (size_t i = 0; i < ARRAY_SIZE(rules); i++) {
-		CLEAN_FREE char *text = xasprintf("{\"nftables\":[%s{\"metainfo\":{}}]}", rules[i][0]);
-		json_t *j = json_loads(text, 0, NULL);
-		struct fw_finding f = { 0 };
-		assert_non_null(j);
-		if (firewall_drops(j, &p, "mesh", &f) != (*rules[i][1] != 0) || f.maybe)
-			fail_msg("%s: %s", text, f.text);
-		json_decref(j);
-	}
-}
-
-#define FORWARD CHAIN("filter", "forward", ",\"hook\":\"forward\",\"policy\":\"drop\"")
-#define OIF(right) MATCH("\"meta\":{\"key\":\"oifname\"}", "==", right)
-#define STATUS(right) MATCH("\"ct\":{\"key\":\"status\"}", "in", right)
-#define MARK(mask, right) MATCH("\"&\":[{\"meta\":{\"key\":\"mark\"}}," mask "]", "==", right)
-#define ACCEPT ",{\"accept\":null}"
-
-/* A packet from a task, with known devices and mark. */
-static void forwarded(void **state)
-{
-	static const struct {
-		const char *rules;
-		bool drops;
-	} all[] = {
-		{ FORWARD, true },
-		{ FORWARD RULE("forward", IIF("\"mesh*\"") ACCEPT), false },
-		{ FORWARD RULE("forward", IIF("\"eth*\"") ACCEPT), true },
-		{ FORWARD RULE("forward", OIF("\"eth0\"") ACCEPT), false },
-		{ FORWARD RULE("forward", STATUS("\"dnat\"") ACCEPT), true },
-		{ FORWARD RULE("forward", MARK("4278190080", "1828716544") ACCEPT), false },
-		{ FORWARD RULE("forward", MARK("255", "7") ACCEPT), true },
-	};
-	const struct fw_packet p = {
-		"forward", "tcp", 443, "10.0.0.2", "192.0.2.1", "mesh0000000", "eth0", 0x6d000000
-	};
-	(void)state;
-	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
-		CLEAN_FREE char *text = xasprintf("{\"nftables\":[%s{\"metainfo\":{}}]}", all[i].rules);
-		json_t *j = json_loads(text, 0, NULL);
-		struct fw_finding f = { 0 };
-		assert_non_null(j);
-		if (firewall_drops(j, &p, "mesh", &f) != all[i].drops || f.maybe)
-			fail_msg("%s: %s", text, f.text);
-		json_decref(j);
-	}
-}
-
-/* A client of a published port is translated, and DOCKER-USER holds whatever leads to it. */
-static void clients(void **state)
-{
-	static const struct {
-		const char *rules, *chain;
-		bool drops;
-	} all[] = {
-		{ FORWARD, NULL, true },
-		{ FORWARD RULE("forward", STATUS("\"dnat\"") ACCEPT), NULL, false },
-		{ FORWARD CHAIN("filter", "DOCKER-USER", ""), "DOCKER-USER", false },
-		{ CHAIN("filter", "DOCKER-USER", "") RULE("DOCKER-USER", SADDR("\"192.0.2.9\"") DROP), "DOCKER-USER",
-		  true },
-	};
-	(void)state;
-	for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
-		const struct fw_packet p = { "forward", "tcp", 80, "192.0.2.9", .chain = all[i].chain, .dnat = true };
-		CLEAN_FREE char *text = xasprintf("{\"nftables\":[%s{\"metainfo\":{}}]}", all[i].rules);
-		json_t *j = json_loads(text, 0, NULL);
-		struct fw_finding f = { 0 };
-		if (!j || firewall_drops(j, &p, "mesh", &f) != all[i].drops || f.maybe)
-			fail_msg("%s: %s", text, f.text);
-		json_decref(j);
-	}
+	CLEAN_FREE char *rule = firewall_rule_text(listing, "ip filter", 4);
+	assert_string_equal(rule, "udp dport 4789 drop");
+	assert_null(firewall_rule_text(listing, "ip filter2", 44));
+	assert_null(firewall_rule_text(listing, "ip6 filter", 4));
 }
 
 int main(void)
@@ -536,9 +394,6 @@ int main(void)
 		FINDS(announced_ports),
 		cmocka_unit_test(sizes),
 		cmocka_unit_test(rulesets),
-		cmocka_unit_test(ruleset6),
-		cmocka_unit_test(forwarded),
-		cmocka_unit_test(clients),
 	};
 	return cmocka_run_group_tests_name("doctor", tests, NULL, NULL);
 }

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: finds the firewall rules that drop real packets on this node, for "doctor" and "why". It probes the tasks' way
+ *       out and the front door by itself; the caller causes the other packets.
+ * Loop: no function calls back before it returns. done is called once, and the search is freed after that.
+ */
+#pragma once
+
+#include "control/doctor/findings.h"
+#include "dataplane/firewall/tracer.h"
+
+struct meshd;
+struct rule_search;
+
+/* The callbacks borrow their arguments. */
+struct rule_search_ops {
+	/* Nullable; not called for the search's own probes. */
+	void (*on_rule)(void *arg, const struct traced_packet *p, const char *where, const char *rule);
+	/* check: "way_out", "door_firewall", or "firewall" for a problem of the search. */
+	void (*on_problem)(void *arg, int severity, const char *check, const char *text, const char *mend);
+	void (*done)(void *arg);
+};
+/* c->mark and c->self are filled in. NULL: no other program has rules here. */
+struct rule_search *rule_search_start(struct meshd *m, struct tracer_config *c, const struct rule_search_ops *ops,
+                                      void *arg);
+/* Ends the tracing; the results follow. Further calls do nothing. */
+void rule_search_finish(struct rule_search *s);
+/* Only done follows. */
+void rule_search_cancel(struct rule_search *s);
