@@ -94,9 +94,11 @@ static __noinline int note_caller(const struct packet *p)
 	return (int)bpf_map_update_elem(&callers6, &mark, &src, BPF_ANY);
 }
 
-/* What stands for a client on a node. */
+/* What stands for a client on a node, or for a hidden one. */
 static __always_inline struct in6_addr node6(const struct abi_addr *net6, __be32 node)
 {
+	if (node == bpf_htonl(ABI_HIDDEN_CLIENT))
+		return (struct in6_addr){ .in6_u.u6_addr32 = { bpf_htonl(0x01000000), 0, 0, node } };
 	return (struct in6_addr){ .in6_u.u6_addr32 = { net6->w[0], net6->w[1], net6->w[2] ^ NODE6_BIT, node } };
 }
 

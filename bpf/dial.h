@@ -246,6 +246,16 @@ static __always_inline bool is_banned(const struct packet *p, const struct origi
 	return rt && __builtin_expect(rt->bans, 0) && is_outside(o) && in_bans(p);
 }
 
+/* Does p claim to come from this machine? A socket for both protocols shows ::ffff:127.0.0.1 as 127.0.0.1. */
+static __always_inline bool has_local_source(const struct packet *p)
+{
+#ifdef MESH_IPV6
+	return !(p->src.in6_u.u6_addr32[0] | p->src.in6_u.u6_addr32[1]);
+#else
+	return is_loopback(p->saddr) || p->saddr == p->daddr || p->saddr == config.self.w[3];
+#endif
+}
+
 /* Checks a packet against the service's address ranges: DIALLED or a verdict. Loopback clients may always connect. */
 static __always_inline int admit(const struct abi_service *s, __u32 service, const struct packet *p)
 {
@@ -319,6 +329,8 @@ static __always_inline int dial(ctx_t *ctx, struct packet *p, struct abi_publish
 		return CTX_PASS;
 	if (is_banned(p, o))
 		return drop(DROP_BANNED);
+	if (is_outside(o) && has_local_source(p))
+		return drop(DROP_SOURCE);
 	if (o->hops && p->ttl <= 1) {
 		int rc = last_hop(ctx);
 		if (rc)

@@ -173,7 +173,7 @@ static __always_inline int take_in(struct __sk_buff *skb, struct packet *p, stru
 }
 
 /*
- * Network cards may sort a client's fragments into different queues, so a later one can come before the first. Finds the task that the frame names, and the node that it sees in place of the client, else 0.
+ * Network cards may sort a client's fragments into different queues, so a later one can come before the first. Finds the task that the frame names, and the address that it sees in place of the client, else 0.
  */
 static __always_inline bool task_of_fragment(const struct packet *p, const struct arrival *a, struct target *t,
                                              __be32 *mask)
@@ -193,7 +193,9 @@ static __always_inline bool task_of_fragment(const struct packet *p, const struc
 	copy_mac(t->mac, ep->mac);
 	(void)hide_client(p, t, &o);
 	*mask = 0;
-	if (is_masked(&o))
+	if (is_hidden_outsider(p, &o))
+		*mask = bpf_htonl(ABI_HIDDEN_CLIENT);
+	else if (is_masked(&o))
 		__builtin_memcpy(mask, p->smac + 2, 4);
 	return true;
 }

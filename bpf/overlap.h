@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: clients whose address lies in a network of their task. The task would look for them there, so it sees the
- *       address of the ingress node instead, as for a client at 127.0.0.1.
+ * Role: clients whose address lies in a network of their task. The task would look for them there, so it sees
+ *       ABI_HIDDEN_CLIENT instead.
  * Cost: only a packet whose flow is not found under its own address is checked.
  */
 #pragma once
@@ -41,11 +41,17 @@ GLOBAL_SUBPROG int overlaps(const struct packet *p, __u32 first)
 	return false;
 }
 
-/* Decides whether task t of this node sees a node in place of p's client. True: it does, for this reason alone. */
+/* Decides whether task t of this node sees another address in place of p's client. True: it does, for this reason alone. */
 static __always_inline bool hide_client(const struct packet *p, const struct target *t, struct origin *o)
 {
 	o->hidden = !(o->mac_flags & MAC_MASQ) && overlaps(p, t->ifindex);
 	return o->hidden;
+}
+
+/* A node that dials the gateway of its own bridge network has that address at both ends, and appears as the node. */
+static __always_inline bool is_hidden_outsider(const struct packet *p, const struct origin *o)
+{
+	return o->hidden && p->saddr != p->daddr;
 }
 
 /* Finds p's flow to a port of task t of this node, and sets k as flow_find_first() does. */
@@ -54,5 +60,13 @@ static __noinline struct abi_flow *flow_find(struct abi_flow_key *k, const struc
 {
 	(void)hide_client(p, t, o);
 	key_of_target(k, p, t, o, port);
+	if (is_hidden_outsider(p, o)) {
+		/* A connection that began under an earlier release keeps the node's address. */
+		k->pport = p->sport;
+		struct abi_flow *f = p->proto == IPPROTO_TCP && !is_new(p) ? bpf_map_lookup_elem(&flows, k) : 0;
+		if (f && f->state == FLOW_OPEN && same_flow(f, p))
+			return f;
+		k->peer = bpf_htonl(ABI_HIDDEN_CLIENT);
+	}
 	return flow_find_first(k, p);
 }

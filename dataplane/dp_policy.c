@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "dataplane/state/policy.h"
+#include "bpf/abi.h"
 #include "dataplane/dp_int.h"
 
 static const struct dp_service *service_on(const struct dp *d, const service_id *s, const network_id *n)
@@ -58,9 +59,20 @@ static struct dp_policy_end end_at(const struct dp *d, const struct dp_network *
 	return e ? (struct dp_policy_end){ .service = e->by[0] } : (struct dp_policy_end){ .addr = *ip };
 }
 
+/* The rules were applied to such a client's own address, which the task's socket does not have. */
+static bool is_hidden_client(const struct ip_addr *ip)
+{
+	static const struct ip_addr prefix6 = { { 0x01 } };
+	const uint32_t last = htonl(ABI_HIDDEN_CLIENT);
+	return (ip_addr_is_v4(ip) || ip_addr_same_prefix(ip, &prefix6, IP_ADDR_NET6_BITS)) &&
+	       memcmp(ip->b + 12, &last, sizeof(last)) == 0;
+}
+
 bool dp_forbids(const struct dp *d, const struct dp_task *t, const struct sd_sock *s, const struct sd_socks *listening)
 {
-	for (size_t i = 0; s->protocol == IPPROTO_TCP && !sd_is_inner(s) && i < t->nets.n; i++) {
+	if (s->protocol != IPPROTO_TCP || sd_is_inner(s) || is_hidden_client(&s->peer))
+		return false;
+	for (size_t i = 0; i < t->nets.n; i++) {
 		const struct dp_network *net = map_get(&d->desired.networks, t->nets.v[i].network.s);
 		if (!net)
 			continue;

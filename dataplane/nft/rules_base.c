@@ -171,6 +171,11 @@ static const char base[] =
 	" ct direction reply return\n"
 	" ip daddr @addrs meta l4proto . th dport @open @D(banned)\n"
 	"}\n"
+	/* Packets for other nodes leave before the kernel checks their source. */
+	"chain local_source {\n"
+	" iifname { \"@M*\", \"lo\" } return\n"
+	" ip daddr @addrs meta l4proto . th dport @open @D(source)\n"
+	"}\n"
 	"chain choose {\n"
 	" type filter hook prerouting priority mangle; policy accept;\n"
 	" ip ttl < 3 jump near\n"
@@ -182,6 +187,9 @@ static const char base[] =
 	" ct direction reply iifname != \"lo\" return\n"
 	/* The tunnel device has its port on all addresses, so no service has it. */
 	" udp dport @P return\n"
+	"@4 ip saddr 127.0.0.0/8 jump local_source\n"
+	"@4 ip saddr @S jump local_source\n"
+	"@6 ip saddr ::/64 jump local_source\n"
 	" ip daddr @addrs meta l4proto . th dport vmap @published\n"
 	/* ICMP errors about flows that were passed on: conntrack does not know those. */
 	" ct state invalid ip daddr @addrs icmp type { 3, 11, 12 } ip hdrlength 5 goto pass_error\n"
@@ -388,10 +396,12 @@ static const char base[] =
 	/* The tunnel device listens on all addresses. */
 	" udp dport @P ip saddr != @nodes @D(unknown_node)\n"
 	"}\n"
-	/* The task would look for a client with such an address on its own network. */
+	/* The task would look for a client with such an address on its own network (ABI_HIDDEN_CLIENT). */
 	"chain hide_client {\n"
-	" iifname \"@V\" snat to @S\n"
-	" iifname != \"@M*\" snat to @S\n"
+	" iifname \"@M*\" iifname != \"@V\" return\n"
+	" meta iif 0 ip saddr @addrs snat to @S\n"
+	"@4 snat to 254.0.0.1\n"
+	"@6 snat to 100::fe00:1\n"
 	"}\n"
 	/* Only the first packet of a connection gets to a nat chain. */
 	"chain leave {\n"
@@ -399,9 +409,9 @@ static const char base[] =
 	" meta iif 0 udp dport @P return\n"
 	" ct status dnat ct original ip daddr @overlay ip daddr @vip_conns @E(vip)\n"
 	" ct status dnat ct original ip daddr != @overlay ip daddr @pub_conns @E(flow_new)\n"
-	" snat to ip saddr . ip daddr map @hairpins\n"
 	" ct mark != 0 snat to ct mark map @masq_as\n"
 	" ct status dnat oifname \"@M*\" ip saddr @overlay ct original ip daddr != @overlay jump hide_client\n"
+	" snat to ip saddr . ip daddr map @hairpins\n"
 	" ip saddr 127.0.0.0/8 oifname \"@M*\" snat to @S\n"
 	" ip saddr 127.0.0.0/8 oifname \"lo\" ct status dnat snat to @S\n"
 	" oifname { \"@M*\", \"lo\" } return\n"

@@ -6,6 +6,9 @@
 
 The router has a stateful firewall. Both nodes have the strict reverse path filter.
 """
+import ipaddress
+import socket
+import struct
 from collections.abc import Iterator
 from dataclasses import dataclass
 
@@ -108,12 +111,27 @@ def test_fragments_that_come_back_to_back(site: Site) -> None:
 
 
 def test_a_client_in_the_range_of_an_overlay(site: Site) -> None:
-    for six, source in (False, "10.7.0.200"), (False, "10.0.0.200"), (True, "fd00:7::a07:c8"):
+    ingress = ipaddress.ip_network(site.n1.get("/networks/ingress")["IPAM"]["Config"][0]["Subnet"])
+    for six, source in (False, "10.7.0.200"), (False, str(ingress[200])), (True, "fd00:7::a07:c8"):
         site.client.ip(f"addr add {source} dev eth0")
         site.router.ip(f"route add {source} via {CLIENT[six]}")
         for port, name in PORTS.items():
             for udp, size in (False, 0), (True, 10), (True, 1600):
-                assert site.client.wait_answer(N1[six], port, udp, size, source).host == name
+                answer = site.client.wait_answer(N1[six], port, udp, size, source)
+                assert (answer.host, answer.client) == (name, "100::fe00:1" if six else "254.0.0.1")
+
+
+def test_a_local_source_from_outside_is_dropped(site: Site) -> None:
+    before = site.n1.drops("source")
+    sources = "127.0.0.1", N1[0], "::ffff:127.0.0.1"
+    for source in sources:
+        six = ":" in source
+        af = socket.AF_INET6 if six else socket.AF_INET
+        head = bytes.fromhex("60000000 0008 11 40" if six else "4500001c 00000000 40 11 0000") + socket.inet_pton(af, source) + socket.inet_pton(af, N1[six])
+        with site.router.socket(af, socket.SOCK_RAW, socket.IPPROTO_RAW) as s:
+            for port in PORTS:
+                s.sendto(head + struct.pack("!4H", 5000, port, 8, 0), (N1[six], 0))
+    wait_for(lambda: site.n1.drops("source") - before == len(sources) * len(PORTS), 10, "the drops")
 
 
 def test_answers_obey_ipsec_policies(site: Site) -> None:

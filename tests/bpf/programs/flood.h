@@ -36,7 +36,8 @@ static void flood(uint16_t port)
 	memcpy(in_mem + 2, up0_mac, 6);
 	for (int i = 0; i < FLOOD; i++) {
 		rnd = rnd * 1664525 + 1013904223;
-		memcpy(in_mem + 2 + ETH_HLEN + offsetof(struct iphdr, saddr), &rnd, sizeof(rnd));
+		const uint32_t source = rnd | htonl(0x80000000); /* none is of 127.0.0.0/8 */
+		memcpy(in_mem + 2 + ETH_HLEN + offsetof(struct iphdr, saddr), &source, sizeof(source));
 		o.data_size_out = sizeof(out_mem);
 		assert_int_equal(bpf_prog_test_run_opts(e->prog_fd[PROG_UPLINK], &o), 0);
 		assert_int_equal(o.retval, TC_ACT_REDIRECT);
