@@ -18,7 +18,13 @@ static bool move_local(struct dp *d, const struct kern_routes *routes)
 {
 	struct ip_addr was = d->local.subnet;
 	char ip[IP_ADDR_TEXT_MAX];
-	local_choose(routes, WIRE_PROTOCOL, &d->local);
+	struct kern_routes telling = { 0 };
+	/* The nft driver routes the addresses of ended tasks to the tunnel device. */
+	VEC_EACH(routes, const struct kern_route, r)
+		if (r->protocol != WIRE_PROTOCOL || r->ifindex != d->vxlan_ifindex)
+			vec_push(&telling, *r);
+	local_choose(&telling, WIRE_PROTOCOL, &d->local);
+	vec_fini(&telling);
 	if (memcmp(&was, &d->local.subnet, sizeof(was)) == 0)
 		return false;
 	log_info("somebody else has the usual addresses of tasks on no network, they get others subnet=%s/%u",

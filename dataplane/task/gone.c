@@ -38,6 +38,8 @@ static void add(struct gone *g, const struct plan_table *have, const struct ebpf
 	/* Programs do not dial addresses of the ingress network. */
 	if (!net || net->network.ingress || plan_table_get(have, &vip) || plan_table_get(have, unless))
 		return;
+	if (!ep->vni && !ip_addr_same_prefix(&ep->ip, &net->network.subnet, 96 + net->network.prefix))
+		return; /* the local network has moved (dp_subnets.h) */
 	forget_address(g, &ep->ip, to);
 	if (g->len == GONE_MAX)
 		forget(g, 0, to);

@@ -198,6 +198,7 @@ def test_beside_a_last_reject_of_iptables_legacy(site: Site) -> None:
 @pytest.mark.long
 def test_docker_takes_our_subnet_later(site: Site) -> None:
     """It would not choose the range by itself, but a network may name it."""
+    site.remove(site.more_tasks("earlier"))
     for m in site.nodes:
         assert m.ip("route show root 172.18.0.0/16 scope link")
         m.ip("link add br-compose type bridge")
@@ -206,6 +207,7 @@ def test_docker_takes_our_subnet_later(site: Site) -> None:
     tasks = site.more_tasks("moved")
     for task in tasks:
         assert task.wait_answer(OUTSIDE[0], PORT).host == "client" and "172.18." not in task.ip("addr")
+        assert "dev br-compose" in task.node.ip("route get 172.18.0.2")
     site.wait_working()
     site.remove(tasks)
     for m in site.nodes:
