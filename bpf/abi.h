@@ -290,6 +290,7 @@ _Static_assert(sizeof(struct abi_endpoint) == 44, "endpoint");
 
 /* "backends": mmapable segments, element 0 unused. An element is used again only when no table refers to it. */
 enum abi_backend_state { BACKEND_FREE, BACKEND_STARTING, BACKEND_SERVING, BACKEND_DRAINING, BACKEND_GONE };
+#define BACKEND_SUSPECTED 2 /* in abi_backend.spare: only because its node has just fallen silent */
 struct abi_backend {
 	struct abi_addr ip, node; /* node: all zero for tasks of this node */
 	__u32 vni;
@@ -746,6 +747,9 @@ struct abi_trace {
 };
 _Static_assert(sizeof(struct abi_trace) == 152, "trace");
 _Static_assert(EVENT_MAX <= 32, "notes");
+
+/* Packets of mesh.egress between a task's node and the holder of the address. No network has this VNI. */
+#define ABI_EGRESS_VNI 2
 
 /*
  * A probe between two nodes: a tunnelled packet of a VNI that no network has, with struct abi_probe behind the inner UDP

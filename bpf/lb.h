@@ -173,6 +173,8 @@ static __always_inline __u64 udp_old_ns(const struct abi_service *s, __u32 backe
 {
 	struct abi_backend *b = backend_of(backend);
 
+	if (b && b->spare == BACKEND_SUSPECTED)
+		return UDP_OLD_NS;
 	return (b && b->spare) || (s->flags & SERVICE_GROUP) ? UDP_SWITCH_NS : UDP_OLD_NS;
 }
 
@@ -208,6 +210,8 @@ GLOBAL_SUBPROG int choose_changing(struct abi_service *s, const struct packet *p
 		c->backend = prev;
 		c->keep = KEEP_FLOW;
 		c->event = 1 + EVENT_PREVIOUS;
+	} else {
+		c->keep = KEEP_FLOW; /* after the next change it would count as a flow of prev */
 	}
 	return 0;
 }

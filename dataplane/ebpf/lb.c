@@ -85,8 +85,8 @@ static int member_set(struct ebpf *e, struct service *s, const struct ebpf_backe
 		memcpy(b->mac, iface->mac, sizeof(b->mac));
 	else
 		dp_mac_of(&w->ip, b->mac);
-	b->spare = w->spare;
-	b->state = (uint8_t)abi_state(w->state);
+	b->spare = w->suspected && !w->spare ? BACKEND_SUSPECTED : w->spare;
+	b->state = (uint8_t)abi_state(w->suspected ? DP_SERVING : w->state);
 	return 0;
 }
 

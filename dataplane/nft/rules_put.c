@@ -54,7 +54,7 @@ void rules_elem(struct rules *r, const char *data, const char *fmt, ...)
 
 void rules_takes(struct rules *r, const struct ebpf_backend *b, const struct ip_addr *ip)
 {
-	if (b->state == DP_SERVING)
+	if (b->state == DP_SERVING || b->suspected)
 		put(&r->takes, IP(ip), xstrdup(""));
 }
 

@@ -59,7 +59,7 @@ static void live(struct rules *r, const struct ebpf_backend *b, const char *chai
 {
 	CLEAN_FREE char *verdict = xasprintf("goto %s", chain);
 	rules_elem(r, verdict, "live\n0x%08x", rules_task_mark(&b->ip));
-	if (b->state == DP_SERVING)
+	if (b->state == DP_SERVING || b->suspected)
 		rules_elem(r, verdict, "serving\n0x%08x", rules_task_mark(&b->ip));
 }
 
@@ -393,6 +393,26 @@ static void of_group(const struct rules_in *in, const struct item *svc, uint64_t
 			vec_push(out, &svc->backends.data[i]);
 }
 
+/* An unknown datagram may be of a flow that came in at another node until now, so suspected tasks keep their slots. */
+static void suspected_rule(struct buf *body, const struct rules_in *in, const struct item *svc)
+{
+	struct choice c = { 0 };
+	serving(in, svc, &c);
+	size_t answering = c.len;
+	for (size_t i = 0; i < svc->backends.len; i++) {
+		const struct ebpf_backend *b = &svc->backends.data[i];
+		if (b->suspected && !b->spare && rules_has(in, &b->ip))
+			vec_push(&c, b);
+	}
+	if (c.len > answering) {
+		buf_puts(body, "meta l4proto udp ");
+		by_slot(body, svc);
+		slots(body, &c, goto_backend);
+		buf_puts(body, "\n");
+	}
+	vec_fini(&c);
+}
+
 /* A group is empty only while its service sleeps. */
 static void new_flow_rules(struct rules *r, const struct rules_in *in, const struct item *svc, uint64_t group,
                            struct buf *body)
@@ -465,6 +485,7 @@ void rules_published(struct rules *r, const struct rules_in *in, const struct it
 	range_rule(&body, in, svc, false, "ct original ip saddr != 127.0.0.0/8 ", "counter name \"drop_source\" drop");
 	buf_puts(&body, "jump recall\n");
 	split_rules(r, in, svc, &body);
+	suspected_rule(&body, in, svc);
 	new_flow_rules(r, in, svc, 0, &body);
 	if (!c.len) {
 		wake(in, svc->svc.wake || loopback_group(in, svc), &lo);

@@ -189,9 +189,13 @@ static void avoid_silent(struct build *b)
 		const struct candidate *c = &b->found.data[i];
 		other |= !c->silent && c->b.state == DP_SERVING && !c->b.spare;
 	}
-	for (size_t i = 0; i < b->found.len && other; i++)
-		if (b->found.data[i].silent && b->found.data[i].b.state == DP_SERVING)
-			b->found.data[i].b.state = DP_DRAINING;
+	for (size_t i = 0; i < b->found.len && other; i++) {
+		struct candidate *c = &b->found.data[i];
+		if (!c->silent || c->b.state != DP_SERVING)
+			continue;
+		c->b.state = DP_DRAINING;
+		c->b.suspected = !c->lost;
+	}
 }
 
 /* ---- ranges of clients that go to one service of the split ---- */

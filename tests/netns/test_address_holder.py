@@ -12,6 +12,7 @@ import contextlib
 import http.client
 import json
 import re
+import select
 import signal
 import socket
 import struct
@@ -254,9 +255,8 @@ def test_connections_outlive_the_holder(site: Site, dead: str) -> None:
                 c.push()
             for c in asking:
                 c.echo()
-            heirs = [site.wait_holder(a, but=dead) for a in ADDRESSES]  # the first to take it may have given way
-        for address, heir in zip(ADDRESSES, heirs):
-            wait_for(lambda: site.on_link(address) == {heir} and site.used_by_router(address) == heir, 10, f"{heir} alone to hold {address}")
+        for address in ADDRESSES:
+            wait_for(lambda: site.on_link(address) == {site.used_by_router(address)}, 10, f"one node to hold {address}")
         for c in waiting + asking:
             c.echo()
 
@@ -264,9 +264,65 @@ def test_connections_outlive_the_holder(site: Site, dead: str) -> None:
 def host_of(s: Socket) -> str:
     """Asks the demo server on a kept connection."""
     s.sendall(b"GET / HTTP/1.1\r\nHost: web\r\n\r\n")
+    return answer_of(s)
+
+
+def answer_of(s: Socket) -> str:
     answer = http.client.HTTPResponse(s)
     answer.begin()
     return Answer.parse(answer.read()).host
+
+
+@pytest.mark.parametrize("holder, lost, seconds", [
+    ("n3", "n3", 1), *(pytest.param(holder, lost, 5, marks=pytest.mark.long)
+                       for holder, lost in (("n2", "n2"), ("n3", "n3"), ("n1", "n1"), ("n4", "n3"), ("n1", "n2")))])
+def test_a_short_loss_changes_nothing(site: Site, holder: str, lost: str, seconds: int) -> None:
+    """Each client sends during the loss, so its packets meet the nodes that suspect the lost one."""
+    n1 = site.nodes["n1"]
+    sources = [f"{net}{host}" for net in ("203.0.113.", "2001:db8:2::") for host in range(20, 32)]
+    site.client.ip(*(f"address replace {s} dev eth0" + " nodad" * (":" in s) for s in sources))
+    with contextlib.ExitStack() as stack:
+        for name, *flags in ("spread", "-p", "8084:8000", "-p", "8084:8000/udp"), ("sticky", "-p", "8085:8000", "-l", "mesh.affinity=client"):
+            n1.meshctl("service", "create", "--name", name, "--mode", "global", "--hostname", "{{.Node.Hostname}}", *flags, IMAGE)
+            stack.callback(n1.meshctl, "service", "rm", name)
+        site.move(f"n{(int(holder[1]) + 1) % 4 + 1}")  # the successor has the same driver, and so the same hash for datagrams
+        site.move(holder)
+        opened = stack.enter_context(site.connections("e", "t", holder))
+        streams, flows = ([stack.enter_context(site.client.connected(a, 8084, udp=udp, seconds=2 * SECONDS)) for a in ADDRESSES * 12] for udp in (False, True))
+
+        def remembered() -> list[str]:
+            hosts = [host_of(s) for s in streams] + [site.client.ask(ADDRESSES[":" in s], 8085, source=s).host for s in sources]
+            return hosts + [Answer.parse(s.recv(2000)).host for s in flows if s.send(b"x")]
+
+        before = remembered()
+        with site.unplugged(lost):
+            end = time.monotonic() + seconds
+            if holder == lost:
+                interim = wait_for(lambda: (to := {site.used_by_router(a) for a in ADDRESSES}).isdisjoint((lost, "")) and to, 3, "a takeover")
+                opened += stack.enter_context(site.connections("t" if lost == "n2" else "e", *(interim if len(interim) == 1 else ())))
+            time.sleep(max(0, end - 0.3 - time.monotonic()))  # the fault's length
+            for c in opened:
+                c.client.sendall(b"l")
+            for s in streams:
+                s.sendall(b"GET / HTTP/1.1\r\nHost: web\r\n\r\n")
+            for s in flows:
+                s.send(b"x")
+            for source in sources:
+                s = stack.enter_context(site.client.socket(family(source)))
+                s.bind((source, 0))
+                s.setblocking(False)
+                s.connect_ex((ADDRESSES[":" in source], 8085))
+            time.sleep(max(0, end - time.monotonic()))
+        for c in opened:
+            c.expect(c.server, b"l")
+        for s in streams:
+            answer_of(s)
+        wait_for(lambda: all(site.on_link(a) == {holder} == {site.used_by_router(a)} for a in ADDRESSES), 10, f"{holder} to hold the addresses")
+        for s, host in zip(flows, before[-len(flows):]):
+            assert not select.select([s], [], [], 0)[0] or Answer.parse(s.recv(2000)).host == host
+        for c in opened:
+            c.echo()
+        assert remembered() == before
 
 
 def test_connections_keep_their_task_however_the_service_has_changed(site: Site) -> None:

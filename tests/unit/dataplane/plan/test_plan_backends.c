@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Which tasks get a service's connections: splits, tasks of this node, and silent nodes. */
 #include "dataplane/alive/names.h"
+#include "dataplane/state/silence.h"
 #include "tests/unit/dataplane/plan/plan_world.h"
 
 static uint32_t weight_at(const struct world *w, const char *addr, bool *spare)
@@ -113,11 +114,13 @@ static void test_local(void **state)
 	world_fini(&w);
 }
 
-static void set_silent(struct world *w, const char *node, bool silent)
+static void set_silent(struct world *w, const char *node, enum silence how)
 {
 	struct map changed = { 0 };
 	map_put(&changed, node, w);
-	(void)(silent ? map_put(&w->silent, node, w) : map_del(&w->silent, node));
+	node_id id;
+	mesh_id_set(id.s, node);
+	silence_set(&w->silent, &id, how);
 	desired_touch_nodes(&w->desired, &changed);
 	map_fini(&changed);
 	pass(w);
@@ -140,7 +143,7 @@ static void test_silent_nodes(void **state)
 	desired_apply(&w.desired, base_state());
 	pass(&w);
 	assert_int_equal(service_item(&w)->svc.search.steps, 2);
-	set_silent(&w, "n2", true);
+	set_silent(&w, "n2", SILENCE_LONG);
 	assert_int_equal(w.log.len, 1); /* the service; the endpoint stays for open flows */
 	assert_int_equal(service_item(&w)->svc.search.steps, 0);
 	expect_t2(&w, DP_DRAINING);
@@ -148,9 +151,33 @@ static void test_silent_nodes(void **state)
 	expect_t2(&w, DP_SERVING);
 	set_local(&w, 3, DP_LOCAL_OFF, DP_SERVING);
 	expect_t2(&w, DP_DRAINING);
-	set_silent(&w, "n2", false);
+	set_silent(&w, "n2", SILENCE_NONE);
 	expect_t2(&w, DP_SERVING);
 	world_fini(&w);
+}
+
+static void test_a_short_silence_only_steers(void **state)
+{
+	(void)state;
+	for (int by_leader = 0; by_leader < 2; by_leader++) {
+		struct world w = { 0 };
+		desired_apply(&w.desired, base_state());
+		struct dp_endpoint *t2 = map_get(&w.desired.endpoints, "t2/blue");
+		struct dp_service *web = map_get(&w.desired.services, "web/blue");
+		t2->suspected = by_leader;
+		t2->state = by_leader ? DP_DRAINING : DP_SERVING;
+		set_silent(&w, "n2", by_leader ? SILENCE_NONE : SILENCE_SHORT);
+		expect_t2(&w, DP_DRAINING);
+		assert_true(service_item(&w)->backends.data[1].suspected);
+		assert_int_equal(service_item(&w)->svc.search.steps, 2);
+		web->affinity_s = 60;
+		pass(&w);
+		assert_int_equal(service_item(&w)->backends.data[1].state, DP_SERVING);
+		set_silent(&w, "n2", SILENCE_LONG);
+		expect_t2(&w, DP_DRAINING);
+		assert_false(service_item(&w)->backends.data[1].suspected);
+		world_fini(&w);
+	}
 }
 
 /* Sends web as the manager does. pairs: a range and its service, until NULL. */
@@ -213,9 +240,9 @@ static void test_split_ranges(void **state)
 	expect_takers(&w, "10.9.1.1", "56");
 	expect_takers(&w, "10.9.2.1", "56");
 	expect_takers(&w, "10.8.0.1", "56");
-	set_silent(&w, "n2", true);
+	set_silent(&w, "n2", SILENCE_LONG);
 	expect_takers(&w, "10.9.0.1", "5");
-	set_silent(&w, "n2", false);
+	set_silent(&w, "n2", SILENCE_NONE);
 
 	SPLIT_RANGES(&w, DP_LOCAL_PREFER, "10.9.0.0/16", "canary");
 	expect_takers(&w, "10.9.0.1", "8");
@@ -285,6 +312,7 @@ int main(void)
 		cmocka_unit_test(test_split),
 		cmocka_unit_test(test_local),
 		cmocka_unit_test(test_silent_nodes),
+		cmocka_unit_test(test_a_short_silence_only_steers),
 		cmocka_unit_test(test_split_ranges),
 		cmocka_unit_test(test_split_range_of_a_sleeper),
 		cmocka_unit_test(test_ended_ranges_are_bounded),
