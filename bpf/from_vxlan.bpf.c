@@ -4,6 +4,7 @@
  *       and large datagrams of the host to a task here, see to_task_whole().
  */
 #include "bpf/arrival.h"
+#include "bpf/egress.h"
 
 static __always_inline int from_vxlan_path(struct __sk_buff *skb)
 {
@@ -19,6 +20,8 @@ static __always_inline int from_vxlan_path(struct __sk_buff *skb)
 	if (rc && is_probe(skb)) /* from to_prober() */
 		return TC_ACT_SHOT;
 	trace_arrival(skb, a.node, a.vni);
+	if (!rc && a.vni == ABI_EGRESS_VNI)
+		return egress_arrived(skb, a.node);
 	return rc ? drop(DROP_TUNNEL) : arrived(skb, &a);
 }
 

@@ -231,7 +231,7 @@ static __always_inline bool is_outer(const ctx_t *ctx, const struct iphdr *ip, c
 	if ((ip->frag_off & bpf_htons(0x3fff)) || (ip->tos & ECN_MASK) == ECN_CE || udp->check ||
 	    len + ETH_HLEN != len_of(ctx) || bpf_ntohs(udp->len) + sizeof(*ip) != len)
 		return false;
-	if (vx->flags != VXLAN_HAS_VNI || (vx->vni & bpf_htonl(0xff)))
+	if (vx->flags != VXLAN_HAS_VNI || (vx->vni & bpf_htonl(0xff)) || vx->vni == bpf_htonl(ABI_EGRESS_VNI << 8))
 		return false;
 	return fold16((__u64)w[0] + w[1] + w[2] + w[3] + w[4]) == 0xffff;
 }

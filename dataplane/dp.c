@@ -17,6 +17,7 @@
 #include "dataplane/address/statuses.h"
 #include "dataplane/dp_keep.h"
 #include "dataplane/dp_subnets.h"
+#include "dataplane/egress/egress.h"
 #include "dataplane/forwarding.h"
 #include "dataplane/plan/local.h"
 #include "dataplane/netlink/netns.h"
@@ -262,6 +263,7 @@ static int choose_again(struct dp *d, int code, struct mesh_err *err)
 static void release(struct dp *d)
 {
 	dp_addresses_close(d);
+	dp_egress_close(d);
 	dns_server_stop(d->dns);
 	dp_hold_close(d);
 	dp_alive_close(d);
@@ -598,6 +600,7 @@ void dp_destroy(struct dp *d)
 	}
 	stop(d);
 	dp_addresses_remove(d);
+	dp_egress_remove(d);
 	d->drv->destroy(d);
 	dp_hold_remove(d);
 	nat_remove(d->nat);

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "dataplane/alive/names.h"
 #include "dataplane/dp_int.h"
+#include "dataplane/egress/egress.h"
 
 #define RETRY_NS (1 * NS_PER_SEC)
 
@@ -414,6 +415,7 @@ void dp_pass(struct dp *d)
 	int for_tasks = task_net_pass(d, &problems);
 	dp_addresses_pass(d, &problems);
 	apply_reserved(d);
+	bool leaves = dp_egress_pass(d, &problems);
 	check_self(d, &problems);
 	bool sweeps = !d->swept && d->attach_done && d->desired.whole;
 	if (sweeps) {
@@ -422,7 +424,7 @@ void dp_pass(struct dp *d)
 		log_info("taken over from before tasks=%zu", d->tasks.count);
 	}
 	dp_hold_release(d);
-	d->retry_at = rc || for_tasks || (!d->nft_stands && !held) || (d->attach_done && !d->proxies_stand)
+	d->retry_at = rc || for_tasks || !leaves || (!d->nft_stands && !held) || (d->attach_done && !d->proxies_stand)
 	                      ? clock_mono_ns() + RETRY_NS
 	                      : 0;
 	if (!held)

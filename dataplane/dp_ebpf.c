@@ -65,7 +65,8 @@ static int ebpf_drv_open(struct dp *d, struct mesh_err *err)
 	if (!rc) {
 		/* Removes what an earlier run with the nft driver left. */
 		steer_remove(d->wire.k, d->name, d->vxlan_ifindex);
-		wire_tunnel6(&d->wire, false);
+		if (!dp_addresses_have_senders(d))
+			wire_tunnel6(&d->wire, false);
 		/* The status names the underlay's link only; others come later and are logged. */
 		dp_xdp_attach(d, d->underlay_ifindex);
 		say_how(d);

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "dataplane/dp_subnets.h"
+#include "dataplane/egress/egress.h"
 #include "dataplane/forwarding.h"
 #include "dataplane/netlink/kept.h"
 #include "dataplane/netlink/legacy.h"
@@ -190,6 +191,8 @@ static const struct {
 	{ "the driver's tables", true, keep_driver },
 	{ "the tables for tasks", true, task_net_stands },
 	{ "the table for nodes behind NAT", true, keep_nat },
+	{ "the routes for mesh.egress", false, dp_egress_routes_stand },
+	{ "the tables for mesh.egress", true, dp_egress_tables_stand },
 	{ "unused tables", true, keep_unused_away },
 };
 

@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "dataplane/dp_int.h"
+#include "dataplane/egress/egress.h"
 #include "dataplane/netlink/proxy.h"
 #include "dataplane/nft/sources.h"
 
@@ -33,11 +34,30 @@ static void want_way_out(const struct dp *d, const struct dp_tnet *way, const st
 		vec_push(&out->snats, x);
 }
 
+/* The driver leaves the source as it is. So the task never gets this node's address, even without the rules of egress.h. */
+static void want_egress(const struct dp_task *t, struct nft_tasks *out)
+{
+	LIST_EACH(&t->nets, const struct dp_tnet, n) {
+		if (dp_leads_out(n)) {
+			vec_push(&out->all, n->wire.ip);
+			vec_push(&out->snats, ((struct nft_snat){ n->wire.ip, n->wire.ip }));
+		}
+		if (n->wire.out6) {
+			vec_push(&out->all, n->wire.ip6);
+			vec_push(&out->routed, n->wire.ip6);
+		}
+	}
+}
+
 void dp_outside_want(const struct dp *d, struct nft_tasks *out)
 {
 	const struct dp_network *bridge = gateway_bridge(d);
 	MAP_FOREACH(&d->tasks, e) {
 		const struct dp_task *t = e->value;
+		if (dp_egress_of(d, t)) {
+			want_egress(t, out);
+			continue;
+		}
 		if (t->way_out < t->nets.n && !t->nets.v[t->way_out].ingress)
 			want_way_out(d, &t->nets.v[t->way_out], bridge, out);
 		for (size_t i = 0; i < t->nets.n; i++) {

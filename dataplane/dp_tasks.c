@@ -218,6 +218,7 @@ static struct dp_task *task_new(struct dp *d, const struct dp_attach *a)
 	t->service = a->service;
 	t->pid = a->pid;
 	t->router = a->router;
+	t->egress = a->egress;
 	t->sd = -1;
 	t->number = task_number(d, &a->task);
 	t->host_ports.n = a->host_ports.n;

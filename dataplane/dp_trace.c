@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "dataplane/dp_int.h"
+#include "dataplane/egress/egress.h"
 
 /* ---- names --------------------------------------------------------------------------------------- */
 
@@ -189,6 +190,17 @@ static void note_settings(const struct dp *d, struct dp_event *e, const struct d
 		strs_add(&e->notes, "bandwidth_in");
 }
 
+/* The stack translates the packet after the program has passed it. */
+static void note_egress(const struct dp *d, struct dp_event *e, const struct dp_packet *s)
+{
+	char ip[IP_ADDR_TEXT_MAX];
+	const struct ip_addr *as = streq(s->verdict, "pass") ? dp_egress_for(d, &s->from.ip, &s->to.ip) : NULL;
+	if (!as)
+		return;
+	CLEAN_FREE char *note = xasprintf("mesh.egress=%s", ip_addr_format(as, ip));
+	strs_add(&e->notes, note);
+}
+
 static void set_event(const struct dp *d, struct dp_event *e, const struct dp_packet *s, int64_t offset)
 {
 	*e = (struct dp_event){ .time = (int64_t)s->mono_ns + offset,
@@ -217,6 +229,7 @@ static void set_event(const struct dp *d, struct dp_event *e, const struct dp_pa
 		strs_add(&e->notes, s->notes[i]);
 	note_settings(d, e, s);
 	set_names(d, e, s);
+	note_egress(d, e, s);
 }
 
 /* ---- watching ------------------------------------------------------------------------------------ */

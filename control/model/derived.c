@@ -4,6 +4,7 @@
 
 #include "base/net/ip_addr.h"
 #include "base/mem.h"
+#include "control/model/egress.h"
 #include "control/model/labels.h"
 
 enum md_service_mode md_service_mode_of(const struct md_service_spec *s)
@@ -48,7 +49,7 @@ bool md_endpoint_equal(const struct md_endpoint_spec *a, const struct md_endpoin
 bool md_template_equal(const struct md_service_spec *a, const struct md_service_spec *b)
 {
 	return sch_equal(&md_task_spec_schema, &a->task, &b->task) && md_endpoint_equal(a->endpoint, b->endpoint) &&
-	       md_service_on_ingress(a) == md_service_on_ingress(b);
+	       md_service_on_ingress(a) == md_service_on_ingress(b) && md_egress_same(&a->labels, &b->labels);
 }
 
 int md_ip_protocol(int protocol)

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "control/model/cron.h"
+#include "control/model/egress.h"
 #include "control/model/pod.h"
 #include "control/model/publish.h"
 #include "control/model/replace.h"
@@ -38,6 +39,13 @@ static int on_volumes(const char *label, const char *value, struct md_labels *t,
 	if (streq(value, MD_VOLUMES_DISPOSABLE) || streq(value, MD_VOLUMES_SHARED))
 		return 0;
 	return none_of(label, value, MD_VOLUMES_DISPOSABLE ", " MD_VOLUMES_SHARED, err);
+}
+
+static int on_egress(const char *label, const char *value, struct md_labels *out, struct mesh_err *err)
+{
+	(void)label;
+	(void)out;
+	return md_egress_parse(value, &(struct dp_egress){ 0 }, err);
 }
 
 static int on_return(const char *label, const char *value, struct md_labels *t, struct mesh_err *err)
@@ -433,6 +441,7 @@ static const struct {
 	{ MD_LABEL_SPLIT_COOKIE, on_group },
 	{ MD_LABEL_ALLOW_FROM, on_allow_from },
 	{ MD_LABEL_ALLOW_TO, on_allow_to },
+	{ MD_LABEL_EGRESS, on_egress },
 	{ MD_LABEL_AUTOSCALE, on_autoscale },
 	{ "mesh.autoscale.connections", on_connections },
 	{ "mesh.autoscale.requests", on_requests },

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Puts the parts together: the findings of each service of a subject, and a summary. */
 #include "control/model/labels.h"
+#include "control/why/egress.h"
 #include "control/why/inquiry.h"
 #include "control/why/shaping.h"
 
@@ -138,6 +139,7 @@ static void assess_service(struct inquiry *q)
 	why_assess_calls(q);
 	why_assess_drops(q, NULL);
 	why_assess_paths(q);
+	why_assess_egress(q);
 	why_assess_shaping(q);
 	why_assess_routes(q);
 	why_assess_certificates(q);
@@ -212,6 +214,8 @@ static bool add_service(const struct inquiry *all, const struct why_subject *sub
 	sort_findings(&one);
 	if (single && (!only || md_task_wanted(only)))
 		why_tell_traffic(&q);
+	if (single)
+		why_tell_egress(&q);
 	if (subject->kind == WHY_SERVICE)
 		all->out->summary = summary_of(&q);
 	if (subject->kind == WHY_STACK)

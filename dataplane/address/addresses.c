@@ -28,6 +28,7 @@ struct dp_addresses {
 	int vxlan_ifindex;            /* in its view */
 	bool resigned, withdrawn;     /* as the holder and the routing daemon were told */
 	struct host_mode host_mode;
+	struct holder_places places;
 };
 
 static bool is_same(const struct ip_addr *a, const struct ip_addr *b)
@@ -338,7 +339,30 @@ bool dp_addresses_step(struct dp *d)
 	}
 	vec_fini(&redirects);
 	follow_host_mode(d, changed);
+	if (holder_places(a->holder, &a->places) && dp_addresses_have_senders(d))
+		d->dirty = true;
 	return changed;
+}
+
+bool dp_addresses_have_senders(const struct dp *d)
+{
+	MAP_FOREACH(&d->desired.addresses, e)
+		if (((const struct dp_address *)e->value)->senders.n)
+			return true;
+	return false;
+}
+
+bool dp_addresses_holder(const struct dp *d, const struct ip_addr *address, struct ip_addr *node)
+{
+	*node = (struct ip_addr){ 0 };
+	for (size_t i = 0; d->addresses && i < d->addresses->places.len; i++) {
+		const struct holder_place *p = &d->addresses->places.data[i];
+		if (is_same(&p->address, address)) {
+			*node = p->node;
+			return p->here;
+		}
+	}
+	return false;
 }
 
 void dp_addresses_resign(struct dp *d, bool machine_stops)
@@ -362,6 +386,7 @@ void dp_addresses_close(struct dp *d)
 		pair_free(e->value);
 	map_fini(&a->pairs);
 	vec_fini(&a->host_mode.open);
+	vec_fini(&a->places);
 	vec_fini(&a->seen);
 	free(a);
 }

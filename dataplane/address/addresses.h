@@ -25,6 +25,10 @@ bool dp_addresses_prepare(struct dp *d);
 void dp_addresses_pass(struct dp *d, struct str_list *problems);
 /* Takes the holder's news. True: d->host has changed. */
 bool dp_addresses_step(struct dp *d);
+/* Does a task of the cluster reach the outside from one of the addresses? */
+bool dp_addresses_have_senders(const struct dp *d);
+/* True: this node holds it. Else node is the tunnel's end at the holder, or none if that is not known. */
+bool dp_addresses_holder(const struct dp *d, const struct ip_addr *address, struct ip_addr *node);
 /* Leaves the kernel as it is. */
 void dp_addresses_close(struct dp *d);
 /* Removes every trace. */

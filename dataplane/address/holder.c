@@ -44,6 +44,7 @@ struct holder {
 	bool stop, resign, quit, news;
 	struct dp_address_statuses statuses;
 	struct election_redirects redirects;
+	struct holder_places places;
 
 	struct holder_view *view; /* its addresses, the election's instances and applied have the same order */
 	struct election e;
@@ -394,15 +395,39 @@ static void describe_all(const struct holder *h, struct dp_address_statuses *out
 		*LIST_ADD(out) = describe(h, i);
 }
 
+static void find_places(const struct holder *h, struct holder_places *out)
+{
+	for (size_t i = 0; i < h->e.instances.len; i++) {
+		const struct instance *s = &h->e.instances.data[i];
+		const struct contact *other = contacts_find(&h->e.contacts, s->holder);
+		vec_push(out,
+		         ((struct holder_place){ s->a.ip, other ? other->c.addr : (struct ip_addr){ 0 }, s->holds }));
+	}
+}
+
+/* True: they differed. */
+static bool copy_places(struct holder_places *to, const struct holder_places *from)
+{
+	if (to->len == from->len && (!to->len || memcmp(to->data, from->data, to->len * sizeof(*to->data)) == 0))
+		return false;
+	to->len = 0;
+	for (size_t i = 0; i < from->len; i++)
+		vec_push(to, from->data[i]);
+	return true;
+}
+
 static void publish(struct holder *h)
 {
+	struct holder_places places = { 0 };
 	struct dp_address_statuses now = { 0 };
 	describe_all(h, &now);
+	find_places(h, &places);
 	pthread_mutex_lock(&h->lock);
 	bool changed = !statuses_equal(&now, &h->statuses);
 	if (changed)
 		statuses_copy(&h->statuses, &now);
 	h->news |= changed;
+	changed |= copy_places(&h->places, &places);
 	for (size_t i = 0; i < h->e.redirects.len; i++)
 		vec_push(&h->redirects, h->e.redirects.data[i]);
 	pthread_mutex_unlock(&h->lock);
@@ -410,6 +435,7 @@ static void publish(struct holder *h)
 		wake(h->c.wake_fd);
 	h->e.redirects.len = 0;
 	statuses_clear(&now);
+	vec_fini(&places);
 }
 
 /* ---- the thread ---------------------------------------------------------------------------------- */
@@ -489,6 +515,7 @@ static void holder_free(struct holder *h)
 	election_fini(&h->e);
 	vec_fini(&h->applied);
 	vec_fini(&h->redirects);
+	vec_fini(&h->places);
 	statuses_clear(&h->statuses);
 	prober_close(h->prober);
 	lan_close(&h->link);
@@ -573,6 +600,14 @@ bool holder_news(struct holder *h, struct dp_address_statuses *statuses, struct 
 	h->redirects.len = 0;
 	pthread_mutex_unlock(&h->lock);
 	return news;
+}
+
+bool holder_places(struct holder *h, struct holder_places *places)
+{
+	pthread_mutex_lock(&h->lock);
+	bool changed = copy_places(places, &h->places);
+	pthread_mutex_unlock(&h->lock);
+	return changed;
 }
 
 void holder_remove(const char *mark, const char *run_dir)

@@ -57,5 +57,14 @@ void holder_resign(struct holder *h);
 void holder_quit(struct holder *h);
 /* Replaces statuses if they have changed, and then returns true. Appends to redirects. */
 bool holder_news(struct holder *h, struct dp_address_statuses *statuses, struct election_redirects *redirects);
+/* Has no padding. */
+struct holder_place {
+	struct ip_addr address;
+	struct ip_addr node; /* the tunnel's end at its holder; none: this node, or none is known */
+	bool here;
+};
+struct holder_places VEC(struct holder_place);
+/* Replaces places if they have changed, and then returns true. */
+bool holder_places(struct holder *h, struct holder_places *places);
 /* Removes the tables and the file, while no holder runs. */
 void holder_remove(const char *mark, const char *run_dir);

@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 
 #include "dataplane/netlink/nfnl.h"
+#include "dataplane/netlink/rtnl.h"
 
 #define PROTOCOL 77 /* WIRE_PROTOCOL */
 
@@ -19,17 +20,6 @@ static struct nlmsghdr *request(void *buf, int type, int flags, int family)
 	*r = (struct rtmsg){ .rtm_family = (uint8_t)family, .rtm_protocol = PROTOCOL, .rtm_type = RTN_BLACKHOLE };
 	mnl_attr_put_u32(h, RTA_TABLE, ANNOUNCED_TABLE);
 	return h;
-}
-
-static int talk(struct mnl_socket *s, const struct nlmsghdr *h, mnl_cb_t fn, void *arg)
-{
-	_Alignas(struct nlmsghdr) char in[8192];
-	int rc = mnl_socket_sendto(s, h, h->nlmsg_len) < 0 ? MNL_CB_ERROR : MNL_CB_OK;
-	while (rc == MNL_CB_OK) {
-		ssize_t n = mnl_socket_recvfrom(s, in, sizeof(in));
-		rc = n < 0 ? MNL_CB_ERROR : mnl_cb_run(in, (size_t)n, 0, 0, fn, arg);
-	}
-	return rc == MNL_CB_ERROR ? -errno : 0;
 }
 
 static int on_route(const struct nlmsghdr *h, void *arg)
@@ -52,7 +42,7 @@ static int on_route(const struct nlmsghdr *h, void *arg)
 static int list(struct mnl_socket *s, int family, struct ip_addrs *out)
 {
 	_Alignas(struct nlmsghdr) char buf[NFNL_REQUEST_MAX] = { 0 };
-	int rc = talk(s, request(buf, RTM_GETROUTE, NLM_F_DUMP, family), on_route, out);
+	int rc = rtnl_talk(s, request(buf, RTM_GETROUTE, NLM_F_DUMP, family), on_route, out);
 	return rc == -ENOENT || rc == -EOPNOTSUPP ? 0 : rc; /* there is no such table, or no IPv6 */
 }
 
@@ -65,7 +55,7 @@ static int change(struct mnl_socket *s, const struct ip_addr *ip, bool add)
 	                bytes == 4 ? AF_INET : AF_INET6);
 	((struct rtmsg *)mnl_nlmsg_get_payload(h))->rtm_dst_len = (uint8_t)(8 * bytes);
 	mnl_attr_put(h, RTA_DST, bytes, ip->b + 16 - bytes);
-	int rc = talk(s, h, NULL, NULL);
+	int rc = rtnl_talk(s, h, NULL, NULL);
 	return !add && rc == -ESRCH ? 0 : rc;
 }
 
@@ -82,13 +72,10 @@ static int change_all(struct mnl_socket *s, const struct ip_addrs *these, const 
 
 int announced_set(const struct ip_addrs *want)
 {
-	struct mnl_socket *s = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
+	struct mnl_socket *s = rtnl_open();
 	struct ip_addrs have = { 0 };
-	int on = 1;
 	if (!s)
 		return -errno;
-	/* With this option the kernel lists only our table. A router's main table may have a million routes. */
-	(void)mnl_socket_setsockopt(s, NETLINK_GET_STRICT_CHK, &on, sizeof(on));
 	int rc = list(s, AF_INET, &have);
 	rc = rc ? rc : list(s, AF_INET6, &have);
 	if (!rc) {

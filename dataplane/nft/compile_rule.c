@@ -436,12 +436,22 @@ static void translate(struct rule *r, uint32_t type)
 	(void)scan_take(r->p, r->p->family == NFPROTO_IPV6 ? "ip6" : "ip"); /* says nothing in a table of one family */
 	scan_need(r->p, "to");
 	struct tuple to = load_argument(r, address_type(r));
+	bool ports = scan_take(r->p, ":");
+	if (ports) {
+		struct value range = scan_value(r->p, (struct value_type){ VALUE_PORT, 2 });
+		immediate(r, SECOND, range.low, 2);
+		immediate(r, 2 * SECOND, range.range ? range.high : range.low, 2);
+	}
 	struct nftnl_expr *e = expr(r, "nat");
 	nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_TYPE, type);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_FAMILY, (uint32_t)r->p->family);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_REG_ADDR_MIN, NFT_REG_1);
 	if (to.n > 1)
 		nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_REG_PROTO_MIN, reg(tuple_offset(&to, 1)));
+	if (!ports)
+		return;
+	nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_REG_PROTO_MIN, reg(SECOND));
+	nftnl_expr_set_u32(e, NFTNL_EXPR_NAT_REG_PROTO_MAX, reg(2 * SECOND));
 }
 
 static void masquerade(struct rule *r)

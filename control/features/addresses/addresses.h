@@ -31,7 +31,7 @@ int address_move(struct store_tx *tx, const struct md_address *a, const struct m
                  struct mesh_err *err) MESH_MUST_CHECK;
 /* force: also if services name it. */
 int address_remove(struct store_tx *tx, const struct md_address *a, bool force, struct mesh_err *err) MESH_MUST_CHECK;
-/* Appends the names of the services that name it for a port or for their names. A range does not count. */
+/* Appends the names of the services that name it for a port, their names or their way out. A range does not count. */
 void address_services(const struct store *s, const struct md_address *a, struct str_list *out);
 /* Refuses a network whose subnet contains an address of the cluster. */
 int address_check_network(const struct store *s, const struct md_network_spec *spec,

@@ -1,23 +1,39 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The hooks of the cluster's addresses. */
 #include "control/features/addresses/addresses.h"
+#include "control/features/addresses/egress.h"
 #include "control/manager/dispatcher/dispatcher.h"
 #include "control/manager/dispatcher/world.h"
 #include "control/manager/orchestrator/state.h"
+
+struct state {
+	bool senders_agree; /* with the tasks */
+};
+
+static void review_senders(struct feature_ctx *c)
+{
+	((struct state *)c->data)->senders_agree = false;
+	c->due = 0;
+}
 
 static void on_event(struct feature_ctx *c, const struct store_event *ev)
 {
 	if (ev->object == STORE_NODE && store_count(c->orch->s, STORE_ADDRESS))
 		c->due = 0;
+	if (ev->object == STORE_ADDRESS || (ev->object == STORE_TASK && egress_sends(ev->old) != egress_sends(ev->new)))
+		review_senders(c);
 	if (ev->object != STORE_ADDRESS)
 		return;
 	const struct md_address *a = ev->new, *any = a ? a : ev->old;
 	alloc_address_put(c->orch->alloc, any->meta.id, a ? a->addr : NULL, a && a->routed);
-	c->due = 0;
 }
 
 static void step(struct feature_ctx *c)
 {
+	struct state *state = c->data;
+	if (!state->senders_agree)
+		egress_step(c->orch->tx);
+	state->senders_agree = true;
 	if (c->due <= c->orch->now)
 		c->due = addresses_step(c->orch->tx);
 }
@@ -37,6 +53,7 @@ static bool fill_address(const struct store *s, const struct world_ref *ref, voi
 		return false;
 	o->addr = xstrdup(a->addr);
 	strs_add_all(&o->nodes, &a->nodes);
+	strs_add_all(&o->senders, &a->senders);
 	o->turn = a->turn;
 	o->checking = a->state == MD_ADDRESS_CHECKING;
 	o->routed = a->routed;
@@ -53,7 +70,10 @@ static void mark(struct disp *d, const struct store_event *ev)
 
 const struct feature addresses_feature = {
 	.admit_network = address_check_network,
+	.admit_service = egress_admit,
+	.size = sizeof(struct state),
 	.on_event = on_event,
+	.retry = review_senders,
 	.step = step,
 	.kinds = kinds,
 	.mark = mark,

@@ -42,6 +42,8 @@ const char *address_excludes(const struct md_address *a, const struct md_node *n
 	struct constraints c;
 	if (n->description.level < MD_ADDRESS_LEVEL)
 		return "runs a version without addresses of the cluster";
+	if (a->senders.n && n->description.level < MD_NETWORKING_LEVEL)
+		return "runs a version without mesh.egress";
 	if (!a->routed && !address_is_on_link(n, a->addr))
 		return "is not on its link";
 	bool meets = !constraints_parse(&a->constraints, &c, NULL) && constraints_unmet(&c, n) < 0;

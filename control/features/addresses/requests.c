@@ -5,6 +5,7 @@
 #include "control/features/addresses/addresses.h"
 #include "control/manager/admission/checks.h"
 #include "control/manager/scheduler/constraint.h"
+#include "control/model/egress.h"
 #include "control/model/labels.h"
 #include "control/model/lan.h"
 #include "control/model/publish.h"
@@ -277,14 +278,33 @@ static bool has_ports_on(const struct md_service *v, const struct md_address *a)
 void address_services(const struct store *s, const struct md_address *a, struct str_list *out)
 {
 	STORE_EACH(s, STORE_SERVICE, struct md_service, v)
-		if (has_ports_on(v, a) || has_names_on(v, a))
+		if (has_ports_on(v, a) || has_names_on(v, a) || md_egress_names(&v->spec.labels, a->addr))
 			strs_add(out, v->spec.name);
+}
+
+/* A service that leaves from the address, or that has wanted tasks which still do; NULL: none. */
+static const char *egress_user(const struct store *s, const struct md_address *a)
+{
+	STORE_EACH(s, STORE_SERVICE, struct md_service, v)
+		if (md_egress_names(&v->spec.labels, a->addr))
+			return v->spec.name;
+	STORE_EACH(s, STORE_TASK, struct md_task, t)
+		if (md_task_wanted(t) && md_egress_names(&t->service_labels, a->addr) &&
+		    store_get(s, STORE_SERVICE, t->service.s))
+			return t->service_name;
+	return NULL;
 }
 
 int address_remove(struct store_tx *tx, const struct md_address *a, bool force, struct mesh_err *err)
 {
 	CLEAN_STRS struct str_list users = { 0 };
 	int rc = 0;
+	const char *sender = force || a->state != MD_ADDRESS_ACTIVE ? NULL : egress_user(store_tx_base(tx), a);
+	if (sender)
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "service %s reaches the outside from %s (mesh.egress), and would have no way out: "
+		                 "change that first, or use --force",
+		                 sender, a->addr);
 	if (!force && a->state == MD_ADDRESS_ACTIVE)
 		address_services(store_tx_base(tx), a, &users);
 	if (users.n)

@@ -6,6 +6,7 @@
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/edit.h"
 #include "control/manager/orchestrator/pods.h"
+#include "control/model/egress.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
 
@@ -127,7 +128,8 @@ bool orch_task_current(const struct orch *orch, const struct md_service *svc, co
 	if (svc->spec_version.index && t->spec_version.index == svc->spec_version.index)
 		return true;
 	if (!md_endpoint_equal(svc->spec.endpoint, &t->endpoint) ||
-	    md_service_on_ingress(&svc->spec) != md_task_on_ingress(t))
+	    md_service_on_ingress(&svc->spec) != md_task_on_ingress(t) ||
+	    !md_egress_same(&svc->spec.labels, &t->service_labels))
 		return false;
 	/* Compare with the template that a new task would get; its lists are borrowed. */
 	struct md_task_spec want = svc->spec.task;

@@ -69,7 +69,8 @@ void ask_init(struct ask *a, struct sched *s, const struct md_task *like)
 		           .secret = any_network(s, like, md_network_encrypted),
 		           .lan = any_network(s, like, md_network_lan),
 		           .devices = md_devices(&like->spec) != NULL,
-		           .networking = md_has_bandwidth(&like->service_labels),
+		           .networking = md_has_bandwidth(&like->service_labels) ||
+		                         smap_get(&like->service_labels, MD_LABEL_EGRESS),
 		           .disk = (uint8_t)disk_accepted(s, like),
 		           .fit = fit_ref(s, p, has_policy(s, like)),
 		           .service = sched_service(s, like->service.s) };

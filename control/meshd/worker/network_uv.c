@@ -19,6 +19,7 @@
 #include "control/meshd/worker/behind_nat.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
+#include "control/model/egress.h"
 #include "control/model/pod.h"
 #include "control/model/publish.h"
 #include "control/net/pair.h"
@@ -649,6 +650,7 @@ void network_attach(struct network *n, const struct md_task *t, int pid, int udp
 	}
 	a->shared = md_pod_name(&t->service_labels) != NULL;
 	a->router = md_task_is_router(t);
+	a->egress = md_egress_of(&t->service_labels);
 	const struct md_container_spec *c = t->spec.container;
 	for (size_t i = 0; c && c->dns && i < c->dns->nameservers.n; i++)
 		strs_add(&a->nameservers, c->dns->nameservers.v[i]);
