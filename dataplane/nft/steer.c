@@ -11,6 +11,7 @@
 #include "dataplane/nft/compare.h"
 #include "dataplane/nft/compile.h"
 #include "dataplane/nft/rules_int.h"
+#include "dataplane/reserve.h"
 #include "dataplane/wire.h"
 
 struct steer {
@@ -332,6 +333,29 @@ static void move_datagrams(struct steer *l, const struct rules *want)
 	vec_fini(&flows);
 }
 
+/* Conntrack translates a flow only at its first packet, and a stream may have begun before its port was published. */
+static void forget_unserved(struct steer *l, const struct rules *want)
+{
+	static const char open[] = "open\nudp . ";
+	struct port_set opened = { 0 };
+	struct ct_flows flows = { 0 };
+	bool any = false;
+	MAP_FOREACH(&want->elems, e) {
+		if (!starts_with(e->key, open) || map_has(&l->now.elems, e->key))
+			continue;
+		port_set_add(&opened, (unsigned)atoi(e->key + strlen(open)));
+		any = true;
+	}
+	int rc = any ? ct_datagrams(l->nfnl, l->six, &flows) : 0;
+	VEC_EACH(&flows, const struct ct_flow, f)
+		if (!rc && !f->translated && !f->masqueraded && !f->answered && port_set_has(&opened, f->dport))
+			rc = ct_forget(l->nfnl, f);
+	if (rc)
+		log_warn("streams of datagrams that began before their port reach no task error=%s",
+		         mesh_code_text(rc));
+	vec_fini(&flows);
+}
+
 int steer_commit(struct steer *l, const struct rules_in *in, int vxlan_ifindex, struct mesh_err *err)
 {
 	struct rules want = { 0 };
@@ -339,10 +363,11 @@ int steer_commit(struct steer *l, const struct rules_in *in, int vxlan_ifindex, 
 	int rc = set_routes(l, in, &want, vxlan_ifindex, err);
 	if (!rc)
 		rc = load(l, in, &want, err);
-	if (!rc)
+	if (!rc) {
 		del_routes(l, &want, vxlan_ifindex);
-	if (!rc)
 		move_datagrams(l, &want);
+		forget_unserved(l, &want);
+	}
 	l->stands = !rc;
 	rules_fini(rc ? &want : &l->now);
 	if (!rc)

@@ -139,6 +139,32 @@ def test_a_connected_socket_follows_its_service(worlds: dict[str, World]) -> Non
     w.cluster.manager.meshctl("service", "rm", "stats")
 
 
+def test_a_stream_from_outside_reaches_each_task_of_its_port(w: World) -> None:
+    """The streams begin before the ports are published."""
+    name, host, mesh = f"log-{w.here.node}", next(ports), next(ports)
+    with contextlib.ExitStack() as stack:
+        heard = {stack.enter_context(w.client.connected(a, p, udp=True)): b""
+                 for a in (w.here.address, f"2001:db8:1::{w.here.address[-2:]}") for p in (host, mesh)}
+
+        def all_answer(version: int) -> bool:
+            for s in heard:
+                with contextlib.suppress(ConnectionRefusedError):
+                    s.send(b"x")
+                    while select.select([s], [], [], 0)[0]:
+                        heard[s] = s.recv(999)
+            assert not [s for s in heard if b"version=%d" % version not in heard[s]]
+            return True
+
+        for s in heard:
+            s.send(b"x")
+        w.cluster.create(name, w.here.node, "-e", "VERSION=1", "-p", f"mode=host,published={host},target=8000,protocol=udp", "-p", f"{mesh}:8000/udp",
+                         command=["echo-server"])
+        wait_for(lambda: all_answer(1), 7, "the first task to answer")
+        w.cluster.manager.meshctl("service", "update", "-d", "--env-add", "VERSION=2", name)
+        wait_for(lambda: all_answer(2), 7, "the second task to answer")
+    w.cluster.manager.meshctl("service", "rm", name)
+
+
 def test_a_task_that_drains_can_still_answer_a_datagram(w: World) -> None:
     name = f"slow-{w.here.node}"
     server = w.cluster.service(name, w.there.node, "--network", "net", "--stop-grace-period", "5m", "--stop-signal", "SIGWINCH")
