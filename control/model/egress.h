@@ -2,7 +2,6 @@
 /* Role: the label mesh.egress: the addresses of the cluster from which a service's tasks reach the outside. Pure. */
 #pragma once
 
-#include "dataplane/state/egress.h"
 #include "dataplane/state/state.h"
 
 /* MESH_E_INVALID unless it is one address, or one of each protocol. */

@@ -4,6 +4,7 @@
 #include "control/model/address.h"
 #include "control/model/egress.h"
 #include "control/model/replace.h"
+#include "dataplane/state/egress.h"
 
 /* The service's address of one protocol; NULL: it names none. */
 static const char *address_of(struct inquiry *q, bool six)

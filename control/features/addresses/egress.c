@@ -6,6 +6,7 @@
 #include "control/model/egress.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
+#include "dataplane/state/egress.h"
 
 #define LABEL "label " MD_LABEL_EGRESS ": "
 
