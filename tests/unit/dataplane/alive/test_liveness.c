@@ -77,6 +77,24 @@ static void test_a_cut_is_noticed_in_a_quarter_second(void **state)
 	}
 }
 
+static void test_only_a_long_silence_loses_a_node(void **state)
+{
+	struct world w = world(MS);
+	(void)state;
+	for (int i = 0; i < 5; i++) {
+		w.cut = false;
+		run(&w, 300 * MS);
+		w.cut = true;
+		run(&w, 5500 * MS);
+		assert_true(w.l.silent && !w.l.lost);
+	}
+	run(&w, NS_PER_SEC);
+	assert_true(w.l.lost);
+	(void)until_noticed(&w, false);
+	assert_false(w.l.lost);
+	vec_fini(&w.flights);
+}
+
 static void test_ten_probes_a_second(void **state)
 {
 	struct world w = world(MS);
@@ -202,6 +220,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_a_cut_is_noticed_in_a_quarter_second),
+		cmocka_unit_test(test_only_a_long_silence_loses_a_node),
 		cmocka_unit_test(test_ten_probes_a_second),
 		cmocka_unit_test(test_long_round_trips),
 		cmocka_unit_test(test_a_node_that_never_answers),

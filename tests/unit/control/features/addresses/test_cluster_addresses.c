@@ -2,8 +2,11 @@
 /* What managers decide about addresses of the cluster. The test makes the nodes' reports. */
 #include "control/doctor/addresses.h"
 #include "control/features/addresses/addresses.h"
+#include "control/features/addresses/egress.h"
 #include "control/manager/admission/checks.h"
+#include "control/model/egress.h"
 #include "control/model/publish.h"
+#include "dataplane/state/egress.h"
 #include "tests/support/orch_services.h"
 
 #define VIP "192.0.2.50"
@@ -433,6 +436,74 @@ static void test_doctor_names_other_machines_and_a_failing_program(void **state)
 	assert_finding("n0 has " VIP " as an address of its own");
 }
 
+/* n1 stays at a level without mesh.egress. */
+static void upgrade(void)
+{
+	WORLD_EDIT(&w, STORE_CLUSTER, store_cluster(w.s)->meta.id, struct md_cluster, c,
+	           c->level = MD_NETWORKING_LEVEL);
+	EDIT_NODE("n2", n->description.level = MD_NETWORKING_LEVEL);
+	EDIT_NODE("n3", n->description.level = MD_NETWORKING_LEVEL);
+}
+
+static void from_vip(struct md_service_spec *s)
+{
+	smap_set(&s->labels, "mesh.egress", VIP);
+}
+
+static void test_senders_keep_their_ports_and_avoid_older_nodes(void **state)
+{
+	(void)state;
+	create_held(VIP);
+	upgrade();
+	world_add_service(&w, "web", 5, NULL);
+	world_run(&w);
+	world_update(&w, "web", from_vip);
+	world_run_for(&w, 60 * NS_PER_SEC);
+	STORE_EACH(w.s, STORE_TASK, struct md_task, t)
+		assert_true(md_task_ended(t) || egress_sends(t));
+	assert_int_equal(get(VIP)->senders.n, 2);
+	assert_false(strs_has(&get(VIP)->nodes, world_node(&w, "n1")->meta.id));
+	CLEAN_FREE char *first = xstrdup(store_node_name(w.s, get(VIP)->senders.v[0]));
+	CLEAN_FREE char *second = xstrdup(get(VIP)->senders.v[1]);
+	world_new_leader(&w);
+	EDIT_NODE(first, n->spec.availability = MD_AVAIL_DRAIN);
+	world_run_for(&w, 60 * NS_PER_SEC);
+	assert_string_equal(get(VIP)->senders.v[0], "");
+	assert_string_equal(get(VIP)->senders.v[1], second);
+	for (size_t i = 0, end = 65536; i < EGRESS_SENDERS_MAX; i++) {
+		struct egress_ports p = egress_ports_of(i);
+		assert_true(p.first >= 1024 && p.first + p.n <= end && p.first % p.n == 0);
+		end = p.first;
+	}
+}
+
+static const char *admit(const char *address, const char *network)
+{
+	SCH_LOCAL(md_service_spec, s);
+	smap_set(&s.labels, "mesh.egress", address);
+	if (network)
+		LIST_ADD(&s.task.networks)->target = xstrdup(network);
+	err = (struct mesh_err){ 0 };
+	if (md_egress_parse(address, &(struct dp_egress){ 0 }, &err) ||
+	    egress_admit(&(struct admission){ .store = w.s }, &s, NULL, &err))
+		return err.msg;
+	return "admitted";
+}
+
+static void test_a_way_out_that_could_leak_is_refused(void **state)
+{
+	static const char *const bad[] = { "", "::", "n1", VIP ",", VIP "/24", VIP ",192.0.2.51" };
+	(void)state;
+	create_held(VIP);
+	assert_has(admit(VIP, NULL), "not all managers");
+	upgrade();
+	assert_has(admit(VIP, NULL), "admitted");
+	assert_has(admit(VIP, "host"), "use an overlay");
+	assert_has(admit(VIP ", 2001:DB8::50", NULL), "2001:db8::50 is no address of the cluster");
+	for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
+		assert_has(admit(bad[i], NULL), "give one address");
+}
+
 #define IN_WORLD(test) cmocka_unit_test_setup_teardown(test, open_world, close_world)
 int main(void)
 {
@@ -449,6 +520,8 @@ int main(void)
 		IN_WORLD(test_the_list_of_nodes_is_bounded_and_prefers_those_that_run),
 		IN_WORLD(test_networks_keep_clear_of_a_routed_one),
 		IN_WORLD(test_one_that_a_service_names_is_removed_only_by_force),
+		IN_WORLD(test_senders_keep_their_ports_and_avoid_older_nodes),
+		IN_WORLD(test_a_way_out_that_could_leak_is_refused),
 		IN_WORLD(test_doctor_names_other_machines_and_a_failing_program),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
