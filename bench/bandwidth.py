@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""How close one TCP connection comes to mesh.bandwidth.in and .out: for each of MBITS ("10 100"), over MEASURE_S (3) seconds, with each
-driver and on each path. The limit counts headers and the result does not, so 95.5 % is exact."""
+"""How close one TCP connection comes to mesh.bandwidth.in and .out: for each of MBITS ("50 200"), over MEASURE_S (3) seconds, with each
+driver and on each path. The limit counts headers and the result does not, so 95.5 % is exact. Below 20mbit, measure for longer:
+the receiver gets nothing while a lost packet is sent again through the full queue."""
 import contextlib
 import os
 import socket
@@ -14,7 +15,7 @@ sys.path[:0] = [str(Path(__file__).resolve().parent), str(Path(__file__).resolve
 from lab import machine, table, until, write_json  # noqa: E402
 from machines import DRIVERS, Cluster, Machine, Network, Place, Socket  # noqa: E402
 
-MBITS = [float(x) for x in os.environ.get("MBITS", "10 100").split()]
+MBITS = [float(x) for x in os.environ.get("MBITS", "50 200").split()]
 MEASURE_S = float(os.environ.get("MEASURE_S", "3"))
 PORT = 5001
 PATHS = ["same node", "other node, IPv6", "published", "outside"]

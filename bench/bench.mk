@@ -84,7 +84,7 @@ run-bench-silence: all images $(B)/bench/probes
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/silence.py
 
 .PHONY: bench-bandwidth
-bench-bandwidth: deps ## how close a connection comes to a task's bandwidth limit (MBITS="10 100")
+bench-bandwidth: deps ## how close a connection comes to a task's bandwidth limit (MBITS="50 200")
 	$(THEN) run-bench-bandwidth
 run-bench-bandwidth: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/bandwidth.py

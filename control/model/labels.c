@@ -15,7 +15,7 @@
 
 #define AFFINITY_MAX_S (30 * 24 * 3600)
 #define LIST_MAX 64
-#define RATE_MIN 1e5 /* bit/s */
+#define RATE_MIN 1e6 /* bit/s; below it, packets wait so long in the queue that TCP sends them again */
 #define RATE_MAX 1e11
 
 typedef int (*label_fn)(const char *label, const char *value, struct md_labels *t, struct mesh_err *err);
@@ -387,7 +387,7 @@ static int on_bandwidth(const char *label, const char *value, struct md_labels *
 	rate *= !strcasecmp(unit, "kbit") ? 1e3 : !strcasecmp(unit, "mbit") ? 1e6 : !strcasecmp(unit, "gbit") ? 1e9 : 0;
 	if (unit != value + strspn(value, "0123456789.") || !(rate >= RATE_MIN && rate <= RATE_MAX))
 		return mesh_fail(err, MESH_E_INVALID,
-		                 "label %s: '%.100s' is not a rate of 100kbit to 100gbit, such as 100mbit or 1.5gbit",
+		                 "label %s: '%.100s' is not a rate of 1mbit to 100gbit, such as 100mbit or 1.5gbit",
 		                 label, value);
 	*(streq(label, MD_LABEL_BANDWIDTH_IN) ? &t->bandwidth_in : &t->bandwidth_out) = (uint64_t)(rate + 0.5);
 	return 0;

@@ -23,9 +23,8 @@ static void assess_limit(struct inquiry *q, const char *label, uint64_t bits_per
 		                why_task_name(q, t), label, smap_get(&q->service->spec.labels, label));
 		why_mend(f, "%s",
 		         old ? "upgrade meshd on that node"
-		             : "see whether the node's kernel lacks a module; a task with NET_ADMIN can also change "
+		             : "the log of meshd on that node has the reason; a task with NET_ADMIN can also change "
 		               "its own queues");
-		why_command(f, "meshctl doctor");
 		return;
 	}
 }

@@ -38,13 +38,14 @@ static void *allocated(void *object)
 	return object;
 }
 
-static int ifindex_of(struct nl_sock *sk, const char *name)
+/* -NLE_NODEV also if the task has given the name to a link of another kind. */
+static int find_device(struct nl_sock *sk, const char *name)
 {
 	struct rtnl_link *l;
 	int rc = rtnl_link_get_kernel(sk, 0, name, &l);
 	if (rc < 0)
 		return rc == -NLE_OBJ_NOTFOUND ? -NLE_NODEV : rc;
-	rc = rtnl_link_get_ifindex(l);
+	rc = streq(rtnl_link_get_type(l), "ifb") ? rtnl_link_get_ifindex(l) : -NLE_NODEV;
 	rtnl_link_put(l);
 	return rc;
 }
@@ -71,14 +72,15 @@ static int add_qdisc(struct nl_sock *sk, struct rtnl_qdisc *q, int flags)
 
 /* ---- the queue ---- */
 
-static int set_device(struct nl_sock *sk, const char *name, unsigned flags)
+/* Makes the device, or sets one that exists up. */
+static int set_device(struct nl_sock *sk, const char *name, bool exists)
 {
 	struct rtnl_link *l = allocated(rtnl_link_alloc());
 	rtnl_link_set_name(l, name);
-	rtnl_link_set_flags(l, flags);
+	rtnl_link_set_flags(l, IFF_NOARP | (exists ? IFF_UP : 0));
 	int rc = rtnl_link_set_type(l, "ifb");
 	if (rc >= 0)
-		rc = rtnl_link_add(sk, l, NLM_F_CREATE);
+		rc = rtnl_link_add(sk, l, NLM_F_CREATE | (exists ? 0 : NLM_F_EXCL));
 	rtnl_link_put(l);
 	return rc;
 }
@@ -86,13 +88,15 @@ static int set_device(struct nl_sock *sk, const char *name, unsigned flags)
 /* Returns its ifindex. The device has no address, so programs that look for their interface pass it over. */
 static int add_device(struct nl_sock *sk, const char *name)
 {
-	int rc = set_device(sk, name, IFF_NOARP);
+	int rc = find_device(sk, name);
+	if (rc == -NLE_NODEV)
+		rc = set_device(sk, name, false);
 	if (rc < 0)
 		return rc;
 	CLEAN_FREE char *path = xasprintf("net/ipv6/conf/%s/disable_ipv6", name);
 	(void)!sysctl_set(path, "1"); /* the kernel may have no IPv6 */
-	rc = set_device(sk, name, IFF_NOARP | IFF_UP);
-	return rc < 0 ? rc : ifindex_of(sk, name);
+	rc = set_device(sk, name, true);
+	return rc < 0 ? rc : find_device(sk, name);
 }
 
 static int set_class(struct nl_sock *sk, int ifindex, uint64_t bytes_per_s)
@@ -244,7 +248,7 @@ static int set_queue(struct nl_sock *sk, enum dp_direction direction, uint64_t b
 static int remove_queue(struct nl_sock *sk, enum dp_direction direction, struct mesh_err *err)
 {
 	const char *name = dp_queue_device(direction);
-	int queue = ifindex_of(sk, name);
+	int queue = find_device(sk, name);
 	if (queue < 0)
 		return queue == -NLE_NODEV ? 0 : fail(err, queue, "queue", name);
 	int rc = set_all_filters(sk, direction, 0, err);
@@ -288,7 +292,7 @@ static int read_queue(struct nl_sock *sk, enum dp_direction direction, struct dp
 {
 	struct nl_cache *classes = NULL;
 	uint64_t bytes_per_s = 0;
-	int ifindex = ifindex_of(sk, dp_queue_device(direction));
+	int ifindex = find_device(sk, dp_queue_device(direction));
 	int rc = ifindex < 0 ? ifindex : rtnl_class_alloc_cache(sk, ifindex, &classes);
 	*out = (struct dp_queue){ 0 };
 	if (rc < 0)

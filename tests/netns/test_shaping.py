@@ -144,21 +144,26 @@ def test_a_limit_changes_under_an_open_connection(w: World) -> None:
 
 def test_why_reads_the_queue_of_a_task_on_no_network(worlds: dict[str, World]) -> None:
     w = worlds["nft"]
-    task = w.cluster.service("slow", w.here.node, "--label", "mesh.bandwidth.out=100kbit")
+    task = w.cluster.service("slow", w.here.node, "--label", "mesh.bandwidth.out=1mbit")
     with task.connected(CLIENT[0], 9000, udp=True) as s:
         for _ in range(1000):
             s.send(b"x" * 1000)
     said = w.why("slow")
-    assert "has reached its limit of 0.1 Mbit/s (mesh.bandwidth.out)" in said and "sends at most 100kbit" in said and "no queue" not in said
-    task.run("tc", "qdisc", "del", "dev", "meshout", "root")
-    assert "has no queue that holds it to mesh.bandwidth.out=100kbit" in w.why("slow")
+    assert "has reached its limit of 1 Mbit/s (mesh.bandwidth.out)" in said and "sends at most 1mbit" in said and "no queue" not in said
+    task.ip("link add meshin type bridge")
+    w.update("slow", "--label-add", "mesh.bandwidth.in=2mbit")
+    wait_for(lambda: "queue meshin" in w.here.node.log(), 10, "the failure in the log")
+    assert "has no queue that holds it to mesh.bandwidth.in=2mbit" in w.why("slow")
+    task.wait_answer(CLIENT[0], 9000)
+    task.ip("link del meshin")
+    wait_rates(task, ["2Mbit", "1Mbit"])
 
 
 @pytest.mark.long
 def test_a_pod_shares_its_lowest_limit(w: World) -> None:
     pod = f"pod{w.here.k}"
-    for name, limits in ("a", ["in=200mbit", "out=300mbit"]), ("b", ["out=100mbit"]), ("c", []):
-        w.cluster.create(pod + name, w.here.node, "--network", "a", "--label", f"mesh.pod={pod}", *(f"--label=mesh.bandwidth.{x}" for x in limits),
+    for name, limits in {"a": "in=200mbit out=300mbit", "b": "out=100mbit", "c": ""}.items():
+        w.cluster.create(pod + name, w.here.node, "--network", "a", "--label", f"mesh.pod={pod}", *(f"--label=mesh.bandwidth.{x}" for x in limits.split()),
                          command=["sleep", "999"] if limits else [])
     task = w.cluster.task(pod + "c")
     wait_rates(task, RATES)

@@ -23,13 +23,13 @@ static uint64_t parsed(const char *label, const char *value)
 static void values_are_read_whole(void **state)
 {
 	static const char *const rates[] = { "",        "100",       "100M",   "100mbps", "mbit",
-		                             "99kbit",  "101gbit",   "-1mbit", "1e2mbit", "0x10mbit",
+		                             "999kbit", "101gbit",   "-1mbit", "1e2mbit", "0x10mbit",
 		                             "nanmbit", "1.2.3mbit", " 1mbit", "1mbit " };
 	static const char *const nears[] = {
 		"", "zone", "node.labels.", "node,node", "node.labels.zone,node", "node.labels.zone==a"
 	};
 	(void)state;
-	assert_int_equal(parsed(MD_LABEL_BANDWIDTH_OUT, "100kbit"), 100000);
+	assert_int_equal(parsed(MD_LABEL_BANDWIDTH_OUT, "1000kbit"), 1000000);
 	assert_int_equal(parsed(MD_LABEL_BANDWIDTH_OUT, "4.1Mbit"), 4100000);
 	assert_int_equal(parsed(MD_LABEL_BANDWIDTH_OUT, "100gbit"), 100000000000);
 	assert_int_equal(parsed(MD_LABEL_NEAR, "node, node.labels.rack,node.labels.zone"), 3);
