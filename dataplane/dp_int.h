@@ -270,7 +270,8 @@ struct dp {
 	struct VEC(int) uplinks;
 	struct VEC(struct ip_addr) reserved; /* local addresses of tasks from before a restart */
 	struct nft_tasks leaving;            /* as of the last pass */
-	bool proxies_stand;                  /* the kernel answers neighbour discovery for leaving.routed */
+	bool proxies_stand;                  /* the kernel answers neighbour discovery for routed tasks */
+	bool has_proxies;                    /* there are such tasks */
 	struct port_set avoided;             /* source ports that masquerading does not use */
 	struct ip_addr last_local;
 	struct task_net task_net;

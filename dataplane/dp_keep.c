@@ -79,7 +79,7 @@ static bool keep_sysctls(struct dp *d)
 	dp_keep_forwarding(d);
 	wire_sysctls(&d->wire);
 	(void)!reserve_keep(&d->reserved_ports, &d->published); /* a pass logs the error */
-	if (!d->leaving.routed.len || sysctl_get("net/ipv6/conf/all/proxy_ndp", on, sizeof(on)) || !streq(on, "0"))
+	if (!d->has_proxies || sysctl_get("net/ipv6/conf/all/proxy_ndp", on, sizeof(on)) || !streq(on, "0"))
 		return true;
 	d->proxies_stand = false;
 	return false;

@@ -309,7 +309,7 @@ void dp_observe(struct dp *d)
 	update_host_addrs(d, &l);
 	repair_routes(d, &l);
 	dp_subnets_follow(d, &l.routes);
-	if (d->leaving.routed.len) { /* a link that was down has lost its neighbour proxies */
+	if (d->has_proxies) { /* a link that was down has lost its neighbour proxies */
 		d->proxies_stand = false;
 		d->dirty = true;
 	}

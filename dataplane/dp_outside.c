@@ -114,6 +114,16 @@ static int set_table(struct dp *d, const struct nft_tasks *add, const struct nft
 	return rc;
 }
 
+static void find_proxied(const struct dp *d, struct ip_addrs *out)
+{
+	MAP_FOREACH(&d->tasks, e) {
+		const struct dp_task *t = e->value;
+		LIST_EACH(&t->nets, const struct dp_tnet, n)
+			if (n->wire.out6 && n->routed)
+				vec_push(out, n->wire.ip6);
+	}
+}
+
 void dp_outside_pass(struct dp *d, struct str_list *problems)
 {
 	struct nft_tasks want = { 0 };
@@ -132,7 +142,11 @@ void dp_outside_pass(struct dp *d, struct str_list *problems)
 	/* After a restart, the entries of tasks that are not attached again yet have to stay. */
 	if (d->proxies_stand || !d->attach_done)
 		return;
-	rc = proxy_set(d->underlay_ifindex, WIRE_PROTOCOL, &d->leaving.routed, &err);
+	struct ip_addrs proxied = { 0 };
+	find_proxied(d, &proxied);
+	rc = proxy_set(d->underlay_ifindex, WIRE_PROTOCOL, &proxied, &err);
+	d->has_proxies = proxied.len;
+	vec_fini(&proxied);
 	d->proxies_stand = !rc;
 	if (rc)
 		strs_add(problems, mesh_err_text(&err, rc));

@@ -138,7 +138,7 @@ static uint32_t read_number(const struct nlmsghdr *h, uint16_t type)
 	return read_value(h, type, &n, sizeof(n)) ? n : 0;
 }
 
-static int on_rule(const struct nlmsghdr *h, void *arg)
+int policy_take_rule(const struct nlmsghdr *h, void *arg)
 {
 	const struct rtmsg *head = mnl_nlmsg_get_payload(h);
 	struct policy_routes *out = arg;
@@ -152,7 +152,7 @@ static int on_rule(const struct nlmsghdr *h, void *arg)
 	return MNL_CB_OK;
 }
 
-static int on_route(const struct nlmsghdr *h, void *arg)
+int policy_take_route(const struct nlmsghdr *h, void *arg)
 {
 	const struct rtmsg *head = mnl_nlmsg_get_payload(h);
 	struct policy_routes *out = arg;
@@ -171,7 +171,7 @@ static int read_table(struct mnl_socket *s, const struct policy_rule *r, struct 
 	_Alignas(struct nlmsghdr) char buf[NFNL_REQUEST_MAX] = { 0 };
 	struct nlmsghdr *h = request(buf, RTM_GETROUTE, NLM_F_DUMP, r->six, (struct rtmsg){ .rtm_protocol = PROTOCOL });
 	mnl_attr_put_u32(h, RTA_TABLE, r->table);
-	int rc = rtnl_talk(s, h, on_route, out);
+	int rc = rtnl_talk(s, h, policy_take_route, out);
 	return rc == -ENOENT ? 0 : rc;
 }
 
@@ -180,7 +180,7 @@ static int read_all(struct mnl_socket *s, struct policy_routes *out)
 	_Alignas(struct nlmsghdr) char buf[NFNL_REQUEST_MAX] = { 0 };
 	struct nlmsghdr *h = request(buf, RTM_GETRULE, NLM_F_DUMP, false, (struct rtmsg){ 0 });
 	((struct rtmsg *)mnl_nlmsg_get_payload(h))->rtm_family = AF_UNSPEC;
-	int rc = rtnl_talk(s, h, on_rule, out);
+	int rc = rtnl_talk(s, h, policy_take_rule, out);
 	if (rc == -EOPNOTSUPP) /* the kernel has no rules */
 		return 0;
 	for (size_t i = 0; i < out->rules.len && !rc; i++)

@@ -46,3 +46,8 @@ struct policy_tunnel {
 int policy_routes_set(const struct policy_routes *want, const struct policy_tunnel *t) MESH_MUST_CHECK;
 /* Has the kernel each rule, and a route to each destination? */
 bool policy_routes_stand(const struct policy_routes *want);
+
+/* For one message of a dump, whole but foreign; arg: struct policy_routes. Pure. */
+struct nlmsghdr;
+int policy_take_rule(const struct nlmsghdr *h, void *arg);
+int policy_take_route(const struct nlmsghdr *h, void *arg);

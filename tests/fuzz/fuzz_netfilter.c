@@ -15,6 +15,7 @@
 #include "dataplane/netlink/kern.h"
 #include "dataplane/netlink/legacy.h"
 #include "dataplane/netlink/fib.h"
+#include "dataplane/netlink/policy_routes.h"
 #include "dataplane/netlink/wireguard.h"
 #include "dataplane/nft/batch.h"
 #include "dataplane/nft/compare.h"
@@ -122,6 +123,10 @@ static void routes(const uint8_t *p, size_t n)
 		(void)fib_on_route(h, &w);
 		(void)fib_on_links(h, &(struct fib_links){ 0 });
 		(void)fib_on_policies(h, &ipsec);
+		struct policy_routes found = { 0 };
+		(void)policy_take_rule(h, &found);
+		(void)policy_take_route(h, &found);
+		policy_routes_fini(&found);
 	}
 }
 
