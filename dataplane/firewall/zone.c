@@ -2,16 +2,15 @@
 #include "dataplane/firewall/zone.h"
 
 #include <errno.h>
-#include <poll.h>
-#include <signal.h>
 
 #include "base/clock.h"
 #include "base/fs.h"
 #include "base/log.h"
 #include "base/spawn.h"
+#include "base/thread.h"
 
 #define WAIT_MAX_NS (300 * NS_PER_SEC)
-#define COMMAND_MS 30000
+#define COMMAND_MS 15000
 
 static bool shares(const char *pid, const char *namespace)
 {
@@ -40,37 +39,38 @@ static char *find_bus(void)
 	return NULL;
 }
 
-static void start(struct zone *z, const char *mark, bool join)
+/* Takes arg, an option of firewall-cmd. */
+static void *ask(void *arg)
 {
+	CLEAN_FREE char *change = arg;
 	CLEAN_FREE char *bus = find_bus();
-	CLEAN_FREE char *change = xasprintf("--%s-interface=%s+", join ? "add" : "remove", mark);
 	const char *const argv[] = { "firewall-cmd", "--zone=trusted", change, NULL }, *const env[] = { bus, NULL };
-	pid_t pid = 0;
-	z->pidfd = bus ? spawn_start(&(struct spawn){ .argv = argv, .env = env, .close_others = true }, &pid) : -ESRCH;
-	if (z->pidfd < 0) {
-		log_warn("cannot reach firewalld, its table may stop tasks error=%s", mesh_code_text(z->pidfd));
-		return;
-	}
-	log_info("asking firewalld command=\"firewall-cmd --zone=trusted %s\"", change);
-	z->child = pid;
-	z->joined = join;
+	int rc =
+		bus ? spawn_run(&(struct spawn){ .argv = argv, .env = env, .close_others = true }, COMMAND_MS) : -ESRCH;
+	if (rc < 0)
+		log_warn("cannot reach firewalld, its table may stop tasks error=%s", mesh_code_text(rc));
+	else if (rc)
+		log_warn("firewalld refuses a change command=\"firewall-cmd --zone=trusted %s\" status=%d", change, rc);
+	else
+		log_info("changed a zone of firewalld command=\"firewall-cmd --zone=trusted %s\"", change);
+	return NULL;
 }
 
-static bool has_ended(const struct zone *z, int within_ms)
+static void start(struct zone *z, const char *mark, bool join)
 {
-	return !z->child || poll(&(struct pollfd){ z->pidfd, POLLIN }, 1, within_ms) > 0;
+	char *change = xasprintf("--%s-interface=%s+", join ? "add" : "remove", mark);
+	z->running = thread_start(&z->thread, ask, change) == 0;
+	if (z->running)
+		z->joined = join;
+	else
+		free(change);
 }
 
 void zone_fini(struct zone *z)
 {
-	if (!z->child)
-		return;
-	(void)kill(z->child, SIGKILL); /* it may have ended */
-	int status = spawn_reap(z->child);
-	if (status)
-		log_warn("firewall-cmd has failed status=%d", status);
-	close(z->pidfd);
-	z->child = 0;
+	if (z->running)
+		pthread_join(z->thread, NULL);
+	z->running = false;
 }
 
 enum binding { NO_FIREWALLD, UNBOUND, BOUND };
@@ -88,9 +88,9 @@ static enum binding binding_of(const struct fw_tables *all, const char *mark)
 void zone_keep(struct zone *z, const struct fw_tables *all, const char *mark, bool wanted)
 {
 	int64_t now = clock_mono_ns();
-	if (!has_ended(z, 0) && now < z->next_at + COMMAND_MS * NS_PER_MS)
+	if (z->running && pthread_tryjoin_np(z->thread, NULL))
 		return;
-	zone_fini(z);
+	z->running = false;
 	enum binding is = binding_of(all, mark);
 	bool due = wanted ? is == UNBOUND : is == BOUND && z->joined;
 	if (!due)
@@ -105,11 +105,9 @@ void zone_keep(struct zone *z, const struct fw_tables *all, const char *mark, bo
 
 void zone_leave(struct zone *z, const struct fw_tables *all, const char *mark)
 {
-	bool bound = z->child || binding_of(all, mark) == BOUND;
-	(void)has_ended(z, COMMAND_MS); /* zone_fini ends it */
+	bool bound = z->running || binding_of(all, mark) == BOUND;
 	zone_fini(z);
 	if (bound)
 		start(z, mark, false);
-	(void)has_ended(z, COMMAND_MS);
 	zone_fini(z);
 }

@@ -2,18 +2,18 @@
 /*
  * Role:   keeps the links <mark>* in firewalld's zone "trusted". Its other zones reject what is forwarded, and since
  *         version 2.2 nobody else may change its table. Only the runtime configuration changes, which a reload forgets.
- * Owner:  all zero is a new struct zone. zone_fini ends a firewall-cmd that still runs.
+ * Owner:  all zero is a new struct zone. zone_fini waits for a firewall-cmd that still runs.
  * Thread: the data plane's. zone_leave blocks for firewall-cmd; zone_keep does not.
  */
 #pragma once
 
-#include <sys/types.h>
+#include <pthread.h>
 
 #include "dataplane/firewall/ruleset.h"
 
 struct zone {
-	pid_t child; /* firewall-cmd; 0: none runs */
-	int pidfd;
+	pthread_t thread; /* runs firewall-cmd */
+	bool running;
 	bool joined;              /* this daemon has asked for the zone */
 	int64_t next_at, wait_ns; /* the next try, and the pause after the last one */
 };

@@ -292,9 +292,15 @@ static struct value scan_bits(struct parser *p, struct value_type t)
 	return all;
 }
 
-/* "& BITS" or "& BITS | BITS". False: neither comes next. */
+/* "^ BITS", "& BITS" or "& BITS | BITS". False: none of them comes next. */
 static bool apply_mask(struct rule *r, struct value_type t)
 {
+	if (scan_take(r->p, "^")) {
+		uint8_t all[VALUE_MAX];
+		memset(all, 0xff, sizeof(all));
+		bitwise(r, all, scan_bits(r->p, t).low, t.len);
+		return true;
+	}
 	if (!scan_take(r->p, "&"))
 		return false;
 	struct value mask = scan_bits(r->p, t), set = { 0 };

@@ -138,8 +138,6 @@ static const char base[] =
 	" @D(spoof)\n"
 	"}\n"
 	"chain from_itself {\n"
-	/* This node may have no IPv6 route to a client that came through the tunnel. */
-	"@6 ct direction reply ct mark != 0 ct mark @by_node meta mark set @B\n"
 	" ct status dnat ct direction reply ct original ip daddr != @overlay goto published_out\n"
 	" ip saddr @net_out\n"
 	" tcp flags rst ip saddr @net_rst_out\n"
@@ -348,6 +346,23 @@ static const char base[] =
 	" type filter hook prerouting priority -99; policy accept;\n"
 	" meta mark & 0xff000000 == 0x6d000000 meta mark set 0x0\n"
 	"}\n"
+	/*
+	 * At priority 10, firewalld drops IPv6 whose source has no route by the link that it came from. Its lookup takes
+	 * the mark, which leads to the tunnel. No mark does that for this host's addresses, so they differ meanwhile.
+	 */
+	"@6chain before_rpfilter {\n"
+	"@6 type filter hook prerouting priority 9; policy accept;\n"
+	"@6 iifname != \"@V\" return\n"
+	"@6 meta mark 0 ip saddr @addrs ip saddr set ip saddr ^ 0:8000:: meta mark set 0x6e000001\n"
+	"@6 meta mark 0 meta mark set @B\n"
+	"@6}\n"
+	"@6chain after_rpfilter {\n"
+	"@6 type filter hook prerouting priority 11; policy accept;\n"
+	"@6 meta mark 0x6e000001 iifname \"@V\" ip saddr set ip saddr ^ 0:8000:: meta mark set 0x0\n"
+	"@6 meta mark @B iifname \"@V\" meta mark set 0x0\n"
+	/* This node may have no IPv6 route to a client that came through the tunnel. */
+	"@6 ct direction reply ct mark != 0 iifname \"@M*\" iifname != \"@V\" ct mark @by_node meta mark set @B\n"
+	"@6}\n"
 	"chain translate_here {\n"
 	" type nat hook output priority -100; policy accept;\n"
 	" udp dport @P return\n"

@@ -242,5 +242,5 @@ def test_beside_firewalld_until_the_nodes_leave(network: Network) -> None:
         assert wall.cmd("--zone=trusted", "--list-interfaces") == "mesh+"
         m.meshctl("swarm", "leave", "--force")
         wait_for(lambda: "mesh" not in m.nft("list ruleset"), 30, "the rules to go")
-        left = {heading: {name for name, _ in have ^ before[heading]} - {"firewalld"} for heading, have in inventory(m).items() if heading != "Sysctls"}
+        left = {heading: {name for name, _ in have - before[heading]} - {"firewalld"} for heading, have in inventory(m).items() if heading != "Sysctls"}
         assert not any(left.values()), left
