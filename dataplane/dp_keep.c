@@ -19,8 +19,8 @@
 #include "dataplane/pins.h"
 
 #define LINKS_EVERY_NS (5 * NS_PER_SEC)
-#define OWN_EVERY_NS (10 * NS_PER_SEC) /* for tables, while all changes of the ruleset seem to be ours */
-#define REST 20                        /* after a comparison, as a multiple of its time */
+#define REST 20     /* after a comparison, as a multiple of its time */
+#define OWN_RESTS 5 /* so many of those, while all changes of the ruleset seem to be ours */
 
 struct dp_keep {
 	struct map set;               /* netlink/kept.h */
@@ -223,7 +223,6 @@ static bool ruleset_is_due(struct dp *d, int64_t now)
 	k->generation = generation;
 	k->commits = commits;
 	k->settled = settled;
-	k->own_at = now + OWN_EVERY_NS;
 	return true;
 }
 
@@ -231,8 +230,10 @@ void dp_keep(struct dp *d)
 {
 	int64_t now = clock_mono_ns();
 	forwarding_keep(d->wire.forwarding, false);
-	if (ruleset_is_due(d, now))
+	if (ruleset_is_due(d, now)) {
 		d->keep->tables_at = keep_parts(d, true);
+		d->keep->own_at = now + OWN_RESTS * (d->keep->tables_at - now);
+	}
 	if (now >= d->keep->links_at)
 		d->keep->links_at = keep_parts(d, false) + LINKS_EVERY_NS;
 }
