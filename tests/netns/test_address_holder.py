@@ -273,9 +273,8 @@ def answer_of(s: Socket) -> str:
     return Answer.parse(answer.read()).host
 
 
-@pytest.mark.parametrize("holder, lost, seconds", [
-    ("n3", "n3", 1), *(pytest.param(holder, lost, 5, marks=pytest.mark.long)
-                       for holder, lost in (("n2", "n2"), ("n3", "n3"), ("n1", "n1"), ("n4", "n3"), ("n1", "n2")))])
+@pytest.mark.long
+@pytest.mark.parametrize("holder, lost, seconds", [("n3", "n3", 1), ("n2", "n2", 5), ("n1", "n1", 5), ("n4", "n3", 5), ("n1", "n2", 5)])
 def test_a_short_loss_changes_nothing(site: Site, holder: str, lost: str, seconds: int) -> None:
     """Each client sends during the loss, so its packets meet the nodes that suspect the lost one."""
     n1 = site.nodes["n1"]

@@ -194,6 +194,22 @@ def test_restarts_and_repairs(site: Site) -> None:
     assert not site.strays()
 
 
+@pytest.mark.long
+def test_a_lost_table_does_not_give_the_address_of_a_node(site: Site) -> None:
+    for task, driver in zip(site.tasks, ("ebpf", "nft")):
+        task.node.stop(signal.SIGKILL)
+        task.node.nft("delete table ip mesh_out; delete table ip6 mesh_out")
+        for to in AS:
+            with task.connected(to, 9000, udp=True) as s:
+                s.send(b"x")
+                wait_for(lambda: s.getsockname()[0] in site.strays(), 5, "the untranslated packet")
+        task.node.start(driver=driver)
+        for to in AS:
+            assert task.wait_answer(to, 9000, udp=True).client == AS[to]
+    assert "192.0.2." not in site.strays() and "2001:db8:1:" not in site.strays()
+    site.router.nft("flush set inet seen four; flush set inet seen six")
+
+
 def test_without_the_address_nothing_leaves_and_nothing_is_left(site: Site) -> None:
     def traces(n: Machine) -> list[str]:
         seen = n.ip("rule", "route show table all") + n.run("ip", "-6", "rule").stdout + n.run("nft", "list", "tables").stdout

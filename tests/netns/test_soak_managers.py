@@ -141,7 +141,7 @@ class Faults:
         return time.monotonic() - begun
 
     def rest(self, most=1.5):
-        """Long enough to be noticed. A node that is silent for 3.5 s loses its tasks."""
+        """Long enough to be noticed. A node that is silent for 7 s loses its tasks."""
         time.sleep(self.rnd.uniform(0.2, most))
 
     def control(self, k, *hooks):
