@@ -604,6 +604,7 @@ void dp_destroy(struct dp *d)
 	d->drv->destroy(d);
 	dp_hold_remove(d);
 	nat_remove(d->nat);
+	dp_lans_remove(d);
 	remove_devices(d);
 	struct port_set none = { 0 };
 	int rc = reserve_apply(&d->reserved_ports, &none);

@@ -90,6 +90,10 @@ size_t dp_task_zones(struct dp *d, const struct dp_task *t, struct dns_zone **ou
 		if (z)
 			out[len++] = z;
 	}
+	for (size_t i = 0; i < t->lans.n && len < n; i++) {
+		out[len] = map_get(&d->zones, t->lans.v[i].want.network.s);
+		len += out[len] != NULL;
+	}
 	return len;
 }
 
@@ -146,6 +150,8 @@ void dp_apply_names(struct dp *d)
 		bool touched = false;
 		for (size_t i = 0; i < t->nets.n; i++)
 			touched |= map_has(&d->desired.dirty_nets, t->nets.v[i].network.s);
+		for (size_t i = 0; i < t->lans.n; i++)
+			touched |= map_has(&d->desired.dirty_nets, t->lans.v[i].want.network.s);
 		if (touched)
 			dns_server_rescope(d->dns, t->id.s, zones, dp_task_zones(d, t, zones, ARRAY_SIZE(zones)));
 	}

@@ -183,7 +183,7 @@ int dp_resolve_nets(struct dp *d, int ns, const struct dp_attach *a, struct dp_t
 		return mesh_fail(err, MESH_E_INVALID, "more than %d networks", NETS_MAX);
 	for (size_t i = 0; i < a->nets.n; i++)
 		LIST_ADD(&t->nets)->network = a->nets.v[i].network;
-	name_nets(d, ns, a->shared, t, t->nets.v, t->nets.n);
+	name_nets(d, ns, a->shared || t->lans.n, t, t->nets.v, t->nets.n);
 	for (size_t i = 0; i < a->nets.n; i++) {
 		const struct dp_attach_net *n = &a->nets.v[i];
 		struct dp_tnet *out = &t->nets.v[i];
@@ -203,7 +203,7 @@ int dp_resolve_nets(struct dp *d, int ns, const struct dp_attach *a, struct dp_t
 	for (size_t i = t->nets.n; i-- > 0;)
 		if (dp_leads_out(&t->nets.v[i]) && !t->nets.v[i].wire.ipv6_only)
 			t->way_out = i;
-	if (t->way_out < t->nets.n && !a->shared) /* else source_routes sets it */
+	if (t->way_out < t->nets.n && !a->shared && !dp_lans_lead_out(&t->lans)) /* else source.h sets it */
 		t->nets.v[t->way_out].wire.default_route = true;
 	t->publishes = a->publishes;
 	t->shared = a->shared;

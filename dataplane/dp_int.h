@@ -12,6 +12,7 @@
 #include "dataplane/address/addresses.h"
 #include "dataplane/dns/server.h"
 #include "dataplane/dp.h"
+#include "dataplane/dp_lan.h"
 #include "dataplane/host.h"
 #include "dataplane/nat/nat.h"
 #include "dataplane/netlink/fib.h"
@@ -71,6 +72,7 @@ struct dp_task {
 	int sd;         /* sock_diag of its namespace */
 	bool router;    /* as in dp_endpoint */
 	SCH_LIST(struct dp_tnet) nets;
+	struct dp_task_lans lans;
 	size_t way_out; /* index in nets of the one with the default route; nets.n = none */
 	SCH_LIST(struct dp_host_publish) host_ports;
 	bool publishes, shared;  /* as in dp_attach */

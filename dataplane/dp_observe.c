@@ -5,6 +5,7 @@
 #include "dataplane/dp_subnets.h"
 #include "dataplane/forwarding.h"
 #include "dataplane/netlink/held.h"
+#include "dataplane/wire_lan.h"
 
 /* A dump of the node's namespace. */
 struct dump {
@@ -149,7 +150,8 @@ static bool is_uplink(const struct dp *d, const struct dump *l, const struct ker
 {
 	if (!k->up || strcmp(k->name, "lo") == 0 || wire_is_own(&d->wire, k->name))
 		return false;
-	return has_clients(l, k->ifindex) || (!k->master && strncmp(k->name, d->name, strlen(d->name)) != 0);
+	return has_clients(l, k->ifindex) ||
+	       (!k->master && !wire_is_own_vlan(&d->wire, k) && strncmp(k->name, d->name, strlen(d->name)) != 0);
 }
 
 static void update_uplinks(struct dp *d, const struct dump *l)
@@ -315,6 +317,7 @@ void dp_observe(struct dp *d)
 	}
 	if (d->drv->rerouted)
 		d->drv->rerouted(d);
+	dp_lans_repair(d, &l.links);
 	host_links(&d->wire, &l.links, &l.addrs, &l.routes, &d->host);
 	dump_fini(&l);
 	if (d->host_reported)

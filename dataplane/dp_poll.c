@@ -80,6 +80,11 @@ struct ports VEC(struct dp_port);
 
 static bool is_reached(const struct dp_task *t, const struct sd_sock *s)
 {
+	struct ip_addr ip;
+	LIST_EACH(&t->lans, const struct dp_task_lan, l)
+		for (size_t i = 0; i < l->want.addrs.n; i++)
+			if (!ip_addr_parse(l->want.addrs.v[i], &ip, NULL) && sd_accepts(s, &ip, s->port))
+				return true;
 	for (size_t i = 0; i < t->nets.n; i++)
 		if (!ip_addr_is_none(&t->nets.v[i].wire.ip6) && sd_accepts(s, &t->nets.v[i].wire.ip6, s->port))
 			return true;
@@ -118,6 +123,7 @@ static bool may_serve(const struct dp *d, const struct dp_task *t, const struct 
 		               .silent = silent->data,
 		               .n_silent = silent->len,
 		               .listens = listens,
+		               .called_within = t->lans.n > 0,
 		               .heard_ns = t->heard_at ? now - t->heard_at : 0 };
 	for (size_t i = 0; i < t->nets.n; i++)
 		in.called_within |= t->nets.v[i].vni && !t->nets.v[i].ingress;

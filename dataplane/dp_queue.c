@@ -73,6 +73,9 @@ void dp_attach_free(struct dp_attach *a)
 	for (size_t i = 0; i < a->nets.n; i++)
 		free(a->nets.v[i].addr);
 	free(a->nets.v);
+	for (size_t i = 0; i < a->lans.n; i++)
+		dp_attach_lan_clear(&a->lans.v[i]);
+	free(a->lans.v);
 	free(a->host_ports.v);
 	strs_clear(&a->nameservers);
 	smap_clear(&a->links);

@@ -20,6 +20,7 @@ void dp_task_free(struct dp_task *t)
 	if (t->sd >= 0)
 		close(t->sd);
 	vec_fini(&t->listen);
+	dp_lans_fini(&t->lans);
 	vec_fini(&t->proxy.ports);
 	free(t->nets.v);
 	free(t->host_ports.v);
@@ -134,6 +135,10 @@ void dp_resolve_early(struct dp *d, const struct dp_attach *a)
 		zones[n] = map_get(&d->zones, a->nets.v[i].network.s);
 		n += zones[n] != NULL;
 	}
+	for (size_t i = 0; i < a->lans.n && n < NETS_MAX; i++) {
+		zones[n] = map_get(&d->zones, a->lans.v[i].network.s);
+		n += zones[n] != NULL;
+	}
 	dns_server_add(d->dns, a->task.s, TAKE_FD(udp), TAKE_FD(tcp), &a->nameservers, zones, n);
 	dns_server_link(d->dns, a->task.s, &a->links);
 }
@@ -150,9 +155,10 @@ static int open_diag(int ns, struct mesh_err *err)
 	return fd;
 }
 
-static void unwire(struct dp *d, const struct dp_task *t)
+static void unwire(struct dp *d, struct dp_task *t)
 {
 	struct VEC(int) links = { 0 };
+	dp_lans_detach(d, t);
 	for (size_t i = 0; i < t->nets.n; i++) {
 		if (!t->nets.v[i].wire.ifindex)
 			continue;
@@ -174,16 +180,18 @@ int dp_wire_nets(struct dp *d, int ns, struct dp_task *t, struct mesh_err *err)
 	int rc = wire_task(&d->wire, ns, ifaces, t->nets.n, err);
 	for (size_t i = 0; i < t->nets.n && !rc; i++)
 		t->nets.v[i].wire = ifaces[i];
-	for (size_t i = 0; i < t->nets.n && !rc && t->shared; i++) {
+	for (size_t i = 0; i < t->nets.n && !rc && (t->shared || t->lans.n); i++) {
 		const struct wire_iface *w = &t->nets.v[i].wire;
+		bool routed6 = w->routed6 || t->lans.n; /* answers to clients must not take the LAN's routes */
 		const struct source from = { .device = w->name,
 			                     .ip = w->ipv6_only ? (struct ip_addr){ 0 } : w->ip,
 			                     .gateway = w->gateway,
 			                     .ip6 = w->ip6,
-			                     .gateway6 = w->routed6 ? w->gateway6 : (struct ip_addr){ 0 },
+			                     .gateway6 = routed6 ? w->gateway6 : (struct ip_addr){ 0 },
 			                     .prefix = w->prefix,
 			                     .prefix6 = w->prefix6,
-			                     .way_out = i == t->way_out };
+			                     .on_link6 = !w->routed6,
+			                     .way_out = i == t->way_out && !dp_lans_lead_out(&t->lans) };
 		rc = source_routes(ns, &from, err);
 	}
 	return rc ? rc : attach_driver(d, t, err);
@@ -196,7 +204,9 @@ static int wire_up(struct dp *d, const struct dp_attach *a, struct dp_task *t, s
 		return ns;
 	if (netns_is_current(ns))
 		return mesh_fail(err, MESH_E_INVALID, "process %d is in the host's own network namespace", (int)a->pid);
-	int rc = dp_resolve_nets(d, ns, a, t, err);
+	int rc = dp_lans_attach(d, t, ns, a, err);
+	if (!rc)
+		rc = dp_resolve_nets(d, ns, a, t, err);
 	if (!rc) {
 		t->sd = open_diag(ns, err);
 		rc = t->sd < 0 ? t->sd : 0;
@@ -236,6 +246,15 @@ static void touch_wired(struct dp *d, const struct dp_task *t)
 		desired_touch_port(&d->desired, t->host_ports.v[i].protocol, t->host_ports.v[i].published);
 }
 
+/* Makes the next pass build the names of the task's networks again. */
+static void touch_zones(struct dp *d, const struct dp_task *t)
+{
+	for (size_t i = 0; i < t->nets.n; i++)
+		map_put(&d->desired.dirty_nets, t->nets.v[i].network.s, d);
+	for (size_t i = 0; i < t->lans.n; i++)
+		map_put(&d->desired.dirty_nets, t->lans.v[i].want.network.s, d);
+}
+
 /* Makes the next pass look at the task's endpoints: they count only while the task is not in d->down. */
 static void touch_named(struct dp *d, const task_id *task)
 {
@@ -253,7 +272,7 @@ static bool has_net(const struct dp_task *t, const network_id *n)
 
 static bool same_nets(const struct dp_task *t, const struct dp_attach *a)
 {
-	bool same = t->nets.n == a->nets.n;
+	bool same = t->nets.n == a->nets.n && dp_lans_same(&t->lans, a);
 	for (size_t i = 0; i < a->nets.n && same; i++)
 		same = has_net(t, &a->nets.v[i].network);
 	return same;
@@ -266,10 +285,12 @@ static int rewire(struct dp *d, const struct dp_attach *a, struct dp_task *t, st
 		.id = t->id, .number = t->number, .pid = t->pid, .netns = t->netns, .router = t->router
 	};
 	struct dns_zone *zones[NETS_MAX];
-	struct wire_iface ifaces[NETS_MAX];
 	struct VEC(int) gone = { 0 };
 	CLEAN_CLOSE int ns = netns_open(a->pid, err);
-	int rc = ns < 0 ? ns : dp_resolve_nets(d, ns, a, &now, err);
+	int rc = ns < 0 ? ns : dp_lans_attach(d, t, ns, a, err);
+	now.lans = t->lans; /* borrowed */
+	if (!rc)
+		rc = dp_resolve_nets(d, ns, a, &now, err);
 	touch_wired(d, t);
 	for (size_t i = 0; i < t->nets.n && !rc; i++)
 		if (!has_net(&now, &t->nets.v[i].network))
@@ -279,20 +300,13 @@ static int rewire(struct dp *d, const struct dp_attach *a, struct dp_task *t, st
 	for (size_t i = 0; i < gone.len; i++)
 		d->drv->detach_task(d, gone.data[i]);
 	vec_fini(&gone);
-	for (size_t i = 0; i < now.nets.n && !rc; i++)
-		ifaces[i] = now.nets.v[i].wire;
 	if (!rc)
-		rc = wire_task(&d->wire, ns, ifaces, now.nets.n, err);
-	for (size_t i = 0; i < now.nets.n && !rc; i++) {
-		now.nets.v[i].wire = ifaces[i];
-		rc = d->drv->attach_task(d, &now, &now.nets.v[i], err);
-	}
+		rc = dp_wire_nets(d, ns, &now, err);
 	if (rc) {
 		free(now.nets.v);
 		return rc;
 	}
-	for (size_t i = 0; i < t->nets.n; i++)
-		map_put(&d->desired.dirty_nets, t->nets.v[i].network.s, d);
+	touch_zones(d, t);
 	free(t->nets.v);
 	t->nets = now.nets;
 	t->way_out = now.way_out;
@@ -340,8 +354,7 @@ static void attach_now(struct dp *d, struct dp_attach *a)
 	if (map_has(&d->down, t->id.s)) {
 		map_del(&d->down, t->id.s);
 		touch_named(d, &t->id);
-		for (size_t i = 0; i < t->nets.n; i++)
-			map_put(&d->desired.dirty_nets, t->nets.v[i].network.s, d);
+		touch_zones(d, t);
 	}
 	vec_push(&d->attached, t->id);
 	d->dirty = true;
@@ -410,8 +423,7 @@ void dp_do_detach(struct dp *d, const task_id *tasks, size_t n)
 		if (!t)
 			continue;
 		touch_wired(d, t);
-		for (size_t k = 0; k < t->nets.n; k++)
-			map_put(&d->desired.dirty_nets, t->nets.v[k].network.s, d);
+		touch_zones(d, t);
 		vec_push(&gone, t);
 	}
 	dp_pass(d);
@@ -422,8 +434,10 @@ void dp_do_detach(struct dp *d, const task_id *tasks, size_t n)
 	int rc = kern_links_del(d->wire.k, links.data, links.len);
 	for (size_t i = 0; i < links.len; i++)
 		d->drv->detach_task(d, links.data[i]);
-	for (size_t i = 0; i < gone.len; i++)
+	for (size_t i = 0; i < gone.len; i++) {
+		dp_lans_detach(d, gone.data[i]);
 		dp_task_free(gone.data[i]);
+	}
 	for (size_t i = 0; i < n; i++)
 		dp_report_task(d, DP_DETACHED, &tasks[i], rc, rc ? "interfaces cannot be deleted" : "");
 	vec_fini(&gone);
@@ -449,6 +463,7 @@ void dp_do_attach_done(struct dp *d)
 	struct kern_links links = { 0 };
 	struct VEC(int) doomed = { 0 };
 	d->attach_done = true;
+	dp_lans_sweep(d);
 	d->reserved.len = 0;
 	int rc = kern_links(d->wire.k, &links);
 	for (size_t i = 0; i < links.len && !rc; i++) {

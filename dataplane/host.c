@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "dataplane/address/statuses.h"
+#include "dataplane/netlink/child_link.h"
 #include "dataplane/netlink/held.h"
 #include "dataplane/netlink/netns.h"
 #include "dataplane/state/listener.h"
@@ -37,6 +38,8 @@ void dp_host_free(struct dp_host *h)
 	vec_fini(&h->paths);
 	strs_clear(&h->addrs);
 	strs_clear(&h->subnets);
+	strs_clear(&h->links);
+	strs_clear(&h->lan_drivers);
 	statuses_clear(&h->addresses);
 	free(h);
 }
@@ -213,10 +216,24 @@ static bool is_ours(const struct wire *w, const struct kern_links *links, int if
 	return !l || wire_is_own(w, l->name) || strcmp(l->name, "lo") == 0;
 }
 
+/* A parent is an Ethernet link that is up and no port of a bridge or bond. */
+static void find_parents(const struct wire *w, const struct kern_links *links, struct dp_host *h)
+{
+	static const uint8_t none[6];
+	strs_clear(&h->links);
+	strs_clear(&h->lan_drivers);
+	child_link_kinds(&h->lan_drivers);
+	VEC_EACH(links, const struct kern_link, l)
+		if (l->up && !l->master && memcmp(l->mac, none, sizeof(none)) != 0 && !starts_with(l->name, w->mark) &&
+		    !wire_is_own(w, l->name))
+			strs_add(&h->links, l->name);
+}
+
 void host_links(const struct wire *w, const struct kern_links *links, const struct kern_addrs *addrs,
                 const struct kern_routes *routes, struct dp_host *h)
 {
 	char ip[IP_ADDR_TEXT_MAX], text[IP_ADDR_TEXT_MAX + 8];
+	find_parents(w, links, h);
 	strs_clear(&h->addrs);
 	strs_clear(&h->subnets);
 	for (size_t i = 0; i < addrs->len; i++) {
@@ -280,7 +297,8 @@ static bool strs_equal(const struct str_list *a, const struct str_list *b)
 
 bool host_equal(const struct dp_host *a, const struct dp_host *b)
 {
-	if (!statuses_equal(&a->addresses, &b->addresses) || a->paths.len != b->paths.len ||
+	if (!strs_equal(&a->links, &b->links) || !statuses_equal(&a->addresses, &b->addresses) ||
+	    a->paths.len != b->paths.len ||
 	    (a->paths.len && memcmp(a->paths.data, b->paths.data, a->paths.len * sizeof(*a->paths.data)) != 0))
 		return false;
 	if (memcmp(&a->keys, &b->keys, sizeof(a->keys)) != 0 || strcmp(a->clear_why, b->clear_why) != 0 ||
@@ -297,6 +315,8 @@ struct dp_host *host_dup(const struct dp_host *h)
 {
 	struct dp_host *out = XNEW(struct dp_host);
 	out->keys = h->keys;
+	strs_add_all(&out->links, &h->links);
+	strs_add_all(&out->lan_drivers, &h->lan_drivers);
 	statuses_copy(&out->addresses, &h->addresses);
 	memcpy(out->clear_why, h->clear_why, sizeof(out->clear_why));
 	for (size_t i = 0; i < h->ports.len; i++)

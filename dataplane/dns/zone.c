@@ -103,11 +103,11 @@ struct known {
 	bool served;
 };
 
-static void add_endpoint(struct dns_zone *z, const struct map *services, const struct dp_endpoint *e,
+static void add_endpoint(struct dns_zone *z, const struct map *services, const struct dp_endpoint *e, const char *addr,
                          const struct dns_zone *before)
 {
 	struct ip_addr ip;
-	if (ip_addr_parse(e->addr, &ip, NULL) != 0)
+	if (ip_addr_parse(addr, &ip, NULL) != 0)
 		return;
 	const struct known *k = ID_EMPTY(e->service) ? NULL : map_get(services, e->service.s);
 	const struct dp_service *s = k ? k->s : NULL;
@@ -161,8 +161,10 @@ struct dns_zone *dns_zone_new(const struct dp_network *net, const struct dp_serv
 	for (size_t i = 0; i < n_services; i++)
 		if (known[i].s->wake == DP_WAKE_LOOKUP && !known[i].served)
 			mark_asleep(z, known[i].s);
-	for (size_t i = 0; i < n_endpoints; i++)
-		add_endpoint(z, &by_id, endpoints[i], before);
+	for (size_t i = 0; i < n_endpoints; i++) {
+		add_endpoint(z, &by_id, endpoints[i], endpoints[i]->addr, before);
+		add_endpoint(z, &by_id, endpoints[i], endpoints[i]->addr6, before);
+	}
 	/* Services' VIPs have names too. */
 	for (size_t i = 0; i < n_services; i++) {
 		const struct dp_service *s = services[i];

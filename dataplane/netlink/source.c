@@ -142,7 +142,8 @@ static int set_routes6(struct nl_sock *sk, uint32_t dev, const struct source *s)
 	if (ip_addr_is_none(&s->gateway6)) {
 		nle = route(sk, table, dev, &s->ip6, (int)s->prefix6, 0);
 	} else {
-		nle = route(sk, table, dev, &s->gateway6, 128, 0);
+		nle = s->on_link6 ? route(sk, table, dev, &s->ip6, (int)s->prefix6, 0)
+		                  : route(sk, table, dev, &s->gateway6, 128, 0);
 		nle = nle < 0 ? nle : route(sk, table, dev, &s->gateway6, GATEWAY, 0);
 	}
 	return nle < 0 ? nle : rule(sk, RTM_NEWRULE, NLM_F_CREATE | NLM_F_EXCL, &s->ip6, table);
@@ -164,7 +165,33 @@ static int set_routes(struct nl_sock *sk, uint32_t dev, const struct source *s)
 	return nle < 0 || ip_addr_is_none(&s->ip6) ? nle : set_routes6(sk, dev, s);
 }
 
-int source_routes(int ns, const struct source *s, struct mesh_err *err)
+static int default_route(struct nl_sock *sk, uint32_t table, uint32_t dev, const struct ip_addr *ip,
+                         const struct ip_addr *gateway)
+{
+	return ip_addr_is_none(gateway) ? route(sk, table, dev, ip, 0, dev)
+	                                : route(sk, table, dev, gateway, GATEWAY, dev);
+}
+
+static int set_lan_family(struct nl_sock *sk, uint32_t dev, const struct ip_addr *ip, unsigned prefix,
+                          const struct ip_addr *gateway)
+{
+	remove_old(sk, ip_addr_is_v4(ip) ? AF_INET : AF_INET6);
+	int nle = route(sk, TABLE + dev, dev, ip, (int)prefix, 0);
+	if (nle >= 0)
+		nle = default_route(sk, TABLE + dev, dev, ip, gateway);
+	if (nle >= 0)
+		nle = default_route(sk, RT_TABLE_MAIN, dev, ip, gateway);
+	return nle < 0 ? nle : rule(sk, RTM_NEWRULE, NLM_F_CREATE | NLM_F_EXCL, ip, TABLE + dev);
+}
+
+static int set_lan_routes(struct nl_sock *sk, uint32_t dev, const struct source *s)
+{
+	int nle = set_lan_family(sk, dev, &s->ip, s->prefix, &s->gateway);
+	return nle < 0 || ip_addr_is_none(&s->ip6) ? nle : set_lan_family(sk, dev, &s->ip6, s->prefix6, &s->gateway6);
+}
+
+static int set_in(int ns, int (*set)(struct nl_sock *sk, uint32_t dev, const struct source *s), const struct source *s,
+                  struct mesh_err *err)
 {
 	int prev = netns_enter(ns, err);
 	if (prev < 0)
@@ -174,9 +201,19 @@ int source_routes(int ns, const struct source *s, struct mesh_err *err)
 		abort();
 	int nle = nl_connect(sk, NETLINK_ROUTE);
 	if (nle >= 0)
-		nle = set_routes(sk, if_nametoindex(s->device), s);
+		nle = set(sk, if_nametoindex(s->device), s);
 	nl_socket_free(sk);
 	netns_leave(prev);
 	return nle < 0 ? mesh_fail(err, MESH_E_RUNTIME, "%s: routes of its address: %s", s->device, nl_geterror(nle))
 	               : 0;
+}
+
+int source_routes(int ns, const struct source *s, struct mesh_err *err)
+{
+	return set_in(ns, set_routes, s, err);
+}
+
+int source_routes_lan(int ns, const struct source *s, struct mesh_err *err)
+{
+	return set_in(ns, set_lan_routes, s, err);
 }

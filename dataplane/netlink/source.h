@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role:   routes by source address, for namespaces in which several tasks have interfaces. Packets from an address leave
+ * Role:   routes by source address, for namespaces of several tasks, or with an interface on a LAN. Packets from an address leave
  *         by the interface that has it, as the data plane accepts them only there.
  * Thread: the data plane's. Each call enters the namespace ns, a descriptor, and leaves it.
  * Errors: -errno.
@@ -18,8 +18,11 @@ struct source {
 	struct ip_addr ip, gateway;   /* may be none */
 	struct ip_addr ip6, gateway6; /* may be none; gateway6: only what is on the link is reached */
 	unsigned prefix, prefix6;
+	bool on_link6; /* the subnet of ip6 is reached without gateway6 */
 	/* It also serves connections that name no source, if no device that was made before it does. */
 	bool way_out;
 };
 /* Removes the rules of devices that are gone, too. */
 int source_routes(int ns, const struct source *s, struct mesh_err *err) MESH_MUST_CHECK;
+/* The same for a macvlan or ipvlan device, which is a way out by both protocols. Without a gateway, all is on the link. */
+int source_routes_lan(int ns, const struct source *s, struct mesh_err *err) MESH_MUST_CHECK;

@@ -72,6 +72,8 @@ static void want_networks(struct plan_run *w)
 	plan_table_add(&w->plan->want, local);
 	MAP_FOREACH(&w->in->desired->networks, e) {
 		const struct dp_network *n = e->value;
+		if (n->lan)
+			continue;
 		if (n->vni && !plan_vni(w->in, n)) {
 			snprintf(key, sizeof(key), "n %s", e->key);
 			w->key = key;

@@ -11,8 +11,12 @@ static void on_attach(struct atask *t, struct md_task *copy)
 	const struct md_task *lease;
 	endpoints_update(t, true);
 	leases_serve(t);
-	for (size_t i = 0; (lease = lease_nth(t->a, t->rec.container_id, i)); i++)
-		sch_copy(&md_network_config_schema, LIST_ADD(&copy->spec.networks), lease->spec.networks.v);
+	for (size_t i = 0; (lease = lease_nth(t->a, t->rec.container_id, i)); i++) {
+		struct md_network_config *c = LIST_ADD(&copy->spec.networks);
+		sch_copy(&md_network_config_schema, c, lease->spec.networks.v);
+		if (lease->attachments.n) /* the lease may have the network's name */
+			str_set(&c->target, lease->attachments.v->network.s);
+	}
 }
 
 static void on_detach(struct atask *t)

@@ -32,7 +32,7 @@ static int check_networks(const struct store *s, const struct md_service_spec *s
 	for (size_t i = 0; i < count; i++) {
 		const struct md_network *n = store_get(s, STORE_NETWORK, on[i].target);
 		const char *kind = n ? n->spec.driver.name : on[i].target;
-		if (streq(kind, "host") || streq(kind, "macvlan") || streq(kind, "ipvlan"))
+		if (streq(kind, "host"))
 			return mesh_fail(
 				err, MESH_E_INVALID,
 				LABEL

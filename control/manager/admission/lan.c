@@ -27,10 +27,10 @@ int admission_check_lan(const struct store *s, const struct md_network_spec *spe
 }
 
 /* The first label that cannot hold for a service on a LAN, or NULL. balanced: it is on another network too. */
-static const char *label_in_the_way(const struct md_service_spec *spec, bool balanced)
+static const char *label_in_the_way(const struct md_service_spec *spec, const char *driver, bool balanced)
 {
-	static const char *const limits[] = { MD_LABEL_ALLOW_FROM,    MD_LABEL_ALLOW_TO, MD_LABEL_BANDWIDTH_IN,
-		                              MD_LABEL_BANDWIDTH_OUT, MD_LABEL_EGRESS,   "mesh.publish.sources" };
+	static const char *const limits[] = { MD_LABEL_ALLOW_FROM, MD_LABEL_ALLOW_TO, MD_LABEL_EGRESS,
+		                              "mesh.publish.sources" };
 	static const char *const balancing[] = { MD_LABEL_SPLIT, MD_LABEL_NEAR, "mesh.affinity" };
 	struct md_autoscale scale;
 	for (size_t i = 0; i < ARRAY_SIZE(limits); i++)
@@ -39,6 +39,9 @@ static const char *label_in_the_way(const struct md_service_spec *spec, bool bal
 	for (size_t i = 0; i < ARRAY_SIZE(balancing) && !balanced; i++)
 		if (smap_get(&spec->labels, balancing[i]))
 			return balancing[i];
+	/* In mode l3s, which a node may choose, packets come in without passing the filters of the interface. */
+	if (streq(driver, "ipvlan") && md_has_bandwidth(&spec->labels))
+		return "mesh.bandwidth.*";
 	return md_autoscale_of(spec, &scale) && !scale.min ? MD_LABEL_AUTOSCALE " with a minimum of 0" : NULL;
 }
 
@@ -57,14 +60,14 @@ int admission_check_lan_service(const struct store *s, const struct md_service_s
 	bool balanced = md_service_on_ingress(spec);
 	LIST_EACH(&spec->task.networks, const struct md_network_config, c) {
 		const struct md_network *n = store_get(s, STORE_NETWORK, c->target);
-		if (n && md_network_lan(&n->spec))
-			lan = &n->spec;
-		else
+		if (!n || !md_network_lan(&n->spec))
 			balanced = true;
+		else if (!lan || streq(n->spec.driver.name, "ipvlan")) /* it allows less */
+			lan = &n->spec;
 	}
 	if (!lan)
 		return 0;
-	const char *label = label_in_the_way(spec, balanced);
+	const char *label = label_in_the_way(spec, lan->driver.name, balanced);
 	if (label)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label %s cannot hold on %s network '%s', whose packets go straight to the LAN: "

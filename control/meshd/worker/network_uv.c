@@ -17,6 +17,7 @@
 #include "control/features/door/node/door.h"
 #include "control/meshd/node/address.h"
 #include "control/meshd/worker/behind_nat.h"
+#include "control/meshd/worker/lans.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
 #include "control/model/egress.h"
@@ -628,7 +629,7 @@ void network_attach(struct network *n, const struct md_task *t, int pid, int udp
 	a->dns_udp_fd = udp_fd;
 	a->dns_tcp_fd = tcp_fd;
 	for (size_t i = 0; i < t->attachments.n; i++) {
-		if (!t->attachments.v[i].addresses.n)
+		if (!t->attachments.v[i].addresses.n || t->attachments.v[i].lan)
 			continue;
 		struct dp_attach_net *net = LIST_ADD(&a->nets);
 		net->network = t->attachments.v[i].network;
@@ -657,6 +658,12 @@ void network_attach(struct network *n, const struct md_task *t, int pid, int udp
 	for (size_t i = 0; i < t->spec.networks.n; i++)
 		for (size_t k = 0; k < t->spec.networks.v[i].links.n; k++)
 			add_link(&a->links, t->spec.networks.v[i].links.v[k]);
+	const char *refusal = lans_attach(t, a);
+	if (refusal) {
+		dp_attach_free(a);
+		agent_network_attached(n->m->agent, t->meta.id, MESH_E_UNSUPPORTED, refusal);
+		return;
+	}
 	dp_attach_task(n->dp, a);
 }
 
@@ -734,6 +741,7 @@ void network_describe(struct network *n, struct md_node_description *d)
 		return;
 	}
 	behind_nat_describe(&n->m->st, &n->host->paths, d);
+	lans_describe(n->host, d);
 	const struct dp_keys *k = &n->host->keys;
 	bool encrypts = has_key(k);
 	bytes_set(&d->wireguard, k->first, encrypts ? sizeof(no_key) : 0);
