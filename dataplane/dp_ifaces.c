@@ -76,10 +76,10 @@ static bool has_policy(const struct dp *d, const task_id *task, const struct dp_
 	return net->closed || (s && s->policy);
 }
 
-/* A policy or a fixed address for the way out would decide about a probe before the machine's firewall does. */
+/* A policy, a LAN or a fixed address for the way out would decide about a probe before the machine's firewall does. */
 static bool leaves_plainly(const struct dp *d, const struct dp_task *t)
 {
-	if (t->way_out >= t->nets.n || t->nets.v[t->way_out].ingress || t->router || t->shared ||
+	if (t->way_out >= t->nets.n || t->nets.v[t->way_out].ingress || t->router || t->shared || t->lans.n ||
 	    !ip_addr_is_none(&t->egress.by[0]) || !ip_addr_is_none(&t->egress.by[1]))
 		return false;
 	for (size_t i = 0; i < t->nets.n; i++) {

@@ -101,6 +101,7 @@ def test_tasks_are_hosts_of_the_lan_beside_overlays_and_ports(w: World) -> None:
             for node in f"192.0.2.1{k}", f"2001:db8:1::1{k}":
                 assert [caller.wait_answer(node, port).host for port in (8081, 8082, 8090 + k)] == ["both1", "both2", f"only{k}"]
     w.wait_why("only2", f"{only2.address('lan')}/24 on eth0 of n2")
+    assert "open to the LAN" in w.n1.meshctl("policy", "test", "outside", "only1").stdout
     trace = w.n1.spawn(MESHCTL, "-H", f"unix://{w.n1.sock}", "trace", "--to", "only1", stderr=subprocess.PIPE)
     assert trace.stderr and select.select([trace.stderr], [], [], 10 * SLOW)[0] and "tcpdump -i eth0" in trace.stderr.readline()
     trace.terminate()
@@ -142,6 +143,8 @@ def test_containers_on_a_lan_announce_themselves(w: World) -> None:
         assert "already in use" in w.n1.docker("run", "--rm", "--network", "lan", "--ip", taken, IMAGE, "true", rc=125).stderr
     w.n2.docker("network", "create", "-d", "macvlan", *SIDE, "--aux-address", "x=198.51.100.2", "--internal", "-o", "parent=side2",
                 "-o", "macvlan_mode=private", "own")
+    w.n2.docker("network", "create", "-d", "macvlan", *SIDE, "-o", "parent=absent", "absent")
+    assert "macvlan on absent" in w.n2.docker("network", "connect", "absent", "fixed", rc=1).stderr
     w.n2.docker("network", "connect", "own", "fixed")
     assert c.wait_answer(DEVICE, 9000).client == "198.51.100.3"
     assert "mode private" in c.run("ip", "-d", "link", "show", "eth1").stdout
@@ -207,8 +210,18 @@ def test_a_lan_outlives_daemon_and_parent_with_its_bandwidth_limit(w: World) -> 
     w.n2.ip("link del usb0")
     plug()
     w.device.wait_answer(t.address("usb"), 8000)
+    wait_for(lambda: all("mirred" in t.run("tc", "filter", "show", "dev", "eth0", way).stdout for way in ("ingress", "egress")), 5, "the limits")
     w.device.bulk(t.address("usb"), ECHO_PORT, 1 << 18)
     assert [n > 1 << 17 for n in queued()] == [True, True]
+
+
+@pytest.mark.long
+def test_a_lan_is_shared_with_addresses_of_the_cluster(w: World) -> None:
+    container(w.n2, "holder", "--network", "lan", "--ip", "192.0.2.151")
+    assert "address of task" in w.n1.meshctl("address", "create", "192.0.2.151", rc=None).stderr
+    w.n1.meshctl("address", "create", "192.0.2.150")
+    w.macvlan("around", *LAN)
+    assert "already in use" in w.n1.docker("run", "--rm", "--network", "around", "--ip", "192.0.2.150", IMAGE, "true", rc=125).stderr
 
 
 def test_ipvlan_and_vlan_parents(network: Network) -> None:

@@ -87,6 +87,48 @@ static int check_again(const struct atask *t, const struct md_network_config *c,
 	return lease_refuse_second(t->name, c->target, err);
 }
 
+/* A connect that is undone if the interface cannot be made, for example without its parent link. */
+struct attempt {
+	struct change change;
+	char *network;
+	struct mesh_err failure;
+};
+
+static void attempt_end(struct attempt *x, int code, const struct mesh_err *err)
+{
+	x->change.client.cb(x->change.client.arg, code, err);
+	free(x->network);
+	free(x);
+}
+
+static void on_undone(void *arg, int code, const struct mesh_err *err)
+{
+	struct attempt *x = arg;
+	(void)code;
+	(void)err;
+	attempt_end(x, MESH_E_RUNTIME, &x->failure);
+}
+
+static void on_attempted(void *arg, int code, const struct mesh_err *err)
+{
+	struct attempt *x = arg;
+	if (code != MESH_E_RUNTIME) {
+		attempt_end(x, code, err);
+		return;
+	}
+	x->failure = *err;
+	standalone_disconnect(x->change.a, x->change.container, x->network, on_undone, x);
+}
+
+static struct change *attempt_new(const struct atask *t, const char *network, agent_done_fn cb, void *arg)
+{
+	struct attempt *x = XNEW(struct attempt);
+	struct change *c = change_new(t, on_attempted, x);
+	*x = (struct attempt){ .change = *c, .network = xstrdup(network) };
+	x->change.client = (struct waiter){ cb, arg };
+	return c;
+}
+
 void standalone_connect(struct agent *a, const char *container, const struct md_network_config *c, agent_done_fn cb,
                         void *arg)
 {
@@ -96,11 +138,11 @@ void standalone_connect(struct agent *a, const char *container, const struct md_
 	if (!t)
 		cb(arg, err.code, &err);
 	else if (n)
-		on_changed(change_new(t, cb, arg), connect_on_node(t, n, c, &err), &err);
+		on_changed(attempt_new(t, c->target, cb, arg), connect_on_node(t, n, c, &err), &err);
 	else if (lease_find(a, t->rec.container_id, c->target))
 		cb(arg, check_again(t, c, &err), &err);
 	else
-		lease_request(lease_new(a, &t->rec.task, c, false), on_changed, change_new(t, cb, arg));
+		lease_request(lease_new(a, &t->rec.task, c, false), on_changed, attempt_new(t, c->target, cb, arg));
 }
 
 /* n is NULL: the network was removed while the container did not run, and the spec has its name. */

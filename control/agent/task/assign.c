@@ -284,6 +284,11 @@ void agent_network_attached(struct agent *a, const char *task, int code, const c
 	t->attaching = false;
 	if (code && t->sm.phase != TK_ATTACH)
 		log_warn("network of a running task failed task=%s reason=%s", task, text ? text : "");
+	if (code && t->sm.phase == TK_RUN) {
+		struct mesh_err err = { 0 };
+		(void)mesh_fail(&err, MESH_E_RUNTIME, "%s", text ? text : "");
+		waiters_run(&t->settlers, &err);
+	}
 	if (!code && text && *text && t->sm.phase == TK_ATTACH)
 		add_own_name(t, text);
 	if (!code && text && *text && !streq(t->rec.local_addr, text)) {

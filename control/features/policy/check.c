@@ -8,6 +8,7 @@
 #include "control/features/policy/rules.h"
 #include "control/model/address.h"
 #include "control/model/labels.h"
+#include "control/model/lan.h"
 #include "control/model/publish.h"
 
 /* "outside" stands for everybody there, so it is an address that no narrower range has. */
@@ -370,6 +371,11 @@ static void check_client(struct question *q)
 	struct md_port door;
 	bool routed = door_port(q->s, svc, &door);
 	char *rule = NULL;
+	STORE_EACH(q->s, STORE_NETWORK, struct md_network, n)
+		if (md_network_lan(&n->spec) && is_there(q->to, n)) {
+			put(q, true, n, xasprintf("all ports are open to the LAN by %s", n->spec.driver.name));
+			return;
+		}
 	if (!p && routed && (!q->port || q->port == door.target))
 		p = &door;
 	if (!p && routed && (q->port == DOOR_HTTP_PORT || q->port == DOOR_HTTPS_PORT)) {
