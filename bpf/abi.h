@@ -686,7 +686,6 @@ struct abi_stats {
 /* "clients6": PROG_ARRAY, programs for published ports over IPv6 (bpf/clients6.bpf.c), while these have it. */
 enum abi_clients6 {
 	CLIENTS6_UPLINK,
-	CLIENTS6_LO,
 	CLIENTS6_VXLAN,
 	CLIENTS6_TASK,
 	/* from the programs above: later fragments, ICMPv6 */

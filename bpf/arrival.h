@@ -72,7 +72,7 @@ SUBPROG int early_fragment(struct __sk_buff *skb, const struct arrival *a)
 	    !task_of_fragment(&p, a, &t, &mask))
 		return -1;
 	struct rewrite r = { .saddr = mask ? mask : p.saddr, .daddr = t.ip };
-	if (rewrite(skb, &p, &r))
+	if (rewrite_rare(skb, &p, &r))
 		return drop(DROP_NAT);
 	return to_task(skb, t.ifindex, t.mac, false);
 }

@@ -84,8 +84,10 @@ static __noinline int rewrite_all6(struct __sk_buff *skb, const struct packet *p
 LRU_MAP(callers6, __u64, struct in6_addr, 8192);
 
 /* Called with each packet, so an entry that was evicted comes back. */
-static __noinline int note_caller(const struct packet *p)
+GLOBAL_SUBPROG int note_caller(const struct packet *p)
 {
+	if (!p)
+		return 0;
 	struct in6_addr src = p->src;
 	__u64 mark = mark_of6(&src);
 

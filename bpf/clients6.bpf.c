@@ -36,10 +36,11 @@ static __always_inline int parse_or_follow(struct __sk_buff *skb, struct packet 
 	return 0;
 }
 
-/* A client's packet, from a link of the node, or from a task that task6() has checked. */
+/* A client's packet: from a link of the node, from a task that task6() has checked, or from the node itself through lo. */
 static __always_inline int on_uplink6(struct __sk_buff *skb)
 {
-	struct origin o = { .hops = 1, .mac_flags = skb->cb[CB_TASK] == skb->ifindex ? MAC_MASQ : 0 };
+	bool own = skb->ifindex == config.lo_ifindex;
+	struct origin o = { .egress = own, .hops = !own };
 	struct abi_published port;
 	struct packet p;
 
@@ -48,8 +49,10 @@ static __always_inline int on_uplink6(struct __sk_buff *skb)
 		return TC_ACT_UNSPEC;
 	}
 	port = port_dialled(&p);
-	if (!is_published(port) || !is_host_addr6(&p.dst) || is_link_local(&p.src))
+	if (!is_published(port) || !(is_host_addr6(&p.dst) || (own && is_loopback6(&p.dst))) || is_link_local(&p.src))
 		return TC_ACT_UNSPEC;
+	if (own ? is_loopback6(&p.src) : skb->cb[CB_TASK] == skb->ifindex)
+		o.mac_flags = MAC_MASQ;
 	if (port.kind == PORT_HOST && is_outside(&o) && is_for_former_holder(&p, port.target))
 		return TC_ACT_UNSPEC;
 	return take_in(skb, &p, port, &o);
@@ -59,31 +62,6 @@ SEC("tc")
 int uplink6(struct __sk_buff *skb)
 {
 	return trace_pass(skb, on_uplink6(skb));
-}
-
-/* The node's own connections to its addresses and to ::1. */
-static __always_inline int on_lo6(struct __sk_buff *skb)
-{
-	struct origin o = { .egress = 1 };
-	struct abi_published port;
-	struct packet p;
-
-	if (parse_or_follow(skb, &p)) {
-		try_error(skb, &p, CLIENTS6_UPLINK_ERROR);
-		return TC_ACT_UNSPEC;
-	}
-	port = port_dialled(&p);
-	if (!is_published(port) || (!is_loopback6(&p.dst) && !is_host_addr6(&p.dst)) || is_link_local(&p.src))
-		return TC_ACT_UNSPEC;
-	if (is_loopback6(&p.src))
-		o.mac_flags = MAC_MASQ;
-	return take_in(skb, &p, port, &o);
-}
-
-SEC("tc")
-int lo6(struct __sk_buff *skb)
-{
-	return trace_pass(skb, on_lo6(skb));
 }
 
 /* What arrived() has left for its tail call. */

@@ -76,7 +76,7 @@ GLOBAL_SUBPROG int dscp_of(struct __sk_buff *skb)
  * Never a packet of an encrypted network: the device sends in clear. Over IPv6 the outer UDP header has a checksum, as
  * receivers ask for one.
  */
-static __attribute__((noinline, unused)) int to_device(struct __sk_buff *skb, __be32 node, __u32 vni, __u8 tos)
+GLOBAL_SUBPROG int to_device(struct __sk_buff *skb, __be32 node, __u32 vni, __u8 tos)
 {
 	struct bpf_tunnel_key key = { .tunnel_id = vni, .tunnel_tos = tos, .tunnel_ttl = 64 };
 	__u64 flags = config.zero_csum ? BPF_F_ZERO_CSUM_TX : 0;

@@ -88,8 +88,10 @@ static __always_inline int from_firewall(struct __sk_buff *skb, struct packet *p
  * Returns DIALLED or a verdict. port: the one that FORWARD is to see, 0 for the packet's own. XDP leaves first
  * packets to the tc program.
  */
-SUBPROG int ask_firewall(ctx_t *ctx, struct packet *p, __be16 port)
+TC_GLOBAL_SUBPROG int ask_firewall(ctx_t *ctx, struct packet *p, __be16 port)
 {
+	if (!p)
+		return CTX_DROP;
 	struct abi_choice_key k = choice_key(p);
 #ifdef MESH_XDP
 	(void)ctx, (void)port;

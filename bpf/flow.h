@@ -183,19 +183,23 @@ static __always_inline void note_full(bool full)
 }
 
 /* Moves f from "syns" to "flows", where nothing evicts it. If that is full, its next packet tries again. */
-static __always_inline void settle(const struct abi_flow_key *k, struct abi_flow *f)
+GLOBAL_SUBPROG int settle(const struct abi_flow_key *key, struct abi_flow *f)
 {
+	if (!key || !f)
+		return -1;
+	struct abi_flow_key k = *key;
 	struct abi_flow settled = *f;
 
 	settled.flags &= ~FLOW_HALF;
 	settled.tick = 0;
 	/* Before Linux 6.4 the result has only 32 bits. */
-	int rc = (int)bpf_map_update_elem(&flows, k, &settled, BPF_NOEXIST);
+	int rc = (int)bpf_map_update_elem(&flows, &k, &settled, BPF_NOEXIST);
 
 	if (rc == -E2BIG)
 		note_full(true);
 	if (!rc)
 		f->flags &= ~FLOW_HALF;
+	return rc;
 }
 
 static __always_inline struct abi_flow_key key_of_answer(const struct packet *p, __be32 task)
@@ -218,7 +222,7 @@ static __always_inline __u16 upper_half(struct __sk_buff *skb, const struct pack
 	return (void *)(half + 1) > end_of(skb) ? 0 : bpf_ntohs(*half);
 }
 
-/* key: that of f for a packet of the client, NULL for one of the task. */
+/* key: that of f for a packet of the client, NULL for one of the task. True: f is to be settled. */
 GLOBAL_SUBPROG int track(struct __sk_buff *skb, struct abi_flow *f, const struct packet *p,
                          const struct abi_flow_key *key)
 {
@@ -234,9 +238,8 @@ GLOBAL_SUBPROG int track(struct __sk_buff *skb, struct abi_flow *f, const struct
 		return 0;
 	if (!key)
 		f->tick = upper_half(skb, p, offsetof(struct tcphdr, seq));
-	else if (f->state == FLOW_OPEN && (__u16)(upper_half(skb, p, offsetof(struct tcphdr, ack_seq)) - f->tick) <= 1)
-		settle(&k, f);
-	return 0;
+	return key && f->state == FLOW_OPEN &&
+	       (__u16)(upper_half(skb, p, offsetof(struct tcphdr, ack_seq)) - f->tick) <= 1;
 }
 
 /* Follows the state of f. k: as for track(). */
@@ -244,8 +247,8 @@ static __always_inline void flow_state(struct __sk_buff *skb, struct abi_flow *f
                                        const struct abi_flow_key *k)
 {
 	if (p->proto != IPPROTO_UDP) {
-		if (f->state != FLOW_OPEN || (f->flags & FLOW_HALF) || closes(p))
-			track(skb, f, p, k);
+		if ((f->state != FLOW_OPEN || (f->flags & FLOW_HALF) || closes(p)) && track(skb, f, p, k) && k)
+			settle(k, f);
 		return;
 	}
 	__u16 tick = (__u16)bpf_jiffies64();
@@ -277,8 +280,8 @@ static __always_inline bool is_masked(const struct origin *o)
 	return (o->mac_flags & MAC_MASQ) || o->hidden;
 }
 
-GLOBAL_SUBPROG int flow_begin(const struct abi_flow_key *key, const struct packet *p, const struct target *t,
-                              const struct origin *o, __u32 service_flags)
+GLOBAL_SUBPROG int flow_put(const struct abi_flow_key *key, const struct packet *p, const struct target *t,
+                            const struct origin *o, __u32 service_flags)
 {
 	if (!key || !p || !t || !o)
 		return -1;
@@ -302,8 +305,6 @@ GLOBAL_SUBPROG int flow_begin(const struct abi_flow_key *key, const struct packe
 	__builtin_memcpy(&f.dst6, &p->dst, sizeof(f.dst6));
 	f.client6 = mark_of6(&p->src);
 #endif
-	if (k.pport != p->sport)
-		note_other_port();
 	if ((service_flags & SERVICE_DIRECT) && !is_masked(o))
 		f.flags = FLOW_DIRECT;
 	if (o->secret)
@@ -313,7 +314,6 @@ GLOBAL_SUBPROG int flow_begin(const struct abi_flow_key *key, const struct packe
 		ep = b ? endpoint_of(b->vni, t->ip) : 0;
 		f.task = ep ? ep->task : 0;
 	}
-	event(FLOW_NEW);
 	if (p->proto == IPPROTO_UDP)
 		return lru_put(udp_flows, TABLE_UDP_FLOWS, &k, &f) ? -1 : 0;
 	/* Answers must not find the closed connection that had this key. */
@@ -322,6 +322,18 @@ GLOBAL_SUBPROG int flow_begin(const struct abi_flow_key *key, const struct packe
 	f.flags |= FLOW_HALF;
 	f.tick = (__u16)bpf_get_prandom_u32();
 	return lru_put(syns, TABLE_SYNS, &k, &f) ? -1 : 0;
+}
+
+/* 0 or -1. flow_put() has no stack left for the events. */
+static __always_inline int flow_begin(const struct abi_flow_key *k, const struct packet *p, const struct target *t,
+                                      const struct origin *o, __u32 service_flags)
+{
+	if (flow_put(k, p, t, o, service_flags))
+		return -1;
+	if (k->pport != p->sport)
+		note_other_port();
+	event(FLOW_NEW);
+	return 0;
 }
 
 static __always_inline void key_of_target(struct abi_flow_key *k, const struct packet *p, const struct target *t,

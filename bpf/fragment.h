@@ -20,15 +20,16 @@ static __always_inline struct abi_fragment_key fragment_key(const struct packet 
  * Stores where first fragment p went and what it was rewritten to (skb), for the later ones. It went to ifindex (a
  * task's) or to node; both 0: to a client.
  */
-static __noinline void fragment_note(struct __sk_buff *skb, const struct packet *p, __u32 ifindex, __be32 node,
-                                     __u32 vni)
+GLOBAL_SUBPROG int fragment_note(struct __sk_buff *skb, const struct packet *p, __u32 ifindex, __be32 node, __u32 vni)
 {
+	if (!p)
+		return 0;
 	struct abi_fragment_key k = fragment_key(p);
 	struct ethhdr *eth = data_of(skb);
 	struct iphdr *ip = data_of(skb) + IP_OFF;
 
 	if ((void *)(ip + 1) > end_of(skb))
-		return;
+		return 0;
 	struct abi_fragment v = { .saddr = ip->saddr,
 		                  .daddr = ip->daddr,
 		                  .ifindex = ifindex,
@@ -37,14 +38,14 @@ static __noinline void fragment_note(struct __sk_buff *skb, const struct packet 
 		                  .hops = p->ttl - ip->ttl };
 	copy_mac(v.dmac, eth->h_dest);
 	copy_mac(v.smac, eth->h_source);
-	lru_put(fragments, TABLE_FRAGMENTS, &k, &v);
+	return (int)lru_put(fragments, TABLE_FRAGMENTS, &k, &v);
 }
 
 /*
  * Sends a later fragment where the first went. -1: that is not known; NOT_KNOWN: the old program may know. Called
  * before the main path, not from it: the two stack frames together would exceed BPF's 512 bytes.
  */
-static __noinline int fragment_follow(struct __sk_buff *skb, __u32 in, bool egress)
+GLOBAL_SUBPROG int fragment_follow(struct __sk_buff *skb, __u32 in, bool egress)
 {
 	struct abi_fragment *f;
 	struct packet p;
@@ -63,7 +64,7 @@ static __noinline int fragment_follow(struct __sk_buff *skb, __u32 in, bool egre
 	r.saddr = f->saddr;
 	r.daddr = f->daddr;
 	r.hops = f->hops;
-	if (rewrite(skb, &p, &r))
+	if (rewrite_rare(skb, &p, &r))
 		return drop(DROP_NAT);
 	if (!f->ifindex && !f->node)
 		return to_client(skb, f->saddr, f->daddr);
@@ -98,8 +99,10 @@ static __always_inline bool is_left_to_device(struct __sk_buff *skb, const struc
  * zero, so the device writes zero, and the IP header's own checksum stays right.
  */
 #define ROOM_FOR_SUM 5 /* 32-bit words from the transport header to the end of TCP's checksum field */
-static __noinline int say_too_big(struct __sk_buff *skb, const struct packet *p, __u32 mtu)
+GLOBAL_SUBPROG int say_too_big(struct __sk_buff *skb, const struct packet *p, __u32 mtu)
 {
+	if (!p)
+		return TC_ACT_SHOT;
 	/* One after the other in the same memory: Linux 6.1 allows this function and its callers 512 bytes. */
 	union {
 		struct too_big_reply m;

@@ -33,8 +33,10 @@ static __always_inline struct abi_fragment_key fragment_key(const struct packet 
 }
 
 /* p: as it came in; skb: as it leaves. */
-static __noinline int note_first(struct __sk_buff *skb, const struct packet *p, __u32 ifindex, __be32 node, bool secret)
+GLOBAL_SUBPROG int note_first(struct __sk_buff *skb, const struct packet *p, __u32 ifindex, __be32 node, bool secret)
 {
+	if (!p)
+		return 0;
 	struct abi_fragment_key k = fragment_key(p);
 	struct ethhdr *eth = data_of(skb);
 	struct ipv6hdr *ip = data_of(skb) + IP_OFF;

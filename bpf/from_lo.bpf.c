@@ -32,7 +32,7 @@ static __always_inline int from_lo_path(struct __sk_buff *skb)
 	else if (what == SPECIAL_ICMP)
 		return trace_pass(skb, icmp_take_in(skb));
 	else if (what == SPECIAL_IPV6)
-		bpf_tail_call(skb, &clients6, CLIENTS6_LO);
+		bpf_tail_call(skb, &clients6, CLIENTS6_UPLINK);
 	return trace_pass(skb, rc == -1 ? on_packet(skb) : rc);
 }
 

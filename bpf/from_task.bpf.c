@@ -81,7 +81,7 @@ static __always_inline int on_echo(struct __sk_buff *skb, const struct packet *p
 	}
 	r.saddr = p->daddr;
 	r.daddr = p->saddr;
-	if (rewrite(skb, p, &r) || set_macs(skb, p->smac, p->dmac))
+	if (rewrite_rare(skb, p, &r) || set_macs(skb, p->smac, p->dmac))
 		return drop(DROP_NAT);
 	event(ECHO);
 	return bounce(skb);
@@ -99,7 +99,7 @@ static __noinline struct abi_endpoint *take_detour(struct __sk_buff *skb, struct
 	if (!f)
 		return 0;
 	r.daddr = f->dst;
-	if (rewrite(skb, p, &r))
+	if (rewrite_rare(skb, p, &r))
 		return 0;
 	p->daddr = r.daddr;
 	return endpoint_of(i->vni, p->daddr);
@@ -155,7 +155,7 @@ static __always_inline int to_vip(struct __sk_buff *skb, struct packet *p, const
 	if (me)
 		me->flags |= ENDPOINT_VIP_FLOWS;
 	event(VIP_PACKET);
-	if (rewrite(skb, p, &r))
+	if (rewrite_rare(skb, p, &r))
 		return drop(DROP_NAT);
 	struct abi_endpoint *ep = endpoint_of(i->vni, r.daddr);
 	if (p->first && ep && !set_macs(skb, ep->mac, 0))
@@ -169,10 +169,20 @@ static __always_inline bool is_own(const struct packet *p, const struct abi_ifac
 	return p->saddr == i->ip.w[3] && same_mac(p->smac, i->mac);
 }
 
+/* Returned instead of a verdict: the packet is for a port that this node publishes. */
+#define OWN_PORT (-7)
+
+GLOBAL_SUBPROG int to_own_port(struct __sk_buff *skb)
+{
+	struct origin o = { .mac_flags = MAC_MASQ, .hops = 1 };
+	struct packet p;
+
+	return parse4(skb, &p) || !has_ports(&p) ? drop(DROP_MALFORMED) : take_in(skb, &p, port_dialled(&p), &o);
+}
+
 /* Destinations outside the task's subnet. */
 static __always_inline int to_outside(struct __sk_buff *skb, struct packet *p, const struct abi_iface *i)
 {
-	struct origin o = { .mac_flags = MAC_MASQ, .hops = 1 };
 	struct abi_flow *f;
 	struct abi_published port;
 
@@ -204,7 +214,7 @@ static __always_inline int to_outside(struct __sk_buff *skb, struct packet *p, c
 	if (has_ports(p) && !p->fragment && is_host_addr(p->daddr)) {
 		port = port_dialled(p);
 		if (is_published(port) && !(port.flags & PORT_CLOSED_HERE))
-			return take_in(skb, p, port, &o);
+			return OWN_PORT;
 	}
 	if ((i->flags & IFACE_INTERNAL) && p->daddr != i->gateway.w[3])
 		return drop(DROP_INTERNAL);
@@ -219,7 +229,7 @@ static __always_inline bool is_machine(const struct abi_iface *i, __be32 a)
 	return a == i->gateway.w[3] && is_host_addr(a);
 }
 
-static __noinline int on_packet(struct __sk_buff *skb)
+GLOBAL_SUBPROG int on_packet(struct __sk_buff *skb)
 {
 	__u32 ifindex = skb->ifindex;
 	struct abi_iface *i = bpf_map_lookup_elem(&ifaces, &ifindex);
@@ -408,7 +418,7 @@ static __always_inline int off_network6(struct __sk_buff *skb)
 /* Returned instead of a verdict: an answer to a client, or a packet to the outside. */
 #define OFF_NETWORK (-4)
 
-static __noinline int on_packet6(struct __sk_buff *skb)
+GLOBAL_SUBPROG int on_packet6(struct __sk_buff *skb)
 {
 	__u32 ifindex = skb->ifindex;
 	struct abi_iface *i = bpf_map_lookup_elem(&ifaces, &ifindex);
@@ -478,6 +488,8 @@ static __always_inline int from_task_path(struct __sk_buff *skb)
 		rc = fragment_follow(skb, skb->ifindex, false);
 	if (rc == -1)
 		rc = trace_pass(skb, on_packet(skb));
+	if (rc == OWN_PORT)
+		return trace_pass(skb, to_own_port(skb));
 	if (rc == BY_MAC)
 		rc = spread(skb);
 	return rc == BY_MAC ? send_by_mac(skb) : rc;

@@ -15,8 +15,10 @@ static __always_inline bool may_hold(const struct abi_service *s, const struct p
 }
 
 /* An XDP program leaves the packet to the tc program behind it. */
-static __attribute__((noinline, unused)) int hold(ctx_t *ctx, const struct packet *p)
+TC_GLOBAL_SUBPROG int hold(ctx_t *ctx, const struct packet *p)
 {
+	if (!p)
+		return CTX_DROP;
 #ifdef MESH_XDP
 	(void)ctx, (void)p;
 	return CTX_PASS;

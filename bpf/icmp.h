@@ -99,7 +99,7 @@ static __always_inline int error_to_task(struct __sk_buff *skb, const struct pac
 
 	r.daddr = x->t.ip;
 	r.hops = x->o.hops;
-	return rewrite(skb, p, &r) || rewrite_quote(skb, p, &x->c, &n) ? -1 : 0;
+	return rewrite_rare(skb, p, &r) || rewrite_quote(skb, p, &x->c, &n) ? -1 : 0;
 }
 #endif
 
@@ -211,7 +211,6 @@ SUBPROG int icmp_answer(struct __sk_buff *skb)
 	if (!i || parse4(skb, &p) || !parse_quote(skb, &p, &c))
 		return -1;
 	/* The quoted packet went to the task, so c is one from the task, as flow_of_answer() expects. */
-	c.tcp |= TCP_SYN; /* so that "syns" is searched, too */
 	f = flow_of_answer(&c, c.saddr);
 	if (!f && may_answer_for_published(i, &c)) {
 		f = flow_of_answer(&c, i->published.w[3]);
@@ -226,7 +225,7 @@ SUBPROG int icmp_answer(struct __sk_buff *skb)
 	n.sport = f->dport;
 	n.dport = f->cport;
 	r.hops = p.ttl > 1;
-	if (rewrite(skb, &p, &r) || rewrite_quote(skb, &p, &c, &n))
+	if (rewrite_rare(skb, &p, &r) || rewrite_quote(skb, &p, &c, &n))
 		return drop(DROP_NAT);
 	return send_answer(skb, r.saddr, r.daddr, node, p.smac, f->flags & FLOW_ENCRYPTED);
 }

@@ -332,8 +332,10 @@ static __always_inline void choose(struct abi_service *s, const struct packet *p
 		choose_changing(s, p, c, prev & ~SLOT_LOOKUP);
 }
 
-static __noinline int remember_choice(const struct abi_service *s, const struct packet *p, const struct choice *c)
+GLOBAL_SUBPROG int remember_choice(const struct abi_service *s, const struct packet *p, const struct choice *c)
 {
+	if (!s || !p || !c)
+		return 0;
 	struct abi_choice_key k = choice_key(p);
 
 	if (c->event)

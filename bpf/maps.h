@@ -22,6 +22,13 @@
 /* A static subprogram. Not every program that includes it calls it. */
 #define SUBPROG static __attribute__((noinline, unused))
 
+/* For a function that ignores its context in XDP: clang does not pass it then, which only a static function may lack. */
+#ifdef MESH_XDP
+#define TC_GLOBAL_SUBPROG SUBPROG
+#else
+#define TC_GLOBAL_SUBPROG GLOBAL_SUBPROG
+#endif
+
 #define HASH_MAP(name_, k, v, n)                                                                                       \
 	struct {                                                                                                       \
 		__uint(type, BPF_MAP_TYPE_HASH);                                                                       \
@@ -183,8 +190,11 @@ const volatile struct {
 	struct abi_stats stats;
 	struct abi_chunk chunk;
 	/* Clang 14 leaves the types of a table incomplete if a global function is the first to name it. */
-	struct abi_fragment_key fragment_key;
-	struct abi_fragment fragment;
+#define X(id, map, k, v)                                                                                               \
+	k map##_key;                                                                                                   \
+	v map##_value;
+	ABI_TABLES(X)
+#undef X
 } abi_types = {};
 
 static __always_inline struct abi_addr addr4(__be32 v4)

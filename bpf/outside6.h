@@ -44,7 +44,7 @@ static __noinline bool may_leave6(struct __sk_buff *skb, const struct abi_iface 
 }
 
 /* A packet that came in by a task's interface i, for an address that is not of its network. */
-static __noinline int outside6(struct __sk_buff *skb, const struct abi_iface *i)
+GLOBAL_SUBPROG int outside6(struct __sk_buff *skb, const struct abi_iface *i)
 {
 	struct abi_subnet_key net = { .prefix = 128 };
 

@@ -6,8 +6,10 @@
 #include "bpf/vip_error.h"
 
 /* Gives a backend's answer the VIP as source that the task connected to. 0, -1 or NOT_KNOWN. */
-static __noinline int undo_vip(struct __sk_buff *skb, struct packet *p)
+GLOBAL_SUBPROG int undo_vip(struct __sk_buff *skb, struct packet *p)
 {
+	if (!p)
+		return -1;
 	struct abi_flow_key k = {
 		.task = p->daddr,
 		.peer = p->saddr,
@@ -21,7 +23,7 @@ static __noinline int undo_vip(struct __sk_buff *skb, struct packet *p)
 	if (!f)
 		return may_be_older(p) ? NOT_KNOWN : 0;
 	r.saddr = f->dst;
-	return rewrite(skb, p, &r);
+	return rewrite_rare(skb, p, &r);
 }
 
 /* Delivers to a task of this node, from a task of who. */

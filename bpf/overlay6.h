@@ -94,8 +94,10 @@ GLOBAL_SUBPROG int find_ports6(struct __sk_buff *skb, struct packet *p)
 }
 
 /* Changes the last 4 bytes of the addresses. 0 or -1. p stays as parsed, and has ports. */
-static __noinline int rewrite6(struct __sk_buff *skb, const struct packet *p, __be32 saddr, __be32 daddr)
+GLOBAL_SUBPROG int rewrite6(struct __sk_buff *skb, const struct packet *p, __be32 saddr, __be32 daddr)
 {
+	if (!p)
+		return -1;
 	void *data = data_of(skb), *end = end_of(skb);
 	struct ipv6hdr *ip = data + IP_OFF;
 	__u32 diff = fold32((__u64)(__u32)~p->saddr + saddr + (__u32)~p->daddr + daddr);

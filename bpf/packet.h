@@ -107,11 +107,15 @@ struct packet {
 #endif
 };
 
-static __always_inline int drop(enum abi_drop reason)
+GLOBAL_SUBPROG int count_drop(__u32 reason)
 {
 	count(&drops, reason);
-	if (is_traced())
-		report_drop(reason);
+	return is_traced() ? report_drop(reason) : 0;
+}
+
+static __always_inline int drop(enum abi_drop reason)
+{
+	count_drop(reason);
 	return CTX_DROP;
 }
 
@@ -274,6 +278,7 @@ struct rewrite {
 	__be32 saddr, daddr;
 	__be16 sport, dport;
 	__u8 hops; /* taken from the TTL */
+	__u8 pad[3];
 };
 
 static __always_inline struct rewrite rewrite_of(const struct packet *p)
@@ -311,7 +316,7 @@ static __always_inline int rewrite_header(ctx_t *ctx, const struct packet *p, co
  * Raises a TTL that would run out on the way from this node to the task: for the sender the node is the destination,
  * where no TTL is too small (RFC 1122, 3.2.1.7). 0, or a verdict.
  */
-static __attribute__((noinline, unused)) int last_hop(ctx_t *ctx)
+TC_GLOBAL_SUBPROG int last_hop(ctx_t *ctx)
 {
 #if defined(MESH_XDP)
 	(void)ctx;

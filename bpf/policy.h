@@ -146,10 +146,11 @@ static __always_inline bool is_question(struct __sk_buff *skb, const struct pack
  * May this packet pass the task of own, whose peer is a task of its network? 0, or the reason to drop it. Later
  * fragments may: they are worth nothing without the first.
  */
-static __attribute__((noinline, unused)) int policy_check(struct __sk_buff *skb, const struct packet *p,
-                                                          const struct abi_who *own, const struct abi_who *peer,
-                                                          __u32 how)
+GLOBAL_SUBPROG int policy_check(struct __sk_buff *skb, const struct packet *p, const struct abi_who *own,
+                                const struct abi_who *peer, __u32 how)
 {
+	if (!p || !own || !peer)
+		return DROP_MALFORMED;
 	bool ok;
 
 	if (p->fragment)
@@ -168,9 +169,10 @@ static __attribute__((noinline, unused)) int policy_check(struct __sk_buff *skb,
 }
 
 /* May the task send this packet, which answers no client, to an address outside its networks? */
-static __attribute__((noinline, unused)) bool may_leave(struct __sk_buff *skb, const struct packet *p,
-                                                        const struct abi_iface *i)
+GLOBAL_SUBPROG int may_leave(struct __sk_buff *skb, const struct packet *p, const struct abi_iface *i)
 {
+	if (!p || !i)
+		return false;
 	struct abi_addr to = addr4(p->daddr);
 
 	if (p->fragment || (p->proto == IPPROTO_TCP && !may_be_syn(p)) ||
@@ -183,9 +185,10 @@ static __attribute__((noinline, unused)) bool may_leave(struct __sk_buff *skb, c
  * May the client of a new flow connect to task t of this node, at its own port? Clients without an address that the task
  * could answer count as their node.
  */
-static __attribute__((noinline, unused)) bool takes_client(const struct packet *p, const struct target *t,
-                                                           const struct origin *o, __be16 port)
+GLOBAL_SUBPROG int takes_client(const struct packet *p, const struct target *t, const struct origin *o, __be16 port)
 {
+	if (!p || !t || !o)
+		return false;
 	struct abi_runtime *rt = runtime_of();
 	__u32 ifindex = t->ifindex;
 	struct abi_addr client;

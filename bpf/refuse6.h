@@ -21,8 +21,10 @@ _Static_assert(sizeof(struct refusal6) == 64, "no padding");
 #define ROOM6_BEGINS bpf_htonl(IPPROTO_ICMPV6 << 24 | (ROOM6 / 8 - 1) << 16 | 0x1e << 8 | (ROOM6 - 4))
 
 /* Turns the packet into the error. 0 or -1. */
-static __noinline int make_error6(struct __sk_buff *skb, const struct packet *p, __u8 type, __u32 mtu)
+GLOBAL_SUBPROG int make_error6(struct __sk_buff *skb, const struct packet *p, __u8 type, __u32 mtu)
 {
+	if (!p)
+		return -1;
 	const __u32 head = IP_OFF + sizeof(struct ipv6hdr);
 	struct refusal6 m = { .icmp = { .type = type, .rest = bpf_htonl(mtu) } };
 	struct ipv6hdr *ip = data_of(skb) + IP_OFF;

@@ -72,7 +72,7 @@ static __always_inline int to_route(struct __sk_buff *skb, struct bpf_fib_lookup
 
 #ifndef MESH_IPV6
 /* The route is that of a program of this host which answers from the same address and port. */
-static __noinline int to_client(struct __sk_buff *skb, __be32 saddr, __be32 daddr)
+GLOBAL_SUBPROG int to_client(struct __sk_buff *skb, __be32 saddr, __be32 daddr)
 {
 	struct bpf_fib_lookup fib = {
 		.family = AF_INET,
@@ -101,8 +101,10 @@ static __noinline int to_client(struct __sk_buff *skb, __be32 saddr, __be32 dadd
  * The VXLAN device is named as the one that the packet came in by: the kernel looks up no route for a device that does
  * not forward, and on the others that is the machine's own business.
  */
-static __noinline int to_client6(struct __sk_buff *skb, const struct in6_addr *src, const struct in6_addr *dst)
+GLOBAL_SUBPROG int to_client6(struct __sk_buff *skb, const struct in6_addr *src, const struct in6_addr *dst)
 {
+	if (!src || !dst)
+		return TC_ACT_SHOT;
 	struct bpf_fib_lookup fib = { .family = AF_INET6, .ifindex = config.vxlan_ifindex };
 	struct abi_runtime *rt = runtime_of();
 	struct ipv6hdr *ip = data_of(skb) + IP_OFF;

@@ -56,6 +56,19 @@ static __always_inline bool has_multicast(const struct abi_segment *s)
 	return s && (s->flags & SEGMENT_MULTICAST);
 }
 
+/* One step of copy_to_members(), whose result so far is rc. The verifier would follow its branches for each member. */
+GLOBAL_SUBPROG int address_to_member(struct __sk_buff *skb, __be32 member, __be32 sender, int rc)
+{
+	__u8 mac[ETH_ALEN] MAC;
+
+	if (member == sender)
+		return rc;
+	if (!rc)
+		(void)bpf_clone_redirect(skb, skb->ifindex, BPF_F_INGRESS); /* a lost copy is a lost datagram */
+	mac_of_address(member, mac);
+	return bpf_skb_store_bytes(skb, 0, mac, sizeof(mac), 0) ? -1 : 0;
+}
+
 /*
  * Gives each member of the network but the sender a copy, in a frame for that member's MAC address. The copies come in by
  * the sender's device again. The packet itself is the last one. 0, or -1 if there is no other member.
@@ -63,19 +76,10 @@ static __always_inline bool has_multicast(const struct abi_segment *s)
 GLOBAL_SUBPROG int copy_to_members(struct __sk_buff *skb, __u32 vni, __be32 sender)
 {
 	const struct abi_segment *s = bpf_map_lookup_elem(&lans, &vni);
-	__u8 mac[ETH_ALEN] MAC;
 	int rc = -1;
 
-	for (__u32 n = 0; s && n < ABI_MEMBERS && s->members[n]; n++) {
-		if (s->members[n] == sender)
-			continue;
-		if (!rc)
-			(void)bpf_clone_redirect(skb, skb->ifindex, BPF_F_INGRESS); /* a lost copy is a lost datagram */
-		mac_of_address(s->members[n], mac);
-		if (bpf_skb_store_bytes(skb, 0, mac, sizeof(mac), 0))
-			return -1;
-		rc = 0;
-	}
+	for (__u32 n = 0; s && n < ABI_MEMBERS && s->members[n]; n++)
+		rc = address_to_member(skb, s->members[n], sender, rc);
 	return rc;
 }
 
@@ -142,9 +146,8 @@ SUBPROG int send_by_mac(struct __sk_buff *skb)
 
 /* The service of the router on another node that sent p; NULL: the packet is of no router. */
 static __always_inline const struct abi_who *router_of(const struct packet *p, const struct arrival *a,
-                                                       const struct abi_segment *s)
+                                                       const struct abi_segment *s, const struct abi_who *nobody)
 {
-	static const struct abi_who nobody = {};
 	const struct abi_endpoint *from = endpoint_of(a->vni, address_of_mac(p->smac));
 
 	if (is_inside(p->saddr))
@@ -152,7 +155,7 @@ static __always_inline const struct abi_who *router_of(const struct packet *p, c
 	if (from)
 		return from->node.w[3] == a->node ? &from->who : 0;
 	/* With the nft driver a frame has its node's MAC address. */
-	return s && (s->flags & SEGMENT_ROUTERS) && p->smac[1] == MAC_MARK ? &nobody : 0;
+	return s && (s->flags & SEGMENT_ROUTERS) && p->smac[1] == MAC_MARK ? nobody : 0;
 }
 
 /* BY_MAC from another node: the source or the destination is no task. That node has checked who may send it. */
@@ -161,6 +164,7 @@ SUBPROG int arrived_by_mac(struct __sk_buff *skb, const struct arrival *a)
 	__u32 vni = a->vni;
 	const struct abi_segment *s = bpf_map_lookup_elem(&lans, &vni);
 	struct abi_endpoint *ep, *from;
+	struct abi_who nobody = {}; /* a global function takes no pointer to a constant */
 	const struct abi_who *who;
 	struct packet p;
 
@@ -175,7 +179,7 @@ SUBPROG int arrived_by_mac(struct __sk_buff *skb, const struct arrival *a)
 	if (from)
 		who = from->node.w[3] == a->node ? &from->who : 0;
 	else
-		who = ep && p.daddr == address_of_mac(p.dmac) ? router_of(&p, a, s) : 0;
+		who = ep && p.daddr == address_of_mac(p.dmac) ? router_of(&p, a, s, &nobody) : 0;
 	if (!who)
 		return drop(DROP_UNKNOWN_SRC);
 	if (!ep || (from && !for_all && is_inside(p.daddr)))

@@ -40,8 +40,10 @@ static __always_inline struct abi_flow_key sent_key(__be32 peer, __be16 peer_por
 }
 
 /* p is a task's datagram that leaves through the host. */
-SUBPROG int note_sent(const struct packet *p)
+GLOBAL_SUBPROG int note_sent(const struct packet *p)
 {
+	if (!p)
+		return 0;
 	struct abi_runtime *rt = runtime_of();
 	__be16 *port = sender_of(p->saddr, p->sport);
 
@@ -58,8 +60,10 @@ SUBPROG int note_sent(const struct packet *p)
 	return 0;
 }
 
-SUBPROG bool was_sent_to(const struct packet *p)
+GLOBAL_SUBPROG int was_sent_to(const struct packet *p)
 {
+	if (!p)
+		return false;
 	struct abi_flow_key k = sent_key(p->saddr, p->sport, p->dport);
 	struct abi_talk *t = lru_get(talks, &k);
 

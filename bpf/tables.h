@@ -71,13 +71,6 @@ static __always_inline void *ref_lookup(void *ref, const __u32 *which, const voi
 	return map ? bpf_map_lookup_elem(map, key) : 0;
 }
 
-static __always_inline long ref_update(void *ref, const void *key, const void *value, __u64 flags)
-{
-	void *map = bpf_map_lookup_elem(ref, CONSTANT_KEY(ABI_REF_NOW));
-
-	return map ? bpf_map_update_elem(map, key, value, flags) : -1;
-}
-
 static __always_inline bool ref_delete(void *ref, const __u32 *which, const void *key)
 {
 	void *map = bpf_map_lookup_elem(ref, which);
@@ -87,16 +80,17 @@ static __always_inline bool ref_delete(void *ref, const __u32 *which, const void
 
 static __always_inline void *lru_lookup(void *ref, const void *key)
 {
-	void *value = ref_lookup(ref, CONSTANT_KEY(ABI_REF_NOW), key);
+	void *map = bpf_map_lookup_elem(ref, CONSTANT_KEY(ABI_REF_NOW)),
+	     *value = map ? bpf_map_lookup_elem(map, key) : 0;
 
-	if (value)
+	if (value || !map)
 		return value;
 	value = ref_lookup(ref, CONSTANT_KEY(ABI_REF_BEFORE), key);
 	if (__builtin_expect(!value, 1))
 		return 0;
 	/* It fails if userspace or another CPU has copied the entry first. */
-	ref_update(ref, key, value, BPF_NOEXIST);
-	return ref_lookup(ref, CONSTANT_KEY(ABI_REF_NOW), key);
+	bpf_map_update_elem(map, key, value, BPF_NOEXIST);
+	return bpf_map_lookup_elem(map, key);
 }
 
 /* Counts a new entry, and wakes the daemon when this CPU has made the table's step. */
@@ -113,8 +107,12 @@ static __always_inline void lru_count(const __u32 *table)
 
 static __always_inline long lru_update(void *ref, const __u32 *table, const void *key, const void *value)
 {
-	if (ref_update(ref, key, value, BPF_NOEXIST))
-		return ref_update(ref, key, value, BPF_ANY);
+	void *map = bpf_map_lookup_elem(ref, CONSTANT_KEY(ABI_REF_NOW));
+
+	if (!map)
+		return -1;
+	if (bpf_map_update_elem(map, key, value, BPF_NOEXIST))
+		return bpf_map_update_elem(map, key, value, BPF_ANY);
 	lru_count(table);
 	return 0;
 }

@@ -103,6 +103,12 @@ static __always_inline int rewrite(struct __sk_buff *skb, const struct packet *p
 	                     flags);
 }
 
+/* One copy of rewrite() for all rare packets. */
+GLOBAL_SUBPROG int rewrite_rare(struct __sk_buff *skb, const struct packet *p, const struct rewrite *r)
+{
+	return p && r ? rewrite(skb, p, r) : -1;
+}
+
 /* Sends an answer out of the device that the packet came in by. */
 static __always_inline int bounce(struct __sk_buff *skb)
 {

@@ -124,7 +124,7 @@ static __always_inline void read_target(ctx_t *ctx, struct abi_trace *s)
 		__builtin_memcpy(&s->target, mac + 2, 4);
 }
 
-SUBPROG int report_in(ctx_t *ctx, __u32 hook)
+GLOBAL_SUBPROG int report_in(ctx_t *ctx, __u32 hook)
 {
 	struct abi_trace *s = trace_of();
 
@@ -167,7 +167,7 @@ static __always_inline void trace_send(struct abi_trace *s, __u8 verdict)
 		event_add(EVENT_UNSEEN);
 }
 
-GLOBAL_SUBPROG int report_drop(__u32 reason)
+static __always_inline int report_drop(__u32 reason)
 {
 	struct abi_trace *s = trace_of();
 	struct abi_runtime *rt = runtime_of();
@@ -182,7 +182,7 @@ GLOBAL_SUBPROG int report_drop(__u32 reason)
 }
 
 /* Reports a packet, which is as it leaves. */
-SUBPROG int report_out(ctx_t *ctx, __u32 verdict, __u32 ifindex)
+GLOBAL_SUBPROG int report_out(ctx_t *ctx, __u32 verdict, __u32 ifindex)
 {
 	struct abi_trace *s = trace_of();
 	struct iphdr ip;

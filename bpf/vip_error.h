@@ -91,8 +91,10 @@ SUBPROG bool error_to_backend6(struct __sk_buff *skb, struct packet *p)
 	return aim_error(skb, p, true);
 }
 
-SUBPROG __be32 error_from_backend(struct __sk_buff *skb, const struct packet *p)
+GLOBAL_SUBPROG __be32 error_from_backend(struct __sk_buff *skb, const struct packet *p)
 {
+	if (!p)
+		return 0;
 	return translate_error(skb, p, false, false);
 }
 

@@ -267,7 +267,6 @@ int ebpf_set_clients6(struct ebpf *e, bool on, struct mesh_err *err)
 	if (!on)
 		return 0;
 	const struct bpf_program *progs[CLIENTS6_MAX] = { [CLIENTS6_UPLINK] = e->clients6->progs.uplink6,
-		                                          [CLIENTS6_LO] = e->clients6->progs.lo6,
 		                                          [CLIENTS6_VXLAN] = e->clients6->progs.vxlan6,
 		                                          [CLIENTS6_TASK] = e->clients6->progs.task6,
 		                                          [CLIENTS6_FRAGMENT] = e->clients6->progs.follow6,
