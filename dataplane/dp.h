@@ -92,7 +92,7 @@ struct dp_report {
 	int code; /* 0 or negative */
 	char text[256];
 	bool serves; /* DP_LISTENING: it may take clients: no other task answers on the ports that are silent here */
-	bool late;   /* DP_LISTENING: some ports are still silent after 5 s */
+	bool late;   /* DP_LISTENING: some ports are still silent after 5 s. DP_SILENT: the node is lost */
 	struct dp_listeners listens; /* DP_LISTENING */
 	struct dp_host *host;        /* DP_HOST; the receiver takes it (dp_host_free) */
 	struct dp_events *events;    /* DP_EVENTS; the receiver takes it (sch_free, dp_events_schema) */
@@ -282,7 +282,7 @@ struct dp_machine {
 	bool forwarding;                /* net.ipv4.ip_forward */
 	unsigned forwarding_lost;       /* how often somebody turned it off since the start */
 	bool pins_end;                  /* the eBPF driver's tables go when the daemon ends (dataplane/pins.h) */
-	bool legacy_drops;              /* iptables-legacy may drop forwarded packets */
+	bool has_legacy;                /* iptables-legacy has a table "filter" */
 	bool subnet_taken;              /* another program routes the subnet in which tasks on no network run */
 	pid_t leaves[2];                /* a task that this node's stack leads out, by IPv4 and IPv6; 0: none */
 	unsigned mtu;                   /* of the narrowest route to another node */

@@ -252,7 +252,7 @@ void dp_machine_get(const struct dp *d, struct dp_machine *out)
 	out->subnet_taken = d->subnet_taken;
 	out->leaves[0] = d->leaves[0];
 	out->leaves[1] = d->leaves[1];
-	out->legacy_drops = legacy_has(false, SHARED_TABLE) || legacy_has(true, SHARED_TABLE);
+	out->has_legacy = legacy_has(false, SHARED_TABLE) || legacy_has(true, SHARED_TABLE);
 	out->forwarding = sysctl_get("net/ipv4/ip_forward", text, sizeof(text)) || strcmp(text, "0") != 0;
 	if (sysctl_get("net/ipv4/ip_local_port_range", text, sizeof(text)) == 0)
 		(void)!sscanf(text, "%u %u", &low, &high); /* the kernel's defaults stay */

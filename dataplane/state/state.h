@@ -227,7 +227,7 @@ struct dp_address {
 	uint64_t turn; /* grows with each planned move, which gives it to the first of the nodes */
 	bool checking; /* nobody takes it yet: the nodes ask their link whether another machine has it */
 	bool routed;   /* it is on no link: all of its nodes answer for it, and one of them counts as its holder */
-	struct str_list senders; /* ids of the nodes whose tasks reach the outside from it; sorted */
+	struct str_list senders; /* ids of the nodes whose tasks reach the outside from it (egress.h) */
 };
 /* The value of mesh.egress. */
 struct dp_egress {

@@ -14,7 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 from meshlab import IMAGE, Lab, wait_for  # noqa: E402
 
 STATE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../state")
-KEPT = {"networks": ("Name", "Id", "IPAM", "Labels", "Options"), "services": ("ID", "Spec", "PreviousSpec"), "secrets": ("ID", "Spec"),
+KEPT = {"networks": ("Name", "Id", "IPAM", "Labels", "Options", "ConfigFrom"), "services": ("ID", "Spec", "PreviousSpec"), "secrets": ("ID", "Spec"),
         "configs": ("ID", "Spec")}
 
 
@@ -125,6 +125,15 @@ def make(level):
             ctl("volume", "create", "--label", "mesh.copies=2", "--label", "mesh.copies.every=1m", "twice")
             ctl("volume", "create", "lost")
             shutil.rmtree(f"{lab.state(1)}/volumes/lost")
+        if level >= 10:
+            ctl("network", "create", "--config-only", "-o", "parent=eth0", "--subnet", "192.168.77.0/24", "lan-config")
+            ctl("network", "create", "-d", "macvlan", "--scope", "swarm", "--config-from", "lan-config", "configured")
+            ctl("network", "create", "-d", "ipvlan", "-o", "parent=eth1", "--subnet", "192.168.78.0/24", "--ip-range", "192.168.78.64/27",
+                "--aux-address", "printer=192.168.78.70", "lan")
+            lab.create("--name", "billing", "--network", "shop", "--label", "mesh.egress=198.51.100.50", "--label", "mesh.near=node",
+                       "--label", "mesh.bandwidth.out=100mbit", IMAGE)
+            ctl("service", "scale", "billing=0")
+            wait_for(lambda: not lab.tasks("billing"), 30, "the task of billing to be gone")
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump(kept(lab), f, indent=1, sort_keys=True)
             f.write("\n")

@@ -185,7 +185,7 @@ static void send_probes(struct rule_search *s, const struct meshd *m)
 	struct dp_machine k;
 	if (!network_machine(m->network, &k))
 		return;
-	s->legacy = k.legacy_drops;
+	s->legacy = k.has_legacy;
 	for (int six = 0; six < 2; six++)
 		tracer_probe_out(s->tracer, k.leaves[six], six);
 	if (!door_state_get(m->door)->routes.count)
