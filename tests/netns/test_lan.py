@@ -158,6 +158,9 @@ def test_what_cannot_hold_on_a_lan_is_refused(w: World) -> None:
         assert "cannot hold on macvlan" in w.n1.meshctl("service", "create", "-d", "--network", "lan", "-l", label, IMAGE, rc=None).stderr
     w.n1.meshctl("network", "create", "-d", "ipvlan", *LAN, "ip")
     assert "on ipvlan" in w.n1.meshctl("service", "create", "-d", "--network", "ip", "-l", "mesh.bandwidth.in=1mbit", IMAGE, rc=None).stderr
+    for name, label in ("ruled", "mesh.publish.sources=10.99.0.0/16"), ("mate", "x=y"):
+        w.cluster.create(name, w.n1, "--replicas", "0", "--network", "net", "-l", "mesh.pod=ruled", "-l", label)
+    assert "pod with service 'ruled'" in w.n1.meshctl("service", "update", "-d", "--network-add", "lan", "mate", rc=None).stderr
     overlay = w.n1.get("/networks/net")["IPAM"]["Config"][0]["Subnet"]
     for text, *flags in [("cannot hold", *LAN, "-o", "encrypted"), ("cannot hold", *LAN, "-o", "mesh.default=deny"), ("parent=", *SIDE),
                          ("are known", *LAN, "-o", "macvlan_mode=l2"), ("--subnet", "-o", "parent=eth0"), ("one IPv4", *LAN, *SIDE),

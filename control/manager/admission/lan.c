@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "control/model/labels.h"
 #include "control/model/lan.h"
+#include "control/model/pod.h"
 
 int admission_check_lan(const struct store *s, const struct md_network_spec *spec, struct mesh_err *err)
 {
@@ -53,12 +54,13 @@ static bool publishes_udp(const struct md_endpoint_spec *e)
 	return false;
 }
 
-int admission_check_lan_service(const struct store *s, const struct md_service_spec *spec, struct str_list *warnings,
-                                struct mesh_err *err)
+/* Checks the labels of spec against the networks of on, which is the same service or another one of its pod. */
+static int check_labels(const struct store *s, const struct md_service_spec *spec, const struct md_service_spec *on,
+                        struct str_list *warnings, struct mesh_err *err)
 {
 	const struct md_network_spec *lan = NULL;
-	bool balanced = md_service_on_ingress(spec);
-	LIST_EACH(&spec->task.networks, const struct md_network_config, c) {
+	bool balanced = on != spec || md_service_on_ingress(spec);
+	LIST_EACH(&on->task.networks, const struct md_network_config, c) {
 		const struct md_network *n = store_get(s, STORE_NETWORK, c->target);
 		if (!n || !md_network_lan(&n->spec))
 			balanced = true;
@@ -78,5 +80,20 @@ int admission_check_lan_service(const struct store *s, const struct md_service_s
 		          "answers of a published UDP port may leave by network '%s', from another address: let "
 		          "clients call the task's address there",
 		          lan->name);
+	return 0;
+}
+
+int admission_check_lan_service(const struct store *s, const struct md_service_spec *spec, struct str_list *warnings,
+                                struct mesh_err *err)
+{
+	int rc = check_labels(s, spec, spec, warnings, err);
+	if (rc || !md_pod_name(&spec->labels))
+		return rc;
+	STORE_EACH(s, STORE_SERVICE, struct md_service, mate) {
+		if (streq(mate->spec.name, spec->name) || !md_pod_same(&mate->spec.labels, &spec->labels))
+			continue;
+		if (check_labels(s, spec, &mate->spec, NULL, err) || check_labels(s, &mate->spec, spec, NULL, err))
+			return mesh_wrap(err, MESH_E_INVALID, "in a pod with service '%s'", mate->spec.name);
+	}
 	return 0;
 }
