@@ -145,7 +145,8 @@ static int make(struct wire *w, const struct inside *in, const struct dp_attach_
 		snprintf(name, sizeof(name), "eth%u", number++);
 	while (!kern_link_get(in->k, name, out));
 	dp_mac_given(l->mac, ip, mac);
-	rc = child_link_add(&l->link, parent.ifindex, in->ns, name, own_mac ? mac : NULL);
+	/* Linux 6.1 refuses a name that a link of the host has. For a pattern it takes the task's first free name. */
+	rc = child_link_add(&l->link, parent.ifindex, in->ns, "eth%d", own_mac ? mac : NULL);
 	if (rc == -EBUSY)
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "a link can serve only one of macvlan, ipvlan, a bridge and a bond");

@@ -236,13 +236,14 @@ def test_ipvlan_and_vlan_parents(network: Network) -> None:
     client.serve(9000)
     cluster = network.cluster({n1: "192.0.2.11"})
     n1.meshctl("network", "create", "-d", "ipvlan", *LAN, "l2")
-    n1.meshctl("network", "create", "-d", "macvlan", *SIDE, "-o", "parent=eth0.10", "tagged")
+    n1.meshctl("network", "create", "-d", "macvlan", *SIDE, "-o", "parent=eth0.10", "--internal", "tagged")
     n1.meshctl("network", "create", "-d", "ipvlan", "--subnet", "198.18.0.0/24", "-o", "parent=eth0", "-o", "ipvlan_mode=l3", "l3")
     wait_for(lambda: "data plane is up" in n1.log(), 60, "the data plane")
     t = cluster.service("web", n1, "--network", "l2", "--network", "tagged", "-p", "8000:8000")
-    for address in t.address("l2"), t.address("l2", six=True), t.address("tagged"), "192.0.2.11":
+    for address in t.address("l2"), t.address("l2", six=True), "192.0.2.11":
         assert client.wait_answer(address, 8000).client in (CLIENT, CLIENT6)
     assert client.wait_answer(t.address("l2"), 8000, udp=True, size=3000).client == CLIENT
+    assert router.wait_answer(t.address("tagged"), 8000).client == DEVICE
     assert t.ask(CLIENT, 9000).client == t.address("l2")
     assert "another ipvlan_mode" in n1.meshctl("run", "--rm", "--network", "l3", IMAGE, "true", rc=None).stderr
     mac = json.loads(n1.run("ip", "-j", "link", "show", "eth0").stdout)[0]["address"]
