@@ -293,11 +293,7 @@ static void release(struct dp *d)
 	desired_fini(&d->desired);
 	host_watch_fini(&d->host_watch);
 	dp_host_free(d->host_reported);
-	vec_fini(&d->host.ports);
-	vec_fini(&d->host.paths);
-	strs_clear(&d->host.addrs);
-	strs_clear(&d->host.subnets);
-	statuses_clear(&d->host.addresses);
+	dp_host_fini(&d->host);
 	bytes_set(&d->hello_key, NULL, 0);
 	vec_fini(&d->host_addrs);
 	vec_fini(&d->uplinks);

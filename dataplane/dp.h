@@ -97,6 +97,7 @@ struct dp_report {
 	struct dp_host *host;        /* DP_HOST; the receiver takes it (dp_host_free) */
 	struct dp_events *events;    /* DP_EVENTS; the receiver takes it (sch_free, dp_events_schema) */
 };
+void dp_host_fini(struct dp_host *h);
 void dp_host_free(struct dp_host *h);
 /*
  * The host's links and routes as they are now, without a data plane; ports stay empty. Any thread. name: as in

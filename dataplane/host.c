@@ -30,10 +30,8 @@ void host_watch_fini(struct host_watch *w)
 	w->sd = -1;
 }
 
-void dp_host_free(struct dp_host *h)
+void dp_host_fini(struct dp_host *h)
 {
-	if (!h)
-		return;
 	vec_fini(&h->ports);
 	vec_fini(&h->paths);
 	strs_clear(&h->addrs);
@@ -41,6 +39,12 @@ void dp_host_free(struct dp_host *h)
 	strs_clear(&h->links);
 	strs_clear(&h->lan_drivers);
 	statuses_clear(&h->addresses);
+}
+
+void dp_host_free(struct dp_host *h)
+{
+	if (h)
+		dp_host_fini(h);
 	free(h);
 }
 
