@@ -342,7 +342,8 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.publish.addresses=CIDR[,CIDR...]   node addresses on which the ports are published\n"                  \
 	"  mesh.near=node,node.labels.zone         the virtual IP prefers tasks that share this with the caller\n"     \
 	"  mesh.egress=ADDRESS                     the cluster's address for the way out\n"                            \
-	"  mesh.bandwidth.in|out=100mbit           what each task may receive or send\n"                               \
+	"  mesh.bandwidth.in=100mbit               what each task may receive\n"                                       \
+	"  mesh.bandwidth.out=100mbit              what each task may send\n"                                          \
 	"  mesh.affinity=none|client               client: a client's new connections go to the same task\n"           \
 	"  mesh.affinity.timeout=3h                for how long after its last new connection\n"                       \
 	"  mesh.split=SERVICE=WEIGHT[,...]         see meshctl service split\n"                                        \
