@@ -521,6 +521,12 @@ struct abi_choice {
 	__u16 pad;
 };
 
+/* "udp_seen": ARRAY of one, at the ingress node: by a flow's hash, the time of its last datagram in units of 2^30 ns. */
+#define ABI_UDP_SEEN 131072
+struct abi_udp_seen {
+	__u16 at[ABI_UDP_SEEN];
+};
+
 /* "closed": ARRAY of these rings, each of abi_config.closed_max keys. "closed_counts": ARRAY, the keys each has got. */
 enum abi_ring { RING_FLOWS, RING_VIP_FLOWS, RING_CHOICES, RING_MAX };
 union abi_closed {

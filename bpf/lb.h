@@ -168,14 +168,43 @@ static __always_inline __u32 recall(const struct abi_choice_key *k, const struct
 	return c->backend;
 }
 
-/* For how long after a change this backend, which had the slot before, gets datagrams of unknown flows. */
-static __always_inline __u64 udp_old_ns(const struct abi_service *s, __u32 backend)
+static __always_inline bool is_to_cluster_addr(const struct packet *p)
 {
-	struct abi_backend *b = backend_of(backend);
+	struct abi_addr to;
 
-	if (b && b->spare == BACKEND_SUSPECTED)
-		return UDP_OLD_NS;
-	return (b && b->spare) || (s->flags & SERVICE_GROUP) ? UDP_SWITCH_NS : UDP_OLD_NS;
+	goal_of(p, &to);
+	const __u32 *kind = bpf_map_lookup_elem(&host_addrs, &to);
+
+	return kind && *kind == HOST_ADDR_OF_CLUSTER;
+}
+
+/* Returns the time since the last datagram with this hash. note: there is one now. */
+GLOBAL_SUBPROG __u64 udp_pause_ns(__u32 hash, bool note)
+{
+	struct abi_udp_seen *seen = bpf_map_lookup_elem(&udp_seen, CONSTANT_KEY(0));
+
+	if (!seen)
+		return 0;
+	__u16 *at = &seen->at[hash % ABI_UDP_SEEN], was = *at, now = (__u16)(bpf_ktime_get_coarse_ns() >> 30) | 1;
+	if (note && was != now)
+		*at = now;
+	return was ? (__u64)(__u16)(now - was) << 30 : ~0ULL;
+}
+
+/*
+ * Does a datagram of an unknown flow belong to this backend, which had its slot before? A suspected backend may be dead,
+ * so it gets no flow that is surely new. One to an address of the cluster may have come in at another node.
+ */
+GLOBAL_SUBPROG int is_old_datagram(const struct abi_service *s, const struct packet *p, __u32 backend)
+{
+	const struct abi_backend *b = backend_of(backend);
+
+	if (!s || !p || !b)
+		return false;
+	if (b->spare == BACKEND_SUSPECTED)
+		return is_to_cluster_addr(p) || udp_pause_ns(flow_hash(p, s->flags), false) <= UDP_OLD_NS;
+	return bpf_ktime_get_ns() - s->changed_ns <=
+	       (b->spare || (s->flags & SERVICE_GROUP) ? UDP_SWITCH_NS : UDP_OLD_NS);
 }
 
 /* The backend of a packet, and what take_choice() has to store. */
@@ -206,7 +235,7 @@ GLOBAL_SUBPROG int choose_changing(struct abi_service *s, const struct packet *p
 		c->event = 1 + EVENT_CACHED;
 	} else if (begins || prev == cur || !keeps(backend_of(prev), p->proto)) {
 		c->keep = begins ? KEEP_SYN : prev != cur ? KEEP_FLOW : KEEP_NOT;
-	} else if (p->proto != IPPROTO_UDP || bpf_ktime_get_ns() - s->changed_ns <= udp_old_ns(s, prev)) {
+	} else if (p->proto != IPPROTO_UDP || is_old_datagram(s, p, prev)) {
 		c->backend = prev;
 		c->keep = KEEP_FLOW;
 		c->event = 1 + EVENT_PREVIOUS;
@@ -330,6 +359,8 @@ static __always_inline void choose(struct abi_service *s, const struct packet *p
 	__u32 prev = old ? slot_of(old, flow_hash_prev(p, flags, hash)) : 0;
 	if (prev && prev != c->backend)
 		choose_changing(s, p, c, prev & ~SLOT_LOOKUP);
+	else if (p->proto == IPPROTO_UDP)
+		udp_pause_ns(hash, true);
 }
 
 GLOBAL_SUBPROG int remember_choice(const struct abi_service *s, const struct packet *p, const struct choice *c)

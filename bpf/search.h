@@ -52,16 +52,6 @@ static __always_inline __u32 first_ttl(const struct abi_service *s)
 	return ABI_SEARCH_TTL - 1 + (s->search & 0xff);
 }
 
-static __always_inline bool is_to_cluster_addr(const struct packet *p)
-{
-	struct abi_addr to;
-
-	goal_of(p, &to);
-	const __u32 *kind = bpf_map_lookup_elem(&host_addrs, &to);
-
-	return kind && *kind == HOST_ADDR_OF_CLUSTER;
-}
-
 /*
  * May a packet to a port in host mode be for the task of a former holder? Then it is left to the stack, which passes it
  * there (dataplane/address/passing.h).
@@ -115,7 +105,7 @@ GLOBAL_SUBPROG __u32 search(const struct abi_service *s, const struct packet *p,
 
 /*
  * The task here that the tables have for p; 0: it is elsewhere. A search ends at the node where it began, and this task
- * may still have a connection whose flow was evicted.
+ * may still have a connection whose entry has left "syns".
  */
 GLOBAL_SUBPROG __u32 chosen_here(const struct abi_service *s, const struct packet *p)
 {

@@ -375,6 +375,10 @@ static void build(const struct rules_in *in, struct rules *out)
 			if (rules_has(in, &i->addr))
 				node(out, in, &i->addr);
 			break;
+		case ITEM_HOST_ADDR:
+			if (i->of_cluster && rules_has(in, &i->addr))
+				rules_elem(out, "", "moving\n%s", IP(&i->addr));
+			break;
 		case ITEM_NETWORK:
 			if (rules_has(in, &i->network.subnet))
 				network(out, &i->network);

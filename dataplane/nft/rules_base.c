@@ -17,6 +17,7 @@ static const struct {
 } sets[] = {
 	{ "set standing", "type mark . mark" },
 	{ "set addrs", "type ipv4_addr; flags interval" },
+	{ "set moving", "type ipv4_addr" },
 	{ "set nodes", "type ipv4_addr" },
 	{ "set tasks", "type ipv4_addr" },
 	{ "set routed", "type ipv4_addr" },

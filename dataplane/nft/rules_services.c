@@ -393,7 +393,7 @@ static void of_group(const struct rules_in *in, const struct item *svc, uint64_t
 			vec_push(out, &svc->backends.data[i]);
 }
 
-/* An unknown datagram may be of a flow that came in at another node until now, so suspected tasks keep their slots. */
+/* A flow to an address of the cluster may have come in at another node, so suspected tasks keep their slots there. */
 static void suspected_rule(struct buf *body, const struct rules_in *in, const struct item *svc)
 {
 	struct choice c = { 0 };
@@ -405,7 +405,7 @@ static void suspected_rule(struct buf *body, const struct rules_in *in, const st
 			vec_push(&c, b);
 	}
 	if (c.len > answering) {
-		buf_puts(body, "meta l4proto udp ");
+		buf_puts(body, "meta l4proto udp ip daddr @moving ");
 		by_slot(body, svc);
 		slots(body, &c, goto_backend);
 		buf_puts(body, "\n");

@@ -150,6 +150,7 @@ int main(void)
 		cmocka_unit_test(rules_go_before_affinity),
 		cmocka_unit_test(datagrams_through_a_switch),
 		cmocka_unit_test(datagrams_leave_who_drains),
+		cmocka_unit_test(only_old_datagram_flows_stay_with_a_suspect),
 		cmocka_unit_test(datagrams_by_another_table),
 		cmocka_unit_test(many_networks),
 		cmocka_unit_test(a_subnet_taken_over_stays_isolated),

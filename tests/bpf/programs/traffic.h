@@ -317,6 +317,29 @@ static void datagrams_leave_who_drains(void **state)
 	ebpf_del_service(e, 77);
 }
 
+static void only_old_datagram_flows_stay_with_a_suspect(void **state)
+{
+	struct ebpf_backend b[] = {
+		{ .ip = ip_of("10.0.0.21"), .node = ip_of(N2), .state = DP_DRAINING, .suspected = true },
+		{ .ip = ip_of("10.0.0.22"), .node = ip_of(N2), .state = DP_SERVING },
+	};
+	struct ebpf_service s = { .key = 77, .vni = INGRESS_VNI, .backends = b, .n = ARRAY_SIZE(b) };
+	enum dp_backend_state states[CROWD];
+	int at[100], avoided = 0;
+
+	(void)state;
+	begin_crowd(states, 2);
+	for (int f = 0; f < 100; f++)
+		at[f] = datagram_goes_to(f);
+	OK(ebpf_set_service(e, &s, &err));
+	for (int f = 0; f < 100; f++) {
+		assert_int_equal(datagram_goes_to(f), at[f]);
+		avoided += datagram_goes_to(20000 + f);
+	}
+	assert_in_range(avoided, 90, 100); /* a new flow may have the hash of an old one */
+	ebpf_del_service(e, 77);
+}
+
 static void age_affinity(uint64_t seconds)
 {
 	int fd = e->table_fd[TABLE_AFFINITY];
