@@ -17,13 +17,16 @@
 #define TUNNELLED                                                                                                      \
 	PROG_VXLAN, "vx", "10.80.0.0", "172.31.9.12", 0, 8081, TCP, ACK, .smac = FROM_N2, .dmac = TASK_MAC,            \
 									 .vni = INGRESS_VNI
-#define ANSWER PROG_TASK, "h1", "10.0.0.11", "10.80.0.0", 80, 0, TCP, ACK, WRAP_DST, .smac = TASK_MAC
+#define ANSWER_TO(client) PROG_TASK, "h1", "10.0.0.11", client, 80, 0, TCP, ACK, WRAP_DST, .smac = TASK_MAC
+#define ANSWER ANSWER_TO("10.80.0.0")
 #define OF_TASK(to, sport, dport) PROG_TASK, "h0", "10.0.1.11", to, sport, dport, TCP, ACK, .smac = "02:42:0a:00:01:0b"
 
 #define THE_PEER(ns) .subject = PEER, .katran = (ns)
 #define PASSED TC_ACT_UNSPEC
 #define SENT TC_ACT_REDIRECT
 #define GROWS .grows = true
+
+static const struct packet_of here = { ANSWER_TO("10.64.0.0") }, far = { ANSWER };
 
 /*
  * The order matters: the peer's cases come first, and a case that creates flows comes before those that need them. Both
@@ -81,16 +84,22 @@ const struct bench_case cases[] = {
 	{ "tunnel to client, tc: ACK, 64k flows", { BACK(PROG_UPLINK) }, 64 * K, 0, SENT },
 	{ "tunnel to client, XDP: ACK, 64k flows", { BACK(PROG_XDP) }, 64 * K, 0, XDP_TX },
 	{ "ingress, task here: SYN, 1 flow", { IN_LOCAL, TCP, SYN }, 1, 0, SENT, P_SYN_1 },
-	{ "ingress, task here: ACK, 1 flow", { IN_LOCAL, TCP, ACK }, 1, 0, SENT, P_HIT_1 },
+	{ "ingress, task here: ACK, 1 flow", { IN_LOCAL, TCP, ACK }, 1, 0, SENT, P_HIT_1, .answer = &here },
 	{ "ingress, task here: SYN, 64k flows", { IN_LOCAL, TCP, SYN }, 64 * K, 0, SENT, P_SYN_64K },
-	{ "ingress, task here: ACK, 64k flows", { IN_LOCAL, TCP, ACK }, 64 * K, 0, SENT, P_HIT_64K },
-	{ "ingress, task here: ACK, 512k flows", { IN_LOCAL, TCP, ACK }, 512 * K, 0, SENT, P_HIT_512K },
+	{ "ingress, task here: ACK, 64k flows", { IN_LOCAL, TCP, ACK }, 64 * K, 0, SENT, P_HIT_64K, .answer = &here },
+	{ "ingress, task here: ACK, 512k flows",
+	  { IN_LOCAL, TCP, ACK },
+	  512 * K,
+	  0,
+	  SENT,
+	  P_HIT_512K,
+	  .answer = &here },
 	{ "ingress, task here: UDP, 1 flow", { IN_LOCAL, UDP, 0 }, 1, 0, SENT, P_UDP_1 },
 	{ "ingress, task here: UDP, 64k flows", { IN_LOCAL, UDP, 0 }, 64 * K, 0, SENT, P_UDP_64K },
 	{ "ingress, task here: SYNs of 1024k strangers", { IN_FLOOD, TCP, SYN }, FLOWS_MAX, 0, SENT, P_SYN_64K },
-	{ "tunnel to task: ACK, 1 flow", { TUNNELLED }, 1, 0, SENT },
+	{ "tunnel to task: ACK, 1 flow", { TUNNELLED }, 1, 0, SENT, .answer = &far },
 	{ "task's answer into tunnel, 1 flow", { ANSWER }, 1, 0, SENT, GROWS },
-	{ "tunnel to task: ACK, 64k flows", { TUNNELLED }, 64 * K, 0, SENT },
+	{ "tunnel to task: ACK, 64k flows", { TUNNELLED }, 64 * K, 0, SENT, .answer = &far },
 	{ "task's answer into tunnel, 64k flows", { ANSWER }, 64 * K, 0, SENT, GROWS },
 	{ "overlay: task to task elsewhere", { OF_TASK("10.0.1.12", 5000, 80) }, 0, 0, SENT, GROWS },
 	{ "overlay: tunnel to task",

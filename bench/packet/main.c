@@ -146,6 +146,20 @@ static struct cost run_case(const struct bench_case *c, uint32_t n)
 	return run(prog_of(c), &c->p, n, c->verdict);
 }
 
+/* Opens the connections of a case, a few at a time, because the table of half-open ones is small. */
+static void open_flows(const struct bench_case *c)
+{
+	const struct bench_case answer = { .p = *c->answer, .flows = c->flows, .verdict = TC_ACT_REDIRECT };
+	const uint32_t batch = 256;
+
+	for (uint32_t first = 0; first < c->flows; first += batch) {
+		for (int step = 0; step < 3; step++) {
+			w->bss->wrap.n = first;
+			run_case(step == 1 ? &answer : c, batch);
+		}
+	}
+}
+
 /* The cost of the measurement itself. */
 struct harness {
 	struct cost tc, xdp, outer_tc, outer_xdp; /* the wrapper and an empty program */
@@ -293,6 +307,8 @@ static void run_round(int r, uint32_t n, struct figure *null)
 		const struct bench_case *c = &cases[i];
 		if (!takes_part(c))
 			continue;
+		if (r < 0 && c->answer)
+			open_flows(c);
 		struct cost x = of_known(c, r < 0 && c->flows > n ? c->flows : n, &h, r >= 0);
 		if (c->subject == PEER)
 			peer[c->peer] = x.ns;

@@ -58,6 +58,7 @@ struct bench_case {
 	bool once;          /* one packet at a time, with the CPU caches as the system call leaves them */
 	bool device;        /* tunnels through the VXLAN device */
 	bool grows;         /* tc: the program makes room for outer headers, which the wrapper removes */
+	const struct packet_of *answer; /* of the task: a connection is open when its client has acknowledged one */
 	enum subject subject;
 	int katran; /* for the peer: Katran's published ns on another machine, without a wrapper */
 };
