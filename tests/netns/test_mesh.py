@@ -373,12 +373,10 @@ n.sendto(b"a", (host, 8000)); n.recvfrom(2000); n.settimeout(0.3)
 assert t.getpeername() == (host, 8000) and u.getpeername() == (host, 8000), (t.getpeername(), u.getpeername())
 print("up", flush=True)
 sys.stdin.readline()
-begin = time.monotonic()
-for name, s in (("tcp", t), ("udp", u)):
-    try:
-        print(name, s.recv(2000), flush=True)
-    except OSError as e:
-        print(name, type(e).__name__, flush=True)
+try:
+    print("tcp", t.recv(2000), flush=True)
+except OSError as e:
+    print("tcp", type(e).__name__, flush=True)
 begin = time.monotonic()
 while True:
     try:
@@ -389,7 +387,7 @@ while True:
     except OSError:
         assert time.monotonic() - begin < 20
 print("moved", round(time.monotonic() - begin, 2), flush=True)
-u.connect((host, 8000)); u.send(b"again"); print("again", b"said=again" in u.recv(2000), flush=True)
+u.send(b"again"); print("again", b"said=again" in u.recv(2000), flush=True)
 """
 
 
@@ -400,7 +398,7 @@ def with_python(*args):
 
 @each_plane
 def test_sockets_of_a_dead_backend_are_closed(lab):
-    """Connected sockets to a dead backend end with an error. A datagram socket continues with another task."""
+    """A connection to a dead backend ends with an error. Datagram sockets continue with another task."""
     overlay(lab, "net")
     lab.create("--name", "web", "--network", "net", "--publish", "published=8000,target=8000,mode=host", *on_node(2), IMAGE)
     asker = lab.create("--name", "cli", "--network", "net", *on_node(1), *with_python())[0]
@@ -416,7 +414,7 @@ def test_sockets_of_a_dead_backend_are_closed(lab):
         lab.verb("heal", 2)
         lab.wait_nodes()
     lines = dict(line.split(" ", 1) for line in out.splitlines())
-    assert lines["tcp"] == "ConnectionAbortedError" and lines["udp"] == "ConnectionAbortedError", out
+    assert lines["tcp"] == "ConnectionAbortedError", out
     assert "moved" in lines and lines["again"] == "True", out
 
 
@@ -433,25 +431,25 @@ while True:
         time.sleep(0.1)
 print("up", flush=True)
 u.settimeout(40)
-try:
-    print(u.recv(2000), flush=True)
-except OSError as e:
-    print(type(e).__name__, flush=True)
+sys.stdin.readline()
+u.send(b"again")
+while b"said=again" not in u.recv(2000):
+    pass
+print("answered", flush=True)
 """
 
 
 @each_plane
-def test_a_connected_socket_that_rests_hears_that_its_task_ended(lab):
-    """The next task listens so late that the idle flow has been dropped from the draining task: the socket must still
-    get the error."""
+def test_a_connected_socket_that_rests_follows_its_service(lab):
+    """The next task listens so late that the idle flow has been dropped from the draining task."""
     overlay(lab, "net")
     lab.create("--name", "web", "--network", "net", "-p", "8080:8000", "--update-order", "start-first", "--env", "LISTEN_DELAY_MS=3500", *on_node(2), IMAGE)
     asker = lab.create("--name", "cli", "--network", "net", *on_node(1), *with_python())[0]
     pid = asker["Status"]["ContainerStatus"]["ContainerID"]
     p = lab.spawn(None, MESHCTL, "-H", f"unix://{lab.sock(1)}", "exec", "-i", pid, sys.executable, "-c", RESTS, "web", stdin=-1, stdout=-1)
     assert p.stdout.readline() == "up\n"
-    lab.meshctl(1, "service", "update", "-q", "-d", "--force", "web")
-    assert p.communicate(timeout=50)[0] == "ConnectionAbortedError\n"
+    lab.meshctl(1, "service", "update", "-q", "--force", "web")
+    assert p.communicate("go\n", timeout=50)[0] == "answered\n"
 
 
 # ---- sizes ----

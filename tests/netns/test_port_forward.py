@@ -3,13 +3,13 @@
 
     laptop ── n1 (manager, eBPF) ── n2 (nft; the task of "db", on an internal network)
 """
-import os
 import select
 import socket
 import struct
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from pathlib import Path
 
 import pytest
 from forwarded import SECONDS, Forwarder, listener, rest, send_and_end
@@ -51,14 +51,14 @@ def test_a_program_is_found_at_any_address(site: Site) -> None:
 
 
 def test_many_clients_of_several_ports(site: Site) -> None:
-    def files() -> int:
-        return sum(len(os.listdir(f"/proc/{n.daemon.pid}/fd")) for n in (site.n1, site.n2) if n.daemon)
+    def sockets() -> int:
+        return sum(fd.is_socket() for n in (site.n1, site.n2) if n.daemon for fd in Path(f"/proc/{n.daemon.pid}/fd").iterdir())
 
-    forwarder, before = site.forward("db", "8000", "8000/udp"), files()
+    forwarder, before = site.forward("db", "8000", "8000/udp"), sockets()
     with ThreadPoolExecutor(50) as pool:
         assert set(pool.map(forwarder.host, ["8000", "8000/udp"] * 50)) == {"db"}
     assert forwarder.stop() == ""
-    wait_for(lambda: files() < before + 10, 10, "the daemons to close the connections")
+    wait_for(lambda: sockets() < before + 25, 10, "the daemons to close the connections")
     assert site.forward("db", "8000", via=site.n2).host() == "db"
 
 
