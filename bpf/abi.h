@@ -176,6 +176,9 @@ struct abi_link {
 };
 _Static_assert(sizeof(struct abi_link) == 8, "link");
 
+/* The tc programs that are attached to devices. "before": PROG_ARRAY by these, see bpf/handover.h. */
+enum abi_entry { ENTRY_UPLINK, ENTRY_LO, ENTRY_VXLAN, ENTRY_TASK, ENTRY_WIREGUARD, ENTRY_MAX };
+
 /* "bare_links": HASH, ifindex -> u32: uplinks whose packets have no Ethernet header. */
 #define ABI_BARE_BIT(ifindex) (1ULL << ((ifindex) % 64))
 
@@ -689,18 +692,10 @@ struct abi_stats {
 #undef X
 };
 
-/* "clients6": PROG_ARRAY, programs for published ports over IPv6 (bpf/clients6.bpf.c), while these have it. */
-enum abi_clients6 {
-	CLIENTS6_UPLINK,
-	CLIENTS6_VXLAN,
-	CLIENTS6_TASK,
-	/* from the programs above: later fragments, ICMPv6 */
-	CLIENTS6_FRAGMENT,
-	CLIENTS6_UPLINK_ERROR,
-	CLIENTS6_VXLAN_ERROR,
-	CLIENTS6_TASK_ERROR,
-	CLIENTS6_MAX
-};
+/*
+ * PROG_ARRAYs of one. "inbound_prog" has the program of bpf/inbound.h. "clients6" has that of bpf/clients6.bpf.c, while
+ * published ports have IPv6.
+ */
 
 /* "xdp6": PROG_ARRAY, the same for XDP (bpf/xdp6.bpf.c). */
 enum abi_xdp6 { XDP6_CLIENT, XDP6_ANSWER, XDP6_MAX };

@@ -30,14 +30,16 @@ SUBPROG bool is_error_passed_on(const struct packet *p)
  * An ICMP error about a published port's flow, from its ingress node. -1: something else, or a task's error that may go
  * on to its client.
  */
-SUBPROG int icmp_from_ingress(struct __sk_buff *skb, const struct arrival *a)
+GLOBAL_SUBPROG int icmp_from_ingress(struct __sk_buff *skb, const struct arrival *a)
 {
+	if (!a)
+		return TC_ACT_SHOT;
 	struct abi_endpoint *ep;
 	struct abi_published port = {};
 	struct error x = {};
-	struct packet p;
+	struct packet p = {};
 
-	if (!a->vni || a->vni != ingress_vni() || !is_node(a->node) || parse4(skb, &p))
+	if (!a->vni || a->vni != ingress_vni() || !is_node(a->node) || parse4_rare(skb, &p))
 		return -1;
 	bool answer = is_answer_mac(p.dmac);
 	if (!answer && !is_error_passed_on(&p))
@@ -62,30 +64,36 @@ SUBPROG int icmp_from_ingress(struct __sk_buff *skb, const struct arrival *a)
 }
 
 /* A later fragment of a client whose first one has not come yet. -1: something else, or for no task here. */
-SUBPROG int early_fragment(struct __sk_buff *skb, const struct arrival *a)
+GLOBAL_SUBPROG int early_fragment(struct __sk_buff *skb, const struct arrival *a)
 {
+	if (!a)
+		return TC_ACT_SHOT;
 	struct target t;
-	struct packet p;
+	struct packet p = {};
 	__be32 mask;
 
-	if (!a->vni || a->vni != ingress_vni() || parse4(skb, &p) || !is_passed_on(&p) || is_answer_mac(p.dmac) ||
+	if (!a->vni || a->vni != ingress_vni() || parse4_rare(skb, &p) || !is_passed_on(&p) || is_answer_mac(p.dmac) ||
 	    !task_of_fragment(&p, a, &t, &mask))
 		return -1;
 	struct rewrite r = { .saddr = mask ? mask : p.saddr, .daddr = t.ip };
-	if (rewrite_rare(skb, &p, &r))
+	if (rewrite(skb, &p, &r))
 		return drop(DROP_NAT);
 	return to_task(skb, t.ifindex, t.mac, false);
 }
 
-static __always_inline int later_fragment(struct __sk_buff *skb, const struct arrival *a)
+GLOBAL_SUBPROG int later_fragment(struct __sk_buff *skb, const struct arrival *a)
 {
+	if (!a || !is_node(a->node))
+		return -1;
 	int rc = fragment_follow(skb, tunnel_device(skb, a), false);
 
 	return rc == -1 ? early_fragment(skb, a) : rc;
 }
 
-SUBPROG int on_arrival(struct __sk_buff *skb, const struct arrival *a)
+GLOBAL_SUBPROG int on_arrival(struct __sk_buff *skb, const struct arrival *a)
 {
+	if (!a)
+		return TC_ACT_SHOT;
 	struct packet p;
 	struct abi_endpoint *ep, *from;
 
@@ -119,17 +127,13 @@ static __always_inline int arrived(struct __sk_buff *skb, const struct arrival *
 	enum special what = special(skb);
 	int rc = -1;
 
-	if (what == SPECIAL_IPV6 && a->vni && a->vni == ingress_vni() && !in_clear(a)) {
-		skb->cb[CB_NODE] = a->node;
-		skb->cb[CB_SECRET] = a->secret;
-		bpf_tail_call(skb, &clients6, CLIENTS6_VXLAN);
-	}
-
+	if (what == SPECIAL_IPV6 && a->vni && a->vni == ingress_vni() && !in_clear(a))
+		bpf_tail_call(skb, &clients6, 0);
 	if (in_clear(a))
 		return drop(DROP_CLEAR);
 	if (what == SPECIAL_ICMP)
 		rc = icmp_from_ingress(skb, a);
-	else if (what == SPECIAL_FRAGMENT && is_node(a->node))
+	else if (what == SPECIAL_FRAGMENT)
 		rc = later_fragment(skb, a);
 	else if (what == SPECIAL_IPV6)
 		return arrived6(skb, a);

@@ -13,8 +13,7 @@ static __always_inline bool is_bare(const struct __sk_buff *skb)
 	struct abi_runtime *rt = runtime_of();
 	__u32 ifindex = skb->ifindex;
 
-	return rt && __builtin_expect(rt->bare & ABI_BARE_BIT(ifindex), 0) &&
-	       bpf_map_lookup_elem(&bare_links, &ifindex);
+	return __builtin_expect(rt->bare & ABI_BARE_BIT(ifindex), 0) && bpf_map_lookup_elem(&bare_links, &ifindex);
 }
 
 /* As long as the shortest IP header. */

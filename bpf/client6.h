@@ -16,12 +16,14 @@
 #include "bpf/route.h"
 
 /* Parses a TCP or UDP packet, or a later fragment of any. 0 or -1. */
-static __always_inline int parse_client6(struct __sk_buff *skb, struct packet *p)
+GLOBAL_SUBPROG int parse_client6(struct __sk_buff *skb, struct packet *p)
 {
+	if (!p)
+		return -1;
 	struct ipv6hdr *ip = parse_ip6(skb, p);
 	struct abi_runtime *rt = runtime_of();
 
-	if (!ip || !rt)
+	if (!ip)
 		return -1;
 	p->src = ip->saddr;
 	p->dst = ip->daddr;
@@ -49,8 +51,10 @@ static __always_inline __u64 sum_of6(const struct in6_addr *a)
 }
 
 /* 0 or -1. Corrects the transport checksum, also one that is left to a device. */
-static __noinline int rewrite_all6(struct __sk_buff *skb, const struct packet *p, const struct rewrite6 *r)
+GLOBAL_SUBPROG int rewrite_all6(struct __sk_buff *skb, const struct packet *p, const struct rewrite6 *r)
 {
+	if (!p || !r)
+		return -1;
 	__u32 off = L4_OFF(p) + CHECK_OFF(p->proto);
 	void *data = data_of(skb), *end = end_of(skb);
 	struct ipv6hdr *ip = data + IP_OFF;
@@ -130,9 +134,11 @@ static __always_inline int send_on(struct __sk_buff *skb, const struct packet *p
 }
 
 /* The same, but a client is told if the tunnel cannot take its packet. */
-static __always_inline int send_flow_on(struct __sk_buff *skb, const struct packet *p, const struct target *t,
-                                        const struct origin *o)
+GLOBAL_SUBPROG int send_flow_on(struct __sk_buff *skb, const struct packet *p, const struct target *t,
+                                const struct origin *o)
 {
+	if (!p || !t || !o)
+		return TC_ACT_SHOT;
 	__u32 mtu = is_underlay6() && o->hops && !o->secret ? tunnel_mtu() : 0;
 
 	if (!mtu || !too_big(skb, p, mtu))
@@ -142,9 +148,11 @@ static __always_inline int send_flow_on(struct __sk_buff *skb, const struct pack
 }
 
 /* Delivers a packet to task t of this node. k: key of its flow. */
-static __always_inline int serve(struct __sk_buff *skb, const struct packet *p, const struct target *t,
-                                 const struct origin *o, const struct abi_flow_key *k, bool begins)
+GLOBAL_SUBPROG int serve(struct __sk_buff *skb, const struct packet *p, const struct target *t, const struct origin *o,
+                         const struct abi_flow_key *k)
 {
+	if (!p || !t || !o || !k)
+		return TC_ACT_SHOT;
 	struct rewrite6 r = { .src = p->src, .sport = k->pport, .dport = k->tport, .hops = o->hops };
 
 	if (task6_at(t->ifindex, t->ip, &r.dst))
@@ -154,7 +162,6 @@ static __always_inline int serve(struct __sk_buff *skb, const struct packet *p, 
 		if (note_caller(p))
 			return drop(DROP_FLOW_FULL);
 	}
-	add_stats(skb, p, t->backend, false, begins);
 	if (rewrite_all6(skb, p, &r))
 		return drop(DROP_NAT);
 	if (p->first) {

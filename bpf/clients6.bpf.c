@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 /*
- * Hook: published ports over IPv6. The programs at the hooks hand over to these by "clients6", which is empty until the
+ * Hook: published ports over IPv6. The programs at the hooks hand over to this one by "clients6", which is empty until the
  *       ingress network has IPv6.
  */
 #define MESH_IPV6
@@ -12,77 +12,47 @@ static __always_inline bool is_link_local(const struct in6_addr *a)
 	return (a->in6_u.u6_addr32[0] & bpf_htonl(0xffc00000)) == bpf_htonl(0xfe800000);
 }
 
-/* For a packet without ports. */
-static __always_inline void try_error(struct __sk_buff *skb, const struct packet *p, enum abi_clients6 program)
-{
-	if (p->proto == IPPROTO_ICMPV6)
-		bpf_tail_call(skb, &clients6, program);
-}
-
-/* Does not return for later fragments: follow6() has them. */
-static __always_inline void follow_first(struct __sk_buff *skb, const struct packet *p)
-{
-	if (p->fragment)
-		bpf_tail_call(skb, &clients6, CLIENTS6_FRAGMENT);
-}
-
-/* Parses a client's packet. 0 or -1. */
-static __always_inline int parse_or_follow(struct __sk_buff *skb, struct packet *p)
-{
-	if (parse_client6(skb, p))
-		return -1;
-	skb->cb[CB_NODE] = 0;
-	follow_first(skb, p);
-	return 0;
-}
+/* Returned instead of a verdict, for an unchanged packet: another function goes on with it. */
+enum { IS_ICMP = -20, IS_LATER_FRAGMENT, IS_FOR_OWN_PORT };
 
 /* A client's packet: from a link of the node, from a task that task6() has checked, or from the node itself through lo. */
-static __always_inline int on_uplink6(struct __sk_buff *skb)
+GLOBAL_SUBPROG int uplink6(struct __sk_buff *skb)
 {
 	bool own = skb->ifindex == config.lo_ifindex;
 	struct origin o = { .egress = own, .hops = !own };
 	struct abi_published port;
-	struct packet p;
+	struct packet p = {};
 
-	if (parse_or_follow(skb, &p)) {
-		try_error(skb, &p, CLIENTS6_UPLINK_ERROR);
-		return TC_ACT_UNSPEC;
-	}
+	if (parse_client6(skb, &p))
+		return p.proto == IPPROTO_ICMPV6 ? IS_ICMP : TC_ACT_UNSPEC;
+	if (p.fragment)
+		return IS_LATER_FRAGMENT;
 	port = port_dialled(&p);
 	if (!is_published(port) || !(is_host_addr6(&p.dst) || (own && is_loopback6(&p.dst))) || is_link_local(&p.src))
 		return TC_ACT_UNSPEC;
-	if (own ? is_loopback6(&p.src) : skb->cb[CB_TASK] == skb->ifindex)
+	if (own ? is_loopback6(&p.src) : skb->cb[CB_ENTRY] == ENTRY_TASK)
 		o.mac_flags = MAC_MASQ;
 	if (port.kind == PORT_HOST && is_outside(&o) && is_for_former_holder(&p, port.target))
 		return TC_ACT_UNSPEC;
 	return take_in(skb, &p, port, &o);
 }
 
-SEC("tc")
-int uplink6(struct __sk_buff *skb)
-{
-	return trace_pass(skb, on_uplink6(skb));
-}
-
-/* What arrived() has left for its tail call. */
+/* What note_way_in() has left in the packet. */
 static __always_inline struct arrival arrival_of(const struct __sk_buff *skb)
 {
 	return (struct arrival){ .node = skb->cb[CB_NODE], .vni = ingress_vni(), .secret = skb->cb[CB_SECRET] };
 }
 
 /* From another node: a client's packet to a task here, or an answer to a client of ours. */
-SEC("tc")
-int vxlan6(struct __sk_buff *skb)
+GLOBAL_SUBPROG int vxlan6(struct __sk_buff *skb)
 {
 	struct arrival a = arrival_of(skb);
-	struct packet p;
+	struct packet p = {};
 
 	if (!is_node(a.node))
 		return drop(DROP_UNKNOWN_NODE);
-	if (parse_client6(skb, &p)) {
-		try_error(skb, &p, CLIENTS6_VXLAN_ERROR);
-		return drop(DROP_MALFORMED);
-	}
+	if (parse_client6(skb, &p))
+		return p.proto == IPPROTO_ICMPV6 ? IS_ICMP : drop(DROP_MALFORMED);
 	p.in = tunnel_device(skb, &a);
 	if (is_answer_mac(p.dmac)) {
 		if (!a.secret && !p.fragment && must_be_secret(port_answering(&p)))
@@ -91,8 +61,7 @@ int vxlan6(struct __sk_buff *skb)
 			return drop(DROP_UNKNOWN_SRC);
 		return to_client6(skb, &p.src, &p.dst);
 	}
-	follow_first(skb, &p);
-	return from_ingress(skb, &p, &a);
+	return p.fragment ? IS_LATER_FRAGMENT : from_ingress(skb, &p, &a);
 }
 
 /* The flow that p answers. A client with the same name and port as another has a flow of its own. */
@@ -124,33 +93,30 @@ static __always_inline int leave(struct __sk_buff *skb, const struct abi_iface *
 {
 	int rc = outside6(skb, i);
 
-	if (rc == TC_ACT_OK && p && is_published_here(p)) {
-		skb->cb[CB_TASK] = skb->ifindex;
-		bpf_tail_call(skb, &clients6, CLIENTS6_UPLINK);
-	}
+	if (rc == TC_ACT_OK && p && is_published_here(p))
+		return IS_FOR_OWN_PORT;
 	if (rc == TC_ACT_OK && p && p->proto == IPPROTO_UDP && !p->fragment)
 		note_sent(p);
 	if (rc != NO_WAY_OUT)
-		return trace_pass(skb, rc);
+		return rc;
 	/* So that the task tries IPv4 at once. */
 	return p ? send_error6(skb, p, ERROR6_NO_ROUTE, 0) : drop(DROP_IPV6);
 }
 
 /* A task's packet to an address that is not of its network: an answer to a client, or for the outside. */
-SEC("tc")
-int task6(struct __sk_buff *skb)
+GLOBAL_SUBPROG int task6(struct __sk_buff *skb)
 {
 	__u32 ifindex = skb->ifindex;
 	struct abi_iface *i = bpf_map_lookup_elem(&ifaces, &ifindex);
 	struct abi_flow *f;
-	struct packet p;
+	struct packet p = {};
 
 	if (!i)
 		return drop(DROP_IPV6);
-	if (parse_or_follow(skb, &p)) {
-		try_error(skb, &p, CLIENTS6_TASK_ERROR);
-		return leave(skb, i, NULL);
-	}
+	if (parse_client6(skb, &p))
+		return p.proto == IPPROTO_ICMPV6 ? IS_ICMP : leave(skb, i, NULL);
+	if (p.fragment)
+		return IS_LATER_FRAGMENT;
 	f = flow_from_task(i, &p);
 	bool unbound = !f && may_answer_for_published(i, &p) && same_mac(p.smac, i->mac);
 	if (unbound)
@@ -178,13 +144,12 @@ static __always_inline struct fragment6 *early_way(const struct packet *p, const
 }
 
 /* A later fragment, from any hook: goes where the first one went. */
-SEC("tc")
-int follow6(struct __sk_buff *skb)
+GLOBAL_SUBPROG int follow6(struct __sk_buff *skb)
 {
 	__u32 ifindex = skb->ifindex;
 	struct abi_iface *i = bpf_map_lookup_elem(&ifaces, &ifindex);
 	struct arrival a = arrival_of(skb);
-	struct packet p;
+	struct packet p = {};
 
 	if (parse_client6(skb, &p))
 		return TC_ACT_UNSPEC;
@@ -221,8 +186,7 @@ int follow6(struct __sk_buff *skb)
 /* ---- ICMPv6 errors ---- */
 
 /* From a client, a router on the way to one, or this host's stack through lo. */
-SEC("tc")
-int uplink_error6(struct __sk_buff *skb)
+GLOBAL_SUBPROG int uplink_error6(struct __sk_buff *skb)
 {
 	struct error x = { .o = { .hops = 1, .egress = skb->ifindex == config.lo_ifindex } };
 	struct abi_published port;
@@ -240,8 +204,7 @@ int uplink_error6(struct __sk_buff *skb)
 }
 
 /* From another node: to a task here, or a task's error to a client of ours. */
-SEC("tc")
-int vxlan_error6(struct __sk_buff *skb)
+GLOBAL_SUBPROG int vxlan_error6(struct __sk_buff *skb)
 {
 	bool secret = skb->cb[CB_SECRET];
 	struct abi_published port;
@@ -275,8 +238,7 @@ int vxlan_error6(struct __sk_buff *skb)
 }
 
 /* From a task, about a client's packet. */
-SEC("tc")
-int task_error6(struct __sk_buff *skb)
+GLOBAL_SUBPROG int task_error6(struct __sk_buff *skb)
 {
 	__u32 ifindex = skb->ifindex;
 	struct abi_iface *i = bpf_map_lookup_elem(&ifaces, &ifindex);
@@ -304,6 +266,24 @@ int task_error6(struct __sk_buff *skb)
 	if (client_of(&c, f, &r.src) || rewrite_error6(skb, &r, true))
 		return drop(DROP_NAT);
 	return send_answer(skb, node, &r.dst, &r.src, c.smac, f->flags & FLOW_ENCRYPTED);
+}
+
+SEC("tc")
+int inbound6(struct __sk_buff *skb)
+{
+	bool of_task = skb->cb[CB_ENTRY] == ENTRY_TASK, tunnelled = skb->cb[CB_VNI] != NO_TUNNEL;
+
+	if (!tunnelled)
+		skb->cb[CB_NODE] = 0;
+	int rc = of_task ? task6(skb) : tunnelled ? vxlan6(skb) : IS_FOR_OWN_PORT;
+
+	if (rc == IS_FOR_OWN_PORT)
+		rc = uplink6(skb);
+	if (rc == IS_LATER_FRAGMENT)
+		rc = follow6(skb);
+	else if (rc == IS_ICMP)
+		rc = of_task ? task_error6(skb) : tunnelled ? vxlan_error6(skb) : uplink_error6(skb);
+	return trace_pass(skb, rc);
 }
 
 char LICENSE[] SEC("license") = "GPL";

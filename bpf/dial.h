@@ -21,6 +21,7 @@ struct origin {
 	__u8 secret;    /* SERVICE_ENCRYPTED */
 	__u8 hidden;    /* see bpf/overlap.h */
 	__u8 spent;     /* to take from the TTL too, see bpf/search.h */
+	__be16 port;    /* of the task */
 };
 
 /* Did the packet come in by a link of this node? */
@@ -104,8 +105,10 @@ static __always_inline bool is_published(struct abi_published port)
 enum port_by { PORT_BY_GOAL, PORT_BY_SOURCE, PORT_BY_SERVICE };
 
 /* The word of the entry in "ports" for one end of p, or for its goal's port and a service; 0: there is none. */
-static __noinline __u64 bound_word(const struct packet *p, enum port_by by, __u32 service)
+GLOBAL_SUBPROG __u64 bound_word(const struct packet *p, enum port_by by, __u32 service)
 {
+	if (!p)
+		return 0;
 	struct abi_port_key k = { .proto = p->proto, .port = by == PORT_BY_SOURCE ? p->sport : p->dport };
 	union port_word u = {};
 
@@ -188,8 +191,10 @@ static __always_inline struct abi_endpoint *host_task(__u8 proto, __be16 dport, 
 /* From here on a published port may also be the source port of a connection of the host: its sockets are looked up. */
 #define EPHEMERAL_MIN 32768
 
-static __always_inline bool is_host_socket(ctx_t *ctx, const struct packet *p)
+GLOBAL_SUBPROG int is_host_socket(ctx_t *ctx, const struct packet *p)
 {
+	if (!p)
+		return false;
 #ifdef MESH_IPV6
 	struct bpf_sock_tuple t = { .ipv6 = { .sport = p->sport, .dport = p->dport } };
 	const __u32 size = sizeof(t.ipv6);
@@ -203,8 +208,6 @@ static __always_inline bool is_host_socket(ctx_t *ctx, const struct packet *p)
 	struct bpf_sock *sk;
 	bool ours;
 
-	if (bpf_ntohs(p->dport) < EPHEMERAL_MIN)
-		return false;
 	if (p->proto == IPPROTO_TCP) {
 		if (is_new(p))
 			return false;
@@ -241,9 +244,7 @@ static __noinline bool in_bans(const struct packet *p)
 /* Bans are for clients outside, not for this host or its tasks. */
 static __always_inline bool is_banned(const struct packet *p, const struct origin *o)
 {
-	struct abi_runtime *rt = runtime_of();
-
-	return rt && __builtin_expect(rt->bans, 0) && is_outside(o) && in_bans(p);
+	return __builtin_expect(runtime_of()->bans, 0) && is_outside(o) && in_bans(p);
 }
 
 /* Does p claim to come from this machine? A socket for both protocols shows ::ffff:127.0.0.1 as 127.0.0.1. */
@@ -325,7 +326,8 @@ static __always_inline int dial_mesh(ctx_t *ctx, struct packet *p, struct abi_pu
 static __always_inline int dial(ctx_t *ctx, struct packet *p, struct abi_published port, const struct origin *o,
                                 struct dialled *d)
 {
-	if ((port.flags & PORT_CLOSED_HERE) || is_host_socket(ctx, p) || answers_sender(p))
+	if ((port.flags & PORT_CLOSED_HERE) || (bpf_ntohs(p->dport) >= EPHEMERAL_MIN && is_host_socket(ctx, p)) ||
+	    answers_sender(p))
 		return CTX_PASS;
 	if (is_banned(p, o))
 		return drop(DROP_BANNED);

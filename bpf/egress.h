@@ -18,7 +18,7 @@ static __always_inline bool has_cluster_addr_at(struct __sk_buff *skb, __u32 off
 	return kind && *kind == HOST_ADDR_OF_CLUSTER;
 }
 
-SUBPROG int egress_arrived(struct __sk_buff *skb, __be32 node)
+GLOBAL_SUBPROG int egress_arrived(struct __sk_buff *skb, __be32 node)
 {
 	if (!is_node(node))
 		return drop(DROP_UNKNOWN_NODE);

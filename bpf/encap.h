@@ -32,7 +32,7 @@ GLOBAL_SUBPROG int encapsulate(struct __sk_buff *skb, __be32 node, __u32 vni)
 	struct inner in;
 	__u32 ifindex;
 
-	if (!rt || !route || (!secret && rt->via_device))
+	if (!route || (!secret && rt->via_device))
 		return FOR_DEVICE;
 	ifindex = secret ? rt->wireguard_ifindex : route->ifindex;
 	if (!ifindex || read_inner(skb, &in) || (secret ? skb->len > SECRET_MAX : !fits(skb, route, in.heads)))
@@ -150,8 +150,21 @@ static __always_inline __u32 tunnel_device(const struct __sk_buff *skb, const st
 enum {
 	CB_NODE,   /* which node sent the packet; 0: none */
 	CB_SECRET, /* it came encrypted */
-	CB_TASK,   /* the device of the task that sent it; 0: none */
+	CB_VNI,    /* of its tunnel, or NO_TUNNEL */
+	CB_ENTRY,  /* enum abi_entry */
 };
+#define NO_TUNNEL 0xffffffffU
+
+/* a: NULL for a packet that came through no tunnel. */
+static __always_inline void note_way_in(struct __sk_buff *skb, enum abi_entry entry, const struct arrival *a)
+{
+	skb->cb[CB_ENTRY] = entry;
+	skb->cb[CB_VNI] = a ? a->vni : NO_TUNNEL;
+	if (a) {
+		skb->cb[CB_NODE] = a->node;
+		skb->cb[CB_SECRET] = a->secret;
+	}
+}
 
 /*
  * May a program decapsulate this packet? A GSO packet keeps SKB_GSO_UDP_TUNNEL. A task's stack ignores that for TCP,
@@ -206,7 +219,7 @@ static __always_inline bool decapsulate(struct __sk_buff *skb, struct arrival *a
 	    !may_open(skb, eth, inner, a->secret))
 		return false;
 	/* During a hand-over the old program must get unknown packets unchanged. */
-	if (!a->secret && (config.handover || !rt || rt->via_device || skb->pkt_type == PACKET_OTHERHOST))
+	if (!a->secret && (config.handover || rt->via_device || skb->pkt_type == PACKET_OTHERHOST))
 		return false;
 	a->node = ip->saddr;
 	a->vni = bpf_ntohl(vx->vni) >> 8;

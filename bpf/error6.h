@@ -25,7 +25,7 @@ static __always_inline int parse_error6(struct __sk_buff *skb, struct packet *c)
 	struct abi_runtime *rt = runtime_of();
 
 	pull(skb, IP_OFF + sizeof(struct error6));
-	if (!parse_ip6(skb, c) || !rt)
+	if (!parse_ip6(skb, c))
 		return -1;
 	struct error6 *e = data_of(skb) + IP_OFF;
 	if ((void *)(e + 1) > end_of(skb) || c->proto != IPPROTO_ICMPV6 || !is_error(e->icmp.type, true))

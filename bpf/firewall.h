@@ -20,9 +20,7 @@
 
 static __always_inline bool has_firewall(void)
 {
-	struct abi_runtime *rt = runtime_of();
-
-	return rt && (rt->firewall & (IS_IPV6 ? FIREWALL_IPV6 : FIREWALL_IPV4));
+	return (runtime_of()->firewall & (IS_IPV6 ? FIREWALL_IPV6 : FIREWALL_IPV4));
 }
 
 static __always_inline bool is_admitted(const struct packet *p, const struct abi_choice_key *k)
@@ -99,7 +97,7 @@ TC_GLOBAL_SUBPROG int ask_firewall(ctx_t *ctx, struct packet *p, __be16 port)
 #else
 	struct abi_runtime *rt = runtime_of();
 
-	if (!rt || ctx->ifindex == rt->firewall_ifindex)
+	if (ctx->ifindex == rt->firewall_ifindex)
 		return from_firewall(ctx, p, &k);
 	/* A tagged packet is on its way already, and has other flags than its own. */
 	return !is_tagged(ctx) && is_admitted(p, &k) ? DIALLED : to_firewall(ctx, rt, p, port);

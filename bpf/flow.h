@@ -46,19 +46,12 @@ static __always_inline struct abi_flow *flow_at(const struct abi_flow_key *k)
 /* Does any flow have a translated client port? Only then lookups need to probe. */
 static __always_inline bool other_ports(void)
 {
-	__u32 zero = 0;
-	struct abi_runtime *rt = bpf_map_lookup_elem(&runtime, &zero);
-
-	return rt && rt->other_ports;
+	return runtime_of()->other_ports;
 }
 
 static __always_inline void note_other_port(void)
 {
-	__u32 zero = 0;
-	struct abi_runtime *rt = bpf_map_lookup_elem(&runtime, &zero);
-
-	if (rt)
-		rt->other_ports = 1;
+	runtime_of()->other_ports = 1;
 	event(OTHER_PORT);
 }
 
@@ -178,7 +171,7 @@ static __always_inline void note_full(bool full)
 {
 	struct abi_runtime *rt = runtime_of();
 
-	if (rt && rt->flows_full != full)
+	if (rt->flows_full != full)
 		rt->flows_full = full;
 }
 
@@ -265,7 +258,7 @@ static __always_inline bool has_room(const struct abi_flow *f)
 	static const struct abi_flow_key none = { .proto = IPPROTO_RAW };
 	const struct abi_runtime *rt = runtime_of();
 
-	if (!rt || !rt->flows_full)
+	if (!rt->flows_full)
 		return true;
 	if ((int)bpf_map_update_elem(&flows, &none, f, BPF_NOEXIST) == -E2BIG)
 		return false;
@@ -286,7 +279,6 @@ GLOBAL_SUBPROG int flow_put(const struct abi_flow_key *key, const struct packet 
 	if (!key || !p || !t || !o)
 		return -1;
 	struct abi_flow_key k = *key;
-	struct abi_endpoint *ep;
 	struct abi_flow f = {
 		.dst = p->daddr,
 		.client = p->saddr,
@@ -309,11 +301,6 @@ GLOBAL_SUBPROG int flow_put(const struct abi_flow_key *key, const struct packet 
 		f.flags = FLOW_DIRECT;
 	if (o->secret)
 		f.flags |= FLOW_ENCRYPTED;
-	if (!f.task) {
-		struct abi_backend *b = backend_of(t->backend);
-		ep = b ? endpoint_of(b->vni, t->ip) : 0;
-		f.task = ep ? ep->task : 0;
-	}
 	if (p->proto == IPPROTO_UDP)
 		return lru_put(udp_flows, TABLE_UDP_FLOWS, &k, &f) ? -1 : 0;
 	/* Answers must not find the closed connection that had this key. */
@@ -324,10 +311,20 @@ GLOBAL_SUBPROG int flow_put(const struct abi_flow_key *key, const struct packet 
 	return lru_put(syns, TABLE_SYNS, &k, &f) ? -1 : 0;
 }
 
-/* 0 or -1. flow_put() has no stack left for the events. */
-static __always_inline int flow_begin(const struct abi_flow_key *k, const struct packet *p, const struct target *t,
+GLOBAL_SUBPROG __u32 task_of_backend(__u32 backend, __be32 ip)
+{
+	const struct abi_backend *b = backend_of(backend);
+	const struct abi_endpoint *ep = b ? endpoint_of(b->vni, ip) : 0;
+
+	return ep ? ep->task : 0;
+}
+
+/* 0 or -1. flow_put() has no stack left for other calls. */
+static __always_inline int flow_begin(const struct abi_flow_key *k, const struct packet *p, struct target *t,
                                       const struct origin *o, __u32 service_flags)
 {
+	if (!t->task)
+		t->task = task_of_backend(t->backend, t->ip);
 	if (flow_put(k, p, t, o, service_flags))
 		return -1;
 	if (k->pport != p->sport)

@@ -48,9 +48,9 @@ GLOBAL_SUBPROG int fragment_note(struct __sk_buff *skb, const struct packet *p, 
 GLOBAL_SUBPROG int fragment_follow(struct __sk_buff *skb, __u32 in, bool egress)
 {
 	struct abi_fragment *f;
-	struct packet p;
+	struct packet p = {};
 
-	if (parse4(skb, &p))
+	if (parse4_rare(skb, &p))
 		return -1;
 	p.in = in;
 	struct abi_fragment_key k = fragment_key(&p);
@@ -64,7 +64,7 @@ GLOBAL_SUBPROG int fragment_follow(struct __sk_buff *skb, __u32 in, bool egress)
 	r.saddr = f->saddr;
 	r.daddr = f->daddr;
 	r.hops = f->hops;
-	if (rewrite_rare(skb, &p, &r))
+	if (rewrite(skb, &p, &r))
 		return drop(DROP_NAT);
 	if (!f->ifindex && !f->node)
 		return to_client(skb, f->saddr, f->daddr);

@@ -23,13 +23,12 @@ LRU_MAP(fragments6, struct abi_fragment_key, struct fragment6, 4096);
 static __always_inline struct abi_fragment_key fragment_key(const struct packet *p)
 {
 	struct abi_runtime *rt = runtime_of();
-	struct abi_fragment_key k = { .ifindex = p->in, .id = p->id, .proto = p->proto };
 
-	if (rt) {
-		k.saddr = name_of6(rt, &p->src);
-		k.daddr = name_of6(rt, &p->dst);
-	}
-	return k;
+	return (struct abi_fragment_key){ .saddr = name_of6(rt, &p->src),
+		                          .daddr = name_of6(rt, &p->dst),
+		                          .ifindex = p->in,
+		                          .id = p->id,
+		                          .proto = p->proto };
 }
 
 /* p: as it came in; skb: as it leaves. */

@@ -7,12 +7,7 @@
 #include "bpf/xdp.h"
 
 /* Published ports over IPv6, by enum abi_xdp6. */
-struct {
-	__uint(type, BPF_MAP_TYPE_PROG_ARRAY);
-	__uint(max_entries, XDP6_MAX);
-	__type(key, __u32);
-	__type(value, __u32);
-} xdp6 SEC(".maps");
+PROGRAMS(xdp6, XDP6_MAX);
 
 /* ---- to a task of another node ---- */
 
@@ -28,7 +23,7 @@ static __noinline int on_packet(ctx_t *ctx)
 	if (!is_published(port) || port.kind != PORT_MESH)
 		return CTX_PASS;
 	rt = runtime_of();
-	if (!rt || !is_own_addr(rt, p.daddr) || !is_for_us(ctx, rt, p.dmac))
+	if (!is_own_addr(rt, p.daddr) || !is_for_us(ctx, rt, p.dmac))
 		return CTX_PASS;
 	struct iphdr *ip = data_of(ctx) + IP_OFF;
 	__u16 *check = data_of(ctx) + L4_OFF(&p) + CHECK_OFF(p.proto);
@@ -62,7 +57,7 @@ static __noinline int on_tunnelled(ctx_t *ctx)
 	struct abi_runtime *rt = runtime_of();
 	struct out_link out;
 
-	if ((void *)(ip + 1) + sizeof(struct tcphdr) > end || !rt || by_device(rt) || !rt->ingress_vni ||
+	if ((void *)(ip + 1) + sizeof(struct tcphdr) > end || by_device(rt) || !rt->ingress_vni ||
 	    !is_outer(ctx, outer, data + OUTER_UDP, vx) || vx->vni != bpf_htonl(rt->ingress_vni << 8))
 		return CTX_PASS;
 	__be32 node = outer->saddr;

@@ -17,10 +17,7 @@
 
 static __always_inline __u32 phase(void)
 {
-	__u32 zero = 0;
-	struct abi_runtime *rt = config.handover ? bpf_map_lookup_elem(&runtime, &zero) : 0;
-
-	return rt ? rt->phase : PHASE_OWN;
+	return config.handover ? *(volatile __u32 *)&runtime_of()->phase : PHASE_OWN;
 }
 
 /* May the old program know a flow that the new maps do not have? Not that of a SYN. */
@@ -38,7 +35,16 @@ static __always_inline bool may_be_older_connection(const struct packet *p)
 	return p->proto == IPPROTO_TCP && may_be_older(p);
 }
 
-#define MESH_PROGRAM(name, path)                                                                                       \
+/* Returns the verdict rc, or leaves the packet to the program that was at this entry before. */
+static __always_inline int or_before(ctx_t *ctx, int rc, enum abi_entry entry)
+{
+	if (rc != NOT_KNOWN)
+		return rc;
+	bpf_tail_call(ctx, &before, entry);
+	return CTX_PASS;
+}
+
+#define MESH_PROGRAM(name, entry, path)                                                                                \
 	SEC("tc")                                                                                                      \
 	int name(struct __sk_buff *skb)                                                                                \
 	{                                                                                                              \
@@ -48,12 +54,7 @@ static __always_inline bool may_be_older_connection(const struct packet *p)
 	int name##_handover(struct __sk_buff *skb)                                                                     \
 	{                                                                                                              \
 		__u32 now = phase();                                                                                   \
-		int rc;                                                                                                \
 		if (now == PHASE_BEFORE || (now == PHASE_COPYING && keeps_to_before(skb)))                             \
-			bpf_tail_call(skb, &before, 0);                                                                \
-		rc = path(skb);                                                                                        \
-		if (rc != NOT_KNOWN)                                                                                   \
-			return rc;                                                                                     \
-		bpf_tail_call(skb, &before, 0);                                                                        \
-		return TC_ACT_UNSPEC;                                                                                  \
+			bpf_tail_call(skb, &before, entry);                                                            \
+		return or_before(skb, path(skb), entry);                                                               \
 	}

@@ -27,7 +27,7 @@ TC_GLOBAL_SUBPROG int hold(ctx_t *ctx, const struct packet *p)
 	half_mac to[3] = { bpf_htons(ABI_HOLD_MAC) };
 	__u32 in = bpf_htonl(p->in);
 
-	if (!rt || !rt->hold_ifindex)
+	if (!rt->hold_ifindex)
 		return drop(DROP_NO_BACKEND);
 	__builtin_memcpy(to + 1, &in, sizeof(in));
 	if (set_macs(ctx, to, 0))

@@ -99,7 +99,7 @@ static __always_inline int error_to_task(struct __sk_buff *skb, const struct pac
 
 	r.daddr = x->t.ip;
 	r.hops = x->o.hops;
-	return rewrite_rare(skb, p, &r) || rewrite_quote(skb, p, &x->c, &n) ? -1 : 0;
+	return rewrite(skb, p, &r) || rewrite_quote(skb, p, &x->c, &n) ? -1 : 0;
 }
 #endif
 
@@ -169,25 +169,29 @@ static __always_inline bool task_of_error(struct error *x, struct abi_published 
 
 #ifndef MESH_IPV6
 /* Is c a client's packet to an open port of this node? Not inlined: its keys would deepen the caller's stack. */
-SUBPROG bool is_for_open_port(const struct packet *c)
+GLOBAL_SUBPROG int is_for_open_port(const struct packet *c)
 {
+	if (!c)
+		return false;
 	struct abi_published port = port_dialled(c);
 
 	return is_published(port) && !(port.flags & PORT_CLOSED_HERE) && is_host_addr(c->daddr);
 }
 
-SUBPROG bool find_task_of_error(struct error *x)
+GLOBAL_SUBPROG int find_task_of_error(struct error *x)
 {
+	if (!x)
+		return false;
 	return task_of_error(x, port_dialled(&x->c));
 }
 
 /* At the ingress, or from this host's stack through lo. TC_ACT_UNSPEC: the error is not about a published port. */
-SUBPROG int icmp_take_in(struct __sk_buff *skb)
+GLOBAL_SUBPROG int icmp_take_in(struct __sk_buff *skb)
 {
 	struct error x = { .o = { .hops = 1, .egress = skb->ifindex == config.lo_ifindex } };
-	struct packet p;
+	struct packet p = {};
 
-	if (parse4(skb, &p) || !parse_quote(skb, &p, &x.c) || !is_for_open_port(&x.c))
+	if (parse4_rare(skb, &p) || !parse_quote(skb, &p, &x.c) || !is_for_open_port(&x.c))
 		return TC_ACT_UNSPEC;
 	if (p.ttl <= 1 && last_hop(skb))
 		return TC_ACT_SHOT;
@@ -199,16 +203,16 @@ SUBPROG int icmp_take_in(struct __sk_buff *skb)
 }
 
 /* A task's error about a packet of a client. -1: about no known flow. */
-SUBPROG int icmp_answer(struct __sk_buff *skb)
+GLOBAL_SUBPROG int icmp_answer(struct __sk_buff *skb)
 {
 	__u32 ifindex = skb->ifindex;
 	struct abi_iface *i = bpf_map_lookup_elem(&ifaces, &ifindex);
 	struct rewrite r, n = {};
-	struct packet p, c;
+	struct packet p = {}, c;
 	struct abi_flow *f;
 	__be32 node;
 
-	if (!i || parse4(skb, &p) || !parse_quote(skb, &p, &c))
+	if (!i || parse4_rare(skb, &p) || !parse_quote(skb, &p, &c))
 		return -1;
 	/* The quoted packet went to the task, so c is one from the task, as flow_of_answer() expects. */
 	f = flow_of_answer(&c, c.saddr);
@@ -225,8 +229,9 @@ SUBPROG int icmp_answer(struct __sk_buff *skb)
 	n.sport = f->dport;
 	n.dport = f->cport;
 	r.hops = p.ttl > 1;
-	if (rewrite_rare(skb, &p, &r) || rewrite_quote(skb, &p, &c, &n))
+	if (rewrite(skb, &p, &r) || rewrite_quote(skb, &p, &c, &n))
 		return drop(DROP_NAT);
 	return send_answer(skb, r.saddr, r.daddr, node, p.smac, f->flags & FLOW_ENCRYPTED);
 }
+
 #endif

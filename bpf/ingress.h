@@ -44,14 +44,13 @@ static __always_inline int send_flow_on(struct __sk_buff *skb, const struct pack
 }
 
 /* Delivers a packet to task t of this node. k: key of its flow. */
-static __always_inline int serve(struct __sk_buff *skb, const struct packet *p, const struct target *t,
-                                 const struct origin *o, const struct abi_flow_key *k, bool begins)
+GLOBAL_SUBPROG int serve(struct __sk_buff *skb, const struct packet *p, const struct target *t, const struct origin *o,
+                         const struct abi_flow_key *k)
 {
+	if (!p || !t || !o || !k)
+		return TC_ACT_SHOT;
 	struct rewrite r = { .saddr = k->peer, .daddr = t->ip, .sport = k->pport, .dport = k->tport, .hops = o->hops };
 
-	if (!t->ifindex)
-		return drop(DROP_NOT_LOCAL);
-	add_stats(skb, p, t->backend, false, begins);
 	if (rewrite(skb, p, &r))
 		return drop(DROP_NAT);
 	if (p->first) {
@@ -104,19 +103,19 @@ static __always_inline bool takes_begun(const struct target *t)
 
 /*
  * Delivers a packet to t or to another backend: when t is draining or gone and the flow is new, or when t does not have
- * an old flow.
+ * an old flow. DIALLED: t is now that other backend, on another node.
  */
-static __always_inline int serve_or_pass_on(struct __sk_buff *skb, const struct packet *p, struct abi_service *s,
-                                            __be16 port, struct target *t, struct origin *o)
+GLOBAL_SUBPROG int serve_here(struct __sk_buff *skb, const struct packet *p, struct abi_service *s, struct target *t,
+                              struct origin *o)
 {
-	struct abi_flow_key k;
+	if (!p || !t || !o)
+		return TC_ACT_SHOT;
+	const __be16 port = o->port;
+	struct abi_flow_key k = {};
 	struct abi_flow *f = 0;
 	__u32 other;
 	bool begins;
 
-	o->secret = s && (s->flags & SERVICE_ENCRYPTED);
-	if (t->node)
-		return send_flow_on(skb, p, t, o);
 	if (t->ifindex) {
 		key_of_target(&k, p, t, o, port);
 		f = flow_find_first(&k, p);
@@ -134,7 +133,7 @@ static __always_inline int serve_or_pass_on(struct __sk_buff *skb, const struct 
 			event(SECOND_CHANCE);
 			o->mac_flags |= MAC_HOP;
 			if (t->node)
-				return send_flow_on(skb, p, t, o);
+				return DIALLED;
 			f = flow_find(&k, p, t, o, port);
 		}
 	}
@@ -156,13 +155,31 @@ static __always_inline int serve_or_pass_on(struct __sk_buff *skb, const struct 
 	} else if (flow_begin(&k, p, t, o, s ? s->flags : 0)) {
 		return drop(DROP_FLOW_FULL);
 	}
-	return serve(skb, p, t, o, &k, begins);
+	add_stats(skb, p, t->backend, false, begins);
+	return serve(skb, p, t, o, &k);
+}
+
+static __always_inline int serve_or_pass_on(struct __sk_buff *skb, const struct packet *p, struct abi_service *s,
+                                            __be16 port, struct target *t, struct origin *o)
+{
+	o->secret = s && (s->flags & SERVICE_ENCRYPTED);
+	o->port = port;
+	int rc = t->node ? DIALLED : serve_here(skb, p, s, t, o);
+
+	return rc == DIALLED ? send_flow_on(skb, p, t, o) : rc;
+}
+
+/* With IPv6, the stack has no room for the variables of dial() beside those of serve_here(). */
+SUBPROG int call_dial(struct __sk_buff *skb, struct packet *p, const struct abi_published *port, const struct origin *o,
+                      struct dialled *d)
+{
+	return dial(skb, p, *port, o, d);
 }
 
 static __always_inline int take_in(struct __sk_buff *skb, struct packet *p, struct abi_published port, struct origin *o)
 {
 	struct dialled d = {};
-	int rc = dial(skb, p, port, o, &d);
+	int rc = IS_IPV6 ? call_dial(skb, p, &port, o, &d) : dial(skb, p, port, o, &d);
 
 	if (rc != DIALLED)
 		return rc;

@@ -281,8 +281,10 @@ static __always_inline void affine_keep(const struct abi_service *s, __u64 clien
  * Returns the backend stored for a client, or cur if there is none, and stores the result. Only for clients whose
  * address cannot be forged.
  */
-static __attribute__((noinline, unused)) __u32 affine(struct abi_service *s, __u64 client, __u32 cur)
+GLOBAL_SUBPROG __u32 affine(struct abi_service *s, __u64 client, __u32 cur)
 {
+	if (!s)
+		return 0;
 	__u32 i = affine_of(s, client);
 
 	i = i ? i : cur;

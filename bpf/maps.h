@@ -74,6 +74,13 @@
 		__type(key, __u32);                                                                                    \
 		__type(value, v);                                                                                      \
 	} name_ SEC(".maps")
+#define PROGRAMS(name_, n)                                                                                             \
+	struct {                                                                                                       \
+		__uint(type, BPF_MAP_TYPE_PROG_ARRAY);                                                                 \
+		__uint(max_entries, n);                                                                                \
+		__type(key, __u32);                                                                                    \
+		__type(value, __u32);                                                                                  \
+	} name_ SEC(".maps")
 
 SHARED_ARRAY(runtime, struct abi_runtime, 1);
 GROWING(services, BPF_MAP_TYPE_ARRAY, BPF_F_MMAPABLE | BPF_F_INNER_MAP, __u32, struct abi_service, 65536);
@@ -168,21 +175,13 @@ struct {
 	__uint(type, BPF_MAP_TYPE_RINGBUF);
 	__uint(max_entries, 262144);
 } trace_ring SEC(".maps");
-/* By enum abi_clients6. */
-struct {
-	__uint(type, BPF_MAP_TYPE_PROG_ARRAY);
-	__uint(max_entries, CLIENTS6_MAX);
-	__type(key, __u32);
-	__type(value, __u32);
-} clients6 SEC(".maps");
-/* The program that ran at this hook before a hand-over. Each object has its own; not pinned. */
-struct {
-	__uint(type, BPF_MAP_TYPE_PROG_ARRAY);
-	__uint(max_entries, 1);
-	__type(key, __u32);
-	__type(value, __u32);
-} before SEC(".maps");
+PROGRAMS(clients6, 1);
+PROGRAMS(inbound_prog, 1);
+/* The programs that ran before a hand-over; not pinned. */
+PROGRAMS(before, ENTRY_MAX);
 
+/* The loader makes this the element of "runtime", which programs then read without a lookup. */
+struct abi_runtime runtime_data SEC(".data.runtime");
 const volatile struct abi_config config = {};
 
 /* Puts the types of segments into BTF, for the next hand-over: the kernel stores none for inner maps. */
@@ -195,6 +194,7 @@ const volatile struct {
 	k map##_key;                                                                                                   \
 	v map##_value;
 	ABI_TABLES(X)
+	X(PORTS, ports, struct abi_port_key, struct abi_port)
 #undef X
 } abi_types = {};
 
@@ -215,9 +215,7 @@ static __always_inline bool forget(void *ref, enum abi_table table, const void *
 {
 	if (!lru_delete(ref, key))
 		return false;
-	struct abi_runtime *rt = bpf_map_lookup_elem(&runtime, CONSTANT_KEY(0));
-	if (rt)
-		__sync_fetch_and_add(&rt->removed[table], 1);
+	__sync_fetch_and_add(&runtime_data.removed[table], 1);
 	return true;
 }
 #define lru_del(name, table, key) forget(&name##_ref, table, key)
@@ -242,9 +240,7 @@ static __always_inline struct abi_stats *stats_of(__u32 backend)
 
 static __always_inline struct abi_runtime *runtime_of(void)
 {
-	__u32 zero = 0;
-
-	return bpf_map_lookup_elem(&runtime, &zero);
+	return &runtime_data;
 }
 
 /* 1 while anybody watches packets. Written by userspace. */
@@ -255,7 +251,7 @@ static __always_inline bool is_traced(void)
 	return __builtin_expect(trace_on, 0);
 }
 
-static __noinline int trace_note(__u32 i)
+GLOBAL_SUBPROG int trace_note(__u32 i)
 {
 	__u32 zero = 0;
 	struct abi_trace *s = bpf_map_lookup_elem(&trace, &zero);

@@ -26,8 +26,10 @@ static __always_inline bool is_same6(const struct in6_addr *a, const struct in6_
 	return !((x[0] ^ y[0]) | (x[1] ^ y[1]) | (x[2] ^ y[2]) | (x[3] ^ y[3]));
 }
 
-static __always_inline bool is_host_addr6(const struct in6_addr *a)
+GLOBAL_SUBPROG int is_host_addr6(const struct in6_addr *a)
 {
+	if (!a)
+		return false;
 	struct abi_subnet_key key = { .prefix = 128 };
 
 	__builtin_memcpy(&key.net, a, sizeof(key.net));
@@ -52,7 +54,7 @@ static __always_inline __u64 mark_of6(const struct in6_addr *a)
 {
 	struct abi_runtime *rt = runtime_of();
 
-	return rt ? (__u64)keyed6(a, rt->names + 1) << 32 | keyed6(a, rt->names + 2) : 0;
+	return (__u64)keyed6(a, rt->names + 1) << 32 | keyed6(a, rt->names + 2);
 }
 
 /* For choices that all nodes make alike. */

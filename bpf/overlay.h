@@ -23,7 +23,7 @@ GLOBAL_SUBPROG int undo_vip(struct __sk_buff *skb, struct packet *p)
 	if (!f)
 		return may_be_older(p) ? NOT_KNOWN : 0;
 	r.saddr = f->dst;
-	return rewrite_rare(skb, p, &r);
+	return rewrite(skb, p, &r);
 }
 
 /* Delivers to a task of this node, from a task of who. */

@@ -160,8 +160,10 @@ static __always_inline int to_endpoint6(struct __sk_buff *skb, struct packet *p,
 }
 
 /* A packet from another node, which has checked its prefixes. */
-SUBPROG int arrived6(struct __sk_buff *skb, const struct arrival *a)
+GLOBAL_SUBPROG int arrived6(struct __sk_buff *skb, const struct arrival *a)
 {
+	if (!a)
+		return TC_ACT_SHOT;
 	struct abi_endpoint *from, *ep;
 	struct packet p;
 

@@ -234,6 +234,12 @@ static __always_inline int parse4(ctx_t *ctx, struct packet *p)
 	return parse_ports(ctx, p);
 }
 
+/* One copy of parse4() for all rare packets. The verifier of Linux 6.1 wants *p to be initialised. */
+GLOBAL_SUBPROG int parse4_rare(ctx_t *ctx, struct packet *p)
+{
+	return p ? parse4(ctx, p) : -1;
+}
+
 static __always_inline __u32 fold32(__u64 sum)
 {
 	sum = (sum & 0xffffffff) + (sum >> 32);
@@ -372,9 +378,7 @@ static __always_inline bool is_own_addr(const struct abi_runtime *rt, __be32 a)
 
 static __always_inline bool is_host_addr(__be32 a)
 {
-	struct abi_runtime *rt = runtime_of();
-
-	return rt && is_own_addr(rt, a);
+	return is_own_addr(runtime_of(), a);
 }
 
 /* Parses the header of an IPv6 packet, but for its addresses. NULL: it is none. */

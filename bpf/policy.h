@@ -83,7 +83,7 @@ static __attribute__((noinline, unused)) int talk_of(const struct packet *p, con
 	struct abi_runtime *rt = runtime_of();
 	__u32 now = talk_now();
 
-	if (!t || !rt || !is_same(&t->own, own) || !is_same(&t->peer, peer) || now - t->seen > TALK_S)
+	if (!t || !is_same(&t->own, own) || !is_same(&t->peer, peer) || now - t->seen > TALK_S)
 		return TALK_NEW;
 	if (t->rules != rt->rules)
 		return t->out == !(how & CHECK_OUT) ? TALK_ANSWER : TALK_NEW;
@@ -99,8 +99,6 @@ static __attribute__((noinline, unused)) bool remember_talk(const struct packet 
 	struct abi_runtime *rt = runtime_of();
 	struct abi_talk v = { .own = *own, .peer = *peer, .seen = talk_now() };
 
-	if (!rt)
-		return false;
 	v.rules = rt->rules;
 	v.out = !(how & CHECK_OUT) == !!(how & CHECK_ANSWER);
 	return lru_put(talks, TABLE_TALKS, &k, &v) == 0;
@@ -194,7 +192,7 @@ GLOBAL_SUBPROG int takes_client(const struct packet *p, const struct target *t, 
 	struct abi_addr client;
 	struct abi_iface *i;
 
-	if (!rt || !rt->rules)
+	if (!rt->rules)
 		return true;
 	i = bpf_map_lookup_elem(&ifaces, &ifindex);
 	if (!i || !(i->ruled & POLICY_FROM))

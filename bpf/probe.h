@@ -24,7 +24,7 @@ static __always_inline int to_prober(struct __sk_buff *skb)
 	return bpf_redirect(config.vxlan_ifindex, BPF_F_INGRESS);
 }
 
-SUBPROG int probe(struct __sk_buff *skb, __be32 node)
+GLOBAL_SUBPROG int probe(struct __sk_buff *skb, __be32 node)
 {
 	struct abi_probe p;
 

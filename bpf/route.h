@@ -2,7 +2,7 @@
 /*
  * Role:  sends a translated answer to its client by the kernel's routes, rules and neighbours.
  * Stack: what needs more than a link and a next hop goes in by lo, and the stack forwards it: packets that exceed the
- *        route's MTU, routes with an encapsulation, IPsec. bpf/from_lo.bpf.c takes the stack's ICMP errors to the task.
+ *        route's MTU, routes with an encapsulation, IPsec. bpf/from_lo.h takes the stack's ICMP errors to the task.
  */
 #pragma once
 
@@ -85,7 +85,7 @@ GLOBAL_SUBPROG int to_client(struct __sk_buff *skb, __be32 saddr, __be32 daddr)
 
 	if (is_loopback(daddr))
 		return to_host(skb);
-	if (!rt || (void *)(ip + 1) > end_of(skb))
+	if ((void *)(ip + 1) > end_of(skb))
 		return drop(DROP_MALFORMED);
 	bool fragment = ip->frag_off & bpf_htons(0x3fff);
 	fib.tos = ip->tos;
@@ -111,7 +111,7 @@ GLOBAL_SUBPROG int to_client6(struct __sk_buff *skb, const struct in6_addr *src,
 
 	if (is_loopback6(dst))
 		return to_host(skb);
-	if (!rt || (void *)(ip + 1) > end_of(skb))
+	if ((void *)(ip + 1) > end_of(skb))
 		return drop(DROP_MALFORMED);
 	__builtin_memcpy(fib.ipv6_src, src, 16);
 	__builtin_memcpy(fib.ipv6_dst, dst, 16);

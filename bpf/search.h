@@ -56,8 +56,10 @@ static __always_inline __u32 first_ttl(const struct abi_service *s)
  * May a packet to a port in host mode be for the task of a former holder? Then it is left to the stack, which passes it
  * there (dataplane/address/passing.h).
  */
-static __always_inline bool is_for_former_holder(const struct packet *p, __be16 port)
+GLOBAL_SUBPROG int is_for_former_holder(const struct packet *p, __be16 port)
 {
+	if (!p)
+		return false;
 	struct origin o = {};
 	struct target t = {};
 	struct abi_flow_key k;

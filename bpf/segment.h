@@ -14,7 +14,7 @@
 #define BY_MAC (-16)
 
 /* Is it an address of a task or service of any network? The gateway of a bridge network is the machine's. */
-SUBPROG bool is_inside(__be32 a)
+GLOBAL_SUBPROG int is_inside(__be32 a)
 {
 	struct abi_subnet_key net = { .prefix = 128, .net = addr4(a) };
 
@@ -89,13 +89,13 @@ static __always_inline bool is_for_all(const struct packet *p, const struct abi_
 }
 
 /* The first step for BY_MAC from a task: BY_MAC again if the frame names one task by now, or a verdict. */
-SUBPROG int spread(struct __sk_buff *skb)
+GLOBAL_SUBPROG int spread(struct __sk_buff *skb)
 {
 	__u32 ifindex = skb->ifindex;
 	const struct abi_iface *i = bpf_map_lookup_elem(&ifaces, &ifindex);
-	struct packet p;
+	struct packet p = {};
 
-	if (!i || parse4(skb, &p))
+	if (!i || parse4_rare(skb, &p))
 		return drop(DROP_MALFORMED);
 	if (!is_for_all(&p, i))
 		return in_subnet(i, p.daddr) ? drop(DROP_UNKNOWN_DST) : BY_MAC;
@@ -121,14 +121,14 @@ static __always_inline int deliver(struct __sk_buff *skb, struct packet *p, stru
 }
 
 /* The second step. Both tasks' policies hold as for a packet to the task's own address. */
-SUBPROG int send_by_mac(struct __sk_buff *skb)
+GLOBAL_SUBPROG int send_by_mac(struct __sk_buff *skb)
 {
 	__u32 ifindex = skb->ifindex;
 	const struct abi_iface *i = bpf_map_lookup_elem(&ifaces, &ifindex);
 	struct abi_endpoint *ep;
-	struct packet p;
+	struct packet p = {};
 
-	if (!i || parse4(skb, &p))
+	if (!i || parse4_rare(skb, &p))
 		return drop(DROP_MALFORMED);
 	ep = endpoint_of(i->vni, address_of_mac(p.dmac));
 	if (!ep)
@@ -159,16 +159,18 @@ static __always_inline const struct abi_who *router_of(const struct packet *p, c
 }
 
 /* BY_MAC from another node: the source or the destination is no task. That node has checked who may send it. */
-SUBPROG int arrived_by_mac(struct __sk_buff *skb, const struct arrival *a)
+GLOBAL_SUBPROG int arrived_by_mac(struct __sk_buff *skb, const struct arrival *a)
 {
+	if (!a)
+		return TC_ACT_SHOT;
 	__u32 vni = a->vni;
 	const struct abi_segment *s = bpf_map_lookup_elem(&lans, &vni);
 	struct abi_endpoint *ep, *from;
 	struct abi_who nobody = {}; /* a global function takes no pointer to a constant */
 	const struct abi_who *who;
-	struct packet p;
+	struct packet p = {};
 
-	if (parse4(skb, &p))
+	if (parse4_rare(skb, &p))
 		return drop(DROP_MALFORMED);
 	p.in = tunnel_device(skb, a);
 	bool for_all = is_multicast(p.daddr) || (s && p.daddr == s->broadcast);

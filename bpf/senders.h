@@ -47,7 +47,7 @@ GLOBAL_SUBPROG int note_sent(const struct packet *p)
 	struct abi_runtime *rt = runtime_of();
 	__be16 *port = sender_of(p->saddr, p->sport);
 
-	if (!port || !rt)
+	if (!port)
 		return 0;
 	struct abi_flow_key k = sent_key(p->daddr, p->dport, *port);
 	struct abi_talk v = { .own = { { p->saddr, p->sport } }, .seen = talk_now() };

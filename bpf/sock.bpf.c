@@ -66,7 +66,7 @@ static __noinline int report_socket(struct bpf_sock_addr *ctx, const struct abi_
 	struct abi_trace *s = trace_of();
 	struct abi_runtime *rt = runtime_of();
 
-	if (!s || !rt || !dialled || !to)
+	if (!s || !dialled || !to)
 		return 0;
 	__builtin_memset(s, 0, sizeof(*s));
 	s->hook = HOOK_SOCKET;

@@ -84,8 +84,10 @@ static __always_inline int sum_by_helper(struct __sk_buff *skb, __u32 off, __u32
 }
 
 /* Rewrites addresses, ports and TTL and corrects all checksums. 0 or -1. p stays as parsed. */
-static __always_inline int rewrite(struct __sk_buff *skb, const struct packet *p, const struct rewrite *r)
+GLOBAL_SUBPROG int rewrite(struct __sk_buff *skb, const struct packet *p, const struct rewrite *r)
 {
+	if (!p || !r)
+		return -1;
 	__u32 addrs = fold32((__u64)(__u32)~p->saddr + r->saddr + (__u32)~p->daddr + r->daddr);
 	__u32 ports = (__u32)(__u16)~p->sport + r->sport + (__u16)~p->dport + r->dport;
 	bool addr_change = p->saddr != r->saddr || p->daddr != r->daddr;
@@ -101,12 +103,6 @@ static __always_inline int rewrite(struct __sk_buff *skb, const struct packet *p
 	__u64 flags = p->proto == IPPROTO_UDP ? BPF_F_MARK_MANGLED_0 : 0;
 	return sum_by_helper(skb, L4_OFF(p) + CHECK_OFF(p->proto), addr_change ? addrs : 0, port_change ? ports : 0,
 	                     flags);
-}
-
-/* One copy of rewrite() for all rare packets. */
-GLOBAL_SUBPROG int rewrite_rare(struct __sk_buff *skb, const struct packet *p, const struct rewrite *r)
-{
-	return p && r ? rewrite(skb, p, r) : -1;
 }
 
 /* Sends an answer out of the device that the packet came in by. */
@@ -127,7 +123,7 @@ static __always_inline bool fits_device(struct __sk_buff *skb, __u32 ifindex)
 
 /*
  * Delivers a datagram from lo that exceeds the MTU of the task's device: through an ingress hook, which checks no size.
- * The VXLAN device has one; from_vxlan.bpf.c knows these packets by their missing tunnel key.
+ * The VXLAN device has one; from_vxlan.h knows these packets by their missing tunnel key.
  */
 static __always_inline int to_task_whole(struct __sk_buff *skb, __u32 ifindex)
 {

@@ -54,7 +54,7 @@ SUBPROG int watch(struct abi_trace *s)
 {
 	struct abi_runtime *rt = runtime_of();
 
-	if (!rt || !s || (!s->sport && s->dport == bpf_htons(ABI_PROBE_PORT)))
+	if (!s || (!s->sport && s->dport == bpf_htons(ABI_PROBE_PORT)))
 		return 0;
 	struct abi_watch a = roles_of(rt, s->saddr, s->sport), b = roles_of(rt, s->daddr, s->dport);
 	s->watchers = ((a.from & b.to) | (b.from & a.to)) & of_protocol(rt, s->proto);
@@ -144,7 +144,7 @@ GLOBAL_SUBPROG int report_in(ctx_t *ctx, __u32 hook)
 	return watch(s);
 }
 
-SUBPROG int report_arrival(ctx_t *ctx, __be32 node, __u32 vni)
+GLOBAL_SUBPROG int report_arrival(ctx_t *ctx, __be32 node, __u32 vni)
 {
 	struct abi_trace *s = trace_of();
 
@@ -172,7 +172,7 @@ static __always_inline int report_drop(__u32 reason)
 	struct abi_trace *s = trace_of();
 	struct abi_runtime *rt = runtime_of();
 
-	if (!s || !rt)
+	if (!s)
 		return 0;
 	s->watchers |= rt->drops;
 	s->reason = (__u8)reason;
@@ -204,7 +204,7 @@ GLOBAL_SUBPROG int report_out(ctx_t *ctx, __u32 verdict, __u32 ifindex)
 	return 0;
 }
 
-SUBPROG int report_node(ctx_t *ctx, __be32 node, __u32 vni)
+GLOBAL_SUBPROG int report_node(ctx_t *ctx, __be32 node, __u32 vni)
 {
 	struct abi_trace *s = trace_of();
 

@@ -34,9 +34,7 @@ enum { ECN_MASK = 3, ECN_ECT0 = 2, ECN_CE = 3 };
 
 static __always_inline __u32 ingress_vni(void)
 {
-	struct abi_runtime *rt = runtime_of();
-
-	return rt ? rt->ingress_vni : 0;
+	return runtime_of()->ingress_vni;
 }
 
 /* Of published ports' packets between nodes. The tables know the ingress network by its own VNI alone. */
@@ -188,9 +186,7 @@ static __always_inline int write_outer(ctx_t *ctx, const struct inner *in, __be3
 
 static __always_inline __u32 tunnel_mtu(void)
 {
-	struct abi_runtime *rt = runtime_of();
-
-	return rt ? rt->tunnel_mtu : 0;
+	return runtime_of()->tunnel_mtu;
 }
 
 /* Do nodes reach each other by IPv6? Known when the program is loaded, so the other way costs nothing. */

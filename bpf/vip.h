@@ -19,8 +19,10 @@ static __always_inline struct abi_flow *detour_of(const struct abi_iface *i, __b
 }
 
 /* The backend of this hash; 0 if that is the client itself, because no stack takes a packet from its own address. */
-SUBPROG __u32 slot_unless(const struct abi_service *s, __u32 hash, __be32 client)
+GLOBAL_SUBPROG __u32 slot_unless(const struct abi_service *s, __u32 hash, __be32 client)
 {
+	if (!s)
+		return 0;
 	__u32 i = slot_of(s->cur, hash);
 	struct abi_backend *b = backend_of(i);
 

@@ -13,7 +13,7 @@ static __always_inline int parse(ctx_t *ctx, struct packet *p)
 	struct ipv6hdr *ip = parse_ip6(ctx, p);
 	struct abi_runtime *rt = runtime_of();
 
-	if (!ip || !rt || !has_ports(p) || parse_ports(ctx, p))
+	if (!ip || !has_ports(p) || parse_ports(ctx, p))
 		return -1;
 	__u16 *check = (void *)(ip + 1) + CHECK_OFF(p->proto);
 	if ((void *)(check + 1) > end_of(ctx) || is_unfinished6(ip, *check))
@@ -40,7 +40,7 @@ int xdp_client6(ctx_t *ctx)
 	struct packet p;
 
 	trace_in(ctx, HOOK_UPLINK);
-	if (!rt || parse(ctx, &p))
+	if (parse(ctx, &p))
 		return CTX_PASS;
 	port = port_dialled(&p);
 	if (!is_published(port) || port.kind != PORT_MESH || !is_host_addr6(&p.dst) || is_link_local(&p.src) ||
@@ -89,7 +89,7 @@ int xdp_answer6(ctx_t *ctx)
 	struct abi_runtime *rt = runtime_of();
 	struct out_link out;
 
-	if ((void *)(ip + 1) + sizeof(struct tcphdr) > end || !rt || by_device(rt) || !rt->ingress_vni ||
+	if ((void *)(ip + 1) + sizeof(struct tcphdr) > end || by_device(rt) || !rt->ingress_vni ||
 	    !is_outer(ctx, outer, data + OUTER_UDP, vx) || vx->vni != bpf_htonl(rt->ingress_vni << 8))
 		return CTX_PASS;
 	__be32 node = outer->saddr;

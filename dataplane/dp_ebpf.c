@@ -51,7 +51,6 @@ static int ebpf_drv_open(struct dp *d, struct mesh_err *err)
 		.grows = true,
 		.xdp = d->xdp,
 		.tunnel_port = d->vxlan_port,
-		.wireguard = d->wireguard.link[0].ifindex != 0,
 	};
 	int rc = fib_open(&d->fib, err);
 	if (!rc)

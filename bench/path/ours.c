@@ -93,7 +93,6 @@ static void open_node(struct world *w, int k)
 		                 .cgroup = k ? NULL : w->cgroup,
 		                 .flows_max = 65536,
 		                 .tunnel_port = 4789,
-		                 .wireguard = guest,
 		                 .no_own_tunnel = by_device };
 	struct ebpf_network in = { .vni = 4096,
 		                   .subnet = ip_of("10.0.0.0"),

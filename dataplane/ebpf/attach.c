@@ -364,7 +364,6 @@ bool ebpf_swap_hooks(struct ebpf *h)
 {
 	struct hooks all = { 0 };
 	bool held[PROG_MAX] = { 0 }, ok = true;
-	uint32_t zero = 0;
 
 	find_links(h, &all);
 	find_filters(&all);
@@ -373,7 +372,8 @@ bool ebpf_swap_hooks(struct ebpf *h)
 		if (k->prog == PROG_XDP)
 			ok = silence_xdp(h, k) && ok;
 		else if (k->prog < PROG_MAX && !held[k->prog])
-			held[k->prog] = !bpf_map_update_elem(h->before_fd[k->prog], &zero, &k->prog_fd, BPF_ANY);
+			held[k->prog] =
+				!bpf_map_update_elem(h->before_fd, &(uint32_t){ k->prog }, &k->prog_fd, BPF_ANY);
 	}
 	for (size_t i = 0; i < all.len; i++) {
 		struct hook *k = &all.data[i];

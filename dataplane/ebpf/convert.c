@@ -132,7 +132,7 @@ static int convert(const struct value *from, const struct value *to, int depth)
 	if (!(btf_is_int(f) || btf_is_enum(f)) || !(btf_is_int(t) || btf_is_enum(t)) || f->size > from->n ||
 	    t->size > to->n)
 		return MESH_E_UNSUPPORTED;
-	/* Little-endian, asserted in shortcut.c: the low bytes come first. */
+	/* Little-endian, asserted in arrays.c: the low bytes come first. */
 	memcpy(to->p, from->p, f->size < t->size ? f->size : t->size);
 	return 0;
 }

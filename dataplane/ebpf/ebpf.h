@@ -37,7 +37,6 @@ struct ebpf_config {
 	bool no_tcx;              /* use clsact even where the kernel has tcx */
 	bool no_own_tunnel;       /* leave outer headers to the VXLAN device even where the programs can write them */
 	bool xdp;                 /* load the XDP program, too; a kernel that does not take it is no failure */
-	bool wireguard;           /* load the program for EBPF_WIREGUARD, too */
 	bool test_tunnel;         /* tests only, see bpf/abi.h */
 	bool test_room;           /* benchmarks only, likewise */
 };

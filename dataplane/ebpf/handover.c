@@ -399,7 +399,7 @@ static int fill(struct ebpf *h, const char *old, struct renumber *r)
 	rc = rc ? rc : take_tables(h, old, r);
 	rc = rc ? rc : copy_tables(old, h->map_dir, r);
 	rc = rc ? rc : take_clients6(h, old);
-	shortcuts_fill(h);
+	arrays_fill(h);
 	lmap_close(&own);
 	return rc;
 }

@@ -116,7 +116,15 @@ struct kept_program {
 	int fd;
 };
 
-enum ebpf_prog { PROG_UPLINK, PROG_LO, PROG_VXLAN, PROG_TASK, PROG_WIREGUARD, PROG_XDP, PROG_MAX };
+enum ebpf_prog {
+	PROG_UPLINK = ENTRY_UPLINK,
+	PROG_LO = ENTRY_LO,
+	PROG_VXLAN = ENTRY_VXLAN,
+	PROG_TASK = ENTRY_TASK,
+	PROG_WIREGUARD = ENTRY_WIREGUARD,
+	PROG_XDP = ENTRY_MAX,
+	PROG_MAX
+};
 struct attachment {
 	uint64_t pass;
 	unsigned ifindex;
@@ -130,18 +138,14 @@ struct ebpf {
 	char xdp_reason[160];
 	uint64_t pass;
 
-	struct from_uplink_bpf *uplink;
-	struct from_lo_bpf *lo;
-	struct from_vxlan_bpf *vxlan;
-	struct from_task_bpf *task;
+	struct hooks_bpf *hooks;
 	struct sock_bpf *sock;
-	struct from_wireguard_bpf *wireguard;       /* NULL: not asked for */
-	struct from_xdp_bpf *xdp;                   /* NULL: not asked for, or xdp_reason */
-	struct clients6_bpf *clients6;              /* NULL until the ingress network has IPv6 */
-	struct xdp6_bpf *xdp6;                      /* the same, with XDP */
-	bool clients6_on;                           /* map "clients6" has its programs */
-	struct abi_config config;                   /* of every program */
-	int prog_fd[PROG_MAX], before_fd[PROG_MAX]; /* before: only of the programs of a hand-over */
+	struct from_xdp_bpf *xdp;         /* NULL: not asked for, or xdp_reason */
+	struct clients6_bpf *clients6;    /* NULL until the ingress network has IPv6 */
+	struct xdp6_bpf *xdp6;            /* the same, with XDP */
+	bool clients6_on;                 /* map "clients6" has its programs */
+	struct abi_config config;         /* of every program */
+	int prog_fd[PROG_MAX], before_fd; /* before: only of the programs of a hand-over */
 	bool handover;
 	struct VEC(struct kept_program) kept; /* programs.c */
 	struct VEC(uint64_t) stamps;          /* hashes of the programs in use (programs.c) */
@@ -432,14 +436,14 @@ int bare_note(struct ebpf *e, uint32_t ifindex, struct mesh_err *err) MESH_MUST_
 void bare_forget(struct ebpf *e, uint32_t ifindex);
 void bare_fill(struct ebpf *e);
 
-/* shortcut.c: tables of ports, host addresses, nodes and links, with copies that programs read without a lookup. */
+/* arrays.c: tables of ports, host addresses, nodes and links, with copies that programs read without a lookup. */
 void ports_sweep(struct ebpf *e);
 /* All but ports. */
 void places_sweep(struct ebpf *e);
 /* l: the entry in the table, NULL if there is none any more. */
-void shortcut_link(struct ebpf *e, uint32_t ifindex, const struct abi_link *l);
+void arrays_set_link(struct ebpf *e, uint32_t ifindex, const struct abi_link *l);
 /* Makes all copies what the kernel's tables say. */
-void shortcuts_fill(struct ebpf *e);
+void arrays_fill(struct ebpf *e);
 
 /* programs.c */
 struct bpf_object_skeleton;

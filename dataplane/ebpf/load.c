@@ -14,12 +14,8 @@
 #include "base/log.h"
 #include "dataplane/ebpf/internal.h"
 #include "clients6.skel.h"
-#include "from_lo.skel.h"
-#include "from_task.skel.h"
-#include "from_uplink.skel.h"
-#include "from_vxlan.skel.h"
-#include "from_wireguard.skel.h"
 #include "from_xdp.skel.h"
+#include "hooks.skel.h"
 #include "sock.skel.h"
 #include "xdp6.skel.h"
 
@@ -122,9 +118,11 @@ static int pin_maps(struct ebpf *e, struct bpf_object *o)
 
 	bpf_object__for_each_map(m, o)
 	{
-		CLEAN_FREE char *path = xasprintf("%s/%s", e->map_dir, bpf_map__name(m));
+		/* libbpf comes to this variable after the map, and takes the pinned map for it. */
+		bool runtime = streq(bpf_map__name(m), ".data.runtime");
+		CLEAN_FREE char *path = xasprintf("%s/%s", e->map_dir, runtime ? "runtime" : bpf_map__name(m));
 		int rc = 0;
-		if (bpf_map__is_internal(m) || streq(bpf_map__name(m), "before"))
+		if ((bpf_map__is_internal(m) && !runtime) || streq(bpf_map__name(m), "before"))
 			continue;
 		if (size_by_flows(e, m))
 			rc = bpf_map__set_max_entries(m, size_by_flows(e, m));
@@ -191,26 +189,21 @@ static struct abi_config abi_config_of(const struct ebpf_config *c, bool handove
 	({                                                                                                             \
 		int _rc6 = LOAD_OF(e, field, name, false);                                                             \
 		if (!_rc6)                                                                                             \
-			(e)->field->bss->trace_on = (e)->uplink->bss->trace_on;                                        \
+			(e)->field->bss->trace_on = (e)->hooks->bss->trace_on;                                         \
 		_rc6;                                                                                                  \
 	})
 
-static int load_all(struct ebpf *e, const struct ebpf_config *c)
+static int load_all(struct ebpf *e)
 {
-	int rc = LOAD(e, task, from_task_bpf);
-	rc = rc ? rc : LOAD(e, vxlan, from_vxlan_bpf);
-	rc = rc ? rc : LOAD(e, uplink, from_uplink_bpf);
-	rc = rc ? rc : LOAD(e, lo, from_lo_bpf);
-	rc = rc ? rc : LOAD(e, sock, sock_bpf);
-	if (!rc && c->wireguard)
-		rc = LOAD(e, wireguard, from_wireguard_bpf);
-	return rc;
+	int rc = LOAD(e, hooks, hooks_bpf);
+
+	return rc ? rc : LOAD(e, sock, sock_bpf);
 }
 
 /* Optional: without it tc does everything. */
 static void load_xdp(struct ebpf *e, const struct ebpf_config *c)
 {
-	e->prog_fd[PROG_XDP] = e->before_fd[PROG_XDP] = -1;
+	e->prog_fd[PROG_XDP] = -1;
 	if (!c->xdp)
 		return;
 	int rc = LOAD(e, xdp, from_xdp_bpf);
@@ -251,9 +244,10 @@ static void set_xdp6(struct ebpf *e, bool on)
 
 int ebpf_set_clients6(struct ebpf *e, bool on, struct mesh_err *err)
 {
-	int fd = bpf_map__fd(e->uplink->maps.clients6), rc = on && !e->clients6 ? LOAD6(e, clients6, clients6_bpf) : 0;
+	int fd = bpf_map__fd(e->hooks->maps.clients6), rc = on && !e->clients6 ? LOAD6(e, clients6, clients6_bpf) : 0;
+	uint32_t zero = 0;
 
-	if (on && e->clients6_on) /* for each entry the kernel changes running code, and waits */
+	if (on && e->clients6_on) /* the kernel changes running code, and waits */
 		return 0;
 	e->clients6_on = false;
 	if (rc) {
@@ -261,22 +255,13 @@ int ebpf_set_clients6(struct ebpf *e, bool on, struct mesh_err *err)
 		e->clients6 = NULL;
 		return mesh_fail(err, rc, "loading the BPF programs for IPv6 clients (%s)", first_warning);
 	}
-	for (uint32_t i = 0; i < CLIENTS6_MAX && !on; i++)
-		(void)bpf_map_delete_elem(fd, &i); /* fails when there is none, which is what we want */
+	if (!on)
+		(void)bpf_map_delete_elem(fd, &zero); /* fails when there is none, which is what we want */
 	set_xdp6(e, on);
 	if (!on)
 		return 0;
-	const struct bpf_program *progs[CLIENTS6_MAX] = { [CLIENTS6_UPLINK] = e->clients6->progs.uplink6,
-		                                          [CLIENTS6_VXLAN] = e->clients6->progs.vxlan6,
-		                                          [CLIENTS6_TASK] = e->clients6->progs.task6,
-		                                          [CLIENTS6_FRAGMENT] = e->clients6->progs.follow6,
-		                                          [CLIENTS6_UPLINK_ERROR] = e->clients6->progs.uplink_error6,
-		                                          [CLIENTS6_VXLAN_ERROR] = e->clients6->progs.vxlan_error6,
-		                                          [CLIENTS6_TASK_ERROR] = e->clients6->progs.task_error6 };
-	for (uint32_t i = 0; i < CLIENTS6_MAX && !rc; i++) {
-		int prog = programs_fd(e, progs[i]);
-		rc = bpf_map_update_elem(fd, &i, &prog, BPF_ANY) ? -errno : 0;
-	}
+	int prog = programs_fd(e, e->clients6->progs.inbound6);
+	rc = bpf_map_update_elem(fd, &zero, &prog, BPF_ANY) ? -errno : 0;
 	e->clients6_on = !rc;
 	return rc ? mesh_fail(err, rc, "the BPF programs for IPv6 clients") : 0;
 }
@@ -312,12 +297,12 @@ static int open_growing(struct ebpf *e)
 
 	for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
 		others[i] = &tables[i]->growing;
-		if (!growing_init(others[i], e->task->obj, e->map_dir, names[i]))
+		if (!growing_init(others[i], e->hooks->obj, e->map_dir, names[i]))
 			return MESH_E_NOT_FOUND;
 	}
-	if (!growing_init(&e->services_map, e->task->obj, e->map_dir, "services"))
+	if (!growing_init(&e->services_map, e->hooks->obj, e->map_dir, "services"))
 		return MESH_E_NOT_FOUND;
-	int rc = growth_open_tables(e, e->task->obj, others, ARRAY_SIZE(others));
+	int rc = growth_open_tables(e, e->hooks->obj, others, ARRAY_SIZE(others));
 	for (size_t i = 0; i < ARRAY_SIZE(tables) && !rc; i++)
 		rc = table_open_growing(tables[i]);
 	rc = rc ? rc : view_open(&e->services_view, e->services_map.fd, e->services_map.size * sizeof(*e->services));
@@ -332,21 +317,21 @@ static int open_tables(struct ebpf *e)
 		struct table *t;
 		struct bpf_map *m;
 	} all[] = {
-		{ &e->ifaces, e->task->maps.ifaces },
-		{ &e->nodes, e->task->maps.nodes },
-		{ &e->host_addrs, e->task->maps.host_addrs },
-		{ &e->subnets, e->task->maps.subnets },
-		{ &e->ranges, e->task->maps.ranges },
-		{ &e->links, e->task->maps.links },
-		{ &e->rules, e->task->maps.rules },
-		{ &e->underlay6, e->task->maps.underlay6 },
-		{ &e->senders, e->task->maps.senders },
-		{ &e->lans, e->task->maps.lans },
-		{ &e->members, e->task->maps.members },
-		{ &e->host_nets, e->task->maps.host_nets },
-		{ &e->bare_links, e->task->maps.bare_links },
-		{ &e->bans, e->task->maps.bans },
-		{ &e->split_ranges, e->task->maps.split_ranges },
+		{ &e->ifaces, e->hooks->maps.ifaces },
+		{ &e->nodes, e->hooks->maps.nodes },
+		{ &e->host_addrs, e->hooks->maps.host_addrs },
+		{ &e->subnets, e->hooks->maps.subnets },
+		{ &e->ranges, e->hooks->maps.ranges },
+		{ &e->links, e->hooks->maps.links },
+		{ &e->rules, e->hooks->maps.rules },
+		{ &e->underlay6, e->hooks->maps.underlay6 },
+		{ &e->senders, e->hooks->maps.senders },
+		{ &e->lans, e->hooks->maps.lans },
+		{ &e->members, e->hooks->maps.members },
+		{ &e->host_nets, e->hooks->maps.host_nets },
+		{ &e->bare_links, e->hooks->maps.bare_links },
+		{ &e->bans, e->hooks->maps.bans },
+		{ &e->split_ranges, e->hooks->maps.split_ranges },
 	};
 
 	e->policies = HSET(struct policy, own);
@@ -368,18 +353,18 @@ static int open_segments(struct ebpf *e)
 		struct segments is;
 	} all[] = {
 		{ &e->backends,
-		  e->task->maps.backends,
+		  e->hooks->maps.backends,
 		  { .type = BPF_MAP_TYPE_ARRAY,
 		    .flags = BPF_F_MMAPABLE,
 		    .value_size = sizeof(struct abi_backend),
 		    .per = ABI_SEGMENT_BACKENDS } },
 		{ &e->stats,
-		  e->task->maps.backend_stats,
+		  e->hooks->maps.backend_stats,
 		  { .type = BPF_MAP_TYPE_PERCPU_ARRAY,
 		    .value_size = sizeof(struct abi_stats),
 		    .per = ABI_SEGMENT_BACKENDS } },
 		{ &e->slots,
-		  e->task->maps.slots,
+		  e->hooks->maps.slots,
 		  { .type = BPF_MAP_TYPE_ARRAY,
 		    .flags = BPF_F_MMAPABLE,
 		    .value_size = sizeof(struct abi_chunk),
@@ -399,12 +384,12 @@ static int open_segments(struct ebpf *e)
 
 static int open_maps(struct ebpf *e)
 {
-	e->inserted_fd = bpf_map__fd(e->task->maps.inserted);
-	e->drops_fd = bpf_map__fd(e->task->maps.drops);
-	e->events_fd = bpf_map__fd(e->task->maps.events);
-	e->runtime = map_memory(e->task->maps.runtime);
-	e->node_cache = map_memory(e->task->maps.node_cache);
-	e->published = open_view(&e->published_view, e->task->maps.published);
+	e->inserted_fd = bpf_map__fd(e->hooks->maps.inserted);
+	e->drops_fd = bpf_map__fd(e->hooks->maps.drops);
+	e->events_fd = bpf_map__fd(e->hooks->maps.events);
+	e->runtime = map_memory(e->hooks->maps.runtime);
+	e->node_cache = map_memory(e->hooks->maps.node_cache);
+	e->published = open_view(&e->published_view, e->hooks->maps.published);
 	if (!e->runtime || !e->published || !e->node_cache)
 		return -ENOMEM;
 	if (!e->runtime->names[0] && getrandom(e->runtime->names, sizeof(e->runtime->names), 0) < 0)
@@ -413,18 +398,13 @@ static int open_maps(struct ebpf *e)
 	rc = rc ? rc : open_growing(e);
 	rc = rc ? rc : open_tables(e);
 	if (!rc && e->grows)
-		rc = growth_start(e, e->task->obj);
+		rc = growth_start(e, e->hooks->obj);
 	if (!rc)
-		shortcuts_fill(e);
+		arrays_fill(e);
 	return rc;
 }
 
-#define PROG_FD(e, p, field, name)                                                                                     \
-	do {                                                                                                           \
-		struct bpf_program *_now = (e)->field->progs.name, *_handover = (e)->field->progs.name##_handover;     \
-		(e)->prog_fd[p] = programs_fd(e, (e)->handover ? _handover : _now);                                    \
-		(e)->before_fd[p] = bpf_map__fd((e)->field->maps.before);                                              \
-	} while (0)
+#define PROG_FD(e, name) programs_fd(e, (e)->handover ? (e)->hooks->progs.name##_handover : (e)->hooks->progs.name)
 
 /* Loading does not check the flags of helpers: one packet is sent through a program that uses them. */
 static const char *headers_reason(struct ebpf *e, const struct ebpf_config *c)
@@ -434,7 +414,7 @@ static const char *headers_reason(struct ebpf *e, const struct ebpf_config *c)
 
 	if (c->no_own_tunnel || !c->tunnel_port)
 		return "as configured";
-	if (bpf_prog_test_run_opts(programs_fd(e, e->vxlan->progs.probe_tunnel), &o) || o.retval != 0)
+	if (bpf_prog_test_run_opts(programs_fd(e, e->hooks->progs.probe_tunnel), &o) || o.retval != 0)
 		return "this kernel's bpf_skb_adjust_room does not know tunnelled Ethernet (Linux 5.13)";
 	return NULL;
 }
@@ -449,7 +429,7 @@ int ebpf_load(struct ebpf *e, const struct ebpf_config *c, struct mesh_err *err)
 		return mesh_fail(err, -errno, "bpf pin directory '%s'", c->pin_dir);
 	e->config = abi_config_of(c, e->handover);
 	e->config.closed_max = e->flows_max / 8 * 2;
-	rc = load_all(e, c);
+	rc = load_all(e);
 	if (rc)
 		return mesh_fail(err, rc, "loading the BPF programs (%s)", first_warning);
 	rc = open_maps(e);
@@ -457,13 +437,15 @@ int ebpf_load(struct ebpf *e, const struct ebpf_config *c, struct mesh_err *err)
 		return mesh_fail(err, rc, "opening the BPF maps");
 	e->headers_reason = headers_reason(e, c);
 	ebpf_via_device(e, false);
-	PROG_FD(e, PROG_UPLINK, uplink, from_uplink);
-	PROG_FD(e, PROG_LO, lo, from_lo);
-	PROG_FD(e, PROG_VXLAN, vxlan, from_vxlan);
-	PROG_FD(e, PROG_TASK, task, from_task);
-	e->prog_fd[PROG_WIREGUARD] = e->before_fd[PROG_WIREGUARD] = -1;
-	if (e->wireguard)
-		PROG_FD(e, PROG_WIREGUARD, wireguard, from_wireguard);
+	e->prog_fd[PROG_UPLINK] = PROG_FD(e, from_uplink);
+	e->prog_fd[PROG_LO] = PROG_FD(e, from_lo);
+	e->prog_fd[PROG_VXLAN] = PROG_FD(e, from_vxlan);
+	e->prog_fd[PROG_TASK] = PROG_FD(e, from_task);
+	e->prog_fd[PROG_WIREGUARD] = PROG_FD(e, from_wireguard);
+	e->before_fd = bpf_map__fd(e->hooks->maps.before);
+	int inbound = PROG_FD(e, inbound);
+	if (bpf_map_update_elem(bpf_map__fd(e->hooks->maps.inbound_prog), &(uint32_t){ 0 }, &inbound, BPF_ANY))
+		return mesh_fail(err, -errno, "connecting the BPF programs");
 	load_xdp(e, c);
 	return 0;
 }
@@ -481,9 +463,9 @@ void ebpf_unload(struct ebpf *e)
 	for (size_t i = 0; i < ARRAY_SIZE(tables); i++)
 		table_fini(tables[i]);
 	policy_fini(e);
-	if (e->task) {
-		unmap_memory(e->task->maps.runtime, e->runtime);
-		unmap_memory(e->task->maps.node_cache, e->node_cache);
+	if (e->hooks) {
+		unmap_memory(e->hooks->maps.runtime, e->runtime);
+		unmap_memory(e->hooks->maps.node_cache, e->node_cache);
 	}
 	view_close(&e->services_view);
 	growing_close(&e->services_map);
@@ -492,12 +474,8 @@ void ebpf_unload(struct ebpf *e)
 	segments_fini(&e->stats);
 	segments_fini(&e->slots);
 	programs_fini(e);
-	from_task_bpf__destroy(e->task);
-	from_vxlan_bpf__destroy(e->vxlan);
-	from_uplink_bpf__destroy(e->uplink);
-	from_lo_bpf__destroy(e->lo);
+	hooks_bpf__destroy(e->hooks);
 	sock_bpf__destroy(e->sock);
-	from_wireguard_bpf__destroy(e->wireguard);
 	from_xdp_bpf__destroy(e->xdp);
 	clients6_bpf__destroy(e->clients6);
 	xdp6_bpf__destroy(e->xdp6);

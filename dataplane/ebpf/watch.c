@@ -10,12 +10,8 @@
 #include "dataplane/ebpf/internal.h"
 #include "clients6.skel.h"
 #include "xdp6.skel.h"
-#include "from_lo.skel.h"
-#include "from_task.skel.h"
-#include "from_uplink.skel.h"
-#include "from_vxlan.skel.h"
-#include "from_wireguard.skel.h"
 #include "from_xdp.skel.h"
+#include "hooks.skel.h"
 #include "sock.skel.h"
 
 static const char *const hook_ids[HOOK_MAX] = { "uplink", "host", "tunnel", "task", "socket" };
@@ -101,10 +97,7 @@ _Static_assert(EVENT_MAX <= DP_NOTES_MAX, "room for every note");
 
 static void switch_all(struct ebpf *e, bool on)
 {
-	e->task->bss->trace_on = e->vxlan->bss->trace_on = e->uplink->bss->trace_on = on;
-	e->lo->bss->trace_on = e->sock->bss->trace_on = on;
-	if (e->wireguard)
-		e->wireguard->bss->trace_on = on;
+	e->hooks->bss->trace_on = e->sock->bss->trace_on = on;
 	if (e->xdp)
 		e->xdp->bss->trace_on = on;
 	if (e->clients6)
@@ -122,7 +115,7 @@ static void mask_set(__u16 *mask, unsigned watcher, bool on)
 
 static int role_add(struct ebpf *e, const struct abi_watch_key *k, unsigned watcher, bool to, struct mesh_err *err)
 {
-	int fd = bpf_map__fd(e->task->maps.watched);
+	int fd = bpf_map__fd(e->hooks->maps.watched);
 	struct abi_watch w = { 0 };
 
 	/* Absent: nobody watches it yet. */
@@ -148,7 +141,7 @@ static int add_places(struct ebpf *e, const struct dp_place *v, size_t n, unsign
 /* Takes the watcher off every address; entries nobody watches go. */
 static void forget(struct ebpf *e, unsigned watcher)
 {
-	int fd = bpf_map__fd(e->task->maps.watched);
+	int fd = bpf_map__fd(e->hooks->maps.watched);
 	struct VEC(struct abi_watch_key) keys = { 0 };
 	struct abi_watch_key k, *at = NULL;
 
@@ -246,7 +239,7 @@ uint64_t ebpf_watch_read(struct ebpf *e, void (*fn)(void *arg, const struct dp_p
 
 int watch_open(struct ebpf *e, struct mesh_err *err)
 {
-	e->ring = ring_buffer__new(bpf_map__fd(e->task->maps.trace_ring), on_event, e, NULL);
+	e->ring = ring_buffer__new(bpf_map__fd(e->hooks->maps.trace_ring), on_event, e, NULL);
 	if (!e->ring)
 		return mesh_fail(err, -errno, "ring of packets on show");
 	/* Watchers and events of an earlier run are dropped. */

@@ -22,7 +22,7 @@ int ebpf_set_link(struct ebpf *e, unsigned ifindex, const struct ebpf_link *l, s
 	memcpy(v.mac, l->mac, sizeof(v.mac));
 	int rc = table_set(&e->links, &key, &v, e->pass, "links", err);
 	if (!rc)
-		shortcut_link(e, ifindex, &v);
+		arrays_set_link(e, ifindex, &v);
 	return rc;
 }
 
@@ -30,7 +30,7 @@ void ebpf_detach_xdp(struct ebpf *e, unsigned ifindex)
 {
 	uint32_t key = ifindex;
 
-	shortcut_link(e, ifindex, NULL);
+	arrays_set_link(e, ifindex, NULL);
 	table_del(&e->links, &key);
 	ebpf_detach_prog(e, PROG_XDP, ifindex);
 }

@@ -16,7 +16,7 @@ static void reopen(uint32_t flows_max)
 
 	c.flows_max = flows_max;
 	c.grows = true;
-	c.xdp = c.wireguard = false;
+	c.xdp = false;
 	ebpf_close(e);
 	OK(ebpf_open(&c, &e, &err));
 }

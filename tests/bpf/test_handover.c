@@ -297,7 +297,6 @@ static void every_phase_finds_who_knows(void **state)
 		                           .out = { VIP_TO_O1(200, 101), .proto = UDP } };
 	char pin[128], dir[128];
 	struct ebpf *old = e;
-	uint32_t zero = 0;
 
 	(void)state;
 	pin_path(pin, "");
@@ -308,7 +307,7 @@ static void every_phase_finds_who_knows(void **state)
 	OK(ebpf_open_in(&c, dir, true, &e, &err));
 	set_tables();
 	for (int p = 0; p < PROG_XDP; p++)
-		assert_int_equal(bpf_map_update_elem(e->before_fd[p], &zero, &old->prog_fd[p], BPF_ANY), 0);
+		assert_int_equal(bpf_map_update_elem(e->before_fd, &p, &old->prog_fd[p], BPF_ANY), 0);
 	e->runtime->phase = PHASE_BEFORE;
 	/* The old programs have counted this. */
 	_Alignas(8) uint8_t in_mem[2 + 256], out[2 + 512];

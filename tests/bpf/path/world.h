@@ -298,8 +298,7 @@ static void make_node(struct node *n, int k)
 		                     .flows_max = 4096,
 		                     .tunnel_port = 4789,
 		                     .no_tcx = mode->clsact,
-		                     .no_own_tunnel = mode->device[k],
-		                     .wireguard = mode->encrypted };
+		                     .no_own_tunnel = mode->device[k] };
 	if (mode->encrypted)
 		make_tun(n);
 	open_node(n);

@@ -55,7 +55,7 @@ static unsigned pins(const char *dir, const char *end, bool remove)
 /* The switch for tracing, as the programs read it. */
 static uint32_t trace_switch(const char *dir)
 {
-	CLEAN_FREE char *pattern = xasprintf("%s/*_from_uplink_bpf_bss", dir);
+	CLEAN_FREE char *pattern = xasprintf("%s/*_hooks_bpf_bss", dir);
 	uint32_t zero = 0, on;
 	glob_t found;
 
@@ -95,13 +95,13 @@ static void programs_outlive_the_daemon(void **state)
 	for (int p = 0; p < PROG_MAX; p++)
 		assert_int_not_equal(other.id[p], first.id[p]);
 	assert_int_equal(pins(maps, "_from_uplink", false), 1);
-	assert_int_equal(pins(maps, "_from_uplink_bpf_bss", false), 1);
+	assert_int_equal(pins(maps, "_hooks_bpf_bss", false), 1);
 
-	/* When one pin is missing, only its program is loaded again. */
+	/* When one pin is missing, only its object is loaded again. */
 	assert_int_equal(pins(maps, "_from_task", true), 1);
 	again = start_and_end(&c);
 	assert_int_not_equal(again.id[PROG_TASK], other.id[PROG_TASK]);
-	assert_int_equal(again.id[PROG_UPLINK], other.id[PROG_UPLINK]);
+	assert_int_equal(again.id[PROG_XDP], other.id[PROG_XDP]);
 
 	/* When a map is missing, programs that use the old one are replaced. */
 	assert_int_equal(pins(maps, "endpoints_ref", true), 1);

@@ -86,7 +86,7 @@ static void local_prefixes(void **state)
 	OK(ebpf_set_host_net(e, &four, 25, &err));
 	OK(ebpf_set_host_net(e, &six, 121, &err));
 	RUN_OVER_BOTH(rows);
-	shortcuts_fill(e); /* as after a restart */
+	arrays_fill(e); /* as after a restart */
 	RUN_OVER_BOTH(rows);
 	ebpf_del_host_net(e, &four, 25);
 	ebpf_del_host_net(e, &six, 121);

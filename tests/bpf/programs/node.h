@@ -388,7 +388,6 @@ static struct ebpf_config config_of(const char *pin)
 		                     .flows_max = 1024,
 		                     .tunnel_port = 4789,
 		                     .xdp = true,
-		                     .wireguard = true,
 		                     .test_tunnel = true };
 }
 

@@ -1,31 +1,31 @@
-// SPDX-License-Identifier: GPL-2.0-or-later
+/* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Hook: ingress of the collect-metadata VXLAN device: packets from other nodes that from_uplink did not decapsulate,
  *       and large datagrams of the host to a task here, see to_task_whole().
  */
-#include "bpf/arrival.h"
-#include "bpf/egress.h"
+#pragma once
+
+#include "bpf/inbound.h"
 
 static __always_inline int from_vxlan_path(struct __sk_buff *skb)
 {
 	struct arrival a = {};
-	int rc = tunnel_key(skb, &a);
 	__u32 task = skb->mark;
 
-	if (rc && task) {
+	if (!tunnel_key(skb, &a))
+		return to_inbound(skb, ENTRY_VXLAN, &a);
+	if (task) {
 		skb->mark = 0;
 		bpf_skb_change_type(skb, PACKET_HOST);
 		return bpf_redirect_peer(task, 0);
 	}
-	if (rc && is_probe(skb)) /* from to_prober() */
+	if (is_probe(skb)) /* from to_prober() */
 		return TC_ACT_SHOT;
-	trace_arrival(skb, a.node, a.vni);
-	if (!rc && a.vni == ABI_EGRESS_VNI)
-		return egress_arrived(skb, a.node);
-	return rc ? drop(DROP_TUNNEL) : arrived(skb, &a);
+	trace_in(skb, HOOK_VXLAN);
+	return drop(DROP_TUNNEL);
 }
 
-MESH_PROGRAM(from_vxlan, from_vxlan_path)
+MESH_PROGRAM(from_vxlan, ENTRY_VXLAN, from_vxlan_path)
 
 /* Never attached: run once on a test packet, to find out whether this kernel takes these flags. */
 SEC("tc")
@@ -36,5 +36,3 @@ int probe_tunnel(struct __sk_buff *skb)
 		return TC_ACT_SHOT;
 	return TC_ACT_OK;
 }
-
-char LICENSE[] SEC("license") = "GPL";

@@ -1,10 +1,12 @@
-// SPDX-License-Identifier: GPL-2.0-or-later
+/* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Hook: ingress of the WireGuard device: packets of encrypted networks from other nodes. They have no Ethernet header.
  *       The device lets each node speak for its own address alone, so the source is proven. Only encapsulate() sends
  *       there, and the device merges no packets: what decapsulate() does not take is nothing of ours.
  */
-#include "bpf/arrival.h"
+#pragma once
+
+#include "bpf/inbound.h"
 
 static __always_inline int from_wireguard_path(struct __sk_buff *skb)
 {
@@ -15,10 +17,7 @@ static __always_inline int from_wireguard_path(struct __sk_buff *skb)
 		return drop(DROP_MALFORMED);
 	if (!is_tunnelled(skb) || !decapsulate(skb, &a))
 		return drop(DROP_MALFORMED);
-	trace_arrival(skb, a.node, a.vni);
-	if ((a.vni & ~ABI_VNI_ENCRYPTED) == ingress_vni())
-		a.vni = ingress_vni();
-	return arrived(skb, &a);
+	return to_inbound(skb, ENTRY_WIREGUARD, &a);
 }
 
 SEC("tc")
@@ -32,8 +31,6 @@ SEC("tc")
 int from_wireguard_handover(struct __sk_buff *skb)
 {
 	if (phase() != PHASE_OWN)
-		bpf_tail_call(skb, &before, 0);
+		bpf_tail_call(skb, &before, ENTRY_WIREGUARD);
 	return from_wireguard_path(skb);
 }
-
-char LICENSE[] SEC("license") = "GPL";

@@ -376,7 +376,7 @@ static void fill_nodes(struct ebpf *e)
 	}
 }
 
-void shortcut_link(struct ebpf *e, uint32_t ifindex, const struct abi_link *l)
+void arrays_set_link(struct ebpf *e, uint32_t ifindex, const struct abi_link *l)
 {
 	struct abi_runtime *rt = e->runtime;
 
@@ -397,7 +397,7 @@ static void fill_link(struct ebpf *e)
 	struct abi_link l;
 
 	if (ifindex)
-		shortcut_link(e, ifindex, bpf_map_lookup_elem(e->links.fd, &ifindex, &l) ? NULL : &l);
+		arrays_set_link(e, ifindex, bpf_map_lookup_elem(e->links.fd, &ifindex, &l) ? NULL : &l);
 }
 
 static void on_link_gone(void *arg, const void *key, const void *value)
@@ -406,7 +406,7 @@ static void on_link_gone(void *arg, const void *key, const void *value)
 
 	(void)value;
 	memcpy(&ifindex, key, sizeof(ifindex));
-	shortcut_link(arg, ifindex, NULL);
+	arrays_set_link(arg, ifindex, NULL);
 }
 
 void places_sweep(struct ebpf *e)
@@ -421,7 +421,7 @@ void places_sweep(struct ebpf *e)
 	bare_fill(e);
 }
 
-void shortcuts_fill(struct ebpf *e)
+void arrays_fill(struct ebpf *e)
 {
 	fill_ports(e);
 	fill_addrs(e);

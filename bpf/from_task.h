@@ -1,6 +1,9 @@
-// SPDX-License-Identifier: GPL-2.0-or-later
+/* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Hook: ingress of a task's host-end veth: everything a task sends. */
+#pragma once
+
 #include "bpf/icmp.h"
+#include "bpf/inbound.h"
 #include "bpf/outside6.h"
 #include "bpf/overlay6.h"
 #include "bpf/segment.h"
@@ -81,7 +84,7 @@ static __always_inline int on_echo(struct __sk_buff *skb, const struct packet *p
 	}
 	r.saddr = p->daddr;
 	r.daddr = p->saddr;
-	if (rewrite_rare(skb, p, &r) || set_macs(skb, p->smac, p->dmac))
+	if (rewrite(skb, p, &r) || set_macs(skb, p->smac, p->dmac))
 		return drop(DROP_NAT);
 	event(ECHO);
 	return bounce(skb);
@@ -99,7 +102,7 @@ static __noinline struct abi_endpoint *take_detour(struct __sk_buff *skb, struct
 	if (!f)
 		return 0;
 	r.daddr = f->dst;
-	if (rewrite_rare(skb, p, &r))
+	if (rewrite(skb, p, &r))
 		return 0;
 	p->daddr = r.daddr;
 	return endpoint_of(i->vni, p->daddr);
@@ -155,7 +158,7 @@ static __always_inline int to_vip(struct __sk_buff *skb, struct packet *p, const
 	if (me)
 		me->flags |= ENDPOINT_VIP_FLOWS;
 	event(VIP_PACKET);
-	if (rewrite_rare(skb, p, &r))
+	if (rewrite(skb, p, &r))
 		return drop(DROP_NAT);
 	struct abi_endpoint *ep = endpoint_of(i->vni, r.daddr);
 	if (p->first && ep && !set_macs(skb, ep->mac, 0))
@@ -171,14 +174,6 @@ static __always_inline bool is_own(const struct packet *p, const struct abi_ifac
 
 /* Returned instead of a verdict: the packet is for a port that this node publishes. */
 #define OWN_PORT (-7)
-
-GLOBAL_SUBPROG int to_own_port(struct __sk_buff *skb)
-{
-	struct origin o = { .mac_flags = MAC_MASQ, .hops = 1 };
-	struct packet p;
-
-	return parse4(skb, &p) || !has_ports(&p) ? drop(DROP_MALFORMED) : take_in(skb, &p, port_dialled(&p), &o);
-}
 
 /* Destinations outside the task's subnet. */
 static __always_inline int to_outside(struct __sk_buff *skb, struct packet *p, const struct abi_iface *i)
@@ -477,7 +472,8 @@ static __always_inline int from_task_path(struct __sk_buff *skb)
 	if (what == SPECIAL_IPV6) {
 		rc = on_packet6(skb);
 		if (rc == OFF_NETWORK) {
-			bpf_tail_call(skb, &clients6, CLIENTS6_TASK);
+			note_way_in(skb, ENTRY_TASK, NULL);
+			bpf_tail_call(skb, &clients6, 0);
 			rc = leave6(skb);
 		}
 		return trace_pass(skb, rc);
@@ -489,12 +485,10 @@ static __always_inline int from_task_path(struct __sk_buff *skb)
 	if (rc == -1)
 		rc = trace_pass(skb, on_packet(skb));
 	if (rc == OWN_PORT)
-		return trace_pass(skb, to_own_port(skb));
+		return to_inbound(skb, ENTRY_TASK, NULL);
 	if (rc == BY_MAC)
 		rc = spread(skb);
 	return rc == BY_MAC ? send_by_mac(skb) : rc;
 }
 
-MESH_PROGRAM(from_task, from_task_path)
-
-char LICENSE[] SEC("license") = "GPL";
+MESH_PROGRAM(from_task, ENTRY_TASK, from_task_path)
