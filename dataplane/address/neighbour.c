@@ -5,6 +5,8 @@
 #include <netinet/icmp6.h>
 #include <netinet/in.h>
 
+#include "base/net/checksum.h"
+
 #define ARP_LEN 28
 #define ND_LEN 24 /* without options */
 #define ND_OPTION 8
@@ -42,23 +44,14 @@ static void put_arp_request(struct buf *out, const struct ip_addr *sender, const
 	buf_put(out, target->b + 12, 4);
 }
 
-static uint32_t sum_of(const uint8_t *p, size_t n)
-{
-	uint32_t sum = 0;
-	for (size_t i = 0; i + 1 < n; i += 2)
-		sum += (uint32_t)p[i] << 8 | p[i + 1];
-	return sum;
-}
-
 /* to: a multicast address. Writes the checksum into message. */
 static void put_icmp6(struct buf *out, const struct ip_addr *from, const struct ip_addr *to, const uint8_t *mac,
                       uint8_t *message, size_t n)
 {
 	const uint8_t group[ETH_ALEN] = { 0x33, 0x33, to->b[12], to->b[13], to->b[14], to->b[15] };
 	const uint8_t head[] = { 0x60, 0, 0, 0, 0, (uint8_t)n, IPPROTO_ICMPV6, ND_HOPS };
-	uint32_t sum = sum_of(from->b, 16) + sum_of(to->b, 16) + (uint32_t)n + IPPROTO_ICMPV6 + sum_of(message, n);
-	while (sum >> 16)
-		sum = (sum & 0xffff) + (sum >> 16);
+	uint16_t sum = checksum_fold(checksum_add(from->b, 16) + checksum_add(to->b, 16) + n + IPPROTO_ICMPV6 +
+	                             checksum_add(message, n));
 	message[2] = (uint8_t)(~sum >> 8);
 	message[3] = (uint8_t)~sum;
 	put_ethernet(out, group, mac, ETH_P_IPV6);

@@ -9,6 +9,7 @@
 #include <netinet/ip.h>
 #include <netinet/udp.h>
 
+#include "base/net/checksum.h"
 #include "base/net/underlay.h"
 #include "bpf/abi.h"
 #include "dataplane/alive/probe.h"
@@ -20,17 +21,6 @@
 #define VXLAN 8
 #define MESSAGE_OFF (ABI_PROBE_OFF + sizeof(struct abi_probe))
 #define TTL 2 /* the nft driver has a chain for such packets, which ordinary ones do not pass */
-
-static uint16_t sum16(const void *p, size_t n)
-{
-	const uint8_t *b = p;
-	uint32_t sum = 0;
-	for (size_t i = 0; i + 1 < n; i += 2)
-		sum += (uint32_t)b[i] << 8 | b[i + 1];
-	while (sum >> 16)
-		sum = (sum & 0xffff) + (sum >> 16);
-	return htons((uint16_t)~sum);
-}
 
 static uint32_t way_back(const struct ip_addr *self)
 {
@@ -55,7 +45,7 @@ static void put_packet(struct buf *out, const struct ip_addr *self, unsigned pay
 		            .daddr = way_back(self) };
 	struct udphdr udp = { .dest = htons(ABI_PROBE_PORT), .len = htons((uint16_t)(inner - sizeof(ip))) };
 	uint8_t *frame = buf_reserve(out, payload), *end = frame + payload;
-	ip.check = sum16(&ip, sizeof(ip));
+	ip.check = htons((uint16_t)~checksum_fold(checksum_add(&ip, sizeof(ip))));
 	memset(frame, 0, payload);
 	memcpy(frame, vxlan, sizeof(vxlan));
 	frame += VXLAN;

@@ -4,6 +4,8 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 
+#include "base/net/checksum.h"
+
 enum { SYN = 2, RST = 4, ACK = 16 };
 #define IP_HEAD 20
 #define IP6_HEAD 40
@@ -129,31 +131,16 @@ bool hold_parse(const uint8_t *ip, size_t len, struct hold_head *out)
 	return true;
 }
 
-static uint16_t fold(uint64_t sum)
-{
-	while (sum >> 16)
-		sum = (sum & 0xffff) + (sum >> 16);
-	return (uint16_t)sum;
-}
-
-static uint64_t sum_of(const uint8_t *p, size_t n)
-{
-	uint64_t sum = 0;
-	for (size_t i = 0; i + 1 < n; i += 2)
-		sum += get16(p + i);
-	return n & 1 ? sum + (uint64_t)(p[n - 1] << 8) : sum;
-}
-
 /* Sockets of this machine leave the transport checksum to a device: the field then has the pseudo header's sum. */
 static void finish(uint8_t *ip, const struct hold_head *head, bool always)
 {
 	size_t len = head->len - head->l4, addrs = ip[0] >> 4 == 6 ? 32 : 8;
 	uint8_t *l4 = ip + head->l4, *at = l4 + (head->proto == IPPROTO_TCP ? 16 : 6);
-	uint64_t pseudo = sum_of(ip + (addrs == 32 ? 8 : 12), addrs) + head->proto + len;
-	if (!always && get16(at) != fold(pseudo))
+	uint64_t pseudo = checksum_add(ip + (addrs == 32 ? 8 : 12), addrs) + head->proto + len;
+	if (!always && get16(at) != checksum_fold(pseudo))
 		return;
 	put16(at, 0);
-	uint16_t check = (uint16_t)~fold(pseudo + sum_of(l4, len));
+	uint16_t check = (uint16_t)~checksum_fold(pseudo + checksum_add(l4, len));
 	put16(at, check ? check : 0xffff);
 }
 
