@@ -62,7 +62,8 @@ _Static_assert(sizeof(struct abi_addr) == 16, "address");
 	X(ALLOW_TO, "allow_to", "the calling service's label mesh.allow.to does not name who is called")               \
 	X(DEFAULT_DENY, "default_deny", "a network with mesh.default=deny, and the called service allows nobody")      \
 	X(BANNED, "banned", "a client that is banned from all published ports")                                        \
-	X(NO_ROUTER, "no_router", "the next hop is a task without NET_ADMIN")
+	X(NO_ROUTER, "no_router", "the next hop is a task without NET_ADMIN")                                          \
+	X(SHORTCUT, "shortcut", "a segment of a TCP shortcut that this node does not know")
 
 enum abi_drop {
 #define X(name, id, text) DROP_##name,
@@ -94,7 +95,9 @@ enum abi_drop {
 	X(PROBE, "probe", "probes of other nodes answered, and answers to ours")                                       \
 	X(FIREWALL, "firewall", "first packets of clients, given to the machine's firewall")                           \
 	X(XDP, "xdp", "packets sent on by XDP, before the stack saw them")                                             \
-	X(HELD, "held", "packets to sleeping services, given to the daemon")
+	X(HELD, "held", "packets to sleeping services, given to the daemon")                                           \
+	X(SHORTCUT_OUT, "shortcut_out", "packets (merged ones once) sent to another node without a tunnel")            \
+	X(SHORTCUT_IN, "shortcut_in", "packets (merged ones once) that came from another node without a tunnel")
 
 enum abi_event {
 #define X(name, id, text) EVENT_##name,
@@ -218,10 +221,11 @@ struct abi_runtime {
 	__u32 ipsec;      /* nonzero: the machine has IPsec policies, so the stack sends the answers to clients */
 	__u32 flows_full; /* kernel: "flows" had no room when it was last tried */
 	__u64 bare;       /* ABI_BARE_BIT of each entry of "bare_links" */
-	__u64 names[ABI_NAMES];   /* secret random numbers, set once: see bpf/names6.h */
-	__u64 removed[TABLE_MAX]; /* kernel and userspace: entries deleted from the LRU tables */
+	__u32 shortcuts_out, shortcuts_in; /* nonzero: this node sends by TCP shortcuts; it accepts offers of them */
+	__u64 names[ABI_NAMES];            /* secret random numbers, set once: see bpf/names6.h */
+	__u64 removed[TABLE_MAX];          /* kernel and userspace: entries deleted from the LRU tables */
 };
-_Static_assert(sizeof(struct abi_runtime) == 144 + 8 * (ABI_NAMES + TABLE_MAX), "runtime");
+_Static_assert(sizeof(struct abi_runtime) == 152 + 8 * (ABI_NAMES + TABLE_MAX), "runtime");
 
 /* Identifies a service on one network, as abi_service.key does; all zero: a task of no service. */
 struct abi_who {
@@ -764,9 +768,74 @@ struct abi_probe {
 	__u32 size; /* of the whole packet as it was sent, outer headers included */
 	__u64 token;
 	__u32 answer; /* 0: a request */
-	__u32 pad;
+	__u32 kind;   /* enum abi_probe_kind */
 };
 _Static_assert(sizeof(struct abi_probe) == 24, "probe");
+enum abi_probe_kind {
+	PROBE_PLAIN,
+	PROBE_OFFER, /* struct abi_offer follows. A node without TCP shortcuts returns this kind unchanged */
+	PROBE_ACCEPTED,
+	PROBE_REFUSED,
+	PROBE_PASSED, /* answers a segment that came by a shortcut; the token is its two sequence numbers */
+};
+#define ABI_PROBER_MAC                                                                                                 \
+	{                                                                                                              \
+		0x02, 0x50, 0, 0, 0, 3                                                                                 \
+	}
+
+/*
+ * TCP shortcuts (docs/internals/tcp-shortcut.md). A stream is one direction of a connection: all that its segments lose
+ * on a shortcut. An IPv4 address is in the last word, after zeros.
+ */
+struct abi_stream {
+	__be32 node; /* the receiver */
+	__u32 vni;
+	struct abi_addr src, dst;
+	__be16 sport, dport;
+	__u8 dmac[6], smac[6];
+	__u8 v6, ttl, dscp, pad;
+};
+/* What stands for a stream on the wire: the source port and the urgent pointer, which is not zero. */
+struct abi_label {
+	__be16 port, tag;
+};
+struct abi_offer {
+	struct abi_label label;
+	struct abi_stream stream;
+};
+_Static_assert(sizeof(struct abi_offer) == 64, "nodes of all releases read it");
+
+/* "shortcuts": HASH, at the sender: abi_stream -> this. */
+#define ABI_SHORTCUTS 1024
+enum abi_shortcut_state { SHORTCUT_CLOSED, SHORTCUT_OPEN, SHORTCUT_FAILED };
+struct abi_shortcut {
+	struct abi_label label;
+	__u32 state;
+	/* The kernel writes the rest. */
+	__u64 sent_ns; /* CLOCK_MONOTONIC_COARSE, of the last new data; 0: there was none */
+	__u32 next;    /* the sequence number after that */
+	__u16 id;      /* of the next IP packet */
+	__u8 losses;   /* rises with retransmissions, and falls with new data */
+	__u8 repeats;  /* the last segment was a retransmission */
+};
+/* "labels": LRU_HASH, at the receiver: this -> abi_stream. */
+struct abi_label_key {
+	__be32 node;
+	struct abi_label label;
+};
+/*
+ * "bulk": mmapable ARRAY, by the hash of a stream. Each time that a stream without an entry in "shortcuts" has sent
+ * ABI_BULK_BYTES in GSO packets, the programs write it to "bulk_ring" (RINGBUF).
+ */
+#define ABI_BULK_BYTES (256 << 10)
+#define ABI_BULK_SLOTS 1024
+#define ABI_BULK_HASH(node, sport, dport) (((node)*0x85ebca77U ^ ((__u32)(sport) << 16 | (dport))) * 0x9e3779b1U)
+#define ABI_BULK_SLOT(hash) ((hash) >> 22)
+struct abi_bulk {
+	__u32 hash, bytes; /* kernel */
+	__u32 shortcuts;   /* entries of "shortcuts" that have this slot */
+	__u32 pad;
+};
 
 /*
  * "watched": HASH, an address (or, with WATCH_NETNS, a network namespace's cookie) and a port (0 = any) -> bits of its

@@ -6,8 +6,9 @@
  */
 #pragma once
 
-#include "bpf/tc.h"
-#include "bpf/tunnel.h"
+#include "bpf/dial.h"
+#include "bpf/next_hop.h"
+#include "bpf/shortcut.h"
 
 #define ENCAP_FLAGS                                                                                                    \
 	(BPF_F_ADJ_ROOM_ENCAP_L3_IPV4 | BPF_F_ADJ_ROOM_ENCAP_L4_UDP | BPF_F_ADJ_ROOM_ENCAP_L2(ETH_HLEN) |              \
@@ -102,7 +103,7 @@ static __always_inline int no_way(__u32 vni)
 }
 
 /*
- * Sends a packet to a node through the tunnel. encapsulate(), to_device() and drop() are called one after the other: if
+ * Sends a packet to a node by its shortcut, or through the tunnel. The functions are called one after the other: if
  * one called the next, their frames would not fit BPF's stack.
  */
 static __always_inline int to_node(struct __sk_buff *skb, __be32 node, __u32 vni)
@@ -110,7 +111,9 @@ static __always_inline int to_node(struct __sk_buff *skb, __be32 node, __u32 vni
 	int rc;
 
 	trace_node(skb, node, vni);
-	rc = encapsulate(skb, node, vni);
+	rc = runtime_of()->shortcuts_out ? to_shortcut(skb, node, vni) : FOR_TUNNEL;
+	if (rc == FOR_TUNNEL)
+		rc = encapsulate(skb, node, vni);
 	if (rc == FOR_DEVICE)
 		rc = to_device(skb, node, vni, (__u8)dscp_of(skb));
 	return rc < 0 ? no_way(vni) : rc;
@@ -150,8 +153,9 @@ static __always_inline __u32 tunnel_device(const struct __sk_buff *skb, const st
 enum {
 	CB_NODE,   /* which node sent the packet; 0: none */
 	CB_SECRET, /* it came encrypted */
-	CB_VNI,    /* of its tunnel, or NO_TUNNEL */
-	CB_ENTRY,  /* enum abi_entry */
+	CB_SHORTCUT,
+	CB_VNI,   /* of its tunnel, or NO_TUNNEL */
+	CB_ENTRY, /* enum abi_entry */
 };
 #define NO_TUNNEL 0xffffffffU
 
@@ -163,17 +167,34 @@ static __always_inline void note_way_in(struct __sk_buff *skb, enum abi_entry en
 	if (a) {
 		skb->cb[CB_NODE] = a->node;
 		skb->cb[CB_SECRET] = a->secret;
+		skb->cb[CB_SHORTCUT] = a->shortcut;
 	}
+}
+
+static __always_inline bool is_router(const struct abi_endpoint *ep)
+{
+	__u32 ifindex = ep->ifindex;
+	const struct abi_iface *i = bpf_map_lookup_elem(&ifaces, &ifindex);
+
+	return i && (i->flags & IFACE_ROUTER);
+}
+
+GLOBAL_SUBPROG int is_router_at(__u32 vni, __be32 ip)
+{
+	const struct abi_segment *s = bpf_map_lookup_elem(&lans, &vni);
+	const struct abi_endpoint *ep = s && (s->flags & SEGMENT_ROUTERS) ? endpoint_of(vni, ip) : 0;
+
+	return ep && is_router(ep);
 }
 
 /*
  * May a program decapsulate this packet? A GSO packet keeps SKB_GSO_UDP_TUNNEL. A task's stack ignores that for TCP,
- * but not for UDP, and a device that segments an answer to a client would not ignore it either: those go through the
- * VXLAN device. So do fragments: a full one may have been cut again for the tunnel, which only the stack puts together, and
+ * but not for UDP, and a device that segments an answer to a client would not ignore it either. Nor would one that
+ * gets it from a task that is a router: those go through the VXLAN device. So do fragments: a full one may have been cut again for the tunnel, which only the stack puts together, and
  * the short one behind it would overtake it here.
  */
 static __always_inline bool may_open(const struct __sk_buff *skb, const struct ethhdr *eth, const struct iphdr *ip,
-                                     bool secret)
+                                     __u32 vni, bool secret)
 {
 	__u8 proto = ip->protocol;
 
@@ -185,7 +206,8 @@ static __always_inline bool may_open(const struct __sk_buff *skb, const struct e
 		return secret;
 	if (!skb->gso_size)
 		return true;
-	return proto == IPPROTO_TCP && !is_answer_mac(eth->h_dest);
+	return proto == IPPROTO_TCP && !is_answer_mac(eth->h_dest) &&
+	       (secret || !is_router_at(vni, address_of_mac(eth->h_dest)));
 }
 
 /*
@@ -216,7 +238,7 @@ static __always_inline bool decapsulate(struct __sk_buff *skb, struct arrival *a
 	struct abi_runtime *rt = runtime_of();
 
 	if ((void *)(inner + 1) > end || !is_outer(skb, ip, data + OUTER_UDP, vx) ||
-	    !may_open(skb, eth, inner, a->secret))
+	    !may_open(skb, eth, inner, bpf_ntohl(vx->vni) >> 8, a->secret))
 		return false;
 	/* During a hand-over the old program must get unknown packets unchanged. */
 	if (!a->secret && (config.handover || rt->via_device || skb->pkt_type == PACKET_OTHERHOST))

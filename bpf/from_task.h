@@ -202,7 +202,8 @@ static __always_inline int to_outside(struct __sk_buff *skb, struct packet *p, c
 		return drop(DROP_INTERNAL);
 	if (has_next_hop(p, i))
 		return BY_MAC;
-	if (p->proto == IPPROTO_UDP && !p->fragment && config.tunnel_port && p->dport == config.tunnel_port)
+	if (config.tunnel_port && p->dport == config.tunnel_port &&
+	    (p->proto == IPPROTO_UDP || poses_as_shortcut(skb, p)))
 		return drop(DROP_TUNNEL_PORT);
 	if ((i->ruled & POLICY_TO) && !may_leave(skb, p, i))
 		return drop(DROP_ALLOW_TO);

@@ -22,6 +22,13 @@ static __always_inline int from_uplink_path(struct __sk_buff *skb)
 	/* A switch floods frames for a machine that it has not seen lately, and every node has the cluster's addresses. */
 	if (skb->pkt_type == PACKET_OTHERHOST)
 		return TC_ACT_UNSPEC;
+	switch (is_tcp_to_tunnel_port(skb) ? from_shortcut(skb, &a) : NOT_A_SHORTCUT) {
+	case RESTORED:
+		return to_inbound(skb, ENTRY_UPLINK, &a);
+	case NOT_RESTORED:
+		trace_in(skb, HOOK_UPLINK);
+		return config.handover ? NOT_KNOWN : drop(DROP_SHORTCUT);
+	}
 	return to_inbound(skb, ENTRY_UPLINK, NULL);
 }
 

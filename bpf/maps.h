@@ -166,6 +166,13 @@ GROWING_LRU(udp_socks, struct abi_sock_key, struct abi_sock, 65536);
 SHARED_ARRAY(udp_seen, struct abi_udp_seen, 1);
 SHARED_ARRAY(closed, union abi_closed, RING_MAX * 16384);
 SHARED_ARRAY(closed_counts, __u64, RING_MAX);
+HASH_MAP(shortcuts, struct abi_stream, struct abi_shortcut, ABI_SHORTCUTS);
+LRU_MAP(labels, struct abi_label_key, struct abi_stream, 8 * ABI_SHORTCUTS);
+SHARED_ARRAY(bulk, struct abi_bulk, ABI_BULK_SLOTS);
+struct {
+	__uint(type, BPF_MAP_TYPE_RINGBUF);
+	__uint(max_entries, 4096);
+} bulk_ring SEC(".maps");
 PERCPU_COUNTERS(drops, __u64, DROP_MAX);
 PERCPU_COUNTERS(events, struct abi_events, 1);
 PERCPU_COUNTERS(trace, struct abi_trace, 1);
@@ -189,6 +196,8 @@ const volatile struct {
 	struct abi_backend backend;
 	struct abi_stats stats;
 	struct abi_chunk chunk;
+	struct abi_offer offer;
+	struct abi_shortcut shortcut;
 	/* Clang 14 leaves the types of a table incomplete if a global function is the first to name it. */
 #define X(id, map, k, v)                                                                                               \
 	k map##_key;                                                                                                   \

@@ -26,6 +26,7 @@
 	X(UPLINK, ALLOW_FROM)                                                                                          \
 	X(UPLINK, DEFAULT_DENY)                                                                                        \
 	X(UPLINK, BANNED)                                                                                              \
+	X(UPLINK, SHORTCUT)                                                                                            \
 	X(XDP, BANNED)                                                                                                 \
 	X(XDP, NO_BACKEND)                                                                                             \
 	X(XDP, SOURCE)                                                                                                 \

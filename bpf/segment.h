@@ -21,14 +21,6 @@ GLOBAL_SUBPROG int is_inside(__be32 a)
 	return bpf_map_lookup_elem(&subnets, &net) && !is_host_addr(a);
 }
 
-static __always_inline bool is_router(const struct abi_endpoint *ep)
-{
-	__u32 ifindex = ep->ifindex;
-	const struct abi_iface *i = bpf_map_lookup_elem(&ifaces, &ifindex);
-
-	return i && (i->flags & IFACE_ROUTER);
-}
-
 /* Has the task chosen another task of its network as the next hop? */
 static __always_inline bool has_next_hop(const struct packet *p, const struct abi_iface *i)
 {

@@ -75,6 +75,11 @@ struct inner {
 	__u32 hash;
 };
 
+static __always_inline __u8 traffic_class(const struct ipv6hdr *ip)
+{
+	return (__u8)(bpf_ntohl(*(const __be32 *)ip) >> 20);
+}
+
 /* The rest of read_inner() for an IPv6 packet. */
 static __always_inline int read_inner6(const struct ipv6hdr *ip, const void *end, struct inner *in)
 {
@@ -83,7 +88,7 @@ static __always_inline int read_inner6(const struct ipv6hdr *ip, const void *end
 
 	if ((const void *)l4 > end)
 		return -1;
-	in->tos = (__u8)(bpf_ntohl(*(const __be32 *)ip) >> 20);
+	in->tos = traffic_class(ip);
 	in->hash = (w[0] ^ w[1] ^ w[2] ^ w[3]) * 0x9e3779b1U ^ (w[4] ^ w[5] ^ w[6] ^ w[7]) * 0x85ebca77U;
 	in->heads = IP_OFF + sizeof(*ip) + sizeof(struct udphdr);
 	if ((ip->nexthdr == IPPROTO_TCP || ip->nexthdr == IPPROTO_UDP) && (const void *)(l4 + 13) <= end) {
@@ -235,7 +240,8 @@ static __always_inline bool is_outer(const ctx_t *ctx, const struct iphdr *ip, c
 struct arrival {
 	__be32 node;
 	__u32 vni;
-	bool secret; /* it came out of the WireGuard device */
+	bool secret;   /* it came out of the WireGuard device */
+	bool shortcut; /* it came by a TCP shortcut */
 };
 
 /* Is it a packet of an encrypted network that anybody on the way could have read or written? */

@@ -126,6 +126,7 @@ static void run_timers(struct dp *d, int64_t now)
 		d->dirty |= nat_step(d->nat, now);
 	if (now >= d->host_at) {
 		nat_describe(d->nat, &d->desired, &d->host.paths);
+		dp_shortcuts_step(d, now);
 		dp_rekey(d);
 		dp_observe_ports(d);
 		if (d->drv->poll)
@@ -150,6 +151,7 @@ static void loop(struct dp *d)
 	struct epoll_event ev[4];
 	bool stop = false;
 	dp_alive_open(d);
+	dp_shortcuts_open(d);
 	dp_observe(d);
 	dp_observe_ports(d);
 	d->host_at = clock_mono_ns() + HOST_EVERY_NS;
@@ -170,7 +172,7 @@ static void loop(struct dp *d)
 			uint64_t count;
 			if (ev[i].data.fd == d->wakefd)
 				(void)!read(d->wakefd, &count, sizeof(count)); /* only empties it */
-			else if (dp_firewall_hear(d, ev[i].data.fd))
+			else if (dp_firewall_hear(d, ev[i].data.fd) || dp_shortcuts_read(d, ev[i].data.fd))
 				continue;
 			else if (nat_has_fd(d->nat, ev[i].data.fd))
 				d->dirty |= nat_step(d->nat, clock_mono_ns());
@@ -266,6 +268,7 @@ static void release(struct dp *d)
 	dp_egress_close(d);
 	dns_server_stop(d->dns);
 	dp_hold_close(d);
+	dp_shortcuts_close(d);
 	dp_alive_close(d);
 	dp_firewall_close(d);
 	nat_close(d->nat);
@@ -343,6 +346,7 @@ static struct dp *dp_new(const struct dp_config *c)
 	d->vxlan_port = c->vxlan_port ? c->vxlan_port : 4789;
 	d->flows_max = c->flows_max;
 	d->xdp = c->xdp;
+	d->tcp_shortcut = c->tcp_shortcut;
 	d->wireguard.lifetime_s = c->key_lifetime_s;
 	bytes_set(&d->hello_key, c->hello_key.p, c->hello_key.n);
 	d->pair_secret = c->pair_secret;

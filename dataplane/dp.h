@@ -77,6 +77,7 @@ struct dp_host {
 	struct dp_keys keys;         /* of the devices that encrypt; the first is all zero: this node cannot, */
 	char clear_why[160];         /* and why */
 	struct dp_paths paths;
+	char bulk_tcp[1024];                  /* how it goes to the other nodes, and why */
 	struct dp_address_statuses addresses; /* of the cluster; addrs has none of them */
 };
 
@@ -174,6 +175,7 @@ struct dp_config {
 	int64_t key_lifetime_s;     /* after which WireGuard's keys are renewed, 0 = never */
 	const char *forwarding; /* "all": as a router; "own": only for containers; "auto", NULL: "own" if it was off */
 	bool xdp;               /* ebpf driver: run XDP on uplinks whose driver can */
+	bool tcp_shortcut;      /* ebpf driver: bulk TCP may go between nodes without a tunnel */
 	const char *local_subnet; /* "172.18.0.0/16": for tasks on no network, if it is free */
 	const char *shim;         /* path of mesh-shim; NULL: programs on IPv4 only get no IPv6 clients */
 	struct bytes hello_key;   /* private; signs what this node tells others about the cluster's addresses */

@@ -8,6 +8,7 @@
 #include <sys/epoll.h>
 
 #include "base/log.h"
+#include "bpf/abi.h"
 #include "dataplane/alive/liveness.h"
 #include "dataplane/alive/probe.h"
 #include "dataplane/dp_int.h"
@@ -215,6 +216,11 @@ static bool open_prober(struct dp *d)
 	return !rc;
 }
 
+struct prober *dp_alive_prober(struct dp *d)
+{
+	return open_prober(d) ? d->alive->prober : NULL;
+}
+
 int dp_prober_open(const struct dp *d, struct prober **out, struct mesh_err *err)
 {
 	/* d->vxlan_ifindex belongs to the data plane's thread. */
@@ -230,8 +236,12 @@ bool dp_alive_is(const struct dp *d, int fd)
 void dp_alive_read(struct dp *d)
 {
 	struct dp_alive *a = d->alive;
-	for (uint64_t token; prober_read(a->prober, &token);) {
-		token ^= a->key;
+	for (struct probe_arrival answer; prober_take(a->prober, &answer);) {
+		if (answer.kind != PROBE_PLAIN) {
+			dp_shortcuts_hear(d, answer.kind, answer.token);
+			continue;
+		}
+		uint64_t token = answer.token ^ a->key;
 		size_t slot = token & ((1u << SLOT_BITS) - 1);
 		int64_t now = clock_mono_ns();
 		uint64_t rtt_us = (((uint64_t)(now / NS_PER_US) << SLOT_BITS | slot) - token) >> SLOT_BITS;

@@ -201,7 +201,7 @@ struct dp {
 	char *name, *state_dir, *run_dir, *cgroup, *data_path_addr, *pin_dir, *want_driver, *local_subnet, *shim;
 	uint16_t vxlan_port;
 	uint32_t flows_max;
-	bool xdp;
+	bool xdp, tcp_shortcut;
 	char *forwarding_mode;
 	struct ebpf_network local;
 	void (*report)(void *arg, struct dp_report *r);
@@ -238,6 +238,7 @@ struct dp {
 	struct dns_server *dns;
 	struct dp_hold *hold; /* NULL: no service has ever slept here */
 	struct dp_alive *alive;
+	struct dp_shortcuts *shortcuts;     /* NULL: this node has none */
 	struct egress *egress;              /* dataplane/egress/egress.h */
 	struct dp_addresses *addresses;     /* NULL: the cluster has never had any */
 	atomic_bool resigns, machine_stops; /* dp_addresses_resign() */
@@ -467,6 +468,14 @@ void dp_alive_read(struct dp *d);
 int64_t dp_alive_at(const struct dp *d); /* when dp_alive_step() has work */
 void dp_alive_step(struct dp *d);
 void dp_alive_stats(const struct dp *d, struct dp_stats *out);
+struct prober *dp_alive_prober(struct dp *d); /* NULL: it cannot be opened */
+
+/* dp_shortcuts.c: TCP shortcuts. dp_shortcuts_step() is called every second, and sets d->host.bulk_tcp. */
+void dp_shortcuts_open(struct dp *d);
+void dp_shortcuts_close(struct dp *d);
+bool dp_shortcuts_read(struct dp *d, int fd); /* false: the descriptor is another's */
+void dp_shortcuts_hear(struct dp *d, uint32_t kind, uint64_t token);
+void dp_shortcuts_step(struct dp *d, int64_t now);
 
 /* dp_stats.c */
 void dp_do_stats(struct dp *d);

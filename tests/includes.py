@@ -83,7 +83,7 @@ OWNER = {
 }
 # Pure folders must not include headers for I/O, time or randomness.
 PURE = ["base/schema", "control/model/model", "control/manager/store/", "control/manager/admission/", "control/manager/allocator/", "control/manager/scheduler/",
-        "control/manager/orchestrator/", "control/manager/dispatcher/", "control/manager/feature/", "control/features/", "control/why/", "control/manager/raft/raft.", "dataplane/state/"]
+        "control/manager/orchestrator/", "control/manager/dispatcher/", "control/manager/feature/", "control/features/", "control/why/", "control/manager/raft/raft.", "dataplane/state/", "dataplane/shortcut/"]
 EFFECTS = r".*_uv\.[ch]|control/features/\w+/(node|transfer|helpers|haproxy|meter|x509)/.*"  # the exceptions in them
 IMPURE = r"uv\.h|sys/socket\.h|time\.h|sys/random\.h|jansson\.h|unistd\.h|sys/epoll\.h"
 

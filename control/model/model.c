@@ -170,6 +170,7 @@ FIELDS(md_node_description){
 	SF(30, STRS, "links", links, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
 	SF_LIST(31, "network_configs", network_configs, &md_network_spec_schema,
 	        SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
+	SF(32, STR, "bulk_tcp", bulk_tcp, SCH_INTERNAL | SCH_SINCE(MD_NETWORKING_LEVEL)),
 };
 DONE(md_node_description);
 #undef T

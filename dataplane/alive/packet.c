@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <linux/if_ether.h>
 #include <netinet/ip.h>
+#include <netinet/tcp.h>
 #include <netinet/udp.h>
 
 #include "base/net/checksum.h"
@@ -20,6 +21,10 @@
 #define OUTER6 48
 #define VXLAN 8
 #define MESSAGE_OFF (ABI_PROBE_OFF + sizeof(struct abi_probe))
+#define ANSWER_MAC                                                                                                     \
+	{                                                                                                              \
+		0x02, 0x50, 0, 0, 0, 1                                                                                 \
+	}
 #define TTL 2 /* the nft driver has a chain for such packets, which ordinary ones do not pass */
 
 static uint32_t way_back(const struct ip_addr *self)
@@ -34,7 +39,7 @@ static uint32_t way_back(const struct ip_addr *self)
 static void put_packet(struct buf *out, const struct ip_addr *self, unsigned payload, struct abi_probe probe)
 {
 	static const uint8_t vxlan[VXLAN] = { 0x08, 0, 0, 0, 0, 0, ABI_PROBE_VNI, 0 };
-	const struct ethhdr eth = { { 0x02, 0x50, 0, 0, 0, 1 }, { 0x02, 0x50, 0, 0, 0, 3 }, htons(ETH_P_IP) };
+	const struct ethhdr eth = { ANSWER_MAC, ABI_PROBER_MAC, htons(ETH_P_IP) };
 	unsigned inner = payload - VXLAN - ETH_HLEN;
 	struct iphdr ip = { .version = 4,
 		            .ihl = 5,
@@ -73,6 +78,52 @@ void probe_put_message(struct buf *out, const struct ip_addr *node, const void *
 	memcpy(out->data + out->len - n, p, n);
 }
 
+void probe_put_offer(struct buf *out, const struct ip_addr *self, const struct abi_offer *offer, uint64_t token)
+{
+	const unsigned payload = VXLAN + MESSAGE_OFF + sizeof(*offer);
+	put_packet(out, self, payload,
+	           (struct abi_probe){
+			   .magic = ABI_PROBE_MAGIC, .size = payload + OUTER, .token = token, .kind = PROBE_OFFER });
+	memcpy(out->data + out->len - sizeof(*offer), offer, sizeof(*offer));
+}
+
+struct abi_stream probe_stream(const struct ip_addr *self)
+{
+	return (struct abi_stream){ .vni = ABI_PROBE_VNI,
+		                    .src.w[3] = way_back(self),
+		                    .dst.w[3] = way_back(self),
+		                    .dport = htons(ABI_PROBE_PORT),
+		                    .dmac = ANSWER_MAC,
+		                    .smac = ABI_PROBER_MAC,
+		                    .ttl = TTL };
+}
+
+void probe_put_segment(struct buf *out, const struct prober_config *c, const struct abi_offer *offer, unsigned size,
+                       uint64_t token)
+{
+	struct iphdr ip = { .version = 4,
+		            .ihl = 5,
+		            .frag_off = htons(IP_DF),
+		            .ttl = IPDEFTTL,
+		            .protocol = IPPROTO_TCP,
+		            .daddr = offer->stream.node };
+	struct tcphdr tcp = { .source = offer->label.port,
+		              .dest = htons(c->port),
+		              .doff = 5,
+		              .ack = 1,
+		              .window = 0xffff,
+		              .urg_ptr = offer->label.tag };
+	assert(size >= PROBE_SIZE_MIN && size <= PROBE_SIZE_MAX);
+	memcpy(&ip.saddr, c->source.b + 12, 4);
+	memcpy((uint8_t *)&tcp + offsetof(struct tcphdr, seq), &token, sizeof(token));
+	uint64_t pseudo = checksum_add(&ip.saddr, 4) + checksum_add(&ip.daddr, 4) + IPPROTO_TCP + size - sizeof(ip);
+	tcp.check = htons((uint16_t)~checksum_fold(pseudo + checksum_add(&tcp, sizeof(tcp))));
+	uint8_t *packet = memset(buf_reserve(out, size), 0, size);
+	memcpy(packet, &ip, sizeof(ip));
+	memcpy(packet + sizeof(ip), &tcp, sizeof(tcp));
+	out->len += size;
+}
+
 static bool parse(const uint8_t *frame, size_t len, const struct ip_addr *self, struct abi_probe *probe)
 {
 	struct iphdr ip;
@@ -88,7 +139,7 @@ bool probe_parse(const uint8_t *frame, size_t len, const struct ip_addr *self, u
 	struct abi_probe probe = { 0 };
 	bool own = parse(frame, len, self, &probe);
 	*token = probe.token;
-	return own && probe.size;
+	return own && probe.size && probe.kind == PROBE_PLAIN;
 }
 
 bool probe_parse_arrival(const uint8_t *frame, size_t len, const struct ip_addr *self, struct probe_arrival *out)
@@ -97,6 +148,7 @@ bool probe_parse_arrival(const uint8_t *frame, size_t len, const struct ip_addr 
 	if (!parse(frame, len, self, &probe))
 		return false;
 	out->token = probe.token;
+	out->kind = probe.kind;
 	out->len = 0;
 	if (probe.size)
 		return true;

@@ -28,6 +28,7 @@ void probe_put_message(struct buf *out, const struct ip_addr *node, const void *
 
 struct probe_arrival {
 	uint64_t token; /* of an answer */
+	uint32_t kind;  /* of an answer: enum abi_probe_kind */
 	size_t len;     /* of a message; 0: it is an answer */
 	uint8_t message[PROBE_MESSAGE_MAX];
 };
@@ -42,6 +43,16 @@ struct prober_config {
 	bool by_stack; /* the other node's programs leave the probes to its firewall and its VXLAN device */
 	bool messages; /* it reads them, too */
 };
+
+struct abi_offer;
+/* For TCP shortcuts. Appends the UDP payload of a probe that offers one. Pure. */
+void probe_put_offer(struct buf *out, const struct ip_addr *self, const struct abi_offer *offer, uint64_t token);
+/* A stream, without its node, whose segments the receiver answers with PROBE_PASSED. Pure. */
+struct abi_stream probe_stream(const struct ip_addr *self);
+/* Appends an IP packet for a raw socket: a segment on the shortcut of an offer. Pure. */
+void probe_put_segment(struct buf *out, const struct prober_config *c, const struct abi_offer *offer, unsigned size,
+                       uint64_t token);
+
 struct prober;
 int prober_open(const struct prober_config *c, struct prober **out, struct mesh_err *err) MESH_MUST_CHECK;
 void prober_close(struct prober *p); /* NULL is fine */
@@ -53,5 +64,8 @@ int prober_send(struct prober *p, const struct ip_addr *node, unsigned size, uin
 bool prober_read(struct prober *p, uint64_t *token);
 /* Nothing proves the sender of a message. 0 or -errno. */
 int prober_send_message(struct prober *p, const struct ip_addr *node, const void *message, size_t n) MESH_MUST_CHECK;
+/* Both return 0 or -errno. */
+int prober_send_offer(struct prober *p, const struct abi_offer *offer, uint64_t token);
+int prober_send_segment(struct prober *p, const struct abi_offer *offer, unsigned size, uint64_t token);
 /* The next answer or message. False: there is none. */
 bool prober_take(struct prober *p, struct probe_arrival *out);

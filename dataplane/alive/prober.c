@@ -131,6 +131,30 @@ int prober_send_message(struct prober *p, const struct ip_addr *node, const void
 	return send_packet(p, node);
 }
 
+static int send_to_receiver(struct prober *p, int fd, const struct abi_offer *offer)
+{
+	const union place to = { .four = { AF_INET, htons(p->c.port), { offer->stream.node } } };
+	return sendto(fd, p->packet.data, p->packet.len, 0, &to.any, sizeof(to)) < 0 ? -errno : 0;
+}
+
+int prober_send_offer(struct prober *p, const struct abi_offer *offer, uint64_t token)
+{
+	buf_clear(&p->packet);
+	probe_put_offer(&p->packet, &p->c.self, offer, token);
+	return send_to_receiver(p, p->out, offer);
+}
+
+int prober_send_segment(struct prober *p, const struct abi_offer *offer, unsigned size, uint64_t token)
+{
+	const union place from = place_of(&p->c.source, 0); /* routing rules may ask for the source */
+	CLEAN_CLOSE int fd = socket(AF_INET, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, IPPROTO_RAW);
+	if (fd < 0 || bind(fd, &from.any, sizeof(from)))
+		return -errno;
+	buf_clear(&p->packet);
+	probe_put_segment(&p->packet, &p->c, offer, size, token);
+	return send_to_receiver(p, fd, offer);
+}
+
 bool prober_read(struct prober *p, uint64_t *token)
 {
 	uint8_t frame[ANSWER_LEN];

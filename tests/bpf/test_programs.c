@@ -22,6 +22,7 @@
 #include "tests/bpf/programs/outer.h"
 #include "tests/bpf/programs/policy.h"
 #include "tests/bpf/programs/search.h"
+#include "tests/bpf/programs/shortcut.h"
 #include "tests/bpf/programs/split.h"
 #include "tests/bpf/programs/states.h"
 #include "tests/bpf/programs/task.h"
@@ -87,6 +88,9 @@ int main(void)
 		cmocka_unit_test(loopback),
 		cmocka_unit_test(tunnel),
 		cmocka_unit_test(probes),
+		cmocka_unit_test(new_data_takes_an_open_shortcut),
+		cmocka_unit_test(only_offered_segments_are_restored),
+		cmocka_unit_test(a_task_cannot_pose_as_a_shortcut),
 		cmocka_unit_test(task),
 		cmocka_unit_test(a_datagram_restores_the_evicted_entry_of_its_answer),
 		cmocka_unit_test(routers),

@@ -38,6 +38,7 @@ FOLDERS = "/var/lib/mesh-machines-"  # /tmp may be an overlay, on which no conta
 ECHO_PORT = 7000
 # The demo server starts last, so a task that answers at its port has ECHO_PORT open.
 SERVERS = ["sh", "-c", f"nc -ll -p {ECHO_PORT} -e cat & until grep -q ':{ECHO_PORT:04X} ' /proc/net/tcp*; do usleep 10000; done; exec echo-server"]
+OFFLOADS = {"all": ("on", "on", "off"), "TCP only": ("off", "on", "off"), "none": ("off", "off", "on")}
 TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x1, 0x1000
 
 Result = subprocess.CompletedProcess[str]
@@ -226,6 +227,11 @@ class Machine(Place):
     def gateway(self, *addresses: str) -> None:
         self.ip(*(f"route replace default via {a}" for a in addresses))
 
+    def offloads(self, link: str, kind: str) -> None:
+        """Makes a veth segment and merge as a card of that kind in OFFLOADS does."""
+        tunnels, tso, gro = OFFLOADS[kind]
+        self.run("ethtool", "-K", link, "tx-udp_tnl-segmentation", tunnels, "tx-udp_tnl-csum-segmentation", tunnels, "tso", tso, "gro", gro)
+
     def masquerade(self, link: str, random_ports: bool = False) -> None:
         """Makes a router a home router, whose outer link lets only answers in. random_ports: each destination sees another port."""
         self.nft(f"""table inet home {{
@@ -290,6 +296,9 @@ class Machine(Place):
         m = re.search(rf'mesh_dropped_packets_total{{reason="{reason}"}} (\d+)', self.get("/metrics"))
         return int(m[1]) if m else 0
 
+    def events(self, event: str) -> int:
+        return int(re.findall(rf'{{event="{event}"}} (\d+)', self.get("/metrics"))[0])
+
     def load_images(self) -> None:
         self.meshctl("load", "-q", "-i", IMAGES)
 
@@ -338,6 +347,15 @@ class Cluster:
     def service(self, name: str, node: Machine, *flags: str, command: Sequence[str] = ()) -> Task:
         self.create(name, node, *flags, command=command)
         return self.task(name)
+
+    def wait_bulk_tcp(self, node: Machine, text: str) -> None:
+        """Waits until the node's description of its ways for bulk TCP has this text."""
+        def has() -> bool:
+            said = self.manager.get(f"/_mesh/nodes/{node.name}")["BulkTCP"]
+            assert text in said, said
+            return True
+
+        wait_for(has, 20, f"{node} to say {text!r}")
 
     def vip(self, service: str, network: str, six: bool = False) -> str:
         net = self.manager.get(f"/networks/{network}")

@@ -123,18 +123,26 @@ static int take_forwarding(struct options *o, const char *text, struct mesh_err 
 	return 0;
 }
 
+static int take_switch(bool *on, const char *option, const char *text, struct mesh_err *err)
+{
+	*on = streq(text, "on");
+	return *on || streq(text, "off") ? 0
+	                                 : mesh_fail(err, MESH_E_USAGE, "--%s '%s': must be on or off", option, text);
+}
+
 static int take_xdp(struct options *o, const char *text, struct mesh_err *err)
 {
-	o->xdp = strcmp(text, "on") == 0;
-	return o->xdp || !strcmp(text, "off") ? 0 : mesh_fail(err, MESH_E_USAGE, "--xdp '%s': must be on or off", text);
+	return take_switch(&o->xdp, "xdp", text, err);
+}
+
+static int take_tcp_shortcut(struct options *o, const char *text, struct mesh_err *err)
+{
+	return take_switch(&o->tcp_shortcut, "tcp-shortcut", text, err);
 }
 
 static int take_public_acme(struct options *o, const char *text, struct mesh_err *err)
 {
-	o->public_acme = streq(text, "on");
-	return o->public_acme || streq(text, "off")
-	               ? 0
-	               : mesh_fail(err, MESH_E_USAGE, "--public-acme '%s': must be on or off", text);
+	return take_switch(&o->public_acme, "public-acme", text, err);
 }
 
 static int take_dns_program(struct options *o, const char *text, struct mesh_err *err)
@@ -281,6 +289,9 @@ const struct option_row option_rows[] = {
 	  "address other nodes reach this one at (default: found from the default route)", TEXT(advertise_addr) },
 	{ "data-plane", "DRIVER", "auto", "auto, ebpf or nft", 0, take_data_plane },
 	{ "xdp", "MODE", "off", "on: links whose driver can take published ports in by XDP; off", 0, take_xdp },
+	{ "tcp-shortcut", "MODE", "on",
+	  "on: bulk TCP goes between nodes without a tunnel where that is faster and a probe passes; off", 0,
+	  take_tcp_shortcut },
 	{ "forwarding", "MODE", "auto",
 	  "all: the machine is a router; own: it forwards only for containers; auto: own if forwarding was off", 0,
 	  take_forwarding },

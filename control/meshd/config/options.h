@@ -15,7 +15,7 @@
 #include "control/model/model.h"
 
 #define CONFIG_FILE "/etc/mesh/meshd.conf"
-#define OPTION_ROWS 31
+#define OPTION_ROWS 32
 
 /* With less free space than this, a disk is nearly full. */
 struct min_free {
@@ -34,8 +34,9 @@ struct options {
 	const char *data_plane;     /* "auto", "ebpf", "nft" */
 	const char *forwarding;     /* "auto", "own", "all" */
 	bool xdp;                   /* also use XDP on links whose driver has it */
-	uint32_t flows;             /* entries of each flow table, 0 = default */
-	int64_t key_lifetime_s;     /* of WireGuard's keys; 0: they stay */
+	bool tcp_shortcut;
+	uint32_t flows;         /* entries of each flow table, 0 = default */
+	int64_t key_lifetime_s; /* of WireGuard's keys; 0: they stay */
 	struct min_free min_free;
 	int64_t keep_images_ns;       /* after nothing needs them; 0: for ever */
 	struct str_list mirrors;      /* of Docker Hub: URLs without a slash at their end */

@@ -374,6 +374,7 @@ static void configure(struct network *n, uint16_t port)
 		.driver = o->data_plane,
 		.key_lifetime_s = o->key_lifetime_s,
 		.xdp = o->xdp,
+		.tcp_shortcut = o->tcp_shortcut,
 		.forwarding = o->forwarding,
 		.flows_max = o->flows,
 		.local_subnet = "172.18.0.0/16",
@@ -750,6 +751,7 @@ void network_describe(struct network *n, struct md_node_description *d)
 	d->key_step = encrypts ? k->step + 1 : 0;
 	d->key_made = k->made;
 	d->key_since = k->since;
+	str_set(&d->bulk_tcp, n->host->bulk_tcp);
 	str_set(&d->clear_why, n->host->clear_why);
 	strs_add_all(&d->host_addrs, &n->host->addrs);
 	strs_add_all(&d->underlay, &n->host->subnets);

@@ -59,7 +59,7 @@ static void outer_received(void **state)
 		{ "IP checksum", 24, 1, { 0x77 }, TC_ACT_UNSPEC, .keep_sum = true },
 		{ "IP length short", 17, 1, { 30 }, TC_ACT_UNSPEC },
 		{ "IP length long", 16, 1, { 1 }, TC_ACT_UNSPEC },
-		{ "another protocol", 23, 1, { TCP }, TC_ACT_UNSPEC },
+		{ "another protocol", 23, 1, { IPPROTO_SCTP }, TC_ACT_UNSPEC },
 		{ "to another node", 33, 1, { 12 }, TC_ACT_UNSPEC },
 		{ "to another machine's MAC", 5, 1, { 0x0c }, TC_ACT_UNSPEC },
 		{ "UDP port", 37, 1, { 0xb6 }, TC_ACT_UNSPEC },

@@ -1,0 +1,8 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: asks which work a link's card takes over. It blocks for a few calls of the kernel. */
+#pragma once
+
+#include <stdbool.h>
+
+/* Is the feature that "ethtool -k" shows under this name on? False also for a link that is gone. */
+bool link_has_offload(unsigned ifindex, const char *feature);

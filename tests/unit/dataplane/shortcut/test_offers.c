@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Offers of TCP shortcuts in virtual time, to one node behind a network that may drop packets. */
+#include "dataplane/shortcut/offers.h"
+#include "tests/support/test.h"
+
+#define NODE 7
+
+static struct world {
+	struct offers o;
+	int64_t now;
+	enum way way;               /* as this node's link has it */
+	enum abi_probe_kind answer; /* to offers; PROBE_PLAIN: none */
+	bool passes;
+	uint64_t offered, tested; /* tokens on their way */
+	unsigned segments, entries;
+	struct abi_shortcut entry;
+} w;
+static const struct abi_stream stream = { .node = NODE, .vni = 4097 };
+
+static void send_offer(void *arg, const struct abi_offer *offer, uint64_t token)
+{
+	(void)arg;
+	assert_int_not_equal(offer->label.tag, 0);
+	w.offered = token;
+}
+
+static void send_segment(void *arg, const struct abi_offer *offer, uint64_t token)
+{
+	(void)arg, (void)offer;
+	w.tested = token;
+	w.segments++;
+}
+
+static void set(void *arg, const struct abi_offer *offer, enum abi_shortcut_state state)
+{
+	(void)arg;
+	w.entries += state == SHORTCUT_CLOSED;
+	w.entry = (struct abi_shortcut){ .label = offer->label, .state = state };
+}
+
+static struct abi_shortcut get(void *arg, const struct abi_stream *of)
+{
+	(void)arg, (void)of;
+	return w.entry;
+}
+
+static void del(void *arg, const struct abi_stream *of)
+{
+	(void)arg, (void)of;
+	w.entries--;
+}
+
+static void deliver(void)
+{
+	if (w.answer != PROBE_PLAIN)
+		offers_hear(&w.o, w.answer, w.offered, w.now);
+	if (w.passes)
+		offers_hear(&w.o, PROBE_PASSED, w.tested, w.now);
+	w.offered = w.tested = 0;
+}
+
+static void run(int seconds)
+{
+	while (seconds--) {
+		w.now += NS_PER_SEC;
+		offers_node(&w.o, NODE, "n2", w.way);
+		offers_step(&w.o, w.now);
+		deliver();
+	}
+}
+
+static void expect_way(const char *text)
+{
+	CLEAN_BUF struct buf said = { 0 };
+	offers_describe(&w.o, WAY_UNTESTED, 4789, &said);
+	assert_string_equal(buf_str(&said), text);
+}
+
+static int setup(void **state)
+{
+	static const struct offer_ops ops = { send_offer, send_segment, set, get, del };
+	struct mesh_rng rng;
+	(void)state;
+	mesh_rng_seed(&rng, 1);
+	w = (struct world){ .now = NS_PER_SEC, .way = WAY_UNTESTED, .answer = PROBE_ACCEPTED, .passes = true };
+	offers_init(&w.o, &ops, NULL, &(struct abi_stream){ .vni = ABI_PROBE_VNI }, &rng);
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	offers_fini(&w.o);
+	return 0;
+}
+
+static bool opens(void)
+{
+	offers_bulk(&w.o, &stream, w.now);
+	deliver();
+	return w.entry.state == SHORTCUT_OPEN;
+}
+
+static void a_shortcut_needs_a_probe_that_passed(void **state)
+{
+	(void)state;
+	w.passes = false;
+	run(5);
+	expect_way("tunnel to all nodes: a firewall drops or changes TCP to port 4789");
+	assert_false(opens());
+	w.passes = true;
+	run(10);
+	expect_way("shortcut to all nodes: the link does not segment tunnels");
+	assert_true(opens());
+	w.way = WAY_OFFLOADED;
+	run(1);
+	assert_int_equal(w.entries, 0);
+	assert_false(offers_any(&w.o));
+}
+
+static void a_node_that_accepts_nothing_gets_no_segment(void **state)
+{
+	(void)state;
+	w.answer = PROBE_OFFER;
+	run(2);
+	expect_way("tunnel to all nodes: the nft driver or an older meshd runs there");
+	w.answer = PROBE_REFUSED;
+	run(10);
+	expect_way("tunnel to all nodes: --tcp-shortcut is off there, or IPsec is on");
+	assert_int_equal(w.segments, 0);
+}
+
+static void silence_changes_no_way_and_a_lost_offer_is_repeated(void **state)
+{
+	(void)state;
+	run(2);
+	w.answer = PROBE_PLAIN;
+	run(15);
+	assert_true(offers_any(&w.o));
+	assert_false(opens());
+	w.answer = PROBE_ACCEPTED;
+	run(1);
+	assert_int_equal(w.entry.state, SHORTCUT_OPEN);
+}
+
+static void a_failed_shortcut_rests_and_its_node_is_tested(void **state)
+{
+	(void)state;
+	run(2);
+	assert_true(opens());
+	w.entry.state = SHORTCUT_FAILED;
+	run(1);
+	assert_int_equal(w.segments, 2);
+	run(9);
+	assert_false(opens());
+	run(1);
+	assert_true(opens());
+}
+
+static void shortcuts_are_bounded_and_end_when_idle(void **state)
+{
+	(void)state;
+	run(2);
+	for (uint16_t port = 0; port < 2 * ABI_SHORTCUTS; port++) {
+		offers_bulk(&w.o, &(struct abi_stream){ .node = NODE, .sport = port }, w.now);
+		deliver();
+	}
+	for (int i = 0; i < 20; i++) {
+		w.entry.sent_ns = (uint64_t)(w.now + NS_PER_SEC / 2);
+		run(1);
+	}
+	assert_int_equal(w.entries, ABI_SHORTCUTS);
+	run(1);
+	assert_int_equal(w.entries, 0);
+	offers_step(&w.o, w.now); /* the node has left */
+	assert_false(offers_any(&w.o));
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+	const struct CMUnitTest tests[] = {
+		TEST(a_shortcut_needs_a_probe_that_passed),
+		TEST(a_node_that_accepts_nothing_gets_no_segment),
+		TEST(silence_changes_no_way_and_a_lost_offer_is_repeated),
+		TEST(a_failed_shortcut_rests_and_its_node_is_tested),
+		TEST(shortcuts_are_bounded_and_end_when_idle),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
