@@ -124,7 +124,7 @@ static __always_inline int task6_at(__u32 ifindex, __be32 ip, struct in6_addr *a
 static __always_inline int send_on(struct __sk_buff *skb, const struct packet *p, const struct target *t,
                                    const struct origin *o)
 {
-	int rc = address_to(skb, p, t, o);
+	int rc = address_to(skb, t, o);
 
 	if (rc != DIALLED)
 		return rc;

@@ -346,8 +346,7 @@ static __always_inline int dial(ctx_t *ctx, struct packet *p, struct abi_publish
 }
 
 /* Addresses a frame to its task's node, see "Wire". DIALLED or a verdict. */
-static __always_inline int address_to(ctx_t *ctx, const struct packet *p, const struct target *t,
-                                      const struct origin *o)
+static __always_inline int address_to(ctx_t *ctx, const struct target *t, const struct origin *o)
 {
 	__be32 node = o->node ? o->node : config.self.w[3];
 	half_mac mac[3] = { bpf_htons(0x0200 | MAC_MARK | o->mac_flags) };
@@ -356,17 +355,12 @@ static __always_inline int address_to(ctx_t *ctx, const struct packet *p, const 
 	/* Only the TTL changes, which no transport checksum covers. */
 #ifdef MESH_IPV6
 	struct ipv6hdr *ip = data_of(ctx) + IP_OFF;
+#else
+	struct iphdr *ip = data_of(ctx) + IP_OFF;
+#endif
 
-	(void)p;
 	if ((void *)(ip + 1) > end_of(ctx))
 		return drop(DROP_NAT);
 	lower_hops(ctx, ip, o->hops + o->spent);
-#else
-	struct rewrite r = rewrite_of(p);
-
-	r.hops = o->hops + o->spent;
-	if (r.hops && rewrite_header(ctx, p, &r, 0))
-		return drop(DROP_NAT);
-#endif
 	return set_macs(ctx, t->mac, mac) ? drop(DROP_MALFORMED) : DIALLED;
 }

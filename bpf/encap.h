@@ -227,7 +227,7 @@ static __always_inline long open_up(struct __sk_buff *skb, bool six)
 /* True: skb was tunnelled to this node and is now the inner frame. False: it is unchanged. */
 static __always_inline bool decapsulate(struct __sk_buff *skb, struct arrival *a)
 {
-	half_mac mac[ETH_HLEN / 2];
+	struct eth_words mac;
 
 	pull(skb, OUTER_LEN + ETH_HLEN + sizeof(struct iphdr) + sizeof(struct tcphdr));
 	void *data = data_of(skb), *end = end_of(skb);
@@ -245,7 +245,7 @@ static __always_inline bool decapsulate(struct __sk_buff *skb, struct arrival *a
 		return false;
 	a->node = ip->saddr;
 	a->vni = bpf_ntohl(vx->vni) >> 8;
-	copy_eth(mac, eth);
+	copy_eth(&mac, eth);
 	if (open_up(skb, eth->h_proto == bpf_htons(ETH_P_IPV6)))
 		return false;
 	/* The outer checksum, which the device verified, does not cover the inner one. */
@@ -253,6 +253,6 @@ static __always_inline bool decapsulate(struct __sk_buff *skb, struct arrival *a
 	event_add(EVENT_DECAP);
 	data = data_of(skb);
 	if (data + ETH_HLEN <= end_of(skb))
-		copy_eth(data, mac);
+		copy_eth(data, &mac);
 	return true;
 }

@@ -16,7 +16,7 @@
 static __always_inline int send_on(struct __sk_buff *skb, const struct packet *p, const struct target *t,
                                    const struct origin *o)
 {
-	int rc = address_to(skb, p, t, o);
+	int rc = address_to(skb, t, o);
 
 	if (rc != DIALLED)
 		return rc;

@@ -64,15 +64,26 @@ static __always_inline void copy_mac(void *to, const void *from)
 	t[2] = f[2];
 }
 
-/* A whole Ethernet header. Without volatile, clang keeps each word of a copy in 8 bytes of stack. */
+/* An Ethernet header in wide words: each store and each load after it costs time. */
+struct eth_words {
+	__u32 macs[3];
+	__u16 type;
+} __attribute__((may_alias));
+
+static __always_inline void copy_macs(void *to, const void *from)
+{
+	volatile struct eth_words *t = to;
+	const volatile struct eth_words *f = from;
+
+	t->macs[0] = f->macs[0];
+	t->macs[1] = f->macs[1];
+	t->macs[2] = f->macs[2];
+}
+
 static __always_inline void copy_eth(void *to, const void *from)
 {
-	volatile half_mac *t = to;
-	const volatile half_mac *f = from;
-
-#pragma unroll
-	for (int i = 0; i < ETH_HLEN / 2; i++)
-		t[i] = f[i];
+	copy_macs(to, from);
+	((struct eth_words *)to)->type = ((const struct eth_words *)from)->type;
 }
 
 static __always_inline bool same_mac(const void *a, const void *b)
@@ -101,7 +112,7 @@ struct packet {
 	__be16 id;
 	__u32 l4; /* offset from the frame's start */
 	__u32 in; /* device it came in by; of a tunnelled packet the VXLAN or WireGuard device */
-	__u8 smac[ETH_ALEN] MAC, dmac[ETH_ALEN] MAC;
+	__u8 dmac[ETH_ALEN] __attribute__((aligned(4))), smac[ETH_ALEN] MAC; /* as in the frame */
 #ifdef MESH_IPV6
 	struct in6_addr src, dst; /* saddr and daddr stand for them, see bpf/client6.h */
 #endif
@@ -213,8 +224,7 @@ static __always_inline int parse4(ctx_t *ctx, struct packet *p)
 
 	if ((void *)(ip + 1) > end || ip->version != 4 || ip->ihl < 5)
 		return -1;
-	copy_mac(p->smac, eth->h_source);
-	copy_mac(p->dmac, eth->h_dest);
+	copy_macs(p->dmac, eth);
 	p->saddr = ip->saddr;
 	p->daddr = ip->daddr;
 	p->proto = ip->protocol;
@@ -392,8 +402,7 @@ static __always_inline struct ipv6hdr *parse_ip6(ctx_t *ctx, struct packet *p)
 	__builtin_memset(p, 0, sizeof(*p));
 	if ((void *)(ip + 1) > end_of(ctx) || ip->version != 6)
 		return NULL;
-	copy_mac(p->smac, eth->h_source);
-	copy_mac(p->dmac, eth->h_dest);
+	copy_macs(p->dmac, eth);
 	p->proto = ip->nexthdr;
 	p->ttl = ip->hop_limit;
 	p->in = device_of(ctx);
@@ -409,5 +418,14 @@ static __always_inline void lower_hops(ctx_t *ctx, struct ipv6hdr *ip, __u8 hops
 		return;
 	ip->hop_limit -= hops;
 	grown(ctx, ~(__u32)bpf_htons(hops));
+}
+#else
+static __always_inline void lower_hops(ctx_t *ctx, struct iphdr *ip, __u8 hops)
+{
+	__u32 sum = (__u32)ip->check + bpf_htons((__u16)(hops << 8));
+
+	(void)ctx;
+	ip->ttl -= hops;
+	ip->check = (__u16)(sum + (sum >= 0xffff));
 }
 #endif

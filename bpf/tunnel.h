@@ -69,7 +69,7 @@ static __always_inline bool is_translated(void)
 
 /* What write_outer() needs of the inner frame. */
 struct inner {
-	half_mac eth[ETH_HLEN / 2];
+	struct eth_words eth;
 	__u8 tos;    /* DSCP and ECN */
 	__u16 heads; /* length of the headers that GSO repeats in every segment */
 	__u32 hash;
@@ -109,7 +109,7 @@ static __always_inline int read_inner(ctx_t *ctx, struct inner *in)
 	if ((void *)l4 > end)
 		return -1;
 	if (!ETH_STAYS)
-		copy_eth(in->eth, data);
+		copy_eth(&in->eth, data);
 	if (ip->version == 6)
 		return read_inner6((const void *)ip, end, in);
 	in->tos = ip->tos;
@@ -137,11 +137,6 @@ static __always_inline bool fits(const ctx_t *ctx, const struct abi_node *route,
 	return segment_of(ctx) && segment_of(ctx) + heads + OUTER_LEN - ETH_HLEN <= route->mtu;
 }
 
-static __always_inline __u32 sum_half(__be32 x)
-{
-	return (x >> 16) + (x & 0xffff);
-}
-
 /* Counts the packet and derives the outer IP id from the counter: it matters only when a router fragments. */
 static __always_inline __u16 next_id(const ctx_t *ctx, struct abi_events *ev)
 {
@@ -151,40 +146,38 @@ static __always_inline __u16 next_id(const ctx_t *ctx, struct abi_events *ev)
 	return (__u16)(ev->n[EVENT_ENCAP] + bpf_get_smp_processor_id() * 0x3d09);
 }
 
+/* The headers are put together in registers, and each word is written once. */
 static __always_inline int write_outer(ctx_t *ctx, const struct inner *in, __be32 node, __u32 vni, __u16 id)
 {
 	void *data = data_of(ctx), *end = end_of(ctx);
-	struct iphdr *ip = data + IP_OFF;
-	struct udphdr *udp = data + OUTER_UDP;
+	__be32 *ip = data + IP_OFF, *udp = data + OUTER_UDP;
 	struct vxlan_head *vx = data + OUTER_VXLAN;
-	__u16 *eth = data + OUTER_LEN;
 	__u16 len = (__u16)(len_of(ctx) - ETH_HLEN);
 
 	if (data + OUTER_LEN + ETH_HLEN > end)
 		return -1;
 	/* A congestion mark stays inside, as with the VXLAN device (RFC 3168, 9.1.1). */
 	__u8 tos = (in->tos & ECN_MASK) == ECN_CE ? (in->tos & ~ECN_MASK) | ECN_ECT0 : in->tos;
-	*(__be32 *)ip = bpf_htonl(0x45000000U | (__u32)tos << 16 | len);
-	*((__be32 *)ip + 1) = bpf_htonl((__u32)id << 16);
-	*((__be32 *)ip + 2) = bpf_htonl(64U << 24 | IPPROTO_UDP << 16);
 	/* Inside the encryption no router translates the source. */
-	ip->saddr = is_translated() && (vni & ABI_VNI_ENCRYPTED) ? config.self.w[3] : config.source.w[3];
-	ip->daddr = node;
-	__u64 sum = (__u64) * (__be32 *)ip + *((__be32 *)ip + 1) + *((__be32 *)ip + 2) + ip->saddr + ip->daddr;
-	ip->check = (__u16)~fold16(sum);
-	udp->source = bpf_htons((__u16)(0x8000 | in->hash >> 17));
-	udp->dest = config.tunnel_port;
-	udp->len = bpf_htons((__u16)(len - sizeof(*ip)));
-	udp->check = 0;
+	__be32 source = is_translated() && (vni & ABI_VNI_ENCRYPTED) ? config.self.w[3] : config.source.w[3];
+	const __u32 ttl_and_protocol = 64U << 24 | IPPROTO_UDP << 16;
+
+	ip[0] = bpf_htonl(0x45000000U | (__u32)tos << 16 | len);
+	ip[1] = bpf_htonl((__u32)id << 16);
+	__be16 check = (__u16)~fold16((__u64)ip[0] + ip[1] + bpf_htonl(ttl_and_protocol) + source + node);
+	ip[2] = bpf_htonl(ttl_and_protocol | bpf_ntohs(check));
+	ip[3] = source;
+	ip[4] = node;
+	udp[0] = bpf_htonl((0x8000 | in->hash >> 17) << 16 | bpf_ntohs(config.tunnel_port));
+	udp[1] = bpf_htonl((__u32)(len - sizeof(struct iphdr)) << 16);
 	vx->flags = VXLAN_HAS_VNI;
 	vx->vni = bpf_htonl(vni << 8);
 	if (ETH_STAYS)
 		return 0;
-	copy_eth(eth, in->eth);
 	/* CHECKSUM_COMPLETE covers the added bytes, too. The IP header is left out: it sums to zero. */
-	sum = (__u64)udp->source + udp->dest + udp->len + sum_half(vx->flags) + sum_half(vx->vni);
-	for (int i = 0; i < ETH_HLEN / 2; i++)
-		sum += eth[i];
+	__u64 sum = (__u64)udp[0] + udp[1] + vx->flags + vx->vni + in->eth.macs[0] + in->eth.macs[1] + in->eth.macs[2] +
+	            in->eth.type;
+	copy_eth(data + OUTER_LEN, &in->eth);
 	grown(ctx, fold32(sum));
 	return 0;
 }

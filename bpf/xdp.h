@@ -191,6 +191,6 @@ static __always_inline int forward(ctx_t *ctx, struct abi_runtime *rt, struct pa
 		return CTX_PASS;
 	if (d.s)
 		take_choice(d.s, p, &d.c);
-	rc = address_to(ctx, p, &d.t, &o);
+	rc = address_to(ctx, &d.t, &o);
 	return rc == DIALLED ? to_node(ctx, rt, d.t.node, &out) : rc;
 }
