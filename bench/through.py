@@ -7,6 +7,9 @@ Every site has the same machines. Its nodes run meshd, or have the devices and r
     client 192.0.2.9 ──┬── switch ──┬── n2 192.0.2.12 ── task
         task ── n1 192.0.2.11 ──────┘
 
+Links have all offloads. Bytes also go over links that segment only TCP, as the cards of most virtual machines do, and over links without
+TSO that merge on arrival.
+
 Clients and servers are the same programs on all paths. At a task they join its network namespace and its cgroup. They share one CPU, so the
 kernel's work for their packets counts as their CPU time. Rounds of all paths alternate, and a ratio is the median of the rounds' ratios.
 
@@ -26,7 +29,7 @@ from pathlib import Path
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [HERE, os.path.join(HERE, "../tests/support")]
 import lab  # noqa: E402
-from machines import Machine, Network, Place, Task, sweep_dead  # noqa: E402
+from machines import OFFLOADS, Cluster, Machine, Network, Place, Task, sweep_dead  # noqa: E402
 from meshlab import wait_for  # noqa: E402
 from wrk_signal import catches_sigint  # noqa: E402
 
@@ -112,8 +115,8 @@ def iperf(r: Route, *flags: str) -> tuple[dict[str, dict[str, float]], float]:
     return result["end"], cpu
 
 
-def bulk(r: Route) -> tuple[float, float, float]:
-    end, cpu = iperf(r, "-n", f"{3 * MS}M")
+def bulk(r: Route, *flags: str) -> tuple[float, float, float]:
+    end, cpu = iperf(r, "-n", f"{MS}M", *flags)
     return cpu, end["sum_received"]["bytes"], end["sum_received"]["bits_per_second"] / 8
 
 
@@ -135,7 +138,9 @@ def wrk(r: Route, *flags: str) -> tuple[float, float, float]:
     return cpu, done, float(re.findall(r"Requests/sec:\s*([\d.]+)", out)[0])
 
 
-LOADS: dict[str, Load] = {"byte": bulk, "request": wrk, "connection": lambda r: wrk(r, "-H", "Connection: close"), "datagram": datagrams}
+LOADS: dict[str, Load] = {"request": wrk, "connection": lambda r: wrk(r, "-H", "Connection: close"), "datagram": datagrams}
+# Bytes go up to the server and down from it, over links with each kind of offloads.
+BULK: dict[str, dict[str, Load]] = {kind: {f"{kind}, up": bulk, f"{kind}, down": lambda r: bulk(r, "-R")} for kind in OFFLOADS}
 
 
 def softirq_threads() -> list[int]:
@@ -143,12 +148,12 @@ def softirq_threads() -> list[int]:
     return [int(pid) for pid in subprocess.run(["pgrep", "-x", f"ksoftirqd/{CPU}"], capture_output=True, text=True).stdout.split()]
 
 
-def measure(r: Route, load: str) -> Figure | None:
+def measure(r: Route, load: Load) -> Figure | None:
     """None: nothing has arrived, as when a busy machine does not run the server in that time."""
     r.servers.wait_idle()
     others = r.servers.pids + softirq_threads()
     before = sum(map(cpu_seconds, others))
-    cpu, operations, per_s = LOADS[load](r)
+    cpu, operations, per_s = load(r)
     return Figure((cpu + sum(map(cpu_seconds, others)) - before) / operations * 1e9, per_s) if operations and per_s else None
 
 
@@ -161,10 +166,11 @@ BRIDGE, FLOWTABLE, DNAT = "VXLAN with a bridge", "the same routed, with DNAT and
 class Site:
     def __init__(self, network: Network, name: str):
         self.network, self.name = network, name
-        switch = network.switch(f"{name}s")
+        self.switch = network.switch(f"{name}s")
+        self.shortcuts: Cluster | None = None
         self.client, self.n1, self.n2 = network.machine(f"{name}c"), network.router(f"{name}1"), network.router(f"{name}2")
         for m, address in (self.client, CLIENT), (self.n1, N1), (self.n2, N2):
-            network.plug(m, "eth0", f"{address}/24", switch)
+            network.plug(m, "eth0", f"{address}/24", self.switch)
             m.sysctl("net.ipv4.conf.all.send_redirects=0", "net.ipv4.conf.eth0.send_redirects=0")
 
     def behind(self, node: Machine, gateway: str, address: str, mtu: int = 1500) -> Machine:
@@ -174,6 +180,15 @@ class Site:
         if gateway:
             m.gateway(gateway)
         return m
+
+    def set_offloads(self, kind: str) -> None:
+        """A veth merges only what comes from an end without TSO. The switch merges nothing, and the client has the same card as the nodes."""
+        for m in self.client, self.n1, self.n2:
+            m.offloads("eth0", kind)
+            self.switch.run("ethtool", "-K", f"{m.name}-eth0", "tso", OFFLOADS[kind][1])
+        for node in self.n1, self.n2:
+            if self.shortcuts:
+                self.shortcuts.wait_bulk_tcp(node, "the link segments tunnels" if kind == "all" else "shortcut to")
 
     def tunnel(self) -> None:
         for node, here, there in (self.n1, N1, N2), (self.n2, N2, N1):
@@ -241,21 +256,23 @@ def guarded(s: Site) -> list[Route]:
     return [Route("ebpf: published port behind a firewall", s.client, N1, Servers(task), (BARE, DNAT))]
 
 
-def meshed(s: Site, driver: str) -> list[Route]:
-    cluster = s.network.cluster({s.n1: N1, s.n2: N2}, driver)
+def meshed(s: Site, driver: str, shortcut: bool = True) -> list[Route]:
+    cluster = s.network.cluster({s.n1: N1, s.n2: N2}, driver, [] if shortcut else ["--tcp-shortcut", "off"])
+    name = driver if shortcut else f"{driver} without the shortcut"
+    s.shortcuts = cluster if name == "ebpf" else None
     cluster.overlay("net")
     cluster.create("caller", s.n1, "--network", "net")
     cluster.create("called", s.n2, "--network", "net")
     published = cluster.service("published", s.n2, "-p", "8000:8000", *PUBLISH)
-    return [Route(f"{driver}: task to a virtual IP on another node", cluster.task("caller"), cluster.vip("called", "net"),
+    return [Route(f"{name}: task to a virtual IP on another node", cluster.task("caller"), cluster.vip("called", "net"),
                   Servers(cluster.task("called")), (BARE, BRIDGE)),
-            Route(f"{driver}: published port, task on another node", s.client, N1, Servers(published), (BARE, THROUGH))]
+            Route(f"{name}: published port, task on another node", s.client, N1, Servers(published), (BARE, THROUGH))]
 
 
 # Each site has the words for which WORD picks it.
 SITES: list[tuple[str, Callable[[Site], list[Route]]]] = [
     (WORD, bare), ("ebpf nft routed", routed), ("ebpf nft bridge", bridged), ("flowtable", offloaded), ("firewall", translated),
-    ("ebpf", lambda s: meshed(s, "ebpf")), ("nft", lambda s: meshed(s, "nft")), ("firewall", guarded)]
+    ("ebpf", lambda s: meshed(s, "ebpf")), ("ebpf", lambda s: meshed(s, "ebpf", False)), ("nft", lambda s: meshed(s, "nft")), ("firewall", guarded)]
 
 
 # ---- results
@@ -268,16 +285,24 @@ def report(routes: list[Route]) -> None:
     named = {r.name: r for r in routes}
     cpu = {r.name: {load: statistics.median(f.cpu_ns for f in v) for load, v in r.figures.items()} for r in routes}
     rate = {r.name: {load: statistics.median(f.per_s for f in v) for load, v in r.figures.items()} for r in routes}
-    ratios = {r.name: {p: {load: ratio(r, named[p], load) for load in LOADS} for p in r.peers} for r in routes}
+    ratios = {r.name: {p: {load: ratio(r, named[p], load) for load in r.figures} for p in r.peers} for r in routes}
     m = lab.machine()
     print(f"{m['cpu']}, {m['cores']} cores, kernel {m['kernel']}, load {m['load']:.1f}; {ROUNDS} rounds\n")
-    lab.table([[name, f"{c['byte']:.3f} ns", *(f"{c[load] / 1e3:.2f} us" for load in ("request", "connection", "datagram")),
-                f"{rate[name]['byte'] * 8 / 1e9:.1f}", f"{rate[name]['datagram']:.0f}"] for name, c in cpu.items()],
-              ["CPU time for a", *LOADS, "Gbit/s", "datagrams/s"])
-    print()
-    lab.table([[f"{name} / {peer}", *(f"{x:.2f}" for x in of.values())] for name in ratios for peer, of in ratios[name].items()], ["ratio", *LOADS])
+    for loads, unit, ns in (list(LOADS), "us for a", 1e3), ([load for kind in BULK.values() for load in kind], "ns for a byte, by offloads", 1):
+        lab.table([[name, *(f"{c[load] / ns:.2f}" for load in loads)] for name, c in cpu.items()], [f"CPU {unit}", *loads])
+        print()
+        lab.table([[f"{name} / {peer}", *(f"{of[load]:.2f}" for load in loads)] for name in ratios for peer, of in ratios[name].items()], ["ratio", *loads])
+        print()
+    lab.table([[name, f"{r['all, up'] * 8 / 1e9:.1f}", f"{r['datagram']:.0f}"] for name, r in rate.items()], ["rate", "Gbit/s", "datagrams/s"])
     lab.write_json("bench-through", {"machine": m, "paths": [
-        {"path": r.name, "of": ratios[r.name], **{load: {"cpu_ns": cpu[r.name][load], "per_s": rate[r.name][load]} for load in LOADS}} for r in routes]})
+        {"path": r.name, "of": ratios[r.name], **{load: {"cpu_ns": cpu[r.name][load], "per_s": rate[r.name][load]} for load in r.figures}} for r in routes]})
+
+
+def run_rounds(routes: list[Route], loads: dict[str, Load]) -> None:
+    for _ in range(ROUNDS):
+        for name, load in loads.items():
+            for r in routes:
+                r.figures.setdefault(name, []).append(lab.until(lambda: measure(r, load), 20, f"a load ({name}) to arrive on {r.name}"))
 
 
 def main() -> None:
@@ -285,15 +310,18 @@ def main() -> None:
         sys.exit("bench-through needs iperf3 and wrk: `make deps` installs them")
     sweep_dead()
     with Network() as network:
-        routes = [r for letter, (words, make) in zip("abcdefgh", SITES) if WORD in words for r in make(Site(network, letter))]
+        sites = {Site(network, letter): make for letter, (words, make) in zip("abcdefghi", SITES) if WORD in words}
+        routes = [r for site, make in sites.items() for r in make(site)]
         for r in routes:
             r.client.wait_answer(r.address, HTTP)
             r.servers.wait_idle()
             wait_for(lambda: r.client.dial(r.address, IPERF) == "open", 10, f"iperf3 on {r.name}")
-        for _ in range(ROUNDS):
-            for load in LOADS:
-                for r in routes:
-                    r.figures.setdefault(load, []).append(lab.until(lambda: measure(r, load), 20, f"a {load} to arrive on {r.name}"))
+        run_rounds(routes, LOADS)
+        for kind, loads in BULK.items():
+            print(f"bytes, offloads: {kind}", flush=True)
+            for site in sites:
+                site.set_offloads(kind)
+            run_rounds(routes, loads)
     report(routes)
 
 

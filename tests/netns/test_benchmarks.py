@@ -101,10 +101,10 @@ def path(r: Any, out: str) -> None:
 @short("through", ROUNDS=1, MS=20)
 def through(r: Any, out: str) -> None:
     paths = {p["path"]: p for p in r["paths"]}
-    for load in "byte", "request", "connection", "datagram":
+    for load in "all, up", "TCP only, down", "none, up", "request", "connection", "datagram":
         positive((p[load] for p in paths.values()), "cpu_ns", "per_s")
         positive((of for p in paths.values() for of in p["of"].values()), load)
-    assert len([name for name, p in paths.items() if name.startswith(("ebpf", "nft")) and len(p["of"]) == 2]) == 5
+    assert len([name for name, p in paths.items() if name.startswith(("ebpf", "nft")) and len(p["of"]) == 2]) == 7
     assert any("flowtable" in name for name in paths) != ("this kernel has no flowtables" in out)
 
 

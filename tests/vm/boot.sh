@@ -6,6 +6,7 @@
 #   VM_CPUS=2    number of CPUs without -i
 #   VM_DISK=FILE systemd is process 1, and the script one of its services. What the guest writes is on this ext4 disk, also for the
 #                next guest; /srv is a part of it that is no overlay
+#   VM_TAP=NAME  the guest has a virtio-net card with two queues, at this tap device in the network namespace VM_NETNS (a path)
 # The guest gets all variables VM_*. Files in /mnt/keep are copied to BUILD_DIR; text for this machine goes to /mnt/log.
 # The guest resembles most users' machines: kernel 6.1, pure cgroup v2, modules. It cannot change this machine.
 set -eu
@@ -13,6 +14,8 @@ set -eu
 cpus="-accel tcg,thread=multi,tb-size=512 -smp ${VM_CPUS:-2} -cpu max,-erms,-fsrm" append="clearcpuid=112"
 if [ "$1" = -i ]; then
 	cpus="-accel tcg,thread=single,tb-size=512 -smp 1 -icount shift=0,sleep=off -cpu max" append=""
+	# Its clock must not run ahead while it waits for another machine.
+	[ ! "${VM_TAP:-}" ] || cpus="-accel tcg,thread=single,tb-size=512 -smp 1 -icount shift=0 -cpu max,-erms,-fsrm"
 	shift
 fi
 here=$(cd "$(dirname "$0")" && pwd)
@@ -26,6 +29,8 @@ for p in qemu-system-x86_64 cpio depmod busybox; do
 	command -v $p >/dev/null || skip "$p is missing (apt-get install qemu-system-x86 cpio kmod busybox-static)"
 done
 mkdir -p "$vm"
+exec 9>"$vm/lock"
+flock 9 # two guests may start at once
 if [ ! -e "$vm/kernel/boot" ]; then
 	name=$(apt-cache depends linux-image-amd64 2>/dev/null | sed -n 's/.*Depends: \(linux-image-[0-9].*\)/\1/p' | head -n 1)
 	[ -n "$name" ] || skip "no kernel package is known (apt-get update)"
@@ -53,31 +58,28 @@ unpack "$vm/more" apparmor nfs-kernel-server nfs-common libnfsidmap1 rpcbind
 # Samba is too large to be copied into every guest: stock.sh mounts it.
 # shellcheck disable=SC2046 # names of packages
 unpack "$vm/samba" $(apt-get install -s --reinstall --no-install-recommends samba | awk '$1 == "Inst" { print $2 }')
+[ -e "$vm/kernel/lib" ] || ln -s usr/lib "$vm/kernel/lib" # Debian 13
 version=$(ls "$vm/kernel/lib/modules")
 [ -e "$vm/kernel/lib/modules/$version/modules.dep" ] || depmod -b "$vm/kernel" "$version"
-# Unpacks the compressed kernel here, because the emulated CPU is slow.
+# Unpacks a kernel in xz here, because the emulated CPU is slow.
 [ -e "$vm/vmlinux" ] || python3 - "$vm/kernel/boot/vmlinuz-$version" "$vm/vmlinux" <<'PY'
 import lzma, sys
 data = open(sys.argv[1], "rb").read()
 at = data.find(b"\xfd7zXZ\x00")
-open(sys.argv[2], "wb").write(lzma.LZMADecompressor().decompress(data[at:]))
+open(sys.argv[2], "wb").write(lzma.LZMADecompressor().decompress(data[at:]) if 0 < at < 65536 else data)
 PY
+modules() { # NAME...: copies those that are not built in, and prints their files
+	for m; do
+		file=$(find "$vm/kernel/lib/modules" -name "$m.ko*" | head -n 1)
+		[ -z "$file" ] || { xz -dcf "$file" >"$vm/initrd/m/$m.ko" && printf ' %s.ko' "$m"; }
+	done
+}
 if [ -z "$(find "$vm/initrd.gz" -newer "$here/boot.sh" 2>/dev/null)" ]; then
 	rm -rf "$vm/initrd"
 	mkdir -p "$vm/initrd/bin" "$vm/initrd/m" "$vm/initrd/proc" "$vm/initrd/sys" "$vm/initrd/dev"
 	cp "$(command -v busybox)" "$vm/initrd/bin/busybox"
-	order=""
-	for m in netfs fscache 9pnet 9p virtio_ring virtio 9pnet_virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_pci overlay; do
-		file=$(find "$vm/kernel/lib/modules" -name "$m.ko" | head -n 1)
-		[ -n "$file" ] || continue
-		cp "$file" "$vm/initrd/m/"
-		order="$order $m.ko"
-	done
-	disk=""
-	for m in crc16 mbcache jbd2 crc32c_generic ext4 virtio_blk; do
-		cp "$(find "$vm/kernel/lib/modules" -name "$m.ko" | head -n 1)" "$vm/initrd/m/"
-		disk="$disk $m.ko"
-	done
+	order=$(modules netfs fscache 9pnet 9p virtio_ring virtio 9pnet_virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_pci overlay)
+	disk=$(modules crc16 mbcache jbd2 crc32c_generic ext4 virtio_blk)
 	cat >"$vm/initrd/init" <<INIT
 #!/bin/busybox sh
 B=/bin/busybox
@@ -144,10 +146,13 @@ echo \$? >/mnt/rc
 sync
 printf '\\007' | dd of=/dev/port bs=1 seek=1281 count=1 2>/dev/null
 GUEST
-drive=""
+exec 9>&-
+drive="" card="" enter=""
+[ ! "${VM_TAP:-}" ] || { enter="nsenter --net=$VM_NETNS"
+	card="-netdev tap,id=n,ifname=$VM_TAP,queues=2,script=no,downscript=no -device virtio-net-pci,netdev=n,mq=on,vectors=6,romfile="; }
 [ ! "${VM_DISK:-}" ] || { drive="-drive file=$VM_DISK,format=raw,if=virtio,cache=unsafe" append="$append mesh.disk"; }
 # shellcheck disable=SC2086
-timeout -k 5 "$limit" qemu-system-x86_64 -M q35,hpet=off $cpus $drive -m 3072 \
+timeout -k 5 "$limit" $enter qemu-system-x86_64 -M q35,hpet=off $cpus $drive $card -m 3072 \
 	-nodefaults -no-user-config -display none -no-reboot -kernel "$vm/vmlinux" -initrd "$vm/initrd.gz" \
 	-append "console=ttyS0 quiet loglevel=4 panic=-1 mitigations=off tsc=reliable no_timer_check norandmaps mesh.vm=$vm $append" \
 	-serial "file:$out/serial" -device isa-debug-exit,iobase=0x501,iosize=1 \
