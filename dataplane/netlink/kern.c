@@ -28,6 +28,9 @@
 
 /* A link group nothing else uses; links in it live only until the next message. */
 #define DOOMED_GROUP 0x6d657368u
+/* Conntrack makes an entry for each source port of tunnel packets. These are enough to spread them over queues. */
+#define VXLAN_SOURCE_FIRST 49152
+#define VXLAN_SOURCES 256
 
 struct kern {
 	struct nl_sock *sk;
@@ -343,6 +346,7 @@ int kern_veth_add(struct kern *k, const struct kern_veth *v)
 
 int kern_vxlan_add(struct kern *k, const char *name, uint16_t port)
 {
+	struct ifla_vxlan_port_range sources = { htons(VXLAN_SOURCE_FIRST), htons(VXLAN_SOURCE_FIRST + VXLAN_SOURCES) };
 	struct rtnl_link *l = rtnl_link_vxlan_alloc();
 	if (!l)
 		return -ENOMEM;
@@ -350,6 +354,10 @@ int kern_vxlan_add(struct kern *k, const char *name, uint16_t port)
 	int nle = rtnl_link_vxlan_set_port(l, port);
 	if (nle >= 0)
 		nle = rtnl_link_vxlan_set_collect_metadata(l, 1);
+	if (nle >= 0)
+		nle = rtnl_link_vxlan_set_learning(l, 0);
+	if (nle >= 0)
+		nle = rtnl_link_vxlan_set_port_range(l, &sources);
 	if (nle >= 0)
 		nle = rtnl_link_add(k->sk, l, NLM_F_CREATE | NLM_F_EXCL);
 	rtnl_link_put(l);
