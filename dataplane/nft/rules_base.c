@@ -105,16 +105,18 @@ const char *rules_fixed_counter(size_t i, const char **text)
 
 /*
  * Placeholders: @V the tunnel device, @M the prefix of all our devices, @S this node's address (of IPv6: what stands for it), @P the tunnel's port,
- * @K the key of a flow, @Q that of the flow an ICMP error is about, @F DP_FORWARD_MARK, @N the bits outside
- * DP_FORWARD_MASK; @D(id) counts a drop and drops, @E(id) counts an event; @B RULES_MARK_BACK. Rules that begin with @4 or @6 are for table
+ * @K the key of a flow, @Q that of the flow an ICMP error is about, @F DP_FORWARD_MARK; @L accepts, with that mark for the tables
+ * of others; @D(id) counts a drop and drops, @E(id) counts an event; @B RULES_MARK_BACK. Rules that begin with @4 or @6 are for table
  * ip or ip6 alone. A line @*4 or @*6 stands for the rules that copy the DSCP of an inner packet of that version.
  *
  * A rule has its cheapest match first: a field of the packet or of conntrack, then a device's name, then a set.
  */
 static const char base[] =
+	"chain tunnelled_answer {\n"
+	" fib daddr type != local notrack\n"
+	"}\n"
 	"chain from_tunnel {\n"
-	" ether daddr 02:50:00:00:00:01 fib daddr type != local notrack\n"
-	" ether daddr 02:50:00:00:00:01 return\n"
+	" ether daddr 02:50:00:00:00:01 goto tunnelled_answer\n"
 	" ip daddr @overlay return\n"
 	/* A client's connection to an address of the cluster may go on by a link of this node, where it has no zone. */
 	" ip daddr @addrs ip saddr != @addrs return\n"
@@ -155,6 +157,7 @@ static const char base[] =
 	"chain published_out {\n"
 	" ip saddr @pub_out\n"
 	" tcp flags rst ip saddr @pub_rst_out\n"
+	" accept\n"
 	"}\n"
 	/* For the sender this node is the last hop, or the first router, but up to two nodes forward the packet. */
 	"chain near {\n"
@@ -179,26 +182,19 @@ static const char base[] =
 	" type filter hook prerouting priority mangle; policy accept;\n"
 	" ip ttl < 3 jump near\n"
 	" iifname \"@M*\" jump from_task\n"
+	/* The tunnel device has its port on all addresses, so no service has it. */
+	" udp dport @P return\n"
 	/* This node holds the address now. */
 	" ct mark != 0 ct direction original iifname != \"@M*\" ct mark @by_node ct mark set 0x0\n"
 	" ct status dnat iifname != \"lo\" return\n"
 	/* Answers to connections of this host, whose source port may be a published one. */
 	" ct direction reply iifname != \"lo\" return\n"
-	/* The tunnel device has its port on all addresses, so no service has it. */
-	" udp dport @P return\n"
 	"@4 ip saddr 127.0.0.0/8 jump local_source\n"
 	"@4 ip saddr @S jump local_source\n"
 	"@6 ip saddr ::/64 jump local_source\n"
 	" ip daddr @addrs meta l4proto . th dport vmap @published\n"
 	/* ICMP errors about flows that were passed on: conntrack does not know those. */
 	" ct state invalid ip daddr @addrs icmp type { 3, 11, 12 } ip hdrlength 5 goto pass_error\n"
-	"}\n"
-	/* For packets that are about to go to a task here. The TTL ends a circle of nodes whose tables differ. */
-	"chain search {\n"
-	" type filter hook prerouting priority -140; policy accept;\n"
-	" ct state established,related,untracked return\n"
-	" ip ttl < 8 return\n"
-	" tcp flags & syn == 0 iifname != \"lo\" ip daddr . tcp dport vmap @searched\n"
 	"}\n"
 	/*
 	 * The error quotes a packet to the client: its IP header must have no options (0x45); then comes the protocol.
@@ -231,8 +227,8 @@ static const char base[] =
 	"chain choose_here {\n"
 	" type filter hook output priority mangle; policy accept;\n"
 	" udp dport @P goto to_tunnel\n"
-	" ct status dnat return\n"
 	" oifname \"@M*\" return\n"
+	" ct status dnat return\n"
 	" ip daddr 127.0.0.0/8 meta l4proto . th dport vmap @published_lo\n"
 	" ip daddr @addrs meta l4proto . th dport vmap @published\n"
 	"}\n"
@@ -371,11 +367,6 @@ static const char base[] =
 	" ip daddr @addrs dnat ip to meta l4proto . th dport map @hostports\n"
 	" ip daddr 127.0.0.0/8 dnat ip to meta l4proto . th dport map @hostports\n"
 	"}\n"
-	/* Marks accepted packets for the tables of others, which come next (DP_FORWARD_MARK in dp.h). */
-	"chain let {\n"
-	" meta mark set meta mark & @N | @F\n"
-	" accept\n"
-	"}\n"
 	/* An address of a network that no task has follows the machine's routes. Only answers to clients may. */
 	"chain stray {\n"
 	" ct original ip daddr @overlay @D(unknown_dst)\n"
@@ -383,17 +374,17 @@ static const char base[] =
 	"}\n"
 	"chain shield_out {\n"
 	" ip daddr @overlay jump stray\n"
+	" ct state established,related @L\n"
 	" goto shield_tasks\n"
 	"}\n"
 	"chain shield_tasks {\n"
-	" ct state established,related goto let\n"
 	" ip daddr @proxy_only ip saddr != @proxies ip saddr . ip daddr @samenet @D(isolated)\n"
-	" ct status dnat goto let\n"
-	" iifname \"@V\" ip saddr . ip daddr @samenet goto let\n"
-	" iifname \"@V\" ct state untracked goto let\n"
+	" ct state untracked iifname \"@V\" @L\n"
+	" ct status dnat @L\n"
+	" iifname \"@V\" ip saddr . ip daddr @samenet @L\n"
 	" iifname \"@V\" @D(unknown_src)\n"
-	" iifname \"@M*\" ip daddr @overlay goto let\n"
-	" iifname \"@M*\" ip saddr @tasks goto let\n"
+	" iifname \"@M*\" ip daddr @overlay @L\n"
+	" iifname \"@M*\" ip saddr @tasks @L\n"
 	"@4 iifname \"@M*\" @D(internal)\n"
 	/* Programs try IPv4 next. */
 	"@6 iifname \"@M*\" counter name \"drop_internal\" reject with icmpv6 no-route\n"
@@ -401,16 +392,12 @@ static const char base[] =
 	"}\n"
 	"chain shield {\n"
 	" type filter hook forward priority -1; policy accept;\n"
+	" ct state established,related oifname \"@M*\" @L\n"
 	" oifname \"@M*\" goto shield_tasks\n"
 	" iifname \"@M*\" goto shield_out\n"
 	" ct state established,related accept\n"
 	" ct status dnat accept\n"
 	" ip daddr @overlay @D(isolated)\n"
-	"}\n"
-	"chain nodes_only {\n"
-	" type filter hook input priority -1; policy accept;\n"
-	/* The tunnel device listens on all addresses. */
-	" udp dport @P ip saddr != @nodes @D(unknown_node)\n"
 	"}\n"
 	/* The task would look for a client with such an address on its own network (ABI_HIDDEN_CLIENT). */
 	"chain hide_client {\n"
@@ -441,6 +428,8 @@ static const char base[] =
 	"}\n"
 	"chain to_node {\n"
 	" ct status dnat ct direction original ct original ip daddr @addrs goto admit\n"
+	/* The tunnel device caches its route only for packets without a mark. A mark with bits of others stays. */
+	" meta mark @F meta mark set 0x0\n"
 	"}\n"
 	"chain answer {\n"
 	" type filter hook postrouting priority 300; policy accept;\n"
@@ -452,12 +441,11 @@ static const char base[] =
 	" ip daddr @net_in\n"
 	" tcp flags rst ip daddr @net_rst_in\n"
 	"}\n"
-	/*
-	 * The same for answers that are for this host once they are translated back: the client may be 127.0.0.1 of
-	 * another node.
-	 */
-	"chain answer_here {\n"
+	"chain to_host {\n"
 	" type filter hook input priority 300; policy accept;\n"
+	/* The tunnel device listens on all addresses. */
+	" udp dport @P ip saddr != @nodes @D(unknown_node)\n"
+	/* An answer to 127.0.0.1 of another node is for this host once it is translated back. */
 	" ct mark != 0 ct direction reply dup to ct mark map @ways_back device \"@V\" drop\n"
 	"}\n";
 
@@ -476,8 +464,10 @@ static void put_word(struct buf *out, const struct rules_in *in, char word)
 		buf_puts(out, RULES_FLOW);
 	else if (word == 'Q')
 		buf_puts(out, RULES_FLOW_QUOTED);
-	else if (word == 'F' || word == 'N')
-		buf_printf(out, "0x%08x", word == 'F' ? DP_FORWARD_MARK : ~DP_FORWARD_MASK);
+	else if (word == 'F')
+		buf_printf(out, "0x%08x", DP_FORWARD_MARK);
+	else if (word == 'L')
+		buf_printf(out, "meta mark set meta mark & 0x%08x | 0x%08x accept", ~DP_FORWARD_MASK, DP_FORWARD_MARK);
 	else
 		buf_printf(out, "%u", in->vxlan_port);
 }
@@ -519,7 +509,7 @@ static void put_base(struct buf *out, const struct rules_in *in)
 	CLEAN_FREE char *text = base_of(in->six);
 	for (const char *p = text; *p; p++) {
 		char word = *p == '@' ? p[1] : '\0';
-		if (word && strchr("VMSPKQFNB", word)) {
+		if (word && strchr("VMSPKQFLB", word)) {
 			put_word(out, in, word);
 			p++;
 		} else if (word && strchr("DE", word)) {

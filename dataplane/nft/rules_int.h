@@ -14,6 +14,9 @@ static inline const struct ip_addr *rules_own(const struct rules_in *in)
 }
 
 #define MARK_SELF 0x6dffffffu
+/* The only chain of rules_build with a hook. Every packet pays for a hook, so it exists only while a port is searched. */
+#define RULES_SEARCH "search"
+#define RULES_SEARCH_HOOK "type filter hook prerouting priority -140; policy accept;"
 #define SERVICE "%016llx"
 /*
  * Stands for ::1 of another node: the kernel takes that from no other device than lo. Its 16-bit words sum to 1 as

@@ -502,6 +502,15 @@ void rules_published(struct rules *r, const struct rules_in *in, const struct it
 
 /* ---- connections that another node has taken in -------------------------------------------------- */
 
+/* For packets that are about to go to a task here. The TTL ends a circle of nodes whose tables differ. */
+static void search_entry(struct rules *r)
+{
+	struct buf body = { 0 };
+	buf_puts(&body, "ct state established,related,untracked return\nip ttl < 8 return\n"
+	                "tcp flags & syn == 0 iifname != \"lo\" ip daddr . tcp dport vmap @searched");
+	rules_chain(r, RULES_SEARCH, &body);
+}
+
 /* The TTL counts the steps, as in bpf/search.h: "dup" takes one from it. */
 const char *rules_search(struct rules *r, const struct item *svc, char name[32])
 {
@@ -515,6 +524,7 @@ const char *rules_search(struct rules *r, const struct item *svc, char name[32])
 		return NULL;
 	if (map_has(&r->chains, name))
 		return name;
+	search_entry(r);
 	backend_chain(&next, chain);
 	buf_printf(&body, "ip ttl < %u goto %s\nip ttl set %u goto %s", most, chain, most, chain);
 	rules_switch(r, name, &body);

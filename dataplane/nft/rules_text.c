@@ -28,11 +28,19 @@ static const char *chain_text(const struct rules *r, const char *name)
 	return text ? text : map_get(&r->stale_chains, name);
 }
 
+static void add_chain(struct buf *out, const char *table, const char *name)
+{
+	if (streq(name, RULES_SEARCH))
+		buf_printf(out, "table %s {\nchain %s {\n " RULES_SEARCH_HOOK "\n}\n}\n", table, name);
+	else
+		buf_printf(out, "add chain %s %s\n", table, name);
+}
+
 static void add_chains(struct buf *out, const char *table, const struct map *chains, const struct rules *old)
 {
 	MAP_FOREACH(chains, e)
 		if (!chain_text(old, e->key))
-			buf_printf(out, "add chain %s %s\n", table, e->key);
+			add_chain(out, table, e->key);
 	MAP_FOREACH(chains, e)
 		if (!chain_text(old, e->key))
 			add_rules(out, table, e->key, e->value);

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Bandwidth limits, near tasks and DSCP.
+"""Bandwidth limits, near tasks, and DSCP, ports and marks of tunnel packets.
 
     n1 (ebpf), n2 (nft) ── router ── client
 
@@ -246,6 +246,29 @@ def test_dscp_reaches_the_outer_header(w: World) -> None:
     for six in False, True:
         assert_outer_tos(w.here.free, w.there.free.address("a", six), 8000, w.there.node, values=[*SOME, *range(0, 256, 4)])
         assert_outer_tos(w.client, w.here.addresses[six], 8000 + w.there.k, w.there.node)
+
+
+def test_tunnel_packets_of_nft_have_few_ports_and_only_marks_of_others(worlds: dict[str, World]) -> None:
+    """Each source port costs a conntrack entry, and a mark costs a route lookup. A firewall still sees the packets as new."""
+    w = worlds["nft"]
+    node, to = w.here.node, w.there.free.address("a")
+    w.here.free.wait_answer(to, 8000, udp=True)
+    node.nft("""table ip seen {
+        set ports { type inet_service; flags dynamic; }
+        set marks { type mark; flags dynamic; }
+        chain through { type filter hook forward priority -10; udp length 308 meta mark set 7; }
+        chain in { type filter hook input priority 0; udp dport 4789 ct state != new drop; }
+        chain out { type filter hook output priority 0; udp dport 4789 @th,416,16 8000 add @ports { udp sport } add @marks { meta mark }; }
+    }""")
+    try:
+        for size in [10] * 500 + [300]:
+            w.here.free.ask(to, 8000, udp=True, size=size)
+        listed = json.loads(node.run("nft", "-j", "list", "table", "ip", "seen").stdout)["nftables"]
+    finally:
+        node.nft("delete table ip seen")
+    seen = {o["set"]["name"]: o["set"]["elem"] for o in listed if "set" in o}
+    assert 128 < len(seen["ports"]) <= 256
+    assert sorted(seen["marks"]) == [0, 0x6d000007]
 
 
 @pytest.mark.long

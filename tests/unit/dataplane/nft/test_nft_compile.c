@@ -50,6 +50,8 @@ static void add_service(struct plan_table *t, unsigned k)
 	}
 	if (k == 2)
 		add_ranges(&svc);
+	if (k == 3)
+		svc.svc.search = (struct ebpf_search){ ip_of("10.0.0.6"), 1 };
 	add(t, svc);
 	vip.b[15] += k;
 	add(t, (struct item){ .kind = ITEM_VIP, .addr = vip, .addr6 = ip_addr_in6(&net6, &vip), .service = 1 + k });
@@ -75,6 +77,9 @@ static void node_init(struct node *n, bool six, unsigned services, unsigned netw
 	};
 	n->iface.answer = n->iface.ip;
 	add(&n->have, (struct item){ .kind = ITEM_HOST_ADDR, .addr = ip_of("192.0.2.1") });
+	add(&n->have, (struct item){ .kind = ITEM_HOST_ADDR,
+	                             .addr = ip_of(six ? "2001:db8::50" : "192.0.2.50"),
+	                             .of_cluster = true });
 	add(&n->have, (struct item){ .kind = ITEM_NODE, .addr = ip_of("192.0.2.2") });
 	for (unsigned i = 0; i < networks; i++) {
 		struct ebpf_network net = { .vni = 4096 + i,
@@ -263,6 +268,33 @@ static void test_the_kernel_gets_what_nft_would_give_it(void **state)
 	}
 }
 
+/* Only nodes with five services search. An unused chain stays for one change. */
+static void test_the_search_has_a_hook_only_while_needed(void **state)
+{
+	static const struct {
+		unsigned services;
+		bool hooked;
+	} steps[] = { { 2, false }, { 5, true }, { 2, true }, { 5, true }, { 2, true }, { 1, false } };
+	(void)state;
+	for (int six = 0; six < 2; six++) {
+		struct node n[ARRAY_SIZE(steps)];
+		enter();
+		for (size_t i = 0; i < ARRAY_SIZE(n); i++) {
+			node_init(&n[i], six, steps[i].services, 1);
+			if (i)
+				change(by_us, &n[i - 1].rules, &n[i]);
+			else
+				load(by_us, &n[i]);
+			CLEAN_FREE char *now = listing();
+			assert_int_equal(strstr(now, "chain search {\n\t\ttype filter hook prerouting") != NULL,
+			                 steps[i].hooked);
+			assert_int_equal(strstr(now, "vmap @searched") != NULL, steps[i].hooked);
+		}
+		for (size_t i = 0; i < ARRAY_SIZE(n); i++)
+			node_fini(&n[i]);
+	}
+}
+
 /* Earlier releases wrote their rules with nft's library. */
 static void test_tables_that_nft_wrote_are_taken_over(void **state)
 {
@@ -386,6 +418,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_the_kernel_gets_what_nft_would_give_it),
+		cmocka_unit_test(test_the_search_has_a_hook_only_while_needed),
 		cmocka_unit_test(test_tables_that_nft_wrote_are_taken_over),
 		cmocka_unit_test(test_many_elements_on_a_high_descriptor),
 		cmocka_unit_test(test_each_change_by_others_is_noticed),
