@@ -13,7 +13,8 @@
 struct entry {
 	struct abi_offer offer;
 	uint64_t token; /* of the answer that is awaited; 0: none */
-	bool accepted, failed;
+	bool accepted;
+	bool failed; /* its shortcut; of a test, one to its node */
 	int64_t until;
 };
 
@@ -63,12 +64,16 @@ static void await_nothing(struct offers *o, struct entry *e)
 	e->token = 0;
 }
 
-/* Each offer has another port, so that cards and routers spread the streams. */
+/* Each label has another port, so that cards and routers spread the streams. */
+static void give_label(struct offers *o, struct entry *e)
+{
+	e->offer.label.port = htons(PORT_MIN | o->ports++);
+	e->offer.label.tag = (uint16_t)(1 + mesh_rng_below(&o->rng, UINT16_MAX));
+}
+
 static void offer(struct offers *o, struct entry *e)
 {
 	await_nothing(o, e);
-	e->offer.label =
-		(struct abi_label){ htons(PORT_MIN | o->ports++), (uint16_t)(1 + mesh_rng_below(&o->rng, UINT16_MAX)) };
 	e->token = mesh_rng_next(&o->rng) | 1;
 	e->accepted = false;
 	hset_put(&o->tokens, e);
@@ -97,6 +102,7 @@ void offers_node(struct offers *o, uint32_t node, const char *name, enum way way
 		n = XNEW(struct node);
 		*n = (struct node){ .addr = node, .way = way, .fresh = true, .test.offer.stream = o->test };
 		n->test.offer.stream.node = node;
+		give_label(o, &n->test);
 		hset_put(&o->nodes, n);
 	}
 	if (!is_tested(way) || !is_tested(n->way))
@@ -110,6 +116,10 @@ static void test_node(struct offers *o, struct node *n, int64_t now)
 {
 	if (n->fresh || !is_tested(n->way) || now < n->test.until)
 		return;
+	/* Firewalls track each port, so tests keep theirs until there is a doubt. */
+	if (n->test.failed || (n->lost && n->way == WAY_SHORTCUT))
+		give_label(o, &n->test);
+	n->test.failed = false;
 	if (n->tries++ < OFFERS_TRIES)
 		offer(o, &n->test);
 	else
@@ -164,6 +174,7 @@ void offers_bulk(struct offers *o, const struct abi_stream *stream, int64_t now)
 		return;
 	struct entry *e = XNEW(struct entry);
 	*e = (struct entry){ .offer.stream = *stream, .until = now + OFFERS_KEEP_NS };
+	give_label(o, e);
 	hset_put(&o->streams, e);
 	o->ops->set(o->arg, &e->offer, SHORTCUT_CLOSED);
 	if (reached(o, stream))
@@ -199,7 +210,7 @@ static bool follow(struct offers *o, struct entry *e, int64_t now)
 	}
 	struct abi_shortcut is = o->ops->get(o->arg, &e->offer.stream);
 	if (n && is.state == SHORTCUT_FAILED) {
-		e->failed = true;
+		e->failed = n->test.failed = true;
 		e->until = now + OFFERS_KEEP_NS;
 		n->test.until = now;
 		return true;

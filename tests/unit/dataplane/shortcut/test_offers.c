@@ -13,6 +13,7 @@ static struct world {
 	bool passes;
 	uint64_t offered, tested; /* tokens on their way */
 	unsigned segments, entries;
+	uint16_t port; /* of the last segment */
 	struct abi_shortcut entry;
 } w;
 static const struct abi_stream stream = { .node = NODE, .vni = 4097 };
@@ -26,7 +27,8 @@ static void send_offer(void *arg, const struct abi_offer *offer, uint64_t token)
 
 static void send_segment(void *arg, const struct abi_offer *offer, uint64_t token)
 {
-	(void)arg, (void)offer;
+	(void)arg;
+	w.port = offer->label.port;
 	w.tested = token;
 	w.segments++;
 }
@@ -147,10 +149,14 @@ static void a_failed_shortcut_rests_and_its_node_is_tested(void **state)
 {
 	(void)state;
 	run(2);
+	uint16_t port = w.port;
+	run(10);
+	assert_int_equal(w.port, port);
 	assert_true(opens());
 	w.entry.state = SHORTCUT_FAILED;
 	run(1);
-	assert_int_equal(w.segments, 2);
+	assert_int_equal(w.segments, 3);
+	assert_int_not_equal(w.port, port);
 	run(9);
 	assert_false(opens());
 	run(1);
