@@ -27,7 +27,7 @@ static __always_inline int from_uplink_path(struct __sk_buff *skb)
 		return to_inbound(skb, ENTRY_UPLINK, &a);
 	case NOT_RESTORED:
 		trace_in(skb, HOOK_UPLINK);
-		return config.handover ? NOT_KNOWN : drop(DROP_SHORTCUT);
+		return phase() != PHASE_OWN ? NOT_KNOWN : drop(DROP_SHORTCUT);
 	}
 	return to_inbound(skb, ENTRY_UPLINK, NULL);
 }

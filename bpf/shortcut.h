@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "bpf/handover.h"
 #include "bpf/tc.h"
 #include "bpf/tunnel.h"
 
@@ -296,7 +297,7 @@ static __always_inline long restore(struct __sk_buff *skb, const struct abi_stre
 
 enum restored { RESTORED, NOT_A_SHORTCUT, NOT_RESTORED };
 
-/* Sets a for RESTORED. During a hand-over the packet stays as it is, because the old program has the labels. */
+/* Sets a for RESTORED. During a hand-over the packet stays as it is, for the old program. */
 GLOBAL_SUBPROG int from_shortcut(struct __sk_buff *skb, struct arrival *a)
 {
 	struct abi_label_key k;
@@ -306,7 +307,7 @@ GLOBAL_SUBPROG int from_shortcut(struct __sk_buff *skb, struct arrival *a)
 		return NOT_A_SHORTCUT;
 	const struct abi_stream *s = bpf_map_lookup_elem(&labels, &k);
 
-	if (!s || config.handover || !accepts_shortcuts() || restore(skb, s, &ip))
+	if (!s || phase() != PHASE_OWN || !accepts_shortcuts() || restore(skb, s, &ip))
 		return NOT_RESTORED;
 	*a = (struct arrival){ .node = k.node, .vni = s->vni, .shortcut = true };
 	event_add(EVENT_SHORTCUT_IN);
