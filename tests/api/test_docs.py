@@ -106,7 +106,7 @@ def test_the_reference_and_the_pages_have_every_label() -> None:
 
 def test_the_figures_of_the_readme_are_those_of_the_performance_page() -> None:
     rows = re.findall(r"^\| [^|]+ \| (\d[^|]*) \| (\d[^,|]*),", PAGES[Path(ROOT, "README.md")], re.M)
-    measured = PAGES[Path(ROOT, "docs", "performance.md")].splitlines()
+    measured = PAGES[Path(ROOT, "docs", "performance.md")].split("\n\n")
     for ours, peer in rows:
-        assert any(f"| {ours.removesuffix(' ms')} " in line and peer in line for line in measured), (ours, peer)
-    assert len(rows) == 5
+        assert any(f"| {ours.removesuffix(' ms')} " in table and peer in table for table in measured), (ours, peer)
+    assert len(rows) == 6
