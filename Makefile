@@ -133,7 +133,7 @@ $(B)/gen/wolfssl_soname.h $(B)/gen/microhttpd_soname.h: $(B)/gen/%_soname.h: $(w
 $(call obj,cli/core/tls.c): $(B)/gen/wolfssl_soname.h
 $(call obj,control/features/door/haproxy/options.c): control/features/door/haproxy/options.lua
 $(call obj,cli/machine/scripts.c): $(wildcard cli/machine/*.sh)
-include cli/dashboard/dashboard.mk
+include cli/dashboard/dashboard.mk cli/machine/providers/providers.mk
 
 # ---- BPF -----------------------------------------------------------------------------------------
 MULTIARCH := $(shell $(CC) -print-multiarch 2>/dev/null)

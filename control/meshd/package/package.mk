@@ -19,7 +19,7 @@ built_for = echo "release $(VERSION)"; echo "arch $(MACHINE)"; getconf GNU_LIBC_
 install-files: man images
 	$(Q)d=$(DESTDIR)$(PREFIX); \
 	install -Dm 755 -t $$d/bin $(B)/meshd $(B)/meshctl; \
-	install -Dm 755 -t $$d/libexec/mesh $(B)/mesh-shim $(B)/mesh-registry; \
+	install -Dm 755 -t $$d/libexec/mesh $(B)/mesh-shim $(B)/mesh-registry $(MACHINE_DRIVERS); \
 	install -Dm 644 -t $$d/share/man/man1 $(B)/man/*.1; \
 	install -Dm 644 -t $$d/share/man/man8 $(B)/man/*.8; \
 	install -Dm 644 -t $$d/share/doc/meshd docs/*.md docs/*.json docs/*.yml $(B)/man/reference.md; \
@@ -95,7 +95,7 @@ run-tarball: man
 	$(THEN) install-files DESTDIR=$(CURDIR)/build/tarball/$(TARBALL)/root PREFIX=/usr/local
 	$(Q)cd build/tarball/$(TARBALL) && cp $(CURDIR)/$(PACKAGE)/install.sh $(CURDIR)/LICENSE . && cd root/usr/local && mkdir -p lib/mesh && \
 	  for f in bin/* libexec/mesh/mesh-registry; do $(LDD) $$f; done | awk '$$2 == "=>" && $$1 !~ /^lib(c|m)\.so|ld-linux/ { print $$3 }' | sort -u | xargs cp -L -t lib/mesh && \
-	  $(TOOL_PREFIX)strip bin/* libexec/mesh/* && patchelf --force-rpath --set-rpath '$$ORIGIN/../lib/mesh' bin/* && \
+	  $(TOOL_PREFIX)strip bin/* libexec/mesh/mesh-shim libexec/mesh/mesh-registry && patchelf --force-rpath --set-rpath '$$ORIGIN/../lib/mesh' bin/* && \
 	  patchelf --force-rpath --set-rpath '$$ORIGIN/../../lib/mesh' libexec/mesh/mesh-registry
 	$(Q)tar -C build/tarball --owner=0 --group=0 -czf build/$(TARBALL).tar.gz $(TARBALL) && ls build/$(TARBALL).tar.gz
 
