@@ -64,6 +64,10 @@ void options_describe(const struct options *o, struct md_node_description *d)
 {
 	str_set(&d->hostname, o->hostname);
 	smap_set_all(&d->engine.labels, &o->labels);
+	if (o->offers.nano_cpus)
+		d->resources.nano_cpus = o->offers.nano_cpus;
+	if (o->offers.memory_bytes)
+		d->resources.memory_bytes = o->offers.memory_bytes;
 	for (size_t i = 0; i < o->offers.generic.n; i++)
 		sch_copy(&md_generic_schema, LIST_ADD(&d->resources.generic), &o->offers.generic.v[i]);
 }
@@ -167,11 +171,37 @@ static int take_lifetime(struct options *o, const char *text, struct mesh_err *e
 	return 0;
 }
 
+static int take_cpus(struct options *o, const char *text, struct mesh_err *err)
+{
+	char *end;
+	double n = strtod(text, &end);
+	if (*end || !(n >= 0.001 && n <= 1e6))
+		return mesh_fail(err, MESH_E_USAGE, "--node-cpus '%s': must be a number such as 2 or 0.5", text);
+	o->offers.nano_cpus = (int64_t)(n * 1e9 + 0.5);
+	return 0;
+}
+
+static uint64_t unit_bytes(const char *unit)
+{
+	return !strcasecmp(unit, "MB") ? 1000000 : !strcasecmp(unit, "GB") ? 1000000000 : 0;
+}
+
+static int take_memory(struct options *o, const char *text, struct mesh_err *err)
+{
+	char *unit;
+	uint64_t n = strtoull(text, &unit, 10), factor = *unit ? unit_bytes(unit) : 1;
+	if (!n || !factor || n > (1ull << 50) / factor)
+		return mesh_fail(err, MESH_E_USAGE, "--node-memory '%s': must be bytes, or a size such as 500MB or 4GB",
+		                 text);
+	o->offers.memory_bytes = (int64_t)(n * factor);
+	return 0;
+}
+
 static int take_min_free(struct options *o, const char *text, struct mesh_err *err)
 {
 	char *unit;
 	unsigned long long n = strtoull(text, &unit, 10);
-	uint64_t factor = !strcasecmp(unit, "MB") ? 1000000 : !strcasecmp(unit, "GB") ? 1000000000 : 0;
+	uint64_t factor = unit_bytes(unit);
 	bool percent = streq(unit, "%"), number = *text >= '0' && *text <= '9';
 	o->min_free = (struct min_free){ .given = !streq(text, "auto") };
 	if (!o->min_free.given || streq(text, "0"))
@@ -325,6 +355,10 @@ const struct option_row option_rows[] = {
 	{ "log-level", "LEVEL", "info", "debug, info, warn or error", 0, take_level },
 	{ "label", "KEY=VALUE", NULL, "what engine.labels.KEY is on this node, for placement; may be repeated", 0,
 	  parse_label, true },
+	{ "node-cpus", "N", NULL, "CPUs that tasks can reserve on this node: 2, 0.5 (default: the machine's)", 0,
+	  take_cpus },
+	{ "node-memory", "SIZE", NULL,
+	  "memory that tasks can reserve on this node: 500MB, 4GB (default: the machine's)", 0, take_memory },
 	{ "node-generic-resource", "KIND=N|NAME", NULL,
 	  "N of a kind, or one of that name, for --generic-resource; may be repeated", 0, parse_generic, true },
 	{ "cdi-spec-dir", "DIR", NULL,

@@ -15,7 +15,7 @@
 #include "control/model/model.h"
 
 #define CONFIG_FILE "/etc/mesh/meshd.conf"
-#define OPTION_ROWS 32
+#define OPTION_ROWS 34
 
 /* With less free space than this, a disk is nearly full. */
 struct min_free {
@@ -55,7 +55,7 @@ struct options {
 	bool purge;                 /* do not start: remove everything of this node */
 	bool forget_cluster;        /* do not start: move the cluster's files aside */
 	struct str_map labels;      /* engine.labels */
-	struct md_resources offers; /* generic resources of this machine */
+	struct md_resources offers; /* CPUs and memory are 0 unless an option sets them */
 	uint8_t from[OPTION_ROWS];  /* which source gave each option */
 };
 
@@ -81,5 +81,5 @@ void options_example(struct buf *out);
 /* 0: start the daemon. 1: --help, --version or the like was printed. Negative: invalid, see err. */
 int options_parse(struct options *o, int argc, char **argv, struct mesh_err *err) MESH_MUST_CHECK;
 
-/* Adds the hostname, labels and generic resources to d. */
+/* Adds the hostname, labels and resources of the options to d. */
 void options_describe(const struct options *o, struct md_node_description *d);
