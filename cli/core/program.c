@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <spawn.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 
@@ -59,4 +60,13 @@ int program_run(const char *const *argv, const struct buf *input, bool quiet, st
 	if (out->len > OUTPUT_MAX_BYTES)
 		return mesh_fail(err, MESH_E_PROTOCOL, "the output of %s is too long", argv[0]);
 	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+char *program_own_dir(void)
+{
+	char *path = realpath("/proc/self/exe", NULL);
+
+	if (path)
+		*strrchr(path, '/') = 0;
+	return path;
 }

@@ -12,3 +12,5 @@ int program_run(const char *const *argv, const struct buf *input, bool quiet, st
                 struct mesh_err *err) MESH_MUST_CHECK;
 /* Returns a descriptor of a file in memory with these bytes, or a negative code. */
 int program_input(const struct buf *input, struct mesh_err *err) MESH_MUST_CHECK;
+/* The directory of this program; NULL if /proc does not tell. The caller frees it. */
+char *program_own_dir(void);

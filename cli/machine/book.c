@@ -109,6 +109,8 @@ void book_share(struct remote *r)
 	struct mesh_err ignored;
 	struct buf key = { 0 };
 
+	if (remote_is_local(r))
+		return;
 	buf_puts(&key, r->target);
 	for (size_t i = 0; i < r->options.n; i++)
 		buf_printf(&key, "\n%s", r->options.v[i]);

@@ -314,7 +314,7 @@ bool facts_assess_networks(const json_t *facts, const json_t *networks, json_t *
 	return ok;
 }
 
-static bool assess_membership(const json_t *f, const struct wanted *w, json_t *out)
+bool facts_assess_membership(const json_t *f, const struct wanted *w, json_t *out)
 {
 	char state[FACT_WORD], id[FACT_WORD];
 
@@ -357,7 +357,7 @@ bool facts_assess(const json_t *facts, const struct wanted *w, json_t *findings)
 	bool ok = assess_system(facts, findings);
 
 	assess_release(facts, w, findings);
-	ok &= assess_membership(facts, w, findings);
+	ok &= facts_assess_membership(facts, w, findings);
 	ok &= assess_disk(facts, findings);
 	ok &= assess_clock(w, findings);
 	assess_firewall(facts, w, findings);

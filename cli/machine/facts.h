@@ -36,6 +36,8 @@ struct wanted {
 };
 /* Appends {"Severity","Check","Text","Mend"} for each finding. Returns false when one is an error. */
 bool facts_assess(const json_t *facts, const struct wanted *w, json_t *findings);
+/* The part of it that looks for another cluster. */
+bool facts_assess_membership(const json_t *facts, const struct wanted *w, json_t *findings);
 /* Appends one. Returns false when it is an error. mend may be NULL. */
 bool facts_add(json_t *findings, const char *severity, const char *check, const char *mend, const char *fmt, ...)
 	MESH_PRINTF(5, 6);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/machine/fleet.h"
 
+#include <limits.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -30,22 +31,48 @@ void fleet_fini(struct fleet *f)
 		remote_fini(&m->at);
 		json_decref(m->facts);
 		json_decref(m->findings);
+		json_decref(m->record);
+		strs_clear(&m->labels);
+		free(m->name);
 		free(m->node);
 	}
 	vec_fini(&f->all);
 	packages_fini(&f->packages);
 	json_decref(f->managers);
+	json_decref(f->swarm_labels);
 	screen_free(&f->screen);
 	pthread_mutex_destroy(&f->lock);
 }
 
 struct machine *fleet_add(struct fleet *f, struct remote *r)
 {
-	struct machine m = { .fleet = f, .at = *r, .findings = json_array() };
+	struct machine m = { .fleet = f, .at = *r, .address = "", .findings = json_array() };
 
 	*r = (struct remote){ 0 };
 	vec_push(&f->all, m);
 	return &f->all.data[f->all.len - 1];
+}
+
+void fleet_ssh_flags(const struct cli *c, struct remote *r)
+{
+	char path[PATH_MAX];
+
+	if (flag_given(c, "port")) {
+		CLEAN_FREE char *o = xasprintf("Port=%lld", (long long)flag_int(c, "port"));
+		strs_add(&r->options, o);
+	}
+	if (flag_given(c, "identity")) {
+		const char *file = flag_str(c, "identity");
+		CLEAN_FREE char *o = xasprintf("IdentityFile=\"%s\"", realpath(file, path) ? path : file);
+		strs_add(&r->options, o);
+	}
+	for (size_t k = 0; k < flag_list(c, "option")->n; k++)
+		strs_add(&r->options, flag_list(c, "option")->v[k]);
+}
+
+const char *machine_name(const struct machine *m)
+{
+	return m->name ? m->name : m->at.target;
 }
 
 void machine_say(struct machine *m, const char *fmt, ...)
@@ -57,8 +84,26 @@ void machine_say(struct machine *m, const char *fmt, ...)
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
 	pthread_mutex_lock(&m->fleet->lock);
-	screen_line(&m->fleet->screen, m->at.target, text);
+	screen_line(&m->fleet->screen, machine_name(m), text);
+	if (m->fleet->progress)
+		m->fleet->progress(m->fleet->arg, text);
 	pthread_mutex_unlock(&m->fleet->lock);
+}
+
+void machine_print_findings(const struct machine *m)
+{
+	static const char *const marks[][2] = { { "ok", "ok     " }, { "warning", "WARNING" }, { "error", "ERROR  " } };
+	const json_t *o;
+	size_t i;
+
+	printf("%s%s%s%s\n", m->at.target, m->facts ? " (" : "", js(m->facts, "host"), m->facts ? ")" : "");
+	json_array_foreach(m->findings, i, o) {
+		for (size_t k = 0; k < ARRAY_SIZE(marks); k++)
+			if (!strcmp(marks[k][0], js(o, "Severity")))
+				printf("  %s  %-8s  %s\n", marks[k][1], js(o, "Check"), js(o, "Text"));
+		if (*js(o, "Mend"))
+			printf("                     mend: %s\n", js(o, "Mend"));
+	}
 }
 
 struct call {
@@ -112,7 +157,22 @@ int machine_greet(struct machine *m, struct mesh_err *err)
 	return remote_greet(&m->at, err);
 }
 
-int machine_check(struct machine *m, struct mesh_err *err)
+static int check_by_api(struct machine *m, struct mesh_err *err)
+{
+	struct cli there = { 0 };
+	JSON_CLEAN info = NULL;
+	int rc = remote_api(&m->at, &there, err);
+
+	if (!rc)
+		rc = api_get(&there, &info, err, "/info");
+	remote_api_fini(&there);
+	if (!rc)
+		m->facts = json_pack("{s:s,s:s,s:s++}", "host", js(info, "Name"), "release", js(info, "ServerVersion"),
+		                     "node", js(info, "Swarm.LocalNodeState"), " ", js(info, "Swarm.NodeID"));
+	return rc;
+}
+
+static int check_by_ssh(struct machine *m, struct mesh_err *err)
 {
 	struct buf settings = { 0 }, list = { 0 };
 	json_t *addr;
@@ -136,6 +196,11 @@ int machine_check(struct machine *m, struct mesh_err *err)
 	buf_fini(&settings);
 	buf_fini(&list);
 	return rc;
+}
+
+int machine_check(struct machine *m, struct mesh_err *err)
+{
+	return remote_is_local(&m->at) ? check_by_api(m, err) : check_by_ssh(m, err);
 }
 
 /* package NULL: only starts what is installed. */

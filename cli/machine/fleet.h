@@ -16,6 +16,10 @@ struct fleet;
 struct machine {
 	struct fleet *fleet;
 	struct remote at;
+	char *name;               /* in messages; NULL: its target */
+	json_t *record;           /* its entry of the book, if a driver has created it */
+	const char *address;      /* that it advertises, borrowed; "": the one that reaches the managers */
+	struct str_list labels;   /* of its node: "KEY=VALUE" */
 	json_t *facts, *findings; /* findings is always an array */
 	int64_t ahead, error;     /* its clock is ahead of this machine's */
 	unsigned work;            /* set of enum work */
@@ -32,19 +36,29 @@ struct fleet {
 	pthread_mutex_t lock; /* of screen */
 	struct packages packages;
 	/* What all machines get. */
-	const char *join_token, *address;
-	json_t *managers; /* their addresses */
+	const json_t *join_tokens;
+	const char *availability; /* NULL: active */
+	json_t *managers;         /* their addresses */
 	const char *release;
+	/* These may be NULL. */
+	json_t *swarm_labels; /* of a new cluster */
+	void (*joined)(struct machine *m, const struct cluster *cl);
+	void (*progress)(void *arg, const char *line); /* gets what the screen gets */
+	void *arg;
 };
 
 void fleet_init(struct fleet *f, const struct str_list *packages, bool quiet);
 void fleet_fini(struct fleet *f);
 /* Adds a machine; r is taken over. */
 struct machine *fleet_add(struct fleet *f, struct remote *r);
+/* Gives r the flags --port, --identity and --option. */
+void fleet_ssh_flags(const struct cli *c, struct remote *r);
 /* Runs fn for each machine that has not failed, all at the same time. What it returns becomes the machine's rc. */
 void fleet_each(struct fleet *f, int (*fn)(struct machine *m, struct mesh_err *err));
 size_t fleet_failed(const struct fleet *f);
+const char *machine_name(const struct machine *m);
 void machine_say(struct machine *m, const char *fmt, ...) MESH_PRINTF(2, 3);
+void machine_print_findings(const struct machine *m);
 
 /* Steps, for fleet_each. */
 int machine_greet(struct machine *m, struct mesh_err *err) MESH_MUST_CHECK;

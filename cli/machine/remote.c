@@ -53,6 +53,11 @@ char *remote_place(const struct remote *r)
 	return strchr(host, ':') ? xasprintf("%.*s[%s]", (int)(host - r->target), r->target, host) : xstrdup(r->target);
 }
 
+bool remote_is_local(const struct remote *r)
+{
+	return starts_with(r->target, "unix://");
+}
+
 void shell_set(struct buf *b, const char *name, const char *value)
 {
 	buf_printf(b, "%s='", name);
@@ -133,13 +138,13 @@ static int input_of(const struct remote_run *run, struct mesh_err *err)
 	return TAKE_FD(in);
 }
 
-static void read_all(int fd, struct buf *out)
+static void read_all(int fd, size_t max, struct buf *out)
 {
 	ssize_t n;
 
 	if (fd < 0 || lseek(fd, 0, SEEK_SET) < 0)
 		return;
-	while (out->len < OUTPUT_MAX && (n = read(fd, buf_reserve(out, 65536), 65536)) > 0)
+	while (out->len < max && (n = read(fd, buf_reserve(out, 65536), 65536)) > 0)
 		out->len += (size_t)n;
 }
 
@@ -209,8 +214,8 @@ static int run_once(struct remote *r, struct remote_run *run, bool ask, bool *re
 		return mesh_fail(err, pid, "cannot run ssh");
 	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
-	read_all(output, &run->out);
-	read_all(said, &errors);
+	read_all(output, run->out_max ?: OUTPUT_MAX, &run->out);
+	read_all(said, OUTPUT_MAX, &errors);
 	status = WIFEXITED(status) ? WEXITSTATUS(status) : 255;
 	*refused = status == 255 && (strstr(buf_str(&errors), "Permission denied") ||
 	                             strstr(buf_str(&errors), "Host key verification failed"));
@@ -223,9 +228,11 @@ int remote_run(struct remote *r, struct remote_run *run, struct mesh_err *err)
 {
 	static pthread_mutex_t terminal = PTHREAD_MUTEX_INITIALIZER;
 	struct remote_run greet = { .settings = "", .script = ":" };
-	bool refused;
-	int rc = run_once(r, run, false, &refused, err);
+	bool refused = false;
 
+	if (remote_is_local(r))
+		return mesh_fail(err, MESH_E_UNSUPPORTED, "it is a node of a lab, and runs this computer's programs");
+	int rc = run_once(r, run, false, &refused, err);
 	if (!refused || !r->socket || !isatty(0) || !isatty(2))
 		return rc;
 	pthread_mutex_lock(&terminal);
@@ -260,16 +267,15 @@ void remote_fini(struct remote *r)
 
 /* ---- the daemon there ---------------------------------------------------------------------------- */
 
-static int dial_daemon(void *arg, struct mesh_err *err)
+int remote_dial(const struct remote *r, const char *command, struct mesh_err *err)
 {
-	const struct remote *r = arg;
 	struct str_list args = { 0 };
 	int pair[2];
 
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair))
 		return mesh_fail(err, -errno, "socket");
 	CLEAN_CLOSE int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
-	ssh_args(r, false, "meshctl system dial-stdio", &args);
+	ssh_args(r, false, command, &args);
 	pid_t pid = start(&args, pair[1], pair[1], null);
 	strs_clear(&args);
 	close(pair[1]);
@@ -277,6 +283,11 @@ static int dial_daemon(void *arg, struct mesh_err *err)
 		return pair[0];
 	close(pair[0]);
 	return mesh_fail(err, pid, "cannot run ssh");
+}
+
+static int dial_daemon(void *arg, struct mesh_err *err)
+{
+	return remote_dial(arg, "meshctl system dial-stdio", err);
 }
 
 int remote_greet(struct remote *r, struct mesh_err *err)
@@ -294,6 +305,10 @@ int remote_api(struct remote *r, struct cli *c, struct mesh_err *err)
 
 	if (rc)
 		return rc;
+	if (remote_is_local(r)) {
+		c->host = xstrdup(r->target);
+		return api_ping(c, err);
+	}
 	c->host = xasprintf("ssh://%s", r->target);
 	c->http = http_new(c->host);
 	c->http->dial = dial_daemon;

@@ -15,7 +15,7 @@
 #include "cli/core/command.h"
 
 struct remote {
-	char *target;            /* "[user@]host" */
+	char *target;            /* "[user@]host", or "unix://PATH" for a node of a lab */
 	struct str_list options; /* for ssh's and scp's -o: "Port=2222" */
 	char *socket;            /* the shared connection's; NULL: a connection for each call */
 	bool borrowed;           /* another struct remote ends the connection */
@@ -25,6 +25,8 @@ struct remote {
 int remote_parse(const char *text, struct remote *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* The target as URLs and scp have it: "root@[fd00::1]". The caller frees it. */
 char *remote_place(const struct remote *r);
+/* Such a machine has no ssh, and only its daemon can be asked. */
+bool remote_is_local(const struct remote *r);
 void remote_fini(struct remote *r);
 /* Adds "name='value'\n", for a shell. Pure. */
 void shell_set(struct buf *b, const char *name, const char *value);
@@ -34,11 +36,14 @@ struct remote_run {
 	const char *settings, *script; /* of the shell; settings come first */
 	const char *file;              /* is on the script's standard input; NULL: nothing is */
 	struct buf out;                /* gets what it prints */
+	size_t out_max;                /* bytes of that; 0: 1 MiB */
 };
 /* If ssh has a question, about the machine's key or for a password, the user gets it; one machine after the other. */
 int remote_run(struct remote *r, struct remote_run *run, struct mesh_err *err) MESH_MUST_CHECK;
 /* Opens the shared connection. */
 int remote_greet(struct remote *r, struct mesh_err *err) MESH_MUST_CHECK;
+/* Returns a socket to the input and output of command, which runs as root there. It must not have single quotes. */
+int remote_dial(const struct remote *r, const char *command, struct mesh_err *err) MESH_MUST_CHECK;
 /* Lets c ask the machine's own daemon. Free it with remote_api_fini, before r. */
 int remote_api(struct remote *r, struct cli *c, struct mesh_err *err) MESH_MUST_CHECK;
 void remote_api_fini(struct cli *c);
