@@ -13,6 +13,7 @@
 #include "cli/core/api.h"
 #include "cli/core/command.h"
 #include "cli/core/format.h"
+#include "cli/lab/driver/verbs.h"
 #include "cli/lab/lab.h"
 #include "cli/core/units.h"
 
@@ -190,10 +191,11 @@ static const char *role_of(const struct lab *l, int node)
 
 static void add_rows(const struct lab *l, json_t *rows)
 {
-	char name[16], addr[LAB_STR], sock[LAB_STR], netns[LAB_STR];
+	char name[LAB_STR], addr[LAB_STR], sock[LAB_STR], netns[LAB_STR];
 
-	for (int k = 1; k <= l->nodes; k++) {
-		snprintf(name, sizeof(name), "n%d", k);
+	for (int k = 1; k <= LAB_NODES_MAX; k++) {
+		if (!lab_node_name(l, k, name))
+			continue;
 		lab_address(l, k, addr);
 		lab_socket(l, k, sock);
 		lab_netns(l, k, netns);
@@ -242,19 +244,11 @@ static void next_steps(const struct lab *l)
 
 static int bring_up(struct lab *l, struct mesh_err *err)
 {
-	char dir[LAB_STR];
 	CLEAN_CLOSE int lock = lab_lock(err);
 	if (lock < 0)
 		return lock;
 
-	lab_netns_dir_note();
-	int rc = l->index = lab_choose_index(err);
-	if (rc < 0)
-		return rc;
-	lab_run_dir(l, 0, dir);
-	rc = lab_mkdirs(dir, err);
-	if (!rc)
-		rc = lab_save(l, err);
+	int rc = lab_net_up(l, err);
 	if (rc < 0)
 		return rc;
 	if (l->ipv6)
@@ -263,7 +257,6 @@ static int bring_up(struct lab *l, struct mesh_err *err)
 		step("lab '%s': %d nodes, topology %s", l->name, l->nodes, lab_topology_names.names[l->topology]);
 	else
 		step("lab '%s': %d nodes on 172.31.%d.0/24", l->name, l->nodes, l->index);
-	rc = lab_net_up(l, err);
 	/* The subnet is in use now, so the lock can be released before the daemons start. */
 	return rc;
 }
@@ -380,16 +373,18 @@ static int lab_down(struct cli *c, struct mesh_err *err)
 	return rc;
 }
 
-/* Parses "n2" as a node of the lab in --name. */
+/* Finds a node of the lab in --name. */
 static int node_arg(struct cli *c, const char *word, struct lab *l, int *node, struct mesh_err *err)
 {
-	char *end;
 	int rc = lab_load(flag_str(c, "name"), l, err);
 
 	if (rc < 0)
 		return rc;
-	*node = word[0] == 'n' ? (int)strtol(word + 1, &end, 10) : 0;
-	if (word[0] != 'n' || end == word + 1 || *end || *node < 1 || *node > l->nodes)
+	*node = lab_node_find(l, word);
+	if (*node < 1 && !l->nodes)
+		return mesh_fail(err, MESH_E_NOT_FOUND, "lab '%s' has no node '%s': see `meshctl lab ls`", l->name,
+		                 word);
+	if (*node < 1)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "lab '%s' has no node '%s' (it has n1 to n%d)", l->name, word,
 		                 l->nodes);
 	return 0;
@@ -701,9 +696,9 @@ static const struct command sub_logs = {
 	.example = "  meshctl lab logs -f n1",
 };
 
-static const struct command *const lab_subs[] = { &sub_up,     &sub_demo, &sub_down,  &sub_ls,   &sub_exec,
-	                                          &sub_client, &sub_stop, &sub_start, &sub_kill, &sub_cut,
-	                                          &sub_heal,   &sub_logs, NULL };
+static const struct command *const lab_subs[] = { &sub_up,     &sub_demo, &sub_down,       &sub_ls,   &sub_exec,
+	                                          &sub_client, &sub_stop, &sub_start,      &sub_kill, &sub_cut,
+	                                          &sub_heal,   &sub_logs, &cmd_lab_driver, NULL };
 const struct command cmd_lab = {
 	.name = "lab",
 	.summary = "Manage clusters on this machine, for trying and testing",

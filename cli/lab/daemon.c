@@ -15,6 +15,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "cli/core/http.h"
+#include "cli/core/program.h"
 #include "cli/lab/lab.h"
 
 static void pid_path(const struct lab *l, int node, char *out)
@@ -84,18 +85,13 @@ pid_t lab_daemon_pid(const struct lab *l, int node)
 static char *find_meshd(struct mesh_err *err)
 {
 	const char *env = getenv("MESHD");
-	char self[4096];
+	CLEAN_FREE char *own = program_own_dir();
+	CLEAN_FREE char *beside = own ? xasprintf("%s/meshd", own) : NULL;
 
 	if (env && *env)
 		return xstrdup(env);
-	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 8);
-	if (n > 0) {
-		self[n] = 0;
-		char *slash = strrchr(self, '/');
-		strcpy(slash + 1, "meshd");
-		if (access(self, X_OK) == 0)
-			return xstrdup(self);
-	}
+	if (beside && access(beside, X_OK) == 0)
+		return TAKE(beside);
 	if (access("/usr/local/bin/meshd", X_OK) == 0)
 		return xstrdup("/usr/local/bin/meshd");
 	if (access("/usr/bin/meshd", X_OK) == 0)
@@ -105,10 +101,18 @@ static char *find_meshd(struct mesh_err *err)
 	return NULL;
 }
 
+/* A machine without a size must not inherit that of the daemon which creates it. */
+static void set_size(const char *variable, double value)
+{
+	CLEAN_FREE char *text = xasprintf("%.16g", value);
+
+	(void)(value > 0 ? setenv(variable, text, 1) : unsetenv(variable));
+}
+
 /* report: a pipe that gets the error of a failed exec, and closes when it succeeds. */
 static _Noreturn void daemon_exec(const struct lab *l, int node, const char *meshd, int log, int report)
 {
-	char name[LAB_STR], state[LAB_STR], run[LAB_STR], sock[LAB_STR], host[16], addr[LAB_STR];
+	char name[LAB_STR], state[LAB_STR], run[LAB_STR], sock[LAB_STR], host[LAB_STR], addr[LAB_STR];
 	struct mesh_err err = { 0 };
 
 	lab_cgroup(l, node, name);
@@ -116,12 +120,13 @@ static _Noreturn void daemon_exec(const struct lab *l, int node, const char *mes
 	lab_run_dir(l, node, run);
 	lab_socket(l, node, sock);
 	lab_address(l, node, addr);
-	snprintf(host, sizeof(host), "n%d", node);
+	lab_node_name(l, node, host);
 	setsid();
 	CLEAN_CLOSE int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
 	dup2(null, 0);
 	dup2(log, 1);
 	dup2(log, 2);
+	(void)close_range(3, ~0U, CLOSE_RANGE_CLOEXEC); /* the caller may wait for the end of a pipe */
 	signal(SIGPIPE, SIG_DFL);
 	if (lab_enter(l, node, &err) < 0 || chdir("/") < 0) {
 		dprintf(report, "%s", err.msg);
@@ -133,7 +138,13 @@ static _Noreturn void daemon_exec(const struct lab *l, int node, const char *mes
 	/* Each node has its own volume plugins, and none of the machine. */
 	CLEAN_FREE char *plugins = xasprintf("%s/plugins", run);
 	(void)setenv("MESHD_PLUGIN_DIR", plugins, 1);
-	const char *level = getenv("MESH_LOG_LEVEL"), *plane = lab_data_plane(l->data_plane, node);
+	const struct lab_machine *m = &l->machines[node];
+	if (*m->name) {
+		set_size("MESHD_NODE_CPUS", (double)m->nano_cpus / 1e9);
+		set_size("MESHD_NODE_MEMORY", (double)m->memory_bytes);
+	}
+	const char *level = getenv("MESH_LOG_LEVEL");
+	const char *plane = *m->data_plane ? m->data_plane : lab_data_plane(l->data_plane, node);
 	execl(meshd, "meshd", "--name", name, "--state", state, "--run", run, "--socket", sock, "--hostname", host,
 	      "--advertise-addr", addr, "--data-plane", plane ? plane : "auto", "--xdp", l->xdp ? "on" : "off",
 	      "--docker-socket", "tasks", "--log-level", level && *level ? level : "info", (char *)NULL);

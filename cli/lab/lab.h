@@ -32,17 +32,27 @@ enum lab_topology {
 };
 extern const struct sch_enum lab_topology_names;
 
+/* A node that the machine driver has added. */
+struct lab_machine {
+	char name[64]; /* empty: there is none with this number */
+	char cluster[64], pool[64], token[33];
+	char data_plane[8];              /* empty: the lab's */
+	int64_t nano_cpus, memory_bytes; /* 0: the host's */
+	bool complete;                   /* false while it is created or removed */
+};
+
 /* The contents of /run/mesh/<name>/lab.json. */
 struct lab {
 	char name[LAB_NAME_MAX + 1];
-	int index; /* third octet of 172.31.<index>.0/24 */
-	int nodes, managers;
-	int topology; /* enum lab_topology */
-	bool ready;   /* "lab up" has completed */
+	int index;           /* third octet of 172.31.<index>.0/24 */
+	int nodes, managers; /* of "lab up"; 0 if the machine driver has made the lab */
+	int topology;        /* enum lab_topology */
+	bool ready;          /* "lab up" has completed */
 	bool init;
-	bool xdp;                           /* runs meshd --xdp on, with links that allow it */
-	bool ipv6;                          /* the nodes have no IPv4 addresses */
-	char data_plane[LAB_PLANE_MAX + 1]; /* "nft", or "n2=nft,n3=ebpf"; empty: the daemon chooses */
+	bool xdp;                                       /* runs meshd --xdp on, with links that allow it */
+	bool ipv6;                                      /* the nodes have no IPv4 addresses */
+	char data_plane[LAB_PLANE_MAX + 1];             /* "nft", or "n2=nft,n3=ebpf"; empty: the daemon chooses */
+	struct lab_machine machines[LAB_NODES_MAX + 1]; /* by their numbers as nodes, which are above nodes */
 };
 
 /* These write paths and names; out must have room for LAB_STR bytes. */
@@ -57,6 +67,10 @@ void lab_address(const struct lab *l, int node, char *out); /* the one that it a
 void lab_run_dir(const struct lab *l, int node, char *out); /* node 0: the lab's own directory */
 void lab_state_dir(const struct lab *l, int node, char *out);
 void lab_socket(const struct lab *l, int node, char *out);
+/* The host name; false if the lab has no such node. */
+bool lab_node_name(const struct lab *l, int node, char *out);
+/* The node with this host name; 0 = client, -1 = none. */
+int lab_node_find(const struct lab *l, const char *name);
 
 bool lab_name_valid(const char *name);
 /* The driver that the text of --data-plane gives a node: "auto", "ebpf", "nft". NULL: the text is wrong. */
@@ -75,13 +89,16 @@ int lab_choose_index(struct mesh_err *err) MESH_MUST_CHECK;
 /* topology.c. The plans append commands for "ip -batch" in that namespace; node 0 is the client. */
 bool lab_has_router(const struct lab *l, int node);
 void lab_plan_switch(const struct lab *l, struct buf *b);
+void lab_plan_port(const struct lab *l, int node, struct buf *b); /* in the switch's namespace */
 void lab_plan_router(const struct lab *l, int node, struct buf *b);
 void lab_plan_host(const struct lab *l, int node, struct buf *b);
 /* Appends the router's rules for nft, if it has any. */
 void lab_plan_translation(const struct lab *l, int node, struct buf *b);
 
-/* Creates namespaces, switch, links, addresses and bpffs. */
-int lab_net_up(const struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
+/* Chooses the subnet, saves the lab, and creates namespaces, switch, links, addresses and bpffs. Needs lab_lock. */
+int lab_net_up(struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
+/* Connects one more node to a flat lab. */
+int lab_net_add(const struct lab *l, int node, struct mesh_err *err) MESH_MUST_CHECK;
 /* "ip netns add" leaves a mount at /run/netns. If a lab caused it, it is removed with the last lab. */
 void lab_netns_dir_note(void);
 void lab_netns_dir_restore(void);
@@ -117,6 +134,8 @@ int lab_enter(const struct lab *l, int node, struct mesh_err *err) MESH_MUST_CHE
 void lab_resolver_address(const struct lab *l, char *out);
 /* Call after lab_net_up. Starts a process that ends with the lab. */
 int lab_resolver_start(const struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
+/* -1: the lab has none. The pid may belong to another process by now. */
+pid_t lab_resolver_pid(const struct lab *l);
 int lab_resolver_files(const struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
 int lab_resolver_mount(const struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
 /* Turns a question of n bytes into its answer, which may be 28 bytes longer. Returns its length; 0: no answer. Pure. */
@@ -124,6 +143,10 @@ size_t lab_resolver_answer(const struct lab *l, uint8_t *m, size_t n);
 
 /* Removes everything of a lab, in whatever state it is. */
 int lab_sweep(const char *name, struct mesh_err *err) MESH_MUST_CHECK;
+/* The same before a lab is made: the directory that lab_lock has locked stays. */
+int lab_sweep_remains(const struct lab *l, struct mesh_err *err) MESH_MUST_CHECK;
+/* The same for one node, whose daemon is killed. */
+int lab_sweep_node(const struct lab *l, int node, struct mesh_err *err) MESH_MUST_CHECK;
 
 /* Runs a program with text as its input (may be NULL). Its output becomes the error's text. */
 int lab_run(const char *const *argv, const char *text, struct mesh_err *err) MESH_MUST_CHECK;

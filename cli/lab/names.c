@@ -75,6 +75,25 @@ void lab_socket(const struct lab *l, int node, char *out)
 	snprintf(out, LAB_STR, LAB_RUN "/%s/n%d.sock", l->name, node);
 }
 
+bool lab_node_name(const struct lab *l, int node, char *out)
+{
+	if (node <= l->nodes)
+		lab_port_name(node, out);
+	else
+		snprintf(out, LAB_STR, "%s", l->machines[node].name);
+	return *out;
+}
+
+int lab_node_find(const struct lab *l, const char *name)
+{
+	char host[LAB_STR];
+
+	for (int k = 0; k <= LAB_NODES_MAX; k++)
+		if (lab_node_name(l, k, host) && !strcasecmp(host, name))
+			return k;
+	return -1;
+}
+
 bool lab_name_valid(const char *name)
 {
 	size_t n = strlen(name);
@@ -117,6 +136,49 @@ static void config_path(const char *name, char *out)
 	snprintf(out, LAB_STR, LAB_RUN "/%s/lab.json", name);
 }
 
+#define MACHINE_FORMAT "{s:i,s:s,s:s,s:s,s:s,s:s,s:I,s:I,s:b}"
+
+static bool machines_decode(const json_t *list, struct lab *l)
+{
+	const char *name, *cluster, *pool, *token, *plane;
+	json_int_t cpus, memory;
+	int node, complete;
+	json_t *o;
+	size_t i;
+
+	json_array_foreach(list, i, o) {
+		if (json_unpack(o, MACHINE_FORMAT, "node", &node, "name", &name, "cluster", &cluster, "pool", &pool,
+		                "token", &token, "data_plane", &plane, "nano_cpus", &cpus, "memory_bytes", &memory,
+		                "complete", &complete) ||
+		    node <= l->nodes || node > LAB_NODES_MAX)
+			return false;
+		struct lab_machine *m = &l->machines[node];
+		*m = (struct lab_machine){ .nano_cpus = cpus, .memory_bytes = memory, .complete = complete };
+		snprintf(m->name, sizeof(m->name), "%s", name);
+		snprintf(m->cluster, sizeof(m->cluster), "%s", cluster);
+		snprintf(m->pool, sizeof(m->pool), "%s", pool);
+		snprintf(m->token, sizeof(m->token), "%s", token);
+		snprintf(m->data_plane, sizeof(m->data_plane), "%s", plane);
+	}
+	return true;
+}
+
+static json_t *machines_encode(const struct lab *l)
+{
+	json_t *list = json_array();
+
+	for (int k = 1; k <= LAB_NODES_MAX; k++) {
+		const struct lab_machine *m = &l->machines[k];
+		if (*m->name)
+			json_array_append_new(list, json_pack(MACHINE_FORMAT, "node", k, "name", m->name, "cluster",
+			                                      m->cluster, "pool", m->pool, "token", m->token,
+			                                      "data_plane", m->data_plane, "nano_cpus",
+			                                      (json_int_t)m->nano_cpus, "memory_bytes",
+			                                      (json_int_t)m->memory_bytes, "complete", m->complete));
+	}
+	return list;
+}
+
 int lab_load(const char *name, struct lab *l, struct mesh_err *err)
 {
 	char path[LAB_STR];
@@ -139,7 +201,7 @@ int lab_load(const char *name, struct lab *l, struct mesh_err *err)
 	                &l->managers, "ready", &ready, "init", &init, "xdp", &xdp, "ipv6", &ipv6, "data_plane", &plane,
 	                "topology", &topology) < 0 ||
 	    (l->topology = sch_enum_parse(&lab_topology_names, topology)) < 0 || l->nodes < 0 ||
-	    l->nodes > LAB_NODES_MAX) {
+	    l->nodes > LAB_NODES_MAX || !machines_decode(json_object_get(j, "machines"), l)) {
 		json_decref(j);
 		return mesh_fail(err, MESH_E_CORRUPT, "%s is damaged: 'meshctl lab down --name %s' removes the lab",
 		                 path, name);
@@ -160,6 +222,7 @@ int lab_save(const struct lab *l, struct mesh_err *err)
 	                      l->managers, "ready", l->ready, "init", l->init, "xdp", l->xdp, "ipv6", l->ipv6,
 	                      "data_plane", l->data_plane, "topology", lab_topology_names.names[l->topology]);
 
+	json_object_set_new(j, "machines", machines_encode(l));
 	config_path(l->name, path);
 	snprintf(tmp, sizeof(tmp), "%s.tmp", path);
 	int rc = json_dump_file(j, tmp, 0) < 0 || rename(tmp, path) < 0 ? -errno : 0;
@@ -187,11 +250,12 @@ void lab_names_on_disk(struct str_list *out)
 {
 	DIR *d = opendir(LAB_STATE);
 
-	for (struct dirent *e; d && (e = readdir(d));) {
-		CLEAN_FREE char *log = xasprintf(LAB_STATE "/%s/n1/meshd.log", e->d_name);
-		if (lab_name_valid(e->d_name) && !strs_has(out, e->d_name) && access(log, F_OK) == 0)
-			strs_add(out, e->d_name);
-	}
+	for (struct dirent *e; d && (e = readdir(d));)
+		for (int k = 1; k <= LAB_NODES_MAX && lab_name_valid(e->d_name); k++) {
+			CLEAN_FREE char *log = xasprintf(LAB_STATE "/%s/n%d/meshd.log", e->d_name, k);
+			if (access(log, F_OK) == 0)
+				strs_add_once(out, e->d_name);
+		}
 	if (d)
 		closedir(d);
 }

@@ -271,10 +271,37 @@ void lab_netns_dir_restore(void)
 	strs_clear(&names);
 }
 
-int lab_net_up(const struct lab *l, struct mesh_err *err)
+int lab_net_add(const struct lab *l, int node, struct mesh_err *err)
 {
-	int rc = make_switch(l, err);
+	char ns[LAB_STR];
+	struct buf b = { 0 };
 
+	lab_netns(l, node, ns);
+	int rc = lab_run((const char *[]){ "ip", "netns", "add", ns, NULL }, NULL, err);
+	lab_netns(l, -1, ns);
+	lab_plan_port(l, node, &b);
+	if (!rc)
+		rc = ip_batch(ns, &b, err);
+	buf_fini(&b);
+	if (!rc)
+		rc = make_host(l, node, err);
+	if (!rc && l->xdp)
+		rc = links_for_xdp(l, node, err);
+	return rc ? rc : mount_bpffs(l, node, err);
+}
+
+int lab_net_up(struct lab *l, struct mesh_err *err)
+{
+	char dir[LAB_STR];
+
+	lab_netns_dir_note();
+	lab_run_dir(l, 0, dir);
+	l->index = lab_choose_index(err);
+	int rc = l->index < 0 ? l->index : lab_mkdirs(dir, err);
+	if (!rc)
+		rc = lab_save(l, err);
+	if (!rc)
+		rc = make_switch(l, err);
 	for (int k = 0; !rc && k <= l->nodes; k++)
 		rc = make_host(l, k, err);
 	for (int k = 0; !rc && l->xdp && k <= l->nodes; k++)

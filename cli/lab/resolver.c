@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * The lab's DNS server. It runs on the lab's switch and gets all questions of daemons, tasks and the client, so none go
- * to the machine's resolver. It knows n1, n2 ... and client; all other names do not exist. UDP only. It ends with the
+ * to the machine's resolver. It knows the nodes and client; all other names do not exist. UDP only. It ends with the
  * lab's namespaces (sweep.c).
  */
 #include <arpa/inet.h>
@@ -14,6 +14,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/io.h"
 #include "base/mem.h"
 #include "cli/lab/lab.h"
 
@@ -50,15 +51,13 @@ static size_t read_question(const uint8_t *m, size_t n, char name[256])
 
 static bool find_host(const struct lab *l, const char *name, struct in6_addr *out)
 {
-	char host[16], addr[LAB_STR];
+	char addr[LAB_STR];
+	int node = lab_node_find(l, name);
 
-	for (int k = 0; k <= l->nodes; k++) {
-		snprintf(host, sizeof(host), k ? "n%d" : "client", k);
-		lab_address(l, k, addr);
-		if (!strcasecmp(name, host))
-			return inet_pton(l->ipv6 ? AF_INET6 : AF_INET, addr, out) == 1;
-	}
-	return false;
+	if (node < 0)
+		return false;
+	lab_address(l, node, addr);
+	return inet_pton(l->ipv6 ? AF_INET6 : AF_INET, addr, out) == 1;
 }
 
 /*
@@ -96,14 +95,44 @@ static void serve(const struct lab *l, const int *fds)
 	int fd = fds[0];
 	uint8_t m[512 + ANSWER];
 	struct sockaddr_storage from;
+	struct lab now; /* machines come and go */
 
 	for (;;) {
 		socklen_t len = sizeof(from);
 		ssize_t n = recvfrom(fd, m, sizeof(m) - ANSWER, 0, (struct sockaddr *)&from, &len);
-		size_t out = n > 0 ? lab_resolver_answer(l, m, (size_t)n) : 0;
+		size_t out = n > 0 ? lab_resolver_answer(lab_load(l->name, &now, NULL) ? l : &now, m, (size_t)n) : 0;
 		if (out)
 			(void)sendto(fd, m, out, 0, (struct sockaddr *)&from, len); /* may be lost, like any datagram */
 	}
+}
+
+static int write_text(const char *dir, const char *name, const char *text, struct mesh_err *err)
+{
+	CLEAN_FREE char *path = xasprintf("%s/%s", dir, name);
+	FILE *f = fopen(path, "we");
+	bool ok = f && fputs(text, f) >= 0;
+
+	if (f)
+		ok = !fclose(f) && ok;
+	return ok ? 0 : mesh_fail(err, -errno, "%s", path);
+}
+
+static int write_pid(const struct lab *l, struct mesh_err *err)
+{
+	CLEAN_FREE char *text = xasprintf("%d\n", (int)getpid());
+	char dir[LAB_STR];
+
+	lab_run_dir(l, 0, dir);
+	return write_text(dir, "resolver.pid", text, err);
+}
+
+pid_t lab_resolver_pid(const struct lab *l)
+{
+	CLEAN_FREE char *path = xasprintf(LAB_RUN "/%s/resolver.pid", l->name);
+	CLEAN_FILE FILE *f = fopen(path, "re");
+	int pid;
+
+	return f && fscanf(f, "%d", &pid) == 1 ? pid : -1;
 }
 
 static int open_there(const struct lab *l, int *fds, struct mesh_err *err)
@@ -124,7 +153,7 @@ static int open_there(const struct lab *l, int *fds, struct mesh_err *err)
 	            0)
 		return mesh_fail(err, -errno, "the lab's resolver at %s", addr);
 	fds[0] = TAKE_FD(fd);
-	return 0;
+	return write_pid(l, err);
 }
 
 int lab_resolver_start(const struct lab *l, struct mesh_err *err)
@@ -135,17 +164,6 @@ int lab_resolver_start(const struct lab *l, struct mesh_err *err)
 }
 
 /* ---- files in /etc for the lab's processes ------------------------------------------------------------ */
-
-static int write_text(const char *dir, const char *name, const char *text, struct mesh_err *err)
-{
-	CLEAN_FREE char *path = xasprintf("%s/%s", dir, name);
-	FILE *f = fopen(path, "we");
-	bool ok = f && fputs(text, f) >= 0;
-
-	if (f)
-		ok = !fclose(f) && ok;
-	return ok ? 0 : mesh_fail(err, -errno, "%s", path);
-}
 
 int lab_resolver_files(const struct lab *l, struct mesh_err *err)
 {

@@ -389,20 +389,35 @@ static void stop_daemons(const struct lab *l)
 	}
 }
 
-int lab_sweep(const char *name, struct mesh_err *err)
+static void keep_node(struct str_list *paths, const struct lab *l, int node)
 {
-	struct str_list groups = { 0 }, netns = { 0 };
-	struct lab l = { 0 };
+	CLEAN_STRS struct str_list all = *paths;
+	char name[LAB_STR];
+
+	lab_cgroup(l, node, name); /* its network namespace has the same name */
+	*paths = (struct str_list){ 0 };
+	for (size_t i = 0; i < all.n; i++)
+		if (streq(strrchr(all.v[i], '/') + 1, name))
+			strs_add(paths, all.v[i]);
+}
+
+/* node 0: the whole lab. */
+static int sweep(const struct lab *l, int node, struct mesh_err *err)
+{
+	CLEAN_STRS struct str_list groups = { 0 }, netns = { 0 };
 	struct mesh_err why = { 0 };
 	char run[LAB_STR], state[LAB_STR];
 	int rc = 0;
 
-	snprintf(l.name, sizeof(l.name), "%s", name);
-	lab_run_dir(&l, 0, run);
-	lab_state_dir(&l, 0, state);
-	stop_daemons(&l);
-	list_cgroups(name, &groups);
-	list_ours("/run/netns", name, &netns);
+	lab_run_dir(l, node, run);
+	lab_state_dir(l, node, state);
+	const char *name = run + strlen(LAB_RUN "/"); /* "lab" or "lab/n4" */
+	list_cgroups(l->name, &groups);
+	list_ours("/run/netns", l->name, &netns);
+	if (node) {
+		keep_node(&groups, l, node);
+		keep_node(&netns, l, node);
+	}
 	/* Each step runs even if an earlier one failed. The first error is returned. */
 	first_error(&rc, err, kill_all(name, &groups, &netns, &why), &why);
 	first_error(&rc, err, unmount_below(run, &why), &why);
@@ -412,10 +427,40 @@ int lab_sweep(const char *name, struct mesh_err *err)
 	first_error(&rc, err, remove_tree(state, &why), &why);
 	if (!rc) /* last, so that an interrupted "lab down" can be repeated */
 		first_error(&rc, err, remove_tree(run, &why), &why);
+	return rc;
+}
+
+int lab_sweep_node(const struct lab *l, int node, struct mesh_err *err)
+{
+	char sw[LAB_STR], port[LAB_STR], sock[LAB_STR];
+	int rc = lab_daemon_stop(l, node, true, err);
+
+	lab_netns(l, -1, sw);
+	lab_port_name(node, port);
+	lab_socket(l, node, sock);
+	/* The kernel would remove the port only some time after the namespace. */
+	if (!rc && lab_link_get(l, node) >= 0)
+		rc = lab_run((const char *[]){ "ip", "-n", sw, "link", "del", port, NULL }, NULL, err);
+	if (!rc)
+		rc = sweep(l, node, err);
+	(void)unlink(sock); /* the daemon may never have run */
+	return rc;
+}
+
+int lab_sweep_remains(const struct lab *l, struct mesh_err *err)
+{
+	return sweep(l, 0, err);
+}
+
+int lab_sweep(const char *name, struct mesh_err *err)
+{
+	struct lab l = { 0 };
+
+	snprintf(l.name, sizeof(l.name), "%s", name);
+	stop_daemons(&l);
+	int rc = sweep(&l, 0, err);
 	lab_netns_dir_restore();
 	(void)rmdir(LAB_STATE); /* fails while other labs exist */
 	(void)rmdir(LAB_RUN);
-	strs_clear(&groups);
-	strs_clear(&netns);
 	return rc;
 }

@@ -37,19 +37,30 @@ static void put_routes(const struct lab *l, int own, struct buf *b)
 			           k, l->index, 10 + k, l->index, k, l->index, 10 + k);
 }
 
-void lab_plan_switch(const struct lab *l, struct buf *b)
+void lab_plan_port(const struct lab *l, int node, struct buf *b)
 {
 	char ns[LAB_STR], port[LAB_STR];
 
+	(lab_has_router(l, node) ? lab_router_netns : lab_netns)(l, node, ns);
+	lab_port_name(node, port);
+	buf_printf(b, "link add %s", port);
+	/* A bridge takes the lowest address of its ports, and neighbours remember that of a removed machine. */
+	if (node > l->nodes)
+		buf_printf(b, " address fe:ff:ff:ff:ff:%02x type veth peer address 02:31:00:00:00:%02x", node, node);
+	else
+		buf_puts(b, " type veth peer");
+	buf_printf(b, " name eth0 netns %s\nlink set %s master br0 up\n", ns, port);
+}
+
+void lab_plan_switch(const struct lab *l, struct buf *b)
+{
+	char addr[LAB_STR];
+
 	buf_puts(b, "link set lo up\nlink add br0 type bridge forward_delay 0 mcast_snooping 0\nlink set br0 up\n");
-	for (int k = 0; k <= l->nodes; k++) {
-		(lab_has_router(l, k) ? lab_router_netns : lab_netns)(l, k, ns);
-		lab_port_name(k, port);
-		buf_printf(b, "link add %s type veth peer name eth0 netns %s\n", port, ns);
-		buf_printf(b, "link set %s master br0 up\n", port);
-	}
-	lab_resolver_address(l, port);
-	buf_printf(b, "addr add %s/%s dev br0\n", port, l->ipv6 ? "64 nodad" : "24");
+	for (int k = 0; k <= l->nodes; k++)
+		lab_plan_port(l, k, b);
+	lab_resolver_address(l, addr);
+	buf_printf(b, "addr add %s/%s dev br0\n", addr, l->ipv6 ? "64 nodad" : "24");
 	if (l->topology == LAB_ROUTED)
 		buf_printf(b, "addr add fd31:%x::2/64 dev br0 nodad\n", l->index);
 	put_routes(l, 0, b);
