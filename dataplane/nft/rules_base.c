@@ -165,6 +165,8 @@ static const char base[] =
 	"@4 iifname \"@V\" udp sport 0 udp dport 9 fib daddr type local drop\n"
 	" iifname \"@V\" ip ttl set 3 return\n"
 	" ip daddr @overlay ip ttl set 3 return\n"
+	/* A cloud's metadata service answers with a TTL of 1, so that its tokens reach no container. */
+	" iifname != \"@M*\" ct direction reply return\n"
 	" ip daddr @addrs ip ttl set 3\n"
 	"}\n"
 	/* Bans are for clients outside, not for this host or its tasks, and only for published ports (rules_bans.c). */

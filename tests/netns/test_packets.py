@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Special packets: large ones from the node itself, a TTL of 1, VLAN tags, checksums that a network card completes."""
+import itertools
 import json
 import re
+import select
+import socket
 import sys
 
 import pytest
@@ -43,6 +46,26 @@ def test_the_last_hop_is_the_node(lab):
     asker = lab.create("--name", "cli", "--network", "net", *on_node(1), *with_python())[0]
     out = lab.exec(asker, sys.executable, "-c", LAST_HOP.replace("8080", "8000").replace("(sys.argv[1], port)", "({9000: 'echo', 8000: 'web'}[port], port)")).stdout
     assert out == "answered\n"
+
+
+@pytest.mark.parametrize("driver", ["nft", pytest.param("ebpf", marks=pytest.mark.long)])
+def test_an_answer_for_one_hop_reaches_no_task(network, driver):
+    """A cloud's metadata service answers with a TTL of 1 to keep its tokens from containers."""
+    n1, router, _ = network.lan(nodes=1)
+    cluster = network.cluster({n1: "192.0.2.11"}, driver=driver)
+    cluster.overlay("net")
+    tasks = [cluster.service("plain", n1), cluster.service("attached", n1, "--network", "net")]
+    with router.socket() as server:
+        server.bind(("192.0.2.1", 9000))
+        server.listen()
+        for place, ttl in itertools.product([n1, *tasks], [2, 1]):
+            with place.connected("192.0.2.1", 9000) as client, server.accept()[0] as accepted:
+                accepted.setsockopt(socket.IPPROTO_IP, socket.IP_TTL, ttl)
+                accepted.send(b"token")
+                if place is n1 or ttl == 2:
+                    assert client.recv(5) == b"token"
+                else:
+                    assert not select.select([client], [], [], 0.5)[0], place
 
 
 # Sends a datagram to a published port in a frame tagged for VLAN argv[5]. Prints whether it was answered.
