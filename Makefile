@@ -254,7 +254,8 @@ run-check-san: all $(TOOLS) images $(B)/bench/loadgen
 	  ! cat $(B)/report.[0-9]* 2>/dev/null && exit $$rc
 CLIENTS ?= $(B)/clients
 .PHONY: check-clients run-check-clients
-check-clients: deps ## Traefik, OpenTofu, Compose and buildx against real daemons; needs micromamba (WORD=tofu: only those)
+check-clients: deps ## Traefik, OpenTofu, Compose and buildx against real daemons, the aws driver against moto; needs micromamba (WORD=tofu: only those)
+	$(Q)$(call install_missing,awscli)
 	$(Q)tests/clients/install.sh $(abspath $(CLIENTS))
 	$(THEN) run-check-clients
 run-check-clients: all images $(B)/bench/loadgen
