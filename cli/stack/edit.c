@@ -3,51 +3,12 @@
 #include <unistd.h>
 
 #include "cli/core/api.h"
+#include "cli/stack/edit_input.h"
 #include "cli/stack/files.h"
 #include "cli/stack/kept.h"
 #include "cli/stack/merge.h"
 #include "cli/stack/release/release.h"
 #include "cli/stack/release/steps.h"
-
-#define INPUT_MAX (32u << 20)
-#define EXPECTED "standard input must be the output of \"meshctl stack file --format json\", edited"
-
-static size_t read_input(void *to, size_t n, void *total)
-{
-	size_t got = fread(to, 1, n, stdin);
-
-	return (*(size_t *)total += got) > INPUT_MAX ? (size_t)-1 : got;
-}
-
-static bool all_texts(json_t *object)
-{
-	const char *key;
-	json_t *v;
-
-	json_object_foreach(object, key, v)
-		if (!json_is_string(v))
-			return false;
-	return json_is_object(object);
-}
-
-static int read_edit(json_t **out, struct mesh_err *err)
-{
-	size_t total = 0, i;
-	json_t *edit = *out = isatty(0) ? NULL : json_load_callback(read_input, &total, 0, NULL), *file;
-	bool valid = *js(edit, "Version") && json_is_integer(jo(edit, "Release")) && ji(edit, "Release") >= 0 &&
-	             json_array_size(jo(edit, "Files")) && all_texts(jo(edit, "Read")) &&
-	             all_texts(jo(edit, "Variables"));
-
-	if (total > INPUT_MAX)
-		return mesh_fail(err, MESH_E_INVALID, "standard input is larger than %u MiB", INPUT_MAX >> 20);
-	json_array_foreach(jo(edit, "Files"), i, file) {
-		valid = valid && *js(file, "Name") && json_is_string(jo(file, "Text"));
-		if (json_string_length(jo(file, "Text")) > COMPOSE_MAX_FILE)
-			return mesh_fail(err, MESH_E_INVALID, "%.200s is larger than %u MiB", js(file, "Name"),
-			                 COMPOSE_MAX_FILE >> 20);
-	}
-	return valid ? 0 : mesh_fail(err, MESH_E_INVALID, EXPECTED);
-}
 
 static int check_unchanged(struct cli *c, const struct kept *k, const json_t *edit, struct mesh_err *err)
 {
@@ -89,7 +50,7 @@ static int apply(struct cli *c, struct release_request r, const struct kept *k, 
                  struct mesh_err *err)
 {
 	struct stack_files in __attribute__((cleanup(stack_files_fini))) = { 0 };
-	JSON_CLEAN source = json_copy(k->source);
+	JSON_CLEAN source = edit_input_source(edit, k->source);
 	JSON_CLEAN opened = NULL;
 	JSON_CLEAN edited = NULL;
 	bool overwrite = flag_bool(c, "overwrite");
@@ -97,9 +58,6 @@ static int apply(struct cli *c, struct release_request r, const struct kept *k, 
 
 	if (rc && !overwrite)
 		return mesh_wrap(err, rc, "the file that was opened is not valid, so only --overwrite can replace it");
-	json_object_set(source, "Files", jo(edit, "Files"));
-	json_object_set(source, "Read", jo(edit, "Read"));
-	json_object_set(source, "Variables", jo(edit, "Variables"));
 	rc = stack_files_replay(&in, source, err);
 	if (!rc)
 		rc = stack_files_plan(c, &in, c->args[0], &edited, err);
@@ -127,7 +85,7 @@ static int run_edit(struct cli *c, struct mesh_err *err)
 	int rc = release_read_flags(c, &r, err);
 
 	if (!rc)
-		rc = read_edit(&edit, err);
+		rc = edit_input_read(isatty(0) ? NULL : stdin, &edit, err);
 	if (!rc)
 		rc = kept_fetch(c, c->args[0], ji(edit, "Release"), &k, err);
 	if (!rc)
