@@ -4,6 +4,7 @@
 #include "control/features/policy/check.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
+#include "control/why/split.h"
 
 #define TOLD_MAX 4
 #define PEERS_MAX 8                   /* in the lines about traffic */
@@ -177,7 +178,20 @@ static void tell_wrong_port(struct inquiry *q, const struct failure *x, const st
                             const struct why_task *facts)
 {
 	const char *name = callee->spec.name;
-	struct why_finding *f = add(q, x, "callee", why_text(q, "but %s listens on %s", name, why_sockets(q, facts)));
+	const char *listens = why_text(q, "%s listens on %s", name, why_sockets(q, facts));
+	const struct md_service *split = why_split_of(q->s, callee);
+	const char *shared =
+		split ? why_text(q, "a split divides the calls to %s:%u", split->spec.name, x->call->port) : NULL;
+	/* The services of a split share one finding. */
+	LIST_EACH(&q->out->findings, struct why_finding, told)
+		if (shared && strs_has(&told->evidence, shared)) {
+			if (!strstr(told->text, why_text(q, "but %s", listens)))
+				why_evidence(told, "%s", listens);
+			return;
+		}
+	struct why_finding *f = add(q, x, "callee", why_text(q, "but %s", listens));
+	if (shared)
+		why_evidence(f, "%s", shared);
 	if (!facts->sockets.n || why_socket_at(facts, MD_PROTO_TCP, x->call->port, true)) {
 		why_mend(f, "make %s listen on 0.0.0.0:%u", name, x->call->port);
 		why_command(f, "meshctl why %s", name);
@@ -206,6 +220,27 @@ static bool is_starting(const struct inquiry *q, const struct why_task *facts)
 	return q->service->scale && !q->wanted;
 }
 
+/* False: no service of the callee's split is known to lack the port. */
+static bool tell_split(struct inquiry *q, const struct failure *x, const struct md_service *callee)
+{
+	CLEAN_VEC struct why_services all = { 0 };
+	bool told = false;
+	why_split_members(q->s, callee, &all);
+	for (size_t i = 0; i < all.len; i++) {
+		struct inquiry member;
+		inquiry_init(&member, q->s, q->facts, q->now, NULL);
+		inquiry_of_service(&member, all.data[i], NULL);
+		const struct why_task *facts = member.running.len ? why_facts_of(q, member.running.data[0]) : NULL;
+		if (facts && facts->sockets_known && !is_starting(&member, facts) &&
+		    !why_socket_at(facts, MD_PROTO_TCP, x->call->port, false)) {
+			tell_wrong_port(q, x, member.service, facts);
+			told = true;
+		}
+		inquiry_fini(&member);
+	}
+	return told;
+}
+
 static void tell_callee(struct inquiry *q, struct failure x, const struct inquiry *other)
 {
 	const struct why_task *facts = other->running.len ? why_facts_of(q, other->running.data[0]) : NULL;
@@ -214,6 +249,8 @@ static void tell_callee(struct inquiry *q, struct failure x, const struct inquir
 	bool listens = known && why_socket_at(facts, MD_PROTO_TCP, x.call->port, false);
 	const char *rest = refused ? "which refuses the connection" : "which does not answer";
 	int64_t age_ns = outcome_age_ns(x.of, x.call->failures.last_ms);
+	if (refused && tell_split(q, &x, other->service))
+		return;
 	if (is_starting(other, facts)) {
 		x.severity = DOCTOR_INFO;
 		rest = "which is still starting";

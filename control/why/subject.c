@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "control/model/labels.h"
 #include "control/why/inquiry.h"
+#include "control/why/split.h"
 
 static const char *const kind_names[] = { "cluster", "service", "task", "stack", "node" };
 const struct sch_enum why_kind_names = { kind_names, WHY_KIND_MAX };
@@ -203,7 +204,12 @@ void why_choose_callees(const struct store *s, const struct why_facts *facts, st
 				continue;
 			const struct md_service *callee = store_by_name(s, STORE_SERVICE, c->peer);
 			map_put(&seen, c->peer, NULL);
-			if (callee)
-				choose_callee(s, callee, out);
+			if (!callee)
+				continue;
+			CLEAN_VEC struct why_services all = { 0 };
+			vec_push(&all, callee);
+			why_split_members(s, callee, &all);
+			for (size_t i = 0; i < all.len; i++)
+				choose_callee(s, all.data[i], out);
 		}
 }

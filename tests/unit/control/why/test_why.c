@@ -623,6 +623,34 @@ static void a_call_that_ended_the_task_comes_first(void **state)
 	expect("web", "error callee: it calls db:80, but no task of db runs", "error crash");
 }
 
+static void a_service_that_calls_itself(void **state)
+{
+	(void)state;
+	struct md_task *t = add_exit(add_service(1, "web", ""), 1, 2);
+	report_outcomes(t->node.s, t, "'Ended':9100,'Calls':[{'Peer':'web','Port':80" REFUSED OVER "}]");
+	expect("web", "error callee: it calls web:80, which is this service itself", "let it listen before");
+}
+
+static void a_wrong_port_behind_a_split_is_told_once(void **state)
+{
+	static const char *const rows[] = {
+		"'Calls':[{'Peer':'api','Port':80" REFUSED LASTS "}]",
+		"'Calls':[{'Peer':'blue','Port':80" REFUSED LASTS "},{'Peer':'green','Port':80" REFUSED LASTS "}]",
+	};
+	(void)state;
+	for (size_t i = 0; i < ARRAY_SIZE(rows); i++, anew()) {
+		smap_set(&add_service(2, "api", "")->spec.labels, "mesh.split", "blue=1,green=1");
+		for (unsigned k = 0; k < 2; k++)
+			report(add_task(add_service(3 + k, k ? "green" : "blue", ""), MD_TASK_RUNNING, 100),
+			       "'Ran':99000000000,'SocketsKnown':true,'Sockets':[{'Addr':'0.0.0.0','Port':81}]");
+		struct md_task *t = add_task(add_service(1, "web", ""), MD_TASK_RUNNING, 100);
+		report_outcomes(t->node.s, t, rows[i]);
+		expect("web", "warning callee", "blue listens on 0.0.0.0:81");
+		expect("web", "warning callee", "green listens on 0.0.0.0:81");
+		assert_int_equal(answer.findings.n, 1);
+	}
+}
+
 static void limits_are_alarms_while_they_are_reached(void **state)
 {
 	static const char *const rows[][3] = {
@@ -709,6 +737,8 @@ int main(void)
 		TEST(each_node_gets_its_reason),
 		TEST(names_count_while_they_are_on_another_network),
 		TEST(calls_are_judged_by_their_outcomes),
+		TEST(a_service_that_calls_itself),
+		TEST(a_wrong_port_behind_a_split_is_told_once),
 		TEST(a_call_that_ended_the_task_comes_first),
 		TEST(limits_are_alarms_while_they_are_reached),
 		TEST(earlier_drops_are_told_of_services_with_such_a_rule),

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/why/split.h"
+
+#include "control/model/labels.h"
+
+void why_split_members(const struct store *s, const struct md_service *v, struct why_services *out)
+{
+	struct md_labels l = { 0 };
+	bool splits = smap_get(&v->spec.labels, MD_LABEL_SPLIT) && !md_labels_parse(&v->spec.labels, &l, NULL);
+	for (size_t i = 0; splits && i < l.split.n; i++) {
+		const struct md_service *member = store_service_named(s, &v->spec.labels, l.split.v[i].service);
+		if (member && l.split.v[i].weight)
+			vec_push(out, member);
+	}
+	md_labels_fini(&l);
+}
+
+const struct md_service *why_split_of(const struct store *s, const struct md_service *member)
+{
+	STORE_EACH(s, STORE_SERVICE, struct md_service, v) {
+		CLEAN_VEC struct why_services all = { 0 };
+		why_split_members(s, v, &all);
+		for (size_t i = 0; i < all.len; i++)
+			if (all.data[i] == member)
+				return v;
+	}
+	return NULL;
+}
