@@ -284,6 +284,7 @@ includes: $(call obj,$(MESHD_SRC) $(CLI_SRC) $(SHIM_SRC) $(REGISTRY_SRC)) ## che
 	$(Q)/usr/bin/python3 -B -m pytest -qq --noconftest -p no:cacheprovider tests/test_calls.py tests/test_runner.py
 	$(Q)/usr/bin/python3 tests/calls.py $(B)/obj '$(MESHD_SRC)' '$(CLI_SRC) $(BASE_SRC)' '$(SHIM_SRC)' '$(REGISTRY_SRC) $(CONTROL_SRC) $(BASE_SRC)'
 	$(Q)/usr/bin/python3 tests/includes.py && /usr/bin/python3 tests/tags.py && /usr/bin/python3 tests/layouts.py && /usr/bin/python3 tests/mutations.py --check
+	$(Q)/usr/bin/python3 tests/support/advice_list.py
 golden-update: all tests ## rewrite the golden files from what the code says now
 	$(Q)GOLDEN_UPDATE=1 $(RUN_TESTS) golden
 lint: deps ## formatting, cppcheck, shellcheck, pyflakes, mypy, include arrows: on all code, tests too

@@ -51,7 +51,8 @@ static struct why_finding *has_finished(struct inquiry *q, int severity, const s
 	else
 		why_mend(f, "keep a server in the foreground, not as a daemon; work that ends is a job");
 	why_update(q, f, "--args 'PROGRAM ARGUMENTS'");
-	why_command(f, "meshctl service create --mode replicated-job --name NAME IMAGE COMMAND");
+	why_command(f, "meshctl service update --restart-condition on-failure %s   # if it is meant to end",
+	            q->service->spec.name);
 	return f;
 }
 
@@ -170,6 +171,27 @@ static bool calls_itself(struct inquiry *q, struct why_finding *f, const struct 
 	return true;
 }
 
+/* A size on the command line overrides that of NODE_OPTIONS. */
+static bool needs_node_heap(struct inquiry *q, struct why_finding *f, const struct md_task *t, const char *line)
+{
+	const struct md_container_spec *c = t->spec.container;
+	const struct why_task *image = why_facts_of(q, t);
+	const char *args = why_words(q, c->args.n || c->command.n ? &c->args : &image->cmd, 0);
+	const char *size = strstr(args, "old-space-size=") ?: strstr(args, "old_space_size=");
+	(void)line;
+	why_mend(f, "Node's heap is full: allow a larger one, or find what the program keeps%s",
+	         size ? "" : "; a size in an entrypoint or script overrides this variable");
+	if (!size) {
+		why_update(q, f, "--env-add NODE_OPTIONS=--max-old-space-size=MEGABYTES");
+		return true;
+	}
+	size = strchr(size, '=') + 1;
+	why_update(
+		q, f, "--args %s",
+		why_quote(q, why_text(q, "%.*sMEGABYTES%s", (int)(size - args), args, size + strcspn(size, " '\""))));
+	return true;
+}
+
 /* The first hint that applies wins. Those without a function need nothing but the line. */
 static const struct {
 	const char *says;
@@ -183,12 +205,11 @@ static const struct {
 	  "the program's interpreter or a library is not in the image, or a script has Windows line ends: build the "
 	  "image again",
 	  "--image IMAGE" },
-	{ "JavaScript heap out of memory", NULL,
-	  "Node's heap is full: allow a larger one, or find what the program keeps",
-	  "--env-add NODE_OPTIONS=--max-old-space-size=MEGABYTES" },
+	{ "JavaScript heap out of memory", needs_node_heap },
+	/* Unlike JAVA_TOOL_OPTIONS, this variable overrides the command line. */
 	{ "OutOfMemoryError: Java heap", NULL,
 	  "Java's heap is full: allow a larger one, or find what the program keeps",
-	  "--env-add JAVA_TOOL_OPTIONS=-XmxSIZE" },
+	  "--env-add _JAVA_OPTIONS=-XmxSIZE" },
 	{ "No module named|Cannot find module|Cannot find package|ClassNotFoundException", NULL,
 	  "the image lacks that module, or a mount hides it: correct its name, or build the image with it",
 	  "--image IMAGE" },

@@ -95,6 +95,8 @@ void why_assess_arguments(struct inquiry *q);
 
 /* start.c: a task whose program never ran. */
 struct why_finding *why_not_started(struct inquiry *q, int severity, const struct md_task *t);
+/* Sets the remedy for a full disk. */
+void why_make_room(struct why_finding *f, const char *host);
 
 /* exit.c: a task whose program has ended. */
 struct why_finding *why_exited(struct inquiry *q, int severity, const struct md_task *t);

@@ -145,6 +145,8 @@ static void mend_placement(struct inquiry *q, struct why_finding *f, const struc
 	} else if (r->filter == SCHED_PLATFORM) {
 		why_mend(f, "use an image for the nodes' platform");
 		why_update(q, f, "--image IMAGE");
+	} else if (r->filter == SCHED_DISK) {
+		why_make_room(f, host);
 	} else if (r->filter == SCHED_PLUGIN) {
 		why_mend(f, "start the volume plugin on a node, with its socket in /run/docker/plugins");
 		why_command(f, "meshctl info   # on %s", host);
@@ -197,6 +199,14 @@ static void tell_volume(struct inquiry *q, int severity, const struct md_task *t
 	struct why_finding *f = why_add(q, severity, "volume", "%s %.*s", why_task_name(q, t),
 	                                (int)(next ? (size_t)(next - err) : strlen(err)), err);
 	why_mend(f, "%s", next ? why_text(q, "t%s", next + 3) : "wait until the move has ended");
+	for (size_t i = 0; next && strstr(next, "volume forget") && i < q->running.len; i++)
+		if (md_task_same_slot(q->running.data[i], t)) {
+			why_mend(f,
+			         "%s. A task still uses the volume, so scale the service to 0 before that, and up "
+			         "afterwards",
+			         f->mend);
+			break;
+		}
 	if (!next)
 		why_command(f, "meshctl volume ls --all-nodes");
 }

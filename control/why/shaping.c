@@ -35,9 +35,13 @@ static void assess_drops(struct inquiry *q, const char *label, bool out)
 		const struct why_queue *queue = queue_of(q, q->running.data[i], out);
 		if (!queue || !queue->drops)
 			continue;
+		/* A queue keeps its counters when its rate changes. */
+		const char *first = smap_get(&q->running.data[i]->service_labels, label);
+		bool changed = first && !streq(first, smap_get(&q->service->spec.labels, label));
 		struct why_finding *f =
-			why_add(q, DOCTOR_INFO, "bandwidth", "%s has reached its limit of %g Mbit/s (%s)",
-		                why_task_name(q, q->running.data[i]), (double)queue->bits_per_s / 1e6, label);
+			why_add(q, DOCTOR_INFO, "bandwidth", "%s has reached its limit of %g Mbit/s (%s)%s",
+		                why_task_name(q, q->running.data[i]), (double)queue->bits_per_s / 1e6, label,
+		                changed ? ", or only an earlier one" : "");
 		why_evidence(f, "its queue has passed %llu bytes and dropped %llu packets",
 		             (unsigned long long)queue->bytes, (unsigned long long)queue->drops);
 		why_mend(f, "if it is too slow, raise the limit");

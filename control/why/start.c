@@ -27,6 +27,12 @@ static const char *without(struct inquiry *q, const char *text, const char *word
 	return text;
 }
 
+static void advise_login(struct inquiry *q, struct why_finding *f, const char *registry)
+{
+	why_command(f, "meshctl login%s%s", *registry ? " " : "", *registry ? why_quote(q, registry) : "");
+	why_update(q, f, "--with-registry-auth --force");
+}
+
 static struct why_finding *no_image(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const char *image = image_of(q, t), *registry = registry_of(q, image), *host = why_host(q, t->node.s);
@@ -40,12 +46,11 @@ static struct why_finding *no_image(struct inquiry *q, int severity, const struc
 		            image);
 		why_mend(f, "log in, and give the login to the service; registries also answer so for a name that does "
 		            "not exist");
-		why_command(f, "meshctl login%s%s", *registry ? " " : "", *registry ? why_quote(q, registry) : "");
-		why_update(q, f, "--with-registry-auth --force");
+		advise_login(q, f, registry);
 	} else if (why_says(err, "toomanyrequests|too many requests|status 429|rate limit")) {
 		f = why_add(q, severity, "registry", "the registry limits how often %s may pull", host);
 		why_mend(f, "wait, or log in for a higher limit and give the login to the service");
-		why_update(q, f, "--with-registry-auth --force");
+		advise_login(q, f, registry);
 	} else if (why_says(err, "platform|no matching manifest")) {
 		f = why_add(q, severity, "platform", "image %s is not built for the processor of %s", image, host);
 		why_mend(f, "use an image for that platform");
@@ -110,6 +115,53 @@ static struct why_finding *no_mount(struct inquiry *q, int severity, const struc
 	return f;
 }
 
+/* An update that adds a dropped capability cancels the drop, and vice versa. */
+static struct why_finding *no_capability(struct inquiry *q, int severity, const struct md_task *t)
+{
+	struct why_finding *f = why_add(q, severity, "capability", "a capability cannot be given");
+	const char *at = strstr(t->status.err, "CAP_");
+	const char *name = at ? why_text(q, "%.*s", (int)strcspn(at, "\" "), at) : "CAPABILITY";
+	why_mend(f, "correct its name, or take it out of the service with this command");
+	if (strs_has(&t->spec.container->cap_drop, name))
+		why_update(q, f, "--cap-add %s", why_quote(q, name));
+	else
+		why_update(q, f, "--cap-drop %s", why_quote(q, name));
+	return f;
+}
+
+/* kind: "secret" or "config". NULL: the error is not about this one. */
+static struct why_finding *bad_file(struct inquiry *q, int severity, const char *err, const char *kind,
+                                    const char *name, const struct md_file_target *file)
+{
+	const char *subject = why_text(q, "%s %s", kind, name);
+	if (!file || !starts_with(err, subject) || !strchr(": ", err[strlen(subject)]))
+		return NULL;
+	struct why_finding *f = why_add(q, severity, kind, "a %s cannot be given to the task", kind);
+	why_mend(f, "a %s cannot be changed: create a correct one, and put it in the place of %s", kind, name);
+	why_update(q, f, "--%s-rm %s --%s-add %s", kind, why_quote(q, name), kind,
+	           why_quote(q, why_text(q, "source=NEW,target=%s,uid=%s,gid=%s,mode=0%o", file->name ?: name,
+	                                 file->uid ?: "0", file->gid ?: "0", file->mode)));
+	return f;
+}
+
+static struct why_finding *no_secret_or_config(struct inquiry *q, int severity, const struct md_container_spec *c,
+                                               const char *err)
+{
+	struct why_finding *f = NULL;
+	for (size_t i = 0; c && !f && i < c->secrets.n; i++)
+		f = bad_file(q, severity, err, "secret", c->secrets.v[i].secret_name, c->secrets.v[i].file);
+	for (size_t i = 0; c && !f && i < c->configs.n; i++)
+		f = bad_file(q, severity, err, "config", c->configs.v[i].config_name, c->configs.v[i].file);
+	return f;
+}
+
+void why_make_room(struct why_finding *f, const char *host)
+{
+	why_mend(f,
+	         "make room on the node; this command removes its unused images, also those that were loaded or built");
+	why_command(f, "meshctl image prune --all   # on %s", host);
+}
+
 /* Errors that name the setting at fault. The first match wins. */
 static const struct {
 	const char *says, *cause, *text, *mend, *flags;
@@ -121,51 +173,49 @@ static const struct {
 	  "--args 'PROGRAM ARGUMENTS'" },
 	{ "working directory|chdir", "workdir", "the working directory cannot be used",
 	  "name a directory by its absolute path", "--workdir /" },
-	{ "no space left|disk is full|disk quota", "disk", "the node's disk is full", "make room on the node", NULL },
+	/* Managers refuse a driver or option that their own release lacks. */
 	{ "logger:|log driver|logging driver", "log-driver", "the log driver cannot be used",
-	  "correct its options, or use the default", "--log-driver json-file" },
-	{ "capability", "capability", "a capability cannot be given", "correct its name, or do without it",
-	  "--cap-drop CAPABILITY" },
+	  "upgrade meshd on the node, or choose a driver that it has", NULL },
 	{ "sysctl|/proc/sys", "sysctl", "a sysctl cannot be set in the container",
 	  "correct it, or remove it and set it on the nodes", "--sysctl-rm NAME" },
 	{ "rlimit|ulimit", "ulimit", "a ulimit cannot be set", "lower it, or remove it", "--ulimit-rm NAME" },
 	{ "too many open files", "ulimit", "the container's start runs out of open files", "raise its limit",
 	  "--ulimit-add nofile=65536" },
 	{ "stop signal", "signal", "the stop signal does not exist", "name another", "--stop-signal SIGTERM" },
-	{ "out of memory|memory limit|memory.max|memory.limit|cannot allocate memory", "memory",
-	  "the memory limit is too low to start a container", "raise it", "--limit-memory 64M" },
 	{ "cannot limit", "limits", "the node cannot enforce a limit of the service",
 	  "remove the limit, or do what the error says", "--limit-memory 0 --limit-cpu 0 --limit-pids 0" },
-	{ "secret ", "secret", "a secret cannot be given to the task",
-	  "correct the secret, and give it to the service again", "--secret-rm NAME --secret-add NAME" },
-	{ "config ", "config", "a config cannot be given to the task",
-	  "correct the config, and give it to the service again", "--config-rm NAME --config-add NAME" },
 };
 
 struct why_finding *why_not_started(struct inquiry *q, int severity, const struct md_task *t)
 {
 	const char *err = t->status.err ? t->status.err : "", *host = why_host(q, t->node.s);
-	bool full = why_says(err, "no space left");
-	if (!full &&
-	    (why_says(err, "invalid mount|cannot mount|mounts of type|subpath") || starts_with(err, "volume ")))
+	struct why_finding *f = no_secret_or_config(q, severity, t->spec.container, err);
+	if (f)
+		return f;
+	if (why_says(err, "no space left|disk is full|disk quota")) {
+		f = why_add(q, severity, "disk", "the node's disk is full");
+		why_make_room(f, host);
+		return f;
+	}
+	if (why_says(err, "invalid mount|cannot mount|mounts of type|subpath") || starts_with(err, "volume "))
 		return no_mount(q, severity, t);
-	if (!full && t->status.state == MD_TASK_REJECTED &&
+	if (t->status.state == MD_TASK_REJECTED &&
 	    why_says(err, "no such image|registry|manifest|unauthorized|pull |reference|toomanyrequests"))
 		return no_image(q, severity, t);
+	if (t->spec.container && why_says(err, "capability"))
+		return no_capability(q, severity, t);
 	for (size_t i = 0; i < ARRAY_SIZE(settings); i++) {
 		if (!why_says(err, settings[i].says))
 			continue;
-		struct why_finding *f = why_add(q, severity, settings[i].cause, "%s", settings[i].text);
+		f = why_add(q, severity, settings[i].cause, "%s", settings[i].text);
 		why_mend(f, "%s", settings[i].mend);
 		if (settings[i].flags)
 			why_update(q, f, "%s", settings[i].flags);
-		else
-			why_command(f, "meshctl system prune   # on %s", host);
 		return f;
 	}
 	if (why_says(err, "mount"))
 		return no_mount(q, severity, t);
-	struct why_finding *f = why_add(q, severity, "start", "%s cannot start the task", host);
+	f = why_add(q, severity, "start", "%s cannot start the task", host);
 	why_mend(f, "change the setting that the error names; if it names none, the node is at fault");
 	why_command(f, "meshctl why %s", why_quote(q, host));
 	return f;

@@ -42,8 +42,13 @@ static void assess_log_driver(struct inquiry *q)
 			why_add(q, DOCTOR_WARNING, "log-driver", "the receiver of the log of %s takes nothing",
 		                why_task_name(q, q->running.data[i]));
 		why_evidence(f, "%.*s", WHY_LINE_MAX, trouble);
-		why_mend(f, "start the receiver, or correct its address");
-		why_update(q, f, "--log-driver DRIVER --log-opt DRIVER-address=ADDRESS");
+		const struct md_driver *log = q->running.data[i]->spec.log_driver;
+		bool has_address = !log || !streq(log->name, "journald");
+		why_mend(f, "start the receiver, %sor keep the log on the node",
+		         has_address ? "correct its address, " : "");
+		if (has_address)
+			why_update(q, f, "--log-driver DRIVER --log-opt DRIVER-address=ADDRESS");
+		why_update(q, f, "--log-driver json-file");
 		return;
 	}
 }

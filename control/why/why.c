@@ -71,8 +71,8 @@ static void assess_job(struct inquiry *q)
 	struct why_finding *f;
 	if (j && j->error) {
 		f = why_add(q, DOCTOR_ERROR, "schedule", "the job has no next time: %s", j->error);
-		why_mend(f, "correct its schedule");
-		why_update(q, f, "--label-add mesh.cron='SCHEDULE'");
+		why_mend(f, "install the package tzdata on every manager, or give the times in UTC");
+		why_update(q, f, "--label-add mesh.cron.zone=UTC");
 	} else if (j && j->missed && j->last_missed >= j->last_execution) {
 		f = why_add(q, DOCTOR_INFO, "schedule", "the job missed its time %s ago: %s",
 		            why_span(q, q->now - j->last_missed), j->missed_reason ? j->missed_reason : "");

@@ -1,18 +1,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Runs the commands that `meshctl why` advises, with their capitals filled in. The service must be well afterwards.
 
-test_why.py has those that need nothing filled in. The tests of certificates and of following a repository have their own.
+tests/advice.txt names the test of each command. These are the situations that need no more than a line.
 """
-import re
-import shlex
-import subprocess
+import os
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import pytest
+from advice import after, calls, create, filled, named, obey, run, start, wait_well
 from conftest import LABS, new_lab
-from meshlab import IMAGE, IMAGES, wait_for
+from meshlab import IMAGE, wait_for
 
 pytestmark = pytest.mark.long
 
@@ -25,18 +25,6 @@ class Advice(NamedTuple):
     words: dict[str, str] = {}
     then: str = ""  # breaks it once it runs; CONTAINER is filled in
     first: str = ""  # runs before the service is created
-
-
-def after(step: str) -> str:
-    return "IMG sh -c " + shlex.quote(f"{step} && exec sleep 1000")
-
-
-def calls(target: str) -> str:
-    return f"IMG sh -c 'while :; do timeout 1 wget -q -O /dev/null http://{target}/; sleep 0.5; done'"
-
-
-def named(host: str) -> str:
-    return f"-l mesh.http.tls=off -l mesh.http.host={host}.test"
 
 
 SLEEP = {"PROGRAM ARGUMENTS": "sleep 1000"}
@@ -96,6 +84,25 @@ ADVICE = [
     Advice("near", "--network open -l mesh.near=node.labels.rack IMG", "near", "node update", {"VALUE": "a"}),
     Advice("no-egress", "-l mesh.egress=SPARE IMG", "egress", "address create",
            first="meshctl address create SPARE", then="meshctl address rm --force SPARE"),
+    Advice("bad-secret", "--secret source=registry,target=key,uid=7,mode=0400 " + after("stat -c %u:%a /run/secrets/key | grep 7:400"), "secret", "", {"NEW": "token"}),
+    Advice("bad-config", "--config source=registry,target=/app.conf " + after("cat /app.conf"), "config", "", {"NEW": "script"}),
+    Advice("added-capability", "--cap-add NET_ADNIM IMG", "capability", ""),
+    Advice("dropped-capability", "--cap-drop NET_ADNIM IMG", "capability", ""),
+    Advice("program-flag", "IMG -v", "flags", ""),
+    Advice("both-flags", "IMG --env A=b -f", "flags", "", {"PROGRAM": "httpd"}),
+    Advice("in-script", "IMG sh -c 'true; qqqqqqqq'", "command", "", SLEEP),
+    Advice("in-pipe", "IMG sh -c 'qqqqqqqq || exit 1'", "crash", "--args", SLEEP),
+    Advice("port-in-use", "IMG sh -c 'httpd -p 80; httpd -f -p 80'", "crash", "--args", {"PROGRAM ARGUMENTS": "httpd -f -p 81"}),
+    Advice("foreign-address", "IMG httpd -f -p 192.0.2.1:80", "crash", "--args", {"PROGRAM ARGUMENTS": "httpd -f -p 0.0.0.0:80"}),
+    Advice("full-tmpfs", "--mount type=tmpfs,dst=/d,tmpfs-size=1m " + after("dd if=/dev/zero of=/d/x bs=1M count=2"), "crash", "--mount-add",
+           {"MOUNT": "type=tmpfs,dst=/d,tmpfs-size=4m"}),
+    Advice("check-wrong", "--health-interval 1s --health-retries 1 --health-cmd 'test -e /up' IMG", "health", "--health-cmd", {"COMMAND": "test -e /bin"}),
+    Advice("few-files", "--ulimit nofile=32 IMG sh -c 'exec 2>&-; exec tail -f" + " /etc/passwd" * 40 + "'", "files", ""),
+    Advice("bind-variable", "-p 8109:80 -e AT=127.0.0.1 IMG sh -c 'exec httpd -f -p $AT:80'", "loopback", "", {"VARIABLE": "AT"}),
+    Advice("no-receiver", "--log-driver syslog --log-opt syslog-address=tcp://127.0.0.1:1 " + after("echo up"), "log-driver", "json-file"),
+    Advice("allow-address", "--network open -l mesh.allow.to=db " + calls("CLIENT:8000"), "policy", "--label-add"),
+    Advice("split-login", named("login") + " -l mesh.split=split-login=1,locked=1 IMG", "route", "auth.basic", {"SECRET": "users"},
+           then=f"meshctl service create --name locked {named('locked')} -l mesh.http.auth.basic=users IMG"),
     Advice("drained", "--restart-delay 1s IMG", "placement", "--availability", then="meshctl node update --availability drain n1"),
 ]
 
@@ -105,63 +112,22 @@ def one(machine: None) -> Iterator[Any]:
     lab = new_lab("wa", nodes=1)
     lab.meshctl(1, "secret", "create", "token", "-", stdin="x")
     lab.meshctl(1, "config", "create", "script", "-", stdin="exec sleep 1000\n")
+    lab.meshctl(1, "secret", "create", "users", "-", stdin=lab.run(["htpasswd", "-nbB", "user", "pw"]).stdout)
+    for kind in "secret", "config":
+        lab.meshctl(1, kind, "create", "--template-driver", "golang", "registry", "-", stdin='{{secret "absent"}}')
     lab.meshctl(1, "network", "create", "-d", "overlay", "open")
     lab.create("--name", "lonely", "--stop-grace-period", "0s", IMAGE)
     lab.create("--name", "outer", "--stop-grace-period", "0s", "-p", "8200:8000", IMAGE)
     lab.create("--name", "db", "--network", "open", "--stop-grace-period", "0s", "-p", "8100:514", IMAGE, "sh", "-c", "httpd -p 80; exec nc -ll -p 514 -e sleep 1000")
+    lab.spawn(0, "busybox", "httpd", "-f", "-p", "8000", "-h", lab.config)
     yield lab
     LABS.remove(lab)
     lab.down()
 
 
-def filled(text: str, words: dict[str, str]) -> list[str]:
-    for word, value in words.items():
-        text = re.sub(rf"\b{word}\b", value, text)
-    return shlex.split(text, comments=True)
-
-
-def run(lab: Any, program: str, *argv: str) -> None:
-    if program == "meshctl":
-        lab.meshctl(1, *argv[:2], *(["-d"] if argv[0] == "service" else []), *argv[2:])
-    elif program == "docker":
-        lab.docker(1, *(f"unix://{lab.sock(1)}" if word.startswith("unix://") else word for word in argv))
-    else:
-        lab.node_exec(1, program, *argv)
-
-
-def advised(lab: Any, name: str, cause: str, chosen: str = "") -> list[str]:
-    def commands() -> list[str]:
-        findings = lab.get(1, f"/_mesh/why?watch={cause == 'drops':d}&name={name}")["Findings"]
-        found = [c for f in findings if f["Cause"] in cause.split("|") for c in f["Commands"] if chosen in c]
-        assert found, findings
-        return found
-
-    return list(wait_for(commands, 20, "the advice", every=0.3))
-
-
-def wait_well(lab: Any, name: str, program: str = "") -> None:
-    """A task that fails again runs for a moment too, so it must have come to that program."""
-    def runs(task: Any) -> bool:
-        status = task["Status"]
-        return status["State"] == "running" and Path(f"/proc/{status['ContainerStatus']['PID']}/cmdline").read_text().startswith(program)
-
-    def is_well() -> bool:
-        answer = lab.get(1, f"/_mesh/why?watch=0&connect=1&name={name}")
-        running, _, wanted = answer["Summary"].split()[:3]
-        assert answer["Well"] and running == wanted != "0" and not [line for line in answer["Untried"] if "serve" in line], answer
-        assert all(f["Cause"] == "updating" or "was replaced" in f["Text"] for f in answer["Findings"]), answer
-        return all(runs(t) for t in lab.tasks(name) if t["DesiredState"] == "running")
-
-    wait_for(is_well, 20, "the service to be well", every=0.3)
-
-
-def create(lab: Any, name: str, *argv: str) -> None:
-    lab.meshctl(1, "service", "create", "-d", "--no-resolve-image", "--restart-delay", "30s", "--stop-grace-period", "0s", "--name", name, *argv)
-
-
 @pytest.mark.parametrize("a", ADVICE, ids=[a.name for a in ADVICE])
 def test_advice_mends(one: Any, a: Advice, tmp_path: Path) -> None:
-    words = {"IMG": IMAGE, "DIR": str(tmp_path), "NODE": one.addr(1), "SPARE": one.addr(1).rpartition(".")[0] + ".200"}
+    words = {"IMG": IMAGE, "DIR": str(tmp_path), "NODE": one.addr(1), "CLIENT": one.client_addr, "SPARE": one.addr(1).rpartition(".")[0] + ".200"}
     if a.first:
         run(one, *filled(a.first, words))
     create(one, a.name, *filled(a.create, words))
@@ -169,48 +135,47 @@ def test_advice_mends(one: Any, a: Advice, tmp_path: Path) -> None:
         if a.then:
             one.wait_running(a.name, 1)
             run(one, *filled(a.then, {**words, "CONTAINER": one.tasks(a.name)[0]["Status"]["ContainerStatus"]["ContainerID"]}))
-        for command in advised(one, a.name, a.cause, a.chosen):
-            run(one, *filled(command, a.words))
+        obey(one, a.name, a.cause, a.chosen, **a.words)
         wait_well(one, a.name, "sleep" if "exec sleep" in a.create else "")
     finally:
         one.meshctl(1, "service", "rm", a.name)
 
 
-def test_advice_brings_an_image(one: Any, tmp_path: Path) -> None:
-    image, file = "127.0.0.1:1/absent:1", str(tmp_path / "image.tar")
-    one.run(["skopeo", "copy", "-q", f"docker-archive:{IMAGES}:{IMAGE}", f"docker-archive:{file}:{image}"])
-    create(one, "absent", "--restart-delay", "2s", image)
-    run(one, *filled(advised(one, "absent", "registry", "load")[0], {"FILE": file}))
-    wait_well(one, "absent")
+HEAPS = {
+    "heap.js": "const all = []; for (let i = 0; i < 100; i++) all.push(new Array(1e5).fill(1)); console.log('it fits'); setInterval(() => all, 1e6);",
+    "Heap.java": 'class Heap { public static void main(String[] a) throws Exception { var all = new byte[80 << 20]; System.out.println("it fits"); Thread.sleep(all.length); } }',
+}
 
 
-def test_advice_logs_in(one: Any, tmp_path: Path) -> None:
-    create(one, "private", one.registry(1, str(tmp_path), "private:1", password="pw"))
-    login, update = advised(one, "private", "login")
-    one.meshctl(1, *shlex.split(login)[1:], "-u", "user", "--password-stdin", stdin="pw")
-    run(one, *shlex.split(update))
-    wait_well(one, "private")
+@pytest.mark.parametrize("flags, program, args", [
+    ("-e NODE_OPTIONS=--max-old-space-size=16", "node", "heap.js"), ("", "node", "--max-old-space-size=16 heap.js"),
+    ("-e JAVA_TOOL_OPTIONS=-Xmx32m", "java", "Heap.java"), ("", "java", "-Xmx32m Heap.java")])
+def test_advice_enlarges_a_heap(one: Any, tmp_path: Path, flags: str, program: str, args: str) -> None:
+    path = shutil.which(program, path="/usr/bin") or pytest.skip(f"probed for {program}: tests/deps.sh long installs it")
+    for file, text in HEAPS.items():
+        (tmp_path / file).write_text(text)
+    mounts = " ".join(f"--mount type=bind,src={p},dst={p},ro" for p in ("/usr", "/lib", "/lib64", tmp_path, *Path("/etc").glob("java-*")) if os.path.exists(str(p)))
+    start(one, "heap", f"{mounts} -w {tmp_path} --ulimit core=0 {flags} IMG {os.path.realpath(path)} {args}")
+    try:
+        obey(one, "heap", "crash", "update", MEGABYTES="256", XmxSIZE="Xmx256m")
+        wait_for(lambda: "it fits" in one.meshctl(1, "service", "logs", "heap").stdout, 30, "the program to have its memory", every=0.5)
+        wait_well(one, "heap")
+    finally:
+        one.meshctl(1, "service", "rm", "heap")
 
 
-def test_advice_leaves_a_taken_port(one: Any) -> None:
-    one.create("--name", "taken", "-p", "8201:8000", IMAGE)
-    one.spawn(1, "busybox", "httpd", "-f", "-p", "8201", stderr=subprocess.DEVNULL)
-    run(one, *filled(advised(one, "taken", "port-taken")[0], {"PORT": "8202"}))
-    wait_well(one, "taken")
+def test_advice_lets_a_program_end(one: Any) -> None:
+    start(one, "step", "IMG true")
+    obey(one, "step", "ends", "--restart-condition")
+    wait_for(lambda: "1 of 1 tasks are complete" in one.meshctl(1, "why", "step").stdout, 20, "its end", every=0.3)
 
 
-def test_advice_admits_a_client(one: Any) -> None:
-    one.create("--name", "guarded", "-p", "8203:8000", IMAGE)
-    for guard, chosen in ("meshctl ban add ADDRESS", "ban rm"), ("meshctl service update --label-add mesh.publish.sources=192.0.2.1 guarded", "sources"):
-        run(one, *filled(guard, {"ADDRESS": one.client_addr}))
-        wait_for(lambda: one.curl(f"http://{one.at(1)}:8203/", rc=None, m=1).returncode, 10, "the client to be kept out")
-        run(one, *filled(advised(one, "guarded", "drops", chosen)[0], {"ADDRESS": one.client_addr}))
-        one.wait_published(8203)
-
-
-def test_advice_removes_a_lost_manager(fresh_lab: Any) -> None:
-    lab = fresh_lab(nodes=3, managers=3, images=False)
-    lab.verb("kill", 3)
-    for command in advised(lab, "n3", "down", "meshctl"):
-        run(lab, *shlex.split(command))
-    assert len(lab.get(1, "/nodes")) == 2 and lab.get(1, "/_mesh/why")["Well"]
+def test_advice_resumes_a_rollback(one: Any, tmp_path: Path) -> None:
+    start(one, "back", f"--update-failure-action rollback --update-monitor 1h --rollback-monitor 1h --mount type=bind,src={tmp_path},dst=/d " + after("! test -e /d/bad"))
+    wait_well(one, "back", "sleep")
+    (tmp_path / "bad").touch()
+    one.meshctl(1, "service", "update", "-d", "--env-add", "A=b", "back")
+    wait_for(lambda: one.get(1, "/services/back")["UpdateStatus"]["State"] == "rollback_paused")
+    (tmp_path / "bad").unlink()
+    obey(one, "back", "update", "--force")
+    wait_well(one, "back", "sleep")
