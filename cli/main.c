@@ -12,6 +12,7 @@
 #include "cli/core/screen.h"
 #include "cli/core/table.h"
 #include "cli/commands.h"
+#include "cli/machine/created/record.h"
 
 static const struct command *const roots[] = {
 	CLI_COMMANDS,
@@ -44,6 +45,8 @@ static int choose_daemon(struct cli *c, struct mesh_err *err)
 		c->context = CONTEXT_DEFAULT;
 	int rc = context_apply(c, err);
 
+	if (!rc)
+		record_lend_key(c->host);
 	if (rc == MESH_E_USAGE || !c->cmd->local)
 		return rc;
 	*err = (struct mesh_err){ 0 };

@@ -122,13 +122,37 @@ static void *end_child(void *arg)
 	return NULL;
 }
 
-static _Noreturn void run_ssh(const struct ssh_call *call, const char *control, int sock)
+static char *special_url;
+static struct str_list special_args;
+
+void ssh_set_arguments(const char *url, const struct str_list *args)
 {
-	const char *args[ARRAY_SIZE(call->args) + 3] = { call->args[0], "-oControlMaster=auto", "-oControlPersist=10",
-		                                         control };
+	str_set(&special_url, url);
+	strs_clear(&special_args);
+	strs_add_all(&special_args, args);
+}
+
+/* The caller frees the array, which borrows its strings. */
+static const char **arguments(const char *url, const struct ssh_call *call, const char *control)
+{
+	const char **args = xcalloc(ARRAY_SIZE(call->args) + 3 + special_args.n, sizeof(*args)), **next = args;
+
+	*next++ = call->args[0];
+	if (control) {
+		*next++ = "-oControlMaster=auto";
+		*next++ = "-oControlPersist=10";
+		*next++ = control;
+	}
+	for (size_t i = 0; i < special_args.n && streq(url, special_url); i++)
+		*next++ = special_args.v[i];
+	memcpy(next, call->args + 1, sizeof(call->args) - sizeof(*args));
+	return args;
+}
+
+static _Noreturn void run_ssh(const char **args, int sock)
+{
 	sigset_t none;
 
-	memcpy(args + (control ? 4 : 1), call->args + 1, sizeof(call->args) - sizeof(*args));
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	dup2(sock, 0);
@@ -150,10 +174,11 @@ int ssh_connect(const char *url, struct mesh_err *err)
 		return rc;
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair))
 		return mesh_fail(err, -errno, "socket");
+	CLEAN_FREE const char **args = arguments(url, &call, control);
 	struct ssh_child *c = XNEW(struct ssh_child);
 	*c = (struct ssh_child){ fork(), pair[1] };
 	if (!c->pid)
-		run_ssh(&call, control, pair[1]);
+		run_ssh(args, pair[1]);
 	rc = c->pid < 0 ? -errno : thread_start(&thread, end_child, c);
 	if (rc) {
 		free(c);

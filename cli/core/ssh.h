@@ -3,9 +3,13 @@
 #pragma once
 
 #include "base/err.h"
+#include "base/schema.h"
 
 /* Starts ssh, and returns a socket to the daemon on the other machine. */
 int ssh_connect(const char *url, struct mesh_err *err) MESH_MUST_CHECK;
+
+/* Connections to this url get these arguments of ssh too. Call it before threads run. */
+void ssh_set_arguments(const char *url, const struct str_list *args);
 
 /* If url is one of ssh, all later connections share one login. Call it before threads run. */
 void ssh_share_begin(const char *url);

@@ -16,6 +16,7 @@
 #include "cli/lab/driver/verbs.h"
 #include "cli/lab/lab.h"
 #include "cli/core/units.h"
+#include "cli/machine/created/record.h"
 
 #define READY_TIMEOUT_S 90
 #define READY_NODE_S 30 /* more for each node: all of them load their BPF programs on the same processors */
@@ -347,6 +348,8 @@ static int remove_lab(const char *name, struct mesh_err *err)
 	if (lock < 0)
 		return lock;
 	int rc = lab_sweep(name, err);
+	if (!rc)
+		rc = record_forget_lab(name, err);
 	if (!rc)
 		step("lab '%s' is gone", name);
 	return rc;

@@ -55,22 +55,6 @@ static void print_plan(const struct machine *m, const struct machine *begins)
 
 /* ---- the command --------------------------------------------------------------------------------- */
 
-static void print_json(const struct fleet *f, bool dry)
-{
-	for (size_t i = 0; i < f->all.len; i++) {
-		const struct machine *m = &f->all.data[i];
-		JSON_CLEAN o =
-			json_pack("{s:s,s:s,s:s,s:s,s:s,s:O}", "Target", m->at.target, "Name", js(m->facts, "host"),
-		                  "NodeID", m->node ? m->node : "", "State",
-		                  m->rc < 0 ? "failed"
-		                  : dry     ? "checked"
-		                            : "ready",
-		                  "Error", m->rc < 0 ? mesh_err_text(&m->why, m->rc) : "", "Findings", m->findings);
-		CLEAN_FREE char *text = json_line(o);
-		puts(text);
-	}
-}
-
 /* How to ask the new cluster from here, if nothing does it yet. */
 static void print_use(const struct cluster *cl)
 {
@@ -142,7 +126,7 @@ static int run_add(struct cli *c, struct mesh_err *err)
 		rc = work(c, &f, &cl, *format != 0, err);
 	size_t failed = fleet_failed(&f);
 	if (!rc && *format)
-		print_json(&f, flag_bool(c, "dry-run"));
+		fleet_print_json(&f, flag_bool(c, "dry-run"));
 	else if (!rc && !flag_bool(c, "dry-run") && failed < f.all.len)
 		print_use(&cl);
 	if (!rc && failed && !*format)

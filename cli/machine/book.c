@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
 
 #include "base/fs.h"
 #include "base/map.h"
@@ -12,7 +13,7 @@
 
 #define BOOK_MAX (4u << 20)
 
-static char *in_dir(const char *name)
+char *book_path(const char *name)
 {
 	const char *config = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
 
@@ -23,7 +24,7 @@ static char *in_dir(const char *name)
 
 int book_read(json_t **out, struct mesh_err *err)
 {
-	CLEAN_FREE char *path = in_dir("machines.json");
+	CLEAN_FREE char *path = book_path("machines.json");
 	struct buf text = { 0 };
 	json_error_t je;
 	int rc = fs_read(path, BOOK_MAX, &text, err);
@@ -43,34 +44,39 @@ int book_read(json_t **out, struct mesh_err *err)
 	return 0;
 }
 
+/* Providers reuse addresses, so a created machine is never told by its target. */
 static bool same(const json_t *a, const json_t *b)
 {
-	return (*js(a, "NodeID") && !strcmp(js(a, "NodeID"), js(b, "NodeID"))) ||
-	       !strcmp(js(a, "Target"), js(b, "Target"));
+	if (*js(a, "Token") && *js(b, "Token"))
+		return streq(js(a, "Token"), js(b, "Token"));
+	return (*js(a, "NodeID") && streq(js(a, "NodeID"), js(b, "NodeID"))) ||
+	       (!*js(a, "Token") && !*js(b, "Token") && streq(js(a, "Target"), js(b, "Target")));
 }
 
-/* Removes the machines that are the same as old, and adds fresh, which may be NULL. */
-static int change(const json_t *old, const json_t *fresh, struct mesh_err *err)
+/* Removes the machines that are the same as old, and adds fresh, which may be NULL and inherits their other fields. */
+static int change(const json_t *old, json_t *fresh, struct mesh_err *err)
 {
-	CLEAN_FREE char *dir = in_dir("");
-	CLEAN_FREE char *path = in_dir("machines.json");
-	CLEAN_FREE char *lock_path = in_dir("lock");
+	CLEAN_FREE char *dir = book_path("");
+	CLEAN_FREE char *path = book_path("machines.json");
+	CLEAN_FREE char *lock_path = book_path("lock");
 	JSON_CLEAN list = NULL;
 	int rc = fs_make_dirs(dir, 0700, err);
 
 	if (rc)
 		return rc;
 	CLEAN_CLOSE int lock = open(lock_path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	if (lock < 0 || fs_lock(lock))
-		return mesh_fail(err, lock < 0 ? -errno : -EBUSY, "cannot lock %s", lock_path);
+	if (lock < 0 || flock(lock, LOCK_EX))
+		return mesh_fail(err, -errno, "cannot lock %s", lock_path);
 	rc = book_read(&list, err);
 	if (rc)
 		return rc;
 	for (size_t i = json_array_size(list); i > 0; i--)
-		if (same(json_array_get(list, i - 1), old))
+		if (same(json_array_get(list, i - 1), old)) {
+			json_object_update_missing(fresh, json_array_get(list, i - 1));
 			json_array_remove(list, i - 1);
+		}
 	if (fresh)
-		json_array_append(list, (json_t *)fresh);
+		json_array_append(list, fresh);
 	JSON_CLEAN all = json_pack("{s:O}", "Machines", list);
 	CLEAN_FREE char *text = json_dumps(all, JSON_INDENT(2));
 	return fs_write(path, text, strlen(text), 0600, FS_SYNC, err);
@@ -78,7 +84,10 @@ static int change(const json_t *old, const json_t *fresh, struct mesh_err *err)
 
 int book_put(const json_t *machine, struct mesh_err *err)
 {
-	return change(machine, machine, err);
+	JSON_CLEAN fresh = json_deep_copy(machine);
+
+	json_object_del(fresh, "Seen");
+	return change(machine, fresh, err);
 }
 
 int book_forget(const char *node, struct mesh_err *err)
@@ -86,6 +95,11 @@ int book_forget(const char *node, struct mesh_err *err)
 	JSON_CLEAN old = json_pack("{s:s,s:s}", "NodeID", node, "Target", "-");
 
 	return change(old, NULL, err);
+}
+
+int book_remove(const json_t *machine, struct mesh_err *err)
+{
+	return change(machine, NULL, err);
 }
 
 const json_t *book_find(const json_t *machines, const char *word)
@@ -96,12 +110,12 @@ const json_t *book_find(const json_t *machines, const char *word)
 	json_array_foreach((json_t *)machines, i, m) {
 		const char *target = js(m, "Target"), *at = strrchr(target, '@');
 		if (strcmp(word, js(m, "Name")) && strcmp(word, js(m, "NodeID")) && strcmp(word, target) &&
-		    strcmp(word, at ? at + 1 : target))
+		    strcmp(word, js(m, "ID")) && strcmp(word, at ? at + 1 : target))
 			continue;
 		found = m;
 		n++;
 	}
-	return n == 1 ? found : NULL;
+	return n == 1 && *word ? found : NULL;
 }
 
 void book_share(struct remote *r)
@@ -109,15 +123,15 @@ void book_share(struct remote *r)
 	struct mesh_err ignored;
 	struct buf key = { 0 };
 
-	if (remote_is_local(r))
+	if (!*r->target || remote_is_local(r))
 		return;
 	buf_puts(&key, r->target);
 	for (size_t i = 0; i < r->options.n; i++)
 		buf_printf(&key, "\n%s", r->options.v[i]);
 	/* The path of a socket has at most 107 bytes, and ssh adds 17. */
 	CLEAN_FREE char *name = xasprintf("ssh-%08x-%d", hash32(key.data, key.len), (int)getpid());
-	CLEAN_FREE char *dir = in_dir("");
-	char *path = in_dir(name);
+	CLEAN_FREE char *dir = book_path("");
+	char *path = book_path(name);
 	buf_fini(&key);
 	if (strlen(path) < 90 && !fs_make_dirs(dir, 0700, &ignored))
 		r->socket = TAKE(path);

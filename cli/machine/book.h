@@ -2,7 +2,8 @@
 /*
  * Role:   remembers how this user reaches machines by ssh, in ~/.config/mesh/machines.json. It is no part of the
  *         cluster's state: names of ssh's configuration, keys and jump hosts differ from user to user.
- * Owner:  a machine is {"Target","Options":[...],"NodeID","Name","Cluster"}; results are new references.
+ * Owner:  a machine is {"Target","Options":[...],"NodeID","Name","Cluster"}, and has more if a driver has
+ *         created it (created/record.h); results are new references.
  * Errors: the text names the file.
  */
 #pragma once
@@ -16,7 +17,10 @@ int book_read(json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Adds a machine, in the place of the one with its node or target. */
 int book_put(const json_t *machine, struct mesh_err *err) MESH_MUST_CHECK;
 int book_forget(const char *node, struct mesh_err *err) MESH_MUST_CHECK;
-/* The machine that a user means: by name, node, target or host. NULL when there is none, or more than one. Borrowed. */
+int book_remove(const json_t *machine, struct mesh_err *err) MESH_MUST_CHECK;
+/* A file beside the book. The caller frees the path. */
+char *book_path(const char *name);
+/* The machine that a user means: by name, node, id, target or host. NULL when there is none, or more than one. Borrowed. */
 const json_t *book_find(const json_t *machines, const char *word);
 /* How ssh reaches it. With a shared connection unless single. */
 void book_remote(const json_t *machine, bool single, struct remote *out);

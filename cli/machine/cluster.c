@@ -27,6 +27,16 @@ const json_t *cluster_node(const struct cluster *cl, const char *id)
 	return NULL;
 }
 
+size_t cluster_managers(const struct cluster *cl)
+{
+	const json_t *n;
+	size_t i, count = 0;
+
+	json_array_foreach(cl->nodes, i, n)
+		count += node_rank(n) > 0;
+	return count;
+}
+
 void clock_between(int64_t t0, int64_t t1, int64_t first, int64_t last, int64_t *ahead, int64_t *error)
 {
 	int64_t most = first - t0, least = last - t1; /* it was read after t0 and before t1 */
@@ -96,22 +106,18 @@ int cluster_through(const struct remote *r, struct cluster *cl, struct mesh_err 
 	return rc;
 }
 
-/* All machines of the book must be of one cluster. */
-static int through_book(struct cluster *cl, struct mesh_err *err)
+int cluster_through_book(struct cluster *cl, const char *id, struct mesh_err *err)
 {
-	const char *first = js(json_array_get(cl->book, 0), "Cluster");
 	struct mesh_err last = { 0 };
+	const char *tried = "";
 	const json_t *m;
 	size_t i;
 
-	json_array_foreach(cl->book, i, m)
-		if (strcmp(js(m, "Cluster"), first))
-			return mesh_fail(
-				err, MESH_E_USAGE,
-				"the machines that were added from here belong to several clusters: choose one "
-				"with -H ssh://%s or -H ssh://%s",
-				js(json_array_get(cl->book, 0), "Target"), js(m, "Target"));
+	disconnect(cl);
 	json_array_foreach(cl->book, i, m) {
+		if (!streq(js(m, "Cluster"), id) || !*js(m, "Target"))
+			continue;
+		tried = js(m, "Target");
 		struct remote r;
 		book_remote(m, false, &r);
 		int rc = cluster_through(&r, cl, &last);
@@ -125,14 +131,42 @@ static int through_book(struct cluster *cl, struct mesh_err *err)
 		err, MESH_E_CLOSED,
 		"no manager among the machines that were added from here answers. `machine add --init` begins a "
 		"new cluster, and `machine rm --force` forgets a machine. The last one, %s: %s",
-		js(json_array_get(cl->book, json_array_size(cl->book) - 1), "Target"), last.msg);
+		tried, last.msg);
+}
+
+/* *out: a node of the book, or NULL. All of them must be of one cluster. */
+static int first_node(const json_t *book, const json_t **out, struct mesh_err *err)
+{
+	const json_t *m;
+	size_t i;
+
+	*out = NULL;
+	json_array_foreach(book, i, m) {
+		if (!*js(m, "Cluster"))
+			continue;
+		if (*out && !streq(js(m, "Cluster"), js(*out, "Cluster"))) {
+			CLEAN_FREE char *one = remote_url(js(*out, "Target")), *other = remote_url(js(m, "Target"));
+			return mesh_fail(err, MESH_E_USAGE,
+			                 "the machines that were added from here belong to several clusters: choose "
+			                 "one with -H %s or -H %s",
+			                 one, other);
+		}
+		*out = *out ? *out : m;
+	}
+	return 0;
+}
+
+bool cluster_is_chosen(const struct cli *c)
+{
+	return !streq(c->host, LOCAL);
 }
 
 int cluster_open(struct cli *c, struct cluster *cl, struct mesh_err *err)
 {
 	struct mesh_err ignored = { 0 };
 	JSON_CLEAN info = NULL;
-	bool chosen = strcmp(c->host, LOCAL) != 0;
+	bool chosen = cluster_is_chosen(c);
+	const json_t *known;
 	int rc = book_read(&cl->book, err);
 
 	if (rc)
@@ -150,8 +184,10 @@ int cluster_open(struct cli *c, struct cluster *cl, struct mesh_err *err)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "the daemon at %s is in no cluster: begin one there with `meshctl swarm init`",
 		                 c->host);
-	if (json_array_size(cl->book))
-		return through_book(cl, err);
+	if (first_node(cl->book, &known, err))
+		return MESH_E_USAGE;
+	if (known)
+		return cluster_through_book(cl, js(known, "Cluster"), err);
 	if (!rc)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "this machine runs meshd, but is in no cluster. To make it the first node: meshctl "

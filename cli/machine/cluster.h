@@ -23,9 +23,14 @@ struct cluster {
 int cluster_open(struct cli *c, struct cluster *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Asks this machine's daemon from now on, over the connection of r. It must be a manager. */
 int cluster_through(const struct remote *r, struct cluster *out, struct mesh_err *err) MESH_MUST_CHECK;
+/* Asks the first manager of the cluster with this id that the book has and that answers. */
+int cluster_through_book(struct cluster *cl, const char *id, struct mesh_err *err) MESH_MUST_CHECK;
+/* Has the user named a daemon, by a flag, a variable or a context? */
+bool cluster_is_chosen(const struct cli *c);
 int cluster_refresh(struct cluster *cl, struct mesh_err *err) MESH_MUST_CHECK;
 void cluster_close(struct cluster *cl);
 const json_t *cluster_node(const struct cluster *cl, const char *id); /* borrowed; NULL: none */
+size_t cluster_managers(const struct cluster *cl);
 /* 0: a worker, 1: a manager, 2: the leader. */
 int node_rank(const json_t *node);
 /* Reads both clocks: the other one, asked between the times t0 and t1 here, said first and last. */

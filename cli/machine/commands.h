@@ -4,4 +4,4 @@
 
 #include "cli/core/command.h"
 
-extern const struct command cmd_machine_add, cmd_machine_rm, cmd_machine_upgrade;
+extern const struct command cmd_machine_add, cmd_machine_create, cmd_machine_ls, cmd_machine_rm, cmd_machine_upgrade;

@@ -40,35 +40,35 @@ static void describe_rest(const json_t *usage, struct buf *out)
 	}
 }
 
-/* False: the machine's daemon does not answer. */
-static bool describe_machine(struct machine *m, const json_t *copies, struct buf *out)
+void data_look(struct machine *m)
 {
 	struct cli there = { 0 };
 	struct mesh_err ignored = { 0 };
-	JSON_CLEAN usage = NULL;
-	bool answers = !remote_api(&m->at, &there, &ignored) && !api_get(&there, &usage, &ignored, "/system/df");
+	json_t *usage = NULL;
 
+	json_decref(TAKE(m->usage));
+	if (!remote_api(&m->at, &there, &ignored) && !api_get(&there, &usage, &ignored, "/system/df"))
+		m->usage = usage;
 	remote_api_fini(&there);
-	describe_volumes(usage, copies, out);
-	describe_rest(usage, out);
-	return answers;
 }
 
-void data_name(struct cluster *cl, struct machine *m, bool purge)
+void data_name(struct cluster *cl, struct machine *m, bool purge, bool drains)
 {
 	JSON_CLEAN copies = cl->c ? volumes_on_node(cl->c, m->node) : json_object();
 	struct buf known = { 0 }, all = { 0 };
-	bool bound = volumes_describe(copies, &known);
-	bool answers = purge && describe_machine(m, copies, &all);
+	bool bound = volumes_describe(copies, &known) && drains, answers = m->usage;
+
+	describe_volumes(m->usage, copies, &all);
+	describe_rest(m->usage, &all);
 	struct buf *lines = answers ? &all : &known;
 
 	if (lines->len)
 		fprintf(stderr, "%s on %s:\n%s",
-		        purge ? "This data is deleted" : "This data leaves the cluster, and stays", m->at.target,
+		        purge ? "This data is deleted" : "This data leaves the cluster, and stays", machine_name(m),
 		        buf_str(lines));
-	if (purge && !answers)
-		fprintf(stderr, "The daemon on %s does not answer, so it may have more data than the managers know.\n",
-		        m->at.target);
+	if (purge && !answers && *m->node)
+		fprintf(stderr, "The daemon on %s %s, so it may have more data than the managers know.\n",
+		        machine_name(m), *m->at.target ? "does not answer" : "cannot be asked from here");
 	if (bound)
 		fputs("Volumes that services are bound to first move to other nodes, if one can take them.\n", stderr);
 	buf_fini(&known);
@@ -134,6 +134,6 @@ void data_unmoved(struct cluster *cl, const struct machine *m, bool purge, struc
 			buf_printf(out,
 			           "WARNING: volume %s of service %s did not move, and %s %s. The service waits for it "
 			           "until `meshctl volume forget %s`.\n",
-			           name, service, purge ? "was deleted with" : "stays on", m->at.target, name);
+			           name, service, purge ? "was deleted with" : "stays on", machine_name(m), name);
 	}
 }

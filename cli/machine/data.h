@@ -4,8 +4,10 @@
 
 #include "cli/machine/fleet.h"
 
-/* Names it on standard error. With purge it asks the machine, which also knows anonymous volumes and images. */
-void data_name(struct cluster *cl, struct machine *m, bool purge);
+/* Asks the machine, which also knows anonymous volumes and images, and sets its usage. */
+void data_look(struct machine *m);
+/* Names it on standard error. */
+void data_name(struct cluster *cl, struct machine *m, bool purge, bool drains);
 /* Waits while the drain of the machine moves volumes away. Fails if a move does not go on, unless force is set. */
 int data_await_moves(struct cluster *cl, struct machine *m, bool force, struct mesh_err *err) MESH_MUST_CHECK;
 /* Appends a warning for each volume on the machine that a service is still bound to. */

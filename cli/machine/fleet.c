@@ -32,6 +32,7 @@ void fleet_fini(struct fleet *f)
 		json_decref(m->facts);
 		json_decref(m->findings);
 		json_decref(m->record);
+		json_decref(m->usage);
 		strs_clear(&m->labels);
 		free(m->name);
 		free(m->node);
@@ -90,6 +91,11 @@ void machine_say(struct machine *m, const char *fmt, ...)
 	pthread_mutex_unlock(&m->fleet->lock);
 }
 
+void machine_progress(void *machine, const char *line)
+{
+	machine_say(machine, "%s", line);
+}
+
 void machine_print_findings(const struct machine *m)
 {
 	static const char *const marks[][2] = { { "ok", "ok     " }, { "warning", "WARNING" }, { "error", "ERROR  " } };
@@ -103,6 +109,24 @@ void machine_print_findings(const struct machine *m)
 				printf("  %s  %-8s  %s\n", marks[k][1], js(o, "Check"), js(o, "Text"));
 		if (*js(o, "Mend"))
 			printf("                     mend: %s\n", js(o, "Mend"));
+	}
+}
+
+void fleet_print_json(const struct fleet *f, bool dry)
+{
+	for (size_t i = 0; i < f->all.len; i++) {
+		const struct machine *m = &f->all.data[i];
+		JSON_CLEAN o =
+			json_pack("{s:s,s:s,s:s,s:s,s:s,s:O}", "Target", m->at.target, "Name",
+		                  m->name ? m->name : js(m->facts, "host"), "NodeID", m->node ? m->node : "", "State",
+		                  m->rc < 0 ? "failed"
+		                  : dry     ? "checked"
+		                            : "ready",
+		                  "Error", m->rc < 0 ? mesh_err_text(&m->why, m->rc) : "", "Findings", m->findings);
+		if (m->record)
+			jset(o, "MachineID", json_string(js(m->record, "ID")));
+		CLEAN_FREE char *text = json_line(o);
+		puts(text);
 	}
 }
 

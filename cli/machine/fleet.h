@@ -21,6 +21,7 @@ struct machine {
 	const char *address;      /* that it advertises, borrowed; "": the one that reaches the managers */
 	struct str_list labels;   /* of its node: "KEY=VALUE" */
 	json_t *facts, *findings; /* findings is always an array */
+	json_t *usage;            /* its daemon's answer to /system/df, or NULL */
 	int64_t ahead, error;     /* its clock is ahead of this machine's */
 	unsigned work;            /* set of enum work */
 	bool manager;
@@ -56,8 +57,12 @@ void fleet_ssh_flags(const struct cli *c, struct remote *r);
 /* Runs fn for each machine that has not failed, all at the same time. What it returns becomes the machine's rc. */
 void fleet_each(struct fleet *f, int (*fn)(struct machine *m, struct mesh_err *err));
 size_t fleet_failed(const struct fleet *f);
+/* A line for each machine. dry: they were only checked. */
+void fleet_print_json(const struct fleet *f, bool dry);
 const char *machine_name(const struct machine *m);
 void machine_say(struct machine *m, const char *fmt, ...) MESH_PRINTF(2, 3);
+/* machine_say as a callback for progress. */
+void machine_progress(void *machine, const char *line);
 void machine_print_findings(const struct machine *m);
 
 /* Steps, for fleet_each. */

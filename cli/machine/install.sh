@@ -21,17 +21,26 @@ reason() {
 	echo "$said" | xargs -d '\n' | tr -s ' '
 }
 
+# A new machine's own apt may still run, and DPkg::Lock::Timeout does not cover the lock of the lists.
+update() {
+	for _ in $(seq 150); do
+		said=$(LC_ALL=C apt-get -q update 2>&1) && return
+		case $said in *"Could not get lock"*) sleep 2 ;; *) break ;; esac
+	done
+	echo "$said"
+	return 1
+}
 install_deb() {
 	export DEBIAN_FRONTEND=noninteractive
 	dpkg --configure -a # an earlier run may have been interrupted
 	set -- apt-get -y -q -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold --reinstall --allow-downgrades install "$dir/meshd.deb"
-	"$@" || { apt-get -q update && "$@"; }
+	"$@" || { update && "$@"; }
 }
 install_tar() {
 	if ! command -v crun || [ ! -e /usr/share/containers/seccomp.json ]; then # the archive does not have them
 		if command -v apt-get; then
 			export DEBIAN_FRONTEND=noninteractive
-			apt-get -q update
+			update
 			apt-get -y -q -o DPkg::Lock::Timeout=300 install crun golang-github-containers-common
 		elif command -v dnf; then
 			dnf -y -q install crun containers-common

@@ -9,6 +9,7 @@
 #include "cli/core/units.h"
 #include "cli/machine/facts.h"
 
+#define PENDING_S 20
 #define READY_NS (120 * NS_PER_SEC)
 
 /* A machine that is a manager already, because an earlier run was interrupted: its cluster is the one that is meant. */
@@ -65,7 +66,8 @@ static void assess(struct fleet *f, const struct cluster *cl, bool keep_firewall
 	for (i = 0; i < f->all.len; i++) {
 		struct machine *m = &f->all.data[i];
 		if (m->rc < 0) {
-			facts_add(m->findings, "error", "ssh", NULL, "%s", mesh_err_text(&m->why, m->rc));
+			facts_add(m->findings, "error", m->record ? "create" : "ssh", NULL, "%s",
+			          mesh_err_text(&m->why, m->rc));
 			continue;
 		}
 		JSON_CLEAN names = names_taken(f, cl, m);
@@ -90,10 +92,27 @@ static void assess(struct fleet *f, const struct cluster *cl, bool keep_firewall
 	}
 }
 
+/* The join of an interrupted command may still be under way. */
+static int check_settled(struct machine *m, struct mesh_err *err)
+{
+	int rc = machine_check(m, err);
+
+	for (int i = 0; !rc && i < PENDING_S && starts_with(js(m->facts, "node"), "pending"); i++) {
+		sleep(1);
+		json_decref(TAKE(m->facts));
+		rc = machine_check(m, err);
+	}
+	return rc;
+}
+
 void join_check(struct fleet *f, struct cluster *cl, bool keep_firewall)
 {
+	struct mesh_err ignored;
+
 	manager_addresses(cl, f->managers);
-	fleet_each(f, machine_check);
+	fleet_each(f, check_settled);
+	if (cl->c) /* a machine may have become a node meanwhile; without an answer the earlier list stays */
+		(void)!cluster_refresh(cl, &ignored);
 	look_for_cluster(f, cl);
 	assess(f, cl, keep_firewall);
 }

@@ -58,6 +58,14 @@ bool remote_is_local(const struct remote *r)
 	return starts_with(r->target, "unix://");
 }
 
+char *remote_url(const char *target)
+{
+	const struct remote r = { .target = (char *)target };
+	CLEAN_FREE char *place = remote_place(&r);
+
+	return remote_is_local(&r) ? xstrdup(target) : xasprintf("ssh://%s", place);
+}
+
 void shell_set(struct buf *b, const char *name, const char *value)
 {
 	buf_printf(b, "%s='", name);

@@ -25,6 +25,8 @@ struct remote {
 int remote_parse(const char *text, struct remote *out, struct mesh_err *err) MESH_MUST_CHECK;
 /* The target as URLs and scp have it: "root@[fd00::1]". The caller frees it. */
 char *remote_place(const struct remote *r);
+/* What -H takes for a target. The caller frees it. */
+char *remote_url(const char *target);
 /* Such a machine has no ssh, and only its daemon can be asked. */
 bool remote_is_local(const struct remote *r);
 void remote_fini(struct remote *r);

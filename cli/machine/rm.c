@@ -1,253 +1,273 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* meshctl machine rm: a machine's tasks move, it leaves the cluster, and the programs are removed. */
+/* meshctl machine rm: a machine's tasks move, it leaves the cluster, and it loses the programs or is given back. */
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "cli/core/api.h"
 #include "cli/machine/commands.h"
+#include "cli/machine/created/give_back.h"
+#include "cli/machine/created/inventory.h"
 #include "cli/machine/data.h"
-#include "cli/machine/fleet.h"
-#include "cli/machine/scripts.h"
 #include "cli/core/show.h"
-#include "cli/core/units.h"
-#include "cli/volume/drain.h"
 
-#define DRAIN_NS (120 * NS_PER_SEC)
-static const struct timespec pause_ = { .tv_nsec = 300000000 };
+/* ---- choosing ------------------------------------------------------------------------------------ */
 
-struct removal {
-	struct cluster *cl;
-	struct machine *m;
-	bool last; /* the only manager: the cluster ends with it */
-	bool force, purge;
-	struct buf unmoved; /* warnings, for when the machine is removed */
+struct rm {
+	struct cluster cl;
+	struct inventory inv;
+	struct fleet fleet;
+	struct removal each; /* what all machines have in common */
+	size_t created;
 };
 
-static size_t managers(const struct cluster *cl)
+static bool is_chosen(const struct rm *rm, const json_t *record)
 {
-	const json_t *n;
-	size_t i, count = 0;
-
-	json_array_foreach(cl->nodes, i, n)
-		count += node_rank(n) > 0;
-	return count;
+	for (size_t i = 0; i < rm->fleet.all.len; i++)
+		if (rm->fleet.all.data[i].record == record)
+			return true;
+	return false;
 }
 
-/* The cluster must not be asked through the machine that leaves it. */
-static int step_aside(struct cluster *cl, const char *node, struct mesh_err *err)
+static void add_machine(struct rm *rm, const json_t *entry)
 {
-	struct mesh_err ignored;
+	bool created = record_is_created(entry);
+	struct remote r;
+
+	if (is_chosen(rm, entry))
+		return;
+	book_remote(entry, false, &r);
+	struct machine *m = fleet_add(&rm->fleet, &r);
+	m->node = xstrdup(js(entry, "NodeID"));
+	m->manager = node_rank(cluster_node(&rm->cl, m->node)) > 0;
+	m->record = created ? json_incref((json_t *)entry) : NULL;
+	m->name = created ? xstrdup(js(entry, *js(entry, "Name") ? "Name" : "ID")) : NULL;
+	rm->created += created;
+}
+
+static int choose_named(struct rm *rm, const char *word, struct mesh_err *err)
+{
+	const json_t *known = book_find(rm->cl.book, word), *created = book_find(rm->inv.machines, word);
+
+	if (!created && *js(known, "NodeID"))
+		created = record_find(rm->inv.machines, "NodeID", js(known, "NodeID"));
+	if (!created && record_find(rm->inv.machines, "Name", word))
+		return mesh_fail(
+			err, MESH_E_CONFLICT,
+			"several machines are called '%s': use the MachineID of `meshctl machine ls --format json`",
+			word);
+	if (!created && record_is_created(known))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "machine '%s' is not of the cluster that meshctl asks: add --tag %s", word,
+		                 js(known, "Tag"));
+	if (!created && !known)
+		return mesh_fail(err, MESH_E_NOT_FOUND,
+		                 "no machine '%s' was added from here, or more than one: see `meshctl machine ls`. "
+		                 "`meshctl node rm` removes a node from the cluster alone",
+		                 word);
+	add_machine(rm, created ? created : known);
+	return 0;
+}
+
+static int choose_all(struct rm *rm, struct mesh_err *err)
+{
 	const json_t *m;
 	size_t i;
 
-	if (strcmp(js(cl->info, "Swarm.NodeID"), node))
-		return 0;
-	json_array_foreach(cl->book, i, m) {
-		const json_t *n = cluster_node(cl, js(m, "NodeID"));
-		if (!n || !node_rank(n) || !strcmp(js(m, "NodeID"), node))
-			continue;
-		struct remote r;
-		book_remote(m, true, &r);
-		int rc = cluster_through(&r, cl, &ignored);
-		remote_fini(&r);
-		if (!rc)
-			return 0;
-	}
-	return mesh_fail(err, MESH_E_INVALID,
-	                 "it is the manager that meshctl asks: choose another one with -H ssh://USER@HOST");
+	if (!*rm->inv.tag && rm->inv.no_cluster.code)
+		return mesh_fail(err, MESH_E_INVALID, "%s", rm->inv.no_cluster.msg);
+	if (!*rm->inv.tag && json_array_size(rm->cl.book))
+		return mesh_fail(err, MESH_E_USAGE,
+		                 "choose a cluster with --tag: see `meshctl machine ls --format json`");
+	json_array_foreach(rm->inv.machines, i, m)
+		if (!*js(m, "Pool") || !rm->cl.c)
+			add_machine(rm, m);
+	return 0;
 }
 
-static int set_node(struct cluster *cl, const char *node, const char *field, const char *value, struct mesh_err *err)
-{
-	JSON_CLEAN n = NULL;
-	int rc = api_get(cl->c, &n, err, "/nodes/%s", node);
+/* ---- checking ------------------------------------------------------------------------------------ */
 
-	if (rc || (!streq(value, "drain") && streq(js(jo(n, "Spec"), field), value)))
-		return rc;
-	drain_set_stops(jo(n, "Spec"), true); /* the machine goes */
-	json_object_set_new(jo(n, "Spec"), field, json_string(value));
-	return api_post(cl->c, jo(n, "Spec"), NULL, err, "/nodes/%s/update?version=%lld", node,
-	                (long long)ji(n, "Version.Index"));
-}
-
-/* Does a task of a service still run there? */
-static int count_tasks(struct cluster *cl, const char *node, size_t *out, struct mesh_err *err)
+/* Only a manager gives the machines of pools back. */
+static int check_no_pools(const struct rm *rm, struct mesh_err *err)
 {
-	JSON_CLEAN tasks = NULL;
-	CLEAN_FREE char *filter = api_filter1("node", node);
-	const json_t *t;
+	JSON_CLEAN pools = NULL;
+	const char *pool = "";
+	const json_t *o;
 	size_t i;
-	int rc = api_get(cl->c, &tasks, err, "/tasks?filters=%s", filter);
+	int rc = api_get(rm->cl.c, &pools, err, "/_mesh/pools");
 
-	*out = 0;
-	json_array_foreach(tasks, i, t)
-		*out += !strcmp(js(t, "Status.State"), "running");
-	return rc;
+	if (rc && rc != MESH_E_NOT_FOUND && !rm->each.force) /* earlier releases have no pools */
+		return rc;
+	json_array_foreach(pools, i, o)
+		if (json_array_size(jo(o, "Machines")))
+			pool = js(o, "Spec.Name");
+	json_array_foreach(rm->inv.machines, i, o)
+		if (*js(o, "Pool") && !streq(js(o, "Seen.State"), "removing"))
+			pool = js(o, "Pool");
+	if (!*pool)
+		return 0;
+	return mesh_fail(err, MESH_E_IN_USE,
+	                 "the cluster would end, and the machines of pool %s would stay and cost money: first `meshctl "
+	                 "machine pool rm %s`",
+	                 pool, pool);
 }
 
-static int drain(struct removal *r, struct mesh_err *err)
+static int check_end(struct rm *rm, bool all, struct mesh_err *err)
 {
-	size_t left;
-	int rc = set_node(r->cl, r->m->node, "Availability", "drain", err);
+	size_t nodes = 0, leaving = 0, created = 0; /* the last two count managers */
 
-	if (!rc && r->m->rc >= 0)
-		rc = data_await_moves(r->cl, r->m, r->force, err);
-	int64_t end = clock_wall_ns() + DRAIN_NS;
-	while (!rc && !(rc = count_tasks(r->cl, r->m->node, &left, err)) && left) {
-		machine_say(r->m, "%zu task%s moving to other machines", left, left == 1 ? " is" : "s are");
-		if (clock_wall_ns() > end && !r->force)
-			return mesh_fail(err, MESH_E_TIMEOUT, "%zu task%s still there: --force ends %s", left,
-			                 left == 1 ? " is" : "s are", left == 1 ? "it" : "them");
-		if (clock_wall_ns() > end)
-			return 0;
-		nanosleep(&pause_, NULL);
+	for (size_t i = 0; i < rm->fleet.all.len; i++) {
+		const struct machine *m = &rm->fleet.all.data[i];
+		nodes += cluster_node(&rm->cl, m->node) != NULL;
+		leaving += m->manager;
+		created += m->manager && m->record;
 	}
-	return rc;
+	if (!leaving || leaving < cluster_managers(&rm->cl))
+		return 0;
+	rm->each.last = created > 0;
+	int rc = check_no_pools(rm, err);
+	if (rc || !created || rm->each.force || (all && nodes == json_array_size(rm->cl.nodes)))
+		return rc;
+	return mesh_fail(err, MESH_E_INVALID,
+	                 "no manager would be left: the cluster would end. Promote another node, or use %s--force",
+	                 all ? "" : "--all or ");
 }
 
-static int demote(struct removal *r, struct mesh_err *err)
+static int check_machines(struct rm *rm, struct mesh_err *err)
 {
-	int64_t end = clock_wall_ns() + DRAIN_NS;
-	int rc = set_node(r->cl, r->m->node, "Role", "worker", err);
-
-	for (; !rc; nanosleep(&pause_, NULL)) {
-		rc = cluster_refresh(r->cl, err);
-		const json_t *n = cluster_node(r->cl, r->m->node);
-		if (!rc && (!n || !jo(n, "ManagerStatus")))
-			return 0;
-		if (!rc && clock_wall_ns() > end)
-			return mesh_fail(err, MESH_E_TIMEOUT, "it is still a manager");
-	}
-	return rc;
-}
-
-static int leave(struct removal *r, struct mesh_err *err)
-{
-	struct cli there = { 0 };
-	JSON_CLEAN info = NULL;
-	int rc = remote_api(&r->m->at, &there, err);
-
-	if (!rc)
-		rc = api_get(&there, &info, err, "/info");
-	if (!rc && strcmp(js(info, "Swarm.LocalNodeState"), "inactive"))
-		rc = api_post(&there, NULL, NULL, err, "/swarm/leave%s", r->last || r->force ? "?force=1" : "");
-	remote_api_fini(&there);
-	return rc;
-}
-
-static int uninstall(struct removal *r, struct mesh_err *err)
-{
-	struct remote_run run = { .settings = r->purge ? "purge=yes\n" : "purge=\n", .script = script_remove };
-	int rc = remote_run(&r->m->at, &run, err);
-
-	buf_fini(&run.out);
-	return rc;
-}
-
-/* Each step has no effect when an earlier run has done it. */
-static int remove_one(struct removal *r, struct mesh_err *err)
-{
-	struct machine *m = r->m;
-	const json_t *n = r->cl->c ? cluster_node(r->cl, m->node) : NULL;
-	bool reached = m->rc >= 0, leads = n && node_rank(n) > 0;
+	struct removal r = rm->each;
 	int rc = 0;
 
-	if (!reached && !r->force)
-		return mesh_fail(err, MESH_E_CLOSED,
-		                 "it does not answer: --force removes it from the cluster, and leaves it as it is");
-	r->last = leads && managers(r->cl) == 1;
-	if (r->last && !r->force)
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "it is the only manager: the cluster would end. Promote another node, or use --force");
-	if (n && !r->last) {
-		rc = step_aside(r->cl, m->node, err);
-		if (!rc)
-			rc = drain(r, err);
-		if (!rc)
-			data_unmoved(r->cl, m, reached && r->purge, &r->unmoved);
-		if (!rc && leads)
-			rc = demote(r, err);
+	give_back_look(&rm->fleet);
+	for (size_t i = 0; i < rm->fleet.all.len; i++) {
+		struct machine *m = r.m = &rm->fleet.all.data[i];
+		if (rm->inv.no_cluster.code && *m->node && !r.force && !jb(m->record, "Removing"))
+			return mesh_fail(err, rm->inv.no_cluster.code, "%s", rm->inv.no_cluster.msg);
+		if (m->record && give_back_check(&r, &m->why)) {
+			fprintf(stderr, "%s: %s\n", m->name, m->why.msg);
+			rc = mesh_fail(err, MESH_E_INVALID, "nothing was changed");
+		}
 	}
-	if (!rc && reached) {
-		machine_say(m, "leaving the cluster");
-		rc = leave(r, err);
-	}
-	if (!rc && n && !r->last)
-		rc = api_delete(r->cl->c, NULL, err, "/nodes/%s?force=1", m->node);
-	if (!rc && reached) {
-		machine_say(m, r->purge ? "removing meshd and its data" : "removing meshd");
-		rc = uninstall(r, err);
-	}
-	if (!rc)
-		rc = book_forget(m->node, err);
-	if (!rc)
-		machine_say(m, reached ? "removed" : "removed from the cluster");
 	return rc;
 }
 
-static int choose(struct cli *c, const struct cluster *cl, struct fleet *f, struct mesh_err *err)
+static int ask_user(struct rm *rm, bool yes, struct mesh_err *err)
 {
-	for (int i = 0; i < c->nargs; i++) {
-		const json_t *known = book_find(cl->book, c->args[i]);
-		struct remote r;
-		if (!known)
-			return mesh_fail(
-				err, MESH_E_NOT_FOUND,
-				"no machine '%s' was added from here, or more than one: see `meshctl machine ls`. "
-				"`meshctl node rm` removes a node from the cluster alone",
-				c->args[i]);
-		book_remote(known, false, &r);
-		fleet_add(f, &r)->node = xstrdup(js(known, "NodeID"));
+	for (size_t i = 0; i < rm->fleet.all.len; i++) {
+		struct machine *m = &rm->fleet.all.data[i];
+		if (m->record && !yes)
+			fprintf(stderr, "%s goes back to %s, with its disk.\n", m->name, js(m->record, "Driver"));
+		if (!m->record && rm->each.purge)
+			data_look(m);
+		if (!m->record || jo(m->record, "Seen.ID"))
+			data_name(&rm->cl, m, rm->each.purge || m->record, !rm->each.last);
 	}
-	return 0;
+	if (rm->each.last)
+		fputs("The cluster ends, with its services, secrets and configs.\n", stderr);
+	if (yes)
+		return 0;
+	if (!isatty(0))
+		return mesh_fail(err, MESH_E_USAGE, "nothing was changed: add --yes to go on without a question");
+	bool agreed = confirm(
+		rm->created ? "Go on?"
+		: rm->each.purge
+			? "Remove these machines from the cluster, with all images, volumes and containers on them?"
+			: "Remove these machines from the cluster, and meshd from them?");
+	return agreed ? 0 : mesh_fail(err, MESH_E_RUNTIME, "nothing was changed");
+}
+
+/* ---- the command --------------------------------------------------------------------------------- */
+
+static int check_if_added(struct machine *m, struct mesh_err *err)
+{
+	return m->record ? 0 : machine_check(m, err);
+}
+
+/* Without the cluster, the book is all that leads to the machines that stay. */
+static void remember_the_rest(const struct rm *rm)
+{
+	struct mesh_err err = { 0 };
+	const json_t *m;
+	size_t i;
+
+	json_array_foreach(rm->inv.machines, i, m) {
+		if (is_chosen(rm, m) || !jo(m, "Seen.ID") || streq(js(m, "Seen.State"), "removing"))
+			continue;
+		fprintf(stderr, "%s stays at %s, with the tag %s.\n", js(m, "Name"), js(m, "Driver"), js(m, "Tag"));
+		if (!record_find(rm->cl.book, "Token", js(m, "Token")) && book_put(m, &err))
+			fprintf(stderr, "%s\n", err.msg);
+	}
+}
+
+static void remove_all(struct rm *rm)
+{
+	struct buf warnings = { 0 };
+
+	if (rm->each.last || !rm->cl.c)
+		remember_the_rest(rm);
+	fleet_each(&rm->fleet, check_if_added);
+	for (size_t i = 0; i < rm->fleet.all.len; i++) {
+		struct removal r = rm->each;
+		struct machine *m = r.m = &rm->fleet.all.data[i];
+		if (rm->cl.nodes && !rm->cl.c)
+			m->rc = mesh_fail(&m->why, MESH_E_CLOSED, "no manager answers any more");
+		else
+			m->rc = m->record ? give_back_begin(&r, &m->why) : leave_and_uninstall(&r, &m->why);
+		if (m->rc)
+			machine_say(m, "failed: %s", m->why.msg);
+		else
+			buf_put(&warnings, r.unmoved.data, r.unmoved.len);
+		buf_fini(&r.unmoved);
+	}
+	give_back_all(&rm->fleet);
+	fputs(buf_str(&warnings), stderr);
+	buf_fini(&warnings);
+}
+
+static int work(struct cli *c, struct rm *rm, struct mesh_err *err)
+{
+	CLEAN_CLOSE int lock = records_lock(c->args, c->nargs, err);
+
+	if (lock < 0)
+		return lock;
+	records_unlock_cluster(lock);
+	int rc = inventory_open(c, &rm->cl, &rm->inv, err);
+	if (!rc && !c->nargs)
+		rc = choose_all(rm, err);
+	for (int i = 0; !rc && i < c->nargs; i++)
+		rc = choose_named(rm, c->args[i], err);
+	if (!rc && !rm->fleet.all.len) {
+		puts("There are no created machines.");
+		return 0;
+	}
+	if (!rc)
+		rc = check_end(rm, !c->nargs, err);
+	if (!rc)
+		rc = check_machines(rm, err);
+	if (!rc)
+		rc = ask_user(rm, flag_bool(c, "yes"), err);
+	if (!rc)
+		remove_all(rm);
+	return rc ? rc : fleet_failed(&rm->fleet) > 0;
 }
 
 static int run_rm(struct cli *c, struct mesh_err *err)
 {
 	const struct str_list none = { 0 };
-	struct cluster cl = { 0 };
-	struct fleet f;
-	struct mesh_err why = { 0 };
-	struct buf warnings = { 0 };
+	struct rm rm = { .each = { &rm.cl, .force = flag_bool(c, "force"), .purge = flag_bool(c, "purge") } };
 
-	fleet_init(&f, &none, false);
-	int open = cluster_open(c, &cl, &why), rc = choose(c, &cl, &f, err);
-	if (!rc && open && !flag_bool(c, "force"))
-		rc = mesh_fail(err, open, "%s", why.msg);
-	for (size_t i = 0; !rc && i < f.all.len; i++)
-		data_name(&cl, &f.all.data[i], flag_bool(c, "purge"));
-	if (!rc && !flag_bool(c, "yes")) {
-		if (!isatty(0))
-			rc = mesh_fail(err, MESH_E_USAGE, "nothing was changed: add --yes to go on without a question");
-		else if (!confirm(flag_bool(c, "purge")
-		                          ? "Remove these machines from the cluster, with all images, volumes and "
-		                            "containers on them?"
-		                          : "Remove these machines from the cluster, and meshd from them?"))
-			rc = mesh_fail(err, MESH_E_RUNTIME, "nothing was changed");
-	}
-	if (!rc)
-		fleet_each(&f, machine_check);
-	for (size_t i = 0; !rc && i < f.all.len; i++) {
-		struct removal r = { &cl, &f.all.data[i], .force = flag_bool(c, "force"),
-			             .purge = flag_bool(c, "purge") };
-		int one = remove_one(&r, &f.all.data[i].why);
-		if (one)
-			machine_say(r.m, "failed: %s", f.all.data[i].why.msg);
-		f.all.data[i].rc = one;
-		if (!one)
-			buf_put(&warnings, r.unmoved.data, r.unmoved.len);
-		buf_fini(&r.unmoved);
-	}
-	size_t failed = fleet_failed(&f);
-	cluster_close(&cl);
-	fleet_fini(&f);
-	fputs(buf_str(&warnings), stderr);
-	buf_fini(&warnings);
-	return rc ? rc : failed ? 1 : 0;
+	if (!c->nargs != flag_bool(c, "all"))
+		return mesh_fail(err, MESH_E_USAGE, "name machines, or use --all");
+	fleet_init(&rm.fleet, &none, false);
+	int rc = work(c, &rm, err);
+	inventory_close(&rm.inv);
+	cluster_close(&rm.cl);
+	fleet_fini(&rm.fleet);
+	return rc;
 }
 
 static const struct flag flags[] = {
+	{ "all", 0, F_BOOL, NULL, NULL, "All machines that `machine create` has made for the cluster" },
+	INVENTORY_FLAGS,
 	{ "force", 'f', F_BOOL, NULL, NULL,
 	  "Also one that does not answer, whose tasks or data cannot move, or that is the only manager" },
 	{ "purge", 0, F_BOOL, NULL, NULL, "Also remove images, volumes, containers and settings there" },
@@ -256,16 +276,19 @@ static const struct flag flags[] = {
 const struct command cmd_machine_rm = {
 	.name = "rm",
 	.alias = "remove",
-	.usage = "NAME [NAME...]",
-	.summary = "Remove machines from the cluster, and meshd from them",
+	.usage = "[NAME...]",
+	.summary = "Remove machines from the cluster, and give created ones back",
 	.more = "The data on a machine is named first. Its tasks and their volumes move elsewhere. Then it\n"
 		"leaves the cluster, and the package is removed. Images, volumes and containers of `run` stay,\n"
-		"unless --purge is given.",
+		"unless --purge is given.\n"
+		"\n"
+		"A machine of `machine create` goes back to its provider, with its disk. That needs --purge if\n"
+		"the disk has the only copy of a volume. With --all its cluster may end.",
 	.example = "  meshctl machine rm n3\n"
-		   "  meshctl machine rm --purge --yes n2 n3",
+		   "  meshctl machine rm --purge --yes n2 n3\n"
+		   "  meshctl machine rm --all",
 	FLAGS(flags),
 	.run = run_rm,
-	.min = 1,
 	.max = -1,
 	.local = true,
 	.comp = "node",

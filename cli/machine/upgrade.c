@@ -6,6 +6,7 @@
 
 #include "cli/core/api.h"
 #include "cli/machine/commands.h"
+#include "cli/machine/driver/driver.h"
 #include "cli/machine/facts.h"
 #include "cli/machine/fleet.h"
 #include "cli/core/units.h"
@@ -39,6 +40,13 @@ static int choose(struct cli *c, const struct cluster *cl, struct fleet *f, stru
 		bool current = !strcmp(js(n, "Description.Engine.EngineVersion"), f->release);
 		if (!known && current && flag_bool(c, "all") && !flag_bool(c, "force"))
 			continue; /* such as the node where meshctl runs */
+		if (!known && flag_bool(c, "all") && json_object_get(jo(n, "Spec.Labels"), LABEL_MACHINE_POOL)) {
+			const char *name = js(n, "Description.Hostname");
+			fprintf(stderr,
+			        "%s belongs to a pool: afterwards, `meshctl machine pool evict %s` replaces it\n", name,
+			        name);
+			continue;
+		}
 		if (!known)
 			return mesh_fail(
 				err, MESH_E_NOT_FOUND,

@@ -15,11 +15,12 @@ int quorum_want(const struct str_map *labels, struct quorum_want *out, struct me
 	*out = (struct quorum_want){ .after_ns = AFTER_DEFAULT_NS, .spread = smap_get(labels, "mesh.managers.spread") };
 	for (size_t i = 0; i < labels->n; i++)
 		if (!strncmp(labels->v[i].key, "mesh.", 5) && !streq(labels->v[i].key, "mesh.managers") &&
-		    !streq(labels->v[i].key, "mesh.managers.after") && !streq(labels->v[i].key, "mesh.managers.spread"))
-			return mesh_fail(
-				err, MESH_E_INVALID,
-				"label %s: a swarm has mesh.managers, mesh.managers.after and mesh.managers.spread",
-				labels->v[i].key);
+		    !streq(labels->v[i].key, "mesh.managers.after") &&
+		    !streq(labels->v[i].key, "mesh.managers.spread") && !streq(labels->v[i].key, "mesh.machine.tag"))
+			return mesh_fail(err, MESH_E_INVALID,
+			                 "label %s: a swarm has mesh.machine.tag, mesh.managers, mesh.managers.after "
+			                 "and mesh.managers.spread",
+			                 labels->v[i].key);
 	if (n && !streq(n, "off") && !streq(n, "3") && !streq(n, "5") && !streq(n, "7"))
 		return mesh_fail(err, MESH_E_INVALID, "label mesh.managers: '%s' is none of 3, 5, 7, off", n);
 	out->managers = n && !streq(n, "off") ? (unsigned)(*n - '0') : 0;
