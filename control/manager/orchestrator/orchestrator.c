@@ -34,7 +34,7 @@ static void on_task(struct orch *orch, const struct md_task *old, const struct m
 	if (t && md_task_standalone(t) && md_task_ended(t) && t->spec.attachment->auto_remove)
 		ids_add(&orch->loose, t->meta.id);
 	if (t && md_pod_name(&t->service_labels) && t->status.state == MD_TASK_RUNNING &&
-	    (!old || old->status.state != MD_TASK_RUNNING))
+	    (!old || old->status.state != MD_TASK_RUNNING || task_up(t) != task_up(old)))
 		pod_started(orch, t);
 	/* Waiting tasks may find room now. */
 	if (old && !md_task_ended(old) && (!t || md_task_ended(t) || md_task_wanted(old) != md_task_wanted(t)))

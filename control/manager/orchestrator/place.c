@@ -20,10 +20,17 @@ struct pick {
 	bool pod;
 };
 
+static bool is_global(const struct md_task *t)
+{
+	return !t->slot && !ID_EMPTY(t->node);
+}
+
 static int by_spec(const void *x, const void *y, void *orch)
 {
 	const struct pick *a = x, *b = y;
-	int d = a->pod || b->pod ? pod_order(orch, a->t, b->t) : 0;
+	int d = is_global(b->t) - is_global(a->t); /* those have no other node to go to */
+	if (!d && (a->pod || b->pod))
+		d = pod_order(orch, a->t, b->t);
 	if (!d)
 		d = strcmp(a->t->service.s, b->t->service.s);
 	if (d)

@@ -13,8 +13,7 @@ static bool in_pod(const struct md_service *s, const struct md_task *t)
 	return !streq(s->meta.id, t->service.s) && md_pod_same(&s->spec.labels, &t->service_labels);
 }
 
-/* A slot's key in orch.pods. Caller frees. */
-static char *pod_key(const struct md_task *t)
+char *pod_key(const struct md_task *t)
 {
 	const char *stack = smap_get(&t->service_labels, MD_LABEL_STACK);
 	return xasprintf("%s/%s/%llu", stack ? stack : "", md_pod_name(&t->service_labels),
@@ -119,8 +118,7 @@ void pod_add_needs(struct md_task *sum, const struct md_service *s)
 			smap_set(&sum->service_labels, s->spec.labels.v[i].key, s->spec.labels.v[i].value);
 }
 
-/* A task that needs what all tasks of the slot need. */
-static struct md_task *whole(struct orch *orch, const struct md_task *t)
+struct md_task *pod_whole(struct orch *orch, const struct md_task *t)
 {
 	struct md_task *sum = sch_dup(&md_task_schema, t);
 	STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s)
@@ -133,7 +131,7 @@ static struct md_task *whole(struct orch *orch, const struct md_task *t)
 static bool find_node(struct orch *orch, const struct md_task *t, node_id *node, char why[SCHED_TEXT_MAX])
 {
 	char detail[SCHED_TEXT_MAX];
-	struct md_task *sum = whole(orch, t);
+	struct md_task *sum = pod_whole(orch, t);
 	struct sched_batch *batch = sched_batch_new(orch->sched, sum, orch->now);
 	bool found = sched_place(batch, sum);
 	sched_batch_free(batch);
@@ -205,7 +203,7 @@ static bool runs_in(struct orch *orch, const struct md_service *s, const struct 
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
 		if (t->slot == slot->num && (t->slot || streq(t->node.s, slot->node)) && md_task_wanted(t) &&
-		    t->status.state == MD_TASK_RUNNING)
+		    !t->moving && t->status.state == MD_TASK_RUNNING)
 			return true;
 	}
 	return false;
@@ -226,6 +224,20 @@ bool pod_may_start(struct orch *orch, const struct md_service *s, const struct s
 	return true;
 }
 
+static void note_down(struct orch *orch, const struct md_task *mate, void *up)
+{
+	(void)orch;
+	*(bool *)up &= task_up(mate);
+}
+
+bool pod_is_up(struct orch *orch, const struct md_task *t)
+{
+	bool up = true;
+	if (md_pod_name(&t->service_labels))
+		each_mate(orch, t, note_down, &up);
+	return up;
+}
+
 bool pod_has_followers(const struct orch *orch, const struct md_task *t)
 {
 	STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s)
@@ -237,6 +249,6 @@ bool pod_has_followers(const struct orch *orch, const struct md_task *t)
 void pod_started(struct orch *orch, const struct md_task *t)
 {
 	STORE_EACH(orch->s, STORE_SERVICE, struct md_service, s)
-		if (in_pod(s, t) && smap_get(&s->spec.labels, MD_LABEL_POD_AFTER))
+		if (in_pod(s, t))
 			orch_dirty(orch, s->meta.id);
 }

@@ -355,7 +355,8 @@ static void decide_good(struct reconcile *rec, struct slot *s)
 		hand_over(rec, s, predecessor(s));
 		return;
 	}
-	retire_others(rec, s, s->good, task_up(t) || !first ? NULL : elder(s));
+	bool takes_over = task_up(t) && (!s->moving || pod_is_up(rec->orch, t));
+	retire_others(rec, s, s->good, takes_over || !first ? NULL : elder(s));
 	if (!waits || alloc_lan_shared(rec->orch->alloc, t))
 		return;
 	int64_t at = release_time(rec, s, s->good);

@@ -151,3 +151,12 @@ bool orch_task_current(const struct orch *orch, const struct md_service *svc, co
 	const struct md_node *n = sched_node(orch->sched, t->node.s);
 	return n && sched_node_matches(&want, n);
 }
+
+struct md_task task_like(const struct md_service *svc)
+{
+	struct md_task like = { .spec = svc->spec.task, .service_labels = svc->spec.labels };
+	if (svc->spec.endpoint)
+		like.endpoint = *svc->spec.endpoint;
+	mesh_id_set(like.service.s, svc->meta.id);
+	return like;
+}

@@ -10,6 +10,8 @@ bool task_is(struct orch *orch, const struct md_service *svc, const struct md_ta
 /* Creates a task from the service's spec. node: "" if the scheduler chooses. */
 struct md_task *orch_new_task(struct orch *orch, const struct md_service *svc, uint64_t slot, const char *node,
                               int desired);
+/* What the scheduler reads of a new task. It borrows from the service. */
+struct md_task task_like(const struct md_service *svc);
 /* Notes on which ports t listens: later tasks of its service are starting until they do so too. */
 void orch_note_listeners(struct orch *orch, const struct md_task *t);
 /* Does the task match the service's spec? If not, an update replaces it. */
