@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/follow/follower_uv.h"
 
-#include <libgen.h>
-
 #include "base/clock.h"
 #include "base/log.h"
 #include "control/features/follow/job.h"
 #include "control/features/follow/webhook.h"
 #include "control/model/json.h"
-#include "control/process/child_uv.h"
+#include "control/process/helper_uv.h"
 
 #define RETRY_NS (60 * NS_PER_SEC) /* after a fetch that has failed, if the interval is longer */
 
@@ -85,39 +83,21 @@ static void on_done(void *arg, int code, struct buf *out, struct buf *errout)
 	if (code) {
 		free(r->error);
 		r->final = code == UV_ETIMEDOUT && j->kind == JOB_DEPLOY;
-		r->error = code == UV_ETIMEDOUT ? xasprintf("no result within %u min", limits[j->kind].minutes)
-		           : errout->len && code < 128
-		                   ? xasprintf("%.500s", child_complaint(errout))
-		                   : xasprintf("the leader's child program has ended with status %d", code);
+		r->error = helper_failure(code, errout, limits[j->kind].minutes);
 	}
 	wake(j->owner);
 }
 
-/* meshctl is beside mesh-shim in a built tree, and in PREFIX/bin when that is in PREFIX/libexec/mesh. */
-static char *program_path(const struct follower *l, const char *name)
-{
-	CLEAN_FREE char *shim = xstrdup(l->config.shim);
-	const char *dir = dirname(shim);
-	CLEAN_FREE char *beside = xasprintf("%s/%s", dir, name), *installed = xasprintf("%s/../../bin/%s", dir, name);
-	return xstrdup(!access(beside, X_OK) ? beside : !access(installed, X_OK) ? installed : name);
-}
-
 static void run(struct job *j, const struct buf *input)
 {
-	CLEAN_FREE char *absolute = realpath(j->owner->config.socket, NULL);
-	CLEAN_FREE char *host = xasprintf("unix://%s", absolute ?: j->owner->config.socket);
+	CLEAN_FREE char *host = helper_host(j->owner->config.socket);
 	const char *const fetch[] = { "meshctl", "--host", host, "stack", "follow-job", NULL };
 	const char *const post[] = { "mesh-registry", "post", NULL };
-	const char *const *argv = j->kind == JOB_POST ? post : fetch;
-	CLEAN_FREE char *file = program_path(j->owner, argv[0]);
-	const struct child_spec spec = { { file, argv, .close_others = true },
+	const struct child_spec spec = { { .argv = j->kind == JOB_POST ? post : fetch },
 		                         .timeout_ms = limits[j->kind].minutes * UINT64_C(60000),
-		                         .input = true,
 		                         .on_done = on_done,
 		                         .arg = j };
-	j->child = child_run(j->owner->config.loop, &spec);
-	(void)child_write(j->child, input->data, input->len); /* it queues all */
-	(void)child_write(j->child, NULL, 0);
+	j->child = helper_run(j->owner->config.loop, j->owner->config.shim, spec, input);
 }
 
 /* False: it is too early, or too many of its kind run. */
