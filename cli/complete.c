@@ -22,11 +22,17 @@ static void offer(const char *word, const char *prefix, const char *text)
 static const struct {
 	const char *kind, *path, *name;
 } kinds[] = {
-	{ "service", "/services", "Spec.Name" },   { "node", "/nodes", "Description.Hostname" },
-	{ "network", "/networks", "Name" },        { "secret", "/secrets", "Spec.Name" },
-	{ "config", "/configs", "Spec.Name" },     { "volume", "/volumes", "Name" },
-	{ "container", "/containers/json", NULL }, { "image", "/images/json", NULL },
-	{ "user", "/_mesh/users", "Name" },        { "address", "/_mesh/addresses", "Address" },
+	{ "service", "/services", "Spec.Name" },
+	{ "node", "/nodes", "Description.Hostname" },
+	{ "network", "/networks", "Name" },
+	{ "secret", "/secrets", "Spec.Name" },
+	{ "pool", "/_mesh/pools", "Spec.Name" },
+	{ "config", "/configs", "Spec.Name" },
+	{ "volume", "/volumes", "Name" },
+	{ "container", "/containers/json", NULL },
+	{ "image", "/images/json", NULL },
+	{ "user", "/_mesh/users", "Name" },
+	{ "address", "/_mesh/addresses", "Address" },
 };
 
 static void offer_list(const json_t *list, const char *prefix)

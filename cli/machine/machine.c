@@ -7,6 +7,7 @@
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/machine/commands.h"
+#include "cli/machine/pool/commands.h"
 #include "cli/machine/created/record.h"
 
 static int known(const json_t *book, const char *name, const json_t **out, struct mesh_err *err)
@@ -157,14 +158,9 @@ static const struct command sub_scp = {
 	.example = "  meshctl machine scp daemon.log n2:/tmp/\n"
 		   "  meshctl machine scp -r n2:/var/log/nginx .",
 };
-static const struct command *const subs[] = { &cmd_machine_add,
-	                                      &cmd_machine_create,
-	                                      &cmd_machine_ls,
-	                                      &cmd_machine_rm,
-	                                      &sub_scp,
-	                                      &sub_ssh,
-	                                      &cmd_machine_upgrade,
-	                                      NULL };
+static const struct command *const subs[] = { &cmd_machine_add,  &cmd_machine_create,  &cmd_machine_ls,
+	                                      &cmd_machine_pool, &cmd_machine_rm,      &sub_scp,
+	                                      &sub_ssh,          &cmd_machine_upgrade, NULL };
 const struct command cmd_machine = {
 	.name = "machine",
 	.summary = "Create machines, and make them nodes of the cluster over ssh",

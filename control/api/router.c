@@ -11,6 +11,7 @@
 #include "control/api/images/handlers.h"
 #include "control/api/mesh/follow.h"
 #include "control/api/mesh/handlers.h"
+#include "control/api/mesh/pools.h"
 #include "control/api/mesh/why.h"
 #include "control/api/router.h"
 #include "control/api/stacks/handlers.h"
@@ -81,6 +82,13 @@ static const struct route routes[] = {
 	{ "GET", "/_mesh/volumes/{}", api_volume_inspect_anywhere, R_FRESH },
 	{ "DELETE", "/_mesh/volumes/{}", api_volume_remove_anywhere, R_FRESH },
 	{ "GET", "/_mesh/nodes/{}/drain", api_mesh_drain_plan, R_MANAGER | R_READ_ONLY },
+
+	{ "GET", "/_mesh/pools", api_pool_list, R_MANAGER | R_READ_ONLY },
+	{ "GET", "/_mesh/pools/{}", api_pool_inspect, R_MANAGER | R_READ_ONLY },
+	{ "POST", "/_mesh/pools/create", api_pool_create, R_MANAGER },
+	{ "POST", "/_mesh/pools/{}/update", api_pool_update, R_MANAGER },
+	{ "DELETE", "/_mesh/pools/{}", api_pool_remove, R_MANAGER },
+	{ "DELETE", "/_mesh/pools/{}/machines/{}", api_pool_evict, R_MANAGER },
 
 	{ "GET", "/_mesh/follows", api_follow_list, R_MANAGER | R_READ_ONLY },
 	{ "GET", "/_mesh/follows/{}", api_follow_inspect, R_MANAGER | R_READ_ONLY },

@@ -3,10 +3,19 @@
 #include "control/manager/feature/feature.h"
 
 extern const struct feature policy_feature, door_feature, splits_feature, volumes_feature, autoscale_feature,
-	addresses_feature, bandwidth_feature, near_feature, releases_feature;
+	addresses_feature, bandwidth_feature, near_feature, releases_feature, pools_feature;
 
 /* The door reads what policy has added to a service, and autoscale what the door and splits have. */
 const struct feature *const features[] = {
-	&policy_feature,    &door_feature,      &splits_feature, &volumes_feature,  &autoscale_feature,
-	&addresses_feature, &bandwidth_feature, &near_feature,   &releases_feature, NULL,
+	&policy_feature,
+	&door_feature,
+	&splits_feature,
+	&volumes_feature,
+	&autoscale_feature,
+	&addresses_feature,
+	&bandwidth_feature,
+	&near_feature,
+	&releases_feature,
+	&pools_feature,
+	NULL,
 };

@@ -8,6 +8,7 @@
 #include "control/api/swarm/view.h"
 #include "control/features/door/certs/stored.h"
 #include "control/features/volumes/moves/standby.h"
+#include "control/model/pool.h"
 #include "control/model/certificate.h"
 #include "control/net/ca.h"
 #include "control/net/x509.h"
@@ -119,6 +120,24 @@ void alert_metrics_managers(struct buf *out, const struct store *s)
 		if (n->manager)
 			prom_u64(out, "mesh_manager_reachable", n->manager->reachability == MD_REACH_REACHABLE, "node",
 			         n->description.hostname, "id", n->meta.id, PROM_END);
+}
+
+void alert_metrics_pools(struct buf *out, const struct store *s)
+{
+	prom_family(out, "mesh_pool_machines", "gauge", "Machines of a pool.");
+	STORE_EACH(s, STORE_POOL, struct md_pool, p) {
+		uint64_t n[MD_MACHINE_STATE_MAX] = { 0 };
+		LIST_EACH(&p->machines, const struct md_machine, m)
+			n[m->state]++;
+		for (size_t i = 0; i < ARRAY_SIZE(n); i++)
+			prom_u64(out, "mesh_pool_machines", n[i], "pool", p->spec.name, "state",
+			         md_machine_state_names.names[i], PROM_END);
+	}
+	prom_family(out, "mesh_pool_blocked", "gauge",
+	            "Does its provider, its maximum or a restore keep the pool from growing?");
+	STORE_EACH(s, STORE_POOL, struct md_pool, p)
+		prom_u64(out, "mesh_pool_blocked", p->error || p->list_error || p->message, "pool", p->spec.name,
+		         PROM_END);
 }
 
 void alert_metrics_names(struct buf *out, const struct store *s)

@@ -13,3 +13,4 @@ void alert_metrics_certificates(struct buf *out, const struct net_peer *self, co
 
 /* Standbys, and copies that are missing. */
 void alert_metrics_volumes(struct buf *out, const struct store *s, int64_t now);
+void alert_metrics_pools(struct buf *out, const struct store *s);

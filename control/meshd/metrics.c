@@ -121,6 +121,7 @@ static void cluster(struct buf *b, struct manager *mgr)
 	alert_metrics_services(b, s);
 	alert_metrics_managers(b, s);
 	alert_metrics_names(b, s);
+	alert_metrics_pools(b, s);
 	alert_metrics_volumes(b, s, clock_wall_ns());
 	if (!manager_leads(mgr))
 		return;

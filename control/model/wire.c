@@ -214,6 +214,7 @@ FIELDS(wire_volumes){
 	SF_LIST(1, "Volumes", volumes, &wire_volume_schema, 0),
 	SF(2, BOOL, "Partial", partial, 0),
 	SF(3, U64, "number", number, SCH_INTERNAL),
+	SF(4, STR, "Standalone", standalone, 0),
 };
 SCHEMA(wire_volumes_schema, wire_volumes, wire_volumes_fields);
 #undef T

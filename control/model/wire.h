@@ -229,6 +229,7 @@ struct wire_volumes {
 	SCH_LIST(struct wire_volume) volumes;
 	bool partial;    /* the node has more than these */
 	uint64_t number; /* not 0: the leader answers with WIRE_RAN when it has stored the report and sent WIRE_MOVES */
+	char *standalone; /* the name of one of its standalone containers; NULL: it has none */
 };
 
 extern const struct schema wire_volume_schema, wire_volumes_schema;

@@ -6,6 +6,7 @@
 #include "control/why/errors.h"
 #include "control/why/finished.h"
 #include "control/why/follow.h"
+#include "control/why/pools.h"
 #include "control/why/inquiry.h"
 #include "control/why/limits.h"
 #include "control/why/outcomes.h"
@@ -271,6 +272,7 @@ void why_assess(const struct store *s, const struct why_subject *subject, const 
 		well += v && add_service(&q, subject, v);
 	}
 	why_assess_following(&q, subject);
+	why_assess_pools(&q, subject);
 	if (!out->summary)
 		out->summary = subject->kind != WHY_CLUSTER && subject->kind != WHY_STACK
 		                       ? xstrdup("it was removed just now")

@@ -117,6 +117,8 @@ static void add_containers(const struct agent *a, struct wire_volumes *found)
 		const struct atask *t = e->value;
 		if (!atask_standalone(t) || t->rec.removed || t->forget || t->replaced)
 			continue;
+		if (!found->standalone)
+			found->standalone = xstrdup(t->name);
 		for (size_t i = 0; i < t->rec.volumes.n; i++) {
 			struct wire_volume *w = map_get(&by, t->rec.volumes.v[i]);
 			if (w && w->containers.n < WIRE_VOLUME_CONTAINERS_MAX && !strs_has(&w->containers, t->name))

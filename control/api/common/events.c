@@ -15,6 +15,7 @@
 #include "control/model/replace.h"
 #include "control/model/address.h"
 #include "control/model/move.h"
+#include "control/model/pool.h"
 #include "control/model/volumes.h"
 
 #define HISTORY_MAX 65536 /* a power of two */
@@ -557,6 +558,24 @@ static void on_volume_note(struct api *a, const struct md_task *old, const struc
 	api_event(a, "swarm", "service", "volume", t->service.s, &attrs);
 }
 
+/* machine: one of a pool has a new state. backoff: the pool has not got a machine. */
+static void on_pool(struct api *a, const struct md_pool *was, const struct md_pool *is)
+{
+	CLEAN_SMAP struct str_map attrs = { 0 };
+	smap_set(&attrs, "name", is->spec.name);
+	smap_set(&attrs, "reason", is->error ?: "");
+	if (is->failures > was->failures)
+		api_event(a, "swarm", "pool", "backoff", is->meta.id, &attrs);
+	LIST_EACH(&is->machines, const struct md_machine, m) {
+		if (m->turn <= was->turns)
+			continue;
+		smap_set(&attrs, "machine", m->instance.name);
+		smap_set(&attrs, "state", md_machine_state_names.names[m->state]);
+		smap_set(&attrs, "reason", m->reason ?: "");
+		api_event(a, "swarm", "pool", "machine", is->meta.id, &attrs);
+	}
+}
+
 static void on_task_change(struct api *a)
 {
 	for (struct listener *l = a->events->listeners; l; l = l->next)
@@ -581,6 +600,8 @@ void api_on_store_event(void *api, const struct store_event *ev)
 		on_job(api, ev->old, ev->new);
 	if (ev->object == STORE_ADDRESS && ev->kind == STORE_UPDATED)
 		on_address(api, ev->old, ev->new);
+	if (ev->object == STORE_POOL && ev->kind == STORE_UPDATED)
+		on_pool(api, ev->old, ev->new);
 	if (ev->object == STORE_VOLUME)
 		on_volume(api, ev->old, ev->new);
 	if (ev->object == STORE_MOVE) {

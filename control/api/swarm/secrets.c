@@ -9,6 +9,7 @@
 #include "control/features/door/certs/own.h"
 #include "control/features/door/certs/requests.h"
 #include "control/features/follow/requests.h"
+#include "control/features/pools/requests.h"
 #include "control/model/tmpl.h"
 
 #define SECRET_MAX (500u << 10)
@@ -280,7 +281,7 @@ int api_secret_check_removal(const struct store *s, enum store_kind k, const voi
 {
 	int rc = check_unused(s, k, o, err);
 	if (!rc && is_secret(k))
-		rc = follow_check_unused(s, store_name_of(k, o), err);
+		rc = follow_check_unused(s, store_name_of(k, o), err) ?: pool_check_unused(s, store_name_of(k, o), err);
 	return rc || !is_secret(k) ? rc : certs_check_removal(s, o, err);
 }
 

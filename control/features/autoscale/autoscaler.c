@@ -14,6 +14,7 @@
 #define WITHHELD_STAYS (600 * NS_PER_SEC) /* its numbers are not renewed sooner: each write outdates clients' copies */
 #define RATE_MAX UINT64_C(10000000000)    /* of one node's requests, in thousandths; more is not believed */
 #define ANSWER_MAX ((uint64_t)(3600 * NS_PER_SEC))
+#define NEED_STAYS (3 * NS_PER_SEC) /* although the load is not judged so soon after a change */
 #define CALLED_NS (30 * NS_PER_SEC) /* for so long a client waits for a sleeping service */
 
 struct node_load {
@@ -36,6 +37,8 @@ struct scaled {
 	struct autoscale_memory scale;
 	int64_t scale_at; /* when to decide about it again */
 	int64_t called;   /* when a node had clients for it and no task; 0: never */
+	uint64_t needs;   /* the target that it has not got for lack of room; 0: none */
+	int64_t needs_at;
 };
 
 static struct autoscaler *autoscaler_of(struct orch *orch)
@@ -284,12 +287,9 @@ static void count_tasks(const struct orch *orch, const struct md_service *svc, s
 /* How many of n more tasks would find a node. why: what the others would lack. */
 static uint64_t room_for(struct orch *orch, const struct md_service *svc, uint64_t n, char why[SCHED_TEXT_MAX])
 {
-	struct md_task like = { .spec = svc->spec.task, .service_labels = svc->spec.labels };
+	struct md_task like = task_like(svc);
 	char detail[SCHED_TEXT_MAX];
 	uint64_t placed = 0;
-	if (svc->spec.endpoint)
-		like.endpoint = *svc->spec.endpoint;
-	mesh_id_set(like.service.s, svc->meta.id);
 	struct sched_batch *batch = sched_batch_new(orch->sched, &like, orch->now);
 	for (; placed < n; placed++) {
 		struct md_task t = like;
@@ -372,15 +372,20 @@ static int64_t decide(struct orch *orch, struct scaled *m, const struct md_servi
 	in.updating |= update == MD_UPDATE_UPDATING || update == MD_UPDATE_ROLLBACK_STARTED;
 	if (sleep_choose(&in, svc->scale->since, m->called, &c)) {
 		m->scale = (struct autoscale_memory){ 0 };
+		m->needs = 0;
 		scale_set(orch_edit_service(orch, m->id)->scale, c.target, orch->now, c.why);
 		orch_dirty(orch, m->id);
 		return NEVER;
 	}
 	int64_t rests = c.again;
 	autoscale_choose(&in, &m->scale, &c);
+	if ((!m->scale.more_since || c.withheld == AUTOSCALE_WITHHELD) && llabs(orch->now - m->needs_at) >= NEED_STAYS)
+		m->needs = 0;
 	if (c.target > in.target) {
 		uint64_t more = c.target - in.target, room = room_for(orch, svc, more, why);
 		if (room < more) {
+			m->needs = c.target;
+			m->needs_at = orch->now;
 			in.fits = in.target + room;
 			in.full = why;
 			m->scale = before;
@@ -416,6 +421,19 @@ void autoscaler_step(struct feature_ctx *c)
 		if (m->scale_at <= c->orch->now)
 			step_service(c->orch, m);
 		c->due = MIN(c->due, m->scale_at);
+	}
+}
+
+void autoscaler_each_lacking(struct orch *orch, autoscaler_lacking_fn fn, void *arg)
+{
+	char why[SCHED_TEXT_MAX];
+	MAP_FOREACH(&autoscaler_of(orch)->services, e) {
+		const struct scaled *m = e->value;
+		const struct md_service *svc = store_tx_get(orch->tx, STORE_SERVICE, m->id);
+		if (!svc || !svc->scale || !svc->scale->target || m->needs <= svc->scale->target)
+			continue;
+		uint64_t more = m->needs - svc->scale->target;
+		fn(arg, svc, more - room_for(orch, svc, more, why));
 	}
 }
 

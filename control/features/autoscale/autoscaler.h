@@ -19,6 +19,10 @@ int64_t autoscaler_report(struct orch *orch, const char *node, const struct wire
 /* A node has clients for these sleeping services: the next step, which is due now, wakes them. */
 void autoscaler_wake(struct orch *orch, const struct str_list *services, int64_t now);
 
+/* During a step: calls fn with the number of tasks that a service's load needs and no node has room for. */
+typedef void (*autoscaler_lacking_fn)(void *arg, const struct md_service *svc, uint64_t tasks);
+void autoscaler_each_lacking(struct orch *orch, autoscaler_lacking_fn fn, void *arg);
+
 /* Hooks of struct feature. */
 void autoscaler_close(struct feature_ctx *c);
 void autoscaler_on_event(struct feature_ctx *c, const struct store_event *ev);

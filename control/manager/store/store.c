@@ -7,6 +7,7 @@
 #include "control/model/address.h"
 #include "control/model/follow.h"
 #include "control/model/labels.h"
+#include "control/model/pool.h"
 #include "control/model/release.h"
 #include "control/model/replace.h"
 #include "control/model/move.h"
@@ -23,7 +24,7 @@ static const struct {
 	[STORE_VOLUME] = { "volume", &md_volume_schema },           [STORE_MOVE] = { "move", &md_move_schema },
 	[STORE_FORMER] = { "former_addresses", &md_former_schema }, [STORE_ADDRESS] = { "address", &md_address_schema },
 	[STORE_FOLLOW] = { "follow", &md_follow_schema },           [STORE_RELEASE] = { "release", &md_release_schema },
-	[STORE_PLAN] = { "release_plan", &md_release_plan_schema },
+	[STORE_PLAN] = { "release_plan", &md_release_plan_schema }, [STORE_POOL] = { "pool", &md_pool_schema },
 };
 
 const char *store_kind_name(enum store_kind k)
@@ -185,6 +186,8 @@ const char *store_name_of(enum store_kind k, const void *obj)
 		return ((const struct md_release *)obj)->name;
 	case STORE_FOLLOW:
 		return ((const struct md_follow *)obj)->stack;
+	case STORE_POOL:
+		return ((const struct md_pool *)obj)->spec.name;
 	case STORE_ADDRESS:
 		return ((const struct md_address *)obj)->addr;
 	default:

@@ -30,6 +30,7 @@ enum store_kind {
 	STORE_FOLLOW,
 	STORE_RELEASE,
 	STORE_PLAN,
+	STORE_POOL,
 	STORE_KIND_MAX
 };
 /* "cluster", "node", ...; and the schema of each kind. */

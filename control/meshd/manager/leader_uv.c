@@ -11,6 +11,7 @@
 #include "control/features/door/orders_uv.h"
 #include "control/features/follow/follower_uv.h"
 #include "control/features/images/spares_uv.h"
+#include "control/features/pools/runner_uv.h"
 #include "control/manager/orchestrator/busy.h"
 #include "control/manager/orchestrator/lost.h"
 #include "control/manager/orchestrator/room.h"
@@ -159,6 +160,7 @@ static void decide(struct manager *mgr)
 	step_dispatcher(mgr, tx);
 	mgr->orch_at = orch_step(mgr->orch, tx);
 	busy_ask(mgr);
+	pool_runner_sync(mgr->pools);
 	if (mgr->members_at <= turns_now())
 		members_pass(mgr, tx);
 	roots_pass(mgr, tx);
@@ -320,6 +322,13 @@ static struct follower *open_follower(struct manager *mgr)
 	                                                on_feature_due, mgr });
 }
 
+static struct pool_runner *open_pools(struct manager *mgr)
+{
+	const struct options *opt = mgr->m->opt;
+	return pool_runner_open(&(struct pool_runner_config){ mgr->m->loop, mgr->store, mgr->orch, mgr->mux, opt->shim,
+	                                                      opt->socket, on_feature_due, mgr });
+}
+
 void leader_set(struct manager *mgr, bool leads)
 {
 	if (leads && !mgr->orch) {
@@ -333,6 +342,7 @@ void leader_set(struct manager *mgr, bool leads)
 		mgr->spares = spares_open(mgr->m->loop, mgr->store, mgr->mux);
 		mgr->certs = open_certs(mgr);
 		mgr->follower = open_follower(mgr);
+		mgr->pools = open_pools(mgr);
 		manager_set_synced(mgr);
 		mgr->members_at = 0;
 		mgr->silent.len = 0;
@@ -346,6 +356,7 @@ void leader_set(struct manager *mgr, bool leads)
 		spares_close(TAKE(mgr->spares));
 		certs_close(TAKE(mgr->certs));
 		follower_close(TAKE(mgr->follower));
+		pool_runner_close(TAKE(mgr->pools));
 		orch_free(TAKE(mgr->orch));
 		disp_free(TAKE(mgr->disp));
 		log_warn("this node does not lead the swarm any more");

@@ -32,6 +32,7 @@ struct manager {
 	struct orch *orch;         /* while leading */
 	struct disp *disp;         /* while leading */
 	struct spares *spares;     /* while leading */
+	struct pool_runner *pools; /* while leading */
 	struct follower *follower; /* while it leads */
 	struct certs *certs;       /* while leading */
 	struct net_listener *listener;

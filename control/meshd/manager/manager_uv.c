@@ -9,6 +9,7 @@
 #include "control/features/door/orders_uv.h"
 #include "control/features/follow/follower_uv.h"
 #include "control/features/images/spares_uv.h"
+#include "control/features/pools/runner_uv.h"
 #include "control/manager/orchestrator/tuning.h"
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/manager/finds.h"
@@ -355,6 +356,7 @@ static void on_timer_closed(uv_handle_t *h)
 	spares_close(mgr->spares);
 	certs_close(mgr->certs);
 	follower_close(mgr->follower);
+	pool_runner_close(mgr->pools);
 	busy_close(mgr);
 	mux_free(mgr->mux, "this node is no manager any more");
 	backups_manager_gone(mgr);

@@ -29,7 +29,6 @@ struct inventory {
 	struct inventory_env env;
 	uv_timer_t timer;
 	struct wire_volumes last;
-	bool listed;             /* last is valid */
 	bool told;               /* the leader has last */
 	bool listing, measuring; /* on a thread */
 	bool again;              /* something has changed since the listing began */
@@ -91,7 +90,6 @@ static void publish(struct inventory *v, struct wire_volumes *next)
 	v->told = v->told && sch_equal(&wire_volumes_schema, next, &v->last);
 	sch_clear(&wire_volumes_schema, &v->last);
 	v->last = *next;
-	v->listed = true;
 	v->told = v->told || rpc_leader_send(v->env.leader, WIRE_VOLUMES, &v->last);
 }
 
@@ -129,10 +127,10 @@ static void question_free(void *job)
 	free(q);
 }
 
-static void answer_all(struct inventory *v)
+static void answer_all(struct inventory *v, bool listed)
 {
 	while (v->questions.len) {
-		if (v->listed)
+		if (listed)
 			rpc_answer(v->questions.data[0]->call, &v->last);
 		else
 			rpc_fail(v->questions.data[0]->call, MESH_E_CORRUPT, "it cannot read its volumes");
@@ -168,7 +166,7 @@ static void on_listed(void *arg, const struct wire_volumes *found)
 		take_sizes(&next, &v->last, false);
 		publish(v, &next);
 	}
-	answer_all(v);
+	answer_all(v, found);
 	serve_waiters(v, found);
 	uint64_t now = uv_now(v->env.loop), rest = (now - v->list_began) * LIST_REST;
 	v->list_after = now + (rest < EVERY_MS ? rest : EVERY_MS);
