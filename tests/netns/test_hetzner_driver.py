@@ -38,7 +38,7 @@ def test_create_list_remove(cloud: Hetzner) -> None:
     assert "without the label" in cloud.call("remove", rc=REFUSED, Cluster="other", ID=made["ID"])
     assert server["status"] == "running"
     for _ in range(2):
-        assert cloud.call("remove", ID=made["ID"]) == {} and not cloud.servers
+        assert cloud.call("remove", ID=made["ID"]) == {} and cloud.left() == ["networks", "firewalls"]
     cloud.faults["DELETE /firewalls/ID"] = ["resource_in_use"]
     assert cloud.call("remove") == {} and not cloud.left()
 
@@ -117,7 +117,7 @@ def test_lost_answers_and_a_list_that_lags(cloud: Hetzner) -> None:
 @pytest.mark.parametrize("code", ["resource_limit_exceeded", "resource_unavailable"])
 def test_a_refusal_leaves_nothing(cloud: Hetzner, code: str) -> None:
     cloud.faults["POST /servers"] = [code]
-    assert code in cloud.create("a", rc=REFUSED)
+    assert code in cloud.create("a", rc=REFUSED) and not cloud.all["ssh_keys"]
     cloud.call("remove")
     assert not cloud.left()
 

@@ -16,7 +16,7 @@ PAGE_SIZE=50
 # An error ends with "(CODE)", or with "(CODE, ID)" in later versions.
 BUSY='\((rate_limit_exceeded|locked|conflict)[,)]'
 LOST='\((service_error|server_error|timeout|unavailable)[,)]|status code 5|EOF|dial tcp|connection reset|handshake timeout'
-REFUSALS='\((resource_limit_exceeded|resource_unavailable|placement_error|invalid_input|invalid_server_type|forbidden|token_readonly|maintenance)[,)]'
+REFUSALS='\((resource_limit_exceeded|resource_unavailable|placement_error|no_subnet_available|invalid_input|invalid_server_type|forbidden|token_readonly|maintenance)[,)]'
 unset HCLOUD_DEBUG HCLOUD_QUIET # both change the output
 
 hetzner() {
@@ -96,7 +96,15 @@ ensure_key() {
 	hetzner ssh-key list -o json
 	key_id=$(query "$answer" --arg key "$key" 'first(.[]? | select([.public_key | splits("\\s+")][:2] | join(" ") == $key) | .id)')
 	ready=$key_id
-	[ "$ready" ] || create_shared ssh-key create --name "$shared-$(echo "$key" | sha256sum | cut -c 1-8)" --public-key "$key"
+	[ "$ready" ] || create_shared ssh-key create --name "$shared-$(echo "$key" | sha256sum | cut -c 1-8)" --public-key "$key" --label "mesh.token=$token"
+}
+
+# Each machine may bring a key of its own, so a key goes with the machine for which it was uploaded.
+delete_key() {
+	hetzner ssh-key list --selector "$tagged" -o json
+	for key_id in $(query "$answer" --arg token "$token" '.[]? | select(.labels["mesh.token"] == $token) | .id'); do
+		delete ssh-key "$key_id"
+	done
 }
 
 ensure_network() {
@@ -144,9 +152,9 @@ check_name_free() {
 # It deletes the primary IPs with the server, because this request makes them.
 launch() {
 	check_options
-	await "the ssh key" ensure_key
 	[ "$opt_network" ] || await "the network $shared" ensure_network
 	await "the firewall $shared" ensure_firewall
+	await "the ssh key" ensure_key
 	labels=$(machine_tags | jq -r 'to_entries | map("\(.key)=\(.value)") | join(",")')
 	say "creating a $opt_type in $opt_location from $opt_image"
 	outcome=$UNKNOWN
@@ -157,11 +165,13 @@ launch() {
 		return
 	fi
 	[ "$in_doubt" = false ] || fail "$error"
-	error_is "$REFUSALS" || fail "$error"
+	error_is "$REFUSALS" || is_missing || fail "$error"
 	# hcloud also waits for the start, so the error may be that of a server that exists.
 	refusal=$error
 	look_up_own server "$name"
-	[ "$found" ] || refuse "$refusal"
+	[ -z "$found" ] || fail "$refusal"
+	outcome=$REFUSED
+	(delete_key) || true # the refusal matters more, and remove_shared deletes what is left
 	fail "$refusal"
 }
 
@@ -197,10 +207,12 @@ check_deleted() {
 remove_machine() {
 	look_up_own server "$id"
 	[ "$found" ] || return 0
+	token=$(query "$found" '.labels["mesh.token"] // ""')
 	say "deleting the server $id"
 	outcome=$UNKNOWN
 	[ "$(query "$found" .status)" = deleting ] || delete server "$id"
 	await "the server $id to be deleted" check_deleted # hcloud 1.30 does not wait
+	delete_key
 }
 
 # The firewall goes first: Hetzner keeps it while a server has it, but deletes a network from under its servers.
