@@ -255,7 +255,7 @@ run-check-san: all $(TOOLS) images $(B)/bench/loadgen
 CLIENTS ?= $(B)/clients
 .PHONY: check-clients run-check-clients
 check-clients: deps ## Traefik, OpenTofu, Compose and buildx against real daemons, the aws driver against moto; needs micromamba (WORD=tofu: only those)
-	$(Q)$(call install_missing,awscli)
+	$(Q)$(call install_missing,awscli sudo)
 	$(Q)tests/clients/install.sh $(abspath $(CLIENTS))
 	$(THEN) run-check-clients
 run-check-clients: all images $(B)/bench/loadgen

@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""From nothing to a cluster and back with the driver hetzner. The mock boots a machine for each server: support/rented.py."""
+import subprocess
+
+import pytest
+
+from machines import Network
+from meshlab import wait_for
+from mock_hetzner import Hetzner, Object
+from rented import Rented
+
+pytestmark = pytest.mark.long
+
+
+class Booting(Hetzner):
+    def __init__(self, network: Network):
+        super().__init__(network.machine("client"))
+        self.rented = Rented(self)
+
+    def boot(self, server: Object, keys: list[str]) -> None:
+        rules = self.get("firewalls", server["request"]["firewalls"][0]["firewall"])["rules"]
+        [private] = server["private_net"]
+        m = self.rented.boot(server["name"], "root", keys, [r["port"] for r in rules if r["protocol"] == "tcp"])
+        self.rented.connect(m, "eth0", server["public_net"]["ipv4"]["ip"], "default")
+        self.rented.connect(m, "enp7s0", private["ip"], self.get("networks", private["network"])["ip_range"], mtu=1450)
+
+    def halt(self, server: Object) -> None:
+        self.rented.halt(server["name"])
+
+
+def test_create_and_rm(network: Network, deb: str) -> None:
+    cloud = Booting(network)
+    user = cloud.rented
+    create = ["machine", "create", "--driver", "hetzner", "--package", deb]
+
+    cloud.faults["POST /servers"] = ["resource_limit_exceeded"]
+    p = user.meshctl(*create, "a", rc=1)
+    assert "resource limit exceeded" in p.stdout + p.stderr and not cloud.left()
+
+    killed = user.client.spawn(*user.command(*create, "a", "b"), env=cloud.env, stdin=subprocess.DEVNULL)
+    wait_for(lambda: cloud.servers, 60, "a server")
+    killed.kill()
+    killed.wait()
+    user.meshctl(*create, "a", "b")
+    assert len(cloud.servers) == 2
+    assert {name: n["Status"]["Addr"] for name, n in user.nodes("a").items()} == {s["name"]: s["private_net"][0]["ip"] for s in cloud.servers}
+    user.check_serves("a", "b", cloud.get("servers", "a")["public_net"]["ipv4"]["ip"])
+
+    user.meshctl("machine", "rm", "--yes", "b")
+    assert [s["name"] for s in cloud.servers] == list(user.nodes("a")) == ["a"]
+    said = user.meshctl(*create, "b").stdout  # it has the former addresses, and another host key
+    assert user.meshctl("-H", said.split("MESH_HOST=")[1].split()[0], "node", "ls").stdout.count("Ready") == 2
+    user.meshctl("machine", "rm", "--yes", "--all")
+    assert not cloud.left()
