@@ -347,7 +347,7 @@ run-bench-replace: all images
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/replace.py
 
 # The load of a tutorial takes 15 minutes; CLIENTS=100 SECONDS=30 DOWN=10s is a short one.
-bench-autoscale: deps ## how the number of tasks follows 500 clients, and goes down again
+bench-autoscale: deps ## how tasks and machines follow 500 clients, and go down again
 	$(THEN) run-bench-autoscale
 run-bench-autoscale: all images $(B)/bench/loadgen
 	$(Q)MESH_BUILD=$(B) /usr/bin/python3 bench/autoscale.py

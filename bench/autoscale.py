@@ -4,8 +4,9 @@
 for SECONDS (600), a service that begins with one task. Then two clients stay, until one task is left. Clients wait for each
 answer: a machine that is too slow for so many requests gets fewer.
 
-A task's target is 50 open connections. DOWN is mesh.autoscale.down (2m). Prints the times beside those that are published for
-Kubernetes' HorizontalPodAutoscaler: it looks every 15 s, and waits 5 min before it takes pods away."""
+A task's target is 50 open connections. Tasks run in a pool of lab machines that begins with one, and ROOM (4) of them fill a machine.
+DOWN (2m) is both mesh.autoscale.down and the pool's --down. Prints the times beside the defaults that Kubernetes publishes: its
+HorizontalPodAutoscaler looks every 15 s and waits 5 min before it takes pods away, and its cluster-autoscaler 10 s and 10 min."""
 import json
 import os
 import subprocess
@@ -13,11 +14,11 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from lab import BUILD, CTL, Lab, machine, table, until, write_json  # noqa: E402
+from lab import BUILD, CTL, Lab, ctl, machine, table, until, write_json  # noqa: E402
 
 CLIENTS, SECONDS = int(os.environ.get("CLIENTS", "500")), int(os.environ.get("SECONDS", "600"))
 DOWN, RATE = os.environ.get("DOWN", "2m"), float(os.environ.get("RATE", "10"))
-TARGET = 50
+TARGET, ROOM = 50, int(os.environ.get("ROOM", "4"))
 
 
 class Load:
@@ -34,7 +35,7 @@ class Load:
 
 
 class Watch:
-    """Looks at the service ten times a second."""
+    """Looks at the service and the pool ten times a second."""
 
     def __init__(self, mgr):
         self.mgr, self.begin, self.changes = mgr, time.monotonic(), []
@@ -42,25 +43,30 @@ class Watch:
     def look(self):
         s = self.mgr.call("GET", "/services/web")["Autoscale"]
         tasks = self.mgr.call("GET", "/tasks?filters=%7B%22service%22:[%22web%22],%22desired-state%22:[%22running%22]%7D")
-        now = (s["Target"], len([t for t in tasks if t["Status"]["State"] == "running"]))
-        if not self.changes or self.changes[-1][1:3] != now:
+        machines = self.mgr.call("GET", "/_mesh/pools/p")["Machines"]
+        now = (s["Target"], len([t for t in tasks if t["Status"]["State"] == "running"]), len(machines))
+        if not self.changes or self.changes[-1][1:4] != now:
             self.changes.append((time.monotonic() - self.begin, *now, s["Why"]))
         return now
 
     def first(self, cond):
-        return next((c[0] for c in self.changes if cond(*c[1:3])), float("nan"))
+        return next((c[0] for c in self.changes if cond(*c[1:4])), float("nan"))
 
 
 def main():
     want = -(-CLIENTS // TARGET)
-    with Lab("ba") as lab:
+    with Lab("ba", nodes=1) as lab:
         mgr = lab.nodes[0]
+        ctl("-H", f"unix://{mgr.socket}", "machine", "pool", "create", "p", "--driver", "lab", "--driver-opt", f"memory={ROOM}g",
+            "--min", "1", "--max", "10", "--down", DOWN)
         labels = {"mesh.autoscale": f"1-{2 * want}", "mesh.autoscale.connections": str(TARGET), "mesh.autoscale.down": DOWN}
         mgr.call("POST", "/services/create", {
-            "Name": "web", "Labels": labels, "TaskTemplate": {"ContainerSpec": {"Image": "mesh-demo:1"}},
+            "Name": "web", "Labels": labels, "TaskTemplate": {
+                "ContainerSpec": {"Image": "mesh-demo:1"}, "Resources": {"Reservations": {"MemoryBytes": 1 << 30}},
+                "Placement": {"Constraints": ["node.role==worker"]}},
             "EndpointSpec": {"Ports": [{"PublishedPort": 8080, "TargetPort": 8000}]}})
         up = Watch(mgr)
-        until(lambda: up.look() == (1, 1), 60, "the first task", 0.1)
+        until(lambda: up.look() == (1, 1, 1), 60, "the first task", 0.1)
         until(lambda: all(t["Known"] for t in mgr.call("GET", "/_mesh/services/web")["Tasks"]), 60, "all nodes to know it", 0.1)
         few, many = Load(lab, 2), Load(lab, CLIENTS)
         up = Watch(mgr)
@@ -69,24 +75,28 @@ def main():
             time.sleep(0.1)
         results = [many.stop()]
         down = Watch(mgr)
-        until(lambda: down.look() == (1, 1), 3600, "one task to be enough", 0.1)
+        until(lambda: down.look() == (1, 1, 1), 3600, "one task and one machine to be enough", 0.1)
         results.append(few.stop())
     for name, w in (("the load begins", up), ("and ends", down)):
         print(f"\n{name}:")
-        for at, target, running, why in w.changes:
-            print(f"  {at:7.1f} s  {running:3d} of {target:3d} tasks   {why}")
+        for at, target, running, machines, why in w.changes:
+            print(f"  {at:7.1f} s  {running:3d} of {target:3d} tasks on {machines:2d} machines   {why}")
     sent = sum(c["sent"] for r in results for c in r["classes"])
     failed = sent - sum(c["ok"] for r in results for c in r["classes"])
     held = [c for c in up.changes if c[0] > 30]
     m = machine()
-    figures = {"decided": up.first(lambda target, _: target >= want), "running": up.first(lambda _, running: running >= want),
+    figures = {"first": up.first(lambda target, *_: target > 1), "ordered": up.first(lambda _, __, machines: machines > 1),
+               "decided": up.first(lambda target, *_: target >= want), "running": up.first(lambda _, running, __: running >= want),
+               "machines": max(c[3] for c in up.changes), "machines down": down.changes[-1][0],
                "changes": len({c[1] for c in up.changes}) - 1, "changes after 30 s": len({c[1] for c in held}) - 1 if held else 0,
-               "down": down.changes[-1][0], "sent": sent, "failed": failed}
+               "down": down.first(lambda target, running, _: target == running == 1), "sent": sent, "failed": failed}
     print(f"\n{CLIENTS} clients, {RATE * CLIENTS:.0f} requests a second wanted and {sent / SECONDS:.0f} sent for {SECONDS} s; "
           f"{m['cpu']}, {m['cores']} cores, load {m['load']:.1f}\n")
-    table([[f"{want} tasks wanted", f"{figures['decided']:.1f} s", "15 s and more"], [f"{want} tasks run", f"{figures['running']:.1f} s", ""],
-           ["one task again", f"{figures['down']:.1f} s", "300 s and more"], ["failed requests", f"{failed} of {sent}", ""]],
-          ["", "meshd", "HPA, published"])
+    table([["more tasks wanted", f"{figures['first']:.1f} s", "up to 15 s"], ["machines ordered", f"{figures['ordered']:.1f} s", "up to 25 s"],
+           [f"{want} tasks run", f"{figures['running']:.1f} s", ""],
+           ["one task again", f"{figures['down']:.1f} s", "300 s and more"],
+           ["one machine again", f"{figures['machines down']:.1f} s", "900 s and more"], ["failed requests", f"{failed} of {sent}", ""]],
+          ["", "meshd", "Kubernetes, published"])
     write_json("bench-autoscale", {"machine": m, "clients": CLIENTS, "seconds": SECONDS, "rate": RATE, "down": DOWN, "figures": figures,
                                    "up": up.changes, "down_changes": down.changes})
 

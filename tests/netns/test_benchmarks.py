@@ -143,9 +143,9 @@ def replace(r: Any, out: str) -> None:
     positive([r["figures"]], "up", "replaced", "gone", "first task of a service beside")
 
 
-@short("autoscale", CLIENTS=100, RATE=1, SECONDS=4, DOWN="1s")
+@short("autoscale", CLIENTS=100, RATE=1, SECONDS=15, DOWN="1s", ROOM=1)
 def autoscale(r: Any, out: str) -> None:
-    assert r["figures"]["sent"] > r["figures"]["failed"] and r["up"] and r["down_changes"]
+    assert r["figures"]["sent"] > r["figures"]["failed"] and r["figures"]["machines"] > 1 and r["down_changes"]
 
 
 @short("release", ROUNDS=1, SERVICES=3)

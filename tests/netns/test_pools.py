@@ -51,7 +51,7 @@ def follow_advice(lab: Lab, subject: list[str], words: str) -> None:
 
 def clients(lab: Lab, port: int = 8080) -> Any:
     lab.wait_published(port)
-    return lab.loadgen(["new:40:100"], ["--timeout", f"{5000 * SLOW * PATIENCE:.0f}", f"{lab.at(1)}:{port}"])
+    return lab.load(f"{lab.at(1)}:{port}", args=["--rate", "40", "--path", "/slow?ms=100", "--timeout", str(5 * SLOW * PATIENCE)])
 
 
 def wrapped(folder: Path, script: str) -> dict[str, str]:
@@ -77,10 +77,10 @@ def test_machines_come_and_go_without_a_lost_request(fresh_lab: Fresh, plane: st
     load = clients(lab)
     lab.meshctl(1, "node", "update", "--availability", "active", "n1")
     wait_for(lambda: not machines(lab), 90, "the machines to go", 0.2)
-    assert load.stop()["failures"] == []
+    assert load.stop()["failed"] == []
     assert not paid(lab) and len(lab.get(1, "/nodes")) == 1
-    events = lab.meshctl(1, "events", "--since", "10m", "--until", "0s", "--filter", "type=pool", "--format", "{{.Actor.Attributes.state}}").stdout
-    assert events.count("creating") == 2
+    events = lab.meshctl(1, "events", "--since", "10m", "--until", "0s", "--filter", "type=pool").stdout
+    assert events.count("state=creating") == 2
     pool(lab, "rm", "p")
     assert lab.get(1, "/_mesh/pools") == []
 
@@ -163,7 +163,7 @@ def test_a_pod_behind_a_split_changes_its_machine_and_sleep_frees_one(fresh_lab:
     [first] = paid(lab)
     loads = [clients(lab), clients(lab, 8082)]
     pool(lab, "evict", first)
-    assert [load.stop()["failures"] for load in loads] == [[], []] and len(paid(lab)) == 1
+    assert [load.stop()["failed"] for load in loads] == [[], []] and len(paid(lab)) == 1
     lab.meshctl(1, "stack", "rm", "shop")
     lab.create("--name", "rare", *IN_POOL, "-p", "8090:8000", "--label", "mesh.autoscale=0-1", "--label", "mesh.autoscale.idle=3s", IMAGE)
     wait_for(lambda: not machines(lab), 90, "the machine of a sleeping service to go", 0.2)

@@ -42,6 +42,11 @@ def releases(lab: Lab) -> dict[str, object]:
             "door": lab.meshctl(1, "route", "configure").stdout}
 
 
+def pools(lab: Lab) -> list[dict[str, object]]:
+    """The states of machines are left out, because these are gone."""
+    return [{"Spec": p["Spec"], "Tag": p["Tag"], "Machines": [m["Instance"] for m in p["Machines"]]} for p in lab.get(1, "/_mesh/pools")]
+
+
 def kept(lab):
     """What must not change."""
     swarm = lab.get(1, "/swarm")
@@ -49,7 +54,7 @@ def kept(lab):
            for kind, keys in KEPT.items()}
     return {"swarm": {k: swarm[k] for k in ("ID", "JoinTokens", "Spec")}, "users": lab.meshctl(1, "user", "ls", "--format", "{{.Name}}", rc=None).stdout,
             "bans": lab.get(1, "/_mesh/bans"), "volumes": bindings(lab), "history": lab.get(1, "/_mesh/services/web/history"),
-            "door": front_door(lab), "releases": releases(lab), **out}
+            "door": front_door(lab), "releases": releases(lab), "pools": pools(lab), **out}
 
 
 def same(want, have):
@@ -153,6 +158,10 @@ def make(level):
             ctl("stack", "notify", "http://127.0.0.1:9/hook", "app")
             ctl("route", "configure", "--trusted-proxies", "192.0.2.0/24", "--max-header-size", "64k")
             ctl("certificate", "configure", "--dns-provider", "cf", "--dns-domain", "example.com")
+        if level >= 12:
+            ctl("secret", "create", "provider", "-", stdin="TOKEN=made-up")
+            ctl("machine", "pool", "create", "workers", "--driver", "lab", "--min", "1", "--max", "3", "--label", "kept=pool", "--credentials-secret", "provider")
+            ctl("machine", "pool", "update", "--pause", "workers")
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump(kept(lab), f, indent=1, sort_keys=True)
             f.write("\n")

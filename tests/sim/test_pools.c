@@ -204,6 +204,18 @@ STORY(machines_without_record_or_node_stay_and_count)
 	RUN_UNTIL(20, in_state("p", MD_MACHINE_READY) == 1);
 }
 
+STORY(credentials_of_another_account_remove_nothing)
+{
+	begin_full(0, 2);
+	add_service("web", 2, (struct shape){ 8 });
+	cloud.lag = 10000;
+	run(200);
+	set_scale(&cloud.w, "web", 0);
+	set_dead(SERVER(0), true);
+	run(400);
+	MUST(paid("p") == 2 && strstr(pool_named("p")->list_error, "another account"));
+}
+
 /* ---- machines that die ---- */
 
 STORY(replaces_a_dead_machine_but_not_one_that_reboots)
@@ -514,6 +526,7 @@ int main(void)
 		TEST(a_refusal_after_a_change_of_leader_frees_no_place),
 		TEST(a_second_machine_for_one_token_goes),
 		TEST(machines_without_record_or_node_stay_and_count),
+		TEST(credentials_of_another_account_remove_nothing),
 		TEST(replaces_a_dead_machine_but_not_one_that_reboots),
 		TEST(silent_machines_go_one_by_one),
 		TEST(a_dead_machine_with_data_stays_beside_its_replacement),

@@ -5,6 +5,7 @@
 #include "base/fs.h"
 #include "cli/core/show.h"
 #include "cli/core/spec.h"
+#include "cli/machine/created/inventory.h"
 #include "cli/machine/driver/driver.h"
 #include "cli/machine/driver/key.h"
 #include "cli/machine/pool/progress.h"
@@ -190,7 +191,7 @@ static const struct flag create_flags[] = {
 	{ "down", 0, F_DURATION, NULL, "10m", DOWN_HELP },
 	{ "driver", 'd', F_STR, "NAME", NULL, "aws, hetzner, lab, or a program mesh-machine-NAME on the managers",
 	  "aws hetzner lab" },
-	{ "driver-opt", 0, F_LIST, "KEY=VALUE", NULL, "An option of the driver" },
+	DRIVER_OPT_FLAG,
 	{ "identity", 'i', F_STR, "FILE", NULL, "ssh's private key, which the managers store (default: a new one)" },
 	{ "label", 'l', F_LIST, "KEY=VALUE", NULL, "Label of the nodes, for constraints" },
 	{ "max", 0, F_UINT, "N", NULL, "The most machines" },

@@ -102,13 +102,16 @@ static int join(struct job *j, struct mesh_err *err)
 {
 	CLEAN_BUF struct buf key = { 0 };
 	CLEAN_FREE char *node = NULL;
+	CLEAN_FREE char *options = json_line(j->driver.options);
+	CLEAN_STRS struct str_list labels = { 0 };
 	char identity[64], known_hosts[64];
 
+	strs_addf(&labels, LABEL_MACHINE_OPTIONS "=%s", options);
 	buf_puts(&key, js(j->in, "PrivateKey"));
 	CLEAN_CLOSE int key_fd = key_file_open(&key, identity, err);
 	CLEAN_CLOSE int hosts_fd = key_fd < 0 ? key_fd : key_file_open(&(struct buf){ 0 }, known_hosts, err);
-	const struct enrollment e = { jo(j->in, "Machine"), identity, known_hosts, .private_address = true,
-		                      .availability = "pause" };
+	const struct enrollment e = { jo(j->in, "Machine"),    identity,         known_hosts, .private_address = true,
+		                      .availability = "pause", .labels = &labels };
 	int rc = hosts_fd < 0 ? hosts_fd : enroll(j->c, &e, &node, err);
 	if (!rc)
 		jset(j->out, "NodeID", json_string(node));

@@ -43,6 +43,11 @@ static void compare(struct pool *p, struct md_machine *m, const struct pool_resu
 		found = is_same(m, i) ? i : found;
 	mem->gone = !found && p->list->began - mem->since >= POOL_LIST_LAG;
 	mem->stopped = !found || !streq(found->state, "running");
+	/* With such credentials each removal would seem to succeed. */
+	if (mem->gone && m->state == MD_MACHINE_READY && !p->md->list_error)
+		p->md->list_error = xasprintf("the provider's list lacks the working machine %s: are the credentials "
+		                              "those of another account?",
+		                              m->instance.name);
 	if (found && m->state == MD_MACHINE_FAILED) {
 		take_instance(m, found);
 		pool_give_back(p, m, "it came after its creation was given up");
@@ -196,9 +201,9 @@ static bool step_down(struct pool *p, struct md_machine *m, const struct machine
 	CLEAN_FREE char *kept = m->removal == MD_REMOVAL_FORCED ? keep_for_role(n) : keep_for_data(p->all->orch->s, n);
 	str_set(&m->reason, kept);
 	if (kept)
-		return !mem->gone;
+		return !mem->gone || p->md->list_error;
 	bool due = mem->gone || (clock - mem->since >= after && (mem->stopped || p->replace_at <= clock));
-	if (m->removal || (due && !p->md->spec.paused)) {
+	if (m->removal || (due && !p->md->spec.paused && !p->md->list_error)) {
 		p->replace_at = clock + after;
 		pool_give_back(p, m, mem->gone ? "the provider does not have it any more" : "it was down");
 	}

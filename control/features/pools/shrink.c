@@ -84,6 +84,8 @@ static char *why_needed(struct trial *tr, const struct candidate *c, const struc
 		left -= before->pool == c->pool && before->mem->spare;
 	if (md->spec.paused)
 		return xstrdup("the pool is paused");
+	if (md->list_error && c->mem->stopped)
+		return xstrdup("the provider does not list it");
 	if (n->status.state != MD_NODE_READY || md_node_available(n) != MD_AVAIL_ACTIVE)
 		return xstrdup("its node is not active");
 	if (left <= md->spec.min)
