@@ -40,7 +40,7 @@ def test_commands_of_the_docs_exist():
         for command in (part for line in shown for part in re.split(r" \\?\| (?=meshctl )", line)):
             words = command.split(" -- ")[0].replace("[", " ").replace("]", " ").split()
             binary, verbs = (MESHCTL if words[0] == "meshctl" else MESHD), []
-            while words[0] == "meshctl" and len(verbs) < 2 and len(words) > len(verbs) + 1 and re.fullmatch("[a-z-]+", words[len(verbs) + 1]) \
+            while words[0] == "meshctl" and len(verbs) < (3 if verbs == ["machine", "pool"] else 2) and len(words) > len(verbs) + 1 and re.fullmatch("[a-z-]+", words[len(verbs) + 1]) \
                     and helps([binary, *verbs, words[len(verbs) + 1]]):
                 verbs.append(words[len(verbs) + 1])
             said = helps([binary, *verbs]) if verbs or words[0] == "meshd" else None

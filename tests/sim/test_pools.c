@@ -180,13 +180,17 @@ STORY(a_refusal_after_a_change_of_leader_frees_no_place)
 	MUST(cloud.removals == 1);
 }
 
-STORY(a_second_machine_for_one_token_goes)
+STORY(a_twin_goes_but_not_a_later_clone)
 {
 	cloud.forgets_tokens = true;
 	add_pool("p", 1, 2);
 	new_leader();
 	run(100);
 	MUST(cloud.servers.len == 2 && paid("p") == 1 && in_state("p", MD_MACHINE_READY) == 1);
+	run(600);
+	add_server("p", SERVER(0)->name, SERVER(0)->token)->has_data = true;
+	run(100);
+	MUST(in_state("p", MD_MACHINE_UNKNOWN) == 1);
 }
 
 STORY(machines_without_record_or_node_stay_and_count)
@@ -396,6 +400,16 @@ STORY(an_evicted_machine_is_replaced_first)
 	MUST(!paid(NULL));
 }
 
+STORY(a_manager_without_pools_prevents_them)
+{
+	struct mesh_err err = { 0 };
+	WORLD_EDIT(&cloud.w, STORE_CLUSTER, store_cluster(cloud.w.s)->meta.id, struct md_cluster, c,
+	           c->level = MD_POOLS_LEVEL - 1);
+	struct store_tx *tx = store_tx_new(cloud.w.s, cloud.w.now);
+	MUST(pool_create(tx, "x", &(struct md_pool_spec){ 0 }, &err) && strstr(err.msg, "upgrade all managers"));
+	store_tx_free(tx);
+}
+
 /* ---- random schedules ---- */
 
 static const char *const services[] = { "a", "b", "c" };
@@ -524,7 +538,7 @@ int main(void)
 		TEST(the_next_pool_stands_in),
 		TEST(a_machine_that_never_joins_goes_also_at_the_minimum),
 		TEST(a_refusal_after_a_change_of_leader_frees_no_place),
-		TEST(a_second_machine_for_one_token_goes),
+		TEST(a_twin_goes_but_not_a_later_clone),
 		TEST(machines_without_record_or_node_stay_and_count),
 		TEST(credentials_of_another_account_remove_nothing),
 		TEST(replaces_a_dead_machine_but_not_one_that_reboots),
@@ -541,6 +555,7 @@ int main(void)
 		TEST(the_disk_counts_and_not_the_records),
 		TEST(a_promotion_ends_a_drain),
 		TEST(an_evicted_machine_is_replaced_first),
+		TEST(a_manager_without_pools_prevents_them),
 		TEST(at_random),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -7,6 +7,7 @@
 #define LIST_EVERY (60 * NS_PER_SEC)
 #define BACKOFF_MIN (10 * NS_PER_SEC)
 #define BACKOFF_MAX (1800 * NS_PER_SEC)
+#define TWIN_WITHIN (600 * NS_PER_SEC)
 #define ATTEMPTS 3
 
 static int64_t backoff(uint32_t failures)
@@ -54,21 +55,27 @@ static void compare(struct pool *p, struct md_machine *m, const struct pool_resu
 	}
 }
 
-/* A second machine for one token has never joined. Any other may have data, as after the restore of an older backup. */
+/*
+ * A second machine for a new token has never joined. Any other may have data: a user's clone, or one that an older backup
+ * lacks. It is listed by its id if its name is taken.
+ */
 static void record_if_new(struct pool *p, const struct md_instance *i)
 {
+	struct md_instance named = *i;
 	bool twin = false;
 	LIST_EACH(&p->md->machines, const struct md_machine, m) {
 		if (is_same(m, i))
 			return;
-		twin |= i->token && m->state != MD_MACHINE_UNKNOWN && streq(m->instance.token, i->token);
+		if (streq(m->instance.name, i->name))
+			named.name = i->id;
+		twin |= m->state != MD_MACHINE_UNKNOWN && streq(m->instance.token, i->token) &&
+		        llabs(p->all->orch->now - m->created_at) < TWIN_WITHIN;
 	}
 	bool may_lag = p->removed_at && p->list->began - p->removed_at < POOL_LIST_LAG;
-	if (twin)
-		take_instance(pool_add(p, MD_MACHINE_REMOVING, "the provider has created it twice"), i);
+	if (twin && !streq(i->token, ""))
+		take_instance(pool_add(p, MD_MACHINE_REMOVING, "the provider has created it twice"), &named);
 	else if (!may_lag || p->md->removal)
-		take_instance(
-			pool_add(p, MD_MACHINE_UNKNOWN, "it has the pool's tag, but the pool has no record of it"), i);
+		take_instance(pool_add(p, MD_MACHINE_UNKNOWN, "it has the pool's tag, but no record"), &named);
 }
 
 static void take_list(struct pool *p, const struct pool_result *r)
