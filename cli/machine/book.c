@@ -128,12 +128,12 @@ void book_share(struct remote *r)
 	buf_puts(&key, r->target);
 	for (size_t i = 0; i < r->options.n; i++)
 		buf_printf(&key, "\n%s", r->options.v[i]);
-	/* The path of a socket has at most 107 bytes, and ssh adds 17. */
+	/* The path of a socket has at most 107 bytes, and ssh adds 17. It also reads spaces, quotes and % in it. */
 	CLEAN_FREE char *name = xasprintf("ssh-%08x-%d", hash32(key.data, key.len), (int)getpid());
 	CLEAN_FREE char *dir = book_path("");
 	char *path = book_path(name);
 	buf_fini(&key);
-	if (strlen(path) < 90 && !fs_make_dirs(dir, 0700, &ignored))
+	if (strlen(path) < 90 && !strpbrk(path, " %\"'\\") && !fs_make_dirs(dir, 0700, &ignored))
 		r->socket = TAKE(path);
 	free(path);
 }

@@ -146,7 +146,7 @@ def test_another_computer_finds_what_has_the_tag(here: Computer) -> None:
     here(*here.creation(), "m1")
     tag = here.ls("Tag")["m1"]
     here.on("m1", "swarm", "update", "--managers", "3")
-    pooled = here.ask_driver("create", Cluster=tag, Name="p1", Pool="web")
+    here.ask_driver("create", Cluster=tag, Name="p1", Pool="web")
     here.ask_driver("create", Cluster=tag, Name="stray")
     foreign = here.ask_driver("create", Cluster="other", Name="foreign")
     here.ask_driver("remove", rc=3, Cluster=tag, ID=foreign["ID"])
@@ -159,7 +159,7 @@ def test_another_computer_finds_what_has_the_tag(here: Computer) -> None:
     assert "no machine 'foreign'" in there.rm("--force", "foreign", rc=1)
     assert "machine pool evict p1" in there.rm("p1", rc=1)
     assert "machine pool rm web" in there.rm("--force", "m1", rc=1)
-    here.ask_driver("remove", Cluster=tag, ID=pooled["ID"])
+    there.rm("--force", "p1")
     assert "stray stays" in there.rm("--force", "m1")
     del there.env["MESH_HOST"]
     assert "--purge" in there.rm("--all", rc=1)
@@ -245,7 +245,7 @@ def test_volumes_move_and_dead_machines_go(here: Computer) -> None:
 def test_a_node_of_a_lab_creates_a_machine(here: Computer, family: list[str]) -> None:
     here("lab", "up", "--name", here.lab, "--nodes=1", "--data-plane=nft", *family)
     here.on("n1", "load", "-q", "-i", IMAGES)
-    here.on("n1", "service", "create", "-d", "--name=web", "-p8080:80", "--constraint=node.role==worker", "--stop-grace-period=0s", IMAGE)
+    here.on("n1", "service", "create", "-d", "--name=web", "-p8080:8000", "--constraint=node.role==worker", "--stop-grace-period=0s", IMAGE)
     curl = ["lab", "client", "--name", here.lab, "--", "curl", "-fsm2"]
     here.on("n1", "machine", "create", "-d", "lab", "w1")
     wait_for(lambda: here(*curl, "http://n1:8080/"))

@@ -78,9 +78,11 @@ int give_back_check(const struct removal *r, struct mesh_err *err)
 	const struct machine *m = r->m;
 	bool is_node = cluster_node(r->cl, m->node), created_here = jo(m->record, "RequestedAt");
 
-	if (*js(m->record, "Pool") && r->cl->c)
-		return mesh_fail(err, MESH_E_IN_USE, "it belongs to pool %s: use `meshctl machine pool evict %s`",
-		                 js(m->record, "Pool"), m->name);
+	if (*js(m->record, "Pool") && r->cl->c && !r->force)
+		return mesh_fail(
+			err, MESH_E_IN_USE,
+			"it belongs to pool %s: use `meshctl machine pool evict %s`, or --force if the pool is gone",
+			js(m->record, "Pool"), m->name);
 	if (is_gone(m))
 		return check_unlisted(r, err);
 	if (!jo(m->record, "Seen.ID"))

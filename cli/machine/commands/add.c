@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "cli/core/api.h"
-#include "cli/machine/commands.h"
+#include "cli/machine/commands/commands.h"
 #include "cli/machine/facts.h"
 #include "cli/machine/join.h"
 #include "cli/core/show.h"

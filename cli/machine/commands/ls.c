@@ -5,7 +5,7 @@
 #include "cli/core/api.h"
 #include "cli/core/format.h"
 #include "cli/core/show.h"
-#include "cli/machine/commands.h"
+#include "cli/machine/commands/commands.h"
 #include "cli/machine/created/inventory.h"
 
 static const struct column columns[] = {

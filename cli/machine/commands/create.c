@@ -4,7 +4,7 @@
 
 #include "cli/core/api.h"
 #include "cli/core/units.h"
-#include "cli/machine/commands.h"
+#include "cli/machine/commands/commands.h"
 #include "cli/machine/created/inventory.h"
 #include "cli/machine/created/prepare.h"
 #include "cli/machine/driver/enroll.h"

@@ -5,7 +5,7 @@
 #include <time.h>
 
 #include "cli/core/api.h"
-#include "cli/machine/commands.h"
+#include "cli/machine/commands/commands.h"
 #include "cli/machine/driver/driver.h"
 #include "cli/machine/facts.h"
 #include "cli/machine/fleet.h"

@@ -6,7 +6,7 @@
 
 #include "cli/core/api.h"
 #include "cli/commands.h"
-#include "cli/machine/commands.h"
+#include "cli/machine/commands/commands.h"
 #include "cli/machine/pool/commands.h"
 #include "cli/machine/created/record.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "cli/core/api.h"
-#include "cli/machine/commands.h"
+#include "cli/machine/commands/commands.h"
 #include "cli/machine/created/give_back.h"
 #include "cli/machine/created/inventory.h"
 #include "cli/machine/data.h"
