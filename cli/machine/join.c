@@ -26,14 +26,17 @@ static void look_for_cluster(struct fleet *f, struct cluster *cl)
 	}
 }
 
+/* A daemon joins through the first address, so that is the leader's. */
 static void manager_addresses(const struct cluster *cl, json_t *out)
 {
 	const json_t *a;
 	size_t i;
 
 	json_array_clear(out);
-	json_array_foreach(jo(cl->info, "Swarm.RemoteManagers"), i, a)
-		json_array_append_new(out, json_string(js(a, "Addr")));
+	json_array_foreach(jo(cl->info, "Swarm.RemoteManagers"), i, a) {
+		bool leads = jb(cluster_node(cl, js(a, "NodeID")), "ManagerStatus.Leader");
+		json_array_insert_new(out, leads ? 0 : json_array_size(out), json_string(js(a, "Addr")));
+	}
 }
 
 /* ---- judging ------------------------------------------------------------------------------------- */

@@ -258,3 +258,13 @@ def test_a_node_of_a_lab_creates_a_machine(here: Computer, family: list[str]) ->
     assert here("lab", "ls", "--name", here.lab, "--format={{.name}} {{.state}} {{.link}}") == "n1 stopped up\nw2 running cut\n"
     here("lab", "down", "--name", here.lab)
     here.assert_nothing_is_left()
+
+
+@pytest.mark.long
+def test_machines_join_while_any_one_manager_is_dead(here: Computer) -> None:
+    here(*here.creation(), "--managers=3", "m1", "m2", "m3")
+    for dead in "m1", "m2", "m3":
+        here("lab", "kill", "--name", here.lab, dead)
+        wait_for(lambda: any(role == "leader" for name, role in here.ls("Role").items() if name != dead), what="a leader")
+        here(*here.creation(), f"without-{dead}")
+        here("lab", "start", "--name", here.lab, dead)

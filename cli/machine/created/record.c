@@ -9,12 +9,11 @@
 #include "base/fs.h"
 #include "base/map.h"
 #include "cli/core/api.h"
-#include "cli/core/program.h"
 #include "cli/core/ssh.h"
 #include "cli/machine/driver/enroll.h"
+#include "cli/machine/driver/key.h"
 
 #define LIST_LAG_S 300
-#define KEY_MAX_BYTES 4096
 
 json_t *record_new(const char *name, const struct driver *d)
 {
@@ -75,44 +74,28 @@ char *record_file(const json_t *record, const char *name)
 	return book_path(below);
 }
 
-static int read_public_key(const char *key, struct buf *out, struct mesh_err *err)
+static int make_key(const json_t *record, const char *path, struct buf *key, struct mesh_err *err)
 {
-	int rc = program_run((const char *[]){ "ssh-keygen", "-y", "-P", "", "-f", key, NULL }, &(struct buf){ 0 },
-	                     true, out, err);
+	CLEAN_FREE char *dir = record_file(record, "");
+	int rc = fs_make_dirs(dir, 0700, err);
 
-	out->len = strcspn(buf_str(out), "\n");
-	return rc > 0 ? mesh_fail(err, MESH_E_CORRUPT, "ssh-keygen cannot read %s", key) : rc;
-}
-
-/* The key gets its name only when it is whole and on disk. */
-static int make_key(const json_t *record, const char *key, struct mesh_err *err)
-{
-	CLEAN_FREE char *dir = record_file(record, ""), *work = xasprintf("%s%d", dir, (int)getpid());
-	CLEAN_FREE char *fresh = xasprintf("%s/key", work);
-	const char *argv[] = { "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "mesh", "-f", fresh, NULL };
-	struct buf text = { 0 };
-
-	fs_remove_tree(work);
-	int rc = fs_make_dirs(work, 0700, err);
 	if (!rc)
-		rc = program_run(argv, &(struct buf){ 0 }, false, &text, err);
-	if (rc > 0)
-		rc = mesh_fail(err, MESH_E_RUNTIME, "ssh-keygen cannot write %s", fresh);
-	if (!rc)
-		rc = fs_read(fresh, KEY_MAX_BYTES, &text, err);
-	if (!rc)
-		rc = fs_write(key, text.data, text.len, 0600, FS_SYNC, err);
-	buf_fini(&text);
-	fs_remove_tree(work);
-	return rc;
+		rc = key_make(key, err);
+	return rc ? rc : fs_write(path, key->data, key->len, 0600, FS_SYNC, err);
 }
 
 int record_public_key(const json_t *record, struct buf *out, struct mesh_err *err)
 {
-	CLEAN_FREE char *key = record_file(record, "key");
-	int rc = access(key, F_OK) ? make_key(record, key, err) : 0;
+	CLEAN_FREE char *path = record_file(record, "key");
+	struct buf key = { 0 };
+	int rc = fs_read(path, KEY_MAX_BYTES, &key, err);
 
-	return rc ? rc : read_public_key(key, out, err);
+	if (rc == -ENOENT)
+		rc = make_key(record, path, &key, err);
+	if (!rc)
+		rc = key_public(&key, out, err);
+	buf_fini(&key);
+	return rc ? mesh_wrap(err, rc, "its ssh key") : 0;
 }
 
 int record_update(json_t *record, const json_t *machine, struct mesh_err *err)
