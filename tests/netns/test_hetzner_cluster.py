@@ -4,6 +4,7 @@ import subprocess
 
 import pytest
 
+from cloud import SECRET
 from machines import Network
 from meshlab import wait_for
 from mock_hetzner import Hetzner, Object
@@ -50,5 +51,33 @@ def test_create_and_rm(network: Network, deb: str) -> None:
     assert [s["name"] for s in cloud.servers] == list(user.nodes("a")) == ["a"]
     said = user.meshctl(*create, "b").stdout  # it has the former addresses, and another host key
     assert user.meshctl("-H", said.split("MESH_HOST=")[1].split()[0], "node", "ls").stdout.count("Ready") == 2
+    user.meshctl("machine", "rm", "--yes", "--all")
+    assert not cloud.left()
+
+
+def test_a_pool(network: Network, deb: str) -> None:
+    """The leader packs its installed files, and sends them over the private network."""
+    cloud = Booting(network)
+    user = cloud.rented
+    user.meshctl("machine", "create", "--driver", "hetzner", "--package", deb, "a")
+    before = cloud.left()
+    user.ssh("a", "cd / && env -i PATH=/usr/sbin:/usr/bin systemctl restart meshd.service")  # systemd gives a service no HOME
+    wait_for(lambda: user.nodes("a"), 30, "the daemon", 0.5)
+    user.ssh("a", "meshctl secret create hcloud -", stdin=f"HCLOUD_TOKEN={SECRET}\nHCLOUD_ENDPOINT={cloud.url}\n")
+    create = "meshctl machine pool create p --driver hetzner --credentials-secret hcloud --min 1 --max 1 --down 1s"
+    assert "apt install hcloud-cli" in user.ssh("a", f"mv /usr/bin/hcloud /srv; {create} 2>&1; mv /srv/hcloud /usr/bin")
+
+    user.ssh("a", create)
+    manager, worker = cloud.servers
+    assert user.nodes("a")[worker["name"]]["Status"]["Addr"] == worker["private_net"][0]["ip"]
+    assert f"for root from {manager['private_net'][0]['ip']}" in user.running[worker["name"]][0].log()
+    user.check_serves("a", worker["name"], manager["public_net"]["ipv4"]["ip"])
+    assert SECRET not in user.ssh("a", "meshctl machine pool inspect p && cat /srv/log")
+    user.ssh("a", "meshctl machine pool update --min 0 p")
+    wait_for(lambda: cloud.left() == before and list(user.nodes("a")) == ["a"], 90, "the machine to go", 0.5)
+
+    user.ssh("a", "meshctl machine pool update --min 1 p")
+    assert "pool" in user.meshctl("machine", "rm", "--yes", "--all", rc=1).stderr and len(cloud.servers) == 2
+    user.ssh("a", "meshctl machine pool rm p")
     user.meshctl("machine", "rm", "--yes", "--all")
     assert not cloud.left()

@@ -98,6 +98,8 @@ def test_concurrent_creates(cloud: Hetzner) -> None:
     a, again, b = cloud.race(["a", "a", "b"], "POST /ssh_keys", "POST /networks", "POST /networks/ID/actions/add_subnet", "POST /firewalls", "POST /servers")
     assert a == again != b
     assert cloud.left() == ["servers"] * 2 + ["primary_ips"] * 4 + ["networks", "firewalls", "ssh_keys"]
+    cloud.call("remove", ID=a["ID"])
+    assert cloud.all["ssh_keys"], "b has the same key"
 
 
 @long

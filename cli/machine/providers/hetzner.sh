@@ -34,10 +34,10 @@ look_up() {
 	found=
 	if attempt hcloud "$1" describe "$2" -o json; then found=$answer; else is_missing || fail "$error"; fi
 }
+is_own() { [ "$(query "$found" '.labels["mesh.cluster"] // ""')" = "$cluster" ]; }
 look_up_own() {
 	look_up "$@"
-	[ -z "$found" ] || [ "$(query "$found" '.labels["mesh.cluster"] // ""')" = "$cluster" ] ||
-		refuse "the project has a $1 $2 without the label $tagged, which is left alone"
+	[ -z "$found" ] || is_own || refuse "the project has a $1 $2 without the label $tagged, which is left alone"
 }
 
 # A deletion between two pages hides another server, so a long list counts only when it is the same twice.
@@ -96,15 +96,15 @@ ensure_key() {
 	hetzner ssh-key list -o json
 	key_id=$(query "$answer" --arg key "$key" 'first(.[]? | select([.public_key | splits("\\s+")][:2] | join(" ") == $key) | .id)')
 	ready=$key_id
-	[ "$ready" ] || create_shared ssh-key create --name "$shared-$(echo "$key" | sha256sum | cut -c 1-8)" --public-key "$key" --label "mesh.token=$token"
+	[ "$ready" ] || create_shared ssh-key create --name "$shared-$(echo "$key" | sha256sum | cut -c 1-8)" --public-key "$key"
 }
 
-# Each machine may bring a key of its own, so a key goes with the machine for which it was uploaded.
-delete_key() {
-	hetzner ssh-key list --selector "$tagged" -o json
-	for key_id in $(query "$answer" --arg token "$token" '.[]? | select(.labels["mesh.token"] == $token) | .id'); do
-		delete ssh-key "$key_id"
-	done
+# Deletes the key $key_id if it is the cluster's and no server was created with it. Each machine may bring a key of its own.
+release_key() {
+	read_servers
+	[ "$(query "$answer" --arg key "$key_id" 'any(.[]?; .labels["mesh.key"] == $key)')" = false ] || return 0
+	look_up ssh-key "$key_id"
+	! is_own || delete ssh-key "$key_id"
 }
 
 ensure_network() {
@@ -159,7 +159,7 @@ launch() {
 	say "creating a $opt_type in $opt_location from $opt_image"
 	outcome=$UNKNOWN
 	attempt hcloud server create --name "$name" --type "$opt_type" --location "$opt_location" --image "$image" --allow-deprecated-image \
-		--ssh-key "$key_id" --network "${opt_network:-$shared}" --firewall "$shared" --label "$labels" && return
+		--ssh-key "$key_id" --network "${opt_network:-$shared}" --firewall "$shared" --label "$labels,mesh.key=$key_id" && return
 	if error_is uniqueness_error; then
 		look_up_own server "$name"
 		return
@@ -171,7 +171,7 @@ launch() {
 	look_up_own server "$name"
 	[ -z "$found" ] || fail "$refusal"
 	outcome=$REFUSED
-	(delete_key) || true # the refusal matters more, and remove_shared deletes what is left
+	(release_key) || true # the refusal matters more, and remove_shared deletes what is left
 	fail "$refusal"
 }
 
@@ -207,12 +207,12 @@ check_deleted() {
 remove_machine() {
 	look_up_own server "$id"
 	[ "$found" ] || return 0
-	token=$(query "$found" '.labels["mesh.token"] // ""')
+	key_id=$(query "$found" '.labels["mesh.key"] // ""')
 	say "deleting the server $id"
 	outcome=$UNKNOWN
 	[ "$(query "$found" .status)" = deleting ] || delete server "$id"
 	await "the server $id to be deleted" check_deleted # hcloud 1.30 does not wait
-	delete_key
+	[ -z "$key_id" ] || release_key
 }
 
 # The firewall goes first: Hetzner keeps it while a server has it, but deletes a network from under its servers.
