@@ -51,7 +51,7 @@ def follow_advice(lab: Lab, subject: list[str], words: str) -> None:
 
 def clients(lab: Lab, port: int = 8080) -> Any:
     lab.wait_published(port)
-    return lab.load(f"{lab.at(1)}:{port}", args=["--rate", "40", "--path", "/slow?ms=100", "--timeout", str(5 * SLOW * PATIENCE)])
+    return lab.load(f"{lab.addr(1)}:{port}", args=["--rate", "40", "--path", "/slow?ms=100", "--timeout", str(5 * SLOW * PATIENCE)])
 
 
 def wrapped(folder: Path, script: str) -> dict[str, str]:

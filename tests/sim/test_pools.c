@@ -452,11 +452,16 @@ static void heal(void)
 {
 	cloud.quota = SIZE_MAX;
 	cloud.lost = 0;
+	/* At the maximum, an eviction waits for room. */
+	for (int i = 0; i < 2; i++)
+		WORLD_EDIT(&cloud.w, STORE_POOL, pool_named(i ? "p" : "q")->meta.id, struct md_pool, p, {
+			LIST_EACH(&p->machines, struct md_machine, m)
+				m->removal = MD_REMOVAL_NONE;
+		});
 	VEC_EACH(&cloud.servers, struct server, s)
 		if (!s->removed && world_node(&cloud.w, s->name)) {
 			set_dead(s, false);
 			promote(s, false);
-			EDIT_NODE(s, n->spec.availability = MD_AVAIL_ACTIVE);
 			report_data(s, false);
 		}
 }
