@@ -61,13 +61,3 @@ static const struct sch_field follow_fields[] = {
 };
 SCHEMA(md_follow_schema, md_follow, follow_fields);
 #undef T
-
-char *md_secret_text(const struct md_secret *s)
-{
-	if (!s || strchr(s->spec.name, ':'))
-		return NULL;
-	size_t n = s->spec.data.n;
-	while (n && (s->spec.data.p[n - 1] == '\n' || s->spec.data.p[n - 1] == '\r'))
-		n--;
-	return xstrndup(n ? (const char *)s->spec.data.p : "", n);
-}

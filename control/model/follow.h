@@ -56,6 +56,3 @@ struct md_follow {
 	struct md_notify *notify;
 };
 extern const struct schema md_repository_schema, md_follow_status_schema, md_notify_schema, md_follow_schema;
-
-/* A secret as text without the line breaks at its end. NULL: s is NULL, or one that the leader keeps. The caller frees it. */
-char *md_secret_text(const struct md_secret *s);

@@ -7,6 +7,7 @@
 #include "control/features/door/routes/port.h"
 #include "control/features/door/setup.h"
 #include "control/manager/feature/feature.h"
+#include "control/manager/store/secret_text.h"
 #include "control/model/follow.h"
 #include "control/model/labels.h"
 #include "control/model/routes/further.h"
@@ -201,7 +202,9 @@ static void put_webhooks(const struct store *s, struct str_map *out)
 {
 	STORE_EACH(s, STORE_FOLLOW, struct md_follow, f) {
 		const char *name = f->repository ? f->repository->webhook_secret : NULL;
-		char *secret = name ? md_secret_text(store_by_name(s, STORE_SECRET, name)) : NULL;
+		char *secret;
+		if (secret_text(s, name, &secret, NULL))
+			continue;
 		if (secret)
 			smap_set(out, f->stack, secret);
 		free_secret(secret);

@@ -2,6 +2,7 @@
 #include "control/features/follow/job.h"
 
 #include "control/features/follow/requests.h"
+#include "control/manager/store/secret_text.h"
 #include "control/model/json.h"
 #include "control/model/labels.h"
 
@@ -16,7 +17,7 @@ SCHEMA(follow_result_schema, follow_result, result_fields);
 static int put_secret(struct jw *w, const char *key, const struct store *s, const char *name, struct mesh_err *err)
 {
 	char *text;
-	int rc = follow_secret(s, name, &text, err);
+	int rc = secret_text(s, name, &text, err);
 	jw_kstr(w, key, text);
 	free_secret(text);
 	return rc;

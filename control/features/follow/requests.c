@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "base/clock.h"
+#include "control/manager/store/secret_text.h"
 #include "control/model/release.h"
 
 #define SETTINGS_MAX (64u << 10)
@@ -49,26 +50,6 @@ static int check_url(const char *url, struct mesh_err *err)
 	return 0;
 }
 
-int follow_secret(const struct store *s, const char *name, char **text, struct mesh_err *err)
-{
-	*text = NULL;
-	if (streq(name, ""))
-		return 0;
-	*text = md_secret_text(store_by_name(s, STORE_SECRET, name));
-	if (streq(*text, ""))
-		return mesh_fail(err, MESH_E_INVALID,
-		                 "secret %.100s does not exist or has no text: see 'meshctl secret create'", name);
-	return 0;
-}
-
-static int check_secret(const struct store *s, const char *name, struct mesh_err *err)
-{
-	char *text;
-	int rc = follow_secret(s, name, &text, err);
-	free_secret(text);
-	return rc;
-}
-
 static int check_repository(const struct store *s, const struct md_repository *r, struct mesh_err *err)
 {
 	CLEAN_BUF struct buf encoded = { 0 };
@@ -81,8 +62,8 @@ static int check_repository(const struct store *s, const struct md_repository *r
 		return mesh_fail(err, MESH_E_INVALID, "specify a Compose file of the repository (with --compose-file)");
 	if (r->interval && (r->interval < NS_PER_SEC || r->interval > 86400 * NS_PER_SEC))
 		return mesh_fail(err, MESH_E_INVALID, "the interval must be between 1s and 24h");
-	if (check_secret(s, r->key_secret, err) || check_secret(s, r->registry_secret, err) ||
-	    check_secret(s, r->webhook_secret, err))
+	if (secret_text_check(s, r->key_secret, err) || secret_text_check(s, r->registry_secret, err) ||
+	    secret_text_check(s, r->webhook_secret, err))
 		return MESH_E_INVALID;
 	return check_url(r->url ?: "", err);
 }
@@ -181,7 +162,7 @@ int follow_set_notify(struct store_tx *tx, const char *stack, const char *id, co
 {
 	const struct store *s = store_tx_base(tx);
 	int rc = check_stack(s, stack, err);
-	if (rc || (n && (rc = check_secret(s, n->secret, err))))
+	if (rc || (n && (rc = secret_text_check(s, n->secret, err))))
 		return rc;
 	if (n && (!n->url || !is_http(n->url) || !is_free_of(n->url, " ") || strlen(n->url) > 4096))
 		return mesh_fail(

@@ -20,7 +20,5 @@ void follow_first_release(struct store_tx *tx, const char *stack);
 
 /* MESH_E_IN_USE: the settings of a stack name this secret. */
 int follow_check_unused(const struct store *s, const char *secret, struct mesh_err *err) MESH_MUST_CHECK;
-/* The text of a secret for the caller to free; NULL without a name. */
-int follow_secret(const struct store *s, const char *name, char **text, struct mesh_err *err) MESH_MUST_CHECK;
 /* Begins a state, and forgets the problems of the last one. */
 void follow_enter(struct md_follow_status *st, enum md_follow_state state, int64_t now);

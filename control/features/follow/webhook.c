@@ -4,6 +4,7 @@
 #include "base/io.h"
 #include "base/sha256.h"
 #include "control/features/follow/requests.h"
+#include "control/manager/store/secret_text.h"
 #include "control/model/json.h"
 #include "control/model/release.h"
 
@@ -88,7 +89,7 @@ int webhook_input(const struct store *s, const struct md_follow *f, struct buf *
 		                            .ended_at = f->status.since };
 	struct jw w = jw_begin('{');
 	char *secret;
-	int rc = follow_secret(s, f->notify->secret, &secret, err);
+	int rc = secret_text(s, f->notify->secret, &secret, err);
 	put_release(&w, next_release(s, f) ?: &failure);
 	jw_close(&w, '}');
 	CLEAN_FREE char *signature = secret ? signature_of(secret, w.b.data, w.b.len) : NULL;

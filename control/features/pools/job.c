@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/pools/job.h"
 
-#include "control/features/follow/requests.h"
+#include "control/manager/store/secret_text.h"
 #include "control/model/json.h"
 
 const char *const pool_verb_names[POOL_VERB_MAX] = { "list", "create", "join", "remove", "clean", "survey" };
@@ -23,7 +23,7 @@ int pool_job_input(const struct store *s, const struct pool_job *job, struct buf
 {
 	const struct md_pool *p = store_get(s, STORE_POOL, job->pool);
 	char *credentials;
-	int rc = follow_secret(s, p->spec.credentials, &credentials, err);
+	int rc = secret_text(s, p->spec.credentials, &credentials, err);
 	struct jw w = jw_begin('{');
 	md_json_members(&w, &md_pool_spec_schema, &p->spec, 0, md_pool_spec_schema.n);
 	jw_kstr(&w, "Verb", pool_verb_names[job->verb]);

@@ -2,8 +2,8 @@
 #include "control/features/pools/requests.h"
 
 #include "base/clock.h"
-#include "control/features/follow/requests.h"
 #include "control/features/pools/keep.h"
+#include "control/manager/store/secret_text.h"
 
 #define SPEC_MAX (32u << 10)
 #define NAME_MAX_LEN 40
@@ -24,7 +24,6 @@ static bool is_time(int64_t ns)
 static int check_spec(const struct store *s, const struct md_pool_spec *spec, struct mesh_err *err)
 {
 	CLEAN_BUF struct buf encoded = { 0 };
-	char *credentials;
 	sch_encode(&md_pool_spec_schema, spec, &encoded);
 	if (encoded.len > SPEC_MAX)
 		return INVALID("the settings are larger than %u KiB", SPEC_MAX >> 10);
@@ -41,9 +40,7 @@ static int check_spec(const struct store *s, const struct md_pool_spec *spec, st
 	LIST_EACH(&spec->labels, const struct str_pair, l)
 		if (starts_with(l->key, MD_LABEL_MACHINE))
 			return INVALID("label %.100s: the pool sets the labels " MD_LABEL_MACHINE "* itself", l->key);
-	int rc = follow_secret(s, spec->credentials, &credentials, err);
-	free_secret(credentials);
-	return rc;
+	return secret_text_check(s, spec->credentials, err);
 }
 
 /* Sets the fields that an update may change. */
