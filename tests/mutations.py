@@ -22,10 +22,13 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 TESTS = ["unit/test_raft", "unit/test_wal", "unit/test_wal_sealed", "unit/test_raft_node", "unit/test_store", "unit/test_members", "unit/test_dispatcher",
          "unit/test_presence",
          "unit/test_allocator", "unit/test_orch_clocks", "sim/test_raft", "sim/test_managers", "sim/test_cluster",
-         "sim/test_copies", "sim/test_features"]
+         "sim/test_copies", "sim/test_pools", "sim/test_features"]
 SEEDS = "60"
 
 MUTATIONS = [
+    ("pools: any refusal frees a place", "r->refused && !m->failures && m->turn > p->inherited", "r->refused"),
+    ("pools: a drained machine goes without a look at its disk", "p->md->spec.down) && drain_survey(p, m, mem)", "p->md->spec.down)"),
+    ("pools: a member of a moving pod stops before the new pod serves", "(!s->moving || pod_is_up(rec->orch, t))", "true"),
     ("raft: votes of old terms count",
      "if (m->term < r->term) {\n\t\trefuse_stale(r, m);",
      "if (m->term < r->term && m->type == RAFT_MSG_VOTE_REPLY)\n\t\treturn true;\n\tif (m->term < r->term) {\n\t\trefuse_stale(r, m);"),
