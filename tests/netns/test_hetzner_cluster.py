@@ -59,7 +59,7 @@ def test_a_pool(network: Network, deb: str) -> None:
     """The leader packs its installed files, and sends them over the private network."""
     cloud = Booting(network)
     user = cloud.rented
-    user.meshctl("machine", "create", "--driver", "hetzner", "--package", deb, "a")
+    user.meshctl("machine", "create", "--driver", "hetzner", "--driver-opt", "location=fsn1", "--package", deb, "a")
     before = cloud.left()
     user.ssh("a", "cd / && env -i PATH=/usr/sbin:/usr/bin systemctl restart meshd.service")  # systemd gives a service no HOME
     wait_for(lambda: user.nodes("a"), 30, "the daemon", 0.5)
@@ -69,6 +69,7 @@ def test_a_pool(network: Network, deb: str) -> None:
 
     user.ssh("a", create)
     manager, worker = cloud.servers
+    assert "fsn1" in user.ssh("a", "meshctl machine pool inspect -f '{{.Spec.Options.location}}' p")
     assert user.nodes("a")[worker["name"]]["Status"]["Addr"] == worker["private_net"][0]["ip"]
     assert f"for root from {manager['private_net'][0]['ip']}" in user.running[worker["name"]][0].log()
     user.check_serves("a", worker["name"], manager["public_net"]["ipv4"]["ip"])

@@ -67,6 +67,16 @@ json_t *inventory_known(const struct cluster *cl, const char *tag)
 	return machines;
 }
 
+void inventory_inherit_place(const json_t *known, const char *driver, json_t *options)
+{
+	static const char *const keys[] = { "lab", "location", "network", "region", "subnet" };
+	const json_t *earlier = jo(record_find(known, "Driver", driver), "DriverOptions");
+
+	for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+		if (*js(earlier, keys[i]) && !jo(options, keys[i]))
+			json_object_set(options, keys[i], jo(earlier, keys[i]));
+}
+
 /* A command that was interrupted right after the join has left neither a label nor the node's id. */
 static void find_node(const struct cluster *cl, json_t *m)
 {

@@ -36,3 +36,5 @@ json_t *inventory_known(const struct cluster *cl, const char *tag);
 int cluster_open_tag(struct cluster *cl, const char *tag, struct mesh_err *err) MESH_MUST_CHECK;
 /* "" without a cluster. Borrowed until cluster_refresh. */
 const char *cluster_tag(const struct cluster *cl);
+/* Adds the options that say where the known machines of this driver are, unless they are given. */
+void inventory_inherit_place(const json_t *known, const char *driver, json_t *options);

@@ -101,26 +101,6 @@ static int put_founder_first(struct creation *cr, const json_t *known, struct me
 
 /* ---- which machines ------------------------------------------------------------------------------ */
 
-/* The driver fills in where machines are. The cluster's other machines take precedence over its defaults. */
-static int describe(const char *driver, struct creation *cr, const json_t *known, struct mesh_err *err)
-{
-	const json_t *earlier = jo(record_find(known, "Driver", driver), "DriverOptions");
-	struct driver d = { driver, cr->tag, cr->options };
-	const char *key;
-	json_t *value;
-	int rc = driver_list(&d, true, &cr->description, err);
-	JSON_CLEAN options = json_deep_copy(jo(cr->description, "Options"));
-
-	json_object_foreach((json_t *)earlier, key, value)
-		if (json_object_get(options, key) && !json_object_get(cr->options, key))
-			json_object_set(options, key, value);
-	if (rc || json_equal(options, jo(cr->description, "Options")))
-		return rc;
-	d.options = options;
-	json_decref(TAKE(cr->description));
-	return driver_list(&d, true, &cr->description, err);
-}
-
 static const json_t *find_by(const json_t *list, const char *field, const char *value)
 {
 	const json_t *o;
@@ -213,7 +193,9 @@ int creation_prepare(struct cli *c, struct creation *cr, struct mesh_err *err)
 	JSON_CLEAN known = inventory_known(&cr->cl, cr->tag);
 	if (cr->cl.c == c) /* the driver lab takes the lab of this daemon */
 		setenv("MESH_HOST", c->host, 1);
-	rc = describe(flag_str(c, "driver"), cr, known, err);
+	JSON_CLEAN options = json_deep_copy(cr->options);
+	inventory_inherit_place(known, flag_str(c, "driver"), options);
+	rc = driver_list(&(struct driver){ flag_str(c, "driver"), cr->tag, options }, true, &cr->description, err);
 	for (int i = 0; !rc && i < c->nargs; i++)
 		rc = add_machine(c, cr, i, err);
 	if (!rc)

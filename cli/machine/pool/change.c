@@ -38,6 +38,16 @@ static int add_key(const char *file, json_t *spec, struct mesh_err *err)
 	return 0;
 }
 
+static int read_options(struct cli *c, json_t **options, struct mesh_err *err)
+{
+	JSON_CLEAN nodes = NULL;
+	int rc = driver_options_parse(flag_list(c, "driver-opt"), options, err) ?: api_get(c, &nodes, err, "/nodes");
+	JSON_CLEAN known = inventory_known(&(struct cluster){ .nodes = nodes }, "");
+
+	inventory_inherit_place(known, flag_str(c, "driver"), *options);
+	return rc;
+}
+
 static int driver_answers(const json_t *pool, const char *machine, struct mesh_err *err)
 {
 	(void)machine;
@@ -111,7 +121,7 @@ static int run_create(struct cli *c, struct mesh_err *err)
 	if (!flag_given(c, "driver") || !flag_given(c, "max"))
 		return mesh_fail(err, MESH_E_USAGE,
 		                 "a pool needs --driver, and --max for the most machines that you will pay for");
-	int rc = driver_options_parse(flag_list(c, "driver-opt"), &options, err);
+	int rc = read_options(c, &options, err);
 	if (rc || (rc = pools_get(c, &pools, err)) || (rc = add_key(flag_str(c, "identity"), spec, err)))
 		return rc;
 	jset(spec, "Name", json_string(c->args[0]));
