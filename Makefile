@@ -133,6 +133,7 @@ $(B)/gen/wolfssl_soname.h $(B)/gen/microhttpd_soname.h: $(B)/gen/%_soname.h: $(w
 $(call obj,cli/core/tls.c): $(B)/gen/wolfssl_soname.h
 $(call obj,control/features/door/haproxy/options.c): control/features/door/haproxy/options.lua
 $(call obj,cli/machine/scripts.c): $(wildcard cli/machine/*.sh)
+$(call obj,cli/adopt/hosts.c): $(wildcard cli/adopt/steps/*.sh)
 include cli/dashboard/dashboard.mk cli/machine/providers/providers.mk
 
 # ---- BPF -----------------------------------------------------------------------------------------
@@ -231,6 +232,7 @@ check-long: ## takes hours: check-PART for each of PARTS (wide ebpf seeds san cl
 	  set -- "$$@" "check-$$part: $$how, $$(($$(date +%s) - began)) s"; done; printf '%s\n' "$$@"; exit $$rc
 check-wide: deps ## the live tests marked long, and the tests in C as gcc builds them
 	$(Q)tests/deps.sh long
+	$(Q)tests/support/docker_packages.sh $(B)/docker.io
 	$(THEN) run-check-wide
 run-check-wide: live-programs
 	$(Q)$(RUN_TESTS) --make tests -m long $(CHECK)

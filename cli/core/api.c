@@ -247,6 +247,17 @@ bool jb(const json_t *o, const char *path)
 	return json_is_true(jo(o, path));
 }
 
+json_t *list_find(const json_t *list, const char *path, const char *text)
+{
+	json_t *o;
+	size_t i;
+
+	json_array_foreach(list, i, o)
+		if (streq(js(o, path), text))
+			return o;
+	return NULL;
+}
+
 void jset(json_t *o, const char *path, json_t *value)
 {
 	char name[128];

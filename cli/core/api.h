@@ -44,6 +44,8 @@ int64_t ji(const json_t *o, const char *path);
 double jf(const json_t *o, const char *path);
 bool jb(const json_t *o, const char *path);
 json_t *jo(const json_t *o, const char *path);
+/* The first element of an array with this text at path, or NULL. The path "" stands for the element itself. */
+json_t *list_find(const json_t *list, const char *path, const char *text);
 /* Creates missing objects on the path: jset(spec, "TaskTemplate.ContainerSpec.Image", value). Takes over value. */
 void jset(json_t *o, const char *path, json_t *value);
 void jdel(json_t *o, const char *path);

@@ -10,6 +10,7 @@
 #include "cli/commands.h"
 #include "cli/core/show.h"
 #include "cli/swarm/swarm.h"
+#include "cli/adopt/adopt.h"
 #include "cli/swarm/backup.h"
 #include "cli/core/units.h"
 
@@ -441,10 +442,9 @@ static const struct command sub_unlock = {
 	.example = "  meshctl swarm unlock < key",
 };
 
-static const struct command *const subs[] = { &sub_swarm_backup,  &swarm_ca,   &sub_init,
-	                                      &sub_join,          &sub_token,  &sub_leave,
-	                                      &sub_swarm_restore, &sub_unlock, &sub_key,
-	                                      &sub_update,        NULL };
+static const struct command *const subs[] = { &sub_swarm_adopt, &sub_swarm_backup, &swarm_ca,   &sub_init,
+	                                      &sub_join,        &sub_token,        &sub_leave,  &sub_swarm_restore,
+	                                      &sub_unlock,      &sub_key,          &sub_update, NULL };
 const struct command cmd_swarm = {
 	.name = "swarm",
 	.summary = "Create, join and leave a swarm",

@@ -4,6 +4,7 @@
 #include "cli/compose/compose.h"
 #include "cli/core/registry.h"
 #include "cli/service/service.h"
+#include "cli/stack/release/adopted.h"
 #include "cli/stack/release/networks.h"
 #include "cli/stack/release/same.h"
 #include "cli/stack/release/versions.h"
@@ -128,6 +129,7 @@ static int plan_one(struct steps *s, json_t *pins, const json_t *one, struct mes
 	if (rc)
 		return rc;
 	choose_image(s, pins, spec, old, auth);
+	adopted_keep(spec, jo(old, "Spec"));
 	if (old)
 		jset(spec, "TaskTemplate.ForceUpdate", json_integer(ji(old, "Spec.TaskTemplate.ForceUpdate")));
 	bool stays = old && (!auth || s->r->dry_run) && up_to_date(spec, old);

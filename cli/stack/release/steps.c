@@ -101,17 +101,6 @@ int steps_look_up(struct steps *s, const char *kind, const char *name, const jso
 	return 0;
 }
 
-json_t *list_find(const json_t *list, const char *path, const char *text)
-{
-	json_t *o;
-	size_t i;
-
-	json_array_foreach(list, i, o)
-		if (streq(js(o, path), text))
-			return o;
-	return NULL;
-}
-
 json_t *stored_spec(const json_t *service)
 {
 	json_t *stored = json_deep_copy(jo(service, "Spec"));

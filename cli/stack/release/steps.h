@@ -35,7 +35,5 @@ void step_print(const struct steps *s, const json_t *step);
 /* *out borrows the object with exactly this name or id, or is NULL. */
 int steps_look_up(struct steps *s, const char *kind, const char *name, const json_t **out,
                   struct mesh_err *err) MESH_MUST_CHECK;
-/* The first element of the list that has this text at path; NULL: none. */
-json_t *list_find(const json_t *list, const char *path, const char *text);
 /* A copy of the service's spec with the replicas that were asked for, and not those of the autoscaler. */
 json_t *stored_spec(const json_t *service);

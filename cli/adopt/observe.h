@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Role: finds the machines of a swarm, and makes surveys (plan/survey.h). It changes nothing. Blocks. */
+#pragma once
+
+#include "cli/adopt/hosts.h"
+
+/* Connects to all machines and reads the records. a->survey then has the swarm's nodes at least. */
+int observe_hosts(struct adoption *a, struct mesh_err *err) MESH_MUST_CHECK;
+/* Replaces a->survey and a->plan. Without measure the plan lacks the sizes of volumes. */
+int observe_swarm(struct adoption *a, bool measure, struct mesh_err *err) MESH_MUST_CHECK;
+/* The survey has no Nodes and Services if no manager answers. */
+int observe_meshd(struct adoption *a, bool measure, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
+/*
+ * Has an earlier run begun to stop the swarm, and has nobody made it active again? Fails if the record no longer says where the
+ * data is.
+ */
+int observe_stopping(struct adoption *a, bool *stopping, struct mesh_err *err) MESH_MUST_CHECK;

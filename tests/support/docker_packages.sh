@@ -1,0 +1,16 @@
+#!/bin/sh
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Unpacks Debian's Docker engine into a directory. Installed, it would start on this machine and replace its docker client.
+#   docker_packages.sh DIRECTORY
+set -eu
+[ ! -d "$1" ] || exit 0
+rm -rf "$1.part"
+mkdir -p "$1.part"
+(
+	cd "$1.part"
+	apt-get -q download docker.io containerd runc tini
+	! dpkg-deb -f docker.io_*.deb Recommends | grep -q docker-cli || apt-get -q download docker-cli
+	for package in *.deb; do dpkg-deb -x "$package" .; done
+	rm ./*.deb
+)
+mv "$1.part" "$1"

@@ -1,0 +1,264 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The plan of `swarm adopt`, for a service db on the machines a, b and c. JSON is written with single quotes. */
+#include "tests/support/adopt_plan.h"
+#include "tests/support/test.h"
+
+#define RANDOM "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+
+static json_t *swarm, *db, *made;
+
+static MESH_PRINTF(1, 2) json_t *parse(const char *fmt, ...)
+{
+	char text[1024];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	for (char *p = text; (p = strchr(p, '\''));)
+		*p = '"';
+	json_t *value = json_loads(text, JSON_DECODE_ANY, NULL);
+	assert_non_null(value);
+	return value;
+}
+#define SET(o, path, ...) jset(o, path, parse(__VA_ARGS__))
+#define PUSH(o, path, ...) json_array_append_new(jarray(o, path), parse(__VA_ARGS__))
+#define assert_joined(array, path, want)                                                                               \
+	do {                                                                                                           \
+		CLEAN_FREE char *got = jjoin(array, path);                                                             \
+		assert_string_equal(got, want);                                                                        \
+	} while (0)
+
+static int setup(void **state)
+{
+	(void)state;
+	swarm = parse("{'Services':[{'ID':'s','Spec':{'Name':'db','Mode':{'Replicated':{'Replicas':1}}}}]}");
+	db = json_array_get(jo(swarm, "Services"), 0);
+	SET(db, "Spec." SPEC_IMAGE, "'pg'");
+	for (char n = 'a'; n <= 'c'; n++) {
+		PUSH(swarm, "Machines", "{'Name':'%c','Images':[{'Id':'sha256:1','RepoTags':['pg:latest']}]}", n);
+		PUSH(swarm, "Nodes",
+		     "{'ID':'id%c','Spec':{'Availability':'active'},'Status':{'State':'ready'},"
+		     "'Description':{'Hostname':'%c','Platform':{'OS':'linux'}}}",
+		     n, n);
+	}
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	json_decref(swarm);
+	json_decref(TAKE(made));
+	return 0;
+}
+
+static json_t *on(const char *node)
+{
+	return list_find(jo(swarm, "Machines"), "Name", node);
+}
+
+/* Each container is newer than those before it. */
+static void ran(const char *node, int slot, const char *state, const char *volume)
+{
+	static int now;
+
+	PUSH(on(node), "Containers",
+	     "{'Names':['/db.%d.x'],'State':'%s','Created':%d,'ImageID':'sha256:1',"
+	     "'Labels':{'com.docker.swarm.service.name':'db'},'Mounts':[{'Name':'%s','Destination':'/d'}]}",
+	     slot, state, ++now, volume);
+	if (*volume)
+		PUSH(on(node), "Volumes", "{'Name':'%s','Driver':'local'}", volume);
+}
+
+static json_t *planned(const char *path)
+{
+	json_decref(made);
+	made = adopt_plan(swarm);
+	return jo(json_array_get(jo(made, "Services"), 0), path);
+}
+
+static void assert_says(const char *list, const char *part)
+{
+	CLEAN_FREE char *all = jjoin(jo(made, list), "");
+
+	if (!strstr(all, part))
+		fail_msg("'%s' is not in: %s", part, all);
+}
+
+static void the_copy_that_was_used_last_comes_along(void **state)
+{
+	(void)state;
+	PUSH(db, "Spec." SPEC_MOUNTS, "{'Source':'rows'}");
+	ran("b", 1, "exited", "rows");
+	ran("a", 1, "exited", "rows");
+	ran("c", 1, "created", "rows");
+	planned("");
+	assert_joined(jo(made, "Volumes"), "Node", "a");
+	SET(json_array_get(jo(on("b"), "Containers"), 0), "State", "'running'");
+	assert_joined(planned("First." SPEC_CONSTRAINTS), "", "node.hostname==b");
+	assert_null(planned("Spec." SPEC_CONSTRAINTS));
+	assert_joined(jo(made, "Volumes"), "Node", "b");
+	assert_says("Notes", "rows on a (0B) stays behind");
+	assert_joined(jo(made, "Errors"), "", "");
+}
+
+static void replicas_stay_on_the_nodes_with_a_copy(void **state)
+{
+	(void)state;
+	PUSH(db, "Spec." SPEC_MOUNTS, "{'Source':'rows'}");
+	SET(db, "Spec." SPEC_REPLICAS, "2");
+	ran("a", 1, "running", "rows");
+	ran("c", 2, "running", "rows");
+	assert_joined(planned("Spec." SPEC_CONSTRAINTS), "", "node.hostname!=b");
+}
+
+static void only_binds_with_data_pin(void **state)
+{
+	(void)state;
+	ran("b", 1, "running", "share");
+	SET(json_array_get(jo(on("b"), "Volumes"), 0), "Options", "{'device':'//nas/x','o':'password=hidden'}");
+	SET(db, "Spec." SPEC_MOUNTS,
+	    "[{'Source':'share'},{'Source':'/var/run/docker.sock'},{'Source':'/etc/x','ReadOnly':true}]");
+	assert_null(planned("Spec." SPEC_CONSTRAINTS));
+	assert_false(jb(json_array_get(jo(made, "Volumes"), 0), "Copy"));
+	JSON_CLEAN summary = adopt_plan_summary(made);
+	CLEAN_FREE char *text = json_line(summary);
+	assert_null(strstr(text, "hidden"));
+	PUSH(db, "Spec." SPEC_MOUNTS, "{'Source':'/runs'}");
+	assert_joined(planned("Spec." SPEC_CONSTRAINTS), "", "node.hostname==b");
+}
+
+static void slots_with_a_gap(void **state)
+{
+	(void)state;
+	SET(db, "Spec." SPEC_REPLICAS, "2");
+	ran("a", 3, "running", RANDOM);
+	ran("c", 1, "running", RANDOM);
+	assert_joined(planned("Slots"), "", "c, a");
+	assert_joined(jo(made, "Errors"), "", "");
+	PUSH(db, "Spec." SPEC_MOUNTS, "{'Source':'v{{.Task.Slot}}'}");
+	planned("");
+	assert_says("Errors", "gap");
+}
+
+static void a_deploy_keeps_what_the_adoption_added(void **state)
+{
+	(void)state;
+	ran("b", 1, "running", RANDOM);
+	PUSH(db, "Spec." SPEC_MOUNTS, "{'Source':'/srv','Target':'/srv'}");
+	PUSH(db, "Spec." SPEC_CONSTRAINTS, "'node.id != ida'");
+	SET(db, "Spec.EndpointSpec.Ports", "[{'TargetPort':80},{'TargetPort':80,'PublishedPort':80}]");
+	SET(db, "Endpoint.Ports", "[{'TargetPort':80,'PublishedPort':80},{'TargetPort':80,'PublishedPort':30007}]");
+	const json_t *running = planned("Spec");
+	assert_joined(jo(running, SPEC_CONSTRAINTS), "", "node.hostname!=a, node.hostname==b");
+	assert_int_equal(ji(json_array_get(jo(running, "EndpointSpec.Ports"), 0), "PublishedPort"), 30007);
+	JSON_CLEAN file = json_deep_copy(jo(db, "Spec"));
+	adopted_keep(file, running);
+	assert_true(json_equal(file, running));
+
+	SET(file, SPEC_MOUNTS, "[{'Type':'volume','Source':'mine','Target':'/d'}]");
+	SET(file, SPEC_CONSTRAINTS, "['node.hostname == c']");
+	adopted_keep(file, running);
+	assert_joined(jo(file, SPEC_MOUNTS), "Source", "mine");
+	assert_joined(jo(file, SPEC_CONSTRAINTS), "", "node.hostname == c");
+}
+
+static void what_has_ended_does_not_run(void **state)
+{
+	(void)state;
+	PUSH(swarm, "Tasks", "{'ServiceID':'s','NodeID':'idb','Status':{'State':'complete'}}");
+	assert_int_equal(ji(planned("Spec"), SPEC_REPLICAS), 1);
+	SET(db, "Spec.TaskTemplate.RestartPolicy.Condition", "'on-failure'");
+	assert_int_equal(ji(planned("Spec"), SPEC_REPLICAS), 0);
+	SET(db, "Spec.Mode", "{'Global':{}}");
+	assert_joined(planned("Spec." SPEC_CONSTRAINTS), "", "node.hostname!=b");
+	SET(db, "Spec.Mode", "{'ReplicatedJob':{'TotalCompletions':2}}");
+	assert_int_equal(ji(planned("Spec"), "Mode.ReplicatedJob.TotalCompletions"), 0);
+	PUSH(swarm, "Tasks", "{'ServiceID':'s','Status':{'State':'running'}}");
+	planned("");
+	assert_says("Errors", "has not ended");
+}
+
+static void refusals(void **state)
+{
+	static const char *const cases[][4] = {
+		{ "Services", "Spec." SPEC_MOUNTS, "[{'VolumeOptions':{'DriverConfig':{'Name':'ebs'}}}]", "plugin" },
+		{ "Services", "Spec." SPEC_MOUNTS, "[{'Source':'v{{.Node.ID}}'}]", "ids change" },
+		{ "Services", "Spec." SPEC_MOUNTS, "[{'Source':'/volumes/v/_data'}]", "by name" },
+		{ "Services", "Spec." SPEC_CONTAINER ".Secrets", "[{'SecretName':'vault'}]", "secret vault" },
+		{ "Services", "Spec.Networks", "[{'Target':'weave'}]", "network weave" },
+		{ "Services", "Spec.EndpointSpec.Ports", "[{'Protocol':'sctp'}]", "SCTP" },
+		{ "Services", "Spec.EndpointSpec.Ports", "[{'Protocol':'tcp','PublishedPort':22}]", "on c listens" },
+		{ "Services", "UpdateStatus.State", "'paused'", "its update" },
+		{ "Nodes", "Status.State", "'down'", "docker node rm ida" },
+		{ "Nodes", "Description.Hostname", "'b'", "two nodes" },
+		{ "Nodes", "Description.Platform.OS", "'windows'", "Linux" },
+		{ "Machines", "Info.SecurityOptions", "['name=userns']", "userns-remap" },
+	};
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		PUSH(on("c"), "Listening", "'22/tcp'");
+		SET(json_array_get(jo(swarm, cases[i][0]), 0), cases[i][1], "%s", cases[i][2]);
+		planned("");
+		assert_says("Errors", cases[i][3]);
+		PUSH(swarm, "Skip", "'db'");
+		assert_null(planned(""));
+		assert_int_equal(!json_array_size(jo(made, "Errors")), streq(cases[i][0], "Services"));
+		teardown(state);
+		setup(state);
+	}
+}
+
+static void a_subnet_of_the_machines_is_given_up(void **state)
+{
+	(void)state;
+	PUSH(on("b"), "Routes", "'10.0.0.0/24 link'");
+	for (int i = 0; i < 2; i++)
+		PUSH(swarm, "Networks",
+		     "{'Name':'n%d','Scope':'swarm','Driver':'overlay','IPAM':{'Config':[{'Subnet':'10.0.%d.0/24'}]}}",
+		     i, i);
+	planned("");
+	assert_joined(jo(made, "Networks"), "Name", "n1, n0");
+	assert_null(jo(json_array_get(jo(made, "Networks"), 1), "IPAM"));
+}
+
+static void a_task_that_moves_changes_both_plans(void **state)
+{
+	(void)state;
+	PUSH(db, "Spec." SPEC_MOUNTS, "{'Source':'rows'}");
+	ran("a", 1, "running", "rows");
+	JSON_CLEAN before = json_deep_copy(swarm);
+	JSON_CLEAN earlier = adopt_plan(before);
+	ran("b", 1, "running", "rows");
+	planned("");
+	assert_string_equal(adopt_plan_differs(earlier, made), "rows");
+
+	ran("c", 2, "running", "");
+	JSON_CLEAN back = adopt_plan_back(before, swarm);
+	assert_joined(jo(back, "Errors"), "", "");
+	assert_joined(jo(back, "Volumes"), "Node", "b");
+	assert_joined(jo(json_array_get(jo(back, "Services"), 0), "Spec." SPEC_CONSTRAINTS), "", "node.hostname==b");
+	SET(json_array_get(jo(before, "Nodes"), 1), "Spec.Availability", "'drain'");
+	PUSH(swarm, "Nodes", "{'Description':{'Hostname':'d'}}");
+	json_decref(made);
+	made = adopt_plan_back(before, swarm);
+	assert_says("Errors", "back to a first");
+	assert_says("Errors", "node d was not in the swarm");
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(the_copy_that_was_used_last_comes_along),
+		TEST(replicas_stay_on_the_nodes_with_a_copy),
+		TEST(only_binds_with_data_pin),
+		TEST(slots_with_a_gap),
+		TEST(a_deploy_keeps_what_the_adoption_added),
+		TEST(what_has_ended_does_not_run),
+		TEST(refusals),
+		TEST(a_subnet_of_the_machines_is_given_up),
+		TEST(a_task_that_moves_changes_both_plans),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
