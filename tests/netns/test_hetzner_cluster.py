@@ -59,17 +59,17 @@ def test_a_pool(network: Network, deb: str) -> None:
     """The leader packs its installed files, and sends them over the private network."""
     cloud = Booting(network)
     user = cloud.rented
-    user.meshctl("machine", "create", "--driver", "hetzner", "--driver-opt", "location=fsn1", "--package", deb, "a")
+    user.meshctl("machine", "create", "--driver", "hetzner", "--driver-opt", "location=ash", "--driver-opt", "type=cpx21", "--package", deb, "a")
     before = cloud.left()
     user.ssh("a", "cd / && env -i PATH=/usr/sbin:/usr/bin systemctl restart meshd.service")  # systemd gives a service no HOME
     wait_for(lambda: user.nodes("a"), 30, "the daemon", 0.5)
     user.ssh("a", "meshctl secret create hcloud -", stdin=f"HCLOUD_TOKEN={SECRET}\nHCLOUD_ENDPOINT={cloud.url}\n")
-    create = "meshctl machine pool create p --driver hetzner --credentials-secret hcloud --min 1 --max 1 --down 1s"
+    create = "meshctl machine pool create p --driver hetzner --driver-opt type=cpx21 --credentials-secret hcloud --min 1 --max 1 --down 1s"
     assert "apt install hcloud-cli" in user.ssh("a", f"mv /usr/bin/hcloud /srv; {create} 2>&1; mv /srv/hcloud /usr/bin")
 
     user.ssh("a", create)
     manager, worker = cloud.servers
-    assert "fsn1" in user.ssh("a", "meshctl machine pool inspect -f '{{.Spec.Options.location}}' p")
+    assert "ash" in user.ssh("a", "meshctl machine pool inspect -f '{{.Spec.Options.location}}' p")
     assert user.nodes("a")[worker["name"]]["Status"]["Addr"] == worker["private_net"][0]["ip"]
     assert f"for root from {manager['private_net'][0]['ip']}" in user.running[worker["name"]][0].log()
     user.check_serves("a", worker["name"], manager["public_net"]["ipv4"]["ip"])
