@@ -89,7 +89,7 @@ typedef void (*images_progress)(void *arg, const char *line);
  * Pulls ref. policy_always false: if the image is here, succeeds without asking the registry.
  * platform: as image_platform_parse takes it, or NULL for this machine's. auth: X-Registry-Auth (base64 JSON) or NULL.
  * Errors have docker's text: "No such image: nosuch:9", "unauthorized: authentication required", ...
- * Concurrent calls for one ref and platform share one pull.
+ * Concurrent calls for one ref, platform and auth share one pull.
  */
 void images_pull(struct images *im, const char *ref, const char *platform, const char *auth, bool policy_always,
                  images_progress progress, images_cb cb, void *arg);

@@ -202,22 +202,29 @@ static void find(struct job *j)
 		job_fail(j, MESH_E_NOT_FOUND, "No such image: %s", j->ref);
 }
 
-static struct job *same_pull(struct job *const *v, size_t n, const char *name, const char *platform)
+/* A pull that asks no registry yet takes the login of the caller that joins it. */
+static bool fits_login(struct job *j, const char *auth)
+{
+	return !auth || pull_of(j)->nodes_only || streq(j->auth ? j->auth : "", auth);
+}
+
+static struct job *same_pull(struct job *const *v, size_t n, const char *name, const char *platform, const char *auth)
 {
 	for (size_t i = 0; i < n; i++)
 		if (v[i]->type == &pull_type && !v[i]->abandoned && streq(v[i]->ref, name) &&
-		    streq(pull_of(v[i])->platform, platform))
+		    streq(pull_of(v[i])->platform, platform) && fits_login(v[i], auth))
 			return v[i];
 	return NULL;
 }
 
-static struct job *find_pull(const struct images *im, const char *ref, const char *platform)
+/* auth is "" for a pull without a login, and NULL for any pull. */
+static struct job *find_pull(const struct images *im, const char *ref, const char *platform, const char *auth)
 {
 	char name[512];
 	if (image_ref_normalize(ref, name, NULL))
 		return NULL;
-	struct job *j = same_pull(im->running.data, im->running.len, name, platform);
-	return j ? j : same_pull(im->waiting.data, im->waiting.len, name, platform);
+	struct job *j = same_pull(im->running.data, im->running.len, name, platform, auth);
+	return j ? j : same_pull(im->waiting.data, im->waiting.len, name, platform, auth);
 }
 
 static struct pull *pull_new(struct images *im, images_progress progress, images_cb cb, void *arg)
@@ -231,12 +238,12 @@ static struct pull *pull_new(struct images *im, images_progress progress, images
 
 bool pull_under_way(const struct images *im, const char *ref)
 {
-	return find_pull(im, ref, NULL) != NULL;
+	return find_pull(im, ref, NULL, NULL) != NULL;
 }
 
 void pull_from_nodes_only(struct images *im, const char *ref, bool nameless, images_cb cb, void *arg)
 {
-	struct job *j = find_pull(im, ref, NULL);
+	struct job *j = find_pull(im, ref, NULL, NULL);
 	if (j) {
 		vec_push(&j->waiters, ((struct waiter){ .cb = cb, .arg = arg }));
 		return;
@@ -258,7 +265,7 @@ void images_pull(struct images *im, const char *ref, const char *platform, const
 		job_soon(j, find);
 		return;
 	}
-	if ((j = find_pull(im, ref, platform))) {
+	if ((j = find_pull(im, ref, platform, auth ? auth : ""))) {
 		vec_push(&j->waiters, ((struct waiter){ cb, progress, arg }));
 		if (pull_of(j)->nodes_only)
 			str_set(&j->auth, auth);

@@ -17,7 +17,6 @@ from advice import advised, create, obey, run, self_signed, start, variant, wait
 from meshlab import IMAGE, IMAGES
 
 pytestmark = pytest.mark.long
-ONCE = "--restart-condition", "none"  # a pull that joins that of a restarted task would share its failure
 INDEX = "application/vnd.oci.image.index.v1+json"
 FOREIGN = {"schemaVersion": 2, "mediaType": INDEX, "manifests": [
     {"mediaType": INDEX.replace("index", "manifest"), "digest": "sha256:" + "0" * 64, "size": 1, "platform": {"os": "linux", "architecture": "s390x"}}]}
@@ -125,7 +124,7 @@ def test_advice_replaces_an_image_for_another_processor(one: Any, tmp_path: Path
 
 
 def log_in(lab: Any, image: str, cause: str) -> None:
-    create(lab, "private", *ONCE, image)
+    create(lab, "private", image)
     login, update = advised(lab, "private", cause)
     lab.meshctl(1, *shlex.split(login)[1:], "-u", "user", "--password-stdin", stdin="pw")
     run(lab, *shlex.split(update))
@@ -148,7 +147,7 @@ def test_advice_pulls_once_the_registry_is_trusted(fresh_lab: Any, tmp_path: Pat
     chain, key = self_signed(tmp_path, f"IP:{lab.addr(1)}")
     tls.load_cert_chain(chain, key)
     with registry(lab, tmp_path, tls) as host:
-        create(lab, "app", *ONCE, f"{host}/app:1")
+        create(lab, "app", "--restart-condition", "none", f"{host}/app:1")  # no pull with the old roots is left to join
         pull, = advised(lab, "app", "registry", "pull")
         roots.write_text(chain.read_text())
         run(lab, *shlex.split(pull, comments=True))

@@ -259,6 +259,24 @@ static void a_pull_ends_when_its_last_caller_leaves(void **state)
 	assert_int_equal(codes[0], 1);
 }
 
+static void each_login_has_its_own_pull(void **state)
+{
+	struct fixture *f = *state;
+	const char *logins[] = { NULL, ALICE, TOKEN };
+	int codes[3] = { 0 };
+	char ref[64];
+	snprintf(ref, sizeof(ref), "127.0.0.1:%d/team/image:1", f->port);
+	for (int i = 0; i < 3; i++)
+		images_pull(f->im, ref, NULL, logins[i], false, NULL, on_code, &codes[i]);
+	while (!codes[0] || !codes[1] || !codes[2])
+		uv_run(&f->loop, UV_RUN_ONCE);
+	assert_int_equal(codes[0], MESH_E_UNAUTHORIZED);
+	assert_int_equal(codes[1], 1);
+	assert_int_equal(codes[2], 1);
+	const struct image *const *all;
+	assert_int_equal(images_list(f->im, &all), 1);
+}
+
 static void an_image_that_is_here_is_not_fetched(void **state)
 {
 	struct fixture *f = *state;
@@ -359,7 +377,7 @@ int main(void)
 		T(an_image_that_is_here_is_not_fetched),    T(an_unknown_certificate_is_refused),
 		T(a_push_sends_only_what_is_missing),       T(a_push_shows_credentials_only_to_the_registry),
 		T(documents_stay_as_they_were_sent),        T(a_refresh_follows_the_registry),
-		T(a_pull_ends_when_its_last_caller_leaves),
+		T(a_pull_ends_when_its_last_caller_leaves), T(each_login_has_its_own_pull),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
