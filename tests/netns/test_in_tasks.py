@@ -75,6 +75,22 @@ def w(worlds: dict[str, World], request: pytest.FixtureRequest) -> World:
     return worlds[request.param]
 
 
+@pytest.mark.long
+def test_a_route_from_an_internal_network_ends_at_the_node(w: World, worlds: dict[str, World]) -> None:
+    task, node = w.here.plain, w.here.node
+    route = "default via " + w.cluster.manager.get("/networks/quiet")["IPAM"]["Config"][0]["Gateway"]
+    node.serve(9100)
+    w.cluster.create("shown", node, "-p", "8100:8000")
+    task.ip(f"route add {route}")
+    try:
+        assert w.client.wait_answer(w.there.address, 8100).host == task.wait_answer(w.here.address, 8100).host == "shown"
+        assert task.dial(w.there.address, 8100) == task.dial("203.0.113.9", 9100) == "dropped"
+        assert task.dial(w.here.address, 9100) == ("open" if w is worlds["nft"] else "dropped")
+    finally:
+        task.ip(f"route del {route}")
+        w.cluster.manager.meshctl("service", "rm", "shown")
+
+
 def container(node: Machine, name: str, *flags: str) -> Place:
     node.meshctl("run", "-d", "--name", name, *flags, IMAGE, "echo-server")
     return Place(node.network, name, f"/proc/{node.get(f'/containers/{name}/json')['State']['Pid']}/ns/net")
