@@ -13,22 +13,27 @@ static const struct {
 } remedies[] = {
 	{ "rateLimited:", "wait: the next order comes when the server allows it" },
 	{ "was interrupted", "wait for the next order" },
-	{ "acme-dns-program", "name a DNS provider (meshctl certificate configure --dns-provider), bring your own "
-	                      "certificate (label " MD_LABEL_HTTP_CERTIFICATE "), or choose the cluster's authority "
-	                      "(label " MD_LABEL_HTTP_ISSUER "=cluster)" },
-	{ "is switched off",
-	  "name a directory (meshctl certificate configure), or remove the label " MD_LABEL_HTTP_ISSUER },
-	{ "a staging server", "name the server for production again (meshctl certificate configure --directory)" },
+	{ "acme-dns-program",
+	  "name a DNS provider (meshctl certificate configure --dns-provider NAME --dns-secret SECRET), bring your own "
+	  "certificate (label " MD_LABEL_HTTP_CERTIFICATE "), or choose the cluster's authority "
+	  "(label " MD_LABEL_HTTP_ISSUER "=cluster)" },
+	{ "is switched off", "name a directory (meshctl certificate configure --directory URL), or remove the "
+	                     "label " MD_LABEL_HTTP_ISSUER },
+	{ "a staging server", "name the server for production again (meshctl certificate configure --directory URL)" },
 	{ "package acme.sh", "install the package acme.sh on every manager, and order again" },
-	{ "DNS provider", "correct --dns-provider or --dns-secret (meshctl certificate configure)" },
+	{ "DNS provider", "correct the provider or its credentials (meshctl certificate configure --dns-provider NAME "
+	                  "--dns-secret SECRET)" },
 	{ "TXT", "check that the record is set in the right zone, or give it more time (meshctl certificate configure "
-	         "--dns-wait); then order again" },
+	         "--dns-wait DURATION); then order again" },
 	{ "is not installed", "install the package uacme on every manager, and order again" },
 	{ "SSL peer certificate|CA cert", "name the root of the ACME server's own certificate (meshctl certificate "
 	                                  "configure --root FILE)" },
-	{ "the call to", "let the leader reach the ACME server, or correct its URL (meshctl certificate configure)" },
-	{ "invalidContact:|unsupportedContact:|xternal account|externalAccountRequired:",
-	  "correct the account's settings (meshctl certificate configure)" },
+	{ "the call to",
+	  "let the leader reach the ACME server, or correct its URL (meshctl certificate configure --directory URL)" },
+	{ "invalidContact:|unsupportedContact:",
+	  "correct the account's contact (meshctl certificate configure --email ADDRESS)" },
+	{ "xternal account|externalAccountRequired:", "name the binding that the authority has given you (meshctl "
+	                                              "certificate configure --eab-id ID --eab-key FILE)" },
 	{ "caa:", "allow this authority in the CAA record of the name's domain, and order again" },
 	{ "rejectedIdentifier:",
 	  "this server does not sign the name: bring your own certificate (label " MD_LABEL_HTTP_CERTIFICATE

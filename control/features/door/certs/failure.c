@@ -61,6 +61,8 @@ void failure_read(const char *words, struct failure *out)
 		call = behind(words, "curl_post: POST ");
 	if (own) {
 		append(out, own, false);
+	} else if (strstr(words, "requires external credentials")) {
+		append(out, "the server requires an external account binding", false);
 	} else if (type) {
 		size_t n = strspn(type, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ");
 		snprintf(out->text, sizeof(out->text), "%.*s: ", (int)(n < TYPE_MAX ? n : TYPE_MAX), type);

@@ -425,6 +425,17 @@ static void test_a_failing_renewal_keeps_the_certificate_and_is_told(void **stat
 	assert_is(SHOP, MD_CERT_ACME, "valid");
 }
 
+static void test_a_missing_binding_is_told(void **state)
+{
+	(void)state;
+	route("shop", SHOP);
+	grant(SHOP);
+	await_order();
+	refuse(SHOP, "uacme: this ACME server requires external credentials, please supply them with -e KEYID:KEY\n"
+	             "uacme: no account associated with ./private/key.pem found at https://ca.test/\n");
+	assert_why("shop", DOCTOR_WARNING, "requires an external account binding", "--eab-id");
+}
+
 static void test_useless_answers_are_failures(void **state)
 {
 	(void)state;
@@ -845,6 +856,7 @@ int main(void)
 		TEST(test_leaders_that_die_in_every_order_keep_the_pauses),
 		TEST(test_a_rate_limit_is_waited_out),
 		TEST(test_a_failing_renewal_keeps_the_certificate_and_is_told),
+		TEST(test_a_missing_binding_is_told),
 		TEST(test_useless_answers_are_failures),
 		TEST(test_a_second_deploy_asks_the_server_for_nothing),
 		TEST(test_a_result_that_comes_after_its_route_is_kept),
