@@ -140,8 +140,7 @@ static void subnets_of(struct survey *sv, const struct doctor_node *d)
 			snprintf(mend, sizeof(mend),
 			         "give the ingress network another range: remove the services that publish ports, then "
 			         "docker network rm %s; docker network create -d overlay --ingress %s (it chooses a "
-			         "free "
-			         "range), and deploy them again",
+			         "free range), and deploy them again",
 			         o->network, o->network);
 		else
 			snprintf(mend, sizeof(mend),
@@ -170,12 +169,12 @@ static void announced_port(struct survey *sv, const struct doctor_node *d)
 {
 	const char *listens = d->report.listen ? strrchr(d->report.listen, ':') : NULL;
 	const char *announces = d->announced ? strrchr(d->announced, ':') : NULL;
-	char mend[300];
+	char mend[400];
 	if (!listens || !announces || streq(listens, announces))
 		return;
 	snprintf(mend, sizeof(mend),
-	         "forward port %s there to %s, or make the cluster anew: docker swarm init --listen-addr %s "
-	         "--advertise-addr %.*s%s",
+	         "forward port %s there to %s, or let the node leave and join again. If it is the only manager: "
+	         "meshctl swarm init --force-new-cluster --listen-addr %s --advertise-addr %.*s%s",
 	         announces + 1, listens + 1, d->report.listen, (int)(announces - d->announced), d->announced, listens);
 	add(sv, is_reached(sv, &d->id) ? DOCTOR_WARNING : DOCTOR_ERROR, "control", d, mend,
 	    "it announces %s to the others, but listens on port %s: they reach it only where something forwards",

@@ -191,7 +191,7 @@ def test_doctor_names_what_others_did(lab):
         assert set(got) == {("way_out", "n2"), ("source_ports", "n1"), ("forwarding", "n3")}
         assert "table inet firewalld, chain filter_FWD_public drops it" in got["way_out", "n2"]["Text"]
         # Follows the advice, in firewalld's form.
-        mine = re.search(r"--zone=trusted --add-interface=(\w+)\+", got["way_out", "n2"]["Mend"])[1]
+        mine = re.search(r"--zone=trusted --change-interface=(\w+)\+", got["way_out", "n2"]["Mend"])[1]
         lab.node_exec(2, "nft", f'insert rule inet firewalld filter_FORWARD_ZONES iifname "{mine}*" goto filter_FWD_trusted')
         assert get_out(lab, asker) == "got 10 lost 0\n"
         assert not {k for k in named() if k[0] == "way_out"}

@@ -16,8 +16,9 @@ from typing import Any
 
 import pytest
 
+from advice import filled, remedy
 from machines import DRIVERS, IFF_NO_PI, IFF_TUN, TUNSETIFF, Cluster, Machine, Network
-from meshlab import IMAGE, wait_for
+from meshlab import IMAGE, MESHCTL, wait_for
 
 Finding = dict[str, str]
 TUNSETLINK, ARPHRD_IPGRE = 0x400454CD, 778
@@ -132,6 +133,22 @@ def test_a_closed_tunnel(site: Site) -> None:
         found = [f for f in site.problems() if f["Check"] == "connect" and f["Severity"] == "error"]
     assert len(found) == 2 and all("It ends in the tunnel between n1 and n2" in f["Text"] for f in found), found
     assert "on network net" in found[0]["Text"] and "port 8001 of service a at 192.0.2.12" in found[1]["Text"]
+
+
+@pytest.mark.long
+def test_the_advised_trace_shows_the_lost_packets(site: Site, tmp_path: Path) -> None:
+    """The caller drops the answers. With nft, the command names another one."""
+    a, b = map(site.cluster.task, "ab")
+    out = tmp_path / "trace"
+    a.nft(f"table ip test {{ chain in {{ type filter hook input priority 0; ip saddr {b.address('net')} tcp flags syn,ack / syn,ack drop; }}; }}")
+    with remedy(site.n1, "whose tunnel works") as mend, out.open("w") as file:
+        trace = site.n1.spawn(MESHCTL, "-H", f"unix://{site.n1.sock}", *filled(mend.split("'")[1], {})[1:], stdout=file, stderr=file)
+        shown = "nft monitor trace" if site.driver == "nft" else f"{b.address('net')}:8000"
+        try:
+            wait_for(lambda: a.dial(b.address("net"), 8000) == "dropped" and shown in out.read_text(), 20, shown)
+        finally:
+            trace.terminate()
+            a.nft("delete table ip test")
 
 
 def test_a_translated_tunnel(site: Site) -> None:

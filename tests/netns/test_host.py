@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from advice import remedy
 from machines import Machine, Network, Task, run
 from meshlab import ROOT, wait_for
 
@@ -142,6 +143,18 @@ def test_doctor_and_why_name_the_rule_that_drops(site: Site) -> None:
 
 
 @pytest.mark.long
+def test_the_advised_rule_lets_tasks_out(site: Site) -> None:
+    for task in site.tasks:
+        task.node.nft("table inet wall { chain through { type filter hook forward priority 5; tcp dport 443 drop; }; }")
+        try:
+            with remedy(site.cluster.manager, "tasks have no way out") as mend:
+                task.node.nft(f"insert rule inet wall through {mend.partition(': ')[2]} accept")
+            site.wait_working()
+        finally:
+            task.node.nft("delete table inet wall")
+
+
+@pytest.mark.long
 def test_probes_stay_on_the_machine(site: Site) -> None:
     """The front door's probe has the machine's own link as its way in."""
     n1 = site.nodes[0]
@@ -226,6 +239,27 @@ class Firewalld:
 
     def cmd(self, *args: str) -> str:
         return run("nsenter", "-t", str(self.process.pid), "-m", "-n", "firewall-cmd", *args).stdout.strip()
+
+    def obey(self, commands: str) -> None:
+        for program, *args in map(str.split, commands.split("&&")):
+            assert program == "firewall-cmd"
+            self.cmd(*args)
+
+
+@pytest.mark.long
+@pytest.mark.skipif(not shutil.which("firewalld"), reason="no firewalld")
+def test_the_remedies_for_firewalld(network: Network) -> None:
+    n1, _, client = network.lan(1)
+    client.serve(PORT)
+    wall = Firewalld(n1)
+    wall.cmd("--permanent", "--zone=public", "--add-interface=mesh+")
+    wall.cmd("--reload")
+    task = network.cluster({n1: "192.0.2.11"}, "nft").service("door", n1, "-l", "mesh.http.host=web.test", "-l", "mesh.http.port=8000")
+    for finding in "tasks have no way out", "clients do not reach the front door":
+        with remedy(n1, finding) as mend:
+            wall.obey(mend)
+    assert task.wait_answer(OUTSIDE[0], PORT).host == "client"
+    assert client.dial("192.0.2.11", 80) == client.dial("192.0.2.11", 443) == "open"
 
 
 @pytest.mark.long

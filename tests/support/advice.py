@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Takes commands from the answer of `meshctl why`, fills their capitals in, and runs them on n1 of a lab."""
+"""Takes commands from the answers of `meshctl why` and `doctor`, fills their capitals in, and runs them in a lab."""
+import json
 import re
 import shlex
 import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from machines import Machine
 from meshlab import IMAGE, IMAGES, wait_for
 
 
@@ -105,3 +109,31 @@ def variant(lab: Any, folder: Path, to: str, *config: str, app: bytes = b"") -> 
     lab.run(["umoci", "raw", "add-layer", "--image", layout, f"{folder}/layer.tar"])
     lab.run(["umoci", "config", "--image", layout, *config])
     lab.node_exec(1, "skopeo", "copy", "-q", "--dest-tls-verify=false", f"oci:{layout}", to)
+
+
+def doctor_finds(manager: Machine, text: str, *flags: str) -> list[dict[str, str]]:
+    """Returns the findings of `meshctl doctor` that contain text. All nodes must have answered."""
+    found = [json.loads(line) for line in manager.meshctl("doctor", "--format", "json", *flags, rc=None).stdout.splitlines()]
+    assert found and not [f for f in found if re.match("did not answer|its data plane is starting", f["Text"])], found
+    return [f for f in found if text in f["Text"]]
+
+
+@contextmanager
+def remedy(manager: Machine, text: str) -> Iterator[str]:
+    """Waits for a finding of the doctor, yields its remedy, and waits for the finding to go."""
+    def gone() -> bool:
+        left = doctor_finds(manager, text)
+        assert not left, left
+        return True
+
+    finding = wait_for(lambda: doctor_finds(manager, text), 30, text, every=0.5)[0]
+    yield finding["Mend"] or finding["Text"]
+    wait_for(gone, 30, "the finding to go", every=0.5)
+
+
+def run_from(m: Machine, sentence: str, pattern: str, **words: str) -> str:
+    """Runs on m each command in the sentence that matches the pattern. Returns their output."""
+    commands = [filled(command, words) for command in re.findall(pattern, sentence)]
+    assert commands, sentence
+    clients = {"meshctl": m.meshctl, "docker": m.docker}
+    return "".join((clients[c[0]](*c[1:], stdin="y\n") if c[0] in clients else m.run(*c)).stdout for c in commands)

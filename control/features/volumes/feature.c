@@ -133,7 +133,9 @@ static void on_event(struct feature_ctx *c, const struct store_event *ev)
 	    store_count(orch->s, STORE_VOLUME))
 		volume_reports_sweep(v->reports);
 	/* The node for which a task waits, or the reason that it gives, may be another now. */
-	if (ev->object == STORE_VOLUME || ev->object == STORE_NODE || (ev->object == STORE_SERVICE && ev->old))
+	if (ev->object == STORE_VOLUME)
+		orch->retry_waiting = true;
+	if (ev->object == STORE_NODE || (ev->object == STORE_SERVICE && ev->old))
 		orch->retry_waiting = orch->retry_waiting || store_count(orch->s, STORE_VOLUME) ||
 		                      v->placement.users.count ||
 		                      (store_cluster(orch->s) && store_cluster(orch->s)->volumes_since);

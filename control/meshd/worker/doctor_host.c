@@ -95,7 +95,8 @@ static void check_subnet(struct doctor_report *r, const struct dp_machine *k)
 {
 	if (k->subnet_taken)
 		add(r, DOCTOR_WARNING, "subnet",
-		    "give the other network another subnet; or drain the node for a moment, then its tasks get another",
+		    "give the other network another subnet; or drain the node until this finding is gone, then its "
+		    "tasks get another",
 		    "another program has a route within the subnet of the tasks that are on no network: an address "
 		    "that both use leads to the task");
 }

@@ -34,7 +34,7 @@ static bool is_of_firewalld(const struct traced_drop *d)
 static char *mend_way_out(const struct traced_drop *d)
 {
 	if (is_of_firewalld(d))
-		return xstrdup("firewall-cmd --permanent --zone=trusted --add-interface=" NETWORK_MARK
+		return xstrdup("firewall-cmd --permanent --zone=trusted --change-interface=" NETWORK_MARK
 		               "+ && firewall-cmd --reload");
 	if (!*d->table)
 		return xasprintf("look for a counter that rises with each check: %s-legacy-save -c",
