@@ -224,9 +224,9 @@ run-check: live-programs includes
 	$(Q)/usr/bin/python3 tests/bpf_stack.py $(B)/bpf/*.bpf.o $(if $(filter 14.%,$(shell $(CLANG) -dumpversion)),$(N)/bpf/*.bpf.o)
 	$(Q)$(RUN_TESTS) --scope check --sanitized --make c-programs -m 'not long' $(SINCE:%=--since %) $(CHECK)
 
-PARTS ?= wide ebpf seeds san clients vm distros
+PARTS ?= lint wide ebpf seeds san clients vm distros
 .PHONY: check-long $(foreach part,wide ebpf seeds,check-$(part) run-check-$(part))
-check-long: ## takes hours: check-PART for each of PARTS (wide ebpf seeds san clients vm distros)
+check-long: ## takes hours: check-PART for each of PARTS (lint wide ebpf seeds san clients vm distros)
 	+$(Q)rc=0; for part in $(PARTS); do began=$$(date +%s) how=passed; \
 	  $(MAKE) --no-print-directory check-$$part || how=FAILED rc=1; \
 	  set -- "$$@" "check-$$part: $$how, $$(($$(date +%s) - began)) s"; done; printf '%s\n' "$$@"; exit $$rc
@@ -289,7 +289,7 @@ includes: $(call obj,$(MESHD_SRC) $(CLI_SRC) $(SHIM_SRC) $(REGISTRY_SRC)) ## che
 	$(Q)/usr/bin/python3 tests/support/advice_list.py
 golden-update: all tests ## rewrite the golden files from what the code says now
 	$(Q)GOLDEN_UPDATE=1 $(RUN_TESTS) golden
-lint: deps ## formatting, cppcheck, shellcheck, pyflakes, mypy, include arrows: on all code, tests too
+lint: deps ## formatting, shellcheck, pyflakes, mypy, include arrows: on all code, tests too; cppcheck on new code
 	$(THEN) -j"$$(nproc)" run-lint
 .PHONY: lint-scripts lint-c
 run-lint: lint-scripts lint-c
@@ -300,14 +300,20 @@ lint-scripts:
 	$(Q)luacheck -q --std lua53 --globals core Map Regex ROUTES_FILE AUTH_PORT AUTH_HEADER --max-line-length 170 -- $(shell git ls-files '*.lua')
 	$(Q)/usr/bin/python3 tests/links.py
 	$(Q)/usr/bin/python3 tests/typecheck.py
+# cppcheck takes minutes for all sources, so it reads those that have changed since a commit on which `make check-lint` passed.
+CPPCHECK_SINCE ?= 8fcb21af
+.PHONY: check-lint
+check-lint: ## lint, with cppcheck on all sources
+	$(THEN) lint CPPCHECK_SINCE=
 lint-c:
 	$(Q)clang-format --dry-run -Werror $(shell git ls-files '*.c' '*.h')
 	@# internalAstError: cppcheck 2.10 loses its way in loop macros and compound literals, not in the code.
 	@# varFuncNullUB: NULL is a pointer here. bench/path: its die() does not return, which cppcheck does not see.
 	@# With one job for each processor, cppcheck leaves them idle for a third of the time.
-	$(Q)cppcheck -j "$$((3 * $$(nproc)))" --quiet --enable=warning,performance,portability --inline-suppr --error-exitcode=1 -I. \
+	$(Q)tests/changed_sources.sh "$(CPPCHECK_SINCE)" base dataplane control cli tests bench | \
+	  xargs -r cppcheck -j "$$((3 * $$(nproc)))" --quiet --enable=warning,performance,portability --inline-suppr --error-exitcode=1 -I. \
 	  --include=tests/cppcheck.h --suppress=missingIncludeSystem --suppress=internalAstError --suppress=legacyUninitvar --suppress=varFuncNullUB --suppress='*:*/bpf/*' \
-	  --suppress='*:bench/path/*' --suppress=arrayIndexOutOfBoundsCond:tests/* base dataplane control cli tests bench
+	  --suppress='*:bench/path/*' --suppress=arrayIndexOutOfBoundsCond:tests/*
 
 # Coverage-guided, for as long as FUZZ_SECONDS allows each target; the corpus replays in `make check`.
 FUZZ_SECONDS ?= 60
