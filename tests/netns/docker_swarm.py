@@ -22,7 +22,7 @@ exec /usr/bin/ssh -F ~/config "$@"
 """
 
 
-class Swarm(Machines):
+class Swarm(Machines):  # type: ignore[misc]
     def __init__(self, n: int, package: str) -> None:
         if not os.path.isdir(ENGINE):
             pytest.skip(f"{ENGINE} is missing: tests/support/docker_packages.sh makes it")
