@@ -51,6 +51,7 @@ stop_trial() {
 	[ -d "$memory/trial" ] || return 0
 	trial_has_ended || kill "$(cat "$memory/trial/pid")"
 	await 60 trial_has_ended || fail "the trial daemon does not end"
+	find /sys/fs/cgroup/mesh-trial /sys/fs/cgroup/*/mesh-trial -type d -delete 2>/dev/null || true # only one of the paths exists
 	rm -rf "$memory/trial"
 }
 # start_trial ADDRESS
