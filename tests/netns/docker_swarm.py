@@ -34,7 +34,7 @@ class Swarm(Machines):  # type: ignore[misc]
     def form(self, managers: int) -> None:
         for k in self.all:
             self.on(k, f"{SUPPORT}/docker_engine.sh {ENGINE} mesh-{self.name}-n{k}; docker load -i {IMAGES}")
-        self.on(1, "docker swarm init --default-addr-pool 10.20.0.0/16 --task-history-limit 1")
+        self.on(1, "docker swarm init --default-addr-pool 10.20.0.0/16 --task-history-limit 1 --snapshot-interval 20")
         for k in self.all[1:]:
             token = self.on(1, f"docker swarm join-token -q {'manager' if k <= managers else 'worker'}")
             self.on(k, f"docker swarm join --token {token} --listen-addr 10.0.0.{k} --data-path-addr eth0 10.0.0.1")
