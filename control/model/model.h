@@ -224,6 +224,7 @@ struct md_ipam_options {
 };
 #define MD_NETWORKING_LEVEL 10 /* of the store and the nodes that know macvlan, egress, bandwidth and near tasks */
 #define MD_RELEASES_LEVEL 11   /* of the store and the nodes that know releases, and the options of routes */
+#define MD_PROOF_LEVEL 13      /* of the store and the nodes that know what control/manager/store/level.c lists */
 struct md_network_spec {
 	char *name;
 	struct str_map labels;

@@ -13,11 +13,12 @@
  * 10: macvlan and ipvlan networks; addresses for the way out; bandwidth limits; virtual IPs that prefer near tasks.
  * 11: releases of stacks, and the repositories that stacks follow; the options of routes and of the front door.
  * 12: pools of machines.
+ * 13: TLS from the front door to tasks.
  */
 #include "control/manager/store/store_impl.h"
 
 #ifndef STORE_LEVEL /* tests build a program of an earlier level */
-#define STORE_LEVEL 12
+#define STORE_LEVEL 13
 #endif
 
 const unsigned store_level_known = STORE_LEVEL;
