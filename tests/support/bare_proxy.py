@@ -42,6 +42,19 @@ def id_of(name: str) -> str:
     return hashlib.sha256(name.encode()).hexdigest()[:25]
 
 
+def haproxy_version() -> tuple[int, int]:
+    major, minor = run(HAPROXY, "-v").stdout.split()[2].split(".")[:2]
+    return int(major), int(minor)
+
+
+def client_tls(*protocols: str) -> ssl.SSLContext:
+    """It takes any certificate, and offers these protocols by ALPN."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.set_alpn_protocols(protocols)
+    return context
+
+
 class Handler(http.server.BaseHTTPRequestHandler):
     """Answers with the task's name and what it got. /hold waits for Task.go, /drop closes without an answer."""
     protocol_version = "HTTP/1.1"
@@ -204,8 +217,7 @@ class Proxy:
         self.version, self.problem, self.refusal = 0, "", ""
         self.processes: list[subprocess.Popen[bytes]] = []
         self.clients: list[Client] = []
-        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        self.tls.check_hostname, self.tls.verify_mode = False, ssl.CERT_NONE
+        self.tls = client_tls()
         places = [("0.0.0.0", 80), ("0.0.0.0", 443), ("::", 80), ("::", 443)]
         with self.machine.entered():
             self.sockets = [socket.create_server(p, family=family(p[0]), backlog=1024) for p in places]

@@ -58,6 +58,20 @@ static void put_global(struct buf *out, unsigned cpus)
 	              "\tssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20\n");
 }
 
+/*
+ * A client of HTTP/2 can end its request before the declared length. HAProxy then takes the request for whole, and the task
+ * would read the next one as the rest of its body. So that connection is used again only if the whole body is here already.
+ */
+static void put_reuse(struct buf *out)
+{
+	rule(out, "http-reuse", "always");
+	rule(out, "option", "http-pretend-keepalive"); /* a task that closes at once could destroy its early answer */
+	rule(out, "http-request",
+	     "add-header connection close if { fc_http_major 2 } { req.fhdr(content-length),set-var(txn.length) -m "
+	     "found } "
+	     "!{ req.body_len,strcmp(txn.length) eq 0 }");
+}
+
 /* Backends use "tasks" or "streams"; HAProxy lets no frontend share defaults that have rules. */
 static void put_defaults(struct buf *out)
 {
@@ -79,8 +93,8 @@ static void put_defaults(struct buf *out)
 	              "\toption dontlognull\n");
 	buf_printf(out, "\ndefaults streams\n\tmode tcp\n%s", backend);
 	buf_printf(out, "\ndefaults tasks\n\tmode http\n%s", backend);
-	buf_puts(out, "\thttp-reuse always\n"
-	              "\toption abortonclose\n"
+	put_reuse(out);
+	buf_puts(out, "\toption abortonclose\n"
 	              "\tretry-on conn-failure empty-response\n"
 	              "\thttp-request disable-l7-retry unless { method GET HEAD OPTIONS }\n");
 }
