@@ -144,6 +144,8 @@ static char *trouble_of(const json_t *route)
 
 	if (streq(state, "taken") || streq(state, "closed"))
 		return xasprintf("%s: %s", js(route, "Service"), js(route, "Message"));
+	if (streq(state, "no port") && *js(route, "Message"))
+		return xasprintf("%s: %s", js(route, "Host"), js(route, "Message"));
 	if (streq(state, "no port"))
 		return xasprintf(
 			"%s: the tasks listen on several ports or on none, or not on the route's; see meshctl why %s",

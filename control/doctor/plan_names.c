@@ -61,24 +61,37 @@ static void add_backend(struct planner *pl, struct doctor_check *c, const struct
 }
 
 /* done: the checks of the service's earlier rows. */
+static void add_target(struct planner *pl, struct names *all, const struct md_service *v, const struct route_target *to,
+                       bool sleeps, struct str_list *done)
+{
+	CLEAN_FREE char *what = xasprintf("from the proxies to %s%s%.0u", to->name, to->port ? ":" : "", to->port);
+	if (strs_has(done, what))
+		return;
+	strs_add(done, what);
+
+	struct doctor_check *c = planner_check(pl, v, TAKE(what));
+	if (sleeps)
+		c->skipped = PLANNER_SLEEPS;
+	else if (planner_spend(pl, c, &all->backends))
+		add_backend(pl, c, to);
+}
+
+static bool may_sleep(const struct planner *pl, const struct route_target *to)
+{
+	return planner_may_sleep(store_get(pl->s, STORE_SERVICE, to->service.s));
+}
+
 static void add_backends(struct planner *pl, struct names *all, const struct md_service *v, const struct route_row *row,
                          struct str_list *done)
 {
 	bool sleeps = false;
 	LIST_EACH(&row->targets, const struct route_target, to)
-		sleeps |= planner_may_sleep(store_get(pl->s, STORE_SERVICE, to->service.s));
-	LIST_EACH(&row->targets, const struct route_target, to) {
-		CLEAN_FREE char *what =
-			xasprintf("from the proxies to %s%s%.0u", to->name, to->port ? ":" : "", to->port);
-		if (strs_has(done, what) || (!to->weight && !to->by_rule))
-			continue;
-		strs_add(done, what);
-		struct doctor_check *c = planner_check(pl, v, TAKE(what));
-		if (sleeps)
-			c->skipped = PLANNER_SLEEPS;
-		else if (planner_spend(pl, c, &all->backends))
-			add_backend(pl, c, to);
-	}
+		sleeps |= may_sleep(pl, to);
+	LIST_EACH(&row->targets, const struct route_target, to)
+		if (to->weight || to->by_rule)
+			add_target(pl, all, v, to, sleeps, done);
+	if (row->login)
+		add_target(pl, all, v, row->login, may_sleep(pl, row->login), done);
 }
 
 static void add_service(struct planner *pl, struct names *all, const struct md_service *v)

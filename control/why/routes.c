@@ -2,6 +2,7 @@
 /* Says how the names of the front door lead to a service, and what keeps them from it. */
 #include "control/features/door/auth.h"
 #include "control/features/door/route_list.h"
+#include "control/features/door/routes/port.h"
 #include "control/features/door/setup.h"
 #include "control/model/labels.h"
 #include "control/why/inquiry.h"
@@ -32,8 +33,48 @@ static void assess_closed(struct inquiry *q, const struct route_list *l)
 		                "%s answers 503, because the proxy cannot authenticate anybody", row->url);
 		why_evidence(f, "%s", row->message);
 		why_mend(f, "provide what the label names, or correct the label");
-		why_command(f, "meshctl route ls");
+		if (row->login)
+			why_command(f, "meshctl why %s", row->login->name);
+		else
+			why_command(f, "meshctl route ls");
 		return;
+	}
+}
+
+/* The service's own tasks have findings of their own (sockets.c). */
+static void assess_split_ports(struct inquiry *q, const struct route_list *l)
+{
+	LIST_EACH(&l->routes, const struct route_row, row)
+		LIST_EACH(&row->targets, const struct route_target, t) {
+			if (t->tasks || !t->portless || streq(t->service.s, q->service->meta.id))
+				continue;
+			struct why_finding *f =
+				why_add(q, row->state == ROUTE_NO_PORT ? DOCTOR_ERROR : DOCTOR_WARNING, "route",
+			                "its split names %s, whose tasks lack the port of %s", t->name, row->url);
+			why_mend(f, "let that service listen on the port of each route");
+			why_command(f, "meshctl route ls");
+			return;
+		}
+}
+
+/* The service is the login service of others. */
+static void assess_logins(struct inquiry *q)
+{
+	CLEAN_VEC struct route_calls calls = { 0 };
+	route_calls_of(q->s, q->service, &q->service->spec.labels, &calls);
+	VEC_EACH(&calls, const struct route_call, c) {
+		bool accepted = !q->running.len || c->kind != ROUTE_CALL_LOGIN;
+		for (size_t i = 0; i < q->running.len; i++)
+			accepted |= route_task_accepts(q->running.data[i], c->port);
+		if (accepted)
+			continue;
+
+		struct why_finding *f =
+			why_add(q, DOCTOR_WARNING, "route",
+		                "nobody can log in to %s: its label %s names port %u, where no task listens",
+		                c->by->spec.name, c->label, c->port);
+		why_mend(f, "correct the port in that label");
+		why_command(f, "meshctl route ls");
 	}
 }
 
@@ -116,12 +157,15 @@ static void assess_proxies(struct inquiry *q, const struct route_list *l)
 void why_assess_routes(struct inquiry *q)
 {
 	struct route_list l;
+	if (md_behind_door(&q->service->spec.labels))
+		assess_logins(q);
 	if (!md_has_names(&q->service->spec.labels))
 		return;
 	route_list_make(q->s, q->service, &l);
 	assess_taken(q, &l);
 	assess_closed(q, &l);
 	assess_targets(q);
+	assess_split_ports(q, &l);
 	assess_clients(q);
 	assess_proxies(q, &l);
 	sch_clear(&route_list_schema, &l);

@@ -263,36 +263,41 @@ static void assess_unpublished(struct inquiry *q, const struct md_task *t)
 	mend_address(q, f, local);
 }
 
-/* Its first TCP socket that others can reach, or else its first one on loopback. NULL: it has none. */
-static const struct why_socket *first_tcp_socket(const struct why_task *facts)
+/* Its first TCP socket that others can reach, or else its first one on loopback. It skips those that calls claim. */
+static const struct why_socket *first_tcp_socket(const struct why_task *facts, const struct route_calls *calls)
 {
 	const struct why_socket *found = NULL;
 	LIST_EACH(&facts->sockets, const struct why_socket, s)
-		if (s->protocol != MD_PROTO_UDP &&
+		if (s->protocol != MD_PROTO_UDP && !route_calls_claim(calls, s->port) &&
 		    (!found || (ip_text_is_loopback(found->addr) && !ip_text_is_loopback(s->addr))))
 			found = s;
 	return found;
 }
 
-static bool listens_on_several(const struct md_task *t)
+static bool listens_on_several(const struct md_task *t, const struct route_calls *calls)
 {
 	size_t n = 0;
-	for (size_t i = 0; i < t->status.listens.n; i++)
-		n += t->status.listens.v[i].protocol != MD_PROTO_UDP;
+	LIST_EACH(&t->status.listens, const struct md_port, p)
+		n += p->protocol != MD_PROTO_UDP && !route_calls_claim(calls, p->target);
 	return n > 1;
 }
 
-static struct why_finding *tell_http_port(struct inquiry *q, const struct md_task *t, uint32_t port)
+static struct why_finding *tell_http_port(struct inquiry *q, const struct md_task *t, uint32_t port,
+                                          const struct route_calls *calls)
 {
 	const struct why_task *facts = why_facts_of(q, t);
 	const struct why_socket *local = port ? why_socket_at(facts, MD_PROTO_TCP, port, true) : NULL;
-	const struct why_socket *other = local ? local : first_tcp_socket(facts);
+	const struct why_socket *other = local ? local : first_tcp_socket(facts, calls);
 	int64_t up = why_uptime(q, t);
 	int severity = severity_by_age(up, other);
 	struct why_finding *f;
-	if (!port && listens_on_several(t)) {
-		f = why_add(q, up < LATE_NS ? DOCTOR_INFO : DOCTOR_ERROR, "which-port",
-		            "the program listens on several ports, and no label names the one for requests");
+	CLEAN_FREE char *unreached = port || other ? NULL : route_task_unreached(q->s, q->service, t);
+	bool all_claimed = unreached && t->status.listens.n;
+	if (all_claimed || (!port && listens_on_several(t, calls))) {
+		f = why_add(q, up < LATE_NS ? DOCTOR_INFO : DOCTOR_ERROR, "which-port", "%s",
+		            all_claimed
+		                    ? unreached
+		                    : "the program listens on several ports, and no label names the one for requests");
 		why_mend(f, "name the port");
 		why_update(q, f, "--label-add " MD_LABEL_HTTP_PORT "=PORT");
 	} else if (other && ip_text_is_loopback(other->addr) && (local || !port)) {
@@ -317,14 +322,17 @@ static struct why_finding *tell_http_port(struct inquiry *q, const struct md_tas
 /* The task listens, but on the address of another network, or not for all routes. */
 static bool assess_unreached(struct inquiry *q, const struct md_task *t)
 {
-	CLEAN_FREE char *why =
-		t->status.ingress_ports && why_uptime(q, t) >= LATE_NS ? route_task_unreached(q->service, t) : NULL;
+	CLEAN_FREE char *why = t->status.ingress_ports && why_uptime(q, t) >= LATE_NS
+	                               ? route_task_unreached(q->s, q->service, t)
+	                               : NULL;
 	if (!why)
 		return false;
-	struct why_finding *f = why_add(q,
-	                                severity_by_age(why_uptime(q, t), !streq(t->status.ingress_ports, "none") ||
-	                                                                          first_tcp_socket(why_facts_of(q, t))),
-	                                "port", "requests do not reach %s: %s", why_task_name(q, t), why);
+	struct why_finding *f =
+		why_add(q,
+	                severity_by_age(why_uptime(q, t),
+	                                !streq(t->status.ingress_ports, "none") ||
+	                                        first_tcp_socket(why_facts_of(q, t), &(struct route_calls){ 0 })),
+	                "port", "requests do not reach %s: %s", why_task_name(q, t), why);
 	why_mend(f, "let the program listen on 0.0.0.0, at the port of each route");
 	return true;
 }
@@ -336,10 +344,13 @@ static bool assess_http_port(struct inquiry *q, const struct md_task *t)
 	bool known = facts->sockets_known && facts->sockets.n < WHY_SOCKETS_MAX;
 	if (!md_behind_door(&q->service->spec.labels) || !md_task_on_ingress(t))
 		return false;
-	uint32_t port = route_task_port(q->service, t);
-	if (port ? !known || why_socket_at(facts, MD_PROTO_TCP, port, false) : !known && !listens_on_several(t))
+
+	CLEAN_VEC struct route_calls calls = { 0 };
+	route_task_calls(q->s, q->service, t, &calls);
+	uint32_t port = route_task_port(q->s, q->service, t);
+	if (port ? !known || why_socket_at(facts, MD_PROTO_TCP, port, false) : !known && !listens_on_several(t, &calls))
 		return assess_unreached(q, t);
-	struct why_finding *f = tell_http_port(q, t, port);
+	struct why_finding *f = tell_http_port(q, t, port, &calls);
 	if (facts->sockets_known)
 		why_evidence(f, "%s has run for %s and listens on %s", why_task_name(q, t),
 		             why_span(q, why_uptime(q, t)), why_sockets(q, facts));

@@ -2,6 +2,7 @@
 #include "control/features/door/auth.h"
 
 #include "control/features/door/certs/own.h"
+#include "control/features/door/routes/calls.h"
 #include "control/model/labels.h"
 #include "control/model/routes/further.h"
 #include "control/model/routes/htpasswd.h"
@@ -118,14 +119,7 @@ static int check_users(const struct store *s, const struct md_service_spec *spec
 static int check_split(const struct store *s, const struct md_service_spec *owner, const struct md_service *target,
                        struct mesh_err *err)
 {
-	struct md_labels l;
-	bool named = false, valid = !md_labels_parse(&owner->labels, &l, NULL);
-	for (size_t i = 0; valid && i < l.split.n; i++)
-		named |= store_service_named(s, &owner->labels, l.split.v[i].service) == target;
-	for (size_t i = 0; valid && i < l.split_rules.part.n; i++)
-		named |= store_service_named(s, &owner->labels, l.split_rules.part.v[i].service) == target;
-	md_labels_fini(&l);
-	if (!named)
+	if (!route_splits_to(s, &owner->labels, target))
 		return 0;
 	return mesh_fail(
 		err, MESH_E_INVALID,

@@ -27,28 +27,34 @@ static void await(struct md_task *t, int protocol, uint32_t port)
 	t->awaited_s = TASK_AWAITED_S;
 }
 
+static bool is_own(const struct route_call *c)
+{
+	return c->kind == ROUTE_CALL_MAIN || c->kind == ROUTE_CALL_FURTHER;
+}
+
 /* A task behind the front door is waited for even if earlier tasks did not have its ports. */
 static void new_task(struct feature_ctx *c, const struct md_service *svc, const struct listened *earlier,
                      struct md_task *t)
 {
-	CLEAN_VEC struct route_ports ports = { 0 };
+	CLEAN_VEC struct route_calls calls = { 0 };
 	if (!md_behind_door(&svc->spec.labels))
 		return;
 	const struct store *s = c->orch->s;
 	const struct md_task *before = store_level(s) >= MD_RELEASES_LEVEL ? route_last_reached(s, svc) : NULL;
-	t->earlier_http_port = before ? route_task_port(svc, before) : 0;
+	t->earlier_http_port = before ? route_task_port(s, svc, before) : 0;
 	if (!earlier)
 		return;
 	/* The ports of a task that the proxies did not reach say nothing about this one. */
 	for (size_t i = 0; before && !md_http_port(&svc->spec.labels) && i < before->status.listens.n; i++)
 		await(t, before->status.listens.v[i].protocol, before->status.listens.v[i].target);
 	bool inherits = t->awaited.n, as_earlier = !inherits;
-	route_called_ports(&svc->spec.labels, &ports);
-	VEC_EACH(&ports, const uint32_t, p)
-		as_earlier &= *p ? has_tcp_port(&earlier->ports, *p) : earlier->ports.n > 0;
-	VEC_EACH(&ports, const uint32_t, p)
-		if (!as_earlier && (*p || !inherits))
-			await(t, MD_PROTO_TCP, *p);
+	route_calls_of(s, svc, &svc->spec.labels, &calls);
+	VEC_EACH(&calls, const struct route_call, call)
+		if (is_own(call))
+			as_earlier &= call->port ? has_tcp_port(&earlier->ports, call->port) : earlier->ports.n > 0;
+	VEC_EACH(&calls, const struct route_call, call)
+		if (is_own(call) && !as_earlier && (call->port || !inherits))
+			await(t, MD_PROTO_TCP, call->port);
 }
 
 /* The proxies may call a service with rules, because they hold their clients to these. */
@@ -73,7 +79,7 @@ static void extend_endpoint(const struct store *s, const struct md_task *t, stru
 	}
 	const struct md_service *svc = store_get(s, STORE_SERVICE, t->service.s);
 	if (svc && md_behind_door(&svc->spec.labels))
-		o->http_port = route_task_port(svc, t);
+		o->http_port = route_task_port(s, svc, t);
 	/* While an update waits for this task, the old ones get its requests. */
 	if (t->earlier_http_port && !t->known && !route_task_accepts(t, o->http_port))
 		o->http_port = 0;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/marks.h"
 
+#include "control/features/door/routes/calls.h"
 #include "control/features/door/routes/clash.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/certificate.h"
@@ -12,10 +13,11 @@
 static void mark_routes_to(struct disp *d, const struct md_service *svc)
 {
 	disp_mark(d, 'R', svc->meta.id, NULL);
-	MAP_FOREACH(disp_naming(d), e) {
-		const struct md_service *other = store_get(disp_store(d), STORE_SERVICE, e->key);
-		if (other && md_has_names(&other->spec.labels))
-			disp_mark(d, 'R', e->key, NULL);
+	struct store_list naming = store_services_naming(disp_store(d));
+	for (size_t i = 0; i < naming.n; i++) {
+		const struct md_service *other = naming.v[i];
+		if (md_has_names(&other->spec.labels))
+			disp_mark(d, 'R', other->meta.id, NULL);
 	}
 }
 
@@ -32,11 +34,6 @@ static void mark_ingress_endpoints(struct disp *d, const struct md_service *svc)
 static bool is_behind(const struct md_service *svc)
 {
 	return svc && md_behind_door(&svc->spec.labels);
-}
-
-static bool same_label(const struct md_service *a, const struct md_service *b, const char *key)
-{
-	return streq(smap_get(&a->spec.labels, key), smap_get(&b->spec.labels, key));
 }
 
 static bool may_share(const struct md_service *other, const struct md_http *all)
@@ -59,22 +56,33 @@ static void mark_sharers(struct disp *d, const struct md_service *svc)
 	md_http_fini(&h);
 }
 
+/* The ports that svc names are not guessed for the services of its pod and of its split. svc may be NULL. */
+static void mark_guesses(struct disp *d, const struct md_service *svc)
+{
+	if (!route_calls_others(svc))
+		return;
+	STORE_EACH(disp_store(d), STORE_SERVICE, struct md_service, other)
+		if (is_behind(other) && !md_http_port(&other->spec.labels)) {
+			mark_ingress_endpoints(d, other);
+			disp_mark(d, 'R', other->meta.id, NULL);
+		}
+}
+
 static void service_event(struct disp *d, const struct md_service *old, const struct md_service *new)
 {
 	const struct md_service *svc = is_behind(new) ? new : old;
 	if (!svc || !is_behind(svc))
 		return;
 	mark_routes_to(d, svc);
-	if (!old || !new || !sch_equal(&md_service_spec_schema, &old->spec, &new->spec)) {
-		mark_sharers(d, old);
-		mark_sharers(d, new);
-	}
-	bool same_ports =
-		is_behind(old) && is_behind(new) &&
-		old->spec_version.index == new->spec_version.index &&same_label(old, new, MD_LABEL_HTTP_PORT) &&
-		same_label(old, new, MD_LABEL_HTTP_TLS);
-	if (!same_ports)
+	bool same = old && new &&sch_equal(&md_service_spec_schema, &old->spec, &new->spec);
+	if (!same || old->spec_version.index != new->spec_version.index)
 		mark_ingress_endpoints(d, svc);
+	if (same)
+		return;
+
+	mark_sharers(d, old);
+	mark_sharers(d, new);
+	mark_guesses(d, route_calls_others(new) ? new : old);
 }
 
 static bool listen_alike(const struct md_task_status *a, const struct md_task_status *b)

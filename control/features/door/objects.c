@@ -43,7 +43,8 @@ static struct door_target *target_for(const struct store *s, const struct md_ser
 	*t = (struct door_target){ .service = there->id, .name = TAKE(there->name), .vip = TAKE(there->vip) };
 	t->sleeps = t->vip && service_is(svc, SERVICE_SLEEPS);
 	uint32_t port = !r->port && (t->sleeps || there->rules.n) ? route_service_port(s, svc) : r->port;
-	t->port = t->sleeps ? port : 0;
+	if (t->sleeps)
+		t->port = port ? port : route_waking_port(s, svc);
 	r->encrypted |= there->encrypted;
 	put_clients(there, port, t);
 	sch_free(&dp_service_schema, there);

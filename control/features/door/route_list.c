@@ -50,6 +50,7 @@ static const struct sch_field row_fields[] = {
 	SF(20, STR, "Route", route, 0),
 	SF(21, STR, "Rules", rules, 0),
 	SF(22, STRS, "Options", options, 0),
+	SF_PTR(23, "Login", login, &target_schema, 0),
 };
 static SCHEMA(row_schema, route_row, row_fields);
 #undef T
@@ -76,25 +77,67 @@ static bool serves_on_ingress(const struct store *s, const struct md_task *t)
 	       md_task_on_ingress(t) && node && !md_node_absent(node);
 }
 
-static void put_target(const struct store *s, const struct door_route *r, const struct door_target *from,
-                       struct route_row *row)
+/* port: the one that the route names; 0: that of each task. Returns a task that lacks it, or NULL. */
+static const struct md_task *count_tasks(const struct store *s, const struct door_target *from, uint32_t port,
+                                         struct route_target *t)
 {
 	const struct md_service *svc = store_get(s, STORE_SERVICE, from->service.s);
+	const struct md_task *portless = NULL;
 	struct store_list l = store_tasks_of_service(s, from->service.s);
-	struct route_target *t = LIST_ADD(&row->targets);
 	*t = (struct route_target){ .service = from->service,
 		                    .name = xstrdup(from->name),
 		                    .weight = from->weight,
-		                    .port = r->port ? r->port : route_service_port(s, svc),
+		                    .port = port ? port : route_service_port(s, svc),
 		                    .sleeps = from->sleeps };
-	for (size_t i = 0; i < r->rules.n; i++)
-		t->by_rule |= ID_EQ(r->rules.v[i].service, from->service);
+
 	for (size_t i = 0; i < l.n; i++) {
 		if (!serves_on_ingress(s, l.v[i]))
 			continue;
-		uint32_t port = r->port ? r->port : route_task_port(svc, l.v[i]);
-		++*(route_task_accepts(l.v[i], port) ? &t->tasks : &t->portless);
+		if (route_task_accepts(l.v[i], port ? port : route_task_port(s, svc, l.v[i]))) {
+			t->tasks++;
+			continue;
+		}
+		t->portless++;
+		portless = l.v[i];
 	}
+	return portless;
+}
+
+/* Returns why a task gets no requests; NULL: all do, or that is as it should be. The caller frees it. */
+static char *put_target(const struct store *s, const struct door_route *r, const struct door_target *from,
+                        struct route_row *row)
+{
+	struct route_target *t = LIST_ADD(&row->targets);
+	const struct md_task *portless = count_tasks(s, from, r->port, t);
+	for (size_t i = 0; i < r->rules.n; i++)
+		t->by_rule |= ID_EQ(r->rules.v[i].service, from->service);
+	if (!portless)
+		return NULL;
+
+	if (r->port && !ID_EQ(r->service, from->service))
+		return xasprintf("service %s: no task listens on port %u", t->name, r->port);
+	CLEAN_FREE char *why = route_task_unreached(s, store_get(s, STORE_SERVICE, from->service.s), portless);
+	return why ? xasprintf("service %s: %s", t->name, why) : NULL;
+}
+
+/* Returns why the login service does not answer, or NULL. The caller frees it. */
+static char *put_login(const struct store *s, const struct door_route *r, struct route_row *row)
+{
+	struct door_auth_url url;
+	if (!r->auth || door_auth_url_parse(smap_get(&r->options, DOOR_AUTH_FORWARD), &url, NULL))
+		return NULL;
+
+	struct route_target *t = row->login = XNEW(struct route_target);
+	const struct md_task *portless = count_tasks(s, r->auth, url.port, t);
+	if (t->tasks || (t->sleeps && !portless))
+		return NULL;
+	if (!portless)
+		return xasprintf("its login service %s has no task that serves", t->name);
+	if (!url.port)
+		return xasprintf("the port of its login service %s is not known: name it in " DOOR_AUTH_FORWARD,
+		                 t->name);
+	return xasprintf(DOOR_AUTH_FORWARD " names port %u, but the login service %s listens on %.200s", url.port,
+	                 t->name, portless->status.ingress_ports ? portless->status.ingress_ports : "others");
 }
 
 /* What a client finds whom no rule of a split has chosen. */
@@ -108,6 +151,26 @@ static enum route_state state_of(const struct route_row *row)
 		sleeps |= t->weight && t->sleeps;
 	}
 	return portless ? ROUTE_NO_PORT : sleeps ? ROUTE_ASLEEP : ROUTE_NO_TASKS;
+}
+
+static void put_state(const struct store *s, const struct md_service *svc, const struct md_http *h,
+                      const struct door_route *r, struct route_row *row)
+{
+	CLEAN_FREE char *portless = NULL;
+	struct mesh_err fault;
+	for (size_t i = 0; r && i < r->targets.n; i++) {
+		CLEAN_FREE char *why = put_target(s, r, &r->targets.v[i], row);
+		if (!portless)
+			portless = TAKE(why);
+	}
+
+	if (auth_fault(s, &svc->spec.labels, h, &fault))
+		row->message = xstrdup(fault.msg);
+	else if (r)
+		row->message = put_login(s, r, row);
+	row->state = row->message ? ROUTE_CLOSED : state_of(row);
+	if (row->state == ROUTE_NO_PORT)
+		row->message = TAKE(portless);
 }
 
 static struct route_certificate *certificate_of(const struct store *s, const char *host)
@@ -138,9 +201,10 @@ static void put_host(const struct store *s, const struct route_row *like, const 
 		row->host = xstrdup(host);
 		row->path = xstrdup(path);
 		row->url = xasprintf("%s://%s%s", h->tls == DOOR_TLS_OFF ? "http" : "https", host, path[1] ? path : "");
-		row->state = taken ? ROUTE_TAKEN : like->message ? ROUTE_CLOSED : state_of(row);
-		if (taken)
+		if (taken) {
+			row->state = ROUTE_TAKEN;
 			str_set(&row->message, taken);
+		}
 		row->certificate = door_tls_ends_here(h->tls) && !taken ? certificate_of(s, host) : NULL;
 	}
 }
@@ -149,7 +213,6 @@ static void put_host(const struct store *s, const struct route_row *like, const 
 static void put_route(const struct store *s, const struct md_service *svc, const struct md_http *all,
                       const struct md_http *h, const struct door_route *r, struct route_list *out)
 {
-	struct mesh_err fault;
 	struct route_row like = { .service_name = xstrdup(svc->spec.name),
 		                  .tls = h->tls,
 		                  .protocol = h->protocol,
@@ -161,10 +224,7 @@ static void put_route(const struct store *s, const struct md_service *svc, const
 	LIST_EACH(&h->options, const struct str_pair, p)
 		if (!starts_with(p->key, DOOR_MATCH))
 			strs_add(&like.options, p->key);
-	if (auth_fault(s, &svc->spec.labels, h, &fault))
-		like.message = xstrdup(fault.msg);
-	for (size_t i = 0; r && i < r->targets.n; i++)
-		put_target(s, r, &r->targets.v[i], &like);
+	put_state(s, svc, h, r, &like);
 	for (size_t i = 0; i < h->hosts.n; i++) {
 		CLEAN_FREE char *taken = NULL;
 		if (!r || !strs_has(&r->hosts, h->hosts.v[i]))

@@ -15,7 +15,7 @@ enum route_state {
 	ROUTE_NO_TASKS, /* none serves */
 	ROUTE_NO_PORT,  /* tasks serve, but it is not known on which port */
 	ROUTE_TAKEN,    /* an older service has the name (control/features/door/routes/clash.h) */
-	ROUTE_CLOSED,   /* its authentication lacks its secret or its service */
+	ROUTE_CLOSED,   /* a secret is missing, or its login service does not answer */
 	ROUTE_STATE_MAX
 };
 
@@ -43,11 +43,12 @@ struct route_row {
 	char *service_name;
 	int tls, protocol;       /* enum door_tls, enum door_protocol */
 	int state;               /* enum route_state */
-	char *message;           /* with ROUTE_TAKEN: by whom; with ROUTE_CLOSED: why */
+	char *message;           /* with ROUTE_TAKEN: by whom; with ROUTE_CLOSED and ROUTE_NO_PORT: why */
 	char *route;             /* the name of a further one */
 	char *rules;             /* of door_options_rules */
 	struct str_list options; /* the keys of the others */
 	SCH_LIST(struct route_target) targets;
+	struct route_target *login;            /* the service of auth.forward; NULL: none */
 	struct route_certificate *certificate; /* NULL: the route needs none, or the leader has not made one yet */
 };
 /* A node that does not answer for the names as it should. */

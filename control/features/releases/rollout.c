@@ -17,10 +17,11 @@ static bool is_current(const struct rollout *o, const struct md_service *svc, co
 	       (svc->job_status ? svc->job_status->iteration.index : 0);
 }
 
-static void count_live(struct rollout *o, const struct md_service *svc, const struct md_task *t, bool current)
+static void count_live(struct rollout *o, const struct store *s, const struct md_service *svc, const struct md_task *t,
+                       bool current)
 {
 	bool runs = t->status.state == MD_TASK_RUNNING;
-	CLEAN_FREE char *unreached = current && runs && !o->job ? task_unreached(svc, t) : NULL;
+	CLEAN_FREE char *unreached = current && runs && !o->job ? task_unreached(s, svc, t) : NULL;
 	if (unreached)
 		snprintf(o->unreached, sizeof(o->unreached), "%s", unreached);
 	o->serving += runs;
@@ -51,7 +52,7 @@ struct rollout rollout_of(const struct store *s, const struct md_service *svc, i
 		bool current = is_current(&o, svc, t);
 		bool live = !md_task_ended(t) && t->desired_state <= MD_TASK_COMPLETE && !(n && md_node_absent(n));
 		if (live)
-			count_live(&o, svc, t, current);
+			count_live(&o, s, svc, t, current);
 		if (md_task_failed(t) && t->meta.updated_at >= since)
 			o.failure = t;
 		if (!current || !(live || md_task_has_result(t)))

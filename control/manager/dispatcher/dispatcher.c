@@ -236,27 +236,16 @@ static bool same_group(const struct md_service *a, const struct md_service *b)
 	       streq(md_pod_name(&a->spec.labels), md_pod_name(&b->spec.labels));
 }
 
-const struct map *disp_naming(const struct disp *d)
-{
-	return &d->naming;
-}
-
 void disp_mark_naming(struct disp *d)
 {
-	MAP_FOREACH(&d->naming, e) {
-		const struct md_service *svc = store_get(d->store, STORE_SERVICE, e->key);
-		if (svc)
-			mark_service(d, svc);
-	}
+	struct store_list naming = store_services_naming(d->store);
+	for (size_t i = 0; i < naming.n; i++)
+		mark_service(d, naming.v[i]);
 }
 
 /* Names in labels are looked up again when any service is created or deleted, or moves to another stack or pod. */
 static void names_event(struct disp *d, const struct md_service *old, const struct md_service *new)
 {
-	if (new &&md_names_services(&new->spec.labels))
-		map_put(&d->naming, new->meta.id, d);
-	else
-		map_del(&d->naming, (new ? new : old)->meta.id);
 	if (!same_group(old, new))
 		disp_mark_naming(d);
 }
@@ -316,11 +305,8 @@ struct disp *disp_new(struct store *store, const struct disp_config *c, int64_t 
 		disp_mark(d, 'n', n->meta.id, NULL);
 	STORE_EACH(store, STORE_FORMER, struct md_former, f)
 		mark_former(d, f);
-	STORE_EACH(store, STORE_SERVICE, struct md_service, s) {
+	STORE_EACH(store, STORE_SERVICE, struct md_service, s)
 		mark_service(d, s);
-		if (md_names_services(&s->spec.labels))
-			map_put(&d->naming, s->meta.id, d);
-	}
 	FEATURE_EACH(f, mark)
 		f->mark(d, NULL);
 	store_watch(store, on_store, d);
@@ -343,7 +329,6 @@ void disp_free(struct disp *d)
 	map_fini(&d->first);
 	map_fini(&d->draining);
 	map_fini(&d->unknown);
-	map_fini(&d->naming);
 	for (size_t i = 0; i < d->statuses.len; i++)
 		sch_clear(&md_task_status_schema, &d->statuses.data[i].status);
 	vec_fini(&d->statuses);

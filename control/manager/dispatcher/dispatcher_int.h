@@ -69,7 +69,6 @@ struct disp {
 	size_t built;        /* number of entries of first that have been rebuilt */
 	struct map draining; /* ids of tasks that must stop and are not drained yet */
 	struct map unknown;  /* ids of tasks that serve and are not known yet */
-	struct map naming;   /* services whose labels name others */
 	struct VEC(struct pending_status) statuses;
 	size_t in_flight; /* number of statuses in the transaction under way */
 	bool stepping;    /* a transaction is under way */

@@ -190,7 +190,7 @@ static bool has_outdated_task(const struct store *s, const struct md_service *sv
 static bool holds_update_up(const struct disp *d, const struct md_task *t)
 {
 	const struct md_service *svc = store_get(d->store, STORE_SERVICE, t->service.s);
-	CLEAN_FREE char *why = svc ? task_unreached(svc, t) : NULL;
+	CLEAN_FREE char *why = svc ? task_unreached(d->store, svc, t) : NULL;
 	return why && has_outdated_task(d->store, svc);
 }
 

@@ -79,7 +79,7 @@ struct feature {
 	void (*new_task)(struct feature_ctx *c, const struct md_service *svc, const struct listened *earlier,
 	                 struct md_task *t);
 	/* Why clients do not reach a task that runs, which then is not up; NULL: they do. The caller frees it. */
-	char *(*unreached)(const struct md_service *svc, const struct md_task *t);
+	char *(*unreached)(const struct store *s, const struct md_service *svc, const struct md_task *t);
 
 	/* Constrain a placement. place returns true if it has assigned the task or has it wait. */
 	bool (*service_is)(const struct md_service *svc, enum service_trait trait);
@@ -115,10 +115,10 @@ static inline bool service_is(const struct md_service *svc, enum service_trait t
 }
 
 /* The first reason that a feature gives, or NULL. The caller frees it. */
-static inline char *task_unreached(const struct md_service *svc, const struct md_task *t)
+static inline char *task_unreached(const struct store *s, const struct md_service *svc, const struct md_task *t)
 {
 	FEATURE_EACH(f, unreached) {
-		char *why = f->unreached(svc, t);
+		char *why = f->unreached(s, svc, t);
 		if (why)
 			return why;
 	}

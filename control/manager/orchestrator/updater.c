@@ -153,7 +153,7 @@ void update_saw_end(struct reconcile *rec, const struct md_task *t)
 /* No setting tolerates this failure: the task does not end, so its slot would never be done. */
 static void check_reach(struct reconcile *rec, const struct md_task *t)
 {
-	CLEAN_FREE char *why = t->status.state == MD_TASK_RUNNING ? task_unreached(rec->svc, t) : NULL;
+	CLEAN_FREE char *why = t->status.state == MD_TASK_RUNNING ? task_unreached(rec->orch->s, rec->svc, t) : NULL;
 	if (!why) {
 		map_del(&rec->m->unreached, t->meta.id);
 		return;

@@ -13,6 +13,8 @@
 #include "control/model/move.h"
 #include "control/model/volumes.h"
 
+#define NAMING "naming"
+
 static const struct {
 	const char *name;
 	const struct schema *schema;
@@ -200,10 +202,17 @@ bool store_names_unique(enum store_kind k)
 	return k != STORE_NODE && k != STORE_TASK;
 }
 
+static const char *mark_of(const struct md_service *svc)
+{
+	return svc && md_names_services(&svc->spec.labels) ? NAMING : NULL;
+}
+
 static void reindex(struct store *s, enum store_kind k, const void *old, const void *new, uint64_t seq)
 {
 	index_move(&s->tables[k].names, old ? store_name_of(k, old) : NULL, new ? store_name_of(k, new) : NULL, seq,
 	           new);
+	if (k == STORE_SERVICE)
+		index_move(&s->tables[k].marked, mark_of(old), mark_of(new), seq, new);
 	if (k != STORE_TASK)
 		return;
 	const struct md_task *a = old, *b = new;
@@ -262,6 +271,7 @@ static void table_fini(struct store_table *t)
 {
 	map_free_values(&t->rows);
 	index_fini(&t->names);
+	index_fini(&t->marked);
 	olist_fini(&t->all);
 }
 
@@ -447,6 +457,11 @@ const void *store_next(const struct store *s, enum store_kind k, uint64_t *nth)
 		return NULL;
 	*nth = l->seq[i];
 	return l->v[i];
+}
+
+struct store_list store_services_naming(const struct store *s)
+{
+	return olist_view(map_get(&s->tables[STORE_SERVICE].marked, NAMING));
 }
 
 struct store_list store_tasks_of_service(const struct store *s, const char *service)

@@ -86,6 +86,8 @@ struct store_list store_all(const struct store *s, enum store_kind k);
  * One by one, while the store changes: the first object that was created after the *nth, which is 0 to begin with. NULL: that was all.
  */
 const void *store_next(const struct store *s, enum store_kind k, uint64_t *nth);
+/* The services whose labels name other services. */
+struct store_list store_services_naming(const struct store *s);
 struct store_list store_tasks_of_service(const struct store *s, const char *service);
 struct store_list store_tasks_of_node(const struct store *s, const char *node);
 /* The one cluster object, or NULL before init. */

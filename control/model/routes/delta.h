@@ -14,11 +14,11 @@
 struct door_target {
 	service_id service;
 	char *name;
-	uint32_t weight; /* of all its tasks together; 0: it gets only what a rule gives it */
-	char *vip;       /* its virtual IP on the ingress network; NULL: it has none */
-	bool sleeps;     /* while no task serves, a connection to vip and port wakes it */
-	uint32_t port;   /* for vip: of its label or its last tasks; 0: not known yet. Each endpoint has its own */
-	bool closed;     /* its policy admits only the clients below, which may be none */
+	uint32_t weight;         /* of all its tasks together; 0: it gets only what a rule gives it */
+	char *vip;               /* its virtual IP on the ingress network; NULL: it has none */
+	bool sleeps;             /* while no task serves, a connection to vip and port wakes it */
+	uint32_t port;           /* for vip: of its label or its last tasks, or any; 0: 80. Each endpoint has its own */
+	bool closed;             /* its policy admits only the clients below, which may be none */
 	struct str_list clients; /* addresses or ranges of mesh.allow.from; "::/0": all, also of IPv4 */
 };
 

@@ -1,24 +1,24 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Role: the port on which the proxy of the front door calls a task. Pure. */
+/* Role: the port on which the proxy of the front door calls a task, and whether the task is there. Pure. */
 #pragma once
 
-#include "control/manager/store/store.h"
+#include "control/features/door/routes/calls.h"
 
+/* The table for one task. A task that an update will replace keeps to the labels that it had. */
+void route_task_calls(const struct store *s, const struct md_service *svc, const struct md_task *t,
+                      struct route_calls *out);
 /*
- * The port of mesh.http.port. Without one, the first of these that the task listens on: 80 (443 if TLS is passed through),
- * that of the task before it, its only TCP port. A task that an update will replace keeps to the labels that it had.
- * 0: there is no such port.
+ * The port of mesh.http.port. Without one, the first of these that the task listens on and no other route claims: 80 (443
+ * if TLS is passed through), that of the task before it, its only TCP port. 0: there is no such port.
  */
-uint32_t route_task_port(const struct md_service *svc, const struct md_task *t);
+uint32_t route_task_port(const struct store *s, const struct md_service *svc, const struct md_task *t);
 /* The port of the label, or else of the newest task that had one. 0: not known. */
 uint32_t route_service_port(const struct store *s, const struct md_service *svc);
+/* The port by which a request wakes a service whose own is not known. The task that starts may get that request. */
+uint32_t route_waking_port(const struct store *s, const struct md_service *svc);
 /* Does the task take connections of proxies on the port? Also if its node does not say. False for port 0. */
 bool route_task_accepts(const struct md_task *t, uint32_t port);
 /* The newest task that has served and had a port for the proxies, or NULL. */
 const struct md_task *route_last_reached(const struct store *s, const struct md_service *svc);
-
-struct route_ports VEC(uint32_t);
-/* Appends each port that a route calls, once. 0 stands for that of route_task_port, if no label names it. */
-void route_called_ports(const struct str_map *labels, struct route_ports *out);
-/* Why a route does not reach the task, and what to do; NULL: all do. The caller frees it. */
-char *route_task_unreached(const struct md_service *svc, const struct md_task *t);
+/* Why an entry of its table does not reach the task, and what to do; NULL: all do. The caller frees it. */
+char *route_task_unreached(const struct store *s, const struct md_service *svc, const struct md_task *t);

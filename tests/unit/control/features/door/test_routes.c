@@ -563,7 +563,7 @@ static void a_service_that_can_sleep_is_called_at_its_last_port(void **state)
 	(void)state;
 	CREATE("shop", SHOP " mesh.autoscale=0-3 mesh.autoscale.idle=1h");
 	assert_true(route("shop")->targets.v[0].sleeps);
-	assert_int_equal(route("shop")->targets.v[0].port, 0);
+	assert_int_equal(route("shop")->targets.v[0].port, 80);
 	listens("shop", 3000, 0);
 	assert_int_equal(route("shop")->targets.v[0].port, 3000);
 }
@@ -727,6 +727,81 @@ static void no_split_leads_past_authentication(void **state)
 	assert_string_equal(targets("shop"), "shop=1 admin=1 ");
 }
 
+#define ADMIN(port) " mesh.http.routes.admin.host=admin.test mesh.http.routes.admin.port=" #port
+
+static const char *listed_message(const char *name)
+{
+	static char text[400];
+	SCH_LOCAL(route_list, l);
+	route_list_make(w.s, world_service(&w, name), &l);
+	snprintf(text, sizeof(text), "%s",
+	         l.routes.v[l.routes.n - 1].message ? l.routes.v[l.routes.n - 1].message : "");
+	return text;
+}
+
+static void no_port_is_guessed_that_another_route_names(void **state)
+{
+	(void)state;
+	upgrade();
+	CREATE("shop", SHOP);
+	listens("shop", 3000, 80);
+	assert_string_equal(ports("shop"), "80 ");
+	UPDATE("shop", "mesh.autoscale=0-1 mesh.autoscale.idle=1h" ADMIN(80));
+	assert_string_equal(ports("shop"), "3000 ");
+
+	listens("shop", 80, 0);
+	assert_string_equal(ports("shop"), "0 ");
+	assert_int_not_equal(route("shop")->routes.v[0].targets.v[0].port % 80, 0); /* the port that wakes it */
+	REFUSED(listed_message("shop"), "does not guess its port 80, which mesh.http.routes.admin.port of shop names");
+	UPDATE("shop", "mesh.http.port=80");
+	assert_string_equal(ports("shop"), "80 ");
+
+	CREATE("canary", "mesh.http.port=auto");
+	listens("canary", 3000, 80);
+	UPDATE("shop", "mesh.split=shop=1,canary=1");
+	assert_string_equal(ports("canary"), "3000 ");
+	UPDATE("shop", "mesh.split");
+	assert_string_equal(ports("canary"), "80 ");
+}
+
+static void no_port_is_guessed_that_belongs_to_another_service_of_the_pod(void **state)
+{
+	(void)state;
+	upgrade();
+	set_staff(ANN);
+	CREATE("shop", SHOP " mesh.pod=one");
+	listens("shop", 3000, 80);
+	CREATE("admin", "mesh.pod=one mesh.http.host=admin.test mesh.http.port=80" STAFF);
+	assert_string_equal(ports("shop"), "3000 ");
+	UPDATE("admin", "mesh.http.port");
+	assert_string_equal(ports("shop"), "0 ");
+	REFUSED(listed_message("shop"), "the same port for it as for admin");
+
+	UPDATE("admin", "mesh.http.auth.basic");
+	assert_string_equal(ports("shop"), "80 ");
+	CREATE("wiki", "mesh.http.host=wiki.test mesh.http.auth.forward=http://admin:80");
+	assert_string_equal(ports("shop"), "3000 ");
+}
+
+static void a_login_service_must_have_the_port_that_a_route_asks(void **state)
+{
+	(void)state;
+	upgrade();
+	CREATE("shop", "mesh.http.port=auto");
+	accepts("8000/tcp", 8000, 0);
+	CREATE("wiki", "mesh.http.host=wiki.test mesh.http.port=80 mesh.http.auth.forward=http://shop:9091");
+	assert_int_equal(listed_state("wiki"), ROUTE_CLOSED);
+	REFUSED(listed_message("wiki"), "names port 9091, but the login service shop listens on 8000/tcp");
+	assert_string_equal(release("", "8000/tcp", 8000, 0), "update completed"); /* that label is not its fault */
+	assert_string_equal(release("", "8000/tcp 9091/tcp", 8000, 9091), "update completed");
+	assert_int_equal(listed_state("wiki"), ROUTE_SERVING);
+	REFUSED(release("", "8000/tcp", 8000, 0), "calls port 9091 for wiki");
+
+	set_scale(&w, "shop", 0);
+	run();
+	REFUSED(listed_message("wiki"), "its login service shop has no task");
+}
+
 static int try_setup(uint32_t header_bytes)
 {
 	struct store_tx *tx = store_tx_new(w.s, w.now);
@@ -781,6 +856,9 @@ int main(void)
 		TEST(further_routes_inherit_protection_and_older_nodes_serve_none),
 		TEST(authentication_follows_its_secret_and_its_service),
 		TEST(no_split_leads_past_authentication),
+		TEST(no_port_is_guessed_that_another_route_names),
+		TEST(no_port_is_guessed_that_belongs_to_another_service_of_the_pod),
+		TEST(a_login_service_must_have_the_port_that_a_route_asks),
 		TEST(no_node_ignores_the_settings_in_silence),
 		TEST(a_thousand_names_and_one_change),
 	};

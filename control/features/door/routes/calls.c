@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Each step of an update asks for the table of each task, so this reads single labels instead of calling md_http_parse. */
+#include "control/features/door/routes/calls.h"
+
+#include "control/model/labels.h"
+#include "control/model/pod.h"
+#include "control/model/publish.h"
+#include "control/model/routes/further.h"
+#include "control/model/routes/options.h"
+
+/* 0: the label is not the port of a further route. */
+static uint32_t further_port(const struct str_pair *label)
+{
+	if (!starts_with(label->key, MD_LABEL_HTTP_ROUTES) || !md_http_label_is(label->key, "port"))
+		return 0;
+	return (uint32_t)strtoul(label->value, NULL, 10);
+}
+
+static bool has_further_port(const struct str_map *labels)
+{
+	LIST_EACH(labels, const struct str_pair, p)
+		if (further_port(p))
+			return true;
+	return false;
+}
+
+bool route_splits_to(const struct store *s, const struct str_map *owner, const struct md_service *target)
+{
+	struct md_labels l;
+	bool named = false, valid = !md_labels_parse(owner, &l, NULL);
+	for (size_t i = 0; valid && i < l.split.n; i++)
+		named |= store_service_named(s, owner, l.split.v[i].service) == target;
+	for (size_t i = 0; valid && i < l.split_rules.part.n; i++)
+		named |= store_service_named(s, owner, l.split_rules.part.v[i].service) == target;
+	md_labels_fini(&l);
+	return named;
+}
+
+static bool splits_further_ports(const struct str_map *labels)
+{
+	return (smap_get(labels, MD_LABEL_SPLIT) || md_has_split_rules(labels)) && has_further_port(labels);
+}
+
+bool route_calls_others(const struct md_service *svc)
+{
+	const struct str_map *labels = svc ? &svc->spec.labels : NULL;
+	return labels &&
+	       (md_pod_name(labels) || splits_further_ports(labels) || md_http_any_has(labels, DOOR_AUTH_FORWARD));
+}
+
+static void add_further(struct route_calls *out, enum route_call_kind kind, const struct md_service *by,
+                        const struct str_map *labels)
+{
+	LIST_EACH(labels, const struct str_pair, p)
+		if (further_port(p))
+			vec_push(out, ((struct route_call){ kind, by, p->key, further_port(p) }));
+}
+
+static void add_splits(struct route_calls *out, enum route_call_kind kind, const struct store *s,
+                       const struct md_service *svc)
+{
+	struct store_list naming = store_services_naming(s);
+	for (size_t i = 0; i < naming.n; i++) {
+		const struct md_service *owner = naming.v[i];
+		if (owner != svc && splits_further_ports(&owner->spec.labels) &&
+		    route_splits_to(s, &owner->spec.labels, svc))
+			add_further(out, kind, owner, &owner->spec.labels);
+	}
+}
+
+static void add_logins(struct route_calls *out, enum route_call_kind kind, const struct store *s,
+                       const struct md_service *svc)
+{
+	struct store_list naming = store_services_naming(s);
+	for (size_t i = 0; i < naming.n; i++) {
+		const struct md_service *site = naming.v[i];
+		LIST_EACH(&site->spec.labels, const struct str_pair, p) {
+			struct door_auth_url url;
+			if (md_http_label_is(p->key, DOOR_AUTH_FORWARD) && !door_auth_url_parse(p->value, &url, NULL) &&
+			    url.port && store_service_named(s, &site->spec.labels, url.service) == svc)
+				vec_push(out, ((struct route_call){ kind, site, p->key, url.port }));
+		}
+	}
+}
+
+static bool keeps_clients_out(const struct str_map *labels)
+{
+	return md_http_any_has(labels, DOOR_AUTH_BASIC) || md_http_any_has(labels, DOOR_AUTH_FORWARD) ||
+	       md_http_any_has(labels, "sources") || smap_get(labels, "mesh.publish.sources") ||
+	       smap_get(labels, MD_LABEL_ADDRESSES);
+}
+
+/* The tasks of a pod share their ports. Two services that both guess get the same one, which harms if one is protected. */
+static void add_pod(struct route_calls *out, const struct store *s, const struct md_service *svc)
+{
+	STORE_EACH(s, STORE_SERVICE, struct md_service, mate) {
+		const struct str_map *labels = &mate->spec.labels;
+		if (mate == svc || !md_pod_same(&svc->spec.labels, labels) || !md_behind_door(labels))
+			continue;
+
+		if (md_http_port(labels) || keeps_clients_out(labels))
+			vec_push(out, ((struct route_call){ ROUTE_CALL_POD, mate, MD_LABEL_HTTP_PORT,
+			                                    md_http_port(labels) }));
+		add_further(out, ROUTE_CALL_POD, mate, labels);
+		add_splits(out, ROUTE_CALL_POD, s, mate);
+		add_logins(out, ROUTE_CALL_POD, s, mate);
+	}
+}
+
+void route_calls_of(const struct store *s, const struct md_service *svc, const struct str_map *labels,
+                    struct route_calls *out)
+{
+	vec_push(out, ((struct route_call){ ROUTE_CALL_MAIN, svc, MD_LABEL_HTTP_PORT, md_http_port(labels) }));
+	add_further(out, ROUTE_CALL_FURTHER, svc, labels);
+	if (labels != &svc->spec.labels) /* the routes of today also call a task that is still to be replaced */
+		add_further(out, ROUTE_CALL_SPLIT, svc, &svc->spec.labels);
+	add_splits(out, ROUTE_CALL_SPLIT, s, svc);
+	add_logins(out, ROUTE_CALL_LOGIN, s, svc);
+	if (md_pod_name(&svc->spec.labels))
+		add_pod(out, s, svc);
+}
+
+/* A login service has its own pages at the port at which the proxy asks it. */
+const struct route_call *route_calls_claim(const struct route_calls *calls, uint32_t port)
+{
+	VEC_EACH(calls, const struct route_call, c)
+		if (c->kind != ROUTE_CALL_MAIN && c->kind != ROUTE_CALL_LOGIN && (c->port == port || !c->port))
+			return c;
+	return NULL;
+}
