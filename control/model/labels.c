@@ -5,13 +5,13 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "base/spec/routes/further.h"
+#include "base/spec/routes/options.h"
 #include "control/model/cron.h"
 #include "control/model/egress.h"
 #include "control/model/pod.h"
 #include "control/model/publish.h"
 #include "control/model/replace.h"
-#include "control/model/routes/further.h"
-#include "control/model/routes/options.h"
 #include "control/model/volumes.h"
 #include "dataplane/state/state.h"
 

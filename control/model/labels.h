@@ -11,8 +11,8 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/schema.h"
+#include "base/spec/routes/route.h"
 #include "control/model/model.h"
-#include "control/model/routes/route.h"
 #include "control/model/routes/split.h"
 
 #define MD_LABEL_STACK "com.docker.stack.namespace" /* the stack of a service, network, volume or secret */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The certificates of a service's names. */
+#include "base/spec/routes/route.h"
 #include "control/features/door/certs/stored.h"
-#include "control/model/routes/route.h"
 #include "control/why/inquiry.h"
 
 #define CAUSE "certificate"

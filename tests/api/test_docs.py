@@ -98,7 +98,7 @@ def test_the_reference_and_the_pages_have_every_label() -> None:
     names = dict(re.findall(r'#define (MD_LABEL_\w+|DOOR_\w+) ("[^"]*")', model))
     labels = [names.get(row, row).strip('"') for row in re.findall(r'^\t\{ ("mesh\.[a-z.]+"|MD_LABEL_\w+), on_\w+ \}', model, re.M)]
     labels += re.findall(r'#define MD_LABEL_HTTP_\w+ "([a-z.-]+[a-z])"', model)
-    table = Path(ROOT, "control/model/routes/options.c").read_text(encoding="utf-8")
+    table = Path(ROOT, "base/spec/routes/options.c").read_text(encoding="utf-8")
     options = [names.get(row, row).strip('"') for row in re.findall(r'^\t\{ ("[a-z.]+[a-z]"|DOOR_\w+),', table, re.M)]
     assert not [key for key in options if not any(re.search(rf"`(mesh.http.)?{key}`", text) for text in PAGES.values())]
     reference = subprocess.run([f"{ROOT}/control/meshd/package/reference.sh", BUILD], check=True, capture_output=True, text=True).stdout

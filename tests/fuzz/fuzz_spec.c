@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* User input that the orchestrator reads: constraints, subnets, addresses of ports, service and network specs. */
 #include "base/net/cidr.h"
+#include "base/spec/routes/route.h"
 #include "control/manager/admission/checks.h"
 #include "control/model/publish.h"
-#include "control/model/routes/route.h"
 #include "tests/support/check_spec.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "control/agent/core/record.h"
+#include "base/spec/routes/route.h"
 #include "control/agent/core/task_dir.h"
 #include "control/agent/task/actions.h"
 #include "control/agent/task/oci_ctx.h"
@@ -19,7 +20,6 @@
 #include "control/helpers/shim/shim.h"
 #include "control/model/host_config.h"
 #include "base/fs.h"
-#include "control/model/routes/route.h"
 #include "control/model/stamp.h"
 
 static void make_ids(struct atask *t)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/api/mesh/follow.h"
 
+#include "base/spec/routes/route.h"
 #include "control/features/follow/requests.h"
 #include "control/features/follow/webhook.h"
 #include "control/model/labels.h"
-#include "control/model/routes/route.h"
 
 /* The URL at a name of the stack, or else of any service. NULL: the front door has no such name. */
 static char *webhook_url(const struct store *s, const char *stack)

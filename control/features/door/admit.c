@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/admit.h"
 
+#include "base/spec/routes/further.h"
 #include "control/features/door/auth.h"
 #include "control/features/door/certs/own.h"
 #include "control/features/door/routes/clash.h"
@@ -8,7 +9,6 @@
 #include "control/model/certificate.h"
 #include "control/model/labels.h"
 #include "control/model/replace.h"
-#include "control/model/routes/further.h"
 
 #define NEEDS_PORTS "names need the ports 80 and 443 of every node"
 

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/auth.h"
 
+#include "base/spec/routes/further.h"
+#include "base/spec/routes/htpasswd.h"
+#include "base/spec/routes/options.h"
 #include "control/features/door/certs/own.h"
 #include "control/features/door/routes/calls.h"
 #include "control/model/labels.h"
-#include "control/model/routes/further.h"
-#include "control/model/routes/htpasswd.h"
-#include "control/model/routes/options.h"
 
 #define BASIC "label " MD_LABEL_HTTP DOOR_AUTH_BASIC
 #define FORWARD "label " MD_LABEL_HTTP DOOR_AUTH_FORWARD

@@ -5,8 +5,8 @@
  */
 #pragma once
 
+#include "base/spec/routes/route.h"
 #include "control/manager/admission/admission.h"
-#include "control/model/routes/route.h"
 
 /* Adds name -> hash, for a route with auth.basic. labels: its service's. */
 int auth_users(const struct store *s, const struct str_map *labels, const struct md_http *r, struct str_map *out,

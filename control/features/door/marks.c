@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/marks.h"
 
+#include "base/spec/routes/further.h"
+#include "base/spec/routes/options.h"
 #include "control/features/door/routes/calls.h"
 #include "control/features/door/routes/clash.h"
 #include "control/manager/feature/feature.h"
 #include "control/model/certificate.h"
 #include "control/model/labels.h"
-#include "control/model/routes/further.h"
-#include "control/model/routes/options.h"
 
 /* Any service whose labels name others may have svc as a target. */
 static void mark_routes_to(struct disp *d, const struct md_service *svc)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/objects.h"
 
+#include "base/spec/routes/further.h"
 #include "control/features/door/auth.h"
 #include "control/features/door/certs/stored.h"
 #include "control/features/door/routes/clash.h"
@@ -10,7 +11,6 @@
 #include "control/manager/store/secret_text.h"
 #include "control/model/follow.h"
 #include "control/model/labels.h"
-#include "control/model/routes/further.h"
 
 /* A service as the data plane has it on the ingress network; NULL: it is not there. Free it with sch_free. */
 static struct dp_service *on_ingress(const struct store *s, const struct md_service *svc)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/proxies.h"
 
+#include "base/spec/routes/route.h"
 #include "control/manager/orchestrator/state.h"
-#include "control/model/routes/route.h"
 
 static bool has_names(const struct md_service *s)
 {

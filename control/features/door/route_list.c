@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/route_list.h"
 
+#include "base/spec/routes/further.h"
+#include "base/spec/routes/options.h"
 #include "control/features/door/auth.h"
 #include "control/features/door/certs/stored.h"
 #include "control/features/door/routes/clash.h"
@@ -9,8 +11,6 @@
 #include "control/model/certificate.h"
 #include "control/model/labels.h"
 #include "control/model/replace.h"
-#include "control/model/routes/further.h"
-#include "control/model/routes/options.h"
 
 static const char *const state_text[] = { "serving", "asleep", "no tasks", "no port", "taken", "closed" };
 static const struct sch_enum state_names = { state_text, ROUTE_STATE_MAX };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/setup.h"
 
-#include "control/model/routes/route.h"
+#include "base/spec/routes/route.h"
 
 const struct md_door_setup *door_setup_of(const struct store *s)
 {

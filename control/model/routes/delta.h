@@ -8,7 +8,7 @@
 #pragma once
 
 #include "base/id.h"
-#include "control/model/routes/route.h"
+#include "base/spec/routes/route.h"
 
 /* A service whose tasks answer requests of a route. They are its endpoints on the ingress network. */
 struct door_target {
@@ -56,7 +56,7 @@ struct door_route {
 	/* Only the elements of that list have the rest. */
 	char *route_name;         /* NULL: the main one */
 	uint32_t port;            /* of the tasks; 0: the http_port of each */
-	struct str_map options;   /* control/model/routes/options.h */
+	struct str_map options;   /* base/spec/routes/options.h */
 	struct bytes users;       /* lines of htpasswd, for basic authentication; none: nobody gets in */
 	struct door_target *auth; /* the service of forward authentication; NULL: nobody gets in */
 };

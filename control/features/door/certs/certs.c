@@ -2,6 +2,7 @@
 #include "control/features/door/certs/certs.h"
 
 #include "base/clock.h"
+#include "base/spec/routes/route.h"
 #include "control/features/door/certs/cover.h"
 #include "control/features/door/certs/dns.h"
 #include "control/features/door/certs/failure.h"
@@ -9,7 +10,6 @@
 #include "control/features/door/certs/wishes.h"
 #include "control/features/door/x509/authority.h"
 #include "control/model/labels.h"
-#include "control/model/routes/route.h"
 
 #define MINUTE (60 * NS_PER_SEC)
 #define HOUR (60 * MINUTE)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/certs/dns.h"
 
+#include "base/spec/routes/route.h"
 #include "control/features/door/certs/wishes.h"
-#include "control/model/routes/route.h"
 
 #define WORD "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 #define BLANK " \t\r"

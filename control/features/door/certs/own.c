@@ -2,10 +2,10 @@
 #include "control/features/door/certs/own.h"
 
 #include "base/clock.h"
+#include "base/spec/routes/further.h"
+#include "base/spec/routes/options.h"
 #include "base/spec/secret_labels.h"
 #include "control/model/labels.h"
-#include "control/model/routes/further.h"
-#include "control/model/routes/options.h"
 
 #define NAMES_SHOWN 5
 

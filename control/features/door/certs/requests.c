@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/certs/requests.h"
 
+#include "base/spec/routes/route.h"
 #include "control/features/door/certs/cover.h"
 #include "control/features/door/certs/dns.h"
 #include "control/features/door/certs/stored.h"
 #include "control/features/door/x509/bundle.h"
-#include "control/model/routes/route.h"
 
 #define ALNUM "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 #define HTTPS "https://"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/certs/wishes.h"
 
-#include "control/model/routes/route.h"
+#include "base/spec/routes/route.h"
 
 /* RFC 2606, 6761, 6762 (with appendix G), 7686 and 9476, and ICANN's names for private use. */
 static const char *const private_domains[] = {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/haproxy/choices.h"
 
+#include "base/spec/routes/options.h"
 #include "control/features/door/haproxy/options.h"
-#include "control/model/routes/options.h"
 
 /* The route with the first higher number comes first. */
 enum { BY_PRIORITY, BY_ANY_RULE, BY_PATH, BY_RULES, BY_LENGTH, BY_MAX };

@@ -5,9 +5,9 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
+#include "base/spec/routes/htpasswd.h"
+#include "base/spec/routes/options.h"
 #include "control/features/door/haproxy/layout.h"
-#include "control/model/routes/htpasswd.h"
-#include "control/model/routes/options.h"
 
 #define REQUEST "\thttp-request "
 #define RESPONSE "\thttp-after-response " /* also for the proxy's own answers */

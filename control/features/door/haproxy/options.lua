@@ -76,7 +76,7 @@ local function metered(txn, work, ...)
 	return a, b
 end
 
----- regular expressions (control/model/routes/regex.h)
+---- regular expressions (base/spec/routes/regex.h)
 
 local SUBJECT_MAX, FEW_STEPS, MANY_STEPS = 8192, 256, 30000
 local FREE_BYTES = 4096 -- of subjects in one action; a step may read a whole subject

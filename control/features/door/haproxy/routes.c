@@ -5,10 +5,10 @@
 #include <stdio.h>
 
 #include "base/io.h"
+#include "base/spec/routes/options.h"
 #include "control/features/door/haproxy/backends.h"
 #include "control/features/door/haproxy/choices.h"
 #include "control/features/door/haproxy/options.h"
-#include "control/model/routes/options.h"
 
 #define KEY_MAX 640
 #define RULES_MAX 1000 /* their numbers have three digits */

@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 #include "base/id.h"
-#include "control/model/routes/route.h"
+#include "base/spec/routes/route.h"
 
 /*
  * HAProxy's log-format for a request. name gives the host of the route as its label has it, such as *.example.com; a

@@ -11,7 +11,7 @@
 
 #include "base/fs.h"
 #include "base/mem.h"
-#include "control/model/routes/route.h"
+#include "base/spec/routes/route.h"
 
 #define SBIN "/usr/local/sbin:/usr/sbin:/sbin"
 #define ACCOUNT "haproxy"

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/spec/routes/route.h"
 #include "control/features/door/haproxy/layout.h"
-#include "control/model/routes/route.h"
 
 #define STREAM (SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK)
 #define PROXY_LINE "PROXY TCP4 127.0.0.1 127.0.0.1 1 80\r\n"

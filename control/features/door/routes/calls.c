@@ -2,11 +2,11 @@
 /* Each step of an update asks for the table of each task, so this reads single labels instead of calling md_http_parse. */
 #include "control/features/door/routes/calls.h"
 
+#include "base/spec/routes/further.h"
+#include "base/spec/routes/options.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
 #include "control/model/publish.h"
-#include "control/model/routes/further.h"
-#include "control/model/routes/options.h"
 
 /* 0: the label is not the port of a further route. */
 static uint32_t further_port(const struct str_pair *label)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/routes/clash.h"
 
-#include "control/model/routes/further.h"
-#include "control/model/routes/options.h"
+#include "base/spec/routes/further.h"
+#include "base/spec/routes/options.h"
 
 bool route_may_have(const struct md_service *svc, const char *host)
 {

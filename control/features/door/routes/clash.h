@@ -6,8 +6,8 @@
  */
 #pragma once
 
+#include "base/spec/routes/route.h"
 #include "control/manager/store/store.h"
-#include "control/model/routes/route.h"
 
 /*
  * A service whose labels do not go with mine on this host; NULL: none. self: the id of the service that mine is of, ""

@@ -3,7 +3,7 @@
 
 #include <netinet/in.h>
 
-#include "control/model/routes/route.h"
+#include "base/spec/routes/route.h"
 #include "dataplane/state/listener.h"
 #include "dataplane/state/substitutes.h"
 

@@ -2,7 +2,7 @@
 /* Role: questions about the labels of all routes of a service, which need no md_http_parse. Pure. */
 #pragma once
 
-#include "control/model/routes/route.h"
+#include "base/spec/routes/route.h"
 
 /* Is the label mesh.http.KEY or mesh.http.routes.NAME.KEY? */
 bool md_http_label_is(const char *label, const char *key);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/model/routes/htpasswd.h"
+#include "base/spec/routes/htpasswd.h"
 
 #include <ctype.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/model/routes/options.h"
+#include "base/spec/routes/options.h"
 
 #include <ctype.h>
 #include <strings.h>
@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/net/ip_addr.h"
-#include "control/model/routes/route.h"
+#include "base/spec/routes/route.h"
 
 #define DIGITS "0123456789"
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"

@@ -62,7 +62,7 @@ struct md_http {
 	struct str_list secrets; /* names of one or two secrets that together hold the user's chain and key as PEM */
 	int issuer;              /* enum md_issuer */
 	char *name;              /* of a further route; NULL: the main one */
-	struct str_map options;  /* control/model/routes/options.h; sorted, with the inherited ones */
+	struct str_map options;  /* base/spec/routes/options.h; sorted, with the inherited ones */
 	SCH_LIST(struct md_http) further; /* only the main route has them; their port 0 is that of the main one */
 };
 

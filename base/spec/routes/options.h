@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "control/model/routes/regex.h"
+#include "base/spec/routes/regex.h"
 
 #define DOOR_MATCH "match." /* begins the keys of the rules that choose a route */
 #define DOOR_AUTH_BASIC "auth.basic"

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/model/routes/route.h"
+#include "base/spec/routes/route.h"
 
 #include "base/mem.h"
-#include "control/model/routes/further.h"
-#include "control/model/routes/options.h"
+#include "base/spec/routes/further.h"
+#include "base/spec/routes/options.h"
 
 #define LOWER "abcdefghijklmnopqrstuvwxyz"
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"

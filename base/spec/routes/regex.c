@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "control/model/routes/regex.h"
+#include "base/spec/routes/regex.h"
 
 #include <ctype.h>
 
