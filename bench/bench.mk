@@ -102,7 +102,7 @@ run-bench-address: all images
 TRAEFIK ?= $(or $(wildcard $(abspath $(CLIENTS))/bin/traefik),traefik)
 .PHONY: bench-door
 bench-door: deps ## the front door beside Traefik and Caddy: CPU a request, a new task's first request, failed requests, 1000 names
-	$(Q)$(call install_missing,caddy)
+	$(Q)$(call install_missing,caddy nghttp2-client)
 	$(Q)! command -v micromamba >/dev/null || tests/clients/install.sh $(abspath $(CLIENTS))
 	$(THEN) run-bench-door
 run-bench-door: all images

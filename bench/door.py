@@ -7,6 +7,7 @@
                    └─ :8280, :8643  Caddy ─────────┘
 
   CPU a request    of the proxy's processes, under wrk with 16 kept connections. meshd's figure includes its daemon, which counts
+  CPU an upload    the same under h2load, with HTTP/2 and TLS. meshd's proxy closes the task's connection after a large one
   first request    from the moment at which a new task listens until it has answered a client that asks every millisecond
   failed requests  of clients that repeat none, at an address of the cluster, through each kind of change
   many names       the first measure again, with NAMES services that have a name and a certificate each. That is minutes later, so
@@ -14,7 +15,7 @@
   a new service    CPU time of n1's daemon and proxy for one more among these, and for one whose settings need a reload
 
 PLANES ("ebpf nft"), PEERS ("Traefik Caddy"), ROUNDS (5), MS (5000) of one load, NAMES (1000); TRAEFIK is the path of that program.
-ONLY_CPU=1 leaves out all but the first measure, and ONLY_NEW=1 all but the last, on one node.
+ONLY_CPU=1 leaves out all but the first two measures, and ONLY_NEW=1 all but the last, on one node.
 CPU time of requests counts from when the connections stand, so it has no handshakes.
 """
 import base64
@@ -52,6 +53,7 @@ OURS = "meshd"
 TRAEFIK_READS_S = 15
 CONNECTIONS, TURN_MS = 16, 200
 REST_MS = 60  # after a turn; the daemon counts requests up to 50 ms late
+UPLOADS = {"200 bytes": 200, "30 kB": 30000}
 TRIES = 5  # of one round
 Json = dict[str, Any]
 
@@ -338,6 +340,24 @@ def measure_cpu(site: Site, proxies: dict[str, Proxy], figures: Json) -> None:
                 figures.setdefault(name, {}).setdefault(kind, []).append(us)
 
 
+def upload_us(site: Site, proxy: Proxy, size: int) -> float:
+    (site.folder / "body").write_bytes(bytes(size))
+    pids, count = proxy.pids(), max(MS // 4, CONNECTIONS)
+    before = cpu_ns(pids)
+    out = subprocess.run(["nsenter", f"--net=/run/netns/{site.client_netns}", "h2load", "-n", str(count), "-c", "2", "-d", site.folder / "body",
+                          f"--connect-to={site.manager.address}", f"https://{NAME}:{proxy.https}/health"], capture_output=True, text=True, timeout=300).stdout
+    if f"status codes: {count} 2xx" not in out:
+        raise RuntimeError(f"{proxy.name}: some uploads have failed:\n{out}")
+    return (cpu_ns(pids) - before) / 1000 / count
+
+
+def measure_uploads(site: Site, figures: Json) -> None:
+    for _ in range(ROUNDS):
+        for what, size in UPLOADS.items():
+            for p in site.proxies:
+                figures.setdefault(p.name, {}).setdefault(what, []).append(upload_us(site, p, size))
+
+
 # ---- from a task's readiness to its first request ----
 
 def listens(pid: int) -> bool:
@@ -490,6 +510,8 @@ def measure(plane: str, peers: dict[str, bool]) -> Json:
             site.add_caddy()
         begin("CPU a request")
         measure_cpu(site, {p.name: p for p in site.proxies}, figures["cpu_us"])
+        if installed("h2load"):
+            measure_uploads(site, figures.setdefault("upload_us", {}))
         if ONLY_CPU:
             return figures
         site.remove_peer("Caddy")
@@ -517,8 +539,8 @@ def spread(ratios: list[float]) -> str:
 
 def report(plane: str, f: Json) -> None:
     def row(name: str, rounds: Json, beside: Json | None) -> list[str]:
-        own = [statistics.median(rounds[kind]) for kind in ("plain", "tls")]
-        ratios = [spread([a / b for a, b in zip(rounds[kind], beside[kind])]) if beside else "" for kind in ("plain", "tls")]
+        own = [statistics.median(us) for us in rounds.values()]
+        ratios = [spread([a / b for a, b in zip(rounds[kind], beside[kind])]) if beside else "" for kind in rounds]
         return [name, *(f"{us:.1f} us" for us in own), *ratios]
     if "new_service_s" in f:
         print()
@@ -529,6 +551,10 @@ def report(plane: str, f: Json) -> None:
     print()
     table([row(name, rounds, f["cpu_us"].get("Traefik")) for name, rounds in f["cpu_us"].items()] + [["aim", "", "", "0.40", "0.40"]],
           [f"{plane}: CPU a request", "plain", "TLS", "of Traefik's", "with TLS"])
+    if "upload_us" in f:
+        print()
+        table([row(name, rounds, f["upload_us"].get("Traefik")) for name, rounds in f["upload_us"].items()],
+              [f"{plane}: CPU an upload", *UPLOADS, "of Traefik's", "the larger"])
     if ONLY_CPU:
         return
     print()

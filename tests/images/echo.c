@@ -33,6 +33,7 @@
 struct conn {
 	int fd;
 	size_t len;
+	size_t body; /* bytes of the last request that are still to be skipped */
 	bool close_after;
 	int64_t due_ms; /* when a delayed answer is due, 0: none */
 	char target[256];
@@ -150,6 +151,10 @@ static void answer(struct conn *c)
 static void handle(struct conn *c)
 {
 	while (!c->due_ms) {
+		size_t skipped = c->body < c->len ? c->body : c->len;
+		memmove(c->in, c->in + skipped, c->len -= skipped);
+		c->body -= skipped;
+
 		char *end = memmem(c->in, c->len, "\r\n\r\n", 4);
 		if (!end) {
 			if (c->len == sizeof(c->in))
@@ -160,6 +165,8 @@ static void handle(struct conn *c)
 		char method[16] = "", version[16] = "";
 		sscanf(c->in, "%15s %255s %15s", method, c->target, version);
 		c->close_after = strcmp(version, "HTTP/1.0") == 0 || strcasestr(c->in, "\nconnection: close") != NULL;
+		const char *length = *method == 'G' ? NULL : strcasestr(c->in, "\ncontent-length:");
+		c->body = length ? strtoul(strchr(length, ':') + 1, NULL, 10) : 0;
 		size_t used = (size_t)(end - c->in) + 4;
 		memmove(c->in, c->in + used, c->len - used);
 		c->len -= used;

@@ -187,6 +187,7 @@ def door(r: Any, out: str) -> None:
     assert all(by["meshd"]["sent"] > by["meshd"]["failed"] for by in f["requests"].values())
     positive((one for rounds in f["new_service_s"].values() for one in rounds), "proxy")
     measured_or_left_out("caddy", "Caddy" in f["cpu_us"], out)
+    measured_or_left_out("h2load", "upload_us" in f, out)
 
 
 @short("convergence", ROUNDS=1, NODES=8)
