@@ -21,7 +21,7 @@ THEN := +$(Q)$(MAKE) --no-print-directory
 ifneq ($(SAN),)
 B := build/san-$(subst $(comma),-,$(SAN))
 endif
-PKGS_CONTROL := libuv wolfssl nettle libmicrohttpd jansson libzstd yaml-0.1 zlib
+PKGS_CONTROL := libuv wolfssl nettle libmicrohttpd jansson libzstd yaml-0.1 zlib libpcre2-8
 PKGS_DP      := libnl-3.0 libnl-route-3.0 libmnl libnftnl libbpf
 PKGS_CLI     := jansson yaml-0.1 smartcols
 PKGS_REGISTRY := libcurl nettle jansson zlib
@@ -87,10 +87,10 @@ $(B)/meshd: $(call obj,control/meshd/main.c) $(LIBS)
 	@echo "  LINK  $@"; mkdir -p $(@D)
 	$(Q)$(CC) $(LDFLAGS) -o $@ $< -Wl,--start-group $(LIBS) -Wl,--end-group $(LIBS_ALL)
 
-# Static nettle: one command needs a digest, and loading the library would add a seventh to every start.
+# Static nettle and PCRE: one command needs each, and loading a library would add a seventh to every start.
 $(B)/meshctl: $(call obj,$(CLI_SRC)) $(B)/libbase.a
 	@echo "  LINK  $@"; mkdir -p $(@D)
-	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) $(B)/libbase.a -l:libnettle.a $(call libs_of,$(PKGS_CLI)) -lm
+	$(Q)$(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) $(B)/libbase.a -l:libnettle.a -l:libpcre2-8.a $(call libs_of,$(PKGS_CLI)) -lm
 
 # Static: twenty of them must weigh nothing, and they outlive the libraries of their time.
 # A static program cannot have the sanitizers, so a build with SAN takes the sources instead of its objects.
@@ -297,7 +297,7 @@ lint-scripts:
 	$(Q)/usr/bin/python3 tests/includes.py && /usr/bin/python3 tests/tags.py && /usr/bin/python3 tests/layouts.py
 	$(Q)shellcheck $(shell git ls-files '*.sh' .ci/run)
 	$(Q)pyflakes3 $(shell git ls-files '*.py')
-	$(Q)luacheck -q --std lua53 --globals core Map Regex ROUTES_FILE AUTH_PORT AUTH_HEADER --max-line-length 170 -- $(shell git ls-files '*.lua')
+	$(Q)luacheck -q --std lua53 --globals core Map Regex ROUTES_FILE AUTH_PORT AUTH_HEADER REGEX_HEAD REGEX_STEPS --max-line-length 170 -- $(shell git ls-files '*.lua')
 	$(Q)/usr/bin/python3 tests/links.py
 	$(Q)/usr/bin/python3 tests/typecheck.py
 # cppcheck takes minutes for all sources, so it reads those that have changed since a commit on which `make check-lint` passed.

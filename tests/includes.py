@@ -77,6 +77,7 @@ OWNER = {
     r"wolfssl/.*": r"control/net/|control/features/door/x509/|control/agent/logs/connection\.c|cli/core/tls\.c",
     r"nettle/.*": r"base/(sha256|net/websocket)\.c|control/(features/\w+/)?helpers/",
     r"z(lib|std)\.h": r"control/(image|helpers|features/volumes/helpers|distribution)/|control/agent/logs/message\.c",
+    r"pcre2\.h": r"base/spec/routes/budget\.c",
     r"curl/.*": r"control/helpers/registry/",
     r"microhttpd\.h": r"control/api/|cli/dashboard/server\.c",
     r"jansson\.h": r"control/(api|agent|image|distribution|doctor)/|control/model/(json\.[ch]|tmpl\.c|log/source\.c)|cli/|base/spec/|base/go",

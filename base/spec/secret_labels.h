@@ -2,14 +2,12 @@
 /* Role: which labels of a service name secrets. meshctl gives these their versions, and managers keep them. */
 #pragma once
 
-#include "base/mem.h"
+#include "base/spec/routes/further.h"
+#include "base/spec/routes/options.h"
 
 /* Is the value of this label a list of names of secrets, with commas between them? */
 static inline bool spec_label_names_secrets(const char *key)
 {
-	if (!starts_with(key, "mesh.http."))
-		return false;
-	const char *rest =
-		strchr(key + strlen(starts_with(key, "mesh.http.routes.") ? "mesh.http.routes." : "mesh."), '.');
-	return streq(rest, ".certificate") || streq(rest, ".auth.basic");
+	return md_http_label_is(key, "certificate") || md_http_label_is(key, DOOR_AUTH_BASIC) ||
+	       md_http_label_is(key, DOOR_BACKEND_ROOT);
 }

@@ -374,6 +374,9 @@ static int run_update(struct cli *c, struct mesh_err *err)
 	"  mesh.http.auth.forward.headers=NAMES    of its answer, for the task\n"                                      \
 	"  mesh.http.auth.forward.cookies=NAMES    of its answer, for the client\n"                                    \
 	"  mesh.http.auth.forward.signin=URL       where its 401 sends the client\n"                                   \
+	"  mesh.http.backend.tls=verify|insecure   the proxy speaks TLS to the tasks\n"                                \
+	"  mesh.http.backend.tls.root=SECRET       the certificates that verify trusts\n"                              \
+	"  mesh.http.backend.tls.name=NAME         in the tasks' certificate, if not the request's\n"                  \
 	"  mesh.http.strip=/PREFIX[,...]           removes it from the path\n"                                         \
 	"  mesh.http.rewrite=[REGEX ]PATH          changes the path; further ones are rewrite.NAME\n"                  \
 	"  mesh.http.prefix=/PREFIX                puts it before the path\n"                                          \

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Says how the names of the front door lead to a service, and what keeps them from it. */
+#include "base/spec/routes/options.h"
 #include "control/features/door/auth.h"
 #include "control/features/door/route_list.h"
 #include "control/features/door/routes/port.h"
@@ -28,9 +29,10 @@ static void assess_closed(struct inquiry *q, const struct route_list *l)
 	LIST_EACH(&l->routes, const struct route_row, row) {
 		if (row->state != ROUTE_CLOSED)
 			continue;
+		bool logs_in = strs_has(&row->options, DOOR_AUTH_BASIC) || strs_has(&row->options, DOOR_AUTH_FORWARD);
 		struct why_finding *f =
-			why_add(q, DOCTOR_ERROR, "route",
-		                "%s answers 503, because the proxy cannot authenticate anybody", row->url);
+			why_add(q, DOCTOR_ERROR, "route", "%s answers 503, because the proxy cannot %s", row->url,
+		                logs_in ? "authenticate anybody" : "check the certificates of its tasks");
 		why_evidence(f, "%s", row->message);
 		why_mend(f, "provide what the label names, or correct the label");
 		if (row->login)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* User input that the orchestrator reads: constraints, subnets, addresses of ports, service and network specs. */
 #include "base/net/cidr.h"
+#include "base/spec/routes/budget.h"
 #include "base/spec/routes/route.h"
 #include "control/manager/admission/checks.h"
 #include "control/model/publish.h"
@@ -57,6 +58,8 @@ static void as_route(const uint8_t *data, size_t n, const char *label)
 		for (const char *c = i < h.hosts.n ? h.hosts.v[i] : h.paths.v[i - h.hosts.n]; *c; c++)
 			if (*c <= ' ' || *c > '~' || strchr("#\"'\\$%{}[]();,", *c))
 				abort();
+	if (taken && door_budget_check(&labels, NULL, &err) && !strstr(err.msg, "takes too long"))
+		abort();
 	md_http_fini(&h);
 	smap_clear(&labels);
 }
@@ -83,6 +86,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 	as_addresses(data, n, MD_LABEL_ADDRESSES);
 	as_route(data, n, MD_LABEL_HTTP_HOST);
 	as_route(data, n, MD_LABEL_HTTP_PATH);
+	as_route(data, n, MD_LABEL_HTTP "match.path");
+	as_route(data, n, MD_LABEL_HTTP "redirect");
 	store_free(s);
 	return 0;
 }

@@ -18,15 +18,18 @@ from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from types import SimpleNamespace
+from typing import Any
 
 import pytest
-from bare_proxy import CLIENT, NODE, PATIENCE_S, PORT, Proxy, client_tls, target
-from http_wire import NO_ERROR, PREFACE, Broken, Exchange, Headers, Http1, Http2, Refused, Stream, read_all, value
+from bare_proxy import CLIENT, NODE, PATIENCE_S, PORT, Proxy, client_tls, haproxy_version, target
+from http_wire import CANCEL, NO_ERROR, PREFACE, Broken, Exchange, Headers, Http1, Http2, Refused, Stream, read_all, value
 from machines import Network
 
 TASK, GATE = "10.0.9.1", "10.0.9.2"
 VISITS, AT_ONCE, RELOADS = int(os.environ.get("MESH_VISITS", 700)), 6, 5
 SIZES = [0, 16, 1000, 16384, 23000, 70000, 600000]
+END_OF_CALL = CANCEL if haproxy_version() < (3, 0) else NO_ERROR  # the manual and the doctor say so
+LOGIN_PAGE = 19000
 MARK = re.compile(rb"<mark\d+>")
 
 
@@ -127,11 +130,18 @@ class Site:
         if part:
             x.reset(NO_ERROR)
 
+    async def deny(self, x: Exchange, _: Headers, mark: str, size: int) -> None:
+        """A call of gRPC that ends with a status alone, after so many bytes."""
+        while size > 0:
+            size -= len(self.look(mark, await x.read())) or size
+        await x.send_head([(":status", "200"), ("content-type", "application/grpc"), ("grpc-status", "3"), ("grpc-message", mark)], end=True)
+        x.reset(NO_ERROR)
+
     async def verify(self, x: Exchange, head: Headers, *_: object) -> None:
         """The login service renews a session, and has a large page for other visitors."""
         mark = value(head, "x-mark")
         if "session_0" not in value(head, "cookie"):
-            return await self.answer(x, 401, filled(mark, 70000))
+            return await self.answer(x, 401, filled(mark, LOGIN_PAGE))
         await self.answer(x, 200, b"", *(("set-cookie", c) for c in session(mark)))
 
 
@@ -221,7 +231,8 @@ class Visit:
 
     async def lines(self) -> None:
         await self.ask("lines", 3, ("accept-encoding", "gzip"))
-        unpack = zlib.decompressobj(31).decompress if value(await self.x.head(), "content-encoding") else bytes
+        packed = value(await self.x.head(), "content-encoding")
+        unpack: Callable[[bytes], bytes] = zlib.decompressobj(31).decompress if packed else bytes
         for i in range(3):
             line = b""
             while not line.endswith(b"\n"):
@@ -266,8 +277,16 @@ class Visit:
         await self.chat()
         await self.x.send(b"bye")
         await self.status_of_call()
-        with pytest.raises(Broken, match="code 0"):
+        with pytest.raises(Broken, match=f"code {NO_ERROR if self.direct else END_OF_CALL}"):
             await self.x.read()
+
+    async def call_that_is_denied(self) -> None:
+        await self.ask("deny", self.rng.choice([0, 16]), ("content-type", "application/grpc"), ("te", "trailers"), method="POST", end=False)
+        sending = asyncio.create_task(self.x.send(filled(self.mark, self.rng.choice([32, 2000000]))))
+        head = await self.x.head()
+        assert isinstance(self.x, Stream) and self.x.ended and (value(head, "grpc-status"), value(head, "grpc-message")) == ("3", self.mark)
+        sending.cancel()
+        self.x.reset()
 
     async def login(self) -> None:
         self.host, size = "login.test", self.rng.choice(SIZES)
@@ -277,15 +296,16 @@ class Visit:
 
     async def login_page(self) -> None:
         self.host = "login.test"
-        await self.ask("page", 70000)
-        await self.gets(200 if self.direct else 401, filled(self.mark, 70000))
+        await self.ask("page", LOGIN_PAGE)
+        await self.gets(200 if self.direct else 401, filled(self.mark, LOGIN_PAGE))
 
 
 Kind = Callable[[Visit], Awaitable[None]]
 BOTH: list[Kind] = [Visit.page, Visit.page, Visit.page_without_length, Visit.page_that_is_not_read, Visit.upload, Visit.upload_that_ends_early,
-                    Visit.refused_upload_that_goes_on, Visit.refused_upload_that_ends_early]
-KINDS = {"http/1.1": [*BOTH, Visit.websocket],
-         "h2": [*BOTH, Visit.length_without_a_body, Visit.call_that_the_client_ends, Visit.call_that_the_client_cancels]}
+                    Visit.refused_upload_that_goes_on, Visit.refused_upload_that_ends_early, Visit.lines, Visit.login, Visit.login_page]
+KINDS = {"http/1.1": [*BOTH, Visit.websocket, Visit.offer_of_h2c],
+         "h2": [*BOTH, Visit.length_without_a_body, Visit.call_that_the_client_ends, Visit.call_that_the_client_cancels, Visit.call_that_the_server_ends,
+                Visit.call_that_is_denied]}
 
 
 class Visitors:
@@ -320,8 +340,9 @@ class Visitors:
         try:
             while True:
                 fresh, c = not c, c or await self.connect(protocol, rng.random() < 0.5)
+                x: Http1 | Stream = c if isinstance(c, Http1) else Stream(c)
                 try:
-                    await asyncio.wait_for(kind(Visit(Stream(c) if isinstance(c, Http2) else c, self.site, rng, f"<mark{number}>", host, self.direct)), PATIENCE_S / 6)
+                    await asyncio.wait_for(kind(Visit(x, self.site, rng, f"<mark{number}>", host, self.direct)), PATIENCE_S / 2)
                     break
                 except Refused:
                     if isinstance(c, Http2) and c.usable:
@@ -339,12 +360,13 @@ async def run(p: Proxy, seed: int, direct: bool) -> None:
     site, gate = Site(), Gate()
     with p.machine.entered():
         servers = [await asyncio.start_server(s.connected, address, PORT) for s, address in ((site, TASK), (gate, GATE))]
-    visitors, numbers = Visitors(p, site, direct), iter(range(VISITS))
+    visitors, numbers, reloading = Visitors(p, site, direct), iter(range(VISITS)), asyncio.Lock()
 
     async def one_after_another() -> None:
         for number in numbers:
             if not direct and number % (VISITS // RELOADS) == VISITS // RELOADS // 2:
-                assert await asyncio.to_thread(p.start) == ""
+                async with reloading:
+                    assert await asyncio.to_thread(p.start) == ""
             await visitors.visit(number, seed)
 
     await asyncio.gather(*(one_after_another() for _ in range(AT_ONCE)))
@@ -368,7 +390,9 @@ def p(network: Network, tmp_path: Path) -> Iterator[Proxy]:
 @pytest.mark.parametrize("way", ["port", "door"])
 def test_no_request_meets_another(p: Proxy, way: str) -> None:
     login = {"auth.forward": f"http://gate:{PORT}/verify/-/0", "auth.forward.cookies": "session_0,session_1,session_2"}
-    for name, fields, options in [("web", {}, {}), ("h2c", {"protocol": "h2c"}, {}), ("gzip", {}, {"compress": "true"}), ("login", {"auth": target("gate")}, login)]:
+    routes: list[tuple[str, dict[str, Any], dict[str, str]]] = [("web", {}, {}), ("h2c", {"protocol": "h2c"}, {}), ("gzip", {}, {"compress": "true"}),
+                                                                ("login", {"auth": target("gate")}, login)]
+    for name, fields, options in routes:
         p.route(name, f"{name}.test", tasks=0, targets=[target("web")], **fields)
         if options:
             p.routes[name]["routes"] = [{**p.routes[name], "options": options}]

@@ -6,6 +6,9 @@ import http.client
 import json
 import re
 import socket
+import ssl
+import threading
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -42,7 +45,7 @@ def p(network: Network, tmp_path: Path) -> Iterator[Proxy]:
 def serve(p: Proxy, service: str, *routes: dict[str, Any]) -> None:
     """Routes of SERVICE.test. Each has fields of struct door_route; its other keys are options."""
     p.route(service, f"{service}.test", tasks=int(service not in p.routes))
-    outer, fields = p.routes[service], {"hosts", "paths", "port", "users", "auth", "targets", "rules"}
+    outer, fields = p.routes[service], {"hosts", "paths", "port", "users", "auth", "targets", "rules", "roots"}
     outer["routes"] = [{**outer, **{k: r[k] for k in fields & set(r)}, "options": {k: r[k] for k in r if k not in fields}} for r in routes]
 
 
@@ -126,9 +129,12 @@ def test_redirects_and_paths(p: Proxy) -> None:
 
 
 class Pages(Handler):
-    """The path is the media type."""
+    """The path is the media type. The header Chunk asks for an answer without a length, with so many bytes."""
 
     def do_GET(self) -> None:
+        if size := int(self.headers["Chunk"] or 0):
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n" % (size, PAGE[:size]))
+            return
         self.wfile.write(b"HTTP/1.1 200 OK\r\nServer: x\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s" % (self.path[1:].encode(), len(PAGE), PAGE))
 
 
@@ -154,6 +160,8 @@ def test_headers_cors_and_compression(p: Proxy) -> None:
     a = request(p, "GET", "page.test", "/text/html;charset=utf-8", "Accept-Encoding: br, gzip")
     assert gzip.decompress(a.read()) == PAGE
     assert [a.headers[name] for name in ("Server", "Policy", "Vary", "Access-Control-Allow-Origin")] == [None, text * 90, "Accept-Encoding", "*"]
+    for size in 100, len(PAGE):
+        assert gzip.decompress(request(p, "GET", "page.test", "/", "Accept-Encoding: gzip", f"Chunk: {size}").read()) == PAGE[:size]
     for path, accepted in [("/text/html", "identity"), ("/text/event-stream", "gzip"), ("/image/png", "gzip")]:
         assert request(p, "GET", "page.test", path, f"Accept-Encoding: {accepted}").read() == PAGE
 
@@ -196,14 +204,70 @@ def test_basic_authentication(p: Proxy) -> None:
     assert p.problem == f"service {id_of('newer')} has an option that is not valid"
 
 
-def test_costly_work_is_rationed(p: Proxy) -> None:
-    serve(p, "web", basic(f"slow:{SLOW_HASH}"))
-    serve(p, "rules", {}, {"match.path": "^/(a|a|aa)+(b|c)$|^/a", **basic()})
+def test_a_right_password_gets_in_while_others_guess(p: Proxy) -> None:
+    def guess(n: int) -> None:
+        while not over.is_set():
+            guesses.append(p.ask("web.test", "/", login("slow", "wrong"), source=f"192.0.2.{n % 5 + 1}").status)
+
+    serve(p, "web", basic(f"slow:{SLOW_HASH}\nsame:{SLOW_HASH.replace('$2y', '$2b')}"))
     p.apply()
-    assert p.ask("web.test", "/", login("slow")).status == 200
-    wait_for(lambda: p.ask("web.test", "/", login("slow", "wrong")).status == 429, what="guesses to be refused", every=0.001)
-    assert {p.ask("web.test", "/", login("slow")).status for _ in range(20)} == {200}
+    guesses: list[int] = []
+    over = threading.Event()
+    with ThreadPoolExecutor(6) as pool:
+        began, guessers = time.monotonic(), [pool.submit(guess, n) for n in range(6)]
+        try:
+            wait_for(lambda: len(guesses) > 10, PATIENCE_S, "the saved time to be used up")
+            assert p.ask("web.test", "/", login("slow"), source=CLIENT6).status == 200
+            assert p.ask("web.test", "/", login("same")).status == 200, "from the address of a guesser"
+        finally:
+            over.set()
+        assert [g.result() for g in guessers] and set(guesses) == {401}
+    assert len(guesses) < 16 + 4 * (time.monotonic() - began), "a hash takes over 25 ms, and the guesses have a tenth of the time"
+
+
+def test_expressions_take_long_cookies_and_urls(p: Proxy) -> None:
+    rules = {"beta": ".*beta=true.*", "word": r"\w+=on\b", "either": "(.+-a|[0-9a-f]*-b)$"}
+    serve(p, "web", {"redirect": "(.*)/docs$ ${1}/docs/"}, *({"match.header.Cookie": r, "request.header.Route": name} for name, r in rules.items()))
+    serve(p, "rules", {}, {"match.path": "^/(a|a|aa)+(b|c)$|^/a", **basic()}, {"match.header.A": r"a\w*a\w*b"})
+    p.apply()
+    c, cookies = p.connect("web.test"), "Cookie: " + "; ".join(f"s{i}={'a' * 4000}" for i in range(5))
+    for _ in range(50):
+        for more, route in {"": [], "; beta=true; x=1": ["beta"], "; ab=on": ["word"], "-b": ["either"]}.items():
+            assert got(c.ask("/?code=" + "a" * 1000, cookies + more), "route") == route
+    assert c.ask("/" + "a" * 4000 + "/docs").headers["Location"] == f"http://web.test/{'a' * 4000}/docs/"
+
     assert [p.ask("rules.test", path).status for path in ("/aab", "/" + "a" * 60, "/x")] == [401, 400, 200]
+    wait_for(lambda: p.ask("rules.test", "/", "A: " + "a" * 20000).status == 429, what="subjects that are not ordinary to be refused", every=0.001)
+    assert p.ask("rules.test", "/", "A: " + "x" * 20000).status == 200
+
+
+def test_tls_to_tasks(p: Proxy) -> None:
+    def task_for(host: str) -> str:
+        p.certify(host)
+        pem = p.certs.pop(host)
+        (p.dir / "task.pem").write_text(pem)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(p.dir / "task.pem")
+        for t in p.tasks:
+            t.state = "gone"
+        p.task("inner", context)
+        return pem[:pem.index("-----BEGIN PRIVATE")]
+
+    other, root = task_for("web.test"), task_for("web.test")
+    verify, to = {"backend.tls": "verify", "backend.tls.root": "root"}, {"targets": [target("inner")]}
+    routes: dict[str, dict[str, Any]] = {"web": {**verify, "roots": root}, "named": {**verify, "roots": root, "backend.tls.name": "web.test"},
+                                         "any": {"backend.tls": "insecure"}, "name": {**verify, "roots": root}, "lost": verify,
+                                         "root": {**verify, "roots": other, "backend.tls.name": "web.test"}}
+    for name, r in routes.items():
+        p.route(name, tasks=0)
+        serve(p, name, {**r, **to})
+    p.apply()
+    with ThreadPoolExecutor(6) as pool:
+        assert list(pool.map(lambda name: p.ask(f"{name}.test").by, routes)) == ["inner.2"] * 3 + [503] * 3
+    assert p.connect("web.test").websocket().echoes()
+
+    task_for("web.test")
+    assert p.apply() == 0 and [p.ask(host).by for host in ("any.test", "web.test")] == ["inner.3", 503], "a server that is added checks, too"
 
 
 class Gate(Handler):
@@ -234,7 +298,9 @@ def test_forward_authentication(p: Proxy) -> None:
     assert sorted(f"{k}: {v}" for k, v in json.loads(r.text)["headers"]) == [
         f"host: gate:{PORT}", "status: 303", "x-forwarded-for: 192.0.2.1", "x-forwarded-host: web.test", "x-forwarded-method: POST", "x-forwarded-proto: http",
         "x-forwarded-uri: /app/x?q=1", "x-real-ip: 192.0.2.1"]
-    assert p.ask("web.test", "/", "Padding: 200000").status == 401
+    assert len(json.loads(p.ask("web.test", "/", "Padding: 19000").text)["padding"]) == 19000
+    r = p.ask("web.test", "/", "Padding: 200000")
+    assert r.status == 401 and "has over 20 kB" in r.text
     assert p.ask("web.test", "/sso?a=1&b").headers["Location"] == "/oauth2/start?rd=%2Fsso%3Fa%3D1%26b"
     good = "Cookie: session=good"
     assert p.ask("web.test", "/lost", good).status == 503 and web.accepted == 0
@@ -283,7 +349,7 @@ def test_routes_of_a_stack(door: Door, tmp_path: Path) -> None:
         return header
 
     lab = door.lab
-    labels = {"host": "site.test", "auth.basic": "staff", "routes.sso.host": "sso.test", "routes.sso.port": "8000", "routes.sso.auth.basic": "none",
+    labels = {"host": "site.test", "port": "8000", "auth.basic": "staff", "routes.sso.host": "sso.test", "routes.sso.port": "8000", "routes.sso.auth.basic": "none",
               "routes.sso.auth.forward": "http://gate", "routes.sso.rewrite": "^/old/(.*) /new/$$1"}
     (tmp_path / "stack.yml").write_text(json.dumps({"secrets": {"staff": {"file": "staff"}}, "services": {
         "web": {"image": IMAGE, "deploy": {"labels": {f"mesh.http.{key}": value for key, value in labels.items()}}},

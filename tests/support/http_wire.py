@@ -223,7 +223,7 @@ class Http2:
         elif kind == PING and not flags:
             self.frame(PING, ACK, 0, payload)
         elif kind == SETTINGS and not flags:
-            window = dict(struct.iter_unpack("!HI", payload)).get(INITIAL_WINDOW_SIZE, self.initial_window)
+            window = next((v for key, v in struct.iter_unpack("!HI", payload) if key == INITIAL_WINDOW_SIZE), self.initial_window)
             for s in self.streams.values():
                 s.window += window - self.initial_window
             self.initial_window = window

@@ -4,6 +4,8 @@
 
 #include "base/spec/routes/route.h"
 
+/* The KEY of the label mesh.http.KEY or mesh.http.routes.NAME.KEY; "": it is neither. */
+const char *md_http_key_of(const char *label);
 /* Is the label mesh.http.KEY or mesh.http.routes.NAME.KEY? */
 bool md_http_label_is(const char *label, const char *key);
 /* Does any route set the key? */

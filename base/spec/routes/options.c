@@ -120,6 +120,16 @@ static bool is_realm(const char *s)
 	return *s && !strpbrk(s, "\"\\");
 }
 
+static bool is_tls_mode(const char *s)
+{
+	return streq(s, "verify") || streq(s, "insecure");
+}
+
+static bool is_server_name(const char *s)
+{
+	return *s != '*' && door_host_is_valid(s);
+}
+
 static bool is_hsts(const char *s)
 {
 	CLEAN_STRS struct str_list parts = { 0 };
@@ -238,9 +248,10 @@ static int check_auth_url(const char *value, struct mesh_err *err)
 /* ---- the table ---- */
 
 enum {
-	LIST = 1,     /* valid checks each part */
-	PROTECTS = 2, /* further routes inherit it, with the options below it */
-	SENT = 4,     /* the value becomes a header */
+	LIST = 1,      /* valid checks each part */
+	PROTECTS = 2,  /* it keeps some clients out, and is inherited */
+	SENT = 4,      /* the value becomes a header */
+	INHERITED = 8, /* further routes have it too, with the options below it */
 };
 
 #define A_BOOL "true or false"
@@ -290,6 +301,10 @@ static const struct option {
 	{ "rewrite.", .check = check_rewrite, .suffix = is_name },
 	{ "prefix", is_prefix, A_PREFIX },
 	{ "request.header.", .flags = SENT, .suffix = is_free_header },
+	{ DOOR_BACKEND_TLS, is_tls_mode, "verify or insecure", INHERITED },
+	{ DOOR_BACKEND_ROOT, is_name, "the name of a secret (meshctl secret create NAME ROOT.pem)", 0,
+	  DOOR_BACKEND_TLS },
+	{ DOOR_BACKEND_NAME, is_server_name, "a name in small letters", 0, DOOR_BACKEND_TLS },
 	{ "response.header.", .flags = SENT, .suffix = is_free_header },
 	{ "hsts", is_hsts, "SECONDS[,subdomains][,preload]" },
 	{ "compress", is_compression, "true, false or a list of media types" },
@@ -374,7 +389,25 @@ int door_options_check(const struct str_map *options, struct mesh_err *err)
 	LIST_EACH(options, const struct str_pair, p)
 		if (check_option(options, p->key, p->value, &sent, err))
 			return mesh_wrap(err, MESH_E_INVALID, "label " MD_LABEL_HTTP "%.100s", p->key);
+
+	if (streq(smap_get(options, DOOR_BACKEND_TLS), "verify") == !smap_get(options, DOOR_BACKEND_ROOT))
+		return mesh_fail(err, MESH_E_INVALID,
+		                 "label " MD_LABEL_HTTP DOOR_BACKEND_TLS
+		                 ": verify needs " MD_LABEL_HTTP DOOR_BACKEND_ROOT "=SECRET, and insecure has no root");
 	return 0;
+}
+
+bool door_option_regex(const char *key, const char *value, struct door_regex *out)
+{
+	const struct option *o = option_of(key);
+	CLEAN_REPLACE struct door_replace r = { 0 };
+	if (o && o->check == check_regex)
+		return !door_regex_parse(value, out, NULL);
+	if (!o || (o->check != check_redirect && o->check != check_rewrite) || door_replace_parse(value, &r, NULL))
+		return false;
+	*out = r.from;
+	r.from = (struct door_regex){ 0 };
+	return true;
 }
 
 /* ---- the options of one route ---- */
@@ -390,17 +423,23 @@ static bool protects(const char *key)
 	return o && (o->flags & PROTECTS);
 }
 
+static bool is_inherited(const char *key)
+{
+	const struct option *o = option_of(key);
+	return o && (o->flags & (PROTECTS | INHERITED));
+}
+
 void door_options_inherit(struct str_map *options, const struct str_map *from)
 {
 	struct str_map all = { 0 };
 	LIST_EACH(from, const struct str_pair, p) {
 		const struct option *o = option_of(p->key);
 		const char *head = o && o->needs ? o->needs : p->key;
-		if (protects(head) && !smap_get(options, head))
+		if (is_inherited(head) && !smap_get(options, head))
 			smap_set(&all, p->key, p->value);
 	}
 	LIST_EACH(options, const struct str_pair, p)
-		if (!protects(p->key) || !streq(p->value, "none"))
+		if (!is_inherited(p->key) || !streq(p->value, "none"))
 			smap_set(&all, p->key, p->value);
 	smap_clear(options);
 	*options = all;

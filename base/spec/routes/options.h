@@ -12,10 +12,13 @@
 #define DOOR_MATCH "match." /* begins the keys of the rules that choose a route */
 #define DOOR_AUTH_BASIC "auth.basic"
 #define DOOR_AUTH_FORWARD "auth.forward"
+#define DOOR_BACKEND_TLS "backend.tls"
+#define DOOR_BACKEND_ROOT "backend.tls.root"
+#define DOOR_BACKEND_NAME "backend.tls.name"
 #define DOOR_HEADER_BYTES_MAX 8192 /* that the options of a route add to a message */
 
 int door_options_check(const struct str_map *options, struct mesh_err *err) MESH_MUST_CHECK;
-/* Adds the protections of the main route about which a further one is silent, and removes those that it sets to "none". */
+/* Adds the protections and the TLS to tasks of the main route, about which a further one is silent, and removes those that it sets to "none". */
 void door_options_inherit(struct str_map *options, const struct str_map *from);
 void door_options_sort(struct str_map *options);
 /* Is key the option, or one below it? */
@@ -31,6 +34,9 @@ char *door_options_rules(const struct str_map *options);
 /* Appends the parts of "a,b c". value may be NULL. */
 void door_option_list(const char *value, struct str_list *out);
 uint32_t door_option_number(const struct str_map *options, const char *key, uint32_t otherwise);
+
+/* False: the option has no valid expression. Free out also then. */
+bool door_option_regex(const char *key, const char *value, struct door_regex *out);
 
 struct door_rate {
 	uint32_t requests;

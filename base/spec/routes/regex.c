@@ -2,7 +2,9 @@
 #include "base/spec/routes/regex.h"
 
 #include <ctype.h>
+#include <limits.h>
 
+#include "base/map.h"
 #include "base/mem.h"
 
 #define DIGITS "0123456789"
@@ -11,6 +13,14 @@
 #define COUNT_MAX 1000
 #define ATOMS_MAX 1200 /* PCRE copies a counted group, and has 64 kB for a pattern; a class takes 33 bytes */
 #define NO_CHARACTER (-1)
+#define LONG_COUNT 8 /* a repetition of more is a long one */
+#define LEADS_MAX 32
+#define GUARDED_MAX 128 /* bytes that guards repeat; a pattern must fit into a command of HAProxy */
+
+/* A part of the output. */
+struct span {
+	size_t at, n;
+};
 
 struct parser {
 	const char *p;
@@ -19,6 +29,11 @@ struct parser {
 	const char *fault; /* the first one */
 	unsigned depth;
 	bool alternatives; /* outside all groups */
+
+	bool first;                     /* nothing can have matched before this point */
+	struct VEC(struct span) guards; /* the repeated characters or classes with which a match can begin */
+	struct buf example;             /* a text that matches up to this point, or nearly so */
+	struct str_list *leads;
 };
 
 /* What is known about a part of an expression. */
@@ -53,6 +68,7 @@ static bool copy(struct parser *s, const char *text)
 /* Copies one character and returns it, or copies a class such as \d. */
 static int character(struct parser *s)
 {
+	static const char classes[] = "dDwWsS", examples[] = "1aa/ a";
 	bool escaped = skip(s, "\\");
 	int c = (unsigned char)*s->p;
 	if (c < ' ' || c > '~') {
@@ -60,8 +76,9 @@ static int character(struct parser *s)
 		return NO_CHARACTER;
 	}
 	s->p++;
-	if (escaped && strchr("dDwWsS", c)) {
+	if (escaped && strchr(classes, c)) {
 		buf_printf(&s->out, "\\%c", c);
+		buf_put_u8(&s->example, (uint8_t)examples[strchr(classes, c) - classes]);
 		return NO_CHARACTER;
 	}
 	if (escaped && c == 'x' && isxdigit((unsigned char)s->p[0]) && isxdigit((unsigned char)s->p[1])) {
@@ -73,6 +90,7 @@ static int character(struct parser *s)
 		fail(s, "the escapes are \\d \\w \\s \\b, their capitals, \\A \\z \\t \\n \\r and \\xHH");
 	}
 	buf_printf(&s->out, c && strchr(WORD "/", c) ? "%c" : "\\x%02x", c);
+	buf_put_u8(&s->example, (uint8_t)c);
 	return c;
 }
 
@@ -88,7 +106,8 @@ static void named_class(struct parser *s)
 
 static void class_members(struct parser *s)
 {
-	copy(s, "^");
+	size_t example = s->example.len;
+	bool negated = copy(s, "^");
 	do {
 		if (starts_with(s->p, "[:")) {
 			named_class(s);
@@ -98,6 +117,10 @@ static void class_members(struct parser *s)
 		if (low != NO_CHARACTER && !starts_with(s->p, "-]") && copy(s, "-") && character(s) < low)
 			fail(s, "a range must end with a character that is not before its first");
 	} while (!s->fault && !copy(s, "]"));
+
+	uint8_t member = negated || s->example.len == example ? 'a' : s->example.data[example];
+	s->example.len = example;
+	buf_put_u8(&s->example, member);
 }
 
 static void capture(struct parser *s)
@@ -162,30 +185,76 @@ static struct part repeated(struct parser *s, struct part one)
 	return (struct part){ one.atoms * copies, one.optional || !min, one.loops || max < 0 };
 }
 
-/* Copies an anchor or a flag. PCRE's "$" would also match before a last newline. */
+/* Copies an anchor. PCRE's "$" would also match before a last newline. */
 static bool assertion(struct parser *s)
 {
 	if (*s->p != '^' && *s->p != '$')
-		return copy(s, "\\A") || copy(s, "\\z") || copy(s, "\\b") || copy(s, "\\B") || copy(s, "(?i)") ||
-		       copy(s, "(?-i)");
+		return copy(s, "\\A") || copy(s, "\\z") || copy(s, "\\b") || copy(s, "\\B");
 	buf_puts(&s->out, *s->p++ == '^' ? "\\A" : "\\z");
 	return true;
 }
 
-static struct part piece(struct parser *s)
+/* Returns the most that the piece before s->p may be repeated; LONG_MAX: there is no end. */
+static long most_of(const struct parser *s)
 {
 	long min, max;
-	if (assertion(s))
-		return (struct part){ .atoms = 1, .optional = true };
-	if (copy(s, "("))
-		return repeated(s, group(s));
+	if (!repetition(s->p, &min, &max))
+		return 1;
+	return max < 0 ? LONG_MAX : max;
+}
+
+static void add_lead(struct parser *s, size_t length)
+{
+	CLEAN_FREE char *lead = xstrndup(buf_str(&s->example), length);
+	if (length && s->leads->n < LEADS_MAX)
+		strs_add_once(s->leads, lead);
+}
+
+static struct part group_piece(struct parser *s)
+{
+	size_t guards = s->guards.len, example = s->example.len;
+	struct part one = group(s);
+	if (most_of(s) > 1) /* its next round does not begin the match */
+		s->guards.len = guards;
+	if (most_of(s) > LONG_COUNT)
+		add_lead(s, example);
+	return repeated(s, one);
+}
+
+static struct part character_piece(struct parser *s)
+{
+	size_t at = s->out.len, example = s->example.len;
+	long min, max;
 	if (repetition(s->p, &min, &max))
 		fail(s, "nothing is there to repeat; any text is .*");
 	else if (copy(s, "["))
 		class_members(s);
-	else if (!copy(s, "."))
+	else if (copy(s, "."))
+		buf_put_u8(&s->example, 'a');
+	else
 		character(s);
-	return repeated(s, (struct part){ .atoms = 1 });
+
+	long most = most_of(s);
+	if (s->first && most == LONG_MAX)
+		vec_push(&s->guards, ((struct span){ at, s->out.len - at }));
+	struct part all = repeated(s, (struct part){ .atoms = 1 });
+	if (most <= LONG_COUNT)
+		return all;
+
+	add_lead(s, example);
+	buf_puts(&s->out, "(?:)"); /* PCRE would give back characters up to the next literal in one step */
+	return all;
+}
+
+static struct part piece(struct parser *s)
+{
+	struct part one = { .atoms = 1, .optional = true };
+	if (copy(s, "(?i)") || copy(s, "(?-i)"))
+		return one;
+	if (!assertion(s))
+		one = copy(s, "(") ? group_piece(s) : character_piece(s);
+	s->first = false;
+	return one;
 }
 
 static struct part sequence(struct parser *s)
@@ -202,8 +271,12 @@ static struct part sequence(struct parser *s)
 
 static struct part alternatives(struct parser *s)
 {
+	bool first = s->first;
+	size_t example = s->example.len;
 	struct part all = sequence(s);
 	while (!s->fault && copy(s, "|")) {
+		s->first = first;
+		s->example.len = example;
 		struct part next = sequence(s);
 		all = (struct part){ all.atoms + next.atoms, all.optional || next.optional, all.loops || next.loops };
 		s->alternatives |= !s->depth;
@@ -213,9 +286,27 @@ static struct part alternatives(struct parser *s)
 	return all;
 }
 
+/*
+ * If a match begins with a run of some characters, the leftmost one begins where that run does. Without a guard that says
+ * so, PCRE would read the run anew from each of its characters.
+ */
+static void put_guarded(const struct parser *s, struct buf *out)
+{
+	size_t done = 0, repeated = 0;
+	VEC_EACH(&s->guards, const struct span, g) {
+		if ((repeated += g->n) > GUARDED_MAX)
+			break;
+		buf_put(out, s->out.data + done, g->at - done);
+		buf_printf(out, "(?<!%.*s)", (int)g->n, (const char *)s->out.data + g->at);
+		done = g->at;
+	}
+	if (done < s->out.len)
+		buf_put(out, s->out.data + done, s->out.len - done);
+}
+
 int door_regex_parse(const char *text, struct door_regex *out, struct mesh_err *err)
 {
-	struct parser s = { .p = text, .groups = &out->groups };
+	struct parser s = { .p = text, .groups = &out->groups, .first = true, .leads = &out->leads };
 	*out = (struct door_regex){ 0 };
 	if (!*text || strlen(text) > DOOR_REGEX_MAX)
 		return mesh_fail(err, MESH_E_INVALID, "a regular expression has 1 to %d characters", DOOR_REGEX_MAX);
@@ -223,8 +314,12 @@ int door_regex_parse(const char *text, struct door_regex *out, struct mesh_err *
 	if (*s.p)
 		fail(&s, "a ( is missing");
 	bool anchored = !s.alternatives && (*text == '^' || starts_with(text, "(?i)^"));
-	buf_printf(&out->pcre, "(%s)(%s)", anchored ? "" : ".*?", buf_str(&s.out));
+	buf_printf(&out->pcre, "(%s)(", anchored ? "" : ".*?");
+	put_guarded(&s, &out->pcre);
+	buf_puts(&out->pcre, ")");
 	buf_fini(&s.out);
+	buf_fini(&s.example);
+	vec_fini(&s.guards);
 	if (s.fault)
 		return mesh_fail(err, MESH_E_INVALID, "regular expression '%.200s', near character %td: %s", text,
 		                 s.p - text + 1, s.fault);
@@ -235,6 +330,7 @@ void door_regex_fini(struct door_regex *r)
 {
 	buf_fini(&r->pcre);
 	strs_clear(&r->groups);
+	strs_clear(&r->leads);
 }
 
 /* A number above those of the groups if none has the name. */

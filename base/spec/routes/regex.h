@@ -12,6 +12,14 @@
 #define DOOR_REGEX_MAX 1024 /* characters */
 #define DOOR_GROUPS_MAX 16  /* HAProxy gives Lua 20 captures */
 
+/*
+ * The pattern that PCRE gets, with a limit of steps. HAProxy reports a match that PCRE gave up as no match; with the empty
+ * alternative, only that one fails. A possessive repetition would read a whole subject in one step.
+ */
+#define DOOR_REGEX_HEAD "(*NO_AUTO_POSSESS)(*LIMIT_MATCH=%d)(?s)\\A(?:"
+#define DOOR_REGEX_FRAME DOOR_REGEX_HEAD "%.*s|)"
+#define DOOR_REGEX_STEPS 1000000 /* for an ordinary subject */
+
 struct door_regex {
 	/*
 	 * From the start of a subject, it captures what precedes the match, the match, and then the expression's groups. A
@@ -19,6 +27,7 @@ struct door_regex {
 	 */
 	struct buf pcre;
 	struct str_list groups; /* their names; "" for none */
+	struct str_list leads;  /* texts that a match may have before one of its long repetitions */
 };
 
 /* Free out also after a failure. */

@@ -227,13 +227,17 @@ const char *md_http_first_option(const struct str_map *labels)
 	return NULL;
 }
 
+const char *md_http_key_of(const char *label)
+{
+	if (!starts_with(label, MD_LABEL_HTTP_ROUTES))
+		return starts_with(label, MD_LABEL_HTTP) ? label + strlen(MD_LABEL_HTTP) : "";
+	const char *dot = strchr(label + strlen(MD_LABEL_HTTP_ROUTES), '.');
+	return dot ? dot + 1 : "";
+}
+
 bool md_http_label_is(const char *label, const char *key)
 {
-	if (!starts_with(label, MD_LABEL_HTTP))
-		return false;
-	const char *dot =
-		strchr(label + strlen(starts_with(label, MD_LABEL_HTTP_ROUTES) ? MD_LABEL_HTTP_ROUTES : "mesh."), '.');
-	return dot && streq(dot + 1, key);
+	return streq(md_http_key_of(label), key);
 }
 
 bool md_http_any_has(const struct str_map *labels, const char *key)

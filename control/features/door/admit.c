@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/admit.h"
 
+#include "base/spec/routes/budget.h"
 #include "base/spec/routes/further.h"
+#include "base/spec/routes/options.h"
 #include "control/features/door/auth.h"
 #include "control/features/door/certs/own.h"
+#include "control/features/door/roots.h"
 #include "control/features/door/routes/clash.h"
 #include "control/manager/admission/rpc_error.h"
 #include "control/model/certificate.h"
@@ -129,24 +132,52 @@ static int check_rivals(const struct store *s, const struct md_service_spec *spe
 	return rc;
 }
 
-/* A node that knows no options serves no route of a service that has some. So the first one must not cost it the name. */
-static int check_levels(const struct store *s, const struct md_service_spec *spec, const struct md_service *old,
-                        struct mesh_err *err)
+/* A node below the label's level would not serve the route. So the label must not cost a service its name. */
+static int check_level(const struct store *s, const char *label, unsigned level, struct mesh_err *err)
 {
-	const char *label = md_http_first_option(&spec->labels);
-	if (!label || (old && md_http_first_option(&old->spec.labels)))
-		return 0;
-	if (store_level(s) < MD_RELEASES_LEVEL)
+	if (store_level(s) < level)
 		return mesh_fail(err, MESH_E_INVALID,
 		                 "label %s: needs a version of meshd that not all managers run yet", label);
 	STORE_EACH(s, STORE_NODE, struct md_node, n)
 		if (n->status.state == MD_NODE_READY && n->description.level >= MD_DOOR_LEVEL &&
-		    n->description.level < MD_RELEASES_LEVEL)
+		    n->description.level < level)
 			return mesh_fail(err, MESH_E_INVALID,
 			                 "label %s: node %s runs a version that does not know it, and would not serve "
 			                 "the name: upgrade it first",
 			                 label, md_node_name(n));
 	return 0;
+}
+
+static int check_levels(const struct store *s, const struct md_service_spec *spec, const struct md_service *old,
+                        struct mesh_err *err)
+{
+	static const struct str_map none;
+	const struct str_map *before = old ? &old->spec.labels : &none;
+	if (md_http_any_has(&spec->labels, DOOR_BACKEND_TLS) && !md_http_any_has(before, DOOR_BACKEND_TLS))
+		return check_level(s, MD_LABEL_HTTP DOOR_BACKEND_TLS, MD_PROOF_LEVEL, err);
+	const char *label = md_http_first_option(&spec->labels);
+	return label && !md_http_first_option(before) ? check_level(s, label, MD_RELEASES_LEVEL, err) : 0;
+}
+
+static int check_roots(const struct store *s, const struct md_service_spec *spec, struct mesh_err *err)
+{
+	struct md_http all;
+	int rc = md_http_parse(&spec->labels, &all, err);
+	MD_HTTP_EACH(&all, r) {
+		CLEAN_FREE char *pem = NULL;
+		if (!rc)
+			rc = roots_of_route(s, &spec->labels, r, &pem, err);
+	}
+	md_http_fini(&all);
+	return rc;
+}
+
+/* The way back to the spec before is open, whatever its expressions cost. */
+static int check_expressions(const struct md_service_spec *spec, const struct md_service *old, struct mesh_err *err)
+{
+	if (old && old->previous_spec && !door_budget_check(&spec->labels, &old->previous_spec->labels, NULL))
+		return 0;
+	return door_budget_check(&spec->labels, old ? &old->spec.labels : NULL, err);
 }
 
 static void warn(const struct admission *a, char *text)
@@ -202,6 +233,10 @@ int door_admit(const struct admission *a, const struct md_service_spec *spec, co
 		rc = check_ports_free(a, self, err);
 	if (!rc)
 		rc = check_levels(a->store, spec, old, err);
+	if (!rc)
+		rc = check_expressions(spec, old, err);
+	if (!rc)
+		rc = check_roots(a->store, spec, err);
 	if (!rc)
 		rc = auth_admit(a, spec, err);
 	if (!rc)

@@ -118,10 +118,11 @@ static void mark_secret(struct disp *d, const struct md_secret *secret)
 		disp_mark(d, 'T', "", NULL);
 }
 
-static void mark_routes_with_users(struct disp *d)
+static void mark_routes_with_secrets(struct disp *d)
 {
 	STORE_EACH(disp_store(d), STORE_SERVICE, struct md_service, svc)
-		if (md_http_any_has(&svc->spec.labels, DOOR_AUTH_BASIC))
+		if (md_http_any_has(&svc->spec.labels, DOOR_AUTH_BASIC) ||
+		    md_http_any_has(&svc->spec.labels, DOOR_BACKEND_ROOT))
 			disp_mark(d, 'R', svc->meta.id, NULL);
 }
 
@@ -177,7 +178,7 @@ void door_mark_objects(struct disp *d, const struct store_event *ev)
 	case STORE_SECRET:
 		mark_secret(d, o);
 		if (!md_secret_managed(o))
-			mark_routes_with_users(d);
+			mark_routes_with_secrets(d);
 		break;
 	case STORE_NETWORK:
 		if (((const struct md_network *)o)->spec.ingress)

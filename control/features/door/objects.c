@@ -4,6 +4,7 @@
 #include "base/spec/routes/further.h"
 #include "control/features/door/auth.h"
 #include "control/features/door/certs/stored.h"
+#include "control/features/door/roots.h"
 #include "control/features/door/routes/clash.h"
 #include "control/features/door/routes/port.h"
 #include "control/features/door/setup.h"
@@ -134,6 +135,8 @@ static void put_inner_routes(const struct store *s, const struct md_service *svc
 		put_route(s, svc, l, h, r);
 		smap_set_all(&r->options, &h->options);
 		put_auth(s, svc, h, r);
+		if (roots_of_route(s, &svc->spec.labels, h, &r->roots, NULL))
+			free(TAKE(r->roots));
 		for (size_t i = 0; i < r->hosts.n; i++)
 			strs_add_once(&outer->hosts, r->hosts.v[i]);
 		for (size_t i = 0; i < r->paths.n; i++)

@@ -5,6 +5,7 @@
 #include "base/spec/routes/options.h"
 #include "control/features/door/auth.h"
 #include "control/features/door/certs/stored.h"
+#include "control/features/door/roots.h"
 #include "control/features/door/routes/clash.h"
 #include "control/features/door/routes/port.h"
 #include "control/features/door/setup.h"
@@ -129,6 +130,11 @@ static char *put_login(const struct store *s, const struct door_route *r, struct
 
 	struct route_target *t = row->login = XNEW(struct route_target);
 	const struct md_task *portless = count_tasks(s, r->auth, url.port, t);
+	const struct md_service *login = store_get(s, STORE_SERVICE, t->service.s);
+	if (smap_get(&login->spec.labels, MD_LABEL_HTTP DOOR_BACKEND_TLS) && t->port == route_service_port(s, login))
+		return xasprintf(
+			"its login service %s speaks TLS at that port: name one without TLS in " DOOR_AUTH_FORWARD,
+			t->name);
 	if (t->tasks || (t->sleeps && !portless))
 		return NULL;
 	if (!portless)
@@ -156,7 +162,7 @@ static enum route_state state_of(const struct route_row *row)
 static void put_state(const struct store *s, const struct md_service *svc, const struct md_http *h,
                       const struct door_route *r, struct route_row *row)
 {
-	CLEAN_FREE char *portless = NULL;
+	CLEAN_FREE char *portless = NULL, *roots = NULL;
 	struct mesh_err fault;
 	for (size_t i = 0; r && i < r->targets.n; i++) {
 		CLEAN_FREE char *why = put_target(s, r, &r->targets.v[i], row);
@@ -164,7 +170,7 @@ static void put_state(const struct store *s, const struct md_service *svc, const
 			portless = TAKE(why);
 	}
 
-	if (auth_fault(s, &svc->spec.labels, h, &fault))
+	if (auth_fault(s, &svc->spec.labels, h, &fault) || roots_of_route(s, &svc->spec.labels, h, &roots, &fault))
 		row->message = xstrdup(fault.msg);
 	else if (r)
 		row->message = put_login(s, r, row);

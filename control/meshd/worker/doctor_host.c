@@ -8,6 +8,7 @@
 #include "base/io.h"
 #include "base/mem.h"
 #include "control/agent/oci/spec.h"
+#include "control/features/door/node/door.h"
 #include "control/meshd/manager/lost_log.h"
 #include "control/meshd/worker/doctor.h"
 #include "control/meshd/worker/network.h"
@@ -111,6 +112,16 @@ static void check_pins(struct doctor_report *r, const struct dp_machine *k)
 		    "stop when it restarts");
 }
 
+static void check_haproxy(struct doctor_report *r, const struct meshd *m)
+{
+	if (door_haproxy_major(m->door) == 2)
+		add(r, DOCTOR_INFO, "haproxy",
+		    "if a service needs that: HAProxy 3.0, as Debian 13 has it, or a published port",
+		    "HAProxy 2 shows some gRPC clients CANCELLED when the server ends a call while they are still "
+		    "sending, and "
+		    "does not compress streams");
+}
+
 static void add_lack(void *report, const struct oci_lack *l)
 {
 	add(report, l->fatal ? DOCTOR_ERROR : DOCTOR_WARNING, l->check, l->mend, "%s", l->text);
@@ -126,6 +137,7 @@ void checks_run(const struct meshd *m, struct doctor_report *r)
 		    "this manager's log is gone or shorter than what it has acknowledged, so it does not vote");
 	if (m->agent)
 		oci_host_each_lack(agent_host(m->agent), add_lack, r);
+	check_haproxy(r, m);
 	if (!network_machine(m->network, &k))
 		return;
 	check_forwarding(r, &k);

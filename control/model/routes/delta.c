@@ -48,6 +48,7 @@ static const struct sch_field route_fields[] = {
 	SF(22, MAP, "options", options, 0),
 	SF(23, BYTES, "users", users, SCH_SECRET),
 	SF_PTR(24, "auth", auth, &door_target_schema, 0),
+	SF(26, STR, "roots", roots, 0),
 	SF_LIST(25, "routes", routes, &inner_route_schema, 0), /* stays the last row */
 };
 SCHEMA(door_route_schema, door_route, route_fields);

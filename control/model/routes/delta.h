@@ -58,6 +58,7 @@ struct door_route {
 	uint32_t port;            /* of the tasks; 0: the http_port of each */
 	struct str_map options;   /* base/spec/routes/options.h */
 	struct bytes users;       /* lines of htpasswd, for basic authentication; none: nobody gets in */
+	char *roots;              /* PEM, for the certificates of its tasks; NULL: nobody gets in if it names some */
 	struct door_target *auth; /* the service of forward authentication; NULL: nobody gets in */
 };
 

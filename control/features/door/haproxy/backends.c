@@ -2,6 +2,8 @@
 #include "control/features/door/haproxy/backends.h"
 
 #include <stdio.h>
+
+#include "control/features/door/haproxy/options.h"
 #include "dataplane/state/silence.h"
 
 /* Nothing listens there. HAProxy tries again each second, so a request waits 3 s for a task to come. */
@@ -86,6 +88,7 @@ static void add_copy(struct map *backends, const struct door_backend *model, con
 		return;
 	b.mode = mode;
 	b.rules = xstrdup(b.rules);
+	b.tls = xstrdup(b.tls);
 	b.servers.data = xmemdup(b.servers.data, b.servers.len * sizeof(*b.servers.data));
 	b.servers.cap = b.servers.len;
 	map_put(backends, b.name, xmemdup(&b, sizeof(b)));
@@ -97,6 +100,7 @@ enum door_fitness door_backends_add(struct map *backends, const struct door_stat
 {
 	struct door_backend b = { .sleeps = t->sleeps,
 		                  .rules = xstrdup(rules),
+		                  .tls = door_options_tls(r),
 		                  .proxy_protocol = r->proxy_protocol,
 		                  .affinity_s = r->affinity_s < AFFINITY_MAX_S ? r->affinity_s : AFFINITY_MAX_S };
 	int local = r->encrypted && !node->encrypts ? DP_LOCAL_REQUIRE : r->local;
@@ -127,6 +131,7 @@ enum door_fitness door_backends_add(struct map *backends, const struct door_stat
 	}
 	vec_fini(&b.servers);
 	free(b.rules);
+	free(b.tls);
 	return fitness;
 }
 
@@ -136,6 +141,7 @@ void door_backends_fini(struct map *backends)
 		struct door_backend *b = e->value;
 		vec_fini(&b->servers);
 		free(b->rules);
+		free(b->tls);
 		free(b);
 	}
 	map_fini(backends);

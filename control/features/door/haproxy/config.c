@@ -10,10 +10,11 @@
 #include "control/features/door/haproxy/webhook.h"
 #include "control/features/door/meter/access.h"
 
-#define THREADS_MAX 8    /* each has memory of its own for every server */
-#define WAIT_S 30        /* of a request, for a task that starts */
-#define WAITING_MAX 2000 /* requests of one backend; each keeps a buffer and a descriptor */
-#define HELLO_S 10       /* for the first message of TLS */
+#define THREADS_MAX 8            /* each has memory of its own for every server */
+#define WAIT_S 30                /* of a request, for a task that starts */
+#define WAITING_MAX 2000         /* requests of one backend; each keeps a buffer and a descriptor */
+#define OPTIONS_BUFFER_MIN 24576 /* an answer of an authentication service must fit into one (options.lua) */
+#define HELLO_S 10               /* for the first message of TLS */
 
 #define LOOKUP "map_beg(" DOOR_ROUTES_FILE ")"
 #define HAS(flag) "{ var(txn.flags) -m sub " flag " }"
@@ -72,6 +73,15 @@ static void put_reuse(struct buf *out)
 	     "!{ req.body_len,strcmp(txn.length) eq 0 }");
 }
 
+/* After an upgrade to HTTP/2 the proxy would not see the client's requests. HAProxy 3.0 removes only the first header. */
+static void put_upgrade_removal(struct buf *out)
+{
+	rule(out, "http-request", "del-header upgrade if { req.fhdr(upgrade) -i -m sub h2 }");
+	rule(out, "http-request",
+	     "del-header connection if { req.fhdr(http2-settings) -m found } !{ req.fhdr(upgrade) -m found }");
+	rule(out, "http-request", "del-header http2-settings");
+}
+
 /* Backends use "tasks" or "streams"; HAProxy lets no frontend share defaults that have rules. */
 static void put_defaults(struct buf *out)
 {
@@ -93,6 +103,7 @@ static void put_defaults(struct buf *out)
 	              "\toption dontlognull\n");
 	buf_printf(out, "\ndefaults streams\n\tmode tcp\n%s", backend);
 	buf_printf(out, "\ndefaults tasks\n\tmode http\n%s", backend);
+	put_upgrade_removal(out);
 	put_reuse(out);
 	buf_puts(out, "\toption abortonclose\n"
 	              "\tretry-on conn-failure empty-response\n"
@@ -364,13 +375,23 @@ static void put_auth_frontend(struct buf *out)
 	rule(out, "use_backend", "%[var(txn.backend)].http");
 }
 
+/* A body fills a buffer up to the reserve for added headers, which HAProxy limits to half of it. */
+static void put_buffers(struct buf *out, const struct door_want *w)
+{
+	size_t reserve = 1024 + w->header_room;
+	size_t size =
+		w->header_bytes + w->header_bytes / 8 + w->header_room; /* the eighth is the index of the headers */
+	if (w->options && size < OPTIONS_BUFFER_MIN)
+		size = OPTIONS_BUFFER_MIN;
+	if (w->header_room)
+		buf_printf(out, "\ttune.maxrewrite %zu\n", reserve);
+	buf_printf(out, "\ttune.bufsize %zu\n", size > 2 * reserve ? size : 2 * reserve);
+}
+
 void door_config_head(const struct door_want *w, unsigned cpus, struct buf *out)
 {
 	put_global(out, cpus);
-	if (w->header_room) /* a body fills a buffer up to this reserve */
-		buf_printf(out, "\ttune.maxrewrite %zu\n", 1024 + w->header_room);
-	/* A buffer also has the index of the headers, and those that rules add. */
-	buf_printf(out, "\ttune.bufsize %zu\n", w->header_bytes + w->header_bytes / 8 + w->header_room);
+	put_buffers(out, w);
 	put_defaults(out);
 	/* HAProxy keeps a map only if a rule names it. It reads this one first, so no mark is newer than its file. */
 	buf_puts(out, "\nbackend marks from streams\n\tacl marks str(config),map(" DOOR_MARKS_FILE ") -m found\n");
@@ -402,6 +423,8 @@ void door_config_server(const struct door_backend *b, const struct door_server *
 		buf_puts(out, " pool-max-conn -1 pool-purge-delay 1s");
 	if (b->mode == DOOR_MODE_H2C)
 		buf_puts(out, " proto h2 ws h1");
+	if (b->tls)
+		buf_printf(out, " %s alpn %s", b->tls, b->mode == DOOR_MODE_H2C ? "h2" : "http/1.1");
 	if (b->proxy_protocol)
 		buf_puts(out, b->proxy_protocol == DOOR_PROXY_V1 ? " send-proxy" : " send-proxy-v2");
 }

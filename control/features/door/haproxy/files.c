@@ -48,7 +48,7 @@ static void remove_other_certs(struct door_files *f, const char *dir, const stru
 	CLEAN_DIR DIR *d = opendir(dir);
 	for (const struct dirent *e; d && (e = readdir(d));) {
 		CLEAN_FREE char *name = xasprintf(DOOR_CERTS_DIR "/%s", e->d_name);
-		if (e->d_name[0] == '.' || map_has(&w->certs, name))
+		if (e->d_name[0] == '.' || map_has(&w->certs, name) || map_has(&w->roots, name))
 			continue;
 		(void)unlinkat(dirfd(d), e->d_name, 0); /* the next change of certificates tries again */
 		free(map_del(&f->marks, name));
@@ -70,6 +70,10 @@ int door_files_write(struct door_files *f, const struct door_want *w, unsigned c
 		write_marked(&x, c->file, &c->pem.text, c->pem.mark);
 		buf_printf(&list, "%s %s\n", c->file, c->names);
 		buf_printf(&marks, "%s %s\n", c->file, c->pem.mark);
+	}
+	MAP_FOREACH(&w->roots, e) {
+		buf_puts(&text, e->value);
+		write_made(&x, e->key, &text);
 	}
 	write_made(&x, DOOR_CERTS_FILE, &list);
 	if (x.changed && !x.rc)

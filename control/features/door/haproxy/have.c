@@ -9,6 +9,7 @@ const char *const door_questions[DOOR_QUESTION_MAX] = {
 	[DOOR_ASK_MARKS] = "show map " DOOR_MARKS_FILE,
 	[DOOR_ASK_BACKENDS] = "show backend",
 	[DOOR_ASK_SERVERS] = "show servers state",
+	[DOOR_ASK_VERSION] = "show version",
 };
 /* Columns of the answers. */
 enum { MARK_KEY = 1, MARK_VALUE };
@@ -47,6 +48,8 @@ static void add_server(struct door_have *h, const struct door_words *w)
 void door_have_parse(struct door_have *h, enum door_question q, const char *answer, size_t n)
 {
 	struct door_words w;
+	if (q == DOOR_ASK_VERSION && n > 1 && isdigit((unsigned char)answer[0]) && answer[1] == '.')
+		h->major = (unsigned)(answer[0] - '0');
 	for (struct rd all = rd_of(answer, n), line; door_next_line(&all, &line);) {
 		door_words_parse(line, &w);
 		if (q == DOOR_ASK_SERVERS)

@@ -8,7 +8,7 @@
 
 #include "control/features/door/haproxy/want.h"
 
-enum door_question { DOOR_ASK_MARKS, DOOR_ASK_BACKENDS, DOOR_ASK_SERVERS, DOOR_QUESTION_MAX };
+enum door_question { DOOR_ASK_MARKS, DOOR_ASK_BACKENDS, DOOR_ASK_SERVERS, DOOR_ASK_VERSION, DOOR_QUESTION_MAX };
 extern const char *const door_questions[DOOR_QUESTION_MAX];
 
 /* A server that gets no more requests is given one of these addresses. A change of address closes idle connections. */
@@ -20,6 +20,7 @@ struct door_have_server {
 	bool retired; /* it has one of the addresses above */
 };
 struct door_have {
+	unsigned major;      /* of its version; 0: not known */
 	struct map marks;    /* "config", or a file's name -> its mark */
 	struct map backends; /* name -> struct map: server's name -> struct door_have_server */
 };

@@ -13,8 +13,10 @@
 #define RESPONSE "\thttp-after-response " /* also for the proxy's own answers */
 #define ANSWER(status, text) REQUEST "return status " #status " content-type text/plain string \"" text "\\n\""
 #define CLIMBS "'(/|\\\\|%(25)?(2f|5c))([.]|%(25)?2e){2}($|[/\\\\;#]|%(25)?(00|2f|3b|5c))'"
-#define SPARE_ROOM 384 /* bytes of HAProxy's reserve that the door's other headers leave */
-#define AUTH_ROOM 4096 /* for the headers or cookies of an authentication service */
+#define SPARE_ROOM 384   /* bytes of HAProxy's reserve that the door's other headers leave */
+#define AUTH_ROOM 4096   /* for the headers of an authentication service */
+#define COOKIE_ROOM 4400 /* browsers take 4096 bytes, and attributes */
+#define COOKIES_MAX 5    /* more do not fit into the headers of an answer */
 #define PATH_ROOM 1024
 #define EXPIRY_MAX_S (24 * 24 * 3600) /* HAProxy counts milliseconds in 31 bits */
 /* HAProxy compares the beginning of a type. Event streams are left out, and so are formats that are compressed already. */
@@ -32,8 +34,10 @@ __asm__(".pushsection .rodata\n.globl door_options_lua\ndoor_options_lua:\n"
 void door_options_script(struct buf *out)
 {
 	buf_printf(out,
-	           "local ROUTES_FILE, AUTH_PORT, AUTH_HEADER = '" DOOR_ROUTES_FILE "', %d, '" DOOR_AUTH_HEADER "' %s",
-	           DOOR_AUTH_PORT, door_options_lua);
+	           "local ROUTES_FILE, AUTH_PORT, AUTH_HEADER = '" DOOR_ROUTES_FILE "', %d, '" DOOR_AUTH_HEADER "' ",
+	           DOOR_AUTH_PORT);
+	buf_printf(out, "local REGEX_HEAD, REGEX_STEPS = [[%s]], %d %s", DOOR_REGEX_HEAD, DOOR_REGEX_STEPS,
+	           door_options_lua);
 }
 
 static void put_hex(struct buf *out, const char *text)
@@ -219,16 +223,6 @@ static void put_identity_removal(const struct door_options_of *o, struct buf *ou
 			put_removal(out, "(?!(authorization|cookie|x-real-ip|x-forwarded-(for|proto))$)", names.v[i]);
 }
 
-/* After an upgrade to HTTP/2 the proxy would not see the client's requests for the service's protected routes. */
-static void put_upgrade_removal(const struct door_options_of *o, struct buf *out)
-{
-	DOOR_ROUTE_EACH(o->service, r)
-		if (door_options_protect(&r->options)) {
-			buf_puts(out, REQUEST "del-header Upgrade if { req.fhdr(upgrade) -i -m sub h2 }\n");
-			return;
-		}
-}
-
 /* name NULL: the entry for unknown users. */
 static void put_user(const struct door_options_of *o, const char *users, const char *name, const char *hash)
 {
@@ -346,6 +340,22 @@ static void put_headers(const struct door_options_of *o, struct buf *out)
 	}
 }
 
+/*
+ * The compressor of earlier versions keeps the last bytes of each part until the next one. It decides before the rules of
+ * HTTP run, but skips an answer to which the action has given an encoding.
+ */
+static void put_stream_exception(const struct str_list *types, struct buf *out)
+{
+	buf_puts(out, ".if version_before(2.8.1)\n.if feature(LUA)\n");
+	for (size_t i = 0; i < types->n; i++)
+		buf_printf(out, "\tacl compressed res.fhdr(content-type) -i -m beg %s\n", types->v[i]);
+	buf_puts(out, "\ttcp-response inspect-delay 24d\n"
+	              "\ttcp-response content lua.stream if { status 200:203 } compressed "
+	              "!{ res.fhdr(content-length) -m found } !{ res.fhdr(content-encoding) -m found }\n"
+	              "\thttp-response del-header content-encoding if { var(txn.stream) -m found }\n"
+	              ".endif\n.endif\n");
+}
+
 static void put_compression(const struct door_options_of *o, struct buf *out)
 {
 	CLEAN_STRS struct str_list types = { 0 };
@@ -356,6 +366,42 @@ static void put_compression(const struct door_options_of *o, struct buf *out)
 	buf_puts(out, "\tcompression algo gzip\n");
 	for (size_t i = 0; i < types.n; i++)
 		buf_printf(out, "\tcompression type %s\n", types.v[i]);
+	put_stream_exception(&types, out);
+}
+
+static char *roots_file(const struct door_route *r)
+{
+	char mark[DOOR_MARK_MAX];
+	door_mark(r->roots, strlen(r->roots), mark);
+	return xasprintf(DOOR_CERTS_DIR "/root-%s.pem", mark);
+}
+
+/* HAProxy checks the certificate for the name that it sends. */
+char *door_options_tls(const struct door_route *r)
+{
+	const char *mode = smap_get(&r->options, DOOR_BACKEND_TLS), *name = smap_get(&r->options, DOOR_BACKEND_NAME);
+	if (!mode || door_options_check(&r->options, NULL))
+		return NULL;
+
+	CLEAN_FREE char *sni = name ? xasprintf("str(%s)", name) : xstrdup("var(txn.host)");
+	if (streq(mode, "insecure"))
+		return xasprintf("ssl verify none sni %s", sni);
+	CLEAN_FREE char *file = r->roots ? roots_file(r) : NULL;
+	return file ? xasprintf("ssl verify required ca-file %s sni %s", file, sni) : NULL;
+}
+
+/* The comment gives the backends another name when the words of their servers change. */
+static void put_tls(const struct door_options_of *o, struct buf *out)
+{
+	CLEAN_FREE char *words = door_options_tls(o->route);
+	if (words)
+		buf_printf(out, "\t# %s\n", words);
+	else if (option(o, DOOR_BACKEND_TLS))
+		buf_puts(out, DOOR_CLOSED_RULES);
+
+	CLEAN_FREE char *file = o->route->roots ? roots_file(o->route) : NULL;
+	if (file)
+		free(map_put(o->roots, file, xstrdup(o->route->roots)));
 }
 
 size_t door_options_header_room(const struct str_map *options)
@@ -368,7 +414,12 @@ size_t door_options_header_room(const struct str_map *options)
 			bytes += strlen(p->key) + strlen(p->value);
 		rewrites |= door_option_is(p->key, "rewrite");
 	}
-	if (smap_get(options, "auth.forward.headers") || smap_get(options, "auth.forward.cookies"))
+
+	CLEAN_STRS struct str_list cookies = { 0 };
+	door_option_list(smap_get(options, "auth.forward.cookies"), &cookies);
+	if (cookies.n) /* the answer gets these and the request the headers, so one room serves both */
+		bytes += COOKIE_ROOM * (cookies.n < COOKIES_MAX ? cookies.n : COOKIES_MAX);
+	else if (smap_get(options, "auth.forward.headers"))
 		bytes += AUTH_ROOM;
 	bytes += rewrites ? PATH_ROOM : 0;
 	return (bytes + 1023 - SPARE_ROOM) / 1024 * 1024;
@@ -391,6 +442,7 @@ static void put_scope(const struct door_options_of *o, struct buf *out)
 void door_options_plan(const struct door_options_of *o, struct buf *out)
 {
 	put_scope(o, out);
+	put_tls(o, out);
 	put_origin(o, out);
 	put_hsts(o, out);
 	put_sources(o, out);
@@ -398,7 +450,6 @@ void door_options_plan(const struct door_options_of *o, struct buf *out)
 	put_preflight(o, out);
 	put_replacements(o, "redirect", out);
 	put_identity_removal(o, out);
-	put_upgrade_removal(o, out);
 	put_basic(o, out);
 	put_forward(o, out);
 	put_strip(o, out);

@@ -22,9 +22,12 @@ struct door_options_of {
 	const char *auth;               /* the stem of its authentication service; "": there is none */
 	struct map *entries;            /* gets keys of the map of routes */
 	struct map *sections;           /* gets what the rules name; as in struct door_want */
+	struct map *roots;              /* the same */
 };
 /* Appends the lines. They differ whenever the route's protection does. */
 void door_options_plan(const struct door_options_of *o, struct buf *out);
+/* For struct door_backend. The options need not be valid. The caller frees. */
+char *door_options_tls(const struct door_route *r);
 /* For struct door_want. */
 size_t door_options_header_room(const struct str_map *options);
 /* Appends a text as options.lua reads it. NULL is empty. */

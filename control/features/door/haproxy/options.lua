@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: GPL-2.0-or-later
 -- The options of routes for which HAProxy's rules do not suffice. Each thread runs a copy of its own, and so waits for no other.
--- options.c defines ROUTES_FILE, AUTH_PORT and AUTH_HEADER before this text. Texts of labels come as "x" and hex digits.
+-- options.c defines the names in capitals that this text lacks. Texts of labels come as "x" and hex digits.
 
 local routes = Map.new(ROUTES_FILE, Map._beg)
 
@@ -52,52 +52,97 @@ local function url_of(txn) return scheme_of(txn) .. '://' .. txn.sf:req_fhdr('ho
 
 ---- costly work
 
--- An account gains a share of the time that passes, and saves at most so many seconds.
+local OWNER_SHARE, CLIENT_SHARE = 0.1, 0.03 -- of the time that passes
+local FREE_S = 0.002 -- of work in one action, about as much as a handshake of TLS
+
+-- An account gains its share, and saves at most so many seconds.
 local function accounts(share, most)
-	local of = cached(function() return { seconds = most, at = 0 } end)
+	local of = cached(function() return { seconds = most, at = 0, last_took = 0, queued_until = 0 } end)
 	return function(key, now)
 		local a = of(key)
 		a.seconds, a.at = math.min(most, a.seconds + share * math.max(0, now - a.at)), now
 		return a
 	end
 end
-local owner_account, client_account = accounts(0.1, 0.4), accounts(0.03, 0.15)
+local owner_account, client_account = accounts(OWNER_SHARE, 0.4), accounts(CLIENT_SHARE, 0.15)
 
--- Runs work if both the service and the client have CPU time left. While a route is chosen, the rules stand for the service.
-local function metered(txn, work, ...)
+-- Returns those of the service and of the client. While a route is chosen, the rules stand for the service.
+local function accounts_of(txn)
 	local now, key = txn.f:date(0, 'ms') / 1000, txn:get_var('txn.match'):match('|.-|(%w+)')
-	local owner, client = owner_account(key, now), client_account(key .. txn.sf:src(), now)
-	if owner.seconds <= 0 or client.seconds <= 0 then answer(429, 'Too Many Requests', 'retry-after', '5') end
+	return owner_account(key, now), client_account(key .. txn.sc:ipmask(txn.f:src(), 32, 64), now)
+end
+
+-- Returns the CPU time of work, and then what pcall does.
+local function timed(work, ...)
 	local began = os.clock()
 	local ok, a, b = pcall(work, ...)
-	local took = os.clock() - began
+	return os.clock() - began, ok, a, b
+end
+
+-- Runs work if both the service and the client have CPU time left.
+local function metered(txn, work, ...)
+	local owner, client = accounts_of(txn)
+	if owner.seconds <= 0 or client.seconds <= 0 then answer(429, 'Too Many Requests', 'retry-after', '5') end
+	local took, ok, a, b = timed(work, ...)
 	owner.seconds, client.seconds = owner.seconds - took, client.seconds - took
 	if not ok then error(a) end
 	return a, b
 end
 
+-- Runs the work that ordinary requests need, too. Only what follows the action's free time is metered.
+local function allowed(txn, work, ...)
+	if (txn.took or 0) >= FREE_S then return metered(txn, work, ...) end
+	local took, ok, a, b = timed(work, ...)
+	txn.took = (txn.took or 0) + took
+	if not ok then error(a) end
+	return a, b
+end
+
+-- Runs work when there is CPU time for it, unless is_done says meanwhile that it is needless; that counts as true.
+-- Each client has one place in the service's queue, so a flood from some addresses delays the others by one turn each.
+local function in_turn(txn, is_done, work, ...)
+	local pause, owner, client = 10, accounts_of(txn)
+	while client.seconds <= 0 or client.at < client.queued_until do
+		core.msleep(pause)
+		if is_done() then return true end
+		pause, owner, client = math.min(pause + pause // 2, 1000), accounts_of(txn)
+	end
+
+	local reserved, wait = owner.last_took, -owner.seconds / OWNER_SHARE
+	owner.seconds, client.seconds = owner.seconds - reserved, client.seconds - reserved
+	if wait > 0 then
+		client.queued_until = client.at + wait
+		core.msleep(math.ceil(1000 * wait))
+	end
+
+	local took, ok, result = timed(work, ...)
+	owner.seconds, client.seconds, owner.last_took = owner.seconds + reserved - took, client.seconds + reserved - took, took
+	if not ok then error(result) end
+	return result
+end
+
 ---- regular expressions (base/spec/routes/regex.h)
 
-local SUBJECT_MAX, FEW_STEPS, MANY_STEPS = 8192, 256, 30000
-local FREE_BYTES = 4096 -- of subjects in one action; a step may read a whole subject
+local TEXT_MAX = 8192 -- of a URL that is taken apart or made
+local FREE_BYTES = 4096 -- of subjects in one action that a quick match may read
 
--- HAProxy reports a match that PCRE gave up as no match. With the empty alternative, only that one fails.
 local function compiler(steps)
 	return cached(function(pattern)
-		return select(2, assert(Regex.new(('(*LIMIT_MATCH=%d)(?s)\\A(?:%s|)'):format(steps, pattern), true)))
+		return select(2, assert(Regex.new(REGEX_HEAD:format(steps) .. pattern .. '|)', true)))
 	end)
 end
-local quick, thorough = compiler(FEW_STEPS), compiler(MANY_STEPS)
+-- Admission has seen that the second one decides on ordinary subjects.
+local quick, ordinary, thorough = compiler(256), compiler(REGEX_STEPS), compiler(5 * REGEX_STEPS)
+
+local function match_by(run, txn, regex, subject) return run(txn, regex.match, regex, subject) end
 
 -- Returns { all up to the match's end, what precedes the match, the match, group 1, ... }, or nil.
 local function find(txn, pattern, subject)
 	local decided, found
 	txn.scanned = (txn.scanned or 0) + #subject + 16
 	if txn.scanned <= FREE_BYTES then decided, found = quick(pattern):match(subject) end
-	if not decided and #subject <= SUBJECT_MAX then
-		local regex = thorough(pattern)
-		decided, found = metered(txn, regex.match, regex, subject)
-	end
+	if not decided then decided, found = match_by(allowed, txn, ordinary(pattern), subject) end
+	if not decided then decided, found = match_by(metered, txn, thorough(pattern), subject) end
 	if not decided then answer(400, 'The request is too long for the rules of this name.') end
 	return found[2] and found
 end
@@ -122,7 +167,7 @@ local function replace(txn, pattern, template, subject)
 			local group = tonumber(digits)
 			return group and (found[group + 3] or capture(txn, pattern, subject, group + 2)) or '$'
 		end)
-		if #done > SUBJECT_MAX then answer(414, 'URI Too Long') end
+		if #done > TEXT_MAX then answer(414, 'URI Too Long') end
 		subject = subject:sub(#found[1] + 1)
 		if subject == '' or found[3] == '' then break end
 		pattern = pattern:gsub('\\A', '(?!)') -- the rest is not the beginning
@@ -154,8 +199,8 @@ local function ambiguous() answer(400, "A path must not contain '..', or spell t
 
 -- Lua is slow at taking a long text apart.
 local function parsed(txn, parse, subject)
-	if #subject > SUBJECT_MAX then answer(414, 'URI Too Long') end
-	return #subject > 512 and metered(txn, parse, subject) or parse(subject)
+	if #subject > TEXT_MAX then answer(414, 'URI Too Long') end
+	return #subject > 512 and allowed(txn, parse, subject) or parse(subject)
 end
 
 -- The ways in which servers read a path.
@@ -310,8 +355,8 @@ local function user_of(txn, users)
 	-- An unknown user takes as long as a known one.
 	local known, entry = routes:lookup('=user/' .. users .. '/x' .. txn.c:hex(user) .. '/'):match('(.-)|(.*)')
 	local digest = assert(txn.c:sha2(entry .. password))
-	if known == 'known' and verified[entry] == digest then return user end
-	if not metered(txn, verify, txn, entry, password) or known ~= 'known' then return nil end
+	local function is_verified() return known == 'known' and verified[entry] == digest end
+	if not (is_verified() or in_turn(txn, is_verified, verify, txn, entry, password)) or known ~= 'known' then return nil end
 	verified[entry] = digest
 	return user
 end
@@ -326,7 +371,8 @@ end)
 
 ---- forward authentication
 
-local BODY_MAX = 12000 -- an answer of the proxy must fit into one buffer
+local REPLY_MAX = 20000 -- a socket of Lua stalls after one buffer, and the proxy's own answer must fit into one
+local TOO_LARGE = 'The page of the authentication service has over 20 kB, or is cut short. That service should redirect to it instead.\n'
 local OF_CONNECTION = set_of('connection keep-alive proxy-connection te trailer transfer-encoding upgrade content-length')
 -- Some services believe X-Original-* more than X-Forwarded-*.
 local NOT_ASKED = set_of('host expect x-forwarded-host x-forwarded-method x-forwarded-uri x-original-url x-original-uri x-original-method ' .. AUTH_HEADER)
@@ -346,24 +392,25 @@ end
 
 -- The answer has passed through the frontend "auth", so it is valid HTTP with names in lower case.
 local function read_head(socket)
-	local status, headers = tonumber((socket:receive('*l') or ''):match('^HTTP/1%.%d (%d%d%d)') or ''), {}
+	local status, headers, bytes = tonumber((socket:receive('*l') or ''):match('^HTTP/1%.%d (%d%d%d)') or ''), {}, 0
 	while status do
 		local line = socket:receive('*l')
-		if line == '' then return status < 200 and read_head(socket) or { status = status, headers = headers } end
+		if line == '' then return status < 200 and read_head(socket) or { status = status, headers = headers, bytes = bytes } end
 		local name, value = (line or ''):match('^(.-): ?(.*)')
 		if not name then return nil end
 		headers[name] = headers[name] or {}
 		table.insert(headers[name], value)
+		bytes = bytes + #line + 2
 	end
 end
 
--- Returns nil if the body is too large.
-local function read_body(socket, headers)
-	local rest, body, at = socket:receive(BODY_MAX) or '', {}, 1
-	if #rest >= BODY_MAX then return nil end
+-- Returns nil if the body is too large, or not whole.
+local function read_body(socket, headers, most)
+	local rest, body, at = socket:receive(most) or '', {}, 1
+	if #rest >= most or #rest < tonumber((headers['content-length'] or { 0 })[1]) then return nil end
 	while headers['transfer-encoding'] do
 		local digits, begin = rest:match('^(%x+)\r\n()', at)
-		if not digits then return table.concat(body) end
+		if not digits or digits == '0' then return digits and table.concat(body) end
 		at = begin + tonumber(digits, 16) + 2
 		body[#body + 1] = rest:sub(begin, at - 3)
 	end
@@ -374,7 +421,7 @@ local function ask(request)
 	local socket = core.tcp()
 	socket:settimeout(100) -- longer than the waits for a task that starts and answers
 	local reply = socket:connect('127.0.0.1', AUTH_PORT) and socket:send(request) and read_head(socket)
-	if reply then reply.body = read_body(socket, reply.headers) end
+	if reply then reply.body = read_body(socket, reply.headers, math.max(REPLY_MAX - reply.bytes, 256)) end
 	socket:close()
 	return reply
 end
@@ -408,7 +455,7 @@ action('forward', 6, function(txn, backend, host, target, headers, cookies, sign
 	if not reply or reply.status < 200 then answer(503, 'The authentication service does not answer.') end
 	for name in pairs(OF_CONNECTION) do reply.headers[name] = nil end
 	if reply.status < 300 then return accept(txn, reply, words(headers), words(cookies)) end
-	if not reply.body then reply.headers['content-encoding'] = nil end
+	if not reply.body then reply.body, reply.headers['content-type'], reply.headers['content-encoding'] = TOO_LARGE, { 'text/plain' }, nil end
 	signin = text(signin)
 	if reply.status == 401 and signin ~= '' then
 		-- oauth2-proxy returns to a whole URL only if its name is on a list.
@@ -420,5 +467,23 @@ action('forward', 6, function(txn, backend, host, target, headers, cookies, sign
 end)
 
 core.register_action('cookies', { 'http-res' }, function(txn)
-	for cookie in txn:get_var('txn.cookies'):gmatch('[^\n]+') do txn.http:res_add_header('set-cookie', cookie) end
+	local wanted = txn.f:res_fhdr_cnt('set-cookie')
+	for cookie in txn:get_var('txn.cookies'):gmatch('[^\n]+') do
+		txn.http:res_add_header('set-cookie', cookie)
+		wanted = wanted + 1
+	end
+	if txn.f:res_fhdr_cnt('set-cookie') == wanted then return end
+	txn:done({ status = 502, headers = { ['content-type'] = { 'text/plain' } }, body = 'The cookies of the authentication service do not fit.\n' })
+end)
+
+---- compression
+
+-- An answer without a length is a page if it has come whole, or if it begins with a full buffer of its server.
+-- The action must not sleep: HAProxy 2.6 can lose the timer of an action of this kind.
+core.register_action('stream', { 'tcp-res' }, function(txn)
+	if txn.f:internal_htx_has_eom() == 1 then return end
+	local begin = txn.sf:res_body()
+	if #begin >= 3000 and begin:sub(-1) ~= '\n' then return end
+	txn.http:res_add_header('content-encoding', 'stream')
+	txn:set_var('txn.stream', 1)
 end)

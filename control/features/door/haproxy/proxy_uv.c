@@ -44,6 +44,7 @@ struct door_proxy {
 	struct door_runtime *runtime;
 	struct door_plan plan, closings;
 	struct door_have have;
+	unsigned major; /* as in the last have */
 	bool sweep_again;
 	bool new_policy;             /* it may forbid what is running */
 	uint64_t retry_ms, sweep_ms; /* the last pauses; 0: there is nothing to try again, or to sweep */
@@ -139,6 +140,13 @@ static void on_have(void *arg, size_t index, const char *text, size_t n)
 {
 	struct door_proxy *p = arg;
 	door_have_parse(&p->have, (enum door_question)index, text, n);
+	if (index == DOOR_ASK_VERSION)
+		p->major = p->have.major;
+}
+
+unsigned door_proxy_major(const struct door_proxy *p)
+{
+	return p ? p->major : 0;
 }
 
 static void on_asked(void *arg, const struct mesh_err *err, const struct door_command *refused)

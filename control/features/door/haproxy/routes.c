@@ -310,7 +310,9 @@ static void plan_options(struct build *b, struct buf *rules)
 	if (room > b->w->header_room)
 		b->w->header_room = room;
 	find_auth(b, auth);
-	door_options_plan(&(struct door_options_of){ b->service, b->route, auth, &b->entries, &b->w->sections }, rules);
+	door_options_plan(
+		&(struct door_options_of){ b->service, b->route, auth, &b->entries, &b->w->sections, &b->w->roots },
+		rules);
 }
 
 static bool find_targets(struct build *b)

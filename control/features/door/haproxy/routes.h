@@ -42,7 +42,7 @@
 #define DOOR_FLAG_RULES "rules"       /* it has keys for addresses, clients, a split or a wait */
 #define DOOR_FLAG_AFFINITY "affinity" /* a client keeps its share */
 
-/* Fills backends, routes, headers, cookies, clients, passthrough, options, sections, guards and problem, which must be empty. */
+/* Fills backends, routes, headers, cookies, clients, passthrough, options, sections, roots, guards and problem, which must be empty. */
 void door_routes_plan(struct door_want *w, const struct door_state *s, const struct door_node *node);
 /* Does the policy of a backend's service accept the client? */
 bool door_routes_accept(const struct door_want *w, const char *backend, const struct ip_addr *client);

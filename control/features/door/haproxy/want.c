@@ -37,6 +37,8 @@ static void clear_routes(struct door_want *w)
 	vec_fini(&w->proxy_protocol);
 	map_free_values(&w->sections);
 	w->sections = (struct map){ 0 };
+	map_free_values(&w->roots);
+	w->roots = (struct map){ 0 };
 	smap_clear(&w->guards);
 	w->header_room = 0;
 	w->passthrough = w->options = false;

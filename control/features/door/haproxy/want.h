@@ -37,6 +37,7 @@ struct door_backend {
 	uint32_t affinity_s;
 	int proxy_protocol;                     /* enum door_proxy_protocol */
 	char *rules;                            /* lines for the options of its route; NULL: none */
+	char *tls;                              /* the words of its servers for TLS; NULL: none */
 	struct VEC(struct door_server) servers; /* those that take requests; never none */
 };
 
@@ -65,6 +66,7 @@ struct door_want {
 	bool options;        /* some route has any */
 	size_t header_room;  /* bytes; the most that a route's options add to a message, beyond HAProxy's own reserve */
 	struct map sections; /* name -> text of a table or a list of users that the rules of backends name */
+	struct map roots;    /* file -> text of the certificates that the words of servers name */
 	struct str_map guards; /* a host, and a backend of a protected route on it; hosts repeat */
 };
 

@@ -60,6 +60,8 @@ void door_link_deaf(struct door *d, const char *link);
 bool door_has_port(const struct door *d, const struct dp_host_port *p);
 /* Why the proxy does not answer as it should, and what to do; NULL: it does, or no service has a route. */
 const char *door_problem(const struct door *d);
+/* door_proxy_major of this node's proxy. d may be NULL. */
+unsigned door_haproxy_major(const struct door *d);
 /* Why clients of names get no answer from this node; NULL: they do. */
 const char *door_why_dead(const struct door *d);
 /* The same verdict as dp_addresses_proxy_fault takes it. */

@@ -82,6 +82,11 @@ const char *door_problem(const struct door *d)
 	return NULL;
 }
 
+unsigned door_haproxy_major(const struct door *d)
+{
+	return d ? door_proxy_major(d->proxy) : 0;
+}
+
 const char *door_why_dead(const struct door *d)
 {
 	if (d->verdict.serves)

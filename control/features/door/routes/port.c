@@ -3,7 +3,7 @@
 
 #include <netinet/in.h>
 
-#include "base/spec/routes/route.h"
+#include "base/spec/routes/further.h"
 #include "dataplane/state/listener.h"
 #include "dataplane/state/substitutes.h"
 
@@ -137,19 +137,10 @@ const struct md_task *route_last_reached(const struct store *s, const struct md_
 	return NULL;
 }
 
-/* A label's key without the part that names its route: "port". "": it is not of a route. */
-static const char *option_of(const char *key)
-{
-	if (!starts_with(key, MD_LABEL_HTTP_ROUTES))
-		return starts_with(key, MD_LABEL_HTTP) ? key + strlen(MD_LABEL_HTTP) : "";
-	const char *dot = strchr(key + strlen(MD_LABEL_HTTP_ROUTES), '.');
-	return dot ? dot + 1 : "";
-}
-
 static bool redirects(const struct str_map *labels)
 {
 	for (size_t i = 0; i < labels->n; i++)
-		if (starts_with(option_of(labels->v[i].key), "redirect"))
+		if (starts_with(md_http_key_of(labels->v[i].key), "redirect"))
 			return true;
 	return false;
 }

@@ -802,6 +802,41 @@ static void a_login_service_must_have_the_port_that_a_route_asks(void **state)
 	REFUSED(listed_message("wiki"), "its login service shop has no task");
 }
 
+#define COSTLY " mesh.http.match.header.Cookie=a.*b.*!"
+
+static void a_costly_expression_is_refused_unless_the_service_has_it(void **state)
+{
+	(void)state;
+	upgrade();
+	REFUSED(try_create("shop", SHOP COSTLY, NULL), "takes too long on 16 kB of cookies");
+	CREATE("shop", SHOP);
+	WORLD_EDIT(&w, STORE_SERVICE, world_service(&w, "shop")->meta.id, struct md_service, svc,
+	           apply_words(&svc->spec, COSTLY + 1));
+	UPDATE("shop", "mesh.http.port=80");
+	UPDATE("shop", "mesh.http.match.header.Cookie");
+	DONE(try_rollback("shop"));
+}
+
+static void tls_to_tasks_needs_its_level_and_its_root(void **state)
+{
+	(void)state;
+	upgrade();
+	REFUSED(try_create("shop", SHOP " mesh.http.backend.tls=insecure", NULL), "not all managers");
+	set_level(MD_PROOF_LEVEL);
+	REFUSED(try_create("shop", SHOP " mesh.http.backend.tls=insecure", NULL), "node n1 runs a version");
+	connect_node("n1", MD_PROOF_LEVEL);
+	CREATE("shop", SHOP " mesh.http.backend.tls=insecure" ADMIN(
+			       81) " mesh.http.routes.b.path=/b mesh.http.routes.b.backend.tls=none");
+	assert_string_equal(smap_get(&route("shop")->routes.v[1].options, "backend.tls"), "insecure");
+	assert_int_equal(route("shop")->routes.v[2].options.n, 0);
+
+	REFUSED(try_update("shop", "mesh.http.backend.tls=verify mesh.http.backend.tls.root=staff", NULL),
+	        "secret staff not found");
+	set_staff(ANN);
+	REFUSED(try_update("shop", "mesh.http.backend.tls=verify mesh.http.backend.tls.root=staff", NULL),
+	        "it has no certificate");
+}
+
 static int try_setup(uint32_t header_bytes)
 {
 	struct store_tx *tx = store_tx_new(w.s, w.now);
@@ -859,6 +894,8 @@ int main(void)
 		TEST(no_port_is_guessed_that_another_route_names),
 		TEST(no_port_is_guessed_that_belongs_to_another_service_of_the_pod),
 		TEST(a_login_service_must_have_the_port_that_a_route_asks),
+		TEST(a_costly_expression_is_refused_unless_the_service_has_it),
+		TEST(tls_to_tasks_needs_its_level_and_its_root),
 		TEST(no_node_ignores_the_settings_in_silence),
 		TEST(a_thousand_names_and_one_change),
 	};
