@@ -128,6 +128,12 @@ static bool protect_others(const struct traefik_setup *s, const struct traefik_r
 	return false;
 }
 
+/* The front door chooses a route before it looks at the port. So one without TLS would answer 404 in place of the other. */
+static bool hides_secure(const struct traefik_route *r, const struct traefik_route *other)
+{
+	return !r->action->tls && other->action->tls && overlap(r, other);
+}
+
 static void tell_neighbours(const struct traefik_setup *s, const struct traefik_routes *routes, struct traefik_route *r)
 {
 	r->ranked = r->match->labels->n || cv_get(r->action->router->keys, "priority");
@@ -136,6 +142,7 @@ static void tell_neighbours(const struct traefik_setup *s, const struct traefik_
 		if (!overlap(r, other) || other->action->to_https || printed_for(other) == r)
 			continue;
 		r->ranked |= other->priority <= r->priority;
+		r->only_plain |= hides_secure(r, other);
 		if (takes_from(r, other))
 			traefik_tell(s->notes, r->action->router,
 			             arena_printf(s->a, "it may get requests of router %s", router->name));

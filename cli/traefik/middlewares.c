@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/traefik/middlewares.h"
 
+#include "base/spec/routes/htpasswd.h"
 #include "cli/traefik/proxy.h"
 
 #define STEPS_MAX 64 /* ends a chain that contains itself */
@@ -86,10 +87,20 @@ static void use_redirect(const struct use *u)
 	         arena_printf(u->a, "%s%s", substitution(u), words_true(u->keys, "permanent") ? " permanent" : ""));
 }
 
+static const char *without_last_slash(struct arena *a, const char *path)
+{
+	size_t n = strlen(path);
+	return arena_str(a, path, n - (n && path[n - 1] == '/'));
+}
+
 static void use_strip(const struct use *u)
 {
-	const char *prefixes = list_at(u, "prefixes");
-	put_option(u, "strip", streq(prefixes, "/") ? "" : prefixes);
+	struct cv *prefixes = cv_new(u->a, CV_LIST, NULL);
+	const struct cv *given = words_split(u->a, cv_at(u->keys, "prefixes"));
+	CV_EACH(given, it)
+		if (!streq(it->v->s, "/"))
+			cv_add(u->a, prefixes, cv_str(u->a, without_last_slash(u->a, it->v->s), NULL));
+	put_option(u, "strip", words_join(u->a, prefixes, ","));
 }
 
 static void use_strip_regex(const struct use *u)
@@ -98,7 +109,7 @@ static void use_strip_regex(const struct use *u)
 	prefix += *prefix == '^';
 	if (*prefix != '/' || prefix[strspn(prefix, WORDS_ALPHANUMERIC "/-_")])
 		REFUSE(u, "strips more than a fixed path: use replacePathRegex");
-	put_option(u, "strip", prefix);
+	put_option(u, "strip", without_last_slash(u->a, prefix));
 }
 
 static void use_rewrite(const struct use *u)
@@ -110,7 +121,10 @@ static void use_rewrite(const struct use *u)
 
 static void use_prefix(const struct use *u)
 {
-	put_option(u, "prefix", cv_at(u->keys, "prefix"));
+	const char *given = cv_at(u->keys, "prefix"), *prefix = without_last_slash(u->a, given);
+	if (!streq(given, prefix))
+		REMARK(u, "loses the slash at its end, which gave the task paths with //");
+	put_option(u, "prefix", prefix);
 }
 
 /* ---- protections ---- */
@@ -155,6 +169,19 @@ static const char *users_file(const struct use *u, const char *path)
 	                                      : add_secret(u, "usersfile", declared);
 }
 
+static void check_users(const struct use *u, const char *lines)
+{
+	CLEAN_SMAP struct str_map users = { 0 };
+	struct mesh_err err;
+	unsigned ms = 0;
+	if (htpasswd_parse(&(struct bytes){ (uint8_t *)lines, strlen(lines) }, &users, &err))
+		REFUSE(u, "has users that a deploy would refuse: %s", err.msg);
+	LIST_EACH(&users, const struct str_pair, user)
+		ms += htpasswd_crypt_ms(user->value);
+	if (ms > HTPASSWD_START_MAX_MS)
+		REFUSE(u, "has too many users for the cost of their hashes: make these with htpasswd -nB USER");
+}
+
 static void use_basic(const struct use *u)
 {
 	const struct cv *users = words_split(u->a, cv_at(u->keys, "users"));
@@ -163,6 +190,8 @@ static void use_basic(const struct use *u)
 	CV_EACH(users, it)
 		if (!strstr(it->v->s, ":$") && !strstr(it->v->s, ":{SHA}"))
 			REFUSE(u, "has a user without a hash: in a stack file each $ is written $$");
+	if (users->n)
+		check_users(u, cv_at(declared, "content"));
 	if (users->n)
 		cv_add(u->a, names, cv_str(u->a, add_secret(u, "users", declared), NULL));
 	if (*cv_at(u->keys, "usersfile"))
@@ -246,13 +275,28 @@ static void put_custom_header(const struct use *u, const char *key, const char *
 		words_set(u->a, u->x->labels, arena_printf(u->a, "request.header.%s", name), value);
 }
 
+/* Browsers send an origin without a slash at its end, so one with it has allowed nothing. */
+static const char *origins_of(const struct use *u)
+{
+	struct cv *origins = cv_new(u->a, CV_LIST, NULL);
+	const struct cv *given = words_split(u->a, cv_at(u->keys, "accesscontrolalloworiginlist"));
+	CV_EACH(given, it)
+		if (streq(it->v->s, without_last_slash(u->a, it->v->s)))
+			cv_add(u->a, origins, it->v);
+		else
+			REMARK(u, "loses the origin %s, which no browser sends: write it without the last slash",
+			       it->v->s);
+	return words_join(u->a, origins, ",");
+}
+
 static void put_cors(const struct use *u)
 {
+	const char *origins = origins_of(u);
 	if (cv_get(u->keys, "accesscontrolalloworiginlistregex"))
 		REMARK(u, "loses the origins that it allows by a regular expression: list them in cors.origins");
-	if (!*list_at(u, "accesscontrolalloworiginlist"))
+	if (!*origins)
 		return; /* browsers heed none of the others without it */
-	put_option(u, "cors.origins", list_at(u, "accesscontrolalloworiginlist"));
+	put_option(u, "cors.origins", origins);
 	put_option(u, "cors.methods", list_at(u, "accesscontrolallowmethods"));
 	put_option(u, "cors.headers", list_at(u, "accesscontrolallowheaders"));
 	put_option(u, "cors.expose", list_at(u, "accesscontrolexposeheaders"));

@@ -3,6 +3,8 @@
 
 #include <limits.h>
 
+#include "base/spec/routes/budget.h"
+#include "base/spec/routes/route.h"
 #include "cli/traefik/proxy.h"
 
 #define PRIORITY_MAX 1000000000
@@ -13,6 +15,20 @@ void traefik_tell(struct str_list *list, const struct traefik_item *router, cons
 		return;
 	CLEAN_FREE char *line = xasprintf("service %s: router %s: %s", router->owner, router->name, text);
 	strs_add_once(list, line);
+}
+
+const char *traefik_refusal(struct arena *a, const struct cv *labels)
+{
+	CLEAN_SMAP struct str_map plain = { 0 };
+	struct mesh_err err;
+	struct md_http h;
+	CV_EACH(labels, it)
+		if (it->v->kind == CV_STR)
+			smap_set(&plain, it->key, it->v->s);
+
+	bool refused = md_http_parse(&plain, &h, &err) || door_budget_check(&plain, NULL, &err);
+	md_http_fini(&h);
+	return refused ? arena_printf(a, "a deploy would refuse it: %s", err.msg) : NULL;
 }
 
 static bool is_tcp(const struct traefik_item *router)
@@ -40,6 +56,25 @@ static const struct traefik_item *balancer_of(const struct traefik_setup *s, con
 	return count > 1 ? NULL : found;
 }
 
+/* Traefik checks a task's certificate for its address, so nearly all who use TLS there turn the check off. */
+static void use_transport(const struct traefik_setup *s, struct traefik_action *x, const char *name)
+{
+	const char *why = NULL;
+	const struct traefik_item *named =
+		*name ? traefik_find(s, "http.serverstransports", name, x->target, &why) : NULL;
+	bool unchecked = *name ? named && words_true(named->keys, "insecureskipverify") &&
+	                                 !words_other_key(named->keys, "insecureskipverify servername")
+	                       : words_true(s->statics, "serverstransport.insecureskipverify");
+	if (!unchecked && !x->fault)
+		x->fault =
+			"its service has the scheme https, and no known transport with insecureSkipVerify alone: see "
+			"mesh.http.backend.tls";
+
+	words_set(s->a, x->labels, "backend.tls", "insecure");
+	if (named && *cv_at(named->keys, "servername"))
+		words_set(s->a, x->labels, "backend.tls.name", words_lower(s->a, cv_at(named->keys, "servername")));
+}
+
 static void use_balancer(const struct traefik_setup *s, struct traefik_action *x, const struct cv *keys)
 {
 	const char *scheme = cv_at(keys, "loadbalancer.server.scheme"),
@@ -47,15 +82,20 @@ static void use_balancer(const struct traefik_setup *s, struct traefik_action *x
 	const char *other = words_other_key(
 		keys,
 		"loadbalancer.server.port loadbalancer.server.scheme loadbalancer.passhostheader loadbalancer.sticky* "
-		"loadbalancer.healthcheck.* loadbalancer.responseforwarding.* loadbalancer.proxyprotocol.version");
+		"loadbalancer.healthcheck.* loadbalancer.responseforwarding.* loadbalancer.proxyprotocol.version "
+		"loadbalancer.serverstransport");
 	if (cv_get(keys, "loadbalancer.server.port"))
 		words_set(s->a, x->labels, "port", cv_at(keys, "loadbalancer.server.port"));
 	if (*version)
 		words_set(s->a, x->labels, "proxy-protocol", arena_printf(s->a, "v%s", version));
 	if (streq(scheme, "h2c"))
 		words_set(s->a, x->labels, "protocol", scheme);
+	else if (streq(scheme, "https"))
+		use_transport(s, x, cv_at(keys, "loadbalancer.serverstransport"));
 	else if (*scheme && !streq(scheme, "http") && !x->fault)
-		x->fault = "the front door speaks no TLS to tasks: use a plain port, or mesh.http.tls=passthrough";
+		x->fault = "its service has a scheme other than http, https and h2c";
+	if (!other && !streq(scheme, "https") && cv_get(keys, "loadbalancer.serverstransport"))
+		other = "loadbalancer.serverstransport";
 	if (other)
 		traefik_action_refuse(x, arena_printf(s->a, "its service has %s, which has no equivalent", other));
 	x->sticky = words_section(keys, "loadbalancer.sticky") && !words_false(cv_at(keys, "loadbalancer.sticky")) &&
@@ -198,6 +238,23 @@ static const struct cv *default_entries(const struct traefik_setup *s)
 
 /* ---- routes ---- */
 
+/* Returns why admission would refuse the route, or NULL. */
+static const char *refusal_of(const struct traefik_setup *s, const struct traefik_action *x,
+                              const struct traefik_match *m, const char *host)
+{
+	if (!x->router->own || x->to_https)
+		return NULL;
+	struct cv *labels = cv_new(s->a, CV_MAP, NULL);
+	const struct cv *parts[] = { m->labels, x->labels };
+	for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
+		CV_EACH(parts[i], it)
+			cv_set(s->a, labels, arena_printf(s->a, "mesh.http.%s", it->key), it->v);
+	words_set(s->a, labels, "mesh.http.host", host);
+	if (m->clients)
+		words_set(s->a, labels, "mesh.http.sources", m->clients);
+	return traefik_refusal(s->a, labels);
+}
+
 /* A rule that cannot be read may match anything. Traefik asks its routers of TCP first. */
 static void add_routes(const struct traefik_setup *s, const struct traefik_action *x, struct traefik_routes *out)
 {
@@ -219,9 +276,10 @@ static void add_routes(const struct traefik_setup *s, const struct traefik_actio
 			m->fault = "it cannot have ClientIP() besides its other settings";
 		CV_EACH(m->hosts, it) {
 			bool is_last = is_tcp(x->router) && !*it->v->s; /* HostSNI(`*`) */
+			const char *why = fault ? fault : m->fault;
 			if (out->len <= TRAEFIK_ROUTES_MAX)
 				vec_push(out, ((struct traefik_route){ it->v->s, m, x, is_last ? LLONG_MIN : priority,
-				                                       fault ? fault : m->fault }));
+				                                       why ? why : refusal_of(s, x, m, it->v->s) }));
 		}
 	}
 }

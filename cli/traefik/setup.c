@@ -5,9 +5,9 @@
 #include "cli/traefik/proxy.h"
 #include "cli/traefik/rule.h"
 
-static const char *const item_kinds[] = { "http.routers", "http.middlewares", "http.services",
-	                                  "tcp.routers",  "tcp.middlewares",  "tcp.services",
-	                                  "udp.routers",  "udp.services",     "tls.options" };
+static const char *const item_kinds[] = { "http.routers",    "http.middlewares",      "http.services", "tcp.routers",
+	                                  "tcp.middlewares", "tcp.services",          "udp.routers",   "udp.services",
+	                                  "tls.options",     "http.serverstransports" };
 
 /* The items from first on have one source. */
 static struct cv *keys_of(struct traefik_setup *s, size_t first, const struct traefik_item *like)

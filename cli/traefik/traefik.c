@@ -42,6 +42,8 @@ static void add_printed(struct arena *a, struct printed_list *list, const struct
 	add_members(a, labels, r->action->labels);
 	if (r->also_plain || !r->action->tls)
 		words_set(a, labels, "tls", r->also_plain ? "optional" : "off");
+	if (r->only_plain)
+		words_set(a, labels, "match.header.x-forwarded-proto", "^http$");
 	if (r->match->clients)
 		words_set(a, labels, "sources", r->match->clients);
 	if (r->ranked)
@@ -60,7 +62,7 @@ static void undo_inherited(struct arena *a, const struct cv *main_route, struct 
 	static const char *const defaults[][2] = { { "port", "auto" },          { "protocol", "http" },
 		                                   { "proxy-protocol", "off" }, { "tls", "on" },
 		                                   { "sources", "none" },       { "auth.basic", "none" },
-		                                   { "auth.forward", "none" } };
+		                                   { "auth.forward", "none" },  { "backend.tls", "none" } };
 	for (size_t i = 0; i < ARRAY_SIZE(defaults); i++)
 		if (cv_get(main_route, defaults[i][0]) && !cv_get(further, defaults[i][0]))
 			words_set(a, further, defaults[i][0], defaults[i][1]);
@@ -93,15 +95,22 @@ static void write_routes(struct arena *a, const struct printed_list *list, struc
 	}
 }
 
-static void write_service(const struct traefik_setup *s, const struct traefik_routes *routes, struct cv *service)
+/* Each route has passed admission alone, but a service also has limits for all of them. */
+static void write_service(const struct traefik_setup *s, const struct traefik_routes *routes, const char *name,
+                          struct cv *service)
 {
 	struct printed_list list = { 0 };
 	VEC_EACH(routes, const struct traefik_route, r)
 		if (r->action->target->service == service && traefik_is_printed(r))
 			add_printed(s->a, &list, r);
-	if (list.len)
-		write_routes(s->a, &list, deploy_labels(s->a, service));
+	struct cv *labels = list.len ? deploy_labels(s->a, service) : NULL;
+	if (labels)
+		write_routes(s->a, &list, labels);
 	vec_fini(&list);
+
+	const char *why = labels ? traefik_refusal(s->a, labels) : NULL;
+	if (why)
+		strs_addf(s->lost, "service %s: %s", name, why);
 }
 
 /* What a route needs besides its own labels. */
@@ -183,7 +192,7 @@ static void write_stack(const struct traefik_setup *s, const struct traefik_rout
 {
 	struct cv *services = cv_get(s->in->stack, "services");
 	CV_EACH(services, it)
-		write_service(s, routes, it->v);
+		write_service(s, routes, it->key, it->v);
 	VEC_EACH(routes, const struct traefik_route, r)
 		if (traefik_is_printed(r))
 			write_needs(s, r->action);

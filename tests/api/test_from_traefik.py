@@ -11,7 +11,7 @@ import yaml  # type: ignore
 from meshlab import MESHCTL
 
 HOST = "Host(`a.test`)"
-USER = "anna:$apr1$salt$hash"
+USER = "anna:$apr1$FT0SK4Js$8oN8Ga3S6q3DvnMyHVaiD1"
 LOGIN = {"middlewares.login.basicauth.users": USER}
 FLAGS = ["--providers.swarm", "--entrypoints.web.address=:80", "--entryPoints.websecure.address", ":443"]
 OFFICE = {"http": {"middlewares": {"office": {"chain": {"middlewares": ["lan"]}}, "lan": {"ipAllowList": {"sourceRange": ["10.0.0.0/8", "fd00::/8"]}}}}}
@@ -92,6 +92,9 @@ def test_rules(tmp_path: Path) -> None:
     "its service has middlewares": {"middlewares.m.compress": "true", "services.admin.middlewares": "login"},
     "answers it itself": {"middlewares.m.compress": "true", "routers.admin.service": "noop@internal"},
     "!clientip()": {"middlewares.m.basicauth.users": USER, "routers.admin.rule": HOST + " && PathPrefix(`/admin`) && !ClientIP(`::1`)"},
+    "a cost of 12 at most": {"middlewares.m.basicauth.users": "a:$2y$14$" + "a" * 53},
+    "has no group '2'": {"middlewares.m.redirectregex.regex": "^http://(.*)", "middlewares.m.redirectregex.replacement": "https://${1}${2}"},
+    "takes too long": {"middlewares.m.basicauth.users": USER, "routers.admin.rule": HOST + " && PathPrefix(`/admin`) && HeaderRegexp(`Cookie`, `a.*b.*!`)"},
     "a private one": {"middlewares.m.basicauth.users": USER, "routers.admin.entrypoints": "vpn"},
 }.items())
 def test_a_lost_protection_takes_its_route_and_the_wider_ones(tmp_path: Path, why: str, labels: dict[str, str]) -> None:
@@ -113,6 +116,29 @@ def test_no_route_overtakes_a_protected_one(tmp_path: Path) -> None:
     assert convert(tmp_path, web=chain)["web"] == {}
     ports = service(router("plain", tls="false", entrypoints="web", middlewares="login"), router("web"), LOGIN)
     assert convert(tmp_path, web=ports)["web"] == {"host": "a.test"}, "port 80 does not serve"
+
+
+def test_values_get_the_spelling_that_a_deploy_takes(tmp_path: Path) -> None:
+    for key, value, labels in [("stripprefix.prefixes", "/api/,/,/v2", {"strip": "/api,/v2"}), ("addprefix.prefix", "/admin/", {"prefix": "/admin"}),
+                               ("headers.accesscontrolalloworiginlist", "https://a.test/,https://b.test", {"cors.origins": "https://b.test"})]:
+        assert convert(tmp_path, web=service(router("web", middlewares="m"), {f"middlewares.m.{key}": value}))["web"] == {"host": "a.test", **labels}
+    many = service(*(router(f"r{i}", f"{HOST} && Path(`/{i}`)") for i in range(34)))
+    assert "left out: service web: a deploy would refuse it" in convert(tmp_path, web=many).told
+
+
+def test_a_route_without_tls_hides_no_path_of_https(tmp_path: Path) -> None:
+    r = convert(tmp_path, web=service(router("web")), api=service(router("api", HOST + " && PathPrefix(`/api`)", tls="false", entrypoints="web")))
+    assert r["web"] == {"host": "a.test"} and (r["api"]["tls"], r["api"]["match.header.x-forwarded-proto"]) == ("off", "^http$")
+
+
+def test_tls_to_tasks(tmp_path: Path) -> None:
+    https = {"services.web.loadbalancer.server.scheme": "https"}
+    assert "mesh.http.backend.tls" in convert(tmp_path, web=service(router("web"), https), proxy=traefik()).told
+    r = convert(tmp_path, web=service(router("web"), https), proxy=traefik("--serversTransport.insecureSkipVerify=true"))
+    assert r["web"] == {"host": "a.test", "backend.tls": "insecure"}
+    lax = {"http": {"serversTransports": {"lax": {"insecureSkipVerify": True, "serverName": "inner.test"}}}}
+    r = convert(tmp_path, lax, web=service(router("web"), https, {"services.web.loadbalancer.serverstransport": "lax@file"}))
+    assert r["web"] == {"host": "a.test", "backend.tls": "insecure", "backend.tls.name": "inner.test"}
 
 
 def test_what_traefik_itself_adds(tmp_path: Path) -> None:

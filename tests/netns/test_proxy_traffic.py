@@ -232,7 +232,7 @@ class Visit:
     async def lines(self) -> None:
         await self.ask("lines", 3, ("accept-encoding", "gzip"))
         packed = value(await self.x.head(), "content-encoding")
-        unpack: Callable[[bytes], bytes] = zlib.decompressobj(31).decompress if packed else bytes
+        unpack: Callable[[bytes], bytes] = zlib.decompressobj(31).decompress if packed else lambda data: data
         for i in range(3):
             line = b""
             while not line.endswith(b"\n"):
