@@ -297,7 +297,7 @@ lint-scripts:
 	$(Q)/usr/bin/python3 tests/includes.py && /usr/bin/python3 tests/tags.py && /usr/bin/python3 tests/layouts.py
 	$(Q)shellcheck $(shell git ls-files '*.sh' .ci/run)
 	$(Q)pyflakes3 $(shell git ls-files '*.py')
-	$(Q)luacheck -q --std lua53 --globals core Map Regex ROUTES_FILE AUTH_PORT AUTH_HEADER REGEX_HEAD REGEX_STEPS --max-line-length 170 -- $(shell git ls-files '*.lua')
+	$(Q)luacheck -q --std lua53 --globals act core Map Regex ROUTES_FILE AUTH_PORT AUTH_HEADER REGEX_HEAD REGEX_STEPS --max-line-length 170 -- $(shell git ls-files '*.lua')
 	$(Q)/usr/bin/python3 tests/links.py
 	$(Q)/usr/bin/python3 tests/typecheck.py
 # cppcheck takes minutes for all sources, so it reads those that have changed since a commit on which `make check-lint` passed.

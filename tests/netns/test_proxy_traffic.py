@@ -92,6 +92,11 @@ class Site:
     async def page(self, x: Exchange, _: Headers, mark: str, size: int) -> None:
         await self.answer(x, 200, filled(mark, size))
 
+    async def last(self, x: Exchange, _: Headers, mark: str, size: int) -> None:
+        await self.answer(x, 200, filled(mark, size), *[("connection", "close")] * isinstance(x, Http1))
+        if isinstance(x, Http1):
+            x.reset()
+
     async def store(self, x: Exchange, _: Headers, mark: str, size: int) -> None:
         body = await self.body(x, mark)
         if body != filled(mark, size) and isinstance(x, Http1):  # with HTTP/2 the server compares the length itself
@@ -199,6 +204,11 @@ class Visit:
         await self.ask("bulk", size, ("accept-encoding", "gzip"))
         await self.gets(200, filled(self.mark, size))
 
+    async def page_and_close(self) -> None:
+        size = self.rng.choice(SIZES)
+        await self.ask("last", size, ("accept-encoding", "gzip"))
+        await self.gets(200, filled(self.mark, size))
+
     async def page_that_is_not_read(self) -> None:
         await self.ask("page", SIZES[-1])
         await self.x.head()
@@ -230,9 +240,11 @@ class Visit:
             await self.x.head()
 
     async def lines(self) -> None:
+        def unpack(data: bytes) -> bytes:
+            return gzip.decompress(data) if packed else data
+
         await self.ask("lines", 3, ("accept-encoding", "gzip"))
-        packed = value(await self.x.head(), "content-encoding")
-        unpack: Callable[[bytes], bytes] = zlib.decompressobj(31).decompress if packed else lambda data: data
+        packed, gzip = value(await self.x.head(), "content-encoding"), zlib.decompressobj(31)
         for i in range(3):
             line = b""
             while not line.endswith(b"\n"):
@@ -301,7 +313,7 @@ class Visit:
 
 
 Kind = Callable[[Visit], Awaitable[None]]
-BOTH: list[Kind] = [Visit.page, Visit.page, Visit.page_without_length, Visit.page_that_is_not_read, Visit.upload, Visit.upload_that_ends_early,
+BOTH: list[Kind] = [Visit.page, Visit.page_and_close, Visit.page_without_length, Visit.page_that_is_not_read, Visit.upload, Visit.upload_that_ends_early,
                     Visit.refused_upload_that_goes_on, Visit.refused_upload_that_ends_early, Visit.lines, Visit.login, Visit.login_page]
 KINDS = {"http/1.1": [*BOTH, Visit.websocket, Visit.offer_of_h2c],
          "h2": [*BOTH, Visit.length_without_a_body, Visit.call_that_the_client_ends, Visit.call_that_the_client_cancels, Visit.call_that_the_server_ends,

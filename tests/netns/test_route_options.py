@@ -29,7 +29,7 @@ USERS = {
     "sha512": "$6$rounds=1000$jR9ilr6viHj.zZ3A$C.EHbQ3yv5zdt57zBbIRDOZsF14IdrVUW9zS47.DzPqKEJRRJb.VvzJKJDY4NDcB.a1uQzh106p7jo9Kl1qT.1",
     "md5": "$1$msTyKX6o$yhFauqSsqIPbuYrVa41At/",
 }
-SLOW_HASH = "$2y$10$XvMTVwPLKNS0KsK9sehgMO2FsrhIXHMwmNwStVv/23xYanmq93s3u"
+SLOW_HASH = "$2y$09$SVx215WCDRtkVLxuHXr9lO5A9QLmFfvKTI7UL.VEio1EnO/jQ/3R6"
 HTPASSWD = "# staff\r\n\r\n" + "".join(f"{name}:{hashed}\r\n" for name, hashed in USERS.items())
 PAGE = b"a page " * 50000
 
@@ -216,13 +216,13 @@ def test_a_right_password_gets_in_while_others_guess(p: Proxy) -> None:
     with ThreadPoolExecutor(6) as pool:
         began, guessers = time.monotonic(), [pool.submit(guess, n) for n in range(6)]
         try:
-            wait_for(lambda: len(guesses) > 10, PATIENCE_S, "the saved time to be used up")
+            wait_for(lambda: len(guesses) > 20, PATIENCE_S, "the saved time to be used up")
             assert p.ask("web.test", "/", login("slow"), source=CLIENT6).status == 200
             assert p.ask("web.test", "/", login("same")).status == 200, "from the address of a guesser"
         finally:
             over.set()
         assert [g.result() for g in guessers] and set(guesses) == {401}
-    assert len(guesses) < 16 + 4 * (time.monotonic() - began), "a hash takes over 25 ms, and the guesses have a tenth of the time"
+    assert len(guesses) < 45 + 10 * (time.monotonic() - began), "a hash takes over 10 ms, and the guesses have a tenth of the time"
 
 
 def test_expressions_take_long_cookies_and_urls(p: Proxy) -> None:

@@ -98,16 +98,28 @@ local function allowed(txn, work, ...)
 	return a, b
 end
 
+-- Is this request the oldest one of the client that is known to wait? One that has not asked for 2 s is gone.
+local function is_next(client, since)
+	if client.oldest and client.oldest < since and client.at < client.oldest_seen + 2 then return false end
+	client.oldest, client.oldest_seen = since, client.at
+	return true
+end
+
 -- Runs work when there is CPU time for it, unless is_done says meanwhile that it is needless; that counts as true.
 -- Each client has one place in the service's queue, so a flood from some addresses delays the others by one turn each.
 local function in_turn(txn, is_done, work, ...)
 	local pause, owner, client = 10, accounts_of(txn)
-	while client.seconds <= 0 or client.at < client.queued_until do
+	local since = client.at
+	while not is_next(client, since) or client.seconds <= 0 or client.at < client.queued_until do
 		core.msleep(pause)
-		if is_done() then return true end
+		if is_done() then
+			client.oldest = client.oldest ~= since and client.oldest or nil
+			return true
+		end
 		pause, owner, client = math.min(pause + pause // 2, 1000), accounts_of(txn)
 	end
 
+	client.oldest = nil
 	local reserved, wait = owner.last_took, -owner.seconds / OWNER_SHARE
 	owner.seconds, client.seconds = owner.seconds - reserved, client.seconds - reserved
 	if wait > 0 then
@@ -477,6 +489,11 @@ core.register_action('cookies', { 'http-res' }, function(txn)
 end)
 
 ---- compression
+
+-- While a condition waits for the answer, HAProxy 2.6 closes the client's side as soon as the task closes. An action prevents that.
+core.register_action('await_head', { 'tcp-res' }, function(txn)
+	return txn.res:input() == 0 and txn.res:may_recv() and act.YIELD or act.CONTINUE
+end)
 
 -- An answer without a length is a page if it has come whole, or if it begins with a full buffer of its server.
 -- The action must not sleep: HAProxy 2.6 can lose the timer of an action of this kind.
