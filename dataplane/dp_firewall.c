@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "dataplane/dp_int.h"
+#include "dataplane/firewall/private.h"
 #include "dataplane/firewall/survey.h"
 #include "dataplane/firewall/table.h"
 #include "dataplane/firewall/zone.h"
@@ -26,6 +27,7 @@ struct dp_firewall {
 	uint32_t generation;     /* of nft */
 	bool surveyed;           /* nft has been read */
 	bool wired, tables;      /* ebpf: our devices and routes, and our tables, need no look */
+	bool private;            /* the tables of private.h need no look */
 	bool unused[2];          /* by protocol: no packet is on its way through our table */
 	int ifindex, in_ifindex; /* of the two devices */
 	struct port_set targets;
@@ -57,7 +59,7 @@ static int survey(struct dp *d, struct mesh_err *err)
 		rc = fw_survey_nft(d->foreign, d->name, &f->nft);
 		f->generation = now;
 		f->surveyed = !rc;
-		f->tables = false;
+		f->tables = f->private = false;
 	}
 	fw_tables_fini(&f->legacy);
 	rc = rc ? rc : fw_survey_legacy(&f->legacy);
@@ -121,7 +123,7 @@ static bool has_namesake(const struct dp *d)
 
 /* ---- the ebpf driver's way through them ---------------------------------------------------------- */
 
-/* No task has these. They are private addresses, as rules that are made for containers expect. */
+/* No task has these. */
 static struct ip_addr stand_in(const struct dp *d, bool six)
 {
 	return six ? (struct ip_addr){ { 0xfd, 0x6d, 0x65, 0x73, 0x68, 0xfe, [15] = 1 } } : d->local.subnet;
@@ -221,6 +223,19 @@ static void set_ruled(struct dp *d, unsigned protocols)
 	d->dirty |= !is_ebpf(d) && d->passes > 0;
 }
 
+static int keep_private(struct dp *d, unsigned protocols, struct mesh_err *err)
+{
+	struct dp_firewall *f = d->firewall;
+	int rc = 0;
+	if (f->private && protocols == d->ruled)
+		return 0;
+
+	for (int six = 0; six < 2 && !rc; six++)
+		rc = fw_private_keep(d->foreign, d->name, six, protocols & protocol_bit(six), err);
+	f->private = !rc;
+	return rc;
+}
+
 static int follow(struct dp *d, struct mesh_err *err)
 {
 	int rc = survey(d, err);
@@ -233,11 +248,14 @@ static int follow(struct dp *d, struct mesh_err *err)
 		protocols = FW_IPV4; /* a kernel may lack NAT for IPv6 */
 		rc = prepare_ebpf(d, protocols, NULL);
 	}
+	int shown = keep_private(d, protocols, prepared ? NULL : err);
 	/* Our rule in FORWARD is there before the first packet needs it, and stays until the next look. */
 	rc = rc ? rc : mend_shared(d, protocols | d->ruled, true, err);
 	if (!rc)
 		set_ruled(d, protocols);
-	return rc ? rc : prepared;
+	if (rc)
+		return rc;
+	return prepared ? prepared : shown;
 }
 
 static void open_firewall(struct dp *d)
@@ -347,6 +365,7 @@ void dp_firewall_remove(struct dp *d)
 	struct mesh_err err = { 0 };
 	int rc = dp_firewall_unwire(d, &err);
 	rc = rc ? rc : survey(d, &err);
+	rc = rc ? rc : keep_private(d, 0, &err);
 	rc = rc ? rc : mend_shared(d, 0, false, &err);
 	zone_leave(&d->firewall->zone, &d->firewall->nft, d->name);
 	if (rc)

@@ -56,7 +56,7 @@ struct nlmsghdr *compile_message(struct parser *p, int type, int flags);
 void *compile_allocated(void *object);
 
 /* ---- compile_field.c ---- */
-enum field_kind { FIELD_PAYLOAD, FIELD_META, FIELD_CT, FIELD_CT_ORIGINAL, FIELD_ROUTE_TYPE };
+enum field_kind { FIELD_PAYLOAD, FIELD_META, FIELD_CT, FIELD_CT_ORIGINAL, FIELD_CT_REPLY, FIELD_ROUTE_TYPE };
 struct field {
 	const char *name; /* NULL: given by its offset */
 	enum field_kind kind;

@@ -112,8 +112,9 @@ static struct nftnl_expr *transfer(struct rule *r, const struct field *f, size_t
 		e = expr(r, "ct");
 		nftnl_expr_set_u32(e, write ? NFTNL_EXPR_CT_SREG : NFTNL_EXPR_CT_DREG, reg(at));
 		nftnl_expr_set_u32(e, NFTNL_EXPR_CT_KEY, f->key);
-		if (f->kind == FIELD_CT_ORIGINAL)
-			nftnl_expr_set_u8(e, NFTNL_EXPR_CT_DIR, IP_CT_DIR_ORIGINAL);
+		if (f->kind != FIELD_CT)
+			nftnl_expr_set_u8(e, NFTNL_EXPR_CT_DIR,
+			                  f->kind == FIELD_CT_REPLY ? IP_CT_DIR_REPLY : IP_CT_DIR_ORIGINAL);
 	}
 	return e;
 }

@@ -52,6 +52,7 @@ static const struct {
 	{ VALUE_TCP_FLAGS, "rst", TH_RST },
 	{ VALUE_TCP_FLAGS, "ack", TH_ACK },
 	{ VALUE_CT_STATE, "invalid", NF_CT_STATE_INVALID_BIT },
+	{ VALUE_CT_STATE, "new", NF_CT_STATE_BIT(IP_CT_NEW) },
 	{ VALUE_CT_STATE, "established", NF_CT_STATE_BIT(IP_CT_ESTABLISHED) },
 	{ VALUE_CT_STATE, "related", NF_CT_STATE_BIT(IP_CT_RELATED) },
 	{ VALUE_CT_STATE, "untracked", NF_CT_STATE_UNTRACKED_BIT },

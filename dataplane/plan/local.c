@@ -6,10 +6,17 @@
 #include "base/mem.h"
 
 /*
- * From the address space of carriers (RFC 6598) and that for benchmarks (RFC 2544): dockerd and home networks use
- * neither.
+ * Firewalls know containers by their private addresses, so such subnets come first. They are small, because they hide
+ * machines with the same addresses from tasks. dockerd never takes the first by itself, and the second last of all.
+ * The rest is from the address spaces of carriers (RFC 6598) and of benchmarks (RFC 2544).
  */
-static const char *const others[] = { "100.126.0.0/16", "100.125.0.0/16", "198.18.0.0/16" };
+static const struct {
+	const char *subnet;
+	bool private;
+} others[] = {
+	{ "172.16.240.0/20", true }, { "192.168.248.0/21", true }, { "100.126.0.0/16" },
+	{ "100.125.0.0/16" },        { "198.18.0.0/16" },
+};
 
 static uint32_t v4(const struct ip_addr *ip)
 {
@@ -42,33 +49,46 @@ static bool overlap(const struct ebpf_network *n, const struct kern_route *r)
 	return ip_addr_is_v4(&r->dst) && r->prefix && ((v4(&n->subnet) ^ v4(&r->dst)) & ~0u << (32 - bits)) == 0;
 }
 
-/* Does n overlap no route of others? *used: a task from before a restart has an address in it. */
-static bool is_free(const struct kern_routes *routes, uint8_t own, const struct ebpf_network *n, bool *used)
+/* What the routes say about a subnet. */
+struct use {
+	bool foreign; /* another program has a route there */
+	bool tasks;   /* a task from before a restart has an address in it */
+	bool claimed; /* it has our route to its own address (dp_subnets.c) */
+};
+
+static struct use use_of(const struct kern_routes *routes, uint8_t own, const struct ebpf_network *n)
 {
-	bool ok = true;
-	*used = false;
+	struct use u = { 0 };
 	for (size_t i = 0; i < routes->len; i++) {
 		const struct kern_route *r = &routes->data[i];
 		if (!overlap(n, r))
 			continue;
-		/* The subnet's own address is the stand-in of dp_firewall.c. */
-		*used |= r->protocol == own && r->prefix == 32 && v4(&r->dst) != v4(&n->subnet);
-		ok &= r->protocol == own;
+		if (r->protocol != own)
+			u.foreign = true;
+		else if (r->prefix == 32 && v4(&r->dst) == v4(&n->subnet))
+			u.claimed = true;
+		else if (r->prefix == 32)
+			u.tasks = true;
 	}
-	return ok;
+	return u;
 }
 
 void local_choose(const struct kern_routes *routes, uint8_t own, struct ebpf_network *n)
 {
 	struct ebpf_network best = *n, x = *n;
-	bool used, found = is_free(routes, own, n, &used);
-	for (size_t i = 0; i < ARRAY_SIZE(others) && !used; i++) {
-		if (local_parse(others[i], &x, NULL))
+	struct use u = use_of(routes, own, n);
+	bool found = !u.foreign, running = u.tasks;
+	for (size_t i = 0; i < ARRAY_SIZE(others) && !running; i++) {
+		if (local_parse(others[i].subnet, &x, NULL))
 			continue;
-		bool ok = is_free(routes, own, &x, &used);
-		if (used || (ok && !found))
+		u = use_of(routes, own, &x);
+		/* Tasks in a private subnet without the claim belong to a network of the user. */
+		if (others[i].private && u.tasks && !u.claimed)
+			continue;
+		running = u.tasks;
+		if (running || (!u.foreign && !found))
 			best = x;
-		found |= ok;
+		found |= !u.foreign;
 	}
 	*n = best;
 }

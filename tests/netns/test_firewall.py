@@ -3,7 +3,8 @@
 
     client ── router ── n1 (has the rules; tasks "near" and "host") ── n2 (task "far")
 
-The client has two addresses of each protocol. The rules are about the second.
+The client has two addresses of each protocol. The rules are about the second. No task on n1 has a private address: the machine has routes to the
+ranges that meshd would choose, and "near" is on a network with public subnets.
 """
 import contextlib
 import functools
@@ -106,9 +107,11 @@ def build(network: Network, driver: str) -> Site:
     site = Site(n1, client, driver)
     client.ip(f"addr add {BAD[4]}/24 dev eth0", f"addr add {BAD[6]}/64 dev eth0 preferred_lft 0")
     network.machines[0].run("ethtool", "-K", "n1-eth0", "gro", "on")  # the switch's end of a veth takes what XDP sends
+    n1.ip("route add 172.16.0.0/14 via 192.0.2.1", "route add 192.168.0.0/16 via 192.0.2.1")
     site.start(wait=False)
     cluster = network.cluster({n1: NODE[4], n2: "192.0.2.12"}, driver)
-    cluster.create("near", n1, "-p", f"{NEAR}:8000", "-p", f"{NEAR}:8000/udp")
+    cluster.overlay("public", "--ipv6", "--subnet", "198.19.0.0/24", "--subnet", "2001:db8:77::/64")
+    cluster.create("near", n1, "--network", "public", "-p", f"{NEAR}:8000", "-p", f"{NEAR}:8000/udp")
     cluster.create("far", n2, "-p", f"{FAR}:8000", "-p", f"{FAR}:8000/udp", "-p", f"{FAR_ECHO}:{ECHO_PORT}")
     cluster.create("host", n1, *(f"--publish=mode=host,published={HOST},target=8000,protocol={p}" for p in ("tcp", "udp")))
     for name in "near", "far", "host":
@@ -151,6 +154,15 @@ def test_the_manuals_example_closes_both_protocols(site: Site) -> None:
     wait_for(lambda: set(WAYS) - site.answered(BAD) == {(4, FAR, False), (6, FAR, False)}, 15, "that port alone to close")
     for address in NODE.values():
         assert router.wait_answer(address, FAR).host == "far"
+
+
+@each_driver
+def test_rules_about_private_destinations(site: Site) -> None:
+    """Those of ufw-docker have this form."""
+    site.iptables("nft", "-N DOCKER-USER")
+    for tool, v, private in ("iptables", 4, "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16"), ("ip6tables", 6, "fd00::/8"):
+        site.node.run(f"{tool}-nft", *f"-w -A DOCKER-USER -s {BAD[v]} -d {private} -m conntrack --ctstate NEW -j DROP".split())
+    site.wait_banned()
 
 
 @each_driver

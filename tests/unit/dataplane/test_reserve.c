@@ -125,14 +125,23 @@ static void test_sources(void **state)
 
 /* ---- addresses of tasks without a network ---- */
 
-static const char *chosen(const char *route, unsigned prefix, uint8_t protocol, char out[IP_ADDR_TEXT_MAX])
+static void add_routes(struct kern_routes *all, const char *routes, uint8_t protocol)
 {
-	struct kern_route r = { .prefix = prefix, .protocol = protocol };
+	CLEAN_FREE char *copy = xstrdup(routes);
+	for (char *rest = copy, *one; (one = strsep(&rest, " ")) && *one;) {
+		struct kern_route r = { .protocol = protocol };
+		assert_int_equal(ip_addr_parse(one, &r.dst, &r.prefix), 0);
+		vec_push(all, r);
+	}
+}
+
+static const char *chosen(const char *theirs, const char *ours, char out[IP_ADDR_TEXT_MAX])
+{
 	struct kern_routes all = { 0 };
 	struct ebpf_network n = { .vni = 9 };
 	assert_int_equal(local_parse("172.18.0.0/16", &n, NULL), 0);
-	assert_int_equal(ip_addr_parse(route, &r.dst, NULL), 0);
-	vec_push(&all, r);
+	add_routes(&all, theirs, 3);
+	add_routes(&all, ours, 77);
 	local_choose(&all, 77, &n);
 	assert_int_equal(n.vni, 9); /* its other fields stay */
 	vec_fini(&all);
@@ -143,14 +152,22 @@ static void test_local_addresses(void **state)
 {
 	char text[IP_ADDR_TEXT_MAX];
 	(void)state;
-	assert_string_equal(chosen("0.0.0.0", 0, 3, text), "172.18.0.1");
-	assert_string_equal(chosen("172.17.0.0", 16, 2, text), "172.18.0.1");
-	assert_string_equal(chosen("172.18.0.0", 16, 2, text), "100.126.0.1"); /* used by a bridge of dockerd */
-	assert_string_equal(chosen("172.16.0.0", 12, 3, text), "100.126.0.1");
-	assert_string_equal(chosen("172.18.7.0", 24, 3, text), "100.126.0.1");
-	assert_string_equal(chosen("172.18.0.2", 32, 77, text),
-	                    "172.18.0.1"); /* routes of tasks from before a restart */
-	assert_string_equal(chosen("100.125.0.9", 32, 77, text), "100.125.0.1");
+	assert_string_equal(chosen("0.0.0.0/0 172.17.0.0/16", "", text), "172.18.0.1");
+	assert_string_equal(chosen("172.18.0.0/16", "", text), "172.16.240.1"); /* a bridge of dockerd */
+	assert_string_equal(chosen("172.18.7.0/24", "", text), "172.16.240.1");
+	assert_string_equal(chosen("172.16.0.0/12", "", text), "192.168.248.1");
+	assert_string_equal(chosen("172.16.0.0/12 192.168.0.0/16", "", text), "100.126.0.1");
+
+	/* Tasks from before a restart or an upgrade keep their subnet. */
+	assert_string_equal(chosen("172.18.0.0/16", "172.18.0.2/32", text), "172.18.0.1");
+	assert_string_equal(chosen("172.18.0.0/16", "100.126.0.2/32", text), "100.126.0.1");
+	assert_string_equal(chosen("", "100.125.0.9/32", text), "100.125.0.1");
+	assert_string_equal(chosen("", "192.168.248.0/32 192.168.248.2/32", text), "192.168.248.1");
+	assert_string_equal(chosen("172.18.0.0/16", "100.126.0.0/32", text), "172.16.240.1"); /* none is left */
+
+	/* These are tasks of an overlay. */
+	assert_string_equal(chosen("", "172.16.241.5/32", text), "172.18.0.1");
+	assert_string_equal(chosen("172.18.0.0/16", "172.16.241.5/32", text), "192.168.248.1");
 }
 
 int main(void)
