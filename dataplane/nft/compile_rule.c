@@ -74,19 +74,14 @@ static void compare(struct rule *r, uint32_t op, const void *value, uint32_t len
 static const uint8_t zero[VALUE_MAX];
 
 /* value = (value & mask) ^ flip */
-static void bitwise_at(struct rule *r, size_t at, const uint8_t *mask, const uint8_t *flip, uint32_t len)
+static void bitwise(struct rule *r, const uint8_t *mask, const uint8_t *flip, uint32_t len)
 {
 	struct nftnl_expr *e = expr(r, "bitwise");
-	nftnl_expr_set_u32(e, NFTNL_EXPR_BITWISE_SREG, reg(at));
-	nftnl_expr_set_u32(e, NFTNL_EXPR_BITWISE_DREG, reg(at));
+	nftnl_expr_set_u32(e, NFTNL_EXPR_BITWISE_SREG, NFT_REG_1);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_BITWISE_DREG, NFT_REG_1);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_BITWISE_LEN, len);
 	nftnl_expr_set(e, NFTNL_EXPR_BITWISE_MASK, mask, len);
 	nftnl_expr_set(e, NFTNL_EXPR_BITWISE_XOR, flip, len);
-}
-
-static void bitwise(struct rule *r, const uint8_t *mask, const uint8_t *flip, uint32_t len)
-{
-	bitwise_at(r, 0, mask, flip, len);
 }
 
 /* Reads the field into the registers at a place, or writes it from there. */
@@ -254,12 +249,14 @@ static void load_hash(struct rule *r)
 	nftnl_expr_set_u32(e, NFTNL_EXPR_HASH_SEED, scan_number(r->p));
 }
 
-static void load_random(struct rule *r)
+/* One of count numbers, beginning with first. */
+static void load_random(struct rule *r, size_t at, uint32_t first, uint32_t count)
 {
 	struct nftnl_expr *e = expr(r, "numgen");
 	nftnl_expr_set_u32(e, NFTNL_EXPR_NG_TYPE, NFT_NG_RANDOM);
-	nftnl_expr_set_u32(e, NFTNL_EXPR_NG_DREG, NFT_REG_1);
-	nftnl_expr_set_u32(e, NFTNL_EXPR_NG_MODULUS, scan_number(r->p));
+	nftnl_expr_set_u32(e, NFTNL_EXPR_NG_DREG, reg(at));
+	nftnl_expr_set_u32(e, NFTNL_EXPR_NG_OFFSET, first);
+	nftnl_expr_set_u32(e, NFTNL_EXPR_NG_MODULUS, count);
 }
 
 /* Fields, a hash of fields, or a random number. False: none of them comes next. */
@@ -270,7 +267,7 @@ static bool load(struct rule *r, struct loaded *out)
 	if (scan_take(r->p, "jhash"))
 		load_hash(r);
 	else if (scan_take(r->p, "numgen random mod"))
-		load_random(r);
+		load_random(r, 0, 0, scan_number(r->p));
 	else if (scan_field(r->p, &f))
 		*out = load_fields(r, &f, 0);
 	else
@@ -487,10 +484,12 @@ static void duplicate(struct rule *r)
 		p->code = mesh_fail(p->err, -ENODEV, "nftables: device '%s'", device.s);
 		scan_fail(p, "a device");
 	}
-	/* nft(8) would list a constant as the device's name, and refuse that at boot, before the device exists. */
-	transfer(r, &(struct field){ .kind = FIELD_META, .key = NFT_META_LEN }, SECOND, false);
-	bitwise_at(r, SECOND, zero, (const uint8_t *)&ifindex, sizeof(ifindex));
-	r->stamp += ifindex;
+	/*
+	 * nft(8) would list a constant as the device's name, and refuse that at boot, before the device exists. Its
+	 * version 1.1 also refuses a masked field of another type.
+	 */
+	load_random(r, SECOND, ifindex, 1);
+	r->stamp += hash64(&ifindex, sizeof(ifindex));
 	struct nftnl_expr *e = expr(r, "dup");
 	nftnl_expr_set_u32(e, NFTNL_EXPR_DUP_SREG_ADDR, NFT_REG_1);
 	nftnl_expr_set_u32(e, NFTNL_EXPR_DUP_SREG_DEV, reg(SECOND));

@@ -166,7 +166,7 @@ static char *listing(void)
 {
 	struct buf out = { 0 };
 	FILE *nft = popen("all=$(nft list ruleset) && printf %s \"${all:+$all\n}\" | sed 's/@nh,104,24/ip saddr/g; "
-	                  "s/@nh,136,24/ip daddr/g; s/device meta length & 1 | 1/device \"lo\"/'",
+	                  "s/@nh,136,24/ip daddr/g; s/device numgen random mod 1 offset 1/device \"lo\"/'",
 	                  "r");
 	assert_non_null(nft);
 	for (size_t n; (n = fread(buf_reserve(&out, 4096), 1, 4096, nft));)
