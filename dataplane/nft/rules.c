@@ -236,11 +236,14 @@ static void node(struct rules *r, const struct rules_in *in, const struct ip_add
 	struct ip_addr alias = rules_node_alias(addr, in->six), end = tunnel_end(in, addr);
 	if (rules_has(in, &end))
 		rules_elem(r, "", "nodes\n%s", IP(&end));
-	if (memcmp(addr, &in->self, sizeof(*addr)) == 0)
-		return;
 	for (unsigned v = 0; v < MAC_VARIANTS; v++) {
 		uint8_t mac[6] = { 0x02, (uint8_t)(MAC_MARK | v) };
 		memcpy(mac + 2, addr->b + 12, 4);
+		/* A packet that another node sends back may be of a flow that came in at a former holder of its address. */
+		if (memcmp(addr, &in->self, sizeof(*addr)) == 0) {
+			rules_elem(r, "0x00000000", "origins\n%s", MAC(mac));
+			continue;
+		}
 		uint32_t mark = rules_origin_mark(addr) | (v & MAC_MASQ ? MARK_MASQ : 0);
 		char text[16];
 		snprintf(text, sizeof(text), "0x%08x", mark);

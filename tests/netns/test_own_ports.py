@@ -37,12 +37,13 @@ def nodes(machine: None) -> Iterator[dict[str, Machine]]:
 
 
 def unanswered(client: Machine, address: str, port: int) -> list[str]:
-    """The protocols of which a flow got no answer."""
+    """The protocols of which a flow got no answer. Datagrams always have the same ports, as they sometimes do by chance: a holder's IPv6
+    source is the cluster's address, so its flows look like those of the holder before."""
     lost = []
     for protocol in "udp", "tcp":
         try:
-            for _ in range(FLOWS):
-                client.ask(address, port, udp=protocol == "udp", seconds=2 * PATIENCE)
+            for i in range(FLOWS):
+                client.ask(address, port, udp=protocol == "udp", source_port=20000 + i if protocol == "udp" else 0, seconds=2 * PATIENCE)
         except OSError as e:
             lost.append(f"{protocol} from {client} to {address}: {e!r}")
     return lost
