@@ -38,6 +38,11 @@ from meshlab import BUILD, IMAGES, MESHCTL, MESHD, ROOT, Lab  # noqa: E402
 os.environ["MESHD_PUBLIC_ACME"] = "off"  # also for daemons that no lab starts
 os.environ.setdefault("GOMAXPROCS", "1")  # the docker client starts with less CPU time
 
+# A run in the background or under nohup ignores these, and so would the programs that tests interrupt. A handler is not inherited.
+for ignored in signal.SIGINT, signal.SIGQUIT, signal.SIGHUP:
+    if signal.getsignal(ignored) == signal.SIG_IGN:
+        signal.signal(ignored, lambda *_: None)
+
 
 def pytest_configure(config):
     """Installs a docker client if there is none, before tests look for it."""
