@@ -196,6 +196,7 @@ static void find_ifaces(const struct dp *d, bool six, struct ifaces *out)
 				                 .vni = net->vni,
 				                 .ip = six ? net->wire.ip6 : net->wire.ip,
 				                 .answer = six ? way->ip6 : way->ip,
+				                 .confined = six ? !net->wire.out6 : !dp_leads_out(net),
 				                 .netns = t->netns };
 			memcpy(f.mac, net->wire.mac, 6);
 			if (!ip_addr_is_none(&f.ip))

@@ -271,6 +271,8 @@ static void ifaces(struct rules *r, const struct rules_in *in)
 		struct ip_addr v4 = rules_as_v4(&f->ip);
 		dp_mac_given(f->mac, &v4, mac);
 		rules_elem(r, "", "ifaddrs\n\"%s\" . %s . %s", f->host_name, IP(&f->ip), MAC(mac));
+		if (f->confined)
+			rules_elem(r, "", "confined\n%s", IP(&f->ip));
 		for (size_t k = 0; k < COUNT_VIP_CONNS; k++)
 			rules_elem(r, "", "%s\n%s", rules_counting[k], IP(&f->ip));
 		if (net)

@@ -39,6 +39,7 @@ struct rules_iface {
 	struct ip_addr ip;
 	uint8_t mac[6];        /* all zero: follows from ip */
 	struct ip_addr answer; /* the task's address on its default route's interface: it answers clients from there */
+	bool confined;         /* it is no way out, so it reaches no program of the host */
 	uint64_t netns;        /* the same for the tasks of a pod; 0: not known */
 };
 struct rules_in {

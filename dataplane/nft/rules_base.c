@@ -21,6 +21,7 @@ static const struct {
 	{ "set nodes", "type ipv4_addr" },
 	{ "set tasks", "type ipv4_addr" },
 	{ "set routed", "type ipv4_addr" },
+	{ "set confined", "type ipv4_addr" },
 	{ "set pings", "type ipv4_addr" },
 	{ "set ifaddrs", "type ifname . ipv4_addr . ether_addr" },
 	{ "set direct", "type inet_proto . inet_service" },
@@ -443,10 +444,19 @@ static const char base[] =
 	" ip daddr @net_in\n"
 	" tcp flags rst ip daddr @net_rst_in\n"
 	"}\n"
+	/* As with Docker, an internal bridge network reaches the machine at its gateway. */
+	"chain from_confined {\n"
+	" ct direction reply return\n"
+	" icmp type echo-request ct status dnat return\n"
+	" ip daddr @pings ip saddr . ip daddr @samenet return\n"
+	"@4 @D(internal)\n"
+	"@6 counter name \"drop_internal\" reject with icmpv6 no-route\n"
+	"}\n"
 	"chain to_host {\n"
 	" type filter hook input priority 300; policy accept;\n"
 	/* The tunnel device listens on all addresses. */
 	" udp dport @P ip saddr != @nodes @D(unknown_node)\n"
+	" iifname \"@M*\" ip saddr @confined jump from_confined\n"
 	/* An answer to 127.0.0.1 of another node is for this host once it is translated back. */
 	" ct mark != 0 ct direction reply dup to ct mark map @ways_back device \"@V\" drop\n"
 	"}\n";

@@ -16,6 +16,7 @@ import socket
 import subprocess
 import sys
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from ipaddress import ip_address
 
@@ -75,20 +76,30 @@ def w(worlds: dict[str, World], request: pytest.FixtureRequest) -> World:
     return worlds[request.param]
 
 
-@pytest.mark.long
-def test_a_route_from_an_internal_network_ends_at_the_node(w: World, worlds: dict[str, World]) -> None:
-    task, node = w.here.plain, w.here.node
-    route = "default via " + w.cluster.manager.get("/networks/quiet")["IPAM"]["Config"][0]["Gateway"]
-    node.serve(9100)
+def test_a_route_from_an_internal_network_reaches_only_its_nodes_published_ports(w: World) -> None:
+    node, port, name = w.here.node, w.here.node.serve(next(ports)), f"inner-{w.here.node}"
+    own = w.here.address, "2001:db8:1::" + w.here.address.rpartition(".")[2]
+    w.cluster.overlay(name, "--internal", "--ipv6")
     w.cluster.create("shown", node, "-p", "8100:8000")
-    task.ip(f"route add {route}")
+    task = w.cluster.service(name, node, "--network", name)
+    gateways = [c["Gateway"] for c in w.cluster.manager.get(f"/networks/{name}")["IPAM"]["Config"]]
+    for gateway in gateways:
+        task.ip(f"route replace default via {gateway} dev eth0 onlink")
     try:
         assert w.client.wait_answer(w.there.address, 8100).host == task.wait_answer(w.here.address, 8100).host == "shown"
-        assert task.dial(w.there.address, 8100) == task.dial("203.0.113.9", 9100) == "dropped"
-        assert task.dial(w.here.address, 9100) == ("open" if w is worlds["nft"] else "dropped")
+        assert [w.here.app.ask(address, port).host for address in own] == [node.name] * 2
+        task.exec("ping", "-c", "1", name)
+
+        def reaches(address: str, port: int, udp: bool) -> bool:
+            with contextlib.suppress(OSError):
+                return bool(task.ask(address, port, udp, seconds=0.5))
+            return False
+
+        ways = [(w.there.address, 8100, False), (CLIENT, w.client.serve(port), False), *itertools.product(own, [port], (False, True))]
+        with ThreadPoolExecutor(len(ways)) as pool:
+            assert list(itertools.compress(ways, pool.map(reaches, *zip(*ways)))) == []
     finally:
-        task.ip(f"route del {route}")
-        w.cluster.manager.meshctl("service", "rm", "shown")
+        w.cluster.manager.meshctl("service", "rm", "shown", name)
 
 
 def container(node: Machine, name: str, *flags: str) -> Place:
