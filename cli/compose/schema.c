@@ -74,7 +74,7 @@ static const struct key placement_keys[] = {
 static const struct key deploy_keys[] = {
 	{ "mode", SH_STR },
 	{ "replicas", SH_INT },
-	{ "labels", SH_DICT },
+	{ "labels", SH_DICT, .place = LABEL_SERVICE },
 	{ "update_config", SH_OBJ, K_NULL, update_config_keys },
 	{ "rollback_config", SH_OBJ, K_NULL, update_config_keys },
 	{ "resources", SH_OBJ, K_NULL, resources_keys },
@@ -134,7 +134,7 @@ static const struct key mount_bind_keys[] = {
 	END,
 };
 static const struct key mount_volume_keys[] = {
-	{ "nocopy", SH_BOOL }, { "subpath", SH_STR }, { "labels", SH_DICT }, END
+	{ "nocopy", SH_BOOL }, { "subpath", SH_STR }, { "labels", SH_DICT, .place = LABEL_VOLUME }, END
 };
 static const struct key mount_tmpfs_keys[] = { { "size", SH_SIZE }, { "mode", SH_INT }, END };
 static const struct key mount_keys[] = {
@@ -155,7 +155,7 @@ static const struct key build_keys[] = {
 	{ "context", SH_STR },
 	{ "dockerfile", SH_STR },
 	{ "args", SH_ENV },
-	{ "labels", SH_DICT },
+	{ "labels", SH_DICT, .place = LABEL_IMAGE },
 	{ "cache_from", SH_STRS },
 	{ "extra_hosts", SH_STRS, 0, .norm = norm_extra_hosts },
 	{ "network", SH_STR },
@@ -222,7 +222,7 @@ static const struct key service_keys[] = {
 	{ "ipc", SH_STR, K_RESTRICTS, .note = "remove it, or make /dev/shm small with shm_size",
 	  .harmless = "host private shareable service:* container:*", .quiet = "private shareable" },
 	{ "isolation", SH_STR },
-	{ "labels", SH_DICT },
+	{ "labels", SH_DICT, .place = LABEL_CONTAINER },
 	{ "links", SH_STRS },
 	{ "logging", SH_OBJ, K_NULL, logging_keys },
 	{ "mac_address", SH_STR, K_IGNORED },
@@ -322,14 +322,14 @@ static const struct key ipam_keys[] = {
 static const struct key network_keys[] = {
 	{ "name", SH_STR },
 	{ "driver", SH_STR },
-	{ "driver_opts", SH_DICT },
+	{ "driver_opts", SH_DICT, .place = LABEL_NETWORK_OPTION },
 	{ "ipam", SH_OBJ, K_NULL, ipam_keys },
 	{ "external", SH_ANY, 0, .norm = norm_external },
 	{ "internal", SH_BOOL },
 	{ "attachable", SH_BOOL },
 	{ "enable_ipv4", SH_BOOL },
 	{ "enable_ipv6", SH_BOOL },
-	{ "labels", SH_DICT },
+	{ "labels", SH_DICT, .place = LABEL_NETWORK },
 	END,
 };
 static const struct key volume_keys[] = {
@@ -337,7 +337,7 @@ static const struct key volume_keys[] = {
 	{ "driver", SH_STR },
 	{ "driver_opts", SH_DICT },
 	{ "external", SH_ANY, 0, .norm = norm_external },
-	{ "labels", SH_DICT },
+	{ "labels", SH_DICT, .place = LABEL_VOLUME },
 	{ "x-cluster-spec", SH_ANY, K_IGNORED, .note = "cluster volumes need a CSI plugin" },
 	END,
 };
@@ -347,7 +347,7 @@ static const struct key secret_keys[] = {
 	{ "environment", SH_STR },
 	{ "content", SH_STR },
 	{ "external", SH_ANY, 0, .norm = norm_external },
-	{ "labels", SH_DICT },
+	{ "labels", SH_DICT, .place = LABEL_SECRET },
 	{ "driver", SH_STR },
 	{ "driver_opts", SH_DICT },
 	{ "template_driver", SH_STR },
@@ -715,6 +715,15 @@ static void say_ignored(struct check *ck, const struct key *k, const struct cv *
 	        note ? note : "");
 }
 
+static void say_idle_labels(struct check *ck, const struct key *k, const struct cv *v)
+{
+	CV_EACH(cv_is(v, CV_MAP) ? v : NULL, it) {
+		CLEAN_FREE char *text = it->v->flags & CV_RESET ? NULL : label_idle(it->key, k->place);
+		if (text)
+			warn_at(ck, it->v, "%s", text);
+	}
+}
+
 static int check_shape(struct check *ck, const struct key *k, struct cv **v, const struct cv_path *at,
                        struct mesh_err *err)
 {
@@ -773,6 +782,8 @@ static int check_key(struct check *ck, const struct key *k, struct cv **v, const
 		rc = check_shape(ck, k, v, at, err);
 	if (!rc && (k->flags & (K_IGNORED | K_RESTRICTS)))
 		say_ignored(ck, k, *v, at);
+	if (!rc && k->shape == SH_DICT)
+		say_idle_labels(ck, k, *v);
 	return rc;
 }
 

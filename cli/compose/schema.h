@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "base/spec/label_places.h"
 #include "cli/compose/compose.h"
 
 enum shape {
@@ -49,8 +50,9 @@ struct key {
 	int (*norm)(struct check *ck, struct cv **v, const struct cv_path *at, struct mesh_err *err);
 	const char *words; /* allowed values, separated by spaces */
 	const char *note;
-	const char *harmless; /* with K_RESTRICTS: the values that restrict nothing, as for word_matches */
-	const char *quiet;    /* the values that every service has, which cause no warning */
+	const char *harmless;   /* with K_RESTRICTS: the values that restrict nothing, as for word_matches */
+	const char *quiet;      /* the values that every service has, which cause no warning */
+	enum label_place place; /* with SH_DICT: what its names are */
 };
 
 struct check {

@@ -635,6 +635,15 @@ json_t *spec_labels(const struct str_list *pairs)
 	return o;
 }
 
+void spec_warn_of_labels(const struct str_list *pairs, enum label_place place)
+{
+	for (size_t i = 0; i < pairs->n; i++) {
+		CLEAN_FREE char *key = xstrndup(pairs->v[i], strcspn(pairs->v[i], "=")), *text = label_idle(key, place);
+		if (text)
+			fprintf(stderr, "WARNING: %s\n", text);
+	}
+}
+
 static void env_put(json_t *list, const char *var)
 {
 	size_t n = strcspn(var, "="), i;

@@ -8,6 +8,7 @@
 
 #include <jansson.h>
 
+#include "base/spec/label_places.h"
 #include "cli/core/command.h"
 
 /* Splits a comma-separated record like Go's encoding/csv: commas in quotes do not separate. */
@@ -37,6 +38,8 @@ int spec_host(const char *text, char **out, struct mesh_err *err) MESH_MUST_CHEC
 int spec_credential(const char *text, json_t **out, struct mesh_err *err) MESH_MUST_CHECK;
 /* key=value pairs as an object. Without "=" the value is empty. */
 json_t *spec_labels(const struct str_list *pairs);
+/* Warns of those that have no effect at this place, for requests whose answers have no warnings. */
+void spec_warn_of_labels(const struct str_list *pairs, enum label_place place);
 /* The variables of --env and --env-file as a list. Of several values for a name, the last one counts. */
 int spec_env(const struct str_list *files, const struct str_list *vars, json_t **out,
              struct mesh_err *err) MESH_MUST_CHECK;

@@ -106,6 +106,7 @@ static int options_of(struct cli *c, json_t *build, struct mesh_err *err)
 	jset(build, "cache_from", spec_list(flag_list(c, "cache-from")));
 	jset(build, "extra_hosts", spec_extra_hosts(flag_list(c, "add-host")));
 	jset(build, "args", build_args(flag_list(c, "build-arg")));
+	spec_warn_of_labels(flag_list(c, "label"), LABEL_IMAGE);
 	jset(build, "labels", spec_labels(flag_list(c, "label")));
 	jset(build, "shm_size", json_integer(flag_int(c, "shm-size")));
 	jset(build, "ulimits_list", ulimits);

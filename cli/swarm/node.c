@@ -9,6 +9,7 @@
 #include "cli/core/api.h"
 #include "cli/commands.h"
 #include "cli/core/show.h"
+#include "cli/core/spec.h"
 #include "cli/core/units.h"
 #include "cli/volume/drain.h"
 #include "cli/volume/on_node.h"
@@ -331,6 +332,7 @@ static int change_flags(struct cli *c, json_t *spec, struct mesh_err *err)
 			return mesh_fail(err, MESH_E_NOT_FOUND, "key %s doesn't exist in node's labels", rm->v[i]);
 	if (flag_given(c, "availability"))
 		drain_set_stops(spec, flag_bool(c, "force"));
+	spec_warn_of_labels(flag_list(c, "label-add"), LABEL_NODE);
 	for (size_t i = 0; i < flag_list(c, "label-add")->n; i++) {
 		const char *pair = flag_list(c, "label-add")->v[i], *eq = strchr(pair, '=');
 		CLEAN_FREE char *name = eq ? xstrndup(pair, (size_t)(eq - pair)) : xstrdup(pair);

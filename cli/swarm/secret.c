@@ -44,6 +44,7 @@ static int create(struct cli *c, const char *path, size_t max, struct mesh_err *
 	}
 	if (*flag_str(c, "template-driver"))
 		jset(body, "Templating.Name", json_string(flag_str(c, "template-driver")));
+	spec_warn_of_labels(flag_list(c, "label"), LABEL_SECRET);
 	int rc = api_post(c, body, &answer, err, "/%s/create", path);
 	if (!rc)
 		printf("%s\n", js(answer, "ID"));

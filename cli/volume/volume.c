@@ -20,6 +20,8 @@ static int volume_create(struct cli *c, struct mesh_err *err)
 
 	if (c->nargs)
 		json_object_set_new(body, "Name", json_string(c->args[0]));
+	spec_warn_of_labels(flag_list(c, "label"), LABEL_VOLUME);
+	spec_warn_of_labels(flag_list(c, "opt"), LABEL_ELSEWHERE);
 	int rc = api_post(c, body, &answer, err, "/volumes/create");
 	if (!rc)
 		printf("%s\n", js(answer, "Name"));

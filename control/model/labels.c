@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "base/spec/label_places.h"
 #include "base/spec/routes/further.h"
 #include "base/spec/routes/options.h"
 #include "control/model/cron.h"
@@ -509,6 +510,10 @@ static bool same_group(const char *a, const char *b)
 static int fail_unknown(const char *key, struct mesh_err *err)
 {
 	CLEAN_BUF struct buf near = { 0 }, groups = { 0 };
+	CLEAN_FREE char *idle = label_idle(key, LABEL_SERVICE);
+	if (idle)
+		return mesh_fail(err, MESH_E_INVALID, "label %s", idle);
+
 	for (size_t k = 0; k < ARRAY_SIZE(known); k++) {
 		const char *label = known[k].label;
 		bool first = !k || !same_group(known[k - 1].label, label);

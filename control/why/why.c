@@ -8,6 +8,7 @@
 #include "control/why/follow.h"
 #include "control/why/pools.h"
 #include "control/why/inquiry.h"
+#include "control/why/labels.h"
 #include "control/why/limits.h"
 #include "control/why/outcomes.h"
 #include "control/why/release.h"
@@ -143,6 +144,7 @@ static void mention_stack(struct inquiry *q)
 
 static void assess_service(struct inquiry *q)
 {
+	why_assess_labels(q);
 	if (why_has_finished(q)) {
 		why_tell_finished(q);
 		why_assess_placement(q);
@@ -298,7 +300,7 @@ void why_tell_doctor(const struct why_answer *a, struct doctor_findings *out)
 	LIST_EACH(&a->findings, const struct why_finding, f) {
 		/* The doctor's own checks tell these. */
 		if (streq(f->cause, "volume") || streq(f->cause, "port-taken") || streq(f->cause, "proxy") ||
-		    map_has(&told, f->name))
+		    streq(f->cause, "label") || map_has(&told, f->name))
 			continue;
 		map_put(&told, f->name, NULL);
 		*LIST_ADD(&out->list) = (struct doctor_finding){

@@ -81,6 +81,7 @@ ADVICE = [
            first="meshctl network create -d overlay --internal inner"),
     Advice("full-network", "--network small --replicas 7 IMG", "addresses", "NETWORK", {"SUBNET": "10.98.0.0/24", "NETWORK": "large", "OLD": "small"},
            first="meshctl network create -d overlay --subnet 10.99.0.0/29 small"),
+    Advice("idle-guard", "--network open --container-label mesh.allow.from=none IMG", "label", "--label-add"),
     Advice("near", "--network open -l mesh.near=node.labels.rack IMG", "near", "node update", {"VALUE": "a"}),
     Advice("no-egress", "-l mesh.egress=SPARE IMG", "egress", "address create",
            first="meshctl address create SPARE", then="meshctl address rm --force SPARE"),

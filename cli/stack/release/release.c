@@ -4,6 +4,7 @@
 #include <pwd.h>
 #include <unistd.h>
 
+#include "base/spec/label_places.h"
 #include "cli/stack/release/networks.h"
 #include "cli/stack/release/objects.h"
 #include "cli/stack/release/preview.h"
@@ -53,6 +54,8 @@ static void take_notes(struct steps *s, const json_t *answer)
 		steps_refused(s, step_named(s->list, js(one, "Kind"), js(one, "Name")), text);
 	}
 	json_array_foreach(jo(answer, "Warnings"), i, one) {
+		if (strstr(js(one, "Message"), LABEL_IDLE))
+			continue; /* the loader has said it, with the file's line */
 		CLEAN_FREE char *text =
 			xasprintf("warning: %s %s: %s", js(one, "Kind"), js(one, "Name"), js(one, "Message"));
 		strs_add_once(&s->warnings, text);

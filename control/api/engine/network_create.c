@@ -9,6 +9,7 @@
 #include "control/manager/admission/service_spec.h"
 #include "control/manager/admission/spec_faults.h"
 #include "control/model/builtin_networks.h"
+#include "control/model/idle_labels.h"
 #include "control/model/ipam.h"
 #include "control/model/labels.h"
 #include "control/model/lan.h"
@@ -160,6 +161,7 @@ static bool is_known_option(const struct net_create *q, const char *key)
 /* The engine passes options on to its drivers. Options that ours ignores are named in a warning. */
 static void warn_create(const struct net_create *q, struct str_list *warnings)
 {
+	md_warn_of_idle_labels(&q->labels, LABEL_NETWORK, warnings);
 	for (size_t i = 0; i < q->options.n; i++) {
 		const char *key = q->options.v[i].key;
 		if (!is_known_option(q, key))

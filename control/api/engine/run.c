@@ -17,6 +17,7 @@
 #include "control/api/engine/run_spec.h"
 #include "control/manager/scheduler/constraint.h"
 #include "control/model/host_config.h"
+#include "control/model/idle_labels.h"
 
 #define SETTLE_STEP_MS 10
 #define SETTLE_MS 3000
@@ -81,6 +82,7 @@ static int read_task(struct req *r, const json_t *body, struct md_task *t, struc
 	if (rc)
 		return rc;
 	run_limits_warn(json_object_get(body, "HostConfig"), &r->warnings);
+	md_warn_of_idle_labels(&t->spec.container->labels, LABEL_CONTAINER, &r->warnings);
 	const char *image = t->spec.container->image, *slash = strrchr(image, '/');
 	const struct image *im = images_find(agent_images(api_agent(r->api)), image);
 	char full[512];

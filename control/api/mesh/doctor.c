@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/net/underlay.h"
+#include "control/doctor/labels.h"
 #include "control/manager/allocator/allocator.h"
 #include "control/api/mesh/handlers.h"
 #include "control/api/mesh/why.h"
@@ -97,6 +98,7 @@ static void answer(struct visit *v)
 		doctor_volumes_find(store, clock_wall_ns(), &all);
 		doctor_addresses_find(store, clock_wall_ns(), &all);
 		doctor_routes_find(store, &all);
+		doctor_labels_find(store, &all);
 	}
 	why_tell_doctor(&v->services, &all);
 	if (v->done) {

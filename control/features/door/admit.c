@@ -195,13 +195,6 @@ static void warn_of_nodes(const struct admission *a)
 			                  md_node_name(n)));
 }
 
-static void warn_of_container_label(const struct admission *a, const struct md_service_spec *spec)
-{
-	if (spec->task.container && md_has_names(&spec->task.container->labels) && !md_has_names(&spec->labels))
-		warn(a, xstrdup(MD_LABEL_HTTP_HOST " has no effect as a label of the containers: use --label, or in a "
-		                                   "stack file deploy.labels instead of labels"));
-}
-
 static int check_secrets(const struct store *s, const struct md_container_spec *c, struct mesh_err *err)
 {
 	for (size_t i = 0; c && i < c->secrets.n; i++) {
@@ -222,7 +215,6 @@ int door_admit(const struct admission *a, const struct md_service_spec *spec, co
 	int rc = check_secrets(a->store, spec->task.container, err);
 	if (rc)
 		return rc;
-	warn_of_container_label(a, spec);
 	if (md_behind_door(&spec->labels))
 		rc = check_place(a->store, spec, named ? MD_LABEL_HTTP_HOST : MD_LABEL_HTTP_PORT, err);
 	if (!rc)

@@ -12,6 +12,7 @@
 #include "control/manager/feature/feature.h"
 #include "control/model/cron.h"
 #include "control/model/history.h"
+#include "control/model/idle_labels.h"
 #include "control/model/implied.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
@@ -71,12 +72,20 @@ int admission_check_features(const struct admission *a, const struct md_service_
 	return 0;
 }
 
+static void warn_of_labels(const struct admission *a, const struct md_service_spec *spec)
+{
+	struct md_idle_labels idle = { 0 };
+	md_idle_labels_of_service(spec, &idle);
+	md_idle_labels_warn(&idle, a->warnings);
+}
+
 /* Checks the spec against the present store. old: NULL for a new service. all: see admission_note. */
 static int check_all(const struct admission *a, struct md_service_spec *spec, const struct md_service *old,
                      struct str_list *all, struct mesh_err *err)
 {
 	const char *self = old ? old->meta.id : "";
 	int rc = service_spec_check(spec, err);
+	warn_of_labels(a, spec);
 	if (!rc)
 		rc = service_spec_resolve(a->store, spec, err);
 	if (!rc)

@@ -7,6 +7,7 @@
 #include "base/device/device.h"
 #include "base/io.h"
 #include "base/mem.h"
+#include "base/spec/label_places.h"
 #include "control/model/container_values.h"
 #include "control/model/labels.h"
 #include "control/model/log/driver.h"
@@ -201,6 +202,9 @@ int spec_refuse_network(const struct str_map *options, bool own, struct mesh_err
 	}
 	for (size_t i = 0; i < options->n; i++) {
 		const char *key = options->v[i].key;
+		CLEAN_FREE char *idle = label_idle(key, LABEL_NETWORK_OPTION);
+		if (idle && !label_belongs(key, LABEL_NETWORK_OPTION))
+			return mesh_fail(err, MESH_E_INVALID, "option %s", idle);
 		if (!strncasecmp(key, "mesh.", 5) && !streq(key, MD_NETWORK_DEFAULT) &&
 		    !streq(key, MD_NETWORK_ROUTED) && !streq(key, MD_NETWORK_MULTICAST))
 			return mesh_fail(err, MESH_E_INVALID,

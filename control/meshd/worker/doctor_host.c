@@ -7,7 +7,11 @@
 #include "base/fs.h"
 #include "base/io.h"
 #include "base/mem.h"
+#include "control/agent/containers.h"
 #include "control/agent/oci/spec.h"
+#include "control/agent/standalone/networks.h"
+#include "control/agent/volume/volume.h"
+#include "control/doctor/labels.h"
 #include "control/features/door/node/door.h"
 #include "control/meshd/manager/lost_log.h"
 #include "control/meshd/worker/doctor.h"
@@ -127,6 +131,41 @@ static void add_lack(void *report, const struct oci_lack *l)
 	add(report, l->fatal ? DOCTOR_ERROR : DOCTOR_WARNING, l->check, l->mend, "%s", l->text);
 }
 
+/* ---- labels of the objects that managers do not know ---- */
+
+static bool check_container(void *report, const struct agent_container *c)
+{
+	struct md_idle_labels idle = { 0 };
+	if (ID_EMPTY(c->task->service) && c->task->spec.container)
+		md_idle_labels(&c->task->spec.container->labels, LABEL_CONTAINER, &idle);
+	doctor_labels_report("container", c->name, &idle, report);
+	return true;
+}
+
+static bool check_volume(void *report, const struct agent_volume *v)
+{
+	struct md_idle_labels idle = { 0 };
+	md_idle_labels(&v->labels, LABEL_VOLUME, &idle);
+	doctor_labels_report("volume", v->name, &idle, report);
+	return true;
+}
+
+static bool check_network(void *report, const struct md_network *n)
+{
+	struct md_idle_labels idle = { 0 };
+	md_idle_labels_of_network(&n->spec, &idle);
+	doctor_labels_report("network", n->spec.name, &idle, report);
+	return true;
+}
+
+static void check_agent(struct doctor_report *r, struct agent *a)
+{
+	oci_host_each_lack(agent_host(a), add_lack, r);
+	agent_each_container(a, false, check_container, r);
+	agent_each_volume(a, check_volume, r);
+	agent_each_network(a, check_network, r);
+}
+
 void checks_run(const struct meshd *m, struct doctor_report *r)
 {
 	struct dp_machine k;
@@ -136,7 +175,7 @@ void checks_run(const struct meshd *m, struct doctor_report *r)
 		add(r, DOCTOR_ERROR, "log", lost_log_advice(m->manager),
 		    "this manager's log is gone or shorter than what it has acknowledged, so it does not vote");
 	if (m->agent)
-		oci_host_each_lack(agent_host(m->agent), add_lack, r);
+		check_agent(r, m->agent);
 	check_haproxy(r, m);
 	if (!network_machine(m->network, &k))
 		return;

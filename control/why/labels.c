@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/why/labels.h"
+
+#include "control/model/idle_labels.h"
+
+/* network: the one that has the label; may be NULL. */
+static void tell(struct inquiry *q, const struct md_idle_label *l, const struct md_network *network)
+{
+	const char *of = network ? why_text(q, "network %s: ", network->spec.name) : "";
+	struct why_finding *f = why_add(q, l->open ? DOCTOR_ERROR : DOCTOR_INFO, "label", "%s%s", of, l->text);
+
+	if (network) {
+		why_mend(f, "create the network again without that label, because it cannot be changed");
+		return;
+	}
+	why_mend(f, "move the label%s", l->open ? ": until then it guards nothing" : "");
+	if (l->place == LABEL_CONTAINER && label_belongs(l->key, LABEL_SERVICE))
+		why_update(q, f, "--container-label-rm %s --label-add %s", why_quote(q, l->key),
+		           why_quote(q, why_text(q, "%s=%s", l->key, l->value)));
+}
+
+void why_assess_labels(struct inquiry *q)
+{
+	struct md_idle_labels idle = { 0 };
+	struct why_networks networks = { 0 };
+
+	md_idle_labels_of_service(&q->service->spec, &idle);
+	VEC_EACH(&idle, const struct md_idle_label, l)
+		tell(q, l, NULL);
+	md_idle_labels_fini(&idle);
+
+	why_networks_of(q->s, q->service, &networks);
+	for (size_t i = 0; i < networks.len; i++) {
+		md_idle_labels_of_network(&networks.data[i]->spec, &idle);
+		VEC_EACH(&idle, const struct md_idle_label, l)
+			tell(q, l, networks.data[i]);
+		md_idle_labels_fini(&idle);
+	}
+	vec_fini(&networks);
+}
