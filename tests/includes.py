@@ -33,7 +33,7 @@ BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
                   *(f"control/{d}/" for d in ("model", "net", "manager", "rpc", "loop", "blocking", "process", "distribution", "image", "agent"))]
 # What the static mesh-shim has.
 SHIM_FOLDERS = ["control/helpers", "control/features/door/helpers", "control/features/volumes/helpers"]
-SHIM = ["base/clock.h", "base/io.h", "base/utf8.h", "dataplane/state/proxy_fds.h", "control/features/door/haproxy/layout.h", *SHIM_FOLDERS]
+SHIM = ["base/clock.h", "base/io.h", "base/sandbox_root.h", "base/utf8.h", "dataplane/state/proxy_fds.h", "control/features/door/haproxy/layout.h", *SHIM_FOLDERS]
 
 # Folder -> prefixes that its files may include. The longest matching folder counts.
 MAY = {

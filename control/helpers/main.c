@@ -5,6 +5,7 @@
 #include "control/features/door/helpers/acme/acme.h"
 #include "control/features/door/helpers/supervisor/door.h"
 #include "control/features/volumes/helpers/program.h"
+#include "control/helpers/build/build.h"
 #include "control/helpers/files/files.h"
 #include "control/helpers/init/init.h"
 #include "control/helpers/layer/layer.h"
@@ -23,6 +24,8 @@ int main(int argc, char **argv)
 		return files_main(argc, argv);
 	if (!strcmp(base, "mesh-layer"))
 		return layer_main(argc, argv);
+	if (!strcmp(base, BUILD_PROGRAM))
+		return build_main(argc, argv);
 	if (!strcmp(base, ACME_PROGRAM))
 		return acme_main(argc, argv);
 	if (!strcmp(base, VOLUME_PROGRAM))

@@ -29,7 +29,7 @@ static void remove_run(struct work *w)
 	struct removal *r = CONTAINER_OF(w, struct removal, w);
 	CLEAN_FREE char *layers = xasprintf("%s/root/overlay", r->dir);
 
-	/* buildah mounts this directory on itself, and does not always unmount it. */
+	/* In earlier releases, buildah ran without a sandbox and left this directory mounted on itself. */
 	(void)umount2(layers, MNT_DETACH | UMOUNT_NOFOLLOW);
 	r->bytes = fs_tree_bytes(r->dir);
 	fs_remove_tree(r->dir);

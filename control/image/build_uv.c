@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Builds images from Dockerfiles with buildah, which keeps a store and a cache of its own in dir/.build. Images of this
+ * Builds images from Dockerfiles with buildah, which runs in a sandbox and keeps a store and a cache of its own in dir/.build. Images of this
  * node that the Dockerfile names are copied there first, and pulled before if this node lacks them. The result is loaded
  * like any docker archive.
  */
@@ -13,6 +13,7 @@
 #include "base/fs.h"
 #include "base/sha256.h"
 #include "base/text.h"
+#include "control/helpers/build/build.h"
 #include "control/image/images_int.h"
 
 #define BUILDAH_GRACE_MS 5000 /* after SIGTERM it unmounts and removes its containers */
@@ -20,7 +21,7 @@
 struct build {
 	struct job job;
 	struct str_list args, tags, bases; /* arguments of buildah; names of the image; images to copy to buildah */
-	char *context, *file, *netns;
+	char *program, *context, *file, *netns;
 	bool always, pulled;      /* pull each image, also one that is here; the last of bases was */
 	const char *for_buildkit; /* see image_build_for_buildkit */
 };
@@ -33,6 +34,7 @@ static void fini(struct job *j)
 	strs_clear(&b->args);
 	strs_clear(&b->tags);
 	strs_clear(&b->bases);
+	free(b->program);
 	free(b->context);
 	free(b->file);
 	free(b->netns);
@@ -85,30 +87,22 @@ static void say(void *arg, const char *line)
 	job_say(&b->job, "%s", text);
 }
 
-/* Runs buildah VERB. Its output goes to standard error too, whose lines are passed to line as they arrive. */
+/* Runs buildah VERB in its sandbox. The lines of its output are passed to line as they arrive. */
 static void buildah(struct build *b, const char *verb, const char *const *more, size_t n, child_line line,
                     child_done done)
 {
-	CLEAN_FREE char *root = xasprintf("%s/.build/root", b->job.im->dir),
-			*run = xasprintf("%s/.build/run", b->job.im->dir);
-	const char **argv = xcalloc(n + 16, sizeof(*argv));
-	/* Its isolation "chroot" leaves RUN steps in buildah's own network namespace. */
-	const char *netns = streq(verb, "build") ? b->netns : NULL;
-	const char *enter = !netns   ? ""
-	                    : *netns ? "nsenter --net="
-	                             : "unshare --net sh -c 'ip link set lo up || echo \"RUN steps have no "
-	                               "loopback without the program ip: apt install iproute2\" >&2; exec \"$@\"' sh";
-	CLEAN_FREE char *script = xasprintf("command -v buildah >/dev/null || exit 127; exec %s%s buildah \"$@\" >&2",
-	                                    enter, netns ? netns : "");
-	const char *const begin[] = {
-		"sh", "-c", script, "sh", "--root", root, "--runroot", run, "--storage-driver", "overlay", verb
-	};
+	CLEAN_FREE char *cache = xasprintf("%s/.build", b->job.im->dir);
+	const char *network = b->netns && streq(verb, "build") ? b->netns : BUILD_HOST_NETWORK;
+	const char *const begin[] = { BUILD_PROGRAM, b->program, cache, b->job.tmp, network, verb };
+	CLEAN_FREE const char **argv = xcalloc(ARRAY_SIZE(begin) + n + 1, sizeof(*argv));
+
 	memcpy(argv, begin, sizeof(begin));
 	memcpy(argv + ARRAY_SIZE(begin), more, n * sizeof(*more));
-	job_run(&b->job,
-	        (struct child_spec){
-			{ .argv = argv }, .grace_ms = BUILDAH_GRACE_MS, .on_line = line, .on_done = done, .arg = b });
-	free(argv);
+	job_run(&b->job, (struct child_spec){ { b->job.im->shim, argv },
+	                                      .grace_ms = BUILDAH_GRACE_MS,
+	                                      .on_line = line,
+	                                      .on_done = done,
+	                                      .arg = b });
 }
 
 /* ---- 4. load the result ---- */
@@ -141,25 +135,30 @@ static void on_built(void *arg, int code, struct buf *out, struct buf *errout)
 {
 	struct build *b = arg;
 	struct buf id = { 0 };
-	CLEAN_FREE char *file = xasprintf("%s/id", b->job.tmp),
-			*to = xasprintf("docker-archive:%s/out.tar", b->job.tmp);
+	CLEAN_FREE char *file = xasprintf("%s/id", b->job.tmp), *archive = xasprintf("%s/out.tar", b->job.tmp);
+	struct stat st;
 	(void)out;
 	if (!ok(b, code, errout, ""))
 		return;
-	(void)!fs_read(file, 100, &id, NULL); /* if it fails, buildah reports that the id is missing */
-	const char *more[] = { buf_str(&id), to };
+
+	/* A step may have put links at these paths, which lead out of the sandbox when this process opens them. */
+	(void)unlink(archive);
+	if (!lstat(file, &st) && S_ISREG(st.st_mode))
+		(void)!fs_read(file, 100, &id, NULL); /* if it fails, buildah reports that the id is missing */
+	const char *more[] = { "--", buf_str(&id), "docker-archive:" BUILD_WORK "/out.tar" };
 	buildah(b, "push", more, ARRAY_SIZE(more), NULL, on_pushed);
 	buf_fini(&id);
 }
 
 /*
  * Writes a copy of the context's .dockerignore without what docker ignores: a byte order mark, and blanks at both ends
- * of a line and after its "!". NULL: there is none, or it is no text.
+ * of a line and after its "!". False: there is none, or it is no text.
  */
-static char *ignore_file(const struct build *b)
+static bool write_ignore_file(const struct build *b)
 {
 	CLEAN_FREE char *from = xasprintf("%s/context/.dockerignore", b->job.tmp);
-	char *to = xasprintf("%s/ignore", b->job.tmp), *save = NULL;
+	CLEAN_FREE char *to = xasprintf("%s/ignore", b->job.tmp);
+	char *save = NULL;
 	struct buf in = { 0 }, out = { 0 };
 	struct stat st;
 	int rc = lstat(from, &st) || !S_ISREG(st.st_mode) ? -ENOENT : fs_read(from, 1 << 20, &in, NULL);
@@ -178,16 +177,14 @@ static char *ignore_file(const struct build *b)
 		rc = fs_write(to, buf_str(&out), out.len, 0600, FS_CACHED, NULL);
 	buf_fini(&in);
 	buf_fini(&out);
-	if (rc)
-		free(TAKE(to));
-	return to;
+	return !rc;
 }
 
 static void build(struct build *b)
 {
-	CLEAN_FREE char *context = xasprintf("%s/context", b->job.tmp), *file = xasprintf("%s/%s", context, b->file),
-			*id = xasprintf("%s/id", b->job.tmp);
-	CLEAN_FREE char *ignore = ignore_file(b);
+	const char *context = BUILD_WORK "/context", *id = BUILD_WORK "/id";
+	const char *ignore = write_ignore_file(b) ? BUILD_WORK "/ignore" : NULL;
+	CLEAN_FREE char *file = xasprintf("%s/%s", context, b->file);
 	/* The capabilities of docker's containers that buildah does not give by itself. */
 	const char *const last[] = { "--isolation",
 		                     "chroot",
@@ -251,8 +248,7 @@ static void on_saved(void *arg, int code, struct buf *out, struct buf *errout)
 	(void)out;
 	if (!ok(b, code, errout, ""))
 		return;
-	CLEAN_FREE char *from = xasprintf("docker-archive:%s/base.tar", b->job.tmp);
-	const char *more[] = { from };
+	const char *more[] = { "docker-archive:" BUILD_WORK "/base.tar" };
 	buildah(b, "pull", more, 1, NULL, on_copied);
 }
 
@@ -348,7 +344,7 @@ static void on_probed(void *arg, int code, struct buf *out, struct buf *errout)
 	struct build *b = arg;
 	CLEAN_FREE char *to = xasprintf("%s/context", b->job.tmp);
 	const char *argv[] = { "mesh-layer", "extract", b->context, to, NULL };
-	(void)out;
+	b->program = xstrndup(buf_str(out), strcspn(buf_str(out), "\n"));
 	if (code)
 		(void)unlink(b->context);
 	if (ok(b, code, errout, ""))
@@ -373,6 +369,6 @@ void images_build(struct images *im, const struct images_build *spec, images_pro
 	(void)!fs_make_dirs(store, 0700, NULL);
 	(void)utimensat(AT_FDCWD, store, NULL, 0); /* for images_cache_idle_since */
 	/* Without buildah nothing is worth pulling. */
-	const char *argv[] = { "sh", "-c", "command -v buildah >/dev/null || exit 127", NULL };
+	const char *argv[] = { "sh", "-c", "command -v buildah || exit 127", NULL };
 	job_run(&b->job, (struct child_spec){ { .argv = argv }, .on_done = on_probed, .arg = b });
 }

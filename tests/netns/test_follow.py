@@ -5,6 +5,7 @@
 """
 import hmac
 import json
+import os
 import subprocess
 import sys
 from contextlib import closing
@@ -124,6 +125,29 @@ def test_a_repository_reads_nothing_of_the_manager(lab: Lab, tmp_path: Path) -> 
         follow(lab, repo.bare, rc=1)
         assert status(lab)["FetchError"]
     assert commits(lab) == [own]
+
+
+def test_a_dockerfile_reads_nothing_of_the_manager(lab: Lab, tmp_path: Path) -> None:
+    """The file is also a disk. Debian 12's buildah follows the link, and each buildah gives Dockerfile.in to cpp."""
+    repo, private = Repository(tmp_path), tmp_path / "private"
+    private.mkdir(mode=0o700)
+    (private / "file").write_text("ONLY_FOR_ROOT\n".ljust(512))
+
+    def log(name: str, text: str) -> str:
+        repo.push({"stack.yml": f"services: {{web: {{build: {{dockerfile: {name}}}}}}}", name: f"FROM {IMAGE}\n{text}\n", "link": private})
+        said = follow(lab, repo.bare, rc=1)
+        assert "ONLY_FOR_ROOT" not in said
+        return said
+
+    assert "private/file: No such file" in log("Dockerfile.in", f'RUN false\n#include "{private}/file"')
+    assert "Step 2/" in log("Dockerfile", "RUN --mount=type=bind,source=link,target=/m cat /m/file; false")
+    disk = lab.run(["losetup", "--find", "--show", "--read-only", str(private / "file")]).stdout.strip()
+    with open(disk) as held:  # the kernel frees the device when this is closed, also after a killed run
+        lab.run(["losetup", "--detach", disk])
+        number = os.fstat(held.fileno()).st_rdev
+        said = log("Dockerfile", f"RUN mknod /disk b {os.major(number)} {os.minor(number)} && mknod /zero c 1 5 && head -c 42 /zero | wc -c; "
+                                 f"cat /disk {disk}; test -d /proc/{os.getpid()} || echo $((6 * 9)); false")
+    assert "\n42\n" in said and "'/disk': Operation not permitted" in said and "\n54\n" in said, said
 
 
 def test_a_failed_build_changes_nothing(lab: Lab, tmp_path: Path) -> None:

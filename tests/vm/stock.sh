@@ -159,7 +159,7 @@ NETNS='mixed and (scale_in or in_flight or keep_their_task or ingress or directi
 # shellcheck disable=SC2086,SC2116 # one line
 NETNS=$(echo $NETNS)
 
-modprobe -qa tun wireguard 8021q bonding
+modprobe -qa tun wireguard 8021q bonding loop
 mountpoint -q /sys/kernel/security || mount -t securityfs s /sys/kernel/security
 echo "kernel $(uname -r), cgroup v2 with $(cat /sys/fs/cgroup/cgroup.controllers)"
 for part in ${VM_PARTS:-tables handover path auto nft volumes netns}; do

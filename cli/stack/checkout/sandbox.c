@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <grp.h>
-#include <libgen.h>
 #include <linux/securebits.h>
 #include <sched.h>
 #include <signal.h>
@@ -14,25 +13,9 @@
 
 #include "base/fs.h"
 #include "base/mem.h"
+#include "base/sandbox_root.h"
 
 #define USER 65532 /* Debian gives this id to no account */
-
-static const char *const visible[] = {
-	"/usr",
-	"/bin",
-	"/lib",
-	"/lib64",
-	"/dev/null",
-	"/dev/urandom",
-	"/etc/alternatives",
-	"/etc/ld.so.cache",
-	"/etc/hosts",
-	"/etc/resolv.conf",
-	"/etc/ssl/certs",
-	"/etc/ca-certificates",
-	"/etc/pki/tls/certs",
-	"/etc/pki/ca-trust",
-};
 
 int sandbox_open(struct sandbox *s, const char *folder, const char *shared, struct mesh_err *err)
 {
@@ -76,44 +59,16 @@ static void must(bool done, const char *what)
 	_exit(1);
 }
 
-/* Mounts a path of the machine, if it has that, for reading. */
-static void show(const char *path, const char *inside)
-{
-	const char *at = inside + 1;
-	CLEAN_FREE char *parent = xstrdup(at);
-	struct stat st;
-
-	if (!path || stat(path, &st))
-		return;
-	must(!fs_make_dirs(dirname(parent), 0755, NULL) &&
-	             !(S_ISDIR(st.st_mode) ? mkdir(at, 0755) : mknod(at, S_IFREG, 0)) &&
-	             !mount(path, at, NULL, MS_BIND, NULL) &&
-	             !mount(NULL, at, NULL, MS_BIND | MS_REMOUNT | MS_RDONLY | MS_NOSUID, NULL),
-	     path);
-}
-
-static void keep_only_proxies(void)
-{
-	size_t kept = 0, suffix = strlen("_proxy");
-
-	for (char **v = environ; *v; v++) {
-		size_t name = strcspn(*v, "=");
-		if (name > suffix && !strncasecmp(*v + name - suffix, "_proxy", suffix))
-			environ[kept++] = *v;
-	}
-	environ[kept] = NULL;
-}
-
 static void enter(const struct sandbox *s)
 {
-	for (size_t i = 0; i < ARRAY_SIZE(visible); i++)
-		show(visible[i], visible[i]);
-	show(s->shared, SANDBOX_SHARED);
-	show(getenv("SSL_CERT_FILE"), "/roots.pem");
+	static const char *const visible[] = { "/usr", "/dev/null", "/dev/urandom", NULL };
+
+	must(sandbox_show_system() && sandbox_show_all(visible), "the machine's programs");
+	must(sandbox_show(s->shared, SANDBOX_SHARED, false), s->shared);
 	must(!chroot(".") && !chdir("/" SANDBOX_HOME), "chroot");
-	keep_only_proxies();
+	sandbox_keep_only_proxies();
 	must(!setenv("HOME", "/" SANDBOX_HOME, 1) && !setenv("PATH", "/usr/local/bin:/usr/bin:/bin", 1) &&
-	             (access("/roots.pem", F_OK) || !setenv("GIT_SSL_CAINFO", "/roots.pem", 1)),
+	             (access(SANDBOX_ROOTS, F_OK) || !setenv("GIT_SSL_CAINFO", SANDBOX_ROOTS, 1)),
 	     "variables");
 	/* With these bits, a program that root starts has no capabilities either. */
 	must(!prctl(PR_SET_SECUREBITS, SECBIT_NOROOT | SECBIT_NOROOT_LOCKED) && !setgroups(0, NULL) &&

@@ -491,7 +491,7 @@ static void a_build_names_the_missing_package(void **state)
 	run("the buildah of Debian 13 without netavark", f,
 	    "echo 'FROM scratch' >Dockerfile && tar -cf c.tar Dockerfile && "
 	    "echo 'Error: could not find \"netavark\" in one of [/usr/lib/podman].' >said && "
-	    "printf '#!/bin/sh\\n/bin/cat %s/said; exit 125' $PWD >bin/buildah && chmod +x bin/buildah");
+	    "printf '#!/bin/sh\\nsed 1,2d $0; exit 125\\n' | cat - said >bin/buildah && chmod +x bin/buildah");
 	setenv("PATH", path, 1);
 	images_build(f->im, &b, NULL, on_done, f);
 	wait_done(f);
