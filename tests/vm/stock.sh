@@ -152,9 +152,10 @@ ring() { # WORD of tests, or FILE
 	ok=$((ok + $1)) bad=$((bad + $2)) skipped=$((skipped + $3))
 	echo "netns ring: $1 passed, $2 failed, $3 skipped  $(($(now) - since)) s"
 }
-# Tests that need most of the kernel: published ports, service addresses, ping, names, drains, fragments, mixed drivers, kinds of links.
+# Tests that need most of the kernel: published ports, service addresses, ping, names, drains, fragments, mixed drivers, kinds of links,
+# encryption and the renewal of its keys.
 NETNS='mixed and (scale_in or in_flight or keep_their_task or ingress or directions or isolated or vip_udp or fragments
- or crosses or unreachable) or test_exec_and_client or test_doctor_names or test_encrypted_network or test_requests_are_encrypted
+ or crosses or unreachable) or test_exec_and_client or test_doctor_names or test_encrypted_network or test_requests_are_encrypted or test_new_keys
  or test_topology and (wireguard or vlan or bond) or test_ipvlan or takes_the_shortcut'
 # shellcheck disable=SC2086,SC2116 # one line
 NETNS=$(echo $NETNS)
