@@ -218,6 +218,7 @@ c-programs: $(filter $(B)/tests/sim/%,$(TESTS)) $(call sanitized,$(TESTS))
 quick: all images includes $(filter-out $(B)/tests/fuzz/%,$(TESTS)) ## includes, unit, golden, most of bpf, and a few seeds of the simulators
 	$(Q)$(RUN_TESTS) --scope quick $(or $(CHECK),unit golden bpf sim)
 check: deps ## install what is missing, build, run every test ring
+	$(Q)tests/support/docker_packages.sh $(B)/docker.io
 	$(THEN) $(if $(filter -j%,$(MAKEFLAGS)),,-j"$$(nproc)") run-check SINCE="$$(date +%s)"
 run-check: live-programs includes
 	@# Only the tests load the other layout, so it meets Linux 6.1 only with the clang of Debian 12.

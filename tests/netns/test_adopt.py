@@ -18,7 +18,6 @@ import pytest
 from docker_swarm import Swarm
 from meshlab import IMAGE, IMAGE2, MESHCTL, SUPPORT, wait_for
 
-pytestmark = pytest.mark.long
 Form = Callable[[int, int], Swarm]
 CREATE = "docker service create -d --no-resolve-image"
 STACK = """
@@ -118,6 +117,33 @@ def tree(s: Swarm, function: str, root: str) -> str:
     return s.on(1, f"cd {SUPPORT}; python3 -B -c \"import pathlib, trees; print(ascii(trees.{function}(pathlib.Path('{root}/volumes/odd/_data'))))\"")
 
 
+def test_no_data_is_lost_there_and_back(form: Form) -> None:
+    """The task writes a last line when it is stopped, after the first copies of its volume."""
+    s = form(1, 1)
+    script = "echo started >>/data/log; trap 'echo stopped >>/data/log; exit' TERM; sleep 1000 & wait"
+    s.on(1, f"""openssl rand -hex 16 >/run/password; docker secret create password /run/password
+        {CREATE} --name db --secret password --mount src=rows,dst=/data {IMAGE} sh -c "{script}" """)
+
+    def wait_log(client: str, words: str) -> None:
+        wait_for(lambda: s.inside(client, s.tasks(client)["db.1"], "cat /data/log").split() == words.split(), 60, f"the log {words!r}", every=0.5)
+
+    wait_log("docker", "started")
+    before = s.tasks("docker")
+    s.on(1, f"docker create --name backup -v rows:/data {IMAGE}")
+    assert "container backup shares" in s.adopt("--yes", rc=1) and s.tasks("docker") == before
+    s.on(1, "docker rm backup")
+
+    s.adopt("--yes")
+    wait_log("meshctl", "started stopped started")
+    assert s.inside("meshctl", s.tasks("meshctl")["db.1"], "cat /run/secrets/password") == s.on(1, "cat /run/password")
+    assert not s.tasks("docker") and not s.on(1, "ls /run/mesh-adopt")
+    assert not s.on(1, "grep -rlF -e $(cat /run/password) -e $(base64 /run/password) /run/changes /srv/log /srv/docker.log /srv/mesh || true")
+
+    s.adopt("--undo", "--yes")
+    wait_log("docker", "started stopped started stopped started")
+
+
+@pytest.mark.long
 def test_three_machines_there_and_back(form: Form) -> None:
     s = form(3, 2)
     deploy_shop(s)
@@ -186,6 +212,7 @@ def test_three_machines_there_and_back(form: Form) -> None:
     assert runs() == 8
 
 
+@pytest.mark.long
 def test_killed_at_each_step(form: Form) -> None:
     s = form(2, 1)
     deploy_shop(s)
@@ -221,6 +248,7 @@ def test_killed_at_each_step(form: Form) -> None:
     assert "no adoption to undo" in s.adopt("--undo")
 
 
+@pytest.mark.long
 def test_undone_from_the_middle(form: Form) -> None:
     s = form(3, 3)
     deploy_shop(s)
@@ -237,6 +265,7 @@ def test_undone_from_the_middle(form: Form) -> None:
         words += " again"
 
 
+@pytest.mark.long
 def test_what_fails_stops_no_service(form: Form) -> None:
     s = form(2, 1)
     s.on(1, f"{CREATE} --name web --constraint node.role==manager --mount src=files,dst=/files {IMAGE}")
@@ -277,6 +306,7 @@ def test_what_fails_stops_no_service(form: Form) -> None:
     s.await_tasks("meshctl", "web.1", "web.2")
 
 
+@pytest.mark.long
 def test_one_machine_with_odd_files_and_images(form: Form) -> None:
     s = form(1, 1)
     s.on(1, "echo y | docker network rm ingress; systemctl stop docker; mv /srv/docker /srv/moved; ln -s moved /srv/docker; systemctl start docker")

@@ -146,7 +146,6 @@ def test_only_the_holder_needs_a_route_and_errors_come_back(site: Site) -> None:
                 task.ask(to, 9001, udp=True)
 
 
-@pytest.mark.long
 def test_the_first_packet_and_the_other_protocol_do_not_leak(site: Site) -> None:
     """The second service of the pod has no label."""
     n1 = site.nodes["n1"]
@@ -194,7 +193,6 @@ def test_restarts_and_repairs(site: Site) -> None:
     assert not site.strays()
 
 
-@pytest.mark.long
 def test_a_lost_table_does_not_give_the_address_of_a_node(site: Site) -> None:
     for task, driver in zip(site.tasks, ("ebpf", "nft")):
         task.node.stop(signal.SIGKILL)

@@ -214,7 +214,6 @@ def test_a_token_goes_only_to_its_server(lab: Lab, tmp_path: Path) -> None:
     assert "asks for a login" in follow(lab, url, "--key-secret", "token", rc=1)
 
 
-@pytest.mark.long
 def test_keys_of_ssh(lab: Lab, tmp_path: Path) -> None:
     def sshd(key: str) -> Any:
         p = lab.spawn(0, "/usr/sbin/sshd", "-De", "-f", "/dev/null", "-h", str(tmp_path / key), f"-oAuthorizedKeysFile={tmp_path}/user.pub",

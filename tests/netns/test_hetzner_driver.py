@@ -164,7 +164,6 @@ def test_what_others_own_stays(cloud: Hetzner) -> None:
     assert cloud.left() == ["servers", "networks", "networks", "ssh_keys"] and other["status"] == "running"
 
 
-@long
 def test_later_machines_open_only_what_they_name(cloud: Hetzner) -> None:
     cloud.create("a", {"ssh-from": "198.51.100.0/24", "ports": "none"})
     cloud.create("b", {"ports": "8000-8099,53/udp"})

@@ -48,7 +48,7 @@ def test_the_last_hop_is_the_node(lab):
     assert out == "answered\n"
 
 
-@pytest.mark.parametrize("driver", ["nft", pytest.param("ebpf", marks=pytest.mark.long)])
+@pytest.mark.parametrize("driver", ["nft", "ebpf"])
 def test_an_answer_for_one_hop_reaches_no_task(network, driver):
     """A cloud's metadata service answers with a TTL of 1 to keep its tokens from containers."""
     n1, router, _ = network.lan(nodes=1)

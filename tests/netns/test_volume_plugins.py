@@ -285,7 +285,6 @@ def test_mounts_of_a_plugin_stay_balanced(fresh_lab: Callable[..., Lab], mock: S
     wait_for(lambda: "Path" in plugin.calls and not mock.mounts, what="both mounts to be undone")
 
 
-@pytest.mark.long
 def test_a_machine_that_shuts_down_waits_for_its_plugin(lab: Lab, storage: Storage) -> None:
     plugin = disk(lab, storage, 2)
     task = lab.create("--name", "db", "--mount", DISK, IMAGE)[0]
@@ -384,7 +383,6 @@ def test_spec_files_name_plugins(lab: Lab, storage: Storage, tmp_path: Path) -> 
         assert words in lab.docker(2, "volume", "create", "-d", driver, "x", rc=1).stderr
 
 
-@pytest.mark.long
 def test_an_older_node_gets_no_task_of_a_plugin(fresh_lab: Callable[..., Lab], mock: Storage) -> None:
     lab = fresh_lab()
     lab.verb("stop", 2)
