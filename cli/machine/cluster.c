@@ -82,6 +82,25 @@ int cluster_refresh(struct cluster *cl, struct mesh_err *err)
 	return 0;
 }
 
+int cluster_label(struct cluster *cl, const char *id, const struct str_list *labels, struct mesh_err *err)
+{
+	JSON_CLEAN node = NULL;
+	int rc = labels->n ? api_get(cl->c, &node, err, "/nodes/%s", id) : 0;
+
+	if (rc || !labels->n)
+		return rc;
+	json_t *spec = jo(node, "Spec");
+	if (!json_is_object(jo(spec, "Labels")))
+		json_object_set_new(spec, "Labels", json_object());
+	for (size_t i = 0; i < labels->n; i++) {
+		const char *eq = strchr(labels->v[i], '=');
+		CLEAN_FREE char *key = eq ? xstrndup(labels->v[i], (size_t)(eq - labels->v[i])) : xstrdup(labels->v[i]);
+		json_object_set_new(jo(spec, "Labels"), key, json_string(eq ? eq + 1 : ""));
+	}
+	return api_post(cl->c, spec, NULL, err, "/nodes/%s/update?version=%lld", id,
+	                (long long)ji(node, "Version.Index"));
+}
+
 static void disconnect(struct cluster *cl)
 {
 	if (cl->c == &cl->own) {

@@ -28,6 +28,9 @@ int cluster_through_book(struct cluster *cl, const char *id, struct mesh_err *er
 /* Has the user named a daemon, by a flag, a variable or a context? */
 bool cluster_is_chosen(const struct cli *c);
 int cluster_refresh(struct cluster *cl, struct mesh_err *err) MESH_MUST_CHECK;
+/* Adds labels, as KEY=VALUE, to a node. */
+int cluster_label(struct cluster *cl, const char *id, const struct str_list *labels,
+                  struct mesh_err *err) MESH_MUST_CHECK;
 void cluster_close(struct cluster *cl);
 const json_t *cluster_node(const struct cluster *cl, const char *id); /* borrowed; NULL: none */
 size_t cluster_managers(const struct cluster *cl);

@@ -44,10 +44,13 @@ void data_look(struct machine *m)
 {
 	struct cli there = { 0 };
 	struct mesh_err ignored = { 0 };
-	json_t *usage = NULL;
+	json_t *info = NULL, *usage = NULL;
 
+	json_decref(TAKE(m->info));
 	json_decref(TAKE(m->usage));
-	if (!remote_api(&m->at, &there, &ignored) && !api_get(&there, &usage, &ignored, "/system/df"))
+	if (!remote_api(&m->at, &there, &ignored) && !api_get(&there, &info, &ignored, "/info"))
+		m->info = info;
+	if (m->info && !api_get(&there, &usage, &ignored, "/system/df"))
 		m->usage = usage;
 	remote_api_fini(&there);
 }

@@ -4,7 +4,7 @@
 
 #include "cli/machine/fleet.h"
 
-/* Asks the machine, which also knows anonymous volumes and images, and sets its usage. */
+/* Asks the machine, which also knows anonymous volumes and images, and sets its info and usage. */
 void data_look(struct machine *m);
 /* Names it on standard error. */
 void data_name(struct cluster *cl, struct machine *m, bool purge, bool drains);

@@ -24,19 +24,26 @@ void fleet_init(struct fleet *f, const struct str_list *packages, bool quiet)
 	signal(SIGPIPE, SIG_IGN); /* a machine that goes away, or a reader of this output, stops no other machine */
 }
 
+void fleet_remove(struct fleet *f, size_t index)
+{
+	struct machine *m = &f->all.data[index];
+
+	remote_fini(&m->at);
+	json_decref(m->facts);
+	json_decref(m->findings);
+	json_decref(m->record);
+	json_decref(m->info);
+	json_decref(m->usage);
+	strs_clear(&m->labels);
+	free(m->name);
+	free(m->node);
+	vec_remove(&f->all, index);
+}
+
 void fleet_fini(struct fleet *f)
 {
-	for (size_t i = 0; i < f->all.len; i++) {
-		struct machine *m = &f->all.data[i];
-		remote_fini(&m->at);
-		json_decref(m->facts);
-		json_decref(m->findings);
-		json_decref(m->record);
-		json_decref(m->usage);
-		strs_clear(&m->labels);
-		free(m->name);
-		free(m->node);
-	}
+	while (f->all.len)
+		fleet_remove(f, f->all.len - 1);
 	vec_fini(&f->all);
 	packages_fini(&f->packages);
 	json_decref(f->managers);

@@ -21,7 +21,7 @@ struct machine {
 	const char *address;      /* that it advertises, borrowed; "": the one that reaches the managers */
 	struct str_list labels;   /* of its node: "KEY=VALUE" */
 	json_t *facts, *findings; /* findings is always an array */
-	json_t *usage;            /* its daemon's answer to /system/df, or NULL */
+	json_t *info, *usage;     /* its daemon's answers to /info and /system/df, or NULL */
 	int64_t ahead, error;     /* its clock is ahead of this machine's */
 	unsigned work;            /* set of enum work */
 	bool manager;
@@ -52,6 +52,7 @@ void fleet_init(struct fleet *f, const struct str_list *packages, bool quiet);
 void fleet_fini(struct fleet *f);
 /* Adds a machine; r is taken over. */
 struct machine *fleet_add(struct fleet *f, struct remote *r);
+void fleet_remove(struct fleet *f, size_t index);
 /* Gives r the flags --port, --identity and --option. */
 void fleet_ssh_flags(const struct cli *c, struct remote *r);
 /* Runs fn for each machine that has not failed, all at the same time. What it returns becomes the machine's rc. */

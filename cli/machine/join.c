@@ -203,26 +203,6 @@ static int join(struct machine *m, struct mesh_err *err)
 	return join_enter(m, "/swarm/join", body, err);
 }
 
-static int set_labels(struct cluster *cl, const struct machine *m, struct mesh_err *err)
-{
-	const struct str_list *labels = &m->labels;
-	JSON_CLEAN node = NULL;
-	int rc = labels->n ? api_get(cl->c, &node, err, "/nodes/%s", m->node) : 0;
-
-	if (rc || !labels->n)
-		return rc;
-	json_t *spec = jo(node, "Spec");
-	if (!json_is_object(jo(spec, "Labels")))
-		json_object_set_new(spec, "Labels", json_object());
-	for (size_t i = 0; i < labels->n; i++) {
-		const char *eq = strchr(labels->v[i], '=');
-		CLEAN_FREE char *key = eq ? xstrndup(labels->v[i], (size_t)(eq - labels->v[i])) : xstrdup(labels->v[i]);
-		json_object_set_new(jo(spec, "Labels"), key, json_string(eq ? eq + 1 : ""));
-	}
-	return api_post(cl->c, spec, NULL, err, "/nodes/%s/update?version=%lld", m->node,
-	                (long long)ji(node, "Version.Index"));
-}
-
 /* Waits until the cluster counts on every machine. */
 static void await_ready(struct fleet *f, struct cluster *cl)
 {
@@ -243,7 +223,7 @@ static void await_ready(struct fleet *f, struct cluster *cl)
 			if (m->rc != 0)
 				continue;
 			if (!rc && n && !strcmp(js(n, "Status.State"), "ready")) {
-				m->rc = set_labels(cl, m, &m->why);
+				m->rc = cluster_label(cl, m->node, &m->labels, &m->why);
 				/* A new node's reports change its version. */
 				bool again = m->rc && strstr(m->why.msg, "out of sequence") && clock_wall_ns() < end;
 				m->rc = again ? 0 : m->rc ? m->rc : 1;

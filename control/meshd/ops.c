@@ -3,6 +3,7 @@
 #include "control/features/door/node/door.h"
 #include "control/features/usage/sampler_uv.h"
 #include "control/features/volumes/node/inventory.h"
+#include "control/manager/orchestrator/recovery.h"
 #include "control/meshd/cluster/cluster.h"
 #include "control/meshd/cluster/lock.h"
 #include "control/meshd/cluster/restore.h"
@@ -54,6 +55,7 @@ static void op_local(void *arg, struct api_local_state *out)
 		(void)lost_log_explain(m->manager, &lost);
 		out->error = lost.msg;
 	}
+	out->epoch = out->manager ? epoch_name(store_cluster(manager_store(m->manager))) : session_epoch(m->session);
 	if (m->manager)
 		out->leader = manager_leader(m->manager);
 	for (size_t i = 0; m->in_swarm && i < m->st.managers.n && i < ARRAY_SIZE(out->managers.v); i++) {

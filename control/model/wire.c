@@ -55,6 +55,7 @@ FIELDS(wire_welcome){
 	SF(11, BOOL, "clone", clone, 0),
 	SF(15, BOOL, "volumes", volumes, 0),
 	SF(16, BOOL, "confirms", confirms, 0),
+	SF(20, ID, "epoch", epoch, 0),
 };
 SCHEMA(wire_welcome_schema, wire_welcome, wire_welcome_fields);
 #undef T

@@ -74,6 +74,7 @@ struct wire_welcome {
 	bool volumes;         /* this manager wants WIRE_VOLUMES */
 	bool confirms;        /* and answers those that have a number */
 	int64_t cert_life_ns; /* of new certificates; 0: not said */
+	cluster_id epoch;     /* epoch_name(); empty: not said */
 	bool clone; /* another machine is this node: an empty assignment follows, then the end of the connection */
 };
 

@@ -103,6 +103,33 @@ def test_from_nothing_to_a_cluster_and_back(here: Computer) -> None:
     here.assert_nothing_is_left()
 
 
+def test_a_restored_copy_leaves_the_machines_of_the_original(here: Computer) -> None:
+    (here.home / "words").write_text("a-long-passphrase")
+    sealed = ["--passphrase-file", str(here.home / "words"), str(here.home / "backup")]
+    here(*here.creation(), "m1", "w1")
+    here.on("m1", "swarm", "backup", *sealed)
+    here(*here.creation(), "--init", "drill")
+    here("lab", "cut", "--name", here.lab, "drill")
+    address = here.on("drill", "info", "--format={{.Swarm.NodeAddr}}").strip()
+    here.on("drill", "swarm", "leave", "--force")
+    here.on("drill", "swarm", "restore", "--advertise-addr", address, *sealed)
+    here.env["MESH_HOST"] = here.ls("Target")["drill"]
+    tags = here.ls("Tag")
+    assert tags["drill"] != tags["m1"] and f"tag {tags['drill']}" in here(*here.creation(), "--dry-run", "w2")
+    here("machine", "pool", "create", "p", "-d", "lab", "--max=1")
+    assert json.loads(here("machine", "pool", "inspect", "p"))[0]["Tag"] == tags["drill"]
+
+    assert "serves another cluster" in here.rm("--force", "--purge", "w1", rc=1)
+    stranger = Computer(here.home / "stranger", here.lab)
+    stranger.env["MESH_HOST"] = here.env["MESH_HOST"]
+    assert "of which this one is a copy" in stranger.rm("--purge", "w1", rc=1)
+    here("node", "rm", "--force", "w1")
+    said = here.rm("--all")
+    assert "m1 stays" in said and "w1 stays" in said
+    del here.env["MESH_HOST"]
+    assert here.ls() == {"m1": "ready", "w1": "ready"} and here.count() == 2
+
+
 def test_mistakes_cost_nothing(here: Computer) -> None:
     for args, rc, text in [(["M1"], 125, "cannot name"), (["a", "a"], 125, "twice"), (["--managers=2", "a"], 125, "at most"),
                            (["--driver-opt=cpu=1", "a"], 1, "there are cpus,"), (["--driver-opt=cpus", "a"], 125, "KEY=VALUE"),

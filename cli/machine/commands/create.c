@@ -51,7 +51,6 @@ static int request(struct machine *m, json_t **made, struct mesh_err *err)
 static int create_one(struct machine *m, struct mesh_err *err)
 {
 	CLEAN_FREE char *known_hosts = record_file(m->record, "known_hosts");
-	CLEAN_FREE char *options = json_line(jo(m->record, "DriverOptions"));
 	JSON_CLEAN made = NULL;
 	int rc = request(m, &made, err);
 
@@ -68,9 +67,7 @@ static int create_one(struct machine *m, struct mesh_err *err)
 	remote_fini(&m->at);
 	book_remote(m->record, false, &m->at);
 	m->address = js(made, "PrivateAddress");
-	strs_addf(&m->labels, LABEL_MACHINE_DRIVER "=%s", js(m->record, "Driver"));
-	strs_addf(&m->labels, LABEL_MACHINE_ID "=%s", js(made, "ID"));
-	strs_addf(&m->labels, LABEL_MACHINE_OPTIONS "=%s", options);
+	record_labels(m->record, &m->labels);
 	rc = enroll_await_boot(m, known_hosts, err);
 	if (!rc)
 		machine_say(m, "running at %s", *js(made, "Address") ? js(made, "Address") : m->address);
@@ -192,7 +189,8 @@ static int work(struct cli *c, struct creation *cr, struct mesh_err *err)
 		records_unlock_cluster(lock);
 	if (!json)
 		print_plan(c, cr);
-	rc = dry ? 0 : create_all(cr, err);
+	if (!dry)
+		rc = inventory_label_manager(&cr->cl, err) ?: create_all(cr, err);
 	if (!rc && json)
 		fleet_print_json(&cr->fleet, dry);
 	else if (dry)

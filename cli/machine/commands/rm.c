@@ -9,6 +9,7 @@
 #include "cli/machine/created/inventory.h"
 #include "cli/machine/data.h"
 #include "cli/core/show.h"
+#include "cli/machine/membership.h"
 
 /* ---- choosing ------------------------------------------------------------------------------------ */
 
@@ -18,6 +19,7 @@ struct rm {
 	struct fleet fleet;
 	struct removal each; /* what all machines have in common */
 	size_t created;
+	size_t foreign_nodes; /* of machines that --all leaves to another cluster */
 };
 
 static bool is_chosen(const struct rm *rm, const json_t *record)
@@ -86,9 +88,42 @@ static int choose_all(struct rm *rm, struct mesh_err *err)
 
 /* ---- checking ------------------------------------------------------------------------------------ */
 
-/* Only a manager gives the machines of pools back. */
+static int check_member(const struct rm *rm, const struct machine *m, struct mesh_err *err)
+{
+	enum membership is = rm->cl.c ? membership_of(m->info, rm->cl.info) : MEMBER_HERE;
+	bool never_joined = jo(m->record, "RequestedAt") && !jo(m->record, "NodeID") && !m->info;
+	bool gone = streq(js(m->record, "Seen.State"), "gone");
+
+	if (is == MEMBER_ELSEWHERE)
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "it serves another cluster, whose manager is at %s: remove it there, or run `meshctl "
+		                 "swarm leave` on it",
+		                 membership_manager(m->info));
+	if (is == MEMBER_HERE || never_joined || gone || jb(m->record, "Removing") || rm->each.force)
+		return 0;
+	return mesh_fail(err, MESH_E_CLOSED,
+	                 "it %s, and may serve a cluster of which this one is a copy. If there is none, use --force",
+	                 m->info ? "does not say that it follows this cluster's managers" : "cannot be asked");
+}
+
+static void leave_out_foreign(struct rm *rm)
+{
+	for (size_t i = rm->fleet.all.len; rm->cl.c && i-- > 0;) {
+		struct machine *m = &rm->fleet.all.data[i];
+		if (membership_of(m->info, rm->cl.info) != MEMBER_ELSEWHERE)
+			continue;
+		fprintf(stderr, "%s stays: it serves another cluster, whose manager is at %s.\n", m->name,
+		        membership_manager(m->info));
+		jdel(m->record, "Seen");
+		rm->foreign_nodes += cluster_node(&rm->cl, m->node) != NULL;
+		fleet_remove(&rm->fleet, i);
+	}
+}
+
+/* Only a manager gives the machines of pools back. Those of a pool that a restore has paused may serve the original. */
 static int check_no_pools(const struct rm *rm, struct mesh_err *err)
 {
+	CLEAN_STRS struct str_list inherited = { 0 };
 	JSON_CLEAN pools = NULL;
 	const char *pool = "";
 	const json_t *o;
@@ -98,10 +133,12 @@ static int check_no_pools(const struct rm *rm, struct mesh_err *err)
 	if (rc && rc != MESH_E_NOT_FOUND && !rm->each.force) /* earlier releases have no pools */
 		return rc;
 	json_array_foreach(pools, i, o)
-		if (json_array_size(jo(o, "Machines")))
+		if (jb(o, "Spec.Paused") && membership_restored(rm->cl.info))
+			strs_add(&inherited, js(o, "Spec.Name"));
+		else if (json_array_size(jo(o, "Machines")))
 			pool = js(o, "Spec.Name");
 	json_array_foreach(rm->inv.machines, i, o)
-		if (*js(o, "Pool") && !streq(js(o, "Seen.State"), "removing"))
+		if (*js(o, "Pool") && !streq(js(o, "Seen.State"), "removing") && !strs_has(&inherited, js(o, "Pool")))
 			pool = js(o, "Pool");
 	if (!*pool)
 		return 0;
@@ -125,7 +162,7 @@ static int check_end(struct rm *rm, bool all, struct mesh_err *err)
 		return 0;
 	rm->each.last = created > 0;
 	int rc = check_no_pools(rm, err);
-	if (rc || !created || rm->each.force || (all && nodes == json_array_size(rm->cl.nodes)))
+	if (rc || !created || rm->each.force || (all && nodes + rm->foreign_nodes == json_array_size(rm->cl.nodes)))
 		return rc;
 	return mesh_fail(err, MESH_E_INVALID,
 	                 "no manager would be left: the cluster would end. Promote another node, or use %s--force",
@@ -137,13 +174,12 @@ static int check_machines(struct rm *rm, struct mesh_err *err)
 	struct removal r = rm->each;
 	int rc = 0;
 
-	give_back_look(&rm->fleet);
 	for (size_t i = 0; i < rm->fleet.all.len; i++) {
 		struct machine *m = r.m = &rm->fleet.all.data[i];
 		if (rm->inv.no_cluster.code && *m->node && !r.force && !jb(m->record, "Removing"))
 			return mesh_fail(err, rm->inv.no_cluster.code, "%s", rm->inv.no_cluster.msg);
-		if (m->record && give_back_check(&r, &m->why)) {
-			fprintf(stderr, "%s: %s\n", m->name, m->why.msg);
+		if (check_member(rm, m, &m->why) || (m->record && give_back_check(&r, &m->why))) {
+			fprintf(stderr, "%s: %s\n", machine_name(m), m->why.msg);
 			rc = mesh_fail(err, MESH_E_INVALID, "nothing was changed");
 		}
 	}
@@ -156,8 +192,8 @@ static int ask_user(struct rm *rm, bool yes, struct mesh_err *err)
 		struct machine *m = &rm->fleet.all.data[i];
 		if (m->record && !yes)
 			fprintf(stderr, "%s goes back to %s, with its disk.\n", m->name, js(m->record, "Driver"));
-		if (!m->record && rm->each.purge)
-			data_look(m);
+		if (!m->record && !rm->each.purge)
+			json_decref(TAKE(m->usage));
 		if (!m->record || jo(m->record, "Seen.ID"))
 			data_name(&rm->cl, m, rm->each.purge || m->record, !rm->each.last);
 	}
@@ -235,6 +271,10 @@ static int work(struct cli *c, struct rm *rm, struct mesh_err *err)
 		rc = choose_all(rm, err);
 	for (int i = 0; !rc && i < c->nargs; i++)
 		rc = choose_named(rm, c->args[i], err);
+	if (!rc)
+		give_back_look(&rm->fleet);
+	if (!rc && !c->nargs)
+		leave_out_foreign(rm);
 	if (!rc && !rm->fleet.all.len) {
 		puts("There are no created machines.");
 		return 0;

@@ -22,7 +22,7 @@ static int look(struct machine *m, struct mesh_err *err)
 	CLEAN_FREE char *known_hosts = record_file(m->record, "known_hosts");
 
 	(void)err;
-	if (m->record && (remote_is_local(&m->at) ? !is_gone(m) : !access(known_hosts, F_OK)))
+	if (!m->record || (remote_is_local(&m->at) ? !is_gone(m) : !access(known_hosts, F_OK)))
 		data_look(m);
 	return 0;
 }
@@ -118,9 +118,13 @@ static int take_out(struct removal *r, struct mesh_err *err)
 		                 m->name);
 	data_unmoved(r->cl, m, true, &r->unmoved);
 	rc = leave_demote(r, err);
-	if (!rc && m->usage && leave_cluster(r, &why))
-		machine_say(m, "its daemon does not leave: %s", why.msg);
-	return rc;
+	if (rc || !m->usage || !leave_cluster(r, &why))
+		return rc;
+	if (!r->force)
+		return mesh_fail(err, why.code, "its daemon does not leave, and --force goes on without that: %s",
+		                 why.msg);
+	machine_say(m, "its daemon does not leave: %s", why.msg);
+	return 0;
 }
 
 int give_back_begin(struct removal *r, struct mesh_err *err)

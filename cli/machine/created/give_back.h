@@ -7,7 +7,7 @@
 
 #include "cli/machine/leave.h"
 
-/* Asks those machines for their data that can be reached from here. */
+/* Asks those machines that can be reached from here for their cluster and their data. */
 void give_back_look(struct fleet *f);
 /* Refuses a removal that needs --force or --purge, or that cannot succeed. Changes nothing. */
 int give_back_check(const struct removal *r, struct mesh_err *err) MESH_MUST_CHECK;

@@ -39,39 +39,93 @@ static const char *label(const json_t *node, const char *key)
 	return json_string_value(json_object_get(jo(node, "Spec.Labels"), key)) ?: "";
 }
 
-static void add_node(json_t *machines, const json_t *node, const char *tag)
+static void add_node(const struct cluster *cl, json_t *machines, const json_t *node)
 {
 	JSON_CLEAN options = json_loads(label(node, LABEL_MACHINE_OPTIONS), 0, NULL);
-	const struct driver d = { label(node, LABEL_MACHINE_DRIVER), tag, options };
+	const char *own = label(node, LABEL_MACHINE_TAG);
+	const struct driver d = { label(node, LABEL_MACHINE_DRIVER), driver_tag_valid(own) ? own : cluster_tag(cl),
+		                  options };
 	json_t *m = record_find(machines, "ID", label(node, LABEL_MACHINE_ID));
 
 	if (!m)
 		json_array_append_new(machines, m = record_new(js(node, "Description.Hostname"), &d));
 	jset(m, "ID", json_string(label(node, LABEL_MACHINE_ID)));
 	jset(m, "Pool", json_string(label(node, LABEL_MACHINE_POOL)));
-	if (!*js(m, "NodeID"))
+	if (!cluster_node(cl, js(m, "NodeID")))
 		jset(m, "NodeID", json_string(js(node, "ID")));
+}
+
+/* The record of the manager that is asked, if it was created for another cluster and has restored this one. */
+static const json_t *restoring_manager(const struct cluster *cl)
+{
+	const json_t *self = cluster_node(cl, js(cl->info, "Swarm.NodeID"));
+	const json_t *record = self && cl->c ? record_of_host(cl->book, cl->c->host) : NULL;
+	bool is_it = *js(record, "ID") && streq(js(record, "Name"), js(cl->info, "Name"));
+
+	return is_it && !streq(js(record, "Tag"), cluster_tag(cl)) ? record : NULL;
+}
+
+const char *inventory_new_tag(const struct cluster *cl)
+{
+	const json_t *n;
+	size_t i;
+
+	if (restoring_manager(cl))
+		return js(restoring_manager(cl), "Tag");
+	json_array_foreach(cl->nodes, i, n)
+		if (node_rank(n) && driver_tag_valid(label(n, LABEL_MACHINE_TAG)))
+			return label(n, LABEL_MACHINE_TAG);
+	return cluster_tag(cl);
+}
+
+int inventory_label_manager(struct cluster *cl, struct mesh_err *err)
+{
+	CLEAN_STRS struct str_list labels = { 0 };
+
+	if (restoring_manager(cl))
+		record_labels(restoring_manager(cl), &labels);
+	return cluster_label(cl, js(cl->info, "Swarm.NodeID"), &labels, err);
+}
+
+/* A manager that restores a swarm at the address of a former one becomes that one's node. */
+static void give_node(json_t *machines, const json_t *record, const char *node)
+{
+	json_t *m;
+	size_t i;
+
+	json_array_foreach(machines, i, m)
+		if (streq(js(m, "Token"), js(record, "Token")))
+			jset(m, "NodeID", json_string(node));
+		else if (streq(js(m, "NodeID"), node))
+			jset(m, "NodeID", json_string(""));
 }
 
 json_t *inventory_known(const struct cluster *cl, const char *tag)
 {
 	json_t *machines = json_array(), *o;
+	const char *new_tag = cl->c ? inventory_new_tag(cl) : tag;
 	size_t i;
 
 	json_array_foreach(cl->book, i, o)
-		if (record_is_created(o) && streq(js(o, "Tag"), tag))
+		if (record_is_created(o) && (streq(js(o, "Tag"), tag) || streq(js(o, "Tag"), new_tag)))
 			json_array_append_new(machines, json_deep_copy(o));
 	json_array_foreach(cl->nodes, i, o)
 		if (*label(o, LABEL_MACHINE_ID))
-			add_node(machines, o, tag);
+			add_node(cl, machines, o);
+	if (restoring_manager(cl))
+		give_node(machines, restoring_manager(cl), js(cl->info, "Swarm.NodeID"));
 	return machines;
 }
 
-void inventory_inherit_place(const json_t *known, const char *driver, json_t *options)
+void inventory_inherit_place(const json_t *known, const char *tag, const char *driver, json_t *options)
 {
 	static const char *const keys[] = { "lab", "location", "network", "region", "subnet" };
-	const json_t *earlier = jo(record_find(known, "Driver", driver), "DriverOptions");
+	const json_t *earlier = NULL, *m;
+	size_t k;
 
+	json_array_foreach(known, k, m)
+		if (!earlier && streq(js(m, "Driver"), driver) && streq(js(m, "Tag"), tag))
+			earlier = jo(m, "DriverOptions");
 	for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
 		if (*js(earlier, keys[i]) && !jo(options, keys[i]))
 			json_object_set(options, keys[i], jo(earlier, keys[i]));

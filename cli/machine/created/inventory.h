@@ -36,5 +36,9 @@ json_t *inventory_known(const struct cluster *cl, const char *tag);
 int cluster_open_tag(struct cluster *cl, const char *tag, struct mesh_err *err) MESH_MUST_CHECK;
 /* "" without a cluster. Borrowed until cluster_refresh. */
 const char *cluster_tag(const struct cluster *cl);
-/* Adds the options that say where the known machines of this driver are, unless they are given. */
-void inventory_inherit_place(const json_t *known, const char *driver, json_t *options);
+/* The tag for new machines, which must be in the managers' network. After a restore it may not be the cluster's. */
+const char *inventory_new_tag(const struct cluster *cl);
+/* If the manager that is asked has another tag than its cluster, notes that in its node's labels. */
+int inventory_label_manager(struct cluster *cl, struct mesh_err *err) MESH_MUST_CHECK;
+/* Adds the options that say where the known machines with this tag and driver are, unless they are given. */
+void inventory_inherit_place(const json_t *known, const char *tag, const char *driver, json_t *options);

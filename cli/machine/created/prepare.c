@@ -71,7 +71,7 @@ static int choose_cluster(struct cli *c, struct creation *cr, struct mesh_err *e
 	}
 	mesh_rng_seed_random(&rng);
 	mesh_id_make(&rng, fresh);
-	const char *tag = cr->cl.c ? cluster_tag(&cr->cl) : unfinished_tag(c, cr->cl.book);
+	const char *tag = cr->cl.c ? inventory_new_tag(&cr->cl) : unfinished_tag(c, cr->cl.book);
 	cr->tag = xstrdup(*tag ? tag : fresh);
 	return cr->cl.c ? 0 : cluster_open_tag(&cr->cl, cr->tag, err);
 }
@@ -194,7 +194,7 @@ int creation_prepare(struct cli *c, struct creation *cr, struct mesh_err *err)
 	if (cr->cl.c == c) /* the driver lab takes the lab of this daemon */
 		setenv("MESH_HOST", c->host, 1);
 	JSON_CLEAN options = json_deep_copy(cr->options);
-	inventory_inherit_place(known, flag_str(c, "driver"), options);
+	inventory_inherit_place(known, cr->tag, flag_str(c, "driver"), options);
 	rc = driver_list(&(struct driver){ flag_str(c, "driver"), cr->tag, options }, true, &cr->description, err);
 	for (int i = 0; !rc && i < c->nargs; i++)
 		rc = add_machine(c, cr, i, err);

@@ -36,7 +36,8 @@ struct driver record_driver(const json_t *record)
 
 bool record_same_driver(const json_t *a, const json_t *b)
 {
-	return streq(js(a, "Driver"), js(b, "Driver")) && json_equal(jo(a, "DriverOptions"), jo(b, "DriverOptions"));
+	return streq(js(a, "Driver"), js(b, "Driver")) && streq(js(a, "Tag"), js(b, "Tag")) &&
+	       json_equal(jo(a, "DriverOptions"), jo(b, "DriverOptions"));
 }
 
 json_t *record_find(const json_t *entries, const char *field, const char *value)
@@ -60,6 +61,16 @@ const json_t *record_of_host(const json_t *book, const char *host)
 			return record_is_created(e) ? e : NULL;
 	}
 	return NULL;
+}
+
+void record_labels(const json_t *record, struct str_list *out)
+{
+	CLEAN_FREE char *options = json_line(jo(record, "DriverOptions"));
+
+	strs_addf(out, LABEL_MACHINE_DRIVER "=%s", js(record, "Driver"));
+	strs_addf(out, LABEL_MACHINE_ID "=%s", js(record, "ID"));
+	strs_addf(out, LABEL_MACHINE_OPTIONS "=%s", options);
+	strs_addf(out, LABEL_MACHINE_TAG "=%s", js(record, "Tag"));
 }
 
 bool record_is_recent(const json_t *record)

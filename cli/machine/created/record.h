@@ -21,6 +21,8 @@ bool record_same_driver(const json_t *a, const json_t *b);
 json_t *record_find(const json_t *entries, const char *field, const char *value);
 /* The record of the machine that -H names; borrowed, or NULL. */
 const json_t *record_of_host(const json_t *book, const char *host);
+/* Adds the labels of its node, as KEY=VALUE. */
+void record_labels(const json_t *record, struct str_list *out);
 /* A provider's list may not have the machine yet. */
 bool record_is_recent(const json_t *record);
 

@@ -11,7 +11,7 @@
 #include "cli/machine/driver/answer.h"
 
 #define DRIVER_REFUSED MESH_E_FORBIDDEN
-#define LABEL_MACHINE_TAG "mesh.machine.tag" /* of the swarm; the others are of nodes */
+#define LABEL_MACHINE_TAG "mesh.machine.tag" /* of the swarm too; the others are only of nodes */
 #define LABEL_MACHINE_DRIVER "mesh.machine.driver"
 #define LABEL_MACHINE_ID "mesh.machine.id"
 #define LABEL_MACHINE_OPTIONS "mesh.machine.options"

@@ -40,11 +40,17 @@ static int add_key(const char *file, json_t *spec, struct mesh_err *err)
 
 static int read_options(struct cli *c, json_t **options, struct mesh_err *err)
 {
-	JSON_CLEAN nodes = NULL;
-	int rc = driver_options_parse(flag_list(c, "driver-opt"), options, err) ?: api_get(c, &nodes, err, "/nodes");
-	JSON_CLEAN known = inventory_known(&(struct cluster){ .nodes = nodes }, "");
+	struct cluster cl = { .c = c };
+	int rc = driver_options_parse(flag_list(c, "driver-opt"), options, err);
 
-	inventory_inherit_place(known, flag_str(c, "driver"), *options);
+	if (rc)
+		return rc;
+	if (book_read(&cl.book, NULL))
+		cl.book = NULL; /* the nodes' labels say the same of most machines */
+	rc = cluster_refresh(&cl, err) ?: inventory_label_manager(&cl, err);
+	JSON_CLEAN known = inventory_known(&cl, cluster_tag(&cl));
+	inventory_inherit_place(known, inventory_new_tag(&cl), flag_str(c, "driver"), *options);
+	cluster_close(&cl);
 	return rc;
 }
 

@@ -45,6 +45,7 @@ struct api_local_state {   /* what this node knows about itself, for /info and /
 	bool manager;    /* ControlAvailable */
 	uint64_t leader; /* on managers: the Raft id of the one that leads; 0: not known */
 	const char *node_id, *node_addr, *hostname;
+	const char *epoch;                 /* of the swarm that it manages or is connected to; may be NULL or "" */
 	const char *data_plane;            /* "ebpf", or "nft: " and the reason */
 	const struct str_map *labels;      /* of the engine; may be NULL */
 	const struct md_resources *offers; /* generic resources; may be NULL */

@@ -311,6 +311,8 @@ void api_info(struct req *r)
 	jw_kbool(&w, "ExperimentalBuild", false);
 	jw_kstr(&w, "ServerVersion", ENGINE_VERSION);
 	jw_kstr(&w, "MeshdVersion", mesh_version);
+	if (l.epoch && *l.epoch)
+		jw_kstr(&w, "MeshdEpoch", l.epoch);
 	jw_kraw(&w, "Runtimes", "{\"crun\":{\"path\":\"crun\"}}");
 	jw_kstr(&w, "DefaultRuntime", "crun");
 	write_swarm(&w, r->api, &l);

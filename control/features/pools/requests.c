@@ -54,10 +54,18 @@ static void set_limits(struct md_pool_spec *to, const struct md_pool_spec *from)
 	str_set(&to->credentials, from->credentials);
 }
 
+/* New machines must be in the managers' network, and after a restore that may have another tag than the swarm. */
+static const char *tag_of_managers(const struct store *s)
+{
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		if (n->manager && smap_get(&n->spec.labels, MD_LABEL_MACHINE "tag"))
+			return smap_get(&n->spec.labels, MD_LABEL_MACHINE "tag");
+	return smap_get(&store_cluster(s)->spec.labels, MD_LABEL_MACHINE "tag") ?: store_cluster(s)->meta.id;
+}
+
 int pool_create(struct store_tx *tx, const char *id, const struct md_pool_spec *spec, struct mesh_err *err)
 {
 	const struct store *s = store_tx_base(tx);
-	const struct md_cluster *c = store_cluster(s);
 	if (store_level(s) < MD_POOLS_LEVEL)
 		return mesh_fail(err, MESH_E_UNSUPPORTED,
 		                 "a manager runs a version without pools: upgrade all managers");
@@ -70,7 +78,7 @@ int pool_create(struct store_tx *tx, const char *id, const struct md_pool_spec *
 	struct md_pool *p = store_tx_create(tx, STORE_POOL, id);
 	sch_copy(&md_pool_spec_schema, &p->spec, spec);
 	set_limits(&p->spec, spec);
-	p->tag = xstrdup(smap_get(&c->spec.labels, MD_LABEL_MACHINE "tag") ?: c->meta.id);
+	p->tag = xstrdup(tag_of_managers(s));
 	return 0;
 }
 

@@ -29,6 +29,7 @@ void template_label(const struct md_pool *p, struct str_map *labels)
 	smap_set_all(labels, &p->spec.labels);
 	smap_set(labels, MD_LABEL_POOL, p->spec.name);
 	smap_set(labels, MD_LABEL_MACHINE "driver", p->spec.driver);
+	smap_set(labels, MD_LABEL_MACHINE "tag", p->tag);
 }
 
 struct md_node *template_node(const struct md_pool *p, const char *id)

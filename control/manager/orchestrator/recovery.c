@@ -97,6 +97,11 @@ bool alone_is(const struct store *s, const char *node)
 	return true;
 }
 
+const char *epoch_name(const struct md_cluster *c)
+{
+	return c->epochs.n ? c->epochs.v[c->epochs.n - 1] : c->meta.id;
+}
+
 enum epoch epoch_compare(const struct str_list *ours, const struct str_list *theirs)
 {
 	size_t both = ours->n < theirs->n ? ours->n : theirs->n;

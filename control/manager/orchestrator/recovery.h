@@ -34,4 +34,6 @@ enum epoch {
 	EPOCH_LATER,  /* theirs came after ours */
 	EPOCH_APART,  /* both went on from the same one */
 };
+/* Tells a swarm from one that went on from its backup. The first epoch has the swarm's id. Borrowed. */
+const char *epoch_name(const struct md_cluster *c);
 enum epoch epoch_compare(const struct str_list *ours, const struct str_list *theirs);

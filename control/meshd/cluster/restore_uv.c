@@ -17,6 +17,7 @@
 #include "control/meshd/cluster/restore.h"
 #include "control/meshd/manager/backup.h"
 #include "control/meshd/worker/network.h"
+#include "control/model/pool.h"
 #include "control/net/sealed_file.h"
 
 struct api_restore {
@@ -92,12 +93,25 @@ static void choose_node(struct meshd *m, const struct store *s)
 		m->st.member = mesh_rng_next(&m->rng);
 }
 
+/* The labels name the provider's machine that the node was. */
+static void drop_machine_labels(struct md_node *n)
+{
+	struct str_map kept = { 0 };
+	LIST_EACH(&n->spec.labels, const struct str_pair, l)
+		if (!starts_with(l->key, MD_LABEL_MACHINE))
+			smap_set(&kept, l->key, l->value);
+	smap_clear(&n->spec.labels);
+	n->spec.labels = kept;
+}
+
 static int put_node(struct meshd *m, struct store *s, struct mesh_err *err)
 {
 	struct store_tx *tx = store_tx_new(s, clock_wall_ns());
 	struct md_node *n = store_tx_edit(tx, STORE_NODE, m->st.node.s);
 	if (!n)
 		n = store_tx_create(tx, STORE_NODE, m->st.node.s);
+	if (!streq(n->description.hostname, m->opt->hostname))
+		drop_machine_labels(n);
 	n->status.state = MD_NODE_READY;
 	str_set(&n->status.addr, m->st.advertise_addr);
 	sch_clear(&md_node_description_schema, &n->description);

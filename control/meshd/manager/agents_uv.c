@@ -12,6 +12,7 @@
 #include "control/features/autoscale/autoscaler.h"
 #include "control/features/follow/follower_uv.h"
 #include "control/features/volumes/feature.h"
+#include "control/manager/orchestrator/recovery.h"
 #include "control/meshd/manager/clones.h"
 #include "control/meshd/manager/finds.h"
 #include "control/meshd/manager/manager.h"
@@ -57,8 +58,10 @@ static void fill_welcome(struct manager *mgr, struct wire_welcome *w)
 	w->data_path_port = c ? c->data_path_port : MESH_VXLAN_PORT;
 	w->cert_life_ns = c ? c->spec.ca.node_cert_expiry : 0;
 	w->finds = w->loads = w->volumes = w->confirms = true;
-	if (c)
+	if (c) {
 		bytes_set(&w->roots, c->root_cert.p, c->root_cert.n);
+		mesh_id_set(w->epoch.s, epoch_name(c));
+	}
 	STORE_EACH(mgr->store, STORE_NODE, struct md_node, n) {
 		if (!n->manager || !n->manager->addr || !*n->manager->addr)
 			continue;

@@ -25,6 +25,8 @@ void session_probed(struct session *s, const char *node, enum dp_answer is);
 /* Sends the node's description if it changed. */
 void session_describe(struct session *s);
 bool session_welcomed(const struct session *s);
+/* The epoch of the leader that the node is connected to, or "". s may be NULL. */
+const char *session_epoch(const struct session *s);
 /* Has the manager been heard within the last two heartbeats? */
 bool session_alive(const struct session *s);
 /* host:port of the manager it is connected to or tries. */

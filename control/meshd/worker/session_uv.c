@@ -41,6 +41,7 @@ struct session {
 	bool welcomed, ever_welcomed, closing;
 	unsigned attempt;
 	node_id leader;             /* named by a manager that does not lead */
+	cluster_id epoch;           /* of the last welcome */
 	char original[280];         /* where that leader is, if it is this node and not this machine */
 	char *addr;                 /* address of the manager it tries or is connected to */
 	uint64_t heard, beat_ms;    /* time of the last message, and the heartbeat period; uv_now */
@@ -131,6 +132,7 @@ static void on_welcome(struct session *s, const struct wire_welcome *w)
 	/* A cluster below MD_DISK_LEVEL has not stored the state of the disk, and its level may have risen now. */
 	if (s->welcomed)
 		sch_free(&md_node_description_schema, TAKE(s->described));
+	s->epoch = w->epoch;
 	m->cert_life_ns = w->cert_life_ns;
 	take_managers(s, w, true);
 	m->session_ops->on_roots(m, &w->roots);
@@ -651,6 +653,11 @@ void session_run(struct session *s, unsigned op, const struct md_task *t, agent_
 bool session_welcomed(const struct session *s)
 {
 	return s->welcomed;
+}
+
+const char *session_epoch(const struct session *s)
+{
+	return s && s->welcomed ? s->epoch.s : "";
 }
 
 bool session_alive(const struct session *s)
