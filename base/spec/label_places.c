@@ -63,17 +63,30 @@ static const struct {
 	[LABEL_IMAGE] = { "a label of an image" },
 };
 
+/* What a shell or a list in YAML leaves around a name. */
+#define STRAY " \t\"'"
+
+static char *bare_name(const char *key)
+{
+	key += strspn(key, STRAY);
+	size_t n = strlen(key);
+	while (n && strchr(STRAY, key[n - 1]))
+		n--;
+	return xstrndup(key, n);
+}
+
 static const struct label *find(const char *key)
 {
+	CLEAN_FREE char *name = bare_name(key);
 	for (size_t i = 0; i < ARRAY_SIZE(labels); i++)
-		if (fnmatch(labels[i].pattern, key, FNM_CASEFOLD) == 0)
+		if (fnmatch(labels[i].pattern, name, FNM_CASEFOLD) == 0)
 			return &labels[i];
 	return NULL;
 }
 
 char *label_idle(const char *key, enum label_place place)
 {
-	if (!key || strncasecmp(key, "mesh.", strlen("mesh.")) != 0)
+	if (!key || strncasecmp(key + strspn(key, STRAY), "mesh.", strlen("mesh.")) != 0)
 		return NULL;
 
 	const struct label *l = find(key);
@@ -85,6 +98,10 @@ char *label_idle(const char *key, enum label_place place)
 	if (l->place != place)
 		return xasprintf("%.200s" LABEL_IDLE "%s: make it %s (%s)", key, here, places[l->place].name,
 		                 places[l->place].how);
+
+	CLEAN_FREE char *name = bare_name(key);
+	if (!streq(name, key))
+		return xasprintf("%.200s" LABEL_IDLE "%s: write it without blanks and quotes", key, here);
 	if (fnmatch(l->pattern, key, 0) != 0)
 		return xasprintf("%.200s" LABEL_IDLE "%s: write it in lower case", key, here);
 	return NULL;
