@@ -335,6 +335,10 @@ static void on_unpacked(void *arg, int code, struct buf *out, struct buf *errout
 	}
 	image_build_bases(buf_str(&text), &b->args, &b->bases);
 	b->for_buildkit = image_build_for_buildkit(buf_str(&text));
+	if (image_build_binds(buf_str(&text)) && !strs_has(&b->args, "--no-cache")) {
+		job_say(&b->job, "Building without the cache, which does not see changes behind RUN --mount=type=bind");
+		strs_add(&b->args, "--no-cache");
+	}
 	buf_fini(&text);
 	next_base(b);
 }

@@ -205,3 +205,29 @@ const char *image_build_for_buildkit(const char *dockerfile)
 	}
 	return NULL;
 }
+
+/* A mount without a type is a bind mount. */
+static bool has_bind_mount(const char *at)
+{
+	size_t n;
+	for (const char *w = word(&at, &n); n > 2 && starts_with(w, "--"); w = word(&at, &n)) {
+		const char *type = memmem(w, n, "type=", strlen("type="));
+		if (starts_with(w, "--mount") && (!type || starts_with(type, "type=bind")))
+			return true;
+	}
+	return false;
+}
+
+bool image_build_binds(const char *dockerfile)
+{
+	while (*dockerfile) {
+		CLEAN_FREE char *line = instruction(&dockerfile);
+		const char *at = line;
+		size_t n;
+		(void)word(&at, &n);
+		if (has_bind_mount(at))
+			return true;
+		skip_texts(at, &dockerfile);
+	}
+	return false;
+}

@@ -198,6 +198,8 @@ void image_spares_fini(struct images *im);
 void image_build_bases(const char *dockerfile, const struct str_list *args, struct str_list *out);
 /* The first thing in a Dockerfile that BuildKit introduced and not every buildah knows: "--link". NULL: there is none. */
 const char *image_build_for_buildkit(const char *dockerfile);
+/* Has a step a bind mount? Buildah takes such a step from its cache, also after the mounted files have changed. */
+bool image_build_binds(const char *dockerfile);
 
 /* ---- verify.c ---- */
 /*

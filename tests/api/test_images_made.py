@@ -169,3 +169,8 @@ def test_build_as_the_engine_does(lab, made, tmp_path):
         said = lab.docker(1, "build", "-t", "made-net", "--cache-from", source, str(tmp_path), timeout=180).stdout
         assert "Successfully tagged made-net:latest\n" in said
         assert (" ---> Using cache\n" in said) == cached, said
+
+    (tmp_path / "Dockerfile").write_text(f"FROM {IMAGE}\nRUN --mount=type=bind,target=/s mkdir /c && cp /s/version /links\n")
+    for version in "one", "two":
+        (tmp_path / "version").write_text(version)
+        assert build() == [version]

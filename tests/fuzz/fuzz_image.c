@@ -53,6 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 	members((const char *)data, n);
 	image_build_bases(text, &(struct str_list){ 0 }, &bases);
 	(void)image_build_for_buildkit(text);
+	(void)image_build_binds(text);
 	strs_clear(&bases);
 	(void)!image_config_change(config, text, &err);
 	json_decref(config);

@@ -222,6 +222,14 @@ static void a_dockerfile_may_be_meant_for_buildkit(void **state)
 	assert_string_equal(image_build_for_buildkit("FROM a\nRUN <<EOF\nx\nEOF\n"), "a here-document");
 }
 
+static void a_step_may_have_a_bind_mount(void **state)
+{
+	(void)state;
+	assert_true(image_build_binds("FROM a\nRUN --mount=type=cache,target=/c \\\n --mount=target=/s,type=bind x"));
+	assert_true(image_build_binds("FROM a\nRUN --mount=from=b,target=/s find -type=f"));
+	assert_false(image_build_binds("FROM a\nRUN --mount=type=cache,target=/c run --mount=type=bind"));
+}
+
 /* Words of a command are no instructions, wherever its lines break. */
 static void a_command_may_have_several_lines(void **state)
 {
@@ -274,6 +282,7 @@ int main(void)
 		cmocka_unit_test(a_dockerfile_names_its_images),
 		cmocka_unit_test(a_command_may_have_several_lines),
 		cmocka_unit_test(a_dockerfile_may_be_meant_for_buildkit),
+		cmocka_unit_test(a_step_may_have_a_bind_mount),
 		cmocka_unit_test(credentials_of_several_registries),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
