@@ -128,10 +128,27 @@ static bool protect_others(const struct traefik_setup *s, const struct traefik_r
 	return false;
 }
 
-/* The front door chooses a route before it looks at the port. So one without TLS would answer 404 in place of the other. */
-static bool hides_secure(const struct traefik_route *r, const struct traefik_route *other)
+/* The front door chooses a route before it looks at the port. So r would answer 404 or 308 in place of the other. */
+static bool hides_other_port(const struct traefik_route *r, const struct traefik_route *other)
 {
-	return !r->action->tls && other->action->tls && overlap(r, other);
+	if (!r->action->tls)
+		return other->action->tls;
+
+	const struct traefik_route *printed = printed_for(other);
+	bool serves_plain = !printed->fault && (printed->also_plain || !printed->action->tls);
+	return !r->also_plain && !other->action->tls && serves_plain && !goes_before(printed, r);
+}
+
+/* A protected path is not left to a route without TLS, although Traefik did that. */
+static void leave_other_port(const struct traefik_setup *s, struct traefik_route *r, const struct traefik_item *router)
+{
+	if (!r->action->tls || !r->action->guards)
+		r->only_its_port = true;
+	else
+		traefik_tell(s->notes, r->action->router,
+		             arena_printf(s->a,
+		                          "port 80 redirects its requests to HTTPS, and router %s no longer gets them",
+		                          router->name));
 }
 
 static void tell_neighbours(const struct traefik_setup *s, const struct traefik_routes *routes, struct traefik_route *r)
@@ -142,7 +159,8 @@ static void tell_neighbours(const struct traefik_setup *s, const struct traefik_
 		if (!overlap(r, other) || other->action->to_https || printed_for(other) == r)
 			continue;
 		r->ranked |= other->priority <= r->priority;
-		r->only_plain |= hides_secure(r, other);
+		if (hides_other_port(r, other))
+			leave_other_port(s, r, router);
 		if (takes_from(r, other))
 			traefik_tell(s->notes, r->action->router,
 			             arena_printf(s->a, "it may get requests of router %s", router->name));

@@ -17,7 +17,7 @@ struct traefik_route {
 	/* For choose.h: */
 	struct traefik_route *twin; /* the route that is printed in its place; or NULL */
 	bool also_plain;            /* it serves port 80 for a twin */
-	bool only_plain;            /* it must leave requests with TLS to other routes */
+	bool only_its_port;         /* it must leave requests on the other port to other routes */
 	bool ranked;                /* its priority is printed */
 };
 struct traefik_routes VEC(struct traefik_route);

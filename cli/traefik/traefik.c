@@ -42,8 +42,8 @@ static void add_printed(struct arena *a, struct printed_list *list, const struct
 	add_members(a, labels, r->action->labels);
 	if (r->also_plain || !r->action->tls)
 		words_set(a, labels, "tls", r->also_plain ? "optional" : "off");
-	if (r->only_plain)
-		words_set(a, labels, "match.header.x-forwarded-proto", "^http$");
+	if (r->only_its_port)
+		words_set(a, labels, "match.header.x-forwarded-proto", r->action->tls ? "^https$" : "^http$");
 	if (r->match->clients)
 		words_set(a, labels, "sources", r->match->clients);
 	if (r->ranked)

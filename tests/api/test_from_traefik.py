@@ -131,6 +131,13 @@ def test_a_route_without_tls_hides_no_path_of_https(tmp_path: Path) -> None:
     assert r["web"] == {"host": "a.test"} and (r["api"]["tls"], r["api"]["match.header.x-forwarded-proto"]) == ("off", "^http$")
 
 
+def test_a_route_with_tls_hides_no_path_of_port_80_unless_it_protects_it(tmp_path: Path) -> None:
+    web, rule = service(router("web", tls="false", entrypoints="web")), HOST + " && PathPrefix(`/api`)"
+    assert convert(tmp_path, web=web, api=service(router("api", rule)))["api"]["match.header.x-forwarded-proto"] == "^https$"
+    r = convert(tmp_path, web=web, api=service(router("api", rule, middlewares="login"), LOGIN))
+    assert "match.header.x-forwarded-proto" not in r["api"] and "router web no longer gets them" in r.told
+
+
 def test_tls_to_tasks(tmp_path: Path) -> None:
     https = {"services.web.loadbalancer.server.scheme": "https"}
     assert "mesh.http.backend.tls" in convert(tmp_path, web=service(router("web"), https), proxy=traefik()).told
