@@ -227,6 +227,10 @@ def test_a_missing_program_a_taken_port_an_upgrade_leave_and_purge(fresh_lab: Ca
         old = door.pid(2)
         install()
         wait_for(lambda: door.pid(2) != old, what="the new program to run")
+        old, lab.env["MESHD_HAPROXY"] = door.pid(2), "haproxy"
+        lab.verb("stop", 2)
+        lab.verb("start", 2)
+        wait_for(lambda: door.pid(2) != old, what="the program that the daemon now names")
     assert not t.failed
 
     lab.meshctl(2, "swarm", "leave")

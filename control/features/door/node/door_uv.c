@@ -341,6 +341,17 @@ static void on_up(struct door *d)
 	set_problem(d, PROBLEM_PROCESS, NULL);
 }
 
+/* The proxy outlives a daemon, and the next one may have another --haproxy. */
+static void follow_program(struct door *d)
+{
+	if (!d->supervisor || !door_program_note(d->dir, d->config.haproxy) || !d->runs)
+		return;
+	if (d->proxy)
+		door_proxy_renew(d->proxy);
+	else
+		on_reload(d);
+}
+
 static void on_supervisor(void *arg, enum supervisor_event what, const char *text)
 {
 	struct door *d = arg;
@@ -361,6 +372,7 @@ static void on_supervisor(void *arg, enum supervisor_event what, const char *tex
 		d->heard = true;
 		d->pid = supervisor_pid(d->dir);
 		reconcile(d);
+		follow_program(d);
 	}
 	acknowledge(d);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/door/node/saved.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -9,6 +10,7 @@
 #include "control/model/wire.h"
 
 #define PLACE "%s/place"
+#define PROGRAM "%s/program"
 #define STATE "%s/state" /* a wire_assign that is a snapshot */
 #define STATE_MAX (256u << 20)
 
@@ -26,6 +28,17 @@ bool door_place_load(const char *dir, struct door_place *out)
 	*out = (struct door_place){ 0 };
 	return !fs_read(path, 256, &b, NULL) &&
 	       sscanf(buf_str(&b), "%25s %25s %15s", out->node.s, out->network.s, out->addr) == 3;
+}
+
+bool door_program_note(const char *dir, const char *program)
+{
+	CLEAN_FREE char *path = xasprintf(PROGRAM, dir);
+	CLEAN_BUF struct buf before = { 0 };
+	bool other = !fs_read(path, PATH_MAX, &before, NULL) && !streq(buf_str(&before), program);
+
+	/* If the write fails, a changed program starts with the next reload. */
+	(void)!fs_write(path, program, strlen(program), 0600, FS_CACHED, NULL);
+	return other;
 }
 
 static void add_net(struct wire_assign *a, struct dp_change c)

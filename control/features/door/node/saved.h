@@ -17,6 +17,9 @@ struct door_place {
 int door_place_save(const char *dir, const struct door_place *p, struct mesh_err *err) MESH_MUST_CHECK;
 bool door_place_load(const char *dir, struct door_place *out);
 
+/* Notes which program is to be HAProxy. Returns whether another one was noted. */
+bool door_program_note(const char *dir, const char *program);
+
 int door_state_save(const char *dir, const struct door_state *s, const node_id *self,
                     struct mesh_err *err) MESH_MUST_CHECK;
 /* s is empty before. Its version stays 0. */
