@@ -12,6 +12,7 @@ import contextlib
 import os
 import random
 import re
+import time
 import zlib
 from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Iterator
@@ -22,14 +23,16 @@ from typing import Any
 
 import pytest
 from bare_proxy import CLIENT, NODE, PATIENCE_S, PORT, Proxy, client_tls, haproxy_version, target
-from http_wire import CANCEL, NO_ERROR, PREFACE, Broken, Exchange, Headers, Http1, Http2, Refused, Stream, read_all, value
+from http_wire import CANCEL, DATA, END_STREAM, NO_ERROR, PREFACE, Broken, Exchange, Headers, Http1, Http2, Refused, Stream, read_all, value
 from machines import Network
 
 TASK, GATE = "10.0.9.1", "10.0.9.2"
 VISITS, AT_ONCE, RELOADS = int(os.environ.get("MESH_VISITS", 700)), 6, 5
 SIZES = [0, 16, 1000, 16384, 23000, 70000, 600000]
-END_OF_CALL = CANCEL if haproxy_version() < (3, 0) else NO_ERROR  # the manual and the doctor say so
+HAPROXY_2 = haproxy_version() < (3, 0)  # the manual and the doctor name its faults
+END_OF_CALL = CANCEL if HAPROXY_2 else NO_ERROR
 LOGIN_PAGE = 19000
+BODY_WAIT_S = 0.2  # the proxy waits longer for a short body before it refuses a request
 MARK = re.compile(rb"<mark\d+>")
 
 
@@ -120,6 +123,12 @@ class Site:
         if body := filled(mark, size):
             await x.send(body)
         await x.end()
+
+    async def half(self, x: Exchange, _: Headers, mark: str, size: int) -> None:
+        await x.send_head([(":status", "200"), *[("content-length", str(size))] * bool(size)])
+        await x.send(mark.encode())
+        await self.lines_read[mark].acquire()
+        x.reset()
 
     async def socket(self, x: Exchange, _: Headers, mark: str, size: int) -> None:
         await x.send_head([(":status", "101"), ("connection", "upgrade"), ("upgrade", "websocket"), ("sec-websocket-accept", "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=")])
@@ -212,6 +221,17 @@ class Visit:
     async def page_that_is_not_read(self) -> None:
         await self.ask("page", SIZES[-1])
         await self.x.head()
+        self.x.reset()
+
+    async def page_that_breaks_off(self) -> None:
+        size = self.rng.choice([0, 1000])
+        await self.ask("half", size)
+        await self.x.head()
+        assert await self.x.read() == self.mark.encode()
+        self.site.lines_read[self.mark].release()
+        seems_whole = HAPROXY_2 and isinstance(self.x, Stream) and not self.direct  # a client compares the length, if there is one
+        with contextlib.suppress(Broken) if seems_whole else pytest.raises(Broken):
+            assert await self.x.read() == b""
         self.x.reset()
 
     async def upload(self) -> None:
@@ -311,13 +331,22 @@ class Visit:
         await self.ask("page", LOGIN_PAGE)
         await self.gets(200 if self.direct else 401, filled(self.mark, LOGIN_PAGE))
 
+    async def form_without_login(self) -> None:
+        self.host, began = "login.test", time.monotonic()
+        await self.ask("page", LOGIN_PAGE, ("content-length", str(len(self.mark))), method="POST", end=False)
+        await asyncio.sleep(0.02)
+        assert isinstance(self.x, Stream) and (self.x.code is None or time.monotonic() - began > BODY_WAIT_S), "it is not cancelled"
+        self.x.conn.frame(DATA, END_STREAM, self.x.number, self.mark.encode())
+        await self.gets(200 if self.direct else 401, filled(self.mark, LOGIN_PAGE))
+
 
 Kind = Callable[[Visit], Awaitable[None]]
 BOTH: list[Kind] = [Visit.page, Visit.page_and_close, Visit.page_without_length, Visit.page_that_is_not_read, Visit.upload, Visit.upload_that_ends_early,
-                    Visit.refused_upload_that_goes_on, Visit.refused_upload_that_ends_early, Visit.lines, Visit.login, Visit.login_page]
+                    Visit.refused_upload_that_goes_on, Visit.refused_upload_that_ends_early, Visit.lines, Visit.login, Visit.login_page,
+                    Visit.page_that_breaks_off]
 KINDS = {"http/1.1": [*BOTH, Visit.websocket, Visit.offer_of_h2c],
          "h2": [*BOTH, Visit.length_without_a_body, Visit.call_that_the_client_ends, Visit.call_that_the_client_cancels, Visit.call_that_the_server_ends,
-                Visit.call_that_is_denied]}
+                Visit.call_that_is_denied, Visit.form_without_login]}
 
 
 class Visitors:

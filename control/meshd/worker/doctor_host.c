@@ -121,9 +121,9 @@ static void check_haproxy(struct doctor_report *r, const struct meshd *m)
 	if (door_haproxy_major(m->door) == 2)
 		add(r, DOCTOR_INFO, "haproxy",
 		    "if a service needs that: HAProxy 3.0, as Debian 13 has it, or a published port",
-		    "HAProxy 2 shows some gRPC clients CANCELLED when the server ends a call while they are still "
-		    "sending, and "
-		    "does not compress streams");
+		    "with HTTP/2, HAProxy 2 cancels a gRPC call or an upload that is answered before its end, and "
+		    "passes "
+		    "an answer that breaks off as whole unless it has a length; it does not compress streams");
 }
 
 static void add_lack(void *report, const struct oci_lack *l)

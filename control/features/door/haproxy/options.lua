@@ -37,12 +37,22 @@ local function answer(status, message, name, value)
 	error({ status = status, headers = headers, body = message .. '\n' })
 end
 
+-- HAProxy 2.6 cancels a request of HTTP/2 that is answered before its end, and clients then drop the answer.
+local function await_short_body(txn)
+	local length = txn.f:fc_http_major() == 2 and tonumber(txn.sf:req_fhdr('content-length')) or 0
+	for _ = 1, length <= 16384 and 25 or 0 do
+		if txn.f:req_body_len() >= length then return end
+		core.msleep(10)
+	end
+end
+
 -- HAProxy goes on with the next rule when an action fails. That rule refuses the request unless txn.passed is set.
 local function action(name, arguments, run)
 	core.register_action(name, { 'http-req' }, function(txn, ...)
 		local ok, thrown = pcall(run, txn, ...)
 		if ok then return txn:set_var('txn.passed', 1) end
 		if type(thrown) ~= 'table' then error(thrown) end
+		await_short_body(txn)
 		txn:done(thrown)
 	end, arguments)
 end
