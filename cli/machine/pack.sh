@@ -23,6 +23,8 @@ if dpkg-query -W meshd >/dev/null 2>&1; then
 		chmod 755 "$dir/root/DEBIAN/$f"
 	done
 	rm -f "$dir/root/DEBIAN/md5sums" # another configuration file
+	# dpkg overwrites a file that is no conffile. Its own list is empty where an earlier release has added this machine.
+	(cd "$dir/root" && find etc -type f -printf '/%p\n' | sort) >"$dir/root/DEBIAN/conffiles"
 	# Without the fields of an installed package.
 	dpkg-query -s meshd | awk '/^[^ ]/ { keep = !/^(Status|Conffiles|Config-Version):/ } keep' >"$dir/root/DEBIAN/control"
 	dpkg-deb --root-owner-group -Zgzip -z1 -b "$dir/root" "$dir/meshd.deb" >/dev/null

@@ -135,6 +135,17 @@ def test_from_sshd_to_a_cluster_and_back(far, deb):
 
     assert far.node(1, "meshctl machine upgrade --all").splitlines()[-1] == f"10.0.0.3: has meshd {version} already"
 
+    # An upgrade keeps the settings, also if the installed packages have no conffiles, as those that earlier releases sent.
+    conffiles = "dpkg-query -W -f '${Conffiles}' meshd"
+    packaged = far.node(2, conffiles)
+    assert "/etc/mesh/meshd.conf" in packaged and far.node(3, conffiles) == packaged
+    for k in 1, 3:
+        far.node(k, r"cd /var/lib/dpkg && rm info/meshd.conffiles && sed -i '/^Package: meshd$/,/^$/{/^Conffiles:/d; /^ \/etc\//d}' status")
+        assert far.node(k, conffiles) == ""
+    settings = far.node(3, "echo 'label = rack=7' >>/etc/mesh/meshd.conf; cat /etc/mesh/meshd.conf")
+    far.node(1, "meshctl machine upgrade --force m3")
+    assert far.node(3, "cat /etc/mesh/meshd.conf") == settings and far.node(3, conffiles) == packaged
+
     # The leader is the last. How to reach m3 is not known here.
     lines = far("machine", "upgrade", "--all").out.splitlines()
     assert [line for line in lines if "already" in line] == [f"root@10.0.0.2: has meshd {version} already", f"root@10.0.0.1: has meshd {version} already"]
