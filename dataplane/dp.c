@@ -71,6 +71,10 @@ static void run_cmd(struct dp *d, struct cmd *c)
 	case CMD_WATCH_FLOWS:
 		dp_do_watch_flows(d, &c->task, now);
 		break;
+	case CMD_DELIVER:
+	case CMD_RESET:
+		delivery_begin(d, &c->task, c->kind == CMD_RESET);
+		break;
 	case CMD_WATCH:
 		dp_do_watch(d, c->watcher, &c->filter);
 		break;
@@ -106,6 +110,7 @@ static int timeout_ms(const struct dp *d, int64_t now)
 		const struct dp_task *t = e->value;
 		if (t->proxy_at)
 			at = earliest(at, t->proxy_at);
+		at = earliest(at, delivery_at(d, t));
 		if (t->watch_flows)
 			at = earliest(at, t->poll_at > d->walk_at ? t->poll_at : d->walk_at);
 		else if (t->watch_listen)
@@ -143,6 +148,7 @@ static void run_timers(struct dp *d, int64_t now)
 	if (dp_hold_at(d) && now >= dp_hold_at(d))
 		dp_hold_step(d, now);
 	dp_poll_tasks(d, now);
+	delivery_step(d);
 	(void)dp_close_stuck(d);
 }
 
@@ -280,6 +286,7 @@ static void release(struct dp *d)
 		dp_task_free(e->value);
 	map_fini(&d->tasks);
 	map_fini(&d->down);
+	map_fini(&d->ended);
 	for (struct cmd *c = d->head, *next; c; c = next) {
 		next = c->next;
 		dp_cmd_free(c);

@@ -33,6 +33,7 @@ enum dp_report_kind {
 	DP_DETACHED,    /* task: its interfaces are gone */
 	DP_LISTENING,   /* task: serves and late say how its watched ports are; text: the silent ones (substitutes.h) */
 	DP_FLOWS_ENDED, /* task: no connection is open to it any more */
+	DP_DELIVERED,   /* task: see dp_deliver */
 	DP_HOST,        /* the host's own listening ports, addresses or links changed: host is set */
 	DP_EVENTS,      /* events: watched packets; or code and text: watcher number "version" cannot watch here */
 	DP_CALLED,      /* service: has clients and sleeps; said again every second until it serves. From any thread */
@@ -278,6 +279,11 @@ void dp_watch_listen(struct dp *d, task_id task, const struct dp_port *ports, si
  * Sends DP_FLOWS_ENDED once no connection to the task is open, or after two seconds when no other task takes new ones.
  */
 void dp_watch_flows(struct dp *d, task_id task);
+/*
+ * For a task whose program has ended: other tasks get its new clients, and DP_DELIVERED comes when its peers have
+ * acknowledged what it wrote. reset: connections that have not delivered are reset now.
+ */
+void dp_deliver(struct dp *d, task_id task, bool reset);
 
 /* Takes what f holds. Sends DP_EVENTS from now on, for watcher (0 .. DP_WATCHERS_MAX - 1). */
 void dp_watch(struct dp *d, unsigned watcher, struct dp_filter *f);

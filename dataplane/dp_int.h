@@ -12,6 +12,7 @@
 #include "dataplane/address/addresses.h"
 #include "dataplane/dns/server.h"
 #include "dataplane/dp.h"
+#include "dataplane/dp_delivery.h"
 #include "dataplane/dp_lan.h"
 #include "dataplane/host.h"
 #include "dataplane/nat/nat.h"
@@ -35,6 +36,8 @@ enum cmd_kind {
 	CMD_ATTACH_DONE,
 	CMD_WATCH_LISTEN,
 	CMD_WATCH_FLOWS,
+	CMD_DELIVER,
+	CMD_RESET,
 	CMD_STATS,
 	CMD_WATCH,
 	CMD_UNWATCH,
@@ -82,6 +85,7 @@ struct dp_task {
 	int proxy_code;                    /* of the last look */
 	struct VEC(struct dp_port) listen; /* as given to dp_watch_listen() */
 	bool watch_listen, watch_flows;
+	struct delivery delivery;
 	bool all_heard; /* it has listened on all its published ports */
 	bool eager;     /* clients or a warning depend on when it listens */
 	int64_t poll_at, poll_every;
@@ -268,6 +272,7 @@ struct dp {
 	struct map problems; /* plan.h */
 	struct map tasks;    /* id -> struct dp_task */
 	struct map down;     /* ids of tasks that ended here and that the manager still names */
+	struct map ended;    /* ids of attached tasks whose program has ended (dp_delivery.h) */
 	struct map silent;   /* ids of nodes that do not answer probes */
 	struct map zones;    /* network id -> struct dns_zone */
 	struct VEC(struct dp_waiting) waiting;
@@ -369,6 +374,8 @@ int dp_wire_nets(struct dp *d, int ns, struct dp_task *t, struct mesh_err *err) 
 void dp_do_attach(struct dp *d, struct dp_attach *a, int64_t now); /* takes a */
 void dp_retry_waiting(struct dp *d, int64_t now);
 void dp_do_detach(struct dp *d, const task_id *tasks, size_t n);
+/* Makes the next pass look at the task's endpoints, which depend on d->down and d->ended. */
+void dp_touch_named(struct dp *d, const task_id *task);
 void dp_do_attach_done(struct dp *d);
 void dp_task_free(struct dp_task *t); /* memory only */
 
@@ -383,6 +390,8 @@ void dp_poll_tasks(struct dp *d, int64_t now);
  */
 bool dp_may_walk(const struct dp *d);
 void dp_walked(struct dp *d, int64_t began);
+/* Do packets to one of the task's addresses reach the socket? */
+bool dp_is_reached(const struct dp_task *t, const struct sd_sock *s);
 
 /*
  * dp_stuck.c: closes the sockets of tasks here whose peer's address, on one of their networks, has no owner any more:

@@ -81,7 +81,7 @@ static bool is_listened(const struct dp_task *t, const struct sd_socks *socks, c
 
 struct ports VEC(struct dp_port);
 
-static bool is_reached(const struct dp_task *t, const struct sd_sock *s)
+bool dp_is_reached(const struct dp_task *t, const struct sd_sock *s)
 {
 	struct ip_addr ip;
 	LIST_EACH(&t->lans, const struct dp_task_lan, l)
@@ -99,7 +99,7 @@ static void find_ports(const struct dp_task *t, const struct sd_socks *socks, st
                        struct ports *silent, bool *heard)
 {
 	VEC_EACH(socks, const struct sd_sock, s)
-		if (is_reached(t, s))
+		if (dp_is_reached(t, s))
 			listeners_add(listens, s->protocol, s->port);
 	*heard = listens->n;
 	for (size_t i = 0; i < t->listen.len; i++) {

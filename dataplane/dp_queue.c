@@ -111,6 +111,10 @@ void dp_refuse(struct dp *d, struct cmd *c, const char *why)
 	case CMD_WATCH_FLOWS:
 		dp_report_task(d, DP_FLOWS_ENDED, &c->task, 0, "");
 		break;
+	case CMD_DELIVER:
+	case CMD_RESET:
+		dp_report_task(d, DP_DELIVERED, &c->task, 0, "");
+		break;
 	case CMD_WATCH:
 		r = (struct dp_report){ .kind = DP_EVENTS, .version = c->watcher, .code = MESH_E_UNSUPPORTED };
 		snprintf(r.text, sizeof(r.text), "%s", why);
@@ -154,6 +158,11 @@ void dp_watch_listen(struct dp *d, task_id task, const struct dp_port *ports, si
 void dp_watch_flows(struct dp *d, task_id task)
 {
 	push(d, (struct cmd){ .kind = CMD_WATCH_FLOWS, .task = task });
+}
+
+void dp_deliver(struct dp *d, task_id task, bool reset)
+{
+	push(d, (struct cmd){ .kind = reset ? CMD_RESET : CMD_DELIVER, .task = task });
 }
 
 void dp_watch(struct dp *d, unsigned watcher, struct dp_filter *f)

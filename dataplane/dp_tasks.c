@@ -256,8 +256,7 @@ static void touch_zones(struct dp *d, const struct dp_task *t)
 		map_put(&d->desired.dirty_nets, t->lans.v[i].want.network.s, d);
 }
 
-/* Makes the next pass look at the task's endpoints: they count only while the task is not in d->down. */
-static void touch_named(struct dp *d, const task_id *task)
+void dp_touch_named(struct dp *d, const task_id *task)
 {
 	MAP_FOREACH(&d->desired.networks, e)
 		desired_touch_task(&d->desired, task, &((const struct dp_network *)e->value)->id);
@@ -354,7 +353,7 @@ static void attach_now(struct dp *d, struct dp_attach *a)
 	touch_wired(d, t);
 	if (map_has(&d->down, t->id.s)) {
 		map_del(&d->down, t->id.s);
-		touch_named(d, &t->id);
+		dp_touch_named(d, &t->id);
 		touch_zones(d, t);
 	}
 	vec_push(&d->attached, t->id);
@@ -421,7 +420,8 @@ void dp_do_detach(struct dp *d, const task_id *tasks, size_t n)
 		dp_outcomes_end_task(d, &tasks[i]);
 		struct dp_task *t = map_del(&d->tasks, tasks[i].s);
 		map_put(&d->down, tasks[i].s, d);
-		touch_named(d, &tasks[i]);
+		map_del(&d->ended, tasks[i].s);
+		dp_touch_named(d, &tasks[i]);
 		dns_server_del(d->dns, tasks[i].s);
 		if (!t)
 			continue;

@@ -28,7 +28,7 @@ SEEDS = "60"
 MUTATIONS = [
     ("pools: any refusal frees a place", "r->refused && !m->failures && m->turn > p->inherited", "r->refused"),
     ("pools: a drained machine goes without a look at its disk", "p->md->spec.down) && drain_survey(p, m, mem)", "p->md->spec.down)"),
-    ("pools: a member of a moving pod stops before the new pod serves", "(!s->moving || pod_is_up(rec->orch, t))", "true"),
+    ("pools: a member of a moving pod stops before the new pod serves", "pod_is_up(rec->orch, t))", "true)"),
     ("raft: votes of old terms count",
      "if (m->term < r->term) {\n\t\trefuse_stale(r, m);",
      "if (m->term < r->term && m->type == RAFT_MSG_VOTE_REPLY)\n\t\treturn true;\n\tif (m->term < r->term) {\n\t\trefuse_stale(r, m);"),

@@ -61,6 +61,11 @@ struct agent_ops {
 	void (*watch_listen)(void *arg, const char *task, const struct dp_port *ports, size_t n);
 	void (*watch_flows)(void *arg, const char *task);
 	/*
+	 * The task's program has ended: agent_delivered answers when its peers have what it wrote. reset: the wait is
+	 * over, and connections that have not delivered are reset.
+	 */
+	void (*deliver)(void *arg, const char *task, bool reset);
+	/*
 	 * Nullable. After a restart of meshd or of the data plane: network_attach was called for every task that still
 	 * runs.
 	 */

@@ -103,6 +103,11 @@ static void agent_watch_flows(void *arg, const char *task)
 	network_watch_flows(((struct meshd *)arg)->network, task);
 }
 
+static void agent_deliver(void *arg, const char *task, bool reset)
+{
+	network_deliver(((struct meshd *)arg)->network, task, reset);
+}
+
 /* Called one turn after agent_open, once all running tasks are attached again. */
 static void agent_adopted(void *arg)
 {
@@ -143,8 +148,9 @@ static void agent_lease(void *arg, enum wire_run_op op, const struct md_task *t,
 
 static const struct agent_ops agent_ops_ = { agent_status,         agent_event,        agent_network_attach,
 	                                     agent_network_detach, agent_watch_listen, agent_watch_flows,
-	                                     agent_adopted,        agent_network,      agent_port_taken,
-	                                     agent_address,        agent_lease,        agent_plugins_changed };
+	                                     agent_deliver,        agent_adopted,      agent_network,
+	                                     agent_port_taken,     agent_address,      agent_lease,
+	                                     agent_plugins_changed };
 
 static void scrape_metrics(void *arg, struct buf *out)
 {
@@ -239,13 +245,13 @@ static void stop(struct meshd *m)
 	api_close(TAKE(m->api), stop_session, m);
 }
 
-/* Another signal ends the wait for tasks that move away or, while the daemon closes, the process. */
+/* Another signal ends what the shutdown waits for or, while the daemon closes, the process. */
 static void on_signal(uv_signal_t *h, int sig)
 {
 	struct meshd *m = h->data;
 	if (m->stopping)
 		_exit(1);
-	log_info("stopping; tasks and their traffic go on signal=%d", sig);
+	log_info("stopping signal=%d", sig);
 	systemd_tell("STOPPING=1");
 	if (m->shutdown)
 		shutdown_hurry(m);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -17,6 +18,7 @@
 #include "base/mem.h"
 #include "control/agent/core/cgroup.h"
 #include "control/agent/core/record.h"
+#include "control/agent/core/task_dir.h"
 #include "control/features/door/node/door.h"
 #include "control/meshd/purge.h"
 #include "control/meshd/worker/network.h"
@@ -38,7 +40,10 @@ static int wait_for_shim(const char *dir)
 {
 	CLEAN_FREE char *path = xasprintf("%s/lock", dir);
 	CLEAN_CLOSE int fd = open(path, O_RDWR | O_CLOEXEC);
+	CLEAN_CLOSE int shim = shim_dial(dir, "sock");
 	int rc = fd < 0 ? 0 : -EBUSY;
+	if (shim >= 0) /* else it would wait for the container's connections */
+		(void)send(shim, "release\n", 8, MSG_NOSIGNAL);
 	for (int i = 0; i < SHIM_WAIT_S && rc == -EBUSY; i++)
 		rc = fs_lock(fd); /* waits a second */
 	return rc;

@@ -5,9 +5,9 @@
 #include "control/meshd/node/meshd.h"
 
 /*
- * Hands the cluster's addresses over and, if the machine shuts down, moves tasks away; then calls then, once. certain: it
- * does; else systemd is asked.
+ * Hands the cluster's addresses over and, if the machine shuts down, ends all containers (shutdown_stage.h); then calls
+ * then, once. certain: it does; else systemd is asked.
  */
 void shutdown_begin(struct meshd *m, bool certain, void (*then)(struct meshd *m));
-/* Ends the wait; only while m->shutdown is set. */
+/* Ends the present wait; only while m->shutdown is set. */
 void shutdown_hurry(struct meshd *m);

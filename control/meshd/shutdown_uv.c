@@ -1,35 +1,41 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * When only the daemon stops, tasks stay. When the machine shuts down (systemd's state is "stopping", or SIGPWR
- * came), managers first move this node's tasks elsewhere, for at most LEAVE_MS. In both cases other nodes
- * first take the cluster's addresses, and a manager that leads hands leadership over last.
+ * came), the node goes through the stages of shutdown_stage.h. In both cases other nodes take the cluster's
+ * addresses, and a manager that leads hands leadership over last.
  */
 #include <sys/mman.h>
+#include <sys/param.h>
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/spawn.h"
-#include "control/agent/containers.h"
-#include "control/agent/plugin/plugins.h"
+#include "control/agent/halt.h"
 #include "control/blocking/work_uv.h"
 #include "control/features/addresses/node/addresses.h"
 #include "control/features/door/node/door.h"
+#include "control/meshd/last_work.h"
 #include "control/meshd/manager/manager.h"
 #include "control/meshd/shutdown.h"
+#include "control/meshd/shutdown_stage.h"
+#include "control/meshd/systemd.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/session.h"
 
-#define ASK_MS 2000
+#define ASK_MS 10000 /* systemd is busy when the machine shuts down */
 #define LOOK_MS 50
-#define LEAVE_MS 60000 /* systemd kills a unit after 90 s by default */
+#define PING_MS 500
 #define HAND_OVER_MS 500
 
 struct shutdown {
 	struct meshd *m;
 	uv_timer_t timer;
-	int64_t until;
-	int64_t resigned; /* when it began to give addresses away; 0: not yet */
+	int64_t until; /* of the hand-over */
+	bool begun;    /* it is known whether the machine shuts down */
+	enum shutdown_stage stage;
+	uint64_t began, stage_began, heard, pinged; /* uv_now */
+	int64_t grace_ms;
 	void (*then)(struct meshd *m);
 	struct work work;
 	bool over, asks; /* asks: the thread has not ended */
@@ -81,30 +87,79 @@ static void go_on(struct shutdown *s)
 	s->then(s->m);
 }
 
-static bool count_task(void *arg, const struct agent_container *c)
+static struct shutdown_facts observe(const struct shutdown *s)
 {
-	*(size_t *)arg += !md_task_standalone(c->task);
-	return true;
+	const struct meshd *m = s->m;
+	uint64_t now = uv_now(m->loop);
+	int64_t stage_ms = (int64_t)(now - s->stage_began), total_ms = (int64_t)(now - s->began);
+	return (struct shutdown_facts){
+		.stage_ms = stage_ms,
+		.total_ms = total_ms,
+		.moves = m->machine_leaves,
+		.silent_ms = (int64_t)(now - s->heard),
+		.in_service = agent_tasks_in_service(m->agent),
+		.containers = agent_containers_left(m->agent),
+		.grace_ms = s->grace_ms,
+		.works = s->stage == SHUTDOWN_LAST_WORK && last_work_goes_on(m, stage_ms),
+		.has_addresses = addresses_awaited(network_addresses(m->network), s->machine, total_ms),
+	};
+}
+
+static void next_stage(struct shutdown *s)
+{
+	struct meshd *m = s->m;
+	size_t left = agent_containers_left(m->agent);
+	s->stage_began = uv_now(m->loop);
+	switch (++s->stage) {
+	case SHUTDOWN_STOP:
+		s->grace_ms = agent_halt(m->agent);
+		log_info("the machine shuts down: stopping its containers containers=%zu longest_grace=%llds", left,
+		         (long long)s->grace_ms / 1000);
+		break;
+	case SHUTDOWN_LAST_WORK:
+		if (left)
+			log_warn("the machine shuts down with containers that have not ended containers=%zu", left);
+		last_work_begin(m);
+		break;
+	case SHUTDOWN_ADDRESSES:
+		last_work_end(m);
+		break;
+	default:
+		go_on(s);
+	}
+}
+
+/* Each stage has its own limit, and a grace period may be longer than the unit's TimeoutStopSec. */
+static void keep_in_touch(struct shutdown *s)
+{
+	struct meshd *m = s->m;
+	if (m->session)
+		s->heard = MAX(s->heard, session_heard(m->session));
+	if (uv_now(m->loop) < s->pinged + PING_MS)
+		return;
+
+	s->pinged = uv_now(m->loop);
+	systemd_tell("EXTEND_TIMEOUT_USEC=30000000");
+	if (m->session && s->stage == SHUTDOWN_MOVE)
+		session_ping(m->session);
 }
 
 static void look(uv_timer_t *t)
 {
 	struct shutdown *s = CONTAINER_OF(t, struct shutdown, timer);
-	size_t n = 0;
-	int64_t now = clock_mono_ns();
-	if (s->m->machine_leaves)
-		agent_each_container(s->m->agent, false, count_task, &n);
+	if (s->machine)
+		keep_in_touch(s);
 	if (s->machine && !s->dismissed && s->m->door && addresses_passed(network_addresses(s->m->network))) {
 		s->dismissed = true;
 		door_dismiss_clients(s->m->door);
 	}
-	bool awaited = addresses_awaited(network_addresses(s->m->network), s->machine, (now - s->resigned) / NS_PER_MS);
-	bool unmounting = s->m->machine_leaves && plugins_unmounting(s->m->agent);
-	if ((n || awaited || unmounting) && now < s->until)
-		return;
-	if (n)
-		log_warn("the machine shuts down with tasks that had no time to go elsewhere tasks=%zu", n);
-	go_on(s);
+
+	while (s->stage != SHUTDOWN_OVER) {
+		const struct shutdown_facts facts = observe(s);
+		if (shutdown_waits(s->stage, &facts))
+			return;
+		next_stage(s);
+	}
 }
 
 /* Can another node take the tasks? A worker does not know and lets its manager decide. */
@@ -122,16 +177,20 @@ static bool has_others(const struct meshd *m)
 static void leave(struct shutdown *s, bool machine)
 {
 	struct meshd *m = s->m;
+	s->begun = true;
 	s->machine = machine;
-	s->resigned = clock_mono_ns();
-	s->until = s->resigned + LEAVE_MS * NS_PER_MS;
+	s->stage = machine ? SHUTDOWN_MOVE : SHUTDOWN_ADDRESSES;
+	s->began = s->stage_began = s->heard = uv_now(m->loop);
 	network_resign(m->network, machine);
-	if (machine && m->session && session_welcomed(m->session) && has_others(m)) {
-		log_info("the machine shuts down: tasks go elsewhere first, at most for %d s", LEAVE_MS / 1000);
-		m->machine_leaves = true;
+
+	m->machine_leaves = machine && m->session && has_others(m);
+	if (m->machine_leaves) {
+		log_info("the machine shuts down: tasks go elsewhere first, at most for %d s", SHUTDOWN_MOVE_MS / 1000);
 		session_describe(m->session);
+	} else if (!machine) {
+		log_info("only the daemon stops: tasks and their traffic go on");
 	}
-	uv_timer_start(&s->timer, look, m->machine_leaves ? LOOK_MS : 0, LOOK_MS);
+	uv_timer_start(&s->timer, look, 0, LOOK_MS);
 }
 
 /*
@@ -156,7 +215,7 @@ static void on_said(struct work *w, int status)
 	s->asks = false;
 	if (s->over)
 		free_ended(s);
-	else if (!s->resigned && !s->hands_over) /* else the answer came too late */
+	else if (!s->begun && !s->hands_over) /* else the answer came too late */
 		leave(s, s->stopping);
 }
 
@@ -184,5 +243,9 @@ void shutdown_begin(struct meshd *m, bool certain, void (*then)(struct meshd *m)
 
 void shutdown_hurry(struct meshd *m)
 {
-	go_on(m->shutdown);
+	struct shutdown *s = m->shutdown;
+	if (s->begun && s->stage != SHUTDOWN_OVER)
+		next_stage(s);
+	else
+		go_on(s);
 }

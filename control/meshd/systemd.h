@@ -13,5 +13,5 @@
  * socket of the API and its path, or 0 when there is none. Call once, before other threads run.
  */
 int systemd_take(char path[PATH_MAX], struct mesh_err *err) MESH_MUST_CHECK;
-/* "READY=1" or "STOPPING=1". */
+/* A line of sd_notify(3), such as "READY=1". */
 void systemd_tell(const char *state);

@@ -52,6 +52,8 @@ static void push(struct sd_socks *out, uint8_t protocol, const struct nlmsghdr *
 		             .port = ntohs(m->id.idiag_sport),
 		             .peer_port = ntohs(m->id.idiag_dport),
 		             .inode = m->idiag_inode,
+		             .unacked = m->idiag_wqueue,
+		             .retransmits = m->idiag_retrans,
 		             .family = m->idiag_family };
 	_Static_assert(sizeof(s.id) == sizeof(m->id), "sockid");
 	memcpy(s.id, &m->id, sizeof(s.id));

@@ -18,6 +18,8 @@ struct sd_sock {
 	uint16_t port, peer_port;
 	struct ip_addr local, peer; /* a v6 wildcard is all zero, a v4 one ::ffff:0.0.0.0 */
 	uint32_t inode;             /* 0: the kernel's own */
+	uint32_t unacked;           /* of a TCP connection: bytes that its peer has not acknowledged, and the FIN */
+	uint8_t retransmits;        /* timeouts since its peer last answered */
 	bool asked;                 /* of sd_dump_open: something has come lately, and nothing was sent since */
 	bool unanswered;            /* of sd_dump_open: the same, however long ago it came */
 	uint32_t quiet_ms;          /* of sd_dump_open: since data last came or left */

@@ -106,11 +106,12 @@ static void add_part(struct build *b, const struct plan_in *in, const service_id
 		if (!plan_place_of(in, ep, &p) || (!p.local && b->s->encrypted && !in->encrypts))
 			continue;
 		enum silence silence = p.local ? SILENCE_NONE : silence_at(in->silent, ep);
+		bool ended = p.local && in->ended && map_has(in->ended, ep->task.s);
 		struct candidate x = { .b = { .ip = p.ip,
 			                      .node = p.node,
 			                      .local = p.local,
 			                      .weight = ep->weight ? ep->weight : 1,
-			                      .state = silence_own_state(ep) },
+			                      .state = ended ? DP_DRAINING : silence_own_state(ep) },
 			               .share = share,
 			               .nearness = nearness_of(in->desired, &b->s->near, ep),
 			               .silent = silence && silence >= avoided_from(b->s),

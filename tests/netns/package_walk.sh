@@ -47,7 +47,7 @@ man -w meshd meshctl meshctl-service >/dev/null
 # shellcheck disable=SC2016 # for bash
 bash -c '. /usr/share/bash-completion/completions/meshctl; COMP_WORDS=(meshctl serv); COMP_CWORD=1; _meshctl; [ "$COMPREPLY" = service ]' || fail "bash's completion"
 runuser -u daemon meshctl lab demo 2>&1 | grep "needs root" || fail "the demo is not installed"
-! command -v systemd-analyze || systemd-analyze verify /lib/systemd/system/meshd.service /lib/systemd/system/meshd.socket
+! command -v systemd-analyze || systemd-analyze verify /lib/systemd/system/meshd*
 
 step "use"
 start meshd

@@ -11,6 +11,7 @@ and a task of near, which prefers the caller's node. bench/bandwidth.py measures
 import contextlib
 import json
 import re
+import socket
 import subprocess
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -140,6 +141,51 @@ def test_a_limit_changes_under_an_open_connection(w: World) -> None:
             wait_rates(task, rates)
             s.sendall(b"x")
             assert s.recv(1) == b"x"
+
+
+def test_the_last_data_arrives_or_is_reset(w: World) -> None:
+    """Jobs write to a client, close and end. The queue holds the first one's data back, and the client does not read the second one's."""
+    def sends(size: int) -> list[str]:
+        return ["nc", CLIENT[0], str(server.getsockname()[1]), "-e", "head", "-c", str(size), "/dev/zero"]
+
+    def upload(name: str, size: int, *flags: str) -> None:
+        w.cluster.create(name, w.here.node, "--mode", "replicated-job", "--restart-condition", "none", "--network", "a",
+                         "--sysctl", "net.ipv4.tcp_wmem=4096 4000000 4000000", *flags, command=sends(size))
+
+    def wait_complete(name: str) -> None:
+        wait_for(lambda: "Complete" in w.cluster.manager.meshctl("service", "ps", name).stdout, 20, f"the end of {name}")
+        w.cluster.manager.meshctl("service", "rm", name)
+
+    def read_all(s: socket.socket) -> int:
+        s.settimeout(10 * SLOW)
+        return sum(map(len, iter(lambda: s.recv(1 << 16), b"")))
+
+    with w.client.socket() as server:
+        server.settimeout(30 * SLOW)
+        server.listen()
+        upload("whole", 1000000, "--label", "mesh.bandwidth.out=8mbit", "--stop-grace-period", "60s")
+        with server.accept()[0] as s:
+            assert read_all(s) == 1000000
+        wait_complete("whole")
+
+        upload("unread", 2000000)
+        with server.accept()[0] as s:
+            wait_complete("unread")
+            with pytest.raises(ConnectionResetError):
+                read_all(s)
+
+        # A container runs until it has delivered, also over a restart of the daemon.
+        node = w.here.node
+        node.meshctl("run", "-d", "--name", "slow", "--stop-timeout", "600", "--sysctl", "net.ipv4.tcp_wmem=4096 4000000 4000000", IMAGE, *sends(2000000))
+        with server.accept()[0] as s:
+            wait_for(lambda: "not running" in node.meshctl("exec", "slow", "true", rc=None).stderr, 20, "the end of the program")
+            if w.here.k == 2:  # the nft driver starts at once
+                node.stop()
+                node.start(driver="nft")
+            assert node.get("/containers/slow/json")["State"]["Status"] == "running"
+            assert read_all(s) == 2000000
+        assert node.meshctl("wait", "slow").stdout == "0\n"
+        node.meshctl("rm", "slow")
 
 
 def test_why_reads_the_queue_of_a_task_on_no_network(worlds: dict[str, World]) -> None:

@@ -99,8 +99,8 @@ def test_a_task_that_nobody_can_replace_stops_soon(lab):
 
 @pytest.mark.any_plane
 def test_a_machine_that_shuts_down_is_drained(fresh_lab, tmp_path):
-    """systemd reports that the machine shuts down: tasks move to other nodes before the daemon ends, and the node takes
-    tasks again after the start."""
+    """systemd reports that the machine shuts down: tasks move to other nodes before the daemon ends, also the only task of a
+    service that listens late. The node takes tasks again after the start."""
     says = tmp_path / "systemctl"
     says.write_text(f"#!/bin/sh\ntest -e {tmp_path}/down && echo stopping || echo running\n")
     says.chmod(0o755)
@@ -108,7 +108,12 @@ def test_a_machine_that_shuts_down_is_drained(fresh_lab, tmp_path):
     lab.create("--name", "web", "--replicas", "4", "-p", "8080:8000", IMAGE, n=4)
     lab.wait_published(8080)
     assert {lab.node_number(t) for t in lab.running("web")} == {1, 2}
-    load = lab.loadgen(["new:80", "new:20:200"], [f"{lab.addr(1)}:8080"])
+    lab.meshctl(1, "node", "update", "--availability", "pause", "n1")
+    lab.create("--name", "one", "-p", "8081:8000", "-e", "LISTEN_DELAY_MS=700", IMAGE)
+    lab.create("--name", "pinned", "--constraint", "node.hostname==n2", "--update-order", "start-first", IMAGE)  # nothing waits for its successor
+    lab.meshctl(1, "node", "update", "--availability", "active", "n1")
+    lab.wait_published(8081)
+    load = lab.loadgen(["new:80", "new:20:200"], [f"{lab.addr(1)}:8080", f"{lab.addr(1)}:8081"])
     (tmp_path / "down").touch()
     pid = lab.pid(2)
     os.kill(pid, signal.SIGTERM)

@@ -292,7 +292,8 @@ def test_a_machine_that_shuts_down_waits_for_its_plugin(lab: Lab, storage: Stora
     plugin.hang("Unmount")
     os.kill(lab.pid(2), signal.SIGPWR)
     wait_status(lab, "db", "unmounting")
-    sh(lab, 2, "true")
+    wait_for(lambda: "stopping its containers" in lab.log(2))
+    assert "the machine shuts down" in lab.docker(2, "run", "--rm", "--network", "none", IMAGE, rc=125).stderr
     plugin.resume()
     assert lab.node_number(successor(lab, "db", task)) == 3
     lab.verb("stop", 2)

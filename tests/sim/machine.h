@@ -189,6 +189,9 @@ static void box_does(struct box *b, const struct tk_action *a)
 		box_forget(b);
 		break;
 	case TK_A_DETACH:
+	case TK_A_DELIVER:
+	case TK_A_RESET:
+	case TK_A_RELEASE:
 	case TK_A_HEALTH:
 	case TK_A_HEALTH_STOP:
 		break;

@@ -222,6 +222,12 @@ static inline void on_watch_flows(void *arg, const char *task)
 	seen_of(arg, task)->flows++;
 }
 
+static inline void on_deliver(void *arg, const char *task, bool reset)
+{
+	(void)reset;
+	agent_delivered(((struct fix *)arg)->a, task);
+}
+
 static inline void on_adopted(void *arg)
 {
 	((struct fix *)arg)->adopted = true;
@@ -246,6 +252,7 @@ static const struct agent_ops ops = {
 	.network_detach = on_detach,
 	.watch_listen = on_watch_listen,
 	.watch_flows = on_watch_flows,
+	.deliver = on_deliver,
 	.adopted = on_adopted,
 	.lease = on_lease,
 };

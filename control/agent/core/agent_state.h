@@ -113,6 +113,7 @@ struct agent {
 	uint64_t exec_seq;
 	unsigned pending, forgetting;
 	bool closing, images_closed;
+	bool halted; /* the machine shuts down: no container starts */
 	uv_timer_t adopt_timer, again;
 	void (*close_cb)(void *arg);
 	void *close_arg;

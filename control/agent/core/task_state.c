@@ -2,6 +2,7 @@
 #include "control/agent/core/task_state.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/io.h"
 #include "base/mem.h"
@@ -53,6 +54,8 @@ static void reject(struct tk *t, struct tk_actions *out, const char *text)
 
 static void begin_start(struct tk *t, struct tk_actions *out)
 {
+	if (t->halted)
+		return;
 	if (t->late) {
 		t->late = false;
 		t->phase = TK_PREPARE;
@@ -68,6 +71,7 @@ static void begin_start(struct tk *t, struct tk_actions *out)
 static void begin_kill(struct tk *t, struct tk_actions *out)
 {
 	t->phase = TK_KILL;
+	t->signalled = true;
 	act(out, TK_A_KILL);
 	timer(out, TK_KILL_MS);
 }
@@ -80,6 +84,7 @@ static void begin_stop(struct tk *t, struct tk_actions *out, int64_t grace_ms)
 		return;
 	}
 	t->phase = TK_STOP;
+	t->signalled = true;
 	act(out, TK_A_SIGNAL);
 	timer(out, grace_ms);
 }
@@ -117,6 +122,29 @@ static void want_end(struct tk *t, struct tk_actions *out)
 	case TK_STOP:
 	case TK_KILL:
 		t->ordered = true;
+		return;
+	default:
+		return;
+	}
+}
+
+/* A task that has not begun to start stays as it is, and starts after the boot. */
+static void on_shut_down(struct tk *t, struct tk_actions *out)
+{
+	t->halted = true;
+	switch (t->phase) {
+	case TK_CREATE:
+	case TK_ATTACH:
+	case TK_START:
+		want_end(t, out);
+		return;
+	case TK_HEALTH:
+	case TK_RUN:
+		t->ordered = true;
+		begin_stop(t, out, t->grace_ms);
+		return;
+	case TK_FLOWS:
+		timer(out, MIN(t->grace_ms, TK_LAST_FLOWS_MS));
 		return;
 	default:
 		return;
@@ -218,6 +246,51 @@ static void stop_waiting(struct tk *t, struct tk_actions *out)
 	}
 }
 
+/* ---- the last data ---- */
+
+static void release(struct tk *t, struct tk_actions *out)
+{
+	if (t->attached)
+		act(out, TK_A_DETACH);
+	t->attached = false;
+	timer(out, 0);
+	act(out, TK_A_RELEASE);
+}
+
+static void on_ended(struct tk *t, struct tk_actions *out)
+{
+	if (!tk_has_shim(t) || t->phase == TK_DELIVER)
+		return;
+	if (!tk_running(t) || !t->attached) {
+		act(out, TK_A_RELEASE);
+		return;
+	}
+
+	enum tk_phase before = t->phase;
+	t->phase = TK_DELIVER;
+	act(out, TK_A_HEALTH_STOP);
+	if (before == TK_KILL)
+		timer(out, TK_DELIVER_MS);
+	else if (before != TK_STOP || !t->halted) /* a shutdown waits for one grace period only */
+		timer(out, MAX(t->grace_ms, TK_DELIVER_MS));
+	if (t->traffic == MD_TRAFFIC_SERVING && !t->drained) {
+		t->traffic = MD_TRAFFIC_STARTING;
+		status(t, out, t->state, "ended, delivering its last data", "%s", "");
+	}
+	act(out, TK_A_DELIVER);
+}
+
+static void end_delivery(struct tk *t, struct tk_actions *out)
+{
+	if (t->reset || !t->attached) {
+		release(t, out);
+		return;
+	}
+	t->reset = true;
+	timer(out, TK_RESET_MS);
+	act(out, TK_A_RESET);
+}
+
 static void on_timeout(struct tk *t, struct tk_actions *out)
 {
 	switch (t->phase) {
@@ -238,6 +311,9 @@ static void on_timeout(struct tk *t, struct tk_actions *out)
 	case TK_STOP:
 	case TK_KILL:
 		begin_kill(t, out);
+		break;
+	case TK_DELIVER:
+		end_delivery(t, out);
 		break;
 	default:
 		break;
@@ -285,6 +361,8 @@ static void on_remove(struct tk *t, struct tk_actions *out)
 	t->remove = t->ordered = true;
 	if (t->phase == TK_END) {
 		act(out, TK_A_FORGET);
+	} else if (t->phase == TK_DELIVER) {
+		end_delivery(t, out);
 	} else if (tk_has_shim(t)) {
 		act(out, TK_A_HEALTH_STOP);
 		begin_kill(t, out);
@@ -377,6 +455,13 @@ void tk_step(struct tk *t, const struct tk_event *e, struct tk_actions *out)
 		if (t->phase == TK_FLOWS)
 			begin_stop(t, out, t->grace_ms);
 		break;
+	case TK_ENDED:
+		on_ended(t, out);
+		break;
+	case TK_DELIVERED:
+		if (t->phase == TK_DELIVER)
+			release(t, out);
+		break;
 	case TK_TIMEOUT:
 		on_timeout(t, out);
 		break;
@@ -391,6 +476,9 @@ void tk_step(struct tk *t, const struct tk_event *e, struct tk_actions *out)
 		break;
 	case TK_REMOVE:
 		on_remove(t, out);
+		break;
+	case TK_SHUT_DOWN:
+		on_shut_down(t, out);
 		break;
 	case TK_EVENT_MAX:
 		break;

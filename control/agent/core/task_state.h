@@ -24,9 +24,10 @@ enum tk_phase {
 	TK_START,  /* the shim was told to start it */
 	TK_HEALTH, /* runs, but has not passed its health check yet, or does not listen like earlier tasks */
 	TK_RUN,
-	TK_FLOWS, /* drained, waits for its open connections to end */
-	TK_STOP,  /* stop signal sent */
-	TK_KILL,  /* SIGKILL sent */
+	TK_FLOWS,   /* drained, waits for its open connections to end */
+	TK_STOP,    /* stop signal sent */
+	TK_KILL,    /* SIGKILL sent */
+	TK_DELIVER, /* its program has ended; its network stays until peers have what it wrote */
 	TK_END,
 	TK_PHASE_MAX
 };
@@ -46,10 +47,13 @@ enum tk_event_kind {
 	TK_UNHEALTHY,
 	TK_LISTENING, /* serves; text: warning about ports without a listener */
 	TK_FLOWS_ENDED,
+	TK_ENDED, /* its program has ended and left connections; TK_EXIT follows TK_A_RELEASE */
+	TK_DELIVERED,
 	TK_TIMEOUT,
 	TK_EXIT,      /* code, oom, text; code -1: it did not start, or its shim was killed */
 	TK_USER_STOP, /* ms: grace */
 	TK_REMOVE,
+	TK_SHUT_DOWN, /* the machine shuts down */
 	TK_EVENT_MAX
 };
 struct tk_event {
@@ -77,6 +81,9 @@ enum tk_action_kind {
 	TK_A_TIMER, /* ms; 0 stops it */
 	TK_A_SIGNAL,
 	TK_A_KILL,
+	TK_A_DELIVER,
+	TK_A_RESET, /* the connections that have not delivered */
+	TK_A_RELEASE,
 	TK_A_FORGET,
 };
 struct tk_action {
@@ -93,6 +100,9 @@ struct tk_actions {
 #define TK_LISTEN_MS 60000
 #define TK_CREATE_MS 120000
 #define TK_KILL_MS 10000
+#define TK_LAST_FLOWS_MS 5000 /* for open connections, when the machine shuts down */
+#define TK_DELIVER_MS 1000    /* after SIGKILL; else the grace period counts, if it is longer */
+#define TK_RESET_MS 2000
 #define TK_SILENT_MAX 240
 
 struct tk {
@@ -108,7 +118,10 @@ struct tk {
 	bool late;          /* it has no addresses yet, or no plugin's mounts: prepared again when it starts */
 	int64_t grace_ms;
 	/* history */
-	bool ordered;   /* the manager asked for the stop */
+	bool ordered;   /* the manager or the machine's shutdown asked for the stop */
+	bool halted;    /* the machine shuts down, so it does not start */
+	bool signalled; /* it has got its stop signal or SIGKILL */
+	bool reset;     /* TK_A_RESET was issued */
 	bool unhealthy; /* stopped because its health check failed */
 	bool remove;
 	bool user_stop; /* a user stopped it before it ran; user_stop_ms: with this grace period */

@@ -368,6 +368,8 @@ static void start(void *arg, int code, const struct mesh_err *err)
 		vec_push(&t->settlers, ((struct waiter){ start, p }));
 	else if (tk_has_shim(&t->sm))
 		answer(p, 0, NULL);
+	else if (p->a->halted)
+		refuse_start(p, t, &(struct mesh_err){ MESH_E_CLOSED, "the machine shuts down" });
 	else if (x)
 		lease_request(x, start, p);
 	else if (t->sm.phase == TK_END ? run_again(t, p, &why) : run_first(t, p, &why))

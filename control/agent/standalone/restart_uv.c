@@ -24,7 +24,7 @@ static void arm(struct agent *a)
 		if (scheduled(t) && t->again_at < first)
 			first = t->again_at;
 	}
-	if (a->closing || first == INT64_MAX)
+	if (a->closing || a->halted || first == INT64_MAX)
 		uv_timer_stop(&a->again);
 	else
 		uv_timer_start(&a->again, on_timer, first <= now ? 0 : (uint64_t)((first - now) / NS_PER_MS) + 1, 0);
@@ -44,7 +44,8 @@ static struct again_exit exit_of(const struct atask *t)
 	return (struct again_exit){ .code = (int)t->rec.exit_code,
 		                    .ran = t->rec.started_at || t->rec.restarts,
 		                    .stopped = t->rec.stopped,
-		                    .rebooted = t->rec.exit_code < 0 && !streq(t->rec.boot_id, t->a->boot_id),
+		                    .rebooted = t->sm.halted ||
+		                                (t->rec.exit_code < 0 && !streq(t->rec.boot_id, t->a->boot_id)),
 		                    .restarts = t->rec.restarts,
 		                    .waited_ms = t->again_ms,
 		                    .ran_ms = (t->rec.finished_at - t->rec.started_at) / NS_PER_MS };
@@ -55,6 +56,8 @@ static void on_timer(uv_timer_t *timer)
 	struct agent *a = timer->data;
 	int64_t now = clock_mono_ns();
 	struct str_list due = { 0 };
+	if (a->halted)
+		return;
 	MAP_FOREACH(&a->tasks, e) {
 		const struct atask *t = e->value;
 		if (scheduled(t) && t->again_at <= now)

@@ -302,6 +302,16 @@ static void act_on(struct atask *t, const struct tk_action *act)
 		t->killed = true;
 		shim_kill(t);
 		break;
+	case TK_A_DELIVER:
+	case TK_A_RESET:
+		if (no_wiring(t))
+			atask_event(t, &(struct tk_event){ .kind = TK_DELIVERED });
+		else
+			a->ops->deliver(a->arg, id, act->kind == TK_A_RESET);
+		break;
+	case TK_A_RELEASE:
+		shim_order(t, "release\n");
+		break;
 	case TK_A_FORGET:
 		remember_exit(t);
 		task_image_remember(t);

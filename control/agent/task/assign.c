@@ -343,3 +343,10 @@ void agent_flows_ended(struct agent *a, const char *task)
 	if (t)
 		atask_event(t, &(struct tk_event){ .kind = TK_FLOWS_ENDED });
 }
+
+void agent_delivered(struct agent *a, const char *task)
+{
+	struct atask *t = map_get(&a->tasks, task);
+	if (t)
+		atask_event(t, &(struct tk_event){ .kind = TK_DELIVERED });
+}

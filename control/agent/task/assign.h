@@ -31,6 +31,7 @@ void agent_listening(struct agent *a, const char *task, bool serves, bool late, 
                      const struct dp_listeners *listens);
 void agent_ingress_ports(struct agent *a, const char *task, const char *ports);
 void agent_flows_ended(struct agent *a, const char *task);
+void agent_delivered(struct agent *a, const char *task);
 
 /* As agent_assign, also for a standalone container. */
 void atask_assign(struct agent *a, const struct md_task *task, const struct agent_deps *deps);

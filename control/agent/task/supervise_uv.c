@@ -96,7 +96,7 @@ static void shim_exit(struct atask *t, const char *line)
 	if (start)
 		agent_emit_uses(t, false);
 	agent_emit(t, "die", "exitCode", exit_text);
-	if ((t->sm.phase == TK_STOP || t->sm.phase == TK_KILL) && !t->sm.remove && !t->rec.removed)
+	if (t->sm.signalled && !t->sm.remove && !t->rec.removed)
 		agent_emit(t, "stop", NULL, NULL);
 	atask_event(t, &(struct tk_event){ .kind = TK_EXIT, .code = code, .oom = oom > 0, .text = line + used });
 }
@@ -130,6 +130,9 @@ static void shim_line(struct atask *t, const char *line)
 			agent_emit(t, "start", NULL, NULL);
 		}
 		atask_event(t, &(struct tk_event){ .kind = TK_STARTED });
+	} else if (streq(line, "ended")) {
+		t->rec.pid = 0;
+		atask_event(t, &(struct tk_event){ .kind = TK_ENDED });
 	} else if (starts_with(line, "exit ")) {
 		shim_exit(t, line);
 	}
@@ -309,6 +312,8 @@ static int conf_fd(struct atask *t, const struct image *im, bool join, const str
 	put_key(&b, "dns_port", "%d", DP_DNS_PORT);
 	put_key(&b, "pod", "%d", md_pod_name(&t->rec.task.service_labels) != NULL);
 	put_key(&b, "join", "%d", join);
+	put_key(&b, "grace_ms", "%lld", (long long)t->sm.grace_ms);
+	put_key(&b, "linger", "%d", !t->rec.host_network);
 	put_key(&b, "tty", "%d", c->tty);
 	put_key(&b, "stdin", "%d", c->open_stdin);
 	if (md_task_standalone(&t->rec.task))

@@ -12,6 +12,7 @@ struct atask *atask_new(struct agent *a, const char *id)
 {
 	struct atask *t = XNEW(struct atask);
 	t->a = a;
+	t->sm.halted = a->halted;
 	t->dir = xasprintf("%s/%s", a->tasks_dir, id);
 	t->cg = xasprintf("%s/%s", a->cgroup, id);
 	map_put(&a->tasks, id, t);

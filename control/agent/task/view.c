@@ -6,6 +6,14 @@
 #include "control/agent/task/oci_ctx.h"
 #include "control/agent/volume/of_plugin.h"
 
+/* A container runs until it has delivered its last data. Its shim then has its network namespace. */
+static int pid_of(const struct atask *t)
+{
+	if (t->sm.phase == TK_DELIVER)
+		return t->shim_pid;
+	return tk_running(&t->sm) ? (int)t->rec.pid : 0;
+}
+
 void atask_container(const struct atask *t, struct agent_container *c)
 {
 	*c = (struct agent_container){
@@ -13,7 +21,7 @@ void atask_container(const struct atask *t, struct agent_container *c)
 		.name = t->name,
 		.image_id = t->rec.image_id ? t->rec.image_id : "",
 		.state = t->rec.task.status.state,
-		.pid = tk_running(&t->sm) ? (int)t->rec.pid : 0,
+		.pid = pid_of(t),
 		.created_at = t->rec.created_at,
 		.started_at = t->rec.started_at,
 		.finished_at = t->rec.finished_at,

@@ -246,5 +246,6 @@ void attach_close(void)
 		if (a.c[i].fd >= 0)
 			drop(&a.c[i]);
 	close(a.listen_fd);
+	a.listen_fd = -1;
 	end_input();
 }

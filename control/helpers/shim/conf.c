@@ -30,6 +30,7 @@ static void set(struct conf *c, const char *key, const char *value)
 		{ "cgroups", &c->cgroups, NULL },
 		{ "pod", NULL, &c->pod },
 		{ "join", NULL, &c->join },
+		{ "linger", NULL, &c->linger },
 		{ "log_json", &c->logw.json, NULL },
 		{ "log_attrs", &c->logw.attrs, NULL },
 	};
@@ -49,6 +50,8 @@ static void set(struct conf *c, const char *key, const char *value)
 		c->logw.files = atoi(value);
 	if (!strcmp(key, "log_next"))
 		c->logw.next = strtoull(value, NULL, 10);
+	if (!strcmp(key, "grace_ms"))
+		c->grace_ms = atoll(value);
 	if (!strcmp(key, "shm_pid"))
 		c->shm_pid = atoi(value);
 	if (!strcmp(key, "dns_port"))
@@ -74,6 +77,7 @@ int conf_read(int fd, struct conf *c)
 		            .oom = "",
 		            .kill = "",
 		            .cgroups = "",
+		            .grace_ms = 10000,
 		            .dns_port = 53 };
 	char *end = p + st.st_size;
 	while (p < end && *p) {

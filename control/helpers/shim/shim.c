@@ -22,6 +22,9 @@
 
 #define N_CONN 4
 #define DRAIN_MS 1000
+#define LINGER_LOOK_MS 100
+#define LINGER_CALM_MS 1000   /* after the last connection: its reset may still be on the way */
+#define LINGER_SPARE_MS 10000 /* beyond the grace period, after which meshd resets connections */
 
 enum phase { CREATING, CREATED, RUNNING, EXITED };
 
@@ -38,6 +41,8 @@ static struct {
 	int child_in, in_fd; /* its input: read end, closed once the container exists; write end */
 	int exit_code;
 	int64_t start_ns, end_ns;
+	bool released;
+	int64_t kill_at_ms;            /* set by systemd's last SIGTERM; monotonic */
 	char last[SHIM_LINE_MAX + 64]; /* last line sent */
 } g;
 static struct logw logw;
@@ -77,23 +82,29 @@ static void accept_one(void)
 
 /* ---- exit ---- */
 
-static long oom_kills(void)
+/* "" if the file cannot be read. The text is valid until the next call. */
+static char *text_of(const char *path)
 {
-	char text[4096], *p;
-	int fd = *g.c.oom ? open(g.c.oom, O_RDONLY | O_CLOEXEC) : -1;
-	if (fd < 0)
-		return 0;
-	ssize_t n = read(fd, text, sizeof(text) - 1);
-	close(fd);
+	static char text[4096];
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t n = fd >= 0 ? read(fd, text, sizeof(text) - 1) : 0;
+	if (fd >= 0)
+		close(fd);
 	text[n > 0 ? n : 0] = 0;
-	p = strstr(text, "oom_kill ");
-	return p ? atol(p + 9) : 0;
+	return text;
+}
+
+/* The number that follows key in a file; 0 if there is none. */
+static long number_in(const char *path, const char *key)
+{
+	const char *at = strstr(text_of(path), key);
+	return at ? atol(at + strlen(key)) : 0;
 }
 
 static void write_exit(const char *text)
 {
 	char line[SHIM_LINE_MAX + 128];
-	int n = snprintf(line, sizeof(line), "exit %d %ld %lld %lld %.*s", g.exit_code, oom_kills(),
+	int n = snprintf(line, sizeof(line), "exit %d %ld %lld %lld %.*s", g.exit_code, number_in(g.c.oom, "oom_kill "),
 	                 (long long)g.start_ns, (long long)g.end_ns, SHIM_LINE_MAX - 120, text);
 	for (int i = 0; i < n; i++)
 		if (line[i] == '\n')
@@ -129,18 +140,13 @@ static int null_fd(void)
 /* The reason of a failure: the last line of the runtime's log. */
 static void last_words(int rc, const char *doing, char why[SHIM_LINE_MAX])
 {
-	char text[2048];
 	if (rc == 127) {
 		snprintf(why, SHIM_LINE_MAX, "%s: not found; install the package %s", g.c.runtime, g.c.runtime);
 		return;
 	}
-	int fd = open("runtime.log", O_RDONLY | O_CLOEXEC);
-	ssize_t n = fd >= 0 ? read(fd, text, sizeof(text) - 1) : 0;
-	if (fd >= 0)
-		close(fd);
-	while (n > 0 && text[n - 1] == '\n')
-		n--;
-	text[n > 0 ? n : 0] = 0;
+	char *text = text_of("runtime.log");
+	for (size_t n = strlen(text); n && text[n - 1] == '\n'; n--)
+		text[n - 1] = 0;
 	char *line = strrchr(text, '\n');
 	line = line ? line + 1 : text;
 	snprintf(why, SHIM_LINE_MAX, "OCI runtime %s failed: %.380s", doing, *line ? line : "no reason given");
@@ -188,17 +194,6 @@ static void stdio_close_child(void)
 	close(g.child_out[1]);
 }
 
-static int read_pid(void)
-{
-	char text[32];
-	int fd = open("pid", O_RDONLY | O_CLOEXEC);
-	ssize_t n = fd >= 0 ? read(fd, text, sizeof(text) - 1) : 0;
-	if (fd >= 0)
-		close(fd);
-	text[n > 0 ? n : 0] = 0;
-	return atoi(text);
-}
-
 static void create(void)
 {
 	char why[SHIM_LINE_MAX];
@@ -214,7 +209,7 @@ static void create(void)
 		give_up("pipes for stdio");
 	int rc = runtime_run(&g.c, args, (const int[]){ g.child_in, g.child_out[0], g.child_out[1] });
 	stdio_close_child();
-	g.pid = rc ? 0 : read_pid();
+	g.pid = rc ? 0 : atoi(text_of("pid"));
 	if (rc || g.pid <= 0) {
 		last_words(rc, "create", why);
 		runtime_delete(&g.c, false);
@@ -273,6 +268,8 @@ static void order(char *line)
 			kill_all();
 		else
 			kill(g.pid, a);
+	} else if (!strcmp(line, "release")) {
+		g.released = true;
 	} else if (sscanf(line, "resize %d %d", &a, &b) == 2 && g.tty_fd >= 0) {
 		struct winsize ws = { .ws_row = (unsigned short)a, .ws_col = (unsigned short)b };
 		ioctl(g.tty_fd, TIOCSWINSZ, &ws);
@@ -327,11 +324,19 @@ static bool pump(int stream)
 	return true;
 }
 
-static void reap(void)
+/* Process 1 becomes this program when all units have stopped, and signals every process that is left. */
+static bool is_last_signal(const struct signalfd_siginfo *si)
+{
+	return si->ssi_signo == SIGTERM && si->ssi_pid == 1 && !strcmp(text_of("/proc/1/comm"), "systemd-shutdow\n");
+}
+
+static void take_signals(void)
 {
 	struct signalfd_siginfo si;
 	while (read(g.sig_fd, &si, sizeof(si)) == sizeof(si))
-		;
+		if (is_last_signal(&si))
+			g.kill_at_ms = clock_mono_ms() + g.c.grace_ms;
+
 	int status;
 	for (pid_t p; (p = waitpid(-1, &status, WNOHANG)) > 0;) {
 		if (p != g.pid)
@@ -359,7 +364,7 @@ static void wait_events(int timeout_ms)
 	if (g.c.log && attach_follows_log())
 		logw_end(&logw, clock_wall_ns());
 	if (f[0].revents)
-		reap();
+		take_signals();
 	if (f[1].revents)
 		accept_one();
 	for (int i = 0; i < N_CONN; i++)
@@ -384,10 +389,43 @@ static void drain(void)
 		logw_end(&logw, g.end_ns);
 }
 
+static void wait_for_end(void)
+{
+	while (g.phase != EXITED && !g.kill_at_ms)
+		wait_events(-1);
+	while (g.phase != EXITED) {
+		if (clock_mono_ms() >= g.kill_at_ms)
+			kill_all();
+		wait_events(LINGER_LOOK_MS);
+	}
+}
+
+/* Has the network namespace more TCP sockets than the resolver's? Those whose data is all acknowledged do not count. */
+static bool has_connections(void)
+{
+	long four = number_in("/proc/self/net/sockstat", "TCP: inuse ");
+	return four + number_in("/proc/self/net/sockstat6", "TCP6: inuse ") > g.c.dns;
+}
+
+static void linger(void)
+{
+	int64_t now = clock_mono_ms(), seen = now, until = now + g.c.grace_ms + LINGER_SPARE_MS;
+	if (!g.c.linger || g.released || !has_connections())
+		return;
+
+	say("ended");
+	while (!g.released && !g.kill_at_ms && now < until && now < seen + LINGER_CALM_MS) {
+		wait_events(LINGER_LOOK_MS);
+		now = clock_mono_ms();
+		if (has_connections())
+			seen = now;
+	}
+}
+
 static void begin(void)
 {
 	char why[SHIM_LINE_MAX];
-	sigset_t chld;
+	sigset_t taken;
 	g.listen_fd = g.sig_fd = g.tty_fd = g.in_fd = g.out[0] = g.out[1] = -1;
 	for (int i = 0; i < N_CONN; i++)
 		g.conn[i] = -1;
@@ -403,10 +441,11 @@ static void begin(void)
 		exit(3);
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGHUP, SIG_IGN);
-	sigemptyset(&chld);
-	sigaddset(&chld, SIGCHLD);
-	sigprocmask(SIG_BLOCK, &chld, NULL);
-	g.sig_fd = signalfd(-1, &chld, SFD_CLOEXEC | SFD_NONBLOCK);
+	sigemptyset(&taken);
+	sigaddset(&taken, SIGCHLD);
+	sigaddset(&taken, SIGTERM);
+	sigprocmask(SIG_BLOCK, &taken, NULL);
+	g.sig_fd = signalfd(-1, &taken, SFD_CLOEXEC | SFD_NONBLOCK);
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	prctl(PR_SET_NAME, "mesh-shim");
 	g.listen_fd = listen_unix("sock", 4);
@@ -423,11 +462,14 @@ int shim_main(void)
 {
 	begin();
 	create();
-	while (g.phase != EXITED)
-		wait_events(-1);
+	wait_for_end();
 	drain();
 	attach_close();
-	write_exit("");
+	/* A program that the shutdown has ended with status 0 has not completed. */
+	if (!g.kill_at_ms) {
+		linger();
+		write_exit("");
+	}
 	runtime_delete(&g.c, true);
 	return 0;
 }

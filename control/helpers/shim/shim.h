@@ -5,9 +5,13 @@
  *         helpers too (../main.c).
  * Input:  fd 3 a connected stream socket to meshd, fd 4 a memfd with the configuration (conf_read). Secrets are never
  *         written to disk.
- * Lines:  the shim sends "created PID", "running PID NS", "exit CODE OOM START_NS END_NS TEXT"; meshd sends "go", "sig
- *         N", "abort", "resize ROWS COLS". A restarted meshd connects to TASK/sock and first gets the last line again.
- *         If no meshd is connected, TASK/exit still has the exit line.
+ * Lines:  the shim sends "created PID", "running PID NS", "ended", "exit CODE OOM START_NS END_NS TEXT"; meshd sends
+ *         "go", "sig N", "abort", "resize ROWS COLS", "release". A restarted meshd connects to TASK/sock and first gets
+ *         the last line again. If no meshd is connected, TASK/exit still has the exit line.
+ * Linger: if the program leaves TCP connections, the shim sends "ended", and holds the exit line back until "release".
+ *         Without that order it goes on when the connections have closed, or some seconds after the grace period.
+ * Signal: SIGTERM does not end the shim. If it is systemd's last one, no meshd has stopped the container: the shim kills
+ *         it after its grace period, and leaves no exit line.
  * Attach: a client of TASK/attach sends one byte (1 input, 2 stdout, 4 stderr). From then on it gets the output in
  *         docker's stream format (a terminal's raw), and can send input. While a client does not read, nothing is read
  *         from the container, which then blocks in its writes.
@@ -45,6 +49,8 @@ struct conf {
 	int shares;                     /* as many as there are: more than SHIM_SHARES are refused */
 	bool netns, dns, tty, stdin_open, stdin_once, log;
 	bool pod, join; /* other tasks share its network namespace; it joins that at SHIM_NET_FD */
+	bool linger;    /* meshd understands "ended" */
+	int64_t grace_ms;
 	struct logw_conf logw;
 	int dns_port;         /* of the resolver's sockets */
 	int shm_pid;          /* of the container whose /dev/shm it shares, 0 = none */

@@ -202,8 +202,10 @@ static bool runs_in(struct orch *orch, const struct md_service *s, const struct 
 	struct store_list l = store_tasks_of_service(orch->s, s->meta.id);
 	for (size_t i = 0; i < l.n; i++) {
 		const struct md_task *t = l.v[i];
-		if (t->slot == slot->num && (t->slot || streq(t->node.s, slot->node)) && md_task_wanted(t) &&
-		    !t->moving && t->status.state == MD_TASK_RUNNING)
+		const struct md_node *n = sched_node(orch->sched, t->node.s);
+		bool leaves = t->moving || (n && n->description.leaving);
+		if (t->slot == slot->num && (t->slot || streq(t->node.s, slot->node)) && md_task_wanted(t) && !leaves &&
+		    t->status.state == MD_TASK_RUNNING)
 			return true;
 	}
 	return false;

@@ -6,6 +6,7 @@
 #include "control/manager/allocator/lan.h"
 #include "control/manager/orchestrator/agenda.h"
 #include "control/manager/orchestrator/edit.h"
+#include "control/manager/orchestrator/leaving.h"
 #include "control/manager/orchestrator/lost.h"
 #include "control/manager/orchestrator/overlap.h"
 #include "control/manager/orchestrator/pods.h"
@@ -276,7 +277,8 @@ static struct view *predecessor(const struct slot *s)
 
 static bool start_first(const struct reconcile *rec, const struct slot *s)
 {
-	return (s->moving && !service_is(rec->svc, SERVICE_ONE_WRITER)) || update_starts_first(rec->svc);
+	return (s->moving && !service_is(rec->svc, SERVICE_ONE_WRITER)) || update_starts_first(rec->svc) ||
+	       leaving_serves_on(rec, s);
 }
 
 /* The slot has no wanted task. */
@@ -355,7 +357,7 @@ static void decide_good(struct reconcile *rec, struct slot *s)
 		hand_over(rec, s, predecessor(s));
 		return;
 	}
-	bool takes_over = task_up(t) && (!s->moving || pod_is_up(rec->orch, t));
+	bool takes_over = task_up(t) && (!(s->moving || leaving_task(s)) || pod_is_up(rec->orch, t));
 	retire_others(rec, s, s->good, takes_over || !first ? NULL : elder(s));
 	if (!waits || alloc_lan_shared(rec->orch->alloc, t))
 		return;
@@ -415,6 +417,8 @@ void slot_decide(struct reconcile *rec, struct slot *s)
 		orch_dirty(rec->orch, rec->m->id);
 		return;
 	}
+	if (leaving_in_vain(s))
+		view_set_desired(rec, TAKE(s->stranded), MD_TASK_SHUTDOWN);
 	if (s->good)
 		decide_good(rec, s);
 	else if (s->outdated)

@@ -78,7 +78,7 @@ struct meshd {
 	struct clone clones[8];
 	uint64_t leads_since;            /* uv_now */
 	struct bytes roots;              /* the roots in the leader's last welcome */
-	struct shutdown *shutdown;       /* while tasks move away before the machine stops; else NULL */
+	struct shutdown *shutdown;       /* from the signal until the daemon begins to close; else NULL */
 	struct tls_listener **listeners; /* of the API for other machines; NULL at the end */
 	struct str_list api_names;       /* of this machine in their certificates */
 	bool machine_leaves;             /* the machine shuts down: managers place this node's tasks elsewhere */

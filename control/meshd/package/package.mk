@@ -30,7 +30,8 @@ install-files: man images
 	$(EMULATOR) $(B)/meshctl completion zsh >$(DESTDIR)$(ZSH)/_meshctl; \
 	$(EMULATOR) $(B)/meshd --config-example >$(DESTDIR)/etc/mesh/meshd.conf; \
 	sed 's,@BIN@,$(PREFIX)/bin,' $(PACKAGE)/meshd.service >$(DESTDIR)$(UNITS)/meshd.service; \
-	install -m 644 $(PACKAGE)/meshd.socket $(DESTDIR)$(UNITS); \
+	install -m 644 $(PACKAGE)/meshd.socket $(PACKAGE)/meshd-shutdown.service $(DESTDIR)$(UNITS); \
+	install -Dm 644 $(PACKAGE)/mount.conf $(DESTDIR)$(UNITS)/mount.d/meshd.conf; \
 	install -Dm 755 -t $$d/share/mesh tests/demo.sh; \
 	{ $(built_for); } >$$d/share/mesh/built-for; \
 	install -Dm 644 -t $$d/share/mesh/demo tests/demo/shop.yml; \

@@ -26,6 +26,7 @@ void network_attach(struct network *n, const struct md_task *t, int pid, int udp
 void network_detach(struct network *n, const char *task);
 void network_watch_listen(struct network *n, const char *task, const struct dp_port *ports, size_t count);
 void network_watch_flows(struct network *n, const char *task);
+void network_deliver(struct network *n, const char *task, bool reset);
 void network_adopted(struct network *n);
 /* Gives the addresses of the cluster to other nodes, for good. machine: it stops too, so its routes are withdrawn. */
 void network_resign(struct network *n, bool machine);

@@ -214,7 +214,7 @@ static void on_report(struct network *n, struct dp_report *r)
 {
 	struct meshd *m = n->m;
 	bool of_task = r->kind == DP_ATTACHED || r->kind == DP_LISTENING || r->kind == DP_INGRESS_PORTS ||
-	               r->kind == DP_FLOWS_ENDED;
+	               r->kind == DP_FLOWS_ENDED || r->kind == DP_DELIVERED;
 	if (of_task && !m->agent) /* the daemon stops; the next one asks again */
 		return;
 	switch (r->kind) {
@@ -240,6 +240,9 @@ static void on_report(struct network *n, struct dp_report *r)
 		break;
 	case DP_FLOWS_ENDED:
 		agent_flows_ended(m->agent, r->task.s);
+		break;
+	case DP_DELIVERED:
+		agent_delivered(m->agent, r->task.s);
 		break;
 	case DP_CALLED:
 		if (m->session)
@@ -722,6 +725,14 @@ void network_watch_flows(struct network *n, const char *task)
 		dp_watch_flows(n->dp, id_of(task));
 	else if (n->m->agent)
 		agent_flows_ended(n->m->agent, task);
+}
+
+void network_deliver(struct network *n, const char *task, bool reset)
+{
+	if (n->dp)
+		dp_deliver(n->dp, id_of(task), reset);
+	else if (n->m->agent)
+		agent_delivered(n->m->agent, task);
 }
 
 void network_adopted(struct network *n)

@@ -29,6 +29,10 @@ bool session_welcomed(const struct session *s);
 const char *session_epoch(const struct session *s);
 /* Has the manager been heard within the last two heartbeats? */
 bool session_alive(const struct session *s);
+/* Asks the manager for a sign of life. */
+void session_ping(struct session *s);
+/* When the leader was last heard (uv_now); 0 without a session. */
+uint64_t session_heard(const struct session *s);
 /* host:port of the manager it is connected to or tries. */
 const char *session_addr(const struct session *s);
 /* Closes the connection; the session reconnects. */

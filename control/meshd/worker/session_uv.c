@@ -665,6 +665,17 @@ bool session_alive(const struct session *s)
 	return s->welcomed && uv_now(s->m->loop) - s->heard <= 2 * s->beat_ms;
 }
 
+void session_ping(struct session *s)
+{
+	if (s->welcomed)
+		send_message(s, WIRE_HEARTBEAT, NULL);
+}
+
+uint64_t session_heard(const struct session *s)
+{
+	return s->welcomed ? s->heard : 0;
+}
+
 const char *session_manager(const struct session *s)
 {
 	return s->conn && s->welcomed ? net_peer_of(s->conn)->node.s : NULL;

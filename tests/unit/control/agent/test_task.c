@@ -12,9 +12,9 @@
 #include "base/mem.h"
 #include "control/agent/core/task_state.h"
 
-static const char *const action_names[] = { "status",      "pull",  "prepare",      "spawn", "attach",
-	                                    "detach",      "go",    "watch_listen", "flows", "health",
-	                                    "health_stop", "timer", "signal",       "kill",  "forget" };
+static const char *const action_names[] = { "status", "pull",         "prepare", "spawn",  "attach",      "detach",
+	                                    "go",     "watch_listen", "flows",   "health", "health_stop", "timer",
+	                                    "signal", "kill",         "deliver", "reset",  "release",     "forget" };
 
 /* Plays one event and appends the resulting actions as text: "status:running/serving timer:0 ..." */
 static void play_one(struct tk *t, const char *word, char *out, size_t cap)
@@ -41,6 +41,9 @@ static void play_one(struct tk *t, const char *word, char *out, size_t cap)
 		{ "partly", { .kind = TK_LISTENING, .serves = true, .text = "nothing listens on 81/tcp" } },
 		{ "waits", { .kind = TK_LISTENING, .text = "nothing listens on 81/tcp" } },
 		{ "flows", { .kind = TK_FLOWS_ENDED } },
+		{ "ended", { .kind = TK_ENDED } },
+		{ "delivered", { .kind = TK_DELIVERED } },
+		{ "halt", { .kind = TK_SHUT_DOWN } },
 		{ "timeout", { .kind = TK_TIMEOUT } },
 		{ "exit0", { .kind = TK_EXIT } },
 		{ "exit7", { .kind = TK_EXIT, .code = 7 } },
@@ -219,6 +222,55 @@ static void test_awaited(void **state)
 	}
 }
 
+struct row {
+	const char *events, *want;
+};
+
+static void play_rows(const struct row *rows, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		play(&(struct tk){ .grace_ms = 30000 }, rows[i].events, rows[i].want);
+}
+
+static void test_last_data(void **state)
+{
+	static const struct row table[] = {
+		{ UP " ended", "health_stop timer:30000 status:running/starting deliver" },
+		{ UP " ended delivered", "detach timer:0 release" },
+		{ UP " ended delivered exit0", "health_stop status:complete timer:0" },
+		{ UP " ended exit0", "health_stop detach status:complete timer:0" },
+		{ UP " ended stop+drained delivered exit7",
+		  "health_stop status:failed(task: non-zero exit (7)) timer:0" },
+		{ UP " ended userstop", "" },
+		{ UP " ended timeout", "timer:2000 reset" },
+		{ UP " ended timeout timeout", "detach timer:0 release" },
+		{ UP " ended remove", "timer:2000 reset" },
+		{ UP " stop+drained flows ended", "health_stop timer:30000 deliver" },
+		{ UP " stop+drained flows timeout ended", "health_stop timer:1000 deliver" },
+		{ "run image prepared ended", "release" },
+	};
+	(void)state;
+	play_rows(table, ARRAY_SIZE(table));
+}
+
+static void test_the_machine_shuts_down(void **state)
+{
+	static const struct row table[] = {
+		{ UP " halt", "health_stop signal timer:30000" },
+		{ UP " stop halt", "health_stop signal timer:30000" }, /* no manager has marked it drained */
+		{ UP " stop+drained halt", "timer:5000" },
+		{ UP " stop+drained flows halt", "" },
+		{ UP " halt timeout", "kill timer:10000" },
+		{ UP " halt exit0", "health_stop detach status:shutdown timer:0" },
+		{ UP " halt ended", "health_stop status:running/starting deliver" },
+		{ "run image prepared created halt", "kill timer:10000" },
+		{ "run image halt prepared", "status:ready" },
+		{ "ready image prepared halt run", "" },
+	};
+	(void)state;
+	play_rows(table, ARRAY_SIZE(table));
+}
+
 static void test_adopted(void **state)
 {
 	(void)state;
@@ -272,8 +324,13 @@ static void test_random_walks(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_moves),   cmocka_unit_test(test_standalone),   cmocka_unit_test(test_awaited),
-		cmocka_unit_test(test_adopted), cmocka_unit_test(test_random_walks),
+		cmocka_unit_test(test_moves),
+		cmocka_unit_test(test_standalone),
+		cmocka_unit_test(test_awaited),
+		cmocka_unit_test(test_adopted),
+		cmocka_unit_test(test_random_walks),
+		cmocka_unit_test(test_last_data),
+		cmocka_unit_test(test_the_machine_shuts_down),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/meshd/last_work.h"
+
+#include "base/log.h"
+#include "control/agent/plugin/plugins.h"
+
+static bool unmounts(const struct meshd *m)
+{
+	return plugins_unmounting(m->agent);
+}
+
+/* All begin at once. The node may be in no cluster, or have no manager. */
+static const struct last_work {
+	const char *name;
+	void (*begin)(struct meshd *m); /* nullable */
+	bool (*goes_on)(const struct meshd *m);
+	int64_t max_ms;
+} table[] = {
+	{ "unmounting the volumes of plugins", NULL, unmounts, 60000 },
+};
+
+void last_work_begin(struct meshd *m)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(table); i++)
+		if (table[i].begin)
+			table[i].begin(m);
+}
+
+bool last_work_goes_on(const struct meshd *m, int64_t ms)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(table); i++)
+		if (ms < table[i].max_ms && table[i].goes_on(m))
+			return true;
+	return false;
+}
+
+void last_work_end(const struct meshd *m)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(table); i++)
+		if (table[i].goes_on(m))
+			log_warn("the machine shuts down with work left undone work=\"%s\"", table[i].name);
+}
