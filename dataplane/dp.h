@@ -215,9 +215,9 @@ void dp_submit(struct dp *d, struct dp_delta *delta);
 void dp_addresses_resign(struct dp *d, bool machine_stops);
 /*
  * From now on nodes with a lesser fault get this one's addresses. certain: the routed ones too, whose open connections
- * cannot follow.
+ * cannot follow. unknown: no proxy can start yet, so this node takes no address if its saved state has one.
  */
-void dp_addresses_proxy_fault(struct dp *d, enum dp_fault fault, bool certain);
+void dp_addresses_proxy_fault(struct dp *d, enum dp_fault fault, bool certain, bool unknown);
 
 /* How a task is connected: the data plane owns the host side, the shim the namespace. */
 struct dp_attach_net {

@@ -263,23 +263,11 @@ static void gather(struct dp *d, struct inputs *in)
 	}
 }
 
-static bool is_named(const struct dp *d, const char *task)
-{
-	char key[2 * (MESH_ID_LEN + 1)];
-	MAP_FOREACH(&d->desired.networks, n) {
-		snprintf(key, sizeof(key), "%s/%s", task, n->key);
-		const struct dp_endpoint *e = map_get(&d->desired.endpoints, key);
-		if (e && desired_is_here(&d->desired, e))
-			return true;
-	}
-	return false;
-}
-
 /* Tasks that ended here are remembered only until the manager stops naming them. */
 static void forget_down(struct dp *d)
 {
 	MAP_FOREACH(&d->down, e)
-		if (!is_named(d, e->key))
+		if (!desired_has_here(&d->desired, e->key))
 			map_del(&d->down, e->key);
 }
 

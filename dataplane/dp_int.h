@@ -247,6 +247,7 @@ struct dp {
 	struct dp_shortcuts *shortcuts;        /* NULL: this node has none */
 	struct egress *egress;                 /* dataplane/egress/egress.h */
 	struct dp_addresses *addresses;        /* NULL: the cluster has never had any */
+	atomic_bool proxy_unknown;             /* dp_addresses_proxy_fault() */
 	atomic_bool resigns, machine_stops;    /* dp_addresses_resign() */
 	atomic_int proxy_fault, certain_fault; /* dp_addresses_proxy_fault() */
 	struct nft *nft;

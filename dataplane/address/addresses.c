@@ -286,6 +286,20 @@ bool dp_addresses_prepare(struct dp *d)
 	return d->desired.addresses_dirty && (d->addresses || d->desired.addresses.count);
 }
 
+static void tell_holder(struct dp *d)
+{
+	struct dp_addresses *a = d->addresses;
+	if (d->resigns && !a->resigned) {
+		holder_resign(a->holder);
+		a->resigned = true;
+	}
+	if (d->proxy_unknown &&
+	    desired_has_here(&d->desired, d->desired.self.s)) /* a proxy's endpoint has the id of its node */
+		holder_proxy_fault(a->holder, DP_FAULT_PROXY_SILENT, DP_FAULT_PROXY_SILENT, true);
+	else
+		holder_proxy_fault(a->holder, d->proxy_fault, d->certain_fault, false);
+}
+
 void dp_addresses_pass(struct dp *d, struct str_list *problems)
 {
 	struct dp_addresses *a = d->addresses;
@@ -305,8 +319,7 @@ void dp_addresses_pass(struct dp *d, struct str_list *problems)
 	put_peers(d, v);
 	for (size_t i = 0; i < a->seen.len; i++)
 		vec_push(&v->addresses, address_for_view(d, &a->seen.data[i]));
-	if (d->resigns)
-		holder_resign(a->holder);
+	tell_holder(d); /* before it knows an address that it could take */
 	holder_set(a->holder, v);
 	a->vxlan_ifindex = d->vxlan_ifindex;
 	a->due = false;
@@ -334,11 +347,7 @@ bool dp_addresses_step(struct dp *d)
 	struct election_redirects redirects = { 0 };
 	if (!a || !a->holder)
 		return false;
-	if (d->resigns && !a->resigned) {
-		holder_resign(a->holder);
-		a->resigned = true;
-	}
-	holder_proxy_fault(a->holder, d->proxy_fault, d->certain_fault);
+	tell_holder(d);
 	bool changed = holder_news(a->holder, &d->host.addresses, &redirects);
 	for (size_t i = 0; i < redirects.len; i++) {
 		const struct election_redirect *r = &redirects.data[i];
@@ -385,10 +394,11 @@ void dp_addresses_resign(struct dp *d, bool machine_stops)
 	(void)!write(d->wakefd, &one, sizeof(one)); /* a full counter wakes as well */
 }
 
-void dp_addresses_proxy_fault(struct dp *d, enum dp_fault fault, bool certain)
+void dp_addresses_proxy_fault(struct dp *d, enum dp_fault fault, bool certain, bool unknown)
 {
 	const uint64_t one = 1;
 	d->proxy_fault = fault;
+	d->proxy_unknown = unknown;
 	d->certain_fault = certain || !fault ? fault : DP_FAULT_PROXY_PROBLEM;
 	(void)!write(d->wakefd, &one, sizeof(one)); /* a full counter wakes as well */
 }

@@ -41,7 +41,7 @@ struct holder {
 
 	pthread_mutex_t lock; /* for the rest of this paragraph */
 	struct holder_view *next;
-	bool stop, resign, quit, news;
+	bool stop, resign, abstains, quit, news;
 	enum dp_fault proxy_fault, certain_fault;
 	struct dp_address_statuses statuses;
 	struct election_redirects redirects;
@@ -528,7 +528,7 @@ static void *run(void *arg)
 		pthread_mutex_lock(&h->lock);
 		struct holder_view *v = TAKE(h->next);
 		bool stop = h->stop, quit = h->quit;
-		h->e.resigned = h->resign;
+		h->e.resigned = h->resign || h->abstains;
 		h->e.proxy_fault = h->proxy_fault;
 		h->e.certain_fault = h->certain_fault;
 		pthread_mutex_unlock(&h->lock);
@@ -612,10 +612,11 @@ void holder_tasks_done(struct holder *h, bool done)
 	h->tasks_done = done;
 }
 
-void holder_proxy_fault(struct holder *h, enum dp_fault fault, enum dp_fault certain)
+void holder_proxy_fault(struct holder *h, enum dp_fault fault, enum dp_fault certain, bool abstains)
 {
 	pthread_mutex_lock(&h->lock);
-	bool changed = fault != h->proxy_fault || certain != h->certain_fault;
+	bool changed = fault != h->proxy_fault || certain != h->certain_fault || abstains != h->abstains;
+	h->abstains = abstains;
 	h->proxy_fault = fault;
 	h->certain_fault = certain;
 	pthread_mutex_unlock(&h->lock);

@@ -51,8 +51,8 @@ void holder_stop(struct holder *h);
 void holder_set(struct holder *h, struct holder_view *v);
 /* Have the connections of host_mode.h ended? Until then it asks for the packets of addresses that it has held. */
 void holder_tasks_done(struct holder *h, bool done);
-/* As in struct election. */
-void holder_proxy_fault(struct holder *h, enum dp_fault fault, enum dp_fault certain);
+/* The faults are those of struct election. While it abstains it acts as if it had resigned. */
+void holder_proxy_fault(struct holder *h, enum dp_fault fault, enum dp_fault certain, bool abstains);
 /* From now on it takes no address, and hands over those that it holds. */
 void holder_resign(struct holder *h);
 /* The node leaves the cluster: holder_stop() tells the others, which then take its addresses at once. */

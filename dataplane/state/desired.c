@@ -477,3 +477,15 @@ struct dp_delta *desired_snapshot(const struct desired *d)
 	free(all.changes.v);
 	return copy;
 }
+
+bool desired_has_here(const struct desired *d, const char *task)
+{
+	char key[2 * (MESH_ID_LEN + 1)];
+	MAP_FOREACH(&d->networks, n) {
+		snprintf(key, sizeof(key), "%s/%s", task, n->key);
+		const struct dp_endpoint *e = map_get(&d->endpoints, key);
+		if (e && desired_is_here(d, e))
+			return true;
+	}
+	return false;
+}

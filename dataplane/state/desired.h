@@ -72,3 +72,5 @@ void desired_apply(struct desired *d, struct dp_delta *delta);
 struct dp_delta *desired_snapshot(const struct desired *d);
 /* Appends the encoding of that snapshot, without making it. */
 void desired_encode(const struct desired *d, struct buf *out);
+/* Has the task an endpoint on this node? */
+bool desired_has_here(const struct desired *d, const char *task);

@@ -8,6 +8,7 @@ import contextlib
 import http.client
 import os
 import re
+import shutil
 import signal
 import socket
 from collections.abc import Iterator
@@ -110,6 +111,30 @@ def test_addresses_leave_a_deaf_link_without_a_leader(site: Site) -> None:
         site.switch.ip("link set n2-eth0 master br0")
         assert four.getresponse().status == six.getresponse().status == 200
     wait_health(n2, 200)
+
+
+def test_a_node_that_boots_without_a_leader_takes_no_address(site: Site) -> None:
+    n1, n2, n3 = site.nodes
+    options = "--metrics-addr", "127.0.0.1:9323"
+    site.move_to(n2)
+    n1.stop()
+
+    # A boot ends the proxy, and empties the run directory.
+    n3.stop()
+    os.kill(int(Path(f"/proc/{proxy_of(n3)}/stat").read_text().rpartition(") ")[2].split()[1]), signal.SIGKILL)
+    wait_for(lambda: site.client.dial("192.0.2.13", 80) == "refused", 10, "the end of the proxy")
+    shutil.rmtree(n3.folder / "run/door")
+    n3.start(*options, driver="nft")
+    wait_for(lambda: ADDRESSES[0] in n3.ip("route show table local") and "data plane is up" in n3.log().rpartition("meshd is up")[2], 20, "the saved state")
+
+    n2.stop()  # it offers its addresses, and waits for a taker
+    assert not [a for a in ADDRESSES if a in n3.ip("addr show dev eth0")]
+    site.wait_served_by(n2)
+
+    n2.start(*options)
+    n1.start(*options, driver="nft")
+    wait_health(n3, 200)
+    site.move_to(n3)
 
 
 def test_a_stopped_proxy_is_ended_and_one_that_lives_keeps_its_clients(site: Site) -> None:

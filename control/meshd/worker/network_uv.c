@@ -102,7 +102,7 @@ static void tell_fault(const struct network *n)
 	bool certain;
 	enum dp_fault fault = door_fault(n->m->door, &certain);
 	if (n->dp)
-		dp_addresses_proxy_fault(n->dp, fault, certain);
+		dp_addresses_proxy_fault(n->dp, fault, certain, door_is_unknown(n->m->door));
 }
 
 static void on_door_changed(void *arg)

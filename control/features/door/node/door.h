@@ -66,6 +66,8 @@ unsigned door_haproxy_major(const struct door *d);
 const char *door_why_dead(const struct door *d);
 /* The same verdict as dp_addresses_proxy_fault takes it. */
 enum dp_fault door_fault(const struct door *d, bool *certain);
+/* No proxy runs, and no manager has said whether one should, as after a boot. */
+bool door_is_unknown(const struct door *d);
 /* A process in the proxy's network namespace; 0: that is not on the ingress network. */
 pid_t door_namespace(const struct door *d);
 /* door_probe_route of this node's proxy. */

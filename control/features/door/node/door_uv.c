@@ -106,6 +106,11 @@ enum dp_fault door_fault(const struct door *d, bool *certain)
 	return DP_FAULT_NONE;
 }
 
+bool door_is_unknown(const struct door *d)
+{
+	return !d->state.whole && !d->supervisor;
+}
+
 bool door_has_port(const struct door *d, const struct dp_host_port *p)
 {
 	return p->protocol == IPPROTO_TCP && (p->port == DOOR_HTTP_PORT || p->port == DOOR_HTTPS_PORT) &&
@@ -517,6 +522,7 @@ static void keep_looking(struct door *d)
 
 void door_follow(struct door *d, const struct dp_delta *net, const struct door_delta *changes)
 {
+	bool was_unknown = door_is_unknown(d);
 	unsigned changed = door_state_apply(&d->state, net, changes);
 	d->node.self = net->self;
 	if (net->snapshot)
@@ -530,6 +536,8 @@ void door_follow(struct door *d, const struct dp_delta *net, const struct door_d
 		reconcile(d);
 	if (changed)
 		update_proxy(d, changed);
+	if (was_unknown)
+		d->ops->changed(d->arg);
 	keep_looking(d);
 	acknowledge(d);
 }
