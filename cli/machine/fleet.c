@@ -250,8 +250,14 @@ static int install(struct machine *m, const char *package, struct mesh_err *err)
 	}
 	if (m->work & WORK_FIREWALL)
 		shell_set(&settings, "firewall", facts_word(js(m->facts, "firewall"), 0, firewall));
+	if (!m->node)
+		shell_set(&settings, "new", "yes");
+
 	struct remote_run run = { .settings = buf_str(&settings), .script = script_install, .file = package };
 	int rc = remote_run(&m->at, &run, err);
+	const char *warning = strstr(buf_str(&run.out), "warning: ");
+	if (!rc && warning)
+		machine_say(m, "%.*s", (int)strcspn(warning, "\n"), warning);
 	buf_fini(&run.out);
 	buf_fini(&settings);
 	return rc;

@@ -4,11 +4,12 @@
 #   size       bytes of the package; 0: only start what is installed
 #   kind       deb, or tar (the archive with install.sh)
 #   firewall   ufw, firewalld, or empty: leave it alone
+#   new        yes: the machine is no node yet, and also gets the programs that names and the firewall need
 #   login      [set by ssh] the user, who may then use the daemon
 # It goes on to its end when the connection breaks.
 set -u
 trap '' HUP PIPE
-size=${size:-0} kind=${kind:-deb} firewall=${firewall:-} login=${login:-root}
+size=${size:-0} kind=${kind:-deb} firewall=${firewall:-} new=${new:-} login=${login:-root}
 dir=/var/cache/mesh-install log=/var/cache/mesh-install/log
 fail() {
 	echo "$*" >&2
@@ -30,23 +31,35 @@ update() {
 	echo "$said"
 	return 1
 }
-install_deb() {
+apt_install() {
 	export DEBIAN_FRONTEND=noninteractive
-	dpkg --configure -a # an earlier run may have been interrupted
-	set -- apt-get -y -q -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold --reinstall --allow-downgrades install "$dir/meshd.deb"
+	set -- apt-get -y -q -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold install "$@"
 	"$@" || { update && "$@"; }
+}
+install_deb() {
+	DEBIAN_FRONTEND=noninteractive dpkg --configure -a # an earlier run may have been interrupted
+	apt_install --reinstall --allow-downgrades "$dir/meshd.deb"
 }
 install_tar() {
 	if ! command -v crun || [ ! -e /usr/share/containers/seccomp.json ]; then # the archive does not have them
 		if command -v apt-get; then
-			export DEBIAN_FRONTEND=noninteractive
-			update
-			apt-get -y -q -o DPkg::Lock::Timeout=300 install crun golang-github-containers-common
+			apt_install crun golang-github-containers-common
 		elif command -v dnf; then
 			dnf -y -q install crun containers-common
 		fi
 	fi
 	tar -C "$dir" -xzf "$dir/meshd.tar" && sh "$dir"/*/install.sh
+}
+
+# The package only recommends these, and some images tell apt to skip that. A node works without them, so a failure is a warning.
+install_recommended() {
+	lacking=""
+	for pair in haproxy:haproxy uacme:uacme nft:nftables; do
+		! PATH=$PATH:/usr/sbin command -v "${pair%:*}" >/dev/null || continue
+		if command -v apt-get; then apt_install "${pair#*:}"; else dnf -y -q install "${pair#*:}"; fi >/dev/null 2>&1 </dev/null ||
+			lacking="$lacking ${pair#*:}"
+	done
+	[ -z "$lacking" ] || echo "warning: install these packages by hand, for names and the firewall:$lacking"
 }
 
 if [ "$size" -gt 0 ]; then
@@ -57,6 +70,7 @@ if [ "$size" -gt 0 ]; then
 	"install_$kind" >"$log" 2>&1 </dev/null || fail "the package cannot be installed: $(reason)"
 	rm -rf "$dir"
 fi
+[ -z "$new" ] || install_recommended
 [ ! -d /run/systemd/system ] || systemctl -q enable --now meshd.socket meshd.service </dev/null || fail "the daemon does not start: journalctl -u meshd"
 user=${login%% *}
 [ "$user" = root ] || ! getent group mesh >/dev/null || usermod -aG mesh "$user"

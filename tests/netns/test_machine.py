@@ -124,11 +124,14 @@ def test_from_sshd_to_a_cluster_and_back(far, deb):
     assert [(r["Name"], r["Address"], r["User"], r["State"], r["Role"]) for r in rows] == [
         ("m1", "10.0.0.1", "root", "ready", "leader"), ("m2", "10.0.0.2", "root", "ready", "worker")]
 
-    # The same from the first machine, which sends the files that it has itself.
+    # The same from the first machine, which sends the files that it has itself. The new one lacks a recommended package.
+    far.node(3, r"""rm /usr/bin/uacme; printf '#!/bin/sh\ncase $* in *uacme) touch /srv/uacme ;; *) exec /usr/bin/apt-get "$@" ;; esac' >/usr/local/bin/apt-get
+             chmod +x /usr/local/bin/apt-get""")
     far("machine", "scp", f"{far.home}/key", "m1:/root/key")
     said = far("machine", "ssh", "m1", "meshctl machine add --yes --format json -i /root/key -o StrictHostKeyChecking=no 10.0.0.3").out
     joined = json.loads(said)
     assert (joined["Name"], joined["State"], joined["Error"]) == ("m3", "ready", "")
+    far.node(3, "rm /srv/uacme")
     nodes = {n["Hostname"]: n for n in map(json.loads, far("node", "ls", "--format", "json", env={"MESH_HOST": "ssh://root@10.0.0.1"}).out.splitlines())}
     assert sorted(nodes) == ["m1", "m2", "m3"] and {n["Status"] for n in nodes.values()} == {"Ready"}
     assert "zone=b" in far.node(1, "meshctl node inspect --pretty m2")
@@ -145,6 +148,7 @@ def test_from_sshd_to_a_cluster_and_back(far, deb):
     settings = far.node(3, "echo 'label = rack=7' >>/etc/mesh/meshd.conf; cat /etc/mesh/meshd.conf")
     far.node(1, "meshctl machine upgrade --force m3")
     assert far.node(3, "cat /etc/mesh/meshd.conf") == settings and far.node(3, conffiles) == packaged
+    assert far.node(3, "test -e /srv/uacme", rc=1)  # an upgrade brings back nothing that was removed
 
     # The leader is the last. How to reach m3 is not known here.
     lines = far("machine", "upgrade", "--all").out.splitlines()
