@@ -17,7 +17,8 @@ VERSION := $(shell control/meshd/package/version.sh)
 comma := ,
 # What may be the first command on a new machine installs packages, then starts a make that sees them: pkg-config is
 # asked while make reads this file, and a parallel make would compile while packages are still being unpacked.
-THEN := +$(Q)$(MAKE) --no-print-directory
+# That make uses all cores, unless -j says otherwise.
+THEN = +$(Q)$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j"$$(nproc)")
 ifneq ($(SAN),)
 B := build/san-$(subst $(comma),-,$(SAN))
 endif
@@ -219,7 +220,7 @@ quick: all images includes $(filter-out $(B)/tests/fuzz/%,$(TESTS)) ## includes,
 	$(Q)$(RUN_TESTS) --scope quick $(or $(CHECK),unit golden bpf sim)
 check: deps ## install what is missing, build, run every test ring
 	$(Q)tests/support/docker_packages.sh $(B)/docker.io
-	$(THEN) $(if $(filter -j%,$(MAKEFLAGS)),,-j"$$(nproc)") run-check SINCE="$$(date +%s)"
+	$(THEN) run-check SINCE="$$(date +%s)"
 run-check: live-programs includes
 	@# Only the tests load the other layout, so it meets Linux 6.1 only with the clang of Debian 12.
 	$(Q)/usr/bin/python3 tests/bpf_stack.py $(B)/bpf/*.bpf.o $(if $(filter 14.%,$(shell $(CLANG) -dumpversion)),$(N)/bpf/*.bpf.o)
@@ -291,7 +292,7 @@ includes: $(call obj,$(MESHD_SRC) $(CLI_SRC) $(SHIM_SRC) $(REGISTRY_SRC)) ## che
 golden-update: all tests ## rewrite the golden files from what the code says now
 	$(Q)GOLDEN_UPDATE=1 $(RUN_TESTS) golden
 lint: deps ## formatting, shellcheck, pyflakes, mypy, include arrows: on all code, tests too; cppcheck on new code
-	$(THEN) -j"$$(nproc)" run-lint
+	$(THEN) run-lint
 .PHONY: lint-scripts lint-c
 run-lint: lint-scripts lint-c
 lint-scripts:
