@@ -102,8 +102,12 @@ dpkg -r meshd
 serves >/dev/null || fail "a removed package ended the tasks"
 [ -e /etc/mesh/meshd.conf ] || fail "the configuration has gone"
 
-step "purge"
+step "purge, after apt has removed the libraries"
+mkdir /run/libraries
+libraries=$(dirname "$(realpath "$(ldconfig -p | awk '$1 == "libuv.so.1" { print $NF }')")")
+mv "$libraries"/libuv.so* "$libraries"/libjansson.so* /run/libraries
 dpkg -P meshd
+mv /run/libraries/* "$libraries"
 nothing_left
 
 step "archive: install where there is no dpkg"
