@@ -110,7 +110,11 @@ def test_init_join_leave_rm(fresh_lab, cli):
     l.wait_nodes(3)
     # its name stands for the present node, although earlier node objects are left
     cli(l, 3, "swarm", "leave")
-    join(3, new)
+    # of several addresses, the last one may be the right one
+    vain = ["[", f"{l.client_addr}:2377", f"{l.addr(2)}:2377"]
+    status, said = l.raw(3, "POST", "/swarm/join", {"JoinToken": new, "AdvertiseAddr": l.addr(3), "RemoteAddrs": vain})
+    assert status != 200 and l.client_addr in said["message"] and l.addr(2) in said["message"], said
+    assert l.raw(3, "POST", "/swarm/join", {"JoinToken": new, "AdvertiseAddr": l.addr(3), "RemoteAddrs": [*vain, l.addr(1)]})[0] == 200
     l.wait_nodes(3)
     assert len(l.get(1, "/nodes")) == 4
     cli(l, 1, "node", "update", "--label-add", "disk=ssd", "n3")

@@ -37,7 +37,11 @@ struct step {
 	void *arg;
 	uv_timer_t timeout;
 	bool timed, manager;
-	char outside[64];          /* join: the address of the router that this node is behind, or empty */
+	char outside[64];         /* join: the address of the router that this node is behind, or empty */
+	struct str_list remotes;  /* join: the addresses of managers, */
+	size_t tried;             /* how many of them were tried, */
+	struct mesh_err failures; /* and why in vain */
+	char *token;
 	uint64_t until;            /* end of the wait for a vote or another leader, uv_now */
 	struct md_cluster cluster; /* init: objects of the first commit */
 	struct md_node node;
@@ -58,6 +62,10 @@ static void step_end(struct step *s, int code, const char *text, const struct me
 	s->m->busy = false;
 	sch_clear(&md_cluster_schema, &s->cluster);
 	sch_clear(&md_node_schema, &s->node);
+	strs_clear(&s->remotes);
+	if (s->token)
+		mesh_wipe(s->token, strlen(s->token));
+	free(s->token);
 	s->done(s->arg, code, text, err);
 	if (s->timed)
 		handle_close_free(&s->timeout, s);
@@ -365,6 +373,19 @@ static void notice_nat(struct step *s, const char *seen)
 	log_info("this node is behind NAT outside=%s data_path_addr=%s", seen, text);
 }
 
+static void ask_next_manager(struct step *s);
+
+/* Each manager refuses a wrong token with the same words. */
+static void note_failure(struct step *s, int code, const struct mesh_err *why)
+{
+	const struct mesh_err before = s->failures;
+	const char *text = mesh_err_text(why, code);
+	if (!before.code)
+		s->failures.code = code;
+	if (!strstr(before.msg, text))
+		snprintf(s->failures.msg, sizeof(s->failures.msg), "%s%s%s", before.msg, *before.msg ? "; " : "", text);
+}
+
 static void on_joined(void *arg, int code, const struct ca_joined *j, const struct mesh_err *why)
 {
 	struct step *s = arg;
@@ -372,9 +393,8 @@ static void on_joined(void *arg, int code, const struct ca_joined *j, const stru
 	struct mesh_err err = { 0 };
 	char dir[512];
 	if (code) {
-		log_warn("could not join the swarm reason=\"%s\"", mesh_err_text(why, code));
-		cluster_undo(m);
-		step_end(s, code, NULL, why);
+		note_failure(s, code, why);
+		ask_next_manager(s);
 		return;
 	}
 	snprintf(dir, sizeof(dir), "%s/identity", m->opt->state);
@@ -399,18 +419,39 @@ static void on_joined(void *arg, int code, const struct ca_joined *j, const stru
 	m->session = session_open(m);
 }
 
+static void ask_next_manager(struct step *s)
+{
+	struct meshd *m = s->m;
+	while (s->tried < s->remotes.n && !m->stopping) {
+		struct mesh_err err = { 0 };
+		char host[64], to[80];
+		uint16_t port;
+		int rc = address_resolve(s->remotes.v[s->tried++], MESH_PORT, false, host, &port, &err);
+		if (rc) {
+			note_failure(s, rc, &err);
+			continue;
+		}
+
+		const struct ca_found_at at = { m->st.advertise_addr,
+			                        m->st.data_path_addr ? m->st.data_path_addr : m->st.advertise_addr };
+		str_set(&m->st.managers.v[0].addr, net_addr_format(host, port, to, sizeof(to)));
+		ca_join(m->loop, to, s->token, &at, on_joined, s);
+		return;
+	}
+
+	log_warn("could not join the swarm reason=\"%s\"", s->failures.msg);
+	cluster_undo(m);
+	step_end(s, s->failures.code, NULL, &s->failures);
+}
+
 void cluster_join(struct meshd *m, const struct api_join_request *r, api_done done, void *arg)
 {
 	struct mesh_err err = { 0 };
-	char host[64], to[80];
-	uint16_t port;
 	int rc = refuse_if_in_swarm(m, &err);
 	if (!rc && !r->remote_addrs.n)
 		rc = mesh_fail(&err, MESH_E_INVALID, "at least one RemoteAddr is required to join");
 	if (!rc)
 		rc = ca_token_check_form(r->token ? r->token : "", &err);
-	if (!rc)
-		rc = address_resolve(r->remote_addrs.v[0], MESH_PORT, false, host, &port, &err);
 	if (!rc)
 		rc = cluster_addresses(m, r->advertise_addr, r->listen_addr, r->data_path_addr, &err);
 	if (rc) {
@@ -419,14 +460,13 @@ void cluster_join(struct meshd *m, const struct api_join_request *r, api_done do
 		done(arg, rc, NULL, &err);
 		return;
 	}
-	(void)net_addr_format(host, port, to, sizeof(to));
+
+	struct step *s = step_new(m, done, arg);
+	strs_add_all(&s->remotes, &r->remote_addrs);
+	s->token = xstrdup(r->token);
 	m->st.managers.v[0].node = (node_id){ 0 };
-	str_set(&m->st.managers.v[0].addr, to);
 	m->st.availability = r->availability;
-	const struct ca_found_at at = { .advertise = m->st.advertise_addr,
-		                        .data_path =
-		                                m->st.data_path_addr ? m->st.data_path_addr : m->st.advertise_addr };
-	ca_join(m->loop, to, r->token, &at, on_joined, step_new(m, done, arg));
+	ask_next_manager(s);
 }
 
 /* ---- leave ---- */
