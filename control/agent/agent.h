@@ -36,6 +36,7 @@ struct agent_config {
 	 * NULL: never.
 	 */
 	const char *api_socket;
+	const char *tasks_socket; /* nullable; they get this one in its place */
 	enum engine_socket_mode engine_socket;
 	struct str_list cdi_dirs;    /* with the files that describe CDI devices, borrowed; none: the usual ones */
 	struct str_list plugin_dirs; /* with the sockets and spec files of volume plugins, borrowed */

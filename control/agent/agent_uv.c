@@ -3,6 +3,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/version.h"
 #include "control/agent/adopt.h"
@@ -54,6 +55,7 @@ static int make_dirs(struct agent *a, struct mesh_err *err)
 	a->tasks_dir = xasprintf("%s/tasks", a->state_dir);
 	a->volumes_dir = xasprintf("%s/volumes", a->state_dir);
 	a->crun_root = xasprintf("%s/crun", a->run_dir);
+	a->booted_at = access(a->crun_root, F_OK) ? clock_mono_ms() : 0;
 	CLEAN_FREE char *execs = xasprintf("%s/exec", a->run_dir);
 	fs_remove_tree(execs); /* execs do not outlive meshd */
 	CLEAN_FREE char *containers = xasprintf("%s/containers", a->state_dir);
@@ -102,6 +104,7 @@ int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent
 	a->cgroup = xstrdup(c->cgroup);
 	a->shim = absolute(c->shim_path);
 	a->api_socket = c->api_socket ? xstrdup(c->api_socket) : NULL;
+	str_set(&a->tasks_socket, c->tasks_socket ? c->tasks_socket : c->api_socket);
 	a->engine_socket = c->engine_socket;
 	int rc = fs_make_dirs(c->state_dir, 0711, err);
 	if (!rc)

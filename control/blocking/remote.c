@@ -40,17 +40,19 @@ bool remote_path(int pid, const char *top, const char *path)
 	return found;
 }
 
-bool remote_link(const char *path)
+/* Stops at a file server's mount, and sets remote. trusted: the path is read up to its first link, wherever that is. */
+static char *follow_links(const char *path, bool trusted, bool *remote)
 {
 	char target[PATH_MAX];
-	CLEAN_FREE char *at = path_clean(path);
+	char *at = path_clean(path);
 	for (size_t n = 0, links = 0; at[n] && links < MAXSYMLINKS;) {
 		size_t parent = n;
 		n += 1 + strcspn(at + n + 1, "/");
 		CLEAN_FREE char *part = xstrndup(at, n),
 				*probe = xasprintf("%s/.", part); /* nothing is mounted below probe */
-		if (links && remote_path(getpid(), "", at[n] ? probe : part))
-			return true;
+		*remote = (links || !trusted) && remote_path(getpid(), "", at[n] ? probe : part);
+		if (*remote)
+			break;
 		int len = (int)readlink(part, target, sizeof(target));
 		if (len <= 0)
 			continue;
@@ -61,5 +63,18 @@ bool remote_link(const char *path)
 		n = 0;
 		links++;
 	}
-	return false;
+	return at;
+}
+
+bool remote_link(const char *path)
+{
+	bool remote = false;
+	free(follow_links(path, true, &remote));
+	return remote;
+}
+
+char *remote_resolve(const char *path)
+{
+	bool remote;
+	return follow_links(path, false, &remote);
 }

@@ -12,3 +12,5 @@
 bool remote_path(int pid, const char *top, const char *path);
 /* Do symbolic links lead from path, which is absolute and on a local disk, to such a file system? That is not touched. */
 bool remote_link(const char *path);
+/* The path without symbolic links, as far as it exists and no file server has to be asked. The caller frees. */
+char *remote_resolve(const char *path);

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <malloc.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,6 +20,7 @@
 #include "control/features/volumes/node/copy.h"
 #include "control/features/volumes/node/inventory.h"
 #include "control/features/volumes/transfer/transfer.h"
+#include "control/helpers/shared/refuse.h"
 #include "control/meshd/cluster/certificate.h"
 #include "control/meshd/cluster/cluster.h"
 #include "control/meshd/cluster/move.h"
@@ -28,6 +30,7 @@
 #include "control/meshd/metrics.h"
 #include "control/meshd/node/address.h"
 #include "control/meshd/node/mend.h"
+#include "control/meshd/node/state_disk.h"
 #include "control/meshd/ops.h"
 #include "control/meshd/purge.h"
 #include "control/meshd/scrape.h"
@@ -42,6 +45,7 @@
 static struct meshd daemon_;
 /* A stop that takes longer than this ends the process without waiting. */
 #define STOP_MAX_MS 10000
+#define DISK_LOOK_MS 250
 
 static uv_signal_t on_term, on_int, on_pwr;
 static uv_timer_t stop_limit;
@@ -289,12 +293,43 @@ static struct sampler_manager present_manager(void *arg)
 	return (struct sampler_manager){ manager_store(mgr), manager_mux(mgr) };
 }
 
+/*
+ * The unit counts as started meanwhile, or the boot and an upgrade would wait in silence. listener: the socket of
+ * systemd, whose clients get the reason; 0: none.
+ */
+static void wait_for_state(const struct options *o, int listener)
+{
+	CLEAN_FREE char *said = NULL;
+	for (char *why; (why = state_disk_missing(o)); free(why)) {
+		CLEAN_FREE char *text = xasprintf("meshd waits: %s", why);
+		if (!streq(why, said)) {
+			CLEAN_FREE char *state = xasprintf("READY=1\nSTATUS=%.*s", (int)strcspn(text, "\n"), text);
+			log_error("waiting for the disk with this node's state reason=\"%s\"", why);
+			systemd_tell(state);
+			str_set(&said, why);
+		}
+
+		struct pollfd client = { listener ? listener : -1, POLLIN, 0 };
+		if (poll(&client, 1, DISK_LOOK_MS) > 0)
+			refuse_client(listener, text);
+	}
+	if (said)
+		systemd_tell("STATUS=");
+}
+
 static int start(struct meshd *m, struct mesh_err *err)
 {
 	const struct options *o = m->opt;
 	if (geteuid() != 0)
 		return mesh_fail(err, -EPERM,
 		                 "meshd needs root: it makes network namespaces, BPF programs and cgroups");
+	char cgroup[PATH_MAX], keep[PATH_MAX], socket_path[PATH_MAX], passed_path[PATH_MAX], tasks_path[PATH_MAX];
+	int passed = systemd_take(passed_path, err);
+	if (passed < 0)
+		return passed;
+	wait_for_state(o, passed);
+	uv_update_time(m->loop);
+
 	int rc = state_open(o->state, err);
 	if (!rc)
 		rc = mend_files(o->state, err);
@@ -303,23 +338,23 @@ static int start(struct meshd *m, struct mesh_err *err)
 	rc = fs_make_dirs(o->run, 0711, err);
 	if (rc)
 		return rc;
-	char cgroup[PATH_MAX], keep[PATH_MAX], socket_path[PATH_MAX], passed_path[PATH_MAX];
 	snprintf(cgroup, sizeof(cgroup), "/%s", o->name);
 	m->network = network_new(m);
 	uv_timer_init(m->loop, &m->renew);
 	m->renew.data = m;
 	snprintf(keep, sizeof(keep), "%s/api.keep", o->run);
 	absolute_path(o->socket, socket_path);
-	int passed = systemd_take(passed_path, err);
-	if (passed < 0)
-		return passed;
+	CLEAN_FREE char *for_tasks = xasprintf("%s/tasks.sock", o->run);
+	absolute_path(for_tasks, tasks_path);
 	if (passed && !streq(passed_path, socket_path)) {
 		log_warn("systemd listens for the API, --socket has no effect socket=%s", passed_path);
 		strcpy(socket_path, passed_path);
 	}
-	const struct api_socket at = {
-		.path = passed ? socket_path : o->socket, .keep = keep, .shim = o->shim, .passed = passed
-	};
+	const struct api_socket at = { .path = passed ? socket_path : o->socket,
+		                       .keep = keep,
+		                       .shim = o->shim,
+		                       .passed = passed,
+		                       .for_tasks = tasks_path };
 	char *docker_dirs[] = { (char[]){ "/run/docker/plugins" }, (char[]){ "/etc/docker/plugins" },
 		                (char[]){ "/usr/lib/docker/plugins" } };
 	struct agent_config ac = { .state_dir = o->state,
@@ -328,6 +363,7 @@ static int start(struct meshd *m, struct mesh_err *err)
 		                   .runtime = o->runtime,
 		                   .cgroup = cgroup,
 		                   .api_socket = socket_path,
+		                   .tasks_socket = passed ? tasks_path : NULL,
 		                   .cdi_dirs = o->cdi_dirs,
 		                   .plugin_dirs = o->plugin_dirs.n ? o->plugin_dirs
 		                                                   : (struct str_list){ .v = docker_dirs,
@@ -405,12 +441,16 @@ int main(int argc, char **argv)
 		rc = mend_forget_cluster(o.state, &err);
 		if (rc)
 			log_error("cannot forget the cluster reason=\"%s\"", mesh_err_text(&err, rc));
+		else
+			state_disk_unmark(&o);
 		return rc ? 1 : 0;
 	}
 	if (o.purge) {
 		rc = purge(m, &err);
 		if (rc)
 			log_error("cannot remove this node reason=\"%s\"", mesh_err_text(&err, rc));
+		else
+			state_disk_unmark(&o);
 		return rc ? 1 : 0;
 	}
 	rc = start(m, &err);

@@ -80,6 +80,7 @@ struct agent {
 	void *arg;
 	const struct standalone_hooks *standalone;
 	char *state_dir, *run_dir, *shim, *runtime, *cgroup, *tasks_dir, *volumes_dir, *crun_root, *api_socket;
+	char *tasks_socket;
 	enum engine_socket_mode engine_socket;
 	struct images *images;
 	struct log_folders *log_folders;
@@ -87,6 +88,7 @@ struct agent {
 	struct oci_host host;
 	struct mesh_rng rng;
 	char boot_id[40];
+	int64_t booted_at;   /* when it was opened, if it is the first since the boot, else 0; monotonic ms */
 	struct map tasks;    /* id -> struct atask, oldest first */
 	struct map networks; /* id -> struct md_network; this node's own */
 	/* Id of such a network -> the offset in its range behind the last address given, as a pointer. */

@@ -294,6 +294,9 @@ static void end_delivery(struct tk *t, struct tk_actions *out)
 static void on_timeout(struct tk *t, struct tk_actions *out)
 {
 	switch (t->phase) {
+	case TK_PREPARE:
+		act(out, TK_A_PREPARE);
+		break;
 	case TK_CREATE:
 	case TK_ATTACH:
 	case TK_START:
@@ -372,6 +375,24 @@ static void on_remove(struct tk *t, struct tk_actions *out)
 	}
 }
 
+/* A standalone container fails: its user gets the reason at once, and its restart policy tries again. */
+static void on_unmounted(struct tk *t, const struct tk_event *e, struct tk_actions *out)
+{
+	char why[400];
+	if (t->phase != TK_PREPARE)
+		return;
+	snprintf(why, sizeof(why), "%.300s is in /etc/fstab, and is not mounted", e->text ? e->text : "");
+	if (t->standalone) {
+		reject(t, out, why);
+		return;
+	}
+
+	if (!t->awaits_mount)
+		status(t, out, t->state, "preparing", "waiting for a mount: %s", why);
+	t->awaits_mount = true;
+	timer(out, TK_MOUNT_MS);
+}
+
 static void on_attached(struct tk *t, const struct tk_event *e, struct tk_actions *out)
 {
 	if (t->phase != TK_ATTACH)
@@ -420,6 +441,9 @@ void tk_step(struct tk *t, const struct tk_event *e, struct tk_actions *out)
 		if (!t->standalone && (t->phase == TK_PREPARE || t->phase == TK_CREATE))
 			status(t, out, t->state, t->phase == TK_CREATE ? "starting" : "preparing", "waiting for %s",
 			       e->text ? e->text : "");
+		break;
+	case TK_UNMOUNTED:
+		on_unmounted(t, e, out);
 		break;
 	case TK_CREATED:
 		if (t->phase != TK_CREATE)

@@ -38,7 +38,8 @@ enum tk_event_kind {
 	TK_IMAGE_FAILED,
 	TK_PREPARED,
 	TK_PREPARE_FAILED,
-	TK_SLOW, /* text: the paths that it waits for */
+	TK_SLOW,      /* text: the paths that it waits for */
+	TK_UNMOUNTED, /* the preparation has ended without a result; text: the mount point that it waits for */
 	TK_CREATED,
 	TK_ATTACHED,
 	TK_ATTACH_FAILED,
@@ -100,6 +101,7 @@ struct tk_actions {
 #define TK_LISTEN_MS 60000
 #define TK_CREATE_MS 120000
 #define TK_KILL_MS 10000
+#define TK_MOUNT_MS 1000
 #define TK_LAST_FLOWS_MS 5000 /* for open connections, when the machine shuts down */
 #define TK_DELIVER_MS 1000    /* after SIGKILL; else the grace period counts, if it is longer */
 #define TK_RESET_MS 2000
@@ -128,6 +130,7 @@ struct tk {
 	int64_t user_stop_ms;
 	bool attached; /* TK_A_ATTACH was issued */
 	bool timed_out;
+	bool awaits_mount;          /* and has reported that */
 	char silent[TK_SILENT_MAX]; /* warning in the status while it runs */
 };
 

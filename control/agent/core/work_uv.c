@@ -31,6 +31,7 @@ void agent_free(struct agent *a)
 	free(a->volumes_dir);
 	free(a->crun_root);
 	free(a->api_socket);
+	free(a->tasks_socket);
 	free(a);
 }
 

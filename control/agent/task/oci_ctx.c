@@ -22,7 +22,7 @@ static const char *engine_socket(const struct agent *a)
 	if (a->engine_socket == ENGINE_SOCKET_OFF || !a->api_socket)
 		return NULL;
 	bool others = a->engine_socket == ENGINE_SOCKET_AUTO && engine_socket_foreign(ENGINE_SOCKET, a->api_socket);
-	return others ? NULL : a->api_socket;
+	return others ? NULL : a->tasks_socket;
 }
 
 struct engine_dirs agent_engine_dirs(const struct agent *a)

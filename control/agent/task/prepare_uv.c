@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 
+#include "base/clock.h"
 #include "control/agent/device/devices.h"
 #include "control/agent/plugin/tasks.h"
 #include "control/agent/task/actions.h"
@@ -12,11 +13,13 @@
 #include "control/agent/task/prepare.h"
 #include "control/agent/task/table.h"
 #include "control/agent/volume/volume_mount.h"
+#include "control/blocking/fstab.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
 
 #define FILES_MS (60 * 60000) /* a volume may get many files of the image */
 #define FILES_GRACE_MS 5000
+#define BOOT_MOUNTS_MS 90000 /* so long systemd waits for a device */
 
 /* A step may be abandoned while it runs. So threads use only this struct, and each step holds a reference to it. */
 struct preparation {
@@ -58,15 +61,20 @@ static void unref(struct preparation *pr)
 	free(pr);
 }
 
-/* why: NULL after success. */
-static void finish(struct preparation *pr, const char *why)
+static void finish_with(struct preparation *pr, enum tk_event_kind kind, const char *text)
 {
 	struct atask *t = pr->t;
 	atask_await(t, NULL);
-	atask_event(t, &(struct tk_event){ .kind = why ? TK_PREPARE_FAILED : TK_PREPARED, .text = why });
+	atask_event(t, &(struct tk_event){ .kind = kind, .text = text });
 	t->works--; /* not earlier: atask_event would free a removed task */
 	atask_maybe_gone(t);
 	unref(pr);
+}
+
+/* why: NULL after success. */
+static void finish(struct preparation *pr, const char *why)
+{
+	finish_with(pr, why ? TK_PREPARE_FAILED : TK_PREPARED, why);
 }
 
 /* ---- steps ---- */
@@ -187,6 +195,22 @@ static void list_paths(struct preparation *pr)
 	str_set(&pr->t->paths, text.len ? buf_str(&text) : NULL);
 }
 
+/*
+ * A mount of fstab that the task needs and the machine lacks; the caller frees. One inside a directory may be a disk
+ * that the task never reads, so it counts only soon after the boot.
+ */
+static char *missing_mount(const struct preparation *pr)
+{
+	const struct agent *a = pr->t->a;
+	const struct str_list *lists[] = { &pr->p.out.sources, &pr->p.out.mkdirs, &pr->p.volumes.paths };
+	bool boots = a->booted_at && clock_mono_ms() - a->booted_at < BOOT_MOUNTS_MS;
+	char *found = pr->p.volumes.names.n ? fstab_missing(a->volumes_dir, false) : NULL;
+	for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+		for (size_t k = 0; k < lists[i]->n && !found; k++)
+			found = fstab_missing(lists[i]->v[k], boots);
+	return found;
+}
+
 /* ---- the runtime's configuration ---- */
 
 static int make_spec(struct preparation *pr, struct mesh_err *err)
@@ -248,6 +272,11 @@ static void configure(struct preparation *pr)
 	struct prep *p = &pr->p;
 	if (!is_wanted(t) || make_spec(pr, &p->err)) {
 		finish(pr, p->err.msg);
+		return;
+	}
+	CLEAN_FREE char *mount = missing_mount(pr);
+	if (mount) {
+		finish_with(pr, TK_UNMOUNTED, mount);
 		return;
 	}
 	strs_clear(&t->rec.volumes);

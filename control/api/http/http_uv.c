@@ -531,7 +531,9 @@ static void on_ready(uv_poll_t *p, int status, int events)
 
 void api_serve(struct api *a, int fd, const struct api_client *who)
 {
-	struct client_addr addr = { .family = FAMILY_CLIENT, .who = *who };
+	struct client_addr addr = { .family = AF_UNIX };
+	if (who)
+		addr = (struct client_addr){ FAMILY_CLIENT, *who };
 	if (a->closing) {
 		close(fd);
 		return;

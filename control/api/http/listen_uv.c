@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * The API's listening socket, and the keeper: a process that holds it while no daemon runs (control/helpers/socket/keep.c).
- * The next daemon takes over the same socket, so containers that have it mounted can go on using it.
+ * The next daemon takes over the same socket, so containers that have it mounted can go on using it. If systemd passes
+ * a socket, the HTTP server gets that one, and the kept socket is a second one for containers.
  */
 #include "control/api/http/listen.h"
 
@@ -24,11 +25,11 @@
 struct listener {
 	struct api *api;
 	char *path, *keep, *shim;
-	int fd;      /* the listening socket; owned by the HTTP server once it runs */
-	int conn;    /* to the keeper; -1: none */
-	bool passed; /* systemd holds the socket */
-	bool polled;
-	uv_poll_t poll;
+	int fd;   /* the listening socket; owned by the HTTP server once it runs, unless it is the second */
+	int conn; /* to the keeper; -1: none */
+	bool second;
+	bool polled, accepts;
+	uv_poll_t poll, clients;
 	int keepers;
 };
 
@@ -193,28 +194,24 @@ static int take_kept(struct listener *l, struct mesh_err *err)
 	return -ENOENT;
 }
 
-/* A keeper is there when the daemon before was not started by systemd. */
-static int take_passed(struct listener *l, int passed, struct mesh_err *err)
+/* Whoever may use the socket of systemd may use the second one. */
+static void copy_access(const char *from, const char *to)
 {
-	int old = l->keep ? keeper_ask(l->keep, &l->conn) : -1;
-	if (old < 0 && l->conn >= 0)
-		return mesh_fail(err, -EADDRINUSE, "socket %s: another daemon has it", l->path);
-	if (old >= 0) {
-		close(old);
-		dismiss_keeper(l);
-	}
-	l->passed = true;
-	return passed;
+	struct stat st;
+	if (stat(from, &st) || chown(to, st.st_uid, st.st_gid) || chmod(to, st.st_mode & 0777))
+		log_warn("only root can use the API socket in containers path=%s error=%s", to, strerror(errno));
 }
 
 int listener_open(struct api *a, const struct api_socket *s, struct listener **out, struct mesh_err *err)
 {
 	struct listener *l = XNEW(struct listener);
-	*l = (struct listener){ .api = a, .path = xstrdup(s->path), .conn = -1, .fd = -ENOENT };
+	*l = (struct listener){
+		.api = a, .path = xstrdup(s->passed ? s->for_tasks : s->path), .conn = -1, .fd = -ENOENT
+	};
 	if (s->keep) {
 		l->keep = xstrdup(s->keep);
 		l->shim = xstrdup(s->shim);
-		l->fd = s->passed ? take_passed(l, s->passed, err) : take_kept(l, err);
+		l->fd = take_kept(l, err);
 	}
 	if (l->fd == -ENOENT) {
 		l->fd = listen_on(l->path, 0117, err);
@@ -228,7 +225,12 @@ int listener_open(struct api *a, const struct api_socket *s, struct listener **o
 		return fd;
 	}
 	*out = l;
-	return fd;
+	if (!s->passed)
+		return fd;
+
+	l->second = true;
+	copy_access(s->path, l->path);
+	return s->passed;
 }
 
 void api_socket_release(const char *keep)
@@ -243,15 +245,36 @@ void api_socket_release(const char *keep)
 	}
 }
 
+static void on_client(uv_poll_t *p, int status, int events)
+{
+	struct listener *l = CONTAINER_OF(p, struct listener, clients);
+	int fd = accept4(l->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+	(void)status, (void)events;
+	if (fd >= 0)
+		api_serve(l->api, fd, NULL);
+}
+
+static void on_clients_closed(uv_handle_t *h)
+{
+	api_handle_closed(CONTAINER_OF((uv_poll_t *)h, struct listener, clients)->api);
+}
+
 void listener_watch(struct listener *l)
 {
 	watch(l);
+	l->accepts = l->second && !uv_poll_init(l->api->loop, &l->clients, l->fd);
+	if (!l->accepts)
+		return;
+	api_handle_opened(l->api);
+	(void)uv_poll_start(&l->clients, UV_READABLE, on_client);
 }
 
 void listener_close(struct listener *l)
 {
-	if (l->conn < 0 && !l->passed)
+	if (l->conn < 0)
 		(void)unlink(l->path);
+	if (l->accepts)
+		uv_close((uv_handle_t *)&l->clients, on_clients_closed);
 	if (l->polled && !uv_is_closing((uv_handle_t *)&l->poll))
 		uv_close((uv_handle_t *)&l->poll, on_unwatched);
 }
@@ -260,6 +283,8 @@ void listener_free(struct listener *l)
 {
 	if (l->conn >= 0)
 		close(l->conn);
+	if (l->second)
+		close(l->fd);
 	free(l->path);
 	free(l->keep);
 	free(l->shim);

@@ -10,7 +10,9 @@ struct api_socket {
 	const char *path; /* mode 0660; a socket without a listener is replaced */
 	/* keep: where the process listens that holds the socket while no daemon runs; shim: its program. NULL: none. */
 	const char *keep, *shim;
-	int passed; /* a listening socket that systemd holds; it needs no such process. 0: none */
+	int passed; /* a listening socket that systemd holds; 0: none */
+	/* With passed: the path of a second socket, which that process holds. systemd makes its own anew after a stop. */
+	const char *for_tasks;
 };
 /* Ends the process that listens at keep, if no daemon runs. */
 void api_socket_release(const char *keep);
@@ -20,7 +22,7 @@ struct api_client {
 	bool read_only; /* may only look (docs/reference/api.md) */
 	bool webhook;   /* anybody, through the front door: may only report a push */
 };
-/* Serves a connection: fd is a stream socket, and the API's from now on. */
+/* Serves a connection: fd is a stream socket, and the API's from now on. who NULL: as through the unix socket. */
 void api_serve(struct api *a, int fd, const struct api_client *who);
 /* Answers open requests with 503 and closes the API. Calls cb once; a is freed then. */
 void api_close(struct api *a, void (*cb)(void *arg), void *arg);

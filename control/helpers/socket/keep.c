@@ -6,14 +6,13 @@
 #include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/time.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "control/helpers/shared/refuse.h"
 
 #define LOOK_MS 60000
 
@@ -28,35 +27,6 @@ static bool hand_over(int to)
 	*h = (struct cmsghdr){ .cmsg_len = CMSG_LEN(sizeof(int)), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS };
 	memcpy(CMSG_DATA(h), &api, sizeof(api));
 	return sendmsg(to, &m, MSG_NOSIGNAL | MSG_DONTWAIT) == 1;
-}
-
-/* Answers one client with 503. */
-static void refuse_one(void)
-{
-	static const char words[] =
-		"{\"message\":\"Cannot connect to the mesh daemon: meshd does not run on this node\"}\n";
-	char text[8192], answer[512];
-	const struct timeval patience = { .tv_sec = 1 };
-	size_t len = 0;
-	int fd = accept4(KEEP_API_FD, NULL, NULL, SOCK_CLOEXEC);
-	if (fd < 0)
-		return;
-	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
-	setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
-	do {
-		ssize_t n = recv(fd, text + len, sizeof(text) - 1 - len, 0);
-		if (n <= 0)
-			break;
-		len += (size_t)n;
-		text[len] = 0;
-	} while (!strstr(text, "\r\n\r\n") && len < sizeof(text) - 1);
-	int n = snprintf(answer, sizeof(answer),
-	                 "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\n"
-	                 "Connection: close\r\nContent-Length: %zu\r\n\r\n%s",
-	                 sizeof(words) - 1, strncmp(text, "HEAD ", 5) || !len ? words : "");
-	if (len)
-		(void)send(fd, answer, (size_t)n, MSG_NOSIGNAL);
-	close(fd);
 }
 
 /* Accepts a meshd, unless the current one is still connected. Returns the connection of the current one. */
@@ -102,6 +72,6 @@ int keep_main(const char *control_path)
 		if (n > 0 && f[0].revents)
 			daemon = welcome(daemon);
 		else if (n > 0 && f[2].revents)
-			refuse_one();
+			refuse_client(KEEP_API_FD, "meshd does not run on this node");
 	}
 }

@@ -20,6 +20,7 @@
 #include "control/meshd/manager/update.h"
 #include "control/meshd/node/address.h"
 #include "control/meshd/node/mend.h"
+#include "control/meshd/node/state_disk.h"
 #include "control/meshd/worker/network.h"
 #include "control/meshd/worker/port.h"
 #include "control/meshd/worker/session.h"
@@ -85,6 +86,7 @@ static int refuse_if_in_swarm(struct meshd *m, struct mesh_err *err)
 void cluster_undo(struct meshd *m)
 {
 	m->in_swarm = m->locked = false;
+	state_disk_unmark(m->opt);
 	state_forget(m->opt->state);
 	if (m->identity)
 		net_identity_free(TAKE(m->identity));
@@ -218,6 +220,7 @@ static void on_bootstrapped(void *arg, int code, const char *text, const struct 
 		manager_close(TAKE(m->manager), on_init_abandoned, s);
 		return;
 	}
+	state_disk_mark(m->opt);
 	log_info("swarm initialized cluster=%s node=%s", m->st.cluster.s, m->st.node.s);
 	network_start(m->network);
 	m->session = session_open(m);
@@ -322,6 +325,7 @@ static void on_join_timeout(uv_timer_t *t)
 static void join_done(struct meshd *m)
 {
 	struct step *s = TAKE(joining);
+	state_disk_mark(m->opt);
 	log_info("joined the swarm cluster=%s node=%s", m->st.cluster.s, m->st.node.s);
 	port_start(m);
 	certificate_watch(m);
@@ -585,6 +589,7 @@ int cluster_start(struct meshd *m, struct mesh_err *err)
 	if (m->manager)
 		role_sync(m);
 	m->in_swarm = true;
+	state_disk_mark(m->opt);
 	network_start(m->network);
 	m->session = session_open(m);
 	if (m->share) /* not yet when the daemon starts */

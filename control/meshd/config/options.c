@@ -538,6 +538,14 @@ static int take_config(struct options *o, struct mesh_err *err)
 	return rc;
 }
 
+bool options_state_is_argument(const struct options *o)
+{
+	for (size_t i = 0; i < OPTION_ROWS; i++)
+		if (streq(option_rows[i].name, "state"))
+			return o->from[i] == ARGUMENTS;
+	return false;
+}
+
 int options_parse(struct options *o, int argc, char **argv, struct mesh_err *err)
 {
 	static char hostname[HOST_NAME_MAX + 1];

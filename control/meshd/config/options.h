@@ -59,6 +59,9 @@ struct options {
 	uint8_t from[OPTION_ROWS];  /* which source gave each option */
 };
 
+/* Does the command line name the state directory? */
+bool options_state_is_argument(const struct options *o);
+
 /* One option. Parsing, --help, the manual page and the example of a configuration file read the table of them. */
 struct option_row {
 	const char *name, *arg;
