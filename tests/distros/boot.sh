@@ -1,11 +1,12 @@
 #!/bin/sh
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Starts a directory as a machine. machines.py runs it as process 1 of new namespaces; all mounts end with them.
-#   boot.sh ROOT HOSTNAME CGROUP INIT    INIT: systemd, or none
+# Starts a machine. machines.py runs it as process 1 of new namespaces; all mounts end with them.
+#   boot.sh ROOT HOSTNAME CGROUP              ROOT is the machine's root directory
+#   boot.sh ROOT HOSTNAME CGROUP DISK CONSOLE the ext4 image DISK is mounted there, and systemd starts
 # The machine's cgroups are those below CGROUP. With systemd it sees only version 2 of them, and cannot change the kernel's
 # settings, clock or modules. Without, it has the hierarchies and devices of the host, which the tests need.
 set -eu
-root=$1 name=$2 cgroup=$3 init=$4
+root=$1 name=$2 cgroup=$3 disk=${4:-} console=${5:-} init=${4:+systemd}
 hierarchies=$(findmnt -rn -t cgroup,cgroup2 -o TARGET | grep '^/sys/fs/cgroup')
 unified=$(findmnt -rn -t cgroup2 -o TARGET | grep -m 1 '^/sys/fs/cgroup')
 for h in $hierarchies; do
@@ -17,7 +18,7 @@ for h in $hierarchies; do
 done
 
 echo "$name" >/proc/sys/kernel/hostname
-mount --bind "$root" "$root"
+if [ "$disk" ]; then mount -o loop "$disk" "$root"; else mount --bind "$root" "$root"; fi
 cd "$root"
 mount -t proc proc proc
 mount -t sysfs sysfs sys
@@ -41,10 +42,14 @@ if [ "$init" = systemd ]; then
 	cp -a /dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/tty dev
 	mount --mkdir -t devpts -o newinstance,ptmxmode=666 devpts dev/pts
 	ln -s pts/ptmx dev/ptmx
+	touch dev/console
+	mount --bind "$console" dev/console
 	mount --bind proc/sys/net proc/sys/net
 	mount --rbind proc/sys proc/sys
 	mount -o remount,bind,ro proc/sys
 	mount -o remount,bind,ro sys
+	cat /proc/sys/kernel/random/uuid >run/boot_id
+	mount --bind run/boot_id proc/sys/kernel/random/boot_id
 else
 	mount --rbind /dev dev
 fi
@@ -57,8 +62,9 @@ rmdir /run/old
 ip link set lo up
 
 if [ "$init" = systemd ]; then
+	mount --make-rshared /
 	echo "booted"
-	exec unshare --cgroup setpriv --bounding-set -sys_time,-sys_module,-sys_boot env container=other /lib/systemd/systemd
+	exec unshare --cgroup setpriv --bounding-set -sys_time,-sys_module,-sys_boot,-syslog,-audit_control,-audit_read env container=other /lib/systemd/systemd
 fi
 # A cgroup of version 2 that has processes cannot give controllers to its children.
 # shellcheck disable=SC2016 # for the next shell

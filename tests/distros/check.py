@@ -3,17 +3,17 @@
 """Runs every command of README.md on fresh machines with Debian 12 and 13, and prints `N passed, N failed, N skipped`.
 
 The commands below the heading "On real machines" run on the first of three machines with systemd, the others on a fourth one.
-Each begins without packages. build/ goes from one to the other, so nothing is compiled twice."""
+Each begins without packages. build/ goes from one to the other, so nothing is compiled twice. The cluster then goes through life.py."""
 import argparse
 import functools
-import http.client
-import os
 import re
 import sys
 import time
 from collections.abc import Callable
+from pathlib import Path
 
-from machines import RELEASES, SOURCE, Failed, Machine, Site, site
+import life
+from machines import RELEASES, SOURCE, Failed, Machine, Server, Site, site
 
 CLUSTER_HEADING = "On real machines"
 DEMO = "/src/build/meshctl -H unix:///run/mesh/demo/n1.sock"
@@ -67,16 +67,16 @@ class Run:
     def type(self, m: Machine, command: str) -> None:
         if command == "make check" and self.check == "none":
             return self.skip(f"{m.name}# {command}", "CHECK=none")
-        env = {"MAKEFLAGS": f"-j{os.cpu_count()}", "CHECK": self.check}
+        env = {"CHECK": self.check} if command == "make check" and self.check else {}
         log = self.site.logs / f"debian{self.release}.log"
         self.step(f"{m.name}# {command}", lambda: m.type(command, log, env), needed=command != "make check")
 
-    def machine(self, name: str, number: int, systemd: bool) -> Machine:
+    def root(self, name: str) -> Path:
         self.site.install(self.release, self.site.work / name)
-        return Machine(self.site, self.site.work / name, name, number, systemd)
+        return self.site.work / name
 
     def alone(self, lines: list[str]) -> Machine:
-        m = self.machine("desk", 9, systemd=False)
+        m = Machine(self.site, self.root("desk"), "desk", 9)
         self.site.copy_source(m.root / "src")
         for command in lines:
             self.type(m, command)
@@ -86,8 +86,10 @@ class Run:
         return m
 
     def cluster(self, lines: list[str], desk: Machine) -> None:
-        first, *others = all_of = [self.machine(f"m{k}", k, systemd=True) for k in (1, 2, 3)]
-        (desk.root / "src").rename(first.root / "src")
+        roots = [self.root(f"m{k}") for k in (1, 2, 3)]
+        (desk.root / "src").rename(roots[0] / "src")
+        (roots[2] / "etc/apt/apt.conf.d/60provider").write_text('APT::Install-Recommends "false";\n')
+        first, *others = all_of = [Server(self.site, root, root.name, k) for k, root in enumerate(roots, 1)]
         key = first.ask("ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519 && cat /root/.ssh/id_ed25519.pub")
         for m in others:
             m.ask(f"mkdir -p /root/.ssh; echo '{key}' >/root/.ssh/authorized_keys")
@@ -95,22 +97,10 @@ class Run:
             self.type(first, command)
         for m in all_of:
             self.step(f"{m.name} uses eBPF", functools.partial(first.ask, f"meshctl {IS_EBPF.format(m.name)}"), needed=False)
-            self.step(f"the service answers at {m.address}", functools.partial(self.answers, m), needed=False)
+            self.step(f"the service answers at {m.address}", functools.partial(life.get, m, 80), needed=False)
         self.step("doctor finds no error", lambda: first.ask("meshctl doctor"), needed=False)
-
-    def answers(self, m: Machine) -> None:
-        def get() -> None:
-            c = http.client.HTTPConnection(m.address, 80, timeout=30)
-            try:
-                c.request("GET", "/")
-                status = c.getresponse().status
-            except (OSError, http.client.HTTPException) as e:
-                raise Failed(str(e)) from e
-            finally:
-                c.close()
-            if status != 200:
-                raise Failed(f"status {status}")
-        self.site.switch.submit(get).result()
+        for event in life.EVENTS:
+            self.step(str(event.__doc__), functools.partial(event, *all_of))
 
     def walk(self, release: str) -> None:
         print(f"== Debian {release}", flush=True)

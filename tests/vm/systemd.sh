@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Runs as a service in a guest with systemd (VM_DISK of boot.sh): the package is installed, used, upgraded under load and, after a
-# reboot, removed and purged. Then `meshctl machine add` installs it again.
+# reboot under load, removed and purged. Then `meshctl machine add` installs it again.
 #   VM_PHASE   1: until the reboot, 2: after it
 set -u
 ok=0 bad=0
@@ -38,6 +38,39 @@ few_packages() {
 	wanted=$(dpkg-deb -f "$MESH_BUILD"/meshd_*.deb Depends | tr ',' '\n' | awk '{ print $1 }' | xargs)
 	awk -v RS= -v ORS='\n\n' -v wanted=" $wanted " 'index(wanted, " " $2 " ")' /var/lib/dpkg/status >/srv/status
 	cp /srv/status /var/lib/dpkg/status
+}
+
+# A second node in a network namespace, with the client. It is in no unit that the shutdown ends, so it stands for another machine.
+OTHER="nsenter --net=/run/netns/other $MESH_BUILD/meshd --config /dev/null --name other --hostname other --state /srv/other --run /run/other"
+OTHER="$OTHER --docker-socket off --data-plane nft"
+other() { meshctl -H unix:///run/other/mesh.sock "$@"; }
+other_serves() { nsenter --net=/run/netns/other curl -sf -m 10 http://10.9.1.2:8080/; }
+add_other() {
+	ip netns add other &&
+		ip link add eth1 up type veth peer name eth0 netns other && ip addr add 10.9.1.1/24 dev eth1 &&
+		printf 'link set lo up\nlink set eth0 up\naddr add 10.9.1.2/24 dev eth0\nroute add default via 10.9.1.1\n' | ip -n other -batch - || return
+	$OTHER >/srv/other.log 2>&1 &
+	echo $! >/run/other.pid
+	until_true other version && other load -q -i "$MESH_BUILD/images/mesh-demo.tar" &&
+		other swarm join --token "$(meshctl swarm join-token -q worker)" --advertise-addr 10.9.1.2 --data-path-addr 10.9.1.2 10.9.0.1:2377
+}
+# The unit stops after meshd. It ends the load and the other node, and notes how long the shutdown has taken until then.
+begin_traffic() {
+	cat >/run/traffic.sh <<-STOP
+		echo \$((\$(cut -d. -f1 /proc/uptime) - \$(cat /run/since))) >/srv/took
+		echo "more 10" >/srv/end
+		until grep -q '^done' /srv/load; do sleep 0.2; done
+		kill \$(cat /run/holder.pid)
+		until grep -q failures /srv/load; do sleep 0.2; done
+		kill -9 \$(cat /run/other.pid)
+		$OTHER --purge
+	STOP
+	nsenter --net=/run/netns/other "$MESH_BUILD/bench/loadgen" --timeout 20000 new:2 new:1:1500 10.9.1.2:8080 </srv/end >/srv/load 2>&1 &
+	sleep 9999 >/srv/end 2>&1 &
+	echo $! >/run/holder.pid
+	systemd-run -q --unit traffic -p Before=meshd.service -p RemainAfterExit=yes -p 'RequiresMountsFor=/srv /run/netns/other' \
+		-p 'ExecStop=/bin/sh /run/traffic.sh' true &&
+		until_true grep "first answer" /srv/load
 }
 
 ip link add eth0 type dummy
@@ -84,15 +117,28 @@ if [ "$VM_PHASE" = 1 ]; then
 	systemctl daemon-reload
 	check "limits stay" limited
 	check "the same tasks" same "$(tasks)" "$tasks"
+
+	mkdir /srv/rows
+	check "a container that saves when it is stopped" meshctl run -d --stop-signal USR1 --stop-timeout 60 -v /srv/rows:/rows mesh-demo:1 \
+		sh -c 'trap "sleep 1; echo saving; echo saved >/rows/state; exit" USR1; while :; do sleep 1 & wait; done'
+	check "one that ignores its signal" meshctl run -d --stop-timeout 2 mesh-demo:1 sleep 9999
+	check "another node" add_other
+	check "it answers for the tasks here" until_true other_serves
+	check "load for the reboot" begin_traffic
 	echo "$ok passed, $bad failed"
 	[ $bad = 0 ]
 	echo $? >/mnt/rc
 	sync
+	now >/run/since
 	systemctl reboot
 	sleep 1000
 fi
 
 check "the daemon is up after a reboot" until_true active
+check "no request failed in the shutdown" none_failed
+check "the container has saved" grep -x saved /srv/rows/state
+check "meshd took $(cat /srv/took) s, less than systemd's limit" test "$(cat /srv/took)" -lt 80
+check "the other node is removed" until_true meshctl node rm --force other
 check "two tasks run again" until_true running
 check "the published port answers" until_true serves
 check "remove" dpkg -r meshd

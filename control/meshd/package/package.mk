@@ -62,8 +62,9 @@ roots_need = $(call install_missing,debootstrap debian-archive-keyring iproute2 
 in_root = $(roots_need) && /usr/bin/python3 -B tests/distros/build.py --cache $(ROOTS) --debian $(or $(DEBIAN),12) --arch $(1) $(2)
 
 .PHONY: check-arm64 check-distros check-emulated run-check-emulated
-check-distros: ## every command of the README on fresh Debian 12 and 13 (DEBIAN=13: one; CHECK=unit or none narrows its make check)
+check-distros: ## every command of the README on fresh Debian 12 and 13, then reboots and a purge (DEBIAN=13: one; CHECK=unit or none narrows its make check)
 	$(Q)$(roots_need)
+	$(Q)$(call install_missing,dnsmasq-base e2fsprogs)
 	$(Q)/usr/bin/python3 -B tests/distros/check.py --cache $(ROOTS) --check='$(CHECK)' $(if $(filter command line,$(origin DEBIAN)),--debian $(DEBIAN))
 check-arm64: ## the unit ring built for arm64, under qemu-user
 	$(Q)$(call in_root,arm64,check-emulated)
