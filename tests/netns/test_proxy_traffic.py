@@ -230,8 +230,8 @@ class Visit:
         assert await self.x.read() == self.mark.encode()
         self.site.lines_read[self.mark].release()
         seems_whole = HAPROXY_2 and isinstance(self.x, Stream) and not self.direct  # a client compares the length, if there is one
-        with contextlib.suppress(Broken) if seems_whole else pytest.raises(Broken):
-            assert await self.x.read() == b""
+        with contextlib.suppress(Broken):
+            assert await self.x.read() == b"" and seems_whole
         self.x.reset()
 
     async def upload(self) -> None:
