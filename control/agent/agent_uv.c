@@ -28,6 +28,7 @@
 #include "control/agent/task/ports.h"
 #include "control/agent/task/table.h"
 #include "control/agent/volume/holds.h"
+#include "control/agent/volume/stamps.h"
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_keep.h"
@@ -160,6 +161,7 @@ int agent_open(uv_loop_t *loop, const struct agent_config *c, const struct agent
 	volumes_keep_open(a);
 	again_open(a);
 	agent_adopt(a);
+	volumes_doubt_empty(a);
 	plugins_open(a, &c->plugin_dirs, c->plugin_timeout_ms);
 	standalone_upgrade(a);
 	volumes_sweep_soon(a);

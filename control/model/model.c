@@ -718,13 +718,23 @@ FIELDS(md_attachment){
 };
 DONE(md_attachment);
 #undef T
+#define T struct md_pass
+FIELDS(md_pass){ SF(1, U64, "series", series, 0), SF(2, U64, "number", number, 0) };
+DONE(md_pass);
+#undef T
 #define T struct md_stamp
 FIELDS(md_stamp){
-	SF(1, STR, "name", name, 0),          SF(2, I64, "id", id, 0),
-	SF(3, U64, "least", least, 0),        SF(4, U64, "generation", generation, 0),
-	SF(5, ID, "cluster", cluster, 0),     SF(6, BOOL, "old", old, 0),
-	SF(7, BOOL, "moved", moved, 0),       SF(8, BOOL, "standby", standby, 0),
-	SF(9, BOOL, "diverged", diverged, 0), SF(10, STRS, "services", services, 0),
+	SF(1, STR, "name", name, 0),
+	SF(2, I64, "id", id, 0),
+	SF(3, U64, "least", least, 0),
+	SF(4, U64, "generation", generation, 0),
+	SF(5, ID, "cluster", cluster, 0),
+	SF(6, BOOL, "old", old, 0),
+	SF(7, BOOL, "moved", moved, 0),
+	SF(8, BOOL, "standby", standby, 0),
+	SF(9, BOOL, "diverged", diverged, 0),
+	SF(10, STRS, "services", services, 0),
+	SF_OBJ(11, "pass", pass, &md_pass_schema, 0),
 };
 DONE(md_stamp);
 #undef T

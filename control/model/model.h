@@ -562,6 +562,15 @@ struct md_attachment { /* a task's attachment to one network, from the allocator
 	struct dp_lan *
 		lan; /* internal: of a macvlan or ipvlan network; it comes with the addresses, once the task has a node */
 };
+/* internal: one pass to a standby (stamp.h). */
+struct md_pass {
+	uint64_t series; /* the generation at which the leader made the copy a standby */
+	uint64_t number; /* counts from 1 in its series; 0: no pass */
+};
+struct md_passes {
+	struct md_pass *v;
+	size_t n;
+};
 /* internal: what the copy of a volume on one node is (stamp.h). */
 struct md_stamp {
 	char *name;
@@ -571,12 +580,13 @@ struct md_stamp {
 	cluster_id cluster;
 	bool old, moved, standby, diverged; /* as in struct md_volume_copy */
 	struct str_list services;
+	struct md_pass pass; /* of a task's stamp: a standby has it, so the disk must have made it */
 };
 struct md_stamps {
 	struct md_stamp *v;
 	size_t n;
 };
-extern const struct schema md_stamp_schema;
+extern const struct schema md_pass_schema, md_stamp_schema;
 #define MD_STAMPS_LEVEL 9 /* of the store, and of the nodes that check their disks */
 struct md_task {
 	struct md_meta meta;

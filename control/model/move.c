@@ -49,6 +49,7 @@ static const struct sch_field wire_move_fields[] = {
 	SF_LIST(9, "sent", sent, &md_stamp_schema, 0),
 	SF_LIST(10, "received", received, &md_stamp_schema, 0),
 	SF(11, I64, "every_ns", every_ns, 0),
+	SF(12, BOOL, "counted", counted, 0),
 };
 SCHEMA(wire_move_schema, wire_move, wire_move_fields);
 #undef T

@@ -74,6 +74,7 @@ struct wire_move {
 	 * stored move and the pass 1. to reports the end of each pass.
 	 */
 	int64_t every_ns;
+	bool counted; /* both nodes stamp each pass of the standbys (stamp.h) */
 };
 struct wire_moves {
 	SCH_LIST(struct wire_move) moves;

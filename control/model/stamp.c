@@ -39,6 +39,59 @@ bool md_stamp_gives_up(const struct md_stamp *stamp)
 	return stamp->old && !stamp->moved && !stamp->standby && !stamp->diverged;
 }
 
+/* ---- passes ---- */
+
+static struct md_pass *last_of(const struct md_passes *l, uint64_t series)
+{
+	LIST_EACH(l, struct md_pass, p)
+		if (p->series == series)
+			return p;
+	return NULL;
+}
+
+/* l is not empty. */
+static struct md_pass *earliest_of(const struct md_passes *l)
+{
+	struct md_pass *earliest = l->v;
+	LIST_EACH(l, struct md_pass, p)
+		if (p->series < earliest->series)
+			earliest = p;
+	return earliest;
+}
+
+bool md_passes_include(const struct md_passes *l, struct md_pass pass)
+{
+	const struct md_pass *last = last_of(l, pass.series);
+	if (last)
+		return last->number >= pass.number;
+	return !pass.number || (l->n >= MD_SERIES_MAX && pass.series < earliest_of(l)->series);
+}
+
+struct md_pass md_passes_next(const struct md_passes *l, uint64_t series)
+{
+	const struct md_pass *last = last_of(l, series);
+	return (struct md_pass){ series, last ? last->number + 1 : 1 };
+}
+
+void md_passes_add(struct md_passes *l, struct md_pass pass)
+{
+	if (md_passes_include(l, pass))
+		return;
+	struct md_pass *place = last_of(l, pass.series);
+	if (!place)
+		place = l->n < MD_SERIES_MAX ? LIST_ADD(l) : earliest_of(l);
+	*place = pass;
+}
+
+void md_passes_set(struct md_passes *to, const struct md_passes *from)
+{
+	sch_list_clear(&md_pass_schema, to);
+	LIST_EACH(from, const struct md_pass, p)
+		md_passes_add(to, *p);
+}
+
+/* ---- what a node may do ---- */
+
 static int refuse_missing(const char *name, struct mesh_err *err)
 {
 	return mesh_fail(
@@ -60,6 +113,10 @@ int md_copy_usable(const char *name, const struct wire_volume *found, const stru
 			err, MESH_E_CONFLICT,
 			"volume %s on this node's disk is not the copy that the managers know: see meshctl volume ls",
 			name);
+	if (expected && !md_passes_include(&found->passes, expected->pass))
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "volume %s on this node's disk lacks files that its standby has: see meshctl doctor",
+		                 name);
 	const struct md_stamp *s = md_stamp_applies(found, expected) ? expected : &found->stamp;
 	if (!s->old)
 		return 0;
@@ -70,7 +127,8 @@ int md_copy_usable(const char *name, const struct wire_volume *found, const stru
 		name, s->standby ? "a standby" : "an old copy", name, name);
 }
 
-int md_copy_replaceable(const struct wire_volume *found, int64_t id, const struct md_stamp *stamp, struct mesh_err *err)
+int md_copy_replaceable(const struct wire_volume *found, int64_t id, const struct md_stamp *stamp,
+                        const struct md_passes *passes, struct mesh_err *err)
 {
 	if (!found)
 		return 0;
@@ -79,7 +137,16 @@ int md_copy_replaceable(const struct wire_volume *found, int64_t id, const struc
 		return refuse_missing(found->name, err);
 	if (has->generation > stamp->generation)
 		return mesh_fail(err, MESH_E_CONFLICT, "the node has a later generation of volume %s", found->name);
-	if (found->empty || (found->created_at == id && (has->moved || has->standby || !stamp->generation)))
+	if (found->empty)
+		return 0;
+	bool earlier = found->created_at == id && (has->moved || has->standby || !stamp->generation);
+	if (earlier && !md_passes_include(passes, found->pass))
+		return mesh_fail(
+			err, MESH_E_CONFLICT,
+			"its standby has later files than the copy in use, whose disk was set back or emptied. "
+			"Choose one of them: meshctl volume use %s NODE",
+			found->name);
+	if (earlier)
 		return 0;
 	return mesh_fail(
 		err, MESH_E_CONFLICT,

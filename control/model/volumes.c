@@ -8,6 +8,7 @@
 #include "base/sha256.h"
 #include "control/model/labels.h"
 #include "control/model/plugins.h"
+#include "control/model/stamp.h"
 #include "control/model/tmpl.h"
 
 #define T struct md_volume_copy
@@ -40,6 +41,8 @@ static const struct sch_field copy_fields[] = {
 	SF(33, I64, "every_ns", every_ns, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
 	SF(34, BOOL, "failover", failover, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
 	SF(35, BOOL, "unseen", unseen, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF_OBJ(36, "pass", pass, &md_pass_schema, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+	SF_LIST(37, "passes", passes, &md_pass_schema, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
 };
 SCHEMA(md_volume_copy_schema, md_volume_copy, copy_fields);
 #undef T
@@ -106,6 +109,37 @@ const struct md_volume_copy *md_volume_standby(const struct md_volume *v)
 	for (size_t i = 0; v && i < v->copies.n; i++) {
 		const struct md_volume_copy *c = &v->copies.v[i];
 		if (c->standby && !c->missing && c->taken_at > (best ? best->taken_at : 0))
+			best = c;
+	}
+	return best;
+}
+
+/* An empty standby has nothing to lose. */
+static bool follows(const struct md_volume_copy *c, const struct md_volume_copy *of)
+{
+	return of && c != of && (c->standby || c->moved) && c->pass.number && !c->empty &&
+	       c->created_at == of->created_at;
+}
+
+bool md_volume_copy_ahead(const struct md_volume_copy *c, const struct md_volume_copy *of)
+{
+	return follows(c, of) && !md_passes_include(&of->passes, c->pass);
+}
+
+const struct md_volume_copy *md_volume_ahead(const struct md_volume *v, const struct md_volume_copy *of)
+{
+	for (size_t i = 0; v && i < v->copies.n; i++)
+		if (md_volume_copy_ahead(&v->copies.v[i], of))
+			return &v->copies.v[i];
+	return NULL;
+}
+
+const struct md_volume_copy *md_volume_follower(const struct md_volume *v, const struct md_volume_copy *of)
+{
+	const struct md_volume_copy *best = NULL;
+	for (size_t i = 0; v && i < v->copies.n; i++) {
+		const struct md_volume_copy *c = &v->copies.v[i];
+		if (follows(c, of) && (!best || c->pass.series > best->pass.series))
 			best = c;
 	}
 	return best;

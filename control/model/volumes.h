@@ -34,11 +34,13 @@ struct md_volume_copy {
 	bool missing;  /* it is not on the disk, although no command has removed it */
 	bool unseen;   /* and has not been since the swarm was restored, so its generation is not known */
 	bool empty, anonymous;
-	uint64_t on_disk; /* the generation */
-	char *driver;     /* NULL: local */
-	int64_t used;     /* the bytes of its blocks; 0: not measured */
-	int64_t taken_at; /* when a standby's files were those of the copy in use, by that node's clock */
-	int64_t every_ns; /* what its labels ask for (standby.h) */
+	uint64_t on_disk;        /* the generation */
+	char *driver;            /* NULL: local */
+	int64_t used;            /* the bytes of its blocks; 0: not measured */
+	int64_t taken_at;        /* when a standby's files were those of the copy in use, by that node's clock */
+	struct md_pass pass;     /* the one that brought those files */
+	struct md_passes passes; /* the last one that its files have made in each series (stamp.h) */
+	int64_t every_ns;        /* what its labels ask for (standby.h) */
 	bool failover;
 	bool shared;        /* its data is not on the node's disks: NFS, CIFS, tmpfs, a plugin */
 	int64_t size;       /* -1: not measured */
@@ -67,6 +69,15 @@ const struct md_volume_copy *md_volume_copy_of(const struct md_volume *v, const 
 const struct md_volume_copy *md_volume_current(const struct md_volume *v);
 /* The whole standby with the latest files. */
 const struct md_volume_copy *md_volume_standby(const struct md_volume *v);
+/*
+ * Has c, a standby or a former one, files of a pass that the copy `of` has not made? Then of's disk was set back or emptied, or
+ * its node's report is late. of may be NULL.
+ */
+bool md_volume_copy_ahead(const struct md_volume_copy *c, const struct md_volume_copy *of);
+/* A copy of v that is ahead of `of`, or NULL. */
+const struct md_volume_copy *md_volume_ahead(const struct md_volume *v, const struct md_volume_copy *of);
+/* The standby or former standby of `of` with files of the latest series, or NULL. */
+const struct md_volume_copy *md_volume_follower(const struct md_volume *v, const struct md_volume_copy *of);
 /* May there be data in it? A copy in use may have got some since its node's last report. */
 bool md_volume_copy_has_data(const struct md_volume_copy *c);
 

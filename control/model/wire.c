@@ -207,6 +207,8 @@ FIELDS(wire_volume){
 	SF_OBJ(13, "stamp", stamp, &md_stamp_schema, SCH_INTERNAL),
 	SF(14, STR, "Driver", driver, 0),
 	SF(15, BOOL, "Failover", failover, 0),
+	SF_OBJ(16, "pass", pass, &md_pass_schema, SCH_INTERNAL),
+	SF_LIST(17, "passes", passes, &md_pass_schema, SCH_INTERNAL),
 };
 SCHEMA(wire_volume_schema, wire_volume, wire_volume_fields);
 #undef T

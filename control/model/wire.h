@@ -224,6 +224,8 @@ struct wire_volume {                /* see struct md_volume_copy */
 	int64_t size, used, created_at, written_at, taken_at, every_ns;
 	struct str_list containers;
 	struct md_stamp stamp;
+	struct md_pass pass;
+	struct md_passes passes;
 	char *driver;
 };
 struct wire_volumes {

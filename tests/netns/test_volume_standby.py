@@ -5,6 +5,7 @@
 """
 import os
 import re
+import shutil
 import signal
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -122,6 +123,44 @@ def test_a_standby_follows_its_volume(lab: Lab, tmp_path: Path) -> None:
     lab.meshctl(2, "volume", "rm", "kept")
     wait_no_work(lab)
     assert describe_standby(lab, 3, standby) == first
+
+
+def waits_for(lab: Lab, service: str, text: str) -> None:
+    wait_for(lambda: any(text in t["Status"].get("Err", "") for t in lab.tasks(service) if t["DesiredState"] != "shutdown"), 60, text)
+
+
+def test_a_disk_that_has_lost_files_overwrites_no_standby(lab: Lab, tmp_path: Path) -> None:
+    set_availability(lab, 1, "pause")
+    names = "back", "emptied"
+    for name in names:
+        lab.meshctl(2, "volume", "create", "--label", "mesh.copies=2", "--label", "mesh.copies.every=1s", name)
+        (data(lab, 2, name) / "yesterday").touch()
+        lab.meshctl(1, "service", "create", "-d", "--name", name, "--mount", f"src={name},dst=/d", "--stop-signal", "KILL", "--restart-delay", "1s",
+                    IMAGE, "sleep", "1d")
+    wait_for((data(lab, 3, "back") / "yesterday").exists, 30, "the first pass")
+    image = shutil.copytree(volumes(lab, 2) / "back", tmp_path / "image")
+    wait_pass(lab, "back")
+    for name in names:
+        (data(lab, 2, name) / "today").touch()
+        wait_for((data(lab, 3, name) / "today").exists, 30, "a pass")
+
+    tasks = [lab.wait_running(name, 1)[0] for name in names]
+    lab.verb("kill", 2)
+    for task in tasks:
+        os.kill(task["Status"]["ContainerStatus"]["PID"], signal.SIGKILL)
+    shutil.rmtree(volumes(lab, 2) / "back")
+    shutil.copytree(image, volumes(lab, 2) / "back")
+    for file in data(lab, 2, "emptied").iterdir():
+        file.unlink()
+    lab.verb("start", 2)
+    for name in names:
+        wait_for(lambda: lab.log(3).count(f"Choose one of them: meshctl volume use {name} NODE") > 1, 30, "two refused passes")
+        waits_for(lab, name, f"was set back or emptied, and the standby on n3 has later files. To go on with those: meshctl volume use {name} n3")
+
+    for name, k in zip(names, (3, 2)):
+        lab.meshctl(1, "volume", "use", name, f"n{k}")
+        assert lab.node_number(lab.wait_running(name, 1)[0]) == k
+        assert (data(lab, 3, name) / "today").exists() and copy_on(lab, 5 - k, name)["Diverged"]
 
 
 @pytest.mark.long

@@ -116,7 +116,8 @@ static const char *pass_end(struct pass *p, const struct wire_move *m)
 		if (is_written(v, to->host))
 			return "a container uses the volume";
 		const struct md_stamp *stamp = md_stamp_named(&m->received, v->name);
-		if (md_copy_replaceable(copy_on(v, to->host), v->id[host_of(m->from.s)], stamp, NULL))
+		if (md_copy_replaceable(copy_on(v, to->host), v->id[host_of(m->from.s)], stamp,
+		                        &(struct md_passes){ 0 }, NULL))
 			return "the node has other data";
 		v->id[to->host] = v->id[host_of(m->from.s)];
 		sch_replace(&md_stamp_schema, &v->stamp[to->host], stamp);

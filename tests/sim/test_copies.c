@@ -40,6 +40,40 @@ static void boot(struct moves *x, int k, bool with_disk)
 	}
 }
 
+/* What a provider keeps of a machine's disk. */
+struct image {
+	struct copy disk[VOLUMES];
+	bool known[VOLUMES];
+};
+
+static void image_fini(struct image *im)
+{
+	for (int v = 0; v < VOLUMES; v++)
+		sch_clear(&md_stamp_schema, &im->disk[v].stamp);
+}
+
+static void copy_disk(struct copy *to, const struct copy *from)
+{
+	for (int v = 0; v < VOLUMES; v++) {
+		sch_clear(&md_stamp_schema, &to[v].stamp);
+		to[v] = from[v];
+		sch_copy(&md_stamp_schema, &to[v].stamp, &from[v].stamp);
+	}
+}
+
+static void take_image(struct image *im, const struct move_node *n)
+{
+	copy_disk(im->disk, n->disk);
+	memcpy(im->known, n->known, sizeof(im->known));
+}
+
+static void set_back(struct moves *x, int k, const struct image *im)
+{
+	boot(x, k, true);
+	copy_disk(x->nodes[k].disk, im->disk);
+	memcpy(x->nodes[k].known, im->known, sizeof(im->known));
+}
+
 static void trace(void *x, const struct store_event *ev)
 {
 	const struct md_volume *v = ((struct moves *)x)->traces && ev->object == STORE_VOLUME ? ev->new : NULL;
@@ -384,6 +418,54 @@ static void a_standby_follows_moves_and_waits_for_the_user(void **state)
 	moves_close(&x);
 }
 
+static void a_disk_that_was_set_back_overwrites_no_standby(void **state)
+{
+	(void)state;
+	for (int run = 0; run < 2; run++) {
+		struct image last_night = { 0 };
+		struct moves x;
+		int standby = with_standby(&x, "manual"), chosen = run ? standby : 0;
+		take_image(&last_night, &x.nodes[0]);
+		run_s(&x, 5);
+		uint64_t today = x.nodes[standby].disk[0].has;
+		set_back(&x, 0, &last_night);
+		x.nodes[0].slow = true;
+		run_s(&x, 10);
+		assert_that(&x, x.refusals && doctor_says(&x, "its standby has later files"));
+		x.nodes[0].slow = false;
+		run_s(&x, 20);
+		assert_that(&x, waits(&x, "db", "the disk of n0 was set back or emptied"));
+
+		/* Passes to another standby do not make up for those that the disk has lost. */
+		EDIT_NODE(&x, standby, n->spec.availability = MD_AVAIL_DRAIN);
+		run_s(&x, 20);
+		prune(&x, standby);
+		assert_that(&x, standby_on(&x, 0) == 5 - standby && waits(&x, "db", "was set back"));
+		EDIT_NODE(&x, standby, n->spec.availability = MD_AVAIL_ACTIVE);
+		assert_that(&x, x.nodes[standby].disk[0].has == today);
+
+		assert_int_equal(choose(&x, "data", chosen) | choose(&x, "logs", chosen), 0);
+		run_s(&x, 10);
+		assert_that(&x, runs_on(&x, "db", 1) == chosen && x.nodes[standby - chosen].disk[0].stamp.diverged);
+		image_fini(&last_night);
+		moves_close(&x);
+	}
+}
+
+static void an_older_node_keeps_a_standby_without_stamps(void **state)
+{
+	struct moves x;
+	(void)state;
+	int standby = with_standby(&x, "manual");
+	EDIT_NODE(&x, 5 - standby, n->description.level = MD_STAMPS_LEVEL);
+	assert_refused(&x, "data", 5 - standby, "cannot stamp the passes");
+	EDIT_NODE(&x, standby, n->description.level = MD_STAMPS_LEVEL);
+	run_s(&x, 5);
+	assert_that(&x, !x.nodes[standby].disk[0].pass.number && !doctor_says(&x, " old: "));
+	move(&x, "data", 5 - standby);
+	moves_close(&x);
+}
+
 /* ---- a random walk ---- */
 
 #define WALK_VOLUMES 5
@@ -578,6 +660,8 @@ int main(void)
 		cmocka_unit_test(a_standby_takes_over_and_the_lost_copy_is_kept),
 		cmocka_unit_test(no_write_is_given_up_for_a_reboot_or_without_a_task),
 		cmocka_unit_test(a_standby_follows_moves_and_waits_for_the_user),
+		cmocka_unit_test(a_disk_that_was_set_back_overwrites_no_standby),
+		cmocka_unit_test(an_older_node_keeps_a_standby_without_stamps),
 		cmocka_unit_test_teardown(random_walks, name_the_seed),
 		cmocka_unit_test_teardown(walks_that_found_faults, name_the_seed),
 	};

@@ -39,6 +39,9 @@ struct copy {
 	uint64_t has; /* write_history.h */
 	int64_t id, taken_at;
 	struct md_stamp stamp;
+	struct md_pass pass;
+	struct md_pass passes[MD_SERIES_MAX];
+	size_t n_passes;
 };
 struct container {
 	char task[ID_SIZE], service[16];
@@ -136,6 +139,21 @@ static inline void moves_dump(const struct moves *x)
 
 /* ---- disks ---- */
 
+static inline struct md_passes passes_of(const struct copy *c)
+{
+	return (struct md_passes){ (struct md_pass *)(uintptr_t)c->passes, c->n_passes };
+}
+
+static inline void add_pass(struct copy *c, struct md_pass pass)
+{
+	struct md_passes l = { 0 }, had = passes_of(c);
+	md_passes_set(&l, &had);
+	md_passes_add(&l, pass);
+	for (c->n_passes = 0; c->n_passes < l.n; c->n_passes++)
+		c->passes[c->n_passes] = l.v[c->n_passes];
+	free(l.v);
+}
+
 /* NULL: the node has nothing under the name. It is valid until the next call. */
 static inline const struct wire_volume *found_on(const struct move_node *n, int v)
 {
@@ -147,7 +165,9 @@ static inline const struct wire_volume *found_on(const struct move_node *n, int 
 		                      .size = c->has > EMPTY ? 1000000000 : 0,
 		                      .created_at = c->id,
 		                      .taken_at = c->taken_at,
-		                      .stamp = c->stamp };
+		                      .stamp = c->stamp,
+		                      .pass = c->pass,
+		                      .passes = passes_of(c) };
 	return c->has || n->known[v] ? &found : NULL;
 }
 
@@ -186,7 +206,10 @@ static inline void write_stamps(struct move_node *n, const struct md_stamps *sta
 		if (!md_stamp_applies(found_on(n, v), s))
 			continue;
 		sch_replace(&md_stamp_schema, &n->disk[v].stamp, s);
-		n->disk[v].taken_at = s->old ? n->disk[v].taken_at : 0;
+		if (!s->old) {
+			n->disk[v].taken_at = 0;
+			n->disk[v].pass = (struct md_pass){ 0 };
+		}
 	}
 }
 
@@ -241,22 +264,31 @@ static inline struct pass *pass_for(struct moves *x, struct move_node *n, const 
 static inline const char *pass_end(struct moves *x, struct move_node *n, const struct wire_move *o,
                                    const struct pass *p)
 {
-	const struct move_node *from = node_by_id(x, o->from.s);
+	static struct mesh_err err;
+	struct move_node *from = node_by_id(x, o->from.s);
 	if (!is_reachable(x, from))
 		return "no connection to the other node";
 	LIST_EACH(&o->received, const struct md_stamp, s) {
 		int v = volume_number(s->name);
 		if (!p->read[v] || !from->disk[v].has)
 			return "no such volume";
-		if (is_written(n, v) || md_copy_replaceable(found_on(n, v), from->disk[v].id, s, NULL))
-			return "the node has other data";
+		const struct md_passes passes = passes_of(&from->disk[v]);
+		if (is_written(n, v))
+			return "a container has it";
+		if (md_copy_replaceable(found_on(n, v), from->disk[v].id, s, &passes, &err))
+			return err.msg;
 	}
 	if (o->last ? x->last_error : x->error)
 		return o->last ? x->last_error : x->error;
 	for (size_t i = 0; i < o->received.n && (o->last || o->every_ns); i++) {
 		int v = volume_number(o->received.v[i].name);
 		struct copy next = { p->read[v], from->disk[v].id, .taken_at = o->every_ns ? p->began : 0 };
+		const struct md_passes passes = passes_of(&from->disk[v]);
 		sch_copy(&md_stamp_schema, &next.stamp, &o->received.v[i]);
+		LIST_EACH(&passes, const struct md_pass, made)
+			add_pass(&next, *made);
+		if (o->counted)
+			add_pass(&from->disk[v], next.pass = md_passes_next(&passes, next.stamp.generation));
 		replace_copy(x, n, v, next, false);
 	}
 	return NULL;
@@ -498,14 +530,14 @@ static inline void moves_open(struct moves *x, uint64_t seed)
 	while (x->writes.len <= FOREIGN)
 		vec_push(&x->writes, (struct write){ 0 });
 	WORLD_EDIT(&x->w, STORE_CLUSTER, store_cluster(x->w.s)->meta.id, struct md_cluster, c,
-	           c->level = MD_STAMPS_LEVEL);
+	           c->level = MD_PROOF_LEVEL);
 	for (int k = 0; k < NODES; k++) {
 		char name[8];
 		snprintf(name, sizeof(name), "n%d", k);
 		mesh_id_set(x->nodes[k].id, k ? world_add_node(&x->w, name) : world_node(&x->w, name)->meta.id);
 		x->nodes[k].fresh = true;
 		EDIT_NODE(x, k, {
-			n->description.level = MD_STAMPS_LEVEL;
+			n->description.level = MD_PROOF_LEVEL;
 			n->spec.availability = k ? MD_AVAIL_PAUSE : MD_AVAIL_ACTIVE;
 		});
 	}

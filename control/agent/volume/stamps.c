@@ -5,7 +5,7 @@
 #include "control/agent/core/work.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/of_plugin.h"
-#include "control/agent/volume/volume_disk.h"
+#include "control/agent/volume/volume.h"
 
 struct stamping {
 	struct work w;
@@ -37,6 +37,27 @@ void volumes_stamp(struct agent *a, const struct md_stamps *stamps, void (*done)
 	*s = (struct stamping){ .done = done, .arg = arg };
 	md_stamps_set(&s->stamps, stamps);
 	work_group_start(&a->work, &s->w, WORK_DISK, stamp_run, stamp_done);
+}
+
+void volumes_doubt_empty(struct agent *a)
+{
+	CLEAN_STRS struct str_list names = { 0 };
+	CLEAN_MAP struct map running = { 0 };
+	MAP_FOREACH(&a->tasks, e) {
+		struct atask *t = e->value;
+		int pid;
+		if (!t->rec.volumes.n || !cgroup_pids(&a->cg, t->cg, &pid, 1))
+			continue;
+		for (size_t i = 0; i < t->rec.volumes.n; i++)
+			map_put(&running, t->rec.volumes.v[i], t);
+	}
+
+	(void)volumes_list(a->volumes_dir, &names); /* what cannot be listed cannot be sent either */
+	for (size_t i = 0; i < names.n; i++) {
+		CLEAN_FREE char *data = xasprintf("%s/%s/_data", a->volumes_dir, names.v[i]);
+		if (!map_has(&running, names.v[i]) && !volume_remote(a, data))
+			volume_forget_passes(a->volumes_dir, names.v[i]);
+	}
 }
 
 bool volumes_need_stamps(const struct atask *t)

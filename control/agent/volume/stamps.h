@@ -8,6 +8,11 @@
 /* Writes them on a thread, and then calls done. */
 void volumes_stamp(struct agent *a, const struct md_stamps *stamps, void (*done)(struct agent *a, void *arg),
                    void *arg);
+/*
+ * At start, when the tasks are adopted. A volume may have lost its files while no daemon ran, so one that is empty loses its
+ * passes, unless a container has run with it all the time.
+ */
+void volumes_doubt_empty(struct agent *a);
 /* Has the task a stamp that is not on the disk yet? */
 bool volumes_need_stamps(const struct atask *t);
 /* May the task have this volume, which is made if the node has none? */

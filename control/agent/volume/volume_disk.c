@@ -31,6 +31,8 @@ static const struct sch_field agent_volume_fields[] = {
 	SF(6, STR, "Mountpoint", mountpoint, SCH_READONLY),
 	SF_OBJ(7, "stamp", stamp, &md_stamp_schema, SCH_INTERNAL),
 	SF(8, I64, "taken_at", taken_at, SCH_INTERNAL),
+	SF_OBJ(9, "pass", pass, &md_pass_schema, SCH_INTERNAL),
+	SF_LIST(10, "passes", passes, &md_pass_schema, SCH_INTERNAL),
 };
 #undef T
 SCHEMA(agent_volume_schema, agent_volume, agent_volume_fields);
@@ -90,6 +92,8 @@ struct wire_volume *volume_find(const char *dir, const char *name, struct wire_v
 		return out;
 	out->created_at = v.created_at;
 	out->taken_at = v.taken_at;
+	out->pass = v.pass;
+	md_passes_set(&out->passes, &v.passes);
 	sch_copy(&md_stamp_schema, &out->stamp, &v.stamp);
 	return out;
 }
@@ -175,7 +179,10 @@ static int write_stamp(const char *dir, const struct md_stamp *stamp, struct mes
 	if (!applies || fd < 0 || volume_read(dir, stamp->name, &v))
 		return 0;
 	sch_replace(&md_stamp_schema, &v.stamp, stamp);
-	v.taken_at = stamp->old ? v.taken_at : 0;
+	if (!stamp->old) {
+		v.taken_at = 0;
+		v.pass = (struct md_pass){ 0 };
+	}
 	int rc = write_meta(own, ".", &v, err);
 	return rc || found.stamp.generation || is_absent(path) ? rc : volume_remember(dir, &v, err);
 }
@@ -190,14 +197,48 @@ int volume_write_stamp(const char *dir, const struct md_stamp *stamp, struct mes
 	return rc;
 }
 
+static int write_pass(const char *dir, const char *name, int64_t id, struct md_pass pass, struct mesh_err *err)
+{
+	SCH_LOCAL(agent_volume, v);
+	CLEAN_FREE char *path = xasprintf("%s/%s", dir, name);
+	CLEAN_CLOSE int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	CLEAN_FREE char *own = xasprintf("/proc/self/fd/%d", fd);
+	if (fd < 0 || volume_read(dir, name, &v) || v.created_at != id)
+		return mesh_fail(err, MESH_E_CONFLICT, "volume %s was replaced while it was read", name);
+	md_passes_add(&v.passes, pass);
+	return write_meta(own, ".", &v, err);
+}
+
+int volume_write_pass(const char *dir, const char *name, int64_t id, struct md_pass pass, struct mesh_err *err)
+{
+	char *key = (char *)(uintptr_t)name;
+	volume_lock(&key, 1);
+	int rc = write_pass(dir, name, id, pass, err);
+	volume_unlock(&key, 1);
+	return rc;
+}
+
+void volume_forget_passes(const char *dir, const char *name)
+{
+	SCH_LOCAL(agent_volume, v);
+	struct mesh_err err = { 0 };
+	if (volume_read(dir, name, &v) || !v.passes.n || is_absent(v.mountpoint) || !volume_empty(v.mountpoint))
+		return;
+	sch_list_clear(&md_pass_schema, &v.passes);
+	if (volume_rewrite(dir, &v, &err))
+		log_error("an empty volume may overwrite its standby volume=%s reason=\"%s\"", name, err.msg);
+}
+
 int volume_write_options(const char *dir, const struct agent_volume *v, struct mesh_err *err)
 {
 	SCH_LOCAL(agent_volume, now);
 	if (!volume_try_lock(v->name))
 		return mesh_fail(err, MESH_E_CONFLICT, "volume %s is being changed: try again", v->name);
 	struct agent_volume next = *v;
-	if (!volume_read(dir, v->name, &now))
+	if (!volume_read(dir, v->name, &now)) {
 		next.stamp = now.stamp;
+		next.passes = now.passes;
+	}
 	int rc = volume_rewrite(dir, &next, err);
 	volume_unlock(&v->name, 1);
 	return rc;

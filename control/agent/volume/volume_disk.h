@@ -18,7 +18,10 @@ struct agent_volume {
 	int64_t created_at;
 	char *mountpoint;
 	struct md_stamp stamp;
-	int64_t taken_at; /* as in struct md_volume_copy */
+	/* As in struct md_volume_copy: */
+	int64_t taken_at;
+	struct md_pass pass;
+	struct md_passes passes;
 };
 extern const struct schema agent_volume_schema;
 
@@ -37,6 +40,11 @@ int volume_remember(const char *dir, const struct agent_volume *v, struct mesh_e
 bool volume_disown(const char *dir, const char *name);
 /* Writes the stamp if it applies. A missing copy that has become old is disowned. */
 int volume_write_stamp(const char *dir, const struct md_stamp *stamp, struct mesh_err *err) MESH_MUST_CHECK;
+/* Notes that the volume with this id has made the pass. */
+int volume_write_pass(const char *dir, const char *name, int64_t id, struct md_pass pass,
+                      struct mesh_err *err) MESH_MUST_CHECK;
+/* Takes its passes from a volume that has no files. No other thread may be changing it. */
+void volume_forget_passes(const char *dir, const char *name);
 /* Creates a volume from v, which has a name. An existing volume is not changed. */
 int volume_make(const char *dir, const struct agent_volume *v, struct mesh_err *err) MESH_MUST_CHECK;
 /* Replaces the description of an existing volume. */

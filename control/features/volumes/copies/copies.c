@@ -252,6 +252,9 @@ int volume_use(struct store_tx *tx, const char *name, const struct md_node *node
 	int rc = check_request(tx, v, from, node->meta.id, err);
 	if (rc)
 		return rc;
+	LIST_EACH(&v->copies, struct md_volume_copy, c)
+		if (md_volume_copy_ahead(c, md_volume_copy_on(v, node->meta.id)))
+			give_up(tx, v, c, COPY_DIVERGED);
 	volume_switch(tx, name, node->meta.id, node, role);
 	int64_t id = md_volume_copy_on(v, node->meta.id)->created_at;
 	LIST_EACH(&v->copies, const struct md_volume_copy, c)

@@ -174,6 +174,14 @@ static char *why_missing(const char *name, const char *host)
 	                 name, host, name);
 }
 
+static char *why_behind(const char *name, const char *host, const struct md_volume_copy *ahead)
+{
+	return xasprintf(MD_VOLUME_WAITS
+	                 " %s: the disk of %s was set back or emptied, and the standby on %s has later files. To go on "
+	                 "with those: meshctl volume use %s %s. To go on without them: meshctl volume use %s %s",
+	                 name, host, ahead->hostname, name, ahead->hostname, name, host);
+}
+
 static void put_standby(struct buf *b, const struct md_volume *v)
 {
 	const struct md_volume_copy *c = md_volume_standby(v);
@@ -231,6 +239,10 @@ static void require(struct volume_plan *p, const struct ask *a, const char *node
 	const struct md_volume_copy *c = md_volume_copy_on(a->v, node);
 	if (c && c->missing)
 		set_why(p, why_missing(a->name, host));
+	/* A node that is away may have made a pass after its last report. */
+	const struct md_volume_copy *ahead = can_check(a->tx, node_of(a->tx, node)) ? md_volume_ahead(a->v, c) : NULL;
+	if (ahead)
+		set_why(p, why_behind(a->name, host, ahead));
 	if (!ID_EMPTY(p->node) && !streq(p->node.s, node)) {
 		set_why(p, xasprintf(MD_VOLUME_WAITS
 		                     " %s: it is on %s, but volume %s is on %s. To bring them together: meshctl volume "
@@ -551,8 +563,12 @@ void volume_plan_expect(const struct store_tx *tx, struct md_task *t)
 		if (!c || c->shared)
 			continue;
 		volume_stamp_add(&t->copies, store_tx_base(tx), v->name, c);
+		struct md_stamp *stamp = &t->copies.v[t->copies.n - 1];
+		const struct md_volume_copy *follower = md_volume_follower(v, c);
+		if (follower)
+			stamp->pass = follower->pass;
 		/* A disk may come back with the copy that the user has given up. */
 		if (!c->created_at && c->generation >= v->chosen)
-			t->copies.v[t->copies.n - 1].least = v->chosen;
+			stamp->least = v->chosen;
 	}
 }

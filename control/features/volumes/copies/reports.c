@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "control/features/volumes/copies/generations.h"
+#include "control/model/stamp.h"
 #include "control/model/standby.h"
 
 #define CHANGES_MAX 1000 /* copies that one transaction changes; a report is never split */
@@ -82,7 +83,9 @@ static struct wire_volume *checked_copy(const struct wire_volume *said)
 	w.driver = w.driver && strlen(w.driver) <= 255 ? w.driver : NULL;
 	w.stamp.generation = MIN(w.stamp.generation, GENERATION_MAX);
 	w.containers = w.stamp.services = (struct str_list){ 0 };
+	w.passes = (struct md_passes){ 0 };
 	struct wire_volume *kept = sch_dup(&wire_volume_schema, &w);
+	md_passes_set(&kept->passes, &said->passes);
 	add_names(&kept->containers, &said->containers, WIRE_VOLUME_CONTAINERS_MAX);
 	add_names(&kept->stamp.services, &said->stamp.services, SERVICES_MAX);
 	return kept;
@@ -148,6 +151,17 @@ static bool has_stamps(const struct store_tx *tx)
 	return store_level(store_tx_base(tx)) >= MD_STAMPS_LEVEL;
 }
 
+static bool has_passes(const struct store_tx *tx)
+{
+	return store_level(store_tx_base(tx)) >= MD_PROOF_LEVEL;
+}
+
+static bool same_passes(const struct md_volume_copy *c, const struct wire_volume *w)
+{
+	return !memcmp(&c->pass, &w->pass, sizeof(c->pass)) && c->passes.n == w->passes.n &&
+	       (!c->passes.n || !memcmp(c->passes.v, w->passes.v, c->passes.n * sizeof(*c->passes.v)));
+}
+
 /* A new container may block the drain of a service's volume. */
 static bool is_news(const struct md_volume_copy *c, const struct wire_volume *w, const struct md_node *n)
 {
@@ -165,6 +179,8 @@ static int64_t store_time(const struct store_tx *tx, const struct wire_volume *w
 	if (w->missing)
 		return has_stamps(tx) && !(c && c->missing && n->volumes_known) ? now : INT64_MAX;
 	if (c && has_stamps(tx) && is_news(c, w, n))
+		return now;
+	if (c && has_passes(tx) && !same_passes(c, w))
 		return now;
 	if (!c || !c->reported || (c->empty && !w->empty) || c->shared != w->shared || c->created_at != w->created_at ||
 	    !streq(c->hostname, n->description.hostname) || (c->size < 0 && w->size >= 0))
@@ -219,6 +235,10 @@ static void store_copy(struct store_tx *tx, const struct wire_volume *w, const s
 		c->failover = w->failover;
 		c->used = w->size >= 0 ? w->used : c->used;
 		str_set(&c->driver, w->driver);
+	}
+	if (has_passes(tx)) {
+		c->pass = w->pass;
+		md_passes_set(&c->passes, &w->passes);
 	}
 	c->shared = w->shared;
 	c->created_at = w->created_at;

@@ -255,6 +255,10 @@ int64_t move_group_reused(const struct move_group *g, const struct store_tx *tx,
 static int check_copy(const struct md_volume *v, const char *from, const struct md_node *to, struct mesh_err *err)
 {
 	const struct md_volume_copy *c = md_volume_copy_on(v, to->meta.id);
+	if (to->description.level < MD_PROOF_LEVEL && md_volume_follower(v, md_volume_copy_on(v, from)))
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "node %s runs a version that cannot stamp the passes of volume %s: upgrade it",
+		                 to->description.hostname, v->name);
 	if (!c || is_earlier_state(c, md_volume_copy_on(v, from)) || (!c->shared && !md_volume_copy_has_data(c)))
 		return 0;
 	if (c->missing)

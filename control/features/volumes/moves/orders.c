@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/features/volumes/moves/orders.h"
 
+#include <sys/param.h>
+
 #include "base/mem.h"
 #include "control/features/volumes/copies/generations.h"
 #include "control/features/volumes/moves/group.h"
@@ -48,6 +50,12 @@ static bool is_kept(const struct store *s, const struct md_volume *v, const stru
 	return !(c->moved && move_copy_spare(s, v, c)) && volume_needed(s, v->name, c);
 }
 
+static bool counts_passes(const struct store *s, const struct md_volume_copy *c)
+{
+	const struct md_node *n = store_get(s, STORE_NODE, c->node.s);
+	return n && MIN(n->description.level, store_level(s)) >= MD_PROOF_LEVEL;
+}
+
 static void add_standby(struct map *orders, const struct store *s, const struct md_volume *v,
                         const struct md_volume_copy *c)
 {
@@ -68,6 +76,7 @@ static void add_standby(struct map *orders, const struct store *s, const struct 
 				.from = source->node, .to = c->node, .pass = 1, .every_ns = c->refresh_ns
 			};
 			mesh_id_set(o->id, id);
+			o->counted = counts_passes(s, source) && counts_passes(s, c);
 		}
 		strs_add(&o->volumes, v->name);
 		volume_stamp_add(&o->sent, s, v->name, source);

@@ -242,13 +242,14 @@ static void retire(struct pass *p, const char *name, const char *keep, bool spar
 	for (size_t i = volume_get(p->tx, name)->copies.n; i-- > 0;) {
 		const struct md_volume_copy *was = &volume_get(p->tx, name)->copies.v[i];
 		node_id node = was->node;
-		if (!was->standby || streq(node.s, keep) || (!spare && !was->refresh_ns))
+		bool spent = spare && !md_volume_copy_ahead(was, md_volume_current(volume_get(p->tx, name)));
+		if (!was->standby || streq(node.s, keep) || (!spent && !was->refresh_ns))
 			continue;
 		struct md_volume *v = volume_edit(p->tx, name);
-		volume_copy_set(&v->copies.v[i], spare ? COPY_MOVED : COPY_STANDBY);
+		volume_copy_set(&v->copies.v[i], spent ? COPY_MOVED : COPY_STANDBY);
 		if (!v->copies.v[i].reported)
 			volume_copy_drop(p->tx, v, node.s);
-		else if (spare)
+		else if (spent)
 			volume_restamp(p->tx, v, &v->copies.v[i]);
 	}
 }

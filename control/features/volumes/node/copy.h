@@ -68,12 +68,18 @@ int standby_snapshot_take(struct agent *a, const struct wire_move *o, agent_done
 int64_t standby_snapshot_time(const struct standby_snapshot *s);
 /* Has the order still the same volumes? */
 bool standby_snapshot_is_for(const struct standby_snapshot *s, const struct wire_move *o);
-/* Starts the sending end for one of its volumes. The caller clears meta. */
-int standby_snapshot_send(const struct standby_snapshot *s, const char *name, const struct volume_job_ops *ops,
-                          void *arg, struct agent_volume *meta, struct volume_job **out,
-                          struct mesh_err *err) MESH_MUST_CHECK;
+/* Starts the sending end for one of its volumes, by the order as it is now. The caller clears meta. */
+int standby_snapshot_send(const struct standby_snapshot *s, const struct wire_move *o, const char *name,
+                          const struct volume_job_ops *ops, void *arg, struct agent_volume *meta,
+                          struct volume_job **out, struct mesh_err *err) MESH_MUST_CHECK;
 /* Also cancels it. s may be NULL. */
 void standby_snapshot_free(struct standby_snapshot *s);
+
+/* Writes the pass of the meta that was sent to the source's disk. The target may keep the pass only after that. */
+struct pass_stamping;
+struct pass_stamping *pass_stamping_start(struct agent *a, const struct agent_volume *meta, agent_done_fn cb,
+                                          void *arg);
+void pass_stamping_cancel(struct pass_stamping *p);
 
 /* As for a move. The standbys that are replaced become the spare trees, which the next pass changes. */
 int agent_standby_receive(struct agent *a, const char *id, const struct agent_volume *meta,

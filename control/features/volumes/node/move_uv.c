@@ -91,6 +91,7 @@ int agent_move_send(struct agent *a, const struct wire_move *o, const char *name
 	const struct atask *t = volume_mounted_by(a, name, o->last); /* a move stops only tasks of services */
 	if (move_source_get(a, o, name, meta, err))
 		return err->code;
+	meta->pass = (struct md_pass){ 0 }; /* a standby that has just been put in use may still have one */
 	if (t)
 		return mesh_fail(err, MESH_E_CONFLICT, "the container %s still runs with it", t->name);
 	CLEAN_FREE char *work = index_of(a, o->id, name, err);
@@ -117,7 +118,7 @@ static int take_earlier(struct agent *a, const struct agent_volume *meta, const 
 	CLEAN_FREE char *own = xasprintf("%s/%s", a->volumes_dir, meta->name);
 	CLEAN_FREE char *data = xasprintf("%s/" VOLUME_TREE, own);
 	if (!volume_find(a->volumes_dir, meta->name, &found) || found.created_at != meta->created_at ||
-	    !found.stamp.old || md_copy_replaceable(&found, meta->created_at, &meta->stamp, NULL))
+	    !found.stamp.old || md_copy_replaceable(&found, meta->created_at, &meta->stamp, &meta->passes, NULL))
 		return 0;
 	if (found.stamp.standby)
 		*seed = TAKE(data);

@@ -70,7 +70,7 @@ static int check_left_by_move(const struct agent *a, const struct agent_volume *
 	SCH_LOCAL(wire_volume, disk);
 	const struct wire_volume *found = volume_find(a->volumes_dir, copy->name, &disk);
 	disk.empty = empty;
-	return md_copy_replaceable(found, copy->created_at, &copy->stamp, err);
+	return md_copy_replaceable(found, copy->created_at, &copy->stamp, &copy->passes, err);
 }
 
 int staging_may_install(struct agent *a, const struct agent_volume *copy, enum replace replace, struct mesh_err *err)
@@ -144,6 +144,8 @@ static void take_identity(const char *dir, struct agent_volume *v)
 	sch_replace(&md_stamp_schema, &v->stamp, same ? &found.stamp : &(struct md_stamp){ 0 });
 	v->created_at = same ? found.created_at : clock_wall_ns();
 	v->taken_at = 0;
+	v->pass = (struct md_pass){ 0 };
+	md_passes_set(&v->passes, same ? &found.passes : &(struct md_passes){ 0 });
 }
 
 static unsigned long long inode_of(const char *folder, const char *name)

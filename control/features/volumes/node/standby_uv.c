@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/fs.h"
 #include "base/log.h"
+#include "control/agent/core/work.h"
 #include "control/features/volumes/node/snapshot.h"
 
 #define FREEZE_MAX_S 60
@@ -146,12 +147,15 @@ bool standby_snapshot_is_for(const struct standby_snapshot *s, const struct wire
 	return strs_same_set(&s->order.volumes, &o->volumes);
 }
 
-int standby_snapshot_send(const struct standby_snapshot *s, const char *name, const struct volume_job_ops *ops,
-                          void *arg, struct agent_volume *meta, struct volume_job **out, struct mesh_err *err)
+int standby_snapshot_send(const struct standby_snapshot *s, const struct wire_move *o, const char *name,
+                          const struct volume_job_ops *ops, void *arg, struct agent_volume *meta,
+                          struct volume_job **out, struct mesh_err *err)
 {
-	if (move_source_get(s->a, &s->order, name, meta, err))
+	const struct md_stamp *standby = o->counted ? md_stamp_named(&o->received, name) : NULL;
+	if (move_source_get(s->a, o, name, meta, err))
 		return err->code;
 	meta->taken_at = s->taken_at;
+	meta->pass = standby ? md_passes_next(&meta->passes, standby->generation) : (struct md_pass){ 0 };
 	CLEAN_FREE char *data = xasprintf("%s/%s/" VOLUME_TREE, s->folder, name);
 	CLEAN_FREE char *work = xasprintf("%s/.%s", s->folder, name);
 	return volume_job_start(s->a, (const char *[]){ "send", data, work, "live", NULL }, ops, arg, out, err);
@@ -168,6 +172,45 @@ void standby_snapshot_free(struct standby_snapshot *s)
 	sch_clear(&wire_move_schema, &s->order);
 	free(s->folder);
 	free(s);
+}
+
+struct pass_stamping {
+	struct work w;
+	struct agent_volume meta;
+	agent_done_fn cb; /* NULL: it was cancelled */
+	void *arg;
+	struct mesh_err err;
+};
+
+static void stamping_run(struct work *w)
+{
+	struct pass_stamping *p = CONTAINER_OF(w, struct pass_stamping, w);
+	const struct agent_volume *v = &p->meta;
+	p->err.code = volume_write_pass(agent_of(w)->volumes_dir, v->name, v->created_at, v->pass, &p->err);
+}
+
+static void stamping_done(struct work *w, int status)
+{
+	CLEAN_FREE struct pass_stamping *p = CONTAINER_OF(w, struct pass_stamping, w);
+	if (status)
+		p->err.code = work_fail(&p->err, status, "stamping the pass");
+	if (p->cb)
+		p->cb(p->arg, p->err.code, &p->err);
+	sch_clear(&agent_volume_schema, &p->meta);
+}
+
+struct pass_stamping *pass_stamping_start(struct agent *a, const struct agent_volume *meta, agent_done_fn cb, void *arg)
+{
+	struct pass_stamping *p = XNEW(struct pass_stamping);
+	*p = (struct pass_stamping){ .cb = cb, .arg = arg };
+	sch_copy(&agent_volume_schema, &p->meta, meta);
+	work_group_start(&a->work, &p->w, WORK_DISK, stamping_run, stamping_done);
+	return p;
+}
+
+void pass_stamping_cancel(struct pass_stamping *p)
+{
+	p->cb = NULL;
 }
 
 /* ---- the target ---- */

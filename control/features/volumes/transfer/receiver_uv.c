@@ -214,7 +214,7 @@ static void on_job_end(void *arg, int code, const struct mesh_err *err)
 		maybe_whole(r);
 }
 
-/* Only labels and the time are taken over: options from another node could make this one mount anything. */
+/* Only labels, the time and the passes are taken over: options from another node could make this one mount anything. */
 static void take_meta(struct receiver *r, const uint8_t *p, size_t n)
 {
 	static const struct volume_job_ops ops = { on_data, on_written, on_progress, .on_end = on_job_end };

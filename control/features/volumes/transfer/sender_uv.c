@@ -10,6 +10,8 @@ struct sender {
 	uint32_t pass;
 	char *volume;
 	struct standby_snapshot *snapshot; /* while it is taken */
+	struct agent_volume meta;          /* as it was sent */
+	struct pass_stamping *stamping;
 	uv_timer_t tick;
 };
 
@@ -18,6 +20,8 @@ static void cancel(struct sender *s)
 	standby_snapshot_free(TAKE(s->snapshot));
 	if (s->link.job)
 		volume_job_cancel(TAKE(s->link.job));
+	if (s->stamping)
+		pass_stamping_cancel(TAKE(s->stamping));
 }
 
 static void give_up(struct sender *s, int code, const char *why)
@@ -40,6 +44,7 @@ static void on_tick_closed(uv_handle_t *h)
 	struct sender *s = h->data;
 	struct transfers *t = s->t;
 	vec_remove_item(&t->senders, s);
+	sch_clear(&agent_volume_schema, &s->meta);
 	free(s->volume);
 	free(s);
 	transfers_check_stopped(t);
@@ -63,12 +68,29 @@ static void on_written(void *arg, size_t n)
 	link_written(&((struct sender *)arg)->link, n);
 }
 
+static void end(struct sender *s, int code, const struct mesh_err *err)
+{
+	rpc_end(s->call, code, err);
+	sender_close(s);
+}
+
+static void on_stamped(void *arg, int code, const struct mesh_err *err)
+{
+	struct sender *s = arg;
+	s->stamping = NULL;
+	inventory_hurry(*s->t->env.inventory);
+	end(s, code, err);
+}
+
+/* The program succeeds only if the receiver has accepted the volume's passes, so a refused source never catches up. */
 static void on_job_end(void *arg, int code, const struct mesh_err *err)
 {
 	struct sender *s = arg;
 	s->link.job = NULL;
-	rpc_end(s->call, code, err);
-	sender_close(s);
+	if (!code && s->meta.pass.number)
+		s->stamping = pass_stamping_start(s->t->env.agent, &s->meta, on_stamped, s);
+	else
+		end(s, code, err);
 }
 
 static void on_tick(uv_timer_t *timer)
@@ -91,14 +113,13 @@ static const struct wire_move *order_for(struct transfers *t, const node_id *cal
 static int send_volume(struct sender *s, const struct standby_snapshot *snapshot, struct mesh_err *err)
 {
 	static const struct volume_job_ops ops = { .on_data = on_data, .on_written = on_written, .on_end = on_job_end };
-	SCH_LOCAL(agent_volume, meta);
+	const struct wire_move *o = transfers_order(s->t, s->id);
 	CLEAN_BUF struct buf b = { 0 };
-	int rc = snapshot ? standby_snapshot_send(snapshot, s->volume, &ops, s, &meta, &s->link.job, err)
-	                  : agent_move_send(s->t->env.agent, transfers_order(s->t, s->id), s->volume, &ops, s, &meta,
-	                                    &s->link.job, err);
+	int rc = snapshot ? standby_snapshot_send(snapshot, o, s->volume, &ops, s, &s->meta, &s->link.job, err)
+	                  : agent_move_send(s->t->env.agent, o, s->volume, &ops, s, &s->meta, &s->link.job, err);
 	if (rc)
 		return rc;
-	sch_encode(&agent_volume_schema, &meta, &b);
+	sch_encode(&agent_volume_schema, &s->meta, &b);
 	(void)net_send(s->link.conn, NET_CALL, 1, b.data, b.len);
 	return 0;
 }
@@ -108,7 +129,7 @@ static void on_snapshot(void *arg, int code, const struct mesh_err *err)
 	struct sender *s = arg;
 	struct mesh_err why = *err;
 	if (code || send_volume(s, s->snapshot, &why))
-		on_job_end(s, why.code, &why);
+		end(s, why.code, &why);
 	else
 		map_put(&s->t->snapshots, s->id, TAKE(s->snapshot));
 }
@@ -143,6 +164,7 @@ void transfers_serve(struct transfers *t, struct rpc_call *call)
 	mesh_id_set(s->id, o->id);
 	s->volume = xstrdup(call->request->args.v[1]);
 	if (o->every_ns ? send_for_standby(s, o, call->request->until, &err) : send_volume(s, NULL, &err)) {
+		sch_clear(&agent_volume_schema, &s->meta);
 		free(s->volume);
 		rpc_end(call, err.code, &err);
 		return;

@@ -10,6 +10,7 @@
  *
  * Standbys: the first call of a pass makes the sender take a snapshot of all volumes of the order. The other calls name that
  *        snapshot: until = the taken_at of the first answer.
+ *        The sender stamps the pass on its disk before NET_END.
  * Trust: a node sends a volume only while the leader's order names that volume, that pass, and the caller as receiver.
  */
 #pragma once

@@ -56,6 +56,38 @@ static void only_a_later_stamp_for_this_copy_is_written(void **state)
 	assert_true(is_usable(&(struct md_stamp){ .id = ID, .generation = 6 }));
 }
 
+static bool has_made(uint64_t series, uint64_t number)
+{
+	return is_usable(&(struct md_stamp){ .id = ID, .pass = { series, number } });
+}
+
+static void make_pass(uint64_t series, uint64_t number)
+{
+	assert_int_equal(volume_write_pass(VOLUMES, rows, ID, (struct md_pass){ series, number }, NULL), 0);
+}
+
+static void a_disk_has_the_passes_that_it_made(void **state)
+{
+	(void)state;
+	make_pass(10, 3);
+	make_pass(10, 2);
+	make_pass(20, 9);
+	assert_int_equal(volume_write_pass(VOLUMES, rows, ID + 1, (struct md_pass){ 10, 4 }, NULL), MESH_E_CONFLICT);
+	assert_int_equal(stamp((struct md_stamp){ .id = ID, .generation = 5 }), 5);
+	assert_true(has_made(10, 3) && has_made(20, 1));
+	assert_false(has_made(10, 4) || has_made(15, 1) || has_made(5, 1));
+	for (uint64_t series = 21; series < 20 + MD_SERIES_MAX; series++)
+		make_pass(series, 1);
+	assert_true(has_made(10, 3) && !has_made(20, 10));
+
+	put(VOLUMES "/rows/_data/table");
+	volume_forget_passes(VOLUMES, rows);
+	assert_true(has_made(20, 9));
+	assert_int_equal(unlink(VOLUMES "/rows/_data/table"), 0);
+	volume_forget_passes(VOLUMES, rows);
+	assert_false(has_made(20, 1));
+}
+
 static void a_full_disk_takes_a_stamp(void **state)
 {
 	static const char page[4096];
@@ -131,6 +163,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(only_a_later_stamp_for_this_copy_is_written, on_a_new_disk),
+		cmocka_unit_test_setup(a_disk_has_the_passes_that_it_made, on_a_new_disk),
 		cmocka_unit_test_setup(a_full_disk_takes_a_stamp, on_a_new_disk),
 		cmocka_unit_test_setup(a_volume_of_an_earlier_release_is_missed_too, on_a_new_disk),
 		cmocka_unit_test_setup(a_fill_that_was_cut_off_goes_on, on_a_new_disk),
