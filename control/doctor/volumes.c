@@ -52,22 +52,11 @@ static void find_waiting(const struct store *s, struct doctor_findings *out)
 		    xstrdup("meshctl service ps SERVICE says for which"));
 }
 
-/* A service that a volume binds to this copy, or NULL. */
-static const char *bound_service(const struct store *s, const struct md_volume_copy *c)
-{
-	for (size_t i = 0; i < c->services.n; i++) {
-		const struct md_service *svc = store_by_name(s, STORE_SERVICE, c->services.v[i]);
-		if (svc && md_service_bound(svc))
-			return svc->spec.name;
-	}
-	return NULL;
-}
-
 /* Returns how many findings it has added. */
 static size_t find_strays(const struct store *s, const struct md_volume *v, struct doctor_findings *out)
 {
 	const struct md_volume_copy *home = md_volume_current(v);
-	const char *service = home ? bound_service(s, home) : NULL;
+	const char *service = home ? volume_tied_service(s, home) : NULL;
 	for (size_t i = 0; service && i < v->copies.n; i++) {
 		const struct md_volume_copy *c = &v->copies.v[i];
 		if (c == home || c->moved || c->standby || c->missing || !c->reported || !md_volume_copy_has_data(c) ||
@@ -103,11 +92,12 @@ static size_t find_left_behind(const struct store *s, const struct md_volume *v,
 {
 	const struct md_volume_copy *home = md_volume_current(v);
 	const struct md_node *n = home && home->reported ? store_get(s, STORE_NODE, home->node.s) : NULL;
-	if (!n || n->spec.availability != MD_AVAIL_DRAIN || home->shared || !bound_service(s, home) ||
+	if (!n || n->spec.availability != MD_AVAIL_DRAIN || home->shared || !volume_tied_service(s, home) ||
 	    move_of(s, v->name, NULL))
 		return 0;
 	add(out, DOCTOR_WARNING, home->hostname,
-	    xasprintf("it is drained, and volume %s of service %s cannot leave it", v->name, bound_service(s, home)),
+	    xasprintf("it is drained, and volume %s of service %s cannot leave it", v->name,
+	              volume_tied_service(s, home)),
 	    xasprintf("meshctl volume move %s NODE says what a node lacks", v->name));
 	return 1;
 }

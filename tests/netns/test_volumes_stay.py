@@ -6,6 +6,7 @@
     n3 ────────────┘
 """
 import json
+import shutil
 import time
 from pathlib import Path
 from typing import Any
@@ -90,7 +91,22 @@ def test_a_missing_volume_is_not_made_anew(lab: Lab) -> None:
     wait_for(lambda: not lab.get(2, "/containers/json?all=1"), 20, "its containers to go")
     lab.meshctl(2, "volume", "rm", "away")
     lab.meshctl(1, "service", "scale", "-d", "db=1")
-    assert files(lab, lab.wait_running("db", 1)[0]) == []
+    task = lab.wait_running("db", 1)[0]
+    assert files(lab, task) == []
+
+    # A disk from before the volume was made has no note of it, but the service is still bound.
+    k = lab.node_number(task)
+    lab.meshctl(1, "service", "scale", "db=0")
+    wait_for(lambda: not lab.get(k, "/containers/json?all=1"), 20, "its containers to go")
+    lab.verb("kill", k)
+    shutil.rmtree(Path(lab.state(k), "volumes/away"))
+    Path(lab.state(k), "volumes.known/away").unlink()
+    lab.verb("start", k)
+    lab.wait_nodes()
+    lab.meshctl(1, "service", "scale", "-d", "db=1")
+    wait_for(lambda: f"which is missing from the disk of n{k}" in lab.meshctl(1, "service", "ps", "db").stderr, 30, "the task to wait")
+    lab.meshctl(1, "volume", "forget", "away")
+    lab.wait_running("db", 1)
 
 
 def test_a_task_stays_with_its_data(lab: Lab) -> None:

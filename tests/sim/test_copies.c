@@ -278,6 +278,52 @@ static void a_restored_swarm_does_not_wait_for_its_lost_managers(void **state)
 	moves_close(&x);
 }
 
+static void a_restored_swarm_waits_for_a_volume_that_nobody_reports(void **state)
+{
+	CLEAN_BUF struct buf saved = { 0 };
+	struct moves x;
+	(void)state;
+	with_database(&x);
+	back_up(&x, &saved);
+	move(&x, "data", 3);
+	run_s(&x, 1);
+	prune_old(&x, 0);
+	/* The backup is to know nothing of n3, so that is not waited for. */
+	set_state(&x, 3, MD_NODE_DOWN);
+	restore(&x, &saved);
+	EDIT_NODE(&x, 3, n->volumes_known = true);
+	run_s(&x, 20);
+	assert_that(&x, waits(&x, "db", "got the volume after the swarm's backup join again"));
+	set_state(&x, 3, MD_NODE_READY);
+	run_s(&x, 20);
+	assert_that(&x, runs_on(&x, "db", 1) == 3 && stored(&x, 0)->copies.n == 1);
+	moves_close(&x);
+}
+
+static void only_a_command_ends_a_binding(void **state)
+{
+	struct image without_volumes = { 0 };
+	struct moves x;
+	(void)state;
+	with_database(&x);
+	set_scale(&x.w, "db", 0);
+	run_s(&x, 1);
+	replace_copy(&x, &x.nodes[0], 0, (struct copy){ 0 }, true);
+	run_s(&x, 1);
+	set_scale(&x.w, "db", 1);
+	run_s(&x, 5);
+	int k = runs_on(&x, "db", 1);
+	assert_that(&x, k >= 0);
+
+	set_back(&x, k, &without_volumes);
+	run_s(&x, 20);
+	assert_that(&x, waits(&x, "db", "is missing from the disk"));
+	assert_int_equal(choose(&x, "data", -1), 0);
+	run_s(&x, 10);
+	assert_that(&x, runs_on(&x, "db", 1) >= 0);
+	moves_close(&x);
+}
+
 /* ---- users ---- */
 
 static void services_that_share_volumes_meet_in_any_order(void **state)
@@ -654,6 +700,8 @@ int main(void)
 		cmocka_unit_test(files_that_no_report_has_seen_count),
 		cmocka_unit_test(the_disks_correct_a_restored_swarm),
 		cmocka_unit_test(a_restored_swarm_does_not_wait_for_its_lost_managers),
+		cmocka_unit_test(a_restored_swarm_waits_for_a_volume_that_nobody_reports),
+		cmocka_unit_test(only_a_command_ends_a_binding),
 		cmocka_unit_test(services_that_share_volumes_meet_in_any_order),
 		cmocka_unit_test(a_renamed_service_waits_for_its_former_task),
 		cmocka_unit_test(a_drain_does_what_its_plan_says),

@@ -222,6 +222,8 @@ static inline void list_volumes(struct moves *x, struct move_node *n)
 			all[report.volumes.n++] = *found_on(n, v);
 	if (!n->fresh && sch_equal(&wire_volumes_schema, &report, &n->told))
 		return;
+	if (n->fresh)
+		volumes_connected(x->w.b, n->id);
 	volumes_report(x->w.b, n->id, &report);
 	sch_replace(&wire_volumes_schema, &n->told, &report);
 	n->fresh = false;

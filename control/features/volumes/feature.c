@@ -142,6 +142,11 @@ static void on_event(struct feature_ctx *c, const struct store_event *ev)
 	update_due(c);
 }
 
+void volumes_connected(struct orch *orch, const char *node)
+{
+	volume_reports_connected(((struct volumes *)orch_feature(orch, &volumes_feature)->data)->reports, node);
+}
+
 void volumes_report(struct orch *orch, const char *node, const struct wire_volumes *report)
 {
 	struct feature_ctx *c = orch_feature(orch, &volumes_feature);

@@ -8,6 +8,8 @@
 
 extern const struct feature volumes_feature;
 
+/* A node has a new session. */
+void volumes_connected(struct orch *orch, const char *node);
 /* All named volumes of a node. */
 void volumes_report(struct orch *orch, const char *node, const struct wire_volumes *report);
 /* As volume_reports_confirm. */

@@ -150,6 +150,7 @@ void agents_admit(struct agent_session *s, const struct wire_hello *h)
 	agents_host(s, host);
 	first_availability(s, h->availability);
 	send_welcome(s);
+	volumes_connected(mgr->orch, s->node.s);
 	disp_connect(mgr->disp, s->node.s, host, &h->description, turns_now());
 	manager_kick(mgr);
 	log_info("node connected node=%s hostname=%s addr=%s version=%s", s->node.s,

@@ -167,11 +167,14 @@ static void set_why(struct volume_plan *p, char *why)
 		p->why = why;
 }
 
-static char *why_missing(const char *name, const char *host)
+static char *why_missing(const struct store_tx *tx, const char *name, const char *host)
 {
-	return xasprintf(MD_VOLUME_WAITS " %s, which is missing from the disk of %s. To go on: mount that disk. To "
+	bool restored = store_cluster(store_tx_base(tx))->epochs.n;
+	return xasprintf(MD_VOLUME_WAITS " %s, which is missing from the disk of %s. To go on: mount that disk%s. To "
 	                                 "start empty: meshctl volume forget %s",
-	                 name, host, name);
+	                 name, host,
+	                 restored ? ", or let a machine that got the volume after the swarm's backup join again" : "",
+	                 name);
 }
 
 static char *why_behind(const char *name, const char *host, const struct md_volume_copy *ahead)
@@ -216,7 +219,7 @@ char *volume_plan_why_avoided(const struct volume_plan *p, const struct store_tx
 	const char *host = hostname_of(tx, volume_get(tx, p->old), p->avoid.v[0]);
 	const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, p->old), p->avoid.v[0]);
 	if (c && c->missing)
-		return why_missing(p->old, host);
+		return why_missing(tx, p->old, host);
 	return xasprintf(MD_VOLUME_WAITS
 	                 " %s: %s has an old copy, and of the others there is %s. To go on with that copy: "
 	                 "meshctl volume use %s %s. To start empty there: meshctl volume rm %s, on %s",
@@ -238,7 +241,7 @@ static void require(struct volume_plan *p, const struct ask *a, const char *node
 	const char *host = hostname_of(a->tx, a->v, node);
 	const struct md_volume_copy *c = md_volume_copy_on(a->v, node);
 	if (c && c->missing)
-		set_why(p, why_missing(a->name, host));
+		set_why(p, why_missing(a->tx, a->name, host));
 	/* A node that is away may have made a pass after its last report. */
 	const struct md_volume_copy *ahead = can_check(a->tx, node_of(a->tx, node)) ? md_volume_ahead(a->v, c) : NULL;
 	if (ahead)

@@ -17,7 +17,9 @@
 
 struct report {
 	struct map volumes; /* name -> struct wire_volume */
+	struct map removed; /* names of copies in use that the node has ceased to list during its session */
 	bool partial;
+	bool former; /* it is of an earlier session */
 	bool shrunk; /* the store may have copies on the node that it does not list */
 	int64_t due; /* when to compare it with the store; 0: now */
 };
@@ -50,6 +52,7 @@ static void report_free(struct report *p)
 	MAP_FOREACH(&p->volumes, e)
 		sch_free(&wire_volume_schema, e->value);
 	map_fini(&p->volumes);
+	map_fini(&p->removed);
 	free(p);
 }
 
@@ -91,6 +94,24 @@ static struct wire_volume *checked_copy(const struct wire_volume *said)
 	return kept;
 }
 
+/* A node lists a lost copy as missing, so one that leaves the list of a running daemon was removed by a command. */
+static void note_removed(struct report *p, const struct report *last)
+{
+	MAP_FOREACH(&last->volumes, e)
+		if (!map_has(&p->volumes, e->key) && !((const struct wire_volume *)e->value)->stamp.old)
+			map_put(&p->removed, e->key, p);
+	MAP_FOREACH(&last->removed, e)
+		if (!map_has(&p->volumes, e->key) && p->removed.count < WIRE_VOLUMES_MAX)
+			map_put(&p->removed, e->key, p);
+}
+
+void volume_reports_connected(struct volume_reports *r, const char *node)
+{
+	struct report *p = map_get(&r->nodes, node);
+	if (p)
+		p->former = true;
+}
+
 void volume_reports_put(struct volume_reports *r, const char *node, const struct wire_volumes *report)
 {
 	struct report *p = XNEW(struct report);
@@ -109,6 +130,8 @@ void volume_reports_put(struct volume_reports *r, const char *node, const struct
 	if (last)
 		MAP_FOREACH(&last->volumes, e)
 			p->shrunk = p->shrunk || !map_has(&p->volumes, e->key);
+	if (last && !last->former)
+		note_removed(p, last);
 	report_free(last);
 	r->due = 0;
 }
@@ -305,12 +328,25 @@ static bool is_gone(const struct store_tx *tx, const struct md_volume *v, const 
 	return c->reported || (!volume_bound_services(s, c) && !c->refresh_ns);
 }
 
-/* Only a node that has stamped a copy can tell its removal from its loss. */
-static void drop(struct store_tx *tx, const struct md_volume *v, const struct md_volume_copy *c)
+/*
+ * A binding ends only by a user's word. A disk that was set back does not list a later volume, and a restored store may name a
+ * node that the volume has left. Only a node that has stamped a copy can tell its removal from its loss.
+ */
+static bool is_awaited(const struct store_tx *tx, const struct md_volume *v, const struct md_volume_copy *c,
+                       const struct report *p)
+{
+	const struct store *s = store_tx_base(tx);
+	if (!has_stamps(tx) || !c->created_at || c->shared || c->anonymous)
+		return false;
+	if (!c->on_disk)
+		return volume_bound_services(s, c);
+	return volume_tied_service(s, c) && !(p && map_has(&p->removed, v->name));
+}
+
+static void drop(struct store_tx *tx, const struct md_volume *v, const struct md_volume_copy *c, const struct report *p)
 {
 	node_id node = c->node;
-	if (!has_stamps(tx) || c->on_disk || !c->created_at || c->shared || c->anonymous ||
-	    !volume_bound_services(store_tx_base(tx), c)) {
+	if (!is_awaited(tx, v, c, p)) {
 		volume_copy_drop(tx, volume_edit(tx, v->name), node.s);
 	} else if (!c->missing) {
 		struct md_volume_copy *e = volume_copy_edit(volume_edit(tx, v->name), node.s);
@@ -358,7 +394,7 @@ static void drop_gone(struct store_tx *tx, const struct map *compared, bool swee
 			node_id node = v->copies.v[i].node;
 			const struct report *p = map_get(compared, node.s);
 			if ((p || sweep) && is_gone(tx, v, &v->copies.v[i], p)) {
-				drop(tx, v, &v->copies.v[i]);
+				drop(tx, v, &v->copies.v[i], p);
 			} else if (sweep) {
 				trim_services(tx, stored->name, i);
 				release_anonymous(tx, stored->name, i);

@@ -19,6 +19,8 @@ struct volume_reports *volume_reports_new(void);
 void volume_reports_free(struct volume_reports *r);
 /* Copies the report in place of the node's last one, without what cannot be a volume. */
 void volume_reports_put(struct volume_reports *r, const char *node, const struct wire_volumes *report);
+/* The node has a new session, so its next report does not show what a command has removed. */
+void volume_reports_connected(struct volume_reports *r, const char *node);
 /* After the last transaction was committed: calls fn for the numbers of the reports that are stored, once each. */
 void volume_reports_confirm(struct volume_reports *r, void (*fn)(void *arg, const char *node, uint64_t number),
                             void *arg);

@@ -56,6 +56,16 @@ size_t volume_bound_services(const struct store *s, const struct md_volume_copy 
 	return n;
 }
 
+const char *volume_tied_service(const struct store *s, const struct md_volume_copy *c)
+{
+	for (size_t i = 0; i < c->services.n; i++) {
+		const struct md_service *svc = store_by_name(s, STORE_SERVICE, c->services.v[i]);
+		if (svc && md_service_bound(svc))
+			return svc->spec.name;
+	}
+	return NULL;
+}
+
 /* A rollback may need a named volume again that the spec has dropped. */
 bool volume_needed(const struct store *s, const char *name, const struct md_volume_copy *c)
 {

@@ -21,5 +21,7 @@ const struct md_task *volume_wanted_user(const struct store *s, const char *name
 bool volume_awaited(const struct store *s, const char *name);
 /* How many of the services that are bound to the copy exist. */
 size_t volume_bound_services(const struct store *s, const struct md_volume_copy *c);
+/* The name of one of them that runs only where its volumes are, or NULL. */
+const char *volume_tied_service(const struct store *s, const struct md_volume_copy *c);
 /* Is a service bound to the copy, or does a spec name it? */
 bool volume_needed(const struct store *s, const char *name, const struct md_volume_copy *c);
