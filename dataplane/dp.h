@@ -322,6 +322,9 @@ int dp_secrets_read(const char *name, bool call, struct dp_secrets *out) MESH_MU
 
 /* A prober for the caller's thread, of an open data plane. */
 int dp_prober_open(const struct dp *d, struct prober **out, struct mesh_err *err) MESH_MUST_CHECK;
+/* What another process needs for such a prober: "SOURCE SELF PORT DEVICE". */
+#define DP_TUNNEL_TEXT_MAX 160
+void dp_tunnel_format(const struct dp *d, char out[DP_TUNNEL_TEXT_MAX]);
 
 /* Statistics. Thread-safe; waits half a second at most, then gives the last figures. out must be cleared. */
 void dp_stats_get(struct dp *d, struct dp_stats *out);

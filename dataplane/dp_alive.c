@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 #include <net/if.h>
+#include <stdio.h>
 #include <sys/epoll.h>
 
 #include "base/log.h"
@@ -28,6 +29,7 @@ struct peer {
 	int64_t since; /* older answers are of the slot's last owner */
 	bool used;     /* it is probed */
 	bool missed;   /* by the leader */
+	bool expected; /* it is missed, and would answer if it were there */
 	bool heard;    /* since it is used */
 	enum dp_answer reported;
 	struct liveness l;
@@ -68,7 +70,7 @@ static void report(struct dp *d, struct peer *p, bool silent)
 static void publish(struct dp *d, struct peer *p)
 {
 	char addr[IP_ADDR_TEXT_MAX];
-	bool silent = p->l.silent && (p->l.answered || d->alive->expects);
+	bool silent = p->l.silent && (p->l.answered || p->expected || d->alive->expects);
 	enum silence was = silence_of(&d->silent, &p->id), is = SILENCE_NONE;
 	if (silent)
 		is = p->l.lost ? SILENCE_LONG : SILENCE_SHORT;
@@ -118,7 +120,7 @@ static bool addr_of(const struct dp *d, const node_id *id, struct ip_addr *out)
 	return n && ip_addr_parse(n->addr, out, NULL) == 0 && ip_addr_is_v4(out) != dp_is_underlay6(d);
 }
 
-static void use_node(struct dp *d, const node_id *id, bool missed, int64_t now)
+static void use_node(struct dp *d, const node_id *id, const struct dp_node *missed, int64_t now)
 {
 	struct dp_alive *a = d->alive;
 	struct peer *p = map_get(&a->peers, id->s);
@@ -132,7 +134,8 @@ static void use_node(struct dp *d, const node_id *id, bool missed, int64_t now)
 	if (!p)
 		return;
 	p->used = true;
-	p->missed |= missed;
+	p->missed |= missed != NULL;
+	p->expected |= missed && missed->answers;
 }
 
 /* Forgets the nodes that have left or moved. */
@@ -141,7 +144,7 @@ static void drop_gone(struct dp *d)
 	struct ip_addr addr;
 	MAP_FOREACH(&d->alive->peers, e) {
 		struct peer *p = e->value;
-		p->used = p->missed = false;
+		p->used = p->missed = p->expected = false;
 		if (addr_of(d, &p->id, &addr) && memcmp(&addr, &p->addr, sizeof(addr)) == 0)
 			continue;
 		liveness_rest(&p->l);
@@ -171,12 +174,12 @@ static void choose_peers(struct dp *d, int64_t now)
 		const struct dp_endpoint *ep = e->value;
 		/* A node whose tasks only start may not have its tables yet. */
 		if (ep->state != DP_STARTING && !ID_EMPTY(ep->service) && !desired_is_here(&d->desired, ep))
-			use_node(d, &ep->node, false, now);
+			use_node(d, &ep->node, NULL, now);
 	}
 	MAP_FOREACH(&d->desired.nodes, e) {
 		const struct dp_node *n = e->value;
 		if (n->missed && !ID_EQ(n->id, d->desired.self))
-			use_node(d, &n->id, true, now);
+			use_node(d, &n->id, n, now);
 	}
 	a->expects = all_answer(&d->desired);
 	MAP_FOREACH(&a->peers, e) {
@@ -226,6 +229,13 @@ int dp_prober_open(const struct dp *d, struct prober **out, struct mesh_err *err
 	/* d->vxlan_ifindex belongs to the data plane's thread. */
 	struct prober_config c = { d->underlay, d->self, d->vxlan_port, (int)if_nametoindex(d->wire.vxlan_name), true };
 	return c.vxlan_ifindex ? prober_open(&c, out, err) : mesh_fail(err, -ENODEV, "link %s", d->wire.vxlan_name);
+}
+
+void dp_tunnel_format(const struct dp *d, char out[DP_TUNNEL_TEXT_MAX])
+{
+	char source[IP_ADDR_TEXT_MAX], self[IP_ADDR_TEXT_MAX];
+	snprintf(out, DP_TUNNEL_TEXT_MAX, "%s %s %u %s", ip_addr_format(&d->underlay, source),
+	         ip_addr_format(&d->self, self), d->vxlan_port, d->wire.vxlan_name);
 }
 
 bool dp_alive_is(const struct dp *d, int fd)

@@ -135,6 +135,13 @@ groups:
           summary: Volume {{ $labels.volume }} has no recent standby.
           description: meshctl doctor
 
+      - alert: MeshVolumeDiverged
+        expr: max by (job, volume, node) (mesh_volume_diverged) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The copy of volume {{ $labels.volume }} on {{ $labels.node }} may have writes that no task sees.
+          description: meshctl doctor
+
       - alert: MeshNameCertificateFails
         expr: max by (job, name) (mesh_http_certificate_failing and on (job, instance) mesh_raft_leader == 1) > 0
         for: 30m

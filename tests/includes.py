@@ -27,13 +27,14 @@ BELOW_API = ["base/", "control/rpc/ask.h", "control/model/", "control/manager/",
 
 # What each feature needs of the others. None includes the daemon or the API's handlers.
 FEATURES: dict[str, list[str]] = {"addresses": [], "autoscale": ["control/features/door/meter/"], "door": [], "images": ["control/doctor/findings.h"],
-                                  "policy": ["control/features/door/routes/port.h"], "bandwidth": [], "follow": [], "near": [], "releases": [], "splits": [], "usage": [], "volumes": [],
+                                  "policy": ["control/features/door/routes/port.h"], "bandwidth": [], "follow": [], "near": [], "releases": [], "splits": [], "usage": [], "volumes": ["control/helpers/shared/fence.h"],
                                   "pools": ["control/features/autoscale/autoscaler.h", "control/features/volumes/copies/users.h"]}
 BELOW_FEATURES = ["base/", "dataplane/dp.h", "dataplane/state/",
                   *(f"control/{d}/" for d in ("model", "net", "manager", "rpc", "loop", "blocking", "process", "distribution", "image", "agent"))]
 # What the static mesh-shim has.
 SHIM_FOLDERS = ["control/helpers", "control/features/door/helpers", "control/features/volumes/helpers"]
-SHIM = ["base/clock.h", "base/io.h", "base/sandbox_root.h", "base/utf8.h", "dataplane/state/proxy_fds.h", "control/features/door/haproxy/layout.h", *SHIM_FOLDERS]
+SHIM = ["base/clock.h", "base/io.h", "base/sandbox_root.h", "base/utf8.h", "dataplane/state/proxy_fds.h", "dataplane/alive/probe.h",
+        "control/features/door/haproxy/layout.h", *SHIM_FOLDERS]
 
 # Folder -> prefixes that its files may include. The longest matching folder counts.
 MAY = {

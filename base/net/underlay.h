@@ -14,6 +14,11 @@ static inline bool underlay_is_name(const struct ip_addr *ip)
 {
 	return ip_addr_is_v4(ip) && ip->b[12] >> 3 == 0xf0 >> 3;
 }
+/* The address in 240.0.0.0/4 that the nft driver routes through the tunnel to the node of this name. */
+static inline struct ip_addr underlay_alias(const struct ip_addr *name)
+{
+	return (struct ip_addr){ { [10] = 0xff, 0xff, 0xf0 | name->b[12], name->b[13], name->b[14], name->b[15] } };
+}
 /* addr: nullable. MESH_E_INVALID. */
 int underlay_parse(const char *text, struct ip_addr *name, struct ip_addr *addr) MESH_MUST_CHECK;
 

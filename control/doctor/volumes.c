@@ -59,10 +59,10 @@ static size_t find_strays(const struct store *s, const struct md_volume *v, stru
 	const char *service = home ? volume_tied_service(s, home) : NULL;
 	for (size_t i = 0; service && i < v->copies.n; i++) {
 		const struct md_volume_copy *c = &v->copies.v[i];
-		if (c == home || c->moved || c->standby || c->missing || !c->reported || !md_volume_copy_has_data(c) ||
-		    c->containers.n || volume_wanted_user(s, v->name, c->node.s))
+		if (c == home || c->moved || c->standby || c->diverged || c->missing || !c->reported ||
+		    !md_volume_copy_has_data(c) || c->containers.n || volume_wanted_user(s, v->name, c->node.s))
 			continue;
-		add(out, c->old && !c->diverged ? DOCTOR_INFO : DOCTOR_WARNING, c->hostname,
+		add(out, c->old ? DOCTOR_INFO : DOCTOR_WARNING, c->hostname,
 		    xasprintf("it has data in volume %s that no task sees: service %s uses the copy on %s", v->name,
 		              service, home->hostname),
 		    xasprintf(
@@ -72,6 +72,22 @@ static size_t find_strays(const struct store *s, const struct md_volume *v, stru
 		return 1;
 	}
 	return 0;
+}
+
+static size_t find_diverged(const struct md_volume *v, struct doctor_findings *out)
+{
+	size_t had = out->list.n;
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (md_volume_copy_diverged(c))
+			add(out, DOCTOR_WARNING, c->hostname,
+			    xasprintf("its copy of volume %s is diverged: it may have writes that no task sees",
+			              v->name),
+			    xasprintf("save them with meshctl volume backup --node %s %s FILE, and remove the copy: "
+			              "meshctl "
+			              "volume rm --node %s %s. To go back to it: scale its services to 0, and meshctl "
+			              "volume use %s %s",
+			              c->hostname, v->name, c->hostname, v->name, v->name, c->hostname));
+	return out->list.n - had;
 }
 
 static void find_failing_moves(const struct store *s, struct doctor_findings *out)
@@ -135,6 +151,8 @@ static void find_standby(void *arg, const struct md_volume *v, const struct md_s
 		why = o->error ? o->error : why;
 	if (!why && age > 2 * wish->every_ns + 60 * NS_PER_SEC)
 		why = "its passes are late";
+	if (!why && wish->failover && age > md_standby_max_age(wish))
+		why = "it is too old to take over by itself (" MD_LABEL_COPIES_MAX_AGE ")";
 	CLEAN_FREE char *fact = c ? xasprintf("the standby of volume %s is %s old", v->name,
 	                                      duration_format(age - age % NS_PER_SEC, text))
 	                          : xasprintf("volume %s has no whole standby yet", v->name);
@@ -151,7 +169,9 @@ void doctor_volumes_find(const struct store *s, int64_t now, struct doctor_findi
 	find_waiting(s, out);
 	find_failing_moves(s, out);
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
-		n += n < SAID_MAX ? find_strays(s, v, out) + find_left_behind(s, v, out) + find_missing(v, out) : 0;
+		if (n < SAID_MAX)
+			n += find_strays(s, v, out) + find_diverged(v, out) + find_left_behind(s, v, out) +
+			     find_missing(v, out);
 	struct standby_search search = { store_tx_new(s, now), .out = out };
 	standby_each_wish(s, find_standby, &search);
 	store_tx_free(search.tx);

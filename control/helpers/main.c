@@ -4,12 +4,14 @@
 
 #include "control/features/door/helpers/acme/acme.h"
 #include "control/features/door/helpers/supervisor/door.h"
+#include "control/features/volumes/helpers/fence.h"
 #include "control/features/volumes/helpers/program.h"
 #include "control/helpers/build/build.h"
 #include "control/helpers/files/files.h"
 #include "control/helpers/init/init.h"
 #include "control/helpers/layer/layer.h"
 #include "control/helpers/proxy/proxy.h"
+#include "control/helpers/shared/fence.h"
 #include "control/helpers/shim/shim.h"
 #include "control/helpers/socket/keep.h"
 #include "dataplane/state/proxy_fds.h"
@@ -30,6 +32,8 @@ int main(int argc, char **argv)
 		return acme_main(argc, argv);
 	if (!strcmp(base, VOLUME_PROGRAM))
 		return volume_main(argc, argv);
+	if (argc == 2 && !strcmp(base, FENCE_PROGRAM))
+		return fence_main(argv[1]);
 	if (argc == 2 && !strcmp(base, "mesh-socket"))
 		return keep_main(argv[1]);
 	if (argc == 2 && !strcmp(base, PROXY_PROGRAM))

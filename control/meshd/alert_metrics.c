@@ -202,4 +202,10 @@ void alert_metrics_volumes(struct buf *out, const struct store *s, int64_t now)
 			if (c->missing)
 				prom_u64(out, "mesh_volume_missing", 1, "volume", v->name, "node", c->hostname, "id",
 				         c->node.s, PROM_END);
+	prom_family(out, "mesh_volume_diverged", "gauge", "An old copy may have writes that no task sees; always 1.");
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+		LIST_EACH(&v->copies, const struct md_volume_copy, c)
+			if (md_volume_copy_diverged(c))
+				prom_u64(out, "mesh_volume_diverged", 1, "volume", v->name, "node", c->hostname, "id",
+				         c->node.s, PROM_END);
 }

@@ -79,6 +79,11 @@ static void agent_event(void *arg, const char *type, const char *action, const c
 		session_describe(m->session);
 }
 
+static bool fence_tunnel(void *arg, char out[DP_TUNNEL_TEXT_MAX])
+{
+	return network_tunnel(((struct meshd *)arg)->network, out);
+}
+
 static void agent_plugins_changed(void *arg)
 {
 	struct meshd *m = arg;
@@ -204,6 +209,7 @@ static void stop_manager(void *arg)
 	ending = "manager";
 	share_free(TAKE(m->share));
 	transfers_free(TAKE(m->transfers));
+	fence_close(TAKE(m->fence));
 	if (m->manager)
 		manager_close(TAKE(m->manager), stop_agent, m);
 	else
@@ -380,8 +386,11 @@ static int start(struct meshd *m, struct mesh_err *err)
 		copies_discard_leftovers(m->agent);
 		images_set_mirrors(agent_images(m->agent), &o->mirrors);
 		m->share = share_new(&(struct share_env){ m->loop, m->agent, &m->rng, &m->leader, &m->port });
+		m->fence = fence_open(&(struct fence_env){ m->loop, m->agent, &m->inventory, fence_tunnel, m });
+		if (!m->in_swarm)
+			fence_end(m->fence);
 		m->transfers = transfers_new(
-			&(struct transfers_env){ m->loop, m->agent, &m->leader, &m->port, &m->inventory });
+			&(struct transfers_env){ m->loop, m->agent, &m->leader, &m->port, &m->inventory, m->fence });
 	}
 	if (!rc && m->in_swarm) {
 		port_start(m);

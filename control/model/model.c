@@ -201,6 +201,18 @@ FIELDS(md_manager_status){
 };
 SCHEMA(md_manager_status_schema, md_manager_status, md_manager_status_fields);
 #undef T
+#define T struct md_fence
+static const struct sch_field fence_fields[] = {
+	SF(1, U64, "generation", generation, 0),
+	SF(2, STRS, "volumes", volumes, 0),
+	SF(3, STRS, "witnesses", witnesses, 0),
+	SF(4, U64, "released", released, 0),
+	SF(5, U64, "armed", armed, 0),
+	SF(6, U64, "frozen", frozen, 0),
+	SF(7, I64, "silent_since", silent_since, 0),
+};
+static SCHEMA(md_fence_schema, md_fence, fence_fields);
+#undef T
 #define T struct md_node
 FIELDS(md_node){
 	SF_OBJ(1, "", meta, &md_meta_schema, SCH_INLINE | SCH_READONLY),
@@ -213,6 +225,7 @@ FIELDS(md_node){
 	SF(8, ID, "proxy_network", proxy_network, SCH_INTERNAL | SCH_SINCE(8)),
 	SF(9, STR, "proxy_addr", proxy_addr, SCH_INTERNAL | SCH_SINCE(8)),
 	SF(10, BOOL, "lost_manager", lost_manager, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF_OBJ(13, "fence", fence, &md_fence_schema, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
 };
 DONE(md_node);
 #undef T

@@ -198,6 +198,16 @@ struct md_manager_status {
 	char *addr;       /* host:port */
 	uint64_t raft_id; /* internal */
 };
+/* internal: the node freezes the tasks of these volumes when most nodes are silent (docs/internals/volumes.md). */
+#define MD_WITNESSES_MAX 14
+struct md_fence {
+	uint64_t generation;       /* of volumes, witnesses and released */
+	struct str_list volumes;   /* empty: there is no fence */
+	struct str_list witnesses; /* ids of the other nodes that count */
+	uint64_t released;         /* the generation whose freeze has ended */
+	uint64_t armed, frozen;    /* the generations that the node has reported; 0: none */
+	int64_t silent_since;      /* it has run no such task since; 0: that is not proven */
+};
 struct md_node {
 	struct md_meta meta;
 	struct md_node_spec spec;
@@ -210,7 +220,14 @@ struct md_node {
 	/* Internal: where its proxy is on the ingress network, while a service has a route. */
 	network_id proxy_network;
 	char *proxy_addr; /* "10.255.240.7" */
+	struct md_fence fence;
 };
+/* Where the other nodes send its tunnel's packets; NULL or empty: not known. */
+static inline const char *md_node_data_path(const struct md_node *n)
+{
+	const char *addr = n->description.data_path_addr;
+	return addr && *addr ? addr : n->status.addr;
+}
 
 /* ---- network ---------------------------------------------------------------------------------- */
 

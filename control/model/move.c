@@ -53,12 +53,21 @@ static const struct sch_field wire_move_fields[] = {
 };
 SCHEMA(wire_move_schema, wire_move, wire_move_fields);
 #undef T
+#define T struct wire_fence
+static const struct sch_field wire_fence_fields[] = {
+	SF(1, U64, "generation", generation, 0), SF(2, BOOL, "armed", armed, 0),
+	SF(3, STRS, "volumes", volumes, 0),      SF(4, STRS, "witnesses", witnesses, 0),
+	SF(5, U64, "released", released, 0),     SF(6, STRS, "thawed", thawed, 0),
+};
+SCHEMA(wire_fence_schema, wire_fence, wire_fence_fields);
+#undef T
 #define T struct wire_moves
 static const struct sch_field wire_moves_fields[] = {
 	SF_LIST(1, "moves", moves, &wire_move_schema, 0),
 	SF(2, STRS, "kept", kept, 0),
 	SF(3, STRS, "old", old, 0),
 	SF_LIST(4, "stamps", stamps, &md_stamp_schema, 0),
+	SF_OBJ(20, "fence", fence, &wire_fence_schema, 0),
 };
 SCHEMA(wire_moves_schema, wire_moves, wire_moves_fields);
 #undef T

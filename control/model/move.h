@@ -74,13 +74,23 @@ struct wire_move {
 	 * stored move and the pass 1. to reports the end of each pass.
 	 */
 	int64_t every_ns;
-	bool counted; /* both nodes stamp each pass of the standbys (stamp.h) */
+	bool counted; /* both nodes stamp the passes that make a copy (stamp.h) */
+};
+/* What a node needs of its struct md_fence. */
+struct wire_fence {
+	uint64_t generation;
+	bool armed; /* the leader relies on it already */
+	struct str_list volumes;
+	struct str_list witnesses; /* their addresses */
+	uint64_t released;
+	struct str_list thawed; /* ids of the tasks that go on after that freeze; the others are killed */
 };
 struct wire_moves {
 	SCH_LIST(struct wire_move) moves;
 	struct str_list kept;    /* volumes of this node that services need, also those without a task */
 	struct str_list old;     /* volumes of this node that another node's copy has superseded */
 	struct md_stamps stamps; /* those that the node has yet to write to its disk */
+	struct wire_fence fence;
 };
 /* About once a second during a pass, and at its end. */
 struct wire_moved {
@@ -92,4 +102,4 @@ struct wire_moved {
 	char *error;                      /* the pass has failed */
 };
 
-extern const struct schema md_move_schema, wire_move_schema, wire_moves_schema, wire_moved_schema;
+extern const struct schema md_move_schema, wire_move_schema, wire_fence_schema, wire_moves_schema, wire_moved_schema;

@@ -6,12 +6,15 @@
  */
 #pragma once
 
+#include "base/clock.h"
 #include "control/model/model.h"
 
 #define MD_LABEL_REPLACE_AFTER "mesh.replace.after"
 #define MD_REPLACE_LEVEL 6 /* of the store: earlier managers do not know the label */
 #define MD_REPLACE_NEVER INT64_MAX
 #define MD_DOWN_PERIODS 3 /* heartbeat periods of silence until a node is DOWN */
+
+#define MD_FENCED_NS (12 * NS_PER_SEC) /* of silence to most nodes, after which a fence has surely frozen its tasks */
 
 /* Has the leader stopped counting on the node? It gets no tasks and answers no calls. Only a DOWN one is lost. */
 static inline bool md_node_absent(const struct md_node *n)
@@ -25,6 +28,7 @@ struct md_absence {
 	bool unreached; /* the other nodes' probes get no answer from it either */
 	bool excused;   /* the fault may be the leader's, or the node is on its way back: nothing is replaced */
 	bool left;      /* it has left the cluster, and has stopped its tasks */
+	int64_t gone_ns; /* for so long most nodes have found its kernel silent, if that has made its fence freeze; else 0 */
 };
 
 /* The silence after which the service's tasks are replaced, by its label. 0: it has none. */

@@ -92,6 +92,12 @@ void md_passes_set(struct md_passes *to, const struct md_passes *from)
 
 /* ---- what a node may do ---- */
 
+static bool has_pass(const struct wire_volume *found, struct md_pass pass)
+{
+	return md_passes_include(&found->passes, pass) ||
+	       (found->pass.series == pass.series && found->pass.number >= pass.number);
+}
+
 static int refuse_missing(const char *name, struct mesh_err *err)
 {
 	return mesh_fail(
@@ -113,10 +119,11 @@ int md_copy_usable(const char *name, const struct wire_volume *found, const stru
 			err, MESH_E_CONFLICT,
 			"volume %s on this node's disk is not the copy that the managers know: see meshctl volume ls",
 			name);
-	if (expected && !md_passes_include(&found->passes, expected->pass))
-		return mesh_fail(err, MESH_E_CONFLICT,
-		                 "volume %s on this node's disk lacks files that its standby has: see meshctl doctor",
-		                 name);
+	if (expected && !has_pass(found, expected->pass))
+		return mesh_fail(
+			err, MESH_E_CONFLICT,
+			"volume %s on this node's disk lacks files that the managers know of: see meshctl doctor",
+			name);
 	const struct md_stamp *s = md_stamp_applies(found, expected) ? expected : &found->stamp;
 	if (!s->old)
 		return 0;

@@ -11,6 +11,9 @@
 #include "control/model/stamp.h"
 #include "control/model/tmpl.h"
 
+static const char *const takeovers[] = { "", "allowed", "tried", "stopping", "asked" };
+static const struct sch_enum takeover_names = { takeovers, ARRAY_SIZE(takeovers) };
+
 #define T struct md_volume_copy
 static const struct sch_field copy_fields[] = {
 	SF(1, ID, "NodeID", node, SCH_ALWAYS),
@@ -43,6 +46,10 @@ static const struct sch_field copy_fields[] = {
 	SF(35, BOOL, "unseen", unseen, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
 	SF_OBJ(36, "pass", pass, &md_pass_schema, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
 	SF_LIST(37, "passes", passes, &md_pass_schema, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+	SF_ENUM(38, "takeover", takeover, &takeover_names, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+	SF(39, STR, "no_failover", no_failover, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+	SF(40, I64, "seen_at", seen_at, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
+	SF(41, I64, "max_age_ns", max_age_ns, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
 };
 SCHEMA(md_volume_copy_schema, md_volume_copy, copy_fields);
 #undef T
@@ -82,6 +89,11 @@ const struct md_volume_copy *md_volume_copy_of(const struct md_volume *v, const 
 	return NULL;
 }
 
+bool md_volume_copy_diverged(const struct md_volume_copy *c)
+{
+	return c->diverged && !c->missing && !c->shared;
+}
+
 bool md_volume_copy_has_data(const struct md_volume_copy *c)
 {
 	return !c->shared && (c->services.n || !c->empty);
@@ -101,6 +113,14 @@ const struct md_volume_copy *md_volume_current(const struct md_volume *v)
 		best_rank = rank;
 	}
 	return equals == 1 ? best : NULL;
+}
+
+const struct md_volume_copy *md_volume_heir(const struct md_volume *v)
+{
+	for (size_t i = 0; v && i < v->copies.n; i++)
+		if (v->copies.v[i].takeover)
+			return &v->copies.v[i];
+	return NULL;
 }
 
 const struct md_volume_copy *md_volume_standby(const struct md_volume *v)
@@ -123,6 +143,8 @@ static bool follows(const struct md_volume_copy *c, const struct md_volume_copy 
 
 bool md_volume_copy_ahead(const struct md_volume_copy *c, const struct md_volume_copy *of)
 {
+	if (c != of && c->takeover >= MD_TAKEOVER_TRIED)
+		return true;
 	return follows(c, of) && !md_passes_include(&of->passes, c->pass);
 }
 

@@ -15,6 +15,16 @@
 #define MD_DRAIN_STOP "stop"               /* a drain also stops the tasks whose data cannot leave */
 #define MD_VOLUME_WAITS "waits for volume" /* how the error of a task begins that waits for its data */
 
+/* A standby becomes the copy in use when a task has put its generation on the disk (features/volumes/moves/failover.h). */
+enum md_takeover {
+	MD_TAKEOVER_NONE,
+	MD_TAKEOVER_ALLOWED,  /* tasks may be sent to it */
+	MD_TAKEOVER_TRIED,    /* one was */
+	MD_TAKEOVER_STOPPING, /* the lost node is back, so those tasks stop */
+	MD_TAKEOVER_ASKED,    /* they have ended, and the disk is to show that none has run */
+	MD_TAKEOVER_MAX
+};
+
 /* What one node has under a volume's name. */
 struct md_volume_copy {
 	node_id node;
@@ -28,19 +38,22 @@ struct md_volume_copy {
 	/* Of a standby that is being refreshed: */
 	char *group; /* those with the same group are taken at one moment */
 	int64_t refresh_ns;
-	char *error; /* of the last pass */
+	char *error;       /* of the last pass */
+	int takeover;      /* enum md_takeover */
+	char *no_failover; /* of a copy in use that is lost: why its standby does not take over by itself */
 	/* What its node has reported. Size, time and containers are stored only now and then (features/volumes/copies/reports.h). */
 	bool reported; /* false: a task was sent there, and the node has not listed the volume yet */
 	bool missing;  /* it is not on the disk, although no command has removed it */
 	bool unseen;   /* and has not been since the swarm was restored, so its generation is not known */
 	bool empty, anonymous;
-	uint64_t on_disk;        /* the generation */
-	char *driver;            /* NULL: local */
-	int64_t used;            /* the bytes of its blocks; 0: not measured */
-	int64_t taken_at;        /* when a standby's files were those of the copy in use, by that node's clock */
-	struct md_pass pass;     /* the one that brought those files */
-	struct md_passes passes; /* the last one that its files have made in each series (stamp.h) */
-	int64_t every_ns;        /* what its labels ask for (standby.h) */
+	uint64_t on_disk;             /* the generation */
+	char *driver;                 /* NULL: local */
+	int64_t used;                 /* the bytes of its blocks; 0: not measured */
+	int64_t taken_at;             /* when a standby's files were those of the copy in use, by that node's clock */
+	int64_t seen_at;              /* when the leader learnt of them, by its own */
+	struct md_pass pass;          /* the one that brought those files */
+	struct md_passes passes;      /* the last one that its files have made in each series (stamp.h) */
+	int64_t every_ns, max_age_ns; /* what its labels ask for (standby.h) */
 	bool failover;
 	bool shared;        /* its data is not on the node's disks: NFS, CIFS, tmpfs, a plugin */
 	int64_t size;       /* -1: not measured */
@@ -61,23 +74,27 @@ extern const struct schema md_volume_schema, md_volume_copy_schema;
 
 /* The id follows from the name, so a transaction finds a volume that it has created itself. */
 void md_volume_id(const char *name, char out[MESH_ID_LEN + 1]);
-/* These four return NULL if there is no such copy, or if v is NULL. */
+/* These five return NULL if there is no such copy, or if v is NULL. */
 const struct md_volume_copy *md_volume_copy_on(const struct md_volume *v, const char *node);
 /* The copy to which a service is bound, by the service's name. */
 const struct md_volume_copy *md_volume_copy_of(const struct md_volume *v, const char *service);
 /* The copy that the name stands for: the only one in use, else the only one with data, else the only one. Never an old one. */
 const struct md_volume_copy *md_volume_current(const struct md_volume *v);
+/* The standby that is taking over. */
+const struct md_volume_copy *md_volume_heir(const struct md_volume *v);
 /* The whole standby with the latest files. */
 const struct md_volume_copy *md_volume_standby(const struct md_volume *v);
 /*
  * Has c, a standby or a former one, files of a pass that the copy `of` has not made? Then of's disk was set back or emptied, or
- * its node's report is late. of may be NULL.
+ * its node's report is late. It is also true if a task was sent to c. of may be NULL.
  */
 bool md_volume_copy_ahead(const struct md_volume_copy *c, const struct md_volume_copy *of);
 /* A copy of v that is ahead of `of`, or NULL. */
 const struct md_volume_copy *md_volume_ahead(const struct md_volume *v, const struct md_volume_copy *of);
 /* The standby or former standby of `of` with files of the latest series, or NULL. */
 const struct md_volume_copy *md_volume_follower(const struct md_volume *v, const struct md_volume_copy *of);
+/* May it have writes that were left behind, and that a user has yet to save or remove? */
+bool md_volume_copy_diverged(const struct md_volume_copy *c);
 /* May there be data in it? A copy in use may have got some since its node's last report. */
 bool md_volume_copy_has_data(const struct md_volume_copy *c);
 

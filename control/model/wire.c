@@ -209,6 +209,7 @@ FIELDS(wire_volume){
 	SF(15, BOOL, "Failover", failover, 0),
 	SF_OBJ(16, "pass", pass, &md_pass_schema, SCH_INTERNAL),
 	SF_LIST(17, "passes", passes, &md_pass_schema, SCH_INTERNAL),
+	SF(18, I64, "max_age_ns", max_age_ns, SCH_INTERNAL),
 };
 SCHEMA(wire_volume_schema, wire_volume, wire_volume_fields);
 #undef T
@@ -218,6 +219,8 @@ FIELDS(wire_volumes){
 	SF(2, BOOL, "Partial", partial, 0),
 	SF(3, U64, "number", number, SCH_INTERNAL),
 	SF(4, STR, "Standalone", standalone, 0),
+	SF(20, U64, "armed", armed, SCH_INTERNAL),
+	SF(21, U64, "frozen", frozen, SCH_INTERNAL),
 };
 SCHEMA(wire_volumes_schema, wire_volumes, wire_volumes_fields);
 #undef T

@@ -221,7 +221,7 @@ struct wire_volume {                /* see struct md_volume_copy */
 	bool empty, shared, failover;
 	bool anonymous; /* of a service's task; managers store it only if a slot keeps it */
 	bool missing;   /* no command has removed it, and it is not on the disk; only name is set */
-	int64_t size, used, created_at, written_at, taken_at, every_ns;
+	int64_t size, used, created_at, written_at, taken_at, every_ns, max_age_ns;
 	struct str_list containers;
 	struct md_stamp stamp;
 	struct md_pass pass;
@@ -232,7 +232,8 @@ struct wire_volumes {
 	SCH_LIST(struct wire_volume) volumes;
 	bool partial;    /* the node has more than these */
 	uint64_t number; /* not 0: the leader answers with WIRE_RAN when it has stored the report and sent WIRE_MOVES */
-	char *standalone; /* the name of one of its standalone containers; NULL: it has none */
+	char *standalone;       /* the name of one of its standalone containers; NULL: it has none */
+	uint64_t armed, frozen; /* as in struct md_fence */
 };
 
 extern const struct schema wire_volume_schema, wire_volumes_schema;

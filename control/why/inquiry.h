@@ -112,6 +112,9 @@ void why_assess_update(struct inquiry *q);
 /* placement.c */
 void why_assess_placement(struct inquiry *q);
 
+/* volumes.c */
+void why_assess_volumes(struct inquiry *q);
+
 /* drops.c: those of the inquiry's service, or else of the node. */
 void why_assess_drops(struct inquiry *q, const char *node);
 /* Sets the remedy for a call that mesh.allow.to (outbound) or another rule forbids. from and to may be NULL. */

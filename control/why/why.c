@@ -148,11 +148,13 @@ static void assess_service(struct inquiry *q)
 	if (why_has_finished(q)) {
 		why_tell_finished(q);
 		why_assess_placement(q);
+		why_assess_volumes(q);
 		why_assess_update(q);
 		return;
 	}
 	why_assess_failures(q);
 	why_assess_placement(q);
+	why_assess_volumes(q);
 	why_assess_health(q);
 	why_assess_arguments(q);
 	why_assess_sockets(q);

@@ -14,7 +14,6 @@
 #include "base/net/underlay.h"
 #include "bpf/abi.h"
 #include "dataplane/alive/probe.h"
-#include "dataplane/nft/rules.h"
 
 /* IP and UDP headers, which the kernel adds. */
 #define OUTER 28
@@ -30,7 +29,7 @@
 static uint32_t way_back(const struct ip_addr *self)
 {
 	uint32_t addr;
-	struct ip_addr alias = rules_node_alias(self, false);
+	struct ip_addr alias = underlay_alias(self);
 	memcpy(&addr, alias.b + 12, sizeof(addr));
 	return addr;
 }

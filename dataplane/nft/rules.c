@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "base/net/underlay.h"
 #include "dataplane/nft/rules_int.h"
 
 #include <netinet/in.h>
@@ -13,13 +14,6 @@
 
 static const uint8_t reply_mac[6] = { 0x02, 0x50, 0, 0, 0, 1 }; /* bpf/tunnel.h */
 enum { MAC_MARK = 0x4c, MAC_MASQ = 2, MAC_VARIANTS = 4 };
-
-static struct ip_addr ip_of(uint32_t a)
-{
-	return (struct ip_addr){
-		{ [10] = 0xff, 0xff, (uint8_t)(a >> 24), (uint8_t)(a >> 16), (uint8_t)(a >> 8), (uint8_t)a }
-	};
-}
 
 static struct rules_ip_text mac_text(const uint8_t *m)
 {
@@ -54,7 +48,7 @@ struct ip_addr rules_node_alias(const struct ip_addr *node, bool six)
 	static const struct ip_addr discard = { { 0x01 } };
 	if (six)
 		return ip_addr_in6(&discard, node);
-	return ip_of(0xf0000000u | (rules_v4(node) & 0x0fffffff));
+	return underlay_alias(node);
 }
 
 uint32_t rules_origin_mark(const struct ip_addr *node)

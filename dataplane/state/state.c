@@ -26,6 +26,7 @@ static const struct sch_field node_fields[] = {
 	SF(9, BYTES, "secret", secret, SCH_SECRET),
 	SF(10, BOOL, "missed", missed, 0),
 	SF(11, MAP, "labels", labels, 0),
+	SF(13, BOOL, "answers", answers, 0),
 };
 SCHEMA(dp_node_schema, dp_node, node_fields);
 #undef T

@@ -43,7 +43,8 @@ struct dp_node {
 	struct bytes hello_key; /* public, for paths through NAT (dataplane/nat/hello.h) */
 	struct bytes secret;    /* of the hellos with this node; the receiving node derives it from hello_key */
 	bool missed;            /* the leader does not hear it, and wants to know whether it answers probes */
-	struct str_map labels;  /* only those that a dp_service.near names, by that name */
+	bool answers; /* its tunnel's port is known to be open, so it is silent also if it has never answered here */
+	struct str_map labels; /* only those that a dp_service.near names, by that name */
 };
 
 /* The part of VNIs that networks have whose packets are encrypted between nodes. */

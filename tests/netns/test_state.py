@@ -162,6 +162,9 @@ def make(level):
             ctl("secret", "create", "provider", "-", stdin="TOKEN=made-up")
             ctl("machine", "pool", "create", "workers", "--driver", "lab", "--min", "1", "--max", "3", "--label", "kept=pool", "--credentials-secret", "provider")
             ctl("machine", "pool", "update", "--pause", "workers")
+        if level >= 13:
+            ctl("volume", "create", "--label", "mesh.copies=2", "--label", "mesh.copies.every=1m", "--label", "mesh.copies.failover=auto",
+                "--label", "mesh.copies.max-age=10m", "recent")
         with open(f"{STATE}/level-{level}.json", "w") as f:
             json.dump(kept(lab), f, indent=1, sort_keys=True)
             f.write("\n")

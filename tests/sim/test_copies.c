@@ -2,7 +2,8 @@
 /*
  * Which copy of a volume counts, under commands, lost disks and nodes, standbys and restores of the swarm. At every step
  * (tests/support/move_world.h): no write is deleted unless the user has named its copy, a task finds all writes before
- * it, and a program never runs twice on one copy.
+ * it, and a program never runs twice on one copy. A failover gives up writes only of a machine that most nodes did not reach,
+ * and none that is older than its limit.
  */
 #include "control/features/volumes/moves/drain.h"
 #include "control/manager/orchestrator/recovery.h"
@@ -23,11 +24,46 @@ static void remove_service(struct moves *x, const char *name)
 	assert_int_equal(world_commit(&x->w, tx), 0);
 }
 
+static void power_off(struct moves *x, int k)
+{
+	struct move_node *n = &x->nodes[k];
+	n->off = true;
+	n->running.len = n->passes.len = 0;
+	for (int i = 0; i < NODES; i++)
+		VEC_EACH(&x->nodes[i].passes, struct pass, p)
+			if (p->from == n)
+				memset(p->read, 0, sizeof(p->read));
+	sch_clear(&wire_fence_schema, &n->fence.order);
+	n->fence = (struct fence_state){ 0 };
+}
+
+static void lose_machine(struct moves *x, int k)
+{
+	power_off(x, k);
+	set_state(x, k, MD_NODE_DOWN);
+}
+
+/* The node's tasks go on, and clients reach them. */
+static void cut_off(struct moves *x, int k, int side)
+{
+	x->nodes[k].side = side;
+	set_state(x, k, MD_NODE_DOWN);
+}
+
+static void bring_back(struct moves *x, int k)
+{
+	struct move_node *n = &x->nodes[k];
+	n->cut = n->slow = n->off = false;
+	n->side = 0;
+	set_state(x, k, MD_NODE_READY);
+}
+
 /* The machine boots, with or without the disk of its volumes. A volume that was made meanwhile hides the former one. */
 static void boot(struct moves *x, int k, bool with_disk)
 {
 	struct move_node *n = &x->nodes[k];
-	n->running.len = n->passes.len = 0;
+	power_off(x, k);
+	n->off = false;
 	n->fresh = true;
 	for (int v = 0; v < VOLUMES; v++) {
 		struct copy *from = with_disk ? &n->unmounted[v] : &n->disk[v],
@@ -80,7 +116,7 @@ static void trace(void *x, const struct store_event *ev)
 	for (size_t i = 0; v && i < v->copies.n; i++) {
 		const struct md_volume_copy *c = &v->copies.v[i], *was = md_volume_copy_on(ev->old, c->node.s);
 		if (!was || was->generation != c->generation || was->missing != c->missing ||
-		    was->on_disk != c->on_disk)
+		    was->on_disk != c->on_disk || was->takeover != c->takeover)
 			dump_copy(v->name, c);
 	}
 }
@@ -413,14 +449,190 @@ static void a_standby_takes_over_and_the_lost_copy_is_kept(void **state)
 	struct moves x;
 	(void)state;
 	int standby = with_standby(&x, "auto");
-	set_state(&x, 0, MD_NODE_DOWN);
+	cut_off(&x, 0, 1);
 	run_s(&x, 5);
+	assert_that(&x, writes(&x, &x.nodes[0], 0));
+	run_s(&x, 2);
+	assert_that(&x, !writes(&x, &x.nodes[0], 0) && waits(&x, "db", "have not found the machine of n0 silent"));
+	run_s(&x, 9);
 	assert_that(&x, runs_on(&x, "db", 1) == standby && runs_on(&x, "proxy", 1) == standby);
-	set_state(&x, 0, MD_NODE_READY);
+
+	/* The link is back long before the daemon. */
+	x.nodes[0].side = 0;
+	run_s(&x, 5);
+	bring_back(&x, 0);
 	run_s(&x, 5);
 	prune(&x, 0);
 	assert_that(&x, x.nodes[0].disk[0].stamp.diverged && standby_on(&x, 0) == 5 - standby);
+	assert_true(doctor_says(&x, "its copy of volume data is diverged"));
 	assert_refused(&x, "data", 0, "with other data");
+	moves_close(&x);
+}
+
+static void a_frozen_task_goes_on_if_nothing_has_taken_its_place(void **state)
+{
+	struct moves x;
+	(void)state;
+	with_standby(&x, "auto");
+	size_t starts = x.starts;
+	x.nodes[0].side = 1;
+	run_s(&x, 8);
+	assert_that(&x, !writes(&x, &x.nodes[0], 0));
+	bring_back(&x, 0);
+	run_s(&x, 1);
+	assert_that(&x, writes(&x, &x.nodes[0], 0) && x.starts == starts && !doctor_says(&x, "cannot take over"));
+	moves_close(&x);
+}
+
+/* After the fault, the database waits for this reason, and then goes on with all its writes. */
+static void assert_no_failover(struct moves *x, const char *reason)
+{
+	run_s(x, 40);
+	assert_that(x, waits(x, "db", reason) && waits(x, "db", "meshctl volume use data n"));
+	x->error = NULL;
+	for (int k = 0; k < NODES; k++) {
+		if (!x->nodes[k].disk[0].has)
+			boot(x, k, true);
+		bring_back(x, k);
+	}
+	run_s(x, 10);
+	assert_that(x, runs_on(x, "db", 1) == 0 && !x->failovers);
+	moves_close(x);
+}
+
+static void only_a_machine_that_is_gone_is_replaced(void **state)
+{
+	struct moves x;
+	(void)state;
+	with_standby(&x, "auto");
+	set_state(&x, 0, MD_NODE_DOWN);
+	run_s(&x, 20);
+	assert_that(&x, writes(&x, &x.nodes[0], 0));
+	assert_no_failover(&x, "most nodes have not found the machine of n0 silent");
+
+	/* The leader and the standby are cut off from the others, or from half of the nodes. */
+	for (int others = 0; others < 2; others++) {
+		int standby = with_standby(&x, "auto");
+		for (int k = 0; k < NODES; k++)
+			if (k != standby && k != (others ? 1 : -1))
+				cut_off(&x, k, 1);
+		run_s(&x, 20);
+		assert_that(&x, writes(&x, &x.nodes[0], 0));
+		assert_no_failover(&x, "most nodes have not found the machine of n0 silent");
+	}
+
+	with_standby(&x, "auto");
+	boot(&x, 0, false);
+	assert_no_failover(&x, "Its standby does not take over: n0 is not gone");
+}
+
+static void nothing_fails_over_without_a_fence(void **state)
+{
+	struct moves x;
+	(void)state;
+	int standby = with_standby(&x, "auto");
+	lose_machine(&x, 1);
+	lose_machine(&x, 5 - standby);
+	run_s(&x, 2);
+	assert_true(doctor_says(&x, "it cannot take over by itself: it takes two other nodes"));
+	cut_off(&x, 0, 1);
+	run_s(&x, 10);
+	assert_that(&x, writes(&x, &x.nodes[0], 0));
+	assert_no_failover(&x, "it takes two other nodes that are up");
+
+	with_standby(&x, "auto");
+	EDIT_NODE(&x, 0, n->description.level = MD_STAMPS_LEVEL);
+	run_s(&x, 1);
+	lose_machine(&x, 0);
+	assert_no_failover(&x, "n0 runs a version that does not freeze its tasks");
+}
+
+static void a_stale_standby_does_not_take_over(void **state)
+{
+	struct moves x;
+	(void)state;
+	with_standby(&x, "auto");
+	x.error = "no space left";
+	run_s(&x, 20);
+	lose_machine(&x, 0);
+	assert_no_failover(&x, "older than the silence, and mesh.copies.max-age is 16s");
+
+	/* The tasks have written on while the daemon made no passes. */
+	with_standby(&x, "auto");
+	set_state(&x, 0, MD_NODE_DOWN);
+	run_s(&x, 20);
+	lose_machine(&x, 0);
+	assert_no_failover(&x, "older than the silence");
+}
+
+static void the_lost_copy_goes_on_if_no_task_has_run_on_the_standby(void **state)
+{
+	struct moves x;
+	(void)state;
+	int standby = with_standby(&x, "auto");
+	EDIT_NODE(&x, standby, n->spec.availability = MD_AVAIL_PAUSE);
+	lose_machine(&x, 0);
+	assert_no_failover(&x, "has the availability pause");
+
+	standby = with_standby(&x, "auto");
+	x.rejects = standby == 2 ? "n2" : "n3";
+	lose_machine(&x, 0);
+	run_s(&x, 30);
+	assert_that(&x, md_volume_heir(stored(&x, 0))->takeover == MD_TAKEOVER_TRIED);
+	/* Only the standby's disk knows whether the last of those tasks has run. */
+	set_state(&x, standby, MD_NODE_DOWN);
+	bring_back(&x, 0);
+	assert_no_failover(&x, "has said whether a task has run on its standby");
+}
+
+static void each_service_takes_over_by_itself(void **state)
+{
+	struct moves x;
+	(void)state;
+	moves_open(&x, 1);
+	add_service(&x, "db", 1, .volumes = { "data" }, .failover = "auto", .memory = 3LL << 30);
+	add_service(&x, "cache", 1, .volumes = { "cache" }, .failover = "auto");
+	run_s(&x, 1);
+	EDIT_NODE(&x, 2, n->spec.availability = MD_AVAIL_ACTIVE);
+	add_service(&x, "large", 1, .memory = 6LL << 30, .constraint = "node.hostname==n2");
+	run_s(&x, 3);
+	lose_machine(&x, 0);
+	run_s(&x, 20);
+	assert_that(&x, runs_on(&x, "cache", 1) == 2);
+	x.failovers = 0;
+	assert_no_failover(&x, "Its standby does not take over: n2 does not take the task: memory");
+}
+
+static void a_task_that_no_report_has_seen_keeps_the_standby(void **state)
+{
+	struct moves x;
+	(void)state;
+	int standby = with_standby(&x, "auto");
+	lose_machine(&x, 0);
+	run_s(&x, 12);
+	x.nodes[standby].slow = true;
+	run_s(&x, 5);
+	assert_that(&x, x.failovers && data_on(&x, "data") == 0);
+	bring_back(&x, 0);
+	run_s(&x, 10);
+	x.nodes[standby].slow = false;
+	run_s(&x, 10);
+	assert_that(&x, runs_on(&x, "db", 1) == standby && x.nodes[0].disk[0].stamp.diverged);
+	moves_close(&x);
+}
+
+static void passes_go_on_while_a_move_waits(void **state)
+{
+	struct moves x;
+	(void)state;
+	int standby = with_standby(&x, "auto");
+	x.slow_image = true;
+	assert_int_equal(request(&x, "data", standby, NULL), 0);
+	run_s(&x, 40);
+	assert_that(&x, md_move_open(last_move(&x)));
+	lose_machine(&x, 0);
+	run_s(&x, 20);
+	assert_that(&x, runs_on(&x, "db", 1) == standby);
 	moves_close(&x);
 }
 
@@ -431,12 +643,14 @@ static void no_write_is_given_up_for_a_reboot_or_without_a_task(void **state)
 	int standby = with_standby(&x, "auto");
 	EDIT_NODE(&x, 0, n->description.leaving = true);
 	run_s(&x, 1);
-	set_state(&x, 0, MD_NODE_DOWN);
+	lose_machine(&x, 0);
 	run_s(&x, 60);
+	assert_that(&x, waits(&x, "db", "n0 has shut down in order"));
 	set_scale(&x.w, "db", 0);
 	run_s(&x, 1);
 	x.w.now += 3600 * NS_PER_SEC;
-	run_s(&x, 1);
+	new_leader(&x);
+	run_s(&x, 20);
 	assert_int_equal(data_on(&x, "data"), 0);
 	set_scale(&x.w, "db", 1);
 	run_s(&x, 5);
@@ -527,10 +741,54 @@ static void add_database(struct moves *x, const char *name)
 	add_service(x, name, 1, .volumes = { "data", "logs" }, .failover = "auto", .stack = "shop");
 }
 
-static const char *fault(struct moves *x, struct mesh_rng *rng, int k, const char *service, struct buf *saved)
+/* What the walk keeps for later faults. */
+struct kept {
+	struct buf backup;
+	struct image images[NODES];
+	bool has_image[NODES];
+};
+
+/* The writes that the disk loses are its owner's loss. */
+static void lose_later_writes(struct moves *x, int k, const struct image *im)
+{
+	set_back(x, k, im);
+	for (int v = 0; v < VOLUMES; v++) {
+		sch_clear(&md_stamp_schema, &x->nodes[k].unmounted[v].stamp);
+		x->nodes[k].unmounted[v] = (struct copy){ 0 };
+		const struct md_volume_copy *c = md_volume_copy_on(stored(x, v), x->nodes[k].id);
+		uint64_t has = x->nodes[k].disk[v].has;
+		history_set_back(&x->heads[v], k, has || (c && c->reported) ? has : EMPTY);
+	}
+}
+
+/* These last long enough for a failover. */
+static const char *outage(struct moves *x, struct mesh_rng *rng, int k)
+{
+	static const char *const names[] = { "machine lost", "cut off with its clients", "daemon stopped",
+		                             "cut off from the leader's side" };
+	uint64_t kind = mesh_rng_below(rng, ARRAY_SIZE(names));
+	int data = data_on(x, "data");
+	k = data >= 0 && mesh_rng_below(rng, 4) ? data : k;
+	if (mesh_rng_below(rng, 2)) {
+		for (int i = 0; i < NODES; i++)
+			bring_back(x, i);
+		run_s(x, 4);
+	}
+
+	if (kind == 0)
+		power_off(x, k);
+	cut_off(x, k, kind == 1 || kind == 3 ? 1 : x->nodes[k].side);
+	for (int i = 0; kind == 3 && i < NODES; i++)
+		if (mesh_rng_below(rng, 2))
+			cut_off(x, i, 1);
+	run_s(x, 5 + (int)mesh_rng_below(rng, 15));
+	return names[kind];
+}
+
+static const char *fault(struct moves *x, struct mesh_rng *rng, int k, const char *service, struct kept *kept)
 {
 	bool heals = mesh_rng_below(rng, 3);
-	switch (mesh_rng_below(rng, 12)) {
+	switch (mesh_rng_below(rng, 15)) {
 	case 0:
 		new_leader(x);
 		return "new leader";
@@ -551,18 +809,32 @@ static const char *fault(struct moves *x, struct mesh_rng *rng, int k, const cha
 		return heals ? "boot" : "boot without disk";
 	case 6:
 		x->last_error = heals ? NULL : "it failed";
+		x->error = mesh_rng_below(rng, 6) ? NULL : "no space left";
+		x->rejects = mesh_rng_below(rng, 4) ? NULL : "n2";
 		x->pass_ticks = (int)mesh_rng_below(rng, 8);
 		x->stop_ticks = (int)mesh_rng_below(rng, 15);
 		return "other speeds";
 	case 7:
-		heals ? back_up(x, saved) : restore(x, saved);
+		heals ? back_up(x, &kept->backup) : restore(x, &kept->backup);
 		return heals ? "backup" : "restore";
 	case 8:
 		set_state(x, k, MD_NODE_DOWN);
 		return "down";
+	case 9:
+		return outage(x, rng, k);
+	case 10:
+		if (kept->has_image[k] && heals) {
+			lose_later_writes(x, k, &kept->images[k]);
+			return "disk set back";
+		}
+		take_image(&kept->images[k], &x->nodes[k]);
+		kept->has_image[k] = true;
+		return "image of the disk";
+	case 11:
+		x->nodes[k].side = 0;
+		return "link up";
 	default:
-		set_state(x, k, MD_NODE_READY);
-		x->nodes[k].cut = x->nodes[k].slow = false;
+		bring_back(x, k);
 		return "up";
 	}
 }
@@ -602,10 +874,9 @@ static const char *command(struct moves *x, struct mesh_rng *rng, int k, int v, 
 /* Without faults each task runs, or names a command that ends its wait. */
 static void check_rest(struct moves *x)
 {
-	x->last_error = NULL;
+	x->error = x->last_error = x->rejects = NULL;
 	for (int k = 0; k < NODES; k++) {
-		x->nodes[k].cut = x->nodes[k].slow = false;
-		set_state(x, k, MD_NODE_READY);
+		bring_back(x, k);
 		EDIT_NODE(x, k, n->spec.availability = MD_AVAIL_ACTIVE);
 		boot(x, k, true);
 	}
@@ -613,6 +884,8 @@ static void check_rest(struct moves *x)
 		run_s(x, 3);
 		x->w.now += 10 * NS_PER_SEC;
 	}
+	STORE_EACH(x->w.s, STORE_VOLUME, struct md_volume, v)
+		assert_that(x, !md_volume_heir(v) || md_volume_heir(v)->missing);
 	STORE_EACH(x->w.s, STORE_TASK, struct md_task, t)
 		assert_that(x, !md_task_wanted(t) || *t->move || t->status.state == MD_TASK_RUNNING ||
 		                       (t->status.err && strstr(t->status.err, " volume ") &&
@@ -621,7 +894,7 @@ static void check_rest(struct moves *x)
 
 static void walk(struct moves *x, uint64_t seed)
 {
-	CLEAN_BUF struct buf saved = { 0 };
+	struct kept kept = { 0 };
 	struct mesh_rng rng;
 	mesh_rng_seed(&rng, seed);
 	add_database(x, "db");
@@ -629,14 +902,14 @@ static void walk(struct moves *x, uint64_t seed)
 	add_service(x, "mail", 1, .volumes = { "spool" }, .stack = "shop");
 	add_service(x, "saver", 1, .volumes = { "spool" }, .stack = "shop");
 	add_service(x, "parts", 1, .volumes = { "part-{{.Task.Slot}}" });
-	back_up(x, &saved);
+	back_up(x, &kept.backup);
 	moves_spread(x);
 	for (int i = 0; i < WALK_STEPS; i++) {
 		const char *services[] = { database(x), "cache", "mail", "saver", "parts" },
 			   *service = services[mesh_rng_below(&rng, ARRAY_SIZE(services))];
 		int k = (int)mesh_rng_below(&rng, NODES), v = (int)mesh_rng_below(&rng, WALK_VOLUMES);
 		const char *did =
-			mesh_rng_below(&rng, 2) ? fault(x, &rng, k, service, &saved) : command(x, &rng, k, v, service);
+			mesh_rng_below(&rng, 2) ? fault(x, &rng, k, service, &kept) : command(x, &rng, k, v, service);
 		if (x->traces && did)
 			fprintf(stderr, "%lld ms: %s (n%d, %s, %s)\n", (long long)(x->w.now / NS_PER_MS), did, k,
 			        volume_names[v], service);
@@ -645,6 +918,9 @@ static void walk(struct moves *x, uint64_t seed)
 			tick(x);
 	}
 	check_rest(x);
+	buf_fini(&kept.backup);
+	for (int k = 0; k < NODES; k++)
+		image_fini(&kept.images[k]);
 }
 
 static uint64_t seed_now;
@@ -653,7 +929,7 @@ static void random_walks(void **state)
 {
 	const char *count = getenv("MESH_SIM_SEEDS"), *one = getenv("MESH_SIM_SEED");
 	uint64_t first = one ? strtoull(one, NULL, 10) : 1, n = one ? 1 : count ? strtoull(count, NULL, 10) : 40;
-	size_t starts = 0, failovers = 0, refusals = 0;
+	size_t starts = 0, failovers = 0, freezes = 0, refusals = 0;
 	(void)state;
 	for (seed_now = first; seed_now < first + n; seed_now++) {
 		struct moves x;
@@ -663,17 +939,19 @@ static void random_walks(void **state)
 		walk(&x, seed_now);
 		starts += x.starts;
 		failovers += x.failovers;
+		freezes += x.freezes;
 		refusals += x.refusals;
 		moves_close(&x);
 	}
 	seed_now = 0;
-	fprintf(stderr, "%zu starts, %zu failovers, %zu tasks that a node refused\n", starts, failovers, refusals);
-	assert_true(n < 10 || (starts > 10 * n && failovers && refusals));
+	fprintf(stderr, "%zu starts, %zu failovers, %zu freezes, %zu tasks that a node refused\n", starts, failovers,
+	        freezes, refusals);
+	assert_true(n < 10 || (starts > 10 * n && failovers && freezes && refusals));
 }
 
 static void walks_that_found_faults(void **state)
 {
-	static const uint64_t seeds[] = { 11, 37, 64, 109, 412, 430 };
+	static const uint64_t seeds[] = { 11, 37, 64, 109, 412, 430, 592, 782 };
 	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(seeds); i++) {
 		struct moves x;
@@ -706,6 +984,14 @@ int main(void)
 		cmocka_unit_test(a_renamed_service_waits_for_its_former_task),
 		cmocka_unit_test(a_drain_does_what_its_plan_says),
 		cmocka_unit_test(a_standby_takes_over_and_the_lost_copy_is_kept),
+		cmocka_unit_test(a_frozen_task_goes_on_if_nothing_has_taken_its_place),
+		cmocka_unit_test(only_a_machine_that_is_gone_is_replaced),
+		cmocka_unit_test(nothing_fails_over_without_a_fence),
+		cmocka_unit_test(a_stale_standby_does_not_take_over),
+		cmocka_unit_test(the_lost_copy_goes_on_if_no_task_has_run_on_the_standby),
+		cmocka_unit_test(each_service_takes_over_by_itself),
+		cmocka_unit_test(a_task_that_no_report_has_seen_keeps_the_standby),
+		cmocka_unit_test(passes_go_on_while_a_move_waits),
 		cmocka_unit_test(no_write_is_given_up_for_a_reboot_or_without_a_task),
 		cmocka_unit_test(a_standby_follows_moves_and_waits_for_the_user),
 		cmocka_unit_test(a_disk_that_was_set_back_overwrites_no_standby),

@@ -2,6 +2,7 @@
 /*
  * For tests of volumes: a world (orch_world.h) whose nodes have disks and containers, and follow the leader's orders by the
  * rules of control/model/stamp.h. Every running container writes, and write_history.h checks each start and each deletion.
+ * A node's state in the store is the test's to set: one that is only DOWN there has a stopped daemon.
  */
 #pragma once
 
@@ -12,6 +13,10 @@
 #include "control/features/volumes/feature.h"
 #include "control/features/volumes/moves/orders.h"
 #include "control/features/volumes/moves/requests.h"
+#include "control/helpers/shared/fence.h"
+#include "control/manager/dispatcher/presence.h"
+#include "control/manager/orchestrator/lost.h"
+#include "control/manager/orchestrator/state.h"
 #include "control/model/labels.h"
 #include "control/model/pod.h"
 #include "control/model/stamp.h"
@@ -22,6 +27,8 @@
 #define NODES 4
 #define VOLUMES 8
 #define TICK (100 * NS_PER_MS)
+#define EVERY "2s"                /* of standbys */
+#define MAX_AGE (16 * NS_PER_SEC) /* which follows from that */
 #define ID_SIZE (MESH_ID_LEN + 1)
 
 static const char *const volume_names[VOLUMES] = { "data",   "logs",   "cache",  "spool",
@@ -32,6 +39,7 @@ struct pass {
 	uint32_t number;
 	int ticks_left;
 	int64_t began;
+	const struct move_node *from;
 	uint64_t read[VOLUMES]; /* from the source, when the pass began */
 	struct wire_moved said;
 };
@@ -48,6 +56,14 @@ struct container {
 	unsigned volumes; /* a bit for each */
 	bool stopping;
 	int stop_ticks;
+	bool frozen;   /* by the node's fence */
+	bool replaced; /* a standby has taken over from it */
+};
+/* mesh-fence and its files. */
+struct fence_state {
+	struct wire_fence order;
+	struct fence_watch watch;
+	uint64_t frozen;
 };
 struct move_node {
 	char id[ID_SIZE];
@@ -58,6 +74,12 @@ struct move_node {
 	bool cut;   /* it hears no orders and reports nothing, and the leader has yet to notice */
 	bool fresh; /* it has to list its volumes */
 	bool slow;  /* it follows orders, but its list of volumes is late */
+	int side;   /* packets pass between nodes with the same one; the leader is on side 0 */
+	bool off;
+	int64_t silent_since; /* to most of its witnesses, or of all nodes if it has none; 0: it is not */
+	int64_t lost_at;      /* when the first long silence began since it last heard the leader; 0: none has */
+	struct fence_state fence;
+	struct presence presence;
 	struct VEC(struct pass) passes;
 	struct VEC(struct container) running;
 };
@@ -67,7 +89,7 @@ struct moves {
 	struct writes writes;
 	struct heads heads[VOLUMES];
 	bool traces;
-	size_t starts, refusals, failovers;
+	size_t starts, refusals, failovers, freezes;
 	int stop_ticks;
 	int pass_ticks;
 	uint64_t sent_bytes;
@@ -97,15 +119,16 @@ static inline struct move_node *node_by_id(struct moves *x, const char *id)
 static inline bool is_reachable(const struct moves *x, const struct move_node *n)
 {
 	const struct md_node *stored = n ? store_get(x->w.s, STORE_NODE, n->id) : NULL;
-	return stored && stored->status.state == MD_NODE_READY && !n->cut;
+	return stored && stored->status.state == MD_NODE_READY && !n->cut && !n->side && !n->off;
 }
 
 static inline void dump_copy(const char *name, const struct md_volume_copy *c)
 {
-	fprintf(stderr, "volume %s on %s: generation %llu, %zu services%s%s%s%s%s%s%s\n", name, c->hostname,
-	        (unsigned long long)c->generation, c->services.n, c->old ? " old" : "", c->moved ? " moved" : "",
-	        c->standby ? " standby" : "", c->diverged ? " diverged" : "", c->missing ? " missing" : "",
-	        c->empty ? " empty" : "", c->reported ? "" : " unreported");
+	fprintf(stderr, "volume %s on %s: generation %llu, %zu services%s%s%s%s%s%s%s, on disk %llu, takeover %d\n",
+	        name, c->hostname, (unsigned long long)c->generation, c->services.n, c->old ? " old" : "",
+	        c->moved ? " moved" : "", c->standby ? " standby" : "", c->diverged ? " diverged" : "",
+	        c->missing ? " missing" : "", c->empty ? " empty" : "", c->reported ? "" : " unreported",
+	        (unsigned long long)c->on_disk, c->takeover);
 }
 
 static inline void moves_dump(const struct moves *x)
@@ -208,6 +231,7 @@ static inline void write_stamps(struct move_node *n, const struct md_stamps *sta
 		sch_replace(&md_stamp_schema, &n->disk[v].stamp, s);
 		if (!s->old) {
 			n->disk[v].taken_at = 0;
+			add_pass(&n->disk[v], n->disk[v].pass);
 			n->disk[v].pass = (struct md_pass){ 0 };
 		}
 	}
@@ -216,7 +240,9 @@ static inline void write_stamps(struct move_node *n, const struct md_stamps *sta
 static inline void list_volumes(struct moves *x, struct move_node *n)
 {
 	struct wire_volume all[VOLUMES];
-	struct wire_volumes report = { .volumes.v = all };
+	struct wire_volumes report = { .volumes.v = all,
+		                       .armed = n->fence.watch.armed ? n->fence.order.generation : 0,
+		                       .frozen = n->fence.frozen };
 	for (int v = 0; v < VOLUMES; v++)
 		if (found_on(n, v))
 			all[report.volumes.n++] = *found_on(n, v);
@@ -237,6 +263,87 @@ static inline bool is_written(const struct move_node *n, int v)
 	return false;
 }
 
+/* ---- fences ---- */
+
+static inline bool answers(const struct move_node *a, const struct move_node *b)
+{
+	return !a->off && !b->off && a->side == b->side;
+}
+
+static inline const struct move_node *node_at(const struct moves *x, const char *addr)
+{
+	return *addr ? &x->nodes[atoi(strrchr(addr, '.') + 1) - 1] : NULL;
+}
+
+static inline void take_fence(struct moves *x, struct move_node *n, const struct wire_fence *order)
+{
+	struct fence_state *f = &n->fence;
+	if (order->generation != f->order.generation)
+		f->watch = (struct fence_watch){ order->witnesses.n, .began = x->w.now };
+	f->watch.armed |= order->armed;
+	sch_replace(&wire_fence_schema, &f->order, order);
+	if (!f->frozen || f->frozen != order->released)
+		return;
+	f->frozen = 0;
+	for (size_t i = n->running.len; i-- > 0;) {
+		struct container *c = &n->running.data[i];
+		if (c->frozen && !strs_has(&order->thawed, c->task))
+			vec_remove(&n->running, i);
+		else
+			c->frozen = false;
+	}
+}
+
+/* It needs no daemon. */
+static inline void fence_round(struct moves *x, struct move_node *n)
+{
+	struct fence_state *f = &n->fence;
+	unsigned volumes = 0;
+	size_t silent = 0, count = f->order.witnesses.n ? f->order.witnesses.n : NODES;
+	for (size_t i = 0; i < count; i++) {
+		const struct move_node *w = f->order.witnesses.n ? node_at(x, f->order.witnesses.v[i]) : &x->nodes[i];
+		if (w && answers(n, w))
+			f->watch.heard[i] = x->w.now;
+		else
+			silent++;
+	}
+	n->silent_since = silent * 2 <= f->order.witnesses.n + 1 ? 0 : n->silent_since ? n->silent_since : x->w.now;
+	if (!f->frozen && !n->off && fence_watch_step(&f->watch, x->w.now)) {
+		f->frozen = f->order.generation;
+		x->freezes++;
+	}
+
+	for (size_t i = 0; i < f->order.volumes.n; i++)
+		volumes |= 1u << volume_number(f->order.volumes.v[i]);
+	VEC_EACH(&n->running, struct container, c)
+		c->frozen = c->frozen || (f->frozen && c->volumes & volumes);
+}
+
+/* The dispatcher's part: the nodes that it hears say whether the others answer. */
+static inline void leader_hears(struct moves *x, struct move_node *n)
+{
+	const struct disp_config config = disp_config_of(5 * NS_PER_SEC);
+	const struct md_node *stored = store_get(x->w.s, STORE_NODE, n->id);
+	if (!stored || is_reachable(x, n)) {
+		n->presence = (struct presence){ .heard_at = x->w.now };
+		n->lost_at = 0;
+		return;
+	}
+	for (const struct move_node *w = x->nodes; w < x->nodes + NODES; w++) {
+		node_id id;
+		mesh_id_set(id.s, w->id);
+		if (is_reachable(x, w))
+			(void)presence_testify(&n->presence, &config, &stored->fence, &id, answers(w, n), x->w.now);
+	}
+	(void)presence_judge(&n->presence, &config, &stored->fence, x->w.now);
+	if (!n->lost_at && n->silent_since && x->w.now - n->silent_since >= MD_FENCED_NS)
+		n->lost_at = n->silent_since;
+
+	const struct md_absence absence = { x->w.now - n->presence.heard_at, .gone_ns = n->presence.gone_ns };
+	if (md_node_absent(stored))
+		orch_absent(x->w.b, n->id, &absence, x->w.now);
+}
+
 /* ---- passes ---- */
 
 static inline struct pass *pass_for(struct moves *x, struct move_node *n, const struct wire_move *o)
@@ -250,7 +357,9 @@ static inline struct pass *pass_for(struct moves *x, struct move_node *n, const 
 			return p;
 		vec_remove(&n->passes, i);
 	}
-	struct pass p = { .number = o->pass, .ticks_left = x->pass_ticks, .began = x->w.now, .said.pass = o->pass };
+	struct pass p = {
+		.number = o->pass, .ticks_left = x->pass_ticks, .began = x->w.now, .from = from, .said.pass = o->pass
+	};
 	mesh_id_set(p.move, o->id);
 	mesh_id_set(p.said.id, o->id);
 	LIST_EACH(&o->sent, const struct md_stamp, s) {
@@ -309,13 +418,31 @@ static inline void follow_order(struct moves *x, struct move_node *n, const stru
 		volumes_moved(x->w.b, n->id, &p->said, x->w.now);
 }
 
-static inline void nodes_copy(struct moves *x)
+static inline const struct wire_moves *orders_of(const struct map *orders, const struct move_node *n)
 {
 	static const struct wire_moves none;
+	return map_has(orders, n->id) ? map_get(orders, n->id) : &none;
+}
+
+/* A node gets its orders before its tasks. */
+static inline void nodes_fence(struct moves *x)
+{
 	struct map orders;
 	move_orders_init(&orders, x->w.s);
 	for (struct move_node *n = x->nodes; n < x->nodes + NODES; n++) {
-		const struct wire_moves *l = map_has(&orders, n->id) ? map_get(&orders, n->id) : &none;
+		if (is_reachable(x, n))
+			take_fence(x, n, &orders_of(&orders, n)->fence);
+		fence_round(x, n);
+	}
+	move_orders_fini(&orders);
+}
+
+static inline void nodes_copy(struct moves *x)
+{
+	struct map orders;
+	move_orders_init(&orders, x->w.s);
+	for (struct move_node *n = x->nodes; n < x->nodes + NODES; n++) {
+		const struct wire_moves *l = orders_of(&orders, n);
 		if (!is_reachable(x, n))
 			continue;
 		write_stamps(n, &l->stamps);
@@ -365,8 +492,48 @@ static inline bool prepare(struct moves *x, struct move_node *n, const struct md
 		if (!n->disk[v].has)
 			make_copy(x, n, v, EMPTY);
 	}
-	write_stamps(n, &t->copies);
 	return true;
+}
+
+/*
+ * The labels give up writes only of a machine that most nodes did not reach, and none from more than MAX_AGE before that.
+ * Its tasks never write again.
+ */
+static inline void check_takeover(struct moves *x, struct move_node *n, int v, const struct md_volume_copy *of)
+{
+	struct move_node *lost = node_by_id(x, of->node.s);
+	uint64_t first_lost = history_after(&x->writes, copy_of(lost, v)->has, n->disk[v].has);
+	assert_that(x, lost->lost_at);
+	assert_that(x, !first_lost || x->writes.data[first_lost].at >= lost->lost_at - MAX_AGE);
+	VEC_EACH(&lost->running, struct container, c)
+		c->replaced = c->replaced || c->volumes & 1u << v;
+	history_choose(&x->heads[v], (int)(n - x->nodes), n->disk[v].has);
+	x->failovers++;
+}
+
+static inline void take_over(struct moves *x, struct move_node *n, const struct md_task *t)
+{
+	LIST_EACH(&t->copies, const struct md_stamp, stamp) {
+		int v = volume_number(stamp->name);
+		const struct md_volume *stored = store_by_name(x->w.s, STORE_VOLUME, stamp->name);
+		const struct md_volume_copy *heir = md_volume_heir(stored);
+		if (heir && streq(heir->node.s, n->id) && md_stamp_applies(found_on(n, v), stamp))
+			check_takeover(x, n, v, md_volume_current(stored));
+	}
+}
+
+/* Has another node told the leader of a copy that counts, and that has writes which this node's lacks? */
+static inline bool is_known_behind(struct moves *x, const struct move_node *n, int v)
+{
+	for (const struct move_node *o = x->nodes; o < x->nodes + NODES; o++) {
+		const struct copy *c = &o->disk[v];
+		const struct md_volume_copy *told =
+			md_volume_copy_on(store_by_name(x->w.s, STORE_VOLUME, volume_names[v]), o->id);
+		if (told && (!told->old || told->standby || told->moved) && told->on_disk == c->stamp.generation &&
+		    told->taken_at == c->taken_at && history_after(&x->writes, c->has, n->disk[v].has))
+			return true;
+	}
+	return false;
 }
 
 /* Services whose names begin alike are one program. The node waits only for tasks whose start a restore has forgotten. */
@@ -382,8 +549,11 @@ static inline void start(struct moves *x, struct move_node *n, const struct md_t
 	}
 	if (!prepare(x, n, t))
 		return;
+	take_over(x, n, t);
+	write_stamps(n, &t->copies);
 	for (int v = 0; v < VOLUMES; v++)
-		if (c.volumes & 1u << v && !history_start(&x->heads[v], (int)(n - x->nodes), n->disk[v].has)) {
+		if (c.volumes & 1u << v &&
+		    !history_start(&x->heads[v], (int)(n - x->nodes), n->disk[v].has, is_known_behind(x, n, v))) {
 			moves_dump(x);
 			fail_msg("%s starts on n%d without the last writes to %s", t->service_name, (int)(n - x->nodes),
 			         volume_names[v]);
@@ -413,7 +583,7 @@ static inline void containers_stop(struct moves *x, struct move_node *n)
 		struct container *c = &n->running.data[i];
 		const struct md_task *t = store_get(x->w.s, STORE_TASK, c->task);
 		c->stopping = c->stopping || (is_reachable(x, n) && (!t || !md_task_wanted(t)));
-		if (c->stopping && c->stop_ticks-- <= 0)
+		if (c->stopping && (c->frozen || c->stop_ticks-- <= 0))
 			vec_remove(&n->running, i);
 	}
 }
@@ -453,15 +623,26 @@ static inline void nodes_obey(struct moves *x)
 	}
 }
 
-/* A task on a node that is away goes on writing. */
+static inline bool writes(const struct moves *x, const struct move_node *n, int v)
+{
+	bool any = false;
+	VEC_EACH(&n->running, const struct container, c) {
+		bool runs = c->volumes & 1u << v && !c->frozen;
+		assert_that(x, !(runs && c->replaced));
+		any = any || runs;
+	}
+	return any;
+}
+
+/* A task on a node that is away goes on writing, for the clients that still reach it. */
 static inline void tasks_write(struct moves *x)
 {
 	bool up = false;
 	for (struct move_node *n = x->nodes; n < x->nodes + NODES; n++) {
 		for (int v = 0; v < VOLUMES; v++)
-			if (is_written(n, v))
-				n->disk[v].has =
-					history_write(&x->writes, &x->heads[v], (int)(n - x->nodes), n->disk[v].has);
+			if (writes(x, n, v))
+				n->disk[v].has = history_write(&x->writes, &x->heads[v], (int)(n - x->nodes),
+				                               n->disk[v].has, x->w.now);
 		up = up || is_written(n, 0);
 	}
 	x->down_ticks += !up;
@@ -469,41 +650,24 @@ static inline void tasks_write(struct moves *x)
 
 /* ---- time ---- */
 
-/* A standby that the leader puts in use is a choice of the user's labels, but only if the copy in use is lost. */
-static inline void on_failover(void *arg, const struct store_event *ev)
-{
-	struct moves *x = arg;
-	const struct md_volume *v = ev->object == STORE_VOLUME ? ev->new : NULL;
-	const struct md_volume_copy *is = v && ev->old ? md_volume_current(v) : NULL;
-	const struct move_node *n = is ? node_by_id(x, is->node.s) : NULL;
-	const struct copy *has = n ? copy_of(n, volume_number(v->name)) : NULL;
-	if (!has || !(has->stamp.standby || has->stamp.moved) || is->generation <= is->on_disk)
-		return;
-	LIST_EACH(&v->copies, const struct md_volume_copy, c) {
-		const struct md_volume_copy *was = md_volume_copy_on(ev->old, c->node.s);
-		if (c->diverged && (!was || was->generation != c->generation) &&
-		    (c->missing || !is_reachable(x, node_by_id(x, c->node.s)))) {
-			history_choose(&x->heads[volume_number(v->name)], (int)(n - x->nodes), has->has);
-			x->failovers++;
-			return;
-		}
-	}
-}
-
 static inline void settle(struct moves *x)
 {
-	store_watch(x->w.s, on_failover, x);
 	world_settle(&x->w);
-	store_unwatch(x->w.s, on_failover, x);
 	assert_that(x, !orch_pending(x->w.b));
 }
 
 static inline void tick(struct moves *x)
 {
+	uint64_t verdicts = x->w.b->verdicts;
 	x->w.now += TICK;
-	for (int k = 0; k < NODES; k++)
+	for (int k = 0; k < NODES; k++) {
 		containers_crash(x, &x->nodes[k]);
+		leader_hears(x, &x->nodes[k]);
+	}
+	if (verdicts != x->w.b->verdicts)
+		(void)world_step(&x->w);
 	settle(x);
+	nodes_fence(x);
 	nodes_obey(x);
 	tasks_write(x);
 	nodes_copy(x);
@@ -518,8 +682,10 @@ static inline void run_s(struct moves *x, int seconds)
 static inline void new_leader(struct moves *x)
 {
 	world_new_leader(&x->w);
-	for (int k = 0; k < NODES; k++)
+	for (int k = 0; k < NODES; k++) {
 		x->nodes[k].fresh = true;
+		x->nodes[k].presence = (struct presence){ .heard_at = x->w.now };
+	}
 }
 
 #define EDIT_NODE(x, k, change) WORLD_EDIT(&(x)->w, STORE_NODE, (x)->nodes[k].id, struct md_node, n, change)
@@ -540,6 +706,7 @@ static inline void moves_open(struct moves *x, uint64_t seed)
 		x->nodes[k].fresh = true;
 		EDIT_NODE(x, k, {
 			n->description.level = MD_PROOF_LEVEL;
+			n->description.data_path_addr = xasprintf("172.31.0.%d", k + 1);
 			n->spec.availability = k ? MD_AVAIL_PAUSE : MD_AVAIL_ACTIVE;
 		});
 	}
@@ -561,6 +728,7 @@ static inline void moves_close(struct moves *x)
 		vec_fini(&n->passes);
 		vec_fini(&n->running);
 		sch_clear(&wire_volumes_schema, &n->told);
+		sch_clear(&wire_fence_schema, &n->fence.order);
 		for (int v = 0; v < VOLUMES; v++) {
 			sch_clear(&md_stamp_schema, &n->disk[v].stamp);
 			sch_clear(&md_stamp_schema, &n->unmounted[v].stamp);
@@ -655,7 +823,7 @@ static inline void with_shape(struct md_service_spec *s)
 	for (size_t i = 0; shape.failover && i < s->task.container->mounts.n; i++) {
 		struct md_volume_options *o = s->task.container->mounts.v[i].volume = XNEW(struct md_volume_options);
 		smap_set(&o->labels, MD_LABEL_COPIES, "2");
-		smap_set(&o->labels, MD_LABEL_COPIES_EVERY, "2s");
+		smap_set(&o->labels, MD_LABEL_COPIES_EVERY, EVERY);
 		smap_set(&o->labels, MD_LABEL_COPIES_FAILOVER, shape.failover);
 	}
 	if (shape.stack)

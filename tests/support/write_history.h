@@ -9,21 +9,23 @@ enum { ABSENT, EMPTY, FOREIGN /* files that no task has written */ };
 
 struct write {
 	uint64_t parent;
+	int64_t at;
 	bool deleted; /* the user has deleted a copy that had it */
 };
 struct writes VEC(struct write);
 
 struct head {
 	uint64_t write;
-	int node;  /* whose containers write on */
-	bool left; /* the user has chosen another copy, on which no task has started yet */
+	int node;      /* whose containers write on */
+	bool left;     /* the user has chosen another copy, on which no task has started yet */
+	bool set_back; /* a disk has it from an image */
 };
 /* Of one volume. Without any, the user has deleted the data, and any content will do. */
 struct heads VEC(struct head);
 
-static inline uint64_t history_write(struct writes *w, struct heads *heads, int node, uint64_t after)
+static inline uint64_t history_write(struct writes *w, struct heads *heads, int node, uint64_t after, int64_t now)
 {
-	vec_push(w, ((struct write){ .parent = after }));
+	vec_push(w, ((struct write){ after, now }));
 	VEC_EACH(heads, struct head, h)
 		if (h->node == node && h->write == after)
 			h->write = w->len - 1;
@@ -37,12 +39,26 @@ static inline bool history_contains(const struct writes *w, uint64_t content, ui
 	return content == write;
 }
 
-/* False: the task does not find what it has to. */
-static inline bool history_start(struct heads *heads, int node, uint64_t content)
+/* The first write of content that other lacks; 0: none. */
+static inline uint64_t history_after(const struct writes *w, uint64_t content, uint64_t other)
+{
+	uint64_t first = 0;
+	while (content > FOREIGN && content != other)
+		if (content > other) {
+			first = content;
+			content = w->data[content].parent;
+		} else {
+			other = w->data[other].parent;
+		}
+	return first;
+}
+
+/* False: the task does not find what it has to. A disk that was set back will do unless the leader knows better. */
+static inline bool history_start(struct heads *heads, int node, uint64_t content, bool known_behind)
 {
 	bool right = !heads->len;
 	VEC_EACH(heads, const struct head, h)
-		right = right || (h->write == content && !h->left);
+		right = right || (h->write == content && !h->left && !(h->set_back && known_behind));
 	heads->len = 0;
 	vec_push(heads, ((struct head){ content, node, false }));
 	return right;
@@ -55,6 +71,13 @@ static inline void history_choose(struct heads *heads, int node, uint64_t conten
 		h->left = true;
 	if (heads->len)
 		vec_push(heads, ((struct head){ content, node, false }));
+}
+
+/* The disk of a node has earlier content again. Only a restore makes the managers forget a volume that is absent now. */
+static inline void history_set_back(struct heads *heads, int node, uint64_t content)
+{
+	if (heads->len)
+		vec_push(heads, ((struct head){ content ? content : EMPTY, node, !content, true }));
 }
 
 /* A restore takes back commands, and so also a choice that no task has followed. */

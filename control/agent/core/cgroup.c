@@ -202,9 +202,9 @@ int cgroup_kill_wait(const struct cgroup_host *h, const char *cg, int timeout_ms
 	int one;
 	int64_t until = clock_mono_ns() + timeout_ms * NS_PER_MS;
 	while (cgroup_pids(h, cg, &one, 1)) {
+		kill_all(h, cg);
 		if (clock_mono_ns() > until)
 			return -ETIMEDOUT;
-		kill_all(h, cg);
 		poll(NULL, 0, 2);
 	}
 	return 0;
@@ -246,20 +246,22 @@ int cgroup_lift(const struct cgroup_host *h, const char *cg, bool cpu, bool pids
 	return rc || !pids || !h->pids ? rc : lift(path, "max");
 }
 
-const char *cgroup_thaw_path(const struct cgroup_host *h, const char *cg, char *out, size_t n)
+const char *cgroup_freeze_path(const struct cgroup_host *h, const char *cg, bool on, char *out, size_t n)
 {
 	if (h->unified[0])
 		snprintf(out, n, "%s%s/cgroup.freeze", h->unified, cg);
 	else
 		snprintf(out, n, TOP "/freezer%s/freezer.state", cg);
-	return h->unified[0] ? "0" : "THAWED";
+	if (h->unified[0])
+		return on ? "1" : "0";
+	return on ? "FROZEN" : "THAWED";
 }
 
 int cgroup_freeze(const struct cgroup_host *h, const char *cg, bool on, int timeout_ms)
 {
 	char path[512];
-	const char *thaw = cgroup_thaw_path(h, cg, path, sizeof(path));
-	int rc = write_text(path, !on ? thaw : h->unified[0] ? "1" : "FROZEN");
+	const char *text = cgroup_freeze_path(h, cg, on, path, sizeof(path));
+	int rc = write_text(path, text);
 	if (rc)
 		return rc;
 	for (int64_t until = clock_mono_ns() + timeout_ms * NS_PER_MS; timeout_ms && cgroup_frozen(h, cg) != on;) {

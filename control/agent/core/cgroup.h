@@ -37,8 +37,8 @@ int cgroup_make(const struct cgroup_host *h, const char *cg, struct mesh_err *er
 int cgroup_kill_wait(const struct cgroup_host *h, const char *cg, int timeout_ms) MESH_MUST_CHECK;
 /* Freezes or thaws all its processes. timeout_ms 0: returns before this has taken effect. -errno, -ETIMEDOUT. */
 int cgroup_freeze(const struct cgroup_host *h, const char *cg, bool on, int timeout_ms) MESH_MUST_CHECK;
-/* Gives the file that thaws it, and returns the text to write there. */
-const char *cgroup_thaw_path(const struct cgroup_host *h, const char *cg, char *out, size_t n);
+/* Gives the file that freezes or thaws it, and returns the text to write there. */
+const char *cgroup_freeze_path(const struct cgroup_host *h, const char *cg, bool on, char *out, size_t n);
 /* Removes its limits of CPU time and processes. -errno. */
 int cgroup_lift(const struct cgroup_host *h, const char *cg, bool cpu, bool pids) MESH_MUST_CHECK;
 bool cgroup_frozen(const struct cgroup_host *h, const char *cg);

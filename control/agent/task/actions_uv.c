@@ -276,7 +276,7 @@ static void act_on(struct atask *t, const struct tk_action *act)
 			a->standalone->on_detach(t);
 		break;
 	case TK_A_GO:
-		shim_order(t, "go\n");
+		shim_go(t);
 		break;
 	case TK_A_WATCH_LISTEN:
 		do_watch_listen(t);

@@ -10,6 +10,7 @@
 #include "control/agent/task/actions.h"
 #include "control/agent/task/events.h"
 #include "control/agent/task/health.h"
+#include "control/agent/volume/fenced.h"
 
 struct health {
 	struct agent *a;
@@ -135,14 +136,20 @@ static void on_drop(void *arg)
 	maybe_close(h);
 }
 
+static bool is_frozen(const struct atask *t)
+{
+	return t->frozen || fenced_now(t->a, t->rec.task.meta.id);
+}
+
 static void on_timeout(uv_timer_t *timer)
 {
 	struct health *h = timer->data;
 	/* If meshd itself was paused, the probe may have succeeded meanwhile: turns_now() does not count that time. */
 	int64_t left = h->timeout - (turns_now() - h->began_turns);
-	if (h->t->frozen || h->was_frozen) /* a backup has frozen the probe too, and it gets its time again */
+	bool frozen = is_frozen(h->t);
+	if (frozen || h->was_frozen) /* the probe was frozen too, and it gets its time again */
 		left = h->timeout;
-	h->was_frozen = h->t->frozen;
+	h->was_frozen = frozen;
 	if (left > 10 * NS_PER_MS) {
 		uv_timer_start(timer, on_timeout, (uint64_t)(left / NS_PER_MS), 0);
 		return;
@@ -158,7 +165,7 @@ static void on_next(uv_timer_t *timer)
 	struct health *h = timer->data;
 	struct mesh_err err = { 0 };
 	struct agent_exec_spec spec = { .cmd = h->argv };
-	if (h->t->paused || h->t->frozen) { /* a paused container cannot answer */
+	if (h->t->paused || is_frozen(h->t)) { /* a paused container cannot answer */
 		schedule(h);
 		return;
 	}

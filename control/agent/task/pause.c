@@ -10,6 +10,7 @@
 #include "control/agent/task/events.h"
 #include "control/agent/task/prepare.h"
 #include "control/agent/task/table.h"
+#include "control/agent/volume/fenced.h"
 
 #define FREEZE_MS 10000
 
@@ -57,6 +58,10 @@ void agent_pause_container(struct agent *a, const char *id, bool on, agent_done_
 	struct atask *t = agent_task_of(a, id, &err);
 	if (t && !tk_running(&t->sm))
 		(void)mesh_fail(&err, MESH_E_CONFLICT, "container %s is not running", t->rec.container_id);
+	else if (t && fenced_now(a, t->rec.task.meta.id))
+		(void)mesh_fail(&err, MESH_E_CONFLICT,
+		                "container %s is frozen until a manager has said that no standby has taken its place",
+		                t->rec.container_id);
 	else if (t && t->paused == on)
 		(void)mesh_fail(&err, MESH_E_CONFLICT, "Container %s is %s paused", t->rec.container_id,
 		                on ? "already" : "not");
@@ -72,7 +77,9 @@ void agent_pause_container(struct agent *a, const char *id, bool on, agent_done_
 
 void atask_thaw(struct atask *t)
 {
-	if ((t->paused || t->frozen) && !cgroup_freeze(&t->a->cg, t->cg, false, 0) && t->paused)
+	if (fenced_now(t->a, t->rec.task.meta.id))
+		fenced_kill(t);
+	else if ((t->paused || t->frozen) && !cgroup_freeze(&t->a->cg, t->cg, false, 0) && t->paused)
 		agent_emit(t, "unpause", NULL, NULL);
 	t->paused = false;
 }
@@ -96,7 +103,7 @@ void atask_freeze_end(struct atask *t)
 	CLEAN_FREE char *mark = mark_of(t);
 	if (!t->frozen || --t->frozen)
 		return;
-	int rc = t->paused ? 0 : cgroup_freeze(&t->a->cg, t->cg, false, 0);
+	int rc = t->paused || fenced_now(t->a, t->rec.task.meta.id) ? 0 : cgroup_freeze(&t->a->cg, t->cg, false, 0);
 	if (rc && tk_running(&t->sm) && rc != -ENOENT)
 		log_error("a task stays frozen task=%s reason=\"%s\"", t->rec.task.meta.id, mesh_code_text(rc));
 	else
@@ -107,7 +114,7 @@ void atask_adopt_pause(struct atask *t)
 {
 	CLEAN_FREE char *mark = mark_of(t);
 	if (access(mark, F_OK)) {
-		t->paused = cgroup_frozen(&t->a->cg, t->cg);
+		t->paused = cgroup_frozen(&t->a->cg, t->cg) && !fenced_now(t->a, t->rec.task.meta.id);
 		return;
 	}
 	t->frozen = 1;

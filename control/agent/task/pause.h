@@ -19,7 +19,7 @@ struct agent_update {
 void agent_update_container(struct agent *a, const char *id, const struct agent_update *want, agent_done_fn cb,
                             void *arg);
 
-/* Unpauses the task: frozen processes do not react to signals. */
+/* Unpauses the task: frozen processes do not react to signals. One that the node's fence has frozen is killed. */
 void atask_thaw(struct atask *t);
 /* Notes that a backup is about to freeze the task. The last atask_freeze_end thaws it, unless a user has paused it. */
 void atask_freeze_begin(struct atask *t);

@@ -4,7 +4,9 @@
 
 #include "control/agent/core/agent_state.h"
 
-void shim_spawn(struct atask *t);           /* or queues t: AGENT_CREATES_MAX at a time */
+void shim_spawn(struct atask *t); /* or queues t: AGENT_CREATES_MAX at a time */
+/* Lets the container that was created begin, after it has made its standbys the copies in use. */
+void shim_go(struct atask *t);
 void shim_connect(struct atask *t, int fd); /* takes fd */
 void shim_order(struct atask *t, const char *fmt, ...) MESH_PRINTF(2, 3);
 void shim_kill(struct atask *t);

@@ -24,6 +24,7 @@
 #include "control/agent/task/pause.h"
 #include "control/agent/task/prepare.h"
 #include "control/agent/task/table.h"
+#include "control/agent/volume/fenced.h"
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/stamps.h"
 #include "control/helpers/shim/shim.h"
@@ -362,7 +363,7 @@ static int spawn_shim(struct atask *t, struct mesh_err *err)
 	int sv[2];
 	if (!im)
 		return mesh_fail(err, MESH_E_NOT_FOUND, "the image was removed meanwhile");
-	if (volumes_check_start(t, err))
+	if (volumes_check_start(t, err) || fenced_enlist(t, err))
 		return err->code;
 	struct buf log = { 0 };
 	int rc = task_log_begin(t, &log, err);
@@ -460,7 +461,7 @@ static void on_stamped(struct agent *a, void *arg)
 
 void shim_spawn(struct atask *t)
 {
-	t->stamping = volumes_need_stamps(t);
+	t->stamping = volumes_need_stamps(t) && !volumes_take_over(t);
 	if (t->stamping) {
 		t->works++;
 		volumes_stamp(t->a, &t->rec.task.copies, on_stamped, t);
@@ -471,6 +472,27 @@ void shim_spawn(struct atask *t)
 	}
 	t->queued = true;
 	vec_push(&t->a->spawn_queue, t);
+}
+
+static void on_taken_over(struct agent *a, void *arg)
+{
+	struct atask *t = arg;
+	(void)a;
+	if (t->sm.phase == TK_START)
+		shim_order(t, volumes_need_stamps(t) || volumes_check_start(t, &(struct mesh_err){ 0 }) ? "abort\n"
+		                                                                                        : "go\n");
+	t->works--;
+	atask_maybe_gone(t);
+}
+
+void shim_go(struct atask *t)
+{
+	if (!volumes_need_stamps(t)) {
+		shim_order(t, "go\n");
+		return;
+	}
+	t->works++;
+	volumes_stamp(t->a, &t->rec.task.copies, on_taken_over, t);
 }
 
 void shim_kill(struct atask *t)

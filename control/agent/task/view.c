@@ -5,6 +5,7 @@
 #include "control/agent/core/agent_state.h"
 #include "control/agent/task/oci_ctx.h"
 #include "control/agent/volume/of_plugin.h"
+#include "control/agent/volume/fenced.h"
 
 /* A container runs until it has delivered its last data. Its shim then has its network namespace. */
 static int pid_of(const struct atask *t)
@@ -31,7 +32,8 @@ void atask_container(const struct atask *t, struct agent_container *c)
 		.restarting = t->rec.again || (t->rec.restarts && t->sm.phase != TK_END && !t->rec.started_at),
 		.restarts = (int)t->rec.restarts,
 		.health = t->health_text,
-		.paused = t->paused && tk_running(&t->sm),
+		.paused = tk_running(&t->sm) &&
+		          (t->paused || (t->rec.volumes.n && fenced_now(t->a, t->rec.task.meta.id))),
 		.probes = &t->probes,
 		.log_path = t->dir,
 		.local_addr = t->rec.local_addr,

@@ -35,6 +35,16 @@ const char *volume_held(const struct agent *a, const char *name)
 	return NULL;
 }
 
+const char *volume_held_still(const struct agent *a, const char *name)
+{
+	for (size_t i = 0; i < a->volume_holds.len; i++) {
+		const struct volume_hold *h = a->volume_holds.data[i];
+		if (h->why && streq(h->name, name) && (h->starts || h->owner != &a->volume_holds))
+			return h->why;
+	}
+	return NULL;
+}
+
 /* Managers that were restored do not know all tasks that still run, so the node keeps the rule of one writer too. */
 static bool has_stopping_writer(const struct atask *t, const struct md_stamp *copy)
 {

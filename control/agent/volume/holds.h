@@ -10,6 +10,8 @@ void volume_hold(struct agent *a, const void *owner, const char *name, const cha
 void volume_holds_drop(struct agent *a, const void *owner);
 /* Why it is held; NULL: it is not. */
 const char *volume_held(const struct agent *a, const char *name);
+/* The same if its files must keep still. A move does not mind changes before its last pass. */
+const char *volume_held_still(const struct agent *a, const char *name);
 bool volumes_hold_start(const struct atask *t);
 
 /* A task whose container has the volume mounted, or is about to; NULL: none. services: their tasks count too. */

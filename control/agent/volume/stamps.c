@@ -60,14 +60,25 @@ void volumes_doubt_empty(struct agent *a)
 	}
 }
 
-bool volumes_need_stamps(const struct atask *t)
+static bool needs_stamp(const struct atask *t, bool of_standby)
 {
 	LIST_EACH(&t->rec.task.copies, const struct md_stamp, stamp) {
 		SCH_LOCAL(wire_volume, found);
-		if (md_stamp_applies(volume_find(t->a->volumes_dir, stamp->name, &found), stamp))
+		if (md_stamp_applies(volume_find(t->a->volumes_dir, stamp->name, &found), stamp) &&
+		    (!of_standby || found.stamp.standby))
 			return true;
 	}
 	return false;
+}
+
+bool volumes_need_stamps(const struct atask *t)
+{
+	return needs_stamp(t, false);
+}
+
+bool volumes_take_over(const struct atask *t)
+{
+	return needs_stamp(t, true);
 }
 
 int volume_check(const struct atask *t, const char *name, bool writes, struct mesh_err *err)
@@ -87,7 +98,7 @@ int volumes_check_start(const struct atask *t, struct mesh_err *err)
 	for (size_t i = 0; i < t->rec.volumes.n; i++)
 		if (volume_check(t, t->rec.volumes.v[i], volume_written_by(t, t->rec.volumes.v[i]), err))
 			return err->code;
-	if (volumes_need_stamps(t))
+	if (volumes_need_stamps(t) && !volumes_take_over(t))
 		return mesh_fail(err, MESH_E_RUNTIME,
 		                 "volume %s: cannot write to the disk of this node (its log says why)",
 		                 t->rec.task.copies.v[0].name);

@@ -15,7 +15,9 @@ void volumes_stamp(struct agent *a, const struct md_stamps *stamps, void (*done)
 void volumes_doubt_empty(struct agent *a);
 /* Has the task a stamp that is not on the disk yet? */
 bool volumes_need_stamps(const struct atask *t);
+/* Would one of those make a standby the copy in use? They are then written last, when nothing else can stop the task. */
+bool volumes_take_over(const struct atask *t);
 /* May the task have this volume, which is made if the node has none? */
 int volume_check(const struct atask *t, const char *name, bool writes, struct mesh_err *err) MESH_MUST_CHECK;
-/* The same for all its volumes at the moment of its start, when they must have their stamps. */
+/* The same for all its volumes at the moment of its start, when they must have their stamps, unless they take over. */
 int volumes_check_start(const struct atask *t, struct mesh_err *err) MESH_MUST_CHECK;

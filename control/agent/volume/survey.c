@@ -65,6 +65,7 @@ static void describe(struct survey *s, const struct agent_volume *v, struct wire
 	(void)md_standby_parse(&v->labels, &standby, NULL); /* wrong labels are from before they had a meaning */
 	w->every_ns = standby.every_ns;
 	w->failover = standby.failover;
+	w->max_age_ns = standby.max_age_ns;
 	w->shared = md_volume_options_shared(&v->options);
 	w->anonymous = smap_get(&v->labels, VOLUME_ANONYMOUS) != NULL;
 	if (volume_kind_of(&v->options) != VOLUME_PLAIN || volume_remote(agent_of(&s->w), v->mountpoint))

@@ -181,6 +181,7 @@ static int write_stamp(const char *dir, const struct md_stamp *stamp, struct mes
 	sch_replace(&md_stamp_schema, &v.stamp, stamp);
 	if (!stamp->old) {
 		v.taken_at = 0;
+		md_passes_add(&v.passes, v.pass);
 		v.pass = (struct md_pass){ 0 };
 	}
 	int rc = write_meta(own, ".", &v, err);

@@ -88,7 +88,7 @@ static void on_volume(struct volumes *v, const struct md_volume *was, const stru
 	bool changed = !is || !was || was->copies.n != is->copies.n, given_up = false;
 	for (size_t i = 0; is && i < is->copies.n; i++) {
 		const struct md_volume_copy *c = &is->copies.v[i], *before = md_volume_copy_on(was, c->node.s);
-		changed |= !before || before->generation != c->generation;
+		changed |= !before || before->generation != c->generation || before->takeover != c->takeover;
 		given_up |= before && before->generation != c->generation && c->old && (c->missing || !c->reported);
 	}
 	if (changed)
@@ -285,6 +285,13 @@ static bool place(struct feature_ctx *c, const struct md_task *t)
 	return true;
 }
 
+/* An armed fence has shown that the node's tunnel is open. */
+static void extend_node(const struct store *s, const struct md_node *n, struct dp_node *o)
+{
+	(void)s;
+	o->answers = n->fence.volumes.n && n->fence.armed;
+}
+
 const struct feature volumes_feature = {
 	.admit_service = admit_service,
 	.size = sizeof(struct volumes),
@@ -300,4 +307,5 @@ const struct feature volumes_feature = {
 	.service_is = service_has,
 	.task_is = task_has,
 	.place = place,
+	.extend_node = extend_node,
 };

@@ -449,6 +449,8 @@ bool placement_misplaced(const struct store_tx *tx, const struct md_service *svc
 		const struct md_volume *v = volume_get(tx, use->name);
 		const struct md_volume_copy *bound = md_volume_copy_of(v, svc->spec.name),
 					    *here = md_volume_copy_on(v, t->node.s);
+		if (here && here->takeover == MD_TAKEOVER_TRIED)
+			continue;
 		bool away = use->affinity == MD_AFFINITY_REQUIRED && bound && bound != here && !bound->shared;
 		wrong |= (away || (here && here->old)) && !generations_awaited(store_tx_base(tx), v, &t->spec);
 	}

@@ -552,8 +552,11 @@ static void take_probed(struct disp *d, const node_id *by, const struct str_list
 {
 	for (size_t i = 0; i < nodes->n; i++) {
 		struct session *s = session_of(d, nodes->v[i]);
-		if (s && s->probed && !ID_EQ(s->node, *by))
-			d->wake |= presence_probed(&s->is, &d->config, by, answer, now);
+		if (!s || !s->probed || ID_EQ(s->node, *by))
+			continue;
+		const struct md_node *n = store_get(d->store, STORE_NODE, s->node.s);
+		d->wake |= presence_probed(&s->is, &d->config, by, answer, now);
+		d->wake |= presence_testify(&s->is, &d->config, &n->fence, by, answer, now);
 	}
 }
 

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "control/manager/dispatcher/presence.h"
 
+#include <string.h>
+#include <sys/param.h>
+
+#include "base/mem.h"
+
 void presence_heard(struct presence *p, int64_t now)
 {
 	if (p->connected)
@@ -27,6 +32,50 @@ bool presence_probed(struct presence *p, const struct disp_config *c, const node
 	p->missed_until = now + c->suspect_ns;
 	return !p->reached && !p->unreached;
 }
+
+/* ---- the witnesses of a fence ---- */
+
+bool presence_testify(struct presence *p, const struct disp_config *c, const struct md_fence *fence, const node_id *by,
+                      bool answers, int64_t now)
+{
+	if (answers || p->fence != fence->generation)
+		memset(p->testimonies, 0, sizeof(p->testimonies));
+	p->fence = fence->generation;
+	if (answers)
+		return p->gone_ns;
+
+	for (size_t i = 0; i < fence->witnesses.n && i < MD_WITNESSES_MAX; i++) {
+		struct testimony *t = &p->testimonies[i];
+		if (!streq(fence->witnesses.v[i], by->s))
+			continue;
+		bool begins = now >= t->until;
+		*t = (struct testimony){ begins ? now : t->since, now + c->suspect_ns };
+		return begins;
+	}
+	return false;
+}
+
+/* A word counts for suspect_ns. With that added, all testimonies cover the same MD_FENCED_NS. */
+int64_t presence_judge(struct presence *p, const struct disp_config *c, const struct md_fence *fence, int64_t now)
+{
+	int64_t next = PRESENCE_NEVER, since = INT64_MIN;
+	size_t count = 0;
+	for (size_t i = 0; i < MD_WITNESSES_MAX && p->fence == fence->generation; i++) {
+		const struct testimony *t = &p->testimonies[i];
+		int64_t enough_at = t->since + MD_FENCED_NS + c->suspect_ns;
+		if (now >= t->until)
+			continue;
+		next = MIN(next, now < enough_at ? enough_at : t->until);
+		if (now < enough_at)
+			continue;
+		since = MAX(since, t->since);
+		count++;
+	}
+	p->gone_ns = count * 2 > fence->witnesses.n + 1 ? now - since : 0;
+	return next;
+}
+
+/* ---- stages ---- */
 
 void presence_excuse(struct presence *p, const struct disp_config *c, int64_t now)
 {

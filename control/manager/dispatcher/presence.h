@@ -19,6 +19,11 @@ enum presence_stage {
 	PRESENCE_DOWN,
 };
 
+/* A witness of the node's fence has said without a break that the node does not answer probes. */
+struct testimony {
+	int64_t since, until; /* of its first word; until when its last one counts */
+};
+
 struct presence {
 	bool connected;
 	bool closed;      /* the other end closed the connection, or this leader never had one */
@@ -36,6 +41,9 @@ struct presence {
 	bool was_unreached, came_back;
 	int64_t excused_until;
 	bool excused;
+	uint64_t fence; /* the generation whose witnesses these are */
+	struct testimony testimonies[MD_WITNESSES_MAX];
+	int64_t gone_ns; /* as in struct md_absence */
 };
 
 /* The leader's suspicion of its own network. All zero: there is none. */
@@ -55,6 +63,11 @@ void presence_heard(struct presence *p, int64_t now);
 bool presence_missed(const struct presence *p, const struct disp_config *c, int64_t now);
 /* Another node says whether this one answers its probes. True: presence_step may have news. */
 bool presence_probed(struct presence *p, const struct disp_config *c, const node_id *by, bool answers, int64_t now);
+/* Weighs the same word for the node's fence. True: presence_judge may have news. */
+bool presence_testify(struct presence *p, const struct disp_config *c, const struct md_fence *fence, const node_id *by,
+                      bool answers, int64_t now);
+/* Updates gone_ns. Returns when to call it again. */
+int64_t presence_judge(struct presence *p, const struct disp_config *c, const struct md_fence *fence, int64_t now);
 /* Gives a missed node time to connect again. */
 void presence_excuse(struct presence *p, const struct disp_config *c, int64_t now);
 /* Updates stage, reached, unreached and excused. Returns when to call it again. */

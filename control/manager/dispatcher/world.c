@@ -73,9 +73,7 @@ static bool fill_node(const struct store *s, const struct world_ref *ref, void *
 	const struct md_node *n = store_get(s, STORE_NODE, ref->id);
 	if (!n)
 		return false;
-	const char *addr = n->description.data_path_addr && *n->description.data_path_addr
-	                           ? n->description.data_path_addr
-	                           : n->status.addr;
+	const char *addr = md_node_data_path(n);
 	if (!addr || !*addr)
 		return false;
 	o->hostname = xstrdup(n->description.hostname);

@@ -51,14 +51,16 @@ static bool has_tasks(const struct disp *d, const struct session *s, int64_t *pa
 /* Derives a node's state from its silence. Returns when to check again. */
 static int64_t liveness(struct disp *d, struct session *s, struct presence_now in)
 {
+	const struct md_node *n = store_get(d->store, STORE_NODE, s->node.s);
 	bool probed = presence_missed(&s->is, &d->config, in.now) &&
-	              has_tasks(d, s, s->is.stage < PRESENCE_AWAY ? &in.patience : NULL);
+	              (has_tasks(d, s, s->is.stage < PRESENCE_AWAY ? &in.patience : NULL) || n->fence.volumes.n);
 	if (probed != s->probed)
 		disp_mark(d, 'N', s->node.s, NULL);
 	s->probed = probed;
 	int64_t next = presence_step(&s->is, &d->config, &in);
+	int64_t judged_at = probed ? presence_judge(&s->is, &d->config, &n->fence, in.now) : PRESENCE_NEVER;
 	disp_set_state(d, s, presence_traffic(&s->is));
-	return next;
+	return judged_at < next ? judged_at : next;
 }
 
 #define NO_HEARTBEAT "no heartbeat"
@@ -251,7 +253,8 @@ void disp_each_absent(const struct disp *d, int64_t now,
 		const struct presence *p = &s->is;
 		if (p->stage >= PRESENCE_AWAY && p->heard_at != PRESENCE_NEVER)
 			fn(arg, s->node.s,
-			   &(struct md_absence){ now - p->heard_at, p->unreached && p->lasting, p->excused, p->left });
+			   &(struct md_absence){ now - p->heard_at, p->unreached && p->lasting, p->excused, p->left,
+			                         s->probed ? p->gone_ns : 0 });
 		else if (s->stored_absent)
 			fn(arg, s->node.s, &(struct md_absence){ .excused = true }); /* it has just come back */
 	}

@@ -33,10 +33,18 @@ void orch_absent(struct orch *orch, const char *node, const struct md_absence *i
 {
 	struct absence *a = absence_of(orch, node, now);
 	bool news = a->last.unreached != is->unreached || a->last.excused != is->excused || a->last.left != is->left;
+	orch->verdicts += !a->last.gone_ns != !is->gone_ns;
 	*a = (struct absence){ now - is->silent_ns, *is };
 	struct store_list tasks = news ? store_tasks_of_node(orch->s, node) : (struct store_list){ 0 };
 	for (size_t i = 0; i < tasks.n; i++)
 		orch_dirty(orch, ((const struct md_task *)tasks.v[i])->service.s);
+}
+
+const struct md_absence *orch_absence(const struct orch *orch, const char *node)
+{
+	static const struct md_absence unknown;
+	const struct absence *a = map_get(&orch->absent, node);
+	return a ? &a->last : &unknown;
 }
 
 /* ---- when a service gives a node up ---- */

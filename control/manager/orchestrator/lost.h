@@ -26,3 +26,5 @@ bool lost_with_node(const struct md_task *t);
 bool lost_ends_slot(struct reconcile *rec, const struct slot *s);
 /* What the dispatcher knows of an absent node; before each step. now: on the clock of orch_step. */
 void orch_absent(struct orch *orch, const char *node, const struct md_absence *is, int64_t now);
+/* What it has said last; all zero if nothing. */
+const struct md_absence *orch_absence(const struct orch *orch, const char *node);

@@ -88,6 +88,7 @@ struct orch {
 	struct map fresh;     /* ids of new tasks to place */
 	struct map waiting;   /* ids of tasks that could not be placed; tried again when something is freed */
 	struct map absent;    /* node id -> struct absence (lost.c) */
+	uint64_t verdicts;    /* how often the gone_ns of one has begun or ended */
 	struct map questions; /* service id -> struct busy_question (busy.c) */
 	bool may_ask;
 	struct map loose;                   /* ids of tasks without a service that may have to be deleted */

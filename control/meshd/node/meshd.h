@@ -56,6 +56,7 @@ struct meshd {
 	struct rpc_port port;
 	int port_error;              /* why it does not listen, or 0 */
 	struct transfers *transfers; /* volumes from and for other nodes */
+	struct fence *fence;
 	struct share *share;         /* images from and for other nodes */
 	struct loads *loads;         /* while there is a session */
 	struct inventory *inventory; /* of the volumes; while there is a session */

@@ -37,6 +37,8 @@ const char *network_driver(const struct network *n);
 bool network_port_taken(const struct network *n, const struct md_port *p, char who[96]);
 /* Fails while the data plane is not open. */
 int network_prober_open(const struct network *n, struct prober **out) MESH_MUST_CHECK;
+/* As dp_tunnel_format. False: no data plane is open. */
+bool network_tunnel(const struct network *n, char out[DP_TUNNEL_TEXT_MAX]);
 /* False: the data plane is not open. */
 bool network_machine(const struct network *n, struct dp_machine *out);
 /* Adds the host's addresses, subnets and listening ports, and the driver. */

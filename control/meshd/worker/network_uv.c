@@ -763,6 +763,13 @@ int network_prober_open(const struct network *n, struct prober **out)
 	return n->open ? dp_prober_open(n->dp, out, NULL) : -ENODEV;
 }
 
+bool network_tunnel(const struct network *n, char out[DP_TUNNEL_TEXT_MAX])
+{
+	if (n->open)
+		dp_tunnel_format(n->dp, out);
+	return n->open;
+}
+
 bool network_machine(const struct network *n, struct dp_machine *out)
 {
 	if (n->open)

@@ -100,6 +100,8 @@ void volume_copy_set(struct md_volume_copy *c, enum copy_role role)
 	c->refresh_ns = 0;
 	str_set(&c->group, NULL);
 	str_set(&c->error, NULL);
+	c->takeover = MD_TAKEOVER_NONE;
+	str_set(&c->no_failover, NULL);
 }
 
 bool volume_unbind(struct md_volume_copy *c, const char *service)

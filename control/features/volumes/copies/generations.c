@@ -93,7 +93,9 @@ static bool is_chosen(const struct md_volume *v, const struct md_volume_copy *c)
 void generations_merge(struct store_tx *tx, struct md_volume *v, struct md_volume_copy *c, const struct wire_volume *w)
 {
 	const struct md_stamp *stamp = &w->stamp;
-	bool news = stamp->generation > c->generation || is_another(c, w);
+	/* A takeover that was given up leaves its generation to the standby. A restored store may not know that. */
+	bool withdrawn = c->takeover && stamp->generation == c->generation && stamp->old;
+	bool news = stamp->generation > c->generation || withdrawn || is_another(c, w);
 	bool given_up =
 		(news || !c->created_at) && stamp->services.n && stamp->generation < v->chosen && !is_chosen(v, c);
 	bool suspect = !news && went_back(c, w) && !(c->old && (stamp->moved || stamp->standby));
@@ -139,12 +141,18 @@ void generations_doubt(struct store_tx *tx, const char *self)
 	STORE_EACH(s, STORE_NODE, struct md_node, n) {
 		struct md_node *e = store_tx_edit(tx, STORE_NODE, n->meta.id);
 		e->volumes_known = false;
+		e->fence.armed = e->fence.frozen = 0;
+		e->fence.silent_since = 0;
 		e->lost_manager |= n->manager && !streq(n->meta.id, self) && store_level(s) >= MD_STAMPS_LEVEL;
 		cluster->volumes_since = MAX(cluster->volumes_since, n->meta.created_at + 1);
 	}
-	STORE_EACH(s, STORE_VOLUME, struct md_volume, v)
+	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
+		const struct md_volume_copy *heir = md_volume_heir(v);
 		if (v->chosen)
 			volume_edit(tx, v->name)->chosen = 0;
+		if (heir) /* a task may have been sent there after the backup */
+			volume_copy_edit(volume_edit(tx, v->name), heir->node.s)->takeover = MD_TAKEOVER_STOPPING;
+	}
 }
 
 /* By the restore the user has said that the other managers are lost. */

@@ -167,14 +167,39 @@ static void set_why(struct volume_plan *p, char *why)
 		p->why = why;
 }
 
+/* Says why the standby does not take over by itself, if its labels ask for that. */
+static void put_no_failover(struct buf *b, const struct md_volume *v)
+{
+	const struct md_volume_copy *c = md_volume_current(v);
+	if (c && c->no_failover)
+		buf_printf(b, ". Its standby does not take over: %s", c->no_failover);
+}
+
+static void put_standby(struct buf *b, const struct md_volume *v)
+{
+	const struct md_volume_copy *c = md_volume_standby(v);
+	if (c)
+		buf_printf(b, ". To go on with the standby: meshctl volume use %s %s", v->name, c->hostname);
+}
+
 static char *why_missing(const struct store_tx *tx, const char *name, const char *host)
 {
-	bool restored = store_cluster(store_tx_base(tx))->epochs.n;
-	return xasprintf(MD_VOLUME_WAITS " %s, which is missing from the disk of %s. To go on: mount that disk%s. To "
-	                                 "start empty: meshctl volume forget %s",
-	                 name, host,
-	                 restored ? ", or let a machine that got the volume after the swarm's backup join again" : "",
-	                 name);
+	struct buf b = { 0 };
+	buf_printf(&b, MD_VOLUME_WAITS " %s, which is missing from the disk of %s", name, host);
+	put_no_failover(&b, volume_get(tx, name));
+	buf_puts(&b, ". To go on: mount that disk");
+	if (store_cluster(store_tx_base(tx))->epochs.n)
+		buf_puts(&b, ", or let a machine that got the volume after the swarm's backup join again");
+	put_standby(&b, volume_get(tx, name));
+	buf_printf(&b, ". To start empty: meshctl volume forget %s", name);
+	return buf_take_str(&b);
+}
+
+static char *why_recalled(const char *name, const char *host, const struct md_volume_copy *heir)
+{
+	return xasprintf(MD_VOLUME_WAITS " %s on %s, until %s has said whether a task has run on its standby. To go on "
+	                                 "without that: meshctl volume use %s %s",
+	                 name, host, heir->hostname, name, host);
 }
 
 static char *why_behind(const char *name, const char *host, const struct md_volume_copy *ahead)
@@ -185,17 +210,34 @@ static char *why_behind(const char *name, const char *host, const struct md_volu
 	                 name, host, ahead->hostname, name, ahead->hostname, name, host);
 }
 
-static void put_standby(struct buf *b, const struct md_volume *v)
+static char *why_no_takeover(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
 {
-	const struct md_volume_copy *c = md_volume_standby(v);
-	if (c)
-		buf_printf(b, ". To go on with the standby: meshctl volume use %s %s", v->name, c->hostname);
+	const struct md_volume *v = volume_get(tx, p->volumes.v[0]);
+	const struct md_volume_copy *lost = md_volume_current(v);
+	const struct md_node *n = node_of(tx, p->node.s);
+	struct buf b = { 0 };
+	buf_printf(&b, MD_VOLUME_WAITS " %s on %s, which is down. Its standby does not take over: %s ", v->name,
+	           lost ? lost->hostname : "a node", p->hostname);
+	if (!n || n->status.state != MD_NODE_READY)
+		buf_puts(&b, "is down too");
+	else if (md_node_available(n) != MD_AVAIL_ACTIVE)
+		buf_printf(&b, "has the availability %s", md_availability_names.names[md_node_available(n)]);
+	else
+		buf_printf(&b, "does not take the task: %s", refusal);
+	buf_printf(&b,
+	           ". To go on with the standby: let %s take the task, or meshctl volume use %s %s and then meshctl "
+	           "volume move %s NODE",
+	           p->hostname, v->name, p->hostname, v->name);
+	put_forget(&b, &p->volumes, p->from);
+	return buf_take_str(&b);
 }
 
 char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, const char *refusal)
 {
 	const struct md_node *n = node_of(tx, p->node.s);
 	struct buf b = { 0 };
+	if (p->takeover)
+		return why_no_takeover(p, tx, refusal);
 	buf_printf(&b, MD_VOLUME_WAITS "%s ", p->volumes.n > 1 ? "s" : "");
 	strs_put(&b, &p->volumes, ", ");
 	buf_printf(&b, " on %s, which ", p->hostname);
@@ -208,6 +250,8 @@ char *volume_plan_why(const struct volume_plan *p, const struct store_tx *tx, co
 		buf_printf(&b, "does not take the task: %s", refusal);
 	if (reached)
 		buf_printf(&b, ". To take the data elsewhere: meshctl volume move %s NODE", p->volumes.v[0]);
+	else
+		put_no_failover(&b, volume_get(tx, p->volumes.v[0]));
 	for (size_t i = 0; !reached && i < p->volumes.n; i++)
 		put_standby(&b, volume_get(tx, p->volumes.v[i]));
 	put_forget(&b, &p->volumes, p->from);
@@ -243,7 +287,8 @@ static void require(struct volume_plan *p, const struct ask *a, const char *node
 	if (c && c->missing)
 		set_why(p, why_missing(a->tx, a->name, host));
 	/* A node that is away may have made a pass after its last report. */
-	const struct md_volume_copy *ahead = can_check(a->tx, node_of(a->tx, node)) ? md_volume_ahead(a->v, c) : NULL;
+	bool compares = can_check(a->tx, node_of(a->tx, node)) && !p->takeover;
+	const struct md_volume_copy *ahead = compares ? md_volume_ahead(a->v, c) : NULL;
 	if (ahead)
 		set_why(p, why_behind(a->name, host, ahead));
 	if (!ID_EMPTY(p->node) && !streq(p->node.s, node)) {
@@ -410,7 +455,13 @@ static void add_required(struct volume_plan *p, const struct ask *a)
 		                     "To go on without that node: meshctl node rm %s, or meshctl volume %s %s%s",
 		                     a->name, md_node_name(late), md_node_name(late), home ? "use" : "forget", a->name,
 		                     home ? " NODE" : ""));
-	if (home) {
+	const struct md_volume_copy *heir = md_volume_heir(a->v), *lost = heir ? md_volume_current(a->v) : NULL;
+	if (heir && heir->takeover > MD_TAKEOVER_TRIED)
+		set_why(p, why_recalled(a->name, lost ? lost->hostname : "NODE", heir));
+	if (lost && streq(home, lost->node.s)) {
+		p->takeover = true;
+		require(p, a, heir->node.s);
+	} else if (home) {
 		require(p, a, home);
 	} else {
 		avoid_old_copies(p, a);
@@ -554,7 +605,23 @@ void volume_plan_take(struct store_tx *tx, const struct md_service *s, const str
 	md_volume_uses_fini(&u);
 }
 
-void volume_plan_expect(const struct store_tx *tx, struct md_task *t)
+/* The task's stamp makes the standby the copy in use. */
+static void expect_takeover(struct store_tx *tx, struct md_task *t, const char *name)
+{
+	struct md_volume *v = volume_edit(tx, name);
+	struct md_volume_copy *c = volume_copy_edit(v, t->node.s);
+	const struct md_volume_copy *lost = md_volume_current(v);
+	struct md_volume_copy next = { .created_at = c->created_at,
+		                       .on_disk = c->on_disk,
+		                       .generation = c->generation };
+	if (lost)
+		next.services = lost->services;
+	c->takeover = MD_TAKEOVER_TRIED;
+	volume_stamp_add(&t->copies, store_tx_base(tx), name, &next);
+	t->copies.v[t->copies.n - 1].pass = c->pass;
+}
+
+void volume_plan_expect(struct store_tx *tx, struct md_task *t)
 {
 	CLEAN_STRS struct str_list names = { 0 };
 	sch_list_clear(&md_stamp_schema, &t->copies);
@@ -565,6 +632,10 @@ void volume_plan_expect(const struct store_tx *tx, struct md_task *t)
 		const struct md_volume_copy *c = md_volume_copy_on(v, t->node.s);
 		if (!c || c->shared)
 			continue;
+		if (c->takeover == MD_TAKEOVER_ALLOWED || c->takeover == MD_TAKEOVER_TRIED) {
+			expect_takeover(tx, t, names.v[i]);
+			continue;
+		}
 		volume_stamp_add(&t->copies, store_tx_base(tx), v->name, c);
 		struct md_stamp *stamp = &t->copies.v[t->copies.n - 1];
 		const struct md_volume_copy *follower = md_volume_follower(v, c);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Role:   where a task's volumes let it run, and what to tell the user if that is nowhere (docs/guides/volumes.md).
- * Pure:   reads a transaction; only volume_plan_take changes it.
+ * Pure:   reads a transaction; only the last three functions change it.
  * Owner:  a plan starts zeroed, and volume_plan_fini frees what it has.
  */
 #pragma once
@@ -17,6 +17,7 @@ struct volume_plan {
 	char *old;               /* the volume of the first of them */
 	struct str_list prefer;  /* ids of nodes with a copy, the best first */
 	node_id last;            /* the node of the slot's last task, if a volume makes it the first choice */
+	bool takeover;           /* node has the standbys of copies that are lost */
 	bool bound;              /* its service, or one of its pod, is bound to a copy on node */
 	/* The volumes with a copy that binds no task because a report says empty, and whose nodes have to look again. */
 	struct str_list unchecked;
@@ -48,5 +49,5 @@ void volume_plan_check(const struct volume_plan *p, struct store_tx *tx, struct 
  * got its node by a plan; otherwise the service leaves no copy that binds it.
  */
 void volume_plan_take(struct store_tx *tx, const struct md_service *s, const struct md_task *t, bool planned);
-/* Names in the task the copies that its node must have. */
-void volume_plan_expect(const struct store_tx *tx, struct md_task *t);
+/* Names in the task the copies that its node must have, and notes a takeover as tried. */
+void volume_plan_expect(struct store_tx *tx, struct md_task *t);

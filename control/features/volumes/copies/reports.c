@@ -19,6 +19,7 @@ struct report {
 	struct map volumes; /* name -> struct wire_volume */
 	struct map removed; /* names of copies in use that the node has ceased to list during its session */
 	bool partial;
+	uint64_t armed, frozen;
 	bool former; /* it is of an earlier session */
 	bool shrunk; /* the store may have copies on the node that it does not list */
 	int64_t due; /* when to compare it with the store; 0: now */
@@ -83,6 +84,7 @@ static struct wire_volume *checked_copy(const struct wire_volume *said)
 	w.used = MAX(w.used, 0);
 	w.every_ns = w.every_ns < NS_PER_SEC ? 0 : MIN(w.every_ns, MD_STANDBY_EVERY_MAX);
 	w.taken_at = MAX(w.taken_at, 0);
+	w.max_age_ns = MAX(w.max_age_ns, 0);
 	w.driver = w.driver && strlen(w.driver) <= 255 ? w.driver : NULL;
 	w.stamp.generation = MIN(w.stamp.generation, GENERATION_MAX);
 	w.containers = w.stamp.services = (struct str_list){ 0 };
@@ -115,6 +117,8 @@ void volume_reports_connected(struct volume_reports *r, const char *node)
 void volume_reports_put(struct volume_reports *r, const char *node, const struct wire_volumes *report)
 {
 	struct report *p = XNEW(struct report);
+	p->armed = MIN(report->armed, GENERATION_MAX);
+	p->frozen = MIN(report->frozen, GENERATION_MAX);
 	p->partial = report->partial || report->volumes.n > WIRE_VOLUMES_MAX;
 	for (size_t i = 0; i < report->volumes.n && i < WIRE_VOLUMES_MAX; i++) {
 		const struct wire_volume *w = &report->volumes.v[i];
@@ -174,7 +178,7 @@ static bool has_stamps(const struct store_tx *tx)
 	return store_level(store_tx_base(tx)) >= MD_STAMPS_LEVEL;
 }
 
-static bool has_passes(const struct store_tx *tx)
+static bool has_proofs(const struct store_tx *tx)
 {
 	return store_level(store_tx_base(tx)) >= MD_PROOF_LEVEL;
 }
@@ -203,7 +207,7 @@ static int64_t store_time(const struct store_tx *tx, const struct wire_volume *w
 		return has_stamps(tx) && !(c && c->missing && n->volumes_known) ? now : INT64_MAX;
 	if (c && has_stamps(tx) && is_news(c, w, n))
 		return now;
-	if (c && has_passes(tx) && !same_passes(c, w))
+	if (c && has_proofs(tx) && (!same_passes(c, w) || c->max_age_ns != w->max_age_ns))
 		return now;
 	if (!c || !c->reported || (c->empty && !w->empty) || c->shared != w->shared || c->created_at != w->created_at ||
 	    !streq(c->hostname, n->description.hostname) || (c->size < 0 && w->size >= 0))
@@ -251,15 +255,19 @@ static void store_copy(struct store_tx *tx, const struct wire_volume *w, const s
 		return;
 	if (has_stamps(tx) && n->description.level >= MD_STAMPS_LEVEL)
 		generations_merge(tx, v, c, w);
+	if (has_proofs(tx) && c->taken_at != w->taken_at)
+		c->seen_at = store_tx_now(tx);
 	if (has_stamps(tx)) {
 		c->anonymous = w->anonymous;
-		c->taken_at = w->taken_at;
+		/* The event of a failover says how old the files are, so that stays until the switch. */
+		c->taken_at = c->takeover && !w->taken_at ? c->taken_at : w->taken_at;
 		c->every_ns = w->every_ns;
 		c->failover = w->failover;
 		c->used = w->size >= 0 ? w->used : c->used;
 		str_set(&c->driver, w->driver);
 	}
-	if (has_passes(tx)) {
+	if (has_proofs(tx)) {
+		c->max_age_ns = w->max_age_ns;
 		c->pass = w->pass;
 		md_passes_set(&c->passes, &w->passes);
 	}
@@ -298,6 +306,11 @@ static size_t store_report(struct store_tx *tx, struct report *p, const char *no
 		struct md_node *e = store_tx_edit(tx, STORE_NODE, node);
 		e->volumes_known = true;
 		e->lost_manager = false;
+	}
+	if (has_proofs(tx) && (n->fence.armed != p->armed || n->fence.frozen != p->frozen)) {
+		struct md_node *e = store_tx_edit(tx, STORE_NODE, node);
+		e->fence.armed = p->armed;
+		e->fence.frozen = p->frozen;
 	}
 	return changed;
 }

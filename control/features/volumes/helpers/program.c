@@ -34,7 +34,7 @@ static void snapshot(const char *data, const char *work_path, bool still)
 	copy_snapshot(data, work, tree_make_dir(work, VOLUME_TREE), still);
 }
 
-static int thaw(int seconds, char **pairs)
+static int thaw(int seconds, const char *frozen, char **tasks)
 {
 	struct pollfd in = { .fd = 0, .events = POLLIN };
 	char byte;
@@ -44,11 +44,13 @@ static int thaw(int seconds, char **pairs)
 	bool late = poll(&in, 1, seconds * 1000) == 0;
 	if (!late && read(0, &byte, 1) == 1)
 		return 0;
-	for (; pairs[0] && pairs[1]; pairs += 2) {
-		int fd = open(pairs[0], O_WRONLY | O_CLOEXEC);
+	for (; tasks[0] && tasks[1] && tasks[2]; tasks += 3) {
+		if (!access(frozen, F_OK) && !access(tasks[2], F_OK))
+			continue;
+		int fd = open(tasks[0], O_WRONLY | O_CLOEXEC);
 		if (fd < 0)
 			continue; /* the task has ended */
-		(void)!write(fd, pairs[1], strlen(pairs[1]));
+		(void)!write(fd, tasks[1], strlen(tasks[1]));
 		close(fd);
 	}
 	return late ? VOLUME_EXIT_LATE : 0;
@@ -59,8 +61,8 @@ int volume_main(int argc, char **argv)
 	struct rlimit files;
 	const char *verb = argc > 1 ? argv[1] : "";
 	bool still = !strcmp(argv[argc - 1], "still");
-	if (argc > 2 && !strcmp(verb, "thaw"))
-		return thaw(atoi(argv[2]), argv + 3);
+	if (argc > 3 && !strcmp(verb, "thaw"))
+		return thaw(atoi(argv[2]), argv[3], argv + 4);
 	(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
 	(void)signal(SIGPIPE, SIG_IGN);
 	umask(0);

@@ -13,8 +13,9 @@
  *   unpack WORK [FOLDER]           unpacks a tar archive from standard input, or that folder of it, into WORK/_data,
  *                                  and waits for the disk. If all entries are in top folders, it prints these, each with NUL.
  *   list                           only checks the archive, and prints the same
- *   thaw SECONDS [FILE TEXT]...    writes each TEXT to its FILE when its input ends or the time is over, unless a byte
- *                                  arrives first. It outlives its parent.
+ *   thaw SECONDS FROZEN [FILE TEXT LISTED]...
+ *                                  writes each TEXT to its FILE when its input ends or the time is over, unless a byte
+ *                                  arrives first, or the fence's files FROZEN and LISTED exist. It outlives its parent.
  *
  * Live:  the files may change meanwhile, and the next pass catches up. With "still" a change is an error.
  * Says:  lines on standard error: "progress DONE TOTAL SENT" in bytes of files, and "error TEXT" before it fails.

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "control/features/volumes/copies/generations.h"
+#include "control/features/volumes/moves/fences.h"
 #include "control/features/volumes/moves/group.h"
 #include "control/features/volumes/moves/standby.h"
 
@@ -18,6 +19,12 @@ static struct wire_moves *list_of(struct map *orders, const char *node)
 	return l;
 }
 
+static bool counts_passes(const struct store *s, const char *node)
+{
+	const struct md_node *n = store_get(s, STORE_NODE, node);
+	return n && MIN(n->description.level, store_level(s)) >= MD_PROOF_LEVEL;
+}
+
 static void add_order(struct wire_moves *l, const struct store *s, const struct md_move *m, const struct md_node *from,
                       const struct md_node *to)
 {
@@ -29,6 +36,7 @@ static void add_order(struct wire_moves *l, const struct store *s, const struct 
 		               .pass = m->pass,
 		               .last = m->state == MD_MOVE_FINISHING };
 	mesh_id_set(o.id, m->meta.id);
+	o.counted = o.last && counts_passes(s, m->from.s) && counts_passes(s, m->to.s);
 	struct wire_move *made = LIST_ADD(&l->moves);
 	sch_copy(&wire_move_schema, made, &o);
 	for (size_t i = 0; m->generation && i < m->volumes.n; i++) {
@@ -50,18 +58,13 @@ static bool is_kept(const struct store *s, const struct md_volume *v, const stru
 	return !(c->moved && move_copy_spare(s, v, c)) && volume_needed(s, v->name, c);
 }
 
-static bool counts_passes(const struct store *s, const struct md_volume_copy *c)
-{
-	const struct md_node *n = store_get(s, STORE_NODE, c->node.s);
-	return n && MIN(n->description.level, store_level(s)) >= MD_PROOF_LEVEL;
-}
-
 static void add_standby(struct map *orders, const struct store *s, const struct md_volume *v,
                         const struct md_volume_copy *c)
 {
 	const struct md_volume_copy *source = md_volume_current(v);
+	const struct md_move *m = move_of(s, v->name, NULL);
 	char id[MESH_ID_LEN + 1];
-	if (!source || source->created_at != c->created_at || move_of(s, v->name, NULL) ||
+	if (!source || source->created_at != c->created_at || (m && md_move_holds(m)) || c->takeover ||
 	    generations_awaited(s, v, NULL))
 		return;
 	standby_order_id(source, c, id);
@@ -76,7 +79,7 @@ static void add_standby(struct map *orders, const struct store *s, const struct 
 				.from = source->node, .to = c->node, .pass = 1, .every_ns = c->refresh_ns
 			};
 			mesh_id_set(o->id, id);
-			o->counted = counts_passes(s, source) && counts_passes(s, c);
+			o->counted = counts_passes(s, source->node.s) && counts_passes(s, c->node.s);
 		}
 		strs_add(&o->volumes, v->name);
 		volume_stamp_add(&o->sent, s, v->name, source);
@@ -98,6 +101,18 @@ static void keep_unreported(struct map *orders, const struct store *s, const str
 			keep(orders, n->meta.id, v->name);
 }
 
+/* Only a task brings the generation of a takeover (failover.h). */
+static void add_stamp(struct map *orders, const struct store *s, const struct md_volume *v,
+                      const struct md_volume_copy *c)
+{
+	struct md_volume_copy stamped = *c;
+	stamped.generation -= c->takeover == MD_TAKEOVER_ASKED;
+	if (c->takeover && c->takeover != MD_TAKEOVER_ASKED)
+		return;
+	if (c->on_disk < stamped.generation && c->reported && (!c->unseen || v->chosen))
+		volume_stamp_add(&list_of(orders, c->node.s)->stamps, s, v->name, &stamped);
+}
+
 void move_orders_init(struct map *out, const struct store *s)
 {
 	*out = (struct map){ 0 };
@@ -107,13 +122,15 @@ void move_orders_init(struct map *out, const struct store *s)
 				strs_add(&list_of(out, c->node.s)->kept, v->name);
 			if (c->old)
 				strs_add(&list_of(out, c->node.s)->old, v->name);
-			if (c->on_disk < c->generation && c->reported && (!c->unseen || v->chosen))
-				volume_stamp_add(&list_of(out, c->node.s)->stamps, s, v->name, c);
+			add_stamp(out, s, v, c);
 			if (c->anonymous && c->services.n)
 				keep_unreported(out, s, v);
 			if (c->refresh_ns)
 				add_standby(out, s, v, c);
 		}
+	STORE_EACH(s, STORE_NODE, struct md_node, n)
+		if (n->fence.generation)
+			fence_order_of(s, n, &list_of(out, n->meta.id)->fence);
 	STORE_EACH(s, STORE_MOVE, struct md_move, m) {
 		const struct md_node *from = store_get(s, STORE_NODE, m->from.s),
 				     *to = store_get(s, STORE_NODE, m->to.s);
@@ -147,8 +164,10 @@ bool move_orders_affected(const struct store_event *ev)
 	const struct md_node *was = ev->old, *is = ev->new;
 	if (ev->object == STORE_NODE)
 		return !was || !is || !streq(was->status.addr, is->status.addr) ||
-		       was->description.level != is->description.level || was->status.state != is->status.state ||
-		       was->volumes_known != is->volumes_known;
+		       !streq(md_node_data_path(was), md_node_data_path(is)) ||
+		       was->fence.generation != is->fence.generation || was->fence.armed != is->fence.armed ||
+		       was->fence.frozen != is->fence.frozen || was->description.level != is->description.level ||
+		       was->status.state != is->status.state || was->volumes_known != is->volumes_known;
 	if (ev->object == STORE_SERVICE)
 		return ev->kind != STORE_UPDATED || has_volumes(ev->old) || has_volumes(ev->new);
 	return ev->object == STORE_MOVE || ev->object == STORE_VOLUME;

@@ -2,9 +2,9 @@
 #include "control/features/volumes/moves/standby.h"
 
 #include "control/features/volumes/copies/generations.h"
-#include "control/features/volumes/moves/group.h"
+#include "control/features/volumes/moves/failover.h"
+#include "control/features/volumes/moves/fences.h"
 
-#define REBOOT_NS (300 * NS_PER_SEC) /* for which a node that is down is expected back */
 #define ERRORS_MAX 4096
 
 /* ---- labels ---- */
@@ -37,7 +37,7 @@ static struct md_standby wish_of(const struct volume_services *labelled, const s
 	}
 	LIST_EACH(&v->copies, const struct md_volume_copy, c)
 		if (!c->old && c->every_ns)
-			return (struct md_standby){ true, c->every_ns, c->failover };
+			return (struct md_standby){ true, c->every_ns, c->failover, c->max_age_ns };
 	return (struct md_standby){ 0 };
 }
 
@@ -66,6 +66,9 @@ static int admit_mount(const struct store *s, const struct md_mount *m, struct m
 		                 "only a named volume of the driver local without options can have a standby");
 	if (store_level(s) < MD_STAMPS_LEVEL)
 		return mesh_fail(err, MESH_E_CONFLICT, "standbys are kept when all managers run this version");
+	if (wish.max_age_ns && store_level(s) < MD_PROOF_LEVEL)
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "label " MD_LABEL_COPIES_MAX_AGE " takes effect when all managers run this version");
 	return 0;
 }
 
@@ -85,16 +88,10 @@ int standby_admit(const struct store *s, const struct md_service_spec *spec, con
 
 /* ---- the volumes that are taken at one moment ---- */
 
-struct set {
-	struct move_group group; /* only its volumes that ask for a standby, sorted */
-	char *without;           /* a volume of the group that would not fail over, or NULL */
-	int64_t every_ns;        /* the shortest */
-};
-
-static void set_init(struct set *set, const struct store_tx *tx, const struct volume_services *labelled,
+static void set_init(struct standby_set *set, const struct store_tx *tx, const struct volume_services *labelled,
                      const struct md_volume *v)
 {
-	*set = (struct set){ .every_ns = INT64_MAX };
+	*set = (struct standby_set){ .every_ns = INT64_MAX, .max_age_ns = INT64_MAX };
 	move_group_of(&set->group, tx, md_volume_current(v)->node.s, v->name);
 	CLEAN_STRS struct str_list all = set->group.volumes;
 	set->group.volumes = (struct str_list){ 0 };
@@ -107,19 +104,21 @@ static void set_init(struct set *set, const struct store_tx *tx, const struct vo
 		if (has) {
 			strs_add(&set->group.volumes, all.v[i]);
 			set->every_ns = MIN(set->every_ns, wish.every_ns);
+			set->max_age_ns = MIN(set->max_age_ns, md_standby_max_age(&wish));
+			set->failover |= wish.failover;
 		}
 		if (!has || !wish.failover)
 			str_set(&set->without, all.v[i]);
 	}
 }
 
-static void set_fini(struct set *set)
+static void set_fini(struct standby_set *set)
 {
 	move_group_fini(&set->group);
 	free(set->without);
 }
 
-static bool suits_services(const struct set *set, const struct md_node *n)
+static bool suits_services(const struct standby_set *set, const struct md_node *n)
 {
 	VEC_EACH(&set->group.slots, const struct move_slot, s)
 		if (!sched_node_matches(&s->service->spec.task, n))
@@ -128,7 +127,7 @@ static bool suits_services(const struct set *set, const struct md_node *n)
 }
 
 /* The node on which a standby of the set is being refreshed, or NULL. */
-static const struct md_node *keeper_of(const struct store_tx *tx, const struct set *set)
+static const struct md_node *keeper_of(const struct store_tx *tx, const struct standby_set *set)
 {
 	for (size_t i = 0; i < set->group.volumes.n; i++)
 		LIST_EACH(&volume_get(tx, set->group.volumes.v[i])->copies, const struct md_volume_copy, c)
@@ -149,7 +148,8 @@ static size_t standbys_on(const struct store_tx *tx, const struct md_node *n)
 }
 
 /* A move would replace an empty volume, but a standby is not worth that. */
-static int check_others(const struct store_tx *tx, const struct set *set, const struct md_node *n, struct mesh_err *err)
+static int check_others(const struct store_tx *tx, const struct standby_set *set, const struct md_node *n,
+                        struct mesh_err *err)
 {
 	for (size_t i = 0; i < set->group.volumes.n; i++) {
 		const struct md_volume *v = volume_get(tx, set->group.volumes.v[i]);
@@ -164,7 +164,7 @@ static int check_others(const struct store_tx *tx, const struct set *set, const 
 }
 
 /* A node with an earlier copy comes first, then the one with the fewest standbys. NULL: err has the last refusal. */
-static const struct md_node *choose(const struct store_tx *tx, const struct set *set, struct mesh_err *err)
+static const struct md_node *choose(const struct store_tx *tx, const struct standby_set *set, struct mesh_err *err)
 {
 	const struct move_group *g = &set->group;
 	const struct md_node *best = NULL;
@@ -190,7 +190,7 @@ int standby_check(const struct store_tx *tx, const struct md_volume *v, struct m
 {
 	CLEAN_VEC struct volume_services labelled = { 0 };
 	const struct md_volume_copy *source = md_volume_current(v);
-	struct set set;
+	struct standby_set set;
 	if (!source)
 		return mesh_fail(err, MESH_E_CONFLICT, "no single copy is in use");
 	if (!source->created_at)
@@ -201,10 +201,8 @@ int standby_check(const struct store_tx *tx, const struct md_volume *v, struct m
 	int rc = move_group_check(&set.group, tx, err);
 	if (!rc && !(keeper && suits_services(&set, keeper)) && !choose(tx, &set, err))
 		rc = MESH_E_CONFLICT;
-	if (!rc && set.without && wish_of(&labelled, v).failover)
-		rc = mesh_fail(err, MESH_E_CONFLICT,
-		               "its tasks also need volume %s, which lacks " MD_LABEL_COPIES_FAILOVER "=auto",
-		               set.without);
+	if (!rc && wish_of(&labelled, v).failover && md_volume_standby(v) && failover_check_setup(tx, &set, err))
+		rc = mesh_wrap(err, MESH_E_CONFLICT, "it cannot take over by itself");
 	set_fini(&set);
 	return rc;
 }
@@ -216,7 +214,8 @@ struct pass {
 	struct mover *mv;
 	struct store_tx *tx;
 	struct volume_services labelled;
-	struct map seen; /* names of volumes */
+	struct map seen;   /* names of volumes */
+	struct map fenced; /* id of a node -> struct str_list of the volumes that its fence is for */
 };
 
 void standby_order_id(const struct md_volume_copy *source, const struct md_volume_copy *standby,
@@ -230,7 +229,7 @@ void standby_order_id(const struct md_volume_copy *source, const struct md_volum
 /* Has the node been down for longer than a reboot takes? If not, a step follows then. */
 static bool is_long_down(struct pass *p, const struct md_node *n)
 {
-	int64_t at = n->meta.updated_at + REBOOT_NS;
+	int64_t at = n->meta.updated_at + FAILOVER_REBOOT_NS;
 	if (n->status.state == MD_NODE_DOWN && at > p->mv->now)
 		p->b->due = MIN(p->b->due, at);
 	return n->status.state == MD_NODE_DOWN && at <= p->mv->now;
@@ -254,7 +253,7 @@ static void retire(struct pass *p, const char *name, const char *keep, bool spar
 	}
 }
 
-static void keep(struct pass *p, const struct set *set, const char *name, const struct md_node *n)
+static void keep(struct pass *p, const struct standby_set *set, const char *name, const struct md_node *n)
 {
 	char id[MESH_ID_LEN + 1];
 	struct md_volume *v = volume_edit(p->tx, name);
@@ -271,11 +270,12 @@ static void keep(struct pass *p, const struct set *set, const char *name, const 
 	const char *said = map_get(&p->b->errors, key);
 	if (said)
 		str_set(&c->error, *said ? said : NULL);
-	retire(p, name, n->meta.id, md_volume_standby(v) == c);
+	/* A report of the source with the new standby's pass is recent enough to show whether it lacks the last one's. */
+	retire(p, name, n->meta.id, md_volume_standby(v) == c && !md_volume_copy_ahead(c, md_volume_current(v)));
 }
 
 /* A keeper that cannot take over any more is better than none. */
-static void refresh(struct pass *p, const struct set *set)
+static void refresh(struct pass *p, const struct standby_set *set)
 {
 	const struct md_node *keeper = keeper_of(p->tx, set);
 	if (move_group_check(&set->group, p->tx, NULL))
@@ -293,73 +293,76 @@ static void refresh(struct pass *p, const struct set *set)
 			retire(p, set->group.volumes.v[i], "", false);
 }
 
-/* ---- failover ---- */
+/* ---- a step ---- */
 
-/* A machine that has shut down in order is expected back with all its data. */
-static bool is_lost(struct pass *p, const struct md_volume_copy *c)
+static bool is_lost(const struct pass *p, const struct md_volume_copy *c)
 {
-	const struct md_node *n = store_get(p->mv->s, STORE_NODE, c->node.s);
-	if (!n || c->missing)
-		return true;
-	return n->description.leaving ? is_long_down(p, n) : n->status.state == MD_NODE_DOWN;
+	const struct md_node *n = store_tx_get(p->tx, STORE_NODE, c->node.s);
+	return !n || c->missing || n->status.state == MD_NODE_DOWN;
 }
 
-/* Writes are given up only for a task that waits, and only for files of one moment. */
-static void fail_over(struct pass *p, const struct set *set)
+static bool has_standby(const struct md_volume *v)
+{
+	LIST_EACH(&v->copies, const struct md_volume_copy, c)
+		if (c->standby)
+			return true;
+	return false;
+}
+
+static void decide_set(struct pass *p, const struct standby_set *set)
 {
 	const struct str_list *names = &set->group.volumes;
-	const struct md_volume_copy *first = md_volume_standby(volume_get(p->tx, names->v[0]));
-	const struct md_node *to = first ? store_get(p->mv->s, STORE_NODE, first->node.s) : NULL;
-	bool awaited = false;
-	if (set->without || !to || to->status.state != MD_NODE_READY || md_node_available(to) != MD_AVAIL_ACTIVE ||
-	    !suits_services(set, to))
-		return;
+	bool lost = false, still = false, kept = false;
 	for (size_t i = 0; i < names->n; i++) {
 		const struct md_volume *v = volume_get(p->tx, names->v[i]);
-		const struct md_volume_copy *c = md_volume_standby(v);
-		if (!c || !ID_EQ(c->node, first->node) || c->taken_at != first->taken_at ||
-		    c->created_at != md_volume_current(v)->created_at ||
-		    volume_wanted_user(p->mv->s, v->name, set->group.from.s) || generations_awaited(p->mv->s, v, NULL))
-			return;
-		awaited = awaited || volume_awaited(p->mv->s, v->name);
+		const struct md_move *m = mover_moving(p->mv, v->name);
+		map_put(&p->seen, v->name, p);
+		lost = lost || is_lost(p, md_volume_current(v));
+		still = still || (m && md_move_holds(m)) || md_volume_heir(v);
+		kept = kept || has_standby(v);
 	}
-	for (size_t i = 0; awaited && i < names->n; i++)
-		volume_switch(p->tx, names->v[i], set->group.from.s, to, COPY_DIVERGED);
-}
+	if (kept && !set->without)
+		strs_add_all(MAP_ENSURE(&p->fenced, set->group.from.s, struct str_list), names);
 
-/* ---- a step ---- */
+	p->b->due = MIN(p->b->due, failover_decide(p->mv, set, lost));
+	if (!lost && !still)
+		refresh(p, set);
+}
 
 static void decide(struct pass *p, const struct md_volume *v)
 {
-	const struct md_volume_copy *source = md_volume_current(v), *standby = md_volume_standby(v);
-	bool wanted = wish_of(&p->labelled, v).every_ns, lost = false, moving = false;
-	struct set set;
-	if (!wanted || !source || !source->created_at) {
-		bool spare = !wanted && source && (!standby || standby->created_at == source->created_at);
-		if (!generations_awaited(p->mv->s, v, NULL))
-			retire(p, v->name, "", spare);
+	const struct md_volume_copy *source = md_volume_current(v), *standby = md_volume_standby(v),
+				    *heir = md_volume_heir(v);
+	bool wanted = wish_of(&p->labelled, v).every_ns;
+	if (wanted && source && source->created_at) {
+		struct standby_set set;
+		set_init(&set, p->tx, &p->labelled, v);
+		decide_set(p, &set);
+		set_fini(&set);
 		return;
 	}
-	set_init(&set, p->tx, &p->labelled, v);
-	for (size_t i = 0; i < set.group.volumes.n; i++) {
-		const char *name = set.group.volumes.v[i];
-		map_put(&p->seen, name, p);
-		lost = lost || is_lost(p, md_volume_current(volume_get(p->tx, name)));
-		moving = moving || mover_moving(p->mv, name);
-	}
-	if (lost)
-		fail_over(p, &set);
-	else if (!moving)
-		refresh(p, &set);
-	set_fini(&set);
+
+	bool spare = !wanted && source && (!standby || standby->created_at == source->created_at);
+	if ((!heir || heir->takeover == MD_TAKEOVER_ALLOWED) && !generations_awaited(p->mv->s, v, NULL))
+		retire(p, v->name, "", spare);
+}
+
+static void names_free(struct str_list *names)
+{
+	strs_clear(names);
+	free(names);
 }
 
 void standbys_step(struct standbys *b, struct mover *mv)
 {
 	struct pass p = { b, mv, .tx = mv->tx };
-	if (b->due > mv->now)
+	if (b->due > mv->now && b->verdicts == mv->orch->verdicts)
 		return;
 	b->due = INT64_MAX;
+	b->verdicts = mv->orch->verdicts;
+
+	fences_judge(mv);
+	failover_follow(mv);
 	if (store_count(mv->s, STORE_VOLUME) && store_level(mv->s) >= MD_STAMPS_LEVEL) {
 		find_labelled(mv->s, &p.labelled);
 		STORE_EACH(mv->s, STORE_VOLUME, struct md_volume, stored) {
@@ -368,8 +371,11 @@ void standbys_step(struct standbys *b, struct mover *mv)
 				decide(&p, v);
 		}
 	}
+	fences_order(p.tx, &p.fenced);
+
 	vec_fini(&p.labelled);
 	map_fini(&p.seen);
+	map_fini_with(&p.fenced, names_free);
 	standbys_fini(b);
 }
 
@@ -381,8 +387,9 @@ void standbys_fini(struct standbys *b)
 void standbys_event(struct standbys *b, const struct store_event *ev)
 {
 	const struct md_task *was = ev->old, *is = ev->new;
-	bool task = ev->object == STORE_TASK && md_task_has_volumes(is ? is : was) &&
-	            (!was || !is || md_task_wanted(was) != md_task_wanted(is));
+	bool task =
+		ev->object == STORE_TASK && md_task_has_volumes(is ? is : was) &&
+		(!was || !is || md_task_wanted(was) != md_task_wanted(is) || md_task_ended(was) != md_task_ended(is));
 	if (task || ev->object == STORE_NODE || ev->object == STORE_SERVICE || ev->object == STORE_VOLUME ||
 	    ev->object == STORE_MOVE)
 		b->due = 0;

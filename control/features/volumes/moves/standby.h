@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Role: the leader's decisions about standbys: which node keeps one, and when it takes the place of a lost copy. The two
- *       nodes refresh it by themselves (struct wire_move).
+ * Role: the leader's decisions about standbys: which node keeps one, and with failover.h when it takes the place of
+ *       a lost copy. The two nodes refresh it by themselves (struct wire_move).
  * Pure: changes in a transaction.
  */
 #pragma once
@@ -11,7 +11,8 @@
 #include "control/model/volumes.h"
 
 struct standbys {
-	int64_t due; /* of the next look at all volumes; 0: now */
+	int64_t due;       /* of the next look at all volumes; 0: now */
+	uint64_t verdicts; /* those of the orchestrator at that look */
 	struct map
 		errors; /* "NODE ORDER" -> what the node has said of its last pass since that look; "": it succeeded */
 };

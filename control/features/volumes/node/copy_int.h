@@ -49,7 +49,10 @@ int staging_forget_renames(const char *folder, struct mesh_err *err) MESH_MUST_C
 
 /* ---- move_uv.c ---- */
 
-/* Describes a volume that the order lets this node send, if the disk has the copy that it names. The caller clears meta. */
+/*
+ * Describes a volume that the order lets this node send, with its next pass, if the disk has the copy that the order names.
+ * The caller clears meta.
+ */
 int move_source_get(struct agent *a, const struct wire_move *o, const char *name, struct agent_volume *meta,
                     struct mesh_err *err) MESH_MUST_CHECK;
 

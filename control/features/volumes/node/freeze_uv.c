@@ -11,8 +11,10 @@
 #include "control/agent/core/work.h"
 #include "control/agent/task/pause.h"
 #include "control/agent/task/supervise.h"
+#include "control/agent/volume/fenced.h"
 #include "control/agent/volume/holds.h"
 #include "control/features/volumes/node/copy_int.h"
+#include "control/helpers/shared/fence.h"
 
 #define FREEZE_WAIT_MS 10000
 
@@ -89,14 +91,18 @@ static int start_guard(struct agent *a, struct freeze *f)
 {
 	static const struct volume_job_ops ops = { .on_end = on_guard_end };
 	CLEAN_STRS struct str_list args = { 0 };
+	CLEAN_FREE char *frozen = fenced_path(a, FENCE_FROZEN, NULL);
 	char text[512];
 	snprintf(text, sizeof(text), "%d", f->max_s);
 	strs_add(&args, "thaw");
 	strs_add(&args, text);
+	strs_add(&args, frozen);
 	for (size_t i = 0; i < f->cgroups.n; i++) {
-		const char *word = cgroup_thaw_path(&a->cg, f->cgroups.v[i], text, sizeof(text));
+		const char *word = cgroup_freeze_path(&a->cg, f->cgroups.v[i], false, text, sizeof(text));
 		strs_add(&args, text);
+		CLEAN_FREE char *fenced = fenced_path(a, FENCE_TASKS, f->tasks.v[i]);
 		strs_add(&args, word);
+		strs_add(&args, fenced);
 	}
 	CLEAN_FREE const char **argv = xcalloc(args.n + 1, sizeof(*argv));
 	memcpy(argv, args.v, args.n * sizeof(*argv));
@@ -157,7 +163,8 @@ void freeze_end(struct freeze *f)
 		struct atask *t = map_get(&a->tasks, f->tasks.v[i]);
 		if (t)
 			atask_freeze_end(t);
-		else /* a closing agent has forgotten its tasks; otherwise the cgroup is gone */
+		else if (!fenced_now(
+				 a, f->tasks.v[i])) /* a closing agent has forgotten its tasks; or the cgroup is gone */
 			(void)!cgroup_freeze(&a->cg, f->cgroups.v[i], false, 0);
 	}
 	if (f->guard)

@@ -29,6 +29,7 @@ struct inventory {
 	struct inventory_env env;
 	uv_timer_t timer;
 	struct wire_volumes last;
+	uint64_t armed, frozen;
 	bool told;               /* the leader has last */
 	bool listing, measuring; /* on a thread */
 	bool again;              /* something has changed since the listing began */
@@ -87,6 +88,8 @@ static void take_sizes(struct wire_volumes *to, const struct wire_volumes *from,
 /* Takes next, and tells the leader if it is news. */
 static void publish(struct inventory *v, struct wire_volumes *next)
 {
+	next->armed = v->armed;
+	next->frozen = v->frozen;
 	v->told = v->told && sch_equal(&wire_volumes_schema, next, &v->last);
 	sch_clear(&wire_volumes_schema, &v->last);
 	v->last = *next;
@@ -204,6 +207,15 @@ void inventory_hurry(struct inventory *v)
 {
 	if (v && v->wanted)
 		list_now(v);
+}
+
+void inventory_fence(struct inventory *v, uint64_t armed, uint64_t frozen)
+{
+	if (!v || (v->armed == armed && v->frozen == frozen))
+		return;
+	v->armed = armed;
+	v->frozen = frozen;
+	inventory_hurry(v);
 }
 
 void inventory_sync(struct inventory *v, rpc_ran_fn done, void *arg)

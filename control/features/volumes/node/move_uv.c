@@ -82,6 +82,9 @@ int move_source_get(struct agent *a, const struct wire_move *o, const char *name
 	if (volume_kind_of(&meta->options) != VOLUME_PLAIN)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "its files are in %s, which is not moved",
 		                 smap_get(&meta->options, "device"));
+
+	const struct md_stamp *target = o->counted ? md_stamp_named(&o->received, name) : NULL;
+	meta->pass = target ? md_passes_next(&meta->passes, target->generation) : (struct md_pass){ 0 };
 	return 0;
 }
 
@@ -91,7 +94,7 @@ int agent_move_send(struct agent *a, const struct wire_move *o, const char *name
 	const struct atask *t = volume_mounted_by(a, name, o->last); /* a move stops only tasks of services */
 	if (move_source_get(a, o, name, meta, err))
 		return err->code;
-	meta->pass = (struct md_pass){ 0 }; /* a standby that has just been put in use may still have one */
+	meta->taken_at = 0; /* a standby that has just been put in use may still have one */
 	if (t)
 		return mesh_fail(err, MESH_E_CONFLICT, "the container %s still runs with it", t->name);
 	CLEAN_FREE char *work = index_of(a, o->id, name, err);

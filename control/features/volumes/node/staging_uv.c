@@ -84,8 +84,8 @@ int staging_may_install(struct agent *a, const struct agent_volume *copy, enum r
 	if (t)
 		return mesh_fail(err, MESH_E_CONFLICT,
 		                 "volume %s is in use by the running container %s: stop that first", name, t->name);
-	if (replace == REPLACE_STANDBY && volume_held(a, name))
-		return mesh_fail(err, MESH_E_CONFLICT, "volume %s %s", name, volume_held(a, name));
+	if (replace == REPLACE_STANDBY && volume_held_still(a, name))
+		return mesh_fail(err, MESH_E_CONFLICT, "volume %s %s", name, volume_held_still(a, name));
 	if (volume_read(a->volumes_dir, name, &v))
 		return is_from_another_node(replace) ? check_left_by_move(a, copy, false, err) : 0;
 	if (volume_kind_of(&v.options) != VOLUME_PLAIN)

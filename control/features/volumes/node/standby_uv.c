@@ -151,11 +151,9 @@ int standby_snapshot_send(const struct standby_snapshot *s, const struct wire_mo
                           const struct volume_job_ops *ops, void *arg, struct agent_volume *meta,
                           struct volume_job **out, struct mesh_err *err)
 {
-	const struct md_stamp *standby = o->counted ? md_stamp_named(&o->received, name) : NULL;
 	if (move_source_get(s->a, o, name, meta, err))
 		return err->code;
 	meta->taken_at = s->taken_at;
-	meta->pass = standby ? md_passes_next(&meta->passes, standby->generation) : (struct md_pass){ 0 };
 	CLEAN_FREE char *data = xasprintf("%s/%s/" VOLUME_TREE, s->folder, name);
 	CLEAN_FREE char *work = xasprintf("%s/.%s", s->folder, name);
 	return volume_job_start(s->a, (const char *[]){ "send", data, work, "live", NULL }, ops, arg, out, err);

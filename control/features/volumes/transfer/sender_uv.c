@@ -74,12 +74,13 @@ static void end(struct sender *s, int code, const struct mesh_err *err)
 	sender_close(s);
 }
 
+/* A move must also get a volume off a disk that takes no writes any more. */
 static void on_stamped(void *arg, int code, const struct mesh_err *err)
 {
 	struct sender *s = arg;
 	s->stamping = NULL;
 	inventory_hurry(*s->t->env.inventory);
-	end(s, code, err);
+	end(s, s->meta.taken_at ? code : 0, err);
 }
 
 /* The program succeeds only if the receiver has accepted the volume's passes, so a refused source never catches up. */

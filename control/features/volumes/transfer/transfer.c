@@ -38,6 +38,7 @@ static void take(struct transfers *t, const struct wire_moves *orders)
 
 void transfers_follow(struct transfers *t, const struct wire_moves *orders)
 {
+	fence_follow(t->env.fence, &orders->fence);
 	take(t, orders);
 	transfers_hold(t);
 }
@@ -45,8 +46,10 @@ void transfers_follow(struct transfers *t, const struct wire_moves *orders)
 void transfers_stop(struct transfers *t, bool keep, void (*cb)(void *arg), void *arg)
 {
 	take(t, &(struct wire_moves){ 0 });
-	if (!keep)
+	if (!keep) {
 		transfers_hold(t);
+		fence_end(t->env.fence);
+	}
 	t->stopped = cb;
 	t->stopped_arg = arg;
 	transfers_check_stopped(t);

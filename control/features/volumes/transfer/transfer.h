@@ -16,7 +16,7 @@
 #pragma once
 
 #include "control/agent/agent.h"
-#include "control/features/volumes/node/inventory.h"
+#include "control/features/volumes/node/fence.h"
 #include "control/model/move.h"
 #include "control/rpc/leader.h"
 #include "control/rpc/port.h"
@@ -29,6 +29,7 @@ struct transfers_env {
 	struct rpc_leader *leader;
 	struct rpc_port *port;
 	struct inventory *const *inventory; /* it changes with the session */
+	struct fence *fence;
 };
 struct transfers *transfers_new(const struct transfers_env *env);
 /* Answers TRANSFER_CALL. */

@@ -159,6 +159,22 @@ static void labels_of_standbys(void **state)
 	}
 }
 
+static void the_age_of_a_standby_is_limited(void **state)
+{
+	CLEAN_SMAP struct str_map labels = { 0 };
+	struct md_standby wish;
+	(void)state;
+	smap_set(&labels, MD_LABEL_COPIES, "2");
+	smap_set(&labels, MD_LABEL_COPIES_EVERY, "1m");
+	assert_int_equal(md_standby_parse(&labels, &wish, NULL), 0);
+	assert_int_equal(md_standby_max_age(&wish), 190 * NS_PER_SEC);
+	smap_set(&labels, MD_LABEL_COPIES_MAX_AGE, "1h");
+	assert_int_equal(md_standby_parse(&labels, &wish, NULL), 0);
+	assert_int_equal(md_standby_max_age(&wish), 3600 * NS_PER_SEC);
+	smap_set(&labels, MD_LABEL_COPIES_MAX_AGE, "1m");
+	assert_int_equal(md_standby_parse(&labels, &wish, NULL), MESH_E_INVALID);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -168,6 +184,7 @@ int main(void)
 		cmocka_unit_test_setup(a_volume_of_an_earlier_release_is_missed_too, on_a_new_disk),
 		cmocka_unit_test_setup(a_fill_that_was_cut_off_goes_on, on_a_new_disk),
 		cmocka_unit_test(labels_of_standbys),
+		cmocka_unit_test(the_age_of_a_standby_is_limited),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

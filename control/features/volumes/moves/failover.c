@@ -1,0 +1,258 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/features/volumes/moves/failover.h"
+
+#include "control/features/volumes/copies/generations.h"
+#include "control/features/volumes/moves/fences.h"
+#include "control/model/standby.h"
+
+static struct md_volume_copy *edit_copy(struct store_tx *tx, const char *name, const char *node)
+{
+	return volume_copy_edit(volume_edit(tx, name), node);
+}
+
+/* ---- the conditions ---- */
+
+int failover_check_setup(const struct store_tx *tx, const struct standby_set *set, struct mesh_err *err)
+{
+	const struct md_node *n = store_tx_get(tx, STORE_NODE, set->group.from.s);
+	if (set->without)
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "its tasks also need volume %s, which lacks " MD_LABEL_COPIES_FAILOVER "=auto",
+		                 set->without);
+	if (!n)
+		return mesh_fail(err, MESH_E_CONFLICT, "a node that was removed may still run its tasks");
+	for (size_t i = 0; i < set->group.volumes.n; i++)
+		if (fence_check(store_tx_base(tx), n, set->group.volumes.v[i], err))
+			return MESH_E_CONFLICT;
+	return 0;
+}
+
+/* A machine that has shut down in order is expected back with all its data. *due: when that ends. */
+static int check_gone(const struct mover *mv, const struct md_node *n, int64_t *due, struct mesh_err *err)
+{
+	if (n->status.state != MD_NODE_DOWN)
+		return mesh_fail(err, MESH_E_CONFLICT, "%s is not gone", md_node_name(n));
+	if (!n->fence.silent_since || !fence_node_gone(mv, n))
+		return mesh_fail(err, MESH_E_CONFLICT,
+		                 "most nodes have not found the machine of %s silent, so its tasks may still run",
+		                 md_node_name(n));
+	if (!n->description.leaving || mv->now >= n->fence.silent_since + FAILOVER_REBOOT_NS)
+		return 0;
+	*due = n->fence.silent_since + FAILOVER_REBOOT_NS;
+	return mesh_fail(err, MESH_E_CONFLICT, "%s has shut down in order, and gets five minutes to come back",
+	                 md_node_name(n));
+}
+
+/* The source's clock may be ahead, but no pass is later than the leader's news of it. */
+static int check_fresh(const struct md_volume_copy *c, int64_t silent_since, int64_t max_age_ns, struct mesh_err *err)
+{
+	char age_text[CLOCK_TEXT_MAX], max_text[CLOCK_TEXT_MAX];
+	int64_t age = silent_since - (c->seen_at ? MIN(c->taken_at, c->seen_at) : c->taken_at);
+	if (age <= max_age_ns)
+		return 0;
+	return mesh_fail(
+		err, MESH_E_CONFLICT, "its files are %s older than the silence, and " MD_LABEL_COPIES_MAX_AGE " is %s",
+		duration_format(age - age % NS_PER_SEC + NS_PER_SEC, age_text), duration_format(max_age_ns, max_text));
+}
+
+static int check_standbys(const struct mover *mv, const struct standby_set *set, int64_t silent_since,
+                          struct mesh_err *err)
+{
+	const struct str_list *names = &set->group.volumes;
+	const struct md_volume_copy *first = md_volume_standby(volume_get(mv->tx, names->v[0]));
+	for (size_t i = 0; i < names->n; i++) {
+		const struct md_volume *v = volume_get(mv->tx, names->v[i]);
+		const struct md_volume_copy *c = md_volume_standby(v);
+		if (!c || c->created_at != md_volume_current(v)->created_at)
+			return mesh_fail(err, MESH_E_CONFLICT, "volume %s has no whole one", v->name);
+		if (!ID_EQ(c->node, first->node) || c->taken_at != first->taken_at)
+			return mesh_fail(err, MESH_E_CONFLICT, "those of %s and %s are not of one moment", names->v[0],
+			                 v->name);
+		if (check_fresh(c, silent_since, set->max_age_ns, err))
+			return MESH_E_CONFLICT;
+	}
+	return 0;
+}
+
+static int check(const struct mover *mv, const struct standby_set *set, int64_t *due, struct mesh_err *err)
+{
+	const struct md_node *n = store_tx_get(mv->tx, STORE_NODE, set->group.from.s);
+	if (failover_check_setup(mv->tx, set, err) || check_gone(mv, n, due, err))
+		return MESH_E_CONFLICT;
+	return check_standbys(mv, set, n->fence.silent_since, err);
+}
+
+/* Writes are given up only for a task that waits, and not while one should go on where they are. */
+static bool is_needed(const struct mover *mv, const struct standby_set *set)
+{
+	bool awaited = false;
+	for (size_t i = 0; i < set->group.volumes.n; i++) {
+		const struct md_volume *v = volume_get(mv->tx, set->group.volumes.v[i]);
+		if (volume_wanted_user(mv->s, v->name, set->group.from.s) || generations_awaited(mv->s, v, NULL))
+			return false;
+		awaited = awaited || volume_awaited(mv->s, v->name);
+	}
+	return awaited;
+}
+
+/* ---- a takeover ---- */
+
+/* The standbys that take over together have one node, one group and one generation. */
+struct takeover {
+	struct str_list volumes;
+	node_id node;
+	uint64_t generation;
+	int state;   /* the furthest of theirs */
+	bool used;   /* a disk has the generation */
+	bool unused; /* all disks have the one below */
+};
+
+static void takeover_init(struct takeover *t, const struct store_tx *tx, const struct md_volume_copy *heir)
+{
+	*t = (struct takeover){ .node = heir->node, .generation = heir->generation, .unused = true };
+	STORE_EACH(store_tx_base(tx), STORE_VOLUME, struct md_volume, stored) {
+		const struct md_volume_copy *c = md_volume_copy_on(volume_get(tx, stored->name), t->node.s);
+		if (!c || !c->takeover || c->generation != t->generation || !streq(c->group, heir->group))
+			continue;
+		strs_add(&t->volumes, stored->name);
+		t->state = MAX(t->state, c->takeover);
+		t->used = t->used || c->on_disk == t->generation;
+		t->unused = t->unused && c->on_disk == t->generation - 1;
+	}
+}
+
+/* The generation below stays free for the question whether a task has run. */
+static void begin(struct store_tx *tx, const struct str_list *names)
+{
+	node_id node = md_volume_standby(volume_get(tx, names->v[0]))->node;
+	uint64_t generation = 0;
+	for (size_t i = 0; i < names->n; i++)
+		generation = MAX(generation, volume_next_generation(tx, volume_get(tx, names->v[i])) + 1);
+	for (size_t i = 0; i < names->n; i++) {
+		struct md_volume_copy *c = edit_copy(tx, names->v[i], node.s);
+		c->takeover = MD_TAKEOVER_ALLOWED;
+		c->generation = generation;
+		str_set(&c->group, names->v[0]);
+	}
+}
+
+static void switch_copies(struct store_tx *tx, const struct takeover *t, const struct md_node *to)
+{
+	for (size_t i = 0; i < t->volumes.n; i++) {
+		const struct md_volume_copy *lost = md_volume_current(volume_get(tx, t->volumes.v[i]));
+		node_id from = lost ? lost->node : (node_id){ 0 };
+		volume_switch(tx, t->volumes.v[i], from.s, to, COPY_DIVERGED);
+	}
+}
+
+/* Does the proof still stand that the copies in use are not written? A node that was removed does not come back. */
+static bool is_proven(const struct store_tx *tx, const struct takeover *t)
+{
+	for (size_t i = 0; i < t->volumes.n; i++) {
+		const struct md_volume_copy *lost = md_volume_current(volume_get(tx, t->volumes.v[i]));
+		const struct md_node *n = lost ? store_tx_get(tx, STORE_NODE, lost->node.s) : NULL;
+		if (!lost || (n && !n->fence.silent_since))
+			return false;
+	}
+	return true;
+}
+
+static bool has_tasks(const struct store *s, const struct takeover *t)
+{
+	for (size_t i = 0; i < t->volumes.n; i++)
+		if (volume_user(s, t->volumes.v[i], t->node.s))
+			return true;
+	return false;
+}
+
+static int next_state(const struct mover *mv, const struct takeover *t)
+{
+	switch (t->state) {
+	case MD_TAKEOVER_ALLOWED:
+		return is_proven(mv->tx, t) ? MD_TAKEOVER_ALLOWED : MD_TAKEOVER_NONE;
+	case MD_TAKEOVER_TRIED:
+		return is_proven(mv->tx, t) ? MD_TAKEOVER_TRIED : MD_TAKEOVER_STOPPING;
+	case MD_TAKEOVER_STOPPING:
+		return has_tasks(mv->s, t) ? MD_TAKEOVER_STOPPING : MD_TAKEOVER_ASKED;
+	default:
+		return t->unused ? MD_TAKEOVER_NONE : MD_TAKEOVER_ASKED;
+	}
+}
+
+static void follow(struct mover *mv, const struct takeover *t)
+{
+	const struct md_node *to = store_tx_get(mv->tx, STORE_NODE, t->node.s);
+	if (t->used && to) {
+		switch_copies(mv->tx, t, to);
+		return;
+	}
+
+	int state = next_state(mv, t);
+	for (size_t i = 0; i < t->volumes.n; i++) {
+		const char *name = t->volumes.v[i];
+		if (md_volume_copy_on(volume_get(mv->tx, name), t->node.s)->takeover == state)
+			continue;
+		struct md_volume_copy *c = edit_copy(mv->tx, name, t->node.s);
+		c->takeover = state;
+		if (!state) /* a task that was stopped may still be writing its stamp */
+			volume_restamp(mv->tx, volume_edit(mv->tx, name), c);
+	}
+}
+
+void failover_follow(struct mover *mv)
+{
+	CLEAN_STRS struct str_list seen = { 0 };
+	STORE_EACH(mv->s, STORE_VOLUME, struct md_volume, stored) {
+		const struct md_volume *v = store_tx_get(mv->tx, STORE_VOLUME, stored->meta.id);
+		const struct md_volume_copy *heir = md_volume_heir(v);
+		struct takeover t;
+		if (!heir || strs_has(&seen, v->name) || generations_awaited(mv->s, v, NULL))
+			continue;
+		takeover_init(&t, mv->tx, heir);
+		follow(mv, &t);
+		strs_add_all(&seen, &t.volumes);
+		strs_clear(&t.volumes);
+	}
+}
+
+/* ---- a set ---- */
+
+static void note_reason(struct store_tx *tx, const struct standby_set *set, const char *reason)
+{
+	if (store_level(store_tx_base(tx)) < MD_PROOF_LEVEL)
+		return;
+	for (size_t i = 0; i < set->group.volumes.n; i++) {
+		const char *name = set->group.volumes.v[i];
+		if (!streq(md_volume_current(volume_get(tx, name))->no_failover, reason))
+			str_set(&edit_copy(tx, name, set->group.from.s)->no_failover, reason);
+	}
+}
+
+int64_t failover_decide(struct mover *mv, const struct standby_set *set, bool lost)
+{
+	const struct str_list *names = &set->group.volumes;
+	struct mesh_err err = { 0 };
+	int64_t due = INT64_MAX;
+	size_t allowed = 0;
+	for (size_t i = 0; i < names->n; i++) {
+		const struct md_volume_copy *heir = md_volume_heir(volume_get(mv->tx, names->v[i]));
+		if (heir && heir->takeover > MD_TAKEOVER_ALLOWED)
+			return due;
+		allowed += heir != NULL;
+	}
+
+	bool asked = lost && set->failover, refused = asked && check(mv, set, &due, &err);
+	bool begins = asked && !refused && is_needed(mv, set);
+	note_reason(mv->tx, set, refused ? err.msg : NULL);
+	if (begins && allowed == names->n)
+		return due;
+
+	for (size_t i = 0; i < names->n; i++) {
+		const struct md_volume_copy *heir = md_volume_heir(volume_get(mv->tx, names->v[i]));
+		if (heir)
+			edit_copy(mv->tx, names->v[i], heir->node.s)->takeover = MD_TAKEOVER_NONE;
+	}
+	if (begins)
+		begin(mv->tx, names);
+	return due;
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: when a standby takes the place of a lost copy by itself (docs/internals/volumes.md).
+ *
+ *   NONE       the machine is proven gone, the standby is fresh, and a task waits         -> ALLOWED
+ *   ALLOWED    placement sends the task there, with the standby's new generation          -> TRIED
+ *   TRIED      the node writes that before the task starts, and the copies are switched   -> NONE
+ *              or the machine is back first                                               -> STOPPING
+ *   STOPPING   until the tasks on the standby have ended                                  -> ASKED
+ *   ASKED      the node gets the generation below, which only an unused standby takes     -> NONE
+ *
+ * Until the switch the lost copy is the one in use. A report of the new generation switches in every state.
+ * Pure: changes in a transaction.
+ */
+#pragma once
+
+#include "control/features/volumes/moves/mover.h"
+#include "control/features/volumes/moves/set.h"
+
+#define FAILOVER_REBOOT_NS (300 * NS_PER_SEC) /* for which a node that is down is expected back */
+
+/* MESH_E_CONFLICT: the set would not fail over, whatever happened to its node. */
+int failover_check_setup(const struct store_tx *tx, const struct standby_set *set,
+                         struct mesh_err *err) MESH_MUST_CHECK;
+/* Takes the takeovers that have begun through their states. After fences_judge. */
+void failover_follow(struct mover *mv);
+/*
+ * Begins a takeover, or notes why there is none. lost: a copy in use is missing, or its node is down or removed. Returns when
+ * to call it again; INT64_MAX: after a change.
+ */
+int64_t failover_decide(struct mover *mv, const struct standby_set *set, bool lost);

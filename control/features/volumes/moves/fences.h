@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role: the leader's side of the nodes' fences (struct md_fence; docs/internals/volumes.md has the argument).
+ * Pure: changes in a transaction. Below MD_PROOF_LEVEL there are no fences.
+ */
+#pragma once
+
+#include "control/features/volumes/moves/mover.h"
+
+/* Notes since when a node is proven to run none of its fenced tasks, and forgets that when it is back. */
+void fences_judge(struct mover *mv);
+/* Do most nodes find it silent at this moment, and for long enough? */
+bool fence_node_gone(const struct mover *mv, const struct md_node *n);
+/* Gives each node the fence that it needs, and ends freezes. wanted: id of a node -> struct str_list of volumes. */
+void fences_order(struct store_tx *tx, const struct map *wanted);
+/* MESH_E_CONFLICT: the node would not freeze the tasks of this volume. */
+int fence_check(const struct store *s, const struct md_node *n, const char *volume,
+                struct mesh_err *err) MESH_MUST_CHECK;
+/* Fills the order for the node. */
+void fence_order_of(const struct store *s, const struct md_node *n, struct wire_fence *out);

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "control/helpers/shared/fence.h"
+
+#include <inttypes.h>
+
+#include "base/io.h"
+
+/* This node counts too, and hears itself. */
+static bool are_most(const struct fence_watch *w, size_t witnesses)
+{
+	return witnesses * 2 > w->witnesses + 1;
+}
+
+bool fence_watch_step(struct fence_watch *w, int64_t now)
+{
+	size_t silent = 0;
+	for (size_t i = 0; i < w->witnesses; i++)
+		silent += !w->heard[i] || now - w->heard[i] > FENCE_SILENCE_NS;
+
+	w->armed = w->armed || (w->witnesses && !are_most(w, silent));
+	return w->armed && are_most(w, silent) && now - w->began > FENCE_SILENCE_NS;
+}
+
+uint64_t fence_read_number(const char *path)
+{
+	CLEAN_FILE FILE *f = fopen(path, "re");
+	uint64_t number;
+	return f && fscanf(f, "%" SCNu64, &number) == 1 ? number : 0;
+}

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Role:  when a node freezes the tasks whose standbys may take over (docs/internals/volumes.md), and the files by which the
+ *        daemon and mesh-fence talk. fence_watch_step is pure.
+ * Files: in RUN/fence. Each has one writer, but for the rename of "frozen" and the removal of "released".
+ *
+ *   order      the daemon's: "GENERATION ARMED RELEASED", and the address of each witness
+ *   tunnel     the daemon's: dp_tunnel_format
+ *   volumes/   the daemon's: an empty file for each volume of the order
+ *   tasks/     the daemon's: for each task with such a volume "TEXT FILE": that text in that file freezes it
+ *   lock       mesh-fence has it while it runs
+ *   armed      the generation that mesh-fence enforces
+ *   frozen     the generation under which it has frozen the tasks. It keeps them so, also when the witnesses are back.
+ *   released   "frozen" gets this name when the order releases it. The daemon then thaws or kills each task, and removes it.
+ *
+ * Units: ns, of a clock that goes on while the machine sleeps.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "base/clock.h"
+
+#define FENCE_PROGRAM "mesh-fence"
+#define FENCE_DIR "fence"
+#define FENCE_ORDER "order"
+#define FENCE_TUNNEL "tunnel"
+#define FENCE_VOLUMES "volumes"
+#define FENCE_TASKS "tasks"
+#define FENCE_LOCK "lock"
+#define FENCE_ARMED "armed"
+#define FENCE_FROZEN "frozen"
+#define FENCE_RELEASED "released"
+
+#define FENCE_WITNESSES_MAX 32
+#define FENCE_ROUND_NS (250 * NS_PER_MS)  /* between probes */
+#define FENCE_SILENCE_NS (6 * NS_PER_SEC) /* after which a witness is silent; a loss of 5 s changes nothing */
+
+/* Of one generation. */
+struct fence_watch {
+	size_t witnesses;
+	int64_t began;
+	int64_t heard[FENCE_WITNESSES_MAX]; /* when the last probe that it has answered was sent; 0: never */
+	bool armed;                         /* most nodes have answered once, or the leader relies on that */
+};
+
+/* Arms the watch when it may. True: most nodes are silent, so the tasks must freeze. */
+bool fence_watch_step(struct fence_watch *w, int64_t now);
+/* The number that a file begins with; 0: there is no such file. */
+uint64_t fence_read_number(const char *path);

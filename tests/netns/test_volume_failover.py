@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""When a standby takes over by itself, and when it must not. tests/sim/test_copies.c has more cases.
+
+    n1 (manager)    n2 (has the volumes)    n3
+"""
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from meshlab import IMAGE, Lab, wait_for
+
+# Each line has the time of the machine, which all nodes of a lab share. A SIGTERM would be noted.
+WRITER = "trap 'echo term >/d/term' TERM; while :; do read t _ </proc/uptime; echo $t >>/d/log; usleep 200000; done"
+FREEZE_S = 6
+
+
+def data(lab: Lab, k: int, name: str) -> Path:
+    return Path(lab.state(k), "volumes", name, "_data")
+
+
+def writes(lab: Lab, k: int, name: str) -> list[float]:
+    log = data(lab, k, name) / "log"
+    return list(map(float, log.read_text().split())) if log.exists() else []
+
+
+def uptime() -> float:
+    return float(Path("/proc/uptime").read_text().split()[0])
+
+
+def wait_writes(lab: Lab, k: int, name: str, after_s: float = 0) -> None:
+    then = uptime() + after_s
+    wait_for(lambda: writes(lab, k, name)[-1] > then, 40, f"{name} to write on n{k}", every=0.2)
+
+
+def copy_on(lab: Lab, k: int, name: str) -> dict[str, Any]:
+    return next((c for v in lab.get(1, "/_mesh/volumes")["Volumes"] if v["Name"] == name for c in v["Copies"] if c["Hostname"] == f"n{k}"), {})
+
+
+def waits_for(lab: Lab, service: str, text: str) -> None:
+    wait_for(lambda: any(text in t["Status"].get("Err", "") for t in lab.tasks(service)), 60, text, every=0.3)
+
+
+def doctor(lab: Lab) -> str:
+    return str(lab.meshctl(1, "doctor", "--no-connect", rc=None).stdout)
+
+
+def create(lab: Lab, keeper: int, services: dict[str, list[str]], every: str = "1s") -> None:
+    """Each service gets a volume of its name on n2. A flag that begins with a comma adds to that mount."""
+    for k in 1, 3:
+        lab.meshctl(1, "node", "update", "--availability", "pause", f"n{k}")
+    for name, flags in services.items():
+        mount = f"src={name},dst=/d,volume-label=mesh.copies=2,volume-label=mesh.copies.every={every},volume-label=mesh.copies.failover=auto"
+        lab.meshctl(1, "service", "create", "-d", "--name", name, "--restart-delay", "1s", "--stop-grace-period", "1s",
+                    "--mount", mount + "".join(f for f in flags if f[0] == ","), *[f for f in flags if f[0] != ","], IMAGE, "sh", "-c", WRITER)
+    wait_for(lambda: all(writes(lab, 2, name) for name in services), 40, "the tasks to write")
+    lab.meshctl(1, "node", "update", "--availability", "active", f"n{keeper}")
+    wait_for(lambda: all("TakenAt" in copy_on(lab, keeper, name) for name in services), 40, "the standbys", every=0.3)
+    wait_for(lambda: "cannot take over" not in doctor(lab), 20, "the fence", every=0.3)
+
+
+@pytest.fixture
+def impatient(lab: Lab) -> Iterator[Lab]:
+    """A node is down after 6 s, and a leader that hears nobody believes that after 24 s."""
+    lab.meshctl(1, "swarm", "update", "--dispatcher-heartbeat", "2s")
+    yield lab
+    lab.meshctl(1, "swarm", "update", "--dispatcher-heartbeat", "5s")
+
+
+def test_a_machine_is_cut_off_while_its_daemon_is_dead(lab: Lab, tmp_path: Path) -> None:
+    """On n3 the task of picky is rejected, and the runtime cannot create that of broken."""
+    needed, program = tmp_path / "needed", tmp_path / "program"
+    needed.mkdir()
+    program.write_text('#!/bin/sh\nexec "$@"\n')
+    program.chmod(0o755)
+    create(lab, 3, {"fresh": [], "stale": [",volume-label=mesh.copies.max-age=1.1s"], "picky": ["--mount", f"type=bind,src={needed},dst=/needed"],
+                    "broken": ["--mount", f"type=bind,src={program},dst=/program", "--entrypoint", "/program"],
+                    "patient": ["--label", "mesh.replace.after=never"]})
+    patient = lab.wait_running("patient", 1)[0]
+    saved = writes(lab, 3, "fresh")[-1]
+    lab.verb("kill", 2)
+    lab.verb("cut", 2)
+    cut = uptime()
+    needed.rmdir()
+    program.chmod(0o644)
+
+    first = wait_for(lambda: [t for t in writes(lab, 3, "fresh") if t > cut], 60, "the task on n3", every=0.3)[0]
+    assert saved in writes(lab, 3, "fresh") and cut + FREEZE_S - 2 < writes(lab, 2, "fresh")[-1] < first
+    waits_for(lab, "stale", "older than the silence, and mesh.copies.max-age is 1.1s. To go on with the standby: meshctl volume use stale n3")
+    waits_for(lab, "picky", str(needed))
+    waits_for(lab, "broken", "OCI runtime create failed")
+
+    # The tasks stay frozen when the link is back, because only the leader knows what has happened.
+    lab.verb("heal", 2)
+    wait_writes(lab, 3, "fresh", after_s=2)
+    assert all(writes(lab, 2, name)[-1] < first for name in ("fresh", "stale", "picky", "patient"))
+    lab.verb("start", 2)
+    for name, error in ("picky", str(needed)), ("broken", "OCI runtime"):
+        wait_for(lambda: [t for t in lab.tasks(name) if t.get("NodeID") == patient["NodeID"] and error in t["Status"].get("Err", "")], 20,
+                 f"{name} to go back", every=0.2)
+    needed.mkdir()
+    program.chmod(0o755)
+    for name in "stale", "picky", "broken", "patient":
+        wait_writes(lab, 2, name)
+    assert lab.wait_running("patient", 1)[0]["ID"] == patient["ID"]
+    assert writes(lab, 2, "fresh")[-1] < first and not (data(lab, 2, "fresh") / "term").exists()
+    assert "volume promote fresh" in lab.meshctl(1, "events", "--since", "1", "--until", "0s", "--filter", "event=promote").stdout
+
+    assert "its copy of volume fresh is diverged" in doctor(lab)
+    assert 'mesh_volume_diverged{volume="fresh",node="n2"' in lab.raw(1, "GET", "/metrics")[1].decode()
+    advice = [line.split("meshctl ")[1].split() for line in lab.meshctl(1, "why", "fresh", rc=1).stdout.splitlines() if "meshctl volume" in line]
+    assert [words[1] for words in advice] == ["backup", "rm"]
+    wait_for(lambda: not [c for c in lab.get(2, "/containers/json?all=1") if "fresh" in c["Names"][0] and c["State"] != "exited"], 20, "the old task to end")
+    for words in advice:
+        lab.meshctl(1, *[str(tmp_path / "lost.tar") if word == "FILE" else word for word in words])
+    assert "diverged" not in lab.meshctl(1, "why", "fresh").stdout
+
+
+def test_a_stopped_daemon_and_a_lonely_manager_prove_nothing(impatient: Lab) -> None:
+    lab = impatient
+    create(lab, 1, {"db": [",volume-label=mesh.copies.max-age=1h"]})
+    for verb, undo, k in ("stop", "start", 2), ("cut", "heal", 1):
+        lab.verb(verb, k)
+        waits_for(lab, "db", "most nodes have not found the machine of n2 silent")
+        wait_writes(lab, 2, "db", after_s=10 if verb == "stop" else 0)
+        assert copy_on(lab, 1, "db")["State"] == "standby"
+        lab.verb(undo, k)
+        lab.wait_nodes()
+        assert lab.node_number(lab.wait_running("db", 1)[0]) == 2
+        wait_for(lambda: "cannot take over" not in doctor(lab), 20, "the fence", every=0.3)
+
+
+def test_of_two_nodes_neither_freezes_nor_takes_over(impatient: Lab) -> None:
+    lab = impatient
+    create(lab, 1, {"db": [",volume-label=mesh.copies.max-age=1h"]})
+    lab.verb("cut", 3)
+    wait_for(lambda: "it takes two other nodes that are up" in doctor(lab), 40, "the doctor's warning", every=1)
+    lab.verb("cut", 2)
+    waits_for(lab, "db", "Its standby does not take over: it takes two other nodes")
+    wait_writes(lab, 2, "db", after_s=FREEZE_S / 2)
+
+
+def test_passes_go_on_while_a_move_waits(lab: Lab, tmp_path: Path) -> None:
+    needed = tmp_path / "needed"
+    needed.mkdir()
+    create(lab, 3, {"db": ["--mount", f"type=bind,src={needed},dst=/needed"]})
+    needed.rmdir()
+    move = lab.meshctl(1, "volume", "move", "-d", "db", "n3").stdout.strip()
+    wait_for(lambda: "to be prepared on n3" in lab.get(1, f"/_mesh/moves/{move}").get("Waits", ""), 30, "the move to wait", every=0.2)
+    wait_writes(lab, 3, "db")
+    lab.meshctl(1, "volume", "move", "--cancel", "db")
