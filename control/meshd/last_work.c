@@ -3,10 +3,21 @@
 
 #include "base/log.h"
 #include "control/agent/plugin/plugins.h"
+#include "control/features/volumes/transfer/transfer.h"
 
 static bool unmounts(const struct meshd *m)
 {
 	return plugins_unmounting(m->agent);
+}
+
+static void begin_last_passes(struct meshd *m)
+{
+	transfers_last_passes_begin(m->transfers);
+}
+
+static bool last_passes_run(const struct meshd *m)
+{
+	return transfers_last_passes_run(m->transfers);
 }
 
 /* All begin at once. The node may be in no cluster, or have no manager. */
@@ -17,6 +28,7 @@ static const struct last_work {
 	int64_t max_ms;
 } table[] = {
 	{ "unmounting the volumes of plugins", NULL, unmounts, 60000 },
+	{ "the last passes of standbys", begin_last_passes, last_passes_run, TRANSFER_LAST_PASS_MS },
 };
 
 void last_work_begin(struct meshd *m)

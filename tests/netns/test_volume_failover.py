@@ -3,6 +3,8 @@
 
     n1 (manager)    n2 (has the volumes)    n3
 """
+import os
+import signal
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -149,3 +151,11 @@ def test_passes_go_on_while_a_move_waits(lab: Lab, tmp_path: Path) -> None:
     wait_for(lambda: "to be prepared on n3" in lab.get(1, f"/_mesh/moves/{move}").get("Waits", ""), 30, "the move to wait", every=0.2)
     wait_writes(lab, 3, "db")
     lab.meshctl(1, "volume", "move", "--cancel", "db")
+
+
+def test_an_orderly_shutdown_ends_with_a_pass(lab: Lab) -> None:
+    create(lab, 3, {"db": []}, every="1h")
+    os.kill(lab.pid(2), signal.SIGPWR)
+    wait_for(lambda: lab.ls()[1]["state"] != "running", 60, "the daemon to end", every=0.2)
+    assert (data(lab, 3, "db") / "term").exists() and writes(lab, 3, "db") == writes(lab, 2, "db")
+    lab.verb("start", 2)

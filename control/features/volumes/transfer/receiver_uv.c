@@ -38,6 +38,8 @@ struct receiver {
 	uint64_t began, ended; /* the pass, by uv_now */
 	unsigned failures;     /* in a row */
 	char *error;
+	struct rpc_call *asked; /* the sender waits for a pass out of turn */
+	bool answers;           /* the pass that runs began after it had asked */
 	uv_timer_t tick, again;
 	int handles;
 };
@@ -102,7 +104,17 @@ static void schedule(struct receiver *r)
 		return;
 	uint64_t now = uv_now(r->t->env.loop), every = (uint64_t)r->order.every_ns / NS_PER_MS;
 	uint64_t due = r->failures ? r->ended + MIN(every, RETRY_MS << MIN(r->failures - 1, 20)) : r->began + every;
-	uv_timer_start(&r->again, on_due, due > now ? due - now : 0, 0);
+	uv_timer_start(&r->again, on_due, due > now && !r->asked ? due - now : 0, 0);
+}
+
+/* why: NULL if the pass has succeeded. */
+static void answer(struct receiver *r, const char *why)
+{
+	if (r->asked && why)
+		rpc_fail(TAKE(r->asked), MESH_E_RUNTIME, why);
+	else if (r->asked)
+		rpc_end(TAKE(r->asked), 0, NULL);
+	r->answers = false;
 }
 
 static void end_pass(struct receiver *r)
@@ -111,6 +123,8 @@ static void end_pass(struct receiver *r)
 	r->failures = r->error ? r->failures + 1 : 0;
 	stop(r);
 	report(r);
+	if (r->answers)
+		answer(r, r->error);
 	schedule(r);
 }
 
@@ -319,6 +333,7 @@ static void on_due(uv_timer_t *timer)
 	str_set(&r->error, NULL);
 	r->before = r->now = (struct volume_progress){ 0 };
 	r->at = 0;
+	r->answers = r->asked;
 	r->began = uv_now(timer->loop);
 	uv_timer_start(&r->tick, on_tick, LINK_TICK_MS, LINK_TICK_MS);
 	next_volume(r);
@@ -340,6 +355,26 @@ bool receiver_is_done(const struct transfers *t, const struct wire_move *order)
 {
 	const struct receiver *r = find(t, order);
 	return r && r->state == OVER && !r->error;
+}
+
+static void on_asker_gone(void *arg)
+{
+	struct receiver *r = arg;
+	r->asked = NULL;
+	r->answers = false;
+}
+
+void receivers_serve(struct transfers *t, struct rpc_call *call)
+{
+	const struct wire_move *o = transfers_order(t, call->request->args.v[0]);
+	struct receiver *r = o && o->every_ns && ID_EQ(o->from, net_peer_of(call->conn)->node) ? find(t, o) : NULL;
+	if (!r || r->asked) {
+		rpc_fail(call, MESH_E_FORBIDDEN, "the leader has not told it to keep this standby");
+		return;
+	}
+	r->asked = call;
+	rpc_defer(call, on_asker_gone, r);
+	schedule(r);
 }
 
 /* The passes of a move work in one folder. */
@@ -386,6 +421,7 @@ void receivers_follow(struct transfers *t)
 		if (r->dropped || (o && o->pass == r->order.pass && strs_same_set(&o->volumes, &r->order.volumes)))
 			continue;
 		r->dropped = true;
+		answer(r, "the node keeps that standby no more");
 		stop(r);
 		if (r->install)
 			volume_install_cancel(r->install);

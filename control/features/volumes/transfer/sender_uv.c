@@ -151,7 +151,7 @@ static int send_for_standby(struct sender *s, const struct wire_move *o, int64_t
 	return standby_snapshot_take(t->env.agent, o, on_snapshot, s, &s->snapshot, err);
 }
 
-void transfers_serve(struct transfers *t, struct rpc_call *call)
+void senders_serve(struct transfers *t, struct rpc_call *call)
 {
 	static const struct rpc_call_ops call_ops = { .on_frame = on_frame };
 	const struct wire_move *o = order_for(t, &net_peer_of(call->conn)->node, call->request);

@@ -29,6 +29,14 @@ void transfers_hold(struct transfers *t)
 	agent_standbys_follow(t->env.agent, &t->orders);
 }
 
+void transfers_serve(struct transfers *t, struct rpc_call *call)
+{
+	if (call->request->args.n == 1)
+		receivers_serve(t, call);
+	else
+		senders_serve(t, call);
+}
+
 static void take(struct transfers *t, const struct wire_moves *orders)
 {
 	sch_replace(&wire_moves_schema, &t->orders, orders);
@@ -45,6 +53,7 @@ void transfers_follow(struct transfers *t, const struct wire_moves *orders)
 
 void transfers_stop(struct transfers *t, bool keep, void (*cb)(void *arg), void *arg)
 {
+	last_passes_cancel(t);
 	take(t, &(struct wire_moves){ 0 });
 	if (!keep) {
 		transfers_hold(t);
@@ -66,6 +75,7 @@ void transfers_free(struct transfers *t)
 	sch_clear(&wire_moves_schema, &t->orders);
 	vec_fini(&t->senders);
 	vec_fini(&t->receivers);
+	vec_fini(&t->last_passes);
 	map_fini(&t->snapshots);
 	free(t);
 }

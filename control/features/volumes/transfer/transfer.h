@@ -11,6 +11,7 @@
  * Standbys: the first call of a pass makes the sender take a snapshot of all volumes of the order. The other calls name that
  *        snapshot: until = the taken_at of the first answer.
  *        The sender stamps the pass on its disk before NET_END.
+ *        The sender may ask for a pass out of turn, by a call with the id alone. NET_END tells how that has ended.
  * Trust: a node sends a volume only while the leader's order names that volume, that pass, and the caller as receiver.
  */
 #pragma once
@@ -22,6 +23,7 @@
 #include "control/rpc/port.h"
 
 #define TRANSFER_CALL "volume"
+#define TRANSFER_LAST_PASS_MS 60000
 
 struct transfers_env {
 	uv_loop_t *loop;
@@ -36,6 +38,9 @@ struct transfers *transfers_new(const struct transfers_env *env);
 void transfers_serve(struct transfers *t, struct rpc_call *call);
 /* Takes the leader's whole list of orders. */
 void transfers_follow(struct transfers *t, const struct wire_moves *orders);
+/* When the machine shuts down and its tasks have ended: refreshes the standbys of its volumes once more. */
+void transfers_last_passes_begin(struct transfers *t);
+bool transfers_last_passes_run(const struct transfers *t);
 /* Ends all passes. keep: what they have received stays on the disk, for the next daemon. */
 void transfers_stop(struct transfers *t, bool keep, void (*cb)(void *arg), void *arg);
 /* After transfers_stop has called back. */

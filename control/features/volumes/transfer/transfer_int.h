@@ -12,6 +12,7 @@ struct transfers {
 	struct wire_moves orders;
 	struct VEC(struct sender *) senders;
 	struct VEC(struct receiver *) receivers;
+	struct VEC(struct last_pass *) last_passes;
 	struct map snapshots; /* id of an order -> its last whole struct standby_snapshot */
 };
 /* Ends a stop if no sender or receiver is left; t may be freed then. */
@@ -45,5 +46,12 @@ bool link_tick(struct link *l);
 
 void senders_follow(struct transfers *t);
 void receivers_follow(struct transfers *t);
+/* These answer the two forms of TRANSFER_CALL. */
+void senders_serve(struct transfers *t, struct rpc_call *call);
+void receivers_serve(struct transfers *t, struct rpc_call *call);
 /* Has this node made the copies of the order's pass volumes? */
 bool receiver_is_done(const struct transfers *t, const struct wire_move *order);
+
+/* ---- last_pass_uv.c ---- */
+
+void last_passes_cancel(struct transfers *t);
