@@ -6,6 +6,7 @@
 #include "control/agent/volume/holds.h"
 #include "control/agent/volume/of_plugin.h"
 #include "control/agent/volume/volume.h"
+#include "control/blocking/fstab.h"
 
 struct stamping {
 	struct work w;
@@ -55,7 +56,8 @@ void volumes_doubt_empty(struct agent *a)
 	(void)volumes_list(a->volumes_dir, &names); /* what cannot be listed cannot be sent either */
 	for (size_t i = 0; i < names.n; i++) {
 		CLEAN_FREE char *data = xasprintf("%s/%s/_data", a->volumes_dir, names.v[i]);
-		if (!map_has(&running, names.v[i]) && !volume_remote(a, data))
+		CLEAN_FREE char *late = fstab_missing(data, false); /* no pass reads the volume without that disk */
+		if (!late && !map_has(&running, names.v[i]) && !volume_remote(a, data))
 			volume_forget_passes(a->volumes_dir, names.v[i]);
 	}
 }

@@ -11,6 +11,7 @@
 #include "control/agent/volume/volume.h"
 #include "control/agent/volume/volume_disk.h"
 #include "control/agent/volume/volume_options.h"
+#include "control/blocking/fstab.h"
 #include "control/features/volumes/node/copy_int.h"
 
 #define STAGING_MOVE ".move-" /* with a folder for each volume: the sender's index, or the receiver's copy */
@@ -82,6 +83,9 @@ int move_source_get(struct agent *a, const struct wire_move *o, const char *name
 	if (volume_kind_of(&meta->options) != VOLUME_PLAIN)
 		return mesh_fail(err, MESH_E_UNSUPPORTED, "its files are in %s, which is not moved",
 		                 smap_get(&meta->options, "device"));
+	CLEAN_FREE char *late = fstab_missing(meta->mountpoint, false);
+	if (late)
+		return mesh_fail(err, MESH_E_CONFLICT, "%s of " FSTAB " is not mounted", late);
 
 	const struct md_stamp *target = o->counted ? md_stamp_named(&o->received, name) : NULL;
 	meta->pass = target ? md_passes_next(&meta->passes, target->generation) : (struct md_pass){ 0 };
