@@ -60,6 +60,7 @@ static const struct sch_field volume_fields[] = {
 	SF_LIST(3, "Copies", copies, &md_volume_copy_schema, SCH_ALWAYS),
 	SF(4, BOOL, "forgotten", forgotten, SCH_INTERNAL),
 	SF(5, U64, "chosen", chosen, SCH_INTERNAL | SCH_SINCE(MD_STAMPS_LEVEL)),
+	SF(13, U64, "chosen_before", chosen_before, SCH_INTERNAL | SCH_SINCE(MD_PROOF_LEVEL)),
 };
 SCHEMA(md_volume_schema, md_volume, volume_fields);
 #undef T

@@ -69,6 +69,7 @@ struct md_volume {
 	bool forgotten; /* the user has said that the next task starts on an empty volume */
 	uint64_t
 		chosen; /* the generation at which the user last said which copy counts; a restore of the swarm clears it */
+	uint64_t chosen_before; /* what it was before that */
 };
 extern const struct schema md_volume_schema, md_volume_copy_schema;
 

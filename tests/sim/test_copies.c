@@ -951,7 +951,7 @@ static void random_walks(void **state)
 
 static void walks_that_found_faults(void **state)
 {
-	static const uint64_t seeds[] = { 11, 37, 64, 109, 412, 430, 592, 782 };
+	static const uint64_t seeds[] = { 11, 37, 64, 109, 412, 430, 592, 782, 1232 };
 	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(seeds); i++) {
 		struct moves x;

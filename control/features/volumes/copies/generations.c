@@ -96,8 +96,8 @@ void generations_merge(struct store_tx *tx, struct md_volume *v, struct md_volum
 	/* A takeover that was given up leaves its generation to the standby. A restored store may not know that. */
 	bool withdrawn = c->takeover && stamp->generation == c->generation && stamp->old;
 	bool news = stamp->generation > c->generation || withdrawn || is_another(c, w);
-	bool given_up =
-		(news || !c->created_at) && stamp->services.n && stamp->generation < v->chosen && !is_chosen(v, c);
+	uint64_t chosen = c->generation ? v->chosen : MAX(v->chosen, v->chosen_before);
+	bool given_up = (news || !c->created_at) && stamp->services.n && stamp->generation < chosen && !is_chosen(v, c);
 	bool suspect = !news && went_back(c, w) && !(c->old && (stamp->moved || stamp->standby));
 	c->created_at = w->created_at;
 	c->on_disk = stamp->generation;
@@ -148,6 +148,8 @@ void generations_doubt(struct store_tx *tx, const char *self)
 	}
 	STORE_EACH(s, STORE_VOLUME, struct md_volume, v) {
 		const struct md_volume_copy *heir = md_volume_heir(v);
+		if (v->chosen && store_level(s) >= MD_PROOF_LEVEL)
+			volume_edit(tx, v->name)->chosen_before = MAX(v->chosen, v->chosen_before);
 		if (v->chosen)
 			volume_edit(tx, v->name)->chosen = 0;
 		if (heir) /* a task may have been sent there after the backup */
